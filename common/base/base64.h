@@ -7,7 +7,7 @@
 
 #define BASE64_DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
 
-// `to` needs four bytes for every three of the text, and a terminator.
+// Encodes `text` as Base64 without padding. `to` needs four bytes for every three of the text, and a terminator.
 static inline void base64_encode_unpadded(const char *text, char *to)
 {
 	uint32_t bits = 0;
@@ -22,7 +22,7 @@ static inline void base64_encode_unpadded(const char *text, char *to)
 	*to = '\0';
 }
 
-// Decodes in place. False: it is not base64, and the text is spoiled.
+// Decodes Base64 in place. Returns false if the text is not Base64, and may then have overwritten part of it.
 static inline bool base64_decode(char *text)
 {
 	static const char digits[] = BASE64_DIGITS;

@@ -8,14 +8,15 @@
 
 #ifdef __x86_64__
 
-// x86-64-v3. Every CPU with these four has the level's other instructions, too.
+// Returns true if the CPU supports x86-64-v3. Every CPU with these four features has the level's other instructions,
+// too.
 static inline bool cpu_has_avx2(void)
 {
 	return __builtin_cpu_supports("avx2") && __builtin_cpu_supports("bmi") && __builtin_cpu_supports("bmi2") &&
 	       __builtin_cpu_supports("fma");
 }
 
-// x86-64-v4.
+// Returns true if the CPU supports x86-64-v4.
 static inline bool cpu_has_avx512(void)
 {
 	return cpu_has_avx2() && __builtin_cpu_supports("avx512f") && __builtin_cpu_supports("avx512vl") &&

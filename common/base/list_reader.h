@@ -21,14 +21,15 @@ struct list_reader {
 	char item[LIST_ITEM_BYTES];
 };
 
-// Skips empty items, and keeps the brackets of an address. False at the end.
-// Brackets or quotes without an item are returned as one, since an empty list means "everything" in some places.
+// Reads the next item into l->item, or returns false at the end. It skips empty items, and keeps the brackets of an
+// address.
+// Brackets or quotes without an item are returned as one item, since an empty list means "everything" in some places.
 bool list_next(struct list_reader *l);
 
 size_t list_count(const char *text);
 
-// For lists that must be complete: an empty list or item, as an unset variable leaves it, is ERR_INVALID.
+// Returns ERR_INVALID if the list or one of its items is empty, as happens when a shell variable is unset.
 NODISCARD int list_check_complete(const char *text, struct error *err);
 
-// Is it "none" or "[]"? The caller decides whether its list may be empty.
+// Returns true if the text is "none" or "[]". The caller decides whether its list may be empty.
 bool list_is_none(const char *text);

@@ -19,16 +19,17 @@ struct memory_meter {
 	int64_t n_granted_bytes;
 };
 
-// Meters this thread from now on, or no longer for NULL. Returns the meter that it had.
+// Makes `next` the calling thread's meter, and returns the previous one. NULL turns metering off.
 struct memory_meter *memory_meter_swap(struct memory_meter *next);
 
-// While this is set, the thread's allocations succeed even if its meter refuses them. Returns the previous value.
+// Sets whether the thread's allocations succeed even if its meter refuses them. Returns the previous value.
 bool memory_meter_tolerate(bool tolerates);
 
-// malloc for a library whose callers cannot handle a failure. The meter counts the block, and a refusal has no effect.
+// Allocates like malloc, for a library whose callers cannot handle a failure. The meter counts the block, but a refusal
+// has no effect.
 void *memory_tolerated(size_t n_bytes);
 
-// For a ring whose pages stay untouched until it fills. No meter counts it, so it has its own function to free it.
-// The ring is not zeroed.
+// Allocates a ring of `n` items without zeroing it, so that its pages stay untouched until it fills. No meter counts
+// the ring, so the caller frees it with memory_ring_free.
 void *memory_ring(size_t n, size_t size);
 void memory_ring_free(void *ring);

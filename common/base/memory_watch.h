@@ -6,4 +6,5 @@
 // Runs on the thread that allocates.
 typedef void memory_watcher(void *block, size_t bytes);
 
+// Registers the process's one watcher, which is called for each new block.
 void memory_watch(memory_watcher *w);

@@ -21,18 +21,21 @@ struct paged_array {
 	uint32_t *starts; // the index of each page's first item
 };
 
-void paged_array_fini(struct paged_array *a); // leaves an empty array
+// Frees the pages, but not the items, and leaves an empty array.
+void paged_array_fini(struct paged_array *a);
 void *paged_array_at(const struct paged_array *a, uint32_t i);
 void paged_array_set(struct paged_array *a, uint32_t i, void *item);
 void paged_array_remove(struct paged_array *a, uint32_t i);
 
-// Inserts before item i, or at the end if i is n. ERR_NO_MEMORY: the items are as they were.
+// Inserts `item` before index i, or at the end if i is a->n. Returns ERR_NO_MEMORY, with the items unchanged, if out of
+// memory.
 NODISCARD int paged_array_insert(struct paged_array *a, uint32_t i, void *item);
 
-// Copies the pointers. ERR_NO_MEMORY.
+// Makes a new array with the same pointers. Returns ERR_NO_MEMORY if out of memory.
 NODISCARD int paged_array_copy(const struct paged_array *a, struct paged_array *ret_copy);
 
-// As sorted_find: `compare` gets the address of a pointer. *ret_item is the first item with the key, or NULL.
+// Returns the index of the first item that does not come before the key, as sorted_find does. Sets *ret_item to the
+// first item with the key, or to NULL. `compare` gets the address of a pointer.
 static inline uint32_t paged_array_find(const struct paged_array *a, const void *key, sorted_compare_fn compare,
                                         void **ret_item)
 {

@@ -6,6 +6,8 @@
 #include <stdarg.h>
 #include <stddef.h>
 
-// In both, `size` is that of the whole buffer, and at least 4.
+// Formats text into `buf`, and ends it with "..." if it does not fit. `size` is the size of the buffer, at least 4.
 void prose_vformat(char *buf, size_t size, const char *format, va_list args) __attribute__((format(printf, 3, 0)));
+// Appends formatted text to `buf`, and ends it with "..." if it does not fit. `size` is the size of the whole buffer,
+// at least 4.
 void prose_append(char *buf, size_t size, const char *format, ...) __attribute__((format(printf, 3, 4)));

@@ -22,13 +22,14 @@ enum unit {
 	UNIT_TIMEOUT_MS, // the result is in milliseconds, but a bare number is in seconds
 };
 
-// A field or an option has its unit in its name: "drain_s", "--egress-bps", "max_mb".
+// Returns the unit that the name of a field or option implies, as in "drain_s", "--egress-bps" or "max_mb".
 enum unit quantity_unit_of(const char *name);
 
-// ERR_INVALID, with a sentence that begins with "must be" and has the range and the cause.
+// Parses a quantity in `unit`, from `least` to `most`. On failure it returns ERR_INVALID, with a message that begins
+// with "must be" and gives the range and the cause.
 NODISCARD int quantity_parse(const char *text, enum unit unit, uint64_t least, uint64_t most, uint64_t *ret_value,
                              struct error *err);
 
-// "1h30m", "12k", "2Gi": quantity_parse reads it back. Returns buf.
+// Formats a value, such as "1h30m", "12k" or "2Gi", so that quantity_parse reads it back. Returns `buf`.
 #define QUANTITY_TEXT_BYTES 48
 const char *quantity_format(uint64_t value, enum unit unit, char buf[QUANTITY_TEXT_BYTES]);

@@ -55,13 +55,14 @@ struct reason_row {
 	enum retry retry;
 };
 
-// error_set with a reason, which gives the code.
+// Sets the error as error_set does, but from a reason, which determines the code. Returns that code.
 int error_because(struct error *err, enum reason reason, const char *format, ...) __attribute__((format(printf, 3, 4)));
 
-// REASON_NONE also if the code was changed after the reason was set.
+// Returns the error's reason, or REASON_NONE if it has none or if its code was changed after the reason was set.
 enum reason error_reason(const struct error *err);
 
-const struct reason_row *error_row(const struct error *err); // never NULL
+// Returns the row of the error's reason, or else the row of its code. Never returns NULL.
+const struct reason_row *error_row(const struct error *err);
 enum reason reason_parse(const char *word);
 
 // ---- options ----
@@ -91,10 +92,12 @@ enum error_option {
 		N_ERROR_OPTIONS
 };
 
-// error_set for a sentence that names this option.
+// Sets the error as error_set does, and records which option its message names. Returns `code`.
 int error_advise(struct error *err, enum error_code code, enum error_option option, const char *format, ...)
 	__attribute__((format(printf, 4, 5)));
 
-const char *error_option_word(enum error_option option); // "" for none
+// Returns the option as anantactl spells it, or "" for ERROR_OPTION_NONE.
+const char *error_option_word(enum error_option option);
 enum error_option error_option_parse(const char *word);
+// Replaces the option in the error's message with its name in the HTTP API.
 void error_spell_for_http(struct error *err);

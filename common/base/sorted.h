@@ -8,7 +8,8 @@
 
 typedef int (*sorted_compare_fn)(const void *key, const void *item);
 
-// The first item that does not come before the key, where the key belongs; n: all do. *ret_found: it has the key.
+// Returns the index at which the key belongs: that of the first item that does not come before the key, or n if all do.
+// Sets *ret_found to whether that item has the key.
 static inline uint32_t sorted_find(const void *key, const void *items, uint32_t n, size_t size,
                                    sorted_compare_fn compare, bool *ret_found)
 {
@@ -26,7 +27,7 @@ static inline uint32_t sorted_find(const void *key, const void *items, uint32_t 
 	return low;
 }
 
-// The first item of the key; NULL: none has it.
+// Returns the first item that has the key, or NULL.
 static inline void *sorted_lookup(const void *key, const void *items, uint32_t n, size_t size,
                                   sorted_compare_fn compare)
 {

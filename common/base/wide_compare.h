@@ -82,7 +82,7 @@ static inline uint32_t wide_find32(const void *at, uint32_t x)
 #endif
 }
 
-// Do these two runs of 32 bytes have a bit in common?
+// Returns true if the 32 bytes at `a` and the 32 bytes at `b` have a set bit in common.
 static inline bool wide_intersect(const void *a, const void *b)
 {
 #ifdef __AVX2__
@@ -92,7 +92,7 @@ static inline bool wide_intersect(const void *a, const void *b)
 #endif
 }
 
-// Do these two runs of 32 bytes agree in all bits of the mask?
+// Returns true if the 32 bytes at `a` and the 32 bytes at `b` agree in all bits of the mask.
 static inline bool wide_match(const void *a, const void *b, const void *mask)
 {
 #ifdef __AVX2__

@@ -7,5 +7,7 @@
 
 #define YIELD_POINTS 256
 
-void yield_set_handler(void (*handler)(void *user), void *user); // NULL: this thread does not yield
+// Sets the calling thread's yield handler. With NULL, the thread does not yield.
+void yield_set_handler(void (*handler)(void *user), void *user);
+// Runs the thread's yield handler on every YIELD_POINTS-th call, unless the handler is already running.
 void yield_point(void);

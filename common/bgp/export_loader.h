@@ -22,9 +22,10 @@ struct export_loader_parts { // borrowed; the first three outlive the loop
 	void *user;
 };
 
-// NULL: out of memory.
+// Creates a loader, which stays idle until export_loader_update. Returns NULL if out of memory.
 struct export_loader *export_loader_create(uv_loop_t *loop, const struct export_loader_parts *parts);
 void export_loader_destroy(struct export_loader *l);
 
-// Call it whenever the policy may have changed.
+// Starts to load the policy into BIRD if it has a new generation, and keeps polling while it has rules. Call it
+// whenever the policy may have changed.
 void export_loader_update(struct export_loader *l);

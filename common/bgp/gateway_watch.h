@@ -27,20 +27,25 @@ struct gateway_watch_parts { // borrowed; they outlive the watch
 	void *user;
 };
 
+// Creates the watch, and starts it if the node has gateways and a dedicated uplink. Fails with ERR_NO_MEMORY or ERR_IO.
 NODISCARD int gateway_watch_create(uv_loop_t *loop, const struct gateway_watch_parts *parts,
-                                   struct gateway_watch **ret_watch, struct error *err); // ERR_NO_MEMORY, ERR_IO
-void gateway_watch_destroy(struct gateway_watch *w); // NULL is fine
+                                   struct gateway_watch **ret_watch, struct error *err);
+// Stops and frees the watch. Accepts NULL.
+void gateway_watch_destroy(struct gateway_watch *w);
 
-void gateway_watch_on_notice(const struct netlink_notice *n, void *watch); // for kernel_watch.h
+// Handles a netlink notification that may concern the learned routes. It is a callback for kernel_watch.h.
+void gateway_watch_on_notice(const struct netlink_notice *n, void *watch);
 
-// Adds the gateways to a status that is not brief, unless memory is short.
+// Adds the gateways to the first page of a status that is not brief. Adds none if out of memory.
 void gateway_watch_fill(const struct gateway_watch *w, struct node_status *status);
 
-// Is it known of every family whether a gateway answers? It is within 0.8 s after the start.
+// Returns true once it is known for every address family whether a gateway answers. That takes at most 0.8 s after the
+// start.
 bool gateway_watch_knows(const struct gateway_watch *w);
 
-// Does any answer, or are there none?
+// Returns true if any gateway answers, or if there are no gateways to watch.
 bool gateway_watch_has_one(const struct gateway_watch *w);
 
-// Is there a gateway for each outer header that the VIP's packets get? Those of a family without any gateway in the configuration do not count.
+// Returns true if there is a gateway for each outer header that the VIP's packets get. It ignores an address family
+// that has no gateway in the configuration.
 bool gateway_watch_serves(const struct gateway_watch *w, const struct store *store, const struct vip_config *vip);

@@ -21,7 +21,9 @@ struct learned_routes {
 
 void learned_routes_init(struct learned_routes *l, const struct node_config *node, const struct bgp_file_config *bgp,
                          uint32_t announced_table);
+// Marks the tables to be read again if this netlink notification may concern them.
 void learned_routes_on_notice(struct learned_routes *l, const struct netlink_notice *n);
 
-// If the kernel cannot be asked, the last answer stands until the next call.
+// Returns which routers offer a default route or have ever offered one, and saves the latter if they have changed. If
+// the kernel cannot be queried, the last answer stands until the next call.
 struct gateway_routes learned_routes_read(struct learned_routes *l, struct netlink *nl);

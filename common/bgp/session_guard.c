@@ -9,7 +9,7 @@
 
 _Static_assert(BGP_PEERS_MAX <= BGP_BOOK_ROUTERS && BGP_PASSWORD_BYTES == BGP_KEY_BYTES, "the book holds every peer");
 
-// The latest graceful restart of an entry of the book.
+// The latest graceful restart of an entry of the BGP snoop table.
 struct restart {
 	struct mono_time deadline; // of the record, so that each record causes only one
 	uint32_t link;

@@ -3,7 +3,7 @@
 // when a timer expires, long after the restart.
 //
 // A host with graceful restart starts one, also when BIRD ends or hangs. Any other node sends a Cease and a BFD Down.
-// The frames come from common/packet/bgp_book.h, which lies in the watchdog's page.
+// The frames come from the BGP snoop table (common/packet/bgp_book.h), which lies in the watchdog's page.
 // Threads: the control thread, and the watchdog's process.
 #pragma once
 
@@ -21,15 +21,15 @@ struct session_guard_page {
 	struct bgp_config bgp;
 };
 
-// Returns the book for the worker to fill. NULL: this node's sessions are not guarded.
-// A host's book is closed at first, and its agent opens it once the routes are set.
+// Sets up the watchdog's page, and returns the BGP snoop table for the worker to fill. Returns NULL if this node's
+// sessions are not guarded. A host's table is closed at first, and its agent opens it once the routes are set.
 struct bgp_book *session_guard_begin(struct watchdog_process *w, const struct node_config *node,
                                      const struct bgp_file_config *bgp);
 
-// Passes on the passwords after a reload. A NULL watchdog is fine.
+// Copies the peers and their passwords into the watchdog's page, as is needed after a reload. `w` may be NULL.
 void session_guard_set_peers(struct watchdog_process *w, const struct bgp_file_config *bgp);
 
-// Ends the watchdog and the sessions, within 0.1 s. For a graceful restart, the routes must still exist. NULL is fine.
+// Ends the watchdog and the sessions, within 0.1 s. For a graceful restart, the routes must still exist. Accepts NULL.
 void session_guard_stop(struct watchdog_process *w);
 
 // The routers whose sessions were ended without a graceful restart.
@@ -38,5 +38,5 @@ struct ended_sessions {
 	uint32_t n_reached; // the kernel has taken a frame for them
 };
 
-// In the watchdog: watches the program until it is dead, and then ends its sessions.
+// Watches the program until it is dead, and then ends its sessions. It runs in the watchdog's process.
 struct ended_sessions session_guard_watch(const struct watchdog_program *program, const struct watchdog_page *page);

@@ -1,4 +1,5 @@
-// The BGP and BFD sessions of the BIRD beside a mux or an agent: polls it by its control socket, and tells what is wrong as troubles.
+// Watches the BGP and BFD sessions of the BIRD beside a mux or an agent. It polls BIRD's control socket, and reports
+// faults as troubles.
 //
 //   bird-down   BIRD does not answer: routers hear of no route
 //   bgp-down    a router has no BGP session with the mux
@@ -29,15 +30,18 @@ struct session_watch_parts { // borrowed; they outlive the watch
 	void *user;
 };
 
+// Creates the watch, and starts to poll BIRD if the BGP mode has one. Fails with ERR_NO_MEMORY.
 NODISCARD int session_watch_create(uv_loop_t *loop, const struct session_watch_parts *parts,
-                                   struct session_watch **ret_watch); // ERR_NO_MEMORY
-void session_watch_destroy(struct session_watch *w); // NULL is fine
+                                   struct session_watch **ret_watch);
+// Stops and frees the watch. Accepts NULL.
+void session_watch_destroy(struct session_watch *w);
 
-// Does no router hear of the mux's routes? False while that is not known.
+// Returns true if no router receives the mux's routes. Returns false while that is not known.
 bool session_watch_is_isolated(const struct session_watch *w);
 
-// True until all sessions are up, with their BFD, but for at most SESSION_WATCH_GRACE_MS. NULL is fine.
+// Returns true until all sessions are up, with their BFD, but for at most SESSION_WATCH_GRACE_MS. Returns false for
+// NULL.
 bool session_watch_is_starting(const struct session_watch *w);
 
-// Into the status's memory; none when memory is short.
+// Copies the sessions into the status, which owns the copy. Adds none if out of memory.
 void session_watch_fill(const struct session_watch *w, struct node_status *status);

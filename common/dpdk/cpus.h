@@ -8,8 +8,9 @@
 
 #define CPUS_TEXT_BYTES (CPU_SETSIZE * sizeof "1023") // any set fits
 
-// The affinity of the calling thread. Returns the number of its CPUs that a cpu_set_t cannot hold.
+// Reads the CPU affinity of the calling thread. Returns the number of its CPUs that a cpu_set_t cannot hold.
 int cpus_read_allowed(cpu_set_t *ret_cpus);
 
-// "0,1,5". It has no ranges, because DPDK takes one that begins at RTE_MAX_LCORE for its last CPU alone.
+// Formats a CPU set like "0,1,5", and returns `buf`. It writes no ranges, because DPDK reads a range that begins at
+// RTE_MAX_LCORE as its last CPU alone.
 const char *cpus_format(const cpu_set_t *cpus, char buf[CPUS_TEXT_BYTES]);

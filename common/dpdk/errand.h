@@ -1,9 +1,11 @@
-// An errand of the control thread to a worker: a function that the worker runs between two turns, where nothing else touches what is the worker's
-// own. The control thread waits for its end, some 10 us, or a wake-up longer when the worker sleeps; so errands are short, and rare.
+// A cross-thread call from the control thread to a worker. The worker runs the function between two loop iterations,
+// where nothing else touches its state. The control thread waits for the end, which takes some 10 us, plus a wake-up if
+// the worker sleeps. Such calls must therefore be short and rare.
 //
-//   control: dpdk_errands_run(errands, poller, work, user)      worker, in each turn: dpdk_errands_take(errands)
+//   control: dpdk_errands_run(errands, poller, work, user)      worker, in each iteration: dpdk_errands_take(errands)
 //
-// Cost for the worker: a load and a branch a turn, and a system call an errand. Threads: one asks, one worker takes.
+// Cost for the worker: a load and a branch in each iteration, and a system call for each cross-thread call.
+// Threads: one thread calls, and one worker runs the calls.
 #pragma once
 
 #include <errno.h>
@@ -26,6 +28,7 @@ struct dpdk_errands {
 	_Atomic(struct dpdk_errand *) next; // NULL: none, or it was taken
 };
 
+// Runs the pending cross-thread call, if there is one, and wakes its caller. The worker calls it in each iteration.
 static inline void dpdk_errands_take(struct dpdk_errands *e)
 {
 	if (__builtin_expect(atomic_load_explicit(&e->next, memory_order_relaxed) == NULL, 1))
@@ -38,7 +41,8 @@ static inline void dpdk_errands_take(struct dpdk_errands *e)
 	sem_post(&errand->ended);
 }
 
-// False: the worker did not come to it within so many microseconds, and will not any more.
+// Makes the worker run work(user), and waits for the end of the call. Returns false if the worker has not begun it
+// within `patience_us`; the call then never runs.
 static inline bool dpdk_errands_run(struct dpdk_errands *e, struct dpdk_poller *poller, uint64_t patience_us,
                                     void (*work)(void *user), void *user)
 {

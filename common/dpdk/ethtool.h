@@ -12,19 +12,22 @@
 
 #include "common/base/error.h"
 
-// ERR_CONFLICT: it has more, and they cannot be taken away; the sentence says how many, and by which command an operator might.
-// Interfaces whose driver does not know channels have one queue. Fewer than n are not touched: the caller's driver says so.
+// Reduces the interface's receive queues to n. An interface whose driver does not know channels has one queue. One with
+// fewer than n stays unchanged, and the caller's driver reports that.
+// Fails with ERR_IO, or with ERR_CONFLICT if the surplus cannot be removed. That error gives the number of queues and
+// the command that an operator might try.
 NODISCARD int ethtool_reduce_queues(const char *interface, uint32_t n, struct error *err);
 
-// Why opening an interface by AF_XDP may have failed, before the error itself. Many drivers have no native XDP, and libxdp does not try the
-// kernel's generic one. One end of a veth takes a program of XDP only when the other end sends by no more queues than this one receives by.
-// `refusal` is the kernel's own reason, or "".
+// Adds to `err` the likely reason why AF_XDP failed to open the interface, and returns the error's code. `refusal` is
+// the kernel's own reason, or "".
+// Many drivers have no native XDP, and libxdp does not try the kernel's generic one. One end of a veth accepts an XDP
+// program only if the other end has no more transmit queues than this end has receive queues.
 int ethtool_explain_xdp(const char *interface, uint32_t n, const char *refusal, struct error *err);
 
-// Turns off GRO, the NIC's own GRO and LRO. If the first is refused, the log says so.
+// Turns off the kernel's GRO, the NIC's own GRO and LRO. Logs a warning if the kernel's GRO stays on.
 void ethtool_stop_merging(const char *interface);
 
-// Has the card leave the tags of VLANs in the frames. False: that is refused, and the log says so.
+// Makes the NIC leave VLAN tags in the frames. Returns false and logs a warning if the NIC refuses.
 bool ethtool_keep_tags(const char *interface);
 
 struct ethtool_facts {
@@ -34,8 +37,8 @@ struct ethtool_facts {
 	uint32_t n_combined_max; // that AF_XDP can have; 1 likewise
 };
 
-// Only asks.
+// Reads the interface's driver, bus address and queue counts. It changes nothing.
 void ethtool_read(const char *interface, struct ethtool_facts *ret_facts);
 
-// In Mbit/s. 0: the driver does not know it.
+// Returns the link's speed in Mbit/s, or 0 if the driver does not know it.
 uint32_t ethtool_read_speed(const char *interface);

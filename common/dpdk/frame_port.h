@@ -5,10 +5,11 @@
 // RTE_MBUF_F_TX_TCP_SEG in ol_flags, the payload bytes of each packet in tso_segsz. Its TCP checksum field means nothing, nor do other flags
 // and l2_len, l3_len, l4_len, since what lies in between changes headers: each sender reads the headers and writes the sum that its device wants.
 //
-// A port that is awake is asked for frames in each turn. When it has none, it says whether it may be left alone until its descriptor has an event:
+// A port that is awake is polled for frames in each loop iteration. When it has none, it says whether it may be left
+// alone until its descriptor has an event:
 //
 //   n = frame_port_receive(port, frames, 32);
-//   if (n == 0 && frame_port_sleep(port)) ... // no more turns for it until `fd` has an event (EPOLLIN | EPOLLET)
+//   if (n == 0 && frame_port_sleep(port)) ... // do not poll it again until `fd` has an event (EPOLLIN | EPOLLET)
 //
 // Threads: receive, send, sleep by one worker; look and close by the control thread, close when no worker has the port any more. Fields are written
 // by the control thread, in open and look; a worker gets copies by its view.
@@ -68,7 +69,8 @@ struct frame_port {
 	struct frame_port_counters counters;
 };
 
-// NULL if `first` is, or has no such queue.
+// Returns the port for this queue of the device whose queue 0 is `first`. Returns NULL if `first` is NULL, or if there
+// is no such queue.
 static inline struct frame_port *frame_port_queue(struct frame_port *first, uint16_t queue)
 {
 	for (; first != NULL && queue > 0; queue--)
@@ -96,7 +98,7 @@ static inline bool frame_port_look(struct frame_port *p)
 	return p->ops->look(p);
 }
 
-// NULL is fine.
+// Closes and frees the port. Accepts NULL.
 static inline void frame_port_close(struct frame_port *p)
 {
 	if (p != NULL)

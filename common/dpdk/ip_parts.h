@@ -8,7 +8,10 @@
 
 #define IP_PARTS_MAX 64
 
-// Cuts the frame, which is linear and has an IPv4 packet of more than most_bytes. The first part stays in its buffer, the others get buffers of the pool.
-// Returns how many there are, in order, all the caller's; 0: there are too few buffers, or it takes too many parts, and the frame is the caller's, in pieces.
+// Fragments a linear frame whose IPv4 packet is longer than most_bytes. The first fragment stays in the frame's buffer,
+// and the others get buffers from the pool. Returns the number of fragments, which are in order and belong to the
+// caller.
+// Returns 0 if there are too few buffers or too many fragments. The caller then still owns the frame, which may already
+// be truncated.
 NODISCARD uint16_t ip_parts_cut(struct rte_mbuf *frame, uint16_t most_bytes, struct rte_mempool *pool,
                                 struct rte_mbuf *ret_parts[IP_PARTS_MAX]);

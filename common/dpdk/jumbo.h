@@ -12,10 +12,12 @@ struct jumbo_callbacks {
 	const struct rte_eth_rxtx_callback *tx;
 };
 
-// Some cards spread a long frame over several buffers although one would hold it: e1000 fills at most 8,192 bytes of each. ERR_NO_MEMORY.
+// Adds receive callbacks that join a chained frame into one buffer. Some NICs spread a long frame over several buffers
+// although one would hold it: e1000 fills at most 8,192 bytes of each. Fails with ERR_NO_MEMORY.
 NODISCARD int jumbo_join_received(struct jumbo_callbacks *c, uint16_t port, uint16_t n_queues, struct error *err);
 
-// The tap's driver sends no frame beyond its MTU, and DPDK does not let that rise above 1500. ERR_NO_MEMORY.
+// Adds a transmit callback that lets jumbo frames pass the tap's driver. That driver sends no frame beyond its MTU, and
+// DPDK does not let the MTU rise above 1500. Fails with ERR_NO_MEMORY.
 NODISCARD int jumbo_widen_tap(struct jumbo_callbacks *c, uint16_t port, struct error *err);
 
 // Removes the callbacks that were added, also after a failure.

@@ -24,15 +24,18 @@ struct large_cut {
 	uint32_t part_off;
 };
 
-// False: it is no large frame that segments_begin takes, or its packets do not fit the buffers of the pool.
+// Prepares to cut a large frame into packets. Returns false if segments_begin rejects the frame, or if its packets do
+// not fit the pool's buffers.
 NODISCARD bool large_cut_begin(struct large_cut *c, const struct rte_mbuf *frame, const struct rte_mempool *pool);
 
-// Up to n of the packets that are left, in order, in buffers of the pool. 0: all were given, or the pool is empty.
+// Writes up to n of the remaining packets, in order, into buffers from the pool. Returns their number, which is 0 if
+// none remain or the pool is empty.
 uint16_t large_cut_next(struct large_cut *c, struct rte_mempool *pool, struct rte_mbuf **packets, uint16_t n);
 
-// Has the frame an outer header?
+// Returns true if the large frame has an outer header.
 bool large_frame_is_in_tunnel(const struct rte_mbuf *frame);
 
-// Merges what can be merged of a burst for one port, in place: no byte of payload is copied or moved. Frames of one flow stay in order, as do
-// those that are no TCP. Returns how many frames are left. A pass over the payload of those that are merged, for their checksums.
+// Merges the TCP segments of a burst for one port into large frames, in place, and returns how many frames remain. The
+// frames of one flow stay in order, as do those that are not TCP. It copies and moves no payload, but reads that of the
+// merged segments once, for their checksums.
 uint16_t large_frames_merge(struct rte_mbuf **frames, uint16_t n);

@@ -8,5 +8,6 @@
 #include <rte_mempool.h>
 #include <stdbool.h>
 
-// For an empty pool, which must then get all its memory in one block. False: DPDK's table of drivers is full.
+// Gives an empty pool the lazy driver. The pool must then get all its memory in one block. Returns false if DPDK's
+// table of drivers is full.
 bool lazy_pool_set_ops(struct rte_mempool *pool);

@@ -4,8 +4,8 @@
 // One line is kept at a time, and further ones are counted.
 #pragma once
 
-// Before the EAL starts.
+// Redirects DPDK's log into the program's. Call it before the EAL starts.
 void library_log_redirect(void);
 
-// Writes the line that a worker has left, if any. Control thread.
+// Logs the pending line of a worker, if there is one. The control thread calls it.
 void library_log_flush(void);

@@ -21,23 +21,30 @@ struct link_ports_config { // the ports are borrowed
 	const struct dpdk_port *tap;
 };
 
+// Creates one uplink from the ports of the links. Fails with ERR_NO_MEMORY.
 NODISCARD int link_ports_create(const struct link_ports_config *config, struct link_ports **ret_ports,
-                                struct error *err); // ERR_NO_MEMORY
-void link_ports_destroy(struct link_ports *p); // NULL is fine
+                                struct error *err);
+// Frees the uplink and the frames that still wait in it. Accepts NULL.
+void link_ports_destroy(struct link_ports *p);
 
-// Before the workers start: passes the links' own frames through the book (common/packet/bgp_book.h), unless it is NULL.
+// Makes the links' own frames pass through the BGP snoop table (common/packet/bgp_book.h), unless `book` is NULL. Call
+// it before the workers start.
 void link_ports_record_bgp(struct link_ports *p, struct bgp_book *book);
 
-// Lets the second link wake the worker of a queue, as the first one does. NULL is fine. ERR_IO.
+// Lets the second link wake the worker of a queue, as the first one does. `p` may be NULL. Fails with ERR_IO.
 NODISCARD int link_ports_watch(struct link_ports *p, struct dpdk_poller *poller, uint16_t queue, struct error *err);
 
-// Like rte_eth_rx_burst and rte_eth_tx_burst. Frames that were not taken are moved to the end of the array.
+// Receives up to n frames from this queue of both links, like rte_eth_rx_burst.
 uint16_t link_ports_receive(struct link_ports *p, uint16_t queue, struct rte_mbuf **frames, uint16_t n);
+// Sends up to n frames on this queue of the links, like rte_eth_tx_burst. It moves the frames that it does not take to
+// the end of the array.
 uint16_t link_ports_send(struct link_ports *p, uint16_t queue, struct rte_mbuf **frames, uint16_t n);
 
-// The same as a port, where the links take large frames. It needs no closing.
+// Returns the uplink as a frame port if the links take large frames, and otherwise NULL. That port needs no closing.
 struct frame_port *link_ports_frames(struct link_ports *p);
 
 uint32_t link_ports_count(const struct link_ports *p);
-uint16_t link_ports_id(const struct link_ports *p, uint32_t link); // DPDK's
-struct gateway_set *link_ports_gateways(struct link_ports *p); // NULL for NULL
+// Returns the DPDK port id of a link.
+uint16_t link_ports_id(const struct link_ports *p, uint32_t link);
+// Returns the gateway set of the links, or NULL if `p` is NULL.
+struct gateway_set *link_ports_gateways(struct link_ports *p);

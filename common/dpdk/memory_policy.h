@@ -21,7 +21,7 @@ static inline struct memory_policy memory_policy_read(void)
 	return policy;
 }
 
-// -1: the thread prefers no node.
+// Returns the NUMA node that this thread prefers for its memory, or -1 if it prefers none.
 static inline int memory_policy_preferred(void)
 {
 	const struct memory_policy policy = memory_policy_read();
@@ -31,7 +31,7 @@ static inline int memory_policy_preferred(void)
 	return -1;
 }
 
-// False: the kernel refused.
+// Makes this thread prefer memory from a NUMA node. Returns false if the kernel refuses.
 static inline bool memory_policy_prefer(int node)
 {
 	struct memory_policy policy = { .mode = MPOL_PREFERRED };

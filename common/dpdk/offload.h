@@ -44,18 +44,20 @@ struct offload {
 	struct offload_queue queues[DPDK_WORKERS_MAX];
 };
 
+// Returns the offloads to use, given the NIC's driver and capabilities.
 struct offload_plan offload_choose(const struct rte_eth_dev_info *info, uint16_t mtu);
 void offload_log(const struct offload_plan *plan, const char *port_name);
 
-// Can one NIC send what was prepared for the other?
+// Returns true if a NIC with one plan can send a large frame that was prepared for the other plan.
 bool offload_cuts_alike(const struct offload_plan *a, const struct offload_plan *b);
 
-// Makes the port, which is configured with o->plan, deliver frames as frame_port.h describes them. Call it after vlan_port_start.
-// ERR_NO_MEMORY; offload_stop is due in any case.
+// Makes the port, which is configured with o->plan, deliver frames as frame_port.h describes them. Call it after
+// vlan_port_start. Fails with ERR_NO_MEMORY. Call offload_stop after a failure, too.
 NODISCARD int offload_start(struct offload *o, uint16_t port, uint16_t n_queues, struct error *err);
 void offload_stop(struct offload *o, uint16_t port);
 
-// Prepares a large frame for the NIC. Only its Ethernet header may change afterwards. False: the caller must cut it.
+// Prepares a large frame for segmentation by the NIC. Only its Ethernet header may change afterwards. Returns false if
+// the caller must cut the frame.
 NODISCARD bool offload_prepare(struct offload *o, uint16_t port, uint16_t queue, struct rte_mbuf *frame);
 
 void offload_add_counters(const struct offload *o, struct offload_counters *sum);

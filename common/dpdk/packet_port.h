@@ -21,23 +21,27 @@
 // Buffers that lie ready for what the ports of one worker receive next: some 256 of the pool, however many ports there are.
 struct packet_buffers;
 
-// Each buffer of the pool holds FRAME_ORDINARY_BYTES. NULL: out of memory.
+// Creates the receive buffers for one worker's ports. Each buffer of the pool must hold FRAME_ORDINARY_BYTES. Returns
+// NULL if out of memory.
 struct packet_buffers *packet_buffers_create(struct rte_mempool *pool);
-void packet_buffers_destroy(struct packet_buffers *b); // after all ports; NULL is fine
+// Frees the receive buffers, after all their ports are closed. Accepts NULL.
+void packet_buffers_destroy(struct packet_buffers *b);
 
-// ERR_NOT_FOUND: no such interface. ERR_IO, ERR_NO_MEMORY.
+// Opens a VM's port on an interface. Fails with ERR_NOT_FOUND if there is no such interface, or with ERR_IO or
+// ERR_NO_MEMORY.
 NODISCARD int packet_port_open(struct packet_buffers *b, struct netlink *nl, const char *interface,
                                struct frame_port **ret_port, struct error *err);
 
-// The same with a receive ring (sockets/packet_ring.h). There, frames that the kernel cannot describe count as rx_missed.
+// Opens an uplink's port like packet_port_open, but with a receive ring (sockets/packet_ring.h). On such a port, frames
+// that the kernel cannot describe count as rx_missed.
 NODISCARD int packet_port_open_uplink(struct packet_buffers *b, struct netlink *nl, const char *interface,
                                       struct frame_port **ret_port, struct error *err);
 
-// From now on the port cuts longer datagrams into fragments (common/packet/offload/refragment.h).
+// Makes the port fragment datagrams that are longer than `mtu` (common/packet/offload/refragment.h).
 void packet_port_cut_datagrams(struct frame_port *port, uint32_t mtu);
 
-// From now on the port takes large frames with an outer header, too (packet_tunnel.h). On failure it is as it was.
+// Makes the port also send large frames with an outer header (packet_tunnel.h). After a failure, the port is unchanged.
 NODISCARD int packet_port_take_tunnels(struct frame_port *port, struct netlink *nl, struct error *err);
 
-// The interface is the kernel's again. After the port was closed; one that is gone is fine.
+// Returns the interface to the kernel, after its port was closed. Does nothing if the interface is gone.
 void packet_port_give_back(struct netlink *nl, const char *interface);

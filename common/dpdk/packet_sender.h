@@ -16,12 +16,13 @@ struct packet_sender {
 	uint64_t n_refused;
 };
 
-// ERR_IO.
+// Opens a send-only packet socket on the interface. Fails with ERR_IO.
 NODISCARD int packet_sender_init(struct packet_sender *s, const char *interface, uint16_t vlan, struct error *err);
 void packet_sender_fini(struct packet_sender *s);
 
-// As rte_eth_tx_burst, for frames of one buffer. It takes, drops and counts those that the kernel refuses.
+// Sends frames of one buffer each, like rte_eth_tx_burst. It takes, drops and counts those that the kernel refuses.
 uint16_t packet_sender_send(struct packet_sender *s, struct rte_mbuf **frames, uint16_t n);
 
-// Did a send on this packet socket fail because of its frame, so that waiting does not help? `cause` is the errno.
+// Returns true if a send on this packet socket failed because of its frame, so that waiting does not help. `cause` is
+// the errno.
 bool packet_sender_is_refusal(int fd, int cause);

@@ -14,9 +14,10 @@
 #include "common/base/error.h"
 #include "common/io/netlink/netlink.h"
 
-// Loads the program, puts it at the interface, and marks what the socket sends. ERR_IO: this kernel does not do it, or does not let us; then such
-// frames must not be sent. What is there of a process before is replaced.
+// Loads the program, attaches it to the interface's egress, and marks the frames that the socket sends. It replaces the
+// program of an earlier process. Fails with ERR_IO if the kernel does not support or permit this; the caller must then
+// send no large frames with an outer header.
 NODISCARD int packet_tunnel_add(struct netlink *nl, uint32_t link_index, int fd, struct error *err);
 
-// Takes it away again; what is not there is fine.
+// Detaches the program from the interface's egress, if it is there.
 void packet_tunnel_remove(struct netlink *nl, uint32_t link_index);

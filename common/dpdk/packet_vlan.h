@@ -11,11 +11,12 @@ struct packet_vlan {
 	uint16_t id; // 0: the port is the whole interface, untagged
 };
 
-// What a port's name means now. ERR_NOT_FOUND: no such interface, with or without a VLAN.
+// Resolves a port's name to its present interface and VLAN. Fails with ERR_NOT_FOUND if there is no such interface,
+// with or without a VLAN.
 NODISCARD int packet_vlan_find(struct netlink *nl, const char *name, struct packet_vlan *ret_vlan, struct error *err);
 
-// Has a packet socket receive this VLAN alone. 0 or -1 with errno.
+// Makes a packet socket receive only this VLAN. Returns 0, or returns -1 and sets errno.
 NODISCARD int packet_vlan_select(int fd, uint16_t id);
 
-// May two ports be on one interface, by their names?
+// Returns true if two ports may be on the same interface, because their names are equal up to the first dot.
 bool packet_vlan_is_near(const char *a, const char *b);

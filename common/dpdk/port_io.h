@@ -38,8 +38,10 @@ struct port_io {
 extern struct port_io port_ios[RTE_MAX_ETHPORTS];
 extern struct link_ports *port_io_links; // set by node_ports_open
 
-// For dpdk_port_open and dpdk_port_close. ERR_NO_MEMORY, ERR_IO; port_io_fini is due in any case.
+// Sets up a port's state and, for AF_PACKET, its senders. dpdk_port_open calls it. Fails with ERR_NO_MEMORY or ERR_IO.
+// Call port_io_fini after a failure, too.
 NODISCARD int port_io_init(const struct dpdk_port *port, uint16_t vlan, struct error *err);
+// Releases a port's state. dpdk_port_close calls it.
 void port_io_fini(uint16_t port);
 
 static inline bool port_io_is_paused(uint16_t port)
@@ -47,11 +49,13 @@ static inline bool port_io_is_paused(uint16_t port)
 	return __builtin_expect(atomic_load_explicit(&port_ios[port].is_paused, memory_order_acquire), 0);
 }
 
+// Receives up to n frames from a single DPDK port, which cannot be PORT_IO_LINKS.
 static inline uint16_t port_io_receive_one(uint16_t port, uint16_t queue, struct rte_mbuf **frames, uint16_t n)
 {
 	return port_io_is_paused(port) ? 0 : rte_eth_rx_burst(port, queue, frames, n);
 }
 
+// Sends up to n frames on a single DPDK port, which cannot be PORT_IO_LINKS.
 static inline uint16_t port_io_send_one(uint16_t port, uint16_t queue, struct rte_mbuf **frames, uint16_t n)
 {
 	if (port_ios[port].senders != NULL)
@@ -65,16 +69,19 @@ static inline uint16_t port_io_receive(uint16_t port, uint16_t queue, struct rte
 	                                                  : port_io_receive_one(port, queue, frames, n);
 }
 
-// Returns how many frames it took. The others are the last of the array, and stay the caller's.
+// Sends up to n frames, and returns how many it took. The others are at the end of the array, and the caller still owns
+// them.
 static inline uint16_t port_io_send(uint16_t port, uint16_t queue, struct rte_mbuf **frames, uint16_t n)
 {
 	return __builtin_expect(port == PORT_IO_LINKS, 0) ? link_ports_send(port_io_links, queue, frames, n)
 	                                                  : port_io_send_one(port, queue, frames, n);
 }
 
-// Prepares a large frame for port_io_send. False: the NIC cannot cut it, so the caller must. Two links cut only if their NICs are alike.
+// Prepares a large frame for port_io_send. Returns false if the NIC cannot cut the frame, so that the caller must. Two
+// links cut frames only if their NICs are alike.
 NODISCARD bool port_io_prepare_large(uint16_t port, uint16_t queue, struct rte_mbuf *frame);
 
+// Returns the sum of the offload counters of all the port's queues and links.
 struct offload_counters port_io_read_offloads(uint16_t port);
 
 struct port_io_dropped {
@@ -82,17 +89,18 @@ struct port_io_dropped {
 	uint64_t n_bytes;
 };
 
-// Takes the frames that port_io_send has left, and drops the first. Some drivers, such as the tap's, stop at a frame that is too long. So those
-// behind it that are shorter are offered once more.
+// Disposes of the frames that port_io_send did not take, and returns how many it dropped. It always drops the first.
+// Some drivers, such as the tap's, stop at a frame that is too long, so it tries once more to send shorter ones.
 struct port_io_dropped port_io_give_up(uint16_t port, uint16_t queue, struct rte_mbuf **frames, uint16_t n);
 
-// Returns when no worker of `rcu` is in the driver any more.
+// Pauses the port, and waits until no worker of `rcu` is in its driver.
 void port_io_pause(uint16_t port, struct dpdk_rcu *rcu);
-// Ends the pause, and counts a reset.
+// Ends the port's pause, and counts a reset.
 void port_io_resume(uint16_t port);
 
-// For frames that the kernel has dropped without telling the driver.
+// Counts n frames that the kernel has dropped without reporting that to the driver.
 void port_io_count_refused(uint16_t port, uint64_t n);
 
-// Of `frames`, or if that is NULL of `port`. Slow: many cards answer by their firmware, within milliseconds.
+// Returns the counters of `frames` or, if that is NULL, of `port`. It can take milliseconds, since many NICs answer
+// through their firmware.
 struct port_io_counters port_io_read_counters(uint16_t port, struct frame_port *frames);

@@ -6,7 +6,8 @@
 #include "common/io/os/clock.h"
 #include "common/packet/bgp_book.h"
 
-// Returns how many frames are left.
+// Passes outgoing frames through the BGP snoop table, and frees those that the table rejects. Returns how many remain,
+// at the front of the array.
 static inline uint16_t record_bgp(struct bgp_book *book, struct rte_mbuf **mbufs, uint16_t n)
 {
 	const struct mono_time now = mono_from_us(clock_us(CLOCK_MONOTONIC));

@@ -10,7 +10,7 @@ struct tick_clock {
 	uint64_t us_per_tick; // times 2^64
 };
 
-// Call it after the EAL has started.
+// Returns a clock that is scaled to the frequency of the CPU's counter. Call it after the EAL has started.
 static inline struct tick_clock tick_clock_make(void)
 {
 	return (struct tick_clock){ (uint64_t)(((unsigned __int128)1000000 << 64) / rte_get_tsc_hz()) };

@@ -123,7 +123,7 @@ static void moderate(struct vhost_port *p, enum moderation_way way, struct rte_m
 	}
 }
 
-// ---- What librte_vhost tells: of a new connection on the control thread, the rest on its own
+// ---- Callbacks of librte_vhost: for a new connection on the control thread, and otherwise on its own thread
 
 static enum rte_vhost_msg_result on_message(int vid, void *message)
 {
@@ -637,7 +637,7 @@ static void vhost_close(struct frame_port *port)
 	atomic_store(&p->is_closing, true);
 	unregister(p);
 	for (uint32_t vid = 0; vid < RTE_MAX_VHOST_DEVICE;
-	     vid++) { // of a connection that was there until now nobody tells the end
+	     vid++) { // nobody reports the end of a connection that existed until now
 		struct vhost_port *expected = p;
 		(void)atomic_compare_exchange_strong(&port_of_vid[vid], &expected, NULL);
 	}

@@ -25,5 +25,7 @@ struct vhost_port_config {
 	int events_fd; // an eventfd that is written to when a look would see something new; -1: none
 };
 
-// The socket need not be there yet. ERR_INVALID: no path of a socket can be that; ERR_CONFLICT: another port has it; ERR_LIMIT, ERR_NO_MEMORY, ERR_IO.
+// Opens a vhost-user port, and tries to connect to its socket, which need not exist yet. Fails with ERR_INVALID if the
+// path cannot be that of a socket, with ERR_CONFLICT if another port has it, or with ERR_LIMIT, ERR_NO_MEMORY or
+// ERR_IO.
 NODISCARD int vhost_port_open(const struct vhost_port_config *config, struct frame_port **ret_port, struct error *err);

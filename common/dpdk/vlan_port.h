@@ -11,14 +11,16 @@
 
 #include "common/base/error.h"
 
-// What the card can do of it. Asked for before it is configured.
+// Enables VLAN stripping in `conf` if the NIC supports it. Call it before the port is configured.
 void vlan_port_choose_offloads(const struct rte_eth_dev_info *info, struct rte_eth_conf *conf);
 
 struct vlan_port;
 
-// Of a port that was configured so. ERR_NO_MEMORY.
+// Adds the callbacks that remove and write the tags, on a port that was configured with vlan_port_choose_offloads.
+// Fails with ERR_NO_MEMORY.
 NODISCARD int vlan_port_start(uint16_t port, uint16_t n_queues, uint16_t vlan, struct vlan_port **ret_vlan,
                               struct error *err);
 
-// Before the port closes: the next one with its number has no VLAN. NULL is fine.
+// Removes the callbacks and frees `v`, which may be NULL. Call it before the port closes, so that the next port with
+// this number has no VLAN.
 void vlan_port_stop(struct vlan_port *v);

@@ -53,8 +53,8 @@ void advertisement_add_to_hash(uint64_t *hash, const struct advertisement *a);
 
 bool advertisement_has_mux(const struct advertisement *a, const char *mux);
 
-// Does one of `own` use this method? It is true if no pool says anything.
+// Returns true if an advertisement in a->own uses this method, or if no pool governs the VIP's announcement.
 bool vip_announcement_allows(const struct vip_announcement *a, enum advertise by);
 
-// The sum over `own`.
+// Returns the sum of the weights of the advertisements in a->own.
 uint32_t vip_announcement_weight(const struct vip_announcement *a);

@@ -1,4 +1,4 @@
-// A BGP session of a mux's BIRD with a router, as the mux tells it.
+// A BGP session of a mux's BIRD with a router, as the mux reports it.
 #pragma once
 
 #include <stdbool.h>
@@ -6,7 +6,7 @@
 
 #include "common/model/ip_addr.h"
 
-#define BGP_SESSIONS_MAX 32 // of a mux that are told
+#define BGP_SESSIONS_MAX 32 // that a mux reports
 #define BGP_PEER_NAME_BYTES 33
 #define BGP_STATE_BYTES 16
 #define BGP_ERROR_BYTES 80

@@ -38,7 +38,7 @@ enum traffic_outcome {
 
 #define TRAFFIC_BUCKETS 14
 
-// The upper bound of a bucket of handshake times. The last one has none.
+// Returns the upper bound of a bucket of handshake times. The last bucket has none, and gives UINT32_MAX.
 static inline uint32_t traffic_bucket_us(uint32_t bucket)
 {
 	static const uint32_t bounds[TRAFFIC_BUCKETS] = { 250,   500,    1000,   2500,   5000,    10000,   25000,
@@ -63,7 +63,7 @@ struct traffic_counts {
 struct traffic_row {
 	struct traffic_key key;
 	struct traffic_counts counts;
-	// Packets of both directions that the kernel has carried, and left to the agent. 0 without a shared uplink.
+	// Packets of both directions that the kernel has carried, and punted to the agent. 0 without a shared uplink.
 	uint64_t n_cached;
 	uint64_t n_punted;
 	// Of the VIP. The leader adds them for a gateway, which cannot read the configuration.
@@ -129,16 +129,18 @@ struct traffic_page {
 	struct traffic_row *rows; // ascending by key
 };
 
-// Orders by VIP, kind, protocol and port. Both take anything that begins with a key.
+// Orders by VIP, kind, protocol and port. The arguments may be any structs that begin with a traffic_key.
 int traffic_key_compare_endpoints(const void *a, const void *b);
-int traffic_key_compare(const void *a, const void *b); // and then by DIP
+// Orders by VIP, kind, protocol, port and DIP. The arguments may be any structs that begin with a traffic_key.
+int traffic_key_compare(const void *a, const void *b);
 
-// The page that is asked for, out of all rows of a host. It takes their memory.
+// Returns the requested page out of all rows of a host. The page takes ownership of `rows`.
 struct traffic_page traffic_page_select(const struct traffic_ask *ask, struct traffic_row *rows, uint32_t n);
 
 const char *traffic_outcome_name(enum traffic_outcome outcome);
 void traffic_counts_add(struct traffic_counts *sum, const struct traffic_counts *c);
-uint64_t traffic_row_failed(const struct traffic_row *row); // an unanswered flow of UDP is no failure
+// Returns the number of the row's connections that have failed. Unanswered flows count only for TCP, not for UDP.
+uint64_t traffic_row_failed(const struct traffic_row *row);
 
-// The upper bound of the bucket that holds this percentile of the handshakes; 0: there are none.
+// Returns the upper bound of the bucket that holds this percentile of the handshakes, or 0 if there are no handshakes.
 uint32_t traffic_counts_percentile_us(const struct traffic_counts *c, uint32_t percent);

@@ -31,19 +31,21 @@ struct event_object {
 	char name[NAME_BYTES]; // after a long tenant it is cut, and may be empty
 };
 
-// Returns buf. Only the name of EVENT_OBJECT_QUALIFIED can be too long, and is then cut.
+// Writes the object's text into `buf`, and returns `buf`. Only the name of an EVENT_OBJECT_QUALIFIED can be too long,
+// and is then truncated.
 const char *event_object_format(const struct event_object *o, char buf[NAME_BYTES]);
 const char *event_object_format_addr(enum event_object_kind kind, const struct ip_addr *addr, char buf[NAME_BYTES]);
 const char *event_object_format_qualified(const char *tenant, const char *name, char buf[NAME_BYTES]);
 
 struct event_object event_object_parse(enum event_object_kind kind, const char *text);
 
-// The words of newer programs give EVENT_OBJECT_NONE.
+// Decodes the object of an event. An event word that only newer programs know gives EVENT_OBJECT_NONE.
 struct event_object event_object_of(const struct cluster_event *e);
 struct event_object event_object_of_trouble(const struct trouble *t);
 
-// For decisions that change the replicated state, on which the managers of all releases must agree. They go by the text
-// alone: it is an address if it begins with one. From SCHEMA_EVENT_NAMES on, names are exempt from that rule.
+// Decodes the object of an event for decisions that change the replicated state, on which the managers of all releases
+// must agree. Only the text counts: the object is an address if the text begins with one. From SCHEMA_EVENT_NAMES on,
+// names are exempt from that rule.
 struct event_object event_object_of_replicated(const struct cluster_event *e, uint32_t schema);
 
 static inline bool event_object_is_name(const struct event_object *o)

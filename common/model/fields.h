@@ -1,7 +1,8 @@
 // One row for each field of what operators write (VIPs, the cluster's settings) and of the other objects and messages.
 //
 // What a field needs everywhere follows from its row: messages and the replicated state (common/wire/pb_fields.h), equality, copying;
-// and of what operators write also JSON in both directions (common/io/json/fields_json.h), range, default and docs/reference/vip-document.md.
+// and of what operators write also JSON in both directions (common/io/json/fields_json.h), range, default and
+// docs/reference/vip-document.md.
 // To add a field: its member in the struct, the same name in proto/ananta.proto, and a row: in fields.c for what operators write,
 // in object.c for other objects, in common/wire/records.c for messages.
 // Then print the page: build/release/bin/test-manager-vip-document --print > docs/reference/vip-document.md
@@ -113,62 +114,64 @@ extern const struct field_word protocol_words[]; // "tcp", "udp", "any", with th
 extern const struct field_word probe_type_words[];
 extern const struct field_word overload_policy_words[];
 
-// A number, word, or flag of an object.
+// Returns the value of a number, word or flag field of the object.
 uint64_t field_number(const struct field *f, const void *object);
 void field_set_number(const struct field *f, void *object, uint64_t value);
 
-// NULL: none.
+// Returns the entry of `words` that has this value, or NULL.
 const struct field_word *field_word_of(const struct field_word *words, uint64_t value);
 const struct field_word *field_word_parse(const struct field_word *words, const char *text);
 
-// Of FIELD_WORD: may it be this number, whether that has a word or not?
+// Returns true if a FIELD_WORD field accepts `value` as a number, whether or not the value has a word.
 static inline bool field_takes_number(const struct field *f, uint64_t value)
 {
 	return f->unit != NULL && value >= f->least && value <= f->most;
 }
 
-// `"tcp", "udp" or "any"`, into FIELD_WORDS_BYTES.
+// Lists the words, as in `"tcp", "udp" or "any"`, in `buf`, which has FIELD_WORDS_BYTES. Returns `buf`.
 #define FIELD_WORDS_BYTES 96
 const char *field_words_format(const struct field_word *words, char *buf);
 
-// The elements of a list, one after the other.
+// Returns the array of a list field's elements, and sets *ret_n to their number.
 const char *field_items(const struct field *f, const void *object, uint32_t *ret_n);
 
-// Makes a list longer by n elements, which are zeroed, and returns the first of them; one within its struct becomes as long as that. NULL:
-// memory is short.
+// Appends `n` zeroed elements to a list, and returns the first of them, or NULL if out of memory. A list within its
+// struct (FIELD_ARRAY) is instead cleared and given the length `n`.
 char *field_extend(const struct field *f, void *object, uint32_t n);
 
-// What makes "prefix" and "DIP", the unit of a list, more than one: "es" or "s".
+// Returns the plural ending for the unit of a list: "es" for "prefix", "s" for "DIP".
 const char *field_plural(const struct field *f);
 
 // Sets each number, word and flag of the struct itself to its default.
 void fields_set_defaults(const struct record *record, void *object);
 
-// Is any field of a block set?
+// Returns true if any field of the block is set.
 bool fields_are_set(const struct record *record, const void *object);
 
 bool fields_equal(const struct record *record, const void *a, const void *b);
 
-// Frees the lists of an object, which are empty then.
+// Frees the lists of an object, and leaves them empty.
 void fields_release(const struct record *record, void *object);
 
-// Gives a plain copy of an object lists of its own. ERR_NO_MEMORY: for fields_release all the same.
+// Replaces the lists of a shallow copy with copies of its own. Even after ERR_NO_MEMORY, the caller must release the
+// object with fields_release.
 NODISCARD int fields_copy_lists(const struct record *record, void *object);
 
-// A copy of an object of `size` bytes, with lists of its own; NULL: out of memory. And its end; NULL is fine.
+// Returns a copy of an object of `size` bytes, with lists of its own, or NULL if out of memory.
 void *fields_clone(const struct record *record, const void *object, size_t size);
+// Frees an object and its lists. Accepts NULL.
 void fields_destroy(const struct record *record, void *object);
 
-// For `complete`: did the document have the field of this name?
+// Returns true if the document had the field of this name. `given` is the mask that a record's `complete` receives.
 bool field_was_given(const struct record *record, uint64_t given, const char *name);
 
-// Are the elements of this list objects in documents, and not strings?
+// Returns true if the field is a list whose elements documents write as objects, and not as strings.
 static inline bool field_lists_objects(const struct field *f)
 {
 	return (f->type == FIELD_LIST || f->type == FIELD_ARRAY) && f->record != &prefix_record &&
 	       f->record != &name_record;
 }
 
-// Holds each field of an object, its blocks and the elements of its lists to their ranges. ERR_INVALID or ERR_LIMIT; the sentence begins with
-// the path of the field.
+// Checks the range of each field of an object, of its blocks and of its lists' elements. Fails with ERR_INVALID or
+// ERR_LIMIT, and a message that begins with the field's path.
 NODISCARD int fields_check(const struct record *record, const void *object, struct error *err);

@@ -23,7 +23,7 @@ enum node_state {
 const char *node_state_name(enum node_state state);
 enum node_state node_state_parse(const char *word);
 
-// Does a mux in this state have routes for its VIPs, and answer for them on the segment?
+// Returns true if a mux in this state has routes for its VIPs, and answers for them on the segment.
 static inline bool node_state_has_routes(enum node_state state)
 {
 	return state == NODE_ANNOUNCING || state == NODE_DRAINING || state == NODE_ISOLATED;

@@ -9,11 +9,12 @@ struct qualified_name {
 	char name[VIP_NAME_BYTES];
 };
 
-// The text is split at its "@", or else at its first slash. So "a/b@shop" and "shop/a/b" both name "a/b" of the tenant
-// "shop". False: the tenant is not a valid name, or the name is too long. Each kind of object checks its own name.
+// Splits the text into tenant and name at its "@", or else at its first slash. So "a/b@shop" and "shop/a/b" both name
+// "a/b" of the tenant "shop". Returns false if the tenant is not a valid name, or if the name is too long. Each kind of
+// object checks its own name.
 NODISCARD bool qualified_name_parse(const char *text, struct qualified_name *ret_name);
 
-// Returns the name alone, in buf, if the text names this tenant. Otherwise it returns the text.
+// Returns the name alone, in `buf`, if the text names this tenant. Otherwise it returns the text.
 const char *qualified_name_within(const char *text, const char *tenant, char buf[VIP_NAME_BYTES]);
 
 // A VM's name may also say which private network is meant. Parts that are not given are empty.
@@ -23,5 +24,6 @@ struct vm_name {
 	char name[NAME_BYTES];
 };
 
-// The forms above, or NAME%NETWORK with any of these forms for the network.
+// Parses a VM's name: NAME, NAME@TENANT, TENANT/NAME, or NAME%NETWORK with any of these three forms for the network.
+// Returns false if the text is not valid.
 NODISCARD bool vm_name_parse(const char *text, struct vm_name *ret_name);

@@ -18,7 +18,8 @@ struct ip_addr;
 // Adds the reason, the option and the refused change to an error that has only a code and a text.
 void released_read_error(struct error *err);
 
-// The leader refused a VIP on a gateway's address without saying which change that was. Is it this VIP?
+// Returns true if the error refuses this VIP because it is on a gateway's address. Old leaders did not say which change
+// they had refused for that reason.
 bool released_error_names_vip(const struct error *err, const struct ip_addr *vip);
 
 // ---- the causes of marks ----
@@ -47,8 +48,8 @@ enum mark_cause {
 
 enum mark_cause released_read_mark(const char *cause);
 
-// Has the service answered its probe with a deliberate no? That is gRPC's NOT_SERVING, or an HTTP status other than
-// 500, 502 and 504, which stand for a broken service.
+// Returns true if the cause says that the service answered its probe with a deliberate no. That is gRPC's NOT_SERVING,
+// or an HTTP status other than 500, 502 and 504, which stand for a broken service.
 bool released_probe_was_declined(const char *cause);
 
 // ---- the causes of events and troubles ----
@@ -64,16 +65,26 @@ enum link_end {
 	LINK_END_CLOSED,
 };
 
-// Each returns false if the cause has another form, or the value does not fit.
+// Reads the seconds that follow VIP_BACK_IN. Returns false if the cause has another form, or the number is not 1 to
+// `most_s`.
 bool released_read_back_in(const char *cause, uint64_t most_s, uint64_t *ret_s);
-bool released_read_trouble_object(const char *cause, char *ret_object, size_t size); // of a trouble's event
-bool released_read_mux_state(const char *cause, char *ret_word, size_t size); // of a mux-state
-bool released_read_leading_addr(const char *text, struct ip_addr *ret_addr); // also of the name of a DIP's mark
-// Of dip-unhealthy and dip-healthy, and of dip-drained and dip-undrained unless they are of all VIPs.
+// Reads the trouble's object from the cause of its event. Returns false if the cause has another form, or the object
+// does not fit.
+bool released_read_trouble_object(const char *cause, char *ret_object, size_t size);
+// Reads the state's word from the cause of a mux-state event. Returns false if the cause has another form, or the word
+// does not fit.
+bool released_read_mux_state(const char *cause, char *ret_word, size_t size);
+// Reads the address with which a text begins, such as a cause or the name of a DIP's mark. Returns false if there is
+// none.
+bool released_read_leading_addr(const char *text, struct ip_addr *ret_addr);
+// Reads the VIP from the cause of dip-unhealthy, dip-healthy, dip-drained or dip-undrained. Returns false if the cause
+// has another form, as it does for a drain of all VIPs.
 bool released_read_vip_of_dip_event(const char *cause, struct ip_addr *ret_vip);
 
-enum link_end released_read_link_end(const char *cause); // of a mux-down
-bool released_has_other_gateways(const char *cause); // of a no-gateway, which then loses no traffic
+// Returns how the link ended, according to the cause of a mux-down event.
+enum link_end released_read_link_end(const char *cause);
+// Returns true if the cause of a no-gateway trouble says that other gateways are used, so that no traffic is lost.
+bool released_has_other_gateways(const char *cause);
 
 // ---- the comments of captured packets (common/io/node/capture/packet_text.h) ----
 
@@ -85,6 +96,7 @@ enum packet_fate {
 	FATE_ANSWERED, // the same, or ""
 };
 
-// False: it is not this node's comment.
+// Reads a captured packet's fate and its detail from the packet's comment. Returns false if the comment is not from
+// this node.
 bool released_read_fate(const char *comment, const char *node, enum packet_fate *ret_fate, char *ret_detail,
                         size_t size);

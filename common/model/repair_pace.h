@@ -22,7 +22,7 @@ struct repair_pace {
 	uint64_t last_repair_ms;
 };
 
-// Returns the time until the check.
+// Records a change by another program, and returns the milliseconds until the check.
 static inline uint64_t repair_pace_on_change(struct repair_pace *p, uint64_t now_ms)
 {
 	if (!p->is_pending)
@@ -36,13 +36,14 @@ static inline uint64_t repair_pace_on_change(struct repair_pace *p, uint64_t now
 	return due_ms > now_ms ? due_ms - now_ms : 0;
 }
 
+// Records a finished check that took `cost_ms`, and sets the pause before the next one.
 static inline void repair_pace_on_checked(struct repair_pace *p, uint64_t now_ms, uint64_t cost_ms, bool has_written)
 {
 	p->is_pending = false;
 	p->rest_until_ms = now_ms + (has_written && 4 * cost_ms < REPAIR_REST_MS ? REPAIR_REST_MS : 4 * cost_ms);
 }
 
-// True: the repair is part of a fight.
+// Counts a repair. Returns true if it is part of a fight with another program: REPAIR_FIGHT or more repairs in a row.
 static inline bool repair_pace_on_repair(struct repair_pace *p, uint64_t now_ms)
 {
 	p->n_in_row = now_ms - p->last_repair_ms < REPAIR_PEACE_MS ? p->n_in_row + 1 : 1;

@@ -34,15 +34,15 @@ extern const struct field_word traffic_protocols[];
 	  .example = "\"192.0.2.0/24\"", .since = "0.2.0", .feature = FEATURE_WALLS, .text = prefix_text }
 // clang-format on
 
-// ERR_INVALID; the sentence begins with the field.
+// Checks the port range and the prefix. Fails with ERR_INVALID, and a message that begins with the field.
 NODISCARD int traffic_validate(const struct traffic *t, struct error *err);
 
-// Has its protocol no name? Programs before SCHEMA_OWNERS refuse it then.
+// Returns true if the protocol has only a number, and no name. Programs before SCHEMA_OWNERS refuse such a protocol.
 static inline bool traffic_is_by_number(const struct traffic *t)
 {
 	return field_word_of(traffic_protocols, t->protocol) == NULL;
 }
 
-// "tcp 80", "udp 5000-5999", "icmp", "any". Returns buf.
+// Writes the protocol and its ports, such as "tcp 80", "udp 5000-5999", "icmp" or "any". Returns `buf`.
 #define TRAFFIC_TEXT_BYTES 24
 const char *traffic_format_service(const struct traffic *t, char buf[TRAFFIC_TEXT_BYTES]);

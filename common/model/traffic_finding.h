@@ -33,7 +33,8 @@ struct traffic_finding {
 #define CENSUS_EXAMPLES 10 // of each grade
 #define CENSUS_WORST_MAX (3 * CENSUS_EXAMPLES)
 
-// The reader's VIPs by their grades (manager/core/queries/vip_census.h). A VIP counts once, under the first grade that fits.
+// The reader's VIPs by their grades (manager/core/queries/vip_census.h). A VIP counts once, under the first grade that
+// fits.
 struct vip_census {
 	bool is_known; // false: the leader is still grading, so ask again
 	uint32_t n_vips;
@@ -67,13 +68,14 @@ static inline bool traffic_finding_is_fault(const struct traffic_finding *f)
 enum fault_type; // conditions/conditions.h
 enum fault_type traffic_finding_fault(const struct traffic_finding *f);
 
-// The word of `status` and of the metrics: "port-blocked".
+// Returns the finding's word in `status` and in the metrics, such as "port-blocked".
 const char *traffic_finding_name(const struct traffic_finding *f);
 
-// "203.0.113.10 tcp 80", or the VIP alone. Both return buf.
+// Writes the finding's endpoint, such as "203.0.113.10 tcp 80", or its VIP alone. Returns `buf`.
 const char *traffic_finding_format_object(const struct traffic_finding *f, char buf[NAME_BYTES]);
 #define TRAFFIC_FINDING_TEXT_BYTES 224
+// Describes the finding in a sentence, with its counts. Returns `buf`.
 const char *traffic_finding_format(const struct traffic_finding *f, char buf[TRAFFIC_FINDING_TEXT_BYTES]);
 
-// The first fault of a VIP; NULL: it has none.
+// Returns the VIP's first finding that is a fault, or NULL if it has none.
 const struct traffic_finding *traffic_findings_lookup(const struct traffic_findings *list, const struct ip_addr *vip);

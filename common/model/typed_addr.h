@@ -3,14 +3,16 @@
 
 #include "common/model/ip_addr.h"
 
-// Also "[2001:db8::1]", "10.0.0.1/32" and "2001:db8::1/128".
+// Parses a single address, which may also be written as "[2001:db8::1]", "10.0.0.1/32" or "2001:db8::1/128".
 NODISCARD int typed_addr_parse(const char *text, struct ip_addr *ret_addr, struct error *err);
 
-// An address without a length stands for itself, unless it looks like a network: "10.0.0.0", "2001:db8::".
+// Parses a prefix. An address without a length stands for itself, but is refused if it looks like a network, as
+// "10.0.0.0" and "2001:db8::" do.
 NODISCARD int typed_prefix_parse(const char *text, struct ip_prefix *ret_prefix, struct error *err);
 
-// The same, but such an address stands for itself, too. The caller warns of it.
+// Parses a prefix. An address without a length stands for itself even if it looks like a network. The caller warns
+// about that case.
 NODISCARD int typed_prefix_parse_any(const char *text, struct ip_prefix *ret_prefix, struct error *err);
 
-// Does it look like a network, and have no length?
+// Returns true if the text is an address that looks like a network, but has no prefix length.
 bool typed_prefix_lacks_length(const char *text);

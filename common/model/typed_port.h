@@ -4,10 +4,10 @@
 
 #include "common/model/ip_addr.h"
 
-// "tcp", "UDP", "icmp6", or a number from 1 to 254. ERR_INVALID.
+// Parses a protocol such as "tcp", "UDP" or "icmp6", or a number from 1 to 254. Returns ERR_INVALID otherwise.
 NODISCARD int typed_protocol_parse(const char *text, uint8_t *ret_protocol, struct error *err);
 
-// 1 to 65535. ERR_INVALID.
+// Parses a port from 1 to 65535, or returns ERR_INVALID.
 NODISCARD int typed_port_parse(const char *text, uint16_t *ret_port, struct error *err);
 
 // Parts that are not given are 0.
@@ -18,8 +18,8 @@ struct typed_ports {
 	uint8_t protocol; // TCP or UDP
 };
 
-// PORT[:TARGET][/PROTOCOL] or FIRST-LAST[/PROTOCOL]. Also PORT->TARGET, PROTOCOL/PORT, and "all" for 1-65535.
-// ERR_INVALID.
+// Parses PORT[:TARGET][/PROTOCOL] or FIRST-LAST[/PROTOCOL]. It also accepts PORT->TARGET, PROTOCOL/PORT, and "all" for
+// 1-65535. Returns ERR_INVALID otherwise.
 NODISCARD int typed_ports_parse(const char *text, struct typed_ports *ret_ports, struct error *err);
 
 // Parts that are not given are empty or 0.
@@ -33,12 +33,12 @@ struct typed_host {
 	const char *path; // of a URL, with its query. It points into the text
 };
 
-// HOST, HOST:PORT[/PROTOCOL] or SCHEME://HOST[:PORT][/PATH]. Only an IPv6 address without a port may lack its brackets.
-// The host may be empty. ERR_INVALID.
+// Parses HOST, HOST:PORT[/PROTOCOL] or SCHEME://HOST[:PORT][/PATH], or returns ERR_INVALID. Only an IPv6 address
+// without a port may lack its brackets. The host may be empty.
 NODISCARD int typed_host_parse(const char *text, struct typed_host *ret_host, struct error *err);
 
-// The same, but the port is required.
+// Parses the text as typed_host_parse does, but requires a port.
 NODISCARD int typed_endpoint_parse(const char *text, struct typed_host *ret_host, struct error *err);
 
-// The port, or else the usual one of http:// and https://, or else 0.
+// Returns the host's port, or else the default port of http:// or https://, or else 0.
 uint16_t typed_host_port(const struct typed_host *host);

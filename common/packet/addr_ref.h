@@ -29,7 +29,7 @@ static inline struct addr_ref addr_ref_of_ip4(be32 addr)
 	return (struct addr_ref){ addr };
 }
 
-// The address on the wire. Of one of IPv6 it means nothing.
+// Returns the IPv4 address as it is on the wire. The result is meaningless for a reference to an IPv6 address.
 static inline be32 addr_ref_ip4(struct addr_ref r)
 {
 	return r.value;
@@ -45,7 +45,7 @@ static inline bool addr_ref_is_none(struct addr_ref r)
 	return r.value == 0;
 }
 
-// As none is, too.
+// Returns true if `r` is the handle of a known IPv6 address. It also returns true for ADDR_REF_NONE.
 static inline bool addr_ref_is_handle(struct addr_ref r)
 {
 	return (uint8_t)r.value == 0;
@@ -56,7 +56,7 @@ static inline bool addr_ref_is_hash(struct addr_ref r)
 	return (uint8_t)r.value >= 240;
 }
 
-// Is it of an IPv6 address, known or not?
+// Returns true if `r` refers to an IPv6 address, by a handle or by a hash.
 static inline bool addr_ref_is_ip6(struct addr_ref r)
 {
 	return addr_ref_is_handle(r) || addr_ref_is_hash(r);

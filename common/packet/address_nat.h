@@ -12,11 +12,12 @@
 
 enum nat_side { NAT_SOURCE, NAT_DESTINATION };
 
-// `packet` begins with a whole IP header of either family; `addr` has 4 or 16 bytes accordingly, and lies outside of the packet.
+// Replaces the packet's source or destination address with `addr`, and updates the checksums. `packet` must begin with
+// a whole IP header of either family. `addr` has 4 or 16 bytes accordingly, and must lie outside the packet.
 void address_nat_rewrite(uint8_t *packet, uint32_t n_bytes, enum nat_side side, const uint8_t *addr);
 
-// For tables of IPv6 prefixes that are searched length by length. Takes the lowest of `lengths`, a bit for each, out of it, and returns it.
-// ret_start gets the address with all bits behind that length cleared.
+// Removes the shortest prefix length from `lengths`, which has a bit for each, and returns it. Sets `ret_start` to
+// `addr` masked to that length. This serves tables of IPv6 prefixes that are searched length by length.
 static inline uint32_t ip6_take_length(unsigned __int128 *lengths, const uint8_t *addr, uint8_t *ret_start)
 {
 	const uint64_t low = (uint64_t)*lengths;

@@ -22,7 +22,8 @@ struct parsed_bfd {
 	const uint8_t *addrs; // the source, and then the destination
 };
 
-// Takes any frame. A packet that has passed a router is none.
+// Finds the BFD control packet in any frame. The result's `packet` is NULL if there is none, or if the frame has passed
+// a router.
 struct parsed_bfd bfd_parse(const uint8_t *frame, uint32_t len);
 
 bool bfd_is_up(const struct bfd_packet *packet);

@@ -57,28 +57,33 @@ struct bgp_book {
 	} entries[BGP_BOOK_ROUTERS];
 };
 
-// Takes any frame that the host itself sends, as it will be on the wire, but without a VLAN tag.
-// In an OPEN it sets the forwarding-state bits, without which the router would flush the routes that it has kept.
-// False: the caller drops it, since it would make the router withdraw the routes.
+// Records the BGP or BFD state of a frame that the host itself sends. It accepts any such frame, as it will be on the
+// wire but without a VLAN tag. In an OPEN it sets the forwarding-state bits, without which the router would flush the
+// routes that it has kept.
+// Returns false if the caller must drop the frame, since it would make the router withdraw the routes.
 bool bgp_book_on_sending(struct bgp_book *book, uint8_t *frame, uint32_t len, uint32_t link, struct mono_time now);
 
-// Takes any frame for the host itself.
+// Records the interval that a router asks for in a BFD packet. It accepts any frame for the host itself.
 void bgp_book_on_received(struct bgp_book *book, const uint8_t *frame, uint32_t len);
 
-// False: the entry has neither a BGP nor a BFD session that is up, or the worker has stopped while it changed it.
+// Copies entry `index` of the BGP snoop table. Returns false if the entry has neither a BGP nor a BFD session that is
+// up, or if the worker has stopped in the middle of changing it.
 bool bgp_book_read(const struct bgp_book *book, uint32_t index, struct bgp_record *ret_record);
 
-// For a record with BGP: when the graceful restart must begin, unless another packet is sent first.
+// Returns the time at which the graceful restart must begin, unless another packet is sent first. The record must have
+// a BGP session.
 struct mono_time bgp_record_deadline(const struct bgp_book *book, const struct bgp_record *r);
 
 // Writes the TCP resets that begin a graceful restart, and repeats the BFD packet. Returns the number of frames.
 uint32_t bgp_record_write_restart(const struct bgp_book *book, const struct bgp_record *r, bgp_md5 *md5,
                                   struct bgp_frame ret_frames[BGP_RESTART_FRAMES]);
 
-// For a record with BFD: writes the AdminDown that must follow those frames, and returns its delay in microseconds.
+// Writes the BFD AdminDown that must follow the frames of bgp_record_write_restart, and returns its delay in
+// microseconds. The record must have a BFD session.
 // BIRD keeps the routes only if BFD ends this way. FRR takes it for a failure, and so must see the reset first.
 uint64_t bgp_record_write_admin_down(const struct bgp_record *r, struct bgp_frame *f);
 
-// These end a record's BGP session and its BFD session without a graceful restart.
+// Writes the Cease NOTIFICATION that ends the record's BGP session without a graceful restart.
 void bgp_record_write_cease(const struct bgp_book *book, const struct bgp_record *r, bgp_md5 *md5, struct bgp_frame *f);
+// Writes the packet that ends the record's BFD session without a graceful restart.
 void bgp_record_write_down(const struct bgp_record *r, struct bgp_frame *f);

@@ -18,7 +18,7 @@ enum ecn { ECN_NOT_ECT = 0, ECN_ECT1 = 1, ECN_ECT0 = 2, ECN_CE = 3, ECN_MASK = 3
 #define IP4_ECN_BITS (ECN_MASK << 8)
 #define IP6_ECN_BITS (ECN_MASK << 12)
 
-// DSCP and ECN of a packet of either family.
+// Returns the DSCP and ECN byte of a packet of either family.
 static inline uint8_t ip_tos(const uint8_t *ip)
 {
 	return ip[0] >> 4 == 6 ? (uint8_t)(be16_to(load16(ip)) >> 4) : ip[1];
@@ -36,15 +36,17 @@ static inline void ip_put_ecn(uint8_t *ip, enum ecn ecn)
 	ip4->checksum = checksum_update16(ip4->checksum, before, load16(ip));
 }
 
-// The bits of ECN that a packet has not, of its first 64 bits. Only an outer header with one of them, which is seldom, can change the packet, or
-// be its end: the burst paths ask for that, where both are of one family.
+// Returns the ECN bits that are clear in `inner`, the first 64 bits of the inner header. Only an outer header with one
+// of these bits, which is rare, can change the packet or get it dropped. The burst paths test for that if both headers
+// are of one family.
 static inline uint64_t ecn_missing(uint64_t inner, uint64_t ecn_bits)
 {
 	return ~inner & ecn_bits;
 }
 
-// Gives the packet inside what its outer header says (the table of RFC 6040 section 4.2). False: it is to be dropped, as the fabric is congested
-// and its sender understands nothing but loss. `outer_tos`: as ip_tos has it.
+// Applies the outer header's ECN to the inner packet on decapsulation (the table of RFC 6040 section 4.2). `outer_tos`
+// is as ip_tos returns it. Returns false if the packet must be dropped, because the fabric is congested and the sender
+// understands only loss.
 static inline bool ecn_leave_tunnel(uint8_t *inner, uint8_t outer_tos)
 {
 	const enum ecn outer = (enum ecn)(outer_tos & ECN_MASK);

@@ -36,7 +36,7 @@ enum gateway_state {
 	GATEWAY_GOOD,
 };
 
-// Returns a bit for each gateway to use, of up to 32. 0: none has a MAC address.
+// Returns a bit for each gateway to use, out of at most 32. Returns 0 if none has a MAC address.
 uint32_t gateway_rule_choose(const struct gateway_facts *gateways, uint32_t n);
 
 enum gateway_state gateway_rule_state(const struct gateway_facts *g, bool is_used);

@@ -65,20 +65,23 @@ struct gateway_sets {
 	struct gateway_set *links; // NULL: there is one uplink
 };
 
-// The gateways on one segment. It is empty for tables that are not watched.
+// Returns the gateways in the neighbor tables of one segment. A table that is not watched contributes none.
 struct gateway_list gateway_list_of_segment(struct neighbor_table *ip4, struct neighbor_table *ip6);
 
-// Both take any frame between the uplink and the node's kernel, and note single-hop BFD.
+// Records a single-hop BFD packet from a gateway. It accepts any frame from the uplink to the node's kernel.
 void gateway_set_on_received(struct gateway_set *s, const struct gateway_list *list, const uint8_t *frame, uint32_t len,
                              struct mono_time now);
+// Records a single-hop BFD packet to a gateway. It accepts any frame from the node's kernel to the uplink.
 void gateway_set_on_sent(struct gateway_set *s, const struct gateway_list *list, const uint8_t *frame, uint32_t len);
 
-// The same for a caller that knows the gateway. The routers of two links may have the same addresses.
+// Records a BFD packet from a gateway that the caller has already identified. The address alone may not identify it,
+// since the routers of two links may have the same addresses.
 void gateway_on_bfd_received(struct gateway_history *h, struct neighbor *n, const uint8_t *frame,
                              const struct bfd_packet *bfd, struct mono_time now);
+// Records a BFD packet to a gateway that the caller has already identified.
 void gateway_on_bfd_sent(struct gateway_history *h, const struct bfd_packet *bfd);
 
-// To be called after neighbor_table_step.
+// Chooses the gateways of both families by gateway_rule.h, and publishes the result. Call it after neighbor_table_step.
 void gateway_set_evaluate(struct gateway_set *s, const struct gateway_list *list, struct mono_time now);
 
 void gateway_set_put_routes(struct gateway_set *s, struct gateway_routes routes);

@@ -17,11 +17,13 @@ struct ip_layout {
 	uint32_t l4_off; // at most the packet's length, which it is where nothing is known of that header
 };
 
-// `packet` begins with a whole IP header.
+// Returns the packet's protocol, and the offsets of its addresses and its layer-4 header. `packet` must begin with a
+// whole IP header.
 struct ip_layout ip_layout_read(const uint8_t *packet, uint32_t n_bytes);
 
 // Updates the checksum that covers the pseudo-header, if the packet has one, after the addresses changed by `delta`.
 void ip_layout_update_l4(const struct ip_layout *l, uint8_t *packet, uint32_t n_bytes, uint16_t delta);
 
-// The offset of the IP header that an ICMP error quotes. 0: the packet is no error, or quotes no whole header.
+// Returns the offset of the IP header that an ICMP error quotes. Returns 0 if the packet is not an ICMP error, or
+// quotes no whole header.
 uint32_t ip_layout_quote_off(const struct ip_layout *l, const uint8_t *packet, uint32_t n_bytes);

@@ -73,20 +73,25 @@ struct link_frame {
 
 void link_pair_init(struct link_pair *p, const struct link_config links[PAIR_LINKS]);
 
-// LINK_TRAFFIC gets the inside's MACs.
+// Classifies a frame that a link has received. An IP frame for the link's MAC that is LINK_TRAFFIC gets the inside's
+// MACs.
 enum link_class link_pair_sort_received(const struct link_pair *p, const struct link_frame *f);
+// Handles a frame that is LINK_ADJACENT or LINK_REMOTE, and returns where it must go. It may rewrite the frame.
 enum link_target link_pair_on_received(struct link_pair *p, struct link_frame *f, struct mono_time now);
 
-// Takes a frame from the inside. LINK_TO_EITHER is ordinary traffic, which is left unchanged for link_ways_choose.
+// Returns where a frame from the inside must go, and may rewrite it for that target. LINK_TO_EITHER is ordinary
+// traffic, which stays unchanged for link_ways_choose.
 enum link_target link_pair_on_sending(struct link_pair *p, struct link_frame *f);
 
-// Writes the next request to a router that is due. To be called until it returns false, ten times a second or more. Then the ways are up to date.
+// Writes the next request to a router that is due, and returns true. If none is due, it brings the result of
+// link_pair_ways up to date, and returns false. Call it until it returns false, ten times a second or more.
 bool link_pair_step(struct link_pair *p, struct mono_time now, struct link_frame *f);
 
 struct link_ways link_pair_ways(const struct link_pair *p);
 
-// Returns the link for a frame of the inside, and writes its MACs. -1: no link can take it. `refusing` has a bit for each link that has no room.
+// Returns the link for a frame from the inside, and writes the frame's MACs. Returns -1 if no link can take it.
+// `refusing` has a bit for each link that has no room.
 int link_ways_choose(const struct link_ways *w, const struct link_pair *p, uint8_t *frame, uint32_t refusing);
 
-// Gives a frame that `link` did not take the inside's MACs again.
+// Restores the inside's MACs in a frame that `link` did not take.
 void link_pair_take_back(const struct link_pair *p, uint8_t *frame, uint32_t link);

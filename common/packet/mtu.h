@@ -12,7 +12,7 @@ struct mtu_class {
 	uint16_t buffer_bytes; // beside the headroom. AF_XDP takes 256 of them, and some cards use whole kilobytes only
 };
 
-// The smallest class that holds `mtu`, or else the largest.
+// Returns the smallest class that holds `mtu`, or else the largest class.
 static inline struct mtu_class mtu_class_of(uint32_t mtu)
 {
 	if (mtu <= MTU_STANDARD_MAX)

@@ -46,17 +46,19 @@ enum prefix_swapped {
 	SWAP_NOT_IP = 32, // the frame has no whole IP header, and is unchanged
 };
 
-// `from` and `to` are the 16 bytes of a struct ip_addr, with IPv4 mapped. They are of one family, and begin prefixes of
-// n_bits: 1 to 32 for IPv4, and 1 to 64 for IPv6. The swap must have room for the pair.
+// Adds a pair that maps the prefix `from` to the prefix `to`. The swap must have room for it.
+// Both are the 16 bytes of a struct ip_addr, with IPv4 mapped, and are of one family. `n_bits` is their length: 1 to 32
+// for IPv4, and 1 to 64 for IPv6.
 void prefix_swap_add(struct prefix_swap *s, const uint8_t *from, const uint8_t *to, uint32_t n_bits);
 
-// Swaps the 16 bytes of a struct ip_addr. False: the address is in none of the prefixes, and is unchanged.
+// Swaps the prefix in the 16 bytes of a struct ip_addr. Returns false, and changes nothing, if the address is in none
+// of the prefixes.
 bool prefix_swap_address(const struct prefix_swap *s, uint8_t *addr);
 
-// Swaps an IP packet of either family, which may be cut short. Returns bits of enum prefix_swapped.
+// Swaps the prefixes in an IP packet of either family, which may be cut short. Returns bits of enum prefix_swapped.
 uint32_t prefix_swap_packet(const struct prefix_swap *s, uint8_t *packet, uint32_t n_bytes);
 
-// The pair for the 4 or 16 bytes at `addr`, or NULL.
+// Returns the pair whose prefix holds the address of 4 or 16 bytes at `addr`, or NULL.
 FOR_EACH_FAMILY const struct prefix_pair *prefix_swap_lookup(const struct prefix_swap *s, const uint8_t *addr,
                                                              bool is_ip6)
 {
@@ -67,7 +69,7 @@ FOR_EACH_FAMILY const struct prefix_pair *prefix_swap_lookup(const struct prefix
 	return NULL;
 }
 
-// Swaps the address at `addr`, which lies in the pair's prefix. Returns the delta.
+// Swaps the prefix of the address at `addr`, which must lie in the pair's prefix. Returns the checksum delta.
 FOR_EACH_FAMILY uint16_t prefix_pair_apply(const struct prefix_pair *pair, uint8_t *addr, bool is_ip6)
 {
 	if (is_ip6)
@@ -77,7 +79,8 @@ FOR_EACH_FAMILY uint16_t prefix_pair_apply(const struct prefix_pair *pair, uint8
 	return pair->delta;
 }
 
-// Swaps the address at `addr`, and adds its change to *sum. False: it is in none of the prefixes.
+// Swaps the prefix of the address at `addr`, and adds the checksum delta to *sum. Returns false if the address is in
+// none of the prefixes.
 FOR_EACH_FAMILY bool prefix_swap_bytes(const struct prefix_swap *s, uint8_t *addr, bool is_ip6, uint32_t *sum)
 {
 	const struct prefix_pair *pair = prefix_swap_lookup(s, addr, is_ip6);
@@ -86,7 +89,7 @@ FOR_EACH_FAMILY bool prefix_swap_bytes(const struct prefix_swap *s, uint8_t *add
 	return pair != NULL;
 }
 
-// checksum_apply, in a form that compiles to fewer instructions here.
+// Applies a delta to a checksum as checksum_apply does, in a form that compiles to fewer instructions here.
 static inline be16 prefix_swap_update(be16 checksum, uint16_t delta)
 {
 	be16 difference;
@@ -94,7 +97,7 @@ static inline be16 prefix_swap_update(be16 checksum, uint16_t delta)
 	return (be16)(difference - borrows);
 }
 
-// Swaps the addresses of a header if both lie in the first prefix, as those of most packets do.
+// Swaps both addresses of a header if they lie in the first prefix, as those of most packets do. Returns true if so.
 FOR_EACH_FAMILY bool prefix_swap_both(const struct prefix_swap *s, uint8_t *src, bool is_ip6)
 {
 	const struct prefix_pair *twice = &s->twice[is_ip6];
@@ -110,7 +113,8 @@ FOR_EACH_FAMILY bool prefix_swap_both(const struct prefix_swap *s, uint8_t *src,
 	return true;
 }
 
-// Swaps the addresses of an IP header, and no checksum. *ret_delta is for those.
+// Swaps the addresses of an IP header, and returns bits of enum prefix_swapped. It updates no checksum, but sets
+// *ret_delta to the delta for them.
 FOR_EACH_FAMILY uint32_t prefix_swap_header(const struct prefix_swap *s, uint8_t *packet, bool is_ip6,
                                             uint16_t *ret_delta)
 {
@@ -133,7 +137,8 @@ FOR_EACH_FAMILY uint32_t prefix_swap_header(const struct prefix_swap *s, uint8_t
 	return SWAPPED_BOTH;
 }
 
-// TCP and UDP right behind the fixed header take the short way. The frame is long enough for a TCP header.
+// Swaps the prefixes in a frame, with a fast path for TCP and UDP right behind the fixed IP header. The frame must be
+// long enough for a TCP header.
 FOR_EACH_FAMILY uint32_t prefix_swap_plain(const struct prefix_swap *s, uint8_t *frame, uint32_t n_bytes, bool is_ip6)
 {
 	uint8_t *packet = frame + ETH_BYTES;
@@ -154,10 +159,11 @@ FOR_EACH_FAMILY uint32_t prefix_swap_plain(const struct prefix_swap *s, uint8_t 
 	return swapped;
 }
 
-// prefix_swap_frame, for any frame.
+// Swaps the prefixes in any Ethernet frame. This is the slow path of prefix_swap_frame.
 uint32_t prefix_swap_any_frame(const struct prefix_swap *s, uint8_t *frame, uint32_t n_bytes);
 
-// Swaps an Ethernet frame, of which the first n_bytes lie at `frame`. Returns bits of enum prefix_swapped.
+// Swaps the prefixes in an Ethernet frame, of which the first `n_bytes` lie at `frame`. Returns bits of enum
+// prefix_swapped.
 static HOT_PATH uint32_t prefix_swap_frame(const struct prefix_swap *s, uint8_t *frame, uint32_t n_bytes)
 {
 	if (__builtin_expect(n_bytes < ETH_BYTES + IP4_TCP_BYTES, 0))

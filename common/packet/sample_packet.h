@@ -19,9 +19,9 @@ struct sample_packet {
 	bool is_ip6;
 };
 
-// Writes it from the IP header on, and returns its bytes.
+// Writes the sample packet from its IP header on, and returns its length.
 uint32_t sample_packet_write(uint8_t *ip, const struct sample_packet *s);
 
-// The packet the other way: both addresses and ports change places, and a SYN becomes a SYN-ACK. `ip` is a whole packet of TCP or UDP without
-// extension headers; of others only the addresses do.
+// Turns the packet into its reply: swaps the addresses and the ports of TCP or UDP, and makes a SYN a SYN-ACK. For
+// other protocols it swaps only the addresses. `ip` must be a whole packet without extension headers.
 void sample_packet_turn(uint8_t *ip);

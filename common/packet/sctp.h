@@ -12,7 +12,7 @@ struct sctp_header {
 	uint32_t checksum; // least significant byte first
 } PACKED;
 
-// Of a packet that is no fragment.
+// Returns true if the packet is SCTP, and has a whole common header. The packet must not be a fragment.
 static inline bool sctp_has_ports(const struct parsed *p)
 {
 	return p->protocol == IP_PROTO_SCTP && (uint32_t)p->l3_off + p->l3_bytes >= p->l4_off + sizeof(struct sctp_header);
@@ -23,5 +23,6 @@ static inline const struct sctp_header *sctp_header_of(const uint8_t *frame, con
 	return (const struct sctp_header *)(frame + p->l4_off);
 }
 
-// Of a packet with sctp_has_ports. The checksum is updated, not made anew: what was damaged stays damaged. Cost: one step per 8 bytes.
+// Replaces both ports of a packet for which sctp_has_ports holds. It updates the checksum instead of recomputing it, so
+// a damaged packet stays damaged. Cost: one step per 8 bytes.
 void sctp_rewrite_ports(uint8_t *frame, const struct parsed *p, be16 src_port, be16 dst_port);

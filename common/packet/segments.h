@@ -42,32 +42,34 @@ struct segments {
 	uint32_t headers_sum; // of the pseudo-header and the TCP header but for length, sequence number, flags and checksum
 };
 
-// Reads the headers of a frame, of which the first headers_bytes lie at `frame`. False: it is not TCP with all headers there, it is a fragment,
-// SYN or RST, or it asks for no segments, or more than SEGMENTS_MAX.
+// Prepares to cut a frame, of which the first `headers_bytes` lie at `frame`. Returns false if the frame is not TCP
+// with all headers there, is a fragment, a SYN or a RST, or asks for no segments or for more than SEGMENTS_MAX.
 NODISCARD bool segments_begin(struct segments *s, const uint8_t *frame, uint32_t headers_bytes, uint32_t frame_bytes,
                               uint16_t segment_bytes);
 
-// The most that a packet of it has, Ethernet header included.
+// Returns the length of the frame's longest remaining packet, including the Ethernet header.
 static inline uint32_t segments_packet_bytes_max(const struct segments *s)
 {
 	return (uint32_t)s->headers_bytes + (s->payload_left < s->segment_bytes ? s->payload_left : s->segment_bytes);
 }
 
-// Payload that the packet still lacks.
+// Returns the number of payload bytes that the present packet still lacks.
 static inline uint32_t segments_missing(const struct segments *s)
 {
 	const uint32_t n = s->payload_left < s->segment_bytes ? s->payload_left : s->segment_bytes;
 	return n - s->n_copied;
 }
 
-// The next n bytes of the payload, at most those that are missing, into the packet that begins at `packet`.
+// Copies the next `n` bytes of payload into the packet that begins at `packet`. `n` must not exceed segments_missing.
 void segments_copy(struct segments *s, uint8_t *packet, const uint8_t *payload, uint32_t n);
 
-// Writes the headers of the packet, whose payload is complete, and goes on to the next one. Returns its bytes.
+// Writes the headers of the present packet, whose payload must be complete, and advances to the next one. Returns the
+// finished packet's length.
 uint32_t segments_end(struct segments *s, uint8_t *packet);
 
-// Makes one frame of `headers`, the first of its packets, whose payloads were put behind each other again: n_bytes in all, the last one with these
-// flags. `s` is what segments_begin says of that packet. The TCP checksum means nothing from then on.
+// Updates the headers of a frame's first packet after the payloads of its packets were joined again. `n_bytes` is the
+// whole length, `last_flags` are the last packet's TCP flags, and `s` is the result of segments_begin for the first
+// packet. The TCP checksum is meaningless afterwards.
 void segments_rejoin(const struct segments *s, uint8_t *headers, uint32_t n_bytes, uint8_t last_flags);
 
 // ---- merging
@@ -90,7 +92,7 @@ struct segment {
 	uint16_t payload_bytes;
 };
 
-// Only reads the frame; merged_end writes into that of the first segment.
+// Classifies a frame for merging. It only reads the frame, but merged_end later writes into that of the first segment.
 struct segment segment_read(uint8_t *frame, uint32_t len);
 
 // Segments that were merged; the first one's headers are those of all.
@@ -110,11 +112,13 @@ enum merge_verdict {
 	MERGE_TAKEN, // its payload belongs behind that of the others
 };
 
-// Begins with a segment that is SEGMENT_PLAIN.
+// Starts a merged frame with its first segment, which must be SEGMENT_PLAIN.
 void merged_begin(struct merged *m, const struct segment *first);
 
-// Not of SEGMENT_NONE or SEGMENT_UNREADABLE.
+// Adds `next` to the merged frame if it can be merged, and returns the verdict. It copies no payload. `next` must not
+// be SEGMENT_NONE or SEGMENT_UNREADABLE.
 enum merge_verdict merged_take(struct merged *m, const struct segment *next);
 
-// Writes lengths and flags into the first packet's headers, when others were merged with it. The TCP checksum means nothing from then on.
+// Writes lengths and flags into the first packet's headers if others were merged with it. The TCP checksum is
+// meaningless afterwards.
 void merged_end(struct merged *m);

@@ -18,14 +18,15 @@ struct unnumbered_link {
 
 // In these functions, `router` is an IPv6 table whose only entry is the router. Its address is :: until it is known.
 
-// Writes the next frame that is due, as neighbor_table_step does.
+// Writes the next frame that is due, as neighbor_table_step does, and returns its length, or 0 if none is due.
 uint32_t unnumbered_step(struct unnumbered_link *u, struct neighbor_table *router, struct mono_time now,
                          uint8_t *frame);
 
-// A router advertisement or a BFD packet came from `addr`. The sender becomes the router, unless another one answers.
+// Makes `addr`, the sender of a router advertisement or a BFD packet, the one entry of `router`. Does nothing if the
+// configuration names the router, or if another router still answers.
 void unnumbered_on_router(const struct unnumbered_link *u, struct neighbor_table *router, const uint8_t *addr);
 
 enum unnumbered_end { UNNUMBERED_SOURCE, UNNUMBERED_DESTINATION };
 
-// Replaces one address of an IPv6 packet, and corrects its checksum. False: the packet cannot be translated.
+// Replaces one address of an IPv6 packet, and corrects its checksum. Returns false if the packet cannot be translated.
 bool unnumbered_translate(uint8_t *frame, uint32_t len, enum unnumbered_end end, const uint8_t *addr);

@@ -19,14 +19,14 @@ struct vlan_header {
 	be16 ether_type;
 } PACKED;
 
-// Is this a frame of the VLAN?
+// Returns true if the frame has the tag of VLAN `id`.
 static inline bool vlan_has_tag(const uint8_t *frame, uint32_t len, uint16_t id)
 {
 	const struct vlan_header *h = (const struct vlan_header *)frame;
 	return len >= sizeof *h && h->tag_type == be16_from(ETHER_VLAN) && (be16_to(h->tag) & VLAN_ID_MASK) == id;
 }
 
-// The frame lies VLAN_TAG_BYTES behind `frame`, where it begins afterwards.
+// Inserts a VLAN tag. The frame begins at frame + VLAN_TAG_BYTES before the call, and at `frame` afterwards.
 static inline void vlan_insert_tag(uint8_t *frame, uint16_t id)
 {
 	struct vlan_header *h = (struct vlan_header *)frame;
@@ -35,7 +35,7 @@ static inline void vlan_insert_tag(uint8_t *frame, uint16_t id)
 	h->tag = be16_from(id);
 }
 
-// Afterwards the frame begins VLAN_TAG_BYTES behind `frame`.
+// Removes the VLAN tag. Afterwards the frame begins at frame + VLAN_TAG_BYTES.
 static inline void vlan_remove_tag(uint8_t *frame)
 {
 	memmove(frame + VLAN_TAG_BYTES, frame, 2 * MAC_BYTES);

@@ -1,5 +1,5 @@
-// Are a program's certificate, key and authorities fit for it? For --check-config, before a program is started with them: a connection would
-// only say the first thing that is wrong, and to whoever is at its other end.
+// Checks a program's certificate, key and CAs for --check-config, before the program is started with them. A connection
+// would report only the first fault, and only to its other end.
 //
 // Threads: any.
 #pragma once
@@ -18,6 +18,7 @@ struct credentials_faults {
 	struct credentials_fault items[CREDENTIALS_FAULTS_MAX];
 };
 
-// Of the program that `owner` names. A directory that is not there is a warning: configurations are checked on other machines, too.
+// Lists the faults of the credentials in `dir` for the program that `owner` names. A missing directory is only a
+// warning, since configurations are checked on other machines, too.
 void credentials_check(const char *dir, const struct identity *owner, uint64_t now_s,
                        struct credentials_faults *ret_faults);

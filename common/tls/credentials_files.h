@@ -21,14 +21,15 @@ struct credentials_file {
 	struct error error;
 };
 
-// The key and the certificate belong together, even if another process replaces them meanwhile or crashed while it did.
-// Takes no lock and writes nothing, so a reader cannot hold up a daemon.
+// Reads the three files, so that the key and the certificate belong together, even if another process is replacing them
+// or crashed while it did. It takes no lock and writes nothing, so a reader cannot hold up a daemon.
 void credentials_read_files(const char *dir, struct credentials_file ret_files[CREDENTIALS_FILES]);
 void credentials_free_files(struct credentials_file files[CREDENTIALS_FILES]);
 
-// One that is not there has a mark that is all 0.
+// Returns true if the file's present version differs from `mark`. A missing file has a mark that is all 0.
 bool credentials_file_has_changed(const char *dir, int file, const struct credentials_mark *mark);
 
-// Replaces tls.crt and tls.key. A crash between the two is repaired by credentials_finish_replacing. ERR_IO.
+// Replaces tls.crt and tls.key, or fails with ERR_IO. credentials_finish_replacing repairs a crash between the two.
 NODISCARD int credentials_replace_files(const char *dir, const char *chain, const char *key, struct error *err);
+// Moves the new certificate into place if a crash in credentials_replace_files has replaced only the key.
 void credentials_finish_replacing(const char *dir);

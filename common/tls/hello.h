@@ -19,9 +19,10 @@ struct hello {
 	bool is_newcomer; // it wants to join with a token, and may have no certificate
 };
 
+// Pre-parses the first `n` bytes of a connection for the ALPN names of a ClientHello.
 struct hello hello_read(const uint8_t *bytes, size_t n);
 
-// The names as ALPN has them, into HELLO_NAMES_BYTES; how many bytes.
+// Writes the hello's names in ALPN format into `ret_names`, which has HELLO_NAMES_BYTES. Returns their length.
 #define HELLO_NAMES_BYTES 64
 #define HELLO_NEWCOMER_NAME "ananta/join"
 size_t hello_write_names(const struct hello *hello, uint8_t *ret_names);
@@ -29,5 +30,5 @@ size_t hello_write_names(const struct hello *hello, uint8_t *ret_names);
 #define HELLO_WAIT_BYTES 6
 extern const uint8_t hello_wait[HELLO_WAIT_BYTES];
 
-// How many bytes at the beginning only say "wait".
+// Returns how many bytes at the beginning are only "wait" records (hello_wait).
 size_t hello_count_waits(const uint8_t *bytes, size_t n);

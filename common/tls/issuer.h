@@ -12,22 +12,25 @@ struct issuer {
 	uint32_t grace_s; // for so long after its end, the certificate of a mux, agent or gateway can still be renewed
 };
 
-// ERR_IO, ERR_INVALID.
+// Reads the issuer's own certificate from its ca.crt. Fails with ERR_IO or ERR_INVALID.
 NODISCARD int issuer_read_certificate(const struct issuer *issuer, struct certificate *ret_certificate,
                                       struct error *err);
 
-// A certificate is renewed in the second half of a life, when it would outlast a new one, and before it is valid.
+// Returns true if there is an issuer, and the certificate is due for renewal: it has less than half of `life_s` left,
+// would outlast a new one, or is not yet valid.
 bool issuer_finds_due(const struct issuer *issuer, const struct certificate *c, uint64_t now_s);
 
-// A tenant's is renewed after a third of its own life, because it has no grace.
+// Returns true if a tenant's certificate is due for renewal. That is after a third of its own life, because it has no
+// grace period.
 bool issuer_finds_tenant_due(const struct certificate *c, uint64_t now_s);
 
-// A certificate of `who` for the key of the request, with its chain; for memory_free. It is dated back for slow clocks, but not before
-// `not_before_s`. ERR_IO, ERR_INVALID.
+// Signs a certificate of `who` for the key in the request. It is dated back for slow clocks, but not before
+// `not_before_s`. The caller frees *ret_chain, the certificate with its chain, with memory_free. Fails with ERR_IO or
+// ERR_INVALID.
 NODISCARD int issuer_sign(const struct issuer *issuer, const struct identity *who, const char *request, uint64_t now_s,
                           uint64_t not_before_s, char **ret_chain, struct error *err);
 
-// The same, with names as for pki_sign_server_request.
+// Signs a certificate as issuer_sign does, with server names as for pki_sign_server_request.
 NODISCARD int issuer_sign_server(const struct issuer *issuer, const struct identity *who, const char *names,
                                  const char *request, uint64_t now_s, uint64_t not_before_s, char **ret_chain,
                                  struct error *err);
@@ -36,6 +39,6 @@ NODISCARD int issuer_sign_server(const struct issuer *issuer, const struct ident
 NODISCARD int issuer_reissue(const struct issuer *issuer, struct credentials *own, const char *authorities,
                              uint64_t now_s, struct error *err);
 
-// A manager has the issuer itself, and needs no leader. Does nothing unless the certificate is due.
+// Renews a manager's own certificate if it is due. A manager has the issuer itself, and needs no leader for this.
 NODISCARD int issuer_renew_own(const struct issuer *issuer, struct credentials *own, uint64_t now_s,
                                bool *ret_is_renewed, struct error *err);

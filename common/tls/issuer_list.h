@@ -40,17 +40,18 @@ enum issuer_status { ISSUER_ACCEPTED, ISSUER_OUTGOING, ISSUER_RETIRED };
 
 enum issuer_status issuer_list_evaluate(const struct issuer_list *list, const struct chain_summary *chain);
 
-// It rises with each step, so a program can tell which of two lists is the newer one.
+// Returns a number that rises with each step of a replacement, so a program can tell which of two lists is newer.
 uint64_t issuer_list_generation(const struct issuer_list *list);
 
-// An unfinished replacement keeps its outgoing issuer and CA. `outgoing_ca` may be "". ERR_INVALID: the issuer is not
-// newer than the present one.
+// Begins to replace the current issuer with `next`. An unfinished replacement keeps its outgoing issuer and CA.
+// `outgoing_ca` may be "". Returns ERR_INVALID if `next` is not newer than the current issuer.
 NODISCARD int issuer_list_begin(struct issuer_list *list, const struct named_issuer *next, const char *outgoing_ca,
                                 uint64_t n_departed, struct error *err);
 void issuer_list_finish(struct issuer_list *list);
 
-// Reads the list from the text of a ca.crt, which may be NULL. ERR_INVALID.
+// Reads the list from the text of a ca.crt, which may be NULL. Returns ERR_INVALID if the list's lines are damaged.
 NODISCARD int issuer_list_parse(const char *text, struct issuer_list *ret_list, struct error *err);
 
-// Returns the list's lines followed by `certificates`, for memory_free. NULL: out of memory.
+// Returns the list's lines followed by `certificates`, or NULL if out of memory. The caller frees the result with
+// memory_free.
 char *issuer_list_format(const struct issuer_list *list, const char *certificates);

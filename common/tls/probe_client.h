@@ -17,27 +17,32 @@
 struct probe_clients; // what all clients share; it must outlive them
 struct probe_client;
 
-// NULL without memory, as below.
+// Creates the TLS context that all probe clients share. Returns NULL if out of memory.
 struct probe_clients *probe_clients_create(void);
-void probe_clients_destroy(struct probe_clients *clients); // NULL is fine, as below
+// Frees the shared context. Accepts NULL.
+void probe_clients_destroy(struct probe_clients *clients);
 
-// server_name is for SNI, protocol for ALPN; "": none.
+// Creates the client for one connection, or returns NULL if out of memory. `server_name` is for SNI, and `protocol` for
+// ALPN. Either may be "" for none.
 struct probe_client *probe_client_create(struct probe_clients *clients, const char *server_name, const char *protocol);
+// Frees the client. Accepts NULL.
 void probe_client_destroy(struct probe_client *c);
 
-// Takes bytes from the server and goes on with the handshake, which a call without bytes begins.
-// ERR_MALFORMED with the reason, ERR_UNAVAILABLE when the server has closed, ERR_NO_MEMORY.
+// Takes bytes from the server, and continues the handshake. A call without bytes begins the handshake.
+// Fails with ERR_MALFORMED and the reason, with ERR_UNAVAILABLE if the server has closed, or with ERR_NO_MEMORY.
 NODISCARD int probe_client_receive(struct probe_client *c, const uint8_t *bytes, size_t n, struct error *err);
 
-// Has the handshake completed?
+// Returns true if the handshake has completed.
 bool probe_client_is_ready(const struct probe_client *c);
 
-// Once it is ready. *ret_n is 0 when there is nothing more. Errors as above.
+// Reads decrypted bytes once the handshake has completed. Sets *ret_n to 0 if there are no more. It fails as
+// probe_client_receive does.
 NODISCARD int probe_client_read(struct probe_client *c, uint8_t *buf, size_t size, size_t *ret_n, struct error *err);
+// Encrypts bytes for the server once the handshake has completed. It fails as probe_client_receive does.
 NODISCARD int probe_client_write(struct probe_client *c, const uint8_t *bytes, size_t n, struct error *err);
 
-// Says close_notify.
+// Queues a close_notify alert for the server.
 void probe_client_close(struct probe_client *c);
 
-// Moves what is for the server into buf, as far as it fits; returns how much.
+// Moves the bytes that wait to be sent to the server into `buf`, as far as they fit. Returns their number.
 size_t probe_client_take_output(struct probe_client *c, uint8_t *buf, size_t size);

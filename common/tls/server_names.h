@@ -11,9 +11,11 @@
 #define SERVER_NAMES_BYTES (LIMIT_SERVER_NAMES * SERVER_NAME_BYTES)
 #define SERVER_NAMES_SPELLED_BYTES (SERVER_NAMES_BYTES + LIMIT_SERVER_NAMES * sizeof "DNS:")
 
-// Checks the names, and writes them for OpenSSL, each after a comma: ",IP:192.0.2.11,DNS:lb.example.com". ERR_INVALID, ERR_LIMIT.
+// Checks the names, and writes them for OpenSSL, each after a comma: ",IP:192.0.2.11,DNS:lb.example.com". Fails with
+// ERR_INVALID or ERR_LIMIT.
 NODISCARD int server_names_spell(const char *names, char buf[SERVER_NAMES_SPELLED_BYTES], struct error *err);
 
-// Those of a certificate; "" if it has none. ERR_INVALID, ERR_LIMIT: another authority has signed names that this text cannot hold.
+// Reads a certificate's server names into `buf`, which is "" if it has none. Returns ERR_INVALID or ERR_LIMIT if
+// another CA has signed names that this text cannot hold.
 struct x509_st;
 NODISCARD int server_names_read(const struct x509_st *x509, char buf[SERVER_NAMES_BYTES], struct error *err);

@@ -15,30 +15,36 @@ struct token_text {
 	char secret[TOKEN_SECRET_BYTES];
 };
 
-// Draws an ID and a secret. ERR_IO.
+// Generates a random ID and secret. Returns ERR_IO if OpenSSL gives no random numbers.
 NODISCARD int token_text_draw(struct token_text *ret_token, struct error *err);
 
-// Into TOKEN_TEXT_BYTES. Returns buf.
+// Writes the token's text, with its checksum, into `buf`, which has TOKEN_TEXT_BYTES. Returns `buf`.
 const char *token_text_format(const struct token_text *t, char *buf);
 
-// Takes a token, or any output of `anantactl token create`, and ignores white space and quotes anywhere.
-// ERR_INVALID says whether it is cut or mistyped, and does not quote it.
+// Parses a token, or any output of `anantactl token create`, and ignores white space and quotes anywhere.
+// The message of ERR_INVALID says whether the token is cut short or mistyped, and does not quote it.
 NODISCARD int token_text_parse(const char *typed, struct token_text *ret_token, struct error *err);
 
-// Is this the fingerprint of the authority that the pin names?
+// Returns true if `fingerprint` is that of the CA that the pin names.
 bool token_pin_matches(const char *pin, const char *fingerprint);
 
-// Into FINGERPRINT_BYTES.
+// Writes the SHA-256 of the secret in hex into `buf`, which has FINGERPRINT_BYTES.
 void token_secret_hash(const char *secret, char *buf);
-bool token_secret_matches(const char *secret, const struct token *t); // in constant time
+// Returns true if the secret is the token's. The comparison takes constant time.
+bool token_secret_matches(const char *secret, const struct token *t);
 
 // ---- access tokens, whose text is their secret ----
 
-NODISCARD int access_secret_draw(char *ret_secret, struct error *err); // into ACCESS_SECRET_BYTES; ERR_IO
-const char *access_secret_id(const char *secret, char *buf); // into ACCESS_ID_BYTES; returns buf
+// Generates a random secret in `ret_secret`, which has ACCESS_SECRET_BYTES. Fails with ERR_IO.
+NODISCARD int access_secret_draw(char *ret_secret, struct error *err);
+// Writes the ID of a token's first secret, which is the start of its hash, into `buf`, which has ACCESS_ID_BYTES.
+// Returns `buf`.
+const char *access_secret_id(const char *secret, char *buf);
 
-// The same for the secret of a rotation. It begins with the ID, and its other 128 bits are random.
+// Writes the ID of a rotated secret into `buf`, which has ACCESS_ID_BYTES, and returns `buf`. Such a secret begins with
+// the ID, and its other 128 bits are random.
 const char *access_secret_rotated_id(const char *secret, char *buf);
 
-// In constant time. The previous secret of a rotated token matches until its end.
+// Returns true if the secret is the access token's, comparing in constant time. The previous secret of a rotated token
+// matches until `previous_ends_ms`.
 bool access_secret_matches(const char *secret, const struct access_token *t, uint64_t now_ms);

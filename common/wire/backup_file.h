@@ -10,9 +10,9 @@
 
 #define BACKUP_LINE_BYTES 128
 
-// The first line, with its line end, into BACKUP_LINE_BYTES. Returns buf.
+// Writes the backup's first line, with its line end, into `buf`, which has BACKUP_LINE_BYTES. Returns `buf`.
 const char *backup_file_format_line(uint64_t version, const uint8_t *snapshot, size_t n, char *buf);
 
-// Finds the snapshot inside the file's bytes. ERR_INVALID: they are no backup, or are damaged.
+// Finds the snapshot inside the file's bytes. Returns ERR_INVALID if they are not a backup, or are damaged.
 NODISCARD int backup_file_find_snapshot(const uint8_t *bytes, size_t n, const uint8_t **ret_snapshot, size_t *ret_n,
                                         struct error *err);

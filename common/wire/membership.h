@@ -23,9 +23,9 @@ struct membership_message {
 
 void membership_encode(const struct membership_message *m, uint8_t bytes[MEMBERSHIP_BYTES]);
 
-// False: the datagram is malformed.
+// Decodes a membership datagram. Returns false if it is malformed.
 bool membership_decode(const uint8_t *bytes, size_t n, struct membership_message *ret_message);
 
-// Turns a query into a denial if the node was removed or revoked, or if its name now has another address. False: a mux
-// with this state does not answer.
+// Turns a query into a denial if the node was removed or revoked, or if its name now has another address. Returns false
+// if a mux with this state must not answer.
 bool membership_deny(const struct store *store, struct membership_message *m);

@@ -14,26 +14,29 @@ struct pb_codec {
 	                    void *member, struct error *err);
 };
 
-// The place of the field, and of how many there are when it is repeated.
+// Returns the address of a field in a protobuf message.
 static inline void *pb_slot(const ProtobufCMessage *pb, const ProtobufCFieldDescriptor *d)
 {
 	return (char *)(uintptr_t)pb + d->offset;
 }
 
+// Returns the address of a repeated field's element count in a protobuf message.
 static inline size_t *pb_count(const ProtobufCMessage *pb, const ProtobufCFieldDescriptor *d)
 {
 	return (size_t *)((char *)(uintptr_t)pb + d->quantifier_offset);
 }
 
-// A message of this type with all that the rows say of `from`, from which it borrows. NULL: memory is short.
+// Builds a protobuf message of this type from the fields of `from` that the rows describe. The message borrows from
+// `from`. Returns NULL if out of memory.
 ProtobufCMessage *pb_from_fields(struct arena *a, const struct record *record, const void *from,
                                  const ProtobufCMessageDescriptor *type);
 
-// Into a zeroed struct. Lists are memory of their own, also on failure. ERR_MALFORMED: a value that the struct cannot hold; ERR_NO_MEMORY.
-// Ranges are not checked: programs of a later version may have wider ones.
+// Copies a protobuf message into the zeroed struct `to`. Lists are allocated, and must be freed after a failure too.
+// Returns ERR_MALFORMED for a value that the struct cannot hold, or ERR_NO_MEMORY. Ranges are not checked, since
+// programs of a later version may have wider ones.
 NODISCARD int pb_to_fields(const ProtobufCMessage *pb, const struct record *record, void *to, struct error *err);
 
-// As many bytes as such a message takes at most, without its own tag and length.
+// Returns an upper bound on the encoded size of the message for `from`, without the message's own tag and length.
 size_t pb_fields_bound(const struct record *record, const void *from);
 
 enum {

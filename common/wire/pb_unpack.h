@@ -5,6 +5,7 @@
 #include "common/base/arena.h"
 #include "common/base/error.h"
 
-// A message of this kind, which lives as long as the arena; NULL: err says ERR_NO_MEMORY, or ERR_MALFORMED that `name` cannot be read.
+// Unpacks a protobuf message of this kind, which lives as long as the arena. On failure it returns NULL, and sets `err`
+// to ERR_NO_MEMORY, or to ERR_MALFORMED with `name` in the text.
 void *pb_unpack(struct arena *a, const ProtobufCMessageDescriptor *kind, const char *name, const uint8_t *bytes,
                 size_t n, struct error *err);

@@ -17,6 +17,7 @@ extern const struct record access_reply_record;
 
 // For a `char *` that owns a text of any length.
 extern const struct pb_codec lines_codec;
+// Frees the text of a lines_codec member, and sets it to NULL.
 void release_lines(void *member);
 
 // How the body of each type of message stands in the envelope. A type of 0 ends the list.

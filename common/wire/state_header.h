@@ -23,5 +23,6 @@ struct state_header {
 
 void state_header_encode(const struct state_header *h, const uint8_t *snapshot, uint8_t out[STATE_HEADER_BYTES]);
 
-// Checks a whole file. ERR_NOT_FOUND: it has no header. ERR_MALFORMED: it is cut short or damaged.
+// Reads the header, and checks the whole file against it. Returns ERR_NOT_FOUND if the file has no header, and
+// ERR_MALFORMED if it is cut short or damaged.
 NODISCARD int state_header_decode(const uint8_t *file, size_t n, struct state_header *ret_header);

@@ -27,13 +27,13 @@ struct {
 	__array(values, struct alias_map);
 } aliases SEC(".maps");
 
-// NULL: no other software follows the agent's filter.
+// Returns the map of aliases, or NULL if no other software follows the agent's filter.
 static __always_inline void *alias_table(void)
 {
 	return bpf_map_lookup_elem(&aliases, &(__u32){ 0 });
 }
 
-// Makes `t` the key of an entry for the same client.
+// Turns `t` into the key of an entry of this kind for the same client, and returns it.
 static __always_inline const struct shared_tuple *alias_key(struct shared_tuple *t, enum shared_alias_kind kind,
                                                             struct shared_addr addr, __be16 port)
 {
@@ -59,6 +59,7 @@ static __always_inline bool alias_is(const struct shared_alias *alias, const str
 	return alias->port == port && addr_equal(&alias->addr, addr);
 }
 
+// Remembers the destination and the sequence number of a client's last delivered packet. The result means nothing.
 SUBPROGRAM int aliases_on_delivered(struct __sk_buff *skb, const struct packet *p)
 {
 	struct shared_tuple t;
@@ -78,7 +79,8 @@ SUBPROGRAM int aliases_on_delivered(struct __sk_buff *skb, const struct packet *
 	return 0;
 }
 
-// Returns the other name of the packet's source. A pair counts only while each of its entries names the other.
+// Returns the other name of the packet's source: the delivered end for a pod's, or the reverse. Returns NULL if there
+// is none. A pair counts only while each of its entries names the other.
 static __always_inline const struct shared_alias *find_pair(void *table, struct shared_tuple *t, const struct packet *p,
                                                             enum shared_alias_kind kind)
 {
@@ -92,7 +94,8 @@ static __always_inline const struct shared_alias *find_pair(void *table, struct 
 	return there;
 }
 
-// A mistake about a packet that was delivered to a VIP changes no packet. Other guesses are limited to pods.
+// Returns true if a packet seems to answer the client's last delivery. A mistake about a packet that was delivered to a
+// VIP changes no packet. Other guesses are limited to pods.
 static __always_inline bool answers(const struct __sk_buff *skb, const struct packet *p, const struct segment *s,
                                     const struct shared_alias *delivery)
 {
@@ -111,6 +114,7 @@ static __always_inline bool answers(const struct __sk_buff *skb, const struct pa
 }
 
 // Finds the delivered source of a reply, and learns it from the client's last delivery if necessary.
+// Returns false if there is none.
 SUBPROGRAM int aliases_resolve(struct __sk_buff *skb, const struct packet *p, struct shared_alias *ret_source)
 {
 	struct shared_tuple t;
@@ -141,7 +145,8 @@ SUBPROGRAM int aliases_resolve(struct __sk_buff *skb, const struct packet *p, st
 	return true;
 }
 
-// For a packet that flows_on_sent does not know. True: it is a reply all the same, and now has the delivered source.
+// Replaces a reply's alias with the delivered source. Call it for a packet that flows_on_sent does not know.
+// Returns true if the packet is a reply all the same, and now has the delivered source.
 static __always_inline bool aliases_remove(struct __sk_buff *skb, struct packet *p)
 {
 	struct shared_alias source = { 0 };
@@ -159,7 +164,7 @@ static __always_inline bool aliases_remove(struct __sk_buff *skb, struct packet 
 	return is_ours;
 }
 
-// For a reply that leaves the cache or the agent. True: it has its alias again.
+// Gives a reply that leaves the cache or the agent its alias back. Returns true if it has done so.
 SUBPROGRAM int aliases_put_back(struct __sk_buff *skb, struct packet *p)
 {
 	struct shared_tuple t;
@@ -176,7 +181,8 @@ SUBPROGRAM int aliases_put_back(struct __sk_buff *skb, struct packet *p)
 	return true;
 }
 
-// A reply has come with the delivered source, so any alias belongs to an earlier connection or backend.
+// Deletes the alias of a connection whose reply has come with the delivered source. Any alias then belongs to an
+// earlier connection or backend.
 SUBPROGRAM int aliases_forget(const struct packet *p)
 {
 	struct shared_tuple t;

@@ -8,7 +8,7 @@
 struct port_rate {
 	__u32 second;
 	__u32 n;
-	__u32 was_busy; // in the second before
+	__u32 was_busy; // the bin was busy in the second before
 };
 
 struct {
@@ -18,8 +18,9 @@ struct {
 	__type(value, struct port_rate);
 } port_rates SEC(".maps");
 
-// Counts a new datagram flow, but only until its port is busy, since all CPUs share the count. They may miss each
-// other's flows, which does no harm.
+// Counts a new datagram flow of this port, and returns the enum record_hold for its record.
+// It counts only until the port is busy, since all CPUs share the count. They may miss each other's flows, which does
+// no harm.
 __noinline int hold_of_new_datagram(__u32 port)
 {
 	struct port_rate *r = bpf_map_lookup_elem(&port_rates, &(__u32){ port % SHARED_PORT_BINS });

@@ -11,6 +11,7 @@ struct {
 	__type(value, struct shared_unanswered);
 } unanswered SEC(".maps");
 
+// Counts a SYN and remembers its client, if the machine's route to that client passes no filter.
 SUBPROGRAM int note_if_dead_end(const struct packet *p)
 {
 	struct shared_unanswered *last = bpf_map_lookup_elem(&unanswered, &(__u32){ 0 });
@@ -24,8 +25,8 @@ SUBPROGRAM int note_if_dead_end(const struct packet *p)
 	return 0;
 }
 
-// For a SYN whose tuple has a record. Rules that go by marks or ports may still bring the replies to a filter, so only
-// a SYN counts that the client repeats without having been answered.
+// Checks for a dead end if a client repeats a SYN that got no answer. `r` is the record of the SYN's tuple.
+// Rules that go by marks or ports may still bring the replies to a filter, so a first SYN does not count.
 static __always_inline void dead_ends_note_repeat(const struct packet *p, const struct shared_record *r)
 {
 	if (r->phase == RECORD_OPEN && r->hold == HOLD_LOOSE && !r->was_reset)

@@ -76,7 +76,7 @@ static __always_inline __u32 unwrap_by_cache(struct __sk_buff *skb)
 	return PUNT_NONE;
 }
 
-// For a frame that the cache has left alone, with that outcome.
+// Returns the verdict on a frame that the cache has not carried. `outcome` is the result of unwrap_by_cache.
 __noinline int steer_received(struct __sk_buff *skb, __u32 outcome)
 {
 	struct packet p;

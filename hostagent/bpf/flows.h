@@ -9,16 +9,16 @@
 #include "hostagent/bpf/dead_ends.h"
 #include "hostagent/bpf/records.h"
 
-enum { EARLY_BYTES_MAX = 65535 }; // that a server sends before the handshake ends (RFC 7413)
+enum { EARLY_BYTES_MAX = 65535 }; // the most bytes that a server sends before the handshake ends (RFC 7413)
 
-#define SAME_PERMIT 2ull // in the place of a packet's permit: its flow keeps the one that it has
+#define SAME_PERMIT 2ull // replaces a packet's permit: its flow keeps the one that it has
 
 struct {
 	__uint(type, BPF_MAP_TYPE_LRU_HASH);
 	__uint(max_entries, 1); // the loader sets the size
 	__type(key, struct shared_tuple); // with the datagram's identification as its protocol
 	__type(value, __u32);
-} fragments SEC(".maps"); // of replies
+} fragments SEC(".maps"); // the fragmented replies
 
 static __always_inline __u8 echo_type(const struct packet *p, bool is_reply)
 {
@@ -27,7 +27,8 @@ static __always_inline __u8 echo_type(const struct packet *p, bool is_reply)
 	return p->is_ip6 ? ICMP6_ECHO : ICMP_ECHO;
 }
 
-// False: the packet belongs to no connection that a client can begin.
+// Fills in the tuple of a packet's connection, as the machine sees it. Returns false if the packet belongs to no
+// connection that a client can begin.
 static __always_inline bool tuple_of(const struct packet *p, bool is_reply, struct shared_tuple *t)
 {
 	if (is_reply)
@@ -46,11 +47,13 @@ static __always_inline bool tuple_of(const struct packet *p, bool is_reply, stru
 	return p->l4.type == echo_type(p, is_reply);
 }
 
+// Finds the record of a connection that the agent has delivered. Returns false if there is none.
 static __always_inline bool find_delivered(const struct shared_tuple *t, struct flow *f)
 {
 	return find_flow(t, f) && f->record->phase != RECORD_DIRECT;
 }
 
+// Marks a record's tuple as one that the machine uses itself, so that its replies no longer go to the agent.
 static __always_inline void mark_direct(const struct flow *f)
 {
 	f->record->phase = RECORD_DIRECT;
@@ -59,14 +62,15 @@ static __always_inline void mark_direct(const struct flow *f)
 	renew_hold(f);
 }
 
-// A client can use one port both for a VIP and for the machine's own address. The connection that the machine has open
-// keeps the tuple.
+// Returns true if the machine has an open TCP connection with this packet's tuple. A client can use one port both for a
+// VIP and for the machine's own address. The connection that the machine has open keeps the tuple.
 static __always_inline bool has_open_socket(struct __sk_buff *skb, const struct packet *p)
 {
 	return match_tcp_socket(skb, p) == OPEN_SOCKET;
 }
 
-// A closed entry keeps its version, so its tag counts, too.
+// Returns the entry that a permit names, or NULL if the permit has ended. A closed entry keeps its version, so this
+// checks the tag, too.
 static __always_inline const struct cache_entry *find_entry_of_permit(__u64 permit)
 {
 	const __u32 place = cache_place_of_permit(permit);
@@ -94,7 +98,7 @@ static __always_inline bool ends_handshake(const struct shared_record *r, __u32 
 	return r->phase == RECORD_SYN_SENT && ack - r->awaited_ack <= EARLY_BYTES_MAX;
 }
 
-// For a segment without SYN.
+// Updates a record's phase and hold for a client's TCP segment without SYN.
 static __always_inline void follow_client_segment(struct shared_record *r, __u32 flags, __u32 ack)
 {
 	if ((flags & TCP_RST) != 0) { // if the machine ignores it, its next packet settles the connection again
@@ -120,7 +124,8 @@ static __always_inline void follow_client_datagram(struct shared_record *r)
 		r->hold = HOLD_BUSY;
 }
 
-// The worker has opened a flow. The record keeps any counts that it has not read yet.
+// Resets a record's state for a flow that the worker has opened. The record keeps any counts that the worker has not
+// read yet.
 static __always_inline void start_over(struct shared_record *r, bool is_guess)
 {
 	r->phase = RECORD_OPEN;
@@ -131,7 +136,9 @@ static __always_inline void start_over(struct shared_record *r, bool is_guess)
 	r->was_reset = false;
 }
 
-// `f` has the record with the same tag, if `has_rival`. One in a hundred million tuples meets another one like that.
+// Adds a record for a tuple, and points `f` at it. Returns false if the tuple gets no slot.
+// If `has_rival`, `f` has another tuple's record with the same tag, which is hidden unless it is established. One in a
+// hundred million tuples meets another one like that.
 static __always_inline bool add_flow(const struct shared_tuple *t, __u64 hash, bool has_rival, struct flow *f)
 {
 	if (has_rival && f->record->hold == HOLD_SETTLED)
@@ -161,7 +168,8 @@ static __always_inline void renew_permit(struct shared_record *r, __u64 permit)
 		r->permit = 0;
 }
 
-// The worker, or an entry of this flow, delivers the packet to the machine.
+// Creates or updates the record of a packet that the worker, or an entry of its flow, delivers to the machine.
+// The record gets `permit`, unless that is SAME_PERMIT.
 __noinline int flows_on_delivered(struct __sk_buff *skb, __u64 permit)
 {
 	struct packet p;
@@ -195,7 +203,8 @@ __noinline int flows_on_delivered(struct __sk_buff *skb, __u64 permit)
 	return 0;
 }
 
-// This packet comes to the machine directly, so its replies must not go to the agent.
+// Handles a packet that comes to the machine directly, so that its replies do not go to the agent.
+// If its tuple has a stale record of a delivered connection, this marks the record as direct.
 static __always_inline void flows_on_direct(struct __sk_buff *skb, const struct packet *p)
 {
 	struct shared_tuple t;
@@ -216,7 +225,8 @@ static __always_inline void flows_on_direct(struct __sk_buff *skb, const struct 
 
 // ---- The machine's packets ----
 
-// `end` is the sequence number behind the segment's bytes.
+// Updates a record's phase and hold for a TCP segment of the machine. `end` is the sequence number behind the segment's
+// bytes.
 static __always_inline void follow_machine_segment(struct shared_record *r, __u32 flags, __u32 end)
 {
 	if ((flags & TCP_RST) != 0) {
@@ -241,7 +251,8 @@ static __always_inline void follow_machine_segment(struct shared_record *r, __u3
 		r->hold = r->phase == RECORD_FIN_SENT ? HOLD_CALM : HOLD_SETTLED;
 }
 
-// False: the machine begins a connection of its own with this tuple.
+// Updates a flow's record for a packet that the machine sends. Returns false if the machine begins a connection of its
+// own with this tuple, or if the TCP header is cut short.
 static __always_inline bool follow_machine(struct __sk_buff *skb, const struct packet *p, const struct flow *f)
 {
 	struct segment s;
@@ -258,6 +269,7 @@ static __always_inline bool follow_machine(struct __sk_buff *skb, const struct p
 	return true;
 }
 
+// Returns true if an ICMP error quotes a packet that the agent has delivered.
 SUBPROGRAM int quotes_delivery(struct __sk_buff *skb, const struct packet *p)
 {
 	struct shared_tuple t;
@@ -280,8 +292,9 @@ static __always_inline bool answers_delivery(struct __sk_buff *skb, struct packe
 	return follow_machine(skb, p, &f);
 }
 
-// The machine sends this packet. True: it belongs to a connection that the agent has delivered, and `p` names its
-// record.
+// Returns true if a packet that the machine sends belongs to a connection that the agent has delivered.
+// Unless the packet is an ICMP error or a later fragment, this also updates the connection's record, and names it in
+// `p`.
 SUBPROGRAM int flows_on_sent(struct __sk_buff *skb, struct packet *p)
 {
 	if (p == NULL)

@@ -5,7 +5,7 @@
 #include "hostagent/bpf/own_calls.h"
 #include "hostagent/bpf/unwrap.h"
 
-// Would the agent open a flow for this packet, and do nothing else?
+// Returns PUNT_NONE if the agent would open a flow for this packet and do nothing else, and otherwise the punt reason.
 static __always_inline enum punt_reason check_opening(const struct cache_entry *e, const struct packet *p,
                                                       const struct visit *v, __u32 mark)
 {
@@ -26,6 +26,7 @@ static __always_inline enum punt_reason check_opening(const struct cache_entry *
 	return PUNT_NONE;
 }
 
+// Returns true if the machine has an open TCP connection with the tuple that this packet gets by the entry.
 static __always_inline bool meets_open_socket(struct __sk_buff *skb, struct packet *p, const struct visit *v,
                                               const struct cache_entry *e)
 {
@@ -37,7 +38,8 @@ static __always_inline bool meets_open_socket(struct __sk_buff *skb, struct pack
 	return is_open;
 }
 
-// Gives a new flow its record. That of the tuple's previous flow will do, unless the worker has yet to read it.
+// Gives a new flow its record. It reuses the record of the tuple's previous flow, unless the worker has yet to read
+// that. Returns false if no slot is available.
 static __always_inline bool open_record(const struct packet *p, const struct cache_entry *e, struct flow *f)
 {
 	__u32 earlier = 0;
@@ -62,7 +64,8 @@ static __always_inline bool open_record(const struct packet *p, const struct cac
 	return true;
 }
 
-// A client repeats no SYN before the worker has read the first one, so such a copy makes the attempt less credible.
+// Records the time, header size and sequence number of a flow's first packet. A client repeats no SYN before the worker
+// has read the first one, so a copy with another sequence number makes the attempt less credible.
 static __always_inline void note_first_packet(struct shared_record *r, const struct packet *p, const struct visit *v)
 {
 	if (record_count_events(r->events, EVENT_ASKED) == 0) {
@@ -74,7 +77,8 @@ static __always_inline void note_first_packet(struct shared_record *r, const str
 	r->client_seq = v->seq;
 }
 
-// For the first packet of a flow, or a repeated SYN. `p` names the tuple's record, if it has one.
+// Opens a flow for its first packet or a repeated SYN, and decapsulates that packet. `p` names the tuple's record, if
+// it has one. Returns the reason to punt the packet, or PUNT_NONE.
 static __always_inline enum punt_reason open_flow(struct __sk_buff *skb, struct packet *p, const struct visit *v,
                                                   __u32 mark, __u32 entry_place)
 {
@@ -109,7 +113,8 @@ static __always_inline enum punt_reason open_flow(struct __sk_buff *skb, struct 
 	return PUNT_NONE;
 }
 
-// For a frame in which unwrap_known has found a FIRST_PACKET.
+// Parses a frame in which unwrap_known has found a FIRST_PACKET, and calls open_flow for it.
+// Returns the reason to punt the packet, or PUNT_NONE.
 __noinline enum punt_reason unwrap_first(struct __sk_buff *skb, __u32 entry_place, __u32 record)
 {
 	struct packet p;

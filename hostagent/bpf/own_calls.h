@@ -12,6 +12,7 @@ struct {
 	__type(value, struct shared_addr);
 } own_calls SEC(".maps");
 
+// Returns true if the machine itself is the packet's client.
 static __always_inline bool is_own_call(const struct packet *p)
 {
 	return is_own(&p->src) || is_link_address(&p->src);
@@ -24,6 +25,7 @@ static __always_inline void note_caller(const struct shared_own_call *call, cons
 		bpf_map_update_elem(&own_calls, call, caller, BPF_ANY);
 }
 
+// Remembers the address from which the machine calls itself with this packet.
 static __always_inline void own_calls_note(const struct packet *p)
 {
 	if (!is_filled(SHARED_ROUTES))
@@ -33,6 +35,7 @@ static __always_inline void own_calls_note(const struct packet *p)
 		note_caller(&(struct shared_own_call){ p->l4.src_port, p->l4.dst_port, p->is_ip6 }, &p->src);
 }
 
+// Returns the machine's address to which a reply for the hairpin address belongs. By default, that is the uplink's.
 static __always_inline struct shared_addr own_calls_find_caller(const struct packet *reply)
 {
 	struct shared_own_call call = { .is_ip6 = reply->is_ip6 };

@@ -4,7 +4,7 @@
 
 #include "common/bpf/lib/cache.h"
 
-SHARED_MEMORY(small_records, struct record_block); // the loader sets the size, also of the next one
+SHARED_MEMORY(small_records, struct record_block); // the loader sets the size, also of the next map
 SHARED_MEMORY(record_signs, union record_signs);
 
 struct record_map {
@@ -48,7 +48,7 @@ static __always_inline __u64 slot_of(__u64 place)
 	return place % RECORD_SLOTS;
 }
 
-// False: there is no such place.
+// Points `f` at the record in this place. Returns false if there is no such place.
 static __always_inline bool flow_at(__u32 place, struct flow *f)
 {
 	const __u32 number = place / RECORD_SLOTS;
@@ -67,7 +67,8 @@ static __always_inline __u64 hash_tuple(const struct shared_tuple *t)
 	return record_hash(t, settings.record_seed);
 }
 
-// Returns a place or NO_RECORD. It takes no pointer, so that Linux 5.10 checks it only once. So does the next one.
+// Returns the place of the record with this hash's tag, or NO_RECORD.
+// It takes no pointer, so that Linux 5.10 checks it only once.
 __noinline int search_records(__u64 hash)
 {
 	__u32 number = record_block_of(hash, settings.n_large_blocks);
@@ -81,9 +82,11 @@ __noinline int search_records(__u64 hash)
 	return slot != NO_RECORD ? (int)(number * RECORD_SLOTS) + slot : NO_RECORD;
 }
 
-// Takes a slot, whose record no lookup finds until publish_flow. A filter that opens a flow by itself evicts neither
-// unread news nor an established connection. For a packet from the worker `is_forced`, since its replies would
-// otherwise leave untranslated. NO_RECORD may also mean that another CPU was quicker.
+// Takes a slot for a new record, which no lookup finds until publish_flow. Returns its place, or NO_RECORD if there is
+// no room or another CPU was quicker.
+// A filter that opens a flow by itself evicts neither a dirty record nor an established connection. `is_forced` lifts
+// that rule for a packet from the worker, since its replies would otherwise leave untranslated.
+// It takes no pointer, so that Linux 5.10 checks it only once.
 __noinline int claim_slot(__u64 hash, int is_forced)
 {
 	const __u32 now = record_tick(coarse_now_ns());
@@ -119,19 +122,20 @@ static __always_inline __u32 end_of_hold(const struct flow *f)
 	return record_until(record_tick(coarse_now_ns()), f->record->hold);
 }
 
+// Makes a record visible to lookups, and starts its hold.
 static __always_inline void publish_flow(const struct flow *f, __u64 hash)
 {
 	const union record_slot slot = { .tag = record_tag(hash), .until = end_of_hold(f) };
 	*(volatile uint64_t *)&f->block->slots[slot_of(f->place)].word = slot.word;
 }
 
-// The record keeps its news for the worker, but its tuple is free.
+// Hides a record from lookups, which frees its tuple. A dirty record keeps its counts and events for the worker.
 static __always_inline void hide_flow(const struct flow *f)
 {
 	f->block->slots[slot_of(f->place)].tag = 0;
 }
 
-// Other flows share the slot's cache line, so a steady flow writes it only once a second.
+// Restarts a record's hold. Other flows share the slot's cache line, so a steady flow writes it only once a second.
 static __always_inline void renew_hold(const struct flow *f)
 {
 	const __u32 until = end_of_hold(f);
@@ -140,12 +144,14 @@ static __always_inline void renew_hold(const struct flow *f)
 		slot->until = until;
 }
 
+// Returns true if the record is dirty, or if the worker is reading it.
 static __always_inline bool has_news(const struct flow *f)
 {
 	return f->block->news[slot_of(f->place)] != NEWS_NONE;
 }
 
-// Likewise, it writes these two only once between two readings.
+// Marks a record and its group of slots as dirty. Other flows share the cache lines of both flags, so a flow writes
+// them only once between two readings.
 static __always_inline void raise_news(const struct flow *f)
 {
 	volatile __u8 *news = &f->block->news[slot_of(f->place)];

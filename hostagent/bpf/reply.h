@@ -15,6 +15,7 @@ static __always_inline __u64 events_of_reply(const struct shared_record *r, cons
 	return (v->flags & TCP_FIN) != 0 ? record_event_bit(EVENT_MACHINE_FIN) : 0;
 }
 
+// Translates a reply by the port entry that its flow's permit names. Returns the reason to punt it, or PUNT_NONE.
 static __always_inline enum punt_reason reply_by_port(struct __sk_buff *skb, struct packet *p, const struct visit *v)
 {
 	struct flow f;
@@ -39,6 +40,7 @@ static __always_inline enum punt_reason reply_by_port(struct __sk_buff *skb, str
 	return PUNT_NONE;
 }
 
+// Translates a reply by its flow's own entry, or else by its port's. Returns the reason to punt it, or PUNT_NONE.
 static __always_inline enum punt_reason try_reply(struct __sk_buff *skb, struct packet *p, struct visit *v)
 {
 	enum punt_reason reason = measure(skb, p, ETH_BYTES, v);
@@ -57,8 +59,8 @@ static __always_inline enum punt_reason try_reply(struct __sk_buff *skb, struct 
 	return PUNT_NONE;
 }
 
-// True: the filter has done the agent's work, and `p` describes the new packet. Otherwise the packet is for the agent,
-// and has changed only by its ticket.
+// Translates the machine's reply by the flow cache. Returns true if it has done so, and `p` then describes the new
+// packet. Otherwise the packet must be punted, and has changed only by its punt sequence number.
 SUBPROGRAM int cache_reply(struct __sk_buff *skb, struct packet *p)
 {
 	struct visit v;

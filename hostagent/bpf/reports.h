@@ -1,5 +1,5 @@
-// Tells the next agent of the events that no worker has read (common/bpf/loader/unread_reports.h). Each event becomes the
-// report of a packet, which every release since 0.5.0 understands.
+// Reports the events that no worker has read to the next agent (common/bpf/loader/unread_reports.h). Each event becomes
+// the report of a packet, which every release since 0.5.0 understands.
 #pragma once
 
 #include "hostagent/bpf/records.h"
@@ -7,7 +7,7 @@
 // The reports come in passes over the table, the most important ones first, since 0.5.0 fetches only 8,192.
 enum pass { OF_LASTING, OF_WAITING, OF_FINISHED, PASSES };
 
-// After so many reports, only the first pass goes on, so that a flood cannot delay the next agent.
+// After this many reports, only the first pass goes on, so that a flood cannot delay the next agent.
 enum { OPTIONAL_REPORTS_MAX = 32768 };
 
 // A cursor has a pass in its highest bits, and below them a place times CURSOR_EVENTS, plus an event.
@@ -25,6 +25,7 @@ static __always_inline enum pass pass_of(const struct shared_record *r)
 	return r->is_new && (r->is_answered || record_is_over(r)) ? OF_FINISHED : OF_WAITING;
 }
 
+// Returns true if any record in this record's group of slots is dirty.
 static __always_inline bool has_group_news(const struct flow *f)
 {
 	const record_word *news = (const record_word *)&f->block->news[slot_of(f->place) & -RECORD_GROUP_SLOTS];
@@ -34,7 +35,8 @@ static __always_inline bool has_group_news(const struct flow *f)
 	return any != 0;
 }
 
-// Returns the same cursor if it is at an unread event, or behind the last pass.
+// Advances a cursor by one step towards the next unread event. Returns the same cursor if it is at an unread event, or
+// behind the last pass.
 __noinline __u64 step_to_event(__u64 cursor)
 {
 	struct flow f;
@@ -54,7 +56,8 @@ __noinline __u64 step_to_event(__u64 cursor)
 	return cursor;
 }
 
-// The verifier follows each turn of a loop, but checks a global function only once. So three short loops nest.
+// Defines a function that repeats `step` until the cursor stops, at most SEEK_STEPS times. The verifier follows each
+// iteration of a loop, but checks a global function only once. So three short loops nest.
 #define DEFINE_SEEK(name, step)                \
 	__noinline __u64 name(__u64 cursor)        \
 	{                                          \
@@ -116,7 +119,7 @@ static __always_inline void write_report(const struct shared_record *r, __u32 ev
 	report->ack = r->awaited_ack;
 }
 
-// Returns false if there is no further report.
+// Writes the report of the next unread event into the request frame. Returns false if there is no further report.
 __noinline int put_next_report(struct __sk_buff *skb, __u64 index)
 {
 	struct cache_board *board = find_board();

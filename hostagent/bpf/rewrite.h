@@ -9,7 +9,8 @@ enum {
 	ICMP_CHECKSUM = offsetof(struct icmp_header, checksum),
 };
 
-// Returns the difference for checksums that cover the address.
+// Writes the source or destination of the IP header at `off`, and corrects IPv4's header checksum.
+// Returns the difference for other checksums that cover the address.
 static __always_inline __u32 write_addr(struct __sk_buff *skb, __u32 off, struct packet *p, bool is_src,
                                         struct shared_addr to)
 {
@@ -37,7 +38,7 @@ static __always_inline void fix_l4_checksum(struct __sk_buff *skb, const struct 
 		bpf_l4_csum_replace(skb, p->l4_off + ICMP_CHECKSUM, 0, difference, BPF_F_PSEUDO_HDR);
 }
 
-// For TCP and UDP. `ports` has both, as the wire has them.
+// Writes the ports of a TCP or UDP packet, and corrects its checksum. `ports` has both, as the wire has them.
 static __always_inline void write_ports(struct __sk_buff *skb, struct packet *p, __u32 ports)
 {
 	const __u32 before = join_ports(p->l4.src_port, p->l4.dst_port);
@@ -56,8 +57,8 @@ static __always_inline __u32 fold_sum(__u64 sum)
 	return sum + (sum >> 32);
 }
 
-// Each helper costs as much as all the arithmetic, so this writes the header's checksum, the addresses and the ports
-// together. The header has no options.
+// Rewrites one address and both ports of a TCP or UDP packet whose IPv4 header has no options. Each helper costs as
+// much as all the arithmetic, so this writes the header's checksum, the addresses and the ports together.
 __noinline int translate_ip4(struct __sk_buff *skb, __be32 addr, __u32 ports, int is_src)
 {
 	struct {
@@ -102,7 +103,7 @@ SUBPROGRAM int translate_any(struct __sk_buff *skb, struct packet *p, const stru
 	return 0;
 }
 
-// For TCP and UDP.
+// Rewrites the source or destination address and both ports of a TCP or UDP packet, and updates `p`.
 static __always_inline void translate(struct __sk_buff *skb, struct packet *p, const struct shared_addr *addr,
                                       __u32 ports, bool is_src)
 {

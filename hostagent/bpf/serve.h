@@ -6,7 +6,7 @@
 #include "hostagent/bpf/flows.h"
 #include "hostagent/bpf/rewrite.h"
 
-enum { MSS_OPTION = 0x0204 }; // its kind and length
+enum { MSS_OPTION = 0x0204 }; // the option's kind and length
 
 static __always_inline void translate_by(struct __sk_buff *skb, struct packet *p, const uint64_t *addr, __u32 ports,
                                          bool is_src)
@@ -17,7 +17,8 @@ static __always_inline void translate_by(struct __sk_buff *skb, struct packet *p
 
 enum { MSS_UNKNOWN = -1 };
 
-// Returns the MSS of a SYN, or 0 for any other packet. Operating systems make it their first option.
+// Returns the MSS of a SYN, or 0 for a SYN without options and for any other packet.
+// Operating systems make the MSS their first option. If another one comes first, this returns MSS_UNKNOWN.
 static __always_inline int read_mss(struct __sk_buff *skb, const struct packet *p, const struct visit *v)
 {
 	__be16 option[2];
@@ -28,7 +29,7 @@ static __always_inline int read_mss(struct __sk_buff *skb, const struct packet *
 	return bpf_ntohs(option[1]);
 }
 
-// Returns whether it has changed the packet.
+// Lowers a SYN's MSS option from `mss` to `most`, if it is higher. Returns true if it has changed the packet.
 static __always_inline bool clamp_mss(struct __sk_buff *skb, const struct packet *p, int mss, __u16 most)
 {
 	const __be16 lower = bpf_htons(most);
@@ -39,7 +40,8 @@ static __always_inline bool clamp_mss(struct __sk_buff *skb, const struct packet
 	return true;
 }
 
-// The packets that begin and end a connection change its state, so an entry of a flow never carries them.
+// Returns the reason why a flow's own entry cannot carry this packet, or PUNT_NONE. The packets that begin and end a
+// connection change its state, so such an entry never carries them.
 static __always_inline enum punt_reason check_steady(const struct __sk_buff *skb, const struct cache_entry *e,
                                                      const struct visit *v)
 {
@@ -52,7 +54,8 @@ static __always_inline enum punt_reason check_steady(const struct __sk_buff *skb
 	return PUNT_NONE;
 }
 
-// A port entry carries only packets that the filter can clamp, and no event that nobody would read.
+// Returns the reason why a port entry cannot carry this packet, or PUNT_NONE. A port entry carries only packets that
+// fit the MTU and that the filter can clamp, and no event that nobody would read.
 static __always_inline enum punt_reason check_carrying(const struct __sk_buff *skb, const struct visit *v, int mss,
                                                        __u32 mtu, __u64 events)
 {
@@ -66,6 +69,7 @@ static __always_inline enum punt_reason check_carrying(const struct __sk_buff *s
 	return PUNT_NONE;
 }
 
+// Returns the program's CLOCK_BOOTTIME in microseconds, modulo 2^32.
 static __always_inline __u32 program_now_us(void)
 {
 	const struct cache_board *board = find_board();
@@ -74,8 +78,8 @@ static __always_inline __u32 program_now_us(void)
 	return (bpf_ktime_get_boot_ns() + board->boottime_offset_ns) / 1000;
 }
 
-// Tells the worker of a carried packet. An event that it has not read yet is not added again, so its byte cannot
-// overflow.
+// Adds a carried packet's counts and events to its flow's record, and marks the record as dirty. An event that the
+// worker has not read yet is not added again, so its byte cannot overflow.
 static __always_inline void note_carried(const struct __sk_buff *skb, const struct visit *v, const struct flow *f,
                                          bool is_reply, __u64 events, bool is_clamped)
 {
@@ -89,7 +93,7 @@ static __always_inline void note_carried(const struct __sk_buff *skb, const stru
 	raise_news(f);
 }
 
-// NULL: the flow has no entry of its own.
+// Returns the flow's own entry, or NULL if it has none.
 static __always_inline struct cache_entry *find_flow_entry(const struct visit *v)
 {
 	const struct cache_board *board = find_board();

@@ -1,4 +1,4 @@
-// Takes a client's packet out of a mux's tunnel, and translates it for the machine.
+// Decapsulates a client's packet from a mux's tunnel, and translates it for the machine.
 //
 // Its steps are global functions that take only the frame and numbers, and each parses what it needs. So their stacks
 // do not add up, and even Linux 5.10 checks each of them only once.
@@ -13,7 +13,7 @@ struct prefix_map muxes SEC(".maps"); // the cache takes only the tunnels from t
 
 struct known_mux {
 	__u64 addr[2];
-	__u64 generation; // 1 + that of the summary
+	__u64 generation; // 1 + the summary's mux_generation
 };
 
 enum { KNOWN_MUX_BITS = 9 };
@@ -25,8 +25,8 @@ struct {
 	__type(value, struct known_mux);
 } known_muxes SEC(".maps");
 
-// A search among prefixes is slow, so each CPU remembers its hits. Only the border may judge a source within a private
-// network.
+// Returns true if the cache may take tunnels from this source, because it is a mux's. Only the border may evaluate a
+// source within a private network. A search among prefixes is slow, so each CPU remembers its hits.
 static __always_inline bool is_mux(const struct shared_addr *aligned)
 {
 	const record_word *addr = (const record_word *)aligned;
@@ -44,18 +44,18 @@ static __always_inline bool is_mux(const struct shared_addr *aligned)
 	return true;
 }
 
-// The addresses of the agent's VMs.
+// Returns true if the agent takes the packets for this address, as it does for those of its VMs.
 static inline bool agent_takes(const struct shared_addr *addr)
 {
 	return !is_own(addr) && has(&addresses, addr);
 }
 
-#define FORWARDING_NS 60000000000ull // for which a machine counts as one that forwards
+#define FORWARDING_NS 60000000000ull // how long a machine counts as one that forwards
 #define AWAY_NS 600000000ull // a worker renews the deadline at least twice in this time
 
-// A large frame stays marked as a tunnel after cache_unwrap. The machine's own stack and its virtual interfaces do not
-// mind, but a NIC that segments tunnels would. So the agent keeps large frames while the machine forwards delivered
-// packets to other machines.
+// Notes that the machine forwards a delivered TCP packet to another machine. Large frames are then punted for
+// FORWARDING_NS, because they stay marked as a tunnel after decapsulation. The machine's own stack and its virtual
+// interfaces do not mind that mark, but a NIC that segments tunnels would.
 static __always_inline void cache_on_forwarded(struct __sk_buff *skb)
 {
 	struct cache_head *head = find_head();
@@ -67,18 +67,22 @@ static __always_inline void cache_on_forwarded(struct __sk_buff *skb)
 		head->forwards_until_ns = coarse_now_ns() + FORWARDING_NS;
 }
 
+// Returns true if the machine has forwarded a delivered TCP packet within the last FORWARDING_NS.
 static __always_inline bool may_be_forwarded(void)
 {
 	const struct cache_head *head = find_head();
 	return head == NULL || head->forwards_until_ns > coarse_now_ns();
 }
 
+// Returns true if no worker has renewed the cache's deadline within the last AWAY_NS.
 static __always_inline bool is_agent_away(void)
 {
 	const struct cache_head *head = find_head();
 	return head != NULL && head->until_ns + AWAY_NS < coarse_now_ns() + CACHE_DEADLINE_US * 1000ull;
 }
 
+// Removes the outer header, and gives the packet the entry's address as its destination, and these ports.
+// Returns false if the kernel refuses.
 static __always_inline bool unwrap(struct __sk_buff *skb, struct packet *p, const struct cache_entry *e, __u32 ports)
 {
 	if (bpf_skb_adjust_room(skb, -(int)ip_bytes(p), BPF_ADJ_ROOM_MAC, TUNNEL_ROOM_FLAGS) != 0)
@@ -88,13 +92,13 @@ static __always_inline bool unwrap(struct __sk_buff *skb, struct packet *p, cons
 	return true;
 }
 
-// The flows of a client that the worker wants to see never get a permit.
+// Returns true if the worker must see all packets of this client. The flows of such a client never get a permit.
 static __always_inline bool needs_worker(const struct packet *p)
 {
 	return is_kept(p) || agent_takes(&p->src);
 }
 
-// The tuple that the machine will see.
+// Returns the tuple that the machine will see once the entry has translated this packet.
 static __always_inline struct shared_tuple tuple_by_entry(const struct cache_entry *e, const struct packet *p)
 {
 	return (struct shared_tuple){ addr_of_words(e->addr), p->src, e->ports >> 16, p->l4.src_port, p->protocol };
@@ -107,7 +111,8 @@ static __always_inline bool is_half_open(const struct shared_record *r)
 	return r->hold == HOLD_LOOSE && r->phase <= RECORD_SYN_SENT;
 }
 
-// False: the segment may belong to a connection with the same tuple at another backend.
+// Returns true if a segment with this acknowledgement number belongs to the record's connection. Otherwise it may
+// belong to a connection with the same tuple at another backend.
 static __always_inline bool belongs_here(const struct shared_record *r, __u32 ack)
 {
 	if (r->was_reset)
@@ -125,6 +130,8 @@ static __always_inline __u64 events_of_segment(const struct shared_record *r, co
 	return ends_handshake(r, v->ack) ? events | record_event_bit(EVENT_COMPLETED) : events;
 }
 
+// Decapsulates a later packet of a flow that has a permit, and updates the flow's record.
+// Returns the reason to punt the packet, or PUNT_NONE.
 static __always_inline enum punt_reason unwrap_later(struct __sk_buff *skb, struct packet *p, const struct visit *v,
                                                      const struct cache_entry *e, const struct flow *f)
 {
@@ -150,10 +157,10 @@ static __always_inline enum punt_reason unwrap_later(struct __sk_buff *skb, stru
 	return PUNT_NONE;
 }
 
-// Beside the punt reasons, among which PUNT_NONE means that the packet is ready for the machine.
+// Outcomes in addition to the punt reasons. Among those, PUNT_NONE means that the packet is ready for the machine.
 enum { NO_PLAIN_TUNNEL = PUNT_END, FIRST_PACKET, CARRIED_SPECIAL };
 
-// What unwrap_known has found, in one word. The last two belong to FIRST_PACKET.
+// The result of unwrap_known, in one word. The last two fields belong to FIRST_PACKET.
 union finding {
 	struct {
 		__u32 outcome : 8;
@@ -163,6 +170,8 @@ union finding {
 	__u64 word;
 };
 
+// Decapsulates a packet by the port entry at `place`, if its flow has a permit. Returns PUNT_NONE if it has done so,
+// FIRST_PACKET if the packet may open a flow, and otherwise the punt reason.
 static __always_inline __u32 unwrap_by_port(struct __sk_buff *skb, struct packet *p, const struct visit *v, __u32 place)
 {
 	struct flow f;
@@ -186,6 +195,7 @@ static __always_inline __u32 unwrap_by_port(struct __sk_buff *skb, struct packet
 	return is_half_open(f.record) || record_is_over(f.record) ? FIRST_PACKET : PUNT_FLOW_STATE;
 }
 
+// Decapsulates a packet by its flow's own entry. Returns CARRIED_SPECIAL, or the reason to punt the packet.
 static __always_inline __u32 unwrap_by_flow(struct __sk_buff *skb, struct packet *p, const struct visit *v,
                                             struct cache_entry *e)
 {
@@ -198,6 +208,7 @@ static __always_inline __u32 unwrap_by_flow(struct __sk_buff *skb, struct packet
 	return CARRIED_SPECIAL;
 }
 
+// Returns the mark in a tunnel's outer header: IPv4's Identification, or the low 16 bits of IPv6's flow label.
 static __always_inline __be16 mark_of(const union ip_start *outer, const struct packet *p)
 {
 	__u32 of_ip6 = outer->words[1];
@@ -205,8 +216,8 @@ static __always_inline __be16 mark_of(const union ip_start *outer, const struct 
 	return p->is_ip6 ? of_ip6 : outer->words[2];
 }
 
-// Does the outer header say anything that the agent must hear? It would report a detour, and pass on a sign of
-// congestion. While it is away, the muxes avoid it, and a detour may be the only way to its connections.
+// Returns the reason why the worker must see this outer header, or PUNT_NONE. The agent would report a detour, and pass
+// on a sign of congestion. While it is away, the muxes avoid it, and a detour may be the only way to its connections.
 static __always_inline enum punt_reason check_tunnel(const union ip_start *outer, const struct packet *p,
                                                      const struct visit *v)
 {
@@ -224,6 +235,7 @@ static __always_inline enum punt_reason check_tunnel(const union ip_start *outer
 	return PUNT_NONE;
 }
 
+// Completes the flow info of a tunnel's inner packet. Returns the reason why no entry may carry it, or PUNT_NONE.
 static __always_inline enum punt_reason check_inner(struct __sk_buff *skb, const union ip_start *outer,
                                                     struct packet *p, struct visit *v)
 {
@@ -242,7 +254,8 @@ static __always_inline enum punt_reason check_inner(struct __sk_buff *skb, const
 	return PUNT_NONE;
 }
 
-// `p` gets the outer header, which is known to be that of a tunnel.
+// Returns true if a tunnel goes to the machine's own address, is no fragment and has no options.
+// `p` gets the outer header, which the caller knows to be that of a tunnel.
 static __always_inline bool is_plain_tunnel(struct __sk_buff *skb, bool is_ip6, union ip_start *outer, struct packet *p)
 {
 	if (!parse_ip(skb, ETH_BYTES, is_ip6, p) || !addr_equal(&p->dst, &settings.own[is_ip6]))
@@ -252,12 +265,13 @@ static __always_inline bool is_plain_tunnel(struct __sk_buff *skb, bool is_ip6, 
 	return LOAD(skb, ETH_BYTES, outer) && is_plain(outer, p, ETH_BYTES);
 }
 
+// Parses a tunnel's inner packet, and initializes its flow info. Returns false if that packet has no key.
 static __always_inline bool visit_inner(struct __sk_buff *skb, bool is_ip6, struct packet *p, struct visit *v)
 {
 	return parse_ip(skb, ETH_BYTES + (is_ip6 ? IP6_BYTES : IP4_BYTES), is_ip6, p) && begin_visit(v, p, CACHE_UNWRAP);
 }
 
-// Carries a packet of a known flow. Any other packet stays as it is. Returns a union finding.
+// Decapsulates and translates a packet of a known flow. Any other packet stays as it is. Returns a union finding.
 static __always_inline __u64 unwrap_known(struct __sk_buff *skb, bool is_ip6)
 {
 	struct packet p;
@@ -290,6 +304,7 @@ __noinline __u64 unwrap_known6(struct __sk_buff *skb)
 	return unwrap_known(skb, true);
 }
 
+// Stamps a punt sequence number on a tunnel's frame, for the flow of its inner packet.
 __noinline int give_tunnel_a_ticket(struct __sk_buff *skb, enum punt_reason reason)
 {
 	struct packet p;

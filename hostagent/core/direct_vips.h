@@ -27,20 +27,22 @@ struct direct_frame {
 	bool is_probe; // else an announcement
 };
 
-// Does the host answer for this slot of c->wholes? `port_is_open` has a flag for each VM port.
+// Returns true if the host answers ARP or ND for this slot of c->wholes. `port_is_open` has a flag for each VM port.
 bool direct_vip_is_answered(const struct agent_config *c, const struct agent_whole *w, const struct direct_means *means,
                             const bool *port_is_open);
 
-// ERR_NO_MEMORY leaves the list as it was.
+// Rebuilds the list of direct VIPs from the configuration. VIPs that were already listed keep their schedule. If out of
+// memory, it returns ERR_NO_MEMORY and leaves the list as it was.
 NODISCARD int direct_vips_update(struct direct_vips *d, const struct agent_config *c, const struct direct_means *means,
                                  const bool *port_is_open, struct mono_time now);
 void direct_vips_fini(struct direct_vips *d);
 
 const struct direct_vip *direct_vips_lookup(const struct direct_vips *d, const struct ip_addr *addr);
 
-// Returns up to `max` frames that are due. The others stay due.
+// Writes up to `max` announcements and probes that are due into ret_frames, and returns their number. The others stay
+// due.
 uint32_t direct_vips_take_due(struct direct_vips *d, struct mono_time now, struct direct_frame *ret_frames,
                               uint32_t max);
 
-// Does another machine still claim one of these VIPs, although its move is over?
+// Returns true if another machine still claims one of the listed VIPs, although the VIP's move is over.
 bool direct_vips_is_contested(const struct direct_vips *d, const struct duplicate *other);

@@ -33,12 +33,15 @@ struct duplicates {
 	uint64_t words[DUPLICATES_MAX][DUPLICATE_WORDS]; // a struct duplicate each
 };
 
+// Records that the machine with the MAC address `other` claims `addr`, which has the MAC address `ours` here.
 void duplicates_note(struct duplicates *d, const struct ip_addr *addr, const struct mac *ours, const struct mac *other,
                      struct mono_time now);
 
-// Those that were heard in the last DUPLICATE_OVER_US, into room for DUPLICATES_MAX.
+// Copies the duplicates that were heard in the last DUPLICATE_OVER_US, and returns their number. ret_items must have
+// room for DUPLICATES_MAX.
 uint32_t duplicates_read(const struct duplicates *d, struct mono_time now, struct duplicate *ret_items);
 
-// Is it more than a VM's move? An address of the host never moves; one of a VM (is_dip) must be heard again some seconds later.
 #define DUPLICATE_MOVE_US 5000000u
+// Returns true if a VM's move cannot explain the duplicate. An address of the host never moves. That of a VM (is_dip)
+// must be heard again at least DUPLICATE_MOVE_US later.
 bool duplicate_is_certain(const struct duplicate *d, bool is_dip);

@@ -28,8 +28,9 @@ struct handle_holders {
 	uint32_t n_others;
 };
 
-// Call it after each change of the configuration, and about once a second. It also ends the rest of the last sweep.
+// Returns true if it is time for a sweep. It also ends the rest of the last sweep when that is over. Call it after each
+// change of the configuration, and about once a second.
 bool handle_sweeper_is_due(struct handle_sweeper *s, const struct agent_config *config, struct mono_time now);
 
-// Without memory nothing is taken back.
+// Takes back the handles that none of the holders needs any more. If out of memory, it takes none back.
 void handle_sweeper_run(struct handle_sweeper *s, const struct handle_holders *holders, struct mono_time now);

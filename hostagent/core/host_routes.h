@@ -38,13 +38,14 @@ struct host_routes {
 	struct host_address *addresses; // sorted; NULL before the first update
 };
 
-// Takes over `addresses`, which is from memory_array, and lists all that are attached now.
+// Replaces the host's addresses and updates their ranks. `addresses` lists all that are attached now. It must come from
+// memory_array, and `h` takes ownership of it.
 void host_routes_update(struct host_routes *h, struct host_address *addresses, uint32_t n, struct mono_time now);
 
 // Writes the routes in order, and returns their number. `routes` has room for all addresses and prefixes.
 uint32_t host_routes_list(const struct host_routes *h, bool is_confirmed, struct vip_route *routes);
 
-// Does the host have a prefix of the address's family, but none that covers it?
+// Returns true if the host has a prefix of the address's family, but none that covers the address.
 bool host_routes_is_displaced(const struct host_routes *h, const struct ip_addr *addr);
 
 void host_routes_fini(struct host_routes *h);

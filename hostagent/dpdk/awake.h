@@ -1,7 +1,8 @@
-// The VM ports that a thread looks at in each turn: those that had something lately. The others sleep (frame_port.h) until their descriptor has an
-// event, so that a thousand idle ones cost nothing.
+// The VM ports that a thread polls in each loop iteration: those that had frames lately. The others sleep
+// (frame_port.h) until their descriptor has an event, so that a thousand idle ones cost nothing.
 //
-// While any is awake, or has just been, events are looked for AWAKE_EVENTS_US apart; after some empty turns (poller.h) the thread sleeps.
+// While any port is awake, or has just been, the thread checks for events every AWAKE_EVENTS_US. After some empty
+// iterations (poller.h) it sleeps.
 #pragma once
 
 #include "common/base/mono.h"
@@ -26,7 +27,7 @@ static inline void awake_add(struct awake_ports *a, uint16_t port)
 	a->ports[a->n++] = port;
 }
 
-// The last one takes the place of the i-th.
+// Removes the i-th port from the list. The last port takes its place.
 static inline void awake_remove(struct awake_ports *a, uint16_t i)
 {
 	a->has[a->ports[i]] = false;

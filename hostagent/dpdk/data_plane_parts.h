@@ -25,7 +25,7 @@ struct data_plane {
 	struct shards shards; // unused with one worker
 };
 
-// The loop that serves a VM port, or has served it last.
+// Returns the loop that serves a VM port, or has served it last.
 static inline struct loop *data_plane_loop_of(const struct data_plane *dp, uint16_t port)
 {
 	return dp->loops[port < dp->vms.n ? dp->vms.ports[port].shard : HOST_SHARD];
@@ -34,5 +34,5 @@ static inline struct loop *data_plane_loop_of(const struct data_plane *dp, uint1
 // Gives all workers a new view, and returns when none uses the old one.
 void data_plane_publish(struct data_plane *dp);
 
-// Returns when the flow cache has no entry left that the present view or capture makes wrong.
+// Revalidates the flow cache, and waits until it has no entry that the present view or capture makes wrong.
 void data_plane_review_cache(struct data_plane *dp);

@@ -242,7 +242,7 @@ bool data_plane_read_snat(const struct data_plane *dp, uint16_t slot, struct sna
 	return true;
 }
 
-// ---- Errands ----
+// ---- Cross-thread calls ----
 
 struct agent_errand {
 	struct agent *agent;

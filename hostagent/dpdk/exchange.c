@@ -132,8 +132,8 @@ static void take_one(struct loop *l, const struct parcel *parcel)
 		report_pins(l, parcel->frame);
 }
 
-// Takes the first parcels that have one kind and one sender, and returns how many. Received frames are steered again, since the
-// configuration may have changed.
+// Takes the first hand-offs that have one kind and one sender, and returns how many. Received frames are steered again,
+// since the configuration may have changed.
 static uint16_t take_run(struct loop *l, const struct parcel *parcels, uint32_t n_parcels)
 {
 	struct rte_mbuf *mbufs[AGENT_BURST];

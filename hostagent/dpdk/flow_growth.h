@@ -20,8 +20,8 @@ struct flow_growth {
 	struct mono_time retry_at;
 };
 
-// Gives back all memory that the table's flows do not need.
+// Shrinks the table at the start, and returns to the kernel all memory that its flows do not need.
 void flow_growth_begin(struct flow_table *t);
 
-// Call it before new flows may come. It also sets lacks_room6.
+// Grows the table by one step if few entries are free, and sets lacks_room6. Call it before new flows may come.
 void flow_growth_step(struct flow_growth *g, struct flow_table *t, bool has_ip6, struct mono_time now);

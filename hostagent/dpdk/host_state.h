@@ -1,10 +1,10 @@
-// The little state of the host that shards tell each other. Threads: the worker of the loop, which has `shards`.
+// The little state of the host that shards share. Threads: the worker of the loop, which has `shards`.
 #pragma once
 
 #include "hostagent/dpdk/loop.h"
 
-// HOST_SHARD publishes the gateways' MAC addresses, and any other shard adopts them.
+// Publishes the gateways' MAC addresses on HOST_SHARD, and adopts them on any other shard.
 void host_state_share_gateways(struct loop *l);
 
-// HOST_SHARD adds up the others' load, for its answers to muxes' probes.
+// Adds up the inbound packets of the other shards. HOST_SHARD calls it, for its answers to the muxes' probes.
 void host_state_sum_load(struct loop *l);

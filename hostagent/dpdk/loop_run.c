@@ -1,4 +1,4 @@
-// The thread of a worker: it makes turns, and sleeps when they are empty.
+// The thread of a worker: it runs loop iterations, and sleeps when they are empty.
 #include "common/dpdk/eal.h"
 #include "common/io/os/clock.h"
 #include "common/io/node/watchdog_counter.h"
@@ -27,13 +27,13 @@ static uint32_t longest_sleep_us(const struct loop *l, struct mono_time now)
 		return (uint32_t)RTE_MIN(mono_elapsed_us(now, shaper->due), (uint64_t)AWAKE_IDLE_US);
 	if (failover_is_busy(&l->agent))
 		return LOOP_POLL_US;
-	if (l->agent.cache != NULL && news_may_come(&l->agent)) // news wakes nobody
+	if (l->agent.cache != NULL && news_may_come(&l->agent)) // a dirty record does not wake the worker
 		return RTE_MAX(1u, news_due_in_us(&l->agent));
 	const bool is_idle = l->agent.flows.n_flows == 0 && l->held.n == 0 && l->n_first_frames == 0;
 	return is_idle && !l->has_sharers && l->idle_sleep_us != 0 ? l->idle_sleep_us : AWAKE_IDLE_US;
 }
 
-// Waits for packets, when there have been none for a while. The next turn wakes the VM ports that have some.
+// Waits for packets, when there have been none for a while. The next iteration wakes the VM ports that have some.
 static void wait_or_look(struct loop *l, struct mono_time now)
 {
 	const bool has_work = l->awake.n > 0 || l->agent.news.at != 0;
@@ -47,7 +47,8 @@ static void wait_or_look(struct loop *l, struct mono_time now)
 	l->awake.looked = now;
 }
 
-// The control thread may now free the view and its configuration. Without the pointers, a use between turns fails every time.
+// The control thread may now free the view and its configuration. Without the pointers, a use between loop iterations
+// fails every time.
 static void release_view(struct loop *l)
 {
 	l->view_now = NULL;
@@ -55,7 +56,7 @@ static void release_view(struct loop *l)
 	dpdk_rcu_quiescent(l->rcu, l->agent.shard.index);
 }
 
-// Puts the flows that only the kernel knows into the flow table, which grows with each turn. Unless the next agent is
+// Puts the kernel-only flows into the flow table, which grows with each loop iteration. Unless the next agent is
 // sure to be of a version that can fetch later flows, the filters open no more.
 static void save_last_flows(struct loop *l)
 {

@@ -7,27 +7,34 @@
 
 #include "hostagent/dpdk/exchange.h"
 
-// The packets that frames stand for.
+// Returns the number of packets that these frames stand for.
 uint32_t loop_count_packets(struct rte_mbuf *const *frames, uint16_t n);
 
-// They take the frame.
+// Queues a frame for the uplink, and cuts a large one if necessary. It takes ownership of the frame.
 void loop_put_uplink(struct loop *l, struct rte_mbuf *m);
+// Queues a frame for the tap, and cuts a large one. It takes ownership of the frame.
 void loop_put_tap(struct loop *l, struct rte_mbuf *m);
+// Queues a frame for a VM's port. It takes ownership of the frame.
 void loop_put_vm(struct loop *l, uint16_t port, struct rte_mbuf *m);
 
-// A frame of n bytes that the core wrote, for the uplink, another shard or a VM. False: there is no buffer.
+// Copies a frame of n bytes that the core wrote, and queues it for the uplink. Returns false if there is no buffer.
 NODISCARD bool loop_write_uplink(struct loop *l, const uint8_t *frame, uint32_t n);
+// Copies a frame of n bytes that the core wrote, and queues it for another shard. Returns false if there is no buffer.
 NODISCARD bool loop_write_shard(struct loop *l, uint32_t shard, enum parcel_kind kind, const uint8_t *frame,
                                 uint32_t n);
+// Copies a frame of n bytes that the core wrote, and queues it for a VM. Returns false if there is no buffer.
 NODISCARD bool loop_write_vm(struct loop *l, uint16_t port, const uint8_t *frame, uint32_t n);
 
+// Sends the frames that are queued for the uplink. Those that it does not take join the backlog.
 void loop_send_uplink(struct loop *l);
+// Sends all queued frames: to the uplink, the tap, the VMs and other shards.
 void loop_send_all(struct loop *l);
 
-// Gives the uplink what waits for it, as long as it takes frames. Returns whether any are left. An uplink that has taken none for
-// BACKLOG_STALL_US is down, and they are dropped.
+// An uplink that has taken no frame for this long is down.
 #define BACKLOG_STALL_US 20000u
+// Sends the backlog for as long as the uplink takes frames, and returns true if any remain. Drops them if the uplink
+// has taken none for BACKLOG_STALL_US.
 bool loop_send_backlog(struct loop *l);
 
-// Drops waiting frames until they hold no more than so many buffers.
+// Drops frames from the uplink's backlog until it holds at most `most_buffers` buffers.
 void loop_trim_backlog(struct loop *l, uint32_t most_buffers);

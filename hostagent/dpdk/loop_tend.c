@@ -7,9 +7,9 @@
 #include "hostagent/dpdk/exchange.h"
 #include "hostagent/dpdk/host_state.h"
 
-#define MACS_US 1000000 // between questions for a VM's MAC
+#define MACS_US 1000000 // between queries for a VM's MAC
 #define ORDERS_BURST 64
-#define ORDERS_TURN 1024 // orders carried out in a turn: some 100 us
+#define ORDERS_TURN 1024 // orders carried out in one loop iteration: some 100 us
 
 // ---- Orders and reports ----
 
@@ -74,7 +74,7 @@ void loop_send_pins(struct loop *l)
 
 // ---- What time brings ----
 
-// Who has the next hops' addresses? Of one family; the rest is asked at the next turn.
+// Sends up to a burst of queries for the MAC addresses of one family's next hops. The rest wait for the next call.
 static void ask_neighbors(struct loop *l, struct neighbor_table *neighbors, struct mono_time now)
 {
 	uint8_t frame[NEIGHBOR_FRAME_BYTES];

@@ -5,5 +5,5 @@
 
 extern const struct watchdog_program agent_watchdog;
 
-// The watchdog's main function. Returns its exit status.
+// Runs the watchdog's process until the agent is dead, and returns the exit status.
 int agent_watchdog_main(void);

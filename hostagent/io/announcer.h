@@ -32,22 +32,25 @@ struct announcer {
 	uint32_t first_slot; // of those addresses
 };
 
-// Borrows its arguments. ERR_IO with the cause; to be finished in any case.
+// Sets up the routes, the session watch and the multicast groups that the configuration asks for. It borrows its
+// arguments. Fails with ERR_IO or ERR_NO_MEMORY. Call announcer_fini after a failure, too.
 NODISCARD int announcer_init(struct announcer *a, uv_loop_t *loop, const struct agent_file_config *config,
                              const struct store *store, struct node_troubles *troubles, struct error *err);
 void announcer_fini(struct announcer *a);
 
-// Brings the routes in line with the data plane. What fails is tried again by the next call.
+// Brings the routes and groups in line with the data plane. It logs a failure, and the next call tries again.
 void announcer_tend(struct announcer *a, const struct data_plane *dp);
 
 // Lets BIRD reach the routers after the start. A graceful restart waits for all routes, since a router flushes those
 // that a new session does not begin with.
 void announcer_allow_sessions(const struct announcer *a, bool has_all_routes);
 
-// The same with "bgp", but it compares with the kernel's table even if the data plane has not changed.
+// Updates the routes like announcer_tend, but compares them with the kernel's table even if the data plane has not
+// changed. Call it only if the configuration has "bgp".
 NODISCARD int announcer_restore(struct announcer *a, const struct data_plane *dp, struct error *err);
 
-// The VMs that have a DIP outside the host's prefixes.
+// Returns the number of VMs that have a DIP outside the host's prefixes.
 uint32_t announcer_count_displaced(const struct announcer *a, const struct data_plane *dp);
 
+// Adds the BGP sessions to the status.
 void announcer_fill(const struct announcer *a, struct node_status *status);

@@ -21,22 +21,25 @@ struct attach_guard {
 	bool is_told; // managers have undone it; the store may not show that yet
 };
 
-// Are managers just undoing an attachment? What came with their update must not become a port before it has gone.
+// Returns true while the managers are undoing an attachment. An attachment in their update must not become a port
+// before the undone one has gone.
 static inline bool attach_guard_is_busy(const struct attach_guard *g)
 {
 	return g->is_asking || g->is_told;
 }
 
-// Must attach_guard_tend put attachments back before an update, which may change them, is applied?
+// Returns true if attach_guard_tend must put attachments back before an update, which may change them, is applied.
 static inline bool attach_guard_awaits_manager(const struct attach_guard *g)
 {
 	return g->state.is_taken_back && !g->state.is_second_try;
 }
 
-// Before an update becomes the store. now_ms: of the loop, as below.
+// Records the new attachments in an update that could cut this host off. Call it before the update is applied to the
+// store. `now_ms` is the loop's time.
 void attach_guard_on_update(struct attach_guard *g, const struct store *store, const struct change_list *changes,
                             uint64_t now_ms);
 
-// Once a second. Up to CUT_OFF_MAX changes that the store needs now; returns how many there are.
+// Decides whether to take attachments back or to restore them, and asks the managers to undo those at fault. Writes the
+// changes that the store needs now, and returns their number. Call it once a second, with the loop's time.
 uint32_t attach_guard_tend(struct attach_guard *g, const struct store *store, uint64_t now_ms,
                            struct change ret_changes[CUT_OFF_MAX]);

@@ -20,5 +20,6 @@ struct claim_control {
 	bool is_asking;
 };
 
-// To be called when the workers have a new configuration. `before` is the one that they had, or NULL.
+// Carries the claims over to the workers' new configuration, and starts or stops polling. `before` is the previous
+// configuration, or NULL.
 void claim_control_on_config(struct claim_control *c, const struct agent_config *before);

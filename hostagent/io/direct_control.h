@@ -17,9 +17,10 @@ struct direct_control {
 	uint64_t joined; // the generation of `vips` that has all its groups
 };
 
-// Call it after each change of the configuration or of a VM port, and once a second.
+// Updates the direct VIPs and their multicast groups, and sends the frames that are due. Call it after each change of
+// the configuration or of a VM port, and once a second.
 void direct_control_poll(struct direct_control *d);
 void direct_control_fini(struct direct_control *d);
 
-// Says whether the host answers for the VIP status->arrivals_of.
+// Reports in the status whether the host answers for the VIP status->arrivals_of.
 void direct_control_fill(const struct direct_control *d, struct node_status *status);

@@ -1,5 +1,5 @@
-// Says when an interface of the machine comes, goes, or changes, so that nobody need look for it all the time. What it is the kernel does not
-// say reliably: whoever is told looks.
+// Reports when an interface of the machine comes, goes or changes, so that nobody needs to poll for it. The kernel does
+// not say reliably what has changed, so the callback must check.
 // Threads: the loop's. Acts in the network namespace of the thread that opened it.
 #pragma once
 
@@ -14,12 +14,13 @@ struct link_watch {
 	void *user;
 };
 
-// ERR_IO: nobody will be told; fd is -1.
+// Subscribes to the kernel's link notifications. After a failure, which is ERR_IO, `fd` is -1 and on_change is never
+// called.
 NODISCARD int link_watch_open(struct link_watch *w, uv_loop_t *loop, void (*on_change)(void *user), void *user,
                               struct error *err);
 
-// Forgets the changes until now: those that whoever was told has made.
+// Discards the pending notifications, so that the caller is not notified of its own changes.
 void link_watch_drain(struct link_watch *w);
 
-// on_closed gets a handle with `user` as its data; not called when it is not open.
+// Closes the watch, if it is open. Only then is on_closed called, with a handle whose data is `user`.
 void link_watch_close(struct link_watch *w, uv_close_cb on_closed);

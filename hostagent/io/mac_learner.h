@@ -14,5 +14,6 @@ struct mac_learner {
 	bool is_asking; // one command at a time
 };
 
-// Cheap when no VM lacks its MAC. What the leader refuses or nobody answers is asked again at the next call.
+// Asks the leader to store the MACs that the workers have learned. If the leader refuses or does not answer, the next
+// call asks again. It is cheap when no VM lacks its MAC.
 void mac_learner_tend(struct mac_learner *l, const struct store *store);

@@ -10,7 +10,7 @@
 #define LINKS_MAX (4 * AGENT_PORTS_MAX)
 #define BUSY_BYTES (1u << 20)
 #define COMMAND_MS (MOVE_ASK_US / 1000)
-#define BLOCKED_US 5000000u // after which an obstacle is a trouble
+#define BLOCKED_US 5000000u // after which a blocker is a trouble
 
 struct link {
 	struct move_control *control;
@@ -30,7 +30,7 @@ struct move_control {
 	struct conn_listener *listener;
 	struct link *links;
 	uv_timer_t timer;
-	struct ip_addr blocked; // the first DIP that has an obstacle; unspecified: none has
+	struct ip_addr blocked; // the first DIP that has a blocker; unspecified: none has
 	struct mono_time blocked_since;
 };
 
@@ -39,7 +39,7 @@ static struct mono_time now(void)
 	return mono_from_us(clock_us(CLOCK_MONOTONIC));
 }
 
-// ---- Obstacles ----
+// ---- Blockers ----
 
 static bool has_port(const struct move_control *c, const char *interface)
 {
@@ -85,7 +85,7 @@ static bool format_obstacle(const struct move_control *c, const struct dip_info 
 	return true;
 }
 
-// The first DIP with an obstacle that is expected at the interface; with NULL, at any.
+// Finds the first DIP that has a blocker and is expected at the interface, or at any interface if that is NULL.
 static const struct dip_info *find_blocked(const struct move_control *c, const char *interface, char *buf)
 {
 	for (uint32_t i = 0; c->moves.n > 0 && i < c->config.store->dips.n; i++) {

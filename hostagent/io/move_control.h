@@ -29,26 +29,31 @@ struct move_control_config {
 
 NODISCARD int move_control_create(const struct move_control_config *config, struct move_control **ret_control);
 
-// Once the link to the managers is destroyed. The memory goes with the loop's next turns. NULL is fine.
+// Closes the connections to other agents, and frees `c` in the loop's next iterations. Call it after the link to the
+// managers is destroyed. Accepts NULL.
 void move_control_destroy(struct move_control *c);
 
-// Before an update is applied. Returns whether it has a DIP that has moved here.
+// Merges into an update the switches that the managers do not have yet, and announces the DIPs of VMs that start here.
+// Call it before the update is applied. Returns true if the update has a DIP that has moved here.
 bool move_control_merge(struct move_control *c, struct change_list *changes);
 
-// The store has other DIPs, and the worker has its configuration. ERR_NO_MEMORY.
+// Updates the moves from the store. Call it after the store's DIPs have changed, once the worker has its configuration.
+// Fails with ERR_NO_MEMORY.
 NODISCARD int move_control_on_store(struct move_control *c);
 
-// An update has replaced all leases.
+// Advances the moves after an update has replaced all leases.
 void move_control_on_leases(struct move_control *c);
 bool move_control_awaits_leases(const struct move_control *c);
 
-// The worker has news of a VM: it may be the first frame of one that is expected.
+// Checks whether an expected VM has sent its first frame, and advances its move. Call it when a worker signals a VM
+// event.
 void move_control_on_vm_events(struct move_control *c);
 
-// Why muxes do not reach a DIP that has moved here, in buf of CAUSE_BYTES; NULL: nothing is known.
+// Returns why the muxes do not reach a DIP that has moved here, or NULL if no fault is known. It writes the text to
+// `buf`, which has CAUSE_BYTES.
 const char *move_control_find_trouble(const struct move_control *c, const struct ip_addr *dip, char *buf);
 
-// Says in the status what keeps the VM that is expected at status->interface from moving here.
+// Adds to the status the blocker, if any, that keeps the VM expected at status->interface from moving here.
 void move_control_fill(const struct move_control *c, struct node_status *status);
 
 enum {

@@ -28,16 +28,21 @@ struct vm_runs {
 	uint64_t defer_ms; // from when commands are deferred; UINT64_MAX: there is a leader; 0: there never was one
 };
 
-// Reads what the last process had deferred. The members before `deferred` are the caller's to set.
+// Loads the commands that the previous process had deferred. The caller must set the members before `deferred`.
 void vm_runs_load(struct vm_runs *r);
-void vm_runs_fini(struct vm_runs *r); // after manager_link_destroy
+// Frees the list of deferred commands. Call it after manager_link_destroy.
+void vm_runs_fini(struct vm_runs *r);
 
-// Sends a command, and on_reply is called; or, with *ret_is_done, it has been deferred or needs no leader. The command may be rewritten.
+// Sends a command to the leader, and passes the reply to on_reply. Sets *ret_is_done instead if the command has been
+// deferred or needs no leader. It may rewrite the command.
 NODISCARD int vm_runs_submit(struct vm_runs *r, struct message *command, manager_reply_fn on_reply, void *user,
                              bool *ret_is_done, struct error *err);
 
-// The managers have changed DIPs of the store, which is about to be used. ERR_NO_MEMORY.
+// Applies the deferred starts and stops to the store again. Call it after the managers have changed DIPs, before the
+// store is used. Fails with ERR_NO_MEMORY.
 NODISCARD int vm_runs_correct_store(struct vm_runs *r);
 
+// Records that the link to the leader has come up or gone down.
 void vm_runs_on_link(struct vm_runs *r, bool is_up);
-void vm_runs_tend(struct vm_runs *r); // every second
+// Sends the next deferred command, if there is a leader and none is under way. Call it every second.
+void vm_runs_tend(struct vm_runs *r);

@@ -5,5 +5,5 @@
 #include "common/wire/message.h"
 #include "hostagent/dpdk/data_plane.h"
 
-// Without memory they are left out.
+// Adds the refusals by group to the status, and the last refusals at status->interface. Omits them if out of memory.
 void walls_status_fill(struct data_plane *dp, const struct agent_config *config, struct node_status *status);

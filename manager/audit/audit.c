@@ -45,7 +45,7 @@ struct job {
 	struct change_list before;
 	struct change_list after;
 	json_t *members;
-	audit_page_fn on_page; // of a question
+	audit_page_fn on_page; // of a query
 	void *user;
 	struct audit_page page;
 	struct audit_counts counts;

@@ -34,28 +34,33 @@ struct audit_author {
 	const struct caller *caller; // may be NULL
 };
 
-// The files are in `data_dir`/audit, which is not touched before the first record or question. ERR_NO_MEMORY.
+// Creates the audit record and its thread. The files are in `data_dir`/audit, which is not touched before the first
+// record or query. Returns ERR_NO_MEMORY if out of memory.
 NODISCARD int audit_create(uv_loop_t *loop, const struct audit_config *config, const char *data_dir, uint64_t manager,
                            struct audit **ret_audit);
 
-// Writes what waits, answers the questions, and frees it. NULL is fine.
+// Frees the audit record once the waiting records are written and the waiting queries are answered. `a` may be NULL.
 void audit_destroy(struct audit *a);
 
-// What the command at this index of the log has changed; the lists are moved. `notes` are what else it did; their times are not looked at.
-// It takes `members`, which may be NULL: for each change, the private address of its object, or null.
+// Records the changes of the command at index `entry` of the Raft log, and moves the contents out of `before` and
+// `after`. `notes` are the command's other effects, whose times are ignored. It takes ownership of `members`, which may
+// be NULL: an array that has, for each change, the private address of its object or null.
 void audit_add_command(struct audit *a, const struct audit_author *author, uint64_t entry, uint64_t version,
                        struct change_list *before, struct change_list *after, const struct event_list *notes,
                        json_t *members);
 
-// `what`, `object` and `text` are fields of the line.
+// Adds one line to a series of the audit record. `what`, `object` and `text` are fields of the line.
 void audit_add(struct audit *a, enum audit_series_kind series, const struct audit_author *author, const char *what,
                const char *object, const char *text);
 
-// Deletes what is too old. A quiet cluster needs this now and then.
+// Deletes the files that are too old. A quiet cluster needs this call now and then.
 void audit_prune(struct audit *a);
 
-// The page that follows the request; NULL: out of memory. It holds all that was added before. Never called from inside audit_read.
+// Receives the page that follows the request, or NULL if out of memory. The page holds all records that were added
+// before. The function is never called from inside audit_read.
 typedef void (*audit_page_fn)(const struct audit_page *page, void *user);
+// Starts to read the page that follows the request, and later passes it to `on_page`.
+// Returns ERR_NO_MEMORY if out of memory.
 NODISCARD int audit_read(struct audit *a, const struct audit_page *request, audit_page_fn on_page, void *user);
 
 struct audit_counts {

@@ -7,5 +7,6 @@
 #include "common/base/error.h"
 #include "manager/audit/audit_config.h"
 
-// `line` has n bytes, of which the last is its newline. ERR_IO: the file refuses.
+// Copies a line to syslog and to the export file, as far as they are configured. `line` has n bytes, of which the last
+// is its newline. Returns ERR_IO if the file cannot be written.
 NODISCARD int audit_export_line(const struct audit_config *config, const char *line, size_t n, struct error *err);

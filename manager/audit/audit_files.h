@@ -28,24 +28,26 @@ struct audit_files {
 	struct audit_share **shares; // ascending by id
 };
 
-// Touches no file.
+// Initializes *f from the configuration, without touching any file.
 void audit_files_init(struct audit_files *f, const struct audit_config *config, const char *data_dir);
 void audit_files_fini(struct audit_files *f);
 
-// Finds the files, once. The functions below need it. ERR_NO_MEMORY.
+// Finds and prunes the existing files, on the first call only. Call it before any of the functions below.
+// Returns ERR_NO_MEMORY if out of memory.
 NODISCARD int audit_files_open(struct audit_files *f, uint64_t now_s);
 
-// The share of this name, which is made if it is new; "": the main series. NULL: out of memory.
+// Returns the share of this name, and creates it if it is new. The name "" stands for the main series.
+// Returns NULL if out of memory.
 struct audit_share *audit_files_share(struct audit_files *f, const char *name);
 
-// Was this line written before the manager started?
+// Returns true if the share's line for this place in the Raft log was written before the manager started.
 bool audit_files_has(const struct audit_files *f, const struct audit_share *share, struct audit_place place);
 
-// A series of this kind has grown by so much: deletes files until all fits.
+// Records that a series of this kind has grown by n_bytes, and deletes the oldest files until the kind fits its limit.
 void audit_files_on_append(struct audit_files *f, enum audit_series_kind kind, size_t n_bytes);
 
-// Deletes what is too old or too much.
+// Deletes the files that are too old or exceed the size limit.
 void audit_files_prune(struct audit_files *f, uint64_t now_s);
 
-// As audit_series_read, over all series. page->lines stays NULL when memory is short.
+// Reads the next page like audit_series_read, but over all series. page->lines is NULL afterwards if out of memory.
 void audit_files_read(const struct audit_files *f, struct audit_page *page);

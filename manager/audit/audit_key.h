@@ -16,13 +16,15 @@ struct audit_place {
 	uint64_t item;
 };
 
-// These two read only the head of the line, which may be damaged.
+// Returns the line's place in the Raft log. It reads only the head of the line, which may be damaged.
 struct audit_place audit_place_of(const char *line);
-const char *audit_key_of(const char *line, char buf[AUDIT_KEY_BYTES]); // returns buf
+// Writes the line's key into buf, and returns buf. It reads only the head of the line, which may be damaged.
+const char *audit_key_of(const char *line, char buf[AUDIT_KEY_BYTES]);
 
-// The highest key of this millisecond.
+// Writes the highest key of this millisecond into buf.
 void audit_key_at(uint64_t time_ms, char buf[AUDIT_KEY_BYTES]);
 
 bool audit_key_is_valid(const char *key);
 bool audit_key_is_of_change(const char *key);
+// Returns true if the key lies between the request's first and last key, inclusive.
 bool audit_key_is_wanted(const char *key, const struct audit_page *request);

@@ -26,7 +26,7 @@ struct audit_series {
 // Finds the files, and cuts off a line that a crash has left incomplete. The directory need not exist.
 void audit_series_open(struct audit_series *s);
 
-// Appends whole lines, or nothing. ERR_IO.
+// Appends whole lines to the series. Returns ERR_IO and appends nothing if the write fails.
 NODISCARD int audit_series_append(struct audit_series *s, const char *lines, size_t n, bool syncs, uint64_t now_s,
                                   struct error *err);
 
@@ -36,9 +36,11 @@ void audit_series_drop_first(struct audit_series *s);
 // Deletes the files that are too old, and counts the bytes of the others.
 void audit_series_prune(struct audit_series *s, uint64_t now_s);
 
-// The start of the last line that has this text within its first `size` - 1 bytes, into buf. False: there is none.
+// Finds the last line that has this text within its first `size` - 1 bytes, and copies those bytes into buf.
+// Returns false if there is no such line.
 bool audit_series_find_last(const struct audit_series *s, const char *text, char *buf, size_t size);
 
-// Appends to page->lines (NULL: it is allocated) what follows page->file and page->offset, and moves these on; page->more: the series goes on. A long line may
-// end in the next page. *n_scanned counts the bytes that were looked at for this page. ERR_NO_MEMORY.
+// Appends the lines that follow page->file and page->offset to page->lines, which it allocates if it is NULL, and
+// advances that position. It sets page->more if the series goes on, and a long line may end in the next page.
+// *n_scanned counts the bytes that were scanned for this page. Returns ERR_NO_MEMORY if out of memory.
 NODISCARD int audit_series_read(const struct audit_series *s, struct audit_page *page, size_t *n_scanned);

@@ -27,10 +27,10 @@ struct line_sort {
 	struct line_run runs[LINE_SORT_RUNS];
 };
 
-// Adds a copy of `key` followed by `text`. ERR_IO, ERR_NO_MEMORY.
+// Adds a line that consists of a copy of `key` followed by `text`. Fails with ERR_IO or ERR_NO_MEMORY.
 NODISCARD int line_sort_add(struct line_sort *s, const char *key, const char *text, struct error *err);
 
-// Passes all lines to `take` in ascending order, and forgets them. ERR_IO.
+// Passes all lines to `take` in ascending order, and frees them. Returns ERR_IO if a temporary file cannot be read.
 NODISCARD int line_sort_drain(struct line_sort *s, void (*take)(const char *line, void *user), void *user,
                               struct error *err);
 

@@ -23,5 +23,5 @@ struct lobby {
 	bool is_done; // a callback sets it to end the run
 };
 
-// Runs the loop until `is_done` or *is_stopping is true. ERR_IO, ERR_NO_MEMORY.
+// Serves the API port, by running the loop until `is_done` or *is_stopping is true. Fails with ERR_IO or ERR_NO_MEMORY.
 NODISCARD int lobby_run(struct lobby *l, uv_loop_t *loop, const bool *is_stopping, struct error *err);

@@ -40,7 +40,7 @@ struct mono_time server_now(void)
 	return mono_from_us(uv_hrtime() / 1000);
 }
 
-// The next turn's pump begins it again, if it must.
+// The pump of the next loop iteration starts the idle handle again, if necessary.
 static void on_more(uv_idle_t *more)
 {
 	uv_idle_stop(more);

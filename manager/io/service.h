@@ -37,7 +37,7 @@ struct server_start {
 	void *user;
 };
 
-// Of a turn of the loop: so long subscribers are told things, and others accepted, before all else has its turn.
+// How long one loop iteration may spend on one task, such as updating or accepting subscribers, before other work runs.
 #define SERVER_SLICE_US 5000
 #define SERVER_TIMERS_MAX 24
 
@@ -61,7 +61,7 @@ struct server {
 	struct conn_listener *listener;
 	uint32_t max_conns; // that it takes
 	uint32_t n_open; // what must be closed before the server is freed
-	uv_prepare_t pump; // sends updates, once in each turn of the loop in which something has changed
+	uv_prepare_t pump; // sends updates, once in each loop iteration in which something has changed
 	uv_idle_t more; // is active while the pump has more to send: the loop does not sleep
 	bool has_updates; // for the pump
 	bool is_other; // a backup was restored: whatever the leader knew is over
@@ -151,7 +151,7 @@ struct service {
 	// At the leader:
 	void (*begin)(struct server *s);
 	void (*applied)(struct server *s, const struct change_list *changes, const struct apply_result *result);
-	void (*step)(struct server *s); // in each turn of the loop that has_updates asks for
+	void (*step)(struct server *s); // in each loop iteration that has_updates asks for
 	void (*second)(struct server *s);
 	void (*node_up)(struct node *node);
 	void (*node_served)(struct node *node); // it was sent what was due
@@ -173,7 +173,9 @@ extern const struct service *const services[]; // ends with NULL
 				(*row_)->hook(__VA_ARGS__);                                       \
 	} while (0)
 
-NODISCARD int services_init(struct server *s); // ERR_NO_MEMORY; services_fini follows either way
+// Allocates and initializes the state of each service. Returns ERR_NO_MEMORY if out of memory.
+// The caller must call services_fini either way.
+NODISCARD int services_init(struct server *s);
 void services_start(struct server *s);
 void services_stop(struct server *s);
 void services_fini(struct server *s);
@@ -181,14 +183,17 @@ void services_fini(struct server *s);
 // Initialises a timer whose data is the server, and which is closed when the server stops.
 void server_add_timer(struct server *s, uv_timer_t *timer);
 
-// Does this replica answer for the cluster?
+// Returns true if this replica answers for the cluster: it leads, its state has a cluster, and it is not stopping.
 bool server_is_serving(const struct server *s);
 
-const char *server_api_of(const struct server *s, uint64_t id); // "": not known
+// Returns the API address of the manager `id`, or "" if it is not known.
+const char *server_api_of(const struct server *s, uint64_t id);
 
-// The api address of the leader if another replica leads, or "".
+// Returns the leader's API address if another replica leads, and otherwise "".
 const char *server_leader_api(const struct server *s);
 
 struct mono_time server_now(void);
-void server_have_turn(struct server *s); // the loop does not sleep before its next turn
-void server_release(struct server *s); // one of n_open is closed
+// Keeps the event loop from sleeping before its next iteration.
+void server_have_turn(struct server *s);
+// Counts one of the server's `n_open` resources as closed, and frees the server after the last one.
+void server_release(struct server *s);

@@ -14,6 +14,7 @@ enum boot_log_state {
 
 enum boot_log_state replica_boot_log_state(const struct replica *r);
 
-// With BOOT_LOG_KEPT, applies all of it to an empty machine, including entries that may never be committed.
+// Applies the snapshot and the log from the disk to an empty machine, including entries that may never be committed.
+// The boot log's state must be BOOT_LOG_KEPT.
 NODISCARD int replica_replay_boot_log(const struct replica *r, const struct replica_machine *machine,
                                       struct error *err);

@@ -4,7 +4,7 @@
 //   lone voter  sends an entry only once it has stored it, so a loss of power never leaves its standby ahead of it
 //   standby     may therefore apply its whole log without a leader, and so can say what it has
 //   leader      begins a new term if a follower has lost acknowledged entries, which the library would never send again
-//   follower    ignores a leader that would replace a committed entry, and tells the program
+//   follower    ignores a leader that would replace a committed entry, and reports that to the program
 //   copier      has dropped its log, and keeps out of elections, although the first entries may name it alone
 #include "common/base/memory.h"
 #include "common/base/text.h"

@@ -27,7 +27,7 @@ static __always_inline bool find_payer(struct payer *ret_payer)
 	return ret_payer->budgets != NULL && ret_payer->cpu != NULL;
 }
 
-// The verifier must see the check of the very register that indexes the array.
+// Returns `index`, limited to `last`. The verifier must see the check of the very register that indexes the array.
 static __always_inline __u64 at_most(__u64 index, __u64 last)
 {
 	OPAQUE(index);
@@ -49,12 +49,14 @@ static __always_inline struct cache_debt *find_debt(struct payer p, __u32 due)
 	return &p.cpu->debts[at_most(due % CACHE_DEBTS, CACHE_DEBTS - 1)];
 }
 
+// Returns true if a debt is small enough for the CPU to put off paying it.
 static __always_inline bool is_within_batch(struct payer p, __u64 debt, __u64 burst)
 {
 	return debt < allowance_time(BUDGET_BATCH_US) && debt < burst >> (p.budgets->batch_shift % 64);
 }
 
-// Linux 5.10 cannot compare and swap. The store may hide another CPU's payment, but only while the whole burst is left.
+// Adds a CPU's debt to the shared due time. Linux 5.10 cannot compare and swap, so the store may hide another CPU's
+// payment, but only while the whole burst is left.
 static __always_inline void pay_debt(struct payer p, __u32 due, __u64 debt)
 {
 	volatile uint64_t *time = find_due(p, due);
@@ -66,7 +68,8 @@ static __always_inline void pay_debt(struct payer p, __u32 due, __u64 debt)
 		__sync_fetch_and_add(time, debt);
 }
 
-// It takes no pointer, so that Linux 5.10 checks it only once.
+// Reads the clock, and charges `price` to a rate. Returns false if the rate is exceeded. This is the slow path of
+// spend. It takes no pointer, so that Linux 5.10 checks it only once.
 __noinline int spend_by_clock(__u32 due, __u64 price, __u64 burst)
 {
 	struct payer p;
@@ -89,7 +92,8 @@ __noinline int spend_by_clock(__u32 due, __u64 price, __u64 burst)
 	return true;
 }
 
-// As allowance_take. What was due at the CPU's last reading of the clock is still due, so most packets need no other.
+// Charges `price` to a rate, as allowance_take does. Returns false if the rate is exceeded.
+// A packet that was due at the CPU's last reading of the clock is still due, so most packets need no new reading.
 static __always_inline bool spend(struct payer p, __u32 due, __u64 price, __u64 burst)
 {
 	struct cache_debt *debt = find_debt(p, due);

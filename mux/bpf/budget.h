@@ -27,6 +27,7 @@ static __always_inline bool begins_connection(const struct visit *v)
 
 // ---- Signs of real clients ----
 
+// Counts a dropped SYN, and returns true if this CPU has dropped a flood of the VIP's SYNs in the present second.
 // The mux ignores the last client during a flood, which would make all CPUs compete for its cache line.
 static __always_inline bool is_syn_flood(struct cache_cpu *cpu, __u32 slot, __u64 now_us)
 {
@@ -40,14 +41,15 @@ static __always_inline bool is_syn_flood(struct cache_cpu *cpu, __u32 slot, __u6
 	return false;
 }
 
-// Returns whether it repeats a dropped one. Like the other global functions, it takes no pointer for Linux 5.10's sake.
+// Remembers a SYN, and returns true if it repeats a dropped one.
+// Like the other global functions, it takes no pointer for Linux 5.10's sake.
 __noinline int note_syn(__u64 connection, __u32 seq, int is_dropped)
 {
 	struct payer p;
 	return find_payer(&p) && seen_syns_put(&p.budgets->syns, connection, seq, is_dropped, coarse_now_ns() / 1000);
 }
 
-// Returns whether the VIP's last dropped SYN came from the same client.
+// Remembers the client of a dropped SYN, and returns true if the VIP's last dropped SYN came from the same client.
 __noinline int note_dropped_client(__u32 slot, __u64 client)
 {
 	struct payer p;
@@ -61,6 +63,8 @@ static __always_inline bool has_tcp_options(const struct visit *v)
 	return v->header_bytes >= (cache_addr_is_ip6(v->key.dst) ? IP6_BYTES : IP4_BYTES) + LIMIT_SIGNS_TCP_BYTES;
 }
 
+// Returns true if a packet looks like part of a real client's flow. That is any UDP, or an ACK that has TCP options or
+// follows a known SYN.
 static __always_inline bool is_mid_stream(struct payer p, const struct visit *v, __u64 connection)
 {
 	if ((v->flags & (TCP_SYN | TCP_RST | TCP_ACK)) != TCP_ACK)
@@ -68,7 +72,7 @@ static __always_inline bool is_mid_stream(struct payer p, const struct visit *v,
 	return has_tcp_options(v) || seen_syns_has(&p.budgets->syns, connection);
 }
 
-// For each SYN, and each dropped frame.
+// Counts the signs of real clients among a VIP's packets. Call it for each SYN, and for each dropped frame.
 SUBPROGRAM int note_signs(__u32 counters, __u32 limits, const struct visit *v, __u32 n_dropped)
 {
 	struct payer p;
@@ -100,7 +104,8 @@ static __always_inline __u64 burst_of(const struct cache_limits *l)
 	return allowance_time(l->burst_ms * 1000ull);
 }
 
-// The filters admit or drop a large frame as a whole. Under a low limit that is too coarse, and the worker cuts it.
+// Returns true if a large frame costs more than a quarter of the burst, so that the worker must segment it.
+// The filters admit or drop a large frame as a whole, which is too coarse under a low limit.
 static __always_inline bool is_too_coarse(const struct cache_limits *l, __u32 n_packets, __u32 n_bytes)
 {
 	if (n_packets == 1)
@@ -108,7 +113,8 @@ static __always_inline bool is_too_coarse(const struct cache_limits *l, __u32 n_
 	return l->packet * n_packets > burst_of(l) / 4 || allowance_bytes(l->bits, n_bytes) > burst_of(l) / 4;
 }
 
-// Returns the enum cache_limit_count of the limit that refuses the packet, or WITHIN_LIMITS.
+// Charges a frame to its VIP's limits. Returns the enum cache_limit_count of the limit that refuses it, or
+// WITHIN_LIMITS. It may set *reason to PUNT_LARGE_FRAME. A frame that is punted is checked, but pays nothing here.
 SUBPROGRAM __u32 spend_limits(__u32 limits, const struct visit *v, __u32 n_packets, enum punt_reason *reason)
 {
 	struct payer p;
@@ -130,7 +136,8 @@ SUBPROGRAM __u32 spend_limits(__u32 limits, const struct visit *v, __u32 n_packe
 	return WITHIN_LIMITS;
 }
 
-// For a mux with max_pps.
+// Charges a frame to the mux's max_pps, or to its VIP's fair share while shares apply. Only a mux with max_pps calls
+// it. Returns false if the frame must be dropped, and counts that drop.
 __noinline int spend_capacity(__u32 counters, __u32 limits, __u32 n_packets, __u32 n_bytes, enum punt_reason reason)
 {
 	struct payer p;
@@ -153,9 +160,10 @@ __noinline int spend_capacity(__u32 counters, __u32 limits, __u32 n_packets, __u
 	return false;
 }
 
-// For an entry with limits, as the last step before the packet changes. False: drop it; it has been counted.
-// `reason` says why the packet goes to the worker, and may gain a value. Such a packet pays there, but its excess is
-// dropped here.
+// Applies all limits to a packet whose entry has any, as the last step before the packet changes. Returns false if the
+// packet must be dropped, and counts that drop.
+// `reason` says why the packet is punted to the worker, and may gain a value. Such a packet pays there, but its excess
+// is dropped here.
 static __always_inline bool budget_admits(const struct budget *b, const struct visit *v, __u32 n_packets,
                                           enum punt_reason *reason)
 {

@@ -19,7 +19,8 @@ static __always_inline void set_destination(struct way *way, const uint64_t addr
 	__builtin_memcpy(&way->to, addr, sizeof way->to);
 }
 
-// Returns the DIP's ref, or 0. `ret_hint` gets its place in the table, as far as the pin knows.
+// Looks up a flow's pin, and marks it as used. Returns the ref of the pinned DIP, or 0 if the flow has no pin.
+// `ret_hint` gets the DIP's index in the table, as far as the pin knows.
 static __always_inline __u32 follow_pin(const struct visit *v, __u32 is_ip6, __u32 *ret_hint)
 {
 	if (settings.n_pin_sets == 0)
@@ -43,7 +44,7 @@ static __always_inline __u32 follow_pin(const struct visit *v, __u32 is_ip6, __u
 	return 0;
 }
 
-// `dips` is the first cell of the table's DIPs.
+// Returns the table's DIP with this index. `dips` is the first arena slot of the table's DIPs.
 static __always_inline struct cache_dip read_dip(const struct cache_table *table, __u32 dips, __u32 index)
 {
 	const union cache_cell *cell = find_cell(dips + (table->is_ip4 ? index / CELL_DIPS4 : index));
@@ -52,6 +53,7 @@ static __always_inline struct cache_dip read_dip(const struct cache_table *table
 	return table->is_ip4 ? cache_dip_of4(cell->dips4[index % CELL_DIPS4]) : cell->dip;
 }
 
+// Returns the ref of the DIP with this index, in the table that begins at the arena slot `at`.
 // It takes no pointer, so that Linux 5.10 checks it only once.
 __noinline __u32 ref_of_dip(__u32 at, __u32 index)
 {
@@ -61,7 +63,8 @@ __noinline __u32 ref_of_dip(__u32 at, __u32 index)
 	return read_dip(&head->table, at + cache_dips_offset(head->table.n_buckets, head->table.is_narrow), index).ref;
 }
 
-// The CPU predicts that the entry's hint is right, and so need not wait for the table's head.
+// Returns the table's number of buckets. The CPU predicts that the entry's hint `shift` is right, and so need not wait
+// for the table's head.
 static __always_inline __u32 count_buckets(const struct cache_table *table, __u32 shift)
 {
 	const __u32 hinted = CACHE_BUCKETS_MIN << shift % 16;
@@ -78,12 +81,14 @@ static __always_inline __u32 mark_of_table(__u32 table)
 	return head->table.mark;
 }
 
-// In an unsettled endpoint, a SYN takes its pin along to the bucket's owner.
+// Returns true if the packet is a SYN to an unsettled endpoint. Such a SYN takes its pin along to the bucket's owner.
 static __always_inline bool moves_pin(const struct cache_table *table, const struct visit *v)
 {
 	return (v->flags & TCP_SYN) != 0 && table->n_dips != table->n_pinnable;
 }
 
+// Chooses a flow's tunnel destination by the bucket table at the arena slot `at`, and by the flow's pin. Returns the
+// reason to punt the packet, or PUNT_NONE.
 // Only the worker writes pins, so it gets the packets whose pin must be looked for, passed or moved.
 SUBPROGRAM enum punt_reason choose_dip(__u32 at, __u32 bucket_shift, const struct visit *v, __u32 is_ip6,
                                        struct way *way)

@@ -3,8 +3,8 @@
 
 #include "common/bpf/lib/cache.h"
 
-// A CPU's own counter needs no atomic instruction. Only a real-time kernel lets one filter interrupt another one, and
-// may then lose a count.
+// Adds `n` to one of an entry's counters. A CPU's own counter needs no atomic instruction. Only a real-time kernel lets
+// one filter interrupt another one, and may then lose a count.
 #define ADD_COUNT(ref, counter, n)               \
 	do {                                         \
 		if (((ref)&CACHE_PER_CPU) != 0)          \
@@ -13,7 +13,8 @@
 			__sync_fetch_and_add(&(counter), n); \
 	} while (0)
 
-// `half` chooses the member of struct cache_counters.
+// Returns one of the two arena slots of the counters that this CPU writes. `half` chooses the member of struct
+// cache_counters.
 static __always_inline union cache_cell *find_counters(__u32 ref, __u32 half)
 {
 	return (union cache_cell *)find_cell(cache_counters_cell(ref, bpf_get_smp_processor_id()) + half);
@@ -42,7 +43,8 @@ static __always_inline void count_denied(const struct cache_entry *e, __u32 n_pa
 	ADD_COUNT(ref, cell->counts.denied_bytes, n_bytes);
 }
 
-// `which` is an enum cache_limit_count. The result means nothing, but a global function must have one.
+// Adds packets to the count `which`, an enum cache_limit_count, and dropped bytes to `denied_bytes`.
+// The result means nothing, but a global function must have one.
 __noinline int count_of_limits(__u32 ref, __u32 which, __u32 n_packets, __u32 n_dropped_bytes)
 {
 	union cache_cell *first = find_counters(ref, 0);

@@ -51,7 +51,7 @@ static __always_inline int pass_to_machine(struct __sk_buff *skb, const struct p
 	return is_nd(p) ? share_nd(skb, p) : NOT_OURS;
 }
 
-// For a packet to a VIP whose address the machine has, too.
+// Returns true if only the mux gets this packet to a VIP whose address the machine has, too.
 static __always_inline bool is_for_mux_alone(struct __sk_buff *skb, const struct packet *p)
 {
 	if (!mux_takes(&p->dst))
@@ -94,7 +94,7 @@ int ananta_ingress(struct __sk_buff *skb)
 	note_activity(INGRESS);
 	forget_sending(skb);
 	if (is_delivered(skb)) {
-		skb->cb[0] = HANDED_OVER; // tells the agent's filter that this mux knows the value
+		skb->cb[0] = HANDED_OVER; // shows the agent's filter that this mux knows the value
 		return NOT_OURS;
 	}
 	if (is_for_others(skb))
@@ -110,7 +110,7 @@ int ananta_ingress(struct __sk_buff *skb)
 	return steer_packet(skb, &w);
 }
 
-// False: only tc can decide, since XDP knows nothing of VLANs, a bond's members or the machine's sockets.
+// Returns false if only tc can decide, since XDP knows nothing of VLANs, a bond's members or the machine's sockets.
 static __always_inline bool parse_for_xdp(struct frame f, struct packet *p)
 {
 	struct ethernet_header spare;
@@ -193,7 +193,7 @@ static __always_inline int refuse_on_link(const struct shared_placement *placeme
 	return TC_ACT_SHOT;
 }
 
-// A VIP's packet arrives again on the uplink, and takes the usual way from there.
+// A VIP's packet arrives again on the uplink, and takes the usual path from there.
 SEC("tc")
 int ananta_other_in(struct __sk_buff *skb)
 {

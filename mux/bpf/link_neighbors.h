@@ -9,7 +9,8 @@ static __always_inline bool is_announced_on(const struct shared_link *link, cons
 	return placement != NULL && (placement->links & link->bit) != 0;
 }
 
-// The tag replaces the MAC address at `place`, which the mux does not need.
+// Sends the mux a copy of the frame, with a tag that names this interface. The tag replaces the MAC address at `place`,
+// which the mux does not need.
 static __always_inline void copy_with_tag(struct __sk_buff *skb, const struct ethernet *e, __u32 place)
 {
 	const struct shared_link_tag tag = { SHARED_LINK_MARK, skb->ifindex + settings.link_secret };
@@ -23,7 +24,8 @@ static __always_inline void copy_with_tag(struct __sk_buff *skb, const struct et
 	bpf_skb_store_bytes(skb, 0, e, sizeof *e, 0);
 }
 
-// As on the uplink, the mux gets no copy of what it or its machine says in a VIP's name.
+// Copies ARP about a VIP that is announced on this link to the mux. As on the uplink, the mux gets no copy of a frame
+// that it or its machine sends in a VIP's name.
 static __always_inline void copy_link_arp(struct __sk_buff *skb, const struct shared_link *link)
 {
 	struct ethernet e;
@@ -37,6 +39,8 @@ static __always_inline void copy_link_arp(struct __sk_buff *skb, const struct sh
 		copy_with_tag(skb, &e, offsetof(struct ethernet, src));
 }
 
+// Copies Neighbor Discovery about a VIP that is announced on this link to the mux, except for the machine's own
+// advertisements.
 static __always_inline void copy_link_nd(struct __sk_buff *skb, const struct shared_link *link, const struct packet *p)
 {
 	struct ethernet e;
@@ -47,7 +51,7 @@ static __always_inline void copy_link_nd(struct __sk_buff *skb, const struct sha
 		copy_with_tag(skb, &e, offsetof(struct ethernet, dst));
 }
 
-// For a frame from the mux.
+// Returns true if a frame from the mux has a link tag as its source, and so must leave by that link.
 static __always_inline bool has_link_tag(struct __sk_buff *skb)
 {
 	struct ethernet spare;
@@ -55,7 +59,7 @@ static __always_inline bool has_link_tag(struct __sk_buff *skb)
 	return e != NULL && e->src[0] == SHARED_LINK_MARK;
 }
 
-// The twin of send_for_program for such a frame.
+// Sends a frame from the mux on the link that its tag names. It is the twin of send_for_program.
 static __always_inline int send_on_link(struct __sk_buff *skb, bool is_for_neighbors)
 {
 	struct ethernet e;

@@ -5,7 +5,7 @@
 #include "common/packet/signed/path_probe.h"
 #include "mux/core/segment/hello.h"
 
-// Is it a mux's ping to a VIP, its reply, or an error that quotes it?
+// Returns true if the packet is a mux's ping to a VIP, the reply to one, or an error that quotes one.
 static __always_inline bool is_path_ping(struct __sk_buff *skb, const struct packet *p)
 {
 	__be32 words[2]; // identifier and sequence number, and the start of the message

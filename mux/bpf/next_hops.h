@@ -7,8 +7,8 @@
 
 enum {
 	HOP_FRESH_MS = 1000,
-	HOP_DUE_MS = 4000, // so much longer, XDP may wait for a packet that it can pass on in order (xdp_order.h)
-	HOP_SUSPECT_MS = 30, // the same after a change
+	HOP_DUE_MS = 4000, // how much longer XDP may wait for a packet that it can pass on in order (xdp_order.h)
+	HOP_SUSPECT_MS = 30, // how long XDP may wait for such a packet after a change
 	HOP_WAYS = 4,
 	HOPS_PER_PAGE = 512, // the kernel limits the size of a per-CPU value
 	HOP_PAGES = SHARED_NEXT_HOPS / HOPS_PER_PAGE,
@@ -47,13 +47,13 @@ struct {
 	__type(value, struct awaited_hop);
 } awaited_hops SEC(".maps");
 
-// Its milliseconds are 5 % too long, which saves a division.
+// Converts nanoseconds to approximate milliseconds. They are 5 % too long, which saves a division.
 static __always_inline __u32 rough_ms(__u64 ns)
 {
 	return (__u32)(ns >> 20);
 }
 
-// It is negative, as an unsigned number, once the hop has expired.
+// Returns the time until a hop expires. Once it has expired, the result wraps around to a large number.
 static __always_inline __u32 hop_ms_left(const struct next_hop *hop, __u64 now_ns)
 {
 	return hop->expires_ms - rough_ms(now_ns);
@@ -64,18 +64,20 @@ static __always_inline bool is_hop_expired(const struct next_hop *hop, __u64 now
 	return hop_ms_left(hop, now_ns) > HOP_FRESH_MS + HOP_DUE_MS;
 }
 
+// Returns true if the kernel should route a packet to this hop again, to refresh it.
 static __always_inline bool is_hop_due(const struct next_hop *hop, __u64 now_ns)
 {
 	return hop_ms_left(hop, now_ns) <= HOP_DUE_MS;
 }
 
+// Makes a hop expire within HOP_SUSPECT_MS.
 static __always_inline void suspect_hop(struct next_hop *hop, __u64 now_ns)
 {
 	if (hop_ms_left(hop, now_ns) > HOP_SUSPECT_MS)
 		hop->expires_ms = rough_ms(now_ns) + HOP_SUSPECT_MS;
 }
 
-// The hop of this tunnel as it would be learned now, without its MAC address.
+// Returns the hop of this tunnel as it would be learned now, without its MAC address.
 static __always_inline struct next_hop describe_hop(const struct tunnel *t, bool is_ip6, __u64 now_ns)
 {
 	const struct shared_summary *s = find_summary();
@@ -96,7 +98,7 @@ static __always_inline bool is_same_hop(const struct next_hop *a, const struct n
 	return a->to[1] == b->to[1] && a->to[0] == b->to[0] && a->variant == b->variant;
 }
 
-// Fibonacci hashing gives consecutive addresses different places.
+// Returns the first place at which a hop may be stored. Fibonacci hashing gives consecutive addresses different places.
 static __always_inline __u32 first_place_of(const struct next_hop *hop)
 {
 	const __u64 word = __builtin_bswap64(hop->to[1]) + cache_absorb(hop->to[0], hop->variant);
@@ -126,7 +128,8 @@ static __always_inline struct next_hop *find_same_hop(const struct next_hop *wan
 	return NULL;
 }
 
-// NULL: only the kernel knows it.
+// Returns this CPU's unexpired entry for a next hop, or NULL if only the kernel knows the hop.
+// An entry from before the last change of routes or neighbors becomes suspect.
 static __always_inline struct next_hop *find_next_hop(const struct next_hop *wanted, __u64 now_ns)
 {
 	struct next_hop *hop = find_same_hop(wanted);
@@ -144,7 +147,8 @@ static __always_inline struct awaited_hop *find_awaited_hop(void)
 	return bpf_map_lookup_elem(&awaited_hops, &(__u32){ 0 });
 }
 
-// For tc. NULL: the kernel must route the packet, and the egress filter learns from it.
+// Returns the next hop of a tunnel under tc, if it is known and fresh. Returns NULL if the kernel must route the
+// packet, and the egress filter then learns the hop from that packet.
 static __always_inline const struct next_hop *recall_or_await_hop(const struct __sk_buff *skb, const struct tunnel *t,
                                                                   bool is_ip6, __u64 now_ns)
 {
@@ -162,7 +166,8 @@ static __always_inline const struct next_hop *recall_or_await_hop(const struct _
 	return NULL;
 }
 
-// No hop that is in use gives way to another, so its flows stay on one path.
+// Returns the place in which to store a learned hop, or NULL if there is no room. No hop that is in use is evicted for
+// another, so its flows stay on one path.
 static __always_inline struct next_hop *find_room_for(const struct next_hop *learned)
 {
 	const __u64 now_ns = coarse_now_ns();
@@ -184,7 +189,8 @@ static __always_inline bool awaits_hop(void)
 	return awaited != NULL && awaited->is_set;
 }
 
-// For a forwarded frame on its way out of the uplink. The awaited one may have left elsewhere, or not at all.
+// Stores the destination MAC of a forwarded frame that leaves by the uplink, if it is the tunnel that this CPU awaits.
+// The awaited frame may have left elsewhere, or not at all. Returns true if the hop was stored.
 __noinline int learn_next_hop(struct __sk_buff *skb)
 {
 	struct packet p;

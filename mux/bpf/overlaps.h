@@ -24,7 +24,8 @@ struct { // the loader sets the size
 
 #define NO_ENDPOINT (-1)
 
-// Returns its enum shared_leaves, or NO_ENDPOINT. It takes no pointer, so that Linux 5.10 checks the loop only once.
+// Looks up a VIP's endpoint for this protocol and port. Returns its enum shared_leaves, or NO_ENDPOINT.
+// It takes no pointer, so that Linux 5.10 checks the loop only once.
 __noinline int find_endpoint(__u64 vip_start, __u64 vip_end, __u32 protocol, __u32 port)
 {
 	const __u64 vip[2] = { vip_start, vip_end };
@@ -39,6 +40,8 @@ __noinline int find_endpoint(__u64 vip_start, __u64 vip_end, __u32 protocol, __u
 	return NO_ENDPOINT;
 }
 
+// Returns true if the machine's socket gets this packet to an endpoint's port. `match` is an enum socket_match, and
+// `leaves` an enum shared_leaves.
 // A listening socket would reset the VIP's own connections, so it gets only SYNs if there may be any. Otherwise it also
 // gets the acknowledgements of its SYN cookies.
 SUBPROGRAM int stays_with_machine(struct __sk_buff *skb, const struct packet *p, int match, int leaves)
@@ -57,6 +60,7 @@ SUBPROGRAM int stays_with_machine(struct __sk_buff *skb, const struct packet *p,
 	return LOAD(skb, p->l4_off, &s) && is_syn(&s);
 }
 
+// Returns true if the VIP serves this packet, and false if the packet is the machine's.
 // A connection that the machine has open stays with it, even at an endpoint's port. Leases and a whole VIP's VM cover
 // many ports that they do not use, so there the machine's services come first, too.
 SUBPROGRAM int is_served(struct __sk_buff *skb, const struct packet *p)
@@ -82,7 +86,8 @@ SUBPROGRAM int is_served(struct __sk_buff *skb, const struct packet *p)
 	return !stays_with_machine(skb, p, match, leaves);
 }
 
-// An ICMP error goes where an answer to the packet that it quotes would go.
+// Decides whether the mux or the machine gets a whole packet or a first fragment. An ICMP error goes where an answer to
+// the packet that it quotes would go.
 static __always_inline enum receiver receiver_of_datagram(struct __sk_buff *skb, const struct packet *p)
 {
 	struct packet flow;
@@ -97,12 +102,14 @@ static __always_inline enum receiver receiver_of_datagram(struct __sk_buff *skb,
 	return is_served(skb, &flow) ? PROGRAM : MACHINE;
 }
 
+// Returns true if this is a VIP whose address the machine has, too.
 static __always_inline bool is_overlap(const struct shared_addr *vip)
 {
 	return is_filled(SHARED_OVERLAPS) && bpf_map_lookup_elem(&overlaps, vip) != NULL;
 }
 
-// For a packet to such a VIP. Later fragments follow the first one. Both sides get those that overtake it.
+// Decides who gets a packet to a VIP whose address the machine has, too. Later fragments follow the first one, and both
+// sides get those that overtake it.
 static __noinline enum receiver overlaps_find_receiver(struct __sk_buff *skb, const struct packet *p)
 {
 	if (is_path_ping(skb, p))

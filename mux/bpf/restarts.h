@@ -5,11 +5,11 @@
 #include "mux/bpf/choice.h"
 
 enum {
-	REPEAT_MIN_MS = 100, // TCP repeats no segment sooner, except on duplicate acknowledgements, which show a way
+	REPEAT_MIN_MS = 100, // TCP repeats no segment sooner, except on duplicate ACKs, which show that the path works
 	WAITER_IDLE_MS = 10000,
 };
 
-// Returns the ref of the DIP that had the flow under this table, or 0.
+// Returns the ref of the DIP that had the flow, by its pin or by the earlier bucket table `table`, or 0.
 static __always_inline __u32 find_earlier_dip(__u32 table, const struct visit *v, __u32 is_ip6)
 {
 	__u32 hint;
@@ -19,7 +19,8 @@ static __always_inline __u32 find_earlier_dip(__u32 table, const struct visit *v
 	return ref_of_dip(table, owner_of(table, &v->key, (int)is_ip6) / 2);
 }
 
-// A client that repeats a segment shows that the server has really failed.
+// Returns true if a connection has given up on its server, now or recently. A client that repeats a segment shows that
+// the server has really failed.
 static __always_inline bool has_given_up(const struct cache_waiter *last, const struct cache_waiter *now)
 {
 	const __u32 idle_ms = now->seen_ms - last->seen_ms;
@@ -30,6 +31,7 @@ static __always_inline bool has_given_up(const struct cache_waiter *last, const 
 	return last->has_left && idle_ms < WAITER_IDLE_MS;
 }
 
+// Returns true if this connection belongs to the restarting server `awaited`, and should still go there.
 // New connections, and those that have given up, go where the present table says.
 SUBPROGRAM int stays_with_server(__u32 earlier_table, __u32 awaited, const struct visit *v, __u32 is_ip6)
 {

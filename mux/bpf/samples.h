@@ -13,7 +13,7 @@ static __always_inline struct cache_cpu *find_cpu(void)
 	return bpf_map_lookup_elem(&cache_cpus, &(__u32){ bpf_get_smp_processor_id() });
 }
 
-// A frame's chance grows with the number of its packets.
+// Records a frame's addresses as a sample, by chance. The chance grows with the number of the frame's packets.
 static __always_inline void sample_packet(const struct cache_key *of_flow, __u32 n_packets)
 {
 	struct cache_cpu *cpu = find_cpu();

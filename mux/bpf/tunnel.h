@@ -1,4 +1,4 @@
-// Puts a packet into the tunnel to its DIP. It is the twin of mux/core/path/encapsulate.c and encap_sources.c.
+// Encapsulates a packet for its DIP. It is the twin of mux/core/path/encapsulate.c and encap_sources.c.
 #pragma once
 
 #include "common/bpf/lib/addresses.h"
@@ -11,7 +11,7 @@ struct tunnel {
 	__u32 tos;
 };
 
-// The product adds up the parities of all nibbles.
+// Returns the parity of 64 bits. The product adds up the parities of all nibbles.
 static __always_inline __u32 parity_of(__u64 bits)
 {
 	const __u64 nibbles = 0x1111111111111111ull;
@@ -35,7 +35,7 @@ static __always_inline __u32 hash_for_source(const struct cache_sources *s, cons
 	return hash;
 }
 
-// False: it is the machine's address.
+// Chooses the outer source of a flow's tunnel, and writes it to `t`. Returns false if it is the machine's address.
 SUBPROGRAM int choose_source(const struct cache_key *key, __u32 is_ip6, struct tunnel *t)
 {
 	const struct cache_board *board = find_board();
@@ -57,6 +57,7 @@ SUBPROGRAM int choose_source(const struct cache_key *key, __u32 is_ip6, struct t
 	return true;
 }
 
+// Returns true if the filter may encapsulate a large frame that needs this mark.
 // The segments of a large frame count their Identifications up, and so lose a mark over IPv4. That only delays a search
 // until the client repeats a segment, and a pin then ends it. A request for a pin must not get lost, though.
 static __always_inline bool can_mark_large_frame(const struct packet *p, __u32 mark)
@@ -133,6 +134,7 @@ static __always_inline bool push_by_tc(struct __sk_buff *skb, const struct tunne
 	return true;
 }
 
+// Adds the outer header to a packet, and writes its Ethernet header. Returns false if the kernel cannot make room.
 // `mac` is the next hop's, or NULL if the kernel will fill it in.
 static __always_inline bool put_outer(struct frame f, const struct tunnel *t, bool is_ip6, __u32 inner_bytes,
                                       const __u16 *mac)

@@ -12,23 +12,23 @@
 #include "mux/bpf/xdp_order.h"
 
 enum wrap_outcome {
-	LEFT, // uncounted: XDP leaves it to tc, and tc to the mux
+	LEFT, // punted, and not counted: XDP passes it to tc, and tc to the worker
 	DROPPED,
-	WRAPPED, // the kernel must find its next hop
-	ADDRESSED, // wrapped, and ready for the wire
+	WRAPPED, // encapsulated, and the kernel must find its next hop
+	ADDRESSED, // encapsulated, and ready for the wire
 };
 
-// One packet's way through the cache.
+// The state of one packet while the cache handles it.
 struct wrapping {
 	struct packet packet;
 	struct visit visit;
 	struct tunnel tunnel;
 	__u64 now_ns;
-	__u32 place; // of its entry
-	struct budget budget; // of that entry, once its access list has allowed the packet
+	__u32 place; // the place of its entry
+	struct budget budget; // that entry's limits and counters, once its access list has allowed the packet
 	__u32 segment_bytes;
 	__u32 n_packets;
-	enum punt_reason reason; // of LEFT, under tc
+	enum punt_reason reason; // why the outcome is LEFT, under tc
 };
 
 static __always_inline enum wrap_outcome punt(struct wrapping *w, enum punt_reason reason)
@@ -39,6 +39,7 @@ static __always_inline enum wrap_outcome punt(struct wrapping *w, enum punt_reas
 
 // ---- Deciding, without the frame ----
 
+// Counts and samples a packet that the entry's access list denies. Returns DROPPED.
 static __always_inline enum wrap_outcome deny(const struct cache_entry *e, const struct wrapping *w)
 {
 	count_denied(e, w->n_packets, bytes_of(&w->visit, w->n_packets));
@@ -46,6 +47,7 @@ static __always_inline enum wrap_outcome deny(const struct cache_entry *e, const
 	return DROPPED;
 }
 
+// Finds a packet's tunnel destination by its entry. Returns the reason to punt the packet, or PUNT_NONE.
 static __always_inline enum punt_reason find_way(const struct cache_entry *e, const struct packet *p,
                                                  const struct visit *v, struct way *ret_way)
 {
@@ -62,7 +64,8 @@ static __always_inline enum punt_reason find_way(const struct cache_entry *e, co
 	return choose_dip(e->table, e->bucket_shift, v, p->is_ip6, ret_way);
 }
 
-// For a packet that the entry's access list allows.
+// Chooses the tunnel's destination and source for a packet that the entry's access list allows.
+// Returns the reason to punt the packet, or PUNT_NONE.
 static __always_inline enum punt_reason choose_tunnel(const struct cache_entry *e, struct wrapping *w)
 {
 	const struct packet *p = &w->packet;
@@ -84,6 +87,7 @@ static __always_inline enum punt_reason choose_tunnel(const struct cache_entry *
 	return PUNT_NONE;
 }
 
+// Returns the place of the range entry for a flow's destination, or NO_PLACE.
 SUBPROGRAM int find_range_place(const struct cache_key *of_flow)
 {
 	const struct cache_head *head = find_head();
@@ -93,7 +97,8 @@ SUBPROGRAM int find_range_place(const struct cache_key *of_flow)
 	return find_place(&key, cache_hash(&key, head->seed));
 }
 
-// WRAPPED: the packet has its entry and its tunnel.
+// Looks up a packet's entry, checks its client and chooses its tunnel, without changing the frame.
+// Returns WRAPPED if the packet has its entry and its tunnel, and otherwise LEFT or DROPPED.
 SUBPROGRAM enum wrap_outcome decide_wrapping(struct wrapping *w)
 {
 	if (w == NULL)
@@ -123,7 +128,7 @@ static __always_inline enum wrap_outcome apply_limits(struct wrapping *w)
 
 // ---- Carrying it out ----
 
-// `hop` may be NULL under tc.
+// Encapsulates a packet, and counts and samples it. `hop` may be NULL under tc.
 static __always_inline enum wrap_outcome wrap_and_count(struct frame f, struct wrapping *w, const struct next_hop *hop)
 {
 	const struct way *way = &w->tunnel.way;
@@ -154,7 +159,8 @@ SUBPROGRAM enum wrap_outcome wrap_by_xdp(struct xdp_md *xdp, struct wrapping *w)
 	return wrap_and_count(XDP_FRAME(xdp), w, hop);
 }
 
-// After begin_visit. Only VIPs have entries, so the caller need not know whether the packet is for one.
+// Encapsulates, drops or punts a packet by the flow cache. Call it after begin_visit.
+// Only VIPs have entries, so the caller need not know whether the packet is for one.
 static __always_inline enum wrap_outcome cache_wrap(struct frame f, struct wrapping *w)
 {
 	w->reason = measure_packet(f, &w->packet, ETH_BYTES, &w->visit);

@@ -18,6 +18,7 @@ static __always_inline __u16 fold_sum(__u64 sum)
 	return checksum_fold(add_halves(add_halves(sum)));
 }
 
+// Returns the sum of the 32-bit words in `n_blocks` of SUM_BLOCK_BYTES, from `off` on.
 // Each loop has a global function, so that the verifier does not multiply their paths.
 __noinline __u64 sum_blocks(struct xdp_md *xdp, __u32 off, __u32 n_blocks)
 {
@@ -34,6 +35,7 @@ __noinline __u64 sum_blocks(struct xdp_md *xdp, __u32 off, __u32 n_blocks)
 	return sum;
 }
 
+// Returns the sum of the bytes behind the last whole block, taken as 16-bit words.
 __noinline __u64 sum_last_bytes(struct xdp_md *xdp, __u32 off, __u32 n_bytes)
 {
 	__u64 sum = 0;
@@ -46,7 +48,7 @@ __noinline __u64 sum_last_bytes(struct xdp_md *xdp, __u32 off, __u32 n_bytes)
 	return sum;
 }
 
-// The prefix of a mapped IPv4 address adds nothing to such a sum.
+// Returns the folded sum of a packet's pseudo-header. The prefix of a mapped IPv4 address adds nothing to such a sum.
 static __always_inline __u16 sum_pseudo_header(const struct cache_key *k, bool is_ip6, __u16 l4_bytes)
 {
 	__u64 sum = add_halves(k->src[1]) + add_halves(k->dst[1]) + bpf_htons(k->protocol) + bpf_htons(l4_bytes);
@@ -55,7 +57,8 @@ static __always_inline __u16 sum_pseudo_header(const struct cache_key *k, bool i
 	return fold_sum(sum);
 }
 
-// For a measured packet. False: it must go to tc.
+// Completes the L4 checksum of a packet if its sender has left that to the NIC. Call it after measure_packet.
+// Returns false if the packet must go to tc.
 static __always_inline bool complete_checksum(struct xdp_md *xdp, const struct packet *p, const struct visit *v)
 {
 	if (!settings.has_partial_checksums)

@@ -6,18 +6,18 @@
 
 enum {
 	XDP_LANES = 256,
-	POLL_PACKETS = 64, // a poll has no more of them
-	POLL_GAP_US = 250, // and two of its packets are not so far apart
+	POLL_PACKETS = 64, // a driver's poll has at most this many packets
+	POLL_GAP_US = 250, // two packets of one poll are less far apart than this
 	PASSED_TIMEOUT_MS = 100, // another filter may take a packet before ours sees it
 };
 
-// The flows of one CPU share these by their hash.
+// The flows of one CPU share these lanes by their hash.
 struct xdp_lane {
-	__u32 sent_number; // of the last packet that XDP has sent
-	__u32 sent_us; // it was no later
-	__u32 passed_flows; // a bit for each flow among the next ones
+	__u32 sent_number; // the number of the lane's last packet that XDP has sent
+	__u32 sent_us; // that packet was sent no later than this
+	__u32 passed_flows; // a bit for each flow among the packets of `n_passed`
 	__u16 n_passed; // packets on their way to tc
-	__u16 passed_ms; // since when there are any
+	__u16 passed_ms; // the time since which `n_passed` is not 0
 };
 
 struct xdp_lanes {
@@ -35,7 +35,7 @@ struct {
 	__uint(type, BPF_MAP_TYPE_PERCPU_ARRAY);
 	__uint(max_entries, 1);
 	__type(key, __u32);
-	__type(value, __u64); // that XDP has sent
+	__type(value, __u64); // the packets that XDP has sent
 } xdp_packets SEC(".maps");
 
 static __always_inline struct xdp_lane *find_xdp_lane(const struct visit *v)
@@ -58,11 +58,13 @@ static __always_inline __u32 flow_bit(const struct visit *v)
 	return 1u << (v->hash >> 59);
 }
 
+// Returns true if tc has yet to see packets of this lane that XDP has passed on recently.
 static __always_inline bool has_passed_any(const struct xdp_lane *lane, __u64 now_ns)
 {
 	return lane->n_passed != 0 && (__u16)(rough_ms(now_ns) - lane->passed_ms) < PASSED_TIMEOUT_MS;
 }
 
+// Records that XDP passes a packet on to tc, so that the flow's next packets do not overtake it.
 static __always_inline void note_passed_to_tc(const struct visit *v)
 {
 	const __u64 now_ns = coarse_now_ns();
@@ -75,7 +77,7 @@ static __always_inline void note_passed_to_tc(const struct visit *v)
 	lane->passed_flows |= flow_bit(v);
 }
 
-// GRO may have merged `n` packets.
+// Records that tc has seen `n` packets of this flow, which GRO may have merged into one frame.
 static __always_inline void note_seen_by_tc(const struct visit *v, __u32 n)
 {
 	if (!settings.uses_xdp)
@@ -92,6 +94,7 @@ static __always_inline __u32 rough_us(__u64 ns)
 	return (__u32)(ns >> 10);
 }
 
+// Returns true if XDP cannot have sent a packet of this lane in the driver's present poll.
 static __always_inline bool is_first_of_poll(const struct xdp_lane *lane, __u32 number, __u32 now_us)
 {
 	if (number - lane->sent_number > POLL_PACKETS)
@@ -100,7 +103,8 @@ static __always_inline bool is_first_of_poll(const struct xdp_lane *lane, __u32 
 	return us_left > COARSE_LAG_MS * 1000 + POLL_GAP_US;
 }
 
-// NULL: the packet must go to tc.
+// Returns the next hop to which XDP can send a packet without reordering its flow. Returns NULL if the packet must go
+// to tc.
 static __always_inline const struct next_hop *recall_hop_in_order(const struct visit *v, const struct tunnel *t,
                                                                   bool is_ip6, __u64 now_ns)
 {

@@ -15,9 +15,10 @@ struct mux_punts {
 	struct punt_counts bases[VIP_SLOTS_MAX]; // what earlier VIPs of the slot had counted
 };
 
-// The slot is another VIP's from now on.
+// Restarts a slot's counts from 0, because the slot now belongs to another VIP.
 void mux_punts_begin_vip(struct mux_punts *p, uint32_t slot);
 
-// Without a cache, all the `n_received` packets of the mux or the VIP have the same reason.
+// Returns the punt counts of the whole mux. Without a cache, all its `n_received` packets have the same reason.
 struct punt_counts mux_punts_total(const struct mux_punts *p, uint64_t n_received);
+// Returns the punt counts of the VIP in this slot. Without a cache, all its `n_received` packets have the same reason.
 struct punt_counts mux_punts_of_vip(const struct mux_punts *p, uint32_t slot, uint64_t n_received);

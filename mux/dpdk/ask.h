@@ -6,6 +6,7 @@
 
 #define ASK_PATIENCE_US 500000
 
-// ERR_NO_MEMORY; ERR_TIMEOUT: the worker is not there.
+// Asks the first worker what it would do with the query's packet, and waits for the answer. Fails with ERR_NO_MEMORY,
+// or with ERR_TIMEOUT if the worker does not answer.
 NODISCARD int ask_workers(struct workers *w, const struct explain_query *query, struct explain_answer *ret_answer,
                           struct error *err);

@@ -144,7 +144,7 @@ static uint16_t receive_more(struct frame_uplink *u, struct rte_mbuf **packets, 
 	return (uint16_t)(n_ordinary + give_received(u, packets + n_ordinary, (uint16_t)(n - n_ordinary)));
 }
 
-// A short burst means that the port has no more: the worker judges its backlog by that.
+// A short burst means that the port has no more: the worker estimates its backlog from that.
 uint16_t frame_uplink_receive(struct frame_uplink *u, struct rte_mbuf **packets, uint16_t n)
 {
 	const uint16_t n_given = give_received(u, packets, n);

@@ -10,7 +10,7 @@
 // cut as stubs, with headers and a length but without the payload. A joined frame refers to the payload in the received one, and a stub that cannot
 // be joined is filled before it leaves.
 //
-// Frames wait for frame_uplink_flush: at the end of what a turn has received, and of what time brings.
+// Frames wait for frame_uplink_flush, which follows a loop iteration's received frames, and also its timed work.
 // Threads: the worker.
 #pragma once
 
@@ -22,7 +22,7 @@
 
 #define FRAME_UPLINK_BURST 32
 #define FRAME_UPLINK_ROOM 512 // packets that wait, before they leave anyway
-#define FRAME_UPLINK_KEPT 256 // large frames in one turn
+#define FRAME_UPLINK_KEPT 256 // large frames in one loop iteration
 
 struct mux_settings;
 
@@ -38,9 +38,9 @@ struct frame_uplink {
 	struct rte_mbuf *received[FRAME_UPLINK_BURST];
 	struct rte_mempool *cut_pool; // NULL: the first one is whole
 	struct large_cut cut;
-	const struct mux_settings *stub_settings; // NULL: this turn has no stubs
+	const struct mux_settings *stub_settings; // NULL: this loop iteration has no stubs
 	uint16_t n_kept;
-	struct rte_mbuf *kept[FRAME_UPLINK_KEPT]; // cut in this turn: their packets refer to them
+	struct rte_mbuf *kept[FRAME_UPLINK_KEPT]; // cut in this loop iteration: their packets refer to them
 	uint16_t n_waiting;
 	struct rte_mbuf *waiting[FRAME_UPLINK_ROOM];
 };
@@ -56,15 +56,19 @@ struct frame_uplink_sent {
 };
 
 void frame_uplink_init(struct frame_uplink *u, struct frame_port *port, struct rte_mempool *pool);
-void frame_uplink_fini(struct frame_uplink *u); // frees what it has; the port is the caller's
+// Frees the frames that the uplink still holds. The caller closes the port.
+void frame_uplink_fini(struct frame_uplink *u);
 
-// Frees the last turn's large frames, whose packets must have been flushed. Pass NULL if this turn needs every payload, as a capture does.
+// Frees the large frames of the last loop iteration, whose packets must have been flushed. Pass NULL for
+// `stub_settings` if this iteration needs every payload, as a capture does.
 void frame_uplink_begin_turn(struct frame_uplink *u, const struct mux_settings *stub_settings);
 
-// Up to n ordinary frames; fewer: there are no more for now.
+// Receives up to n ordinary frames, and cuts large ones for that. Returns fewer than n if there are no more for now.
 uint16_t frame_uplink_receive(struct frame_uplink *u, struct rte_mbuf **packets, uint16_t n);
 
-// Takes packets of the pipeline over. False: there is no room before a flush, and they stay the caller's.
+// Queues packets from the pipeline for sending, and takes ownership of them. Returns false if there is no room before a
+// flush; the caller then still owns them.
 NODISCARD bool frame_uplink_put(struct frame_uplink *u, struct rte_mbuf *const *packets, uint16_t n);
 
+// Sends the queued packets, and returns the counts since the last flush.
 struct frame_uplink_sent frame_uplink_flush(struct frame_uplink *u);

@@ -9,8 +9,9 @@
 
 #define HEAP_SMALL_BYTES ((size_t)4 << 20)
 
-// Before any other thread starts.
+// Sets malloc's options for the mux. Call it before any other thread starts.
 void heap_configure(void);
 
-// Asks for hugepages once the heap has grown by HEAP_SMALL_BYTES from now, and for each new block of that size. Allocate sparse arrays before.
+// Asks for hugepages once the heap has grown by HEAP_SMALL_BYTES from now, and for each new block of that size.
+// Allocate sparse arrays before this call.
 void heap_use_hugepages(void);

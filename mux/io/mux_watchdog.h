@@ -6,5 +6,5 @@
 
 extern const struct watchdog_program mux_watchdog;
 
-// The watchdog's main function. Returns its exit status.
+// Runs the watchdog's process until the mux is dead, and returns the exit status.
 int mux_watchdog_main(void);

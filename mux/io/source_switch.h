@@ -27,18 +27,24 @@ struct source_switch_parts { // borrowed; they outlive the switch
 	struct manager_link *const *link; // destroyed before the switch is
 };
 
+// Creates the switch, with a timer if the mux has configured sources. Fails with ERR_NO_MEMORY.
 NODISCARD int source_switch_create(uv_loop_t *loop, const struct source_switch_parts *parts,
-                                   struct source_switch **ret_switch); // ERR_NO_MEMORY
-void source_switch_destroy(struct source_switch *s); // NULL is fine
+                                   struct source_switch **ret_switch);
+// Stops and frees the switch. Accepts NULL.
+void source_switch_destroy(struct source_switch *s);
 
-// The store holds another configuration.
+// Handles a new configuration in the store. If it has the mux's configured sources, asks the leader whether all agents
+// have acknowledged them. Otherwise stops spreading over them.
 void source_switch_on_config(struct source_switch *s);
 
-// The store has this change, and the workers are about to get it. They must not spread to a host that it adds.
+// Stops spreading over link-local sources if a change adds a host that is untested. Call it when the store has the
+// change, before the workers get it.
 void source_switch_before_change(struct source_switch *s, const struct tables_change *change);
 
-// The probes have taken a step. The store must not be half updated.
+// Turns spreading over link-local sources on or off, according to the source tests. Call it after each step of the
+// probes, but not while the store is half updated.
 void source_switch_on_probes(struct source_switch *s);
 
-uint32_t source_switch_count_filtering(const struct source_switch *s); // hosts
+// Returns the number of hosts whose path filters the mux's link-local sources.
+uint32_t source_switch_count_filtering(const struct source_switch *s);
 void source_switch_fill(const struct source_switch *s, struct node_status *status);

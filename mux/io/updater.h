@@ -1,4 +1,5 @@
-// Takes a mux's store and tables through one update after the other, without a long turn of the control thread.
+// Takes a mux's store and tables through one update after the other, without a long loop iteration on the control
+// thread.
 //
 //   control thread   parts --> store, in slices --> slots, withdraw --.       .--> publish, announce --.          .--> on_done
 //   another thread                 or the saved file --^              '-- build                        '-- catch up
@@ -17,7 +18,7 @@
 #include "mux/io/last_state.h"
 #include "mux/io/vip_announcer.h"
 
-#define UPDATER_SLICE 1024 // objects or leases in a turn
+#define UPDATER_SLICE 1024 // objects or leases in one loop iteration
 
 struct updater_parts { // borrowed
 	struct workers *workers;
@@ -57,32 +58,36 @@ struct updater {
 	uv_idle_t turn; // the owner closes it with uv_close when the updater is not busy, and may use its `data`
 };
 
-// `u` is all 0.
+// Initialises an updater with an empty store. `u` must be all 0.
 void updater_init(struct updater *u, uv_loop_t *loop, const struct updater_parts *parts);
-void updater_fini(struct updater *u); // takes the tables from the workers
+// Takes the tables away from the workers, and frees them and the store.
+void updater_fini(struct updater *u);
 
-// Takes the changes of an update's next part, while it is not busy. ERR_NO_MEMORY.
+// Takes the changes of an update's next part. The updater must not be busy. Fails with ERR_NO_MEMORY.
 NODISCARD int updater_add_part(struct updater *u, struct update *part);
 
 // Forgets the parts of an update that broke off.
 void updater_drop_parts(struct updater *u);
 
-// Applies the parts, and the leases of `whole`, which it takes. on_done follows, perhaps before this returns.
+// Applies the collected parts and the leases of `whole`, and takes ownership of those leases. on_done follows, perhaps
+// before this function returns.
 void updater_apply(struct updater *u, struct update *whole);
 
-// Is the present update more than a change of leases? It can be asked until on_done returns.
+// Returns true if the present update is more than a change of leases. The result is valid until on_done returns.
 static inline bool updater_has_objects(const struct updater *u)
 {
 	return u->staged.is_snapshot || u->staged.n_kept > 0 || u->update.replaces_leases;
 }
 
-// Applies what an earlier process saved; ERR_NOT_FOUND if nothing can be used.
+// Starts to apply the state that an earlier process saved. on_done gets ERR_NOT_FOUND if nothing can be used.
 void updater_load(struct updater *u, const struct last_state *file);
 
-// Takes the hosts' reports and the outcome of the probes, unless an update is under way or coming in.
-// True: the tables are out of date, and updater_avoid is due.
+// Takes the hosts' reports and the outcome of the probes, unless an update is under way or coming in. Returns true if
+// the tables are out of date, so that updater_avoid is due.
 bool updater_follow_probes(struct updater *u, struct path_probes *paths, bool has_leader, struct mono_time now);
+// Starts a local update that brings the tables in line with `avoidance`, and deletes expired marks.
 void updater_avoid(struct updater *u, struct mono_time now);
 
-// An update that is under way goes on to its end, but does not use the announcer, and calls on_done only.
+// Prepares the updater for the mux's stop. An update that is under way runs to its end, but does not use the announcer,
+// and calls no callback but on_done.
 void updater_stop(struct updater *u);

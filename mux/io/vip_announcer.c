@@ -69,7 +69,8 @@ static void update_segment(struct vip_announcer *a, uint32_t slot, const struct 
 		a->known[slot] = owner->vip;
 }
 
-// Tells the segment, and returns the route. A segment VIP has one only to carry the community of a diversion or a black hole.
+// Updates the slot's VIP in the segment, and returns its route. A segment VIP has one only to carry the community of a
+// diversion or a black hole.
 static struct slot_route decide(struct vip_announcer *a, uint32_t slot)
 {
 	const struct vip_announcer_parts *p = &a->parts;

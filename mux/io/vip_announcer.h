@@ -1,5 +1,6 @@
-// Keeps the kernel's routes and the segment in step with the VIPs. It remembers what it has announced for each slot (mux/core/tables/vip_slots.h), and
-// looks only at slots that were marked, VIP_ANNOUNCER_SLICE of them in a turn of the loop.
+// Keeps the kernel's routes and the segment in step with the VIPs. It remembers what it has announced for each slot
+// (mux/core/tables/vip_slots.h), and looks only at slots that were marked, VIP_ANNOUNCER_SLICE of them in one loop
+// iteration.
 //
 // After a failure it no longer knows what the kernel has. It then sets all routes at once, each VIP_ANNOUNCER_RETRY_MS until that succeeds.
 // It does the same once BIRD has the filters for a new tag (export_policy.h), and writes no route until then.
@@ -35,18 +36,21 @@ struct vip_announcer_parts { // borrowed; they outlive the announcer
 
 NODISCARD int vip_announcer_create(uv_loop_t *loop, const struct vip_announcer_parts *parts,
                                    struct vip_announcer **ret_announcer);
-void vip_announcer_destroy(struct vip_announcer *a); // NULL is fine
+// Stops and frees the announcer. Accepts NULL.
+void vip_announcer_destroy(struct vip_announcer *a);
 
-// These do the first slice at once.
-void vip_announcer_renew_all(struct vip_announcer *a); // also writes routes that should be there already
+// Announces all slots again, and also writes routes that should be there already. It does the first slice at once.
+void vip_announcer_renew_all(struct vip_announcer *a);
+// Withdraws the VIPs whose slots were freed. It does the first slice at once.
 void vip_announcer_on_freed_slots(struct vip_announcer *a);
+// Updates the announcements of a change's VIPs. It does the first slice at once.
 void vip_announcer_on_change(struct vip_announcer *a, const struct tables_change *change);
 
 // Compares the kernel's table with what was announced, and writes the difference, all in this call.
 NODISCARD int vip_announcer_restore(struct vip_announcer *a, struct error *err);
 
-// Are slices left? The loop keeps turning until none is.
+// Returns true while slices remain. The event loop does not sleep until all are done.
 bool vip_announcer_is_busy(const struct vip_announcer *a);
 
-// Does the mux hold this VIP on the segment, or offer the routers a route that brings its packets?
+// Returns true if the mux holds this VIP on the segment, or offers the routers a route that brings its packets.
 bool vip_announcer_attracts(const struct vip_config *vip, const void *announcer);

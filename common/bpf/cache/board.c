@@ -29,7 +29,7 @@ void board_begin_kept(struct cache_kept ret_kept[2], const struct capture_filter
 		uint8_t addr[IP6_ADDR_BYTES];
 		uint32_t bits;
 	} martians[] = {
-		// all of martian.h, and a little more
+		// These cover all prefixes of martian.h, and a little more.
 		{ { [10] = 0xff, 0xff, 0 }, 96 + 8 },
 		{ { [10] = 0xff, 0xff, 127 }, 96 + 8 },
 		{ { [10] = 0xff, 0xff, 224 }, 96 + 3 },
@@ -58,7 +58,7 @@ static bool may_begin_with(const struct cache_kept *kept, bool is_ip6, uint32_t 
 	return false;
 }
 
-// Prefixes that stay in their places hold throughout, and the martians always do.
+// A prefix that keeps its position in the list stays in effect during the update. The martians always keep theirs.
 void board_put_kept(struct cache_board *b, const struct cache_kept kept[2])
 {
 	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {

@@ -1,4 +1,5 @@
-// The worker's half of the flow cache's board (layout.h): the clients that it keeps for itself.
+// Maintains the punt list in the flow cache's control block (layout.h). No port entry carries the packets of a client
+// on that list, so the filters punt them to the worker.
 // Pure. Threads: one worker, beside the filters on any CPU.
 #pragma once
 
@@ -7,17 +8,20 @@
 #include "common/bpf/cache/layout.h"
 #include "common/packet/capture/filter.h"
 
-// Starts the lists of both families with the martians, and with the clients that `capture` may be about. It can be
-// NULL.
+// Initializes the punt lists of both address families with the martians, and with the clients that `capture` may match.
+// `capture` can be NULL.
 void board_begin_kept(struct cache_kept ret_kept[2], const struct capture_filter *capture);
 
-// `addr` has 16 bytes, and `bits` counts out of 128. A list that overflows keeps all clients.
+// Adds a prefix to the punt list of its family. `addr` has 16 bytes, and `bits` counts out of 128.
+// A list that overflows matches all clients.
 void board_keep(struct cache_kept kept[2], const void *addr, uint32_t bits);
 
-// The same with a mask of 16 bytes.
+// Adds the prefix `addr`/`mask` to the punt list of its family. Both have 16 bytes.
+// A list that overflows matches all clients.
 void board_keep_masked(struct cache_kept kept[2], const void *addr, const void *mask);
 
+// Copies the punt lists of both families into the control block, where the filters read them.
 void board_put_kept(struct cache_board *b, const struct cache_kept kept[2]);
 
-// Is the source of this key among them?
+// Returns true if this flow's client is on the punt list.
 bool board_keeps(const struct cache_board *b, const struct cache_key *key);

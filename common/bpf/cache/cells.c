@@ -12,7 +12,7 @@ bool cells_init(struct cells *c, union cache_cell *items, uint32_t n, uint32_t n
 	c->items = items;
 	c->n = n;
 	c->n_too_many = UINT32_MAX;
-	c->next_line = 1; // cell 0 means "none"
+	c->next_line = 1; // slot 0 means "none"
 	c->used_lines = memory_array(n_max / CELLS_PER_LINE / 64 + 1, sizeof *c->used_lines);
 	return c->used_lines != NULL;
 }
@@ -44,7 +44,8 @@ static uint32_t lines_for(uint32_t n_cells)
 	return (n_cells + CELLS_PER_LINE - 1) / CELLS_PER_LINE;
 }
 
-// The first line from this one on that is used, or that is free. At least `end`: there is none before that.
+// Returns the first line from `line` on that is used, or free if `is_used` is false. A result of at least `end` means
+// that there is none before `end`.
 static uint32_t find_line(const struct cells *c, uint32_t line, uint32_t end, bool is_used)
 {
 	for (; line < end; line += 64 - line % 64) {
@@ -56,7 +57,7 @@ static uint32_t find_line(const struct cells *c, uint32_t line, uint32_t end, bo
 	return end;
 }
 
-// 0: there is none from this line on.
+// Returns the start of the first `n_lines` adjacent free lines from `line` on, or 0 if there are none.
 static uint32_t find_gap(const struct cells *c, uint32_t line, uint32_t n_lines)
 {
 	const uint32_t end = c->n / CELLS_PER_LINE;
@@ -76,7 +77,7 @@ static void flip_lines(struct cells *c, uint32_t first, uint32_t n_lines)
 		c->used_lines[line / 64] ^= 1ull << line % 64;
 }
 
-// 0: there is no room.
+// Returns the first line of a gap for `n_cells` slots, or 0 if there is no room.
 static uint32_t choose_line(struct cells *c, uint32_t n_cells)
 {
 	if (n_cells > (c->n - c->n_used) / 2 || n_cells >= c->n_too_many)
@@ -105,7 +106,7 @@ uint32_t cells_allocate(struct cells *c, uint32_t n)
 	return first;
 }
 
-// The next search begins at the lowest new gap, which keeps the upper cells free for large blocks.
+// The next search begins at the lowest new gap, which keeps the upper slots free for large blocks.
 void cells_free(struct cells *c, uint32_t first, uint32_t n)
 {
 	const uint32_t line = first / CELLS_PER_LINE;

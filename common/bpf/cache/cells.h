@@ -1,8 +1,8 @@
-// The cells of the flow cache (layout.h), in which the filters find counters, and copies of tables, lists and limits.
+// The flow cache's arena (layout.h). Its slots hold the filters' counters, and copies of tables, lists and limits.
 //
-// Each copy is a block of cells with an id that stands for its content, so entries share it. A block is never changed.
+// Each copy is a block of slots with an id that stands for its content, so entries share it. A block is never changed.
 // It lasts until the next sweep, and then for as long as an entry holds it. No request gets more than half of the free
-// cells.
+// slots.
 // Pure. Threads: one worker.
 #pragma once
 
@@ -15,51 +15,60 @@ struct cells {
 	union cache_cell *items;
 	uint32_t n;
 	uint32_t n_used;
-	uint32_t n_too_many; // no gap has so many cells
-	uint32_t next_line; // at which the search for a gap begins
-	uint32_t newest; // the last block since the last sweep
-	bool has_refused; // since it last grew
-	uint64_t *used_lines; // a bit for each
-	uint32_t chains[CELL_CHAINS]; // of blocks, by their ids
+	uint32_t n_too_many; // no gap has this many slots
+	uint32_t next_line; // the line at which the search for a gap begins
+	uint32_t newest; // the newest block that was added since the last sweep
+	bool has_refused; // an allocation has failed since the arena last grew
+	uint64_t *used_lines; // one bit for each cache line
+	uint32_t chains[CELL_CHAINS]; // hash chains of the blocks, by their ids
 };
 
-// `c` is zeroed. `items` may grow to n_max cells. False: out of memory.
+// Initializes the arena `c`, which must be zeroed, on the `n` slots at `items`. The arena may grow to `n_max` slots.
+// Returns false if out of memory.
 bool cells_init(struct cells *c, union cache_cell *items, uint32_t n, uint32_t n_max);
 void cells_fini(struct cells *c);
 
-// There are n cells now.
+// Extends the arena to a total of `n` slots.
 void cells_grow(struct cells *c, uint32_t n);
 
-// Should there be more?
+// Returns true if the arena should grow, because an allocation has failed or few slots are free.
 bool cells_are_short(const struct cells *c);
 
-// Returns the first of n zeroed cells, which share no cache line with others. 0: there is no room.
+// Allocates `n` zeroed slots that share no cache line with others. Returns the first, or 0 if there is no room.
 uint32_t cells_allocate(struct cells *c, uint32_t n);
 void cells_free(struct cells *c, uint32_t first, uint32_t n);
 
-// These return a block's first cell. 0: there is no such block, or no room for it.
+// Returns the first slot of the block with this id, or 0 if there is no such block.
 uint32_t cells_find(const struct cells *c, uint64_t id);
+// Copies an access list into a block, unless a copy exists.
+// Returns the block's first slot, or 0 if there is no room.
 uint32_t cells_put_list(struct cells *c, const struct access_list *list);
+// Copies a VIP's limits into a block, unless an equal one exists.
+// Returns the block's first slot, or 0 if there is no room or if other limits have the same hash.
 uint32_t cells_put_limits(struct cells *c, const struct cache_limits *limits);
-uint32_t cells_add_table(struct cells *c, uint64_t id, struct cache_table table); // the caller fills DIPs and owners
+// Adds a block for a bucket table, whose DIPs and owners the caller then fills in.
+// Returns the block's first slot, or 0 if there is no room.
+uint32_t cells_add_table(struct cells *c, uint64_t id, struct cache_table table);
 
 struct cache_dip cells_get_dip(const struct cells *c, uint32_t table, uint32_t i);
 void cells_set_dip(struct cells *c, uint32_t table, uint32_t i, struct cache_dip dip);
 
-// They lie side by side.
+// Returns the array of bucket owners of the table that begins at the slot `table`.
 static inline void *cells_owners(const struct cells *c, uint32_t table)
 {
 	return &c->items[table + 1];
 }
 
-// Of a table that is not narrow.
+// Returns a pointer to the owner of one bucket. The table must not be narrow.
 static inline uint16_t *cells_owner(const struct cells *c, uint32_t table, uint32_t bucket)
 {
 	return (uint16_t *)cells_owners(c, table) + bucket;
 }
 
-// A block of 0 is fine.
+// Takes a reference to a block. Does nothing if `block` is 0.
 void cells_hold(struct cells *c, uint32_t block);
+// Drops a reference to a block, and frees the block if that was the last one. Does nothing if `block` is 0.
 void cells_release(struct cells *c, uint32_t block);
 
+// Drops the initial reference of each block that was added since the last sweep, which frees those that no entry holds.
 void cells_sweep(struct cells *c);

@@ -10,31 +10,31 @@
 enum {
 	HEAT_SLOTS = 65536,
 	RIVAL_ODDS = 8, // one in so many packets of other flows takes a slot that is warming up
-	REFUSED_PACKETS = 56, // that a refused flow sends on top before its next trial
-	CLOSED_SWEEPS = 2, // until a closed entry is free, since a filter may still be reading it
+	REFUSED_PACKETS = 56, // the extra packets that a refused flow must send before its next dry run
+	CLOSED_SWEEPS = 2, // the sweeps until a closed entry is freed, since a filter may still be reading it
 	COUNT_BATCH = 32,
 	IDLE_SWEEPS = CACHE_IDLE_US / CACHE_SWEEP_US,
 };
 
-// What only the worker knows of an entry.
+// The state of an entry that only the worker needs.
 struct note {
 	struct cache_counters counted;
 	uint32_t counters; // as in the entry, which a sweep then need not read
-	uint32_t n_packets; // that the filters have counted since the last sweep
+	uint32_t n_packets; // the packets that the filters have counted since the last sweep
 	struct cache_cookie cookie;
 	bool is_rated; // n_packets has been read. A copy that the running sweep has made only seems to be quiet
 	bool is_closed;
 	bool is_volatile;
-	bool has_packets; // the worker has seen some since the last sweep
+	bool has_packets; // the worker has seen packets since the last sweep
 	uint16_t n_quiet_sweeps; // since the last packet, or since it was closed
 	uint16_t owner;
 };
 
-// How many packets of one flow with this hash have come without an entry.
+// Counts the packets that one flow with this hash has sent without an entry.
 struct heat {
 	uint8_t tag;
 	int8_t n;
-	uint8_t refusal; // enum punt_reason of its last trial
+	uint8_t refusal; // the enum punt_reason of the flow's last dry run
 };
 
 // An entry's place is its set times CACHE_WAYS, plus its way.
@@ -49,15 +49,15 @@ struct flow_cache {
 	struct mono_time swept;
 	uint64_t n_rivals;
 	uint64_t kept_digest;
-	bool keeps_other_clients; // than at the last review
-	uint32_t version; // the last one
+	bool keeps_other_clients; // the punt list has changed since the last review
+	uint32_t version; // the last version that an entry was given
 	uint32_t n_tickets;
 	struct cache_ticket tickets[CACHE_TICKETS_MAX];
 	uint32_t n_owned[CACHE_OWNERS];
 	struct heat heat[HEAT_SLOTS];
 	struct cells cells;
 	struct counters counters;
-	uint64_t n_packets; // as in a note
+	uint64_t n_packets; // the packets of all entries since the last sweep
 	struct note *notes; // by place
 	uint64_t used[]; // a bit for each place that is not free, so that a sweep touches only those
 };
@@ -138,7 +138,8 @@ static uint64_t hash_of(const struct flow_cache *c, const struct cache_key *key)
 	return cache_hash(key, c->memory.head->seed);
 }
 
-// `key` NULL finds a free place.
+// Returns the place of the open entry with this key, or a free place if `key` is NULL. Returns NO_PLACE if there is
+// none.
 static uint32_t find(const struct flow_cache *c, uint64_t hash, const struct cache_key *key)
 {
 	const uint16_t tag = key != NULL ? cache_tag_of(hash) : CACHE_FREE;
@@ -155,7 +156,7 @@ static uint32_t find(const struct flow_cache *c, uint64_t hash, const struct cac
 	return NO_PLACE;
 }
 
-// The entry that the filters use for this key.
+// Returns the place of the entry that the filters use for this key.
 static uint32_t find_covering(const struct flow_cache *c, uint64_t hash, const struct cache_key *key)
 {
 	const uint32_t place = find(c, hash, key);
@@ -176,7 +177,7 @@ static void count_in_passed_sets(const struct flow_cache *c, uint32_t place, int
 	}
 }
 
-// The first place from this one on that is not free.
+// Returns the first place from `place` on that is not free.
 static uint32_t next_used(const struct flow_cache *c, uint32_t place)
 {
 	for (; place < c->memory.n_sets * CACHE_WAYS; place += 64 - place % 64) {
@@ -204,7 +205,7 @@ uint64_t flow_cache_permit(const struct flow_cache *c, const struct cache_entry 
 	return cache_permit(find(c, hash_of(c, &e->key), &e->key), e->version);
 }
 
-// ---- Trials ----
+// ---- Dry runs ----
 
 static uint32_t find_conditions(const struct flow_cache *c, const struct cache_key *key, const uint64_t addr[2],
                                 uint32_t ports)
@@ -222,7 +223,8 @@ static uint32_t find_conditions(const struct flow_cache *c, const struct cache_k
 	return capture_filter_find(c->capture, &h);
 }
 
-// Is the capture about all packets of the entry? Where that depends on the client, the board keeps that client.
+// Returns true if the capture matches all packets of the entry. If a match depends on the client, that client is on the
+// punt list.
 static bool is_captured(const struct flow_cache *c, const struct cache_entry *e)
 {
 	uint32_t found = find_conditions(c, &e->key, e->addr, e->ports);
@@ -237,7 +239,7 @@ static bool is_captured(const struct flow_cache *c, const struct cache_entry *e)
 	return found == c->capture->conditions;
 }
 
-// Uses the chunks of cells that have come, and returns whether it has asked for another one.
+// Adds any new chunks to the arena, and asks for another one if slots are short. Returns true if it awaits a chunk.
 static bool await_cells(struct flow_cache *c)
 {
 	struct cache_growth *g = &c->memory.board->growth;
@@ -347,7 +349,7 @@ static struct cache_counters read_counts(const struct flow_cache *c, uint32_t pl
 	return (struct cache_counters){ .counts = *(const volatile struct cache_counts *)&entry_at(c, place)->counts };
 }
 
-// Tells the program of the packets since the last time.
+// Reports an entry's new packets to the program.
 static void count_traffic(struct flow_cache *c, uint32_t place)
 {
 	struct note *n = &c->notes[place];
@@ -405,7 +407,7 @@ static bool open_with_any_counters(struct flow_cache *c, const struct cache_tria
 	return open_entry(c, t, false);
 }
 
-// Opens the entry of a trial, or remembers why there is none, and when to try again.
+// Opens the entry that a dry run has yielded, or remembers why there is none, and when to try again.
 static void conclude_trial(struct flow_cache *c, const struct cache_trial *t, enum punt_reason refusal)
 {
 	const uint64_t hash = hash_of(c, &t->entry.key);
@@ -464,9 +466,10 @@ static void move_counters(struct flow_cache *c, uint32_t place, uint32_t n_packe
 
 // ---- Frames ----
 
-// The ticket lies in the source of a frame from the wire, and in the destination of one from the machine. One that
-// finds no room is lost. The flow's next packet then comes here, too, and brings another one.
-// Returns the ticket's reason, or PUNT_NONE if the frame has no ticket.
+// Takes the punt sequence number out of a frame. It lies in the source MAC of a frame from the wire, and in the
+// destination MAC of one from the machine. A number that finds no room is lost. The flow's next packet is then punted,
+// too, and brings another one.
+// Returns the punt reason that came with the number, or PUNT_NONE if the frame has no number.
 static enum punt_reason take_ticket(struct flow_cache *c, uint8_t *frame, enum cache_action action)
 {
 	static const struct mac next_hop = { { SHARED_NEXT_HOP } };
@@ -497,7 +500,7 @@ static bool has_ip6(const struct capture_ends *e)
 	return cache_addr_is_ip6((const uint64_t[]){ load64(e->dst), load64(e->dst + sizeof(uint64_t)) });
 }
 
-// Why no entry could ever carry this frame.
+// Returns the reason why no entry could ever carry this frame.
 static enum punt_reason classify_keyless(const uint8_t *frame, uint32_t n_bytes, const struct capture_headers *h,
                                          enum cache_action action)
 {
@@ -539,7 +542,7 @@ static void warm(struct flow_cache *c, const struct cache_key *key, uint64_t has
 		heat->n = 0;
 	} else if (++heat->n == CACHE_HOT_PACKETS) {
 		heat->n = 0;
-		if (c->totals.n_used == 0) // sweeps rest meanwhile
+		if (c->totals.n_used == 0) // no sweep runs while the cache is empty
 			prepare(c);
 		try_new_key(c, key);
 	}
@@ -607,7 +610,7 @@ void flow_cache_give_up_order(struct flow_cache *c)
 
 // ---- The causes of punts ----
 
-// Why this key has no entry. PUNT_NONE: it has one.
+// Returns the reason why this key has no entry, or PUNT_NONE if it has one.
 static enum punt_reason find_refusal(const struct flow_cache *c, const struct cache_key *key)
 {
 	const uint64_t hash = hash_of(c, key);
@@ -619,7 +622,7 @@ static enum punt_reason find_refusal(const struct flow_cache *c, const struct ca
 	return heat->refusal;
 }
 
-// As board_begin_kept, which keeps a client by its address or by its port.
+// Mirrors board_begin_kept, which puts a client on the punt list by its address or by its port.
 static bool is_kept_for_capture(const struct flow_cache *c, const struct cache_key *key)
 {
 	const struct cache_key source = { .src = { key->src[0], key->src[1] }, .ports = (uint16_t)key->ports };
@@ -678,7 +681,7 @@ static void sweep_entry(struct flow_cache *c, uint32_t place)
 		move_counters(c, place, n_packets);
 }
 
-// It goes by batches, so that their cache misses overlap.
+// Works in batches, so that the entries' cache misses overlap.
 void flow_cache_count(struct flow_cache *c)
 {
 	for (uint32_t place = next_used(c, 0); place != NO_PLACE;) {
@@ -728,7 +731,7 @@ void flow_cache_review_some(struct flow_cache *c, uint16_t traits)
 
 void flow_cache_review_vips(struct flow_cache *c, uint16_t traits, const struct ip_addr *vips, uint32_t n_vips)
 {
-	bool is_named[CACHE_OWNERS] = { false }; // so that it need not read the other entries
+	bool is_named[CACHE_OWNERS] = { false }; // spares the loop from reading the entries of other VIPs
 	for (uint32_t i = 0; i < n_vips; i++)
 		is_named[owner_of(c, (const uint64_t[]){ load64(vips[i].bytes), load64(vips[i].bytes + 8) })] = true;
 	prepare(c);

@@ -8,26 +8,27 @@
 
 #include "common/bpf/cache/punt.h"
 
-// A program on a shared uplink sends to this MAC address what the kernel is to route. It never appears on the wire.
+// A program on a shared uplink sends a packet to this MAC address to have the kernel route it. The address never
+// appears on the wire.
 #define SHARED_NEXT_HOP 0x02, 0x41, 0x6e, 0x61, 0x6e, 0x74
 
-#define CACHE_DEADLINE_US 60000000u // for which the filters go on without a worker
+#define CACHE_DEADLINE_US 60000000u // how long the filters go on without a worker
 
-enum { CACHE_WAYS = 8, CACHE_PROBES = 16 }; // an entry lies in the first of so many sets that had room
+enum { CACHE_WAYS = 8, CACHE_PROBES = 16 }; // an entry lies in the first of CACHE_PROBES sets that had room
 enum { CACHE_FREE, CACHE_CLOSED, CACHE_FIRST_TAG };
 
 // ---- Entries ----
 
 // CACHE_WRAP and CACHE_SERVE have *port entries*, which hold for all clients of one port of a VIP.
 enum cache_action {
-	CACHE_WRAP, // a mux tunnels the packet to `addr`, or to the DIP that `table` chooses
-	CACHE_UNWRAP, // an agent takes it out of the tunnel, and delivers it with `addr` as its destination
+	CACHE_WRAP, // a mux encapsulates the packet for `addr`, or for the DIP that `table` chooses
+	CACHE_UNWRAP, // an agent decapsulates the packet, and delivers it with `addr` as its destination
 	CACHE_REPLY, // an agent sends the machine's packet on with `addr` as its source
-	CACHE_SERVE, // both of these, for plain flows, which have records instead of entries (records.h)
+	CACHE_SERVE, // the previous two in one, for plain flows, which have records instead of entries (records.h)
 };
 
-// The packet as it arrives, without its tunnel. IPv4 addresses are mapped into IPv6, and everything is in the order of
-// the wire. In a port entry, the source and its port are 0.
+// Identifies a packet as it arrives, without its tunnel. IPv4 addresses are mapped into IPv6, and addresses and ports
+// are in network byte order. In a port entry, the source and its port are 0.
 struct cache_key {
 	uint64_t src[2];
 	uint64_t dst[2];
@@ -44,14 +45,15 @@ static inline bool cache_addr_is_ip6(const uint64_t addr[2])
 // Bytes are those of the packets without their tunnels. The counts wrap around.
 struct cache_counts {
 	uint64_t bytes;
-	uint64_t denied_bytes; // also of packets above a limit
+	uint64_t denied_bytes; // includes the bytes of packets above a limit
 	uint32_t packets;
-	uint32_t denied; // by the list
-	uint32_t with_history; // of `packets`: those whose bucket had other owners
-	uint32_t pinned; // and of these, those that followed a pin
+	uint32_t denied; // packets that the access list has denied
+	uint32_t with_history; // those of `packets` whose bucket had other owners
+	uint32_t pinned; // those of `with_history` that followed a pin
 };
 
-// The packets that a mux's limits have dropped, and the signs of mux/core/path/limit_signs.h.
+// Counts of the packets that a mux's limits have dropped, and of the signs of real clients
+// (mux/core/path/limit_signs.h).
 enum cache_limit_count {
 	CACHE_OVER_SYN,
 	CACHE_OVER_PPS,
@@ -64,7 +66,7 @@ enum cache_limit_count {
 	CACHE_LIMIT_COUNTS
 };
 
-// One cache line, in two cells (counters.h).
+// One cache line, in two arena slots (counters.h).
 struct cache_counters {
 	struct cache_counts counts;
 	uint32_t of_limits[CACHE_LIMIT_COUNTS];
@@ -74,22 +76,23 @@ struct cache_counters {
 struct cache_entry {
 	// The worker writes these before the tag, and never changes them.
 	struct cache_key key;
-	// The first cells of a bucket table, an access list and a mux's limits. 0: there is none.
+	// The first arena slots of a bucket table, an access list and a mux's limits. 0: there is none.
 	uint32_t table;
 	uint32_t list;
 	uint32_t limits;
-	uint32_t counters; // their first cell, plus CACHE_PER_CPU if each CPU has its own. 0: the filters write `counts`
-	uint16_t mtu; // of the packet without its tunnel
+	uint32_t counters; // their first slot, plus CACHE_PER_CPU if each CPU has its own. 0: the filters write `counts`
+	uint16_t mtu; // applies to the packet without its tunnel
 	uint8_t may_open; // the filters also carry packets that begin a flow
 	uint8_t bucket_shift; // a hint that the table has CACHE_BUCKETS_MIN << bucket_shift buckets
-	// While the agent of the server `addr` may be restarting: the table from before, and that DIP as pins name it.
+	// These are set while the agent of the server `addr` may be restarting: the bucket table from before, and the ref
+	// by which pins name that server's DIP.
 	uint32_t earlier_table;
 	uint32_t awaited;
-	uint32_t ports; // with which the packet leaves
+	uint32_t ports; // the ports with which the packet leaves
 	uint64_t addr[2];
-	uint16_t reply_mtu; // of CACHE_SERVE, like the next one
+	uint16_t reply_mtu; // only for CACHE_SERVE, like `mss`
 	uint16_t mss;
-	// The worker changes this whenever it takes back what it has permitted (cache_permit).
+	// The worker changes this to revoke the entry's permits (cache_permit).
 	uint32_t version;
 	struct cache_counts counts;
 };
@@ -104,61 +107,62 @@ struct cache_set {
 
 _Static_assert(sizeof(struct cache_set) == 64 + CACHE_WAYS * 128, "each entry begins a cache line");
 
-// Other versions write zeros over it to stop the cache, so it must keep its size.
+// Other versions write zeros over this struct to stop the cache, so it must keep its size.
 struct cache_head {
 	uint64_t until_ns; // CLOCK_MONOTONIC. The worker keeps this ahead, and the filters carry nothing after it
 	uint64_t forwards_until_ns; // the filters keep this ahead while the machine forwards delivered packets
 	uint64_t seed;
 };
 
-// ---- Cells: counters, and copies of bucket tables and access lists (cells.h) ----
+// ---- The arena: counters, and copies of bucket tables and access lists (cells.h) ----
 
 enum { CELL_OWNERS = 16, CELL_NARROW_OWNERS = 32, CELL_DIPS4 = 4, CELL_ROOTS = 8, CELLS_PER_LINE = 2 };
 enum { CELLS_STEP = 8192, CELLS_PER_CHUNK = 1 << 19, CACHE_SETS_PER_CHUNK = 256 };
 enum { CACHE_PER_CPU = 1 };
 enum { CACHE_BUCKETS_MIN = 1009 }; // common/model/maglev.h
 
-// A cache begins with a cell for each entry, in whole pages. Chunks follow them (common/bpf/loader/cell_chunks.h).
+// Returns the arena's initial number of slots: one for each entry, rounded up to whole pages.
+// Chunks follow these slots (common/bpf/loader/cell_chunks.h).
 static inline uint32_t cache_count_first_cells(uint32_t n_sets)
 {
 	return (n_sets * CACHE_WAYS + CELLS_STEP - 1) / CELLS_STEP * CELLS_STEP;
 }
 
 struct cache_growth {
-	uint32_t n_wanted; // chunks. The worker writes this, and the control thread the others
+	uint32_t n_wanted; // the chunks that the worker wants. The control thread writes the other fields
 	uint32_t n_chunks;
 	uint32_t has_failed;
 };
 
-// `ref` is an entry's `counters`.
+// Returns the first arena slot of the counters that this CPU writes. `ref` is an entry's `counters`.
 static inline uint32_t cache_counters_cell(uint32_t ref, uint32_t cpu)
 {
 	const uint32_t is_per_cpu = ref & CACHE_PER_CPU;
 	return ref - is_per_cpu + is_per_cpu * cpu * CELLS_PER_LINE;
 }
 
-// It precedes each copy, and only the worker reads it.
+// The header that precedes each copy in the arena. Only the worker reads it.
 struct cache_block {
 	uint64_t id;
-	uint32_t n_cells; // with this one
+	uint32_t n_cells; // the block's slots, including this header
 	uint32_t n_holders;
-	uint32_t next; // in its chain
-	uint32_t older; // among the blocks since the last sweep
+	uint32_t next; // the next block in its hash chain
+	uint32_t older; // the previous one of the blocks that were added since the last sweep
 };
 
-// The cells of its owners follow it, and then those of its DIPs. A mux's owners are as in endpoint_table.h. An agent's
-// table has no DIPs, and an owner is 1 if a flow of that bucket cannot be anywhere else.
+// The head of a bucket table. The slots of its owners follow it, and then those of its DIPs. A mux's owners are as in
+// endpoint_table.h. An agent's table has no DIPs, and an owner is 1 if a flow of that bucket cannot be anywhere else.
 struct cache_table {
 	uint32_t n_buckets;
 	uint32_t n_dips;
-	uint16_t n_pinnable; // the first ones; the others are stand-ins
+	uint16_t n_pinnable; // pins can name this many DIPs, which come first; the others are stand-ins
 	uint16_t mark;
 	uint16_t is_by_client;
 	uint8_t is_narrow; // an owner has one byte
-	uint8_t is_ip4; // all ways are, and each DIP is a struct cache_dip4
+	uint8_t is_ip4; // all tunnel destinations are IPv4, and each DIP is a struct cache_dip4
 };
 
-// The first cell of a table's DIPs, counted from the table's own.
+// Returns the distance, in arena slots, from the head of a bucket table to its DIPs.
 static inline uint32_t cache_dips_offset(uint32_t n_buckets, bool is_narrow)
 {
 	if (is_narrow)
@@ -168,7 +172,7 @@ static inline uint32_t cache_dips_offset(uint32_t n_buckets, bool is_narrow)
 
 struct cache_dip {
 	uint64_t way[2];
-	uint32_t ref; // as pins name it
+	uint32_t ref; // the number by which pins name the DIP
 };
 
 struct cache_dip4 {
@@ -176,15 +180,17 @@ struct cache_dip4 {
 	uint32_t ref;
 };
 
+// Expands a DIP of an IPv4 table to the general form, with a mapped address.
 static inline struct cache_dip cache_dip_of4(struct cache_dip4 dip)
 {
 	return (struct cache_dip){ { 0, (uint64_t)dip.way << 32 | 0xffff0000u }, dip.ref };
 }
 
-// The cells of its roots follow it, and then one for each node (common/model/access_list.h).
+// The head of an access list (common/model/access_list.h). The slots of its roots follow it, and then one slot for each
+// node.
 struct cache_list {
 	uint32_t root_bits;
-	uint32_t first_node; // a cell
+	uint32_t first_node; // an arena slot
 };
 
 struct cache_node {
@@ -193,13 +199,13 @@ struct cache_node {
 	uint32_t first_node;
 };
 
-// Of a VIP at a mux. The prices are those of struct policy_limits.
+// A VIP's limits at a mux. The prices are those of struct policy_limits.
 struct cache_limits {
 	uint64_t syn;
 	uint64_t packet;
 	uint64_t bits;
 	uint16_t burst_ms; // 0: only the mux's max_pps applies
-	uint16_t weight; // of its fair share
+	uint16_t weight; // the weight of the VIP's fair share
 	uint16_t slot;
 	uint16_t is_service; // real clients may send to this port (mux/core/path/limit_signs.h)
 };
@@ -228,12 +234,12 @@ struct cache_pins {
 	uint32_t used;
 };
 
-// ---- The board: what belongs to no entry ----
+// ---- The control block: the state that belongs to no entry ----
 
 enum { CACHE_TICKET_MARK = 0xa7fe, CACHE_LANE_BITS = 13, CACHE_LANES = 1 << CACHE_LANE_BITS, CACHE_REASON_BITS = 5 };
 
-// The filters give a packet for the program a ticket, in the place of a MAC address that the program does not need.
-// All versions have the mark and the lane in the same place.
+// A punt sequence number. The filters write it into a punted packet, in the place of a MAC address that the program
+// does not need. All versions have the mark and the lane in the same place.
 struct __attribute__((packed)) cache_ticket {
 	uint16_t mark;
 	uint32_t lane : CACHE_LANE_BITS;
@@ -245,21 +251,23 @@ struct __attribute__((packed)) cache_ticket {
 _Static_assert(sizeof(struct cache_ticket) == 6, "a ticket replaces a MAC address");
 _Static_assert(PUNT_OF_FILTERS_END <= 1 << CACHE_REASON_BITS, "a ticket can name each reason");
 
-// The flow with this tag waits while both numbers differ, since the program may still have one of its packets.
+// The punt sequence of the flows that hash to one lane. The flow with this tag is punted while `last` and `done`
+// differ, since the program may still have one of its packets.
 struct cache_lane {
 	uint16_t tag;
-	uint16_t n_entries; // of all flows of the lane. Most have none, and the filters then spare themselves the search
-	uint16_t last; // ticket that the filters gave out
-	uint16_t done; // ticket of the last packet that has left the worker
+	// The number of entries that the lane's flows have. Most lanes have none, and the filters then skip the search.
+	uint16_t n_entries;
+	uint16_t last; // the last punt sequence number that the filters gave out
+	uint16_t done; // the punt sequence number of the last packet that has left the worker
 };
 
 // A connection to a server whose agent may be restarting.
 enum { CACHE_WAITERS = 4096 };
 struct cache_waiter {
 	uint32_t tag;
-	uint32_t position; // of its last segment
+	uint32_t position; // identifies the connection's last segment
 	uint32_t seen_ms;
-	uint32_t has_left; // it takes the way of the present table
+	uint32_t has_left; // the connection now goes where the present table says
 };
 
 enum { CACHE_KEPT_MAX = 32 };
@@ -268,19 +276,21 @@ struct cache_prefix {
 	uint64_t mask[2];
 };
 
-// The clients of one family that port entries leave to the program.
+// The punt list of one family: the clients whose packets no port entry carries.
 struct cache_kept {
 	uint32_t n;
-	uint32_t port; // and those with this source port
-	uint8_t first_bytes[256]; // 0: no prefix has an address that begins with this byte. Only the board's copy has them
+	uint32_t port; // clients with this source port are punted, too
+	uint8_t first_bytes[256]; // 0: no listed address begins with this byte. Only the control block's copy has these
 	struct cache_prefix prefixes[CACHE_KEPT_MAX];
 };
 
+// Returns the first byte of an address. For IPv4, that is the first byte behind the prefix of the mapping.
 static inline uint8_t cache_first_byte(const uint64_t addr[2], uint32_t is_ip6)
 {
 	return (uint8_t)(is_ip6 ? addr[0] : addr[1] >> 32);
 }
 
+// Returns true if this source address or source port is on the punt list.
 static inline int cache_keeps(const struct cache_kept *kept, const uint64_t src[2], uint16_t src_port)
 {
 	for (uint32_t i = 0; i < CACHE_KEPT_MAX && i < kept->n; i++) {
@@ -305,7 +315,7 @@ enum { CACHE_OPENED = 1 };
 // A packet that an agent's filters have carried, as they describe it to the next agent.
 struct cache_report {
 	struct cache_key key;
-	uint64_t addr[2]; // as in an entry, like the next one
+	uint64_t addr[2]; // as in an entry, like `ports`
 	uint32_t ports;
 	uint32_t bytes;
 	uint64_t time_ns; // CLOCK_BOOTTIME, only of a packet that may begin a flow or answer its beginning; otherwise 0
@@ -313,25 +323,26 @@ struct cache_report {
 	uint32_t ack;
 	uint16_t n_packets;
 	uint16_t payload_bytes;
-	uint8_t l4_bytes; // of the header of TCP or UDP
+	uint8_t l4_bytes; // the length of the TCP or UDP header
 	uint8_t tcp_flags;
-	uint16_t traits; // CACHE_OPENED: it has begun its flow
+	uint16_t traits; // CACHE_OPENED: the packet has begun its flow
 	uint64_t unused;
 };
 
 struct cache_board {
 	uint64_t hash_seed; // a struct flow_hash_key
 	uint64_t hash_of_identifier;
-	uint64_t is_listening; // somebody will read further events of flows
-	uint64_t has_pins; // of a mux. A look into an empty table would still wait for memory
-	struct cache_kept kept[2]; // IPv4, IPv6
+	uint64_t is_listening; // this worker or the next agent will read further events of flows
+	uint64_t has_pins; // only for a mux. A lookup in an empty pin table would still wait for memory
+	struct cache_kept kept[2]; // the punt lists of IPv4 and IPv6
 	struct cache_sources sources[2];
 	struct cache_growth growth;
 	struct cache_lane lanes[CACHE_LANES];
-	uint8_t short_tags[CACHE_LANES]; // of the lanes. Most packets read only these, which take less of a CPU's cache
+	// The low byte of each lane's tag. Most packets read only these, which take less of a CPU's cache.
+	uint8_t short_tags[CACHE_LANES];
 	struct cache_waiter waiters[CACHE_WAITERS];
-	uint64_t report_cursor; // of hostagent/bpf/reports.h
-	// In a time namespace, the program's clocks are ahead of the filters' by so much, modulo 2^64.
+	uint64_t report_cursor; // the position of the next report (hostagent/bpf/reports.h)
+	// In a time namespace, the program's clocks are ahead of the filters' by these amounts, modulo 2^64.
 	uint64_t monotonic_offset_ns;
 	uint64_t boottime_offset_ns;
 };
@@ -343,7 +354,7 @@ struct cache_request {
 	uint8_t macs[12];
 	uint16_t ether_type;
 	uint16_t format; // 0 in the answer: there is no such report
-	uint64_t index; // among the unread ones
+	uint64_t index; // the number of the wanted report among the unread ones
 	struct cache_report report;
 };
 
@@ -361,7 +372,7 @@ static inline uint64_t cache_absorb(uint64_t hash, uint64_t word)
 	return hash ^ hash >> 32;
 }
 
-// The destination comes first, so that the keys of a flow and of its port share that work.
+// Returns the hash of a key. The destination comes first, so that the keys of a flow and of its port share that work.
 static inline uint64_t cache_hash(const struct cache_key *k, uint64_t seed)
 {
 	const uint64_t rest = k->ports | (uint64_t)k->protocol << 32 | (uint64_t)k->action << 48;
@@ -376,13 +387,13 @@ static inline uint32_t cache_set_of(uint64_t hash, uint32_t n_sets)
 	return (uint32_t)((hash >> 32) * n_sets >> 32);
 }
 
-// The set that follows after so many full ones.
+// Returns the set to try for this hash after `probe` full ones.
 static inline uint32_t cache_probed_set_of(uint64_t hash, uint32_t probe, uint32_t n_sets)
 {
 	return cache_set_of(hash + probe * (hash << 32), n_sets);
 }
 
-// The way that an entry gets if it is free.
+// Returns the way of its set that an entry with this hash gets if that way is free.
 static inline uint32_t cache_way_of(uint64_t hash)
 {
 	return (uint32_t)(hash >> 32) % CACHE_WAYS;
@@ -410,7 +421,7 @@ static inline int cache_key_equal(const struct cache_key *a, const struct cache_
 	return addrs == 0 && a->ports == b->ports && a->protocol == b->protocol && a->action == b->action;
 }
 
-// The key of the port entry for a client's packet.
+// Returns the key of the port entry for a client's packet.
 static inline struct cache_key cache_port_key(const struct cache_key *k)
 {
 	return (struct cache_key){ .dst = { k->dst[0], k->dst[1] },
@@ -419,9 +430,11 @@ static inline struct cache_key cache_port_key(const struct cache_key *k)
 		                       .action = k->action == CACHE_WRAP ? CACHE_WRAP : CACHE_SERVE };
 }
 
-// A *range entry* holds for all ports with the same upper byte. Its key has the first of them, and this source port.
+// A *range entry* holds for all ports with the same upper byte. Its key has the first of these ports as its destination
+// port, and CACHE_RANGE_MARK as its source port.
 enum { CACHE_RANGE_PORTS = 256, CACHE_RANGE_MARK = 1 };
 
+// Returns the key of the range entry that covers the destination port of `k`.
 static inline struct cache_key cache_range_key(const struct cache_key *k)
 {
 	struct cache_key key = cache_port_key(k);
@@ -438,6 +451,7 @@ static inline bool cache_key_is_range(const struct cache_key *k)
 // worker sends it as the source MAC of a packet that it delivers. No real source MAC has the lowest bit.
 enum { CACHE_PLACE_BITS = 20, CACHE_VERSION_BITS = 27 };
 
+// Returns the permit for this version of the entry at `place`.
 static inline uint64_t cache_permit(uint32_t place, uint32_t version)
 {
 	return ((uint64_t)(version % (1u << CACHE_VERSION_BITS)) << CACHE_PLACE_BITS | place) << 1 | 1;

@@ -12,6 +12,7 @@ struct cache_sample {
 	uint64_t check; // the worker may read a sample while it is being overwritten
 };
 
+// Returns the value that `check` has in a completely written sample with this number.
 static inline uint64_t cache_sample_check(const struct cache_sample *s, uint32_t number)
 {
 	return (((s->src[0] * 3 + s->src[1]) * 3 + s->dst[0]) * 3 + s->dst[1]) ^ ~number;
@@ -19,9 +20,9 @@ static inline uint64_t cache_sample_check(const struct cache_sample *s, uint32_t
 
 enum { CACHE_DEBTS = 2048, CACHE_SYN_DROPS = 64 };
 
-// A CPU has admitted packets of this price, and has not yet added it to the shared due (mux/bpf/allowances.h).
+// The price of packets that a CPU has admitted, but not yet added to the shared due time (mux/bpf/allowances.h).
 struct cache_debt {
-	uint32_t due; // its index
+	uint32_t due; // the index of that due time
 	uint32_t price;
 };
 
@@ -32,13 +33,13 @@ struct cache_syn_drops {
 	uint16_t n;
 };
 
-// The filters on one CPU write it, but for `sample_gap`.
+// The state of one CPU. Only the filters on that CPU write it, except for `sample_gap`.
 struct cache_cpu {
 	_Alignas(64) uint64_t random;
-	uint32_t sample_gap; // one in so many packets becomes a sample
+	uint32_t sample_gap; // one in this many packets becomes a sample
 	uint32_t n_samples; // it wraps around, and the newest sample replaces the oldest
-	uint64_t now; // its last reading of the clock, as in common/base/allowance.h
-	uint64_t over_max_pps; // packets
+	uint64_t now; // the CPU's last reading of the clock, as in common/base/allowance.h
+	uint64_t over_max_pps; // packets dropped for exceeding max_pps
 	uint64_t over_max_pps_bytes;
 	struct cache_debt max_pps_debt;
 	struct cache_debt debts[CACHE_DEBTS];

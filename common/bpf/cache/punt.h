@@ -1,8 +1,8 @@
-// Why the filters of a shared uplink have left a packet to the program. Such a hand-over is called a punt.
+// The reasons why the filters of a shared uplink punt a packet, that is, hand it over to the program.
 #pragma once
 
-// The reasons that a filter writes into a packet's ticket (layout.h). During an upgrade, a worker gets the tickets of
-// another version's filters, so a new reason goes to the end.
+// The reasons that a filter writes next to a packet's punt sequence number (layout.h). During an upgrade, a worker gets
+// packets from another version's filters, so a new reason goes to the end.
 // clang-format off
 #define PUNT_REASONS_OF_FILTERS(X) \
 	X(RESTART, "restart", "the program is starting, or the filters belong to another version") \
@@ -25,8 +25,8 @@
 	X(BACKLOG, "backlog", "the agent has not yet read what the filters have noted of earlier flows") \
 	X(KERNEL_ERROR, "kernel_error", "the kernel could not add or remove the tunnel's header")
 
-// The reasons that a worker finds: why it has made no entry, and why a frame has no ticket. Nodes report their counts
-// by number, so a new reason goes to the end here, too.
+// The reasons that a worker finds: why it has made no entry, and why a frame has no punt sequence number. Nodes report
+// their counts by number, so a new reason goes to the end here, too.
 #define PUNT_REASONS_OF_WORKERS(X) \
 	X(CACHE_OFF, "cache_off", "`uplink.cache_entries` is 0, or the kernel has refused the flow cache") \
 	X(MAX_PPS, "max_pps", "an older mux has `max_pps`, and must count each packet") \

@@ -5,11 +5,13 @@
 #include "common/bpf/cache/punt.h"
 #include "common/model/load.h"
 
-// Both return NULL for PUNT_NONE, and for a number that is no reason in this version.
+// Returns the short name of a punt reason, or NULL for PUNT_NONE and for a number that is no reason in this version.
 const char *punt_reason_name(uint32_t reason);
+// Returns the sentence that explains a punt reason, or NULL for PUNT_NONE and for a number that is no reason in this
+// version.
 const char *punt_reason_text(uint32_t reason);
 
-// These packets come even to an idle node, so they count for no VIP and lower no share.
+// Returns true if packets with this reason come even to an idle node. They count for no VIP and lower no share.
 static inline bool punt_is_overhead(uint32_t reason)
 {
 	return reason == PUNT_NEIGHBOR || reason == PUNT_CONTROL;
@@ -17,5 +19,5 @@ static inline bool punt_is_overhead(uint32_t reason)
 
 void punt_counts_add(struct punt_counts *sum, const struct punt_counts *c);
 
-// The packets of all reasons, without those of the kernel.
+// Returns the number of packets that were punted for any reason. That excludes those that the kernel has carried.
 uint64_t punt_counts_punted(const struct punt_counts *c);

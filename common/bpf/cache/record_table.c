@@ -162,7 +162,7 @@ uint32_t record_table_put_report(struct record_table *t, const struct cache_repo
 	return place;
 }
 
-// ---- News ----
+// ---- Dirty records ----
 
 static uint8_t *news_at(const struct record_table *t, uint32_t place)
 {
@@ -191,7 +191,7 @@ static void add_news_of_group(const struct record_table *t, uint32_t group, stru
 	}
 }
 
-// It finds all groups first, and then all records, so that it waits for their memory only twice.
+// Finds all groups first, and then all records, so that it waits for their memory only twice.
 uint32_t record_table_find_news(const struct record_table *t, uint32_t place, struct record_batch *ret_batch)
 {
 	const uint32_t end = record_table_count_blocks(t) * RECORD_SLOTS;
@@ -223,7 +223,8 @@ void record_table_postpone(const struct record_table *t, uint32_t place)
 	__atomic_store_n(sign, true, __ATOMIC_RELAXED);
 }
 
-// A filter writes in the opposite order, so no packet is counted before its event, and none goes without news.
+// A filter writes in the opposite order, so no packet is counted before its event, and each packet leaves its record
+// dirty.
 struct record_reading record_table_begin_reading(const struct record_table *t, uint32_t place)
 {
 	struct shared_record *r = record_table_at(t, place);

@@ -9,8 +9,8 @@ struct record_table {
 	uint64_t seed;
 	struct record_block *small;
 	struct record_block *large; // NULL: there is none yet
-	union record_signs *signs; // for the blocks of both
-	uint32_t n_large; // blocks that it has, or will have
+	union record_signs *signs; // the dirty flags for the blocks of both parts
+	uint32_t n_large; // the number of blocks that the large part has, or will have
 	uint32_t loaded; // the tick at which the filters were loaded
 };
 
@@ -19,7 +19,7 @@ static inline uint32_t record_table_count_blocks(const struct record_table *t)
 	return RECORD_SMALL_BLOCKS + (__atomic_load_n(&t->large, __ATOMIC_ACQUIRE) != NULL ? t->n_large : 0);
 }
 
-// NULL: the table ends before it.
+// Returns the block that contains this place, or NULL if the place is beyond the end of the table.
 static inline struct record_block *record_table_block(const struct record_table *t, uint32_t place)
 {
 	const uint32_t number = place / RECORD_SLOTS;
@@ -33,14 +33,15 @@ static inline struct shared_record *record_table_at(const struct record_table *t
 	return &record_table_block(t, place)->records[place % RECORD_SLOTS];
 }
 
-// Returns the record's place, or NO_RECORD.
+// Returns the place of this tuple's record, or NO_RECORD.
 int record_table_find(const struct record_table *t, const struct shared_tuple *tuple);
 
-// The worker gets the flow's next packet. If the flow `has_ended`, its client may also open another one. Neither
-// applies to a newer flow with the same tuple, of which the worker has not read yet.
+// Revokes the permit of this tuple's flow, so that its next packet is punted to the worker. If the flow `has_ended`,
+// its client may also open another one. Neither applies to a newer flow with the same tuple that the worker has not
+// read yet.
 void record_table_end_permit(const struct record_table *t, const struct shared_tuple *tuple, bool has_ended);
 
-// Is it time for the large part? `now` is a tick.
+// Returns true if the small part is so full that the table needs its large part. `now` is a tick.
 bool record_table_is_crowded(const struct record_table *t, uint32_t now);
 
 // ---- Before the filters are attached ----
@@ -48,12 +49,13 @@ bool record_table_is_crowded(const struct record_table *t, uint32_t now);
 // Gives a tuple a record, unless it has one, and at least this hold. Returns its place.
 uint32_t record_table_put(struct record_table *t, const struct shared_tuple *tuple, enum record_hold hold);
 
-// Notes a packet that an earlier agent's filters have carried, as news for the worker. Returns the record's place.
+// Applies the report of a packet that an earlier agent's filters have carried, and marks the flow's record as dirty.
+// Returns the record's place.
 uint32_t record_table_put_report(struct record_table *t, const struct cache_report *report);
 
-// ---- News ----
+// ---- Dirty records ----
 
-// What the filters have carried of a flow since the last reading.
+// The counts and events that the filters have added to a record since the last reading.
 struct record_reading {
 	uint64_t volumes[2];
 	uint64_t events;
@@ -66,13 +68,17 @@ struct record_batch {
 	uint32_t places[RECORD_BATCH_MAX];
 };
 
-// Finds some places that have news, from `place` on. The caller reads or postpones each of them.
-// Returns the place at which to go on, or 0 at the end of the table.
+// Finds a batch of dirty records, from `place` on. The caller must read or postpone each of them.
+// Returns the place at which to continue, or 0 at the end of the table.
 uint32_t record_table_find_news(const struct record_table *t, uint32_t place, struct record_batch *ret_batch);
 
+// Returns true if the record at this place is dirty.
 bool record_table_has_news(const struct record_table *t, uint32_t place);
+// Flags the group of a dirty record, so that a later record_table_find_news finds the record again.
 void record_table_postpone(const struct record_table *t, uint32_t place);
 
-// Between these two, no filter opens another flow in this place.
+// Takes the counts and events out of a record, and returns them.
+// Until record_table_end_reading, no filter opens another flow in this place.
 struct record_reading record_table_begin_reading(const struct record_table *t, uint32_t place);
+// Marks a record as clean, unless a filter has made it dirty again since record_table_begin_reading.
 void record_table_end_reading(const struct record_table *t, uint32_t place);

@@ -12,12 +12,12 @@
 
 #define RECORD_INLINE static inline __attribute__((always_inline))
 
-// Has the bytes of a struct ip_addr: IPv4 is mapped into IPv6.
+// An address with the bytes of a struct ip_addr: IPv4 is mapped into IPv6.
 struct shared_addr {
 	uint32_t words[4];
 };
 
-// A connection as the machine sees it, in the order of the wire. An echo has its identifier as remote port, and other
+// A connection as the machine sees it, in network byte order. An echo has its identifier as remote port, and other
 // protocols without ports have 0.
 struct shared_tuple {
 	_Alignas(8) struct shared_addr local;
@@ -31,7 +31,7 @@ struct shared_tuple {
 
 enum record_phase {
 	RECORD_OPEN,
-	RECORD_SYN_SENT, // by the machine, like the next one
+	RECORD_SYN_SENT, // the machine has sent its SYN, or in the next phase its FIN
 	RECORD_FIN_SENT,
 	RECORD_CLOSED, // that FIN is acknowledged, or the machine has sent a RST
 	RECORD_DIRECT, // the machine uses the tuple itself. The worker may still have its flow, so no filter opens another
@@ -40,18 +40,18 @@ enum record_phase {
 // For how many seconds after its last packet a record holds its slot, as a power of two. It stays for longer unless
 // another flow needs the slot. A forged packet can earn no more than HOLD_CALM.
 enum record_hold {
-	HOLD_LOOSE = 3, // a handshake, a connection that has ended, or a single question to a busy port
+	HOLD_LOOSE = 3, // a handshake, a connection that has ended, or a single query to a busy port
 	HOLD_BUSY = 6, // a longer datagram flow of a busy port
 	HOLD_CALM = 10, // any other datagram flow, or a connection that is closing
 	HOLD_FORGOTTEN = 16, // an established connection whose flow has ended in the worker
-	HOLD_SETTLED = 22, // any other. It is beyond LIMIT_IDLE_S
+	HOLD_SETTLED = 22, // any other established connection. This hold exceeds LIMIT_IDLE_S
 };
 
-// What the carried packets have done to a flow. They can matter only in this order. Each has a byte of `events`.
+// The events that carried packets cause in a flow. They can matter only in this order. Each has a byte of `events`.
 enum record_event {
 	EVENT_ASKED, // the client's SYN or first datagram
 	EVENT_ANSWERED, // the machine's SYN-ACK or first datagram
-	EVENT_COMPLETED, // the handshake
+	EVENT_COMPLETED, // the end of the handshake
 	EVENT_CLIENT_FIN,
 	EVENT_MACHINE_FIN,
 	EVENT_CLIENT_RST,
@@ -60,38 +60,39 @@ enum record_event {
 	EVENT_CLAMPS = EVENT_NONE, // the last byte counts the packets whose MSS was clamped
 };
 
-enum { RECORD_BYTE_BITS = 39 }; // of a volume; the bits above them count its packets
+enum { RECORD_BYTE_BITS = 39 }; // a volume's low bits count its bytes, and the bits above them its packets
 
 struct shared_record {
 	struct shared_tuple tuple;
-	uint64_t permit; // by which the filters carry the flow (layout.h); 0: it has none
-	// The filters add to these three, and the worker takes what they have added.
+	uint64_t permit; // lets the filters carry the flow (layout.h); 0: the flow has none
+	// The filters add to these three, and the worker takes the sums out.
 	uint64_t volumes[2]; // from the client, and from the machine
 	uint64_t events;
 	uint64_t vip[2];
-	uint32_t asked_us; // the program's CLOCK_BOOTTIME, like the next one
-	uint32_t completed_us; // by the client's ACK, or by the machine's first datagram
-	uint32_t awaited_ack; // of the machine's SYN or FIN
-	uint32_t client_seq; // that of its SYN, and later the one at which its bytes end
-	uint32_t earlier; // 1 + the place of the tuple's previous connection, if that still had news
+	uint32_t asked_us; // the time of EVENT_ASKED, by the program's CLOCK_BOOTTIME, like the next field
+	uint32_t completed_us; // the time of the client's ACK, or of the machine's first datagram
+	uint32_t awaited_ack; // the number that acknowledges the machine's SYN or FIN
+	uint32_t client_seq; // the sequence number of the client's SYN, and later the one at which its bytes end
+	uint32_t earlier; // 1 + the place of the tuple's previous connection, if that record was still dirty
 	uint16_t vip_port;
 	uint8_t phase; // enum record_phase
 	uint8_t hold; // enum record_hold
-	uint8_t syn_bytes; // of the SYN's TCP header
-	uint8_t is_guess; // its SYN was not seen
-	uint8_t is_answered; // of a datagram flow
+	uint8_t syn_bytes; // the length of the SYN's TCP header
+	uint8_t is_guess; // the flow's SYN was not seen
+	uint8_t is_answered; // the machine has answered this datagram flow
 	uint8_t has_client_fin;
-	uint8_t was_reset; // by either side, and the machine has not spoken since
+	uint8_t was_reset; // either side has sent a RST, and the machine has not spoken since
 	uint8_t is_new; // a filter has opened the flow, and the worker has not read that yet
-	uint8_t is_forgotten; // by the worker, so the client's next packet may open another flow
-	uint8_t unlisted_state; // the flow's state while the worker keeps no entry for it; otherwise 0
-	// Only the worker writes these. They outlast the flow, so that it can correct its counts.
+	uint8_t is_forgotten; // the worker has ended the flow, so the client's next packet may open another one
+	uint8_t unlisted_state; // the state of a kernel-only flow, which has no entry in the flow table; otherwise 0
+	// Only the worker writes these. They outlast the flow, so that the worker can correct its counts.
 	uint32_t seen_s;
-	uint16_t meter; // that counts the flow as open; 0: none does
+	uint16_t meter; // the meter that counts the flow as open; 0: none does
 };
 
 _Static_assert(sizeof(struct shared_record) == 128, "a record fills two cache lines");
 
+// Resets a record for a new flow with this tuple. The fields that only the worker writes keep their values.
 RECORD_INLINE void record_begin(struct shared_record *r, const struct shared_tuple *t)
 {
 	r->tuple = *t;
@@ -104,6 +105,7 @@ RECORD_INLINE uint64_t record_event_bit(uint32_t event)
 	return 1ull << 8 * event;
 }
 
+// Returns how often `event` occurs in a record's `events`.
 RECORD_INLINE uint8_t record_count_events(uint64_t events, uint32_t event)
 {
 	return (uint8_t)(events >> 8 * event);
@@ -114,13 +116,14 @@ RECORD_INLINE bool record_is_event_of_machine(uint32_t event)
 	return ((1u << EVENT_ANSWERED | 1u << EVENT_MACHINE_FIN | 1u << EVENT_MACHINE_RST) >> event & 1) != 0;
 }
 
-// The flags of a segment with this event: SYN, SYN-ACK, ACK, FIN-ACK twice, and RST twice.
+// Returns the TCP flags of a segment with this event. In the order of the events, they are SYN, SYN-ACK, ACK, FIN-ACK
+// twice, and RST twice.
 RECORD_INLINE uint8_t record_tcp_flags(uint32_t event)
 {
 	return (uint8_t)(0x04041111101202ull >> 8 * event);
 }
 
-// Has a TCP connection ended, so that neither side has anything to repeat?
+// Returns true if a TCP connection has ended, so that neither side has anything to retransmit.
 RECORD_INLINE bool record_is_over(const struct shared_record *r)
 {
 	return r->was_reset || (r->phase == RECORD_CLOSED && r->has_client_fin);
@@ -131,7 +134,7 @@ RECORD_INLINE bool record_is_over(const struct shared_record *r)
 // A block's slots fill eight pages, whose entries share one cache line of the page table. Smaller blocks would double
 // the time of a lookup in a large table.
 enum { RECORD_WAYS = 8, RECORD_SETS = 512, RECORD_SLOTS = RECORD_WAYS * RECORD_SETS };
-enum { RECORD_SMALL_BLOCKS = 16 }; // that the table always has. The agent adds its large part when those are crowded
+enum { RECORD_SMALL_BLOCKS = 16 }; // the table always has these. The agent adds the large part when they are crowded
 enum { NO_RECORD = -1 };
 
 enum record_news { NEWS_NONE, NEWS_UNREAD, NEWS_BEING_READ };
@@ -140,7 +143,7 @@ enum record_news { NEWS_NONE, NEWS_UNREAD, NEWS_BEING_READ };
 union record_slot {
 	struct {
 		uint32_t tag; // 0: no lookup finds the record
-		uint32_t until; // the tick at which its hold ends
+		uint32_t until; // the tick at which the record's hold ends
 	};
 	uint64_t word;
 };
@@ -148,12 +151,13 @@ union record_slot {
 // A record's *place* is the number of its block times RECORD_SLOTS, plus its slot. The small blocks come first.
 struct record_block {
 	union record_slot slots[RECORD_SLOTS];
-	uint8_t news[RECORD_SLOTS]; // enum record_news
-	uint32_t due_s; // the worker's: no unlisted flow of the block expires earlier
+	uint8_t news[RECORD_SLOTS]; // each record's dirty state, an enum record_news
+	uint32_t due_s; // only for the worker: no kernel-only flow of the block expires earlier
 	_Alignas(128) struct shared_record records[RECORD_SLOTS];
 };
 
-// Which groups of slots have news. These lie side by side, so the worker finds news without reading blocks.
+// Flags for the groups of slots that have dirty records. They lie side by side, so the worker finds dirty records
+// without reading blocks.
 enum { RECORD_GROUP_SLOTS = 64, RECORD_GROUPS = 8, RECORD_SIGNED_SLOTS = RECORD_GROUPS * RECORD_GROUP_SLOTS };
 
 union record_signs {
@@ -161,6 +165,7 @@ union record_signs {
 	uint64_t word;
 };
 
+// Returns how many words of dirty flags (union record_signs) a table with this many large blocks needs.
 RECORD_INLINE uint32_t record_count_signs(uint32_t n_large_blocks)
 {
 	return (RECORD_SMALL_BLOCKS + n_large_blocks) * (RECORD_SLOTS / RECORD_SIGNED_SLOTS);
@@ -168,12 +173,13 @@ RECORD_INLINE uint32_t record_count_signs(uint32_t n_large_blocks)
 
 enum { RECORD_TICKS_PER_S = 60 };
 
-// Of the kernel's CLOCK_MONOTONIC.
+// Converts a time of the kernel's CLOCK_MONOTONIC to ticks.
 RECORD_INLINE uint32_t record_tick(uint64_t ns)
 {
 	return (uint32_t)(ns >> 24);
 }
 
+// Returns the tick at which a hold (enum record_hold) ends if it begins at the tick `now`.
 RECORD_INLINE uint32_t record_until(uint32_t now, uint32_t hold)
 {
 	return now + ((uint32_t)RECORD_TICKS_PER_S << hold);
@@ -205,7 +211,7 @@ RECORD_INLINE uint32_t record_block_of(uint64_t hash, uint32_t n_blocks)
 	return (uint32_t)((hash >> 32) * n_blocks >> 32);
 }
 
-// The first slot of the hash's set in one half of its block.
+// Returns the first slot of the hash's set in one half of its block.
 RECORD_INLINE uint32_t record_set_of(uint64_t hash, uint32_t half)
 {
 	return (half * RECORD_SETS / 2 + (uint32_t)(hash >> (32 + 8 * half)) % (RECORD_SETS / 2)) * RECORD_WAYS;
@@ -236,9 +242,10 @@ RECORD_INLINE int record_search(const struct record_block *b, uint64_t hash)
 
 struct record_offer {
 	uint64_t least; // the least worth in a set, times RECORD_SLOTS, plus that slot
-	uint64_t n_lasting; // records that no flood should evict
+	uint64_t n_lasting; // the number of records that no flood should evict
 };
 
+// Finds the least valuable slot of the set that begins at `first`, and counts the set's lasting records.
 // It has no branch, since a CPU could predict none of them, and the verifier would follow them all.
 RECORD_INLINE struct record_offer record_survey(const struct record_block *b, uint32_t first, uint32_t now)
 {
@@ -264,7 +271,7 @@ RECORD_INLINE uint64_t record_worth(struct record_offer offer)
 	return offer.least / RECORD_SLOTS;
 }
 
-// A new record goes to the set with the lower rank. The terms decide in this order:
+// Returns the rank of a set. A new record goes to the set with the lower rank. These criteria decide, in this order:
 // - Fewer lasting records, if they take more than half of a set. That keeps the sets so even that none fills up with
 //   them while the table is at most half full (Azar et al., "Balanced Allocations", 1994). If smaller differences
 //   counted, a flow would lose its record while the other set has room.
@@ -276,6 +283,7 @@ RECORD_INLINE uint64_t record_rank(struct record_offer offer)
 	return (n_lasting << 32 | record_worth(offer)) * RECORD_WAYS + offer.least % RECORD_WAYS;
 }
 
+// Chooses the slot for a new record, from the two sets of its hash.
 RECORD_INLINE struct record_offer record_choose(const struct record_block *b, uint64_t hash, uint32_t now)
 {
 	const struct record_offer left = record_survey(b, record_set_of(hash, 0), now);

@@ -14,7 +14,7 @@ struct {
 	__type(value, struct shared_impostors);
 } impostors SEC(".maps");
 
-// `addr` is the address that the frame speaks for.
+// Returns true if a frame speaks for `addr`, which is in a private network, but does not come from a server's MAC.
 static __always_inline bool is_impostor(const struct ethernet *e, const struct shared_addr *addr)
 {
 	if (!is_filled(SHARED_NETWORKS) || !has(&networks, addr))
@@ -24,6 +24,7 @@ static __always_inline bool is_impostor(const struct ethernet *e, const struct s
 	return !has(&servers, &server);
 }
 
+// Returns true if the frame must be dropped, because its sender may not speak for `addr`. Counts such a frame.
 SUBPROGRAM int border_refuses(struct __sk_buff *skb, const struct shared_addr *addr)
 {
 	struct ethernet e;
@@ -37,6 +38,7 @@ SUBPROGRAM int border_refuses(struct __sk_buff *skb, const struct shared_addr *a
 	return true;
 }
 
+// Applies border_refuses to a packet's source, and to the target of a neighbor advertisement.
 static __always_inline bool border_refuses_packet(struct __sk_buff *skb, const struct packet *p)
 {
 	struct shared_addr target;

@@ -12,7 +12,7 @@ SUBPROGRAM __u64 hash_addrs6(const struct cache_key *key, __u64 seed, __u64 of_i
 	return flow_hash_addrs6(__builtin_assume_aligned(key->src, 8), __builtin_assume_aligned(key->dst, 8), &seeds);
 }
 
-// The hash of a flow, or of its client.
+// Returns the hash of a flow. If `is_of_client`, the hash covers only the addresses.
 static __always_inline FLATTEN __u64 hash_flow(const struct cache_key *key, int is_ip6, int is_of_client)
 {
 	const struct cache_board *board = find_board();
@@ -25,6 +25,7 @@ static __always_inline FLATTEN __u64 hash_flow(const struct cache_key *key, int 
 	return flow_hash_words(addrs, is_of_client ? 0 : rest, board->hash_seed);
 }
 
+// Returns a bucket's owner in the table that begins at the arena slot `at`.
 static __always_inline __u32 read_owner(__u32 at, bool is_narrow, __u32 bucket)
 {
 	if (is_narrow) {
@@ -35,7 +36,7 @@ static __always_inline __u32 read_owner(__u32 at, bool is_narrow, __u32 bucket)
 	return cell != NULL ? cell->owners[bucket % CELL_OWNERS] : 0;
 }
 
-// Returns the value that the table at this cell has for the bucket of a flow.
+// Returns the owner of a flow's bucket in the table that begins at the arena slot `at`.
 static __always_inline __u32 owner_of(__u32 at, const struct cache_key *key, int is_ip6)
 {
 	const union cache_cell *head = find_cell(at);

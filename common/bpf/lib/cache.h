@@ -1,5 +1,5 @@
-// The filters' view of the flow cache's memory (common/bpf/cache/flow_cache.h). They read its entries, and write only their
-// counts.
+// The filters' view of the flow cache's memory (common/bpf/cache/flow_cache.h). They read its entries, and write only
+// their counts.
 #pragma once
 
 #include "common/bpf/lib/parse.h"
@@ -15,7 +15,7 @@
 
 SHARED_MEMORY(cache_head, struct cache_head);
 SHARED_MEMORY(cache_board, struct cache_board);
-SHARED_MEMORY(cache_sets, struct cache_set); // the loader sets the size, also of the next one
+SHARED_MEMORY(cache_sets, struct cache_set); // the loader sets the size, also of the next map
 SHARED_MEMORY(cache_cells, union cache_cell);
 
 // All chunks have one size, so that the verifier inlines their lookups, too.
@@ -34,7 +34,8 @@ struct { // the loader sets the size
 	__array(values, struct cell_chunk);
 } cache_chunks SEC(".maps");
 
-// Without a cache, its maps do not exist. The verifier knows the settings, and so skips the lookup.
+// Returns true if there is a flow cache. Without one, its maps do not exist. The verifier knows the settings, and so
+// skips the lookups.
 static __always_inline bool has_cache(void)
 {
 	return __builtin_expect(settings.n_cache_sets != 0, true);
@@ -54,6 +55,7 @@ static __always_inline struct cache_board *find_board(void)
 	return bpf_map_lookup_elem(&cache_board, &(__u32){ 0 });
 }
 
+// Returns the arena slot with this index, or NULL if there is none.
 static __always_inline const union cache_cell *find_cell(__u32 at)
 {
 	if (!has_cache())
@@ -69,7 +71,8 @@ static __always_inline const union cache_cell *find_cell(__u32 at)
 	return bpf_map_lookup_elem(chunk, &at);
 }
 
-// BPF has no instruction for this. The CPU goes on behind a load whose value nobody needs, so the misses overlap.
+// Starts to load `memory`, which may be NULL, into the CPU's cache. BPF has no instruction for this, but the CPU
+// continues past a load whose value nobody needs, so the misses overlap.
 static __always_inline void prefetch(const void *memory)
 {
 	if (memory != NULL)
@@ -102,6 +105,7 @@ static __always_inline struct cache_entry *entry_at(__u32 place)
 	return &set->entries[place % CACHE_WAYS];
 }
 
+// Returns `way`, but makes it depend on the comparison of its tag, whose result is `difference`.
 // The entry must be read after its tag, or an arm64 CPU could mix it with the place's previous entry. BPF has no
 // load-acquire before Linux 6.15, so the entry's address depends on the tag, which orders the loads just as well.
 static __always_inline __u32 way_behind_tag(__u32 way, __u64 difference)
@@ -110,7 +114,8 @@ static __always_inline __u32 way_behind_tag(__u32 way, __u64 difference)
 	return (way + difference) % CACHE_WAYS;
 }
 
-// Returns the place that has this hash. It takes no pointer, so that Linux 5.10 checks it only once.
+// Returns the place of the entry with this hash, or NO_PLACE. It takes no pointer, so that Linux 5.10 checks it only
+// once.
 __noinline int search_sets(__u64 hash)
 {
 #pragma nounroll
@@ -132,7 +137,7 @@ __noinline int search_sets(__u64 hash)
 	return NO_PLACE;
 }
 
-// Returns CACHE_WAYS if no way has the hash's tag.
+// Returns the way of this set that has the hash's tag, or CACHE_WAYS if none has.
 static __always_inline __u32 find_tag(const struct cache_set *set, __u64 hash)
 {
 #pragma unroll
@@ -146,7 +151,8 @@ static __always_inline __u32 find_tag(const struct cache_set *set, __u64 hash)
 	return CACHE_WAYS;
 }
 
-// Nearly always, the first matching tag of the first set decides.
+// Returns the place of the entry with this key, or NO_PLACE. Nearly always, the first matching tag of the first set
+// decides.
 static __always_inline int find_place(const struct cache_key *key, __u64 hash)
 {
 	const __u32 number = cache_set_of(hash, settings.n_cache_sets);
@@ -164,6 +170,7 @@ static __always_inline int find_place(const struct cache_key *key, __u64 hash)
 	return e != NULL && cache_key_equal(&e->key, key) ? place : NO_PLACE;
 }
 
+// Returns the place of the port entry for a flow's destination, or NO_PLACE.
 SUBPROGRAM int find_port_place(const struct cache_key *of_flow)
 {
 	const struct cache_head *head = find_head();
@@ -173,7 +180,8 @@ SUBPROGRAM int find_port_place(const struct cache_key *of_flow)
 	return find_place(&key, cache_hash(&key, head->seed));
 }
 
-// Entries count only until a deadline, which a running worker keeps ahead.
+// Returns true if the cache's deadline has passed, after which no entry is valid. A running worker keeps the deadline
+// ahead.
 static __always_inline bool is_cache_expired_at(__u64 now_ns)
 {
 	const struct cache_head *head = find_head();

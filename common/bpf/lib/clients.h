@@ -1,4 +1,4 @@
-// The checks of a packet's source that precede a port entry.
+// Checks a packet's source against the punt list and the access list, before a port entry carries the packet.
 #pragma once
 
 #include "common/bpf/lib/cache.h"
@@ -6,6 +6,7 @@
 
 enum { LIST_DEPTH_MAX = 128 / ACCESS_STRIDE };
 
+// Returns true if this source address or port is on the punt list.
 // It takes no pointer, so that Linux 5.10 checks the loop only once.
 __noinline int is_among_kept(__u64 src_start, __u64 src_end, __u32 src_port, __u32 is_ip6)
 {
@@ -16,7 +17,8 @@ __noinline int is_among_kept(__u64 src_start, __u64 src_end, __u32 src_port, __u
 	return cache_keeps(is_ip6 ? &board->kept[1] : &board->kept[0], src, src_port);
 }
 
-// Does the program want to see this client, whatever a port entry says?
+// Returns true if the packet must be punted because of its client, whatever a port entry says. That applies to clients
+// on the punt list, to source port 0, and to a source that equals the destination.
 static __always_inline bool is_kept(const struct packet *p)
 {
 	const struct cache_board *board = find_board();
@@ -49,6 +51,7 @@ static __always_inline struct list_walk begin_walk(const struct packet *p)
 		                       .low = (__u64)bpf_ntohl(words[2]) << 32 | bpf_ntohl(words[3]) };
 }
 
+// Removes the next `n` bits from the address, and returns them.
 static __always_inline __u32 take_bits(struct list_walk *walk, __u32 n)
 {
 	const __u32 bits = walk->high >> (64 - n);
@@ -57,7 +60,8 @@ static __always_inline __u32 take_bits(struct list_walk *walk, __u32 n)
 	return bits;
 }
 
-// Walks the copy of an access list that begins at this cell. It is the twin of access_list_descend.
+// Returns true if the access list that begins at the arena slot `at` allows the address whose bits are `high` and
+// `low`. It is the twin of access_list_descend.
 __noinline int walk_list(__u32 at, __u64 high, __u64 low)
 {
 	const union cache_cell *list = find_cell(at);
@@ -87,6 +91,7 @@ static __always_inline bool list_allows(__u32 at, const struct packet *p)
 	return walk_list(at, walk.high, walk.low);
 }
 
+// Returns true if the entry has an access list that denies the packet's source.
 static __always_inline bool is_denied(const struct cache_entry *e, const struct packet *p)
 {
 	return e->list != 0 && !list_allows(e->list, p);

@@ -20,7 +20,7 @@ struct {
 
 enum { COARSE_LAG_MS = 10 }; // the longest tick
 
-// CLOCK_MONOTONIC, as this CPU has first read it in the present tick.
+// Returns CLOCK_MONOTONIC, as this CPU first read it in the present tick.
 static __always_inline __u64 coarse_now_ns(void)
 {
 	const __u64 tick = bpf_jiffies64();

@@ -2,8 +2,8 @@
 // falls back on it. Both builds decide alike, and have the same names for their programs and maps.
 #pragma once
 
-// The verifier accepts only loads at a constant offset from the context. This tells clang 18 and later, if it precedes
-// the definition.
+// The verifier accepts only loads at a constant offset from the context. This attribute makes clang 18 and later
+// respect that, if it precedes the struct's definition.
 #if defined(__bpf__) && __has_attribute(preserve_static_offset)
 struct __attribute__((preserve_static_offset)) __sk_buff;
 struct __attribute__((preserve_static_offset)) xdp_md;
@@ -22,7 +22,8 @@ struct __attribute__((preserve_static_offset)) xdp_md;
 #define SUBPROGRAM __noinline
 #endif
 
-// Also inlines the programs' functions that it calls. clang takes a call behind many checks for a rare one.
+// Makes a function inline all its callees, also those from the programs' headers. Otherwise clang takes a call behind
+// many checks for a rare one.
 #define FLATTEN __attribute__((flatten))
 
 // Tests also compile the filters as ordinary C (tests/native), where the loader writes to the variable itself.
@@ -32,7 +33,8 @@ struct __attribute__((preserve_static_offset)) xdp_md;
 #define SET_BY_LOADER
 #endif
 
-// Given C, an older clang may keep a pointer to this field in a register, and the verifier refuses a load through that.
+// Returns skb->protocol. It uses assembly, because an older clang may otherwise keep a pointer to this field in a
+// register, and the verifier refuses a load through that.
 static __always_inline __u32 protocol_of(const struct __sk_buff *skb)
 {
 #ifdef __bpf__
@@ -47,7 +49,8 @@ static __always_inline __u32 protocol_of(const struct __sk_buff *skb)
 // Hides a value's origin from the compiler, which then uses the very register that the verifier has seen checked.
 #define OPAQUE(variable) asm volatile("" : "+r"(variable))
 
-// A context has pointers in fields of 32 bits, and BPF reads a frame at any alignment. tests/native replaces these.
+// CONTEXT_POINTER reads a pointer from a context's field of 32 bits. The other two macros rely on BPF reading a frame
+// at any alignment. tests/native replaces all three.
 #ifndef CONTEXT_POINTER
 #define CONTEXT_POINTER(context, field)                                                   \
 	({                                                                                    \
@@ -66,8 +69,8 @@ static __always_inline __u32 protocol_of(const struct __sk_buff *skb)
 #define ALIGNED_BYTES(bytes, spare, n) (bytes)
 #endif
 
-// The instructions for compare_and_swap and add_in_order need Linux 5.12, or 5.18 on arm64. Before that, a lock takes
-// the place of the first one, and the second one is a barrier only on x86.
+// The instructions for compare_and_swap and add_in_order need Linux 5.12, or 5.18 on arm64. Before that,
+// compare_and_swap uses a lock, and add_in_order is a barrier only on x86.
 #ifdef FOR_LINUX_5_10
 
 struct atomics_lock {
@@ -107,7 +110,7 @@ static __always_inline int compare_and_swap(uint64_t *word, __u64 expected, __u6
 	return __sync_val_compare_and_swap(word, expected, value) == expected;
 }
 
-// Only an addition whose result is used is a barrier on all CPUs.
+// Adds `n` to a word atomically, as a memory barrier. Only an addition whose result is used is a barrier on all CPUs.
 static __always_inline void add_in_order(uint64_t *word, __u64 n)
 {
 	OPAQUE(n); // or the compiler would replace an addition of 0

@@ -9,7 +9,7 @@
 
 #include "common/bpf/lib/compat.h"
 
-// Only inlined functions take it, so the compiler knows `is_xdp`.
+// A frame under tc or XDP. Only inlined functions take this struct, so the compiler knows `is_xdp`.
 struct frame {
 	union {
 		struct __sk_buff *skb;
@@ -33,7 +33,8 @@ static __always_inline __u8 *first_buffer_end(struct frame f)
 	return f.is_xdp ? CONTEXT_POINTER(f.xdp, data_end) : CONTEXT_POINTER(f.skb, data_end);
 }
 
-// NULL: the first buffer does not have these bytes. The pointer holds until a helper changes the frame.
+// Returns a pointer to `n_bytes` at `off`, or NULL if the frame's first buffer does not have them.
+// The pointer is valid until a helper changes the frame.
 static __always_inline __u8 *bytes_in_place(struct frame f, __u64 off, __u32 n_bytes)
 {
 	if (!__builtin_constant_p(off))
@@ -49,12 +50,14 @@ static __always_inline __u8 *bytes_in_place(struct frame f, __u64 off, __u32 n_b
 	return at;
 }
 
+// Copies bytes from any buffer of the frame. Returns false if the frame is too short, and always under XDP.
 static __always_inline bool copy_bytes(struct frame f, __u32 off, void *into, __u32 n_bytes)
 {
 	return !f.is_xdp && bpf_skb_load_bytes(f.skb, off, into, n_bytes) == 0;
 }
 
-// Returns the bytes in place, or in `spare`. NULL: the frame is too short.
+// Returns a pointer to `n_bytes` at `off`, either in place or as a copy in `spare`.
+// Returns NULL if the frame is too short.
 static __always_inline const void *header_at(struct frame f, __u32 off, void *spare, __u32 n_bytes)
 {
 	const __u8 *at = bytes_in_place(f, off, n_bytes);
@@ -65,7 +68,7 @@ static __always_inline const void *header_at(struct frame f, __u32 off, void *sp
 
 #define HEADER(frame, off, spare) ((const typeof(*(spare)) *)header_at(frame, off, spare, sizeof *(spare)))
 
-// Copies the bytes. False: the frame is too short. Under tc, `into` is then all 0.
+// Copies bytes of the frame to `into`. Returns false if the frame is too short. Under tc, `into` is then all 0.
 #define LOAD_FROM(frame, off, into)                                     \
 	({                                                                  \
 		const __u8 *at_ = bytes_in_place(frame, off, sizeof *(into));   \
@@ -75,7 +78,7 @@ static __always_inline const void *header_at(struct frame f, __u32 off, void *sp
 	})
 #define LOAD(skb, off, into) LOAD_FROM(TC_FRAME(skb), off, into)
 
-// A large frame stands for packets with so much payload. 0: it is one packet.
+// Returns the payload size of the packets that a large frame stands for, or 0 if the frame is a single packet.
 static __always_inline __u32 segment_bytes(struct frame f)
 {
 	return f.is_xdp ? 0 : f.skb->gso_size;

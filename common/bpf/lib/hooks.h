@@ -1,4 +1,5 @@
-// What each filter on the machine's interface does first, and how it recognizes packets that a program has handled.
+// The first steps of each filter on the machine's interface, and the marks by which it recognizes packets that a
+// program has handled.
 #pragma once
 
 #include <linux/if_packet.h>
@@ -8,14 +9,14 @@
 
 #define NOT_OURS TC_ACT_UNSPEC // the next filter decides
 
-// Values of skb->tc_index, which survives a redirect. They keep the filters from taking what a program has handled. A
-// filter can run twice, by tcx and by tc, so only those of the opposite direction clear a value.
+// Values of skb->tc_index, which survives a redirect. They keep the filters from taking a packet that a program has
+// handled. A filter can run twice, by tcx and by tc, so only those of the opposite direction clear a value.
 enum {
 	DELIVERED = 0xa7a1,
 	SENT = 0xa7a2,
-	PLUGIN_FLAGS = 0x1f, // Cilium's. The lowest one exempts a packet from its network policies
-	HANDED_OVER = DELIVERED & ~PLUGIN_FLAGS, // the same, behind the agent's filter
-	HAS_ALIAS = 0xa7c0, // sent, and left to a plugin for translation
+	PLUGIN_FLAGS = 0x1f, // Cilium's flags. The lowest one exempts a packet from its network policies
+	HANDED_OVER = DELIVERED & ~PLUGIN_FLAGS, // replaces DELIVERED behind the agent's filter
+	HAS_ALIAS = 0xa7c0, // sent, and a network plugin will translate it
 };
 
 enum direction { INGRESS, EGRESS, DIRECTIONS };
@@ -32,10 +33,11 @@ struct {
 struct {
 	__uint(type, BPF_MAP_TYPE_PROG_ARRAY);
 	__uint(max_entries, DIRECTIONS);
-	__type(key, __u32); // likewise
+	__type(key, __u32); // enum direction
 	__type(value, __u32);
 } proxied SEC(".maps");
 
+// Records the present tick as the time of the last packet in this direction.
 static __always_inline void note_activity(__u32 direction)
 {
 	const __u64 now = bpf_jiffies64();
@@ -55,20 +57,20 @@ static __always_inline bool is_delivered(const struct __sk_buff *skb)
 	return !is_sent(skb) && (skb->tc_index & ~PLUGIN_FLAGS) == HANDED_OVER;
 }
 
-// On ingress, a packet that a program has sent is a new one.
+// Clears the mark of a packet that a program has sent. On ingress, such a packet counts as a new one.
 static __always_inline void forget_sending(struct __sk_buff *skb)
 {
 	if (is_sent(skb))
 		skb->tc_index = 0;
 }
 
-// Is a received frame meant for another machine or another interface?
+// Returns true if a received frame is meant for another machine or another interface.
 static __always_inline bool is_for_others(const struct __sk_buff *skb)
 {
 	return skb->pkt_type == PACKET_OTHERHOST || is_tagged(skb);
 }
 
-// These two take the place of ananta_ingress and ananta_egress while those move among the tcx programs.
+// Calls ananta_ingress, and takes its place while that program moves among the tcx programs.
 SEC("tc")
 int ananta_proxy_in(struct __sk_buff *skb)
 {
@@ -76,6 +78,7 @@ int ananta_proxy_in(struct __sk_buff *skb)
 	return NOT_OURS;
 }
 
+// Calls ananta_egress, and takes its place while that program moves among the tcx programs.
 SEC("tc")
 int ananta_proxy_eg(struct __sk_buff *skb)
 {

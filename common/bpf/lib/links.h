@@ -1,4 +1,5 @@
-// The interfaces on which pools are announced (common/bpf/loader/pool_links.h). Without such a pool, the maps are empty.
+// The interfaces on which pools are announced (common/bpf/loader/pool_links.h). Without such a pool, the maps are
+// empty.
 #pragma once
 
 #include "common/bpf/lib/summary.h"
@@ -32,19 +33,21 @@ static __always_inline const struct shared_link *find_link(__u32 index)
 	return bpf_map_lookup_elem(&pool_links, &index);
 }
 
+// Returns where a VIP is announced, or NULL if it has no placement.
 static __always_inline const struct shared_placement *find_placement(const struct shared_addr *vip)
 {
 	const struct shared_prefix key = { 128, *vip };
 	return bpf_map_lookup_elem(&placements, &key);
 }
 
+// Returns the route to `to` for the VIPs with this set of links, or NULL if there is none.
 static __always_inline const struct shared_route *find_link_route(__u32 links, const struct shared_addr *to)
 {
 	const struct shared_link_prefix key = { SHARED_LINKS_MAX + 128, links, *to };
 	return bpf_map_lookup_elem(&link_routes, &key);
 }
 
-// Does the machine have this address on one of the links?
+// Returns true if the machine has this address on one of the pools' links.
 static __always_inline bool is_link_address(const struct shared_addr *addr)
 {
 	return is_filled(SHARED_ROUTES) && find_link_route(0, addr) != NULL;

@@ -13,21 +13,21 @@ struct shared_prefix {
 };
 
 struct shared_settings {
-	__u32 role; // enum shared_role. No filter reads it: it tells other processes whose filters these are
+	__u32 role; // enum shared_role. No filter reads it: it shows other processes whose filters these are
 	__u32 uplink; // interface indexes
 	__u32 port_peer;
 	__u32 machine_peer;
 	__u32 n_cache_sets; // 0: there is no flow cache
-	__u32 n_pin_sets; // of a mux
-	__u32 n_calm_per_s; // of an agent: a port that gets more new datagram flows is a busy one
-	__u32 uses_xdp; // of a mux
+	__u32 n_pin_sets; // only for a mux
+	__u32 n_calm_per_s; // only for an agent: a port that gets more new datagram flows is a busy one
+	__u32 uses_xdp; // only for a mux
 	__u32 has_partial_checksums; // XDP may get packets whose sender has left the checksum to a NIC
-	__u32 n_large_blocks; // of its records
+	__u32 n_large_blocks; // the blocks in the large part of an agent's table of records
 	__u64 record_seed;
 	struct shared_addr own[2]; // IPv4, IPv6
 	struct shared_addr hairpin[2]; // the source that the machine sees when it is its own client
 	__u16 mac[3];
-	__u32 link_secret; // of a mux: see struct shared_link_tag
+	__u32 link_secret; // only for a mux: see struct shared_link_tag
 };
 
 // The maps that are empty on most machines.
@@ -40,20 +40,20 @@ enum shared_optional_map {
 	SHARED_OPTIONAL_MAPS
 };
 
-enum { SHARED_NEXT_HOPS = 4096 }; // that each CPU of a mux remembers
+enum { SHARED_NEXT_HOPS = 4096 }; // the number of next hops that each CPU of a mux remembers
 
 struct shared_summary {
 	__u8 is_filled[SHARED_OPTIONAL_MAPS];
 	__u8 has_single_paths; // no next hop on the uplink depends on a packet's source
 	__u16 hop_generation; // changes whenever a next hop may have changed
-	__u32 mux_generation; // likewise for the sources whose tunnels an agent takes
+	__u32 mux_generation; // changes whenever the sources whose tunnels an agent takes may have changed
 };
 
 enum { SHARED_PORT_BINS = 1021 };
 
 // The keys of hostagent/bpf/aliases.h are tuples with one of these in their protocol.
 enum shared_alias_kind {
-	ALIAS_CLIENT = 0x100, // it has no local end, and the value is the destination of the client's last packet
+	ALIAS_CLIENT = 0x100, // the key has no local end, and the value is the destination of the client's last packet
 	ALIAS_POD = 0x200, // the value is the delivered end
 	ALIAS_DELIVERED = 0x300, // the value is the pod's end
 };
@@ -62,13 +62,14 @@ struct shared_alias {
 	struct shared_addr addr;
 	__be16 port;
 	__u16 has_seq;
-	__be32 seq; // of the client's last packet
+	__be32 seq; // the sequence number of the client's last packet
 	__u32 link; // the interface by which the pod's replies leave
 };
 
 enum { SHARED_OTHER_PROTOCOLS = 0, SHARED_NO_PORT = 65536 };
 
-// What a service of the machine that listens at an endpoint's port still gets (common/model/routes/takeover.h).
+// The packets that a service of the machine still gets if it listens at an endpoint's port
+// (common/model/routes/takeover.h).
 enum shared_leaves { SHARED_LEAVES_NOTHING, SHARED_LEAVES_NEW, SHARED_LEAVES_ALL };
 
 struct shared_endpoint {
@@ -78,7 +79,7 @@ struct shared_endpoint {
 	__u16 last_port;
 };
 
-// What a VIP serves. The filters know it only for VIPs whose address the machine has, too.
+// The ports and protocols that a VIP serves. The filters know them only for VIPs whose address the machine has, too.
 struct shared_service {
 	__u32 first_spare_port; // from here on, the VIP gets the ports for which the machine has no socket
 	__u32 n_endpoints;
@@ -101,18 +102,18 @@ struct shared_route {
 
 enum { SHARED_LINKS_MAX = 32, SHARED_UPLINK_BIT = 1, SHARED_LINK_ROUTES_MAX = 8192 };
 
-// One of them, other than the uplink.
+// One of these interfaces, other than the uplink.
 struct shared_link {
-	__u32 bit; // in a set of links
+	__u32 bit; // its bit in a set of links
 	__be32 own; // the machine's IPv4 address there, or 0
 	__u16 mac[3];
 };
 
-// ARP and ND of such a link pass the mux's only port with this in the place of a MAC address. It looks like an IPv6
-// group, which the worker accepts as a destination, and which no machine has as its source.
+// ARP and ND frames of such a link pass the mux's only port with this tag in the place of a MAC address. The tag looks
+// like an IPv6 group, which the worker accepts as a destination, and which no machine has as its source.
 struct shared_link_tag {
 	__u16 mark;
-	__u32 index; // of the interface, plus link_secret, so that no neighbor on the uplink can forge it
+	__u32 index; // the interface's index plus link_secret, so that no neighbor on the uplink can forge it
 } __attribute__((packed));
 
 enum { SHARED_LINK_MARK = 0x3333 };
@@ -121,7 +122,7 @@ enum { SHARED_LINK_MARK = 0x3333 };
 struct shared_placement {
 	__u32 links; // a set, which includes those that are unusable now
 	__u16 is_by_pool;
-	__u8 is_routed; // by BGP as well, so its packets may arrive anywhere
+	__u8 is_routed; // the VIP is announced by BGP as well, so its packets may arrive anywhere
 	__u8 stays_at_holder;
 };
 
@@ -141,12 +142,12 @@ struct shared_own_call {
 
 // The SYNs from dead ends that have got no answer.
 struct shared_unanswered {
-	struct shared_addr client; // of the last one
+	struct shared_addr client; // the source of the last such SYN
 	__u32 n_syns;
 };
 
 // The frames that other machines have sent in the name of a member.
 struct shared_impostors {
-	__u16 mac[3]; // of the last one
+	__u16 mac[3]; // the source of the last such frame
 	__u64 n_frames;
 };

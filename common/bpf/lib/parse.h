@@ -79,7 +79,8 @@ static __always_inline struct shared_addr addr_of_ip4(__be32 addr)
 	return (struct shared_addr){ { 0, 0, bpf_htonl(0xffff), addr } };
 }
 
-// The second word of a mapped address. A CPU stalls when it loads a word that it has just stored in halves.
+// Returns the second 64-bit word of a mapped IPv4 address. A CPU stalls when it loads a word that it has just stored in
+// halves.
 static __always_inline __u64 mapped_word(__be32 addr)
 {
 	return (__u64)addr << 32 | bpf_htonl(0xffff);
@@ -143,6 +144,7 @@ static __always_inline bool has_options6(const struct packet *p)
 	return p->protocol == IPPROTO_HOPOPTS || p->protocol == IPPROTO_DSTOPTS;
 }
 
+// Advances `p` past IPv6 options and a fragment header, and reads the start of the L4 header.
 // It always copies, which leaves the verifier fewer paths.
 SUBPROGRAM int skip_extensions(struct __sk_buff *skb, struct packet *p)
 {
@@ -167,7 +169,8 @@ SUBPROGRAM int skip_extensions(struct __sk_buff *skb, struct packet *p)
 	return true;
 }
 
-// XDP leaves extension headers to tc.
+// Parses the IPv6 packet at `off` into `p`. Returns false if the frame is too short. Under XDP, it also returns false
+// for options or a fragment header, which tc must handle.
 static __always_inline bool load_ip6(struct frame f, __u32 off, struct packet *p)
 {
 	__u8 next;
@@ -208,6 +211,7 @@ static __always_inline bool is_icmp_error(const struct packet *p)
 	return p->protocol == IPPROTO_ICMP && icmp_type_is_error(p->l4.type);
 }
 
+// Parses the packet that an ICMP error quotes. Returns false if `p` is no ICMP error, or if the quote is too short.
 static __always_inline bool parse_quoted(struct __sk_buff *skb, const struct packet *p, struct packet *quoted)
 {
 	if (!is_icmp_error(p))
@@ -227,12 +231,13 @@ static __always_inline bool is_nd(const struct packet *p)
 	return p->l4.type == ICMP6_NEIGHBOR_SOLICITATION || p->l4.type == ICMP6_NEIGHBOR_ADVERTISEMENT;
 }
 
-// A tagged frame belongs to another interface on top of this one.
+// Returns true if the frame has a VLAN ID, and so belongs to another interface on top of this one.
 static __always_inline bool is_tagged(const struct __sk_buff *skb)
 {
 	return skb->vlan_present && (skb->vlan_tci & VLAN_ID_MASK) != 0;
 }
 
+// Returns the size of an IP header of the packet's family, without options.
 static __always_inline __u32 ip_bytes(const struct packet *p)
 {
 	return p->is_ip6 ? IP6_BYTES : IP4_BYTES;
@@ -253,13 +258,14 @@ static __always_inline bool has_ports(const struct packet *p)
 	return p->protocol == IPPROTO_TCP || p->protocol == IPPROTO_UDP;
 }
 
-// Both ports as one word, in the order of the wire.
+// Returns both ports as one word, in the order of the wire.
 static __always_inline __u32 join_ports(__be16 src_port, __be16 dst_port)
 {
 	return src_port | (__u32)dst_port << 16;
 }
 
-// Chooses from a pair of the settings. Older verifiers refuse an index that they cannot bound.
+// Returns the address of one family from a pair in the settings. Older verifiers refuse an index that they cannot
+// bound.
 static __always_inline struct shared_addr of_family(const volatile struct shared_addr addrs[2], __u32 is_ip6)
 {
 	return is_ip6 ? addrs[1] : addrs[0];

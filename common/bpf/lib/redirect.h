@@ -1,11 +1,12 @@
-// The ways from a filter to the machine, to its program and to the wire.
+// Redirects a frame from a filter to the machine, to its program or to the wire.
 #pragma once
 
 #include "common/bpf/lib/addresses.h"
 #include "common/bpf/lib/hooks.h"
 #include "common/bpf/lib/routes.h"
 
-// Frames between a program and the machine seem to pass the next hop.
+// Returns the MAC addresses of a frame from SHARED_NEXT_HOP to the machine. Frames between a program and the machine
+// seem to pass that next hop.
 static __always_inline struct ethernet from_next_hop(void)
 {
 	static const __u8 next_hop[MAC_BYTES] = { SHARED_NEXT_HOP }; // Linux 5.10 refuses a section of unnamed constants
@@ -14,6 +15,7 @@ static __always_inline struct ethernet from_next_hop(void)
 	return e;
 }
 
+// Redirects a frame to the uplink's ingress, as if the next hop had sent it to the machine.
 static __always_inline int to_machine(struct __sk_buff *skb)
 {
 	const struct ethernet e = from_next_hop();
@@ -21,7 +23,7 @@ static __always_inline int to_machine(struct __sk_buff *skb)
 	return (int)bpf_redirect(settings.uplink, BPF_F_INGRESS);
 }
 
-// The same on another interface than the uplink.
+// Redirects a frame to the ingress of the route's `arrival` interface, as if the next hop had sent it to the machine.
 static __always_inline int to_arrival(struct __sk_buff *skb, const struct shared_route *route)
 {
 	struct ethernet e = from_next_hop();
@@ -48,6 +50,7 @@ static __noinline int routes_send(struct __sk_buff *skb, const struct packet *p)
 	return to_neighbor(route->exit, &route->gateway, p->is_ip6);
 }
 
+// Removes a priority tag, and gives a received frame for this machine the uplink's MAC address as its destination.
 // The kernel also accepts a priority tag, and the MAC address of a bond's member. The program accepts neither.
 static __always_inline void make_plain(struct __sk_buff *skb)
 {
@@ -73,6 +76,7 @@ static __always_inline int to_program(struct __sk_buff *skb)
 	return (int)bpf_redirect(settings.port_peer, 0);
 }
 
+// Returns true if the frame's source is the uplink's MAC address.
 static __always_inline bool is_from_here(struct __sk_buff *skb)
 {
 	struct ethernet e;
@@ -92,7 +96,8 @@ static __always_inline int route_packet(struct __sk_buff *skb, const struct pack
 	return routes_send(skb, p);
 }
 
-// Sends a frame from the program's uplink. `p` counts only if `is_ip`. If `is_final`, no egress filter takes the frame.
+// Sends a frame from the program's uplink to the machine or to the wire. `p` is valid only if `is_ip`.
+// If `is_final`, no egress filter takes the frame.
 static __always_inline int send_for_program(struct __sk_buff *skb, const struct packet *p, bool is_ip, bool is_final)
 {
 	struct ethernet e;
@@ -113,14 +118,15 @@ static __always_inline int send_for_program(struct __sk_buff *skb, const struct 
 	return (int)bpf_redirect(settings.uplink, 0);
 }
 
-// Does the machine send to its own MAC address, because the program has answered its ARP request? No switch would send
-// such a frame back.
+// Returns true if the machine sends a frame to its own MAC address, because the program has answered its ARP request.
+// No switch would send such a frame back.
 static __always_inline bool is_looped(const struct ethernet *e, const struct packet *p, takes_fn takes)
 {
 	return mac_equal(e->dst, settings.mac) && takes(&p->dst);
 }
 
-// Is it IP on its way to another machine, and surely not Neighbor Discovery? Most frames are, and this needs no parsing.
+// Returns true if the frame is IP for another machine, and surely not Neighbor Discovery. Most frames are, and this
+// check needs no parsing.
 static __always_inline bool is_data_to_wire(struct __sk_buff *skb, const struct ethernet *e)
 {
 	__u8 next;

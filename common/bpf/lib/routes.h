@@ -20,7 +20,7 @@ struct {
 	__type(value, __u32); // route_choice_ignores_source
 } ignores_source SEC(".maps");
 
-// True: a packet on its way out of the uplink keeps its next hop when its source changes.
+// Returns true if a packet that leaves by the uplink keeps its next hop when its source changes.
 static __always_inline bool routes_ignore_source(void)
 {
 	const __u32 *is_true = bpf_map_lookup_elem(&ignores_source, &(__u32){ 0 });
@@ -35,7 +35,8 @@ static __always_inline const struct shared_route *routes_lookup(const struct sha
 	return bpf_map_lookup_elem(&routes, &key);
 }
 
-// A VIP's packets leave where it is announced, if the machine has a route there. NULL: the usual routes apply.
+// Returns the route by which a VIP's packet leaves on a link where that VIP is announced, if the machine has a route
+// there. Returns NULL if the usual routes apply.
 static __always_inline const struct shared_route *routes_lookup_for_vip(const struct packet *p)
 {
 	const struct shared_placement *placement = find_placement(&p->src);

@@ -11,7 +11,7 @@ enum socket_match {
 	OPEN_SOCKET,
 };
 
-// Returns the size of the tuple.
+// Fills in the tuple for looking up a packet's socket. Returns the size of the tuple.
 static __always_inline __u32 write_socket_tuple(const struct packet *p, struct bpf_sock_tuple *t)
 {
 	if (!p->is_ip6) {
@@ -25,6 +25,7 @@ static __always_inline __u32 write_socket_tuple(const struct packet *p, struct b
 	return sizeof t->ipv6;
 }
 
+// Releases a socket that a lookup has found, and returns its kind. `socket` may be NULL.
 static __always_inline enum socket_match release_socket(struct bpf_sock *socket)
 {
 	if (socket == NULL)
@@ -40,7 +41,8 @@ static __always_inline enum socket_match release_socket(struct bpf_sock *socket)
 	return OPEN_SOCKET;
 }
 
-// Both return an enum socket_match. The verifier would refuse one function for both types of socket.
+// Returns the kind of TCP socket that would get this packet, as an enum socket_match.
+// The verifier would refuse one function for both TCP and UDP.
 SUBPROGRAM int match_tcp_socket(struct __sk_buff *skb, const struct packet *p)
 {
 	struct bpf_sock_tuple t = { .ipv6.sport = 0 };
@@ -50,6 +52,7 @@ SUBPROGRAM int match_tcp_socket(struct __sk_buff *skb, const struct packet *p)
 	return release_socket(bpf_skc_lookup_tcp(skb, &t, size, BPF_F_CURRENT_NETNS, 0));
 }
 
+// Returns the kind of UDP socket that would get this packet, as an enum socket_match.
 __attribute__((unused)) SUBPROGRAM int match_udp_socket(struct __sk_buff *skb, const struct packet *p)
 {
 	struct bpf_sock_tuple t = { .ipv6.sport = 0 };

@@ -1,4 +1,4 @@
-// What the filters know of their other maps without a lookup there, which costs a call even if the map is empty.
+// A summary of the filters' other maps. It spares them a lookup there, which costs a call even if the map is empty.
 #pragma once
 
 #include "common/bpf/lib/parse.h"
@@ -15,6 +15,7 @@ static __always_inline const struct shared_summary *find_summary(void)
 	return bpf_map_lookup_elem(&summary, &(__u32){ 0 });
 }
 
+// Returns true if this optional map may have entries.
 static __always_inline bool is_filled(enum shared_optional_map map)
 {
 	const struct shared_summary *s = find_summary();

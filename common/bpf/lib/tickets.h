@@ -1,16 +1,16 @@
-// A filter gives a ticket to each packet of a flow that it leaves to the program. The ticket names the reason, and
-// keeps the flow in order: its later packets follow this one to the program, until the worker has sent them all.
+// A filter stamps a punt sequence number on each packet of a flow that it punts to the worker. The stamp names the
+// reason, and keeps the flow in order: its later packets are punted, too, until the worker has sent them all.
 #pragma once
 
 #include "common/bpf/lib/visit.h"
 
-// The place of the MAC address that the program does not need.
+// The offset of the MAC address that the program does not need, and that the stamp replaces.
 enum ticket_place {
 	TICKET_FROM_WIRE = offsetof(struct ethernet, src),
 	TICKET_FROM_MACHINE = offsetof(struct ethernet, dst),
 };
 
-// May the program still have an earlier packet of this flow?
+// Returns true if the worker may still have an earlier packet of this flow, so that this one must be punted, too.
 static __always_inline bool must_wait(const struct visit *v)
 {
 	const struct cache_board *board = find_board();
@@ -22,7 +22,8 @@ static __always_inline bool must_wait(const struct visit *v)
 	return lane->tag == (__u16)v->hash && lane->last != lane->done;
 }
 
-// `hash` is the visit's. The result means nothing, but a global function must have one.
+// Stamps the flow's next punt sequence number and the punt reason on a packet. `hash` is that of the flow info.
+// The result means nothing, but a global function must have one.
 __noinline int give_ticket(struct __sk_buff *skb, __u64 hash, enum punt_reason reason, enum ticket_place place)
 {
 	struct cache_board *board = find_board();

@@ -1,4 +1,4 @@
-// A packet's visit to the flow cache: its key, its size, and whether it is plain enough for the filters to carry.
+// A packet's flow info for the flow cache: its key, its size, and whether it is plain enough for the filters to carry.
 #pragma once
 
 #include "common/bpf/lib/cache.h"
@@ -7,22 +7,22 @@
 enum {
 	TCP_BYTES = sizeof(struct tcp_header),
 	UDP_BYTES = sizeof(struct udp_header),
-	PADDING_MAX = 24, // behind a short packet in an Ethernet frame
+	PADDING_MAX = 24, // the most padding behind a short packet in an Ethernet frame
 };
 
-// For adding and removing a tunnel's header. A NIC that merges segments may vouch for the result, and leave a wrong
-// checksum in it. The kernel must keep that verdict, which still holds, since our tunnels have no L4 checksum.
+// The flags for adding and removing a tunnel's header. A NIC that merges segments may vouch for the result, and leave a
+// wrong checksum in it. The kernel must keep that verdict, which still holds, since our tunnels have no L4 checksum.
 #define TUNNEL_ROOM_FLAGS (BPF_F_ADJ_ROOM_FIXED_GSO | BPF_F_ADJ_ROOM_NO_CSUM_RESET)
 
-// What the cache needs to know of a packet beyond a struct packet.
+// The flow info: the facts that the cache needs about a packet beyond a struct packet.
 struct visit {
-	struct cache_key key; // of its flow
+	struct cache_key key; // the key of the packet's flow
 	__u64 hash;
 	__u32 total; // bytes from the IP header on
 	__u32 seq;
 	__u32 ack;
-	__u8 header_bytes; // which each packet of a large frame repeats
-	__u8 flags; // of TCP
+	__u8 header_bytes; // the IP and L4 headers, which each packet of a large frame repeats
+	__u8 flags; // TCP's flags
 	__u8 tos;
 };
 
@@ -32,7 +32,8 @@ union ip_start {
 	__be16 words[4];
 };
 
-// False: the packet has no key, and needs no ticket.
+// Initializes a packet's flow info with its key and hash. Returns false if there is no cache or the packet has no key.
+// Such a packet needs no punt sequence number.
 static __always_inline FLATTEN bool begin_visit(struct visit *v, const struct packet *p, enum cache_action action)
 {
 	const struct cache_head *head = find_head();
@@ -51,6 +52,7 @@ static __always_inline FLATTEN bool begin_visit(struct visit *v, const struct pa
 	return true;
 }
 
+// Returns the packet's length according to its IP header, including that header.
 static __always_inline __u32 total_of(const union ip_start *ip, const struct packet *p)
 {
 	if (p->is_ip6)
@@ -58,7 +60,7 @@ static __always_inline __u32 total_of(const union ip_start *ip, const struct pac
 	return bpf_ntohs(ip->words[1]);
 }
 
-// Is it a whole packet without options or extension headers? It begins at `off`.
+// Returns true if the packet that begins at `off` is no fragment, and has no options or extension headers.
 static __always_inline bool is_plain(const union ip_start *ip, const struct packet *p, __u32 off)
 {
 	const __u8 version = p->is_ip6 ? 6 : 4;
@@ -67,6 +69,8 @@ static __always_inline bool is_plain(const union ip_start *ip, const struct pack
 	return p->fragment == WHOLE && p->l4_off == off + ip_bytes(p);
 }
 
+// Fills in the header length and TCP's fields of the flow info. Returns false if the TCP header is malformed, or if UDP
+// over IPv6 has no checksum.
 static __always_inline bool measure_l4(struct frame f, const struct packet *p, struct visit *v)
 {
 	struct segment spare;
@@ -86,13 +90,14 @@ static __always_inline bool measure_l4(struct frame f, const struct packet *p, s
 	return tcp_bytes >= TCP_BYTES;
 }
 
-// Under XDP, these are only the bytes of the first buffer.
+// Returns the length of the frame. Under XDP, that covers only the first buffer.
 static __always_inline __u32 frame_bytes(struct frame f)
 {
 	return f.is_xdp ? (__u32)(first_buffer_end(f) - frame_start(f)) : f.skb->len;
 }
 
-// Fills in the rest of the visit, for the packet that begins at `off`.
+// Checks the headers of the packet that begins at `off`, and fills in the rest of its flow info.
+// Returns the reason to punt the packet, or PUNT_NONE.
 static __always_inline enum punt_reason measure_packet(struct frame f, const struct packet *p, __u32 off,
                                                        struct visit *v)
 {
@@ -116,6 +121,7 @@ static __always_inline enum punt_reason measure_packet(struct frame f, const str
 	return PUNT_NONE;
 }
 
+// Calls measure_packet for a frame under tc.
 static __always_inline enum punt_reason measure(struct __sk_buff *skb, const struct packet *p, __u32 off,
                                                 struct visit *v)
 {
@@ -134,11 +140,13 @@ static __always_inline bool is_within_mtu(const struct visit *v, __u32 gso_size,
 	return gso_size != 0 && v->header_bytes + gso_size <= mtu;
 }
 
+// Returns true if the packet, or each segment of a large frame, is within the MTU.
 static __always_inline bool fits(const struct __sk_buff *skb, const struct visit *v, __u32 mtu)
 {
 	return is_within_mtu(v, skb->gso_size, mtu);
 }
 
+// Returns the number of packets that a frame stands for.
 static __always_inline __u32 packets_of(const struct __sk_buff *skb, const struct visit *v)
 {
 	const __u32 payload = v->total - v->header_bytes;
@@ -148,12 +156,13 @@ static __always_inline __u32 packets_of(const struct __sk_buff *skb, const struc
 	return 1 + (payload - 1) / size;
 }
 
+// Returns the total length of the `n_packets` that a frame stands for, each with its own headers.
 static __always_inline __u32 bytes_of(const struct visit *v, __u32 n_packets)
 {
 	return v->total + (n_packets - 1) * v->header_bytes;
 }
 
-// Returns the number of packets.
+// Adds a frame's packets and bytes to the entry's counts. Returns the number of packets.
 static __always_inline __u32 count_carried(const struct __sk_buff *skb, struct cache_entry *e, const struct visit *v)
 {
 	const __u32 n = packets_of(skb, v);

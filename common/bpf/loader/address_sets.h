@@ -7,15 +7,15 @@
 #include "common/model/objects/store.h"
 #include "common/bpf/loader/steering.h"
 
-// Does the VIP belong in STEERING_VIPS?
+// Returns true if the VIP belongs in STEERING_VIPS.
 bool address_sets_want_vip(enum node_role role, const struct store *store, const struct ip_addr *vip);
 
-// The VIP may be new, changed or deleted.
+// Updates the filters' sets for one VIP, which may be new, changed or deleted.
 bool address_sets_follow_vip(struct steering *s, enum node_role role, const struct store *store,
                              const struct ip_addr *vip);
 
 // Removes all VIPs that no longer belong in their sets.
 bool address_sets_prune_vips(struct steering *s, enum node_role role, const struct store *store);
 
-// For an agent.
+// Updates an agent's set of the muxes' addresses and outer sources.
 bool address_sets_follow_muxes(struct steering *s, const struct store *store);

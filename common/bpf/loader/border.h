@@ -10,19 +10,21 @@
 #include "common/model/objects/store.h"
 #include "common/bpf/loader/steering.h"
 
-#define BORDER_ALARM_MS 60000 // after the last refused frame
+#define BORDER_ALARM_MS 60000 // how long the alarm lasts after the last refused frame
 
 // All 0 is an open border.
 struct border {
-	uint64_t digest; // of what the filters have; 0: nothing
-	uint64_t n_frames; // refused so far
+	uint64_t digest; // a hash of the prefixes and servers that the filters have; 0: they have none
+	uint64_t n_frames; // the frames that were refused so far
 	uint64_t refused_ms;
 };
 
-// The value of node_info.segment_mac. `node` has its shared_mac.
+// Returns this node's value for node_info.segment_mac: the uplink's MAC address as a number, or 0 if the source of its
+// frames may vary. `node` must already have its shared_mac.
 uint64_t border_own_mac(const struct node_config *node);
 
-// False: the kernel has refused an entry, and errno says why.
+// Copies the private prefixes and the servers' MAC addresses into the filters' maps, if they have changed.
+// Returns false and sets errno if the kernel refuses an entry.
 bool border_follow(struct border *b, struct steering *s, const struct store *store);
 
 // Raises or ends the alarm about impostors.

@@ -1,5 +1,5 @@
-// The memory of the flow cache's cells (common/bpf/cache/cells.h). The kernel allocates a map at once, so the cells begin
-// small, and gain a chunk whenever the worker asks for one. The worker sees all of them as one array.
+// The memory of the flow cache's arena (common/bpf/cache/cells.h). The kernel allocates a map at once, so the arena
+// begins small, and gains a chunk whenever the worker asks for one. The worker sees all its slots as one array.
 // Threads: the control thread.
 #pragma once
 
@@ -7,10 +7,12 @@
 
 struct bpf_object;
 
-// Sets the cells of `m`, which has its number of sets. Both return false with the cause in errno.
+// Maps the arena's first slots into `m`, and reserves addresses for its chunks. `m` must already have its number of
+// sets. Returns false and sets errno on failure.
 bool cell_chunks_map(const struct bpf_object *object, struct cache_memory *m);
 
-// Adds a chunk if the worker wants one. That waits for the kernel's RCU. After a failure, the cells grow no more.
+// Adds a chunk to the arena if the worker wants one. Adding it waits for the kernel's RCU.
+// Returns false and sets errno on failure, after which the arena grows no more.
 bool cell_chunks_poll(const struct bpf_object *object, const struct cache_memory *m);
 
 void cell_chunks_unmap(const struct cache_memory *m);

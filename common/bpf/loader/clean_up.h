@@ -1,4 +1,4 @@
-// --clean-up and --release: they remove what a mux or an agent leaves in the kernel when it ends.
+// --clean-up and --release, which remove the state that a mux or an agent leaves in the kernel when it ends.
 #pragma once
 
 #include "common/io/node/node_config.h"
@@ -15,9 +15,12 @@
 		.needs_no_config = true                                                                               \
 	}
 
-// The file at `path` names an uplink of the program's own. It may be missing or broken, or NULL.
+// Runs --clean-up: removes a stopped program's filters, veths and routes, and restores its uplink if that was not
+// shared.
+// The configuration file at `path` names that uplink. The file may be missing or broken, and `path` may be NULL.
 // Refuses while the program runs. Returns the exit status.
 int clean_up(const char *program, enum node_role role, const char *path);
 
-// Leaves other uplinks and the ports of VMs as they are. Refuses while the program runs. Returns the exit status.
+// Runs --release: gives a shared uplink's addresses back to the machine, and leaves other uplinks and the ports of VMs
+// as they are. Refuses while the program runs. Returns the exit status.
 int clean_up_release(const char *program, enum node_role role);

@@ -1,4 +1,4 @@
-// Notices what no rtnetlink message announces: tcx programs that come and go, and filters that get no packets.
+// Notices changes that no rtnetlink message announces: tcx programs that come and go, and filters that get no packets.
 // Threads: hook_watch_sample runs on any thread, hook_watch_review on the control thread, and never both at once.
 #pragma once
 
@@ -6,7 +6,8 @@
 #include "common/bpf/loader/inspect.h"
 
 #define HOOK_WATCH_PERIOD_MS 5000
-#define HOOK_WATCH_PKTS_MIN 10 // that the interface must receive in a period, before the filters' silence counts
+// The filters' silence counts only in a period in which the interface receives this many packets.
+#define HOOK_WATCH_PKTS_MIN 10
 
 struct hook_watch {
 	const char *interface; // borrowed
@@ -19,8 +20,9 @@ struct hook_watch {
 	bool is_bypassed;
 };
 
+// Reads the interface's tcx programs, and checks whether its packets reach the ingress filter.
 // It can wait long for the kernel's routing lock.
 void hook_watch_sample(struct hook_watch *w);
 
-// Begins or ends the trouble filters-bypassed. True: the tcx programs have changed.
+// Begins or ends the trouble filters-bypassed, by the last sample. Returns true if the tcx programs have changed.
 bool hook_watch_review(const struct hook_watch *w, struct node_troubles *troubles);

@@ -9,7 +9,9 @@
 
 struct hop_watch;
 
-// `steering` is borrowed. If it is NULL, so is *ret_watch. ERR_IO, ERR_NO_MEMORY.
+// Starts to watch the kernel's routes, rules, links and neighbors on `loop`. It borrows `steering`. If that is NULL, so
+// is *ret_watch. Returns 0, ERR_IO or ERR_NO_MEMORY.
 NODISCARD int hop_watch_create(uv_loop_t *loop, struct steering *steering, const char *uplink,
                                struct hop_watch **ret_watch, struct error *err);
-void hop_watch_destroy(struct hop_watch *w); // NULL is fine
+// Stops the watch, which the loop then frees. `w` may be NULL.
+void hop_watch_destroy(struct hop_watch *w);

@@ -10,5 +10,6 @@
 		.needs_no_config = true                                                                          \
 	}
 
-// Moves the process into a new network namespace, so the machine stays unchanged. Returns the exit status.
+// Runs --test-kernel: loads the filters, and attaches one to a new veth pair. It moves the process into a new network
+// namespace for that, so the machine stays unchanged. Returns the exit status.
 int kernel_test_run(const struct filter_builds *builds);

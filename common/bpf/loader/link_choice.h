@@ -11,11 +11,12 @@ struct machine_subnet {
 	char link[LINK_NAME_BYTES];
 };
 
-// The interface that has the VIP on its link. The uplink comes first, and then the longest prefix. NULL: none has.
+// Returns the name of the interface whose subnet contains the VIP, or NULL if there is none. The uplink comes first,
+// and then the longest prefix.
 const char *link_choice_find_on_link(const struct machine_subnet *all, uint32_t n, const char *uplink,
                                      const struct ip_addr *vip);
 
-// Is this the route that VIPs on these interfaces take to its prefix? Any table counts, but the main one comes first,
-// and then the metric. `route` is one of the facts.
+// Returns true if VIPs on these interfaces take `route` to its prefix. Any table counts, but the main one comes first,
+// and then the lowest metric. `route` must be one of the routes in `f`.
 bool link_choice_takes_route(const struct route_facts *f, const struct netlink_route *route, const uint32_t *indexes,
                              uint32_t n_indexes);

@@ -32,7 +32,7 @@ bool other_links_has(const struct other_links *o, uint32_t link_index)
 	return link != NULL && link->has_filters;
 }
 
-// The route of the machine's replies to this address. Its link_index is 0 if there is none.
+// Returns the route of the machine's replies to this address. Its link_index is 0 if there is none.
 static struct netlink_route find_reply_route(const struct other_links *o, const struct ip_addr *remote)
 {
 	const struct ip_prefix *own = node_config_address(o->node, !ip_addr_is_v4(remote));
@@ -41,7 +41,7 @@ static struct netlink_route find_reply_route(const struct other_links *o, const 
 
 // ---- the routes ----
 
-// The list is for memory_free.
+// The caller frees the list with memory_free.
 static int read_routes(struct other_links *o, struct netlink_route **ret_routes, struct error *err)
 {
 	struct netlink_route *routes = NULL;
@@ -100,7 +100,7 @@ void other_links_fini(struct other_links *o)
 
 // ---- the links ----
 
-// False: the link cannot have the filters, for example because of an `ingress` qdisc.
+// Returns false if the link cannot have the filters, for example because of an `ingress` qdisc.
 static bool put_filters(const struct other_links *o, uint32_t link_index, bool replaces, bool *is_restored)
 {
 	struct error ignored = { 0 };
@@ -126,7 +126,7 @@ static bool leads_to_other_machines(const struct netlink_link *link)
 	return link->is_ethernet && (link->flags & IFF_NOARP) == 0 && !shared_is_internal_interface(link->name);
 }
 
-// False as above.
+// Returns false if the link cannot have the filters that it needs.
 static bool add_link(struct other_links *o, const struct route_facts *before, struct route_link link, bool replaces,
                      uint32_t *repaired)
 {
@@ -155,7 +155,7 @@ static void add_pool_links(struct other_links *o, const struct route_facts *befo
 	}
 }
 
-// Adds the links of the routes with a gateway, or of those without. False: some have found no room.
+// Adds the links of the routes with a gateway, or of those without. Returns false if some have found no room.
 static bool add_links(struct other_links *o, const struct route_facts *before, bool has_gateway, bool replaces,
                       uint32_t *repaired)
 {
@@ -307,7 +307,7 @@ int other_links_update(struct other_links *o, bool replaces, uint32_t *repaired,
 
 // ---- the trouble ----
 
-// False: the replies pass a filter by now.
+// Returns false if the client's replies pass a filter by now.
 static bool report_client(const struct other_links *o, struct node_troubles *troubles)
 {
 	char text[IP_ADDR_TEXT_BYTES];

@@ -12,7 +12,7 @@
 #include "common/io/node/node_troubles.h"
 #include "common/bpf/loader/link_routes.h"
 
-#define OTHER_LINKS_TROUBLE_MS 60000 // after the last SYN that went unanswered
+#define OTHER_LINKS_TROUBLE_MS 60000 // how long the trouble lasts after the last unanswered SYN
 
 struct other_links {
 	const struct node_config *node; // these four are borrowed
@@ -20,29 +20,31 @@ struct other_links {
 	struct steering *steering;
 	struct pool_links *pool_links;
 	struct link_routes link_routes;
-	struct error link_routes_failure; // of the last update, which goes on without them
+	struct error link_routes_failure; // from the last update, which goes on without the link routes
 	struct netlink *firewalld; // NULL until an agent sees an IPv6 route by another interface
 	struct route_facts facts; // has the routes only during an update
 	bool has_too_many_routes;
 	bool has_too_many_links;
 	uint32_t n_keys;
-	struct shared_prefix keys[SHARED_ROUTES_MAX]; // of the copy
+	struct shared_prefix keys[SHARED_ROUTES_MAX]; // the prefixes in the filters' copy of the routes
 	struct shared_unanswered unanswered; // at the last poll
-	struct ip_addr client; // that the trouble names; unspecified: there is none
+	struct ip_addr client; // the client that the trouble names; unspecified: there is none
 	uint64_t trouble_ends_ms;
 };
 
-// Reads the routes, and brings the filters and their copy up to date. Without `replaces`, an earlier process keeps its
-// filters. It adds to `repaired` as kernel_repair_link does. ERR_IO, ERR_NO_MEMORY.
+// Reads the machine's routes, and brings the filters on its other interfaces and their copy of the routes up to date.
+// Without `replaces`, an earlier process keeps its filters. It adds to `repaired` as kernel_repair_link does.
+// Returns 0, ERR_IO or ERR_NO_MEMORY.
 NODISCARD int other_links_update(struct other_links *o, bool replaces, uint32_t *repaired, struct error *err);
 
 void other_links_fini(struct other_links *o);
 
-// True: an update is due. The kernel's watch sees no change of the firewall, so call it in each poll.
+// Returns true if firewalld's reverse path filter for IPv6 has changed, so that an update is due. The kernel's watch
+// sees no change of the firewall, so call this in each poll.
 bool other_links_has_firewall_changed(const struct other_links *o);
 
-// Does the interface have, or need, the filters?
+// Returns true if this interface has the filters, or needs them.
 bool other_links_has(const struct other_links *o, uint32_t link_index);
 
-// Begins or ends the trouble. Call it at least once a second.
+// Begins or ends the trouble no-client-route. Call it at least once a second.
 void other_links_poll(struct other_links *o, struct node_troubles *troubles, uint64_t now_ms);

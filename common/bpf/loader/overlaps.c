@@ -26,7 +26,7 @@ static const struct netlink_addr *lookup_addr(const struct overlaps *o, const st
 	return o->n_addrs == 0 ? NULL : bsearch(addr, o->addrs, o->n_addrs, sizeof *o->addrs, ip_addr_compare_items);
 }
 
-// NULL: there is no overlap at this address.
+// Returns the VIP at this address, or NULL if there is no overlap there.
 static const struct vip_config *find_overlap(const struct overlaps *o, const struct store *store,
                                              const struct ip_addr *addr)
 {
@@ -148,7 +148,7 @@ bool overlaps_follow_all(struct overlaps *o, const struct store *store)
 	return true;
 }
 
-// Of an address that several interfaces have, the uplink's entry stays.
+// If several interfaces have an address, the uplink's entry stays.
 static void remove_duplicates(struct overlaps *o)
 {
 	uint32_t n = 0;
@@ -177,7 +177,7 @@ int overlaps_read_addresses(struct overlaps *o, struct netlink *nl, const struct
 
 // ---- Reports ----
 
-// The first port that a service of the machine keeps for a cause that needs an operator; NULL: there is none.
+// Returns the first port that a service of the machine keeps for a cause that needs an operator, or NULL.
 static const struct takeover *find_kept_port(const struct overlaps *o, uint32_t idx)
 {
 	for (uint32_t i = 0; i < o->ports[idx].n; i++) {

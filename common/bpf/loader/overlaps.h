@@ -16,7 +16,7 @@ struct overlaps {
 	uint32_t uplink_index;
 	struct ip_addr own[2]; // the mux's addresses of IPv4 and IPv6
 	struct listeners listeners;
-	uint64_t listed_ms; // when they were read
+	uint64_t listed_ms; // when the listeners were read
 	uint32_t n_addrs;
 	struct netlink_addr *addrs; // ascending, and each address once
 	bool has_overflowed; // the log has said so
@@ -26,21 +26,26 @@ struct overlaps {
 	struct overlap_ports {
 		uint32_t n;
 		struct takeover *items;
-	} ports[STEERING_OVERLAPS]; // of each VIP's endpoints
+	} ports[STEERING_OVERLAPS]; // the takeover state of each VIP's endpoints
 };
 
 void overlaps_fini(struct overlaps *o);
 
-// Reads the machine's addresses again. `store` is NULL before the first configuration. ERR_IO, ERR_NO_MEMORY.
+// Reads the machine's addresses again, and updates the overlaps. `store` is NULL before the first configuration.
+// Returns 0, ERR_IO or ERR_NO_MEMORY.
 NODISCARD int overlaps_read_addresses(struct overlaps *o, struct netlink *nl, const struct store *store,
                                       struct error *err);
 
-// Call these before the filters take a new VIP. False: the kernel refuses, and errno has the cause.
-// `may_be_new`: an update has changed the VIP, so its backends may not have been probed yet.
+// Adds, updates or removes one VIP's overlap in the filters. Call it before the filters take a new VIP.
+// `may_be_new` says that an update has changed the VIP, so its backends may not have been probed yet.
+// Returns false and sets errno if the kernel refuses, or if out of memory.
 bool overlaps_follow_vip(struct overlaps *o, const struct store *store, const struct ip_addr *vip, bool may_be_new);
+// Updates the overlaps of all the machine's addresses in the filters. Call it before the filters take a new VIP.
+// Returns false and sets errno if the kernel refuses, or if out of memory.
 bool overlaps_follow_all(struct overlaps *o, const struct store *store);
 
-// Looks again at the ports that are still left to the machine. Call it a few times a second. False as above.
+// Checks whether VIPs can take over the ports that the machine still has. Call it a few times a second.
+// Returns false and sets errno if the kernel refuses, or if out of memory.
 bool overlaps_poll(struct overlaps *o, const struct store *store);
 
 // Begins and ends the trouble vip-overlap.

@@ -19,7 +19,7 @@
 // (common/dpdk/packet_port.h).
 static const char *const unreadable_offloads[] = { "tx-udp-segmentation", "tx-sctp-segmentation", "tx-gso-list", NULL };
 
-// ERR_NOT_FOUND also for an interface of this name that is not ours.
+// Also returns ERR_NOT_FOUND for an interface of this name that is not ours.
 static int find_veth(struct netlink *nl, const char *name, char ret_peer_name[IFNAMSIZ], struct veth *ret_veth,
                      struct error *err)
 {

@@ -1,4 +1,5 @@
-// The veth pairs and tc filters of a shared uplink, under the names of common/model/shared_names.h. They outlive the process.
+// Link setup: the veth pairs and tc filters of a shared uplink, under the names of common/model/shared_names.h. They
+// outlive the process.
 // Threads: the control thread.
 #pragma once
 
@@ -7,7 +8,7 @@
 
 struct veth {
 	uint32_t port; // the index of the program's end; 0: there is no such pair
-	uint32_t peer; // and of the kernel's end
+	uint32_t peer; // the index of the kernel's end
 };
 
 struct filter_place {
@@ -16,27 +17,29 @@ struct filter_place {
 	bool is_egress;
 };
 
-// Makes the pair unless it exists. `has_routes`: the kernel routes to its end, and so needs IPv6 there. ERR_CONFLICT, ERR_IO.
+// Creates a veth pair unless it exists. `has_routes` says that the kernel routes to its end, and so needs IPv6 there.
+// Returns 0, ERR_CONFLICT or ERR_IO.
 NODISCARD int plumbing_make_veth(struct netlink *nl, const char *name, bool has_routes, struct veth *ret_veth,
                                  struct error *err);
 
-// Sets both ends up, with these MTUs, and sets *is_changed if that changes anything. ERR_NOT_FOUND: the pair is gone.
-// ERR_IO.
+// Brings both ends of a veth pair up with these MTUs, and sets *is_changed if that changes anything.
+// Returns 0, ERR_IO, or ERR_NOT_FOUND if the pair is gone.
 NODISCARD int plumbing_restore_veth(struct netlink *nl, struct veth veth, uint32_t port_mtu, uint32_t peer_mtu,
                                     bool *is_changed, struct error *err);
 
-// A pair that is not there is fine. ERR_IO.
+// Removes the veth pair with this name, if it exists. Returns 0 or ERR_IO.
 NODISCARD int plumbing_remove_veth(struct netlink *nl, const char *name, struct error *err);
 
-// Turns large receive offload off, and sets *is_changed if it was on. ERR_IO.
+// Turns large receive offload off, and sets *is_changed if it was on. Returns 0 or ERR_IO.
 NODISCARD int plumbing_disable_lro(struct netlink *nl, const char *interface, bool *is_changed, struct error *err);
 
-// The id of the program in our filter; 0: there is no such filter.
+// Returns the id of the program in our tc filter at this place, or 0 if there is no such filter.
 uint32_t plumbing_find_filter(struct filter_place at);
 
-// Replaces an earlier program without a gap. ERR_CONFLICT, ERR_IO.
+// Attaches a program as our tc filter at this place, and replaces an earlier program without a gap.
+// Returns 0, ERR_CONFLICT or ERR_IO.
 NODISCARD int plumbing_put_filter(struct filter_place at, int program_fd, struct error *err);
 
-// Removes our filters of both directions, and leaves those of others. ERR_IO.
+// Removes the role's tc filters of both directions from an interface, and leaves all others. Returns 0 or ERR_IO.
 NODISCARD int plumbing_remove_filters(struct netlink *nl, uint32_t link_index, enum shared_role role,
                                       struct error *err);

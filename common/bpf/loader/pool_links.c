@@ -23,7 +23,7 @@ void pool_links_fini(struct pool_links *p)
 
 // ---- VIPs ----
 
-// 0: the link has no number.
+// Returns the link's bit, or 0 if the link has no number.
 static uint32_t find_link_bit(const struct pool_links *p, const char *name)
 {
 	if (name == NULL || strcmp(name, p->node->uplink_interface) == 0)

@@ -21,7 +21,7 @@ enum link_fault {
 	LINK_IS_PORT,
 	LINK_ALTERNATIVE_NAME,
 	LINK_NO_FILTERS,
-	LINK_DOWN, // from here on, it gets the filters
+	LINK_DOWN, // a link in this state or a later one gets the filters
 	LINK_NO_CARRIER,
 	LINK_USABLE
 };
@@ -42,7 +42,7 @@ struct pool_links {
 	const struct node_config *node; // these three are borrowed
 	struct netlink *nl;
 	struct steering *steering;
-	void (*on_change)(void *listener); // the machine's network has changed the links of some VIP; may be NULL
+	void (*on_change)(void *listener); // called when the machine's network changes a VIP's links; may be NULL
 	void *listener;
 	struct machine_subnet *subnets;
 	struct placement_use *uses;
@@ -57,37 +57,40 @@ struct pool_links {
 	bool is_active;
 	bool needs_all; // the next pool_links_read follows all VIPs
 	bool needs_update; // call pool_links_read and other_links_update
-	bool has_news; // for the listener
+	bool has_news; // the listener has yet to be notified of a change
 };
 
 void pool_links_fini(struct pool_links *p);
 
-// The VIP may be new, changed or deleted. False: see errno.
+// Updates the filters' placement of one VIP, which may be new, changed or deleted.
+// Returns false and sets errno on failure.
 bool pool_links_follow_vip(struct pool_links *p, const struct store *store, const struct ip_addr *vip);
 
-// Forgets the VIPs that the store has lost. False as above.
+// Removes the placements of the VIPs that the store no longer has. Returns false and sets errno on failure.
 bool pool_links_prune(struct pool_links *p, const struct store *store);
 
-// Reads the machine's subnets and the wanted interfaces again. ERR_IO, ERR_NO_MEMORY.
+// Reads the machine's subnets and the wanted interfaces again. Returns 0, ERR_IO or ERR_NO_MEMORY.
 NODISCARD int pool_links_read(struct pool_links *p, const struct store *store, struct error *err);
 
-// Tells the filters of those interfaces. ERR_IO.
+// Writes the interfaces that get the filters to the filters' map, and removes the others. Returns 0 or ERR_IO.
 NODISCARD int pool_links_publish(struct pool_links *p, struct error *err);
 
-// Calls the listener if there is news.
+// Calls the listener if the links have changed since the last call.
 void pool_links_notify(struct pool_links *p);
 
 struct vip_links {
-	uint32_t usable; // a set
+	uint32_t usable; // a set of links
 	bool is_impaired; // another of its interfaces is unusable, or the uplink only stands in for one in its subnet
 };
 
+// Returns the usable links on which a VIP is announced by ARP or ND, and whether that set is impaired.
 struct vip_links pool_links_of_vip(const struct pool_links *p, const struct vip_config *vip);
 
 // Begins and ends the trouble interface-unusable.
 void pool_links_report(const struct pool_links *p, struct node_troubles *troubles);
 
-// The packets that a mux's filters have dropped on a link where their VIP is not announced. `p` may be NULL.
+// Returns the number of packets that a mux's filters have dropped on a link where their VIP is not announced.
+// `p` may be NULL.
 uint64_t pool_links_count_dropped(const struct pool_links *p);
 
 static inline bool pool_link_gets_filters(const struct pool_link *link)

@@ -108,8 +108,8 @@ int reply_tables_expect_aliases(struct reply_tables *r, struct error *err)
 	return code == 0 ? 0 : refusal(REPLY_TABLES_ALIASED_FLOWS, -code, err);
 }
 
-// The worker must see the large part before any filter writes to it. Returns an errno, and goes on from there the next
-// time.
+// The worker must see the large part before any filter writes to it. Returns an errno, and the next call continues at
+// the step that has failed.
 static int add_large_part(struct reply_tables *r)
 {
 	LIBBPF_OPTS(bpf_map_create_opts, options, .map_flags = BPF_F_MMAPABLE | BPF_F_INNER_MAP);

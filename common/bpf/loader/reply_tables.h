@@ -18,38 +18,43 @@ struct bpf_object;
 struct reply_tables {
 	struct bpf_object *object; // borrowed; NULL: the filters are a mux's, which has no such tables
 	struct record_table records;
-	uint64_t clock_offset_ns; // by which the program's CLOCK_MONOTONIC is ahead of the kernel's
+	uint64_t clock_offset_ns; // how far the program's CLOCK_MONOTONIC is ahead of the kernel's
 	uint32_t n_spare; // free entries that the CPUs may hoard in an LRU map
 	int aliases_fd; // 0: there is no such table yet
-	int large_fd; // likewise
+	int large_fd; // 0: there is no large part yet
 	bool has_tried_to_grow;
 	bool has_grown;
 	uint32_t n_restored;
 	uint32_t n_at_ports[SHARED_PORT_BINS]; // the restored datagram flows
 };
 
-// Before the filters are loaded. `max_flows` counts established connections. False: see errno, also for the next one.
+// Chooses the size and the hash seed of the table of records, and writes them to `settings`. Call it before the filters
+// are loaded. `max_flows` counts established connections. Returns false and sets errno on failure.
 bool reply_tables_configure(struct reply_tables *r, struct shared_settings *settings, uint32_t max_flows);
 
-// After that.
+// Maps the small part of the table and the dirty flags into the process. Call it after the filters are loaded.
+// Returns false and sets errno on failure.
 bool reply_tables_map(struct reply_tables *r, uint64_t clock_offset_ns);
 
 // Returns the filters' present tick.
 uint32_t reply_tables_read_clock(const struct reply_tables *r);
 
-void reply_tables_fini(struct reply_tables *r); // attached filters keep their tables
+// Unmaps and closes the tables. Attached filters keep theirs.
+void reply_tables_fini(struct reply_tables *r);
 
-// Adds the large part if it is due at the tick `now`, which takes tens of milliseconds. ERR_IO.
+// Adds the table's large part if it is due at the tick `now`, which takes tens of milliseconds. Returns 0 or ERR_IO.
 NODISCARD int reply_tables_grow(struct reply_tables *r, uint32_t now, struct error *err);
 
-// Creates the table of hostagent/bpf/aliases.h, unless it exists. ERR_IO.
+// Creates the table of hostagent/bpf/aliases.h, unless it exists. Returns 0 or ERR_IO.
 NODISCARD int reply_tables_expect_aliases(struct reply_tables *r, struct error *err);
 
-// Adds a connection that an earlier process has delivered.
+// Adds a record for a connection that an earlier process has delivered.
 void reply_tables_restore(struct reply_tables *r, const struct shared_tuple *tuple, bool is_established);
 
-// The same for the address from which the machine has called itself, if that is not the uplink's.
+// Restores the address from which the machine has called itself in a connection of an earlier process.
+// Only an address other than the uplink's needs this.
 void reply_tables_restore_caller(const struct reply_tables *r, const struct shared_tuple *tuple, bool is_ip6);
 
-// The same for a packet that its filters have carried since (unread_reports.h). The worker gets it as news.
+// Applies the report of a packet that an earlier process's filters have carried (unread_reports.h).
+// The worker gets it as a dirty record.
 void reply_tables_restore_report(struct reply_tables *r, const struct cache_report *report);

@@ -5,7 +5,7 @@
 
 #include "common/packet/martian.h"
 
-// Out of 128, with IPv4 mapped into IPv6.
+// Returns the prefix's length out of 128, with IPv4 mapped into IPv6.
 static uint32_t bits_of(const struct ip_prefix *prefix)
 {
 	return ip_addr_is_v4(&prefix->addr) ? 96u + prefix->bits : prefix->bits;
@@ -81,7 +81,7 @@ static bool is_better(const struct netlink_route *a, const struct netlink_route 
 	return a->dst.bits > b->dst.bits;
 }
 
-// Any route by the uplink that covers the prefix, whatever its metric and table.
+// Returns the best route by the uplink that covers the prefix, whatever its metric and table.
 static const struct netlink_route *find_uplink_route(const struct route_facts *f, const struct ip_prefix *prefix)
 {
 	const struct netlink_route *best = NULL;

@@ -40,22 +40,22 @@ struct shared_uplink {
 	struct netlink *nl;
 	struct netlink_link link; // the machine's interface at the start
 	struct veth port;
-	struct veth machine; // of an agent
-	struct ip_addr hairpins[2]; // likewise
+	struct veth machine; // only for an agent
+	struct ip_addr hairpins[2]; // only for an agent
 	struct steering steering;
 	struct pool_links pool_links;
 	struct other_links other_links;
-	struct overlaps overlaps; // of a mux
+	struct overlaps overlaps; // only for a mux
 	struct xdp *xdp; // NULL unless a mux wants it
 	struct hook_watch hooks;
 	struct border border;
-	struct error tcx_failure; // of the last repair
+	struct error tcx_failure; // from the last repair
 	const struct store *store; // NULL until the first configuration
 	int multicast_fd;
 	int refusal; // an errno of this update; 0: none
 	bool needed_ip6; // at the last check of the addresses
 	bool has_taken_over; // from the filters of an earlier process
-	bool has_failed_to_grow; // the reply tables; repairs then try again, at their slower pace
+	bool has_failed_to_grow; // the reply tables could not grow; repairs then try again, at their slower pace
 	bool is_stopping;
 };
 
@@ -428,7 +428,7 @@ bool shared_uplink_claim_role(enum node_role role)
 	return false;
 }
 
-// Only the first configuration tells whether an earlier process has its filters there for a pool.
+// Only the first configuration shows whether an earlier process has its filters there for a pool.
 static bool may_be_pool_link(const struct shared_uplink *u, uint32_t link_index)
 {
 	const struct filter_place at = { link_index, SHARED_PRIORITY(shared_role_of(u->role), false), false };
@@ -444,7 +444,7 @@ static bool needs_filters(const struct shared_uplink *u, uint32_t link_index)
 	       other_links_has(&u->other_links, link_index) || may_be_pool_link(u, link_index);
 }
 
-// `kept`, unless it is NULL, keeps those that it needs.
+// Removes the role's filters from all interfaces, except those that `kept` needs. `kept` may be NULL.
 static int remove_filters(struct netlink *nl, enum node_role role, const struct shared_uplink *kept, struct error *err)
 {
 	struct if_nameindex *links = if_nameindex();

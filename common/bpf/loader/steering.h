@@ -1,4 +1,5 @@
-// The loaded filters of a shared uplink (mux/bpf, hostagent/bpf) and their maps. Nothing here touches an interface.
+// The filter set: the loaded filters of a shared uplink (mux/bpf, hostagent/bpf) and their maps. Nothing here touches
+// an interface.
 // Threads: the control thread.
 #pragma once
 
@@ -47,8 +48,8 @@ struct steering {
 	} filters[STEERING_FILTERS];
 	int proxy_fds[2]; // programs that only call STEERING_INGRESS and STEERING_EGRESS
 	int activity_fd;
-	int xdp_fd; // of ananta_xdp; negative: it is not loaded
-	int xdp_refusal; // the errno with which the kernel has refused it
+	int xdp_fd; // the descriptor of ananta_xdp; negative: it is not loaded
+	int xdp_refusal; // the errno with which the kernel has refused ananta_xdp
 	int set_fds[STEERING_SETS]; // negative: this role does not have the set
 	struct shared_summary summary; // as the filters have it
 	struct cache_memory cache;
@@ -57,32 +58,38 @@ struct steering {
 	struct reply_tables replies;
 };
 
-// `max_flows`: established TCP connections of an agent's machine. Other flows get as many records again.
-// If the kernel refuses the filters with XDP or with a flow cache, they are loaded without. ERR_IO.
+// Loads the filters and maps their memory. If the kernel refuses them with XDP or with a flow cache, they are loaded
+// without. Returns 0 or ERR_IO.
+// `max_flows` counts the established TCP connections of an agent's machine. Other flows get as many records again.
 NODISCARD int steering_init(struct steering *s, const struct filter_builds *builds,
                             const struct shared_settings *settings, uint32_t max_flows, struct error *err);
-void steering_fini(struct steering *s); // attached filters go on working
+// Unmaps and closes the filter set. Attached filters go on working.
+void steering_fini(struct steering *s);
 
 // Returns the length, out of 128, of the prefix that should begin at this address; 0: none should.
 typedef uint32_t (*steering_wanted_fn)(const struct ip_addr *addr, const void *user);
 
-// Adds, changes or removes the prefix that begins at `addr`. Both return false if the kernel refuses, and leave the cause in errno.
+// Adds or changes the prefix that begins at `addr` in a set, or removes it if `bits` is 0.
+// Returns false and sets errno if the kernel refuses.
 bool steering_put(struct steering *s, enum steering_set set, const struct ip_addr *addr, uint32_t bits);
+// Removes a set's prefixes whose length differs from the one that `wanted` returns.
+// Returns false and sets errno if the kernel refuses.
 bool steering_prune(struct steering *s, enum steering_set set, steering_wanted_fn wanted, const void *user);
 
-// The filters skip the lookup in an optional map that is empty, so call this after each change of one. False as above.
+// Records in the summary whether an optional map has entries. The filters skip the lookup in an empty one, so call this
+// after each change of such a map. Returns false and sets errno if the kernel refuses.
 bool steering_note_filled(struct steering *s, enum shared_optional_map map);
 
 // Makes a mux's filters learn their next hops again.
 void steering_renew_hops(struct steering *s);
 
-// Limits a mux's filters to the packets that this VIP serves. `vip` NULL ends that. False as above.
-// `takeovers` has one for each endpoint.
+// Limits a mux's filters to the packets that this VIP serves, or ends that limit if `vip` is NULL. `takeovers` has one
+// item for each endpoint. Returns false and sets errno if the kernel refuses.
 bool steering_put_overlap(struct steering *s, const struct ip_addr *addr, const struct vip_config *vip,
                           const struct takeover *takeovers);
 
 // Empties the sets of another process's ingress or egress filter, and stops its flow cache. It needs CAP_SYS_ADMIN.
-// False as above.
+// Returns false and sets errno if the kernel refuses.
 bool steering_clear_sets_of(uint32_t program_id);
 
 static inline struct shared_addr shared_addr_of(const struct ip_addr *addr)
@@ -92,7 +99,8 @@ static inline struct shared_addr shared_addr_of(const struct ip_addr *addr)
 	return a;
 }
 
-// Tells an agent's filters whether the machine lacks a mux.
+// Records for an agent's filters whether the machine lacks a mux.
 void steering_set_alone(struct steering *s, bool is_alone);
 
+// Returns the number of frames that the border has refused, and the source MAC of the last one.
 struct shared_impostors steering_read_impostors(const struct steering *s);

@@ -26,7 +26,7 @@ static int change(int command, struct filter_place at, int program_fd, uint32_t 
 	return syscall(SYS_bpf, command, &request, sizeof request) == 0 ? 0 : errno;
 }
 
-// Attaches at the front until the descriptor is closed. -1: the kernel refuses.
+// Attaches a program at the front until the returned descriptor is closed. Returns -1 if the kernel refuses.
 static int attach_briefly(struct filter_place at, int program_fd)
 {
 	const uint32_t request[] = { (uint32_t)program_fd, at.link_index, tcx_attach_type(at.is_egress), BEFORE };

@@ -1,5 +1,6 @@
-// The filters of an agent that was killed or is restarted go on opening flows, and nobody reads of them.
-// The next agent fetches them as reports (common/bpf/cache/layout.h), so that it knows every connection that the machine has.
+// The filters of an agent that was killed or is restarted go on opening flows, and nobody reads their records.
+// The next agent fetches them as reports (common/bpf/cache/layout.h), so that it knows every connection that the
+// machine has.
 //
 // Opening another process's map would need CAP_SYS_ADMIN, so it asks the filters themselves, with frames.
 // Threads: the control thread, before the worker starts.
@@ -7,6 +8,6 @@
 
 #include "common/bpf/loader/steering.h"
 
-// Asks the filter behind this port, which opens no flows from then on, and restores the reported connections.
-// Returns how many reports there were.
+// Fetches the reports from the filter behind this port, and restores the reported connections. That filter opens no
+// flows from then on. Returns the number of reports.
 uint32_t unread_reports_fetch(struct steering *s, uint32_t port_index, const uint8_t mac[6]);

@@ -16,7 +16,7 @@
 
 struct link_facts {
 	uint32_t program_id; // 0: the link has none
-	bool loses_frames; // that XDP sends
+	bool loses_frames; // the link loses the frames that XDP sends
 };
 
 struct xdp {

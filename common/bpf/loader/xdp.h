@@ -13,20 +13,23 @@
 
 struct xdp;
 
-// Both are borrowed. NULL: out of memory. All other functions take NULL for a mux that does not want XDP.
+// Creates a mux's XDP state and loads the hook, without attaching it. It borrows `nl` and `steering`.
+// Returns NULL if out of memory. All other functions take NULL for a mux that does not want XDP.
 struct xdp *xdp_create(struct netlink *nl, const struct steering *steering, const struct netlink_link *link);
 void xdp_destroy(struct xdp *x);
 
 // Attaches the hook, or notes why tc must carry the packets. The hook calls nothing until `may_forward`.
 void xdp_restore(struct xdp *x, bool may_forward, uint32_t *repaired);
 
-// No notification announces the end of another program's BPF link, or a change at a veth's peer, so these two poll.
-// xdp_review also begins and ends the trouble no-xdp. True: xdp_restore is due.
+// Reads the link's XDP state for xdp_review. No notification announces the end of another program's BPF link, or a
+// change at a veth's peer, so the mux must poll.
 void xdp_sample(struct xdp *x);
+// Begins or ends the trouble no-xdp. Returns true if the last sample shows a change, so that xdp_restore is due.
 bool xdp_review(struct xdp *x, struct node_troubles *troubles);
 
 bool xdp_is_active(const struct xdp *x);
+// Returns the number of packets that XDP has sent, on all CPUs.
 uint64_t xdp_count_packets(const struct xdp *x);
 
-// Detaches the hook of any mux from the link, and leaves another program there. ERR_IO.
+// Detaches the hook of any mux from the link, but not another XDP program. Returns 0 or ERR_IO.
 NODISCARD int xdp_remove(struct netlink *nl, uint32_t link_index, struct error *err);

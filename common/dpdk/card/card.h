@@ -96,7 +96,10 @@ struct card_choice {
 	char why[160];
 };
 
-// What "driver": "auto" means for an interface: the fastest driver that works with this `mtu` and this many receive queues.
+// Resolves "driver": "auto" for an interface. Returns the fastest driver that works with this `mtu` and this many
+// receive queues, and the reason.
 struct card_choice card_choose(const struct card_facts *facts, uint32_t mtu, uint32_t n_queues);
 
+// Evaluates whether the program can use the NIC as its uplink. The report has the facts, warnings and missing
+// prerequisites, and the uplink's configuration.
 void card_check(const struct card_facts *facts, const struct card_program *program, struct card_report *ret_report);

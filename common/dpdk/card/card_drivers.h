@@ -6,8 +6,9 @@
 
 #include "common/dpdk/card/card.h"
 
-// `root` comes before every path ("" but in tests). Fills in dpdk_driver, module and firmware; leaves them "" when no driver knows the card.
+// Finds the DPDK driver for a PCI NIC, and fills in dpdk_driver, module and firmware. They stay "" if no driver knows
+// the NIC. `root` is a prefix for every path, and is "" except in tests.
 void card_drivers_find(const char *root, struct card_pci *pci);
 
-// Is this driver installed? "net_af_xdp".
+// Returns true if the DPDK driver with this name, such as "net_af_xdp", is installed.
 bool card_drivers_has(const char *root, const char *name);

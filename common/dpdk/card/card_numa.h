@@ -18,7 +18,8 @@ struct card_numa {
 	char cpu_list[CPUS_TEXT_BYTES]; // "0-7,16-23"
 };
 
-// Of an interface or a PCI address, from `root`/sys. A bond or VLAN has the node that all cards below it share.
+// Reads the NUMA node of an interface or a PCI address, and the node's CPUs, from `root`/sys. A bond or VLAN has the
+// node that all NICs below it share.
 struct card_numa card_numa_read(const char *root, const char *card);
 
 // How the program was started.
@@ -37,11 +38,12 @@ struct card_numa_plan {
 	const char *memory_text;
 };
 
-// Pure.
+// Decides where the program's threads and memory go, given the NIC's node and the operator's choices. It is pure.
 struct card_numa_plan card_numa_plan(const struct card_numa *card, const struct card_numa_start *start);
 
-// Reads, plans, applies and logs. Call it before the program has other threads or large tables, which inherit the result.
+// Reads the uplink's NUMA node, applies card_numa_plan, and logs the result. Call it before the program has other
+// threads or large tables, which inherit the placement.
 void card_numa_place(const char *root, const struct node_config *node, uint32_t n_workers);
 
-// Prints the line of `--probe` to standard error.
+// Prints the NUMA line of `--probe` to standard error.
 void card_numa_print(const char *card);

@@ -11,8 +11,10 @@
 		.help = "check a NIC for use as the uplink, and print its configuration", \
 	}
 
-// `n_workers_max`: of the program. Returns its exit status: 0 when the card can be driven as the machine is.
+// Runs `--probe` for an interface or a PCI address. `n_workers_max` is the program's limit. Returns the exit status,
+// which is 0 if the NIC can be used without any change to the machine.
 int card_probe(const char *what, const char *program, uint32_t n_workers_max);
 
-// Replaces the driver "auto" by the one that card_choose picks on this machine, and logs why. To be called before DPDK starts.
+// Replaces the driver "auto" by the one that card_choose picks on this machine, and logs why. Call it before DPDK
+// starts.
 void card_choose_driver(struct node_config *node, uint32_t n_queues);

@@ -1,9 +1,10 @@
-// What a worker does after an empty turn, if its ports can wake it. Such a worker usually shares its core with the programs whose packets it carries.
+// Chooses what a worker does after an empty loop iteration, if its ports can wake it. Such a worker usually shares its
+// core with the programs whose packets it carries.
 //
 //   traffic                           step    reason
 //   sparse                            sleep   polling would find nothing
 //   single frames in quick succession yield   waking an idle core costs more than forwarding a frame, and the receiver may need this core
-//   heavy: many frames in each turn   nap     senders need not wake the worker, and finish their batches before it runs
+//   heavy: many frames per iteration  nap     senders need not wake the worker, and finish their batches before it runs
 //
 // A worker that yields or naps does not preempt other threads, so a thread that computes can keep it waiting for a time slice. The worker therefore
 // measures each such step. When late returns have used up their allowance, it sleeps instead, until they are a small share of the time again.
@@ -22,7 +23,7 @@
 #define IDLING_NAPS 16 // in a row, before the worker sleeps
 #define IDLING_NAP_LATE_US 2000
 #define IDLING_LAP_US 10000 // traffic is heavy after a lap with
-#define IDLING_HEAVY_TURNS 4 // this many turns
+#define IDLING_HEAVY_TURNS 4 // this many iterations
 #define IDLING_HEAVY_FRAMES 8 // of at least this many frames
 #define IDLING_LATE_SHARE 16 // late returns take at most one part in this many of the time,
 #define IDLING_ALLOWANCE_US 8000 // beyond this allowance
@@ -30,7 +31,7 @@
 enum idling_step { IDLING_POLL, IDLING_YIELD, IDLING_NAP, IDLING_SLEEP };
 
 struct idling {
-	bool never_yields; // set before the first turn
+	bool never_yields; // set before the first iteration
 	enum idling_step step; // the last one
 	struct mono_time stepped;
 	bool is_in_gap;
@@ -45,14 +46,16 @@ struct idling {
 	struct mono_time naps_repaid;
 };
 
-// Large frames are batches already, and naps would only slow their stream. A lap with one is not heavy.
+// Records a large frame, so that this lap does not count as heavy. Large frames are batches already, and naps would
+// only slow their stream.
 static inline void idling_on_large_frame(struct idling *i)
 {
 	i->has_large_frames = true;
 }
 
-// After each turn. `begun` is the time at its start.
+// Records a loop iteration and its number of frames. Call it after each one. `begun` is the time at its start.
 void idling_on_turn(struct idling *i, uint32_t n_frames, struct mono_time begun);
 
-// The step after that turn. A worker that polls anyway does not ask.
+// Chooses whether the worker polls, yields, naps or sleeps after the last recorded iteration. A worker that polls
+// anyway does not call it.
 enum idling_step idling_take_step(struct idling *i);

@@ -20,24 +20,26 @@ struct packet_ring {
 	uint32_t n_released;
 };
 
-// Call it after PACKET_VNET_HDR and before bind. Returns -1 and sets errno on failure, after which the socket is of no use.
+// Gives the socket a receive ring, and maps it. Call it after PACKET_VNET_HDR and before bind. Returns -1 and sets
+// errno on failure, after which the socket is of no use.
 NODISCARD int packet_ring_init(struct packet_ring *r, int fd);
 void packet_ring_fini(struct packet_ring *r);
 
+// Returns the i-th slot after the released ones, whether or not it holds a frame.
 static inline struct tpacket2_hdr *packet_ring_slot(const struct packet_ring *r, uint32_t i)
 {
 	return (struct tpacket2_hdr *)(r->slots +
 	                               (size_t)((r->n_released + i) % PACKET_RING_SLOTS) * PACKET_RING_SLOT_BYTES);
 }
 
-// The slot of the i-th waiting frame, or NULL.
+// Returns the slot of the i-th waiting frame, or NULL if there is none.
 static inline const struct tpacket2_hdr *packet_ring_peek(const struct packet_ring *r, uint32_t i)
 {
 	const struct tpacket2_hdr *slot = packet_ring_slot(r, i);
 	return (__atomic_load_n(&slot->tp_status, __ATOMIC_ACQUIRE) & TP_STATUS_USER) != 0 ? slot : NULL;
 }
 
-// How many of the next n frames, without a gap, wait in the socket's queue.
+// Returns how many consecutive frames, of the next n, wait in the socket's queue instead of their slots.
 uint16_t packet_ring_count_queued(const struct packet_ring *r, uint16_t n);
 
 // Returns the first n slots to the kernel.

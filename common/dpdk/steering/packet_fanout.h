@@ -20,12 +20,14 @@ struct fanout_routes {
 	struct fanout_route list[FANOUT_ROUTES_MAX];
 };
 
-// Ignores a route beyond FANOUT_ROUTES_MAX.
+// Adds a route from a destination address to a queue. Ignores a route to queue 0, which is the default, and any beyond
+// FANOUT_ROUTES_MAX.
 void fanout_routes_add(struct fanout_routes *r, const struct ip_addr *addr, uint32_t queue);
 void fanout_routes_sort(struct fanout_routes *r);
 
-// Makes a bound socket the next queue of the group of `first_fd`. The first socket joins itself. ERR_IO.
+// Makes a bound socket the next queue of the group of `first_fd`. The first socket joins itself. Fails with ERR_IO.
 NODISCARD int packet_fanout_join(int fd, int first_fd, struct error *err);
 
-// Replaces the routes of the socket's group with sorted ones, at one instant. It waits some milliseconds for the kernel. ERR_IO.
+// Replaces the routes of the socket's group atomically. `routes` must be sorted. It waits some milliseconds for the
+// kernel. Fails with ERR_IO.
 NODISCARD int packet_fanout_steer(int fd, const struct fanout_routes *routes, struct error *err);

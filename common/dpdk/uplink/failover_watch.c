@@ -138,7 +138,7 @@ static void look_at_bond(struct failover_watch *w)
 	if (memcmp(now.targets, w->bond.targets, sizeof now.targets) != 0)
 		route_targets(w, false);
 	tell(w, "bond", now.name, bond_problem(&now));
-	for (uint32_t i = 0; i < w->bond.n_members; i++) { // a new member is judged from its second look on
+	for (uint32_t i = 0; i < w->bond.n_members; i++) { // a new member is evaluated from its second look on
 		const struct bond_member *m = find_member(&now, w->bond.members[i].name);
 		tell(w, "link", w->bond.members[i].name, m != NULL ? bond_member_problem(&now, m) : NULL);
 	}

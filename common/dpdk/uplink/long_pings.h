@@ -18,6 +18,8 @@ struct long_pings {
 	struct jumbo_callbacks callbacks;
 };
 
-// Both do nothing the second time. If memory is short the pings stay short, and prove nothing.
+// Adds the callbacks to the tap, unless they are there already. If out of memory, the pings stay short and prove
+// nothing.
 void long_pings_start(struct long_pings *p);
+// Removes the callbacks, if they are there, and waits until no worker runs them.
 void long_pings_stop(struct long_pings *p, struct dpdk_rcu *rcu);

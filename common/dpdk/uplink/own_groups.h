@@ -6,6 +6,6 @@
 
 #include "common/dpdk/port.h"
 
-// Returns a descriptor that holds the memberships of an interface, or -1. A device needs another call after a reset.
-// `tap_mac` may be NULL if the tap has the port's MAC.
+// Joins the node's IPv6 multicast groups on the port. Returns a descriptor that holds the memberships of an interface,
+// or -1. A device needs another call after a reset. `tap_mac` may be NULL if the tap has the port's MAC.
 int own_groups_join(const struct dpdk_port *port, const struct node_config *node, const struct mac *tap_mac);

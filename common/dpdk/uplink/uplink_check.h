@@ -25,7 +25,8 @@ struct uplink_parts { // borrowed; they outlive the check
 	struct status_filler *filler; // the check sets it while it exists
 };
 
-// ERR_NO_MEMORY, ERR_IO.
+// Starts to check the node's uplinks, and listens for the requests of `doctor`. Fails with ERR_NO_MEMORY or ERR_IO.
 NODISCARD int uplink_check_create(uv_loop_t *loop, const struct uplink_parts *parts, struct uplink_check **ret_check,
                                   struct error *err);
-void uplink_check_destroy(struct uplink_check *c); // NULL is fine
+// Stops and frees the check. Accepts NULL.
+void uplink_check_destroy(struct uplink_check *c);

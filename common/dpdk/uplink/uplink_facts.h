@@ -6,11 +6,11 @@
 #include "common/io/netlink/netlink.h"
 #include "common/model/uplink/uplink_status.h"
 
-// The name, the driver, the mode and the MTU, which never change.
+// Initialises the status with the uplink's name, driver, mode and MTU, which never change.
 void uplink_facts_init(const struct dpdk_port *port, const struct node_config *node, struct uplink_status *ret_status);
 
-// The link and its speed. Those of an interface come with its counters.
+// Updates the link's state and speed in the status. For a kernel interface, it also updates the counters.
 void uplink_facts_update_link(const struct dpdk_port *port, struct netlink *nl, struct uplink_status *status);
 
-// The counters of a device.
+// Updates the counters of a DPDK device in the status. Does nothing for a kernel interface.
 void uplink_facts_update_counters(const struct dpdk_port *port, struct uplink_status *status);

@@ -31,9 +31,10 @@ struct uplink_watch_parts { // borrowed until the loop has ended
 	const struct mac *tap_mac; // NULL: it is the port's
 };
 
-// `troubles` is borrowed until uplink_watch_destroy. ERR_NO_MEMORY, ERR_IO.
+// Starts to watch a port, and joins the node's IPv6 groups on it. It borrows `troubles` until uplink_watch_destroy.
+// Fails with ERR_NO_MEMORY or ERR_IO.
 NODISCARD int uplink_watch_create(uv_loop_t *loop, struct uplink_watch_parts parts, struct node_troubles *troubles,
                                   struct uplink_watch **ret_watch, struct error *err);
 
-// The loop runs on until a reset that is under way has ended. NULL is fine.
+// Stops and frees the watch. The loop runs on until a reset that is under way has ended. Accepts NULL.
 void uplink_watch_destroy(struct uplink_watch *w);

@@ -20,6 +20,7 @@
 #define PACKED_USED (1u << VRING_PACKED_DESC_F_USED)
 #define PACKED_WRAP 0x8000u
 
-// Returns the index, with PACKED_WRAP for the wrap counter. Marks all descriptors before it as used, since a backend marks the first of a burst
-// last, and may have died before that. is_in_order: VIRTIO_F_IN_ORDER was negotiated. n is at least 1.
+// Returns the device's index in a ring of n descriptors, with PACKED_WRAP for the wrap counter. n is at least 1. It
+// marks all descriptors before that index as used, since a backend marks the first of a burst last, and may have died
+// before that. `is_in_order` says that VIRTIO_F_IN_ORDER was negotiated.
 uint16_t packed_ring_recover(struct vring_packed_desc *descs, uint16_t n, bool is_in_order);

@@ -20,10 +20,11 @@ struct ring_memory {
 	uint32_t ring_bytes[2 * VHOST_PAIRS_MAX];
 };
 
-// The heap that so many ports can use.
+// Returns the most heap, in MB, that this many ports can use.
 uint32_t ring_memory_heap_mb(uint32_t n_ports);
 
-// Gives a ring its size. Returns NULL, or why not, in words for operators; nothing has changed then.
+// Charges the account for a ring's new size, and returns NULL. If a limit forbids that size, it changes nothing and
+// returns the reason, in words for operators.
 const char *ring_memory_resize(struct ring_memory *m, uint32_t ring_idx, uint32_t n_descs);
 
 void ring_memory_release(struct ring_memory *m);

@@ -20,20 +20,22 @@ struct vhost_setup {
 
 void vhost_setup_init(struct vhost_setup *s);
 
-// Before librte_vhost handles a message. False: the connection is to end.
+// Inspects a vhost-user message before librte_vhost handles it. Returns false if the connection must end.
 bool vhost_setup_on_message(struct vhost_setup *s, const void *message);
 
-// After it has handled one with success.
+// Records that librte_vhost has handled a message successfully, and checks that descriptors remain to spare.
 void vhost_setup_on_handled(struct vhost_setup *s);
 
-// A ring is ready, and no worker has used it yet.
+// Recovers the device's position in a packed ring, once per connection and not during post-copy. Call it when any ring
+// is ready, before a worker uses it.
 void vhost_setup_on_ring(struct vhost_setup *s, int vid, uint16_t ring_idx);
 
-// The connection has ended; librte_vhost still holds its memory and descriptors.
+// Sets `refusal` for a connection that has ended, and resets the state for the next one. Call it while librte_vhost
+// still holds the connection's memory and descriptors.
 void vhost_setup_on_end(struct vhost_setup *s);
 
-// What the process lacks for another card, in words for operators. NULL: nothing.
+// Returns the resource that the process lacks for another NIC, in words for operators, or NULL if it lacks none.
 const char *vhost_setup_find_shortage(void);
 
-// Does the kernel allow this process what a post-copy migration needs?
+// Returns true if this process can use userfaultfd, which a post-copy migration needs.
 bool vhost_setup_can_postcopy(void);

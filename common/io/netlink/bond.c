@@ -141,7 +141,7 @@ void bond_read(const char *interface, struct bond *ret_bond)
 	mnl_socket_close(socket);
 }
 
-// ---- Judging ----
+// ---- Evaluation ----
 
 int bond_check(const struct bond *b, const char *interface, bool uses_xdp, struct error *err)
 {

@@ -41,12 +41,15 @@ struct bond {
 	struct bond_member members[BOND_MEMBERS_MAX];
 };
 
-// Gives BOND_NONE also if the kernel does not answer.
+// Reads the state of the bond that `interface` is, lies on, or is a member of. The relation is BOND_NONE if there is no
+// such bond, or if the kernel does not answer.
 void bond_read(const char *interface, struct bond *ret_bond);
 
-// ERR_INVALID, with the alternative, for an uplink that cannot work on this bond.
+// Checks that an uplink on `interface` can work with this bond. If not, it returns ERR_INVALID, with a message that
+// names the alternative.
 NODISCARD int bond_check(const struct bond *b, const char *interface, bool uses_xdp, struct error *err);
 
-// Why the bond would not survive the loss of a link, or why a member carries nothing. NULL: all is well.
+// Returns the reason why the bond would not survive the loss of a link, or NULL if all is well.
 const char *bond_problem(const struct bond *b);
+// Returns the reason why a member of the bond carries no traffic, or NULL if all is well.
 const char *bond_member_problem(const struct bond *b, const struct bond_member *m);

@@ -40,12 +40,17 @@ struct kernel_claims {
 };
 
 struct kernel_claims *kernel_claims_get(void);
-struct link_claim *kernel_claims_lookup(uint32_t link_index); // NULL: none
+// Returns the claim on this interface, or NULL if there is none.
+struct link_claim *kernel_claims_lookup(uint32_t link_index);
 
+// Records that an IFF_ flag of the interface must stay set, or stay clear.
 void kernel_claim_flag(uint32_t link_index, uint32_t flag, bool is_set);
+// Records that the interface must drop the packets that it receives. This does not end a claim.
 void kernel_claim_drop(uint32_t link_index);
-void kernel_claim_egress(uint32_t link_index, int program_fd); // keeps a duplicate; -1 ends the claim
-void kernel_claim_xdp(uint32_t link_index, struct netlink_xdp xdp, int program_fd); // takes the descriptor
+// Records the interface's egress program, and keeps a duplicate of `program_fd`. -1 ends the claim.
+void kernel_claim_egress(uint32_t link_index, int program_fd);
+// Records the interface's XDP program, and takes ownership of `program_fd`.
+void kernel_claim_xdp(uint32_t link_index, struct netlink_xdp xdp, int program_fd);
 void kernel_claim_addr(uint32_t link_index, const struct ip_prefix *addr);
 void kernel_claim_route(const struct netlink_route *route);
 void kernel_claim_policy(const struct netlink_policy *policy);

@@ -18,8 +18,10 @@ enum repaired {
 // Claims the XDP program that the interface has now. That takes CAP_SYS_ADMIN, as libxdp does.
 void kernel_repair_keep_xdp(const char *interface);
 
-// Adds to *repaired what it has restored. ERR_NOT_FOUND: the interface is gone or renamed. ERR_IO: the first failure; the rest was done.
+// Restores the claimed configuration of one interface, and adds the bits of enum repaired for it to *repaired.
+// Returns ERR_NOT_FOUND if the interface is gone or renamed. ERR_IO reports the first failure; the other repairs were
+// still made.
 NODISCARD int kernel_repair_link(struct netlink *nl, struct link_claim *claim, uint32_t *repaired, struct error *err);
 
-// Of a BPF program. False without CAP_SYS_ADMIN.
+// Returns true if the BPF program with this ID has this name. Always returns false without CAP_SYS_ADMIN.
 bool kernel_program_has_name(uint32_t id, const char *name);

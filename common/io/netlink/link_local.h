@@ -12,8 +12,9 @@ enum link_local_use { LINK_LOCAL_PROBES = 1, LINK_LOCAL_HAIRPIN, LINK_LOCAL_END 
 // where the agent puts it, and is borrowed for the life of the process.
 struct ip_addr link_local_choose(enum link_local_use use, const char *interface);
 
-// Has this process chosen a usual address?
+// Returns true if this process has chosen an address in the usual range, 169.254.1.0/24.
 bool link_local_may_collide(void);
 
-// Has other software begun to use such an address since? It then logs that the program must restart.
+// Returns true if other software has begun to use an address that this process chose in 169.254.1.0/24. It then logs
+// that the program must restart.
 bool link_local_collides(void);

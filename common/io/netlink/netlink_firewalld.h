@@ -4,9 +4,9 @@
 
 #include "common/io/netlink/netlink.h"
 
-// For netlink_close. ERR_IO, ERR_NO_MEMORY.
+// Opens a netfilter socket, which the caller closes with netlink_close. Fails with ERR_IO or ERR_NO_MEMORY.
 NODISCARD int netlink_firewalld_open(struct netlink **ret_netlink, struct error *err);
 
-// Does it accept an IPv6 packet only on the interface that leads back to its source? That is the default of
-// IPv6_rpfilter. False on a kernel without nftables. It reads only two short chains.
+// Returns true if firewalld accepts an IPv6 packet only on the interface that leads back to its source, which is the
+// default of IPv6_rpfilter. Returns false on a kernel without nftables. It reads only two short chains.
 bool netlink_firewalld_has_strict_rp_filter(struct netlink *nl);

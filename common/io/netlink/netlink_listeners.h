@@ -3,11 +3,11 @@
 
 #include "common/model/routes/takeover.h"
 
-// Listening TCP sockets and unconnected UDP sockets.
-// The items are for memory_free, also after a failure. ERR_IO, ERR_NO_MEMORY.
+// Lists the listening TCP sockets and the unconnected UDP sockets. Fails with ERR_IO or ERR_NO_MEMORY.
+// The caller frees the items with memory_free, even after a failure.
 NODISCARD int netlink_list_listeners(struct listeners *ret_listeners, struct error *err);
 
-// Do several sockets compete for the port's datagrams? False if the kernel does not say.
+// Returns true if several sockets compete for the port's datagrams. Returns false if the kernel does not answer.
 bool netlink_is_udp_port_shared(uint16_t port, bool is_ip6);
 
 struct tcp_socket {
@@ -23,5 +23,6 @@ struct tcp_sockets {
 	struct tcp_socket *items;
 };
 
-// The connections that wait for the acknowledgement of their SYN-ACK or FIN. Items and errors are as above.
+// Lists the TCP connections that wait for the acknowledgement of their SYN-ACK or FIN. Fails with ERR_IO or
+// ERR_NO_MEMORY. The caller frees the items with memory_free, even after a failure.
 NODISCARD int netlink_list_unacknowledged(struct tcp_sockets *ret_sockets, struct error *err);

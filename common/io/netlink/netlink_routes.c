@@ -145,7 +145,7 @@ static int read_acks(struct netlink *nl, const struct netlink_route *routes, uin
 	return code;
 }
 
-// As many routes as fit one batch; *ret_n tells how many.
+// Sends as many routes as fit into one batch, and sets *ret_n to their number.
 static int send_batch(struct netlink *nl, const struct netlink_route *routes, uint32_t n, bool is_removal,
                       uint32_t *ret_n, struct error *err)
 {

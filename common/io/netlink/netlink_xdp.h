@@ -6,17 +6,17 @@
 
 enum { NETLINK_ALIAS_BYTES = 64 };
 
-// Attaches in the driver's mode. Unless `replaces`, it fails if the link has a program. ERR_IO has the driver's own
-// explanation.
+// Attaches an XDP program to the link in driver mode. Unless `replaces` is set, it fails if the link already has a
+// program. The message of ERR_IO is the driver's own explanation.
 NODISCARD int netlink_attach_xdp(uint32_t link_index, int program_fd, bool replaces, struct error *err);
 
-// Can the link send XDP frames? A veth can only while its peer polls for them. False before Linux 6.3, which does not
-// say.
+// Returns true if the link can transmit XDP frames. A veth can do so only while its peer polls for them. Returns false
+// before Linux 6.3, which does not report this feature.
 bool netlink_sends_xdp(uint32_t link_index);
 
-// Does this namespace have a VLAN interface on top of the link?
+// Returns true if this network namespace has a VLAN interface on top of the link.
 bool netlink_has_vlans(struct netlink *nl, uint32_t link_index);
 
-// A link's description. It is empty if it cannot be read.
+// Reads the link's description into `ret_alias`, which is left empty on failure.
 void netlink_get_alias(struct netlink *nl, uint32_t link_index, char ret_alias[NETLINK_ALIAS_BYTES]);
 NODISCARD int netlink_set_alias(struct netlink *nl, uint32_t link_index, const char *alias, struct error *err);

@@ -49,7 +49,7 @@ struct kernel_watch {
 	uint32_t n_open_handles;
 };
 
-// ---- telling ----
+// ---- reporting ----
 
 // The change may have cut the node off. The trouble lasts until a leader can have heard of it.
 static void on_trouble_end(uv_timer_t *timer)
@@ -214,7 +214,7 @@ static void mark_link(struct kernel_watch *w, struct link_claim *claim)
 	schedule(w);
 }
 
-// Each check rewrites the routes of the machine's port, so only their removal can be news.
+// Each check rewrites the routes of the machine's port, so only their removal can be a real change.
 static bool concerns_shared_uplink(const struct kernel_watch *w, const struct netlink_notice *n)
 {
 	if (n->table == 0)
@@ -308,7 +308,7 @@ static int claim_tap(struct kernel_watch *w, struct link_claim *tap, struct erro
 	kernel_claim_flag(tap->index, IFF_NOARP, (link.flags & IFF_NOARP) != 0);
 	tap->mtu = link.mtu;
 	memcpy(tap->mac, link.mac, sizeof tap->mac);
-	// What the kernel has not finished yet is nobody's change. The first pass tells of a failure.
+	// A step that the kernel has not finished yet is nobody's change. The first pass reports a failure.
 	(void)!kernel_repair_link(w->requests, tap, &ignored, NULL);
 	return 0;
 }

@@ -31,10 +31,12 @@ struct kernel_watch_parts { // borrowed
 
 struct kernel_watch;
 
-// Also claims the tap's state, MTU and MAC address. *ret_watch is NULL if the process has claimed nothing of the tap. ERR_IO, ERR_NO_MEMORY.
+// Starts watching the network configuration, and claims the tap's state, MTU and MAC address. Sets *ret_watch to NULL
+// if the process has no claim on the tap. Fails with ERR_IO or ERR_NO_MEMORY.
 NODISCARD int kernel_watch_create(uv_loop_t *loop, const struct kernel_watch_parts *parts,
                                   struct kernel_watch **ret_watch, struct error *err);
 
-// NULL is fine for both.
+// Stops the watch, and frees it once its handles have closed. Accepts NULL.
 void kernel_watch_destroy(struct kernel_watch *w);
+// Returns the number of repairs so far, or 0 if `w` is NULL.
 uint64_t kernel_watch_repairs(const struct kernel_watch *w);

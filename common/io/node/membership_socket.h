@@ -29,12 +29,14 @@ struct membership_socket_parts { // borrowed
 
 NODISCARD int membership_socket_create(uv_loop_t *loop, const struct membership_socket_parts *parts,
                                        struct membership_socket **ret_socket, struct error *err);
-void membership_socket_destroy(struct membership_socket *s); // NULL is fine
+// Closes the sockets, and frees `s`. Accepts NULL.
+void membership_socket_destroy(struct membership_socket *s);
 
 // Copies the cluster's ID, the muxes and the node's own record from the store.
 void membership_socket_learn(struct membership_socket *s, const struct store *store);
 
-// Denials count only between these two calls.
+// Starts sending rounds of queries after `delay_ms`. Denials count only from this call until
+// membership_socket_stop_asking.
 void membership_socket_start_asking(struct membership_socket *s, uint32_t delay_ms);
 void membership_socket_stop_asking(struct membership_socket *s);
 

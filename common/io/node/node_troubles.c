@@ -13,7 +13,7 @@ static void tell(const struct node_troubles *t)
 	manager_link_describe(*t->link, &m.status);
 	m.status.n_troubles = t->list.n;
 	m.status.troubles = (struct trouble *)t->list.items; // only read
-	(void)manager_link_send(*t->link, &m); // without a leader: it is told when one is there
+	(void)manager_link_send(*t->link, &m); // without a leader, the troubles are reported once there is one
 }
 
 void node_trouble_begin(struct node_troubles *t, enum trouble_type type, const char *object, const char *cause_format,

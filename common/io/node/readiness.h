@@ -20,14 +20,16 @@ struct readiness {
 	void *user;
 };
 
+// Polls `check`, and reports the program as ready once it waits for nothing, or after READINESS_TIMEOUT_MS.
 void readiness_start(struct readiness *r, uv_loop_t *loop, readiness_check *check, void *user);
 void readiness_stop(struct readiness *r);
 
-// In a pod, the file that ANANTA_READY_FILE names exists once the container is ready. Without that variable, the first
-// function does nothing and the second returns true.
+// Creates or removes the file that ANANTA_READY_FILE names, which exists once a pod's container is ready. Does nothing
+// without that variable.
 void readiness_set_pod(bool is_ready);
+// Returns true if the file that ANANTA_READY_FILE names exists, or if that variable is not set.
 bool readiness_of_pod(void);
 
-// The programs that this process starts from now on create that file READINESS_DELAY_MS after their start is complete.
-// In a rollout, this lets a node get new connections again before the next one pauses.
+// Makes the programs that this process starts from now on create the ready file READINESS_DELAY_MS after their start is
+// complete. In a rollout, this lets a node get new connections again before the next one pauses.
 void readiness_delay_pod(void);

@@ -34,16 +34,20 @@ struct reload {
 	char pending[ERROR_TEXT_BYTES / 2]; // its fields that need a restart
 };
 
-// Right after the program has read the file. `path` is borrowed.
+// Records the configuration in force by reading `path`, which is borrowed. Call it right after the program has read the
+// file.
 void reload_init(struct reload *r, const char *path);
 
-// A failure is logged, and the program does without reloads.
+// Starts listening for reload requests. A failure is logged, and the program then runs without reloads.
 void reload_start(struct reload *r, uv_loop_t *loop, const struct reload_hooks *hooks);
-void reload_stop(struct reload *r); // also without a start
-void reload_fini(struct reload *r); // after the loop has ended
+// Stops listening for reload requests. It is safe without an earlier reload_start.
+void reload_stop(struct reload *r);
+// Frees the recorded configuration. Call it after the loop has ended.
+void reload_fini(struct reload *r);
 
-// Asks the program that runs with this file, prints its answer, and returns the exit status. If none listens, that is only a warning.
+// Asks the program that runs with this file to reload, prints its answer, and returns the exit status. If no program
+// listens, that is only a warning.
 int reload_request(const char *program, const char *path);
 
-// Do two objects differ in this field? Either may lack it, or be NULL.
+// Returns true if two JSON objects differ in this field. Either object may lack the field, or be NULL.
 bool reload_field_differs(const json_t *a, const json_t *b, const char *field);

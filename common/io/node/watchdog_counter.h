@@ -12,7 +12,7 @@ struct watchdog_counter {
 	char padding[52]; // to a cache line, since each counter has another writer
 };
 
-// The calling thread is the one that counts here.
+// Records the calling thread as the one that increments this counter.
 static inline void watchdog_counter_adopt(struct watchdog_counter *c)
 {
 	atomic_store_explicit(&c->thread_id, gettid(), memory_order_relaxed);

@@ -6,7 +6,7 @@
 
 #include "common/base/hash.h"
 
-// Saved files contain this hash, so it must not change between releases.
+// Returns a hash of the kernel's boot ID. Saved files contain this hash, so it must not change between releases.
 static inline uint64_t boot_id_hash(void)
 {
 	char boot_id[64] = "";

@@ -13,7 +13,8 @@ struct child_output {
 	int status; // the exit code; -1: there is none
 };
 
-// Searches PATH, and then /usr/sbin. ERR_LIMIT and ERR_TIMEOUT: the program was killed, and the text has its whole lines so far.
-// ERR_NOT_FOUND, ERR_IO, ERR_NO_MEMORY. *out is filled in any case.
+// Runs argv[0], which it searches in PATH and then in /usr/sbin, and waits for it. Always fills *out.
+// After ERR_LIMIT or ERR_TIMEOUT the program was killed, and the text has its whole lines so far. The other errors are
+// ERR_NOT_FOUND, ERR_IO and ERR_NO_MEMORY.
 NODISCARD int child_run(const char *const *argv, size_t max_bytes, uint32_t timeout_ms, struct child_output *out,
                         struct error *err);

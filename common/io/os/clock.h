@@ -4,7 +4,7 @@
 #include <stdint.h>
 #include <time.h>
 
-// Of CLOCK_REALTIME since 1970.
+// Returns the time of `clock` in microseconds. CLOCK_REALTIME counts from 1970.
 static inline uint64_t clock_us(clockid_t clock)
 {
 	struct timespec t;

@@ -6,7 +6,7 @@
 #include <stdbool.h>
 #include <unistd.h>
 
-// `mode` as of access(2). False sets errno.
+// Returns true if this process may access the file in `mode`, which is as for access(2). Otherwise it sets errno.
 static inline bool file_is_accessible(const char *path, int mode)
 {
 	if (faccessat(AT_FDCWD, path, mode, AT_EACCESS) == 0)

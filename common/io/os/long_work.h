@@ -8,6 +8,7 @@
 
 typedef void (*long_work_fn)(bool begins, void *user); // must leave errno as it is
 
-void long_work_observe(long_work_fn observer, void *user); // NULL: nobody observes this thread
+// Sets the function that is called when long work begins and ends on this thread. NULL removes the observer.
+void long_work_observe(long_work_fn observer, void *user);
 void long_work_begin(void);
 void long_work_end(void);

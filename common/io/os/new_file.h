@@ -6,15 +6,16 @@
 #include <sys/types.h>
 #include <unistd.h>
 
-// Creates an empty file for writing. Whatever had the name is removed, never opened: it would keep its owner, its mode and its readers, or
-// lead somewhere else as a link. Returns the descriptor, or -1 with errno; EEXIST if the name cannot be taken over.
+// Creates an empty file for writing. An existing file of that name is removed, never opened: it would keep its owner,
+// its mode and its readers, or lead somewhere else as a link.
+// Returns the descriptor, or -1 and sets errno, which is EEXIST if the name cannot be taken over.
 static inline int new_file_create(const char *path, mode_t mode)
 {
 	(void)unlink(path);
 	return open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
 }
 
-// Writes all of the bytes. False: errno says why not.
+// Writes all `n` bytes. Returns false and sets errno on failure.
 static inline bool new_file_write(int fd, const void *bytes, size_t n)
 {
 	for (const char *at = bytes; n > 0;) {

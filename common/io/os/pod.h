@@ -18,7 +18,7 @@
 #define POD_SITE_OPERATOR "kubernetes"
 #define POD_SITE_TOKEN_DAYS 365
 
-// Does this process belong to a site that runs in a Kubernetes cluster?
+// Returns true if this process belongs to a site that runs in a Kubernetes cluster.
 static inline bool pod_is_of_site(void)
 {
 	return getenv("ANANTA_SITE_POD") != NULL;

@@ -1,7 +1,7 @@
-// Measures the longest turn of an event loop in the CPU time of its thread. Waiting and a busy machine do not count, so the figure shows
-// what the program itself makes its timers and peers wait for.
+// Measures the longest iteration of an event loop in the CPU time of its thread. Waiting and a busy machine do not
+// count, so the figure shows how long the program itself makes its timers and peers wait.
 //
-// Cost: one system call a turn. Threads: that of the loop.
+// Cost: one system call per loop iteration. Threads: that of the loop.
 #pragma once
 
 #include <uv.h>
@@ -10,7 +10,7 @@
 
 struct turn_meter {
 	uv_prepare_t handle; // the owner closes it with uv_close, and may use its `data`
-	uint64_t began_us; // the present turn; 0: the loop has not run yet
+	uint64_t began_us; // the present loop iteration; 0: the loop has not run yet
 	uint64_t longest_us; // since the start
 };
 
@@ -23,7 +23,7 @@ static inline void turn_meter_on_turn(uv_prepare_t *handle)
 	m->began_us = now_us;
 }
 
-// The meter does not keep the loop alive.
+// Starts measuring the iterations of `loop`. The meter does not keep the loop alive.
 static inline void turn_meter_init(struct turn_meter *m, uv_loop_t *loop)
 {
 	m->began_us = m->longest_us = 0;

@@ -15,12 +15,12 @@ struct work {
 	void (*on_done)(struct work *w); // on the loop's; may free it
 };
 
-// `nice` is added to that of the program, for work that can wait.
-// ERR_NO_MEMORY, also when there can be no thread or descriptor.
+// Starts up to `n_threads` threads. `nice` is added to the program's nice value, for work that can wait.
+// Returns ERR_NO_MEMORY if out of memory, and also if it cannot create any thread or a descriptor.
 NODISCARD int workers_create(uv_loop_t *loop, uint32_t n_threads, int nice, struct workers **ret_workers);
 
-// In the order in which they come. The work is borrowed until it is done.
+// Queues work for the threads, which take it in the order of submission. `work` is borrowed until it is done.
 void workers_submit(struct workers *w, struct work *work);
 
-// When all work is done. NULL is fine. The memory goes with the loop's next turn.
+// Ends the threads. Call it only when all work is done. Accepts NULL. The memory is freed in the next loop iteration.
 void workers_destroy(struct workers *w);

@@ -1,8 +1,9 @@
-// How much of a turn of the loop goes to the connections of a listener with threads: SLICE_NS to reading, and as much to pings. libuv serves whatever
-// is ready, up to 49,152 sockets, before the loop has its next turn. With thousands of muxes and agents on a busy machine that can take longer
-// than an election, and meanwhile Raft's timers do not run.
+// Limits how much of a loop iteration goes to the connections of a listener with threads: SLICE_NS to reading, and as
+// much to pings. libuv serves all ready sockets, up to 49,152, before the next loop iteration. With thousands of muxes
+// and agents on a busy machine that can take longer than an election, and meanwhile Raft's timers do not run.
 //
-// Who finds the slice used up is passed over, for a microsecond, and is among the last in the next turn.
+// A connection that finds the slice used up is skipped, which takes a microsecond, and is among the last in the next
+// loop iteration.
 #include "common/io/os/clock.h"
 #include "common/io/rpc/conn_parts.h"
 

@@ -3,6 +3,7 @@
 
 #include "common/model/ip_addr.h"
 
-// Sets the sources of this process's later connections that name none. Unspecified: the kernel chooses.
-// Threads: no other one may connect meanwhile.
+// Sets the source addresses for this process's later connections that name none. For an unspecified address, the kernel
+// chooses.
+// Threads: no other thread may connect during the call.
 void conn_set_default_sources(const struct ip_addr *ip4, const struct ip_addr *ip6);

@@ -54,7 +54,7 @@ struct manager_link {
 	uv_timer_t deadlines;
 	uv_timer_t review;
 	struct renewal renewal;
-	struct store revoked; // the standings of managers, and nothing else
+	struct store revoked; // the revocation status of managers, and nothing else
 	uint32_t n_open_handles;
 	struct pending *pending; // oldest first
 	uint32_t n_pending;
@@ -89,25 +89,41 @@ struct manager_link {
 };
 
 // manager_link.c
+// Marks the link as up or down, and reports a change to the on_state handler.
 void link_set_up(struct manager_link *l, bool is_up, const struct error *why);
+// Resets the backoff and the search for a leader, because an answer shows that there is one.
 void link_note_leader(struct manager_link *l);
+// Returns ERR_DENIED if the manager's certificate is revoked, its CA is no longer trusted, or its issuer is retired.
 int link_check_manager(const struct manager_link *l, const struct conn *conn, struct error *err);
+// Returns the source address for a connection to `target`. An unspecified address lets the kernel choose.
 struct ip_addr link_choose_source(struct manager_link *l, const char *target);
 
 // manager_link_requests.c
+// Sends the pending requests that were not yet sent on the present connection.
 void link_send_pending(struct manager_link *l);
+// Handles the loss of the connection: fails the commands that were already sent, and queues the other requests again.
 void link_requeue_pending(struct manager_link *l, const struct error *reason);
+// Fails all pending requests with `reason`.
 void link_fail_all(struct manager_link *l, const struct error *reason);
+// Passes a reply, or a part of one, to the callback of its pending request.
 void link_on_reply(struct manager_link *l, struct message *m);
 
 // manager_link_updates.c
+// Discards the parts of an update that have arrived so far.
 void link_drop_update(struct manager_link *l);
+// Collects one part of an update, and hands the update to the subscriber after the last part.
 void link_on_update_part(struct manager_link *l, struct update *part);
+// Advances an agent to `version` with an empty update, since no change up to that version concerns it.
 void link_on_bookmark(struct conn *c, uint64_t version, void *user);
+// Sends the subscription request on the present connection.
 void link_subscribe(struct manager_link *l);
 
 // manager_link_status.c
+// Sends an agent's brief status to the leader if a report is due, or if `may_have_changed` and the status differs.
 void link_report_status(struct manager_link *l, bool may_have_changed);
+// Answers a status request on the connection `c`.
 void link_send_status(struct manager_link *l, struct conn *c, const struct message *request);
+// Answers a request on a status link, or closes the connection if link_check_manager refuses the manager.
 void link_on_status_request(struct conn *c, const struct message *request, void *user);
+// Opens status links to the managers once the node has had no leader for a while, and closes them when it has one.
 void link_update_status_links(struct manager_link *l);

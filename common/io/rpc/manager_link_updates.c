@@ -222,7 +222,7 @@ void link_on_update_part(struct manager_link *l, struct update *part)
 		resubscribe_from_scratch(l);
 	} else if (!part->more) {
 		finish_update(l);
-	} else if (l->config.handler.on_part != NULL) { // libuv would read megabytes in this turn
+	} else if (l->config.handler.on_part != NULL) { // libuv would read megabytes in this loop iteration
 		conn_pause(l->conn);
 		uv_timer_start(&l->retry, on_resume, 0, 0);
 	}
@@ -256,7 +256,7 @@ void manager_link_release(struct manager_link *link, int code)
 		end_update(link, code);
 	if (link->state == LINK_OPEN && !link->is_subscribed)
 		link_subscribe(link);
-	if (link->has_waiting_part) // in a turn of its own, since the subscriber is still ending its work
+	if (link->has_waiting_part) // in its own loop iteration, since the subscriber is still ending its work
 		uv_timer_start(&link->retry, on_resume, 0, 0);
 }
 

@@ -28,5 +28,7 @@ struct manager_sources {
 	bool next_is_bound; // for a manager that was not tried yet
 };
 
+// Returns true if the next connection to this manager should use the node's address as its source.
 bool manager_sources_is_bound(struct manager_sources *s, const char *manager);
+// Records the result of an attempt to connect, and chooses the source for the next attempt.
 void manager_sources_on_attempt(struct manager_sources *s, const char *manager, enum manager_attempt result);

@@ -13,7 +13,7 @@ struct renewal {
 	struct pki_pair request; // that waits for its certificate
 };
 
-// Takes a RENEW_ASK or a RENEW_REPLY. True: the credentials are new.
+// Handles a RENEW_ASK or a RENEW_REPLY from the leader. Returns true if it has installed new credentials.
 bool renewal_on_message(struct renewal *r, struct conn *c, struct credentials *credentials, const struct message *m);
 
 void renewal_fini(struct renewal *r);

@@ -24,7 +24,8 @@ struct status_links {
 	struct status_link items[STATUS_LINKS_MAX];
 };
 
-// Connects unless this manager has a connection, or must be left alone for now. The handler and user are ignored.
+// Opens a status link to the manager at config.address, unless that manager has one or must be left alone for now.
+// config.handler and config.user are ignored.
 void status_links_offer(struct status_links *links, struct conn_config config);
 
 // Closes all connections. No callback follows.

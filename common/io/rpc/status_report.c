@@ -15,7 +15,7 @@ bool status_report_is_due(const struct status_report *last, uint64_t now_ms, uin
 	       llabs((int64_t)(clock_ms - last->clock_ms - age_ms)) >= STATUS_REPORT_STEP_MS;
 }
 
-// Troubles are left out: node_troubles.h tells each change at once.
+// Troubles are left out: node_troubles.h reports each change at once.
 static uint64_t digest_of(const struct node_status *brief)
 {
 	uint64_t digest = hash_bytes(brief->state, strlen(brief->state), 0);

@@ -73,5 +73,5 @@ extern const struct fault_row fault_rows[N_FAULT_TYPES];
 extern const struct note_row note_rows[N_NOTE_TYPES];
 extern const struct check_cause check_causes[N_CHECK_CAUSES];
 
-// A word that has no row is FAULT_UNKNOWN.
+// Returns the fault that has this word, or FAULT_UNKNOWN if no row has it.
 enum fault_type fault_parse(const char *word);

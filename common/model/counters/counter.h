@@ -21,17 +21,17 @@ struct counter {
 	char label[COUNTER_LABEL_BYTES]; // "": none
 };
 
-// What its labels are: "vip"; NULL when it has none.
+// Returns the name of the counter's label, such as "vip", or NULL if it has no label.
 const char *counter_label_name(const struct counter *c);
 
-// Returns buf.
+// Writes the counter's text, which combines its name and label, into `buf`. Returns `buf`.
 const char *counter_format(const struct counter *c, char buf[COUNTER_TEXT_BYTES]);
 
-// Sets name and label from a text. A name that is too long for any program of ours is cut.
+// Sets the counter's name and label from its text. A name that is too long for any Ananta program is truncated.
 void counter_parse(const char *text, struct counter *c);
 
-// Is this its text?
+// Returns true if counter_format gives `text` for this counter.
 bool counter_is(const struct counter *c, const char *text);
 
-// The value of the one that has this text; `otherwise`: it is not among them.
+// Returns the value of the counter that has this text, or `otherwise` if none has it.
 uint64_t counter_value(const struct counter *counters, uint32_t n, const char *text, uint64_t otherwise);

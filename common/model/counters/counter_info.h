@@ -17,10 +17,10 @@ struct counter_info {
 
 enum counter_program { COUNTERS_OF_MANAGER, COUNTERS_OF_MUX, COUNTERS_OF_AGENT };
 
-// All of a program, up to one without a name.
+// Returns the descriptions of all counters of a program. An entry without a name ends the list.
 const struct counter_info *counter_infos(enum counter_program program);
 
-// NULL: this version does not know it.
+// Returns the description of the program's counter with this name, or NULL if this version does not know it.
 const struct counter_info *counter_info_lookup(enum counter_program program, const char *name);
 
 enum mux_counter {
@@ -35,6 +35,7 @@ enum agent_counter {
 #undef X
 };
 
-// Without a label: "".
+// Makes a counter of a mux. `label` is "" for a counter without a label.
 struct counter counter_of_mux(enum mux_counter which, const char *label, uint64_t value);
+// Makes a counter of an agent. `label` is "" for a counter without a label.
 struct counter counter_of_agent(enum agent_counter which, const char *label, uint64_t value);

@@ -15,14 +15,15 @@ struct label {
 	char value[LABEL_VALUE_BYTES]; // may be ""
 };
 
-// A letter or digit, and then any of A-Z a-z 0-9 . _ - /. This is also the form of a VIP's name and owner.
+// Returns true if the text is a letter or digit, followed by any of A-Z a-z 0-9 . _ - /. A VIP's name and owner have
+// this form, too.
 bool label_is_word(const char *text);
 #define LABEL_WORD_RULE "must begin with a letter or digit, and consist of A-Z a-z 0-9 . _ - /"
 
-// Checks them, and sorts them by key. ERR_INVALID.
+// Sorts the labels by key, and checks them. Returns ERR_INVALID for a bad key or value, or a duplicate key.
 NODISCARD int labels_validate(struct label *labels, uint32_t n, struct error *err);
 
-// NULL: there is none.
+// Returns the label that has this key, or NULL.
 const struct label *labels_lookup(const struct label *sorted, uint32_t n, const char *key);
 
 // A set has a term for each value.
@@ -38,8 +39,8 @@ struct selector { // all 0 matches everything
 	struct selector_term terms[LIMIT_LABELS];
 };
 
-// Terms that must all hold, with commas between them: KEY=VALUE, KEY==VALUE, KEY!=VALUE, KEY, !KEY, KEY in (A,B) and
-// KEY notin (A,B). ERR_INVALID, also for "".
+// Parses comma-separated terms that must all hold: KEY=VALUE, KEY==VALUE, KEY!=VALUE, KEY, !KEY, KEY in (A,B) and KEY
+// notin (A,B). Returns ERR_INVALID for any other text, including "".
 NODISCARD int selector_parse(const char *text, struct selector *ret_selector, struct error *err);
 
 bool selector_matches(const struct selector *s, const struct label *sorted, uint32_t n);

@@ -67,8 +67,8 @@ extern const struct record block_rest_record;
 extern const struct record network_record;
 extern const struct record network_route_record;
 
-// The key of a network: a hash of both names, the same in every version. It has the form of a link-local address, which
-// neither a VIP nor the id of a security group has.
+// Returns the key of a network: a hash of both names, the same in every version. It has the form of a link-local
+// address, which neither a VIP nor the id of a security group has.
 struct ip_addr network_id(const char *tenant, const char *name);
 
 static inline bool network_is_id(const struct ip_addr *addr)
@@ -76,41 +76,47 @@ static inline bool network_is_id(const struct ip_addr *addr)
 	return ip_addr_is_link_local6(addr);
 }
 
-// Checks all that the document alone can show, and sets the id. ERR_INVALID or ERR_LIMIT; the sentence begins with the
-// field.
+// Checks a network as far as its document alone allows, and sets its id. Fails with ERR_INVALID or ERR_LIMIT, and a
+// message that begins with the field.
 NODISCARD int network_validate(struct network *n, struct error *err);
 
-struct network *network_clone(const struct network *n); // NULL: out of memory
-void network_destroy(struct network *n); // NULL is fine
-bool network_equal(const struct network *a, const struct network *b); // likewise
+// Returns a deep copy of the network, or NULL if out of memory.
+struct network *network_clone(const struct network *n);
+// Frees the network. Accepts NULL.
+void network_destroy(struct network *n);
+// Returns true if the networks are equal, or are both NULL.
+bool network_equal(const struct network *a, const struct network *b);
 
-// A *wide* route is not a default route, but contains a subnet, or begins with addresses that no host has, as 0.0.0.0/1
-// does. Programs before SCHEMA_SEAMS refuse it.
+// Returns true if the route is *wide*: it is not a default route, but contains a subnet, or begins with addresses that
+// no host has, as 0.0.0.0/1 does. Programs before SCHEMA_SEAMS refuse such a route.
 bool network_route_is_wide(const struct network *n, const struct network_route *r);
 bool network_has_wide_route(const struct network *n);
 
-// The domain of the members' names, such as "prod.internal". False: the network's name cannot be a part of a domain.
+// Writes the domain of the members' names, such as "prod.internal". Returns false if the network's name cannot be a
+// part of a domain.
 #define NETWORK_DOMAIN_BYTES (NAME_BYTES + sizeof ".internal")
 bool network_format_domain(const struct network *n, char buf[NETWORK_DOMAIN_BYTES]);
 
-// The index of the subnet that holds a private address, or of the block that holds a DIP. -1: none does.
+// Returns the index of the subnet that holds a private address, or -1 if none does.
 int network_find_subnet(const struct network *n, const struct ip_addr *address);
+// Returns the index of the block that holds a DIP, or -1 if none does.
 int network_find_block(const struct network *n, const struct ip_addr *dip);
 
-// false: the address lies in no subnet that has a block.
+// Translates a private address to its DIP. Returns false if the address lies in no subnet that has a block.
 NODISCARD bool network_to_dip(const struct network *n, const struct ip_addr *address, struct ip_addr *ret_dip);
 
-// false: the DIP lies in no block of this network.
+// Translates a DIP to its private address. Returns false if the DIP lies in no block of this network.
 NODISCARD bool network_to_address(const struct network *n, const struct ip_addr *dip, struct ip_addr *ret_address);
 
-// The address that follows the subnet's own, such as 10.0.0.1. It also works for a block.
+// Returns the subnet's gateway: the address after the subnet's own, such as 10.0.0.1. It also works for a block.
 struct ip_addr subnet_gateway(const struct ip_prefix *subnet);
 
-// Why no VM or VIP can have this address of the subnet: "it is the subnet's gateway". NULL: one can. It also works for a
-// block and a DIP.
+// Returns the reason why no VM or VIP can have this address of the subnet, such as "it is the subnet's gateway", or
+// NULL if the address is usable. It also works for a block and a DIP.
 const char *subnet_address_problem(const struct ip_prefix *subnet, const struct ip_addr *address);
 
-// "10.0.0.5%prod", or "10.0.0.5%prod@shop" with the tenant. A DIP outside the blocks is printed as it is. Returns buf.
+// Writes a DIP as its member name: "10.0.0.5%prod", or "10.0.0.5%prod@shop" with the tenant. A DIP outside the blocks
+// is written as it is. Returns `buf`.
 #define MEMBER_TEXT_BYTES (IP_ADDR_TEXT_BYTES + 2 * NAME_BYTES)
 const char *network_format_dip(const struct network *n, const struct ip_addr *dip, bool has_tenant,
                                char buf[MEMBER_TEXT_BYTES]);

@@ -16,14 +16,16 @@ struct network_map {
 	struct network_block *items; // sorted by address; the managers never give out blocks that overlap
 };
 
-void network_map_fini(struct network_map *map); // leaves an empty map
+// Frees the map's memory, and leaves an empty map.
+void network_map_fini(struct network_map *map);
 
-// Replaces the map's contents with the blocks of these networks, as a store has them. ERR_NO_MEMORY: the map is empty.
+// Replaces the map's contents with the blocks of these networks, as a store has them. After ERR_NO_MEMORY the map is
+// empty.
 NODISCARD int network_map_fill(struct network_map *map, const struct paged_array *networks);
 
-// ERR_NO_MEMORY: the map is unchanged.
+// Adds the network's blocks to the map. After ERR_NO_MEMORY the map is unchanged.
 NODISCARD int network_map_add(struct network_map *map, const struct network *network);
 void network_map_remove(struct network_map *map, const struct network *network);
 
-// NULL: the DIP lies in no block.
+// Returns the network whose block holds the DIP, or NULL.
 const struct network *network_map_lookup(const struct network_map *map, const struct ip_addr *dip);

@@ -14,7 +14,7 @@ struct vm_identity {
 	const char *name; // borrowed
 };
 
-// `network` may be NULL.
+// Returns the identity of the VM with this name. `network` is NULL for a VM outside any network.
 static inline struct vm_identity vm_identity_of(const struct network *network, const char *name)
 {
 	struct vm_identity vm = { .name = name };

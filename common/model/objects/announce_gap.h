@@ -45,7 +45,7 @@ struct announce_gap_row {
 
 const struct announce_gap_row *announce_gap_row(enum announce_gap gap);
 
-// What the gap becomes once clients are seen to come. Most gaps stay as they are.
+// Returns the gap that replaces `gap` once clients are seen to arrive. Most gaps stay as they are.
 enum announce_gap announce_gap_accept(enum announce_gap gap);
 
 struct announce_gaps {
@@ -63,24 +63,25 @@ struct mux_means {
 	bool is_isolated;
 };
 
-// `vip` is this mux's copy. Means that the reader may not see count as present.
+// Returns the VIP's gaps at a mux with these means, for the segment and for BGP. `vip` is this mux's copy. Means that
+// the reader may not see count as present.
 struct announce_gaps announce_gaps_find(const struct mux_means *mux, const struct store *store,
                                         const struct vip_config *vip);
 
-// The run of `unannounced` or `impaired` that has this existing VIP, or NULL.
+// Returns the run of `unannounced` or `impaired` that holds this existing VIP, or NULL.
 const struct vip_run *announce_lookup_run(const struct announce_status *mux, const struct ip_addr *vip);
 
-// NULL has no gaps.
+// Returns the gaps that a run of VIPs reports. If `run` is NULL, both are GAP_NONE.
 struct announce_gaps announce_gaps_of_run(const struct vip_run *run);
 
-// The gaps of two muxes together: for each method, that of the mux that gets further.
+// Combines the gaps of two muxes. For each method it keeps the gap of the mux that gets further.
 struct announce_gaps announce_gaps_merge(struct announce_gaps a, struct announce_gaps b);
 
-// The level of the better method.
+// Returns the level that the better of the two methods reaches.
 enum announce_level announce_gaps_level(struct announce_gaps gaps);
 
-// The gap of the worse method that the VIP uses. GAP_UNUSED: it uses neither.
+// Returns the gap of the worse method that the VIP uses, or GAP_UNUSED if it uses neither.
 enum announce_gap announce_gaps_worst(struct announce_gaps gaps);
 
-// Does the uplink or another interface have the address in its subnet?
+// Returns true if the address lies in a subnet of the mux's uplink or of another of its interfaces.
 bool announce_is_on_any_link(const struct announce_status *mux, const struct ip_addr *addr);

@@ -40,18 +40,20 @@
 #include "common/model/objects/store.h"
 #include "common/model/schema.h"
 
-// For muxes and agents. They do not keep the schema, so manager_link.c sets `is_compatible` where that implies it.
+// Returns true if the setting, or by default the cluster's flag, selects the behaviour of 0.2.0. Muxes and agents use
+// this. They do not keep the schema, so manager_link.c sets `is_compatible` where the schema implies it.
 static inline bool compatibility_resolve(const struct cluster_info *cluster, uint8_t setting)
 {
 	return setting == COMPATIBILITY_DEFAULT ? cluster->is_compatible : setting == COMPATIBILITY_0_2_0;
 }
 
+// Returns true if this schema always implies the behaviour of 0.2.0.
 static inline bool compatibility_is_implied(uint32_t schema)
 {
 	return schema < SCHEMA_OWNERS;
 }
 
-// The release whose behaviour a schema implies. COMPATIBILITY_DEFAULT: none, so the cluster's state decides.
+// Returns the release whose behaviour a schema implies, or COMPATIBILITY_DEFAULT if the cluster's state decides.
 static inline enum compatibility_setting compatibility_of_schema(uint32_t schema)
 {
 	if (compatibility_is_implied(schema))
@@ -59,8 +61,9 @@ static inline enum compatibility_setting compatibility_of_schema(uint32_t schema
 	return schema < SCHEMA_STAYS ? COMPATIBILITY_0_3_0 : COMPATIBILITY_DEFAULT;
 }
 
-// Would the cluster have the defaults from before 0.5.0 with this setting? One that 0.5.0 has finalized has worked with
-// the new ones since. Only the value 0.4.0 brings the old ones back, even if it keeps an earlier release otherwise.
+// Returns true if the cluster would have the defaults from before 0.5.0 with this setting. A cluster that 0.5.0 has
+// finalized has worked with the new defaults since. Only the value 0.4.0 brings the old ones back, even if that cluster
+// keeps an earlier release otherwise.
 static inline bool compatibility_is_before_0_5_0(const struct store *s, uint8_t setting)
 {
 	if (!s->has_cluster || s->schema == SCHEMA_SEAMS)
@@ -72,8 +75,8 @@ static inline bool compatibility_is_before_0_5_0(const struct store *s, uint8_t 
 	return s->schema < SCHEMA_SEAMS || s->cluster.keeps_0_4_0;
 }
 
-// For managers and their clients: the release whose behaviour the cluster would have with this setting. An older leader
-// may have kept a value without knowing it, which has no effect then.
+// Returns the release whose behaviour the cluster would have with this setting, for managers and their clients. An
+// older leader may have stored a value without knowing it, and that value then has no effect.
 static inline enum compatibility_setting compatibility_release(const struct store *s, uint8_t setting)
 {
 	if (s->schema < SCHEMA_STAYS)
@@ -86,7 +89,7 @@ static inline enum compatibility_setting compatibility_release(const struct stor
 	return compatibility_is_before_0_5_0(s, setting) ? COMPATIBILITY_0_4_0 : COMPATIBILITY_CURRENT;
 }
 
-// Does the cluster behave as 0.2.0 did?
+// Returns true if the cluster behaves as 0.2.0 did.
 static inline bool compatibility_is_on(const struct store *s)
 {
 	return compatibility_release(s, s->settings.compatibility) == COMPATIBILITY_0_2_0;

@@ -18,31 +18,32 @@ static inline bool settings_have_host_address(const struct cluster_settings *s, 
 	return ip_prefixes_contain(s->host_prefixes, s->n_host_prefixes, addr);
 }
 
-// Does the address lie in networks.prefixes? Of all DIPs and VIPs, only members and private VIPs do.
+// Returns true if the address lies in networks.prefixes. Of all DIPs and VIPs, only members and private VIPs do.
 static inline bool network_prefixes_contain(const struct cluster_settings *settings, const struct ip_addr *addr)
 {
 	return ip_prefixes_contain(settings->network_prefixes, settings->n_network_prefixes, addr);
 }
 
-// Does the fabric stop sending the DIP's packets to this host once the DIP has left it? On a site that announces by
-// ARP and ND, an agent on a shared uplink answers for its members even without `proxy_arp`.
+// Returns true if the fabric stops sending the DIP's packets to this host once the DIP has left it. On a site that
+// announces by ARP and ND, an agent on a shared uplink answers for its members even without `proxy_arp`.
 static inline bool settings_route_follows(const struct cluster_settings *s, const struct node_info *host,
                                           const struct ip_addr *dip)
 {
 	return host->routes_follow || (host->is_shared && s->announces_on_segment && network_prefixes_contain(s, dip));
 }
 
-// Do `hosts.prefixes` say all that an agent needs of another host, apart from moves? A revoked host is an exception to them.
-// So is a shared one, since a prefix does not vouch for an address that a VIP lists as a DIP.
+// Returns true if `hosts.prefixes` give other agents all that they need to know about this host, apart from moves. That
+// never holds for a revoked host. Nor does it for a shared one, since a prefix does not vouch for an address that a VIP
+// lists as a DIP.
 static inline bool settings_cover_host(const struct cluster_settings *s, const struct node_info *host)
 {
 	return !host->is_revoked && !host->is_shared && settings_have_host_address(s, &host->addr) &&
 	       (ip_addr_is_unspecified(&host->addr6) || settings_have_host_address(s, &host->addr6));
 }
 
-// Is the via needed only by agents that encapsulate packets for the DIP? Then `snat.never` must hold it. If that does
-// not hold the DIP too, hosts that translate get its bare address. An address within `hosts.prefixes` still goes to
-// all, since the prefixes vouch for each address that an agent does not know.
+// Returns true if only the agents that encapsulate packets for the DIP need its via. For that, `snat.never` must hold
+// the via. If it does not hold the DIP too, hosts that translate get the bare address. An address within
+// `hosts.prefixes` still goes to all agents, since the prefixes vouch for each address that an agent does not know.
 static inline bool settings_cover_via(const struct cluster_settings *s, uint32_t schema, const struct dip_info *dip)
 {
 	if (schema < SCHEMA_SCALE || !ip_prefixes_contain(s->no_snat, s->n_no_snat, &dip->via))
@@ -53,7 +54,7 @@ static inline bool settings_cover_via(const struct cluster_settings *s, uint32_t
 	       !settings_have_host_address(s, &dip->via);
 }
 
-// The muxes, and then the hosts. NULL after the last.
+// Returns node `i`, counting first the muxes and then the hosts, or NULL after the last.
 static inline const struct node_info *store_node(const struct store *s, uint32_t i)
 {
 	if (i < s->muxes.n)
@@ -61,8 +62,8 @@ static inline const struct node_info *store_node(const struct store *s, uint32_t
 	return i - s->muxes.n < s->hosts.n ? store_host(s, i - s->muxes.n) : NULL;
 }
 
-// Can the servers of a segment tell each other's frames from those of other machines (common/bpf/loader/border.h)?
-// Agents do not learn the hosts in hosts.prefixes.
+// Returns true if the servers of a segment can tell each other's frames from those of other machines
+// (common/bpf/loader/border.h). They cannot with hosts.prefixes, because agents do not learn the hosts in them.
 static inline bool store_has_segment_border(const struct store *s)
 {
 	const struct node_info *node;

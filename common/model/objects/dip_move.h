@@ -66,17 +66,17 @@ static inline bool move_is_later_switch(uint64_t a, uint64_t than)
 
 struct dip_info;
 
-// Has the host a part in it: is the DIP there, expected there, or forwarded by it?
+// Returns true if the DIP is on this host, is expected there, or is forwarded by it.
 bool dip_info_involves(const struct dip_info *dip, const char *host);
 
-// The same of a DIP that involves more hosts than one.
+// Returns true if the DIP involves more than one host, and `host` is one of them.
 bool dip_info_moves_with(const struct dip_info *dip, const char *host);
 
-// The interface that the DIP has on this host, or stands by at; "": none.
+// Returns the interface that the DIP has on this host, or at which it stands by there. Returns "" if there is none.
 const char *dip_info_interface_on(const struct dip_info *dip, const char *host);
 
-// The slot of this host's outside address that the VM has left behind, with its connections; 0: none.
+// Returns the slot of this host's outside address that the VM has left behind with its connections, or 0 if none.
 uint16_t dip_info_slot_left_on(const struct dip_info *dip, const char *host);
 
-// The VM runs on `host`, which is its host or the other one, by the switch of this number.
+// Records that the VM runs on `host` as of the switch `number`. `host` must be the DIP's host or its other host.
 void dip_info_switch(struct dip_info *dip, const char *host, uint64_t number);

@@ -11,15 +11,17 @@ static inline bool feature_is_enabled(enum feature f, uint32_t schema)
 	return schema >= features[f].schema;
 }
 
-// Always false for a feature that waits.
+// Returns true if the change uses the feature. Always returns false for a feature that waits.
 bool feature_is_used(enum feature f, const struct change *c);
 
-// Returns the row's refusal if the schema is too low. The second function does so only if the change uses the feature.
+// Returns an error with the refusal from the feature's row if the schema is too low for the feature.
 NODISCARD int feature_require(enum feature f, uint32_t schema, struct error *err);
+// Returns the error of feature_require, but only if the change uses the feature.
 NODISCARD int feature_check(enum feature f, const struct change *c, uint32_t schema, struct error *err);
 
-// The feature of these changes that needs the highest schema. The row of FEATURE_NONE has the first schema.
+// Returns the row of the feature that needs the highest schema among those that these changes use. If there is none, it
+// returns the row of FEATURE_NONE, which has the first schema.
 const struct feature_row *feature_newest(const struct change_list *changes);
 
-// The schema that muxes and agents must know for these changes.
+// Returns the schema that muxes and agents must know for these changes.
 uint32_t feature_node_schema(const struct change_list *changes);

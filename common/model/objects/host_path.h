@@ -1,7 +1,8 @@
-// What a mux's probes found of the way to a host on which tenants' packets go (mux/core/health). An outer header of IPv4 and one of IPv6 may
-// take different ways, so that each has a state of its own.
+// The state of the path that tenants' packets take to a host, as a mux's probes found it (mux/core/health). Outer
+// headers of IPv4 and of IPv6 may take different paths, so each family has a state of its own.
 //
-// A leader that wants to be told asks each mux that has subscribed with SCHEMA_ATTACHED or a later schema, first of all without naming a host.
+// A leader that wants reports asks each mux that has subscribed with SCHEMA_ATTACHED or a later schema, at first
+// without naming a host.
 // The mux's first report on a connection holds every host of which it knows something (those that do not fit follow in further
 // reports); from then on it reports what has changed, and each host that the leader asks about, as soon as it knows.
 // A mux that was never asked reports nothing: managers of version 0.1.0 would close its connection.
@@ -26,7 +27,8 @@ enum path_state {
 	PATH_STATES, // so many
 };
 
-const char *path_state_name(enum path_state state); // "reached", "small-only"
+// Returns the state's word, such as "reached" or "small-only".
+const char *path_state_name(enum path_state state);
 
 enum { PATH_IP4, PATH_IP6, PATH_FAMILIES };
 
@@ -38,7 +40,7 @@ struct host_path {
 		full_bytes; // where one of them is broken: how long the largest probes are, outer header included; 0: not known
 };
 
-// The state that matters to an operator: that over IPv4, unless only the one over IPv6 is broken.
+// Returns true if only the IPv6 path is broken. Its state then matters to an operator, and otherwise that of IPv4 does.
 static inline bool host_path_is_about_ip6(const struct host_path *p)
 {
 	return p->ip4 <= PATH_REACHED && p->ip6 > PATH_REACHED;
@@ -52,21 +54,22 @@ struct path_list {
 };
 
 void path_list_fini(struct path_list *list);
-NODISCARD int path_list_append(struct path_list *list, const struct host_path *path); // ERR_NO_MEMORY
+// Appends a copy of `path` to the list. Returns ERR_NO_MEMORY if out of memory.
+NODISCARD int path_list_append(struct path_list *list, const struct host_path *path);
 
-// Over one family: does no packet of tenants arrive, whether or not the host itself answers?
+// Returns true if no tenant packets arrive over a path in this state, whether or not the host itself answers.
 static inline bool path_state_is_failing(enum path_state state)
 {
 	return state == PATH_SILENT || state == PATH_HOST_ONLY;
 }
 
-// Does any packet of tenants arrive there?
+// Returns true if at least small tenant packets reach the host, over IPv4 or IPv6.
 static inline bool host_path_is_reached(const struct host_path *p)
 {
 	return p->ip4 == PATH_REACHED || p->ip4 == PATH_SMALL_ONLY || p->ip6 == PATH_REACHED || p->ip6 == PATH_SMALL_ONLY;
 }
 
-// Do packets of full size not arrive, over IPv4 or IPv6?
+// Returns true if only small packets reach the host, and full-size ones are lost, over IPv4 or IPv6.
 static inline bool host_path_loses_large(const struct host_path *p)
 {
 	return p->ip4 == PATH_SMALL_ONLY || p->ip6 == PATH_SMALL_ONLY;

@@ -21,7 +21,7 @@ struct outside {
 	uint16_t n_ports; // of a block: a power of two
 };
 
-// The address for DIPs of this one's family; NULL: there is none.
+// Returns the outside address of the DIP's family, or NULL if there is none.
 static inline const struct ip_addr *outside_addr_for(const struct outside *o, const struct ip_addr *dip)
 {
 	const struct ip_addr *addr = &o->addrs[!ip_addr_is_v4(dip)];
@@ -39,7 +39,7 @@ static inline uint32_t outside_n_slots(const struct outside *o)
 	return o->n_ports < OUTSIDE_PORTS_MIN ? 0 : (65536u - OUTSIDE_FIRST_PORT) / o->n_ports;
 }
 
-// The first port of a DIP's block; 0: it has none.
+// Returns the first port of the DIP's block in this slot, or 0 if the DIP has no block.
 static inline uint16_t outside_first_port(const struct outside *o, const struct ip_addr *dip, uint32_t slot)
 {
 	if (outside_addr_for(o, dip) == NULL || slot == 0 || slot > outside_n_slots(o))

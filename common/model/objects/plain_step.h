@@ -3,7 +3,7 @@
 
 #include "common/model/objects/object.h"
 
-// A start becomes an attachment, and a stop a deletion.
+// Turns a VM's start into a plain attachment, and its stop into a deletion.
 static inline void change_make_plain(struct change *c)
 {
 	c->is_delete = c->dip.move.step == MOVE_STOP;

@@ -1,5 +1,6 @@
-// A question about some objects of the state: a kind, a selector, and what is to come with each object. The answer comes in pages, in the
-// order of keys. manager/core/queries/query_answer.h makes them; docs/internals/queries.md has the rules.
+// A query for some objects of the state: a kind, a selector, and the related objects to send with each one. The answer
+// comes in pages, in the order of keys. manager/core/queries/query_answer.h makes them; docs/internals/queries.md has
+// the rules.
 #pragma once
 
 #include "common/model/objects/object.h"
@@ -17,7 +18,7 @@ enum query_selector {
 	QUERY_VM, // the attached DIPs of VMs called `name`
 	QUERY_GROUP, // the DIPs that are members of the group addrs[0]
 	QUERY_OUTSIDE, // the host that has addrs[0] as its outside address, or as its own
-	QUERY_TROUBLE, // the VIPs that are not sound (vip_is_sound), among `addrs` if there are any
+	QUERY_TROUBLE, // the VIPs that are not healthy (vip_is_sound), among `addrs` if there are any
 	QUERY_NAMED, // the VIPs or rests that have a vip_name_id among `addrs`. That is a hash, so the reader compares the names
 	QUERY_OWNER, // the VIPs of the owner `name`
 	QUERY_POOL, // the VIPs that name the pool `name`, or its rests
@@ -112,7 +113,7 @@ static inline struct query query_addr(enum object_kind kind, enum query_selector
 		struct query){ .kind = kind, .by = by, .with = with, .n_addrs = 1, .addrs = (struct ip_addr *)(uintptr_t)addr };
 }
 
-// Text that can be no name and no part of an address finds nothing.
+// Returns a query that selects by name. A text that cannot be a name or a part of an address finds nothing.
 static inline struct query query_name(enum object_kind kind, enum query_selector by, const char *name, uint32_t with)
 {
 	struct query q = { .kind = kind, .by = by, .with = with };

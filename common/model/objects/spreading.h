@@ -25,19 +25,22 @@ enum spreading { SPREADINGS(SPREADING_ID) SPREADING_END };
 // clang-format on
 
 const char *spreading_word(enum spreading state);
-const char *spreading_describe(const char *word); // the word of a newer mux describes itself
+// Returns the explanation of a spreading state's word. The unknown word of a newer mux is returned as it is.
+const char *spreading_describe(const char *word);
 
+// Returns true if the setting `mux.spread` is on. By default it is on in clusters that began with 0.6.0 or later.
 static inline bool spreading_resolve(const struct cluster_info *cluster, uint8_t setting)
 {
 	return setting == SPREAD_DEFAULT ? cluster->began_with_0_6_0 : setting == SPREAD_ON;
 }
 
-// SPREADING_ON if the site gives link-local sources to a mux that lists none, and otherwise the reason.
+// Returns SPREADING_ON if the site gives link-local sources to a mux that lists none, and otherwise the reason why not.
 enum spreading spreading_check_site(const struct store *s, bool is_shared);
 
-// Gives the mux its link-local sources, unless it lists others or has a NIC of its own. True: it has done so.
+// Gives the mux its link-local sources, unless it lists others or has a NIC of its own. Returns true if it added them.
 bool spreading_add_sources(struct node_info *mux);
 
-// The same for the managers, if the site wants them. When it no longer does, a mux keeps them until it subscribes
-// again, so that the agents accept its last packets.
+// Calls spreading_add_sources on behalf of the managers if the site wants such sources, and returns true if it added
+// them. When the site no longer wants them, a mux keeps them until it subscribes again, so that the agents accept its
+// last packets.
 bool spreading_assign_sources(const struct store *s, struct node_info *mux);

@@ -53,16 +53,19 @@ extern const struct record pool_record;
 extern const struct record pool_announce_record; // only the field "announce" of a pool's document
 extern const struct record pool_rest_record;
 
-// Appends ranges (addr_range_parse) that commas separate. fields_release frees them. ERR_INVALID, ERR_LIMIT, ERR_NO_MEMORY.
+// Parses comma-separated ranges with addr_range_parse, and appends them to the pool. fields_release frees them. Fails
+// with ERR_INVALID, ERR_LIMIT or ERR_NO_MEMORY.
 NODISCARD int pool_parse_ranges(struct pool *pool, const char *text, struct error *err);
 
-// Checks the pool, sorts its lists and clears its usage. ERR_INVALID or ERR_LIMIT; the sentence begins with the field.
+// Checks the pool, sorts its lists and clears its usage. Fails with ERR_INVALID or ERR_LIMIT, and a message that begins
+// with the field.
 NODISCARD int pool_validate(struct pool *pool, struct error *err);
 
-uint64_t pool_hash(const void *object); // for its tag; another field needs a new schema
+// Returns the hash of a struct pool for its tag. Hashing another field needs a new schema.
+uint64_t pool_hash(const void *object);
 
-// A pool that is NULL has nothing.
+// Returns true if a range of the pool holds the address. Returns false if `pool` is NULL.
 bool pool_has_addr(const struct pool *pool, const struct ip_addr *addr);
 
-// By its name, or by GRANT_ALL_TENANTS.
+// Returns true if the pool lists the tenant, by its name or by GRANT_ALL_TENANTS.
 bool pool_lists_tenant(const struct pool *pool, const char *tenant);

@@ -87,18 +87,20 @@ struct announce_status {
 	struct mux_interface *interfaces; // those on which it can answer. A full list may lack some
 };
 
+// Returns true if the mux has VIPs with "serve": "holder", and none of its other VIPs is in use.
 static inline bool announce_needs_no_tunnels(const struct announce_status *mux)
 {
 	return mux->holder_vips > 0 && ip_addr_is_unspecified(&mux->tunnelled_vip);
 }
 
-// The mux's own address in the family of the VIP.
+// Returns the mux's own address in the family of the VIP.
 static inline const struct ip_addr *announce_own_addr(const struct announce_status *mux, const struct ip_addr *vip)
 {
 	return ip_addr_is_v4(vip) ? &mux->subnet.prefix.addr : &mux->subnet6.prefix.addr;
 }
 
-// Do the neighbors of a machine with this address ask for `addr` by ARP or ND? They never do for the first and last address of an IPv4 subnet.
+// Returns true if the neighbors in this subnet resolve `addr` by ARP or ND. They never do so for the first and last
+// address of an IPv4 subnet larger than a /31.
 static inline bool announce_is_on_link(const struct optional_prefix *subnet, const struct ip_addr *addr)
 {
 	if (!subnet->is_set || !ip_prefix_contains(&subnet->prefix, addr))
@@ -110,7 +112,8 @@ static inline bool announce_is_on_link(const struct optional_prefix *subnet, con
 	return host != 0 && host != mask;
 }
 
-// False only if the mux certainly has no means. Routes that Ananta does not know of can serve any address outside the mux's subnets.
+// Returns true unless the mux certainly has no means to announce the VIP. Routes that Ananta does not know of can serve
+// any address outside the mux's subnets.
 static inline bool announce_is_possible(const struct announce_status *mux, const struct ip_addr *vip,
                                         bool is_on_segment)
 {

@@ -25,32 +25,38 @@ struct bird_sessions {
 
 void bird_sessions_begin(struct bird_sessions *b);
 
-// Without its end. Of one that is too long the beginning will do.
+// Parses one line of BIRD's answer, given without its line end. If a line is too long, its beginning is enough.
 void bird_sessions_take(struct bird_sessions *b, const char *line);
 
+// Returns true once both answers to BIRD_SESSIONS_QUERY are complete.
 static inline bool bird_sessions_are_whole(const struct bird_sessions *b)
 {
 	return b->n_answers >= 2;
 }
 
-// Link-local routers on different interfaces may have the same address.
+// Returns true if both sessions have the same router and interface. Link-local routers on different interfaces may have
+// the same address.
 bool bgp_session_is_same(const struct bgp_session *a, const struct bgp_session *b);
 
-// Do the advertisements in a mux's copy of a VIP send its route to this router? True if no pool says anything.
+// Returns true if the advertisements in a mux's copy of a VIP send its route to this session's router, or if no pool
+// governs the VIP's announcement.
 bool bgp_session_is_selected(const struct bgp_session *s, const struct vip_announcement *announced);
 
-// Is it up, with the VIP's address family?
+// Returns true if the session is up, and carries the VIP's address family.
 bool bgp_session_carries(const struct bgp_session *s, const struct ip_addr *vip);
 
-// Was the last connection accepted, and then ended without a word?
+// Returns true if BIRD's last error says that the router accepted the connection, and then reset or closed it without a
+// message.
 bool bgp_session_is_rejected(const struct bgp_session *s);
 
-// Does the session look as if the node dropped the router's packets? With TTL security, it drops all of a router without.
+// Returns true if the session looks as if the node dropped the router's packets. With TTL security, the node drops all
+// packets of a router that does not use it.
 bool bgp_session_is_silent(const struct bgp_session *s);
 
-// A router that has ended a session often just resets BIRD's next attempts, which overwrites the last error. So the
-// notification stays until the router speaks BGP again.
+// Carries the notification of `before` over to `s` until the router speaks BGP again. A router that has ended a session
+// often just resets BIRD's next attempts, which overwrites the last error.
 void bgp_session_keep_notification(struct bgp_session *s, const struct bgp_session *before);
 
-// Why a session that is not up is not, for operators, in buf of `size`; without what changes from second to second. Returns buf.
+// Writes into `buf` why a session is not up, for operators, and returns `buf`. The text omits details that change from
+// second to second.
 const char *bgp_session_explain(const struct bgp_session *s, char *buf, size_t size);

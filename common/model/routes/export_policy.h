@@ -75,19 +75,20 @@ void rule_set_unite(struct rule_set *to, const struct rule_set *from);
 // Removes the lowest rule from a set that is not empty, and returns it.
 uint32_t rule_set_pop(struct rule_set *s);
 
-// Does an entry of an advertisement's `peers` mean this peer? An empty list means all.
+// Returns true if an advertisement's `peers` list this peer, by name or by address. An empty list selects all peers.
 bool export_peers_select(const struct listed_name *peers, uint32_t n, const char *name, const struct ip_addr *address);
 
 bool export_rule_needs_filter(const struct export_rule *rule);
 
-// Returns the rules of a mux's copy of a VIP. They keep their numbers until the first sweep after their release.
+// Returns the rules for a mux's copy of a VIP, and takes a reference on each. They keep their numbers until the first
+// sweep after their release.
 struct rule_set export_policy_hold(struct export_policy *p, const struct vip_announcement *announced);
 void export_policy_release(struct export_policy *p, struct rule_set rules);
 
-// Does every peer get a route with these rules?
+// Returns true if every peer gets a route that has these rules.
 bool export_policy_is_unrestricted(const struct export_policy *p, struct rule_set rules);
 
-// Should the uplink's gateways have a route with these rules?
+// Returns true if the uplink's gateways should get a route that has these rules.
 bool export_policy_is_for_gateways(const struct export_policy *p, struct rule_set rules);
 
 // Returns the tag of a route with these rules, or 0 if it needs none.
@@ -96,5 +97,5 @@ uint32_t export_policy_tag(struct export_policy *p, const struct rule_set *rules
 // Frees the tags that have been retired for long enough, or all retired ones if room is short, and then unused rules.
 void export_policy_sweep(struct export_policy *p, struct mono_time now);
 
-// For memory_free. NULL: out of memory.
+// Returns a copy of the policy, or NULL if out of memory. The caller frees it with memory_free.
 struct export_policy *export_policy_copy(const struct export_policy *p);

@@ -4,6 +4,7 @@
 
 #include "common/model/vip.h"
 
+// Returns true if the VIP's SNAT policy or any of its endpoints has `as_is`.
 static inline bool vip_config_is_as_is(const struct vip_config *vip)
 {
 	bool is_as_is = vip->snat.as_is;
@@ -12,8 +13,9 @@ static inline bool vip_config_is_as_is(const struct vip_config *vip)
 	return is_as_is;
 }
 
-// Is it an overlap that a server has this VIP's address? Operators put a VIP on another interface, such as lo, to
-// accept as_is packets or to attract a routed VIP. That must not open the server's other ports to the VIP's clients.
+// Returns true if a server's having this VIP's address counts as an overlap. Operators put a VIP on another interface
+// than the uplink, such as lo, to accept as_is packets or to attract a routed VIP. That must not open the server's
+// other ports to the VIP's clients.
 static inline bool overlap_exists(const struct vip_config *vip, bool is_on_segment, bool is_on_uplink)
 {
 	return is_on_uplink || (is_on_segment && !vip_config_is_as_is(vip));

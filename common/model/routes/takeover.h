@@ -41,10 +41,12 @@ struct takeover_facts {
 	struct mono_time now;
 };
 
-// Does any socket take packets for this address and port?
+// Returns true if any of the sockets accepts packets for the address, port and protocol of `wanted`.
 bool listeners_accept(const struct listeners *l, const struct listener *wanted);
 
-// Finds a socket at one of the endpoint's ports of the VIP, whose service the endpoint expects at `own` in vain.
+// Returns a socket that listens on the VIP at one of the endpoint's ports, while the endpoint expects that service at
+// the server's own address, where nothing listens. Returns NULL if there is none.
 const struct listener *takeover_find_bound(const struct takeover_facts *f, const struct endpoint *e);
 
+// Updates the takeover state of one endpoint's port from the server's listeners and the backends' health.
 void takeover_step(struct takeover *t, const struct takeover_facts *f, const struct endpoint *e);

@@ -76,8 +76,9 @@ static inline void access_mark_hash(const struct access_token *t, char *hash)
 		hash[0] = 'r';
 }
 
-// Does the text have the form of a secret?
+// Returns true if the text has the form of an access token's secret.
 bool access_is_secret(const char *text);
 
-// Accepts http[s]://HOST[:PORT][/PATH], and drops slashes at the end. Into GATEWAY_URL_BYTES. ERR_INVALID.
+// Parses http[s]://HOST[:PORT][/PATH] into `ret_url`, which has GATEWAY_URL_BYTES, and drops trailing slashes. Returns
+// ERR_INVALID for any other text.
 NODISCARD int gateway_url_parse(const char *text, char *ret_url, struct error *err);

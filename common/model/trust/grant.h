@@ -48,10 +48,13 @@ extern const struct record grant_record;
 extern const struct record grant_tenant_record;
 extern const struct field_word grant_verbs[];
 
-// ERR_INVALID or ERR_LIMIT; the sentence begins with the field.
+// Checks that the grant is valid for its role. Fails with ERR_INVALID or ERR_LIMIT, and a message that begins with the
+// field.
 NODISCARD int grant_validate(const struct grant *g, struct error *err);
 
-// A grant that is NULL has nothing.
+// Returns true if the grant lists the tenant, by its name or by GRANT_ALL_TENANTS. Returns false if `g` is NULL.
 bool grant_has_tenant(const struct grant *g, const char *tenant);
+// Returns true if one of the grant's VIP prefixes holds the address. Returns false if `g` is NULL.
 bool grant_has_vip(const struct grant *g, const struct ip_addr *vip);
+// Returns true if one of the grant's DIP prefixes holds the address. Returns false if `g` is NULL.
 bool grant_has_dip(const struct grant *g, const struct ip_addr *dip);

@@ -9,13 +9,13 @@
 #define PERSON_NAME_MAX_BYTES 93 // of UTF-8. A name in ASCII may have ACCESS_PERSON_BYTES - 1
 #define PERSON_SHOWN_BYTES (3 * ACCESS_PERSON_BYTES)
 
-// False: the name is too long.
+// Converts a name to its stored form. Returns false if the name is too long.
 bool person_encode(const char *name, char ret_stored[ACCESS_PERSON_BYTES]);
 
-// The name as its owner writes it. Characters that could make it pass for another name stay percent-encoded: invisible
-// ones, and Greek or Cyrillic letters beside a Latin one. Returns buf.
+// Decodes a stored name into `buf`, as its owner writes it, and returns `buf`. Characters that could make it pass for
+// another name stay percent-encoded: invisible ones, and Greek or Cyrillic letters beside a Latin one.
 const char *person_format(const char *stored, char buf[PERSON_SHOWN_BYTES]);
 
-// The same for the author of a version, "tenant/shop (STORED)", which is cut if it fills its `size`. Returns buf or
-// `author`.
+// Applies person_format to the name in the author of a version, "tenant/shop (STORED)". An author that fills its `size`
+// counts as truncated. Returns `buf`, or `author` if that names no person.
 const char *person_format_author(const char *author, size_t size, char buf[PERSON_SHOWN_BYTES]);

@@ -34,8 +34,10 @@ struct quota_usage {
 
 extern const struct record quota_record;
 
-uint64_t quota_hash(const void *object); // for its tag; another field needs a new schema
-const char *quota_kind_name(enum quota_kind kind); // "vips"
+// Returns the hash of a struct quota for its tag. Hashing another field needs a new schema.
+uint64_t quota_hash(const void *object);
+// Returns the kind's word, such as "vips".
+const char *quota_kind_name(enum quota_kind kind);
 
 struct vip_config;
 void quota_usage_add_vip(struct quota_usage *usage, const struct vip_config *vip);

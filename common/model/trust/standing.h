@@ -33,8 +33,9 @@ extern const struct record standing_record;
 
 const char *standing_state_name(uint32_t state);
 
-// Does the last revocation cover a certificate that is valid from this second on?
+// Returns true if the last revocation covers the certificate that has this fingerprint and is valid from `from_s`.
 bool standing_covers(const struct standing *s, uint64_t from_s, const char *fingerprint);
 
-// May this certificate connect? `s` may be NULL. ERR_DENIED names the command that lets it in.
+// Checks that this certificate may connect. `s` may be NULL. The message of ERR_DENIED names the command that admits
+// the identity.
 NODISCARD int standing_check(const struct standing *s, uint64_t from_s, const char *fingerprint, struct error *err);

@@ -27,13 +27,13 @@ enum {
 	JOIN_AS_TENANT = 1 << 3, // in place of a machine's roles: the token gives the certificate tenant/NAME
 };
 
-// A set of roles has one bit for each.
+// Returns true if `roles`, which has one bit for each role, includes `role`.
 static inline bool join_roles_have(uint32_t roles, enum join_role role)
 {
 	return ((roles & JOIN_ALL_ROLES) >> role & 1) != 0;
 }
 
-// "manager,mux,agent". ERR_INVALID.
+// Parses a list such as "manager,mux,agent" into a set of roles, or returns ERR_INVALID.
 NODISCARD int join_roles_parse(const char *text, uint32_t *ret_roles, struct error *err);
 const char *join_roles_format(uint32_t roles, char *buf);
 const char *join_role_name(enum join_role role);
@@ -62,17 +62,19 @@ struct token {
 	struct unknown_fields unknown;
 };
 
-// "active", "used", "expired" or "revoked".
+// Returns the token's state: "active", "used", "expired" or "revoked".
 const char *token_state_name(const struct token *t, uint64_t now_ms);
 
-// Does the text fill a buffer of this size with small hex digits?
+// Returns true if the text consists of exactly size - 1 lower-case hex digits.
 bool token_is_hex(const char *text, size_t size);
 
-// Can a token have this tenant? A dot would make the names of its machines ambiguous. ERR_INVALID.
+// Returns ERR_INVALID unless a token can have this tenant. A dot would make the names of its machines ambiguous.
 NODISCARD int token_check_tenant(const char *tenant, struct error *err);
 
-// A tenant's machine is called TENANT.NAME. A name that is too long is cut, and ends with a hash. Into NAME_BYTES.
+// Writes the name of a tenant's machine, TENANT.NAME, into `buf`, which has NAME_BYTES. A name that is too long is
+// truncated, and ends with a hash.
 void join_name_format(const char *tenant, const char *name, char *buf);
+// Returns true if `name` has the form TENANT.NAME with this tenant.
 bool join_name_is_of(const char *tenant, const char *name);
 
 // What a machine says about itself.
@@ -88,13 +90,16 @@ struct join_machine {
 	struct ip_prefix prefixes[LIMIT_JOIN_PREFIXES]; // for the role agent: the addresses of its VMs
 };
 
-// The prefixes of a token or a machine. The parser appends a list with commas to those that are there. ERR_INVALID.
+// Parses a comma-separated list, and appends it to the *n prefixes of a token or a machine. Returns ERR_INVALID if the
+// list is malformed or too long, or if join_prefixes_check refuses the result.
 NODISCARD int join_prefixes_parse(const char *list, struct ip_prefix *prefixes, uint32_t *n, struct error *err);
+// Returns ERR_INVALID if a prefix cannot hold the addresses of VMs, has host bits set, or overlaps another.
 NODISCARD int join_prefixes_check(const struct ip_prefix *prefixes, uint32_t n, struct error *err);
 
-// The URL of the machine's gateway, and the addresses in its certificate, with a comma. Both into JOIN_GATEWAY_TEXT_BYTES.
+// Writes the URL of the machine's gateway into `buf`, which has JOIN_GATEWAY_TEXT_BYTES. Returns `buf`.
 #define JOIN_GATEWAY_TEXT_BYTES (2 * IP_ADDR_TEXT_BYTES)
 const char *join_gateway_url(const struct join_machine *m, char *buf);
+// Writes the addresses for the gateway's certificate, comma-separated, into `buf`, which has JOIN_GATEWAY_TEXT_BYTES.
 const char *join_gateway_names(const struct join_machine *m, char *buf);
 
 // In a command it asks for a join. In the state it records a machine's last join, so that the machine can repeat it.

@@ -42,20 +42,21 @@ struct uplink_proof {
 
 void uplink_proof_init(struct uplink_proof *p, uint32_t n_gateways);
 
-// Begins a new round with the next step. The result stays until that round ends.
+// Makes the next step begin a new round. The present result stays until that round ends.
 void uplink_proof_restart(struct uplink_proof *p);
 
-// Is a round under way, or will the next step begin one?
+// Returns true if a round is under way, or if the next step will begin one.
 static inline bool uplink_proof_is_due(const struct uplink_proof *p, struct mono_time now)
 {
 	return p->result != PROOF_OFF && (p->n_attempts > 0 || !mono_is_before(now, p->due));
 }
 
-// Each call ends the wait for the last attempt's replies. True: make another attempt now.
+// Advances the proof, which ends the wait for the last attempt's replies. Returns true if the caller must make another
+// attempt now.
 bool uplink_proof_step(struct uplink_proof *p, struct mono_time now);
 
-// Does this attempt include such a request? If so, *ret_seq is its sequence number.
+// Returns true if the present attempt sends this kind of request to this peer. *ret_seq is then its sequence number.
 bool uplink_proof_request(const struct uplink_proof *p, uint32_t peer_idx, enum echo_kind kind, uint16_t *ret_seq);
 
-// `is_whole`: the reply was one packet of the full MTU. Replies of other rounds are ignored.
+// Records an echo reply, unless it belongs to another round. `is_whole` says that it was one packet of the full MTU.
 void uplink_proof_on_reply(struct uplink_proof *p, uint32_t peer_idx, uint16_t seq, bool is_whole);

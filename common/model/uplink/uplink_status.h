@@ -67,9 +67,9 @@ static inline bool proof_has_failed(enum proof_result result)
 	return result == PROOF_LOST_OUTBOUND || result == PROOF_LOST_INBOUND;
 }
 
-// A sentence on the family's proof. That of a failure names the setting to try.
+// Describes the result of one family's proof in `text`, and returns `text`. For a failure it names the setting to try.
 const char *uplink_explain_proof(const struct uplink_status *u, bool is_ip6, char text[EVENT_CAUSE_BYTES]);
 
-// Is it the driver of an SR-IOV virtual function, such as iavf or net_ixgbe_vf? Unless it is trusted, such a NIC gets
-// only the multicast groups that it names.
+// Returns true for the driver of an SR-IOV virtual function, such as iavf or net_ixgbe_vf. Unless it is trusted, such a
+// NIC gets only the multicast groups that it names.
 bool uplink_is_virtual_function(const char *driver);

@@ -33,7 +33,8 @@ struct freed_policy {
 extern const struct record dip_policy_record;
 extern const struct record freed_policy_record;
 
-// Checks all fields and sorts the groups. ERR_INVALID or ERR_LIMIT; the sentence begins with the field.
+// Checks all fields, and sorts the groups. Fails with ERR_INVALID or ERR_LIMIT, and a message that begins with the
+// field.
 NODISCARD int dip_policy_validate(struct dip_policy *p, struct error *err);
 
 bool dip_policy_has_group(const struct dip_policy *p, const struct ip_addr *id);

@@ -33,30 +33,32 @@ extern const struct record security_group_record;
 extern const struct record group_rule_record;
 extern const struct field_word rule_directions[];
 
-// The key of a group: a hash of both names, the same in every version. It has the form of a multicast address, which no VIP has, so groups and
-// VIPs share the code that keeps versions. The managers refuse a second group with the same id.
+// Returns the key of a group: a hash of both names, the same in every version. It has the form of a multicast address,
+// which no VIP has, so groups and VIPs share the code that keeps versions. The managers refuse a second group with the
+// same id.
 struct ip_addr security_group_id(const char *tenant, const char *name);
 
-// Checks all fields and sets the id. ERR_INVALID or ERR_LIMIT; the sentence begins with the field.
+// Checks all fields, and sets the id. Fails with ERR_INVALID or ERR_LIMIT, and a message that begins with the field.
 NODISCARD int security_group_validate(struct security_group *g, struct error *err);
 
-// NULL: out of memory.
+// Returns a deep copy of the group, or NULL if out of memory.
 struct security_group *security_group_clone(const struct security_group *g);
-void security_group_destroy(struct security_group *g); // NULL is fine
+// Frees the group. Accepts NULL.
+void security_group_destroy(struct security_group *g);
 
-// NULL equals NULL only.
+// Returns true if the groups are equal, or are both NULL.
 bool security_group_equal(const struct security_group *a, const struct security_group *b);
 
-// Has it a rule of which traffic_is_by_number holds? NULL has none.
+// Returns true if a rule of the group has a protocol without a name (traffic_is_by_number). Returns false for NULL.
 bool security_group_has_numbers(const struct security_group *g);
 
-// About the bytes that it takes, by a formula that is the same on every replica.
+// Returns the approximate size of the group in bytes, by a formula that is the same on every replica.
 uint32_t security_group_weight(const struct security_group *g);
 
-// "shop/web". Returns buf.
+// Writes the group's tenant and name, such as "shop/web". Returns `buf`.
 #define GROUP_TEXT_BYTES (2 * NAME_BYTES)
 const char *security_group_format(const struct security_group *g, char buf[GROUP_TEXT_BYTES]);
 
-// "in tcp 5432 from group web". Returns buf.
+// Writes the rule in words, such as "in tcp 5432 from group web". Returns `buf`.
 #define RULE_TEXT_BYTES 128
 const char *group_rule_format(const struct group_rule *r, char buf[RULE_TEXT_BYTES]);

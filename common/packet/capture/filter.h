@@ -24,5 +24,5 @@ struct capture_filter {
 	uint8_t protocol;
 };
 
-// Those of its conditions that hold for these headers. Fragments that have no ports may be of any.
+// Returns the filter's conditions that hold for these headers. A fragment without ports matches any port.
 uint32_t capture_filter_find(const struct capture_filter *f, const struct capture_headers *h);

@@ -34,10 +34,11 @@ struct capture_headers {
 
 void capture_read_headers(const uint8_t *frame, uint32_t n_bytes, struct capture_headers *ret_headers);
 
-// The packet that is sent, without tunnels around it and not what it quotes. NULL: there is none.
+// Returns the ends of the innermost packet, inside any tunnels, but not of a packet that an ICMP error quotes. Returns
+// NULL if the frame has no IP packet.
 const struct capture_ends *capture_inner(const struct capture_headers *h);
 
-// The tunnel's ends. NULL: there is none.
+// Returns the ends of the outer tunnel, or NULL if there is none.
 static inline const struct capture_ends *capture_tunnel(const struct capture_headers *h)
 {
 	return h->n > 0 && ip_protocol_is_tunnel(h->ends[0].protocol) ? &h->ends[0] : NULL;

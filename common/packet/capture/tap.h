@@ -71,27 +71,33 @@ struct capture_tap {
 	_Alignas(64) _Atomic uint64_t n_read; // the control thread's, as all before it is the worker's
 };
 
-// NULL: memory is short. snaplen up to CAPTURE_SNAPLEN_MAX.
+// Creates a tap that keeps `snaplen` bytes of each matching packet, at most CAPTURE_SNAPLEN_MAX. Returns NULL if out of
+// memory.
 struct capture_tap *capture_tap_create(const struct capture_filter *filter, uint32_t snaplen);
-void capture_tap_destroy(struct capture_tap *t); // NULL is fine
+// Frees the tap. Accepts NULL.
+void capture_tap_destroy(struct capture_tap *t);
 
-// How much of a frame capture_note wants to see, if it is as long; and where it may be put together when it is in pieces.
+// Returns how many bytes of a frame capture_note wants to see, if the frame is that long.
 static inline uint32_t capture_tap_looks_at(const struct capture_tap *t)
 {
 	return t->stride;
 }
 
+// Returns the buffer for packet `i` of the burst, in which the caller may assemble a frame that is in pieces.
 static inline uint8_t *capture_tap_copy(struct capture_tap *t, uint32_t i)
 {
 	return t->copies + (size_t)i * t->stride;
 }
 
-// The i-th packet of a burst (below CAPTURE_BURST), of `length` bytes, of which the first n are at `bytes`.
+// Copies packet `i` of a burst, before it is rewritten, if it may match the filter. The packet has `length` bytes, of
+// which the first `n` are at `bytes`. `i` must be below CAPTURE_BURST.
 void capture_note(struct capture_tap *t, uint32_t i, const uint8_t *bytes, uint32_t n, uint32_t length);
 
-// What became of it.
+// Writes packet `i` of the burst into the ring with its outcome, if it matches the filter.
 void capture_settle(struct capture_tap *t, uint32_t i, uint16_t from_port, const struct capture_outcome *outcome);
 
-// The oldest record, with its bytes behind it; NULL: there is none. It stays until it is released.
+// Returns the record at position *at, oldest first, and advances *at. Returns NULL if there is none. The packet's bytes
+// follow the record, and both stay valid until they are released.
 const struct capture_record *capture_tap_next(struct capture_tap *t, uint64_t *at);
-void capture_tap_release(struct capture_tap *t, uint64_t at); // all before this place
+// Releases all records before position `at`, so that the worker can reuse their room.
+void capture_tap_release(struct capture_tap *t, uint64_t at);

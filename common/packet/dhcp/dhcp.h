@@ -43,10 +43,13 @@ struct dhcp_answer {
 	uint8_t frame[DHCP_FRAME_BYTES_MAX];
 };
 
-// `p` is of this frame, and UDP to the server's port. DROP_DHCP_MALFORMED; DROP_DHCP_IGNORED: it is for another server, or of another
-// client than the lease's.
+// Writes the answer to a DHCP request. `p` must describe this frame, which must be UDP to the server's port.
+// Returns DROP_DHCP_MALFORMED for a bad request, and DROP_DHCP_IGNORED for one that is for another server, or from
+// another client than the lease's.
 enum drop_reason dhcp4_answer(const uint8_t *frame, const struct parsed *p, const struct dhcp_lease *lease,
                               struct dhcp_answer *ret_answer);
+// Writes the answer to a DHCPv6 request, with the same preconditions as dhcp4_answer. Returns DROP_DHCP_MALFORMED for a
+// bad request, and DROP_DHCP_IGNORED for one that is for another server.
 enum drop_reason dhcp6_answer(const uint8_t *frame, const struct parsed *p, const struct dhcp_lease *lease,
                               struct dhcp_answer *ret_answer);
 
@@ -60,12 +63,14 @@ struct dhcp_times {
 
 struct dhcp_times dhcp_lease_times(const struct dhcp_lease *lease);
 
-// The payload of the datagram; NULL: its length is beyond the packet.
+// Returns the UDP payload, and sets *ret_n to its length. Returns NULL if the UDP length is too short, or exceeds the
+// packet.
 const uint8_t *dhcp_payload(const uint8_t *frame, const struct parsed *p, uint32_t *ret_n);
 
-// Appends to the answer, which has the room.
+// Appends `n` bytes to the answer, which must have room for them.
 void dhcp_append(struct dhcp_answer *a, const void *bytes, uint32_t n);
 
-// Writes the UDP header at l4_off, in front of all that was appended. `addrs`: source and destination, n_addrs bytes together.
+// Writes the UDP header at `l4_off`, in front of the appended payload. `addrs` holds the source and the destination
+// address, which have `n_addrs` bytes together.
 void dhcp_finish_udp(struct dhcp_answer *a, uint32_t l4_off, const void *addrs, uint32_t n_addrs, uint16_t src_port,
                      uint16_t dst_port);

@@ -31,11 +31,13 @@ struct gso {
 	uint32_t n_packets;
 };
 
-// Returns l4_off for a frame that a NIC has merged and vouched for, of which the kernel gives no start of the checksum.
-// It follows the first IP header that has g->protocol and ends with the frame. 0: the n bytes have no such header.
+// Returns l4_off for a frame that a NIC has merged and vouched for, and for which the kernel gives no checksum start.
+// It lies behind the first IP header that has g->protocol and ends with the frame. Returns 0 if the `n` bytes have no
+// such header.
 uint16_t gso_find_l4(const struct gso *g, const uint8_t *frame, uint32_t n);
 
-// Reads the headers, which must be within the n bytes at `frame`. False: no packets can be made of it.
+// Reads the headers, which must be within the `n` bytes at `frame`. Returns false if the frame cannot be cut into
+// packets.
 NODISCARD bool gso_read(struct gso *g, const uint8_t *frame, uint32_t n);
 
 static inline uint32_t gso_payload_bytes(const struct gso *g, uint32_t idx)

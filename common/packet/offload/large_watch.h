@@ -31,14 +31,15 @@ static inline bool large_watch_is_cutting(const struct large_watch *w)
 	return w->n_lost >= LARGE_WATCH_LOSSES;
 }
 
-// May the next large frame stay whole?
+// Returns true if the next large frame may go to the guest uncut.
 bool large_watch_allows(const struct large_watch *w, uint64_t now_ms);
 
-// The guest was given a frame: whole, cut, or an ordinary one.
+// Inspects a frame that was given to the guest, whether large, cut or ordinary. If the frame repeats the sample, the
+// sample counts as lost.
 void large_watch_on_sent(struct large_watch *w, const uint8_t *frame, uint32_t n);
 
-// After large_watch_on_sent: it was a large frame, and stayed whole.
+// Makes a large frame that stayed whole the new sample, if one is needed. Call it after large_watch_on_sent.
 void large_watch_on_whole(struct large_watch *w, const uint8_t *frame, uint32_t n, uint64_t now_ms);
 
-// The guest has sent a frame.
+// Inspects a frame from the guest. If it acknowledges the sample, large frames stay whole from now on.
 void large_watch_on_received(struct large_watch *w, const uint8_t *frame, uint32_t n);

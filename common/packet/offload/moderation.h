@@ -27,15 +27,17 @@ struct moderation {
 	uint64_t lap_begun_us;
 };
 
+// Counts a large frame, and recomputes the pause after each MODERATION_LAP_BYTES in one direction.
 void moderation_on_large(struct moderation *m, enum moderation_way way, uint32_t n_bytes, uint64_t now_us);
 
-// False: ordinary frames need not be reported.
+// Returns true if the caller must report ordinary frames with moderation_on_ordinary.
 static inline bool moderation_is_watching(const struct moderation *m)
 {
 	return m->way != MODERATION_NO_WAY;
 }
 
-// Only reads the frame.
+// Counts a frame that is not large. One that goes against the stream ends it, unless it is a bare ACK. The frame is not
+// changed.
 void moderation_on_ordinary(struct moderation *m, enum moderation_way way, uint8_t *frame, uint32_t len);
 
 static inline bool moderation_has_stream(const struct moderation *m)
@@ -43,5 +45,6 @@ static inline bool moderation_has_stream(const struct moderation *m)
 	return m->pause_us > 0;
 }
 
-// For an empty ring: the microseconds until the next poll, or 0 if the port needs a kick.
+// Returns the microseconds until the next poll of an empty ring, or 0 if the port must wait for a kick. Each call uses
+// up one pause.
 uint32_t moderation_take_pause(struct moderation *m);

@@ -20,8 +20,8 @@ struct refragment {
 	uint32_t n_fragments;
 };
 
-// Reads the headers, which must be within the n bytes at `frame`. False: it is TCP, which must learn of the MTU
-// instead, or it is malformed, is a fragment, or has headers that each fragment would have to repeat.
+// Reads the headers, which must be within the `n` bytes at `frame`. Returns false for TCP, which must learn of the MTU
+// instead, and for a packet that is malformed, is a fragment, or has headers that each fragment would have to repeat.
 NODISCARD bool refragment_read(struct refragment *r, const uint8_t *frame, uint32_t n);
 
 static inline uint32_t refragment_payload_bytes(const struct refragment *r, uint32_t idx)

@@ -46,35 +46,37 @@ struct path_probe {
 	};
 };
 
-// What a packet without zeros has.
+// Returns the length of a probe's IP packet without any padding.
 static inline uint32_t path_probe_packet_bytes(bool is_ip6)
 {
 	return (is_ip6 ? IP6_BYTES : IP4_BYTES) + (uint32_t)sizeof(struct udp_header) + PATH_MESSAGE_BYTES;
 }
 
-// Writes an IP packet of n_bytes, at least path_probe_packet_bytes, from the sender to `dst`.
+// Writes a signed probe or answer from p->sender to `dst`, as an IP packet of `n_bytes`. `n_bytes` must be at least
+// path_probe_packet_bytes.
 void path_probe_write(const struct path_probe *p, const uint8_t key[SIPHASH_KEY_BYTES], const struct pin_addr *dst,
                       uint32_t n_bytes, uint8_t *packet);
 
-// Does a packet, which is no fragment, go from and to PATH_PORT?
+// Returns true if the packet is UDP from and to PATH_PORT. The packet must not be a fragment.
 static inline bool path_probe_has_port(const struct parsed *ip)
 {
 	return ip->dst_port == be16_from(PATH_PORT) && ip->src_port == be16_from(PATH_PORT) && ip->protocol == IP_PROTO_UDP;
 }
 
-// Reads a message from a packet to PATH_PORT. False: it is none, or of another cluster.
+// Reads a probe or an answer from a packet to PATH_PORT. Returns false if it is neither, or belongs to another cluster.
 bool path_probe_read(const uint8_t *frame, const struct parsed *ip, uint64_t cluster_id, struct path_probe *ret_probe);
 
-// Was it made with this key, by the one from whom the packet comes? Of a message that path_probe_read took.
+// Returns true if the packet's source has signed the message with this key. path_probe_read must have accepted the
+// message.
 bool path_probe_is_authentic(const uint8_t *frame, const struct parsed *ip, const uint8_t key[SIPHASH_KEY_BYTES]);
 
-// Writes an IP packet of path_probe_packet_bytes from the sender to p->next.
+// Writes a signed ping from p->sender to p->next, as an IP packet of path_probe_packet_bytes.
 void path_ping_write(const struct path_probe *p, const uint8_t key[SIPHASH_KEY_BYTES], uint8_t *packet);
 
-// Reads the message of a ping or its reply from an ICMP packet that is no fragment. False: it is neither, it is of
-// another cluster, or the packet's addresses differ from the message's.
+// Reads the message of a ping or its reply from an ICMP packet, which must not be a fragment. Returns false if it is
+// neither, belongs to another cluster, or names other addresses than the packet has.
 bool path_ping_read(const uint8_t *frame, const struct parsed *ip, uint64_t cluster_id, struct path_probe *ret_probe);
 
-// `p` is the result of path_ping_read.
+// Returns true if p->sender has signed the ping's message with this key. `p` is the result of path_ping_read.
 bool path_ping_is_authentic(const uint8_t *frame, const struct parsed *ip, const struct path_probe *p,
                             const uint8_t key[SIPHASH_KEY_BYTES]);

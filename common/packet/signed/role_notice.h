@@ -47,13 +47,14 @@ struct heard_notice {
 	bool is_from_own_mux;
 };
 
-// It only has to tell one host's DIPs in one endpoint apart. DIPs of one /96 never share a tag.
+// Returns a 32-bit tag for an address. It only has to tell one host's DIPs in one endpoint apart. DIPs of one /96 never
+// share a tag.
 static inline uint32_t role_notice_tag(const uint8_t dip[IP6_ADDR_BYTES])
 {
 	return (uint32_t)hash_mix64(hash_mix64(load64(dip)) ^ load32(dip + 8)) ^ load32(dip + 12);
 }
 
-// Leaves the key, the cluster and the sender to the caller.
+// Encodes a notice as a path probe. The caller sets the key, the cluster and the sender.
 static inline struct path_probe role_notice_to_probe(const struct role_notice *n)
 {
 	return (struct path_probe){

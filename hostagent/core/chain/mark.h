@@ -8,8 +8,8 @@
 #define CHAIN_MARK_HOPS 0x0007u
 #define CHAIN_MARKS_DETOUR (CHAIN_MARK | ENCAP_PASSED_PIN) // any of them: muxes should learn where the flow is
 
-// Should muxes learn where the flow of a packet with this mark is? The segments of a mux's large frame have marks that
-// only count.
+// Returns true if this tunnel mark shows a detour, so that muxes should learn where the packet's flow is. The segments
+// of a mux's large frame have marks that only count, and are no detour.
 static inline bool chain_is_detour(be16 mark)
 {
 	return (mark & be16_from(CHAIN_MARKS_DETOUR)) != 0 &&

@@ -1,4 +1,4 @@
-// Of a snapshot (config.h): grounds.h.
+// The authorizations of a snapshot (config.h). grounds.h describes them.
 #include <string.h>
 
 #include "hostagent/core/config/config_build.h"
@@ -60,7 +60,8 @@ const void *agent_config_member_line(const struct agent_config *c, struct addr_r
 	return &c->grounds.slots[ground_start(&key) & c->grounds.mask];
 }
 
-// The lists of a whole VIP judge each packet without a flow. Flows from before the DIP had the whole VIP must obey them, too.
+// The lists of a whole VIP are evaluated for each packet without a flow. Flows from before the DIP had the whole VIP
+// must obey them, too.
 static bool is_denied_by_whole(const struct agent_config *c, const struct flow_tuple *t)
 {
 	const uint8_t *vip = t->remote6 != NULL ? addr_handle_address(c->handles, t->vip) : (const uint8_t *)&t->vip;

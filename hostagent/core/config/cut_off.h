@@ -47,17 +47,22 @@ struct cut_off {
 	struct suspect suspects[CUT_OFF_MAX];
 };
 
-// The configuration attaches a DIP here, to another interface than before (NULL: it was not attached).
+// Records as a suspect a DIP that the configuration attaches here, to another interface than before. `before` is NULL
+// if the DIP was not attached.
 void cut_off_on_attach(struct cut_off *c, const struct dip_info *dip, const struct dip_info *before,
                        struct mono_time now);
 
-// A port was opened, which takes a while after it was attached: what it does, it does from now on.
+// Records that a port was opened. That happens a while after the attachment, which can only cut the host off from then
+// on.
 void cut_off_on_port(struct cut_off *c, struct mono_time now);
 
-// Once a second. `heard`: when a manager or its machine gave a sign of life last. With all but CUT_OFF_NOT, *ret_n says how many suspects that is about;
-// they stay in c->suspects until the next call.
+// Advances the state machine and returns its verdict. Call it once a second. `heard` is the time of the last sign of
+// life from a manager or its machine.
+// With any verdict but CUT_OFF_NOT, *ret_n is the number of suspects that it concerns. They stay in c->suspects until
+// the next call.
 enum cut_off_verdict cut_off_step(struct cut_off *c, struct mono_time heard, struct mono_time now, uint32_t *ret_n);
 
-// What takes a suspect back, or puts it back.
+// Returns the change that takes a suspect attachment back.
 struct change cut_off_undo(const struct suspect *s);
+// Returns the change that restores a suspect attachment after cut_off_undo.
 struct change cut_off_redo(const struct suspect *s);

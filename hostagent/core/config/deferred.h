@@ -9,22 +9,27 @@
 
 #define DEFERRED_MAX 8192
 
-// May this command wait for a leader? A stop may, and the start of a VM that ran here before.
+// Returns true if this command may wait for a leader. A stop may wait, and so may the start of a VM that ran here
+// before.
 bool deferred_admits(const struct store *store, const struct change_list *command);
 
-// Takes the changes of such a command, in place of the entry of its DIP and VM. ERR_LIMIT, ERR_NO_MEMORY.
+// Moves the changes of a command that deferred_admits has accepted into the list. They replace any entry of the same
+// DIP and VM. Returns 0, ERR_LIMIT or ERR_NO_MEMORY.
 NODISCARD int deferred_add(struct change_list *list, struct change_list *command);
 
-// Where the entry is that this change of a DIP overtakes; list->n: there is none.
+// Returns the index of the entry that this change of a DIP supersedes, or list->n if there is none.
 uint32_t deferred_find(const struct change_list *list, const struct change *c);
 
-// The changes of the entry at i; borrowed.
+// Returns the changes of the entry at index i. They are borrowed from the list.
 struct change_list deferred_entry(const struct change_list *list, uint32_t i);
+// Removes the entry at index i, and frees its changes.
 void deferred_remove(struct change_list *list, uint32_t i);
 
-// Brings the store in line with the entries. Stale attachments that a start displaces get a stop of their own. ERR_NO_MEMORY.
+// Brings the store in line with the deferred entries. Stale attachments that a start displaces get a stop of their own.
+// Returns 0 or ERR_NO_MEMORY.
 NODISCARD int deferred_apply(struct change_list *list, struct store *store);
 
-// For a store from before a reboot, whose interfaces may belong to other VMs now. Only the machine's own addresses stay
-// attached. A VM gets its address back by a start with its name that asks for no other policy. ERR_NO_MEMORY.
+// Stops the host's VMs in a store from before a reboot, since its interfaces may belong to other VMs now. Only the
+// machine's own addresses stay attached. A VM gets its address back by a start with its name that asks for no other
+// policy. Returns 0 or ERR_NO_MEMORY.
 NODISCARD int deferred_stop_all(struct store *store, const char *host);

@@ -1,11 +1,13 @@
-// Of a snapshot (config.h): what entitles a DIP to a flow. A flow ends with its ground (path/conntrack/review.h).
+// The authorizations in a snapshot (config.h), each of which entitles a DIP to flows. A flow ends with its
+// authorization (path/conntrack/review.h).
 //
 //   any flow              the DIP's VM runs on this host, or moves from or to it
 //   through an endpoint   and the endpoint lists the DIP, or has it in a generation and not as gone
 //   of SNAT               and the VIP lists the DIP under `snat`, or is the outside address of a host of its move
 //   either of these       or the DIP has the VIP as a whole
 //
-// A ground also ends when it passes to another owner: a handover. Each snapshot compares owners with the one before it, and numbers the handovers.
+// An authorization also ends when it passes to another owner: a handover. Each snapshot compares owners with the one
+// before it, and numbers the handovers.
 // Memory: 80 to 160 bytes for each VIP of a DIP of this host, and for each part that it has there. Cost: a few lookups for a flow.
 #pragma once
 
@@ -15,7 +17,7 @@
 enum { GROUND_ALL = 0, GROUND_SNAT = IP_PROTO_IPIP, GROUND_PAIR = IP_PROTO_IP6 };
 
 struct ground {
-	struct addr_ref vip; // the DIP again, in its own ground
+	struct addr_ref vip; // the DIP again, in its own authorization
 	struct addr_ref dip; // 0: the slot is free
 	be16 port; // that names the endpoint; else 0
 	uint8_t protocol;
@@ -47,23 +49,27 @@ struct ground_map { // open addressing, at most half full
 
 struct agent_config;
 
-// By VIP, DIP, port and protocol; NULL: there is none.
+// Returns the authorization with the key's VIP, DIP, port and protocol, or NULL if there is none.
 const struct ground *agent_config_find_ground(const struct agent_config *c, const struct ground *key);
 
-// NULL: there is none. That of a flow without translation is the DIP's.
+// Returns the DIP's own authorization, which covers its untranslated flows, or NULL if there is none.
 const struct ground *agent_config_ground_of_dip(const struct agent_config *c, struct addr_ref dip);
+// Returns the DIP's authorization for SNAT with this VIP, or NULL if there is none.
 const struct ground *agent_config_ground_of_snat(const struct agent_config *c, struct addr_ref dip,
                                                  struct addr_ref vip);
+// Returns the authorization that entitles the tuple's DIP to this flow, or NULL if there is none.
 const struct ground *agent_config_ground_of_flow(const struct agent_config *c, const struct flow_tuple *t,
                                                  bool is_begun_by_vm);
 
-// A DIP behind the VM port that has a part in the VIP; 0: there is none.
+// Returns a DIP behind the VM port that has a part in the VIP, or 0 if there is none.
 struct addr_ref agent_config_member_at(const struct agent_config *c, uint16_t port, struct addr_ref vip);
 
-// The line that it will read first, if this DIP is the only one of its family behind the port.
+// Returns the cache line that agent_config_member_at reads first, if this DIP is the only one of its family behind the
+// port.
 const void *agent_config_member_line(const struct agent_config *c, struct addr_ref dip, struct addr_ref vip);
 
-// May the DIP have this flow? It may be one that is only expected here. The walls judge its flows when it has arrived.
+// Returns true if the DIP is authorized to have this flow. The DIP may be one that is only expected here; the walls
+// evaluate its flows when it has arrived.
 static inline bool agent_config_allows_flow(const struct agent_config *c, const struct flow_tuple *t,
                                             bool is_begun_by_vm)
 {

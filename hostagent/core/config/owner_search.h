@@ -29,18 +29,20 @@ enum search_round {
 #define SEARCH_MARK_MASK 0xc07cu
 #define SEARCH_NOT_FOUND UINT32_MAX
 
+// Returns the round of the search that a tunnel mark names, or SEARCH_NONE if it names none.
 static inline enum search_round search_round_of(uint16_t mark)
 {
 	return (mark & SEARCH_MARK_MASK) == SEARCH_MARK ? (enum search_round)(mark & 3) : SEARCH_NONE;
 }
 
-// Of an address of IPv6. That of IPv4 is the address as a number.
+// Returns the search key of an IPv6 address. The key of an IPv4 address is the address as a number.
 static inline uint64_t search_key6(const uint8_t *addr)
 {
 	return hash_mix64(load64(addr)) ^ __builtin_bswap64(load64(addr + 8));
 }
 
-// Which of n ascending keys has the lowest rank that is at least `from`; SEARCH_NOT_FOUND. It descends them as a binary trie.
+// Returns the index of the key with the lowest rank that is at least `from`, or SEARCH_NOT_FOUND. The n keys must be
+// ascending, since the function descends them as a binary trie.
 static inline uint32_t search_find(const uint64_t *keys, uint32_t n, uint64_t hash, uint64_t from)
 {
 	struct span {

@@ -12,11 +12,14 @@
 #define HOST_SHARD 0 // it also serves the host: the tap, the gateways, the machine's port, pins and muxes' probes
 #define NO_SHARD UINT8_MAX
 
-// To be called after each agent_config_create and agent_config_update. `previous` is the configuration in use, or NULL.
+// Assigns the configuration's ports, moves and blocks of the outside address to shards. Call it after each
+// agent_config_create and agent_config_update. `previous` is the configuration in use, or NULL.
 void agent_config_place(struct agent_config *c, const struct agent_config *previous, uint32_t n_shards);
 
-// The same for a caller that has set shard_of_port, with NO_SHARD for the ports that may go anywhere.
+// Completes the assignment to shards for a caller that has set shard_of_port itself, with NO_SHARD for the ports that
+// may go anywhere. `previous` is the configuration in use, or NULL.
 void agent_config_place_rest(struct agent_config *c, const struct agent_config *previous, uint32_t n_shards);
 
-// The shard of a DIP or via that is here or moves. HOST_SHARD for any other address, and if `c` is NULL.
+// Returns the shard of a DIP or via that is here or moves. Returns HOST_SHARD for any other address, and if `c` is
+// NULL.
 uint32_t agent_config_shard_of(const struct agent_config *c, struct addr_ref addr);

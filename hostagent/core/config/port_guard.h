@@ -25,5 +25,6 @@ struct host_interfaces {
 	const char *tap;
 };
 
-// Why not, for people, in buf of CAUSE_BYTES; NULL: it may.
+// Checks whether the interface may become a VM's port, and returns NULL if it may. Otherwise it writes the reason for
+// people into `buf`, which has CAUSE_BYTES, and returns `buf`.
 const char *port_guard_judge(const struct host_interfaces *host, const struct port_facts *f, char *buf);

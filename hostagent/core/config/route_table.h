@@ -21,9 +21,10 @@ struct route_table {
 	struct agent_route routes[];
 };
 
-// `network` is valid and has its blocks. NULL: out of memory.
+// Builds the route table of a network, which must be valid and have its blocks. Returns NULL if out of memory.
 struct route_table *route_table_create(const struct network *network);
-void route_table_destroy(struct route_table *t); // NULL is fine
+// Frees the table, which may be NULL.
+void route_table_destroy(struct route_table *t);
 
-// `addr` has 4 or 16 bytes. NULL: no route leads there.
+// Returns the route with the longest prefix that matches `addr`, or NULL if none matches. `addr` has 4 or 16 bytes.
 const struct agent_route *route_table_lookup(const struct route_table *t, const uint8_t *addr, bool is_ip6);

@@ -60,7 +60,7 @@ static inline int share_key_compare(const void *a, const void *b)
 	return x->port != y->port ? x->port - y->port : ip_addr_compare(&x->addr, &y->addr);
 }
 
-// NULL: the list does not have the address for this port.
+// Returns the list's entry for this port and address, or NULL if there is none.
 static inline const struct agent_share *share_list_lookup(const struct share_list *list, uint16_t port,
                                                           const struct ip_addr *addr)
 {

@@ -41,12 +41,13 @@ struct whole_map { // open addressing, at most half full
 	uint16_t n_of_length[128];
 };
 
+// Returns the hash at which the search for this key begins.
 static inline uint32_t whole_map_start(struct addr_ref key)
 {
 	return (uint32_t)((key.value * 0x9e3779b97f4a7c15ULL) >> 32);
 }
 
-// By VIP or DIP; NULL: there is none.
+// Returns the whole VIP that is stored under this VIP or DIP, or NULL if there is none.
 static inline const struct agent_whole *whole_map_lookup(const struct whole_map *m, struct addr_ref key)
 {
 	for (uint32_t i = whole_map_start(key) & m->mask; !addr_ref_is_none(m->slots[i].key); i = (i + 1) & m->mask)
@@ -55,11 +56,12 @@ static inline const struct agent_whole *whole_map_lookup(const struct whole_map 
 	return NULL;
 }
 
-// By an address as a packet has it, which may be any: the VIP itself, or one of its prefix.
+// Returns the whole VIP that is this address or whose prefix contains it, or NULL. `addr` may be any address, as a
+// packet has it.
 const struct agent_whole *whole_map_find_vip(const struct whole_map *m, const struct addr_handles *handles,
                                              const uint8_t *addr, bool is_ip6);
 
-// Is the port, as a number, one of an endpoint of the VIP?
+// Returns true if an endpoint of the VIP covers this protocol and port. The port is in host byte order.
 bool whole_has_endpoint(const struct agent_whole *w, uint8_t protocol, uint16_t port);
 
 // How a host can attract the packets of a direct VIP.
@@ -76,6 +78,6 @@ enum direct_method {
 	DIRECT_OFF_LINK,
 };
 
-// `w` is any slot of the map.
+// Returns how this host attracts the packets of a direct VIP, or why it cannot. `w` may be any slot of the map.
 enum direct_method whole_direct_method(const struct agent_whole *w, const struct addr_handles *handles,
                                        const struct direct_means *means);

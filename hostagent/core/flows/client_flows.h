@@ -9,6 +9,7 @@
 
 #define CLIENT_FLOWS_SEARCHED 64u // flows that have not ended, from each end of a list
 
+// Appends a flow to the list for its client, VIP and DIP.
 void client_flows_note(const struct flow_table *t, const struct flow_entry *e);
 
 // All 0 before the first call.
@@ -17,7 +18,7 @@ struct client_search {
 	uint32_t at;
 };
 
-// The next open flow through an endpoint with the tuple's remote, VIP and DIP: of TCP past its handshake, or of another protocol and used
-// within FLOW_IDLE_S. NULL: there are no more.
+// Returns the next open flow through an endpoint with the tuple's remote, VIP and DIP, or NULL if there are no more. A
+// TCP flow must be past its handshake, and any other must have been used within FLOW_IDLE_S.
 const struct flow_entry *client_flows_next(const struct flow_table *t, const struct flow_tuple *tuple,
                                            struct client_search *s);

@@ -10,14 +10,19 @@
 
 // ---- The index ----
 
+// Adds a reference to the index when its first bucket is full: to the alternative bucket, or by making room in the
+// first one. Returns false if there is no room.
 bool flow_index_put_elsewhere(struct flow_table *t, uint64_t hash, uint32_t ref);
+// Removes a reference from the index, which must contain it.
 void flow_index_take(struct flow_table *t, uint64_t hash, uint32_t ref);
 
+// Returns the reference that stands in the index for one of an entry's two keys.
 static inline uint32_t flow_index_ref(uint32_t entry_idx, enum flow_direction direction)
 {
 	return entry_idx << 2 | (uint32_t)direction;
 }
 
+// Stores a reference in a free slot of the bucket. Returns false if the bucket is full.
 static HOT_PATH bool flow_bucket_put(struct flow_bucket *b, uint16_t signature, uint32_t ref)
 {
 	uint32_t empty = flow_bucket_match(b, 0);
@@ -29,13 +34,14 @@ static HOT_PATH bool flow_bucket_put(struct flow_bucket *b, uint16_t signature, 
 	return true;
 }
 
+// Adds a reference to the index under this hash. Returns false if there is no room.
 static HOT_PATH bool flow_index_put(struct flow_table *t, uint64_t hash, uint32_t ref)
 {
 	return flow_bucket_put(flow_table_bucket(t, hash), flow_signature(hash), ref) ||
 	       flow_index_put_elsewhere(t, hash, ref);
 }
 
-// Puts both keys of an entry into the index. False: there is no room.
+// Puts both keys of an entry into the index. Returns false, and adds neither, if there is no room.
 static HOT_PATH bool flow_table_index_both(struct flow_table *t, uint32_t entry_idx, uint64_t inbound_hash,
                                            uint64_t reply_hash)
 {
@@ -49,13 +55,16 @@ static HOT_PATH bool flow_table_index_both(struct flow_table *t, uint32_t entry_
 
 // ---- The entry ----
 
+// Computes the `check` field of an IPv4 entry from the hashes of its two keys.
 static inline uint32_t flow_check_of_hashes(uint64_t inbound_hash, uint64_t reply_hash)
 {
 	return (uint32_t)(inbound_hash ^ (inbound_hash >> 32)) + (uint32_t)(reply_hash ^ (reply_hash >> 29));
 }
 
+// Computes the `check` field of an IPv6 entry from its addresses, ports and protocol.
 uint32_t flow_check_of_ip6(const struct flow_table *t, const struct flow_addrs *addrs, const struct flow_entry *e);
 
+// Stores the full addresses of a new IPv6 entry in `addrs`, and sets the entry's `check` and checksum deltas.
 static HOT_PATH void flow_entry_put_ip6(const struct flow_table *t, struct flow_entry *e, struct flow_addrs *addrs,
                                         const uint8_t *remote)
 {
@@ -70,7 +79,8 @@ static HOT_PATH void flow_entry_put_ip6(const struct flow_table *t, struct flow_
 // Corrects the entry of an ICMP flow, or of one that needs an escape.
 void flow_entry_complete(struct flow_table *t, struct flow_entry *e, be16 shown_port, bool as_is);
 
-// As flow_table_insert, when the hashes of its keys are known already.
+// Inserts a flow like flow_table_insert, for a caller that already has the hashes of both keys. Returns NULL if there
+// is no room.
 static HOT_PATH struct flow_entry *flow_table_insert_hashed(struct flow_table *t, const struct flow_tuple *tuple,
                                                             uint32_t state, uint64_t inbound_hash, uint64_t reply_hash)
 {

@@ -17,8 +17,10 @@ enum service_port {
 	SERVICE_PORT_CLOSED, // the server has no such socket. A container behind DNAT may still have one
 };
 
-// `listeners` are those of this machine, or NULL if they are unknown.
+// Returns whether the service's port at its DIP is open, closed or unknown. `listeners` are those of this machine, or
+// NULL if they are unknown.
 enum service_port service_port_of(const struct store *store, const struct listeners *listeners,
                                   const struct traffic_key *key);
 
+// Returns true if a ban of a few clients can explain the failure.
 bool bans_explain(const struct dip_failure *f, enum service_port port);

@@ -36,6 +36,8 @@ static inline uint16_t client_tag(uint64_t hash)
 	return (uint16_t)(hash >> 48) | 1;
 }
 
+// Returns true if a client that was served `age_s` ago still counts. A server of the site counts only for
+// CLIENTS_SERVER_S.
 static inline bool client_counts_after(struct client client, uint32_t age_s)
 {
 	return !client.is_server || age_s < CLIENTS_SERVER_S;
@@ -43,14 +45,16 @@ static inline bool client_counts_after(struct client client, uint32_t age_s)
 
 bool client_set_has(const struct client_set *s, uint16_t tag);
 
-// It also drops the clients that were last added `keep_s` ago or earlier.
+// Adds a client as the latest one; in a full set it replaces the oldest. It also drops the clients that were last added
+// `keep_s` ago or earlier.
 void client_set_add(struct client_set *s, uint16_t tag, uint32_t now_s, uint32_t keep_s);
 
-// A new client replaces the oldest one.
+// Records that the client was served now. A new client replaces the oldest one.
 void served_clients_note(struct served_clients *s, struct client client, uint32_t now_s);
 
-// An attempt of the client has failed, so it is forgotten unless it was served later. Returns whether it was known.
+// Forgets a client whose attempt has failed, unless it was served after the attempt began. Returns true if the client
+// was known.
 bool served_clients_on_failed(struct served_clients *s, uint16_t tag, uint32_t begun_s);
 
-// How long ago a client outside the set was served.
+// Returns how many seconds ago a client outside `except` was last served, or CLIENTS_NEVER.
 uint32_t served_clients_age_s(const struct served_clients *s, const struct client_set *except, uint32_t now_s);

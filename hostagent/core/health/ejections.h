@@ -1,5 +1,5 @@
-// Passive health, the control thread's part: a service that fails its clients (hostagent/core/health/evidence.h) is unhealthy for a
-// while. docs/guides/endpoints.md has the rules.
+// Passive health, the control thread's part: a service that fails its clients (hostagent/core/health/evidence.h) is
+// unhealthy for a while. docs/guides/endpoints.md has the rules.
 //
 //   failure --ejections_on_failure--> out --ejections_step--> in;  each change --ejections_collect--> HealthReport
 //
@@ -49,14 +49,16 @@ struct ejection_facts {
 
 void ejections_fini(struct ejections *e);
 
-// Takes a failure that no ban explains. True: it has ejected the service.
+// Ejects the service if this failure calls for it, and returns true if it has. The caller passes only failures that no
+// ban explains.
 bool ejections_on_failure(struct ejections *e, const struct ejection_facts *facts, const struct dip_failure *f);
 
-// Ends the ejections that are over. About once a second.
+// Ends the ejections that are over. Call it about once a second.
 void ejections_step(struct ejections *e, const struct ejection_facts *facts);
 
-// The leader knows of none: it has just got the whole report (may_tell), or is still to get it.
+// Marks all ejections as unreported. The leader has just got the whole report (may_tell), or is still to get it.
 void ejections_forget(struct ejections *e, bool may_tell);
 
-// Appends what the leader does not know yet, which it knows then. What finds no memory is due at the next call.
+// Appends the changes of ejections that the leader does not know yet, and marks them as reported. If out of memory, a
+// change stays due for the next call.
 void ejections_collect(struct ejections *e, struct health_report *report);

@@ -101,7 +101,8 @@ static struct traffic_failure sum_up(const struct evidence *e, const struct fail
 	return f;
 }
 
-// How long after a success a streak counts. A VM's firewall may well keep strangers out, so they must wait for longer, the fewer they are.
+// Returns how long after a success a streak counts. A VM's firewall may well keep unknown clients out, so the fewer
+// they are, the longer the wait.
 static uint32_t patience_s(const struct failure_tally *streak)
 {
 	if (streak->hits_served_client)

@@ -79,6 +79,7 @@ struct evidence {
 	} period;
 };
 
+// Records a success, which ends the streak of failures.
 static inline void evidence_on_served(struct evidence *e, struct mono_time now)
 {
 	e->has_served = true;
@@ -88,17 +89,22 @@ static inline void evidence_on_served(struct evidence *e, struct mono_time now)
 	e->period.n_credible++;
 }
 
+// Records a failed attempt in the period and the streak, as far as its credibility allows.
 void evidence_on_failed(struct evidence *e, const struct failed_attempt *attempt, struct mono_time now);
 
-// A datagram of an older flow was refused. That counts once a second, and once for each new address.
+// Returns true if a refused datagram of an older flow should count as a failure. That counts once a second, and once
+// for each new address.
 bool evidence_wants_refusal(const struct evidence *e, uint64_t client_hash, struct mono_time now);
 
+// Adds the client to those that the DIP has served last.
 void evidence_on_client_served(struct evidence *e, struct client client, struct mono_time now);
+// Records how long a client's open flow has been idle, unless that client is among the failing ones.
 void evidence_on_open_flow(struct evidence *e, struct client client, uint32_t idle_s);
 
-// Once a second. `n_pending`: handshakes without an outcome yet. True: clients fail, and all of *ret_failure but its key says how.
-// A failure that is_early is no verdict yet.
+// Evaluates the evidence, and returns true if clients fail. It then fills in all of *ret_failure but its key. A failure
+// that is_early is no verdict yet.
+// Call it once a second. `n_pending` is the number of handshakes without an outcome yet.
 bool evidence_judge(struct evidence *e, uint64_t n_pending, struct mono_time now, struct dip_failure *ret_failure);
 
-// Fills in the fields about the streak.
+// Fills in the sample's fields about the streak of failures.
 void evidence_sample(const struct evidence *e, struct mono_time now, struct dip_sample *sample);

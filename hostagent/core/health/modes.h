@@ -57,16 +57,19 @@ struct modes {
 
 void modes_fini(struct modes *m);
 
-// Do the VIPs of this change call for modes_configure? `store` has the change already.
+// Returns true if the VIPs of this change call for modes_configure. `store` has the change already.
 bool modes_are_concerned(const struct store *store, const struct config_change *change);
 
-// ERR_NO_MEMORY: nothing has changed.
+// Rebuilds the list of the host's backends from the store. Known backends inherit their state. If out of memory, it
+// returns ERR_NO_MEMORY and changes nothing.
 NODISCARD int modes_configure(struct modes *m, const struct store *store, const char *host, struct mono_time now);
 
+// Records a mux's notice about a backend's role. The mode changes in modes_evaluate.
 void modes_on_notice(struct modes *m, const struct heard_notice *heard, struct mono_time now);
 
-// Brings the modes up to date.
+// Chooses each backend's mode anew, and calls handler->on_change for each one that changes.
 void modes_evaluate(struct modes *m, const struct modes_handler *handler, struct mono_time now);
 
-// The caller frees the table's items. ERR_NO_MEMORY.
+// Builds the workers' table of the backends that are not active. The caller frees the table's items. Returns 0 or
+// ERR_NO_MEMORY.
 NODISCARD int modes_make_table(const struct modes *m, struct addr_handles *handles, struct passive_table *ret_table);

@@ -17,7 +17,8 @@ struct successes {
 	} seconds[SUCCESSES_SECONDS];
 };
 
-// False: the second is busy, and has probably had this client before.
+// Counts a completed connection of this client. Returns false if the present second is busy, and has probably had this
+// client before.
 static inline bool successes_note(struct successes *s, uint64_t client_hash, uint32_t now_s)
 {
 	struct successes_second *second = &s->seconds[now_s % SUCCESSES_SECONDS];
@@ -29,7 +30,8 @@ static inline bool successes_note(struct successes *s, uint64_t client_hash, uin
 	return second->n <= SUCCESSES_BUSY || second->clients != before;
 }
 
-// Fills in n_served and n_clients. The present second counts as a whole one, so nothing older than the window counts.
+// Fills in the sample's n_served and n_clients for its window. The present second counts as a whole one, so nothing
+// older than the window counts.
 static inline void successes_count(const struct successes *s, uint32_t now_s, struct dip_sample *sample)
 {
 	uint64_t clients = 0;

@@ -25,10 +25,12 @@ struct map {
 
 #define MAP_OF(map_kind, m) ((struct map){ (map_kind), &(m)->mask, &(m)->n, (void **)&(m)->slots })
 
-// Empty, so that it can be searched. ERR_NO_MEMORY.
+// Allocates the slots of an empty map, so that it can be searched. Returns 0 or ERR_NO_MEMORY.
 NODISCARD int map_init(struct map m);
 
-// What is the same already stays beside it. ERR_NO_MEMORY: nothing has changed.
+// Copies an item into the map. An item with the same key stays beside it. If out of memory, it returns ERR_NO_MEMORY
+// and changes nothing.
 NODISCARD int map_insert(struct map m, const void *item);
 
+// Removes the item in slot i. Other items may move to close the gap.
 void map_remove(struct map m, uint32_t i);

@@ -20,9 +20,10 @@ struct flow_sort_counts {
 	uint32_t n_lost; // for lack of room
 };
 
-// Replaces agent_config_place for the first configuration. A port stays with its flows, unless a shard that has at least two ports fewer
-// has room for them. Ports with many flows choose first.
+// Assigns ports to shards for the first configuration, in place of agent_config_place. A port stays with its flows,
+// unless a shard that has at least two ports fewer has room for them. Ports with many flows choose first.
 void flow_sort_place(const struct flow_tables *tables, struct agent_config *c);
 
-// Leaves the tables beyond n_shards empty.
+// Moves each flow into the table of its DIP's shard, and returns how many were moved and lost. It leaves the tables
+// from n_shards on empty.
 struct flow_sort_counts flow_sort(struct flow_tables *tables, const struct agent_config *c);

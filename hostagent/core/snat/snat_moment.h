@@ -17,9 +17,11 @@ struct snat_moment {
 	uint32_t cursor; // of this destination
 };
 
-// `tuple`: of the packet that is tried. `flows`: those of the worker.
+// Saves the SNAT state that choosing a port may change. `tuple` is that of the packet that is tried, and `flows` is the
+// worker's table.
 void snat_moment_keep(struct snat_moment *m, struct snat *s, const struct flow_table *flows,
                       const struct flow_tuple *tuple);
 
-// Only what chooses ports was called since: no flow began or ended.
+// Restores the SNAT state that snat_moment_keep has saved. Only functions that choose ports may have run since, and no
+// flow may have begun or ended.
 void snat_moment_put_back(const struct snat_moment *m, struct snat *s);

@@ -1,7 +1,8 @@
 // A meter counts the traffic of one local DIP for one endpoint, for SNAT with one VIP, or for a whole VIP.
 //
-// A meter begins with its first packet. It ends when it has no flows and its ground is gone (config/grounds.h), and restarts at 0 when the ground
-// gets another owner. Nothing outlives the process. Each flow keeps its meter's number, so its packets need no lookup.
+// A meter begins with its first packet. It ends when it has no flows and its authorization is gone (config/grounds.h),
+// and restarts at 0 when the authorization gets another owner. Nothing outlives the process. Each flow keeps its
+// meter's number, so its packets need no lookup.
 // Capacity: fixed. The last quarter is kept for DIPs that have fewer than METERS_FEW. Traffic without a meter goes to METER_NONE, which nobody reads.
 // Threads: the worker; `n_failing` may be read by any.
 #pragma once
@@ -45,10 +46,10 @@ struct meter {
 	struct traffic_counts counts; // without the volumes
 	struct evidence evidence;
 	struct dip_failure failure; // without its key
-	uint32_t handover; // of its ground
+	uint32_t handover; // of its authorization
 	be16 dip_port; // that the evidence is about
 	struct successes successes;
-	uint32_t n_unlisted; // open flows beside n_flows (path/cache/unlisted.h)
+	uint32_t n_unlisted; // open kernel-only flows, beside n_flows (path/cache/unlisted.h)
 	uint32_t lost_before_s; // those that are older have ended, since their service has failed
 	uint16_t unlisted_port_shift; // from their VIP's port to their DIP's
 	bool are_unlisted_as_is;
@@ -88,10 +89,12 @@ struct meters {
 	struct meter items[];
 };
 
-// For at most TRAFFIC_METERS_MAX. NULL: out of memory. Free it with memory_free.
+// Allocates `capacity` meters, at most TRAFFIC_METERS_MAX. Returns NULL if out of memory. The caller frees the result
+// with memory_free.
 struct meters *meters_create(uint32_t capacity, struct meter_volumes *volumes);
 void meters_clear(struct meters *m);
 
+// Creates the meter for a key that has none, and returns its number, or METER_NONE if there is no room.
 uint16_t meters_add(struct meters *m, const struct agent_config *c, struct meter_key key);
 
 static inline uint32_t meters_bin_of(struct addr_ref dip)
@@ -109,7 +112,7 @@ static inline uint32_t meters_chain_of(struct meter_key key)
 	return config_endpoint_start(key.vip, key.port, key.protocol, key.dip) % METERS_CHAINS;
 }
 
-// memcmp would load whole words of a key that was just stored in parts, and stall.
+// Returns true if two keys are equal. memcmp would load whole words of a key that was just stored in parts, and stall.
 static inline bool meter_key_equal(const struct meter_key *a, struct meter_key b)
 {
 	return addr_ref_equal(a->vip, b.vip) && addr_ref_equal(a->dip, b.dip) &&
@@ -124,18 +127,22 @@ static inline uint16_t meters_lookup(const struct meters *m, struct meter_key ke
 	return METER_NONE;
 }
 
-// The meter of this key, which begins if there is none. METER_NONE: there is no room.
+// Returns the meter of this key, and creates it if there is none. Returns METER_NONE if there is no room.
 static inline uint16_t meters_get(struct meters *m, const struct agent_config *c, struct meter_key key)
 {
 	const uint16_t number = meters_lookup(m, key);
 	return number != METER_NONE ? number : meters_add(m, c, key);
 }
 
-// Once a second for each number: judges the meter, restarts it or ends it.
+// Evaluates one meter, and restarts or ends it where its authorization calls for that. Call it once a second for each
+// number.
 void meters_tend(struct meters *m, uint16_t number, const struct agent_config *c, struct mono_time now);
 
-// False: no meter has this number, or its DIP is not on this host, or it does not fail.
+// Copies a meter's key and counts into *ret_row. Returns false if no meter has this number, or its DIP is not on this
+// host.
 bool meters_read(const struct meters *m, uint16_t number, const struct agent_config *c, struct traffic_row *ret_row);
+// Copies a meter's failure into *ret_failure. Returns false if no meter has this number, its DIP is not on this host,
+// or it does not fail.
 bool meters_read_failure(const struct meters *m, uint16_t number, const struct agent_config *c,
                          struct dip_failure *ret_failure);
 
@@ -149,7 +156,7 @@ static inline bool recent_has(const struct recent_hashes *r, uint64_t hash)
 	return r->tags[hash % (sizeof r->tags / sizeof *r->tags)] == recent_tag(hash);
 }
 
-// Returns whether it was there before.
+// Remembers a hash. Returns true if it was already there.
 static inline bool recent_note(struct recent_hashes *r, uint64_t hash)
 {
 	const bool was_there = recent_has(r, hash);

@@ -36,12 +36,14 @@ struct fair_queue {
 	struct fair_sender senders[FAIR_QUEUE_SENDERS];
 };
 
-// After each one, fair_queue_evict until it returns NULL.
+// Appends a frame to its sender's queue. After each call, call fair_queue_evict until it returns NULL.
 void fair_queue_put(struct fair_queue *q, uint16_t sender, struct fair_frame frame);
 
-// A frame to be dropped while more than so many buffers are held; else NULL.
+// Removes and returns a frame that the caller must drop, if more than `most_buffers` are held. Otherwise it returns
+// NULL.
 void *fair_queue_evict(struct fair_queue *q, uint32_t most_buffers);
 
-// The frame whose turn it is; NULL: there is none. It stays until fair_queue_pop says that it was sent.
+// Returns the frame that is to be sent next, or NULL if there is none. The frame stays queued until fair_queue_pop.
 void *fair_queue_peek(const struct fair_queue *q);
+// Removes the frame that fair_queue_peek has returned, once it is sent, and charges its sender.
 void fair_queue_pop(struct fair_queue *q);

@@ -27,16 +27,17 @@ struct range_trie {
 	uint64_t *rows;
 };
 
-// Words of a row of so many bits.
+// Returns the number of words in a row of n_bits.
 static inline uint32_t range_row_words(uint32_t n_bits)
 {
 	return (n_bits + 64 * RANGE_ROW_WORDS - 1) / (64 * RANGE_ROW_WORDS) * RANGE_ROW_WORDS;
 }
 
-// ERR_NO_MEMORY; to be finished in any case.
+// Builds the trie of n ranges. Returns 0 or ERR_NO_MEMORY. The caller must call range_trie_fini in either case.
 NODISCARD int range_trie_init(struct range_trie *t, const struct key_range *ranges, uint32_t n, uint32_t row_words);
 void range_trie_fini(struct range_trie *t);
 
+// Returns the row that has the bits of all ranges that hold the key.
 static inline const uint64_t *range_trie_find(const struct range_trie *t, range_key key)
 {
 	int64_t entry = t->root;
@@ -45,7 +46,7 @@ static inline const uint64_t *range_trie_find(const struct range_trie *t, range_
 	return t->rows + ~entry;
 }
 
-// The same where keys have 64 bits at most.
+// Returns the key's row like range_trie_find, for a trie whose keys have at most 64 bits.
 static inline const uint64_t *range_trie_find_short(const struct range_trie *t, uint64_t key)
 {
 	int64_t entry = t->root;

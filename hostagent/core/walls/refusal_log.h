@@ -23,9 +23,10 @@ struct refusal_log {
 	} items[REFUSALS_KEPT]; // the latest first
 };
 
+// Counts refused packets of this kind, and makes it the latest one. In a full log, a new kind replaces the oldest.
 void refusal_log_note(struct refusal_log *log, const struct refusal_kind *kind, uint32_t n_packets,
                       struct mono_time now);
 
-// Returns how many there are.
+// Copies the logged refusals, the latest first, and returns their number.
 uint32_t refusal_log_read(const struct refusal_log *log, struct mono_time now,
                           struct refusal ret_refusals[REFUSALS_KEPT]);

@@ -36,10 +36,12 @@ struct ruleset {
 	struct rule *rules; // what it was made from
 };
 
-// `known` (or NULL) is shared when it has the same rules. NULL: out of memory.
+// Compiles n rules. If `known`, which may be NULL, has the same rules, it returns another reference to that instead.
+// Returns NULL if out of memory.
 struct ruleset *ruleset_create(const struct rule *rules, uint32_t n, struct ruleset *known);
 struct ruleset *ruleset_ref(struct ruleset *s);
-void ruleset_unref(struct ruleset *s); // NULL is fine
+// Drops a reference, and frees the ruleset with the last one. `s` may be NULL.
+void ruleset_unref(struct ruleset *s);
 
 static inline struct peer_key peer_key_of_ip4(be32 addr)
 {
@@ -61,12 +63,13 @@ static inline uint64_t ruleset_service_key(uint8_t protocol, uint16_t port)
 	return (uint64_t)protocol << 56 | (uint64_t)port << 40;
 }
 
-// The row for the two tests below.
+// Returns the row for this protocol and port, which the ruleset_matches_ functions take as `service`.
 static inline const uint64_t *ruleset_find_service(const struct ruleset *s, uint8_t protocol, uint16_t port)
 {
 	return range_trie_find_short(&s->services, ruleset_service_key(protocol, port));
 }
 
+// Returns true if the two rows share a bit.
 static inline bool ruleset_rows_meet(const uint64_t *a, const uint64_t *b, size_t n_words)
 {
 	for (size_t i = 0; i < n_words; i += RANGE_ROW_WORDS)
@@ -75,6 +78,7 @@ static inline bool ruleset_rows_meet(const uint64_t *a, const uint64_t *b, size_
 	return false;
 }
 
+// Returns true if a rule for this service matches the peer's address.
 static inline bool ruleset_matches_address(const struct ruleset *s, const uint64_t *service, struct peer_key peer)
 {
 	const uint64_t *row = peer.is_ip6 ? range_trie_find(&s->addresses[1], (range_key)peer.high << 64 | peer.low)
@@ -82,10 +86,10 @@ static inline bool ruleset_matches_address(const struct ruleset *s, const uint64
 	return ruleset_rows_meet(service, row, s->rule_words);
 }
 
-// Does one rule match all addresses of this family?
+// Returns true if a single rule for this service matches all addresses of this family.
 bool ruleset_matches_all(const struct ruleset *s, const uint64_t *service, bool is_ip6);
 
-// `groups`: a row with a bit for each of the tenant's groups.
+// Returns true if a rule for this service names one of `groups`, a row with a bit for each of the tenant's groups.
 static inline bool ruleset_matches_groups(const struct ruleset *s, const uint64_t *service, const uint64_t *groups)
 {
 	return ruleset_rows_meet(service + s->rule_words, groups, s->group_words);

@@ -59,7 +59,7 @@ struct shaper {
 	struct shaper_lane lanes[SHAPER_LANES];
 };
 
-// A VM port has a lane for each family.
+// Returns the lane of a VM port, which has one for each family.
 static inline uint16_t shaper_lane_of(uint16_t port, bool is_ip6)
 {
 	return (uint16_t)(2 * port + is_ip6);
@@ -77,13 +77,14 @@ struct shaper_offer {
 	uint32_t n_bytes; // of IP, in all of them
 };
 
-// True: the packets may leave at once, and are charged. False: the caller asks shaper_refusal, and drops them or puts each one.
+// Charges the offered packets and returns true if they may leave at once. Otherwise the caller asks shaper_refusal, and
+// drops them or queues each one with shaper_put.
 bool shaper_pass(struct shaper *s, const struct shaper_offer *offer, struct mono_time now);
 
-// Why the lane takes no further packet; DROP_NONE: it has room.
+// Returns the reason why the lane takes no further packet, or DROP_NONE if it has room.
 enum drop_reason shaper_refusal(const struct shaper *s, uint16_t lane);
 
-// Queues one packet of an offer that did not pass. The lane has room.
+// Queues one packet of an offer that did not pass. The lane must have room.
 void shaper_put(struct shaper *s, struct shaper_frame frame, uint32_t n_bytes);
 
 // Takes up to n packets that may leave now, each lane's in order, and returns how many.

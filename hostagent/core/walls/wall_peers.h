@@ -18,11 +18,11 @@ struct group_set {
 NODISCARD int wall_peers_init(struct walls *w, const struct store *store, bool has_members);
 void wall_peers_fini(struct walls *w);
 
-// Adds (1) or removes (-1) the addresses of a mux or host. NULL is fine.
+// Adds (`by` is 1) or removes (-1) the addresses of a mux or host. `node` may be NULL.
 NODISCARD int wall_peers_count_node(struct walls *w, const struct node_info *node, int by);
 
-// NULL: the DIP has none. May set w->lacks_rows.
+// Sets a DIP's tenant and groups from its policy, which is NULL if it has none. It may set w->lacks_rows.
 NODISCARD int wall_peers_set_policy(struct walls *w, const struct ip_addr *dip, const struct dip_policy *policy);
 
-// A seeded hash of the name; 0 for "".
+// Returns a seeded hash of a tenant's name, or 0 for "".
 uint64_t wall_peers_tenant(const struct walls *w, const char *name);

@@ -97,6 +97,7 @@ struct walls {
 // Where these two bytes are: they tell the /24 of IPv4 and the /64 of IPv6.
 enum { WALLS_NETWORK_AT4 = 1, WALLS_NETWORK_AT6 = 6 };
 
+// Returns the number of the bit that stands for this address in its byte of walls.networks.
 static inline uint32_t walls_network_bit(const uint8_t *addr, bool is_ip6)
 {
 	return is_ip6 ? 4 : addr[0] % 4;
@@ -112,44 +113,52 @@ struct walls_source {
 	const struct walls *previous; // or NULL
 };
 
-// *walls is NULL, or walls of the same settings whose peers are up to date. It is NULL afterwards when the host has no walls at all, and after
-// ERR_NO_MEMORY or ERR_LIMIT (a tenant has more than LIMIT_GROUPS_PER_TENANT groups).
+// Builds the host's walls from the store. On entry, *walls is NULL, or walls of the same settings whose peers are up to
+// date. Afterwards it is NULL if the host has no walls at all, and after ERR_NO_MEMORY or ERR_LIMIT (a tenant has more
+// than LIMIT_GROUPS_PER_TENANT groups).
 NODISCARD int walls_build(const struct walls_source *source, struct walls **walls);
-void walls_destroy(struct walls *w); // NULL is fine
+// Frees the walls, which may be NULL.
+void walls_destroy(struct walls *w);
 
-// The host's gateways, which the store does not know, up to WALLS_GATEWAYS_MAX. Before a worker reads the walls; NULL is fine.
+// Adds the host's gateways, which the store does not know, to the infrastructure. There are at most WALLS_GATEWAYS_MAX.
+// Call it before a worker reads the walls. `w` may be NULL.
 void walls_add_gateways(struct walls *w, const struct ip_addr *gateways, uint32_t n);
 
-// May the connection be, whose first packet goes in this direction? DROP_NONE: yes. `n_endpoints`: of one to the DIP itself, how many
-// endpoints use that port of the DIP, with lists or without.
+// Evaluates a connection that a remote begins, and returns DROP_NONE or the reason to refuse it. For a connection to
+// the DIP itself, `n_endpoints` is the number of endpoints that use that port of the DIP, with lists or without.
 enum drop_reason walls_judge_in(const struct walls *w, const struct flow_tuple *t, uint32_t n_endpoints);
+// Evaluates a connection that a VM begins, and returns DROP_NONE or the reason to refuse it.
 enum drop_reason walls_judge_out(const struct walls *w, const struct flow_tuple *t);
 
-// Does walls_judge_in depend on nothing but one access list, for all clients of this endpoint? The tuple has no remote,
-// and its DIP is no member. *ret_list is NULL if every client may come.
+// Returns true if walls_judge_in depends on nothing but one access list, for all clients of this endpoint. *ret_list is
+// that list, or NULL if every client may come. The tuple has no remote, and its DIP is no member.
 bool walls_need_only_list(const struct walls *w, const struct flow_tuple *t, const struct access_list **ret_list);
 
-// As walls_judge_in and walls_judge_out, for a remote behind a route of the DIP's network. It is neither the machine
-// nor the DIP that may have the same address in the fabric, so only the prefixes in the groups' rules apply.
+// Evaluates a connection like walls_judge_in and walls_judge_out, for a remote behind a route of the DIP's network.
+// That remote is neither the machine nor the DIP that may have the same address in the fabric, so only the prefixes in
+// the groups' rules apply.
 enum drop_reason walls_check_routed(const struct walls *w, const struct flow_tuple *t, enum flow_direction first);
 
-// Could a connection without translation be refused in either direction? Only then must it be remembered who began it.
+// Returns true if an untranslated connection could be refused in either direction. Only then must a flow remember who
+// began it.
 bool walls_need_flow(const struct walls *w, const struct flow_tuple *t);
 
-// Is the remote of a closed infrastructure?
+// Returns true if the remote belongs to infrastructure that is closed to the tuple's DIP.
 bool walls_is_infrastructure(const struct walls *w, const struct flow_tuple *t);
 
-// Is the remote a service of `walls.open`? Only for walls that close something, or have members.
+// Returns true if the remote is a service of `walls.open`. Call it only for walls that close something, or have
+// members.
 bool walls_is_open(const struct walls *w, const struct flow_tuple *t);
 
-// walls_is_infrastructure at a glance, of an address as a packet has it. False is certain.
+// Returns false if an address, as a packet has it, is certainly not of the infrastructure. This is a quick check ahead
+// of walls_is_infrastructure.
 static HOT_PATH bool walls_may_be_infrastructure(const struct walls *w, const uint8_t *addr, bool is_ip6)
 {
 	const uint32_t bits = w->networks[load16(addr + (is_ip6 ? WALLS_NETWORK_AT6 : WALLS_NETWORK_AT4))];
 	return bits != 0 && (bits >> walls_network_bit(addr, is_ip6) & 1) != 0;
 }
 
-// The 4 or 16 bytes of the remote's address.
+// Returns the 4 or 16 bytes of the remote's address.
 static inline const uint8_t *flow_tuple_remote_bytes(const struct flow_tuple *t)
 {
 	return t->remote6 != NULL ? t->remote6 : (const uint8_t *)&t->remote;
@@ -184,19 +193,20 @@ static inline struct wall_peer *walls_find_peer(const struct walls *w, struct pe
 	}
 }
 
-// `protocol`: of an endpoint.
+// Returns the key of the access lists for this address and port. `protocol` is that of an endpoint.
 static inline uint64_t walls_list_key(struct addr_ref addr, be16 port, uint8_t protocol)
 {
 	return (uint64_t)addr.value << 32 | (uint64_t)port << 8 | protocol;
 }
 
-// Of the lists of a DIP's whole VIPs. No endpoint and no flow has it.
+// Returns the key of the access lists of a DIP's whole VIPs. No endpoint and no flow has this key.
 static inline uint64_t walls_vm_key(struct addr_ref dip)
 {
 	return walls_list_key(dip, UINT16_MAX, IP_PROTO_IPIP);
 }
 
-// The next one with the key, from the slot *at on, which is walls_start(key) at first.
+// Returns the next list with this key from the slot *at on, or a free slot after the last one. *at is walls_start(key)
+// at first.
 static inline struct wall_list *walls_next_list(const struct walls *w, uint64_t key, uint32_t *at)
 {
 	for (;;) {

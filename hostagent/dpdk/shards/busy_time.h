@@ -1,5 +1,6 @@
-// The share of its time that a worker spends in turns that have work. Its CPU time does not tell that, since it also polls.
-// Threads: the worker notes its turns, and any thread reads.
+// The share of its time that a worker spends in loop iterations that have work. Its CPU time does not show that, since
+// it also polls.
+// Threads: the worker records its iterations, and any thread reads.
 #pragma once
 
 #include <stdatomic.h>
@@ -16,7 +17,7 @@ struct busy_time {
 	_Atomic uint32_t percent; // of the last whole period
 };
 
-// A turn begins. `had_work`: the one before it.
+// Records the start of a loop iteration. `had_work` says whether the previous iteration had work.
 static inline void busy_time_note(struct busy_time *b, bool had_work, struct mono_time now)
 {
 	const uint64_t period_us = mono_elapsed_us(b->period_began, now);

@@ -32,7 +32,7 @@ static bool is_full(const struct inbox *box)
 	return n >= INBOX_BUFFERS;
 }
 
-// Each parcel has a buffer, so a ring with room for buffers has a free place.
+// Each hand-off has a buffer, so a ring with room for buffers has a free place.
 bool inbox_put(struct inbox *box, uint32_t from, struct parcel parcel)
 {
 	struct inbox_ring *r = &box->rings[from];

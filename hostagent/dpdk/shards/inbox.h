@@ -37,24 +37,26 @@ struct inbox {
 	struct inbox_ring rings[]; // by shard; the reader's own stays empty
 };
 
-// For two shards or more. NULL: no memory. memory_free frees it.
+// Creates an inbox for two shards or more. Returns NULL if out of memory. The caller frees it with memory_free.
 struct inbox *inbox_create(uint32_t n_shards);
 
 // ---- The shard `from` ----
 
-// False: there is no room.
+// Adds a frame to the sender's ring. Returns false if there is no room.
 bool inbox_put(struct inbox *box, uint32_t from, struct parcel parcel);
 
-// Shows the reader what was put. True: it must be woken.
+// Makes the sender's added frames visible to the reader. Returns true if the caller must wake the reader.
 bool inbox_publish(struct inbox *box, uint32_t from);
 
-// Has the sender used up its reserve?
+// Returns true if the sender has used up its reserve.
 bool inbox_is_behind(const struct inbox *box, uint32_t from);
 
 // ---- The reader ----
 
+// Takes up to `max` frames of one sender, and returns their number.
 uint32_t inbox_take(struct inbox *box, uint32_t from, struct parcel *ret_parcels, uint32_t max);
 
-// False: there are frames, and the reader must stay awake.
+// Marks the reader as asleep. Returns false instead if frames are waiting, so that the reader must stay awake.
 bool inbox_sleep(struct inbox *box);
+// Marks the reader as awake, so that senders need not wake it.
 void inbox_wake(struct inbox *box);

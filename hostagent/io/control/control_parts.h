@@ -102,7 +102,7 @@ struct control {
 
 // ---- control_alarms.c ----
 
-// The DIP's state, as the status names it.
+// Returns the DIP's state, as the status names it.
 const char *control_dip_state(const struct control *c, const struct agent_dip *dip);
 
 // Reports each VM's port to the prober. Opening all ports takes a while after a start, so a port counts as missing only
@@ -114,10 +114,11 @@ void control_update_alarms(struct control *c);
 
 // ---- control_modes.c ----
 
-// Call it before the workers get the store's configuration. ERR_NO_MEMORY.
+// Updates the backends' modes from the store. Call it before the workers get the store's configuration. Fails with
+// ERR_NO_MEMORY.
 NODISCARD int control_configure_modes(struct control *c);
 
-// user is the struct control.
+// Records a role notice from a mux, for the next control_update_modes. `user` is the struct control.
 void control_on_role_notice(const struct heard_notice *heard, void *user);
 
 // Gives the workers the backends' modes if they have changed. Call it after notices, and every second.
@@ -127,19 +128,23 @@ void control_update_modes(struct control *c);
 
 NODISCARD int control_start_savers(struct control *c, struct error *err);
 
-// Writes both files soon, or only the boot state.
+// Schedules a write of both files: the state for a restart, and the boot state.
 void control_save(struct control *c);
+// Schedules a write of the boot state only.
 void control_save_for_boot(struct control *c);
 
-// Call it every second. It keeps the time of the last contact with a leader in the files recent enough for the leases.
+// Saves the state often enough that the files' time of the last contact with a leader stays recent enough for the
+// leases. Call it every second.
 void control_save_seen(struct control *c);
 
 bool control_has_boot_state(const struct control *c);
-struct log_position control_read_boot_position(const struct control *c); // all 0 if it cannot be read
-bool control_has_used_boot_state(const struct control *c); // in an earlier process of this boot
+// Returns the log position of the boot state, or all 0 if the file cannot be read.
+struct log_position control_read_boot_position(const struct control *c);
+// Returns true if an earlier process of this boot has used the boot state.
+bool control_has_used_boot_state(const struct control *c);
 
-// Fills the empty store and saved_leases from one of the two files, and says how long ago the agent had a leader.
-// The VMs of an earlier boot count as stopped. False: the file is missing or unusable.
+// Fills the empty store and saved_leases from one of the two files, and reports how long ago the agent had a leader.
+// The VMs of an earlier boot count as stopped. Returns false if the file is missing or unusable.
 bool control_load(struct control *c, const struct saved_file *file, uint64_t *ret_unseen_ms);
 
 // Queues saved_leases for the worker. After a reboot, a VM's leases wait until it starts, so call it again then.

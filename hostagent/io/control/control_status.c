@@ -45,7 +45,8 @@ static void fill_dip_snat(struct dip_snat *d, const struct snat_dip_status *s, u
 			                                       .n_ports = s->busiest[i].n_ports };
 }
 
-// After fill_dips: they are in the order of their addresses. A question about one VIP with snat.as_is gets the use of that VIP alone.
+// Call it after fill_dips: the DIPs are in the order of their addresses. A query about one VIP with snat.as_is gets the
+// use of that VIP alone.
 static void fill_snat(const struct control *c, struct node_status *status)
 {
 	const struct traffic_ask *ask = status->traffic_ask;

@@ -15,14 +15,16 @@ struct flow_files {
 	struct error shortage; // why there are fewer shards than wanted
 };
 
-// It ignores config->shard. ERR_IO, ERR_NO_MEMORY. Close it after a failure, too.
+// Opens the flow files of up to `n_wanted` shards, and those that remain from other workers. It ignores config->shard.
+// Fails with ERR_IO or ERR_NO_MEMORY. Call flow_files_close after a failure, too.
 NODISCARD int flow_files_open(struct flow_files *f, const struct flow_file_config *config, uint32_t n_wanted,
                               struct error *err);
 
-// Runs flow_sort, and deletes the files that have no shard. True: the tables have changed.
+// Moves the flows to their shards' tables with flow_sort, and deletes the files that have no shard. Returns true if the
+// tables have changed.
 bool flow_files_sort(struct flow_files *f, const struct agent_config *c);
 
-// True: there is one table, so no flows will be moved between tables.
+// Returns true if there is only one table, so that no flows will be moved between tables.
 bool flow_files_is_single(const struct flow_files *f);
 
 void flow_files_close(struct flow_files *f);

@@ -5,5 +5,6 @@
 
 #include "hostagent/dpdk/data_plane.h"
 
-// The workers have just changed over from `before`.
+// Moves the flows of each DIP whose shard has changed. Call it just after the workers have switched from the
+// configuration `before`.
 void flow_transfer_follow(struct data_plane *dp, const struct agent_config *before, struct addr_handles *handles);

@@ -1,4 +1,5 @@
-// One gRPC health check as an HTTP/2 client, without its socket; the only user of nghttp2. core/health/probes/grpc_health.h has the messages.
+// One gRPC health check as an HTTP/2 client, without its socket; the only user of nghttp2.
+// core/health/probes/grpc_health.h has the messages.
 // Threads: one.
 #pragma once
 
@@ -6,16 +7,17 @@
 
 struct probe_grpc;
 
-// With the request in its output. NULL without memory.
+// Creates a health check, with its request ready in the output. Returns NULL if out of memory.
 struct probe_grpc *probe_grpc_create(const struct probe_what *what);
-void probe_grpc_destroy(struct probe_grpc *g); // NULL is fine
+// Frees the health check. Accepts NULL.
+void probe_grpc_destroy(struct probe_grpc *g);
 
-// Takes bytes from the server. ERR_NO_MEMORY.
+// Processes bytes from the server. Fails with ERR_NO_MEMORY.
 NODISCARD int probe_grpc_receive(struct probe_grpc *g, const uint8_t *bytes, size_t n);
 
-// The next bytes for the server, valid until the next call; *ret_n is 0 when there are none. After the result they end with GOAWAY.
-// ERR_NO_MEMORY.
+// Yields the next bytes for the server, which are valid until the next call. *ret_n is 0 if there are none. After the
+// result, the output ends with GOAWAY. Fails with ERR_NO_MEMORY.
 NODISCARD int probe_grpc_next_output(struct probe_grpc *g, const uint8_t **ret_bytes, size_t *ret_n);
 
-// NULL while there is no result; "" for a healthy server.
+// Returns the reason why the check has failed, "" for a healthy server, or NULL while there is no result.
 const char *probe_grpc_objection(const struct probe_grpc *g);

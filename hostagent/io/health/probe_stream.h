@@ -14,16 +14,21 @@
 
 struct probe_stream;
 
-// With what is to be said first in its output. `tls` may be NULL for types without it. NULL without memory.
+// Creates a probe's stream, with the first bytes to send in its output. `tls` may be NULL for probe types without TLS.
+// Returns NULL if out of memory.
 struct probe_stream *probe_stream_create(const struct probe_what *what, struct probe_clients *tls);
-void probe_stream_destroy(struct probe_stream *s); // NULL is fine
+// Frees the stream. Accepts NULL.
+void probe_stream_destroy(struct probe_stream *s);
 
-// Takes bytes from the server, while there is no result. ERR_NO_MEMORY: the probe says nothing of the server.
+// Processes bytes from the server. Call it only while there is no result. Fails with ERR_NO_MEMORY, and the probe then
+// says nothing about the server.
 NODISCARD int probe_stream_receive(struct probe_stream *s, const uint8_t *bytes, size_t n);
 
-// What is for the server, and that so many bytes of it have been sent.
+// Returns the bytes that wait to be sent to the server, and sets *ret_n to their number.
 const uint8_t *probe_stream_output(const struct probe_stream *s, size_t *ret_n);
+// Removes the first n bytes from the output, after they have been sent.
 void probe_stream_on_sent(struct probe_stream *s, size_t n);
 
-// NULL while there is no result; "" for a healthy server. That of a `tcp` probe is there from the start.
+// Returns the reason why the probe has failed, "" for a healthy server, or NULL while there is no result. A `tcp` probe
+// has its result from the start.
 const char *probe_stream_objection(const struct probe_stream *s);

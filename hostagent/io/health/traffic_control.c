@@ -8,7 +8,7 @@
 #include "hostagent/core/path/cache/agent_punts.h"
 #include "hostagent/core/path/conntrack/metering.h"
 
-#define METERS_TOGETHER 512u // in one errand, so that packets do not wait for long
+#define METERS_TOGETHER 512u // in one cross-thread call, so that packets do not wait for long
 
 struct reading {
 	bool wants_failures;

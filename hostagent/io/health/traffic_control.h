@@ -13,12 +13,13 @@ struct traffic_control {
 
 void traffic_control_fini(struct traffic_control *t);
 
-// Updates the failures and the ejections, about once a second. It adds the listeners to the facts.
-// It does not disturb the worker while nothing fails.
+// Updates the failures and the ejections, and adds the listeners to the facts for that. Call it about once a second. It
+// does not disturb the worker while nothing fails.
 void traffic_control_tend(struct traffic_control *t, struct ejections *ejections, struct ejection_facts facts);
 
-// Adds the rows that the status is asked for, if any. The page stays unknown if the worker does not answer.
+// Adds the requested traffic rows, if any, to the status. The page stays unknown if a worker does not answer.
 void traffic_control_fill(const struct traffic_control *t, struct node_status *status);
 
-// If a worker does not answer, the counts are 0, which proves nothing to the leader.
+// Collects a backend's recent connection counts from the workers, for the query's key and window. A worker that does
+// not answer contributes 0, which proves nothing to the leader.
 struct dip_sample traffic_control_sample(const struct traffic_control *t, const struct dip_sample *query);

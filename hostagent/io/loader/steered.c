@@ -116,7 +116,7 @@ struct listing {
 	uint32_t n;
 };
 
-// `bits` 0: a single address.
+// Adds a prefix to the listing, or a single address if `bits` is 0.
 static void add(struct listing *l, struct addr_ref ref, uint8_t bits)
 {
 	if (!addr_ref_is_none(ref))
@@ -125,7 +125,7 @@ static void add(struct listing *l, struct addr_ref ref, uint8_t bits)
 			                                                                                   : 32 };
 }
 
-// These reach the host without a tunnel to its own address.
+// These addresses reach the host without a tunnel to its own address.
 static int set_addresses(struct shared_uplink *u, const struct agent_config *c)
 {
 	const uint32_t n_max = c->n_dips + c->local_vias.n + 2 * c->n_moves + c->wholes.n + 2;

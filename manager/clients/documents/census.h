@@ -14,8 +14,9 @@ struct census {
 	size_t n_access; // entries of "allow" and "deny"
 };
 
-// Adds the text's counts. With `may_be_foreign`, a text that could be a playbook or alert rules adds nothing.
+// Adds the text's counts to *c. With `may_be_foreign`, a text that could be a playbook or alert rules adds nothing.
 void census_add(struct census *c, const char *text, size_t n, bool may_be_foreign);
 
-// ERR_LIMIT. An upgraded cluster may keep longer access lists than a new one, so they count only with `is_new_cluster`.
+// Returns ERR_LIMIT if the counts exceed a cluster's limits. An upgraded cluster may keep longer access lists than a
+// new one, so these count only with `is_new_cluster`.
 NODISCARD int census_check(const struct census *c, bool is_new_cluster, struct error *err);

@@ -229,7 +229,7 @@ int config_fetch_conflicts(struct client *c, const struct change_list *changes, 
 	return f.code;
 }
 
-// 0 for a reader who is not told.
+// Returns 0 if the counter is not reported to this reader.
 static uint64_t counter_of(const struct cluster_reply *reply, const char *name)
 {
 	for (uint32_t i = 0; i < reply->n_counters; i++)

@@ -6,19 +6,22 @@
 
 #include "common/io/json/json_text.h"
 
-// Takes what it needs from the tree. Its errors begin with the path of the field.
+// Reads the values that it needs from a parsed document. Its errors begin with the path of the field.
 typedef int (*document_fn)(json_t *root, void *user, struct error *err);
 
-bool document_has_suffix(const char *name); // .json, .yaml or .yml
+// Returns true if the file name ends in .json, .yaml or .yml.
+bool document_has_suffix(const char *name);
 bool document_has_yaml_suffix(const char *name);
 
-// Parses the text and gives the tree to `take`. Errors of syntax say line and column, and in YAML those of fields do, too.
+// Parses the text and passes the tree to `take`. Syntax errors give the line and column, and in YAML so do the errors
+// of fields.
 NODISCARD int document_parse(const char *text, size_t n, const char *name, document_fn take, void *user,
                              struct error *err);
 
-// The same of a file (common/io/os/input_file.h); the sentence begins with its name.
+// Reads a file (common/io/os/input_file.h), and parses it like document_parse. An error's sentence begins with the
+// file's name.
 NODISCARD int document_read_file(const char *path, size_t max_bytes, document_fn take, void *user, struct error *err);
 
-// As document_parse, for a text of many documents: `take` gets one part at a time.
+// Parses a text of many documents like document_parse, but passes one part at a time to `take`.
 NODISCARD int document_split(const char *text, size_t n, const char *name, document_part_fn take, void *user,
                              struct error *err);

@@ -12,8 +12,9 @@ enum file_kind {
 	FILE_DOCUMENT, // is meant as one: it is read, and its faults are errors
 };
 
-// Of the UTF-8 text of a file *.yaml or *.yml. Text that is no YAML counts as a document.
+// Classifies a *.yaml or *.yml file by its UTF-8 text. Text that is not valid YAML counts as a document.
 enum file_kind file_kind_of_yaml(const char *text, size_t n);
 
-// Of a file that is not read because of its name or place, by its name without the directory and its bytes in any encoding. Never FILE_DOCUMENT.
+// Classifies a file that is not read because of its name or place. `name` has no directory, and `bytes` may be in any
+// encoding. Never returns FILE_DOCUMENT.
 enum file_kind file_kind_of_other(const char *name, const char *bytes, size_t n);

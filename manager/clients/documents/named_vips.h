@@ -4,20 +4,23 @@
 #include "manager/clients/documents/config_files.h"
 #include "manager/clients/rpc/client.h"
 
-// Gives each document with `asks_pool` the address that its name has now, or makes it unplaced. The keys of unplaced VIPs in `changes`,
-// which may be NULL, follow. ERR_INVALID: another document has that address. ERR_VERSION: the leader would store names, owners or
+// Gives each document with `asks_pool` the address that its name has now, or makes the document unplaced. Also updates
+// the keys of unplaced VIPs in `changes`, which may be NULL.
+// Returns ERR_INVALID if another document has that address, and ERR_VERSION if the leader would store names, owners or
 // labels without effect.
 NODISCARD int named_vips_resolve(struct client *c, struct config_set *set, struct change_list *changes,
                                  struct error *err);
 
-// The same for one VIP, which stays as it is. *ret_addr is its own address, unless it is unplaced and its name has one.
+// Finds the address of one VIP like named_vips_resolve, but leaves the VIP unchanged. *ret_addr is the VIP's own
+// address, unless the VIP is unplaced and its name already has an address.
 NODISCARD int named_vips_find(struct client *c, const struct vip_config *vip, struct ip_addr *ret_addr,
                               struct error *err);
 
-// After plan_apply, which sees only a part of the state. ERR_LIMIT: the usage of a pool has too few free addresses for the changes.
+// Returns ERR_LIMIT if a pool's usage shows too few free addresses for the changes. Call this after plan_apply, which
+// sees only a part of the state.
 NODISCARD int named_vips_check_room(const struct store *state, const struct change_list *changes, uint64_t now_ms,
                                     struct error *err);
 
-// A document that gives the name and address of an existing VIP, but no pool, gets that VIP's pool.
-// A sentence in `warnings`, which may be NULL, says so.
+// Gives a document the pool of the existing VIP, if it has that VIP's name and address but no pool. Then appends a
+// sentence about this to `warnings`, which may be NULL.
 void named_vips_keep_pool(const struct store *state, struct vip_config *vip, json_t *warnings);

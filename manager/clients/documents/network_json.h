@@ -8,14 +8,16 @@
 
 #define NETWORK_TEXT_BYTES (2 * NAME_BYTES) // NAME@TENANT
 
-// `path` stands in front of the field in the sentence of a failure. A member "status" is ignored.
+// Reads and validates a network's document, ignoring its member "status". In an error's sentence, `path` precedes the
+// field.
 NODISCARD int network_json_read(json_t *root, const char *path, struct network **ret_network, struct error *err);
 json_t *network_json_make(const struct network *n);
 
-// Do both have the same document? `stored` may be NULL.
+// Returns true if the stored network has this document. Returns false if `stored` is NULL.
 bool network_json_equal(const struct network *document, const struct network *stored);
 
-// Sentences about the addresses outside the network that its subnets hide from its members.
+// Returns a list of warnings about a network: outside addresses that its subnets hide from its members, and problems
+// with its name, routes and resolvers.
 json_t *network_json_warnings(const struct cluster_settings *settings, const struct network *n);
 
 struct network_name {
@@ -23,12 +25,15 @@ struct network_name {
 	char tenant[NAME_BYTES]; // "": it was not given
 };
 
-// NAME, NAME@TENANT, or TENANT/NAME as for a group. `tenant` is given separately, or NULL. A full name must have
-// the tenant. ERR_INVALID.
+// Parses a network's name: NAME, NAME@TENANT, or TENANT/NAME as for a group. `tenant` is a separately given tenant, or
+// NULL. Returns ERR_INVALID if the name is malformed or has a different tenant.
 NODISCARD int network_json_parse_name(const char *text, const char *tenant, struct network_name *ret_name,
                                       struct error *err);
+// Parses a network's name like network_json_parse_name, but requires the name to include the tenant.
 NODISCARD int network_json_parse_full_name(const char *text, struct network_name *ret_name, struct error *err);
-const char *network_json_format_name(const struct network *n, char buf[NETWORK_TEXT_BYTES]); // NAME@TENANT
+// Formats the network's name as NAME@TENANT. Returns buf.
+const char *network_json_format_name(const struct network *n, char buf[NETWORK_TEXT_BYTES]);
 
-// ERR_NOT_FOUND for the fields "network" and "tenant" of the arguments. The managers get only a hash of these names.
+// Reports in *err that the network in the arguments "network" and "tenant" does not exist, and returns ERR_NOT_FOUND.
+// The managers cannot name it, because they get only a hash of these names.
 int network_json_refuse_unknown(const json_t *args, struct error *err);

@@ -14,13 +14,16 @@
 
 #define SETTINGS_DEFAULT_REMARK " (this cluster's default)"
 
-// ERR_INVALID or ERR_LIMIT, with a sentence that begins with the key: *s is as it was. Appends to `warnings` those of
-// fields_json_warn, and one for each element that `-=` does not find.
+// Applies one assignment to *s. Appends to `warnings` those of fields_json_warn, and one for each element that `-=`
+// does not find. On failure, leaves *s unchanged and returns ERR_INVALID or ERR_LIMIT, with a sentence that begins with
+// the key.
 NODISCARD int settings_edit_apply(struct cluster_settings *s, const char *assignment, json_t *warnings,
                                   struct error *err);
 
-// [{"field": "walls.dips", "from": "closed", "to": null}, ..]; null is a value that documents omit.
+// Returns the settings that differ, as [{"field": "walls.dips", "from": "closed", "to": null}, ..]. Null stands for a
+// value that documents omit.
 json_t *settings_edit_diff(const struct cluster_settings *from, const struct cluster_settings *to);
 
-// A JSON merge patch: omitted settings stay, and null restores the default of a setting or of a whole group. Errors as above.
+// Applies a JSON merge patch to *s. Omitted settings stay, and null restores the default of a setting or of a whole
+// group. Fails like settings_edit_apply.
 NODISCARD int settings_edit_merge(struct cluster_settings *s, json_t *patch, struct error *err);

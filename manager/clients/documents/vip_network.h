@@ -6,15 +6,16 @@
 
 #include "common/model/objects/store.h"
 
-// The VIP's network in this store. NULL: the store lacks it, or the VIP has none.
+// Returns the VIP's network, or NULL if the VIP has none or the store lacks it.
 const struct network *vip_network_lookup(const struct store *networks, const struct vip_config *vip);
 
-// Replaces the private addresses by DIPs. `n` is the VIP's network, or NULL if it does not exist (ERR_NOT_FOUND).
-// ERR_INVALID begins with the field. A VIP without "in" stays as it is.
+// Replaces the VIP's private addresses by DIPs. A VIP without "in" stays as it is. `n` is the VIP's network, or NULL if
+// that does not exist, which gives ERR_NOT_FOUND. The text of an ERR_INVALID begins with the field.
 NODISCARD int vip_network_to_dips(const struct network *n, struct vip_config *vip, struct error *err);
 
-// Gives the same errors for a network that has no blocks yet, and changes nothing.
+// Checks a VIP against a network that has no blocks yet. Fails like vip_network_to_dips, but changes nothing.
 NODISCARD int vip_network_check(const struct network *n, const struct vip_config *vip, struct error *err);
 
-// vip_json_make for a stored VIP. A DIP outside the blocks, as an old version may have one, is printed as it is.
+// Returns a stored VIP's document like vip_json_make, but with the private addresses of network `n` in place of DIPs. A
+// DIP outside the network's blocks, which an old version may have, is printed as it is.
 json_t *vip_network_make_document(const struct network *n, const struct vip_config *vip);

@@ -21,11 +21,13 @@ struct yaml_source { // must not move between init and fini
 NODISCARD int yaml_source_init(struct yaml_source *s, const char *text, size_t n, struct error *err);
 void yaml_source_fini(struct yaml_source *s);
 
-// The caller deletes the event. ERR_INVALID and ERR_LIMIT give line and column. ERR_NO_MEMORY.
+// Parses the next event, which the caller deletes. Returns ERR_INVALID or ERR_LIMIT with the line and column, or
+// ERR_NO_MEMORY if out of memory.
 NODISCARD int yaml_source_next(struct yaml_source *s, yaml_event_t *ret_event, struct error *err);
 
-// Allows DOCUMENT_BYTES_MAX more.
+// Marks the end of a document, which lets the parser read another DOCUMENT_BYTES_MAX.
 void yaml_source_end_document(struct yaml_source *s, yaml_mark_t mark);
 
-// Refuses line breaks that libyaml sees but editors and diffs do not show, since they turn the rest of a comment into a field. ERR_INVALID.
+// Returns ERR_INVALID if the text has a line break that libyaml sees but editors and diffs do not show. Such a break
+// would turn the rest of a comment into a field.
 NODISCARD int yaml_source_check_breaks(const char *text, size_t n, struct error *err);

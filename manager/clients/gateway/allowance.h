@@ -34,15 +34,17 @@ struct allowance {
 	bool is_cut_short; // memory was refused after a change
 };
 
-// These two enclose a run on its worker.
+// Starts to meter the memory of a run. The worker calls this before the run.
 void allowance_begin(struct allowance *a, struct client *client, bool is_read);
+// Stops metering. The worker calls this after the run.
 void allowance_end(struct allowance *a);
 
-// On the worker, after SHORTAGE_OF_LIMIT. True: the tenant's quotas allow more, so the call should run again.
+// Sets the call's memory limit from the tenant's quotas. The worker calls this after SHORTAGE_OF_LIMIT. Returns true if
+// the limit has risen, so that the call should run again.
 bool allowance_raise_limit(struct allowance *a);
 
-// On the loop, when the answer of a run is about to be held in its place.
+// Returns the run's charge to the budget. The loop calls this when the run's answer is about to be held in its place.
 void allowance_release(struct allowance *a);
 
-// The problem of a shortage that another run would not mend. Returns false.
+// Fills *p with the problem (413 or 503) for a memory shortage that another run would not mend. Returns false.
 bool allowance_refuse(const struct allowance *a, struct problem *p);

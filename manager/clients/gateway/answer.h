@@ -3,15 +3,17 @@
 
 #include "manager/clients/gateway/context.h"
 
-// The fields of `extra`, which may be NULL, replace the usual ones of their name.
+// Sends a reply with the usual header fields. The fields of `extra`, which may be NULL, replace usual ones of the same
+// name.
 void answer_send(struct gateway *g, struct http_request *r, const struct reply *reply, const struct http_answer *extra);
 void answer_problem(struct gateway *g, struct http_request *r, const struct problem *p,
                     const struct http_answer *extra);
 
-// A browser may keep it, but has to ask whether it is current.
+// Sends a static file, or 304 if If-None-Match has its ETag. A browser may cache the file, but must revalidate it.
 void answer_file(struct gateway *g, struct http_request *r, const struct reply *file);
 
-// The reply counts against the caller's account until it is sent. If that is full, a read gets 429 instead.
+// Sends the reply to an exchange, and charges it to the caller's account until it is sent. If the account is full, a
+// read gets 429 instead.
 void answer_exchange(struct exchange *x, const struct reply *reply, const struct http_answer *extra);
 void answer_no_memory(struct exchange *x);
 

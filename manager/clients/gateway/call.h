@@ -41,9 +41,13 @@ struct call {
 		wait_ms; // the change is made, but not acknowledged yet, and the caller waits so long. Submitting again takes another look
 };
 
-// With the token and address of the exchange, which may end before the call does. Takes the arguments. NULL: memory is short.
+// Creates a call with a copy of the exchange's token and address, since the exchange may end before the call does.
+// Takes ownership of `args`. Returns NULL if out of memory.
 struct call *call_create(const struct exchange *x, const struct operation *op, json_t *args,
                          void (*on_done)(struct call *c), void *user);
-bool call_set_path(struct call *c, struct span path); // of the request, for path_guard.h. False: out of memory
+// Copies the request's path into the call, for the checks of path_guard.h. Returns false if out of memory.
+bool call_set_path(struct call *c, struct span path);
+// Queues the call for a worker.
 void call_submit(struct call *c);
-void call_destroy(struct call *c); // NULL is fine
+// Frees the call, and wipes its token. Accepts NULL.
+void call_destroy(struct call *c);

@@ -1,8 +1,8 @@
 // What the gateway remembers in order to share itself fairly. Nothing here grants a right: the managers verify the token of every request.
 //
-// A caller is a token that the managers have accepted, known by its keyed hash. The tokens of one identity share an account. All other
-// requests share the account of strangers, and their failures count against their address.
-// Full: the least recently used caller becomes a stranger again. Pure.
+// A caller is a token that the managers have accepted, known by its keyed hash. The tokens of one identity share an
+// account. All other requests share the account of anonymous callers, and their failures count against their address.
+// Full: the least recently used caller becomes anonymous again. Pure.
 #pragma once
 
 #include <jansson.h>
@@ -75,31 +75,39 @@ struct callers {
 void callers_init(struct callers *all, uint32_t requests_per_s, uint32_t failures_per_s);
 void callers_fini(struct callers *all);
 
-struct known_caller *callers_lookup(struct callers *all, const char *token); // NULL: a stranger
+// Returns the known caller with this token, and marks it as recently used. Returns NULL if the token is unknown or
+// refused, which makes the caller anonymous.
+struct known_caller *callers_lookup(struct callers *all, const char *token);
 
-// Takes in a result of session.show that was requested at this time. NULL: memory is short.
+// Creates or updates the token's caller from a result of session.show that was requested at `asked_ms`. Returns the
+// caller, or NULL if out of memory.
 struct known_caller *callers_learn(struct callers *all, const char *token, const json_t *session, uint64_t asked_ms);
 
+// Returns true if the account holds no more bytes than it may. While the gateway is crowded, the limit is lower for all
+// but operators.
 bool account_has_room(const struct account *a, bool is_crowded);
 
-// Changes the bytes of a kind from `n_old` to `n_new`, and holds the account's lane while its answers are not read.
+// Changes the bytes of this kind that the account holds from `n_old` to `n_new`. Holds back the account's lane while
+// too many bytes of its answers are unread.
 void account_hold(struct account *a, enum held kind, size_t n_old, size_t n_new);
 
-// A request opens (1) or ends (-1).
+// Counts a request of the account as opened (`change` is 1) or ended (-1).
 void callers_count_request(struct callers *all, struct account *a, int change);
 
-// Do the open requests of an account, with a new one, leave enough of the connections to others? A part is reserved
-// for operators, and each other caller leaves at least half as many free as it has.
+// Returns true if the account's open requests, with a new one, leave enough connections for others. A part of the
+// connections is reserved for operators, and each other caller must leave at least half as many free as it uses.
 bool callers_leave_reserve(const struct callers *all, const struct account *a, uint32_t n_connections);
 
-// Both accept NULL.
+// Takes a reference to the caller, and returns the caller. Accepts NULL.
 struct known_caller *caller_ref(struct known_caller *c);
+// Releases a reference to the caller. Accepts NULL.
 void caller_unref(struct known_caller *c);
 
-// An IPv6 address counts with its /64. A token that fails again counts only against itself, so a program with an expired
-// one does not lock out those who share its address. The token may be "".
+// Counts a failed authentication against its source address and its token, which may be "". An IPv6 address counts with
+// its /64. A token that fails again counts only against itself, so a program with an expired token does not lock out
+// others who share its address.
 void callers_count_failure(struct callers *all, const struct ip_addr *from, const char *token, uint64_t now_ms);
-// 0: it may try now.
+// Returns how many seconds this address and token must wait because of their failures, or 0 if they may try now.
 uint32_t callers_penalty_s(const struct callers *all, const struct ip_addr *from, const char *token, uint64_t now_ms);
 
 static inline bool caller_key_equal(struct caller_key a, struct caller_key b)

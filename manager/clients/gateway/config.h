@@ -35,6 +35,6 @@ struct gateway_config {
 	struct gateway_limits limits;
 };
 
-// ERR_INVALID names the field.
+// Reads the configuration from its JSON. If it is invalid, returns ERR_INVALID and names the field.
 NODISCARD int gateway_config_read(json_t *root, struct gateway_config *ret_config, struct error *err);
 NODISCARD int gateway_config_read_file(const char *path, struct gateway_config *ret_config, struct error *err);

@@ -69,7 +69,7 @@ struct exchange {
 	json_t *args;
 	char token[SENDER_TOKEN_BYTES];
 	struct sign_on_claim sign_on;
-	struct known_caller *caller; // NULL: a stranger
+	struct known_caller *caller; // NULL: an anonymous caller
 	struct account *account;
 	size_t n_bytes; // that it holds of the account
 	enum held held;
@@ -93,7 +93,8 @@ static inline uint64_t gateway_now_ms(const struct gateway *g)
 	return uv_now(g->tick.loop);
 }
 
-// Would it be crowded with this much more? This also tells the workers what is held now.
+// Returns true if the gateway would be crowded (work/budget.h) with `n_more_bytes` more. Also updates the budget's
+// count of held bytes, which the workers read.
 static inline bool gateway_is_crowded(struct gateway *g, size_t n_more_bytes)
 {
 	const size_t n_connections = http_server_counters(g->http).n_connections;
@@ -101,12 +102,15 @@ static inline bool gateway_is_crowded(struct gateway *g, size_t n_more_bytes)
 	return budget_is_crowded(&g->budget, n_more_bytes);
 }
 
+// Returns true if the exchange's account has room. Otherwise fills *p with a 429 problem.
 static inline bool exchange_check_room(const struct exchange *x, struct problem *p)
 {
 	return account_has_room(x->account, gateway_is_crowded(x->gateway, 0)) ||
 	       problem_set(p, 429, "too many large requests or answers are under way");
 }
 
+// Charges `n` bytes of this kind to the exchange's account and to the gateway, in place of the exchange's earlier
+// charge.
 static inline void exchange_hold_bytes(struct exchange *x, enum held kind, size_t n)
 {
 	account_hold(x->account, x->held, x->n_bytes, 0);

@@ -167,7 +167,7 @@ static bool make_room(struct gateway *g, size_t n_bytes)
 static bool check_share(const struct exchange *x, struct problem *p)
 {
 	const struct gateway_limits *limits = &x->gateway->config->limits;
-	// Strangers that stall are displaced by new connections, so only those in the queue count.
+	// Anonymous callers that stall are displaced by new connections, so only those in the queue count.
 	const uint32_t n_open = x->caller != NULL ? x->account->n_requests : x->account->lane.n_waiting + 1;
 	if (n_open > limits->connections / 2)
 		return problem_set(p, 429, "a caller may have %u requests and streams open", limits->connections / 2);

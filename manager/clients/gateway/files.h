@@ -13,11 +13,13 @@ struct files {
 	struct kept_file *kept;
 };
 
-// With "" it takes ../share/ananta/console, seen from the program.
+// Sets the directory from which files are served. An empty `dir` means ../share/ananta/console, relative to the
+// program.
 void files_init(struct files *f, const char *dir);
 void files_fini(struct files *f);
 
-// "/" is index.html. The reply is valid until the next call. NULL: there is no such file.
+// Returns the reply for the file at this path, or NULL if there is no such file. "/" means index.html. The reply is
+// valid until the next call.
 const struct reply *files_lookup(struct files *f, struct span path);
 
 // Compresses a reply that browsers may keep, and gives it an ETag from its content.

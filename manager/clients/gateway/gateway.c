@@ -153,7 +153,7 @@ static void on_link_changed(const struct upkeep_managers *managers, void *user)
 	reload_certificate(g);
 }
 
-// The watch connects anew only between two questions, because managers warn of a handshake that breaks off.
+// The watch connects anew only between two queries, because managers warn of a handshake that breaks off.
 static void watch_leader(struct gateway *g)
 {
 	if (g->is_watch_outdated && !g->leader.is_asking)

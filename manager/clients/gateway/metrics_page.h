@@ -6,8 +6,9 @@
 // It is admitted and scheduled like an operation, but its result is text, so it has no `run`.
 extern const struct operation metrics_page_row;
 
-// A copy for a worker, which memory_free frees. NULL: memory is short.
+// Returns a copy of the gateway's own counters and gauges for a worker, or NULL if out of memory. The caller frees the
+// copy with memory_free.
 struct gateway_gauges *metrics_page_read_gauges(const struct gateway *g);
 
-// On a worker. `gauges` may be NULL.
+// Builds the reply to GET /metrics, on a worker. If `gauges` is NULL, the gateway's own metrics are left out.
 NODISCARD int metrics_page_make(struct api_call *call, const struct gateway_gauges *gauges, struct reply *ret_reply);

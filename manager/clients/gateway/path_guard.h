@@ -6,7 +6,9 @@
 #include "manager/clients/gateway/request/reply.h"
 #include "manager/clients/http/syntax.h"
 
-// `minds_all_paths`: also look for names that lead out of the VIPs' names, which costs a query for every request.
-// False: 409, or the managers have failed.
+// Checks that the path cannot be a rewritten request for another, existing VIP. Returns false and fills *p if it can be
+// (409), or if a query to the managers fails.
+// With `minds_all_paths`, it also looks for names that lead out of the VIPs' part of the path, which costs a query for
+// every request.
 bool path_guard_check(struct api_call *api, const struct operation *op, struct span path, bool minds_all_paths,
                       struct problem *p);

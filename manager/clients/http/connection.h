@@ -64,13 +64,19 @@ struct http_tls {
 	void (*send)(struct MHD_Connection *library, const char *bytes, size_t n);
 };
 
-void http_connection_enter(struct http_connection *c, enum http_stage stage); // and starts its deadline
+// Moves the connection to this stage, and starts the stage's deadline.
+void http_connection_enter(struct http_connection *c, enum http_stage stage);
+// Resumes the connection if it is suspended, and schedules a run of the library.
 void http_connection_wake(struct http_connection *c);
+// Closes the connection without an answer.
 void http_connection_drop(struct http_connection *c);
+// Passes a refusal to the handler's on_refusal, and drops the connection unless the handler responds.
 void http_connection_refuse(struct http_connection *c, unsigned status, const char *why);
 
-// The library's callbacks for a request.
+// Records the target of a new request, and refuses a request that is too long. This is a callback of the library.
 void *http_on_target(void *user, const char *target, struct MHD_Connection *library);
+// Passes a request's head, or the next piece of its body, to the handler. This is a callback of the library.
 enum MHD_Result http_on_progress(void *user, struct MHD_Connection *library, const char *path, const char *method,
                                  const char *version, const char *bytes, size_t *n, void **context);
+// Calls the handler's on_end, and resets the connection for its next request. This is a callback of the library.
 void http_on_completed(void *user, struct MHD_Connection *library, void **context, enum MHD_RequestTerminationCode why);

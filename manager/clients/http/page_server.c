@@ -37,7 +37,7 @@ static void send_text(struct http_request *r, unsigned status, const char *text)
 
 static void send_page(const struct page_server *s, struct http_request *r)
 {
-	r->is_trusted = true; // newcomers must not cut a large page short
+	r->is_trusted = true; // new connections must not cut a large page short
 	if (s->page != NULL)
 		send_body(r, 200, s->config.type, s->page);
 	else

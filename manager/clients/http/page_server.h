@@ -37,12 +37,14 @@ struct page_server_config {
 	void *user;
 };
 
-// ERR_IO: the address cannot be listened at; ERR_NO_MEMORY.
+// Creates the server, and starts to listen. Returns ERR_IO if it cannot listen at the address, and ERR_NO_MEMORY if out
+// of memory.
 NODISCARD int page_server_create(uv_loop_t *loop, const struct page_server_config *config,
                                  struct page_server **ret_server, struct error *err);
 
-// Takes the bytes, which are free()d when nobody is sent them any more. NULL: the page could not be made.
+// Replaces the page, and sends it to the waiting requests. Takes ownership of the bytes, and calls free() on them when
+// no answer uses them any more. `bytes` is NULL if the page could not be made.
 void page_server_publish(struct page_server *s, char *bytes, size_t n);
 
-// Its memory goes with the loop's next turn. NULL is fine.
+// Stops the server. The last of its memory is freed in the next loop iteration. Accepts NULL.
 void page_server_destroy(struct page_server *s);

@@ -9,7 +9,7 @@
 enum { SWEEP_MS = 100, LINGER_MS = 5000, ACCEPTS_A_TURN = 16, TLS_HANDSHAKE_RECORD = 22, UNTRUSTED_PART = 8 };
 #define CONNECTION_STATE_BYTES 4096 // ours, the library's and the handler's
 
-// ---- the library's turns ----
+// ---- the library's loop iterations ----
 
 static void run_library(uv_idle_t *again)
 {
@@ -110,7 +110,7 @@ static void on_library_notice(void *user, struct MHD_Connection *library, void *
 {
 	struct http_server *s = user;
 	struct http_connection *c = *context;
-	if (what == MHD_CONNECTION_NOTIFY_STARTED) { // version 1.0 says so only in its next turn
+	if (what == MHD_CONNECTION_NOTIFY_STARTED) { // version 1.0 says so only in its next loop iteration
 		const union MHD_ConnectionInfo *info = MHD_get_connection_info(library, MHD_CONNECTION_INFO_CONNECTION_FD);
 		c = info != NULL ? TAILQ_LAST(&s->connections, http_connections) : NULL;
 		while (c != NULL && c->library_fd != info->connect_fd)

@@ -79,33 +79,42 @@ NODISCARD int http_server_create(uv_loop_t *loop, const struct http_server_confi
 // Closes the listening socket. From now on each answer closes its connection.
 void http_server_stop_listening(struct http_server *s);
 
-// Ends all requests, also those that wait. Its memory goes with the loop's next turn. NULL is fine.
+// Stops the server, and ends all requests, including those that wait. Its memory is freed in the next loop iteration.
+// Accepts NULL.
 void http_server_destroy(struct http_server *s);
 
 struct http_server_counters http_server_counters(const struct http_server *s);
-size_t http_server_connection_bytes(const struct http_server *s); // the most that one connection takes
+// Returns the most memory that one connection takes.
+size_t http_server_connection_bytes(const struct http_server *s);
 
-// Closes the connections that are idle, and the untrusted ones that exceed their part. False: there are none.
+// Closes the idle connections, and the untrusted ones that exceed their share. Returns false if there were none to
+// close.
 bool http_server_close_spare(struct http_server *s);
 
-const char *http_request_field(const struct http_request *r, const char *name); // NULL: it has none
-// For a field that is a list, and so may have several lines (RFC 9110, section 5.3). Returns buf, or NULL.
+// Returns the value of a header field, or NULL if the request does not have the field.
+const char *http_request_field(const struct http_request *r, const char *name);
+// Joins all lines of a header field that is a list, and so may have several (RFC 9110, section 5.3). Returns buf, or
+// NULL if the request does not have the field.
 const char *http_request_list(const struct http_request *r, const char *name, char buf[HTTP_HEAD_MAX_BYTES]);
-// The same for a list that has another separator than the comma.
+// Joins all lines of a header field like http_request_list, but with `separator` in place of the comma.
 const char *http_request_join(const struct http_request *r, const char *name, const char *separator,
                               char buf[HTTP_HEAD_MAX_BYTES]);
-bool http_request_is_read(const struct http_request *r); // GET or HEAD
+// Returns true if the method is GET or HEAD.
+bool http_request_is_read(const struct http_request *r);
 const char *http_status_text(unsigned status);
 
-// Borrows both texts. A value that is NULL or empty adds nothing.
+// Adds a header field to the answer, unless the value is NULL or empty. Borrows both strings.
 void http_answer_add(struct http_answer *a, const char *name, const char *value);
 
+// Starts or resumes passing the request's body to the handler's on_body.
 void http_read_body(struct http_request *r);
-void http_pause_body(struct http_request *r); // in on_body; the handler decides again
+// Stops reading the body until the handler decides again. Call this from on_body.
+void http_pause_body(struct http_request *r);
 void http_respond(struct http_request *r, const struct http_answer *a);
 
-// An answer of unknown length. The writer bounds its memory by waiting until the stream has drained.
+// Begins an answer of unknown length. The writer bounds its memory by waiting until the stream has drained.
 void http_stream_begin(struct http_request *r, const struct http_answer *head);
+// Queues a copy of the bytes on the stream. Drops the connection if out of memory.
 void http_stream_write(struct http_request *r, const char *bytes, size_t n);
 bool http_stream_is_drained(const struct http_request *r);
 void http_stream_end(struct http_request *r);

@@ -13,37 +13,44 @@ struct span {
 	size_t n;
 };
 
-struct span span_of(const char *text); // NULL gives an empty span
+// Returns a span that covers the string, or an empty span for NULL.
+struct span span_of(const char *text);
 bool span_equals(struct span s, const char *text);
 bool span_equals_any_case(struct span s, const char *text);
-bool span_copy(struct span s, char *buf, size_t size); // false: it does not fit
-bool span_parse_number(struct span s, uint64_t *ret_value); // decimal, up to INT64_MAX
+// Copies the span to `buf`, with a terminator. Returns false if it does not fit.
+bool span_copy(struct span s, char *buf, size_t size);
+// Parses a decimal number up to INT64_MAX. Returns false if the span is anything else.
+bool span_parse_number(struct span s, uint64_t *ret_value);
 struct span span_unquote(struct span s);
 
-// Returns what precedes the first separator, without blanks around it. *rest keeps what follows the separator.
+// Returns the part of *rest before the first separator, without blanks around it. *rest keeps the part after the
+// separator.
 struct span span_cut(struct span *rest, char separator);
 
-// The path of a target in origin form or absolute form, and its query. Both are still encoded.
+// Returns the path of a request target in origin form or absolute form, still percent-encoded.
 struct span http_target_path(const char *target);
+// Returns the query of a request target, still percent-encoded.
 struct span http_target_query(const char *target);
 
-// Decodes %XX, and in a query also '+'. False: an escape is malformed or gives a zero byte, or the text does not fit.
+// Percent-decodes the span into `buf`, and in a query also turns '+' into a space. Returns false if an escape is
+// malformed or gives a zero byte, or if the text does not fit.
 bool http_decode(struct span s, bool is_query, char *buf, size_t size);
 
 // Finds NAME or NAME=VALUE in a list, like that of Cache-Control (',') or Cookie (';').
 bool http_find_pair(struct span list, char separator, const char *name, struct span *ret_value);
 
-// Could the text be one item of a list with this separator? Is it among the items of this list, in the same case? Blanks
-// around an item are optional in a list with commas, and belong to the item in any other.
+// Returns true if the text could be a single item of a list with this separator.
 bool http_is_list_item(const char *text, char separator);
+// Returns true if the list `value` has this item, compared case-sensitively. Blanks around an item are optional in a
+// list with commas, and belong to the item in any other list.
 bool http_list_has(const char *value, char separator, const char *item);
 
-// Does Accept or Accept-Encoding name this choice, with a weight above 0?
+// Returns true if the value of Accept or Accept-Encoding names this choice with a weight above 0.
 bool http_accepts(const char *value, const char *choice);
 
-// The content of an ETag, without quotes and without the marks that a compressing proxy adds: W/"7", "7-gzip".
+// Returns the content of an ETag, without quotes and without the marks that a compressing proxy adds: W/"7", "7-gzip".
 // Our tags name versions instead of bytes, so these marks make no difference even for If-Match.
 struct span http_etag_content(struct span etag);
 
-// Is the value `*`, or does it list this ETag?
+// Returns true if the header field's value is `*` or lists this ETag.
 bool http_etag_matches(const char *value, const char *etag);

@@ -9,9 +9,12 @@
 
 struct http_tls;
 
-// The files are PEM, and their paths are borrowed. ERR_IO and ERR_INVALID name the file.
+// Loads the server's certificate and key from PEM files, whose paths are borrowed. An ERR_IO or ERR_INVALID names the
+// file at fault.
 NODISCARD int http_tls_create(const char *certificate, const char *key, struct http_tls **ret_tls, struct error *err);
-void http_tls_destroy(struct http_tls *tls); // NULL is fine
+// Frees the certificate and its key. Accepts NULL.
+void http_tls_destroy(struct http_tls *tls);
 
-// Reads the files again, for new connections. After a failure the old certificate stays in use.
+// Reads the certificate and key files again, for use by new connections. After a failure the old certificate stays in
+// use.
 NODISCARD int http_tls_reload(struct http_tls *tls, bool *ret_is_new, struct error *err);

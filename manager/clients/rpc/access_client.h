@@ -3,25 +3,29 @@
 
 #include "manager/clients/rpc/client.h"
 
-// Any request that changes nothing. ACCESS_SHOW also tells a certificate its tenants and verbs.
+// Sends any access request that changes nothing, and gets its reply. ACCESS_SHOW also reports a certificate's tenants
+// and verbs.
 NODISCARD int access_client_ask(struct client *c, const struct access_request *r, struct access_reply *ret_reply,
                                 struct error *err);
 
+// Sends an access request that changes the state, and sets *ret_version to the resulting version.
 NODISCARD int access_client_change(struct client *c, const struct access_request *r, uint64_t *ret_version,
                                    struct error *err);
 
-// The replies of the following have exactly one token. `id` NULL: the caller's own. ERR_NOT_FOUND.
+// Fetches the token `id`, or the caller's own if `id` is NULL. The reply has exactly one token.
+// Returns ERR_NOT_FOUND if there is no such token.
 NODISCARD int access_client_get(struct client *c, const char *id, struct access_reply *ret_reply, struct error *err);
 
-// Draws r->secret.
+// Creates a token with a new random secret, which it writes into r->secret. The reply has exactly that token.
 NODISCARD int access_client_create(struct client *c, struct access_request *r, struct access_reply *ret_reply,
                                    struct error *err);
 
-// Likewise for the token r->id. A gateway's client then acts for that token.
+// Gives the token r->id a new random secret, which it writes into r->secret. The reply has exactly that token. A
+// gateway's client then acts for that token.
 NODISCARD int access_client_rotate(struct client *c, struct access_request *r, struct access_reply *ret_reply,
                                    struct error *err);
 
-// Makes a session of a code or a token. The client then acts for the session.
+// Creates a session from a code or a token. The client then acts for the session, which is the reply's only token.
 NODISCARD int access_client_sign_in(struct client *c, const char *token, char ret_secret[ACCESS_SECRET_BYTES],
                                     struct access_reply *ret_reply, struct error *err);
 

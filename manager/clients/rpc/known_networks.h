@@ -27,7 +27,7 @@ static inline void network_cache_fini(struct network_cache *cache)
 	*cache = (struct network_cache){ 0 };
 }
 
-// The caller has changed something, so a network that was missing may exist now.
+// Makes the cache ask again for missing networks. Call it after a change, since such a network may exist now.
 static inline void network_cache_note_change(struct network_cache *cache)
 {
 	cache->has_all = false;

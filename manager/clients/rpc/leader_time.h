@@ -1,4 +1,4 @@
-// The leader's time, for judging its dates on a machine whose own clock may be wrong.
+// The leader's time, for evaluating its dates on a machine whose own clock may be wrong.
 #pragma once
 
 #include "manager/clients/rpc/client.h"
@@ -8,5 +8,6 @@ struct leader_time { // since 1970
 	uint64_t state_ms; // tokens and drains end by it. It is later if the managers once believed a wrong clock
 };
 
-// A leader before 0.6.0 hides its clock from tenants and placers, who then get this machine's.
+// Asks the leader for its time. A leader before 0.6.0 hides its clock from tenants and placers, who then get this
+// machine's time.
 NODISCARD int leader_time_fetch(struct client *c, struct leader_time *ret_time, struct error *err);

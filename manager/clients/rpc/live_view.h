@@ -29,18 +29,21 @@ struct live_verdict {
 	char cause[320]; // a clause for people, with any grade
 };
 
-// Once, before the other functions.
+// Sorts the rows of each node's report. Call it once, before the other functions.
 void live_view_sort(struct live_view *v);
 
-// Only whether a mux attracts the VIP's packets.
+// Evaluates only whether a mux attracts the VIP's packets.
 struct live_verdict live_view_address(const struct live_view *v, const struct store *store,
                                       const struct vip_config *vip);
+// Evaluates whether an endpoint of the VIP is served. If several muxes attract the VIP, the worst one decides.
 struct live_verdict live_view_endpoint(const struct live_view *v, const struct store *store,
                                        const struct vip_config *vip, const struct endpoint *e);
+// Evaluates whether the VIP's VM is served. For a VIP without a VM, it returns the verdict of live_view_address.
 struct live_verdict live_view_vm(const struct live_view *v, const struct store *store, const struct vip_config *vip);
 
-// The worst of the above.
+// Returns the worst verdict on the VIP's address, its VM and its endpoints.
 struct live_verdict live_view_vip(const struct live_view *v, const struct store *store, const struct vip_config *vip);
 
-// Replaces the marks of unhealthy DIPs and gone hosts in a reader's store. New marks have no time. ERR_NO_MEMORY.
+// Replaces the marks of unhealthy DIPs and gone hosts in a reader's store, according to the nodes' reports. New marks
+// have no time. Returns ERR_NO_MEMORY if out of memory.
 NODISCARD int live_view_replace_marks(const struct live_view *v, struct store *store);

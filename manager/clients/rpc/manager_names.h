@@ -10,5 +10,6 @@ struct manager_names {
 	struct error unknown; // the last name that was not found, where others were, or the last address without a place
 };
 
-// A name stands for all its addresses. ERR_INVALID; ERR_UNAVAILABLE: no name was found.
+// Parses a list of managers, and resolves each name to all its addresses.
+// Returns ERR_INVALID if the list is malformed, and ERR_UNAVAILABLE if no name was found.
 NODISCARD int manager_names_read(const char *list, struct manager_names *ret_names, struct error *err);

@@ -11,15 +11,18 @@
 #include "common/model/networks/member_name.h"
 #include "manager/clients/rpc/client.h"
 
-// ERR_NOT_FOUND: the caller sees no network with this id.
+// Gets the network with this id, and fetches it if it is not cached.
+// Returns ERR_NOT_FOUND if the caller sees no such network.
 NODISCARD int network_cache_get(struct client *c, const struct ip_addr *id, const struct network **ret_network,
                                 struct error *err);
 
-// The tenant may be "". ERR_NOT_FOUND, or ERR_CONFLICT if several tenants have a network of this name.
+// Gets the network of this name and tenant. The tenant may be "" for any. Returns ERR_NOT_FOUND if there is no such
+// network, and ERR_CONFLICT if several tenants have a network of this name.
 NODISCARD int network_cache_find(struct client *c, const char *name, const char *tenant,
                                  const struct network **ret_network, struct error *err);
 
-// The errors of network_cache_find, and ERR_INVALID for an address outside the subnets.
+// Translates ADDRESS%NETWORK into its DIP. Returns the errors of network_cache_find, and ERR_INVALID for an address
+// outside the subnets.
 NODISCARD int network_cache_resolve(struct client *c, const struct member_name *name, struct ip_addr *ret_dip,
                                     struct error *err);
 
@@ -31,12 +34,14 @@ NODISCARD int network_cache_put(struct client *c, const struct network *network,
 // Fetches the networks of many addresses at once, which need not be DIPs.
 void network_cache_prefetch(struct client *c, const struct ip_addr *addrs, uint32_t n);
 
-// NULL: the address is in no block of a network that the caller sees.
+// Returns the network whose block holds the DIP, or NULL if the caller sees no such network.
 const struct network *network_cache_match(struct client *c, const struct ip_addr *dip);
 
-// For a record of the past: the blocks that were granted after this version match nothing. UINT64_MAX ends that.
+// Makes the blocks that were granted after this version match nothing, so that a past record is shown correctly.
+// UINT64_MAX makes all blocks match again.
 void network_cache_hide_after(struct client *c, uint64_t version);
-// Does the caller see another tenant's network of the same name? The network is one that network_cache_match returned.
+// Returns true if the caller sees another tenant's network of the same name. `network` must be one that
+// network_cache_match has returned.
 bool network_cache_needs_tenant(struct client *c, const struct network *network);
 
 // ---- its life ----

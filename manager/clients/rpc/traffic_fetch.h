@@ -4,11 +4,13 @@
 
 #include "manager/clients/rpc/client.h"
 
-// Replaces *all, whose items are for memory_free, by the findings of one VIP, or of all with NULL.
+// Replaces *all with the findings of one VIP, or of all VIPs if `vip` is NULL. The caller frees the items with
+// memory_free.
 NODISCARD int traffic_fetch_findings(struct client *c, const struct ip_addr *vip, struct traffic_findings *all,
                                      struct error *err);
 
-// At least those of these VIPs. After some thousands it stops and sets all->has_more; the last VIP may then lack some.
+// Replaces *all with findings that include at least those of this range of VIPs. After some thousands it stops and sets
+// all->has_more, and the last VIP may then lack some.
 NODISCARD int traffic_fetch_findings_in(struct client *c, const struct addr_range *vips, struct traffic_findings *all,
                                         struct error *err);
 
@@ -23,9 +25,10 @@ struct traffic_reader {
 	uint32_t n_silent; // a result: hosts that did not answer, or are of 0.2.0
 };
 
-// Asks the hosts of the store's DIPs, or all hosts with NULL.
+// Fetches the traffic rows from the hosts of the DIPs in `of`, or from all hosts if `of` is NULL, and passes them to
+// the reader.
 NODISCARD int traffic_fetch_rows(struct client *c, const struct store *of, struct traffic_reader *r, struct error *err);
 
-// For a caller that has asked the nodes for the first page itself: reads that one, and fetches the others.
+// Passes the first page of rows, which the caller has fetched in `nodes`, to the reader, and then fetches the others.
 NODISCARD int traffic_fetch_rest(struct client *c, const struct node_list *nodes, struct traffic_reader *r,
                                  struct error *err);

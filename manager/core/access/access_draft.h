@@ -1,4 +1,5 @@
-// Turns a wish for a token or a session into changes. Only the leader writes such changes, so clients choose neither lineage nor times.
+// Turns a request for a token or a session into changes. Only the leader writes such changes, so clients choose neither
+// lineage nor times.
 #pragma once
 
 #include "common/model/objects/store.h"
@@ -22,7 +23,8 @@ struct access_wish {
 	bool is_read_only; // an operator's token becomes a viewer's
 };
 
-// Appends the changes; the last one has the new token. It refuses what the state would refuse now.
+// Appends the changes that create the requested token or session. The last change holds the new token.
+// Fails if the state machine would refuse the changes now.
 NODISCARD int access_draft(const struct store *s, const struct access_creator *creator, const struct access_wish *wish,
                            uint64_t now_ms, struct change_list *changes, struct error *err);
 
@@ -33,8 +35,8 @@ struct access_rotation {
 	uint32_t ttl_s; // it lives at least this long, if its creator does. 0: it expires when it would have
 };
 
-// The token keeps its ID, its rights and all that it has created. The caller learns a secret, so it may rotate only a
-// token that cannot outlast it: its own, or one that depends on it.
+// Appends the change that gives a token a new secret. The token keeps its ID, its rights and all that it has created.
+// The caller learns a secret, so it may rotate only a token that cannot outlast it: its own, or one that depends on it.
 NODISCARD int access_draft_rotation(const struct store *s, const struct access_creator *caller,
                                     const struct access_rotation *rotation, uint64_t now_ms,
                                     struct change_list *changes, struct error *err);

@@ -2,8 +2,8 @@
 //
 // An operator creates tokens for any identity, and everybody else for their own. Only a rotation changes a token. It
 // expires no later than the token or certificate that created it.
-// The state deletes it together with its grounds: its parent, the standing of its identity or creator, and its
-// identity's grant. So a token is valid if it exists and has not expired.
+// The state deletes it together with its authorization: its parent, the admission of its identity or
+// creator, and its identity's grant. So a token is valid if it exists and has not expired.
 //
 // Cost: a check is one lookup. A creation or revocation walks all tokens.
 #pragma once
@@ -12,32 +12,36 @@
 
 #define ACCESS_SWEPT_MAX 500 // in one command
 
-// NULL: there is none, or it has expired.
+// Returns the access token with this ID, or NULL if it does not exist or has expired.
 const struct access_token *access_lookup(const struct store *s, const char *id, uint64_t now_ms);
 
-// Returns ERR_UNAUTHENTICATED, with one sentence for all causes.
+// Sets *err and returns ERR_UNAUTHENTICATED. The message is the same for an unknown, revoked or expired token.
 int access_refuse(struct error *err);
 
-// Is the token still valid with which a request was admitted as `who`? ERR_UNAUTHENTICATED.
+// Checks that the token with which a request was admitted as `who` is still valid.
+// Returns ERR_UNAUTHENTICATED otherwise.
 NODISCARD int access_check_caller(const struct store *s, const struct caller *caller, const struct identity *who,
                                   uint64_t now_ms, struct error *err);
 
 bool access_may_see(const struct identity *who, const struct access_token *t);
 
-// Would the token end if the identity were revoked or, if that is NULL, the token `id`? A token does not depend on
-// itself.
+// Returns true if revoking the identity `who` would end token `t`. If `who` is NULL, it tests the revocation of the
+// token `id` instead. A token does not depend on itself.
 bool access_depends_on(const struct store *s, const struct access_token *t, const struct identity *who, const char *id);
 
-// May this author create or revoke the token? ERR_DENIED; ERR_NOT_FOUND also for a token that the author may not see.
+// Checks that the author may create or revoke the token of this change. Returns ERR_DENIED if not, and ERR_NOT_FOUND if
+// the token to revoke does not exist or the author may not see it.
 NODISCARD int access_rules_check_right(const struct store *s, const struct identity *author, const struct change *c,
                                        struct error *err);
 
-// Checks a change of an object_is_of_access.
+// Checks a change of an access token or a gateway (object_is_of_access) against the state.
 NODISCARD int access_rules_check(const struct store *s, const struct change *c, struct error *err);
 
-// Appends the deletions that follow from an allowed change of any kind, before it is applied. ERR_NO_MEMORY.
+// Appends the deletions of the tokens and gateways that a change ends. Call it for an allowed change of any kind,
+// before the change is applied. Returns ERR_NO_MEMORY if out of memory.
 NODISCARD int access_rules_list_ended(const struct store *s, const struct change *c, uint64_t now_ms,
                                       struct change_list *ended);
 
-// Appends the deletions of expired tokens. ERR_NO_MEMORY.
+// Appends the deletions of expired tokens, until the list has ACCESS_SWEPT_MAX changes.
+// Returns ERR_NO_MEMORY if out of memory.
 NODISCARD int access_rules_list_expired(const struct store *s, uint64_t now_ms, struct change_list *expired);

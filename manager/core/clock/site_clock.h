@@ -41,14 +41,17 @@ struct site_clock {
 
 void site_clock_init(struct site_clock *c, struct mono_time now, int64_t wall_us, uint64_t signed_us);
 
-// These three take effect with the next step. A reading replaces that manager's last one, and if the table is full, the
-// oldest of all.
+// Records a time that has certainly passed. This takes effect with the next site_clock_step.
 void site_clock_note_passed(struct site_clock *c, uint64_t time_us);
+// Stores a reading of another manager's clock, which takes effect with the next site_clock_step. It replaces that
+// manager's last reading or, if the table is full, the oldest of all.
 void site_clock_note_reading(struct site_clock *c, const struct clock_reading *reading);
+// Drops the reading of this manager's clock. This takes effect with the next site_clock_step.
 void site_clock_forget_reading(struct site_clock *c, uint64_t manager_id);
 
-// Another manager already goes by the time that this machine's wall clock shows, so its jump needs no further proof.
+// Sets the steady clock to this machine's wall clock, and records that time as the other manager's reading. Call it
+// when that manager already uses the wall clock's time, so that a jump needs no further proof.
 void site_clock_confirm_wall(struct site_clock *c, uint64_t manager_id, struct mono_time now);
 
-// Takes the wall clock's present offset, and updates the other two.
+// Updates the steady clock and the site's time from the wall clock's present offset and the stored readings.
 void site_clock_step(struct site_clock *c, struct mono_time now, int64_t wall_us);

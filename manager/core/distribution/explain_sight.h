@@ -1,4 +1,4 @@
-// What a tenant may ask with `anantactl explain`, and what it is told: packets to its VIPs, and from its DIPs.
+// Limits a tenant's `anantactl explain` queries and their answers to packets to its VIPs and from its DIPs.
 //
 // A trace goes from node to node with the packet that the last one would send. For a tenant that packet stays with the leader, so the
 // tenant can neither read nor forge it. Pure.
@@ -15,13 +15,15 @@ struct explain_trail {
 	bool is_routed; // it is a member's packet to its next hop, so `vip` is only its destination
 };
 
-// Puts the trail's packet into a query that continues it. ERR_DENIED.
+// Checks that the reader may send this `explain` query, and returns ERR_DENIED if not. If a tenant's query continues a
+// trace, it also puts the trail's packet into the query.
 NODISCARD int explain_sight_admit(const struct sight *sight, const struct explain_trail *trail,
                                   struct explain_query *query, struct error *err);
 
-// Removes from the answer to an admitted query what the reader may not see, and moves the trail on.
+// Removes the details that the reader may not see from the answer to an admitted query, and advances the trail.
 void explain_sight_filter(const struct sight *sight, const struct explain_query *query, struct explain_answer *answer,
                           struct explain_trail *trail);
 
-// Does it ask a member's host about a packet from one of the reader's own members of the same network?
+// Returns true if the query asks a member's host about a packet from one of the reader's own members of the same
+// network.
 bool explain_is_for_receiver(const struct sight *sight, const struct explain_query *query);

@@ -14,20 +14,24 @@ struct host_view {
 
 struct host_view host_view_of(const struct cluster_state *s, const char *host, uint32_t schema);
 
-// The last version that concerned the host.
+// Returns the last version that concerned the host.
 uint64_t host_view_last_version(const struct host_view *v);
 
-// The last version up to which an agent that holds `version` has missed nothing.
+// Returns the last version up to which an agent that holds `version` has missed nothing.
 uint64_t host_view_reach(const struct host_view *v, uint64_t version);
 
-// Append keys, in any order and perhaps twice: of all that the agent may need, and of all that may differ from `version`.
-// ERR_NOT_FOUND: that is not known, so it needs a snapshot. ERR_NO_MEMORY. The list is the caller's to finish in any case.
+// Appends the keys of all objects that the agent may need, in any order and possibly twice.
+// Returns ERR_NO_MEMORY if out of memory. The caller frees the list in any case.
 NODISCARD int host_view_list_all(const struct host_view *v, struct touched_list *keys);
+// Appends the keys of all the agent's objects that may have changed since `version`, in any order and possibly twice.
+// Returns ERR_NOT_FOUND if these are not known, so that the agent needs a snapshot, and ERR_NO_MEMORY if out of memory.
+// The caller frees the list in any case.
 NODISCARD int host_view_list_missed(const struct host_view *v, uint64_t version, struct touched_list *keys);
 
-// Does the agent need the object, if there is one?
+// Returns true if the agent needs the object with this key, provided that the object exists.
 bool host_view_needs(const struct host_view *v, const struct object_key *key);
 
-// Must it at least know that this address is a DIP, or that any is?
+// Returns true if the agent must at least know that this address is a DIP.
 bool host_view_needs_address(const struct host_view *v, const struct ip_addr *dip);
+// Returns true if the host follows the bare addresses of DIPs in a family that has any.
 bool host_view_needs_any_address(const struct host_view *v);

@@ -9,7 +9,8 @@
 #include "common/model/objects/object.h"
 #include "common/model/objects/vip_edit.h"
 
-// `now` is NULL if the VIP does not exist. `then` is what a rollback restores, or NULL for a deletion. On success the caller finishes
-// the change. ERR_INVALID, ERR_NOT_FOUND, ERR_NO_MEMORY.
+// Turns an edit into a put or a deletion of the VIP. `now` is the present VIP, or NULL if it does not exist. `then` is
+// the VIP that a rollback restores, or NULL for a deletion.
+// On success the caller frees the change with change_fini. Fails with ERR_INVALID, ERR_NOT_FOUND or ERR_NO_MEMORY.
 NODISCARD int vip_edits_resolve(const struct vip_edit *edit, const struct vip_config *now,
                                 const struct vip_config *then, struct change *ret_change, struct error *err);

@@ -35,13 +35,17 @@ struct foreign_attempt {
 	bool is_registered;
 };
 
-void foreign_nodes_fini(struct foreign_nodes *f); // leaves it as at the beginning
+// Frees the waiting nodes, and resets *f to its initial state.
+void foreign_nodes_fini(struct foreign_nodes *f);
 
-// Notes the attempt. True: the node may join.
+// Records a foreign node's attempt to subscribe. Returns true if the node may join.
 bool foreign_nodes_on_attempt(struct foreign_nodes *f, const struct foreign_attempt *a, struct own_nodes own);
-void foreign_nodes_remove(struct foreign_nodes *f, bool is_mux, const char *name); // if it waits
-void foreign_nodes_step(struct foreign_nodes *f, struct own_nodes own); // once a second
+// Removes this node from the waiting nodes, if it is among them.
+void foreign_nodes_remove(struct foreign_nodes *f, bool is_mux, const char *name);
+// Advances the time by one second, and forgets the nodes that have stopped trying. Call it once a second.
+void foreign_nodes_step(struct foreign_nodes *f, struct own_nodes own);
 
 uint32_t foreign_nodes_count(const struct foreign_nodes *f);
 bool foreign_nodes_has(const struct foreign_nodes *f, bool is_mux, const char *name);
+// Returns true if the waiting nodes outnumber the cluster's own, which means that the managers have lost their data.
 bool foreign_nodes_need_restore(const struct foreign_nodes *f, struct own_nodes own);

@@ -21,9 +21,13 @@ struct path_muxes {
 
 #define PATH_MUX_NONE UINT32_MAX
 
-uint32_t path_muxes_find(const struct path_muxes *m, const char *mux); // PATH_MUX_NONE: it has not reported
-uint32_t path_muxes_add(struct path_muxes *m, const char *mux); // PATH_MUX_NONE: there are LIMIT_MUXES others
-void path_muxes_remove(struct path_muxes *m, uint32_t mux); // no host may have its word any more
+// Returns the number of this mux, or PATH_MUX_NONE if it has not reported.
+uint32_t path_muxes_find(const struct path_muxes *m, const char *mux);
+// Returns the number of this mux, and assigns one if the mux is new.
+// Returns PATH_MUX_NONE if there are LIMIT_MUXES other muxes already.
+uint32_t path_muxes_add(struct path_muxes *m, const char *mux);
+// Frees a mux's number. The caller must first remove that mux's report from every host.
+void path_muxes_remove(struct path_muxes *m, uint32_t mux);
 
 // Of one host; all 0: nothing was said of it.
 struct host_paths {
@@ -34,8 +38,12 @@ struct host_paths {
 };
 
 void host_paths_clear(struct host_paths *p);
-NODISCARD int host_paths_set(struct host_paths *p, uint32_t mux, const struct host_path *path); // ERR_NO_MEMORY
+// Stores a mux's report of its paths to the host. Returns ERR_NO_MEMORY if out of memory.
+NODISCARD int host_paths_set(struct host_paths *p, uint32_t mux, const struct host_path *path);
+// Removes a mux's report of its paths to the host.
 void host_paths_unset(struct host_paths *p, uint32_t mux);
-// Over which families no mux reaches it: a bit each, 1 << PATH_IP4 and 1 << PATH_IP6. One of which no mux says anything is not meant.
+// Returns the address families over which no mux reaches the host, as the bits 1 << PATH_IP4 and 1 << PATH_IP6. A
+// family on which no mux has reported does not count.
 uint32_t host_paths_broken(const struct host_paths *p);
-struct host_path host_paths_get(const struct host_paths *p, uint32_t mux); // without the host's name
+// Returns a mux's report of its paths to the host. The host's name is not filled in.
+struct host_path host_paths_get(const struct host_paths *p, uint32_t mux);

@@ -55,18 +55,21 @@ struct outlier_actions {
 	} items[OUTLIERS_PER_STEP];
 };
 
-void outliers_fini(struct outliers *o); // leaves it empty
+// Frees all entries, and leaves *o empty.
+void outliers_fini(struct outliers *o);
 
-// Makes a suspect if all clients of the DIP fail. Repeat it for as long as the agent's report holds.
+// Makes the DIP a suspect if all its clients fail. Repeat the call for as long as the agent's report holds.
 void outliers_suspect(struct outliers *o, const struct store *store, const struct traffic_failure *f,
                       enum finding_cause cause, struct mono_time now);
 
-// Takes an agent's own results.
+// Handles an agent's own health results. A new result outdates the suspicion or ejection of that DIP.
 void outliers_on_health(struct outliers *o, const char *host, const struct health_report *report);
 
 bool outliers_is_ejected(const struct outliers *o, const struct traffic_key *key);
 
-// Both overwrite the actions. Step about twice a second.
+// Advances up to OUTLIERS_PER_STEP suspects and ejected DIPs, and overwrites *ret_actions with the resulting queries
+// and verdicts. Call it about twice a second.
 void outliers_step(struct outliers *o, const struct outlier_facts *f, struct outlier_actions *ret_actions);
+// Handles a host's sample of a suspect or a witness, and overwrites *ret_actions with the resulting actions.
 void outliers_on_sample(struct outliers *o, const struct outlier_facts *f, const char *host,
                         const struct dip_sample *sample, struct outlier_actions *ret_actions);

@@ -33,14 +33,15 @@ struct refused_peers {
 	struct mono_time next; // no event before
 };
 
-// `object` is who was refused, as the event says it. True: *ret_event is to be told.
+// Records that the peer at this address was refused. `object` is the peer's name in the event.
+// Returns true if the caller must report *ret_event.
 bool refused_peers_note(struct refused_peers *r, struct mono_time now, const struct ip_addr *addr, enum event_type type,
                         const char *object, const char *cause, struct cluster_event *ret_event);
 
-// NULL: the peer was not refused a moment ago.
+// Returns the latest refusal of this address, or NULL if there was none in the last REFUSED_FRESH_S.
 const struct refused_peer *refused_peers_lookup(const struct refused_peers *r, struct mono_time now,
                                                 const struct ip_addr *addr);
 
-// Puts it before the cause of a host's mark: "certificate refused: expired on 2026-12-01; agent not connected for 2.0 s". Without names, as there
-// is little room.
+// Prepends the reason of the refusal to the cause of a host's mark: "certificate refused: expired on 2026-12-01; agent
+// not connected for 2.0 s". It omits names, because there is little room.
 void refused_peer_add_to_cause(const struct refused_peer *p, char cause[CAUSE_BYTES]);

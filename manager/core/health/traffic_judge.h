@@ -5,7 +5,7 @@
 //   events     one at the start and one at the end. The third end in a row waits for TRAFFIC_JUDGE_CALM_S, so flapping stays silent
 //
 // Nothing is replicated: nodes report to a new leader again, which learns from the events what was announced.
-// Pure. All 0 is an empty judge. Memory: 100 bytes a failure and 150 a failing endpoint; none in a sound cluster.
+// Pure. All 0 is an empty evaluator. Memory: 100 bytes a failure and 150 a failing endpoint; none in a healthy cluster.
 #pragma once
 
 #include "common/base/mono.h"
@@ -28,7 +28,7 @@ struct traffic_judge {
 	uint64_t clock_ms; // since 1970, as of the last step
 	struct mono_time events_tat;
 	uint32_t n_faults;
-	struct outliers outliers; // the judge names the suspects, and keeps the finding while a DIP is ejected
+	struct outliers outliers; // the evaluator names the suspects, and keeps the finding while a DIP is ejected
 };
 
 struct failure_origin {
@@ -36,21 +36,25 @@ struct failure_origin {
 	bool is_mux;
 };
 
-void traffic_judge_fini(struct traffic_judge *j); // leaves an empty judge
+// Frees all failures and findings, and leaves *j empty.
+void traffic_judge_fini(struct traffic_judge *j);
 
-// At the start of a leadership.
+// Learns from the stored events which failing endpoints earlier leaders have announced. Call it when a leadership
+// begins.
 void traffic_judge_recall(struct traffic_judge *j, const struct event_ring *events, struct mono_time now,
                           uint64_t clock_ms);
 
-// Replaces the node's failures. Returns how many were dropped: a host may report only its own DIPs, and a mux only limits.
+// Replaces the node's failures with those of its new report. Returns the number of failures that were dropped: a host
+// may report only its own DIPs, and a mux only limits.
 uint32_t traffic_judge_on_report(struct traffic_judge *j, const struct store *store, struct failure_origin from,
                                  const struct traffic_failures *report, struct mono_time now);
 
-// About twice a second.
+// Evaluates the next endpoints that have failures, and appends the events that are due. Call it about twice a second.
 void traffic_judge_step(struct traffic_judge *j, const struct store *store, struct mono_time now, uint64_t clock_ms,
                         struct event_list *events);
 
-// One page, whose items are the caller's to free. ERR_NO_MEMORY.
+// Returns one page of the findings that the reader may see in *ret_page. The caller frees the page's items.
+// Returns ERR_NO_MEMORY if out of memory.
 NODISCARD int traffic_judge_list(const struct traffic_judge *j, const struct sight *sight,
                                  const struct findings_request *request, struct traffic_findings *ret_page);
 

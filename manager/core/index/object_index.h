@@ -20,23 +20,27 @@ struct object_walk {
 
 void object_index_fini(struct object_index *x);
 
-// Inserting what is there and removing what is not are fine. ERR_NO_MEMORY changes nothing.
+// Adds the object under this address, unless that entry exists already.
+// Returns ERR_NO_MEMORY and changes nothing if out of memory.
 NODISCARD int object_index_insert(struct object_index *x, const struct ip_addr *addr, const void *object);
+// Removes the object's entry under this address, if there is one.
 void object_index_remove(struct object_index *x, const struct ip_addr *addr, const void *object);
 
-// Inserts (sign 1) or removes (sign -1).
+// Inserts (sign 1) or removes (sign -1) the object's entry under this address.
 NODISCARD int object_index_link(struct object_index *x, const struct ip_addr *addr, const void *object, int sign);
 
-// One of the objects that have the address; NULL: none.
+// Returns one of the objects that have this address, or NULL if there is none.
 const void *object_index_lookup(const struct object_index *x, const struct ip_addr *addr);
 
+// Returns a walk over the objects that have this address.
 struct object_walk object_index_at(const struct object_index *x, const struct ip_addr *addr);
 
-// Of ::/0 and the like this includes IPv4 addresses, which ip_prefix_contains excludes.
+// Returns a walk over the objects whose address lies in the prefix. For ::/0 and the like, this includes IPv4
+// addresses, which ip_prefix_contains excludes.
 struct object_walk object_index_within(const struct object_index *x, const struct ip_prefix *prefix);
 
-// NULL after the last one.
+// Returns the walk's next object, or NULL after the last one.
 const void *object_walk_next(struct object_walk *walk);
 
-// The address under which a prefix is indexed.
+// Returns the prefix's first address, under which the prefix is indexed.
 struct ip_addr object_index_first_of(const struct ip_prefix *prefix);

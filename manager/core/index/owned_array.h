@@ -15,20 +15,21 @@ static inline void owned_array_fini(struct paged_array *a)
 	paged_array_fini(a);
 }
 
-// The index of the first item that is not below the key.
+// Returns the index of the first item that is not below the key.
 static inline uint32_t owned_array_seek(const struct paged_array *a, const void *key, sorted_compare_fn compare)
 {
 	void *found;
 	return paged_array_find(a, key, compare, &found);
 }
 
-// NULL after the last item.
+// Returns the i-th item, or NULL if `i` lies beyond the last one.
 static inline const void *owned_array_at(const struct paged_array *a, uint32_t i)
 {
 	return i < a->n ? paged_array_at(a, i) : NULL;
 }
 
-// Inserts the item, or overwrites the one with its key. ERR_NO_MEMORY changes nothing.
+// Inserts a copy of the item, or overwrites the item that has the same key.
+// Returns ERR_NO_MEMORY and changes nothing if out of memory.
 NODISCARD static inline int owned_array_put(struct paged_array *a, const void *item, size_t size,
                                             sorted_compare_fn compare)
 {
@@ -46,7 +47,7 @@ NODISCARD static inline int owned_array_put(struct paged_array *a, const void *i
 	return ERR_NO_MEMORY;
 }
 
-// Removes the first item with the key. False: there is none.
+// Removes and frees the first item with this key. Returns false if there is none.
 static inline bool owned_array_remove(struct paged_array *a, const void *key, sorted_compare_fn compare)
 {
 	void *found;

@@ -1,4 +1,4 @@
-// The parts of the cluster's state by which a join is judged.
+// The parts of the cluster's state against which a join is evaluated.
 #pragma once
 
 #include "common/model/objects/store.h"

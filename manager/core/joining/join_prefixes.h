@@ -4,6 +4,7 @@
 
 #include "common/model/objects/store.h"
 
-// Appends the grant, unless it covers the prefixes already. ERR_NO_MEMORY comes without a sentence.
+// Checks the prefixes that a joining host asks for, and appends its extended grant, unless the grant covers them
+// already. It returns ERR_NO_MEMORY without setting a message in *err.
 NODISCARD int join_prefixes_grant(const struct store *s, const struct token *token, const struct join *j,
                                   struct change_list *changes, struct error *err);

@@ -14,22 +14,23 @@ static inline bool changes_are_join(const struct change_list *changes)
 	return changes->n > 0 && changes->items[0].key.kind == OBJECT_JOIN && !changes->items[0].is_delete;
 }
 
-// Appends a change with a copy of the join. ERR_NO_MEMORY.
+// Appends a change with a copy of the join. Returns ERR_NO_MEMORY if out of memory.
 NODISCARD int join_append(struct change_list *changes, const struct join *j);
 
-// Turns the first change into the record to be kept, and appends what follows from it. Managers, muxes and hosts have yet to pass their
-// ordinary rules. *ret_roles are those that the machine gets.
+// Turns the first change, a join, into the record to be stored, and appends the changes that follow from it. The
+// appended managers, muxes and hosts have yet to pass their ordinary rules. Sets *ret_roles to the roles that the
+// machine gets.
 NODISCARD int join_rules_expand(const struct join_facts *f, struct change_list *changes, uint32_t *ret_roles,
                                 struct error *err);
 
-// The recorded join that this one repeats with the same keys, or NULL.
+// Returns the recorded join that `j` repeats with the same keys, or NULL if there is none.
 const struct join *join_rules_find_earlier(const struct store *s, const struct join *j);
 
-// Does the machine run the program that has this identity?
+// Returns true if the cluster lists the program with identity `who` at this machine's addresses.
 bool join_rules_is_member(const struct store *s, const struct join_machine *m, const struct identity *who);
 
-// Of the join's roles, those that a member still lacks or has brought a key for.
+// Returns those of the join's roles that the member still lacks or has brought a key for.
 uint32_t join_rules_missing_roles(const struct store *s, const struct join *j);
 
-// Does this change remove a role of a recorded join? *ret_delete then deletes the record.
+// Returns true if the change removes a role of a recorded join. *ret_delete is then the deletion of that record.
 bool join_rules_find_ended(const struct store *s, const struct change *c, struct change *ret_delete);

@@ -26,26 +26,29 @@ enum rivalry {
 	RIVALRY_UNDECIDED, // only an operator can choose
 };
 
-// `own` leads, or has had no leader for a while.
+// Decides whether the two managers are rivals, and which one must yield. The manager of `own` must lead, or have had no
+// leader for a while.
 enum rivalry lineage_compare(const struct side *own, const struct side *other);
 
-// Does the side have a member with this manager's number and address?
+// Returns true if the side has a member with this manager's number and Raft address.
 bool side_lists(const struct side *side, const struct replica_info *m);
 
-// Does it have a member of any number at this manager's address?
+// Returns true if the side has a member of any number at this manager's Raft address.
 bool side_has_address(const struct side *side, const struct replica_info *m);
 
-// Could the manager of `own` stay a member, with a copy of the other's log? Not if either has removed the other.
+// Returns true if the manager of `own` could stay a member with a copy of the other's log. It cannot if either side has
+// removed the other.
 bool side_may_copy(const struct side *own, const struct side *other);
 
 // ---- the list of managers ----
 
-// NULL: it has none at this address.
+// Returns the lineage's manager at this API address, or NULL if there is none.
 const struct lineage_manager *lineage_lookup(const struct lineage *l, const char *api);
 
-// Puts the manager in the place of any other at its address. A full list drops the one that came first.
+// Adds the manager to the lineage, in place of any other at its address. A full list drops its oldest entry.
 void lineage_remember(struct lineage *l, uint64_t id, const char *api);
-void lineage_add(struct lineage *l, uint64_t id, const char *api); // only a new address, and only if there is room
+// Adds the manager to the lineage only if its address is new and the list has room.
+void lineage_add(struct lineage *l, uint64_t id, const char *api);
 void lineage_forget(struct lineage *l, const char *api);
 
 bool lineage_equal(const struct lineage *a, const struct lineage *b);

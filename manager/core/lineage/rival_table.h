@@ -18,11 +18,11 @@ struct rival_table { // all 0 at first
 	struct rival_entry items[RIVALS_MAX];
 };
 
-// The rival counts `delay_ms` after it was first met, and is dropped unless it is met again within `life_ms`.
-// Returns for how long it has been known.
+// Records a meeting with a rival, and returns the milliseconds since the first one. The rival counts `delay_ms` after
+// it was first met, and is dropped unless it is met again within `life_ms`.
 uint64_t rival_table_note(struct rival_table *t, const struct rival *r, uint64_t now_ms, uint64_t delay_ms,
                           uint64_t life_ms);
 void rival_table_remove(struct rival_table *t, const char *api);
 
-// Writes those that count into an array of RIVALS_MAX, and returns their number.
+// Copies the rivals that count by now into an array of RIVALS_MAX entries, and returns their number.
 uint32_t rival_table_list(const struct rival_table *t, uint64_t now_ms, struct rival *ret_rivals);

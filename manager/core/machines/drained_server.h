@@ -4,11 +4,11 @@
 
 #include "common/model/objects/store.h"
 
-// Has `server drain` drained the mux of this name, and not only `mux drain`?
+// Returns true if `server drain` has drained the mux of this name. A drain by `mux drain` does not count.
 bool drained_server_is(const struct store *s, const char *name);
 
-// The same for the server of a manager.
+// Returns true if `server drain` has drained the server on which this manager runs.
 bool drained_server_has_manager(const struct store *s, uint64_t id);
 
-// Would this manager give up its vote if its server were drained?
+// Returns true if this manager would give up its vote if its server were drained.
 bool drained_server_can_yield(const struct store *s, uint64_t id);

@@ -19,34 +19,38 @@ struct lost_server {
 // found as well, without any roles. Returns false if there is no such server.
 bool lost_server_find(const struct store *s, const char *name_or_address, struct lost_server *ret_server);
 
-// The same for a server that is removed already, and of which only revoked or removed identities remain.
+// Finds by name a server that is removed already, and of which only revoked or removed identities remain.
+// Returns false if there is no such server.
 bool lost_server_find_removed(const struct store *s, const char *name, struct lost_server *ret_server);
 
-// Adds what the leader's lineage knows: a recovery or an interrupted command may have removed the server's manager.
-// *lost is zeroed if nothing else was found. Returns false if the server has no former manager.
+// Adds the server's former manager from the leader's lineage to *lost: a recovery or an interrupted command may have
+// removed that manager. The caller passes a zeroed *lost if it has found nothing else.
+// Returns false if the server has no former manager.
 bool lost_server_find_former(const struct store *s, const struct lineage *l, const char *name_or_address,
                              struct lost_server *lost);
 
-// The manager at an address of this mux or host; 0: none.
+// Returns the number of the manager at an address of this mux or host, or 0 if there is none.
 uint64_t lost_server_manager_of(const struct store *s, const struct node_info *node);
 
-// The identities that root may have on a server. Returns their number. New certificates get the first, in which a long
-// name ends in a hash. Releases up to 0.5.0 cut such a name, which gives the second.
+// Lists the identities that root may have on a server, and returns their number. New certificates get the first, in
+// which a long name ends in a hash. Releases up to 0.5.0 cut such a name, which gives the second.
 #define SERVER_ROOT_IDENTITIES 2
 uint32_t server_root_identities(const char *server, struct identity ret_identities[SERVER_ROOT_IDENTITIES]);
 
-// All identities that `init` or `join` can give the server, whichever roles it has now. Returns their number.
+// Lists all identities that `init` or `join` can give the server, whichever roles it has now. Returns their number.
 #define LOST_SERVER_IDENTITIES (4 + SERVER_ROOT_IDENTITIES)
 uint32_t lost_server_identities(const struct lost_server *lost, struct identity ret_identities[LOST_SERVER_IDENTITIES]);
 
-// Appends the deletions of its manager, mux and host. ERR_NO_MEMORY.
+// Appends the deletions of the server's manager, mux and host. Returns ERR_NO_MEMORY if out of memory.
 NODISCARD int lost_server_remove(const struct lost_server *lost, struct change_list *changes);
 
 // Appends each VIP that lists one of the old addresses, with the new address of that family in its place. An old
-// address stays if there is no new one of its family, or if it has been attached again. ERR_NO_MEMORY.
+// address stays if there is no new one of its family, or if it has been attached again.
+// Returns ERR_NO_MEMORY if out of memory.
 NODISCARD int lost_server_move_dips(const struct store *s, const struct ip_addr old[2], const struct ip_addr new[2],
                                     struct change_list *changes);
 
-// Follows lost_server_move_dips: the new name replaces the old one in VIPs' `prefer` and pools' `muxes`. ERR_NO_MEMORY.
+// Replaces the old name with the new one in VIPs' `prefer` and pools' `muxes`, by adding to `changes`. Call it after
+// lost_server_move_dips. Returns ERR_NO_MEMORY if out of memory.
 NODISCARD int lost_server_move_preferences(const struct store *s, const char *old, const char new[NAME_BYTES],
                                            struct change_list *changes);

@@ -15,13 +15,15 @@ struct block_index {
 
 void block_index_fini(struct block_index *x);
 
-// Adds (sign 1) or removes (sign -1) an object of any kind. ERR_NO_MEMORY.
+// Adds (sign 1) or removes (sign -1) the blocks of a network or a resting block, and ignores objects of other kinds.
+// Returns ERR_NO_MEMORY if out of memory.
 NODISCARD int block_index_link(struct block_index *x, enum object_kind kind, const void *object, int sign);
 
-// The network whose block holds the DIP; NULL: none.
+// Returns the network whose block holds the DIP, or NULL if there is none.
 const struct network *block_index_lookup(const struct block_index *x, const struct ip_addr *dip);
 
-// Finds the lowest free block for the i-th subnet in networks.prefixes. It avoids the blocks that `network` has in
-// other places, which need not be in the index yet; one without a length counts as none. False: there is no room.
+// Finds the lowest free block in networks.prefixes for the network's i-th subnet. It avoids the network's other blocks,
+// which need not be in the index yet; a block without a length counts as none.
+// Returns false if there is no room.
 bool block_index_find_free(const struct block_index *x, const struct cluster_settings *settings,
                            const struct network *network, uint32_t i, struct ip_prefix *ret_block);

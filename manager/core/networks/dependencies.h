@@ -8,10 +8,11 @@ struct dependency {
 	const struct network_route *route; // NULL: it is a resolver
 };
 
-// *cursor begins as 0. False after the last one.
+// Iterates over the network's dependencies. Set *cursor to 0 first. Returns false after the last one.
 bool dependencies_next(const struct network *network, uint32_t *cursor, struct dependency *ret_dependency);
 
-// Why it gets no packets: "its VM is stopped". NULL: it does, or it is a resolver's VIP, which has findings of its own.
+// Returns the reason why the dependency gets no packets, such as "its VM is stopped". Returns NULL if it gets them, or
+// if it is a resolver's VIP, which has findings of its own.
 const char *dependency_problem(const struct store *store, const struct dependency *d);
 
 bool dependencies_have_problem(const struct store *store, const struct network *network);

@@ -8,19 +8,21 @@
 #include "common/model/networks/vm_identity.h"
 #include "manager/core/networks/network_facts.h"
 
-// Does an endpoint or `vm` of the VIP list the address?
+// Returns true if an endpoint or the `vm` of the VIP lists this address.
 bool vip_is_served_by(const struct vip_config *vip, const struct ip_addr *addr);
 
-// The value of dip_info.last_mac for when the VM stops.
+// Returns the value that dip_info.last_mac must have once this DIP's VM has stopped.
 uint64_t leftovers_last_mac(const struct dip_info *dip);
 
-// Does the request have this VM's name and, as far as both are known, this MAC?
+// Returns true if the request has this VM name and, if both MAC addresses are known, this MAC address.
 bool request_is_of_nic(const char *vm, uint64_t mac, const struct dip_info *request);
 
-// Would the VM of this request inherit something with this free DIP of the network? NULL stands for any new VM.
+// Returns true if the request's VM would inherit something with this free DIP of the network. A NULL request stands for
+// any new VM.
 bool leftovers_exist(const struct network_facts *f, const struct network *network, const struct dip_info *request,
                      const struct ip_addr *dip);
 
+// Returns the identity of the VM that had the address of this record.
 struct vm_identity leftovers_vm_of(const struct former_dip *record);
 
 #define LEFTOVERS_OWN_RECORDS 256 // leftovers_find_own reads this many of a VM's records, the newest first
@@ -31,9 +33,9 @@ struct former_address {
 	bool is_awaited; // it is vacant, and a document still names it
 };
 
-// The address of this family that the request's NIC had before its VM was deleted.
+// Returns the address of this family that the request's NIC had before its VM was deleted.
 struct former_address leftovers_find_own(const struct network_facts *f, const struct network *network,
                                          const struct dip_info *request, bool is_v4);
 
-// Was the member's own VM the last one to lose its address?
+// Returns true if the last VM that lost the member's address was the member's own VM.
 bool leftovers_were_own(const struct network_facts *f, const struct network *network, const struct dip_info *member);

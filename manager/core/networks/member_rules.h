@@ -11,48 +11,53 @@
 
 #include "manager/core/networks/network_facts.h"
 
-// The checks of an attachment that do not depend on its place.
+// Checks the addresses of an attachment. These checks do not depend on its host and interface.
 NODISCARD int member_rules_check_address(const struct network_facts *f, const struct dip_info *dip, struct error *err);
 
-// May the DIP be at this interface of this host, which is known?
+// Checks that the DIP may be attached at its interface of its host. The host must exist in the store.
 NODISCARD int member_rules_check_place(const struct network_facts *f, const struct dip_info *dip, struct error *err);
 
-// Gives a member's policy its tenant. A deletion becomes a policy that has nothing else. ERR_CONFLICT, ERR_NO_MEMORY.
+// Gives a member's policy the tenant of its network. A deletion becomes a policy that has only the tenant.
+// Returns ERR_CONFLICT if the policy names another tenant, and ERR_NO_MEMORY if out of memory.
 NODISCARD int member_rules_complete_policy(const struct network_facts *f, struct change *c, struct error *err);
 
-// The VIP is valid.
+// Checks the VIP's own address and the DIPs that it lists against its network, or against networks.prefixes if it has
+// none. The VIP must already be valid.
 NODISCARD int member_rules_check_vip(const struct network_facts *f, const struct vip_config *vip, struct error *err);
 
 // Gives an unplaced private VIP the lowest free address that no endpoint, `vm` or route names.
 NODISCARD int member_rules_place_vip(const struct network_facts *f, struct vip_config *vip, struct error *err);
 
-// Another VIP that lists the address other than under `snat`, where it may be a part of a whole subnet. NULL: none.
+// Returns a VIP that lists the address in an endpoint or in `vm`, or NULL if there is none. The `snat` list does not
+// count, because the address may be there only as a part of a whole subnet.
 const struct vip_config *member_rules_find_holder(const struct network_facts *f, const struct ip_addr *addr);
 
 // ---- requests that name a network (change_names_network) ----
 
-// The next member that has the VM's name and, as far as both are known, its MAC. *after begins as all 0.
+// Returns the next member that has the request's VM name and, if both are known, its MAC address. Returns NULL after
+// the last one. Zero *after before the first call.
 const struct dip_info *member_rules_next_of_vm(const struct network_facts *f, const struct network *network,
                                                const struct dip_info *request, struct ip_addr *after);
 
-// The member of this family that the request means; NULL: there is none yet.
+// Returns the member of this family that the request refers to, or NULL if there is none yet.
 const struct dip_info *member_rules_find(const struct network_facts *f, const struct network *network,
                                          const struct dip_info *request, bool is_v4);
 
-// The VM's former address if a document still names it. Otherwise the lowest free one without leftovers (leftovers.h),
-// in the first subnet of this family that has one.
-// ERR_NOT_FOUND: the network has no subnet of this family. ERR_LIMIT.
+// Chooses the DIP of a new member: the VM's former address if a document still names it, and otherwise the lowest free
+// address without leftovers (leftovers.h), in the first subnet of this family that has one.
+// Returns ERR_NOT_FOUND if the network has no subnet of this family, and ERR_LIMIT if no address is free.
 NODISCARD int member_rules_allocate(const struct network_facts *f, const struct network *network,
                                     const struct dip_info *request, bool is_v4, struct ip_addr *ret_dip,
                                     struct error *err);
 
-// The same request for any NIC of its VM.
+// Returns a copy of the request without its MAC address, so that it matches any NIC of its VM.
 struct dip_info member_rules_any_nic(const struct dip_info *request);
 
-// Do both addresses belong to one VM (common/model/networks/vm_identity.h)? Before SCHEMA_NAMES, the names decide.
+// Returns true if both addresses belong to one VM (common/model/networks/vm_identity.h). Before SCHEMA_NAMES, only the
+// VM names decide.
 bool member_rules_is_same_vm(const struct network_facts *f, const struct dip_info *a, const struct dip_info *b);
 
-// Says why a member that has just been given its address has neither its VM's earlier one nor the lowest free one.
-// Otherwise it leaves `warning` alone.
+// Writes into `warning` why a member that has just been given its address has neither its VM's earlier address nor the
+// lowest free one. It leaves `warning` unchanged if there is nothing to explain.
 void member_rules_explain(const struct network_facts *f, const struct network *network, const struct dip_info *member,
                           char warning[MEMBER_WARNING_BYTES]);

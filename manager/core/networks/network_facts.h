@@ -19,7 +19,8 @@ struct network_facts {
 	const struct addr_index *former_vms;
 };
 
-// It sorts idle blocks by age from both ends: the oldest one of IPv4 comes first, and the oldest one of IPv6 last.
+// Returns the index key of an idle block. The keys sort idle blocks by age from both ends: the oldest IPv4 block comes
+// first, and the oldest IPv6 block last.
 static inline uint64_t idle_block_key(const struct block_rest *rest)
 {
 	return ip_addr_is_v4(&rest->block.addr) ? rest->version : ~rest->version;

@@ -17,21 +17,23 @@
 #define RESTS_ENDED_PER_COMMAND 4096
 #define IDLE_BLOCKS_MAX 4096 // beyond it, the oldest one counts as never used
 
-// Checks a put or a deletion. The new subnets of a put get blocks without a length. `is_by_tenant`: the default quotas
-// apply.
+// Checks a put or a deletion of a network. The new subnets of a put get blocks without a length. The default quotas
+// apply if `is_by_tenant` is set.
 NODISCARD int network_rules_check(const struct network_facts *f, struct change *c, bool is_by_tenant,
                                   struct error *err);
 
-// The rests that begin if the store's network is replaced by `c`. Returns their number.
+// Lists the rests of the blocks that change `c` frees in the stored network, and returns their number.
 uint32_t network_rules_list_freed(const struct store *store, const struct change *c,
                                   struct block_rest ret_rests[LIMIT_SUBNETS]);
 
-// Gives the i-th subnet the lowest block that is neither used, resting nor idle. ERR_CONFLICT, ERR_LIMIT.
+// Gives the network's i-th subnet the lowest block that is neither used, resting nor idle.
+// Fails with ERR_CONFLICT or ERR_LIMIT.
 NODISCARD int network_rules_allocate(const struct network_facts *f, struct network *network, uint32_t i,
                                      struct error *err);
 
-uint32_t network_rules_count_resting(const struct network_facts *f); // without the idle ones
-// NULL: no block of this family is idle.
+// Returns the number of resting blocks, without the idle ones.
+uint32_t network_rules_count_resting(const struct network_facts *f);
+// Returns the oldest idle block of this family, or NULL if none is idle.
 const struct block_rest *network_rules_find_oldest_idle(const struct network_facts *f, bool is_v4);
 
 // The versions of the state that a mux or a host may hold.
@@ -41,6 +43,6 @@ struct held_versions {
 };
 
 // Appends the deletions of the rests whose blocks none of these n nodes can know as used, at most
-// RESTS_ENDED_PER_COMMAND. ERR_NO_MEMORY.
+// RESTS_ENDED_PER_COMMAND. Returns ERR_NO_MEMORY if out of memory.
 NODISCARD int network_rules_list_rested(const struct store *store, const struct held_versions *nodes, uint32_t n,
                                         struct change_list *changes);

@@ -31,13 +31,15 @@ struct rest_span {
 
 void pool_index_fini(struct pool_index *x);
 
-// Adds (sign 1) or removes (sign -1) an object of any kind. ERR_NO_MEMORY.
+// Adds (sign 1) or removes (sign -1) a VIP, a pool or a rest, and ignores objects of other kinds.
+// Returns ERR_NO_MEMORY if out of memory.
 NODISCARD int pool_index_link(struct pool_index *x, enum object_kind kind, const void *object, int sign);
 
-// The pool with the lowest of these addresses; NULL: none. `except` may be NULL.
+// Returns the pool that has the lowest pooled address of the range, or NULL if no pool overlaps the range. It skips the
+// pool `except`, which may be NULL.
 const struct pool *pool_index_find(const struct pool_index *x, const struct addr_range *r, const struct pool *except);
 
-// The VIP that has the tenant, name and family of `like`; NULL: none.
+// Returns the VIP that has the tenant, name and family of `like`, or NULL if there is none.
 const struct vip_config *pool_index_lookup_vip(const struct pool_index *x, const struct vip_config *like);
 
 // The group ignores the arguments that it does not name.
@@ -47,6 +49,7 @@ struct rest_filter {
 	bool is_v4;
 	const char *tenant;
 };
+// Returns the span of the rests that match the filter, divided at `now_ms` into those that are over and the others.
 struct rest_span pool_index_rests(const struct pool_index *x, struct rest_filter filter, uint64_t now_ms);
 
 static inline const struct pool_rest *rest_span_at(const struct rest_span *span, uint32_t i)

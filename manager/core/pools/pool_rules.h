@@ -24,17 +24,19 @@ struct pool_request {
 NODISCARD int pool_rules_check_change(const struct store *store, const struct pool_index *index, struct change *c,
                                       struct error *err);
 
-// Gives an unplaced VIP, which must be valid, its address. ERR_NOT_FOUND, ERR_DENIED, ERR_LIMIT.
+// Gives an unplaced VIP its address. The VIP must be valid. Fails with ERR_NOT_FOUND, ERR_DENIED or ERR_LIMIT.
 NODISCARD int pool_rules_place(const struct pool_request *r, struct vip_config *vip, struct error *err);
 
-// May the VIP name its pool with this address?
+// Checks that the VIP may use the pool that it names, and that its address lies in that pool.
 NODISCARD int pool_rules_check_membership(const struct pool_request *r, const struct vip_config *vip,
                                           struct error *err);
 
-// May this VIP, which has an address and has passed all other rules, be put?
+// Checks a put of a VIP against the rules for names, owners and pools. The VIP must have an address, and have passed
+// all other rules.
 NODISCARD int pool_rules_check_vip(const struct pool_request *r, const struct vip_config *vip, struct error *err);
 
-// ERR_LIMIT, with what the user can do. `wait_ms`: until the next rest ends; 0: nothing rests.
+// Sets *err to say that the pool is full and how the user can make room, and returns ERR_LIMIT. `wait_ms` is the time
+// until the next rest ends, or 0 if no address rests.
 int pool_rules_refuse_full(const struct pool *pool, bool is_v4, uint64_t wait_ms, struct error *err);
 
 struct pool_cursor { // all 0: the beginning
@@ -42,9 +44,11 @@ struct pool_cursor { // all 0: the beginning
 	uint32_t n_found; // in that range
 };
 
-// The next VIP that has an address of the pool, whether or not it names the pool. NULL: there are no more.
+// Returns the next VIP that has an address of the pool, whether or not it names the pool.
+// Returns NULL after the last one.
 const struct vip_config *pool_next_vip(const struct store *store, const struct pool *pool, struct pool_cursor *cursor);
 
-// A client that knows only an earlier schema would drop the advertisements of a pool that it changes. ERR_VERSION.
+// Returns ERR_VERSION if a client changes a pool that has advertisements, but knows only an earlier schema and would
+// therefore drop them.
 NODISCARD int pool_rules_check_client(const struct store *store, const struct change_list *changes, uint32_t schema,
                                       struct error *err);

@@ -36,10 +36,11 @@ struct pool_search {
 void pool_search_init(struct pool_search *q, const struct pool_facts *s, const struct pool *pool, bool is_v4,
                       uint64_t now_ms);
 
-// False: there is no further one.
+// Finds the pool's next free address. Returns false if there are no more.
 bool pool_search_next(struct pool_search *q, struct ip_addr *ret_addr);
 
-// Does a VIP, a DIP or a machine have the address?
+// Returns true if a VIP, a DIP or a machine has this address.
 bool pool_search_is_taken(const struct pool_search *q, const struct ip_addr *addr);
 
+// Counts the pool's used, resting and free addresses of one family.
 struct pool_usage pool_usage_of(const struct pool_facts *s, const struct pool *pool, bool is_v4, uint64_t now_ms);

@@ -19,6 +19,7 @@ struct query_answer {
 	uint32_t work;
 };
 
-// It changes nothing of the state but its doubts (vip_doubts.h). ERR_INVALID, ERR_NO_MEMORY; on success the objects are the caller's.
+// Builds one page of the answer to a query. It changes nothing in the state but the set of dirty VIPs (vip_doubts.h).
+// On success the caller owns the objects. Fails with ERR_INVALID or ERR_NO_MEMORY.
 NODISCARD int query_answer(struct cluster_state *state, const struct identity *who, const struct query *q,
                            struct query_answer *ret_answer, struct error *err);

@@ -19,13 +19,15 @@ struct query_matcher {
 	const struct block_index *blocks; // the leader sets it. Without it, any text passes a private VIP
 };
 
-// Borrows the filter. ERR_INVALID: its labels are no selector.
+// Initializes a matcher, which borrows the filter. Returns ERR_INVALID if the filter's labels are not a valid selector.
 NODISCARD int query_matcher_init(struct query_matcher *m, const struct query_filter *filter, struct error *err);
 
-// It ignores is_impaired, which depends on other objects.
+// Returns true if the object passes the filter. It ignores is_impaired, which depends on other objects.
 bool query_matcher_passes(const struct query_matcher *m, enum object_kind kind, const void *object);
 
-// Takes what a user typed, without the spaces around it. Text that no name can contain finds nothing.
+// Copies a user's search text into a member of a filter, without the spaces around it. Text that no name can contain is
+// replaced by text that finds nothing.
 void query_filter_set_text(char *member, size_t size, const char *text);
 
+// Returns true if `name` contains `text`, ignoring case.
 bool query_text_is_in(const char *text, const char *name);

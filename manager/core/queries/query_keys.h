@@ -23,18 +23,21 @@ struct query_keys {
 	bool is_over;
 };
 
-// ERR_INVALID: the selector does not go with the kind. ERR_NO_MEMORY. For query_keys_fini on success only.
+// Starts an iteration over the keys that the query may select. Call query_keys_fini only after a success.
+// Returns ERR_INVALID if the selector does not go with the kind, and ERR_NO_MEMORY if out of memory.
 NODISCARD int query_keys_init(struct query_keys *k, const struct sight *sight, const struct query *q,
                               struct error *err);
 void query_keys_fini(struct query_keys *k);
 
-// False after the last one. *ret_is_selected: the object exists, selector and filter mean it, and the reader may see it. QUERY_TROUBLE selects
-// the VIPs that are in doubt (vip_doubts.h).
+// Gets the next candidate key, and returns false after the last one. *ret_is_selected is true if the object exists,
+// matches the selector and the filter, and is visible to the reader. QUERY_TROUBLE selects the dirty VIPs
+// (vip_doubts.h).
 bool query_keys_next(struct query_keys *k, struct object_key *ret_key, bool *ret_is_selected);
 
-// A set that has all VIPs, groups or DIPs that a tenant's certificate sees, so that it need not search the cluster. False: it is another
-// reader, there are more than QUERY_OWN_MAX, or memory is short.
+// Builds a set that includes all VIPs, groups or DIPs that a tenant's certificate sees, so that its query need not
+// search the cluster. Returns false if the reader is not a tenant, if there are more than QUERY_OWN_MAX, or if out of
+// memory.
 bool query_keys_list_own(const struct sight *sight, enum object_kind kind, struct addr_list *ret_list);
 
-// Makes a name the cursor right behind itself.
+// Turns a name into the cursor that sorts directly after that name.
 void query_keys_skip_name(char name[NAME_BYTES]);

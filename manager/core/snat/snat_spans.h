@@ -33,21 +33,26 @@ static inline uint32_t snat_span_length(struct snat_span span)
 void snat_spans_fini(struct snat_spans *set);
 NODISCARD int snat_spans_copy(const struct snat_spans *set, struct snat_spans *ret_copy);
 bool snat_spans_equal(const struct snat_spans *a, const struct snat_spans *b);
-uint32_t snat_spans_count(const struct snat_spans *set); // ranges
+// Returns the number of ranges in the set.
+uint32_t snat_spans_count(const struct snat_spans *set);
 
-// The index of the first span that ends after this range; n if there is none.
+// Returns the index of the first span that ends after this range, or set->n if there is none.
 uint32_t snat_spans_find(const struct snat_spans *set, uint32_t range);
 bool snat_spans_has(const struct snat_spans *set, uint32_t range);
 
 // Shortens the span to its front part that is wholly inside the set or wholly outside, and returns true if it is inside.
 bool snat_spans_clip(const struct snat_spans *set, struct snat_span *span);
 
-// The span may overlap the set in any way. ERR_NO_MEMORY: nothing has changed.
+// Adds the span's ranges to the set, which it may overlap in any way.
+// Returns ERR_NO_MEMORY and changes nothing if out of memory.
 NODISCARD int snat_spans_insert(struct snat_spans *set, struct snat_span span);
+// Removes the span's ranges from the set, which it may overlap in any way.
+// Returns ERR_NO_MEMORY and changes nothing if out of memory.
 NODISCARD int snat_spans_remove(struct snat_spans *set, struct snat_span span);
 
-// Replaces n_old items from index i on by n_new others, in an array { n, capacity, items } whose capacity follows its use both ways.
-// `added` must not point into the array. ERR_NO_MEMORY, only if the array grows: nothing has changed.
+// Replaces n_old items from index i on by n_new others, in an array { n, capacity, items } whose capacity grows and
+// shrinks with its use. `added` must not point into the array.
+// Returns ERR_NO_MEMORY and changes nothing if the array must grow and cannot.
 #define SNAT_SPLICE(array, i, n_old, added, n_new)                                                                  \
 	snat_splice((struct snat_array){ &(array)->n, &(array)->capacity, &(array)->items, sizeof *(array)->items }, i, \
 	            n_old, added, n_new)
@@ -59,4 +64,5 @@ struct snat_array {
 	size_t item_bytes;
 };
 
+// Implements SNAT_SPLICE.
 int snat_splice(struct snat_array array, uint32_t i, uint32_t n_old, const void *added, uint32_t n_new);

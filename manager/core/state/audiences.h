@@ -1,7 +1,8 @@
 // Which hosts each change concerns. Every replica derives this while it applies commands, so a new leader knows what each agent has missed.
 //
 //   topic           its objects                                           who follows it
-//   CLUSTER         cluster, settings, keys, muxes, managers, standings   all
+//   CLUSTER         cluster, settings, keys, muxes, managers, and the     all
+//                   revocation statuses of managers
 //   UNCOVERED       hosts and `via` DIPs outside the prefixes (covered.h) all
 //   COVERED_HOSTS   the other hosts                                       agents from before SCHEMA_SCALE
 //   ADDRESSES4, 6   the bare addresses of DIPs outside snat.never         hosts that translate for a DIP of that family
@@ -48,37 +49,45 @@ struct audiences {
 	struct topic *stale;
 };
 
-// Derives everything anew from the store and its indexes. s->audiences may be all 0. ERR_NO_MEMORY.
+// Rebuilds s->audiences, which may be all 0, from the store and its indexes. Returns ERR_NO_MEMORY if out of memory.
 NODISCARD int audiences_build(struct cluster_state *s);
 void audiences_fini(struct audiences *a);
 
-// The store has jumped to this version: every agent with an earlier one needs a snapshot.
+// Records that the store has jumped to this version, so that every agent with an earlier one gets a snapshot.
 void audiences_skip_to(struct audiences *a, uint64_t version);
 
-// A command: begin, a note before each write to the store, commit if it has made a version, and end in any case.
-// ERR_NO_MEMORY: the state is of no use any more.
+// Starts tracking a command. Then call audiences_note before each write to the store, audiences_commit if the command
+// has made a version, and audiences_end in any case.
 void audiences_begin(struct audiences *a);
+// Records the topics that a change concerns, before it is written to the store.
+// Returns ERR_NO_MEMORY if out of memory, and the state is then unusable.
 NODISCARD int audiences_note(struct cluster_state *s, const struct change *c);
+// Publishes the command's changes to their topics at the store's new version, and updates the topics that hosts follow.
+// Returns ERR_NO_MEMORY if out of memory, and the state is then unusable.
 NODISCARD int audiences_commit(struct cluster_state *s, const struct touched_list *touched);
+// Ends the tracking of a command, and frees its notes.
 void audiences_end(struct audiences *a);
 
-// The DIP, if hosts that translate must know its address unless snat.never holds it. From SCHEMA_STAYS on that includes
-// those of stopped VMs, so that a start or stop is no news to these hosts.
+// Returns the DIP at this address if translating hosts must know it (unless snat.never holds it), or else NULL. From
+// SCHEMA_STAYS on that includes the DIPs of stopped VMs, so that a start or stop causes no update for these hosts.
 const struct dip_info *audiences_lookup_address(const struct store *store, const struct ip_addr *addr);
 
-// The prefix of snat.never or networks.prefixes that holds the DIP, so that hosts need not know its address; or NULL.
+// Returns the prefix of snat.never or networks.prefixes that holds the DIP, or NULL if there is none. Hosts need not
+// know the address of a DIP in such a prefix.
 const struct ip_prefix *audiences_find_cover(const struct cluster_settings *settings, const struct ip_addr *dip);
 
-// The next DIP of the family without such a prefix, from *i on; NULL after the last. One search skips a whole prefix.
+// Returns the next DIP of this family, from index *i on, for which audiences_find_cover finds no prefix. Returns NULL
+// after the last one. One search skips a whole prefix.
 const struct dip_info *audiences_next_address(const struct store *store, const struct cluster_settings *settings,
                                               bool is_ip6, uint32_t *i);
 
-// How many hosts get such DIPs, in the family with the most.
+// Returns how many hosts get the DIPs of audiences_next_address, in the family in which the most hosts do.
 uint32_t audiences_count_address_followers(const struct cluster_state *s);
 
-// Has the topic, which is a VIP's or NULL, this DIP among its vias?
+// Returns true if a VIP's topic has this DIP among its vias. The topic may be NULL.
 bool audiences_has_via(const struct topic *vip, const struct ip_addr *dip);
 
+// Returns the topic for the bare addresses of this DIP's family.
 static inline struct topic *audiences_addresses(const struct audiences *a, const struct ip_addr *dip)
 {
 	return a->single[ip_addr_is_v4(dip) ? TOPIC_ADDRESSES4 : TOPIC_ADDRESSES6];
@@ -89,7 +98,8 @@ static inline bool audiences_have_fastpath(const struct cluster_settings *settin
 	return settings->fastpath_is_on && settings->n_fastpath > 0;
 }
 
-// A node must not take a manager whose certificate was revoked for a leader.
+// Returns true if this is the key of a manager's revocation status. Nodes need these objects, because they must not
+// accept a manager whose certificate was revoked as the leader.
 static inline bool audiences_is_manager_standing(const struct object_key *key)
 {
 	return key->kind == OBJECT_STANDING && identity_id_role(&key->addr) == IDENTITY_MANAGER;

@@ -30,7 +30,7 @@ struct binder {
 	struct progress *progress;
 	uint32_t n;
 	uint32_t capacity;
-	struct pair *pairs; // to be judged
+	struct pair *pairs; // to be evaluated
 	struct addr_index added; // the DIPs that add_dip has seen, by enum dip_event
 	int code;
 };
@@ -58,7 +58,7 @@ static const struct store_mark *effective_mark_of(const struct binder *b, const 
 	return lookup_common(&b->state->store, &pair->vip->vip);
 }
 
-// Nodes are told nothing of it: only a change of is_disowned concerns them.
+// This change is not reported to nodes: only a change of is_disowned concerns them.
 static void replace(struct binder *b, struct change *c)
 {
 	if (b->code == 0)
@@ -190,7 +190,8 @@ static int compare_pairs(const void *a, const void *b)
 	return object_key_compare(&of_x, &of_y);
 }
 
-// DIPs without a tenant change their owner with the prefixes of grants. The pairs are judged in the order of the store, since events follow it.
+// DIPs without a tenant change their owner with the prefixes of grants. The pairs are evaluated in the order of the
+// store, since events follow it.
 static void add_changed_grant(struct binder *b, const struct change *old)
 {
 	const uint32_t first = b->n;
@@ -323,7 +324,7 @@ static void add_upgraded(struct binder *b)
 	}
 }
 
-// ---- judging ----
+// ---- evaluation ----
 
 // What the VIP's probes found, and its tenant's drain of all VIPs, say nothing about the next owner's VM.
 static void drop_marks(struct binder *b, const struct pair *pair)

@@ -104,7 +104,7 @@ static int fit_rests(struct cluster_state *s, const struct addr_range *old, cons
 
 int cluster_state_check_with_pools(struct cluster_state *s, struct change *c, struct progress *p, struct error *err)
 {
-	if (c->key.kind == OBJECT_VIP && !c->is_delete) // a client may send back what a query has told it
+	if (c->key.kind == OBJECT_VIP && !c->is_delete) // a client may send back the result of a query
 		announced_forget(c->vip);
 	if (c->key.kind == OBJECT_VIP && !c->is_delete && s->store.schema >= SCHEMA_SITES)
 		return prepare_put(s, c, p, err);

@@ -17,23 +17,25 @@ struct event_ring {
 	struct cluster_event *items;
 };
 
-NODISCARD int event_ring_init(struct event_ring *r); // ERR_NO_MEMORY
+// Allocates an empty ring. Returns ERR_NO_MEMORY if out of memory.
+NODISCARD int event_ring_init(struct event_ring *r);
 void event_ring_fini(struct event_ring *r);
 
-// Takes a copy, with the next seq and this time.
+// Appends a copy of the event, with the next seq and this time.
 void event_ring_append(struct event_ring *r, const struct cluster_event *e, uint64_t time_ms);
 
-// The same, but a full ring loses the oldest event of all.
+// Appends a copy of the event like event_ring_append, but a full ring always loses the oldest event of all.
 void event_ring_append_without_gap(struct event_ring *r, const struct cluster_event *e, uint64_t time_ms);
 
-// The oldest event that is kept and later than this seq; NULL: there is none. All of them:
+// Returns the oldest kept event after this seq, or NULL if there is none. This loop visits all of them:
 //   for (e = event_ring_after(r, seq); e != NULL; e = event_ring_after(r, e->seq))
-// When it has another seq than the one asked for + 1, those between are forgotten. Valid until the next command.
+// If the event's seq is not `seq` + 1, the events in between are lost. The result is valid until the next command.
 const struct cluster_event *event_ring_after(const struct event_ring *r, uint64_t seq);
 
-// How many events after this seq are no longer kept.
+// Returns how many events after this seq are no longer kept.
 uint64_t event_ring_count_lost(const struct event_ring *r, uint64_t seq);
 
-// The events as a snapshot holds them, oldest first (ERR_NO_MEMORY); and an empty ring filled with them, as they are.
+// Copies all events into a new list for a snapshot, oldest first. Returns ERR_NO_MEMORY if out of memory.
 NODISCARD int event_ring_get_all(const struct event_ring *r, struct event_list *ret_list);
+// Fills an empty ring with the events of a snapshot, which keep their seq and their time.
 void event_ring_restore(struct event_ring *r, const struct event_list *list);

@@ -7,4 +7,5 @@
 
 #include "manager/core/state/cluster_state.h"
 
+// Checks a put or a deletion of a security group or of a DIP's policy.
 NODISCARD int group_rules_check(const struct cluster_state *s, struct change *c, struct error *err);

@@ -6,5 +6,6 @@
 
 #include "common/model/objects/store.h"
 
-// ERR_CONFLICT names the manager, or the VIP or DIP that has the address of one that comes.
+// Checks that the change gives no new VIP or DIP a manager's address, and no manager the address of a VIP or DIP.
+// Returns ERR_CONFLICT otherwise, with a message that names the present holder of the address.
 NODISCARD int manager_addresses_check(const struct store *store, const struct change *c, struct error *err);

@@ -11,24 +11,27 @@
 #include "common/model/trust/grant.h"
 #include "manager/core/state/cluster_state.h"
 
-// Turns a change that has a step into the put or the deletion that it comes to; so, too, an agent's deletion of a DIP that has moved or
-// is about to. Any other put keeps what the DIP has of moves. *ret_is_step: it was turned, and an agent's right to it is checked.
+// Turns a change that has a step of a move into the resulting put or deletion. It does the same for an agent's deletion
+// of a DIP that has moved or is about to. Any other put keeps the DIP's stored move. *ret_is_step is true if the change
+// was converted, and an agent's right to it has then been checked.
 NODISCARD int move_rules_resolve(const struct cluster_state *s, const struct identity *author, struct change *c,
                                  bool *ret_is_step, struct error *err);
 
-// The step LEAVE. Returns whether the DIP stays attached.
+// Applies this host's step LEAVE to the DIP. Returns true if the DIP stays attached.
 bool move_rules_leave(const struct cluster_state *s, const char *host, struct dip_info *dip);
 
-// The interface must not be one at which another DIP's VM is expected, or has just left.
+// Checks that another moving VM is neither expected at the DIP's interface nor has just left it.
+// Returns ERR_CONFLICT otherwise.
 NODISCARD int move_rules_check_interface(const struct cluster_state *s, const struct dip_info *dip, struct error *err);
 
-// After all changes of a command: no DIP may have switched to a host that an earlier change has removed. `undo` has the changed objects.
+// Checks that no DIP has switched to a host that an earlier change of the same command has removed. Call it after all
+// changes of the command. `undo` has the changed objects.
 NODISCARD int move_rules_check_removed_hosts(const struct cluster_state *s, const struct change_list *undo,
                                              struct error *err);
 
-// Takes the host's name out of the DIP's move.
+// Removes this host from a DIP's move.
 void move_rules_forget_host(struct dip_move *move, const char *host);
 
-// Takes out the other host if it is revoked, or dead after the VM has left it; and a first host that muxes do not reach, if routes
-// follow DIPs. False: nothing changes.
+// Removes lost hosts from the DIP's move: the other host if it is revoked, or dead after the VM has left it, and the
+// first host if muxes do not reach it and routes follow DIPs. Returns false if nothing has changed.
 bool move_rules_forget_lost(const struct store *store, struct dip_info *dip);

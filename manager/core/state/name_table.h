@@ -15,8 +15,9 @@ void name_table_fini(struct name_table *t);
 
 void *name_table_lookup(const struct name_table *t, const char *name);
 
-// The struct of this name; a new one has `size` bytes, zeroed but for the name. NULL: out of memory.
+// Returns the struct of this name, and inserts one if there is none. A new struct has `size` bytes, zeroed except for
+// the name. Returns NULL if out of memory.
 void *name_table_insert(struct name_table *t, const char *name, size_t size);
 
-// Frees the struct, which must be in the table.
+// Removes and frees the struct, which must be in the table.
 void name_table_remove(struct name_table *t, void *item);

@@ -9,9 +9,11 @@
 // Each change of a drain or a member is checked against all VIPs of its DIP, so repetitions would multiply that work.
 #define PRECHECK_REPETITIONS_MAX 4
 
-// ERR_LIMIT: a tenant's command changes one object more than PRECHECK_REPETITIONS_MAX times. ERR_NO_MEMORY.
+// Returns ERR_LIMIT if a tenant's command changes one object more than PRECHECK_REPETITIONS_MAX times, and
+// ERR_NO_MEMORY if out of memory.
 NODISCARD int precheck_repetitions(const struct identity *author, const struct change_list *changes, struct error *err);
 
-// ERR_DENIED, with the sentence of the state machine.
+// Checks the author's right to each change of a command. Returns ERR_DENIED with the message that the state machine
+// would give.
 NODISCARD int precheck_rights(const struct cluster_state *s, const struct identity *author,
                               const struct change_list *changes, struct error *err);

@@ -9,7 +9,7 @@ static uint32_t count_present(const struct endpoint_verdict *v)
 	return (uint32_t)(v->n_dips - v->n_detached - v->n_closed);
 }
 
-// As an endpoint of the VIP would judge it.
+// Evaluates the DIP as an endpoint of the VIP would.
 static bool is_present(const struct store *store, const struct vip_config *vip, const struct ip_addr *dip)
 {
 	struct endpoint_dip member = { .dip = *dip };

@@ -1,4 +1,5 @@
-// What a VIP's history tells nodes about the DIPs that have a running VM, from SCHEMA_OWNERS on. Nodes cannot see that for themselves.
+// The part of a VIP's history that reports to nodes which DIPs have a running VM, from SCHEMA_OWNERS on. Nodes cannot
+// see that for themselves.
 //
 //   weight    the most DIPs of one list that are attached for this VIP with their port open. Drains and health do not lower it: an
 //             overload may be what fails the probes. A VIP may have a history for its weight alone
@@ -13,10 +14,12 @@
 #include "manager/core/state/cluster_state.h"
 #include "manager/core/state/generations.h"
 
-// Completes what generations_next made, while the store still has the history before. *history may be NULL before and after.
-// ERR_NO_MEMORY: it is destroyed.
+// Adds the weight and the keepers to the history that generations_next made. The store must still have the previous
+// history. *history may be NULL before and after the call.
+// Returns ERR_NO_MEMORY if out of memory, and *history is then destroyed.
 NODISCARD int presence_complete(const struct store *store, const struct vip_config *vip,
                                 const struct endpoint_verdict *verdicts, struct vip_history **history);
 
-// Appends the VIPs for which a change of this object may change the result. ERR_NO_MEMORY.
+// Appends the VIPs whose weight or keepers may depend on the object with this key.
+// Returns ERR_NO_MEMORY if out of memory.
 NODISCARD int presence_list_vips(const struct cluster_state *s, const struct object_key *key, struct addr_list *vips);

@@ -15,16 +15,20 @@ struct lost_protections {
 	char items[LOST_PROTECTIONS_MAX][EVENT_CAUSE_BYTES]; // each begins with the field
 };
 
-// The settings with each "default" replaced by the word that it stands for in this cluster.
+// Returns the settings with each "default" replaced by the value that it stands for in this cluster.
 struct cluster_settings protections_resolve(const struct store *s, const struct cluster_settings *settings);
 
-// Each of these replaces *lost. A NULL object does not exist.
+// Overwrites *lost with the protections that this change of the settings removes or weakens.
 void protections_compare_settings(const struct store *s, const struct cluster_settings *before,
                                   const struct cluster_settings *after, struct lost_protections *lost);
+// Overwrites *lost with the access lists and limits that this change of a VIP weakens. NULL means no VIP.
 void protections_compare_vips(const struct vip_config *before, const struct vip_config *after,
                               struct lost_protections *lost);
+// Overwrites *lost with the services that this change of a group opens to every source. NULL means no group.
 void protections_compare_groups(const struct security_group *before, const struct security_group *after,
                                 struct lost_protections *lost);
+// Overwrites *lost with the protections that this change of a DIP's policy weakens. NULL means no policy.
 void protections_compare_policies(const struct dip_policy *before, const struct dip_policy *after,
                                   struct lost_protections *lost);
+// Overwrites *lost with the restrictions that this change of a placer's grant lifts. NULL means no grant.
 void protections_compare_grants(const struct grant *before, const struct grant *after, struct lost_protections *lost);

@@ -6,9 +6,11 @@
 
 #include "manager/core/state/cluster_state.h"
 
-// Both return a version above terms->since_version if there was such a change. The first one is for the state before
-// the command, and covers everything but the objects that the command changes. The second one is for each of those.
+// Returns a version above terms->since_version if a document from which the command was made has changed since. Call it
+// on the state before the command. It covers everything but the objects that the command changes.
 uint64_t read_set_last_change(const struct cluster_state *s, const struct command_terms *terms,
                               const struct identity *author);
+// Returns a version above terms->since_version if the object with this key has changed since. Call it for each object
+// that the command changes, in addition to read_set_last_change.
 uint64_t read_set_last_change_of(const struct cluster_state *s, const struct command_terms *terms,
                                  const struct object_key *key);

@@ -10,38 +10,43 @@
 
 #include "manager/core/state/cluster_state.h"
 
-// Turns a put without a step, or a START, into what is to be stored, and checks it. Rights are checked before.
+// Turns a START, or a put without a step, into the attachment to be stored, and checks that attachment. The caller must
+// have checked the rights.
 NODISCARD int run_rules_resolve_put(const struct cluster_state *s, struct dip_info *dip, struct error *err);
 
-// Turns a STOP into what is to be stored. False: it changes nothing.
+// Turns a STOP into the DIP to be stored. Returns false if the STOP changes nothing.
 bool run_rules_resolve_stop(const struct cluster_state *s, struct dip_info *dip);
 
-// Is it a STOP that is to be a deletion instead? It is if the VM is gone for good, or if an agent reports it in a
-// cluster that behaves as 0.2.0 did. In one that behaves as 0.3.0 did, no STOP of an agent is.
+// Returns true if the change is a STOP that must become a deletion. That is the case if the VM is gone for good, or if
+// an agent reports the STOP in a cluster that behaves as 0.2.0 did. In a cluster that behaves as 0.3.0 did, an agent's
+// STOP frees only the address of a network's member.
 bool run_rules_stop_frees(const struct store *store, const struct identity *author, const struct change *c);
 
-// Do the replicas turn such a STOP into the deletion? Otherwise the leader does, before it proposes the change.
+// Returns true if the replicas turn a STOP for which run_rules_stop_frees holds into a deletion. Otherwise the leader
+// does so before it proposes the change.
 bool run_rules_replicas_free(const struct store *store);
 
-// Has the attachment's port no VM, or does nothing reach its host?
+// Returns true if the attachment's port has no VM, or if its host is revoked or cannot be reached.
 bool run_rules_is_stale(const struct store *store, const struct dip_info *dip);
 
-// The STOP of a stale attachment that holds the interface of this START or PREPARE. False: there is none.
+// Finds a stale attachment that holds the interface of this START or PREPARE, and sets *ret_stop to its STOP.
+// Returns false if there is none.
 bool run_rules_find_stale(const struct cluster_state *s, const struct dip_info *start, struct change *ret_stop);
 
-// A VM's definition names the same policy at each start, and that must not undo what `dip set` has changed since. Notes in the START
-// what it declares, and turns `policy` (NULL: none) into what is to hold. `old` is the VM's last run, or NULL.
-// ERR_NO_MEMORY.
+// Records in the START which policy it declares, and turns `policy` (which may be NULL) into the policy to be stored. A
+// VM's definition names the same policy at each start, and that must not undo later changes by `dip set`. `old` is the
+// VM's last run, or NULL. Returns ERR_NO_MEMORY if out of memory.
 NODISCARD int run_rules_declare(const struct store *store, const struct dip_info *old, struct dip_info *start,
                                 struct change *policy);
 
-// Is this the policy that the last start named?
+// Returns true if this is the policy that the DIP's last start named.
 bool run_rules_is_declared(const struct dip_info *dip, const struct dip_policy *policy);
 
-// Before run_rules_declare: notes in the START which options it names, if it has `clears_omitted`. Returns those that
-// the last such start named and this one omits, for run_rules_clear_policy. The tenant is never among them.
+// Records in the START which options it names, if it has `clears_omitted`. Call it before run_rules_declare. Returns
+// the options that the last such start named and this one omits, for run_rules_clear_policy. The tenant is never among
+// them.
 uint8_t run_rules_note_options(const struct store *store, const struct dip_info *old, struct dip_info *start,
                                const struct change *policy);
 
-// Removes these options from the change of a policy. It becomes a deletion if nothing is left.
+// Removes these options from the change of a policy. The change becomes a deletion if nothing is left.
 void run_rules_clear_policy(uint8_t options, struct change *policy);

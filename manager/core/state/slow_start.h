@@ -22,10 +22,11 @@ struct slow_start_facts {
 	uint64_t now_ms;
 };
 
-// Gives h, which has no starts yet, those that it is to have now, and the members of the next generation their weights. ERR_NO_MEMORY.
+// Fills `h`, which has no starts yet, with the slow starts that apply now, and sets the weights of the next
+// generation's members. Returns ERR_NO_MEMORY if out of memory.
 NODISCARD int slow_start_apply(const struct slow_start_facts *facts, struct endpoint_history *h,
                                struct generation *next);
 
-// When slow_start_apply has something to do next for this endpoint of the history; UINT64_MAX: never.
+// Returns the time at which slow_start_apply next has work for this endpoint of the history, or UINT64_MAX for never.
 uint64_t slow_start_due_ms(const struct vip_config *vip, const struct vip_history *history,
                            const struct endpoint_history *h);

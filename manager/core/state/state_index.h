@@ -72,13 +72,14 @@ static inline struct network_facts state_index_network_facts(const struct state_
 
 void state_index_fini(struct state_index *x);
 
-// store_apply, and the index follows. ERR_NO_MEMORY: both can only be finished.
+// Applies the change with store_apply, and updates the index. Returns ERR_NO_MEMORY if out of memory, and the store and
+// the index can then only be freed.
 NODISCARD int state_index_apply(struct state_index *x, struct store *store, struct change *c);
 
-// All 0 for a tenant that has nothing. Valid until the next change.
+// Returns the tenant's usage, which is all 0 if the tenant has nothing. The result is valid until the next change.
 const struct tenant_usage *state_index_usage(const struct state_index *x, const char *tenant);
 
-// The tenant of a VIP or group.
+// Returns the tenant of a VIP or group.
 const char *tenant_of_document(enum object_kind kind, const void *document);
 
 // Adds (sign 1) or subtracts (sign -1) a VIP or group. Objects of other kinds do not count.

@@ -14,9 +14,11 @@ struct state_view {
 	struct state_snapshot copied; // all else
 };
 
-// ERR_NO_MEMORY.
+// Freezes the present state in a view, with the staged transactions if `with_staged` is set.
+// Returns ERR_NO_MEMORY if out of memory.
 NODISCARD int state_view_init(struct state_view *view, const struct cluster_state *s, bool with_staged);
 void state_view_fini(struct state_view *view);
 
-// Gives all but the objects, once. ERR_NO_MEMORY.
+// Moves everything but the objects from the view into *ret_rest. Call it only once for a view.
+// Returns ERR_NO_MEMORY if out of memory.
 NODISCARD int state_view_take_rest(struct state_view *view, struct state_snapshot *ret_rest);

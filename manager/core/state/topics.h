@@ -75,7 +75,7 @@ struct topic {
 
 enum entry_kind {
 	ENTRY_OBJECT, // the object changed, or entered or left the topic
-	ENTRY_VERSION, // only the version is news; of a host: it follows a further topic
+	ENTRY_VERSION, // only the version has changed; of a host: it follows a further topic
 	ENTRY_LEFT, // of a host: it no longer follows a topic
 	ENTRY_RESET, // followers need a snapshot
 };
@@ -118,24 +118,28 @@ struct topic_id topic_id_of_vip(const struct ip_addr *vip);
 
 struct topic *topics_lookup(const struct topics *x, struct topic_id id);
 
-// The topic, which is made if need be, with a reference. NULL: out of memory. The functions that change topics accept NULL.
+// Returns the topic with a new reference, and creates the topic if necessary. Returns NULL if out of memory, which the
+// functions that change topics accept.
 struct topic *topics_ref(struct topics *x, struct topic_id id);
 void topics_unref(struct topics *x, struct topic *t);
 
-// `key`: of ENTRY_OBJECT, else NULL.
+// Appends an entry for the topic to the ring, unless it would repeat the topic's last entry of this version. `key` is
+// the object of an ENTRY_OBJECT, and NULL for other kinds.
 void topics_append(struct topics *x, struct topic *t, enum entry_kind kind, const struct object_key *key);
 
-// Before each command: drops the entries that are too old, and with them the topics of objects that no longer exist.
+// Drops the entries that are too old, and with them the topics of objects that no longer exist. Call it before each
+// command.
 void topics_expire(struct topics *x, uint64_t now_ms);
 
-// NULL: the entry is not in the ring.
+// Returns the entry with this seq, or NULL if it is not in the ring.
 const struct topic_entry *topics_entry(const struct topics *x, uint64_t seq);
 
 // Lets the host follow the topic, at least until `causes` is released.
 void topics_follow(struct topics *x, struct topic *host, struct topic *t, struct interest_list *causes);
+// Drops the references that topics_follow has put into `causes`, and empties the list.
 void topics_release(struct topics *x, struct interest_list *causes);
 
-// Either may be NULL.
+// Returns true if the host follows topic `t`. Either argument may be NULL.
 bool topic_is_followed(const struct topic *t, const struct topic *host);
 
 static inline bool topic_is_for_all(const struct topic *t)

@@ -9,6 +9,7 @@
 
 #include "common/model/objects/store.h"
 
-// As puts. `dips`: ascending, each once; those that the VIP has or is to have. ERR_NO_MEMORY leaves ret_list empty.
+// Lists the objects of the VIP's context as puts. `dips` are the DIPs that the VIP has or is to have, in ascending
+// order and each once. Returns ERR_NO_MEMORY and leaves *ret_list unchanged if out of memory.
 NODISCARD int vip_context_get(const struct store *s, const struct ip_addr *vip, const struct ip_addr *dips,
                               uint32_t n_dips, struct change_list *ret_list);

@@ -1,7 +1,8 @@
-// The VIPs that may not be sound, so that `anantactl status` need not judge the others.
+// The dirty VIPs: those that may not be healthy. `anantactl status` need not evaluate the others.
 //
-// A change puts the VIPs that it may affect in doubt. A query that finds one sound takes it out. So each replica has its own set, which
-// no command reads; on one that answers no queries it has all VIPs, and costs a change next to nothing.
+// A change marks the VIPs that it may affect as dirty. A query that finds one healthy takes it out of the set. So each
+// replica has its own set, which no command reads. On a replica that answers no queries the set has all VIPs, and costs
+// a change next to nothing.
 #pragma once
 
 #include "manager/core/state/cluster_state.h"
@@ -9,14 +10,16 @@
 
 #define VIP_DOUBTS_KEY 0 // of their set in cluster_state.doubted, which also has the set of the ungraded VIPs
 
-// Each endpoint has DIPs, and all of them get new connections, as does its VM. It uses no DIP of another tenant, and is neither diverted
-// nor withdrawn.
+// Returns true if the VIP is fully healthy: each endpoint has DIPs, and all of them get new connections, as does its
+// VM. The VIP must also use no DIP of another tenant, and be neither diverted nor withdrawn.
 bool vip_is_sound(const struct store *store, const struct vip_config *vip);
 
-// After this object has changed. ERR_NO_MEMORY.
+// Marks as dirty the VIPs that this object may affect. Call it after the object has changed.
+// Returns ERR_NO_MEMORY if out of memory.
 NODISCARD int vip_doubts_note(struct cluster_state *s, const struct object_key *key);
 
-// Judges a VIP that exists. True: it is sound.
+// Evaluates a VIP, which must exist, and returns true if it is healthy. From SCHEMA_OWNERS on, a healthy VIP leaves the
+// dirty set.
 bool vip_doubts_settle(struct cluster_state *s, const struct ip_addr *vip);
 
 // ---- grades, for manager/core/queries/vip_census.h ----
@@ -28,10 +31,11 @@ struct graded_vip {
 	bool is_faulty; // false: all that is wrong is that an operator has withdrawn or diverted it
 };
 
-// A VIP that a change may have affected since it was graded. NULL: there is none.
+// Returns a VIP that a change may have affected since it was graded, or NULL if there is none.
 const struct ip_addr *vip_doubts_next_ungraded(const struct cluster_state *s);
 
-// Brings its entry in cluster_state.graded up to date. ERR_NO_MEMORY leaves it ungraded.
+// Grades the VIP, and updates its entry in cluster_state.graded.
+// Returns ERR_NO_MEMORY and leaves the VIP ungraded if out of memory.
 NODISCARD int vip_doubts_grade(struct cluster_state *s, const struct vip_config *vip);
 
 enum vip_grade vip_doubts_last_grade(const struct cluster_state *s, const struct ip_addr *vip);

@@ -10,35 +10,36 @@ struct endpoint_verdict vip_health_of_endpoint(const struct store *state, const 
                                                const struct endpoint *e);
 bool endpoint_is_down(const struct endpoint_verdict *v);
 
-// "serve": "holder" alone is not enough, since scripts of 0.5.0 learn from `status` that such a VIP's standby fails.
+// Returns true if the VIP's configuration declares that some of its DIPs are standbys. "serve": "holder" alone is not
+// enough, since scripts of 0.5.0 learn from `status` that such a VIP's standby fails.
 static inline bool vip_health_expects_standbys(const struct vip_config *vip)
 {
 	return vip->stays_at_holder && (vip->closes_on_failover || vip->preferred[0] != '\0');
 }
 
-// A declared standby is an undrained DIP of such a VIP whose only flaw is that its service answers the probe with a no.
-// It does not make the VIP reduced.
+// Returns true if the DIP is a declared standby: its VIP expects standbys, it is not drained, and its only flaw is that
+// its service declines the probe. A standby does not make the VIP reduced.
 bool vip_health_is_standby(const struct store *state, const struct vip_config *vip, const struct endpoint *e,
                            const struct ip_addr *dip);
 uint32_t vip_health_count_standbys(const struct store *state, const struct vip_config *vip, const struct endpoint *e);
 
 struct vip_health {
 	uint32_t n_endpoints;
-	uint32_t n_down; // endpoints without a DIP that is fit for new connections
+	uint32_t n_down; // endpoints without a DIP that is eligible for new connections
 	uint32_t n_dips; // in all endpoints: a DIP of two of them counts twice
-	uint32_t n_fit; // for new connections
-	uint32_t n_drained; // by an operator; not fit, and nothing is wrong with them
+	uint32_t n_fit; // eligible for new connections
+	uint32_t n_drained; // by an operator; not eligible, although nothing is wrong with them
 	uint32_t n_standby; // likewise
 	bool is_withdrawn; // by "when_all_down". All endpoints count as down then
 	const char *away; // "withdrawn" (black-holed) or "diverted"; NULL: neither
 };
 
-// As the member `away`.
+// Returns "withdrawn" if the VIP is black-holed, "diverted" if it is diverted, and otherwise NULL.
 const char *vip_health_away(const struct store *state, const struct ip_addr *vip);
 
 struct vip_health vip_health_of(const struct store *state, const struct vip_config *vip);
 
-// The same by the answer to a QUERY_TROUBLE: a VIP that is not in it is sound.
+// Returns the VIP's health according to the answer to a QUERY_TROUBLE. A VIP that is not in the answer is healthy.
 struct vip_health vip_health_among(const struct store *troubled, const struct vip_config *vip);
 
 enum vip_grade vip_health_grade(const struct vip_health *h);
@@ -48,6 +49,7 @@ static inline bool vip_health_is_served(const struct vip_health *h)
 	return vip_health_grade(h) >= GRADE_REDUCED;
 }
 
-// "2 of 3" DIPs, "withdrawn", "down", "1 of 2 endpoints down"; "" without endpoints.
+// Writes a summary of the health into buf, and returns buf: for example "2 of 3" (DIPs), "withdrawn", "down" or
+// "1 of 2 endpoints down". The summary is "" for a VIP without endpoints.
 #define VIP_HEALTH_TEXT_BYTES 48
 const char *vip_health_format(const struct vip_health *h, char buf[VIP_HEALTH_TEXT_BYTES]);

@@ -8,21 +8,23 @@
 #include "common/model/objects/store.h"
 #include "common/model/objects/transaction.h"
 
-// From this schema on, the managers compare the tags of such objects.
+// Returns the schema from which on the managers compare the tags of objects of this key's kind.
 uint32_t object_tag_schema(const struct object_key *key);
 
-// The key is of a mux, a host, a DIP, the grant of a tenant or placer, or a kind whose row has a `hash`.
+// Computes the tag of the object with this key. The object must be a mux, a host, a DIP, the grant of a tenant or
+// placer, or of a kind whose row has a `hash`.
 struct vip_expect object_tag_of(const struct store *s, const struct object_key *key);
 
-// Are the terms the tag of this object, and so no version of a VIP or group?
+// Returns true if the command's preconditions are the tag of this object, rather than a version of a VIP or group.
 bool object_tag_covers(const struct command_terms *terms, const struct object_key *key);
 
-// For a change that is about to take effect. `undo` has the command's earlier changes. ERR_CONFLICT, from SCHEMA_CALLERS on.
+// Checks the command's tag for a change that is about to take effect. `undo` has the command's earlier changes.
+// From SCHEMA_CALLERS on, it returns ERR_CONFLICT if the object has changed since it was read.
 NODISCARD int object_tag_check(const struct store *s, const struct command_terms *terms, const struct change_list *undo,
                                const struct change *c, struct error *err);
 
-// Sets that error, and returns its code.
+// Sets *err to say that the object has changed since it was read, and returns the error's code.
 int object_tag_refuse(const struct object_key *key, struct error *err);
 
-// The identity of a mux, or of a host's agent.
+// Returns the identity of the mux with this key, or of the agent of the host with this key.
 struct identity object_tag_identity(const struct object_key *node);

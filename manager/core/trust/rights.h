@@ -13,29 +13,34 @@
 
 #include "common/model/objects/store.h"
 
-// ERR_DENIED. The sentence says nothing about other tenants.
+// Checks that `who` may make this change. Returns ERR_DENIED otherwise, with a message that says nothing about other
+// tenants.
 NODISCARD int rights_check_change(const struct store *s, const struct identity *who, const struct change *c,
                                   struct error *err);
 
-// A DIP belongs to the tenant that its policy names. Without one, it belongs to the grants whose prefixes contain it, unless it is a host's own
-// address.
+// Returns true if the DIP belongs to the holder of this grant. A DIP belongs to the tenant that its policy names.
+// Without one, it belongs to the grants whose prefixes contain it, unless it is a host's own address or lies in
+// networks.prefixes.
 bool rights_has_dip(const struct store *s, const struct grant *g, const struct ip_addr *dip);
 
-// May this host take a DIP that another host has, or had last? ERR_DENIED.
+// Checks that this agent's host may take a DIP that another host has, or had last. Returns ERR_DENIED otherwise.
 NODISCARD int rights_check_takeover(const struct store *s, const struct identity *agent, const struct dip_info *dip,
                                     struct error *err);
 
-// Does it act for some tenants or addresses only?
+// Returns true if the identity acts only for some tenants or addresses: it is a tenant, or a placer with a grant.
 bool rights_is_confined(const struct store *s, const struct identity *who);
 
-// May the owner of this certificate know the tenant's networks and, if it is a host or a placer, attach members there?
+// Returns true if `who` may know the tenant's networks and, if it is a host or a placer, attach members there.
 // The tenant "" stands for all.
 bool rights_has_network(const struct store *s, const struct identity *who, const char *tenant);
+// Returns the result of rights_has_network for a role and its grant, which may be NULL.
 bool rights_grant_has_network(enum identity_role role, const struct grant *g, const char *tenant);
 
-// ERR_DENIED, in the same words whether or not the network exists.
+// Sets *err to deny access to a network, and returns ERR_DENIED. The message is the same whether or not the network
+// exists.
 int rights_deny_network(const struct identity *who, struct error *err);
 
-// The further check of a change whose key lies in a block of this network. ERR_DENIED.
+// Checks the further right that `who` needs for a change whose key lies in a block of this network.
+// Returns ERR_DENIED if the right is missing.
 NODISCARD int rights_check_member(const struct store *s, const struct identity *who, const struct change *c,
                                   const struct network *network, struct error *err);

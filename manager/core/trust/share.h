@@ -36,27 +36,29 @@ struct share_limits {
 
 const struct share_limits *share_limits_of(enum identity_role role);
 
-// A tenant's certificate uses the share of the first tenant in its grant; those without a grant have one together, named "". Every other
-// identity has its own.
+// Returns the identity whose share `who` uses. A tenant's certificate uses the share of the first tenant in its grant,
+// and all those without a grant use one share, named "". Every other identity has its own.
 struct identity share_owner(const struct store *s, const struct identity *who);
 
+// Advances the theoretical arrival time by the cost of a request.
 static inline void share_charge(struct mono_time *tat, struct mono_time now, uint64_t cost_us)
 {
 	*tat = mono_add_us(mono_is_before(*tat, now) ? now : *tat, cost_us);
 }
 
-// 0: a request may run now.
+// Returns how long the next request must wait, or 0 if it may run now.
 static inline uint64_t share_delay_us(struct mono_time tat, struct mono_time now)
 {
 	return mono_elapsed_us(mono_add_us(now, SHARE_BURST_US - 1), tat);
 }
 
-// About what the documents take in memory, with all of their parts; either may be NULL. All replicas must come to the same number. A field
-// that is added without a new schema is an unknown one to older replicas, and must therefore count with the bytes that it has there.
+// Returns roughly how much memory the VIP and the group take, with all their parts. Either may be NULL.
+// All replicas must compute the same number. A field that is added without a new schema is unknown to older replicas,
+// and must therefore count with the bytes that it has there.
 uint32_t share_document_bytes(const struct vip_config *vip, const struct security_group *group);
 
-// What they count against the tenant's `max_mb`.
+// Returns the bytes that the VIP and the group count against the tenant's `max_mb`. Either may be NULL.
 uint32_t share_quota_bytes(const struct vip_config *vip, const struct security_group *group);
 
-// The prefixes in all of its `allow` and `deny` lists.
+// Returns the number of prefixes in all `allow` and `deny` lists of the VIP.
 uint32_t share_access_entries(const struct vip_config *vip);

@@ -18,17 +18,18 @@ struct clock_watch {
 	bool is_wall_clock_wrong; // as it was last logged
 };
 
-// Runs the loop until the other members have had their say, for at most a second. Call it before anything is signed or
-// stamped. ERR_NO_MEMORY.
+// Starts the watch, and runs the loop for at most a second, until the time is confirmed or the other members have
+// answered. Call it before anything is signed or stamped. Returns ERR_NO_MEMORY if out of memory.
 NODISCARD int clock_watch_start(struct clock_watch *w, uv_loop_t *loop, struct credentials *credentials,
                                 uint64_t own_id, const struct lineage *members, struct error *err);
 
-// Only the clocks of these managers count.
+// Sets the managers whose clocks count, and drops the readings of all others.
 void clock_watch_set_members(struct clock_watch *w, const struct lineage *members);
 
-// Appends the three clocks to a manager's counters, and reads them from the request of a manager that is starting.
+// Appends the wall clock, the steady clock and the site's time to a manager's counters.
 void clock_watch_fill(const struct clock_watch *w, struct counter *counters, uint32_t *n);
+// Reads the steady clock of a starting manager from its request, unless the site's time is confirmed already.
 void clock_watch_on_sender(struct clock_watch *w, const struct certificate *shown, const struct cluster_reply *sender);
 
-// The trusted time keeps its last offset. A watch that does not run is fine.
+// Stops the watch, if it runs. The trusted time keeps its last offset.
 void clock_watch_stop(struct clock_watch *w);

@@ -24,6 +24,7 @@ struct health_service {
 	uint64_t n_path_reports; // from muxes
 };
 
+// Passes an agent's health report to the health view. It closes the agent's connection if out of memory.
 void health_service_on_report(struct node *node, const struct health_report *report);
 
 extern const struct service health_service_hooks;

@@ -1,6 +1,7 @@
 // Which hosts muxes reach (common/model/objects/host_path.h): asks them, and gives their reports to the watch of hosts.
 //
-// Muxes of version 0.1.0 do not know the question and would close their connection: they are not asked, and report nothing.
+// Muxes of version 0.1.0 do not know the query and would close their connection: they are not asked, and report
+// nothing.
 #include "manager/io/health/path_service.h"
 
 #include "common/model/schema.h"

@@ -11,7 +11,8 @@ struct application {
 	char from[IP_ENDPOINT_TEXT_BYTES];
 };
 
-// Checks the request against the present state. That completes the reply to a preview. `shown` has no identity if the client showed none.
+// Checks a request to join against the present state, and prepares the join and the reply. For a preview, the reply is
+// then complete. `shown` has no identity if the client showed no certificate.
 NODISCARD int application_prepare(struct server *s, struct application *a, const struct certificate *shown,
                                   struct error *err);
 
@@ -20,11 +21,12 @@ NODISCARD int application_finish(struct server *s, struct application *a, struct
 
 void application_fini(struct application *a);
 
-// The parts of a reply that a renewal has, too. The chain is for memory_free.
+// Copies the cluster's managers into the reply to a join or a renewal.
 NODISCARD int application_list_managers(const struct store *store, struct join_reply *reply, struct error *err);
+// Signs the certificate tenant/NAME for a join or a renewal. The caller frees *ret_chain with memory_free.
 NODISCARD int application_sign_tenant(const struct server *s, const char *tenant, const char *request, char **ret_chain,
                                       struct error *err);
 
-// Gives new tokens their pin and creator, and all possible roles if they name none.
-// ERR_CONFLICT, ERR_DENIED: this manager could not serve them.
+// Gives new join tokens their pin and creator, and all possible roles if they name none.
+// Returns ERR_CONFLICT or ERR_DENIED if this manager could not serve such a token.
 NODISCARD int application_stamp_tokens(const struct peer *p, struct change_list *changes, struct error *err);

@@ -1,5 +1,6 @@
-// Serves newcomers: connections to the API port that need no certificate. A newcomer never becomes a peer, so no other service sees it.
-// It sends one request to join, and is closed after the answer. The service also deletes spent tokens.
+// Serves joining clients: connections to the API port that need no certificate. A joining client never becomes a peer,
+// so no other service sees it. It sends one request to join, and is closed after the answer. The service also deletes
+// spent tokens.
 #pragma once
 
 #include "manager/io/service.h"

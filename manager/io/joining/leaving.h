@@ -4,4 +4,5 @@
 
 #include "manager/io/service.h"
 
+// Handles a node's request to leave, by proposing the change that drains or removes that node.
 void leaving_on_request(struct peer *p, struct message *m);

@@ -19,24 +19,30 @@ struct departure {
 	struct lineage successors; // has only managers; none: the nodes need no guide
 };
 
-// While the server still runs. A failure is logged.
+// Writes the notes in data_dir that mark this manager as removed and name its remaining work. Call it while the server
+// still runs. A failure is logged.
 void departure_note(const struct manager_config *config, const struct departure *d);
 
-// The manager stays a member, and its next start copies the leader's log. ERR_IO.
+// Writes the note that makes this manager copy the leader's log at its next start, after saving its state if
+// `must_save` is set. The manager stays a member. Returns ERR_IO if the note cannot be written.
 NODISCARD int departure_note_copy(const struct manager_config *config, bool must_save, struct error *err);
 
-// ERR_CONFLICT: the manager was removed.
+// Returns ERR_CONFLICT if data_dir says that this manager was removed from its cluster.
 NODISCARD int departure_check(const struct manager_config *config, struct error *err);
 
-// These need a data_dir on which no server runs.
+// Returns true if this removed manager has yet to save its state or to guide its nodes. No server may run on data_dir.
 bool departure_has_work(const struct manager_config *config);
-void departure_save(const struct manager_config *config, struct credentials *credentials); // a failure is logged
+// Saves the state of a removed manager as a backup, if that is still due. No server may run on data_dir.
+// A failure is logged.
+void departure_save(const struct manager_config *config, struct credentials *credentials);
+// Returns true if this removed manager must send its nodes to its successors. No server may run on data_dir.
 bool departure_must_guide(const struct manager_config *config);
 
 // Saves the state if departure_note_copy has asked for that. After a failure, the server must not start.
 NODISCARD int departure_prepare_copy(const struct manager_config *config, struct credentials *credentials,
                                      struct error *err);
 
-// Runs the loop until *is_stopping is true. ERR_IO, ERR_NO_MEMORY.
+// Sends muxes and agents to the successors, by running the loop until *is_stopping is true.
+// Fails with ERR_IO or ERR_NO_MEMORY.
 NODISCARD int departure_guide(uv_loop_t *loop, const struct manager_config *config, struct credentials *credentials,
                               const bool *is_stopping, struct error *err);

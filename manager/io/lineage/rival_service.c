@@ -175,7 +175,7 @@ static void note_yielding(struct server *s, const struct replica_info *other)
 }
 
 // The other side's managers may be switched off now, and must be found when they come back. It may also have met a
-// third side, which nobody else can tell of once it has yielded.
+// third side, which nobody else can report once it has yielded.
 static void remember_side(struct server *s, const struct side *other)
 {
 	struct lineage next = *lineage_service_get(s);

@@ -4,11 +4,13 @@
 
 #include "manager/io/service.h"
 
-// Another manager has described itself in its request.
+// Evaluates the description that another manager has given of itself in its request.
 void rival_service_on_sender(struct peer *p, const struct cluster_reply *sender);
+// Handles an operator's request to keep this history, to yield to another one, or to forget a rival.
 void rival_service_on_repair(struct peer *p, struct message *m);
 
-// For the replica. A lone voter speaks Raft only with managers whose logs it has just compared with its own.
+// Returns true if the replica may exchange Raft's messages with this manager. It is a callback of the replica. A lone
+// voter speaks Raft only with managers whose logs it has just compared with its own.
 bool rival_service_may_link(uint64_t id, void *server);
 
 // Sets the reply's lineage, log, `is_yielding` and rivals.

@@ -115,7 +115,7 @@ bool agent_queue_is_anyone_late(const struct server *s, uint64_t version)
 	return false;
 }
 
-// ---- a turn ----
+// ---- one loop iteration ----
 
 static void wake_below_schema(struct server *s, uint32_t schema, bool is_wide)
 {
@@ -162,7 +162,7 @@ static void wake_concerned(struct server *s, struct mono_time now)
 	q->floor = *s->lease_floor;
 }
 
-// Serving a node takes it out of its list. Each list has a slice of the turn, so that neither starves.
+// Serving a node takes it out of its list. Each list has a slice of the loop iteration, so that neither starves.
 static void step(struct server *s)
 {
 	wake_concerned(s, server_now());

@@ -2,7 +2,8 @@
 //
 //   resting --a topic of its host changed--> queued --its turn--> sent --acknowledged--> resting
 //
-// A resting agent has all that concerns it up to the version of the fanout. Its pings tell it that version, as a bookmark.
+// A resting agent has all that concerns it up to the version of the fanout. The leader's pings report that version to
+// it, as a bookmark.
 #pragma once
 
 #include <sys/queue.h>
@@ -20,19 +21,23 @@ struct agent_place {
 	uint64_t bookmark; // the last one that was sent
 };
 
-// These two ignore muxes, which are looked at in each turn.
-void agent_queue_wake(struct node *node); // it gets what is due soon
-void agent_queue_on_served(struct node *node); // it was sent what was due, if anything
+// Queues the agent, so that it soon gets the updates that are due. It ignores muxes, which are checked in each loop
+// iteration.
+void agent_queue_wake(struct node *node);
+// Records that the agent was sent all updates that were due, if any. It ignores muxes.
+void agent_queue_on_served(struct node *node);
 
-// The agent must reach this version even if it is not concerned: it waits for the version of its own command.
+// Makes the agent reach this version even if no change concerns it, because it waits for the version of its own
+// command.
 void agent_queue_ask_version(struct node *node, uint64_t version);
 
 void agent_queue_count_update(struct node *node, bool is_snapshot);
 
-// The version that a ping may tell the node; 0: none.
+// Returns the version that the next ping may report to the node, and records it as sent. Returns 0 if there is none.
 uint64_t agent_queue_take_bookmark(struct node *node);
 
-// False: every connected agent has acknowledged what concerns it up to this version.
+// Returns false if every connected agent has acknowledged all changes that concern it up to this version, and true if
+// one may be behind.
 bool agent_queue_is_anyone_late(const struct server *s, uint64_t version);
 
 extern const struct service agent_queue_hooks;

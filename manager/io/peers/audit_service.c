@@ -179,7 +179,7 @@ void audit_service_on_command(const struct authored_command *done, void *user)
 	event_list_fini(&notes);
 }
 
-// ---- questions ----
+// ---- queries ----
 
 static void on_page(const struct audit_page *page, void *user)
 {

@@ -4,14 +4,18 @@
 #include "manager/audit/audit.h"
 #include "manager/io/service.h"
 
-void audit_service_on_command(const struct authored_command *done, void *user); // of a machine
+// Writes an applied command to the audit record. It is a callback of the state machine, and `user` is the server.
+void audit_service_on_command(const struct authored_command *done, void *user);
+// Adds one line with the present time to a series of the audit record.
 void audit_service_note(struct server *s, enum audit_series_kind series, const char *who, const char *from,
                         const char *what, const char *object, const char *text);
 
-// False: there are too many, and it is only counted.
+// Adds a refusal to the audit record. Returns false if there are too many refusals, so that this one is only counted.
 bool audit_service_refusal(struct server *s, const char *who, const char *from, const char *object,
                            const struct error *err);
+// Adds the refusal of a peer's request to the audit record, with its caller, unless there are too many refusals.
 void audit_service_peer_refusal(const struct peer *p, const char *object, const struct error *err);
+// Handles a request for a page of the audit record.
 void audit_service_on_request(struct peer *p, uint64_t request_id, const struct audit_page *request);
 
 extern const struct service audit_service_hooks;

@@ -16,11 +16,14 @@ static inline bool copy_reads_are_affordable(const struct store *store)
 	return store->hosts.n <= COPY_HOSTS_MAX && store->vips.n <= COPY_VIPS_MAX;
 }
 
-// The state for reads and for rights. It is the machine's, unless that still lacks what the disk had at the start.
+// Returns the state for reads and for checks of rights. That is the machine's state, or the replay of the disk's log
+// while the machine still lacks entries that the disk had at the start.
 struct cluster_state *server_readable_state(const struct server *s);
 
-// Before a reader is admitted. True: server_readable_state has become newer, so connections must be reviewed.
+// Replays the disk's log into a readable copy, once, if no leader is known. Call it before a reader is admitted.
+// Returns true if server_readable_state has become newer, so that connections must be reviewed.
 bool copy_reads_prepare(struct server *s);
 
-// Is the message to be answered from the copy? For a CLUSTER_REQUEST: will reads be, unless a leader appears?
+// Returns true if this manager should answer the message from its own copy of the state. For a CLUSTER_REQUEST, it
+// returns true if reads will be answered that way unless a leader appears.
 bool copy_reads_cover(const struct server *s, const struct message *m);

@@ -5,7 +5,8 @@
 
 #define SERVER_EVENTS_MAX 256 // that wait
 
-void event_service_add(struct server *s, const struct cluster_event *e); // nothing, unless this replica leads
+// Logs the event and queues it for replication. It does nothing unless this replica leads.
+void event_service_add(struct server *s, const struct cluster_event *e);
 uint32_t event_service_n_waiting(const struct server *s);
 uint64_t event_service_n_dropped(const struct server *s);
 

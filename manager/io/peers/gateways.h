@@ -3,5 +3,5 @@
 
 #include "manager/io/service.h"
 
-// Refuses new VIPs, DIPs, pools and networks.prefixes that have the address of a router. ERR_CONFLICT.
+// Refuses new VIPs, DIPs, pools and networks.prefixes that have the address of a router, with ERR_CONFLICT.
 NODISCARD int gateways_check(const struct server *s, const struct change_list *changes, struct error *err);

@@ -5,7 +5,8 @@
 
 struct distribution;
 
-// It is in the roster from node_up to node_down (service.h), and is freed with its connection, in a later turn of the loop.
+// A node is in the roster from node_up to node_down (service.h), and is freed with its connection, in a later loop
+// iteration.
 struct node {
 	struct server *server;
 	enum node_role role;
@@ -28,14 +29,19 @@ struct node {
 	uint64_t certificate_told_ms; // the due time whose answer has come
 };
 
-struct node *node_create(struct peer *p); // NULL: out of memory
-void node_take_acks(struct node *node); // from its subscriber
-uint64_t node_version(const struct node *node); // up to which it has acknowledged all that concerns it
+// Creates the leader's record of a subscribing peer. Returns NULL if out of memory.
+struct node *node_create(struct peer *p);
+// Copies the acknowledged lease version from the node's peer into the node.
+void node_take_acks(struct node *node);
+// Returns the version up to which the node has acknowledged all changes that concern it.
+uint64_t node_version(const struct node *node);
 int node_send(struct node *node, struct message *m);
-void node_send_updates(struct node *node); // those that are due
+// Sends the node the updates that are due.
+void node_send_updates(struct node *node);
 void node_ask_status(struct node *node);
 void node_close(struct node *node, const struct error *why);
-const char *node_address(const struct node *node); // from which it has connected
+// Returns the address and port from which the node has connected.
+const char *node_address(const struct node *node);
 uint64_t node_silent_ms(const struct node *node);
 const struct certificate *node_certificate(const struct node *node);
 struct distribution *node_distribution(const struct node *node);

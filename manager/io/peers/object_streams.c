@@ -148,7 +148,8 @@ static int begin_reader(struct stream *st)
 	return store_freeze(&st->server->machine.state.store, &o->view);
 }
 
-// Rights are judged by the present state. So a reader with limited rights gets present objects: a frozen one may be an earlier owner's.
+// Rights are evaluated against the present state. So a reader with limited rights gets present objects: a frozen one
+// may be an earlier owner's.
 static enum stream_step step_reader(struct stream *st)
 {
 	struct reader_stream *r = (struct reader_stream *)st;

@@ -3,7 +3,9 @@
 
 #include "manager/io/peers/streams.h"
 
-// Takes the update that is due by `d` when the mux's turn comes, and sends it. It counts as in flight from now on.
+// Queues a stream that builds and sends the update that is due by `d` when the mux's turn comes. The update counts as
+// in flight from now on.
 void object_streams_add_mux(struct peer *p, const struct distribution *d);
 
+// Queues a stream that answers a request for the whole state.
 void object_streams_add_reader(struct peer *p, const struct message *request);

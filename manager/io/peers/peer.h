@@ -76,13 +76,17 @@ void waiting_peers_push(struct waiting_peers *list, struct peer *p);
 void waiting_peers_remove(struct waiting_peers *list, struct peer *p);
 
 extern const struct conn_handler peer_handler;
-void peer_on_accept(struct conn *c, void *user); // user: the server
+// Creates the peer for a newly accepted connection, or refuses the connection. `user` is the server.
+void peer_on_accept(struct conn *c, void *user);
 
-// Every message goes out by this one: it gets the term, the version of the state, and to subscribers what they had heard.
+// Sends a message to the peer. It first fills in the term, the state's version and schema and, for a subscriber, the
+// term that the subscriber had heard of.
 int server_send(struct peer *p, struct message *m);
 
+// Sends the peer the leader's API address, which is empty if no other manager is known to lead.
 void server_send_redirect(struct peer *p, uint64_t request_id);
 void server_send_error(struct peer *p, uint64_t request_id, const struct error *err);
 
-// Says why, closes; the peer stays until its connection is closed.
+// Sends the error `why`, unless it is NULL, and closes the peer's connection. The peer stays allocated until the
+// connection is closed.
 void server_close_peer(struct peer *p, const struct error *why);

@@ -15,13 +15,19 @@ struct held_message {
 	struct message message;
 };
 
+// Returns true if the message is a query that must wait in the queue.
 bool questions_is_one(const struct message *m);
-bool questions_hold(struct peer *p, struct message *m); // true: its turn comes; false: it may be taken now
-void questions_add(struct server *s, struct held_message *h); // takes it; its turn comes
+// Queues the message if it is a query, or refuses it if there is no room. Returns false if it is not a query, so that
+// the caller may handle it now.
+bool questions_hold(struct peer *p, struct message *m);
+// Appends a held query to the queue, which takes ownership of it.
+void questions_add(struct server *s, struct held_message *h);
 
-// Takes what the message owns. NULL: there is no room, and the peer was told.
+// Creates a held message, and moves the contents of *m into it.
+// Returns NULL if there is no room, after sending the peer an error.
 struct held_message *held_message_create(struct peer *p, struct message *m);
 void held_message_destroy(struct held_message *h);
+// Returns the number of held messages, in the queue of queries or at a read barrier.
 uint32_t questions_n_waiting(const struct server *s);
 
 extern const struct service questions_hooks;

@@ -1,6 +1,6 @@
 // Certificates that renew themselves, where the manager has an issuer (common/tls/issuer.h). Each manager renews its own. The leader
-// asks the muxes and agents whose certificates are due (common/io/rpc/renewal.h), and signs only what it has asked for, for the identity
-// of the connection. A node whose certificate has expired gets nothing but that.
+// asks the muxes and agents whose certificates are due (common/io/rpc/renewal.h), and signs only what it has asked for,
+// for the identity of the connection. A node whose certificate has expired gets nothing but that.
 #include "manager/io/peers/renewal_service.h"
 
 #include "common/base/memory.h"

@@ -3,13 +3,20 @@
 
 #include "manager/io/service.h"
 
-// A peer whose list of issuers is behind the manager's is due for a renewal, which brings it that list.
+// Records the generation of the peer's list of issuers.
 void renewal_service_note_generation(struct peer *p, uint64_t generation);
+// Returns true if the peer's list of issuers is behind the manager's. The peer is then due for a renewal, which brings
+// it that list.
 bool renewal_service_is_behind(const struct peer *p);
 
-void renewal_service_on_expired(struct peer *p); // it subscribes
+// Handles a subscription whose certificate is expired or not yet valid: asks the node once to renew it, and otherwise
+// refuses the node and closes its connection.
+void renewal_service_on_expired(struct peer *p);
+// Signs the certificate request of a node that was asked to renew, and sends the node its new certificate.
 void renewal_service_on_request(struct peer *p, const char *request);
+// Handles a node's report that it has installed its renewed certificate.
 void renewal_service_on_installed(struct peer *p);
+// Ends the peer's renewal, and reports its failure. A peer whose certificate has expired is then refused.
 void renewal_service_on_failure(struct peer *p, const char *why);
 
 // Counts and audits a certificate that this manager has signed.
@@ -17,5 +24,6 @@ void renewal_service_note_issued(struct server *s, const char *author, const cha
 
 extern const struct service renewal_service_hooks;
 
-// A gateway asks by itself. If its certificate is due, *ret_chain is the next one, with the same addresses and names; for memory_free.
+// Signs a gateway's next certificate, with the same addresses and names, if the present one is due. A gateway asks for
+// this by itself. The caller frees *ret_chain with memory_free.
 NODISCARD int renewal_service_sign_gateway(struct peer *p, const char *request, char **ret_chain, struct error *err);

@@ -31,13 +31,15 @@ struct message_rules {
 
 const struct message_rules *message_rules_of(enum message_type type);
 
+// Returns true if this manager has no leader and answers this kind of request from its own copy of the state.
 bool server_answers_from_copy(const struct peer *p, const struct message *m);
 
-// Answers a request that needs the leader. The reader of a copy gets an error, and keeps its connection.
+// Answers a request that needs the leader with a redirect. The reader of a copy gets an error instead, and keeps its
+// connection.
 void server_refer_to_leader(struct peer *p, const struct message *m);
 
-// Refuses a message, sends it to the leader, queues it or takes it.
+// Refuses a message, redirects its sender to the leader, queues it or handles it, according to the rules of its type.
 void server_route_message(struct peer *p, struct message *m);
 
-// Does what a message asks for.
+// Passes a message to the handler of its type, after the last checks of its sender.
 void server_take_message(struct peer *p, struct message *m);

@@ -1,6 +1,7 @@
 // Muxes and agents that subscribe at a manager which does not lead. When the leader has died, nobody knows yet who comes next, and it may be this
 // one: they wait, instead of coming again and again, each time with a handshake. They are sent on when the leader was heard since they
-// asked, or after ELECTION_MS. (Programs of this version mostly wait before their handshake: common/io/rpc/conn_turns.c.)
+// asked, or after ELECTION_MS. (Programs of this version mostly wait before their handshake:
+// common/io/rpc/conn_turns.c.)
 #include "manager/io/peers/seekers.h"
 
 #include "manager/io/peers/peer.h"

@@ -3,8 +3,12 @@
 
 #include "manager/io/service.h"
 
-void seekers_add(struct peer *p, const struct message *m); // it subscribes, and this manager does not lead
+// Holds a peer's subscription, which has arrived while this manager does not lead.
+void seekers_add(struct peer *p, const struct message *m);
+// Removes the peer from the pending subscribers, if it is one.
 void seekers_forget_peer(struct peer *p);
-bool seekers_step(struct server *s); // once in each turn of the loop; false: the rest is for the next one
+// Handles the pending subscriptions that need not wait any longer. Call it once in each loop iteration.
+// Returns false if some must wait for the next iteration.
+bool seekers_step(struct server *s);
 
 extern const struct service seekers_hooks;

@@ -368,7 +368,7 @@ static void run_first(struct peer *p)
 	struct delayed_request *d = STAILQ_FIRST(&p->delayed);
 	struct error err = { 0 };
 	struct message m;
-	if (message_decode(d->bytes, d->n_bytes, &m, &err) != 0) { // for want of memory
+	if (message_decode(d->bytes, d->n_bytes, &m, &err) != 0) { // out of memory
 		server_close_peer(p, &err);
 		return;
 	}

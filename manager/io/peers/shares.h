@@ -44,19 +44,27 @@ struct shares {
 	uint64_t n_throttled;
 };
 
-NODISCARD int shares_on_accept(struct peer *p, struct error *err); // ERR_LIMIT, ERR_NO_MEMORY
-NODISCARD int shares_on_caller(struct peer *p); // a gateway's `who` has changed; ERR_NO_MEMORY
-void shares_on_message(struct peer *p, struct message *m); // routes it, now or when its turn comes
-void shares_step(struct server *s); // once in each turn of the loop
-struct account *shares_lookup(struct server *s, const char *who); // of "tenant/shop"; NULL: it has none
+// Gives a new peer its account and a connection slot. Returns ERR_LIMIT if no slot is free, and ERR_NO_MEMORY if out of
+// memory.
+NODISCARD int shares_on_accept(struct peer *p, struct error *err);
+// Moves a gateway's connection to the account of its new caller, after its `who` has changed.
+// Returns ERR_NO_MEMORY if out of memory.
+NODISCARD int shares_on_caller(struct peer *p);
+// Routes the peer's message now, or delays it until the peer's share allows it.
+void shares_on_message(struct peer *p, struct message *m);
+// Runs the delayed requests that are due. Call it once in each loop iteration.
+void shares_step(struct server *s);
+// Returns the account that an identity such as "tenant/shop" uses, or NULL if it has none.
+struct account *shares_lookup(struct server *s, const char *who);
 
-// The slot that a message takes until it is answered; SHARE_SLOTS: none.
+// Returns the kind of slot that the message occupies until it is answered, or SHARE_SLOTS if it needs none.
 enum share_slot shares_slot_of(const struct message *m);
 
-// Returns the account, which stays until the slot is released.
+// Occupies one slot of the account, and returns the account. The account stays allocated until the slot is released.
 struct account *account_take(struct account *a, enum share_slot slot);
 void account_release(struct account *a, enum share_slot slot);
 void account_charge_bytes(struct account *a, size_t n_bytes);
+// Charges the account for the time that the manager has worked since `began`.
 void account_charge_work(struct account *a, struct mono_time began);
 
 extern const struct service shares_hooks;

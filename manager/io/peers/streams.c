@@ -185,7 +185,7 @@ void streams_add(const struct stream *from, size_t size)
 		refuse_for_memory(from);
 		return;
 	}
-	const bool is_alone = next_stream(s->streams, NULL) == NULL; // else this turn could freeze many views
+	const bool is_alone = next_stream(s->streams, NULL) == NULL; // else one iteration could freeze many views
 	st->server = s;
 	st->moved = server_now();
 	st->peer->n_questions++;

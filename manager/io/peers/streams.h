@@ -50,7 +50,7 @@ struct stream {
 	struct mono_time moved; // when that last took bytes
 };
 
-// Starts a copy of the `size` bytes at *from. A small answer is sent before this returns.
+// Queues a stream that is a copy of the `size` bytes at *from. A small answer may be sent before this returns.
 void streams_add(const struct stream *from, size_t size);
 
 extern const struct service streams_hooks;

@@ -12,6 +12,7 @@ enum unreadable_kind {
 	UNREADABLE_KINDS,
 };
 
+// Counts an unreadable input, and raises an event unless one of this kind was raised recently.
 void unreadable_note(struct server *s, enum unreadable_kind kind, const char *object, const char *why);
 
 extern const struct service unreadable_hooks;

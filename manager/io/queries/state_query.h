@@ -3,6 +3,8 @@
 
 #include "manager/io/service.h"
 
-void state_query_answer(struct peer *p, struct message *request); // what the request owns may be moved out
+// Answers a request for objects with one page of its query, or by replies_send_state if it has no query. It may move
+// out the data that the request owns.
+void state_query_answer(struct peer *p, struct message *request);
 
 extern const struct service state_query_hooks;

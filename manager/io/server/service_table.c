@@ -68,7 +68,7 @@ const struct service *const services[] = {
 	&snat_service_hooks,
 	&snat_watch_hooks,
 	&leases_query_hooks,
-	&agent_queue_hooks, // after the lease floor has risen, and before waits are judged
+	&agent_queue_hooks, // after the lease floor has risen, and before waits are evaluated
 	&health_service_hooks,
 	&event_service_hooks,
 	&wait_service_hooks,

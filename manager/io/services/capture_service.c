@@ -39,7 +39,7 @@ struct capture_service {
 	struct peer *asker; // NULL: none is
 	uint64_t request_id; // its
 	uint64_t id; // of the capture; they rise
-	bool has_begun; // at all nodes, and the asker knows it
+	bool has_begun; // at all nodes, and the requester knows it
 	struct mono_time until;
 	int64_t allowance; // bytes that may come before any node is told to go on
 	uint32_t next; // whose turn that is

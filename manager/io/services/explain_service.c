@@ -1,4 +1,4 @@
-// "What becomes of this packet?": passes the question on to the mux or agent that is named, and its answer back.
+// "What becomes of this packet?": passes the query on to the mux or agent that is named, and its answer back.
 #include "manager/io/services/explain_service.h"
 
 #include <string.h>
@@ -17,7 +17,7 @@ struct explain_question {
 	struct explain_question *next;
 	struct peer *asker; // NULL: gone
 	struct node *asked; // likewise
-	uint64_t request_id; // of the asker
+	uint64_t request_id; // of the requester
 	uint64_t asked_id; // with which it was passed on
 	struct account *account; // in which it has a slot
 	struct explain_query query;
@@ -106,7 +106,7 @@ static struct explain_question *create(struct peer *asker, uint64_t request_id, 
 	return q;
 }
 
-// A mux ignores `is_from_vm` and `inner`, so these must not be what admits a tenant's question to one.
+// A mux ignores `is_from_vm` and `inner`, so these fields must not admit a tenant's query to a mux.
 static int admit(const struct peer *p, struct explain_query *query, struct error *err)
 {
 	const struct sight sight = peer_sight(p);

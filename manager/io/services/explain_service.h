@@ -1,10 +1,12 @@
-// Relays questions about packets to nodes.
+// Relays queries about packets to nodes.
 #pragma once
 
 #include "manager/io/service.h"
 
+// Checks a client's `explain` query, and relays it to the node that it names, or else to any node of its role.
 void explain_service_on_request(struct peer *p, uint64_t request_id, const struct explain_query *query);
-void explain_service_on_reply(struct node *node, const struct message *reply); // an EXPLAIN_REPLY, or an ERROR
+// Relays a node's EXPLAIN_REPLY or ERROR to the requester, without the details that the requester may not see.
+void explain_service_on_reply(struct node *node, const struct message *reply);
 uint32_t explain_service_n_waiting(const struct server *s);
 
 extern const struct service explain_service_hooks;

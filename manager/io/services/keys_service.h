@@ -3,6 +3,7 @@
 
 #include "manager/io/service.h"
 
-struct cluster_keys keys_service_make(bool has_node_keys); // the first ones
+// Generates the cluster's first keys.
+struct cluster_keys keys_service_make(bool has_node_keys);
 
 extern const struct service keys_service_hooks;

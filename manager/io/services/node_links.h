@@ -5,7 +5,8 @@
 
 extern const struct service node_links_hooks;
 
-// Takes a node's offer of its status, or declines it. False: the message is no such offer.
+// Accepts or declines a node's offer of a status link. Returns false if the message is not such an offer.
 bool node_links_on_offer(struct peer *p, const struct message *m);
 
-struct peer *node_links_lookup(const struct server *s, enum node_role role, const char *name); // NULL: none
+// Returns the peer of this node's status link, or NULL if it has none.
+struct peer *node_links_lookup(const struct server *s, enum node_role role, const char *name);

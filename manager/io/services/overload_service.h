@@ -3,6 +3,7 @@
 
 #include "manager/io/service.h"
 
-void overload_service_on_report(struct node *node, const struct overload_report *report); // of muxes
+// Records a mux's overload report, and takes the escalation steps that are due.
+void overload_service_on_report(struct node *node, const struct overload_report *report);
 
 extern const struct service overload_service_hooks;

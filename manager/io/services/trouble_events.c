@@ -1,6 +1,6 @@
-// What is told of troubles (common/model/trouble.h) as events: that one has begun, and that it is over. Every status of a mux or agent says all
-// that it has. What a new leader knows is what the events say, so that it repeats none; a node that is not connected keeps its
-// troubles, since nobody knows that they are over.
+// Reports troubles (common/model/trouble.h) as events: one when a trouble begins, and one when it is over. Every status
+// of a mux or agent lists all its troubles. A new leader learns the reported ones from the events, so that it repeats
+// none. A node that is not connected keeps its troubles, since nobody knows that they are over.
 #include "manager/io/services/trouble_events.h"
 
 #include <string.h>
@@ -57,7 +57,7 @@ static struct told_trouble *lookup(struct trouble_events *e, const struct told_t
 	return sorted_lookup(key, e->items, e->n, sizeof *e->items, compare);
 }
 
-// False: it is there, or memory is short, and it is told again with the next status.
+// Returns false if the trouble is there already, or if out of memory: the next status then reports it again.
 static bool add(struct trouble_events *e, const struct told_trouble *t)
 {
 	bool is_there;

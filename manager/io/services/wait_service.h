@@ -5,9 +5,11 @@
 
 #define SERVER_WAITS_MAX 256
 
+// Handles a request to wait until the nodes have acknowledged this version, or until the timeout.
 void wait_service_on_request(struct peer *p, uint64_t request_id, uint64_t version, uint32_t timeout_ms);
 
-// Have all that are connected acknowledged it, and had those that are known time to come to this leader?
+// Returns true if all connected nodes have acknowledged this version, and the other known nodes have had time to
+// connect to this leader.
 bool wait_service_is_done(const struct server *s, uint64_t version);
 uint32_t wait_service_n_waiting(const struct server *s);
 

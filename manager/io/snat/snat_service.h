@@ -21,9 +21,11 @@ struct snat_service {
 	struct snat_stats stats;
 };
 
+// Handles an agent's requests for SNAT ports and its returns of ports.
 void snat_service_on_ask(struct node *node, const struct snat_op_list *ops);
 
-void snat_service_note(struct node *node); // the step sends it what is due
+// Marks the node, so that the service's next step sends it the updates and answers that are due.
+void snat_service_note(struct node *node);
 
 bool snat_service_is_fenced(const struct server *s, const char *mux);
 

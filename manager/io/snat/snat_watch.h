@@ -3,6 +3,7 @@
 
 #include "manager/io/service.h"
 
-void snat_watch_note_empty(struct server *s, const struct ip_addr *vip); // a request was refused
+// Marks the VIP's SNAT pool as exhausted. Call it when a request for ports was refused.
+void snat_watch_note_empty(struct server *s, const struct ip_addr *vip);
 
 extern const struct service snat_watch_hooks;

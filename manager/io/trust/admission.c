@@ -1,6 +1,7 @@
 // Who is let in at a manager's two ports, and who may stay. Every manager decides by its own copy of the state.
 //
-// Open connections are reviewed when a standing changes, and when ca.crt does, which is looked at twice a second.
+// Open connections are reviewed when a revocation status changes, and when ca.crt does, which is checked twice a
+// second.
 #include "manager/io/trust/admission.h"
 
 #include <string.h>
@@ -35,7 +36,7 @@ static int check_standing(const struct server *s, const struct certificate *c, s
 {
 	const struct store *store = &server_readable_state(s)->store;
 	const int code = standing_check(tenant_rules_lookup_standing(store, &c->identity), c->from_s, c->fingerprint, err);
-	// The standing of a revoked host does not show that it was removed afterwards.
+	// The revocation status of a revoked host does not show that it was removed afterwards.
 	if (code != 0 && c->identity.role == IDENTITY_AGENT && store_lookup_host(store, c->identity.name) == NULL)
 		err->reason = REASON_NODE_REMOVED;
 	return code;

@@ -3,17 +3,21 @@
 
 #include "manager/io/service.h"
 
-void admission_on_applied(struct server *s, const struct change_list *changes); // at every manager
-void admission_review(struct server *s); // closes the connections that may not stay
-bool admission_admits_replica(const struct conn *c, uint64_t id, bool is_open, void *user); // a replica_admits_fn
+// Reviews the open connections if the applied changes include a revocation status or the removal of a node. Every
+// manager calls it.
+void admission_on_applied(struct server *s, const struct change_list *changes);
+// Closes the connections that may not stay.
+void admission_review(struct server *s);
+// Returns true if this connection may use the Raft port, and otherwise audits its refusal. It is a replica_admits_fn.
+bool admission_admits_replica(const struct conn *c, uint64_t id, bool is_open, void *user);
 
-// Would the peer of this connection be let in, by its certificate alone?
+// Returns true if the peer of this connection would be admitted, by its certificate alone.
 bool admission_trusts(const struct server *s, const struct conn *c);
 
-// Another member lists this manager as a member, so the Raft port admits it.
+// Makes the Raft port admit the manager `id`, because another member lists it as a member.
 void admission_vouch_for(struct server *s, uint64_t id);
 
-// Has the Raft port refused an unknown manager since the last call?
+// Returns true if the Raft port has refused an unknown manager since the last call.
 bool admission_take_unknown(struct server *s);
 
 extern const struct service admission_hooks;

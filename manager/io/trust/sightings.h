@@ -3,11 +3,14 @@
 
 #include "manager/io/service.h"
 
+// Updates the last-seen record of a client's certificate, and warns if it expires soon. It ignores nodes and managers.
 void sightings_on_accept(struct peer *p);
-void sightings_on_generation(const struct peer *p); // a gateway or a controller has named its list of issuers
+// Records the generation of the list of issuers that a gateway or a controller has named.
+void sightings_on_generation(const struct peer *p);
+// Sends one page of the last-seen records of managers, nodes and clients, without the first `skip` ones.
 void sightings_send(struct peer *p, uint64_t request_id, uint32_t skip);
 
-// Open connections of a person or program.
+// Returns the number of open connections of a person or program.
 uint32_t sightings_count(const struct server *s, const struct identity *who);
 
 extern const struct service sightings_hooks;

@@ -18,7 +18,7 @@
 #include "mux/core/tables/backends.h"
 
 #define AVOIDANCE_RETURN_US 2000000u // by then the host has reported its failing probes and its stand-in flows
-#define AVOIDANCE_ALONE_US 2000000u // by then the agents have missed the leader, too, or have told the new one
+#define AVOIDANCE_ALONE_US 2000000u // by then the agents have missed the leader, too, or reported to the new one
 #define AVOIDANCE_RESTART_US 3000000u
 #define AVOIDANCE_GIVE_UP_US 15000000u // a server that is back within this time keeps its connections
 #define AVOIDANCE_FAILS_US 3500000u // how long a report holds. Agents repeat this one twice a second,
@@ -38,30 +38,33 @@ struct avoidance {
 void avoidance_init(struct avoidance *a);
 void avoidance_fini(struct avoidance *a);
 
-// Takes a report from a host. It is ignored unless the DIP is or was one of that endpoint's.
+// Records a host's report about a backend. Ignores it unless the DIP is or was one of that endpoint's.
 void avoidance_on_report(struct avoidance *a, const struct store *store, const struct path_note *report,
                          struct mono_time now);
 
-// After an update of the store, in which DIPs may have come to other hosts.
+// Follows an update of the store, in which DIPs may have moved to other hosts.
 void avoidance_on_change(struct avoidance *a, const struct store *store, const struct tables_change *change);
 
-// Of one of avoided.holder_vips. If memory is short, nothing changes.
+// Records whether this mux holds one of avoided.holder_vips, and whether it is active for that VIP. Changes nothing if
+// out of memory.
 void avoidance_set_active(struct avoidance *a, struct holder_vip *held, bool is_held, bool is_active);
 
+// Records whether this mux is cut off from its segment.
 void avoidance_set_cut_off(struct avoidance *a, bool is_cut_off);
 
-// Follows the probes and the time. Call it after each path_probes_step. True: avoidance_collect is due.
+// Updates the hosts' states from the probes, and expires old reports. Call it after each path_probes_step. Returns true
+// if avoidance_collect is due.
 bool avoidance_step(struct avoidance *a, const struct store *store, struct path_probes *paths, bool has_leader,
                     struct mono_time now);
 
 // Adds the VIPs whose tables may be out of date to the change. After a host's loss or return, it passes over all DIPs
-// and all VIPs. ERR_NO_MEMORY: all tables must be made anew.
+// and all VIPs. Fails with ERR_NO_MEMORY, and all tables must then be rebuilt.
 NODISCARD int avoidance_collect(struct avoidance *a, const struct store *store, struct tables_change *change);
 
-// A leader takes a flooded VIP away only for a time. This finds such a mark that no leader has been there to take
-// back for all that time. NULL: there is none.
+// Returns the mark of a black-holed or diverted VIP if there has been no leader for the mark's whole duration, or NULL
+// if there is no such mark. A leader takes a flooded VIP away only for a time, and would have lifted the mark.
 const struct object_key *avoidance_find_expired_mark(const struct avoidance *a, const struct store *store,
                                                      struct mono_time now);
 
-// How many backends are reported with this fact.
+// Returns the number of backends that are reported with this fact.
 uint32_t avoidance_count_reports(const struct avoidance *a, enum backend_fact fact);

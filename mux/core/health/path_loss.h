@@ -25,12 +25,13 @@ struct path_loss {
 	bool is_lossy;
 };
 
+// Adds the outcome of a train to the score, and updates the verdict.
 void path_loss_add_train(struct path_loss *l, uint32_t n_sent, uint32_t n_lost);
 
-// A single probe was lost: that is worth a closer look.
+// Raises a score of 0 after a single probe was lost, so that the path gets a closer look.
 void path_loss_suspect(struct path_loss *l);
 
-// Is the verdict in doubt, so that more trains are wanted soon?
+// Returns true while the verdict is undecided, so that more trains are needed soon.
 static inline bool path_loss_is_open(const struct path_loss *l)
 {
 	return l->score > 0 && l->score < PATH_LOSS_VERDICT;

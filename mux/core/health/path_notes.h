@@ -42,7 +42,7 @@ struct path_notes {
 	struct path_note items[PATH_NOTES_MAX];
 };
 
-// False: there is no room.
+// Appends a note to the ring. Returns false if the ring is full.
 static inline bool path_notes_put(struct path_notes *r, const struct path_note *note)
 {
 	const uint32_t n = atomic_load_explicit(&r->n_written, memory_order_relaxed);
@@ -53,7 +53,7 @@ static inline bool path_notes_put(struct path_notes *r, const struct path_note *
 	return true;
 }
 
-// False: there is none.
+// Takes the oldest note from the ring. Returns false if the ring is empty.
 static inline bool path_notes_take(struct path_notes *r, struct path_note *ret_note)
 {
 	const uint32_t n = atomic_load_explicit(&r->n_read, memory_order_relaxed);

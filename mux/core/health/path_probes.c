@@ -261,7 +261,8 @@ static uint32_t at_most(uint32_t a, uint32_t b)
 	return a < b ? a : b;
 }
 
-// Takes or frees a fast slot, as the verdict needs it. A path whose time is over waits for one usual turn, in which others may take the slot.
+// Takes or frees a fast slot, as the verdict needs it. A path whose time is over waits for one usual interval, in which
+// others may take the slot.
 static bool keep_fast(struct path_probes *p, struct path *x)
 {
 	const bool is_wanted = path_loss_is_open(&x->loss);

@@ -17,9 +17,9 @@
 // With at most PATH_PROBES_FEW_HOSTS and PATH_PROBES_FEW_MUXES, the first two times are halved.
 // Where so many paths are used or broken that these would be half of PATH_PROBES_PER_S, the first time is longer: 20,000 take 40 s.
 //
-// On a path that works, a train of copies goes before each probe and measures the loss (path_loss.h). While the verdict is in doubt the
-// path gets a fast slot: a longer train in each step, for PATH_FAST_STEPS at most. Trains shrink with the number of paths, and with that
-// of muxes, since an agent answers 5,000 probes a second.
+// On a path that works, a train of copies goes before each probe and measures the loss (path_loss.h). While the verdict
+// is undecided, the path gets a fast slot: a longer train in each step, for PATH_FAST_STEPS at most. Trains shrink with
+// the number of paths, and with that of muxes, since an agent answers 5,000 probes a second.
 //
 // Memory: some 300 bytes for each host. Pure: `now` comes in; the caller steps every PATH_PROBES_STEP_US. Threads: the control thread.
 #pragma once
@@ -113,23 +113,27 @@ struct path_probes {
 void path_probes_init(struct path_probes *p, bool has_ip4, bool has_ip6, struct mono_time now);
 void path_probes_fini(struct path_probes *p);
 
-// Follows the hosts of the store; what is known of those that stay is kept. ERR_NO_MEMORY: some hosts are missing.
+// Brings the probed hosts in line with the store, and keeps the state of those that stay. Fails with ERR_NO_MEMORY, and
+// some hosts are then missing.
 NODISCARD int path_probes_update(struct path_probes *p, const struct store *store);
 
-// The same for the hosts of one change.
+// Updates the probed hosts like path_probes_update, but only those that the change affects.
 NODISCARD int path_probes_change(struct path_probes *p, const struct store *store, const struct tables_change *change);
 
-// The probes that are due, up to `max`; returns how many. Stamps are of `now`, which rises from step to step.
+// Counts overdue probes as lost, writes up to `max` probes that are due, and returns their number. Their stamp is
+// `now`, which must rise from step to step.
 uint32_t path_probes_step(struct path_probes *p, struct mono_time now, struct path_note *ret_probes, uint32_t max);
 
-// The train of a probe of this step, to be sent just before it: up to `max` copies. Returns how many.
+// Writes the train for a probe of this step, and returns its number of copies, which is at most `max`. The caller sends
+// them just before the probe.
 uint32_t path_probes_train(struct path_probes *p, const struct path_note *probe, struct path_note *ret_copies,
                            uint32_t max);
 
-// Begins or ends the tests of the mux's link-local sources (source_test.h). Either forgets all verdicts.
+// Begins or ends the tests of the mux's link-local sources (source_test.h). Either change forgets all verdicts.
 void path_probes_test_sources(struct path_probes *p, bool is_on);
 
-// As path_probes_train, for the copies of a source test. There are at most ENCAP_SOURCES_MAX.
+// Writes the source test's copies for a probe of this step, and returns their number, which is at most
+// ENCAP_SOURCES_MAX. The caller sends them just before the probe.
 uint32_t path_probes_source_round(struct path_probes *p, const struct path_note *probe, struct path_note *ret_copies,
                                   uint32_t max);
 
@@ -139,32 +143,35 @@ struct source_summary {
 	uint32_t n_filtered; // hosts
 };
 
-// Sums up the tests for the store's hosts. The store may be ahead of the probes, and its new paths are untested.
+// Sums up the source tests of the store's hosts. The store may be ahead of the probes, and its new paths count as
+// untested.
 struct source_summary path_probes_sum_sources(const struct path_probes *p, const struct store *store);
 
-// Can this change of the store add or remove a path?
+// Returns true if this change of the store can add or remove a path.
 bool path_probes_is_affected(const struct path_probes *p, const struct store *store,
                              const struct tables_change *change);
 
-// The family in which the path to a host is lossy; PATH_FAMILIES: in none.
+// Returns the first address family in which the path to the host is lossy, or PATH_FAMILIES if there is none.
 uint32_t path_probes_lossy_family(const struct probed_host *h);
 
 const struct probed_host *path_probes_lookup(const struct path_probes *p, const char *host);
 
-// An answer, which is signed by a host. One that answers nothing (late, repeated, of another host) is ignored. One without an address says
-// that the mux itself could not send the probe: the path is unknown then.
+// Handles a host's signed answer to a probe. Ignores one that is late, repeated or from another host. An answer without
+// an address means that the mux itself could not send the probe, and makes the path's state unknown.
 void path_probes_on_answer(struct path_probes *p, const struct path_note *answer, struct mono_time now);
 
-// The leader wants to know, whatever is known already. Of a host that the mux has not heard of yet it is told nothing.
+// Probes a host afresh for the leader, whatever is known already, and schedules a report of the outcome. Reports
+// nothing about a host that the mux does not know yet.
 void path_probes_ask(struct path_probes *p, const char *host, struct mono_time now);
 
-// Everything that is known is to be reported.
+// Schedules a report for every host that has a path in a known state.
 void path_probes_report_all(struct path_probes *p);
 
-// The next host whose state has changed, or was asked for and is clear now. False: there is none.
+// Takes the report on the next host whose state has changed, or was requested and is now decided. Returns false if
+// there is none.
 bool path_probes_next_report(struct path_probes *p, struct host_path *ret_path);
 
-// How many hosts have a path in which state, by the worse of both families (a host without a state: PATH_UNKNOWN), and up to `max` of those
-// that are not reached, the worst first. Returns how many.
+// Lists up to `max` hosts that are not reached, the worst first, and returns their number. It also counts all hosts by
+// state in `ret_n_in`. A host has the worse state of its two families, or PATH_UNKNOWN if it has none.
 uint32_t path_probes_list(const struct path_probes *p, uint32_t ret_n_in[PATH_STATES], struct host_path *ret_worst,
                           uint32_t max);

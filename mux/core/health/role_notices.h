@@ -38,10 +38,11 @@ struct role_notices {
 void role_notices_init(struct role_notices *r);
 void role_notices_fini(struct role_notices *r);
 
-// The tables have this change now. ERR_NO_MEMORY: some VIPs get no notices until their next change.
+// Updates the roles of a change's VIPs, once the tables have that change. Fails with ERR_NO_MEMORY, and some VIPs then
+// get no notices until their next change.
 NODISCARD int role_notices_follow(struct role_notices *r, const struct role_source *from,
                                   const struct tables_change *change);
 
-// Returns the number of notices that are due.
+// Writes the notices that are due, and returns their number.
 uint32_t role_notices_step(struct role_notices *r, const struct role_source *from, struct mono_time now,
                            struct path_note ret_notes[ROLE_NOTICES_PER_STEP]);

@@ -30,12 +30,13 @@ struct source_test { // sets have a bit for each source
 	uint8_t verdict; // enum source_verdict
 };
 
-// Returns the sources to send from. A round that was not ended counts for nothing.
+// Begins a round, and returns the set of sources to send from, which is empty during a pause. An earlier round that was
+// not ended counts for nothing.
 uint16_t source_test_begin_round(struct source_test *t, uint32_t step);
 void source_test_on_answer(struct source_test *t, uint32_t source);
 void source_test_end_round(struct source_test *t, uint32_t step);
 
-// Should the next round follow at once, because tenants' packets may be getting lost?
+// Returns true if the next round should follow at once, because tenants' packets may be getting lost.
 static inline bool source_test_is_urgent(const struct source_test *t)
 {
 	return t->verdict == SOURCES_PASSED && t->n_misses > 0;

@@ -12,9 +12,9 @@ struct kernel_samples {
 	struct sample_reader *readers; // by CPU
 };
 
-// It borrows `cpus`. False: out of memory.
+// Sets up a reader for each CPU, and seeds the filters' PRNGs. It borrows `cpus`. Returns false if out of memory.
 bool kernel_samples_init(struct kernel_samples *k, struct cache_cpu *cpus, uint32_t n_cpus, uint64_t seed);
 void kernel_samples_fini(struct kernel_samples *k);
 
-// After each sweep.
+// Moves the filters' new samples to `to`, and begins the next sampling period. Call it after each sweep.
 void kernel_samples_collect(struct kernel_samples *k, struct samples *to);

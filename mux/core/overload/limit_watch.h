@@ -36,6 +36,8 @@ struct limit_watch { // all 0 at first
 	struct limit_history vips[VIP_SLOTS_MAX];
 };
 
-// Each second: the first, and then the second for each VIP that has limits, which fills `failures`.
+// Begins a new second, and empties `failures`. Call it once a second, before limit_watch_note.
 void limit_watch_on_second(struct limit_watch *w, const struct vip_counts *counts);
+// Evaluates a VIP's counts, and adds the VIP to `failures` if its limits hurt clients. Call it once a second for each
+// VIP that has limits.
 void limit_watch_note(struct limit_watch *w, uint32_t slot, const struct ip_addr *vip, const struct vip_counts *counts);

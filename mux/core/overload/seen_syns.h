@@ -23,7 +23,8 @@ struct seen_syns { // all 0 at first
 	uint32_t last_dropped_client[LIMIT_VIPS]; // a hash, by slot
 };
 
-// With the destination port, so that a scan of a range or a whole VIP is not one client.
+// Hashes a client's address with the VIP's slot and the destination port. The port is included so that a scan of a
+// range or of a floating IP does not count as one client.
 static inline uint64_t seen_syns_hash_client(uint64_t src_start, uint64_t src_end, uint32_t slot, uint16_t dst_port)
 {
 	return hash_mix64(hash_mix64(src_start + ((uint64_t)slot << 16 | dst_port)) ^ src_end);
@@ -34,7 +35,7 @@ static inline uint64_t seen_syns_hash_connection(uint64_t client, uint16_t src_p
 	return hash_mix64(client + src_port);
 }
 
-// Returns whether the SYN repeats a dropped one.
+// Records a SYN. Returns true if it is a retransmission of a dropped one.
 static inline bool seen_syns_put(struct seen_syns *s, uint64_t connection, uint32_t seq, bool is_dropped, uint64_t us)
 {
 	const struct seen_syn syn = { (uint32_t)(connection >> 32), seq & 0x7fff, is_dropped,
@@ -52,7 +53,7 @@ static inline bool seen_syns_has(const struct seen_syns *s, uint64_t connection)
 	return s->syns[connection % LIMIT_SIGNS_SYNS].tag == connection >> 32;
 }
 
-// Returns whether the VIP's last dropped SYN came from the same client.
+// Records the client of a dropped SYN. Returns true if the VIP's previous dropped SYN came from the same client.
 static inline bool seen_syns_note_dropped(struct seen_syns *s, uint64_t slot, uint64_t client)
 {
 	const bool is_same = s->last_dropped_client[slot] == (uint32_t)client;

@@ -10,14 +10,17 @@
 
 #define HOST_PROBE_FRAME_BYTES (ETH_BYTES + MTU_MAX) // a frame is never longer than the uplink's MTU allows
 
-// The length of a probe of full size, with its outer header: the longest packet that the Internet brings, or a whole jumbo frame.
+// Returns the length of a full-size probe with its outer header. It matches the longest packet from the Internet, or a
+// whole jumbo frame.
 uint32_t host_probe_full_bytes(uint32_t mtu, bool is_ip6);
 
-// Writes the frame; returns its bytes. 0: the mux itself cannot send it, for want of an address, a gateway or a configuration (t NULL).
+// Writes the frame of a probe, a role notice or a ping, and returns its length. Returns 0 if the mux lacks an address,
+// a gateway, a key or a configuration (`t` is NULL).
 uint32_t host_probe_write(const struct mux_worker *w, const struct mux_tables *t, const struct path_note *probe,
                           uint8_t *frame);
 
-// `p` is of this frame, UDP from and to PATH_PORT. DROP_NONE: the control thread gets the answer. Else DROP_PATH_PROBE_MALFORMED,
-// DROP_PATH_PROBE_FORGED or DROP_PATH_PROBE_LIMITED.
+// Verifies a host's answer to a probe, and passes it to the control thread. `p` is the parsed frame, which is UDP from
+// and to PATH_PORT. Returns DROP_NONE, or else DROP_PATH_PROBE_MALFORMED, DROP_PATH_PROBE_FORGED or
+// DROP_PATH_PROBE_LIMITED.
 enum drop_reason host_probe_take_answer(struct mux_worker *w, const struct mux_tables *t, const uint8_t *frame,
                                         const struct parsed *p);

@@ -16,19 +16,22 @@ struct kernel_gate {
 	struct vip_traffic over_max_pps; // of all CPUs, as last read
 };
 
-// It borrows `gate` and what `memory` points to. `clock` reads CLOCK_MONOTONIC.
+// Makes the gate share its budgets with the filters, and gives them max_pps. It borrows `gate` and the memory that
+// `memory` points to. `clock` reads CLOCK_MONOTONIC.
 void kernel_gate_init(struct kernel_gate *k, struct gate *gate, const struct cache_memory *memory,
                       struct gate_clock clock);
 
-// Gives the trial's entry the limits of the VIP in this slot, if it needs any. False: there is no room.
+// Gives the dry run's cache entry the limits of the VIP in this slot, if it needs any. Returns false if there is no
+// room for them.
 bool kernel_gate_put_limits(const struct kernel_gate *k, const struct mux_tables *t, uint32_t slot, bool is_service,
                             struct cache_trial *trial);
 
-// Counts the drops and signs of limits, and the demand.
+// Adds the filters' counts for a VIP to the worker's drops and limit signs, and to the gate's demand.
 void kernel_gate_count(struct kernel_gate *k, struct mux_worker *w, uint32_t slot, const struct cache_traffic *traffic);
 
-// How many of the worker's n packets does max_pps admit?
+// Charges up to n of the worker's packets to max_pps, and returns how many it admits.
 uint32_t kernel_gate_admit(struct kernel_gate *k, uint32_t n);
 
-// Takes the place of gate_end_window. Returns the packets that the filters have dropped above max_pps.
+// Ends the gate's window in place of gate_end_window, and gives the filters the new fair shares. Returns the traffic
+// that the filters have dropped above max_pps.
 struct vip_traffic kernel_gate_end_window(struct kernel_gate *k, struct flow_cache *flows, struct mono_time now);

@@ -1,5 +1,5 @@
-// Tells the packets of real clients from floods and scans, among those that a VIP's limits drop. mux/core/overload/limit_watch.h judges the
-// counts.
+// Tells the packets of real clients from floods and scans, among those that a VIP's limits drop.
+// mux/core/overload/limit_watch.h evaluates the counts.
 //
 // A client sends to an endpoint, offers TCP options in its SYN, retransmits it, and sends no ACK without a SYN.
 // Cost: none for admitted packets other than SYNs. Threads: one worker, which gets all packets of a connection.
@@ -17,7 +17,8 @@ struct limited_packet {
 	uint64_t now_us; // by the clock of the limits
 };
 
+// Counts a SYN. If it looks like a client's, also records it, and counts a retransmission or a repeated drop.
 void limit_signs_on_syn(struct seen_syns *s, struct mux_worker *w, const struct limited_packet *l, bool is_dropped);
 
-// For all other packets.
+// Counts a dropped packet other than a SYN, if it seems to belong to an open connection to a service.
 void limit_signs_on_dropped(const struct seen_syns *s, struct mux_worker *w, const struct limited_packet *l);

@@ -13,13 +13,14 @@ struct member_tunnel {
 	bool is_fragment; // the inner packet
 };
 
-// `p` is a whole packet of the frame. False: it is no such tunnel.
+// Parses a routing member's tunnel to a private VIP. `p` is the frame's outer packet, and must be no fragment. Returns
+// false if the packet is no such tunnel.
 bool member_tunnel_parse(const struct mux_tables *t, const uint8_t *frame, const struct parsed *p,
                          struct member_tunnel *ret_tunnel);
 
-// Removes the outer header from the frame, and from the offsets of tunnel->inner. False: the tunnel has a congestion
-// mark that the packet cannot carry on, so the packet must be dropped.
+// Decapsulates the frame, and adjusts the offsets of tunnel->inner. Returns false if the outer header has a congestion
+// mark that the inner packet cannot carry; the caller must then drop it.
 bool member_tunnel_leave(struct mux_frame *f, struct member_tunnel *tunnel);
 
-// If the mux has answered the inner packet itself, the answer takes the tunnel back.
+// Encapsulates the frame back to the routing member if the mux has answered the inner packet itself.
 void member_tunnel_return(struct mux_frame *f, const struct member_tunnel *tunnel);

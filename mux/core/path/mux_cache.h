@@ -13,35 +13,40 @@
 
 struct mux_cache;
 
-// It borrows its arguments. The worker keeps its pins in memory->pins, and from now on the gate keeps its dues in
-// memory->budgets. `clock` reads CLOCK_MONOTONIC. NULL: out of memory.
+// Creates the mux's flow cache, and borrows its arguments. The worker keeps its pins in memory->pins, and from now on
+// the gate keeps its dues in memory->budgets. `clock` reads CLOCK_MONOTONIC. Returns NULL if out of memory.
 struct mux_cache *mux_cache_create(const struct cache_memory *memory, struct mux_worker *w, struct samples *samples,
                                    struct gate *gate, struct gate_clock clock);
-void mux_cache_destroy(struct mux_cache *c); // NULL is fine
+// Frees the cache. Accepts NULL.
+void mux_cache_destroy(struct mux_cache *c);
 
 struct flow_cache *mux_cache_flows(const struct mux_cache *c);
 
-// From now on, the cache also counts there. It borrows `punts`.
+// Makes the cache also count in `punts`, which it borrows.
 void mux_cache_count_punts(struct mux_cache *c, struct mux_punts *punts);
 
 // Calls flow_cache_on_frame for one packet, and counts its punt. It must follow mux_cache_count_punts.
 void mux_cache_on_frame(struct mux_cache *c, uint8_t *frame, uint32_t n_bytes);
 
-// Has the port of this packet an entry that holds for its client?
+// Returns true if the query's destination port has a cache entry, and its client is not on the punt list.
 bool mux_cache_has(const struct mux_cache *c, const struct explain_query *q);
 
-// These take the place of packet_budget_take and gate_end_window, so that max_pps includes the kernel's packets.
+// Returns how many of the worker's packets max_pps admits. It replaces packet_budget_take, so that max_pps includes the
+// kernel's packets.
 uint32_t mux_cache_admit(struct mux_cache *c, uint32_t n_packets);
+// Ends the gate's window, and counts the filters' drops above max_pps. It replaces gate_end_window, so that max_pps
+// includes the kernel's packets.
 void mux_cache_end_window(struct mux_cache *c, struct mono_time now);
 
-// Ends a turn of the worker.
+// Shows the filters whether there are pins, advances the sweep, and updates the samples and counters. The worker calls
+// it at the end of each loop iteration.
 void mux_cache_update(struct mux_cache *c);
 
-// The worker has the tables of this update.
+// Revalidates the entries that an update may affect. Call it once the worker has that update's tables.
 void mux_cache_on_update(struct mux_cache *c, const struct tables_update *u);
 
-// Anything may have changed. `store` and `avoided` are those of the tables, or NULL if only the capture is new.
+// Revalidates all entries. `store` and `avoided` are those of the tables, or NULL if only the capture is new.
 void mux_cache_on_change(struct mux_cache *c, const struct store *store, const struct avoided *avoided);
 
-// Only leases have changed.
+// Revalidates the entries of leased ports, after only leases have changed.
 void mux_cache_on_leases(struct mux_cache *c);

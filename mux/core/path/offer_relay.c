@@ -9,7 +9,7 @@ static struct pin_addr as_pin_addr(const struct ip_addr *addr)
 	return pin_addr_from_ip6(addr->bytes);
 }
 
-// Is the offer's way that to a DIP which has, or had, connections of the endpoint?
+// Returns true if the offer's tunnel destination leads to a DIP that has, or had, connections of the endpoint.
 static bool serves_endpoint(const struct mux_tables *t, const struct speaker *server, const struct fastpath_message *m)
 {
 	const struct pin_addr dip = as_pin_addr(&server->dip);

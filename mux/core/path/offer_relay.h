@@ -8,7 +8,7 @@
 #include "mux/core/path/encapsulate.h"
 #include "mux/core/tables/tables.h"
 
-// Of a packet to the VIP whose own entry this is, for which fastpath_is_for_mux holds. Signs it anew for the lease holder's host and
-// sends it there, or drops it.
+// Signs a Fastpath offer anew for the lease holder's host and sends it there, or drops it. fastpath_is_for_mux must
+// hold for the packet, and `vip` is the own entry of its destination VIP.
 void offer_relay_take(struct mux_worker *w, const struct mux_tables *t, struct mux_frame *f, const struct parsed *p,
                       const struct vip_entry *vip);

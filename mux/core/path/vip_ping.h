@@ -7,22 +7,23 @@
 #include "mux/core/health/path_notes.h"
 #include "mux/core/path/pipeline.h"
 
-// Writes the frame and returns its bytes. 0: the mux lacks a gateway or a configuration (t NULL).
+// Writes the frame of a signed ping to a VIP, and returns its length. Returns 0 if the mux lacks a gateway, a key or a
+// configuration (`t` is NULL).
 uint32_t vip_ping_write(const struct mux_worker *w, const struct mux_tables *t, const struct path_note *ping,
                         uint8_t *frame);
 
-// Is it a ping that a mux of this cluster has signed, or its reply? `t` may be NULL.
+// Returns true if the frame is a ping that a mux of this cluster has signed, or the reply to one. `t` may be NULL.
 bool vip_ping_is_ours(const struct mux_tables *t, const uint8_t *frame, uint32_t len);
 
-// A quick test, which rules out most pings of clients.
+// Returns true if the packet is as long as a mux's ping. This quick test rules out most pings of clients.
 static inline bool vip_ping_has_our_length(const struct parsed *p)
 {
 	return p->l3_bytes == path_probe_packet_bytes(p->is_ip6);
 }
 
-// Turns such a ping into its reply. False: it is another packet.
+// Turns a mux's signed ping into its reply, in place. Returns false for any other packet.
 bool vip_ping_answer(const struct mux_tables *t, struct mux_frame *f, const struct parsed *p);
 
-// For a packet to the mux's own address: passes a reply, or an ICMP error about a ping, on to the control thread.
-// False: it is another packet.
+// Consumes a ping's reply, or an ICMP error about a ping, that has come to the mux's own address. It passes replies and
+// routing errors to the control thread. Returns false for any other packet.
 bool vip_ping_take_reply(struct mux_worker *w, const struct mux_tables *t, struct mux_frame *f, const struct parsed *p);

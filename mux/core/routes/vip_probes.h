@@ -74,16 +74,19 @@ struct vip_probes { // all 0 but for `config` at first
 	struct probed_vip vips[VIP_SLOTS_MAX];
 };
 
-// `vip` is NULL unless the slot has a VIP that routers are to bring to the muxes.
+// Sets the VIP to probe in a slot, and whether the mux announces it. `vip` is NULL unless the slot has a VIP that
+// routers are to bring to the muxes.
 void vip_probes_set(struct vip_probes *p, uint32_t slot, const struct ip_addr *vip, bool is_announced);
 
-// Returns the number of pings to send. Losses count only while the mux `is_in_service`.
+// Writes the pings to send in this step, and returns their number. Losses count only while the mux `is_in_service`.
 uint32_t vip_probes_step(struct vip_probes *p, bool is_in_service, struct mono_time now,
                          struct path_note ret_pings[VIP_PROBES_PER_STEP]);
 
+// Records the reply to a ping, or a router's error about one.
 void vip_probes_on_reply(struct vip_probes *p, const struct path_note *reply);
 
-bool vip_probes_is_undelivered(const struct vip_probes *p, uint32_t slot); // VIP_SLOT_NONE is fine
+// Returns true if the routers do not deliver the slot's VIP, by the rules above. Accepts VIP_SLOT_NONE.
+bool vip_probes_is_undelivered(const struct vip_probes *p, uint32_t slot);
 
 // Returns the number of undelivered VIPs, and lists the lowest `max` of them in ascending order.
 uint32_t vip_probes_list(const struct vip_probes *p, struct ip_addr *ret_vips, uint32_t max);

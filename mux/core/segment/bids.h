@@ -53,12 +53,14 @@ static inline bool bid_has(const struct bid *bid, enum bid_flag flag)
 	return (bid->flags & flag) != 0;
 }
 
-// NULL: there is none. The search begins at `hint`.
+// Returns the bid with this tag, or NULL if there is none. The search begins at the index `hint`.
 const struct bid *bids_lookup(const struct bids *bids, uint32_t tag, uint32_t hint);
 
-// These ignore ages and offers.
+// Returns true if two bids are equal, apart from their ages and offers.
 bool bid_equal(const struct bid *a, const struct bid *b);
+// Returns true if both lists are equally long, and have BID_ACTIVE at the same positions.
 bool bids_have_same_roles(const struct bids *a, const struct bids *b);
 
-// At most one of two muxes finds that it wins, even if each sees the other's age a little late.
+// Returns true if this mux's bid beats the other's. At most one of two muxes finds that it wins, even if each sees the
+// other's age a little late.
 bool bidder_wins(const struct bidder *own, const struct bidder *other);

@@ -106,46 +106,53 @@ struct claim_action {
 	const struct mac *owner; // not NULL: the announcement hands the VIP back to this machine
 };
 
-// `c` is all 0.
+// Initialises the claims. `c` must be all 0.
 void claims_init(struct claims *c, struct mono_time now);
 
-// `vip` NULL frees the slot. True: that was a change.
+// Puts a VIP into a slot, or frees the slot if `vip` is NULL. Returns true if the slot has changed.
 bool claims_set(struct claims *c, uint32_t slot, const struct ip_addr *vip, bool is_new, uint64_t edition);
 
-// Says how well the mux can serve the slot's VIP. A free slot stays as it is.
+// Records how well the mux can serve the slot's VIP. A free slot stays free.
 void claims_set_service(struct claims *c, uint32_t slot, struct vip_service service);
 
-// Neighbors on the `changed` links know nothing of this mux yet, and neither do those on links that the VIP gains.
+// Sets the links on which the slot's VIP is announced. It starts the announcements again if the VIP gains a link or has
+// one in `changed`, since the neighbors there do not know this mux yet.
 void claims_set_links(struct claims *c, uint32_t slot, uint32_t links, uint32_t changed);
 
-// Carries out what has changed in the election.
+// Updates the claims' holds after changes in the election, and schedules the announcements that follow from them.
 void claims_follow(struct claims *c, struct election *e, struct mono_time now);
 
-// The hold that the next claims_follow gives the claim.
+// Returns the hold that the next claims_follow will give the claim.
 enum hold claim_find_hold(const struct claim *claim, const struct election *e);
 
-// These take effect with the next claims_follow.
+// Sets the claim's role. It takes effect with the next claims_follow.
 void claim_set_role(struct claim *claim, struct election *e, enum claim_role role);
+// Records whether this mux's machine has the VIP on an interface. It takes effect with the next claims_follow.
 void claim_set_local(struct claim *claim, struct election *e, bool is_local);
-void claim_set_keeper(struct claim *claim, struct election *e, const struct mac *keeper); // NULL: it has none
+// Records that another mux's machine has the VIP on an interface, or that none has if `keeper` is NULL. It takes effect
+// with the next claims_follow.
+void claim_set_keeper(struct claim *claim, struct election *e, const struct mac *keeper);
 
-// A machine that is not known as a mux uses the VIP.
+// Records that a machine that is not known as a mux uses the slot's VIP. Yields the VIP if it is on probation.
 void claims_on_foreign(struct claims *c, uint32_t slot, const struct mac *mac, struct mono_time now);
 
-// Another mux has sent this frame. `is_rival`: it may not hear us, and we want to keep our VIPs.
+// Handles another mux's probe, announcement or assertion of the slot's VIP, and schedules an assertion if one is
+// needed. `is_rival` says that the sender may not hear this mux, and that this mux wants to keep its VIPs.
 void claims_on_mux(struct claims *c, uint32_t slot, enum claim_frame frame, bool is_rival, struct mono_time now);
 
 // Fills in the actions that are due, and returns their number.
 uint32_t claims_step(struct claims *c, struct mono_time now, struct claim_action *actions, uint32_t n_max);
 
 uint32_t claims_count_held(const struct claims *c);
-uint32_t claims_count_unserved(const struct claims *c); // those with any shortfall
+// Returns the number of VIPs that have any shortfall.
+uint32_t claims_count_unserved(const struct claims *c);
 
 static inline struct election_vip claim_for_election(const struct claim *claim)
 {
 	return (struct election_vip){ claim->hash, claim->edition, claim->placement, claim->absent_servers };
 }
 
+// Returns true while the VIP is in its first probes, and may not be announced yet.
 static inline bool claim_is_on_trial(const struct claim *claim, struct mono_time now)
 {
 	return mono_is_before(now, claim->trial_ends);

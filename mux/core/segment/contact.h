@@ -36,23 +36,27 @@ struct contact {
 	bool has_returned; // a witness has answered after a gap. The owner clears it
 };
 
-// A frame has come from another machine. Only an answer proves both directions, so others have CONTACT_NONE.
+// Records that a frame has come from another machine. Only an answer proves both directions, so `grade` is CONTACT_NONE
+// for other frames.
 void contact_on_frame(struct contact *c, enum contact_grade grade, struct mono_time now);
+// Records a witness's answer to a poll. Ignores the answers of other machines.
 void contact_on_answer(struct contact *c, const struct ip_addr *from, const struct mac *mac, struct mono_time now);
 
+// Makes a neighbor a witness in place of the oldest one, or updates its MAC address if it is one already.
 void contact_add_witness(struct contact *c, const struct ip_addr *addr, const struct mac *mac);
 bool contact_has_witness(const struct contact *c);
 
-// The machine was suspended, and its clock with it.
+// Restarts the time for which the contact has lasted, after the machine and its clock were suspended.
 void contact_on_suspension(struct contact *c, struct mono_time now);
 
-// Returns how many of the first witnesses to poll now.
+// Updates the contact with the number of missing peers. Returns how many of the first witnesses to poll now.
 uint32_t contact_step(struct contact *c, uint32_t n_missing, struct mono_time now);
 
-// The best evidence that has lasted for CONTACT_STEADY_US.
+// Returns the best grade of contact that has lasted for CONTACT_STEADY_US.
 enum contact_grade contact_grade(const struct contact *c, struct mono_time now);
 
-// Takes the contacts of both families. True while no witness answers, and for CONTACT_STEADY_US after that.
+// Returns true while no witness of either address family answers, and for CONTACT_STEADY_US after that. `sibling` is
+// the other family's contact.
 bool contact_is_cut_off(const struct contact *c, const struct contact *sibling, struct mono_time now);
 
 static inline bool contact_is_listening(const struct contact *c, struct mono_time now)

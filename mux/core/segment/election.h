@@ -49,7 +49,7 @@ struct election_peer {
 	uint8_t n_returns;
 	struct hello last; // that counted
 	uint64_t echo; // its stamp, to be sent back
-	uint64_t edition; // it has all VIPs that we have had since this edition or longer; 0: we know of none
+	uint64_t edition; // it has all VIPs that we have had since this generation or longer; 0: we know of none
 	struct mono_time heard; // any signed hello
 	struct mono_time proved; // the last one that counted
 	struct mono_time agreed; // the last one with a known digest
@@ -73,60 +73,65 @@ struct election {
 	uint64_t n_lost;
 	// The owner acts on these three, and clears them.
 	bool was_suspended; // a peer's clock has run on while ours stood still
-	uint64_t
-		recount_from; // election_hold may have changed for VIPs of this edition or a later one; UINT64_MAX: for none
+	uint64_t recount_from; // election_hold may have changed for VIPs of this generation or later; UINT64_MAX: for none
 	bool
 		doubts_caches; // neighbors may have learned another mux's MAC for these VIPs, even if we have held them all along
 	uint32_t n_peers;
 	struct election_peer peers[LIMIT_MUXES];
 };
 
-// `random` must differ from one process to the next.
+// Initialises an election without peers for the mux at `addr`. `random` must differ from one process to the next.
 void election_init(struct election *e, const struct ip_addr *addr, uint64_t random);
 
 // Sets the other muxes of the subnet: at most LIMIT_MUXES.
 void election_set_peers(struct election *e, const struct ip_addr *addrs, uint32_t n, struct mono_time now);
-struct election_peer *election_lookup(struct election *e, const struct ip_addr *addr); // NULL: it is no peer
+// Returns the peer with this address, or NULL if there is none.
+struct election_peer *election_lookup(struct election *e, const struct ip_addr *addr);
+// Returns true if any peer, alive or not, has this MAC address.
 bool election_knows_mac(const struct election *e, const struct mac *mac);
+// Returns true if the live peer with this MAC address has echoed a stamp that is younger than ELECTION_DEAD_US.
 bool election_is_heard_by(const struct election *e, const struct mac *mac, struct mono_time now);
 uint32_t election_count_alive(const struct election *e);
 
 void election_set_level(struct election *e, enum hello_level level);
 
-void election_greet_all(struct election *e); // at the next step
+// Schedules a hello to every peer for the next step, and has all holds recomputed.
+void election_greet_all(struct election *e);
 
-// They count only while all live peers know penalties. An older one ranks without them, so three muxes could each
-// leave a VIP to the next.
+// Sets this mux's penalties. It uses neutral ones instead while any live peer does not know penalties. Such an older
+// peer ranks without them, so three muxes could each leave a VIP to the next.
 void election_set_penalties(struct election *e, const struct penalties *wanted);
 
 void election_set_priorities(struct election *e, const struct priorities *wanted);
 
-// Does the mux have a weight for this placement, and no serving peer a greater one?
+// Returns true if the mux has a weight for this placement, and no serving peer has a greater one.
 bool election_is_preferred(const struct election *e, uint32_t placement);
 
-// Begins the next edition. The digest is the sum of election_hash over the VIPs.
+// Begins the next generation of this mux's set of VIPs. The digest is the sum of election_hash over the VIPs.
 void election_set_digest(struct election *e, uint64_t digest, struct mono_time now);
 
-// Takes a hello with a valid signature.
+// Updates a peer from its hello. The caller must have verified the signature.
 void election_on_hello(struct election *e, struct election_peer *p, const struct hello *h, struct mono_time now);
 
-// Gives up on peers whose time is over.
+// Marks as dead the peers that have sent no valid hello for ELECTION_DEAD_US.
 void election_expire(struct election *e, struct mono_time now);
 
 // Makes the hello that is due at p->greet_at, without the MAC, and schedules the next one.
 struct hello election_greet(const struct election *e, struct election_peer *p, struct mono_time now);
 
-// When the next hello or expiry is due.
+// Returns the time at which the next hello or expiry is due.
 struct mono_time election_due(const struct election *e);
 
-// Muxes of all versions must agree on this hash and on the rank.
+// Hashes the address of a mux or a VIP. Muxes of all versions must agree on this hash and on the rank.
 uint64_t election_hash(const struct ip_addr *addr);
 
+// Returns the peer's penalty for a VIP, according to its last hello.
 uint32_t election_penalty_of(const struct election_peer *p, struct election_vip vip);
 
+// Returns whether this mux holds the VIP by its rank among the live peers, and whether it also announces the VIP.
 enum hold election_hold(const struct election *e, struct election_vip vip);
 
-// The live peer with the lowest penalty among those that take the VIP from this mux, or NULL.
+// Returns the live peer with the lowest penalty among those that take the VIP from this mux, or NULL.
 const struct election_peer *election_find_superior(const struct election *e, struct election_vip vip);
 
 static inline struct mono_time mono_earlier(struct mono_time a, struct mono_time b)

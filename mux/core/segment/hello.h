@@ -45,10 +45,10 @@ static inline bool hello_has_port(const struct parsed *p)
 	return p->protocol == IP_PROTO_UDP && p->dst_port == be16_from(HELLO_PORT);
 }
 
-// Writes a whole frame, and returns its length.
+// Writes a signed hello as a whole Ethernet frame, and returns its length.
 uint32_t hello_encode(const struct hello *h, uint64_t cluster_id, const struct cluster_key *key,
                       const struct mac *next_hop, uint8_t *frame);
 
-// False: it is malformed, of another cluster, or not signed with a valid key.
+// Verifies and decodes a hello. Returns false if it is malformed, from another cluster, or not signed with a valid key.
 bool hello_decode(const uint8_t *frame, const struct parsed *p, uint64_t cluster_id, const struct cluster_keys *keys,
                   struct hello *ret_hello);

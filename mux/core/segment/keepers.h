@@ -29,10 +29,12 @@ struct keepers {
 
 enum keeper_action { KEEPER_WAIT, KEEPER_POLL, KEEPER_FORGET };
 
-// The machine says that it has the VIP. False: the table is full.
+// Records that the machine with this MAC address has the VIP, and schedules its next poll. Returns false if the table
+// is full.
 bool keepers_on_heard(struct keepers *k, const struct ip_addr *vip, const struct mac *mac, struct mono_time now);
 
+// Returns whether to wait, to poll the keeper now, or to forget it. A poll counts as unanswered until keepers_on_heard.
 enum keeper_action keeper_step(struct keeper *keeper, struct mono_time now);
 
-// The last item takes its place.
+// Removes the keeper at `idx`. The last item takes its place.
 void keepers_remove(struct keepers *k, uint32_t idx);

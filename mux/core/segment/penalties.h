@@ -36,7 +36,7 @@ static inline uint32_t penalties_tag(uint64_t vip_hash)
 	return (uint32_t)vip_hash & ~PENALTY_MASK;
 }
 
-// `is_absent`: the VIP has no backend on the sender's server.
+// Returns the sender's penalty for a VIP. `is_absent` says that the VIP has no backend on the sender's server.
 static inline uint32_t penalties_lookup(const struct penalties *p, uint64_t vip_hash, bool is_absent)
 {
 	for (uint32_t i = 0; i < p->n; i++)

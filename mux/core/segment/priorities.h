@@ -21,6 +21,7 @@ struct priorities {
 	bool has_overflowed;
 };
 
+// Returns the weight of a placement. One that is not listed has 0, or PRIORITY_BARRED after an overflow.
 static inline int priorities_lookup(const struct priorities *s, uint32_t placement)
 {
 	for (uint32_t i = 0; i < s->n; i++)
@@ -29,7 +30,8 @@ static inline int priorities_lookup(const struct priorities *s, uint32_t placeme
 	return s->has_overflowed && placement != 0 ? PRIORITY_BARRED : 0;
 }
 
-// The lowest weight counts, since a mux may lack the interface for only some VIPs of a placement.
+// Adds a placement's weight, or records an overflow if the list is full. The lowest weight counts, since a mux may lack
+// the interface for only some VIPs of a placement.
 static inline void priorities_add(struct priorities *s, uint32_t placement, int16_t weight)
 {
 	uint32_t i = 0;

@@ -17,5 +17,6 @@
 
 #define RANKING_TENURE_S 15
 
-// Call it before each claims_follow. Returns when it is due again.
+// Updates this mux's priorities, tenures and penalties, and passes them to the election. Call it before each
+// claims_follow. Returns the time at which it is due again.
 struct mono_time ranking_step(struct claims *c, struct election *e, struct mono_time now);

@@ -48,18 +48,22 @@ struct roles {
 	struct role items[VIP_ROLES_MAX]; // the lowest addresses, ascending
 };
 
-// Brings the list up to date with the claims and the store. `own_name` is the mux's.
+// Brings the list of roles up to date with the claims and the store. `own_name` is the mux's name.
 void roles_configure(struct roles *r, const struct store *store, const char *own_name, struct mono_time now);
 
-const struct role *roles_lookup(const struct roles *r, const struct ip_addr *vip); // NULL: it has none
+// Returns the VIP's role, or NULL if it has none.
+const struct role *roles_lookup(const struct roles *r, const struct ip_addr *vip);
 
-// Call it before each claims_follow. Returns when it is due again.
+// Decides for each VIP whether this mux is active or stands by. Call it before each claims_follow. Returns the time at
+// which it is due again.
 struct mono_time roles_step(struct roles *r, struct mono_time now);
 
+// Writes this mux's bids for a hello to `peer`, with any offers to that peer.
 void roles_fill_bids(const struct roles *r, const struct ip_addr *peer, struct mono_time now, struct bids *ret_bids);
 
-// Offers the VIP's whole service to a peer, once. The mux's own address ends its cover instead.
-// False: this mux is not active, or that is no peer in the anchor's address family.
+// Offers the VIP's whole service to a peer, once. If `peer` is the mux's own address, it ends the mux's cover instead.
+// Returns false if this mux is not active, or if `peer` is no peer in the anchor's address family.
 bool roles_hand_over(struct roles *r, const struct ip_addr *vip, const struct ip_addr *peer, struct mono_time now);
 
+// Returns a role as the status reports it, with the blocker, if any, that keeps this mux from serving the VIP.
 struct vip_role roles_describe(const struct roles *r, const struct role *role);

@@ -55,41 +55,47 @@ struct segment {
 	struct roles roles;
 };
 
-// `s` is all 0. It borrows what the configuration points to.
+// Initialises a segment without VIPs. `s` must be all 0. It borrows everything that the configuration points to.
 void segment_init(struct segment *s, const struct segment_config *config, struct mono_time now);
 
-// Says which VIP the mux could hold in this slot. NULL, or a public VIP outside the subnet, stands for none.
-// `is_new`: it has not been in service, so it is announced only after all probes of RFC 5227.
+// Sets the VIP that the mux could hold in this slot. NULL, or a public VIP outside the subnet, stands for none.
+// `is_new` says that the VIP has not been in service, so it is announced only after all probes of RFC 5227.
 void segment_set_vip(struct segment *s, uint32_t slot, const struct ip_addr *vip, bool is_new);
 
-// The same for a VIP whose pool says where it is announced, and which may lie in any subnet.
+// Sets a slot's VIP like segment_set_vip, for a VIP whose pool names the links on which it is announced. Such a VIP may
+// lie in any subnet.
 void segment_set_pool_vip(struct segment *s, uint32_t slot, const struct ip_addr *vip, bool is_new, uint32_t links);
 
+// Sets the interface that has this link number. After a change, the VIPs on that link are announced again.
 void segment_set_link(struct segment *s, uint32_t number, const struct segment_link *link);
 
-// The set of links on which the mux answers for the VIP while it holds it.
+// Returns the set of links on which the mux answers for the VIP while it holds it.
 uint32_t segment_links_of(const struct segment *s, const struct ip_addr *vip);
 
 // Ends a series of segment_set_vip and claims_set_service, and takes the keys and the other muxes from the store.
 void segment_commit(struct segment *s, const struct store *store, struct mono_time now);
 
-// Says which VIPs the mux's machine has on an interface. Call it again after a commit.
+// Sets the VIPs that the mux's machine has on an interface. Call it again after a commit.
 void segment_set_local(struct segment *s, const struct ip_addr *vips, uint32_t n);
 
-// Takes any frame.
+// Handles a received ARP, ND or hello frame of the segment's address family, and ignores any other frame.
 void segment_on_frame(struct segment *s, const uint8_t *frame, uint32_t len, struct mono_time now);
 
-// Call it after the functions above and election_set_level, and at the time that it returns.
+// Advances the election, the roles and the claims, and queues the frames that are due. Returns the time at which it is
+// due again. Also call it after each change of the segment, each received frame and election_set_level.
 struct mono_time segment_step(struct segment *s, struct mono_time now);
 
 bool segment_holds(const struct segment *s, const struct ip_addr *vip);
-bool segment_is_active(const struct segment *s, const struct ip_addr *vip); // by its tenure (ranking.h)
+// Returns true if this mux's tenure for the VIP is TENURE_ACTIVE (ranking.h).
+bool segment_is_active(const struct segment *s, const struct ip_addr *vip);
 
-// A live peer is active for the VIP instead, has backends of its own, and does not merely cover for a restart.
+// Returns true if a live peer is active for the VIP instead of this mux, has backends of its own, and does not merely
+// cover for a restart.
 bool segment_is_passive(const struct segment *s, const struct ip_addr *vip);
 
-// Takes a change of the active server that this mux has to report. False: there is none. Call it after each step.
+// Takes the next change of a VIP's active server that this mux has to report. Returns false if there is none. Call it
+// after each step.
 bool segment_take_move(struct segment *s, struct ip_addr *ret_vip, struct role_move *ret_move);
 
-// True until the VIP may be announced.
+// Returns true while the mux is still probing the VIP, and may not announce it yet.
 bool segment_is_probing(const struct segment *s, const struct ip_addr *vip, struct mono_time now);

@@ -30,7 +30,8 @@ static inline uint32_t segment_ring_room(const struct segment_ring *r)
 	                              atomic_load_explicit(&r->n_read, memory_order_acquire));
 }
 
-// Cuts a frame that is too long, so that its parser refuses it unless the rest was padding. False: there is no room.
+// Copies a frame into the ring. Returns false if the ring is full. It truncates a frame that is too long, which its
+// parser then refuses unless the rest was padding.
 static inline bool segment_ring_put(struct segment_ring *r, const uint8_t *data, uint32_t len)
 {
 	const uint32_t n = atomic_load_explicit(&r->n_written, memory_order_relaxed);
@@ -46,7 +47,7 @@ static inline bool segment_ring_put(struct segment_ring *r, const uint8_t *data,
 	return true;
 }
 
-// False: it is empty.
+// Takes the oldest frame from the ring. Returns false if the ring is empty.
 static inline bool segment_ring_take(struct segment_ring *r, struct segment_frame *ret_frame)
 {
 	const uint32_t n = atomic_load_explicit(&r->n_read, memory_order_relaxed);

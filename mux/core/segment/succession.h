@@ -46,14 +46,17 @@ struct succession {
 
 const char *move_cause_text(enum move_cause cause);
 
-// This mux stands by, and the peer is active. `bid` is NULL if it sends none.
+// Remembers the peer that is active while this mux stands by. `bid` is NULL if the peer sends none.
 void succession_on_active_peer(struct succession *s, const struct election_peer *p, const struct bid *bid);
 
+// Records why this mux has become active, and begins to cover if the former holder may only be restarting.
 void succession_on_takeover(struct succession *s, struct election *e, const struct bid *own, struct mono_time now);
 
-// A takeover counts as a move only once the mux knows that it is connected.
+// Records the takeover as a move to report, once. Call it only when the mux knows that it is connected.
 void succession_confirm(struct succession *s, const struct election *e);
 
+// Resets the succession when this mux becomes a standby. Records a move if the former holder wins the VIP back after
+// the two muxes were apart.
 void succession_on_step_down(struct succession *s, const struct election *e, const struct election_peer *winner);
 
 // Renews or ends the offer and the cover of an active mux. `preferred` is a peer with BID_STEADY, or NULL.

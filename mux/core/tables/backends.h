@@ -49,7 +49,7 @@ struct avoided {
 	struct keyed_array reports; // struct backend_report
 	struct keyed_array holder_vips; // struct holder_vip: all that stay at their holder
 	bool has_leader;
-	bool is_on_its_own; // it judges by these facts alone. This follows !has_leader with a delay in both directions
+	bool is_on_its_own; // it decides by these facts alone. This follows !has_leader with a delay in both directions
 	bool is_cut_off; // from its segment, or it was so a moment ago
 	struct ip_addr own; // the mux's address, by which it recognises its own server
 };
@@ -96,28 +96,36 @@ struct backend {
 	bool is_remote; // the VIP stays at its holder, and this DIP is not on the mux's server
 };
 
-struct endpoint_view backends_view(const struct stand_in_source *from); // it leaves may_avoid false
+// Returns the view of an endpoint, with its history looked up. It leaves may_avoid false.
+struct endpoint_view backends_view(const struct stand_in_source *from);
 
-// False if a mux or agent is so old that it would reset a connection that began at a stand-in.
+// Returns true if the mux may avoid the endpoint's DIPs. It may not if any mux or agent is so old that it would reset a
+// connection that began at a stand-in.
 bool backends_may_be_avoided(const struct stand_in_source *from);
 
-// A quick test. False: the mux knows nothing that could change the endpoint's table.
+// Returns false if the mux knows nothing that could change the endpoint's table. It is a quick test, so true proves
+// nothing.
 bool backends_may_be_unsettled(const struct stand_in_source *from);
+// Returns true if the VIP stays at its holder, or did so recently enough that its flows may still be there.
 bool backends_have_flows_at_holders(const struct stand_in_source *from);
 
+// Returns this mux's assessment of one DIP of the endpoint, including its rank.
 struct backend backend_of(const struct endpoint_view *v, const struct ip_addr *dip);
 const struct backend_report *backend_lookup_report(const struct stand_in_source *from, const struct ip_addr *dip);
 const struct node_info *backend_lookup_host(const struct stand_in_source *from, const struct ip_addr *dip);
+// Returns true if the DIP is on the mux's own server.
 bool backend_is_local(const struct stand_in_source *from, const struct ip_addr *dip);
-bool backend_is_written_off(const struct endpoint_view *v, const struct ip_addr *dip); // by the leader
+// Returns true if the leader has recorded the DIP as silent or gone.
+bool backend_is_written_off(const struct endpoint_view *v, const struct ip_addr *dip);
 
-// The DIPs with the lowest value get the new connections.
+// Returns a backend's sort key. The DIPs with the lowest value get the new connections.
 static inline uint32_t backend_order(const struct backend *b)
 {
 	return 2 * b->rank + b->is_remote;
 }
 
-// Would the VIP rather serve nobody than use a DIP whose probe fails? That DIP may be a database's replica.
+// Returns true if the VIP would rather serve nobody than use a DIP whose probe fails. That DIP may be a database's
+// replica.
 static inline bool backends_must_pass_probe(const struct stand_in_source *from)
 {
 	return from->vip->when_all_down != ALL_DOWN_SEND && from->config->probe.type != PROBE_NONE;

@@ -8,7 +8,8 @@
 
 enum pin_outcome { PIN_NONE, PIN_HIT, PIN_PASSED };
 
-// The outer header's mark, of a packet in a flagged bucket. A stand-in is asked to pin each flow that has no pin yet.
+// Returns the outer header's mark for a packet in a flagged bucket. The mark asks a stand-in to pin each flow that has
+// no pin yet.
 static inline uint16_t bucket_mark(uint16_t of_endpoint, bool is_at_stand_in, enum pin_outcome outcome)
 {
 	if (!is_at_stand_in)

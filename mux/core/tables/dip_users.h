@@ -16,11 +16,13 @@ struct dip_users {
 };
 
 void dip_users_init(struct dip_users *u);
-void dip_users_fini(struct dip_users *u); // leaves it empty
+// Frees the memory, and leaves the set empty.
+void dip_users_fini(struct dip_users *u);
 
-// Inserting what is there and removing what is not are fine. ERR_NO_MEMORY.
+// Records that the VIP in this slot uses the DIP, unless that is recorded already. Fails with ERR_NO_MEMORY.
 NODISCARD int dip_users_insert(struct dip_users *u, struct addr_ref dip, uint32_t slot);
+// Removes the slot from the DIP's users, if it is among them.
 void dip_users_remove(struct dip_users *u, struct addr_ref dip, uint32_t slot);
 
-// The DIP's slot after this one. DIP_USERS_END comes before the first and after the last.
+// Returns the next slot that uses the DIP. DIP_USERS_END comes before the first slot and after the last.
 uint32_t dip_users_next(const struct dip_users *u, struct addr_ref dip, uint32_t slot);

@@ -6,5 +6,6 @@
 
 #include "mux/core/tables/tables.h"
 
-// Cost: that of all tables, so call it when addr_handles_should_sweep says so. Without memory nothing is taken back.
+// Frees the handles that the tables no longer use. It passes over all tables, so call it only when
+// addr_handles_should_sweep says so. Frees nothing if out of memory.
 void handle_sweep(struct addr_handles *handles, const struct mux_tables *t);

@@ -21,15 +21,17 @@ struct keyed_array {
 // An empty array of `type`, whose first member is `key`.
 #define KEYED_ARRAY(type, key) ((struct keyed_array){ .key_bytes = sizeof((type *)0)->key, .item_bytes = sizeof(type) })
 
-void keyed_array_fini(struct keyed_array *a); // leaves an empty array
+// Frees the memory, and leaves an empty array.
+void keyed_array_fini(struct keyed_array *a);
 
-// NULL: no item has the key.
+// Returns the item with this key, or NULL if there is none.
 void *keyed_array_lookup(const struct keyed_array *a, const void *key);
 
-// The item with this key; a new one is all 0 behind the key. NULL: memory is short, and the items are as they were.
+// Returns the item with this key, and first inserts it if there is none. A new item is all 0 behind the key. Returns
+// NULL and changes no item if out of memory.
 void *keyed_array_put(struct keyed_array *a, const void *key);
 
-// A key that is absent is fine.
+// Removes the item with this key, if there is one.
 void keyed_array_remove(struct keyed_array *a, const void *key);
 
 static inline void *keyed_array_at(const struct keyed_array *a, uint32_t i)

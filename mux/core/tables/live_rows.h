@@ -14,5 +14,6 @@ struct mux_live_facts {
 	bool is_cut_off[2]; // by is_ip6: the mux may not reach its network. The rows of its VIPs then have `is_lost`
 };
 
-// The rows are the caller's. If memory is short, the report is not known.
+// Builds the live report, with rows for the VIPs and their endpoints. The caller owns the rows. `is_known` is false if
+// out of memory, or if there are more than LIVE_ROWS_MAX VIPs.
 void mux_live_report(const struct mux_live_facts *facts, struct live_report *ret_report);

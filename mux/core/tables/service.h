@@ -28,7 +28,7 @@ struct vip_service {
 	bool awaits_agent; // the agent of the mux's own server counts as unreachable, perhaps only because of a restart
 };
 
-// A server's bits in that filter. Muxes of all versions must agree on them.
+// Returns a server's bits in the Bloom filter of vip_service.absent_servers. Muxes of all versions must agree on them.
 uint32_t service_server_bits(const struct ip_addr *addr);
 
 struct vip_service service_of_vip(const struct store *store, const struct avoided *avoided,

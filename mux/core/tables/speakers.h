@@ -21,20 +21,22 @@ struct speakers {
 	struct keyed_array revoked; // hosts, by id: their DIPs stay in the table, and lookups pass over them
 };
 
-// ERR_NO_MEMORY.
+// Builds the table from the store's DIPs and hosts. Fails with ERR_NO_MEMORY.
 NODISCARD int speakers_create(const struct store *store, struct speakers *ret_speakers);
 void speakers_fini(struct speakers *s);
 
-// `store`: as it is after the change. ERR_NO_MEMORY: the table is good for speakers_fini only.
+// Applies a change to the table. `store` must have the change already. Fails with ERR_NO_MEMORY, and the caller may
+// then only call speakers_fini.
 NODISCARD int speakers_update(struct speakers *s, const struct store *store, const struct tables_change *change);
 
-// NULL: it is no address of a host.
+// Returns the speaker for an address, or NULL if the address belongs to no host.
 const struct speaker *speakers_lookup(const struct speakers *s, const struct pin_addr *addr);
 
-// The key under which this mux and the host of an address sign. False: `key` is NULL, or it is a key of hosts and the address is of none.
+// Derives from `key` the key with which this mux and the host of an address sign. Returns false if `key` is NULL, or if
+// hosts have keys of their own and the address belongs to no host.
 bool speakers_find_key(const struct speakers *s, const struct cluster_key *key, const struct pin_addr *addr,
                        struct cluster_key *ret_key);
 
-// May the host of `sender` say something about `addr`? Under a key that all hosts share, any may.
+// Returns true if the host of `sender` may speak for `addr`. Under a key that all hosts share, any host may.
 bool speakers_allow(const struct speakers *s, const struct cluster_key *key, const struct pin_addr *sender,
                     const struct pin_addr *addr);

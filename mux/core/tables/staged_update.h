@@ -1,5 +1,5 @@
-// Collects the objects of an update part by part, and then applies them to the store in slices. So an update of any size makes no
-// long turn, and one that breaks off leaves the store as it was.
+// Collects the objects of an update part by part, and then applies them to the store in slices. So an update of any
+// size causes no long loop iteration, and one that breaks off leaves the store as it was.
 //
 // Of a snapshot only the objects are kept that differ from the store's: a mux that gets one again never holds its state twice.
 // The store must not change between staged_update_begin and the first slice.
@@ -27,8 +27,10 @@ struct staged_update { // all 0: none has begun
 void staged_update_begin(struct staged_update *u, bool is_snapshot);
 void staged_update_fini(struct staged_update *u);
 
-// Takes what the changes own, if it keeps them. ERR_NO_MEMORY.
+// Adds one part's changes to the update. It takes over the memory of the changes that it keeps. Fails with
+// ERR_NO_MEMORY.
 NODISCARD int staged_update_add(struct staged_update *u, const struct store *store, struct change_list *part);
 
-// Works on up to `n_objects`. It leaves the store's version alone. ERR_NO_MEMORY: the store is good for a snapshot only.
+// Applies the next slice of up to `n_objects` to the store, but leaves the store's version unchanged. Fails with
+// ERR_NO_MEMORY, and only a snapshot can then repair the store.
 NODISCARD int staged_update_apply(struct staged_update *u, struct store *store, uint32_t n_objects, bool *ret_is_done);

@@ -24,9 +24,10 @@ struct stand_in_table {
 	uint16_t mark; // of all its packets (encap.h)
 };
 
-// 0: the endpoint is settled. Otherwise it covers all that the table is made of, except the history.
+// Returns a hash of all inputs of the endpoint's stand-in table except the history, or 0 if the endpoint is settled.
 uint64_t stand_ins_fingerprint(const struct stand_in_source *from);
 
-// Of an unsettled endpoint. ERR_NO_MEMORY, ERR_LIMIT (STAND_INS_DIPS_MAX); stand_in_table_fini is due in any case.
+// Builds the bucket table of an unsettled endpoint. Fails with ERR_NO_MEMORY, or with ERR_LIMIT beyond
+// STAND_INS_DIPS_MAX. Call stand_in_table_fini after a failure, too.
 NODISCARD int stand_in_table_build(const struct stand_in_source *from, struct stand_in_table *ret_table);
 void stand_in_table_fini(struct stand_in_table *t);

@@ -1,4 +1,5 @@
-// Has the paths to the hosts probed (mux/core/health/path_probes.h), and tells the leader, if it wants to be told, what came of it.
+// Runs the probes of the paths to the hosts (mux/core/health/path_probes.h), and reports their outcome to the leader if
+// it wants reports.
 //
 //   timer, each PATH_PROBES_STEP_US: answers --> path_probes --> probes --> the first worker
 //                                                  '--> PATH_REPORT --> leader
@@ -36,20 +37,24 @@ struct path_prober_parts { // borrowed; they outlive the prober
 	void *user;
 };
 
+// Creates the prober, and starts its timer. Fails with ERR_NO_MEMORY.
 NODISCARD int path_prober_create(uv_loop_t *loop, const struct path_prober_parts *parts,
-                                 struct path_prober **ret_prober); // ERR_NO_MEMORY
-void path_prober_destroy(struct path_prober *p); // NULL is fine
+                                 struct path_prober **ret_prober);
+// Stops and frees the prober. Accepts NULL.
+void path_prober_destroy(struct path_prober *p);
 
-// The live tables have this change now.
+// Updates the probed hosts and the role notices, once the live tables have this change.
 void path_prober_on_hosts(struct path_prober *p, const struct store *store, const struct tables_change *change);
 
-// A PATH_ASK came, after which reports are welcome; the connection is gone, and they are not.
+// Handles the leader's PATH_ASK: probes these hosts afresh, and turns on reports to the leader.
 void path_prober_on_ask(struct path_prober *p, const struct path_list *hosts);
+// Turns off reports, because the connection to the leader is gone.
 void path_prober_on_link_down(struct path_prober *p);
 
-// What the core knows.
+// Returns the state of the path probes.
 struct path_probes *path_prober_paths(struct path_prober *p);
 struct vip_probes *path_prober_vips(struct path_prober *p);
 
-// The leader asks before it sends the first update, and reports reach it only from now on.
+// Schedules a report of all known paths, if the leader has asked for reports. The leader asks before it sends the first
+// update, but reports reach it only once the link is up.
 void path_prober_on_link_up(struct path_prober *p);

@@ -11,9 +11,10 @@ struct link_groups { // all 0 at first
 
 void link_groups_fini(struct link_groups *g);
 
-// Says which interface has this number. If that is a change, all its groups are left.
+// Sets the interface index of a link. If the index changes, the link leaves all its groups.
 void link_groups_set_index(struct link_groups *g, uint32_t number, uint32_t index);
 
-// As node_groups_join and node_groups_leave, on a set of links.
+// Joins the VIP's group on a set of links, as node_groups_join does. Returns false if that fails on any link.
 bool link_groups_join(struct link_groups *g, uint32_t links, uint32_t slot, const struct ip_addr *vip);
+// Leaves the group of the slot's VIP on a set of links, as node_groups_leave does.
 void link_groups_leave(struct link_groups *g, uint32_t links, uint32_t slot);

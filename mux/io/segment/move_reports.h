@@ -19,6 +19,9 @@ struct move_reports {
 	struct vip_move items[VIP_MOVES_MAX]; // the latest ones, oldest first
 };
 
+// Takes the segment's new moves, logs them, and sends them to the leader if there is one.
 void move_reports_collect(struct move_reports *r, struct segment *segment);
+// Records whether there is a leader, and sends a new one all stored moves.
 void move_reports_set_leader(struct move_reports *r, bool has_leader);
+// Forgets the moves once the link has lasted for MOVE_REPORTS_KEEP_S after they were sent. Call it every second.
 void move_reports_on_second(struct move_reports *r);

@@ -31,28 +31,33 @@ struct segment_speaker_parts { // borrowed; they outlive the speaker
 	const struct pool_links *links; // likewise
 };
 
-// ERR_NO_MEMORY, ERR_IO.
+// Creates the speaker, with a segment for each address family. Fails with ERR_NO_MEMORY or ERR_IO.
 NODISCARD int segment_speaker_create(uv_loop_t *loop, const struct segment_speaker_parts *parts,
                                      struct segment_speaker **ret_speaker, struct error *err);
-void segment_speaker_destroy(struct segment_speaker *s); // NULL is fine
+// Detaches the speaker from the workers, and frees it. Accepts NULL.
+void segment_speaker_destroy(struct segment_speaker *s);
 
-// As segment_set_vip, claims_set_service and segment_commit.
+// Sets a slot's VIP in both segments, as segment_set_vip does, and updates its IPv6 multicast groups.
 void segment_speaker_set_vip(struct segment_speaker *s, uint32_t slot, const struct ip_addr *vip, bool is_new);
+// Records in both segments how well the mux can serve the slot's VIP, as claims_set_service does.
 void segment_speaker_set_service(struct segment_speaker *s, uint32_t slot, struct vip_service service);
+// Ends a series of changes with segment_commit, and steps both segments.
 void segment_speaker_commit(struct segment_speaker *s);
 
+// Sets the mux's level in both elections from its state.
 void segment_speaker_set_state(struct segment_speaker *s, enum node_state state);
 void segment_speaker_set_leader(struct segment_speaker *s, bool has_leader);
 
-// Copies the moves that it keeps for a leader.
+// Copies the moves that the speaker keeps for a leader into the status.
 void segment_speaker_list_moves(const struct segment_speaker *s, struct announce_status *status);
 
-// As roles_hand_over. The requester learns the result from the muxes' statuses.
+// Offers a VIP to the mux that the request names, by roles_hand_over. The requester learns the result from the muxes'
+// statuses.
 void segment_speaker_hand_over(struct segment_speaker *s, const struct vip_move *request);
 
-// Should a stopping mux wait until neighbors send their packets elsewhere? Not if it holds a VIP that stays at its
-// holder, because behind a filter that VIP's connections pause until the mux is back.
+// Returns true if a stopping mux should wait until neighbors send their packets elsewhere. It should not if it holds a
+// VIP that stays at its holder, because behind a filter that VIP's connections pause until the mux is back.
 bool segment_speaker_needs_drain(const struct segment_speaker *s);
 
-// Those of IPv4 and IPv6, in this order.
+// Returns the array of the two segments: IPv4 first, then IPv6.
 const struct segment *segment_speaker_segments(const struct segment_speaker *s);

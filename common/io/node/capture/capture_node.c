@@ -20,7 +20,7 @@ struct capture_node {
 	bool is_over; // the workers note nothing more
 	bool may_tell;
 	uint64_t until_ms; // then it ends; when it is over: then the rest is given up
-	uint64_t n_packets; // told
+	uint64_t n_packets; // reported
 	uint64_t n_bytes;
 	char ended[CAPTURE_TEXT_BYTES];
 };
@@ -89,7 +89,7 @@ static bool make_taps(struct capture_node *n)
 	return is_made;
 }
 
-// ---- telling ----
+// ---- reporting ----
 
 static int tell(struct capture_node *n, uint32_t n_packets)
 {

@@ -1,10 +1,12 @@
-// The part of a capture that a mux or an agent has: taps for its workers, which it empties, and what it tells the leader.
+// A mux's or an agent's part in a capture: it empties the taps of its workers, and reports the packets to the leader.
 //
-//   CAPTURE_BEGIN --> taps are set, the leader is told --> every CAPTURE_TICK_MS: what is there, in a message of up to CAPTURE_MESSAGE_BYTES, if the last one
-//   was answered by CAPTURE_GO_ON --> time or a bound is over, or CAPTURE_END: taps are taken away, the rest is told, `ended` says why
+// On CAPTURE_BEGIN the node sets the taps, and reports that to the leader. Every CAPTURE_TICK_MS it sends the waiting
+// packets in a message of up to CAPTURE_MESSAGE_BYTES, if CAPTURE_GO_ON has answered the last one. When the time is
+// over, a bound is reached or CAPTURE_END arrives, it removes the taps and reports the rest; `ended` says why.
 //
-// Who does not answer soon gets less, and is told how much was lost: the taps' rings are full then. One capture at a time; a new one takes the
-// place of the one before, and the leader has one only. It ends with the link to the leader.
+// A leader that answers slowly gets fewer packets, because the taps' rings fill up, and the node reports how many were
+// lost. One capture runs at a time: a new one replaces the one before, and the leader has only one. A capture ends with
+// the link to the leader.
 // Threads: the control thread.
 #pragma once
 
@@ -30,7 +32,10 @@ struct capture_node_parts {
 
 NODISCARD int capture_node_create(uv_loop_t *loop, const struct capture_node_parts *parts,
                                   struct capture_node **ret_node);
-void capture_node_destroy(struct capture_node *n); // NULL is fine; the workers still run, or have ended
+// Stops any capture, and frees the node. Accepts NULL. The workers may still be running, or may have ended.
+void capture_node_destroy(struct capture_node *n);
 
+// Handles the leader's request to begin, continue or end a capture.
 void capture_node_on_request(struct capture_node *n, const struct capture_request *request);
+// Stops any capture, because the link to the leader is lost.
 void capture_node_on_link_down(struct capture_node *n);

@@ -5,5 +5,6 @@
 #include "common/packet/capture/tap.h"
 #include "common/wire/capture.h"
 
-// Into CAPTURE_TEXT_BYTES; to_port: the name of the port that it went to, of a VM.
+// Describes the fate of a captured packet in `buf`, which has CAPTURE_TEXT_BYTES, and returns `buf`. For a packet that
+// was delivered to a VM, `to_port` is the name of the VM's port.
 const char *capture_packet_format(const char *node, const struct capture_record *r, const char *to_port, char *buf);

@@ -4,5 +4,6 @@
 
 #include "common/model/ip_addr.h"
 
-// False: the kernel does not know the neighbor's MAC address. The lookup does not make it ask.
+// Looks up a neighbor's MAC address, and returns false if the kernel does not know it. The lookup does not make the
+// kernel resolve the address.
 bool neighbor_lookup(uint32_t link_index, const struct ip_addr *addr, uint8_t ret_mac[6]);

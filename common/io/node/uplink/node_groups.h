@@ -22,10 +22,11 @@ struct node_groups {
 	uint16_t places[LIMIT_VIPS]; // of each slot's group, plus 1; 0: it has joined none
 };
 
-// `g` is all 0.
+// Prepares `g`, which must be zeroed, to join groups on the interface.
 void node_groups_init(struct node_groups *g, const char *interface);
 void node_groups_fini(struct node_groups *g);
 
-// Does nothing for a slot that has joined. False: there are too many groups, or the kernel refuses.
+// Joins the solicited-node group of `vip` for this slot, unless the slot has already joined a group. Returns false if
+// there are too many groups, or if the kernel refuses.
 bool node_groups_join(struct node_groups *g, uint32_t slot, const struct ip_addr *vip);
 void node_groups_leave(struct node_groups *g, uint32_t slot);

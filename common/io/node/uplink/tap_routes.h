@@ -14,12 +14,15 @@ struct tap_routes {
 	struct netlink_route defaults[2]; // of the main table, by is_ip6; link_index 0: none
 };
 
-// Takes over the default routes that the process has claimed for the tap. A kernel without rules costs a warning.
+// Takes over the default routes that the process has claimed for the tap. If the kernel has no routing rules, it only
+// logs a warning.
 void tap_routes_init(struct tap_routes *t, struct netlink *nl, const struct node_config *node, enum node_role role);
-void tap_routes_fini(struct tap_routes *t); // all 0 is fine
+// Removes the program's routing rules. Accepts a zeroed struct.
+void tap_routes_fini(struct tap_routes *t);
 
-// After a failure, the next call tries again.
+// Points the tap's default route of one family at `gateway`. After a failure, the next call tries again.
 void tap_routes_use(struct tap_routes *t, bool is_ip6, const struct ip_addr *gateway);
 
-// Removes the rules of a program that was killed. They do no harm, since their routes have gone with the tap.
+// Removes the routing rules of this role, such as those that a killed program has left behind. Such rules do no harm,
+// since their routes have gone with the tap.
 void tap_routes_remove(struct netlink *nl, enum node_role role);

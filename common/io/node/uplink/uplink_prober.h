@@ -24,10 +24,11 @@ struct uplink_prober {
 	int frame_fd; // -1 until a padded frame is sent; it stays open, since closing takes the kernel many milliseconds
 };
 
-// `link_idx` chooses among routed links.
+// Chooses the source address and the peers to probe for one family. `link_idx` selects one of the routed links.
 void uplink_prober_init(struct uplink_prober *p, const struct uplink_prober_config *config, uint32_t link_idx,
                         bool is_ip6, struct netlink *nl);
 void uplink_prober_fini(struct uplink_prober *p);
 
-// A request that cannot be sent counts as unanswered.
+// Reads the waiting replies, advances the proof, and sends the echo requests that are due. A request that cannot be
+// sent counts as unanswered.
 void uplink_prober_step(struct uplink_prober *p, struct mono_time now);

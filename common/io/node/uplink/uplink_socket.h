@@ -6,11 +6,12 @@
 
 #include "common/wire/message.h"
 
-// -1: the name is taken, or there is no descriptor left.
+// Returns a socket that listens under the tap's name, or -1 if the name is taken or no descriptor is left.
 int uplink_socket_listen(const char *tap);
 
-// Answers those who are waiting.
+// Sends the status to the clients that are waiting on the listening socket `fd`.
 void uplink_socket_answer(int fd, const struct node_status *status);
 
-// *ret_reply is for message_fini. ERR_NOT_FOUND: nobody listens, as with 0.3.0. ERR_IO, ERR_MALFORMED.
+// Requests the uplinks' status from the program that has this tap. The caller releases *ret_reply with message_fini.
+// Returns ERR_NOT_FOUND if no program listens, as with 0.3.0. The other errors are ERR_IO and ERR_MALFORMED.
 NODISCARD int uplink_socket_ask(const char *tap, uint32_t timeout_ms, struct message *ret_reply, struct error *err);

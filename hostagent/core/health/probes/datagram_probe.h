@@ -9,9 +9,9 @@ struct datagram_probe {
 	uint8_t request[PROBE_SEND_BYTES];
 };
 
-// `nonce` is random: by it DNS and NTP tell their answer from that of an earlier probe.
+// Builds the probe's request. `nonce` is random, and lets DNS and NTP tell their answer from that of an earlier probe.
 void datagram_probe_init(struct datagram_probe *d, const struct probe_what *what, uint64_t nonce);
 
-// Is the server healthy? If not, ret_objection says why.
+// Returns true if the answer shows that the server is healthy. Otherwise ret_objection gets the failure reason.
 bool datagram_probe_judge(const struct datagram_probe *d, const struct probe_what *what, const uint8_t *answer,
                           size_t n, char ret_objection[PROBE_OBJECTION_BYTES]);

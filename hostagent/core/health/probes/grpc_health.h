@@ -11,7 +11,7 @@
 #define GRPC_HEALTH_REQUEST_BYTES (5 + 2 + PROBE_SERVICE_BYTES)
 #define GRPC_HEALTH_BODY_BYTES 256 // of a response; today's have 7
 
-// Returns the body's length.
+// Writes the body of a health check's request for this service, and returns its length.
 size_t grpc_health_write(const char *service, uint8_t body[GRPC_HEALTH_REQUEST_BYTES]);
 
 // What has come of a response. It begins as zeros.
@@ -24,10 +24,12 @@ struct grpc_health {
 	uint8_t body[GRPC_HEALTH_BODY_BYTES];
 };
 
-// A header or a trailer.
+// Records the HTTP or gRPC status from a header or trailer of the response. It ignores other fields.
 void grpc_health_on_header(struct grpc_health *h, const uint8_t *name, size_t n_name, const uint8_t *value,
                            size_t n_value);
+// Appends bytes to the response's body, or marks the body as too long.
 void grpc_health_on_body(struct grpc_health *h, const uint8_t *bytes, size_t n);
 
-// At the end of the response: is the server healthy? If not, ret_objection says why.
+// Returns true if the complete response shows that the server is healthy. Otherwise ret_objection gets the failure
+// reason.
 bool grpc_health_judge(const struct grpc_health *h, char ret_objection[PROBE_OBJECTION_BYTES]);

@@ -5,5 +5,6 @@
 #include "hostagent/core/health/probes/port_watch.h"
 #include "hostagent/core/health/probes/probes.h"
 
-// The rows are the caller's. If memory is short, the report is not known.
+// Builds the live report from the states of the probes and the VM ports. The caller owns its rows. If out of memory,
+// the report is marked as not known.
 void agent_live_report(const struct probes *probes, const struct port_watch *ports, struct live_report *ret_report);

@@ -8,9 +8,9 @@
 
 #define NTP_PROBE_BYTES 48
 
-// Returns the request's length.
+// Writes the probe's NTP request, and returns its length.
 size_t ntp_probe_write(uint64_t nonce, uint8_t request[NTP_PROBE_BYTES]);
 
-// Is the server healthy? If not, ret_objection says why.
+// Returns true if the NTP answer shows that the server is healthy. Otherwise ret_objection gets the failure reason.
 bool ntp_probe_judge(const uint8_t request[NTP_PROBE_BYTES], const uint8_t *answer, size_t n,
                      char ret_objection[PROBE_OBJECTION_BYTES]);

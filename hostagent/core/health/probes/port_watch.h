@@ -4,7 +4,7 @@
 //
 // A port that was open is closed for the leader when it has not been open for PORT_GRACE_MS: a VM that is started anew in that time
 // keeps its place. One that is missing when it is first looked at, since the VM was just attached or the agent started, is closed at once.
-// The leader is told of closed ports, and when they are open again.
+// Closed ports are reported to the leader, and so are those that are open again.
 // Pure, time is given. Cost: all functions O(number of DIPs), port_watch_set O(log n).
 #pragma once
 
@@ -34,24 +34,26 @@ struct port_watch {
 
 void port_watch_fini(struct port_watch *w);
 
-// The DIPs that are attached to `host`. ERR_NO_MEMORY: nothing was changed.
+// Makes the watch cover the DIPs that are attached to `host`. Known DIPs keep their state. If out of memory, it returns
+// ERR_NO_MEMORY and changes nothing.
 NODISCARD int port_watch_configure(struct port_watch *w, const struct store *store, const char *host);
 
-// Whether the VM can get packets; `cause` says why not.
+// Records whether the DIP's VM can get packets. If it cannot, `cause` says why.
 void port_watch_set(struct port_watch *w, const struct ip_addr *dip, bool is_open, const char *cause,
                     struct mono_time now);
 
-// Has every port been looked at? Before that nothing can be said of all.
+// Returns true if the state of every port is known. Until then, no report can cover all of them.
 bool port_watch_is_known(const struct port_watch *w);
 
-// When the leader must be told next that a port is closed; false: of none.
+// Gets the next time at which a closed port must be reported to the leader. Returns false if there is no such port.
 bool port_watch_due(const struct port_watch *w, struct mono_time *ret_due);
 
-// There is another leader, or none: it knows nothing.
+// Marks all ports as unreported, because there is a new leader or none.
 void port_watch_forget(struct port_watch *w);
 
-// Appends what the leader does not know yet, which it knows then. ERR_NO_MEMORY.
+// Appends the changes of ports that the leader does not know yet, and marks them as reported. Returns 0 or
+// ERR_NO_MEMORY.
 NODISCARD int port_watch_append(struct port_watch *w, struct mono_time now, struct health_report *report);
 
-// Closed for the leader, at this time.
+// Returns the number of ports that count as closed for the leader at this time.
 uint32_t port_watch_n_closed(const struct port_watch *w, struct mono_time now);

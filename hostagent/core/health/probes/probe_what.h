@@ -23,9 +23,10 @@ struct probe_what {
 	char service[PROBE_SERVICE_BYTES];
 };
 
+// Returns the request that an endpoint's probe makes of this DIP.
 struct probe_what probe_what_of(const struct probe *probe, const struct endpoint_dip *dip);
 
-// An order, by DIP first; 0 when one probe serves both.
+// Orders two probes, by DIP first. Returns 0 if one probe serves both.
 int probe_what_compare(const struct probe_what *a, const struct probe_what *b);
 
 static inline bool probe_what_is_tls(const struct probe_what *what)
@@ -33,10 +34,10 @@ static inline bool probe_what_is_tls(const struct probe_what *what)
 	return what->type == PROBE_TLS || what->type == PROBE_HTTPS || what->type == PROBE_GRPCS;
 }
 
-// The Host of HTTP/1.1 and the :authority of HTTP/2: `name`, or else the address that the VM knows, with its port
-// unless that is the scheme's own.
 #define PROBE_AUTHORITY_BYTES PROBE_NAME_BYTES
+// Writes the Host of HTTP/1.1 and the :authority of HTTP/2. That is `name`, or else the address that the VM knows, with
+// its port unless that is the scheme's own.
 void probe_what_authority(const struct probe_what *what, char ret_authority[PROBE_AUTHORITY_BYTES]);
 
-// What operators read: "http 8080 /healthz: OBJECTION", "dns 53 example.com: OBJECTION".
+// Formats a probe's failure reason for operators: "http 8080 /healthz: REASON", "dns 53 example.com: REASON".
 void probe_what_cause(const struct probe_what *what, const char *objection, char ret_cause[CAUSE_BYTES]);

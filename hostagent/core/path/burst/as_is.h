@@ -4,7 +4,8 @@
 
 #include "hostagent/core/path/burst/plain.h"
 
-// The candidate, if it is the packet's flow, as_is and steady; else NULL. Over IPv6, stage 1 has left the VIP's handle in p->in.ip.
+// Returns the packet's candidate entry if that is its flow, as_is and steady. Otherwise it returns NULL. Over IPv6,
+// stage 1 has left the VIP's handle in p->in.ip.
 FOR_EACH_FAMILY struct flow_entry *as_is_burst_flow(const struct agent *a, const struct agent_packet *p,
                                                     const uint8_t *ip, enum flow_direction direction, bool is_ip6)
 {
@@ -24,6 +25,7 @@ FOR_EACH_FAMILY struct flow_entry *as_is_burst_flow(const struct agent *a, const
 
 // ---- From the uplink: stage 3 ----
 
+// Delivers a packet of an as_is flow to its VM. Returns false if the packet leaves the burst path, unchanged.
 FOR_EACH_FAMILY bool as_is_burst_deliver(struct agent *a, struct agent_packet *p, struct burst_sums *sums, bool is_ip6)
 {
 	uint8_t *ip = p->frame + p->in.ip.l3_off;
@@ -38,7 +40,8 @@ FOR_EACH_FAMILY bool as_is_burst_deliver(struct agent *a, struct agent_packet *p
 
 // ---- From a VM ----
 
-// Stage 2, without a candidate: the packet may belong to a flow of SNAT, whose key has its sender.
+// Returns the candidate for the as_is flow of SNAT that the packet may belong to, and prefetches its entry. The key of
+// such a flow includes its sender. Stage 2 calls this when it has found no other candidate.
 static inline uint32_t as_is_burst_find_leased(const struct agent *a, const struct agent_packet *p)
 {
 	const bool is_ip6 = p->wait == WAIT_AS_IS6;
@@ -51,7 +54,8 @@ static inline uint32_t as_is_burst_find_leased(const struct agent *a, const stru
 	return flow_table_prefetch_entry(&a->flows, flow_table_hash(&a->flows, &key));
 }
 
-// Stage 3. Only the flow's own VM may send, and only while it has a part in the VIP.
+// Sends a VM's packet of an as_is flow to a gateway (stage 3). Only the flow's own VM may send, and only while it has a
+// part in the VIP. Returns false if the packet leaves the burst path, unchanged.
 FOR_EACH_FAMILY bool as_is_burst_send(struct agent *a, const struct outbound_burst *r, struct agent_packet *p,
                                       bool is_ip6)
 {

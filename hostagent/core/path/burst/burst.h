@@ -21,12 +21,13 @@
 #define BURST_BEYOND_MAX (UINT16_MAX - AGENT_HEADERS_BYTES) // whatever the MTU: no length overflows
 #define BURST_IP4_START_BITS 0xff3f0000000000ffull // version and header length; more fragments and offset
 
+// Returns a MAC address in the lower 48 bits of a word.
 static inline uint64_t mac48(const struct mac *m)
 {
 	return load32(m->bytes) | (uint64_t)load16(m->bytes + 4) << 32;
 }
 
-// The last eight bytes of an Ethernet header.
+// Returns the last eight bytes of an Ethernet header: the source address and the type.
 static inline uint64_t burst_src_and_type(const struct mac *src, bool is_ip6)
 {
 	return mac48(src) | (uint64_t)be16_from(is_ip6 ? ETHER_IP6 : ETHER_IP4) << 48;
@@ -42,25 +43,27 @@ FOR_EACH_FAMILY uint8_t burst_protocol(const uint8_t *ip, bool is_ip6)
 	return ip[is_ip6 ? 6 : 9];
 }
 
+// Returns the length of the IP packet, including its header.
 FOR_EACH_FAMILY uint32_t burst_total(const uint8_t *ip, bool is_ip6)
 {
 	return is_ip6 ? (uint32_t)be16_to(load16(ip + 4)) + IP6_BYTES : be16_to(load16(ip + 2));
 }
 
-// The shortest packet has a TCP header. UDP with less than 12 bytes of data is rare.
+// Returns the length of the shortest packet that the burst path takes: an IP and a TCP header. UDP with less than 12
+// bytes of data is rare.
 FOR_EACH_FAMILY uint32_t burst_bytes_min(bool is_ip6)
 {
 	return burst_header_bytes(is_ip6) + (uint32_t)sizeof(struct tcp_header);
 }
 
-// By how many bytes the rest of the frame exceeds the shortest packet. The result is huge if the frame is too short,
-// or a large one (agent.h).
+// Returns by how many bytes the frame, from l3_off on, exceeds the shortest packet. The result is huge if the frame is
+// too short, or a large one (agent.h).
 FOR_EACH_FAMILY uint32_t burst_beyond_min(const struct agent_packet *p, uint32_t l3_off, bool is_ip6)
 {
 	return p->len - (l3_off + burst_bytes_min(is_ip6));
 }
 
-// The greatest such excess that fits this MTU.
+// Returns the greatest result of burst_beyond_min with which a packet fits this MTU.
 FOR_EACH_FAMILY uint32_t burst_beyond_max(uint32_t mtu, bool is_ip6)
 {
 	if (is_ip6 && mtu > UINT16_MAX - IP6_BYTES) // a second header must not overflow the length
@@ -68,8 +71,9 @@ FOR_EACH_FAMILY uint32_t burst_beyond_max(uint32_t mtu, bool is_ip6)
 	return mtu > burst_bytes_min(is_ip6) ? mtu - burst_bytes_min(is_ip6) : 0;
 }
 
-// TCP or UDP, with all of its header? `content`: by how many bytes it is longer than the header of TCP.
-// It has no branch between the two protocols, which could not be predicted.
+// Returns true if the packet is TCP or UDP and has its complete header. `content` is the number of bytes by which it is
+// longer than a TCP header without options.
+// The function has no branch between the two protocols, which could not be predicted.
 static HOT_PATH bool burst_has_l4(const uint8_t *l4, uint8_t protocol, uint32_t content)
 {
 	// One comparison: TCP's options must fit the content, UDP always passes, and other protocols never do.
@@ -79,7 +83,8 @@ static HOT_PATH bool burst_has_l4(const uint8_t *l4, uint8_t protocol, uint32_t 
 	return __builtin_expect(content + credit[protocol] >= BAR + 4 * (uint64_t)option_words, 1);
 }
 
-// Is the packet of the path's kind? Over IPv6, UDP must have a checksum (RFC 8200 section 8.1).
+// Returns true if the packet is of the kind that the burst path takes. Over IPv6, UDP must have a checksum (RFC 8200
+// section 8.1).
 FOR_EACH_FAMILY bool burst_is_usual(const uint8_t *ip, uint32_t beyond_min, bool is_ip6)
 {
 	if (__builtin_expect(is_ip6 ? ip[0] >> 4 != 6 : (load64(ip) & BURST_IP4_START_BITS) != 0x45, 0))
@@ -92,19 +97,19 @@ FOR_EACH_FAMILY bool burst_is_usual(const uint8_t *ip, uint32_t beyond_min, bool
 	return burst_has_l4(ip + burst_header_bytes(is_ip6), burst_protocol(ip, is_ip6), content);
 }
 
-// The flags of TCP; 0 of UDP.
+// Returns the packet's TCP flags, or 0 for UDP.
 FOR_EACH_FAMILY uint8_t burst_tcp_flags(const uint8_t *ip, bool is_ip6)
 {
 	return ip[burst_header_bytes(is_ip6) + 13] & (uint8_t)((burst_protocol(ip, is_ip6) & 1) - 1);
 }
 
-// Without SYN, FIN and RST?
+// Returns true if the packet has none of the flags SYN, FIN and RST. That holds for all UDP.
 FOR_EACH_FAMILY bool burst_is_data(const uint8_t *ip, bool is_ip6)
 {
 	return (burst_tcp_flags(ip, is_ip6) & (TCP_SYN | TCP_FIN | TCP_RST)) == 0;
 }
 
-// Has it data, which its receiver acknowledges?
+// Returns true if the packet is UDP, or TCP with data, which its receiver acknowledges.
 FOR_EACH_FAMILY bool burst_has_data(const uint8_t *ip, uint32_t total, bool is_ip6)
 {
 	const uint32_t l4_off = burst_header_bytes(is_ip6);
@@ -112,7 +117,7 @@ FOR_EACH_FAMILY bool burst_has_data(const uint8_t *ip, uint32_t total, bool is_i
 	return ((total - l4_off) * 4 > (ip[l4_off + 12] & 0xf0u)) | (burst_protocol(ip, is_ip6) & 1);
 }
 
-// Stage 1 ends: the packet waits for the flow of its key.
+// Hashes the packet's key, and marks the packet as waiting for its flow. This ends stage 1.
 FOR_EACH_FAMILY void burst_wait(struct agent *a, struct agent_packet *p, const uint8_t *ip,
                                 enum flow_direction direction, bool is_ip6)
 {
@@ -127,7 +132,7 @@ FOR_EACH_FAMILY void burst_wait(struct agent *a, struct agent_packet *p, const u
 	p->reason = DROP_NONE;
 }
 
-// Has the packet's candidate `e` another key?
+// Returns true if the packet's candidate entry `e` has another key than the packet.
 FOR_EACH_FAMILY bool burst_is_other_flow(const struct agent *a, const struct agent_packet *p, const uint8_t *ip,
                                          const struct flow_entry *e, enum flow_direction direction, bool is_ip6)
 {
@@ -143,7 +148,7 @@ FOR_EACH_FAMILY bool burst_is_other_flow(const struct agent *a, const struct age
 	return is_ip6 && !ip6_addr_equal(a->flows.addrs6[p->in.candidate].remote, ip + (is_reply ? 24 : 8));
 }
 
-// What the scalar stages know of a packet on the path, `l3_off` into its frame.
+// Fills in p->ip, which the scalar stages need, for a packet on the burst path that begins `l3_off` into its frame.
 FOR_EACH_FAMILY void burst_parse(struct packet *p, uint32_t l3_off, bool is_ip6)
 {
 	const uint8_t *ip = p->frame + l3_off;
@@ -164,7 +169,7 @@ FOR_EACH_FAMILY void burst_parse(struct packet *p, uint32_t l3_off, bool is_ip6)
 	p->ip.fragment_off = 0;
 }
 
-// As checksum_apply, for which GCC needs three times as many instructions.
+// Applies a delta to a checksum like checksum_apply, for which GCC needs three times as many instructions.
 static HOT_PATH be16 burst_checksum_apply(be16 checksum, uint16_t delta)
 {
 #ifdef __x86_64__
@@ -175,7 +180,7 @@ static HOT_PATH be16 burst_checksum_apply(be16 checksum, uint16_t delta)
 #endif
 }
 
-// As rewrite_l4, without a branch on the protocol: ports are the caller's to write.
+// Updates the TCP or UDP checksum like rewrite_l4, but without a branch on the protocol. The caller writes the ports.
 static HOT_PATH void burst_rewrite_l4(uint8_t *l4, uint8_t protocol, uint16_t l4_delta)
 {
 	const uint16_t is_udp = protocol & 1;
@@ -203,12 +208,13 @@ FOR_EACH_FAMILY void burst_rewrite_addr(const struct agent *a, uint8_t *ip, stru
 	}
 }
 
+// Returns true if the VM port is open, and an IP packet of `total` bytes fits its MTU.
 static HOT_PATH bool burst_port_takes(const struct agent *a, size_t port, uint32_t total)
 {
 	return a->port_is_open[port] && total - 1 <= a->port_mtu[port] - 1u; // an MTU of 0 is no limit
 }
 
-// The packet at `ip` goes to a VM.
+// Writes the Ethernet header in front of the packet at `ip`, and gives it the verdict AGENT_TO_VM for `port`.
 static HOT_PATH void burst_give(const struct agent *a, struct agent_packet *p, uint8_t *ip, uint32_t total,
                                 uint16_t port, bool is_ip6)
 {

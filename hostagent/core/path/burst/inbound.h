@@ -10,6 +10,7 @@ struct usual_start {
 	uint64_t words __attribute__((vector_size(32)));
 };
 
+// Builds the pattern that inbound_burst_is_usual compares frames of this family with.
 FOR_EACH_FAMILY void inbound_burst_usual(const struct agent *a, struct usual_start *ret_usual, bool is_ip6)
 {
 	const struct usual_start of[] = {
@@ -19,6 +20,7 @@ FOR_EACH_FAMILY void inbound_burst_usual(const struct agent *a, struct usual_sta
 	ret_usual->words = of[is_ip6].words | (struct usual_start){ { mac48(&a->settings.uplink_mac) } }.words;
 }
 
+// Returns true if the frame begins like the pattern `usual`, and is neither too short nor a large frame.
 FOR_EACH_FAMILY bool inbound_burst_is_usual(const struct agent_packet *p, const struct usual_start *usual, bool is_ip6)
 {
 	static const struct usual_start masks[] = {
@@ -31,7 +33,8 @@ FOR_EACH_FAMILY bool inbound_burst_is_usual(const struct agent_packet *p, const 
 	       wide_match(p->frame, usual, &masks[is_ip6]);
 }
 
-// Is the outer header a plain one, from a source that may encapsulate, around a packet of `total` bytes?
+// Returns true if the outer header is a plain one, comes from a source that may encapsulate, and encloses a packet of
+// `total` bytes.
 FOR_EACH_FAMILY bool inbound_burst_is_tunnel(const struct agent *a, const uint8_t *outer, uint32_t total,
                                              bool is_outer6, bool is_ip6)
 {
@@ -46,7 +49,7 @@ FOR_EACH_FAMILY bool inbound_burst_is_tunnel(const struct agent *a, const uint8_
 	        agent_config_is_encap_source(a->config, load32(outer + 12)));
 }
 
-// Has the outer header ECN bits that the packet inside lacks?
+// Returns true if the outer header has ECN bits that the inner packet lacks.
 FOR_EACH_FAMILY bool inbound_burst_brings_ecn(const uint8_t *outer, const uint8_t *ip, bool is_outer6, bool is_ip6)
 {
 	if (is_outer6 && is_ip6)
@@ -54,8 +57,10 @@ FOR_EACH_FAMILY bool inbound_burst_brings_ecn(const uint8_t *outer, const uint8_
 	return (outer[1] >> (is_outer6 ? 4 : 0) & ~(ip[1] >> (is_ip6 ? 4 : 0)) & ECN_MASK) != 0;
 }
 
-// Stage 1, of a frame to the uplink's MAC address whose type and protocol say these families. They differ where the DIP has a via. It leaves
-// in p->in where the packet is and whose, so the later stages need no outer header. False: the frame is not for the path.
+// Checks an encapsulated frame (stage 1), and stores the inner packet's offset, DIP, port and mark in p->in, so that
+// the later stages need no outer header. Returns false if the frame is not for the burst path.
+// The frame must be addressed to the uplink's MAC, and its type and protocol must name these two families. They differ
+// where the DIP has a via.
 FOR_EACH_FAMILY bool inbound_burst_read(const struct agent *a, struct agent_packet *p, bool is_outer6, bool is_ip6)
 {
 	const uint32_t l3_off = ETH_BYTES + (is_outer6 ? ENCAP6_BYTES : ENCAP_BYTES);
@@ -87,7 +92,8 @@ FOR_EACH_FAMILY bool inbound_burst_read(const struct agent *a, struct agent_pack
 	return true;
 }
 
-// A packet came direct. The entry is written to only when the VM waited for it.
+// Counts a packet that came direct for a packed flow, and ends the VM's wait for it. It writes to the entry only if the
+// VM was waiting.
 static HOT_PATH void inbound_burst_hear(struct agent *a, struct flow_entry *e, uint32_t total)
 {
 	struct fastpath_vip *vip = fastpath_vip_of(a->fastpath, e->vip);
@@ -97,6 +103,7 @@ static HOT_PATH void inbound_burst_hear(struct agent *a, struct flow_entry *e, u
 	counter_add(&vip->bytes, total);
 }
 
+// Counts a rewritten packet, and gives it the verdict AGENT_TO_VM.
 FOR_EACH_FAMILY void inbound_burst_finish(struct agent *a, struct agent_packet *p, uint8_t *ip, struct burst_sums *sums,
                                           bool is_ip6)
 {
@@ -107,7 +114,8 @@ FOR_EACH_FAMILY void inbound_burst_finish(struct agent *a, struct agent_packet *
 	sums->bytes += total;
 }
 
-// Has the packet come direct, for a steady flow that expects that? IPv6 flows are never packed.
+// Records that the packet came direct and returns true, if it did and its steady flow expects that. This serves IPv6
+// flows, which are never packed.
 static HOT_PATH bool inbound_burst_hear_unpacked(struct agent *a, const struct agent_packet *p,
                                                  const struct flow_entry *e, uint32_t total)
 {
@@ -119,7 +127,8 @@ static HOT_PATH bool inbound_burst_hear_unpacked(struct agent *a, const struct a
 	return true;
 }
 
-// Stage 3. False: it leaves the path, as it came.
+// Translates a packet of a steady flow and delivers it to its VM (stage 3). Returns false if the packet leaves the
+// burst path, unchanged.
 FOR_EACH_FAMILY bool inbound_burst_deliver(struct agent *a, struct agent_packet *p, struct burst_sums *sums,
                                            bool is_ip6)
 {

@@ -8,16 +8,20 @@
 
 #include "hostagent/core/path/burst/burst.h"
 
-// Is it a single packet from the middle of a connection?
+// Returns true if this is a single TCP or UDP packet from the middle of a connection.
 static HOT_PATH bool known_burst_may_take(const struct packet *p)
 {
 	return p->kind == PACKET_FLOW && (p->ip.tcp_flags & (TCP_SYN | TCP_FIN | TCP_RST)) == 0 && p->segment_bytes == 0 &&
 	       packet_has_ports(&p->ip) && !packet_is_piece(p);
 }
 
-// Of such a packet to a VIP, and from a VM.
+// Delivers a packet to a VIP that known_burst_may_take has accepted. Returns false if the packet leaves the burst path,
+// unchanged.
 bool known_burst_deliver(struct agent *a, struct agent_packet *io);
+// Sends a VM's packet that known_burst_may_take has accepted. Returns false if the packet leaves the burst path,
+// unchanged.
 bool known_burst_send(struct agent *a, struct agent_packet *io);
 
-// Of a VM's packet that has passed its walls, and leaves the host with this whole VIP.
+// Sends a VM's packet out of the host with the whole VIP `w` as its source. The packet has passed its walls. Returns
+// false if it leaves the burst path, unchanged.
 bool known_burst_send_whole(struct agent *a, struct agent_packet *io, const struct agent_whole *w);

@@ -46,7 +46,7 @@ FOR_EACH_FAMILY void outbound_family_init(struct outbound_family *f, const struc
 	f->src_and_type = 0;
 }
 
-// There is a configuration, here and below.
+// Prepares the state of one outbound burst. This function and those below need a configuration.
 static inline void outbound_burst_init(struct outbound_burst *r, const struct agent *a, struct new_connections *news)
 {
 	r->config = (uint16_t)a->config->version;
@@ -61,7 +61,8 @@ static inline void outbound_burst_init(struct outbound_burst *r, const struct ag
 
 // ---- Stage 1 ----
 
-// Is it a frame of this family and of the path's kind, from its VM's MAC address to no group?
+// Returns true if the frame is of this family and of the kind that the burst path takes, comes from its VM's MAC
+// address, and is not addressed to a group.
 FOR_EACH_FAMILY bool outbound_burst_is_usual(const struct agent *a, struct outbound_burst *r,
                                              const struct agent_packet *p, bool is_ip6)
 {
@@ -79,7 +80,8 @@ FOR_EACH_FAMILY bool outbound_burst_is_usual(const struct agent *a, struct outbo
 	return burst_is_usual(p->frame + ETH_BYTES, beyond_min, is_ip6);
 }
 
-// Is the source of such a frame a DIP of its VM? Over IPv6 it sets p->in.ip.src in any case.
+// Returns true if the source of a frame that has passed outbound_burst_is_usual is a DIP of its VM. Over IPv6 it sets
+// p->in.ip.src in any case.
 FOR_EACH_FAMILY bool outbound_burst_is_from_dip(const struct agent *a, struct outbound_burst *r, struct agent_packet *p,
                                                 const uint8_t *ip, bool is_ip6)
 {
@@ -101,7 +103,8 @@ FOR_EACH_FAMILY bool outbound_burst_is_from_dip(const struct agent *a, struct ou
 	return true;
 }
 
-// Of such a frame. Any source but a DIP may be the VIP of an as_is flow. False: the frame is not for the path.
+// Makes a frame that has passed outbound_burst_is_usual wait for its flow. Any source but a DIP may be the VIP of an
+// as_is flow. Returns false if the frame is not for the burst path.
 FOR_EACH_FAMILY bool outbound_burst_enter(struct agent *a, struct outbound_burst *r, struct agent_packet *p,
                                           bool is_ip6)
 {
@@ -125,7 +128,7 @@ FOR_EACH_FAMILY bool outbound_burst_enter(struct agent *a, struct outbound_burst
 
 // ---- Stage 3 ----
 
-// The destination as the configuration knows it; 0: an IPv6 address without a handle.
+// Returns the packet's destination as the configuration knows it, or 0 for an IPv6 address without a handle.
 FOR_EACH_FAMILY struct addr_ref outbound_burst_peer(const struct agent_packet *p, bool is_ip6)
 {
 	return is_ip6 ? p->in.peer : addr_ref_of_ip4(load32(p->frame + ETH_BYTES + 16));
@@ -139,7 +142,8 @@ FOR_EACH_FAMILY bool outbound_burst_is_to_local_vm(const struct agent *a, const 
 	return __builtin_expect(addr_map_lookup(&a->config->local_dips, peer) != NULL, 0);
 }
 
-// The family has a gateway. If it has several, p->in.hash chooses.
+// Addresses the frame to a gateway, and gives it the verdict AGENT_TO_UPLINK. The family must have a gateway. If it has
+// several, p->in.hash chooses one.
 static HOT_PATH void outbound_burst_to_gateway(const struct outbound_family *f, struct agent_packet *p, uint8_t *frame)
 {
 	struct burst_eth eth = f->gateways[0];
@@ -150,6 +154,7 @@ static HOT_PATH void outbound_burst_to_gateway(const struct outbound_family *f, 
 	p->verdict = AGENT_TO_UPLINK;
 }
 
+// Replaces the packet's source with the flow's VIP and port, and counts the packet in the flow's meter.
 FOR_EACH_FAMILY void outbound_burst_translate(struct agent *a, const struct agent_packet *p, uint8_t *ip,
                                               const struct flow_entry *e, struct flow_deltas deltas, uint32_t total,
                                               bool is_ip6)
@@ -159,7 +164,7 @@ FOR_EACH_FAMILY void outbound_burst_translate(struct agent *a, const struct agen
 	metering_count_at(a, p->in.candidate, FLOW_REPLY, total);
 }
 
-// Does a packet of this packed flow go direct without a question?
+// Returns true if a packet of this packed flow can go direct without further checks.
 static HOT_PATH bool outbound_burst_is_direct(const struct outbound_burst *r, const struct flow_entry *e,
                                               uint32_t total)
 {
@@ -170,7 +175,8 @@ static HOT_PATH bool outbound_burst_is_direct(const struct outbound_burst *r, co
 	return e->config == r->config && (uint16_t)(r->now_ms - e->waits_ms) < FASTPATH_TCP_PATIENCE_MS;
 }
 
-// The same of IPv6, whose flows are never packed. known.h takes those with a tunnel of the other family.
+// Returns true if a packet of this IPv6 flow with Fastpath can go direct without further checks. IPv6 flows are never
+// packed. known.h takes those with a tunnel of the other family.
 static HOT_PATH bool outbound_burst_is_direct6(const struct agent *a, const struct flow_entry *e, uint32_t place,
                                                uint32_t total)
 {
@@ -182,6 +188,8 @@ static HOT_PATH bool outbound_burst_is_direct6(const struct agent *a, const stru
 	return fastpath_is_sure(a, &(struct packet){ .ip.l3_bytes = (uint16_t)total }, f);
 }
 
+// Translates a packet of a Fastpath flow, and encapsulates it for the other VM's host. Returns false, and changes
+// nothing, if the packet cannot go direct without further checks.
 FOR_EACH_FAMILY bool outbound_burst_send_direct(struct agent *a, const struct outbound_burst *r, struct agent_packet *p,
                                                 struct flow_entry *e, struct burst_sums *sums, bool is_ip6)
 {
@@ -212,7 +220,8 @@ FOR_EACH_FAMILY bool outbound_burst_send_direct(struct agent *a, const struct ou
 	return true;
 }
 
-// False: it leaves the path, as it came.
+// Translates a VM's packet of a steady flow, and sends it to a gateway or direct. Returns false if the packet leaves
+// the burst path, unchanged.
 FOR_EACH_FAMILY bool outbound_burst_forward(struct agent *a, const struct outbound_burst *r, struct agent_packet *p,
                                             struct burst_sums *sums, bool is_ip6)
 {

@@ -1,7 +1,8 @@
 // The burst path (burst.h) of packets to and from a DIP itself, of both families: the traffic between VMs.
 //
-// A packet takes it if it needs no flow, or has a steady one, which the walls have judged when it began. resolve/plain.c is its twin, and both
-// ask the same questions (packet/addresses.h). `is_ip6` is a constant, and a `view` stays in registers.
+// A packet takes it if it needs no flow, or has a steady one, which the walls evaluated when it began. resolve/plain.c
+// is its twin, and both make the same checks (packet/addresses.h). `is_ip6` is a constant, and a `view` stays in
+// registers.
 #pragma once
 
 #include "hostagent/core/path/burst/inbound.h"
@@ -9,6 +10,7 @@
 #include "hostagent/core/path/burst/outbound.h"
 #include "hostagent/core/path/resolve/self_call.h"
 
+// Returns the packet in the parsed form that the functions of packet/addresses.h take.
 FOR_EACH_FAMILY struct packet plain_burst_view(const struct agent_packet *p, enum packet_origin origin, bool is_ip6)
 {
 	struct packet view = { .frame = p->frame, .origin = (uint8_t)origin, .port = p->port };
@@ -21,7 +23,7 @@ FOR_EACH_FAMILY struct packet plain_burst_view(const struct agent_packet *p, enu
 	return view;
 }
 
-// The candidate, if it is the packet's flow, steady and not translated; else NULL.
+// Returns the candidate entry if it is the packet's flow, steady and not translated. Otherwise it returns NULL.
 static HOT_PATH struct flow_entry *plain_burst_flow(const struct agent *a, const struct packet *view,
                                                     uint32_t candidate, enum flow_direction direction)
 {
@@ -36,7 +38,8 @@ static HOT_PATH struct flow_entry *plain_burst_flow(const struct agent *a, const
 	           : NULL;
 }
 
-// Access lists concern only some ports of a VM. The question is out of line, like the other rare ones.
+// Returns true if the walls need a flow for the packet's connection. Access lists concern only some ports of a VM. This
+// check is out of line, like the other rare ones.
 APART static bool plain_burst_is_tracked(const struct agent *a, const struct agent_packet *p, enum packet_origin origin,
                                          bool is_ip6)
 {
@@ -47,13 +50,15 @@ APART static bool plain_burst_is_tracked(const struct agent *a, const struct age
 
 // ---- From the uplink ----
 
+// Returns true if the VM's reply to this packet could be taken for one of an endpoint's or a whole VIP's flow.
 APART static bool plain_burst_is_mistakable(const struct agent *a, const struct agent_packet *p, bool is_ip6)
 {
 	const struct packet view = plain_burst_view(p, FROM_NETWORK, is_ip6);
 	return packet_is_mistakable(a, &view) || whole_takes_reply(a, &view);
 }
 
-// Without ranges and whole VIPs, one lookup settles all but UDP to an endpoint's port.
+// Returns true if the flow of a packet from the uplink must be looked up before it is delivered. Without ranges and
+// whole VIPs, one lookup settles this for all but UDP to an endpoint's port.
 FOR_EACH_FAMILY bool plain_burst_needs_flow(const struct agent *a, const struct agent_packet *p, uint16_t port,
                                             bool is_ip6)
 {
@@ -70,7 +75,8 @@ FOR_EACH_FAMILY bool plain_burst_needs_flow(const struct agent *a, const struct 
 	return walls_are_concerned(a, &view, port) || plain_burst_is_mistakable(a, p, is_ip6);
 }
 
-// Stage 1, of a frame of this family to the uplink's MAC address. One that needs no flow is delivered at once. False: it is not for the path.
+// Runs stage 1 for a frame of this family to the uplink's MAC address. A packet that needs no flow is delivered at
+// once, and the others wait for theirs. Returns false if the frame is not for this path.
 FOR_EACH_FAMILY bool plain_burst_enter(struct agent *a, struct agent_packet *p, bool has_members, bool is_ip6)
 {
 	const uint8_t *ip = p->frame + ETH_BYTES;
@@ -101,14 +107,15 @@ FOR_EACH_FAMILY bool plain_burst_enter(struct agent *a, struct agent_packet *p, 
 	return true;
 }
 
-// Does it pass without a flow after all? An earlier packet of the burst may have begun one.
+// Returns true if the packet may pass without a flow after all. It looks the flow up again, since an earlier packet of
+// the burst may have begun one.
 APART static bool plain_burst_is_untracked(const struct agent *a, const struct agent_packet *p, bool is_ip6)
 {
 	return a->config->walls != NULL && flow_table_candidate(&a->flows, p->in.hash) == FLOW_NO_CANDIDATE &&
 	       !plain_burst_is_tracked(a, p, FROM_NETWORK, is_ip6) && !plain_burst_is_mistakable(a, p, is_ip6);
 }
 
-// Stage 3. False: it leaves the path, as it came.
+// Delivers an untranslated packet to its VM (stage 3). Returns false if the packet leaves the burst path, unchanged.
 FOR_EACH_FAMILY bool plain_burst_deliver(struct agent *a, struct agent_packet *p, bool is_ip6)
 {
 	const struct packet view = plain_burst_view(p, FROM_NETWORK, is_ip6);
@@ -125,7 +132,8 @@ FOR_EACH_FAMILY bool plain_burst_deliver(struct agent *a, struct agent_packet *p
 
 // ---- From a VM ----
 
-// The rare questions are out of line, so that the view need not survive a call.
+// Returns true if a VM's packet without a flow may be an endpoint's reply, which the scalar path must resolve. The rare
+// checks are out of line, so that the view need not survive a call.
 APART static bool plain_burst_may_be_adopted(const struct agent *a, const struct agent_packet *p, bool is_ip6)
 {
 	const struct agent_config *c = a->config;
@@ -143,7 +151,8 @@ APART static bool plain_burst_may_be_adopted(const struct agent *a, const struct
 	       (c->n_moves > 0 || p->port == c->machine_port || !packet_is_to_cluster(a, &view));
 }
 
-// This path leaves a member's DIP only in the packets to its own network, which are not asked.
+// Returns true if a VM's packet may need translation: its sender is a member, or it leaves with a whole VIP or SNAT.
+// This path keeps a member's DIP only in packets to its own network, for which the function is not called.
 APART static bool plain_burst_is_translated(const struct agent *a, const struct agent_packet *p, bool is_ip6)
 {
 	const struct packet view = plain_burst_view(p, FROM_VM, is_ip6);
@@ -151,7 +160,8 @@ APART static bool plain_burst_is_translated(const struct agent *a, const struct 
 	       (agent_config_lookup_snat(a->config, view.ip.src) != NULL && !packet_is_to_inside(a, &view));
 }
 
-// A SYN takes the scalar path, which clamps its MSS.
+// Sends a VM's packet with its DIP's whole VIP. Returns false if the packet must take the scalar path, as a SYN does so
+// that its MSS is clamped.
 APART static bool plain_burst_send_whole(struct agent *a, struct agent_packet *p, bool is_ip6)
 {
 	struct packet *in = packet_reset(p, FROM_VM);
@@ -164,7 +174,8 @@ APART static bool plain_burst_send_whole(struct agent *a, struct agent_packet *p
 	return w != NULL && (in->ip.tcp_flags & TCP_SYN) == 0 && known_burst_send_whole(a, p, w);
 }
 
-// Has the packet no flow, not even of an earlier packet of the burst, and would no resolver give it one?
+// Returns true if a VM's packet has no flow, not even from an earlier packet of the burst, and no resolver would give
+// it one.
 FOR_EACH_FAMILY bool plain_burst_needs_no_flow(const struct agent *a, const struct agent_packet *p, bool is_ip6)
 {
 	const struct agent_config *c = a->config;
@@ -184,7 +195,8 @@ APART static bool plain_burst_is_to_local_service(const struct agent *a, const s
 	return packet_is_to_local_service(a, &view);
 }
 
-// Is it for a VM of this host that takes it without a question? That VM has a steady flow of it, or needs none.
+// Returns true if the local VM at `port` takes the packet without further checks, because it has a steady flow for it
+// or needs none. It restarts the idle time of such a flow.
 FOR_EACH_FAMILY bool plain_burst_reaches(const struct agent *a, const struct agent_packet *p, uint16_t port,
                                          bool is_ip6)
 {
@@ -209,7 +221,8 @@ FOR_EACH_FAMILY bool plain_burst_reaches(const struct agent *a, const struct age
 	return e != NULL;
 }
 
-// Stage 3, of a packet that stage 1 of the outbound burst path has taken. False: it leaves the path, as it came.
+// Forwards a VM's packet that has no translated flow to a local VM or the uplink (stage 3). Stage 1 of the outbound
+// burst path has taken the packet. Returns false if it leaves the burst path, unchanged.
 FOR_EACH_FAMILY bool plain_burst_send(struct agent *a, struct agent_packet *p, bool is_ip6)
 {
 	if (p->in.candidate == FLOW_NO_CANDIDATE && !plain_burst_needs_no_flow(a, p, is_ip6))

@@ -28,18 +28,20 @@ struct round_lines {
 	const void **at; // room for ROUNDS_GROUP
 };
 
+// Adds the flow table's bucket for this hash to the lines to prefetch.
 static HOT_PATH void round_lines_add_bucket(struct round_lines *l, const struct agent *a, uint64_t hash)
 {
 	l->at[l->n++] = flow_table_bucket(&a->flows, hash);
 }
 
+// Stores the packet's bucket in p->bucket, and adds it to the lines to prefetch.
 static HOT_PATH void round_lines_add_packet(struct round_lines *l, const struct agent *a, struct agent_packet *p)
 {
 	p->bucket = flow_table_bucket(&a->flows, p->in.hash);
 	l->at[l->n++] = p->bucket;
 }
 
-// Returns whether there are any.
+// Prefetches the collected lines. Returns true if there are any.
 static HOT_PATH bool round_lines_prefetch(const struct round_lines *l)
 {
 	if (l->n == ROUNDS_GROUP) // unrolled
@@ -68,8 +70,8 @@ static HOT_PATH struct round_arrays round_arrays_of(const struct agent *a)
 	return (struct round_arrays){ a->flows.entries, a->flows.meters, a->flows.addrs6 };
 }
 
-// Round 2, of a packet on the burst path. It has no branch on the family, which could not be predicted.
-// False: there is no candidate.
+// Finds the candidate entry of a packet on the burst path, and prefetches it (round 2). Returns false if there is no
+// candidate. It has no branch on the family, which could not be predicted.
 static HOT_PATH bool rounds_find_flow(const struct agent *a, struct round_arrays arrays, struct agent_packet *p)
 {
 	const uint32_t place = flow_table_candidate_in(&a->flows, p->bucket, p->in.hash);
@@ -85,6 +87,7 @@ static HOT_PATH bool rounds_find_flow(const struct agent *a, struct round_arrays
 	return true;
 }
 
+// Prefetches the Fastpath state of the packet's candidate flow, or its handshake if it has no such state.
 APART __attribute__((unused)) static void rounds_follow_rare(const struct agent *a, const struct agent_packet *p,
                                                              enum flow_direction direction)
 {
@@ -100,8 +103,8 @@ APART __attribute__((unused)) static void rounds_follow_rare(const struct agent 
 		cache_prefetch(&a->fastpath->ways6[place]);
 }
 
-// Round 3. Once an entry has arrived, it says which other lines its packet needs.
-// With few meters, only Fastpath over IPv6 has any.
+// Prefetches the further lines that the packets need, which their entries name once they have arrived (round 3). With
+// few meters, only Fastpath over IPv6 needs any.
 static HOT_PATH void rounds_follow_flows(const struct agent *a, const struct agent_packet *first,
                                          const struct agent_packet *end, enum flow_direction direction)
 {
@@ -123,6 +126,7 @@ static HOT_PATH void rounds_follow_flows(const struct agent *a, const struct age
 	}
 }
 
+// Takes n packets through the four rounds of `r`, in groups of ROUNDS_GROUP.
 static HOT_PATH void rounds_run(struct agent *a, void *burst, struct agent_packet *packets, uint32_t n,
                                 struct burst_rounds r)
 {

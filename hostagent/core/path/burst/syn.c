@@ -130,7 +130,7 @@ FOR_EACH_FAMILY void translate(struct agent *a, struct agent_packet *io, const s
 
 // ---- Which SYNs are usual ----
 
-// The one question that most packets ask about martians and the networks' prefixes. False: neither is concerned.
+// Returns false if the remote is certainly no martian and in no network's prefix. Most packets need only this check.
 FOR_EACH_FAMILY bool is_unusual(const struct agent *a, const struct packet *p, bool is_inbound, bool is_ip6)
 {
 	if (is_ip6)

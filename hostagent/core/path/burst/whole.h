@@ -15,6 +15,7 @@ struct whole_burst {
 	uint64_t n_bytes;
 };
 
+// Returns true if the whole VIP belongs to a local VM without walls, flows or routes. `w` may be NULL.
 static inline bool whole_burst_is_simple(const struct agent *a, const struct agent_whole *w)
 {
 	if (w == NULL || w->port == AGENT_NO_PORT)
@@ -24,7 +25,8 @@ static inline bool whole_burst_is_simple(const struct agent *a, const struct age
 	       (network == NULL || network->routes == NULL);
 }
 
-// A remote that needs no closer look: no martian, no address of the infrastructure, not that of probes.
+// Returns true if the packet is no SYN and its remote needs no closer look: it is not a martian, an address of the
+// infrastructure, or the probe address.
 static HOT_PATH bool whole_burst_is_usual(const struct agent *a, const uint8_t *ip, const uint8_t *remote)
 {
 	const struct walls *walls = a->config->walls;
@@ -33,7 +35,8 @@ static HOT_PATH bool whole_burst_is_usual(const struct agent *a, const uint8_t *
 	       (walls == NULL || !walls_may_be_infrastructure(walls, remote, false));
 }
 
-// Of a frame that inbound_burst_read has taken, for a VM without walls. `w` stands under its destination. False: it is not of that kind.
+// Delivers the usual packet to a whole VIP, for a VM without walls. inbound_burst_read has taken the frame, and `w` is
+// the map's entry for its destination. Returns false if the packet is not of that kind.
 static HOT_PATH bool whole_burst_deliver(struct agent *a, struct whole_burst *r, struct agent_packet *p,
                                          const struct agent_whole *w)
 {
@@ -56,7 +59,7 @@ static HOT_PATH bool whole_burst_deliver(struct agent *a, struct whole_burst *r,
 	return true;
 }
 
-// The hash of the flow by which the walls track an inbound packet to a whole VIP.
+// Returns the hash of the flow by which the walls track an inbound packet to a whole VIP.
 FOR_EACH_FAMILY uint64_t whole_burst_tracked_hash(const struct agent *a, const struct agent_packet *p, bool is_ip6)
 {
 	const uint8_t *ip = p->frame + p->in.ip.l3_off;
@@ -66,7 +69,8 @@ FOR_EACH_FAMILY uint64_t whole_burst_tracked_hash(const struct agent *a, const s
 	return flow_table_hash(&a->flows, &key);
 }
 
-// `key`: the source, and the VM's port.
+// Returns the whole VIP with which a VM's packets may leave on this path, or NULL. `key` has the source address in its
+// lower half and the VM's port in its upper half.
 static inline const struct agent_whole *whole_burst_find_sender(const struct agent *a, uint64_t key)
 {
 	const struct addr_ref src = { (uint32_t)key };
@@ -74,7 +78,8 @@ static inline const struct agent_whole *whole_burst_find_sender(const struct age
 	return whole_burst_is_simple(a, w) && w->port == key >> 32 && w->as_is == addr_ref_equal(w->vip, src) ? w : NULL;
 }
 
-// Of a frame that outbound_burst_is_usual has taken.
+// Sends the usual packet of a VM with a whole VIP to a gateway. outbound_burst_is_usual has taken the frame. Returns
+// false if the packet is not of that kind.
 static HOT_PATH bool whole_burst_send(struct agent *a, const struct outbound_burst *burst, struct whole_burst *r,
                                       struct agent_packet *p)
 {

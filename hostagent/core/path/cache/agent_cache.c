@@ -47,7 +47,7 @@ bool agent_cache_create(struct agent *a, const struct cache_memory *memory)
 void agent_cache_review(struct agent *a)
 {
 	flow_cache_review(a->cache);
-	news_catch_up(a); // of the flows that began under the earlier configuration
+	news_catch_up(a); // reads the flows that began under the earlier configuration
 }
 
 void agent_cache_update(struct agent *a)

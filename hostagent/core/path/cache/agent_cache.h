@@ -1,4 +1,4 @@
-// What an agent contributes to the flow cache (common/bpf/cache/flow_cache.h). All of it concerns the machine's own port.
+// The agent's part of the flow cache (common/bpf/cache/flow_cache.h). All of it concerns the machine's own port.
 //
 //   an endpoint of the machine   has a port entry, by which the filters open flows and carry them (services.h)
 //   such a plain flow            has a record in the kernel, which the worker reads (news.h, unlisted.h)
@@ -11,11 +11,12 @@
 #include "hostagent/core/path/cache/news.h"
 #include "hostagent/core/path/cache/services.h"
 
-// Sets a->cache, which the caller destroys. False: memory is short.
+// Creates the agent's flow cache in a->cache, which the caller destroys. Returns false if out of memory.
 NODISCARD bool agent_cache_create(struct agent *a, const struct cache_memory *memory);
 
-// The configuration or the capture has changed.
+// Revalidates all entries and reads the dirty records. Call it when the configuration or the capture has changed.
 void agent_cache_review(struct agent *a);
 
-// Ends a turn of the worker.
+// Does the cache's periodic work: reads dirty records, sweeps the entries and updates the cache's counters.
+// Call it at the end of each loop iteration of the worker.
 void agent_cache_update(struct agent *a);

@@ -18,7 +18,8 @@ struct punt_note {
 
 struct agent_punts {
 	struct punt_counts total;
-	uint16_t meter_of_reply; // of the last one with ports. The machine sends a datagram's fragments in a row
+	// The meter of the last reply with ports. The machine sends a datagram's fragments in a row.
+	uint16_t meter_of_reply;
 	uint32_t n_notes;
 	struct punt_note notes[NOTES_MAX];
 	struct punt_counts of_meters[];
@@ -106,7 +107,7 @@ static bool is_path_probe(const struct agent *a, const struct capture_ends *pack
 	return !has_machine(a) || is_local_dip(a, packet->dst);
 }
 
-// A mux's path probe, or the machine's answer to a health check.
+// Returns true for a mux's path probe, and for the machine's answer to a health check.
 static bool is_control(const struct agent *a, const struct capture_ends *packet, enum flow_direction direction)
 {
 	if (direction == FLOW_INBOUND)
@@ -133,7 +134,7 @@ static enum punt_reason refine_reason(const struct agent *a, const struct punt_n
 	return flow_cache_refine_by_flow(a->cache, p->reason, &p->key);
 }
 
-// Leaves `meter` alone unless the packet is the machine's traffic with a VIP.
+// Returns the reason for a noted punt. Sets *meter only if the packet is the machine's traffic with a VIP.
 static enum punt_reason classify_note(struct agent *a, const struct punt_note *note, uint16_t *meter)
 {
 	const struct punt *p = &note->punt;

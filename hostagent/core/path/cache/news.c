@@ -7,7 +7,7 @@
 #include "hostagent/core/path/conntrack/review.h"
 #include "hostagent/core/path/packet/keys.h"
 
-#define AGE_MAX_US 1000000u // an older event counts as so old, or its handshake would time out before its answer
+#define AGE_MAX_US 1000000u // an older event counts as this old, or its handshake would time out before its answer
 
 struct news {
 	struct shared_record *record;
@@ -75,7 +75,7 @@ static uint32_t handshake_us(const struct news *n)
 	return span_us(n->record->asked_us, n->record->completed_us, TRAFFIC_DEADLINE_MS * 1000);
 }
 
-// How long before `now` an event has happened, as far as a handshake's duration depends on it.
+// Returns how long before `now` an event has happened, as far as a handshake's duration depends on it.
 static uint32_t age_us(const struct news *n, enum record_event event, struct mono_time now)
 {
 	const uint32_t of_completion = span_us(n->record->completed_us, (uint32_t)now.us, AGE_MAX_US);
@@ -135,7 +135,7 @@ static enum flow_state first_state(const struct news *n)
 	return flow_state_first(n->tuple.protocol, FLOW_INBOUND, TCP_SYN);
 }
 
-// Returns the state in which a new flow can do without an entry, or FLOW_FREE.
+// Returns the state in which a new flow can stay kernel-only, or FLOW_FREE if it needs an entry.
 static enum flow_state find_unlisted_state(const struct agent *a, const struct news *n)
 {
 	if (!has_event(n, completing_event(n)) || n->record->hold != HOLD_LOOSE)
@@ -156,7 +156,7 @@ static bool needs_entry(const struct agent *a, const struct flow_tuple *t)
 	return e == NULL || e->keeps_clients || !flow_review_is_translated_as(t, e);
 }
 
-// A tuple can lose its record before its flow ends. Does the filters' new flow amount to the same?
+// A tuple can lose its record before its flow ends. Returns true if the filters' new flow amounts to the same flow.
 static bool continues(const struct news *n, const struct flow_entry *flow)
 {
 	const uint32_t states = 1u << FLOW_SYN | 1u << FLOW_SYN_ACK | 1u << FLOW_UDP_IN | 1u << FLOW_UDP;
@@ -166,7 +166,7 @@ static bool continues(const struct news *n, const struct flow_entry *flow)
 	       flow_entry_is_as_is(flow) == n->tuple.as_is;
 }
 
-// These two return the flow's meter.
+// open_flow and follow_flow return the flow's meter.
 static uint16_t open_flow(struct agent *a, const struct news *n)
 {
 	const uint16_t meter = metering_meter_of_endpoint(a, &n->tuple);
@@ -273,7 +273,8 @@ static void read_batch(struct agent *a, const struct record_batch *batch, bool i
 	}
 }
 
-// Reads about so many records, from the place `at` on. Returns where it has stopped, or 0 at the end of the table.
+// Reads about `n_most` dirty records, from the place `at` on. Returns where it has stopped, or 0 at the end of the
+// table.
 static uint32_t read_some(struct agent *a, uint32_t at, uint32_t n_most, bool is_patient)
 {
 	struct record_batch batch;
@@ -336,7 +337,7 @@ static void read_tuple(struct agent *a, const void *local, be16 local_port, cons
 }
 
 // The filters translate by the port's entry, which may be older than the configuration, or closed by now.
-// An unlisted flow may be older than both.
+// A kernel-only flow may be older than both.
 static void read_flow_to_vip(struct agent *a, const struct cache_key *of_client)
 {
 	struct cache_entry by_config = { .key = cache_port_key(of_client) };

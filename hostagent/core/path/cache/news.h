@@ -1,8 +1,9 @@
-// The worker reads what the filters have noted in the records of plain flows (common/bpf/cache/records.h). It does so for
-// each flow at most once in a round, however many packets the flow has had.
+// Record sync: the worker reads the counts and events that the filters have noted in the records of plain flows
+// (common/bpf/cache/records.h). It reads each dirty record at most once in a pass over the table, however many packets
+// the flow has had.
 //
 // A flow that the filters have opened is a fact, whatever the configuration says by now. If it is already over, or was
-// a single question to a busy port, the worker only counts it (unlisted.h). Any other gets an entry in the flow table.
+// a single query to a busy port, the worker only counts it (unlisted.h). Any other gets an entry in the flow table.
 // Threads: the worker of the host's shard.
 #pragma once
 
@@ -10,41 +11,45 @@
 
 #define NEWS_ROUND_US 100000u
 #define NEWS_PER_ITERATION 128u // records, so that the worker's packets do not wait
-#define NEWS_AT_ONCE 4096u // records; the flow table has room for so many without growing
+#define NEWS_AT_ONCE 4096u // records; the flow table has room for this many without growing
 
+// Returns true if the worker can read records, which needs a configuration and an open port for the machine.
 static inline bool news_can_be_read(const struct agent *a)
 {
 	return a->config != NULL && a->config->machine_port != AGENT_NO_PORT && a->port_is_open[a->config->machine_port];
 }
 
-// Goes on with a round, or begins one that is due. A flow that has just begun waits for the next round, since it may be
-// over by then.
+// Reads the next dirty records, about NEWS_PER_ITERATION. A new pass over the table starts every NEWS_ROUND_US.
+// A flow that has just begun waits for the next pass, since it may be over by then.
 void news_go_on(struct agent *a);
 
-// These two need no configuration.
+// Returns true if records may need the worker's attention, because the cache has entries or kernel-only flows are open.
+// It needs no configuration.
 static inline bool news_may_come(const struct agent *a)
 {
 	return flow_cache_totals(a->cache)->n_used > 0 || unlisted_has_open_flows(a);
 }
 
+// Returns the time until news_go_on has work to do, or 0 if it has some now. It needs no configuration.
 static inline uint32_t news_due_in_us(const struct agent *a)
 {
 	const uint64_t elapsed_us = mono_elapsed_us(a->news.began, a->now);
 	return a->news.at != 0 || elapsed_us >= NEWS_ROUND_US ? 0 : NEWS_ROUND_US - (uint32_t)elapsed_us;
 }
 
-// Reads all news now, and stops early only after NEWS_AT_ONCE records.
+// Reads all dirty records now, and stops early only after NEWS_AT_ONCE records.
 void news_catch_up(struct agent *a);
 
-// The next agent will know only the flow table. So this reads NEWS_AT_ONCE records from the place `at` on, and lists
-// the flows that may still have packets. Returns where to go on after the flow table has grown, or 0 at the end.
+// Reads NEWS_AT_ONCE records from the place `at` on, and adds the flows that may still have packets to the flow table,
+// since the next agent will know only that table. Returns where to continue after the flow table has grown, or 0 at the
+// end.
 uint32_t news_save(struct agent *a, uint32_t at);
 
-// Brings the flow of a packet with these ends up to date, and gives it an entry if it is unlisted. Call it before the
-// packet is processed. For FLOW_INBOUND, they are the ends of the packet inside the tunnel.
+// Brings a packet's flow up to date from its record, and adds a kernel-only flow to the flow table. Call it before the
+// packet is processed. For FLOW_INBOUND, `packet` describes the packet inside the tunnel.
 void news_read_flow(struct agent *a, const struct capture_ends *packet, enum flow_direction direction);
 
-// Calls flow_cache_on_frame, and brings the frame's flow up to date.
+// Passes a punted frame to flow_cache_on_frame, and brings the frame's flow up to date from its record.
 struct punt news_on_frame(struct agent *a, uint8_t *frame, uint32_t n_bytes, enum cache_action action);
 
 // Counts packets that the filters have carried.

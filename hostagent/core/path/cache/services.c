@@ -9,7 +9,7 @@
 #include "hostagent/core/path/conntrack/room.h"
 #include "hostagent/core/path/output/rewrite.h"
 
-#define VACANT_S 30u // for which an earlier owner's word holds, unless the configuration changes
+#define VACANT_S 30u // how long an earlier owner counts as vacant, unless the configuration changes
 
 // ---- Vacant owners (chain/chain.h) ----
 
@@ -50,7 +50,7 @@ static bool is_alone_in(const struct agent *a, const struct endpoint_owners *o, 
 	return true;
 }
 
-// Marks the buckets whose flows can only be at this DIP. 0: there is no room.
+// Adds a table that marks the buckets whose flows can only be at this DIP. Returns 0 if there is no room.
 static uint32_t copy_buckets(const struct agent *a, struct cells *cells, const struct endpoint_owners *o,
                              struct addr_ref dip)
 {
@@ -120,7 +120,7 @@ void services_translate(const struct agent *a, const struct flow_tuple *t, enum 
 	*ret_ports = is_reply ? t->vip_port | (uint32_t)t->remote_port << 16 : port_at_vm | (uint32_t)t->dip_port << 16;
 }
 
-// A flow to the machine, without its client and its translation.
+// Returns the tuple of a flow to this port of the machine, without its client and its translation.
 static struct flow_tuple flow_of_port(const struct agent *a, const struct cache_key *key)
 {
 	const bool is_ip6 = cache_addr_is_ip6(key->dst);
@@ -192,8 +192,8 @@ void services_keep_clients(const struct agent *a, struct cache_kept kept[2])
 
 // ---- Permits ----
 
-// The flow of a frame that has been translated for the machine, or NULL. The burst path does not fill in
-// the family and the origin of io->in, so only the frame tells.
+// Returns the flow of a frame that has been translated for the machine, or NULL. The burst path does not fill in the
+// family and the origin of io->in, so only the frame shows them.
 static const struct flow_entry *find_delivered(const struct agent *a, const struct agent_packet *io,
                                                uint8_t *ret_tcp_flags)
 {
@@ -209,7 +209,7 @@ static const struct flow_entry *find_delivered(const struct agent *a, const stru
 	return flow_of_key(a, key);
 }
 
-// Will the events of the flow's record tell the worker of every packet that changes the flow?
+// Returns true if the events of the flow's record will report every packet that changes the flow to the worker.
 static bool can_be_followed(const struct flow_entry *flow, uint8_t tcp_flags)
 {
 	const uint32_t usual = 1u << FLOW_ESTABLISHED | 1u << FLOW_FIN_IN | 1u << FLOW_FIN_OUT | 1u << FLOW_CLOSED |

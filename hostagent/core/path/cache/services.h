@@ -4,9 +4,8 @@
 //   the worker permits any other flow     with a packet that it delivers, if the flow is translated as the entry says
 //
 // After a change of an endpoint's DIPs, a new datagram flow must first be looked for at the earlier owners of its
-// bucket.
-// That ends once they have said that they are vacant (chain/chain.h).
-// A permit ends with its entry, and when the worker ends its flow or doubts it (conntrack/flows.h).
+// bucket. That ends once they have said that they are vacant (chain/chain.h).
+// A permit ends with its entry, and when the worker ends its flow or must check it again (conntrack/flows.h).
 // Threads: the worker of the host's shard.
 #pragma once
 
@@ -15,13 +14,16 @@
 #include "hostagent/core/path/packet/frame.h"
 #include "hostagent/core/path/state/state.h"
 
-// The trial of a CACHE_SERVE entry.
+// Performs the dry run for a CACHE_SERVE entry, and fills in that entry. Returns the reason why the port can have none,
+// or PUNT_NONE.
 enum punt_reason services_decide(const struct agent *a, struct cache_trial *t);
 
-// Its first step, which fills in the entry's address and ports. The flow has no client. False: there is no endpoint.
+// Fills in a port entry's address and ports from the configuration, and `ret_flow` with the port's tuple without a
+// client. Returns false if the machine has no endpoint at that port.
 bool services_find_translation(const struct agent *a, struct cache_entry *e, struct flow_tuple *ret_flow);
 
-// The same, as the endpoint's unlisted flows are translated (unlisted.h). False: there are none.
+// Fills in a port entry's address and ports as the endpoint's kernel-only flows are translated (unlisted.h).
+// Returns false if there are no such flows.
 bool services_find_unlisted_translation(const struct agent *a, struct cache_entry *e);
 
 static inline bool services_translate_alike(const struct cache_entry *a, const struct cache_entry *b)
@@ -29,16 +31,18 @@ static inline bool services_translate_alike(const struct cache_entry *a, const s
 	return a->ports == b->ports && memcmp(a->addr, b->addr, sizeof a->addr) == 0;
 }
 
-// The address and the ports that the packets of a flow get, as in a struct cache_entry.
+// Computes the address and the ports that a flow's packets get in the direction of `action`, as in a struct
+// cache_entry.
 void services_translate(const struct agent *a, const struct flow_tuple *t, enum cache_action action,
                         uint64_t ret_addr[2], uint32_t *ret_ports);
 
+// Returns true if the flow's record has the present permit of its port entry.
 bool services_has_permit(const struct agent *a, const struct flow_entry *flow);
 
-// Adds the clients whose flows need more than translation.
+// Adds the clients whose flows need more than translation to the punt list.
 void services_keep_clients(const struct agent *a, struct cache_kept kept[2]);
 
-// Gives a frame that the worker delivers to the machine the permit for its flow, if there is one.
+// Writes the permit for its flow, if there is one, into a frame that the worker delivers to the machine.
 void services_on_delivered(struct agent *a, const struct agent_packet *io);
 
 static inline uint16_t services_machine_mtu(const struct agent *a)

@@ -79,7 +79,7 @@ static bool rebuilt_decide(const struct agent *a, const struct rebuilt_packet *p
 	                            : d->action == ACTION_TO_VM && d->port == a->config->machine_port;
 }
 
-// Does the agent do nothing for the flow's packets but rewrite and count them?
+// Returns true if the agent does nothing for the flow's packets but rewrite and count them.
 static bool only_follows(const struct agent *a, const struct packet *p, const struct decision *d)
 {
 	return d->by == BY_FLOW && d->flow_op == OP_FOLLOW && (d->notes & ~(uint32_t)NOTE_OWN_MAC) == 0 &&
@@ -87,7 +87,7 @@ static bool only_follows(const struct agent *a, const struct packet *p, const st
 	       !flow_review_would_end(a, d->flow);
 }
 
-// The trial of a flow puts a packet from its middle through the stages that only decide.
+// The dry run puts a packet from the middle of the flow through the stages that only decide.
 enum punt_reason special_flows_decide(const struct agent *a, struct cache_trial *t)
 {
 	struct cache_entry *e = &t->entry;

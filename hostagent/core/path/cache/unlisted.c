@@ -110,7 +110,8 @@ struct flow_entry *unlisted_add_entry(struct agent *a, struct shared_record *r, 
 	return flow;
 }
 
-// A flow with an entry leaves a service that has stopped answering (conntrack/unanswered.h). An unlisted one just ends.
+// A flow with an entry leaves a service that has stopped answering (conntrack/unanswered.h). A kernel-only flow just
+// ends.
 static bool has_expired(const struct agent *a, const struct shared_record *r, struct addr_ref vip)
 {
 	if (r->meter != METER_NONE && r->seen_s < a->meters->items[r->meter].lost_before_s)

@@ -6,7 +6,9 @@
 
 #include "hostagent/core/path/packet/decision.h"
 
+// Applies the decision to the agent's state. It may still change the decision.
 void commit(struct agent *a, const struct agent_packet *io, struct decision *d);
 
-// What SNAT would make of the decision, for explain. Choosing a port changes SNAT, and the caller puts that back (snat/snat_moment.h).
+// Changes the decision as SNAT would, for explain. Choosing a port changes the state of SNAT, which the caller must
+// restore (snat/snat_moment.h).
 void commit_peek_snat(const struct agent *a, struct snat *snat, const struct agent_packet *io, struct decision *d);

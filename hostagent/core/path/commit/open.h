@@ -9,7 +9,7 @@
 #include "hostagent/core/path/conntrack/room.h"
 #include "hostagent/core/path/packet/decision.h"
 
-// The packet is held or refused, since SNAT has found no port for it.
+// Decides to hold or refuse a packet for which SNAT has found no port.
 static inline void commit_lack_port(const struct agent_packet *io, struct decision *d, enum snat_outcome outcome,
                                     const struct snat_choice *choice)
 {
@@ -22,12 +22,13 @@ static inline void commit_lack_port(const struct agent_packet *io, struct decisi
 	}
 }
 
+// Counts a packet that is held for a SNAT port, unless it was held before.
 static inline void commit_count_held(struct agent *a, const struct agent_packet *io, const struct decision *d)
 {
 	counter_add(&a->counters.snat_held, d->action == ACTION_AS_IS && !io->was_held);
 }
 
-// Gives d->tuple a leased port. False: the packet is held or refused instead.
+// Gives d->tuple a leased port. Returns false if the packet is held or refused instead.
 static inline bool commit_choose_port(const struct agent *a, struct snat *snat, const struct agent_packet *io,
                                       struct decision *d, struct snat_choice *ret_choice)
 {
@@ -45,7 +46,8 @@ static inline bool commit_choose_port(const struct agent *a, struct snat *snat, 
 	return true;
 }
 
-// `reason` is DROP_NONE if only the index had no room.
+// Drops a packet whose flow has found no room, except with OP_TRY_OPEN. `reason` is DROP_NONE if only the index had no
+// room.
 static inline void commit_lack_room(struct agent *a, const struct packet *p, struct decision *d,
                                     enum drop_reason reason)
 {
@@ -55,6 +57,7 @@ static inline void commit_lack_room(struct agent *a, const struct packet *p, str
 		decide_drop(d, reason != DROP_NONE ? reason : DROP_FLOW_TABLE_FULL);
 }
 
+// Counts a new flow in the counters that `opening` selects.
 static HOT_PATH void commit_note_opening(struct agent *a, const struct flow_tuple *t, enum opening opening)
 {
 	struct agent_counters *c = &a->counters;
@@ -78,7 +81,7 @@ static HOT_PATH void commit_note_opening(struct agent *a, const struct flow_tupl
 		counter_add(&c->flows_as_is, 1);
 }
 
-// Inserts the flow and counts it, once it has its room and its port. NULL: the index has no room.
+// Inserts the flow and counts it, once it has its room and its port. Returns NULL if the index has no room.
 static HOT_PATH struct flow_entry *commit_add_flow(struct agent *a, const struct packet *p, const struct flow_tuple *t,
                                                    uint8_t state, const uint64_t hashes[2], enum opening opening)
 {
@@ -95,6 +98,7 @@ static HOT_PATH struct flow_entry *commit_add_flow(struct agent *a, const struct
 	return flow;
 }
 
+// Registers a new flow with SNAT, which has chosen its port, and with Fastpath.
 static HOT_PATH void commit_take_port(struct agent *a, const struct packet *p, struct flow_entry *flow,
                                       const struct flow_tuple *t, const struct snat_choice *choice)
 {
@@ -103,7 +107,8 @@ static HOT_PATH void commit_take_port(struct agent *a, const struct packet *p, s
 		fastpath_on_begun(a, p, flow);
 }
 
-// NULL: there is no room or no port, and the decision says what becomes of the packet.
+// Opens the flow d->tuple, on a leased port if `is_snat`, and returns it. Returns NULL if there is no room or no port;
+// the decision then says what becomes of the packet.
 static HOT_PATH struct flow_entry *commit_open(struct agent *a, const struct agent_packet *io, struct decision *d,
                                                bool is_snat)
 {

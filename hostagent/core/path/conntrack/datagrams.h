@@ -9,8 +9,9 @@
 
 #define AGENT_FRAGMENT_SLOTS (2 * FRAGMENT_SLOTS)
 
-// Room for n_datagrams at a time (a power of two, FRAGMENT_WAYS or more) each way; 1120 bytes for each. NULL: no memory. The caller
-// puts it into agent->fragments. `seed` is random.
+// Allocates the tables for n_datagrams at a time in each direction, at 1120 bytes for each. n_datagrams is a power of
+// two and at least FRAGMENT_WAYS, and `seed` is random.
+// Returns NULL if out of memory. The caller puts the result into agent->fragments.
 struct agent_fragments *agent_fragments_create(uint32_t n_datagrams, uint64_t seed);
 void agent_fragments_destroy(struct agent_fragments *f);
 
@@ -20,10 +21,10 @@ struct agent_released {
 	struct fragment_decision decision;
 };
 
-// The next fragment that waits no more; its slot is free from now on. False: there is none.
+// Takes the next held fragment whose wait is over. Its slot is free from now on. Returns false if there is none.
 bool agent_next_fragment(struct agent *a, struct agent_released *ret_released);
 
-// What waited too long is released, to be dropped. As often as agent_expire_flows.
+// Releases the fragments that have waited too long, so that they are dropped. Call it as often as agent_expire_flows.
 void agent_expire_fragments(struct agent *a, struct mono_time now);
 
 // A datagram whose first fragment is on its way through the stages.
@@ -34,11 +35,14 @@ struct open_datagram {
 	struct fragment_decision decision;
 };
 
-// Notes a fragment. A first one opens *ret_datagram, and a later one becomes PACKET_LATER_FRAGMENT. True: it waits or is refused instead.
+// Records a fragment in the table of datagrams. A first one opens *ret_datagram, and a later one becomes
+// PACKET_LATER_FRAGMENT. Returns true if the fragment waits or is refused instead.
 bool datagram_take(struct agent *a, struct packet *p, struct decision *d, struct open_datagram *ret_datagram);
 
-// Keeps the first fragment's decision. One that gets another source also gets a new Identification.
+// Stores the first fragment's decision in `datagram`. A datagram that gets another source also gets a new
+// Identification.
 void datagram_keep(const struct agent *a, const struct packet *p, struct decision *d, struct open_datagram *datagram);
 
-// The first fragment has its verdict. The others follow it if it got through.
+// Records the first fragment's verdict for its datagram. The other fragments follow it if it got through, and are
+// refused if it did not.
 void datagram_close(struct agent *a, const struct open_datagram *datagram, const struct agent_packet *io);

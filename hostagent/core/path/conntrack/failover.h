@@ -15,23 +15,26 @@
 #define FAILOVER_QUERIES 32u // of one call of failover_poll
 #define FAILOVER_ENTRIES 4096u // that each of its two searches looks at
 
-// The agent borrows the table's items. The flow cache needs a review afterwards.
+// Gives the agent a new table of passive backends, and schedules a review of its flows. The agent borrows the table's
+// items. The flow cache needs a review afterwards.
 void agent_use_passive(struct agent *a, const struct passive_table *table);
 
+// Looks up the mode of the flow's backend in the table of passive backends. Returns MODE_ACTIVE if it is not there.
 enum backend_mode failover_find_mode(const struct agent *a, const struct flow_tuple *t);
 
-// The mode of the backend of a flow through an endpoint.
+// Returns the mode of the backend of a flow through an endpoint.
 static inline enum backend_mode failover_mode(const struct agent *a, const struct flow_tuple *t)
 {
 	return a->failover.passive.n == 0 ? MODE_ACTIVE : failover_find_mode(a, t);
 }
 
-// Is such a flow to be muted or aborted?
+// Returns true if a flow through an endpoint must be muted or aborted because of its backend's mode.
 static inline bool failover_stops(const struct agent *a, const struct flow_tuple *t)
 {
 	return failover_mode(a, t) >= (t->protocol == IP_PROTO_TCP ? MODE_CLOSING : MODE_STANDBY);
 }
 
+// Returns true if the flow is a datagram flow that its backend's mode keeps muted.
 static inline bool failover_is_muted(const struct agent *a, const struct flow_entry *e)
 {
 	if (__builtin_expect(flow_entry_state(e) != FLOW_UDP_LOST, 1))
@@ -43,13 +46,14 @@ static inline bool failover_is_muted(const struct agent *a, const struct flow_en
 // Mutes or aborts the flow if its backend's mode calls for that.
 void failover_review(struct agent *a, struct flow_entry *e);
 
-// Either end has sent a segment of an aborted connection.
+// Handles a segment from either end of an aborted connection. An ACK queues a RST for each end, and the VM's RST ends
+// the connection.
 void failover_on_segment(struct agent *a, const struct packet *p, struct flow_entry *e);
 
 // Queries the backends of aborted connections, and looks for flows that have begun at passive backends.
 void failover_poll(struct agent *a, uint64_t elapsed_us);
 
-// True: the worker should call failover_poll at its shortest interval.
+// Returns true if the worker should call failover_poll at its shortest interval.
 static inline bool failover_is_busy(const struct agent *a)
 {
 	return a->failover.n_rounds > 0;

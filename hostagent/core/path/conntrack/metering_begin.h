@@ -32,7 +32,8 @@ static inline uint32_t handshake_ticks(struct mono_time time)
 	return (uint32_t)(time.us / TICK_US);
 }
 
-// Operating systems offer at least MSS, window scaling and SACK. Scanners and floods mostly send no option, or only the MSS.
+// Returns true if a first packet looks like a real client's, as all do but TCP with few options. Operating systems
+// offer at least MSS, window scaling and SACK. Scanners and floods mostly send no option, or only the MSS.
 static inline bool metering_fits_a_client(uint8_t protocol, uint32_t header_bytes)
 {
 	return protocol != IP_PROTO_TCP || header_bytes >= sizeof(struct tcp_header) + 12;
@@ -43,6 +44,7 @@ static inline uint32_t metering_isn_of(const struct packet *p, uint8_t protocol)
 	return protocol == IP_PROTO_TCP ? be32_to(packet_tcp(p)->seq) : 0;
 }
 
+// Returns the initial sequence number of a client's first packet, and whether it looks like a real client's.
 static HOT_PATH struct first_packet metering_attempt_of(const struct packet *p, uint8_t protocol)
 {
 	const uint32_t header_bytes = protocol == IP_PROTO_TCP ? (packet_tcp(p)->data_offset >> 4) * 4u : 0;
@@ -59,6 +61,7 @@ static HOT_PATH struct meter_key metering_endpoint_key(const struct agent *a, st
 	return (struct meter_key){ vip, dip, port, protocol, TRAFFIC_OF_ENDPOINT };
 }
 
+// Returns true if the flow counts as an open connection in its meter.
 static HOT_PATH bool metering_is_open(const struct flow_entry *e)
 {
 	return (OPEN_STATES >> flow_entry_state(e) & 1) != 0;
@@ -73,7 +76,7 @@ static HOT_PATH struct meter_key metering_key_of_flow(const struct agent *a, con
 	return metering_endpoint_key(a, e->vip, e->vip_port, flow_entry_protocol(e), e->dip);
 }
 
-// NULL: there is no room.
+// Adds the flow at `place` to its meter, which it creates if needed. Returns the meter, or NULL if there is no room.
 static HOT_PATH struct meter *metering_join(struct agent *a, const struct flow_entry *e, uint32_t place)
 {
 	const uint16_t number = meters_get(a->meters, a->config, metering_key_of_flow(a, e));
@@ -88,6 +91,7 @@ static HOT_PATH struct meter *metering_join(struct agent *a, const struct flow_e
 	return meter;
 }
 
+// Adds `change` to the number of datagram flows of the entry's VIP and DIP, unless the flow is TCP.
 static HOT_PATH void metering_count_datagram_flow(struct agent *a, const struct flow_entry *e, uint32_t change)
 {
 	if (e->protocol != IP_PROTO_TCP && a->meters != NULL)
@@ -107,8 +111,8 @@ static HOT_PATH void metering_begin_handshake(struct agent *a, struct meter *met
 		                                          .begun = handshake_ticks(a->now) & TICK_MASK };
 }
 
-// `e` may be a copy of the entry in this place. `first`: the packet with which its connection begins; NULL: it began
-// earlier.
+// Adds a new flow to its meter, and begins to follow its handshake. `e` may be a copy of the entry at `place`. `first`
+// is the packet that begins the connection, or NULL if it began earlier.
 static HOT_PATH void metering_on_opened(struct agent *a, const struct flow_entry *e, uint32_t place,
                                         const struct packet *first)
 {

@@ -17,13 +17,15 @@
 // How much of the rule a new flow may use. Each includes those before it.
 enum claim { CLAIM_UNUSED, CLAIM_LATEST, CLAIM_SHOWN_PORT };
 
-// Plans the end of a flow that is in the way, if it gives way. False: it stays. NULL is fine.
+// Clears the way for a new flow: plans the end of the flow `old`, or shows the VM another client port. Returns false if
+// `old` stays in the way. `old` may be NULL.
 bool opening_displaces(const struct agent *a, struct decision *d, const struct flow_entry *old, enum claim claim);
 
-// Plans the flow d->tuple. False: another flow keeps one of its keys, and the decision is as it was.
+// Plans to open the flow d->tuple. Returns false, and leaves the decision as it was, if another flow keeps one of its
+// keys.
 bool opening_plan(const struct agent *a, struct decision *d, enum claim claim, uint32_t state, enum opening opening);
 
-// The same where both keys are known to be free, and d->hashes are set.
+// Plans to open the flow d->tuple, for a caller that knows that both keys are free and has set d->hashes.
 static inline void opening_decide(struct decision *d, uint32_t state, enum opening opening)
 {
 	d->flow = NULL;
@@ -33,9 +35,10 @@ static inline void opening_decide(struct decision *d, uint32_t state, enum openi
 	d->keeps_client = false;
 }
 
-// A SYN replaces a connection that is over (TIME_WAIT reuse). After a RST that came in, both may have been forged. The
-// VM knows, and answers a SYN that it does not want with an ACK (RFC 5961 section 4). Another DIP than the flow's would
-// not know, and no SYN from outside begins a flow of SNAT.
+// Returns true if the packet is a SYN that replaces the flow's connection, which is over (TIME_WAIT reuse).
+// After a RST that came in, both the RST and the SYN may have been forged. The VM knows, and answers a SYN that it does
+// not want with an ACK (RFC 5961 section 4). Another DIP than the flow's would not know, and no SYN from outside begins
+// a flow of SNAT.
 static inline bool opening_is_new_connection(const struct packet *p, const struct flow_entry *flow)
 {
 	if (!tcp_is_syn(p->ip.tcp_flags) || !flow_state_is_over(flow_entry_state(flow)))
@@ -43,7 +46,7 @@ static inline bool opening_is_new_connection(const struct packet *p, const struc
 	return flow_entry_state(flow) != FLOW_RESET_IN || (!addr_ref_equal(flow->dip, p->dip) && !flow_entry_is_snat(flow));
 }
 
-// The counter of a flow that a remote's packet begins in this state.
+// Returns the counter for a flow that a remote's packet begins in this state.
 static inline enum opening opening_of_state(enum flow_state state)
 {
 	return state == FLOW_UDP_IN || state == FLOW_SYN ? OPENS_NEW : OPENS_ADOPTED;

@@ -16,7 +16,7 @@ struct chain_flow {
 	const uint8_t *vip6;
 };
 
-// As muxes have it: over whole addresses.
+// Returns the flow's hash as muxes compute it, over the full addresses.
 static inline uint64_t chain_flow_hash(const struct chain_flow *f, const struct flow_hash_key *key)
 {
 	if (f->remote6 != NULL)
@@ -25,18 +25,20 @@ static inline uint64_t chain_flow_hash(const struct chain_flow *f, const struct 
 	                    key->seed);
 }
 
+// Returns the hash of the flow's client and VIP alone, without ports and protocol.
 static inline uint64_t chain_client_hash(const struct chain_flow *f, const struct flow_hash_key *key)
 {
 	const struct chain_flow client = { .remote = f->remote, .vip = f->vip, .remote6 = f->remote6, .vip6 = f->vip6 };
 	return chain_flow_hash(&client, key);
 }
 
-// The owners of an endpoint that hashes by client, or did so.
+// Returns the owners of the flow's bucket, for an endpoint that hashes by client or did so.
 struct bucket_owners chain_owners_by_client(const struct endpoint_owners *owners, const struct chain_flow *f,
                                             const struct flow_hash_key *key);
 
-// Whom to ask. TCP asks those that are silent, too, since their links may come back and the connection is still there. Of other
-// protocols any packet may begin a flow, and none is to wait for them.
+// Returns the owners of the flow's bucket that the chain must ask. TCP asks silent ones, too, since their links may
+// come back with the connection still there. In other protocols any packet may begin a flow, so none should wait for
+// them.
 static HOT_PATH struct bucket_owners chain_find_owners(const struct agent *a, const struct endpoint_owners *owners,
                                                        const struct chain_flow *f)
 {
@@ -53,25 +55,28 @@ static HOT_PATH struct bucket_owners chain_find_owners(const struct agent *a, co
 	return bucket;
 }
 
-// Of the flow's endpoint; NULL: they have not changed lately.
+// Returns the owner history of the flow's endpoint, or NULL if its owners have not changed lately.
 const struct endpoint_owners *chain_owners_of_flow(const struct agent *a, const struct flow_entry *flow);
 
-// A DIP's key in a search (config/owner_search.h).
+// Returns a DIP's key in a search (config/owner_search.h).
 static inline uint64_t chain_search_key(const struct agent *a, struct addr_ref dip)
 {
 	return addr_ref_is_ip6(dip) ? search_key6(agent_addr6(a, dip)) : be32_to(addr_ref_ip4(dip));
 }
 
-// Would what the remote of this flow sends to the VIP come to this host: from the muxes, as the bucket is one's of its DIPs, or by the
-// chain, as it was?
+// How the remote's packets to a VIP reach this shard.
 enum chain_way { CHAIN_NOT_BACK, CHAIN_BY_CHAIN, CHAIN_FROM_MUXES };
+// Returns how the remote's packets to the VIP would reach this shard: from the muxes, because one of its DIPs owns the
+// bucket; by the chain, because one owned it earlier; or not at all. If the owners are unknown, it returns
+// CHAIN_FROM_MUXES.
 enum chain_way chain_way_back(const struct agent *a, const struct flow_tuple *tuple);
 
-// Who owned the bucket of this flow, as far as they are known here: the present owner first.
-// False: it is of no endpoint that this host serves, or its VIP stays at its holder.
+// Finds the owners of this flow's bucket, as far as they are known here, with the present owner first. Returns false if
+// the flow is of no endpoint that this host serves, or its VIP stays at its holder.
 bool chain_owners(const struct agent *a, const struct flow_tuple *tuple, struct bucket_owners *ret_owners);
 
-// The flow as the muxes see it. A VM's call to itself is stored without a remote, but comes from its DIP.
+// Returns the flow's tuple as the muxes see it. A VM's call to itself is stored without a remote, but comes from its
+// DIP.
 struct flow_tuple chain_tuple_of(const struct agent *a, const struct flow_entry *flow);
 
 // Where the packets of a flow through an endpoint go by now, as far as this agent knows.
@@ -82,5 +87,5 @@ enum chain_owner {
 };
 enum chain_owner chain_owner_of(const struct agent *a, const struct flow_entry *flow);
 
-// Is it CHAIN_OUT? That takes less.
+// Returns true if chain_owner_of would return CHAIN_OUT. This check is cheaper.
 bool chain_is_out(const struct agent *a, const struct flow_entry *flow);

@@ -14,19 +14,22 @@
 #define PINNING_BURST 5000u
 #define PINNING_ENTRIES 256u // that one call looks at
 
-// `hash` tells flows apart.
+// Queues a pin of this flow for the muxes. `hash` tells flows apart.
 void pinning_report(struct agent *a, const struct flow_entry *flow, enum pin_kind kind, uint64_t hash);
 
-// A flow has begun by a packet that a mux sent to a stand-in.
+// Reports a flow that began with a packet that a mux sent to a stand-in, and enables the passes that repeat the report.
+// It does nothing if the muxes lead to this flow anyway.
 void pinning_on_stand_in(struct agent *a, const struct flow_entry *flow, uint64_t hash);
 
-// The table has flows from elsewhere: of an earlier process, or of a VM that has moved here.
+// Enables the passes, because the table has flows from elsewhere: of an earlier process, or of a VM that has moved
+// here.
 static inline void pinning_on_foreign_flows(struct agent *a)
 {
 	a->pinning.is_on = a->pinning.has_found = true;
 }
 
-// When a VIP stops staying at its holder, most of its flows are not where their buckets lead.
+// Makes a pass due if a VIP has started or stopped staying at its holder. When it stops, most of its flows are not
+// where their buckets lead.
 static inline void pinning_follow_config(struct agent *a)
 {
 	if (a->config == NULL || a->config->holder_digest == a->pinning.holder_digest)
@@ -36,18 +39,21 @@ static inline void pinning_follow_config(struct agent *a)
 	pinning_on_foreign_flows(a);
 }
 
-// A mux says that it may lack pins.
+// Makes the next pass due at once, because a mux says that it may lack pins.
 static inline void pinning_on_asked(struct agent *a)
 {
 	a->pinning.due = a->now;
 }
 
-// Carries out SNAT_ORDER_FAILING.
+// Queues a PIN_FAILING for the muxes, about the endpoint and DIP that a SNAT_ORDER_FAILING names.
 void pinning_on_failing(struct agent *a, const struct snat_order *order);
 
+// Reports the stand-in flows among the next PINNING_ENTRIES entries, if a pass is due. Returns true if it should be
+// called again soon.
 bool pinning_go_on(struct agent *a);
 
-// Goes on with a pass, if one is due. Call it before the pins of a loop iteration are sent. True: call it again soon.
+// Continues the pass that reports stand-in flows again, if one is due. Call it before the pins of a loop iteration are
+// sent. Returns true if it should be called again soon.
 static inline bool agent_renew_pins(struct agent *a)
 {
 	pinning_follow_config(a);

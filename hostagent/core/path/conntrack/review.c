@@ -13,7 +13,7 @@ static bool could_reopen(const struct agent_config *c, const struct flow_entry *
 	       (t->protocol != IP_PROTO_TCP && walls_judge(c, t, flow_opposite(flow_first_direction(e))) == DROP_NONE);
 }
 
-// Judges a flow again, as `t`. True: it has ended now.
+// Evaluates a flow against the walls again, as `t`. Returns true if that has ended it.
 static bool end_if_forbidden(struct agent *a, struct flow_entry *e, const struct flow_tuple *t)
 {
 	if (flow_entry_is_forbidden(e) || walls_judge(a->config, t, flow_first_direction(e)) == DROP_NONE)
@@ -63,7 +63,7 @@ static struct flow_tuple as_admitted(const struct agent *a, const struct flow_en
 	return t;
 }
 
-// The walls of a DIP that is away are at its own host, and none judges what a server begins.
+// The walls of a DIP that is away are at its own host, and no wall evaluates a connection that a server begins.
 static bool meets_walls(const struct agent *a, const struct flow_entry *e)
 {
 	const bool is_begun_by_server =
@@ -178,7 +178,7 @@ static bool review(struct agent *a, struct flow_entry *e, bool knows_grounds)
 	return true;
 }
 
-// The configuration is saved with a delay. After a crash, the first one may lack the grounds of the newest flows.
+// The configuration is saved with a delay. After a crash, the first one may lack the newest flows' authorizations.
 static bool is_older_than_flows(struct agent *a)
 {
 	const uint64_t version = a->config->version;

@@ -25,15 +25,17 @@
 #define FLOWS_CHOICE 8 // flows among which one is chosen
 #define FLOWS_REFUSED_S 10 // after a refusal, room counts as short for so long
 
-// The last 32nd of the room, when it is time to think of more.
+// Returns the count at which the last 32nd of `limit` begins. From there on, it is time to make room.
 static inline uint32_t agent_flows_early(uint32_t limit)
 {
 	return limit - limit / 32;
 }
 
-// As agent_flows_make_room, when a quota or the table is nearly used up.
+// Makes room for one more flow when a quota or the table is nearly used up. It is the slow part of
+// agent_flows_make_room, and has the same result.
 enum drop_reason agent_flows_give_way(struct agent *a, const struct flow_tuple *t, bool is_to_endpoint);
 
+// Returns true if the DIP and the table have room for another flow without any search.
 static inline bool agent_flows_have_room(struct agent *a, struct addr_ref dip)
 {
 	const uint32_t at = dip_flows_place(&a->dip_flows, dip);
@@ -43,12 +45,14 @@ static inline bool agent_flows_have_room(struct agent *a, struct addr_ref dip)
 	return __builtin_expect(has_room, 1);
 }
 
-// Makes room for one more flow, at the expense of whom the picture above says. DROP_NONE: there is room.
+// Makes room for one more flow, by the rules at the top of this file. Returns DROP_NONE if there is room, or else the
+// reason to refuse the flow.
 static inline enum drop_reason agent_flows_make_room(struct agent *a, const struct flow_tuple *t, bool is_to_endpoint)
 {
 	return agent_flows_have_room(a, t->dip) ? DROP_NONE : agent_flows_give_way(a, t, is_to_endpoint);
 }
 
+// Returns true if a flow was refused for lack of room in the last FLOWS_REFUSED_S.
 static inline bool agent_flows_were_refused(const struct agent *a)
 {
 	return a->flows.now_s < a->room.short_until_s;

@@ -109,7 +109,7 @@ void unanswered_on_health(struct agent *a, const struct snat_order *order)
 
 // ---- Flows of DIPs that get no new ones ----
 
-// A doubt would take such a flow out of the kernel, only to learn what its entry shows already.
+// FLOW_UDP_DOUBTED would take such a flow out of the kernel, only to learn what its entry shows already.
 static bool is_answered_in_kernel(const struct agent *a, const struct flow_entry *e)
 {
 	if (a->cache == NULL)

@@ -26,27 +26,32 @@
 #define UNANSWERED_PATIENCE_MS 30000u // more than any keep-alive needs for its answer
 #define UNANSWERED_BUDGET 32768u // entries of a pass that are looked at together: 0.1 ms of TCP, 0.6 ms of UDP
 
+// Records an order about a service's health, which unanswered_go_on then applies to the service's flows.
 void unanswered_on_health(struct agent *a, const struct snat_order *order);
 
-// Carries out what probes said, on the next `budget` entries.
+// Applies the recorded results of probes to the next `budget` entries.
 void unanswered_go_on(struct agent *a, uint32_t budget);
 
 // Looks at the next `budget` entries for flows that are to be doubted, or lost, because their DIP gets no new ones.
 void unanswered_look(struct agent *a, uint32_t budget);
 
+// Returns true if the flow is in the state FLOW_UDP_DOUBTED or FLOW_UDP_LOST.
 static inline bool unanswered_is_doubtful(const struct flow_entry *flow)
 {
 	return ((1u << FLOW_UDP_DOUBTED | 1u << FLOW_UDP_LOST) >> flow_entry_state(flow) & 1) != 0;
 }
 
-// Does a doubtful flow end with its client's next packet, which then goes on as one of an unknown flow?
+// Returns true if a doubtful flow ends with its client's next packet, which then continues as one of an unknown flow.
 bool unanswered_ends(const struct agent *a, const struct flow_entry *flow);
 
-// That packet has come, and the flow stays.
+// Handles a client's packet of a doubtful flow that stays. In FLOW_UDP_DOUBTED the first such packet starts a timeout,
+// and one after the timeout makes the flow FLOW_UDP_IN.
 void unanswered_on_asked(struct agent *a, struct flow_entry *flow);
 
-// The VM refused a packet of the flow.
+// Marks a datagram flow as lost because the VM has refused one of its packets, unless its bucket still leads to its
+// DIP.
 void unanswered_on_refused(struct agent *a, struct flow_entry *flow);
 
-// The VM has no interface to get a packet by. That counts as a refusal, unless the VM is on its way to another host.
+// Handles a packet whose VM has no interface to receive it. That counts as a refusal, unless the VM is on its way to
+// another host.
 void unanswered_on_interface_gone(struct agent *a, struct flow_entry *flow);

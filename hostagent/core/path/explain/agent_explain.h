@@ -11,12 +11,16 @@
 
 struct agent_explainer;
 
-// NULL: no memory.
+// Allocates the working memory of agent_explain. Returns NULL if out of memory.
 struct agent_explainer *agent_explainer_create(void);
-void agent_explainer_destroy(struct agent_explainer *x); // NULL is fine
+// Frees the explainer, which may be NULL.
+void agent_explainer_destroy(struct agent_explainer *x);
 
-// query->inner is a packet from a mux or another agent. With is_from_vm it is one of the VM of query->src, or, if there is none, the packet that the
-// query describes. *ret_answer is zeroed; the name of the interface is filled.
-// Any shard can be asked. It returns NO_SHARD when the answer is complete, or the shard that must be called next with the same arguments.
+// Describes in *ret_answer what the agent would do with the query's packet. It zeroes *ret_answer first, and also fills
+// in the name of the interface.
+// query->inner is a packet from a mux or another agent, or with is_from_vm a packet of the VM of query->src. If
+// query->inner is empty, the function builds the packet that the query describes.
+// Any shard can be asked. Returns NO_SHARD when the answer is complete, or else the shard that must be called next with
+// the same arguments.
 uint32_t agent_explain(struct agent_explainer *x, struct agent *a, const struct explain_query *query,
                        struct explain_answer *ret_answer);

@@ -6,7 +6,7 @@
 #include "hostagent/core/chain/chain.h"
 #include "hostagent/core/path/fastpath/messages.h"
 
-// ---- Ways that did not work ----
+// ---- Tunnel destinations that did not work ----
 
 static struct fastpath_distrust *distrust_of(struct fastpath *f, struct addr_ref addr)
 {
@@ -148,7 +148,7 @@ static void find_here(const struct agent *a, struct fastpath_flow *d)
 	d->is_other = d->is_here || addr_ref_is_ip6(d->way);
 }
 
-// The way to the other VM, if there is one from here.
+// Stores the tunnel destination of the other VM. Returns false if this host cannot send there, or distrusts it.
 static bool put_way(struct agent *a, const struct flow_entry *flow, struct fastpath_flow *d, const struct pin_addr *way)
 {
 	struct encap_template t;
@@ -221,7 +221,7 @@ void fastpath_on_second(struct agent *a, struct flow_entry *flow)
 		offer_alone(a, flow);
 }
 
-// The VM's data waits for too long. Whoever is there answers a question.
+// Queries the other side when the VM's data has waited too long. Returns false if that goes unanswered, too.
 static bool wait_on(struct agent *a, struct flow_entry *flow, struct fastpath_flow *d)
 {
 	uint32_t patience = flow_entry_protocol(flow) == IP_PROTO_TCP ? FASTPATH_TCP_PATIENCE_MS : FASTPATH_UDP_PATIENCE_MS;

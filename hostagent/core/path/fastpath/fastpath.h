@@ -20,9 +20,9 @@
 //   (no state) --SYN-ACK, or second by second--> OFFERED --accept--> DIRECT        VM2's side; by way of AGREED when it spoke meanwhile
 //   DIRECT, AGREED --silence, refusal, configuration, a packet that does not fit--> (no state): the muxes' way
 //
-// All of it is soft. Who sends and hears nothing asks, and goes by the muxes when no answer comes; who hears the other side through muxes
-// although it was direct does so, too. After FASTPATH_FAILURES in a row the way, or the remote that
-// does not answer offers, is left alone for FASTPATH_DISTRUST_MS.
+// All of it is soft state. A side that sends and hears nothing makes a query, and goes by the muxes when no answer
+// comes. So does a side that hears the other one through muxes although it was direct. After FASTPATH_FAILURES in a row
+// the tunnel destination, or the remote that does not answer offers, is left alone for FASTPATH_DISTRUST_MS.
 // A packet that comes direct is delivered as one of a mux, and if its flow is not known here it takes the chain (chain.h): nothing is lost
 // by a wrong belief about the other side.
 //
@@ -44,25 +44,29 @@ static inline struct fastpath_flow *fastpath_flow_of(const struct agent *a, cons
 
 // ---- A flow begins, goes on, ends ----
 
-// A VM began a flow of SNAT with this packet.
+// Records the sequence number of the SYN with which a VM has begun a flow of SNAT, if Fastpath is allowed for the flow.
 void fastpath_on_begun(struct agent *a, const struct packet *p, struct flow_entry *flow);
 
-// A VM answers a SYN. True: the packet is to leave inside an offer.
+// Opens an offer for a flow whose VM answers a SYN, if one may be made. Returns true if the SYN-ACK must leave inside
+// the offer.
 bool fastpath_on_syn_ack(struct agent *a, const struct packet *p, struct flow_entry *flow);
 
-// A remote with port 0 speaks to a VM: some of its packets may be messages.
+// Marks a translated UDP flow whose remote has port 0, since some of its packets may be Fastpath messages.
 void fastpath_watch(struct agent *a, struct flow_entry *flow);
 
-// The first packet of a second, of a flow that has no state of Fastpath: it may be offered.
+// Offers Fastpath for a flow that has no Fastpath state, every FASTPATH_AGAIN_S if it is eligible. Call it for the
+// flow's first packet in each second.
 void fastpath_on_second(struct agent *a, struct flow_entry *flow);
 
-// The flow goes by muxes from now on.
+// Ends the flow's Fastpath state, so that its packets go by the muxes from now on.
 void fastpath_leave(struct agent *a, struct flow_entry *flow);
 
-// The flow, which has a state of Fastpath, moved on (flow_state.h): it may be over by now, or no longer.
+// Updates the number of direct flows after a flow with Fastpath has changed its state (flow_state.h). The flow may be
+// over by now, or no longer.
 void fastpath_on_moved(struct agent *a, const struct flow_entry *flow, bool was_over);
 
-// A packet of the flow came, in either direction.
+// Restarts the flow's idle time for a packet in either direction. The first packet of a second may cause a Fastpath
+// offer.
 static inline void agent_flow_see(struct agent *a, struct flow_entry *flow)
 {
 	if (__builtin_expect(flow->seen_s == a->flows.now_s, 1))
@@ -72,45 +76,53 @@ static inline void agent_flow_see(struct agent *a, struct flow_entry *flow)
 		fastpath_on_second(a, flow);
 }
 
-// Both sides know, and nothing of the VM is on its way by the muxes.
+// Switches the flow to FASTPATH_DIRECT. Both sides must have agreed, and no packet of the VM may be on its way by the
+// muxes.
 void fastpath_go_direct(struct agent *a, const struct flow_entry *flow);
 
-// A packet of this steady flow of IPv4 came direct, or it was packed before this packet of its VM: it is, from now on, if all is as usual.
+// Packs the Fastpath state of a steady IPv4 flow into its entry, if all is as usual. Call it when a packet came direct,
+// or after a VM's packet if the flow was packed before.
 void fastpath_pack(const struct agent *a, struct flow_entry *flow);
 
-// Everything is in its own place again. False: it was.
+// Moves the Fastpath state of a packed flow out of its entry again. Returns false if the flow was not packed.
 bool fastpath_unpack(const struct agent *a, struct flow_entry *flow);
 
-// Does this packet of a VM have to wait for its stream's gap? It is counted as held then. `len`: of its frame.
+// Returns true if this packet of a VM must wait for its stream's gap, and then counts it as held. `len` is the length
+// of its frame.
 bool fastpath_hold(struct agent *a, const struct packet *p, uint32_t len, const struct flow_entry *flow);
 
-// Is the wait over of the packets that have AGENT_HOLD_STREAM? All of them go through agent_outbound again, in order and with was_held, before any
-// other. To be asked in each turn, before VM ports are looked at, each for one burst; and turns come without a sleep while any waits. An edge that
-// does so sets fastpath->stream.is_possible, and has room for FASTPATH_HOLD_PACKETS.
+// Returns true if the wait of the packets with AGENT_HOLD_STREAM is over. All of them must then go through
+// agent_outbound again, in order and with was_held, before any other.
+// Call it in each loop iteration before the VM ports are read, each for one burst, and do not sleep while any packet
+// waits. An edge that does so sets fastpath->stream.is_possible, and has room for FASTPATH_HOLD_PACKETS.
 bool agent_release_stream(struct agent *a);
 
-// An authentic message about a flow of this host; `syn_ack` is what an offer brings, or NULL. DROP_NONE: it was understood.
+// Handles an authentic Fastpath message about a flow of this host. `syn_ack` is the segment that an offer brings, or
+// NULL. Returns DROP_NONE if the message was understood.
 enum drop_reason fastpath_on_message(struct agent *a, struct flow_entry *flow, const struct fastpath_message *m,
                                      const struct tcp_header *syn_ack);
 
 // ---- Packets of flows with a state ----
 
-// Of a packet that fits the way with an outer header of this family.
+// Returns the length of the longest packet that fits the direct path with an outer header of this family.
 static inline uint16_t fastpath_most_bytes(const struct agent *a, bool is_ip6)
 {
 	return (uint16_t)(a->settings.mss + IP4_TCP_BYTES - (is_ip6 ? ENCAP6_BYTES - ENCAP_BYTES : 0));
 }
 
-// May this packet go direct, though not everything is as usual? Moves the flow's state on, or ends it.
+// Returns true if a VM's packet may go direct, although not everything is as usual. It advances or ends the flow's
+// Fastpath state.
 bool fastpath_reconsider(struct agent *a, const struct packet *p, struct flow_entry *flow);
 
-// Does it fit the way with an outer header? The muxes would say so to the VM, or cut it. Nothing fits a flow that is not direct.
+// Returns true if the packet is no fragment and fits the direct path with an outer header. The muxes would report a
+// longer one to the VM, or cut it. Nothing fits a flow that is not direct.
 static HOT_PATH bool fastpath_fits(const struct packet *p, const struct fastpath_flow *d)
 {
 	return packet_fits(p, d->most_bytes) && !packet_is_piece(p);
 }
 
-// Does the VM expect an answer to it? To an acknowledgement comes none; its headers have 40 to 120 bytes.
+// Returns true if the VM expects an answer to this packet. A bare acknowledgement gets none; its headers have 40 to 120
+// bytes.
 static inline bool packet_wants_answer(const struct packet *p)
 {
 	if (p->ip.l3_bytes > 120 || p->ip.protocol != IP_PROTO_TCP)
@@ -121,14 +133,14 @@ static inline bool packet_wants_answer(const struct packet *p)
 	return p->ip.l4_off + (tcp->data_offset >> 4) * 4u < (uint32_t)p->ip.l3_off + p->ip.l3_bytes;
 }
 
-// Does a packet of a VM go direct without a question?
+// Returns true if a VM's packet can go direct without further checks.
 static HOT_PATH bool fastpath_is_sure(const struct agent *a, const struct packet *p, const struct fastpath_flow *d)
 {
 	return fastpath_fits(p, d) && d->config == (uint32_t)a->config->version &&
 	       (d->waits_ms == 0 || a->fastpath->now_ms - d->waits_ms < FASTPATH_TCP_PATIENCE_MS);
 }
 
-// A packet came direct for a flow that is.
+// Records and counts a packet that came direct for a direct flow.
 static HOT_PATH void fastpath_hear(struct agent *a, struct fastpath_flow *d, const struct packet *p)
 {
 	struct fastpath_vip *vip = &a->fastpath->vips[d->vip];
@@ -139,5 +151,6 @@ static HOT_PATH void fastpath_hear(struct agent *a, struct fastpath_flow *d, con
 	counter_add(&vip->bytes, packet_all_bytes(p));
 }
 
-// The same when it is not direct, or the flow is not yet.
+// Updates the Fastpath state for an inbound packet that did not come direct, or whose flow is not direct yet. The flow
+// may fall back to the muxes.
 void fastpath_hear_other(struct agent *a, struct flow_entry *flow, be16 mark);

@@ -2,7 +2,7 @@
 
 #include "hostagent/core/path/fastpath/fastpath.h"
 
-// ---- Ways ----
+// ---- Tunnel destinations ----
 
 bool fastpath_way_parse(const struct agent *a, const struct pin_addr *way, struct addr_ref *ret_way)
 {

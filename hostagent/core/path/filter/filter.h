@@ -1,18 +1,21 @@
 // Stage 5: may the decision stand? It only reads.
 //
-// The walls (walls/walls.h) judge a connection when its flow begins, and again when they change (conntrack/review.h). Packets of a flow that exists
-// pass without a question. A connection that is not translated gets a flow, too, where the walls must know its replies.
+// The walls (walls/walls.h) evaluate a connection when its flow begins, and again when they change
+// (conntrack/review.h). Packets of an existing flow pass without a check. A connection that is not translated gets a
+// flow, too, where the walls must know its replies.
 #pragma once
 
 #include "hostagent/core/path/packet/decision.h"
 
-// A large frame is cut, unless the decision holds for each of its packets alike, and they fit.
+// Replaces the decision about a large frame with AGENT_CUT, unless it holds for each of the frame's packets alike, and
+// they fit.
 void filter_large(const struct agent *a, const struct packet *p, struct decision *d);
 
-// WALLS_TRACK and WALLS_ANSWER. It plans the connection's flow. A refused TCP segment may pass as an empty keep-alive.
+// Evaluates an untranslated packet against the walls (WALLS_TRACK and WALLS_ANSWER), and plans its connection's flow. A
+// refused TCP segment may pass as an empty keep-alive.
 void filter_plain(const struct agent *a, const struct packet *p, struct decision *d);
 
-// A refused packet opens no flow, and displaces none.
+// Drops a packet that the walls refuse. It opens no flow, and displaces none.
 static inline void filter_refuse(struct decision *d, enum drop_reason reason)
 {
 	decide_drop(d, reason);
@@ -21,6 +24,7 @@ static inline void filter_refuse(struct decision *d, enum drop_reason reason)
 	d->n_in_way = 0;
 }
 
+// Checks the decision against the walls that d->walls names, and has a large frame cut where needed.
 static HOT_PATH void filter(const struct agent *a, const struct packet *p, struct decision *d)
 {
 	if (p->segment_bytes != 0)

@@ -4,7 +4,8 @@
 #include "hostagent/core/path/local/mux_probe.h"
 #include "common/packet/ethernet.h"
 
-// Begins io->in. False: it has its kind already, being too short, or a large frame that must be cut.
+// Initializes io->in for a new frame. Returns false if that already settles its kind: it is too short, or a large frame
+// that must be cut.
 bool classify_begin(struct agent_packet *io, enum packet_origin origin);
 
 static inline void classify_invalid(struct packet *p, enum drop_reason reason)
@@ -13,13 +14,15 @@ static inline void classify_invalid(struct packet *p, enum drop_reason reason)
 	p->status = (uint8_t)reason;
 }
 
-// Parses the IP packet at l3_off. False: it is invalid. A fragment, or a header of TCP, UDP or ICMP that is none, may still be forwarded.
+// Parses the IP packet at l3_off. Returns false if it is invalid. A fragment, or a packet with a malformed TCP, UDP or
+// ICMP header, may still be forwarded.
 bool classify_parse(struct packet *p, uint32_t len, uint32_t l3_off, bool is_ip6);
 
-// Gives a tenant's packet one of the kinds up to PACKET_FRAGMENT, and its hash. Its bucket is on its way afterwards.
+// Gives a tenant's packet one of the kinds up to PACKET_FRAGMENT and its hash, and prefetches its bucket.
 void classify_packet(const struct agent *a, struct packet *p);
 
-// The burst path asks these two of a packet that it gives up. Is a whole packet to a VIP one of Ananta's own?
+// Changes the kind of a whole packet to a VIP if it is a Fastpath message or a mux's probe. The burst path also calls
+// this for a packet that it gives up.
 static HOT_PATH void classify_message(const struct agent *a, struct packet *p)
 {
 	if (p->ip.protocol != IP_PROTO_UDP)
@@ -30,7 +33,8 @@ static HOT_PATH void classify_message(const struct agent *a, struct packet *p)
 		p->kind = PACKET_MUX_PROBE;
 }
 
-// Is a whole packet of a DIP for the host or the agent?
+// Changes the kind of a DIP's whole packet if it is for the host's prober or the agent's DHCP server. The burst path
+// also calls this for a packet that it gives up.
 static HOT_PATH void classify_service(const struct agent *a, struct packet *p)
 {
 	if (packet_is_to_prober(a, p))

@@ -6,12 +6,15 @@
 #include "hostagent/core/path/packet/decision.h"
 #include "hostagent/core/path/packet/handover.h"
 
+// Parses and classifies a frame from the uplink.
 void ingress_uplink(const struct agent *a, struct agent_packet *io);
+// Parses and classifies a frame from the VM at io->port, and checks its source.
 void ingress_vm(const struct agent *a, struct agent_packet *io);
+// Classifies a frame from the host's kernel.
 void ingress_host(const struct agent *a, struct agent_packet *io);
 
-// The frame as output has left it, for the pass that ACTION_AGAIN asks for.
+// Parses and classifies the frame as output has left it, for the further pass that ACTION_AGAIN asks for.
 void ingress_again(const struct agent *a, struct agent_packet *io, const struct decision *d);
 
-// The same for a frame from another shard, which has its MAC addresses again.
+// Parses and classifies a frame that another shard has handed over. The frame must have its MAC addresses again.
 void ingress_handed(const struct agent *a, struct agent_packet *io, const struct handover *h);

@@ -7,5 +7,5 @@
 
 #include "hostagent/core/path/state/state.h"
 
-// `len`: the bytes that can be read.
+// Returns the shard that takes this frame from the uplink. `len` is the number of bytes that can be read.
 uint32_t steering_find_shard(const struct agent *a, const uint8_t *frame, uint32_t len);

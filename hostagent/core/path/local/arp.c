@@ -13,7 +13,7 @@ static void reply(struct agent_packet *io, struct decision *d, const struct mac 
 	decide_as_is(d, verdict);
 }
 
-// A gratuitous ARP of a DIP is its VM's own word, or another host's that has it now: no question to us (RFC 5227).
+// A gratuitous ARP of a DIP comes from its VM, or from another host that has it now. It needs no answer (RFC 5227).
 static void from_uplink(struct agent *a, struct agent_packet *io, struct decision *d, const struct arp_info *arp)
 {
 	const struct ip_addr sender = ip_addr_from_v4(arp->sender_ip);
@@ -62,7 +62,8 @@ static void from_vm(struct agent *a, struct agent_packet *io, struct decision *d
 	}
 }
 
-// The kernel asks for a DIP as for a neighbour (io/health/probe_socket.c): it is behind the gateway's MAC address, as from the VMs' side.
+// The kernel asks for a DIP as for a neighbour (io/health/probe_socket.c): it is behind the gateway's MAC address, as
+// from the VMs' side.
 // It may ask for a real gateway, too, with the address of the packet that waits for it (a late RST to a VM, say): then it asks
 // in the host's own name, for everything that the host sends waits for the same answer.
 static void from_prober(const struct agent *a, struct agent_packet *io, struct decision *d, const struct arp_info *arp)

@@ -3,4 +3,5 @@
 
 #include "hostagent/core/path/packet/decision.h"
 
+// Handles an ARP frame from the uplink, a VM or the host's kernel.
 void arp_take(struct agent *a, struct agent_packet *io, struct decision *d);

@@ -3,7 +3,10 @@
 
 #include "hostagent/core/path/packet/decision.h"
 
-// A request to the server's own address, or any IP packet of a VM to a group.
+// Answers a VM's DHCP or DHCPv6 request in place, or drops the packet. It takes requests to the server's own address,
+// and any IP packet of a VM to a group.
 void dhcp_take(struct agent *a, struct agent_packet *io, struct decision *d);
 
+// Builds the answer to a VM's DHCP or DHCPv6 request, without changing the agent. Returns DROP_NONE, or the reason to
+// drop the packet.
 enum drop_reason dhcp_find_answer(const struct agent *a, const struct packet *p, struct dhcp_answer *ret_answer);

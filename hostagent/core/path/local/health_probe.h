@@ -11,9 +11,11 @@
 
 #include "hostagent/core/path/packet/decision.h"
 
-// From the kernel with the probe address, or from a VM to it.
+// Forwards the kernel's packet from the probe address to its VM, or a VM's answer to that address to the tap. It drops
+// a VM's other packets, and those beyond its limit.
 void health_probe_take(struct agent *a, struct agent_packet *io, struct decision *d);
 
-// The VM begins no connection, and an error is about what was sent to this VM: the kernel would believe it of any of its connections.
-// A datagram is none unless it is awaited (probes/probe_ports.h), which this does not ask.
+// Returns true if a VM's packet to the probe address is TCP that begins no connection, or an ICMP error about a packet
+// that was sent to this VM. The kernel would believe an error about any of its connections.
+// A datagram is an answer only if it is awaited (probes/probe_ports.h), which this function does not check.
 bool health_probe_is_answer(const struct agent *a, const struct packet *p);

@@ -9,7 +9,8 @@
 #include "common/packet/signed/path_probe.h"
 #include "hostagent/core/path/packet/decision.h"
 
-// Is the packet inside an outer header, at p->ip, for who the outer packet is for, from and to the port of probes? A tenant's goes to a VIP.
+// Returns true if the encapsulated packet at p->ip is a mux's probe: it has the port of probes at both ends, and the
+// same destination as its outer header. A tenant's packet goes to a VIP instead.
 static inline bool mux_probe_is_one(const struct packet *p)
 {
 	const uint8_t *outer = p->frame + ETH_BYTES;
@@ -21,7 +22,9 @@ static inline bool mux_probe_is_one(const struct packet *p)
 	return addr_ref_ip4(p->ip.dst) == ((const struct ip4_header *)outer)->dst;
 }
 
+// Checks a mux's probe and writes the answer over it. A probe that carries a role notice is queued for the control
+// thread instead.
 void mux_probe_take(struct agent *a, struct agent_packet *io, struct decision *d);
 
-// The next role notice for the control thread. False: there is none.
+// Takes the next role notice for the control thread. Returns false if there is none.
 bool mux_probe_next_report(struct agent *a, struct snat_report *ret_report);

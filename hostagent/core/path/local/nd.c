@@ -8,7 +8,7 @@
 static const struct mac gateway_mac = AGENT_GATEWAY_MAC;
 
 // Where the answer to this frame of n bytes begins, such that it ends where the frame does, or before: it may be longer than the
-// question, and there is room in front.
+// solicitation, and there is room in front.
 static uint8_t *answer_frame(struct agent_packet *p, uint32_t n)
 {
 	if (p->len < n)

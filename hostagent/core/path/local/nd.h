@@ -17,10 +17,12 @@ static inline bool nd_is_all_nodes(const uint8_t *addr)
 	return ip6_addr_equal(addr, all_nodes);
 }
 
+// Handles a Neighbor Discovery packet from the uplink, a VM or the host's kernel.
 void nd_take(struct agent *a, struct agent_packet *io, struct decision *d);
 
-// Router advertisements that VMs get unasked: writes the next one that is due (AGENT_ADVERTISEMENT_BYTES_MAX), for the
-// VM port *ret_port, and returns its bytes; 0: none is. As often as agent_expire_flows, until it returns 0.
 #define AGENT_ROUTER_LIFETIME_S 1800u
 #define AGENT_ADVERTISE_US 300000000u // well within the lifetime, and less than the 600 s of RFC 4861 section 6.2.1
+// Writes the next unsolicited router advertisement that is due, for the VM port *ret_port. `frame` has
+// AGENT_ADVERTISEMENT_BYTES_MAX. Returns its length, or 0 if none is due. Call it as often as agent_expire_flows, until
+// it returns 0.
 uint32_t agent_next_advertisement(struct agent *a, uint8_t *frame, uint16_t *ret_port);

@@ -4,10 +4,12 @@
 #include "hostagent/core/direct_vips.h"
 #include "hostagent/core/path/packet/addresses.h"
 
+// Returns true if the address is a direct VIP for which this host answers ARP or ND.
 bool segment_has_direct_vip(const struct agent *a, struct addr_ref addr);
 
-// Always: direct VIPs on the segment. With proxy_arp: local DIPs, their vias, and the host's outside addresses. With
-// proxies_members: local members.
+// Returns true if the agent answers ARP or ND for this address on the uplink. It always does for direct VIPs on the
+// segment. With proxy_arp it does for local DIPs, their vias and the host's outside addresses, and with proxies_members
+// for local members.
 static inline bool segment_answers_for(const struct agent *a, struct addr_ref addr)
 {
 	if (segment_has_direct_vip(a, addr))
@@ -20,5 +22,6 @@ static inline bool segment_answers_for(const struct agent *a, struct addr_ref ad
 	return a->settings.proxy_arp && (!addr_ref_is_none(agent_dip_at(a, addr)) || agent_is_outside(a, addr));
 }
 
-// Somebody on the uplink's segment says that it has an address (`ref`: its handle). It is noted when that is the host's or a VM's here.
+// Records a duplicate if another machine on the uplink's segment says that it has an address of this host or of a VM
+// here. `ref` is the address's handle.
 void segment_note_sender(struct agent *a, const struct ip_addr *addr, struct addr_ref ref, const struct mac *mac);

@@ -3,13 +3,14 @@
 
 #include "hostagent/core/path/packet/decision.h"
 
-// May the VM behind the port claim this address?
+// Returns true if the VM behind the port may claim this shared address.
 static inline bool shared_address_is_at(const struct agent *a, uint16_t port, const struct ip_addr *addr)
 {
 	return share_list_lookup(&a->config->shares.addresses, port, addr) != NULL;
 }
 
-// The VM announces an address, or answers a probe for it. Returns true if it shares that address, and has decided then.
+// Records that a VM has announced a shared address, or answered a probe for it, and consumes the packet. Returns false,
+// and decides nothing, if the VM does not share that address.
 static inline bool shared_address_take(struct agent *a, uint16_t port, const struct ip_addr *addr, bool is_announcement,
                                        struct decision *d)
 {

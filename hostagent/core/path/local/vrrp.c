@@ -121,7 +121,8 @@ bool vrrp_next_copy(struct agent *a, const struct packet *p, uint32_t *cursor, u
 	counter_add(&a->counters.vrrp_relayed, 1);
 	if (port != AGENT_NO_PORT)
 		return decide_to_vm(ret_d, port, REWRITE_NONE, COUNT_NOTHING);
-	// A remote IPv6 peer has no handle. Output takes only the family from the way, so the sender's handle serves.
+	// A remote IPv6 peer has no handle. Output takes only the family from the tunnel destination, so the sender's
+	// handle serves.
 	decide_tunnel(ret_d, is_ip6 ? agent_lookup_handle(a, peer->sharer.bytes) : ref, to->bytes, 0);
 	return true;
 }

@@ -10,13 +10,17 @@
 #define VRRP_PACKET_BYTES_MAX 1200 // its tunnel fits any MTU that IPv6 allows
 #define VRRP_ROOM_BYTES (AGENT_HEADROOM + ETH_BYTES + VRRP_PACKET_BYTES_MAX + sizeof(struct ip_addr))
 
-// For ingress. Is it a VM's VRRP to the group or to a peer, or such a packet inside a tunnel?
+// Returns true if a VM's packet is VRRP from its own address, to the group or to a peer, and there is a peer to relay
+// it to. It serves ingress.
 bool vrrp_is_for_peers(const struct agent *a, const struct packet *p);
+// Returns true if a packet inside a tunnel is VRRP to the group or to p->dip. It serves ingress.
 bool vrrp_is_relayed(const struct agent *a, const struct packet *p);
 
-// Delivers a relayed packet. That of a VM gets the verdict AGENT_RELAY.
+// Delivers a relayed VRRP packet. A VM's own packet gets the verdict AGENT_RELAY, unless it is too big or over the
+// limit.
 void vrrp_take(struct agent *a, struct agent_packet *io, struct decision *d);
 
-// Writes the next copy of a packet with that verdict into `room`, and decides on it. *cursor is 0 at first.
+// Writes the next copy of a packet with the verdict AGENT_RELAY into `room`, and decides on it. *cursor is 0 at first.
+// Returns false after the last peer, or at the VM's limit.
 bool vrrp_next_copy(struct agent *a, const struct packet *p, uint32_t *cursor, uint8_t *room,
                     struct agent_packet *ret_io, struct decision *ret_d);

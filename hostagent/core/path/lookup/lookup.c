@@ -9,7 +9,8 @@ static bool may_have_flow(const struct agent *a, const struct packet *p)
 	       (agent_config_has_service(a->config, p->dip) && !packet_is_to_cluster(a, p));
 }
 
-// A datagram that need not be translated or judged is not. One for a VM of this host is tracked once on each shard, for the walls of both.
+// A datagram is tracked only if it must be translated or evaluated. One for a VM of this host is tracked once on each
+// shard, for the walls of both.
 static bool is_tracked(const struct agent *a, const struct packet *p)
 {
 	if (p->origin == FROM_MUX)

@@ -5,10 +5,12 @@
 #include "hostagent/core/path/resolve/target.h"
 #include "hostagent/core/snat/snat_state.h"
 
-// Of PACKET_FRAGMENT. Where the datagram must be tracked, a first fragment gets its ports and a later one the stored decision. The table of
-// datagrams notes each piece, which is all that lookup changes. True: the fragment waits or is refused.
+// Handles a PACKET_FRAGMENT whose datagram must be tracked: a first fragment gets its ports, and a later one the stored
+// decision. Returns true if the fragment waits or is refused.
+// The table of datagrams records each fragment, which is all that lookup changes.
 bool lookup_datagram(struct agent *a, struct packet *p, struct decision *d, struct open_datagram *ret_datagram);
 
+// Returns the flow that the packet belongs to, or that its ICMP error is about, or NULL.
 static HOT_PATH const struct flow_entry *lookup_flow(const struct agent *a, const struct packet *p)
 {
 	if (__builtin_expect(p->kind != PACKET_FLOW, 0))
@@ -20,6 +22,7 @@ static HOT_PATH const struct flow_entry *lookup_flow(const struct agent *a, cons
 
 // ---- Ahead of it, for a whole burst, so that memory is waited for once ----
 
+// Finds the candidate for the packet's flow, and prefetches its entry.
 static inline void lookup_prefetch_flow(const struct agent *a, struct packet *p)
 {
 	if (p->kind <= PACKET_ERROR)
@@ -27,7 +30,8 @@ static inline void lookup_prefetch_flow(const struct agent *a, struct packet *p)
 		                            : flow_table_prefetch_entry(&a->flows, p->hash);
 }
 
-// Will a packet begin a flow to a VIP? Then it gets its target, whose reply key must be looked up.
+// Sets p->target and returns true if the packet is a SYN that will begin a flow to a VIP. The target's reply key must
+// then be looked up.
 static HOT_PATH bool lookup_find_target(const struct agent *a, struct packet *p)
 {
 	if (p->candidate != FLOW_NO_CANDIDATE || p->kind != PACKET_FLOW || p->origin != FROM_MUX ||
@@ -37,13 +41,14 @@ static HOT_PATH bool lookup_find_target(const struct agent *a, struct packet *p)
 	return true;
 }
 
+// Sets the target of a SYN that will begin a flow to a VIP, and prefetches the bucket of its reply key.
 static inline void lookup_prefetch_target(const struct agent *a, struct packet *p)
 {
 	if (lookup_find_target(a, p))
 		flow_table_prefetch(&a->flows, p->target.reply_hash);
 }
 
-// Will a VM's packet begin a connection, for which SNAT may choose a port?
+// Returns true if a VM's packet will begin a connection, for which SNAT may choose a port.
 static HOT_PATH bool lookup_expects_snat(const struct agent *a, const struct packet *p)
 {
 	return p->candidate == FLOW_NO_CANDIDATE && tcp_is_syn(p->ip.tcp_flags) && a->snat != NULL;

@@ -10,7 +10,7 @@
 
 enum { AHEAD_BYTES = 4096 }; // processors do not load ahead across pages by themselves
 
-// Doubts and questions are of the process that has them.
+// The states of doubted, lost and queried flows belong to this process, so a copy gets the ordinary state.
 static uint8_t state_to_send(const struct flow_entry *e)
 {
 	enum flow_state state = flow_entry_state(e);

@@ -20,15 +20,17 @@ struct flow_copy {
 	uint32_t *sent; // for each entry of the table; 0: nothing
 };
 
-// The next portion of a pass, into the message's records. True: the pass is complete, and the next one begins.
+// Copies the changed flows in the next portion of a pass into the message's records. Returns true if the pass is
+// complete, so that the next call begins a new one.
 bool flow_copy_read(const struct agent *a, struct flow_copy *c, struct move_message *m);
 
-// Removes a portion of the flows that are ending, such as those of an earlier stay or owner: copies would end with them.
-// True: none is left, and flow_copy_take may follow at once.
+// Removes a portion of the flows that are ending, such as those of an earlier stay or owner, since copies would end
+// with them. Returns true if none is left, so that flow_copy_take may follow at once.
 bool flow_copy_make_ready(struct agent *a);
 
-// The giver is not trusted: takes those records out of the message that the configuration does not allow the DIP, and returns how many.
-// Their vip_ref is set. The walls judge copies like all flows, once the DIP is here (review.h).
+// Removes the records that the configuration does not allow the DIP from the message, since the giver is not trusted.
+// Returns how many it has removed.
+// The records must have their vip_ref. The walls evaluate copies like all flows, once the DIP is here (review.h).
 uint32_t flow_copy_admit(const struct agent *a, const struct store *store, struct addr_ref dip, struct move_message *m);
 
 struct lease_check {
@@ -37,9 +39,11 @@ struct lease_check {
 	uint32_t n_ended;
 };
 
-// Leases come later than flows while a mux lags, so a copy is admitted on any port that no other DIP here holds. Once the leases are known, this
-// ends a portion of the flows that have none. True: the check is complete.
+// Ends a portion of the DIP's SNAT flows whose ports it has no lease for. Returns true if the check is complete. Call
+// it once the leases are known.
+// Leases come later than flows while a mux lags, so a copy is admitted on any port that no other DIP here holds.
 bool flow_copy_end_unleased(struct agent *a, const struct store *store, struct lease_check *c);
 
-// Records whose vip_ref is set. With `replaces` they are newer than what is here. Returns how many found no room.
+// Inserts the message's records, which must have their vip_ref, into the flow table. With `replaces` they are newer
+// than the flows that are here. Returns how many found no room.
 uint32_t flow_copy_take(struct agent *a, struct addr_ref dip, const struct move_message *m, bool replaces);

@@ -47,8 +47,9 @@ struct move_message {
 	struct flow_record records[MOVE_RECORDS_MAX];
 };
 
-// Into MOVE_MESSAGE_BYTES_MAX; returns how many bytes it takes.
+// Encodes a message into `bytes`, which has MOVE_MESSAGE_BYTES_MAX, and returns its length.
 size_t move_wire_write(const struct move_message *m, uint8_t *bytes);
 
-// ERR_MALFORMED: also for a record that no flow of that DIP can be.
+// Decodes a message of n bytes. Returns 0 or ERR_MALFORMED, the latter also for a record that cannot be a flow of the
+// message's DIP.
 NODISCARD int move_wire_read(const uint8_t *bytes, size_t n, struct move_message *ret_message);

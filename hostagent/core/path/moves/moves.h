@@ -5,7 +5,7 @@
 //     the VM's first frame: CLAIM ---------------------------> places the DIP at the taker, and forwards
 //     places the DIP here <----------------------------------- the last changes, YIELDED
 //       or after MOVE_PATIENCE_US without them
-//     tells the managers: SWITCH                               after MOVE_LINGER_US, when nothing comes: DONE
+//     reports to the managers: SWITCH                          after MOVE_LINGER_US, when nothing comes: DONE
 //
 // To place a DIP is to write the switch into the agent's own store, ahead of the managers. Everything else follows from the store, so
 // it is saved with it, and moves_merge keeps it until the managers have it, too. A giver is a taker from then on: should the VM resume
@@ -71,24 +71,32 @@ struct moves {
 	} counters;
 };
 
-void moves_fini(struct moves *m); // closes its links
+// Closes the links of all moves, and frees their state.
+void moves_fini(struct moves *m);
 
-// Before an update is applied to the store: a DIP in it keeps a switch that is known here and not yet there.
+// Corrects the DIPs in an update, so that they keep a switch that is known here but not yet to the managers. Call it
+// before the update is applied to the store.
 void moves_merge(struct moves *m, struct change_list *changes);
 
-// The store has other DIPs, and the worker has its configuration. ERR_NO_MEMORY.
+// Brings the list of moves in line with the store. Call it when the store's DIPs have changed and the worker has its
+// new configuration. Returns 0 or ERR_NO_MEMORY.
 NODISCARD int moves_on_store(struct moves *m, struct mono_time now);
 
-// An update has renewed the leases (update_renews_leases). To be called after moves_on_store for it.
+// Schedules the check of copied flows against the leases, which an update has renewed (update_renews_leases). Call it
+// after moves_on_store for that update.
 void moves_on_leases(struct moves *m, struct mono_time now);
+// Returns true if a move still waits for an update that renews the leases.
 bool moves_await_leases(const struct moves *m);
 
-// A frame of a VM came from this interface, at which a DIP stands by.
+// Claims the DIPs that stand by at this interface, because a VM's frame has come from it.
 void moves_on_frame(struct moves *m, const char *interface, struct mono_time now);
 
-void moves_on_open(struct moves *m, void *link); // of `connect`
+// Records that a link that io.connect has returned is now open.
+void moves_on_open(struct moves *m, void *link);
+// Handles one message from the agent `peer`. It closes the link if the message is malformed or refused.
 void moves_on_bytes(struct moves *m, void *link, const char *peer, const uint8_t *bytes, size_t n,
                     struct mono_time now);
+// Forgets a link that has closed.
 void moves_on_close(struct moves *m, void *link);
 
 // What keeps a DIP that is expected here from moving with its connections.
@@ -99,13 +107,15 @@ enum move_obstacle {
 	MOVE_OBSTACLE_FAMILY, // this host has no address that its packets could be forwarded to
 	MOVE_OBSTACLE_TUNNEL, // no probe of the giver has arrived
 };
+// Returns the blocker that keeps this DIP from moving here with its connections, or MOVE_OBSTACLE_NONE.
 enum move_obstacle moves_find_obstacle(const struct moves *m, const struct ip_addr *dip);
 
-// Do muxes fail to reach this DIP, which is here, by its first host? It is looked at every MOVE_QUIET_US.
+// Returns true if muxes fail to reach this DIP, which is here, by its first host. That is checked every MOVE_QUIET_US.
 bool moves_is_unreached(const struct moves *m, const struct ip_addr *dip);
 
-// The managers have taken the step.
+// Records that the managers have committed a step that io.ask has sent.
 void moves_on_answer(struct moves *m, const struct dip_info *step);
 
-// To be called after each of the above, and again in as many microseconds as it returns; MOVES_NEVER: no DIP moves.
+// Does the work that is due for each move. Call it after each event above, and again in as many microseconds as it
+// returns. Returns MOVES_NEVER if no DIP moves.
 uint64_t moves_tend(struct moves *m, struct mono_time now);

@@ -13,11 +13,12 @@
 
 enum port_direction { PORT_FROM_VM, PORT_TO_VM };
 
-// The second half of network_port_swap. `swapped` is the result of prefix_swap_frame.
+// Completes network_port_swap for the frames that need a closer look, and has the same result. `swapped` is the result
+// of prefix_swap_frame.
 enum drop_reason network_port_finish(const struct agent_config *c, const struct agent_network *n,
                                      enum port_direction direction, uint8_t *frame, uint32_t n_bytes, uint32_t swapped);
 
-// For a port of the network `n`. Returns DROP_NONE or DROP_OUTSIDE_NETWORK.
+// Swaps private addresses and DIPs in a frame at a port of the network `n`. Returns DROP_NONE or DROP_OUTSIDE_NETWORK.
 static HOT_PATH enum drop_reason network_port_swap(const struct agent_config *c, const struct agent_network *n,
                                                    enum port_direction direction, uint8_t *frame, uint32_t n_bytes)
 {
@@ -35,8 +36,11 @@ static HOT_PATH enum drop_reason network_port_swap(const struct agent_config *c,
 	return network_port_finish(c, n, direction, frame, n_bytes, swapped);
 }
 
-// The same for any port. The frames of a plain VM stay as they are, as do all while `c` is NULL.
+// Applies network_port_swap to a frame from the VM at any port. The frames of a plain VM stay as they are, as do all
+// while `c` is NULL.
 enum drop_reason network_port_from_vm(const struct agent_config *c, uint16_t port, uint8_t *frame, uint32_t n_bytes);
+// Applies network_port_swap to a frame for the VM at any port. The frames of a plain VM stay as they are, as do all
+// while `c` is NULL.
 enum drop_reason network_port_to_vm(const struct agent_config *c, uint16_t port, uint8_t *frame, uint32_t n_bytes);
 
 // Gives a capture's copy of a frame the addresses that its VM sees, also inside a tunnel. That is the VM at `port`, or

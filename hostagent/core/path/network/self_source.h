@@ -9,11 +9,15 @@
 
 #include "hostagent/core/path/state/state.h"
 
+// Returns true if the frames at this port may need the swap: it is the machine's port, and some VIP has options.
 static inline bool self_source_is_used(const struct agent *a, uint16_t port)
 {
 	return a->config != NULL && port == a->config->machine_port && a->config->vip_options.n > 0;
 }
 
-// Both take any frame. `n_bytes` need cover only the headers of a large one.
+// Replaces the source with the VIP in a frame of the machine's connection to itself. It takes any frame for the
+// machine. `n_bytes` need cover only the headers of a large one.
 void self_source_to_machine(struct agent *a, uint8_t *frame, uint32_t n_bytes);
+// Replaces the VIP with the machine's own address as the destination of a reply to itself. It takes any frame from the
+// machine. `n_bytes` need cover only the headers of a large one.
 void self_source_from_machine(struct agent *a, uint8_t *frame, uint32_t n_bytes);

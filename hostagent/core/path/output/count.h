@@ -4,9 +4,11 @@
 #include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/core/path/packet/decision.h"
 
+// Adds the packet to the counter of each note in the decision. For NOTE_MTU_TOLD it also charges the port's limit of
+// ICMP errors.
 void count_notes(struct agent *a, const struct packet *p, const struct decision *d);
 
-// The meter of a VIP's packet that has no translated flow.
+// Returns the meter of a VIP's packet that has no translated flow, or METER_NONE.
 uint16_t count_find_meter(struct agent *a, const struct packet *p, const struct decision *d);
 
 static HOT_PATH void count_with_bytes(uint64_t *packets, uint64_t *bytes, const struct packet *p)
@@ -15,6 +17,7 @@ static HOT_PATH void count_with_bytes(uint64_t *packets, uint64_t *bytes, const 
 	counter_add(bytes, packet_all_bytes(p));
 }
 
+// Counts one pass of a packet: its traffic class, its meter, its drop reason and its notes.
 static HOT_PATH void count_packet(struct agent *a, const struct packet *p, const struct decision *d)
 {
 	struct agent_counters *c = &a->counters;

@@ -5,7 +5,7 @@
 #include "hostagent/core/flows/rewrite.h"
 #include "hostagent/core/path/packet/decision.h"
 
-// REWRITE_FLOW of an existing flow. SCTP's ports are the caller's.
+// Translates a packet by its existing flow (REWRITE_FLOW). The caller rewrites SCTP's ports.
 static HOT_PATH void rewrite_by_flow(const struct flow_table *t, struct agent_packet *io, const struct flow_entry *e)
 {
 	const struct parsed *ip = &io->in.ip;
@@ -21,8 +21,8 @@ static HOT_PATH void rewrite_by_flow(const struct flow_table *t, struct agent_pa
 		rewrite_inbound_as(t, io->frame, ip, e, deltas, ip->is_ip6);
 }
 
-// What a handshake of a VM behind this port is clamped to: no more than its own interface takes, and the way carries on which what is
-// encapsulated comes to its DIP.
+// Returns the MSS to which the handshakes of the VM behind this port are clamped. Segments must fit both the VM's own
+// interface and the tunnel that leads to its DIP.
 static inline uint16_t rewrite_mss(const struct agent *a, uint16_t port, struct addr_ref dip)
 {
 	uint32_t headers = IP4_TCP_BYTES;
@@ -38,14 +38,15 @@ static inline uint16_t rewrite_mss(const struct agent *a, uint16_t port, struct 
 	return (uint16_t)(mtu > headers && mtu - headers < mss ? mtu - headers : mss);
 }
 
-// Any rewrite. It may still drop the packet.
+// Carries out the rewrite that the decision names. It may still drop the packet.
 void rewrite_packet(const struct agent *a, struct agent_packet *io, struct decision *d);
 
-// The packet becomes an ICMP error about itself, in the name of its destination.
+// Turns the packet into an ICMP error about itself, in the name of its destination.
 void rewrite_into_error(struct agent_packet *io, enum icmp_meaning meaning, uint16_t mtu);
 
-// REWRITE_WRAP, for this DIP.
+// Encapsulates the packet for this DIP (REWRITE_WRAP).
 void rewrite_wrap(const struct agent *a, struct agent_packet *io, struct addr_ref dip);
 
-// The decision's notes for output, after the translation.
+// Carries out the decision's notes for output: a keep-alive, a new Identification or an offer. Call it after the
+// translation.
 void rewrite_by_notes(const struct agent *a, struct agent_packet *io, const struct decision *d);

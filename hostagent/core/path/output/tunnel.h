@@ -15,7 +15,7 @@ static inline uint32_t tunnel_bytes(bool is_ip6)
 	return is_ip6 ? ENCAP6_BYTES : ENCAP_BYTES;
 }
 
-// The header at `outer`, for n_bytes behind it.
+// Writes an outer header at `outer`, for a payload of n_bytes.
 static HOT_PATH void tunnel_write(uint8_t *outer, const struct tunnel *t, bool inner_is_ip6, uint8_t tos,
                                   uint32_t n_bytes)
 {
@@ -31,7 +31,8 @@ static HOT_PATH void tunnel_write(uint8_t *outer, const struct tunnel *t, bool i
 		encap_write_ip4(outer, &addrs, ip4_begin(tos, n_bytes), t->mark);
 }
 
-// Puts the frame's packet, and so many bytes behind it, into the tunnel. The offsets of io->in mean nothing afterwards.
+// Encapsulates the frame's packet, together with `trailer_bytes` behind it. The offsets of io->in mean nothing
+// afterwards.
 static HOT_PATH void tunnel_enter(struct agent_packet *io, const struct tunnel *t, uint32_t trailer_bytes)
 {
 	const struct parsed ip = io->in.ip;

@@ -1,4 +1,4 @@
-// Questions to the configuration about a packet's addresses. Several stages ask them, and the burst path.
+// Queries of the configuration about a packet's addresses. Several stages use them, and so does the burst path.
 #pragma once
 
 #include "common/packet/dhcp/dhcp.h"
@@ -7,12 +7,13 @@
 
 // ---- This host ----
 
+// Returns true if the host has an address of this family.
 static inline bool agent_has_family(const struct agent *a, bool is_ip6)
 {
 	return is_ip6 ? !ip6_is_unspecified(a->settings.address6) : a->settings.address != 0;
 }
 
-// The local DIP that is this address, or has it as its via; 0: none.
+// Returns the local DIP that is this address or has it as its via, or 0 if there is none.
 static inline struct addr_ref agent_dip_at(const struct agent *a, struct addr_ref addr)
 {
 	if (a->config == NULL || addr_ref_is_none(addr))
@@ -20,20 +21,22 @@ static inline struct addr_ref agent_dip_at(const struct agent *a, struct addr_re
 	return agent_config_lookup_dip(a->config, addr) != AGENT_NO_PORT ? addr : agent_config_dip_of_via(a->config, addr);
 }
 
+// Returns true if this is one of the host's outside addresses.
 static inline bool agent_is_outside(const struct agent *a, struct addr_ref addr)
 {
 	return a->config != NULL && !addr_ref_is_none(addr) &&
 	       addr_ref_equal(addr, a->config->outside[addr_ref_is_ip6(addr)].addr);
 }
 
-// Of an address that an ARP packet says, which may be any: none of one that no host has, and that looks like a handle or a hash.
+// Converts an IPv4 address that may have any value, such as one from ARP, to an addr_ref. Returns 0 for one that looks
+// like a handle or a hash, which no host has.
 static inline struct addr_ref arp_addr_ref(be32 addr)
 {
 	const struct addr_ref ref = addr_ref_of_ip4(addr);
 	return addr_ref_is_ip6(ref) ? ADDR_REF_NONE : ref;
 }
 
-// 0: it is an IPv6 address without a handle.
+// Returns the addr_ref of an address, or 0 for an IPv6 address without a handle.
 static inline struct addr_ref agent_lookup_ref(const struct agent *a, const struct ip_addr *addr)
 {
 	return ip_addr_is_v4(addr) ? addr_ref_of_ip4(ip_addr_to_v4(addr)) : agent_lookup_handle(a, addr->bytes);
@@ -65,7 +68,7 @@ static HOT_PATH bool packet_is_to_prober(const struct agent *a, const struct pac
 	                    : agent_is_prober(a, (const uint8_t *)&p->ip.dst, false);
 }
 
-// A request that a VM sends to the server's own address, as it does to renew.
+// Returns true if the packet is a request to the DHCP server's own address, which a VM sends to renew its lease.
 static inline bool packet_is_dhcp_renewal(const struct parsed *ip)
 {
 	return ip->dst.value == be32_from(AGENT_DHCP_SERVER) && ip->dst_port == be16_from(DHCP_SERVER_PORT) &&
@@ -89,13 +92,13 @@ static HOT_PATH bool packet_is_to_martian(const struct packet *p)
 	return p->ip.is_ip6 ? ip6_is_martian(packet_dst(p)) : ip4_is_martian(addr_ref_ip4(p->ip.dst));
 }
 
-// The source as the configuration knows it; 0: an IPv6 address without a handle.
+// Returns the packet's source as the configuration knows it, or 0 for an IPv6 address without a handle.
 static HOT_PATH struct addr_ref packet_sender(const struct agent *a, const struct packet *p)
 {
 	return p->ip.is_ip6 ? agent_lookup_handle(a, packet_src(p)) : p->ip.src;
 }
 
-// Do VMs reach it with their own address? `addr6`: NULL for IPv4.
+// Returns true if VMs reach this address with their own one, without SNAT. `addr6` is NULL for IPv4.
 static HOT_PATH bool agent_is_inside(const struct agent *a, struct addr_ref addr, const uint8_t *addr6)
 {
 	return addr6 != NULL ? agent_config_is_inside6(a->config, addr6, addr)
@@ -107,13 +110,14 @@ static HOT_PATH bool packet_is_to_inside(const struct agent *a, const struct pac
 	return agent_is_inside(a, p->peer, packet_remote6(p->frame, &p->ip, FLOW_REPLY));
 }
 
-// Does a DIP's packet leave with neither SNAT nor a whole VIP? For a member, the rest of the data centre is outside.
+// Returns true if a DIP's packet to this destination needs neither SNAT nor a whole VIP. For a member, the rest of the
+// data centre is outside.
 static HOT_PATH bool packet_keeps_dip(const struct agent *a, const struct packet *p)
 {
 	return __builtin_expect(packet_network(a, p) == NULL, 1) ? packet_is_to_inside(a, p) : member_keeps_dip(a, p);
 }
 
-// Does a VM's packet go to a mux, a host or a DIP that is known here?
+// Returns true if a VM's packet goes to a mux, a host or a DIP that is known here.
 static HOT_PATH bool packet_is_to_cluster(const struct agent *a, const struct packet *p)
 {
 	return agent_config_is_of_cluster(a->config, p->peer, packet_remote6(p->frame, &p->ip, FLOW_REPLY));
@@ -121,39 +125,42 @@ static HOT_PATH bool packet_is_to_cluster(const struct agent *a, const struct pa
 
 // ---- Whole VIPs ----
 
+// Returns true if the configuration has any whole VIP.
 static inline bool whole_any(const struct agent *a)
 {
 	return __builtin_expect(a->config->wholes.n > 0, 0);
 }
 
-// `addr`: as a packet has it. NULL: there is none, here and below.
+// Returns the whole VIP that covers `addr`, or NULL if there is none. `addr` is as a packet has it.
 static inline const struct agent_whole *whole_of_vip(const struct agent *a, const uint8_t *addr, bool is_ip6)
 {
 	return whole_any(a) ? whole_map_find_vip(&a->config->wholes, agent_handles(a), addr, is_ip6) : NULL;
 }
 
-// The packet's destination, if a VM of this host has it.
+// Returns the whole VIP that the packet is addressed to, or NULL if no VM of this host has it.
 static inline const struct agent_whole *whole_of_receiver(const struct agent *a, const struct packet *p)
 {
 	const struct agent_whole *w = whole_of_vip(a, packet_dst(p), p->ip.is_ip6);
 	return w != NULL && w->port != AGENT_NO_PORT ? w : NULL;
 }
 
-// Does the VM call itself? It would refuse a packet from its own DIP, even where its VIP is an address of the inside.
+// Returns true if the VM sends the packet to its own whole VIP, and not to an endpoint there. The VM would refuse a
+// packet from its own DIP, even where its VIP is an address of the inside.
 static inline bool whole_is_called_by_its_vm(const struct agent *a, const struct packet *p, const struct agent_whole *w)
 {
 	return addr_ref_equal(p->peer, w->vip) &&
 	       !whole_has_endpoint(whole_map_lookup(&a->config->wholes, w->vip), p->ip.protocol, be16_to(p->ip.dst_port));
 }
 
-// The VIP that a packet of a DIP leaves with, unless it is of a flow.
+// Returns the whole VIP that a DIP's packet leaves with unless it belongs to a flow, or NULL if there is none.
 static HOT_PATH const struct agent_whole *whole_of_sender(const struct agent *a, const struct packet *p)
 {
 	const struct agent_whole *w = whole_any(a) ? whole_map_lookup(&a->config->wholes, p->ip.src) : NULL;
 	return w == NULL || (packet_keeps_dip(a, p) && !whole_is_called_by_its_vm(a, p, w)) ? NULL : w;
 }
 
-// Would the VM's reply to this packet to its VIP leave with the DIP, unless a flow remembers the request?
+// Returns true if the VM's reply to this packet to its whole VIP would leave with the DIP, unless a flow remembers the
+// request.
 static HOT_PATH bool whole_needs_flow(const struct agent *a, const struct packet *p, const struct agent_whole *w)
 {
 	if (w->as_is)
@@ -167,7 +174,8 @@ static HOT_PATH bool whole_needs_flow(const struct agent *a, const struct packet
 	       agent_is_inside(a, client, packet_remote6(p->frame, &p->ip, FLOW_INBOUND));
 }
 
-// Is it such a flow, as opposed to one of an endpoint or of SNAT?
+// Returns true if the flow remembers a request to a whole VIP (whole_needs_flow), and is not one of an endpoint or of
+// SNAT.
 static HOT_PATH bool whole_has_flow(const struct agent *a, const struct flow_entry *e)
 {
 	const struct agent_whole *w = whole_any(a) ? whole_map_lookup(&a->config->wholes, e->vip) : NULL;
@@ -175,7 +183,7 @@ static HOT_PATH bool whole_has_flow(const struct agent *a, const struct flow_ent
 	       !whole_has_endpoint(w, flow_entry_protocol(e), be16_to(e->vip_port));
 }
 
-// Would such a flow take the VM's reply to this packet, which has come to the DIP itself?
+// Returns true if a flow of a whole VIP would take the VM's reply to this packet, which has come to the DIP itself.
 static inline bool whole_takes_reply(const struct agent *a, const struct packet *p)
 {
 	if (!whole_any(a) || !dip_flows_has_any(&a->dip_flows, p->ip.dst))
@@ -184,7 +192,7 @@ static inline bool whole_takes_reply(const struct agent *a, const struct packet 
 	return flow != NULL && whole_has_flow(a, flow);
 }
 
-// The address, if it is a VIP that the VM behind the port has on its interface.
+// Returns the whole VIP that covers `addr` if the VM behind the port has it on its interface, or else NULL.
 static inline const struct agent_whole *whole_on_interface(const struct agent *a, uint16_t port, const uint8_t *addr,
                                                            bool is_ip6)
 {
@@ -192,7 +200,7 @@ static inline const struct agent_whole *whole_on_interface(const struct agent *a
 	return w != NULL && w->as_is && w->port == port ? w : NULL;
 }
 
-// May the VM behind the port use this address?
+// Returns true if the VM behind the port may use this address: it is one of its DIPs, or a whole VIP on its interface.
 static inline bool agent_port_has_addr(const struct agent *a, uint16_t port, const uint8_t *addr, bool is_ip6)
 {
 	const struct addr_ref dip = is_ip6 ? agent_lookup_handle(a, addr) : arp_addr_ref(load32(addr));
@@ -201,13 +209,14 @@ static inline bool agent_port_has_addr(const struct agent *a, uint16_t port, con
 
 // ---- Endpoints and SNAT that keep the VIP ----
 
-// Their flows outlast a change of the endpoint.
+// Returns true if any endpoint, SNAT or flow here is as_is. Such flows outlast a change of the endpoint.
 static inline bool as_is_any(const struct agent *a)
 {
 	return __builtin_expect((a->config->n_as_is | a->flows.n_as_is) != 0, 0);
 }
 
-// The DIP for which the VM behind the port may have this VIP on an interface; 0: none. That permits ARP and ND. Other packets need a flow.
+// Returns the DIP for which the VM behind the port may have this VIP on an interface, or 0 if there is none. That
+// permits ARP and ND. Other packets need a flow.
 static inline struct addr_ref as_is_sender(const struct agent *a, uint16_t port, const uint8_t *addr, bool is_ip6)
 {
 	if (!as_is_any(a))
@@ -215,22 +224,23 @@ static inline struct addr_ref as_is_sender(const struct agent *a, uint16_t port,
 	return agent_config_member_at(a->config, port, is_ip6 ? agent_lookup_handle(a, addr) : arp_addr_ref(load32(addr)));
 }
 
-// May the VM send ARP or ND from this address? By default Linux asks in the name of the waiting packet's source, even
-// if that is a VIP or a routed address on another of its interfaces.
+// Returns true if the VM may send ARP or ND from this address. By default Linux asks in the name of the waiting
+// packet's source, even if that is a VIP or a routed address on another of its interfaces.
 static inline bool agent_port_may_ask_from(const struct agent *a, uint16_t port, const uint8_t *addr, bool is_ip6)
 {
 	return agent_port_has_addr(a, port, addr, is_ip6) || !addr_ref_is_none(as_is_sender(a, port, addr, is_ip6)) ||
 	       !addr_ref_is_none(routes_find_router(a, port, addr, is_ip6));
 }
 
-// Does a member send the packet for a foreign address? Ingress has made sure that a route allows it.
+// Returns true if a member sends the packet on behalf of a foreign address. Ingress has made sure that a route allows
+// it.
 static HOT_PATH bool packet_is_forwarded(const struct agent *a, const struct packet *p)
 {
 	return packet_is_from_vip(p) && packet_network(a, p) != NULL && p->as_is == NULL &&
 	       addr_ref_is_none(as_is_sender(a, p->port, packet_src(p), p->ip.is_ip6));
 }
 
-// Must a VM's packet take a tunnel to a member, unless it belongs to a translated flow?
+// Returns true if a VM's packet must take a tunnel to a member, unless it belongs to a translated flow.
 static HOT_PATH bool packet_is_routed(const struct agent *a, const struct packet *p)
 {
 	const struct agent_network *n = packet_network(a, p);
@@ -241,14 +251,16 @@ static HOT_PATH bool packet_is_routed(const struct agent *a, const struct packet
 
 // ---- SNAT and endpoints ----
 
-// How the sender is SNATed towards this destination; NULL: the packet leaves as it is, or with a whole VIP.
+// Returns how the sender is SNATed towards the packet's destination, or NULL if the packet leaves as it is or with a
+// whole VIP.
 static HOT_PATH const struct agent_snat *packet_snat(const struct agent *a, const struct packet *p)
 {
 	const struct agent_snat *policy = agent_config_lookup_snat(a->config, p->ip.src);
 	return policy == NULL || packet_keeps_dip(a, p) || whole_of_sender(a, p) != NULL ? NULL : policy;
 }
 
-// The identifier of an ICMP echo stands for a port: in a request that is SNATed, and in a reply to a VIP (RFC 5508 section 3.1). False: it is neither.
+// Uses the identifier of an ICMP echo as a port, in a request that is SNATed and in a reply to a VIP (RFC 5508 section
+// 3.1). Returns false if the packet is neither.
 static inline bool packet_read_echo(const struct agent *a, struct packet *p)
 {
 	const struct icmp_header *icmp = packet_icmp(p);
@@ -263,8 +275,9 @@ static inline bool packet_read_echo(const struct agent *a, struct packet *p)
 	return true;
 }
 
-// Would the VM's reply to this packet to the DIP itself be taken for one of an endpoint's lost flow (resolve/adoption.c)? Not without a
-// connection, when it is for an address of the data centre, or could not leave from the DIP in any case.
+// Returns true if the VM's reply to this packet to the DIP itself would be taken for one of an endpoint's lost flow
+// (resolve/adoption.c). That does not happen to a reply without a connection that is for an address of the data centre,
+// or that could not leave from the DIP in any case.
 static HOT_PATH bool packet_is_mistakable(const struct agent *a, const struct packet *p)
 {
 	const struct agent_config *c = a->config;
@@ -278,8 +291,8 @@ static HOT_PATH bool packet_is_mistakable(const struct agent *a, const struct pa
 	       (agent_config_lookup_snat(c, p->ip.dst) == NULL || agent_is_inside(a, peer, remote6));
 }
 
-// Is it a packet of a VM's TCP connection to an endpoint's port at another VM of this host? Such a connection
-// needs a flow, because the server may move to a host that does not know the client's DIP.
+// Returns true if a VM's packet is TCP to an endpoint's port at another VM of this host. Such a connection needs a
+// flow, because the server may move to a host that does not know the client's DIP.
 static HOT_PATH bool packet_is_to_local_service(const struct agent *a, const struct packet *p)
 {
 	return p->ip.protocol == IP_PROTO_TCP && agent_config_is_served(a->config, p->peer, p->ip.dst_port, IP_PROTO_TCP);
@@ -287,7 +300,7 @@ static HOT_PATH bool packet_is_to_local_service(const struct agent *a, const str
 
 // ---- Walls ----
 
-// At a glance: can the walls have a say about this packet, to or from the VM at `port`?
+// Returns true if the walls may have a say about this packet to or from the VM at `port`. This is only a quick check.
 static HOT_PATH bool walls_are_concerned(const struct agent *a, const struct packet *p, uint16_t port)
 {
 	const struct agent_config *c = a->config;
@@ -296,12 +309,15 @@ static HOT_PATH bool walls_are_concerned(const struct agent *a, const struct pac
 	        walls_may_be_infrastructure(c->walls, p->origin == FROM_VM ? packet_dst(p) : packet_src(p), p->ip.is_ip6));
 }
 
+// Returns the tuple's remote as the configuration knows it, or 0 for an IPv6 address without a handle.
 static inline struct addr_ref agent_peer_of(const struct agent *a, const struct flow_tuple *t)
 {
 	return t->remote6 != NULL ? agent_lookup_handle(a, t->remote6) : t->remote;
 }
 
-// Clients whom the lists of a whole VIP let in get no flow, as each packet to the VIP is judged. Those inside may use the DIP, and be refused later.
+// Returns true if the walls need a flow for this untranslated connection. Clients that the lists of a whole VIP let in
+// get none, as each packet to the VIP is evaluated. Clients of the inside do, since they may use the DIP and be refused
+// later.
 static inline bool walls_want_flow(const struct agent *a, const struct flow_tuple *t)
 {
 	const struct agent_config *c = a->config;
@@ -310,7 +326,7 @@ static inline bool walls_want_flow(const struct agent *a, const struct flow_tupl
 	return walls_find_dip(c->walls, t->dip)->has_vm_lists && agent_is_inside(a, agent_peer_of(a, t), t->remote6);
 }
 
-// Is the remote behind a route? The clients of a public VIP never are.
+// Returns true if the flow's remote is behind a route of the DIP's network. The clients of a public VIP never are.
 static inline bool tuple_is_routed(const struct agent_config *c, const struct flow_tuple *t)
 {
 	if (!c->had_routes || agent_config_route_of_dip(c, t->dip, flow_tuple_remote_bytes(t)) == NULL)
@@ -320,7 +336,8 @@ static inline bool tuple_is_routed(const struct agent_config *c, const struct fl
 	return agent_config_is_member(c, &vip); // the DIP itself, or a private VIP
 }
 
-// `first`: the direction of the connection's first packet.
+// Evaluates a connection against the walls, and returns DROP_NONE or the reason to refuse it. `first` is the direction
+// of the connection's first packet.
 static inline enum drop_reason walls_judge(const struct agent_config *c, const struct flow_tuple *t,
                                            enum flow_direction first)
 {
@@ -338,19 +355,21 @@ static inline enum drop_reason walls_judge(const struct agent_config *c, const s
 
 // ---- Moves ----
 
+// Returns true if this host has a part in any move.
 static inline bool moves_any(const struct agent *a)
 {
 	return a->config != NULL && a->config->n_moves > 0;
 }
 
-// Does the DIP move, and run elsewhere at the moment? Its flows here are copies then.
+// Returns true if the DIP is moving and runs elsewhere at the moment. Its flows here are copies then.
 static inline bool moves_is_away(const struct agent *a, struct addr_ref dip)
 {
 	const struct agent_move *m = agent_config_lookup_move(a->config, dip);
 	return m != NULL && !m->is_here;
 }
 
-// Are the flows of a VM that has moved here still to come? Packets of unknown flows are dropped then, and their senders repeat them.
+// Returns true if the flows of a VM that has moved here are still to come, and the move's wait is at least `wait`.
+// Packets of unknown flows are dropped then, and their senders repeat them.
 static inline bool moves_await_flows(const struct agent *a, struct addr_ref dip, enum move_wait wait)
 {
 	const struct agent_move *m =

@@ -44,7 +44,7 @@ enum flow_op {
 	OP_REVIVE, // the walls allow the forbidden flow again
 	OP_REFUSED, // the VM has refused a packet of the flow
 	OP_REJECTED, // its firewall has, with another "unreachable" than that of a closed port
-	OP_IDLE_RESET, // the VM has answered the question about an idle flow
+	OP_IDLE_RESET, // the VM has answered the query about an idle flow
 	OP_ABORTED, // the segment belongs to a connection that a failover has closed
 	OP_OPEN, // a flow begins with `tuple` and `state`; without room the packet is dropped
 	OP_TRY_OPEN, // without room the packet goes on
@@ -70,7 +70,7 @@ enum rewrite {
 enum walls_check {
 	WALLS_IN = 1, // may a remote begin the translated connection `tuple`?
 	WALLS_OUT = 2, // may the VM?
-	WALLS_TRACK = 4, // judge and track the packet as one to or from `dip` itself
+	WALLS_TRACK = 4, // evaluate and track the packet as one to or from `dip` itself
 	WALLS_ANSWER = 8, // the same, if it is an answer that a member may get from outside its network
 };
 
@@ -179,6 +179,7 @@ struct decision {
 	const struct flow_entry *in_way[DECISION_IN_WAY_MAX];
 };
 
+// Initializes an empty decision for the packet.
 static inline void decision_begin(struct decision *d, const struct packet *p)
 {
 	memset(d, 0, offsetof(struct decision, notes));
@@ -188,18 +189,19 @@ static inline void decision_begin(struct decision *d, const struct packet *p)
 	d->flow = NULL;
 }
 
+// Returns true if the decision opens a flow.
 static inline bool decision_opens(const struct decision *d)
 {
 	return d->flow_op >= OP_OPEN;
 }
 
-// The port of the VM that has `dip`.
+// Returns the port of the VM that has d->dip.
 static inline uint16_t decision_vm_port(const struct decision *d, const struct packet *p)
 {
 	return p->origin == FROM_VM ? p->port : d->port;
 }
 
-// The flow, or NULL if the decision ends it.
+// Returns `flow`, or NULL if the decision ends that flow.
 static inline const struct flow_entry *decision_spares(const struct decision *d, const struct flow_entry *flow)
 {
 	for (uint32_t i = 0; i < d->n_in_way; i++)
@@ -208,7 +210,8 @@ static inline const struct flow_entry *decision_spares(const struct decision *d,
 	return (d->notes & NOTE_STALE) != 0 && d->stale == flow ? NULL : flow;
 }
 
-// Those that return true do so for a resolver to say that it has decided.
+// Decides to drop the packet. Like the other decide_ functions with a result, it returns true, by which a resolver says
+// that it has decided.
 static inline bool decide_drop(struct decision *d, enum drop_reason reason)
 {
 	d->action = ACTION_DROP;
@@ -219,6 +222,7 @@ static inline bool decide_drop(struct decision *d, enum drop_reason reason)
 	return true;
 }
 
+// Decides to return the frame to the edge as it is, with this verdict. Returns true.
 static inline bool decide_as_is(struct decision *d, enum agent_verdict verdict)
 {
 	decide_drop(d, DROP_NONE);
@@ -229,6 +233,7 @@ static inline bool decide_as_is(struct decision *d, enum agent_verdict verdict)
 	return true;
 }
 
+// Decides to deliver the packet to the VM at `port`. Returns true.
 static inline bool decide_to_vm(struct decision *d, uint16_t port, enum rewrite rewrite, enum traffic_class traffic)
 {
 	d->action = ACTION_TO_VM;
@@ -238,6 +243,7 @@ static inline bool decide_to_vm(struct decision *d, uint16_t port, enum rewrite 
 	return true;
 }
 
+// Decides to take the packet through the stages once more, for this DIP and with this origin.
 static inline void decide_again(struct decision *d, enum packet_origin origin, struct addr_ref dip)
 {
 	d->action = ACTION_AGAIN;
@@ -245,6 +251,7 @@ static inline void decide_again(struct decision *d, enum packet_origin origin, s
 	d->next = dip;
 }
 
+// Decides to hand the packet over to another shard, which takes it through the stages for this DIP. Returns true.
 static inline bool decide_hand_over(struct decision *d, uint32_t shard, enum packet_origin origin, struct addr_ref dip,
                                     uint16_t mark)
 {
@@ -256,6 +263,7 @@ static inline bool decide_hand_over(struct decision *d, uint32_t shard, enum pac
 	return true;
 }
 
+// Decides to encapsulate the packet for the tunnel destination `way`. For IPv6, `way6` has its 16 bytes.
 static inline void decide_tunnel(struct decision *d, struct addr_ref way, const uint8_t *way6, uint16_t mark)
 {
 	d->action = ACTION_TUNNEL;
@@ -265,7 +273,8 @@ static inline void decide_tunnel(struct decision *d, struct addr_ref way, const 
 	d->names.n = CHAIN_NO_NAMES;
 }
 
-// The packet goes as it is through a tunnel from d->dip to another DIP of the same family, on this host or any other.
+// Decides to send the packet as it is through a tunnel from d->dip to another DIP of the same family, on this host or
+// any other. Returns true.
 // `next_hop` has 4 or 16 bytes. The caller has checked that the packet fits (docs/internals/routes.md).
 static inline bool decide_route(const struct agent *a, struct decision *d, const uint8_t *next_hop)
 {
@@ -279,8 +288,8 @@ static inline bool decide_route(const struct agent *a, struct decision *d, const
 	return true;
 }
 
-// The packet leaves from a private VIP for a client behind a route. The tunnel's source is the VIP, too, so the next
-// hop takes it like a member's own packet.
+// Decides to tunnel a packet from a private VIP to a client behind a route, or to drop it if no route leads there. The
+// tunnel's source is the VIP, too, so the next hop takes it like a member's own packet.
 static inline void decide_route_of_client(const struct agent *a, struct decision *d, struct addr_ref vip,
                                           const uint8_t *client)
 {
@@ -294,7 +303,8 @@ static inline void decide_route_of_client(const struct agent *a, struct decision
 	d->notes &= ~(uint32_t)NOTE_LOCAL;
 }
 
-// A VM's packet goes to its destination: by a gateway, or to a VM of this host, which may need a pass of its own.
+// Decides to send a VM's packet to its destination: by a gateway, or to a VM of this host, which may need a pass of its
+// own. Returns true.
 // The machine's port carries only what its endpoints serve, so other packets reach the machine through the uplink.
 static HOT_PATH bool decide_forward(const struct agent *a, const struct packet *p, struct decision *d,
                                     enum rewrite rewrite, enum traffic_class traffic)
@@ -312,7 +322,8 @@ static HOT_PATH bool decide_forward(const struct agent *a, const struct packet *
 	return true;
 }
 
-// SNAT refuses a VM's packet. TCP gets a RST at once, and all else an ICMP error, which commit limits.
+// Decides that SNAT refuses a VM's packet. TCP gets a RST at once, and all else an ICMP error, which commit limits.
+// Returns true.
 static inline bool decide_refusal(const struct packet *p, struct decision *d, enum drop_reason reason)
 {
 	decide_drop(d, reason);
@@ -323,7 +334,8 @@ static inline bool decide_refusal(const struct packet *p, struct decision *d, en
 	                    COUNT_SNAT_ANSWER);
 }
 
-// A VM learns the MTU that its packet exceeds, AGENT_ERROR_PPS times a second.
+// Decides to drop a VM's packet that exceeds `mtu`, and to report that MTU to the VM, at most AGENT_ERROR_PPS times a
+// second. Returns true.
 static inline bool decide_too_big(const struct agent *a, const struct packet *p, struct decision *d, uint16_t mtu)
 {
 	d->by = BY_MTU;
@@ -335,7 +347,7 @@ static inline bool decide_too_big(const struct agent *a, const struct packet *p,
 	return decide_to_vm(d, p->port, REWRITE_TOO_BIG, COUNT_NOTHING);
 }
 
-// The flow that lookup has found ends. `counter`: an enum decision_note, or 0.
+// Decides to end the flow that lookup has found. `counter` is an enum decision_note, or 0.
 static inline void decide_stale(struct decision *d, uint32_t counter)
 {
 	d->stale = d->flow;

@@ -62,7 +62,7 @@ struct agent_packet {
 	struct packet in;
 };
 
-// Sets the fields of `in` that an ordinary packet has no use for.
+// Initializes io->in with the frame, the origin and the defaults of an ordinary packet, and returns it.
 static inline struct packet *packet_reset(struct agent_packet *io, enum packet_origin origin)
 {
 	struct packet *p = &io->in;
@@ -80,7 +80,7 @@ static inline struct packet *packet_reset(struct agent_packet *io, enum packet_o
 	return p;
 }
 
-// The frame is this IP packet from now on, with room for an Ethernet header in front of it.
+// Makes this IP packet the frame from now on, with room for an Ethernet header in front of it.
 static inline void packet_reframe(struct agent_packet *io, uint8_t *packet, uint32_t n_bytes)
 {
 	io->frame = packet - ETH_BYTES;

@@ -4,21 +4,23 @@
 #include "hostagent/core/path/packet/packet.h"
 #include "hostagent/core/path/state/state.h"
 
-// The same of either family.
+// Parses the IP packet at l3_off with parse_ip4 or parse_ip6.
 static inline enum drop_reason frame_parse(const uint8_t *frame, uint32_t len, uint32_t l3_off, bool is_ip6,
                                            struct parsed *ret_ip)
 {
 	return is_ip6 ? parse_ip6(frame, len, l3_off, ret_ip) : parse_ip4(frame, len, l3_off, ret_ip);
 }
 
-// Of a packet that comes from a remote, to a VIP or DIP; the destination stays 0 when nobody here knows it.
+// Sets the addresses of an IPv6 packet from a remote to a VIP or DIP: the source to its hash, and the destination to
+// its handle. The destination is 0 if it is unknown here.
 static inline void parsed_handle_inbound(const struct agent *a, const uint8_t *frame, struct parsed *ip)
 {
 	ip->src = flow_table_addr_hash(&a->flows, parsed_src6(frame, ip));
 	ip->dst = agent_lookup_handle(a, parsed_dst6(frame, ip));
 }
 
-// Of one that a DIP sends to a remote; returns the remote's handle, or 0.
+// Sets the addresses of an IPv6 packet from a DIP to a remote: the source to its handle, and the destination to its
+// hash. Returns the remote's handle, or 0.
 static inline struct addr_ref parsed_handle_outbound(const struct agent *a, const uint8_t *frame, struct parsed *ip)
 {
 	ip->src = agent_lookup_handle(a, parsed_src6(frame, ip));
@@ -26,7 +28,7 @@ static inline struct addr_ref parsed_handle_outbound(const struct agent *a, cons
 	return agent_lookup_handle(a, parsed_dst6(frame, ip));
 }
 
-// The whole remote of a packet in that direction; NULL of IPv4.
+// Returns the full IPv6 address of the remote of a packet in this direction, or NULL for IPv4.
 static inline const uint8_t *packet_remote6(const uint8_t *frame, const struct parsed *ip,
                                             enum flow_direction direction)
 {
@@ -42,7 +44,7 @@ static inline struct flow_key packet_key(const uint8_t *frame, const struct pars
 	return key;
 }
 
-// How an ICMP error finds the flow that it is about: the packet inside went the other way.
+// Returns the key of the flow that an ICMP error is about. The quoted packet went the other way.
 static inline struct flow_key error_key(const uint8_t *frame, const struct icmp_error *e, enum flow_direction direction)
 {
 	struct flow_key key = flow_key_make(e->dst, e->src, e->dst_port, e->src_port, e->protocol, direction);
@@ -57,7 +59,8 @@ static inline uint64_t packet_hash(const struct agent *a, const struct packet *p
 	return flow_table_hash(&a->flows, &key);
 }
 
-// The packet's connection without translation. Assigning a whole tuple would copy it through the stack, and stall on the parts just stored there.
+// Writes the tuple of the packet's connection, without translation. Assigning a whole tuple would copy it through the
+// stack, and stall on the parts just stored there.
 static HOT_PATH void packet_put_tuple(const struct packet *p, enum flow_direction direction,
                                       struct flow_tuple *ret_tuple)
 {
@@ -80,7 +83,7 @@ static HOT_PATH struct flow_tuple packet_tuple(const struct packet *p, enum flow
 	return t;
 }
 
-// The key with which a VM's replies find the flow of this inbound packet.
+// Returns the key with which a VM's replies find the flow of this inbound packet.
 static HOT_PATH struct flow_key packet_reply_key(const struct packet *p, struct addr_ref dip, be16 dip_port)
 {
 	struct flow_key key = flow_key_make(dip, p->ip.src, dip_port, p->ip.src_port, p->ip.protocol, FLOW_REPLY);
@@ -88,19 +91,21 @@ static HOT_PATH struct flow_key packet_reply_key(const struct packet *p, struct 
 	return key;
 }
 
-// NULL: there is none, here and below.
+// Returns the flow with this key, or NULL if there is none.
 static inline const struct flow_entry *flow_of_key(const struct agent *a, struct flow_key key)
 {
 	return flow_table_lookup(&a->flows, &key, flow_table_hash(&a->flows, &key));
 }
 
+// Returns the flow that has the tuple's key for this direction, or NULL if there is none.
 static inline const struct flow_entry *flow_of_tuple(const struct agent *a, const struct flow_tuple *t,
                                                      enum flow_direction direction)
 {
 	return flow_of_key(a, flow_tuple_key(t, direction));
 }
 
-// With the hash and the candidate that a burst has prefetched, which may be out of date.
+// Returns the flow with this key, or NULL if there is none. It uses the hash and the candidate that a burst has
+// prefetched. The candidate may be out of date.
 static HOT_PATH const struct flow_entry *flow_of_hash(const struct agent *a, struct flow_key key, uint64_t hash,
                                                       uint32_t candidate)
 {
@@ -114,7 +119,7 @@ static HOT_PATH const struct flow_entry *flow_of_hash(const struct agent *a, str
 	return flow_table_lookup(&a->flows, &copy, hash);
 }
 
-// Only the holder of a mutable agent may change a flow.
+// Returns a writable pointer to the flow. Only the holder of a mutable agent may change a flow.
 static inline struct flow_entry *flow_to_change(struct agent *a, const struct flow_entry *flow)
 {
 	return &a->flows.entries[flow - a->flows.entries];

@@ -4,18 +4,20 @@
 
 #include "hostagent/core/path/packet/keys.h"
 
-// The network of the VM that sends the packet, or to which it is addressed; NULL: that is a plain VM.
+// Returns the network of the VM that sends the packet or to which it is addressed, or NULL for a plain VM.
 static HOT_PATH const struct agent_network *packet_network(const struct agent *a, const struct packet *p)
 {
 	return a->config->network_of_port[p->port];
 }
 
+// Returns true if the packet's destination lies in `networks.prefixes`.
 static HOT_PATH bool packet_is_to_networks(const struct agent *a, const struct packet *p)
 {
 	return agent_config_is_in_networks(a->config, packet_dst(p), p->ip.is_ip6);
 }
 
-// Does a member's packet go to a service of `walls.open`? An error counts as part of the connection that it quotes.
+// Returns true if a member's packet goes to a service of `walls.open`. An error counts as part of the connection that
+// it quotes.
 static inline bool packet_is_to_open_service(const struct agent *a, const struct packet *p)
 {
 	if (!walls_may_be_infrastructure(a->config->walls, packet_dst(p), p->ip.is_ip6))
@@ -28,7 +30,7 @@ static inline bool packet_is_to_open_service(const struct agent *a, const struct
 	return walls_is_open(a->config->walls, &t);
 }
 
-// Does a packet for a member come from such a service?
+// Returns true if a packet for a member comes from a service of `walls.open`.
 static inline bool packet_is_from_open_service(const struct agent *a, const struct packet *p)
 {
 	const struct flow_tuple t = packet_tuple(p, FLOW_INBOUND);
@@ -36,7 +38,7 @@ static inline bool packet_is_from_open_service(const struct agent *a, const stru
 	       walls_is_open(a->config->walls, &t);
 }
 
-// Must a member's packet stay without translation? A later fragment is asked only if the first one has.
+// Returns true if a member's packet must stay untranslated. A later fragment gets here only if its first one stayed so.
 static HOT_PATH bool member_keeps_dip(const struct agent *a, const struct packet *p)
 {
 	if (packet_is_to_networks(a, p) || p->kind == PACKET_LATER_FRAGMENT)
@@ -44,8 +46,8 @@ static HOT_PATH bool member_keeps_dip(const struct agent *a, const struct packet
 	return packet_is_to_open_service(a, p) && !agent_config_translates_open(a->config, p->dip, p->peer, packet_dst(p));
 }
 
-// May a VM of the network `n` (NULL: a plain VM) exchange packets with this remote through this VIP? A private VIP is
-// for the members of its network alone, and a public one is for no member's DIP.
+// Returns true if a VM of the network `n` may exchange packets with this remote through this VIP. `n` is NULL for a
+// plain VM. A private VIP is for the members of its network alone, and a public one is for no member's DIP.
 static HOT_PATH bool network_allows_vip(const struct agent_config *c, const struct agent_network *n, const uint8_t *vip,
                                         const uint8_t *remote, bool is_ip6)
 {
@@ -56,13 +58,14 @@ static HOT_PATH bool network_allows_vip(const struct agent_config *c, const stru
 	return !agent_config_is_in_networks(c, remote, is_ip6) && !agent_network_hides(n, remote, is_ip6);
 }
 
-// The same of a packet to a VIP, for the VM at `port`.
+// Returns true if network_allows_vip lets this packet to a VIP reach the VM at `port`.
 static HOT_PATH bool network_allows_client(const struct agent *a, const struct packet *p, uint16_t port)
 {
 	return network_allows_vip(a->config, a->config->network_of_port[port], packet_dst(p), packet_src(p), p->ip.is_ip6);
 }
 
-// The route by which this DIP serves a client of a private VIP. NULL: the VIP is public, or no route allows the client.
+// Returns the route by which this DIP serves a client of a private VIP. Returns NULL if the VIP is public, or no route
+// allows the client.
 static inline const struct agent_route *network_route_of_client(const struct agent_config *c, struct addr_ref dip,
                                                                 const uint8_t *vip, const uint8_t *client)
 {
@@ -72,7 +75,8 @@ static inline const struct agent_route *network_route_of_client(const struct age
 	return agent_config_route_of_dip(c, dip, client);
 }
 
-// Would a packet from this VIP to this remote need such a route?
+// Returns true if a packet from this VIP to this remote needs a route: the VIP is private, and the remote is in no
+// network.
 static inline bool network_vip_needs_route(const struct agent *a, struct addr_ref vip, struct addr_ref dip,
                                            const uint8_t *remote)
 {
@@ -81,7 +85,7 @@ static inline bool network_vip_needs_route(const struct agent *a, struct addr_re
 	       !agent_config_is_in_networks(a->config, remote, is_ip6);
 }
 
-// network_allows_vip of a VM's packet that is to leave with this VIP.
+// Returns true if a VM's packet may leave with this VIP, by network_allows_vip and the network's routes.
 // A route hides the fabric's addresses in its prefix, and the walls do not take those for the infrastructure. So a VIP
 // may pass only a default route, and only towards other addresses.
 static HOT_PATH bool network_allows_destination(const struct agent *a, const struct packet *p, const uint8_t *vip)
@@ -94,7 +98,7 @@ static HOT_PATH bool network_allows_destination(const struct agent *a, const str
 	return network_allows_vip(c, n, vip, packet_dst(p), p->ip.is_ip6);
 }
 
-// Is it a packet to a member's DIP from outside its network?
+// Returns true if the packet comes to the member at `port` from outside its network.
 static HOT_PATH bool packet_enters_network(const struct agent *a, const struct packet *p, uint16_t port)
 {
 	const struct agent_network *n = a->config->network_of_port[port];

@@ -90,7 +90,7 @@ static inline enum flow_direction packet_direction(const struct packet *p)
 	return p->origin == FROM_VM ? FLOW_REPLY : FLOW_INBOUND;
 }
 
-// Of a VM's packet: is its source a whole VIP or one with as_is, and not its DIP?
+// Returns true if a VM's packet has another source than its DIP, such as a whole VIP or one with as_is.
 static inline bool packet_is_from_vip(const struct packet *p)
 {
 	return __builtin_expect(!addr_ref_equal(p->ip.src, p->dip), 0);
@@ -101,31 +101,33 @@ static inline bool packet_has_outer(const struct packet *p)
 	return p->ip.l3_off != ETH_BYTES;
 }
 
+// Returns the offset in the frame at which the IP packet ends.
 static inline uint32_t packet_end(const struct packet *p)
 {
 	return (uint32_t)p->ip.l3_off + p->ip.l3_bytes;
 }
 
-// The bytes of IP in all the packets that it stands for.
+// Returns the IP bytes of all the packets that the frame stands for.
 static inline uint32_t packet_all_bytes(const struct packet *p)
 {
 	return p->ip.l3_bytes + (p->n_packets - 1u) * p->header_bytes;
 }
 
-// Does the largest of them fit?
+// Returns true if the largest packet that the frame stands for has at most `most_bytes`.
 static HOT_PATH bool packet_fits(const struct packet *p, uint32_t most_bytes)
 {
 	return p->ip.l3_bytes <= most_bytes ||
 	       (p->segment_bytes != 0 && (uint32_t)p->header_bytes + p->segment_bytes <= most_bytes);
 }
 
-// The 4 or 16 bytes of its addresses.
+// Returns the 4 or 16 bytes of the source address.
 static inline const uint8_t *packet_src(const struct packet *p)
 {
 	return p->frame + p->ip.l3_off +
 	       (p->ip.is_ip6 ? offsetof(struct ip6_header, src) : offsetof(struct ip4_header, src));
 }
 
+// Returns the 4 or 16 bytes of the destination address.
 static inline const uint8_t *packet_dst(const struct packet *p)
 {
 	return p->frame + p->ip.l3_off +
@@ -147,7 +149,7 @@ static inline const struct icmp_header *packet_icmp(const struct packet *p)
 	return (const struct icmp_header *)(p->frame + p->ip.l4_off);
 }
 
-// A fragment, or over IPv6 a whole packet with a Fragment header.
+// Returns true if the packet is a fragment, or a whole IPv6 packet with a Fragment header.
 static inline bool packet_is_piece(const struct packet *p)
 {
 	return p->status == DROP_FRAGMENT || p->ip.fragment_off != 0;
@@ -158,13 +160,14 @@ static inline bool packet_may_be_fragmented(const struct packet *p)
 	return !p->ip.is_ip6 && (packet_ip4(p)->fragment & be16_from(IP4_DONT_FRAGMENT)) == 0;
 }
 
-// ICMP of the packet's own family; that of the other one is nothing.
+// Returns true if the packet is ICMP of its own family. ICMP of the other family does not count.
 static inline bool packet_is_icmp(const struct parsed *ip)
 {
 	return ip->protocol == (ip->is_ip6 ? IP_PROTO_ICMP6 : IP_PROTO_ICMP);
 }
 
-// Is there of a packet of another protocol what a rewrite changes (rewrite.h)?
+// Returns true if a packet of another protocol than TCP and UDP has all that a rewrite changes (rewrite.h). UDP-Lite
+// and DCCP need the header with their checksum.
 static inline bool packet_has_l4(const struct parsed *ip)
 {
 	bool has_checksum = ip->protocol == IP_PROTO_UDPLITE || ip->protocol == IP_PROTO_DCCP;

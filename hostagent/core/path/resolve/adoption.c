@@ -124,7 +124,7 @@ COLD_PATH static const struct agent_endpoint *find_speaker(const struct agent *a
 // The state of a TCP connection was lost, but the VM still has it. It is taken over when there is no doubt whose it is: one
 // endpoint uses this DIP:port, the packet is no beginning, and the peer is none of the data centre, which would speak to
 // the DIP itself. (A plain connection from elsewhere is known: plain.c remembered it.) Sending such a packet as it is
-// would be worse than losing it: the client answers a stranger with a RST, and that kills the VM's connection.
+// would be worse than losing it: the client answers an unknown source with a RST, which kills the VM's connection.
 static const struct agent_endpoint *find_owner(const struct agent *a, const struct packet *p,
                                                struct agent_endpoint *room)
 {

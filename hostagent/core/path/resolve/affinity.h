@@ -4,7 +4,7 @@
 #include "hostagent/core/path/conntrack/owners.h"
 #include "hostagent/core/path/packet/decision.h"
 
-// Does the DIP serve the flow's endpoint: by its port, a range, or the endpoint of all protocols?
+// Returns true if the DIP serves the flow's endpoint: by its port, a range, or the endpoint of all protocols.
 static inline bool chain_is_served(const struct agent *a, const struct chain_flow *f, struct addr_ref dip)
 {
 	if (__builtin_expect(agent_config_find_endpoint(a->config, f->vip, f->vip_port, f->protocol, dip) != NULL, 1))
@@ -14,18 +14,21 @@ static inline bool chain_is_served(const struct agent *a, const struct chain_flo
 	       NULL;
 }
 
+// Returns the 32-bit name by which a chain records that it has asked this DIP.
 static inline uint32_t chain_name_of(const struct agent *a, struct addr_ref dip)
 {
 	return chain_name(addr_ref_is_ip6(dip) ? owners_word(agent_addr6(a, dip)) : dip.value);
 }
 
-// Has the client an open flow at the DIP that draws the new one there? A DIP that is no keeper keeps only UDP to the same port, which is
-// most likely the same connection. *ret_dip_port: for a DIP that the endpoint no longer lists.
+// Returns true if the client has an open flow at the DIP that draws the new flow there. A DIP that is no keeper keeps
+// only UDP to the same port, which is most likely the same connection. *ret_dip_port is the port to use at a DIP that
+// the endpoint no longer lists.
 bool affinity_keeps_client(const struct agent *a, const struct decision *d, const struct chain_flow *f,
                            const struct endpoint_owners *owners, struct addr_ref dip, be16 *ret_dip_port);
 
-// The chain's walk among this host's DIPs, from d->dip on, of a packet that may begin a flow. A SYN ends its walk where its client is. A datagram
-// asks all owners first, since one of them may know its very flow.
+// Walks the chain among this host's DIPs, from d->dip on, for a packet that may begin a flow, and returns the last
+// step. A SYN ends its walk where its client is. A datagram asks all owners first, since one of them may know its very
+// flow.
 struct chain_step affinity_walk(const struct agent *a, const struct packet *p, struct decision *d,
                                 const struct chain_flow *f, const struct endpoint_owners *owners,
                                 struct chain_asked *asked);

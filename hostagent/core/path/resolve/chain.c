@@ -9,8 +9,8 @@
 
 #include "hostagent/core/path/packet/read_only.h"
 
-// A connection that may be at a silent DIP: the present owner's patience with it (strays.h) begins, so that its VM says that the connection is
-// lost as soon as that DIP is known to be dead.
+// Starts the present owner's timeout (strays.h) for a connection that may be at a silent DIP, so that its VM says that
+// the connection is lost as soon as that DIP is known to be dead.
 static void note_lost(struct decision *d, const struct chain_flow *f, const struct bucket_owners *bucket)
 {
 	if ((bucket->n_silent > 0 || bucket->more == MORE_AND_SILENT) && f->kind == CHAIN_TCP &&
@@ -60,8 +60,8 @@ static struct chain_step walk(const struct agent *a, const struct packet *p, str
 	}
 }
 
-// Ways are of both families, so the next outer header may be longer than the last one. A packet that may be cut (IPv4 without DF) is lost:
-// there is no second buffer here.
+// Tunnel destinations are of both families, so the next outer header may be longer than the last one. A packet that may
+// be cut (IPv4 without DF) is lost: there is no second buffer here.
 COLD_PATH void chain_refuse_too_big(const struct packet *p, struct decision *d, uint32_t most)
 {
 	decide_drop(d, DROP_TOO_BIG);

@@ -79,8 +79,8 @@ static bool split_handshake(const struct agent *a, const struct packet *p, struc
 }
 
 // A packet that fits an ended flow may be of the client's next connection from that port, which began at another owner.
-// The last packets of the flow's own connection come soon and have its sequence number, so they are spared the
-// question.
+// The last packets of the flow's own connection come soon and have its sequence number, so the other owners are not
+// asked about them.
 static bool may_be_next_connection(const struct agent *a, const struct packet *p, const struct flow_entry *flow)
 {
 	return flow_state_is_over(flow_entry_state(flow)) && flow_entry_is_balanced(flow) &&

@@ -10,11 +10,12 @@
 
 #include "hostagent/core/path/packet/decision.h"
 
-// PACKET_MOVED_AWAY.
+// Decides to forward a PACKET_MOVED_AWAY to the host that its VM has moved to, or to cut or drop it.
 void moves_send_on(const struct agent *a, const struct packet *p, struct decision *d);
 
-// PACKET_MOVED_HERE: it passes the stages again, as it came to the host that forwarded it.
+// Decides to take a PACKET_MOVED_HERE through the stages again, as it came to the host that forwarded it.
 void moves_restore(const struct packet *p, struct decision *d);
 
-// A packet to the host's outside address may be for a DIP that has left. It is then forwarded as one from a mux is.
+// Forwards a packet to the host's outside address like one from a mux, if it is for a DIP that has left. Returns true
+// if it has decided.
 bool moves_resolve_outside(const struct agent *a, const struct packet *p, struct decision *d);

@@ -13,8 +13,10 @@
 
 #define OTHER_PORT_S 10u
 
-// A UDP packet of a VM without a flow. If it answers one, that flow moves to its port.
+// Moves a flow to the source port of a VM's UDP packet that has no flow of its own, if the packet answers that flow.
+// Returns true if it has decided.
 bool other_port_follow(const struct agent *a, const struct packet *p, struct decision *d);
 
-// The VM says "port unreachable" about a packet of d->flow. A flow that had moved returns to the endpoint's port, and the quoted packet goes there.
+// Handles the VM's "port unreachable" about a packet of d->flow. A flow that had moved returns to the endpoint's port,
+// and the quoted packet goes there. Returns true if it has decided.
 bool other_port_refusal(const struct agent *a, const struct packet *p, struct decision *d);

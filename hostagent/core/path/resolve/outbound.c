@@ -207,7 +207,7 @@ static bool source_nat_as_is(const struct agent *a, const struct packet *p, stru
 	if (decision_spares(d, tagged_flow(a, packet_key(p->frame, &p->ip, FLOW_REPLY), p->ip.src, d->dip)) != NULL)
 		return decide_drop(d, DROP_FLOW_CONFLICT);
 	lease_port(a, p, d);
-	if (p->port == a->config->machine_port) // no wall judges what a server begins
+	if (p->port == a->config->machine_port) // no wall evaluates a connection that a server begins
 		d->walls = 0;
 	return true;
 }

@@ -3,8 +3,9 @@
 
 #include "hostagent/core/path/packet/decision.h"
 
-// From the network, or from another VM of this host. Both always decide.
+// Resolves a packet to a DIP itself, from the network or from another VM of this host. It always decides.
 bool plain_deliver(const struct agent *a, const struct packet *p, struct decision *d);
 
-// To the outside, the packet leaves with the VM's whole VIP if it has one. d->flow is its plain flow, or NULL.
+// Resolves a VM's packet that has no translated flow. To the outside, it leaves with the VM's whole VIP if it has one.
+// d->flow is its plain flow, or NULL. It always decides.
 bool plain_send(const struct agent *a, const struct packet *p, struct decision *d);

@@ -7,15 +7,18 @@
 #include "hostagent/core/path/packet/decision.h"
 #include "hostagent/core/path/resolve/routed.h"
 
+// Runs the resolvers for a packet that does not come straight from a VM.
 void resolve_inbound(const struct agent *a, const struct packet *p, struct decision *d);
+// Runs the resolvers for a packet from a VM.
 void resolve_outbound(const struct agent *a, const struct packet *p, struct decision *d);
 
-// The as_is flow of SNAT that a VM's packet belongs to, or that its error is about; or NULL.
+// Returns the as_is flow of SNAT that a VM's packet belongs to or that its error is about, or NULL.
 const struct flow_entry *resolve_leased_flow(const struct agent *a, const struct packet *p);
 
-// The kinds from PACKET_LATER_FRAGMENT on, which need no flow.
+// Decides about a packet of the kinds from PACKET_LATER_FRAGMENT on, which need no flow.
 void resolve_special(const struct agent *a, const struct packet *p, struct decision *d);
 
+// Decides about a packet, with the resolvers for its kind and direction.
 static HOT_PATH void resolve(const struct agent *a, const struct packet *p, struct decision *d)
 {
 	if (p->kind >= PACKET_LATER_FRAGMENT)

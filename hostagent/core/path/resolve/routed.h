@@ -3,17 +3,19 @@
 
 #include "hostagent/core/path/packet/decision.h"
 
-// A member's packet that belongs to no translated flow. False: it needs no tunnel.
+// Decides to tunnel a member's packet, which belongs to no translated flow, to its next hop. Returns false if it needs
+// no tunnel.
 bool routed_send(const struct agent *a, const struct packet *p, struct decision *d);
 
-// A member's packet that is not from its DIP. False: it is from a VIP on the VM's interface.
+// Routes or drops a member's packet that is not from its DIP. Returns false if it is from a VIP on the VM's interface.
 bool routed_forward(const struct agent *a, const struct packet *p, struct decision *d);
 
-// A packet that has left the tunnel. False: it is one between two members, which goes on like any other.
+// Decides to deliver a packet that has left a member's tunnel. Returns false if it is one between two members, which
+// continues like any other.
 bool routed_deliver(const struct agent *a, const struct packet *p, struct decision *d);
 
-// The tunnel is too long to be forwarded to the host that its receiver has moved to, which carries `most` bytes of it.
-// `p` is the packet inside.
+// Drops a tunnelled packet that is too long to be forwarded to its receiver's new host, and returns an ICMP error to
+// its sender where allowed. The path to that host carries `most` bytes of the tunnel. `p` is the inner packet.
 void routed_refuse_moved(const struct agent *a, const struct packet *p, struct decision *d, uint32_t most);
 
 // Corrects the decision about a VM's packet that leaves from a private VIP for a client behind a route.

@@ -42,7 +42,8 @@ bool self_call_known(const struct agent *a, const struct packet *p, struct decis
 	return !(tcp_is_syn(p->ip.tcp_flags) && flow_state_is_over(flow_entry_state(flow))) && follow(p, d, flow, port);
 }
 
-// The walls judge the call with the DIP as its remote, which the flow's tuple lacks. A refusal is left to the filter.
+// The walls evaluate the call with the DIP as its remote, which the flow's tuple lacks. If they refuse it, the filter
+// stage drops it.
 bool self_call_begin(const struct agent *a, const struct packet *p, struct decision *d)
 {
 	if (d->walls != 0 && walls_judge_in(a->config->walls, &d->tuple, 0) != DROP_NONE)

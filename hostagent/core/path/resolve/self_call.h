@@ -12,7 +12,7 @@
 
 #include "hostagent/core/path/packet/decision.h"
 
-// Of a packet to a VIP: is its source this DIP?
+// Returns true if a packet to a VIP has this DIP as its source.
 static inline bool self_call_is_one(const struct agent *a, const struct packet *p, struct addr_ref dip)
 {
 	if (!p->ip.is_ip6)
@@ -21,12 +21,16 @@ static inline bool self_call_is_one(const struct agent *a, const struct packet *
 	return ip6_addr_equal(src, agent_addr6(a, dip));
 }
 
-// Any packet to a VIP, which may belong to such a flow.
+// Resolves a packet that belongs to the existing flow of a VM's call to itself. It takes any packet to a VIP. Returns
+// true if it has decided.
 bool self_call_known(const struct agent *a, const struct packet *p, struct decision *d);
 
-// Such a packet of TCP or UDP, with the decision of its endpoint. It always decides.
+// Plans the flow of a VM's TCP or UDP call to itself. `d` holds the decision of the packet's endpoint. It always
+// decides.
 bool self_call_begin(const struct agent *a, const struct packet *p, struct decision *d);
 
-// Any packet of a VM but a SYN: the flow of which it is a reply, or NULL. Then its way back to the VM.
+// Returns the flow of the call to itself that a VM's packet replies to, or NULL. It takes any packet of a VM but a SYN.
 const struct flow_entry *self_call_flow_of_reply(const struct agent *a, const struct packet *p);
+// Decides to turn a reply back to its own VM, by the result of self_call_flow_of_reply. Returns false if `flow` is
+// NULL.
 bool self_call_reply(const struct packet *p, struct decision *d, const struct flow_entry *flow);

@@ -13,16 +13,19 @@
 
 #include "hostagent/core/path/conntrack/owners.h"
 
+// Returns true if the tunnel mark is that of a search for a stand-in.
 static inline bool stand_in_search_has_begun(uint16_t mark)
 {
 	return (mark & (SEARCH_MARK_MASK | CHAIN_MARK_HOPS)) == SEARCH_MARK;
 }
 
+// Returns true if a packet with this tunnel mark must begin or continue a search for a stand-in.
 static inline bool stand_in_search_is_due(uint16_t mark)
 {
 	return encap_is_marked(mark, ENCAP_UNSETTLED) || stand_in_search_has_begun(mark);
 }
 
-// Of a packet at `dip`, which does not know its flow. CHAIN_ADOPT: all DIPs were asked.
+// Returns the search's next step for a packet at `dip`, which does not know its flow. CHAIN_ADOPT means that all DIPs
+// were asked.
 struct chain_step stand_in_search_step(const struct agent *a, const struct endpoint_owners *owners,
                                        const struct chain_flow *f, struct addr_ref dip, uint16_t mark);

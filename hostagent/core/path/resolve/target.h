@@ -3,6 +3,7 @@
 
 #include "hostagent/core/path/packet/keys.h"
 
+// Returns the target for a new flow at this DIP, endpoint and port, with the hash of its reply key.
 static HOT_PATH struct packet_target target_at(const struct agent *a, const struct packet *p, struct addr_ref dip,
                                                const struct agent_endpoint *endpoint, be16 dip_port)
 {
@@ -10,7 +11,8 @@ static HOT_PATH struct packet_target target_at(const struct agent *a, const stru
 	return (struct packet_target){ endpoint, flow_table_hash(&a->flows, &key), dip_port };
 }
 
-// That of its port, or else a range or the endpoint of all protocols.
+// Returns the target of a packet to a VIP at this DIP. Its endpoint is that of the packet's port, or else a range or
+// the endpoint of all protocols, or NULL.
 static HOT_PATH struct packet_target target_find(const struct agent *a, const struct packet *p, struct addr_ref dip)
 {
 	const struct agent_config *c = a->config;

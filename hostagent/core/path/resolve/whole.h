@@ -11,7 +11,8 @@
 
 #include "hostagent/core/path/packet/decision.h"
 
-// May a fragment to this VIP go to its VM without waiting for its first one? Flows of the DIP may be of an endpoint that the VIP had before.
+// Returns true if a fragment to this whole VIP may go to its VM without waiting for its first one. The DIP must have no
+// flows of endpoints, which may be left from one that the VIP had before.
 static inline bool whole_takes_any_fragment(const struct agent *a, const struct packet *p, const struct agent_whole *w)
 {
 	return w != NULL && (w->rules == NULL || w->rules->n_endpoints == 0) &&
@@ -19,20 +20,23 @@ static inline bool whole_takes_any_fragment(const struct agent *a, const struct 
 	       !whole_needs_flow(a, p, w);
 }
 
+// Resolves a packet to a whole VIP of a local VM. Returns false if it is for no such VIP, or may be for an endpoint.
 bool whole_deliver(const struct agent *a, const struct packet *p, struct decision *d);
 
-// Is it for the VM and not for an endpoint, and does the access list let it in?
+// Returns true if a packet to a whole VIP is for the VM and not for an endpoint, and the access list lets it in.
 bool whole_rules_pass(const struct packet *p, const struct agent_whole *w);
 
-// The VM of another whole VIP that the packet goes to without a mux; a VM's own VIP is always one. NULL: none. What does not fit the
-// tunnel, the mux cuts or answers; and it keeps fragments together.
+// Returns the whole VIP to whose VM the packet goes without a mux, or NULL. The sender's own VIP qualifies even without
+// Fastpath, unless it has endpoints. A packet that does not fit the tunnel goes by the mux, which cuts or answers it.
+// So do fragments, which the mux keeps together.
 const struct agent_whole *whole_find_peer(const struct agent *a, const struct packet *p, const struct agent_whole *w);
 
-// A packet of a DIP that leaves with this VIP. It always decides.
+// Resolves a DIP's packet that leaves with the whole VIP `w`. It always decides.
 bool whole_send(const struct agent *a, const struct packet *p, struct decision *d, const struct agent_whole *w);
 
-// An echo reply to a client of the inside that has pinged the VIP.
+// Decides to send an echo reply with the whole VIP, if it answers a client of the inside that has pinged the VIP.
+// Returns false for any other packet.
 bool whole_send_echo_reply(const struct agent *a, const struct packet *p, struct decision *d);
 
-// A packet from a VIP on the VM's interface.
+// Resolves a packet from a whole VIP on the VM's interface. Returns false if the packet has another source.
 bool whole_send_as_is(const struct agent *a, const struct packet *p, struct decision *d);

@@ -10,8 +10,8 @@
 // The longest way: from a VM to another one, too big for it, and the error back to the first. A packet that asks for more is dropped.
 #define PIPELINE_PASSES_MAX 4
 
-// Gives the verdict of a frame that ingress has read.
+// Takes a frame that ingress has read through the other stages, and gives it its verdict.
 void pipeline_run(struct agent *a, struct agent_packet *io);
 
-// The same of a frame that the agent has made itself, with its decision.
+// Gives a frame that the agent has made itself its verdict, by the decision that comes with it.
 void pipeline_send(struct agent *a, struct agent_packet *io, struct decision *d);

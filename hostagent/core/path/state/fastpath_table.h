@@ -1,8 +1,8 @@
 // The state of Fastpath. fastpath/fastpath.h describes the protocol.
 //
-// A flow is packed (FLOW_IS_PACKED) when a packet came direct, over IPv4, and nothing is open: its way, and since when its VM waits, are then in its
-// entry, in the place of what can be computed anew. So its packets read two lines of memory, as those that go by muxes. Whatever is
-// not as usual unpacks it, until the next packet comes direct.
+// A flow is packed (FLOW_IS_PACKED) when a packet came direct, over IPv4, and nothing is open. Its tunnel destination,
+// and since when its VM waits, are then in its entry, in the place of fields that can be computed anew. So its packets
+// read two lines of memory, as those that go by muxes. Anything unusual unpacks it, until the next packet comes direct.
 //
 // Capacity: as many flows as the flow table; 32 bytes each, and 16 of IPv6, touched only by those that use it. Not persistent: after a restart flows go by
 // muxes and are offered anew. At most FASTPATH_OFFER_PPS offers a second of a host, and of one VIP FASTPATH_VIP_PPS; beyond, connections
@@ -63,11 +63,11 @@ struct fastpath_flow { // of one that is packed waits_ms is in its entry, and he
 	uint8_t state; // enum fastpath_state
 	bool is_here; // the other VM is on this host
 	union {
-		bool is_asked; // DIRECT: a question is on its way
+		bool is_asked; // DIRECT: a query is on its way
 		uint8_t n_in_a_row; // AGREED: packets without a gap, up to FASTPATH_STREAM_PACKETS
 	};
-	bool is_other; // the way is over IPv6, or to this host
-	uint16_t most_bytes; // that fit the way with an outer header; 0 unless DIRECT
+	bool is_other; // the tunnel destination is of IPv6, or on this host
+	uint16_t most_bytes; // that fit the direct path with an outer header; 0 unless DIRECT
 	uint16_t vip; // in `vips`
 };
 
@@ -97,7 +97,7 @@ struct fastpath_stream {
 	struct mono_time not_before; // the next one
 };
 
-// A remote that did not answer offers, or a way that did not lead anywhere.
+// A remote that did not answer offers, or a tunnel destination that did not lead anywhere.
 struct fastpath_distrust {
 	struct addr_ref addr;
 	uint32_t n_failed;
@@ -120,7 +120,7 @@ struct fastpath {
 	uint8_t (*ways6)[IP6_ADDR_BYTES];
 };
 
-// Where the search for a VIP in `vips` begins.
+// Returns the index in `vips` at which the search for a VIP begins.
 static inline uint32_t fastpath_vip_start(struct addr_ref vip)
 {
 	return vip.value * 0x9e3779b1u >> 22;
@@ -128,14 +128,16 @@ static inline uint32_t fastpath_vip_start(struct addr_ref vip)
 
 _Static_assert(FASTPATH_VIPS == 1u << (32 - 22), "any place");
 
-// Where a VIP is counted in `vips`, which is its place from now on; 0 when there is none left.
+// Returns the index in `vips` at which a VIP is counted, and assigns one for good if it has none. Returns 0 if none is
+// left.
 uint32_t fastpath_vip_place(struct fastpath *f, struct addr_ref vip);
 
-// For a flow table of this capacity. NULL: no memory. `seed` is random.
+// Allocates the Fastpath state for a flow table of this capacity. `seed` is random. Returns NULL if out of memory.
 struct fastpath *fastpath_create(uint32_t capacity, uint64_t seed);
-void fastpath_destroy(struct fastpath *f); // NULL is fine
+// Frees the Fastpath state, which may be NULL.
+void fastpath_destroy(struct fastpath *f);
 
-// The numbers of a VIP that has a place in `vips`.
+// Returns the counters of a VIP, which must have a place in `vips`.
 static inline struct fastpath_vip *fastpath_vip_of(struct fastpath *f, struct addr_ref vip)
 {
 	uint32_t place = fastpath_vip_start(vip);
@@ -144,5 +146,6 @@ static inline struct fastpath_vip *fastpath_vip_of(struct fastpath *f, struct ad
 	return &f->vips[place];
 }
 
-// Up to `max` VIPs to which packets came direct; returns how many there are.
+// Copies the counters of up to `max` VIPs to which packets came direct. Returns the number of such VIPs, which may
+// exceed `max`.
 uint32_t fastpath_read_vips(const struct fastpath *f, struct fastpath_vip *ret_vips, uint32_t max);

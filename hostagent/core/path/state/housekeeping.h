@@ -139,13 +139,13 @@ struct flow_room {
 
 #define FLOW_SWEEP_US 8000000u // in which expiry goes through all flows
 
-// Of cache/news.h and cache/unlisted.h.
+// The state of record sync (cache/news.h) and of kernel-only flows (cache/unlisted.h).
 struct news_reader {
 	struct mono_time began; // the last round
 	uint32_t at; // the place where that round goes on; 0: it has ended
 	uint32_t expired; // the last block in which flows were expired
 	uint64_t n_read; // records
-	uint64_t serial; // of the configuration by which unlisted flows are judged
+	uint64_t serial; // of the configuration by which kernel-only flows are evaluated
 	uint32_t n_to_review; // blocks
 	uint32_t least_timeout_s; // of that configuration's datagram flows
 	uint32_t empty_s; // when there were last no open flows

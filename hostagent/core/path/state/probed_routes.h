@@ -19,11 +19,13 @@ struct probed_routes {
 	struct route_note notes[AGENT_PORTS_MAX];
 };
 
+// Returns the slot for the DIP's note, which may hold the note of another DIP.
 static inline struct route_note *probed_routes_slot(struct probed_routes *r, struct addr_ref dip)
 {
 	return &r->notes[addr_map_start(dip) % AGENT_PORTS_MAX];
 }
 
+// Returns the DIP's note. If the slot holds another DIP's, it starts an empty one in its place.
 static inline struct route_note *probed_routes_note(struct probed_routes *r, struct addr_ref dip)
 {
 	struct route_note *note = probed_routes_slot(r, dip);
@@ -32,7 +34,7 @@ static inline struct route_note *probed_routes_note(struct probed_routes *r, str
 	return note;
 }
 
-// What was noted since the last call.
+// Returns and clears the DIP's note, which covers the time since the last call.
 static inline struct route_note probed_routes_take(struct probed_routes *r, struct addr_ref dip)
 {
 	struct route_note *slot = probed_routes_slot(r, dip);

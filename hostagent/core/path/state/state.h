@@ -1,5 +1,5 @@
 // Everything that the packet path keeps between packets.
-// Threads: one worker owns a struct agent. `config` is borrowed: the worker sets it once a turn.
+// Threads: one worker owns a struct agent. `config` is borrowed: the worker sets it once per loop iteration.
 #pragma once
 
 #include "common/base/token_shares.h"
@@ -117,19 +117,21 @@ struct agent {
 	struct self_source self_source;
 };
 
-// Does this shard serve the VM port? There is a configuration, here and below.
+// Returns true if this shard serves the VM port. The agent must have a configuration.
 static inline bool agent_owns_port(const struct agent *a, uint16_t port)
 {
 	return a->config->shard_of_port[port] == a->shard.index;
 }
 
+// Returns true if the DIP is local and this shard serves it. The agent must have a configuration.
 static inline bool agent_owns_dip(const struct agent *a, struct addr_ref dip)
 {
 	const uint16_t port = agent_config_lookup_dip(a->config, dip);
 	return port != AGENT_NO_PORT && agent_owns_port(a, port);
 }
 
-// `const` does not reach through the agent's pointers, so the stages that only decide use these (packet/read_only.h).
+// Returns the SNAT state as const. `const` does not reach through the agent's pointers, so the stages that only decide
+// use such accessors (packet/read_only.h).
 static inline const struct snat *agent_read_snat(const struct agent *a)
 {
 	return a->snat;
@@ -150,13 +152,13 @@ static inline struct addr_ref agent_lookup_handle(const struct agent *a, const u
 	return addr_handles_lookup(agent_handles(a), addr);
 }
 
-// The whole address of a handle, 16 bytes.
+// Returns the 16 bytes of the IPv6 address that a handle stands for.
 static inline const uint8_t *agent_addr6(const struct agent *a, struct addr_ref handle)
 {
 	return addr_handle_address(agent_handles(a), handle);
 }
 
-// The 4 or 16 bytes of an address, as a packet has them.
+// Returns the 4 or 16 bytes of an address, as a packet has them.
 static inline const uint8_t *agent_addr_bytes(const struct agent *a, const struct addr_ref *addr)
 {
 	return addr_ref_is_ip6(*addr) ? agent_addr6(a, *addr) : (const uint8_t *)addr;
@@ -167,13 +169,14 @@ static inline const uint8_t *agent_own_addr(const struct agent *a, bool is_ip6)
 	return is_ip6 ? a->settings.address6 : (const uint8_t *)&a->settings.address;
 }
 
-// The DIP of a shared host's own machine; 0: it has none of this family.
+// Returns the DIP of a shared host's own machine, or 0 if it has none of this family.
 static inline struct addr_ref agent_machine_dip(const struct agent *a, bool is_ip6)
 {
 	return is_ip6 ? agent_lookup_handle(a, a->settings.address6) : addr_ref_of_ip4(a->settings.address);
 }
 
-// How many packets were forwarded for the DIP, by this host or to it, and for those few that share its counter.
+// Returns the counter of the packets that were forwarded for a moving DIP, by this host or to it. A few DIPs may share
+// one counter.
 static inline uint32_t *moves_count(struct agent *a, struct addr_ref dip)
 {
 	return &a->n_moved[addr_map_start(dip) % AGENT_PORTS_MAX];

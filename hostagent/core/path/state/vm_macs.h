@@ -33,14 +33,17 @@ struct vm_macs {
 // Writes an ARP request or a neighbor solicitation, which a VM answers if it has the address. Returns its bytes.
 uint32_t vm_macs_write_probe(const struct agent_config *c, uint16_t port, const struct ip_addr *addr, uint8_t *frame);
 
-// Writes this round's ARP request or neighbor solicitation for the DIP (ND_FRAME_BYTES_MAX), and returns its bytes; 0: none is due.
+// Writes this round's ARP request or neighbor solicitation for the DIP into `frame`, which has ND_FRAME_BYTES_MAX.
+// Returns its length, or 0 if none is due.
 uint32_t vm_macs_write_question(const struct vm_macs *m, const struct agent_config *c, const struct agent_dip *dip,
                                 const struct mac *configured, uint8_t *frame);
 
-// The round's questions are sent. The counters are those of the port: from the VM, and to it.
+// Ends a round for the port, once its queries are sent. The port's counters rx_packets and tx_packets count packets
+// from the VM and to it.
 void vm_macs_end_round(struct vm_macs *m, uint16_t port, uint32_t n_questions, uint64_t rx_packets,
                        uint64_t tx_packets);
 
+// Records that the VM has used another MAC than the configured one, unless one is already recorded.
 static inline void vm_macs_note_other(struct vm_macs *m, uint16_t port, const struct mac *mac)
 {
 	uint64_t value = 0;
@@ -52,6 +55,7 @@ static inline void vm_macs_note_other(struct vm_macs *m, uint16_t port, const st
 	m->n_notes += !__atomic_load_n(&m->has_spoken[port], __ATOMIC_RELAXED);
 }
 
+// Records that the VM has used its configured MAC, and forgets any other.
 static inline void vm_macs_note_own(struct vm_macs *m, uint16_t port)
 {
 	__atomic_store_n(&m->has_spoken[port], true, __ATOMIC_RELAXED);
@@ -66,14 +70,14 @@ static inline void vm_macs_forget(struct vm_macs *m, uint16_t port)
 	__atomic_store_n(&m->n_asked[port], 0, __ATOMIC_RELAXED);
 }
 
-// The VM at an open port was attached with another MAC.
+// Records that the VM at an open port was attached with another MAC, and forgets the port's earlier notes.
 static inline void vm_macs_change(struct vm_macs *m, uint16_t port)
 {
 	vm_macs_forget(m, port);
 	__atomic_store_n(&m->was_changed[port], true, __ATOMIC_RELAXED);
 }
 
-// Is it worth asking a VM, whose MAC the configuration has, which one it really has?
+// Returns true if a VM with a configured MAC should be asked which one it really has.
 static inline bool vm_macs_is_doubtful(const struct vm_macs *m, uint16_t port)
 {
 	return __atomic_load_n(&m->others[port], __ATOMIC_RELAXED) != 0 ||
@@ -87,13 +91,14 @@ static inline void vm_macs_note_asked(struct vm_macs *m, uint16_t port)
 		__atomic_store_n(&m->n_asked[port], m->n_asked[port] + 1, __ATOMIC_RELAXED);
 }
 
-// For some seconds: it has had the time to answer.
+// Returns true if the VM was asked for its MAC in VM_MACS_ASKED rounds, so that it has had some seconds to answer.
 static inline bool vm_macs_was_asked(const struct vm_macs *m, uint16_t port)
 {
 	return __atomic_load_n(&m->n_asked[port], __ATOMIC_RELAXED) == VM_MACS_ASKED;
 }
 
-// A MAC that the VM may have in place of the configured one. False: there is none, or the configured one was heard since.
+// Gets a MAC that the VM may have in place of the configured one. Returns false if there is none, or the configured one
+// was heard since.
 static inline bool vm_macs_other(const struct vm_macs *m, uint16_t port, struct mac *ret_mac)
 {
 	const uint64_t value = __atomic_load_n(&m->others[port], __ATOMIC_RELAXED);

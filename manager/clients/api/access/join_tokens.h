@@ -5,16 +5,20 @@
 #include "common/tls/token_text.h"
 #include "manager/clients/api/base/operation.h"
 
-// Reads "roles", "tenant", "ttl" and "uses". The default is one machine and one hour. A failure is a bad request.
+// Reads a new token's properties from the arguments "roles", "tenant", "ttl" and "uses". By default, a token admits one
+// machine and lasts one hour. A failure is marked as a bad request.
 NODISCARD int join_tokens_read(struct api_call *call, json_t *args, struct token *ret_token);
 
-// Refuses a leader that does not know such tokens. Its address goes into ENDPOINT_TEXT_BYTES.
+// Writes the leader's API address to `ret_api`, which has ENDPOINT_TEXT_BYTES. Returns ERR_VERSION if the leader is too
+// old for join tokens or, with `has_tenant`, for the join tokens of tenants.
 NODISCARD int join_tokens_find_leader(struct client *c, bool has_tenant, char *ret_api, struct error *err);
 
+// Generates a token's random ID and secret into *ret_text, and stores the ID and the secret's hash in *t.
 NODISCARD int join_tokens_draw(struct token *t, struct token_text *ret_text, struct error *err);
 
-// Fetches what the managers have added to a token that was submitted.
+// Fetches a submitted token, and copies the fields that the managers have added into *t and *text.
 NODISCARD int join_tokens_complete(struct client *c, struct token *t, struct token_text *text, struct error *err);
 
-// The token with its secret, and the command with which a machine joins through this manager.
+// Returns the token as JSON, together with its secret. Unless the token is a tenant's, the result also has the command
+// with which a machine joins through `manager`.
 json_t *join_tokens_make_invitation(const struct token *t, const struct token_text *text, const char *manager);

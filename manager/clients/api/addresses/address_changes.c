@@ -28,13 +28,14 @@ static bool may_ask(const struct api_call *call)
 
 // ---- attaching ----
 
-// The host knows which of its interfaces it needs itself. One that is not connected judges when it gets the attachment.
+// The host knows which of its interfaces it needs itself. A host that is not connected checks the interface when it
+// gets the attachment.
 int addresses_check_interface(struct api_call *call, const struct dip_info *dip)
 {
 	if (dip_info_is_vhost_user(dip) || !may_ask(call))
 		return 0;
 	const int code = client_ask_interface(call->client, dip->host, dip->interface, &call->nodes, &call->err);
-	if (code != 0 && code != ERR_LIMIT) // the leader has more such questions than it answers at a time
+	if (code != 0 && code != ERR_LIMIT) // the leader has more such queries than it answers at a time
 		return code;
 	call->err = (struct error){ 0 };
 	const char *refusal = call->nodes.n > 0 ? call->nodes.items[0].refusal : "";

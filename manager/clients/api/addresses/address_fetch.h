@@ -3,13 +3,15 @@
 
 #include "manager/clients/api/base/operation.h"
 
-// Replaces the state by the address in the argument "dip", attached or stopped. NULL: call->err says why there is none.
+// Fetches the attached or stopped address that the argument "dip" names, replacing call->state. Returns the address, or
+// NULL with the reason in call->err.
 const struct dip_info *address_fetch(struct api_call *call, const json_t *args, uint32_t with);
 
-// ERR_NOT_FOUND.
+// Reports in call->err that this DIP is not attached. Returns ERR_NOT_FOUND.
 int address_refuse_unknown(struct api_call *call, const struct ip_addr *dip);
 
-// Adds the VIPs that hold any of `holders.addrs`. Its limit counts for each QUERY_DIPS_MAX of them; *is_cut is set if it is reached.
+// Adds to call->state the VIPs that use any of the DIPs in `holders.addrs`. `holders.limit` applies to each batch of
+// QUERY_DIPS_MAX addresses, and *is_cut is set if the limit cuts a batch short.
 NODISCARD int address_fetch_holders(struct api_call *call, struct query holders, bool *is_cut);
 
 // Adds a warning to the result if the VM has gone to `host`, while the network still routes its DIP to a host that is

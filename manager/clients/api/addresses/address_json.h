@@ -12,7 +12,8 @@ struct address_view {
 	bool lacks_vips; // the state may not have all holders
 };
 
-// Fills `holders`, which the caller finishes in any case. ERR_NO_MEMORY.
+// Builds view->holders, the index from each DIP to its VIPs. Returns ERR_NO_MEMORY if out of memory. The caller frees
+// the index even after a failure.
 NODISCARD int address_view_index(struct address_view *view, struct error *err);
 
 json_t *address_json_make(const struct address_view *view, const struct dip_info *dip);

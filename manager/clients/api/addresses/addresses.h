@@ -7,26 +7,30 @@
 
 int addresses_list(struct api_call *call, json_t *args, json_t **ret_result);
 int addresses_show(struct api_call *call, json_t *args, json_t **ret_result);
+// Changes a DIP's tenant, security groups or limits.
 int addresses_set(struct api_call *call, json_t *args, json_t **ret_result);
 int addresses_delete(struct api_call *call, json_t *args, json_t **ret_result);
 int addresses_share(struct api_call *call, json_t *args, json_t **ret_result);
 int addresses_unshare(struct api_call *call, json_t *args, json_t **ret_result);
 int addresses_show_attachment(struct api_call *call, json_t *args, json_t **ret_result);
 int addresses_attach(struct api_call *call, json_t *args, json_t **ret_result);
+// Detaches a VM that has stopped.
 int addresses_stop(struct api_call *call, json_t *args, json_t **ret_result);
 int addresses_drain(struct api_call *call, json_t *args, json_t **ret_result);
 int addresses_show_drain(struct api_call *call, json_t *args, json_t **ret_result);
 int addresses_undrain(struct api_call *call, json_t *args, json_t **ret_result);
 int addresses_list_moves(struct api_call *call, json_t *args, json_t **ret_result);
+// Moves a powered-off VM to another host.
 int addresses_move_cold(struct api_call *call, json_t *args, json_t **ret_result);
 int addresses_prepare_move(struct api_call *call, json_t *args, json_t **ret_result);
 int addresses_show_move(struct api_call *call, json_t *args, json_t **ret_result);
 int addresses_cancel_move(struct api_call *call, json_t *args, json_t **ret_result);
+// Attaches a starting VM to a private network.
 int addresses_start_member(struct api_call *call, json_t *args, json_t **ret_result);
 int addresses_prepare_member(struct api_call *call, json_t *args, json_t **ret_result);
 int addresses_stop_member(struct api_call *call, json_t *args, json_t **ret_result);
 
-// Asks the host whether a VM may have the interface. ERR_CONFLICT: it refuses.
+// Asks the DIP's host whether a VM may use the DIP's interface. Returns ERR_CONFLICT if the host refuses.
 NODISCARD int addresses_check_interface(struct api_call *call, const struct dip_info *dip);
 
 struct address_sink {
@@ -36,5 +40,6 @@ struct address_sink {
 	bool wants_stopped; // they come last
 };
 
-// Gives all items of address.list one by one. Unlike a walk through its pages, it fetches each VIP and asks each host only once.
+// Passes all items of address.list to the sink, one by one. Unlike a walk through the list's pages, this fetches each
+// VIP and queries each host only once.
 NODISCARD int addresses_list_all(struct api_call *call, const struct address_sink *sink);

@@ -12,22 +12,27 @@ struct attachment {
 	struct change changes[2];
 };
 
-// For attachment_fini in any case. MOVE_STOP reads only "dip", "host" and "vm". An agent needs no "host".
-// With "network" and "tenant", an optional "address" of that network takes the place of "dip".
+// Builds the changes for an attachment and its policy from the arguments. The caller calls attachment_fini even after a
+// failure.
+// MOVE_STOP reads only "dip", "host" and "vm". A request to an agent needs no "host". With "network" and "tenant", an
+// optional "address" in that network takes the place of "dip".
 NODISCARD int attachment_read(const json_t *args, enum move_step step, struct attachment *ret_attachment,
                               struct error *err);
 void attachment_fini(struct attachment *a);
 
-// The fields of the shape MemberChange that the arguments and the managers' answer give.
+// Returns the fields of the shape MemberChange that follow from the arguments and from the managers' answer, `members`.
 json_t *attachment_make_member(const json_t *args, const struct member_address members[2]);
 
 // Adds a warning to the result if the VM joins this network under a name that DNS cannot hold.
 void attachment_warn_of_name(const struct attachment *a, const char *network, json_t *result);
 
+// Reads the argument "interface", which is a name or an absolute path. Returns ERR_INVALID if it is neither.
 NODISCARD int attachment_read_interface(const json_t *args, char ret_interface[NAME_BYTES], struct error *err);
 
+// Returns true if the arguments set security groups, egress limits, or the tenant of a DIP outside private networks.
 bool attachment_has_policy(const json_t *args);
 
-// What the arguments leave out stays as in `old`, which may be NULL. For change_fini in any case.
+// Builds the change that sets a DIP's policy from the arguments. Omitted fields keep their values from `old`, which may
+// be NULL. The caller calls change_fini even after a failure.
 NODISCARD int attachment_read_policy(const json_t *args, const struct dip_policy *old, struct change *ret_change,
                                      struct error *err);

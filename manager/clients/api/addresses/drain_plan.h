@@ -7,12 +7,14 @@
 
 #define DRAIN_LOSSES_MAX 100 // that are listed; all are counted
 
-// Adds the empty fields to a result.
+// Adds the fields of an empty DrainPlan to a result.
 void drain_plan_begin(json_t *result);
 
-// Takes the text. `endpoint` is NULL for the whole VIP.
+// Records in the plan that an endpoint would be left without capacity, or the entire VIP if `endpoint` is NULL. Takes
+// ownership of `text`.
 void drain_plan_add(json_t *result, const struct ip_addr *vip, const char *endpoint, json_t *text);
 
-// Adds each endpoint of the VIP that uses one of `dips`, a set, and has no other DIP that can take new connections. The state has the VIP's DIPs.
+// Adds to the plan each endpoint of the VIP that uses one of `dips` and has no other DIP that can take new connections.
+// `dips` must be a set, and `state` must contain the VIP's DIPs.
 void drain_plan_add_endpoints(json_t *result, const struct store *state, const struct vip_config *vip,
                               const struct addr_list *dips);

@@ -20,20 +20,25 @@ struct drain_facts {
 	uint64_t now_ms; // since 1970
 };
 
-// The version that nodes must have: the argument, or else that of call->state.
+// Returns the version that the nodes must have reached: the argument "version", or else the version of call->state.
 uint64_t drain_version(const struct api_call *call, const json_t *args);
 
-// Asks the muxes, and then the host (NULL: none) into call->nodes.
+// Gathers the facts about a drain by querying the muxes and then `host`, unless that is NULL. The host's status stays
+// in call->nodes.
 NODISCARD int drain_ask(struct api_call *call, const json_t *args, const char *host, struct drain_facts *ret_facts);
 
-// `vip` is unspecified for the drain of all VIPs.
+// Returns the mark that drains the DIP from `vip`, or NULL if there is none. An unspecified `vip` selects the DIP's
+// drain from all VIPs.
 const struct store_mark *drain_lookup(const struct store *state, const struct ip_addr *dip, const struct ip_addr *vip);
 
-// Does an endpoint of the VIP send the DIP new connections?
+// Returns true if the DIP is a backend of one of the VIP's endpoints, and is neither drained from that VIP nor
+// disowned.
 bool drain_is_balanced(const struct store *state, const struct vip_config *vip, const struct ip_addr *dip);
 
-// The shape DipDrain. *ret_end may be DRAIN_EMPTY for a DIP that is not drained, although its "end" is null.
+// Returns the progress of a DIP's drain in the shape DipDrain. *ret_end may be DRAIN_EMPTY for a DIP that is not
+// drained, although the result's "end" is null then.
 json_t *drain_make_progress(const struct drain_facts *f, const struct ip_addr *dip, const struct ip_addr *vip,
                             enum drain_end *ret_end);
 
-const char *drain_end_name(enum drain_end end); // NULL for DRAIN_GOES_ON
+// Returns the API's word for how a drain has ended, or NULL for DRAIN_GOES_ON.
+const char *drain_end_name(enum drain_end end);

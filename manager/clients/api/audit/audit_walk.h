@@ -15,8 +15,10 @@ struct audit_walk {
 	uint32_t n_answers;
 };
 
-// Reads since, until, who, what and object, which stay borrowed. ERR_INVALID begins with the argument.
+// Sets the walk's filters from the arguments "since", "until", "who", "what" and "object". The walk borrows their
+// strings. The text of an ERR_INVALID begins with the argument's name.
 NODISCARD int audit_walk_select(struct audit_walk *w, const json_t *args, struct error *err);
 
-// Fails if `take` does, or if the caller is refused. A manager that does not answer is only a warning.
+// Reads the selected audit records from every manager, and passes each one to w->take. Fails if w->take fails or the
+// caller is refused. A manager that does not answer only causes a warning.
 NODISCARD int audit_walk_run(struct audit_walk *w, const struct client_config *managers, struct error *err);

@@ -18,11 +18,13 @@ struct audit_window {
 	struct audit_window_item *items;
 };
 
-// `cursor` may be "". ERR_INVALID, ERR_NO_MEMORY.
+// Starts an empty page of at most `limit` records at `cursor`, which is "" for the first page. Returns ERR_INVALID if
+// the cursor is malformed, and ERR_NO_MEMORY if out of memory.
 NODISCARD int audit_window_init(struct audit_window *w, struct audit_page *wanted, uint32_t limit, const char *cursor,
                                 struct error *err);
 
-// The key is a wanted one. It takes a reference to the record.
+// Inserts a record if it belongs on the page, and then takes a reference to the record. `key` must be one of the keys
+// that w->wanted selects.
 void audit_window_offer(struct audit_window *w, const char *key, json_t *record, size_t n_bytes);
 
 // Frees the window, and returns its Page.

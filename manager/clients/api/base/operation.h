@@ -133,10 +133,10 @@ struct api_area {
 	const struct shape *shapes; // may be NULL
 };
 
-// NULL: the operation has none of this name.
+// Returns the operation's argument of this name, or NULL if there is none.
 const struct argument *operation_argument(const struct operation *op, const char *name);
 
-// Holds an object of arguments against the row. ERR_INVALID.
+// Validates an object of arguments against the operation's row. Returns ERR_INVALID if they do not match.
 NODISCARD int operation_check(const struct operation *op, json_t *args, struct error *err);
 
 // Checks the arguments, which stay the caller's, and runs the operation. The result is the caller's; it is NULL after a failure.
@@ -147,24 +147,26 @@ NODISCARD int operation_run(const struct operation *op, struct api_call *call, j
 // Marks call->err as a bad request, and returns its code.
 int api_bad_request(struct api_call *call);
 
-// The same with a new sentence, as ERR_INVALID.
+// Sets call->err to a bad request with a formatted sentence, and returns ERR_INVALID.
 #define api_refuse(call, ...) error_because(&(call)->err, REASON_BAD_REQUEST, __VA_ARGS__)
 
-// If call->err says that somebody else was faster, it becomes final: the caller has named the version that is gone.
-// Returns its code.
+// Turns a lost race with another writer in call->err into a failed precondition. The error is then final, because the
+// caller has named a version that is gone. Leaves other errors alone, and returns the code of call->err.
 int api_fail_precondition(struct api_call *call);
 
-// Repeats an attempt to read, change and submit while somebody else is faster (RETRY_AFRESH), n_attempts times at most.
 typedef int api_attempt_fn(struct api_call *call, void *user, bool is_last);
+// Runs an attempt to read, change and submit, and repeats it while it loses a race with another writer (RETRY_AFRESH).
+// Makes at most `n_attempts` attempts.
 NODISCARD int api_retry(struct api_call *call, uint32_t n_attempts, api_attempt_fn *attempt, void *user);
 
-// client_query and client_query_more, into call->state.
+// Runs client_query, and replaces call->state with the answer.
 NODISCARD int api_query(struct api_call *call, struct query query);
+// Runs client_query_more, which adds the answer to call->state.
 NODISCARD int api_query_more(struct api_call *call, struct query query);
 
-// Takes an item for the long list of a result: the call's printer gets it if there is one. *list begins as an empty
-// array, and may be replaced. False: out of memory.
+// Appends an item to the long list of a result, or passes the item to `printer` if there is one. Takes ownership of the
+// item. *list begins as an empty array, and may be replaced. Returns false if out of memory.
 NODISCARD bool api_list_append(struct list_printer *printer, json_t **list, json_t *item);
 
-// Frees the managers' answers.
+// Frees the managers' answers that the call holds.
 void api_call_clear(struct api_call *call);

@@ -8,22 +8,27 @@
 #include "manager/clients/rpc/network_cache.h"
 
 // Replaces each ADDRESS%NETWORK[@TENANT] in a text by its DIP. `tenant` is the default tenant, or "".
-// *ret_text is for memory_free. It is NULL if the text names no member, or if the cluster has no private networks.
+// The caller frees *ret_text with memory_free. It is NULL if the text names no member, or if the cluster has no private
+// networks.
 NODISCARD int private_resolve_text(struct client *c, const char *text, const char *tenant, char **ret_text,
                                    struct error *err);
 
-// ADDRESS%NETWORK, with @TENANT if that is needed to type it back. Returns buf, or NULL for other addresses.
+// Formats a member's DIP as ADDRESS%NETWORK, with @TENANT if the name needs that to be typed back. Returns buf, or NULL
+// if the DIP is not in a private network.
 const char *private_format_dip(struct client *c, const struct ip_addr *dip, char buf[MEMBER_TEXT_BYTES]);
 
-// Replaces each DIP in a sentence by that name.
-// The result is for memory_free. NULL: the text has no DIP, or memory has run out.
+// Returns a copy of the text in which each member's DIP is replaced by ADDRESS%NETWORK. The caller frees the copy with
+// memory_free. Returns NULL if the text has no such DIP, or if out of memory.
 char *private_show_text(struct client *c, const char *text);
 
-// The same for all strings of a result, which it takes. A field `dip` keeps its DIP, and is followed by `address`,
-// `network` and `reference`. Cursors, labels, names and documents stay as they are.
+// Replaces each member's DIP by ADDRESS%NETWORK in all strings of a result. Takes ownership of `value`, and returns the
+// translated result. A field `dip` keeps its DIP, and is followed by `address`, `network` and `reference`. Cursors,
+// labels, names and documents stay as they are.
 json_t *private_show_json(struct client *c, json_t *value);
 
-// With @TENANT in any case, for a name that must not change when another tenant creates a network.
+// Works like private_show_text, but always appends @TENANT, so that a name does not change when another tenant creates
+// a network.
 char *private_show_text_in_full(struct client *c, const char *text);
 
+// Replaces each member's DIP by ADDRESS%NETWORK in the error's text.
 void private_show_error(struct client *c, struct error *err);

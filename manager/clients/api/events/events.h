@@ -4,5 +4,5 @@
 #include <jansson.h>
 #include <stdbool.h>
 
-// Does an item of the list pass the arguments `vip` and `object`?
+// Returns true if an item of events.list passes the filters in the arguments `vip` and `object`.
 bool events_match(const json_t *event, const json_t *args);

@@ -5,8 +5,9 @@
 
 #include "manager/clients/api/explain/explain_trace.h"
 
-// A list of the shape ExplainStep.
+// Returns the steps of the trace as a list of the shape ExplainStep.
 json_t *explain_steps_make(const struct explain_trace *t);
 
-// The sentence of a drop reason, or its name if this program does not know it.
+// Returns the sentence that explains the drop reason of this name, or the name itself if this program does not know the
+// reason.
 const char *explain_reason_text(const char *name);

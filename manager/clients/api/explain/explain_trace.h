@@ -40,14 +40,17 @@ struct explain_trace {
 	struct traffic_findings failing; // of the VIP, if the caller adds them; borrowed
 };
 
-// Fills all from `mux` on. The caller fills the rest, and gets the muxes from vip_arrivals_ask.
+// Queries the mux and the agents along the packet's path, and fills the members of *t from `mux` on. The caller fills
+// the other members first, and gets `muxes` from vip_arrivals_ask.
 void explain_trace_run(struct client *c, struct explain_trace *t);
 
-// What became of the packet in the end; NULL: nobody was asked.
+// Returns the answer that gives the packet's final fate, or NULL if no node was queried.
 const struct explain_answer *explain_trace_end(const struct explain_trace *t);
 
+// Returns the arrivals of the traced VIP, summed over all muxes. The result is all zeroes if the trace has no VIP.
 struct arrivals_sum explain_trace_arrivals(const struct explain_trace *t);
 bool explain_trace_is_withdrawn(const struct explain_trace *t);
 
-// Does the first host send the packet through a tunnel to a private VIP, as it does for a client behind a route?
+// Returns true if the first host sends the packet through a tunnel to a private VIP, as it does for a client behind a
+// route.
 bool explain_trace_is_tunnelled_to_vip(const struct explain_trace *t);

@@ -7,5 +7,7 @@
 
 #define COPY_SOURCE_TEXT_BYTES 192
 
-json_t *copy_source_make(struct copy_source copy); // the shape "Copy"
+// Returns the manager and the version of a copy, in the shape Copy.
+json_t *copy_source_make(struct copy_source copy);
+// Formats a sentence that says which manager's copy an answer comes from. Returns buf.
 const char *copy_source_format(struct copy_source copy, char buf[COPY_SOURCE_TEXT_BYTES]);

@@ -6,13 +6,14 @@
 
 #define GAP_VIEW_TEXT_BYTES 256
 
-// As the muxes in service report them. Without such a mux there are none.
+// Returns the VIP's gaps, merged from the reports of all muxes in service. There are no gaps if no mux is in service.
 struct announce_gaps gap_view_reported(const struct node_list *nodes, const struct ip_addr *vip);
 
-// For a VIP that the mux need not have. `site` has the settings and the pools. There are none if memory is short.
+// Predicts the gaps that a VIP would have at this mux, which need not know the VIP yet. `site` must contain the
+// settings and the pools. Returns no gaps if out of memory.
 struct announce_gaps gap_view_predict(const struct node_status *mux, const struct store *site,
                                       const struct vip_config *vip);
 
-// Gives the cause of the worst gap, and its repair. Returns buf or a constant.
+// Describes the cause of the worst gap, and its repair. Returns buf or a constant string.
 const char *gap_view_explain(const struct node_list *nodes, const struct ip_addr *vip, struct announce_gaps gaps,
                              char buf[GAP_VIEW_TEXT_BYTES]);

@@ -13,9 +13,10 @@ struct kernel_share {
 	uint32_t n_omitted; // nodes that have no shared uplink, are of 0.5.0, or do not answer
 };
 
-// The node was asked for the VIP's arrivals.
+// Adds a node's carried and punted packets to the sum. The node must have been queried for the VIP's arrivals.
 void kernel_share_add(struct kernel_share *s, const struct node_status *node);
 
-// Both return NULL if no node counts its punts.
+// Returns the sum in the shape KernelShare, or NULL if no node counts its punts.
 json_t *kernel_share_make(const struct kernel_share *s);
-json_t *kernel_share_make_of_node(const struct node_status *node); // by its counters
+// Returns the KernelShare of one node, computed from its counters, or NULL if the node does not count its punts.
+json_t *kernel_share_make_of_node(const struct node_status *node);

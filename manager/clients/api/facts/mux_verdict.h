@@ -13,20 +13,22 @@ enum mux_verdict {
 	VERDICT_NO_MEANS, // its gaps say why
 };
 
-// Goes by the VIPs that the status names, and by the mux's state. A mux in service stands by for all other VIPs.
+// Returns the verdict that follows from the mux's state and from the VIPs that its status names. A mux in service
+// stands by for all other VIPs.
 enum mux_verdict mux_verdict_reported(const struct node_status *mux, const struct ip_addr *vip);
 
-// Also infers from the mux's means, since an old mux names no VIPs. Callers look for black holes and withdrawals.
+// Returns the verdict of mux_verdict_reported, refined by the mux's means of announcing, since an old mux names no
+// VIPs. The caller must check for black holes and withdrawals.
 enum mux_verdict mux_verdict_of(const struct node_status *mux, const struct store *store, const struct vip_config *vip);
 
-// Those that the status lists for an existing VIP.
+// Returns the gaps that the mux's status lists for an existing VIP.
 struct announce_gaps mux_verdict_reported_gaps(const struct node_status *mux, const struct ip_addr *vip);
 
-// Those that follow from the mux's means. `vip` is this mux's copy.
+// Returns the VIP's gaps as they follow from the mux's subnets and BGP sessions. `vip` is this mux's copy.
 struct announce_gaps mux_verdict_find_gaps(const struct node_status *mux, const struct store *store,
                                            const struct vip_config *vip);
 
-// The mux's trouble that another machine answers for this VIP, or NULL.
+// Returns the trouble by which the mux reports that another machine answers for this VIP, or NULL.
 const struct trouble *mux_verdict_find_conflict(const struct node_status *mux, const struct ip_addr *vip);
 
 static inline bool mux_verdict_has_means(enum mux_verdict v)

@@ -13,11 +13,13 @@ struct traffic_reading {
 	struct traffic_sample *items;
 };
 
-void traffic_reading_add(const struct traffic_row *row, const char *host,
-                         void *reading); // as a traffic_reader's on_row
-void traffic_reading_sort(struct traffic_reading *r); // after the last row
+// Appends a host's row to a reading. This function serves as the on_row callback of a traffic_reader.
+void traffic_reading_add(const struct traffic_row *row, const char *host, void *reading);
+// Sorts the reading by key. Call this after adding the last row.
+void traffic_reading_sort(struct traffic_reading *r);
 void traffic_reading_fini(struct traffic_reading *r);
 
-// {"connections_per_s":N, "failed_per_s":N, "open":N, "in_bps":N, "out_bps":N}; null if no row counts.
+// Returns a VIP's rates between two readings, or JSON null if no row counts. The result has the form
+// {"connections_per_s":N, "failed_per_s":N, "open":N, "in_bps":N, "out_bps":N}.
 json_t *traffic_rates_make(const struct traffic_reading *before, const struct traffic_reading *after,
                            const struct ip_addr *vip);

@@ -21,7 +21,8 @@ struct arrivals_sum {
 	bool is_over_share; // an overloaded mux is dropping its packets
 };
 
-// Replaces *muxes by their brief statuses, with the arrivals of this VIP. Errors as client_list_nodes; the list is then empty.
+// Replaces *muxes with the brief statuses of all muxes, including the arrivals of this VIP. Fails like
+// client_list_nodes, and then leaves the list empty.
 NODISCARD int vip_arrivals_ask(struct client *c, const struct ip_addr *vip, struct node_list *muxes, struct error *err);
 struct arrivals_sum vip_arrivals_sum(const struct node_list *muxes, const struct ip_addr *vip);
 
@@ -33,14 +34,15 @@ struct unused_vips {
 	uint32_t counted_s; // since the last mux started
 };
 
-// Adds the VIPs that all muxes list, except those that `troubled` shows as away or down, which is the better explanation.
+// Adds to *u the VIPs that all muxes list as unused. Skips those that `troubled` shows as away or down, because that is
+// the better explanation.
 void unused_vips_add(struct unused_vips *u, const struct node_list *nodes, const struct store *troubled);
 
-// Asks the muxes about the VIPs of `state`. After a failure fewer VIPs are listed.
+// Asks the muxes which VIPs of `state` are unused. If a query fails, the result lists fewer VIPs.
 struct unused_vips unused_vips_fetch(struct client *c, const struct store *state, const struct store *troubled);
 
 bool unused_vips_has(const struct unused_vips *u, const struct ip_addr *vip);
 void unused_vips_fini(struct unused_vips *u);
 
-// Two sentences: since when the muxes count, and what to do.
+// Returns a list of two sentences about unused VIPs: since when the muxes have been counting, and what to do.
 json_t *unused_vips_make_advice(const struct unused_vips *u);

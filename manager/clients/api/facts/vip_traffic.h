@@ -10,13 +10,14 @@ struct traffic_choice {
 	uint32_t n_others; // further rows, such as those of DIPs that have left the VIP
 };
 
-// Asks the hosts of the DIPs in call->state, and adds "traffic", "totals" and "sampled_ms" of the shape VipStatus. call->nodes has the
-// muxes (vip_arrivals_ask), and call->failing the VIP's findings.
+// Queries the hosts of the DIPs in call->state, and adds "traffic", "totals" and "sampled_ms" to a VipStatus.
+// call->nodes must hold the muxes (from vip_arrivals_ask), and call->failing the VIP's findings.
 NODISCARD int vip_traffic_put(struct api_call *call, const struct vip_config *vip, struct traffic_choice choice,
                               json_t *status);
 
-// [{"what":..,"object":..,"text":..,"since":..}]: the faults, or the others.
+// Returns the findings that are faults or, without `wants_faults`, those that are not. The result has the form
+// [{"what":..,"object":..,"text":..,"since":..}].
 json_t *vip_traffic_make_findings(const struct traffic_findings *list, bool wants_faults);
 
-// Adds "begun", "open", and packets and bytes each way. Returns the object.
+// Adds "begun", "open", and the packets and bytes in each direction to `object`. Returns the object.
 json_t *vip_traffic_put_volume(json_t *object, const struct traffic_counts *c);

@@ -8,14 +8,16 @@
 #include "common/wire/message.h"
 #include "manager/clients/api/facts/dip_health.h"
 
-// What keeps packets from the VIP's VM, into DIP_HEALTH_TEXT_BYTES: "detached", "host gone since ...". NULL: nothing is known.
+// Describes why packets cannot reach the VIP's VM, such as "detached" or "host gone since ...". `buf` has
+// DIP_HEALTH_TEXT_BYTES. Returns NULL if no problem is known.
 const char *vm_address_trouble(const struct store *state, const struct vip_config *vip, char *buf);
 
-// For `vip show`.
+// Returns the host, name and trouble of the VIP's VM, for `vip show`.
 json_t *vm_address_make_status(const struct store *state, const struct vip_config *vip);
 
-// Null for a host without an outside address.
+// Returns a host's outside addresses and the use of their port blocks, or JSON null if the host has no outside address.
 json_t *outside_make(const struct host_census *census, const struct node_info *host);
 
-// Appends the blocks of outside addresses, as leases without a time. ERR_NO_MEMORY.
+// Appends the port blocks of outside addresses to `list`, as leases without a time. Returns ERR_NO_MEMORY if out of
+// memory.
 NODISCARD int outside_append_blocks(const struct store *state, struct lease_list *list);

@@ -59,28 +59,32 @@ struct figure_selection {
 	struct figure_series *items; // ascending by key; for memory_free
 };
 
-struct figure_history *figure_history_create(void); // NULL: out of memory
-void figure_history_destroy(struct figure_history *h); // NULL is fine
+// Creates an empty history. Returns NULL if out of memory.
+struct figure_history *figure_history_create(void);
+// Frees the history. Accepts NULL.
+void figure_history_destroy(struct figure_history *h);
 
 // ---- the sampler ----
 
-// At most one round begins in each step of the clock.
+// Begins a round of sampling, and removes the series that have expired. At most one round may begin in each step of the
+// clock (FIGURES_STEP_MS).
 void figure_history_begin(struct figure_history *h, uint64_t now_ms);
 
-// Turns the counters of a source, which `id` identifies, into rates a second. False: it has no earlier reading.
-// `is_from_zero`: a source without one has begun to count since the last round.
+// Turns the counters of the source `id` into rates per second. Returns false if the source has no earlier reading. With
+// `is_from_zero`, a source without such a reading is assumed to have started counting since the last round.
 bool figure_history_rate(struct figure_history *h, uint64_t id, const uint64_t counts[FIGURES_COUNTERS],
                          bool is_from_zero, float ret_rates[FIGURES_COUNTERS]);
 
-// Adds to the value of this round. For FIGURE_LEASED it replaces the value.
+// Adds `value` to the series' value for this round. For FIGURE_LEASED, it replaces the value instead.
 void figure_history_add(struct figure_history *h, const struct figure_key *key, float value);
 
-// Readers see the round from now on. Without all hosts, the sums of tenants, VIPs and DIPs are not known.
+// Ends the round, and makes it visible to readers. Without `has_all_hosts`, the round's sums for tenants, VIPs and DIPs
+// count as unknown.
 void figure_history_end(struct figure_history *h, bool has_all_hosts);
 
 // ---- readers ----
 
-// Copies the first n_max series for which `is_wanted` holds. ERR_NO_MEMORY.
+// Copies the first `n_max` series for which `is_wanted` returns true. Returns ERR_NO_MEMORY if out of memory.
 NODISCARD int figure_history_select(struct figure_history *h,
                                     bool (*is_wanted)(const struct figure_key *, const void *), const void *user,
                                     uint32_t n_max, struct figure_selection *ret_selection);

@@ -16,4 +16,5 @@ struct group_path {
 	char text[GROUP_TEXT_BYTES]; // TENANT/NAME
 };
 
+// Reads the group that the arguments "tenant" and "name" identify. An invalid name is a bad request.
 NODISCARD int groups_read_path(struct api_call *call, const json_t *args, struct group_path *ret_path);

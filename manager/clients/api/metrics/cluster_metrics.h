@@ -7,10 +7,12 @@
 #include "manager/clients/api/metrics/metrics.h"
 #include "manager/clients/api/base/operation.h"
 
-// Adds all that the caller may see, and clears the call. After a failure `ananta_up` is 0, and only the managers have metrics.
-// With a tenant it adds only the traffic of its DIPs, without `ananta_up`, which would hide the absence of the cluster's exporter.
+// Adds all metrics that the caller may see to `m`, and clears the call. After a failure `ananta_up` is 0, and only the
+// managers have metrics.
+// With a tenant, it adds only the traffic of that tenant's DIPs. It then omits `ananta_up`, which would hide the
+// absence of the cluster's exporter.
 NODISCARD int cluster_metrics_gather(struct api_call *call, const char *tenant, struct metrics *m,
                                      bool *ret_has_no_leader);
 
-// Only `ananta_up 0`, for a caller that cannot even ask.
+// Adds only `ananta_up 0`, for a caller that cannot even query the managers.
 void cluster_metrics_add_down(struct metrics *m);

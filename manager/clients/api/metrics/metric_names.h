@@ -83,12 +83,13 @@ struct own_metric_info {
 
 extern const struct own_metric_info own_metrics[OWN_METRICS_COUNT];
 
-// "mux"; NULL of the cluster.
+// Returns the name of the label that identifies the subject, such as "mux", or NULL for OF_CLUSTER.
 const char *metric_subject_label(enum metric_subject subject);
 
-// "ananta_mux_up", into METRIC_NAME_BYTES. Returns buf.
+// Writes a metric's full name, such as "ananta_mux_up", to `buf`, which has METRIC_NAME_BYTES. Returns buf.
 const char *metric_format_own(enum own_metric metric, char *buf);
 
-// "ananta_mux_rx_packets_total" of rx_packets, into METRIC_NAME_BYTES. `info` is NULL when this version does not know the counter: then it is a
-// sum. Prometheus counts in seconds: returns what a value is to be multiplied with.
+// Writes the name of a counter's metric to `buf`, which has METRIC_NAME_BYTES: rx_packets becomes
+// "ananta_mux_rx_packets_total". `info` is NULL if this version does not know the counter, which then counts as a sum.
+// Returns the factor by which to multiply the counter's values, because Prometheus measures time in seconds.
 double metric_format_counter(enum metric_subject subject, const char *name, const struct counter_info *info, char *buf);

@@ -20,9 +20,10 @@ struct traffic_metrics {
 	uint64_t n_omitted;
 };
 
-// The store has all VIPs.
+// Selects the VIPs whose rows fit within TRAFFIC_METRICS_ROWS_MAX. `state` must contain all VIPs.
 struct traffic_metrics traffic_metrics_plan(struct metrics *m, const struct store *state);
+// Adds the series of one row from a host, or counts the row as omitted if the limit is reached.
 void traffic_metrics_add_row(const struct traffic_row *row, const char *host, void *traffic_metrics);
 
-// After the last row.
+// Adds the number of omitted rows and the metrics of the leader's findings. Call this after adding the last row.
 void traffic_metrics_finish(const struct traffic_metrics *t, const struct traffic_findings *findings);

@@ -27,10 +27,12 @@ struct named_object {
 	struct vm_name name; // of an interface. A group or a network has only its tenant here
 };
 
-// False: the text needs no lookup, or can be no name of this kind. That includes a mistyped address like 10.1.1.
+// Returns true if the text should be passed to name_lookup. Returns false if it needs no lookup, or cannot be a name of
+// this kind, which includes a mistyped address like 10.1.1.
 bool name_lookup_applies(enum name_kind kind, const char *text);
 
-// ERR_NOT_FOUND, or ERR_CONFLICT if the name means several objects. Except for a network, these two errors begin with a
-// field that the caller may rename. It replaces call->state.
+// Resolves a name to an object of this kind, replacing call->state. Returns ERR_NOT_FOUND if there is no such object,
+// and ERR_CONFLICT if there are several. Except for a network, these two errors begin with a field that the caller may
+// rename.
 NODISCARD int name_lookup(struct api_call *call, enum name_kind kind, const char *text,
                           const struct name_context *context, struct named_object *ret_found);

@@ -14,11 +14,11 @@ struct vip_reference {
 	char tenant[NAME_BYTES]; // "": any
 };
 
-// ERR_INVALID. Fuzz target: tests/fuzz/vip_words.
+// Parses ADDRESS, NAME or NAME@TENANT. Returns ERR_INVALID for any other text. Fuzz target: tests/fuzz/vip_words.
 NODISCARD int vip_reference_parse(const char *text, struct vip_reference *ret_reference, struct error *err);
 
-// An address costs no request, and need not be configured. The name of a deleted VIP works while its pool remembers it.
-// A name replaces call->state.
+// Resolves the text to a VIP's address. An address costs no request, and need not be configured. Looking up a name
+// replaces call->state. The name of a deleted VIP works for as long as its pool remembers it.
 NODISCARD int vip_find_addr(struct api_call *call, const char *text, struct ip_addr *ret_addr);
 
 struct found_vip {
@@ -26,15 +26,18 @@ struct found_vip {
 	uint64_t version; // its ETag, which struct vip_expect takes; 0 from a leader up to 0.2.0
 };
 
-// Replaces call->state by a configured VIP and what `with` names (query.h), in one request.
+// Fetches the configured VIP that the text names and the objects that `with` selects (query.h), in one request. The
+// answer replaces call->state.
 NODISCARD int vip_find(struct api_call *call, const char *text, uint32_t with, struct found_vip *ret_found);
 
-// Does a VIP or a resting address have this name? The tenant may be "". It leaves call->state alone.
+// Sets *ret_exists to whether a VIP or a resting address has this name. `tenant` may be "" for any tenant. Leaves
+// call->state alone.
 NODISCARD int vip_find_name(struct api_call *call, const char *name, const char *tenant, bool *ret_exists);
 
-// The name of a VIP that has this one as its alias (vip_name.h), or "". It leaves call->state alone.
+// Finds a VIP whose alias (vip_name.h) is the name in `r`, and writes that VIP's name to `ret_name`, or "" if there is
+// none. Leaves call->state alone.
 NODISCARD int vip_find_alias(struct api_call *call, const struct vip_reference *r, char ret_name[VIP_NAME_BYTES]);
 
-// The document of a stored VIP, with private addresses if it has a network. That network is added to call->state.
-// NULL: see call->err.
+// Returns the document of a stored VIP. If the VIP has a network, the document has private addresses, and the network
+// is added to call->state. Returns NULL on failure, with the reason in call->err.
 json_t *vip_find_document(struct api_call *call, const struct vip_config *vip);

@@ -8,14 +8,15 @@
 #include "common/model/qualified_name.h"
 #include "manager/clients/api/names/vip_find.h"
 
-// Like vip_find_addr. If both readings find a VIP, a sentence that says which one was taken is appended to `notes`.
+// Resolves the text to a VIP's address like vip_find_addr, but also accepts TENANT/NAME. If both readings find a VIP,
+// appends a sentence to `notes` that says which one was taken.
 NODISCARD int vip_lookup(struct api_call *call, const char *text, struct ip_addr *ret_addr, json_t *notes);
 
-// For a new VIP of `tenant`: if its name begins with a tenant's name and a slash, a sentence that says how the name was
-// read is appended to `notes`. This is only advice, so a query that fails gives no note. It leaves `call` alone.
+// Appends a sentence to `notes` that says how the name of a new VIP of `tenant` was read, if that name begins with a
+// tenant's name and a slash. This is only advice, so a query that fails gives no note. Leaves `call` alone.
 void vip_lookup_note_literal(const struct api_call *call, const char *name, const char *tenant, json_t *notes);
 
-// Can a new VIP's name be read as TENANT/NAME? The tenant must exist, no VIP may have or recently have had the literal
-// name, and the cluster must not keep an earlier release. If not, *ret_name gets the whole text and no tenant.
-// It replaces call->state.
+// Splits a new VIP's name into TENANT/NAME if it can be read that way. For that, the tenant must exist, no VIP may have
+// or recently have had the literal name, and the cluster must not keep the behaviour of an earlier release. Otherwise
+// *ret_name gets the whole text and no tenant. May replace call->state.
 NODISCARD int vip_lookup_split_new(struct api_call *call, const char *text, struct qualified_name *ret_name);

@@ -27,23 +27,27 @@ static inline enum vm_family vm_family_of(const struct ip_addr *addr)
 	return ip_addr_is_v4(addr) ? VM_IP4 : VM_IP6;
 }
 
-// Adds the DIPs of all VMs of this name to `state`, with their tenants and networks. ERR_INVALID: the text is no name.
+// Adds the DIPs of all VMs of this name to `state`, with their tenants and networks. Returns ERR_INVALID if the text is
+// not a name.
 NODISCARD int vm_lookup_fetch(struct client *c, const char *text, struct store *state, struct error *err);
 
-// Counts the addresses that the name means, and returns the first one.
+// Returns the number of addresses that the name matches within the scope, and stores the first one in *ret_dip.
 uint32_t vm_lookup_count(struct vm_scope in, const char *text, struct ip_addr *ret_dip);
 
-// ERR_NOT_FOUND says why a VM of that name does not count. ERR_CONFLICT lists the addresses.
+// Resolves a VM's name to a single DIP within the scope. Returns ERR_NOT_FOUND if none matches, and says why if a VM of
+// that name was ruled out. Returns ERR_CONFLICT, with a list of the addresses, if several match.
 NODISCARD int vm_lookup(struct vm_scope in, const char *text, struct ip_addr *ret_dip, struct error *err);
 
-// Is this one of the addresses that the name may mean?
+// Returns true if `dip` is one of the addresses that the name matches within the scope.
 bool vm_lookup_matches(struct vm_scope in, const char *text, const struct dip_info *dip);
 
-// Checks a backend that was given by its address, which the caller has fetched. ERR_NOT_FOUND.
+// Checks that a backend that was given by its address exists. The caller must have fetched that address into `state`.
+// Returns ERR_NOT_FOUND if it is missing.
 NODISCARD int vm_lookup_check_address(const struct store *state, const struct ip_addr *dip, struct error *err);
 
-// NULL: the DIP is in none of the networks of `state`.
+// Returns the private network of `state` that contains the DIP, or NULL if there is none.
 const struct network *vm_lookup_network(const struct store *state, const struct ip_addr *dip);
 
-// The backend of a VIP with "in" may be named by its private address alone, as in the document. This makes it a DIP.
+// Translates *backend to its DIP if it is a private address in the VIP's network. So the backend of a VIP with "in" may
+// be named by its private address alone, as in the document.
 void vm_lookup_in_network_of(const struct store *state, const struct ip_addr *vip, struct ip_addr *backend);

@@ -10,10 +10,11 @@ enum quorum_step {
 	QUORUM_NEEDS, // no change is possible while it is away
 };
 
-// The state has the managers and the muxes. `id` may be 0, for a server without a manager. *ret_heir is the manager
-// that should lead after QUORUM_TRANSFER.
+// Returns the step that the managers need in order to work without manager `id`, which is 0 for a server without a
+// manager. `state` must contain the managers and the muxes. With QUORUM_TRANSFER, *ret_heir is the manager that should
+// lead next.
 enum quorum_step server_quorum_step(const struct store *state, const struct cluster_view *view, uint64_t id,
                                     uint64_t *ret_heir);
 
-// NULL: it is no member.
+// Returns the view of manager `id`, or NULL if that manager is not a member.
 const struct replica_view *server_quorum_member(const struct cluster_view *view, uint64_t id);

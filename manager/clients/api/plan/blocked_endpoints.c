@@ -24,7 +24,7 @@ static bool has(const struct addr_list *set, const struct ip_addr *addr)
 	return set->items != NULL && sorted_lookup(addr, set->items, set->n, sizeof *addr, ip_addr_compare_items) != NULL;
 }
 
-// ---- judging ----
+// ---- evaluation ----
 
 static json_t *make_text(const struct vip_config *vip, const struct endpoint *e, const struct endpoint_dip *first,
                          size_t n_dips, bool names_vip_port)

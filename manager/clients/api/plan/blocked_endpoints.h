@@ -8,12 +8,14 @@
 #include "manager/clients/documents/config_files.h"
 #include "manager/clients/rpc/client.h"
 
-// After a change of a VIP, a group or a DIP. All functions end the client's last query.
+// Adds to `document` the blocked endpoints that concern a VIP, group or DIP that has just changed. Like all functions
+// in this header, it ends the client's last query.
 void blocked_endpoints_add(struct client *c, struct object_key changed, json_t *document);
 
-// As it would be with these documents, and with the deletions among these changes.
+// Adds to `document` the endpoints that would be blocked after applying the documents of `set` and the deletions among
+// `changes`.
 void blocked_endpoints_add_of_set(struct client *c, const struct config_set *set, const struct change_list *changes,
                                   json_t *document);
 
-// As it would be after this change of a VIP or a group.
+// Adds to `document` the endpoints that would be blocked after this change of a VIP or a group.
 void blocked_endpoints_add_of_change(struct client *c, const struct change *change, json_t *document);

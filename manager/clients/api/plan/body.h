@@ -5,14 +5,16 @@
 
 #include "common/model/fields.h"
 
-// Gives the document the value that the request's path has, unless that is "". ERR_INVALID: the document has another.
+// Sets a field of the document to `value`, which comes from the request's path, unless `value` is "". Returns
+// ERR_INVALID if the document already has a different value.
 NODISCARD int body_follow_path(json_t *document, const char *field, const char *value, struct error *err);
 
-// Adds to the result's "warnings" the values that may not mean what their author meant.
+// Adds a warning to the result's "warnings" for each value of the document that may not mean what its author intended.
 void body_warn(const struct record *record, const json_t *document, json_t *result);
-void body_add_warnings(json_t *result, json_t *warnings); // borrowed; may be NULL
+// Appends a list of warnings to the result's "warnings". The list is borrowed, and may be NULL.
+void body_add_warnings(json_t *result, json_t *warnings);
 
-// A request that replaces an object resets the fields that it omits. This appends a warning to the list, which names
-// each field of `before` that `request` lacks and `after` has changed. `subject` begins the sentence.
+// Appends a warning that names each field of `before` that `request` lacks and `after` has changed. A request that
+// replaces an object resets the fields that it omits. `subject` begins the sentence.
 void body_warn_of_omissions(const char *subject, const json_t *before, const json_t *after, const json_t *request,
                             json_t *warnings);

@@ -10,24 +10,29 @@
 
 typedef int edit_fn(struct api_call *call, json_t *args, json_t **ret_result);
 
-// Repeats `attempt` while other writers come between its reading and its edit_submit, unless the caller gave "if_version".
+// Runs `attempt`, and repeats it whenever another writer comes between its read and its edit_submit, unless the caller
+// gave "if_version".
 NODISCARD int edit_run(struct api_call *call, json_t *args, edit_fn *attempt, json_t **ret_result);
 
-// api_submit, if the object is still as call->state has it, and as "if_version" says.
+// Submits like api_submit, on condition that the object `key` is still as call->state has it, and matches the argument
+// "if_version".
 NODISCARD int edit_submit(struct api_call *call, const json_t *args, struct object_key key, struct submission *s);
 
-// Sets the ETag from call->state.
+// Sets the call's ETag to that of the object `key` in call->state.
 void edit_set_etag(struct api_call *call, struct object_key key);
 
 // ---- arguments. A failure is ERR_INVALID, and begins with the field. An absent list is empty. ----
 
 NODISCARD int edit_read_name(const json_t *args, const char *field, char ret_name[NAME_BYTES], struct error *err);
-NODISCARD int edit_check_words(const json_t *args, const char *field, struct error *err); // a list of strings
+// Checks that the argument `field` is a list of strings.
+NODISCARD int edit_check_words(const json_t *args, const char *field, struct error *err);
 
-// Up to two addresses; the others become unspecified. `too_many` is the sentence for more.
+// Reads a list of up to two addresses, and sets the remaining entries of `ret_addrs` to the unspecified address.
+// `too_many` is the error's sentence for a longer list.
 NODISCARD int edit_read_pair(const json_t *args, const char *field, const char *too_many, struct ip_addr ret_addrs[2],
                              struct error *err);
 
-// A duration, as a number of seconds or a text like "15m". If it is absent, *seconds stays. A failure is a bad request.
+// Reads a duration, given as a number of seconds or as a text like "15m". Leaves *seconds unchanged if the argument is
+// absent. A failure is marked as a bad request.
 NODISCARD int edit_read_seconds(struct api_call *call, json_t *args, const char *field, uint32_t least, uint32_t most,
                                 uint32_t *seconds);

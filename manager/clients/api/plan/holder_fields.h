@@ -6,11 +6,13 @@
 
 #include "manager/clients/api/base/operation.h"
 
-// `muxes` has all that the caller may see. A tenant sees none, so no name is unknown to it.
+// Returns true if `name` is not empty and no mux has that name. `muxes` must contain all muxes that the caller may see.
+// A tenant sees none, so no name counts as unknown for a tenant.
 bool holder_fields_is_unknown_server(const struct store *muxes, const char *name);
 
-// One of the two arguments: "" if it is absent or "none".
+// Returns the value of the argument "prefer" or "sync_group", or "" if the argument is absent or "none".
 const char *holder_fields_name(const json_t *args, const char *field);
 
-// Refuses them unless they are names, and "prefer" that of a server. It may replace call->state.
+// Checks that the arguments "prefer" and "sync_group" are valid names, and that "prefer" names a server. May replace
+// call->state.
 NODISCARD int holder_fields_check(struct api_call *call, const json_t *args);

@@ -5,5 +5,6 @@
 
 #include "common/model/vip.h"
 
-// The warning for a change from `old` to `new`, either of which may be NULL. NULL: there is nothing to warn of.
+// Returns the warning for changing a Kubernetes-owned VIP from `old` to `new`, either of which may be NULL. Returns
+// NULL if there is nothing to warn of.
 json_t *owner_warning_make(const struct vip_config *old, const struct vip_config *new);

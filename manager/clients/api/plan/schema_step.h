@@ -12,23 +12,25 @@ struct schema_step {
 	struct error refusal; // code 0, or why the leader will refuse the changes
 };
 
-// Asks each manager, unless the changes need no later schema than the first. ERR_TIMEOUT: the schema must rise, and a manager is silent.
+// Finds the schema step that the changes need. Queries each manager, unless the first schema is enough for the changes.
+// Returns ERR_TIMEOUT if the schema must rise and a manager does not answer.
 NODISCARD int schema_step_find(const struct client_config *managers, const struct change_list *changes,
                                struct schema_step *ret_step, struct error *err);
 
-// The same, but it asks nobody if the schema `present` is enough.
+// Works like schema_step_find, but queries no manager if the schema `present` is enough for the changes.
 NODISCARD int schema_step_from(uint32_t present, const struct client_config *managers,
                                const struct change_list *changes, struct schema_step *ret_step, struct error *err);
 
-// The step to the latest schema that all managers know, but no further than `most`.
+// Finds the step to the latest schema that all managers know, but no further than `most`.
 NODISCARD int schema_step_up_to(const struct client_config *managers, uint32_t most, struct schema_step *ret_step,
                                 struct error *err);
 
-// The oldest of the earlier releases that can run a cluster at this schema. NULL: none can.
+// Returns the oldest of the earlier releases that can run a cluster at this schema, or NULL if none can.
 const char *schema_oldest_release(uint32_t schema);
 
-// The shape SchemaStep, or NULL if the schema stays.
+// Returns the step in the shape SchemaStep, or NULL if the schema does not change.
 json_t *schema_step_make(const struct schema_step *step);
 
-// Sets state->nodes_schema, if a history is so long that it matters to a plan's warnings, and the leader answers.
+// Fetches state->nodes_schema from the leader, if a VIP's history is so long that the value matters to a plan's
+// warnings. Does nothing if the leader does not answer.
 void schema_step_ask_nodes(struct client *c, struct store *state);

@@ -20,8 +20,9 @@ struct submission {
 	struct schema_step schema;
 };
 
-// Follows the argument "dry_run"; `args` may be NULL. Raises the schema if the leader needs that for the changes. If
-// the terms fail and the argument "if_version" is given, the reason is REASON_PRECONDITION.
+// Sends a submission to the leader, as a dry run if the argument "dry_run" is set. `args` may be NULL. Raises the
+// schema if the leader needs that for the changes. If the preconditions fail and the argument "if_version" is given,
+// the error's reason is REASON_PRECONDITION.
 NODISCARD int api_submit(struct api_call *call, const json_t *args, struct submission *s);
 
 // Adds the fields of the shape Change to `result`, and returns it: "result" (`what`, or "unchanged"), "version", and where they apply

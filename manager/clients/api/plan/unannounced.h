@@ -10,15 +10,18 @@
 #include "manager/clients/rpc/client.h"
 #include "manager/clients/documents/settings_json.h"
 
-// For a plan (plan.h): lists of sentences, by the address of their VIP. May be NULL.
+// Returns the warnings for a plan (plan.h), as an object that maps each VIP's address to a list of sentences. May
+// return NULL.
 json_t *unannounced_find_for_plan(struct client *c, const struct store *before, const struct change_list *changes);
 
-// Adds to a list of plan_warnings. An ordinary VIP of a BGP site does not make it wait for the muxes. It ends the client's last query.
+// Appends the warnings about these changes to a list from plan_warnings. Does not wait for the muxes for an ordinary
+// VIP of a BGP site. Ends the client's last query.
 void unannounced_warn(struct client *c, const struct store *before, const struct change_list *changes,
                       json_t *warnings);
 
-// For commands that replace all settings. A site whose muxes have no BGP stays on the segment: if *after omits
-// vips.announce, it gets the site's values of the omitted settings. ERR_CONFLICT: *after asks for BGP there.
+// Keeps a site whose muxes have no BGP on the segment, when a command replaces all settings. If *after omits
+// vips.announce, the settings in `omitted` keep their values from *before. Returns ERR_CONFLICT if *after asks for BGP
+// at such a site.
 NODISCARD int unannounced_complete_settings(struct client *c, const struct cluster_settings *before,
                                             struct settings_omissions omitted, struct cluster_settings *after,
                                             struct error *err);

@@ -8,27 +8,30 @@
 #define SHAPE_AUTHOR "author: string, author_name?: string (The same with the person's name decoded, if that differs.)"
 #define ARGS_CHANGE ARG_IF_VERSION, ARG_DRY_RUN, ARG_WAIT
 
-// Items of the shape Version, newest first.
+// Returns the versions as a list of the shape Version, newest first.
 json_t *versions_make(const struct vip_version_list *list);
 
-// Cuts a page out of such items, which it takes.
+// Cuts the requested page out of a list from versions_make, and takes ownership of the list.
 NODISCARD int versions_page(struct api_call *call, const json_t *args, json_t *items, json_t **ret_page);
 
-// The object's version when the cluster was at version `at`; 0: it did not exist.
+// Finds the version that the object had when the cluster was at version `at`. *ret_version is 0 if the object did not
+// exist then.
 NODISCARD int versions_find(struct client *c, const struct ip_addr *id, uint64_t at, uint64_t *ret_version,
                             struct error *err);
 
-// One version with its document, for vip_version_fini. ERR_NOT_FOUND.
+// Fetches one version of an object with its document. The caller frees it with vip_version_fini. Returns ERR_NOT_FOUND
+// if there is no such version.
 NODISCARD int versions_get(struct client *c, const struct ip_addr *id, uint64_t version,
                            struct vip_version *ret_version, struct error *err);
 
-// After a put. A dry run gets the present ETag, with which the caller can apply exactly that plan.
+// Sets the call's ETag after a put. A dry run gets the present ETag, with which the caller can apply exactly that plan.
 void versions_set_etag(struct api_call *call, const struct ip_addr *id, const struct submission *s);
 
 enum put_effect { PUT_UNCHANGED, PUT_CREATED, PUT_CHANGED };
 
-// What an accepted submission has done to a document, which `existed` or not at `read_version` (0: at some earlier time).
+// Returns whether an accepted submission has created a document, changed it, or left it unchanged. `existed` says
+// whether the document existed at `read_version`, where 0 means at some earlier time.
 // The leader answers only for the whole command, so the document's history decides if other commands came in between.
-// If that cannot be read, the earlier reading stands.
+// If the history cannot be read, the result follows from `existed`.
 enum put_effect versions_find_effect(struct client *c, const struct ip_addr *id, const struct submission *s,
                                      uint64_t read_version, bool existed);

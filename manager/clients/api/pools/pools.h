@@ -5,10 +5,14 @@
 
 NODISCARD int pools_list(struct api_call *call, json_t *args, json_t **ret_result);
 NODISCARD int pools_show(struct api_call *call, json_t *args, json_t **ret_result);
+// Lists a pool's used or resting addresses.
 NODISCARD int pools_list_holders(struct api_call *call, json_t *args, json_t **ret_result);
+// Creates or replaces a pool.
 NODISCARD int pools_put(struct api_call *call, json_t *args, json_t **ret_result);
+// Changes some fields of a pool.
 NODISCARD int pools_set(struct api_call *call, json_t *args, json_t **ret_result);
 NODISCARD int pools_delete(struct api_call *call, json_t *args, json_t **ret_result);
 
-// Sets the fields that a PoolDocument has, and validates the pool, which has its name. Fuzz target: tests/fuzz/vip_words.
+// Copies the fields that a PoolDocument contains into *pool, and validates the pool. The caller must have set the
+// pool's name. Fuzz target: tests/fuzz/vip_words.
 NODISCARD int pools_read_document(json_t *document, struct pool *pool, struct error *err);

@@ -9,7 +9,8 @@ struct search_words {
 	struct ip_addr addr;
 };
 
-// Takes the address out of a URL, ADDRESS:PORT or a prefix. Fuzz target: tests/fuzz/vip_words.
+// Parses a search text, and extracts the address if the text is a URL, ADDRESS:PORT or a prefix. Fuzz target:
+// tests/fuzz/vip_words.
 struct search_words search_words_parse(const char *typed);
 
 NODISCARD int search_run(struct api_call *call, json_t *args, json_t **ret_result);

@@ -65,7 +65,8 @@ static int predict(struct api_call *call, struct request *r)
 	return call->err.code;
 }
 
-// Before SCHEMA_SERVED a change of any VIP defeats the terms too, so the last attempt to replace all settings has none.
+// Before SCHEMA_SERVED, a change of any VIP also breaks the preconditions, so the last attempt to replace all settings
+// has none.
 static int submit(struct api_call *call, const json_t *args, struct request *r, bool is_last)
 {
 	struct submission *s = &r->submission;

@@ -13,32 +13,34 @@
 #include "common/tls/certificate.h"
 #include "manager/clients/rpc/cluster_view.h"
 
-// From when a question was sent until all answers were there, by the clock of who asked; ms since 1970.
+// The time from sending a query until all answers had arrived, in ms since 1970 by the requester's clock.
 struct moment {
 	uint64_t from_ms;
 	uint64_t to_ms;
 };
 
-// What there is to judge. Without a leader or a copy, the managers' own words are all.
+// The facts to evaluate. Without a leader or a copy, there are only the managers' own answers.
 struct status_facts {
 	const struct cluster_view *managers;
 	const struct store *state; // NULL: neither a leader nor a copy has answered
 	const struct live_view *live; // NULL unless the state is a copy. It then has all VIPs
 	struct copy_source copy;
 	const struct error *refusal; // set if the leader has refused the caller the state
-	struct query_totals totals; // if they are known, the state may lack the VIPs that are sound, and their DIPs
+	struct query_totals totals; // if they are known, the state may lack the healthy VIPs and their DIPs
 	const struct node_list *nodes; // muxes and hosts; NULL likewise
 	const struct event_list *events; // fetched only while a mux is down; may be NULL
-	struct traffic_findings failing; // borrowed. With a census, it and the state have only examples
+	struct traffic_findings failing; // borrowed. If its `census` is known, it and the state have only examples
 	const struct store *networks; // those in trouble, with the VMs that they depend on; may be NULL
 	uint32_t silent_resolvers; // as in struct query_page, by the settings of that store
-	const struct certificate *own; // of the person who asks; NULL: not looked at
+	const struct certificate *own; // of the requester; NULL: not looked at
 	bool is_partial; // a tenant or a placer sees only its part of the traffic, and no settings
 	uint64_t now_ms; // since 1970
 	struct moment managers_asked;
 	struct moment nodes_asked;
 };
 
+// Returns the numbers of VIPs and of attached and stopped DIPs. They come from facts->totals if that is known, and
+// otherwise from the state.
 static inline struct query_totals status_facts_totals(const struct status_facts *facts)
 {
 	const struct store *s = facts->state;
@@ -57,7 +59,7 @@ struct finding {
 	char what[32]; // as kind->word, but for troubles that this program does not know
 	char object[FINDING_OBJECT_BYTES]; // "mux mux1", "vip 203.0.113.10"
 	char text[400];
-	char command[FINDING_OBJECT_BYTES + 16]; // what tells more, without "anantactl"
+	char command[FINDING_OBJECT_BYTES + 16]; // the command that shows details, without "anantactl"
 	uint64_t since_ms; // 0: not known
 	char server[NAME_BYTES]; // whose loss would explain it; "": none
 	bool is_server_down; // this is the finding that reports that loss
@@ -72,14 +74,16 @@ static inline const char *finding_severity_name(const struct finding *f)
 	return f->kind->severity == SEVERITY_FAIL ? "fail" : "warn";
 }
 
-// The rest of its object: "mux1" for the kind "mux". NULL: it is about another kind.
+// Returns the name of the finding's object without its kind, such as "mux1" for the kind "mux". Returns NULL if the
+// finding is about another kind of object.
 const char *finding_name_of(const struct finding *f, const char *kind);
 
-// False: it is not about a VIP.
+// Stores the address of the VIP that the finding is about in *ret_vip. Returns false if it is not about a VIP.
 bool finding_get_vip(const struct finding *f, struct ip_addr *ret_vip);
 
-// The object, and the name of a VIP that has one: "vip 203.0.113.10 tcp 80 (web@shop)". Returns buf.
 #define FINDING_SUBJECT_BYTES (FINDING_OBJECT_BYTES + 4 + VIP_NAME_BYTES + NAME_BYTES)
+// Formats a finding's object, followed by the name of a VIP that has one: "vip 203.0.113.10 tcp 80 (web@shop)". `buf`
+// has FINDING_SUBJECT_BYTES. Returns buf.
 const char *finding_format_subject(const char *object, const char *vip_name, const char *tenant, char *buf);
 
 struct findings {
@@ -88,25 +92,31 @@ struct findings {
 	struct finding *items; // the worst first, those of a kind together
 };
 
-// ERR_NO_MEMORY; else for findings_fini.
+// Evaluates the facts, and returns the sorted findings in *ret_findings. After a success, the caller frees them with
+// findings_fini. Returns ERR_NO_MEMORY if out of memory.
 NODISCARD int findings_make(const struct status_facts *facts, struct findings *ret_findings);
 void findings_fini(struct findings *f);
 
-// Gives the findings the names and tenants of those of their VIPs that the store has.
+// Fills in the VIP's name and tenant for each finding about a VIP that `vips` contains.
 void findings_name_vips(struct findings *f, const struct store *vips);
 
-// For those who look: adds one.
+// Appends a finding of this type, with a formatted text and the type's default repair. The functions that evaluate the
+// facts call this. Returns ERR_NO_MEMORY if out of memory.
 NODISCARD int findings_add(struct findings *f, enum fault_type type, uint64_t since_ms, const char *object,
                            const char *command, const char *format, ...) __attribute__((format(printf, 6, 7)));
 
-// Replaces the repair of the finding that was just added. `code` is the result of that findings_add, and is returned. NULL changes nothing.
+// Replaces the repair of the finding that was just added, unless `repair` is NULL. `code` is the result of that
+// findings_add, and is returned.
 NODISCARD int findings_advise(struct findings *f, const char *repair, int code);
 
-// Extends the repair of the finding that was just added by the advice to keep this VIP at its holder. `code` as above.
+// Extends the repair of the finding that was just added with the advice to keep this VIP at its holder. `code` is the
+// result of that findings_add, and is returned.
 NODISCARD int findings_advise_holder(struct findings *f, const struct ip_addr *vip, int code);
 
-// Names the server whose loss would explain the finding that was just added. `code` as above; NULL changes nothing.
+// Records the server whose loss would explain the finding that was just added, unless `server` is NULL. `code` is the
+// result of that findings_add, and is returned.
 NODISCARD int findings_blame(struct findings *f, const char *server, int code);
 
-// The repair for a manager that was asked in vain. Only a refused TCP connection suggests that it does not run.
+// Returns the repair for a manager whose query has failed with `why`. Only a refused TCP connection suggests that the
+// manager is not running.
 const char *findings_manager_repair(const struct error *why);

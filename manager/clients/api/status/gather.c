@@ -96,7 +96,7 @@ static int get_worst_vips(struct api_call *call, struct status_facts *facts)
 	return code;
 }
 
-// The events tell how a mux has left, also after a change of leader.
+// The events show how a mux has left, also after a change of leader.
 static void get_events(struct gathering *g, struct api_call *call)
 {
 	struct error err = { 0 };
@@ -107,7 +107,7 @@ static void get_events(struct gathering *g, struct api_call *call)
 		g->facts.events = &g->events;
 }
 
-// The muxes' addresses tell which programs share a server. That matters only if one of them is missing.
+// The muxes' addresses show which programs share a server. That matters only if one of them is missing.
 static bool misses_program(const struct cluster_view *managers, const struct node_list *nodes)
 {
 	const struct cluster_reply *leader = cluster_view_best(managers);

@@ -1,12 +1,12 @@
-// Asks the managers for the facts of `status`, `doctor` and the overview, and judges them.
+// Asks the managers for the facts of `status`, `doctor` and the overview, and evaluates them.
 #pragma once
 
 #include "manager/clients/api/base/operation.h"
 #include "manager/clients/api/status/findings.h"
 
 enum gather_extent {
-	GATHER_ALL, // every VIP that is not sound
-	GATHER_WORST, // a census, and its examples
+	GATHER_ALL, // every VIP that is not healthy
+	GATHER_WORST, // only counts, with examples
 };
 
 // The facts point into this struct and into the call.
@@ -19,6 +19,7 @@ struct gathering {
 	struct error refusal;
 };
 
-// A leader that is missing or does not answer is a finding, not an error. Call gathering_fini after a failure, too.
+// Fetches the facts from the managers, and evaluates them into g->findings. A leader that is missing or does not answer
+// is a finding, not an error. The caller calls gathering_fini even after a failure.
 NODISCARD int gathering_init(struct gathering *g, struct api_call *call, enum gather_extent extent);
 void gathering_fini(struct gathering *g);

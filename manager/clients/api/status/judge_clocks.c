@@ -6,7 +6,8 @@
 #define CLOCK_MOST_MS 2000
 #define DAY_S 86400
 
-// How far a clock is ahead of the asker's: something between these, as its answer came at some time while the asker waited.
+// How far a clock is ahead of the requester's. This is a range, because the answer was made at some point while the
+// requester waited.
 struct offset {
 	int64_t least_ms;
 	int64_t most_ms;

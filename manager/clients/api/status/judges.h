@@ -3,30 +3,31 @@
 
 #include "manager/clients/api/status/findings.h"
 
-// The managers, as each says itself; and the certificate of the person who asks.
+// Evaluates the managers by their own answers, and checks the caller's certificate.
 NODISCARD int judge_managers(const struct status_facts *facts, struct findings *f);
 
-// Muxes, hosts, and the paths between them. Needs a state.
+// Evaluates the muxes, the hosts, and the paths between them. Needs facts->state.
 NODISCARD int judge_nodes(const struct status_facts *facts, struct findings *f);
 
-// Which host, mux or path loses packets, by comparing what the muxes say. Needs a state.
+// Compares the muxes' reports to find out which host, mux or path loses packets. Needs facts->state.
 NODISCARD int judge_loss(const struct status_facts *facts, struct findings *f);
 
-// VIPs that nobody announces or delivers, and muxes that do not hear each other. Needs a state.
+// Reports VIPs that nobody announces or delivers, and muxes that do not hear each other. Needs facts->state.
 NODISCARD int judge_announcing(const struct status_facts *facts, struct findings *f);
 
-// What VIPs have left of their DIPs. Needs a state.
+// Evaluates the VIPs by the DIPs that they have left, their marks and their traffic, and also checks the pools. Needs
+// facts->state.
 NODISCARD int judge_vips(const struct status_facts *facts, struct findings *f);
 
-// The same without a leader. Needs `live`.
+// Evaluates the VIPs in place of judge_vips when there is no leader. Needs facts->live.
 NODISCARD int evaluate_live_vips(const struct status_facts *facts, struct findings *f);
 
-// The next hops and resolvers that private networks depend on. Needs `networks`.
+// Evaluates the next hops and resolvers that private networks depend on. Needs facts->networks.
 NODISCARD int evaluate_networks(const struct status_facts *facts, struct findings *f);
 
-// Do all programs have the leader's time? Needs a state.
+// Reports programs whose clocks differ from the leader's. Muxes and hosts are checked only if facts->nodes is set.
 NODISCARD int judge_clocks(const struct status_facts *facts, struct findings *f);
 
-// A certificate that has expired or is to be renewed, as the program's counters say.
+// Adds a finding if a program's counters show that its certificate has expired or is due for renewal.
 NODISCARD int judge_certificate(struct findings *f, const struct counter *counters, uint32_t n_counters,
                                 const char *object, const char *command);

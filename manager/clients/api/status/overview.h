@@ -9,5 +9,6 @@
 
 NODISCARD int overview_show(struct api_call *call, json_t *args, json_t **ret_result);
 
-// All of the result but "busiest". It removes the findings that do not concern the caller. `hosts` is as for cluster_map_make. Pure.
+// Returns the result of overview.show, except for "busiest". Removes the findings that do not concern the caller from
+// *findings. `hosts` is passed to cluster_map_make. Pure.
 json_t *overview_make(const struct status_facts *facts, struct findings *findings, const struct node_list *hosts);

@@ -63,7 +63,7 @@ static void summarise_node(const struct store *state, const struct node_status *
 	if (node_is_unreachable(node))
 		return;
 	s->n_displaced += (uint32_t)counter_value(node->counters, node->n_counters, STATUS_DISPLACED_COUNTER, 0);
-	if (node->program_version[0] != '\0') // tenants and placers are not told
+	if (node->program_version[0] != '\0') // it is not reported to tenants and placers
 		count(&s->versions, node->program_version, n);
 	for (uint32_t i = 0; i < node->n_sessions; i++)
 		s->n_sessions_up += n * node->sessions[i].is_up;
@@ -87,7 +87,8 @@ static void summarise_state(const struct store *state, struct query_totals total
 	s->n_vips_reduced = s->n_vips - s->n_vips_whole - s->n_vips_down - s->n_vips_away;
 }
 
-// Takes them out of the healthy and the reduced ones. A VIP that is not in the state is otherwise sound.
+// Takes the failing VIPs out of the counts of healthy and reduced ones. A VIP that is not in the state is otherwise
+// healthy.
 static void summarise_failing(const struct store *state, const struct traffic_findings *failing,
                               struct status_summary *s)
 {

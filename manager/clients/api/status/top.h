@@ -8,7 +8,7 @@ struct load_list {
 	struct vip_load *items; // the busiest first; for memory_free
 };
 
-// Sums each VIP over the muxes. ERR_NO_MEMORY.
+// Sums each VIP's load over all muxes, and sorts the busiest VIP first. Returns ERR_NO_MEMORY if out of memory.
 NODISCARD int top_add_up(const struct node_list *nodes, struct load_list *ret_sums);
 
 NODISCARD int top_show(struct api_call *call, json_t *args, json_t **ret_result);

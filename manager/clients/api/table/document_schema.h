@@ -3,5 +3,5 @@
 
 #include <jansson.h>
 
-// An object with VipDocument, GroupDocument and SettingsDocument.
+// Returns an object with the schemas VipDocument, GroupDocument, NetworkDocument, SettingsDocument and Advertisement.
 json_t *document_schemas(void);

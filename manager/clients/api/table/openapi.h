@@ -5,5 +5,5 @@
 
 #include "common/base/error.h"
 
-// ERR_INVALID names a row whose shape is wrong.
+// Builds the OpenAPI description of all operations. If a row's shape is wrong, returns ERR_INVALID and names the row.
 NODISCARD int openapi_make(json_t **ret_description, struct error *err);

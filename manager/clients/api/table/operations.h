@@ -5,5 +5,5 @@
 
 extern const struct api_area *const api_areas[]; // NULL ends it
 
-// NULL: no operation has this name.
+// Returns the operation of this name, or NULL if there is none.
 const struct operation *operation_lookup(const char *name);

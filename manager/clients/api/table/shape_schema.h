@@ -7,8 +7,9 @@
 
 #define SHAPE_DEPTH_MAX 24
 
-// `names` has the notation of each named shape, or its finished schema. A name becomes a reference to #/components/schemas.
-// Returns NULL with ERR_INVALID.
+// Returns the JSON Schema for a shape's notation, or NULL with ERR_INVALID in *err. `names` has the notation of each
+// named shape, or its finished schema. A name becomes a reference to #/components/schemas.
 json_t *shape_schema(const char *notation, const json_t *names, struct error *err);
 
+// Returns a JSON Schema reference ($ref) to the named shape.
 json_t *shape_reference(const char *name);

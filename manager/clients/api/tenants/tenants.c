@@ -16,7 +16,7 @@ struct listing {
 	json_t *rows; // by name
 };
 
-// NULL: the leader cannot tell.
+// `s` is NULL if the leader cannot report the share.
 static void put_share(json_t *row, const struct tenant_share *s)
 {
 	json_object_set_new(row, "history_bytes", s != NULL ? json_integer((json_int_t)s->history_bytes) : json_null());

@@ -5,6 +5,6 @@
 
 int vip_move_run(struct api_call *call, json_t *args, json_t **ret_result);
 
-// After the look-up of a name has failed: if it has found an IPv4 and an IPv6 VIP that move together, this returns one
-// of them and clears the error. Otherwise it returns NULL.
+// Recovers from the failed lookup of a name that has matched an IPv4 and an IPv6 VIP that move together: returns one of
+// the two, and clears call->err. Returns NULL after any other failure.
 const struct vip_config *vip_move_choose_family(struct api_call *call);

@@ -4,10 +4,11 @@
 #include "manager/clients/api/access/join_tokens.h"
 #include "manager/clients/cli/shell/command.h"
 
-// A token for one machine and one hour, unless the options say otherwise. The command's operation is "token.create".
+// Builds a token from the options. By default it admits one machine for one hour. The command's operation must be
+// "token.create".
 NODISCARD enum status token_read_options(struct cli *cli, struct token *ret_token);
 
-// Reads --ttl and --uses. The token brings the defaults.
+// Reads --ttl and --uses into the token, whose present values are the defaults.
 NODISCARD int token_read_limits(const struct options *o, struct token *t, struct error *err);
 
 // Prints and frees the result of join_tokens_make_invitation.

@@ -4,10 +4,12 @@
 #include "manager/clients/api/addresses/attachment.h"
 #include "manager/clients/cli/shell/command.h"
 
-// The result has "dip", "host" and "version", which is 0 if the managers have not been told yet.
-// A refusal or a missing answer is left in `err`, with STATUS_DONE.
+// Sends the attachment's changes to this host's agent. The result has "dip", "host" and "version", which is 0 if the
+// change has not reached the managers yet.
+// If the agent refuses or does not answer, it sets `err` and returns STATUS_DONE.
 NODISCARD enum status agent_socket_send(const struct cli *cli, const json_t *args, struct attachment *a,
                                         json_t **ret_result, struct error *err);
 
-// 0 if nothing keeps a VM from moving to this interface. `version` is that of the preparation.
+// Asks this host's agent whether a VM can move to this interface, and returns 0 if nothing blocks the move. `version`
+// is the version at which the move was prepared.
 NODISCARD int agent_socket_ask_ready(const struct cli *cli, const char *interface, uint64_t version, struct error *err);

@@ -7,10 +7,12 @@
 
 struct table *dip_view_create_table(void);
 
-// A server's DIP bears the name of its host. Tables leave that name out, so a table of servers has no column VM.
+// Returns true if the row is a server's DIP, which bears the name of its host. Tables leave that name out, so a table
+// of servers has no column VM.
 bool dip_view_is_server(const json_t *row);
 
-void dip_view_add_row(struct table *t, json_t *address); // it alters the address
+// Adds an Address to the table as a row. It modifies `address`.
+void dip_view_add_row(struct table *t, json_t *address);
 
-// One line for each field, and then the refused packets.
+// Prints an AddressDetails: one line for each field, and then the refused packets.
 void dip_view_print(json_t *details);

@@ -21,13 +21,17 @@ struct archive {
 	int write_errno; // the first
 };
 
-// With mode 0600. ERR_CONFLICT: the name exists, even as a link; ERR_IO.
+// Creates the archive file with mode 0600. Returns ERR_CONFLICT if the name exists, even as a link, and ERR_IO on any
+// other failure.
 NODISCARD int archive_open(struct archive *a, const char *path, struct error *err);
 
-// A text that no longer fits is noted as missing. Names have at most 99 bytes.
+// Adds a text to the archive as a file, with its secrets redacted. A text that no longer fits is noted as missing.
+// Names have at most 99 bytes.
 void archive_add(struct archive *a, const char *name, const char *text);
+// Lists a file as missing or incomplete, with the redacted first line of `reason`.
 void archive_note_missing(struct archive *a, const char *name, const char *reason);
 
-// Adds contents.json, with both lists. ERR_IO: something could not be written.
+// Adds contents.json, which lists the present and the missing files, and closes the archive. Returns ERR_IO if any
+// write has failed.
 NODISCARD int archive_close(struct archive *a, struct error *err);
 void archive_fini(struct archive *a);

@@ -6,5 +6,6 @@
 
 #include "manager/clients/cli/shell/command.h"
 
-// `path` may be NULL. A report with missing parts is a success.
+// Collects the report and writes the archive to `path`, or to a dated file name if `path` is NULL. A report with
+// missing parts is a success.
 enum status bundle_write(struct cli *cli, const char *path);

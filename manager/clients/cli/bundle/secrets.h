@@ -13,10 +13,12 @@
 #define SECRETS_MARK "[redacted]"
 #define SECRETS_SHORTEST 4 // shorter values are removed by form only: they match too much else
 
-// `known` is a JSON object whose keys are the values. This adds those of a text.
+// Adds the secret values in `text` to `known`, a JSON object whose keys are those values.
 void secrets_learn(json_t *known, const char *text);
 
-// Removes and learns what the form would miss in a program's configuration: all unknown fields of BGP peers, and a token among DPDK's arguments.
+// Removes the secrets that their form would not reveal from a program's configuration, and adds them to `known`. These
+// are all unknown fields of BGP peers, and a token among DPDK's arguments.
 void secrets_strip_config(json_t *known, json_t *config);
 
+// Writes `text` to `out`, with SECRETS_MARK in place of each secret that it finds by form or in `known`.
 void secrets_write_redacted(json_t *known, const char *text, FILE *out);

@@ -119,7 +119,7 @@ static struct capture_source *find_source(struct capture_view *v, const char *na
 	return &sources[v->n_sources++];
 }
 
-// UINT32_MAX: memory is short.
+// Returns UINT32_MAX if out of memory.
 static uint32_t find_interface(struct capture_view *v, const char *node, const char *port)
 {
 	char name[2 * NAME_BYTES];

@@ -22,8 +22,9 @@ struct packet_order {
 
 void packet_order_fini(struct packet_order *o);
 
-// Takes the packet over, and leaves it without bytes. ERR_NO_MEMORY: it is still the caller's.
+// Queues a packet and takes ownership of its bytes, so that *packet has none afterwards. Returns ERR_NO_MEMORY if out
+// of memory, and the caller then still owns them.
 NODISCARD int packet_order_put(struct packet_order *o, struct captured_packet *packet, uint32_t interface);
 
-// The oldest one, which is the caller's then. False: there is none.
+// Removes the oldest packet from the queue and hands it to the caller. Returns false if the queue is empty.
 bool packet_order_take(struct packet_order *o, struct ordered_packet *ret_packet);

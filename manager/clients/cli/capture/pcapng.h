@@ -1,7 +1,7 @@
 // Packets as a pcapng file (draft-ietf-opsawg-pcapng), which Wireshark reads: Ethernet, times in microseconds, a comment with each packet.
 //
-// The writer appends blocks to a buffer, which its user writes away and sets back to n = 0 whenever it likes. When memory is short it says so at
-// the end, once: is_short.
+// The writer appends blocks to a buffer, which its user writes away and sets back to n = 0 whenever it likes. If it
+// runs out of memory, it sets is_short, which its user checks once at the end.
 #pragma once
 
 #include <stdbool.h>
@@ -27,13 +27,14 @@ struct pcapng_packet {
 
 void pcapng_fini(struct pcapng *w);
 
-// First of all; `comment`: about the whole file.
+// Appends the section header, which must be the first block. `comment` describes the whole file.
 void pcapng_begin(struct pcapng *w, const char *program, const char *comment);
 
-// Returns its number. Before the packets of it.
+// Appends an interface description and returns the interface's number. Call it before adding that interface's packets.
 uint32_t pcapng_add_interface(struct pcapng *w, const char *name, uint32_t snaplen);
 
 void pcapng_add_packet(struct pcapng *w, const struct pcapng_packet *p);
 
-// How many packets the interface lost, at the end; with a comment.
+// Appends a statistics block with the number of packets that the interface lost, and a comment. Call it at the end of
+// the capture.
 void pcapng_add_losses(struct pcapng *w, uint32_t interface, uint64_t time_us, uint64_t n_lost, const char *comment);

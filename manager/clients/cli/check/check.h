@@ -1,4 +1,4 @@
-// What `anantactl check` learns about its connections. Three sources fill it in, and verdict.h judges it:
+// What `anantactl check` learns about its connections. Three sources fill it in, and verdict.h evaluates it:
 //
 //   dialer.h     what the client saw
 //   evidence.h   a capture of the connections' packets, or else the flows that `explain` finds afterwards

@@ -13,8 +13,10 @@ struct dialer {
 	atomic_bool is_done;
 };
 
-// Finds the local address, and binds a socket for each connection. One that fails is CHECK_NOT_SENT. Nothing is sent yet.
+// Finds the local address, and binds a socket for each connection. A connection whose socket fails gets the outcome
+// CHECK_NOT_SENT. Nothing is sent yet.
 void dialer_init(struct dialer *d, struct check *c);
 
-// Returns when all connections have an outcome. It may run on another thread. On a terminal it shows its progress.
+// Opens the connections, and returns when each has an outcome. It may run on another thread. On a terminal it shows its
+// progress.
 void dialer_run(struct dialer *d);

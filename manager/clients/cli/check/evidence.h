@@ -8,18 +8,21 @@
 
 #define EVIDENCE_DATAGRAM_BYTES 34
 
-// Odd, and too small for any tunnel to clamp.
+// Returns the MSS that marks the SYN of connection `i`. The value is odd, and too small for any tunnel to clamp.
 static inline uint16_t evidence_mss(const struct check *c, uint32_t i)
 {
 	return (uint16_t)(601 + 2 * (c->token % 150 + i));
 }
 
-// A DNS query for TOKEN.invalid, which name servers answer, as echo servers do.
+// Writes the UDP payload of connection `i`: a DNS query for TOKEN.invalid, which both name servers and echo servers
+// answer.
 void evidence_write_datagram(const struct check *c, uint32_t i, uint8_t datagram[EVIDENCE_DATAGRAM_BYTES]);
 
-// Any captured packet. Those of other clients are ignored.
+// Matches a packet that `node` has captured to the check's connections, and records how far they got. Packets of other
+// clients are ignored.
 void evidence_add_packet(struct check *c, const char *node, const struct captured_packet *p);
 
-// What a mux, and then the last host, say about the connection afterwards. `at_host` is NULL if no host has answered.
+// Records what a mux, and then the last host, report about the connection after it has ended. `at_host` is NULL if no
+// host has answered.
 void evidence_add_explanation(struct check_connection *k, const struct explain_answer *at_mux, const char *host,
                               const struct explain_answer *at_host);

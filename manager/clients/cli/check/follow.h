@@ -4,6 +4,8 @@
 #include "manager/clients/cli/check/check.h"
 #include "manager/clients/cli/shell/command.h"
 
-// cli->state has the VIP, unless c->config is NULL. `client` is this machine's address behind NAT, or unspecified.
-// Nothing fails: c->blind says what could not be asked.
+// Runs the check's connections and traces them through the cluster. It never fails: c->blind says what could not be
+// queried.
+// cli->state must hold the VIP, unless c->config is NULL. `client` is this machine's address behind NAT, or
+// unspecified.
 void check_follow(struct cli *cli, struct check *c, const struct ip_addr *client);

@@ -20,4 +20,5 @@ struct check_verdict {
 	struct check_path paths[CHECK_COUNT_MAX]; // the successful ones first, then by cause and DIP
 };
 
+// Evaluates each connection of the check, and groups those with the same result into the verdict's paths.
 void check_judge(const struct check *c, struct check_verdict *ret_verdict);

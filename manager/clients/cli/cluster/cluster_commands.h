@@ -3,19 +3,25 @@
 
 #include "manager/clients/cli/shell/command.h"
 
-// The commands that change who is a member.
+// Runs `cluster add`: registers a manager, and waits until it has a vote.
 enum status member_add(struct cli *cli, const char *operand);
+// Runs `cluster remove`: removes a manager, and waits until it has left.
 enum status member_remove(struct cli *cli, const char *operand);
+// Transfers the leadership to the manager in `operand`, or to any other if that is NULL, and waits until it leads.
 enum status member_transfer(struct cli *cli, const char *operand);
 
-// Those that move the whole state.
+// Runs `cluster backup`: saves the whole state to a file, or to standard output for "-".
 enum status backup_write(struct cli *cli, const char *operand);
+// Runs `cluster restore`: loads the whole state from a backup file.
 enum status backup_restore(struct cli *cli, const char *operand);
+// Prints the configuration in a backup file as JSON.
 enum status backup_print(struct cli *cli, const char *operand);
 
-// The work of `cluster remove`, `backup` and `restore`, for other commands. They follow cli_connect.
+// Removes a manager and waits until it has left, as `cluster remove` does. Call cli_connect first.
 NODISCARD int member_take_out(struct cli *cli, uint64_t id, uint64_t *ret_leader, struct error *err);
+// Saves the whole state to a file, as `cluster backup` does. Call cli_connect first.
 NODISCARD int backup_save(struct cli *cli, const char *path, struct error *err);
+// Restores the whole state from a file, as `cluster restore` does. Call cli_connect first.
 NODISCARD int backup_load(struct cli *cli, const char *path, struct error *err);
 
 struct backup_facts {

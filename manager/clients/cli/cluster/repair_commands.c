@@ -123,7 +123,7 @@ static bool stays_member(const struct cluster_reply *kept, const struct cluster_
 	return lists_number(other, kept->id) || kept->id > other->last_manager;
 }
 
-// All managers of a side are told, or those that are left would elect another leader.
+// All managers of a side get the request, or those that are left would elect another leader.
 static void find_others(const struct cli *cli, struct decision *d)
 {
 	static struct cluster_reply other;

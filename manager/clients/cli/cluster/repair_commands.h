@@ -3,13 +3,13 @@
 
 #include "manager/clients/cli/shell/command.h"
 
-// anantactl cluster keep
+// Runs `anantactl cluster keep`: keeps the history of the named manager, and makes its rivals yield.
 enum status repair_keep_history(struct cli *cli, const char *operand);
 
-// Before a restore: if all managers that answer have lost their data, one of them founds a new cluster.
+// Makes one manager bootstrap a new cluster if all managers that answer have lost their data. Call it before a restore.
 NODISCARD int repair_found_cluster(const struct cli *cli, struct error *err);
 
-// `about` is the address that the step needs, or "".
+// Sends one repair step to one manager. `about` is the address that the step needs, or "".
 NODISCARD int repair_send(const struct cli *cli, const char *manager, enum repair_step step, const char *about,
                           struct error *err);
 

@@ -3,13 +3,14 @@
 
 #include "manager/clients/cli/shell/command.h"
 
-// Up to *schema at most, which becomes the one that the cluster is at. All managers must answer. The leader refuses while a mux or agent that is
-// connected would misunderstand what the state holds then. It follows cli_connect.
+// Raises the cluster's schema to at most *schema, and sets *schema to the one that the cluster is then at. All managers
+// must answer. The leader refuses while a connected mux or agent would misunderstand the resulting state. Call
+// cli_connect first.
 NODISCARD int schema_raise(struct cli *cli, uint32_t *schema, bool *ret_is_raised, struct error *err);
 
-// Submits changes, with the step that they need. They stay the caller's.
+// Submits changes together with the schema step that they need, and prints any error. The caller keeps the changes.
 enum status schema_submit(struct cli *cli, const struct change_list *changes, uint64_t *ret_version,
                           bool *ret_is_unchanged);
 
-// The same for one change, after cli_connect. It leaves a failure to the caller.
+// Submits one change together with the schema step that it needs. The caller reports a failure. Call cli_connect first.
 NODISCARD int schema_send_change(struct cli *cli, struct change *change, struct error *err);

@@ -20,5 +20,6 @@ struct hooks {
 	bool has_lro;
 };
 
-// All 0 if there is no such interface.
+// Reads the interface's tc filters, ingress qdisc, XDP program and LRO setting. The result is all 0 if there is no such
+// interface.
 struct hooks hooks_read(const char *interface);

@@ -25,8 +25,9 @@ struct machine {
 	bool is_running; // the mux or agent
 };
 
-// Which program the file is of follows from its fields. ERR_IO, ERR_INVALID with the field and what is right.
+// Reads the configuration file of a manager, mux or agent. Its fields show which program it belongs to. Returns ERR_IO,
+// or ERR_INVALID with a message that names the field and its valid values.
 NODISCARD int machine_read(const char *path, struct machine *ret_machine, struct error *err);
 
-// All that belong to the program, in their order.
+// Runs all checks that apply to the machine's program, in order, and adds their results to the report.
 void local_checks_run(struct machine *m, struct report *r);

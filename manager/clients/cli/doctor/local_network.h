@@ -3,11 +3,12 @@
 
 #include "manager/clients/cli/doctor/local_checks.h"
 
-// Is the tap of a running mux or agent up, with the node's addresses?
+// Checks that the tap (or shared uplink) of a running mux or agent is up and has the node's addresses.
 void check_addresses(struct machine *m, struct report *r);
 
-// Do its gateways answer ARP or Neighbor Discovery? Each gets one empty datagram at its discard port, which makes the kernel ask.
+// Checks that the node's gateways answer ARP or Neighbor Discovery. Each gets one empty datagram at its discard port,
+// which makes the kernel resolve its address.
 void check_gateways(struct machine *m, struct report *r);
 
-// Does this machine have the manager's addresses?
+// Checks that this machine has the manager's API and Raft addresses.
 void check_listening(struct machine *m, struct report *r);

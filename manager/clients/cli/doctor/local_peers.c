@@ -22,7 +22,7 @@
 
 // ---- managers ----
 
-// What another clock says lies between the question and the answer, or one of the two is wrong.
+// The other clock's time must lie between the query and its answer, or one of the two clocks is wrong.
 static uint64_t clock_distance_ms(const struct moment *asked, uint64_t theirs_ms)
 {
 	if (theirs_ms < asked->from_ms)

@@ -3,11 +3,12 @@
 
 #include "manager/clients/cli/doctor/local_checks.h"
 
-// Does each answer, over TLS, by the program's own certificate? And how far is the machine's clock from theirs?
+// Checks that each manager answers over TLS to the program's own certificate, and compares this machine's clock with
+// theirs.
 void check_managers(struct machine *m, struct report *r);
 
-// Do the other managers take connections for Raft?
+// Checks that the other managers accept connections on their Raft ports.
 void check_raft_ports(struct machine *m, struct report *r);
 
-// What the agent says of itself and its VMs, by its local socket.
+// Queries the agent through its local socket, and reports the agent's own faults and those of its VMs' ports.
 void check_agent(struct machine *m, struct report *r);

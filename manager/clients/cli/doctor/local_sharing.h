@@ -3,5 +3,6 @@
 
 #include "manager/clients/cli/doctor/local_checks.h"
 
-// Are the running program's veths and filters in place, and does the machine's own set-up get in their way?
+// Checks that the running program's veths and filters are in place, and that the machine's own set-up does not
+// interfere with them.
 void check_sharing(struct machine *m, struct report *r);

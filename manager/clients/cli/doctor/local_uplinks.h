@@ -3,5 +3,6 @@
 
 #include "manager/clients/cli/doctor/local_checks.h"
 
-// Adds the devices without a link to *n_down. False: the program has not reported.
+// Queries the running program for the state of its uplinks, and adds that to the report. It counts the DPDK devices
+// without a link in *n_down. Returns false if the program does not answer.
 bool check_running_uplinks(const struct machine *m, uint32_t *n_down, struct report *r);

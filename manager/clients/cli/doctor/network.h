@@ -42,8 +42,8 @@ struct machine_link {
 
 struct machine_link network_read_link(const char *interface);
 
-// The address from which this machine sends to another. False: it has no route.
+// Finds the source address that this machine uses towards `to`. Returns false if it has no route.
 bool network_find_source(const struct ip_addr *to, struct ip_addr *ret_source);
 
-// At any address of either family.
+// Returns true if the TCP or UDP port is in use at any local address of either family.
 bool network_is_port_taken(uint16_t port, bool is_udp);

@@ -26,8 +26,9 @@ struct reply_test {
 	bool loses_tunnels; // on the way to the router and back
 };
 
-// `vip` may be NULL, and then no other source than `own` is tried.
+// Sends the test packets from this server's address `own` through its router, and returns the verdict. It also tries
+// `vip` as a source, unless that is NULL.
 struct reply_test reply_test_run(const struct ip_addr *own, const struct ip_addr *vip);
 
-// A sentence about the fault. NULL: the verdict is no certain fault.
+// Returns a message that describes the fault, or NULL if the verdict is not a certain fault.
 const char *reply_test_fault(enum reply_verdict verdict);

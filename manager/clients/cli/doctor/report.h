@@ -16,9 +16,10 @@ struct report {
 
 void report_begin(struct report *r);
 
-// `repair`: NULL where there is none.
+// Adds a line with one check's result to the report. `repair` is NULL if there is no repair to suggest.
 void report_add(struct report *r, const char *check, enum check_word word, const char *repair, const char *format, ...)
 	__attribute__((format(printf, 5, 6)));
 
 void report_print(const struct report *r, bool has_colours, FILE *out);
+// Frees the report's lines.
 void report_end(struct report *r);

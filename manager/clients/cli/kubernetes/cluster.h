@@ -3,24 +3,25 @@
 
 #include "manager/clients/cli/shell/command.h"
 
+// Returns true if the grant belongs to a Kubernetes cluster. `g` may be NULL.
 static inline bool grant_is_of_cluster(const struct grant *g)
 {
 	return g != NULL && g->who.role == IDENTITY_TENANT && (g->verbs & GRANT_RENEW) != 0;
 }
 
-// Fetches all managers, grants, pools, tokens and standings into cli->state.
+// Fetches all managers, grants, pools, tokens and revocation statuses into cli->state.
 NODISCARD enum status kube_cluster_query(struct cli *cli);
 
-// Is it the cluster's, and can it still be used?
+// Returns true if the token belongs to the cluster `name` and can still be used.
 bool kube_cluster_has_token(const struct store *s, const char *name, const struct token *t);
 
-// Appends changes. ERR_NO_MEMORY.
+// Appends changes that revoke all of the cluster's tokens. Returns ERR_NO_MEMORY if out of memory.
 NODISCARD int kube_cluster_revoke_tokens(const struct store *s, const char *name, struct change_list *changes);
 
-// Appends those that the cluster may use. ERR_NO_MEMORY.
+// Appends a copy of each pool that lists the cluster as a tenant. Returns ERR_NO_MEMORY if out of memory.
 NODISCARD int kube_cluster_copy_pools(const struct store *s, const char *name, struct change_list *pools);
 
-// The pool of Services that name none. `given` may be NULL.
+// Chooses the pool for the Services that name none. `given` is the value of --pool, or NULL.
 NODISCARD int kube_cluster_choose_pool(const struct store *s, const char *name, const char *given,
                                        const struct pool **ret_pool, struct error *err);
 

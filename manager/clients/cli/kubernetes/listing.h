@@ -12,8 +12,8 @@ struct kube_listing {
 
 enum listing_purpose { LISTING_FOR_PLAN, LISTING_FOR_VALUES };
 
-// Reads all files of -f, or else standard input. It prints its errors, and warns of what it skips. The caller finishes
-// the listing, also after a failure.
+// Reads all files of -f, or else standard input. It prints its errors, and warns about the input that it skips. The
+// caller frees the listing with kube_listing_fini, also after a failure.
 NODISCARD enum status kube_listing_read(const struct options *o, enum listing_purpose purpose,
                                         struct kube_listing *ret_listing);
 void kube_listing_fini(struct kube_listing *listing);

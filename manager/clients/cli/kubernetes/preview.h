@@ -26,7 +26,8 @@ struct preview {
 	struct preview_service *services; // of type LoadBalancer, by namespace and name
 };
 
-// `items` lists distinct Services of type LoadBalancer. The preview is the caller's to finish, also after a failure.
-// ERR_INVALID, ERR_MALFORMED, ERR_NO_MEMORY.
+// Runs the controller's decisions for `items`, a list of distinct Services of type LoadBalancer, against a copy of
+// `site`. The caller frees the preview with preview_fini, also after a failure.
+// Fails with ERR_INVALID, ERR_MALFORMED or ERR_NO_MEMORY.
 NODISCARD int preview_run(struct preview *p, const struct store *site, const json_t *items, struct error *err);
 void preview_fini(struct preview *p);

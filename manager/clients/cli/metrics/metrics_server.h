@@ -9,8 +9,10 @@
 
 enum { METRICS_PORT = 7410, METRICS_SHARED_MS = 5000 };
 
-// cluster_metrics_gather with the command's options. It complains about every failure but a missing leader.
+// Adds the cluster's metrics to `m`, by cluster_metrics_gather with the command's options. It prints an error for every
+// failure except a missing leader.
 NODISCARD enum status cluster_metrics_add(struct cli *cli, struct metrics *m, bool *ret_has_no_leader);
 
-// "10.0.0.11", "10.0.0.11:9000", "2001:db8::1" or "[2001:db8::1]:9000". Ends only when it cannot begin, or by a signal.
+// Serves the metrics over HTTP at `address`: "10.0.0.11", "10.0.0.11:9000", "2001:db8::1" or "[2001:db8::1]:9000". It
+// returns only if it cannot start, and otherwise runs until a signal ends the process.
 NODISCARD enum status metrics_server_run(struct cli *cli, const char *address);

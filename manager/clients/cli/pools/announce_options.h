@@ -18,5 +18,6 @@
 	       .is_list = true)
 // clang-format on
 
-// Makes the field "announce" of the pool's document, or NULL if the options say nothing. ERR_INVALID.
+// Builds the field "announce" of the pool's document from the options, or yields NULL if none of them is given. Returns
+// ERR_INVALID if they are wrong.
 NODISCARD int announce_options_read(const struct options *o, json_t **ret_list, struct error *err);

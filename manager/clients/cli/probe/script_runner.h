@@ -28,7 +28,7 @@ struct script_runner {
 	char line[SCRIPT_REASON_BYTES]; // the first one of the output that is not empty
 };
 
-// It runs for as long as the program does.
+// Starts running the script on the loop. The runs repeat until the program ends.
 void script_runner_start(struct script_runner *r, uv_loop_t *loop);
 
 // Kills the run that is under way, if any.

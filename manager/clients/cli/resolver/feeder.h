@@ -5,5 +5,6 @@
 #include "manager/clients/cli/resolver/unbound.h"
 #include "manager/clients/cli/shell/command.h"
 
-// After unbound_start. It outlasts every outage of the managers, so only a signal ends it.
+// Polls the managers and updates unbound's views. Call unbound_start first. It outlasts every outage of the managers,
+// so only a signal ends it.
 _Noreturn void feeder_run(struct cli *cli, struct resolver_addresses *own);

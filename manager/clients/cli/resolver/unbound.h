@@ -9,15 +9,17 @@
 
 NODISCARD int unbound_check_installed(struct error *err);
 
-// Returns once unbound answers from the views that it has. Without upstream resolvers it uses
+// Starts unbound in `dir`, and returns once it answers from the views that it has. Without upstream resolvers it uses
 // those of /etc/resolv.conf, or else the root servers.
 NODISCARD int unbound_start(const char *dir, const struct resolver_addresses *own,
                             const struct resolver_addresses *upstream, struct error *err);
 
-// These two change only the files. `kept` has the names of the views as its keys. The second returns whether any went.
+// Writes the view's file. The running server is not changed.
 NODISCARD int unbound_save_view(const char *name, json_t *view, struct error *err);
+// Deletes the file of each view whose name is not a key of `kept`, and returns true if it has deleted any. The running
+// server is not changed.
 bool unbound_prune_views(const json_t *kept);
 
-// Changes the names of a view in the running server. False: that needs a reload. `old` may be NULL.
+// Changes the names of a view in the running server. Returns false if the change needs a reload. `old` may be NULL.
 bool unbound_update_view(const char *name, const json_t *old, const json_t *view);
 NODISCARD int unbound_reload(struct error *err);

@@ -8,7 +8,7 @@
 #define VIEW_NAME_BYTES 33
 #define VIEW_TTL_S 5
 
-// The network's id in hexadecimal. Returns buf.
+// Writes the view's name, which is the network's id in hexadecimal. Returns buf.
 const char *view_format_name(const struct network *n, char buf[VIEW_NAME_BYTES]);
 
 // Returns {"blocks": [PREFIX], "domain": DOMAIN, "names": {NAME: [RECORD]}}, with the members and private VIPs that the

@@ -5,5 +5,5 @@
 
 #include "manager/clients/cli/routers/router.h"
 
-// The router must have passed router_check.
+// Writes the router's bird.conf to `out`. The router must have passed router_check.
 void router_write_bird(const struct router *r, FILE *out);

@@ -55,13 +55,17 @@ struct router {
 extern const char *const router_group_names[ROUTER_GROUPS];
 extern const char *const router_list_names[ROUTER_LISTS];
 
-// These read what an operator has typed. After ERR_INVALID, the router is of no further use.
+// Parses an operator's list of peers and adds them to the group. After ERR_INVALID the router is unusable.
 // Fuzz target: tests/fuzz/router.
 NODISCARD int router_add_peers(struct router *r, enum router_group group, const char *text, struct error *err);
+// Parses an operator's list of prefixes and adds them to `list`. After ERR_INVALID the router is unusable.
+// Fuzz target: tests/fuzz/router.
 NODISCARD int router_add_prefixes(struct router *r, enum router_list list, const char *text, struct error *err);
+// Checks and sets the BGP password, without trailing line ends. After ERR_INVALID the router is unusable.
+// Fuzz target: tests/fuzz/router.
 NODISCARD int router_set_password(struct router *r, const char *text, size_t length, struct error *err);
 
-// ERR_INVALID names the options that do not fit together.
+// Checks that the router's options are consistent. Returns ERR_INVALID with a message that names those in conflict.
 NODISCARD int router_check(const struct router *r, struct error *err);
 
 static inline bool router_has_group(const struct router *r, enum router_group group)

@@ -3,35 +3,43 @@
 
 #include "manager/clients/cli/shell/call.h"
 
-// "group shop/db deleted (version 7)", where the result's field `noun` has the name; then change_report_end.
+// Prints a line like "group shop/db deleted (version 7)", and then calls change_report_end. The result's field `noun`
+// holds the object's name.
 enum status change_report(struct cli *cli, const char *noun, json_t *result);
 
-// Some commands name the resulting state, such as "drained", whether or not they have changed it, and scripts expect
-// that word. This puts it into "result", and keeps the leader's "unchanged" as a flag, or as a note on stderr.
+// Sets the field "result" to `state`, and keeps the leader's "unchanged" as a flag or as a note on stderr. Some
+// commands name the resulting state, such as "drained", whether or not they have changed it, and scripts expect that
+// word.
 void change_report_name_state(const struct cli *cli, const char *state, json_t *result);
-void change_report_unchanged(const struct cli *cli, json_t *result); // only the flag or the note
+// Reports that nothing has changed: as the flag "unchanged" in a JSON result, or else as a note on stderr.
+void change_report_unchanged(const struct cli *cli, json_t *result);
 
-// change_report for a command that has no operation. Takes the warnings, which may be NULL.
+// Reports a change as change_report does, for a command that has no operation. It takes ownership of `warnings`, which
+// may be NULL.
 enum status report_change(struct cli *cli, const char *noun, const char *name, const char *what, uint64_t version,
                           json_t *warnings);
 
-// After the command's own text: change_report_notes, --wait, and the JSON. Frees the result.
+// Finishes a command after its own text: it calls change_report_notes, waits if --wait is given, and prints the JSON if
+// that is the output format. It frees the result.
 enum status change_report_end(struct cli *cli, json_t *result);
 
 // Prints "schema", "warnings" and "blocked_endpoints" on stderr, as far as the output format wants them there.
 void change_report_notes(const struct cli *cli, json_t *result);
 
-// Prints and frees the result of a dry run. STATUS_CHANGES: the command would change something.
+// Prints and frees the result of a dry run. Returns STATUS_CHANGES if the command would change something.
 enum status change_report_plan(const struct cli *cli, json_t *result);
 
-// After cli_connect. A role or a tenant that may change no document still gets plans, which then ignore rights.
+// Returns true if the caller's role or tenant may change no document. Such a caller still gets plans, which then ignore
+// rights. Call cli_connect first.
 bool cli_only_previews(const struct cli *cli);
 
-// Marks the failure of a dry run as a refusal, unless nobody has decided it.
+// Marks the failure of a dry run as a refusal, unless it is a timeout, an outage or a lack of memory.
 void change_report_refused_plan(struct error *err);
 
 void print_versions(const json_t *versions);
 void print_warnings(const json_t *warnings);
 void print_blocked_endpoints(const json_t *result);
-void print_schema_raised(uint32_t schema); // nothing for 0
-void print_schema_plan(const json_t *plan); // on stderr, if the change would raise the schema
+// Reports on stderr that the cluster is now at this schema. It prints nothing for 0.
+void print_schema_raised(uint32_t schema);
+// Prints a warning on stderr if the planned change would raise the schema.
+void print_schema_plan(const json_t *plan);

@@ -143,18 +143,18 @@ struct command {
 	for (const struct command *const *c##_list = (tables); *c##_list != NULL; c##_list++) \
 		for (const struct command *c = *c##_list; c->noun != NULL; c++)
 
-// "vip apply". Returns buf.
+// Writes the command's name, such as "vip apply". Returns buf.
 #define COMMAND_NAME_BYTES 64
 const char *command_name(const struct command *c, char buf[COMMAND_NAME_BYTES]);
 
-// NULL: the command has no option of this name.
+// Returns the command's option of this name, or NULL if it has none.
 const struct parameter *command_option(const struct command *c, const char *name);
 
-// As the help shows it: "--tenant NAME", "-f FILE", "[VIP]" or "FILE...". Returns buf.
+// Formats the parameter as the help shows it: "--tenant NAME", "-f FILE", "[VIP]" or "FILE...". Returns buf.
 #define PARAMETER_USAGE_BYTES 48
 const char *parameter_usage(const struct parameter *p, char buf[PARAMETER_USAGE_BYTES]);
 
-// The name of its argument, or "". Returns buf.
+// Writes the name of the operation's argument for this parameter, or "" if there is none. Returns buf.
 const char *parameter_argument(const struct parameter *p, char buf[PARAMETER_USAGE_BYTES]);
 
 static inline bool parameter_may_name_member(const struct parameter *p)

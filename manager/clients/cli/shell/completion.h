@@ -3,5 +3,6 @@
 
 #define COMPLETION_COMMAND "__complete"
 
-// Prints a candidate a line; nothing where the shell should offer files. VIPs, muxes, hosts and DIPs come from the managers, within a second.
+// Prints the candidates for the last word, one a line, or nothing where the shell should offer files. VIPs, muxes,
+// hosts and DIPs come from the managers, within a second.
 void completion_print(int n_words, char **words);

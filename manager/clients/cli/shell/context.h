@@ -20,16 +20,19 @@ struct context {
 	char tls[CREDENTIALS_DIR_BYTES];
 };
 
-// $XDG_CONFIG_HOME/ananta or ~/.config/ananta, into CREDENTIALS_DIR_BYTES. False: the user has no home.
+// Writes $XDG_CONFIG_HOME/ananta or ~/.config/ananta into `buf`, which has CREDENTIALS_DIR_BYTES. Returns false if the
+// user has no home directory.
 bool context_user_dir(char *buf);
 
-// Both succeed with an empty context if there is no file.
+// Reads the user's context, or else the machine's. It succeeds with an empty context if there is no file.
 NODISCARD int context_find(struct context *ret_context, struct error *err);
+// Reads the context in `dir`. It succeeds with an empty context if there is no file.
 NODISCARD int context_read(const char *dir, struct context *ret_context, struct error *err);
 
 NODISCARD int context_write(const struct context *c, struct error *err);
 
-// Replaces a file that everybody may read, whole or not at all. Frees the document.
+// Writes the document to a file that everybody may read, and replaces an existing one atomically. It frees the
+// document.
 NODISCARD int context_write_json(const char *dir, const char *name, json_t *document, struct error *err);
 
 struct json_reader;
@@ -37,7 +40,8 @@ void context_read_managers(struct json_reader *r, struct context *c);
 json_t *context_managers_json(const struct context *c);
 void context_add_manager(struct context *c, const char *api);
 
-// ERR_DENIED if this user cannot use the context's certificate. The sentence says how to get one.
+// Checks that this user can use the context's certificate. If not, it returns ERR_DENIED with a message that says how
+// to get one.
 NODISCARD int context_check_access(const struct context *c, struct error *err);
 
 // Saves the cluster's present managers in the context, so that it outlives those that it began with. Failures are ignored.

@@ -6,8 +6,9 @@
 // The commands of all files; NULL ends it.
 extern const struct command *const dispatch_table[];
 
-// Also by an alias: `vips`, `vip ls`. `verb` may be NULL. *ret_n_words: how many of the two words it took. NULL: there is none.
+// Returns the command with this noun and verb, or NULL if there is none. It also accepts aliases like `vips` and `vip
+// ls`. `verb` may be NULL. *ret_n_words says how many of the two words it has used.
 const struct command *dispatch_find(const char *noun, const char *verb, int *ret_n_words);
 
-// Runs what the options ask for.
+// Runs the command that the parsed command line names, or prints the help or the version.
 enum status dispatch_run(const struct options *options);

@@ -4,6 +4,6 @@
 #include <jansson.h>
 #include <stdio.h>
 
-// Takes a KernelShare, and prints nothing if it is NULL or has no packets. `nodes` is "muxes" or "hosts" for a VIP's
-// share, and NULL for a node's own.
+// Prints the line for a KernelShare, or nothing if `share` is NULL or has no packets. `nodes` is "muxes" or "hosts" for
+// a VIP's share, and NULL for a node's own.
 void kernel_view_print(FILE *out, const json_t *share, const char *nodes);

@@ -14,8 +14,8 @@
 
 struct client;
 
-// The functions are those of manager/clients/api/base/private_addresses.h. The dispatcher passes them in, so that a view
-// stays free of I/O.
+// The functions are those of manager/clients/api/base/private_addresses.h. The dispatcher passes them in, so that a
+// view stays free of I/O.
 struct member_source {
 	struct client *const *client; // *client is the running command's client, or NULL while it has none
 	const char *(*format_dip)(struct client *c, const struct ip_addr *dip, char buf[MEMBER_TEXT_BYTES]);
@@ -26,17 +26,19 @@ struct member_source {
 void member_names_begin(struct member_source source);
 void member_names_end(void);
 
-// The port may be 0.
+// Formats an address, as ADDRESS%NETWORK if it is a member's DIP, and appends the port unless that is 0.
 const char *member_name_of_addr(const struct ip_addr *addr, uint16_t port);
 
-// For a value that is an address as a whole. Any other text stays as it is.
+// Returns ADDRESS%NETWORK if the whole text is a member's DIP. It returns any other text unchanged.
 const char *member_name_of(const char *text);
+// Returns the text in the object's field, or ADDRESS%NETWORK if that text is a member's DIP.
 const char *member_name_of_field(const json_t *object, const char *field);
 
-// For a sentence that a manager, a node or an operation has written. Those name members by their DIPs, because only
-// the reader's client knows which networks the reader may see.
+// Replaces members' DIPs by ADDRESS%NETWORK in a message from a manager, a node or an operation. Those name members by
+// their DIPs, because only the reader's client knows which networks the reader may see.
 const char *member_names_in(const char *sentence);
+// Returns the message in the object's field, with members' DIPs replaced by ADDRESS%NETWORK.
 const char *member_names_in_field(const json_t *object, const char *field);
 
-// The same for a whole result, which it takes.
+// Replaces members' DIPs by ADDRESS%NETWORK in a whole result, and returns that. It takes ownership of `value`.
 json_t *member_names_in_json(json_t *value);

@@ -11,11 +11,11 @@
 NODISCARD enum status option_values_check_empty(const struct command *c, const char *operand, const struct options *o,
                                                 bool may_lift);
 
-// Is a value empty that lifted a restriction before 0.4.0?
+// Returns true if an option has an empty value that lifted a restriction before 0.4.0.
 bool option_values_would_lift(const struct command *c, const char *operand, const struct options *o);
 
-// Joins the values of each repeated list with commas, and warns of other options that were given different values.
-// The options point into *ret_lists afterwards, which is for memory_free.
+// Joins the values of each repeated list with commas, and warns of other options that were given different values. The
+// options then point into *ret_lists, which the caller frees with memory_free.
 NODISCARD enum status option_values_merge(const struct command *c, const char *operand, struct options *o,
                                           char **ret_lists);
 

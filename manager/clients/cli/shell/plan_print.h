@@ -6,4 +6,5 @@
 #include "manager/core/state/protections.h"
 
 void plan_print(const json_t *plan);
-void plan_print_lost(const struct lost_protections *lost); // as warnings, on stderr
+// Prints each lost protection as a warning on stderr.
+void plan_print_lost(const struct lost_protections *lost);

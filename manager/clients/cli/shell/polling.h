@@ -25,7 +25,8 @@ static inline uint64_t polling_left_ms(const struct polling *p)
 	return passed_ms < p->limit_ms ? p->limit_ms - passed_ms : 0;
 }
 
-// False, and no pause: the time is over.
+// Sleeps until the next attempt, and doubles the pause up to its maximum. Returns false without sleeping if the time
+// limit has passed.
 static inline bool polling_pause(struct polling *p)
 {
 	const uint64_t left_ms = polling_left_ms(p);

@@ -6,5 +6,6 @@
 
 #include "common/base/error.h"
 
-// Does nothing for any other directory. True: it may have made a key, and `warning` is set if that has failed.
+// Reissues root's certificate if its ca.crt differs from the manager's. It does nothing if `tls_dir` is any other
+// directory than root's. Returns true if it may have made a key, and sets `warning` if the renewal has failed.
 bool root_certificate_refresh(const char *tls_dir, struct error *warning);

@@ -4,11 +4,13 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-// COLUMNS, or else the terminal's. SIZE_MAX: the output is read by a program.
+// Returns the output's width: COLUMNS, or else the terminal's. Returns SIZE_MAX if a program reads the output.
 size_t terminal_width(void);
 
-// Prints the text and ends the line. It begins in this column, and further lines begin in column `indent`. Words in brackets stay together.
+// Prints the text wrapped to the output's width, and ends the line. The text begins in `column`, and further lines
+// begin in column `indent`. Words in brackets stay together.
 void terminal_print_wrapped(const char *text, size_t column, size_t indent);
 
-// Writes what is buffered. False: something was lost, and a sentence on stderr says so. A reader that has had enough (`| head`) is no loss.
+// Flushes standard output. Returns false, and says so on stderr, if any output was lost. A reader that has closed its
+// pipe (`| head`) is no loss.
 bool terminal_finish(void);

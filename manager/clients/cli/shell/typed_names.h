@@ -9,5 +9,6 @@
 // Without a name it asks nobody. The new texts are strings in `room`, which is an array.
 NODISCARD enum status typed_names_resolve(struct cli *cli, struct options *o, const char **operands, json_t *room);
 
-// For --network. A command calls it after it has checked its other options, since their faults have another exit code.
+// Parses the value of --network, and looks up the network's tenant if none is given. A command calls it after it has
+// checked its other options, since their faults have another exit code.
 NODISCARD enum status typed_names_find_network(struct cli *cli, const char *text, struct network_name *ret_name);

@@ -8,5 +8,5 @@
 // Warns of options that the others make pointless, and of the parts of operands that the command drops.
 void unused_input_warn(const struct command *c, const struct options *o, const char *const *operands);
 
-// After a command has succeeded: warns of --managers and --tls if it has not read them.
+// Warns of --managers and --tls if the command has not read them. Call it after the command has succeeded.
 void unused_input_warn_of_connection(const struct options *o);

@@ -8,11 +8,14 @@
 
 struct bird_facts bird_unit_inspect(void);
 
-// Does this configuration of BIRD do more than a distribution's sample? Pure.
+// Returns true if this BIRD configuration does more than a distribution's sample. The function is pure.
 bool bird_unit_is_configured(const char *text);
 
-// The role's configuration must exist. Both can be repeated.
+// Installs the drop-ins that make bird.service run for this role, and restarts BIRD. The role's configuration must
+// exist. The call can be repeated.
 NODISCARD int bird_unit_borrow(enum join_role role, struct error *err);
+// Stops BIRD, removes Ananta's drop-ins and file, and starts BIRD again if its unit is enabled. The call can be
+// repeated.
 NODISCARD int bird_unit_give_back(enum join_role role, struct error *err);
 
 // Returns the number of established sessions. *why describes one that is down, or that lacks its BFD.

@@ -3,17 +3,18 @@
 
 #include "manager/clients/cli/site/inputs.h"
 
-// For a machine that has no certificate yet. ERR_INVALID names the option that settles the matter.
+// Chooses the name, interface and addresses of a machine that has no certificate yet. Returns ERR_INVALID with a
+// message that names the option which settles the choice.
 NODISCARD int choice_make(const struct site_request *r, const struct site_facts *f, struct site *s, struct error *err);
 
-// For any other; `s` is a copy of the record, and gets the interface that has the address now.
-// ERR_CONFLICT: the request or the network contradicts the record.
+// Checks the request and the network against the record of a machine that has a certificate. `s` is a copy of the
+// record, and gets the interface that has the address now. Returns ERR_CONFLICT if either contradicts the record.
 NODISCARD int choice_confirm(const struct site_request *r, const struct site_facts *f, struct site *s,
                              struct error *err);
 
-// The port that is asked for, or else the record's, or else the usual one.
+// Returns the gateway's port: the requested one, or else the record's, or else the default.
 uint16_t choice_gateway_port(const struct site_request *r, const struct site_facts *f);
 
-// `interface`: NULL for any.
+// Returns the machine's entry for `addr` on `interface`, or NULL if it has none. An `interface` of NULL matches any.
 const struct machine_address *choice_find_address(const struct machine_network *n, const char *interface,
                                                   const struct ip_addr *addr);

@@ -5,25 +5,32 @@
 #include "manager/clients/rpc/cluster_view.h"
 #include "manager/clients/cli/shell/command.h"
 
-// Fills a zeroed *cli, which is for cli_fini also on failure.
+// Sets up a zeroed *cli as a client of this machine's managers, with the certificate in `tls_dir`. The caller frees it
+// with cli_fini, also on failure.
 NODISCARD int site_cluster_connect(const char *tls_dir, struct cli *cli, struct error *err);
 
-// The view holds until the next call.
+// Queries each of this machine's managers for its status. The resulting view is valid until the next call.
 NODISCARD int site_cluster_view(const char *tls_dir, const struct cluster_view **ret_view, struct error *err);
 
-// As site_cluster_connect, for the changes of this machine's operator. Its requests may wait for a manager to start.
+// Sets up *cli as site_cluster_connect does, for changes by this machine's operator. Its requests may wait for a
+// manager to start.
 NODISCARD int site_cluster_connect_operator(struct cli *cli, struct error *err);
 
-// Each makes one change as that operator. A failure has the managers' own code and reason.
-NODISCARD int site_cluster_call(const char *operation, json_t *args, struct error *err); // takes the arguments
-NODISCARD int site_cluster_send(struct change *change, struct error *err); // borrows a change that has no operation
+// Runs one operation as this machine's operator, and takes ownership of `args`. A failure has the managers' own code
+// and reason.
+NODISCARD int site_cluster_call(const char *operation, json_t *args, struct error *err);
+// Submits a change that has no operation, as this machine's operator. It borrows the change. A failure has the
+// managers' own code and reason.
+NODISCARD int site_cluster_send(struct change *change, struct error *err);
+// Removes a manager from the cluster, as this machine's operator. A failure has the managers' own code and reason.
 NODISCARD int site_cluster_remove_manager(uint64_t id, struct error *err);
 
-// 0: this machine has no manager.
+// Returns the id of this machine's manager, or 0 if the machine has none.
 uint64_t site_cluster_own_id(void);
-bool site_cluster_read_own(struct replica_info *ret_own); // with its addresses; all 0 if it has none
+// Reads the id and addresses of this machine's manager. Returns false and zeroes *ret_own if the machine has none.
+bool site_cluster_read_own(struct replica_info *ret_own);
 
-// *ret_reply is for message_fini on success.
+// Queries this machine's agent for its status. On success the caller frees *ret_reply with message_fini.
 NODISCARD int site_cluster_ask_agent(struct message *ret_reply, struct error *err);
 
 // Makes all later connections leave by the machine's dedicated NIC, or again by its own routes.

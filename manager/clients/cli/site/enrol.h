@@ -18,12 +18,19 @@ struct enrolment {
 	uint32_t timeout_ms;
 };
 
-// Both follow redirects and outlast an election. *ret_reply is for enrol_reply_fini on success. After ERR_TIMEOUT and ERR_IO the join may
-// have happened, so keep the keys. After any other error this call has changed nothing.
+// Asks the managers whether they would accept this machine, and changes nothing. It follows redirects and outlasts an
+// election. On success the caller frees *ret_reply with enrol_reply_fini.
 NODISCARD int enrol_preview(const struct enrolment *e, struct join_reply *ret_reply, struct error *err);
+// Joins this machine to the site. It follows redirects and outlasts an election. On success the caller frees *ret_reply
+// with enrol_reply_fini.
+// After ERR_TIMEOUT and ERR_IO the join may have happened, so keep the keys. After any other error this call has
+// changed nothing.
 NODISCARD int enrol_join(const struct enrolment *e, struct join_reply *ret_reply, struct error *err);
 void enrol_reply_fini(struct join_reply *reply);
 
-// The client has the certificate of a shared mux or agent. Both can be repeated.
-NODISCARD int enrol_drain(struct client *c, struct error *err); // begins the node's drain, and does not wait
-NODISCARD int enrol_leave(struct client *c, struct error *err); // removes the node, whose program has stopped
+// Begins the drain of a shared mux or agent, and does not wait. The client must have that node's certificate. The call
+// can be repeated.
+NODISCARD int enrol_drain(struct client *c, struct error *err);
+// Removes a shared mux or agent whose program has stopped. The client must have that node's certificate. The call can
+// be repeated.
+NODISCARD int enrol_leave(struct client *c, struct error *err);

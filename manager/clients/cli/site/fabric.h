@@ -38,23 +38,26 @@ static inline bool fabric_has_bgp(const struct fabric *f)
 	return f->as != 0 || f->uses_own_daemon;
 }
 
-// Does it change a program's configuration?
+// Returns true if the options change a program's configuration.
 static inline bool fabric_is_given(const struct fabric *f)
 {
 	return f->n_uplinks > 0 || f->uses_xdp || fabric_has_bgp(f);
 }
 
-// The role whose configuration it changes. A machine has one BIRD, so its mux comes before its agent.
+// Returns the role whose configuration the fabric options change. A machine has one BIRD, so its mux comes before its
+// agent.
 static inline enum join_role fabric_role(unsigned roles)
 {
 	return join_roles_have(roles, JOIN_MUX) ? JOIN_MUX : JOIN_AGENT;
 }
 
-// Do the options fit each other, and the machine's addresses? ERR_INVALID begins with an option.
+// Checks that the options are consistent with each other and with the machine's addresses. The message of ERR_INVALID
+// begins with an option.
 NODISCARD int fabric_check(const struct fabric *f, const struct site *s, struct error *err);
 
-// The fields of the role's configuration that follow from options that were checked.
+// Returns the fields of the role's configuration that follow from the options. The options must have been checked.
 json_t *fabric_config(const struct fabric *f, enum join_role role);
 
-// Does the configuration have all these fields? It may have further ones, which an operator has added.
+// Returns true if the configuration has all these fields with the same values. It may have further fields that an
+// operator has added.
 bool fabric_is_configured(const json_t *config, json_t *fields);

@@ -4,5 +4,6 @@
 #include "manager/clients/cli/shell/options.h"
 #include "manager/clients/cli/site/fabric.h"
 
-// ERR_INVALID begins with the option, and never quotes the password. The caller has set f->addresses.
+// Reads the fabric options into `f`, whose addresses the caller must have set. The message of ERR_INVALID begins with
+// the option, and never quotes the password.
 NODISCARD int fabric_options_read(const struct options *o, struct fabric *f, struct error *err);

@@ -3,9 +3,10 @@
 
 #include "manager/clients/cli/site/inputs.h"
 
-// *f is for facts_fini, also on failure.
+// Gathers the facts about this machine that the request needs. The caller frees *f with facts_fini, also on failure.
 NODISCARD int facts_gather(const struct site_request *r, struct site_facts *f, struct error *err);
-// The rest for `init` and `join`, once the request has its roles.
+// Adds the facts about BIRD, the uplinks and the node's configuration file. `init` and `join` call it once the request
+// has its roles.
 void facts_gather_fabric(const struct site_request *r, struct site_facts *f);
 
 void facts_fini(struct site_facts *f);

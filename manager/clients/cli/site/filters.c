@@ -61,7 +61,7 @@ static bool find_pool_address(struct cli *cli, const struct optional_prefix *sub
 	return is_found;
 }
 
-// Only a server with a manager has an operator's certificate. The others judge tunnels by the way to their router.
+// Only a server with a manager has an operator's certificate. The others evaluate tunnels on the path to their router.
 struct filter_findings filters_test(const struct site *s)
 {
 	struct cli cli = { 0 };

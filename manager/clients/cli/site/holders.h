@@ -16,14 +16,15 @@ struct holders {
 	struct holder *items; // sorted
 };
 
-// Omits revoked identities, and those of the machine `except`, which may be "". Replaces cli->state.
+// Lists the programs whose certificates the leader renews. It omits revoked identities, and those of the machine
+// `except`, which may be "". It replaces cli->state.
 NODISCARD enum status holders_find(struct cli *cli, const char *except, struct holders *h);
 void holders_fini(struct holders *h);
 
-// Waits until all have this generation of the list of issuers, or until none has advanced for `timeout_ms`. Those that
-// are left are unreachable from then on, and *ret_n_left counts them.
+// Waits until all holders have this generation of the list of issuers, or until none has advanced for `timeout_ms`. It
+// marks the remaining holders as unreachable, and counts them in *ret_n_left.
 NODISCARD enum status holders_wait(struct cli *cli, struct holders *h, uint64_t generation, uint32_t timeout_ms,
                                    uint32_t *ret_n_left);
 
-// The identities of the unreachable ones, as a JSON array.
+// Returns the identities of the unreachable holders as a JSON array.
 json_t *holders_list_unreachable(const struct holders *h);

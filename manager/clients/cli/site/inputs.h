@@ -120,7 +120,8 @@ struct site_facts {
 	struct fabric_facts fabric;
 };
 
-// A file from before the enrolment is only a draft.
+// Returns true if the role has a configuration file whose content must be kept. A file from before the enrolment is
+// only a draft.
 static inline bool site_keeps_edits(const struct site_facts *f, enum join_role role)
 {
 	return f->roles[role].has_config && !join_roles_have(f->site.pending, role);

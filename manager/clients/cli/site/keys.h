@@ -9,18 +9,20 @@
 // Only an operator renews the authority, the issuer or root's certificate, which lies beside the issuer's key anyway.
 enum { KEYS_LASTING_DAYS = 3650, KEYS_PROGRAM_DAYS = 7 };
 
-// `kept_dir` has the ca.key of an authority that exists, and should have its ca.crt. The key is used where it is, and
-// never copied. NULL: the authority is a new one.
+// Sets up the site's CA, and creates a new one if `kept_dir` is NULL. Otherwise `kept_dir` has the ca.key of an
+// existing CA, and should have its ca.crt. That key is used where it is, and never copied.
 NODISCARD int keys_create_authority(const char *kept_dir, struct error *err);
+// Creates the site's issuer, signed with the CA's key in `kept_dir`, or in the site's own directory if that is NULL.
 NODISCARD int keys_create_issuer(const char *kept_dir, struct error *err);
 
-// Can the authority in this directory sign an issuer? Writes nothing.
+// Checks that the CA in this directory can sign an issuer. It writes nothing.
 NODISCARD int keys_check_authority(const char *dir, struct error *err);
 bool keys_has_file(const char *dir, const char *name);
 
-// Renews the issuer, which is out of date, and the CA if that is too (common/tls/ca_renewal.h). `kept_dir` has the CA's
-// key, or is NULL for the site's own directory. The check writes nothing.
+// Checks that keys_renew_authority can sign the renewal with the same `kept_dir`. It writes nothing.
 NODISCARD int keys_check_renewal(const char *kept_dir, struct error *err);
+// Renews the issuer, which is out of date, and the CA if that is too (common/tls/ca_renewal.h). `kept_dir` has the CA's
+// key, or is NULL for the site's own directory.
 NODISCARD int keys_renew_authority(const char *kept_dir, struct error *warning, struct error *err);
 
 struct issued_keys {
@@ -28,7 +30,8 @@ struct issued_keys {
 	struct pki_pair pair;
 };
 
-// A new key, signed by the issuer. *ret_keys is for keys_fini, also on failure. `names`: as for pki_sign_server_request.
+// Creates a key and a certificate that the issuer signs. `names` is as for pki_sign_server_request. The caller frees
+// *ret_keys with keys_fini, also on failure.
 NODISCARD int keys_issue(const struct identity *who, const char *names, uint64_t days, struct issued_keys *ret_keys,
                          struct error *err);
 void keys_fini(struct issued_keys *keys);

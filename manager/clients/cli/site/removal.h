@@ -12,10 +12,11 @@ struct removal {
 	struct change_list changes;
 };
 
-// Recovers the site first if it has no leader, and asks before that.
+// Queries the managers into `view`. If they have no leader, it asks the operator and then recovers the site.
 NODISCARD enum status removal_ensure_leader(struct cli *cli, struct cluster_view *view);
 
-// Leaves the managers, muxes and hosts in cli->state.
+// Finds the server that `operand` names, by its name or address. cli->state holds the managers, muxes and hosts
+// afterwards.
 NODISCARD enum status removal_find_server(struct cli *cli, const char *operand, struct removal *r);
 
 NODISCARD enum status removal_submit(struct cli *cli, const struct removal *r, uint64_t *ret_version);

@@ -6,6 +6,7 @@
 
 NODISCARD int request_read(const struct options *o, struct site_request *r, struct error *err);
 
-// `manager` is an address or a name, with or without a port. ERR_UNAVAILABLE: the name is unknown.
+// Reads the token and the manager for `join`. `manager` is an address or a name, with or without a port. Returns
+// ERR_UNAVAILABLE if the name is unknown.
 NODISCARD int request_read_invitation(const struct options *o, const char *manager, struct site_request *r,
                                       struct invitation *i, struct error *err);

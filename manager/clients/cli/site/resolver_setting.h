@@ -13,5 +13,5 @@ struct resolver_addresses {
 bool resolver_address_is_local(const struct ip_addr *addr);
 struct resolver_addresses resolver_setting_find_own(const struct cluster_settings *settings);
 
-// The arguments of settings.set that add (sign '+') or remove ('-') these resolvers.
+// Builds the arguments of settings.set that add (sign '+') or remove ('-') these resolvers.
 json_t *resolver_setting_make_args(const struct resolver_addresses *list, char sign, bool is_dry_run);

@@ -7,8 +7,10 @@
 #define RESOLVER_UNIT_FILE "/etc/systemd/system/ananta-resolver.service"
 #define RESOLVER_DIR "/var/lib/unbound/ananta" // AppArmor and SELinux let unbound use few other places
 
-// Writes the unit with these options of the command, and returns once the resolver answers. ERR_IO.
+// Writes and starts the unit with these options of the command, and returns once the resolver answers. Fails with
+// ERR_IO.
 NODISCARD int resolver_unit_enable(const char *options, struct error *err);
 
-// Stops the resolver, and deletes its unit and its names. A machine without one is fine. ERR_IO.
+// Stops the resolver, and deletes its unit and its names. It succeeds on a machine without a resolver. Fails with
+// ERR_IO.
 NODISCARD int resolver_unit_remove(struct error *err);

@@ -27,16 +27,19 @@ struct rotation {
 	uint32_t n_revoked_tokens;
 };
 
-// Asks each member, apart from the manager `except`. All must answer. The rotation begins as 0.
+// Queries each member except the manager `except` for its issuers. All must answer. *r must begin zeroed.
 NODISCARD enum status rotation_ask_managers(struct cli *cli, uint64_t except, struct rotation *r);
 void rotation_fini(struct rotation *r);
 
-// Then finds the CA and checks that all can be renewed, apart from the machine `except`. Says what will happen.
+// Finds the CA, checks that all programs except those of the machine `except` can be renewed, and prints what will
+// happen. Call rotation_ask_managers first.
 NODISCARD enum status rotation_prepare(struct cli *cli, const char *except, struct rotation *r);
+// Replaces the issuer, and waits until the programs have new certificates and refuse the old issuer.
 NODISCARD enum status rotation_run(struct cli *cli, struct rotation *r);
 
-// The outcome, as JSON or as lines of text.
+// Returns the outcome of the rotation as JSON.
 json_t *rotation_json(const struct rotation *r);
+// Prints the outcome of the rotation as lines of text.
 void rotation_print(const struct rotation *r);
 
 // Replaces the cluster's keys, and waits until the old ones are invalid.

@@ -68,14 +68,15 @@ struct site {
 	struct optional_prefix addresses[2]; // IPv4 and IPv6
 	char pool[SITE_POOL_BYTES]; // the last --pool that took effect
 	uint32_t gateway_port; // means nothing without that role
-	bool is_gateway_listed; // `init` has told the managers its URL
+	bool is_gateway_listed; // `init` has reported its URL to the managers
 	char uplinks[SITE_UPLINKS_MAX][SITE_INTERFACE_BYTES]; // its dedicated NICs, of which `interface` is the first
 	unsigned bird_roles; // the one role for which Ananta runs BIRD, or none
 	uint32_t n_prefixes;
 	struct ip_prefix prefixes[LIMIT_JOIN_PREFIXES]; // of a host's VMs
 };
 
-// Its addresses are then on the program's tap, and exist only while the program runs.
+// Returns true if the machine's node has dedicated NICs. Its addresses are then on the program's tap, and exist only
+// while the program runs.
 static inline bool site_is_dedicated(const struct site *s)
 {
 	return s->uplinks[0][0] != '\0';
@@ -83,16 +84,17 @@ static inline bool site_is_dedicated(const struct site *s)
 
 json_t *site_prefixes_json(const struct ip_prefix *prefixes, uint32_t n);
 
-// The address of the preferred family, or else the other one.
+// Returns the machine's address of the preferred family, or else that of the other family.
 const struct ip_prefix *site_address(const struct site *s, bool prefers_ip6);
 
-// Its name and addresses, as the managers take them.
+// Returns the machine's name and addresses in the form that the managers take.
 struct join_machine site_machine(const struct site *s);
 
-// Into JOIN_GATEWAY_TEXT_BYTES.
+// Writes the URL of this machine's gateway into `buf`, which has JOIN_GATEWAY_TEXT_BYTES.
 const char *site_gateway_url(const struct site *s, char *buf);
 
-// The name, roles, interface and addresses; and the whole record.
+// Returns the machine's name, roles, interface and addresses as JSON.
 json_t *site_summary(const struct site *s);
+// Returns the whole record as JSON.
 json_t *site_json(const struct site *s);
 NODISCARD int site_from_json(json_t *document, struct site *ret_site, struct error *err);

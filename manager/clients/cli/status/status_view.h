@@ -12,10 +12,10 @@
 // Prints the result of status.show.
 void status_view_print(const json_t *status, bool has_colours, FILE *out);
 
-// Each note on a line of its own, after `before`.
+// Prints each note on a line of its own, with `before` as its prefix.
 void status_view_print_notes(const json_t *notes, const char *before, FILE *out);
 
-// Are there colours on standard output: is it a terminal, and NO_COLOR (no-color.org) not set?
+// Returns true if standard output is a terminal and NO_COLOR (no-color.org) is not set.
 bool status_view_has_colours(void);
 
 // Around a word, when there are colours; "" else.

@@ -3,5 +3,5 @@
 
 #include <jansson.h>
 
-// Takes a VipStatus. It prints nothing for a VIP that has had no traffic.
+// Prints the traffic of a VipStatus, or nothing if the VIP has had no traffic.
 void traffic_view_print(const json_t *status);

@@ -3,6 +3,7 @@
 
 #include <jansson.h>
 
-// Takes a VipStatus with its document and all its DIPs.
+// Prints a VipStatus, which must include its document and all its DIPs.
 void vip_view_print(const json_t *status);
-void vip_view_print_move(const json_t *result); // of vip.move
+// Prints the result of vip.move.
+void vip_view_print_move(const json_t *result);

@@ -14,7 +14,8 @@ struct proxies {
 
 bool proxies_contain(const struct proxies *trusted, const struct ip_addr *addr);
 
-// The caller's address. Each proxy appends its peer to X-Forwarded-For, which may be NULL, and anybody can write the
-// entries before that. So the search goes backwards, and ends at the first address that is no trusted proxy's.
+// Returns the address of the real caller behind any trusted proxies. Each proxy appends its peer to X-Forwarded-For,
+// and anybody can write the entries before that. So the search goes backwards, and ends at the first address that is
+// not a trusted proxy's. `forwarded_for` may be NULL.
 struct ip_addr proxies_find_client(const struct proxies *trusted, const struct ip_addr *peer,
                                    const char *forwarded_for);

@@ -1,4 +1,4 @@
-// Finds the token of a request, in Authorization or in the session's cookie. Only the managers can judge it.
+// Finds the token of a request, in Authorization or in the session's cookie. Only the managers can verify it.
 //
 // A browser adds the cookie by itself, and SameSite does not tell ports or sister domains apart. So the cookie counts only in requests from
 // the console's own origin, and a change has to prove that origin. Pure. Fuzz target: tests/fuzz/gateway_request.
@@ -22,22 +22,25 @@ struct sender {
 	bool has_prefix; // the path began with that of `url`
 };
 
-// Does Authorization have an access token? A proxy in front may use that field for a scheme or a token of its own.
+// Returns true if Authorization carries one of Ananta's access tokens. A proxy in front may use that field for a scheme
+// or a token of its own.
 bool sender_has_own_token(const struct sender *s);
 
-// False: 401 or 403.
+// Copies the request's token from Authorization or from the session's cookie. On failure, returns false and fills *p
+// with 401 or 403.
 bool sender_read_token(const struct sender *s, char ret_token[SENDER_TOKEN_BYTES], struct problem *p);
 
-// False, with 403: a page of another origin has caused the request.
+// Checks that no page of another origin has caused the request. If one has, returns false and fills *p with 403.
 bool sender_check_origin(const struct sender *s, struct problem *p);
 
-// The same, and a change has to prove its origin. It applies to all credentials that a browser adds by itself.
+// Checks the origin like sender_check_origin, and also requires a change to prove its origin. This check applies to all
+// credentials that a browser adds by itself.
 bool sender_check_browser(const struct sender *s, struct problem *p);
 
-// The value of Set-Cookie. An age of 0 removes the cookie. Returns buf.
+// Formats the value of Set-Cookie for a session's token. A `max_age_s` of 0 removes the cookie. Returns buf.
 const char *sender_format_cookie(const struct sender *s, const char *token, uint64_t max_age_s,
                                  char buf[SENDER_COOKIE_BYTES]);
 
-// Before 0.4.0 the cookie had the path "/" even under a prefix, and such a cookie still counts. This gives the value of
-// Set-Cookie that removes it, or NULL if the request has none.
+// Returns the value of Set-Cookie that removes an old cookie with the path "/", or NULL if the request has none. Before
+// 0.4.0 the cookie had that path even under a prefix, and such a cookie still counts.
 const char *sender_remove_root_cookie(const struct sender *s, char buf[SENDER_COOKIE_BYTES]);

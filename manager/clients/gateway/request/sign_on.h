@@ -47,12 +47,13 @@ struct sign_on_claim {
 // Reads the block "sign_on", if there is one.
 void sign_on_config_read(struct json_reader *outer, struct sign_on_config *config);
 
-// Finds the proxy's token in the value of SIGN_ON_TOKEN_HEADER, or as the password of Basic authentication. Both may be
-// NULL. False: there is none. A malformed one gives "".
+// Finds the proxy's token in the value of SIGN_ON_TOKEN_HEADER, or as the password of Basic authentication. Both header
+// values may be NULL. Returns false if there is no token. A malformed token gives an empty `ret_secret`.
 bool sign_on_find_proxy_secret(const char *token_header, const char *authorization,
                                char ret_secret[ACCESS_SECRET_BYTES]);
 
-// Completes a claim that has its configuration and the proxy's secret. `user` and `groups` may be NULL. The first rule
-// that names one of the groups applies. False: 401 or 403.
+// Completes a claim from the user and groups that the proxy names, either of which may be NULL. The claim must already
+// have its configuration and the proxy's secret. The first rule that names one of the groups applies. On failure,
+// returns false and fills *p with 401 or 403.
 bool sign_on_read_claim(struct sign_on_claim *claim, const char *user, const char *groups, uint64_t now_s,
                         struct problem *p);

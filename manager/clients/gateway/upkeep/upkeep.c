@@ -12,7 +12,7 @@
 enum { SHORTEST_PAUSE_MS = 500, LONGEST_PAUSE_MS = 5000, ANSWER_MS = 20000, ROUNDS_IN_A_LIFE = 16 };
 
 // Rounds share their link and their signing request while nothing changes, since both cost milliseconds. A new
-// certificate needs a new link, because the leader judges the certificate with which a connection began.
+// certificate needs a new link, because the leader evaluates the certificate with which a connection began.
 struct upkeep {
 	struct upkeep_config config;
 	struct credentials *credentials;

@@ -21,11 +21,12 @@ struct upkeep_config {
 	const char *tls_dir; // borrowed
 	struct upkeep_managers managers; // of the configuration
 	// The certificate's files or the managers have changed, so clients should be made anew.
-	// A saved list calls it, too, in the loop's first turn, and so does the leader's first answer.
+	// A saved list calls it, too, in the first loop iteration, and so does the leader's first answer.
 	void (*on_change)(const struct upkeep_managers *managers, void *user);
 	void *user;
 };
 
 NODISCARD int upkeep_create(uv_loop_t *loop, const struct upkeep_config *config, struct upkeep **ret_upkeep,
                             struct error *err);
-void upkeep_destroy(struct upkeep *u); // the loop frees it
+// Stops the upkeep, whose memory the loop frees later. Accepts NULL.
+void upkeep_destroy(struct upkeep *u);

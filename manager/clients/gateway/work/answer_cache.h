@@ -38,17 +38,21 @@ enum answer_state { ANSWER_CURRENT, ANSWER_AGING, ANSWER_USELESS }; // one that 
 
 void answer_cache_init(struct answer_cache *c, size_t limit_bytes);
 
-// Adds an empty entry if there is none. NULL: memory is short.
+// Returns the entry for this key, adding an empty one if there is none. Returns NULL if out of memory.
 struct cached_answer *answer_cache_get(struct answer_cache *c, const char *key, uint64_t now_ms);
 
-// Shares the reply. A failure only empties the entry.
+// Stores the reply in the entry, sharing its bodies. A reply whose status is not 200 only empties the entry.
 void answer_cache_put(struct answer_cache *c, struct cached_answer *a, const struct reply *reply, uint64_t made_ms,
                       uint64_t cpu_us);
 
-// Removes what is beyond the bound or too old for any reader. UINT64_MAX empties the cache.
+// Removes the entries that exceed the size limit or are too old for any reader. A `now_ms` of UINT64_MAX empties the
+// cache.
 void answer_cache_trim(struct answer_cache *c, uint64_t now_ms);
 
-void answer_cache_weigh_demand(struct answer_cache *c, uint64_t now_ms); // a few times a second
+// Sets the least time for which answers stay current, from the total cost of the recently used ones. Call this a few
+// times a second.
+void answer_cache_weigh_demand(struct answer_cache *c, uint64_t now_ms);
 
+// Returns whether a cached answer is current, aging or useless for a reader that accepts an age below `max_age_ms`.
 enum answer_state answer_judge(const struct answer_cache *c, const struct cached_answer *a, uint64_t max_age_ms,
                                uint64_t now_ms);

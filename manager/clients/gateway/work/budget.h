@@ -28,9 +28,10 @@ struct budget {
 
 enum budget_verdict { BUDGET_GRANTED, BUDGET_FULL, BUDGET_OVER_LIMIT };
 
-// Would it be crowded with this much more?
+// Returns true if `n_more_bytes` more would exceed the budget's capacity.
 bool budget_is_crowded(const struct budget *b, size_t n_more_bytes);
 
-// An operation wants to take `n_bytes` in all. A quota above the default raises its limit, and the excess lies outside
-// the budget. *charged_bytes begins as 0, and the operation gives its charge back by asking for 0 bytes.
+// Charges the budget for an operation that wants to use `n_bytes` in all. A quota above the default raises the
+// operation's limit, and the excess lies outside the budget. *charged_bytes begins as 0, and the operation gives its
+// charge back by asking for 0 bytes.
 enum budget_verdict budget_charge(struct budget *b, size_t n_bytes, size_t n_limit_bytes, size_t *charged_bytes);

@@ -17,13 +17,14 @@ struct leader_watch {
 	struct error why; // it has none
 };
 
-// Also to connect anew. After a failure the old link stays.
+// Starts the watch, or reconnects one that is running. After a failure the old link stays.
 NODISCARD int leader_watch_start(struct leader_watch *w, uv_loop_t *loop, const struct workers_link *to,
                                  struct error *err);
+// Sends the next query to a manager, if one is due.
 void leader_watch_on_tick(struct leader_watch *w);
 void leader_watch_stop(struct leader_watch *w);
 
-// Unlike !has_leader, this is false before the first answer.
+// Returns true if the last query has found no leader. Unlike !has_leader, this is false before the first answer.
 static inline bool leader_watch_is_leaderless(const struct leader_watch *w)
 {
 	return !w->has_leader && w->why.code != 0;

@@ -15,4 +15,5 @@ struct sampler {
 	uint64_t next_step;
 };
 
+// Submits a round of sampling to the workers, if a new step has begun and no round is running.
 void sampler_on_tick(struct sampler *s, struct workers *workers);

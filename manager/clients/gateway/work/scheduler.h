@@ -63,14 +63,18 @@ struct scheduler {
 };
 
 void scheduler_init(struct scheduler *s, uint32_t n_workers);
+// Queues a job in its lane.
 void scheduler_add(struct scheduler *s, struct ticket *t);
 
-// The job counts as running until scheduler_finish. NULL: none may start now.
+// Dequeues and returns the next job to run, or NULL if no job may start now. The job counts as running until
+// scheduler_finish.
 struct ticket *scheduler_start_next(struct scheduler *s);
 void scheduler_finish(struct scheduler *s, const struct ticket *t);
 
-// The input of a running job has grown. False: there is no room, so the job has to end and be added again.
+// Raises the input size of a running job to `n_bytes`. Returns false if there is no room, in which case the job must
+// end and be added again.
 bool scheduler_grow(struct scheduler *s, struct ticket *t, size_t n_bytes);
 
-// Removes a job that was queued before this time. NULL: there is none.
+// Dequeues and returns a job that was queued before `time_ms`, or NULL if there is none. A job with a large input gets
+// another SCHEDULER_LARGE_WAIT_MS.
 struct ticket *scheduler_remove_older(struct scheduler *s, uint64_t time_ms);

@@ -32,18 +32,20 @@ struct workers_link {
 NODISCARD int workers_create(uv_loop_t *loop, uint32_t n, const struct workers_link *link, struct workers **ret_workers,
                              struct error *err);
 
-// Waits for the running jobs, and fails the others. NULL is fine.
+// Waits for the running jobs, fails the others, and stops the workers. Accepts NULL.
 void workers_destroy(struct workers *all);
 
-// Each worker connects anew before its next job.
+// Replaces the link's configuration, so that each worker reconnects before its next job.
 void workers_relink(struct workers *w, const struct workers_link *link);
 
 void workers_submit(struct workers *w, struct job *job);
 
-// On the job's thread: scheduler_grow.
+// Raises the input size of a running job by calling scheduler_grow, and returns its result. Call this on the job's
+// thread.
 bool workers_grow(struct job *job, size_t n_bytes);
 
-// Fails the jobs that have waited since before this time of the loop, and starts those whose lanes hold them no longer.
+// Fails the jobs that were queued before `time_ms` on the loop's clock, and starts the jobs that their lanes no longer
+// hold back.
 void workers_expire(struct workers *w, uint64_t time_ms);
 
 const struct scheduler *workers_scheduler(const struct workers *w);

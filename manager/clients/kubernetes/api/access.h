@@ -33,14 +33,19 @@ NODISCARD int kube_access_load(const char *kubeconfig, const char *context, stru
                                struct error *err);
 void kube_access_fini(struct kube_access *access);
 
-// Reads the credentials' files again. A credential whose file is unreadable or empty keeps its text, and is the error.
+// Reads the credentials' files again. If a file is unreadable or empty, its credential keeps the old text and the call
+// returns that error.
 NODISCARD int kube_access_refresh(struct kube_access *access, bool *ret_changed, struct error *err);
 
-// The two sources of kube_access_load. They name the credentials' files, relative to `dir`, but do not read them.
+// Parses the text of a kubeconfig for kube_access_load. It names the credentials' files, relative to `dir`, but does
+// not read them.
 NODISCARD int kube_access_parse(const char *text, const char *dir, const char *context, struct kube_access *ret_access,
                                 struct error *err);
+// Builds the access of a pod's service account for kube_access_load. It names the credentials' files in `dir`, but does
+// not read them.
 NODISCARD int kube_access_of_pod(const char *host, const char *port, const char *dir, struct kube_access *ret_access,
                                  struct error *err);
 
-// Removes the white space around a credential, and checks its form. ERR_INVALID never quotes it.
+// Removes the white space around a credential, and checks its form. The message of ERR_INVALID never quotes the
+// credential.
 NODISCARD int kube_credential_tidy(enum kube_credential_kind kind, char *text, struct error *err);

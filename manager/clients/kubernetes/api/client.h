@@ -27,21 +27,23 @@ struct kube_client_counters {
 	uint64_t credential_changes;
 };
 
-// Takes over `access` and clears it, also on failure.
+// Creates a client on the loop. It takes ownership of `access` and clears it, also on failure.
 NODISCARD int kube_client_create(uv_loop_t *loop, struct kube_access *access, struct kube_client **ret_client,
                                  struct error *err);
 
-// Cancels all calls. Destroy its mirrors and leases first. The loop must run once more to free the memory.
+// Cancels all calls and destroys the client. Destroy its mirrors and leases first. The loop must run once more to free
+// the memory.
 void kube_client_destroy(struct kube_client *client);
 
-// NULL if memory is short. The call is valid until its `on_reply` begins or it is cancelled.
+// Queues a request, and returns its call, or NULL if out of memory. The call is valid until its `on_reply` begins or it
+// is cancelled.
 struct kube_call *kube_client_send(struct kube_client *client, const struct kube_request *request);
 
-// No callback follows. NULL is fine.
+// Cancels and frees a call, so that no callback follows. `call` may be NULL.
 void kube_call_cancel(struct kube_call *call);
 
 uv_loop_t *kube_client_loop(const struct kube_client *client);
 const struct kube_client_counters *kube_client_counters(const struct kube_client *client);
 
-// A random number for jitter.
+// Returns a pseudo-random number for jitter.
 uint64_t kube_client_dice(struct kube_client *client);

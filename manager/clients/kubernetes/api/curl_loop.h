@@ -6,10 +6,11 @@
 
 struct curl_loop;
 
-// `on_progress` follows each piece of libcurl's work, outside libcurl's own callbacks. NULL if memory is short.
+// Creates a multi handle that runs on the loop, or returns NULL if out of memory. `on_progress` is called after each
+// piece of libcurl's work, outside libcurl's own callbacks.
 struct curl_loop *curl_loop_create(uv_loop_t *loop, void (*on_progress)(void *user), void *user);
 
-// Remove all transfers first. The loop's next turn frees the memory.
+// Destroys the multi handle. Remove all transfers first. The next loop iteration frees the memory.
 void curl_loop_destroy(struct curl_loop *c);
 
 CURLM *curl_loop_multi(const struct curl_loop *c);

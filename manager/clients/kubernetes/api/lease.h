@@ -26,12 +26,13 @@ struct kube_lease_counters {
 	uint64_t failures;
 };
 
-// ERR_INVALID unless retry < renew deadline < duration.
+// Starts competing for the Lease. Returns ERR_INVALID unless retry < renew deadline < duration.
 NODISCARD int kube_lease_create(struct kube_client *client, const struct kube_lease_config *config,
                                 struct kube_lease **ret_lease, struct error *err);
 void kube_lease_destroy(struct kube_lease *lease);
 
-// Reads the clock. Ask before each write: a process that was stopped may have lost the lease before `on_change` can say so.
+// Returns true if this process leads, by a fresh reading of the clock. Call it before each write: a process that was
+// stopped may have lost the lease before `on_change` can say so.
 bool kube_lease_is_leader(const struct kube_lease *lease);
 
 // Stops leading at once, and `on_change` follows from the loop. This process leads again if no other takes the Lease within three retry periods.
@@ -42,6 +43,8 @@ void kube_lease_yield(struct kube_lease *lease);
 void kube_lease_release(struct kube_lease *lease, void (*on_released)(void *user));
 
 const char *kube_lease_identity(const struct kube_lease *lease);
-const char *kube_lease_holder(const struct kube_lease *lease); // as last seen, or ""
-const char *kube_lease_trouble(const struct kube_lease *lease); // why the last request failed, or ""
+// Returns the holder of the Lease as last seen, or "".
+const char *kube_lease_holder(const struct kube_lease *lease);
+// Returns the reason why the last request failed, or "".
+const char *kube_lease_trouble(const struct kube_lease *lease);
 const struct kube_lease_counters *kube_lease_counters(const struct kube_lease *lease);

@@ -22,7 +22,7 @@ struct attempt {
 };
 
 struct kube_mirror {
-	uv_timer_t timer; // for the next request, or until a watch counts as sound
+	uv_timer_t timer; // for the next request, or until a watch counts as healthy
 	struct kube_client *client;
 	struct kube_mirror_config config;
 	struct kube_follower follower;
@@ -40,7 +40,7 @@ static struct mono_time read_clock(void)
 	return mono_from_us(clock_us(CLOCK_MONOTONIC));
 }
 
-// Tells the owner what the follower has decided.
+// Reports the follower's decision to the owner.
 static void report(struct kube_mirror *m)
 {
 	if (m->is_listing && m->follower.n_pages == 0) {

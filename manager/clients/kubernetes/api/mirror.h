@@ -35,16 +35,16 @@ struct kube_mirror_counters {
 	uint64_t events;
 };
 
-// Starts at the loop's next turn. NULL if memory is short.
+// Creates a mirror, which starts in the next loop iteration. Returns NULL if out of memory.
 struct kube_mirror *kube_mirror_create(struct kube_client *client, const struct kube_mirror_config *config);
 void kube_mirror_destroy(struct kube_mirror *mirror);
 
 // Lists again, so that the next on_end reflects every write before this call. It may call on_abort and on_current before it returns.
 void kube_mirror_restart(struct kube_mirror *mirror);
 
-// True from the end of a list until a failure, and again when a watch has resumed.
+// Returns true if the mirror is up to date: from the end of a list until a failure, and again once a watch has resumed.
 bool kube_mirror_is_current(const struct kube_mirror *mirror);
 
-// The last failure in words, or "" while the mirror is current or has not failed yet.
+// Returns the message of the last failure, or "" while the mirror is current or has not failed yet.
 const char *kube_mirror_trouble(const struct kube_mirror *mirror);
 const struct kube_mirror_counters *kube_mirror_counters(const struct kube_mirror *mirror);

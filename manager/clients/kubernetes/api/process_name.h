@@ -11,6 +11,7 @@ struct kube_process_name {
 	int fd;
 };
 
-// A `prefix` of NULL or "" means the host's name. Names are unique among the processes with the same `scope`.
+// Reserves a name that is unique among the processes with the same `scope`. A `prefix` of NULL or "" means the host's
+// name.
 void kube_process_name_init(struct kube_process_name *name, const char *prefix, const char *scope);
 void kube_process_name_fini(struct kube_process_name *name);

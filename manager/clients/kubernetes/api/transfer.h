@@ -16,14 +16,14 @@ struct kube_transfer { // starts zeroed, and must not move
 	char curl_error[CURL_ERROR_SIZE];
 };
 
-// It borrows `body`, which stands for the request's. `trusted_s` is the age of the oldest connection that it may reuse.
-// False: `error` says why.
+// Sets up the easy handle for a request. It borrows `body`, which it sends in place of the request's own. `trusted_s`
+// is the age of the oldest connection that it may reuse. Returns false and sets t->error on failure.
 bool kube_transfer_init(struct kube_transfer *t, const struct kube_access *access, const struct kube_request *request,
                         const char *body, long trusted_s);
 void kube_transfer_fini(struct kube_transfer *t);
 
-// Whether a status of 2xx has arrived.
+// Returns true if a 2xx status has arrived.
 bool kube_transfer_is_accepted(const struct kube_transfer *t);
 
-// The caller owns the reply's body.
+// Builds the reply from a finished transfer and libcurl's result. The caller owns the reply's body.
 void kube_transfer_conclude(struct kube_transfer *t, CURLcode result, bool is_streamed, struct kube_reply *ret_reply);

@@ -29,11 +29,12 @@ struct kube_config {
 	struct kube_mapping_config mapping; // without cluster_uid
 };
 
-// Reads no other file, so the names that "join" provides stay empty. Errors name the field.
+// Reads the configuration from JSON. It opens no file, so the names that "join" provides stay empty. Errors name the
+// field.
 NODISCARD int kube_config_read(json_t *root, struct kube_config *ret_config, struct error *err);
 
-// Also reads the Secret.
+// Reads the configuration file, and also the Secret if "join" names one.
 NODISCARD int kube_config_read_file(const char *path, struct kube_config *ret_config, struct error *err);
 
-// Copies of a configuration borrow its selectors.
+// Frees the configuration's selectors, which its copies only borrow.
 void kube_config_fini(struct kube_config *c);

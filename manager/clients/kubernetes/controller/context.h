@@ -38,11 +38,14 @@ struct kube_context {
 
 struct mono_time kube_context_now(const struct kube_context *x);
 
-// `on_reply` gets every failure, possibly before this returns. Only the holder of the Lease sends anything.
+// Sends a request to the managers, but only if this replica holds the Lease. `on_reply` gets every failure, possibly
+// before this returns.
 void kube_context_ask(struct kube_context *x, const struct message *request, manager_reply_fn on_reply, void *user);
 
-// Returns `err`, or an error if the reply has another type, or NULL.
+// Returns NULL if the reply has the expected type. Otherwise it returns `err` if there is no reply, or an error about
+// the unexpected type.
 const struct error *kube_reply_failure(const struct message *reply, const struct error *err, enum message_type type);
 
-// Limits one kind of log line to a burst of ten, and then one in ten seconds. `debt_ms` is its state, and starts at 0.
+// Returns true if a rate-limited line may be logged now. It allows a burst of ten, and then one in ten seconds.
+// `debt_ms` is the state for one kind of line, and starts at 0.
 bool kube_context_may_log(const struct kube_context *x, uint64_t *debt_ms);

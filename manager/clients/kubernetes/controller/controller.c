@@ -117,7 +117,7 @@ static void on_soon(uv_idle_t *idle)
 		uv_timer_start(&c->later, on_later, (mono_elapsed_us(kube_context_now(x), due) + 999) / 1000, 0);
 }
 
-// All facts that arrive in one turn of the loop share a step.
+// All facts that arrive in one loop iteration share a step.
 static void wake(struct kube_context *x)
 {
 	struct controller *c = (struct controller *)x;

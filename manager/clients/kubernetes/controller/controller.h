@@ -14,13 +14,13 @@
 
 struct controller;
 
-// `on_end` is called once, when the controller has stopped and given up the Lease. Its `err` is NULL after controller_stop.
-// It may destroy the controller.
+// Creates and starts the controller. `on_end` is called once, when the controller has stopped and given up the Lease,
+// and may destroy the controller. Its `err` is NULL after controller_stop.
 NODISCARD int controller_create(uv_loop_t *loop, const struct kube_config *config,
                                 void (*on_end)(const struct error *err, void *user), void *user,
                                 struct controller **ret_controller, struct error *err);
 
 void controller_stop(struct controller *c);
 
-// Only after on_end. The loop must run once more to free the memory.
+// Destroys the controller, which is allowed only after `on_end`. The loop must run once more to free the memory.
 void controller_destroy(struct controller *c);

@@ -20,7 +20,8 @@ struct health_poll {
 };
 
 void health_poll_init(struct health_poll *p, struct kube_context *context);
-void health_poll_fini(struct health_poll *p); // after the link to the managers has closed
+// Frees the poll's memory. The link to the managers must have closed.
+void health_poll_fini(struct health_poll *p);
 
-// Begins a round if one is due. Returns the time of the next; UINT64_MAX while one is running.
+// Begins a polling round if one is due. Returns the time of the next round, or UINT64_MAX while one is running.
 struct mono_time health_poll_step(struct health_poll *p);

@@ -43,5 +43,6 @@ struct inventory {
 	uint64_t log_debt_ms;
 };
 
-// Begins a round if one is due. Returns the time of the next; UINT64_MAX while one is running. It holds no memory between rounds.
+// Begins a polling round if one is due. Returns the time of the next round, or UINT64_MAX while one is running. The
+// inventory holds no memory between rounds.
 struct mono_time inventory_step(struct inventory *v);

@@ -1,4 +1,5 @@
-// What a leader does while it cannot use the managers: it tells the pending Services why, and lets a standby try.
+// What a leader does while it cannot use the managers: it reports the cause to the pending Services, and lets a standby
+// try.
 //
 // It yields the Lease once the outage has lasted for the Lease's duration. Each takeover lists the whole cluster, so that time doubles up to
 // three times while no attempt succeeds.
@@ -15,5 +16,6 @@ struct outage {
 	uint32_t n_doublings;
 };
 
-// `err` is the outcome of the last attempt, with code 0 if it succeeded or none has ended. Returns the time of the next step.
+// Reports an outage of the managers to the pending Services, and yields the Lease when that is due. Returns the time of
+// the next step. `err` is the outcome of the last attempt, with code 0 if it succeeded or none has ended.
 struct mono_time outage_step(struct outage *o, const struct error *err);

@@ -15,8 +15,9 @@ struct paged_query {
 	bool is_short; // of memory
 };
 
-// The struct must stay in place until on_end, which may come before this returns.
+// Starts fetching the query's pages. The struct must stay in place until `on_end`, which may be called before this
+// returns.
 void paged_query_start(struct paged_query *q);
 
-// Moves an object into a list. ERR_NO_MEMORY.
+// Moves an object into a list. Returns ERR_NO_MEMORY if out of memory.
 NODISCARD int paged_query_keep(struct change *object, struct change_list *list);

@@ -16,5 +16,5 @@ struct kube_report {
 	bool was_ready;
 };
 
-// A monitor that borrows the report.
+// Returns a monitor that serves the report's metrics and readiness. The monitor borrows the report.
 struct kube_monitor kube_report_monitor(struct kube_report *r);

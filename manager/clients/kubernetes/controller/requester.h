@@ -18,5 +18,5 @@ struct requester {
 	uint64_t log_debt_ms;
 };
 
-// It holds no memory between requests.
+// Starts kube_sync's next command or lookup, unless one is running. The requester holds no memory between requests.
 void requester_step(struct requester *r);

@@ -17,8 +17,9 @@ struct served_check {
 	struct mono_time resume; // when to ask again; 0: a request is running
 };
 
-// Returns when it wants the next step; UINT64_MAX: it wakes the controller itself.
+// Starts kube_sync's next check, or queries the muxes again when that is due. Returns the time of the next step, or
+// UINT64_MAX if the check will wake the controller itself.
 struct mono_time served_check_step(struct served_check *c);
 
-// Takes one mux's answer. A VIP is served only if a mux names it as announced.
+// Merges one mux's answer into the running check. A VIP is served only if a mux names it as announced.
 void served_check_on_mux(struct served_check *c, const struct node_status *mux);

@@ -16,6 +16,7 @@ struct service_writer {
 	uint64_t log_debt_ms;
 };
 
+// Starts kube_sync's next writes, as long as a slot is free.
 void service_writer_step(struct service_writer *w);
 
 // Ends all writes as failed.

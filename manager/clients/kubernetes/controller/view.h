@@ -27,15 +27,17 @@ struct kube_view {
 	uint64_t log_debt_ms;
 };
 
-// ERR_NO_MEMORY. kube_view_fini is needed in any case.
+// Starts a mirror for each collection. Returns ERR_NO_MEMORY if out of memory. The caller calls kube_view_fini in any
+// case.
 NODISCARD int kube_view_init(struct kube_view *v, struct kube_context *x);
 void kube_view_fini(struct kube_view *v);
 
-// Returns when it wants the next step; UINT64_MAX: it wakes the controller itself.
+// Requests the cluster's UID if it needs confirming, and lists again if `ignores_kube_vip` has changed. Returns the
+// time of the next step, or UINT64_MAX if the view will wake the controller itself.
 struct mono_time kube_view_step(struct kube_view *v);
 
-// The view is not current until it has every change that was made before this call.
+// Lists all collections again. The view is not current until it has every change that was made before this call.
 void kube_view_refresh(struct kube_view *v);
 
-// Why the view is not current, or NULL.
+// Returns the reason why the view is not current, or NULL if it is.
 const char *kube_view_problem(const struct kube_view *v);

@@ -26,5 +26,5 @@ struct kube_muxes {
 NODISCARD int kube_announce_resolve(const json_t *entries, const struct kube_muxes *muxes, struct pool *pool,
                                     struct error *err);
 
-// Does an entry select or prefer such a node? An entry that is for all nodes does not count.
+// Returns true if an entry selects or prefers a node with these labels. An entry for all nodes does not count.
 bool kube_announce_selects(const json_t *entries, const struct kube_labels *node);

@@ -8,11 +8,12 @@
 
 #include "manager/clients/kubernetes/core/objects/objects.h"
 
-// This is enough for an event of type DELETED.
+// Decodes only the object's metadata, which is enough for an event of type DELETED.
 NODISCARD int kube_meta_decode(const json_t *object, struct kube_meta *ret_meta, struct error *err);
 
 NODISCARD int kube_service_decode(const json_t *object, struct kube_service **ret_service, struct error *err);
-// With `ignores_kube_vip`, a new Service's annotations of kube-vip do not count.
+// Decodes a Service as kube_service_decode does. With `ignores_kube_vip`, a new Service's kube-vip annotations do not
+// count.
 NODISCARD int kube_service_decode_for(const json_t *object, bool ignores_kube_vip, struct kube_service **ret_service,
                                       struct error *err);
 NODISCARD int kube_slice_decode(const json_t *object, struct kube_slice **ret_slice, struct error *err);

@@ -6,5 +6,6 @@
 
 void kube_defaults_read(struct json_reader *r, struct kube_defaults *d);
 
-// False for options that choose a Service's address or group, or that kube-proxy and the egress pods must know too.
+// Returns true if the option can have a default. Options that choose a Service's address or group cannot, nor can those
+// that kube-proxy and the egress pods must know too.
 bool kube_option_takes_default(const struct kube_option_row *row);

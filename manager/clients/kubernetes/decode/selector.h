@@ -5,10 +5,12 @@
 #include "common/io/json/json_reader.h"
 #include "manager/clients/kubernetes/core/objects/selector.h"
 
-// Reads metadata.labels of any object. It skips keys that are too long for a selector. ERR_NO_MEMORY.
+// Reads metadata.labels of any object, and skips keys that are too long for a selector. Returns ERR_NO_MEMORY if out of
+// memory.
 NODISCARD int kube_labels_decode(const json_t *object, struct kube_labels *ret_labels);
 
-// These read an optional field: one {matchLabels, matchExpressions}, or a list of them. The reader keeps any failure.
-// They are strict, because a misspelt selector would match everything.
+// Reads an optional field with one {matchLabels, matchExpressions}. The reader keeps any failure. The check is strict,
+// because a misspelt selector would match everything.
 void kube_selector_read(struct json_reader *r, const char *field, struct kube_selector *ret_selector);
+// Reads an optional field with a list of selectors, as strictly as kube_selector_read. The reader keeps any failure.
 void kube_selectors_read(struct json_reader *r, const char *field, struct kube_selectors *ret_list);

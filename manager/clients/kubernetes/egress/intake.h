@@ -5,8 +5,10 @@
 
 #include "manager/clients/kubernetes/core/egress/plan.h"
 
-// Both return 0, ERR_MALFORMED or ERR_NO_MEMORY. `in_force` is what the kernel does now.
+// Decodes an object, and adds or updates its fact. `in_force` is the plan that the kernel carries out now. Returns 0,
+// ERR_MALFORMED or ERR_NO_MEMORY.
 NODISCARD int egress_intake_put(struct egress_facts *f, enum egress_kind kind, const json_t *object,
                                 const struct egress_plan *in_force, struct error *err);
+// Removes the fact of a deleted object. Returns 0, ERR_MALFORMED or ERR_NO_MEMORY.
 NODISCARD int egress_intake_remove(struct egress_facts *f, enum egress_kind kind, const json_t *object,
                                    struct error *err);

@@ -5,9 +5,11 @@
 
 #define EGRESS_TABLE "ananta-egress" // of the family inet
 
-// A hash of the table's flags and rules, or 0 if it has no rules. Its cost does not grow with the other tables' rules.
+// Computes a hash of the table's flags and rules, or 0 if it has no rules. The cost does not grow with the other
+// tables' rules.
 NODISCARD int netfilter_hash_table(uint64_t *ret_hash, struct error *err);
 
-// A tracked flow keeps its source for as long as it sends. This deletes those that would be stuck, except for established TCP connections:
-// flows from a source of `old` that `plan` lacks, and unanswered ones that began before their pod's rule. Their next packet meets the new rules.
+// Deletes the conntrack entries that would be stuck after a change of plan, since a tracked flow keeps its source for
+// as long as it sends. These are flows from a source of `old` that `plan` lacks, and unanswered flows that began before
+// their pod's rule. Their next packet meets the new rules. Established TCP connections stay.
 NODISCARD int netfilter_forget_flows(const struct egress_plan *old, const struct egress_plan *plan, struct error *err);

@@ -21,5 +21,6 @@ struct egress_options { // must not move: `config` points into it
 	bool cleans_up;
 };
 
-// True to go on. Otherwise it has printed the help or an error, and the program ends with *ret_status.
+// Parses the command line, and returns true if the program should go on. Otherwise it has printed the help or an error,
+// and the program ends with *ret_status.
 bool egress_options_parse(int argc, char **argv, struct egress_options *o, int *ret_status);

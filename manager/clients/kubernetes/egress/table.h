@@ -10,12 +10,13 @@ struct egress_table {
 	uint64_t hash;
 };
 
-// Reads what an earlier process has left. It fails without nft or CAP_NET_ADMIN.
+// Reads the rules that an earlier process has left in the kernel. It fails without nft or CAP_NET_ADMIN.
 NODISCARD int egress_table_init(struct egress_table *t, struct error *err);
 void egress_table_fini(struct egress_table *t);
 
-// On success it takes over the plan and clears it.
+// Replaces the kernel's table by the plan's, and deletes the tracked flows that would be stuck. On success it takes
+// over the plan and clears it.
 NODISCARD int egress_table_write(struct egress_table *t, struct egress_plan *plan, struct error *err);
 
-// Whether the kernel still has what was last written.
+// Returns true if the kernel still has the table that was last written.
 bool egress_table_is_intact(const struct egress_table *t);

@@ -38,18 +38,19 @@ struct kube_identity_status {
 	struct error problem; // of the last round, which has logged it; code 0: none
 };
 
-// ERR_INVALID, ERR_IO: the directory is unusable.
+// Creates the identity and schedules its first round. Returns ERR_INVALID or ERR_IO if the directory is unusable.
 NODISCARD int kube_identity_create(const struct kube_identity_config *config, struct kube_identity **ret_identity,
                                    struct error *err);
 
-// Call it before the client is destroyed. The loop must run once more to free the memory. NULL is fine.
+// Destroys the identity, which may be NULL. Call it before the client is destroyed. The loop must run once more to free
+// the memory.
 void kube_identity_destroy(struct kube_identity *identity);
 
 // Brings the next round forward. Call it whenever the link to the managers fails.
 void kube_identity_hurry(struct kube_identity *identity);
 
-// For a new leader, since a site in the cluster may have fenced its managers meanwhile. True: use no manager until the
-// next `on_change`, which follows the next reading of the Secret.
+// Reads the Secret again for a new leader, since a site in the cluster may have fenced its managers meanwhile. Returns
+// true if the caller must use no manager until the next `on_change`, which follows that reading.
 bool kube_identity_confirm(struct kube_identity *identity);
 
 const struct kube_identity_status *kube_identity_status(const struct kube_identity *identity);

@@ -1,5 +1,6 @@
 // One JOIN_REQUEST to the leader. It tries each manager once, and follows one redirect from each.
-// manager_link cannot carry it: a newcomer gets one request for each connection, and the caller must know when it is refused.
+// manager_link cannot carry it: a joining client gets one request for each connection, and the caller must know when it
+// is refused.
 #pragma once
 
 #include "common/io/rpc/conn.h"
@@ -21,5 +22,7 @@ struct kube_inquiry {
 	struct error failure;
 };
 
-void kube_inquiry_begin(struct kube_inquiry *q); // on_end may come from within
-void kube_inquiry_cancel(struct kube_inquiry *q); // no callback follows
+// Starts the inquiry with the first manager. `on_end` may be called before this returns.
+void kube_inquiry_begin(struct kube_inquiry *q);
+// Closes the inquiry's connection, if it has one. No callback follows.
+void kube_inquiry_cancel(struct kube_inquiry *q);

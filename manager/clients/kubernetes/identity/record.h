@@ -11,18 +11,21 @@
 #define KUBE_RECORD_KEY "tls.key"
 #define KUBE_RECORD_MANAGERS "managers"
 
-// A new record from a Secret as the API server sends it. Keys that cannot be read are left out.
+// Returns a new record from a Secret as the API server sends it. Keys that cannot be read are left out.
 json_t *kube_record_decode(const json_t *secret);
 
-// Replaces both, and returns true, if the Secret has a token of a site in the cluster.
+// Reads the token that a site in the cluster has put into the Secret. If there is one, it replaces *token and *managers
+// and returns true.
 bool kube_record_read_token(const json_t *secret, struct token_text *token, struct kube_managers *managers);
 
-// "" if the key is missing.
+// Returns the record's text for this key, or "" if the key is missing.
 const char *kube_record_text(const json_t *record, const char *key);
 
-// Takes in the leader's answer. `key` belongs to the request.
+// Updates the record from the leader's answer. `key` is the private key of the request, and is stored only with a new
+// certificate.
 void kube_record_update(json_t *record, const struct join_reply *reply, const char *key);
 
-// ERR_INVALID: the record is incomplete or damaged, or its certificate is not that of tenant/NAME.
+// Creates credentials from the record. Returns ERR_INVALID if the record is incomplete or damaged, or if its
+// certificate is not that of tenant/NAME.
 NODISCARD int kube_record_open(const json_t *record, const char *tenant, struct credentials **ret_credentials,
                                struct error *err);

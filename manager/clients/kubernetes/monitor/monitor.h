@@ -15,10 +15,12 @@ struct kube_monitor {
 	struct page_server *server;
 };
 
-// The monitor must stay in place until it stops. With port 0 it serves nothing. ERR_IO, ERR_NO_MEMORY.
+// Starts the HTTP server, or does nothing if the port is 0. The monitor must stay in place until it stops. Fails with
+// ERR_IO or ERR_NO_MEMORY.
 NODISCARD int kube_monitor_start(struct kube_monitor *m, uv_loop_t *loop, const struct http_listen *listen,
                                  struct error *err);
-void kube_monitor_stop(struct kube_monitor *m); // also without a start
+// Stops the HTTP server. It may be called even if the monitor was never started.
+void kube_monitor_stop(struct kube_monitor *m);
 
 struct kube_sample {
 	const char *name; // without the prefix ananta_kubernetes_

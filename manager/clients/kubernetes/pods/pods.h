@@ -1,10 +1,10 @@
 // Small jobs of the Helm chart's pods.
 #pragma once
 
-// ananta-kubernetes run: keeps a program running in a container, as common/io/os/pod.h describes.
+// Runs `ananta-kubernetes run`, which keeps a program running in a container, as common/io/os/pod.h describes.
 int kube_run_main(int argc, char **argv);
-// The same, in the small program of run_main.c if that is installed.
+// Replaces this process by the small program of run_main.c if that is installed, and otherwise calls kube_run_main.
 int kube_run_exec(int argc, char **argv);
 
-// ananta-kubernetes uninstall: the hooks of `helm uninstall`.
+// Runs `ananta-kubernetes uninstall`, which implements the hooks of `helm uninstall`.
 int kube_uninstall_main(int argc, char **argv);

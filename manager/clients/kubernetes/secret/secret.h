@@ -24,13 +24,16 @@ struct kube_secret {
 	char pool[NAME_BYTES]; // "": none
 };
 
-// ERR_INVALID names the key and what is wrong with it. Tokens are read apart, because a member needs none.
+// Reads the managers, the cluster's name and the pool from the mounted Secret. The message of ERR_INVALID names the key
+// and its fault. Tokens are read separately, because a member needs none.
 NODISCARD int kube_secret_read(const char *dir, struct kube_secret *ret_secret, struct error *err);
 NODISCARD int kube_secret_read_token(const char *dir, const char *key, struct token_text *ret_token, struct error *err);
 
-// Both append, and skip duplicates and whatever exceeds the capacity. Commas or white space separate the addresses. ERR_INVALID.
+// Appends the addresses in `text`, which commas or white space separate. It skips duplicates and any that exceed the
+// capacity. Returns ERR_INVALID if an address is malformed or the list stays empty.
 NODISCARD int kube_managers_parse(const char *text, struct kube_managers *managers, struct error *err);
+// Appends one address, unless it is a duplicate or exceeds the capacity.
 void kube_managers_add(struct kube_managers *managers, const char *address);
 
-// Into KUBE_MANAGERS_TEXT_BYTES. Returns buf.
+// Joins the addresses with commas into `buf`, which has KUBE_MANAGERS_TEXT_BYTES. Returns buf.
 const char *kube_managers_format(const struct kube_managers *managers, char *buf);

@@ -27,8 +27,8 @@ void site_links_close(struct site_links *l);
 // Asks the managers in the view, and those that they name. `tls_dir` must outlive the links.
 NODISCARD int site_links_ask(struct site_links *l, const char *tls_dir, struct cluster_view *view, struct error *err);
 
-// After site_links_ask. It leaves a client of this leader in l->client.
+// Makes l->client a client of this leader, and reuses the present one if it can. Call site_links_ask first.
 NODISCARD int site_links_follow(struct site_links *l, const char *leader, struct error *err);
 
-// Keeps the connections alive for so long, but returns early if one is lost.
+// Sleeps for `ms` and keeps the connections alive, but returns early if one is lost.
 void site_links_wait(struct site_links *l, uint64_t ms);

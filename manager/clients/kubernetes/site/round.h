@@ -103,38 +103,49 @@ struct site_round {
 
 // ---- observe.c ----
 
-// *r is zeroed but for `process`, and is for site_round_fini also on failure.
+// Gathers the round's facts from Kubernetes, this node and the managers. *r must be zeroed except for `process`. The
+// caller frees it with site_round_fini, also on failure.
 NODISCARD int site_observe(struct site_round *r, struct error *err);
-NODISCARD int site_read_mark(char **ret_id, struct error *err); // for memory_free. NULL: the node has none
+// Reads the site's id from this node's mark file. *ret_id is NULL if the node has none, and the caller frees it with
+// memory_free.
+NODISCARD int site_read_mark(char **ret_id, struct error *err);
 void site_round_fini(struct site_round *r);
 
-// The Node's first address of a family, or NULL.
+// Returns the Node's first address of a family, or NULL.
 const struct ip_addr *site_node_address(const struct site_node *n, bool is_ip6);
 
-// Where a manager of that node would listen, into IP_ENDPOINT_TEXT_BYTES. Returns buf.
+// Writes the address at which a manager on that node would listen into `buf`, which has IP_ENDPOINT_TEXT_BYTES. Returns
+// buf.
 const char *site_node_api(const struct site_node *n, char *buf);
 
-// The address at which this node's manager has answered, or "".
+// Returns the address at which this node's manager has answered, or "".
 const char *site_own_manager(const struct site_round *r);
 
 // ---- leases.c ----
 
 struct lease_reading site_read_lease(const struct site_round *r, const char *namespace, const char *name,
                                      char ret_holder[SITE_HOLDER_BYTES]);
+// Reads the kubelets' Leases if this node may have to recover the site, and sets r->facts.have_others_stopped.
 void site_watch_kubelets(struct site_round *r);
 
 // ---- recovery.c ----
 
+// Returns true if the record's list `key` contains the manager's address `api`.
 bool site_record_lists(const struct site_round *r, const char *key, const char *api);
 bool site_is_fenced(const struct site_round *r, const struct replica_view *m);
+// Fences the other managers, and restarts this node's manager as the only one.
 NODISCARD int site_recover(struct site_round *r, struct error *err);
+// Makes this node's manager give up its history.
 NODISCARD int site_yield(struct site_round *r, struct error *err);
 
-// `join` asks the managers of root's context whether this node's was removed, and they may all have left.
+// Makes root's context name only the present leader. `join` asks the managers of that context whether this node's was
+// removed, and the former ones may all have left.
 NODISCARD int site_point_root_at_leader(const struct site_round *r, struct error *err);
 
-// These are for the leader's node.
+// Removes the managers that have joined again from the record's fenced list. Only the leader's node calls it.
 NODISCARD int site_lift_fences(struct site_round *r, struct error *err);
+// Sends REPAIR_SUPERSEDE if this node has recovered the site and the leader sees nodes with a newer state. Only the
+// leader's node calls it.
 NODISCARD int site_admit_fenced_nodes(struct site_round *r, struct error *err);
 
 // ---- spare.c ----
@@ -146,58 +157,75 @@ void site_keep_spare(const struct site_round *r);
 
 #define SITE_WORDS(...) ((const char *const[]){ __VA_ARGS__, NULL })
 
-// Both run anantactl: the first for this machine, and the second as an operator. *ret_output is the caller's, unless
-// `ret_output` is NULL.
+// Runs anantactl for this machine. The caller owns its JSON output in *ret_output, unless `ret_output` is NULL.
 NODISCARD int site_run_locally(const char *const *words, json_t **ret_output, struct error *err);
+// Runs anantactl as an operator of the site. The caller owns its JSON output in *ret_output, unless `ret_output` is
+// NULL.
 NODISCARD int site_run(const struct site_round *r, const char *const *words, json_t **ret_output, struct error *err);
 
-// Writes r->record. ERR_CONFLICT: another node has changed it since it was read.
+// Writes r->record into the Secret. Returns ERR_CONFLICT if another node has changed it since it was read.
 NODISCARD int site_save_record(struct site_round *r, struct error *err);
 
-// Writes or removes this node's report.
+// Writes or removes this node's report that it has no manager's data.
 NODISCARD int site_save_report(const struct site_round *r, bool lacks_data, struct error *err);
 bool site_has_reports(const struct site_round *r);
 
 // ---- files.c ----
 
-// The runtime creates directories that anybody on the node can read.
+// Restricts the site's directories to their owner, because the container runtime creates them readable for anybody on
+// the node.
 void site_protect_files(void);
 
-// A mount of a directory that was deleted on the node takes no new files. The next container gets a new one.
+// Returns true if a mounted directory of the site was deleted on the node. Such a mount takes no new files, and the
+// next container gets a new one.
 bool site_has_lost_mount(void);
 
-// For a node that has lost the record of `init` or `join`, which refuse the other files then. They name any that stay.
+// Removes the leftover files of a node that has lost the record of `init` or `join`. Those commands would refuse such
+// files, and they name any that stay.
 void site_remove_leftovers(void);
-void site_mark_flows(void); // as a possible leftover
+// Marks the agent's directory of flows as a possible leftover, for site_remove_leftovers.
+void site_mark_flows(void);
 
 // Writes a file in SITE_FILES if its content differs. After a failure, the next round tries again.
 void site_keep_file(const char *name, const json_t *content);
 
 // ---- guest.c ----
 
-const char *site_id_suffix(const struct site_round *r); // for a new site, which inherits the ports of a lost one
-const char *site_console_port(const struct site_round *r); // "": anantactl's default
+// Returns the suffix for a new site's id, which marks the site as a guest, or "". A new site inherits the ports of a
+// lost one.
+const char *site_id_suffix(const struct site_round *r);
+// Returns the console's port as text, or "" for anantactl's default.
+const char *site_console_port(const struct site_round *r);
 
-void site_describe_node(const struct site_round *r); // in POD_NODE_FILE
+// Writes this Node's labels, and whether the site is a guest, into POD_NODE_FILE.
+void site_describe_node(const struct site_round *r);
 
 // ---- announce.c ----
 
-// Does a pool or a peer select the node by its labels?
+// Returns true if a pool or a peer selects the node by its labels.
 bool site_selects_node(const struct site_round *r, const struct site_node *n);
 
-// Like kube_announce_resolve, by the pool's name. It does nothing if the values say nothing.
+// Gives the pool the advertisements that the values have for its name, by kube_announce_resolve. It does nothing if the
+// values have none.
 NODISCARD int site_resolve_advertisements(const struct site_round *r, struct pool *pool, struct error *err);
 NODISCARD int site_announce_pools(struct site_round *r, struct error *err);
 
 // ---- keys.c ----
 
-// On a node that has the issuer. It only logs a failure, which must not keep the node from other repairs.
+// Renews root's operator certificate on a node that has the issuer. It only logs a failure, which must not keep the
+// node from other repairs.
 void site_renew_root(const struct site_round *r);
 
-// These are for the leader's node.
+// Writes the managers' addresses and a new operator's context into the record, if either is out of date. Only the
+// leader's node calls it.
 NODISCARD int site_publish_context(struct site_round *r, struct error *err);
+// Creates a new token for the controller and writes it into the Secrets, if theirs is out of date. Only the leader's
+// node calls it.
 NODISCARD int site_publish_token(struct site_round *r, struct error *err);
+// Notes in the record when a Node was found deleted, unless that is noted already. Only the leader's node calls it.
 NODISCARD int site_note_departure(struct site_round *r, const char *name, struct error *err);
+// Cuts off the certificates that deleted Nodes may still hold, once newer ones are published. Only the leader's node
+// calls it.
 NODISCARD int site_end_departed_keys(struct site_round *r, struct error *err);
 
 // ---- values.c ----
@@ -222,5 +250,5 @@ NODISCARD int site_drain_muxes(struct site_round *r, struct error *err);
 
 // ---- leader.c ----
 
-// Does all that it can, and returns the first error.
+// Carries out all duties of the leader's node, even if some fail, and returns the first error.
 NODISCARD int site_lead(struct site_round *r, struct error *first);

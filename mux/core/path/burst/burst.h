@@ -94,7 +94,7 @@ struct burst {
 	uint32_t marked;
 };
 
-// The plain frames whose entries have this bit.
+// Returns the set of plain frames whose entries have this trait.
 static inline uint32_t burst_with_trait(const struct burst *b, enum vip_trait trait)
 {
 	const __m256i traits = _mm256_load_si256((const __m256i *)b->traits);
@@ -113,6 +113,7 @@ static inline void burst_clear(void *words)
 	at[0] = at[1] = at[2] = at[3] = _mm256_setzero_si256();
 }
 
+// Returns the traffic counters in `vips` that frame i counts for.
 static inline struct vip_traffic *burst_traffic(const struct burst *b, size_t i, struct vip_counters *vips)
 {
 	return (struct vip_traffic *)((char *)vips + b->counters[i]);

@@ -20,16 +20,17 @@
 #define BURST_STAGES_MIN 4 // fewer frames are faster on the scalar path
 #define BURST_LONG_MIN 8 // so many frames fill a vector
 
-// burst_path_take, burst_path_take_short and gate_ask_burst, for a worker that has vectors.
-// Only x86-64 has them, and `t` is not NULL.
+// Implements burst_path_take for a worker that has vectors, which only x86-64 has. `t` must not be NULL.
 uint32_t burst_vectors_take(struct gate *g, struct mux_worker *w, const struct mux_tables *t, struct mux_frame *frames,
                             uint32_t n);
+// Implements burst_path_take_short for a worker that has vectors, which only x86-64 has. `t` must not be NULL.
 uint32_t burst_vectors_take_short(struct gate *g, struct mux_worker *w, const struct mux_tables *t,
                                   struct mux_frame *frames, uint32_t n);
+// Implements gate_ask_burst for a worker that has vectors, which only x86-64 has. `t` must not be NULL.
 uint64_t burst_vectors_ask(struct gate *g, struct mux_worker *w, const struct mux_tables *t, struct mux_frame *frames,
                            uint32_t n);
 
-// The scalar twin of the next two.
+// Implements burst_path_take and burst_path_take_short without vectors, one frame at a time.
 uint32_t burst_path_take_scalar(struct gate *g, struct mux_worker *w, const struct mux_tables *t,
                                 struct mux_frame *frames, uint32_t n);
 
@@ -44,7 +45,7 @@ static inline uint32_t burst_path_take(struct gate *g, struct mux_worker *w, con
 	return burst_path_take_scalar(g, w, t, frames, n);
 }
 
-// The same for fewer than BURST_LONG_MIN frames, where it is faster.
+// Gives each frame its verdict like burst_path_take. It is for fewer than BURST_LONG_MIN frames, where it is faster.
 static inline uint32_t burst_path_take_short(struct gate *g, struct mux_worker *w, const struct mux_tables *t,
                                              struct mux_frame *frames, uint32_t n)
 {
@@ -55,11 +56,11 @@ static inline uint32_t burst_path_take_short(struct gate *g, struct mux_worker *
 	return burst_path_take_scalar(g, w, t, frames, n);
 }
 
-// The gate alone. Returns a bit for each frame that may enter.
+// Passes the frames through the gate only. Returns a bit for each frame that may enter.
 uint64_t gate_ask_burst(struct gate *g, struct mux_worker *w, const struct mux_tables *t, struct mux_frame *frames,
                         uint32_t n);
 
-// The pipeline alone.
+// Gives each frame its verdict from the pipeline only, without the gate.
 static inline void mux_pipeline_burst(struct mux_worker *w, const struct mux_tables *t, struct mux_frame *frames,
                                       uint32_t n)
 {

@@ -15,7 +15,7 @@ struct u64x8 {
 	u32x8 high;
 };
 
-// `at` is aligned to 32 bytes.
+// Loads eight numbers from `at`, which must be aligned to 32 bytes.
 static HOT_PATH u32x8 eight_load(const void *at)
 {
 	return *(const u32x8 *)at;
@@ -34,23 +34,25 @@ static HOT_PATH void eight_store64(uint64_t *at, struct u64x8 x)
 	_mm256_storeu2_m128i((__m128i *)(at + 6), (__m128i *)(at + 2), b);
 }
 
+// Returns a vector with x in every lane.
 static HOT_PATH u32x8 eight_of(uint32_t x)
 {
 	return (u32x8){ 0 } + x;
 }
 
-// These two look only at the top bit of each lane of a condition.
+// Returns `yes` in the lanes where the condition's top bit is set, and `no` in the others.
 static HOT_PATH u32x8 eight_select(i32x8 condition, u32x8 yes, u32x8 no)
 {
 	return (u32x8)_mm256_blendv_ps((__m256)no, (__m256)yes, (__m256)condition);
 }
 
+// Returns a set with the top bit of each lane of the condition.
 static HOT_PATH uint32_t eight_to_set(i32x8 condition)
 {
 	return (uint32_t)_mm256_movemask_ps((__m256)condition);
 }
 
-// A condition for eight_select, from the lowest eight bits.
+// Turns the lowest eight bits of a set into a condition for eight_select.
 static HOT_PATH i32x8 eight_from_set(uint32_t set)
 {
 	return (i32x8)(eight_of(set) << (u32x8){ 31, 30, 29, 28, 27, 26, 25, 24 });

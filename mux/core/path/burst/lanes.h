@@ -18,7 +18,7 @@ struct lanes {
 	// Puts the client's hash into bucket_hashes for one set, and into hashes_low for the other.
 	void (*hash_clients)(struct burst *b, uint64_t seed, uint32_t for_bucket, uint32_t for_gateway);
 
-	// Make outer headers. They return the frames whose way is of that family, and that fit the MTU.
+	// Make outer headers. They return the frames whose tunnel destination is of that family, and that fit the MTU.
 	// The bits of source_hashes under source_mask go into the last byte of the source.
 	uint32_t (*wrap4)(struct burst *b, uint32_t mtu, be32 source, uint32_t source_mask);
 	uint32_t (*wrap6)(struct burst *b, uint32_t mtu);
@@ -27,7 +27,8 @@ struct lanes {
 extern const struct lanes lanes_avx2;
 extern const struct lanes lanes_avx512;
 
-// Compares each stage with the scalar functions on some thousand frames. ERR_INVALID: they differ. ERR_NO_MEMORY.
+// Compares each stage with the scalar functions on some thousand frames. Fails with ERR_INVALID if they differ, or with
+// ERR_NO_MEMORY.
 NODISCARD int lanes_check(const struct lanes *lanes);
 
 static inline const struct lanes *lanes_of(enum mux_vectors vectors)

@@ -93,7 +93,8 @@ static HOT_PATH void store_where(uint32_t *at, i32x8 condition, u32x8 x)
 	eight_store(at, eight_select(condition, x, eight_load(at)));
 }
 
-// Sources in ::/8, fe00::/8 and ff00::/8 may be martians. The scalar path decides.
+// Parses the IPv6 headers of eight frames, and returns the set of valid ones. It leaves out sources in ::/8, fe00::/8
+// and ff00::/8, which may be martians, so that the scalar path decides.
 static HOT_PATH uint32_t parse6(struct burst *b, size_t i, const struct words *x, i32x8 len, uint64_t mac48)
 {
 	const u32x8 l4_bytes = eight_swap_bytes(x->second) >> 16;
@@ -136,7 +137,8 @@ static void parse(struct burst *b, uint64_t mac48)
 
 // ---- key ----
 
-// As parse_ip6_l4. A difference is negative where something is too short. Port 0 is left out, since the gate takes it for a later fragment.
+// Returns the set of the eight frames whose TCP or UDP header is valid, as parse_ip6_l4 checks it. A difference is
+// negative where something is too short. Port 0 is left out, since the gate takes it for a later fragment.
 static HOT_PATH uint32_t check_l4(const struct burst *b, size_t i)
 {
 	const u32x8 protocol = eight_load(&b->protocols[i]);
@@ -149,7 +151,8 @@ static HOT_PATH uint32_t check_l4(const struct burst *b, size_t i)
 	       ~eight_to_set(eight_load(&b->ports[i]) >> 16 == 0);
 }
 
-// Single loads, because a gather is slower on Zen 3 and under Intel's microcode against Downfall.
+// Returns the lanes whose destination port is in a bin that no endpoint uses. It uses single loads, because a gather is
+// slower on Zen 3 and under Intel's microcode against Downfall.
 static HOT_PATH i32x8 is_unlisted(const struct mux_tables *t, const uint32_t *ports)
 {
 	uint8_t __attribute__((vector_size(16))) is_listed = { 0 };
@@ -158,7 +161,7 @@ static HOT_PATH i32x8 is_unlisted(const struct mux_tables *t, const uint32_t *po
 	return (i32x8)_mm256_cvtepu8_epi32((__m128i)is_listed) == 0;
 }
 
-// As vip_key, vip_own_key and vip_line_at.
+// Computes each frame's lookup key and line, as vip_key, vip_own_key and vip_line_at do.
 static void key(struct burst *b, const struct mux_tables *t)
 {
 	const size_t n = b->n;
@@ -185,13 +188,14 @@ static void key(struct burst *b, const struct mux_tables *t)
 
 // ---- hash ----
 
-// x ^= x >> 33
+// Returns x ^ (x >> 33) in each lane.
 static HOT_PATH struct u64x8 shift_in(struct u64x8 x)
 {
 	return (struct u64x8){ x.low ^ x.high >> 1, x.high };
 }
 
-// As hash_mix64, for two vectors in turns: one alone would wait for each of its multiplications.
+// Applies hash_mix64 to two vectors. It alternates between them, since one alone would wait for each of its
+// multiplications.
 static HOT_PATH void mix(struct u64x8 x[2])
 {
 	for (size_t k = 0; k < 2; k++)
@@ -200,7 +204,8 @@ static HOT_PATH void mix(struct u64x8 x[2])
 		x[k] = shift_in(eight_multiply(shift_in(x[k]), 0xc4ceb9fe1a85ec53ULL));
 }
 
-// The second vector repeats the first one if the burst ends there.
+// Mixes the seed and the addresses of two groups of eight frames. The second group repeats the first one if the burst
+// ends there.
 static HOT_PATH void mix_addrs(const struct burst *b, const size_t at[2], uint64_t seed, struct u64x8 ret_x[2])
 {
 	for (size_t k = 0; k < 2; k++)
@@ -244,7 +249,7 @@ static void hash_clients(struct burst *b, uint64_t seed, uint32_t for_bucket, ui
 	}
 }
 
-// ---- wrap ----
+// ---- encapsulate ----
 
 // What an outer header takes from the packet inside.
 struct inner {
@@ -265,7 +270,8 @@ static HOT_PATH u32x8 add_halves(u32x8 x)
 	return (x & 0xffff) + (x >> 16);
 }
 
-// As encap_write_ip4.
+// Prepares outer IPv4 headers as encap_write_ip4 does. Returns the plain frames that have an IPv4 tunnel destination
+// and fit the MTU.
 static uint32_t wrap4(struct burst *b, uint32_t mtu, be32 source, uint32_t source_mask)
 {
 	const uint32_t flags = be16_from(IP4_DONT_FRAGMENT);
@@ -288,7 +294,8 @@ static uint32_t wrap4(struct burst *b, uint32_t mtu, be32 source, uint32_t sourc
 	return b->plain & ~unfit;
 }
 
-// As encap_write_ip6.
+// Prepares outer IPv6 headers as encap_write_ip6 does. Returns the plain frames that have an IPv6 tunnel destination
+// and fit the MTU.
 static uint32_t wrap6(struct burst *b, uint32_t mtu)
 {
 	uint32_t unfit = 0;

@@ -66,7 +66,7 @@ static void read_roots(struct list_walks *l)
 	}
 }
 
-// One turn of access_list_descend.
+// One iteration of access_list_descend.
 static void read_nodes(struct list_walks *l)
 {
 	uint32_t goes_on = 0;

@@ -29,12 +29,13 @@ struct list_walks {
 	struct list_walk of[BURST_FRAMES];
 };
 
-// For the frames of this set, whose entries have lists.
+// Begins the walks for the frames in `set`, whose entries must have access lists.
 void list_walks_begin(struct list_walks *l, const struct burst *b, const struct mux_tables *t, uint32_t set);
 
-// Some frame must be walking.
+// Takes the next step of every walk. At least one frame must still be walking.
 void list_walks_advance(struct list_walks *l, const struct burst *b, const struct mux_tables *t);
 
+// Takes the next step of the walks, unless all have ended.
 static inline void list_walks_step(struct list_walks *l, const struct burst *b, const struct mux_tables *t)
 {
 	if (l->walking != 0)

@@ -9,7 +9,7 @@
 #include "common/model/explain.h"
 #include "mux/core/path/gate.h"
 
-// Room for the copies, for one question after the other. Zeroed (memory_aligned, 64).
+// Room for the copies, for one query after the other. Zeroed (memory_aligned, 64).
 struct mux_explainer {
 	struct pin_set pin_set;
 	struct mux_worker worker;
@@ -19,10 +19,12 @@ struct mux_explainer {
 	uint8_t room[MUX_HEADROOM_BYTES + ETH_BYTES + EXPLAIN_PACKET_BYTES];
 };
 
-// `t` NULL: the mux has no configuration yet. *ret_answer is zeroed; its shares and the mux's state are the caller's.
+// Runs the query's packet through copies of the gate and the pipeline, and describes the outcome in *ret_answer, which
+// it zeroes first. The caller adds the shares and the mux's state. `t` is NULL if the mux has no configuration yet.
 void mux_explain(struct mux_explainer *x, const struct mux_worker *w, const struct gate *g, const struct mux_tables *t,
                  const struct explain_query *query, struct explain_answer *ret_answer);
 
-// How the buckets of the endpoint are shared out among its DIPs, the largest shares first. Any thread that may read the tables.
+// Adds to the answer how many buckets each DIP of the endpoint has, the largest shares first. Any thread that may read
+// the tables can call it.
 void mux_explain_shares(const struct mux_tables *t, const struct explain_query *query,
                         struct explain_answer *ret_answer);

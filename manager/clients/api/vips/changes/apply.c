@@ -31,7 +31,7 @@ struct apply {
 	struct network_step step;
 	struct vip_choice choice;
 	struct config_diff diff;
-	struct submission submission; // it owns its terms
+	struct submission submission; // it owns its preconditions
 	bool asks_leader; // false: a dry run that only this program decides
 	bool predicts; // a dry run whose changes the leader does not run
 	bool is_refused; // for good, by the leader: call->err says why
@@ -266,7 +266,8 @@ static int compare(struct apply *a)
 
 // ---- submitting ----
 
-// The change holds only for the state that was compared. Chosen addresses have their own terms, and a dry run can overwrite nothing.
+// The change holds only for the state that was compared. Chosen addresses have their own preconditions, and a dry run
+// can overwrite nothing.
 static int make_terms(struct apply *a)
 {
 	const struct apply_request *r = a->request;
@@ -288,7 +289,7 @@ static int make_terms(struct apply *a)
 	return 0;
 }
 
-// Other changes than those of the compared documents leave the terms alone, unless the caller has named a version.
+// Changes to anything but the compared documents do not break the preconditions, unless the caller has named a version.
 static int confine_to_reads(struct apply *a)
 {
 	const struct apply_request *r = a->request;

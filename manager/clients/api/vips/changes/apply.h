@@ -5,5 +5,5 @@
 #include "manager/clients/api/base/operation.h"
 #include "manager/clients/api/vips/changes/apply_request.h"
 
-// The result has the shape Transaction.
+// Makes the cluster match the request's documents, and returns a result in the shape Transaction.
 NODISCARD int apply_run(struct api_call *call, const struct apply_request *request, json_t **ret_result);

@@ -17,9 +17,12 @@ struct network_step { // all 0 at first
 	bool is_committed;
 };
 
+// Replaces the private addresses in the request's VIPs by DIPs. Networks that need new blocks are committed first,
+// except in a dry run.
 NODISCARD int network_step_run(struct network_step *step, struct api_call *call, const struct apply_request *request);
 
-// After the rest has failed. If something stays, call->err says so.
+// Reverts the networks and settings that the step has committed, after the rest of `apply` has failed. If some of them
+// stay applied, a remark is appended to call->err.
 void network_step_undo(const struct network_step *step, struct api_call *call);
 
 void network_step_fini(struct network_step *step);

@@ -6,9 +6,10 @@
 
 #include "common/base/error.h"
 
-// Gives each object of the list `endpoints` its field "probe", except for "none". With `may_be_list`, several endpoints
-// may get one item each. Otherwise a comma belongs to the path.
-// The keys of `servers` are the names and addresses by which a URL may mean a backend itself. Errors have the field
-// "probe", and the reader of the document checks the values.
+// Parses a probe's text, and sets the field "probe" in each object of the list `endpoints`, unless the probe is "none".
+// With `may_be_list` and several endpoints, the text may be a comma-separated list with one item for each endpoint.
+// Otherwise a comma belongs to the path.
+// The keys of `servers` are the names and addresses by which a URL may refer to a backend itself. Errors name the field
+// "probe". The reader of the document checks the values later.
 NODISCARD int probe_text_parse(const char *text, bool may_be_list, const json_t *servers, json_t *endpoints,
                                struct error *err);

@@ -13,19 +13,21 @@ struct vip_change {
 	json_t *warnings; // NULL: none are known
 };
 
-// Before a put: finds the address of its name, its schema step and its warnings.
+// Prepares a put: resolves the VIP's name to its address, and works out the schema step and the warnings.
 NODISCARD int vip_change_review(struct api_call *call, struct vip_change *c);
 
-// For a change without a review. The VIP as it is must be in call->state.
+// Adds a warning if a Kubernetes controller owns the VIP. This is for changes that skip vip_change_review. call->state
+// must contain the current VIP.
 void vip_change_warn_of_owner(const struct api_call *call, struct vip_change *c);
 
-// The argument "if_version" goes before c->expect.
+// Submits the change to the leader. The argument "if_version" takes precedence over c->expect.
 NODISCARD int vip_change_submit(struct api_call *call, const json_t *args, struct vip_change *c);
 
-// The result, in the shape VipChange.
+// Builds the result of a submitted change, in the shape VipChange. `what` is the word for the field "result".
 NODISCARD int vip_change_finish(struct api_call *call, struct vip_change *c, const char *what, json_t **ret_result);
 
 void vip_change_fini(struct vip_change *c);
 
-// Marks call->err as the failure of the look-up after a command.
+// Prefixes call->err to say that the change was made, but its addresses could not be read back. Returns the error's
+// code.
 int vip_change_fail_lookup(struct api_call *call);

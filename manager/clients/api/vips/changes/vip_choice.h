@@ -15,16 +15,17 @@ struct vip_choice { // all 0 at first
 	const struct grant *grant;
 	uint32_t n_passed[LIMIT_GRANT_PREFIXES]; // addresses at the start of each prefix that are taken
 	uint32_t n_refused;
-	struct vip_expect_list expects; // the new addresses, for the command's terms
+	struct vip_expect_list expects; // the new addresses, for the command's preconditions
 };
 
-// Replaces the stand-ins in the set.
+// Chooses an address for each document of the set that has none, in place of its placeholder address.
 NODISCARD int vip_choice_begin(struct vip_choice *c, struct api_call *call, struct config_set *set, bool prunes);
 void vip_choice_fini(struct vip_choice *c);
 
-// True: *err refuses a new address, and its document has the next one now. If none is left, *err says so.
+// Moves a document on to the next address if *err says that the managers have refused its chosen one. Returns true if
+// the document has a new address. If no address is left, returns false and says so in *err.
 bool vip_choice_skip(struct vip_choice *c, struct config_set *set, const struct change_list *changes,
                      struct error *err);
 
-// Adds "chosen" to a JSON result, and "vip" if there is one document.
+// Adds the chosen addresses to a JSON result as "chosen", and also as "vip" if the set has only one VIP.
 void vip_choice_report(const struct config_set *set, json_t *result);

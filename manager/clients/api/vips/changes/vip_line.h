@@ -25,13 +25,16 @@ struct vip_line {
 	struct line_server *servers; // those of "to", and then those of "snat"
 };
 
-// ERR_INVALID or ERR_LIMIT name the argument. Finish the line after a failure, too.
+// Parses the arguments of vip.publish into *line. An ERR_INVALID or ERR_LIMIT names the argument at fault. The caller
+// calls vip_line_fini even after a failure.
 NODISCARD int vip_line_parse(struct vip_line *line, const json_t *args, struct error *err);
 void vip_line_fini(struct vip_line *line);
 
-// Lists the servers in the endpoints and under "snat", once all have addresses. ERR_INVALID.
+// Adds the servers to the document's endpoints and to its "snat" list. All servers must have addresses by now. Returns
+// ERR_INVALID if a backend is listed twice with different ports.
 NODISCARD int vip_line_add_dips(struct vip_line *line, struct error *err);
 
+// Returns the name of the argument that listed this server.
 static inline const char *line_server_argument(const struct line_server *s)
 {
 	return s->is_for_snat ? "snat" : "to";

@@ -5,4 +5,5 @@
 
 int vip_marks_blackhole(struct api_call *call, json_t *args, json_t **ret_result);
 int vip_marks_divert(struct api_call *call, json_t *args, json_t **ret_result);
-int vip_marks_restore(struct api_call *call, json_t *args, json_t **ret_result); // also ends the managers' own marks
+// Ends a VIP's black hole or diversion, including one that the managers have set themselves.
+int vip_marks_restore(struct api_call *call, json_t *args, json_t **ret_result);

@@ -5,9 +5,11 @@
 
 #include "manager/clients/rpc/client.h"
 
-// A new list of sentences. `site` has the pools and the settings.
+// Returns a new list of messages on how the site's pools and BGP sessions differ from the values. `site` must hold the
+// pools and the settings.
 json_t *metallb_find_differences(const json_t *values, const struct store *site, const struct node_list *muxes);
 
-// A new sentence if MetalLB announces the Service's address by a method that the site does not use for it, or NULL.
+// Returns a new message if MetalLB announces the Service's address by a method that the site does not use for it.
+// Otherwise it returns NULL.
 json_t *metallb_find_lost_method(const json_t *values, const struct store *site, const struct vip_config *vip,
                                  const json_t *service);

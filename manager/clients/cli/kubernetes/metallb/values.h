@@ -6,10 +6,12 @@
 
 #define METALLB_OBJECTS_MAX 1024
 
-// Is it a part of MetalLB's configuration? Calico has a kind BGPPeer too.
+// Returns true if the object is part of MetalLB's configuration. It checks the API group as well, because Calico also
+// has a kind BGPPeer.
 bool metallb_is_object(const json_t *object);
 
-// `objects` lists distinct objects of MetalLB. The caller finishes the result, also after a failure.
-// ERR_INVALID names the object and its field. ERR_LIMIT, ERR_NO_MEMORY.
+// Translates a list of distinct MetalLB objects into the chart's values. The caller frees the result with
+// metallb_values_fini, also after a failure.
+// Returns ERR_INVALID with a message that names the object and its field, ERR_LIMIT or ERR_NO_MEMORY.
 NODISCARD int metallb_values_make(const json_t *objects, struct metallb_values *ret_values, struct error *err);
 void metallb_values_fini(struct metallb_values *v);

@@ -58,16 +58,20 @@ struct egress_facts { // starts zeroed, except for `config`
 
 void egress_facts_fini(struct egress_facts *f);
 
-// The end of a list removes what was not put since its beginning. A list that fails just never ends.
-// It covers one namespace, or all for NULL.
+// Begins a list of one kind of object, in one namespace or in all for NULL. A list that fails just never ends.
 void egress_facts_begin_list(struct egress_facts *f, enum egress_kind kind, const char *namespace);
+// Ends a list, and removes the facts in its namespace (all for NULL) that were not put since it began.
 void egress_facts_end_list(struct egress_facts *f, enum egress_kind kind, const char *namespace);
 
-// These return 0 or ERR_NO_MEMORY. A Service whose annotation is unclear keeps its setting. If it is new to this process,
-// `is_in_force` decides: whether the kernel already translates to its address.
+// Adds or updates the fact for a Service. Returns 0 or ERR_NO_MEMORY.
+// A Service whose annotation is unclear keeps its setting. If it is new to this process, `is_in_force` decides, which
+// says whether the kernel already translates to its address.
 NODISCARD int egress_facts_put_service(struct egress_facts *f, const struct kube_service *service, bool is_in_force);
+// Adds or updates the fact for an EndpointSlice. Returns 0 or ERR_NO_MEMORY.
 NODISCARD int egress_facts_put_slice(struct egress_facts *f, const struct kube_slice *slice);
+// Adds or updates the fact for a Node. Returns 0 or ERR_NO_MEMORY.
 NODISCARD int egress_facts_put_node(struct egress_facts *f, const struct kube_node *node);
+// Adds or updates the fact for a pod. Returns 0 or ERR_NO_MEMORY.
 NODISCARD int egress_facts_put_pod(struct egress_facts *f, const struct egress_pod *pod);
 void egress_facts_remove(struct egress_facts *f, enum egress_kind kind, const struct kube_meta *meta);
 

@@ -33,10 +33,10 @@ struct egress_plan { // starts zeroed
 	uint32_t n_contested; // pod addresses to which a younger Service would give another source
 };
 
-// 0 or ERR_NO_MEMORY.
+// Computes the node's rules, exempt destinations and closed ports from the facts. Returns 0 or ERR_NO_MEMORY.
 NODISCARD int egress_plan_make(const struct egress_facts *f, struct egress_plan *ret_plan);
 void egress_plan_fini(struct egress_plan *plan);
 
-// Whether they make the same table.
+// Returns true if both plans yield the same nftables table.
 bool egress_plan_equal(const struct egress_plan *a, const struct egress_plan *b);
 bool egress_plan_has_source(const struct egress_plan *plan, const struct ip_addr *source);

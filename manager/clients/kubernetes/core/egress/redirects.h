@@ -18,7 +18,8 @@ struct egress_redirects {
 	struct egress_redirect items[EGRESS_REDIRECTS_MAX];
 };
 
-// A redirect applies at each address of the Node where its target has a listener, and its port has none.
+// Returns the configured redirects that apply now. A redirect applies at each address of the Node where its target has
+// a listener and its port has none.
 struct egress_redirects egress_redirects_choose(const struct egress_facts *f, const struct egress_redirects *configured,
                                                 const struct listeners *listeners);
 

@@ -12,21 +12,24 @@ struct kube_value {
 	char text[NAME_BYTES];
 };
 
-// `object` is a VIP or an endpoint, by the row's scope. The value of NULL is not set.
+// Reads the option's value from `object`, which is a VIP or an endpoint, depending on the row's scope. The value is not
+// set if `object` is NULL.
 struct kube_value kube_value_read(const void *object, const struct kube_option_row *row);
+// Writes the option's value into `object`, which is a VIP or an endpoint, depending on the row's scope.
 void kube_value_write(void *object, const struct kube_option_row *row, const struct kube_value *v);
 
-// Does a member or a default have the option?
+// Returns true if a member or a default has the option, even with an unclear value.
 bool kube_value_is_mentioned(const struct kube_draft *d, enum kube_option option);
 
-// For an option of a port. `in_force` is not set if the port is new.
+// Returns the member's value for an option of a port, or else the default. `in_force` is not set if the port is new.
 struct kube_value kube_value_of_member(const struct kube_draft *d, struct kube_member *m,
                                        const struct kube_option_row *row, const struct kube_value *in_force);
 
-// For an option of the whole address. Members whose value loses get a problem.
+// Chooses one value for an option of the whole address, from the members' requests or the default. Members whose value
+// loses get a problem.
 struct kube_value kube_value_agree(const struct kube_draft *d, const struct kube_option_row *row,
                                    const struct kube_value *in_force);
 
-// May this member impose the value on the whole address?
+// Returns true if this member may impose the value on the whole address.
 bool kube_value_may_decide(const struct kube_draft *d, const struct kube_member *m, const struct kube_option_row *row,
                            const struct kube_value *value, const struct kube_value *in_force);

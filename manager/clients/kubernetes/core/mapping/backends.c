@@ -97,7 +97,8 @@ static int compare_pods(const void *a, const void *b)
 	return memcmp(a, b, sizeof(struct pod));
 }
 
-// Frees the pods, and returns their nodes. A pod that is in two slices counts once. `items` is the caller's, or NULL when memory is short.
+// Frees the pods, and returns their nodes. A pod that is in two slices counts once. `items` is the caller's, or NULL if
+// out of memory.
 static struct kube_candidates weigh_nodes(struct pod_counts *c)
 {
 	struct kube_candidates nodes = { .items =

@@ -50,12 +50,12 @@ struct kube_node_set {
 	bool has_vms; // among the nodes that are not excluded
 };
 
-// `dips` are sorted. Returns NULL when out of memory.
+// Builds the set from the nodes and the DIPs, which must be sorted. Returns NULL if out of memory.
 struct kube_node_set *kube_node_set_create(const struct kube_node *const *nodes, uint32_t n_nodes,
                                            const struct kube_dip *dips, uint32_t n_dips);
 void kube_node_set_destroy(struct kube_node_set *set);
 
-// Equal sets give equal mappings.
+// Returns true if both sets have the same backends, and so give equal mappings.
 bool kube_node_set_equal(const struct kube_node_set *a, const struct kube_node_set *b);
 
 const struct kube_backend *kube_node_set_lookup(const struct kube_node_set *set, const char *name);

@@ -9,6 +9,6 @@
 
 #include "manager/clients/kubernetes/core/mapping/node_set.h"
 
-// Fills e->dips with up to `limit` candidates, without their ports. `present` may be NULL. ERR_NO_MEMORY.
+// Fills e->dips with up to `limit` candidates, without their ports. `present` may be NULL. Returns 0 or ERR_NO_MEMORY.
 NODISCARD int kube_subset_choose(const struct kube_candidates *from, uint32_t limit, const struct endpoint *present,
                                  uint64_t seed, struct endpoint *e);

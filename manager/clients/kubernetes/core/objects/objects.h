@@ -150,7 +150,7 @@ struct kube_node {
 	struct ip_prefix pod_cidrs[KUBE_FAMILIES];
 };
 
-// NULL is fine.
+// Frees a Service. Like the other kube_*_destroy functions here, it accepts NULL.
 void kube_service_destroy(struct kube_service *s);
 void kube_slice_destroy(struct kube_slice *s);
 void kube_node_destroy(struct kube_node *n);
@@ -161,15 +161,17 @@ bool kube_node_equal(const struct kube_node *a, const struct kube_node *b);
 
 bool kube_service_has_family(const struct kube_service *s, enum kube_family family);
 
-// These compare the protocol and the number. The first takes pointers to pointers to ports.
+// Orders two ports by their number and then their protocol. The arguments are pointers to pointers to ports.
 int kube_port_compare_pointed(const void *a, const void *b);
+// Returns true if the Service has a port with the protocol and number of `like`.
 bool kube_service_has_port(const struct kube_service *s, const struct kube_port *like);
 
-// A pattern is the name of a namespace, or the beginning of such names with a * after it.
+// Returns true if the pattern is the name of a namespace, or the beginning of such names followed by a *.
 bool kube_pattern_is_valid(const char *pattern);
 bool kube_pattern_matches(const char *pattern, const char *name);
+// Returns true if any pattern in the list matches the name.
 bool kube_patterns_match(const char *list, const char *name);
 
-// Should this controller serve it? `class` may be a list. A Service that is being deleted is not wanted. An unreadable
-// one is wanted if its finalizer or condition is ours.
+// Returns true if this controller should serve the Service. `class` may be a list. A Service that is being deleted is
+// not wanted. An unreadable one is wanted if its finalizer or condition is ours.
 bool kube_service_is_wanted(const struct kube_service *s, const char *class, bool is_default_class);

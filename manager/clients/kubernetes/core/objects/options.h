@@ -46,13 +46,15 @@ struct kube_option_row {
 	char key[NAME_BYTES]; // "": no field of documents has this number
 };
 
-// The key of an option below KUBE_OPTION_FIELDS.
+// Returns the annotation key of an option below KUBE_OPTION_FIELDS.
 const char *kube_option_name(enum kube_option option);
 
-// It formats the key and searches the exceptions, so call it only for options that are in use.
+// Builds the row that describes an option. It formats the key and searches the exceptions, so call it only for options
+// that are in use.
 struct kube_option_row kube_option_row(enum kube_option option);
 
-// Takes a key without its domain, and also finds fields that have no annotation. KUBE_OPTIONS: there is none.
+// Returns the option for a key without its domain, or KUBE_OPTIONS if there is none. It also finds fields that have no
+// annotation.
 enum kube_option kube_option_lookup(const char *name);
 
 const struct record *kube_scope_record(enum kube_scope scope);
@@ -74,6 +76,6 @@ struct kube_defaults {
 	struct kube_default items[KUBE_DEFAULTS_MAX];
 };
 
-// The pool's default, or else that of all pools, or NULL.
+// Returns the pool's default for the option, or else the default for all pools, or NULL.
 const struct kube_default *kube_defaults_lookup(const struct kube_defaults *d, const char *pool,
                                                 enum kube_option option);

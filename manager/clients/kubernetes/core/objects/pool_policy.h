@@ -32,10 +32,10 @@ struct kube_pool_policies {
 void kube_pool_policies_fini(struct kube_pool_policies *all);
 bool kube_pool_policies_need_namespaces(const struct kube_pool_policies *all);
 
-// A pool that the configuration does not mention has a policy that is all 0.
+// Returns the pool's policy, which is all 0 if the configuration does not mention the pool.
 const struct kube_pool_policy *kube_pool_policy_of(const struct kube_pool_policies *all, const char *pool);
 
-// Is the pool only for some namespaces or Services?
+// Returns true if the pool is only for some namespaces or Services.
 bool kube_pool_policy_is_limited(const struct kube_pool_policy *p);
 
 bool kube_pool_policy_has_namespace(const struct kube_pool_policies *all, const struct kube_pool_policy *p,

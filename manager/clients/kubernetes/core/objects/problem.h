@@ -16,6 +16,6 @@ struct kube_problems {
 	struct kube_problem items[KUBE_PROBLEMS_MAX];
 };
 
-// Ignores a problem that the list already has, or has no room for.
+// Appends a problem to the list, unless the list already has its text or is full.
 void kube_problems_add(struct kube_problems *p, const char *reason, const char *format, ...)
 	__attribute__((format(printf, 3, 4)));

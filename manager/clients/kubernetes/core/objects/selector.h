@@ -31,9 +31,9 @@ bool kube_label_is_reserved(const char *key);
 
 bool kube_selector_matches(const struct kube_selector *s, const struct kube_labels *labels);
 
-// Does any of them match? As in MetalLB, an empty list matches everything.
+// Returns true if any selector in the list matches the labels. As in MetalLB, an empty list matches everything.
 bool kube_selectors_match(const struct kube_selectors *list, const struct kube_labels *labels);
 
-// Turns a selector of Services into the text that selects their VIPs, or "" if it matches everything.
-// ERR_LIMIT; ERR_INVALID: a key is reserved.
+// Turns a selector of Services into the text that selects their VIPs, or "" if it matches everything. Returns ERR_LIMIT
+// if the selector is too large, and ERR_INVALID if a key is reserved.
 NODISCARD int kube_selector_format(const struct kube_selector *s, char *buf, size_t size, struct error *err);

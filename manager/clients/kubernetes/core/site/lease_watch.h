@@ -29,8 +29,9 @@ struct lease_watch {
 	uint32_t n;
 };
 
-// Returns for how long the Lease has had this version.
+// Records the Lease's version, and returns the milliseconds for which the Lease has had it.
 uint64_t lease_age_note(struct lease_age *age, uint64_t version, uint64_t now_ms);
 
-// Takes 1 to LEASE_WATCH_NODES Leases of kubelets, this node's first. Have all the others stopped?
+// Records a reading of 1 to LEASE_WATCH_NODES kubelets' Leases, this node's first. Returns true if all the other
+// kubelets have stopped renewing theirs.
 bool lease_watch_note(struct lease_watch *w, const struct lease_reading *leases, uint32_t n, uint64_t now_ms);

@@ -16,8 +16,9 @@ struct site_manager {
 	bool knows_leader;
 };
 
-// f->has_leader must be set, and must not count a fenced leader.
+// Counts the managers into `f`, and sets the facts about this node's own manager. f->has_leader must be set, and must
+// not count a fenced leader.
 void site_count_managers(const struct site_manager *managers, uint32_t n, struct site_member_facts *f);
 
-// After the counting: must this manager's node be lost before this node may take over?
+// Returns true if this manager's node must be lost before this node may take over. Call site_count_managers first.
 bool site_awaits_manager(const struct site_member_facts *f, const struct site_manager *m);

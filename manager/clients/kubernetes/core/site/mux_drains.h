@@ -22,11 +22,11 @@ struct site_muxes {
 
 enum site_mux_step { SITE_MUX_STAYS, SITE_MUX_DRAIN, SITE_MUX_UNDRAIN };
 
-// False: no mux has a step, so the caller need not fetch reports and VIPs.
+// Returns true if any mux may need a drain or an undrain. Otherwise the caller need not fetch reports and VIPs.
 bool site_muxes_need_review(const struct site_muxes *all);
 
-// An operator's drain always stays.
+// Decides whether to drain the mux, undrain it or leave it as it is. An operator's drain always stays.
 enum site_mux_step site_mux_step(const struct site_muxes *all, const struct site_mux *mux);
 
-// For the mark of SITE_MUX_DRAIN.
+// Returns the reason for draining the mux, for the mark of SITE_MUX_DRAIN.
 const char *site_mux_cause(const struct site_mux *mux);

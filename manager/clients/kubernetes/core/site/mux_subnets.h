@@ -17,5 +17,6 @@ enum pool_location {
 
 void mux_subnets_add(struct mux_subnets *s, const struct optional_prefix *subnet);
 
-// `state` has the muxes. It ignores subnets that have lost their muxes, and families in which no mux has an address.
+// Finds out whether the pool lies in the muxes' subnets. `state` must hold the muxes. It ignores subnets that have lost
+// their muxes, and families in which no mux has an address.
 enum pool_location mux_subnets_locate(const struct mux_subnets *s, const struct store *state, const struct pool *pool);

@@ -20,7 +20,7 @@ enum site_next_step {
 	NEXT_AWAIT_LEADER,
 	NEXT_AWAIT_MANAGER, // this node's
 	NEXT_AWAIT_AGENT,
-	NEXT_REPORT, // tell the others that this node has no manager's data, or take that back
+	NEXT_REPORT, // report to the others that this node has no manager's data, or take that back
 	NEXT_FOUND, // claim the Secret for a new site
 	NEXT_REGISTER, // claim the empty Secret for the site that this node has
 	NEXT_INIT,
@@ -76,11 +76,12 @@ struct site_member_facts {
 
 enum site_next_step site_next_step(const struct site_member_facts *f);
 
-// Could this node have to found a site, or to replace lost managers? Only then does it need the other Nodes,
-// and count `stranded_s`.
+// Returns true if this node could have to found a site or to replace lost managers. Only then does it need the other
+// Nodes, and count `stranded_s`.
 bool site_may_take_over(const struct site_member_facts *f);
 
-// Is this node's manager the only one left, as far as it can see? Only then does it need the kubelets' Leases.
+// Returns true if this node's manager is the only one left, as far as the node can see. Only then does it need the
+// kubelets' Leases.
 bool site_may_recover(const struct site_member_facts *f);
 
 struct site_spare_facts {
@@ -92,8 +93,9 @@ struct site_spare_facts {
 	bool has_ready_pod;
 };
 
-// Should this node run a spare controller?
+// Returns true if this node should run a spare controller.
 bool site_needs_spare(const struct site_spare_facts *f);
 
-// For the leader: should a manager that has not answered for so long leave? It stays if no node could take its place.
+// Returns true if the leader should remove a manager that has not answered for `silent_s`. The manager stays if no node
+// could take its place.
 bool site_drops_manager(const struct site_member_facts *f, uint64_t silent_s, uint32_t n_servers_up);

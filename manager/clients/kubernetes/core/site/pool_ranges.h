@@ -12,6 +12,7 @@ struct pool_ranges {
 bool pool_ranges_overlap(const struct pool_ranges *r, const struct addr_range *range);
 void pool_ranges_append(struct pool_ranges *r, struct addr_range range);
 
-// Returns false if the pool has the address already. Ascending neighbours share a range.
+// Adds one address, and returns false if the pool has it already. Consecutive addresses that are added in ascending
+// order share a range.
 bool pool_ranges_add(struct pool_ranges *r, const struct ip_addr *addr);
 void pool_ranges_remove(struct pool_ranges *r, const struct ip_addr *addr);

@@ -10,7 +10,7 @@ struct kube_sync_request {
 	struct change_list changes; // they fit into one message
 	bool takes_over;
 	uint32_t n_reserved;
-	struct ip_addr *reserved; // for the command's terms
+	struct ip_addr *reserved; // for the command's preconditions
 	uint32_t n_names;
 	struct ip_addr *names; // the `addrs` of a QUERY_NAMED for OBJECT_VIP
 };

@@ -56,7 +56,7 @@ struct kube_check *kube_sync_next_check(struct kube_sync *s)
 	return c->n_vips > 0 ? c : NULL;
 }
 
-// One miss is no news, because a mux may be taking over, or connecting to a new leader.
+// One miss does not count as a change, because a mux may be taking over, or connecting to a new leader.
 static bool has_news(const struct kube_check *c, const struct kube_checked_vip *v, struct sync_slot *slot)
 {
 	if (!c->is_review)

@@ -9,23 +9,25 @@
 
 #include "manager/clients/kubernetes/core/sync/parts.h"
 
-// Each returns NULL if there is none.
+// Returns the usable address of this family in the Service's status, or NULL.
 const struct ip_addr *sync_status_addr(const struct kube_service *service, enum kube_family f);
-struct sync_group *sync_holder(const struct kube_sync *s, const struct ip_addr *addr); // NULL is fine
+// Returns the group whose VIP has the address, or NULL. `addr` may be NULL.
+struct sync_group *sync_holder(const struct kube_sync *s, const struct ip_addr *addr);
+// Returns the next entry of a walk over an address's claims or requests, or NULL at the end.
 struct sync_entry *sync_next_claimant(struct object_walk *walk);
 
 bool sync_service_has_family(const struct kube_service *service, enum kube_family f);
 bool sync_service_claims(const struct kube_service *service, const struct ip_addr *addr);
 
-// Does the VIP belong to another owner or cluster?
+// Returns true if the group's VIP of this family belongs to another owner or cluster.
 bool sync_is_foreign(const struct kube_sync *s, const struct sync_group *g, enum kube_family f);
 
 bool sync_is_published(const struct sync_group *g, enum kube_family f);
 
-// The configuration and the pools, for the functions kube_pool_*.
+// Returns a kube_group with only the configuration and the pools, for the functions kube_pool_*.
 struct kube_group sync_pools(const struct kube_sync *s);
 
-// Can the Service have been a member of the group?
+// Returns true if the Service may once have been a member of the group.
 bool sync_is_related(const struct kube_sync *s, const struct sync_group *g, const struct kube_service *service);
 
 bool sync_is_guest(const struct kube_sync *s, const struct sync_group *g, const struct sync_entry *e,
@@ -47,8 +49,10 @@ struct sync_claimants sync_claimants_of(const struct kube_sync *s, const struct 
 // Fills the reserved addresses of the request.
 void sync_list_reserved(struct kube_sync *s, struct kube_sync_request *r);
 
-// May the group give up its VIP, if it has one, for an address that a member claims? Not while members or guests use that VIP.
+// Returns true if the group has no VIP, or may give it up for an address that a member claims. It may not while members
+// or guests use that VIP.
 bool sync_may_reclaim(const struct kube_sync *s, const struct sync_group *g, enum kube_family f);
 
-// Must the address of the group's VIP stay out of further statuses, because a rival has it or a guest may take it along?
+// Returns true if the address of the group's VIP must stay out of further statuses, because a rival has it or a guest
+// may take it along.
 bool sync_is_contested(const struct kube_sync *s, const struct sync_group *g, enum kube_family f);

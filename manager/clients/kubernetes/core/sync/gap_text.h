@@ -4,5 +4,5 @@
 #include "common/model/objects/announce_gap.h"
 #include "manager/clients/kubernetes/core/objects/problem.h"
 
-// Returns buf.
+// Writes the cause and the repair of a gap in the VIP's announcement. Returns buf.
 const char *kube_gap_format(enum announce_gap gap, const struct vip_config *vip, char buf[KUBE_PROBLEM_BYTES]);

@@ -177,7 +177,8 @@ bool sync_group_set_vip(struct kube_sync *s, struct sync_group *g, enum kube_fam
 	return true;
 }
 
-// A periodic list may be older than our last command, so it only raises doubt. The lookup that follows cannot overlap a command.
+// A periodic list may be older than our last command, so it only marks the group for a lookup. The lookup that follows
+// cannot overlap a command.
 static void take_listed(struct kube_sync *s, struct sync_group *g, enum kube_family f, struct vip_config *vip)
 {
 	struct sync_slot *slot = &g->slots[f];

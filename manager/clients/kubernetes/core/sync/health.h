@@ -3,7 +3,8 @@
 
 #include "manager/clients/kubernetes/core/sync/parts.h"
 
-// False after a restart, while the condition shows an alarm that this controller has not checked yet.
+// Returns true if the Service's health is known. It is unknown after a restart, while the condition shows an alarm that
+// this controller has not checked yet.
 bool sync_health_is_known(const struct sync_entry *e);
 
 // Adds the Service's alarm, if it has one.

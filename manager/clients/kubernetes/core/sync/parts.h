@@ -195,7 +195,7 @@ struct kube_sync {
 	struct kube_sync_stats counters;
 };
 
-// Takes the result of an allocation, and returns it.
+// Marks the state as broken if an allocation has failed. Returns `is_allocated`.
 static inline bool sync_has_memory(struct kube_sync *s, bool is_allocated)
 {
 	s->is_broken |= !is_allocated;
@@ -232,8 +232,11 @@ static inline struct sync_entry *sync_member(struct sync_link *l)
 
 // ---- objects.c ----
 
+// Removes the source's objects that its latest list did not have.
 void sync_objects_sweep(struct kube_sync *s, enum kube_source source);
+// Decides again for each Service whether it is wanted, and which group it belongs to.
 void sync_objects_regroup(struct kube_sync *s);
+// Rebuilds the node set from the Nodes and DIPs, and wakes all groups if it has changed.
 void sync_objects_index_nodes(struct kube_sync *s);
 void sync_objects_fini(struct kube_sync *s);
 void sync_entry_drop_if_unused(struct kube_sync *s, struct sync_entry *e);
@@ -241,24 +244,35 @@ void sync_entry_drop_if_unused(struct kube_sync *s, struct sync_entry *e);
 // ---- groups.c ----
 
 struct sync_group *sync_group_lookup(const struct kube_sync *s, const char *name);
-uint32_t sync_group_seek(const struct kube_sync *s, const char *name); // the index of the first one from this name on
-struct sync_group *sync_group_insert(struct kube_sync *s, const char *name); // or finds it
-bool sync_group_is_wanted(const struct sync_group *g); // by any member
+// Returns the index of the first group whose name does not sort before `name`.
+uint32_t sync_group_seek(const struct kube_sync *s, const char *name);
+// Returns the group of this name, and creates it if necessary. Returns NULL if out of memory.
+struct sync_group *sync_group_insert(struct kube_sync *s, const char *name);
+// Returns true if any member of the group is a Service that this controller should serve.
+bool sync_group_is_wanted(const struct sync_group *g);
 void sync_group_remove(struct kube_sync *s, struct sync_group *g);
-void sync_group_wake(struct kube_sync *s, struct sync_group *g, bool is_urgent); // NULL is fine
-void sync_group_doubt(struct kube_sync *s, struct sync_group *g); // likewise
+// Marks a settled group as dirty, so that it is planned again. `is_urgent` puts it before the bulk work. `g` may be
+// NULL.
+void sync_group_wake(struct kube_sync *s, struct sync_group *g, bool is_urgent);
+// Marks the group as needing a lookup of its VIPs at the managers. `g` may be NULL.
+void sync_group_doubt(struct kube_sync *s, struct sync_group *g);
+// Makes the group's refused changes and failed checks due again, and wakes the group.
 void sync_group_retry(struct kube_sync *s, struct sync_group *g);
 void sync_groups_wake(struct kube_sync *s);
+// Handles each known VIP that the managers' latest list did not have.
 void sync_groups_sweep(struct kube_sync *s);
+// Wakes the group that holds the address, and the groups of all Services that claim or request it.
 void sync_address_wake(struct kube_sync *s, const struct ip_addr *addr);
 void sync_slot_forget_refusal(struct sync_slot *slot, enum sync_attempt attempt);
 void sync_slot_forget_refusals(struct sync_slot *slot);
 
-// Takes ownership. NULL: the managers have none. Returns whether that is news.
+// Records the group's VIP of this family as the managers have it, or NULL for none, and takes ownership of `vip`.
+// Returns true if that is a change.
 bool sync_group_set_vip(struct kube_sync *s, struct sync_group *g, enum kube_family f, struct vip_config *vip);
 
 // ---- sharing.c ----
 
+// Chooses the group's name for a Service with an optional share key: an existing group that it can join, or a new name.
 void sync_sharing_name(const struct kube_sync *s, const struct sync_entry *e, char ret_name[VIP_NAME_BYTES]);
 
 // ---- swaps.c ----
@@ -268,13 +282,14 @@ void sync_swap_offer(struct kube_sync *s, struct sync_slot *slot, const struct v
 
 // ---- checks.c ----
 
+// Queues a check that the group's VIP of this family is served, unless that is known or already requested.
 void sync_check_want(struct kube_sync *s, struct sync_group *g, enum kube_family f);
 
 // ---- requests.c ----
 
 struct sync_plan;
 
-// Moves the group to the stage of its next request. False: it needs none.
+// Moves the group to the stage of its next request. Returns false if it needs no request.
 bool sync_requests_stage(struct kube_sync *s, struct sync_group *g, const struct sync_plan *plan);
 void sync_requests_clear(struct sync_sent *sent);
 
@@ -287,6 +302,8 @@ void sync_requests_clear(struct sync_sent *sent);
 void sync_writes_queue(struct kube_sync *s, struct sync_group *g, const struct sync_plan *plan);
 void sync_writes_fini(struct kube_sync *s);
 
-// The Events for Services that wait for a load balancer without a class. Update an entry after each change.
+// Starts or stops the timer for the Event of a Service that waits for a load balancer without a class. Call it after
+// each change of the entry.
 void sync_notice_update(struct kube_sync *s, struct sync_entry *e);
+// Queues the Events that are due for Services that wait for a load balancer without a class.
 void sync_notices_step(struct kube_sync *s);

@@ -245,7 +245,7 @@ static void plan_move(const struct planner *p, const struct vip_config *moved)
 	sync_has_memory(p->sync, p->change->blocked_move != NULL);
 	const uint32_t n = sync_swap_find(p->sync, p->slot, moved, partners);
 	if (n == 0) {
-		// A busy partner is about to offer its address again, and the refusal is no news then.
+		// A busy partner is about to offer its address again, and the refusal is not worth reporting then.
 		const struct sync_refusal *refusal = p->slot->refusals[ATTEMPT_SWAP];
 		const struct sync_group *partner = refusal != NULL ? sync_holder(p->sync, &refusal->vip->vip) : NULL;
 		if (partner != NULL && !sync_group_is_settled(partner))

@@ -23,11 +23,12 @@ struct sync_plan {
 	struct sync_change changes[KUBE_FAMILIES];
 };
 
-// False: memory is short, and there is nothing to finish.
+// Maps the group's Services, and plans the next change for each family. Returns false if out of memory, and the plan
+// then needs no sync_plan_fini.
 NODISCARD bool sync_plan_init(struct sync_plan *p, struct kube_sync *s, const struct sync_group *g);
 void sync_plan_fini(struct sync_plan *p);
 
-// Counts the VIPs that must move together with this one; 0: there are no such. The first of them takes this slot's
-// address, each other one that of the one before it, and this slot that of the last.
+// Finds the VIPs that must move together with this one, and returns their number, which may be 0. The first of them
+// takes this slot's address, each further one takes its predecessor's, and this slot takes that of the last.
 uint32_t sync_swap_find(const struct kube_sync *s, const struct sync_slot *slot, const struct vip_config *moved,
                         const struct sync_slot *ret_partners[SYNC_BATCH_VIPS]);

@@ -292,7 +292,7 @@ static void on_applied(struct kube_sync *s)
 		s->counters.vips_applied++;
 		if (vip_is_unplaced(item->vip)) {
 			s->counters.spills += has_spilled(s, slot, item->vip);
-			sync_group_doubt(s, g); // the answer does not tell the address
+			sync_group_doubt(s, g); // the answer does not contain the address
 		} else {
 			sync_group_set_vip(s, g, f, item->vip);
 			item->vip = NULL;

@@ -23,7 +23,7 @@ static const char *skip_count(const char *text)
 	return *end == ' ' || *end == ')' ? end : text;
 }
 
-// Refusals count seconds and bytes, and a new count is no news.
+// Refusals count seconds and bytes, and a new count is not a real change.
 static bool is_same_but_for_counts(const char *a, const char *b)
 {
 	while (*a == *b && *a != '\0') {

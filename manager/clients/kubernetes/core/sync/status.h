@@ -3,9 +3,11 @@
 
 #include "manager/clients/kubernetes/core/sync/plan.h"
 
-// The entry's group must be settled. Only a wanted Service needs its plan. False: the answer waits for another group, or for a check, which this asks for.
+// Fills `w` with the status that the Service should have. The entry's group must be settled, and only a wanted Service
+// needs `plan`.
+// Returns false if the status must wait for another group, or for a check, which this call requests.
 bool sync_status_make(struct kube_sync *s, const struct sync_entry *e, const struct sync_plan *plan,
                       struct kube_write *w);
 
-// Would the write change its Service?
+// Returns true if the write would change its Service.
 bool sync_status_differs(const struct kube_write *w);

@@ -29,7 +29,7 @@ static inline void sync_queue_remove(struct sync_link *l)
 	*l = (struct sync_link){ 0 };
 }
 
-// Moves the link from any other queue. In this one it keeps its place.
+// Appends the link to the queue, and removes it from any other. A link that is already in this queue keeps its place.
 static inline void sync_queue_append(struct sync_queue *q, struct sync_link *l)
 {
 	if (l->queue == q)
@@ -99,7 +99,7 @@ static inline uint64_t sync_timers_due_us(const struct sync_timers *all)
 	return all->running.n > 0 ? ((const struct sync_timer *)paged_array_at(&all->running, 0))->due.us : UINT64_MAX;
 }
 
-// Stops and returns a timer that is due; NULL: none is.
+// Stops and returns a timer that is due, or returns NULL if none is.
 static inline struct sync_timer *sync_timers_take(struct sync_timers *all, struct mono_time now)
 {
 	if (sync_timers_due_us(all) > now.us)

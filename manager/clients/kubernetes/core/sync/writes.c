@@ -1,4 +1,5 @@
-// When Services are written: one write for each at a time, and the next only after the watch has brought news or a pause has ended.
+// When Services are written: one write for each at a time, and the next only after the watch has brought a change or a
+// pause has ended.
 #include "manager/clients/kubernetes/core/sync/status.h"
 
 #define NOTICE_DELAY_US 5000000 // for another load balancer to give the Service an address

@@ -40,18 +40,22 @@ struct kube_election {
 	bool is_resigning;
 };
 
-// 0 stands for a default. ERR_INVALID.
+// Initializes the election. A time of 0 stands for its default. Returns ERR_INVALID unless 0 < retry < renew deadline <
+// duration.
 NODISCARD int kube_election_init(struct kube_election *e, uint32_t duration_ms, uint32_t renew_deadline_ms,
                                  uint32_t retry_ms, struct error *err);
 
-// Call it when `due` has come and the last move has had its answer, which is one of the next two calls.
+// Chooses the next request for the Lease: read, claim or release. Call it when `due` has come and the last move has had
+// its answer, by kube_election_on_record or kube_election_on_failure.
 enum kube_move kube_election_move(struct kube_election *e, struct mono_time now);
+// Handles the Lease that the last move has returned, and schedules the next move.
 void kube_election_on_record(struct kube_election *e, const struct kube_lease_record *record, struct mono_time now);
+// Handles a failure of the last move, and schedules the next move. `dice` is a random number for jitter.
 void kube_election_on_failure(struct kube_election *e, uint32_t retry_after_ms, struct mono_time now, uint64_t dice);
 
 // Frees the Lease, and leaves it to the others for three retry periods.
 void kube_election_yield(struct kube_election *e, struct mono_time now);
 
-// Afterwards, make moves only while `may_hold` is true.
+// Stops leading for good, and makes the next move due at once. Afterwards, make moves only while `may_hold` is true.
 void kube_election_resign(struct kube_election *e, struct mono_time now);
 bool kube_election_is_leader(const struct kube_election *e, struct mono_time now);

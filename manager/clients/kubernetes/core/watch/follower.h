@@ -48,22 +48,26 @@ struct kube_query {
 	uint32_t silence_s;
 };
 
+// Builds the query string and timeouts of the next request. `dice` is a random number that varies a watch's length.
 void kube_follower_ask(struct kube_follower *f, struct mono_time now, uint64_t dice, struct kube_query *ret_query);
 
-// A whole page has answered LIST or CHECK. `next_page` is "" on the last one. After an error, report KUBE_FAILURE_UNUSABLE.
+// Handles a whole page that has answered LIST or CHECK. `next_page` is "" on the last one. After an error, report
+// KUBE_FAILURE_UNUSABLE.
 NODISCARD int kube_follower_on_page(struct kube_follower *f, const char *version, const char *next_page,
                                     struct error *err);
 
-// The watch has delivered an event or a bookmark. After an error, report KUBE_FAILURE_UNUSABLE.
+// Records the version of an event or a bookmark from the watch. After an error, report KUBE_FAILURE_UNUSABLE.
 NODISCARD int kube_follower_on_event(struct kube_follower *f, const char *version, struct error *err);
 
-// The watch has been open for a while. Its status 200 alone proves nothing, since errors come in its body.
+// Marks the watch as healthy. Call it once the watch has been open for a while: its status 200 alone proves nothing,
+// since errors come in its body.
 void kube_follower_on_watch_sound(struct kube_follower *f);
 
-// The server has ended the watch in good order. After an error, report KUBE_FAILURE_BROKEN.
+// Handles the orderly end of a watch by the server. After an error, report KUBE_FAILURE_BROKEN.
 NODISCARD int kube_follower_on_watch_end(struct kube_follower *f, struct mono_time now, struct error *err);
 
-// Returns the milliseconds until the next request. A list in progress is abandoned if `n_pages` is 0 afterwards.
+// Handles a failed request, and returns the milliseconds until the next one. A list in progress is abandoned if
+// `n_pages` is 0 afterwards.
 uint32_t kube_follower_on_failure(struct kube_follower *f, enum kube_failure failure, uint32_t retry_after_ms,
                                   uint64_t dice);
 

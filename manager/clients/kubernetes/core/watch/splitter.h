@@ -22,7 +22,8 @@ struct kube_text {
 	size_t capacity;
 };
 
-// ERR_LIMIT past KUBE_OBJECT_BYTES_MAX, or ERR_NO_MEMORY.
+// Appends bytes to the text. Returns ERR_LIMIT if it would exceed KUBE_OBJECT_BYTES_MAX, and ERR_NO_MEMORY if out of
+// memory.
 NODISCARD int kube_text_append(struct kube_text *text, const char *bytes, size_t n, struct error *err);
 
 struct kube_piece {
@@ -53,5 +54,5 @@ struct kube_split {
 NODISCARD int kube_splitter_read(struct kube_splitter *s, const char *bytes, size_t n, struct kube_split *ret_split,
                                  struct error *err);
 
-// Leaves it zeroed.
+// Frees the splitter's buffers, and leaves it zeroed.
 void kube_splitter_fini(struct kube_splitter *s);
