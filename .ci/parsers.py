@@ -33,7 +33,7 @@ EXCEPTIONS: dict[str, dict[str, str]] = {
                         "the output of BIRD, nft or systemctl"),
         "common/dpdk/eal.c": "PCI addresses",
         "manager/clients/http/syntax.c": "percent-encoding",
-        "common/bpf/loader/steering.c": KERNEL,
+        "common/bpf/loader/filter_set.c": KERNEL,
     },
     LIST: {
         "common/base/list_reader.c": "the parser of lists",
@@ -52,7 +52,7 @@ EXCEPTIONS: dict[str, dict[str, str]] = {
         **dict.fromkeys(("manager/clients/api/audit/audit_window.c", "manager/clients/api/base/page.c",
                          "manager/clients/api/events/events_operations.c", "manager/clients/api/plan/versions.c",
                          "manager/clients/api/snat/snat_leases.c"), "cursors"),
-        **dict.fromkeys(("common/io/node/node_config.c", "manager/clients/api/status/judge_managers.c",
+        **dict.fromkeys(("common/io/node/node_config.c", "manager/clients/api/status/evaluate_managers.c",
                          "manager/clients/cli/doctor/local_peers.c", "manager/clients/cli/site/enrol.c",
                          "manager/clients/cli/kubernetes/cluster_add.c", "manager/clients/cli/shell/context.c",
                          "manager/clients/cli/site/request.c", "manager/config/config.c",

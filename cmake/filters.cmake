@@ -17,13 +17,13 @@ function(ananta_embed_filters name source)
     DEPENDS ${object} ${CMAKE_SOURCE_DIR}/cmake/embed.cmake)
 endfunction()
 
-# A library with both builds of the filters, as the `struct filter_builds` of the same name (common/bpf/loader/steering.h).
+# A library with both builds of the filters, as the `struct filter_builds` of the same name (common/bpf/loader/filter_set.h).
 function(ananta_filters name source)
   ananta_embed_filters(${name} ${CMAKE_CURRENT_SOURCE_DIR}/${source})
   ananta_embed_filters(${name}_compat ${CMAKE_CURRENT_SOURCE_DIR}/${source} -DFOR_LINUX_5_10)
   set_source_files_properties(${name}_object.c ${name}_compat_object.c PROPERTIES HEADER_FILE_ONLY TRUE)
   file(CONFIGURE OUTPUT ${name}.c @ONLY CONTENT [[
-#include "common/bpf/loader/steering.h"
+#include "common/bpf/loader/filter_set.h"
 #include "@name@_object.c"
 #include "@name@_compat_object.c"
 const struct filter_builds @name@ = { { @name@_object, sizeof @name@_object }, { @name@_compat_object, sizeof @name@_compat_object } };

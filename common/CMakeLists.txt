@@ -4,7 +4,7 @@ ananta_pure_library(packet SOURCES
   packet/addr_handles.c
   packet/address_nat.c
   packet/arp.c
-  packet/bgp_book.c
+  packet/bgp_snoop.c
   packet/capture/filter.c
   packet/capture/headers.c
   packet/capture/tap.c
@@ -91,7 +91,7 @@ ananta_pure_library(model SOURCES
   model/trust/access.c model/trust/person.c
   model/trust/grant.c
   model/trust/quota.c
-  model/trust/standing.c
+  model/trust/revocation.c
   model/trust/token.c
   model/typed_addr.c
   model/typed_port.c
@@ -102,7 +102,7 @@ ananta_pure_library(model SOURCES
   model/walls/dip_policy.c
   model/walls/security_group.c
   DEPENDS base)
-ananta_pure_library(cache SOURCES bpf/cache/board.c bpf/cache/cells.c bpf/cache/counters.c bpf/cache/flow_cache.c
+ananta_pure_library(cache SOURCES bpf/cache/punt_list.c bpf/cache/cache_arena.c bpf/cache/counters.c bpf/cache/flow_cache.c
   bpf/cache/punt_counts.c bpf/cache/record_table.c DEPENDS packet model)
 
 add_subdirectory(tls)

@@ -7,7 +7,7 @@ ananta_pure_library(agent_core SOURCES
   core/config/config_addresses.c
   core/config/config_change.c
   core/config/config_dhcp.c
-  core/config/config_grounds.c
+  core/config/config_authorizations.c
   core/config/config_maps.c
   core/config/config_moves.c
   core/config/config_networks.c
@@ -38,10 +38,10 @@ ananta_pure_library(agent_core SOURCES
   core/path/burst/syn.c
   core/path/cache/agent_cache.c
   core/path/cache/agent_punts.c
-  core/path/cache/news.c
+  core/path/cache/record_sync.c
   core/path/cache/services.c
   core/path/cache/special_flows.c
-  core/path/cache/unlisted.c
+  core/path/cache/kernel_only.c
   core/path/commit/commit.c
   core/path/commit/follow.c
   core/path/conntrack/datagrams.c
@@ -142,7 +142,7 @@ ananta_compile_twice(agent_core SOURCES core/path/inbound.c core/path/outbound.c
   FUNCTIONS agent_inbound agent_inbound_scalar agent_outbound agent_outbound_scalar known_burst_deliver known_burst_send
             known_burst_send_whole syn_burst_deliver syn_burst_prefetch_items syn_burst_prefetch_slots syn_burst_send
             snat_choose snat_guess_hash snat_has_port snat_take_answer
-            walls_check_routed walls_is_infrastructure walls_is_open walls_judge_in walls_judge_out walls_need_flow walls_need_only_list)
+            walls_check_routed walls_is_infrastructure walls_is_open walls_evaluate_in walls_evaluate_out walls_need_flow walls_need_only_list)
 ananta_library(agent_dpdk SOURCES
   dpdk/captured.c
   dpdk/data_plane.c
@@ -157,7 +157,7 @@ ananta_library(agent_dpdk SOURCES
   dpdk/loop_members.c
   dpdk/loop_run.c
   dpdk/loop_send.c
-  dpdk/loop_tend.c
+  dpdk/loop_poll.c
   dpdk/shards/inbox.c
   dpdk/snat_rings.c
   dpdk/vm_ports.c

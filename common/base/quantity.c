@@ -224,7 +224,7 @@ static const char *explain_suffix(const struct unit_row *u, const char *text, si
 }
 
 // Only a duration has several terms, and then each needs its suffix: "1h30" may mean minutes or seconds.
-static const char *sum_terms(const char *at, const struct unit_row *u, wide *sum)
+static const char *sum_components(const char *at, const struct unit_row *u, wide *sum)
 {
 	enum { SUFFIX_MAX = 16 };
 	at += strspn(at, SPACES);
@@ -256,7 +256,7 @@ int quantity_parse(const char *text, enum unit unit, uint64_t least, uint64_t mo
 {
 	const struct unit_row *u = &units[unit];
 	wide sum = 0;
-	const char *cause = sum_terms(text, u, &sum);
+	const char *cause = sum_components(text, u, &sum);
 	const wide value = sum / u->result_factor;
 	if (cause == NULL && value >= least && value <= most) {
 		*ret_value = (uint64_t)value;

@@ -7,7 +7,7 @@
 #include "common/io/node/uplink/frame_socket.h"
 #include "common/tls/tcp_md5.h"
 
-_Static_assert(BGP_PEERS_MAX <= BGP_BOOK_ROUTERS && BGP_PASSWORD_BYTES == BGP_KEY_BYTES, "the book holds every peer");
+_Static_assert(BGP_PEERS_MAX <= BGP_SNOOP_ROUTERS && BGP_PASSWORD_BYTES == BGP_KEY_BYTES, "the book holds every peer");
 
 // The latest graceful restart of an entry of the BGP snoop table.
 struct restart {
@@ -20,7 +20,7 @@ struct restart {
 struct session_guard {
 	const struct session_guard_page *page;
 	int fd;
-	struct restart restarts[BGP_BOOK_ROUTERS];
+	struct restart restarts[BGP_SNOOP_ROUTERS];
 };
 
 // NULL: the session is not one of ours.
@@ -73,7 +73,7 @@ static uint64_t send_admin_downs(struct session_guard *g)
 {
 	const struct mono_time now = mono_from_us(clock_us(CLOCK_MONOTONIC));
 	uint64_t wait_us = UINT64_MAX;
-	for (struct restart *r = g->restarts; r < g->restarts + BGP_BOOK_ROUTERS; r++) {
+	for (struct restart *r = g->restarts; r < g->restarts + BGP_SNOOP_ROUTERS; r++) {
 		if (mono_is_before(now, r->admin_down_at)) {
 			wait_us = shorter(wait_us, mono_elapsed_us(now, r->admin_down_at));
 		} else if (r->admin_down.n_bytes > 0) {
@@ -87,8 +87,8 @@ static uint64_t send_admin_downs(struct session_guard *g)
 static void restart_all(struct session_guard *g, const char *cause)
 {
 	struct bgp_record r;
-	for (uint32_t i = 0; i < BGP_BOOK_ROUTERS; i++) {
-		if (!bgp_book_read(&g->page->book, i, &r))
+	for (uint32_t i = 0; i < BGP_SNOOP_ROUTERS; i++) {
+		if (!bgp_snoop_read(&g->page->book, i, &r))
 			continue;
 		if (r.tcp.n_bytes > 0) {
 			restart_session(g, i, &r, cause);
@@ -108,8 +108,8 @@ static uint64_t restart_overdue(struct mono_time now, void *user)
 	struct bgp_record r;
 	if (atomic_load(&g->page->book.is_passive))
 		return wait_us;
-	for (uint32_t i = 0; i < BGP_BOOK_ROUTERS; i++) {
-		if (!bgp_book_read(&g->page->book, i, &r) || r.tcp.n_bytes == 0)
+	for (uint32_t i = 0; i < BGP_SNOOP_ROUTERS; i++) {
+		if (!bgp_snoop_read(&g->page->book, i, &r) || r.tcp.n_bytes == 0)
 			continue;
 		const struct mono_time deadline = bgp_record_deadline(&g->page->book, &r);
 		if (mono_is_before(now, deadline))
@@ -149,8 +149,8 @@ static struct ended_sessions end_all(struct session_guard *g, const char *restar
 		restart_all(g, restart_cause);
 		return ended;
 	}
-	for (uint32_t i = 0; i < BGP_BOOK_ROUTERS; i++)
-		if (bgp_book_read(&g->page->book, i, &r))
+	for (uint32_t i = 0; i < BGP_SNOOP_ROUTERS; i++)
+		if (bgp_snoop_read(&g->page->book, i, &r))
 			cease_session(g, &r, &ended);
 	return ended;
 }

@@ -3,13 +3,13 @@
 // when a timer expires, long after the restart.
 //
 // A host with graceful restart starts one, also when BIRD ends or hangs. Any other node sends a Cease and a BFD Down.
-// The frames come from the BGP snoop table (common/packet/bgp_book.h), which lies in the watchdog's page.
+// The frames come from the BGP snoop table (common/packet/bgp_snoop.h), which lies in the watchdog's page.
 // Threads: the control thread, and the watchdog's process.
 #pragma once
 
 #include "common/bgp/bgp_config.h"
 #include "common/io/node/watchdog_process.h"
-#include "common/packet/bgp_book.h"
+#include "common/packet/bgp_snoop.h"
 
 struct session_guard_page {
 	struct watchdog_page common;

@@ -135,20 +135,20 @@ static void check_bfd_ports(struct session_watch *w)
 	w->ports_due_ms = uv_now(w->loop) + SESSION_WATCH_PORTS_MS;
 }
 
-static void tell_session(struct session_watch *w, uint32_t i)
+static void report_session(struct session_watch *w, uint32_t i)
 {
 	const struct bgp_session *s = &w->sessions[i];
 	char object[NAME_BYTES];
 	char why[EVENT_CAUSE_BYTES];
-	const bool is_judged = w->past[i].was_up || (is_grace_over(w) && uv_now(w->loop) >= w->past[i].grace_until_ms);
+	const bool is_evaluated = w->past[i].was_up || (is_grace_over(w) && uv_now(w->loop) >= w->past[i].grace_until_ms);
 	name_router(w, s, object);
 	if (s->is_up)
 		node_trouble_end(w->parts.troubles, TROUBLE_BGP_DOWN, object);
-	else if (is_judged)
+	else if (is_evaluated)
 		node_trouble_begin(w->parts.troubles, TROUBLE_BGP_DOWN, object, "%s", explain(w, i, why));
 	if (s->bfd != BFD_DOWN)
 		node_trouble_end(w->parts.troubles, TROUBLE_BFD_DOWN, object);
-	else if (is_judged && uv_now(w->loop) >= w->past[i].bfd_grace_until_ms)
+	else if (is_evaluated && uv_now(w->loop) >= w->past[i].bfd_grace_until_ms)
 		node_trouble_begin(w->parts.troubles, TROUBLE_BFD_DOWN, object,
 		                   "no BFD packet comes from it, so a failure is noticed only after the hold time");
 }
@@ -240,7 +240,7 @@ static void use_answer(struct session_watch *w)
 	node_trouble_end(w->parts.troubles, TROUBLE_BIRD_DOWN, BIRD);
 	for (uint32_t i = 0; i < w->n; i++) {
 		add_configured(w, i);
-		tell_session(w, i);
+		report_session(w, i);
 	}
 	const bool has_other_speaker = w->parts.bgp->bgp.listen_port != 0; // otherwise only bfd-down is a fault
 	if (has_other_speaker && uv_now(w->loop) >= w->ports_due_ms)

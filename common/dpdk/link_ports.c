@@ -9,7 +9,7 @@
 #include "common/dpdk/port_io.h"
 #include "common/dpdk/tick_clock.h"
 #include "common/io/os/clock.h"
-#include "common/packet/bgp_book.h"
+#include "common/packet/bgp_snoop.h"
 
 enum {
 	BURST = 32,
@@ -126,7 +126,7 @@ static enum link_target record_bgp(struct bgp_book *book, const struct link_fram
 {
 	const struct mono_time now = mono_from_us(clock_us(CLOCK_MONOTONIC));
 	if (target == LINK_TO_TAP)
-		bgp_book_on_received(book, f->data, f->len);
+		bgp_snoop_on_received(book, f->data, f->len);
 	if (target == LINK_TO_WIRE && !bgp_book_on_sending(book, f->data, f->len, f->link, now))
 		return LINK_TO_NOBODY;
 	return target;

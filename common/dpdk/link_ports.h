@@ -27,7 +27,7 @@ NODISCARD int link_ports_create(const struct link_ports_config *config, struct l
 // Frees the uplink and the frames that still wait in it. Accepts NULL.
 void link_ports_destroy(struct link_ports *p);
 
-// Makes the links' own frames pass through the BGP snoop table (common/packet/bgp_book.h), unless `book` is NULL. Call
+// Makes the links' own frames pass through the BGP snoop table (common/packet/bgp_snoop.h), unless `book` is NULL. Call
 // it before the workers start.
 void link_ports_record_bgp(struct link_ports *p, struct bgp_book *book);
 

@@ -1,10 +1,10 @@
-// Passes a burst of the node's own frames through common/packet/bgp_book.h.
+// Passes a burst of the node's own frames through common/packet/bgp_snoop.h.
 #pragma once
 
 #include <rte_mbuf.h>
 
 #include "common/io/os/clock.h"
-#include "common/packet/bgp_book.h"
+#include "common/packet/bgp_snoop.h"
 
 // Passes outgoing frames through the BGP snoop table, and frees those that the table rejects. Returns how many remain,
 // at the front of the array.

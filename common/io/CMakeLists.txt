@@ -48,7 +48,7 @@ ananta_library(io SOURCES
   rpc/conn_listener.c
   rpc/conn_receive.c
   rpc/conn_slices.c
-  rpc/conn_turns.c
+  rpc/conn_handshake_queue.c
   rpc/manager_link.c
   rpc/manager_link_requests.c
   rpc/manager_link_status.c

@@ -1,4 +1,4 @@
-// The leader's verdict that the clients of an endpoint fail (manager/core/health/traffic_judge.h), and its wording.
+// The leader's verdict that the clients of an endpoint fail (manager/core/health/traffic_evaluator.h), and its wording.
 #pragma once
 
 #include "common/model/dip_traffic.h"
@@ -30,12 +30,12 @@ struct traffic_finding {
 	uint64_t since_ms; // 1970
 };
 
-#define CENSUS_EXAMPLES 10 // of each grade
-#define CENSUS_WORST_MAX (3 * CENSUS_EXAMPLES)
+#define VIP_COUNTS_EXAMPLES 10 // of each grade
+#define VIP_COUNTS_WORST_MAX (3 * VIP_COUNTS_EXAMPLES)
 
-// The reader's VIPs by their grades (manager/core/queries/vip_census.h). A VIP counts once, under the first grade that
-// fits.
-struct vip_census {
+// The reader's VIPs by their grades (manager/core/queries/vip_grade_counts.h). A VIP counts once, under the first grade
+// that fits.
+struct vip_grade_counts {
 	bool is_known; // false: the leader is still grading, so ask again
 	uint32_t n_vips;
 	uint32_t n_down;
@@ -51,13 +51,13 @@ struct traffic_findings {
 	uint32_t n;
 	struct traffic_finding *items; // ascending by key
 	bool has_more; // in a reply
-	struct vip_census census; // in a reply, if it was asked for
+	struct vip_grade_counts census; // in a reply, if it was asked for
 };
 
 struct findings_request {
 	struct ip_addr vip; // unspecified: all
 	struct traffic_key after; // the last one of the previous page
-	bool wants_census; // and only the first CENSUS_EXAMPLES faults
+	bool wants_census; // and only the first VIP_COUNTS_EXAMPLES faults
 };
 
 static inline bool traffic_finding_is_fault(const struct traffic_finding *f)

@@ -36,33 +36,33 @@ static bool is_address(const struct link_config *link, const uint8_t *addr, bool
 
 // ---- Reading frames ----
 
-struct glance {
-	enum { GLANCE_OTHER, GLANCE_NEIGHBOR, GLANCE_IP } kind;
+struct preparsed {
+	enum { PREPARSE_OTHER, PREPARSE_NEIGHBOR, PREPARSE_IP } kind;
 	bool is_ip6;
 	uint8_t ttl;
 	const uint8_t *src;
 	const uint8_t *dst;
 };
 
-static inline struct glance glance_at(const struct link_frame *f)
+static inline struct preparsed preparse_frame(const struct link_frame *f)
 {
 	const uint8_t *l3 = f->data + ETH_BYTES;
 	const be16 type = f->len >= ETH_BYTES + IP4_BYTES ? frame_ether_type(f->data) : 0;
 	if (type == be16_from(ETHER_IP4))
-		return (struct glance){ .kind = GLANCE_IP,
-			                    .ttl = ((const struct ip4_header *)l3)->ttl,
-			                    .src = l3 + offsetof(struct ip4_header, src),
-			                    .dst = l3 + offsetof(struct ip4_header, dst) };
+		return (struct preparsed){ .kind = PREPARSE_IP,
+			                       .ttl = ((const struct ip4_header *)l3)->ttl,
+			                       .src = l3 + offsetof(struct ip4_header, src),
+			                       .dst = l3 + offsetof(struct ip4_header, dst) };
 	if (type != be16_from(ETHER_IP6) || f->len <= ETH_BYTES + IP6_BYTES)
-		return (struct glance){ .kind = type == be16_from(ETHER_ARP) ? GLANCE_NEIGHBOR : GLANCE_OTHER };
+		return (struct preparsed){ .kind = type == be16_from(ETHER_ARP) ? PREPARSE_NEIGHBOR : PREPARSE_OTHER };
 	const struct ip6_header *ip = (const struct ip6_header *)l3;
 	const bool is_nd = ip->next_header == IP_PROTO_ICMP6 && ip->hop_limit == UINT8_MAX &&
 	                   l3[IP6_BYTES] >= ICMP6_ROUTER_SOLICITATION && l3[IP6_BYTES] <= ICMP6_REDIRECT;
-	return (struct glance){ .kind = is_nd ? GLANCE_NEIGHBOR : GLANCE_IP,
-		                    .is_ip6 = true,
-		                    .ttl = ip->hop_limit,
-		                    .src = ip->src,
-		                    .dst = ip->dst };
+	return (struct preparsed){ .kind = is_nd ? PREPARSE_NEIGHBOR : PREPARSE_IP,
+		                       .is_ip6 = true,
+		                       .ttl = ip->hop_limit,
+		                       .src = ip->src,
+		                       .dst = ip->dst };
 }
 
 // An ARP packet, a Neighbor Solicitation, or an advertisement of a neighbor or a router.
@@ -196,12 +196,12 @@ static bool may_be_router(const struct link_config *link, const uint8_t *addr, b
 enum link_class link_pair_sort_received(const struct link_pair *p, const struct link_frame *f)
 {
 	const struct link_config *link = &p->links[f->link];
-	const struct glance g = glance_at(f);
+	const struct preparsed g = preparse_frame(f);
 	if (f->len >= ETH_BYTES && is_mac(f->data + MAC_BYTES, &link->mac))
 		return LINK_ECHO;
-	if (g.kind == GLANCE_NEIGHBOR)
+	if (g.kind == PREPARSE_NEIGHBOR)
 		return LINK_ADJACENT;
-	if (g.kind == GLANCE_OTHER || !is_mac(f->data, &link->mac))
+	if (g.kind == PREPARSE_OTHER || !is_mac(f->data, &link->mac))
 		return LINK_TRAFFIC; // the core drops and counts it
 	if (is_address(link, g.dst, g.is_ip6) && may_be_router(link, g.src, g.is_ip6))
 		return g.ttl == UINT8_MAX ? LINK_ADJACENT : LINK_REMOTE;
@@ -253,10 +253,10 @@ static bool accept_unnumbered(struct link_pair *p, struct link_frame *f, const u
 
 enum link_target link_pair_on_received(struct link_pair *p, struct link_frame *f, struct mono_time now)
 {
-	const struct glance g = glance_at(f);
-	if (g.kind == GLANCE_NEIGHBOR)
+	const struct preparsed g = preparse_frame(f);
+	if (g.kind == PREPARSE_NEIGHBOR)
 		return on_router_message(p, f, g.is_ip6, now);
-	if (g.kind != GLANCE_IP)
+	if (g.kind != PREPARSE_IP)
 		return LINK_TO_NOBODY;
 	const struct bfd_packet *bfd = bfd_parse(f->data, f->len).packet;
 	if (p->links[f->link].is_unnumbered && !accept_unnumbered(p, f, g.src, bfd != NULL))
@@ -303,7 +303,7 @@ static enum link_target on_inside_message(const struct link_pair *p, struct link
 }
 
 // Unnumbered links share the tap's link-local address, so there the destination decides.
-static bool is_bound_to(const struct link_config *link, const struct glance *g)
+static bool is_bound_to(const struct link_config *link, const struct preparsed *g)
 {
 	if (link->is_unnumbered && !is_neighbor(link, g->dst, g->is_ip6))
 		return false;
@@ -312,12 +312,12 @@ static bool is_bound_to(const struct link_config *link, const struct glance *g)
 
 enum link_target link_pair_on_sending(struct link_pair *p, struct link_frame *f)
 {
-	const struct glance g = glance_at(f);
-	if (g.kind == GLANCE_NEIGHBOR)
+	const struct preparsed g = preparse_frame(f);
+	if (g.kind == PREPARSE_NEIGHBOR)
 		return on_inside_message(p, f, g.is_ip6);
 	if (f->len < ETH_BYTES + IP4_BYTES || (f->data[0] & 1) != 0) // groups end at the inside
 		return LINK_TO_NOBODY;
-	for (f->link = 0; g.kind == GLANCE_IP && f->link < PAIR_LINKS; f->link++) {
+	for (f->link = 0; g.kind == PREPARSE_IP && f->link < PAIR_LINKS; f->link++) {
 		if (!is_bound_to(&p->links[f->link], &g))
 			continue;
 		const struct bfd_packet *bfd = bfd_parse(f->data, f->len).packet;

@@ -112,7 +112,7 @@ static void swap(uint8_t *a, uint8_t *b, uint32_t n)
 	memcpy(b, kept, n);
 }
 
-void sample_packet_turn(uint8_t *ip)
+void sample_packet_reverse(uint8_t *ip)
 {
 	const bool is_ip6 = ip[0] >> 4 == 6;
 	const uint8_t protocol = is_ip6 ? ip[6] : ip[9];

@@ -24,4 +24,4 @@ uint32_t sample_packet_write(uint8_t *ip, const struct sample_packet *s);
 
 // Turns the packet into its reply: swaps the addresses and the ports of TCP or UDP, and makes a SYN a SYN-ACK. For
 // other protocols it swaps only the addresses. `ip` must be a whole packet without extension headers.
-void sample_packet_turn(uint8_t *ip);
+void sample_packet_reverse(uint8_t *ip);

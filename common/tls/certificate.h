@@ -6,7 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/model/trust/standing.h"
+#include "common/model/trust/revocation.h"
 
 #define CERTIFICATE_NAME_BYTES 257 // RFC 5280 allows 64 characters, and UTF-8 needs up to 4 bytes for each
 

@@ -14,7 +14,7 @@ struct name {
 static const struct name leader_name = { 14, "\15ananta/leader" };
 static const struct name patient_name = { 13, "\14ananta/agent" };
 static const struct name urgent_name = { 14, "\15ananta/urgent" };
-static const struct name newcomer_name = { 12, "\13" HELLO_NEWCOMER_NAME };
+static const struct name joining_name = { 12, "\13" HELLO_NEWCOMER_NAME };
 
 const uint8_t hello_wait[HELLO_WAIT_BYTES] = { 20, 3, 3, 0, 1, 1 };
 
@@ -36,7 +36,7 @@ struct hello hello_read(const uint8_t *bytes, size_t n)
 		                   .seeks_leader = has_name(bytes, n, &leader_name),
 		                   .is_patient = has_name(bytes, n, &patient_name),
 		                   .is_urgent = has_name(bytes, n, &urgent_name),
-		                   .is_newcomer = has_name(bytes, n, &newcomer_name) };
+		                   .is_newcomer = has_name(bytes, n, &joining_name) };
 }
 
 static size_t append_name(uint8_t *names, size_t n, const struct name *name)
@@ -55,7 +55,7 @@ size_t hello_write_names(const struct hello *hello, uint8_t *ret_names)
 	if (hello->is_urgent)
 		n = append_name(ret_names, n, &urgent_name);
 	if (hello->is_newcomer)
-		n = append_name(ret_names, n, &newcomer_name);
+		n = append_name(ret_names, n, &joining_name);
 	return n;
 }
 

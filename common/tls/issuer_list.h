@@ -11,7 +11,7 @@
 // Pure. Fuzz target: tests/fuzz/issuer_list.
 #pragma once
 
-#include "common/model/trust/standing.h"
+#include "common/model/trust/revocation.h"
 
 #define ISSUER_LIST_TEXT_BYTES 320
 #define ISSUER_LIST_NO_GENERATION 1 // without a list. In a message, 0 means that the program knows no lists

@@ -52,7 +52,7 @@ static bool take_part(const char *text, char *part, size_t size)
 
 // Leaves out what terminals, mails and shells put into a long line. The checksum shows whether the rest is whole.
 // Returns the number of characters, up to n_max, which may be more than were copied.
-static size_t unwrap(const char *typed, size_t n_max, char buf[TOKEN_TEXT_BYTES])
+static size_t strip_noise(const char *typed, size_t n_max, char buf[TOKEN_TEXT_BYTES])
 {
 	size_t n = 0;
 	memset(buf, 0, TOKEN_TEXT_BYTES);
@@ -67,7 +67,7 @@ static size_t unwrap(const char *typed, size_t n_max, char buf[TOKEN_TEXT_BYTES]
 }
 
 // `text` begins with the prefix, and had n characters.
-static int parse_unwrapped(const char *text, size_t n, struct token_text *ret_token, struct error *err)
+static int parse_stripped(const char *text, size_t n, struct token_text *ret_token, struct error *err)
 {
 	struct token_text t = { 0 };
 	char again[TOKEN_TEXT_BYTES];
@@ -93,7 +93,7 @@ static int find_in_output(const char *output, struct token_text *ret_token, stru
 	          "the token is mistyped or cut: it must begin with " TOKEN_TEXT_PREFIX
 	          "; `anantactl token create` prints one");
 	for (const char *at = output; (at = strstr(at, TOKEN_TEXT_PREFIX)) != NULL; at++) {
-		if (parse_unwrapped(text, unwrap(at, LENGTH, text), &t, &failure) != 0)
+		if (parse_stripped(text, strip_noise(at, LENGTH, text), &t, &failure) != 0)
 			continue;
 		if (found.id[0] != '\0' && strcmp(found.id, t.id) != 0)
 			return error_set(err, ERR_INVALID, "there are several tokens, such as %s and %s; keep one", found.id, t.id);
@@ -108,10 +108,10 @@ static int find_in_output(const char *output, struct token_text *ret_token, stru
 int token_text_parse(const char *typed, struct token_text *ret_token, struct error *err)
 {
 	char text[TOKEN_TEXT_BYTES];
-	const size_t n = unwrap(typed, SIZE_MAX, text);
+	const size_t n = strip_noise(typed, SIZE_MAX, text);
 	if (strncmp(text, TOKEN_TEXT_PREFIX, ID_AT) != 0)
 		return find_in_output(typed, ret_token, err);
-	return parse_unwrapped(text, n, ret_token, err);
+	return parse_stripped(text, n, ret_token, err);
 }
 
 bool token_pin_matches(const char *pin, const char *fingerprint)

@@ -5,7 +5,7 @@
 #include "common/model/trust/grant.h"
 
 #define ACCESS_PER_REPLY 1000
-#define ACCESS_SIGHT_BYTES (IDENTITY_TEXT_BYTES + 17)
+#define ACCESS_VISIBILITY_BYTES (IDENTITY_TEXT_BYTES + 17)
 
 // A gateway adds this to each request of a caller.
 struct bearer {
@@ -50,7 +50,7 @@ struct access_reply {
 	uint32_t n_tenants;
 	struct grant_tenant *tenants;
 	uint32_t verbs;
-	char sight[ACCESS_SIGHT_BYTES]; // callers with the same text see the same
+	char sight[ACCESS_VISIBILITY_BYTES]; // callers with the same text see the same
 };
 
 static inline bool access_request_writes(const struct access_request *r)

@@ -30,7 +30,7 @@
 #include "common/wire/join.h"
 #include "common/model/traffic_finding.h"
 #include "common/model/trouble.h"
-#include "common/model/trust/sighting.h"
+#include "common/model/trust/last_seen.h"
 #include "common/model/walls/refusal.h"
 
 #define MESSAGE_MAX_BYTES (1u << 20)

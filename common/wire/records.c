@@ -1233,7 +1233,7 @@ ROWS(issuer_change) = {
 };
 RECORD_OF(issuer_change, "a change of the issuer");
 
-ROWS(sighting) = {
+ROWS(last_seen) = {
 	{ .type = FIELD_NUMBER, AS("role", sighting, who.role), 0, IDENTITY_ROLES - 1, IDENTITY_NONE },
 	{ .type = FIELD_TEXT, AS("name", sighting, who.name) },
 	{ TEXT(sighting, fingerprint) },
@@ -1244,15 +1244,15 @@ ROWS(sighting) = {
 	{ NUMBER(sighting, seen_ms) },
 	{ NUMBER(sighting, issuer_generation) },
 };
-RECORD_OF(sighting, "a certificate in use");
-ROWS(sightings_request) = { { MESSAGE("skip", skip) } };
-RECORD_OF(sightings_request, "a request for certificates");
-ROWS(sightings_reply) = {
-	{ LIST_AT("sightings", FIELD_LIST, message, sightings.n, sightings.items), .most = SIGHTINGS_PER_REPLY,
-	  .is_closed = true, .record = &sighting_record },
+RECORD_OF(last_seen, "a certificate in use");
+ROWS(last_seen_request) = { { MESSAGE("skip", skip) } };
+RECORD_OF(last_seen_request, "a request for certificates");
+ROWS(last_seen_reply) = {
+	{ LIST_AT("sightings", FIELD_LIST, message, sightings.n, sightings.items), .most = LAST_SEEN_PER_REPLY,
+	  .is_closed = true, .record = &last_seen_record },
 	{ MESSAGE("more", sightings.more) },
 };
-RECORD_OF(sightings_reply, "a list of certificates");
+RECORD_OF(last_seen_reply, "a list of certificates");
 
 ROWS(tenant_share) = {
 	{ TEXT(tenant_share, tenant) },
@@ -1301,23 +1301,23 @@ ROWS(findings_request) = {
 };
 RECORD_OF(findings_request, "a request for findings");
 
-ROWS(vip_census) = {
-	{ FLAG(vip_census, is_known) },
-	{ NUMBER(vip_census, n_vips) },
-	{ NUMBER(vip_census, n_down) },
-	{ NUMBER(vip_census, n_away) },
-	{ NUMBER(vip_census, n_failing) },
-	{ NUMBER(vip_census, n_reduced) },
-	{ NUMBER(vip_census, n_unlisted) },
-	{ LIST(FIELD_ADDRS, vip_census, worst), .most = CENSUS_WORST_MAX, .is_closed = true },
+ROWS(vip_grade_counts) = {
+	{ FLAG(vip_grade_counts, is_known) },
+	{ NUMBER(vip_grade_counts, n_vips) },
+	{ NUMBER(vip_grade_counts, n_down) },
+	{ NUMBER(vip_grade_counts, n_away) },
+	{ NUMBER(vip_grade_counts, n_failing) },
+	{ NUMBER(vip_grade_counts, n_reduced) },
+	{ NUMBER(vip_grade_counts, n_unlisted) },
+	{ LIST(FIELD_ADDRS, vip_grade_counts, worst), .most = VIP_COUNTS_WORST_MAX, .is_closed = true },
 };
-RECORD_OF(vip_census, "a census");
+RECORD_OF(vip_grade_counts, "a census");
 
 ROWS(findings_reply) = {
 	{ LIST_AT("items", FIELD_LIST, traffic_findings, n, items), .most = TRAFFIC_FINDINGS_PER_REPLY, .is_closed = true,
 	  .record = &traffic_finding_record },
 	{ FLAG(traffic_findings, has_more) },
-	{ BLOCK(vip_census, traffic_findings, census) },
+	{ BLOCK(vip_grade_counts, traffic_findings, census) },
 };
 RECORD_OF(findings_reply, "a list of findings");
 
@@ -1387,8 +1387,8 @@ const struct message_body message_bodies[] = {
 	WHOLE(RENEW_ASK, RENEW_ASK, empty),
 	WHOLE(RENEW_REQUEST, RENEW_REQUEST, renewal),
 	WHOLE(RENEW_REPLY, RENEW_REPLY, renewal),
-	WHOLE(SIGHTINGS_REQUEST, SIGHTINGS_REQUEST, sightings_request),
-	WHOLE(SIGHTINGS_REPLY, SIGHTINGS_REPLY, sightings_reply),
+	WHOLE(SIGHTINGS_REQUEST, SIGHTINGS_REQUEST, last_seen_request),
+	WHOLE(SIGHTINGS_REPLY, SIGHTINGS_REPLY, last_seen_reply),
 	PART(AUDIT_REQUEST, AUDIT_REQUEST, audit_page, audit),
 	PART(AUDIT_REPLY, AUDIT_REPLY, audit_page, audit),
 	WHOLE(SHARES_REQUEST, SHARES_REQUEST, shares_request),

@@ -58,7 +58,7 @@ SUBPROGRAM int is_for_agent(struct __sk_buff *skb, const struct packet *p)
 }
 
 // Returns PUNT_NONE if the cache has done the agent's work. Otherwise the frame is unchanged.
-static __always_inline __u32 unwrap_by_cache(struct __sk_buff *skb)
+static __always_inline __u32 decap_by_cache(struct __sk_buff *skb)
 {
 	const bool is_ip6 = has_type(skb, ETH_P_IPV6);
 	const __u32 off = is_ip6 ? offsetof(struct ipv6hdr, nexthdr) : offsetof(struct iphdr, protocol);
@@ -67,16 +67,16 @@ static __always_inline __u32 unwrap_by_cache(struct __sk_buff *skb)
 		return NO_PLAIN_TUNNEL;
 	if (!LOAD(skb, ETH_BYTES + off, &protocol) || protocol != encap_protocol(is_ip6))
 		return NO_PLAIN_TUNNEL;
-	const union finding found = { .word = is_ip6 ? unwrap_known6(skb) : unwrap_known4(skb) };
+	const union finding found = { .word = is_ip6 ? decap_known6(skb) : decap_known4(skb) };
 	if (found.outcome == FIRST_PACKET)
-		return unwrap_first(skb, found.entry_place, found.record);
+		return decap_first(skb, found.entry_place, found.record);
 	if (found.outcome != CARRIED_SPECIAL)
 		return found.outcome;
 	flows_on_delivered(skb, SAME_PERMIT);
 	return PUNT_NONE;
 }
 
-// Returns the verdict on a frame that the cache has not carried. `outcome` is the result of unwrap_by_cache.
+// Returns the verdict on a frame that the cache has not carried. `outcome` is the result of decap_by_cache.
 __noinline int steer_received(struct __sk_buff *skb, __u32 outcome)
 {
 	struct packet p;
@@ -90,7 +90,7 @@ __noinline int steer_received(struct __sk_buff *skb, __u32 outcome)
 		return copy_nd(skb, &p, agent_takes);
 	if (ip_protocol_is_tunnel(p.protocol) && is_own(&p.dst) && is_for_agent(skb, &p)) {
 		if (outcome != NO_PLAIN_TUNNEL)
-			give_tunnel_a_ticket(skb, outcome);
+			stamp_tunnel_punt_seq(skb, outcome);
 		return to_program(skb);
 	}
 	flows_on_direct(skb, &p);
@@ -180,7 +180,7 @@ int ananta_ingress(struct __sk_buff *skb)
 		return pass_delivered(skb);
 	if (is_for_others(skb))
 		return NOT_OURS;
-	const __u32 outcome = unwrap_by_cache(skb);
+	const __u32 outcome = decap_by_cache(skb);
 	if (outcome != PUNT_NONE)
 		return steer_received(skb, outcome);
 	if (skb->vlan_present) // a priority tag

@@ -3,38 +3,38 @@
 
 #include "common/bpf/lib/buckets.h"
 #include "hostagent/bpf/own_calls.h"
-#include "hostagent/bpf/unwrap.h"
+#include "hostagent/bpf/decap.h"
 
 // Returns PUNT_NONE if the agent would open a flow for this packet and do nothing else, and otherwise the punt reason.
 static __always_inline enum punt_reason check_opening(const struct cache_entry *e, const struct packet *p,
-                                                      const struct visit *v, __u32 mark)
+                                                      const struct flow_info *info, __u32 mark)
 {
-	if (p->protocol == IPPROTO_TCP && (v->flags & (TCP_SYN | TCP_ACK | TCP_FIN | TCP_RST)) != TCP_SYN)
+	if (p->protocol == IPPROTO_TCP && (info->flags & (TCP_SYN | TCP_ACK | TCP_FIN | TCP_RST)) != TCP_SYN)
 		return PUNT_FLOW_STATE;
 	if (!e->may_open)
 		return PUNT_NEW_FLOW;
 	if (encap_is_marked(mark, ENCAP_STAND_IN))
 		return PUNT_OTHER_OWNER;
-	if (is_kept(p))
+	if (is_on_punt_list(p))
 		return PUNT_CLIENT;
 	if (is_own_call(p) || agent_takes(&p->src))
 		return PUNT_CLIENT;
 	if (is_denied(e, p))
 		return PUNT_FIREWALL;
-	if (e->table != 0 && !owner_of(e->table, &v->key, (int)p->is_ip6))
+	if (e->table != 0 && !owner_of(e->table, &info->key, (int)p->is_ip6))
 		return PUNT_OTHER_OWNER;
 	return PUNT_NONE;
 }
 
 // Returns true if the machine has an open TCP connection with the tuple that this packet gets by the entry.
-static __always_inline bool meets_open_socket(struct __sk_buff *skb, struct packet *p, const struct visit *v,
+static __always_inline bool meets_open_socket(struct __sk_buff *skb, struct packet *p, const struct flow_info *info,
                                               const struct cache_entry *e)
 {
 	p->dst = addr_of_words(e->addr);
 	p->l4.dst_port = e->ports >> 16;
 	const bool is_open = has_open_socket(skb, p);
-	p->dst = addr_of_words(v->key.dst);
-	p->l4.dst_port = v->key.ports >> 16;
+	p->dst = addr_of_words(info->key.dst);
+	p->l4.dst_port = info->key.ports >> 16;
 	return is_open;
 }
 
@@ -45,7 +45,7 @@ static __always_inline bool open_record(const struct packet *p, const struct cac
 	__u32 earlier = 0;
 	const struct shared_tuple t = tuple_by_entry(e, p);
 	const __u64 hash = hash_tuple(&t);
-	if (!flow_at(p->record - 1, f) || has_news(f)) {
+	if (!flow_at(p->record - 1, f) || is_dirty(f)) {
 		const int place = claim_slot(hash, false);
 		if (place == NO_RECORD)
 			return false;
@@ -66,20 +66,21 @@ static __always_inline bool open_record(const struct packet *p, const struct cac
 
 // Records the time, header size and sequence number of a flow's first packet. A client repeats no SYN before the worker
 // has read the first one, so a copy with another sequence number makes the attempt less credible.
-static __always_inline void note_first_packet(struct shared_record *r, const struct packet *p, const struct visit *v)
+static __always_inline void note_first_packet(struct shared_record *r, const struct packet *p,
+                                              const struct flow_info *info)
 {
 	if (record_count_events(r->events, EVENT_ASKED) == 0) {
 		r->asked_us = program_now_us();
-		r->syn_bytes = v->header_bytes - ip_bytes(p);
-	} else if (r->client_seq != v->seq) {
+		r->syn_bytes = info->header_bytes - ip_bytes(p);
+	} else if (r->client_seq != info->seq) {
 		r->syn_bytes = 0;
 	}
-	r->client_seq = v->seq;
+	r->client_seq = info->seq;
 }
 
 // Opens a flow for its first packet or a repeated SYN, and decapsulates that packet. `p` names the tuple's record, if
 // it has one. Returns the reason to punt the packet, or PUNT_NONE.
-static __always_inline enum punt_reason open_flow(struct __sk_buff *skb, struct packet *p, const struct visit *v,
+static __always_inline enum punt_reason open_flow(struct __sk_buff *skb, struct packet *p, const struct flow_info *info,
                                                   __u32 mark, __u32 entry_place)
 {
 	const struct cache_entry *e = entry_at(entry_place);
@@ -88,13 +89,13 @@ static __always_inline enum punt_reason open_flow(struct __sk_buff *skb, struct 
 	if (e == NULL)
 		return PUNT_NO_ENTRY;
 	const __u64 permit = cache_permit(entry_place, e->version);
-	enum punt_reason reason = check_opening(e, p, v, mark);
+	enum punt_reason reason = check_opening(e, p, info, mark);
 	if (reason != PUNT_NONE)
 		return reason;
-	if (p->protocol == IPPROTO_TCP && meets_open_socket(skb, p, v, e))
+	if (p->protocol == IPPROTO_TCP && meets_open_socket(skb, p, info, e))
 		return PUNT_FLOW_STATE;
-	const int mss = read_mss(skb, p, v);
-	reason = check_carrying(skb, v, mss, e->mtu, events);
+	const int mss = read_mss(skb, p, info);
+	reason = check_carrying(skb, info, mss, e->mtu, events);
 	if (reason != PUNT_NONE)
 		return reason;
 	if (flow_at(p->record - 1, &f) && is_half_open(f.record)) {
@@ -103,27 +104,27 @@ static __always_inline enum punt_reason open_flow(struct __sk_buff *skb, struct 
 	} else if (!open_record(p, e, &f)) {
 		return PUNT_BACKLOG;
 	}
-	if (!unwrap(skb, p, e, e->ports | p->l4.src_port)) {
+	if (!decap(skb, p, e, e->ports | p->l4.src_port)) {
 		f.record->is_new = false;
 		return PUNT_KERNEL_ERROR;
 	}
 	give_permit(f.record, e, permit);
-	note_first_packet(f.record, p, v);
-	note_carried(skb, v, &f, false, events, clamp_mss(skb, p, mss, e->mss));
+	note_first_packet(f.record, p, info);
+	note_carried(skb, info, &f, false, events, clamp_mss(skb, p, mss, e->mss));
 	return PUNT_NONE;
 }
 
-// Parses a frame in which unwrap_known has found a FIRST_PACKET, and calls open_flow for it.
+// Parses a frame in which decap_known has found a FIRST_PACKET, and calls open_flow for it.
 // Returns the reason to punt the packet, or PUNT_NONE.
-__noinline enum punt_reason unwrap_first(struct __sk_buff *skb, __u32 entry_place, __u32 record)
+__noinline enum punt_reason decap_first(struct __sk_buff *skb, __u32 entry_place, __u32 record)
 {
 	struct packet p;
-	struct visit v;
+	struct flow_info info;
 	union ip_start outer;
-	if (!LOAD(skb, ETH_BYTES, &outer) || !visit_inner(skb, has_type(skb, ETH_P_IPV6), &p, &v))
+	if (!LOAD(skb, ETH_BYTES, &outer) || !read_inner_flow_info(skb, has_type(skb, ETH_P_IPV6), &p, &info))
 		return PUNT_HEADER;
-	if (measure(skb, &p, ETH_BYTES + ip_bytes(&p), &v) != PUNT_NONE)
+	if (measure(skb, &p, ETH_BYTES + ip_bytes(&p), &info) != PUNT_NONE)
 		return PUNT_HEADER;
 	p.record = record;
-	return open_flow(skb, &p, &v, bpf_ntohs(mark_of(&outer, &p)), entry_place);
+	return open_flow(skb, &p, &info, bpf_ntohs(mark_of(&outer, &p)), entry_place);
 }

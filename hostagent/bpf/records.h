@@ -101,7 +101,7 @@ __noinline int claim_slot(__u64 hash, int is_forced)
 	const struct record_offer offer = record_choose(b, hash, now);
 	const __u64 slot = slot_of(offer.least);
 	const bool is_established = record_worth(offer) > record_until(RECORD_NOW, HOLD_CALM + 1);
-	if (!is_forced && (b->news[slot] != NEWS_NONE || is_established))
+	if (!is_forced && (b->dirty[slot] != RECORD_CLEAN || is_established))
 		return NO_RECORD;
 	union record_slot seen = { .tag = b->slots[slot].tag };
 	if (record_worth(offer) != 0)
@@ -145,22 +145,22 @@ static __always_inline void renew_hold(const struct flow *f)
 }
 
 // Returns true if the record is dirty, or if the worker is reading it.
-static __always_inline bool has_news(const struct flow *f)
+static __always_inline bool is_dirty(const struct flow *f)
 {
-	return f->block->news[slot_of(f->place)] != NEWS_NONE;
+	return f->block->dirty[slot_of(f->place)] != RECORD_CLEAN;
 }
 
 // Marks a record and its group of slots as dirty. Other flows share the cache lines of both flags, so a flow writes
 // them only once between two readings.
-static __always_inline void raise_news(const struct flow *f)
+static __always_inline void mark_dirty(const struct flow *f)
 {
-	volatile __u8 *news = &f->block->news[slot_of(f->place)];
-	if (*news == NEWS_UNREAD)
+	volatile __u8 *dirty = &f->block->dirty[slot_of(f->place)];
+	if (*dirty == RECORD_DIRTY)
 		return;
 	union record_signs *signs = bpf_map_lookup_elem(&record_signs, &(__u32){ f->place / RECORD_SIGNED_SLOTS });
 	if (signs == NULL)
 		return;
-	*news = NEWS_UNREAD;
+	*dirty = RECORD_DIRTY;
 	add_in_order(&f->record->events, 0);
 	volatile __u8 *sign = &signs->of_groups[slot_of(f->place) / RECORD_GROUP_SLOTS % RECORD_GROUPS];
 	if (!*sign)

@@ -26,12 +26,12 @@ static __always_inline enum pass pass_of(const struct shared_record *r)
 }
 
 // Returns true if any record in this record's group of slots is dirty.
-static __always_inline bool has_group_news(const struct flow *f)
+static __always_inline bool is_group_dirty(const struct flow *f)
 {
-	const record_word *news = (const record_word *)&f->block->news[slot_of(f->place) & -RECORD_GROUP_SLOTS];
+	const record_word *dirty = (const record_word *)&f->block->dirty[slot_of(f->place) & -RECORD_GROUP_SLOTS];
 	__u64 any = 0;
-	for (__u32 i = 0; i < RECORD_GROUP_SLOTS / sizeof *news; i++)
-		any |= news[i];
+	for (__u32 i = 0; i < RECORD_GROUP_SLOTS / sizeof *dirty; i++)
+		any |= dirty[i];
 	return any != 0;
 }
 
@@ -45,9 +45,9 @@ __noinline __u64 step_to_event(__u64 cursor)
 		return cursor;
 	if (!flow_at(cursor / CURSOR_EVENTS, &f))
 		return next_multiple(cursor, 1ull << CURSOR_PASS_SHIFT);
-	if (!has_group_news(&f))
+	if (!is_group_dirty(&f))
 		return next_multiple(cursor, (__u64)RECORD_GROUP_SLOTS * CURSOR_EVENTS);
-	if (!has_news(&f) || pass_of(f.record) != cursor >> CURSOR_PASS_SHIFT)
+	if (!is_dirty(&f) || pass_of(f.record) != cursor >> CURSOR_PASS_SHIFT)
 		return next_multiple(cursor, CURSOR_EVENTS);
 	if (f.block->slots[slot_of(f.place)].tag == 0) // another connection has its tuple
 		return next_multiple(cursor, CURSOR_EVENTS);
@@ -122,17 +122,17 @@ static __always_inline void write_report(const struct shared_record *r, __u32 ev
 // Writes the report of the next unread event into the request frame. Returns false if there is no further report.
 __noinline int put_next_report(struct __sk_buff *skb, __u64 index)
 {
-	struct cache_board *board = find_board();
+	struct cache_control *control = find_control_block();
 	struct cache_report report = { 0 };
 	struct flow f;
-	if (board == NULL)
+	if (control == NULL)
 		return false;
-	const __u64 cursor = seek_event(board->report_cursor);
+	const __u64 cursor = seek_event(control->report_cursor);
 	const __u64 n_passes = index < OPTIONAL_REPORTS_MAX ? PASSES : 1;
 	if (cursor >> CURSOR_PASS_SHIFT >= n_passes || !flow_at(cursor / CURSOR_EVENTS, &f))
 		return false;
-	board->report_cursor = cursor + 1;
-	const __u64 now_us = (bpf_ktime_get_boot_ns() + board->boottime_offset_ns) / 1000;
+	control->report_cursor = cursor + 1;
+	const __u64 now_us = (bpf_ktime_get_boot_ns() + control->boottime_offset_ns) / 1000;
 	write_report(f.record, cursor % CURSOR_EVENTS, now_us, &report);
 	return bpf_skb_store_bytes(skb, offsetof(struct cache_request, report), &report, sizeof report, 0) == 0;
 }
@@ -140,14 +140,14 @@ __noinline int put_next_report(struct __sk_buff *skb, __u64 index)
 // Answers a struct cache_request in place. Requests come in the order of their indexes.
 static __always_inline void answer_request(struct __sk_buff *skb)
 {
-	struct cache_board *board = find_board();
+	struct cache_control *control = find_control_block();
 	__u16 format = 0;
 	__u64 index = 0;
-	if (board != NULL && LOAD(skb, offsetof(struct cache_request, format), &format) &&
+	if (control != NULL && LOAD(skb, offsetof(struct cache_request, format), &format) &&
 	    LOAD(skb, offsetof(struct cache_request, index), &index)) {
-		board->is_listening = false;
+		control->is_listening = false;
 		if (index == 0)
-			board->report_cursor = 0;
+			control->report_cursor = 0;
 		if (format == CACHE_REPORT_FORMAT && put_next_report(skb, index))
 			return;
 	}

@@ -1,8 +1,8 @@
 // An agent's filters translate the flows of the machine, by the flow cache (hostagent/core/path/cache/agent_cache.h).
-// This file has the parts that both directions share (unwrap.h and reply.h).
+// This file has the parts that both directions share (decap.h and reply.h).
 #pragma once
 
-#include "common/bpf/lib/tickets.h"
+#include "common/bpf/lib/punt_seq.h"
 #include "hostagent/bpf/flows.h"
 #include "hostagent/bpf/rewrite.h"
 
@@ -19,10 +19,10 @@ enum { MSS_UNKNOWN = -1 };
 
 // Returns the MSS of a SYN, or 0 for a SYN without options and for any other packet.
 // Operating systems make the MSS their first option. If another one comes first, this returns MSS_UNKNOWN.
-static __always_inline int read_mss(struct __sk_buff *skb, const struct packet *p, const struct visit *v)
+static __always_inline int read_mss(struct __sk_buff *skb, const struct packet *p, const struct flow_info *info)
 {
 	__be16 option[2];
-	if ((v->flags & TCP_SYN) == 0 || v->header_bytes == ip_bytes(p) + TCP_BYTES)
+	if ((info->flags & TCP_SYN) == 0 || info->header_bytes == ip_bytes(p) + TCP_BYTES)
 		return 0;
 	if (!LOAD(skb, p->l4_off + TCP_BYTES, &option) || option[0] != bpf_htons(MSS_OPTION))
 		return MSS_UNKNOWN;
@@ -43,28 +43,28 @@ static __always_inline bool clamp_mss(struct __sk_buff *skb, const struct packet
 // Returns the reason why a flow's own entry cannot carry this packet, or PUNT_NONE. The packets that begin and end a
 // connection change its state, so such an entry never carries them.
 static __always_inline enum punt_reason check_steady(const struct __sk_buff *skb, const struct cache_entry *e,
-                                                     const struct visit *v)
+                                                     const struct flow_info *info)
 {
-	if ((v->flags & (TCP_SYN | TCP_FIN | TCP_RST)) != 0)
+	if ((info->flags & (TCP_SYN | TCP_FIN | TCP_RST)) != 0)
 		return PUNT_FLOW_STATE;
-	if (!fits(skb, v, e->mtu))
+	if (!fits(skb, info, e->mtu))
 		return PUNT_TOO_BIG;
-	if (must_wait(v))
+	if (must_wait(info))
 		return PUNT_ORDER;
 	return PUNT_NONE;
 }
 
 // Returns the reason why a port entry cannot carry this packet, or PUNT_NONE. A port entry carries only packets that
 // fit the MTU and that the filter can clamp, and no event that nobody would read.
-static __always_inline enum punt_reason check_carrying(const struct __sk_buff *skb, const struct visit *v, int mss,
-                                                       __u32 mtu, __u64 events)
+static __always_inline enum punt_reason check_carrying(const struct __sk_buff *skb, const struct flow_info *info,
+                                                       int mss, __u32 mtu, __u64 events)
 {
-	const struct cache_board *board = find_board();
+	const struct cache_control *control = find_control_block();
 	if (mss == MSS_UNKNOWN)
 		return PUNT_HEADER;
-	if (!fits(skb, v, mtu))
+	if (!fits(skb, info, mtu))
 		return PUNT_TOO_BIG;
-	if (events != 0 && (board == NULL || !board->is_listening))
+	if (events != 0 && (control == NULL || !control->is_listening))
 		return PUNT_BACKLOG;
 	return PUNT_NONE;
 }
@@ -72,32 +72,32 @@ static __always_inline enum punt_reason check_carrying(const struct __sk_buff *s
 // Returns the program's CLOCK_BOOTTIME in microseconds, modulo 2^32.
 static __always_inline __u32 program_now_us(void)
 {
-	const struct cache_board *board = find_board();
-	if (board == NULL)
+	const struct cache_control *control = find_control_block();
+	if (control == NULL)
 		return 0;
-	return (bpf_ktime_get_boot_ns() + board->boottime_offset_ns) / 1000;
+	return (bpf_ktime_get_boot_ns() + control->boottime_offset_ns) / 1000;
 }
 
 // Adds a carried packet's counts and events to its flow's record, and marks the record as dirty. An event that the
 // worker has not read yet is not added again, so its byte cannot overflow.
-static __always_inline void note_carried(const struct __sk_buff *skb, const struct visit *v, const struct flow *f,
-                                         bool is_reply, __u64 events, bool is_clamped)
+static __always_inline void note_carried(const struct __sk_buff *skb, const struct flow_info *info,
+                                         const struct flow *f, bool is_reply, __u64 events, bool is_clamped)
 {
-	const __u64 n = packets_of(skb, v);
+	const __u64 n = packets_of(skb, info);
 	const __u64 unread = f->record->events;
 	events &= ~(unread | unread >> 1);
 	events |= is_clamped * record_event_bit(EVENT_CLAMPS);
 	if (events != 0)
 		add_in_order(&f->record->events, events);
-	add_in_order(&f->record->volumes[is_reply], n << RECORD_BYTE_BITS | bytes_of(v, n));
-	raise_news(f);
+	add_in_order(&f->record->volumes[is_reply], n << RECORD_BYTE_BITS | bytes_of(info, n));
+	mark_dirty(f);
 }
 
 // Returns the flow's own entry, or NULL if it has none.
-static __always_inline struct cache_entry *find_flow_entry(const struct visit *v)
+static __always_inline struct cache_entry *find_flow_entry(const struct flow_info *info)
 {
-	const struct cache_board *board = find_board();
-	if (board == NULL || board->lanes[cache_lane_of(v->hash)].n_entries == 0)
+	const struct cache_control *control = find_control_block();
+	if (control == NULL || control->lanes[cache_lane_of(info->hash)].n_entries == 0)
 		return NULL;
-	return entry_at(find_place(&v->key, v->hash));
+	return entry_at(find_place(&info->key, info->hash));
 }

@@ -161,7 +161,7 @@ uint32_t data_plane_read_fastpath(const struct data_plane *dp, struct fastpath_v
 	return n;
 }
 
-struct refusals_question {
+struct refusals_query {
 	const struct loop *loop;
 	uint16_t port;
 	uint32_t n;
@@ -170,14 +170,14 @@ struct refusals_question {
 
 static void read_refusals(void *user)
 {
-	struct refusals_question *q = user;
+	struct refusals_query *q = user;
 	q->n = refusal_log_read(&q->loop->refusals[q->port], q->loop->agent.now, q->refusals);
 }
 
 uint32_t data_plane_read_refusals(struct data_plane *dp, uint16_t port, struct refusal ret_refusals[REFUSALS_KEPT])
 {
 	struct loop *l = data_plane_loop_of(dp, port);
-	struct refusals_question q = { .loop = l, .port = port, .refusals = ret_refusals };
+	struct refusals_query q = { .loop = l, .port = port, .refusals = ret_refusals };
 	return dpdk_errands_run(&l->errands, &l->poller, EXPLAIN_PATIENCE_US, read_refusals, &q) ? q.n : 0;
 }
 
@@ -244,25 +244,25 @@ bool data_plane_read_snat(const struct data_plane *dp, uint16_t slot, struct sna
 
 // ---- Cross-thread calls ----
 
-struct agent_errand {
+struct agent_call {
 	struct agent *agent;
 	void (*work)(struct agent *a, void *arg);
 	void *arg;
 };
 
-static void run_errand(void *user)
+static void run_agent_call(void *user)
 {
-	const struct agent_errand *e = user;
+	const struct agent_call *e = user;
 	if (e->agent->cache != NULL)
-		news_catch_up(e->agent);
+		record_sync_catch_up(e->agent);
 	e->work(e->agent, e->arg);
 }
 
 bool data_plane_run(struct data_plane *dp, uint32_t shard, void (*work)(struct agent *a, void *arg), void *arg)
 {
 	struct loop *l = dp->loops[shard];
-	struct agent_errand e = { .agent = &l->agent, .work = work, .arg = arg };
-	return dpdk_errands_run(&l->errands, &l->poller, EXPLAIN_PATIENCE_US, run_errand, &e);
+	struct agent_call e = { .agent = &l->agent, .work = work, .arg = arg };
+	return dpdk_errands_run(&l->errands, &l->poller, EXPLAIN_PATIENCE_US, run_agent_call, &e);
 }
 
 static void use_flows(struct agent *a, void *arg)

@@ -13,12 +13,12 @@ static void drop_packets(struct loop *l, struct rte_mbuf *m, enum drop_reason re
 	rte_pktmbuf_free(m);
 }
 
-static void put(struct loop *l, uint32_t shard, enum parcel_kind kind, uint16_t port, struct rte_mbuf *m)
+static void put(struct loop *l, uint32_t shard, enum handoff_kind kind, uint16_t port, struct rte_mbuf *m)
 {
-	const struct parcel parcel = {
+	const struct handoff handoff = {
 		.frame = m, .n_buffers = m->nb_segs, .kind = kind, .port = port, .sender = l->sender
 	};
-	if (!inbox_put(l->shards->inboxes[shard], l->agent.shard.index, parcel)) {
+	if (!inbox_put(l->shards->inboxes[shard], l->agent.shard.index, handoff)) {
 		drop_packets(l, m, DROP_HANDOVER_FULL);
 		return;
 	}
@@ -26,12 +26,12 @@ static void put(struct loop *l, uint32_t shard, enum parcel_kind kind, uint16_t 
 	counter_add(&l->n_handed_over, 1);
 }
 
-void exchange_put(struct loop *l, uint32_t shard, enum parcel_kind kind, struct rte_mbuf *m)
+void exchange_put(struct loop *l, uint32_t shard, enum handoff_kind kind, struct rte_mbuf *m)
 {
 	put(l, shard, kind, AGENT_NO_PORT, m);
 }
 
-void exchange_put_all(struct loop *l, uint32_t shard, enum parcel_kind kind, uint16_t port, struct tx_buffer *b)
+void exchange_put_all(struct loop *l, uint32_t shard, enum handoff_kind kind, uint16_t port, struct tx_buffer *b)
 {
 	for (uint16_t i = 0; i < b->n; i++)
 		put(l, shard, kind, port, b->frames[i]);
@@ -67,7 +67,7 @@ uint16_t exchange_steer(struct loop *l, struct rte_mbuf **mbufs, uint16_t n)
 		if (shard == l->agent.shard.index)
 			mbufs[n_own++] = mbufs[i];
 		else
-			exchange_put(l, shard, PARCEL_RECEIVED, mbufs[i]);
+			exchange_put(l, shard, HANDOFF_RECEIVED, mbufs[i]);
 	}
 	exchange_flush(l);
 	return n_own;
@@ -120,35 +120,35 @@ static void report_pins(struct loop *l, struct rte_mbuf *m)
 	rte_pktmbuf_free(m);
 }
 
-static void take_one(struct loop *l, const struct parcel *parcel)
+static void take_one(struct loop *l, const struct handoff *handoff)
 {
-	if (parcel->kind == PARCEL_TO_VM)
-		deliver(l, parcel->port, parcel->frame);
-	else if (parcel->kind == PARCEL_TO_TAP)
-		loop_put_tap(l, parcel->frame);
-	else if (parcel->kind == PARCEL_TO_UPLINK)
-		loop_put_uplink(l, parcel->frame);
+	if (handoff->kind == HANDOFF_TO_VM)
+		deliver(l, handoff->port, handoff->frame);
+	else if (handoff->kind == HANDOFF_TO_TAP)
+		loop_put_tap(l, handoff->frame);
+	else if (handoff->kind == HANDOFF_TO_UPLINK)
+		loop_put_uplink(l, handoff->frame);
 	else
-		report_pins(l, parcel->frame);
+		report_pins(l, handoff->frame);
 }
 
 // Takes the first hand-offs that have one kind and one sender, and returns how many. Received frames are steered again,
 // since the configuration may have changed.
-static uint16_t take_run(struct loop *l, const struct parcel *parcels, uint32_t n_parcels)
+static uint16_t take_run(struct loop *l, const struct handoff *handoffs, uint32_t n_handoffs)
 {
 	struct rte_mbuf *mbufs[AGENT_BURST];
 	uint16_t n = 0;
-	for (; n < n_parcels && parcels[n].kind == parcels->kind && parcels[n].sender == parcels->sender; n++)
-		mbufs[n] = parcels[n].frame;
+	for (; n < n_handoffs && handoffs[n].kind == handoffs->kind && handoffs[n].sender == handoffs->sender; n++)
+		mbufs[n] = handoffs[n].frame;
 	prefetch_frames(mbufs, n);
-	l->sender = parcels->sender;
-	if (parcels->kind == PARCEL_RECEIVED)
+	l->sender = handoffs->sender;
+	if (handoffs->kind == HANDOFF_RECEIVED)
 		loop_submit(l, mbufs, exchange_steer(l, mbufs, n), AGENT_NO_PORT);
-	else if (parcels->kind == PARCEL_HANDED_OVER)
+	else if (handoffs->kind == PARCEL_HANDED_OVER)
 		take_over(l, mbufs, n);
 	else
 		for (uint16_t i = 0; i < n; i++)
-			take_one(l, &parcels[i]);
+			take_one(l, &handoffs[i]);
 	loop_send_all(l);
 	loop_submit_fragments(l);
 	l->sender = 0;
@@ -157,12 +157,12 @@ static uint16_t take_run(struct loop *l, const struct parcel *parcels, uint32_t 
 
 uint32_t exchange_turn(struct loop *l)
 {
-	struct parcel parcels[AGENT_BURST];
+	struct handoff handoffs[AGENT_BURST];
 	uint32_t n_all = 0;
 	for (uint32_t from = 0; from < l->shards->n; from++) {
-		const uint32_t n = inbox_take(loop_inbox(l), from, parcels, AGENT_BURST);
+		const uint32_t n = inbox_take(loop_inbox(l), from, handoffs, AGENT_BURST);
 		for (uint32_t i = 0; i < n;)
-			i += take_run(l, parcels + i, n - i);
+			i += take_run(l, handoffs + i, n - i);
 		n_all += n;
 	}
 	return n_all;
@@ -170,8 +170,8 @@ uint32_t exchange_turn(struct loop *l)
 
 void exchange_discard(struct loop *l)
 {
-	struct parcel parcel;
+	struct handoff handoff;
 	for (uint32_t from = 0; from < l->shards->n; from++)
-		while (inbox_take(loop_inbox(l), from, &parcel, 1) > 0)
-			rte_pktmbuf_free(parcel.frame);
+		while (inbox_take(loop_inbox(l), from, &handoff, 1) > 0)
+			rte_pktmbuf_free(handoff.frame);
 }

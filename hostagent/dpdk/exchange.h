@@ -4,19 +4,19 @@
 
 #include "hostagent/dpdk/loop.h"
 
-enum parcel_kind {
-	PARCEL_RECEIVED, // from the uplink, untouched
+enum handoff_kind {
+	HANDOFF_RECEIVED, // from the uplink, untouched
 	PARCEL_HANDED_OVER, // AGENT_HAND_OVER
-	PARCEL_TO_VM, // these three are ready to be sent
-	PARCEL_TO_TAP,
-	PARCEL_TO_UPLINK,
-	PARCEL_PINS, // no frame, but an array of struct pin
+	HANDOFF_TO_VM, // these three are ready to be sent
+	HANDOFF_TO_TAP,
+	HANDOFF_TO_UPLINK,
+	HANDOFF_PINS, // no frame, but an array of struct pin
 };
 
 // Queues a frame for another shard, which sees it after exchange_flush. It takes ownership of the frame.
-void exchange_put(struct loop *l, uint32_t shard, enum parcel_kind kind, struct rte_mbuf *m);
-// Queues all frames of `b` like exchange_put, and empties `b`. `port` is the destination for PARCEL_TO_VM.
-void exchange_put_all(struct loop *l, uint32_t shard, enum parcel_kind kind, uint16_t port, struct tx_buffer *b);
+void exchange_put(struct loop *l, uint32_t shard, enum handoff_kind kind, struct rte_mbuf *m);
+// Queues all frames of `b` like exchange_put, and empties `b`. `port` is the destination for HANDOFF_TO_VM.
+void exchange_put_all(struct loop *l, uint32_t shard, enum handoff_kind kind, uint16_t port, struct tx_buffer *b);
 // Makes the queued frames visible to their shards, and wakes those that sleep.
 void exchange_flush(struct loop *l);
 

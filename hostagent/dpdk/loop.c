@@ -9,7 +9,7 @@
 #include "common/dpdk/port_io.h"
 #include "common/dpdk/record_bgp.h"
 #include "common/io/os/clock.h"
-#include "common/packet/bgp_book.h"
+#include "common/packet/bgp_snoop.h"
 #include "hostagent/core/path/cache/agent_cache.h"
 #include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/core/path/network/self_source.h"

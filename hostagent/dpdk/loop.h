@@ -12,7 +12,7 @@
 
 #include <stdatomic.h>
 
-#include "common/dpdk/errand.h"
+#include "common/dpdk/cross_thread_call.h"
 #include "common/dpdk/poller.h"
 #include "common/dpdk/rcu.h"
 #include "common/packet/gateway_set.h"

@@ -77,7 +77,7 @@ void loop_submit_expired(struct loop *l, struct mono_time now);
 // Drops the held and delayed frames of VMs that have gone, or all such frames if `is_all`.
 void loop_free_orphans(struct loop *l, bool is_all);
 
-// ---- loop_tend.c ----
+// ---- loop_poll.c ----
 
 #define LOOP_POLL_US 10000 // next hops and flow expiry, while packets come
 

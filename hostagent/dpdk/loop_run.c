@@ -2,7 +2,7 @@
 #include "common/dpdk/eal.h"
 #include "common/io/os/clock.h"
 #include "common/io/node/watchdog_counter.h"
-#include "hostagent/core/path/cache/news.h"
+#include "hostagent/core/path/cache/record_sync.h"
 #include "hostagent/dpdk/loop_parts.h"
 
 struct mono_time loop_now(void)
@@ -27,8 +27,8 @@ static uint32_t longest_sleep_us(const struct loop *l, struct mono_time now)
 		return (uint32_t)RTE_MIN(mono_elapsed_us(now, shaper->due), (uint64_t)AWAKE_IDLE_US);
 	if (failover_is_busy(&l->agent))
 		return LOOP_POLL_US;
-	if (l->agent.cache != NULL && news_may_come(&l->agent)) // a dirty record does not wake the worker
-		return RTE_MAX(1u, news_due_in_us(&l->agent));
+	if (l->agent.cache != NULL && record_sync_is_needed(&l->agent)) // a dirty record does not wake the worker
+		return RTE_MAX(1u, record_sync_due_in_us(&l->agent));
 	const bool is_idle = l->agent.flows.n_flows == 0 && l->held.n == 0 && l->n_first_frames == 0;
 	return is_idle && !l->has_sharers && l->idle_sleep_us != 0 ? l->idle_sleep_us : AWAKE_IDLE_US;
 }
@@ -63,10 +63,10 @@ static void save_last_flows(struct loop *l)
 	uint32_t at = 0;
 	bool is_done;
 	const bool keeps_opening = atomic_load(&l->keeps_opening);
-	__atomic_store_n(&flow_cache_board(l->agent.cache)->is_listening, keeps_opening, __ATOMIC_SEQ_CST);
+	__atomic_store_n(&flow_cache_control_block(l->agent.cache)->is_listening, keeps_opening, __ATOMIC_SEQ_CST);
 	do {
 		(void)loop_turn(l, loop_now());
-		is_done = !news_can_be_read(&l->agent) || (at = news_save(&l->agent, at)) == 0;
+		is_done = !record_sync_is_possible(&l->agent) || (at = record_sync_save(&l->agent, at)) == 0;
 		release_view(l);
 	} while (!is_done);
 }

@@ -5,7 +5,7 @@
 #include "common/dpdk/frame_checksum.h"
 #include "common/dpdk/large_frames.h"
 #include "common/dpdk/port_io.h"
-#include "common/packet/bgp_book.h"
+#include "common/packet/bgp_snoop.h"
 #include "hostagent/core/path/network/self_source.h"
 #include "hostagent/dpdk/loop_parts.h"
 
@@ -80,7 +80,7 @@ void loop_send_uplink(struct loop *l)
 	struct tx_buffer *b = &l->to_uplink;
 	uint16_t n_sent = 0;
 	if (l->lacks_queue)
-		exchange_put_all(l, exchange_relay_of(l), PARCEL_TO_UPLINK, AGENT_NO_PORT, b);
+		exchange_put_all(l, exchange_relay_of(l), HANDOFF_TO_UPLINK, AGENT_NO_PORT, b);
 	if (b->n == 0)
 		return;
 	if (__builtin_expect(l->backlog.n_buffers == 0, 1) || !loop_send_backlog(l)) {
@@ -100,12 +100,12 @@ static void send_tap(struct loop *l)
 {
 	struct tx_buffer *b = &l->to_tap;
 	if (!loop_serves_host(l))
-		exchange_put_all(l, HOST_SHARD, PARCEL_TO_TAP, AGENT_NO_PORT, b);
+		exchange_put_all(l, HOST_SHARD, HANDOFF_TO_TAP, AGENT_NO_PORT, b);
 	for (uint16_t i = 0; i < b->n; i++)
 		gateway_set_on_received(&l->gateway_set, &l->gateways, rte_pktmbuf_mtod(b->frames[i], uint8_t *),
 		                        b->frames[i]->data_len, l->agent.now);
 	for (uint16_t i = 0; i < b->n && l->bgp_book != NULL; i++)
-		bgp_book_on_received(l->bgp_book, rte_pktmbuf_mtod(b->frames[i], uint8_t *), b->frames[i]->data_len);
+		bgp_snoop_on_received(l->bgp_book, rte_pktmbuf_mtod(b->frames[i], uint8_t *), b->frames[i]->data_len);
 	const uint16_t n_sent = b->n > 0 ? port_io_send(l->tap, 0, b->frames, b->n) : 0;
 	if (n_sent < b->n)
 		counter_add(&l->agent.counters.drops[DROP_TX_FULL],
@@ -118,7 +118,7 @@ static void send_vm(struct loop *l, uint16_t number)
 	struct frame_port *port = l->view_now->port[number];
 	struct tx_buffer *b = &l->to_vm[number];
 	if (!agent_owns_port(&l->agent, number)) {
-		exchange_put_all(l, l->agent.config->shard_of_port[number], PARCEL_TO_VM, number, b);
+		exchange_put_all(l, l->agent.config->shard_of_port[number], HANDOFF_TO_VM, number, b);
 		return;
 	}
 	if (loop_is_member(l, number))
@@ -232,7 +232,7 @@ bool loop_write_vm(struct loop *l, uint16_t port, const uint8_t *frame, uint32_t
 	return m != NULL;
 }
 
-bool loop_write_shard(struct loop *l, uint32_t shard, enum parcel_kind kind, const uint8_t *frame, uint32_t n)
+bool loop_write_shard(struct loop *l, uint32_t shard, enum handoff_kind kind, const uint8_t *frame, uint32_t n)
 {
 	struct rte_mbuf *m = write_frame(l, frame, n);
 	if (m != NULL)

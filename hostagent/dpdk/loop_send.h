@@ -20,7 +20,7 @@ void loop_put_vm(struct loop *l, uint16_t port, struct rte_mbuf *m);
 // Copies a frame of n bytes that the core wrote, and queues it for the uplink. Returns false if there is no buffer.
 NODISCARD bool loop_write_uplink(struct loop *l, const uint8_t *frame, uint32_t n);
 // Copies a frame of n bytes that the core wrote, and queues it for another shard. Returns false if there is no buffer.
-NODISCARD bool loop_write_shard(struct loop *l, uint32_t shard, enum parcel_kind kind, const uint8_t *frame,
+NODISCARD bool loop_write_shard(struct loop *l, uint32_t shard, enum handoff_kind kind, const uint8_t *frame,
                                 uint32_t n);
 // Copies a frame of n bytes that the core wrote, and queues it for a VM. Returns false if there is no buffer.
 NODISCARD bool loop_write_vm(struct loop *l, uint16_t port, const uint8_t *frame, uint32_t n);

@@ -4,7 +4,7 @@
 #include "common/io/os/log.h"
 #include "common/io/os/long_work.h"
 #include "common/model/conditions/conditions.h"
-#include "common/packet/bgp_book.h"
+#include "common/packet/bgp_snoop.h"
 
 enum { HALF_OF_SLOTS = LIMIT_VIPS / 2 };
 

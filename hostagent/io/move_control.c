@@ -51,32 +51,32 @@ static bool has_port(const struct move_control *c, const char *interface)
 }
 
 // Into EVENT_CAUSE_BYTES. False: the DIP has none, or is not expected here.
-static bool format_obstacle(const struct move_control *c, const struct dip_info *dip, char *buf)
+static bool format_blocker(const struct move_control *c, const struct dip_info *dip, char *buf)
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	const char *me = c->moves.host;
 	const struct ip_addr *way = dip_info_has_via(dip) ? &dip->via : &dip->dip;
 	if (!dip->move.is_incoming || strcmp(dip->move.other_host, me) != 0)
 		return false;
-	switch (moves_find_obstacle(&c->moves, &dip->dip)) {
-	case MOVE_OBSTACLE_NONE:
+	switch (moves_find_blocker(&c->moves, &dip->dip)) {
+	case MOVE_BLOCKER_NONE:
 		if (has_port(c, dip->move.other_interface))
 			return false;
 		(void)text_format(buf, EVENT_CAUSE_BYTES, "%s serves as many interfaces as max_vms allows", me);
 		break;
-	case MOVE_OBSTACLE_REVOKED:
+	case MOVE_BLOCKER_REVOKED:
 		(void)text_format(buf, EVENT_CAUSE_BYTES, "the certificate of %s is revoked", dip->host);
 		break;
-	case MOVE_OBSTACLE_LINK:
+	case MOVE_BLOCKER_LINK:
 		(void)text_format(buf, EVENT_CAUSE_BYTES,
 		                  "no answer on TCP %d of %s; check the firewalls, and its agent and certificate", MOVE_PORT,
 		                  dip->host);
 		break;
-	case MOVE_OBSTACLE_FAMILY:
+	case MOVE_BLOCKER_FAMILY:
 		(void)text_format(buf, EVENT_CAUSE_BYTES, "%s has no IPv%d address that packets could be forwarded to", me,
 		                  ip_addr_is_v4(way) ? 4 : 6);
 		break;
-	case MOVE_OBSTACLE_TUNNEL:
+	case MOVE_BLOCKER_TUNNEL:
 		(void)text_format(buf, EVENT_CAUSE_BYTES, "IP protocol %d with source %s does not get from %s to %s",
 		                  ip_addr_is_v4(&dip->dip) ? IP_PROTO_IPIP : IP_PROTO_IP6, ip_addr_format(way, text), dip->host,
 		                  me);
@@ -90,7 +90,7 @@ static const struct dip_info *find_blocked(const struct move_control *c, const c
 {
 	for (uint32_t i = 0; c->moves.n > 0 && i < c->config.store->dips.n; i++) {
 		const struct dip_info *dip = store_dip(c->config.store, i);
-		if ((interface == NULL || strcmp(dip->move.other_interface, interface) == 0) && format_obstacle(c, dip, buf))
+		if ((interface == NULL || strcmp(dip->move.other_interface, interface) == 0) && format_blocker(c, dip, buf))
 			return dip;
 	}
 	return NULL;
@@ -127,12 +127,12 @@ static void note_blocked(struct move_control *c)
 // ---- Time ----
 
 static void on_timer(uv_timer_t *timer);
-static void tend_listener(struct move_control *c);
+static void poll_listener(struct move_control *c);
 
 static void tend(struct move_control *c)
 {
-	tend_listener(c);
-	const uint64_t us = moves_tend(&c->moves, now());
+	poll_listener(c);
+	const uint64_t us = moves_poll(&c->moves, now());
 	note_blocked(c);
 	if (us == MOVES_NEVER) {
 		uv_timer_stop(&c->timer);
@@ -265,7 +265,7 @@ static bool is_busy(void *link, void *user)
 	return conn_queued_bytes(((struct link *)link)->conn) > BUSY_BYTES;
 }
 
-static void tend_listener(struct move_control *c)
+static void poll_listener(struct move_control *c)
 {
 	char address[IP_ENDPOINT_TEXT_BYTES];
 	struct error err = { 0 };

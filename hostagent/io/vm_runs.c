@@ -73,7 +73,7 @@ static void forget(struct vm_runs *r, uint32_t i)
 }
 
 // Managers before SCHEMA_OWNERS know only attachments, and do not ask whose a DIP is. ERR_NOT_FOUND: there is nothing to stop.
-static int fit_to_schema(const struct vm_runs *r, struct change *c, struct error *err)
+static int adapt_to_schema(const struct vm_runs *r, struct change *c, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	if (change_names_network(c) && r->defer_ms == 0)
@@ -99,7 +99,7 @@ static int fit_to_schema(const struct vm_runs *r, struct change *c, struct error
 static int send_command(struct vm_runs *r, struct message *command, manager_reply_fn on_reply, void *user,
                         struct error *err)
 {
-	int code = fit_to_schema(r, &command->changes.items[0], err);
+	int code = adapt_to_schema(r, &command->changes.items[0], err);
 	if (code != 0)
 		return code;
 	code = manager_link_request(r->link, command, VM_RUNS_COMMAND_MS, on_reply, user);

@@ -114,10 +114,10 @@ static json_t *make_network(const struct network *network)
 	return document;
 }
 
-static json_t *make_standing(const struct standing *s)
+static json_t *make_revocation(const struct standing *s)
 {
 	char time[UTC_TEXT_BYTES];
-	return json_pack("{s:s, s:s*, s:s*}", "state", standing_state_name(s->state), "revoked",
+	return json_pack("{s:s, s:s*, s:s*}", "state", revocation_status_name(s->state), "revoked",
 	                 s->revoked_ms != 0 ? utc_format(s->revoked_ms, time) : NULL, "admitted",
 	                 s->admitted[0] != '\0' ? s->admitted : NULL);
 }
@@ -208,7 +208,7 @@ json_t *object_json_make(const struct change *c)
 	case OBJECT_JOIN: return make_join(c->join);
 	case OBJECT_GRANT: return object_json_of_grant(c->grant);
 	case OBJECT_QUOTA: return object_json_of_quota(&c->quota);
-	case OBJECT_STANDING: return make_standing(&c->standing);
+	case OBJECT_STANDING: return make_revocation(&c->standing);
 	case OBJECT_MANAGER: return json_pack("{s:s, s:s}", "api", c->manager.api, "raft", c->manager.raft);
 	case OBJECT_KEYS: return json_pack("{s:i, s:i}", "signing", c->keys.signing.id, "steps_left", (int)c->keys.n_hasty);
 	case OBJECT_MUX:

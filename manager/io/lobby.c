@@ -7,7 +7,7 @@
 #include "manager/core/lineage/lineage_rules.h"
 #include "manager/io/manager_poll.h"
 
-enum { WAITING_MS = 5000, ASKERS_MAX = 256 };
+enum { WAITING_MS = 5000, REQUESTERS_MAX = 256 };
 
 struct asker {
 	struct lobby_run *run;
@@ -19,7 +19,7 @@ struct lobby_run {
 	char leader[ENDPOINT_TEXT_BYTES]; // "": none was found
 	uint32_t n_members;
 	struct replica_info members[REPLICAS_MAX]; // of that leader
-	struct asker askers[ASKERS_MAX];
+	struct asker askers[REQUESTERS_MAX];
 };
 
 // ---- finding the leader ----
@@ -111,7 +111,7 @@ static void on_request(struct conn *c, struct message *m, void *user)
 		learn_from(run, &m->sender);
 }
 
-static void on_asker_close(struct conn *c, const struct error *reason, void *user)
+static void on_requester_close(struct conn *c, const struct error *reason, void *user)
 {
 	struct asker *a = user;
 	if (a != NULL)
@@ -128,19 +128,19 @@ static void on_accept(struct conn *c, void *user)
 		return;
 	}
 	uint32_t i = 0;
-	while (i < ASKERS_MAX && run->askers[i].conn != NULL)
+	while (i < REQUESTERS_MAX && run->askers[i].conn != NULL)
 		i++;
-	conn_set_user(c, i < ASKERS_MAX ? &run->askers[i] : NULL);
-	if (i == ASKERS_MAX) {
+	conn_set_user(c, i < REQUESTERS_MAX ? &run->askers[i] : NULL);
+	if (i == REQUESTERS_MAX) {
 		conn_close(c);
 		return;
 	}
 	run->askers[i] = (struct asker){ .run = run, .conn = c };
 }
 
-static void close_askers(struct lobby_run *run)
+static void close_requesters(struct lobby_run *run)
 {
-	for (uint32_t i = 0; i < ASKERS_MAX; i++) {
+	for (uint32_t i = 0; i < REQUESTERS_MAX; i++) {
 		if (run->askers[i].conn == NULL)
 			continue;
 		conn_set_user(run->askers[i].conn, NULL);
@@ -186,13 +186,13 @@ static int ask_and_wait(struct lobby_run *run, uv_loop_t *loop, const bool *is_s
 
 int lobby_run(struct lobby *l, uv_loop_t *loop, const bool *is_stopping, struct error *err)
 {
-	static const struct conn_handler handler = { .on_message = on_request, .on_close = on_asker_close };
+	static const struct conn_handler handler = { .on_message = on_request, .on_close = on_requester_close };
 	struct lobby_run run = { .lobby = l };
 	struct conn_listener *listener;
 	const struct conn_listener_config config = {
 		.address = manager_config_lookup(l->config, l->config->id)->api,
 		.credentials = l->credentials,
-		.max_conns = 2 * ASKERS_MAX,
+		.max_conns = 2 * REQUESTERS_MAX,
 		.handler = &handler,
 		.on_accept = on_accept,
 		.user = &run,
@@ -202,6 +202,6 @@ int lobby_run(struct lobby *l, uv_loop_t *loop, const bool *is_stopping, struct 
 		return code;
 	code = ask_and_wait(&run, loop, is_stopping, err);
 	conn_listener_destroy(listener);
-	close_askers(&run);
+	close_requesters(&run);
 	return code;
 }

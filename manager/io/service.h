@@ -3,7 +3,7 @@
 
 #include "common/base/mono.h"
 #include "common/io/rpc/conn.h"
-#include "common/io/os/turn_meter.h"
+#include "common/io/os/iteration_meter.h"
 #include "manager/io/formation.h"
 #include "manager/io/machine.h"
 #include "manager/raft/replica.h"
@@ -96,7 +96,7 @@ struct server {
 	struct state_queries *state_queries;
 	struct explain_service *explains;
 	struct capture_service *capture;
-	struct waiting_peers *seekers;
+	struct waiting_peers *pending_subscribers;
 	struct copy_reads *copy_reads;
 	struct node_links *node_links;
 	struct snat_service *snat;

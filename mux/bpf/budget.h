@@ -2,7 +2,7 @@
 // and limit_signs.c.
 #pragma once
 
-#include "common/bpf/lib/visit.h"
+#include "common/bpf/lib/flow_info.h"
 #include "mux/bpf/allowances.h"
 #include "mux/bpf/counts.h"
 #include "mux/core/overload/fair_share.h"
@@ -17,12 +17,12 @@ struct budget {
 
 static __always_inline const struct cache_limits *find_limits(__u32 at)
 {
-	return (const struct cache_limits *)find_cell(at);
+	return (const struct cache_limits *)find_arena_slot(at);
 }
 
-static __always_inline bool begins_connection(const struct visit *v)
+static __always_inline bool begins_connection(const struct flow_info *info)
 {
-	return (v->flags & (TCP_SYN | TCP_ACK)) == TCP_SYN;
+	return (info->flags & (TCP_SYN | TCP_ACK)) == TCP_SYN;
 }
 
 // ---- Signs of real clients ----
@@ -58,38 +58,39 @@ __noinline int note_dropped_client(__u32 slot, __u64 client)
 	return seen_syns_note_dropped(&p.budgets->syns, at_most(slot, LIMIT_VIPS - 1), client);
 }
 
-static __always_inline bool has_tcp_options(const struct visit *v)
+static __always_inline bool has_tcp_options(const struct flow_info *info)
 {
-	return v->header_bytes >= (cache_addr_is_ip6(v->key.dst) ? IP6_BYTES : IP4_BYTES) + LIMIT_SIGNS_TCP_BYTES;
+	return info->header_bytes >= (cache_addr_is_ip6(info->key.dst) ? IP6_BYTES : IP4_BYTES) + LIMIT_SIGNS_TCP_BYTES;
 }
 
 // Returns true if a packet looks like part of a real client's flow. That is any UDP, or an ACK that has TCP options or
 // follows a known SYN.
-static __always_inline bool is_mid_stream(struct payer p, const struct visit *v, __u64 connection)
+static __always_inline bool is_mid_stream(struct payer p, const struct flow_info *info, __u64 connection)
 {
-	if ((v->flags & (TCP_SYN | TCP_RST | TCP_ACK)) != TCP_ACK)
-		return v->key.protocol == IPPROTO_UDP;
-	return has_tcp_options(v) || seen_syns_has(&p.budgets->syns, connection);
+	if ((info->flags & (TCP_SYN | TCP_RST | TCP_ACK)) != TCP_ACK)
+		return info->key.protocol == IPPROTO_UDP;
+	return has_tcp_options(info) || seen_syns_has(&p.budgets->syns, connection);
 }
 
 // Counts the signs of real clients among a VIP's packets. Call it for each SYN, and for each dropped frame.
-SUBPROGRAM int note_signs(__u32 counters, __u32 limits, const struct visit *v, __u32 n_dropped)
+SUBPROGRAM int note_signs(__u32 counters, __u32 limits, const struct flow_info *info, __u32 n_dropped)
 {
 	struct payer p;
 	const struct cache_limits *l = find_limits(limits);
-	if (v == NULL || l == NULL || l->burst_ms == 0 || !find_payer(&p))
+	if (info == NULL || l == NULL || l->burst_ms == 0 || !find_payer(&p))
 		return 0;
-	if (begins_connection(v))
+	if (begins_connection(info))
 		count_of_limits(counters, CACHE_SYNS, 1, 0);
 	if (!l->is_service)
 		return 0;
-	const __u64 client = seen_syns_hash_client(v->key.src[0], v->key.src[1], l->slot, (__u16)(v->key.ports >> 16));
-	const __u64 connection = seen_syns_hash_connection(client, (__u16)v->key.ports);
-	if (!begins_connection(v)) {
-		if (is_mid_stream(p, v, connection))
+	const __u64 client =
+		seen_syns_hash_client(info->key.src[0], info->key.src[1], l->slot, (__u16)(info->key.ports >> 16));
+	const __u64 connection = seen_syns_hash_connection(client, (__u16)info->key.ports);
+	if (!begins_connection(info)) {
+		if (is_mid_stream(p, info, connection))
 			count_of_limits(counters, CACHE_MID_STREAM, n_dropped, 0);
-	} else if (has_tcp_options(v)) {
-		if (note_syn(connection, v->seq, n_dropped != 0))
+	} else if (has_tcp_options(info)) {
+		if (note_syn(connection, info->seq, n_dropped != 0))
 			count_of_limits(counters, CACHE_SYNS_RETRIED, 1, 0);
 		if (n_dropped != 0 && note_dropped_client(l->slot, client))
 			count_of_limits(counters, CACHE_SYNS_IN_A_ROW, 1, 0);
@@ -115,23 +116,23 @@ static __always_inline bool is_too_coarse(const struct cache_limits *l, __u32 n_
 
 // Charges a frame to its VIP's limits. Returns the enum cache_limit_count of the limit that refuses it, or
 // WITHIN_LIMITS. It may set *reason to PUNT_LARGE_FRAME. A frame that is punted is checked, but pays nothing here.
-SUBPROGRAM __u32 spend_limits(__u32 limits, const struct visit *v, __u32 n_packets, enum punt_reason *reason)
+SUBPROGRAM __u32 spend_limits(__u32 limits, const struct flow_info *info, __u32 n_packets, enum punt_reason *reason)
 {
 	struct payer p;
 	const struct cache_limits *l = find_limits(limits);
-	if (v == NULL || reason == NULL || l == NULL || !find_payer(&p))
+	if (info == NULL || reason == NULL || l == NULL || !find_payer(&p))
 		return CACHE_OVER_PPS;
-	if (*reason == PUNT_NONE && is_too_coarse(l, n_packets, bytes_of(v, n_packets)))
+	if (*reason == PUNT_NONE && is_too_coarse(l, n_packets, bytes_of(info, n_packets)))
 		*reason = PUNT_LARGE_FRAME;
 	if (*reason != PUNT_NONE)
 		p.price_mask = 0;
 	const __u32 dues = l->slot * DUES_PER_VIP;
 	const __u64 burst = burst_of(l);
-	if (l->syn != 0 && begins_connection(v) && !spend(p, dues + CACHE_OVER_SYN, l->syn, burst))
+	if (l->syn != 0 && begins_connection(info) && !spend(p, dues + CACHE_OVER_SYN, l->syn, burst))
 		return CACHE_OVER_SYN;
 	if (l->packet != 0 && !spend(p, dues + CACHE_OVER_PPS, l->packet * n_packets, burst))
 		return CACHE_OVER_PPS;
-	if (l->bits != 0 && !spend(p, dues + CACHE_OVER_BPS, allowance_bytes(l->bits, bytes_of(v, n_packets)), burst))
+	if (l->bits != 0 && !spend(p, dues + CACHE_OVER_BPS, allowance_bytes(l->bits, bytes_of(info, n_packets)), burst))
 		return CACHE_OVER_BPS;
 	return WITHIN_LIMITS;
 }
@@ -164,19 +165,19 @@ __noinline int spend_capacity(__u32 counters, __u32 limits, __u32 n_packets, __u
 // packet must be dropped, and counts that drop.
 // `reason` says why the packet is punted to the worker, and may gain a value. Such a packet pays there, but its excess
 // is dropped here.
-static __always_inline bool budget_admits(const struct budget *b, const struct visit *v, __u32 n_packets,
+static __always_inline bool budget_admits(const struct budget *b, const struct flow_info *info, __u32 n_packets,
                                           enum punt_reason *reason)
 {
-	const __u32 excess = spend_limits(b->limits, v, n_packets, reason);
+	const __u32 excess = spend_limits(b->limits, info, n_packets, reason);
 	if (excess != WITHIN_LIMITS) {
-		count_of_limits(b->counters, excess, n_packets, bytes_of(v, n_packets));
-		note_signs(b->counters, b->limits, v, n_packets);
+		count_of_limits(b->counters, excess, n_packets, bytes_of(info, n_packets));
+		note_signs(b->counters, b->limits, info, n_packets);
 		return false;
 	}
-	if (begins_connection(v) && *reason == PUNT_NONE)
-		note_signs(b->counters, b->limits, v, 0);
+	if (begins_connection(info) && *reason == PUNT_NONE)
+		note_signs(b->counters, b->limits, info, 0);
 	const struct cache_budgets *budgets = find_budgets();
 	if (budgets == NULL || budgets->max_pps_price == 0)
 		return true;
-	return spend_capacity(b->counters, b->limits, n_packets, bytes_of(v, n_packets), *reason);
+	return spend_capacity(b->counters, b->limits, n_packets, bytes_of(info, n_packets), *reason);
 }

@@ -1,6 +1,6 @@
 // The mux's compiled filters. cmake/filters.cmake makes them from filters.c.
 #pragma once
 
-#include "common/bpf/loader/steering.h"
+#include "common/bpf/loader/filter_set.h"
 
 extern const struct filter_builds mux_filters;

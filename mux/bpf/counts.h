@@ -15,40 +15,40 @@
 
 // Returns one of the two arena slots of the counters that this CPU writes. `half` chooses the member of struct
 // cache_counters.
-static __always_inline union cache_cell *find_counters(__u32 ref, __u32 half)
+static __always_inline union arena_slot *find_counters(__u32 ref, __u32 half)
 {
-	return (union cache_cell *)find_cell(cache_counters_cell(ref, bpf_get_smp_processor_id()) + half);
+	return (union arena_slot *)find_arena_slot(cache_counters_slot(ref, bpf_get_smp_processor_id()) + half);
 }
 
 static __always_inline void count_forwarded(__u32 ref, __u32 n_packets, __u32 n_bytes, bool had_others, bool is_pinned)
 {
-	union cache_cell *cell = find_counters(ref, 0);
-	if (cell == NULL)
+	union arena_slot *slot = find_counters(ref, 0);
+	if (slot == NULL)
 		return;
-	ADD_COUNT(ref, cell->counts.packets, n_packets);
-	ADD_COUNT(ref, cell->counts.bytes, n_bytes);
+	ADD_COUNT(ref, slot->counts.packets, n_packets);
+	ADD_COUNT(ref, slot->counts.bytes, n_bytes);
 	if (had_others)
-		ADD_COUNT(ref, cell->counts.with_history, n_packets);
+		ADD_COUNT(ref, slot->counts.with_history, n_packets);
 	if (is_pinned)
-		ADD_COUNT(ref, cell->counts.pinned, n_packets);
+		ADD_COUNT(ref, slot->counts.pinned, n_packets);
 }
 
 static __always_inline void count_denied(const struct cache_entry *e, __u32 n_packets, __u32 n_bytes)
 {
 	const __u32 ref = e->counters;
-	union cache_cell *cell = find_counters(ref, 0);
-	if (cell == NULL)
+	union arena_slot *slot = find_counters(ref, 0);
+	if (slot == NULL)
 		return;
-	ADD_COUNT(ref, cell->counts.denied, n_packets);
-	ADD_COUNT(ref, cell->counts.denied_bytes, n_bytes);
+	ADD_COUNT(ref, slot->counts.denied, n_packets);
+	ADD_COUNT(ref, slot->counts.denied_bytes, n_bytes);
 }
 
 // Adds packets to the count `which`, an enum cache_limit_count, and dropped bytes to `denied_bytes`.
 // The result means nothing, but a global function must have one.
 __noinline int count_of_limits(__u32 ref, __u32 which, __u32 n_packets, __u32 n_dropped_bytes)
 {
-	union cache_cell *first = find_counters(ref, 0);
-	union cache_cell *second = find_counters(ref, 1);
+	union arena_slot *first = find_counters(ref, 0);
+	union arena_slot *second = find_counters(ref, 1);
 	if (first == NULL || second == NULL)
 		return 0;
 	ADD_COUNT(ref, second->of_limits[which % CACHE_LIMIT_COUNTS], n_packets);

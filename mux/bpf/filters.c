@@ -1,7 +1,7 @@
 // The mux's filters on a shared uplink (docs/internals/shared-uplinks.md). Upgrades find programs and maps by name.
 #include "mux/bpf/link_neighbors.h"
 #include "mux/bpf/overlaps.h"
-#include "mux/bpf/wrap.h"
+#include "mux/bpf/encap.h"
 
 __noinline int is_mux_address(__u64 start, __u64 end)
 {
@@ -63,34 +63,34 @@ static __always_inline bool is_for_mux_alone(struct __sk_buff *skb, const struct
 }
 
 // The mux gets the packets for its addresses, unless its cache carries them.
-static __always_inline int steer_packet(struct __sk_buff *skb, struct wrapping *w)
+static __always_inline int steer_packet(struct __sk_buff *skb, struct encap_context *ctx)
 {
-	struct packet *p = &w->packet;
-	if (skb->pkt_type != PACKET_HOST || !begin_visit(&w->visit, p, CACHE_WRAP))
+	struct packet *p = &ctx->packet;
+	if (skb->pkt_type != PACKET_HOST || !flow_info_init(&ctx->flow, p, CACHE_WRAP))
 		return mux_takes(&p->dst) ? to_program(skb) : pass_to_machine(skb, p);
-	const enum wrap_outcome outcome = cache_wrap(TC_FRAME(skb), w);
-	if (outcome == LEFT && !mux_takes(&p->dst))
+	const enum encap_result result = encap_by_cache(TC_FRAME(skb), ctx);
+	if (result == PUNTED && !mux_takes(&p->dst))
 		return NOT_OURS;
-	note_seen_by_tc(&w->visit, w->n_packets);
-	if (outcome == DROPPED)
+	note_seen_by_tc(&ctx->flow, ctx->n_packets);
+	if (result == DROPPED)
 		return TC_ACT_SHOT;
-	if (outcome == LEFT) {
-		give_ticket(skb, w->visit.hash, w->reason, TICKET_FROM_WIRE);
+	if (result == PUNTED) {
+		stamp_punt_seq(skb, ctx->flow.hash, ctx->reason, PUNT_SEQ_FROM_WIRE);
 		return to_program(skb);
 	}
 	skb->tc_index = SENT;
-	if (outcome == ADDRESSED)
+	if (result == ADDRESSED)
 		return (int)bpf_redirect(settings.uplink, 0);
-	p->src = w->tunnel.from;
-	p->dst = w->tunnel.way.to;
+	p->src = ctx->tunnel.from;
+	p->dst = ctx->tunnel.dst.to;
 	return route_packet(skb, p);
 }
 
 SEC("tc")
 int ananta_ingress(struct __sk_buff *skb)
 {
-	struct wrapping w;
-	struct packet *p = &w.packet;
+	struct encap_context ctx;
+	struct packet *p = &ctx.packet;
 	note_activity(INGRESS);
 	forget_sending(skb);
 	if (is_delivered(skb)) {
@@ -107,7 +107,7 @@ int ananta_ingress(struct __sk_buff *skb)
 		return is_control_message(skb, p) ? to_program(skb) : pass_to_machine(skb, p);
 	if (is_overlap(&p->dst) && !is_for_mux_alone(skb, p))
 		return pass_to_machine(skb, p);
-	return steer_packet(skb, &w);
+	return steer_packet(skb, &ctx);
 }
 
 // Returns false if only tc can decide, since XDP knows nothing of VLANs, a bond's members or the machine's sockets.
@@ -128,19 +128,19 @@ static __always_inline bool parse_for_xdp(struct frame f, struct packet *p)
 SEC("xdp")
 int ananta_xdp(struct xdp_md *xdp)
 {
-	struct wrapping w;
-	if (!parse_for_xdp(XDP_FRAME(xdp), &w.packet))
+	struct encap_context ctx;
+	if (!parse_for_xdp(XDP_FRAME(xdp), &ctx.packet))
 		return XDP_PASS;
-	if (!begin_visit(&w.visit, &w.packet, CACHE_WRAP))
+	if (!flow_info_init(&ctx.flow, &ctx.packet, CACHE_WRAP))
 		return XDP_PASS;
-	const enum wrap_outcome outcome = cache_wrap(XDP_FRAME(xdp), &w);
-	if (outcome == LEFT) {
-		if (mux_takes(&w.packet.dst))
-			note_passed_to_tc(&w.visit);
+	const enum encap_result result = encap_by_cache(XDP_FRAME(xdp), &ctx);
+	if (result == PUNTED) {
+		if (mux_takes(&ctx.packet.dst))
+			note_passed_to_tc(&ctx.flow);
 		return XDP_PASS;
 	}
 	note_activity(INGRESS);
-	if (outcome == DROPPED)
+	if (result == DROPPED)
 		return XDP_DROP;
 	note_activity(EGRESS);
 	__u64 *n_sent = find_xdp_count();

@@ -54,26 +54,26 @@ static __always_inline __u32 rough_ms(__u64 ns)
 }
 
 // Returns the time until a hop expires. Once it has expired, the result wraps around to a large number.
-static __always_inline __u32 hop_ms_left(const struct next_hop *hop, __u64 now_ns)
+static __always_inline __u32 hop_remaining_ms(const struct next_hop *hop, __u64 now_ns)
 {
 	return hop->expires_ms - rough_ms(now_ns);
 }
 
 static __always_inline bool is_hop_expired(const struct next_hop *hop, __u64 now_ns)
 {
-	return hop_ms_left(hop, now_ns) > HOP_FRESH_MS + HOP_DUE_MS;
+	return hop_remaining_ms(hop, now_ns) > HOP_FRESH_MS + HOP_DUE_MS;
 }
 
 // Returns true if the kernel should route a packet to this hop again, to refresh it.
 static __always_inline bool is_hop_due(const struct next_hop *hop, __u64 now_ns)
 {
-	return hop_ms_left(hop, now_ns) <= HOP_DUE_MS;
+	return hop_remaining_ms(hop, now_ns) <= HOP_DUE_MS;
 }
 
 // Makes a hop expire within HOP_SUSPECT_MS.
 static __always_inline void suspect_hop(struct next_hop *hop, __u64 now_ns)
 {
-	if (hop_ms_left(hop, now_ns) > HOP_SUSPECT_MS)
+	if (hop_remaining_ms(hop, now_ns) > HOP_SUSPECT_MS)
 		hop->expires_ms = rough_ms(now_ns) + HOP_SUSPECT_MS;
 }
 
@@ -82,9 +82,9 @@ static __always_inline struct next_hop describe_hop(const struct tunnel *t, bool
 {
 	const struct shared_summary *s = find_summary();
 	struct next_hop hop = { .variant = t->tos & ~ECN_MASK, .expires_ms = rough_ms(now_ns) + HOP_FRESH_MS + HOP_DUE_MS };
-	__builtin_memcpy(hop.to, &t->way.to, sizeof hop.to);
+	__builtin_memcpy(hop.to, &t->dst.to, sizeof hop.to);
 	if (is_ip6) // it is the flow label
-		hop.variant |= t->way.mark << 16;
+		hop.variant |= t->dst.mark << 16;
 	if (s == NULL)
 		return hop;
 	if (!s->has_single_paths)
@@ -162,7 +162,7 @@ static __always_inline const struct next_hop *recall_or_await_hop(const struct _
 	const struct next_hop *hop = find_next_hop(&wanted, now_ns);
 	if (__builtin_expect(hop != NULL && !is_hop_due(hop, now_ns), true))
 		return hop;
-	*awaited = (struct awaited_hop){ wanted, t->from, .is_set = !is_own(&t->way.to) };
+	*awaited = (struct awaited_hop){ wanted, t->from, .is_set = !is_own(&t->dst.to) };
 	return NULL;
 }
 

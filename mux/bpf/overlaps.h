@@ -24,34 +24,34 @@ struct { // the loader sets the size
 
 #define NO_ENDPOINT (-1)
 
-// Looks up a VIP's endpoint for this protocol and port. Returns its enum shared_leaves, or NO_ENDPOINT.
+// Looks up a VIP's endpoint for this protocol and port. Returns its enum shared_pass, or NO_ENDPOINT.
 // It takes no pointer, so that Linux 5.10 checks the loop only once.
 __noinline int find_endpoint(__u64 vip_start, __u64 vip_end, __u32 protocol, __u32 port)
 {
 	const __u64 vip[2] = { vip_start, vip_end };
 	const struct shared_service *service = bpf_map_lookup_elem(&overlaps, vip);
 	if (service == NULL)
-		return SHARED_LEAVES_NOTHING;
+		return SHARED_PASS_NOTHING;
 	for (__u32 i = 0; i < LIMIT_ENDPOINTS_PER_VIP && i < service->n_endpoints; i++) {
 		const struct shared_endpoint *e = &service->endpoints[i];
 		if (e->protocol == protocol && e->first_port <= port && port <= e->last_port)
-			return e->leaves;
+			return e->pass;
 	}
 	return NO_ENDPOINT;
 }
 
 // Returns true if the machine's socket gets this packet to an endpoint's port. `match` is an enum socket_match, and
-// `leaves` an enum shared_leaves.
+// `pass` an enum shared_pass.
 // A listening socket would reset the VIP's own connections, so it gets only SYNs if there may be any. Otherwise it also
 // gets the acknowledgements of its SYN cookies.
-SUBPROGRAM int stays_with_machine(struct __sk_buff *skb, const struct packet *p, int match, int leaves)
+SUBPROGRAM int stays_with_machine(struct __sk_buff *skb, const struct packet *p, int match, int pass)
 {
 	struct segment s;
 	if (p == NULL || match == NO_SOCKET)
 		return false;
-	if (leaves == SHARED_LEAVES_NOTHING)
+	if (pass == SHARED_PASS_NOTHING)
 		return match == OPEN_SOCKET || match == OPENING_SOCKET;
-	if (leaves == SHARED_LEAVES_ALL)
+	if (pass == SHARED_PASS_ALL)
 		return true;
 	if (match != SERVICE_SOCKET || p->protocol != IPPROTO_TCP)
 		return true;
@@ -77,13 +77,13 @@ SUBPROGRAM int is_served(struct __sk_buff *skb, const struct packet *p)
 		return is_whole_vip || find_endpoint(vip[0], vip[1], SHARED_OTHER_PROTOCOLS, 0) != NO_ENDPOINT;
 	}
 	const __u16 port = bpf_ntohs(p->l4.dst_port);
-	const int leaves = find_endpoint(vip[0], vip[1], p->protocol, port);
-	if (leaves == NO_ENDPOINT && port < service->first_spare_port)
+	const int pass = find_endpoint(vip[0], vip[1], p->protocol, port);
+	if (pass == NO_ENDPOINT && port < service->first_spare_port)
 		return false;
 	const int match = p->protocol == IPPROTO_TCP ? match_tcp_socket(skb, p) : match_udp_socket(skb, p);
-	if (leaves == NO_ENDPOINT)
+	if (pass == NO_ENDPOINT)
 		return match == NO_SOCKET;
-	return !stays_with_machine(skb, p, match, leaves);
+	return !stays_with_machine(skb, p, match, pass);
 }
 
 // Decides whether the mux or the machine gets a whole packet or a first fragment. An ICMP error goes where an answer to

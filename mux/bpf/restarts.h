@@ -10,13 +10,13 @@ enum {
 };
 
 // Returns the ref of the DIP that had the flow, by its pin or by the earlier bucket table `table`, or 0.
-static __always_inline __u32 find_earlier_dip(__u32 table, const struct visit *v, __u32 is_ip6)
+static __always_inline __u32 find_earlier_dip(__u32 table, const struct flow_info *info, __u32 is_ip6)
 {
 	__u32 hint;
-	const __u32 pinned = follow_pin(v, is_ip6, &hint);
+	const __u32 pinned = follow_pin(info, is_ip6, &hint);
 	if (pinned != 0)
 		return pinned;
-	return ref_of_dip(table, owner_of(table, &v->key, (int)is_ip6) / 2);
+	return ref_of_dip(table, owner_of(table, &info->key, (int)is_ip6) / 2);
 }
 
 // Returns true if a connection has given up on its server, now or recently. A client that repeats a segment shows that
@@ -33,18 +33,18 @@ static __always_inline bool has_given_up(const struct cache_waiter *last, const 
 
 // Returns true if this connection belongs to the restarting server `awaited`, and should still go there.
 // New connections, and those that have given up, go where the present table says.
-SUBPROGRAM int stays_with_server(__u32 earlier_table, __u32 awaited, const struct visit *v, __u32 is_ip6)
+SUBPROGRAM int stays_with_server(__u32 earlier_table, __u32 awaited, const struct flow_info *info, __u32 is_ip6)
 {
-	struct cache_board *board = find_board();
-	if (v == NULL || board == NULL)
+	struct cache_control *control = find_control_block();
+	if (info == NULL || control == NULL)
 		return false;
-	if (find_earlier_dip(earlier_table, v, is_ip6) != awaited)
+	if (find_earlier_dip(earlier_table, info, is_ip6) != awaited)
 		return false;
-	struct cache_waiter *last = &board->waiters[(v->hash >> 40) % CACHE_WAITERS];
-	struct cache_waiter now = { .tag = (__u32)v->hash,
-		                        .position = v->seq + v->ack + v->total - v->header_bytes,
+	struct cache_waiter *last = &control->waiters[(info->hash >> 40) % CACHE_WAITERS];
+	struct cache_waiter now = { .tag = (__u32)info->hash,
+		                        .position = info->seq + info->ack + info->total - info->header_bytes,
 		                        .seen_ms = coarse_now_ns() / 1000000 };
-	now.has_left = (v->flags & TCP_SYN) != 0 || has_given_up(last, &now);
+	now.has_left = (info->flags & TCP_SYN) != 0 || has_given_up(last, &now);
 	*last = now;
 	return !now.has_left;
 }

@@ -5,7 +5,7 @@
 #include "mux/bpf/choice.h"
 
 struct tunnel {
-	struct way way;
+	struct tunnel_dst dst;
 	_Alignas(8) struct shared_addr from;
 	__u32 source_number; // counts the outer sources from 1; 0: the machine's address
 	__u32 tos;
@@ -38,10 +38,10 @@ static __always_inline __u32 hash_for_source(const struct cache_sources *s, cons
 // Chooses the outer source of a flow's tunnel, and writes it to `t`. Returns false if it is the machine's address.
 SUBPROGRAM int choose_source(const struct cache_key *key, __u32 is_ip6, struct tunnel *t)
 {
-	const struct cache_board *board = find_board();
-	if (key == NULL || t == NULL || board == NULL)
+	const struct cache_control *control = find_control_block();
+	if (key == NULL || t == NULL || control == NULL)
 		return false;
-	const struct cache_sources *s = is_ip6 ? &board->sources[1] : &board->sources[0];
+	const struct cache_sources *s = is_ip6 ? &control->sources[1] : &control->sources[0];
 	const struct shared_addr client = addr_of_words(key->src);
 	const __u64 n = s->n;
 	if (n == 0 || is_own(&client)) { // encap_sources_spread keeps an outer source that equals the inner one
@@ -82,12 +82,12 @@ static __always_inline FLATTEN void write_outer(struct frame f, __u8 *ip, const 
 {
 	struct encap_template ends;
 	if (is_ip6) {
-		encap_write_ip6(ip, __builtin_assume_aligned(&t->from, 8), __builtin_assume_aligned(&t->way.to, 8), inner_bytes,
-		                true, ip6_begin(t->tos, t->way.mark));
+		encap_write_ip6(ip, __builtin_assume_aligned(&t->from, 8), __builtin_assume_aligned(&t->dst.to, 8), inner_bytes,
+		                true, ip6_begin(t->tos, t->dst.mark));
 		return;
 	}
-	encap_template_init(&ends, t->from.words[3], t->way.to.words[3]);
-	encap_write_ip4(ip, &ends, ip4_begin(t->tos, inner_bytes), segment_bytes(f) != 0 ? ENCAP_COUNTED : t->way.mark);
+	encap_template_init(&ends, t->from.words[3], t->dst.to.words[3]);
+	encap_write_ip4(ip, &ends, ip4_begin(t->tos, inner_bytes), segment_bytes(f) != 0 ? ENCAP_COUNTED : t->dst.mark);
 }
 
 static __always_inline bool push_by_xdp(struct xdp_md *xdp, const struct tunnel *t, const bool is_ip6,
@@ -119,7 +119,7 @@ static __always_inline bool push_by_tc(struct __sk_buff *skb, const struct tunne
 	write_outer(TC_FRAME(skb), h.ip, t, is_ip6, inner_bytes);
 	// The kernel must know of the tunnel in order to cut a frame or to fill in a checksum. It never forgets it, though.
 	__u64 flags = TUNNEL_ROOM_FLAGS;
-	if (mac != NULL || skb->gso_size != 0 || !is_own(&t->way.to))
+	if (mac != NULL || skb->gso_size != 0 || !is_own(&t->dst.to))
 		flags |= is_ip6 ? BPF_F_ADJ_ROOM_ENCAP_L3_IPV6 : BPF_F_ADJ_ROOM_ENCAP_L3_IPV4;
 	if (skb->vlan_present) // a priority tag
 		bpf_skb_vlan_pop(skb);

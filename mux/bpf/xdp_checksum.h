@@ -3,7 +3,7 @@
 // that sum comes out the same.
 #pragma once
 
-#include "common/bpf/lib/visit.h"
+#include "common/bpf/lib/flow_info.h"
 #include "common/packet/checksum.h"
 
 enum { SUM_BLOCK_WORDS = 8, SUM_BLOCK_BYTES = 4 * SUM_BLOCK_WORDS, SUMMED_BYTES_MAX = 4096 };
@@ -59,17 +59,17 @@ static __always_inline __u16 sum_pseudo_header(const struct cache_key *k, bool i
 
 // Completes the L4 checksum of a packet if its sender has left that to the NIC. Call it after measure_packet.
 // Returns false if the packet must go to tc.
-static __always_inline bool complete_checksum(struct xdp_md *xdp, const struct packet *p, const struct visit *v)
+static __always_inline bool complete_checksum(struct xdp_md *xdp, const struct packet *p, const struct flow_info *info)
 {
 	if (!settings.has_partial_checksums)
 		return true;
 	const bool is_udp = p->protocol == IPPROTO_UDP;
-	const __u32 l4_bytes = v->total - ip_bytes(p);
+	const __u32 l4_bytes = info->total - ip_bytes(p);
 	const __u32 off = is_udp ? offsetof(struct udp_header, checksum) : offsetof(struct tcp_header, checksum);
 	__be16 *field = (__be16 *)bytes_in_place(XDP_FRAME(xdp), p->l4_off + off, sizeof *field);
 	if (field == NULL)
 		return false;
-	if (*field != sum_pseudo_header(&v->key, p->is_ip6, l4_bytes))
+	if (*field != sum_pseudo_header(&info->key, p->is_ip6, l4_bytes))
 		return true;
 	const __be16 udp_length = p->l4.echo_id; // they lie in the same place
 	if (l4_bytes > SUMMED_BYTES_MAX || (is_udp && udp_length != bpf_htons(l4_bytes)))

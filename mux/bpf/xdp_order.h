@@ -38,12 +38,12 @@ struct {
 	__type(value, __u64); // the packets that XDP has sent
 } xdp_packets SEC(".maps");
 
-static __always_inline struct xdp_lane *find_xdp_lane(const struct visit *v)
+static __always_inline struct xdp_lane *find_xdp_lane(const struct flow_info *info)
 {
 	struct xdp_lanes *all = bpf_map_lookup_elem(&xdp_lanes, &(__u32){ 0 });
 	if (all == NULL)
 		return NULL;
-	return &all->lanes[cache_lane_of(v->hash) % XDP_LANES];
+	return &all->lanes[cache_lane_of(info->hash) % XDP_LANES];
 }
 
 static __always_inline __u64 *find_xdp_count(void)
@@ -53,9 +53,9 @@ static __always_inline __u64 *find_xdp_count(void)
 
 // ---- From tc to XDP: once tc has seen all packets of the flow ----
 
-static __always_inline __u32 flow_bit(const struct visit *v)
+static __always_inline __u32 flow_bit(const struct flow_info *info)
 {
-	return 1u << (v->hash >> 59);
+	return 1u << (info->hash >> 59);
 }
 
 // Returns true if tc has yet to see packets of this lane that XDP has passed on recently.
@@ -65,24 +65,24 @@ static __always_inline bool has_passed_any(const struct xdp_lane *lane, __u64 no
 }
 
 // Records that XDP passes a packet on to tc, so that the flow's next packets do not overtake it.
-static __always_inline void note_passed_to_tc(const struct visit *v)
+static __always_inline void note_passed_to_tc(const struct flow_info *info)
 {
 	const __u64 now_ns = coarse_now_ns();
-	struct xdp_lane *lane = find_xdp_lane(v);
+	struct xdp_lane *lane = find_xdp_lane(info);
 	if (lane == NULL)
 		return;
 	if (!has_passed_any(lane, now_ns))
 		*lane = (struct xdp_lane){ lane->sent_number, lane->sent_us, .passed_ms = rough_ms(now_ns) };
 	lane->n_passed++;
-	lane->passed_flows |= flow_bit(v);
+	lane->passed_flows |= flow_bit(info);
 }
 
 // Records that tc has seen `n` packets of this flow, which GRO may have merged into one frame.
-static __always_inline void note_seen_by_tc(const struct visit *v, __u32 n)
+static __always_inline void note_seen_by_tc(const struct flow_info *info, __u32 n)
 {
 	if (!settings.uses_xdp)
 		return;
-	struct xdp_lane *lane = find_xdp_lane(v);
+	struct xdp_lane *lane = find_xdp_lane(info);
 	if (lane != NULL)
 		lane->n_passed = lane->n_passed > n ? lane->n_passed - n : 0;
 }
@@ -99,24 +99,24 @@ static __always_inline bool is_first_of_poll(const struct xdp_lane *lane, __u32 
 {
 	if (number - lane->sent_number > POLL_PACKETS)
 		return true;
-	const __u32 us_left = lane->sent_us + POLL_GAP_US - now_us;
-	return us_left > COARSE_LAG_MS * 1000 + POLL_GAP_US;
+	const __u32 remaining_us = lane->sent_us + POLL_GAP_US - now_us;
+	return remaining_us > COARSE_LAG_MS * 1000 + POLL_GAP_US;
 }
 
 // Returns the next hop to which XDP can send a packet without reordering its flow. Returns NULL if the packet must go
 // to tc.
-static __always_inline const struct next_hop *recall_hop_in_order(const struct visit *v, const struct tunnel *t,
+static __always_inline const struct next_hop *recall_hop_in_order(const struct flow_info *info, const struct tunnel *t,
                                                                   bool is_ip6, __u64 now_ns)
 {
 	const struct next_hop wanted = describe_hop(t, is_ip6, now_ns);
 	struct next_hop *hop = find_next_hop(&wanted, now_ns);
 	if (hop == NULL)
 		return NULL;
-	struct xdp_lane *lane = find_xdp_lane(v);
+	struct xdp_lane *lane = find_xdp_lane(info);
 	const __u64 *n_sent = find_xdp_count();
 	if (lane == NULL || n_sent == NULL)
 		return NULL;
-	if (has_passed_any(lane, now_ns) && (lane->passed_flows & flow_bit(v)) != 0)
+	if (has_passed_any(lane, now_ns) && (lane->passed_flows & flow_bit(info)) != 0)
 		return NULL;
 	__u32 now_us = rough_us(now_ns) + COARSE_LAG_MS * 1000;
 	if (is_hop_due(hop, now_ns)) {

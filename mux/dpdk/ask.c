@@ -26,8 +26,8 @@ int ask_workers(struct workers *w, const struct explain_query *query, struct exp
 	if (q.explainer == NULL)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	const bool is_answered =
-		w->n > 0 && dpdk_errands_run(&w->errands, &w->loops[0]->poller, ASK_PATIENCE_US, answer, &q);
+		w->n > 0 && dpdk_errands_run(&w->errands, &w->loops[0]->poller, ASK_TIMEOUT_US, answer, &q);
 	memory_free(q.explainer);
 	return is_answered ? 0
-	                   : error_set(err, ERR_TIMEOUT, "the worker did not answer within %d ms", ASK_PATIENCE_US / 1000);
+	                   : error_set(err, ERR_TIMEOUT, "the worker did not answer within %d ms", ASK_TIMEOUT_US / 1000);
 }

@@ -4,7 +4,7 @@
 #include "common/model/explain.h"
 #include "mux/dpdk/workers.h"
 
-#define ASK_PATIENCE_US 500000
+#define ASK_TIMEOUT_US 500000
 
 // Asks the first worker what it would do with the query's packet, and waits for the answer. Fails with ERR_NO_MEMORY,
 // or with ERR_TIMEOUT if the worker does not answer.

@@ -16,7 +16,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "common/dpdk/errand.h"
+#include "common/dpdk/cross_thread_call.h"
 #include "common/dpdk/port.h"
 #include "common/dpdk/port_io.h"
 #include "common/dpdk/rcu.h"

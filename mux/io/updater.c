@@ -112,7 +112,7 @@ static void on_turn(uv_idle_t *turn)
 	run(u, u->next);
 }
 
-static int in_next_turn(struct updater *u, updater_step_fn step)
+static int in_next_iteration(struct updater *u, updater_step_fn step)
 {
 	u->next = step;
 	uv_idle_start(&u->turn, on_turn);
@@ -161,7 +161,7 @@ static bool are_routes_due(const struct updater *u)
 
 static int await_announcement(struct updater *u)
 {
-	return are_routes_due(u) ? in_next_turn(u, await_announcement) : 0;
+	return are_routes_due(u) ? in_next_iteration(u, await_announcement) : 0;
 }
 
 static int catch_up(struct updater *u)
@@ -208,7 +208,7 @@ static int build(struct updater *u)
 
 static int await_withdrawal(struct updater *u)
 {
-	return are_routes_due(u) ? in_next_turn(u, await_withdrawal) : on_other_thread(u, build, publish);
+	return are_routes_due(u) ? in_next_iteration(u, await_withdrawal) : on_other_thread(u, build, publish);
 }
 
 static int assign_slots(struct updater *u)
@@ -228,7 +228,7 @@ static int apply_objects(struct updater *u)
 {
 	bool is_done;
 	const int code = staged_update_apply(&u->staged, &u->store, UPDATER_SLICE, &is_done);
-	return code != 0 ? code : in_next_turn(u, is_done ? assign_slots : apply_objects);
+	return code != 0 ? code : in_next_iteration(u, is_done ? assign_slots : apply_objects);
 }
 
 static int apply_leases(struct updater *u)

@@ -22,7 +22,7 @@ int native_run_fd(struct native_filters *f, int program_fd, struct native_frame 
 	return verdict;
 }
 
-int native_run(struct native_filters *f, enum steering_filter filter, struct native_frame *frame)
+int native_run(struct native_filters *f, enum filter_id filter, struct native_frame *frame)
 {
 	return native_run_fd(f, f->filter_fds[filter], frame);
 }

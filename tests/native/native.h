@@ -1,14 +1,14 @@
 // The tc filters, compiled as ordinary C, on a stand-in for the kernel. They need no privileges, and are deterministic.
 //
-// The real steering.c and libbpf open the real BPF object, which gives the names and shapes of the maps. The linker
-// diverts only the calls that would reach the kernel (diverted.c). So all of steering.h and reply_tables.h works as
+// The real filter_set.c and libbpf open the real BPF object, which gives the names and shapes of the maps. The linker
+// diverts only the calls that would reach the kernel (diverted.c). So all of filter_set.h and reply_tables.h works as
 // usual, and a process can also have filters in the real kernel.
 // There is no segmentation, no checksum offload, no netfilter and no race. Threads: one in the process.
 #pragma once
 
 #include <linux/bpf.h>
 
-#include "common/bpf/loader/steering.h"
+#include "common/bpf/loader/filter_set.h"
 
 enum native_role { NATIVE_MUX, NATIVE_AGENT };
 
@@ -45,14 +45,14 @@ struct native_frame {
 
 struct native_filters;
 
-// Calls steering_init, and aborts if that fails. Like attached filters, the result outlives steering_fini.
+// Calls filter_set_init, and aborts if that fails. Like attached filters, the result outlives filter_set_fini.
 // `machine` is borrowed until native_free.
-struct native_filters *native_load(struct steering *s, enum native_role role, const struct shared_settings *settings,
+struct native_filters *native_load(struct filter_set *s, enum native_role role, const struct shared_settings *settings,
                                    uint32_t max_flows, struct native_machine *machine);
-void native_free(struct native_filters *f); // before or after steering_fini; NULL is fine
+void native_free(struct native_filters *f); // before or after filter_set_fini; NULL is fine
 
 // Returns the filter's TC_ACT_*.
-int native_run(struct native_filters *f, enum steering_filter filter, struct native_frame *frame);
+int native_run(struct native_filters *f, enum filter_id filter, struct native_frame *frame);
 int native_run_fd(struct native_filters *f, int program_fd, struct native_frame *frame); // such as a proxy
 
 // Empties all maps but the flow cache's memory, which is quicker than a new native_load. The filters also lose the

@@ -32,7 +32,7 @@ static const struct native_symbol *find_symbol(const struct native_filters *f, c
 
 // ---- For tests ----
 
-struct native_filters *native_load(struct steering *s, enum native_role role, const struct shared_settings *settings,
+struct native_filters *native_load(struct filter_set *s, enum native_role role, const struct shared_settings *settings,
                                    uint32_t max_flows, struct native_machine *machine)
 {
 	struct error err = { 0 };
@@ -42,16 +42,16 @@ struct native_filters *native_load(struct steering *s, enum native_role role, co
 	f->machine = machine;
 	f->n_references = 1;
 	loading = f;
-	if (steering_init(s, role == NATIVE_MUX ? &mux_filters : &agent_filters, settings, max_flows, &err) != 0)
+	if (filter_set_init(s, role == NATIVE_MUX ? &mux_filters : &agent_filters, settings, max_flows, &err) != 0)
 		fail_with("steering_init has failed", err.text);
 	loading = NULL;
 	CHECK(!s->is_compat && s->cache_refusal == 0);
-	for (int i = 0; i < STEERING_FILTERS; i++)
+	for (int i = 0; i < N_FILTERS; i++)
 		f->filter_fds[i] = s->filters[i].fd;
-	if (s->cache.n_sets != 0) { // steering_init has taken these from the real machine
+	if (s->cache.n_sets != 0) { // filter_set_init has taken these from the real machine
 		s->cache.head->seed = hash_mix64(++machine->random);
-		s->cache.board->monotonic_offset_ns = 0;
-		s->cache.board->boottime_offset_ns = 0;
+		s->cache.control->monotonic_offset_ns = 0;
+		s->cache.control->boottime_offset_ns = 0;
 	}
 	s->replies.records.seed = f->settings.record_seed = hash_mix64(~machine->random);
 	s->replies.records.loaded = record_tick(machine->now_ns);

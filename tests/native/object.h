@@ -18,7 +18,7 @@ struct native_filters {
 	uint32_t n_references;
 	struct shared_settings settings;
 	void *settings_variable;
-	int filter_fds[STEERING_FILTERS];
+	int filter_fds[N_FILTERS];
 	struct {
 		const struct native_symbol *definition;
 		int fd; // -1: the loader has left the map out

@@ -95,13 +95,13 @@ static void switch_frame(const struct lan_frame *f)
 
 // ---- A server's hooks ----
 
-static int run_filter(struct lan_frame *f, enum native_role role, enum steering_filter filter)
+static int run_filter(struct lan_frame *f, enum native_role role, enum filter_id filter)
 {
 	lan_filter_fn *run = kernel_of(f->server)->filters[role];
 	return run != NULL ? run(filter, &f->native) : TC_ACT_UNSPEC;
 }
 
-static int run_both(struct lan_frame *f, enum steering_filter filter, enum native_role first, enum native_role second)
+static int run_both(struct lan_frame *f, enum filter_id filter, enum native_role first, enum native_role second)
 {
 	const int verdict = run_filter(f, first, filter);
 	return verdict != TC_ACT_UNSPEC ? verdict : run_filter(f, second, filter);
@@ -125,13 +125,13 @@ static int run_hook(struct lan_frame *f, struct native_target hook)
 		f->native.skb.pkt_type = is_multicast(f->bytes) ? PACKET_MULTICAST : PACKET_HOST;
 	}
 	if (hook.ifindex == LINK_UPLINK && hook.is_ingress)
-		return run_both(f, STEERING_INGRESS, NATIVE_MUX, NATIVE_AGENT);
+		return run_both(f, FILTER_INGRESS, NATIVE_MUX, NATIVE_AGENT);
 	if (hook.ifindex == LINK_UPLINK)
-		return run_both(f, STEERING_EGRESS, NATIVE_AGENT, NATIVE_MUX);
+		return run_both(f, FILTER_EGRESS, NATIVE_AGENT, NATIVE_MUX);
 	if (hook.ifindex == LINK_SELF)
-		return run_filter(f, NATIVE_AGENT, hook.is_ingress ? STEERING_DELIVER : STEERING_REPLY);
+		return run_filter(f, NATIVE_AGENT, hook.is_ingress ? FILTER_DELIVER : FILTER_REPLY);
 	if (hook.is_ingress)
-		return run_filter(f, hook.ifindex == LINK_MUX ? NATIVE_MUX : NATIVE_AGENT, STEERING_SEND);
+		return run_filter(f, hook.ifindex == LINK_MUX ? NATIVE_MUX : NATIVE_AGENT, FILTER_SEND);
 	return TC_ACT_OK;
 }
 

@@ -22,7 +22,7 @@ extern const struct ip_addr router_addrs[2];
 extern bool lan_drops_tunnels;
 
 // For the programs, about their own server.
-typedef int lan_filter_fn(enum steering_filter filter, struct native_frame *frame);
+typedef int lan_filter_fn(enum filter_id filter, struct native_frame *frame);
 void lan_attach_filters(enum native_role role, lan_filter_fn *run);
 void lan_set_reader(enum link link, int eventfd); // 0: none
 struct lan_frame *lan_receive(enum link link); // NULL: there is none

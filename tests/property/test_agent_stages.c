@@ -171,7 +171,7 @@ static void keep_answer(struct twins *t, const struct agent_packet *p)
 	memcpy(test_data(f), p->frame, p->len);
 	memcpy(test_data(f), p->frame + MAC_BYTES, MAC_BYTES);
 	memcpy(test_data(f) + MAC_BYTES, p->frame, MAC_BYTES);
-	sample_packet_turn(test_data(f) + ETH_BYTES);
+	sample_packet_reverse(test_data(f) + ETH_BYTES);
 }
 
 // ---- Checks ----

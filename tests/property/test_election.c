@@ -31,7 +31,7 @@ static uint32_t make_fault(struct lan *l)
 static bool can_be_held(const struct lan *l, uint32_t vip)
 {
 	for (const struct lan_mux *m = l->muxes; m < l->muxes + LAN_MUXES; m++)
-		if (m->is_up && m->segment->election.level != HELLO_OUT && m->segment->claims.items[vip].edition != 0)
+		if (m->is_up && m->segment->election.level != HELLO_OUT && m->segment->claims.items[vip].generation != 0)
 			return true;
 	return false;
 }

@@ -263,8 +263,8 @@ static enum drop_reason ask(void)
 	const enum drop_reason wanted = judge_naively(&q, &n_endpoints);
 	const struct walls *w = f.config->walls;
 	ck_assert_int_eq(w == NULL                ? DROP_NONE
-	                 : q.direction == RULE_IN ? walls_judge_in(w, &t, n_endpoints)
-	                                          : walls_judge_out(w, &t),
+	                 : q.direction == RULE_IN ? walls_evaluate_in(w, &t, n_endpoints)
+	                                          : walls_evaluate_out(w, &t),
 	                 wanted);
 	ck_assert(wanted == DROP_NONE || walls_need_flow(w, &t));
 	ck_assert(wanted == DROP_NONE || wanted == DROP_INFRASTRUCTURE ||

@@ -48,7 +48,7 @@ static void describe_machine(struct filters *f)
 {
 	const int fd = bpf_object__find_map_fd_by_name(f->steering.object, "ignores_source");
 	CHECK(bpf_map_update_elem(fd, &(uint32_t){ 0 }, &(uint32_t){ f->server % 2 }, BPF_ANY) == 0);
-	steering_set_alone(&f->steering, f->server >= f->sim->options.n_muxes);
+	filter_set_mark_alone(&f->steering, f->server >= f->sim->options.n_muxes);
 }
 
 struct filters *filters_load(struct sim *s, uint32_t server, enum native_role role)
@@ -68,7 +68,7 @@ void filters_free(struct filters *f)
 {
 	if (f == NULL)
 		return;
-	steering_fini(&f->steering);
+	filter_set_fini(&f->steering);
 	native_free(f->programs);
 	memory_free(f);
 }
@@ -78,7 +78,7 @@ const struct cache_memory *filters_cache(const struct filters *f)
 	return f != NULL && f->steering.cache.n_sets != 0 ? &f->steering.cache : NULL;
 }
 
-int filters_run(struct filters *f, enum steering_filter filter, struct native_frame *frame)
+int filters_run(struct filters *f, enum filter_id filter, struct native_frame *frame)
 {
 	f->machine.now_ns = f->sim->now_us * 1000;
 	return native_run(f->programs, filter, frame);
@@ -103,7 +103,7 @@ static void fetch_reports(struct filters *f, struct filters *earlier)
 			                       .format = CACHE_REPORT_FORMAT,
 			                       .index = i };
 		struct native_frame frame = { .skb.len = sizeof q, .data = (uint8_t *)&q, .capacity = sizeof q };
-		(void)filters_run(earlier, STEERING_SEND, &frame);
+		(void)filters_run(earlier, FILTER_SEND, &frame);
 		CHECK(frame.target.ifindex == LINK_AGENT);
 		if (q.format == 0)
 			return;

@@ -9,7 +9,7 @@ enum link { LINK_UPLINK = 1, LINK_MUX, LINK_AGENT, LINK_SELF };
 
 struct filters {
 	enum native_role role;
-	struct steering steering;
+	struct filter_set steering;
 	struct native_filters *programs;
 	struct native_machine machine;
 	struct sim *sim;
@@ -23,7 +23,7 @@ void filters_free(struct filters *f); // NULL is fine
 const struct cache_memory *filters_cache(const struct filters *f);
 
 // Returns the filter's TC_ACT_*.
-int filters_run(struct filters *f, enum steering_filter filter, struct native_frame *frame);
+int filters_run(struct filters *f, enum filter_id filter, struct native_frame *frame);
 
 void filters_follow_store(struct filters *f, const struct store *store);
 

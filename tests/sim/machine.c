@@ -137,7 +137,7 @@ static void count_carried(const struct transit *t, enum link link, bool was_deto
 }
 
 // A filter has carried a packet if it has changed its source, by translation or by adding or removing a tunnel.
-static int run_on_uplink(struct transit *t, enum link link, enum steering_filter filter)
+static int run_on_uplink(struct transit *t, enum link link, enum filter_id filter)
 {
 	struct filters *f = machine_filters(t->sim, t->server, role_of(link));
 	if (f == NULL)
@@ -155,14 +155,14 @@ static int run_on_uplink(struct transit *t, enum link link, enum steering_filter
 static int run_ingress(struct transit *t)
 {
 	t->frame.skb.ingress_ifindex = LINK_UPLINK;
-	const int verdict = run_on_uplink(t, LINK_MUX, STEERING_INGRESS);
-	return verdict != TC_ACT_UNSPEC ? verdict : run_on_uplink(t, LINK_AGENT, STEERING_INGRESS);
+	const int verdict = run_on_uplink(t, LINK_MUX, FILTER_INGRESS);
+	return verdict != TC_ACT_UNSPEC ? verdict : run_on_uplink(t, LINK_AGENT, FILTER_INGRESS);
 }
 
 static int run_egress(struct transit *t)
 {
-	const int verdict = run_on_uplink(t, LINK_SELF, STEERING_EGRESS);
-	return verdict != TC_ACT_UNSPEC ? verdict : run_on_uplink(t, LINK_MUX, STEERING_EGRESS);
+	const int verdict = run_on_uplink(t, LINK_SELF, FILTER_EGRESS);
+	return verdict != TC_ACT_UNSPEC ? verdict : run_on_uplink(t, LINK_MUX, FILTER_EGRESS);
 }
 
 static int run_hook(struct transit *t, struct native_target hook)
@@ -176,8 +176,8 @@ static int run_hook(struct transit *t, struct native_target hook)
 		return hook.is_ingress ? run_ingress(t) : run_egress(t);
 	struct filters *f = machine_filters(t->sim, t->server, role_of(hook.ifindex));
 	if (hook.ifindex == LINK_SELF)
-		return filters_run(f, hook.is_ingress ? STEERING_DELIVER : STEERING_REPLY, &t->frame);
-	return hook.is_ingress ? filters_run(f, STEERING_SEND, &t->frame) : TC_ACT_OK;
+		return filters_run(f, hook.is_ingress ? FILTER_DELIVER : FILTER_REPLY, &t->frame);
+	return hook.is_ingress ? filters_run(f, FILTER_SEND, &t->frame) : TC_ACT_OK;
 }
 
 // ---- Where a packet ends up ----

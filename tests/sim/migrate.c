@@ -71,7 +71,7 @@ static void tend(struct sim *s, uint32_t host)
 {
 	struct mover *v = &s->migrations->movers[host];
 	const uint64_t n_unanswered = v->moves.counters.moves_unanswered;
-	const uint64_t us = moves_tend(&v->moves, sim_now(s));
+	const uint64_t us = moves_poll(&v->moves, sim_now(s));
 	s->stats.moves_unanswered += v->moves.counters.moves_unanswered - n_unanswered;
 	if (us == MOVES_NEVER || (v->tend_us > s->now_us && v->tend_us <= s->now_us + us + TURN_US))
 		return;

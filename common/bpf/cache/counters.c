@@ -1,6 +1,7 @@
 #include "common/bpf/cache/counters.h"
 
-_Static_assert(sizeof(struct cache_counters) == CELLS_PER_LINE * sizeof(union cache_cell), "each CPU has one line");
+_Static_assert(sizeof(struct cache_counters) == ARENA_SLOTS_PER_LINE * sizeof(union arena_slot),
+               "each CPU has one line");
 
 // At most a quarter of n_max entries can be busy, and any entry may use the other three quarters.
 bool counters_want_per_cpu(const struct counters *c, uint32_t ref, uint64_t n_packets)
@@ -23,15 +24,15 @@ static uint32_t count_lines(const struct counters *c, uint32_t ref)
 }
 
 // With an even number of lines, one CPU's counters of all entries could compete for a few sets of its cache.
-static uint32_t count_cells(const struct counters *c, uint32_t ref)
+static uint32_t count_slots(const struct counters *c, uint32_t ref)
 {
-	return (count_lines(c, ref) | 1) * CELLS_PER_LINE;
+	return (count_lines(c, ref) | 1) * ARENA_SLOTS_PER_LINE;
 }
 
 uint32_t counters_allocate(struct counters *c, bool is_per_cpu)
 {
 	const uint32_t flag = is_per_cpu ? CACHE_PER_CPU : 0;
-	const uint32_t first = cells_allocate(c->cells, count_cells(c, flag));
+	const uint32_t first = cache_arena_allocate(c->arena, count_slots(c, flag));
 	if (first == 0)
 		return 0;
 	c->n_per_cpu += is_per_cpu;
@@ -47,21 +48,21 @@ void counters_free(struct counters *c, uint32_t ref)
 {
 	if (ref == 0)
 		return;
-	cells_free(c->cells, cache_counters_cell(ref, 0), count_cells(c, ref));
+	cache_arena_free(c->arena, cache_counters_slot(ref, 0), count_slots(c, ref));
 }
 
 // The CPU fetches further lines by itself.
 void counters_prefetch(const struct counters *c, uint32_t ref)
 {
-	__builtin_prefetch(&c->cells->items[cache_counters_cell(ref, 0)]);
-	__builtin_prefetch(&c->cells->items[cache_counters_cell(ref, 1)]);
+	__builtin_prefetch(&c->arena->items[cache_counters_slot(ref, 0)]);
+	__builtin_prefetch(&c->arena->items[cache_counters_slot(ref, 1)]);
 }
 
 struct cache_counters counters_read(const struct counters *c, uint32_t ref)
 {
 	struct cache_counters sum = { 0 };
 	for (uint32_t cpu = 0; cpu < count_lines(c, ref); cpu++) {
-		const volatile union cache_cell *line = &c->cells->items[cache_counters_cell(ref, cpu)];
+		const volatile union arena_slot *line = &c->arena->items[cache_counters_slot(ref, cpu)];
 		sum.counts.bytes += line->counts.bytes;
 		sum.counts.denied_bytes += line->counts.denied_bytes;
 		sum.counts.packets += line->counts.packets;

@@ -5,13 +5,13 @@
 // Pure. Threads: one worker, beside the filters on any CPU.
 #pragma once
 
-#include "common/bpf/cache/cells.h"
+#include "common/bpf/cache/cache_arena.h"
 
 #define COUNTERS_LINES_MAX 262144u // the most lines that all open entries with per-CPU counters may have
 #define COUNTERS_BUSY_PACKETS 200u // per sweep. With fewer, two CPUs hardly ever want a line at once
 
 struct counters {
-	struct cells *cells;
+	struct cache_arena *arena;
 	uint32_t n_cpus;
 	uint32_t n_per_cpu; // the number of open entries with per-CPU counters
 	uint64_t n_packets; // the packets of all entries in the last sweep

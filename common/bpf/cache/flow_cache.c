@@ -48,14 +48,14 @@ struct flow_cache {
 	struct mono_time now;
 	struct mono_time swept;
 	uint64_t n_rivals;
-	uint64_t kept_digest;
-	bool keeps_other_clients; // the punt list has changed since the last review
+	uint64_t punt_list_digest;
+	bool has_punt_list_changed; // the punt list has changed since the last review
 	uint32_t version; // the last version that an entry was given
-	uint32_t n_tickets;
-	struct cache_ticket tickets[CACHE_TICKETS_MAX];
+	uint32_t n_punt_seqs;
+	struct punt_seq punt_seqs[CACHE_PUNT_SEQS_MAX];
 	uint32_t n_owned[CACHE_OWNERS];
 	struct heat heat[HEAT_SLOTS];
-	struct cells cells;
+	struct cache_arena arena;
 	struct counters counters;
 	uint64_t n_packets; // the packets of all entries since the last sweep
 	struct note *notes; // by place
@@ -69,15 +69,15 @@ struct flow_cache *flow_cache_create(const struct cache_memory *memory, const st
 	if (c == NULL)
 		return NULL;
 	c->notes = memory_array(n_places, sizeof *c->notes);
-	const uint32_t max_cells = memory->n_cells + memory->max_chunks * CELLS_PER_CHUNK;
-	if (c->notes == NULL || !cells_init(&c->cells, memory->cells, memory->n_cells, max_cells)) {
+	const uint32_t max_slots = memory->n_slots + memory->max_chunks * ARENA_SLOTS_PER_CHUNK;
+	if (c->notes == NULL || !cache_arena_init(&c->arena, memory->arena, memory->n_slots, max_slots)) {
 		flow_cache_destroy(c);
 		return NULL;
 	}
 	c->memory = *memory;
 	c->program = *program;
-	c->counters = (struct counters){ .cells = &c->cells, .n_cpus = memory->n_cpus };
-	c->memory.board->is_listening = true;
+	c->counters = (struct counters){ .arena = &c->arena, .n_cpus = memory->n_cpus };
+	c->memory.control->is_listening = true;
 	return c;
 }
 
@@ -85,7 +85,7 @@ void flow_cache_destroy(struct flow_cache *c)
 {
 	if (c == NULL)
 		return;
-	cells_fini(&c->cells);
+	cache_arena_fini(&c->arena);
 	memory_free(c->notes);
 	memory_free(c);
 }
@@ -95,9 +95,9 @@ const struct cache_totals *flow_cache_totals(const struct flow_cache *c)
 	return &c->totals;
 }
 
-struct cache_board *flow_cache_board(const struct flow_cache *c)
+struct cache_control *flow_cache_control_block(const struct flow_cache *c)
 {
-	return c->memory.board;
+	return c->memory.control;
 }
 
 // ---- Keys and places ----
@@ -228,9 +228,9 @@ static uint32_t find_conditions(const struct flow_cache *c, const struct cache_k
 static bool is_captured(const struct flow_cache *c, const struct cache_entry *e)
 {
 	uint32_t found = find_conditions(c, &e->key, e->addr, e->ports);
-	for (uint32_t i = 0; e->table != 0 && i < c->cells.items[e->table].table.n_dips; i++) {
-		const struct cache_dip dip = cells_get_dip(&c->cells, e->table, i);
-		found |= find_conditions(c, &e->key, dip.way, e->ports);
+	for (uint32_t i = 0; e->table != 0 && i < c->arena.items[e->table].table.n_dips; i++) {
+		const struct cache_dip dip = cache_arena_get_dip(&c->arena, e->table, i);
+		found |= find_conditions(c, &e->key, dip.tunnel_dst, e->ports);
 	}
 	if (cache_key_is_range(&e->key) && (uint8_t)c->capture->port == (uint8_t)(e->key.ports >> 16))
 		found |= c->capture->conditions & CAPTURE_PORT;
@@ -240,21 +240,21 @@ static bool is_captured(const struct flow_cache *c, const struct cache_entry *e)
 }
 
 // Adds any new chunks to the arena, and asks for another one if slots are short. Returns true if it awaits a chunk.
-static bool await_cells(struct flow_cache *c)
+static bool await_arena_chunks(struct flow_cache *c)
 {
-	struct cache_growth *g = &c->memory.board->growth;
+	struct cache_growth *g = &c->memory.control->growth;
 	const uint32_t n_chunks = __atomic_load_n(&g->n_chunks, __ATOMIC_ACQUIRE);
-	cells_grow(&c->cells, c->memory.n_cells + n_chunks * CELLS_PER_CHUNK);
-	if (!cells_are_short(&c->cells) || n_chunks == c->memory.max_chunks)
+	cache_arena_grow(&c->arena, c->memory.n_slots + n_chunks * ARENA_SLOTS_PER_CHUNK);
+	if (!cache_arena_is_low(&c->arena) || n_chunks == c->memory.max_chunks)
 		return false;
 	__atomic_store_n(&g->n_wanted, n_chunks + 1, __ATOMIC_RELAXED);
 	return !__atomic_load_n(&g->has_failed, __ATOMIC_RELAXED);
 }
 
-static enum punt_reason run_trial(struct flow_cache *c, struct cache_trial *t)
+static enum punt_reason do_dry_run(struct flow_cache *c, struct cache_dry_run *t)
 {
-	(void)await_cells(c);
-	t->cells = &c->cells;
+	(void)await_arena_chunks(c);
+	t->arena = &c->arena;
 	const enum punt_reason refusal = c->program.decide(c->program.user, t);
 	if (refusal == PUNT_NONE && c->capture != NULL && is_captured(c, &t->entry))
 		return PUNT_CAPTURE;
@@ -273,20 +273,20 @@ static uint8_t heat_tag_of(uint64_t hash)
 
 static void prepare(struct flow_cache *c)
 {
-	struct cache_kept kept[2];
-	board_begin_kept(kept, c->capture);
-	c->program.prepare(c->program.user, c->memory.board, kept);
-	board_put_kept(c->memory.board, kept);
-	const uint64_t digest = hash_bytes(kept, sizeof kept, 0);
-	c->keeps_other_clients |= c->totals.n_used != 0 && digest != c->kept_digest;
-	c->kept_digest = digest;
+	struct punt_list punt_lists[2];
+	punt_list_init(punt_lists, c->capture);
+	c->program.prepare(c->program.user, c->memory.control, punt_lists);
+	punt_list_publish(c->memory.control, punt_lists);
+	const uint64_t digest = hash_bytes(punt_lists, sizeof punt_lists, 0);
+	c->has_punt_list_changed |= c->totals.n_used != 0 && digest != c->punt_list_digest;
+	c->punt_list_digest = digest;
 }
 
 // ---- The life of an entry ----
 
 static void renew_deadline(const struct flow_cache *c)
 {
-	const uint64_t until_ns = (c->now.us + CACHE_DEADLINE_US) * 1000 - c->memory.board->monotonic_offset_ns;
+	const uint64_t until_ns = (c->now.us + CACHE_DEADLINE_US) * 1000 - c->memory.control->monotonic_offset_ns;
 	__atomic_store_n(&c->memory.head->until_ns, until_ns, __ATOMIC_RELAXED);
 }
 
@@ -297,23 +297,24 @@ static uint16_t owner_of(const struct flow_cache *c, const uint64_t vip[2])
 
 static void count_in_lane(struct flow_cache *c, const struct cache_key *key, int change)
 {
-	uint16_t *n = &c->memory.board->lanes[cache_lane_of(hash_of(c, key))].n_entries;
+	uint16_t *n = &c->memory.control->lanes[cache_lane_of(hash_of(c, key))].n_entries;
 	if (is_of_port(key))
 		return;
 	__atomic_store_n(n, (uint16_t)(*n + change), __ATOMIC_RELAXED);
 	c->totals.n_of_flows += (uint32_t)change;
 }
 
-static void for_each_block(struct flow_cache *c, const struct cache_entry *e, void (*visit)(struct cells *, uint32_t))
+static void for_each_block(struct flow_cache *c, const struct cache_entry *e,
+                           void (*callback)(struct cache_arena *, uint32_t))
 {
-	visit(&c->cells, e->table);
-	visit(&c->cells, e->earlier_table);
-	visit(&c->cells, e->list);
-	visit(&c->cells, e->limits);
+	callback(&c->arena, e->table);
+	callback(&c->arena, e->earlier_table);
+	callback(&c->arena, e->list);
+	callback(&c->arena, e->limits);
 }
 
 // A VIP gets another entry only while it has fewer than are free, so a flood always leaves room for the other VIPs.
-static bool open_entry(struct flow_cache *c, const struct cache_trial *t, bool is_per_cpu)
+static bool open_entry(struct flow_cache *c, const struct cache_dry_run *t, bool is_per_cpu)
 {
 	const uint64_t hash = hash_of(c, &t->entry.key);
 	const uint64_t *vip = t->entry.key.action == CACHE_REPLY ? t->entry.addr : t->entry.key.dst;
@@ -327,7 +328,7 @@ static bool open_entry(struct flow_cache *c, const struct cache_trial *t, bool i
 	*entry_at(c, place) = t->entry;
 	entry_at(c, place)->version = ++c->version;
 	entry_at(c, place)->counters = counters;
-	for_each_block(c, &t->entry, cells_hold);
+	for_each_block(c, &t->entry, cache_arena_hold);
 	c->notes[place] =
 		(struct note){ .counters = counters, .cookie = t->cookie, .is_volatile = t->is_volatile, .owner = owner };
 	c->used[place / 64] |= 1ull << place % 64;
@@ -392,7 +393,7 @@ void flow_cache_close(struct flow_cache *c, const struct cache_key *key)
 static void free_entry(struct flow_cache *c, uint32_t place)
 {
 	counters_free(&c->counters, c->notes[place].counters);
-	for_each_block(c, entry_at(c, place), cells_release);
+	for_each_block(c, entry_at(c, place), cache_arena_release);
 	*tag_at(c, place) = CACHE_FREE;
 	c->used[place / 64] &= ~(1ull << place % 64);
 	c->n_owned[c->notes[place].owner]--;
@@ -400,7 +401,7 @@ static void free_entry(struct flow_cache *c, uint32_t place)
 }
 
 // Shared counters take less room, and a sweep moves them once the entry is busy.
-static bool open_with_any_counters(struct flow_cache *c, const struct cache_trial *t)
+static bool open_with_any_counters(struct flow_cache *c, const struct cache_dry_run *t)
 {
 	if (t->wants_counters && counters_want_per_cpu(&c->counters, 0, 0) && open_entry(c, t, true))
 		return true;
@@ -408,14 +409,14 @@ static bool open_with_any_counters(struct flow_cache *c, const struct cache_tria
 }
 
 // Opens the entry that a dry run has yielded, or remembers why there is none, and when to try again.
-static void conclude_trial(struct flow_cache *c, const struct cache_trial *t, enum punt_reason refusal)
+static void conclude_dry_run(struct flow_cache *c, const struct cache_dry_run *t, enum punt_reason refusal)
 {
 	const uint64_t hash = hash_of(c, &t->entry.key);
 	struct heat *heat = &c->heat[heat_slot_of(hash)];
 	if (refusal == PUNT_NONE && !open_with_any_counters(c, t))
 		refusal = PUNT_CACHE_FULL;
-	const bool lacks_room = refusal == PUNT_CACHE_FULL || t->lacks_cells;
-	if (await_cells(c) && lacks_room) {
+	const bool lacks_room = refusal == PUNT_CACHE_FULL || t->lacks_slots;
+	if (await_arena_chunks(c) && lacks_room) {
 		*heat = (struct heat){ .tag = heat_tag_of(hash), .n = CACHE_HOT_PACKETS - 1 };
 		return;
 	}
@@ -429,24 +430,24 @@ static void conclude_trial(struct flow_cache *c, const struct cache_trial *t, en
 // A mux's port gets an entry of its own only if its range cannot have one.
 static void try_new_key(struct flow_cache *c, const struct cache_key *key)
 {
-	struct cache_trial trial = { .entry.key = cache_range_key(key) };
-	if (key->action == CACHE_WRAP && run_trial(c, &trial) == PUNT_NONE && open_with_any_counters(c, &trial))
+	struct cache_dry_run dry_run = { .entry.key = cache_range_key(key) };
+	if (key->action == CACHE_WRAP && do_dry_run(c, &dry_run) == PUNT_NONE && open_with_any_counters(c, &dry_run))
 		return;
-	trial = (struct cache_trial){ .entry.key = *key };
-	conclude_trial(c, &trial, run_trial(c, &trial));
+	dry_run = (struct cache_dry_run){ .entry.key = *key };
+	conclude_dry_run(c, &dry_run, do_dry_run(c, &dry_run));
 }
 
-static void repeat_trial(struct flow_cache *c, uint32_t place)
+static void revalidate_entry(struct flow_cache *c, uint32_t place)
 {
 	const struct cache_entry *e = entry_at(c, place);
-	struct cache_trial trial = { .entry = { .key = e->key, .counters = e->counters }, .before = e };
-	const enum punt_reason refusal = run_trial(c, &trial);
-	if (refusal == PUNT_NONE && memcmp(&trial.entry, e, offsetof(struct cache_entry, version)) == 0) {
-		c->notes[place].cookie = trial.cookie;
-		c->notes[place].is_volatile = trial.is_volatile;
+	struct cache_dry_run dry_run = { .entry = { .key = e->key, .counters = e->counters }, .before = e };
+	const enum punt_reason refusal = do_dry_run(c, &dry_run);
+	if (refusal == PUNT_NONE && memcmp(&dry_run.entry, e, offsetof(struct cache_entry, version)) == 0) {
+		c->notes[place].cookie = dry_run.cookie;
+		c->notes[place].is_volatile = dry_run.is_volatile;
 		return;
 	}
-	conclude_trial(c, &trial, refusal); // first, so that the filters always find an entry
+	conclude_dry_run(c, &dry_run, refusal); // first, so that the filters always find an entry
 	close_entry(c, place);
 }
 
@@ -457,7 +458,7 @@ static void move_counters(struct flow_cache *c, uint32_t place, uint32_t n_packe
 	const bool is_per_cpu = counters_want_per_cpu(&c->counters, n->counters, n_packets);
 	if (is_per_cpu == ((n->counters & CACHE_PER_CPU) != 0))
 		return;
-	const struct cache_trial copy = {
+	const struct cache_dry_run copy = {
 		.entry = *entry_at(c, place), .cookie = n->cookie, .is_volatile = n->is_volatile, .wants_counters = true
 	};
 	if (open_entry(c, &copy, is_per_cpu))
@@ -470,22 +471,22 @@ static void move_counters(struct flow_cache *c, uint32_t place, uint32_t n_packe
 // destination MAC of one from the machine. A number that finds no room is lost. The flow's next packet is then punted,
 // too, and brings another one.
 // Returns the punt reason that came with the number, or PUNT_NONE if the frame has no number.
-static enum punt_reason take_ticket(struct flow_cache *c, uint8_t *frame, enum cache_action action)
+static enum punt_reason take_punt_seq(struct flow_cache *c, uint8_t *frame, enum cache_action action)
 {
 	static const struct mac next_hop = { { SHARED_NEXT_HOP } };
 	uint8_t *mac = action == CACHE_REPLY ? frame : frame + MAC_BYTES;
-	struct cache_ticket ticket;
-	memcpy(&ticket, mac, sizeof ticket);
-	if (ticket.mark != CACHE_TICKET_MARK)
+	struct punt_seq stamp;
+	memcpy(&stamp, mac, sizeof stamp);
+	if (stamp.mark != PUNT_SEQ_MARK)
 		return PUNT_NONE;
 	memcpy(mac, &next_hop, sizeof next_hop);
-	if (c->n_tickets > 0 && c->tickets[c->n_tickets - 1].lane == ticket.lane)
-		c->n_tickets--;
-	if (c->n_tickets < CACHE_TICKETS_MAX)
-		c->tickets[c->n_tickets++] = ticket;
-	if (!ticket.has_reason || ticket.reason == PUNT_NONE || ticket.reason >= PUNT_OF_FILTERS_END)
+	if (c->n_punt_seqs > 0 && c->punt_seqs[c->n_punt_seqs - 1].lane == stamp.lane)
+		c->n_punt_seqs--;
+	if (c->n_punt_seqs < CACHE_PUNT_SEQS_MAX)
+		c->punt_seqs[c->n_punt_seqs++] = stamp;
+	if (!stamp.has_reason || stamp.reason == PUNT_NONE || stamp.reason >= PUNT_OF_FILTERS_END)
 		return PUNT_RESTART; // the filters are of another version
-	return ticket.reason;
+	return stamp.reason;
 }
 
 static bool is_neighbor_discovery(const uint8_t *frame, uint32_t n_bytes, const struct capture_headers *h)
@@ -571,14 +572,14 @@ struct punt flow_cache_on_frame(struct flow_cache *c, uint8_t *frame, uint32_t n
 	struct punt p = { .reason = PUNT_HEADER };
 	if (n_bytes < ETH_BYTES)
 		return p;
-	const enum punt_reason of_ticket = take_ticket(c, frame, action);
+	const enum punt_reason of_punt_seq = take_punt_seq(c, frame, action);
 	capture_read_headers(frame, n_bytes, &p.headers);
 	if (!key_of(frame, &p.headers, action, &p.key)) {
 		p.reason = classify_keyless(frame, n_bytes, &p.headers, action);
 		return p;
 	}
-	if (of_ticket != PUNT_NONE)
-		p.reason = of_ticket;
+	if (of_punt_seq != PUNT_NONE)
+		p.reason = of_punt_seq;
 	if (action != CACHE_REPLY)
 		on_packet_to_port(c, &p.key);
 	if (action != CACHE_WRAP)
@@ -594,15 +595,15 @@ void flow_cache_on_permit_used(struct flow_cache *c, uint64_t permit)
 
 void flow_cache_on_sent(struct flow_cache *c)
 {
-	for (const struct cache_ticket *t = c->tickets; t < c->tickets + c->n_tickets; t++)
-		__atomic_store_n(&c->memory.board->lanes[t->lane].done, t->number, __ATOMIC_RELEASE);
-	c->n_tickets = 0;
+	for (const struct punt_seq *t = c->punt_seqs; t < c->punt_seqs + c->n_punt_seqs; t++)
+		__atomic_store_n(&c->memory.control->lanes[t->lane].done, t->number, __ATOMIC_RELEASE);
+	c->n_punt_seqs = 0;
 }
 
 void flow_cache_give_up_order(struct flow_cache *c)
 {
 	for (uint32_t i = 0; i < CACHE_LANES; i++) {
-		volatile struct cache_lane *lane = &c->memory.board->lanes[i];
+		volatile struct cache_lane *lane = &c->memory.control->lanes[i];
 		if (lane->last != lane->done)
 			lane->tag++;
 	}
@@ -622,8 +623,8 @@ static enum punt_reason find_refusal(const struct flow_cache *c, const struct ca
 	return heat->refusal;
 }
 
-// Mirrors board_begin_kept, which puts a client on the punt list by its address or by its port.
-static bool is_kept_for_capture(const struct flow_cache *c, const struct cache_key *key)
+// Mirrors punt_list_init, which puts a client on the punt list by its address or by its port.
+static bool is_punted_for_capture(const struct flow_cache *c, const struct cache_key *key)
 {
 	const struct cache_key source = { .src = { key->src[0], key->src[1] }, .ports = (uint16_t)key->ports };
 	return c->capture != NULL && find_conditions(c, &source, source.dst, source.ports) != 0;
@@ -638,9 +639,9 @@ enum punt_reason flow_cache_refine_by_port(const struct flow_cache *c, enum punt
 	const enum punt_reason refusal = find_refusal(c, &of_port);
 	if (refusal != PUNT_NONE)
 		return refusal;
-	if (is_kept_for_capture(c, of_client))
+	if (is_punted_for_capture(c, of_client))
 		return PUNT_CAPTURE;
-	return board_keeps(c->memory.board, of_client) ? PUNT_CLIENT : reason;
+	return punt_list_has_source(c->memory.control, of_client) ? PUNT_CLIENT : reason;
 }
 
 enum punt_reason flow_cache_refine_by_flow(const struct flow_cache *c, enum punt_reason reason,
@@ -676,7 +677,7 @@ static void sweep_entry(struct flow_cache *c, uint32_t place)
 	if (n->n_quiet_sweeps >= IDLE_SWEEPS)
 		close_entry(c, place);
 	else if (is_busy && n->is_volatile)
-		repeat_trial(c, place);
+		revalidate_entry(c, place);
 	if (n->counters != 0 && n->is_rated && !n->is_closed)
 		move_counters(c, place, n_packets);
 }
@@ -701,7 +702,7 @@ void flow_cache_count(struct flow_cache *c)
 
 bool flow_cache_sweep(struct flow_cache *c)
 {
-	if (c->totals.n_used + c->cells.n_used == 0 || mono_elapsed_us(c->swept, c->now) < CACHE_SWEEP_US)
+	if (c->totals.n_used + c->arena.n_used == 0 || mono_elapsed_us(c->swept, c->now) < CACHE_SWEEP_US)
 		return false;
 	c->swept = c->now;
 	prepare(c);
@@ -710,8 +711,8 @@ bool flow_cache_sweep(struct flow_cache *c)
 	c->n_packets = 0;
 	for (uint32_t place = next_used(c, 0); place != NO_PLACE; place = next_used(c, place + 1))
 		sweep_entry(c, place);
-	cells_sweep(&c->cells);
-	(void)await_cells(c);
+	cache_arena_sweep(&c->arena);
+	(void)await_arena_chunks(c);
 	renew_deadline(c);
 	return true;
 }
@@ -722,11 +723,11 @@ void flow_cache_review_some(struct flow_cache *c, uint16_t traits)
 	for (uint32_t place = next_used(c, 0); place != NO_PLACE; place = next_used(c, place + 1)) {
 		if ((traits != 0 && (c->notes[place].cookie.traits & traits) == 0) || *tag_at(c, place) == CACHE_CLOSED)
 			continue;
-		if (c->keeps_other_clients)
+		if (c->has_punt_list_changed)
 			__atomic_store_n(&entry_at(c, place)->version, ++c->version, __ATOMIC_RELEASE);
-		repeat_trial(c, place);
+		revalidate_entry(c, place);
 	}
-	c->keeps_other_clients = false;
+	c->has_punt_list_changed = false;
 }
 
 void flow_cache_review_vips(struct flow_cache *c, uint16_t traits, const struct ip_addr *vips, uint32_t n_vips)
@@ -739,7 +740,7 @@ void flow_cache_review_vips(struct flow_cache *c, uint16_t traits, const struct 
 		const struct note *n = &c->notes[place];
 		const bool is_concerned = (n->cookie.traits & traits) != 0 || n->cookie.vip != 0 || is_named[n->owner];
 		if (is_concerned && !n->is_closed)
-			repeat_trial(c, place);
+			revalidate_entry(c, place);
 	}
 }
 

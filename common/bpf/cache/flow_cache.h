@@ -10,14 +10,14 @@
 #pragma once
 
 #include "common/base/mono.h"
-#include "common/bpf/cache/board.h"
-#include "common/bpf/cache/cells.h"
+#include "common/bpf/cache/punt_list.h"
+#include "common/bpf/cache/cache_arena.h"
 #include "common/bpf/cache/record_table.h"
 
 #define CACHE_HOT_PACKETS 8
 #define CACHE_SWEEP_US 200000u // between two readings of the filters' counts
 #define CACHE_IDLE_US 60000000u
-#define CACHE_TICKETS_MAX 256u // punt sequence numbers that can wait for the end of a loop iteration
+#define CACHE_PUNT_SEQS_MAX 256u // punt sequence numbers that can wait for the end of a loop iteration
 #define CACHE_OWNERS 4096u // VIPs are hashed to this many shares of the table
 
 // The mapped memory of the filters.
@@ -25,9 +25,9 @@ struct cache_memory {
 	struct cache_head *head;
 	struct cache_set *sets;
 	uint32_t n_sets; // 0: there is no cache
-	struct cache_board *board;
-	union cache_cell *cells;
-	uint32_t n_cells; // the arena's initial number of slots
+	struct cache_control *control;
+	union arena_slot *arena;
+	uint32_t n_slots; // the arena's initial number of slots
 	uint32_t max_chunks; // the most chunks that may follow those slots
 	struct cache_pins *pins; // only a mux has pins; NULL: it has none
 	uint32_t n_pin_sets;
@@ -46,12 +46,12 @@ struct cache_cookie {
 	uint32_t vip; // identifies a VIP with many addresses, which get one share of the table together; otherwise 0
 };
 
-struct cache_trial {
+struct cache_dry_run {
 	struct cache_entry entry; // all 0 but for its key. The program fills it in, up to `version`
 	const struct cache_entry *before; // NULL: the key has no entry yet
 	struct cache_cookie cookie;
-	struct cells *cells;
-	bool lacks_cells; // the program sets this if it refuses because the arena is full
+	struct cache_arena *arena;
+	bool lacks_slots; // the program sets this if it refuses because the arena is full
 	bool is_volatile; // the result can change without a review, so each sweep with packets revalidates the entry
 	bool wants_counters; // the filters count in the entry's `counters`
 };
@@ -66,13 +66,13 @@ struct cache_traffic {
 };
 
 struct cache_program {
-	// Performs a dry run, and changes nothing but `trial`. Returns why the program needs to see these packets, or
+	// Performs a dry run, and changes nothing but `dry_run`. Returns why the program needs to see these packets, or
 	// PUNT_NONE.
-	enum punt_reason (*decide)(void *user, struct cache_trial *trial);
+	enum punt_reason (*decide)(void *user, struct cache_dry_run *dry_run);
 	void (*count)(void *user, const struct cache_traffic *traffic);
 	// Brings the control block up to date, and adds the program's own clients to the punt list. The cache calls it
 	// before each round of dry runs.
-	void (*prepare)(void *user, struct cache_board *board, struct cache_kept kept[2]);
+	void (*prepare)(void *user, struct cache_control *control, struct punt_list punt_lists[2]);
 	void *user;
 };
 
@@ -84,7 +84,7 @@ struct flow_cache *flow_cache_create(const struct cache_memory *memory, const st
 // Frees the worker's side of the cache. The filters go on until the cache's deadline. `c` may be NULL.
 void flow_cache_destroy(struct flow_cache *c);
 
-struct cache_board *flow_cache_board(const struct flow_cache *c);
+struct cache_control *flow_cache_control_block(const struct flow_cache *c);
 
 // Sets the time and the capture for one loop iteration of the worker. `now` comes from CLOCK_MONOTONIC.
 // Packets that `capture` may match are punted to the worker. `capture` can be NULL.

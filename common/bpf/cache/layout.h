@@ -114,18 +114,24 @@ struct cache_head {
 	uint64_t seed;
 };
 
-// ---- The arena: counters, and copies of bucket tables and access lists (cells.h) ----
+// ---- The arena: counters, and copies of bucket tables and access lists (cache_arena.h) ----
 
-enum { CELL_OWNERS = 16, CELL_NARROW_OWNERS = 32, CELL_DIPS4 = 4, CELL_ROOTS = 8, CELLS_PER_LINE = 2 };
-enum { CELLS_STEP = 8192, CELLS_PER_CHUNK = 1 << 19, CACHE_SETS_PER_CHUNK = 256 };
+enum {
+	OWNERS_PER_SLOT = 16,
+	NARROW_OWNERS_PER_SLOT = 32,
+	DIPS4_PER_SLOT = 4,
+	ROOTS_PER_SLOT = 8,
+	ARENA_SLOTS_PER_LINE = 2
+};
+enum { ARENA_SLOTS_STEP = 8192, ARENA_SLOTS_PER_CHUNK = 1 << 19, CACHE_SETS_PER_CHUNK = 256 };
 enum { CACHE_PER_CPU = 1 };
 enum { CACHE_BUCKETS_MIN = 1009 }; // common/model/maglev.h
 
 // Returns the arena's initial number of slots: one for each entry, rounded up to whole pages.
-// Chunks follow these slots (common/bpf/loader/cell_chunks.h).
-static inline uint32_t cache_count_first_cells(uint32_t n_sets)
+// Chunks follow these slots (common/bpf/loader/arena_chunks.h).
+static inline uint32_t cache_count_first_slots(uint32_t n_sets)
 {
-	return (n_sets * CACHE_WAYS + CELLS_STEP - 1) / CELLS_STEP * CELLS_STEP;
+	return (n_sets * CACHE_WAYS + ARENA_SLOTS_STEP - 1) / ARENA_SLOTS_STEP * ARENA_SLOTS_STEP;
 }
 
 struct cache_growth {
@@ -135,16 +141,16 @@ struct cache_growth {
 };
 
 // Returns the first arena slot of the counters that this CPU writes. `ref` is an entry's `counters`.
-static inline uint32_t cache_counters_cell(uint32_t ref, uint32_t cpu)
+static inline uint32_t cache_counters_slot(uint32_t ref, uint32_t cpu)
 {
 	const uint32_t is_per_cpu = ref & CACHE_PER_CPU;
-	return ref - is_per_cpu + is_per_cpu * cpu * CELLS_PER_LINE;
+	return ref - is_per_cpu + is_per_cpu * cpu * ARENA_SLOTS_PER_LINE;
 }
 
 // The header that precedes each copy in the arena. Only the worker reads it.
 struct cache_block {
 	uint64_t id;
-	uint32_t n_cells; // the block's slots, including this header
+	uint32_t n_slots; // the block's slots, including this header
 	uint32_t n_holders;
 	uint32_t next; // the next block in its hash chain
 	uint32_t older; // the previous one of the blocks that were added since the last sweep
@@ -166,24 +172,24 @@ struct cache_table {
 static inline uint32_t cache_dips_offset(uint32_t n_buckets, bool is_narrow)
 {
 	if (is_narrow)
-		return 1 + (n_buckets + CELL_NARROW_OWNERS - 1) / CELL_NARROW_OWNERS;
-	return 1 + (n_buckets + CELL_OWNERS - 1) / CELL_OWNERS;
+		return 1 + (n_buckets + NARROW_OWNERS_PER_SLOT - 1) / NARROW_OWNERS_PER_SLOT;
+	return 1 + (n_buckets + OWNERS_PER_SLOT - 1) / OWNERS_PER_SLOT;
 }
 
 struct cache_dip {
-	uint64_t way[2];
+	uint64_t tunnel_dst[2];
 	uint32_t ref; // the number by which pins name the DIP
 };
 
 struct cache_dip4 {
-	uint32_t way;
+	uint32_t tunnel_dst;
 	uint32_t ref;
 };
 
 // Expands a DIP of an IPv4 table to the general form, with a mapped address.
 static inline struct cache_dip cache_dip_of4(struct cache_dip4 dip)
 {
-	return (struct cache_dip){ { 0, (uint64_t)dip.way << 32 | 0xffff0000u }, dip.ref };
+	return (struct cache_dip){ { 0, (uint64_t)dip.tunnel_dst << 32 | 0xffff0000u }, dip.ref };
 }
 
 // The head of an access list (common/model/access_list.h). The slots of its roots follow it, and then one slot for each
@@ -210,18 +216,18 @@ struct cache_limits {
 	uint16_t is_service; // real clients may send to this port (mux/core/path/limit_signs.h)
 };
 
-union cache_cell {
+union arena_slot {
 	struct cache_limits limits;
 	struct cache_counts counts;
 	uint32_t of_limits[CACHE_LIMIT_COUNTS];
 	struct cache_block block;
 	struct cache_table table;
 	struct cache_dip dip;
-	struct cache_dip4 dips4[CELL_DIPS4];
-	uint16_t owners[CELL_OWNERS];
-	uint8_t narrow_owners[CELL_NARROW_OWNERS];
+	struct cache_dip4 dips4[DIPS4_PER_SLOT];
+	uint16_t owners[OWNERS_PER_SLOT];
+	uint8_t narrow_owners[NARROW_OWNERS_PER_SLOT];
 	struct cache_list list;
-	uint32_t roots[CELL_ROOTS];
+	uint32_t roots[ROOTS_PER_SLOT];
 	struct cache_node node;
 };
 
@@ -236,11 +242,11 @@ struct cache_pins {
 
 // ---- The control block: the state that belongs to no entry ----
 
-enum { CACHE_TICKET_MARK = 0xa7fe, CACHE_LANE_BITS = 13, CACHE_LANES = 1 << CACHE_LANE_BITS, CACHE_REASON_BITS = 5 };
+enum { PUNT_SEQ_MARK = 0xa7fe, CACHE_LANE_BITS = 13, CACHE_LANES = 1 << CACHE_LANE_BITS, CACHE_REASON_BITS = 5 };
 
 // A punt sequence number. The filters write it into a punted packet, in the place of a MAC address that the program
 // does not need. All versions have the mark and the lane in the same place.
-struct __attribute__((packed)) cache_ticket {
+struct __attribute__((packed)) punt_seq {
 	uint16_t mark;
 	uint32_t lane : CACHE_LANE_BITS;
 	uint32_t has_reason : 1; // the filters of 0.5.0 give none
@@ -248,7 +254,7 @@ struct __attribute__((packed)) cache_ticket {
 	uint32_t number : 13;
 };
 
-_Static_assert(sizeof(struct cache_ticket) == 6, "a ticket replaces a MAC address");
+_Static_assert(sizeof(struct punt_seq) == 6, "a ticket replaces a MAC address");
 _Static_assert(PUNT_OF_FILTERS_END <= 1 << CACHE_REASON_BITS, "a ticket can name each reason");
 
 // The punt sequence of the flows that hash to one lane. The flow with this tag is punted while `last` and `done`
@@ -270,18 +276,18 @@ struct cache_waiter {
 	uint32_t has_left; // the connection now goes where the present table says
 };
 
-enum { CACHE_KEPT_MAX = 32 };
+enum { PUNT_LIST_MAX = 32 };
 struct cache_prefix {
 	uint64_t addr[2];
 	uint64_t mask[2];
 };
 
 // The punt list of one family: the clients whose packets no port entry carries.
-struct cache_kept {
+struct punt_list {
 	uint32_t n;
 	uint32_t port; // clients with this source port are punted, too
 	uint8_t first_bytes[256]; // 0: no listed address begins with this byte. Only the control block's copy has these
-	struct cache_prefix prefixes[CACHE_KEPT_MAX];
+	struct cache_prefix prefixes[PUNT_LIST_MAX];
 };
 
 // Returns the first byte of an address. For IPv4, that is the first byte behind the prefix of the mapping.
@@ -291,14 +297,14 @@ static inline uint8_t cache_first_byte(const uint64_t addr[2], uint32_t is_ip6)
 }
 
 // Returns true if this source address or source port is on the punt list.
-static inline int cache_keeps(const struct cache_kept *kept, const uint64_t src[2], uint16_t src_port)
+static inline int punt_list_matches(const struct punt_list *list, const uint64_t src[2], uint16_t src_port)
 {
-	for (uint32_t i = 0; i < CACHE_KEPT_MAX && i < kept->n; i++) {
-		const struct cache_prefix *p = &kept->prefixes[i];
+	for (uint32_t i = 0; i < PUNT_LIST_MAX && i < list->n; i++) {
+		const struct cache_prefix *p = &list->prefixes[i];
 		if ((((src[0] & p->mask[0]) ^ p->addr[0]) | ((src[1] & p->mask[1]) ^ p->addr[1])) == 0)
 			return 1;
 	}
-	return src_port == kept->port;
+	return src_port == list->port;
 }
 
 // A mux's outer sources of one family. A CRC chooses among them, so each bit of the choice is the parity of some bits
@@ -329,12 +335,12 @@ struct cache_report {
 	uint64_t unused;
 };
 
-struct cache_board {
+struct cache_control {
 	uint64_t hash_seed; // a struct flow_hash_key
 	uint64_t hash_of_identifier;
 	uint64_t is_listening; // this worker or the next agent will read further events of flows
 	uint64_t has_pins; // only for a mux. A lookup in an empty pin table would still wait for memory
-	struct cache_kept kept[2]; // the punt lists of IPv4 and IPv6
+	struct punt_list punt_lists[2]; // the punt lists of IPv4 and IPv6
 	struct cache_sources sources[2];
 	struct cache_growth growth;
 	struct cache_lane lanes[CACHE_LANES];

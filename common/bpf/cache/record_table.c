@@ -157,16 +157,16 @@ uint32_t record_table_put_report(struct record_table *t, const struct cache_repo
 	note_report(&b->records[place % RECORD_SLOTS], report, event);
 	if (b->records[place % RECORD_SLOTS].events >= record_event_bit(EVENT_MACHINE_FIN)) // or a RST
 		set_hold(t, place, HOLD_CALM);
-	b->news[place % RECORD_SLOTS] = NEWS_UNREAD;
+	b->dirty[place % RECORD_SLOTS] = RECORD_DIRTY;
 	record_table_postpone(t, place);
 	return place;
 }
 
 // ---- Dirty records ----
 
-static uint8_t *news_at(const struct record_table *t, uint32_t place)
+static uint8_t *dirty_byte_at(const struct record_table *t, uint32_t place)
 {
-	return &record_table_block(t, place)->news[place % RECORD_SLOTS];
+	return &record_table_block(t, place)->dirty[place % RECORD_SLOTS];
 }
 
 // Takes the lowest byte out of a word whose bytes have at most one bit, and returns its number.
@@ -177,13 +177,13 @@ static uint32_t take_byte(uint64_t *word)
 	return number;
 }
 
-static void add_news_of_group(const struct record_table *t, uint32_t group, struct record_batch *batch)
+static void add_dirty_of_group(const struct record_table *t, uint32_t group, struct record_batch *batch)
 {
-	const record_word *words = (const record_word *)news_at(t, group);
+	const record_word *words = (const record_word *)dirty_byte_at(t, group);
 	const struct shared_record *records = record_table_at(t, group);
 	for (uint32_t i = 0; i < RECORD_GROUP_SLOTS / sizeof *words; i++) {
-		for (uint64_t news = __atomic_load_n(&words[i], __ATOMIC_ACQUIRE); news != 0;) {
-			const uint32_t slot = i * (uint32_t)sizeof *words + take_byte(&news);
+		for (uint64_t dirty = __atomic_load_n(&words[i], __ATOMIC_ACQUIRE); dirty != 0;) {
+			const uint32_t slot = i * (uint32_t)sizeof *words + take_byte(&dirty);
 			__builtin_prefetch(&records[slot].tuple, 1);
 			__builtin_prefetch(&records[slot].events, 1);
 			batch->places[batch->n++] = group + slot;
@@ -192,7 +192,7 @@ static void add_news_of_group(const struct record_table *t, uint32_t group, stru
 }
 
 // Finds all groups first, and then all records, so that it waits for their memory only twice.
-uint32_t record_table_find_news(const struct record_table *t, uint32_t place, struct record_batch *ret_batch)
+uint32_t record_table_find_dirty(const struct record_table *t, uint32_t place, struct record_batch *ret_batch)
 {
 	const uint32_t end = record_table_count_blocks(t) * RECORD_SLOTS;
 	uint32_t groups[RECORD_BATCH_GROUPS + RECORD_GROUPS];
@@ -205,16 +205,16 @@ uint32_t record_table_find_news(const struct record_table *t, uint32_t place, st
 			groups[n++] = place + take_byte(&signs) * RECORD_GROUP_SLOTS;
 	}
 	for (uint32_t i = 0; i < n; i++)
-		__builtin_prefetch(news_at(t, groups[i]), 1);
+		__builtin_prefetch(dirty_byte_at(t, groups[i]), 1);
 	ret_batch->n = 0;
 	for (uint32_t i = 0; i < n; i++)
-		add_news_of_group(t, groups[i], ret_batch);
+		add_dirty_of_group(t, groups[i], ret_batch);
 	return place < end ? place : 0;
 }
 
-bool record_table_has_news(const struct record_table *t, uint32_t place)
+bool record_table_is_dirty(const struct record_table *t, uint32_t place)
 {
-	return __atomic_load_n(news_at(t, place), __ATOMIC_ACQUIRE) == NEWS_UNREAD;
+	return __atomic_load_n(dirty_byte_at(t, place), __ATOMIC_ACQUIRE) == RECORD_DIRTY;
 }
 
 void record_table_postpone(const struct record_table *t, uint32_t place)
@@ -229,7 +229,7 @@ struct record_reading record_table_begin_reading(const struct record_table *t, u
 {
 	struct shared_record *r = record_table_at(t, place);
 	struct record_reading reading;
-	__atomic_store_n(news_at(t, place), NEWS_BEING_READ, __ATOMIC_RELAXED);
+	__atomic_store_n(dirty_byte_at(t, place), RECORD_BEING_READ, __ATOMIC_RELAXED);
 	reading.volumes[0] = __atomic_exchange_n(&r->volumes[0], 0, __ATOMIC_SEQ_CST);
 	reading.volumes[1] = __atomic_exchange_n(&r->volumes[1], 0, __ATOMIC_SEQ_CST);
 	reading.events = __atomic_exchange_n(&r->events, 0, __ATOMIC_SEQ_CST);
@@ -238,7 +238,7 @@ struct record_reading record_table_begin_reading(const struct record_table *t, u
 
 void record_table_end_reading(const struct record_table *t, uint32_t place)
 {
-	uint8_t expected = NEWS_BEING_READ;
-	(void)__atomic_compare_exchange_n(news_at(t, place), &expected, NEWS_NONE, false, __ATOMIC_SEQ_CST,
+	uint8_t expected = RECORD_BEING_READ;
+	(void)__atomic_compare_exchange_n(dirty_byte_at(t, place), &expected, RECORD_CLEAN, false, __ATOMIC_SEQ_CST,
 	                                  __ATOMIC_RELAXED);
 }

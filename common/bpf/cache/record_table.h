@@ -70,11 +70,11 @@ struct record_batch {
 
 // Finds a batch of dirty records, from `place` on. The caller must read or postpone each of them.
 // Returns the place at which to continue, or 0 at the end of the table.
-uint32_t record_table_find_news(const struct record_table *t, uint32_t place, struct record_batch *ret_batch);
+uint32_t record_table_find_dirty(const struct record_table *t, uint32_t place, struct record_batch *ret_batch);
 
 // Returns true if the record at this place is dirty.
-bool record_table_has_news(const struct record_table *t, uint32_t place);
-// Flags the group of a dirty record, so that a later record_table_find_news finds the record again.
+bool record_table_is_dirty(const struct record_table *t, uint32_t place);
+// Flags the group of a dirty record, so that a later record_table_find_dirty finds the record again.
 void record_table_postpone(const struct record_table *t, uint32_t place);
 
 // Takes the counts and events out of a record, and returns them.

@@ -84,7 +84,7 @@ struct shared_record {
 	uint8_t was_reset; // either side has sent a RST, and the machine has not spoken since
 	uint8_t is_new; // a filter has opened the flow, and the worker has not read that yet
 	uint8_t is_forgotten; // the worker has ended the flow, so the client's next packet may open another one
-	uint8_t unlisted_state; // the state of a kernel-only flow, which has no entry in the flow table; otherwise 0
+	uint8_t kernel_only_state; // the state of a kernel-only flow, which has no entry in the flow table; otherwise 0
 	// Only the worker writes these. They outlast the flow, so that the worker can correct its counts.
 	uint32_t seen_s;
 	uint16_t meter; // the meter that counts the flow as open; 0: none does
@@ -137,7 +137,7 @@ enum { RECORD_WAYS = 8, RECORD_SETS = 512, RECORD_SLOTS = RECORD_WAYS * RECORD_S
 enum { RECORD_SMALL_BLOCKS = 16 }; // the table always has these. The agent adds the large part when they are crowded
 enum { NO_RECORD = -1 };
 
-enum record_news { NEWS_NONE, NEWS_UNREAD, NEWS_BEING_READ };
+enum record_sync_state { RECORD_CLEAN, RECORD_DIRTY, RECORD_BEING_READ };
 
 // A slot is one word, so that CPUs can race for it. All 0: it was never used.
 union record_slot {
@@ -151,7 +151,7 @@ union record_slot {
 // A record's *place* is the number of its block times RECORD_SLOTS, plus its slot. The small blocks come first.
 struct record_block {
 	union record_slot slots[RECORD_SLOTS];
-	uint8_t news[RECORD_SLOTS]; // each record's dirty state, an enum record_news
+	uint8_t dirty[RECORD_SLOTS]; // each record's dirty state, an enum record_sync_state
 	uint32_t due_s; // only for the worker: no kernel-only flow of the block expires earlier
 	_Alignas(128) struct shared_record records[RECORD_SLOTS];
 };
@@ -222,11 +222,11 @@ RECORD_INLINE int record_search(const struct record_block *b, uint64_t hash)
 {
 	const uint32_t left = record_set_of(hash, 0);
 	const uint32_t right = record_set_of(hash, 1);
-	const volatile union record_slot *of_left = &b->slots[left];
+	const volatile union record_slot *of_first_set = &b->slots[left];
 	const volatile union record_slot *of_right = &b->slots[right];
 #pragma GCC unroll 8
 	for (uint32_t way = 0; way < RECORD_WAYS; way++) {
-		if (of_left[way].tag == record_tag(hash))
+		if (of_first_set[way].tag == record_tag(hash))
 			return (int)(left + way);
 		if (of_right[way].tag == record_tag(hash))
 			return (int)(right + way);

@@ -1,4 +1,4 @@
-// The sets of addresses that the program keeps for its filters (common/bpf/loader/steering.h).
+// The sets of addresses that the program keeps for its filters (common/bpf/loader/filter_set.h).
 #pragma once
 
 #include "common/bpf/lib/summary.h"

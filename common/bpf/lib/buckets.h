@@ -15,31 +15,31 @@ SUBPROGRAM __u64 hash_addrs6(const struct cache_key *key, __u64 seed, __u64 of_i
 // Returns the hash of a flow. If `is_of_client`, the hash covers only the addresses.
 static __always_inline FLATTEN __u64 hash_flow(const struct cache_key *key, int is_ip6, int is_of_client)
 {
-	const struct cache_board *board = find_board();
-	if (board == NULL)
+	const struct cache_control *control = find_control_block();
+	if (control == NULL)
 		return 0;
 	__u64 addrs = (key->src[1] >> 32 << 32) | key->dst[1] >> 32;
 	if (is_ip6)
-		addrs = hash_addrs6(key, board->hash_seed, board->hash_of_identifier);
+		addrs = hash_addrs6(key, control->hash_seed, control->hash_of_identifier);
 	const __u64 rest = (__u64)key->protocol << 32 | key->ports << 16 | key->ports >> 16;
-	return flow_hash_words(addrs, is_of_client ? 0 : rest, board->hash_seed);
+	return flow_hash_words(addrs, is_of_client ? 0 : rest, control->hash_seed);
 }
 
 // Returns a bucket's owner in the table that begins at the arena slot `at`.
 static __always_inline __u32 read_owner(__u32 at, bool is_narrow, __u32 bucket)
 {
 	if (is_narrow) {
-		const union cache_cell *cell = find_cell(at + 1 + bucket / CELL_NARROW_OWNERS);
-		return cell != NULL ? cell->narrow_owners[bucket % CELL_NARROW_OWNERS] : 0;
+		const union arena_slot *slot = find_arena_slot(at + 1 + bucket / NARROW_OWNERS_PER_SLOT);
+		return slot != NULL ? slot->narrow_owners[bucket % NARROW_OWNERS_PER_SLOT] : 0;
 	}
-	const union cache_cell *cell = find_cell(at + 1 + bucket / CELL_OWNERS);
-	return cell != NULL ? cell->owners[bucket % CELL_OWNERS] : 0;
+	const union arena_slot *slot = find_arena_slot(at + 1 + bucket / OWNERS_PER_SLOT);
+	return slot != NULL ? slot->owners[bucket % OWNERS_PER_SLOT] : 0;
 }
 
 // Returns the owner of a flow's bucket in the table that begins at the arena slot `at`.
 static __always_inline __u32 owner_of(__u32 at, const struct cache_key *key, int is_ip6)
 {
-	const union cache_cell *head = find_cell(at);
+	const union arena_slot *head = find_arena_slot(at);
 	if (head == NULL)
 		return 0;
 	const __u32 bucket = flow_bucket(hash_flow(key, is_ip6, head->table.is_by_client), head->table.n_buckets);

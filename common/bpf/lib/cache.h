@@ -14,24 +14,24 @@
 	} name SEC(".maps")
 
 SHARED_MEMORY(cache_head, struct cache_head);
-SHARED_MEMORY(cache_board, struct cache_board);
+SHARED_MEMORY(cache_board, struct cache_control);
 SHARED_MEMORY(cache_sets, struct cache_set); // the loader sets the size, also of the next map
-SHARED_MEMORY(cache_cells, union cache_cell);
+SHARED_MEMORY(cache_cells, union arena_slot);
 
 // All chunks have one size, so that the verifier inlines their lookups, too.
-struct cell_chunk {
+struct arena_chunk {
 	__uint(type, BPF_MAP_TYPE_ARRAY);
 	__uint(map_flags, BPF_F_MMAPABLE);
-	__uint(max_entries, CELLS_PER_CHUNK);
+	__uint(max_entries, ARENA_SLOTS_PER_CHUNK);
 	__uint(key_size, sizeof(__u32));
-	__uint(value_size, sizeof(union cache_cell));
+	__uint(value_size, sizeof(union arena_slot));
 };
 
 struct { // the loader sets the size
 	__uint(type, BPF_MAP_TYPE_ARRAY_OF_MAPS);
 	__uint(max_entries, 1);
 	__type(key, __u32);
-	__array(values, struct cell_chunk);
+	__array(values, struct arena_chunk);
 } cache_chunks SEC(".maps");
 
 // Returns true if there is a flow cache. Without one, its maps do not exist. The verifier knows the settings, and so
@@ -48,7 +48,7 @@ static __always_inline struct cache_head *find_head(void)
 	return bpf_map_lookup_elem(&cache_head, &(__u32){ 0 });
 }
 
-static __always_inline struct cache_board *find_board(void)
+static __always_inline struct cache_control *find_control_block(void)
 {
 	if (!has_cache())
 		return NULL;
@@ -56,18 +56,18 @@ static __always_inline struct cache_board *find_board(void)
 }
 
 // Returns the arena slot with this index, or NULL if there is none.
-static __always_inline const union cache_cell *find_cell(__u32 at)
+static __always_inline const union arena_slot *find_arena_slot(__u32 at)
 {
 	if (!has_cache())
 		return NULL;
-	const union cache_cell *cell = bpf_map_lookup_elem(&cache_cells, &at);
-	if (__builtin_expect(cell != NULL, 1))
-		return cell;
-	at -= cache_count_first_cells(settings.n_cache_sets);
-	void *chunk = bpf_map_lookup_elem(&cache_chunks, &(__u32){ at / CELLS_PER_CHUNK });
+	const union arena_slot *slot = bpf_map_lookup_elem(&cache_cells, &at);
+	if (__builtin_expect(slot != NULL, 1))
+		return slot;
+	at -= cache_count_first_slots(settings.n_cache_sets);
+	void *chunk = bpf_map_lookup_elem(&cache_chunks, &(__u32){ at / ARENA_SLOTS_PER_CHUNK });
 	if (chunk == NULL)
 		return NULL;
-	at %= CELLS_PER_CHUNK;
+	at %= ARENA_SLOTS_PER_CHUNK;
 	return bpf_map_lookup_elem(chunk, &at);
 }
 

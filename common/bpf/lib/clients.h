@@ -8,32 +8,32 @@ enum { LIST_DEPTH_MAX = 128 / ACCESS_STRIDE };
 
 // Returns true if this source address or port is on the punt list.
 // It takes no pointer, so that Linux 5.10 checks the loop only once.
-__noinline int is_among_kept(__u64 src_start, __u64 src_end, __u32 src_port, __u32 is_ip6)
+__noinline int matches_punt_list(__u64 src_start, __u64 src_end, __u32 src_port, __u32 is_ip6)
 {
-	const struct cache_board *board = find_board();
+	const struct cache_control *control = find_control_block();
 	const uint64_t src[2] = { src_start, src_end };
-	if (board == NULL)
+	if (control == NULL)
 		return true;
-	return cache_keeps(is_ip6 ? &board->kept[1] : &board->kept[0], src, src_port);
+	return punt_list_matches(is_ip6 ? &control->punt_lists[1] : &control->punt_lists[0], src, src_port);
 }
 
 // Returns true if the packet must be punted because of its client, whatever a port entry says. That applies to clients
 // on the punt list, to source port 0, and to a source that equals the destination.
-static __always_inline bool is_kept(const struct packet *p)
+static __always_inline bool is_on_punt_list(const struct packet *p)
 {
-	const struct cache_board *board = find_board();
-	if (board == NULL)
+	const struct cache_control *control = find_control_block();
+	if (control == NULL)
 		return true;
 	if (p->l4.src_port == 0) // Fastpath's messages use it
 		return true;
 	if (addr_equal(&p->src, &p->dst))
 		return true;
-	const struct cache_kept *kept = p->is_ip6 ? &board->kept[1] : &board->kept[0];
+	const struct punt_list *kept = p->is_ip6 ? &control->punt_lists[1] : &control->punt_lists[0];
 	uint64_t src[2];
 	__builtin_memcpy(src, &p->src, sizeof src);
 	if (!kept->first_bytes[cache_first_byte(src, p->is_ip6)])
 		return p->l4.src_port == kept->port;
-	return is_among_kept(src[0], src[1], p->l4.src_port, p->is_ip6);
+	return matches_punt_list(src[0], src[1], p->l4.src_port, p->is_ip6);
 }
 
 // The bits of an address that the walk has not used yet, from the highest one on.
@@ -64,23 +64,23 @@ static __always_inline __u32 take_bits(struct list_walk *walk, __u32 n)
 // `low`. It is the twin of access_list_descend.
 __noinline int walk_list(__u32 at, __u64 high, __u64 low)
 {
-	const union cache_cell *list = find_cell(at);
+	const union arena_slot *list = find_arena_slot(at);
 	if (list == NULL)
 		return false;
 	struct list_walk walk = { high, low };
 	const __u32 root = take_bits(&walk, list->list.root_bits);
-	const union cache_cell *cell = find_cell(at + 1 + root / CELL_ROOTS);
-	if (cell == NULL)
+	const union arena_slot *slot = find_arena_slot(at + 1 + root / ROOTS_PER_SLOT);
+	if (slot == NULL)
 		return false;
-	__u32 next = cell->roots[root % CELL_ROOTS];
+	__u32 next = slot->roots[root % ROOTS_PER_SLOT];
 	for (int i = 0; i < LIST_DEPTH_MAX && next >= ACCESS_FIRST_NODE; i++) {
 		const __u64 bit = 1ull << take_bits(&walk, ACCESS_STRIDE);
-		cell = find_cell(list->list.first_node + next - ACCESS_FIRST_NODE);
-		if (cell == NULL)
+		slot = find_arena_slot(list->list.first_node + next - ACCESS_FIRST_NODE);
+		if (slot == NULL)
 			return false;
-		if ((cell->node.has_node & bit) == 0)
-			return (cell->node.allows & bit) != 0;
-		next = cell->node.first_node + __builtin_popcountll(cell->node.has_node & (bit - 1));
+		if ((slot->node.has_node & bit) == 0)
+			return (slot->node.allows & bit) != 0;
+		next = slot->node.first_node + __builtin_popcountll(slot->node.has_node & (bit - 1));
 	}
 	return next == 1;
 }

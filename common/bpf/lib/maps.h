@@ -70,11 +70,11 @@ enum { SHARED_OTHER_PROTOCOLS = 0, SHARED_NO_PORT = 65536 };
 
 // The packets that a service of the machine still gets if it listens at an endpoint's port
 // (common/model/routes/takeover.h).
-enum shared_leaves { SHARED_LEAVES_NOTHING, SHARED_LEAVES_NEW, SHARED_LEAVES_ALL };
+enum shared_pass { SHARED_PASS_NOTHING, SHARED_PASS_NEW, SHARED_PASS_ALL };
 
 struct shared_endpoint {
 	__u8 protocol; // TCP, UDP, or SHARED_OTHER_PROTOCOLS with port 0
-	__u8 leaves; // enum shared_leaves
+	__u8 pass; // enum shared_pass
 	__u16 first_port;
 	__u16 last_port;
 };

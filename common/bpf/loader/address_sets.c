@@ -17,7 +17,7 @@ static uint32_t bits_for_mux(const struct ip_addr *addr, const void *store)
 	return vip != NULL && vip->vm.is_direct ? 0 : bits_for_agent(addr, store);
 }
 
-static steering_wanted_fn bits_for(enum node_role role)
+static filter_set_wanted_fn bits_for(enum node_role role)
 {
 	return role == ROLE_MUX ? bits_for_mux : bits_for_agent;
 }
@@ -41,23 +41,23 @@ bool address_sets_want_vip(enum node_role role, const struct store *store, const
 	return bits_for(role)(vip, store) != 0;
 }
 
-bool address_sets_follow_vip(struct steering *s, enum node_role role, const struct store *store,
+bool address_sets_follow_vip(struct filter_set *s, enum node_role role, const struct store *store,
                              const struct ip_addr *vip)
 {
-	if (!steering_put(s, STEERING_VIPS, vip, bits_for(role)(vip, store)))
+	if (!filter_set_put(s, ADDRESS_SET_VIPS, vip, bits_for(role)(vip, store)))
 		return false;
-	if (!steering_put(s, STEERING_HIDDEN, vip, bits_to_hide(vip, store)))
+	if (!filter_set_put(s, ADDRESS_SET_HIDDEN, vip, bits_to_hide(vip, store)))
 		return false;
-	return steering_put(s, STEERING_SOURCES, vip, bits_of_source(vip, store));
+	return filter_set_put(s, ADDRESS_SET_SOURCES, vip, bits_of_source(vip, store));
 }
 
-bool address_sets_prune_vips(struct steering *s, enum node_role role, const struct store *store)
+bool address_sets_prune_vips(struct filter_set *s, enum node_role role, const struct store *store)
 {
-	if (!steering_prune(s, STEERING_VIPS, bits_for(role), store))
+	if (!filter_set_prune(s, ADDRESS_SET_VIPS, bits_for(role), store))
 		return false;
-	if (!steering_prune(s, STEERING_HIDDEN, bits_to_hide, store))
+	if (!filter_set_prune(s, ADDRESS_SET_HIDDEN, bits_to_hide, store))
 		return false;
-	return steering_prune(s, STEERING_SOURCES, bits_of_source, store);
+	return filter_set_prune(s, ADDRESS_SET_SOURCES, bits_of_source, store);
 }
 
 // ---- Muxes ----
@@ -78,16 +78,16 @@ static uint32_t bits_of_mux(const struct ip_addr *addr, const void *user)
 	return 0;
 }
 
-bool address_sets_follow_muxes(struct steering *s, const struct store *store)
+bool address_sets_follow_muxes(struct filter_set *s, const struct store *store)
 {
-	if (!steering_prune(s, STEERING_MUXES, bits_of_mux, store))
+	if (!filter_set_prune(s, ADDRESS_SET_MUXES, bits_of_mux, store))
 		return false;
 	for (uint32_t i = 0; i < store->muxes.n; i++) {
 		const struct node_info *mux = store_mux(store, i);
 		const struct ip_addr addrs[] = { mux->addr, mux->addr6, mux->encap_sources[0].addr,
 			                             mux->encap_sources[1].addr };
 		for (size_t k = 0; k < sizeof addrs / sizeof *addrs; k++)
-			if (!steering_put(s, STEERING_MUXES, &addrs[k], bits_of_mux(&addrs[k], store)))
+			if (!filter_set_put(s, ADDRESS_SET_MUXES, &addrs[k], bits_of_mux(&addrs[k], store)))
 				return false;
 	}
 	return true;

@@ -63,36 +63,36 @@ static uint64_t digest_of(const struct store *store)
 }
 
 // The servers come first, so that none of their frames is refused.
-static bool close_border(struct steering *s, const struct store *store)
+static bool close_border(struct filter_set *s, const struct store *store)
 {
 	const struct cluster_settings *settings = &store->settings;
 	const struct node_info *node;
-	bool is_done = steering_put(s, STEERING_SERVERS, &next_hop, 128);
+	bool is_done = filter_set_put(s, ADDRESS_SET_SERVERS, &next_hop, 128);
 	for (uint32_t i = 0; is_done && (node = store_node(store, i)) != NULL; i++) {
 		const struct ip_addr key = key_of_server(node);
-		is_done = node->segment_mac == 0 || steering_put(s, STEERING_SERVERS, &key, 128);
+		is_done = node->segment_mac == 0 || filter_set_put(s, ADDRESS_SET_SERVERS, &key, 128);
 	}
-	is_done = is_done && steering_prune(s, STEERING_NETWORKS, bits_of_prefix, settings);
+	is_done = is_done && filter_set_prune(s, ADDRESS_SET_NETWORKS, bits_of_prefix, settings);
 	for (uint32_t i = 0; is_done && i < settings->n_network_prefixes; i++) {
 		const struct ip_addr *first = &settings->network_prefixes[i].addr;
-		is_done = steering_put(s, STEERING_NETWORKS, first, bits_of_prefix(first, settings));
+		is_done = filter_set_put(s, ADDRESS_SET_NETWORKS, first, bits_of_prefix(first, settings));
 	}
-	return is_done && steering_prune(s, STEERING_SERVERS, bits_of_server, store);
+	return is_done && filter_set_prune(s, ADDRESS_SET_SERVERS, bits_of_server, store);
 }
 
-bool border_follow(struct border *b, struct steering *s, const struct store *store)
+bool border_follow(struct border *b, struct filter_set *s, const struct store *store)
 {
 	const uint64_t digest = digest_of(store);
 	if (digest == b->digest)
 		return true;
 	b->digest = digest;
-	return digest != 0 ? close_border(s, store) : steering_prune(s, STEERING_NETWORKS, bits_of_prefix, NULL);
+	return digest != 0 ? close_border(s, store) : filter_set_prune(s, ADDRESS_SET_NETWORKS, bits_of_prefix, NULL);
 }
 
-void border_poll(struct border *b, const struct steering *s, struct node_troubles *troubles, uint64_t now_ms)
+void border_poll(struct border *b, const struct filter_set *s, struct node_troubles *troubles, uint64_t now_ms)
 {
 	char mac[MAC_TEXT_BYTES];
-	const struct shared_impostors seen = steering_read_impostors(s);
+	const struct shared_impostors seen = filter_set_read_impostors(s);
 	const bool was_quiet = b->n_frames == 0 || now_ms - b->refused_ms >= BORDER_ALARM_MS;
 	if (seen.n_frames == b->n_frames) {
 		if (was_quiet)

@@ -8,7 +8,7 @@
 #include "common/io/node/node_config.h"
 #include "common/io/node/node_troubles.h"
 #include "common/model/objects/store.h"
-#include "common/bpf/loader/steering.h"
+#include "common/bpf/loader/filter_set.h"
 
 #define BORDER_ALARM_MS 60000 // how long the alarm lasts after the last refused frame
 
@@ -25,7 +25,7 @@ uint64_t border_own_mac(const struct node_config *node);
 
 // Copies the private prefixes and the servers' MAC addresses into the filters' maps, if they have changed.
 // Returns false and sets errno if the kernel refuses an entry.
-bool border_follow(struct border *b, struct steering *s, const struct store *store);
+bool border_follow(struct border *b, struct filter_set *s, const struct store *store);
 
 // Raises or ends the alarm about impostors.
-void border_poll(struct border *b, const struct steering *s, struct node_troubles *troubles, uint64_t now_ms);
+void border_poll(struct border *b, const struct filter_set *s, struct node_troubles *troubles, uint64_t now_ms);

@@ -13,7 +13,7 @@
 enum { KNOWN_NEIGHBORS = 16384, READS_AT_ONCE = 256 };
 
 struct hop_watch {
-	struct steering *steering;
+	struct filter_set *filter_set;
 	struct netlink *notices;
 	uint32_t uplink;
 	uv_poll_t poll;
@@ -91,7 +91,7 @@ static void on_readable(uv_poll_t *poll, int status, int events)
 			is_changed |= may_change_hops(w, nlh);
 	}
 	if (is_changed)
-		steering_renew_hops(w->steering);
+		filter_set_renew_hops(w->filter_set);
 	if (status < 0) // an overflow is an error of the socket, after which libuv no longer polls it
 		uv_poll_start(poll, UV_READABLE, on_readable);
 }
@@ -115,16 +115,16 @@ static void release_watch(uv_handle_t *poll)
 	memory_free(w);
 }
 
-int hop_watch_create(uv_loop_t *loop, struct steering *steering, const char *uplink, struct hop_watch **ret_watch,
+int hop_watch_create(uv_loop_t *loop, struct filter_set *filter_set, const char *uplink, struct hop_watch **ret_watch,
                      struct error *err)
 {
 	*ret_watch = NULL;
-	if (steering == NULL)
+	if (filter_set == NULL)
 		return 0;
 	struct hop_watch *w = memory_array(1, sizeof *w);
 	if (w == NULL)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
-	w->steering = steering;
+	w->filter_set = filter_set;
 	w->uplink = if_nametoindex(uplink);
 	w->poll.data = w;
 	if (subscribe(w, err) != 0) {

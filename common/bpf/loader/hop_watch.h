@@ -5,13 +5,13 @@
 
 #include <uv.h>
 
-#include "common/bpf/loader/steering.h"
+#include "common/bpf/loader/filter_set.h"
 
 struct hop_watch;
 
-// Starts to watch the kernel's routes, rules, links and neighbors on `loop`. It borrows `steering`. If that is NULL, so
-// is *ret_watch. Returns 0, ERR_IO or ERR_NO_MEMORY.
-NODISCARD int hop_watch_create(uv_loop_t *loop, struct steering *steering, const char *uplink,
+// Starts to watch the kernel's routes, rules, links and neighbors on `loop`. It borrows `filter_set`. If that is NULL,
+// so is *ret_watch. Returns 0, ERR_IO or ERR_NO_MEMORY.
+NODISCARD int hop_watch_create(uv_loop_t *loop, struct filter_set *filter_set, const char *uplink,
                                struct hop_watch **ret_watch, struct error *err);
 // Stops the watch, which the loop then frees. `w` may be NULL.
 void hop_watch_destroy(struct hop_watch *w);

@@ -7,9 +7,9 @@
 #include <stdlib.h>
 
 #include "common/model/shared_names.h"
-#include "common/bpf/loader/plumbing.h"
+#include "common/bpf/loader/link_setup.h"
 
-static int attach_to_veth(const struct steering *s, struct error *err)
+static int attach_to_veth(const struct filter_set *s, struct error *err)
 {
 	struct netlink *nl;
 	struct veth veth;
@@ -19,24 +19,24 @@ static int attach_to_veth(const struct steering *s, struct error *err)
 	}
 	if (netlink_open(&nl, err) != 0)
 		return err->code;
-	const int code = plumbing_make_veth(nl, SHARED_MACHINE_PORT, false, &veth, err);
+	const int code = link_setup_make_veth(nl, SHARED_MACHINE_PORT, false, &veth, err);
 	netlink_close(nl);
 	if (code != 0)
 		return code;
 	const struct filter_place at = { .link_index = veth.port, .priority = SHARED_FIRST_PRIORITY };
-	return plumbing_put_filter(at, s->filters[STEERING_INGRESS].fd, err);
+	return link_setup_put_filter(at, s->filters[FILTER_INGRESS].fd, err);
 }
 
 // The flow cache is left out, because the programs serve without it.
 int kernel_test_run(const struct filter_builds *builds)
 {
 	struct error err = { 0 };
-	struct steering s;
+	struct filter_set s;
 	libbpf_set_print(NULL); // `init` quotes standard error
-	int code = steering_init(&s, builds, &(struct shared_settings){ 0 }, 1, &err);
+	int code = filter_set_init(&s, builds, &(struct shared_settings){ 0 }, 1, &err);
 	if (code == 0)
 		code = attach_to_veth(&s, &err);
-	steering_fini(&s);
+	filter_set_fini(&s);
 	if (code != 0)
 		fprintf(stderr, "%s\n", err.text);
 	return code == 0 ? EXIT_SUCCESS : EXIT_FAILURE;

@@ -2,7 +2,7 @@
 // distributions backport features and omit modules.
 #pragma once
 
-#include "common/bpf/loader/steering.h"
+#include "common/bpf/loader/filter_set.h"
 
 #define KERNEL_TEST_FLAG                                                                                 \
 	{                                                                                                    \

@@ -115,7 +115,7 @@ int link_routes_update(struct link_routes *r, const struct pool_links *links, co
 		return error_set(err, ERR_LIMIT, "the pools' interfaces need more than %d routes", SHARED_LINK_ROUTES_MAX);
 	}
 	const int cause =
-		write_routes(bpf_object__find_map_fd_by_name(links->steering->object, "link_routes"), r, &d.routes);
+		write_routes(bpf_object__find_map_fd_by_name(links->filter_set->object, "link_routes"), r, &d.routes);
 	memory_free(r->items);
 	*r = d.routes;
 	return cause == 0 ? 0 : error_set(err, ERR_IO, "the kernel refuses a route for the filters: %s", strerror(cause));

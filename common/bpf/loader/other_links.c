@@ -105,16 +105,16 @@ static bool put_filters(const struct other_links *o, uint32_t link_index, bool r
 {
 	struct error ignored = { 0 };
 	for (int is_egress = 0; is_egress < 2; is_egress++) {
-		const enum steering_filter filter = is_egress ? STEERING_OTHER_EGRESS : STEERING_OTHER_INGRESS;
+		const enum filter_id filter = is_egress ? FILTER_OTHER_EGRESS : FILTER_OTHER_INGRESS;
 		const struct filter_place at = { link_index, SHARED_PRIORITY(role_of(o), is_egress), is_egress };
-		const struct tcx_program program = { .fd = o->steering->filters[filter].fd,
-			                                 .id = o->steering->filters[filter].id,
-			                                 .proxy_fd = o->steering->proxy_fds[is_egress],
-			                                 .replaced_id = plumbing_find_filter(at) };
+		const struct tcx_program program = { .fd = o->filter_set->filters[filter].fd,
+			                                 .id = o->filter_set->filters[filter].id,
+			                                 .proxy_fd = o->filter_set->proxy_fds[is_egress],
+			                                 .replaced_id = link_setup_find_filter(at) };
 		if (!replaces && program.replaced_id != 0)
 			continue;
 		(void)!tcx_keep_first(at, &program, &(bool){ false }, &ignored); // the other programs may pass packets on
-		if (program.replaced_id != program.id && plumbing_put_filter(at, program.fd, &ignored) != 0)
+		if (program.replaced_id != program.id && link_setup_put_filter(at, program.fd, &ignored) != 0)
 			return false;
 		*is_restored |= program.replaced_id == 0;
 	}
@@ -151,7 +151,7 @@ static void add_pool_links(struct other_links *o, const struct route_facts *befo
 		if (!add_link(o, before, link, replaces, repaired))
 			l->fault = LINK_NO_FILTERS;
 		else if (!is_agent(o)) // a NIC that keeps it on still serves small requests
-			(void)!plumbing_disable_lro(o->nl, l->name, &(bool){ false }, NULL);
+			(void)!link_setup_disable_lro(o->nl, l->name, &(bool){ false }, NULL);
 	}
 }
 
@@ -195,7 +195,7 @@ static int update_links(struct other_links *o, bool replaces, uint32_t *repaired
 			continue;
 		if (tcx_remove(l->index, role_of(o), err) != 0)
 			return err->code;
-		if (plumbing_remove_filters(o->nl, l->index, role_of(o), err) != 0)
+		if (link_setup_remove_filters(o->nl, l->index, role_of(o), err) != 0)
 			return err->code;
 	}
 	return pool_links_publish(o->pool_links, err);
@@ -249,7 +249,7 @@ static void add_prefix(const struct other_links *o, struct route_copy *copy, con
 
 static int write_copy(struct other_links *o, const struct route_copy *copy, struct error *err)
 {
-	const int fd = bpf_object__find_map_fd_by_name(o->steering->object, "routes");
+	const int fd = bpf_object__find_map_fd_by_name(o->filter_set->object, "routes");
 	int cause = 0;
 	for (uint32_t i = 0; i < copy->n; i++)
 		if (bpf_map_update_elem(fd, &copy->keys[i], &copy->values[i], BPF_ANY) != 0)
@@ -257,14 +257,14 @@ static int write_copy(struct other_links *o, const struct route_copy *copy, stru
 	for (uint32_t i = 0; i < o->n_keys; i++)
 		if (!has_key(copy, &o->keys[i]))
 			(void)bpf_map_delete_elem(fd, &o->keys[i]);
-	if (!steering_note_filled(o->steering, SHARED_ROUTES))
+	if (!filter_set_note_filled(o->filter_set, SHARED_ROUTES))
 		cause = errno;
 	const uint32_t ignores_source = !o->has_too_many_routes && route_choice_ignores_source(&o->facts);
-	if (bpf_map_update_elem(bpf_object__find_map_fd_by_name(o->steering->object, "ignores_source"), &(uint32_t){ 0 },
+	if (bpf_map_update_elem(bpf_object__find_map_fd_by_name(o->filter_set->object, "ignores_source"), &(uint32_t){ 0 },
 	                        &(uint32_t){ ignores_source && o->link_routes.n == 0 }, BPF_ANY) != 0)
 		cause = errno;
-	o->steering->summary.has_single_paths = ignores_source && !route_choice_has_multipath(&o->facts);
-	steering_renew_hops(o->steering);
+	o->filter_set->summary.has_single_paths = ignores_source && !route_choice_has_multipath(&o->facts);
+	filter_set_renew_hops(o->filter_set);
 	o->n_keys = copy->n;
 	memcpy(o->keys, copy->keys, copy->n * sizeof *o->keys);
 	return cause == 0 ? 0 : error_set(err, ERR_IO, "the kernel refuses a route for the filters: %s", strerror(cause));
@@ -331,7 +331,7 @@ static bool report_client(const struct other_links *o, struct node_troubles *tro
 void other_links_poll(struct other_links *o, struct node_troubles *troubles, uint64_t now_ms)
 {
 	struct shared_unanswered last = o->unanswered;
-	const int fd = bpf_object__find_map_fd_by_name(o->steering->object, "unanswered");
+	const int fd = bpf_object__find_map_fd_by_name(o->filter_set->object, "unanswered");
 	if (fd < 0) // a mux's filters deliver nothing
 		return;
 	(void)bpf_map_lookup_elem(fd, &(uint32_t){ 0 }, &last);

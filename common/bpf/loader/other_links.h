@@ -17,7 +17,7 @@
 struct other_links {
 	const struct node_config *node; // these four are borrowed
 	struct netlink *nl;
-	struct steering *steering;
+	struct filter_set *filter_set;
 	struct pool_links *pool_links;
 	struct link_routes link_routes;
 	struct error link_routes_failure; // from the last update, which goes on without the link routes

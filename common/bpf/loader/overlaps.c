@@ -73,7 +73,7 @@ static bool put_ports(struct overlaps *o, const struct store *store, const struc
 		items[i] = find_takeover(ports, &vip->endpoints[i], may_be_new || ports->items != NULL);
 		takeover_step(&items[i], &facts, &vip->endpoints[i]);
 	}
-	if (items == NULL || !steering_put_overlap(o->steering, &vip->vip, vip, items)) {
+	if (items == NULL || !filter_set_put_overlap(o->filter_set, &vip->vip, vip, items)) {
 		memory_free(items);
 		return false;
 	}
@@ -84,7 +84,7 @@ static bool put_ports(struct overlaps *o, const struct store *store, const struc
 
 static bool remove_overlap(struct overlaps *o, uint32_t i)
 {
-	if (!steering_put_overlap(o->steering, &o->vips[i], NULL, NULL))
+	if (!filter_set_put_overlap(o->filter_set, &o->vips[i], NULL, NULL))
 		return false;
 	memory_free(o->ports[i].items);
 	o->version++;
@@ -103,10 +103,10 @@ bool overlaps_follow_vip(struct overlaps *o, const struct store *store, const st
 		i++;
 	if (i == o->n && config == NULL)
 		return true;
-	if (i == STEERING_OVERLAPS) {
+	if (i == FILTER_OVERLAPS_MAX) {
 		if (!o->has_overflowed)
 			log_warn("too-many-overlaps", "limit=%d text=\"further VIPs take all ports of the server's addresses\"",
-			         STEERING_OVERLAPS);
+			         FILTER_OVERLAPS_MAX);
 		o->has_overflowed = true;
 		return true;
 	}
@@ -178,7 +178,7 @@ int overlaps_read_addresses(struct overlaps *o, struct netlink *nl, const struct
 // ---- Reports ----
 
 // Returns the first port that a service of the machine keeps for a cause that needs an operator, or NULL.
-static const struct takeover *find_kept_port(const struct overlaps *o, uint32_t idx)
+static const struct takeover *find_occupied_port(const struct overlaps *o, uint32_t idx)
 {
 	for (uint32_t i = 0; i < o->ports[idx].n; i++) {
 		const struct takeover *t = &o->ports[idx].items[i];
@@ -196,16 +196,17 @@ void overlaps_report(const struct overlaps *o, struct node_troubles *troubles)
 	const char *more = n < o->n ? " (further such VIPs are not listed)" : "";
 	for (uint32_t i = 0; i < n; i++) {
 		event_object_format_addr(EVENT_OBJECT_VIP, &o->vips[i], objects[i]);
-		const struct takeover *kept = find_kept_port(o, i);
-		if (kept == NULL)
+		const struct takeover *occupied = find_occupied_port(o, i);
+		if (occupied == NULL)
 			node_trouble_begin(troubles, TROUBLE_VIP_OVERLAP, objects[i],
 			                   "this server already has the address, and keeps the ports that the VIP does not serve%s",
 			                   more);
 		else
 			node_trouble_begin(troubles, TROUBLE_VIP_OVERLAP, objects[i], "this server keeps %s port %u until %s%s",
-			                   protocol_name(kept->protocol), kept->port,
-			                   kept->state == TAKEOVER_BOUND ? "its service also listens on the server's own address"
-			                                                 : "a backend is healthy",
+			                   protocol_name(occupied->protocol), occupied->port,
+			                   occupied->state == TAKEOVER_BOUND
+			                       ? "its service also listens on the server's own address"
+			                       : "a backend is healthy",
 			                   more);
 	}
 	node_troubles_end_others(troubles, TROUBLE_VIP_OVERLAP, objects, n);

@@ -7,12 +7,12 @@
 #include "common/io/node/node_troubles.h"
 #include "common/model/objects/store.h"
 #include "common/model/routes/announce.h"
-#include "common/bpf/loader/steering.h"
+#include "common/bpf/loader/filter_set.h"
 
 #define OVERLAPS_REPORTED 8 // other troubles need room, too
 
 struct overlaps {
-	struct steering *steering; // borrowed
+	struct filter_set *filter_set; // borrowed
 	uint32_t uplink_index;
 	struct ip_addr own[2]; // the mux's addresses of IPv4 and IPv6
 	struct listeners listeners;
@@ -22,11 +22,11 @@ struct overlaps {
 	bool has_overflowed; // the log has said so
 	uint32_t version; // rises whenever the list below changes
 	uint32_t n;
-	struct ip_addr vips[STEERING_OVERLAPS];
+	struct ip_addr vips[FILTER_OVERLAPS_MAX];
 	struct overlap_ports {
 		uint32_t n;
 		struct takeover *items;
-	} ports[STEERING_OVERLAPS]; // the takeover state of each VIP's endpoints
+	} ports[FILTER_OVERLAPS_MAX]; // the takeover state of each VIP's endpoints
 };
 
 void overlaps_fini(struct overlaps *o);

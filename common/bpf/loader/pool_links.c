@@ -12,7 +12,7 @@
 
 static int map_fd(const struct pool_links *p, const char *name)
 {
-	return bpf_object__find_map_fd_by_name(p->steering->object, name);
+	return bpf_object__find_map_fd_by_name(p->filter_set->object, name);
 }
 
 void pool_links_fini(struct pool_links *p)
@@ -162,7 +162,7 @@ bool pool_links_prune(struct pool_links *p, const struct store *store)
 
 static int follow_all_vips(struct pool_links *p, const struct store *store, struct error *err)
 {
-	p->has_news |= p->needs_all;
+	p->must_notify |= p->needs_all;
 	p->needs_all = false;
 	p->excess[0] = 0;
 	for (uint32_t i = 0; i < store->vips.n; i++) {
@@ -359,7 +359,7 @@ int pool_links_publish(struct pool_links *p, struct error *err)
 			return error_set(err, ERR_IO, "the kernel refuses %s for the filters: %s", link->name, strerror(errno));
 		if (pool_link_gets_filters(old) && !has_index(p, old->index))
 			(void)bpf_map_delete_elem(fd, &old->index);
-		p->has_news |= memcmp(old, link, sizeof *old) != 0;
+		p->must_notify |= memcmp(old, link, sizeof *old) != 0;
 		*old = *link;
 	}
 	return 0;
@@ -367,9 +367,9 @@ int pool_links_publish(struct pool_links *p, struct error *err)
 
 void pool_links_notify(struct pool_links *p)
 {
-	if (p->has_news && p->on_change != NULL)
+	if (p->must_notify && p->on_change != NULL)
 		p->on_change(p->listener);
-	p->has_news = false;
+	p->must_notify = false;
 }
 
 uint64_t pool_links_count_dropped(const struct pool_links *p)

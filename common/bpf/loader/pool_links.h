@@ -11,7 +11,7 @@
 #include "common/io/node/node_troubles.h"
 #include "common/model/objects/store.h"
 #include "common/bpf/loader/link_choice.h"
-#include "common/bpf/loader/steering.h"
+#include "common/bpf/loader/filter_set.h"
 
 #define POOL_LINKS_REPORTED 8 // other troubles need room, too
 
@@ -41,7 +41,7 @@ struct placement_use {
 struct pool_links {
 	const struct node_config *node; // these three are borrowed
 	struct netlink *nl;
-	struct steering *steering;
+	struct filter_set *filter_set;
 	void (*on_change)(void *listener); // called when the machine's network changes a VIP's links; may be NULL
 	void *listener;
 	struct machine_subnet *subnets;
@@ -57,7 +57,7 @@ struct pool_links {
 	bool is_active;
 	bool needs_all; // the next pool_links_read follows all VIPs
 	bool needs_update; // call pool_links_read and other_links_update
-	bool has_news; // the listener has yet to be notified of a change
+	bool must_notify; // the listener has yet to be notified of a change
 };
 
 void pool_links_fini(struct pool_links *p);

@@ -20,10 +20,10 @@
 #include "common/model/shared_names.h"
 #include "common/bpf/loader/address_sets.h"
 #include "common/bpf/loader/border.h"
-#include "common/bpf/loader/cell_chunks.h"
+#include "common/bpf/loader/arena_chunks.h"
 #include "common/bpf/loader/hook_watch.h"
 #include "common/bpf/loader/other_links.h"
-#include "common/bpf/loader/plumbing.h"
+#include "common/bpf/loader/link_setup.h"
 #include "common/bpf/loader/tcx.h"
 #include "common/bpf/loader/unread_reports.h"
 #include "common/bpf/loader/xdp.h"
@@ -42,7 +42,7 @@ struct shared_uplink {
 	struct veth port;
 	struct veth machine; // only for an agent
 	struct ip_addr hairpins[2]; // only for an agent
-	struct steering steering;
+	struct filter_set filter_set;
 	struct pool_links pool_links;
 	struct other_links other_links;
 	struct overlaps overlaps; // only for a mux
@@ -86,9 +86,9 @@ static void stop_process(struct shared_uplink *u, const char *why)
 static int restore_veths(struct shared_uplink *u, uint32_t *repaired, struct error *err)
 {
 	bool is_changed = false;
-	int code = plumbing_restore_veth(u->nl, u->port, UINT16_MAX, u->link.mtu, &is_changed, err);
+	int code = link_setup_restore_veth(u->nl, u->port, UINT16_MAX, u->link.mtu, &is_changed, err);
 	if (code == 0 && u->machine.port != 0)
-		code = plumbing_restore_veth(u->nl, u->machine, u->link.mtu, u->link.mtu, &is_changed, err);
+		code = link_setup_restore_veth(u->nl, u->machine, u->link.mtu, u->link.mtu, &is_changed, err);
 	*repaired |= is_changed ? REPAIRED_LINK : 0;
 	return code;
 }
@@ -96,10 +96,10 @@ static int restore_veths(struct shared_uplink *u, uint32_t *repaired, struct err
 // A failure is only a trouble, since the other programs may pass our packets on.
 static void keep_first(struct shared_uplink *u, struct filter_place at, uint32_t replaced_id, uint32_t *repaired)
 {
-	const enum steering_filter filter = at.is_egress ? STEERING_EGRESS : STEERING_INGRESS;
-	const struct tcx_program program = { .fd = u->steering.filters[filter].fd,
-		                                 .id = u->steering.filters[filter].id,
-		                                 .proxy_fd = u->steering.proxy_fds[filter],
+	const enum filter_id filter = at.is_egress ? FILTER_EGRESS : FILTER_INGRESS;
+	const struct tcx_program program = { .fd = u->filter_set.filters[filter].fd,
+		                                 .id = u->filter_set.filters[filter].id,
+		                                 .proxy_fd = u->filter_set.proxy_fds[filter],
 		                                 .replaced_id = replaced_id };
 	bool is_changed = false;
 	if (tcx_keep_first(at, &program, &is_changed, &u->tcx_failure) == 0 && is_changed)
@@ -121,20 +121,20 @@ static int restore_filters(struct shared_uplink *u, uint32_t *repaired, struct e
 {
 	const uint32_t in = SHARED_PRIORITY(shared_role_of(u->role), false);
 	const uint32_t out = SHARED_PRIORITY(shared_role_of(u->role), true);
-	const struct filter_place places[STEERING_FILTERS] = {
-		[STEERING_INGRESS] = { u->link.index, in, false }, [STEERING_EGRESS] = { u->link.index, out, true },
-		[STEERING_SEND] = { u->port.peer, in, false },     [STEERING_DELIVER] = { u->machine.peer, in, false },
-		[STEERING_REPLY] = { u->machine.peer, out, true },
+	const struct filter_place places[N_FILTERS] = {
+		[FILTER_INGRESS] = { u->link.index, in, false }, [FILTER_EGRESS] = { u->link.index, out, true },
+		[FILTER_SEND] = { u->port.peer, in, false },     [FILTER_DELIVER] = { u->machine.peer, in, false },
+		[FILTER_REPLY] = { u->machine.peer, out, true },
 	};
-	for (int i = 0; i < STEERING_FILTERS && places[i].link_index != 0; i++) {
-		const uint32_t id = plumbing_find_filter(places[i]);
+	for (int i = 0; i < N_FILTERS && places[i].link_index != 0; i++) {
+		const uint32_t id = link_setup_find_filter(places[i]);
 		if (!u->has_taken_over && id != 0)
 			continue;
-		if (i <= STEERING_EGRESS)
+		if (i <= FILTER_EGRESS)
 			keep_first(u, places[i], id, repaired);
-		if (id == u->steering.filters[i].id)
+		if (id == u->filter_set.filters[i].id)
 			continue;
-		if (plumbing_put_filter(places[i], u->steering.filters[i].fd, err) != 0)
+		if (link_setup_put_filter(places[i], u->filter_set.filters[i].fd, err) != 0)
 			return err->code;
 		*repaired |= REPAIRED_FILTERS;
 	}
@@ -208,11 +208,11 @@ static int restore_network_routes(struct shared_uplink *u, uint32_t *repaired, s
 static int note_other_filters(struct shared_uplink *u, struct error *err)
 {
 	struct tcx_list list;
-	steering_set_alone(&u->steering, if_nametoindex(SHARED_MUX_PORT) == 0);
+	filter_set_mark_alone(&u->filter_set, if_nametoindex(SHARED_MUX_PORT) == 0);
 	(void)inspect_tcx(u->link.index, true, &list);
 	if (list.n == 0 && netlink_last_filter(u->nl, u->link.index, true) <= SHARED_PRIORITY(SHARED_MUX, true))
 		return 0;
-	return reply_tables_expect_aliases(&u->steering.replies, err);
+	return reply_tables_expect_aliases(&u->filter_set.replies, err);
 }
 
 static int restore(struct shared_uplink *u, uint32_t *repaired, struct error *err)
@@ -258,7 +258,7 @@ static int check_addresses(struct shared_uplink *u, struct error *err)
 
 static int grow_reply_tables(struct shared_uplink *u, struct error *err)
 {
-	return reply_tables_grow(&u->steering.replies, reply_tables_read_clock(&u->steering.replies), err);
+	return reply_tables_grow(&u->filter_set.replies, reply_tables_read_clock(&u->filter_set.replies), err);
 }
 
 int shared_uplink_restore(void *uplink, uint32_t *repaired, struct error *err)
@@ -281,7 +281,7 @@ int shared_uplink_restore(void *uplink, uint32_t *repaired, struct error *err)
 		code = check_addresses(u, err);
 	bool had_lro = false;
 	if (code == 0)
-		code = plumbing_disable_lro(u->nl, u->node->uplink_interface, &had_lro, err);
+		code = link_setup_disable_lro(u->nl, u->node->uplink_interface, &had_lro, err);
 	*repaired |= had_lro ? REPAIRED_LINK : 0;
 	xdp_restore(u->xdp, u->has_taken_over, repaired);
 	if (code == 0)
@@ -306,19 +306,19 @@ bool shared_uplink_review(void *uplink, struct node_troubles *troubles)
 	const bool lacks_ports = !overlaps_poll(&u->overlaps, u->store); // the repair tries again, and reports the cause
 	overlaps_report(&u->overlaps, troubles);
 	pool_links_report(&u->pool_links, troubles);
-	if (u->steering.cache_refusal != 0)
+	if (u->filter_set.cache_refusal != 0)
 		node_trouble_begin(troubles, TROUBLE_NO_FLOW_CACHE, "uplink",
 		                   "the kernel refuses the flow cache (%s), so the program carries every packet",
-		                   strerror(u->steering.cache_refusal));
-	if (!cell_chunks_poll(u->steering.object, &u->steering.cache))
+		                   strerror(u->filter_set.cache_refusal));
+	if (!arena_chunks_poll(u->filter_set.object, &u->filter_set.cache))
 		log_warn("flow-cache-not-grown", "text=\"%s\"", strerror(errno));
 	other_links_poll(&u->other_links, troubles, clock_ms(CLOCK_MONOTONIC));
-	border_poll(&u->border, &u->steering, troubles, clock_ms(CLOCK_MONOTONIC));
+	border_poll(&u->border, &u->filter_set, troubles, clock_ms(CLOCK_MONOTONIC));
 	const bool has_new_hooks = u->has_taken_over ? hook_watch_review(&u->hooks, troubles) : u->hooks.has_new_lists;
 	const bool fails_to_grow = !u->has_failed_to_grow && grow_reply_tables(u, NULL) != 0;
 	u->has_failed_to_grow |= fails_to_grow;
 	const bool has_xdp_changed = xdp_review(u->xdp, troubles);
-	if (u->pool_links.needs_update || u->pool_links.has_news || u->other_links.link_routes_failure.code != 0)
+	if (u->pool_links.needs_update || u->pool_links.must_notify || u->other_links.link_routes_failure.code != 0)
 		return true;
 	return lacks_ports || has_xdp_changed || has_new_hooks || fails_to_grow || needs_ip6(u) != u->needed_ip6 ||
 	       other_links_has_firewall_changed(&u->other_links);
@@ -338,10 +338,10 @@ void shared_uplink_follow_vip(struct shared_uplink *u, const struct store *store
 		return;
 	const bool is_wanted = address_sets_want_vip(u->role, store, vip);
 	if (!is_wanted) // the filters must never have the VIP without its overlap
-		note_outcome(u, steering_put(&u->steering, STEERING_VIPS, vip, 0));
+		note_outcome(u, filter_set_put(&u->filter_set, ADDRESS_SET_VIPS, vip, 0));
 	note_outcome(u, overlaps_follow_vip(&u->overlaps, store, vip, u->store != NULL));
 	note_outcome(u, pool_links_follow_vip(&u->pool_links, store, vip));
-	note_outcome(u, address_sets_follow_vip(&u->steering, u->role, store, vip));
+	note_outcome(u, address_sets_follow_vip(&u->filter_set, u->role, store, vip));
 }
 
 struct prefix_list {
@@ -363,9 +363,9 @@ void shared_uplink_set_addresses(struct shared_uplink *u, struct ip_prefix *pref
 		return;
 	qsort(prefixes, n, sizeof *prefixes, ip_addr_compare_items);
 	for (uint32_t i = 0; i < n; i++)
-		note_outcome(u, steering_put(&u->steering, STEERING_ADDRESSES, &prefixes[i].addr,
-		                             bits_in_list(&prefixes[i].addr, &list)));
-	note_outcome(u, steering_prune(&u->steering, STEERING_ADDRESSES, bits_in_list, &list));
+		note_outcome(u, filter_set_put(&u->filter_set, ADDRESS_SET_ADDRESSES, &prefixes[i].addr,
+		                               bits_in_list(&prefixes[i].addr, &list)));
+	note_outcome(u, filter_set_prune(&u->filter_set, ADDRESS_SET_ADDRESSES, bits_in_list, &list));
 }
 
 void shared_uplink_commit(struct shared_uplink *u, const struct store *store, bool is_all)
@@ -377,18 +377,18 @@ void shared_uplink_commit(struct shared_uplink *u, const struct store *store, bo
 	u->store = store;
 	long_work_begin();
 	if (is_all || is_first) {
-		note_outcome(u, address_sets_prune_vips(&u->steering, u->role, store));
+		note_outcome(u, address_sets_prune_vips(&u->filter_set, u->role, store));
 		note_outcome(u, pool_links_prune(&u->pool_links, store));
 		note_outcome(u, overlaps_follow_all(&u->overlaps, store));
 		for (uint32_t i = 0; i < store->vips.n; i++)
 			shared_uplink_follow_vip(u, store, &store_vip(store, i)->vip);
 		if (u->role == ROLE_AGENT) // the change of a mux concerns everything
-			note_outcome(u, address_sets_follow_muxes(&u->steering, store));
+			note_outcome(u, address_sets_follow_muxes(&u->filter_set, store));
 		(void)restore_network_routes(u, &(uint32_t){ 0 }, NULL); // the next repair reports a failure
 	}
 	if (u->pool_links.needs_update) // the next repair reports a failure
 		(void)update_other_links(u, &(uint32_t){ 0 }, &err);
-	note_outcome(u, border_follow(&u->border, &u->steering, store));
+	note_outcome(u, border_follow(&u->border, &u->filter_set, store));
 	if (u->refusal != 0) {
 		(void)error_set(&err, ERR_IO, "the kernel refuses an address for the filters: %s", strerror(u->refusal));
 		stop_process(u, err.text);
@@ -396,7 +396,8 @@ void shared_uplink_commit(struct shared_uplink *u, const struct store *store, bo
 	long_work_end();
 }
 
-static int remove_filters(struct netlink *nl, enum node_role role, const struct shared_uplink *kept, struct error *err);
+static int remove_filters(struct netlink *nl, enum node_role role, const struct shared_uplink *spared,
+                          struct error *err);
 
 void shared_uplink_take_over(struct shared_uplink *u)
 {
@@ -433,7 +434,7 @@ static bool may_be_pool_link(const struct shared_uplink *u, uint32_t link_index)
 {
 	const struct filter_place at = { link_index, SHARED_PRIORITY(shared_role_of(u->role), false), false };
 	struct netlink_link link;
-	if (u->has_taken_over || plumbing_find_filter(at) == 0)
+	if (u->has_taken_over || link_setup_find_filter(at) == 0)
 		return false;
 	return netlink_get_link_at(u->nl, link_index, &link, NULL) == 0 && link.master_index == 0;
 }
@@ -444,22 +445,23 @@ static bool needs_filters(const struct shared_uplink *u, uint32_t link_index)
 	       other_links_has(&u->other_links, link_index) || may_be_pool_link(u, link_index);
 }
 
-// Removes the role's filters from all interfaces, except those that `kept` needs. `kept` may be NULL.
-static int remove_filters(struct netlink *nl, enum node_role role, const struct shared_uplink *kept, struct error *err)
+// Removes the role's filters from all interfaces, except those that `spared` needs. `spared` may be NULL.
+static int remove_filters(struct netlink *nl, enum node_role role, const struct shared_uplink *spared,
+                          struct error *err)
 {
 	struct if_nameindex *links = if_nameindex();
 	int code = 0;
 	if (links == NULL)
 		return error_set(err, ERR_IO, "cannot list the interfaces: %s", strerror(errno));
 	for (const struct if_nameindex *l = links; code == 0 && l->if_index != 0; l++) {
-		if (role == ROLE_MUX && (kept == NULL || l->if_index != kept->link.index))
+		if (role == ROLE_MUX && (spared == NULL || l->if_index != spared->link.index))
 			code = xdp_remove(nl, l->if_index, err);
-		if (kept != NULL && needs_filters(kept, l->if_index))
+		if (spared != NULL && needs_filters(spared, l->if_index))
 			continue;
 		if (code == 0)
 			code = tcx_remove(l->if_index, shared_role_of(role), err);
 		if (code == 0)
-			code = plumbing_remove_filters(nl, l->if_index, shared_role_of(role), err);
+			code = link_setup_remove_filters(nl, l->if_index, shared_role_of(role), err);
 	}
 	if_freenameindex(links);
 	return code;
@@ -472,20 +474,20 @@ int shared_uplink_remove(struct netlink *nl, enum node_role role, struct error *
 	if (code == 0 && is_last)
 		code = set_network_routes(nl, NULL, 0, NULL, err);
 	if (code == 0 && role == ROLE_AGENT)
-		code = plumbing_remove_veth(nl, SHARED_MACHINE_PORT, err);
-	return code != 0 ? code : plumbing_remove_veth(nl, port_of(role), err);
+		code = link_setup_remove_veth(nl, SHARED_MACHINE_PORT, err);
+	return code != 0 ? code : link_setup_remove_veth(nl, port_of(role), err);
 }
 
 static int clear_sets(uint32_t link_index, struct error *err)
 {
 	for (int is_egress = 0; is_egress < 2; is_egress++) {
 		struct tcx_list list;
-		const uint32_t id = plumbing_find_filter(
+		const uint32_t id = link_setup_find_filter(
 			(struct filter_place){ link_index, SHARED_PRIORITY(SHARED_AGENT, is_egress), is_egress });
 		(void)inspect_tcx(link_index, is_egress, &list);
 		for (uint32_t i = 0; i <= list.n; i++) {
 			const uint32_t program = i < list.n ? list.ids[i] : id;
-			if (inspect_is_of_role(program, SHARED_AGENT) && !steering_clear_sets_of(program))
+			if (inspect_is_of_role(program, SHARED_AGENT) && !filter_set_clear_addresses_of(program))
 				return error_set(err, ERR_IO, "cannot empty the filters' addresses: %s", strerror(errno));
 		}
 	}
@@ -547,17 +549,17 @@ static int load(struct shared_uplink *u, uint32_t max_flows, struct error *err)
 	}
 	if (getrandom(&settings.link_secret, sizeof settings.link_secret, 0) < 0)
 		return error_set(err, ERR_IO, "cannot get random bytes: %s", strerror(errno));
-	u->pool_links = (struct pool_links){ u->node, u->nl, &u->steering, .secret = settings.link_secret,
+	u->pool_links = (struct pool_links){ u->node, u->nl, &u->filter_set, .secret = settings.link_secret,
 		                                 .is_mux = u->role == ROLE_MUX };
 	u->other_links.pool_links = &u->pool_links;
 	u->other_links.node = u->node;
 	u->other_links.nl = u->nl;
-	u->other_links.steering = &u->steering;
+	u->other_links.filter_set = &u->filter_set;
 	u->other_links.facts.uplink = u->link.index;
-	u->overlaps.steering = &u->steering;
+	u->overlaps.filter_set = &u->filter_set;
 	u->overlaps.uplink_index = u->link.index;
-	const int code = steering_init(&u->steering, u->builds, &settings, max_flows, err);
-	if (code == 0 && u->steering.is_compat)
+	const int code = filter_set_init(&u->filter_set, u->builds, &settings, max_flows, err);
+	if (code == 0 && u->filter_set.is_compat)
 		log_info("filters-for-older-kernel", "text=\"this kernel runs the filters in their build for Linux 5.10\"");
 	return code;
 }
@@ -599,9 +601,9 @@ void shared_uplink_fetch_reports(void *uplink)
 	if (u == NULL)
 		return;
 	const struct filter_place at = { u->port.peer, SHARED_PRIORITY(SHARED_AGENT, false), false };
-	if (plumbing_find_filter(at) == u->steering.filters[STEERING_SEND].id) // there was no earlier process
+	if (link_setup_find_filter(at) == u->filter_set.filters[FILTER_SEND].id) // there was no earlier process
 		return;
-	const uint32_t n = unread_reports_fetch(&u->steering, u->port.port, u->link.mac);
+	const uint32_t n = unread_reports_fetch(&u->filter_set, u->port.port, u->link.mac);
 	if (n > 0)
 		log_info("reports-fetched", "n=%u text=\"packets that the kernel has carried since the last agent ended\"", n);
 }
@@ -611,7 +613,7 @@ static int set_up_xdp(struct shared_uplink *u, struct error *err)
 {
 	if (!u->node->uplink_xdp)
 		return xdp_remove(u->nl, u->link.index, err);
-	u->xdp = xdp_create(u->nl, &u->steering, &u->link);
+	u->xdp = xdp_create(u->nl, &u->filter_set, &u->link);
 	if (u->xdp == NULL)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	xdp_restore(u->xdp, false, &(uint32_t){ 0 });
@@ -622,9 +624,9 @@ static int set_up(struct shared_uplink *u, uint32_t max_flows, struct error *err
 {
 	int code = read_link(u, err);
 	if (code == 0)
-		code = plumbing_make_veth(u->nl, port_of(u->role), false, &u->port, err);
+		code = link_setup_make_veth(u->nl, port_of(u->role), false, &u->port, err);
 	if (code == 0 && u->role == ROLE_AGENT)
-		code = plumbing_make_veth(u->nl, SHARED_MACHINE_PORT, true, &u->machine, err);
+		code = link_setup_make_veth(u->nl, SHARED_MACHINE_PORT, true, &u->machine, err);
 	if (code == 0)
 		code = load(u, max_flows, err);
 	if (code == 0)
@@ -632,10 +634,10 @@ static int set_up(struct shared_uplink *u, uint32_t max_flows, struct error *err
 	if (code == 0) // an earlier process may have shared another interface
 		code = remove_filters(u->nl, u->role, u, err);
 	if (code == 0) // the first repair reports a failure
-		(void)!plumbing_disable_lro(u->nl, u->link.name, &(bool){ false }, NULL);
+		(void)!link_setup_disable_lro(u->nl, u->link.name, &(bool){ false }, NULL);
 	if (code == 0 && u->role == ROLE_MUX)
 		code = set_up_xdp(u, err);
-	u->hooks = (struct hook_watch){ u->link.name, u->link.index, .activity_fd = u->steering.activity_fd };
+	u->hooks = (struct hook_watch){ u->link.name, u->link.index, .activity_fd = u->filter_set.activity_fd };
 	return code != 0 ? code : receive_multicast(u, err);
 }
 
@@ -681,14 +683,14 @@ void shared_uplink_destroy(struct shared_uplink *u)
 	pool_links_fini(&u->pool_links);
 	other_links_fini(&u->other_links);
 	overlaps_fini(&u->overlaps);
-	steering_fini(&u->steering);
+	filter_set_fini(&u->filter_set);
 	netlink_close(u->nl);
 	memory_free(u);
 }
 
-struct steering *shared_uplink_steering(struct shared_uplink *u)
+struct filter_set *shared_uplink_steering(struct shared_uplink *u)
 {
-	return u != NULL ? &u->steering : NULL;
+	return u != NULL ? &u->filter_set : NULL;
 }
 
 const struct xdp *shared_uplink_xdp(const struct shared_uplink *u)
@@ -698,7 +700,7 @@ const struct xdp *shared_uplink_xdp(const struct shared_uplink *u)
 
 const struct cache_memory *shared_uplink_cache(const struct shared_uplink *u)
 {
-	return u != NULL && u->steering.cache.n_sets != 0 ? &u->steering.cache : NULL;
+	return u != NULL && u->filter_set.cache.n_sets != 0 ? &u->filter_set.cache : NULL;
 }
 
 const struct overlaps *shared_uplink_overlaps(const struct shared_uplink *u)

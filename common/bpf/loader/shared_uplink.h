@@ -20,14 +20,14 @@ struct xdp;
 // Sets up a shared uplink: creates the veths and loads the filters. It borrows `node`, and writes the veth, the
 // machine's MAC address and its gateways to it. For an uplink that is not shared, it removes any remains of an earlier
 // configuration, and sets *ret_uplink to NULL.
-// For an agent, `max_flows` is as for steering_init. For a mux, it is the number of pins.
+// For an agent, `max_flows` is as for filter_set_init. For a mux, it is the number of pins.
 // Returns 0, ERR_NOT_FOUND, ERR_INVALID, ERR_CONFLICT, ERR_IO or ERR_NO_MEMORY.
 NODISCARD int shared_uplink_create(struct node_config *node, enum node_role role, const struct filter_builds *builds,
                                    uint32_t max_flows, struct shared_uplink **ret_uplink, struct error *err);
 void shared_uplink_destroy(struct shared_uplink *u);
 
 // Returns the uplink's filter set, for example for reply_tables_restore.
-struct steering *shared_uplink_steering(struct shared_uplink *u);
+struct filter_set *shared_uplink_steering(struct shared_uplink *u);
 
 // Returns the uplink's XDP state, or NULL without `uplink.xdp`.
 const struct xdp *shared_uplink_xdp(const struct shared_uplink *u);

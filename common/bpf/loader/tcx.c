@@ -67,7 +67,7 @@ static struct sibling find_sibling(struct filter_place at)
 {
 	const bool runs_earlier = at.priority != SHARED_FIRST_PRIORITY;
 	at.priority = runs_earlier ? SHARED_FIRST_PRIORITY : SHARED_FIRST_PRIORITY + 1;
-	return (struct sibling){ plumbing_find_filter(at), runs_earlier };
+	return (struct sibling){ link_setup_find_filter(at), runs_earlier };
 }
 
 static bool needs_place(const struct tcx_list *list, const struct tcx_program *program, struct sibling sibling)
@@ -121,7 +121,7 @@ int tcx_remove(uint32_t link_index, enum shared_role role, struct error *err)
 		struct tcx_list list;
 		(void)inspect_tcx(link_index, is_egress, &list);
 		for (uint32_t i = 0; i < list.n; i++) {
-			if (list.ids[i] != plumbing_find_filter(at) && !inspect_is_of_role(list.ids[i], role))
+			if (list.ids[i] != link_setup_find_filter(at) && !inspect_is_of_role(list.ids[i], role))
 				continue;
 			const int cause = detach(at, list.ids[i]);
 			if (cause != 0)

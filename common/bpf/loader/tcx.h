@@ -5,7 +5,7 @@
 // Threads: the control thread.
 #pragma once
 
-#include "common/bpf/loader/plumbing.h"
+#include "common/bpf/loader/link_setup.h"
 
 struct tcx_program {
 	int fd;

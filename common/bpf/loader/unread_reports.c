@@ -39,7 +39,7 @@ static bool listen_for_answers(int fd, uint32_t port_index)
 	       bind(fd, (const struct sockaddr *)&port, sizeof port) == 0;
 }
 
-uint32_t unread_reports_fetch(struct steering *s, uint32_t port_index, const uint8_t mac[6])
+uint32_t unread_reports_fetch(struct filter_set *s, uint32_t port_index, const uint8_t mac[6])
 {
 	const int fd = socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC, 0);
 	struct cache_report report;

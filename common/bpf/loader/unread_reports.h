@@ -6,8 +6,8 @@
 // Threads: the control thread, before the worker starts.
 #pragma once
 
-#include "common/bpf/loader/steering.h"
+#include "common/bpf/loader/filter_set.h"
 
 // Fetches the reports from the filter behind this port, and restores the reported connections. That filter opens no
 // flows from then on. Returns the number of reports.
-uint32_t unread_reports_fetch(struct steering *s, uint32_t port_index, const uint8_t mac[6]);
+uint32_t unread_reports_fetch(struct filter_set *s, uint32_t port_index, const uint8_t mac[6]);

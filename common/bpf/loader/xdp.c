@@ -21,7 +21,7 @@ struct link_facts {
 
 struct xdp {
 	struct netlink *nl;
-	const struct steering *steering;
+	const struct filter_set *filter_set;
 	struct netlink_link link;
 	int array_fd;
 	int hook_fd;
@@ -132,7 +132,7 @@ static void set_active(struct xdp *x, bool is_active)
 		return;
 	if (!is_active) {
 		(void)bpf_map_delete_elem(x->array_fd, &key);
-	} else if (bpf_map_update_elem(x->array_fd, &key, &x->steering->xdp_fd, BPF_ANY) != 0) {
+	} else if (bpf_map_update_elem(x->array_fd, &key, &x->filter_set->xdp_fd, BPF_ANY) != 0) {
 		(void)error_set(&x->blocker, ERR_IO, "the kernel refuses to call the XDP program: %s", strerror(errno));
 		return;
 	}
@@ -186,7 +186,7 @@ uint64_t xdp_count_packets(const struct xdp *x)
 	const int n_cpus = x != NULL ? libbpf_num_possible_cpus() : 0;
 	if (n_cpus <= 0)
 		return 0;
-	const int fd = bpf_object__find_map_fd_by_name(x->steering->object, "xdp_packets");
+	const int fd = bpf_object__find_map_fd_by_name(x->filter_set->object, "xdp_packets");
 	uint64_t *counts = memory_array((size_t)n_cpus, sizeof *counts);
 	uint64_t sum = 0;
 	if (counts != NULL && bpf_map_lookup_elem(fd, &(uint32_t){ 0 }, counts) == 0)
@@ -198,15 +198,16 @@ uint64_t xdp_count_packets(const struct xdp *x)
 
 // ---- Life ----
 
-struct xdp *xdp_create(struct netlink *nl, const struct steering *steering, const struct netlink_link *link)
+struct xdp *xdp_create(struct netlink *nl, const struct filter_set *filter_set, const struct netlink_link *link)
 {
-	struct xdp *x = memory_copy(&(struct xdp){ nl, steering, *link, .array_fd = -1, .hook_fd = -1 }, sizeof *x);
+	struct xdp *x = memory_copy(&(struct xdp){ nl, filter_set, *link, .array_fd = -1, .hook_fd = -1 }, sizeof *x);
 	if (x == NULL)
 		return NULL;
 	if (link->is_bridge)
 		(void)error_set(&x->refusal, ERR_INVALID, "%s is a bridge, which has no XDP", link->name);
-	else if (steering->xdp_fd < 0)
-		(void)error_set(&x->refusal, ERR_IO, "the kernel refuses the XDP program: %s", strerror(steering->xdp_refusal));
+	else if (filter_set->xdp_fd < 0)
+		(void)error_set(&x->refusal, ERR_IO, "the kernel refuses the XDP program: %s",
+		                strerror(filter_set->xdp_refusal));
 	else if (!load_hook(x))
 		(void)error_set(&x->refusal, ERR_IO, "the kernel refuses the XDP hook: %s", strerror(errno));
 	return x;

@@ -9,13 +9,13 @@
 
 #include "common/io/netlink/netlink.h"
 #include "common/io/node/node_troubles.h"
-#include "common/bpf/loader/steering.h"
+#include "common/bpf/loader/filter_set.h"
 
 struct xdp;
 
-// Creates a mux's XDP state and loads the hook, without attaching it. It borrows `nl` and `steering`.
+// Creates a mux's XDP state and loads the hook, without attaching it. It borrows `nl` and `filter_set`.
 // Returns NULL if out of memory. All other functions take NULL for a mux that does not want XDP.
-struct xdp *xdp_create(struct netlink *nl, const struct steering *steering, const struct netlink_link *link);
+struct xdp *xdp_create(struct netlink *nl, const struct filter_set *filter_set, const struct netlink_link *link);
 void xdp_destroy(struct xdp *x);
 
 // Attaches the hook, or notes why tc must carry the packets. The hook calls nothing until `may_forward`.

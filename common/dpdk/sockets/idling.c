@@ -27,12 +27,12 @@ static void weigh_traffic(struct idling *i, uint32_t n_frames, struct mono_time 
 {
 	const uint64_t lap_us = mono_elapsed_us(i->lap_begun, now);
 	if (lap_us >= IDLING_LAP_US) {
-		i->is_heavy = !i->has_large_frames && i->n_heavy_turns >= lap_us / IDLING_LAP_US * IDLING_HEAVY_TURNS;
-		i->n_heavy_turns = 0;
+		i->is_heavy = !i->has_large_frames && i->n_heavy_iterations >= lap_us / IDLING_LAP_US * IDLING_HEAVY_TURNS;
+		i->n_heavy_iterations = 0;
 		i->has_large_frames = false;
 		i->lap_begun = now;
 	}
-	i->n_heavy_turns += n_frames >= IDLING_HEAVY_FRAMES;
+	i->n_heavy_iterations += n_frames >= IDLING_HEAVY_FRAMES;
 }
 
 void idling_on_turn(struct idling *i, uint32_t n_frames, struct mono_time begun)

@@ -39,7 +39,7 @@ struct idling {
 	struct mono_time gap_begun;
 	uint32_t n_naps; // in this gap
 	bool is_heavy;
-	uint32_t n_heavy_turns; // in this lap
+	uint32_t n_heavy_iterations; // in this lap
 	bool has_large_frames; // likewise
 	struct mono_time lap_begun;
 	struct mono_time yields_repaid; // when the late returns so far will be within their share

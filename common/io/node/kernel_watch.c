@@ -16,13 +16,13 @@
 #include "common/io/os/long_work.h"
 
 #define OBJECT "kernel"
-#define LINKS_PER_TURN 32
+#define LINKS_PER_ITERATION 32
 
 // One round over all that needs a check.
 struct pass {
 	uint32_t cursor; // among the claimed links
 	uint64_t cpu_us;
-	bool has_news; // something has changed since it began
+	bool has_changed; // something has changed since it began
 	uint32_t n_repaired;
 	char first_repaired[96];
 	struct error failure; // the first one
@@ -62,7 +62,7 @@ static void on_trouble_end(uv_timer_t *timer)
 	node_trouble_end(w->parts.troubles, TROUBLE_NETWORK_CHANGED, OBJECT);
 }
 
-static void tell_repair(struct kernel_watch *w)
+static void report_repair(struct kernel_watch *w)
 {
 	const bool is_fight = repair_pace_on_repair(&w->pace, uv_now(w->due.loop));
 	w->n_repairs++;
@@ -132,7 +132,7 @@ static bool check_slice(struct kernel_watch *w)
 		struct link_claim *claim = &all->links[w->pass.cursor];
 		if (claim->index == 0 || !claim->needs_check)
 			continue;
-		if (n++ == LINKS_PER_TURN)
+		if (n++ == LINKS_PER_ITERATION)
 			return false;
 		check_link(w, claim);
 	}
@@ -156,12 +156,12 @@ static void end_pass(struct kernel_watch *w)
 	uv_update_time(w->due.loop);
 	repair_pace_on_checked(&w->pace, uv_now(w->due.loop), p->cpu_us / 1000, has_failed || p->n_repaired > 0);
 	if (p->n_repaired > 0)
-		tell_repair(w);
+		report_repair(w);
 	if (has_failed)
 		node_trouble_begin(w->parts.troubles, TROUBLE_NETWORK_BROKEN, OBJECT, "%s", p->failure.text);
 	else
 		node_trouble_end(w->parts.troubles, TROUBLE_NETWORK_BROKEN, OBJECT);
-	if (has_failed || p->has_news)
+	if (has_failed || p->has_changed)
 		schedule(w);
 }
 
@@ -187,7 +187,7 @@ static void on_due(uv_timer_t *timer)
 static void schedule(struct kernel_watch *w)
 {
 	if (uv_is_active((uv_handle_t *)&w->slices))
-		w->pass.has_news = true;
+		w->pass.has_changed = true;
 	else
 		uv_timer_start(&w->due, on_due, repair_pace_on_change(&w->pace, uv_now(w->due.loop)), 0);
 }

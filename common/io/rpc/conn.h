@@ -4,7 +4,7 @@
 //
 //   connecting --TCP--> securing --certificates are good, and the server's first word came--> open --> closed
 //
-// A listener secures a few connections at a time, and the others wait for their turn (conn_turns.c), so that the loop has time for
+// A listener secures a few connections at a time, and the others wait for their turn (conn_handshake_queue.c), so that the loop has time for
 // everything else however many come at once.
 // Both sides show certificates (common/tls/session.h); who is connected to must be a manager, or for a move an agent. There is no TCP connection without
 // TLS. A connection that is not open CONN_SECURE_MS after its TCP connection was made is closed, and so is one that shows a bad

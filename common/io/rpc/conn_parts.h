@@ -12,7 +12,7 @@
 //  CONNECTING --TCP--> SECURING --> OPEN --conn_close--> DRAINING --all written, or CLOSE_MS--> CLOSING --handles closed--> freed
 //       |                 |          |                                                            ^
 //       +-----------------+----------+-------------------- failure -------------------------------+
-// An accepted connection begins with WAITING, until it is its turn to be secured (conn_turns.c). One over a Unix socket begins with OPEN.
+// An accepted connection begins with WAITING, until it is its turn to be secured (conn_handshake_queue.c). One over a Unix socket begins with OPEN.
 enum conn_state { CONN_CONNECTING, CONN_WAITING, CONN_SECURING, CONN_OPEN, CONN_DRAINING, CONN_CLOSING };
 
 struct conn_list {
@@ -23,7 +23,7 @@ struct conn_list {
 
 #define CONN_SOURCES_MAX 1024
 
-// An address with handshakes that are unfinished or have failed lately (conn_turns.c).
+// An address with handshakes that are unfinished or have failed lately (conn_handshake_queue.c).
 struct conn_source {
 	struct ip_addr addr;
 	uint64_t clear_ms; // when all of them are forgiven: GCRA's theoretical arrival time
@@ -165,7 +165,7 @@ bool conn_slices_defer(struct conn *c); // it is read again then; false: it is n
 bool conn_slices_is_deferred(const struct conn *c); // it has said something
 void conn_slices_begin_turn(struct conn_listener *l);
 
-// ---- conn_turns.c ----
+// ---- conn_handshake_queue.c ----
 
 void conn_turns_add(struct conn_listener *l, struct conn *c); // was accepted
 void conn_turns_on_bytes(struct conn *c); // of its first word

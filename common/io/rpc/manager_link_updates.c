@@ -39,7 +39,7 @@ static void resubscribe_from_scratch(struct manager_link *l)
 		conn_close(l->conn);
 }
 
-static void note_standing(struct manager_link *l, struct change *c)
+static void note_revocation(struct manager_link *l, struct change *c)
 {
 	if (store_apply(&l->revoked, c) != 0)
 		log_warn("revocation-not-noted", "text=\"out of memory\"");
@@ -55,7 +55,7 @@ static void note_cluster(struct manager_link *l, const struct change_list *chang
 	for (uint32_t i = 0; i < changes->n; i++) {
 		manager_list_on_change(&l->managers, &changes->items[i]);
 		if (changes->items[i].key.kind == OBJECT_STANDING)
-			note_standing(l, &changes->items[i]);
+			note_revocation(l, &changes->items[i]);
 	}
 	manager_list_save(&l->managers);
 	for (uint32_t i = 0; i < changes->n; i++) {
@@ -265,7 +265,8 @@ void manager_link_learn(struct manager_link *link, const struct store *store)
 	manager_list_on_store(&link->managers, store);
 	for (uint32_t i = 0; i < store->standings.n; i++) {
 		const struct standing *standing = store_at(&store->standings, i);
-		note_standing(link, &(struct change){ .key = object_key_of(OBJECT_STANDING, standing), .standing = *standing });
+		note_revocation(link,
+		                &(struct change){ .key = object_key_of(OBJECT_STANDING, standing), .standing = *standing });
 	}
 	link->cluster = store->cluster;
 	link->compatibility = store->settings.compatibility;

@@ -112,7 +112,7 @@ uint32_t node_names_make_set(struct node_name *keys, uint32_t n)
 	return n_left;
 }
 
-void host_census_add(struct host_census *census, const struct node_info *host, const struct dip_info *dip)
+void host_counts_add(struct host_census *census, const struct node_info *host, const struct dip_info *dip)
 {
 	const bool has_block = dip->outside_slot != 0;
 	if (dip_info_is_machine(dip))

@@ -48,4 +48,4 @@ int node_name_compare(const void *a, const void *b);
 uint32_t node_names_make_set(struct node_name *keys, uint32_t n);
 
 // Adds a DIP that is attached on the host to the host's counts. `host` is NULL for a reader who may not see the host.
-void host_census_add(struct host_census *census, const struct node_info *host, const struct dip_info *dip);
+void host_counts_add(struct host_census *census, const struct node_info *host, const struct dip_info *dip);

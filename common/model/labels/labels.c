@@ -110,15 +110,16 @@ int selector_parse(const char *text, struct selector *ret_selector, struct error
 	return 0;
 }
 
-bool selector_terms_match(const struct selector_term *terms, uint32_t n_terms, const struct label *sorted, uint32_t n)
+bool selector_matches_all(const struct selector_term *terms, uint32_t n_requirements, const struct label *sorted,
+                          uint32_t n)
 {
-	for (uint32_t i = 0; i < n_terms;) {
+	for (uint32_t i = 0; i < n_requirements;) {
 		const struct selector_term *first = &terms[i];
 		const struct label *found = labels_lookup(sorted, n, first->label.key);
 		bool has_label = false;
 		do
 			has_label |= found != NULL && (!first->has_value || strcmp(found->value, terms[i].label.value) == 0);
-		while (++i < n_terms && terms[i].continues_set);
+		while (++i < n_requirements && terms[i].continues_set);
 		if (has_label == first->is_negated)
 			return false;
 	}
@@ -127,5 +128,5 @@ bool selector_terms_match(const struct selector_term *terms, uint32_t n_terms, c
 
 bool selector_matches(const struct selector *s, const struct label *sorted, uint32_t n)
 {
-	return selector_terms_match(s->terms, s->n, sorted, n);
+	return selector_matches_all(s->terms, s->n, sorted, n);
 }

@@ -44,4 +44,5 @@ struct selector { // all 0 matches everything
 NODISCARD int selector_parse(const char *text, struct selector *ret_selector, struct error *err);
 
 bool selector_matches(const struct selector *s, const struct label *sorted, uint32_t n);
-bool selector_terms_match(const struct selector_term *terms, uint32_t n_terms, const struct label *sorted, uint32_t n);
+bool selector_matches_all(const struct selector_term *terms, uint32_t n_requirements, const struct label *sorted,
+                          uint32_t n);

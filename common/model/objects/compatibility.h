@@ -24,13 +24,14 @@
 //
 // These ask for 0.3.0. Below SCHEMA_SEAMS no replica may depend on the answer, since older ones do not know it:
 //
-//   manager/clients/api/facts/host_nodes.c             a drained host counts as ready
-//   manager/clients/api/vips/changes/transactions.c         a null in a transaction counts as an absent field
-//   manager/clients/documents/named_vips.c             a document without `pool` takes its VIP out of the pool
-//   manager/clients/cli/shell/dispatch.c               an empty value lifts a placer's restriction
-//   manager/io/joining/application.c           `join` starts no console
-//   manager/core/state/run_rules.c             a domain that is undefined keeps its address
-//   manager/core/distribution/sight.c          tenants learn the answer, so the Kubernetes controller ignores kube-vip
+//   manager/clients/api/facts/host_nodes.c           a drained host counts as ready
+//   manager/clients/api/vips/changes/transactions.c  a null in a transaction counts as an absent field
+//   manager/clients/documents/named_vips.c           a document without `pool` takes its VIP out of the pool
+//   manager/clients/cli/shell/dispatch.c             an empty value lifts a placer's restriction
+//   manager/io/joining/application.c                 `join` starts no console
+//   manager/core/state/run_rules.c                   a domain that is undefined keeps its address
+//   manager/core/distribution/visibility.c           tenants learn the answer, so the Kubernetes controller ignores
+//                                                    kube-vip
 //
 // This one asks for 0.4.0, whose behaviour the earlier releases share:
 //

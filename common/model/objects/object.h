@@ -24,7 +24,7 @@
 #include "common/model/trust/access.h"
 #include "common/model/trust/grant.h"
 #include "common/model/trust/quota.h"
-#include "common/model/trust/standing.h"
+#include "common/model/trust/revocation.h"
 #include "common/model/trust/token.h"
 #include "common/model/unknown.h"
 #include "common/model/vip.h"
@@ -314,7 +314,7 @@ enum object_visibility {
 	VISIBLE_TO_ALL,
 	VISIBLE_TO_TENANT, // the one that the row's `tenant` names
 	VISIBLE_WITH_VIP, // the readers of the VIP or group that has its key's address
-	VISIBLE_BY_RULE, // manager/core/distribution/sight.c has a case for the kind
+	VISIBLE_BY_RULE, // manager/core/distribution/visibility.c has a case for the kind
 };
 
 // Does a reply with the whole state include the kind? Released clients cannot read a new one, so it is LISTED_NEVER.

@@ -18,7 +18,7 @@ enum query_selector {
 	QUERY_VM, // the attached DIPs of VMs called `name`
 	QUERY_GROUP, // the DIPs that are members of the group addrs[0]
 	QUERY_OUTSIDE, // the host that has addrs[0] as its outside address, or as its own
-	QUERY_TROUBLE, // the VIPs that are not healthy (vip_is_sound), among `addrs` if there are any
+	QUERY_TROUBLE, // the VIPs that are not healthy (vip_is_healthy), among `addrs` if there are any
 	QUERY_NAMED, // the VIPs or rests that have a vip_name_id among `addrs`. That is a hash, so the reader compares the names
 	QUERY_OWNER, // the VIPs of the owner `name`
 	QUERY_POOL, // the VIPs that name the pool `name`, or its rests

@@ -12,7 +12,7 @@
 #define LIMIT_GRANT_PREFIXES 256
 #define GRANT_ALL_TENANTS "*"
 
-// Bits. Without GRANT_READ, a verb shows only what its changes are made from (manager/core/distribution/sight.h).
+// Bits. Without GRANT_READ, a verb shows only what its changes are made from (manager/core/distribution/visibility.h).
 enum grant_verb {
 	GRANT_READ = 1,
 	GRANT_APPLY = 2, // VIPs, also by a rollback

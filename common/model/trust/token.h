@@ -2,7 +2,7 @@
 // manager/core/joining/join_rules.h has their rules.
 #pragma once
 
-#include "common/model/trust/standing.h"
+#include "common/model/trust/revocation.h"
 
 #define LIMIT_TOKENS 1000
 #define LIMIT_TOKEN_USES 10000

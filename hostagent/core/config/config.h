@@ -30,7 +30,7 @@
 #include "common/packet/guest_routes.h"
 #include "common/packet/headers.h"
 #include "hostagent/core/config/config_change.h"
-#include "hostagent/core/config/grounds.h"
+#include "hostagent/core/config/authorizations.h"
 #include "hostagent/core/config/networks.h"
 #include "hostagent/core/config/owners.h"
 #include "hostagent/core/config/shares.h"

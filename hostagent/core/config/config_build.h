@@ -62,7 +62,7 @@ void config_remove_owners(struct config_build *b, const struct vip_config *vip, 
 int config_init_owners(struct agent_config *c); // ERR_NO_MEMORY
 void config_fini_owners(struct agent_config *c);
 
-// Those of DIPs before those of VIPs, and again when policies change. config_grounds.c
+// Those of DIPs before those of VIPs, and again when policies change. config_authorizations.c
 void config_set_dip_grounds(struct config_build *b);
 void config_count_grounds(struct config_build *b, const struct vip_config *vip, const struct vip_history *history,
                           int by);

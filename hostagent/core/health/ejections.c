@@ -220,16 +220,16 @@ void ejections_step(struct ejections *e, const struct ejection_facts *facts)
 
 // ---- Reports ----
 
-void ejections_forget(struct ejections *e, bool may_tell)
+void ejections_forget(struct ejections *e, bool may_report)
 {
-	e->may_tell = may_tell;
+	e->may_report = may_report;
 	for (uint32_t i = 0; i < e->n; i++)
 		e->items[i].is_told = false;
 }
 
 void ejections_collect(struct ejections *e, struct health_report *report)
 {
-	for (uint32_t i = 0; e->may_tell && i < e->n; i++) {
+	for (uint32_t i = 0; e->may_report && i < e->n; i++) {
 		struct ejection *x = &e->items[i];
 		if (x->is_told == x->is_out)
 			continue;

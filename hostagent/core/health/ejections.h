@@ -32,7 +32,7 @@ struct ejection {
 };
 
 struct ejections {
-	bool may_tell; // the leader has the whole report
+	bool may_report; // the leader has the whole report
 	uint32_t n;
 	uint32_t capacity;
 	struct ejection *items; // with those that have just ended, or are held down
@@ -56,8 +56,8 @@ bool ejections_on_failure(struct ejections *e, const struct ejection_facts *fact
 // Ends the ejections that are over. Call it about once a second.
 void ejections_step(struct ejections *e, const struct ejection_facts *facts);
 
-// Marks all ejections as unreported. The leader has just got the whole report (may_tell), or is still to get it.
-void ejections_forget(struct ejections *e, bool may_tell);
+// Marks all ejections as unreported. The leader has just got the whole report (may_report), or is still to get it.
+void ejections_forget(struct ejections *e, bool may_report);
 
 // Appends the changes of ejections that the leader does not know yet, and marks them as reported. If out of memory, a
 // change stays due for the next call.

@@ -150,7 +150,7 @@ static bool may_be_ban(const struct failure_tally *t, enum traffic_outcome cause
 	return cause == TRAFFIC_REFUSED || cause == TRAFFIC_UNANSWERED;
 }
 
-bool evidence_judge(struct evidence *e, uint64_t n_pending, struct mono_time now, struct dip_failure *ret_failure)
+bool evidence_evaluate(struct evidence *e, uint64_t n_pending, struct mono_time now, struct dip_failure *ret_failure)
 {
 	struct traffic_failure report;
 	move_on(e, n_pending, now);

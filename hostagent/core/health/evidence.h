@@ -104,7 +104,7 @@ void evidence_on_open_flow(struct evidence *e, struct client client, uint32_t id
 // Evaluates the evidence, and returns true if clients fail. It then fills in all of *ret_failure but its key. A failure
 // that is_early is no verdict yet.
 // Call it once a second. `n_pending` is the number of handshakes without an outcome yet.
-bool evidence_judge(struct evidence *e, uint64_t n_pending, struct mono_time now, struct dip_failure *ret_failure);
+bool evidence_evaluate(struct evidence *e, uint64_t n_pending, struct mono_time now, struct dip_failure *ret_failure);
 
 // Fills in the sample's fields about the streak of failures.
 void evidence_sample(const struct evidence *e, struct mono_time now, struct dip_sample *sample);

@@ -58,9 +58,9 @@ static uint8_t choose_shard(const struct shard_load *loads, uint32_t n_shards, i
 {
 	uint8_t best = 0;
 	for (uint32_t i = 1; i < n_shards; i++) {
-		const bool both_fit = loads[i].room >= n_flows && loads[best].room >= n_flows;
-		if (both_fit && loads[i].n_ports != loads[best].n_ports ? loads[i].n_ports < loads[best].n_ports
-		                                                        : loads[i].room > loads[best].room)
+		const bool both_have_room = loads[i].room >= n_flows && loads[best].room >= n_flows;
+		if (both_have_room && loads[i].n_ports != loads[best].n_ports ? loads[i].n_ports < loads[best].n_ports
+		                                                              : loads[i].room > loads[best].room)
 			best = (uint8_t)i;
 	}
 	return best;

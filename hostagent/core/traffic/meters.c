@@ -34,12 +34,12 @@ static uint16_t *n_of_dip(struct meters *m, struct addr_ref dip)
 	return &m->n_of_dip[meters_bin_of(dip)];
 }
 
-static const struct ground *ground_of(const struct agent_config *c, struct meter_key key)
+static const struct ground *authorization_of(const struct agent_config *c, struct meter_key key)
 {
 	struct ground wanted = { .vip = key.vip, .dip = key.dip, .port = key.port, .protocol = key.protocol };
 	if (key.kind != TRAFFIC_OF_ENDPOINT)
-		wanted.protocol = key.kind == TRAFFIC_OF_SNAT ? GROUND_SNAT : GROUND_ALL;
-	return agent_config_find_ground(c, &wanted);
+		wanted.protocol = key.kind == TRAFFIC_OF_SNAT ? AUTHORIZATION_SNAT : AUTHORIZATION_ALL;
+	return agent_config_find_authorization(c, &wanted);
 }
 
 // Failures at another port of the DIP say nothing of the present one.
@@ -82,7 +82,7 @@ uint16_t meters_add(struct meters *m, const struct agent_config *c, struct meter
 	*chain = number;
 	m->n++;
 	++*n_own;
-	restart(m, number, ground_of(c, key));
+	restart(m, number, authorization_of(c, key));
 	follow_endpoint(&m->items[number], c);
 	return number;
 }
@@ -102,16 +102,17 @@ static void end(struct meters *m, uint16_t number)
 	m->first_free = number;
 }
 
-void meters_tend(struct meters *m, uint16_t number, const struct agent_config *c, struct mono_time now)
+void meters_poll(struct meters *m, uint16_t number, const struct agent_config *c, struct mono_time now)
 {
 	struct meter *meter = &m->items[number];
 	if (addr_ref_is_none(meter->key.dip))
 		return;
-	const struct ground *ground = ground_of(c, meter->key);
+	const struct ground *ground = authorization_of(c, meter->key);
 	if (ground != NULL && ground->handover != meter->handover)
 		restart(m, number, ground);
 	follow_endpoint(meter, c);
-	const bool is_failing = ground != NULL && evidence_judge(&meter->evidence, meter->n_pending, now, &meter->failure);
+	const bool is_failing =
+		ground != NULL && evidence_evaluate(&meter->evidence, meter->n_pending, now, &meter->failure);
 	counter_add(&m->n_failing, (uint64_t)is_failing - meter->is_failing);
 	meter->is_failing = is_failing;
 	if (is_failing && meter->evidence.wants_flows)
@@ -126,7 +127,7 @@ void meters_tend(struct meters *m, uint16_t number, const struct agent_config *c
 static bool read_key(const struct meter *meter, const struct agent_config *c, struct traffic_key *ret_key)
 {
 	const struct meter_key k = meter->key;
-	const struct ground *ground = agent_config_lookup_dip(c, k.dip) != AGENT_NO_PORT ? ground_of(c, k) : NULL;
+	const struct ground *ground = agent_config_lookup_dip(c, k.dip) != AGENT_NO_PORT ? authorization_of(c, k) : NULL;
 	if (ground == NULL || ground->handover != meter->handover)
 		return false;
 	*ret_key = (struct traffic_key){ .port = be16_to(k.port), .protocol = k.protocol, .kind = k.kind };

@@ -1,8 +1,8 @@
 // A meter counts the traffic of one local DIP for one endpoint, for SNAT with one VIP, or for a whole VIP.
 //
-// A meter begins with its first packet. It ends when it has no flows and its authorization is gone (config/grounds.h),
-// and restarts at 0 when the authorization gets another owner. Nothing outlives the process. Each flow keeps its
-// meter's number, so its packets need no lookup.
+// A meter begins with its first packet. It ends when it has no flows and its authorization is gone
+// (config/authorizations.h), and restarts at 0 when the authorization gets another owner. Nothing outlives the process.
+// Each flow keeps its meter's number, so its packets need no lookup.
 // Capacity: fixed. The last quarter is kept for DIPs that have fewer than METERS_FEW. Traffic without a meter goes to METER_NONE, which nobody reads.
 // Threads: the worker; `n_failing` may be read by any.
 #pragma once
@@ -49,10 +49,10 @@ struct meter {
 	uint32_t handover; // of its authorization
 	be16 dip_port; // that the evidence is about
 	struct successes successes;
-	uint32_t n_unlisted; // open kernel-only flows, beside n_flows (path/cache/unlisted.h)
+	uint32_t n_unlisted; // open kernel-only flows, beside n_flows (path/cache/kernel_only.h)
 	uint32_t lost_before_s; // those that are older have ended, since their service has failed
-	uint16_t unlisted_port_shift; // from their VIP's port to their DIP's
-	bool are_unlisted_as_is;
+	uint16_t kernel_only_port_shift; // from their VIP's port to their DIP's
+	bool are_kernel_only_as_is;
 };
 
 // What a client's first packet says of it.
@@ -136,7 +136,7 @@ static inline uint16_t meters_get(struct meters *m, const struct agent_config *c
 
 // Evaluates one meter, and restarts or ends it where its authorization calls for that. Call it once a second for each
 // number.
-void meters_tend(struct meters *m, uint16_t number, const struct agent_config *c, struct mono_time now);
+void meters_poll(struct meters *m, uint16_t number, const struct agent_config *c, struct mono_time now);
 
 // Copies a meter's key and counts into *ret_row. Returns false if no meter has this number, or its DIP is not on this
 // host.

@@ -100,7 +100,7 @@ APART static bool lists_allow(const struct walls *w, const struct dip_wall *d, c
 	return n_lists < n_endpoints || (tenant != 0 && tenant == d->tenant);
 }
 
-enum drop_reason walls_judge_in(const struct walls *w, const struct flow_tuple *t, uint32_t n_endpoints)
+enum drop_reason walls_evaluate_in(const struct walls *w, const struct flow_tuple *t, uint32_t n_endpoints)
 {
 	const struct dip_wall *d = walls_find_dip(w, t->dip);
 	if (w->n_lists > 0 && find_block(d, t) == NULL && !lists_allow(w, d, t, n_endpoints))
@@ -142,7 +142,7 @@ bool walls_is_open(const struct walls *w, const struct flow_tuple *t)
 	return matches(w->open, t);
 }
 
-enum drop_reason walls_judge_out(const struct walls *w, const struct flow_tuple *t)
+enum drop_reason walls_evaluate_out(const struct walls *w, const struct flow_tuple *t)
 {
 	if (walls_is_infrastructure(w, t) && !walls_is_open(w, t))
 		return DROP_INFRASTRUCTURE;

@@ -126,15 +126,16 @@ void walls_add_gateways(struct walls *w, const struct ip_addr *gateways, uint32_
 
 // Evaluates a connection that a remote begins, and returns DROP_NONE or the reason to refuse it. For a connection to
 // the DIP itself, `n_endpoints` is the number of endpoints that use that port of the DIP, with lists or without.
-enum drop_reason walls_judge_in(const struct walls *w, const struct flow_tuple *t, uint32_t n_endpoints);
+enum drop_reason walls_evaluate_in(const struct walls *w, const struct flow_tuple *t, uint32_t n_endpoints);
 // Evaluates a connection that a VM begins, and returns DROP_NONE or the reason to refuse it.
-enum drop_reason walls_judge_out(const struct walls *w, const struct flow_tuple *t);
+enum drop_reason walls_evaluate_out(const struct walls *w, const struct flow_tuple *t);
 
-// Returns true if walls_judge_in depends on nothing but one access list, for all clients of this endpoint. *ret_list is
-// that list, or NULL if every client may come. The tuple has no remote, and its DIP is no member.
+// Returns true if walls_evaluate_in depends on nothing but one access list, for all clients of this endpoint. *ret_list
+// is that list, or NULL if every client may come. The tuple has no remote, and its DIP is no member.
 bool walls_need_only_list(const struct walls *w, const struct flow_tuple *t, const struct access_list **ret_list);
 
-// Evaluates a connection like walls_judge_in and walls_judge_out, for a remote behind a route of the DIP's network.
+// Evaluates a connection like walls_evaluate_in and walls_evaluate_out, for a remote behind a route of the DIP's
+// network.
 // That remote is neither the machine nor the DIP that may have the same address in the fabric, so only the prefixes in
 // the groups' rules apply.
 enum drop_reason walls_check_routed(const struct walls *w, const struct flow_tuple *t, enum flow_direction first);

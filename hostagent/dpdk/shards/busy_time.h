@@ -12,7 +12,7 @@
 
 struct busy_time {
 	struct mono_time period_began;
-	struct mono_time turn_began;
+	struct mono_time iteration_began;
 	uint64_t busy_us;
 	_Atomic uint32_t percent; // of the last whole period
 };
@@ -22,8 +22,8 @@ static inline void busy_time_note(struct busy_time *b, bool had_work, struct mon
 {
 	const uint64_t period_us = mono_elapsed_us(b->period_began, now);
 	if (had_work)
-		b->busy_us += mono_elapsed_us(b->turn_began, now);
-	b->turn_began = now;
+		b->busy_us += mono_elapsed_us(b->iteration_began, now);
+	b->iteration_began = now;
 	if (period_us < BUSY_PERIOD_US)
 		return;
 	atomic_store_explicit(&b->percent, (uint32_t)(100 * b->busy_us / period_us), memory_order_relaxed);

@@ -33,13 +33,13 @@ static bool is_full(const struct inbox *box)
 }
 
 // Each hand-off has a buffer, so a ring with room for buffers has a free place.
-bool inbox_put(struct inbox *box, uint32_t from, struct parcel parcel)
+bool inbox_put(struct inbox *box, uint32_t from, struct handoff handoff)
 {
 	struct inbox_ring *r = &box->rings[from];
 	if (inbox_is_behind(box, from) && is_full(box))
 		return false;
-	r->parcels[r->n_put++ % INBOX_BUFFERS] = parcel;
-	const uint32_t n_buffers = atomic_load_explicit(&r->buffers_put, memory_order_relaxed) + parcel.n_buffers;
+	r->handoffs[r->n_put++ % INBOX_BUFFERS] = handoff;
+	const uint32_t n_buffers = atomic_load_explicit(&r->buffers_put, memory_order_relaxed) + handoff.n_buffers;
 	atomic_store_explicit(&r->buffers_put, n_buffers, memory_order_relaxed);
 	return true;
 }
@@ -51,7 +51,7 @@ bool inbox_publish(struct inbox *box, uint32_t from)
 	return atomic_load(&box->is_asleep) && atomic_exchange(&box->is_asleep, false);
 }
 
-uint32_t inbox_take(struct inbox *box, uint32_t from, struct parcel *ret_parcels, uint32_t max)
+uint32_t inbox_take(struct inbox *box, uint32_t from, struct handoff *ret_handoffs, uint32_t max)
 {
 	struct inbox_ring *r = &box->rings[from];
 	const uint32_t n_there = atomic_load_explicit(&r->n_published, memory_order_acquire) - r->n_taken;
@@ -60,8 +60,8 @@ uint32_t inbox_take(struct inbox *box, uint32_t from, struct parcel *ret_parcels
 		return 0;
 	uint32_t n_buffers = atomic_load_explicit(&r->buffers_taken, memory_order_relaxed);
 	for (uint32_t i = 0; i < n; i++) {
-		ret_parcels[i] = r->parcels[(r->n_taken + i) % INBOX_BUFFERS];
-		n_buffers += ret_parcels[i].n_buffers;
+		ret_handoffs[i] = r->handoffs[(r->n_taken + i) % INBOX_BUFFERS];
+		n_buffers += ret_handoffs[i].n_buffers;
 	}
 	r->n_taken += n;
 	atomic_store_explicit(&r->buffers_taken, n_buffers, memory_order_release);

@@ -13,7 +13,7 @@
 #define INBOX_BUFFERS 1024u // a power of two
 #define INBOX_RESERVE 512u
 
-struct parcel {
+struct handoff {
 	void *frame;
 	uint16_t n_buffers; // at least 1
 	uint16_t kind; // the inbox reads none of these three
@@ -27,7 +27,7 @@ struct inbox_ring {
 	_Alignas(64) _Atomic uint32_t n_published;
 	_Alignas(64) uint32_t n_taken;
 	_Atomic uint32_t buffers_taken;
-	_Alignas(64) struct parcel parcels[INBOX_BUFFERS];
+	_Alignas(64) struct handoff handoffs[INBOX_BUFFERS];
 };
 
 struct inbox {
@@ -43,7 +43,7 @@ struct inbox *inbox_create(uint32_t n_shards);
 // ---- The shard `from` ----
 
 // Adds a frame to the sender's ring. Returns false if there is no room.
-bool inbox_put(struct inbox *box, uint32_t from, struct parcel parcel);
+bool inbox_put(struct inbox *box, uint32_t from, struct handoff handoff);
 
 // Makes the sender's added frames visible to the reader. Returns true if the caller must wake the reader.
 bool inbox_publish(struct inbox *box, uint32_t from);
@@ -54,7 +54,7 @@ bool inbox_is_behind(const struct inbox *box, uint32_t from);
 // ---- The reader ----
 
 // Takes up to `max` frames of one sender, and returns their number.
-uint32_t inbox_take(struct inbox *box, uint32_t from, struct parcel *ret_parcels, uint32_t max);
+uint32_t inbox_take(struct inbox *box, uint32_t from, struct handoff *ret_handoffs, uint32_t max);
 
 // Marks the reader as asleep. Returns false instead if frames are waiting, so that the reader must stay awake.
 bool inbox_sleep(struct inbox *box);

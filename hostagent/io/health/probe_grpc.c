@@ -69,7 +69,7 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
 		head->stream_id == g->stream && (head->type == NGHTTP2_HEADERS || head->type == NGHTTP2_DATA);
 	g->has_settings |= head->type == NGHTTP2_SETTINGS;
 	if (is_response && (head->flags & NGHTTP2_FLAG_END_STREAM) != 0 && !g->is_decided) {
-		(void)grpc_health_judge(&g->response, g->objection);
+		(void)grpc_health_evaluate(&g->response, g->objection);
 		g->is_decided = true;
 	}
 	return 0;
@@ -172,7 +172,7 @@ int probe_grpc_next_output(struct probe_grpc *g, const uint8_t **ret_bytes, size
 	return n < 0 ? ERR_NO_MEMORY : 0;
 }
 
-const char *probe_grpc_objection(const struct probe_grpc *g)
+const char *probe_grpc_failure_reason(const struct probe_grpc *g)
 {
 	return g->is_decided ? g->objection : NULL;
 }

@@ -20,4 +20,4 @@ NODISCARD int probe_grpc_receive(struct probe_grpc *g, const uint8_t *bytes, siz
 NODISCARD int probe_grpc_next_output(struct probe_grpc *g, const uint8_t **ret_bytes, size_t *ret_n);
 
 // Returns the reason why the check has failed, "" for a healthy server, or NULL while there is no result.
-const char *probe_grpc_objection(const struct probe_grpc *g);
+const char *probe_grpc_failure_reason(const struct probe_grpc *g);

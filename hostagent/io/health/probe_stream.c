@@ -55,7 +55,7 @@ static int speak_grpc(struct probe_stream *s, struct error *err)
 	int code;
 	while ((code = probe_grpc_next_output(s->grpc, &bytes, &n)) == 0 && n > 0 && (code = say(s, bytes, n, err)) == 0)
 		continue;
-	const char *objection = probe_grpc_objection(s->grpc);
+	const char *objection = probe_grpc_failure_reason(s->grpc);
 	if (objection != NULL)
 		decide(s, objection);
 	return code;

@@ -39,7 +39,7 @@ static bool has_socket(const struct tcp_sockets *sorted, const struct shared_tup
 }
 
 // The machine may know its own call as one from the VIP (core/path/network/self_source.h).
-static void restore_own_call(struct steering *s, const struct flow_table *flows, const struct flow_entry *e,
+static void restore_own_call(struct filter_set *s, const struct flow_table *flows, const struct flow_entry *e,
                              struct shared_tuple tuple)
 {
 	if (memcmp(&tuple.local, &tuple.remote, sizeof tuple.local) != 0 || tuple.local_port == tuple.remote_port)
@@ -50,7 +50,7 @@ static void restore_own_call(struct steering *s, const struct flow_table *flows,
 
 // A direct connection may have the tuple of a flow that is over, or whose SYN has no answer. Such a flow therefore counts
 // only while its socket may retransmit.
-void steered_restore_flows_with(struct steering *s, const struct node_config *node, const struct flow_table *flows,
+void steered_restore_flows_with(struct filter_set *s, const struct node_config *node, const struct flow_table *flows,
                                 struct tcp_sockets *unacknowledged)
 {
 	if (unacknowledged->n > 0)
@@ -69,7 +69,7 @@ void steered_restore_flows_with(struct steering *s, const struct node_config *no
 }
 
 // Without this, the server of such a connection could not send until its client does.
-static void restore_callers(const struct steering *s, const struct node_config *node, const struct flow_table *flows)
+static void restore_callers(const struct filter_set *s, const struct node_config *node, const struct flow_table *flows)
 {
 	struct netlink *nl = NULL;
 	struct netlink_addr *own = NULL;
@@ -95,7 +95,7 @@ static void restore_callers(const struct steering *s, const struct node_config *
 	memory_free(own);
 }
 
-void steered_restore_flows(struct steering *s, const struct node_config *node, const struct flow_table *flows)
+void steered_restore_flows(struct filter_set *s, const struct node_config *node, const struct flow_table *flows)
 {
 	struct tcp_sockets unacknowledged;
 	struct error err = { 0 };

@@ -11,11 +11,11 @@
 
 // Copies the machine's connections from a restored flow table into the filters' records. Call it before a worker owns
 // the table.
-void steered_restore_flows(struct steering *s, const struct node_config *node, const struct flow_table *flows);
+void steered_restore_flows(struct filter_set *s, const struct node_config *node, const struct flow_table *flows);
 
 // Copies the machine's connections from a restored flow table into the filters' records, given the result of
 // netlink_list_unacknowledged, which it sorts. `s` must not be NULL.
-void steered_restore_flows_with(struct steering *s, const struct node_config *node, const struct flow_table *flows,
+void steered_restore_flows_with(struct filter_set *s, const struct node_config *node, const struct flow_table *flows,
                                 struct tcp_sockets *unacknowledged);
 
 // Updates the filters' VIPs and addresses after a change of the configuration. Call it before the worker gets `config`.

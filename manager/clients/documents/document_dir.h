@@ -5,7 +5,7 @@
 
 #include <stdbool.h>
 
-#include "manager/clients/documents/census.h"
+#include "manager/clients/documents/counts.h"
 
 // While this file is there, the directory holds files of two exports.
 #define DOCUMENT_DIR_INCOMPLETE "EXPORT-INCOMPLETE"

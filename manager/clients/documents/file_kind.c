@@ -14,8 +14,9 @@
 #define VAULT "$ANSIBLE_VAULT;"
 
 // Keys that hint at a VIP or group wherever they stand.
-static const char *const telling_keys[] = { "vip", "vips", "tenant",    "endpoints", "dips",
-	                                        "dip", "snat", "direction", NULL };
+static const char *const hint_keys[] = {
+	"vip", "vips", "tenant", "endpoints", "dips", "dip", "snat", "direction", NULL
+};
 
 // Keys at the top of a document, beside the groups of the settings.
 static const char *const top_keys[] = { "vip",    "vips",  "tenant",   "endpoints", "group",
@@ -44,7 +45,7 @@ static uint32_t bit_of(const char *const *keys, const char *key)
 // ---- YAML ----
 
 struct signs {
-	uint32_t telling; // bits of telling_keys
+	uint32_t hints; // bits of hint_keys
 	bool has_keys;
 	bool has_top_key;
 	bool is_play;
@@ -65,7 +66,7 @@ static bool is_top_key(const char *key)
 static bool note_key(const char *key, bool is_top, void *user)
 {
 	struct signs *s = user;
-	s->telling |= bit_of(telling_keys, key);
+	s->hints |= bit_of(hint_keys, key);
 	s->has_keys = true;
 	const bool is_hosts = is_top && strcasecmp(key, "hosts") == 0;
 	const bool is_networks = is_top && strcasecmp(key, "networks") == 0;
@@ -79,7 +80,7 @@ static bool note_key(const char *key, bool is_top, void *user)
 	s->is_after_networks = is_networks;
 	s->is_play = s->is_play || (is_top && bit_of(play_keys, key) != 0);
 	s->has_expr = s->has_expr || strcmp(key, "expr") == 0;
-	return !s->has_top_key || s->telling == 0;
+	return !s->has_top_key || s->hints == 0;
 }
 
 // An empty file may be a document that was cut off, and Ansible's vault may hide one. Other text is a document that lacks its colons.
@@ -105,19 +106,19 @@ enum file_kind file_kind_of_yaml(const char *text, size_t n)
 		return FILE_DOCUMENT;
 	if (!s.has_keys)
 		return kind_without_keys(text, n);
-	if (s.telling == 0 && s.has_expr)
+	if (s.hints == 0 && s.has_expr)
 		return FILE_FOREIGN;
 	if (s.has_top_key)
 		return FILE_DOCUMENT;
-	if (s.is_play || s.telling == 0)
+	if (s.is_play || s.hints == 0)
 		return FILE_FOREIGN;
-	return __builtin_popcount(s.telling) > 1 ? FILE_DOCUMENT : FILE_DOUBTFUL;
+	return __builtin_popcount(s.hints) > 1 ? FILE_DOCUMENT : FILE_DOUBTFUL;
 }
 
 // ---- other files ----
 
 // Is a telling word followed by a colon? Bytes of 0 are passed over, which makes ASCII of UTF-16.
-static bool has_telling_key(const char *bytes, size_t n)
+static bool has_hint_key(const char *bytes, size_t n)
 {
 	char word[WORD_BYTES] = "";
 	size_t length = 0;
@@ -126,7 +127,7 @@ static bool has_telling_key(const char *bytes, size_t n)
 		const unsigned char c = (unsigned char)bytes[i];
 		if (c == '\0')
 			continue;
-		if (c == ':' && bit_of(telling_keys, word) != 0)
+		if (c == ':' && bit_of(hint_keys, word) != 0)
 			return true;
 		const bool is_letter = isalnum(c) || c == '_';
 		if (is_letter ? !is_in_word : strchr("\"' \t", c) == NULL)
@@ -151,7 +152,7 @@ static bool begins_as_document(const char *bytes, size_t n)
 		size_t end = i;
 		while (end < n && islower((unsigned char)bytes[end]))
 			end++;
-		return c == '{' || (end < n && has_telling_key(bytes + i, end + 1 - i));
+		return c == '{' || (end < n && has_hint_key(bytes + i, end + 1 - i));
 	}
 	return false;
 }
@@ -173,7 +174,7 @@ static bool is_wrapped(const char *name)
 
 enum file_kind file_kind_of_other(const char *name, const char *bytes, size_t n)
 {
-	const bool may_be = may_quote(name, bytes, n) ? begins_as_document(bytes, n) && has_telling_key(bytes, n)
-	                                              : is_wrapped(name) || has_telling_key(bytes, n);
+	const bool may_be = may_quote(name, bytes, n) ? begins_as_document(bytes, n) && has_hint_key(bytes, n)
+	                                              : is_wrapped(name) || has_hint_key(bytes, n);
 	return may_be ? FILE_DOUBTFUL : FILE_FOREIGN;
 }

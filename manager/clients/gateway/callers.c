@@ -51,7 +51,7 @@ void callers_init(struct callers *all, uint32_t requests_per_s, uint32_t failure
 	memset(all, 0, sizeof *all);
 	all->requests_per_s = requests_per_s;
 	all->failures_per_s = failures_per_s;
-	all->strangers.lane.class = LANE_OF_ANONYMOUS;
+	all->anonymous.lane.class = LANE_OF_ANONYMOUS;
 	TAILQ_INIT(&all->by_use);
 }
 
@@ -103,7 +103,7 @@ static bool enrol(struct callers *all, struct known_caller *c, const json_t *ses
 }
 
 // A grant can widen between the check of a token and its next use. So an identity that has one shares answers only with itself.
-static struct caller_key make_sight(const struct callers *all, const json_t *session)
+static struct caller_key make_visibility_key(const struct callers *all, const json_t *session)
 {
 	const char *role = json_get_text(session, "role");
 	const bool is_fixed = strcmp(role, "operator") == 0 || strcmp(role, "viewer") == 0;
@@ -119,7 +119,7 @@ struct known_caller *callers_learn(struct callers *all, const char *token, const
 		return NULL;
 	if (asked_ms < c->verified_ms) // a later answer has overtaken this one
 		return c;
-	c->sight = make_sight(all, session);
+	c->sight = make_visibility_key(all, session);
 	c->is_tenant = strcmp(json_get_text(session, "role"), "tenant") == 0;
 	c->is_placer = strcmp(json_get_text(session, "role"), "placer") == 0;
 	c->n_tenants = (uint32_t)json_array_size(json_object_get(session, "tenants"));

@@ -66,7 +66,7 @@ struct callers {
 	void *by_token;
 	void *accounts;
 	TAILQ_HEAD(, known_caller) by_use;
-	struct account strangers;
+	struct account anonymous;
 	uint32_t n_of_others; // open requests of callers who are no operators
 	uint64_t forgiven_us[CALLERS_SOURCES]; // when an address has paid for all its failures
 	uint64_t token_forgiven_us[CALLERS_SOURCES]; // likewise for a bad token at an address

@@ -154,7 +154,7 @@ static void move_to_account(struct exchange *x, struct known_caller *caller)
 		callers_count_request(&x->gateway->callers, x->account, -1);
 	caller_unref(x->caller);
 	x->caller = caller_ref(caller);
-	x->account = caller != NULL ? caller->account : &x->gateway->callers.strangers;
+	x->account = caller != NULL ? caller->account : &x->gateway->callers.anonymous;
 	callers_count_request(&x->gateway->callers, x->account, 1);
 }
 

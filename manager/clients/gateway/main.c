@@ -31,7 +31,7 @@ static void on_signal(uv_signal_t *handle, int number)
 }
 
 // Visitors must not use up the descriptors that the workers need.
-static void fit_descriptors(struct gateway_config *config)
+static void limit_to_descriptors(struct gateway_config *config)
 {
 	const rlim_t reserved = (rlim_t)config->n_workers * DESCRIPTORS_A_WORKER + DESCRIPTORS_SPARE;
 	struct rlimit limit;
@@ -52,7 +52,7 @@ static int run(struct gateway_config *config, const char *path)
 	struct program p = { 0 };
 	struct error err = { 0 };
 	char address[IP_ENDPOINT_TEXT_BYTES];
-	fit_descriptors(config);
+	limit_to_descriptors(config);
 	mallopt(M_ARENA_MAX, 2); // each arena keeps the memory of its largest operation
 	mallopt(M_MMAP_THRESHOLD, 1 << 20); // bodies and answers grow without a copy, and go back to the kernel
 	signal(SIGPIPE, SIG_IGN);

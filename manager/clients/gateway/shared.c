@@ -83,7 +83,7 @@ void shared_serve(struct exchange *x, void (*run_alone)(struct exchange *x))
 	}
 	const uint64_t changed_ms = x->caller->changed_ms;
 	const enum answer_state state = a->made_ms > changed_ms
-	                                    ? answer_judge(cache_of(x), a, x->max_age_ms, gateway_now_ms(x->gateway))
+	                                    ? answer_evaluate(cache_of(x), a, x->max_age_ms, gateway_now_ms(x->gateway))
 	                                    : ANSWER_USELESS;
 	const bool begins = state != ANSWER_CURRENT && a->refresh == NULL;
 	if (begins)

@@ -96,7 +96,7 @@ void *http_on_target(void *user, const char *target, struct MHD_Connection *libr
 	return c;
 }
 
-struct field_census {
+struct field_counts {
 	uint32_t n_lengths;
 	uint32_t n_hosts;
 	uint32_t n_authorizations;
@@ -105,7 +105,7 @@ struct field_census {
 
 static enum MHD_Result count_field(void *user, enum MHD_ValueKind kind, const char *name, const char *value)
 {
-	struct field_census *census = user;
+	struct field_counts *census = user;
 	census->n_lengths += strcasecmp(name, "Content-Length") == 0 || strcasecmp(name, "Transfer-Encoding") == 0;
 	census->n_hosts += strcasecmp(name, "Host") == 0;
 	census->n_authorizations += strcasecmp(name, "Authorization") == 0;
@@ -117,7 +117,7 @@ static enum MHD_Result count_field(void *user, enum MHD_ValueKind kind, const ch
 static void read_head(struct http_connection *c, const char *method)
 {
 	struct http_request *r = &c->request;
-	struct field_census census = { 0 };
+	struct field_counts census = { 0 };
 	r->method = method;
 	const char *coding = http_request_field(r, "Transfer-Encoding");
 	const char *length = http_request_field(r, "Content-Length");

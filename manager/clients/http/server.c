@@ -6,7 +6,7 @@
 #include "common/base/memory.h"
 #include "manager/clients/http/connection.h"
 
-enum { SWEEP_MS = 100, LINGER_MS = 5000, ACCEPTS_A_TURN = 16, TLS_HANDSHAKE_RECORD = 22, UNTRUSTED_PART = 8 };
+enum { SWEEP_MS = 100, LINGER_MS = 5000, ACCEPTS_PER_ITERATION = 16, TLS_HANDSHAKE_RECORD = 22, UNTRUSTED_PART = 8 };
 #define CONNECTION_STATE_BYTES 4096 // ours, the library's and the handler's
 
 // ---- the library's loop iterations ----
@@ -236,7 +236,7 @@ static void on_acceptable(uv_poll_t *poll, int status, int events)
 	struct http_server *s = poll->data;
 	if (!uv_is_active((uv_handle_t *)&s->sweep))
 		uv_timer_start(&s->sweep, on_sweep, SWEEP_MS, SWEEP_MS);
-	for (int i = 0; i < ACCEPTS_A_TURN; i++) {
+	for (int i = 0; i < ACCEPTS_PER_ITERATION; i++) {
 		struct sockaddr_storage from = { 0 };
 		const int fd = accept4(s->config.listener, (struct sockaddr *)&from, &(socklen_t){ sizeof from }, SOCK_CLOEXEC);
 		if (fd < 0) {

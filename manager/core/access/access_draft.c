@@ -13,8 +13,8 @@ static uint64_t end_after(uint64_t now_ms, uint32_t ttl_s, uint64_t latest_ms)
 }
 
 // Only an operator's choice of a name makes a new identity, since an identity has its own grant and share.
-static int choose_identity(const struct identity *creator, const struct access_wish *wish, struct access_token *t,
-                           struct error *err)
+static int choose_identity(const struct identity *creator, const struct access_draft_request *wish,
+                           struct access_token *t, struct error *err)
 {
 	const bool has_tenant = wish->tenant[0] != '\0';
 	const bool is_operator = creator->role == IDENTITY_OPERATOR;
@@ -108,8 +108,8 @@ static int check_share_of_readers(const struct store *s, const struct access_tok
 		n_of_readers, n_own);
 }
 
-static int draft_token(const struct access_creator *creator, const struct access_wish *wish, struct access_token *t,
-                       struct error *err)
+static int draft_token(const struct access_creator *creator, const struct access_draft_request *wish,
+                       struct access_token *t, struct error *err)
 {
 	const uint32_t default_s = wish->kind == ACCESS_CODE ? SESSION_S : ACCESS_DEFAULT_DAYS * 86400u;
 	if (wish->ttl_s > ACCESS_TTL_MAX_S)
@@ -155,7 +155,7 @@ static int check(const struct store *s, struct access_token *t, struct error *er
 	return code != 0 ? code : check_share_of_readers(s, t, err);
 }
 
-int access_draft(const struct store *s, const struct access_creator *creator, const struct access_wish *wish,
+int access_draft(const struct store *s, const struct access_creator *creator, const struct access_draft_request *wish,
                  uint64_t now_ms, struct change_list *changes, struct error *err)
 {
 	const struct access_token *from = creator->token;

@@ -12,7 +12,7 @@ struct access_creator {
 	uint64_t until_ms; // when that token or certificate expires
 };
 
-struct access_wish {
+struct access_draft_request {
 	const char *hash;
 	enum access_kind kind; // ACCESS_SESSION signs in with the creator's token, and ignores the rest
 	const char *name; // "": the creator's
@@ -25,8 +25,9 @@ struct access_wish {
 
 // Appends the changes that create the requested token or session. The last change holds the new token.
 // Fails if the state machine would refuse the changes now.
-NODISCARD int access_draft(const struct store *s, const struct access_creator *creator, const struct access_wish *wish,
-                           uint64_t now_ms, struct change_list *changes, struct error *err);
+NODISCARD int access_draft(const struct store *s, const struct access_creator *creator,
+                           const struct access_draft_request *wish, uint64_t now_ms, struct change_list *changes,
+                           struct error *err);
 
 struct access_rotation {
 	const char *id;

@@ -24,7 +24,7 @@ static const void *lookup(const struct store *s, enum object_kind kind, const ch
 	return store_lookup(s, &key);
 }
 
-static const struct standing *lookup_standing(const struct store *s, const struct join *j, enum join_role role)
+static const struct standing *lookup_revocation(const struct store *s, const struct join *j, enum join_role role)
 {
 	const struct identity who = join_identity(j, role);
 	return store_lookup_standing(s, &who);
@@ -80,7 +80,7 @@ const struct join *join_rules_find_earlier(const struct store *s, const struct j
 	    (needed_roles(j) & ~old->roles) != 0 || strcmp(old->tenant, j->tenant) != 0)
 		return NULL;
 	for (unsigned role = 0; role < JOIN_ROLES; role++) {
-		const struct standing *standing = lookup_standing(s, old, role);
+		const struct standing *standing = lookup_revocation(s, old, role);
 		const bool was_revoked =
 			standing != NULL && (standing->state == STANDING_REVOKED || standing->revoked_ms > old->joined_ms);
 		if (join_roles_have(j->roles & old->roles, role) &&
@@ -101,7 +101,7 @@ static int check_name(const struct store *s, const struct join *j, struct error 
 	for (uint32_t i = 0; i < N_NAMED_ROLES; i++) {
 		const enum join_role role = named_roles[i];
 		const char *noun = object_type_of(kinds[role])->name;
-		const struct standing *standing = lookup_standing(s, j, role);
+		const struct standing *standing = lookup_revocation(s, j, role);
 		if (standing != NULL && standing->state == STANDING_REVOKED)
 			return error_set(err, ERR_DENIED,
 			                 "name: %s is revoked; choose another --name, or allow it with `anantactl pki admit`",
@@ -184,10 +184,10 @@ static int append_admissions(const struct store *s, const struct join *j, bool i
 {
 	for (uint32_t i = 0; i < N_NAMED_ROLES; i++) {
 		const enum join_role role = named_roles[i];
-		const struct standing *old = lookup_standing(s, j, role);
+		const struct standing *old = lookup_revocation(s, j, role);
 		const struct identity who = join_identity(j, role);
 		const bool replaces = is_first && (lookup(s, kinds[role], j->machine.name) != NULL ||
-		                                   tenant_rules_lookup_standing(s, &who) != NULL);
+		                                   tenant_rules_lookup_revocation(s, &who) != NULL);
 		if ((old == NULL && !replaces) || !join_roles_have(j->roles, role))
 			continue;
 		struct change put = { .key = object_key_of_identity(OBJECT_STANDING, &who) };

@@ -55,7 +55,7 @@ static struct identity identity_of_former_hosts(const char *host)
 	return all;
 }
 
-const struct standing *tenant_rules_lookup_standing(const struct store *s, const struct identity *who)
+const struct standing *tenant_rules_lookup_revocation(const struct store *s, const struct identity *who)
 {
 	const struct standing *own = store_lookup_standing(s, who);
 	if (own != NULL || who->role != IDENTITY_AGENT || s->schema < SCHEMA_CLUSTERS ||
@@ -269,12 +269,12 @@ static int remove_oldest_dormant(const struct join_facts *f, const struct join *
 		changes, &(struct change){ .key = object_key_of_name(OBJECT_HOST, oldest->key.name), .is_delete = true });
 }
 
-static int fold_standings(const struct store *s, const struct join *j, struct change_list *changes)
+static int fold_revocations(const struct store *s, const struct join *j, struct change_list *changes)
 {
 	const uint32_t n_before = changes->n;
 	for (uint32_t i = 0; i < s->standings.n && changes->n - n_before < FOLDED_AT_ONCE; i++) {
 		const struct standing *old = store_at(&s->standings, i);
-		if (old->state != STANDING_REMOVED || old->who.role != IDENTITY_AGENT ||
+		if (old->state != REVOCATION_REMOVED || old->who.role != IDENTITY_AGENT ||
 		    !join_name_is_of(j->tenant, old->who.name) || strcmp(old->who.name, j->machine.name) == 0 ||
 		    store_lookup_host(s, old->who.name) != NULL)
 			continue;
@@ -284,7 +284,7 @@ static int fold_standings(const struct store *s, const struct join *j, struct ch
 	}
 	const struct identity all = identity_of_former_hosts(j->machine.name);
 	struct change put = { .key = object_key_of_identity(OBJECT_STANDING, &all),
-		                  .standing = { .id = identity_id(&all), .who = all, .state = STANDING_REMOVED } };
+		                  .standing = { .id = identity_id(&all), .who = all, .state = REVOCATION_REMOVED } };
 	return changes->n > n_before ? change_list_append(changes, &put) : 0;
 }
 
@@ -329,8 +329,8 @@ int tenant_rules_add_machine(const struct join_facts *f, const struct join *j, s
 		code = remove_rivals(f, j, changes, err);
 	if (code == 0 && changes->n == n_before && store_lookup_host(f->store, m->name) == NULL) // it replaces nobody
 		code = remove_oldest_dormant(f, j, changes);
-	if (code == 0 && f->store->standings.n >= TENANT_RULES_MANY_STANDINGS)
-		code = fold_standings(f->store, j, changes);
+	if (code == 0 && f->store->standings.n >= TENANT_RULES_MANY_REVOCATIONS)
+		code = fold_revocations(f->store, j, changes);
 	if (code == 0)
 		code = append_host(f->store, j, changes);
 	if (code == 0)

@@ -11,7 +11,7 @@
 #include "manager/core/joining/join_facts.h"
 
 #define TENANT_RULES_DORMANT_KEPT 256 // not counting those that went within the last hour
-#define TENANT_RULES_MANY_STANDINGS (LIMIT_STANDINGS / 2)
+#define TENANT_RULES_MANY_REVOCATIONS (LIMIT_STANDINGS / 2)
 
 // Checks that the certificate tenant/NAME may be issued. Returns ERR_DENIED if it is revoked or has no grant.
 NODISCARD int tenant_rules_check_certificate(const struct store *s, const char *tenant, struct error *err);
@@ -22,7 +22,7 @@ NODISCARD int tenant_rules_add_machine(const struct join_facts *f, const struct 
                                        struct error *err);
 
 // Returns the revocation status that decides whether the identity is admitted, or NULL if there is none.
-const struct standing *tenant_rules_lookup_standing(const struct store *s, const struct identity *who);
+const struct standing *tenant_rules_lookup_revocation(const struct store *s, const struct identity *who);
 
 // Returns the host of this name if a tenant owns it, and otherwise NULL.
 const struct node_info *tenant_rules_lookup_host(const struct store *s, const char *name);

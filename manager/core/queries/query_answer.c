@@ -7,7 +7,7 @@
 #include "manager/core/networks/dependencies.h"
 #include "manager/core/pools/pool_search.h"
 #include "manager/core/queries/query_keys.h"
-#include "manager/core/state/vip_doubts.h"
+#include "manager/core/state/dirty_vips.h"
 #include "manager/core/trust/share.h"
 
 #define BYTES_PER_WORK 64 // of documents
@@ -89,7 +89,7 @@ static void add_dip(struct selection *s, const struct ip_addr *addr)
 	const struct dip_policy *policy =
 		(s->with & (WITH_POLICY | WITH_GROUPS)) != 0 ? store_lookup_policy(s->store, addr) : NULL;
 	s->work++;
-	if (dip == NULL || !(sight_is_whole(s->sight) || sight_has_dip(s->sight, addr)))
+	if (dip == NULL || !(sight_is_whole(s->sight) || visibility_has_dip(s->sight, addr)))
 		return;
 	add(s, object_key_of_addr(OBJECT_DIP, addr));
 	if ((s->with & WITH_NETWORK) != 0)
@@ -156,7 +156,7 @@ static void add_gone_host(struct selection *s, const struct object_key *key)
 	for (const struct dip_info *dip; (dip = cluster_state_next_involved(s->sight->state, key->name, &i)) != NULL;) {
 		if (strcmp(dip->move.first_host, key->name) == 0 &&
 		    store_lookup_gone_host(s->store, &dip->dip) == store_lookup_mark(s->store, key) &&
-		    sight_has_dip(s->sight, &dip->dip)) {
+		    visibility_has_dip(s->sight, &dip->dip)) {
 			add_dip(s, &dip->dip);
 			break;
 		}
@@ -211,7 +211,7 @@ static bool has_wanted_health(struct cluster_state *state, const struct query *q
 	if (q->by != QUERY_TROUBLE && !q->filter.is_impaired)
 		return true;
 	s->work += 2 * work_of_vip(s->store, vip);
-	if (q->by == QUERY_TROUBLE && vip_doubts_settle(state, vip))
+	if (q->by == QUERY_TROUBLE && dirty_vips_settle(state, vip))
 		return false;
 	if (!q->filter.is_impaired)
 		return true;

@@ -19,7 +19,7 @@ struct query_answer {
 	uint32_t work;
 };
 
-// Builds one page of the answer to a query. It changes nothing in the state but the set of dirty VIPs (vip_doubts.h).
+// Builds one page of the answer to a query. It changes nothing in the state but the set of dirty VIPs (dirty_vips.h).
 // On success the caller owns the objects. Fails with ERR_INVALID or ERR_NO_MEMORY.
 NODISCARD int query_answer(struct cluster_state *state, const struct identity *who, const struct query *q,
                            struct query_answer *ret_answer, struct error *err);

@@ -4,7 +4,7 @@
 
 #include "common/base/sorted.h"
 #include "manager/core/networks/dependencies.h"
-#include "manager/core/state/vip_doubts.h"
+#include "manager/core/state/dirty_vips.h"
 #include "manager/core/trust/rights.h"
 
 #define BY(selector) (1u << QUERY_##selector)
@@ -127,7 +127,7 @@ static int list_keys(struct query_keys *k)
 		const struct vip_config *vip = q->kind == OBJECT_VIP ? store_match_vip(&s->store, addr) : NULL;
 		const struct dip_info *dip = q->kind == OBJECT_DIP ? cluster_state_lookup_via(s, addr) : NULL;
 		if (addr_list_append(&k->list, vip != NULL && sight_has_vip(k->sight, &vip->vip) ? &vip->vip : addr) != 0 ||
-		    (dip != NULL && sight_has_dip(k->sight, &dip->dip) && addr_list_append(&k->list, &dip->dip) != 0))
+		    (dip != NULL && visibility_has_dip(k->sight, &dip->dip) && addr_list_append(&k->list, &dip->dip) != 0))
 			return ERR_NO_MEMORY;
 	}
 	addr_list_make_set(&k->list);
@@ -165,7 +165,7 @@ static int list_named(struct query_keys *k)
 		struct object_walk walk =
 			object_index_at(q->kind == OBJECT_VIP ? &x->named_vips : &x->named_rests, &ids.items[i]);
 		for (const struct ip_addr *addr; code == 0 && (addr = object_walk_next(&walk)) != NULL;)
-			if (sight_has_key(k->sight, &(struct object_key){ .kind = q->kind, .addr = *addr }))
+			if (visibility_has_key(k->sight, &(struct object_key){ .kind = q->kind, .addr = *addr }))
 				code = addr_list_append(&k->list, addr);
 	}
 	addr_list_fini(&ids);
@@ -245,7 +245,7 @@ static void choose_index(struct query_keys *k)
 	case QUERY_NETWORK: k->index = q->kind == OBJECT_VIP ? &s->index.network_vips : NULL; break;
 	case QUERY_TROUBLE:
 		k->index = q->kind == OBJECT_VIP ? &s->doubted : &s->index.dependent_networks;
-		k->index_key = VIP_DOUBTS_KEY; // both have only the key 0
+		k->index_key = DIRTY_VIPS_KEY; // both have only the key 0
 		break;
 	case QUERY_CHANGED:
 	case QUERY_ALL:
@@ -268,7 +268,7 @@ static bool has_outside_address(const struct store *store)
 static bool has_none(const struct sight *sight, const struct query *q)
 {
 	const enum object_kind kind = q->kind;
-	if (q->by == QUERY_NETWORK && !sight_has_key(sight, &(struct object_key){ OBJECT_NETWORK, q->addrs[0], "" }))
+	if (q->by == QUERY_NETWORK && !visibility_has_key(sight, &(struct object_key){ OBJECT_NETWORK, q->addrs[0], "" }))
 		return true;
 	if (kind == OBJECT_DIP && q->filter.has_block) // only its host says where a block is
 		return sight->role == IDENTITY_TENANT || !has_outside_address(&sight->state->store);
@@ -394,7 +394,7 @@ static bool is_meant_by_policy(const struct query_keys *k, const struct ip_addr 
 {
 	const struct object_key key = object_key_of_addr(OBJECT_DIP_POLICY, dip);
 	const struct dip_policy *p = store_lookup_policy(&k->sight->state->store, dip);
-	if (p == NULL || !sight_has_key(k->sight, &key))
+	if (p == NULL || !visibility_has_key(k->sight, &key))
 		return false;
 	if (k->query->by == QUERY_TENANT)
 		return strcmp(p->tenant, k->query->name) == 0;
@@ -488,7 +488,7 @@ bool query_keys_next(struct query_keys *k, struct object_key *ret_key, bool *ret
 	const void *object = store_lookup(&k->sight->state->store, ret_key);
 	const bool is_match = object != NULL && is_meant(k, ret_key, object);
 	*ret_is_selected =
-		is_match && query_matcher_passes(&k->matcher, ret_key->kind, object) && sight_has_key(k->sight, ret_key);
+		is_match && query_matcher_passes(&k->matcher, ret_key->kind, object) && visibility_has_key(k->sight, ret_key);
 	k->from = *ret_key;
 	if (has_addr_key(ret_key->kind)) {
 		const size_t n_bytes =

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "common/model/objects/query.h"
-#include "manager/core/distribution/sight.h"
+#include "manager/core/distribution/visibility.h"
 #include "manager/core/queries/query_filter.h"
 #include "manager/core/state/addr_list.h"
 
@@ -31,7 +31,7 @@ void query_keys_fini(struct query_keys *k);
 
 // Gets the next candidate key, and returns false after the last one. *ret_is_selected is true if the object exists,
 // matches the selector and the filter, and is visible to the reader. QUERY_TROUBLE selects the dirty VIPs
-// (vip_doubts.h).
+// (dirty_vips.h).
 bool query_keys_next(struct query_keys *k, struct object_key *ret_key, bool *ret_is_selected);
 
 // Builds a set that includes all VIPs, groups or DIPs that a tenant's certificate sees, so that its query need not

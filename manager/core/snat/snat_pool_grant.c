@@ -69,8 +69,8 @@ static bool is_ripe(const struct snat_pool *p, uint32_t i, struct snat_now now)
 	return i < p->freed.n && p->freed.items[i].ended_ms + now.quarantine_ms <= now.ms;
 }
 
-static bool find_fit(const struct snat_spans *set, uint32_t from, uint32_t n, uint32_t align,
-                     struct snat_span *ret_span)
+static bool find_free_run(const struct snat_spans *set, uint32_t from, uint32_t n, uint32_t align,
+                          struct snat_span *ret_span)
 {
 	for (uint32_t i = snat_spans_find(set, from); i < set->n; i++) {
 		const uint32_t first = ((set->items[i].first > from ? set->items[i].first : from) + align - 1) & ~(align - 1);
@@ -97,8 +97,8 @@ static bool place_run(const struct snat_pool *p, const struct snat_spans *set, u
 	const uint32_t block = SNAT_RANGE_PORTS_MAX / p->range_size;
 	const uint32_t origin = p->scramble.add & p->scramble.mask & ~(block - 1);
 	const uint32_t align = n % block == 0 ? block : 1;
-	return find_fit(set, origin, n, align, ret_span) || find_fit(set, 0, n, align, ret_span) ||
-	       (align > 1 && find_fit(set, 0, n, 1, ret_span));
+	return find_free_run(set, origin, n, align, ret_span) || find_free_run(set, 0, n, align, ret_span) ||
+	       (align > 1 && find_free_run(set, 0, n, 1, ret_span));
 }
 
 static int choose_run(const struct snat_pool *p, uint32_t n, struct snat_now now, struct snat_span *ret_span)

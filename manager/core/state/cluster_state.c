@@ -15,7 +15,7 @@
 #include "manager/core/state/read_set.h"
 #include "manager/core/state/marks.h"
 #include "manager/core/state/rules.h"
-#include "manager/core/state/vip_doubts.h"
+#include "manager/core/state/dirty_vips.h"
 #include "manager/core/tags/object_tag.h"
 #include "manager/core/trust/rights.h"
 

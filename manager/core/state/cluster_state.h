@@ -42,7 +42,7 @@ struct cluster_state {
 	struct store
 		store; // store.version counts the commands that changed something; store.schema is what managers may write
 	struct state_index index; // derived
-	struct addr_index doubted; // not replicated (vip_doubts.h)
+	struct addr_index doubted; // not replicated (dirty_vips.h)
 	struct paged_array graded; // likewise
 	struct endpoint_states endpoint_states; // derived
 	struct change_log log; // for muxes

@@ -81,8 +81,8 @@ static int prepare_put(struct cluster_state *s, struct change *c, struct progres
 }
 
 // Rests end with their addresses, and last no longer than the pool says now. `next` is NULL for a deletion.
-static int fit_rests(struct cluster_state *s, const struct addr_range *old, const struct pool *next, struct progress *p,
-                     struct error *err)
+static int trim_rests(struct cluster_state *s, const struct addr_range *old, const struct pool *next,
+                      struct progress *p, struct error *err)
 {
 	const struct object_key first = object_key_of_addr(OBJECT_REST, &old->first);
 	int code = 0;
@@ -113,7 +113,7 @@ int cluster_state_check_with_pools(struct cluster_state *s, struct change *c, st
 		return begin_rest(s, store_lookup_vip(&s->store, &c->key.addr), p, err);
 	const struct pool *old = c->key.kind == OBJECT_POOL ? store_lookup_pool(&s->store, c->key.name) : NULL;
 	for (uint32_t i = 0; code == 0 && old != NULL && i < old->n_ranges; i++)
-		code = fit_rests(s, &old->ranges[i], c->is_delete ? NULL : c->pool, p, err);
+		code = trim_rests(s, &old->ranges[i], c->is_delete ? NULL : c->pool, p, err);
 	return code;
 }
 

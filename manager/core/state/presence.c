@@ -44,7 +44,7 @@ static bool may_be_searched(const struct store *store, const struct ip_addr *add
 
 // Sorts the DIPs of an endpoint's generations by whether its probe lets them keep clients.
 static int judge_members(const struct store *store, const struct vip_config *vip, const struct endpoint_history *h,
-                         struct addr_list *fit, struct addr_list *unfit)
+                         struct addr_list *fit, struct addr_list *ineligible)
 {
 	const struct vip_history *before = store_lookup_history(store, &vip->vip);
 	const struct endpoint *e = vip_config_lookup_endpoint(vip, h->protocol, h->port);
@@ -57,10 +57,11 @@ static int judge_members(const struct store *store, const struct vip_config *vip
 	for (uint32_t i = 0; code == 0 && i < n; i++) {
 		key.addr = dips[i];
 		const bool is_listed = endpoint_lookup_dip(e, &key.addr) != NULL;
-		const bool is_fit = is_listed ? store_lookup_mark(store, &key) == NULL
-		                              : trusts_removed && before != NULL && vip_history_is_keeper(before, &key.addr);
+		const bool is_eligible = is_listed
+		                             ? store_lookup_mark(store, &key) == NULL
+		                             : trusts_removed && before != NULL && vip_history_is_keeper(before, &key.addr);
 		const bool may_be_asked = h->n_merged == 0 || may_be_searched(store, &key.addr);
-		code = addr_list_append(is_fit && may_be_asked ? fit : unfit, &key.addr);
+		code = addr_list_append(is_eligible && may_be_asked ? fit : ineligible, &key.addr);
 	}
 	memory_free(dips);
 	return code;
@@ -69,24 +70,24 @@ static int judge_members(const struct store *store, const struct vip_config *vip
 static int find_keepers(const struct store *store, const struct vip_config *vip, struct vip_history *h)
 {
 	struct addr_list fit = { 0 };
-	struct addr_list unfit = { 0 };
+	struct addr_list ineligible = { 0 };
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < h->n_endpoints; i++)
 		if (endpoint_history_present(&h->endpoints[i])->is_by_client)
-			code = judge_members(store, vip, &h->endpoints[i], &fit, &unfit);
+			code = judge_members(store, vip, &h->endpoints[i], &fit, &ineligible);
 	addr_list_make_set(&fit);
-	addr_list_make_set(&unfit);
+	addr_list_make_set(&ineligible);
 	for (uint32_t i = 0; i < fit.n; i++) {
 		const struct ip_addr dip = fit.items[i];
-		bool is_unfit;
-		(void)sorted_find(&dip, unfit.items, unfit.n, sizeof dip, ip_addr_compare_items, &is_unfit);
-		if (!is_unfit && is_present(store, vip, &dip) && !vip_history_is_gone(h, &dip) &&
+		bool is_unhealthy;
+		(void)sorted_find(&dip, ineligible.items, ineligible.n, sizeof dip, ip_addr_compare_items, &is_unhealthy);
+		if (!is_unhealthy && is_present(store, vip, &dip) && !vip_history_is_gone(h, &dip) &&
 		    store_lookup_gone_host(store, &dip) == NULL)
 			fit.items[h->n_keepers++] = dip;
 	}
 	h->keepers = memory_copy(fit.items, h->n_keepers * sizeof *h->keepers);
 	addr_list_fini(&fit);
-	addr_list_fini(&unfit);
+	addr_list_fini(&ineligible);
 	return h->keepers == NULL ? ERR_NO_MEMORY : code;
 }
 

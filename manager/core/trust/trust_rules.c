@@ -51,7 +51,7 @@ static int check_cutoff(const struct store *s, const struct standing *old, const
 	return check_room(&s->standings, old == NULL, LIMIT_STANDINGS, "revoked and removed identities", err);
 }
 
-static int check_standing(const struct store *s, struct change *c, uint64_t now_ms, struct error *err)
+static int check_revocation(const struct store *s, struct change *c, uint64_t now_ms, struct error *err)
 {
 	char who[IDENTITY_TEXT_BYTES];
 	if (c->is_delete)
@@ -90,7 +90,7 @@ int trust_rules_check(const struct store *s, struct change *c, uint64_t now_ms, 
 {
 	if (c->key.kind == OBJECT_GRANT)
 		return check_grant(s, c, err);
-	return c->key.kind == OBJECT_STANDING ? check_standing(s, c, now_ms, err) : check_quota(s, c, err);
+	return c->key.kind == OBJECT_STANDING ? check_revocation(s, c, now_ms, err) : check_quota(s, c, err);
 }
 
 bool trust_rules_removal(const struct store *s, const struct object_key *node, struct change *ret_change)
@@ -100,6 +100,6 @@ bool trust_rules_removal(const struct store *s, const struct object_key *node, s
 	const struct standing *old = store_lookup_standing(s, &who);
 	*ret_change = (struct change){ .key = object_key_of_identity(OBJECT_STANDING, &who) };
 	ret_change->standing = old != NULL ? *old : (struct standing){ .id = ret_change->key.addr, .who = who };
-	ret_change->standing.state = STANDING_REMOVED;
+	ret_change->standing.state = REVOCATION_REMOVED;
 	return old == NULL || old->state == STANDING_ADMITTED;
 }

@@ -14,7 +14,7 @@
 #include "manager/io/peers/peer.h"
 #include "manager/io/peers/shares.h"
 #include "manager/io/snat_stats.h"
-#include "manager/io/trust/sightings.h"
+#include "manager/io/trust/last_seen.h"
 
 #define WRITE_COST_US 10000 // a viewer's share is sized for reads
 
@@ -123,7 +123,7 @@ static void send_gateways(struct peer *p, uint64_t request_id)
 		struct identity who = { .role = IDENTITY_GATEWAY };
 		gateways[n] = *(const struct http_gateway *)store_at(all, n);
 		memcpy(who.name, gateways[n].name, sizeof who.name);
-		gateways[n].is_connected = sightings_count(p->server, &who) > 0;
+		gateways[n].is_connected = last_seen_count(p->server, &who) > 0;
 	}
 	send_reply(p, request_id, (struct access_reply){ .n_gateways = n, .gateways = gateways });
 }
@@ -148,14 +148,15 @@ static int draft_creation(struct peer *p, const struct access_request *r, struct
 {
 	char hash[FINGERPRINT_BYTES];
 	const struct access_creator creator = creator_of(p);
-	const struct access_wish wish = { .hash = hash,
-		                              .kind = r->step == ACCESS_SIGN_IN ? ACCESS_SESSION : (enum access_kind)r->kind,
-		                              .name = r->name,
-		                              .role = r->role,
-		                              .tenant = r->tenant,
-		                              .person = r->person,
-		                              .ttl_s = r->ttl_s,
-		                              .is_read_only = r->step == ACCESS_CREATE_READ_ONLY };
+	const struct access_draft_request wish = { .hash = hash,
+		                                       .kind = r->step == ACCESS_SIGN_IN ? ACCESS_SESSION
+		                                                                         : (enum access_kind)r->kind,
+		                                       .name = r->name,
+		                                       .role = r->role,
+		                                       .tenant = r->tenant,
+		                                       .person = r->person,
+		                                       .ttl_s = r->ttl_s,
+		                                       .is_read_only = r->step == ACCESS_CREATE_READ_ONLY };
 	if (!access_is_secret(r->secret)) {
 		error_set(err, ERR_INVALID, "the secret of the new token is malformed");
 		return ERR_INVALID;

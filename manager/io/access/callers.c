@@ -86,9 +86,9 @@ static bool admit(struct peer *p, const struct message *m)
 		return false;
 	// A manager that is cut off from the leader does not hear of revocations. It only describes itself, or
 	// shows its copy.
-	const bool may_judge = m->type == MESSAGE_CLUSTER_REQUEST || server_is_serving(s) ||
-	                       server_leader_api(s)[0] != '\0' || server_answers_from_copy(p, m);
-	const struct access_token *t = has_bearer && may_judge ? find_token(s, m) : NULL;
+	const bool may_evaluate = m->type == MESSAGE_CLUSTER_REQUEST || server_is_serving(s) ||
+	                          server_leader_api(s)[0] != '\0' || server_answers_from_copy(p, m);
+	const struct access_token *t = has_bearer && may_evaluate ? find_token(s, m) : NULL;
 	if (switch_caller(p, t) != 0) {
 		server_close_peer(p, NULL);
 		return false;

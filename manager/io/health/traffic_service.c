@@ -1,8 +1,8 @@
 #include "manager/io/health/traffic_service.h"
 
 #include "common/model/schema.h"
-#include "manager/core/health/traffic_judge.h"
-#include "manager/core/queries/vip_census.h"
+#include "manager/core/health/traffic_evaluator.h"
+#include "manager/core/queries/vip_grade_counts.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/event_service.h"
 #include "manager/io/peers/node.h"
@@ -21,7 +21,7 @@ struct traffic_service {
 
 static void begin(struct server *s)
 {
-	traffic_judge_recall(&s->traffic->judge, &s->machine.state.events, server_now(), server_clock_ms());
+	traffic_evaluator_recall(&s->traffic->judge, &s->machine.state.events, server_now(), server_clock_ms());
 }
 
 static void end(struct server *s)
@@ -103,8 +103,8 @@ void traffic_service_answer(struct peer *p, struct message *request)
 	struct message reply = { .type = MESSAGE_FINDINGS_REPLY, .request_id = request->request_id };
 	const struct traffic_judge *judge = &p->server->traffic->judge;
 	const int code = request->findings_request.wants_census && !p->reads_copy
-	                     ? vip_census_take(&p->server->machine.state, &sight, judge, &reply.findings)
-	                     : traffic_judge_list(judge, &sight, &request->findings_request, &reply.findings);
+	                     ? vip_grade_counts_collect(&p->server->machine.state, &sight, judge, &reply.findings)
+	                     : traffic_evaluator_list(judge, &sight, &request->findings_request, &reply.findings);
 	if (code == 0)
 		(void)server_send(p, &reply);
 	else

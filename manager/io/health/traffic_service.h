@@ -1,4 +1,5 @@
-// Runs the leader's evaluation of traffic (manager/core/health/traffic_judge.h), and answers requests for its findings.
+// Runs the leader's evaluation of traffic (manager/core/health/traffic_evaluator.h), and answers requests for its
+// findings.
 #pragma once
 
 #include "manager/io/service.h"

@@ -13,7 +13,7 @@
 #include "manager/io/snat_stats.h"
 
 // It is free when it has neither a connection nor an application.
-struct newcomer {
+struct joining_client {
 	struct server *server;
 	struct conn *conn;
 	struct application *application; // while its command waits
@@ -21,14 +21,14 @@ struct newcomer {
 };
 
 struct join_service {
-	struct newcomer newcomers[JOIN_NEWCOMERS_MAX];
+	struct joining_client newcomers[JOIN_CLIENTS_MAX];
 	bool is_sweeping;
 	uint64_t n_admitted; // counters
 	uint64_t n_refused;
 	uint64_t n_dropped;
 };
 
-static void hang_up(struct newcomer *n)
+static void hang_up(struct joining_client *n)
 {
 	if (n->conn == NULL)
 		return;
@@ -37,7 +37,7 @@ static void hang_up(struct newcomer *n)
 	n->conn = NULL;
 }
 
-static void drop(struct newcomer *n)
+static void drop(struct joining_client *n)
 {
 	n->server->joins->n_dropped += n->conn != NULL;
 	hang_up(n);
@@ -55,7 +55,7 @@ static void note_refusal(struct server *s, const struct application *a, const st
 		log_warn("join-refused", "peer=%s who=%s text=\"%s\"", a->from, a->author, err->text);
 }
 
-static void conclude(struct newcomer *n, const struct error *err)
+static void conclude(struct joining_client *n, const struct error *err)
 {
 	struct application *a = n->application;
 	struct message refusal = { .type = MESSAGE_ERROR, .request_id = a->request.request_id, .error = *err };
@@ -75,7 +75,7 @@ static void conclude(struct newcomer *n, const struct error *err)
 
 static void on_result(const struct error *result, uint64_t version, void *user)
 {
-	struct newcomer *n = user;
+	struct joining_client *n = user;
 	struct error err = *result;
 	if (err.code == 0 && n->conn != NULL && application_finish(n->server, n->application, &err) == 0)
 		n->server->joins->n_admitted++;
@@ -98,7 +98,7 @@ static int append_moved_dips(const struct store *store, const struct join *j, st
 	return code;
 }
 
-static int propose(struct newcomer *n, struct error *err)
+static int propose(struct joining_client *n, struct error *err)
 {
 	struct application *a = n->application;
 	struct state_command command = { 0 };
@@ -117,7 +117,7 @@ static int propose(struct newcomer *n, struct error *err)
 
 static void on_message(struct conn *c, struct message *m, void *user)
 {
-	struct newcomer *n = user;
+	struct joining_client *n = user;
 	struct error err = { 0 };
 	if (n == NULL)
 		return;
@@ -145,7 +145,7 @@ static void on_message(struct conn *c, struct message *m, void *user)
 
 static void on_close(struct conn *c, const struct error *reason, void *user)
 {
-	struct newcomer *n = user;
+	struct joining_client *n = user;
 	if (n != NULL)
 		n->conn = NULL;
 }
@@ -155,10 +155,10 @@ static bool are_welcome(void *user)
 	return ((const struct server *)user)->machine.state.store.tokens.n > 0;
 }
 
-static struct newcomer *find_place(struct join_service *service)
+static struct joining_client *find_place(struct join_service *service)
 {
-	struct newcomer *oldest = NULL;
-	for (struct newcomer *n = service->newcomers; n < service->newcomers + JOIN_NEWCOMERS_MAX; n++) {
+	struct joining_client *oldest = NULL;
+	for (struct joining_client *n = service->newcomers; n < service->newcomers + JOIN_CLIENTS_MAX; n++) {
 		if (n->application == NULL && n->conn == NULL)
 			return n;
 		if (n->application == NULL && (oldest == NULL || n->since_ms < oldest->since_ms))
@@ -172,8 +172,8 @@ static struct newcomer *find_place(struct join_service *service)
 static void on_accept(struct conn *c, void *user)
 {
 	struct server *s = user;
-	const struct newcomer fresh = { .server = s, .conn = c, .since_ms = uv_now(s->loop) };
-	struct newcomer *n = find_place(s->joins);
+	const struct joining_client fresh = { .server = s, .conn = c, .since_ms = uv_now(s->loop) };
+	struct joining_client *n = find_place(s->joins);
 	conn_set_user(c, n);
 	if (n != NULL) {
 		*n = fresh;
@@ -193,14 +193,14 @@ const struct conn_newcomers join_service_newcomers = {
 
 static void tick(struct server *s)
 {
-	for (struct newcomer *n = s->joins->newcomers; n < s->joins->newcomers + JOIN_NEWCOMERS_MAX; n++)
-		if (n->conn != NULL && uv_now(s->loop) - n->since_ms >= JOIN_NEWCOMER_MS)
+	for (struct joining_client *n = s->joins->newcomers; n < s->joins->newcomers + JOIN_CLIENTS_MAX; n++)
+		if (n->conn != NULL && uv_now(s->loop) - n->since_ms >= JOIN_CLIENT_MS)
 			drop(n);
 }
 
 static void stop(struct server *s)
 {
-	for (uint32_t i = 0; i < JOIN_NEWCOMERS_MAX; i++)
+	for (uint32_t i = 0; i < JOIN_CLIENTS_MAX; i++)
 		hang_up(&s->joins->newcomers[i]);
 }
 

@@ -5,8 +5,8 @@
 
 #include "manager/io/service.h"
 
-#define JOIN_NEWCOMERS_MAX 64 // one more replaces the oldest that has not asked yet
-#define JOIN_NEWCOMER_MS 5000
+#define JOIN_CLIENTS_MAX 64 // one more replaces the oldest that has not asked yet
+#define JOIN_CLIENT_MS 5000
 
 extern const struct conn_newcomers join_service_newcomers; // user: the server
 extern const struct service join_service_hooks;

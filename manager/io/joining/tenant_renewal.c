@@ -4,7 +4,7 @@
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/peer.h"
 #include "manager/io/peers/renewal_service.h"
-#include "manager/io/trust/sightings.h"
+#include "manager/io/trust/last_seen.h"
 
 static int renew_tenant(struct peer *p, const char *request, char **ret_chain, struct error *err)
 {
@@ -41,7 +41,7 @@ void tenant_renewal_on_request(struct peer *p, struct message *m)
 	struct message reply = { .type = MESSAGE_JOIN_REPLY, .request_id = m->request_id, .join_reply = { 0 } };
 	struct error err = { 0 };
 	renewal_service_note_generation(p, m->issuer_generation);
-	sightings_on_generation(p);
+	last_seen_on_generation(p);
 	if (application_list_managers(&p->server->machine.state.store, &reply.join_reply, &err) != 0 ||
 	    credentials_write_authorities(p->server->credentials, &reply.join_reply.authorities, &err) != 0 ||
 	    renew(p, &m->join_request, &reply.join_reply, &err) != 0)

@@ -5,7 +5,7 @@
 #include "common/io/os/log.h"
 #include "manager/io/peers/copy_reads.h"
 #include "manager/io/peers/node.h"
-#include "manager/io/peers/seekers.h"
+#include "manager/io/peers/pending_subscribers.h"
 #include "manager/io/peers/shares.h"
 #include "manager/io/peers/subscriptions.h"
 #include "manager/io/peers/unreadable.h"
@@ -71,7 +71,7 @@ void server_close_peer(struct peer *p, const struct error *why)
 		return;
 	if (why != NULL)
 		server_send_error(p, 0, why);
-	seekers_forget_peer(p);
+	pending_subscribers_forget_peer(p);
 	subscriptions_forget_peer(p, why != NULL ? why->text : "the leader closed its connection");
 	p->state = PEER_CLOSING;
 	conn_close(p->conn);
@@ -102,7 +102,7 @@ static void on_close(struct conn *c, const struct error *reason, void *user)
 		unreadable_note(s, UNREADABLE_MESSAGE, p->author, reason->text);
 	if (p->node != NULL && reason->code == ERR_TIMEOUT)
 		p->node->silent_ms = conn_silent_ms(c);
-	seekers_forget_peer(p);
+	pending_subscribers_forget_peer(p);
 	subscriptions_forget_peer(p, reason->text);
 	SERVICES_CALL(forget_peer, p);
 	SERVICES_CALL(release_peer, p);

@@ -5,7 +5,7 @@
 
 #include "common/base/token_bucket.h"
 #include "manager/core/distribution/distribution.h"
-#include "manager/core/distribution/explain_sight.h"
+#include "manager/core/distribution/explain_visibility.h"
 #include "manager/io/service.h"
 
 // A connection. It subscribes at most once:
@@ -49,7 +49,7 @@ struct peer {
 	char author[AUTHOR_BYTES]; // `who` as text, for the versions of what it changes
 	struct certificate certificate; // that it has shown, or has got since
 	bool has_expired; // or was not yet valid, when it was shown: it may only be renewed, or ask for the time
-	bool is_sighted; // it counts in `sightings`
+	bool is_in_last_seen; // it counts in `sightings`
 	enum renewal_state renewal;
 	uint64_t renew_after_ms; // of uptime: it is not asked again before
 	struct certificate renewed; // of RENEWAL_SIGNED

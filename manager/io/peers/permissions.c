@@ -59,7 +59,7 @@ static int check_agent_command(const struct identity *who, const struct message 
 	return code;
 }
 
-// A verb of a change also lets its holder fetch what the change is made from, and sight.c limits that.
+// A verb of a change also lets its holder fetch what the change is made from, and visibility.c limits that.
 static int check_verbs(const struct grant *g, const struct message *m, struct error *err)
 {
 	char text[IDENTITY_TEXT_BYTES];

@@ -3,7 +3,7 @@
 //   manager, viewer   to read everything
 //   operator          that, and to change everything
 //   mux, agent        to subscribe as itself, and to say what such a node says; an agent also puts and deletes the DIPs of its host
-//   placer, tenant    to ask for changes, and to read what manager/core/distribution/sight.h shows them
+//   placer, tenant    to ask for changes, and to read what manager/core/distribution/visibility.h shows them
 //   gateway           to find the leader and to renew itself. With a caller's token: what the caller's role allows, except for backups, keys,
 //                     captures, certificates, join tokens and the managers' membership
 //

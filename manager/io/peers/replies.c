@@ -6,7 +6,7 @@
 #include "common/io/os/log.h"
 #include "common/model/schema.h"
 #include "common/wire/changes.h"
-#include "manager/core/distribution/sight.h"
+#include "manager/core/distribution/visibility.h"
 #include "manager/core/state/addr_list.h"
 #include "manager/core/state/vip_context.h"
 #include "manager/io/lineage_service.h"

@@ -1,5 +1,5 @@
-// Takes out of a reply what a tenant or a placer may not see (manager/core/distribution/sight.h). Each filter builds on an empty
-// struct, so a field that is added later stays hidden until it is listed here.
+// Takes out of a reply what a tenant or a placer may not see (manager/core/distribution/visibility.h). Each filter
+// builds on an empty struct, so a field that is added later stays hidden until it is listed here.
 #include "manager/io/peers/reply_filters.h"
 
 #include <string.h>
@@ -48,7 +48,7 @@ static bool has_trouble(const struct sight *sight, const struct trouble *t)
 
 static bool has_live_row(const struct sight *sight, const struct live_row *row)
 {
-	return ip_addr_is_unspecified(&row->vip) ? sight_has_dip(sight, &row->dip) : sight_has_vip(sight, &row->vip);
+	return ip_addr_is_unspecified(&row->vip) ? visibility_has_dip(sight, &row->dip) : sight_has_vip(sight, &row->vip);
 }
 
 static void move_live_rows(const struct sight *sight, struct live_report *to, struct live_report *from)
@@ -115,8 +115,8 @@ bool reply_filters_status(const struct sight *sight, struct node_status *status)
 		memcpy(seen.refusal, status->refusal, sizeof seen.refusal);
 		memcpy(seen.move_obstacle, status->move_obstacle, sizeof seen.move_obstacle);
 	}
-	MOVE_SEEN(&seen, status, dips, sight_has_dip(sight, &item->dip));
-	if (!sight_has_verb(sight, GRANT_READ))
+	MOVE_SEEN(&seen, status, dips, visibility_has_dip(sight, &item->dip));
+	if (!visibility_has_verb(sight, GRANT_READ))
 		keep_only_dips(&seen, status);
 	MOVE_SEEN(&seen, status, counters, has_counter(sight, item));
 	move_live_rows(sight, &seen.live, &status->live);
@@ -141,13 +141,13 @@ bool reply_filters_status(const struct sight *sight, struct node_status *status)
 		          sight_has_vip(sight, &item->first) && sight_has_vip(sight, &item->last));
 	}
 	MOVE_SEEN(&seen, status, groups, sight_has_vip(sight, &item->id));
-	MOVE_SEEN(&seen, status, refused, !is_placer && sight_has_dip(sight, &item->dip));
+	MOVE_SEEN(&seen, status, refused, !is_placer && visibility_has_dip(sight, &item->dip));
 	MOVE_SEEN(&seen, status, troubles, !is_placer && has_trouble(sight, item));
 	node_status_fini(status);
 	*status = seen;
 	if (seen.role == ROLE_MUX)
 		return !is_placer;
-	return is_placer || sight_has_dip_on(sight, seen.name);
+	return is_placer || visibility_has_dip_on(sight, seen.name);
 }
 
 void reply_filters_leases(const struct sight *sight, struct leases_reply *reply)
@@ -157,7 +157,7 @@ void reply_filters_leases(const struct sight *sight, struct leases_reply *reply)
 		return;
 	for (uint32_t i = 0; i < reply->leases.n; i++) {
 		const struct lease *l = &reply->leases.items[i];
-		if (l->ended_ms == 0 ? sight_has_vip(sight, &l->vip) : sight_has_vip_at(sight, &l->vip, l->granted_ms))
+		if (l->ended_ms == 0 ? sight_has_vip(sight, &l->vip) : visibility_has_vip_at(sight, &l->vip, l->granted_ms))
 			reply->leases.items[n++] = *l;
 	}
 	reply->leases.n = n;

@@ -1,7 +1,7 @@
 // Removes from an answer what the client may not see.
 #pragma once
 
-#include "manager/core/distribution/sight.h"
+#include "manager/core/distribution/visibility.h"
 #include "manager/io/service.h"
 
 // Returns the peer's visibility of the readable state.

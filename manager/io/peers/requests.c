@@ -9,7 +9,7 @@
 #include "manager/io/peers/questions.h"
 #include "manager/io/peers/read_barriers.h"
 #include "manager/io/peers/refusals.h"
-#include "manager/io/peers/seekers.h"
+#include "manager/io/peers/pending_subscribers.h"
 
 static void refuse_denied(struct peer *p, const struct message *m, const struct error *err)
 {
@@ -100,7 +100,7 @@ void server_route_message(struct peer *p, struct message *m)
 	if (err.code != 0 || permissions_check(&p->who, m, &server_readable_state(p->server)->store, &err) != 0)
 		refuse_denied(p, m, &err);
 	else if (m->type == MESSAGE_SUBSCRIBE && !server_is_serving(p->server))
-		seekers_add(p, m);
+		pending_subscribers_add(p, m);
 	else if (needs_leader && !server_is_serving(p->server))
 		server_refer_to_leader(p, m);
 	else if (needs_leader ? !read_barriers_hold(p, m) : !questions_hold(p, m))

@@ -157,7 +157,7 @@ static void prune(struct server *s)
 
 // ---- turns ----
 
-static void join_turns(struct peer *p)
+static void join_round_robin(struct peer *p)
 {
 	struct account *a = p->account;
 	if (TAILQ_EMPTY(&a->peers)) {
@@ -167,7 +167,7 @@ static void join_turns(struct peer *p)
 	TAILQ_INSERT_TAIL(&a->peers, p, turn);
 }
 
-static void leave_turns(struct peer *p)
+static void leave_round_robin(struct peer *p)
 {
 	struct account *a = p->account;
 	TAILQ_REMOVE(&a->peers, p, turn);
@@ -180,7 +180,7 @@ static void leave_turns(struct peer *p)
 static void move_to(struct peer *p, struct account *a)
 {
 	if (!STAILQ_EMPTY(&p->delayed))
-		leave_turns(p);
+		leave_round_robin(p);
 	if (p->gateway_account != NULL) {
 		p->account->n_callers--;
 		a->n_callers++;
@@ -190,7 +190,7 @@ static void move_to(struct peer *p, struct account *a)
 	}
 	p->account = a;
 	if (!STAILQ_EMPTY(&p->delayed))
-		join_turns(p);
+		join_round_robin(p);
 }
 
 // A grant may have changed since the peer connected.
@@ -226,7 +226,7 @@ static void delay(struct peer *p, const struct message *m, uint64_t after)
 	*d = (struct delayed_request){ .slot = shares_slot_of(m), .step = shares->n_steps, .after = after, .n_bytes = n };
 	memcpy(d->bytes, bytes, n);
 	if (STAILQ_EMPTY(&p->delayed))
-		join_turns(p);
+		join_round_robin(p);
 	STAILQ_INSERT_TAIL(&p->delayed, d, next);
 	shares->n_waiting++;
 	p->delayed_bytes += sizeof *d + n;
@@ -242,9 +242,9 @@ static void drop_first(struct peer *p)
 	p->server->shares->n_waiting--;
 	p->delayed_bytes -= sizeof *d + d->n_bytes;
 	memory_free(d);
-	leave_turns(p);
+	leave_round_robin(p);
 	if (!STAILQ_EMPTY(&p->delayed))
-		join_turns(p);
+		join_round_robin(p);
 }
 
 static void forget_peer(struct peer *p)
@@ -376,9 +376,9 @@ static void run_first(struct peer *p)
 	message_fini(&m);
 	if (!has_run)
 		return;
-	const bool has_missed_a_turn = shares->n_steps > d->step + 1;
-	shares->n_delayed += has_missed_a_turn;
-	p->account->n_delayed += has_missed_a_turn;
+	const bool has_missed_a_step = shares->n_steps > d->step + 1;
+	shares->n_delayed += has_missed_a_step;
+	p->account->n_delayed += has_missed_a_step;
 	drop_first(p);
 	if (p->delayed_bytes < DELAYED_BYTES_MAX)
 		conn_resume(p->conn);

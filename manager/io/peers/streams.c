@@ -6,7 +6,7 @@
 #include "manager/io/peers/shares.h"
 #include "manager/io/snat_stats.h"
 
-#define TURN_STEPS 8
+#define STEPS_PER_ITERATION 8
 #define POLL_MS 5 // while no stream can send
 
 struct streams {
@@ -164,7 +164,7 @@ static void on_timer(uv_timer_t *timer)
 	const struct streams *all = ((struct server *)timer->data)->streams;
 	const struct mono_time began = server_now();
 	uint32_t n = 0;
-	for (; n < TURN_STEPS && mono_elapsed_us(began, server_now()) < SERVER_SLICE_US; n++) {
+	for (; n < STEPS_PER_ITERATION && mono_elapsed_us(began, server_now()) < SERVER_SLICE_US; n++) {
 		struct stream *st = next_stream(all, NULL);
 		while (st != NULL && !is_ready(st))
 			st = next_stream(all, st);

@@ -112,7 +112,7 @@ static bool is_seen(struct lister *l, enum node_role role, const char *name)
 	if (l->sight->role != IDENTITY_TENANT)
 		return true;
 	l->work += LOOK_WORK * addr_index_count(&l->sight->state->index.attached, addr_index_key_of_name(name));
-	return sight_has_dip_on(l->sight, name);
+	return visibility_has_dip_on(l->sight, name);
 }
 
 // ---- filters ----
@@ -218,14 +218,14 @@ void nodes_batch_take(struct node_status *item, const struct node *node, struct 
 	*item = taken;
 }
 
-static struct host_census take_census(struct lister *l, const struct node_info *host)
+static struct host_census copy_vip_counts(struct lister *l, const struct node_info *host)
 {
 	const bool sees_all = sight_is_whole(l->sight);
 	struct host_census census = { .is_known = true };
 	uint32_t i = 0;
 	for (const struct dip_info *dip; (dip = cluster_state_next_attached(l->sight->state, host->name, &i)) != NULL;)
-		if (sees_all || sight_has_dip(l->sight, &dip->dip))
-			host_census_add(&census, l->sight->role != IDENTITY_TENANT ? host : NULL, dip);
+		if (sees_all || visibility_has_dip(l->sight, &dip->dip))
+			host_counts_add(&census, l->sight->role != IDENTITY_TENANT ? host : NULL, dip);
 	l->work += sees_all ? i : LOOK_WORK * i;
 	return census;
 }
@@ -264,7 +264,7 @@ static int add_node(struct lister *l, enum node_role role, const struct node_inf
 	if (role == ROLE_AGENT)
 		item->reach = host_watch_sum_paths(&l->server->health->hosts, info->name);
 	if (role == ROLE_AGENT && l->detail != DETAIL_BRIEF && l->sight->role != IDENTITY_GATEWAY)
-		item->census = take_census(l, info);
+		item->census = copy_vip_counts(l, info);
 	item->census.drain = info->drain;
 	l->work += node != NULL && report == NULL ? work_of_asking(l, node) : ROW_WORK;
 	if (l->detail == DETAIL_LIVE)

@@ -6,7 +6,7 @@
 // trouble. Hosts are evaluated by their reports first, so that only those are asked that may pass.
 #pragma once
 
-#include "manager/core/distribution/sight.h"
+#include "manager/core/distribution/visibility.h"
 #include "manager/io/service.h"
 
 struct nodes_batch {

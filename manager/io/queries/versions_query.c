@@ -2,7 +2,7 @@
 #include "manager/io/queries/versions_query.h"
 
 #include "common/base/memory.h"
-#include "manager/core/distribution/sight.h"
+#include "manager/core/distribution/visibility.h"
 #include "manager/core/edits/vip_edits.h"
 #include "manager/core/state/precheck.h"
 #include "manager/core/trust/share.h"

@@ -5,7 +5,7 @@
 #include "common/io/rpc/manager_link.h"
 #include "common/model/objects/compatibility.h"
 #include "common/model/schema.h"
-#include "manager/core/distribution/sight.h"
+#include "manager/core/distribution/visibility.h"
 #include "manager/core/snat/snat_queue.h"
 #include "manager/io/lineage/rival_service.h"
 #include "manager/io/peers/commands.h"
@@ -39,7 +39,7 @@ static void put_refusals(const struct server *s, struct cluster_reply *c)
 	snat_stats_put(c->counters, &c->n_counters, "refused_role", s->n_denied);
 }
 
-static void put_turns(const struct server *s, struct cluster_reply *c)
+static void put_handshake_counters(const struct server *s, struct cluster_reply *c)
 {
 	struct conn_turns t = conn_listener_turns(s->listener);
 	snat_stats_put(c->counters, &c->n_counters, "connections_waited", t.n_waited);
@@ -101,7 +101,7 @@ static void put_counters(const struct server *s, struct cluster_reply *c)
 	               !store_wall_is_closed(&state->store, state->store.settings.dip_access));
 	snat_stats_put(c->counters, &c->n_counters, "compatibility", compatibility_is_on(&state->store));
 	put_refusals(s, c);
-	put_turns(s, c);
+	put_handshake_counters(s, c);
 	SERVICES_CALL(fill, s, c->counters, &c->n_counters);
 }
 

@@ -17,7 +17,7 @@ static void run_raft_if_due(struct server *s)
 	struct long_work *w = s->long_work;
 	if (mono_elapsed_us(w->yielded, server_now()) < SERVER_SLICE_US || !replica_yield(s->replica))
 		return;
-	turn_meter_on_turn(&s->turns.handle);
+	meter_loop_iteration(&s->turns.handle);
 	w->yielded = server_now();
 }
 

@@ -39,7 +39,7 @@
 #include "manager/io/services/wait_service.h"
 #include "manager/io/trust/issuer_service.h"
 #include "manager/io/trust/shares_query.h"
-#include "manager/io/trust/sightings.h"
+#include "manager/io/trust/last_seen.h"
 
 static void on_subscribe(struct peer *p, struct message *m)
 {
@@ -183,9 +183,9 @@ static void on_renew_reply(struct peer *p, struct message *m)
 	renewal_service_on_installed(p);
 }
 
-static void on_sightings_request(struct peer *p, struct message *m)
+static void on_last_seen_request(struct peer *p, struct message *m)
 {
-	sightings_send(p, m->request_id, m->skip);
+	last_seen_send(p, m->request_id, m->skip);
 }
 
 static void on_audit_request(struct peer *p, struct message *m)
@@ -267,7 +267,7 @@ const struct message_rules *message_rules_of(enum message_type type)
 		[MESSAGE_RENEW_REQUEST] = { TO_NODES, .is_report = true, .is_for_expired = true, .take = on_renew_request },
 		[MESSAGE_RENEW_REPLY] = { TO_NODES, .is_report = true, .is_for_expired = true, .take = on_renew_reply },
 		[MESSAGE_SIGHTINGS_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_VIEWER), .needs_leader = true,
-		                                .is_query = true, .take = on_sightings_request },
+		                                .is_query = true, .take = on_last_seen_request },
 		[MESSAGE_SHARES_REQUEST] = { TO_CLIENTS, .verbs = GRANT_READ, .needs_leader = true, .is_query = true,
 		                             .is_in_copy = true, .take = shares_query_on_request },
 		[MESSAGE_FINDINGS_REQUEST] = { TO_CLIENTS, .verbs = GRANT_READ, .needs_leader = true, .is_query = true,

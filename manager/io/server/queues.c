@@ -7,7 +7,7 @@
 //   snat       requests for ports; then leases that are given back
 //   statuses   questions to muxes and agents
 //   events     that only the leader saw
-//   connections  whose handshake has not begun (common/io/rpc/conn_turns.c)
+//   connections  whose handshake has not begun (common/io/rpc/conn_handshake_queue.c)
 #include "manager/io/server/queues.h"
 
 #include "manager/core/snat/snat_queue.h"

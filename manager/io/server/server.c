@@ -16,7 +16,7 @@
 #include "manager/io/peers/peer.h"
 #include "manager/io/peers/read_barriers.h"
 #include "manager/io/peers/refusals.h"
-#include "manager/io/peers/seekers.h"
+#include "manager/io/peers/pending_subscribers.h"
 #include "manager/io/peers/shares.h"
 #include "manager/io/peers/subscriptions.h"
 #include "manager/io/peers/unreadable.h"

@@ -16,7 +16,7 @@
 #include "manager/io/peers/refusals.h"
 #include "manager/io/peers/renewal_service.h"
 #include "manager/io/peers/roster.h"
-#include "manager/io/peers/seekers.h"
+#include "manager/io/peers/pending_subscribers.h"
 #include "manager/io/peers/shares.h"
 #include "manager/io/peers/streams.h"
 #include "manager/io/peers/subscriptions.h"
@@ -49,7 +49,7 @@
 #include "manager/io/services/wait_service.h"
 #include "manager/io/trust/admission.h"
 #include "manager/io/trust/certificate_watch.h"
-#include "manager/io/trust/sightings.h"
+#include "manager/io/trust/last_seen.h"
 
 // Hooks run in this order. Subscriptions end before the services that follow nodes do. Shares come last, since others hold their accounts.
 const struct service *const services[] = {
@@ -60,7 +60,7 @@ const struct service *const services[] = {
 	&state_query_hooks,
 	&explain_service_hooks,
 	&capture_service_hooks,
-	&seekers_hooks,
+	&pending_subscribers_hooks,
 	&copy_reads_hooks,
 	&node_links_hooks,
 	&roster_hooks,
@@ -100,7 +100,7 @@ const struct service *const services[] = {
 	&access_service_hooks,
 	&callers_hooks,
 	&audit_service_hooks,
-	&sightings_hooks,
+	&last_seen_hooks,
 	&long_work_hooks,
 	&shares_hooks,
 	// The end.

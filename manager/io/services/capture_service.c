@@ -53,7 +53,7 @@ static bool is_on(const struct capture_service *c)
 	return c->asker != NULL;
 }
 
-static int tell_step(struct server *s, struct node *node, enum capture_step step)
+static int send_step(struct server *s, struct node *node, enum capture_step step)
 {
 	struct message m = { .type = MESSAGE_CAPTURE_REQUEST };
 	m.capture_request = (struct capture_request){ .id = s->capture->id, .step = step };
@@ -84,7 +84,7 @@ static void end_all(struct server *s)
 	struct capture_service *c = s->capture;
 	for (uint32_t i = 0; i < c->n_sources; i++)
 		if (c->sources[i].node != NULL)
-			(void)tell_step(s, c->sources[i].node, CAPTURE_END);
+			(void)send_step(s, c->sources[i].node, CAPTURE_END);
 }
 
 // ---- what nodes send ----
@@ -108,7 +108,7 @@ static struct capture_source *find(struct capture_service *c, const struct node 
 }
 
 // All nodes note packets from now on: whoever waits for that can do what is to be seen.
-static void tell_begun(struct server *s)
+static void report_begun(struct server *s)
 {
 	struct capture_service *c = s->capture;
 	struct message m = { .type = MESSAGE_CAPTURE_REPLY, .request_id = c->request_id, .capture.more = true };
@@ -123,7 +123,7 @@ static void tell_begun(struct server *s)
 static void forget_source(struct server *s, struct capture_source *source)
 {
 	source->node = NULL;
-	tell_begun(s);
+	report_begun(s);
 	if (--s->capture->n_active == 0)
 		finish(s);
 }
@@ -159,7 +159,7 @@ void capture_service_on_reply(struct node *node, struct message *m)
 	if (m->capture.ended[0] != '\0')
 		forget_source(s, source);
 	else
-		tell_begun(s);
+		report_begun(s);
 }
 
 // By turns, so that none waits for ever.
@@ -171,7 +171,7 @@ static void let_go_on(struct server *s)
 		if (source->node == NULL || !source->waits)
 			continue;
 		source->waits = false;
-		(void)tell_step(s, source->node, CAPTURE_GO_ON);
+		(void)send_step(s, source->node, CAPTURE_GO_ON);
 	}
 }
 
@@ -280,7 +280,7 @@ static void add_text(char *buf, size_t size, const char *what, const struct ip_a
 		(void)text_format(buf + used, size - used, "%s%s %s", used > 0 ? ", " : "", what, ip_addr_format(addr, text));
 }
 
-static void tell_event(struct server *s, const struct capture_request *r)
+static void report_event(struct server *s, const struct capture_request *r)
 {
 	const struct ip_addr *first = !ip_addr_is_unspecified(&r->vip)   ? &r->vip
 	                              : !ip_addr_is_unspecified(&r->dip) ? &r->dip
@@ -328,7 +328,7 @@ void capture_service_on_request(struct peer *p, uint64_t request_id, const struc
 		server_send_error(p, request_id, &err);
 		return;
 	}
-	tell_event(s, request);
+	report_event(s, request);
 	if (c->n_active == 0)
 		finish(s);
 	else

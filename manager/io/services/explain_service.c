@@ -12,9 +12,9 @@
 #include "manager/io/peers/roster.h"
 #include "manager/io/peers/shares.h"
 
-struct explain_question {
+struct relayed_query {
 	struct server *server;
-	struct explain_question *next;
+	struct relayed_query *next;
 	struct peer *asker; // NULL: gone
 	struct node *asked; // likewise
 	uint64_t request_id; // of the requester
@@ -25,21 +25,21 @@ struct explain_question {
 };
 
 struct explain_service {
-	struct explain_question *first;
+	struct relayed_query *first;
 	uint32_t n;
 };
 
 static void on_closed(uv_handle_t *handle)
 {
-	struct explain_question *q = handle->data;
+	struct relayed_query *q = handle->data;
 	struct server *s = q->server;
 	memory_free(q);
 	server_release(s);
 }
 
-static void end_question(struct explain_question *q)
+static void end_query(struct relayed_query *q)
 {
-	struct explain_question **at = &q->server->explains->first;
+	struct relayed_query **at = &q->server->explains->first;
 	while (*at != q)
 		at = &(*at)->next;
 	*at = q->next;
@@ -48,13 +48,13 @@ static void end_question(struct explain_question *q)
 	uv_close((uv_handle_t *)&q->timer, on_closed);
 }
 
-static void refuse(struct explain_question *q, enum error_code code, const char *text)
+static void refuse(struct relayed_query *q, enum error_code code, const char *text)
 {
 	struct error err = { 0 };
 	error_set(&err, code, "%s", text);
 	if (q->asker != NULL)
 		server_send_error(q->asker, q->request_id, &err);
-	end_question(q);
+	end_query(q);
 }
 
 static void on_deadline(uv_timer_t *timer)
@@ -84,19 +84,19 @@ static struct node *find_node(struct server *s, const struct explain_query *quer
 	return err->code == 0 ? found : NULL;
 }
 
-static struct explain_question *create(struct peer *asker, uint64_t request_id, struct node *asked)
+static struct relayed_query *create(struct peer *asker, uint64_t request_id, struct node *asked)
 {
 	struct server *s = asker->server;
-	struct explain_question *q = memory_array(1, sizeof *q);
+	struct relayed_query *q = memory_array(1, sizeof *q);
 	if (q == NULL)
 		return NULL;
-	*q = (struct explain_question){ .server = s,
-		                            .next = s->explains->first,
-		                            .asker = asker,
-		                            .asked = asked,
-		                            .account = account_take(asker->account, SLOT_STATUS),
-		                            .request_id = request_id,
-		                            .asked_id = s->next_request_id++ };
+	*q = (struct relayed_query){ .server = s,
+		                         .next = s->explains->first,
+		                         .asker = asker,
+		                         .asked = asked,
+		                         .account = account_take(asker->account, SLOT_STATUS),
+		                         .request_id = request_id,
+		                         .asked_id = s->next_request_id++ };
 	s->explains->first = q;
 	s->explains->n++;
 	s->n_open++;
@@ -113,14 +113,14 @@ static int admit(const struct peer *p, struct explain_query *query, struct error
 	const bool is_for_host = query->is_from_vm || query->inner.n_packet > 0 || explain_is_for_receiver(&sight, query);
 	if (!sight_is_whole(&sight) && query->role != (is_for_host ? ROLE_AGENT : ROLE_MUX))
 		return error_set(err, ERR_DENIED, "explain: a tenant's trace begins at a mux, or at the host of its VM");
-	return explain_sight_admit(&sight, &p->trail, query, err);
+	return explain_visibility_admit(&sight, &p->trail, query, err);
 }
 
 void explain_service_on_request(struct peer *p, uint64_t request_id, const struct explain_query *query)
 {
 	struct error err = { 0 };
 	struct node *asked = NULL;
-	struct explain_question *q = NULL;
+	struct relayed_query *q = NULL;
 	struct explain_query admitted = *query;
 	if (p->server->explains->n >= SERVER_QUERIES_MAX)
 		error_because(&err, REASON_BUSY, "%u questions about packets are waiting, which is the limit; try again",
@@ -141,7 +141,7 @@ void explain_service_on_request(struct peer *p, uint64_t request_id, const struc
 
 void explain_service_on_reply(struct node *node, const struct message *reply)
 {
-	struct explain_question *q = node->server->explains->first;
+	struct relayed_query *q = node->server->explains->first;
 	while (q != NULL && (q->asked_id != reply->request_id || q->asked != node))
 		q = q->next;
 	if (q == NULL)
@@ -153,15 +153,15 @@ void explain_service_on_reply(struct node *node, const struct message *reply)
 	struct message m = { .type = MESSAGE_EXPLAIN_REPLY, .request_id = q->request_id, .explained = reply->explained };
 	if (q->asker != NULL) {
 		const struct sight sight = peer_sight(q->asker);
-		explain_sight_filter(&sight, &q->query, &m.explained, &q->asker->trail);
+		explain_visibility_filter(&sight, &q->query, &m.explained, &q->asker->trail);
 		(void)server_send(q->asker, &m);
 	}
-	end_question(q);
+	end_query(q);
 }
 
 static void forget_peer(struct peer *p)
 {
-	for (struct explain_question *q = p->server->explains->first, *next; q != NULL; q = next) {
+	for (struct relayed_query *q = p->server->explains->first, *next; q != NULL; q = next) {
 		next = q->next;
 		if (q->asker == p)
 			q->asker = NULL;
@@ -175,7 +175,7 @@ static void end_all(struct server *s)
 	while (s->explains->first != NULL) {
 		if (s->explains->first->asker != NULL)
 			server_send_redirect(s->explains->first->asker, s->explains->first->request_id);
-		end_question(s->explains->first);
+		end_query(s->explains->first);
 	}
 }
 

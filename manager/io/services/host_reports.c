@@ -8,7 +8,7 @@
 #include "manager/io/peers/node.h"
 
 #define SILENT_MS (2 * CONN_SUBSCRIBER_PING_MS)
-#define CLOCK_DOUBT_US 1000000 // a report that waited in a queue looks like a clock that is behind
+#define CLOCK_TOLERANCE_US 1000000 // a report that waited in a queue looks like a clock that is behind
 #define COUNTERS_MAX 8 // that are kept
 
 struct host_report {
@@ -80,7 +80,7 @@ const struct node_status *host_reports_lookup(struct node *node)
 	for (uint32_t i = 0; i < r->status.n_counters; i++)
 		if (strcmp(r->status.counters[i].name, LINK_CLOCK_COUNTER) == 0)
 			r->status.counters[i].value = clock_us;
-	return (clock_us > own_us ? clock_us - own_us : own_us - clock_us) < CLOCK_DOUBT_US ? &r->status : NULL;
+	return (clock_us > own_us ? clock_us - own_us : own_us - clock_us) < CLOCK_TOLERANCE_US ? &r->status : NULL;
 }
 
 const struct service host_reports_hooks = {

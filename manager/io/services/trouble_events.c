@@ -134,13 +134,13 @@ static void on_subscribe(struct node *node)
 		node_ask_status(node);
 }
 
-static void tell_begun(struct server *s, const char *node, const struct trouble *t)
+static void report_begun(struct server *s, const char *node, const struct trouble *t)
 {
 	struct cluster_event e = trouble_make_begin_event(t, node);
 	event_service_add(s, &e);
 }
 
-static void tell_over(struct server *s, const struct told_trouble *told)
+static void report_over(struct server *s, const struct told_trouble *told)
 {
 	struct trouble t = { 0 };
 	uint64_t now_ms = server_clock_ms();
@@ -160,7 +160,7 @@ static void on_status(struct node *node, const struct node_status *status)
 	for (uint32_t i = 0; i < status->n_troubles; i++) {
 		const struct told_trouble told = make(node->role, name, &status->troubles[i]);
 		if (add(s->troubles, &told))
-			tell_begun(s, name, &status->troubles[i]);
+			report_begun(s, name, &status->troubles[i]);
 	}
 	const struct told_trouble key = make(node->role, name, &(struct trouble){ 0 });
 	uint32_t i = find_node(s->troubles, &key);
@@ -170,7 +170,7 @@ static void on_status(struct node *node, const struct node_status *status)
 			i++;
 			continue;
 		}
-		tell_over(s, told);
+		report_over(s, told);
 		remove_at(s->troubles, i);
 	}
 }

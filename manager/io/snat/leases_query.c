@@ -6,7 +6,7 @@
 #include "common/base/memory.h"
 #include "common/io/os/log.h"
 #include "common/wire/changes.h"
-#include "manager/core/distribution/sight.h"
+#include "manager/core/distribution/visibility.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/peer.h"
 #include "manager/io/peers/reply_filters.h"

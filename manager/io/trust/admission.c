@@ -17,7 +17,7 @@
 #include "manager/io/peers/shares.h"
 #include "manager/io/services/members_service.h"
 #include "manager/io/snat_stats.h"
-#include "manager/io/trust/sightings.h"
+#include "manager/io/trust/last_seen.h"
 
 #define TENANT_CONNS_MAX 32 // of one certificate
 
@@ -32,10 +32,11 @@ struct admission {
 	uint64_t n_refused_replicas;
 };
 
-static int check_standing(const struct server *s, const struct certificate *c, struct error *err)
+static int check_revocation(const struct server *s, const struct certificate *c, struct error *err)
 {
 	const struct store *store = &server_readable_state(s)->store;
-	const int code = standing_check(tenant_rules_lookup_standing(store, &c->identity), c->from_s, c->fingerprint, err);
+	const int code =
+		standing_check(tenant_rules_lookup_revocation(store, &c->identity), c->from_s, c->fingerprint, err);
 	// The revocation status of a revoked host does not show that it was removed afterwards.
 	if (code != 0 && c->identity.role == IDENTITY_AGENT && store_lookup_host(store, c->identity.name) == NULL)
 		err->reason = REASON_NODE_REMOVED;
@@ -80,7 +81,7 @@ static bool has_left(const struct server *s, const struct identity *who)
 // A refused manager cannot ask whether it is still a member, so the reason says it.
 static int check_certificate(const struct server *s, const struct conn *c, struct error *err)
 {
-	if (check_standing(s, conn_certificate(c), err) == 0 && check_issuer(s, c, err) == 0)
+	if (check_revocation(s, conn_certificate(c), err) == 0 && check_issuer(s, c, err) == 0)
 		return 0;
 	if (has_left(s, &conn_certificate(c)->identity))
 		err->reason = REASON_NODE_REMOVED;
@@ -105,7 +106,7 @@ bool admission_trusts(const struct server *s, const struct conn *c)
 
 static int check_room_of_tenant(const struct server *s, const struct certificate *c, struct error *err)
 {
-	if (c->identity.role != IDENTITY_TENANT || sightings_count(s, &c->identity) < TENANT_CONNS_MAX)
+	if (c->identity.role != IDENTITY_TENANT || last_seen_count(s, &c->identity) < TENANT_CONNS_MAX)
 		return 0;
 	return error_because(err, REASON_BUSY,
 	                     "%u connections of this certificate are open, which is the limit; try again later",
@@ -161,7 +162,7 @@ static void on_accept(struct peer *p)
 		return;
 	}
 	p->has_expired = !certificate_is_valid(&p->certificate, server_clock_ms() / 1000);
-	sightings_on_accept(p);
+	last_seen_on_accept(p);
 	refusals_on_admitted(p);
 }
 

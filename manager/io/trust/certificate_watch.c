@@ -1,6 +1,6 @@
 // Warns of certificates that end soon: those of all managers, of the authorities, and of the muxes and agents that are connected to the
 // leader. What a peer showed when it connected may have been renewed since, so it is asked before anything is said of it. People and
-// programs are looked at when they connect (trust/sightings.c).
+// programs are looked at when they connect (trust/last_seen.c).
 #include "manager/io/trust/certificate_watch.h"
 
 #include <string.h>

@@ -2,7 +2,7 @@
 #include "manager/io/trust/shares_query.h"
 
 #include "common/base/memory.h"
-#include "manager/core/distribution/sight.h"
+#include "manager/core/distribution/visibility.h"
 #include "manager/core/queries/query_filter.h"
 #include "manager/io/peers/copy_reads.h"
 #include "manager/io/peers/peer.h"

@@ -20,7 +20,7 @@ void kernel_gate_init(struct kernel_gate *k, struct gate *gate, const struct cac
 	gate->dues = (struct vip_dues *)b->dues;
 	gate->syns = &b->syns;
 	gate->clock = clock;
-	gate->clock_offset_ns = memory->board->monotonic_offset_ns;
+	gate->clock_offset_ns = memory->control->monotonic_offset_ns;
 	b->batch_shift = BUDGET_BATCHES_SHIFT;
 	for (uint32_t n = 1; n < memory->n_cpus; n *= 2)
 		b->batch_shift++;
@@ -31,7 +31,7 @@ void kernel_gate_init(struct kernel_gate *k, struct gate *gate, const struct cac
 }
 
 bool kernel_gate_put_limits(const struct kernel_gate *k, const struct mux_tables *t, uint32_t slot, bool is_service,
-                            struct cache_trial *trial)
+                            struct cache_dry_run *dry_run)
 {
 	const struct policy_limits *l = gate_find_limits(t, slot);
 	struct cache_limits copy = { .slot = (uint16_t)slot,
@@ -45,8 +45,8 @@ bool kernel_gate_put_limits(const struct kernel_gate *k, const struct mux_tables
 		copy.bits = l->bits;
 		copy.burst_ms = (uint16_t)(l->burst / allowance_time(1000));
 	}
-	trial->entry.limits = cells_put_limits(trial->cells, &copy);
-	return trial->entry.limits != 0;
+	dry_run->entry.limits = cache_arena_put_limits(dry_run->arena, &copy);
+	return dry_run->entry.limits != 0;
 }
 
 // ---- Counts ----

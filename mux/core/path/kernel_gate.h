@@ -24,7 +24,7 @@ void kernel_gate_init(struct kernel_gate *k, struct gate *gate, const struct cac
 // Gives the dry run's cache entry the limits of the VIP in this slot, if it needs any. Returns false if there is no
 // room for them.
 bool kernel_gate_put_limits(const struct kernel_gate *k, const struct mux_tables *t, uint32_t slot, bool is_service,
-                            struct cache_trial *trial);
+                            struct cache_dry_run *dry_run);
 
 // Adds the filters' counts for a VIP to the worker's drops and limit signs, and to the gate's demand.
 void kernel_gate_count(struct kernel_gate *k, struct mux_worker *w, uint32_t slot, const struct cache_traffic *traffic);

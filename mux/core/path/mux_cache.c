@@ -55,12 +55,12 @@ static struct parsed packet_of(const struct mux_tables *t, const struct cache_ke
 
 // ---- Endpoints ----
 
-static void put_way(const struct mux_tables *t, struct addr_ref dip, uint64_t ret_way[2])
+static void put_tunnel_dst(const struct mux_tables *t, struct addr_ref dip, uint64_t ret_dst[2])
 {
-	addr_handles_expand(t->handles, vias_way_to(&t->vias, dip), (uint8_t *)ret_way);
+	addr_handles_expand(t->handles, vias_way_to(&t->vias, dip), (uint8_t *)ret_dst);
 }
 
-static bool has_only_ip4_ways(const struct mux_tables *t, const struct endpoint_dips *dips)
+static bool has_only_ip4_tunnels(const struct mux_tables *t, const struct endpoint_dips *dips)
 {
 	for (uint32_t i = 0; i < dips->n; i++)
 		if (addr_ref_is_handle(vias_way_to(&t->vias, dips->items[i])))
@@ -69,7 +69,7 @@ static bool has_only_ip4_ways(const struct mux_tables *t, const struct endpoint_
 }
 
 // 0: there is no room.
-static uint32_t copy_table(struct cells *cells, const struct mux_tables *t, const struct vip_entry *e)
+static uint32_t copy_table(struct cache_arena *arena, const struct mux_tables *t, const struct vip_entry *e)
 {
 	struct endpoint_table *const *of_vip = t->endpoints[e->slot].items;
 	while ((*of_vip)->dips != e->dips)
@@ -83,19 +83,19 @@ static uint32_t copy_table(struct cells *cells, const struct mux_tables *t, cons
 	uint64_t id = (*of_vip)->fingerprint;
 	for (uint32_t i = 0; t->vias.n > 0 && i < e->dips->n; i++) // a table of IPv6 stays when a via comes or goes
 		hash_add_number(&id, vias_way_to(&t->vias, e->dips->items[i]).value);
-	uint32_t table = cells_find(cells, id);
+	uint32_t table = cache_arena_find(arena, id);
 	if (table != 0)
 		return table;
-	head.is_ip4 = has_only_ip4_ways(t, e->dips);
-	table = cells_add_table(cells, id, head);
+	head.is_ip4 = has_only_ip4_tunnels(t, e->dips);
+	table = cache_arena_add_table(arena, id, head);
 	if (table == 0)
 		return 0;
 	for (uint32_t i = 0; i < head.n_dips; i++) {
 		struct cache_dip dip = { .ref = e->dips->items[i].value };
-		put_way(t, e->dips->items[i], dip.way);
-		cells_set_dip(cells, table, i, dip);
+		put_tunnel_dst(t, e->dips->items[i], dip.tunnel_dst);
+		cache_arena_set_dip(arena, table, i, dip);
 	}
-	memcpy(cells_owners(cells, table), e->owners, (size_t)e->n_buckets << vip_entry_is_wide(e));
+	memcpy(cache_arena_owners(arena, table), e->owners, (size_t)e->n_buckets << vip_entry_is_wide(e));
 	return table;
 }
 
@@ -123,7 +123,7 @@ static bool awaits_agent(const struct mux_cache *c, const struct cache_key *key,
 }
 
 // Keeps the table under which such a server got its connections. Upgrades go one server at a time, so one will do.
-static void await_agent(const struct mux_cache *c, struct cache_trial *t)
+static void await_agent(const struct mux_cache *c, struct cache_dry_run *t)
 {
 	const struct cache_entry *before = t->before;
 	struct cache_entry *e = &t->entry;
@@ -133,44 +133,44 @@ static void await_agent(const struct mux_cache *c, struct cache_trial *t)
 		e->earlier_table = before->earlier_table;
 		return;
 	}
-	const uint32_t n = c->store != NULL && before->table != 0 ? t->cells->items[before->table].table.n_pinnable : 0;
+	const uint32_t n = c->store != NULL && before->table != 0 ? t->arena->items[before->table].table.n_pinnable : 0;
 	for (uint32_t i = 0; i < n && e->earlier_table == 0; i++) {
-		const struct cache_dip dip = cells_get_dip(t->cells, before->table, i);
-		if (!awaits_agent(c, &e->key, addr_of(dip.way)))
+		const struct cache_dip dip = cache_arena_get_dip(t->arena, before->table, i);
+		if (!awaits_agent(c, &e->key, addr_of(dip.tunnel_dst)))
 			continue;
-		memcpy(e->addr, dip.way, sizeof e->addr);
+		memcpy(e->addr, dip.tunnel_dst, sizeof e->addr);
 		e->awaited = dip.ref;
 		e->earlier_table = before->table;
 	}
 }
 
-static enum punt_reason decide_endpoint(const struct mux_cache *c, struct cache_trial *t,
+static enum punt_reason decide_endpoint(const struct mux_cache *c, struct cache_dry_run *t,
                                         const struct vip_entry *endpoint)
 {
 	const bool is_tcp = t->entry.key.protocol == IP_PROTO_TCP;
 	if (vip_entry_has_nobody(endpoint) || (vip_entry_is_refusing(endpoint) && !is_tcp))
 		return PUNT_NO_BACKEND;
 	t->entry.may_open = !vip_entry_is_refusing(endpoint);
-	t->entry.table = copy_table(t->cells, c->worker->tables, endpoint);
+	t->entry.table = copy_table(t->arena, c->worker->tables, endpoint);
 	t->entry.bucket_shift = (uint8_t)__builtin_ctz(endpoint->n_buckets);
-	t->lacks_cells = t->entry.table == 0;
+	t->lacks_slots = t->entry.table == 0;
 	if (is_tcp && t->before != NULL)
 		await_agent(c, t);
 	if (t->entry.earlier_table != 0)
 		t->cookie.traits = IS_AWAITING;
-	return t->lacks_cells ? PUNT_CACHE_FULL : PUNT_NONE;
+	return t->lacks_slots ? PUNT_CACHE_FULL : PUNT_NONE;
 }
 
 // A leased port, or a port of a whole VIP.
-static enum punt_reason decide_single_dip(const struct mux_cache *c, struct cache_trial *t, const struct vip_entry *vip,
-                                          const struct parsed *p)
+static enum punt_reason decide_single_dip(const struct mux_cache *c, struct cache_dry_run *t,
+                                          const struct vip_entry *vip, const struct parsed *p)
 {
 	t->cookie.traits = addr_ref_is_none(vip->vm) ? IS_LEASED : IS_WHOLE;
 	const struct addr_ref dip = t->cookie.traits == IS_WHOLE ? vip->vm : lessee_of(vip, p->dst_port);
 	if (addr_ref_is_none(dip))
 		return PUNT_NO_ENDPOINT;
 	t->entry.may_open = true;
-	put_way(c->worker->tables, dip, t->entry.addr);
+	put_tunnel_dst(c->worker->tables, dip, t->entry.addr);
 	return cache_addr_is_ip6(t->entry.addr) == p->is_ip6 ? PUNT_NONE : PUNT_OTHER_FAMILY;
 }
 
@@ -194,18 +194,18 @@ static bool is_range_uniform(const struct mux_tables *t, const struct vip_entry 
 }
 
 // Copies the access list and the limits. False: there is no room.
-static bool put_policy(const struct mux_cache *c, struct cache_trial *t, const struct parsed *p)
+static bool put_policy(const struct mux_cache *c, struct cache_dry_run *t, const struct parsed *p)
 {
 	const struct access_list *list = gate_find_list(c->worker->tables, p);
 	const bool is_service = t->entry.table != 0 || (t->cookie.traits == IS_WHOLE && p->protocol == IP_PROTO_TCP);
-	if (list != NULL && (t->entry.list = cells_put_list(t->cells, list)) == 0)
+	if (list != NULL && (t->entry.list = cache_arena_put_list(t->arena, list)) == 0)
 		return false;
 	return kernel_gate_put_limits(&c->gate, c->worker->tables, t->cookie.flow, is_service, t);
 }
 
 // ---- What the cache asks ----
 
-static enum punt_reason decide(void *user, struct cache_trial *t)
+static enum punt_reason decide(void *user, struct cache_dry_run *t)
 {
 	const struct mux_cache *c = user;
 	const struct mux_settings *settings = &c->worker->settings;
@@ -231,10 +231,10 @@ static enum punt_reason decide(void *user, struct cache_trial *t)
 		endpoint != NULL ? decide_endpoint(c, t, endpoint) : decide_single_dip(c, t, vip, &p);
 	if (refusal != PUNT_NONE)
 		return refusal;
-	t->lacks_cells = !put_policy(c, t, &p);
+	t->lacks_slots = !put_policy(c, t, &p);
 	if (p.is_ip6)
 		t->cookie.traits |= IS_IP6;
-	return t->lacks_cells ? PUNT_CACHE_FULL : PUNT_NONE;
+	return t->lacks_slots ? PUNT_CACHE_FULL : PUNT_NONE;
 }
 
 static void count_dropped(struct mux_cache *c, uint64_t n_denied, uint64_t n_limited, uint64_t n_bytes)
@@ -307,15 +307,15 @@ static void describe_sources(const struct encap_sources *s, bool is_ip6, struct 
 	}
 }
 
-static void prepare(void *user, struct cache_board *board, struct cache_kept kept[2])
+static void prepare(void *user, struct cache_control *control, struct punt_list punt_lists[2])
 {
 	const struct mux_worker *w = ((const struct mux_cache *)user)->worker;
-	board->sources[0].n = w->spreads_sources ? w->settings.encap_sources.n4 : 0;
-	board->sources[1].n = w->spreads_sources ? w->settings.encap_sources.n6 : 0;
+	control->sources[0].n = w->spreads_sources ? w->settings.encap_sources.n4 : 0;
+	control->sources[1].n = w->spreads_sources ? w->settings.encap_sources.n6 : 0;
 	if (w->tables == NULL)
 		return;
-	board->hash_seed = w->tables->hash.seed;
-	board->hash_of_identifier = w->tables->hash.of_identifier;
+	control->hash_seed = w->tables->hash.seed;
+	control->hash_of_identifier = w->tables->hash.of_identifier;
 }
 
 // ---- The worker's calls ----
@@ -335,7 +335,7 @@ struct mux_cache *mux_cache_create(const struct cache_memory *memory, struct mux
 	}
 	kernel_gate_init(&c->gate, gate, memory, clock);
 	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++)
-		describe_sources(&w->settings.encap_sources, is_ip6, &memory->board->sources[is_ip6]);
+		describe_sources(&w->settings.encap_sources, is_ip6, &memory->control->sources[is_ip6]);
 	return c;
 }
 
@@ -399,7 +399,8 @@ bool mux_cache_has(const struct mux_cache *c, const struct explain_query *q)
 	memcpy(key.src, q->src.bytes, sizeof key.src);
 	memcpy(key.dst, q->dst.bytes, sizeof key.dst);
 	const struct cache_key of_port = cache_port_key(&key);
-	return flow_cache_find(c->flows, &of_port) != NULL && !board_keeps(flow_cache_board(c->flows), &key);
+	return flow_cache_find(c->flows, &of_port) != NULL &&
+	       !punt_list_has_source(flow_cache_control_block(c->flows), &key);
 }
 
 uint32_t mux_cache_admit(struct mux_cache *c, uint32_t n_packets)
@@ -418,9 +419,9 @@ void mux_cache_end_window(struct mux_cache *c, struct mono_time now)
 
 void mux_cache_update(struct mux_cache *c)
 {
-	struct cache_board *board = flow_cache_board(c->flows);
-	if (board->has_pins != (c->worker->pins != NULL && c->worker->pins->n_pins > 0))
-		board->has_pins = !board->has_pins;
+	struct cache_control *control = flow_cache_control_block(c->flows);
+	if (control->has_pins != (c->worker->pins != NULL && c->worker->pins->n_pins > 0))
+		control->has_pins = !control->has_pins;
 	if (flow_cache_sweep(c->flows))
 		kernel_samples_collect(&c->kernel_samples, c->samples);
 	c->worker->counters.cache_entries = flow_cache_totals(c->flows)->n_open;

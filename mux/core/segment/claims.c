@@ -15,20 +15,20 @@ void claims_init(struct claims *c, struct mono_time now)
 	token_bucket_init(&c->pace, CLAIM_FRAMES_PER_S, CLAIM_BURST, now);
 }
 
-bool claims_set(struct claims *c, uint32_t slot, const struct ip_addr *vip, bool is_new, uint64_t edition)
+bool claims_set(struct claims *c, uint32_t slot, const struct ip_addr *vip, bool is_new, uint64_t generation)
 {
 	struct claim *claim = &c->items[slot];
-	if (vip == NULL ? claim->edition == 0 : ip_addr_equal(&claim->vip, vip))
+	if (vip == NULL ? claim->generation == 0 : ip_addr_equal(&claim->vip, vip))
 		return false;
-	c->n -= claim->edition != 0;
+	c->n -= claim->generation != 0;
 	c->digest -= claim->hash;
 	c->has_new_ranks = true;
 	c->has_new_priorities |= claim->weight != 0;
 	*claim = (struct claim){ 0 };
 	if (vip == NULL)
 		return true;
-	*claim = (struct claim){ .vip = *vip, .hash = election_hash(vip), .edition = edition, .is_new = is_new };
-	claim->trial_ends = claim->probation_ends = never;
+	*claim = (struct claim){ .vip = *vip, .hash = election_hash(vip), .generation = generation, .is_new = is_new };
+	claim->probing_ends = claim->probation_ends = never;
 	claim->tenure = TENURE_FRESH;
 	c->n++;
 	c->digest += claim->hash;
@@ -53,9 +53,9 @@ void claims_set_service(struct claims *c, uint32_t slot, struct vip_service serv
 	struct claim *claim = &c->items[slot];
 	const bool has_same_mode = claim->stays_at_holder == service.stays_at_holder;
 	claim->awaits_agent = service.awaits_agent;
-	if (claim->edition != 0)
+	if (claim->generation != 0)
 		set_priority(c, claim, &service);
-	if (claim->edition == 0 || (has_same_mode && claim->shortfall == service.shortfall))
+	if (claim->generation == 0 || (has_same_mode && claim->shortfall == service.shortfall))
 		return;
 	const bool has_failed = service.stays_at_holder && service.shortfall > claim->shortfall && !service.awaits_agent;
 	if (!has_same_mode || has_failed) {
@@ -80,7 +80,7 @@ void claims_set_links(struct claims *c, uint32_t slot, uint32_t links, uint32_t 
 {
 	struct claim *claim = &c->items[slot];
 	const bool has_new_neighbors = (links & (changed | ~claim->links)) != 0;
-	if (claim->edition == 0)
+	if (claim->generation == 0)
 		return;
 	claim->links = links;
 	if (!has_new_neighbors)
@@ -136,7 +136,7 @@ void claims_follow(struct claims *c, struct election *e, struct mono_time now)
 	if (e->recount_from == UINT64_MAX)
 		return;
 	for (struct claim *claim = c->items; claim < c->items + c->n_high; claim++) {
-		if (claim->edition == 0 || claim->edition < e->recount_from)
+		if (claim->generation == 0 || claim->generation < e->recount_from)
 			continue;
 		const enum hold hold = claim_find_hold(claim, e);
 		if (hold != claim->hold) {
@@ -144,17 +144,17 @@ void claims_follow(struct claims *c, struct election *e, struct mono_time now)
 			claim->steady_s = 0;
 			claim->owes_assertion = false;
 		}
-		if (hold != claim->hold || e->doubts_caches)
+		if (hold != claim->hold || e->are_caches_dirty)
 			begin_series(claim);
 		if (hold == HOLD_FULL && claim->is_standby && claim->is_new) // neighbors may know the last holder already
-			claim->trial_ends = mono_earlier(claim->trial_ends, now);
+			claim->probing_ends = mono_earlier(claim->probing_ends, now);
 		if (claim->role != CLAIM_UNDECIDED)
 			claim->is_standby = hold == HOLD_NONE && e->level != HELLO_OUT;
 		claim->hold = (uint8_t)hold;
 	}
 	c->due = now;
 	e->recount_from = UINT64_MAX;
-	e->doubts_caches = false;
+	e->are_caches_dirty = false;
 }
 
 uint32_t claims_count_held(const struct claims *c)
@@ -178,7 +178,7 @@ uint32_t claims_count_unserved(const struct claims *c)
 // A single answer may come from an as_is server whose agent has learned of the VIP a moment after us.
 static uint32_t reprobe_us(const struct claim *claim)
 {
-	return claim->is_conflict ? CLAIM_REPROBE_US : CLAIM_SHORT_TRIAL_US;
+	return claim->is_conflict ? CLAIM_REPROBE_US : CLAIM_SHORT_PROBING_US;
 }
 
 static bool is_on_probation(const struct claim *claim, struct mono_time now)
@@ -204,9 +204,9 @@ void claims_on_foreign(struct claims *c, uint32_t slot, const struct mac *mac, s
 	claim->n_unanswered = 0;
 	claim->is_yielded |= is_on_probation(claim, now);
 	if (claim->is_yielded && !was_conflict) // before the VIP is handed back, another mux has time to assert it
-		claim->announce_at = mono_add_us(now, 2 * CLAIM_SHORT_TRIAL_US);
+		claim->announce_at = mono_add_us(now, 2 * CLAIM_SHORT_PROBING_US);
 	claim->probe_at = mono_earlier(claim->probe_at, mono_add_us(now, reprobe_us(claim)));
-	c->due = mono_earlier(c->due, mono_earlier(claim->probe_at, mono_add_us(now, CLAIM_SHORT_TRIAL_US)));
+	c->due = mono_earlier(c->due, mono_earlier(claim->probe_at, mono_add_us(now, CLAIM_SHORT_PROBING_US)));
 }
 
 // The owner may only be dozing, so a yielded VIP goes on probation again.
@@ -217,12 +217,12 @@ static void resume(struct claim *claim, struct mono_time now)
 	if (claim->is_conflict) { // the unanswered probes were a whole trial
 		claim->is_new = true;
 		claim->n_probes = CLAIM_PROBE_NUM;
-		claim->trial_ends = mono_earlier(claim->trial_ends, now);
+		claim->probing_ends = mono_earlier(claim->probing_ends, now);
 		return;
 	}
 	claim->n_probes = 0;
-	if (claim_is_on_trial(claim, now))
-		claim->trial_ends = never;
+	if (claim_is_probing(claim, now))
+		claim->probing_ends = never;
 }
 
 static void end_conflict(struct claim *claim, struct mono_time now)
@@ -247,7 +247,7 @@ void claims_on_mux(struct claims *c, uint32_t slot, enum claim_frame frame, bool
 	struct claim *claim = &c->items[slot];
 	if (frame == CLAIM_ASSERTION && claim->is_yielded) {
 		claim->is_yielded = false;
-		claim->trial_ends = mono_earlier(claim->trial_ends, now);
+		claim->probing_ends = mono_earlier(claim->probing_ends, now);
 		claim->probation_ends = now;
 		begin_series(claim);
 		c->due = now;
@@ -255,7 +255,7 @@ void claims_on_mux(struct claims *c, uint32_t slot, enum claim_frame frame, bool
 	if (frame == CLAIM_PROBE || claim->is_yielded)
 		return;
 	claim->is_announced |= frame != CLAIM_YIELDED_PROBE;
-	if (!claim_is_on_trial(claim, now) && needs_assertion(claim, frame, is_rival, now)) {
+	if (!claim_is_probing(claim, now) && needs_assertion(claim, frame, is_rival, now)) {
 		claim->owes_assertion = true;
 		c->due = mono_earlier(c->due, mono_add_us(now, CLAIM_PAUSE_US));
 	}
@@ -275,7 +275,7 @@ static struct mono_time announcement_due(const struct claim *claim)
 		return mono_from_us(0);
 	if (claim->is_local && claim->n_announced == LAST_PAUSE) // the kernel would log each one as a conflict
 		return never;
-	return claim->hold == HOLD_FULL ? mono_later(claim->announce_at, claim->trial_ends) : never;
+	return claim->hold == HOLD_FULL ? mono_later(claim->announce_at, claim->probing_ends) : never;
 }
 
 static bool has_probes_left(const struct claim *claim)
@@ -316,7 +316,7 @@ static uint32_t count_probe(struct claim *claim, struct mono_time now)
 	const struct mono_time answered_by = mono_add_us(now, CLAIM_ANNOUNCE_WAIT_US);
 	claim->n_probes++;
 	if (claim->n_probes == CLAIM_PROBE_NUM)
-		claim->trial_ends = mono_earlier(claim->trial_ends, answered_by);
+		claim->probing_ends = mono_earlier(claim->probing_ends, answered_by);
 	if (claim->n_probes < (claim->is_new ? PROBATION_PROBES : CLAIM_PROBE_NUM))
 		return probe_pauses_us[claim->n_probes - 1];
 	claim->probation_ends = answered_by;
@@ -329,7 +329,7 @@ static struct claim_action probe(struct claim *claim, struct mono_time now)
 	if (claim->has_foreign && ++claim->n_unanswered > CLAIM_UNANSWERED_MAX)
 		end_conflict(claim, now);
 	if (!claim->is_new)
-		claim->trial_ends = mono_earlier(claim->trial_ends, mono_add_us(now, CLAIM_SHORT_TRIAL_US));
+		claim->probing_ends = mono_earlier(claim->probing_ends, mono_add_us(now, CLAIM_SHORT_PROBING_US));
 	if (claim->has_foreign)
 		pause_us = reprobe_us(claim);
 	else if (has_probes_left(claim))

@@ -7,7 +7,7 @@
 //      '---- yielded: probed each second, until three probes get no answer
 //
 // A new VIP is announced after the probes of RFC 5227 section 2.1.1, which also satisfy RFC 4862. A VIP that was in
-// service before this mux took it up is announced after CLAIM_SHORT_TRIAL_US, and its probation ends with those
+// service before this mux took it up is announced after CLAIM_SHORT_PROBING_US, and its probation ends with those
 // probes. A VIP is answered for while it is probed, so that its first client does not wait. A mux that yields
 // afterwards *hands it back*: it tells the neighbors the owner's MAC address.
 //
@@ -27,7 +27,7 @@
 
 #define CLAIM_PROBE_NUM 3 // RFC 5227 section 1.1
 #define CLAIM_ANNOUNCE_WAIT_US 2000000 // likewise
-#define CLAIM_SHORT_TRIAL_US 200000 // muxes also find each other in this time
+#define CLAIM_SHORT_PROBING_US 200000 // muxes also find each other in this time
 #define CLAIM_REFRESH_US 60000000
 #define CLAIM_REPROBE_US 1000000
 #define CLAIM_UNANSWERED_MAX 3
@@ -47,8 +47,8 @@ enum claim_role {
 struct claim {
 	struct ip_addr vip;
 	uint64_t hash;
-	uint64_t edition; // of the election, in which it came; 0: the slot is free
-	struct mono_time trial_ends; // it is not announced before
+	uint64_t generation; // of the election, in which it came; 0: the slot is free
+	struct mono_time probing_ends; // it is not announced before
 	struct mono_time probation_ends; // it is yielded only before
 	struct mono_time probe_at;
 	struct mono_time announce_at;
@@ -110,7 +110,7 @@ struct claim_action {
 void claims_init(struct claims *c, struct mono_time now);
 
 // Puts a VIP into a slot, or frees the slot if `vip` is NULL. Returns true if the slot has changed.
-bool claims_set(struct claims *c, uint32_t slot, const struct ip_addr *vip, bool is_new, uint64_t edition);
+bool claims_set(struct claims *c, uint32_t slot, const struct ip_addr *vip, bool is_new, uint64_t generation);
 
 // Records how well the mux can serve the slot's VIP. A free slot stays free.
 void claims_set_service(struct claims *c, uint32_t slot, struct vip_service service);
@@ -149,13 +149,13 @@ uint32_t claims_count_unserved(const struct claims *c);
 
 static inline struct election_vip claim_for_election(const struct claim *claim)
 {
-	return (struct election_vip){ claim->hash, claim->edition, claim->placement, claim->absent_servers };
+	return (struct election_vip){ claim->hash, claim->generation, claim->placement, claim->absent_servers };
 }
 
 // Returns true while the VIP is in its first probes, and may not be announced yet.
-static inline bool claim_is_on_trial(const struct claim *claim, struct mono_time now)
+static inline bool claim_is_probing(const struct claim *claim, struct mono_time now)
 {
-	return mono_is_before(now, claim->trial_ends);
+	return mono_is_before(now, claim->probing_ends);
 }
 
 static inline bool claim_is_barred(const struct claim *claim)

@@ -49,7 +49,7 @@ static bool outranks(const struct election *e, const struct election_peer *p, st
 
 static bool is_ahead(const struct election *e, const struct election_peer *p)
 {
-	return p->edition == 0 && p->last.version > e->version;
+	return p->generation == 0 && p->last.version > e->version;
 }
 
 enum hold election_hold(const struct election *e, struct election_vip vip)
@@ -58,7 +58,7 @@ enum hold election_hold(const struct election *e, struct election_vip vip)
 	for (const struct election_peer *p = e->peers; hold != HOLD_NONE && p < e->peers + e->n_peers; p++) {
 		if (!p->is_alive || !outranks(e, p, vip))
 			continue;
-		if (vip.edition <= p->edition)
+		if (vip.generation <= p->generation)
 			hold = HOLD_NONE;
 		else if (p->is_ahead)
 			hold = HOLD_QUIET;
@@ -72,7 +72,7 @@ const struct election_peer *election_find_superior(const struct election *e, str
 	uint32_t lowest = UINT32_MAX;
 	for (const struct election_peer *p = e->peers; p < e->peers + e->n_peers; p++) {
 		const uint32_t penalty = election_penalty_of(p, vip);
-		if (p->is_alive && vip.edition <= p->edition && penalty < lowest && outranks(e, p, vip)) {
+		if (p->is_alive && vip.generation <= p->generation && penalty < lowest && outranks(e, p, vip)) {
 			best = p;
 			lowest = penalty;
 		}
@@ -91,17 +91,17 @@ bool election_is_preferred(const struct election *e, uint32_t placement)
 	return true;
 }
 
-static void recount(struct election *e, uint64_t from_edition)
+static void recount(struct election *e, uint64_t from_generation)
 {
-	if (from_edition < e->recount_from)
-		e->recount_from = from_edition;
+	if (from_generation < e->recount_from)
+		e->recount_from = from_generation;
 }
 
 // Whatever the ranks say, a peer may have held any VIP, since its view can differ from ours.
-static void doubt_all(struct election *e)
+static void mark_all_dirty(struct election *e)
 {
 	recount(e, 0);
-	e->doubts_caches = true;
+	e->are_caches_dirty = true;
 }
 
 // ---- peers ----
@@ -147,7 +147,7 @@ void election_set_peers(struct election *e, const struct ip_addr *addrs, uint32_
 		if (k < n)
 			continue;
 		e->peers[i] = e->peers[--e->n_peers];
-		doubt_all(e);
+		mark_all_dirty(e);
 	}
 	for (uint32_t k = 0; k < n; k++)
 		if (election_lookup(e, &addrs[k]) == NULL)
@@ -159,31 +159,32 @@ void election_set_peers(struct election *e, const struct ip_addr *addrs, uint32_
 }
 
 // 0: none of our recent sets has this digest.
-static uint64_t find_edition(const struct election *e, uint64_t digest)
+static uint64_t find_generation(const struct election *e, uint64_t digest)
 {
-	for (uint64_t edition = e->edition; edition > 0 && e->edition - edition < ELECTION_EDITIONS; edition--)
-		if (e->digests[edition % ELECTION_EDITIONS] == digest)
-			return edition;
+	for (uint64_t generation = e->generation; generation > 0 && e->generation - generation < ELECTION_GENERATIONS;
+	     generation--)
+		if (e->digests[generation % ELECTION_GENERATIONS] == digest)
+			return generation;
 	return 0;
 }
 
-static void set_edition(struct election *e, struct election_peer *p, uint64_t edition)
+static void set_generation(struct election *e, struct election_peer *p, uint64_t generation)
 {
-	if (edition != p->edition)
-		recount(e, (edition < p->edition ? edition : p->edition) + 1);
-	e->doubts_caches |= edition < p->edition;
-	if (p->edition == 0 && edition != 0)
+	if (generation != p->generation)
+		recount(e, (generation < p->generation ? generation : p->generation) + 1);
+	e->are_caches_dirty |= generation < p->generation;
+	if (p->generation == 0 && generation != 0)
 		p->n_returns++;
-	p->edition = edition;
+	p->generation = generation;
 }
 
 static void compare_digests(struct election *e, struct election_peer *p, struct mono_time now)
 {
-	const uint64_t edition = find_edition(e, p->last.digest);
-	if (edition != 0)
+	const uint64_t generation = find_generation(e, p->last.digest);
+	if (generation != 0)
 		p->agreed = now;
-	if (edition != 0 || mono_elapsed_us(p->agreed, now) >= ELECTION_GRACE_US)
-		set_edition(e, p, edition);
+	if (generation != 0 || mono_elapsed_us(p->agreed, now) >= ELECTION_GRACE_US)
+		set_generation(e, p, generation);
 	if (p->is_ahead != is_ahead(e, p))
 		recount(e, 0);
 	p->is_ahead = is_ahead(e, p);
@@ -215,7 +216,7 @@ static void compare_clocks(struct election *e, struct election_peer *p, const st
 static void compare_bids(struct election *e, const struct bids *a, const struct bids *b)
 {
 	if (!bids_have_same_roles(a, b))
-		doubt_all(e);
+		mark_all_dirty(e);
 	for (uint32_t i = 0; i < a->n && i < b->n; i++)
 		if (!bid_equal(&a->items[i], &b->items[i]) || a->items[i].offer != b->items[i].offer)
 			recount(e, 0);
@@ -238,7 +239,7 @@ void election_on_hello(struct election *e, struct election_peer *p, const struct
 		return;
 	if (!p->is_alive || h->level != p->last.level || h->n_returns != p->last.n_returns ||
 	    !penalties_equal(&h->penalties, &p->last.penalties) || !priorities_equal(&h->priorities, &p->last.priorities))
-		doubt_all(e);
+		mark_all_dirty(e);
 	if (h->seen_level != p->last.seen_level)
 		recount(e, 0);
 	compare_bids(e, &h->bids, &p->last.bids);
@@ -255,9 +256,9 @@ void election_expire(struct election *e, struct mono_time now)
 		if (!p->is_alive || mono_elapsed_us(p->proved, now) < ELECTION_DEAD_US)
 			continue;
 		p->is_alive = false;
-		p->edition = 0;
+		p->generation = 0;
 		e->n_lost++;
-		doubt_all(e);
+		mark_all_dirty(e);
 	}
 }
 
@@ -300,8 +301,8 @@ void election_set_priorities(struct election *e, const struct priorities *wanted
 
 void election_set_digest(struct election *e, uint64_t digest, struct mono_time now)
 {
-	e->digests[++e->edition % ELECTION_EDITIONS] = digest;
-	recount(e, e->edition);
+	e->digests[++e->generation % ELECTION_GENERATIONS] = digest;
+	recount(e, e->generation);
 	for (uint32_t i = 0; i < e->n_peers; i++)
 		if (e->peers[i].is_alive)
 			compare_digests(e, &e->peers[i], now);
@@ -331,7 +332,7 @@ struct hello election_greet(const struct election *e, struct election_peer *p, s
 		                   .n_returns = p->n_returns,
 		                   .stamp = e->stamp_base + now.us,
 		                   .echo = p->echo,
-		                   .digest = e->digests[e->edition % ELECTION_EDITIONS],
+		                   .digest = e->digests[e->generation % ELECTION_GENERATIONS],
 		                   .version = e->version,
 		                   .has_penalties = true,
 		                   .knows_bids = true,

@@ -20,7 +20,7 @@
 #define ELECTION_SILENT_US 5000000 // after this long, a silent peer is greeted only once in ELECTION_SEEK_US
 #define ELECTION_SEEK_US 400000
 #define ELECTION_GRACE_US 1000000 // an unknown digest is taken for an update that is still on its way to us
-#define ELECTION_EDITIONS 64
+#define ELECTION_GENERATIONS 64
 
 enum hold {
 	HOLD_NONE,
@@ -31,7 +31,7 @@ enum hold {
 // What the vote needs to know of a VIP.
 struct election_vip {
 	uint64_t hash;
-	uint64_t edition; // the first one that had it
+	uint64_t generation; // the first one that had it
 	uint32_t placement;
 	uint32_t absent_servers; // as in struct vip_service
 };
@@ -49,7 +49,7 @@ struct election_peer {
 	uint8_t n_returns;
 	struct hello last; // that counted
 	uint64_t echo; // its stamp, to be sent back
-	uint64_t edition; // it has all VIPs that we have had since this generation or longer; 0: we know of none
+	uint64_t generation; // it has all VIPs that we have had since this generation or longer; 0: we know of none
 	struct mono_time heard; // any signed hello
 	struct mono_time proved; // the last one that counted
 	struct mono_time agreed; // the last one with a known digest
@@ -68,14 +68,14 @@ struct election {
 	struct penalties penalties; // as our hellos have them
 	struct priorities priorities; // likewise
 	uint64_t version;
-	uint64_t edition; // numbers our sets of VIPs, from 1
-	uint64_t digests[ELECTION_EDITIONS];
+	uint64_t generation; // numbers our sets of VIPs, from 1
+	uint64_t digests[ELECTION_GENERATIONS];
 	uint64_t n_lost;
 	// The owner acts on these three, and clears them.
 	bool was_suspended; // a peer's clock has run on while ours stood still
 	uint64_t recount_from; // election_hold may have changed for VIPs of this generation or later; UINT64_MAX: for none
-	bool
-		doubts_caches; // neighbors may have learned another mux's MAC for these VIPs, even if we have held them all along
+	// Neighbors may have learned another mux's MAC for these VIPs, even if we have held them all along.
+	bool are_caches_dirty;
 	uint32_t n_peers;
 	struct election_peer peers[LIMIT_MUXES];
 };

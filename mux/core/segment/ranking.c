@@ -15,7 +15,7 @@ static uint32_t best_tenure_of_peers(const struct election *e, const struct clai
 	uint32_t best = TENURES;
 	for (const struct election_peer *p = e->peers; p < e->peers + e->n_peers; p++) {
 		const uint32_t tenure = election_penalty_of(p, claim_for_election(claim)) % TENURES;
-		if (p->is_alive && claim->edition <= p->edition && tenure < best)
+		if (p->is_alive && claim->generation <= p->generation && tenure < best)
 			best = tenure;
 	}
 	return best;
@@ -71,7 +71,7 @@ static bool list_exceptions(const struct claims *c, uint32_t own_bits, bool of_s
 		const bool is_absent = (claim->absent_servers & own_bits) != 0;
 		const uint32_t assumed = is_absent ? PENALTY_ABSENT : p->usual;
 		const bool has_other_shortfall = claim->shortfall != assumed / TENURES;
-		if (claim->edition == 0 || penalty_of(claim) == assumed || has_other_shortfall != of_shortfall)
+		if (claim->generation == 0 || penalty_of(claim) == assumed || has_other_shortfall != of_shortfall)
 			continue;
 		if (is_absent && !of_shortfall)
 			continue;
@@ -88,7 +88,7 @@ static bool make_penalties(const struct claims *c, uint32_t own_bits, struct pen
 	uint32_t n_with[PENALTIES] = { 0 };
 	*p = (struct penalties){ .omits_absent = own_bits != 0 };
 	for (const struct claim *claim = c->items; claim < c->items + c->n_high; claim++)
-		n_with[penalty_of(claim)] += claim->edition != 0 && (claim->absent_servers & own_bits) == 0;
+		n_with[penalty_of(claim)] += claim->generation != 0 && (claim->absent_servers & own_bits) == 0;
 	for (uint32_t penalty = 0; penalty < PENALTIES; penalty++)
 		if (n_with[penalty] > n_with[p->usual])
 			p->usual = (uint8_t)penalty;

@@ -237,7 +237,7 @@ static struct rivals find_rivals(const struct roles *r, const struct role *role)
 	for (const struct election_peer *p = e->peers; p < e->peers + e->n_peers; p++) {
 		const struct bid *bid = bid_of(r, role, p);
 		if (bid == NULL) {
-			rivals.lacks_bid |= p->is_alive && (!p->last.has_bids || role->claim->edition <= p->edition);
+			rivals.lacks_bid |= p->is_alive && (!p->last.has_bids || role->claim->generation <= p->generation);
 			continue;
 		}
 		rivals.has_offer |= bid->offer != OFFER_NONE;

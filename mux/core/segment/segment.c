@@ -60,14 +60,14 @@ static bool is_on_link(const struct segment *s, const struct ip_addr *vip)
 void segment_set_vip(struct segment *s, uint32_t slot, const struct ip_addr *vip, bool is_new)
 {
 	const bool is_here = vip != NULL && is_on_link(s, vip);
-	s->has_new_vips |= claims_set(&s->claims, slot, is_here ? vip : NULL, is_new, s->election.edition + 1);
+	s->has_new_vips |= claims_set(&s->claims, slot, is_here ? vip : NULL, is_new, s->election.generation + 1);
 	claims_set_links(&s->claims, slot, SEGMENT_UPLINK, 0);
 }
 
 void segment_set_pool_vip(struct segment *s, uint32_t slot, const struct ip_addr *vip, bool is_new, uint32_t links)
 {
 	s->has_new_vips |=
-		claims_set(&s->claims, slot, serves_family(s, vip) ? vip : NULL, is_new, s->election.edition + 1);
+		claims_set(&s->claims, slot, serves_family(s, vip) ? vip : NULL, is_new, s->election.generation + 1);
 	claims_set_links(&s->claims, slot, links, 0);
 }
 
@@ -189,7 +189,7 @@ bool segment_is_probing(const struct segment *s, const struct ip_addr *vip, stru
 	const uint32_t slot = slot_of(s, vip);
 	if (slot == VIP_SLOT_NONE || claim_is_barred(&s->claims.items[slot]))
 		return false;
-	return claim_is_on_trial(&s->claims.items[slot], now);
+	return claim_is_probing(&s->claims.items[slot], now);
 }
 
 // ---- the mark ----
@@ -561,7 +561,7 @@ static void step_contact(struct segment *s, struct mono_time now)
 	const uint32_t n_polls = contact_step(c, n_missing, now);
 	if (c->has_returned) { // a peer may have announced our VIPs meanwhile, and died since
 		c->has_returned = false;
-		s->election.doubts_caches = true;
+		s->election.are_caches_dirty = true;
 		s->election.recount_from = 0;
 	}
 	for (const struct witness *w = c->witnesses; w < c->witnesses + n_polls; w++)

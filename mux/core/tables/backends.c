@@ -89,7 +89,7 @@ static enum backend_rank rank_on_own(const struct stand_in_source *from, const s
 	if (b->reach == REACH_LOST)
 		return b->lasting_reach == REACH_LOST ? RANK_GONE : RANK_LOST;
 	if (b->fails)
-		return b->is_present && !backends_must_pass_probe(from) ? RANK_FAILING : RANK_UNFIT;
+		return b->is_present && !backends_must_pass_probe(from) ? RANK_FAILING : RANK_UNHEALTHY;
 	if (b->reach == REACH_RETURNING)
 		return RANK_RETURNING;
 	// A spare that has become the active server stays so when the leader's choice recovers.

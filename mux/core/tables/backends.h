@@ -69,14 +69,14 @@ struct endpoint_view {
 	bool may_avoid; // see backends_may_be_avoided
 };
 
-// The DIPs of the best rank get all new connections. Only a mux on its own uses RANK_UNFIT and RANK_GONE.
+// The DIPs of the best rank get all new connections. Only a mux on its own uses RANK_UNHEALTHY and RANK_GONE.
 enum backend_rank {
 	RANK_USUAL, // the leader has chosen it, and nothing speaks against it
 	RANK_SPARE, // the endpoint merely lists it, and there is no leader who could bring it in
 	RANK_RETURNING, // its host has only just returned, and there is no leader to wait for its health
 	RANK_FAILING, // its probe fails
 	RANK_LOST, // the mux does not reach its host
-	RANK_UNFIT, // its probe fails, and either it is a spare or the VIP does not fail open
+	RANK_UNHEALTHY, // its probe fails, and either it is a spare or the VIP does not fail open
 	RANK_GONE, // its host has been lost for longer than an agent takes to restart
 	RANK_NONE,
 };

@@ -11,7 +11,7 @@
 #include "common/io/node/node_troubles.h"
 #include "common/io/node/uplink/status_filler.h"
 #include "common/io/node/store_file.h"
-#include "common/io/os/turn_meter.h"
+#include "common/io/os/iteration_meter.h"
 #include "common/bpf/loader/xdp.h"
 #include "mux/core/routes/last_resort.h"
 #include "mux/io/explainer.h"

@@ -83,7 +83,7 @@ static void report(struct path_prober *p)
 }
 
 // Hosts that are named stay so while they are lossy. Further ones take the places that become free.
-static void tell_loss(struct path_prober *p)
+static void report_loss(struct path_prober *p)
 {
 	struct node_troubles *troubles = p->parts.troubles;
 	const struct probed_host *hosts = p->paths.hosts.items;
@@ -217,7 +217,7 @@ static void on_timer(uv_timer_t *timer)
 		dpdk_poller_wake(&w->loops[0]->poller);
 	report(p);
 	if (p->paths.has_loss_changed)
-		tell_loss(p);
+		report_loss(p);
 	if (p->parts.on_step != NULL)
 		p->parts.on_step(&p->paths, now, p->parts.user);
 }

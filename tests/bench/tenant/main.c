@@ -66,7 +66,7 @@ static void run_loops(void)
 	CALLGRIND_TOGGLE_COLLECT;
 	uv_run(&leader.loop, UV_RUN_NOWAIT);
 	CALLGRIND_TOGGLE_COLLECT;
-	turn_meter_on_turn(&meter->handle);
+	meter_loop_iteration(&meter->handle);
 	total_us += clock_us(CLOCK_THREAD_CPUTIME_ID) - resumed_us;
 }
 

@@ -122,7 +122,7 @@ static double measure_mpps(struct forwarder *f, enum trial trial)
 	return (figures.calm_pps > 0 ? figures.calm_pps : figures.pps) / 1e6;
 }
 
-static void run_trial(struct comparison *c, enum trial trial, uint32_t n_rounds)
+static void do_dry_run(struct comparison *c, enum trial trial, uint32_t n_rounds)
 {
 	for (uint32_t i = 0; i < c->n; i++)
 		c->all[i].mpps = samples_create(n_rounds);
@@ -145,9 +145,9 @@ static void compare_with_flows(struct comparison *c, struct world *world, const 
 {
 	c->n_flows = n_flows;
 	start_entrants(c, world, o);
-	run_trial(c, LOSSLESS, o->n_rounds);
+	do_dry_run(c, LOSSLESS, o->n_rounds);
 	// The floods come last, because a mux goes on policing for some seconds after one.
-	run_trial(c, FLOODED, (o->n_rounds + COMPARE_ROUNDS_PER_FLOOD - 1) / COMPARE_ROUNDS_PER_FLOOD);
+	do_dry_run(c, FLOODED, (o->n_rounds + COMPARE_ROUNDS_PER_FLOOD - 1) / COMPARE_ROUNDS_PER_FLOOD);
 	while (c->n > 0)
 		forwarder_stop(&c->all[--c->n].forwarder);
 }

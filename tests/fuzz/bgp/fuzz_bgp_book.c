@@ -1,9 +1,9 @@
-// Any frames, each behind a byte with its length: whatever the book records makes well-formed frames.
+// Any frames, each behind a byte with its length: whatever the snoop table records makes well-formed frames.
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/check.h"
-#include "common/packet/bgp_book.h"
+#include "common/packet/bgp_snoop.h"
 #include "tests/fuzz/reached.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -25,10 +25,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		uint8_t *frame = memcpy(malloc(data[at]), data + at + 1, data[at]);
 		(void)bgp_book_on_sending(&book, frame, data[at], 0, mono_from_us(at + 1));
 		(void)bgp_book_on_sending(&closed, frame, data[at], 0, mono_from_us(at + 1));
-		bgp_book_on_received(&book, frame, data[at]);
+		bgp_snoop_on_received(&book, frame, data[at]);
 		free(frame);
 	}
-	if (!bgp_book_read(&book, 0, &r) || r.tcp.n_bytes == 0)
+	if (!bgp_snoop_read(&book, 0, &r) || r.tcp.n_bytes == 0)
 		return 0;
 	REACHED("an established session");
 	CHECK(bgp_record_deadline(&book, &r).us <= size + 6000000);

@@ -11,7 +11,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-enum step_action { WARM = STEERING_FILTERS, SWEEP, WAIT, REVIEW, ADD_TABLES, SET_FLAGS, CHANGE_MACHINE, ACTIONS };
+enum step_action { WARM = N_FILTERS, SWEEP, WAIT, REVIEW, ADD_TABLES, SET_FLAGS, CHANGE_MACHINE, ACTIONS };
 
 #define AS_IS_VIP "203.0.113.71"
 #define DENIED "198.51.100.3"
@@ -40,22 +40,22 @@ static bool has_diverged; // in a known way, so the worker is no oracle for the 
 
 static bool is_from_machine(const struct step *step)
 {
-	return step->choices.action == STEERING_EGRESS || step->choices.action == STEERING_OTHER_EGRESS;
+	return step->choices.action == FILTER_EGRESS || step->choices.action == FILTER_OTHER_EGRESS;
 }
 
 // The worker never sees an alias.
 static bool may_have_alias(const struct step *step)
 {
-	return is_from_machine(step) && rig.steering.replies.aliases_fd != 0;
+	return is_from_machine(step) && rig.filter_set.replies.aliases_fd != 0;
 }
 
 static bool may_change(struct step *step)
 {
 	const uint16_t type = be16_to(frame_ether_type(test_data(&step->frame)));
 	if (type == ETHER_ARP)
-		return step->choices.action == STEERING_EGRESS;
+		return step->choices.action == FILTER_EGRESS;
 	if (type == CACHE_REQUEST_TYPE)
-		return step->choices.action == STEERING_SEND;
+		return step->choices.action == FILTER_SEND;
 	return rig.verdict == TC_ACT_OK || may_have_alias(step);
 }
 
@@ -68,7 +68,7 @@ static bool is_detour(struct test_frame *in)
 
 // ---- Steps ----
 
-// The scalar path gets the frame before the worker reads the news of it, and a large frame as one packet.
+// The scalar path gets the frame before the worker reads its record, and a large frame as one packet.
 static void compare_carried(struct step *step, struct test_frame *out)
 {
 	struct test_frame of_scalar = step->frame;
@@ -100,7 +100,7 @@ static void run_frame(struct step *step)
 		step_check_segments(step, &out);
 		if (!step->choices.skips_worker && !may_have_alias(step) && !has_diverged)
 			compare_carried(step, &out);
-		news_catch_up(&agent.agent);
+		record_sync_catch_up(&agent.agent);
 		return;
 	}
 	if (!may_change(step))
@@ -112,7 +112,7 @@ static void run_frame(struct step *step)
 
 static void add_tables(bool is_for_aliases)
 {
-	struct reply_tables *tables = &rig.steering.replies;
+	struct reply_tables *tables = &rig.filter_set.replies;
 	if (is_for_aliases) {
 		CHECK(reply_tables_expect_aliases(tables, NULL) == 0);
 		return;
@@ -137,7 +137,7 @@ static void run_step(struct step *step)
 	case REVIEW: flow_cache_review(rig.cache); break;
 	case ADD_TABLES: add_tables(c->flags % 2); break;
 	case SET_FLAGS:
-		steering_set_alone(&rig.steering, c->flags & 1);
+		filter_set_mark_alone(&rig.filter_set, c->flags & 1);
 		rig_update_map(&rig, "ignores_source", &(uint32_t){ 0 }, &(uint32_t){ c->flags & 2 });
 		break;
 	case CHANGE_MACHINE: step_change_machine(step, &site, &rig); break;
@@ -193,9 +193,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	rig_reset(&rig);
 	agent_rig_start(&rig, &agent);
 	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
-		rig_put(&rig, STEERING_VIPS, of_family(AS_IS_VIP, is_ip6));
-		rig_put(&rig, STEERING_ADDRESSES, of_family(VM, is_ip6));
-		rig_put(&rig, STEERING_ADDRESSES, of_family("10.1.1.12", is_ip6));
+		rig_put(&rig, ADDRESS_SET_VIPS, of_family(AS_IS_VIP, is_ip6));
+		rig_put(&rig, ADDRESS_SET_ADDRESSES, of_family(VM, is_ip6));
+		rig_put(&rig, ADDRESS_SET_ADDRESSES, of_family("10.1.1.12", is_ip6));
 	}
 	for (struct step step; steps_next(&steps, &step);)
 		run_step(&step);

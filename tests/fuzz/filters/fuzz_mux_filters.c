@@ -9,7 +9,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-enum step_action { WARM = STEERING_SEND + 1, PIN, SWEEP, WAIT, SPREAD_SOURCES, OVERLAP, CHANGE_MACHINE, ACTIONS };
+enum step_action { WARM = FILTER_SEND + 1, PIN, SWEEP, WAIT, SPREAD_SOURCES, OVERLAP, CHANGE_MACHINE, ACTIONS };
 
 enum { FIRST_VIP = 6 };
 
@@ -68,7 +68,7 @@ static void check_dropped(struct step *step)
 static void run_frame(struct step *step)
 {
 	const uint64_t n_carried = rig_count_carried(&rig);
-	const uint64_t n_impostors = steering_read_impostors(&rig.steering).n_frames;
+	const uint64_t n_impostors = filter_set_read_impostors(&rig.filter_set).n_frames;
 	const uint64_t n_pin_hits = mux->worker.counters.pin_hits;
 	const unsigned n_by_xdp = rig.n_by_xdp;
 	struct test_frame out = step_run(step, &rig);
@@ -82,10 +82,10 @@ static void run_frame(struct step *step)
 			REACHED("a frame that follows a pin");
 		return;
 	}
-	if (step->choices.action == STEERING_EGRESS && frame_ether_type(test_data(&out)) == be16_from(ETHER_ARP))
+	if (step->choices.action == FILTER_EGRESS && frame_ether_type(test_data(&out)) == be16_from(ETHER_ARP))
 		return;
 	rig_assert_untouched(&out, &step->frame);
-	if (rig.verdict == TC_ACT_SHOT && steering_read_impostors(&rig.steering).n_frames == n_impostors)
+	if (rig.verdict == TC_ACT_SHOT && filter_set_read_impostors(&rig.filter_set).n_frames == n_impostors)
 		check_dropped(step);
 	if (rig.last.target.ifindex == RIG_PORT_PEER && !step->choices.skips_worker)
 		rig_hand_back(&rig, &out);
@@ -112,7 +112,7 @@ static void give_vip_to_machine(const struct step_choices *c)
 	const struct vip_config *vip = vip_of(c);
 	struct takeover takeovers[4] = { { .state = TAKEOVER_DONE }, { .has_served = c->flags % 2 } };
 	if (vip != NULL)
-		CHECK(steering_put_overlap(&rig.steering, &vip->vip, vip, takeovers));
+		CHECK(filter_set_put_overlap(&rig.filter_set, &vip->vip, vip, takeovers));
 }
 
 static void run_step(struct step *step)
@@ -153,8 +153,8 @@ static void reset_mux(void)
 	mux->worker.spreads_sources = false;
 	rig_reset(&rig);
 	for (int i = FIRST_VIP; i < STEP_ADDRESSES; i++) {
-		rig_put(&rig, STEERING_VIPS, site.addresses[i][0]);
-		rig_put(&rig, STEERING_VIPS, site.addresses[i][1]);
+		rig_put(&rig, ADDRESS_SET_VIPS, site.addresses[i][0]);
+		rig_put(&rig, ADDRESS_SET_VIPS, site.addresses[i][1]);
 	}
 }
 

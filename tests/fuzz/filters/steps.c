@@ -154,8 +154,8 @@ static uint32_t find_any_socket(void *user, const struct shared_tuple *flow)
 // Its choices of numbers, flags and macs have other meanings here.
 void step_change_machine(const struct step *step, const struct step_site *site, struct rig *r)
 {
-	static const enum steering_set sets[] = { STEERING_VIPS,    STEERING_ADDRESSES, STEERING_HIDDEN,
-		                                      STEERING_SOURCES, STEERING_NETWORKS,  STEERING_SERVERS };
+	static const enum address_set_id sets[] = { ADDRESS_SET_VIPS,    ADDRESS_SET_ADDRESSES, ADDRESS_SET_HIDDEN,
+		                                        ADDRESS_SET_SOURCES, ADDRESS_SET_NETWORKS,  ADDRESS_SET_SERVERS };
 	enum { ROUTE = sizeof sets / sizeof *sets, SOCKETS, CHANGES };
 	static uint32_t socket_state;
 	const struct step_choices *c = &step->choices;
@@ -171,10 +171,10 @@ void step_change_machine(const struct step *step, const struct step_site *site, 
 			                                .is_dead_end = c->flags >> 2 & 1,
 			                                .has_gateway = c->flags >> 3 & 1 };
 		rig_update_map(r, "routes", &(struct shared_prefix){ 128 - c->macs % 129, shared_addr_of(&addr) }, &route);
-	} else if (sets[change] == STEERING_SERVERS) {
-		rig_put(r, STEERING_SERVERS, "201::"); // one of the MAC addresses
+	} else if (sets[change] == ADDRESS_SET_SERVERS) {
+		rig_put(r, ADDRESS_SET_SERVERS, "201::"); // one of the MAC addresses
 	} else {
-		CHECK(steering_put(&r->steering, sets[change], &addr, 128));
+		CHECK(filter_set_put(&r->filter_set, sets[change], &addr, 128));
 	}
 }
 

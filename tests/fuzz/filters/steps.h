@@ -8,7 +8,7 @@ enum { STEPS_MAX = 48, STEP_ADDRESSES = 12, STEP_PORTS = 8, STEP_MTU = 400 };
 
 // As it lies in the input. A pair of bytes, an offset and a value, follows for each patch.
 struct step_choices {
-	uint8_t action; // an enum steering_filter, or one of the target's own
+	uint8_t action; // an enum filter_id, or one of the target's own
 	uint8_t kind; // enum frame_kind
 	uint8_t family; // IPv4, IPv6, or IPv6 with a mapped source or destination
 	uint8_t src;

@@ -12,7 +12,7 @@
 #include "common/model/schema.h"
 #include "common/wire/changes.h"
 #include "common/wire/message.h"
-#include "manager/core/health/traffic_judge.h"
+#include "manager/core/health/traffic_evaluator.h"
 #include "manager/core/queries/query_answer.h"
 #include "manager/io/machine.h"
 #include "tests/unit/manager/objects.h"

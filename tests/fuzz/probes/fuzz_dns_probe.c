@@ -11,7 +11,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		uint8_t query[DNS_PROBE_BYTES];
 		char objection[PROBE_OBJECTION_BYTES] = "";
 		size_t n = dns_probe_write(has_name ? "www.example" : "", 0x7788, query);
-		bool is_healthy = dns_probe_judge(query, n, data, size, objection);
+		bool is_healthy = dns_probe_evaluate(query, n, data, size, objection);
 		check_objection(is_healthy, objection);
 		if (!is_healthy)
 			continue;

@@ -8,7 +8,7 @@
 static bool judge(const struct grpc_health *h)
 {
 	char objection[PROBE_OBJECTION_BYTES] = "";
-	bool is_healthy = grpc_health_judge(h, objection);
+	bool is_healthy = grpc_health_evaluate(h, objection);
 	check_objection(is_healthy, objection);
 	return is_healthy;
 }

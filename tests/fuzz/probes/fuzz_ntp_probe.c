@@ -10,7 +10,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	uint8_t request[NTP_PROBE_BYTES];
 	char objection[PROBE_OBJECTION_BYTES] = "";
 	(void)ntp_probe_write(0x0101010101010101, request);
-	bool is_healthy = ntp_probe_judge(request, data, size, objection);
+	bool is_healthy = ntp_probe_evaluate(request, data, size, objection);
 	check_objection(is_healthy, objection);
 	if (is_healthy) {
 		REACHED("a synchronized server");

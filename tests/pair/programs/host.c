@@ -18,7 +18,7 @@ SUCCEED(watchdog_process_create, const struct watchdog_program *program, const c
         struct watchdog_process **ret, struct error *err);
 SUCCEED(failover_watch_create, uv_loop_t *loop, const struct uplink_parts *parts, struct failover_watch **ret,
         struct error *err);
-SUCCEED(hop_watch_create, uv_loop_t *loop, struct steering *s, const char *uplink, struct hop_watch **ret,
+SUCCEED(hop_watch_create, uv_loop_t *loop, struct filter_set *s, const char *uplink, struct hop_watch **ret,
         struct error *err);
 SUCCEED(kernel_watch_create, uv_loop_t *loop, const struct kernel_watch_parts *parts, struct kernel_watch **ret,
         struct error *err);

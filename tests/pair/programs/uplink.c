@@ -8,11 +8,11 @@
 #include "tests/pair/programs/replace.h"
 
 static enum node_role own_role;
-static struct steering steering;
+static struct filter_set filter_set;
 static struct native_machine machine;
 static struct native_filters *filters;
 
-static int run_filter(enum steering_filter filter, struct native_frame *frame)
+static int run_filter(enum filter_id filter, struct native_frame *frame)
 {
 	machine.now_ns = (world_us - ((const struct server *)machine.user)->booted_us) * 1000;
 	return native_run(filters, filter, frame);
@@ -35,34 +35,34 @@ REPLACE(shared_uplink_create, int, struct node_config *node, enum node_role role
 	}
 	own_role = role;
 	machine.user = s;
-	filters = native_load(&steering, native, &settings, max_flows, &machine);
+	filters = native_load(&filter_set, native, &settings, max_flows, &machine);
 	lan_attach_filters(native, run_filter);
 	node->shared_port = role == ROLE_MUX ? SHARED_MUX_PORT : SHARED_AGENT_PORT;
 	node->shared_mtu = LAN_MTU;
 	memcpy(node->shared_mac, &s->mac, sizeof node->shared_mac);
 	node->segment_mac = border_own_mac(node);
-	*ret_uplink = (struct shared_uplink *)&steering;
+	*ret_uplink = (struct shared_uplink *)&filter_set;
 	return 0;
 }
 
 REPLACE(shared_uplink_commit, void, struct shared_uplink *u, const struct store *store, bool is_all)
 {
-	CHECK(address_sets_prune_vips(&steering, own_role, store));
+	CHECK(address_sets_prune_vips(&filter_set, own_role, store));
 	for (uint32_t i = 0; i < store->vips.n; i++)
-		CHECK(address_sets_follow_vip(&steering, own_role, store, &store_vip(store, i)->vip));
+		CHECK(address_sets_follow_vip(&filter_set, own_role, store, &store_vip(store, i)->vip));
 	if (own_role == ROLE_AGENT)
-		CHECK(address_sets_follow_muxes(&steering, store));
+		CHECK(address_sets_follow_muxes(&filter_set, store));
 }
 
 REPLACE(shared_uplink_set_addresses, void, struct shared_uplink *u, struct ip_prefix *prefixes, uint32_t n)
 {
 	for (uint32_t i = 0; i < n; i++)
-		CHECK(steering_put(&steering, STEERING_ADDRESSES, &prefixes[i].addr, 128));
+		CHECK(filter_set_put(&filter_set, ADDRESS_SET_ADDRESSES, &prefixes[i].addr, 128));
 }
 
-REPLACE(shared_uplink_steering, struct steering *, struct shared_uplink *u)
+REPLACE(shared_uplink_steering, struct filter_set *, struct shared_uplink *u)
 {
-	return &steering;
+	return &filter_set;
 }
 
 REPLACE(shared_uplink_overlaps, const struct overlaps *, const struct shared_uplink *u)

@@ -223,14 +223,14 @@ static void deliver(const struct site_message *m)
 		break;
 	case SITE_STEP: commit_step(h, m->bytes); break;
 	}
-	(void)moves_tend(&h->moves, h->site->now);
+	(void)moves_poll(&h->moves, h->site->now);
 }
 
 void site_exchange_messages(struct site *s)
 {
 	for (int i = 0; i < N_HOSTS; i++)
 		if (s->hosts[i].is_on)
-			(void)moves_tend(&s->hosts[i].moves, s->now);
+			(void)moves_poll(&s->hosts[i].moves, s->now);
 	for (const struct site_message *m = s->messages; m < s->messages + s->n_messages; m++) {
 		if (m->host->is_on && (m->kind == SITE_STEP || m->link->is_open))
 			deliver(m);

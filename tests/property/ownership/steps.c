@@ -312,7 +312,7 @@ static void mark_gone(struct trial *t, int host, enum host_silence silence)
 	                        .mark.silence = silence });
 }
 
-static void put_standing(struct trial *t, int host, enum standing_state state)
+static void put_standing(struct trial *t, int host, enum revocation_status state)
 {
 	struct standing standing = { .state = state };
 	CHECK(identity_parse(agents[host], &standing.who, NULL) == 0);

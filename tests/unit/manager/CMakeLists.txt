@@ -72,7 +72,7 @@ ananta_test(manager-overload-ladder PURE SOURCES core/muxes/test_overload_ladder
 ananta_test(manager-host-watch PURE SOURCES core/health/test_host_watch.c DEPENDS test_objects)
 ananta_test(manager-paths-in-use PURE SOURCES core/health/test_paths_in_use.c DEPENDS test_objects mux_core)
 ananta_test(manager-refused-peers PURE SOURCES core/health/test_refused_peers.c DEPENDS manager_core)
-ananta_test(manager-traffic-judge PURE SOURCES core/health/test_traffic_judge.c DEPENDS test_objects test_vips manager_cli)
+ananta_test(manager-traffic-judge PURE SOURCES core/health/test_traffic_evaluator.c DEPENDS test_objects test_vips manager_cli)
 ananta_test(manager-outliers PURE SOURCES core/health/test_outliers.c DEPENDS test_objects test_vips agent_core)
 ananta_test(manager-health-view PURE SOURCES core/health/test_health_view.c DEPENDS test_objects)
 ananta_test(manager-snat-stats PURE SOURCES io/test_snat_stats.c DEPENDS manager_io)

@@ -18,7 +18,7 @@ struct capture_node {
 	struct captured_packet *packets; // of the next message
 	struct capture_request request;
 	bool is_over; // the workers note nothing more
-	bool may_tell;
+	bool may_report;
 	uint64_t until_ms; // then it ends; when it is over: then the rest is given up
 	uint64_t n_packets; // reported
 	uint64_t n_bytes;
@@ -159,7 +159,7 @@ static void on_timer(uv_timer_t *timer)
 	bool is_all;
 	if (!n->is_over)
 		check_bounds(n);
-	if (!n->may_tell) {
+	if (!n->may_report) {
 		if (n->is_over && uv_now(timer->loop) >= n->until_ms)
 			stop(n); // nobody wants the rest
 		return;
@@ -172,7 +172,7 @@ static void on_timer(uv_timer_t *timer)
 	memcpy(ended, n->ended, sizeof ended);
 	if (!is_all)
 		n->ended[0] = '\0'; // there is more
-	n->may_tell = false;
+	n->may_report = false;
 	const int code = tell(n, n_packets);
 	memcpy(n->ended, ended, sizeof ended);
 	release(n);
@@ -187,7 +187,7 @@ static void begin(struct capture_node *n, const struct capture_request *request)
 	stop(n);
 	n->request = *request;
 	n->is_over = false;
-	n->may_tell = true;
+	n->may_report = true;
 	n->n_packets = n->n_bytes = 0;
 	memset(n->ended, 0, sizeof n->ended);
 	if (!make_taps(n)) {
@@ -199,7 +199,7 @@ static void begin(struct capture_node *n, const struct capture_request *request)
 	n->until_ms = uv_now(n->timer.loop) + duration_ms;
 	n->parts.set_taps(n->taps, n->parts.user);
 	uv_timer_start(&n->timer, on_timer, CAPTURE_TICK_MS, CAPTURE_TICK_MS);
-	n->may_tell = false;
+	n->may_report = false;
 	(void)tell(n, 0); // it has begun
 	log_info("capture-begun", "id=%llu duration_ms=%u", (unsigned long long)request->id, duration_ms);
 }
@@ -211,7 +211,7 @@ void capture_node_on_request(struct capture_node *n, const struct capture_reques
 	else if (n->taps == NULL || request->id != n->request.id)
 		return;
 	else if (request->step == CAPTURE_GO_ON)
-		n->may_tell = true;
+		n->may_report = true;
 	else
 		finish(n, "asked");
 }

@@ -22,7 +22,7 @@ void node_groups_fini(struct node_groups *g)
 			close(g->fds[i]);
 }
 
-static bool tell_kernel(struct node_groups *g, uint32_t place, int option)
+static bool set_membership(struct node_groups *g, uint32_t place, int option)
 {
 	struct ipv6_mreq request = { .ipv6mr_interface = g->link_index };
 	int *fd = &g->fds[place / NODE_GROUPS_PER_SOCKET];
@@ -55,7 +55,7 @@ bool node_groups_join(struct node_groups *g, uint32_t slot, const struct ip_addr
 	if (place == NODE_GROUPS_MAX)
 		return false;
 	g->groups[place].addr = group;
-	if (g->groups[place].n_users == 0 && !tell_kernel(g, place, IPV6_JOIN_GROUP))
+	if (g->groups[place].n_users == 0 && !set_membership(g, place, IPV6_JOIN_GROUP))
 		return false;
 	g->groups[place].n_users++;
 	g->n_high += place == g->n_high;
@@ -67,6 +67,6 @@ void node_groups_leave(struct node_groups *g, uint32_t slot)
 {
 	const uint32_t place = g->places[slot];
 	if (place != 0 && --g->groups[place - 1].n_users == 0)
-		(void)tell_kernel(g, place - 1, IPV6_LEAVE_GROUP);
+		(void)set_membership(g, place - 1, IPV6_LEAVE_GROUP);
 	g->places[slot] = 0;
 }

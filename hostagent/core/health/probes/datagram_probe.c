@@ -27,16 +27,16 @@ void datagram_probe_init(struct datagram_probe *d, const struct probe_what *what
 }
 
 bool datagram_probe_judge(const struct datagram_probe *d, const struct probe_what *what, const uint8_t *answer,
-                          size_t n, char ret_objection[PROBE_OBJECTION_BYTES])
+                          size_t n, char ret_reason[PROBE_OBJECTION_BYTES])
 {
 	if (what->type == PROBE_DNS)
-		return dns_probe_judge(d->request, d->n, answer, n, ret_objection);
+		return dns_probe_evaluate(d->request, d->n, answer, n, ret_reason);
 	if (what->type == PROBE_NTP)
-		return ntp_probe_judge(d->request, answer, n, ret_objection);
+		return ntp_probe_evaluate(d->request, answer, n, ret_reason);
 	uint8_t expected[PROBE_EXPECT_BYTES];
 	size_t n_expected = decode(what->expect_data, expected);
 	if (n_expected == 0 || memmem(answer, n, expected, n_expected) != NULL)
 		return true;
-	text_format(ret_objection, PROBE_OBJECTION_BYTES, "the answer (%zu bytes) lacks expect_data", n);
+	text_format(ret_reason, PROBE_OBJECTION_BYTES, "the answer (%zu bytes) lacks expect_data", n);
 	return false;
 }

@@ -12,6 +12,6 @@ struct datagram_probe {
 // Builds the probe's request. `nonce` is random, and lets DNS and NTP tell their answer from that of an earlier probe.
 void datagram_probe_init(struct datagram_probe *d, const struct probe_what *what, uint64_t nonce);
 
-// Returns true if the answer shows that the server is healthy. Otherwise ret_objection gets the failure reason.
+// Returns true if the answer shows that the server is healthy. Otherwise ret_reason gets the failure reason.
 bool datagram_probe_judge(const struct datagram_probe *d, const struct probe_what *what, const uint8_t *answer,
-                          size_t n, char ret_objection[PROBE_OBJECTION_BYTES]);
+                          size_t n, char ret_reason[PROBE_OBJECTION_BYTES]);

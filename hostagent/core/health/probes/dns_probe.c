@@ -3,7 +3,7 @@
 #include "common/base/bytes.h"
 #include "common/base/text.h"
 
-enum { AT_FLAGS = 2, AT_N_QUESTIONS = 4, HEADER_BYTES = 12 };
+enum { AT_FLAGS = 2, AT_QDCOUNT = 4, HEADER_BYTES = 12 };
 enum { FLAG_RESPONSE = 0x8000, FLAG_OPCODE = 0x7800, FLAG_RECURSE = 0x0100, FLAG_RCODE = 0x000f };
 enum { TYPE_A = 1, TYPE_NS = 2, CLASS_IN = 1 };
 
@@ -12,7 +12,7 @@ size_t dns_probe_write(const char *name, uint16_t id, uint8_t query[DNS_PROBE_BY
 	memset(query, 0, HEADER_BYTES);
 	store16(query, be16_from(id));
 	store16(query + AT_FLAGS, be16_from(FLAG_RECURSE));
-	store16(query + AT_N_QUESTIONS, be16_from(1));
+	store16(query + AT_QDCOUNT, be16_from(1));
 	size_t n = HEADER_BYTES;
 	for (const char *label = name; *label != '\0';) {
 		size_t length = strcspn(label, ".");
@@ -33,9 +33,9 @@ static uint8_t lower_case(uint8_t c)
 }
 
 // No length of a label, and no byte of our types and class, is a capital letter's code.
-static bool repeats_question(const uint8_t *query, size_t n_query, const uint8_t *answer, size_t n)
+static bool repeats_query(const uint8_t *query, size_t n_query, const uint8_t *answer, size_t n)
 {
-	if (n < n_query || be16_to(load16(answer + AT_N_QUESTIONS)) != 1)
+	if (n < n_query || be16_to(load16(answer + AT_QDCOUNT)) != 1)
 		return false;
 	for (size_t i = HEADER_BYTES; i < n_query; i++)
 		if (lower_case(answer[i]) != lower_case(query[i]))
@@ -43,8 +43,8 @@ static bool repeats_question(const uint8_t *query, size_t n_query, const uint8_t
 	return true;
 }
 
-bool dns_probe_judge(const uint8_t *query, size_t n_query, const uint8_t *answer, size_t n,
-                     char ret_objection[PROBE_OBJECTION_BYTES])
+bool dns_probe_evaluate(const uint8_t *query, size_t n_query, const uint8_t *answer, size_t n,
+                        char ret_reason[PROBE_OBJECTION_BYTES])
 {
 	static const char *const rcodes[] = { "NOERROR", "FORMERR", "SERVFAIL", "NXDOMAIN", "NOTIMP", "REFUSED" };
 	const uint16_t flags = n >= HEADER_BYTES ? be16_to(load16(answer + AT_FLAGS)) : 0;
@@ -52,14 +52,14 @@ bool dns_probe_judge(const uint8_t *query, size_t n_query, const uint8_t *answer
 	const bool has_name = query[HEADER_BYTES] != 0;
 	// A server may leave the question out of an error.
 	if ((flags & (FLAG_RESPONSE | FLAG_OPCODE)) != FLAG_RESPONSE)
-		text_format(ret_objection, PROBE_OBJECTION_BYTES, "the answer is not DNS");
-	else if (load16(answer) != load16(query) || (rcode == 0 && !repeats_question(query, n_query, answer, n)))
-		text_format(ret_objection, PROBE_OBJECTION_BYTES, "the answer is for another query");
+		text_format(ret_reason, PROBE_OBJECTION_BYTES, "the answer is not DNS");
+	else if (load16(answer) != load16(query) || (rcode == 0 && !repeats_query(query, n_query, answer, n)))
+		text_format(ret_reason, PROBE_OBJECTION_BYTES, "the answer is for another query");
 	else if (rcode == 0 || !has_name)
 		return true;
 	else if (rcode < sizeof rcodes / sizeof *rcodes)
-		text_format(ret_objection, PROBE_OBJECTION_BYTES, "%s", rcodes[rcode]);
+		text_format(ret_reason, PROBE_OBJECTION_BYTES, "%s", rcodes[rcode]);
 	else
-		text_format(ret_objection, PROBE_OBJECTION_BYTES, "response code %u", rcode);
+		text_format(ret_reason, PROBE_OBJECTION_BYTES, "response code %u", rcode);
 	return false;
 }

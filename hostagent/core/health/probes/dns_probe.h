@@ -11,6 +11,6 @@
 // Writes the probe's DNS query, and returns its length. `name` is empty, or one that vip_config_validate accepts.
 size_t dns_probe_write(const char *name, uint16_t id, uint8_t query[DNS_PROBE_BYTES]);
 
-// Returns true if the DNS answer shows that the server is healthy. Otherwise ret_objection gets the failure reason.
-bool dns_probe_judge(const uint8_t *query, size_t n_query, const uint8_t *answer, size_t n,
-                     char ret_objection[PROBE_OBJECTION_BYTES]);
+// Returns true if the DNS answer shows that the server is healthy. Otherwise ret_reason gets the failure reason.
+bool dns_probe_evaluate(const uint8_t *query, size_t n_query, const uint8_t *answer, size_t n,
+                        char ret_reason[PROBE_OBJECTION_BYTES]);

@@ -110,26 +110,26 @@ static bool read_status(const struct grpc_health *h, uint64_t *ret_status)
 	return true;
 }
 
-bool grpc_health_judge(const struct grpc_health *h, char ret_objection[PROBE_OBJECTION_BYTES])
+bool grpc_health_evaluate(const struct grpc_health *h, char ret_reason[PROBE_OBJECTION_BYTES])
 {
 	static const char *const statuses[] = { "UNKNOWN", "SERVING", "NOT_SERVING", "SERVICE_UNKNOWN" };
 	uint64_t status;
 	if (h->http_status != 200)
-		text_format(ret_objection, PROBE_OBJECTION_BYTES, "HTTP status %u", h->http_status);
+		text_format(ret_reason, PROBE_OBJECTION_BYTES, "HTTP status %u", h->http_status);
 	else if (!h->has_grpc_status)
-		text_format(ret_objection, PROBE_OBJECTION_BYTES, "the answer is not gRPC");
+		text_format(ret_reason, PROBE_OBJECTION_BYTES, "the answer is not gRPC");
 	else if (h->grpc_status == GRPC_NOT_FOUND)
-		text_format(ret_objection, PROBE_OBJECTION_BYTES, "the server does not know this service");
+		text_format(ret_reason, PROBE_OBJECTION_BYTES, "the server does not know this service");
 	else if (h->grpc_status == GRPC_UNIMPLEMENTED)
-		text_format(ret_objection, PROBE_OBJECTION_BYTES, "the server has no health service");
+		text_format(ret_reason, PROBE_OBJECTION_BYTES, "the server has no health service");
 	else if (h->grpc_status != GRPC_OK)
-		text_format(ret_objection, PROBE_OBJECTION_BYTES, "grpc-status %u", h->grpc_status);
+		text_format(ret_reason, PROBE_OBJECTION_BYTES, "grpc-status %u", h->grpc_status);
 	else if (!read_status(h, &status))
-		text_format(ret_objection, PROBE_OBJECTION_BYTES, "the health response is malformed");
+		text_format(ret_reason, PROBE_OBJECTION_BYTES, "the health response is malformed");
 	else if (status == SERVING)
 		return true;
 	else
-		text_format(ret_objection, PROBE_OBJECTION_BYTES, "%s",
+		text_format(ret_reason, PROBE_OBJECTION_BYTES, "%s",
 		            statuses[status < sizeof statuses / sizeof *statuses ? status : 0]);
 	return false;
 }

@@ -30,6 +30,6 @@ void grpc_health_on_header(struct grpc_health *h, const uint8_t *name, size_t n_
 // Appends bytes to the response's body, or marks the body as too long.
 void grpc_health_on_body(struct grpc_health *h, const uint8_t *bytes, size_t n);
 
-// Returns true if the complete response shows that the server is healthy. Otherwise ret_objection gets the failure
+// Returns true if the complete response shows that the server is healthy. Otherwise ret_reason gets the failure
 // reason.
-bool grpc_health_judge(const struct grpc_health *h, char ret_objection[PROBE_OBJECTION_BYTES]);
+bool grpc_health_evaluate(const struct grpc_health *h, char ret_reason[PROBE_OBJECTION_BYTES]);

@@ -23,17 +23,17 @@ static bool has_kiss_code(const uint8_t *answer)
 	return answer[AT_STRATUM] == 0;
 }
 
-bool ntp_probe_judge(const uint8_t request[NTP_PROBE_BYTES], const uint8_t *answer, size_t n,
-                     char ret_objection[PROBE_OBJECTION_BYTES])
+bool ntp_probe_evaluate(const uint8_t request[NTP_PROBE_BYTES], const uint8_t *answer, size_t n,
+                        char ret_reason[PROBE_OBJECTION_BYTES])
 {
 	if (n < NTP_PROBE_BYTES || (answer[0] & MODE_MASK) != MODE_SERVER)
-		text_format(ret_objection, PROBE_OBJECTION_BYTES, "the answer is not NTP");
+		text_format(ret_reason, PROBE_OBJECTION_BYTES, "the answer is not NTP");
 	else if (load64(answer + AT_ORIGIN) != load64(request + AT_TRANSMIT))
-		text_format(ret_objection, PROBE_OBJECTION_BYTES, "the answer is for another request");
+		text_format(ret_reason, PROBE_OBJECTION_BYTES, "the answer is for another request");
 	else if (has_kiss_code(answer))
-		text_format(ret_objection, PROBE_OBJECTION_BYTES, "kiss code %.4s", (const char *)answer + AT_REFERENCE_ID);
+		text_format(ret_reason, PROBE_OBJECTION_BYTES, "kiss code %.4s", (const char *)answer + AT_REFERENCE_ID);
 	else if (answer[0] >> 6 == LEAP_UNKNOWN || answer[AT_STRATUM] == 0 || answer[AT_STRATUM] > STRATUM_MAX)
-		text_format(ret_objection, PROBE_OBJECTION_BYTES, "the server is not synchronized");
+		text_format(ret_reason, PROBE_OBJECTION_BYTES, "the server is not synchronized");
 	else
 		return true;
 	return false;

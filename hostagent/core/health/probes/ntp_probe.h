@@ -11,6 +11,6 @@
 // Writes the probe's NTP request, and returns its length.
 size_t ntp_probe_write(uint64_t nonce, uint8_t request[NTP_PROBE_BYTES]);
 
-// Returns true if the NTP answer shows that the server is healthy. Otherwise ret_objection gets the failure reason.
-bool ntp_probe_judge(const uint8_t request[NTP_PROBE_BYTES], const uint8_t *answer, size_t n,
-                     char ret_objection[PROBE_OBJECTION_BYTES]);
+// Returns true if the NTP answer shows that the server is healthy. Otherwise ret_reason gets the failure reason.
+bool ntp_probe_evaluate(const uint8_t request[NTP_PROBE_BYTES], const uint8_t *answer, size_t n,
+                        char ret_reason[PROBE_OBJECTION_BYTES]);

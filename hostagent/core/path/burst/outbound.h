@@ -172,7 +172,7 @@ static HOT_PATH bool outbound_burst_is_direct(const struct outbound_burst *r, co
 		return false;
 	if (load32(&e->config) == r->config) // config and waits_ms in one
 		return true;
-	return e->config == r->config && (uint16_t)(r->now_ms - e->waits_ms) < FASTPATH_TCP_PATIENCE_MS;
+	return e->config == r->config && (uint16_t)(r->now_ms - e->waits_ms) < FASTPATH_TCP_TIMEOUT_MS;
 }
 
 // Returns true if a packet of this IPv6 flow with Fastpath can go direct without further checks. IPv6 flows are never

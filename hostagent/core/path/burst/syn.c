@@ -60,7 +60,7 @@ APART static bool walls_allow(const struct agent *a, const struct packet *p, enu
 {
 	const struct walls *w = a->config->walls;
 	const struct flow_tuple t = tuple_of(p, direction, p->ip.is_ip6);
-	return (direction == FLOW_INBOUND ? walls_judge_in(w, &t, 0) : walls_judge_out(w, &t)) == DROP_NONE;
+	return (direction == FLOW_INBOUND ? walls_evaluate_in(w, &t, 0) : walls_evaluate_out(w, &t)) == DROP_NONE;
 }
 
 // These two give the packet its verdict, and return true.

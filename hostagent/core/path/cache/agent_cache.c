@@ -5,10 +5,10 @@
 #include "hostagent/core/path/fastpath/fastpath.h"
 #include "hostagent/core/path/output/egress.h"
 
-static enum punt_reason decide(void *user, struct cache_trial *t)
+static enum punt_reason decide(void *user, struct cache_dry_run *t)
 {
 	const struct agent *a = user;
-	if (!news_can_be_read(a))
+	if (!record_sync_is_possible(a))
 		return PUNT_RESTART;
 	if (t->entry.key.action != CACHE_UNWRAP && a->config->has_egress_limits &&
 	    egress_is_limited(a, &(struct agent_packet){ .port = a->config->machine_port }, 1))
@@ -22,19 +22,19 @@ static void count(void *user, const struct cache_traffic *t)
 {
 	struct agent *a = user;
 	const enum flow_direction direction = t->key->action == CACHE_REPLY ? FLOW_REPLY : FLOW_INBOUND;
-	news_count(a, direction, t->cookie.meter, t->counts.packets, t->counts.bytes);
+	record_sync_count(a, direction, t->cookie.meter, t->counts.packets, t->counts.bytes);
 	if (t->is_open && a->config != NULL)
 		agent_flow_see(a, &a->flows.entries[t->cookie.flow]);
 }
 
-static void prepare(void *user, struct cache_board *board, struct cache_kept kept[2])
+static void prepare(void *user, struct cache_control *control, struct punt_list punt_lists[2])
 {
 	const struct agent *a = user;
 	if (a->config == NULL)
 		return;
-	board->hash_seed = a->config->hash.seed;
-	board->hash_of_identifier = a->config->hash.of_identifier;
-	services_keep_clients(a, kept);
+	control->hash_seed = a->config->hash.seed;
+	control->hash_of_identifier = a->config->hash.of_identifier;
+	services_fill_punt_lists(a, punt_lists);
 }
 
 bool agent_cache_create(struct agent *a, const struct cache_memory *memory)
@@ -47,12 +47,12 @@ bool agent_cache_create(struct agent *a, const struct cache_memory *memory)
 void agent_cache_review(struct agent *a)
 {
 	flow_cache_review(a->cache);
-	news_catch_up(a); // reads the flows that began under the earlier configuration
+	record_sync_catch_up(a); // reads the flows that began under the earlier configuration
 }
 
 void agent_cache_update(struct agent *a)
 {
-	news_go_on(a);
+	record_sync_poll(a);
 	if (agent_flows_were_refused(a) && !a->news.knows_of_refusals)
 		flow_cache_review(a->cache); // the filters must open no more flows
 	a->news.knows_of_refusals = agent_flows_were_refused(a);

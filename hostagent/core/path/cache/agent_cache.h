@@ -1,14 +1,14 @@
 // The agent's part of the flow cache (common/bpf/cache/flow_cache.h). All of it concerns the machine's own port.
 //
 //   an endpoint of the machine   has a port entry, by which the filters open flows and carry them (services.h)
-//   such a plain flow            has a record in the kernel, which the worker reads (news.h, unlisted.h)
+//   such a plain flow            has a record in the kernel, which the worker reads (record_sync.h, kernel_only.h)
 //   any other steady flow        gets an entry for each direction (special_flows.h)
 //
 // Threads: the worker of the host's shard.
 #pragma once
 
 #include "hostagent/core/path/cache/agent_punts.h"
-#include "hostagent/core/path/cache/news.h"
+#include "hostagent/core/path/cache/record_sync.h"
 #include "hostagent/core/path/cache/services.h"
 
 // Creates the agent's flow cache in a->cache, which the caller destroys. Returns false if out of memory.

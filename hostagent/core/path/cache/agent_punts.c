@@ -2,7 +2,7 @@
 
 #include "common/base/memory.h"
 #include "common/packet/signed/path_probe.h"
-#include "hostagent/core/path/cache/news.h"
+#include "hostagent/core/path/cache/record_sync.h"
 #include "hostagent/core/path/conntrack/flows.h"
 #include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/core/path/conntrack/metering_begin.h"

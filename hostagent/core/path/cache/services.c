@@ -1,7 +1,7 @@
 #include "hostagent/core/path/cache/services.h"
 
 #include "hostagent/core/flows/delivered.h"
-#include "hostagent/core/path/cache/unlisted.h"
+#include "hostagent/core/path/cache/kernel_only.h"
 #include "hostagent/core/path/conntrack/failover.h"
 #include "hostagent/core/path/conntrack/flows.h"
 #include "hostagent/core/path/conntrack/owners.h"
@@ -51,7 +51,7 @@ static bool is_alone_in(const struct agent *a, const struct endpoint_owners *o, 
 }
 
 // Adds a table that marks the buckets whose flows can only be at this DIP. Returns 0 if there is no room.
-static uint32_t copy_buckets(const struct agent *a, struct cells *cells, const struct endpoint_owners *o,
+static uint32_t copy_buckets(const struct agent *a, struct cache_arena *arena, const struct endpoint_owners *o,
                              struct addr_ref dip)
 {
 	const struct cache_table head = { .n_buckets = o->history.n_buckets, .is_by_client = o->history.is_by_client };
@@ -59,17 +59,17 @@ static uint32_t copy_buckets(const struct agent *a, struct cells *cells, const s
 	for (uint32_t i = 0; i < o->n_dips; i++)
 		if (!o->by_dip[i].is_present && is_vacant(a, o, o->by_dip[i].dip))
 			hash_add_number(&id, o->by_dip[i].dip.value);
-	uint32_t table = cells_find(cells, id);
-	if (table != 0 || (table = cells_add_table(cells, id, head)) == 0)
+	uint32_t table = cache_arena_find(arena, id);
+	if (table != 0 || (table = cache_arena_add_table(arena, id, head)) == 0)
 		return table;
 	for (uint32_t bucket = 0; bucket < head.n_buckets; bucket++)
-		*cells_owner(cells, table, bucket) = is_alone_in(a, o, bucket, dip);
+		*cache_arena_owner(arena, table, bucket) = is_alone_in(a, o, bucket, dip);
 	return table;
 }
 
 // A SYN begins at any DIP that gets new connections, unless its client may be elsewhere. A datagram may belong to a
 // flow at any owner of its bucket (resolve/chain.c).
-static bool chain_lets_begin(const struct agent *a, struct cache_trial *t, const struct flow_tuple *flow)
+static bool chain_lets_begin(const struct agent *a, struct cache_dry_run *t, const struct flow_tuple *flow)
 {
 	const bool is_tcp = flow->protocol == IP_PROTO_TCP;
 	const struct endpoint_owners *o = agent_config_lookup_owners(a->config, flow->vip, flow->vip_port, flow->protocol);
@@ -83,30 +83,30 @@ static bool chain_lets_begin(const struct agent *a, struct cache_trial *t, const
 		return true;
 	if (o->history.earlier != NULL || o->history.all_have_more)
 		return false;
-	t->entry.table = copy_buckets(a, t->cells, o, flow->dip);
-	t->lacks_cells = t->entry.table == 0;
-	return !t->lacks_cells;
+	t->entry.table = copy_buckets(a, t->arena, o, flow->dip);
+	t->lacks_slots = t->entry.table == 0;
+	return !t->lacks_slots;
 }
 
-static bool walls_let_begin(const struct agent *a, struct cache_trial *t, const struct flow_tuple *flow)
+static bool walls_let_begin(const struct agent *a, struct cache_dry_run *t, const struct flow_tuple *flow)
 {
 	const struct access_list *list = NULL;
 	if (a->config->has_walls[a->config->machine_port] && !walls_need_only_list(a->config->walls, flow, &list))
 		return false;
-	t->entry.list = list != NULL ? cells_put_list(t->cells, list) : 0;
-	t->lacks_cells = list != NULL && t->entry.list == 0;
-	return !t->lacks_cells;
+	t->entry.list = list != NULL ? cache_arena_put_list(t->arena, list) : 0;
+	t->lacks_slots = list != NULL && t->entry.list == 0;
+	return !t->lacks_slots;
 }
 
 // A datagram for an earlier port of the DIP would look like the first one of a new flow.
-static bool may_have_earlier_flows(const struct agent *a, const struct cache_trial *t, const struct flow_tuple *flow)
+static bool may_have_earlier_flows(const struct agent *a, const struct cache_dry_run *t, const struct flow_tuple *flow)
 {
 	const struct cache_entry *before = t->before;
 	if (flow->protocol == IP_PROTO_TCP ||
 	    (before != NULL && before->may_open && services_translate_alike(before, &t->entry)))
 		return false;
-	struct cache_entry unlisted = { .key = t->entry.key };
-	if (services_find_unlisted_translation(a, &unlisted) && !services_translate_alike(&unlisted, &t->entry))
+	struct cache_entry kernel_only = { .key = t->entry.key };
+	if (services_find_kernel_only_translation(a, &kernel_only) && !services_translate_alike(&kernel_only, &t->entry))
 		return true;
 	return flow_review_may_find_earlier(a, flow->vip, flow->vip_port);
 }
@@ -132,10 +132,10 @@ static struct flow_tuple flow_of_port(const struct agent *a, const struct cache_
 		                        .protocol = (uint8_t)key->protocol };
 }
 
-bool services_find_unlisted_translation(const struct agent *a, struct cache_entry *e)
+bool services_find_kernel_only_translation(const struct agent *a, struct cache_entry *e)
 {
 	struct flow_tuple flow = flow_of_port(a, &e->key);
-	if (!unlisted_find_translation(a, &flow))
+	if (!kernel_only_find_translation(a, &flow))
 		return false;
 	services_translate(a, &flow, CACHE_UNWRAP, e->addr, &e->ports);
 	return true;
@@ -155,7 +155,7 @@ bool services_find_translation(const struct agent *a, struct cache_entry *e, str
 	return true;
 }
 
-enum punt_reason services_decide(const struct agent *a, struct cache_trial *t)
+enum punt_reason services_decide(const struct agent *a, struct cache_dry_run *t)
 {
 	struct cache_entry *e = &t->entry;
 	struct flow_tuple flow;
@@ -172,22 +172,23 @@ enum punt_reason services_decide(const struct agent *a, struct cache_trial *t)
 	return PUNT_NONE;
 }
 
-static void keep_prefixes(struct cache_kept kept[2], const struct agent_prefixes *p)
+static void punt_prefixes(struct punt_list punt_lists[2], const struct agent_prefixes *p)
 {
 	for (uint32_t i = 0; i < p->n; i++)
-		board_keep(kept, ip_addr_from_v4(p->list[i].addr).bytes, 96 + (uint32_t)__builtin_popcount(p->list[i].mask));
+		punt_list_add(punt_lists, ip_addr_from_v4(p->list[i].addr).bytes,
+		              96 + (uint32_t)__builtin_popcount(p->list[i].mask));
 	for (uint32_t i = 0; i < p->n6; i++)
-		board_keep_masked(kept, p->list6[i].addr, p->list6[i].mask);
+		punt_list_add_masked(punt_lists, p->list6[i].addr, p->list6[i].mask);
 }
 
 // The filters know the machine's own addresses and those of its VMs.
-void services_keep_clients(const struct agent *a, struct cache_kept kept[2])
+void services_fill_punt_lists(const struct agent *a, struct punt_list punt_lists[2])
 {
-	board_keep(kept, ip_addr_from_v4(a->settings.probe_address).bytes, 128);
-	board_keep(kept, a->settings.probe_address6, 128);
-	keep_prefixes(kept, &a->config->network_prefixes);
+	punt_list_add(punt_lists, ip_addr_from_v4(a->settings.probe_address).bytes, 128);
+	punt_list_add(punt_lists, a->settings.probe_address6, 128);
+	punt_prefixes(punt_lists, &a->config->network_prefixes);
 	if (a->config->fastpath_vips.n > 0)
-		keep_prefixes(kept, &a->config->fastpath_peers);
+		punt_prefixes(punt_lists, &a->config->fastpath_peers);
 }
 
 // ---- Permits ----

@@ -16,15 +16,15 @@
 
 // Performs the dry run for a CACHE_SERVE entry, and fills in that entry. Returns the reason why the port can have none,
 // or PUNT_NONE.
-enum punt_reason services_decide(const struct agent *a, struct cache_trial *t);
+enum punt_reason services_decide(const struct agent *a, struct cache_dry_run *t);
 
 // Fills in a port entry's address and ports from the configuration, and `ret_flow` with the port's tuple without a
 // client. Returns false if the machine has no endpoint at that port.
 bool services_find_translation(const struct agent *a, struct cache_entry *e, struct flow_tuple *ret_flow);
 
-// Fills in a port entry's address and ports as the endpoint's kernel-only flows are translated (unlisted.h).
+// Fills in a port entry's address and ports as the endpoint's kernel-only flows are translated (kernel_only.h).
 // Returns false if there are no such flows.
-bool services_find_unlisted_translation(const struct agent *a, struct cache_entry *e);
+bool services_find_kernel_only_translation(const struct agent *a, struct cache_entry *e);
 
 static inline bool services_translate_alike(const struct cache_entry *a, const struct cache_entry *b)
 {
@@ -40,7 +40,7 @@ void services_translate(const struct agent *a, const struct flow_tuple *t, enum 
 bool services_has_permit(const struct agent *a, const struct flow_entry *flow);
 
 // Adds the clients whose flows need more than translation to the punt list.
-void services_keep_clients(const struct agent *a, struct cache_kept kept[2]);
+void services_fill_punt_lists(const struct agent *a, struct punt_list punt_lists[2]);
 
 // Writes the permit for its flow, if there is one, into a frame that the worker delivers to the machine.
 void services_on_delivered(struct agent *a, const struct agent_packet *io);

@@ -88,7 +88,7 @@ static bool only_follows(const struct agent *a, const struct packet *p, const st
 }
 
 // The dry run puts a packet from the middle of the flow through the stages that only decide.
-enum punt_reason special_flows_decide(const struct agent *a, struct cache_trial *t)
+enum punt_reason special_flows_decide(const struct agent *a, struct cache_dry_run *t)
 {
 	struct cache_entry *e = &t->entry;
 	struct rebuilt_packet packet;

@@ -8,4 +8,4 @@
 
 // Performs the dry run for a CACHE_UNWRAP or CACHE_REPLY entry, and fills in that entry. Returns the reason why the
 // flow can have none, or PUNT_NONE.
-enum punt_reason special_flows_decide(const struct agent *a, struct cache_trial *t);
+enum punt_reason special_flows_decide(const struct agent *a, struct cache_dry_run *t);

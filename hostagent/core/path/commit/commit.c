@@ -51,9 +51,9 @@ APART static void commit_notes(struct agent *a, const struct packet *p, const st
 		metering_on_response(a, d->stale, d->rewrite == REWRITE_QUOTED ? TRAFFIC_REFUSED : TRAFFIC_COMPLETED);
 	if ((d->notes & NOTE_STALE) != 0)
 		agent_flow_remove(a, flow_to_change(a, d->stale));
-	for (uint32_t i = 0; i < d->n_in_way; i++)
-		agent_flow_remove(a, flow_to_change(a, d->in_way[i]));
-	counter_add(&a->counters.flows_replaced, d->n_in_way);
+	for (uint32_t i = 0; i < d->n_displaced; i++)
+		agent_flow_remove(a, flow_to_change(a, d->displaced[i]));
+	counter_add(&a->counters.flows_replaced, d->n_displaced);
 }
 
 static void on_refused(struct agent *a, struct flow_entry *flow)
@@ -77,7 +77,7 @@ static void touch(struct agent *a, const struct packet *p, struct flow_entry *fl
 
 static void revive(struct agent *a, const struct packet *p, struct flow_entry *flow)
 {
-	agent_flow_turn(a, flow, flow->protocol == IP_PROTO_TCP ? FLOW_ESTABLISHED : FLOW_UDP);
+	agent_flow_change_state(a, flow, flow->protocol == IP_PROTO_TCP ? FLOW_ESTABLISHED : FLOW_UDP);
 	touch(a, p, flow);
 }
 

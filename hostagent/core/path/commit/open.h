@@ -63,7 +63,7 @@ static HOT_PATH void commit_note_opening(struct agent *a, const struct flow_tupl
 	struct agent_counters *c = &a->counters;
 	switch (opening) {
 	case OPENS_UNCOUNTED: break;
-	case OPENS_BY_FILTER: return; // cache/news.c counts it, also if it needs no entry
+	case OPENS_BY_FILTER: return; // cache/record_sync.c counts it, also if it needs no entry
 	case OPENS_NEW: counter_add(&c->flows_created, 1); break;
 	case OPENS_ADOPTED: counter_add(&c->flows_adopted, 1); break;
 	case OPENS_BY_SERVICE: counter_add(&c->flows_begun_by_service, 1); break;

@@ -19,7 +19,7 @@ static void restore_muted_flows(struct agent *a, const struct passive_table *tab
 			continue;
 		const struct passive_backend key = { .vip = e->vip, .dip = e->dip };
 		if (sorted_lookup(&key, table->items, table->n, sizeof key, compare_addresses) != NULL)
-			agent_flow_turn(a, e, FLOW_UDP_LOST);
+			agent_flow_change_state(a, e, FLOW_UDP_LOST);
 	}
 }
 
@@ -66,13 +66,13 @@ static void stop_flow(struct agent *a, struct flow_entry *e)
 {
 	if (flow_entry_protocol(e) != IP_PROTO_TCP) {
 		counter_add(&a->counters.flows_muted, 1);
-		agent_flow_turn(a, e, FLOW_UDP_LOST);
+		agent_flow_change_state(a, e, FLOW_UDP_LOST);
 		return;
 	}
 	counter_add(&a->counters.failover_resets, 1);
 	if (flow_entry_has_fastpath(e))
 		fastpath_leave(a, e);
-	agent_flow_turn(a, e, FLOW_FORBIDDEN);
+	agent_flow_change_state(a, e, FLOW_FORBIDDEN);
 }
 
 // An earlier process may have aborted the connection, too.
@@ -91,7 +91,7 @@ void failover_on_segment(struct agent *a, const struct packet *p, struct flow_en
 	const bool is_from_vm = p->origin == FROM_VM;
 	if ((p->ip.tcp_flags & TCP_RST) != 0) {
 		if (is_from_vm) {
-			agent_flow_turn(a, e, FLOW_RESET);
+			agent_flow_change_state(a, e, FLOW_RESET);
 			flow_entry_see(&a->flows, e);
 		}
 		return;

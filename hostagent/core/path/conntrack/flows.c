@@ -179,7 +179,7 @@ void agent_flow_move(struct agent *a, struct flow_entry *e, enum flow_direction 
 	metering_on_state(a, e);
 }
 
-void agent_flow_turn(struct agent *a, struct flow_entry *e, enum flow_state state)
+void agent_flow_change_state(struct agent *a, struct flow_entry *e, enum flow_state state)
 {
 	bool was_evictable = flow_entry_is_evictable(e);
 	bool was_over = flow_state_is_over(flow_entry_state(e));

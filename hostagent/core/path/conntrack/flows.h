@@ -62,7 +62,7 @@ void agent_flow_remove(struct agent *a, struct flow_entry *e);
 void agent_flow_move(struct agent *a, struct flow_entry *e, enum flow_direction direction, uint8_t tcp_flags);
 
 // Sets the flow's state regardless of any packet, and updates the counts.
-void agent_flow_turn(struct agent *a, struct flow_entry *e, enum flow_state state);
+void agent_flow_change_state(struct agent *a, struct flow_entry *e, enum flow_state state);
 
 // Records a packet of the flow: restarts its idle time, and advances its state unless that is steady.
 static inline void agent_flow_touch(struct agent *a, struct flow_entry *e, enum flow_direction direction,

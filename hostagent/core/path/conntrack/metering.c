@@ -353,7 +353,7 @@ void metering_sample(const struct agent *a, struct dip_sample *sample)
 
 // ---- Time ----
 
-static void tend_flow(struct agent *a, const struct flow_entry *e)
+static void poll_flow(struct agent *a, const struct flow_entry *e)
 {
 	struct handshake *h = handshake_of(a, e);
 	if (h->phase != PHASE_NO_METER_YET) {
@@ -384,7 +384,7 @@ static uint32_t due_at(uint32_t n_places, uint32_t round_us)
 	return (uint32_t)((uint64_t)n_places * round_us / ROUND_US);
 }
 
-static void tend_between(struct agent *a, uint32_t from_us, uint32_t to_us)
+static void poll_between(struct agent *a, uint32_t from_us, uint32_t to_us)
 {
 	struct meters *m = a->meters;
 	const struct handshake *handshakes = handshake_of(a, a->flows.entries);
@@ -392,11 +392,11 @@ static void tend_between(struct agent *a, uint32_t from_us, uint32_t to_us)
 	const uint32_t last = due_at(a->flows.capacity, to_us);
 	for (uint32_t i = due_at(a->flows.capacity, from_us), end = last < n_flows ? last : n_flows; i < end; i++)
 		if (handshakes[i].phase != PHASE_DONE)
-			tend_flow(a, &a->flows.entries[i]);
+			poll_flow(a, &a->flows.entries[i]);
 	if (mono_is_before(a->now, m->wants_flows_until))
 		note_open_flows(a, due_at(a->flows.capacity, from_us), last);
 	for (uint32_t i = due_at(m->capacity, from_us); i < due_at(m->capacity, to_us) && i < m->high_water; i++)
-		meters_tend(m, (uint16_t)(i + 1), a->config, a->now);
+		meters_poll(m, (uint16_t)(i + 1), a->config, a->now);
 }
 
 void metering_tend(struct agent *a, uint64_t elapsed_us)
@@ -405,8 +405,8 @@ void metering_tend(struct agent *a, uint64_t elapsed_us)
 		return;
 	const uint32_t from_us = a->meters->round_us;
 	const uint32_t to_us = from_us + (elapsed_us < ROUND_US ? (uint32_t)elapsed_us : ROUND_US);
-	tend_between(a, from_us, to_us < ROUND_US ? to_us : ROUND_US);
+	poll_between(a, from_us, to_us < ROUND_US ? to_us : ROUND_US);
 	if (to_us > ROUND_US)
-		tend_between(a, 0, to_us - ROUND_US);
+		poll_between(a, 0, to_us - ROUND_US);
 	a->meters->round_us = to_us % ROUND_US;
 }

@@ -57,18 +57,18 @@ bool opening_displaces(const struct agent *a, struct decision *d, const struct f
 		if (!flow_state_is_over(state) && !(claim >= CLAIM_LATEST && flow_state_is_udp(state)))
 			return false;
 	}
-	CHECK(d->n_in_way < DECISION_IN_WAY_MAX);
-	d->in_way[d->n_in_way++] = old;
-	d->notes |= NOTE_IN_WAY;
+	CHECK(d->n_displaced < DECISION_DISPLACED_MAX);
+	d->displaced[d->n_displaced++] = old;
+	d->notes |= NOTE_DISPLACED;
 	return true;
 }
 
 bool opening_plan(const struct agent *a, struct decision *d, enum claim claim, uint32_t state, enum opening opening)
 {
-	const uint8_t n_before = d->n_in_way;
+	const uint8_t n_before = d->n_displaced;
 	if (!opening_displaces(a, d, flow_of_tuple(a, &d->tuple, FLOW_INBOUND), CLAIM_UNUSED) ||
 	    !opening_displaces(a, d, flow_of_tuple(a, &d->tuple, FLOW_REPLY), claim)) {
-		d->n_in_way = n_before;
+		d->n_displaced = n_before;
 		return false;
 	}
 	for (enum flow_direction direction = FLOW_INBOUND; direction <= FLOW_REPLY; direction++) {

@@ -10,17 +10,17 @@ static bool could_reopen(const struct agent_config *c, const struct flow_entry *
 	if (!addr_ref_equal(e->vip, e->dip) || ip_protocol_is_icmp(t->protocol))
 		return false;
 	return !flow_entry_is_evictable(e) ||
-	       (t->protocol != IP_PROTO_TCP && walls_judge(c, t, flow_opposite(flow_first_direction(e))) == DROP_NONE);
+	       (t->protocol != IP_PROTO_TCP && walls_evaluate(c, t, flow_opposite(flow_first_direction(e))) == DROP_NONE);
 }
 
 // Evaluates a flow against the walls again, as `t`. Returns true if that has ended it.
 static bool end_if_forbidden(struct agent *a, struct flow_entry *e, const struct flow_tuple *t)
 {
-	if (flow_entry_is_forbidden(e) || walls_judge(a->config, t, flow_first_direction(e)) == DROP_NONE)
+	if (flow_entry_is_forbidden(e) || walls_evaluate(a->config, t, flow_first_direction(e)) == DROP_NONE)
 		return false;
 	counter_add(&a->counters.flows_forbidden, 1);
 	if (could_reopen(a->config, e, t))
-		agent_flow_turn(a, e, t->protocol == IP_PROTO_TCP ? FLOW_FORBIDDEN : FLOW_UDP_FORBIDDEN);
+		agent_flow_change_state(a, e, t->protocol == IP_PROTO_TCP ? FLOW_FORBIDDEN : FLOW_UDP_FORBIDDEN);
 	else
 		agent_flow_remove(a, e);
 	return true;
@@ -28,8 +28,9 @@ static bool end_if_forbidden(struct agent *a, struct flow_entry *e, const struct
 
 static bool holds(const struct agent *a, const struct ground *g, uint32_t done)
 {
-	return g != NULL && (a->config->grounds.last_handover == done ||
-	                     (g->handover <= done && agent_config_ground_of_dip(a->config, g->dip)->handover <= done));
+	return g != NULL &&
+	       (a->config->grounds.last_handover == done ||
+	        (g->handover <= done && agent_config_authorization_of_dip(a->config, g->dip)->handover <= done));
 }
 
 // The last handover whose pass has ended.
@@ -44,7 +45,7 @@ bool flow_review_awaits_handover(const struct agent *a, const struct flow_entry 
 	if (a->config->grounds.last_handover == done)
 		return false;
 	const struct flow_tuple tuple = flow_entry_tuple(&a->flows, e);
-	return !holds(a, agent_config_ground_of_flow(a->config, &tuple, flow_entry_is_begun_by_vm(e)), done);
+	return !holds(a, agent_config_authorization_of_flow(a->config, &tuple, flow_entry_is_begun_by_vm(e)), done);
 }
 
 // The flow as the walls saw it when it began: at the port that the client asked, a whole VIP's at the DIP, and a
@@ -93,7 +94,7 @@ static bool may_outlive_route(const struct agent_config *c, const struct flow_en
 {
 	if (t->protocol == IP_PROTO_TCP || !addr_ref_equal(t->vip, t->dip) || flow_entry_is_begun_by_vm(e))
 		return false;
-	return agent_config_network_of(c, t->dip) != NULL && walls_judge(c, t, FLOW_REPLY) == DROP_INFRASTRUCTURE;
+	return agent_config_network_of(c, t->dip) != NULL && walls_evaluate(c, t, FLOW_REPLY) == DROP_INFRASTRUCTURE;
 }
 
 // New prefixes or subnets may have put the remote of a translated flow across the border of a network. The other flows
@@ -112,22 +113,22 @@ static bool crosses_border(const struct agent *a, const struct flow_entry *e, co
 bool flow_review_would_end(const struct agent *a, const struct flow_entry *e)
 {
 	const struct flow_tuple tuple = flow_entry_tuple(&a->flows, e);
-	const struct ground *g = agent_config_ground_of_flow(a->config, &tuple, flow_entry_is_begun_by_vm(e));
+	const struct ground *g = agent_config_authorization_of_flow(a->config, &tuple, flow_entry_is_begun_by_vm(e));
 	if (!holds(a, g, completed_handover(&a->review)) || crosses_border(a, e, &tuple))
 		return true;
 	if (flow_entry_is_balanced(e) && failover_stops(a, &tuple))
 		return true;
 	const struct flow_tuple admitted = as_admitted(a, e, tuple, g);
-	return meets_walls(a, e) && walls_judge(a->config, &admitted, flow_first_direction(e)) != DROP_NONE;
+	return meets_walls(a, e) && walls_evaluate(a->config, &admitted, flow_first_direction(e)) != DROP_NONE;
 }
 
 bool flow_review_allows(const struct agent *a, const struct flow_tuple *t)
 {
-	if (!holds(a, agent_config_ground_of_flow(a->config, t, false), completed_handover(&a->review)))
+	if (!holds(a, agent_config_authorization_of_flow(a->config, t, false), completed_handover(&a->review)))
 		return false;
 	if (failover_stops(a, t))
 		return false;
-	return a->config->walls == NULL || walls_judge(a->config, t, FLOW_INBOUND) == DROP_NONE;
+	return a->config->walls == NULL || walls_evaluate(a->config, t, FLOW_INBOUND) == DROP_NONE;
 }
 
 static uint64_t bit_of_endpoint(struct addr_ref vip, be16 port)
@@ -143,10 +144,10 @@ static void note_earlier_port(struct agent *a, const struct flow_tuple *t)
 }
 
 // True: it has ended.
-static bool review(struct agent *a, struct flow_entry *e, bool knows_grounds)
+static bool review(struct agent *a, struct flow_entry *e, bool knows_authorizations)
 {
 	const struct flow_tuple tuple = flow_entry_tuple(&a->flows, e);
-	const struct ground *g = agent_config_ground_of_flow(a->config, &tuple, flow_entry_is_begun_by_vm(e));
+	const struct ground *g = agent_config_authorization_of_flow(a->config, &tuple, flow_entry_is_begun_by_vm(e));
 	if (a->cache != NULL && tuple.protocol == IP_PROTO_UDP)
 		note_earlier_port(a, &tuple);
 	failover_review(a, e);
@@ -171,7 +172,7 @@ static bool review(struct agent *a, struct flow_entry *e, bool knows_grounds)
 		agent_flow_remove(a, e);
 		return true;
 	}
-	if (!knows_grounds || holds(a, g, a->review.done_handover) || (has_its_vm && flow_entry_is_forbidden(e)))
+	if (!knows_authorizations || holds(a, g, a->review.done_handover) || (has_its_vm && flow_entry_is_forbidden(e)))
 		return false;
 	counter_add(&a->counters.flows_disowned, 1);
 	agent_flow_remove(a, e);
@@ -215,12 +216,12 @@ static void review_portion(struct agent *a, uint32_t least_flows)
 		r->end = a->flows.high_water;
 		r->last = a->now;
 	}
-	const bool knows_grounds = !is_older_than_flows(a);
+	const bool knows_authorizations = !is_older_than_flows(a);
 	uint64_t budget = least_flows + r->end * mono_elapsed_us(r->last, a->now) / REVIEW_US;
 	r->last = a->now;
 	for (; budget > 0 && r->at < r->end; budget--) {
 		struct flow_entry *e = &a->flows.entries[r->at++];
-		if (e->state != FLOW_FREE && review(a, e, knows_grounds))
+		if (e->state != FLOW_FREE && review(a, e, knows_authorizations))
 			r->ended = a->now;
 	}
 }

@@ -1,7 +1,7 @@
 // Flows are evaluated again after each change of the configuration, so that packets of known flows need no check
 // (agent_review_flows).
 //
-//   its authorization is gone, or has had a handover (config/grounds.h)  -->  it is removed
+//   its authorization is gone, or has had a handover (config/authorizations.h)  -->  it is removed
 //   the walls forbid it (filter/walls.c)                                 -->  it is removed, or remembered as forbidden
 //   its backend is passive (failover.h)                                  -->  it is muted or aborted
 //

@@ -33,7 +33,7 @@ static enum flow_state state_by(const struct unanswered_service *s, enum flow_st
 		state = FLOW_UDP;
 	else if (s->is_well && state == FLOW_UDP_LOST)
 		state = FLOW_UDP_IN;
-	if (s->is_doubted && state == FLOW_UDP)
+	if (s->is_suspect && state == FLOW_UDP)
 		state = FLOW_UDP_DOUBTED;
 	return s->is_ill && state != FLOW_UDP ? FLOW_UDP_LOST : state;
 }
@@ -49,7 +49,7 @@ static void carry_out(struct agent *a, struct flow_entry *e)
 	enum flow_state before = flow_entry_state(e);
 	enum flow_state after = s->protocol != 0 && u->n_seen <= s->until ? state_by(s, before) : before;
 	if (after != before && !failover_is_muted(a, e))
-		agent_flow_turn(a, e, after);
+		agent_flow_change_state(a, e, after);
 }
 
 void unanswered_go_on(struct agent *a, uint32_t budget)
@@ -79,13 +79,13 @@ static void note_word(struct unanswered *u, const struct snat_order *o, uint32_t
 			.vip = o->vip, .dip = o->dip, .vip_port = be16_from(o->first_port), .protocol = o->protocol
 		};
 	s->is_well = s->is_well || o->health == SERVICE_WELL;
-	s->is_doubted = s->is_doubted || o->health == SERVICE_DOUBTED;
+	s->is_suspect = s->is_suspect || o->health == SERVICE_DOUBTED;
 	s->is_ill = s->is_ill || o->health == SERVICE_ILL;
 	s->until = u->until = u->n_seen + n_entries;
 }
 
-// The pass cannot reach the flows that only the kernel keeps (cache/unlisted.h).
-static void lose_unlisted(struct agent *a, const struct snat_order *o)
+// The pass cannot reach the flows that only the kernel keeps (cache/kernel_only.h).
+static void lose_kernel_only_flows(struct agent *a, const struct snat_order *o)
 {
 	const struct meter_key key = { o->vip, o->dip, be16_from(o->first_port), o->protocol, TRAFFIC_OF_ENDPOINT };
 	const uint16_t meter = a->meters != NULL ? meters_lookup(a->meters, key) : METER_NONE;
@@ -99,7 +99,7 @@ void unanswered_on_health(struct agent *a, const struct snat_order *order)
 {
 	struct unanswered *u = &a->unanswered;
 	if (order->health == SERVICE_ILL)
-		lose_unlisted(a, order);
+		lose_kernel_only_flows(a, order);
 	if (a->flows.high_water == 0 || order->protocol == 0)
 		return;
 	if (u->n_services == UNANSWERED_SLOTS / 2)
@@ -124,7 +124,7 @@ static void look(struct agent *a, struct flow_entry *e)
 	if ((state != FLOW_UDP && state != FLOW_UDP_IN) || !is_concerned(e) || !chain_is_out(a, e))
 		return;
 	if (!is_answered_in_kernel(a, e))
-		agent_flow_turn(a, e, state == FLOW_UDP ? FLOW_UDP_DOUBTED : FLOW_UDP_LOST);
+		agent_flow_change_state(a, e, state == FLOW_UDP ? FLOW_UDP_DOUBTED : FLOW_UDP_LOST);
 }
 
 void unanswered_look(struct agent *a, uint32_t budget)
@@ -149,7 +149,7 @@ static uint32_t now_ms(const struct agent *a)
 // Has the client asked for so long without an answer?
 static bool is_in_vain(const struct agent *a, const struct flow_entry *flow)
 {
-	return flow->asked_ms != 0 && now_ms(a) - flow->asked_ms >= UNANSWERED_PATIENCE_MS;
+	return flow->asked_ms != 0 && now_ms(a) - flow->asked_ms >= UNANSWERED_TIMEOUT_MS;
 }
 
 bool unanswered_ends(const struct agent *a, const struct flow_entry *flow)
@@ -166,13 +166,13 @@ void unanswered_on_asked(struct agent *a, struct flow_entry *flow)
 	if (flow->asked_ms == 0)
 		flow->asked_ms = now_ms(a);
 	else if (is_in_vain(a, flow))
-		agent_flow_turn(a, flow, FLOW_UDP_IN); // it stays, and its packets ask no more
+		agent_flow_change_state(a, flow, FLOW_UDP_IN); // it stays, and its packets ask no more
 }
 
 void unanswered_on_refused(struct agent *a, struct flow_entry *flow)
 {
 	if (is_concerned(flow) && flow_entry_state(flow) != FLOW_UDP_LOST && chain_owner_of(a, flow) != CHAIN_HERE)
-		agent_flow_turn(a, flow, FLOW_UDP_LOST);
+		agent_flow_change_state(a, flow, FLOW_UDP_LOST);
 }
 
 void unanswered_on_interface_gone(struct agent *a, struct flow_entry *flow)

@@ -9,7 +9,7 @@
 //   or its interface is gone, except by a move        any --> UDP_LOST
 //   its DIP gets no new flows (drained, removed):
 //      and never answered this one                    UDP_IN --> UDP_LOST                   syslog, metrics
-//      and used to answer                             UDP --> UDP_DOUBTED --client asks for UNANSWERED_PATIENCE_MS--> it ends
+//      and used to answer                             UDP --> UDP_DOUBTED --client asks for UNANSWERED_TIMEOUT_MS--> it ends
 //   the VM speaks                                     any --> UDP
 //
 // A flow whose bucket is its own DIP's stays in any case: there is no better place. Nor is silence alone a reason to leave a healthy DIP that gets
@@ -23,7 +23,7 @@
 
 #include "hostagent/core/path/state/state.h"
 
-#define UNANSWERED_PATIENCE_MS 30000u // more than any keep-alive needs for its answer
+#define UNANSWERED_TIMEOUT_MS 30000u // more than any keep-alive needs for its answer
 #define UNANSWERED_BUDGET 32768u // entries of a pass that are looked at together: 0.1 ms of TCP, 0.6 ms of UDP
 
 // Records an order about a service's health, which unanswered_go_on then applies to the service's flows.

@@ -5,7 +5,7 @@
 #include "common/base/memory.h"
 #include "common/base/text.h"
 #include "common/packet/sample_packet.h"
-#include "hostagent/core/path/cache/news.h"
+#include "hostagent/core/path/cache/record_sync.h"
 #include "hostagent/core/path/cache/services.h"
 #include "hostagent/core/path/commit/commit.h"
 #include "hostagent/core/path/conntrack/flows.h"
@@ -254,7 +254,7 @@ static void explain_reply(struct agent_explainer *x, const struct agent *a, stru
 	struct flow_entry opened;
 	struct decision d;
 	x->is_reply = true;
-	sample_packet_turn(io->frame + ETH_BYTES);
+	sample_packet_reverse(io->frame + ETH_BYTES);
 	enter(a, io, true);
 	decision_begin(&d, p);
 	d.flow = decision_spares(first, lookup_flow(a, p));
@@ -353,7 +353,7 @@ static uint32_t begin(struct agent_explainer *x, const struct agent *a, const st
 }
 
 // The packet's flow may have begun in the kernel.
-static void read_news(struct agent_explainer *x, struct agent *a, const struct explain_query *q)
+static void sync_flow_record(struct agent_explainer *x, struct agent *a, const struct explain_query *q)
 {
 	static const struct mac none;
 	struct capture_headers h;
@@ -361,14 +361,14 @@ static void read_news(struct agent_explainer *x, struct agent *a, const struct e
 	eth_put(io.frame, &none, &none, io.frame[ETH_BYTES] >> 4 == 6);
 	capture_read_headers(io.frame, io.len, &h);
 	if (h.n > 0)
-		news_read_flow(a, &h.ends[h.n - 1], q->is_from_vm ? FLOW_REPLY : FLOW_INBOUND);
+		record_sync_read_flow(a, &h.ends[h.n - 1], q->is_from_vm ? FLOW_REPLY : FLOW_INBOUND);
 }
 
 uint32_t agent_explain(struct agent_explainer *x, struct agent *a, const struct explain_query *query,
                        struct explain_answer *ret_answer)
 {
 	if (x->io.verdict != AGENT_HAND_OVER && a->cache != NULL)
-		read_news(x, a, query);
+		sync_flow_record(x, a, query);
 	if (x->io.verdict != AGENT_HAND_OVER)
 		return begin(x, a, query, ret_answer);
 	const struct handover h = agent_unpack_handover(a, x->io.frame);

@@ -149,10 +149,11 @@ static void find_here(const struct agent *a, struct fastpath_flow *d)
 }
 
 // Stores the tunnel destination of the other VM. Returns false if this host cannot send there, or distrusts it.
-static bool put_way(struct agent *a, const struct flow_entry *flow, struct fastpath_flow *d, const struct pin_addr *way)
+static bool put_tunnel_dst(struct agent *a, const struct flow_entry *flow, struct fastpath_flow *d,
+                           const struct pin_addr *way)
 {
 	struct encap_template t;
-	if (!fastpath_way_parse(a, way, &d->way) || is_distrusted(a, d->way))
+	if (!fastpath_parse_tunnel_dst(a, way, &d->way) || is_distrusted(a, d->way))
 		return false;
 	memcpy(a->fastpath->ways6[flow - a->flows.entries], way->bytes, IP6_ADDR_BYTES);
 	encap_template_init(&t, a->settings.address, addr_ref_ip4(d->way));
@@ -224,7 +225,7 @@ void fastpath_on_second(struct agent *a, struct flow_entry *flow)
 // Queries the other side when the VM's data has waited too long. Returns false if that goes unanswered, too.
 static bool wait_on(struct agent *a, struct flow_entry *flow, struct fastpath_flow *d)
 {
-	uint32_t patience = flow_entry_protocol(flow) == IP_PROTO_TCP ? FASTPATH_TCP_PATIENCE_MS : FASTPATH_UDP_PATIENCE_MS;
+	uint32_t patience = flow_entry_protocol(flow) == IP_PROTO_TCP ? FASTPATH_TCP_TIMEOUT_MS : FASTPATH_UDP_TIMEOUT_MS;
 	if (d->waits_ms == 0 || elapsed_ms(a, d->waits_ms) < patience)
 		return true;
 	if (d->is_asked) {
@@ -325,7 +326,7 @@ static enum drop_reason on_offered_syn_ack(struct agent *a, struct flow_entry *f
 		return DROP_NONE; // Fastpath was off when the SYN went out: the VM gets its answer all the same
 	if (be32_to(syn_ack->ack) - d->count - 1 > FLOW_EARLY_BYTES)
 		return DROP_FASTPATH_STALE;
-	if (!is_allowed(a, flow) || !put_way(a, flow, d, &m->way)) {
+	if (!is_allowed(a, flow) || !put_tunnel_dst(a, flow, d, &m->way)) {
 		fastpath_leave(a, flow);
 		return DROP_NONE;
 	}
@@ -342,7 +343,7 @@ static enum drop_reason on_offer(struct agent *a, struct flow_entry *flow, const
 	if (!is_allowed(a, flow))
 		return DROP_NONE;
 	bool has_agreed = flow_entry_has_fastpath(flow) && d->state >= FASTPATH_AGREED;
-	if (has_agreed && (!fastpath_way_parse(a, &m->way, &other.way) || !addr_ref_equal(other.way, d->way)))
+	if (has_agreed && (!fastpath_parse_tunnel_dst(a, &m->way, &other.way) || !addr_ref_equal(other.way, d->way)))
 		return DROP_FASTPATH_STALE;
 	if (has_agreed) { // the other side forgot it, or this is an old one: nothing changes here
 		fastpath_answer(a, flow->dip, m, FASTPATH_ACCEPT, 0);
@@ -350,7 +351,7 @@ static enum drop_reason on_offer(struct agent *a, struct flow_entry *flow, const
 	}
 	d = begin(a, flow, FASTPATH_ACCEPTED, fastpath_new_count(a->fastpath));
 	d->sent_ms = a->fastpath->now_ms;
-	if (put_way(a, flow, d, &m->way))
+	if (put_tunnel_dst(a, flow, d, &m->way))
 		fastpath_answer(a, flow->dip, m, FASTPATH_ACCEPT, d->count);
 	else
 		fastpath_leave(a, flow);
@@ -363,7 +364,7 @@ static enum drop_reason on_accept(struct agent *a, struct flow_entry *flow, cons
 	if (!is_expected(flow, d, FASTPATH_OFFERED) || !fastpath_answers_offer(a, flow, m))
 		return DROP_FASTPATH_STALE;
 	trust(a->fastpath, flow->remote);
-	if (!is_allowed(a, flow) || !put_way(a, flow, d, &m->way)) {
+	if (!is_allowed(a, flow) || !put_tunnel_dst(a, flow, d, &m->way)) {
 		fastpath_leave(a, flow);
 		return DROP_NONE;
 	}

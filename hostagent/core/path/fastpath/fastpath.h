@@ -137,7 +137,7 @@ static inline bool packet_wants_answer(const struct packet *p)
 static HOT_PATH bool fastpath_is_sure(const struct agent *a, const struct packet *p, const struct fastpath_flow *d)
 {
 	return fastpath_fits(p, d) && d->config == (uint32_t)a->config->version &&
-	       (d->waits_ms == 0 || a->fastpath->now_ms - d->waits_ms < FASTPATH_TCP_PATIENCE_MS);
+	       (d->waits_ms == 0 || a->fastpath->now_ms - d->waits_ms < FASTPATH_TCP_TIMEOUT_MS);
 }
 
 // Records and counts a packet that came direct for a direct flow.

@@ -4,7 +4,7 @@
 
 // ---- Tunnel destinations ----
 
-bool fastpath_way_parse(const struct agent *a, const struct pin_addr *way, struct addr_ref *ret_way)
+bool fastpath_parse_tunnel_dst(const struct agent *a, const struct pin_addr *way, struct addr_ref *ret_way)
 {
 	if (pin_addr_is_ip4(way)) {
 		*ret_way = addr_ref_of_ip4(pin_addr_to_ip4(way));
@@ -85,7 +85,7 @@ void fastpath_answer(struct agent *a, struct addr_ref dip, const struct fastpath
 		                                       .count = count,
 		                                       .echo = m->count,
 		                                       .way = whole_addr(a, agent_config_way_to(a->config, dip)) } };
-	if (note.message.key_id == 0 || !fastpath_way_parse(a, &m->way, &note.way))
+	if (note.message.key_id == 0 || !fastpath_parse_tunnel_dst(a, &m->way, &note.way))
 		return;
 	memcpy(note.way6, m->way.bytes, IP6_ADDR_BYTES);
 	struct flow_key key = flow_key_make(dip, ADDR_REF_NONE, m->to_port, m->from_port, m->protocol, FLOW_REPLY);

@@ -12,7 +12,7 @@ static inline uint32_t fastpath_new_count(struct fastpath *f)
 }
 
 // Converts the tunnel destination that a message names to 32 bits. Returns false if this host cannot send there.
-bool fastpath_way_parse(const struct agent *a, const struct pin_addr *way, struct addr_ref *ret_way);
+bool fastpath_parse_tunnel_dst(const struct agent *a, const struct pin_addr *way, struct addr_ref *ret_way);
 
 // Returns the local DIP that a tunnel destination leads to, or 0 if there is none. For IPv6, `way6` has its 16 bytes.
 struct addr_ref fastpath_local_dip(const struct agent *a, struct addr_ref way, const uint8_t *way6);

@@ -21,7 +21,7 @@ static inline void filter_refuse(struct decision *d, enum drop_reason reason)
 	decide_drop(d, reason);
 	d->notes |= NOTE_REFUSAL;
 	d->flow_op = OP_NONE;
-	d->n_in_way = 0;
+	d->n_displaced = 0;
 }
 
 // Checks the decision against the walls that d->walls names, and has a large frame cut where needed.
@@ -38,9 +38,9 @@ static HOT_PATH void filter(const struct agent *a, const struct packet *p, struc
 	enum drop_reason reason = DROP_NONE;
 	if ((d->walls & WALLS_IN) != 0)
 		reason = tuple_is_routed(a->config, &d->tuple) ? walls_check_routed(a->config->walls, &d->tuple, FLOW_INBOUND)
-		                                               : walls_judge_in(a->config->walls, &d->tuple, 0);
+		                                               : walls_evaluate_in(a->config->walls, &d->tuple, 0);
 	if (reason == DROP_NONE && (d->walls & WALLS_OUT) != 0)
-		reason = walls_judge_out(a->config->walls, &d->tuple);
+		reason = walls_evaluate_out(a->config->walls, &d->tuple);
 	if (reason != DROP_NONE)
 		filter_refuse(d, reason);
 }

@@ -139,7 +139,7 @@ static enum drop_reason follow_flow(const struct agent *a, const struct plain *x
 {
 	d->flow = flow;
 	d->flow_op = flow_entry_is_forbidden(flow) ? OP_REVIVE : OP_TOUCH;
-	return d->flow_op == OP_REVIVE ? walls_judge(a->config, &x->tuple, flow_first_direction(flow)) : DROP_NONE;
+	return d->flow_op == OP_REVIVE ? walls_evaluate(a->config, &x->tuple, flow_first_direction(flow)) : DROP_NONE;
 }
 
 // Datagrams of known DIPs to an endpoint's port have no flow while it has no lists. The server's next answer must not let such a client back in.
@@ -150,7 +150,7 @@ static bool answers_denied_client(const struct agent *a, const struct plain *x)
 	return x->direction == FLOW_REPLY && t->protocol == IP_PROTO_UDP && t->remote_port != t->dip_port &&
 	       agent_config_lookup_service(a->config, t->dip, t->dip_port, IP_PROTO_UDP) != NULL &&
 	       agent_config_is_of_cluster(a->config, agent_peer_of(a, t), t->remote6) &&
-	       walls_judge(a->config, t, FLOW_INBOUND) == DROP_ACCESS_DENIED;
+	       walls_evaluate(a->config, t, FLOW_INBOUND) == DROP_ACCESS_DENIED;
 }
 
 static enum drop_reason track(const struct agent *a, const struct plain *x, struct decision *d)
@@ -161,12 +161,12 @@ static enum drop_reason track(const struct agent *a, const struct plain *x, stru
 	if (flow == NULL && !walls_want_flow(a, &x->tuple))
 		return DROP_NONE;
 	const enum flow_direction first = x->kind == PLAIN_SEGMENT ? guess_first(a->config->walls, x) : x->direction;
-	enum drop_reason reason = walls_judge(a->config, &x->tuple, x->direction);
+	enum drop_reason reason = walls_evaluate(a->config, &x->tuple, x->direction);
 	// A bare RST answers a segment. After a keep-alive it would show the VM to a remote that the walls keep out.
 	const bool is_bare_reset =
 		x->direction == FLOW_REPLY && x->tuple.protocol == IP_PROTO_TCP && x->ip.tcp_flags == TCP_RST;
 	if (reason == DROP_NONE && (first != x->direction || is_bare_reset))
-		reason = walls_judge(a->config, &x->tuple, flow_opposite(x->direction));
+		reason = walls_evaluate(a->config, &x->tuple, flow_opposite(x->direction));
 	const bool has_no_host = x->tuple.remote6 == NULL && ip4_is_martian(addr_ref_ip4(x->tuple.remote));
 	if (reason != DROP_NONE || x->kind == PLAIN_ANSWER || has_no_host || answers_denied_client(a, x))
 		return reason;
@@ -184,13 +184,13 @@ static bool may_be_older_reply(const struct agent *a, const struct plain *x)
 	const struct agent_config *c = a->config;
 	const struct flow_tuple *t = &x->tuple;
 	const struct flow_key key = flow_tuple_key(t, x->direction);
-	const struct ground *g = agent_config_ground_of_dip(c, t->dip);
+	const struct ground *g = agent_config_authorization_of_dip(c, t->dip);
 	if (g == NULL || !g->had_no_groups || (x->ip.tcp_flags & (TCP_SYN | TCP_ACK)) != TCP_ACK ||
 	    flow_of_key(a, key) != NULL)
 		return false;
 	if (x->direction == FLOW_INBOUND && agent_config_is_served(c, t->dip, t->dip_port, IP_PROTO_TCP))
 		return false;
-	return first_by_ports(t) != x->direction && walls_judge(c, t, flow_opposite(x->direction)) == DROP_NONE;
+	return first_by_ports(t) != x->direction && walls_evaluate(c, t, flow_opposite(x->direction)) == DROP_NONE;
 }
 
 // Has the member begun this connection to a service of `walls.open`?
@@ -224,7 +224,7 @@ void filter_plain(const struct agent *a, const struct packet *p, struct decision
 	                                   : p->kind == PACKET_ERROR && is_error_of_flow(a, p, &x))
 		return;
 	const enum drop_reason reason =
-		x.kind < PLAIN_ALONE ? track(a, &x, d) : walls_judge(a->config, &x.tuple, x.direction);
+		x.kind < PLAIN_ALONE ? track(a, &x, d) : walls_evaluate(a->config, &x.tuple, x.direction);
 	if (reason == DROP_NONE)
 		return;
 	// Only the client knows. Its answer to the keep-alive begins the flow, and the server's retransmission passes.

@@ -4,7 +4,7 @@
 #include "hostagent/core/path/packet/addresses.h"
 
 // The first IP header of a frame.
-struct glance {
+struct preparsed {
 	const uint8_t *src;
 	const uint8_t *dst;
 	const uint8_t *l4; // at least four bytes; NULL: a fragment, or too short
@@ -17,7 +17,7 @@ static struct addr_ref ref_of(const struct agent *a, const uint8_t *addr, bool i
 	return is_ip6 ? agent_lookup_handle(a, addr) : arp_addr_ref(load32(addr));
 }
 
-static uint32_t shard_of_outside(const struct agent_config *c, const struct glance *g)
+static uint32_t shard_of_outside(const struct agent_config *c, const struct preparsed *g)
 {
 	const bool has_ports = g->protocol == IP_PROTO_TCP || g->protocol == IP_PROTO_UDP || g->protocol == IP_PROTO_SCTP;
 	return has_ports && g->l4 != NULL ? c->shard_of_block[g->is_ip6][be16_to(load16(g->l4 + 2)) / AGENT_BLOCK_UNIT]
@@ -25,7 +25,7 @@ static uint32_t shard_of_outside(const struct agent_config *c, const struct glan
 }
 
 // What another host forwards for a VM that has moved has the DIP as its outer source (resolve/moves.h).
-static uint32_t shard_of_host(const struct agent *a, const struct glance *g)
+static uint32_t shard_of_host(const struct agent *a, const struct preparsed *g)
 {
 	if (!moves_any(a) || !ip_protocol_is_tunnel(g->protocol))
 		return HOST_SHARD;
@@ -33,7 +33,7 @@ static uint32_t shard_of_host(const struct agent *a, const struct glance *g)
 	return m != NULL ? m->shard : HOST_SHARD;
 }
 
-static HOT_PATH uint32_t shard_of_packet(const struct agent *a, const struct glance *g)
+static HOT_PATH uint32_t shard_of_packet(const struct agent *a, const struct preparsed *g)
 {
 	const struct agent_config *c = a->config;
 	const struct addr_ref dst = ref_of(a, g->dst, g->is_ip6);
@@ -53,21 +53,21 @@ static uint32_t shard_of_ip4(const struct agent *a, const uint8_t *packet, uint3
 	const struct ip4_header *ip = (const struct ip4_header *)packet;
 	const uint32_t l4_off = (ip->version_ihl & 15u) * 4;
 	const bool is_whole = (ip->fragment & be16_from(IP4_MORE_FRAGMENTS | IP4_OFFSET_MASK)) == 0;
-	const struct glance g = { .src = packet + offsetof(struct ip4_header, src),
-		                      .dst = packet + offsetof(struct ip4_header, dst),
-		                      .l4 = is_whole && len >= l4_off + 4 ? packet + l4_off : NULL,
-		                      .protocol = ip->protocol };
+	const struct preparsed g = { .src = packet + offsetof(struct ip4_header, src),
+		                         .dst = packet + offsetof(struct ip4_header, dst),
+		                         .l4 = is_whole && len >= l4_off + 4 ? packet + l4_off : NULL,
+		                         .protocol = ip->protocol };
 	return shard_of_packet(a, &g);
 }
 
 static uint32_t shard_of_ip6(const struct agent *a, const uint8_t *packet, uint32_t len)
 {
 	const struct ip6_header *ip = (const struct ip6_header *)packet;
-	const struct glance g = { .src = ip->src,
-		                      .dst = ip->dst,
-		                      .l4 = len >= IP6_BYTES + 4 ? packet + IP6_BYTES : NULL,
-		                      .protocol = ip->next_header,
-		                      .is_ip6 = true };
+	const struct preparsed g = { .src = ip->src,
+		                         .dst = ip->dst,
+		                         .l4 = len >= IP6_BYTES + 4 ? packet + IP6_BYTES : NULL,
+		                         .protocol = ip->next_header,
+		                         .is_ip6 = true };
 	const bool is_of_neighbor = g.protocol == IP_PROTO_ICMP6 && g.l4 != NULL &&
 	                            (g.l4[0] == ICMP6_NEIGHBOR_SOLICITATION || g.l4[0] == ICMP6_NEIGHBOR_ADVERTISEMENT);
 	return is_of_neighbor ? HOST_SHARD : shard_of_packet(a, &g);

@@ -119,13 +119,13 @@ static bool is_allowed(const struct agent *a, const struct store *store, const s
 		                          .vip_port = r->vip_port,
 		                          .protocol = r->protocol,
 		                          .remote6 = is_ip6 ? r->remote.bytes : NULL };
-	const struct ground *g = agent_config_ground_of_flow(a->config, &t, (r->state & FLOW_IS_SNAT) != 0);
+	const struct ground *g = agent_config_authorization_of_flow(a->config, &t, (r->state & FLOW_IS_SNAT) != 0);
 	if (g == NULL)
 		return false;
-	if (g->protocol == GROUND_SNAT)
+	if (g->protocol == AUTHORIZATION_SNAT)
 		return a->snat != NULL && !is_port_of_other(a, &t);
 	const struct vip_config *vip = store_lookup_vip(store, &r->vip); // NULL: it is the DIP itself
-	if (g->protocol == GROUND_ALL || vip == NULL)
+	if (g->protocol == AUTHORIZATION_ALL || vip == NULL)
 		return r->dip_port == r->vip_port && (vip == NULL || !is_port_of_endpoint(vip, &t));
 	const struct endpoint *e = vip_config_lookup_endpoint(vip, g->protocol, be16_to(g->port));
 	if (e == NULL || e->last_port != 0 || e->protocol == IP_PROTO_ANY)

@@ -349,7 +349,7 @@ static bool yield(struct moves *m, struct move *v, const char *peer, uint64_t nu
 	return pass == PASS_COMPLETE;
 }
 
-static uint64_t tend_giver(struct moves *m, struct move *v, struct mono_time now)
+static uint64_t poll_giver(struct moves *m, struct move *v, struct mono_time now)
 {
 	if (v->to == NULL || !v->is_here)
 		return REST_US;
@@ -420,31 +420,31 @@ void moves_on_frame(struct moves *m, const char *interface, struct mono_time now
 	}
 }
 
-static enum move_obstacle obstacle_of(const struct moves *m, const struct move *v)
+static enum move_obstacle blocker_of(const struct moves *m, const struct move *v)
 {
 	const struct dip_info *info = info_of(m, v);
 	if (!is_expected(m, info))
-		return MOVE_OBSTACLE_NONE;
+		return MOVE_BLOCKER_NONE;
 	if (peer_of(m, info)[0] == '\0')
-		return MOVE_OBSTACLE_REVOKED;
+		return MOVE_BLOCKER_REVOKED;
 	if (!v->is_probed)
-		return v->n_fetches < MOVE_FETCHES_MAX ? MOVE_OBSTACLE_LINK : MOVE_OBSTACLE_NONE;
+		return v->n_fetches < MOVE_FETCHES_MAX ? MOVE_BLOCKER_LINK : MOVE_BLOCKER_NONE;
 	if (v->has_tunnel || is_me(m, info->move.first_host) || do_routes_follow(m, info->host, info))
-		return MOVE_OBSTACLE_NONE;
-	return tunnel_end(m, info, m->host) == NULL ? MOVE_OBSTACLE_FAMILY : MOVE_OBSTACLE_TUNNEL;
+		return MOVE_BLOCKER_NONE;
+	return tunnel_end(m, info, m->host) == NULL ? MOVE_BLOCKER_FAMILY : MOVE_BLOCKER_TUNNEL;
 }
 
-enum move_obstacle moves_find_obstacle(const struct moves *m, const struct ip_addr *dip)
+enum move_obstacle moves_find_blocker(const struct moves *m, const struct ip_addr *dip)
 {
 	const struct move *v = find(m, dip);
-	return v != NULL ? obstacle_of(m, v) : MOVE_OBSTACLE_NONE;
+	return v != NULL ? blocker_of(m, v) : MOVE_BLOCKER_NONE;
 }
 
 // The first FETCH on a link starts the copy. It is repeated until the giver has answered and its probe has arrived.
 static void fetch(struct moves *m, struct move *v, struct mono_time now)
 {
 	struct traffic_seen t = { .dip = v->ref };
-	if ((v->n_fetches > 0 && mono_is_before(now, v->fetch_at)) || obstacle_of(m, v) == MOVE_OBSTACLE_NONE ||
+	if ((v->n_fetches > 0 && mono_is_before(now, v->fetch_at)) || blocker_of(m, v) == MOVE_BLOCKER_NONE ||
 	    !see_traffic(m, &t))
 		return;
 	v->has_tunnel |= v->n_fetches > 0 && t.n_forwarded != v->n_forwarded;
@@ -465,13 +465,13 @@ static void copy_anew(struct moves *m, struct move *v, struct mono_time now)
 }
 
 // A wait without a claim follows a switch by the managers, or a restart of this agent.
-static void tend_claim(struct moves *m, struct move *v, struct mono_time now)
+static void poll_claim(struct moves *m, struct move *v, struct mono_time now)
 {
 	const struct dip_info *info = info_of(m, v);
 	if (v->claim == 0 && info->move.wait != MOVE_WAIT_NONE)
 		begin_claim(v, v->number, now);
 	const uint64_t waited_us = mono_elapsed_us(v->claimed, now);
-	if (v->claim == 0 || waited_us < MOVE_PATIENCE_US)
+	if (v->claim == 0 || waited_us < MOVE_TIMEOUT_US)
 		return;
 	enum move_wait wait = waited_us < MOVE_EARLY_US ? MOVE_WAIT_EARLY : MOVE_WAIT_LATE;
 	if (waited_us >= MOVE_CLAIM_US || peer_of(m, info)[0] == '\0')
@@ -483,9 +483,9 @@ static void tend_claim(struct moves *m, struct move *v, struct mono_time now)
 		stop_taking(m, v);
 }
 
-static uint64_t tend_taker(struct moves *m, struct move *v, struct mono_time now)
+static uint64_t poll_taker(struct moves *m, struct move *v, struct mono_time now)
 {
-	tend_claim(m, v, now);
+	poll_claim(m, v, now);
 	const uint64_t waited_us = mono_elapsed_us(v->claimed, now);
 	const struct dip_info *info = info_of(m, v);
 	if (v->claim == 0 && !is_expected(m, info))
@@ -505,7 +505,7 @@ static uint64_t tend_taker(struct moves *m, struct move *v, struct mono_time now
 		say(m, v->from, v, MOVE_CLAIM, v->claim);
 		v->is_claim_sent = true;
 	}
-	return v->claim != 0 && waited_us < MOVE_PATIENCE_US ? MOVE_PATIENCE_US - waited_us : MOVE_PASS_US;
+	return v->claim != 0 && waited_us < MOVE_TIMEOUT_US ? MOVE_TIMEOUT_US - waited_us : MOVE_PASS_US;
 }
 
 bool moves_await_leases(const struct moves *m)
@@ -538,7 +538,7 @@ static void check_portion(struct agent *a, void *arg)
 	c->is_complete = flow_copy_end_unleased(a, c->store, &c->check);
 }
 
-static uint64_t tend_leases(struct moves *m, struct move *v, struct mono_time now)
+static uint64_t poll_leases(struct moves *m, struct move *v, struct mono_time now)
 {
 	struct checking c = { .store = m->store, .check = { .dip = v->ref, .at = v->n_checked } };
 	if (!v->has_unchecked || !v->is_here || v->leases_number != v->number)
@@ -650,7 +650,7 @@ static bool is_rerouted(struct moves *m, struct move *v, const struct dip_info *
 	return is_quiet && t.probes.is_direct;
 }
 
-static uint64_t tend_managers(struct moves *m, struct move *v, struct mono_time now)
+static uint64_t poll_managers(struct moves *m, struct move *v, struct mono_time now)
 {
 	if (mono_is_before(now, v->ask_at))
 		return mono_elapsed_us(now, v->ask_at);
@@ -676,10 +676,10 @@ void moves_on_answer(struct moves *m, const struct dip_info *step)
 		v->committed = v->number;
 }
 
-uint64_t moves_tend(struct moves *m, struct mono_time now)
+uint64_t moves_poll(struct moves *m, struct mono_time now)
 {
-	static uint64_t (*const parts[])(struct moves *, struct move *, struct mono_time) = { tend_taker, tend_leases,
-		                                                                                  tend_giver, tend_managers };
+	static uint64_t (*const parts[])(struct moves *, struct move *, struct mono_time) = { poll_taker, poll_leases,
+		                                                                                  poll_giver, poll_managers };
 	uint64_t due_us = MOVES_NEVER;
 	for (uint32_t i = 0; i < m->n; i++)
 		for (size_t k = 0; k < sizeof parts / sizeof *parts; k++) {

@@ -4,7 +4,7 @@
 //     connects, FETCH ---------------------------------------> all flows, then what changes, every MOVE_PASS_US
 //     the VM's first frame: CLAIM ---------------------------> places the DIP at the taker, and forwards
 //     places the DIP here <----------------------------------- the last changes, YIELDED
-//       or after MOVE_PATIENCE_US without them
+//       or after MOVE_TIMEOUT_US without them
 //     reports to the managers: SWITCH                          after MOVE_LINGER_US, when nothing comes: DONE
 //
 // To place a DIP is to write the switch into the agent's own store, ahead of the managers. Everything else follows from the store, so
@@ -17,7 +17,7 @@
 #include "common/model/counters/agent_counters.h"
 #include "hostagent/core/path/moves/flow_copy.h"
 
-#define MOVE_PATIENCE_US 50000u
+#define MOVE_TIMEOUT_US 50000u
 #define MOVE_PORTION_US 1000u // within a pass but the last, so that other VMs have the workers most of the time
 #define MOVE_PASS_US 100000u // also between attempts to connect
 #define MOVE_EARLY_US 10000000u // of MOVE_WAIT_EARLY
@@ -101,14 +101,14 @@ void moves_on_close(struct moves *m, void *link);
 
 // What keeps a DIP that is expected here from moving with its connections.
 enum move_obstacle {
-	MOVE_OBSTACLE_NONE,
-	MOVE_OBSTACLE_REVOKED, // the giver is
-	MOVE_OBSTACLE_LINK, // the giver has not answered
-	MOVE_OBSTACLE_FAMILY, // this host has no address that its packets could be forwarded to
-	MOVE_OBSTACLE_TUNNEL, // no probe of the giver has arrived
+	MOVE_BLOCKER_NONE,
+	MOVE_BLOCKER_REVOKED, // the giver is
+	MOVE_BLOCKER_LINK, // the giver has not answered
+	MOVE_BLOCKER_FAMILY, // this host has no address that its packets could be forwarded to
+	MOVE_BLOCKER_TUNNEL, // no probe of the giver has arrived
 };
-// Returns the blocker that keeps this DIP from moving here with its connections, or MOVE_OBSTACLE_NONE.
-enum move_obstacle moves_find_obstacle(const struct moves *m, const struct ip_addr *dip);
+// Returns the blocker that keeps this DIP from moving here with its connections, or MOVE_BLOCKER_NONE.
+enum move_obstacle moves_find_blocker(const struct moves *m, const struct ip_addr *dip);
 
 // Returns true if muxes fail to reach this DIP, which is here, by its first host. That is checked every MOVE_QUIET_US.
 bool moves_is_unreached(const struct moves *m, const struct ip_addr *dip);
@@ -118,4 +118,4 @@ void moves_on_answer(struct moves *m, const struct dip_info *step);
 
 // Does the work that is due for each move. Call it after each event above, and again in as many microseconds as it
 // returns. Returns MOVES_NEVER if no DIP moves.
-uint64_t moves_tend(struct moves *m, struct mono_time now);
+uint64_t moves_poll(struct moves *m, struct mono_time now);

@@ -123,7 +123,7 @@ static void to_edge(const struct agent *a, struct agent_packet *io, const struct
 	if (d->verdict == AGENT_CUT && p->origin != FROM_VM)
 		io->port = AGENT_NO_PORT;
 	if (p->origin == FROM_MUX && !packet_has_outer(p))
-		rewrite_wrap(a, io, p->dip);
+		rewrite_encap(a, io, p->dip);
 }
 
 // A packet from the network goes on with its outer header, unless it is one to the outside address that was held in one.

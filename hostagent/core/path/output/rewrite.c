@@ -97,7 +97,7 @@ static void unquote(const struct agent *a, struct agent_packet *io, struct decis
 
 // ---- Outer headers ----
 
-void rewrite_wrap(const struct agent *a, struct agent_packet *io, struct addr_ref dip)
+void rewrite_encap(const struct agent *a, struct agent_packet *io, struct addr_ref dip)
 {
 	const struct addr_ref way = agent_config_way_to(a->config, dip);
 	const bool is_ip6 = addr_ref_is_ip6(way);
@@ -185,7 +185,7 @@ void rewrite_packet(const struct agent *a, struct agent_packet *io, struct decis
 		break;
 	case REWRITE_SELF_CALL: translate_self_call(a, io, &d->tuple); break;
 	case REWRITE_QUOTED: unquote(a, io, d); break;
-	case REWRITE_WRAP: rewrite_wrap(a, io, d->next); break;
+	case REWRITE_ENCAP: rewrite_encap(a, io, d->next); break;
 	case REWRITE_MOVED_AWAY: forward_moved(a, io); break;
 	case REWRITE_MOVED_HERE: restore_moved(a, io, d); break;
 	case REWRITE_RESET: p->ip.l3_bytes = (uint16_t)tcp_write_reset(io->frame, &p->ip); break;
@@ -197,7 +197,7 @@ void rewrite_packet(const struct agent *a, struct agent_packet *io, struct decis
 // ---- Notes ----
 
 // RFC 9293 section 3.8.4.
-static void turn_into_keepalive(struct agent_packet *io)
+static void convert_to_keepalive(struct agent_packet *io)
 {
 	struct packet *p = &io->in;
 	uint8_t *packet = io->frame + p->ip.l3_off;
@@ -236,7 +236,7 @@ static void put_into_offer(const struct agent *a, struct agent_packet *io, const
 void rewrite_by_notes(const struct agent *a, struct agent_packet *io, const struct decision *d)
 {
 	if ((d->notes & NOTE_KEEPALIVE) != 0)
-		turn_into_keepalive(io);
+		convert_to_keepalive(io);
 	if ((d->notes & NOTE_NEW_ID) != 0)
 		put_id(io->frame, &io->in.ip, d->id);
 	if ((d->notes & NOTE_OFFER) != 0)

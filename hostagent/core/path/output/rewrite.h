@@ -44,8 +44,8 @@ void rewrite_packet(const struct agent *a, struct agent_packet *io, struct decis
 // Turns the packet into an ICMP error about itself, in the name of its destination.
 void rewrite_into_error(struct agent_packet *io, enum icmp_meaning meaning, uint16_t mtu);
 
-// Encapsulates the packet for this DIP (REWRITE_WRAP).
-void rewrite_wrap(const struct agent *a, struct agent_packet *io, struct addr_ref dip);
+// Encapsulates the packet for this DIP (REWRITE_ENCAP).
+void rewrite_encap(const struct agent *a, struct agent_packet *io, struct addr_ref dip);
 
 // Carries out the decision's notes for output: a keep-alive, a new Identification or an offer. Call it after the
 // translation.

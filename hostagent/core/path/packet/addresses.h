@@ -338,19 +338,19 @@ static inline bool tuple_is_routed(const struct agent_config *c, const struct fl
 
 // Evaluates a connection against the walls, and returns DROP_NONE or the reason to refuse it. `first` is the direction
 // of the connection's first packet.
-static inline enum drop_reason walls_judge(const struct agent_config *c, const struct flow_tuple *t,
-                                           enum flow_direction first)
+static inline enum drop_reason walls_evaluate(const struct agent_config *c, const struct flow_tuple *t,
+                                              enum flow_direction first)
 {
 	if (tuple_is_routed(c, t))
 		return walls_check_routed(c->walls, t, first);
 	if (first == FLOW_REPLY)
-		return walls_judge_out(c->walls, t);
+		return walls_evaluate_out(c->walls, t);
 	struct agent_endpoint ignored;
 	const uint32_t n_endpoints =
 		c->walls->n_lists == 0
 			? 0
 			: agent_config_count_users(c, t->dip, t->dip_port, ip_protocol_of_endpoint(t->protocol), &ignored);
-	return walls_judge_in(c->walls, t, n_endpoints);
+	return walls_evaluate_in(c->walls, t, n_endpoints);
 }
 
 // ---- Moves ----

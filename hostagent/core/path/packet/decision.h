@@ -58,7 +58,7 @@ enum rewrite {
 	REWRITE_ADDRESS, // the address alone, to `dip` or to `vip`
 	REWRITE_SELF_CALL, // both addresses, by `tuple`
 	REWRITE_QUOTED, // an ICMP error becomes the packet inside, to `tuple.dip_port`
-	REWRITE_WRAP, // an outer header to `next`, as a mux would have written it
+	REWRITE_ENCAP, // an outer header to `next`, as a mux would have written it
 	REWRITE_MOVED_AWAY,
 	REWRITE_MOVED_HERE,
 	REWRITE_RESET, // the packet becomes the answer to itself: a RST,
@@ -113,7 +113,7 @@ enum decision_note {
 	NOTE_MOVE = 1 << 4, // a packet of the move was forwarded
 	NOTE_REFUSAL = 1 << 5, // the walls have refused `tuple`
 	NOTE_STALE = 1 << 6, // the flow `stale` ends, whatever becomes of the packet
-	NOTE_IN_WAY = 1 << 7, // so do those `in_way`
+	NOTE_DISPLACED = 1 << 7, // so do the `displaced` flows
 	NOTES_OF_COMMIT = (1 << 8) - 1,
 	// For output.
 	NOTE_OFFER = 1 << 8, // the SYN-ACK leaves inside an offer of Fastpath
@@ -138,7 +138,7 @@ enum decision_note {
 	NOTE_ROUTED_IN = 1 << 26,
 };
 
-#define DECISION_IN_WAY_MAX 3 // both keys of a new flow, and the key that a VM sees of a call to itself
+#define DECISION_DISPLACED_MAX 3 // both keys of a new flow, and the key that a VM sees of a call to itself
 
 struct decision {
 	uint8_t action; // enum action
@@ -148,7 +148,7 @@ struct decision {
 	uint8_t rewrite; // enum rewrite
 	uint8_t walls; // enum walls_check
 	uint8_t traffic; // enum traffic_class
-	uint8_t n_in_way;
+	uint8_t n_displaced;
 	uint32_t notes; // enum decision_note
 	struct addr_ref dip; // the local DIP whose packet it is
 	uint64_t hash; // chooses among gateways
@@ -176,7 +176,7 @@ struct decision {
 	uint64_t hashes[2]; // of its keys, by direction
 	const struct agent_snat *policy; // of OP_OPEN_SNAT
 	const struct flow_entry *stale;
-	const struct flow_entry *in_way[DECISION_IN_WAY_MAX];
+	const struct flow_entry *displaced[DECISION_DISPLACED_MAX];
 };
 
 // Initializes an empty decision for the packet.
@@ -204,8 +204,8 @@ static inline uint16_t decision_vm_port(const struct decision *d, const struct p
 // Returns `flow`, or NULL if the decision ends that flow.
 static inline const struct flow_entry *decision_spares(const struct decision *d, const struct flow_entry *flow)
 {
-	for (uint32_t i = 0; i < d->n_in_way; i++)
-		if (d->in_way[i] == flow)
+	for (uint32_t i = 0; i < d->n_displaced; i++)
+		if (d->displaced[i] == flow)
 			return NULL;
 	return (d->notes & NOTE_STALE) != 0 && d->stale == flow ? NULL : flow;
 }

@@ -148,7 +148,7 @@ static bool adopt(const struct agent *a, const struct packet *p, struct decision
 	const bool is_tcp = p->ip.protocol == IP_PROTO_TCP;
 	const bool has_walls = walls_are_concerned(a, p, p->port);
 	d->tuple = tuple_of_endpoint(p, e);
-	if (has_walls && !is_tcp && walls_judge_in(a->config->walls, &d->tuple, 0) != DROP_NONE)
+	if (has_walls && !is_tcp && walls_evaluate_in(a->config->walls, &d->tuple, 0) != DROP_NONE)
 		return false; // the VM is a client then
 	if (!is_tcp && failover_mode(a, &d->tuple) != MODE_ACTIVE)
 		return decide_drop(d, DROP_BACKEND_PASSIVE);

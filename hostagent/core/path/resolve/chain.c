@@ -383,7 +383,7 @@ static bool was_as_is(const struct agent *a, const struct packet *p, struct addr
 {
 	struct flow_tuple tuple = packet_tuple(p, FLOW_INBOUND);
 	tuple.dip = dip;
-	const struct ground *g = agent_config_ground_of_flow(a->config, &tuple, false);
+	const struct ground *g = agent_config_authorization_of_flow(a->config, &tuple, false);
 	return g != NULL && g->as_is;
 }
 

@@ -58,7 +58,7 @@ bool moves_resolve_outside(const struct agent *a, const struct packet *p, struct
 		return p->port == AGENT_NO_PORT && decide_drop(d, DROP_NOT_FOR_US);
 	d->by = BY_MOVE;
 	d->flow_op = p->kind == PACKET_FLOW ? OP_SEE : OP_NONE;
-	d->rewrite = REWRITE_WRAP;
+	d->rewrite = REWRITE_ENCAP;
 	decide_again(d, FROM_NETWORK, d->flow->dip);
 	return true;
 }

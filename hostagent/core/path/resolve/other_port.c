@@ -19,8 +19,8 @@ static bool move(const struct agent *a, const struct packet *p, struct decision 
 }
 
 // The flow of this service that the packet's destination has, if the packet is an answer of it.
-static const struct flow_entry *find_asker(const struct agent *a, const struct packet *p, const struct agent_service *s,
-                                           bool is_served)
+static const struct flow_entry *find_request_flow(const struct agent *a, const struct packet *p,
+                                                  const struct agent_service *s, bool is_served)
 {
 	const struct agent_endpoint *e = &s->endpoint;
 	const struct flow_tuple asked = { .remote = p->ip.dst,
@@ -56,7 +56,7 @@ bool other_port_follow(const struct agent *a, const struct packet *p, struct dec
 	const bool is_served =
 		n > 0 && agent_config_lookup_service(a->config, p->ip.src, p->ip.src_port, IP_PROTO_UDP) != NULL;
 	for (uint32_t i = 0; i < n; i++) {
-		d->flow = find_asker(a, p, &services[i], is_served);
+		d->flow = find_request_flow(a, p, &services[i], is_served);
 		if (d->flow != NULL && failover_is_muted(a, d->flow))
 			return decide_drop(d, DROP_BACKEND_PASSIVE);
 		if (d->flow != NULL)

@@ -46,7 +46,7 @@ bool self_call_known(const struct agent *a, const struct packet *p, struct decis
 // stage drops it.
 bool self_call_begin(const struct agent *a, const struct packet *p, struct decision *d)
 {
-	if (d->walls != 0 && walls_judge_in(a->config->walls, &d->tuple, 0) != DROP_NONE)
+	if (d->walls != 0 && walls_evaluate_in(a->config->walls, &d->tuple, 0) != DROP_NONE)
 		return true;
 	d->walls = 0;
 	if (self_call_known(a, p, d))
@@ -63,7 +63,7 @@ bool self_call_begin(const struct agent *a, const struct packet *p, struct decis
 	    opening_plan(a, d, CLAIM_UNUSED, flow_state_first(p->ip.protocol, FLOW_INBOUND, p->ip.tcp_flags),
 	                 OPENS_SELF_CALL))
 		return true;
-	d->n_in_way = 0;
+	d->n_displaced = 0;
 	return decide_drop(d, DROP_FLOW_CONFLICT);
 }
 

@@ -82,7 +82,7 @@ static bool remember_client(const struct agent *a, const struct packet *p, struc
 	d->tuple.vip = d->tuple.dip = w->dip;
 	if (is_echo)
 		d->tuple.remote_port = packet_icmp(p)->id;
-	if (walls_are_concerned(a, p, w->port) && walls_judge(a->config, &d->tuple, FLOW_INBOUND) != DROP_NONE) {
+	if (walls_are_concerned(a, p, w->port) && walls_evaluate(a->config, &d->tuple, FLOW_INBOUND) != DROP_NONE) {
 		d->walls = WALLS_IN; // the filter refuses it, since it is no reply to anything that the VM sent from its DIP
 		return true;
 	}

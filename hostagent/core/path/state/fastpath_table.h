@@ -25,9 +25,9 @@
 	512u // in FASTPATH_GAP_MS: 1.2 Gbit/s of large ones. A TCP stops earlier, for want of acknowledgements
 #define FASTPATH_HELD_BYTES 8192u // of a large frame (agent.h) that count as a packet there: some buffers' worth
 #define FASTPATH_TOO_FAST_MS 1000u
-#define FASTPATH_TCP_PATIENCE_MS \
+#define FASTPATH_TCP_TIMEOUT_MS \
 	150u // data without an acknowledgement: less than the shortest retransmission timeout, 200 ms
-#define FASTPATH_UDP_PATIENCE_MS 500u
+#define FASTPATH_UDP_TIMEOUT_MS 500u
 #define FASTPATH_UNANSWERED_MS 1000u // an offer, an acceptance: it was lost, or there is nobody
 #define FASTPATH_FELL_BACK_MS 100u // after the last direct packet: what comes through muxes now was sent so on purpose
 #define FASTPATH_DISTRUST_MS 10000u

@@ -79,7 +79,7 @@ struct unanswered_service {
 	be16 vip_port;
 	uint8_t protocol; // 0: the slot is free
 	bool is_well : 1;
-	bool is_doubted : 1;
+	bool is_suspect : 1;
 	bool is_ill : 1;
 	uint64_t until; // the pass is there by then
 };
@@ -139,8 +139,8 @@ struct flow_room {
 
 #define FLOW_SWEEP_US 8000000u // in which expiry goes through all flows
 
-// The state of record sync (cache/news.h) and of kernel-only flows (cache/unlisted.h).
-struct news_reader {
+// The state of record sync (cache/record_sync.h) and of kernel-only flows (cache/kernel_only.h).
+struct record_sync {
 	struct mono_time began; // the last round
 	uint32_t at; // the place where that round goes on; 0: it has ended
 	uint32_t expired; // the last block in which flows were expired

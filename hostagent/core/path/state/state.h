@@ -107,7 +107,7 @@ struct agent {
 	struct agent_shard shard;
 	struct flow_cache *cache; // borrowed; NULL: the kernel carries no flows (agent_cache.h)
 	const struct record_table *records; // of the cache, borrowed
-	struct news_reader news;
+	struct record_sync news;
 	struct agent_punts *punts; // borrowed; NULL: the uplink is not shared (cache/agent_punts.h)
 	struct vacancy vacancies[VACANCIES];
 	uint64_t n_cached[2]; // packets that it has carried, by direction

@@ -29,8 +29,8 @@ uint32_t vm_macs_write_probe(const struct agent_config *c, uint16_t port, const 
 }
 
 // A VM of IPv6 tells an unknown MAC by itself when it starts.
-uint32_t vm_macs_write_question(const struct vm_macs *m, const struct agent_config *c, const struct agent_dip *dip,
-                                const struct mac *configured, uint8_t *frame)
+uint32_t vm_macs_write_query(const struct vm_macs *m, const struct agent_config *c, const struct agent_dip *dip,
+                             const struct mac *configured, uint8_t *frame)
 {
 	static const struct mac none;
 	const bool is_ip4 = ip_addr_is_v4(&dip->dip);

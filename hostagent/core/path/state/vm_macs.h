@@ -35,8 +35,8 @@ uint32_t vm_macs_write_probe(const struct agent_config *c, uint16_t port, const 
 
 // Writes this round's ARP request or neighbor solicitation for the DIP into `frame`, which has ND_FRAME_BYTES_MAX.
 // Returns its length, or 0 if none is due.
-uint32_t vm_macs_write_question(const struct vm_macs *m, const struct agent_config *c, const struct agent_dip *dip,
-                                const struct mac *configured, uint8_t *frame);
+uint32_t vm_macs_write_query(const struct vm_macs *m, const struct agent_config *c, const struct agent_dip *dip,
+                             const struct mac *configured, uint8_t *frame);
 
 // Ends a round for the port, once its queries are sent. The port's counters rx_packets and tx_packets count packets
 // from the VM and to it.

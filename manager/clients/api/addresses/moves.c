@@ -46,7 +46,7 @@ int addresses_list_moves(struct api_call *call, json_t *args, json_t **ret_resul
 
 int addresses_show_move(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	const char *obstacle = NULL;
+	const char *blocker = NULL;
 	const struct dip_info *dip = address_fetch(call, args, WITH_POLICY);
 	if (dip == NULL)
 		return call->err.code;
@@ -56,13 +56,13 @@ int addresses_show_move(struct api_call *call, json_t *args, json_t **ret_result
 		const uint64_t given = json_get_number(args, "version");
 		if (client_ask_interface(call->client, m->other_host, m->other_interface, &call->nodes, &call->err) != 0)
 			return call->err.code;
-		obstacle = node_find_move_obstacle(node_list_lookup(&call->nodes, ROLE_AGENT, m->other_host),
-		                                   given > prepared ? given : prepared);
+		blocker = node_find_move_obstacle(node_list_lookup(&call->nodes, ROLE_AGENT, m->other_host),
+		                                  given > prepared ? given : prepared);
 	}
 	edit_set_etag(call, object_key_of(OBJECT_DIP, dip));
 	*ret_result = make_move(dip);
 	json_object_update_new(*ret_result,
-	                       json_pack("{s:b, s:s?}", "ready", m->is_incoming && obstacle == NULL, "obstacle", obstacle));
+	                       json_pack("{s:b, s:s?}", "ready", m->is_incoming && blocker == NULL, "obstacle", blocker));
 	return 0;
 }
 

@@ -192,9 +192,9 @@ static struct series *insert_series(struct figure_history *h, uint32_t at, const
 void figure_history_add(struct figure_history *h, const struct figure_key *key, float value)
 {
 	const uint64_t step = h->round_ms / FIGURES_STEP_MS;
-	const bool is_news = value > 0 || isnan(absent_value(key));
+	const bool is_worth_storing = value > 0 || isnan(absent_value(key));
 	bool is_found;
-	if (!is_news)
+	if (!is_worth_storing)
 		return;
 	pthread_mutex_lock(&h->lock);
 	const uint32_t at = find_place(h, key, &is_found);

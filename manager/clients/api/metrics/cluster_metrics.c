@@ -239,7 +239,7 @@ static void add_pool(struct metrics *m, const struct pool *pool)
 static int add_cluster(struct api_call *call, struct metrics *m)
 {
 	const struct leases_request pools = { .port = 1 }; // nobody leases that port
-	const struct query unsound = { .kind = OBJECT_VIP, .by = QUERY_TROUBLE, .with = WITH_DIPS };
+	const struct query unhealthy = { .kind = OBJECT_VIP, .by = QUERY_TROUBLE, .with = WITH_DIPS };
 	const struct store *state = &call->state;
 	const struct node_list *nodes = &call->nodes;
 	int code = api_query(call, query_all(OBJECT_VIP, 0));
@@ -251,7 +251,7 @@ static int add_cluster(struct api_call *call, struct metrics *m)
 		code = api_query_more(call, query_all(OBJECT_HOST_GONE, 0));
 	const struct store *troubled = client_has_everything(call->client) ? state : &call->troubled;
 	if (code == 0 && troubled != state)
-		code = client_query(call->client, unsound, &call->troubled, &call->err);
+		code = client_query(call->client, unhealthy, &call->troubled, &call->err);
 	if (code == 0)
 		code = client_get_leases(call->client, &pools, &call->leases, &call->err);
 	if (code == 0)

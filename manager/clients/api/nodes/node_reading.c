@@ -25,13 +25,13 @@ static enum node_counters read_counters(const json_t *args, enum node_counters o
 }
 
 // A leader up to 0.2.0 sends all DIPs instead of counting them.
-static void complete_census(const struct store *state, struct node_list *nodes)
+static void complete_counts(const struct store *state, struct node_list *nodes)
 {
 	for (uint32_t i = 0; i < state->dips.n; i++) {
 		const struct dip_info *dip = store_dip(state, i);
 		struct node_status *host = node_list_lookup(nodes, ROLE_AGENT, dip->host);
 		if (host != NULL && !host->census.is_known)
-			host_census_add(&host->census, store_lookup_host(state, dip->host), dip);
+			host_counts_add(&host->census, store_lookup_host(state, dip->host), dip);
 	}
 }
 
@@ -90,7 +90,7 @@ static int show(struct api_call *call, const json_t *args, enum object_kind kind
 		return call->err.code;
 	if (call->nodes.n == 0)
 		return node_refuse_unknown(call, &key);
-	complete_census(&call->state, &call->nodes);
+	complete_counts(&call->state, &call->nodes);
 	edit_set_etag(call, key);
 	*ret_result = node_json_make(&call->state, &call->nodes.items[0], counters);
 	put_grant(*ret_result, &call->state, &key);
@@ -165,7 +165,7 @@ static int add_batch(struct listing *l)
 	call->nodes = (struct node_list){ reply.nodes.n, reply.nodes.items };
 	memcpy(l->request.from.name, reply.nodes.next.name, NAME_BYTES);
 	int code = call->nodes.n > 0 ? fetch_objects(l) : 0;
-	complete_census(&call->state, &call->nodes);
+	complete_counts(&call->state, &call->nodes);
 	for (uint32_t i = 0; code == 0 && !l->is_full && i < call->nodes.n; i++) {
 		const struct node_status *node = &call->nodes.items[i];
 		if (strcmp(node->name, request.nodes_request.from.name) < 0)

@@ -49,7 +49,8 @@ static json_t *make_text(const struct vip_config *vip, const struct endpoint *e,
 	                    hint);
 }
 
-static void judge_endpoint(const struct review *r, const struct vip_config *vip, const struct endpoint *e, json_t *list)
+static void evaluate_endpoint(const struct review *r, const struct vip_config *vip, const struct endpoint *e,
+                              json_t *list)
 {
 	const bool is_concerned = has(&r->vips, &vip->vip);
 	const struct endpoint_dip *first = NULL;
@@ -151,7 +152,7 @@ static void finish(struct review *r, json_t *document)
 	for (uint32_t i = 0; !r->is_failed && i < r->state.vips.n; i++) {
 		const struct vip_config *vip = store_vip(&r->state, i);
 		for (uint32_t k = 0; k < vip->n_endpoints; k++)
-			judge_endpoint(r, vip, &vip->endpoints[k], list);
+			evaluate_endpoint(r, vip, &vip->endpoints[k], list);
 	}
 	if (json_array_size(list) > 0)
 		json_object_set(document, "blocked_endpoints", list);

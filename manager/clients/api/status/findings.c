@@ -8,7 +8,7 @@
 #include "common/base/prose.h"
 #include "common/base/reason.h"
 #include "common/model/event_object.h"
-#include "manager/clients/api/status/judges.h"
+#include "manager/clients/api/status/evaluate.h"
 
 const char *finding_name_of(const struct finding *f, const char *kind)
 {
@@ -141,19 +141,19 @@ static int compare_findings(const void *a, const void *b)
 int findings_make(const struct status_facts *facts, struct findings *ret_findings)
 {
 	struct findings f = { 0 };
-	int code = judge_managers(facts, &f);
+	int code = evaluate_managers(facts, &f);
 	if (code == 0 && facts->state != NULL)
-		code = judge_nodes(facts, &f);
+		code = evaluate_nodes(facts, &f);
 	if (code == 0 && facts->state != NULL)
-		code = judge_loss(facts, &f);
+		code = evaluate_loss(facts, &f);
 	if (code == 0 && facts->state != NULL)
-		code = judge_announcing(facts, &f);
+		code = evaluate_announcing(facts, &f);
 	if (code == 0 && facts->state != NULL)
-		code = facts->live != NULL ? evaluate_live_vips(facts, &f) : judge_vips(facts, &f);
+		code = facts->live != NULL ? evaluate_live_vips(facts, &f) : evaluate_vips(facts, &f);
 	if (code == 0 && facts->networks != NULL)
 		code = evaluate_networks(facts, &f);
 	if (code == 0)
-		code = judge_clocks(facts, &f);
+		code = evaluate_clocks(facts, &f);
 	if (code != 0) {
 		findings_fini(&f);
 		return code;

@@ -62,7 +62,7 @@ static int get_all_vips(struct api_call *call, struct status_facts *facts)
 }
 
 // A new leader needs several requests to grade all VIPs.
-static int ask_census(struct api_call *call, struct message *ret_reply)
+static int request_counts(struct api_call *call, struct message *ret_reply)
 {
 	const struct message request = { .type = MESSAGE_FINDINGS_REQUEST, .findings_request.wants_census = true };
 	const uint64_t end_ms = clock_ms(CLOCK_MONOTONIC) + call->managers->timeout_ms;
@@ -79,9 +79,9 @@ static int get_worst_vips(struct api_call *call, struct status_facts *facts)
 {
 	const struct cluster_reply *leader = cluster_view_best(facts->managers);
 	struct message reply;
-	if (ask_census(call, &reply) != 0)
+	if (request_counts(call, &reply) != 0)
 		return call->err.code;
-	const struct vip_census *census = &reply.findings.census;
+	const struct vip_grade_counts *census = &reply.findings.census;
 	const struct query worst = {
 		.kind = OBJECT_VIP, .by = QUERY_KEY, .with = WITH_DIPS, .n_addrs = census->n_worst, .addrs = census->worst
 	};

@@ -1,5 +1,5 @@
 // The findings about VIPs while there is no leader.
-#include "manager/clients/api/status/judges.h"
+#include "manager/clients/api/status/evaluate.h"
 #include "manager/clients/rpc/live_view.h"
 
 // `e` is NULL for a verdict on the whole VIP.

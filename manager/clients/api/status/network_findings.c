@@ -1,4 +1,4 @@
-#include "manager/clients/api/status/judges.h"
+#include "manager/clients/api/status/evaluate.h"
 #include "manager/core/networks/dependencies.h"
 
 static int add_dependency(const struct store *store, const struct network *n, const struct dependency *d,

@@ -106,7 +106,7 @@ static void summarise_failing(const struct store *state, const struct traffic_fi
 	}
 }
 
-static void take_census(const struct vip_census *c, struct status_summary *s)
+static void copy_vip_counts(const struct vip_grade_counts *c, struct status_summary *s)
 {
 	s->n_vips = c->n_vips;
 	s->n_vips_down = c->n_down;
@@ -143,6 +143,6 @@ void status_summarise(const struct status_facts *facts, struct status_summary *r
 	if (facts->state != NULL && facts->live != NULL)
 		count_live_vips(facts, &s);
 	if (facts->failing.census.is_known)
-		take_census(&facts->failing.census, &s);
+		copy_vip_counts(&facts->failing.census, &s);
 	*ret_summary = s;
 }

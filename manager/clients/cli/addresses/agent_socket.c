@@ -7,7 +7,7 @@
 
 // Agents of 0.1.0 and 0.2.0 would not read a start or stop, and those up to 0.3.0 would take a private address for a
 // DIP. For other changes, an agent that does not answer fails the command itself.
-static int fit_to_agent(const struct cli *cli, const char *socket, struct change *c, struct error *err)
+static int adapt_to_agent(const struct cli *cli, const char *socket, struct change *c, struct error *err)
 {
 	const struct message request = { .type = MESSAGE_STATUS_REQUEST };
 	const bool is_member = change_names_network(c);
@@ -52,7 +52,7 @@ enum status agent_socket_send(const struct cli *cli, const json_t *args, struct 
 	c->dip.move.may_defer = options_has(cli->options, "--may-defer");
 	c->dip.move.clears_omitted = options_has(cli->options, "--clear-omitted");
 	c->dip.move.frees_address = options_has(cli->options, "--free");
-	if (fit_to_agent(cli, socket, c, err) != 0 ||
+	if (adapt_to_agent(cli, socket, c, err) != 0 ||
 	    client_ask(NULL, socket, cli->options->timeout_ms, &request, &reply, err) != 0)
 		return STATUS_DONE;
 	const bool is_done = reply.type == MESSAGE_COMMAND_REPLY;
@@ -83,9 +83,9 @@ int agent_socket_ask_ready(const struct cli *cli, const char *interface, uint64_
 		client_ask(NULL, options_get(cli->options, "--agent-socket"), cli->options->timeout_ms, &request, &reply, err);
 	if (code != 0)
 		return code;
-	const char *obstacle = node_find_move_obstacle(reply.type == MESSAGE_STATUS_REPLY ? &reply.status : NULL, version);
-	if (obstacle != NULL)
-		code = error_set(err, ERR_UNAVAILABLE, "%s", obstacle);
+	const char *blocker = node_find_move_obstacle(reply.type == MESSAGE_STATUS_REPLY ? &reply.status : NULL, version);
+	if (blocker != NULL)
+		code = error_set(err, ERR_UNAVAILABLE, "%s", blocker);
 	message_fini(&reply);
 	return code;
 }

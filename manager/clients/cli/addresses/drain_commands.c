@@ -288,7 +288,7 @@ enum status drain_host(struct cli *cli, const char *host)
 	if (result == NULL)
 		return status;
 	print_change(cli, "host", "drained", result);
-	node_complain_of_warnings(result);
+	node_print_warnings(result);
 	if (options_has(cli->options, "--wait"))
 		status = wait_for_host(cli, host, result);
 	node_keep_fields(result, "host result unchanged version serving end");
@@ -333,7 +333,7 @@ enum status evacuate_host(struct cli *cli, const char *host)
 	enum status status = cli_perform(cli, "host.drain", &left);
 	if (left == NULL)
 		return status;
-	node_complain_of_warnings(left);
+	node_print_warnings(left);
 	change_report_name_state(cli, "evacuated", left);
 	node_keep_fields(left, "host unchanged vms forwards_for");
 	print_names(cli, "VMs left", json_object_get(left, "vms"));

@@ -24,7 +24,7 @@ void node_keep_fields(json_t *result, const char *fields)
 	json_decref(all);
 }
 
-void node_complain_of_warnings(json_t *result)
+void node_print_warnings(json_t *result)
 {
 	const json_t *warnings = json_object_get(result, "warnings");
 	(void)fflush(stdout);

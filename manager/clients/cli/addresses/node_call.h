@@ -12,4 +12,4 @@ json_t *node_poll(struct cli *cli, const char *operation, json_t *args);
 void node_keep_fields(json_t *result, const char *fields);
 
 // Prints the result's "warnings" on stderr, and removes them from the result.
-void node_complain_of_warnings(json_t *result);
+void node_print_warnings(json_t *result);

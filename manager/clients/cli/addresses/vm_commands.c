@@ -287,7 +287,7 @@ enum status detach_vm(struct cli *cli, const char *host)
 		status = report_agent_failure(cli, &refusal);
 	if (result == NULL)
 		return status;
-	node_complain_of_warnings(result);
+	node_print_warnings(result);
 	return report(cli, "detached from", result);
 }
 

@@ -94,7 +94,7 @@ static enum status check_vip(struct cli *cli, const char *operand)
 	}
 	choose_defaults(&c);
 	check_follow(cli, &c, &client);
-	check_judge(&c, &verdict);
+	check_evaluate(&c, &verdict);
 	if (cli->options->is_json)
 		cli_print_json(check_view_json(&c, &verdict));
 	else

@@ -48,7 +48,7 @@ static enum check_cause_type cause_of_drop(const char *name)
 }
 
 // No node is known to have had a packet of the connection.
-static struct check_path judge_unseen(const struct check *c, const struct check_connection *k, bool is_any_seen)
+static struct check_path evaluate_unseen(const struct check *c, const struct check_connection *k, bool is_any_seen)
 {
 	const bool has_drop = k->drop[0] != '\0';
 	// Muxes do not count for a VIP what they refuse, nor most of what they drop.
@@ -75,7 +75,7 @@ static struct check_path judge_unseen(const struct check *c, const struct check_
 	                                                           : fail(CHECK_STAGES, CAUSE_UNKNOWN);
 }
 
-static struct check_path judge_connection(const struct check *c, const struct check_connection *k, bool is_any_seen)
+static struct check_path evaluate_connection(const struct check *c, const struct check_connection *k, bool is_any_seen)
 {
 	// A retransmission may get a connection past a limit, but its client has had to wait.
 	if (k->outcome == CHECK_CONNECTED) {
@@ -88,7 +88,7 @@ static struct check_path judge_connection(const struct check *c, const struct ch
 	if (lacks_endpoint(c))
 		return fail(CHECK_MUX, CAUSE_NO_ENDPOINT);
 	if (k->reached == CHECK_CLIENT)
-		return judge_unseen(c, k, is_any_seen);
+		return evaluate_unseen(c, k, is_any_seen);
 	if (k->drop[0] != '\0' && k->drop_stage >= k->reached)
 		return fail(k->drop_stage, cause_of_drop(k->drop));
 	if (k->reached < CHECK_VM)
@@ -115,7 +115,7 @@ static int compare_paths(const void *a, const void *b)
 	return order != 0 ? order : (int)x->first->outcome - (int)y->first->outcome;
 }
 
-void check_judge(const struct check *c, struct check_verdict *ret_verdict)
+void check_evaluate(const struct check *c, struct check_verdict *ret_verdict)
 {
 	struct check_verdict *v = ret_verdict;
 	bool is_any_seen = false;
@@ -125,7 +125,7 @@ void check_judge(const struct check *c, struct check_verdict *ret_verdict)
 	for (uint32_t i = 0; i < c->n; i++) {
 		const struct check_connection *k = &c->connections[i];
 		struct check_path *next = &v->paths[v->n_paths];
-		*next = judge_connection(c, k, is_any_seen);
+		*next = evaluate_connection(c, k, is_any_seen);
 		if (next->cause != NULL)
 			next->cause = &check_causes[reword(next->cause->type, c->is_on_segment, k->is_server)];
 		next->first = k;

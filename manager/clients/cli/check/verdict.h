@@ -21,4 +21,4 @@ struct check_verdict {
 };
 
 // Evaluates each connection of the check, and groups those with the same result into the verdict's paths.
-void check_judge(const struct check *c, struct check_verdict *ret_verdict);
+void check_evaluate(const struct check *c, struct check_verdict *ret_verdict);

@@ -16,7 +16,7 @@
 #include "manager/clients/cli/doctor/network.h"
 #include "manager/clients/cli/shell/socket_addr.h"
 
-enum trial { SEEN_BY_ALL, SEEN_BY_OWN_FILTER, UNSEEN, FROM_VIP, TUNNELLED, TRIALS };
+enum test_kind { SEEN_BY_ALL, SEEN_BY_OWN_FILTER, UNSEEN, FROM_VIP, TUNNELLED, N_TESTS };
 enum { ROUNDS = 4, ROUND_MS = 100, FIRST_PORT = 61000, PORTS = 4000 }; // above Linux's ephemeral ports
 
 static const uint8_t no_machine[MAC_BYTES] = { 0x02, 'a', 'n', 'a', 'n', 0xfe };
@@ -28,7 +28,7 @@ struct tester {
 	struct ip_addr own;
 	const struct ip_addr *vip;
 	uint32_t token; // the sequence number of all SYN-ACKs
-	bool is_back[TRIALS];
+	bool is_back[N_TESTS];
 };
 
 // ---- sending ----
@@ -65,25 +65,25 @@ static uint32_t write_ip(const struct tester *t, const struct ip_addr *src, uint
 }
 
 // The acknowledgement number of a SYN-ACK names its trial.
-static bool send_segment(const struct tester *t, enum trial trial, bool is_syn, const uint8_t *to)
+static bool send_segment(const struct tester *t, enum test_kind kind, bool is_syn, const uint8_t *to)
 {
 	uint8_t packet[2 * IP6_BYTES + sizeof(struct tcp_header)];
 	const bool is_ip4 = ip_addr_is_v4(&t->own);
 	const be16 server_port = be16_from((uint16_t)(FIRST_PORT + t->token % PORTS));
-	const be16 client_port = be16_from((uint16_t)(be16_to(server_port) + 1 + trial));
+	const be16 client_port = be16_from((uint16_t)(be16_to(server_port) + 1 + kind));
 	struct tcp_header tcp = { .src_port = is_syn ? client_port : server_port,
 		                      .dst_port = is_syn ? server_port : client_port,
-		                      .seq = be32_from(is_syn ? trial : t->token),
-		                      .ack = be32_from(is_syn ? 0 : trial + 1),
+		                      .seq = be32_from(is_syn ? kind : t->token),
+		                      .ack = be32_from(is_syn ? 0 : kind + 1),
 		                      .data_offset = 5 << 4,
 		                      .flags = is_syn ? TCP_SYN : TCP_SYN | TCP_ACK,
 		                      .window = UINT16_MAX };
 	const uint16_t n_inner = (uint16_t)(ip_bytes(t) + sizeof tcp);
-	const uint32_t n_outer = trial == TUNNELLED ? ip_bytes(t) : 0;
-	if (trial == TUNNELLED)
+	const uint32_t n_outer = kind == TUNNELLED ? ip_bytes(t) : 0;
+	if (kind == TUNNELLED)
 		(void)write_ip(t, &t->own, is_ip4 ? IPPROTO_IPIP : IPPROTO_IPV6, n_inner, packet);
 	const uint32_t pseudo =
-		write_ip(t, trial == FROM_VIP ? t->vip : &t->own, IP_PROTO_TCP, sizeof tcp, packet + n_outer);
+		write_ip(t, kind == FROM_VIP ? t->vip : &t->own, IP_PROTO_TCP, sizeof tcp, packet + n_outer);
 	tcp.checksum = (be16)~checksum_fold(checksum_add(&tcp, sizeof tcp, pseudo));
 	memcpy(packet + n_outer + ip_bytes(t), &tcp, sizeof tcp);
 	struct sockaddr_ll link = { AF_PACKET, be16_from(is_ip4 ? ETHER_IP4 : ETHER_IP6), t->link_index,
@@ -96,9 +96,9 @@ static bool send_round(const struct tester *t)
 {
 	bool is_sent = send_segment(t, SEEN_BY_ALL, true, t->router);
 	is_sent &= send_segment(t, SEEN_BY_OWN_FILTER, true, no_machine);
-	for (enum trial trial = 0; trial < TRIALS; trial++)
-		if (!t->is_back[trial])
-			is_sent &= send_segment(t, trial, false, t->router);
+	for (enum test_kind kind = 0; kind < N_TESTS; kind++)
+		if (!t->is_back[kind])
+			is_sent &= send_segment(t, kind, false, t->router);
 	return is_sent;
 }
 
@@ -135,11 +135,11 @@ static void receive_round(struct tester *t)
 {
 	uint8_t packet[2 * IP6_BYTES + sizeof(struct tcp_header)];
 	struct pollfd readable = { .fd = t->fd, .events = POLLIN };
-	for (int i = 0; i < ROUNDS * TRIALS && !are_all_back(t) && poll(&readable, 1, ROUND_MS) > 0; i++) {
+	for (int i = 0; i < ROUNDS * N_TESTS && !are_all_back(t) && poll(&readable, 1, ROUND_MS) > 0; i++) {
 		const ssize_t n = recv(t->fd, packet, sizeof packet, 0);
-		const uint32_t trial = n >= IP4_BYTES ? be32_to(load32(packet + n - sizeof(be32))) - 1 : TRIALS;
-		if (trial < TRIALS)
-			t->is_back[trial] = true;
+		const uint32_t kind = n >= IP4_BYTES ? be32_to(load32(packet + n - sizeof(be32))) - 1 : N_TESTS;
+		if (kind < N_TESTS)
+			t->is_back[kind] = true;
 	}
 }
 
@@ -182,7 +182,7 @@ static bool find_route(const struct ip_addr *own, struct default_route *ret_rout
 
 // ---- the test ----
 
-static enum reply_verdict verdict_of(const bool is_back[TRIALS])
+static enum reply_verdict verdict_of(const bool is_back[N_TESTS])
 {
 	if (is_back[UNSEEN])
 		return is_back[FROM_VIP] ? REPLIES_PASS : REPLIES_NEED_OWN_SOURCE;

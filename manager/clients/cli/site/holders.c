@@ -5,7 +5,7 @@
 
 #include "common/base/memory.h"
 #include "common/model/objects/feature.h"
-#include "manager/clients/cli/pki/standing_commands.h"
+#include "manager/clients/cli/pki/revocation_commands.h"
 #include "manager/clients/cli/shell/polling.h"
 #include "manager/clients/rpc/access_client.h"
 

@@ -509,15 +509,15 @@ static int plan_setup(const struct site_request *r, const struct site_facts *f, 
 // ---- reset ----
 
 // With a dedicated NIC, the way to the managers may end with the program. So such a node leaves before it stops.
-static void plan_node_exits(const struct site_facts *f, bool tells_cluster, struct site_plan *p)
+static void plan_node_exits(const struct site_facts *f, bool notifies_cluster, struct site_plan *p)
 {
 	const bool leaves_first = site_is_dedicated(&f->site);
-	if (tells_cluster && leaves_first && f->roles[JOIN_MUX].is_started)
+	if (notifies_cluster && leaves_first && f->roles[JOIN_MUX].is_started)
 		site_plan_add(p, STEP_DRAIN, 1u << JOIN_MUX, "drain this mux, and let the routers move its traffic");
-	if (tells_cluster && join_roles_have(f->site.roles, JOIN_AGENT) && f->roles[JOIN_AGENT].is_started)
+	if (notifies_cluster && join_roles_have(f->site.roles, JOIN_AGENT) && f->roles[JOIN_AGENT].is_started)
 		site_plan_add(p, STEP_DRAIN, 1u << JOIN_AGENT, "drain this host, and wait for its connections to end");
 	SITE_EACH_ROLE (role, f->site.roles & NODES) {
-		const bool leaves = tells_cluster && f->roles[role].has_certificate;
+		const bool leaves = notifies_cluster && f->roles[role].has_certificate;
 		if (leaves && leaves_first)
 			site_plan_add(p, STEP_LEAVE, 1u << role, "remove the %s from the cluster", site_roles[role].name);
 		if (f->roles[role].is_installed && f->roles[role].has_config) {
@@ -533,14 +533,14 @@ static void plan_node_exits(const struct site_facts *f, bool tells_cluster, stru
 }
 
 // A gateway's own key may change nothing, so only an operator can take it off the managers' list.
-static void plan_gateway_exit(const struct site_facts *f, bool tells_cluster, struct site_plan *p)
+static void plan_gateway_exit(const struct site_facts *f, bool notifies_cluster, struct site_plan *p)
 {
 	const struct role_facts *gateway = &f->roles[JOIN_GATEWAY];
 	if (gateway->is_installed && gateway->has_config)
 		site_plan_add(p, STEP_STOP, GATEWAY, "stop and disable ananta-gateway.service");
-	if (tells_cluster && f->has_operator)
+	if (notifies_cluster && f->has_operator)
 		site_plan_add(p, STEP_LEAVE, GATEWAY, "remove the gateway from the cluster");
-	else if (tells_cluster && gateway->has_certificate)
+	else if (notifies_cluster && gateway->has_certificate)
 		site_plan_warn(p, "the cluster still lists this gateway; run `anantactl gateway remove %s` on a manager",
 		               f->site.name);
 }

@@ -4,7 +4,7 @@
 
 #include "manager/clients/cli/cluster/cluster_commands.h"
 #include "manager/clients/cli/cluster/repair_commands.h"
-#include "manager/clients/cli/pki/standing_commands.h"
+#include "manager/clients/cli/pki/revocation_commands.h"
 #include "manager/clients/cli/site/cluster.h"
 #include "manager/clients/rpc/transaction.h"
 #include "manager/core/machines/lost_server.h"

@@ -62,7 +62,7 @@ static bool has_volume(const json_t *counts)
 	        json_get_number(counts, "packets_out")) != 0;
 }
 
-static bool has_news(const json_t *traffic, const json_t *totals)
+static bool has_traffic(const json_t *traffic, const json_t *totals)
 {
 	return has_volume(json_object_get(totals, "inbound")) || has_volume(json_object_get(totals, "snat")) ||
 	       json_get_number(totals, "failed") != 0 ||
@@ -77,7 +77,7 @@ void traffic_view_print(const json_t *status)
 	const long long n_over_limits = json_integer_value(json_object_get(muxes, "over_limits"));
 	const long long n_denied = json_integer_value(json_object_get(muxes, "denied"));
 	const long long n_missing = json_integer_value(json_object_get(traffic, "hosts_missing"));
-	if (n_over_limits == 0 && n_denied == 0 && !has_news(traffic, json_object_get(status, "totals")))
+	if (n_over_limits == 0 && n_denied == 0 && !has_traffic(traffic, json_object_get(status, "totals")))
 		return;
 	print_endpoints(json_object_get(traffic, "endpoints"));
 	print_table("@OUTBOUND=dip <BEGUN <REFUSED <OPEN " VOLUME_TITLES, json_object_get(traffic, "snat"));

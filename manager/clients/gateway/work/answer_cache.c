@@ -88,8 +88,8 @@ void answer_cache_weigh_demand(struct answer_cache *c, uint64_t now_ms)
 	c->least_current_ms = MAX(ANSWER_CURRENT_MIN_MS, MIN(DEMAND_FACTOR * total_us / 1000, ANSWER_CROWDED_MS));
 }
 
-enum answer_state answer_judge(const struct answer_cache *c, const struct cached_answer *a, uint64_t max_age_ms,
-                               uint64_t now_ms)
+enum answer_state answer_evaluate(const struct answer_cache *c, const struct cached_answer *a, uint64_t max_age_ms,
+                                  uint64_t now_ms)
 {
 	const uint64_t age_ms = now_ms - a->made_ms;
 	const uint64_t current_ms = MIN(COST_FACTOR * a->cpu_us / 1000, ANSWER_CURRENT_MAX_MS);

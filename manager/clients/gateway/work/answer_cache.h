@@ -54,5 +54,5 @@ void answer_cache_trim(struct answer_cache *c, uint64_t now_ms);
 void answer_cache_weigh_demand(struct answer_cache *c, uint64_t now_ms);
 
 // Returns whether a cached answer is current, aging or useless for a reader that accepts an age below `max_age_ms`.
-enum answer_state answer_judge(const struct answer_cache *c, const struct cached_answer *a, uint64_t max_age_ms,
-                               uint64_t now_ms);
+enum answer_state answer_evaluate(const struct answer_cache *c, const struct cached_answer *a, uint64_t max_age_ms,
+                                  uint64_t now_ms);

@@ -10,7 +10,7 @@ static void on_reply(struct message *reply, const struct error *err, void *user)
 	static const struct error no_leader = { .code = ERR_UNAVAILABLE, .text = "the managers have no leader" };
 	struct leader_watch *w = user;
 	const bool has_leader = err == NULL && reply->type == MESSAGE_CLUSTER_REPLY && reply->cluster.leader_id != 0;
-	const bool is_news = has_leader != w->has_leader || w->why.code == 0;
+	const bool is_worth_storing = has_leader != w->has_leader || w->why.code == 0;
 	w->is_asking = false;
 	if (w->link == NULL)
 		return;
@@ -18,7 +18,7 @@ static void on_reply(struct message *reply, const struct error *err, void *user)
 	w->why = err != NULL ? *err : no_leader;
 	if (has_leader)
 		w->seen_ms = uv_now(w->loop);
-	if (!is_news)
+	if (!is_worth_storing)
 		return;
 	if (has_leader)
 		log_info("leader-found", "leader=%llu", (unsigned long long)reply->cluster.leader_id);

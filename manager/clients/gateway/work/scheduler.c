@@ -57,7 +57,7 @@ bool scheduler_grow(struct scheduler *s, struct ticket *t, size_t n_bytes)
 
 // ---- queues ----
 
-static enum ticket_queue queue_of(const struct ticket *t)
+static enum job_queue queue_of(const struct ticket *t)
 {
 	if (t->n_bytes > SCHEDULER_SMALL_BYTES)
 		return QUEUE_LARGE;
@@ -70,7 +70,7 @@ void scheduler_add(struct scheduler *s, struct ticket *t)
 {
 	struct lane *l = t->lane;
 	if (l->n_waiting++ == 0) {
-		for (int i = 0; i < TICKET_QUEUES; i++)
+		for (int i = 0; i < JOB_QUEUES; i++)
 			TAILQ_INIT(&l->waiting[i]);
 		TAILQ_INSERT_TAIL(&s->lanes, l, link);
 	}
@@ -115,7 +115,7 @@ static bool may_start(struct scheduler *s, const struct ticket *t)
 static struct ticket *find_oldest(struct scheduler *s, const struct lane *l)
 {
 	struct ticket *oldest = NULL;
-	for (int i = 0; i < TICKET_QUEUES; i++) {
+	for (int i = 0; i < JOB_QUEUES; i++) {
 		struct ticket *t = TAILQ_FIRST(&l->waiting[i]);
 		if (t != NULL && may_start(s, t) && (oldest == NULL || t->queued_ms < oldest->queued_ms))
 			oldest = t;
@@ -157,7 +157,7 @@ void scheduler_finish(struct scheduler *s, const struct ticket *t)
 struct ticket *scheduler_remove_older(struct scheduler *s, uint64_t time_ms)
 {
 	for (const struct lane *l = TAILQ_FIRST(&s->lanes); l != NULL; l = TAILQ_NEXT(l, link)) {
-		for (int i = 0; i < TICKET_QUEUES; i++) {
+		for (int i = 0; i < JOB_QUEUES; i++) {
 			struct ticket *t = TAILQ_FIRST(&l->waiting[i]);
 			if (t != NULL && t->queued_ms + (i == QUEUE_LARGE ? SCHEDULER_LARGE_WAIT_MS : 0) < time_ms)
 				return take(s, t);

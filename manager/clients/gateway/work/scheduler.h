@@ -22,7 +22,7 @@
 
 enum lane_class { LANE_OF_OTHERS, LANE_OF_ANONYMOUS, LANE_OF_OPERATOR };
 
-enum ticket_queue { QUEUE_QUICK, QUEUE_SLOW, QUEUE_LARGE, QUEUE_SILENT, TICKET_QUEUES };
+enum job_queue { QUEUE_QUICK, QUEUE_SLOW, QUEUE_LARGE, QUEUE_SILENT, JOB_QUEUES };
 
 struct ticket {
 	struct lane *lane;
@@ -42,7 +42,7 @@ struct lane {
 	uint32_t n_waiting;
 	uint32_t n_running;
 	uint32_t n_slow; // of the running ones
-	TAILQ_HEAD(, ticket) waiting[TICKET_QUEUES];
+	TAILQ_HEAD(, ticket) waiting[JOB_QUEUES];
 	TAILQ_ENTRY(lane) link;
 };
 

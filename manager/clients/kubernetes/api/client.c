@@ -143,7 +143,7 @@ static void stream(struct kube_call *call)
 	}
 }
 
-static struct kube_call *find_news(const struct kube_client *c)
+static struct kube_call *find_ready_call(const struct kube_client *c)
 {
 	struct kube_call *call = TAILQ_FIRST(&c->running);
 	while (call != NULL && !call->is_done && !has_bytes(call))
@@ -163,7 +163,7 @@ static void on_progress(void *user)
 		call->is_done = true;
 	}
 	// A callback may cancel any call, so each search starts over.
-	for (struct kube_call *call; (call = find_news(c)) != NULL;) {
+	for (struct kube_call *call; (call = find_ready_call(c)) != NULL;) {
 		if (has_bytes(call))
 			stream(call);
 		else
@@ -287,7 +287,7 @@ const struct kube_client_counters *kube_client_counters(const struct kube_client
 	return &client->counters;
 }
 
-uint64_t kube_client_dice(struct kube_client *client)
+uint64_t kube_client_random(struct kube_client *client)
 {
 	return hash_mix64(++client->dice);
 }

@@ -46,4 +46,4 @@ uv_loop_t *kube_client_loop(const struct kube_client *client);
 const struct kube_client_counters *kube_client_counters(const struct kube_client *client);
 
 // Returns a pseudo-random number for jitter.
-uint64_t kube_client_dice(struct kube_client *client);
+uint64_t kube_client_random(struct kube_client *client);

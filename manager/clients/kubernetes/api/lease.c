@@ -63,7 +63,7 @@ static void schedule(struct kube_lease *l)
 
 static void fail(struct kube_lease *l, const struct error *err, uint32_t retry_after_ms, struct mono_time now)
 {
-	kube_election_on_failure(&l->election, retry_after_ms, now, kube_client_dice(l->client));
+	kube_election_on_failure(&l->election, retry_after_ms, now, kube_client_random(l->client));
 	if (err->code == ERR_CONFLICT) // another process was quicker
 		return;
 	l->counters.failures++;

@@ -8,7 +8,7 @@
 #include "common/io/os/log.h"
 #include "manager/clients/kubernetes/api/answer.h"
 
-enum { DEFAULT_PAGE_ITEMS = 500, DEFAULT_WATCH_S = 20, SOUND_AFTER_MS = 500, PATH_BYTES = 1024 };
+enum { DEFAULT_PAGE_ITEMS = 500, DEFAULT_WATCH_S = 20, HEALTHY_AFTER_MS = 500, PATH_BYTES = 1024 };
 
 // The state of one request.
 struct attempt {
@@ -80,7 +80,7 @@ static void fail(struct kube_mirror *m, const struct error *err)
 	const struct attempt *a = &m->attempt;
 	const bool is_list = m->follower.step == KUBE_STEP_LIST;
 	const uint32_t wait_ms =
-		kube_follower_on_failure(&m->follower, a->failure, a->retry_after_ms, kube_client_dice(m->client));
+		kube_follower_on_failure(&m->follower, a->failure, a->retry_after_ms, kube_client_random(m->client));
 	m->counters.list_failures += is_list;
 	m->counters.watch_failures += !is_list;
 	m->trouble = *err;
@@ -151,10 +151,10 @@ static int take(struct kube_mirror *m, const struct kube_split *split, struct er
 	return code;
 }
 
-static void on_sound(uv_timer_t *timer)
+static void on_healthy(uv_timer_t *timer)
 {
 	struct kube_mirror *m = timer->data;
-	kube_follower_on_watch_sound(&m->follower);
+	kube_follower_on_watch_healthy(&m->follower);
 	report(m);
 }
 
@@ -163,7 +163,7 @@ static void on_accepted(struct kube_mirror *m)
 	m->attempt.is_accepted = true;
 	if (m->follower.step == KUBE_STEP_WATCH) {
 		m->counters.watches++;
-		uv_timer_start(&m->timer, on_sound, SOUND_AFTER_MS, 0);
+		uv_timer_start(&m->timer, on_healthy, HEALTHY_AFTER_MS, 0);
 	} else if (m->follower.step == KUBE_STEP_LIST && !m->is_listing) {
 		m->is_listing = true;
 		m->config.on_begin(m->config.user);
@@ -220,7 +220,7 @@ static void ask(uv_timer_t *timer)
 	struct kube_mirror *m = timer->data;
 	struct kube_query query;
 	char path[PATH_BYTES + KUBE_QUERY_BYTES];
-	kube_follower_ask(&m->follower, read_clock(), kube_client_dice(m->client), &query);
+	kube_follower_ask(&m->follower, read_clock(), kube_client_random(m->client), &query);
 	(void)text_format(path, sizeof path, "%s%c%s", m->config.path, strchr(m->config.path, '?') != NULL ? '&' : '?',
 	                  query.text);
 	const struct kube_request request = {

@@ -146,9 +146,9 @@ static int plan_round(struct inventory *v, struct error *err)
 		                 x->config.mapping.tenant);
 	v->network_id = network_id(x->config.mapping.tenant, x->config.mapping.network);
 	v->version = v->query.version;
-	v->reads_dips =
-		v->is_whole || (v->dips_version != v->version && (x->doubts_dips || kube_sync_n_unknown_nodes(x->sync) > 0));
-	x->doubts_dips = false;
+	v->reads_dips = v->is_whole ||
+	                (v->dips_version != v->version && (x->must_refresh_dips || kube_sync_n_unknown_nodes(x->sync) > 0));
+	x->must_refresh_dips = false;
 	v->n_unknown_nodes = kube_sync_n_unknown_nodes(x->sync);
 	return 0;
 }
@@ -190,7 +190,8 @@ struct mono_time inventory_step(struct inventory *v)
 	if (v->stage != INVENTORY_IDLE)
 		return mono_from_us(UINT64_MAX);
 	const struct mono_time now = kube_context_now(x);
-	const bool is_hurried = v->is_up && (kube_sync_n_unknown_nodes(x->sync) > v->n_unknown_nodes || x->doubts_dips);
+	const bool is_hurried =
+		v->is_up && (kube_sync_n_unknown_nodes(x->sync) > v->n_unknown_nodes || x->must_refresh_dips);
 	const struct mono_time due = mono_add_us(v->ended, is_hurried ? HURRIED_POLL_US : POLL_US);
 	const bool is_extra = v->relist.us != 0 && !mono_is_before(now, v->relist);
 	v->is_whole = is_extra || kube_sync_wants_list(x->sync);

@@ -4,7 +4,7 @@
 #include "common/io/os/log.h"
 #include "common/io/os/pod.h"
 
-#define TELL_US 1000000
+#define REPORT_US 1000000
 #define LONG_US 8000000 // longer than an election, and shorter than the Lease
 #define DOUBLINGS_MAX 3
 
@@ -30,7 +30,7 @@ struct mono_time outage_step(struct outage *o, const struct error *err)
 	const struct mono_time now = kube_context_now(x);
 	if (err->code == 0)
 		return x->link != NULL ? mono_from_us(UINT64_MAX)
-		                       : mono_add_us(now, TELL_US); // the identity reports no failure
+		                       : mono_add_us(now, REPORT_US); // the identity reports no failure
 	if (o->began.us == 0)
 		o->began = now;
 	if (o->yields_at.us == 0)
@@ -39,9 +39,9 @@ struct mono_time outage_step(struct outage *o, const struct error *err)
 		log_warn("lease-yielded", "text=\"%s\"", err->text);
 		o->n_doublings += o->n_doublings < DOUBLINGS_MAX;
 		kube_lease_yield(x->lease);
-	} else if (!mono_is_before(now, o->tells_at)) {
+	} else if (!mono_is_before(now, o->reports_at)) {
 		tell(o, err);
-		o->tells_at = mono_add_us(now, TELL_US);
+		o->reports_at = mono_add_us(now, REPORT_US);
 	}
-	return o->tells_at;
+	return o->reports_at;
 }

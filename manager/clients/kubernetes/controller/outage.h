@@ -12,7 +12,7 @@ struct outage {
 	struct error cause; // the first of its kind: texts name the managers in turn, and each new text costs writes
 	struct mono_time yields_at; // 0: nothing has failed since this replica became the leader
 	struct mono_time began; // also as a standby; 0: it has not
-	struct mono_time tells_at;
+	struct mono_time reports_at;
 	uint32_t n_doublings;
 };
 

@@ -69,7 +69,7 @@ static void add_samples(struct metrics *page, void *user)
 		kube_monitor_add_mirror(page, r->view->collections[i].mirror, r->view->collections[i].kind);
 }
 
-static const char *find_obstacle(const struct kube_report *r)
+static const char *find_blocker(const struct kube_report *r)
 {
 	const struct kube_identity_status *identity = kube_identity_status(r->identity);
 	const struct kube_lease *lease = r->context->lease;
@@ -85,9 +85,9 @@ static const char *find_obstacle(const struct kube_report *r)
 static const char *find_unreadiness(void *user)
 {
 	struct kube_report *r = user;
-	const char *obstacle = r->was_ready ? NULL : find_obstacle(r);
-	r->was_ready = obstacle == NULL;
-	return obstacle;
+	const char *blocker = r->was_ready ? NULL : find_blocker(r);
+	r->was_ready = blocker == NULL;
+	return blocker;
 }
 
 struct kube_monitor kube_report_monitor(struct kube_report *r)

@@ -23,7 +23,7 @@ static void finish(struct requester *r, const struct error *err, uint64_t versio
 {
 	struct kube_context *x = r->context;
 	const uint32_t n_changes = r->request->changes.n;
-	x->doubts_dips |= err != NULL && err->code == ERR_DENIED;
+	x->must_refresh_dips |= err != NULL && err->code == ERR_DENIED;
 	if (err != NULL && x->link != NULL && kube_context_may_log(x, &r->log_debt_ms))
 		log_warn("request-failed", "changes=%u code=%s text=\"%s\"", n_changes, error_code_name(err->code), err->text);
 	kube_sync_on_answer(x->sync, err, version, n_changes == 0 ? &r->found : NULL, kube_context_now(x));

@@ -162,7 +162,7 @@ static void on_answer_for_files(const struct join_reply *reply, const struct err
 	end_round(id, err.code != 0 ? &err : NULL);
 }
 
-static void tend_files(struct kube_identity *id)
+static void poll_files(struct kube_identity *id)
 {
 	announce_files(id);
 	if (issuer_finds_tenant_due(credentials_certificate(id->credentials), clock_ms(CLOCK_REALTIME) / 1000) &&
@@ -372,7 +372,7 @@ static void begin_round(uv_timer_t *timer)
 	id->was_hurried = false;
 	id->is_running = true;
 	if (id->config.join_dir == NULL) {
-		tend_files(id);
+		poll_files(id);
 		return;
 	}
 	read_mounted(id);

@@ -313,7 +313,7 @@ static int ask_leader(struct site_round *r, struct error *err)
 	const bool has_room = r->state.muxes.n < LIMIT_MUXES_BEFORE_NAMES;
 	f->needs_mux = has_room && access(SITE_FILES "/mux.json", F_OK) != 0 && site_selects_node(r, &r->own);
 	f->is_listed = host != NULL || store_lookup_mux(&r->state, name) != NULL;
-	f->is_removed = standing != NULL && standing->state == STANDING_REMOVED;
+	f->is_removed = standing != NULL && standing->state == REVOCATION_REMOVED;
 	f->is_tenants =
 		host != NULL && strcmp(store_owner(&r->state, &host->addr), SITE_TENANT) == 0 &&
 		(ip_addr_is_unspecified(&host->addr6) || strcmp(store_owner(&r->state, &host->addr6), SITE_TENANT) == 0);

@@ -272,10 +272,10 @@ static HOT_PATH u32x8 add_halves(u32x8 x)
 
 // Prepares outer IPv4 headers as encap_write_ip4 does. Returns the plain frames that have an IPv4 tunnel destination
 // and fit the MTU.
-static uint32_t wrap4(struct burst *b, uint32_t mtu, be32 source, uint32_t source_mask)
+static uint32_t encap4(struct burst *b, uint32_t mtu, be32 source, uint32_t source_mask)
 {
 	const uint32_t flags = be16_from(IP4_DONT_FRAGMENT);
-	uint32_t unfit = 0;
+	uint32_t unsuitable = 0;
 	for (size_t i = 0, n = b->n; i < n; i += 8) {
 		const struct inner inner = read_inner(b, i);
 		const u32x8 n_bytes = eight_load(&b->l3_bytes[i]) + ENCAP_BYTES;
@@ -285,28 +285,28 @@ static uint32_t wrap4(struct burst *b, uint32_t mtu, be32 source, uint32_t sourc
 		const u32x8 dst = eight_load(&b->ways[i]);
 		const u32x8 sum = add_halves(head) + flags + ttl_protocol + add_halves(src) + add_halves(dst);
 		u32x8 tail[4] = { eight_of(flags << 16), ttl_protocol | ~add_halves(add_halves(sum)) << 16, src, dst };
-		unfit |= eight_to_set((dst << 24 == 0) | (i32x8)(mtu - n_bytes)) << i;
+		unsuitable |= eight_to_set((dst << 24 == 0) | (i32x8)(mtu - n_bytes)) << i;
 		eight_store(&b->heads4[i], head);
 		eight_transpose(tail);
 		for (size_t k = 0; k < 4; k++)
 			_mm256_storeu2_m128i(&b->tails4[i + k + 4], &b->tails4[i + k], (__m256i)tail[k]);
 	}
-	return b->plain & ~unfit;
+	return b->plain & ~unsuitable;
 }
 
 // Prepares outer IPv6 headers as encap_write_ip6 does. Returns the plain frames that have an IPv6 tunnel destination
 // and fit the MTU.
-static uint32_t wrap6(struct burst *b, uint32_t mtu)
+static uint32_t encap6(struct burst *b, uint32_t mtu)
 {
-	uint32_t unfit = 0;
+	uint32_t unsuitable = 0;
 	for (size_t i = 0, n = b->n; i < n; i += 8) {
 		const struct inner inner = read_inner(b, i);
 		const u32x8 n_bytes = eight_load(&b->l3_bytes[i]);
 		const u32x8 way = eight_load(&b->ways[i]);
-		unfit |= eight_to_set((way << 24 != 0) | (way == 0) | (i32x8)(mtu - ENCAP6_BYTES - n_bytes)) << i;
+		unsuitable |= eight_to_set((way << 24 != 0) | (way == 0) | (i32x8)(mtu - ENCAP6_BYTES - n_bytes)) << i;
 		eight_store64(&b->heads6[i],
 		              (struct u64x8){ eight_swap_bytes(0x60000000 | inner.tos << 20),
 		                              eight_swap_bytes(n_bytes << 16 | inner.protocol << 8 | ENCAP_TTL) });
 	}
-	return b->plain & ~unfit;
+	return b->plain & ~unsuitable;
 }

@@ -109,7 +109,7 @@ static uint32_t send_over_ip4(struct burst *b, const struct mux_worker *w)
 		return 0;
 	const bool spreads = w->spreads_sources && sources->n4 > 0;
 	const uint32_t sent =
-		b->lanes->wrap4(b, s->mtu, spreads ? sources->ip4[0].addr : s->address, spreads ? sources->n4 - 1 : 0);
+		b->lanes->encap4(b, s->mtu, spreads ? sources->ip4[0].addr : s->address, spreads ? sources->n4 - 1 : 0);
 	const struct sender sender = { .frames = b->frames, .vips = w->vips, .ethernet = g.headers[0] };
 	BURST_DO(i, sent, write_ip4(b, i, &sender));
 	if (g.n > 1)
@@ -125,7 +125,7 @@ APART static uint32_t send_over_ip6(struct burst *b, const struct mux_worker *w)
 		return 0;
 	const bool spreads = w->spreads_sources && s->encap_sources.n6 > 0;
 	const __m128i source = _mm_loadu_si128((const __m128i *)(spreads ? s->encap_sources.ip6.bytes : s->address6));
-	const uint32_t sent = b->lanes->wrap6(b, s->mtu);
+	const uint32_t sent = b->lanes->encap6(b, s->mtu);
 	const struct sender sender = { b->frames, w->vips, s->handles, g.headers[0], source };
 	BURST_DO(i, sent, write_ip6(b, i, &sender));
 	BURST_EACH (i, spreads ? sent : 0)

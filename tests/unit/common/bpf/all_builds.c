@@ -39,7 +39,7 @@ static bool is_too_short(const struct native_frame *f)
 
 // ---- The native build ----
 
-static int run_and_record(struct rig *r, enum steering_filter filter)
+static int run_and_record(struct rig *r, enum filter_id filter)
 {
 	if (is_too_short(&r->last))
 		return TC_ACT_UNSPEC;
@@ -65,7 +65,7 @@ static int run_in_kernel(struct rig *r, int program_fd)
 	const struct __sk_buff context = { .gso_size = f->skb.gso_size, .ingress_ifindex = f->skb.ingress_ifindex };
 	LIBBPF_OPTS(bpf_test_run_opts, run, .data_in = f->data, .data_size_in = f->skb.len, .data_out = f->data,
 	            .data_size_out = f->capacity);
-	if (program_fd != r->steering.xdp_fd) {
+	if (program_fd != r->filter_set.xdp_fd) {
 		run.ctx_in = &context;
 		run.ctx_size_in = sizeof context;
 	}
@@ -74,7 +74,7 @@ static int run_in_kernel(struct rig *r, int program_fd)
 	return (int)run.retval;
 }
 
-static int run_and_compare(struct rig *r, enum steering_filter filter)
+static int run_and_compare(struct rig *r, enum filter_id filter)
 {
 	char text[512];
 	uint8_t in[TEST_FRAME_BYTES];
@@ -99,9 +99,9 @@ static void load_into_kernel(struct rig *r, enum native_role role, const struct 
 	struct filter_builds builds = role == NATIVE_MUX ? mux_filters : agent_filters;
 	if (wants_compat)
 		builds.usual = (struct filter_build){ refused, sizeof refused };
-	ck_assert_msg(steering_init(&r->steering, &builds, settings, RIG_FLOWS, &err) == 0, "%s", err.text);
-	ck_assert_int_eq(r->steering.cache_refusal, 0);
-	ck_assert(r->steering.is_compat == wants_compat);
+	ck_assert_msg(filter_set_init(&r->filter_set, &builds, settings, RIG_FLOWS, &err) == 0, "%s", err.text);
+	ck_assert_int_eq(r->filter_set.cache_refusal, 0);
+	ck_assert(r->filter_set.is_compat == wants_compat);
 }
 
 static void use_usual_object(void)

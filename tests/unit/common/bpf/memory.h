@@ -7,7 +7,7 @@
 #include "common/bpf/cache/mux_layout.h"
 #include "tests/support/packet_builder.h"
 
-enum { TEST_CACHE_CELLS = 8192, TEST_CACHE_CPUS = 2 };
+enum { TEST_CACHE_SLOTS = 8192, TEST_CACHE_CPUS = 2 };
 
 static inline struct cache_memory test_cache_memory(uint32_t n_entries)
 {
@@ -18,9 +18,10 @@ static inline struct cache_memory test_cache_memory(uint32_t n_entries)
 	return (struct cache_memory){ .head = memory_array(1, sizeof(struct cache_head)),
 		                          .sets = memory_array(n_sets, sizeof(struct cache_set)),
 		                          .n_sets = n_sets,
-		                          .board = memory_aligned(_Alignof(struct cache_board), sizeof(struct cache_board)),
-		                          .cells = memory_array(TEST_CACHE_CELLS, sizeof(union cache_cell)),
-		                          .n_cells = TEST_CACHE_CELLS,
+		                          .control =
+		                              memory_aligned(_Alignof(struct cache_control), sizeof(struct cache_control)),
+		                          .arena = memory_array(TEST_CACHE_SLOTS, sizeof(union arena_slot)),
+		                          .n_slots = TEST_CACHE_SLOTS,
 		                          .records = &records,
 		                          .cpus = memory_aligned(64, TEST_CACHE_CPUS * sizeof(struct cache_cpu)),
 		                          .n_cpus = TEST_CACHE_CPUS };
@@ -30,8 +31,8 @@ static inline void test_cache_memory_free(struct cache_memory *m)
 {
 	memory_free(m->head);
 	memory_free(m->sets);
-	memory_free(m->board);
-	memory_free(m->cells);
+	memory_free(m->control);
+	memory_free(m->arena);
 	memory_free(m->cpus);
 }
 
@@ -51,19 +52,17 @@ static inline void test_cache_show(struct flow_cache *c, struct test_frame frame
 		flow_cache_on_frame(c, test_data(&frame), frame.len, action);
 }
 
-// Returns the frame as the filters would punt it. PUNT_NONE gives it no ticket.
+// Returns the frame as the filters would punt it. PUNT_NONE gives it no sequence number.
 static inline struct test_frame test_cache_ticket(struct test_frame frame, enum cache_action action,
                                                   enum punt_reason reason)
 {
-	const struct cache_ticket ticket = { .mark = CACHE_TICKET_MARK,
-		                                 .has_reason = true,
-		                                 .reason = reason & PUNT_OF_FILTERS_MAX };
+	const struct punt_seq stamp = { .mark = PUNT_SEQ_MARK, .has_reason = true, .reason = reason & PUNT_OF_FILTERS_MAX };
 	if (reason != PUNT_NONE)
-		memcpy(test_data(&frame) + (action == CACHE_REPLY ? 0 : MAC_BYTES), &ticket, sizeof ticket);
+		memcpy(test_data(&frame) + (action == CACHE_REPLY ? 0 : MAC_BYTES), &stamp, sizeof stamp);
 	return frame;
 }
 
-// Shows the frame often enough for a trial, even if the last one has failed. Returns whether the cache has gained an
+// Shows the frame often enough for a dry run, even if the last one has failed. Returns whether the cache has gained an
 // entry with this action.
 static inline bool test_cache_warm(struct flow_cache *c, struct test_frame frame, enum cache_action action)
 {
@@ -77,7 +76,7 @@ static inline bool test_cache_warm(struct flow_cache *c, struct test_frame frame
 static inline struct cache_counts *test_cache_counts(const struct cache_memory *m, const struct cache_entry *e,
                                                      uint32_t cpu)
 {
-	return &m->cells[cache_counters_cell(e->counters, cpu)].counts;
+	return &m->arena[cache_counters_slot(e->counters, cpu)].counts;
 }
 
 // The filters have carried so many packets of 100 bytes.

@@ -23,7 +23,7 @@ uint32_t rig_n_sets = 16;
 
 static void load_natively(struct rig *r, enum native_role role, const struct shared_settings *settings)
 {
-	r->filters = native_load(&r->steering, role, settings, RIG_FLOWS, &r->machine);
+	r->filters = native_load(&r->filter_set, role, settings, RIG_FLOWS, &r->machine);
 }
 
 struct rig_build rig_build = { load_natively, rig_run_natively };
@@ -50,19 +50,19 @@ void rig_load(struct rig *r, enum native_role role, const char *own, const char 
 	};
 	*r = (struct rig){ .machine.now_ns = START_NS, .action = role == NATIVE_MUX ? CACHE_WRAP : CACHE_UNWRAP };
 	rig_build.load(r, role, &settings);
-	r->steering.cache.head->seed = 1; // all builds must give the same tickets
+	r->filter_set.cache.head->seed = 1; // all builds must give the same punt sequence
 }
 
 void rig_unload(struct rig *r)
 {
-	steering_fini(&r->steering);
+	filter_set_fini(&r->filter_set);
 	native_free(r->filters);
 }
 
 void rig_clear(struct rig *r)
 {
-	memset(r->steering.cache.sets, 0, rig_n_sets * sizeof(struct cache_set));
-	memset(r->steering.cache.board, 0, offsetof(struct cache_board, monotonic_offset_ns));
+	memset(r->filter_set.cache.sets, 0, rig_n_sets * sizeof(struct cache_set));
+	memset(r->filter_set.cache.control, 0, offsetof(struct cache_control, monotonic_offset_ns));
 }
 
 // The large part goes with native_reset.
@@ -79,10 +79,10 @@ static void reset_reply_tables(struct reply_tables *replies)
 
 void rig_reset(struct rig *r)
 {
-	const struct cache_memory *m = &r->steering.cache;
-	reset_reply_tables(&r->steering.replies);
+	const struct cache_memory *m = &r->filter_set.cache;
+	reset_reply_tables(&r->filter_set.replies);
 	native_reset(r->filters);
-	r->steering.summary = (struct shared_summary){ 0 };
+	r->filter_set.summary = (struct shared_summary){ 0 };
 	rig_clear(r);
 	*m->head = (struct cache_head){ .seed = m->head->seed };
 	r->machine = (struct native_machine){ .now_ns = START_NS };
@@ -90,16 +90,16 @@ void rig_reset(struct rig *r)
 
 // ---- The program's part ----
 
-void rig_put(struct rig *r, enum steering_set set, const char *addr)
+void rig_put(struct rig *r, enum address_set_id set, const char *addr)
 {
 	const struct ip_addr parsed = test_addr(addr);
-	CHECK(steering_put(&r->steering, set, &parsed, 128));
+	CHECK(filter_set_put(&r->filter_set, set, &parsed, 128));
 }
 
 void rig_update_map(struct rig *r, const char *map, const void *key, const void *value)
 {
-	CHECK(bpf_map_update_elem(bpf_object__find_map_fd_by_name(r->steering.object, map), key, value, BPF_ANY) == 0);
-	CHECK(steering_note_filled(&r->steering, SHARED_ROUTES));
+	CHECK(bpf_map_update_elem(bpf_object__find_map_fd_by_name(r->filter_set.object, map), key, value, BPF_ANY) == 0);
+	CHECK(filter_set_note_filled(&r->filter_set, SHARED_ROUTES));
 }
 
 void rig_advance(struct rig *r, uint64_t us)
@@ -122,9 +122,9 @@ void rig_warm(struct rig *r, struct test_frame frame)
 	const struct shared_tuple tuple = { shared_addr_of(&src), shared_addr_of(&dst), e->src_port, e->dst_port,
 		                                e->protocol };
 	if (r->action == CACHE_REPLY)
-		reply_tables_restore(&r->steering.replies, &tuple, true);
+		reply_tables_restore(&r->filter_set.replies, &tuple, true);
 	else
-		CHECK(steering_put(&r->steering, STEERING_VIPS, &dst, 128));
+		CHECK(filter_set_put(&r->filter_set, ADDRESS_SET_VIPS, &dst, 128));
 }
 
 // ---- Running ----
@@ -135,7 +135,7 @@ static uint64_t count_unread(const struct record_table *t)
 	uint32_t at = 0;
 	do {
 		struct record_batch batch;
-		at = record_table_find_news(t, at, &batch);
+		at = record_table_find_dirty(t, at, &batch);
 		for (uint32_t i = 0; i < batch.n; i++) {
 			const struct record_block *b = record_table_block(t, batch.places[i]);
 			CHECK(b != NULL);
@@ -149,11 +149,11 @@ static uint64_t count_unread(const struct record_table *t)
 
 uint64_t rig_count_carried(const struct rig *r)
 {
-	const struct cache_memory *m = &r->steering.cache;
+	const struct cache_memory *m = &r->filter_set.cache;
 	uint64_t n = m->records != NULL ? count_unread(m->records) : 0;
-	static struct cells cells;
-	const struct counters counters = { .cells = &cells, .n_cpus = m->n_cpus };
-	cells.items = m->cells;
+	static struct cache_arena arena;
+	const struct counters counters = { .arena = &arena, .n_cpus = m->n_cpus };
+	arena.items = m->arena;
 	for (uint32_t i = 0; i < m->n_sets * CACHE_WAYS; i++) {
 		const struct cache_entry *e = &m->sets[i / CACHE_WAYS].entries[i % CACHE_WAYS];
 		n += e->counts.packets;
@@ -179,7 +179,7 @@ static void count_clone(void *user, const struct native_frame *frame, struct nat
 	r->clone_target = target;
 }
 
-int rig_filter(struct rig *r, enum steering_filter filter, struct test_frame *frame, struct __sk_buff context)
+int rig_filter(struct rig *r, enum filter_id filter, struct test_frame *frame, struct __sk_buff context)
 {
 	memmove(frame->buf + TEST_HEADROOM, test_data(frame), frame->len);
 	frame->offset = TEST_HEADROOM;
@@ -195,17 +195,17 @@ int rig_filter(struct rig *r, enum steering_filter filter, struct test_frame *fr
 	return r->verdict;
 }
 
-static int run_filter(struct rig *r, enum steering_filter filter, struct test_frame *frame, uint32_t gso_size)
+static int run_filter(struct rig *r, enum filter_id filter, struct test_frame *frame, uint32_t gso_size)
 {
-	memset(test_data(frame) + (filter == STEERING_EGRESS ? MAC_BYTES : 0), 0, MAC_BYTES);
+	memset(test_data(frame) + (filter == FILTER_EGRESS ? MAC_BYTES : 0), 0, MAC_BYTES);
 	return rig_filter(r, filter, frame, (struct __sk_buff){ .gso_size = gso_size });
 }
 
 void rig_run_everywhere(struct rig *r, const struct test_frame *frame)
 {
-	for (enum steering_filter filter = 0; filter < STEERING_FILTERS; filter++) {
+	for (enum filter_id filter = 0; filter < N_FILTERS; filter++) {
 		struct test_frame copies[2] = { *frame, *frame };
-		if (r->steering.filters[filter].fd < 0)
+		if (r->filter_set.filters[filter].fd < 0)
 			continue;
 		(void)rig_filter(r, filter, &copies[0], (struct __sk_buff){ 0 });
 		(void)run_filter(r, filter, &copies[1], 0);
@@ -215,25 +215,25 @@ void rig_run_everywhere(struct rig *r, const struct test_frame *frame)
 bool rig_run(struct rig *r, struct test_frame *frame, uint32_t gso_size)
 {
 	const uint64_t before = rig_count_carried(r);
-	const int verdict = run_filter(r, r->action == CACHE_REPLY ? STEERING_EGRESS : STEERING_INGRESS, frame, gso_size);
+	const int verdict = run_filter(r, r->action == CACHE_REPLY ? FILTER_EGRESS : FILTER_INGRESS, frame, gso_size);
 	const bool is_carried = rig_count_carried(r) != before;
 	CHECK(!is_carried || verdict == TC_ACT_REDIRECT);
 	return is_carried;
 }
 
-static struct cache_ticket ticket_of(const struct rig *r, struct test_frame *frame)
+static struct punt_seq ticket_of(const struct rig *r, struct test_frame *frame)
 {
-	struct cache_ticket ticket;
-	memcpy(&ticket, test_data(frame) + (r->action == CACHE_REPLY ? 0 : MAC_BYTES), sizeof ticket);
-	return ticket;
+	struct punt_seq stamp;
+	memcpy(&stamp, test_data(frame) + (r->action == CACHE_REPLY ? 0 : MAC_BYTES), sizeof stamp);
+	return stamp;
 }
 
 static bool run_alone(struct rig *r, struct test_frame *frame, uint32_t gso_size)
 {
 	const bool is_carried = rig_run(r, frame, gso_size);
-	const struct cache_ticket ticket = ticket_of(r, frame);
-	if (ticket.mark == CACHE_TICKET_MARK)
-		r->steering.cache.board->lanes[ticket.lane].done = ticket.number;
+	const struct punt_seq stamp = ticket_of(r, frame);
+	if (stamp.mark == PUNT_SEQ_MARK)
+		r->filter_set.cache.control->lanes[stamp.lane].done = stamp.number;
 	return is_carried;
 }
 
@@ -247,17 +247,17 @@ enum punt_reason rig_punt_reason(struct rig *r, struct test_frame frame, uint32_
 	struct test_frame out = frame;
 	if (rig_run(r, &out, gso_size))
 		return PUNT_NONE;
-	const struct cache_ticket ticket = ticket_of(r, &out);
+	const struct punt_seq stamp = ticket_of(r, &out);
 	const uint32_t program = r->action == CACHE_REPLY ? RIG_MACHINE_PEER : RIG_PORT_PEER;
-	if (r->last.target.ifindex != program || ticket.mark != CACHE_TICKET_MARK || !ticket.has_reason)
+	if (r->last.target.ifindex != program || stamp.mark != PUNT_SEQ_MARK || !stamp.has_reason)
 		rig_fail("it does not reach the program with a ticket", &frame);
 	rig_assert_untouched(&out, &frame);
-	return ticket.reason;
+	return stamp.reason;
 }
 
 void rig_deliver(struct rig *r, struct test_frame frame)
 {
-	(void)run_filter(r, STEERING_DELIVER, &frame, 0);
+	(void)run_filter(r, FILTER_DELIVER, &frame, 0);
 }
 
 void rig_hand_back(struct rig *r, struct test_frame *frame)

@@ -27,7 +27,7 @@ enum rig_path {
 };
 
 struct rig {
-	struct steering steering;
+	struct filter_set filter_set;
 	struct native_filters *filters; // NULL: the kernel has them
 	struct native_machine machine;
 	struct flow_cache *cache; // the test's
@@ -46,13 +46,13 @@ struct rig {
 // It is the native build, unless all_builds.c replaces it.
 extern struct rig_build {
 	void (*load)(struct rig *r, enum native_role role, const struct shared_settings *settings);
-	int (*run)(struct rig *r, enum steering_filter filter); // on r->last
+	int (*run)(struct rig *r, enum filter_id filter); // on r->last
 } rig_build;
 
 // For the builds. Takes r->last along r->path. `run` returns the verdict of one program.
 typedef int (*rig_program_fn)(struct rig *r, int program_fd);
-int rig_follow_path(struct rig *r, enum steering_filter filter, rig_program_fn run);
-int rig_run_natively(struct rig *r, enum steering_filter filter);
+int rig_follow_path(struct rig *r, enum filter_id filter, rig_program_fn run);
+int rig_run_natively(struct rig *r, enum filter_id filter);
 
 extern uint32_t rig_n_sets; // of the flow cache
 extern bool rig_has_partial_checksums; // for the next rig_load
@@ -76,7 +76,7 @@ void rig_clear(struct rig *r);
 // Makes native filters as they were after rig_load.
 void rig_reset(struct rig *r);
 
-void rig_put(struct rig *r, enum steering_set set, const char *addr);
+void rig_put(struct rig *r, enum address_set_id set, const char *addr);
 void rig_update_map(struct rig *r, const char *map, const void *key, const void *value);
 
 // Moves the clock on, and begins a loop iteration of the worker. This clock is decades ahead of the kernel's, so the
@@ -84,7 +84,7 @@ void rig_update_map(struct rig *r, const char *map, const void *key, const void 
 void rig_advance(struct rig *r, uint64_t us);
 
 // Runs any filter, and returns its verdict. The rig fills in len and pkt_type, and ifindex if that is 0.
-int rig_filter(struct rig *r, enum steering_filter filter, struct test_frame *frame, struct __sk_buff context);
+int rig_filter(struct rig *r, enum filter_id filter, struct test_frame *frame, struct __sk_buff context);
 
 // Gives each filter of the role a copy of the frame, with and without the filters' own MAC address.
 void rig_run_everywhere(struct rig *r, const struct test_frame *frame);
@@ -98,10 +98,10 @@ void rig_warm(struct rig *r, struct test_frame frame);
 // True: the filters have carried the frame. *frame is what has left them either way.
 bool rig_run(struct rig *r, struct test_frame *frame, uint32_t gso_size);
 
-// The same for a frame that overtakes no other: its ticket counts as done at once.
+// The same for a frame that overtakes no other: its punt counts as done at once.
 bool rig_carries(struct rig *r, struct test_frame frame, uint32_t gso_size);
 
-// Returns the reason in the frame's ticket, or PUNT_NONE if the filters carry it. The worker keeps that ticket.
+// Returns the reason in the frame's stamp, or PUNT_NONE if the filters carry it. The worker keeps that stamp.
 enum punt_reason rig_punt_reason(struct rig *r, struct test_frame frame, uint32_t gso_size);
 
 // Passes a frame that the agent's worker delivers to the machine.

@@ -19,7 +19,7 @@ static int run_xdp(struct rig *r, rig_program_fn run)
 {
 	const uint64_t hash = hash_frame(&r->last);
 	const uint64_t n_carried = rig_count_carried(r);
-	const int verdict = run(r, r->steering.xdp_fd);
+	const int verdict = run(r, r->filter_set.xdp_fd);
 	CHECK(rig_count_carried(r) - n_carried == (verdict == XDP_TX));
 	if (verdict == XDP_TX) {
 		r->n_by_xdp++;
@@ -43,14 +43,14 @@ static void send_tunnel(struct rig *r, rig_program_fn run)
 		return;
 	memcpy(f->data, &RIG_GATEWAY_MAC, MAC_BYTES);
 	f->skb.ingress_ifindex = RIG_UPLINK;
-	CHECK(run(r, r->steering.filters[STEERING_EGRESS].fd) == TC_ACT_UNSPEC);
+	CHECK(run(r, r->filter_set.filters[FILTER_EGRESS].fd) == TC_ACT_UNSPEC);
 	f->target = target;
 }
 
-int rig_follow_path(struct rig *r, enum steering_filter filter, rig_program_fn run)
+int rig_follow_path(struct rig *r, enum filter_id filter, rig_program_fn run)
 {
-	const int fd = r->steering.filters[filter].fd;
-	if (filter != STEERING_INGRESS || r->path == RIG_FILTER_ONLY)
+	const int fd = r->filter_set.filters[filter].fd;
+	if (filter != FILTER_INGRESS || r->path == RIG_FILTER_ONLY)
 		return run(r, fd);
 	const uint32_t n_bytes = r->last.skb.len;
 	int verdict = TC_ACT_UNSPEC;
@@ -67,11 +67,11 @@ int rig_follow_path(struct rig *r, enum steering_filter filter, rig_program_fn r
 // For tc, the first buffer ends anywhere in the headers, or behind them.
 static int run_native_program(struct rig *r, int program_fd)
 {
-	r->last.linear_bytes = program_fd == r->steering.xdp_fd ? 0 : ETH_BYTES + hash_frame(&r->last) % 160;
+	r->last.linear_bytes = program_fd == r->filter_set.xdp_fd ? 0 : ETH_BYTES + hash_frame(&r->last) % 160;
 	return native_run_fd(r->filters, program_fd, &r->last);
 }
 
-int rig_run_natively(struct rig *r, enum steering_filter filter)
+int rig_run_natively(struct rig *r, enum filter_id filter)
 {
 	return rig_follow_path(r, filter, run_native_program);
 }

@@ -1,6 +1,6 @@
 ananta_test(packet PURE SOURCES test_packet.c DEPENDS packet test_support)
 ananta_test(neighbor PURE SOURCES test_neighbor.c DEPENDS packet test_support)
-ananta_test(bgp-book PURE SOURCES test_bgp_book.c DEPENDS packet test_support)
+ananta_test(bgp-book PURE SOURCES test_bgp_snoop.c DEPENDS packet test_support)
 ananta_test(unnumbered PURE SOURCES test_unnumbered.c DEPENDS packet test_support)
 ananta_test(gateway-set PURE SOURCES test_gateway_set.c DEPENDS packet test_support)
 ananta_test(link-pair PURE SOURCES test_link_pair.c DEPENDS packet test_support)

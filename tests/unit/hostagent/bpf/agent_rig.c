@@ -5,11 +5,11 @@
 
 void agent_rig_start(struct rig *r, struct agent_fixture *f)
 {
-	rig_put(r, STEERING_MUXES, MUX);
-	rig_put(r, STEERING_MUXES, fixture_ip6(MUX));
-	rig_put(r, STEERING_VIPS, VIP);
-	rig_put(r, STEERING_VIPS, fixture_ip6(VIP));
-	CHECK(agent_cache_create(&f->agent, &r->steering.cache));
+	rig_put(r, ADDRESS_SET_MUXES, MUX);
+	rig_put(r, ADDRESS_SET_MUXES, fixture_ip6(MUX));
+	rig_put(r, ADDRESS_SET_VIPS, VIP);
+	rig_put(r, ADDRESS_SET_VIPS, fixture_ip6(VIP));
+	CHECK(agent_cache_create(&f->agent, &r->filter_set.cache));
 	r->cache = f->agent.cache;
 	agent_rig_sweep(r, f);
 }
@@ -23,12 +23,12 @@ void agent_rig_stop(struct rig *r, struct agent_fixture *f)
 void agent_rig_set_clock(struct rig *r, const struct agent_fixture *f)
 {
 	const uint64_t now_ns = r->filters != NULL ? r->machine.now_ns : clock_us(CLOCK_BOOTTIME) * 1000;
-	r->steering.cache.board->boottime_offset_ns = f->agent.now.us * 1000 - now_ns;
+	r->filter_set.cache.control->boottime_offset_ns = f->agent.now.us * 1000 - now_ns;
 }
 
 void agent_rig_sweep(struct rig *r, struct agent_fixture *f)
 {
-	news_catch_up(&f->agent);
+	record_sync_catch_up(&f->agent);
 	rig_advance(r, CACHE_SWEEP_US);
 	agent_cache_update(&f->agent);
 }

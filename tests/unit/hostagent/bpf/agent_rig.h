@@ -16,7 +16,7 @@ void agent_rig_stop(struct rig *r, struct agent_fixture *f);
 // The filters note the fixture's time from now on.
 void agent_rig_set_clock(struct rig *r, const struct agent_fixture *f);
 
-// The worker reads all news, and lets the time between two sweeps pass.
+// The worker reads all dirty records, and lets the time between two sweeps pass.
 void agent_rig_sweep(struct rig *r, struct agent_fixture *f);
 
 // The scalar path alone. True: the frame passes between the wire and the machine, and *frame is what leaves the agent.

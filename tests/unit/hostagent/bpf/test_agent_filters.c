@@ -1,7 +1,7 @@
 // An agent's real filters against its scalar path: the golden tables, the fuzz corpus, tunnels and large frames.
 //
 // Most of the tables are about VMs, whose flows are never cached. So each DIP takes its turn as the machine, for the
-// trial only. Only the entries of flows count here, and test_first_packets.c tests those of ports.
+// dry run only. Only the entries of flows count here, and test_first_packets.c tests those of ports.
 #include "tests/support/suite.h"
 
 #include <stdio.h>
@@ -34,7 +34,7 @@ static void load(void)
 	for (int i = 0; i < N_PORTS; i++) {
 		rig_load(&rigs[i], NATIVE_AGENT, dips[i], fixture_ip6(dips[i]));
 		for (int k = 0; k < 2; k++)
-			ck_assert(steering_put(&rigs[i].steering, STEERING_MUXES, &muxes[k], 128));
+			ck_assert(filter_set_put(&rigs[i].filter_set, ADDRESS_SET_MUXES, &muxes[k], 128));
 	}
 }
 
@@ -64,14 +64,14 @@ static struct rig *warm_as_machine(struct way w, struct test_frame frame)
 	const struct agent_settings settings = a->settings;
 	const uint16_t machine_port = w.f->config->machine_port;
 	rig_clear(r);
-	ck_assert(agent_cache_create(a, &r->steering.cache));
+	ck_assert(agent_cache_create(a, &r->filter_set.cache));
 	r->cache = a->cache;
 	r->action = w.is_reply ? CACHE_REPLY : CACHE_UNWRAP;
 	w.f->config->machine_port = w.port;
 	a->settings.address = test_ip4(dips[w.port]);
 	memcpy(a->settings.address6, test_ip6(fixture_ip6(dips[w.port])), IP6_ADDR_BYTES);
 	rig_warm(r, frame);
-	const struct cache_entry *of_port = test_cache_entry(&r->steering.cache, CACHE_SERVE);
+	const struct cache_entry *of_port = test_cache_entry(&r->filter_set.cache, CACHE_SERVE);
 	if (of_port != NULL)
 		flow_cache_close(r->cache, &of_port->key);
 	a->settings = settings;
@@ -196,11 +196,11 @@ START_TEST(only_a_mux_may_tunnel_and_a_large_frame_counts_as_its_packets)
 	ck_assert(scalar(&first[0], &(struct way){ &f, 0, false }) && scalar(&first[1], &(struct way){ &f, 0, true }));
 	struct rig *r = warm_as_machine((struct way){ &f, 0, false }, request(MUX));
 	ck_assert(rig_carries(r, request(MUX), 0) && !rig_carries(r, request("10.0.0.22"), 0));
-	ck_assert(steering_put(&r->steering, STEERING_MUXES, &mux, 0) && !rig_carries(r, request(MUX), 0));
+	ck_assert(filter_set_put(&r->filter_set, ADDRESS_SET_MUXES, &mux, 0) && !rig_carries(r, request(MUX), 0));
 	flow_cache_destroy(r->cache);
 	r = warm_as_machine((struct way){ &f, 0, true }, reply(10));
 	ck_assert(!rig_carries(r, reply(473), 0) && !rig_carries(r, reply(1000), 473) && rig_carries(r, reply(1000), 472));
-	const struct cache_entry *e = test_cache_entry(&r->steering.cache, CACHE_REPLY);
+	const struct cache_entry *e = test_cache_entry(&r->filter_set.cache, CACHE_REPLY);
 	ck_assert(e->counts.packets == 3 && e->counts.bytes == 1000 + 3 * 28);
 	flow_cache_destroy(r->cache);
 	fixture_fini(&f);

@@ -94,7 +94,7 @@ static void reach_stage(enum stage stage, bool is_udp)
 	}
 	if (stage >= ESTABLISHED)
 		ck_assert_int_eq(send_row(&(struct row){ 0 }), PUNT_NONE);
-	news_catch_up(&agent.agent);
+	record_sync_catch_up(&agent.agent);
 	if (stage >= OWN_ENTRIES) {
 		const struct shared_tuple tuple = flow_delivered_tuple(&agent.agent.flows, agent.agent.flows.entries);
 		ck_assert(!test_cache_warm(rig.cache, frame_of(&(struct row){ 0 }), CACHE_UNWRAP));
@@ -108,7 +108,7 @@ static void reach_stage(enum stage stage, bool is_udp)
 
 static void pass_deadline(void)
 {
-	rig.machine.now_ns = rig.steering.cache.head->until_ns + 1;
+	rig.machine.now_ns = rig.filter_set.cache.head->until_ns + 1;
 }
 
 static void miss_one_sweep(void)
@@ -158,7 +158,7 @@ static void add_earlier_owner(void)
 
 static void stop_listening(void)
 {
-	rig.steering.cache.board->is_listening = false;
+	rig.filter_set.cache.control->is_listening = false;
 }
 
 static void capture_client(void)
@@ -173,7 +173,7 @@ static void forward_delivered_packet(void)
 {
 	struct test_frame f = packet_of(&(struct row){ 0 });
 	// NOLINTNEXTLINE(clang-analyzer-core.CallAndMessage): it takes unnamed padding for a field
-	(void)rig_filter(&rig, STEERING_EGRESS, &f, (struct __sk_buff){ .tc_index = RIG_HANDED_OVER });
+	(void)rig_filter(&rig, FILTER_EGRESS, &f, (struct __sk_buff){ .tc_index = RIG_HANDED_OVER });
 }
 
 static void forward_a_minute_ago(void)

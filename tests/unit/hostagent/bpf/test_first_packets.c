@@ -19,7 +19,7 @@ START_TEST(short_connections_questions_and_floods_never_reach_the_worker)
 		run_whole((struct talk){ 2, port, IP_PROTO_TCP, .script = "Ss" });
 		run_whole((struct talk){ 3, port, IP_PROTO_UDP, .script = "Dd" });
 	}
-	news_catch_up(&cached.agent);
+	record_sync_catch_up(&cached.agent);
 	ck_assert(totals.n_left == 0 && cached.agent.counters.cache_opened == 400);
 	end();
 }
@@ -88,7 +88,7 @@ START_TEST(random_conversations_end_alike_whenever_the_worker_reads_the_news)
 		else if (strcmp(t->script, "sAR") == 0) // see random_talk
 			ck_assert(step(t));
 		if (pick(&seed, 50) == 0)
-			news_catch_up(&cached.agent);
+			record_sync_catch_up(&cached.agent);
 		if (pick(&seed, 2000) == 0)
 			flow_cache_review(rig.cache);
 		if (i % 1000 == 0) {

@@ -21,15 +21,15 @@ static void pass_us(uint64_t us)
 
 static void pass_sweep_of_flows(void)
 {
-	for (uint32_t i = 0; i <= FLOW_SWEEP_US / NEWS_ROUND_US; i++)
-		pass_us(NEWS_ROUND_US);
+	for (uint32_t i = 0; i <= FLOW_SWEEP_US / RECORD_SYNC_PERIOD_US; i++)
+		pass_us(RECORD_SYNC_PERIOD_US);
 }
 
 static void begin_warm(void)
 {
 	begin();
 	warm_both_ports();
-	news_catch_up(&cached.agent);
+	record_sync_catch_up(&cached.agent);
 }
 
 static struct traffic_counts traffic_of(const struct agent_fixture *f, uint8_t protocol)
@@ -56,7 +56,7 @@ START_TEST(a_handshake_takes_as_long_as_it_did_whenever_the_worker_reads_of_it)
 			ck_assert(step(&t));
 		}
 	}
-	news_catch_up(&cached.agent);
+	record_sync_catch_up(&cached.agent);
 	ck_assert_uint_eq(totals.n_left, 0);
 	ck_assert_uint_eq(traffic_of(&cached, IP_PROTO_TCP).handshake_us, 120ull * DELAY_US);
 	ck_assert_uint_eq(traffic_of(&cached, IP_PROTO_UDP).handshake_us, 100ull * DELAY_US);
@@ -75,7 +75,7 @@ START_TEST(the_worker_reads_a_flow_once_for_all_its_packets_and_keeps_no_entry_f
 		ck_assert(step(&t) && step(&t));
 		run_whole((struct talk){ 2, 1000 + i, IP_PROTO_TCP, .script = i % 2 == 0 ? "SsADdfFa" : "SsADdR" });
 	}
-	pass_us(NEWS_ROUND_US);
+	pass_us(RECORD_SYNC_PERIOD_US);
 	ck_assert_uint_eq(cached.agent.news.n_read - n_read, 1001);
 	ck_assert_uint_eq(cached.agent.flows.n_flows - n_flows, 1);
 	ck_assert(totals.n_left == 0 && flow_cache_totals(rig.cache)->n_of_flows == 0);
@@ -99,7 +99,7 @@ START_TEST(a_connection_goes_on_after_a_forged_reset_although_the_worker_had_no_
 	while (*t.script != '\0') {
 		ck_assert(step(&t));
 		if (t.script[-1] == 'R')
-			news_catch_up(&cached.agent);
+			record_sync_catch_up(&cached.agent);
 	}
 	ck_assert(count_open(&cached) == n_open + 1 && totals.n_left == 2);
 	end();
@@ -110,7 +110,7 @@ START_TEST(the_filters_stop_carrying_a_flow_that_the_worker_ends)
 	struct talk t = { 1, 1000, IP_PROTO_TCP, .script = "SsA" };
 	begin_warm();
 	ck_assert(step(&t) && step(&t) && step(&t));
-	news_catch_up(&cached.agent);
+	record_sync_catch_up(&cached.agent);
 	agent_flows_end(&cached.agent, agent_machine_dip(&cached.agent, is_ip6));
 	ck_assert(!rig_carries(&rig, make(&t, false, TCP_ACK, 10), 0));
 	rig.action = CACHE_REPLY;
@@ -251,7 +251,7 @@ START_TEST(a_stopping_agent_puts_recent_questions_and_unread_flows_into_its_flow
 {
 	begin_with_questions();
 	run_whole((struct talk){ 1, 1000, IP_PROTO_TCP, .script = "SsA" });
-	for (uint32_t at = 0; (at = news_save(&cached.agent, at)) != 0;)
+	for (uint32_t at = 0; (at = record_sync_save(&cached.agent, at)) != 0;)
 		continue;
 	ck_assert_uint_eq(cached.agent.flows.n_flows, plain.agent.flows.n_flows);
 	end();
@@ -263,7 +263,7 @@ static bool fetch_report(struct rig *earlier, uint64_t index, struct cache_repor
 {
 	struct cache_request q = { .ether_type = be16_from(CACHE_REQUEST_TYPE), CACHE_REPORT_FORMAT, index };
 	struct native_frame frame = { .skb.len = sizeof q, .data = (uint8_t *)&q, .capacity = sizeof q };
-	(void)native_run(earlier->filters, STEERING_SEND, &frame);
+	(void)native_run(earlier->filters, FILTER_SEND, &frame);
 	*ret_report = q.report;
 	return q.format != 0;
 }
@@ -279,7 +279,7 @@ START_TEST(the_next_agent_gets_each_flow_in_the_state_that_it_has_reached)
 	rig_load(&rig, NATIVE_AGENT, MACHINE, fixture_ip6(MACHINE));
 	struct cache_report report;
 	for (uint64_t i = 0; fetch_report(&earlier, i, &report); i++)
-		reply_tables_restore_report(&rig.steering.replies, &report);
+		reply_tables_restore_report(&rig.filter_set.replies, &report);
 	rig_unload(&earlier);
 	agent_rig_start(&rig, &cached);
 	for (uint32_t i = 0; i < plain.agent.flows.high_water; i++) {
@@ -295,13 +295,13 @@ START_TEST(the_next_agent_gets_each_flow_in_the_state_that_it_has_reached)
 // ---- Limits ----
 
 // Returns the interface to which the filter redirects the packet, or 0.
-// It spares the rig's count of carried packets, which goes through all news.
+// It spares the rig's count of carried packets, which goes through all dirty records.
 static uint32_t run_filter(struct talk *t, bool is_reply, uint8_t flags)
 {
 	struct test_frame f = make(t, is_reply, flags, 0);
 	struct native_frame frame = { .skb.len = f.len, .data = test_data(&f), .capacity = f.len };
 	memset(frame.data, 0, 2 * sizeof(struct mac));
-	(void)native_run(rig.filters, is_reply ? STEERING_EGRESS : STEERING_INGRESS, &frame);
+	(void)native_run(rig.filters, is_reply ? FILTER_EGRESS : FILTER_INGRESS, &frame);
 	return frame.target.ifindex;
 }
 
@@ -326,7 +326,7 @@ START_TEST(a_flood_that_outruns_the_worker_overwrites_no_unread_record)
 	}
 	ck_assert(n_opened > SMALL_SLOTS * 9 / 10 &&
 	          record_table_is_crowded(cached.agent.records, record_tick(rig.machine.now_ns)));
-	pass_us(NEWS_ROUND_US);
+	pass_us(RECORD_SYNC_PERIOD_US);
 	ck_assert_uint_eq(traffic_of(&cached, IP_PROTO_TCP).begun - n_before, n_opened);
 	end_without_comparing();
 }
@@ -356,7 +356,7 @@ START_TEST(a_flood_of_questions_evicts_no_connection_and_no_flow_of_a_calm_port)
 		struct talk t = stranger(i, IP_PROTO_UDP);
 		CHECK(passes_filter(&t, false, 0) && passes_filter(&t, true, 0));
 		if (i % 2048 == 0)
-			pass_us(NEWS_ROUND_US);
+			pass_us(RECORD_SYNC_PERIOD_US);
 	}
 	ck_assert(passes_filter(&idle[0], true, TCP_ACK) && passes_filter(&idle[1], true, 0));
 	ck_assert(count_unlisted() > SMALL_SLOTS * 9 / 10 && count_unlisted() < SMALL_SLOTS);
@@ -388,13 +388,13 @@ static void expect_late_answers_after_burst(uint8_t protocol)
 	enum { N_LASTING = SMALL_SLOTS / 16, N = SMALL_SLOTS / 2 };
 	begin_warm();
 	for (uint32_t i = 0; i < N_LASTING; i++)
-		(void)record_table_put(&rig.steering.replies.records, &(struct shared_tuple){ .remote.words[3] = i },
+		(void)record_table_put(&rig.filter_set.replies.records, &(struct shared_tuple){ .remote.words[3] = i },
 		                       HOLD_SETTLED);
 	for (uint32_t i = 0; i < N; i++) {
 		struct talk t = stranger(i, protocol);
 		(void)passes_filter(&t, false, TCP_SYN);
 		if (i % 2048 == 0)
-			pass_us(NEWS_ROUND_US);
+			pass_us(RECORD_SYNC_PERIOD_US);
 	}
 	ck_assert_uint_eq(count_lost(N, protocol), 0);
 	end_without_comparing();
@@ -417,8 +417,8 @@ static void open_steadily(uint32_t n, uint8_t protocol)
 		open_stranger(i, protocol);
 		if (i % 100 != 0)
 			continue;
-		pass_us(NEWS_ROUND_US);
-		CHECK(reply_tables_grow(&rig.steering.replies, record_tick(rig.machine.now_ns), NULL) == 0);
+		pass_us(RECORD_SYNC_PERIOD_US);
+		CHECK(reply_tables_grow(&rig.filter_set.replies, record_tick(rig.machine.now_ns), NULL) == 0);
 	}
 }
 
@@ -427,7 +427,7 @@ START_TEST(the_table_grows_before_it_evicts_a_question_whose_hold_has_ended)
 	enum { N = SMALL_SLOTS * 3 / 4 };
 	begin_warm();
 	open_steadily(N, IP_PROTO_UDP);
-	ck_assert(rig.steering.replies.has_grown);
+	ck_assert(rig.filter_set.replies.has_grown);
 	ck_assert_uint_eq(count_lost(N, IP_PROTO_UDP), 0);
 	end_without_comparing();
 }
@@ -436,7 +436,7 @@ START_TEST(handshakes_whose_hold_has_ended_do_not_make_the_table_grow)
 {
 	begin_warm();
 	open_steadily(SMALL_SLOTS / 3, IP_PROTO_TCP);
-	ck_assert(!rig.steering.replies.has_grown);
+	ck_assert(!rig.filter_set.replies.has_grown);
 	end_without_comparing();
 }
 

@@ -17,8 +17,8 @@ struct fixture *mux_rig_create(struct rig *r)
 	struct fixture *f = fixture_create(MUX_ADDRESS);
 	f->avoided = &avoided;
 	memory_free(f->pins.sets);
-	pins_init(&f->pins, RIG_PINS, r->steering.cache.pins);
-	CHECK(f->pins.n_sets == r->steering.cache.n_pin_sets);
+	pins_init(&f->pins, RIG_PINS, r->filter_set.cache.pins);
+	CHECK(f->pins.n_sets == r->filter_set.cache.n_pin_sets);
 	return f;
 }
 
@@ -85,7 +85,7 @@ struct mux_cache *mux_rig_start(struct rig *r, struct fixture *f)
 		gate_init(&mux_rig_gate, 0, mono_from_us(0));
 	f->worker.tables = f->tables;
 	rig_clear(r);
-	struct mux_cache *cache = mux_cache_create(&r->steering.cache, &f->worker, &mux_rig_samples, &mux_rig_gate,
+	struct mux_cache *cache = mux_cache_create(&r->filter_set.cache, &f->worker, &mux_rig_samples, &mux_rig_gate,
 	                                           (struct gate_clock){ read_clock, r });
 	r->cache = mux_cache_flows(cache);
 	return cache;

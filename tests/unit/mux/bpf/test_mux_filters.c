@@ -1,4 +1,4 @@
-// A mux's real filters against its scalar path: the golden tables, the fuzz corpus, random sites, and the tickets.
+// A mux's real filters against its scalar path: the golden tables, the fuzz corpus, random sites, and the punts.
 #include "tests/support/suite.h"
 
 #include <stdio.h>
@@ -170,7 +170,7 @@ START_TEST(no_packet_overtakes_one_that_the_worker_has_and_the_lease_ends)
 	rig_hand_back(&rig, &queue[1]);
 	rig_hand_back(&rig, &queue[0]);
 	ck_assert(carries(segment(100)) && carries(segment(MUX_MTU - 20)));
-	rig.steering.cache.head->until_ns = 1;
+	rig.filter_set.cache.head->until_ns = 1;
 	ck_assert(!carries(segment(100)));
 	mux_cache_destroy(cache);
 	fixture_destroy(mux);
@@ -208,7 +208,7 @@ static uint8_t dip_of(uint16_t client_port, uint8_t flags, uint32_t seq)
 static void age_waiters(uint32_t by_ms)
 {
 	for (uint32_t i = 0; i < CACHE_WAITERS; i++)
-		rig.steering.cache.board->waiters[i].seen_ms -= by_ms;
+		rig.filter_set.cache.control->waiters[i].seen_ms -= by_ms;
 }
 
 START_TEST(a_connection_stays_with_a_silent_server_until_its_own_client_repeats_a_segment)

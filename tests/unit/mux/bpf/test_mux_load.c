@@ -2,7 +2,7 @@
 #include "tests/support/suite.h"
 
 #include "common/base/hash.h"
-#include "common/bpf/loader/cell_chunks.h"
+#include "common/bpf/loader/arena_chunks.h"
 #include "tests/unit/common/bpf/memory.h"
 #include "tests/unit/mux/bpf/mux_rig.h"
 
@@ -53,7 +53,7 @@ static void send_on(uint32_t cpu, struct test_frame frame, uint32_t n)
 START_TEST(each_cpu_counts_and_samples_by_itself_and_the_samples_show_each_clients_share)
 {
 	begin();
-	const struct cache_memory *m = &rig.steering.cache;
+	const struct cache_memory *m = &rig.filter_set.cache;
 	for (uint32_t round = 1; round <= 2; round++) { // the first one has far more samples than slots
 		uint64_t n_packets[2] = { 0 };
 		uint32_t n_samples = 0;
@@ -253,7 +253,7 @@ static bool is_wrapped_alike(struct test_frame frame)
 	struct test_frame of_scalar = frame;
 	memset(test_data(&of_filters), 0, MAC_BYTES);
 	// NOLINTNEXTLINE(clang-analyzer-core.CallAndMessage): it takes unnamed padding for a field
-	(void)rig_filter(&rig, STEERING_INGRESS, &of_filters, (struct __sk_buff){ 0 });
+	(void)rig_filter(&rig, FILTER_INGRESS, &of_filters, (struct __sk_buff){ 0 });
 	if (of_filters.len == frame.len) {
 		rig_hand_back(&rig, &of_filters);
 		return false;
@@ -285,20 +285,20 @@ START_TEST(the_default_cache_holds_as_many_services_as_a_site_may_have_vips)
 	uint32_t n_carried = 0;
 	rig_n_sets = 65536 / CACHE_WAYS;
 	begin();
-	for (uint32_t v = 0; v < N_SITE_VIPS; v++) {
-		ck_assert(text_format(vips[v], sizeof vips[v], "198.18.0.%u", 1 + v));
-		struct vip_config *vip = test_empty_vip(vips[v]);
+	for (uint32_t info = 0; info < N_SITE_VIPS; info++) {
+		ck_assert(text_format(vips[info], sizeof vips[info], "198.18.0.%u", 1 + info));
+		struct vip_config *vip = test_empty_vip(vips[info]);
 		for (uint32_t port = 1; port <= N_PORTS; port++) {
-			ck_assert(text_format(dip, sizeof dip, "10.128.%u.%u", v, port));
+			ck_assert(text_format(dip, sizeof dip, "10.128.%u.%u", info, port));
 			(void)test_add_endpoint(vip, IP_PROTO_UDP, (uint16_t)port, 0, dip, 53);
 		}
 		update_vip(vip);
 	}
-	ck_assert_uint_eq(rig.steering.cache.board->growth.n_wanted, 0);
+	ck_assert_uint_eq(rig.filter_set.cache.control->growth.n_wanted, 0);
 	for (uint32_t i = 0; i < LIMIT_VIPS; i++) {
 		test_cache_show(rig.cache, datagram(vips[i / N_PORTS], 1 + i % N_PORTS), CACHE_WRAP, CACHE_HOT_PACKETS);
 		if (i % 3000 == 2999) // the first chunk comes too late
-			ck_assert(cell_chunks_poll(rig.steering.object, &rig.steering.cache));
+			ck_assert(arena_chunks_poll(rig.filter_set.object, &rig.filter_set.cache));
 	}
 	for (uint32_t i = 0; i < LIMIT_VIPS; i++) {
 		const struct test_frame f = datagram(vips[i / N_PORTS], 1 + i % N_PORTS);

@@ -54,12 +54,12 @@ static void put_vip(const char *letters, struct vip_limits limits)
 
 static void reach_deadline(void)
 {
-	rig.machine.now_ns = rig.steering.cache.head->until_ns;
+	rig.machine.now_ns = rig.filter_set.cache.head->until_ns;
 }
 
 static void pass_deadline(void)
 {
-	rig.machine.now_ns = rig.steering.cache.head->until_ns + 1;
+	rig.machine.now_ns = rig.filter_set.cache.head->until_ns + 1;
 }
 
 static void leave_packet_with_worker(void)

@@ -37,8 +37,8 @@ static void start_mux(const char *dip)
 	mux->worker.spreads_sources = true;
 	cache = mux_rig_start(&rig, mux);
 	rig_warm(&rig, segment_of(0, 0));
-	rig.steering.summary.has_single_paths = true;
-	steering_renew_hops(&rig.steering);
+	rig.filter_set.summary.has_single_paths = true;
+	filter_set_renew_hops(&rig.filter_set);
 }
 
 static void stop_mux(void)
@@ -52,12 +52,12 @@ static void stop_mux(void)
 static uint8_t gateway_of(struct test_frame f, struct __sk_buff context, uint8_t routed)
 {
 	context.ingress_ifindex = RIG_UPLINK;
-	ck_assert_int_eq(rig_filter(&rig, STEERING_INGRESS, &f, context), TC_ACT_REDIRECT);
+	ck_assert_int_eq(rig_filter(&rig, FILTER_INGRESS, &f, context), TC_ACT_REDIRECT);
 	ck_assert_uint_eq(rig.last.target.ifindex, RIG_UPLINK);
 	if (rig.last.target.is_routed)
 		test_data(&f)[MAC_BYTES - 1] = routed;
 	if (test_data(&f)[MAC_BYTES - 1] != 0)
-		ck_assert_int_eq(rig_filter(&rig, STEERING_EGRESS, &f, rig.last.skb), TC_ACT_UNSPEC);
+		ck_assert_int_eq(rig_filter(&rig, FILTER_EGRESS, &f, rig.last.skb), TC_ACT_UNSPEC);
 	return test_data(&f)[MAC_BYTES - 1];
 }
 
@@ -70,7 +70,7 @@ static uint8_t by_tc(uint16_t flow, uint8_t routed)
 static uint8_t xdp_gateway_of(struct test_frame f)
 {
 	struct native_frame frame = { .skb.len = f.len, .data = test_data(&f), .capacity = TEST_FRAME_BYTES };
-	const int verdict = native_run_fd(rig.filters, rig.steering.xdp_fd, &frame);
+	const int verdict = native_run_fd(rig.filters, rig.filter_set.xdp_fd, &frame);
 	ck_assert(verdict == XDP_TX || verdict == XDP_PASS);
 	return verdict == XDP_TX ? frame.data[MAC_BYTES - 1] : 0;
 }
@@ -88,7 +88,7 @@ START_TEST(a_cpu_remembers_a_hop_for_a_second_or_until_a_change)
 	ck_assert(by_tc(0, 2) == 1);
 	rig.machine.now_ns += 60 * MS;
 	ck_assert(by_tc(0, 2) == 2 && by_tc(0, 3) == 2);
-	steering_renew_hops(&rig.steering);
+	filter_set_renew_hops(&rig.filter_set);
 	ck_assert(by_tc(0, 0) == 0 && by_tc(0, 3) == 3 && by_tc(0, 4) == 3);
 	rig.machine.cpu = 1;
 	ck_assert(by_tc(0, 4) == 4);
@@ -115,8 +115,8 @@ START_TEST(each_outer_source_and_dscp_keeps_its_own_path)
 {
 	unsigned n_learned = 0;
 	start_mux(site->dip);
-	rig.steering.summary.has_single_paths = false;
-	steering_renew_hops(&rig.steering);
+	rig.filter_set.summary.has_single_paths = false;
+	filter_set_renew_hops(&rig.filter_set);
 	for (int flow = 0; flow < N_FLOWS; flow++)
 		n_learned += by_tc(flow, (uint8_t)(1 + flow)) == 1 + flow;
 	ck_assert_uint_eq(n_learned, ENCAP_SOURCES_MAX);
@@ -131,8 +131,8 @@ static unsigned visit_dips(uint32_t n_dips)
 {
 	unsigned n = 0;
 	for (uint32_t i = 0; i < n_dips; i++) {
-		for (uint32_t k = 0; k < rig.steering.cache.n_sets * CACHE_WAYS; k++) {
-			struct cache_entry *e = &rig.steering.cache.sets[k / CACHE_WAYS].entries[k % CACHE_WAYS];
+		for (uint32_t k = 0; k < rig.filter_set.cache.n_sets * CACHE_WAYS; k++) {
+			struct cache_entry *e = &rig.filter_set.cache.sets[k / CACHE_WAYS].entries[k % CACHE_WAYS];
 			struct ip_addr dip = test_addr(site->dip);
 			store16(dip.bytes + 14, be16_from((uint16_t)i));
 			memcpy(e->addr, &dip, sizeof e->addr);
@@ -174,7 +174,7 @@ START_TEST(xdp_gives_tc_only_a_flows_first_packet_of_a_poll)
 		ck_assert(by_xdp(0) == 1);
 	}
 	ck_assert(by_xdp(1) == 0 && by_xdp(0) == 1 && by_tc(1, 2) == 2 && by_xdp(0) == 2);
-	steering_renew_hops(&rig.steering);
+	filter_set_renew_hops(&rig.filter_set);
 	ck_assert(by_xdp(0) == 2);
 	rig.machine.now_ns += MS;
 	ck_assert(by_xdp(0) == 0 && by_tc(0, 3) == 3 && by_xdp(0) == 3);
@@ -185,7 +185,7 @@ START_TEST(even_a_flow_without_a_pause_follows_a_change)
 {
 	start_mux(site->dip);
 	ck_assert(by_tc(0, 1) == 1 && by_xdp(0) == 1);
-	steering_renew_hops(&rig.steering);
+	filter_set_renew_hops(&rig.filter_set);
 	for (int i = 0; by_xdp(0) != 0; i++) {
 		rig.machine.now_ns += MS / 10;
 		ck_assert_int_lt(i, 400);
@@ -201,10 +201,10 @@ START_TEST(xdp_leaves_other_macs_impostors_overlaps_and_the_machine_to_tc)
 	start_mux(site->dip);
 	ck_assert(by_tc(0, 1) == 1 && xdp_gateway_of(for_other) == 0);
 	ck_assert(
-		steering_put_overlap(&rig.steering, &vip, store_lookup_vip(&mux->store, &vip), (struct takeover[2]){ 0 }));
-	ck_assert(by_xdp(0) == 0 && steering_put_overlap(&rig.steering, &vip, NULL, NULL) && by_xdp(0) == 1);
-	rig_put(&rig, STEERING_NETWORKS, site->client);
-	ck_assert(by_xdp(0) == 0 && steering_read_impostors(&rig.steering).n_frames == 0);
+		filter_set_put_overlap(&rig.filter_set, &vip, store_lookup_vip(&mux->store, &vip), (struct takeover[2]){ 0 }));
+	ck_assert(by_xdp(0) == 0 && filter_set_put_overlap(&rig.filter_set, &vip, NULL, NULL) && by_xdp(0) == 1);
+	rig_put(&rig, ADDRESS_SET_NETWORKS, site->client);
+	ck_assert(by_xdp(0) == 0 && filter_set_read_impostors(&rig.filter_set).n_frames == 0);
 	stop_mux();
 	start_mux(site->own);
 	ck_assert(by_tc(0, 1) == 0 && rig.last.target.is_ingress && by_xdp(0) == 0);

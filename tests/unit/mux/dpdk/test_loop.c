@@ -6,7 +6,7 @@
 #include "common/dpdk/eal.h"
 #include "common/packet/capture/tap.h"
 #include "common/packet/signed/path_probe.h"
-#include "common/packet/bgp_book.h"
+#include "common/packet/bgp_snoop.h"
 #include "mux/dpdk/workers.h"
 #include "tests/support/suite.h"
 #include "tests/unit/common/dpdk/ring_port.h"
@@ -434,10 +434,10 @@ START_TEST(what_bfd_says_last_is_noted_for_whoever_survives_the_mux)
 	const struct test_frame down = bfd(false, false);
 	ring_port_put(to_tap, pool, &up);
 	pass(1);
-	ck_assert(bgp_book_read(&book, 0, &record));
+	ck_assert(bgp_snoop_read(&book, 0, &record));
 	ring_port_put(to_tap, pool, &down);
 	pass(1);
-	ck_assert(!bgp_book_read(&book, 0, &record));
+	ck_assert(!bgp_snoop_read(&book, 0, &record));
 }
 END_TEST
 

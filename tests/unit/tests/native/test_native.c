@@ -25,15 +25,15 @@ START_TEST(instances_keep_their_own_maps_and_settings_and_outlive_their_programs
 	struct native_filters *filters[N];
 	const struct ip_addr vip = test_addr(VIP);
 	for (uint32_t i = 0; i < N; i++) {
-		struct steering s;
+		struct filter_set s;
 		const struct shared_settings settings = { .port_peer = i, .n_cache_sets = 8 };
 		filters[i] = native_load(&s, NATIVE_MUX, &settings, 0, &machine);
-		ck_assert(steering_put(&s, STEERING_VIPS, &vip, i % 2 * 128));
-		steering_fini(&s);
+		ck_assert(filter_set_put(&s, ADDRESS_SET_VIPS, &vip, i % 2 * 128));
+		filter_set_fini(&s);
 	}
 	for (uint32_t i = 0; i < N; i++) {
 		struct native_frame frame = frame_to_vip();
-		const int verdict = native_run(filters[i], STEERING_INGRESS, &frame);
+		const int verdict = native_run(filters[i], FILTER_INGRESS, &frame);
 		ck_assert_int_eq(verdict, i % 2 != 0 ? TC_ACT_REDIRECT : TC_ACT_UNSPEC);
 		ck_assert_uint_eq(frame.target.ifindex, i % 2 * i);
 	}

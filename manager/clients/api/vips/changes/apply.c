@@ -268,7 +268,7 @@ static int compare(struct apply *a)
 
 // The change holds only for the state that was compared. Chosen addresses have their own preconditions, and a dry run
 // can overwrite nothing.
-static int make_terms(struct apply *a)
+static int make_preconditions(struct apply *a)
 {
 	const struct apply_request *r = a->request;
 	struct command_terms *terms = &a->submission.terms;
@@ -363,7 +363,7 @@ static int attempt_apply(struct api_call *call, void *user, bool is_last)
 	const bool has_last_resort =
 		!r->is_dry_run && a->choice.expects.n == 0 && !r->scope.prunes && !r->set->has_settings;
 	do {
-		if (make_terms(a) != 0 || compare(a) != 0 || confine_to_reads(a) != 0)
+		if (make_preconditions(a) != 0 || compare(a) != 0 || confine_to_reads(a) != 0)
 			return call->err.code;
 		if (is_last && has_last_resort)
 			return submit_documents(a);

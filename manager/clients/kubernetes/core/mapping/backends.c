@@ -29,7 +29,7 @@ struct pod_counts {
 	bool skips_unready; // nodes
 };
 
-static void report_stranger(const struct kube_draft *d, struct kube_member *m, const char *node)
+static void report_unknown_node(const struct kube_draft *d, struct kube_member *m, const char *node)
 {
 	if (node != NULL)
 		kube_problems_add(&m->outcome.problems, "UnknownNode",
@@ -89,7 +89,7 @@ static void count_pods(const struct kube_draft *d, struct kube_member *m, const 
 		for (uint32_t k = 0; k < s->n_endpoints; k++)
 			count_pod(d, &s->endpoints[k], filter, c);
 	}
-	report_stranger(d, m, c->stranger);
+	report_unknown_node(d, m, c->stranger);
 }
 
 static int compare_pods(const void *a, const void *b)
@@ -239,7 +239,7 @@ static int add_cluster(const struct kube_draft *d, const struct kube_claim *c)
 		n_wanted = present->n_dips;
 	// A full subset misses nothing. Reporting would rewrite every Service of a large cluster whenever a node joins.
 	if (nodes->n < n_wanted)
-		report_stranger(d, c->member, nodes->stranger);
+		report_unknown_node(d, c->member, nodes->stranger);
 	return choose(d, c, nodes, n_wanted, present);
 }
 

@@ -32,7 +32,7 @@ bool kube_label_is_reserved(const char *key)
 
 bool kube_selector_matches(const struct kube_selector *s, const struct kube_labels *labels)
 {
-	return selector_terms_match(s->terms, s->n, labels->items, labels->n);
+	return selector_matches_all(s->terms, s->n, labels->items, labels->n);
 }
 
 bool kube_selectors_match(const struct kube_selectors *list, const struct kube_labels *labels)

@@ -57,7 +57,7 @@ struct kube_check *kube_sync_next_check(struct kube_sync *s)
 }
 
 // One miss does not count as a change, because a mux may be taking over, or connecting to a new leader.
-static bool has_news(const struct kube_check *c, const struct kube_checked_vip *v, struct sync_slot *slot)
+static bool has_changed(const struct kube_check *c, const struct kube_checked_vip *v, struct sync_slot *slot)
 {
 	if (!c->is_review)
 		return slot->serving == SERVING_ASKED;
@@ -73,7 +73,7 @@ void kube_sync_on_checked(struct kube_sync *s, struct mono_time now)
 	for (const struct kube_checked_vip *v = s->check.vips; v < s->check.vips + s->check.n_vips; v++) {
 		struct sync_group *g = sync_holder(s, &v->vip);
 		struct sync_slot *slot = g != NULL ? &g->slots[kube_family_of(&v->vip)] : NULL;
-		if (slot == NULL || !has_news(&s->check, v, slot))
+		if (slot == NULL || !has_changed(&s->check, v, slot))
 			continue;
 		slot->serving = v->is_served ? SERVING_YES : SERVING_NO;
 		slot->gap = v->gap;

@@ -113,7 +113,7 @@ struct sync_claimants sync_claimants_of(const struct kube_sync *s, const struct 
 		c.has_wanted |= e->is_wanted && sync_service_has_family(e->service, f);
 		c.has_guest |= is_guest;
 		c.has_rival |= e->group != g && !is_guest && counts_on_claim(e, f);
-		c.has_stranger |= e->group == NULL;
+		c.has_foreign_rival |= e->group == NULL;
 	}
 	walk = object_index_at(&s->requests, addr);
 	for (const struct sync_entry *e; (e = sync_next_claimant(&walk)) != NULL;) {

@@ -37,7 +37,7 @@ struct sync_claimants {
 	bool has_wanted; // one of ours that still needs the address
 	bool has_guest;
 	bool has_rival; // neither a member nor a guest, and it counts on the address
-	bool has_stranger; // a rival that another controller serves
+	bool has_foreign_rival; // a rival that another controller serves
 	bool is_requested_here; // by a member
 	bool is_requested_elsewhere; // by a Service of another group
 	bool is_confirmed_elsewhere; // that Service claims it too

@@ -92,7 +92,7 @@ void sync_group_wake(struct kube_sync *s, struct sync_group *g, bool is_urgent)
 		sync_queue_append(&s->stages[g->is_urgent ? STAGE_DIRTY : STAGE_DIRTY_BULK], &g->stage);
 }
 
-void sync_group_doubt(struct kube_sync *s, struct sync_group *g)
+void sync_group_need_lookup(struct kube_sync *s, struct sync_group *g)
 {
 	if (g == NULL)
 		return;
@@ -145,7 +145,7 @@ static void take_address(struct kube_sync *s, struct sync_group *g, struct vip_c
 	struct sync_group *former = sync_holder(s, &vip->vip);
 	if (former != NULL) {
 		drop_vip(s, former, f);
-		sync_group_doubt(s, former);
+		sync_group_need_lookup(s, former);
 	}
 	g->slots[f].vip = vip;
 	g->slots[f].last_addr = vip->vip;
@@ -189,7 +189,7 @@ static void take_listed(struct kube_sync *s, struct sync_group *g, enum kube_fam
 	slot->list = s->sources[KUBE_SOURCE_MANAGERS].list;
 	if (vip == NULL || slot->vip == NULL || !vip_config_equal(slot->vip, vip)) {
 		g->is_suspect |= sync_group_is_settled(g);
-		sync_group_doubt(s, g);
+		sync_group_need_lookup(s, g);
 	}
 	vip_config_destroy(vip);
 }

@@ -185,7 +185,7 @@ static void replace_service(struct kube_sync *s, const struct kube_meta *meta, c
 		e->port_edit = ++s->n_port_edits;
 	e->service = service;
 	e->is_wanted = is_wanted(s, service);
-	e->has_news = true;
+	e->has_changed = true;
 	if (e->n_writes < SYNC_PROMPT_WRITES)
 		sync_timer_stop(&s->pauses, &e->pause);
 	join(s, e, choose_group(s, e));

@@ -118,7 +118,7 @@ struct sync_entry {
 	struct sync_timer notice; // of an Event, while the Service has neither a class nor an address
 	uint32_t n_writes; // since the status was last right
 	bool is_being_written;
-	bool has_news; // since the last write began
+	bool has_changed; // since the last write began
 	struct sync_health health;
 	struct ip_addr offered[KUBE_FAMILIES]; // by a write whose result the watch has not brought
 };
@@ -255,7 +255,7 @@ void sync_group_remove(struct kube_sync *s, struct sync_group *g);
 // NULL.
 void sync_group_wake(struct kube_sync *s, struct sync_group *g, bool is_urgent);
 // Marks the group as needing a lookup of its VIPs at the managers. `g` may be NULL.
-void sync_group_doubt(struct kube_sync *s, struct sync_group *g);
+void sync_group_need_lookup(struct kube_sync *s, struct sync_group *g);
 // Makes the group's refused changes and failed checks due again, and wakes the group.
 void sync_group_retry(struct kube_sync *s, struct sync_group *g);
 void sync_groups_wake(struct kube_sync *s);

@@ -182,7 +182,7 @@ static bool would_get_foreign_addr(const struct planner *p, const struct vip_con
 	const struct pool *pool = kube_pool_of_addr(&all, &p->slot->deleted_addr);
 	const bool is_same_pool = pool != NULL ? strcmp(pool->name, vip->pool) == 0 : p->sync->n_pools == 0;
 	return p->slot->was_deleted_again && is_same_pool &&
-	       sync_claimants_of(p->sync, p->group, &p->slot->deleted_addr).has_stranger;
+	       sync_claimants_of(p->sync, p->group, &p->slot->deleted_addr).has_foreign_rival;
 }
 
 static bool is_taken(const struct planner *p, const struct ip_addr *addr)
@@ -274,7 +274,7 @@ static void plan_update(const struct planner *p, const struct kube_mapped *m)
 static bool must_give_back(const struct planner *p, const struct sync_claimants *claimants)
 {
 	const bool is_first_time = !ip_addr_equal(&p->slot->deleted_addr, &p->slot->vip->vip);
-	return claimants->has_stranger ||
+	return claimants->has_foreign_rival ||
 	       (claimants->is_requested_elsewhere && !claimants->is_requested_here && is_first_time);
 }
 

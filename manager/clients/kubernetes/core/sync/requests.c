@@ -43,7 +43,7 @@ bool sync_requests_stage(struct kube_sync *s, struct sync_group *g, const struct
 	for (enum kube_family f = 0; f < KUBE_FAMILIES; f++) {
 		const enum sync_stage stage = stage_of(g, f, &plan->changes[f]);
 		if (stage == STAGE_LOOKUP)
-			sync_group_doubt(s, plan->changes[f].donor);
+			sync_group_need_lookup(s, plan->changes[f].donor);
 		first = stage < first ? stage : first;
 	}
 	if (first != SYNC_STAGES)
@@ -292,7 +292,7 @@ static void on_applied(struct kube_sync *s)
 		s->counters.vips_applied++;
 		if (vip_is_unplaced(item->vip)) {
 			s->counters.spills += has_spilled(s, slot, item->vip);
-			sync_group_doubt(s, g); // the answer does not contain the address
+			sync_group_need_lookup(s, g); // the answer does not contain the address
 		} else {
 			sync_group_set_vip(s, g, f, item->vip);
 			item->vip = NULL;
@@ -318,7 +318,7 @@ static void on_refused_alone(struct kube_sync *s, struct sync_item *item, const 
 	slot->refusals[item->attempt] = refusal;
 	s->counters.refusals++;
 	if (slot->vip != NULL)
-		sync_group_doubt(s, item->group); // the cause may be that the VIP is not what we think
+		sync_group_need_lookup(s, item->group); // the cause may be that the VIP is not what we think
 }
 
 static void on_refused_batch(struct kube_sync *s)
@@ -332,9 +332,9 @@ static void on_refused_batch(struct kube_sync *s)
 static void on_unanswered(struct kube_sync *s)
 {
 	for (struct sync_link *l = s->stages[STAGE_SENT].first; l != NULL; l = l->next)
-		sync_group_doubt(s, SYNC_OWNER(l, struct sync_group, stage));
+		sync_group_need_lookup(s, SYNC_OWNER(l, struct sync_group, stage));
 	if (s->sent.request.takes_over)
-		sync_group_doubt(s, sync_holder(s, &s->sent.items[0].vip->vip));
+		sync_group_need_lookup(s, sync_holder(s, &s->sent.items[0].vip->vip));
 	s->requests_due = mono_add_us(s->now, sync_backoff_us(s->n_unanswered++, SYNC_BACKOFF_SHORT_US));
 	if (s->sent.n_items == 0)
 		return;

@@ -116,8 +116,8 @@ static void add_in_use(struct kube_problems *problems, const struct ip_addr *add
 		ip_addr_format(addr, text), kube_option_name(KUBE_OPTION_ADDRESSES), kube_option_name(KUBE_OPTION_SHARE));
 }
 
-static void add_obstacles(const struct kube_sync *s, const struct sync_group *g, enum kube_family f,
-                          const struct sync_change *c, struct kube_problems *problems)
+static void add_blockers(const struct kube_sync *s, const struct sync_group *g, enum kube_family f,
+                         const struct sync_change *c, struct kube_problems *problems)
 {
 	const struct vip_config *vip = g->slots[f].vip;
 	if (sync_is_foreign(s, g, f))
@@ -176,8 +176,8 @@ static void add_gap(const struct sync_entry *e, enum kube_family f, struct kube_
 }
 
 // May the status have the address of the group's VIP?
-static enum verdict judge_vip(struct kube_sync *s, const struct sync_entry *e, enum kube_family f,
-                              struct kube_problems *problems)
+static enum verdict evaluate_vip(struct kube_sync *s, const struct sync_entry *e, enum kube_family f,
+                                 struct kube_problems *problems)
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	const struct sync_slot *slot = &e->group->slots[f];
@@ -238,11 +238,11 @@ static bool make_wanted(struct kube_sync *s, const struct sync_entry *e, const s
 		const uint32_t n_problems = problems.n;
 		enum verdict verdict = VERDICT_WITHHELD;
 		if (m->outcome.has_family[f] && plan->changes[f].is_applied)
-			verdict = judge_vip(s, e, f, &problems);
+			verdict = evaluate_vip(s, e, f, &problems);
 		if (verdict == VERDICT_SERVED)
 			add_gap(e, f, &problems, &remarks);
 		if (m->outcome.has_family[f])
-			add_obstacles(s, e->group, f, &plan->changes[f], &problems);
+			add_blockers(s, e->group, f, &plan->changes[f], &problems);
 		const bool is_left_out = !m->outcome.has_family[f] && serves_somebody(plan, f);
 		const struct ip_addr *addr =
 			verdict == VERDICT_SERVED ? &e->group->slots[f].vip->vip : kept_addr(s, e, f, is_left_out);

@@ -136,8 +136,8 @@ static bool make_write(struct kube_sync *s, const struct sync_entry *e, struct k
 
 const struct kube_write *kube_sync_next_write(struct kube_sync *s)
 {
-	const bool tells_outage = s->outage.n > 0 && s->sources[KUBE_SOURCE_SERVICES].is_complete && !s->is_broken;
-	while ((sync_may_act(s) || tells_outage) && s->unwritten.first != NULL) {
+	const bool reports_outage = s->outage.n > 0 && s->sources[KUBE_SOURCE_SERVICES].is_complete && !s->is_broken;
+	while ((sync_may_act(s) || reports_outage) && s->unwritten.first != NULL) {
 		struct sync_entry *e = SYNC_OWNER(s->unwritten.first, struct sync_entry, unwritten);
 		struct sync_write made = { .entry = e };
 		sync_queue_remove(&e->unwritten);
@@ -148,7 +148,7 @@ const struct kube_write *kube_sync_next_write(struct kube_sync *s)
 			break;
 		sync_queue_append(&s->writes, &w->link);
 		e->is_being_written = true;
-		e->has_news = false;
+		e->has_changed = false;
 		e->n_writes++;
 		// A write that keeps the old address withdraws no offer, because an earlier one may have succeeded unseen.
 		for (uint32_t i = 0; i < w->write.n_addrs; i++)
@@ -167,13 +167,13 @@ void kube_sync_on_written(struct kube_sync *s, const struct kube_write *write, b
 	memory_free(w);
 	s->now = now;
 	e->is_being_written = false;
-	if (e->group != NULL && (!e->has_news || e->n_writes >= SYNC_PROMPT_WRITES)) {
+	if (e->group != NULL && (!e->has_changed || e->n_writes >= SYNC_PROMPT_WRITES)) {
 		// Until the watch brings a successful write back, another could only conflict.
 		const uint64_t pause_us =
-			is_done && !e->has_news ? SYNC_BACKOFF_LONG_US : sync_backoff_us(e->n_writes, SYNC_BACKOFF_LONG_US);
+			is_done && !e->has_changed ? SYNC_BACKOFF_LONG_US : sync_backoff_us(e->n_writes, SYNC_BACKOFF_LONG_US);
 		sync_has_memory(s, sync_timer_start(&s->pauses, &e->pause, mono_add_us(now, pause_us)) == 0);
 	}
-	if (e->has_news)
+	if (e->has_changed)
 		sync_group_wake(s, e->group, true);
 	sync_entry_drop_if_unused(s, e);
 }

@@ -39,7 +39,8 @@ enum kube_move kube_election_move(struct kube_election *e, struct mono_time now)
 }
 
 // How long another process may still lead, given a record that has just changed.
-static uint64_t patience_ms(const struct kube_election *e, const struct kube_lease_record *record, struct mono_time now)
+static uint64_t takeover_timeout_ms(const struct kube_election *e, const struct kube_lease_record *record,
+                                    struct mono_time now)
 {
 	const bool is_deleted = record->version[0] == '\0';
 	if (is_deleted ? kube_election_is_leader(e, now) : record->holder != KUBE_HOLDER_OTHER)
@@ -51,7 +52,7 @@ static uint64_t patience_ms(const struct kube_election *e, const struct kube_lea
 void kube_election_on_record(struct kube_election *e, const struct kube_lease_record *record, struct mono_time now)
 {
 	if (strcmp(record->version, e->record.version) != 0)
-		e->free_at = after_ms(now, patience_ms(e, record, now));
+		e->free_at = after_ms(now, takeover_timeout_ms(e, record, now));
 	e->record = *record;
 	e->is_record_fresh = true;
 	e->may_hold = record->holder == KUBE_HOLDER_SELF;

@@ -26,7 +26,7 @@ void kube_follower_ask(struct kube_follower *f, struct mono_time now, uint64_t d
 {
 	if (f->step == KUBE_STEP_WATCH) {
 		const uint32_t lasts_s = f->watch_s + (uint32_t)(dice % (f->watch_s / 2 + 1));
-		f->is_watch_sound = false;
+		f->is_watch_healthy = false;
 		f->watch_ends = mono_add_us(now, lasts_s * 1000000ULL);
 		*ret_query = (struct kube_query){ .timeout_ms = lasts_s * 1000 + f->watch_s * 500 };
 		(void)text_format(ret_query->text, sizeof ret_query->text, "watch=1&allowWatchBookmarks=true&timeoutSeconds=%u",
@@ -88,23 +88,23 @@ int kube_follower_on_page(struct kube_follower *f, const char *version, const ch
 
 int kube_follower_on_event(struct kube_follower *f, const char *version, struct error *err)
 {
-	const bool is_news = strcmp(version, f->version) != 0;
+	const bool is_worth_storing = strcmp(version, f->version) != 0;
 	const int code = set_version(f, version, err);
-	if (code == 0 && is_news)
-		kube_follower_on_watch_sound(f);
+	if (code == 0 && is_worth_storing)
+		kube_follower_on_watch_healthy(f);
 	return code;
 }
 
-void kube_follower_on_watch_sound(struct kube_follower *f)
+void kube_follower_on_watch_healthy(struct kube_follower *f)
 {
-	f->is_watch_sound = true;
+	f->is_watch_healthy = true;
 	f->is_current = true;
 	f->n_failures = 0;
 }
 
 int kube_follower_on_watch_end(struct kube_follower *f, struct mono_time now, struct error *err)
 {
-	if (!f->is_watch_sound)
+	if (!f->is_watch_healthy)
 		return error_set(err, ERR_UNAVAILABLE, "the server ended the watch at once");
 	if (mono_is_before(now, f->watch_ends))
 		f->step = KUBE_STEP_CHECK;

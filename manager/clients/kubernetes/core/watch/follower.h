@@ -36,7 +36,7 @@ struct kube_follower { // starts zeroed, except for the first two
 	uint32_t n_page_failures;
 	bool is_current;
 	bool is_unpaged; // the last list expired before its last page
-	bool is_watch_sound;
+	bool is_watch_healthy;
 	struct mono_time watch_ends;
 	char version[KUBE_VERSION_TEXT_BYTES];
 	char next_page[KUBE_CONTINUE_BYTES];
@@ -61,7 +61,7 @@ NODISCARD int kube_follower_on_event(struct kube_follower *f, const char *versio
 
 // Marks the watch as healthy. Call it once the watch has been open for a while: its status 200 alone proves nothing,
 // since errors come in its body.
-void kube_follower_on_watch_sound(struct kube_follower *f);
+void kube_follower_on_watch_healthy(struct kube_follower *f);
 
 // Handles the orderly end of a watch by the server. After an error, report KUBE_FAILURE_BROKEN.
 NODISCARD int kube_follower_on_watch_end(struct kube_follower *f, struct mono_time now, struct error *err);

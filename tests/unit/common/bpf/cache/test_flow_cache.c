@@ -21,7 +21,7 @@ static struct {
 	uint64_t n_packets;
 } program;
 
-static enum punt_reason decide(void *user, struct cache_trial *t)
+static enum punt_reason decide(void *user, struct cache_dry_run *t)
 {
 	program.n_trials++;
 	t->is_volatile = program.is_volatile;
@@ -37,7 +37,7 @@ static void count(void *user, const struct cache_traffic *t)
 	program.n_packets += t->counts.packets;
 }
 
-static void prepare(void *user, struct cache_board *board, struct cache_kept kept[2])
+static void prepare(void *user, struct cache_control *control, struct punt_list punt_lists[2])
 {
 }
 
@@ -133,9 +133,9 @@ START_TEST(a_refused_flow_is_seldom_tried_again)
 START_TEST(the_filters_take_over_only_after_the_last_ticket_has_left)
 {
 	begin(N_ENTRIES);
-	const struct cache_lane *lane = &memory.board->lanes[5];
+	const struct cache_lane *lane = &memory.control->lanes[5];
 	struct test_frame f = segment(0, TCP_ACK);
-	memcpy(test_data(&f), &(struct cache_ticket){ CACHE_TICKET_MARK, .lane = 5, .number = 7 }, MAC_BYTES);
+	memcpy(test_data(&f), &(struct punt_seq){ PUNT_SEQ_MARK, .lane = 5, .number = 7 }, MAC_BYTES);
 	flow_cache_on_frame(cache, test_data(&f), f.len, CACHE_REPLY);
 	ck_assert_mem_eq(test_data(&f), ((const uint8_t[]){ SHARED_NEXT_HOP }), MAC_BYTES);
 	ck_assert_uint_eq(lane->done, 0);
@@ -149,7 +149,7 @@ START_TEST(a_ticket_of_another_version_counts_as_a_restart)
 	begin(N_ENTRIES);
 	struct test_frame f = test_cache_ticket(segment(0, TCP_ACK), CACHE_REPLY, PUNT_OF_FILTERS_MAX);
 	ck_assert_int_eq(flow_cache_on_frame(cache, test_data(&f), f.len, CACHE_REPLY).reason, PUNT_RESTART);
-	memcpy(test_data(&f), (const uint16_t[]){ CACHE_TICKET_MARK, 5, 1 }, MAC_BYTES); // of 0.5.0
+	memcpy(test_data(&f), (const uint16_t[]){ PUNT_SEQ_MARK, 5, 1 }, MAC_BYTES); // of 0.5.0
 	ck_assert_int_eq(flow_cache_on_frame(cache, test_data(&f), f.len, CACHE_REPLY).reason, PUNT_RESTART);
 	end();
 }
@@ -245,10 +245,10 @@ START_TEST(with_256_cpus_the_busy_entries_count_per_cpu_and_no_count_is_lost)
 	uint64_t n_sent = 0;
 	begin(65536);
 	flow_cache_destroy(cache);
-	memory_free(memory.cells);
+	memory_free(memory.arena);
 	memory.n_cpus = N_CPUS;
-	memory.n_cells = 3 * COUNTERS_LINES_MAX;
-	memory.cells = memory_array(memory.n_cells, sizeof *memory.cells);
+	memory.n_slots = 3 * COUNTERS_LINES_MAX;
+	memory.arena = memory_array(memory.n_slots, sizeof *memory.arena);
 	cache = flow_cache_create(&memory, &(struct cache_program){ decide, count, prepare, NULL });
 	program.wants_counters = true;
 	for (uint32_t i = 0; i < N_FLOWS; i++)
@@ -306,37 +306,39 @@ START_TEST(floods_evict_nothing_and_leave_room_for_another_vip)
 
 START_TEST(a_table_gets_half_of_the_free_cells_and_lasts_while_it_is_kept)
 {
-	static union cache_cell items[100];
-	static struct cells cells;
-	const struct cache_table of_50 = { .n_buckets = 48 * CELL_OWNERS };
-	ck_assert(cells_init(&cells, items, 100, 100));
-	ck_assert_uint_eq(cells_add_table(&cells, 1, (struct cache_table){ .n_buckets = 48 * CELL_OWNERS + 1 }), 0);
-	const uint32_t first = cells_add_table(&cells, 1, of_50);
-	ck_assert(first != 0 && cells_add_table(&cells, 2, of_50) == 0);
-	ck_assert_uint_eq(cells_add_table(&cells, 3, (struct cache_table){ .n_buckets = 22 * CELL_OWNERS }), first + 50);
-	cells_hold(&cells, first + 50);
-	cells_sweep(&cells);
-	ck_assert(cells_find(&cells, 1) == 0 && cells_find(&cells, 3) == first + 50 && cells.n_used == 24);
-	ck_assert_uint_eq(cells_add_table(&cells, 4, (struct cache_table){ .n_dips = 30 }), first);
-	cells_release(&cells, first + 50);
-	cells_sweep(&cells);
-	ck_assert_uint_eq(cells.n_used, 0);
-	cells_fini(&cells);
+	static union arena_slot items[100];
+	static struct cache_arena arena;
+	const struct cache_table of_50 = { .n_buckets = 48 * OWNERS_PER_SLOT };
+	ck_assert(cache_arena_init(&arena, items, 100, 100));
+	ck_assert_uint_eq(cache_arena_add_table(&arena, 1, (struct cache_table){ .n_buckets = 48 * OWNERS_PER_SLOT + 1 }),
+	                  0);
+	const uint32_t first = cache_arena_add_table(&arena, 1, of_50);
+	ck_assert(first != 0 && cache_arena_add_table(&arena, 2, of_50) == 0);
+	ck_assert_uint_eq(cache_arena_add_table(&arena, 3, (struct cache_table){ .n_buckets = 22 * OWNERS_PER_SLOT }),
+	                  first + 50);
+	cache_arena_hold(&arena, first + 50);
+	cache_arena_sweep(&arena);
+	ck_assert(cache_arena_find(&arena, 1) == 0 && cache_arena_find(&arena, 3) == first + 50 && arena.n_used == 24);
+	ck_assert_uint_eq(cache_arena_add_table(&arena, 4, (struct cache_table){ .n_dips = 30 }), first);
+	cache_arena_release(&arena, first + 50);
+	cache_arena_sweep(&arena);
+	ck_assert_uint_eq(arena.n_used, 0);
+	cache_arena_fini(&arena);
 }
 
 START_TEST(one_prefix_too_many_keeps_all_clients_with_the_program)
 {
-	struct cache_kept kept[2];
+	struct punt_list punt_lists[2];
 	const struct cache_key key = { .src = { 0x20, 1 }, .dst = { 0x20, 2 }, .ports = 1 };
 	begin(N_ENTRIES);
-	board_begin_kept(kept, NULL);
-	for (uint32_t n = kept[1].n; n <= CACHE_KEPT_MAX; n++) {
-		board_put_kept(memory.board, kept);
-		ck_assert(!board_keeps(memory.board, &key));
-		board_keep(kept, (const uint64_t[]){ 0x20, 100 + n }, 128);
+	punt_list_init(punt_lists, NULL);
+	for (uint32_t n = punt_lists[1].n; n <= PUNT_LIST_MAX; n++) {
+		punt_list_publish(memory.control, punt_lists);
+		ck_assert(!punt_list_has_source(memory.control, &key));
+		punt_list_add(punt_lists, (const uint64_t[]){ 0x20, 100 + n }, 128);
 	}
-	board_put_kept(memory.board, kept);
-	ck_assert(board_keeps(memory.board, &key));
+	punt_list_publish(memory.control, punt_lists);
+	ck_assert(punt_list_has_source(memory.control, &key));
 	end();
 }
 

@@ -8,7 +8,7 @@
 #include "common/model/limits.h"
 #include "common/packet/arp.h"
 #include "common/packet/sample_packet.h"
-#include "common/bpf/loader/steering.h"
+#include "common/bpf/loader/filter_set.h"
 #include "hostagent/bpf/builds.h"
 #include "mux/bpf/builds.h"
 #include "tests/support/suite.h"
@@ -22,7 +22,7 @@ struct frame {
 	uint8_t bytes[192];
 };
 
-static struct steering steering;
+static struct filter_set filter_set;
 static bool is_ip6;
 static struct ip_addr own, client, vip;
 
@@ -40,9 +40,9 @@ static void load_for(bool is_mux, uint32_t max_flows)
 	client = address(2);
 	vip = address(256);
 	const struct shared_settings settings = { .own = { shared_addr_of(&own), shared_addr_of(&own) } };
-	ck_assert_msg(steering_init(&steering, is_mux ? &mux_filters : &agent_filters, &settings, max_flows, &err) == 0,
+	ck_assert_msg(filter_set_init(&filter_set, is_mux ? &mux_filters : &agent_filters, &settings, max_flows, &err) == 0,
 	              "%s", err.text);
-	ck_assert(steering_put(&steering, STEERING_VIPS, &vip, 128));
+	ck_assert(filter_set_put(&filter_set, ADDRESS_SET_VIPS, &vip, 128));
 }
 
 static void load(bool is_mux)
@@ -74,22 +74,22 @@ static struct frame in_tunnel(struct frame inner)
 }
 
 // A frame that the filter does not take must reach the next one unchanged.
-static bool takes(enum steering_filter filter, struct frame f)
+static bool takes(enum filter_id filter, struct frame f)
 {
 	uint8_t after[sizeof f.bytes];
 	LIBBPF_OPTS(bpf_test_run_opts, run, .data_in = f.bytes, .data_size_in = f.n, .data_out = after,
 	            .data_size_out = sizeof after);
-	ck_assert_int_eq(bpf_prog_test_run_opts(steering.filters[filter].fd, &run), 0);
+	ck_assert_int_eq(bpf_prog_test_run_opts(filter_set.filters[filter].fd, &run), 0);
 	ck_assert(run.retval == TC_ACT_REDIRECT || ((int)run.retval == TC_ACT_UNSPEC && memcmp(after, f.bytes, f.n) == 0));
 	return run.retval == TC_ACT_REDIRECT;
 }
 
 // A segment of the i-th client's connection. `number` is the machine's sequence number, or the client's acknowledgement.
-static bool takes_tcp(enum steering_filter filter, uint32_t i, uint8_t flags, uint32_t number)
+static bool takes_tcp(enum filter_id filter, uint32_t i, uint8_t flags, uint32_t number)
 {
 	const struct ip_addr remote = address(1000 + i);
-	struct frame f = filter == STEERING_EGRESS ? packet(IP_PROTO_TCP, own, PORT, remote, 999)
-	                                           : packet(IP_PROTO_TCP, remote, 999, own, PORT);
+	struct frame f = filter == FILTER_EGRESS ? packet(IP_PROTO_TCP, own, PORT, remote, 999)
+	                                         : packet(IP_PROTO_TCP, remote, 999, own, PORT);
 	struct tcp_header *tcp = (struct tcp_header *)(f.bytes + l4_off());
 	tcp->flags = flags;
 	tcp->seq = tcp->ack = be32_from(number);
@@ -98,35 +98,35 @@ static bool takes_tcp(enum steering_filter filter, uint32_t i, uint8_t flags, ui
 
 static void begin_handshake(uint32_t i)
 {
-	ck_assert(takes_tcp(STEERING_DELIVER, i, TCP_SYN, 0) && takes_tcp(STEERING_EGRESS, i, TCP_SYN | TCP_ACK, ISN));
+	ck_assert(takes_tcp(FILTER_DELIVER, i, TCP_SYN, 0) && takes_tcp(FILTER_EGRESS, i, TCP_SYN | TCP_ACK, ISN));
 }
 
 static void establish(uint32_t i)
 {
 	begin_handshake(i);
-	ck_assert(takes_tcp(STEERING_DELIVER, i, TCP_ACK, ISN + 1));
+	ck_assert(takes_tcp(FILTER_DELIVER, i, TCP_ACK, ISN + 1));
 }
 
 static bool takes_reply(uint32_t i)
 {
-	return takes_tcp(STEERING_EGRESS, i, TCP_ACK, ISN + 1);
+	return takes_tcp(FILTER_EGRESS, i, TCP_ACK, ISN + 1);
 }
 
 static bool takes_address(struct ip_addr dst)
 {
-	return takes(STEERING_INGRESS, packet(IP_PROTO_TCP, client, 999, dst, 22));
+	return takes(FILTER_INGRESS, packet(IP_PROTO_TCP, client, 999, dst, 22));
 }
 
 START_TEST(a_mux_takes_its_vips_and_ports_but_never_the_machines_address)
 {
 	load(true);
-	ck_assert(steering_put(&steering, STEERING_VIPS, &own, 128));
+	ck_assert(filter_set_put(&filter_set, ADDRESS_SET_VIPS, &own, 128));
 	ck_assert(takes_address(vip) && !takes_address(own) && !takes_address(address(257)));
 	for (uint16_t port = 7400; port < 7407; port++) {
-		ck_assert(takes(STEERING_INGRESS, packet(IP_PROTO_UDP, client, port, own, port)) ==
+		ck_assert(takes(FILTER_INGRESS, packet(IP_PROTO_UDP, client, port, own, port)) ==
 		          (port == 7402 || port == 7403 || port == 7405));
-		ck_assert(!takes(STEERING_INGRESS, packet(IP_PROTO_TCP, client, port, own, port)));
-		ck_assert(!takes(STEERING_INGRESS, packet(IP_PROTO_UDP, client, port, address(3), port)));
+		ck_assert(!takes(FILTER_INGRESS, packet(IP_PROTO_TCP, client, port, own, port)));
+		ck_assert(!takes(FILTER_INGRESS, packet(IP_PROTO_UDP, client, port, address(3), port)));
 	}
 }
 
@@ -136,7 +136,7 @@ static struct endpoint endpoints[] = { { .protocol = IP_PROTO_TCP, .port = 80 },
 
 static bool takes_port(uint8_t protocol, uint16_t port)
 {
-	return takes(STEERING_INGRESS, packet(protocol, client, 999, vip, port));
+	return takes(FILTER_INGRESS, packet(protocol, client, 999, vip, port));
 }
 
 // A router's error about a packet from this port of the VIP.
@@ -147,7 +147,7 @@ static bool takes_error_about(uint8_t protocol, uint16_t port)
 	f.bytes[l4_off()] = 3;
 	memcpy(f.bytes + l4_off() + 8, quoted.bytes + ETH_BYTES, quoted.n - ETH_BYTES);
 	f.n = l4_off() + 8 + quoted.n - ETH_BYTES;
-	return takes(STEERING_INGRESS, f);
+	return takes(FILTER_INGRESS, f);
 }
 
 static bool takes_fragment(uint16_t id, uint16_t offset, uint16_t port)
@@ -163,7 +163,7 @@ static bool takes_fragment(uint16_t id, uint16_t offset, uint16_t port)
 		store16(f.bytes + ETH_BYTES + 4, be16_from(id));
 		store16(f.bytes + ETH_BYTES + 6, be16_from(0x2000 | offset / 8));
 	}
-	return takes(STEERING_INGRESS, f);
+	return takes(FILTER_INGRESS, f);
 }
 
 static const struct takeover taken[3];
@@ -172,7 +172,7 @@ START_TEST(a_vip_on_an_address_of_the_machine_takes_only_what_it_serves)
 {
 	struct vip_config config = { .n_endpoints = 2, .endpoints = endpoints };
 	load(true);
-	ck_assert(steering_put_overlap(&steering, &vip, &config, taken));
+	ck_assert(filter_set_put_overlap(&filter_set, &vip, &config, taken));
 	for (uint16_t port = 1; port < 6000; port++) {
 		ck_assert(takes_port(IP_PROTO_TCP, port) == (port == 80));
 		ck_assert(takes_port(IP_PROTO_UDP, port) == (port >= 5000 && port <= 5009));
@@ -185,16 +185,16 @@ START_TEST(a_vip_on_an_address_of_the_machine_takes_only_what_it_serves)
 	config.n_endpoints = 3;
 	config.n_snat_dips = 1;
 	config.snat.first_port = 1024;
-	ck_assert(steering_put_overlap(&steering, &vip, &config, taken));
+	ck_assert(filter_set_put_overlap(&filter_set, &vip, &config, taken));
 	ck_assert(takes_port(47, 0) && takes_port(IP_PROTO_TCP, 1024) && !takes_port(IP_PROTO_TCP, 1023));
-	ck_assert(steering_put_overlap(&steering, &vip, NULL, NULL) && takes_port(IP_PROTO_TCP, 22));
+	ck_assert(filter_set_put_overlap(&filter_set, &vip, NULL, NULL) && takes_port(IP_PROTO_TCP, 22));
 }
 
 static bool takes_flags(uint8_t flags)
 {
 	struct frame f = packet(IP_PROTO_TCP, client, 999, vip, 80);
 	f.bytes[l4_off() + offsetof(struct tcp_header, flags)] = flags;
-	return takes(STEERING_INGRESS, f);
+	return takes(FILTER_INGRESS, f);
 }
 
 START_TEST(a_port_that_is_not_taken_over_stays_with_a_listening_service_except_for_the_vips_connections)
@@ -203,12 +203,12 @@ START_TEST(a_port_that_is_not_taken_over_stays_with_a_listening_service_except_f
 	const struct sockaddr_in6 any = { .sin6_family = AF_INET6, .sin6_port = htons(80) };
 	struct takeover takeover = { .state = TAKEOVER_DOWN };
 	load(true);
-	ck_assert(steering_put_overlap(&steering, &vip, &config, &takeover) && takes_flags(TCP_SYN));
+	ck_assert(filter_set_put_overlap(&filter_set, &vip, &config, &takeover) && takes_flags(TCP_SYN));
 	const int fd = socket(AF_INET6, SOCK_STREAM, 0);
 	ck_assert(bind(fd, (const struct sockaddr *)&any, sizeof any) == 0 && listen(fd, 1) == 0);
 	ck_assert(!takes_flags(TCP_SYN) && !takes_flags(TCP_ACK));
 	takeover.has_served = true;
-	ck_assert(steering_put_overlap(&steering, &vip, &config, &takeover));
+	ck_assert(filter_set_put_overlap(&filter_set, &vip, &config, &takeover));
 	ck_assert(!takes_flags(TCP_SYN) && takes_flags(TCP_ACK));
 	close(fd);
 }
@@ -217,7 +217,7 @@ START_TEST(a_service_of_the_machine_comes_before_a_whole_vip_but_not_before_an_e
 {
 	const struct vip_config config = { .n_endpoints = 2, .endpoints = endpoints, .vm.dip = address(9) };
 	load(true);
-	ck_assert(steering_put_overlap(&steering, &vip, &config, taken));
+	ck_assert(filter_set_put_overlap(&filter_set, &vip, &config, taken));
 	for (int i = 0; i < 4; i++) {
 		const uint16_t port = (const uint16_t[]){ 22, 53, 80, 5000 }[i];
 		const uint8_t protocol = i % 2 == 0 ? IP_PROTO_TCP : IP_PROTO_UDP;
@@ -238,20 +238,21 @@ START_TEST(a_frame_to_the_mac_address_of_a_bonds_member_gets_that_of_the_bond)
 	LIBBPF_OPTS(bpf_test_run_opts, run, .data_in = f.bytes, .data_size_in = f.n, .data_out = f.bytes,
 	            .data_size_out = sizeof f.bytes, .ctx_in = &received, .ctx_size_in = sizeof received);
 	const struct shared_settings settings = { .mac = { 2, 2, 2 } };
-	steering_fini(&steering);
-	ck_assert(steering_init(&steering, &mux_filters, &settings, 0, NULL) == 0 &&
-	          steering_put(&steering, STEERING_VIPS, &vip, 128));
-	ck_assert_int_eq(bpf_prog_test_run_opts(steering.filters[STEERING_INGRESS].fd, &run), 0);
+	filter_set_fini(&filter_set);
+	ck_assert(filter_set_init(&filter_set, &mux_filters, &settings, 0, NULL) == 0 &&
+	          filter_set_put(&filter_set, ADDRESS_SET_VIPS, &vip, 128));
+	ck_assert_int_eq(bpf_prog_test_run_opts(filter_set.filters[FILTER_INGRESS].fd, &run), 0);
 	ck_assert(run.retval == TC_ACT_REDIRECT && memcmp(f.bytes, settings.mac, sizeof settings.mac) == 0);
 }
 
 START_TEST(a_vip_becomes_a_prefix_and_back)
 {
 	load(true);
-	ck_assert(steering_put(&steering, STEERING_VIPS, &vip, 120) && takes_address(address(511)) &&
+	ck_assert(filter_set_put(&filter_set, ADDRESS_SET_VIPS, &vip, 120) && takes_address(address(511)) &&
 	          !takes_address(address(512)));
-	ck_assert(steering_put(&steering, STEERING_VIPS, &vip, 128) && takes_address(vip) && !takes_address(address(511)));
-	ck_assert(steering_put(&steering, STEERING_VIPS, &vip, 0) && !takes_address(vip));
+	ck_assert(filter_set_put(&filter_set, ADDRESS_SET_VIPS, &vip, 128) && takes_address(vip) &&
+	          !takes_address(address(511)));
+	ck_assert(filter_set_put(&filter_set, ADDRESS_SET_VIPS, &vip, 0) && !takes_address(vip));
 }
 
 static uint32_t wants_odd(const struct ip_addr *addr, const void *user)
@@ -264,9 +265,9 @@ START_TEST(all_vips_of_a_cluster_fit_and_are_pruned)
 	load(true);
 	for (uint32_t i = 0; i < LIMIT_VIPS; i++) {
 		vip = address(256 + i);
-		ck_assert(steering_put(&steering, STEERING_VIPS, &vip, 128));
+		ck_assert(filter_set_put(&filter_set, ADDRESS_SET_VIPS, &vip, 128));
 	}
-	ck_assert(steering_prune(&steering, STEERING_VIPS, wants_odd, NULL));
+	ck_assert(filter_set_prune(&filter_set, ADDRESS_SET_VIPS, wants_odd, NULL));
 	for (uint32_t i = 0; i < LIMIT_VIPS; i++)
 		ck_assert(takes_address(address(256 + i)) == (i % 2 == 1));
 }
@@ -275,17 +276,17 @@ START_TEST(an_agent_leaves_the_machine_its_own_tunnels)
 {
 	load(false);
 	const struct frame foreign = in_tunnel(packet(IP_PROTO_TCP, client, 999, address(3), 80));
-	ck_assert(takes(STEERING_INGRESS, in_tunnel(packet(IP_PROTO_TCP, client, 999, vip, 80))));
-	ck_assert(takes(STEERING_INGRESS, in_tunnel(packet(IP_PROTO_UDP, client, 7403, own, 7403))));
-	ck_assert(!takes(STEERING_INGRESS, foreign) && !takes_address(vip));
-	ck_assert(steering_put(&steering, STEERING_ADDRESSES, &client, 128)); // as of a DIP that moves here
-	ck_assert(takes(STEERING_INGRESS, foreign));
+	ck_assert(takes(FILTER_INGRESS, in_tunnel(packet(IP_PROTO_TCP, client, 999, vip, 80))));
+	ck_assert(takes(FILTER_INGRESS, in_tunnel(packet(IP_PROTO_UDP, client, 7403, own, 7403))));
+	ck_assert(!takes(FILTER_INGRESS, foreign) && !takes_address(vip));
+	ck_assert(filter_set_put(&filter_set, ADDRESS_SET_ADDRESSES, &client, 128)); // as of a DIP that moves here
+	ck_assert(takes(FILTER_INGRESS, foreign));
 }
 
 static bool has_grown(void)
 {
-	ck_assert_int_eq(reply_tables_grow(&steering.replies, reply_tables_read_clock(&steering.replies), NULL), 0);
-	return steering.replies.has_grown;
+	ck_assert_int_eq(reply_tables_grow(&filter_set.replies, reply_tables_read_clock(&filter_set.replies), NULL), 0);
+	return filter_set.replies.has_grown;
 }
 
 START_TEST(a_flood_evicts_no_connection_of_a_full_table)
@@ -295,7 +296,7 @@ START_TEST(a_flood_evicts_no_connection_of_a_full_table)
 		establish(i);
 	for (uint32_t i = SMALL_SLOTS / 2; i < FLOOD; i++) {
 		begin_handshake(i);
-		ck_assert(takes_tcp(STEERING_DELIVER, i, TCP_ACK, ISN - 1)); // a wrong guess
+		ck_assert(takes_tcp(FILTER_DELIVER, i, TCP_ACK, ISN - 1)); // a wrong guess
 	}
 	for (uint32_t i = 0; i < SMALL_SLOTS / 2; i++)
 		ck_assert(takes_reply(i));
@@ -303,19 +304,19 @@ START_TEST(a_flood_evicts_no_connection_of_a_full_table)
 
 enum { LARGE_FLOWS = 5 * SMALL_SLOTS / 4, LARGE_DATAGRAMS = 64 }; // so few are calm
 
-static bool takes_udp(enum steering_filter filter, uint32_t i)
+static bool takes_udp(enum filter_id filter, uint32_t i)
 {
-	return takes(filter, filter == STEERING_EGRESS ? packet(IP_PROTO_UDP, own, PORT, address(1000 + i), 999)
-	                                               : packet(IP_PROTO_UDP, address(1000 + i), 999, own, PORT));
+	return takes(filter, filter == FILTER_EGRESS ? packet(IP_PROTO_UDP, own, PORT, address(1000 + i), 999)
+	                                             : packet(IP_PROTO_UDP, address(1000 + i), 999, own, PORT));
 }
 
 // A flood follows, so that no connection is found only because nothing has needed its slot.
 static void expect_full_tables(void)
 {
 	for (uint32_t i = 0; i < FLOOD; i++)
-		ck_assert(takes_tcp(STEERING_DELIVER, LARGE_FLOWS + i, TCP_SYN, 0));
+		ck_assert(takes_tcp(FILTER_DELIVER, LARGE_FLOWS + i, TCP_SYN, 0));
 	for (uint32_t i = 0; i < LARGE_FLOWS; i++)
-		ck_assert(takes_reply(i) && takes_udp(STEERING_EGRESS, i) == (i < LARGE_DATAGRAMS));
+		ck_assert(takes_reply(i) && takes_udp(FILTER_EGRESS, i) == (i < LARGE_DATAGRAMS));
 }
 
 START_TEST(tables_grow_only_when_they_begin_to_fill_and_then_hold_their_limits)
@@ -325,12 +326,12 @@ START_TEST(tables_grow_only_when_they_begin_to_fill_and_then_hold_their_limits)
 		if (i == SMALL_SLOTS / 32 || i == SMALL_SLOTS / 3)
 			ck_assert(has_grown() == (i == SMALL_SLOTS / 3));
 		establish(i);
-		ck_assert(i >= LARGE_DATAGRAMS || takes_udp(STEERING_DELIVER, i));
+		ck_assert(i >= LARGE_DATAGRAMS || takes_udp(FILTER_DELIVER, i));
 	}
 	expect_full_tables();
 	for (uint32_t i = 0; i < LARGE_DATAGRAMS; i += LARGE_DATAGRAMS - 1) {
-		ck_assert(!takes_tcp(STEERING_INGRESS, i, TCP_SYN, 0) && !takes_reply(i));
-		ck_assert(!takes_udp(STEERING_INGRESS, i) && !takes_udp(STEERING_EGRESS, i));
+		ck_assert(!takes_tcp(FILTER_INGRESS, i, TCP_SYN, 0) && !takes_reply(i));
+		ck_assert(!takes_udp(FILTER_INGRESS, i) && !takes_udp(FILTER_EGRESS, i));
 	}
 }
 
@@ -339,12 +340,12 @@ START_TEST(a_first_burst_of_datagrams_loses_no_flow_before_the_tables_grow)
 	enum { N = SMALL_SLOTS / 8 };
 	load_for(false, 4 * N);
 	for (uint32_t i = 0; i < N; i++)
-		if (!takes_udp(STEERING_DELIVER, i))
+		if (!takes_udp(FILTER_DELIVER, i))
 			ck_abort_msg("flow %u is not delivered", i);
 	for (uint32_t i = 0; i < N; i++)
-		if (!takes_udp(STEERING_EGRESS, i))
+		if (!takes_udp(FILTER_EGRESS, i))
 			ck_abort_msg("the reply of flow %u leaves with the machine's address", i);
-	ck_assert(!takes_udp(STEERING_INGRESS, N - 1) && !takes_udp(STEERING_EGRESS, N - 1));
+	ck_assert(!takes_udp(FILTER_INGRESS, N - 1) && !takes_udp(FILTER_EGRESS, N - 1));
 }
 
 START_TEST(a_restart_restores_more_connections_than_the_small_tables_hold)
@@ -354,10 +355,10 @@ START_TEST(a_restart_restores_more_connections_than_the_small_tables_hold)
 		const struct ip_addr remote = address(1000 + i);
 		struct shared_tuple t = { shared_addr_of(&own), shared_addr_of(&remote), be16_from(PORT), be16_from(999),
 			                      IP_PROTO_TCP };
-		reply_tables_restore(&steering.replies, &t, true);
+		reply_tables_restore(&filter_set.replies, &t, true);
 		t.protocol = IP_PROTO_UDP;
 		if (i < LARGE_DATAGRAMS)
-			reply_tables_restore(&steering.replies, &t, true);
+			reply_tables_restore(&filter_set.replies, &t, true);
 	}
 	expect_full_tables();
 }
@@ -368,7 +369,8 @@ START_TEST(a_table_that_the_kernel_refuses_is_an_error_and_costs_no_connection)
 	load_for(false, UINT32_MAX / 2);
 	for (uint32_t i = 0; i < SMALL_SLOTS / 2; i++)
 		establish(i);
-	ck_assert_int_eq(reply_tables_grow(&steering.replies, reply_tables_read_clock(&steering.replies), &err), ERR_IO);
+	ck_assert_int_eq(reply_tables_grow(&filter_set.replies, reply_tables_read_clock(&filter_set.replies), &err),
+	                 ERR_IO);
 	for (uint32_t i = 0; i < SMALL_SLOTS / 2; i++)
 		ck_assert(takes_reply(i));
 }
@@ -383,10 +385,10 @@ START_TEST(connections_that_have_ended_evict_no_idle_one)
 	for (uint32_t i = N_IDLE; i < N_IDLE + 3 * SMALL_SLOTS; i++) {
 		establish(i);
 		if (i % 3 == 0)
-			ck_assert(takes_tcp(STEERING_EGRESS, i, TCP_FIN | TCP_ACK, ISN + 1) &&
-			          takes_tcp(STEERING_DELIVER, i, TCP_FIN | TCP_ACK, ISN + 2) && takes_reply(i));
+			ck_assert(takes_tcp(FILTER_EGRESS, i, TCP_FIN | TCP_ACK, ISN + 1) &&
+			          takes_tcp(FILTER_DELIVER, i, TCP_FIN | TCP_ACK, ISN + 2) && takes_reply(i));
 		else
-			ck_assert(takes_tcp(i % 3 == 1 ? STEERING_DELIVER : STEERING_EGRESS, i, TCP_RST, 0));
+			ck_assert(takes_tcp(i % 3 == 1 ? FILTER_DELIVER : FILTER_EGRESS, i, TCP_RST, 0));
 	}
 	for (uint32_t i = 0; i < N_IDLE; i++)
 		ck_assert(takes_reply(i));
@@ -396,9 +398,9 @@ START_TEST(a_stray_segment_takes_no_connection_from_the_other_side)
 {
 	load(false);
 	establish(0);
-	ck_assert(!takes_tcp(STEERING_INGRESS, 0, TCP_ACK, 0) && takes_reply(0));
-	ck_assert(takes_tcp(STEERING_DELIVER, 1, TCP_ACK, 0) && takes_reply(1));
-	ck_assert(!takes_tcp(STEERING_INGRESS, 1, TCP_ACK, 0) && !takes_reply(1));
+	ck_assert(!takes_tcp(FILTER_INGRESS, 0, TCP_ACK, 0) && takes_reply(0));
+	ck_assert(takes_tcp(FILTER_DELIVER, 1, TCP_ACK, 0) && takes_reply(1));
+	ck_assert(!takes_tcp(FILTER_INGRESS, 1, TCP_ACK, 0) && !takes_reply(1));
 }
 
 START_TEST(replies_take_the_way_of_the_last_connection_with_their_tuple)
@@ -413,15 +415,15 @@ START_TEST(replies_take_the_way_of_the_last_connection_with_their_tuple)
 		const bool is_udp = (random >> 8 & 1) != 0;
 		const bool by_agent = is_delivered[is_udp][i] = (random >> 9 & 1) != 0;
 		if (is_udp)
-			ck_assert(takes(by_agent ? STEERING_DELIVER : STEERING_INGRESS,
+			ck_assert(takes(by_agent ? FILTER_DELIVER : FILTER_INGRESS,
 			                packet(IP_PROTO_UDP, address(1000 + i), 999, own, PORT)) == by_agent);
 		else if (by_agent)
 			establish(i);
 		else
-			ck_assert(!takes_tcp((random >> 10 & 1) != 0 ? STEERING_INGRESS : STEERING_EGRESS, i, TCP_SYN, 0));
+			ck_assert(!takes_tcp((random >> 10 & 1) != 0 ? FILTER_INGRESS : FILTER_EGRESS, i, TCP_SYN, 0));
 		for (uint32_t k = 0; k < N; k++)
 			ck_assert(takes_reply(k) == is_delivered[0][k] &&
-			          takes(STEERING_EGRESS, packet(IP_PROTO_UDP, own, PORT, address(1000 + k), 999)) ==
+			          takes(FILTER_EGRESS, packet(IP_PROTO_UDP, own, PORT, address(1000 + k), 999)) ==
 			              is_delivered[1][k]);
 	}
 }
@@ -431,7 +433,7 @@ START_TEST(random_bytes_to_and_from_the_machine_pass_unchanged)
 	static const uint8_t protocols[] = { 0, 1, 4, 6, 17, 41, 44, 58, 60 };
 	uint64_t random = test_seed();
 	load(false);
-	ck_assert(steering_put(&steering, STEERING_VIPS, &vip, 0));
+	ck_assert(filter_set_put(&filter_set, ADDRESS_SET_VIPS, &vip, 0));
 	for (uint32_t step = 0; step < 20000; step++) {
 		struct frame f = packet(protocols[step % sizeof protocols], own, 0, own, 0);
 		for (uint32_t i = l4_off(); i < sizeof f.bytes; i++) {
@@ -439,7 +441,7 @@ START_TEST(random_bytes_to_and_from_the_machine_pass_unchanged)
 			f.bytes[i] = (random & 0x100) != 0 ? (uint8_t)random : protocols[random % sizeof protocols];
 		}
 		f.n = l4_off() + (uint32_t)(random % (sizeof f.bytes - l4_off()));
-		ck_assert(!takes(STEERING_INGRESS, f) && !takes(STEERING_EGRESS, f));
+		ck_assert(!takes(FILTER_INGRESS, f) && !takes(FILTER_EGRESS, f));
 	}
 }
 
@@ -453,7 +455,7 @@ static be32 sender_on_wire(bool is_reply, be32 sender, be32 target)
 		arp_write_reply(frame, &mac);
 	LIBBPF_OPTS(bpf_test_run_opts, run, .data_in = frame, .data_size_in = sizeof frame, .data_out = frame,
 	            .data_size_out = sizeof frame);
-	ck_assert_int_eq(bpf_prog_test_run_opts(steering.filters[STEERING_EGRESS].fd, &run), 0);
+	ck_assert_int_eq(bpf_prog_test_run_opts(filter_set.filters[FILTER_EGRESS].fd, &run), 0);
 	return run.retval == TC_ACT_SHOT ? 0 : load32(frame + ETH_BYTES + 14);
 }
 
@@ -464,8 +466,8 @@ START_TEST(the_kernel_claims_no_hidden_vip_and_asks_in_its_own_name)
 	const be32 o = ip_addr_to_v4(&own);
 	const be32 c = ip_addr_to_v4(&client);
 	ck_assert(sender_on_wire(true, v, c) == v && sender_on_wire(false, v, v) == v && sender_on_wire(false, v, c) == o);
-	ck_assert(steering_put(&steering, STEERING_HIDDEN, &vip, 128) &&
-	          steering_put(&steering, STEERING_HIDDEN, &own, 128));
+	ck_assert(filter_set_put(&filter_set, ADDRESS_SET_HIDDEN, &vip, 128) &&
+	          filter_set_put(&filter_set, ADDRESS_SET_HIDDEN, &own, 128));
 	ck_assert(sender_on_wire(true, v, c) == 0 && sender_on_wire(false, v, v) == 0 && sender_on_wire(false, v, c) == o);
 	ck_assert(sender_on_wire(true, o, c) == o && sender_on_wire(false, c, v) == c);
 }
@@ -473,11 +475,11 @@ START_TEST(the_kernel_claims_no_hidden_vip_and_asks_in_its_own_name)
 // ---- Beside a network plugin ----
 
 // Runs a filter on a frame with this metadata, and keeps its changes.
-static int run_with(enum steering_filter filter, struct frame *f, struct __sk_buff *meta)
+static int run_with(enum filter_id filter, struct frame *f, struct __sk_buff *meta)
 {
 	LIBBPF_OPTS(bpf_test_run_opts, run, .data_in = f->bytes, .data_size_in = f->n, .data_out = f->bytes,
 	            .data_size_out = sizeof f->bytes, .ctx_in = meta, .ctx_size_in = sizeof *meta);
-	ck_assert_int_eq(bpf_prog_test_run_opts(steering.filters[filter].fd, &run), 0);
+	ck_assert_int_eq(bpf_prog_test_run_opts(filter_set.filters[filter].fd, &run), 0);
 	return (int)run.retval;
 }
 
@@ -491,7 +493,7 @@ static struct frame with_numbers(struct frame f, uint8_t flags, uint32_t number)
 
 static void deliver_syn(struct ip_addr to, uint32_t seq)
 {
-	ck_assert(takes(STEERING_DELIVER, with_numbers(packet(IP_PROTO_TCP, client, 999, to, 80), TCP_SYN, seq)));
+	ck_assert(takes(FILTER_DELIVER, with_numbers(packet(IP_PROTO_TCP, client, 999, to, 80), TCP_SYN, seq)));
 }
 
 static struct frame from_pod(uint32_t pod, uint8_t flags, uint32_t ack)
@@ -503,7 +505,7 @@ static struct frame from_pod(uint32_t pod, uint8_t flags, uint32_t ack)
 static bool is_answer_of(struct ip_addr source, struct frame f)
 {
 	const uint32_t n = is_ip6 ? 16 : 4;
-	return run_with(STEERING_EGRESS, &f, &(struct __sk_buff){ .ingress_ifindex = 1 }) == TC_ACT_REDIRECT &&
+	return run_with(FILTER_EGRESS, &f, &(struct __sk_buff){ .ingress_ifindex = 1 }) == TC_ACT_REDIRECT &&
 	       memcmp(f.bytes + l4_off() - n - n, source.bytes + 16 - n, n) == 0 &&
 	       load16(f.bytes + l4_off()) == be16_from(80);
 }
@@ -513,26 +515,26 @@ START_TEST(a_pods_reply_belongs_to_the_delivery_that_it_acknowledges)
 	load(false);
 	deliver_syn(vip, ISN);
 	ck_assert(!is_answer_of(vip, from_pod(50, TCP_SYN | TCP_ACK, ISN + 1))); // no other software follows yet
-	ck_assert_int_eq(reply_tables_expect_aliases(&steering.replies, NULL), 0);
+	ck_assert_int_eq(reply_tables_expect_aliases(&filter_set.replies, NULL), 0);
 	deliver_syn(vip, ISN);
-	ck_assert(!takes(STEERING_EGRESS, from_pod(52, TCP_SYN | TCP_ACK, ISN)));
-	ck_assert(!takes(STEERING_EGRESS, from_pod(52, TCP_ACK, 9 * ISN)));
+	ck_assert(!takes(FILTER_EGRESS, from_pod(52, TCP_SYN | TCP_ACK, ISN)));
+	ck_assert(!takes(FILTER_EGRESS, from_pod(52, TCP_ACK, 9 * ISN)));
 	ck_assert(is_answer_of(vip, from_pod(50, TCP_SYN | TCP_ACK, ISN + 1)));
 	deliver_syn(own, 5 * ISN); // the same port of the client, for a node port
 	ck_assert(is_answer_of(own, from_pod(51, TCP_SYN | TCP_ACK, 5 * ISN + 1)));
 	ck_assert(is_answer_of(vip, from_pod(50, TCP_ACK, ISN + 1)));
 	ck_assert(is_answer_of(own, from_pod(51, TCP_ACK, 5 * ISN + 1)));
-	ck_assert(!takes(STEERING_EGRESS, from_pod(51, TCP_SYN | TCP_ACK, 7))); // a later connection comes directly
+	ck_assert(!takes(FILTER_EGRESS, from_pod(51, TCP_SYN | TCP_ACK, 7))); // a later connection comes directly
 	ck_assert(!is_answer_of(own, from_pod(51, TCP_ACK, 7)));
 }
 
 START_TEST(a_datagram_of_the_machine_itself_is_not_taken_for_a_pods_reply)
 {
 	load(false);
-	ck_assert_int_eq(reply_tables_expect_aliases(&steering.replies, NULL), 0);
-	ck_assert(takes(STEERING_DELIVER, packet(IP_PROTO_UDP, client, 999, own, 80)));
+	ck_assert_int_eq(reply_tables_expect_aliases(&filter_set.replies, NULL), 0);
+	ck_assert(takes(FILTER_DELIVER, packet(IP_PROTO_UDP, client, 999, own, 80)));
 	ck_assert(!is_answer_of(own, packet(IP_PROTO_UDP, own, PORT, client, 999)));
-	ck_assert(!takes(STEERING_EGRESS, packet(IP_PROTO_UDP, address(3), PORT, client, 999)));
+	ck_assert(!takes(FILTER_EGRESS, packet(IP_PROTO_UDP, address(3), PORT, client, 999)));
 	ck_assert(is_answer_of(own, packet(IP_PROTO_UDP, address(50), PORT, client, 999)));
 	ck_assert(!is_answer_of(own, packet(IP_PROTO_UDP, address(51), PORT, client, 999)));
 }
@@ -542,8 +544,8 @@ START_TEST(a_pod_may_send_first_after_a_restart)
 	load(false);
 	const struct shared_tuple t = { shared_addr_of(&own), shared_addr_of(&client), be16_from(80), be16_from(999),
 		                            IPPROTO_TCP };
-	ck_assert_int_eq(reply_tables_expect_aliases(&steering.replies, NULL), 0);
-	reply_tables_restore(&steering.replies, &t, true);
+	ck_assert_int_eq(reply_tables_expect_aliases(&filter_set.replies, NULL), 0);
+	reply_tables_restore(&filter_set.replies, &t, true);
 	ck_assert(is_answer_of(own, from_pod(50, TCP_ACK, 9 * ISN)));
 }
 
@@ -552,10 +554,10 @@ START_TEST(the_filters_load_without_a_cache_that_the_kernel_refuses)
 	const struct shared_settings settings = { .n_cache_sets = UINT32_MAX };
 	client = address(2);
 	vip = address(256);
-	ck_assert_int_eq(steering_init(&steering, &mux_filters, &settings, 0, NULL), 0);
-	ck_assert(steering.cache_refusal != 0 && steering.cache.n_sets == 0);
-	ck_assert(steering_put(&steering, STEERING_VIPS, &vip, 128) && takes_address(vip));
-	steering_fini(&steering);
+	ck_assert_int_eq(filter_set_init(&filter_set, &mux_filters, &settings, 0, NULL), 0);
+	ck_assert(filter_set.cache_refusal != 0 && filter_set.cache.n_sets == 0);
+	ck_assert(filter_set_put(&filter_set, ADDRESS_SET_VIPS, &vip, 128) && takes_address(vip));
+	filter_set_fini(&filter_set);
 }
 
 int main(void)

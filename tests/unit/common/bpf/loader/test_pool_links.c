@@ -15,24 +15,24 @@
 static const struct node_config node = { .uplink_interface = "up0" };
 static struct manager_link *const no_leader;
 static struct node_troubles troubles = { .link = &no_leader };
-static struct steering steering;
+static struct filter_set filter_set;
 static struct pool_links links;
 static struct store store;
 static struct error err;
 
 static void begin(void)
 {
-	links = (struct pool_links){ .node = &node, .steering = &steering, .is_mux = true };
+	links = (struct pool_links){ .node = &node, .filter_set = &filter_set, .is_mux = true };
 	store_init(&store);
 	ck_assert_int_eq(netlink_open(&links.nl, &err), 0);
-	ck_assert_int_eq(steering_init(&steering, &mux_filters, &(struct shared_settings){ 0 }, 0, &err), 0);
+	ck_assert_int_eq(filter_set_init(&filter_set, &mux_filters, &(struct shared_settings){ 0 }, 0, &err), 0);
 }
 
 static void end(void)
 {
 	netlink_close(links.nl);
 	pool_links_fini(&links);
-	steering_fini(&steering);
+	filter_set_fini(&filter_set);
 	store_fini(&store);
 }
 
@@ -87,7 +87,7 @@ START_TEST(without_names_a_vip_follows_its_subnet_and_falls_back_to_the_uplink)
 	netns_run("ip address add 10.8.0.1/24 dev dmz0 label dmz0:1");
 	pool_links_notify(&links);
 	update();
-	ck_assert(links.has_news);
+	ck_assert(links.must_notify);
 	ck_assert_str_eq(name_of(links_of("10.8.0.9")), "dmz0");
 	netns_run("ip address add 10.8.0.2/16 dev up0");
 	update();
@@ -131,7 +131,7 @@ static struct shared_route route_to(uint32_t set, const char *address)
 	const struct ip_addr to = test_addr(address);
 	const struct shared_link_prefix key = { SHARED_LINKS_MAX + 128, set, shared_addr_of(&to) };
 	struct shared_route route = { 0 };
-	(void)bpf_map_lookup_elem(bpf_object__find_map_fd_by_name(steering.object, "link_routes"), &key, &route);
+	(void)bpf_map_lookup_elem(bpf_object__find_map_fd_by_name(filter_set.object, "link_routes"), &key, &route);
 	return route;
 }
 

@@ -146,7 +146,7 @@ static uint64_t send_all(bool is_from_vm, uint8_t flags)
 		              features, fixture_text(p, text, sizeof text));
 		memmove(test_data(&frames[i]), p->frame, p->len);
 		frames[i].len = p->len;
-		sample_packet_turn(test_data(&frames[i]) + ETH_BYTES);
+		sample_packet_reverse(test_data(&frames[i]) + ETH_BYTES);
 	}
 	return f.agent.n_scalar - before - N;
 }

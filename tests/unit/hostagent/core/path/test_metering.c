@@ -21,7 +21,7 @@ struct sender {
 	uint32_t address; // a number for it
 	uint32_t every_ms; // 0: it sends nothing
 	uint32_t n_at_once; // 0: one
-	uint32_t patience_ms; // it sends its SYN again each second until then
+	uint32_t takeover_timeout_ms; // it sends its SYN again each second until then
 	bool is_bare; // no TCP options
 	bool never_answers;
 	bool resets; // a half-open scan
@@ -56,7 +56,7 @@ static struct site {
 	struct listeners listeners;
 } site;
 
-static const struct sender client = { .address = 1, .every_ms = 200, .patience_ms = 5000 };
+static const struct sender client = { .address = 1, .every_ms = 200, .takeover_timeout_ms = 5000 };
 
 static void begin(bool is_ip6, uint32_t n_flows)
 {
@@ -168,7 +168,7 @@ static void start(const struct sender *s)
 		                       .port = (uint16_t)(10000 + site.n_attempts % 50000),
 		                       .meets = s->meets != SOUND ? s->meets : fault };
 	site.n_attempts++;
-	if (connect_once(&a) || s->patience_ms == 0)
+	if (connect_once(&a) || s->takeover_timeout_ms == 0)
 		return;
 	ck_assert_uint_lt(site.n_waiting, 1024);
 	site.waiting[site.n_waiting++] = a;
@@ -221,7 +221,7 @@ static uint32_t run(uint32_t seconds, const struct sender *senders, uint32_t n)
 		for (uint32_t i = site.n_waiting; i-- > 0;) {
 			struct attempt *a = &site.waiting[i];
 			a->age_ms += STEP_MS;
-			if (a->age_ms >= a->by->patience_ms || (a->age_ms % 1000 == 0 && connect_once(a)))
+			if (a->age_ms >= a->by->takeover_timeout_ms || (a->age_ms % 1000 == 0 && connect_once(a)))
 				*a = site.waiting[--site.n_waiting];
 		}
 		const struct traffic_failure now = failure();
@@ -435,9 +435,9 @@ static const enum traffic_outcome outcome_of[] = { [PORT_CLOSED] = TRAFFIC_REFUS
 START_TEST(each_fault_is_named_within_12_seconds_and_ends_with_its_repair)
 {
 	static const struct sender kinds[] = {
-		{ .address = 1, .every_ms = 3000, .patience_ms = 3000 },
+		{ .address = 1, .every_ms = 3000, .takeover_timeout_ms = 3000 },
 		{ .address = 1, .every_ms = 500 }, // gives up before it would retransmit
-		{ .address = FORGED, .every_ms = 100, .n_at_once = 5, .patience_ms = 4000 }, // a crowd
+		{ .address = FORGED, .every_ms = 100, .n_at_once = 5, .takeover_timeout_ms = 4000 }, // a crowd
 	};
 	for (enum fault fault = PORT_CLOSED; fault <= WRONG_GROUP; fault++)
 		for (uint32_t i = 0; i < 6; i++) {
@@ -500,7 +500,7 @@ END_TEST
 
 START_TEST(a_high_share_of_failures_is_named_and_a_low_one_is_not)
 {
-	const struct sender busy = { .address = 1, .every_ms = 100, .n_at_once = 10, .patience_ms = 3000 };
+	const struct sender busy = { .address = 1, .every_ms = 100, .n_at_once = 10, .takeover_timeout_ms = 3000 };
 	for (uint32_t i = 0; i < 4; i++) {
 		begin(false, 4096);
 		site.fault = i < 2 ? PORT_CLOSED : NO_WAY_BACK;
@@ -539,7 +539,7 @@ START_TEST(an_hour_with_loss_and_scans_raises_nothing)
 		{ .address = 2, .every_ms = 500, .is_bare = true, .resets = true },
 		{ .address = 3, .every_ms = 900, .is_bare = true, .never_answers = true },
 		{ .address = 4, .every_ms = 1100, .meets = FIREWALL_REJECTS },
-		{ .address = 5, .every_ms = 2000, .patience_ms = 2000, .meets = VM_SILENT },
+		{ .address = 5, .every_ms = 2000, .takeover_timeout_ms = 2000, .meets = VM_SILENT },
 	};
 	begin(false, 2048);
 	put_vip("blue", 0, 8080, 3);
@@ -580,7 +580,7 @@ START_TEST(slow_scans_of_an_idle_service_raise_nothing)
 {
 	static const struct sender scanners[] = {
 		{ .address = FORGED, .every_ms = 1000, .never_answers = true },
-		{ .address = 2, .every_ms = 1000, .never_answers = true, .is_bare = true, .patience_ms = 3000 },
+		{ .address = 2, .every_ms = 1000, .never_answers = true, .is_bare = true, .takeover_timeout_ms = 3000 },
 		{ .address = 2, .every_ms = 1000, .resets = true },
 	};
 	for (uint32_t i = 0; i < 3; i++) {
@@ -607,7 +607,7 @@ END_TEST
 
 START_TEST(only_the_vms_own_failures_eject_it_and_only_on_request)
 {
-	const struct sender slow = { .address = 1, .every_ms = 1000, .patience_ms = 2000 };
+	const struct sender slow = { .address = 1, .every_ms = 1000, .takeover_timeout_ms = 2000 };
 	for (enum fault fault = PORT_CLOSED; fault <= WRONG_GROUP; fault++)
 		for (uint8_t eject_after = 0; eject_after <= 5; eject_after += 5) {
 			begin(false, 256);
@@ -629,7 +629,7 @@ END_TEST
 
 #define STANDBY "10.1.2.11"
 
-static const struct sender bystander = { .address = 99, .every_ms = 1000, .patience_ms = 3000 };
+static const struct sender bystander = { .address = 99, .every_ms = 1000, .takeover_timeout_ms = 3000 };
 
 // Only the control thread's rules read the changes that tests make in place.
 static struct vip_config *stored_vip(void)
@@ -661,7 +661,7 @@ START_TEST(a_few_banned_clients_are_no_failure_while_another_is_recent)
 			begin_pair(n % 2, IP_PROTO_TCP, true);
 			run(1, &bystander, 1);
 			for (uint32_t i = 0; i < n; i++) {
-				banned[i] = (struct sender){ .address = 1 + i, .every_ms = 1000, .patience_ms = 2000 };
+				banned[i] = (struct sender){ .address = 1 + i, .every_ms = 1000, .takeover_timeout_ms = 2000 };
 				if (i == 0)
 					start(&banned[i]);
 				banned[i].meets = ban;
@@ -798,7 +798,7 @@ END_TEST
 START_TEST(a_holder_stays_for_scans_and_for_its_probe_and_where_the_site_does_not_allow_it)
 {
 	enum { SCAN, FORGERY, PROBE_FAILS, SLOW_PROBE, TURNED_OFF, OLD_SCHEMA, OLD_BEHAVIOUR, WOULD_REFUSE, CASES };
-	const struct sender scan = { .address = FORGED, .every_ms = 500, .patience_ms = 3000 };
+	const struct sender scan = { .address = FORGED, .every_ms = 500, .takeover_timeout_ms = 3000 };
 	for (int i = 0; i < CASES; i++) {
 		begin_failing_holder(true);
 		fixture_change(&f, fixture_cluster());

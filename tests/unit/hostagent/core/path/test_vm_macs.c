@@ -82,8 +82,8 @@ END_TEST
 static bool is_asked(const char *dip)
 {
 	uint8_t frame[AGENT_FRAME_BYTES_MAX];
-	return vm_macs_write_question(&f.agent.vm_macs, f.agent.config, &(struct agent_dip){ .dip = test_addr(dip) }, &vm1,
-	                              frame) > 0;
+	return vm_macs_write_query(&f.agent.vm_macs, f.agent.config, &(struct agent_dip){ .dip = test_addr(dip) }, &vm1,
+	                           frame) > 0;
 }
 
 START_TEST(the_agent_asks_from_an_address_so_that_no_guest_sees_a_rivals_probe)

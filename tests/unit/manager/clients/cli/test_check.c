@@ -85,7 +85,7 @@ static void travel(uint32_t i, enum check_stage last, enum drop_reason reason)
 
 static const char *judge(void)
 {
-	check_judge(&check, &verdict);
+	check_evaluate(&check, &verdict);
 	return verdict.paths[0].cause != NULL ? verdict.paths[0].cause->word : "";
 }
 
@@ -170,7 +170,7 @@ START_TEST(the_most_connections_are_grouped_and_drawn_as_paths)
 		check.connections[i].outcome = i % 4 == 0 ? CHECK_TIMED_OUT : CHECK_CONNECTED;
 		travel(i, i % 4 == 0 ? CHECK_HOST : CHECK_BACK, i % 4 == 0 ? DROP_GROUP_IN : DROP_NONE);
 	}
-	check_judge(&check, &verdict);
+	check_evaluate(&check, &verdict);
 	FILE *out = fmemopen(page, sizeof page, "w");
 	check_view_print(&check, &verdict, out);
 	fclose(out);

@@ -8,7 +8,7 @@
 
 #include "common/io/json/json_text.h"
 #include "common/model/limits.h"
-#include "manager/clients/documents/census.h"
+#include "manager/clients/documents/counts.h"
 #include "manager/clients/documents/config_diff.h"
 #include "tests/support/vip_builder.h"
 

@@ -167,17 +167,17 @@ START_TEST(a_dear_answer_lasts_longer_but_never_beyond_the_wish_of_its_reader)
 	struct cached_answer *a = answer_cache_get(&cache, "a", 0);
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		answer_cache_put(&cache, a, &(struct reply){ .status = 200 }, 0, rows[i][0] * 1000);
-		ck_assert_msg(answer_judge(&cache, a, rows[i][1], rows[i][2]) == rows[i][3], "row %zu", i);
+		ck_assert_msg(answer_evaluate(&cache, a, rows[i][1], rows[i][2]) == rows[i][3], "row %zu", i);
 	}
 	a = answer_cache_get(&cache, "cheap", 0);
 	answer_cache_put(&cache, a, &(struct reply){ .status = 200 }, 0, 1);
 	answer_cache_weigh_demand(&cache, 0);
-	ck_assert_int_eq(answer_judge(&cache, a, 60000, ANSWER_CROWDED_MS - 1), ANSWER_CURRENT);
-	ck_assert_int_eq(answer_judge(&cache, a, 60000, ANSWER_CROWDED_MS), ANSWER_USELESS);
+	ck_assert_int_eq(answer_evaluate(&cache, a, 60000, ANSWER_CROWDED_MS - 1), ANSWER_CURRENT);
+	ck_assert_int_eq(answer_evaluate(&cache, a, 60000, ANSWER_CROWDED_MS), ANSWER_USELESS);
 	answer_cache_weigh_demand(&cache, ANSWER_CROWDED_MS + 1);
 	ck_assert_uint_eq(cache.least_current_ms, ANSWER_CURRENT_MIN_MS);
 	answer_cache_put(&cache, a, &(struct reply){ .status = 404 }, 0, 0);
-	ck_assert_int_eq(answer_judge(&cache, a, 1000, 0), ANSWER_USELESS);
+	ck_assert_int_eq(answer_evaluate(&cache, a, 1000, 0), ANSWER_USELESS);
 	answer_cache_trim(&cache, UINT64_MAX);
 }
 END_TEST
@@ -269,9 +269,9 @@ START_TEST(each_tenant_leaves_connections_to_the_next_and_all_leave_the_reserve)
 	for (int i = 3; i < 20; i++)
 		fill(&tenants[i], 2048);
 	ck_assert_uint_le(all.n_of_others, 2048 - 256);
-	while (callers_leave_reserve(&all, &all.strangers, 2048))
-		all.strangers.lane.n_waiting++;
-	ck_assert(all.strangers.lane.n_waiting >= 128 && all.n_of_others + all.strangers.lane.n_waiting == 2048 - 128);
+	while (callers_leave_reserve(&all, &all.anonymous, 2048))
+		all.anonymous.lane.n_waiting++;
+	ck_assert(all.anonymous.lane.n_waiting >= 128 && all.n_of_others + all.anonymous.lane.n_waiting == 2048 - 128);
 	ck_assert_uint_eq(fill(&(struct account){ .lane.class = LANE_OF_OPERATOR }, 2048), 1024);
 }
 END_TEST

@@ -7,7 +7,7 @@
 #include "hostagent/core/health/evidence.h"
 #include "hostagent/core/health/successes.h"
 #include "manager/core/health/health_view.h"
-#include "manager/core/health/traffic_judge.h"
+#include "manager/core/health/traffic_evaluator.h"
 #include "tests/support/vip_builder.h"
 #include "tests/unit/manager/objects.h"
 
@@ -145,7 +145,7 @@ static void pass(uint32_t seconds)
 			connect_to(&w.dips[0], TRAFFIC_INCOMPLETE);
 		for (uint32_t i = 0; i < N_DIPS; i++) {
 			struct dip_failure found = { 0 };
-			w.dips[i].is_failing = evidence_judge(&w.dips[i].evidence, 0, w.now, &found);
+			w.dips[i].is_failing = evidence_evaluate(&w.dips[i].evidence, 0, w.now, &found);
 			items[failures.n] = found.report;
 			items[failures.n].key = key_of(i);
 			failures.n += w.dips[i].is_failing;

@@ -346,7 +346,7 @@ START_TEST(a_newcomer_can_do_nothing_else_and_is_bounded)
 	ALLOWED(conn_send(connect_to(0), &(struct message){ .type = MESSAGE_CLUSTER_REQUEST, .request_id = 1 }));
 	RUN_UNTIL(&loop, n_closed == 2);
 	ck_assert(n_answers == 0 && counter("refused_frame") == 1 && counter("joins_dropped") == 1);
-	for (uint32_t i = 0; i < JOIN_NEWCOMERS_MAX; i++)
+	for (uint32_t i = 0; i < JOIN_CLIENTS_MAX; i++)
 		(void)connect_to(0);
 	ALLOWED(join(machine(2, AGENT)));
 	ck_assert_uint_eq(counter("joins_dropped"), 2);

@@ -70,7 +70,7 @@ static uint32_t n_uses(void)
 	return token_lookup(&state.store, ID)->n_uses;
 }
 
-static void set_standing(const char *text, enum standing_state to)
+static void set_standing(const char *text, enum revocation_status to)
 {
 	const struct identity who = identity_of(text);
 	const struct standing s = { .id = identity_id(&who), .who = who, .state = to };

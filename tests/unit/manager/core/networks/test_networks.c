@@ -1,7 +1,7 @@
 // Private networks in the managers' state. shop's network prod has the first blocks, so 10.0.0.N is 198.18.0.N.
 #include "common/model/conditions/conditions.h"
 #include "manager/core/distribution/distribution.h"
-#include "manager/core/distribution/sight.h"
+#include "manager/core/distribution/visibility.h"
 #include "manager/core/networks/network_rules.h"
 #include "manager/core/queries/query_answer.h"
 #include "manager/core/state/manager_addresses.h"

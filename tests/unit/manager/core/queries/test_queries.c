@@ -2,7 +2,7 @@
 #include "common/base/check.h"
 #include "manager/core/queries/query_answer.h"
 #include "manager/core/queries/query_keys.h"
-#include "manager/core/state/vip_doubts.h"
+#include "manager/core/state/dirty_vips.h"
 #include "tests/support/cloud.h"
 #include "tests/support/seed.h"
 #include "tests/unit/manager/core/trust/owners.h"
@@ -149,7 +149,7 @@ static void check_reader(const char *reader)
 	get(reader, (struct query){ .kind = OBJECT_VIP, .by = QUERY_TROUBLE });
 	for (uint32_t i = 0; i < seen.vips.n; i++)
 		CHECK((store_lookup_vip(&got, &store_vip(&seen, i)->vip) == NULL) ==
-		      vip_is_sound(&state.store, store_vip(&seen, i)));
+		      vip_is_healthy(&state.store, store_vip(&seen, i)));
 	store_fini(&seen);
 }
 

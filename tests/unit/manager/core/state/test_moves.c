@@ -179,7 +179,7 @@ END_TEST
 
 // ---- hosts that are revoked or lost ----
 
-static int set_standing(const char *name, enum standing_state to)
+static int set_standing(const char *name, enum revocation_status to)
 {
 	const struct identity who = identity_of(name);
 	return put(OPERATOR, (struct change){ .key = object_key_of_identity(OBJECT_STANDING, &who),

@@ -6,7 +6,7 @@
 #include "common/model/schema_features.h"
 #include "common/wire/pb_model.h"
 #include "manager/core/distribution/host_view.h"
-#include "manager/core/distribution/sight.h"
+#include "manager/core/distribution/visibility.h"
 
 // The kind after this one; 0 begins and ends the walk.
 static enum object_kind next_kind(enum object_kind kind)
@@ -80,7 +80,7 @@ START_TEST(the_rows_and_the_fields_of_change_match)
 }
 END_TEST
 
-// A kind that lacks its array in the store, or its case in host_view.c or sight.c, stops this test at a CHECK.
+// A kind that lacks its array in the store, or its case in host_view.c or visibility.c, stops this test at a CHECK.
 START_TEST(the_store_the_agents_and_the_readers_know_each_kind)
 {
 	static struct cluster_state state;
@@ -92,7 +92,8 @@ START_TEST(the_store_the_agents_and_the_readers_know_each_kind)
 		const char *name = object_type_of(kind)->name;
 		ck_assert_ptr_null(store_lookup(&state.store, &key));
 		ck_assert_msg(!host_view_needs(&view, &key) || object_is_for_agents(kind), "%s: its row says no agent", name);
-		ck_assert_msg(!sight_has_key(&tenant, &key) || kind == OBJECT_CLUSTER, "%s: visible without a grant", name);
+		ck_assert_msg(!visibility_has_key(&tenant, &key) || kind == OBJECT_CLUSTER, "%s: visible without a grant",
+		              name);
 	}
 	cluster_state_fini(&state);
 }

@@ -83,7 +83,7 @@ START_TEST(a_change_has_the_same_warnings_by_it_as_by_the_whole_state)
 {
 	static const char *const vips[] = { "203.0.113.10", "203.0.113.12" };
 	struct cluster_state s;
-	uint32_t n_unfit = 0;
+	uint32_t n_unhealthy = 0;
 	begin(&s);
 	for (unsigned set = 1; set < 1u << 8; set++)
 		for (unsigned k = 0; k < 4; k++) {
@@ -97,13 +97,13 @@ START_TEST(a_change_has_the_same_warnings_by_it_as_by_the_whole_state)
 			char *want = warnings_of(&s.store, text);
 			char *got = warnings_of(&context, text);
 			ck_assert_msg(strcmp(got, want) == 0, "%s\n%s\n%s", text, got, want);
-			n_unfit += strstr(got, "is eligible for new connections") != NULL;
+			n_unhealthy += strstr(got, "is eligible for new connections") != NULL;
 			free(want);
 			free(got);
 			store_fini(&context);
 			vip_config_destroy(vip);
 		}
-	ck_assert_uint_gt(n_unfit, 100);
+	ck_assert_uint_gt(n_unhealthy, 100);
 	cluster_state_fini(&s);
 }
 END_TEST

@@ -1,7 +1,7 @@
 // Grants for the state of authors.h, and what their holders see of it.
 #pragma once
 
-#include "manager/core/distribution/sight.h"
+#include "manager/core/distribution/visibility.h"
 #include "tests/unit/manager/authors.h"
 
 static inline void add_prefix(struct ip_prefix **list, uint32_t *n, const char *text)

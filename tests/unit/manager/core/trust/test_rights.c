@@ -5,8 +5,8 @@
 #include "common/base/memory.h"
 #include "common/model/conditions/conditions.h"
 #include "manager/core/distribution/distribution.h"
-#include "manager/core/distribution/explain_sight.h"
-#include "manager/core/distribution/sight.h"
+#include "manager/core/distribution/explain_visibility.h"
+#include "manager/core/distribution/visibility.h"
 #include "tests/support/suite.h"
 #include "tests/support/vip_builder.h"
 #include "tests/support/wall_builder.h"
@@ -19,7 +19,7 @@
 #define SHOP "tenant/shop"
 #define OPERATOR "operator/alice"
 
-static struct change standing_of(const char *text, enum standing_state to, const char *admitted)
+static struct change standing_of(const char *text, enum revocation_status to, const char *admitted)
 {
 	const struct identity who = identity_of(text);
 	struct change c = { .key = object_key_of_identity(OBJECT_STANDING, &who),
@@ -451,40 +451,40 @@ START_TEST(a_tenant_explains_its_own_packets_only)
 		{ .name = "host1", .dst = addr_of("203.0.113.10"), .inner.n_packet = 40 }
 	};
 	for (size_t i = 0; i < sizeof refused / sizeof *refused; i++)
-		DENIED(explain_sight_admit(&sight, &trail, &refused[i], &err), "its own VIPs");
+		DENIED(explain_visibility_admit(&sight, &trail, &refused[i], &err), "its own VIPs");
 
 	struct explain_query q = { .dst = addr_of("203.0.113.10") };
 	struct explain_answer a = { .verdict = EXPLAIN_SENT, .to = addr_of("10.1.1.11"), .outer = { 60, { 0x45 } } };
-	ALLOWED(explain_sight_admit(&sight, &trail, &q, &err));
-	explain_sight_filter(&sight, &q, &a, &trail);
+	ALLOWED(explain_visibility_admit(&sight, &trail, &q, &err));
+	explain_visibility_filter(&sight, &q, &a, &trail);
 	ck_assert_uint_eq(a.outer.packet[0], 0);
 	q = (struct explain_query){ .name = "host2", .inner = a.outer };
-	DENIED(explain_sight_admit(&sight, &trail, &q, &err), "its own VIPs");
+	DENIED(explain_visibility_admit(&sight, &trail, &q, &err), "its own VIPs");
 	q = (struct explain_query){ .name = "host1", .inner = a.outer };
-	ALLOWED(explain_sight_admit(&sight, &trail, &q, &err));
+	ALLOWED(explain_visibility_admit(&sight, &trail, &q, &err));
 	ck_assert(q.inner.n_packet == 60 && q.inner.packet[0] == 0x45);
 
 	q = (struct explain_query){ .src = addr_of("10.1.1.11"), .dst = addr_of("10.1.2.11"), .is_from_vm = true };
-	ALLOWED(explain_sight_admit(&sight, &trail, &q, &err));
+	ALLOWED(explain_visibility_admit(&sight, &trail, &q, &err));
 	struct explain_answer alike[] = { { .verdict = EXPLAIN_DELIVERED },
 		                              { .reason = "group_in", .interface = "if1" },
 		                              { .verdict = EXPLAIN_SENT, .to = addr_of("10.0.0.102") } };
 	for (size_t i = 0; i < sizeof alike / sizeof *alike; i++) {
-		explain_sight_filter(&sight, &q, &alike[i], &trail);
+		explain_visibility_filter(&sight, &q, &alike[i], &trail);
 		ck_assert(alike[i].verdict == EXPLAIN_SENT && alike[i].reason[0] == '\0' &&
 		          ip_addr_equal(&alike[i].to, &q.dst));
 	}
 	struct explain_answer routed = { .reason = "group_in", .interface = "if1", .next_hop = addr_of("198.18.7.7") };
-	explain_sight_filter(&sight, &q, &routed, &trail);
+	explain_visibility_filter(&sight, &q, &routed, &trail);
 	ck_assert_str_eq(routed.reason, "group_in"); // the next hop is in the sender's own network
 	static const char *const next_hops[][2] = { { "10.1.1.11", "host1" }, { "10.1.2.11", "host2" } };
 	for (size_t i = 0; i < 2; i++) {
 		const struct ip_addr to = addr_of(next_hops[i][0]);
 		routed = (struct explain_answer){ .verdict = EXPLAIN_SENT, .to = to, .next_hop = to, .outer = { 60 } };
-		explain_sight_filter(&sight, &q, &routed, &trail);
+		explain_visibility_filter(&sight, &q, &routed, &trail);
 		struct explain_query onward = { .inner = routed.outer };
 		ck_assert(text_copy(onward.name, sizeof onward.name, next_hops[i][1]));
-		ck_assert_int_eq(explain_sight_admit(&sight, &trail, &onward, NULL), i == 0 ? 0 : ERR_DENIED);
+		ck_assert_int_eq(explain_visibility_admit(&sight, &trail, &onward, NULL), i == 0 ? 0 : ERR_DENIED);
 	}
 	cluster_state_fini(&state);
 }

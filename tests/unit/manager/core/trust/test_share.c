@@ -1,5 +1,5 @@
 // A tenant's part of the replicated state: documents, versions and events. And the leader's check of rights before it proposes.
-#include "manager/core/distribution/sight.h"
+#include "manager/core/distribution/visibility.h"
 #include "manager/core/state/precheck.h"
 #include "manager/core/trust/share.h"
 #include "tests/support/wall_builder.h"

@@ -404,14 +404,14 @@ static void wrong_hash(struct burst *b, uint64_t seed)
 
 static uint32_t wrong_wrap4(struct burst *b, uint32_t mtu, be32 source, uint32_t source_mask)
 {
-	return lanes_avx2.wrap4(b, mtu, source, source_mask / 2);
+	return lanes_avx2.encap4(b, mtu, source, source_mask / 2);
 }
 
 START_TEST(the_check_at_the_start_passes_each_variant_and_finds_a_wrong_one)
 {
 	struct lanes wrong[] = { lanes_avx2, lanes_avx2 };
 	wrong[0].hash = wrong_hash;
-	wrong[1].wrap4 = wrong_wrap4;
+	wrong[1].encap4 = wrong_wrap4;
 	ck_assert_int_eq(lanes_check(&wrong[0]), ERR_INVALID);
 	ck_assert_int_eq(lanes_check(&wrong[1]), ERR_INVALID);
 	ck_assert_int_eq(vectors_choose(MUX_VECTORS_AVX512), vectors_best());

@@ -78,9 +78,10 @@ static bool leads_to(char letter)
 	const struct cache_entry *e = entry();
 	if (e == NULL || e->table == 0)
 		return e != NULL && memcmp(e->addr, &dip, sizeof dip) == 0;
-	const struct cells cells = { .items = memory.cells };
-	const struct cache_dip owner = cells_get_dip(&cells, e->table, *(uint8_t *)cells_owners(&cells, e->table) / 2);
-	return memcmp(owner.way, &dip, sizeof dip) == 0;
+	const struct cache_arena arena = { .items = memory.arena };
+	const struct cache_dip owner =
+		cache_arena_get_dip(&arena, e->table, *(uint8_t *)cache_arena_owners(&arena, e->table) / 2);
+	return memcmp(owner.tunnel_dst, &dip, sizeof dip) == 0;
 }
 
 // As the control thread does after each change. True: the port still has an entry.
@@ -176,10 +177,10 @@ START_TEST(a_change_redirects_or_closes_an_entry_at_once)
 	fixture_put_vip(f, test_letters_vip("203.0.113.11", "c"));
 	ck_assert(review());
 	change_to_b();
-	ck_assert(review() && leads_to('b') && !memory.board->has_pins);
+	ck_assert(review() && leads_to('b') && !memory.control->has_pins);
 	pin_to('a');
 	pass_us(0);
-	ck_assert(memory.board->has_pins);
+	ck_assert(memory.control->has_pins);
 	fixture_delete_history(f, VIP);
 	fixture_delete_vip(f, VIP);
 	ck_assert(!review() && !warm(80));
@@ -248,8 +249,8 @@ START_TEST(an_entry_remembers_the_connections_of_a_silent_server_until_it_answer
 		carry(1);
 		pass_us(CACHE_SWEEP_US);
 	}
-	const struct cells cells = { .items = memory.cells };
-	ck_assert(awaits_a() && cells_get_dip(&cells, entry()->earlier_table, 0).ref == entry()->awaited);
+	const struct cache_arena arena = { .items = memory.arena };
+	ck_assert(awaits_a() && cache_arena_get_dip(&arena, entry()->earlier_table, 0).ref == entry()->awaited);
 	keyed_array_remove(&avoided.dips, (const struct ip_addr[]){ test_letter('a') });
 	ck_assert(!awaits_a());
 	end();
@@ -273,10 +274,10 @@ START_TEST(a_connection_stays_with_no_dead_or_removed_server_and_no_other_host)
 // ---- Punts ----
 
 // The worker gets and processes the frame. Returns the reason that it has counted.
-static enum punt_reason punt(struct test_frame frame, enum punt_reason of_ticket)
+static enum punt_reason punt(struct test_frame frame, enum punt_reason of_punt_seq)
 {
 	const struct punt_counts before = punts->total;
-	frame = test_cache_ticket(frame, CACHE_WRAP, of_ticket);
+	frame = test_cache_ticket(frame, CACHE_WRAP, of_punt_seq);
 	mux_cache_on_frame(cache, test_data(&frame), frame.len);
 	(void)fixture_send(f, &frame);
 	for (enum punt_reason reason = PUNT_NONE; reason < PUNT_END; reason++)

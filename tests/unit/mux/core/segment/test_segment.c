@@ -357,7 +357,7 @@ START_TEST(neither_a_takeover_nor_a_restart_waits_for_probes)
 	ck_assert(lan_is_settled(l));
 	l->muxes[1 - holder].is_up = false;
 	lan_start(l, holder);
-	lan_run(l, CLAIM_SHORT_TRIAL_US / 1000 + 1);
+	lan_run(l, CLAIM_SHORT_PROBING_US / 1000 + 1);
 	ck_assert(lan_is_settled(l));
 	lan_destroy(l);
 }
@@ -495,7 +495,7 @@ START_TEST(the_most_muxes_agree_on_one_holder)
 					.level = HELLO_SERVING, .echo = e.stamp_base, .digest = 7, .penalties = PENALTIES_NEUTRAL },
 				now);
 		for (uint32_t i = 0; i < N_VIPS; i++)
-			n_holders[i] += election_hold(&e, (struct election_vip){ .hash = i, .edition = 1 }) == HOLD_FULL;
+			n_holders[i] += election_hold(&e, (struct election_vip){ .hash = i, .generation = 1 }) == HOLD_FULL;
 	}
 	for (uint32_t i = 0; i < N_VIPS; i++)
 		ck_assert_uint_eq(n_holders[i], 1);

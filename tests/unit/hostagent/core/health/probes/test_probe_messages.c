@@ -153,7 +153,7 @@ static const char *judge_grpc(const char *http_status, const char *grpc_status, 
 		grpc_health_on_body(&h, body + i, 1);
 	grpc_health_on_header(&h, BYTES("grpc-status"), (const uint8_t *)grpc_status, strlen(grpc_status));
 	grpc_health_on_header(&h, BYTES("grpc-status-details-bin"), BYTES("7"));
-	bool is_healthy = grpc_health_judge(&h, objection);
+	bool is_healthy = grpc_health_evaluate(&h, objection);
 	ck_assert(is_healthy == (objection[0] == '\0'));
 	return objection;
 }

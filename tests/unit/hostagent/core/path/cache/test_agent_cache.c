@@ -212,9 +212,9 @@ START_TEST(an_egress_limit_keeps_the_replies_with_the_agent)
 }
 
 // The worker gets and processes a frame that stands for so many packets.
-static void punt(struct test_frame frame, enum cache_action action, enum punt_reason of_ticket, uint32_t n_packets)
+static void punt(struct test_frame frame, enum cache_action action, enum punt_reason of_punt_seq, uint32_t n_packets)
 {
-	struct test_frame with_ticket = test_cache_ticket(frame, action, of_ticket);
+	struct test_frame with_ticket = test_cache_ticket(frame, action, of_punt_seq);
 	agent_punts_on_frame(&f.agent, test_data(&with_ticket), with_ticket.len, action, n_packets);
 	if (action == CACHE_REPLY)
 		(void)fixture_outbound(&f, MACHINE_PORT, &frame);
@@ -333,8 +333,8 @@ static bool opens_after_detour(uint16_t bits)
 	const struct agent_packet delivered = fixture_inbound(&f, &back);
 	ck_assert_int_eq(delivered.verdict, AGENT_TO_VM);
 	services_on_delivered(&f.agent, &delivered);
-	const struct cells cells = { .items = memory.cells };
-	return may_open() && *cells_owner(&cells, test_cache_entry(&memory, CACHE_SERVE)->table, 0) != 0;
+	const struct cache_arena arena = { .items = memory.arena };
+	return may_open() && *cache_arena_owner(&arena, test_cache_entry(&memory, CACHE_SERVE)->table, 0) != 0;
 }
 
 // The worker's loop does not clear a struct agent_packet, which may have held a reply of the other family.

@@ -108,7 +108,7 @@ static void settle(uint64_t later_us)
 		is_more = false;
 		for (struct side *s = sides; s < sides + 2; s++) {
 			agent_set_now(&s->f.agent, now);
-			is_more |= moves_tend(&s->moves, now) == 0 || s->is_connecting;
+			is_more |= moves_poll(&s->moves, now) == 0 || s->is_connecting;
 			if (s->is_connecting)
 				moves_on_open(&s->moves, &link_tokens[s - sides]);
 			s->is_connecting = false;
@@ -337,7 +337,7 @@ START_TEST(without_an_answer_the_taker_goes_on_and_repeats_its_claim)
 	open_inbound(10001, 1);
 	is_cut = true;
 	first_frame(target);
-	settle(MOVE_PATIENCE_US - 1);
+	settle(MOVE_TIMEOUT_US - 1);
 	ck_assert_str_eq(info_at(target).host, "host1");
 	settle(1);
 	ck_assert(strcmp(info_at(target).host, "host2") == 0 && target->moves.counters.moves_unanswered == 1);
@@ -394,7 +394,7 @@ START_TEST(only_the_expected_host_gets_flows_or_the_dip)
 			&(struct move_message){ .kind = rows[i].kind, .dip = test_addr(DIP), .number = rows[i].number }, bytes);
 		n_closed = 0;
 		moves_on_bytes(&source->moves, bytes, rows[i].peer, bytes, n, now);
-		(void)moves_tend(&source->moves, now);
+		(void)moves_poll(&source->moves, now);
 		ck_assert_msg(n_closed == 1 && n_queued == 0 && strcmp(info_at(source).host, "host1") == 0, "row %zu", i);
 	}
 	tear_down();
@@ -560,7 +560,7 @@ START_TEST(no_connection_is_reset_while_its_flow_is_still_to_come)
 			prepare(PREPARED);
 		if (way == BY_FRAME) {
 			first_frame(target);
-			settle(MOVE_PATIENCE_US);
+			settle(MOVE_TIMEOUT_US);
 			ck_assert_int_eq(send_segment(target, 5000, TCP_ACK), DROP_MOVE_PENDING);
 		}
 		update(target, dip);
@@ -621,7 +621,7 @@ static enum move_obstacle obstacle_after(uint32_t n_passes)
 	const struct ip_addr dip = test_addr(of(DIP));
 	for (uint32_t i = 0; i < n_passes; i++)
 		settle(MOVE_PASS_US);
-	return moves_find_obstacle(&target->moves, &dip);
+	return moves_find_blocker(&target->moves, &dip);
 }
 
 static void revoke_at(struct side *s, enum object_kind kind, const char *name)
@@ -641,17 +641,17 @@ START_TEST(a_move_is_ready_when_the_link_and_the_tunnel_work)
 		source->moves.probe_tunnel = probe_tunnel;
 		is_cut = is_tunnel_filtered = true;
 		prepare(PREPARED);
-		ck_assert_int_eq(obstacle_after(2 * MOVE_FETCHES_MAX), MOVE_OBSTACLE_LINK);
+		ck_assert_int_eq(obstacle_after(2 * MOVE_FETCHES_MAX), MOVE_BLOCKER_LINK);
 		is_cut = false;
-		ck_assert_int_eq(obstacle_after(2 * MOVE_FETCHES_MAX), MOVE_OBSTACLE_TUNNEL);
+		ck_assert_int_eq(obstacle_after(2 * MOVE_FETCHES_MAX), MOVE_BLOCKER_TUNNEL);
 		is_tunnel_filtered = false;
-		ck_assert_int_eq(obstacle_after(2), MOVE_OBSTACLE_NONE);
+		ck_assert_int_eq(obstacle_after(2), MOVE_BLOCKER_NONE);
 		source->moves.probe_tunnel = NULL; // as of version 0.2.0
 		restart(source);
-		ck_assert_int_eq(obstacle_after(MOVE_FETCHES_MAX - 1), MOVE_OBSTACLE_LINK);
-		ck_assert_int_eq(obstacle_after(1), MOVE_OBSTACLE_NONE);
+		ck_assert_int_eq(obstacle_after(MOVE_FETCHES_MAX - 1), MOVE_BLOCKER_LINK);
+		ck_assert_int_eq(obstacle_after(1), MOVE_BLOCKER_NONE);
 		revoke_at(target, OBJECT_HOST, "host1");
-		ck_assert_int_eq(obstacle_after(0), MOVE_OBSTACLE_REVOKED);
+		ck_assert_int_eq(obstacle_after(0), MOVE_BLOCKER_REVOKED);
 		tear_down();
 	}
 }

@@ -38,7 +38,7 @@ static int apply_as(struct access_token h, struct state_command *command)
 	return apply(identity_format(&h.who, who), command);
 }
 
-static int draft(struct access_token h, struct access_wish wish, struct state_command *command)
+static int draft(struct access_token h, struct access_draft_request wish, struct state_command *command)
 {
 	static unsigned long long n;
 	char hash[FINGERPRINT_BYTES];
@@ -55,7 +55,7 @@ static int draft(struct access_token h, struct access_wish wish, struct state_co
 	return code;
 }
 
-static int create(struct access_token h, struct access_wish wish)
+static int create(struct access_token h, struct access_draft_request wish)
 {
 	struct state_command command;
 	const int code = draft(h, wish, &command);
@@ -68,7 +68,7 @@ static struct access_token must(int code)
 	return made;
 }
 
-#define CREATE(h, ...) create(h, (struct access_wish){ __VA_ARGS__ })
+#define CREATE(h, ...) create(h, (struct access_draft_request){ __VA_ARGS__ })
 
 static int revoke_token(struct access_token h, struct access_token victim)
 {
@@ -78,7 +78,7 @@ static int revoke_token(struct access_token h, struct access_token victim)
 	return apply_as(h, &command);
 }
 
-static struct change standing_of(struct identity who, enum standing_state next)
+static struct change standing_of(struct identity who, enum revocation_status next)
 {
 	return (struct change){ .key = object_key_of_identity(OBJECT_STANDING, &who),
 		                    .standing = { .id = identity_id(&who), .who = who, .state = next } };
@@ -251,7 +251,7 @@ START_TEST(nothing_is_proposed_that_earlier_managers_cannot_read)
 	ck_assert_int_eq(cluster_state_init(&state), 0);
 	ALLOWED(say("", "schema 10"));
 	struct state_command command;
-	REFUSED(draft(certificate(ALICE), (struct access_wish){ 0 }, &command), ERR_VERSION, "cluster finalize");
+	REFUSED(draft(certificate(ALICE), (struct access_draft_request){ 0 }, &command), ERR_VERSION, "cluster finalize");
 	REFUSED(rules_check_operators(&state, &(struct change_list){ 1, 1, &c }, 0, &err), ERR_VERSION, "gateways");
 	ck_assert_uint_eq(feature_newest(&(struct change_list){ 1, 1, &c })->schema, SCHEMA_CALLERS);
 	cluster_state_fini(&state);

@@ -166,7 +166,7 @@ START_TEST(a_gateway_has_only_the_rights_of_each_request)
 		const struct message_rules *rules = message_rules_of(type);
 		if ((rules->roles & TO(IDENTITY_GATEWAY)) != 0 && rules->take != NULL)
 			ck_assert(type <= MESSAGE_ERROR || type == MESSAGE_CLUSTER_REQUEST || type == MESSAGE_JOIN_REQUEST ||
-			          type == MESSAGE_NODES_REQUEST); // only for figures (tests/unit/manager/clients/api/status/test_figures.c)
+			          type == MESSAGE_NODES_REQUEST); // only for figures (../status/test_figures.c)
 	}
 	ck_assert_int_eq(ask(visit("viewer/bob"), admin, QUERY(OBJECT_VIP)), ERR_DENIED);
 	end();

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "manager/clients/api/facts/host_reach.h"
-#include "manager/clients/api/status/judges.h"
+#include "manager/clients/api/status/evaluate.h"
 #include "tests/unit/manager/objects.h"
 
 START_TEST(a_host_is_said_to_be_reached_by_whoever_reaches_it)
@@ -88,7 +88,7 @@ START_TEST(loss_is_blamed_on_the_end_that_the_lossy_paths_share)
 			for (const char *host = rows[i].hosts[m]; *host != '\0'; host++)
 				troubles[m][muxes[m].n_troubles++] = (struct trouble){ .what = "path-lossy", .object = { *host } };
 		}
-		ck_assert_int_eq(judge_loss(&(struct status_facts){ .nodes = &nodes }, &f), 0);
+		ck_assert_int_eq(evaluate_loss(&(struct status_facts){ .nodes = &nodes }, &f), 0);
 		for (uint32_t k = 0; k < f.n; k++)
 			(void)text_format(text + strlen(text), sizeof text - strlen(text), "%s %s;", f.items[k].what,
 			                  f.items[k].object);

@@ -5,7 +5,7 @@
 
 #include "common/base/memory.h"
 #include "manager/clients/api/figures/figure_history.h"
-#include "manager/core/distribution/sight.h"
+#include "manager/core/distribution/visibility.h"
 #include "manager/io/peers/reply_filters.h"
 #include "tests/unit/manager/objects.h"
 

@@ -6,12 +6,12 @@
 #include <string.h>
 
 #include "common/tls/certificate.h"
-#include "manager/clients/api/status/judges.h"
+#include "manager/clients/api/status/evaluate.h"
 #include "manager/clients/cli/doctor/cluster_checks.h"
 #include "manager/clients/api/status/findings.h"
 #include "manager/clients/cli/status/status_view.h"
 #include "manager/clients/api/status/status_json.h"
-#include "manager/core/state/vip_doubts.h"
+#include "manager/core/state/dirty_vips.h"
 #include "tests/unit/manager/objects.h"
 
 static struct cluster_view managers;
@@ -241,7 +241,7 @@ START_TEST(the_leader_and_status_read_one_verdict_on_a_vip)
 	static const struct {
 		const char *commands;
 		enum vip_grade grade;
-		bool is_sound, is_faulty;
+		bool is_healthy, is_faulty;
 	} rows[] = {
 		{ "", GRADE_WHOLE, true, false },
 		{ "drain 10.1.1.11", GRADE_WHOLE, false, false },
@@ -262,12 +262,12 @@ START_TEST(the_leader_and_status_read_one_verdict_on_a_vip)
 		const struct vip_config *vip = store_vip(&state.store, 0);
 		const struct vip_health h = vip_health_of(&state.store, vip);
 		ck_assert_msg(vip_health_grade(&h) == rows[i].grade, "%s", rows[i].commands);
-		ck_assert_msg(vip_is_sound(&state.store, vip) == rows[i].is_sound, "%s", rows[i].commands);
-		ck_assert_int_eq(vip_doubts_grade(&state, vip), 0);
-		ck_assert_int_eq(vip_doubts_last_grade(&state, &vip->vip), rows[i].grade);
+		ck_assert_msg(vip_is_healthy(&state.store, vip) == rows[i].is_healthy, "%s", rows[i].commands);
+		ck_assert_int_eq(dirty_vips_grade(&state, vip), 0);
+		ck_assert_int_eq(dirty_vips_last_grade(&state, &vip->vip), rows[i].grade);
 		const struct graded_vip *graded = state.graded.n > 0 ? store_at(&state.graded, 0) : NULL;
 		ck_assert_msg((graded != NULL && graded->is_faulty) == rows[i].is_faulty, "%s", rows[i].commands);
-		ck_assert_int_eq(judge_vips(&(struct status_facts){ .state = &state.store }, &f), 0);
+		ck_assert_int_eq(evaluate_vips(&(struct status_facts){ .state = &state.store }, &f), 0);
 		ck_assert_msg((f.n > 0) == rows[i].is_faulty, "%s", rows[i].commands);
 		findings_fini(&f);
 		cluster_state_fini(&state);

@@ -10,10 +10,10 @@
 #include "manager/clients/api/events/events.h"
 #include "manager/clients/api/explain/explain_steps.h"
 #include "manager/clients/api/status/cluster_map.h"
-#include "manager/clients/api/status/judges.h"
+#include "manager/clients/api/status/evaluate.h"
 #include "manager/clients/api/status/overview.h"
 #include "manager/clients/api/status/summary.h"
-#include "manager/core/queries/vip_census.h"
+#include "manager/core/queries/vip_grade_counts.h"
 #include "tests/support/seed.h"
 #include "tests/unit/manager/objects.h"
 
@@ -55,7 +55,7 @@ static void end(void)
 }
 
 // As a tenant, or as an operator for NULL. Returns the number of requests.
-static uint32_t take_census(const char *tenant)
+static uint32_t copy_vip_counts(const char *tenant)
 {
 	struct grant_tenant name = { 0 };
 	const struct grant grant = { .n_tenants = 1, .tenants = &name };
@@ -65,7 +65,7 @@ static uint32_t take_census(const char *tenant)
 	uint32_t n = 0;
 	(void)text_copy(name.name, sizeof name.name, tenant != NULL ? tenant : "");
 	for (forget_reply(); !reply.census.is_known; n++)
-		CHECK(vip_census_take(&state, &sight, &judge, &reply) == 0);
+		CHECK(vip_grade_counts_collect(&state, &sight, &judge, &reply) == 0);
 	return n;
 }
 
@@ -103,7 +103,7 @@ static uint32_t count_vips_with_findings(const struct status_facts *facts)
 {
 	struct findings f = { 0 };
 	json_t *vips = json_object();
-	CHECK(judge_vips(facts, &f) == 0);
+	CHECK(evaluate_vips(facts, &f) == 0);
 	for (uint32_t i = 0; i < f.n; i++)
 		json_object_set(vips, f.items[i].command, json_true());
 	const size_t n = json_object_size(vips);
@@ -117,7 +117,7 @@ START_TEST(after_any_changes_the_census_counts_what_status_finds)
 	const struct status_facts facts = { .managers = &managers,
 		                                .state = &state.store,
 		                                .nodes = &(struct node_list){ 0 } };
-	const struct vip_census *c = &reply.census;
+	const struct vip_grade_counts *c = &reply.census;
 	uint32_t n_mixed = 0;
 	srandom((unsigned)test_seed());
 	begin();
@@ -128,11 +128,11 @@ START_TEST(after_any_changes_the_census_counts_what_status_finds)
 		if (round % 500 == 0)
 			replace_by_snapshot(&state);
 		status_summarise(&facts, &s);
-		take_census("t0");
-		const struct vip_census other = *c;
-		take_census("t1");
+		copy_vip_counts("t0");
+		const struct vip_grade_counts other = *c;
+		copy_vip_counts("t1");
 		ck_assert(other.n_vips + c->n_vips == s.n_vips && other.n_down + c->n_down == s.n_vips_down);
-		take_census(NULL);
+		copy_vip_counts(NULL);
 		ck_assert(c->n_down == s.n_vips_down && c->n_away == s.n_vips_away && c->n_reduced == s.n_vips_reduced);
 		ck_assert_uint_eq(c->n_worst, count_vips_with_findings(&facts));
 		n_mixed += c->n_down > 0 && c->n_away > 0 && c->n_reduced > 0;
@@ -144,16 +144,16 @@ END_TEST
 
 START_TEST(thousands_of_broken_vips_are_graded_once_and_hide_no_other_fault)
 {
-	const struct vip_census *c = &reply.census;
+	const struct vip_grade_counts *c = &reply.census;
 	struct event_list events = { 0 };
 	begin();
 	for (uint32_t i = 0; i < 3000; i++)
 		CHECK(try_apply("vip 198.18.%u.%u big web tcp 80 10.2.%u.%u:80", i / 200, 1 + i % 200, i / 200, 1 + i % 200));
 	must_apply(&state, "vip 203.0.113.1 shop web tcp 80 10.1.1.1:80 10.1.1.2:80");
-	ck_assert_uint_gt(take_census(NULL), 1);
-	ck_assert_uint_eq(take_census("*"), 1);
-	ck_assert(c->n_down == 3000 && c->n_reduced == 1 && c->n_worst == CENSUS_EXAMPLES + 1);
-	ck_assert_uint_eq(c->n_unlisted, 3000 - CENSUS_EXAMPLES);
+	ck_assert_uint_gt(copy_vip_counts(NULL), 1);
+	ck_assert_uint_eq(copy_vip_counts("*"), 1);
+	ck_assert(c->n_down == 3000 && c->n_reduced == 1 && c->n_worst == VIP_COUNTS_EXAMPLES + 1);
+	ck_assert_uint_eq(c->n_unlisted, 3000 - VIP_COUNTS_EXAMPLES);
 
 	struct traffic_failure failure = { .key = { addr_of("203.0.113.1"), addr_of("10.1.1.1"), 80, 6,
 		                                        TRAFFIC_OF_ENDPOINT },
@@ -162,9 +162,9 @@ START_TEST(thousands_of_broken_vips_are_graded_once_and_hide_no_other_fault)
 	traffic_judge_on_report(&judge, &state.store, (struct failure_origin){ "host1", false },
 	                        &(struct traffic_failures){ true, 1, &failure }, mono_from_us(1000000));
 	traffic_judge_step(&judge, &state.store, mono_from_us(2000000), TEST_TIME_MS + 60000, &events);
-	take_census("shop");
+	copy_vip_counts("shop");
 	ck_assert(c->n_vips == 1 && c->n_failing == 1 && c->n_down + c->n_reduced + c->n_unlisted == 0 && reply.n == 1);
-	take_census("big");
+	copy_vip_counts("big");
 	ck_assert_uint_eq(c->n_failing + reply.n, 0);
 	event_list_fini(&events);
 	end();

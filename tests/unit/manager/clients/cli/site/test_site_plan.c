@@ -425,7 +425,7 @@ static bool warns(const char *words)
 	return false;
 }
 
-static bool tells_cluster(void)
+static bool notifies_cluster(void)
 {
 	must_plan();
 	ck_assert_uint_gt(position(STEP_REMOVE, 0), 0);
@@ -438,7 +438,7 @@ START_TEST(reset_acts_for_a_server_only_on_that_server)
 		enum site_origin origin;
 		bool has_address;
 		bool is_up; // a manager answers at the recorded address
-		bool tells_cluster;
+		bool notifies_cluster;
 	} rows[] = {
 		{ ORIGIN_HERE, true, true, true },       { ORIGIN_UNKNOWN, true, true, true },
 		{ ORIGIN_HERE, false, false, true }, // its address was changed
@@ -452,13 +452,13 @@ START_TEST(reset_acts_for_a_server_only_on_that_server)
 		facts.cluster.is_up = rows[i].is_up;
 		if (!rows[i].has_address)
 			addresses[0].prefix.addr = addr("192.0.2.99");
-		ck_assert_msg(tells_cluster() == rows[i].tells_cluster, "row %zu", i);
-		ck_assert(rows[i].tells_cluster || (warns("may be a clone of one") && position(STEP_KEEP_DATA, 0) > 0));
+		ck_assert_msg(notifies_cluster() == rows[i].notifies_cluster, "row %zu", i);
+		ck_assert(rows[i].notifies_cluster || (warns("may be a clone of one") && position(STEP_KEEP_DATA, 0) > 0));
 	}
 	begin_reset(true, 2, 2);
 	facts.cluster.is_member = false;
 	facts.cluster.is_refused = true;
-	ck_assert(!tells_cluster());
+	ck_assert(!notifies_cluster());
 }
 END_TEST
 

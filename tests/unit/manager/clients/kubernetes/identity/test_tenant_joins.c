@@ -70,11 +70,11 @@ static int join(struct join j)
 static bool is_let_in(const struct join *j)
 {
 	const struct identity who = join_identity(j, JOIN_AGENT);
-	return standing_check(tenant_rules_lookup_standing(&state.store, &who), TEST_TIME_MS / 1000,
+	return standing_check(tenant_rules_lookup_revocation(&state.store, &who), TEST_TIME_MS / 1000,
 	                      j->certificates[JOIN_AGENT], NULL) == 0;
 }
 
-static void set_standing(const char *text, enum standing_state to)
+static void set_standing(const char *text, enum revocation_status to)
 {
 	const struct identity who = identity_of(text);
 	const struct standing s = { .id = identity_id(&who), .who = who, .state = to };
@@ -437,8 +437,8 @@ START_TEST(an_autoscaler_fills_no_table_and_revives_no_certificate)
 {
 	static struct join joins[2 * TENANT_RULES_DORMANT_KEPT];
 	begin();
-	for (uint32_t i = 0; i < TENANT_RULES_MANY_STANDINGS - 5; i++) {
-		struct standing s = { .who.role = IDENTITY_AGENT, .state = STANDING_REMOVED };
+	for (uint32_t i = 0; i < TENANT_RULES_MANY_REVOCATIONS - 5; i++) {
+		struct standing s = { .who.role = IDENTITY_AGENT, .state = REVOCATION_REMOVED };
 		(void)text_format(s.who.name, sizeof s.who.name, "other.%u", i);
 		s.id = identity_id(&s.who);
 		ALLOWED(
@@ -452,8 +452,8 @@ START_TEST(an_autoscaler_fills_no_table_and_revives_no_certificate)
 	ck_assert_uint_eq(state.store.hosts.n, TENANT_RULES_DORMANT_KEPT + 1);
 	uint32_t n_removed = 0;
 	for (uint32_t i = 0; i < state.store.standings.n; i++)
-		n_removed += ((const struct standing *)store_at(&state.store.standings, i))->state == STANDING_REMOVED;
-	ck_assert_uint_eq(n_removed, TENANT_RULES_MANY_STANDINGS - 5 + 2); // agent/a. and the latest
+		n_removed += ((const struct standing *)store_at(&state.store.standings, i))->state == REVOCATION_REMOVED;
+	ck_assert_uint_eq(n_removed, TENANT_RULES_MANY_REVOCATIONS - 5 + 2); // agent/a. and the latest
 	replace_by_snapshot(&state);
 	for (uint32_t i = 0; i < 2 * TENANT_RULES_DORMANT_KEPT; i++)
 		ck_assert_int_eq(is_let_in(&joins[i]), i == 0 || i >= TENANT_RULES_DORMANT_KEPT);

@@ -1,0 +1,231 @@
+// The authorizations of a snapshot (config.h). authorizations.h describes them.
+#include <string.h>
+
+#include "hostagent/core/config/config_build.h"
+
+static bool authorization_is_used(const void *slot)
+{
+	return !addr_ref_is_none(((const struct ground *)slot)->dip);
+}
+
+static uint32_t authorization_start(const void *slot)
+{
+	const struct ground *g = slot;
+	return config_service_start(g->vip, g->port, g->protocol) + addr_map_start(g->dip);
+}
+
+static const struct map_kind grounds = { sizeof(struct ground), authorization_is_used, authorization_start };
+
+// `c` may be NULL.
+static inline struct ground *find(const struct agent_config *c, const struct ground *key)
+{
+	if (c == NULL)
+		return NULL;
+	for (uint32_t i = authorization_start(key);; i++) {
+		struct ground *g = &c->grounds.slots[i & c->grounds.mask];
+		if (!authorization_is_used(g))
+			return NULL;
+		if (addr_ref_equal(g->vip, key->vip) && addr_ref_equal(g->dip, key->dip) && g->port == key->port &&
+		    g->protocol == key->protocol)
+			return g;
+	}
+}
+
+const struct ground *agent_config_find_authorization(const struct agent_config *c, const struct ground *key)
+{
+	return find(c, key);
+}
+
+const struct ground *agent_config_authorization_of_dip(const struct agent_config *c, struct addr_ref dip)
+{
+	return find(c, &(struct ground){ .vip = dip, .dip = dip, .protocol = AUTHORIZATION_ALL });
+}
+
+const struct ground *agent_config_ground_of_snat(const struct agent_config *c, struct addr_ref dip, struct addr_ref vip)
+{
+	return find(c, &(struct ground){ .vip = vip, .dip = dip, .protocol = AUTHORIZATION_SNAT });
+}
+
+struct addr_ref agent_config_member_at(const struct agent_config *c, uint16_t port, struct addr_ref vip)
+{
+	for (uint32_t i = c->dips_of_port[port][addr_ref_is_ip6(vip)]; i != 0; i = c->dips[i - 1].next_of_port)
+		if (find(c, &(struct ground){ .vip = vip, .dip = c->dips[i - 1].ref, .protocol = AUTHORIZATION_PAIR }) != NULL)
+			return c->dips[i - 1].ref;
+	return ADDR_REF_NONE;
+}
+
+const void *agent_config_member_line(const struct agent_config *c, struct addr_ref dip, struct addr_ref vip)
+{
+	const struct ground key = { .vip = vip, .dip = dip, .protocol = AUTHORIZATION_PAIR };
+	return &c->grounds.slots[authorization_start(&key) & c->grounds.mask];
+}
+
+// The lists of a whole VIP are evaluated for each packet without a flow. Flows from before the DIP had the whole VIP
+// must obey them, too.
+static bool is_denied_by_whole(const struct agent_config *c, const struct flow_tuple *t)
+{
+	const uint8_t *vip = t->remote6 != NULL ? addr_handle_address(c->handles, t->vip) : (const uint8_t *)&t->vip;
+	const struct agent_whole *w = whole_map_find_vip(&c->wholes, c->handles, vip, t->remote6 != NULL);
+	if (w == NULL || w->rules == NULL || w->rules->access == NULL)
+		return false;
+	return t->remote6 != NULL ? !access_list_allows6(w->rules->access, t->remote6)
+	                          : !access_list_allows4(w->rules->access, addr_ref_ip4(t->remote));
+}
+
+const struct ground *agent_config_authorization_of_flow(const struct agent_config *c, const struct flow_tuple *t,
+                                                        bool is_begun_by_vm)
+{
+	struct ground key = { .vip = t->vip, .dip = t->dip, .protocol = AUTHORIZATION_SNAT };
+	if (!is_begun_by_vm) {
+		key.protocol = ip_protocol_of_endpoint(t->protocol);
+		key.port = agent_config_first_port(c, t->vip, t->vip_port, key.protocol);
+	}
+	const struct ground *g = find(c, &key);
+	if (g != NULL && !(g->was_whole && t->dip_port == t->vip_port))
+		return g;
+	g = find(c, &(struct ground){ .vip = t->vip, .dip = t->dip, .protocol = AUTHORIZATION_ALL });
+	return g != NULL && !addr_ref_equal(t->vip, t->dip) && is_denied_by_whole(c, t) ? NULL : g;
+}
+
+// ---- Building ----
+
+static uint64_t hash_name(const struct config_build *b, const char *name)
+{
+	return name[0] == '\0' ? 0 : hash_bytes(name, strlen(name), b->config->grounds.seed) | 1;
+}
+
+// A first name makes no other owner.
+static bool is_other(uint64_t before, uint64_t now)
+{
+	return before != 0 && before != now;
+}
+
+// `old`: the same one in the snapshot before, or NULL.
+static void put(struct config_build *b, struct ground g, const struct ground *old, bool has_other_vm)
+{
+	struct ground_map *m = &b->config->grounds;
+	if (old != NULL && (has_other_vm || is_other(old->tenant, g.tenant)))
+		g.handover = m->last_handover = b->previous->grounds.last_handover + 1;
+	else if (old != NULL)
+		g.handover = old->handover;
+	if (old != NULL)
+		g.vm_handover = has_other_vm ? g.handover : old->vm_handover;
+	struct ground *same = find(b->config, &g);
+	if (same != NULL)
+		*same = g;
+	else if (b->code == 0)
+		config_note(b, map_insert(MAP_OF(&grounds, m), &g));
+}
+
+static void put_outside(struct config_build *b, const struct ip_addr *dip, const char *host)
+{
+	const struct node_info *node = store_lookup_host(b->store, host);
+	const struct ip_addr *addr = node != NULL ? outside_addr_for(&node->outside, dip) : NULL;
+	if (addr == NULL || !config_may_use_outside(b, dip))
+		return;
+	const struct ground g = { .vip = config_handle(b, addr),
+		                      .dip = config_handle(b, dip),
+		                      .protocol = AUTHORIZATION_SNAT };
+	put(b, g, NULL, false);
+}
+
+static void put_dip(struct config_build *b, const struct dip_info *info)
+{
+	const struct dip_policy *policy = store_lookup_policy(b->store, &info->dip);
+	const struct addr_ref dip = config_handle(b, &info->dip);
+	struct ground g = { .vip = dip,
+		                .dip = dip,
+		                .protocol = AUTHORIZATION_ALL,
+		                .tenant = policy != NULL ? hash_name(b, policy->tenant) : 0,
+		                .vm = (uint32_t)hash_name(b, info->vm),
+		                .interface = (uint32_t)hash_name(b, info->interface) };
+	const struct ground *old = find(b->previous, &g);
+	// An attachment may rename the VM at its interface. A start never does: the address was deleted in between.
+	const bool has_other_vm =
+		old != NULL && is_other(old->vm, g.vm) && (old->interface != g.interface || info->declared != 0);
+	g.had_no_groups = policy == NULL || policy->n_groups == 0 || (old != NULL && old->had_no_groups && !has_other_vm);
+	put(b, g, old, has_other_vm);
+	put_outside(b, &info->dip, info->host);
+	put_outside(b, &info->dip, info->move.other_host);
+	put_outside(b, &info->dip, info->move.first_host);
+}
+
+void config_set_dip_grounds(struct config_build *b)
+{
+	for (uint32_t i = 0; i < b->config->own.n; i++)
+		put_dip(b, config_own_dip(b, i));
+}
+
+static void remove_authorization(struct agent_config *c, const struct ground *key)
+{
+	const struct ground *g = find(c, key);
+	if (g != NULL)
+		map_remove(MAP_OF(&grounds, &c->grounds), (uint32_t)(g - c->grounds.slots));
+}
+
+// The first call for a DIP counts. One that is no longer listed keeps the port that it had.
+static void count_part(struct config_build *b, struct ground g, const struct ip_addr *dip, bool is_listed, int by)
+{
+	g.dip = config_handle(b, dip);
+	if (agent_config_authorization_of_dip(b->config, g.dip) == NULL || addr_ref_equal(g.vip, g.dip))
+		return;
+	const struct ground pair = { .vip = g.vip, .dip = g.dip, .protocol = AUTHORIZATION_PAIR, .tenant = g.tenant };
+	if (by < 0) {
+		remove_authorization(b->config, &g);
+		remove_authorization(b->config, &pair);
+	}
+	if (by < 0 || find(b->config, &g) != NULL)
+		return;
+	const struct ground *old = find(b->previous, &g);
+	if (old != NULL) {
+		g.asked_port = is_listed ? g.asked_port : old->asked_port;
+		g.as_is = is_listed ? g.as_is : old->as_is;
+		g.earlier_port = old->asked_port != g.asked_port ? old->asked_port : old->earlier_port;
+	}
+	const struct ground whole = { .vip = g.vip, .dip = g.dip, .protocol = AUTHORIZATION_ALL };
+	g.was_whole &= old != NULL ? old->was_whole : find(b->previous, &whole) != NULL;
+	const struct ground *old_pair = find(b->previous, &pair);
+	put(b, g, old_pair, false);
+	put(b, pair, old_pair, false);
+}
+
+static void count_endpoint(struct config_build *b, struct ground g, const struct endpoint *e,
+                           const struct vip_history *history, int by)
+{
+	const bool follows_answers = e->protocol == IP_PROTO_UDP && e->last_port == 0 && !e->answers_from_one_port;
+	g.port = be16_from(e->port);
+	g.protocol = e->protocol;
+	g.as_is = e->as_is;
+	for (uint32_t i = 0; i < e->n_dips; i++) {
+		g.asked_port = follows_answers ? be16_from(e->dips[i].port) : 0;
+		g.was_whole = e->dips[i].port != 0 && e->dips[i].port != e->port; // count_part completes the condition
+		count_part(b, g, &e->dips[i].dip, true, by);
+	}
+	g.was_whole = true;
+	const struct endpoint_history *h = vip_history_lookup(history, e->protocol, e->port);
+	struct history_walk w = { 0 };
+	for (const struct ip_addr *dip; h != NULL && (dip = endpoint_history_next_dip(h, &w)) != NULL;)
+		if (!vip_history_is_gone(history, dip))
+			count_part(b, g, dip, false, by);
+}
+
+void config_count_grounds(struct config_build *b, const struct vip_config *vip, const struct vip_history *history,
+                          int by)
+{
+	struct ground g = { .vip = config_handle(b, &vip->vip),
+		                .protocol = AUTHORIZATION_ALL,
+		                .tenant = hash_name(b, vip->tenant) };
+	if (vip_config_has_vm(vip))
+		count_part(b, g, &vip->vm.dip, true, by);
+	g.protocol = AUTHORIZATION_SNAT;
+	g.as_is = vip->snat.as_is;
+	for (uint32_t i = 0; i < vip->n_snat_dips; i++)
+		count_part(b, g, &vip->snat_dips[i], true, by);
+	for (uint32_t i = 0; i < vip->n_endpoints; i++)
+		count_endpoint(b, g, &vip->endpoints[i], history, by);
+}
+
+int config_init_grounds(struct agent_config *c)
+{
+	return map_init(MAP_OF(&grounds, &c->grounds));
+}

@@ -1,0 +1,392 @@
+#include "hostagent/core/path/cache/record_sync.h"
+
+#include "common/bpf/cache/punt_counts.h"
+#include "hostagent/core/path/cache/services.h"
+#include "hostagent/core/path/commit/open.h"
+#include "hostagent/core/path/conntrack/failover.h"
+#include "hostagent/core/path/conntrack/review.h"
+#include "hostagent/core/path/packet/keys.h"
+
+#define AGE_MAX_US 1000000u // an older event counts as this old, or its handshake would time out before its answer
+
+struct dirty_record {
+	struct shared_record *record;
+	struct record_reading reading;
+	struct flow_tuple tuple;
+};
+
+static bool has_event(const struct dirty_record *n, enum record_event event)
+{
+	return record_count_events(n->reading.events, event) != 0;
+}
+
+static enum flow_direction direction_of(enum record_event event)
+{
+	return record_is_event_of_machine(event) ? FLOW_REPLY : FLOW_INBOUND;
+}
+
+static uint8_t flags_of(const struct dirty_record *n, enum record_event event)
+{
+	return n->tuple.protocol == IP_PROTO_TCP ? record_tcp_flags(event) : 0;
+}
+
+// ---- Counts ----
+
+void record_sync_count(struct agent *a, enum flow_direction direction, uint16_t meter, uint64_t n_packets,
+                       uint64_t n_bytes)
+{
+	struct agent_counters *c = &a->counters;
+	const bool is_reply = direction == FLOW_REPLY;
+	counter_add(&c->cached_packets, n_packets);
+	counter_add(&a->n_cached[direction], n_packets);
+	counter_add(is_reply ? &c->tx_packets : &c->rx_packets, n_packets);
+	counter_add(is_reply ? &c->outbound_packets : &c->inbound_packets, n_packets);
+	counter_add(is_reply ? &c->outbound_bytes : &c->inbound_bytes, n_bytes);
+	a->volumes.of[meter][direction].packets += n_packets;
+	a->volumes.of[meter][direction].bytes += n_bytes;
+	if (a->punts != NULL)
+		a->meters->punts[meter].packets[PUNT_NONE] += n_packets;
+}
+
+static void count_reading(struct agent *a, const struct record_reading *reading, uint16_t meter)
+{
+	for (enum flow_direction direction = FLOW_INBOUND; direction <= FLOW_REPLY; direction++) {
+		const uint64_t volume = reading->volumes[direction];
+		record_sync_count(a, direction, meter, volume >> RECORD_BYTE_BITS, volume % (1ull << RECORD_BYTE_BITS));
+	}
+	counter_add(&a->counters.mss_clamped, record_count_events(reading->events, EVENT_CLAMPS));
+}
+
+// ---- Times ----
+
+static uint32_t span_us(uint32_t from_us, uint32_t to_us, uint32_t most_us)
+{
+	if ((int32_t)(to_us - from_us) < 0)
+		return 0;
+	return to_us - from_us < most_us ? to_us - from_us : most_us;
+}
+
+static enum record_event completing_event(const struct dirty_record *n)
+{
+	return n->tuple.protocol == IP_PROTO_TCP ? EVENT_COMPLETED : EVENT_ANSWERED;
+}
+
+static uint32_t handshake_us(const struct dirty_record *n)
+{
+	return span_us(n->record->asked_us, n->record->completed_us, TRAFFIC_DEADLINE_MS * 1000);
+}
+
+// Returns how long before `now` an event has happened, as far as a handshake's duration depends on it.
+static uint32_t age_us(const struct dirty_record *n, enum record_event event, struct mono_time now)
+{
+	const uint32_t of_completion = span_us(n->record->completed_us, (uint32_t)now.us, AGE_MAX_US);
+	if (event == completing_event(n))
+		return of_completion;
+	if (event != EVENT_ASKED)
+		return 0;
+	if (has_event(n, completing_event(n)))
+		return of_completion + handshake_us(n);
+	return span_us(n->record->asked_us, (uint32_t)now.us, AGE_MAX_US);
+}
+
+// ---- A flow with an entry ----
+
+static struct first_packet attempt_of(const struct dirty_record *n)
+{
+	return (struct first_packet){ n->record->client_seq,
+		                          metering_fits_a_client(n->tuple.protocol, n->record->syn_bytes) };
+}
+
+static void apply_event(struct agent *a, const struct dirty_record *n, struct flow_entry *flow, enum record_event event)
+{
+	agent_flow_touch(a, flow, direction_of(event), flags_of(n, event));
+	if (event == EVENT_CLIENT_FIN || event == EVENT_CLIENT_RST)
+		metering_note_client_end(a, flow, n->record->client_seq);
+	if (event != EVENT_ANSWERED)
+		return;
+	flow_entry_note_isn(flow, n->record->awaited_ack - 1);
+}
+
+// Each event has its own time, so that a handshake takes as long as it did.
+static void apply_events(struct agent *a, const struct dirty_record *n, struct flow_entry *flow, bool has_just_opened)
+{
+	if (failover_is_muted(a, flow)) // a reply from before that must not revive it
+		return;
+	const struct mono_time now = a->now;
+	for (enum record_event event = EVENT_ASKED; n->reading.events != 0 && event < EVENT_NONE; event++) {
+		if (!has_event(n, event))
+			continue;
+		a->now.us = now.us - age_us(n, event, now);
+		if (event == EVENT_ASKED && has_just_opened)
+			metering_on_asked(a, flow, attempt_of(n));
+		else if (event == EVENT_ASKED && n->tuple.protocol == IP_PROTO_TCP)
+			metering_on_syn(a, flow, n->record->client_seq);
+		apply_event(a, n, flow, event);
+	}
+	a->now = now;
+	if (n->tuple.protocol != IP_PROTO_TCP && n->reading.volumes[FLOW_REPLY] != 0)
+		agent_flow_touch(a, flow, FLOW_REPLY, 0);
+	agent_flow_see(a, flow);
+}
+
+// ---- A new flow ----
+
+static enum flow_state first_state(const struct dirty_record *n)
+{
+	return flow_state_first(n->tuple.protocol, FLOW_INBOUND, TCP_SYN);
+}
+
+// Returns the state in which a new flow can stay kernel-only, or FLOW_FREE if it needs an entry.
+static enum flow_state find_kernel_only_state(const struct agent *a, const struct dirty_record *n)
+{
+	if (!has_event(n, completing_event(n)) || n->record->hold != HOLD_LOOSE)
+		return FLOW_FREE;
+	if (n->tuple.protocol != IP_PROTO_TCP)
+		return FLOW_UDP;
+	enum flow_state state = FLOW_ESTABLISHED;
+	for (enum record_event event = EVENT_CLIENT_FIN; event < EVENT_NONE; event++)
+		if (has_event(n, event))
+			state = flow_state_after(state, direction_of(event), flags_of(n, event));
+	return flow_state_is_over(state) ? state : FLOW_FREE;
+}
+
+// Affinity looks for a client's earlier flows in the flow table. So does a packet whose endpoint has changed meanwhile.
+static bool needs_entry(const struct agent *a, const struct flow_tuple *t)
+{
+	const struct agent_endpoint *e = agent_config_lookup_endpoint(a->config, t->vip, t->vip_port, t->protocol, t->dip);
+	return e == NULL || e->keeps_clients || !flow_review_is_translated_as(t, e);
+}
+
+// A tuple can lose its record before its flow ends. Returns true if the filters' new flow amounts to the same flow.
+static bool continues(const struct dirty_record *n, const struct flow_entry *flow)
+{
+	const uint32_t states = 1u << FLOW_SYN | 1u << FLOW_SYN_ACK | 1u << FLOW_UDP_IN | 1u << FLOW_UDP;
+	if ((states >> flow_entry_state(flow) & 1) == 0 || flow_entry_has_shown_port(flow))
+		return false;
+	return addr_ref_equal(flow->dip, n->tuple.dip) && flow->dip_port == n->tuple.dip_port &&
+	       flow_entry_is_as_is(flow) == n->tuple.as_is;
+}
+
+// open_flow and follow_flow return the flow's meter.
+static uint16_t open_flow(struct agent *a, const struct dirty_record *n)
+{
+	const uint16_t meter = metering_meter_of_endpoint(a, &n->tuple);
+	const enum flow_state state = find_kernel_only_state(a, n);
+	counter_add(&a->counters.cache_opened, 1);
+	if (state != FLOW_FREE && meter != METER_NONE && !needs_entry(a, &n->tuple)) {
+		metering_on_served(a, meter, &n->tuple, handshake_us(n));
+		commit_note_opening(a, &n->tuple, OPENS_NEW);
+		kernel_only_begin(a, n->record, &n->tuple, state, meter);
+		return meter;
+	}
+	struct flow_entry *flow = kernel_only_add_entry(a, n->record, &n->tuple, first_state(n));
+	if (flow == NULL) {
+		metering_on_rejected(a, meter, n->tuple.remote, attempt_of(n), TRAFFIC_LIMITED);
+		return meter;
+	}
+	commit_note_opening(a, &n->tuple, OPENS_NEW);
+	apply_events(a, n, flow, true);
+	return meter;
+}
+
+static uint16_t follow_flow(struct agent *a, const struct dirty_record *n)
+{
+	struct shared_record *r = n->record;
+	const struct flow_entry *flow = flow_of_tuple(a, &n->tuple, FLOW_INBOUND);
+	const bool opens = r->is_new && has_event(n, EVENT_ASKED);
+	if (opens && flow != NULL && flow_state_is_over(flow_entry_state(flow))) {
+		counter_add(&a->counters.flows_replaced, 1);
+		agent_flow_remove(a, flow_to_change(a, flow));
+		flow = NULL;
+	}
+	if (opens && flow == NULL)
+		return open_flow(a, n);
+	if (flow == NULL && r->kernel_only_state == FLOW_UDP)
+		flow = kernel_only_promote(a, r);
+	if (flow == NULL) {
+		if (r->kernel_only_state == FLOW_FREE)
+			r->permit = 0;
+		return metering_meter_of_endpoint(a, &n->tuple);
+	}
+	if (opens && !continues(n, flow))
+		r->permit = 0;
+	apply_events(a, n, flow_to_change(a, flow), false);
+	return metering_meter_of(a, flow);
+}
+
+// ---- Records ----
+
+static void sync_record(struct agent *a, uint32_t place)
+{
+	struct shared_record *r = record_table_at(a->records, place);
+	struct dirty_record n = { .record = r, .reading = record_table_begin_reading(a->records, place) };
+	kernel_only_note_reuse(a, r);
+	const uint16_t meter = kernel_only_read_tuple(a, r, &n.tuple) ? follow_flow(a, &n) : METER_NONE;
+	count_reading(a, &n.reading, meter);
+	flow_cache_on_permit_used(a->cache, r->permit);
+	if (has_event(&n, EVENT_ASKED))
+		r->is_new = false;
+	record_table_end_reading(a->records, place);
+	counter_add(&a->news.n_read, 1);
+}
+
+// The earlier connections of its tuple come first. They can have only the slots of two sets in each part of the table.
+static void read_record(struct agent *a, uint32_t place)
+{
+	uint32_t places[4 * RECORD_WAYS];
+	uint32_t n = 0;
+	while (n < sizeof places / sizeof *places && record_table_is_dirty(a->records, place)) {
+		const struct shared_record *r = record_table_at(a->records, place);
+		const uint32_t earlier = __atomic_load_n(&r->earlier, __ATOMIC_RELAXED);
+		places[n++] = place;
+		if (!r->is_new || earlier == 0)
+			break;
+		place = earlier - 1;
+	}
+	while (n > 0)
+		sync_record(a, places[--n]);
+}
+
+static bool may_end_soon(const struct agent *a, const struct shared_record *r)
+{
+	return r->is_new && !r->is_answered && !record_is_over(r) &&
+	       span_us(r->asked_us, (uint32_t)a->now.us, RECORD_SYNC_PERIOD_US) < RECORD_SYNC_PERIOD_US;
+}
+
+static void prefetch_flow(const struct agent *a, const struct shared_record *r)
+{
+	struct flow_tuple tuple;
+	if (!kernel_only_read_tuple(a, r, &tuple))
+		return;
+	const struct flow_key key = flow_tuple_key(&tuple, FLOW_INBOUND);
+	flow_table_prefetch(&a->flows, flow_table_hash(&a->flows, &key));
+}
+
+static void read_batch(struct agent *a, const struct record_batch *batch, bool is_patient)
+{
+	for (uint32_t i = 0; i < batch->n; i++)
+		prefetch_flow(a, record_table_at(a->records, batch->places[i]));
+	for (uint32_t i = 0; i < batch->n; i++) {
+		if (is_patient && may_end_soon(a, record_table_at(a->records, batch->places[i])))
+			record_table_postpone(a->records, batch->places[i]);
+		else
+			read_record(a, batch->places[i]);
+	}
+}
+
+// Reads about `n_most` dirty records, from the place `at` on. Returns where it has stopped, or 0 at the end of the
+// table.
+static uint32_t read_some(struct agent *a, uint32_t at, uint32_t n_most, bool is_patient)
+{
+	struct record_batch batch;
+	uint32_t n = 0;
+	do {
+		at = record_table_find_dirty(a->records, at, &batch);
+		read_batch(a, &batch, is_patient);
+		n += batch.n;
+	} while (at != 0 && n < n_most);
+	return at;
+}
+
+void record_sync_poll(struct agent *a)
+{
+	if (record_sync_due_in_us(a) > 0)
+		return;
+	if (a->news.at == 0)
+		a->news.began = a->now;
+	if (!record_sync_is_possible(a)) {
+		a->news.at = 0;
+		return;
+	}
+	if (a->news.at == 0)
+		kernel_only_expire(a, RECORD_SYNC_PERIOD_US);
+	a->news.at = read_some(a, a->news.at, RECORD_SYNC_BATCH, true);
+}
+
+void record_sync_catch_up(struct agent *a)
+{
+	if (record_sync_is_possible(a))
+		(void)read_some(a, 0, RECORD_SYNC_AT_ONCE, false);
+}
+
+uint32_t record_sync_save(struct agent *a, uint32_t at)
+{
+	for (const uint32_t end = at + RECORD_SYNC_AT_ONCE; at < end; at++) {
+		if (record_table_block(a->records, at) == NULL)
+			return 0;
+		read_record(a, at);
+		if (kernel_only_has_open_flows(a))
+			kernel_only_save(a, record_table_at(a->records, at));
+	}
+	return at;
+}
+
+// ---- The flow of a packet ----
+
+static void read_tuple(struct agent *a, const void *local, be16 local_port, const struct cache_key *of_client)
+{
+	struct shared_tuple t = { .local_port = local_port,
+		                      .remote_port = (be16)of_client->ports,
+		                      .protocol = of_client->protocol };
+	memcpy(&t.local, local, sizeof t.local);
+	memcpy(&t.remote, of_client->src, sizeof t.remote);
+	const int place = record_table_find(a->records, &t);
+	if (place == NO_RECORD)
+		return;
+	read_record(a, (uint32_t)place);
+	(void)kernel_only_promote(a, record_table_at(a->records, (uint32_t)place));
+}
+
+// The filters translate by the port's entry, which may be older than the configuration, or closed by now.
+// A kernel-only flow may be older than both.
+static void read_flow_to_vip(struct agent *a, const struct cache_key *of_client)
+{
+	struct cache_entry by_config = { .key = cache_port_key(of_client) };
+	struct flow_tuple ignored;
+	const struct cache_entry *e = flow_cache_find(a->cache, &by_config.key);
+	if (e == NULL && services_find_translation(a, &by_config, &ignored))
+		e = &by_config;
+	if (e != NULL)
+		read_tuple(a, e->addr, (be16)(e->ports >> 16), of_client);
+	struct cache_entry earlier = { .key = by_config.key };
+	if (services_find_kernel_only_translation(a, &earlier) && (e == NULL || !services_translate_alike(e, &earlier)))
+		read_tuple(a, earlier.addr, (be16)(earlier.ports >> 16), of_client);
+}
+
+void record_sync_read_flow(struct agent *a, const struct capture_ends *packet, enum flow_direction direction)
+{
+	if (!packet->has_ports || !record_sync_is_possible(a))
+		return;
+	const bool is_from_client = (direction == FLOW_INBOUND) != packet->is_quoted;
+	const be16 client_port = is_from_client ? packet->src_port : packet->dst_port;
+	const be16 port = is_from_client ? packet->dst_port : packet->src_port;
+	struct cache_key key = { .ports = client_port | (uint32_t)port << 16,
+		                     .protocol = packet->protocol,
+		                     .action = CACHE_UNWRAP };
+	memcpy(key.src, is_from_client ? packet->src : packet->dst, sizeof key.src);
+	memcpy(key.dst, is_from_client ? packet->dst : packet->src, sizeof key.dst);
+	if (direction == FLOW_REPLY)
+		read_tuple(a, key.dst, port, &key);
+	else
+		read_flow_to_vip(a, &key);
+}
+
+static bool is_to_machine(const struct agent *a, const struct capture_headers *h)
+{
+	struct ip_addr dip;
+	memcpy(dip.bytes, h->ends[0].dst, sizeof dip.bytes);
+	return capture_tunnel(h) != NULL && agent_config_is_machine(a->config, agent_lookup_ref(a, &dip));
+}
+
+struct punt news_on_frame(struct agent *a, uint8_t *frame, uint32_t n_bytes, enum cache_action action)
+{
+	const struct punt punt = flow_cache_on_frame(a->cache, frame, n_bytes, action);
+	const struct capture_headers *h = &punt.headers;
+	if (h->n == 0 || a->config == NULL)
+		return punt;
+	if (action == CACHE_REPLY)
+		record_sync_read_flow(a, &h->ends[h->n - 1], FLOW_REPLY);
+	else if (is_to_machine(a, h))
+		record_sync_read_flow(a, &h->ends[h->n - 1], FLOW_INBOUND);
+	return punt;
+}

@@ -1,0 +1,425 @@
+#include <string.h>
+
+#include "common/base/prose.h"
+#include "common/model/event_object.h"
+#include "common/model/node_state.h"
+#include "common/model/objects/machine.h"
+#include "common/model/released_texts.h"
+#include "manager/clients/api/status/evaluate.h"
+#include "manager/clients/api/facts/host_nodes.h"
+#include "manager/clients/api/facts/host_reach.h"
+#include "manager/clients/api/status/servers.h"
+#include "manager/core/joining/dormant.h"
+
+struct node_words {
+	char object[80];
+	char command[96];
+};
+
+static struct node_words words_of(enum node_role role, const char *name)
+{
+	const char *kind = role == ROLE_MUX ? "mux" : "host";
+	struct node_words w;
+	(void)text_format(w.object, sizeof w.object, "%s %s", kind, name);
+	(void)text_format(w.command, sizeof w.command, "%s show %s", kind, name);
+	return w;
+}
+
+static uint64_t counter_of(const struct node_status *node, const char *name, uint64_t otherwise)
+{
+	return counter_value(node->counters, node->n_counters, name, otherwise);
+}
+
+static const char refused_repair[] = "it is running, but the managers refuse it: see the finding about its certificate";
+static const char busy_repair[] =
+	"it is connected, but slow or stuck: check its log, its load and its link to the managers";
+
+static bool is_refused(const struct node_status *node)
+{
+	return trouble_lookup(node->troubles, node->n_troubles, TROUBLE_REFUSED, "managers") != NULL;
+}
+
+// ---- muxes ----
+
+// The cause of the mux's latest event of this kind since it last connected, or "".
+static const char *last_cause(const struct event_list *events, const char *mux, enum event_type type)
+{
+	for (uint32_t i = events != NULL ? events->n : 0; i-- > 0;) {
+		const struct cluster_event *e = &events->items[i];
+		if (strcmp(e->object, mux) != 0)
+			continue;
+		if (event_is(e, type))
+			return e->cause;
+		if (event_is(e, EVENT_MUX_UP))
+			break;
+	}
+	return "";
+}
+
+// A closed connection does not prove a stop: a mux that no longer hears the leader closes it, too. One that stops withdraws first.
+static int evaluate_absent_mux(const struct status_facts *facts, const struct node_status *mux, struct findings *f)
+{
+	const struct node_words w = words_of(mux->role, mux->name);
+	const enum link_end end = released_read_link_end(last_cause(facts->events, mux->name, EVENT_MUX_DOWN));
+	char state[NAME_BYTES] = "";
+	(void)released_read_mux_state(last_cause(facts->events, mux->name, EVENT_MUX_STATE), state, sizeof state);
+	const char *how = "";
+	const char *repair = NULL;
+	if (is_refused(mux)) {
+		how = ": they refuse it";
+		repair = refused_repair;
+	} else if (node_state_parse(state) == NODE_WITHDRAWN) {
+		how = ": it was shut down";
+		repair = "start ananta-mux there, or run `anantactl mux remove` if it is retired";
+	} else if (end == LINK_END_SILENT) {
+		how = ": it fell silent without closing its connection";
+		repair =
+			"it may still be running: check its firewall, link and power, and run `anantactl doctor --local` there";
+	} else if (end == LINK_END_CLOSED) {
+		how = ": it closed its connection without shutting down";
+		repair = "it may no longer hear the managers: check its firewall, and run `anantactl doctor --local` there";
+	}
+	const char *what = facts->live != NULL ? "it does not report" : "it is not connected to the managers";
+	const int code = findings_add(f, FAULT_MUX_DOWN, 0, w.object, w.command, "%s%s", what, how);
+	return findings_blame(f, mux->name, findings_advise(f, repair, code));
+}
+
+static int evaluate_mux(const struct status_facts *facts, const struct node_status *mux, struct findings *f)
+{
+	const struct node_words w = words_of(mux->role, mux->name);
+	const enum node_state state = node_state_parse(mux->state);
+	if (state == NODE_DOWN)
+		return evaluate_absent_mux(facts, mux, f);
+	if (state == NODE_UNREACHABLE) {
+		const int code = findings_add(f, FAULT_MUX_DOWN, 0, w.object, w.command, "it is connected but does not answer");
+		return findings_blame(f, mux->name, findings_advise(f, busy_repair, code));
+	}
+	if (state == NODE_FENCED)
+		return findings_add(f, FAULT_MUX_WITHDRAWN, 0, w.object, w.command,
+		                    "it acknowledged changes too late, and announces no VIP until it has caught up");
+	if (state == NODE_ISOLATED)
+		return findings_add(f, FAULT_ISOLATED, 0, w.object, w.command,
+		                    "no router has a BGP session with it, so it gets no traffic");
+	if (state == NODE_NO_CONFIG || state == NODE_WITHDRAWN)
+		return findings_add(f, FAULT_MUX_WITHDRAWN, 0, w.object, w.command, "it announces no VIP: %s", mux->state);
+	if (counter_of(mux, "overloaded", 0) != 0)
+		return findings_add(f, FAULT_MUX_OVERLOADED, 0, w.object, "top",
+		                    "it drops packets of VIPs above their fair share");
+	return 0;
+}
+
+// Does it attract traffic, as far as it says? One that is being drained does until routers have followed.
+static bool is_announcing(const struct node_status *mux)
+{
+	const enum node_state state = node_state_parse(mux->state);
+	return state == NODE_ANNOUNCING || state == NODE_DRAINING;
+}
+
+static int evaluate_muxes_together(const struct status_facts *facts, struct findings *f)
+{
+	uint32_t n = 0;
+	uint32_t n_muxes = 0;
+	for (uint32_t i = 0; i < facts->nodes->n; i++) {
+		n_muxes += facts->nodes->items[i].role == ROLE_MUX;
+		n += facts->nodes->items[i].role == ROLE_MUX && is_announcing(&facts->nodes->items[i]);
+	}
+	if (n > 0 || facts->live != NULL || status_facts_totals(facts).n_vips == 0)
+		return 0;
+	const char *repair =
+		n_muxes > 0 ? "repair the faults that are listed for each mux, or end a drain with `anantactl mux undrain`"
+					: NULL;
+	return findings_advise(
+		f, repair,
+		findings_add(f, FAULT_NO_MUX, 0, "muxes", "mux list", "no mux is announcing VIPs (%u known)", n_muxes));
+}
+
+// Do routers use all muxes? One that gets next to nothing while the others are busy has no route in them that counts.
+enum { ECMP_PPS_LEAST = 1000, ECMP_PART = 20 };
+
+static uint64_t sum_talkers(const struct node_status *mux)
+{
+	uint64_t pps = 0;
+	for (uint32_t i = 0; i < mux->n_talkers; i++)
+		pps += mux->talkers[i].long_pps;
+	return pps;
+}
+
+static int evaluate_ecmp(const struct status_facts *facts, struct findings *f)
+{
+	uint64_t sum = 0;
+	uint32_t n = 0;
+	int code = 0;
+	for (uint32_t i = 0; i < facts->nodes->n; i++) {
+		const struct node_status *mux = &facts->nodes->items[i];
+		if (mux->role != ROLE_MUX || node_state_parse(mux->state) != NODE_ANNOUNCING)
+			continue;
+		if (mux->announce.segment_vips > 0)
+			return 0; // each of them has one mux
+		sum += sum_talkers(mux);
+		n++;
+	}
+	for (uint32_t i = 0; code == 0 && n > 1 && sum / n >= ECMP_PPS_LEAST && i < facts->nodes->n; i++) {
+		const struct node_status *mux = &facts->nodes->items[i];
+		if (mux->role != ROLE_MUX || node_state_parse(mux->state) != NODE_ANNOUNCING ||
+		    sum_talkers(mux) > sum / n / ECMP_PART)
+			continue;
+		const struct node_words w = words_of(mux->role, mux->name);
+		code = findings_add(f, FAULT_MUX_UNUSED, 0, w.object, w.command,
+		                    "routers send it %llu packets a second, while the average mux gets %llu",
+		                    (unsigned long long)sum_talkers(mux), (unsigned long long)(sum / n));
+	}
+	return code;
+}
+
+// ---- hosts, and the ways to them ----
+
+// "1,520 bytes"; a mux of another version does not say how many.
+static const char *format_size(const struct host_path *path, char buf[32])
+{
+	if (path->full_bytes >= 1000)
+		(void)text_format(buf, 32, "%u,%03u bytes", path->full_bytes / 1000, path->full_bytes % 1000);
+	else
+		(void)text_copy(buf, 32, "full size");
+	return buf;
+}
+
+static int evaluate_path(const struct host_path *path, enum path_state state, const char *mux, struct findings *f)
+{
+	const struct node_words w = words_of(ROLE_AGENT, path->host);
+	char size[32];
+	if (state == PATH_SILENT)
+		return findings_add(f, FAULT_PATH_BROKEN, 0, w.object, w.command, "no encapsulated packet arrives from mux %s",
+		                    mux);
+	if (state == PATH_HOST_ONLY)
+		return findings_add(f, FAULT_ROUTE_MISSING, 0, w.object, w.command,
+		                    "packets from mux %s reach the host's own address but not its DIPs", mux);
+	return findings_add(f, FAULT_LARGE_PACKETS_LOST, 0, w.object, w.command,
+	                    "only small packets arrive from mux %s; packets of %s are lost", mux, format_size(path, size));
+}
+
+static const struct store_mark *find_gone(const struct store *state, const char *host)
+{
+	const struct object_key key = object_key_of_name(OBJECT_HOST_GONE, host);
+	return store_lookup_mark(state, &key);
+}
+
+static bool lacks_gateway(const struct node_status *host, bool is_ip6)
+{
+	for (uint32_t i = 0; i < host->n_troubles; i++) {
+		const struct trouble *t = &host->troubles[i];
+		const struct event_object o = event_object_of_trouble(t);
+		if (o.kind == EVENT_OBJECT_GATEWAY && ip_addr_is_v4(&o.addr) != is_ip6 &&
+		    !released_has_other_gateways(t->cause))
+			return true;
+	}
+	return false;
+}
+
+// Is the path in this state by a fault of the network? A host without an agent or a gateway cannot answer probes.
+static bool is_path_at_fault(const struct status_facts *facts, const struct host_path *path, enum path_state state)
+{
+	if (path->ip4 != state && path->ip6 != state)
+		return false;
+	const struct node_status *host = node_list_lookup(facts->nodes, ROLE_AGENT, path->host);
+	if (host == NULL) // a leader that gives totals leaves out hosts that are well
+		return facts->totals.is_known;
+	return !node_is_unreachable(host) && !(path->ip4 == state && lacks_gateway(host, false)) &&
+	       !(path->ip6 == state && lacks_gateway(host, true));
+}
+
+// Two servers need no tunnel between them while every VIP stays at its holder.
+static int evaluate_tunnel(const struct host_path *path, const struct node_status *mux, struct findings *f)
+{
+	const struct announce_status *a = &mux->announce;
+	if (announce_needs_no_tunnels(a))
+		return 0;
+	const int code = evaluate_path(path, PATH_SILENT, mux->name, f);
+	return ip_addr_is_unspecified(&a->tunnelled_vip) ? code : findings_advise_holder(f, &a->tunnelled_vip, code);
+}
+
+// For each host that has a path in this state, the first mux that says so.
+static int evaluate_paths(const struct status_facts *facts, enum path_state state, struct findings *f)
+{
+	json_t *seen = json_object();
+	int code = 0;
+	for (uint32_t i = 0; i < facts->nodes->n; i++) {
+		const struct node_status *mux = &facts->nodes->items[i];
+		for (uint32_t k = 0; code == 0 && k < mux->n_paths; k++) {
+			const struct host_path *path = &mux->paths[k];
+			if (json_object_get(seen, path->host) != NULL || !is_path_at_fault(facts, path, state))
+				continue;
+			const uint32_t n_before = f->n;
+			const struct node_status *peer = node_list_lookup(facts->nodes, ROLE_MUX, path->host);
+			if (state == PATH_SILENT && peer != NULL && peer != mux)
+				code = evaluate_tunnel(path, mux, f);
+			else
+				code = evaluate_path(path, state, mux->name, f);
+			if (f->n > n_before && json_object_set_new(seen, path->host, json_true()) != 0)
+				code = ERR_NO_MEMORY;
+		}
+	}
+	json_decref(seen);
+	return code;
+}
+
+// The hosts whose loss hits more than their own VMs: true for one that is a DIP itself, false for one that forwards for
+// VMs that have moved away.
+static json_t *find_affected(const struct store *state)
+{
+	json_t *hosts = json_object();
+	for (uint32_t i = 0; i < state->dips.n; i++) {
+		const struct dip_info *dip = store_dip(state, i);
+		const struct store_mark *gone =
+			dip->move.first_host[0] != '\0' ? store_lookup_gone_host(state, &dip->dip) : NULL;
+		if (gone != NULL && strcmp(dip->move.first_host, gone->key.name) == 0)
+			json_object_set_new(hosts, gone->key.name, json_false());
+		else if (dip_info_is_machine(dip) && json_object_get(hosts, dip->host) == NULL)
+			json_object_set_new(hosts, dip->host, json_true());
+	}
+	return hosts;
+}
+
+static bool answers_a_mux(const struct status_facts *facts, const struct node_status *host)
+{
+	for (uint32_t i = 0; i < facts->nodes->n && facts->nodes->items[i].role == ROLE_MUX; i++) {
+		const struct node_status *mux = &facts->nodes->items[i];
+		for (uint32_t k = 0; k < mux->n_paths; k++) {
+			const struct host_path *p = &mux->paths[k];
+			if ((p->ip4 == PATH_HOST_ONLY || p->ip6 == PATH_HOST_ONLY) && strcmp(p->host, host->name) == 0)
+				return true;
+		}
+	}
+	return host->reach.n_reaching > 0;
+}
+
+struct diagnosis {
+	const char *sign; // of life, as the beginning of a text
+	const char *repair; // NULL: there is no such sign
+};
+
+static struct diagnosis diagnose_host(const struct status_facts *facts, const struct node_status *host)
+{
+	if (store_host_is_revoked(facts->state, host->name))
+		return (struct diagnosis){ "", "it is revoked: issue a new certificate, and run `anantactl pki admit`" };
+	if (!node_is_unreachable(host) && (lacks_gateway(host, false) || lacks_gateway(host, true)))
+		return (struct diagnosis){ "its agent is connected, but no gateway answers it; ",
+			                       "the host is running: see the finding about its gateway" };
+	if (!node_is_unreachable(host))
+		return (struct diagnosis){ "its agent is connected; ",
+			                       "the host is running: repair the network between it and the muxes; see the findings "
+			                       "about its paths and routes" };
+	if (host->version != 0) // the leader names the version of a connected node only
+		return (struct diagnosis){ "its agent is connected, but does not answer; ", busy_repair };
+	if (is_refused(host))
+		return (struct diagnosis){ "the managers refuse its agent; ", refused_repair };
+	if (answers_a_mux(facts, host))
+		return (struct diagnosis){ "its agent answers muxes, but not the managers; ",
+			                       "the host is running: check its firewall, its address and its route to the managers "
+			                       "with `anantactl doctor --local` there" };
+	return (struct diagnosis){ "", NULL };
+}
+
+// The other findings about that server follow from this one, which comes last so far.
+static void report_server_down(const char *name, struct findings *f)
+{
+	struct finding *last = &f->items[f->n - 1];
+	char effect[sizeof last->text];
+	memcpy(effect, last->text, sizeof effect);
+	(void)text_format(last->text, sizeof last->text,
+	                  "the server is down. Start it, or run `anantactl server replace %s` if it is lost. Meanwhile, %s",
+	                  name, effect);
+	(void)text_copy(
+		last->repair, sizeof last->repair,
+		"check the server's power and network. If it is lost, run `anantactl server replace` with its name");
+	last->is_server_down = true;
+	(void)text_copy(last->server, sizeof last->server, name);
+}
+
+// Without a leader, nobody can tell a dead host from one that serves other clients behind a partition.
+static int report_missing_host(const struct status_facts *facts, const char *name, struct findings *f)
+{
+	const struct node_words w = words_of(ROLE_AGENT, name);
+	if (find_gone(facts->state, name) == NULL)
+		return findings_add(f, FAULT_HOST_AWAY, 0, w.object, w.command, "its agent does not report");
+	if (server_shows_life(facts, name))
+		return findings_add(f, FAULT_HOST_GONE, 0, w.object, w.command,
+		                    "its agent does not report, and answers no mux");
+	const int code =
+		findings_add(f, FAULT_HOST_GONE, 0, w.object, w.command, "it is down or cut off: no mux reaches it");
+	if (code == 0)
+		f->items[f->n - 1].is_server_down = true;
+	return findings_blame(f, name, findings_advise(f, "check its power and network", code));
+}
+
+static int evaluate_host(const struct status_facts *facts, const json_t *affected, const struct node_status *host,
+                         struct findings *f)
+{
+	char reach[HOST_REACH_TEXT_BYTES];
+	const struct node_words w = words_of(host->role, host->name);
+	const struct store_mark *gone = find_gone(facts->state, host->name);
+	if (gone != NULL ? mark_is_dormant(&gone->info) : !node_is_unreachable(host))
+		return 0;
+	if (facts->live != NULL && !store_mark_is_awaited(gone))
+		return report_missing_host(facts, host->name, f);
+	const struct diagnosis d = diagnose_host(facts, host);
+	const json_t *is_machine = json_object_get(affected, host->name);
+	const char *who = "its VMs";
+	if (is_machine != NULL)
+		who = json_is_true(is_machine) ? "its DIPs" : "its VMs, and those that it forwards for,";
+	int code;
+	host_reach_format(facts->state, host, reach);
+	if (gone != NULL && store_mark_is_awaited(gone))
+		code = findings_add(f, FAULT_HOST_AWAITED, gone->info.since_ms, w.object, w.command,
+		                    "%s, so its DIPs get no connections", reach);
+	else if (gone != NULL)
+		code = findings_add(f, FAULT_HOST_GONE, gone->info.since_ms, w.object, w.command,
+		                    "%s get no new connections: %s%s", who, d.sign,
+		                    store_host_is_revoked(facts->state, host->name) ? gone->info.cause : reach);
+	else
+		code = findings_add(f, FAULT_HOST_AWAY, 0, w.object, w.command, "its agent does not answer the managers%s%s",
+		                    reach[0] != '\0' ? "; " : "", reach);
+	const bool is_server = server_has_mux(facts, host->name) || json_is_true(is_machine);
+	const bool is_silent = d.repair == NULL && (gone == NULL || !store_mark_is_awaited(gone));
+	if (code == 0 && is_server && is_silent && !facts->is_partial && !server_shows_life(facts, host->name))
+		report_server_down(host->name, f);
+	return findings_advise(f, d.repair, code);
+}
+
+// What the node knows to be wrong with itself.
+static int evaluate_troubles(const struct node_status *node, const struct node_words *w, struct findings *f)
+{
+	int code = 0;
+	for (uint32_t i = 0; code == 0 && i < node->n_troubles; i++) {
+		const struct trouble *t = &node->troubles[i];
+		if (trouble_is(t, TROUBLE_PATH_LOSSY)) // evaluate_loss compares the muxes
+			continue;
+		code = findings_add(f, fault_parse(t->what), t->since_ms, w->object, w->command, "%s: %s", t->object, t->cause);
+		if (code != 0)
+			break;
+		struct finding *added = &f->items[f->n - 1];
+		memcpy(added->what, t->what, sizeof t->what); // a newer program's word has no row
+		if (node->n_troubles == TROUBLES_MAX)
+			prose_append(added->text, sizeof added->text, " (it reports only its first %d troubles)", TROUBLES_MAX);
+	}
+	return code;
+}
+
+int evaluate_nodes(const struct status_facts *facts, struct findings *f)
+{
+	static const enum path_state faults[] = { PATH_SILENT, PATH_HOST_ONLY, PATH_SMALL_ONLY };
+	json_t *affected = find_affected(facts->state);
+	int code = evaluate_muxes_together(facts, f);
+	for (uint32_t i = 0; code == 0 && i < facts->nodes->n; i++) {
+		const struct node_status *node = &facts->nodes->items[i];
+		const struct node_words w = words_of(node->role, node->name);
+		code = node->role == ROLE_MUX ? evaluate_mux(facts, node, f) : evaluate_host(facts, affected, node, f);
+		if (code == 0)
+			code = evaluate_troubles(node, &w, f);
+		if (code == 0)
+			code = evaluate_certificate(f, node->counters, node->n_counters, w.object, w.command);
+	}
+	json_decref(affected);
+	for (size_t i = 0; code == 0 && i < sizeof faults / sizeof *faults; i++)
+		code = evaluate_paths(facts, faults[i], f);
+	return code != 0 || facts->is_partial ? code : evaluate_ecmp(facts, f);
+}
