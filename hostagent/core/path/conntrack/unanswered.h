@@ -32,7 +32,8 @@ void unanswered_on_health(struct agent *a, const struct snat_order *order);
 // Applies the recorded results of probes to the next `budget` entries.
 void unanswered_go_on(struct agent *a, uint32_t budget);
 
-// Looks at the next `budget` entries for flows that are to be doubted, or lost, because their DIP gets no new ones.
+// Scans the next `budget` entries of the flow table for flows whose DIP gets no new flows, and moves them to
+// UDP_DOUBTED or UDP_LOST.
 void unanswered_look(struct agent *a, uint32_t budget);
 
 // Returns true if the flow is in the state FLOW_UDP_DOUBTED or FLOW_UDP_LOST.
