@@ -66,12 +66,20 @@ void inspect_program_name(uint32_t id, char ret_name[PROGRAM_NAME_BYTES])
 	memcpy(ret_name, info.name, PROGRAM_NAME_BYTES);
 }
 
+// Returns true for the filters that are attached to the machine's interfaces. The kernel cuts a name to 15 characters.
+static bool is_attached_filter(const char *name)
+{
+	if (strcmp(name, "ananta_ingress") == 0 || strcmp(name, "ananta_egress") == 0)
+		return true;
+	return strcmp(name, "ananta_other_in") == 0 || strcmp(name, "ananta_other_ou") == 0;
+}
+
 int inspect_open_map(uint32_t program_id, const char *name)
 {
 	struct bpf_prog_info program;
 	uint32_t maps[MAPS_MAX];
 	read_program(program_id, &program, maps);
-	if (strcmp(program.name, "ananta_ingress") != 0 && strcmp(program.name, "ananta_egress") != 0)
+	if (!is_attached_filter(program.name))
 		return -1;
 	for (uint32_t i = 0; i < MAPS_MAX && maps[i] != 0; i++) {
 		struct bpf_map_info map;
