@@ -1,4 +1,4 @@
-"""Two tenants whose VMs have the same addresses, on a leaf-spine. The lab begins with 0.5.0, and is upgraded under traffic to today's build.
+"""Two tenants whose VMs have the same addresses, on a leaf-spine. The lab begins with 0.6.0, and is upgraded under traffic to today's build.
 
     host1   vm1-1 shop .2    vm1-2 bank .2
     host2   vm2-1 shop .3    vm2-2 bank .3
@@ -13,7 +13,6 @@ import re
 import shutil
 import signal
 import subprocess
-import tempfile
 import unittest
 import unittest.mock
 
@@ -49,7 +48,7 @@ def paths_of(tenant):
 
 
 class Cloud(Upgrade, unittest.TestCase):
-    version = "0.5.0"
+    version = "0.6.0"
 
     def __init__(self, chance, record):
         super().__init__()
@@ -63,17 +62,11 @@ class Cloud(Upgrade, unittest.TestCase):
         self.loads = {}
         self.newcomers = Newcomers(record, PATIENCE_S)
 
-    def first_programs(self):
-        """The release's programs with today's anantactl, which prints the routers' configuration."""
-        directory = self.enterContext(tempfile.TemporaryDirectory(prefix="ananta-soak-"))
-        for program in (f"{self.today}/anantactl", *(f"{self.before}/ananta-{name}" for name in ("manager", "mux", "agent"))):
-            os.symlink(program, f"{directory}/{os.path.basename(program)}")
-        return directory
-
     def start_with_the_release(self):
-        """The release would send its own packets by the default route of a login NIC."""
-        with unittest.mock.patch.dict(os.environ, ANANTA_BIN=self.first_programs()):
+        with unittest.mock.patch.dict(os.environ, ANANTA_BIN=self.before):
             self.lab.up("--networks", "bgp", "--leaf-spine", "routed", "--no-login")
+        for host in ("host1", "host2", "host3"):
+            configure_bgp(self.lab, host, restart_s=PATIENCE_S)
         self.machine = harness.lifecycle.Lab(self.lab.prefix)
         self.lab.apply_settings(health={"host_gone_ms": 60000, "host_dead_s": 0})  # as in test_survival, a slow start must not count as a death
         for tenant, vms in TENANTS.items():
@@ -113,22 +106,21 @@ class Cloud(Upgrade, unittest.TestCase):
             self.record.note(f"each {kind} is upgraded")
             self.upgrade([kind])
             self.check(loses_routes=kind == "mux")
-        self.change_each_host("the upgrade of an agent", lambda host: self.replace(host, self.today))
-        self.change_each_host("turning graceful restart on", lambda host: configure_bgp(self.lab, host, restart_s=120))
+        self.upgrade_hosts()
         self.check()
         self.lab.exec("mgr1", f"{self.today}/anantactl", "cluster", "finalize")
         self.record.note(f"upgraded from {self.version}")
 
-    def change_each_host(self, step, change):
-        """One host after the other, as docs/guides/upgrading.md says. Both steps cost a host its routes, but no later restart may."""
-        self.record.step = step
+    def upgrade_hosts(self):
+        """One host after the other. Each restarts gracefully, so it keeps its routes."""
+        self.record.step = "the upgrade of an agent"
         for host in self.nodes("host"):
-            self.record.note(f"{step}: {host}")
-            change(host)
+            self.record.note(f"{self.record.step}: {host}")
+            self.replace(host, self.today)
             self.wait_for_all(f"{host} has restarted")
             self.wait_until_redundant()
             self.wait_routed(*TENANTS["shop"], *TENANTS["bank"])
-            self.newcomers.check(loses_routes=True)
+            self.newcomers.check()
 
     def anantactl(self, *words):
         return self.lab.exec("mgr3", f"{self.today}/anantactl", "-o", "json", *words)
