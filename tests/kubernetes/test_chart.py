@@ -294,6 +294,9 @@ class Chart(ChartTest):
     def test_a_site_of_0_5_0_is_upgraded_and_rolled_back_with_its_connections(self):
         self.check_upgrade("0.5.0")
 
+    def test_a_site_of_0_6_0_is_upgraded_and_rolled_back_with_its_connections(self):
+        self.check_upgrade("0.6.0")
+
     def check_upgrade(self, release):
         binaries = build(release)
         subprocess.run(["cmake", "--build", os.path.dirname(binaries), "--target", "ananta-kubernetes"], stdout=subprocess.DEVNULL, check=True)

@@ -5,6 +5,7 @@ import itertools
 import json
 import os
 import pathlib
+import re
 import shutil
 import signal
 import socket
@@ -14,7 +15,7 @@ from classes import in_ci, long_tier
 from harness import DEADLINE_S, TOOLS, document, eventually, in_url
 from machine import BUILD
 from scripts import build
-from test_sharing import CLIENT, ONE, PROGRAMS, TWO, GuestTest, SharingTest, socket_in
+from test_sharing import CLIENT, HOOKS, ONE, PROGRAMS, TWO, GuestTest, SharingTest, socket_in
 
 HEAD_BYTES = 24  # of a struct cache_head
 
@@ -168,6 +169,59 @@ class Carrying(CacheTest):
         self.assertNotIn("event=reports-fetched", pathlib.Path(self.lab.directory, "server1", "by-hand.log").read_text())
 
 
+@in_ci
+class Takeover(CacheTest):
+    version = "0.6.0"  # tests/run builds it before the labs begin
+
+    def attached_filters(self):
+        """Returns the IDs of the BPF programs at each tc hook of server1 that has one."""
+        hooks = [(link["ifname"], hook) for link in json.loads(self.sh("ip -json link")) for hook in HOOKS]
+        ids = {(link, hook): re.findall(r" id (\d+)", self.sh(f"tc filter show dev {link} {hook}")) for link, hook in hooks}
+        return {hook: found for hook, found in ids.items() if found}
+
+    def assert_replaced(self, before):
+        """Each hook has as many filters as before, and none of the earlier ones."""
+        now = self.attached_filters()
+        self.assertEqual({hook: len(ids) for hook, ids in now.items()}, {hook: len(ids) for hook, ids in before.items()})
+        self.assertEqual(set(itertools.chain(*now.values())) & set(itertools.chain(*before.values())), set())
+        return True
+
+    def test_the_filters_of_0_6_0_carry_connections_until_this_build_takes_them_over(self):
+        self.addCleanup(self.lab.reap)
+        self.processes = {}
+        self.stop_all()
+        for program in PROGRAMS:
+            self.sh(f"{program} --clean-up")
+        self.assertEqual(self.attached_filters(), {})
+        for program in PROGRAMS:
+            self.run_by_hand(program, build(self.version))
+        self.serve()
+        for vip in self.vips:
+            self.wait_opening(vip)
+        kept = [self.wait_cached(self.connect(vip)) for vip in self.vips]
+        released = self.attached_filters()
+        self.assertIn(("eth0", "ingress"), released)
+
+        for process in self.processes.values():
+            process.kill()
+            process.wait()
+        kept += [self.connect(vip) for vip in self.vips]  # only the release's filters know these
+        for ends in kept:
+            self.assert_carries(ends, 1 << 18)
+
+        for program in PROGRAMS:
+            self.run_by_hand(program, f"{BUILD}/bin")
+            for ends in kept:
+                self.talk(ends)
+        self.assertIn("event=reports-fetched", pathlib.Path(self.lab.directory, "server1", "by-hand.log").read_text())
+        eventually(lambda: self.assert_replaced(released), "this build's filters have replaced the release's")
+        self.assertTrue(self.is_in_place())
+        for ends in kept:
+            self.assert_carries(self.wait_cached(ends), 1 << 18)
+        self.wait_counted(lambda: self.talk(kept[0], 50))
+        self.assertEqual(self.lab.counters("host", "server1")["flows_adopted"], 0)
+
+
 @long_tier
 class Promises(CacheTest):
     def setUp(self):
@@ -288,6 +342,9 @@ class FirstPackets(CacheTest):
 
     def test_an_upgrade_from_0_5_0_and_the_way_back_keep_connections(self):
         self.upgrade_and_return("0.5.0")
+
+    def test_an_upgrade_from_0_6_0_and_the_way_back_keep_connections(self):
+        self.upgrade_and_return("0.6.0")
 
     def upgrade_and_return(self, release):
         old, new = build(release), f"{BUILD}/bin"

@@ -1,4 +1,4 @@
-"""A pair with VIPs that stay at their holder goes from 0.5.0 to this release and back, under traffic.
+"""A pair with VIPs that stay at their holder goes from an earlier release to this one and back, under traffic.
 
 Muxes of 0.5.0 send neither bids nor role notices, and its agents know no modes. The programs restart one at a time, so each mixture occurs."""
 
@@ -28,8 +28,10 @@ PROBE = {"type": "http", "port": 8080, "path": "/files/primary"}
 
 @long_tier
 class PairUpgrade(unittest.TestCase):
+    version = ""  # tests/run builds it before the labs begin
+
     def setUp(self):
-        self.old_build = os.path.dirname(build("0.5.0"))
+        self.old_build = os.path.dirname(build(self.version))
         self.segment = self.enterContext(Segment())
         self.first, self.second = self.servers = [self.segment.add_server(installs=False) for _ in range(2)]
         for server in self.servers:
@@ -97,7 +99,7 @@ class PairUpgrade(unittest.TestCase):
             self.wait_until_both_can_serve()
             self.assert_active(active, f"{unit} of {server.name} is {'new' if new_build == BUILD else 'old'}")
         for noun in ("mux", "host"):
-            self.assertEqual('"0.5.0"' in json.dumps(self.first.ask(noun, "show", server.name)), new_build == self.old_build)
+            self.assertEqual(f'"{self.version}"' in json.dumps(self.first.ask(noun, "show", server.name)), new_build == self.old_build)
 
     @contextlib.contextmanager
     def steady_clients(self):
@@ -127,8 +129,19 @@ class PairUpgrade(unittest.TestCase):
                 self.fail_over_to(active)
                 self.replace_programs(self.second, new_build, active)
 
+
+class FromTheFifthRelease(PairUpgrade):
+    version = "0.5.0"
+
     def test_the_active_server_goes_first(self):
         self.upgrade_and_roll_back(self.first, self.second)
 
     def test_the_standby_goes_first(self):
         self.upgrade_and_roll_back(self.second, self.first)
+
+
+class FromTheSixthRelease(PairUpgrade):
+    version = "0.6.0"
+
+    def test_a_pair_of_0_6_0_keeps_its_active_server_and_its_connections(self):
+        self.upgrade_and_roll_back(self.first, self.second)

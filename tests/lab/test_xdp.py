@@ -1,5 +1,6 @@
 """A mux with `uplink.xdp`: when it uses XDP, why it falls back to tc, and what it leaves on the interface. data_paths.py has its traffic tests."""
 
+import itertools
 import json
 import pathlib
 import signal
@@ -145,6 +146,22 @@ class OnVeth(XdpTest):
             self.assert_carried("cached_packets")
         self.publish(dips=TWO[:1], deny=[f"{CLIENT[0]}/32"])
         self.assert_dropped(self.kept[0], "mux", "drop_access_denied")
+
+    def test_an_upgrade_from_0_6_0_and_the_way_back_replace_the_hook_in_place_and_keep_connections(self):
+        old = build("0.6.0")
+        self.signal(MUX, "KILL")
+        self.sh(f"{MUX} --clean-up")
+        self.run_by_hand(MUX, old)
+        self.assert_uses_xdp()
+        monitor = self.lab.spawn("server1", "ip", "-oneline", "monitor", "link", "dev", "eth0")
+        for by, binaries in itertools.product((signal.SIGKILL, signal.SIGTERM), (IN_CONTAINER, old)):
+            self.kept += [self.connect(vip) for vip in self.vips]
+            before = self.program_id()
+            self.replace(MUX, binaries, by)
+            self.assert_uses_xdp()
+            self.assertNotIn(self.program_id(), (before, None))
+        monitor.terminate()
+        self.assertRegex(monitor.communicate()[0], r"\A(.*LOWER_UP.* xdp.*\n)+\Z")
 
 
 @long_tier
