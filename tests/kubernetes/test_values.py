@@ -67,9 +67,10 @@ class Values(unittest.TestCase):
         self.assertEqual(field(text, "peers")["bgp"],
                          {"as": 4200000000, "file": "/run/bird/bird.conf", "peers": [{"name": "router1", "address": "10.0.0.1", "as": 65000}]})
 
-    def test_only_an_image_of_this_version_gets_the_probe_of_the_mux(self):
+    def test_only_an_image_from_0_6_0_on_gets_the_probe_of_the_mux(self):
         own = re.search(r"image: localhost/(\S+)", render(POOL).stdout)[1]
-        for image, has_probe in (("", True), (f"registry.example/{own}", True), ("registry.example/ananta:0.5.0", False)):
+        for image, has_probe in (("", True), (f"registry.example/{own}", True), ("registry.example:5000/ananta:0.6.0", True),
+                                 ("registry.example/ananta:0.10.1-2", True), ("registry.example/ananta:0.5.0", False), ("ananta:latest", False)):
             text = render(f"{POOL},image={image}").stdout
             self.assertIn("ananta-mux", text)
             self.assertEqual("run, --ready" in text, has_probe, image)

@@ -101,9 +101,10 @@ securityContext:
 { name: ANANTA_FIELDS, value: {{ toJson . | quote }} }
 {{- end }}
 
-{{/* Is empty unless the image has the chart's version, which only its tag shows. */}}
-{{- define "ananta.isImageCurrent" -}}
-{{ if contains (print ":" .Chart.AppVersion) (include "ananta.image" .) }}true{{ end }}
+{{/* Is empty unless the image is 0.6.0 or later, which only its tag shows. */}}
+{{- define "ananta.hasReadyCommand" -}}
+{{- $version := include "ananta.image" . | regexFind ":[0-9]+[.][0-9]+[.][0-9]+" | trimPrefix ":" | default "0.0.0" -}}
+{{ if semverCompare ">=0.6.0" $version }}true{{ end }}
 {{- end }}
 
 {{/*

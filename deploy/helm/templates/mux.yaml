@@ -68,7 +68,7 @@ spec:
             - { name: ANANTA_FIELDS_FILE, value: /run/bird/mux.json } # they may hold passwords
             {{- end }}
           {{- /* Images before 0.6.0 lack this command. */}}
-          {{- if include "ananta.isImageCurrent" . }}
+          {{- if include "ananta.hasReadyCommand" . }}
           {{- include "ananta.startupProbe" "exec: { command: [ananta-kubernetes, run, --ready] }" | nindent 10 }}
           {{- else if $overlaps }}
           {{- include "ananta.startupProbe" "exec: { command: [ananta-kubernetes, --version] }" | nindent 10 }}
