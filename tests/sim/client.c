@@ -134,8 +134,28 @@ static uint64_t arrival_us(const struct sim *s, uint32_t connection)
 	return s->arrivals_us + (uint64_t)(s->options.seconds * 1e6 * connection / s->options.n_connections);
 }
 
+static uint16_t draw_requests(const struct sim *s, uint32_t connection)
+{
+	return (uint16_t)(s->options.n_requests > 0 ? s->options.n_requests : 2 + draw(s, connection, 4) % 4);
+}
+
+// Schedules the next connection from the same port, within one think time. The VM has no part in it until then.
+static void plan_reuse(struct sim *s, uint32_t connection)
+{
+	struct connection *c = &s->connections[connection];
+	TRACE(s, connection, "finished, and will connect again");
+	c->n_reuses--;
+	c->reuses_port = true;
+	c->vm = c->target = NONE;
+	c->next_us = s->now_us + 1 + draw(s, connection, 100000u + c->n_reuses) % (c->think_us + 1);
+}
+
 static void finish(struct sim *s, uint32_t connection)
 {
+	if (s->connections[connection].n_reuses > 0) {
+		plan_reuse(s, connection);
+		return;
+	}
 	s->stats.finished++;
 	if (s->connections[connection].is_inner)
 		s->stats.inner_us += s->now_us - arrival_us(s, connection);
@@ -295,18 +315,33 @@ static void update_timer(struct sim *s, uint32_t connection)
 	sim_at(s, at, EVENT_CLIENT, connection);
 }
 
-static void open_again(struct sim *s, uint32_t connection)
+static void reopen(struct sim *s, uint32_t connection, uint32_t iss)
 {
 	struct connection *c = &s->connections[connection];
-	c->comes_again = c->waits_for_rst = false;
+	c->comes_again = c->waits_for_rst = c->reuses_port = false;
 	c->vm = c->target = NONE;
 	c->was_moved = c->was_opened = false;
 	c->state = CONN_OPENING;
 	c->next_us = 0;
-	c->n_requests++;
 	c->n_expected = 0;
+	tcp_open(&c->tcp, iss, s->now_us);
+}
+
+static void open_again(struct sim *s, uint32_t connection)
+{
+	s->connections[connection].n_requests++;
 	forget_halves(s, connection);
-	tcp_open(&c->tcp, (uint32_t)draw(s, connection, 13) ^ (uint32_t)s->now_us, s->now_us);
+	reopen(s, connection, (uint32_t)draw(s, connection, 13) ^ (uint32_t)s->now_us);
+}
+
+// Begins the next connection from the port. Half of the clients count on as Linux does after TIME_WAIT.
+static void reuse_port(struct sim *s, uint32_t connection)
+{
+	struct connection *c = &s->connections[connection];
+	const bool counts_on = draw(s, connection, 16) % 2 == 0;
+	s->stats.ports_reused++;
+	c->n_requests = draw_requests(s, connection);
+	reopen(s, connection, counts_on ? c->tcp.max + 65537 : (uint32_t)draw(s, connection, 200000u + c->n_reuses));
 }
 
 static void ask_next(struct sim *s, uint32_t connection)
@@ -315,6 +350,10 @@ static void ask_next(struct sim *s, uint32_t connection)
 	c->next_us = 0;
 	if (c->comes_again) {
 		open_again(s, connection);
+		return;
+	}
+	if (c->reuses_port) {
+		reuse_port(s, connection);
 		return;
 	}
 	c->tcp.progress_us = s->now_us;
@@ -413,7 +452,10 @@ void client_begin_next(struct sim *s)
 	c->is_outbound = c->is_private || draw(s, connection, 6) % 100 < o->snat_percent;
 	c->is_inner = c->is_private || (c->is_outbound && draw(s, connection, 10) % 100 < o->inner_percent);
 	c->protocol = draw(s, connection, 3) % 100 < o->udp_percent ? IP_PROTO_UDP : IP_PROTO_TCP;
-	c->n_requests = (uint16_t)(o->n_requests > 0 ? o->n_requests : 2 + draw(s, connection, 4) % 4);
+	c->n_requests = draw_requests(s, connection);
+	if (c->protocol == IP_PROTO_TCP && !c->is_outbound)
+		c->n_reuses = (uint16_t)o->n_reuses;
+	c->is_closed_by_vm = c->n_reuses > 0 && draw(s, connection, 17) % 2 == 0;
 	c->think_us = (uint32_t)(us_of(lifetime) / (c->n_requests + 1u));
 	c->state = CONN_OPENING;
 	for (uint32_t i = 0; i < s->n_follow; i++)

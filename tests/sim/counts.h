@@ -54,6 +54,7 @@ struct sim_stats {
 	uint64_t died_with_vm;
 	uint64_t left_avoided_vm; // UDP flows that moved because their VM was out of reach, or failed its probe
 	uint64_t stood_in; // connections that began at a stand-in
+	uint64_t ports_reused; // by connections that followed a finished one
 	uint64_t came_again; // clients that lost their VM, from the same port
 	uint64_t packets; // that arrived somewhere
 	uint64_t lost; // on links, and at machines that are down

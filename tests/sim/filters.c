@@ -23,6 +23,8 @@ static uint32_t find_socket(void *user, const struct shared_tuple *flow)
 	const uint32_t half = half_find(f->sim, connection, f->server);
 	if (half == NONE)
 		return BPF_TCP_LISTEN;
+	if (f->sim->halves[half].tcp.state == TCP_DONE)
+		return BPF_TCP_TIME_WAIT;
 	return f->sim->halves[half].tcp.state == TCP_SYN_RCVD ? BPF_TCP_NEW_SYN_RECV : BPF_TCP_ESTABLISHED;
 }
 
@@ -120,7 +122,7 @@ static void restore_flows(struct filters *f, const struct flow_table *flows)
 	for (uint32_t i = 0; i < s->n_halves; i++) {
 		const struct half *h = &s->halves[i];
 		const bool is_unacknowledged = h->tcp.state == TCP_SYN_RCVD || h->tcp.wants_fin;
-		if (!h->is_used || h->vm != f->server || !is_unacknowledged)
+		if (!h->is_used || h->tcp.state == TCP_DONE || h->vm != f->server || !is_unacknowledged)
 			continue;
 		sockets.items = memory_grow(sockets.items, sockets.n, &sockets.capacity, sizeof *sockets.items);
 		CHECK(sockets.items != NULL);

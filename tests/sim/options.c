@@ -202,6 +202,7 @@ static const char help[] =
 	"  --patience S         a client gives up after this time without progress [60]\n"
 	"  --udp PERCENT        UDP connections [10]\n"
 	"  --again PERCENT      clients that return from the same port after losing their VM [0]\n"
+	"  --reuse N            TCP clients outside make N more connections from their port, one after the other [0]\n"
 	"  --snat PERCENT       connections that VMs open to outside servers [0]\n"
 	"  --inner PERCENT      the part of those that go to VIPs instead, with Fastpath [0]\n"
 	"  --private PERCENT    with --networks: connections that members open to private VIPs [25]\n"
@@ -363,6 +364,7 @@ enum option_id {
 	OPT_REQUESTS,
 	OPT_UDP,
 	OPT_AGAIN,
+	OPT_REUSE,
 	OPT_OUT,
 	OPT_SNAT,
 	OPT_INNER,
@@ -411,6 +413,7 @@ static const struct option table[] = {
 	{ "requests", required_argument, NULL, OPT_REQUESTS },
 	{ "udp", required_argument, NULL, OPT_UDP },
 	{ "again", required_argument, NULL, OPT_AGAIN },
+	{ "reuse", required_argument, NULL, OPT_REUSE },
 	{ "out", required_argument, NULL, OPT_OUT },
 	{ "snat", required_argument, NULL, OPT_SNAT },
 	{ "inner", required_argument, NULL, OPT_INNER },
@@ -458,6 +461,7 @@ static bool take_size(struct sim_options *o, int id, const char *text)
 	case OPT_REQUESTS: o->n_requests = number("requests", text, 1, UINT16_MAX); return true;
 	case OPT_UDP: o->udp_percent = number("udp", text, 0, 100); return true;
 	case OPT_AGAIN: o->again_percent = number("again", text, 0, 100); return true;
+	case OPT_REUSE: o->n_reuses = number("reuse", text, 0, UINT16_MAX); return true;
 	case OPT_OUT: o->out_percent = number("out", text, 0, 90); return true;
 	case OPT_SNAT: o->snat_percent = number("snat", text, 0, 100); return true;
 	case OPT_INNER: o->inner_percent = number("inner", text, 0, 100); return true;

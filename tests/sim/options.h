@@ -75,6 +75,7 @@ struct sim_options {
 	uint32_t n_requests; // of each connection; 0: 2 to 5
 	uint32_t udp_percent; // of the connections
 	uint32_t again_percent; // of the clients whose VM is gone: they come again from the same port
+	uint32_t n_reuses; // how often each TCP client outside connects again from its port, after it has finished
 	uint32_t snat_percent; // of the connections: VMs open them, to servers outside
 	uint32_t inner_percent; // of those: they go to VIPs instead
 	uint32_t n_networks; // 0: the VMs have plain DIPs

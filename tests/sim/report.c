@@ -36,6 +36,7 @@ uint64_t report_violations(const struct sim *s)
 	X(died_with_vm, "died with their VM's host: nobody's fault here")                         \
 	X(stood_in, "connections that began at a stand-in")                                       \
 	X(left_avoided_vm, "UDP flows that left a VM which a mux avoided")                        \
+	X(ports_reused, "further connections from the port of one that had just finished")        \
 	X(came_again, "clients that lost their VM and came again from the same port")             \
 	X(broken_beyond_history, "of the broken ones: their VM was in no owner history any more") \
 	X(explained, "packets about which muxes and agents were asked before they went")          \

@@ -119,6 +119,7 @@ struct connection {
 	uint32_t think_us; // between an answer and the next request
 	uint32_t n_expected; // segments that all requests until now ask for
 	uint16_t n_requests; // still to come
+	uint16_t n_reuses; // the connections that will follow from its port
 	uint8_t protocol;
 	uint8_t state; // enum connection_state
 	bool was_moved; // a mux chose another DIP for it than its own
@@ -126,6 +127,8 @@ struct connection {
 	bool was_opened;
 	bool comes_again; // from the same port: its VM is gone
 	bool waits_for_rst; // likewise, when it is told
+	bool reuses_port; // it has finished, and the next connection from its port begins at next_us
+	bool is_closed_by_vm; // the VM sends the first FIN, and keeps its half in TIME_WAIT
 	bool is_followed;
 	bool is_outbound; // `vm` opens it, from `port`
 	bool is_inner; // to an endpoint of `vip`, in the data centre, and not to a server outside

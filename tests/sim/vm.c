@@ -185,9 +185,11 @@ void half_on_segment(struct sim *s, uint32_t half, const struct datagram *d)
 			client_break(s, connection, CAUSE_WRONG_VM);
 		h->tcp.n_out += content.n_asked;
 	}
-	if (outcome & TCP_PEER_FINISHED)
+	const struct connection *c = &s->connections[connection];
+	const bool closes_first = (outcome & TCP_DATA) && c->is_closed_by_vm && c->n_requests == 0;
+	if ((outcome & TCP_PEER_FINISHED) || closes_first)
 		h->tcp.wants_fin = true;
-	if (outcome & TCP_CLOSED_BOTH)
+	if ((outcome & TCP_CLOSED_BOTH) && !c->is_closed_by_vm)
 		half_free(s, half);
 	else
 		send_all(s, half);
@@ -197,7 +199,7 @@ void half_accept(struct sim *s, uint32_t half, const struct tcp_segment *syn)
 {
 	struct half *h = &s->halves[half];
 	uint64_t iss = hash_mix64(s->options.seed ^ ((uint64_t)h->connection << 20 | h->vm));
-	tcp_accept(&h->tcp, (uint32_t)iss, syn, s->now_us);
+	tcp_accept(&h->tcp, (uint32_t)iss + syn->seq, syn, s->now_us);
 	send_all(s, half);
 }
 
@@ -206,7 +208,9 @@ static void on_tcp(struct sim *s, uint32_t connection, uint32_t vm, const struct
 	TRACE(s, connection, "        VM %u gets %s seq %u ack %u, %u bytes", vm, trace_flags(d->tcp.flags), d->tcp.seq,
 	      d->tcp.ack, d->tcp.n_bytes);
 	uint32_t half = half_find(s, connection, vm);
-	if (half != NONE) {
+	if (half != NONE && s->halves[half].tcp.state == TCP_DONE && tcp_flags_begin(d->tcp.flags)) {
+		half_accept(s, half, &d->tcp);
+	} else if (half != NONE) {
 		half_on_segment(s, half, d);
 	} else if (tcp_flags_begin(d->tcp.flags)) {
 		half = half_new(s, connection, vm);
