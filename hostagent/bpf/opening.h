@@ -43,6 +43,7 @@ static __always_inline bool meets_open_socket(struct __sk_buff *skb, struct pack
 static __always_inline bool open_record(const struct packet *p, const struct cache_entry *e, struct flow *f)
 {
 	__u32 earlier = 0;
+	__u8 serial = 0;
 	const struct shared_tuple t = tuple_by_entry(e, p);
 	const __u64 hash = hash_tuple(&t);
 	if (!flow_at(p->record - 1, f) || is_dirty(f)) {
@@ -50,14 +51,17 @@ static __always_inline bool open_record(const struct packet *p, const struct cac
 		if (place == NO_RECORD)
 			return false;
 		earlier = p->record;
-		if (flow_at(earlier - 1, f))
+		if (flow_at(earlier - 1, f)) {
+			serial = f->record->serial + 1;
 			hide_flow(f);
+		}
 		if (!flow_at(place, f))
 			return false;
 	}
 	record_begin(f->record, &t);
 	f->record->is_new = true;
 	f->record->earlier = earlier;
+	f->record->serial = serial;
 	if (t.protocol != IPPROTO_TCP)
 		f->record->hold = hold_of_new_datagram(t.local_port);
 	publish_flow(f, hash);

@@ -85,9 +85,10 @@ struct shared_record {
 	uint8_t is_new; // a filter has opened the flow, and the worker has not read that yet
 	uint8_t is_forgotten; // the worker has ended the flow, so the client's next packet may open another one
 	uint8_t kernel_only_state; // the state of a kernel-only flow, which has no entry in the flow table; otherwise 0
-	// Only the worker writes these. They outlast the flow, so that the worker can correct its counts.
+	// Only the worker writes the next two. They outlast the flow, so that the worker can correct its counts.
 	uint32_t seen_s;
 	uint16_t meter; // the meter that counts the flow as open; 0: none does
+	uint8_t serial; // of a flow that a filter has opened: that of the record at `earlier`, plus one
 };
 
 _Static_assert(sizeof(struct shared_record) == 128, "a record fills two cache lines");
@@ -199,6 +200,13 @@ RECORD_INLINE bool record_has_tuple(const struct shared_record *r, const struct 
 	const record_word *a = (const record_word *)&r->tuple;
 	const record_word *b = (const record_word *)t;
 	return ((a[0] ^ b[0]) | (a[1] ^ b[1]) | (a[2] ^ b[2]) | (a[3] ^ b[3]) | (a[4] ^ b[4])) == 0;
+}
+
+// Returns true if `before`, the record at r->earlier, still has the previous connection of r's tuple. Once the worker
+// has read that connection, its slot can go to any other one, even to a later one with the same tuple.
+RECORD_INLINE bool record_follows(const struct shared_record *r, const struct shared_record *before)
+{
+	return r->serial == (uint8_t)(before->serial + 1) && record_has_tuple(before, &r->tuple);
 }
 
 RECORD_INLINE uint32_t record_tag(uint64_t hash)

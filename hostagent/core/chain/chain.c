@@ -18,12 +18,17 @@ static uint64_t owner_word(const struct bucket_owners *owners, uint32_t i)
 	return addr_ref_is_ip6(owners->dips[i]) ? owners->words[i] : owners->dips[i].value;
 }
 
-static bool was_asked(const struct chain_packet *p, uint32_t name)
+static bool has_name(const struct chain_packet *p, uint32_t name)
 {
 	for (uint32_t i = 0; i < p->asked->n; i++)
 		if (p->asked->names[i] == name)
 			return true;
-	return name == p->name;
+	return false;
+}
+
+static bool was_asked(const struct chain_packet *p, uint32_t name)
+{
+	return name == p->name || has_name(p, name);
 }
 
 // Of the first of them: agents of version 0.1 know no more than these.
@@ -127,15 +132,48 @@ struct chain_step chain_end_search(const struct bucket_owners *owners, const str
 	return nobody_knows_it(owners, p, mark_parse(p->mark, owners));
 }
 
+// Returns the position of the latest owner that was not asked yet, or owners->n if there is none. An owner that has
+// deferred comes after all others, unless the next hop is the last one.
+static uint32_t find_next_owner(const struct bucket_owners *owners, const struct chain_packet *p, struct mark m)
+{
+	uint32_t unasked = owners->n;
+	uint32_t deferred = owners->n;
+	for (uint32_t i = owners->n; i-- > 0;) {
+		const uint32_t name = chain_name(owner_word(owners, i));
+		if (was_asked(p, name))
+			continue;
+		if (has_name(p, chain_deferred_name(name)))
+			deferred = i;
+		else
+			unasked = i;
+	}
+	if (deferred < owners->n && (unasked == owners->n || m.hops + 1 == CHAIN_HOPS_MAX))
+		return deferred;
+	return unasked;
+}
+
 // The latest owner whom the holder knows and nobody asked yet.
 static struct chain_step ask_another(const struct bucket_owners *owners, const struct chain_packet *p, struct mark m)
 {
-	uint32_t next = 0;
-	while (next < owners->n && was_asked(p, chain_name(owner_word(owners, next))))
-		next++;
+	const uint32_t next = find_next_owner(owners, p, m);
 	if (next == owners->n || m.hops >= CHAIN_HOPS_MAX)
 		return end_walk(owners, p, m);
 	return forward_to(owners->dips[next], m);
+}
+
+// Lets the other owners try before a flow that has ended takes the packet. CHAIN_ADOPT gives it to that flow.
+// Without names, only a mux's packet is sure to come back: the present owner begins the walk with it.
+static struct chain_step defer(const struct bucket_owners *owners, const struct chain_packet *p, struct mark m)
+{
+	const struct chain_step keep = { .action = CHAIN_ADOPT };
+	if (m.is_adopt || m.hops + 2 > CHAIN_HOPS_MAX)
+		return keep;
+	if (p->asked->n != m.hops)
+		return m.hops == 0 ? forward_to(owners->dips[0], m) : keep;
+	if (has_name(p, chain_deferred_name(p->name)))
+		return keep;
+	const uint32_t next = find_next_owner(owners, p, m);
+	return next < owners->n ? forward_to(owners->dips[next], m) : keep;
 }
 
 // Two with different lists would send it to and fro: where it does not say who was asked, they take turns through them.
@@ -161,6 +199,8 @@ static struct chain_step ask_next(const struct bucket_owners *owners, const stru
 struct chain_step chain_decide(const struct bucket_owners *owners, const struct chain_packet *p)
 {
 	struct mark m = mark_parse(p->mark, owners);
+	if (p->has_ended_flow)
+		return defer(owners, p, m);
 	if (m.is_adopt || (p->kind == CHAIN_SYN && p->is_present))
 		return adopt_or(p, DROP_ENCAP_NO_ENDPOINT);
 	if (p->kind == CHAIN_SYN)

@@ -13,6 +13,8 @@
 //
 // Behind the packet, inside the outer one, lie the names of those who were asked, 4 bytes for each hop: what follows a packet there is padding
 // to whoever delivers it. So everyone on anybody's list is asked, and nobody twice, also when lists differ.
+// An earlier owner at which the flow has ended cannot tell a late packet from one of the client's next connection. It
+// *defers*: it adds its name with all bits inverted, and gets the packet back if no other owner knows the flow.
 // Where names are missing (a packet nearly as long as the MTU, a host of an older version), the walk goes around the list by the counts
 // in the mark; a DIP that is in none of its owners' places sends to owner 0, from where it is the same. Once lists were found to differ, each
 // holder takes another one of its own owners with each hop then, so that two do not send it to and fro between them.
@@ -66,6 +68,12 @@ static inline uint32_t chain_name(uint64_t word)
 	return (uint32_t)(word ^ word >> 32);
 }
 
+// Returns the name that an owner adds when it defers.
+static inline uint32_t chain_deferred_name(uint32_t name)
+{
+	return ~name;
+}
+
 // To be called with each step to another DIP.
 static inline void chain_asked_add(struct chain_asked *a, uint32_t name)
 {
@@ -89,6 +97,7 @@ struct chain_packet {
 	bool is_present; // that DIP gets new connections
 	bool can_adopt; // it serves the endpoint, by its configuration
 	bool is_vacant;
+	bool has_ended_flow; // that DIP is an earlier owner, and a connection with this tuple has ended there
 };
 
 enum chain_action { CHAIN_ADOPT, CHAIN_FORWARD, CHAIN_DROP, CHAIN_SEARCH };

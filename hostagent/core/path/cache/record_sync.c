@@ -157,14 +157,20 @@ static bool needs_entry(const struct agent *a, const struct flow_tuple *t)
 	return e == NULL || e->keeps_clients || !flow_review_is_translated_as(t, e);
 }
 
+// Returns true if the record and the flow translate their client's packets alike.
+static bool has_same_translation(const struct dirty_record *n, const struct flow_entry *flow)
+{
+	return addr_ref_equal(flow->dip, n->tuple.dip) && flow->dip_port == n->tuple.dip_port &&
+	       flow_entry_is_as_is(flow) == n->tuple.as_is;
+}
+
 // A tuple can lose its record before its flow ends. Returns true if the filters' new flow amounts to the same flow.
 static bool continues(const struct dirty_record *n, const struct flow_entry *flow)
 {
 	const uint32_t states = 1u << FLOW_SYN | 1u << FLOW_SYN_ACK | 1u << FLOW_UDP_IN | 1u << FLOW_UDP;
 	if ((states >> flow_entry_state(flow) & 1) == 0 || flow_entry_has_shown_port(flow))
 		return false;
-	return addr_ref_equal(flow->dip, n->tuple.dip) && flow->dip_port == n->tuple.dip_port &&
-	       flow_entry_is_as_is(flow) == n->tuple.as_is;
+	return has_same_translation(n, flow);
 }
 
 // open_flow and follow_flow return the flow's meter.
@@ -210,7 +216,8 @@ static uint16_t follow_flow(struct agent *a, const struct dirty_record *n)
 	}
 	if (opens && !continues(n, flow))
 		r->permit = 0;
-	apply_events(a, n, flow_to_change(a, flow), false);
+	if (has_same_translation(n, flow)) // otherwise the flow is another connection from the client's port
+		apply_events(a, n, flow_to_change(a, flow), false);
 	return metering_meter_of(a, flow);
 }
 
@@ -230,7 +237,8 @@ static void sync_record(struct agent *a, uint32_t place)
 	counter_add(&a->news.n_read, 1);
 }
 
-// The earlier connections of its tuple come first. They can have only the slots of two sets in each part of the table.
+// Reads a dirty record, after those of its tuple's earlier connections. In any other order, a finished connection
+// would end the flow of an open one. These records can have only the slots of two sets in each part of the table.
 static void read_record(struct agent *a, uint32_t place)
 {
 	uint32_t places[4 * RECORD_WAYS];
@@ -239,7 +247,7 @@ static void read_record(struct agent *a, uint32_t place)
 		const struct shared_record *r = record_table_at(a->records, place);
 		const uint32_t earlier = __atomic_load_n(&r->earlier, __ATOMIC_RELAXED);
 		places[n++] = place;
-		if (!r->is_new || earlier == 0)
+		if (!r->is_new || earlier == 0 || !record_follows(r, record_table_at(a->records, earlier - 1)))
 			break;
 		place = earlier - 1;
 	}

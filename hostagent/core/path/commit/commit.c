@@ -40,7 +40,7 @@ APART static void commit_notes(struct agent *a, const struct packet *p, const st
 	if ((d->notes & NOTE_OTHER_MAC) != 0)
 		vm_macs_note_other(&a->vm_macs, p->port, &((const struct eth_header *)p->frame)->src);
 	if ((d->notes & NOTE_STRAY) != 0)
-		strays_note(&a->strays, p->hash, a->now);
+		strays_note(&a->strays, packet_stray_hash(p), a->now);
 	if ((d->notes & NOTE_MOVE) != 0)
 		++*moves_count(a, p->move->dip);
 	if ((d->notes & NOTE_REFUSAL) != 0 && a->refusals != NULL)

@@ -287,7 +287,7 @@ void metering_on_client_end(struct agent *a, const struct flow_entry *e, const s
 
 bool metering_is_client_end(const struct agent *a, const struct flow_entry *e, const struct packet *p)
 {
-	return handshake_of(a, e)->begun == end_of(p);
+	return ((handshake_of(a, e)->begun - end_of(p)) & TICK_MASK) <= 1;
 }
 
 void metering_on_removed(struct agent *a, const struct flow_entry *e)

@@ -107,8 +107,8 @@ void metering_on_client_end(struct agent *a, const struct flow_entry *e, const s
 // Records `seq` as the end of the client's bytes, unless the flow's handshake is still under way.
 void metering_note_client_end(struct agent *a, const struct flow_entry *e, uint32_t seq);
 
-// Returns true if this segment of the client ends where metering_on_client_end has recorded. The client's last
-// acknowledgement and a repeated FIN do.
+// Returns true if this segment of the client ends where metering_on_client_end has recorded, or just before that
+// FIN. The client's last acknowledgement and a repeated FIN do, and so does a segment that the FIN has overtaken.
 bool metering_is_client_end(const struct agent *a, const struct flow_entry *e, const struct packet *p);
 
 // Concludes a pending handshake with `outcome`, when the VM has responded in a way that the flow's state does not show.

@@ -12,6 +12,7 @@ struct chain_flow {
 	be16 vip_port;
 	uint8_t protocol;
 	enum chain_kind kind;
+	struct addr_ref ended_at; // an earlier owner here at which a connection with this tuple has ended, or none
 	const uint8_t *remote6; // of IPv6, as the next one: the whole address; else NULL
 	const uint8_t *vip6;
 };

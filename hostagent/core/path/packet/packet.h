@@ -144,6 +144,13 @@ static inline const struct tcp_header *packet_tcp(const struct packet *p)
 	return (const struct tcp_header *)(p->frame + p->ip.l4_off);
 }
 
+// Returns the hash under which a TCP segment counts as a stray (chain/strays.h). A stalled client repeats its
+// acknowledgement number, so a late segment of one connection does not start the timeout of the next from its port.
+static inline uint64_t packet_stray_hash(const struct packet *p)
+{
+	return hash_mix64(p->hash ^ packet_tcp(p)->ack);
+}
+
 static inline const struct icmp_header *packet_icmp(const struct packet *p)
 {
 	return (const struct icmp_header *)(p->frame + p->ip.l4_off);

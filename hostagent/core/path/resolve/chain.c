@@ -50,9 +50,10 @@ static struct chain_step walk(const struct agent *a, const struct packet *p, str
 		c.can_adopt = chain_is_served(a, f, d->dip);
 		c.is_vacant =
 			f->kind == CHAIN_UDP && !c.is_present && !moves_any(a) && metering_has_no_datagrams(a, f->vip, d->dip);
+		c.has_ended_flow = addr_ref_equal(f->ended_at, d->dip);
 		struct chain_step step = chain_decide(&bucket, &c);
 		if (step.action == CHAIN_FORWARD)
-			chain_asked_add(asked, c.name);
+			chain_asked_add(asked, c.has_ended_flow ? chain_deferred_name(c.name) : c.name);
 		if (step.action != CHAIN_FORWARD || !agent_owns_dip(a, step.to))
 			return step;
 		d->dip = step.to;
@@ -424,45 +425,39 @@ bool chain_resolve(const struct agent *a, const struct packet *p, struct decisio
 	if (p->mark == 0 && agent_config_vip_has(a->config, p->ip.dst, VIP_RESETS_STRAYS))
 		return false;
 	d->notes |= NOTE_STRAY;
-	if (!strays_are_due(&a->strays, p->hash, a->now))
+	if (!strays_are_due(&a->strays, packet_stray_hash(p), a->now))
 		return decide_drop(d, DROP_CHAIN_SKEW);
 	d->notes |= (p->mark & be16_from(CHAIN_MARK)) != 0 ? NOTE_CHAIN_ADOPTED : 0;
 	return false;
 }
 
-// A mux has followed the pin of a connection that has ended here. The packet goes to the present owner as if this
-// DIP were no owner and had not been asked, so the chain brings it back unless somebody knows it.
-COLD_PATH static bool pass_to_present_owner(const struct agent *a, const struct packet *p, struct decision *d,
-                                            const struct chain_flow *f, const struct endpoint_owners *owners)
+// Returns true if an earlier owner must ask the others before its ended flow takes this packet. The chain would not
+// bring the packet back to a DIP that is not listed. A repeated FIN that has already passed the present owner stays.
+COLD_PATH static bool must_defer(const struct agent *a, const struct packet *p, const struct flow_entry *flow,
+                                 const struct chain_flow *f, const struct endpoint_owners *owners)
 {
 	const struct bucket_owners bucket = chain_find_owners(a, owners, f);
-	if ((p->mark & be16_from(CHAIN_MARK)) != 0 || chain_position(&bucket, d->flow->dip) == CHAIN_NOT_OWNER)
+	if (chain_position(&bucket, flow->dip) == CHAIN_NOT_OWNER)
 		return false;
-	d->by = BY_CHAIN;
-	if (!is_within_limit(a, d, f->vip, SHARE_CHAIN))
-		return decide_drop(d, DROP_CHAIN_LIMITED);
-	struct chain_asked asked;
-	read_names(a, p, 0, &asked);
-	const struct chain_packet nobody = { .kind = CHAIN_TCP, .position = CHAIN_NOT_OWNER, .asked = &asked };
-	const struct chain_step step = chain_decide(&bucket, &nobody);
-	chain_asked_add(&asked, nobody.name);
-	send_on(a, p, d, &step, &asked);
-	return true;
+	return (p->mark & be16_from(CHAIN_MARK)) == 0 || !metering_is_client_end(a, flow, p);
 }
 
 bool chain_resolve_ended(const struct agent *a, const struct packet *p, struct decision *d)
 {
 	const struct endpoint_owners *owners = chain_owners_of_flow(a, d->flow);
 	const struct flow_tuple tuple = flow_entry_tuple(&a->flows, d->flow);
-	const struct chain_flow f = flow_of_packet(p);
+	struct chain_flow f = flow_of_packet(p);
 	const bool may_have_stand_in = stand_in_search_is_due(be16_to(p->mark));
 	if (owners == NULL && may_have_stand_in)
 		owners = present_owners(a, &p->ip);
 	if (owners == NULL || tcp_is_syn(p->ip.tcp_flags))
 		return false;
 	const bool is_searched = may_have_stand_in || search_round_of(be16_to(p->mark)) != SEARCH_NONE;
-	if (!is_searched && chain_way_back(a, &tuple) != CHAIN_FROM_MUXES)
-		return pass_to_present_owner(a, p, d, &f, owners);
+	if (!is_searched && chain_way_back(a, &tuple) != CHAIN_FROM_MUXES) {
+		if (!must_defer(a, p, d->flow, &f, owners))
+			return false;
+		f.ended_at = d->flow->dip;
+	}
 	d->by = BY_CHAIN;
 	return !take_step(a, p, d, &f, owners);
 }

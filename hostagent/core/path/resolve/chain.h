@@ -16,8 +16,8 @@ bool chain_resolve(const struct agent *a, const struct packet *p, struct decisio
 #define CHAIN_ENDED_S 2u // after which no packet of an ended connection is expected any more
 
 // Resolves a packet of d->flow, which has ended. Returns false if the packet stays with that flow.
-// The other owners are asked first, but only by the present one, to which the chain brings back a packet that nobody
-// knows. An earlier owner passes a mux's packet to the present one. A search passes the ended flow by.
+// The other owners are asked first, since the client may have used its port again. The chain brings back a packet that
+// none of them knows. A search passes the ended flow by.
 bool chain_resolve_ended(const struct agent *a, const struct packet *p, struct decision *d);
 
 // Passes an ICMP error about a flow that is unknown here along the chain, or drops it. It always decides.

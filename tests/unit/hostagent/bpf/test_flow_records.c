@@ -91,6 +91,57 @@ START_TEST(a_client_that_resets_its_connections_and_keeps_its_port_has_each_of_t
 	end();
 }
 
+static void reuse_port(uint16_t port, uint32_t n_connections)
+{
+	for (uint32_t i = 0; i < n_connections; i++)
+		run_whole((struct talk){ 1, port, IP_PROTO_TCP, { 9000 * i, 7000 * i }, "SsADdfFa" });
+}
+
+// The worker reads a port's first connection, and leaves its young second one for later. The following connections fill
+// the tuple's sets, so the last one gets the slot of the first, which the second still names as its predecessor.
+START_TEST(a_port_that_is_reused_quickly_keeps_its_open_connection)
+{
+	begin_warm();
+	for (uint16_t port = 1000; port < 1020; port++) {
+		struct talk second = { 1, port, IP_PROTO_TCP, { 500000, 600000 }, "SsA" };
+		const uint32_t n_open = count_open(&cached);
+		reuse_port(port, 1);
+		ck_assert(step(&second) && step(&second) && step(&second));
+		cached.agent.news.began.us -= RECORD_SYNC_PERIOD_US;
+		record_sync_poll(&cached.agent);
+		second.script = "fFa";
+		run_whole(second);
+		reuse_port(port, 2 * RECORD_WAYS - 2);
+		run_whole((struct talk){ 1, port, IP_PROTO_TCP, { 700000, 800000 }, "SsA" });
+		record_sync_catch_up(&cached.agent);
+		ck_assert_uint_eq(count_open(&cached), n_open + 1);
+	}
+	end();
+}
+
+// Some records are still unread after the change, since there are so many.
+START_TEST(a_connection_to_an_earlier_port_of_the_dip_does_not_end_the_next_one_from_its_client)
+{
+	const uint16_t n = 2 * RECORD_SYNC_AT_ONCE;
+	struct vip_config *vip = fixture_service(addr(VIP), addr(MACHINE));
+	begin_warm();
+	const uint32_t n_open = count_open(&cached);
+	for (uint16_t port = 1000; port < 1000 + n; port++)
+		reuse_port(port, 1);
+	vip->endpoints[0].dips[0].port = 8081;
+	fixture_change(&cached, test_put_valid_vip(vip));
+	agent_cache_review(&cached.agent);
+	rig.action = CACHE_UNWRAP;
+	for (uint16_t port = 1000; port < 1000 + n; port++) {
+		struct test_frame syn = make(&(struct talk){ 1, port, IP_PROTO_TCP, .seq = { 500000 } }, false, TCP_SYN, 0);
+		ck_assert(rig_run(&rig, &syn, 0) || agent_rig_receive(&rig, &cached, &syn, false));
+	}
+	for (int i = 0; i < 4; i++)
+		record_sync_catch_up(&cached.agent);
+	ck_assert_uint_eq(count_open(&cached), n_open + n);
+	end_without_comparing();
+}
+
 START_TEST(a_connection_goes_on_after_a_forged_reset_although_the_worker_had_no_entry_for_it)
 {
 	struct talk t = { 1, 1000, IP_PROTO_TCP, .script = "SsARdDdD" };
@@ -462,6 +513,8 @@ int main(void)
 		a_handshake_takes_as_long_as_it_did_whenever_the_worker_reads_of_it,
 		the_worker_reads_a_flow_once_for_all_its_packets_and_keeps_no_entry_for_one_that_is_over,
 		a_client_that_resets_its_connections_and_keeps_its_port_has_each_of_them_counted,
+		a_port_that_is_reused_quickly_keeps_its_open_connection,
+		a_connection_to_an_earlier_port_of_the_dip_does_not_end_the_next_one_from_its_client,
 		a_connection_goes_on_after_a_forged_reset_although_the_worker_had_no_entry_for_it,
 		the_filters_stop_carrying_a_flow_that_the_worker_ends,
 		a_single_question_counts_as_open_until_it_expires_and_then_begins_anew,

@@ -7,6 +7,9 @@
 
 #define CHURN "--hosts 20 --muxes 3 --connections 2000 --seconds 20 --udp 0 --churn trouble"
 #define THREE "--hosts 3 --muxes 3 --connections 1500 --seconds 40 --skew 0.1"
+#define REUSE                                                                                                    \
+	"--hosts 3 --muxes 2 --udp 0 --connections 100 --seconds 1 --reuse 300 --requests 1 --lifetime 0.001:0.004 " \
+	"--client-delay 200 --skew 0.01 --churn flap=1@0.3+0.1,weights=2@0.2+0.1"
 #define RESTARTS THREE " --udp 0 --churn restarts"
 
 static const char *const modes[] = { "--filters on", "--filters off", "--filters emptied", "--filters on --ip6" };
@@ -59,6 +62,11 @@ START_TEST(connections_need_no_entry_of_a_cache)
 	const struct sim_stats off = assert_whole(CHURN, "--filters off");
 	ck_assert_uint_eq(off.mux_carried + off.agent_carried, 0);
 	ck_assert_uint_gt(assert_whole(CHURN, "--filters emptied").entries_emptied, 0);
+}
+
+START_TEST(clients_that_reuse_their_ports_at_once_survive_changes_of_the_dips)
+{
+	ck_assert_uint_eq(assert_whole(REUSE, "--filters on").ports_reused, 100 * 300);
 }
 
 START_TEST(connections_survive_power_loss_and_cuts_with_and_without_a_leader)
@@ -124,8 +132,9 @@ START_TEST(the_same_options_give_the_same_run)
 	ck_assert_mem_eq(&first, &second, sizeof first);
 }
 
-SUITE_MAIN("sim-servers", the_filters_carry_nine_packets_in_ten_while_muxes_and_dips_change,
-           connections_need_no_entry_of_a_cache, connections_survive_power_loss_and_cuts_with_and_without_a_leader,
+SUITE_MAIN("sim-servers", clients_that_reuse_their_ports_at_once_survive_changes_of_the_dips,
+           the_filters_carry_nine_packets_in_ten_while_muxes_and_dips_change, connections_need_no_entry_of_a_cache,
+           connections_survive_power_loss_and_cuts_with_and_without_a_leader,
            udp_flows_and_clients_with_affinity_survive_changes_of_the_dips,
            the_filters_carry_connections_while_their_programs_restart,
            no_reply_leaves_with_the_servers_address_after_a_restart, a_run_fails_if_a_new_agent_forgets_connections,

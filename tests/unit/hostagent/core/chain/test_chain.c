@@ -189,6 +189,40 @@ START_TEST(random_views_end_within_the_limit)
 }
 END_TEST
 
-SUITE_MAIN("agent chain", a_packet_that_nobody_knows_goes_once_around,
-           where_views_differ_the_walk_goes_on_and_tcp_is_not_adopted, whatever_mark_comes_it_ends,
-           random_views_end_within_the_limit)
+// Follows a segment from a mux to the owner that takes it, and returns that owner's position. The earlier owners in the
+// set `ended` have an ended flow with its tuple, and the one at `live` has its connection.
+static uint32_t find_taker(const struct bucket_owners *owners, uint32_t at, uint32_t ended, uint32_t live)
+{
+	struct chain_asked asked = { 0 };
+	struct chain_packet p = { .kind = CHAIN_TCP, .asked = &asked, .can_adopt = true };
+	while (at != live) {
+		p.position = at;
+		p.name = addr_ref_ip4(owners->dips[at]);
+		p.has_ended_flow = (ended >> at & 1) != 0;
+		const struct chain_step step = chain_decide(owners, &p);
+		if (step.action == CHAIN_ADOPT)
+			break;
+		ck_assert(step.action == CHAIN_FORWARD && asked.n < CHAIN_HOPS_MAX);
+		chain_asked_add(&asked, p.has_ended_flow ? chain_deferred_name(p.name) : p.name);
+		p.mark = step.mark;
+		at = chain_position(owners, step.to);
+	}
+	return at;
+}
+
+START_TEST(an_ended_flow_gets_a_segment_only_if_no_owner_has_the_connection)
+{
+	const struct bucket_owners owners = owners_from("ABCDEF");
+	for (uint32_t ended = 2; ended < 1u << owners.n; ended += 2) {
+		for (uint32_t start = 0; start < owners.n; start++) {
+			for (uint32_t live = 0; live < owners.n; live++)
+				ck_assert_uint_eq(find_taker(&owners, start, ended, live), live);
+			ck_assert_uint_ne(ended >> find_taker(&owners, start, ended, CHAIN_NOT_OWNER) & 1, 0);
+		}
+	}
+}
+END_TEST
+
+SUITE_MAIN("agent chain", an_ended_flow_gets_a_segment_only_if_no_owner_has_the_connection,
+           a_packet_that_nobody_knows_goes_once_around, where_views_differ_the_walk_goes_on_and_tcp_is_not_adopted,
+           whatever_mark_comes_it_ends, random_views_end_within_the_limit)

@@ -281,6 +281,7 @@ static struct test_frame segment_at(uint8_t flags, uint32_t seq)
 	const struct test_tuple t = { .src = CLIENT, .dst = VIP, .src_port = 40000, .dst_port = 80 };
 	struct test_frame inner = test_tcp(&t, flags, NULL, 0);
 	((struct tcp_header *)(test_data(&inner) + ETH_BYTES + IP4_BYTES))->seq = be32_from(seq);
+	test_fix_checksums(&inner);
 	return marked(fixture_encapsulate(MUX, "10.1.1.11", &inner), 0);
 }
 
@@ -303,6 +304,7 @@ START_TEST(a_port_that_is_reused_at_once_is_looked_for_at_the_other_owners)
 	set_up();
 	open_and_close();
 	ck_assert_mem_eq(next_of(segment_at(TCP_ACK, 102), &mark), TO_VM1, strlen(TO_VM1));
+	ck_assert_mem_eq(next_of(segment_at(TCP_ACK, 101), &mark), TO_VM1, strlen(TO_VM1)); // the FIN has overtaken it
 	ck_assert_str_eq(next_of(segment_at(TCP_ACK, 900001), &mark), "10.1.2.11");
 	fixture_fini(&f);
 }
@@ -325,6 +327,42 @@ START_TEST(an_outdated_pin_does_not_bring_the_next_connection_to_the_ended_ones_
 		chain_decide(&owners, &(struct chain_packet){ .kind = CHAIN_TCP, .mark = mark, .asked = &asked });
 	ck_assert(step.action == CHAIN_FORWARD && addr_ref_equal(step.to, owners.dips[1]));
 	ck_assert_mem_eq(next_of(marked(segment_at(TCP_ACK, 900001), step.mark), &mark), TO_VM1, strlen(TO_VM1));
+	fixture_fini(&f);
+}
+END_TEST
+
+// Returns the segment as it comes along the chain, with these names behind it.
+static struct test_frame with_names(struct test_frame frame, const be32 *names, uint16_t n)
+{
+	struct ip4_header *outer = (struct ip4_header *)(test_data(&frame) + ETH_BYTES);
+	const be16 length = be16_from((uint16_t)(be16_to(outer->total_length) + n * sizeof *names));
+	memcpy(test_data(&frame) + frame.len, names, n * sizeof *names);
+	frame.len += n * (uint32_t)sizeof *names;
+	outer->checksum = checksum_update16(outer->checksum, outer->total_length, length);
+	outer->total_length = length;
+	return marked(frame, CHAIN_MARK | n);
+}
+
+// The client's next connection began at 10.1.2.12, while that owned the bucket.
+START_TEST(an_ended_flow_lets_the_chain_ask_the_other_owners_first)
+{
+	static const char *const owners[] = { "10.1.2.12", "10.1.1.11", "10.1.2.11", NULL };
+	be32 names[CHAIN_HOPS_MAX] = { test_ip4("10.1.2.11") };
+	uint16_t mark;
+	set_up();
+	open_and_close();
+	fixture_change(&f, fixture_history(VIP, IP_PROTO_TCP, 80, owners));
+	f.agent.settings.mtu = 1600;
+	struct test_frame frame = with_names(segment_at(TCP_ACK, 900001), names, 1);
+	const struct agent_packet p = fixture_inbound(&f, &frame);
+	ck_assert_int_eq(p.verdict, AGENT_TO_UPLINK);
+	ck_assert_uint_eq(((const struct ip4_header *)(p.frame + ETH_BYTES))->dst, test_ip4("10.1.2.12"));
+	ck_assert_uint_eq(names_of(&p, names), 2);
+
+	names[2] = test_ip4("10.1.2.12");
+	ck_assert_mem_eq(next_of(with_names(segment_at(TCP_ACK, 900001), names, 3), &mark), TO_VM1, strlen(TO_VM1));
+	fixture_pass(&f, 10);
+	ck_assert_mem_eq(next_of(with_names(segment_at(TCP_FIN | TCP_ACK, 101), names, 1), &mark), TO_VM1, strlen(TO_VM1));
 	fixture_fini(&f);
 }
 END_TEST
@@ -490,6 +528,19 @@ START_TEST(what_nobody_knows_is_adopted_when_it_has_come_for_some_seconds)
 }
 END_TEST
 
+START_TEST(a_late_segment_does_not_shorten_the_wait_of_the_next_connection_from_its_port)
+{
+	struct test_frame next = marked(tcp_from(HOST2, "10.1.1.11", 40000, 80, TCP_ACK), CHAIN_MARK | CHAIN_MARK_ADOPT);
+	set_up();
+	memset(&f.agent.strays, 0, sizeof f.agent.strays);
+	expect("late", next, "drop chain_skew");
+	fixture_pass(&f, 10);
+	((struct tcp_header *)(test_data(&next) + ETH_BYTES + 2 * IP4_BYTES))->ack = be32_from(900001);
+	expect("of the next connection", next, "drop chain_skew");
+	fixture_fini(&f);
+}
+END_TEST
+
 START_TEST(a_dip_that_does_not_own_the_bucket_sends_on_also_without_a_history)
 {
 	uint16_t mark;
@@ -546,6 +597,8 @@ SUITE_MAIN("agent chained", what_is_unknown_goes_to_the_next_owner_in_a_header_o
            every_kind_of_packet_has_its_way, a_drained_dip_gets_no_connection_but_keeps_those_that_it_has,
            a_port_that_is_reused_at_once_is_looked_for_at_the_other_owners,
            an_outdated_pin_does_not_bring_the_next_connection_to_the_ended_ones_vm,
+           an_ended_flow_lets_the_chain_ask_the_other_owners_first,
+           a_late_segment_does_not_shorten_the_wait_of_the_next_connection_from_its_port,
            a_drained_dip_says_that_it_is_vacant_only_after_its_last_datagram_flow,
            a_flow_that_was_reached_by_a_detour_is_reported_to_every_mux,
            an_icmp_error_follows_the_chain_of_the_packet_inside, a_flood_of_strays_is_limited,
