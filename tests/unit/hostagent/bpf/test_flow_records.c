@@ -106,6 +106,7 @@ START_TEST(a_port_that_is_reused_quickly_keeps_its_open_connection)
 		struct talk second = { 1, port, IP_PROTO_TCP, { 500000, 600000 }, "SsA" };
 		const uint32_t n_open = count_open(&cached);
 		reuse_port(port, 1);
+		rig_advance(&rig, DELAY_US); // so the first record has the earliest hold
 		ck_assert(step(&second) && step(&second) && step(&second));
 		cached.agent.news.began.us -= RECORD_SYNC_PERIOD_US;
 		record_sync_poll(&cached.agent);
@@ -122,23 +123,25 @@ START_TEST(a_port_that_is_reused_quickly_keeps_its_open_connection)
 // Some records are still unread after the change, since there are so many.
 START_TEST(a_connection_to_an_earlier_port_of_the_dip_does_not_end_the_next_one_from_its_client)
 {
-	const uint16_t n = 2 * RECORD_SYNC_AT_ONCE;
+	const uint16_t n_others = RECORD_SYNC_AT_ONCE * 3 / 2;
 	struct vip_config *vip = fixture_service(addr(VIP), addr(MACHINE));
 	begin_warm();
 	const uint32_t n_open = count_open(&cached);
-	for (uint16_t port = 1000; port < 1000 + n; port++)
+	for (uint16_t port = 1000; port < 1020; port++)
 		reuse_port(port, 1);
+	for (uint16_t port = 1; port <= n_others; port++)
+		run_whole((struct talk){ 2, port, IP_PROTO_TCP, .script = "S" });
 	vip->endpoints[0].dips[0].port = 8081;
 	fixture_change(&cached, test_put_valid_vip(vip));
 	agent_cache_review(&cached.agent);
 	rig.action = CACHE_UNWRAP;
-	for (uint16_t port = 1000; port < 1000 + n; port++) {
+	for (uint16_t port = 1000; port < 1020; port++) {
 		struct test_frame syn = make(&(struct talk){ 1, port, IP_PROTO_TCP, .seq = { 500000 } }, false, TCP_SYN, 0);
 		ck_assert(rig_run(&rig, &syn, 0) || agent_rig_receive(&rig, &cached, &syn, false));
 	}
 	for (int i = 0; i < 4; i++)
 		record_sync_catch_up(&cached.agent);
-	ck_assert_uint_eq(count_open(&cached), n_open + n);
+	ck_assert_uint_eq(count_open(&cached), n_open + n_others + 20);
 	end_without_comparing();
 }
 
