@@ -86,6 +86,15 @@ static int submit(struct api_call *call, const json_t *args, struct request *r, 
 	return api_submit(call, args, s);
 }
 
+// Warns that enforcing ownership does not revisit what hosts have attached.
+static void warn_of_attachments(const struct store *state, const struct cluster_settings *after, json_t *warnings)
+{
+	if (store_enforces_ownership(state) || protections_resolve(state, after).ownership == OWNERSHIP_OPEN)
+		return;
+	json_array_append_new(warnings, json_string("security.ownership: attached DIPs stay attached, even outside their "
+	                                            "hosts' prefixes: check them with `anantactl dip list`"));
+}
+
 static json_t *make_result(struct api_call *call, struct request *r)
 {
 	struct lost_protections lost;
@@ -103,6 +112,7 @@ static json_t *make_result(struct api_call *call, struct request *r)
 	json_object_set_new(result, "warnings", plan_add_lost(json_array(), &lost));
 	network_warn_of_segment(call->client, &call->state.settings, &r->change.settings,
 	                        json_object_get(result, "warnings"));
+	warn_of_attachments(&call->state, &r->change.settings, json_object_get(result, "warnings"));
 	return result;
 }
 

@@ -54,6 +54,16 @@ START_TEST(one_setting_changes_and_the_others_stay)
 }
 END_TEST
 
+START_TEST(enforcing_ownership_says_what_it_leaves_in_place)
+{
+	begin();
+	CHECK_RUN(SET "security.ownership=open 2>&1 | grep 'stay attached'", 1, "");
+	CHECK_RUN(SET "security.ownership=enforced", 0, "warning: security.ownership: attached DIPs stay attached");
+	CHECK_RUN(SET "snat.log_s=5 2>&1 | grep 'stay attached'", 1, "");
+	cluster_end(&cluster);
+}
+END_TEST
+
 START_TEST(settings_open_no_wall_in_silence_and_are_rolled_back)
 {
 	static const char opens[] = "warning: walls.link_local opens";
@@ -157,6 +167,7 @@ START_TEST(a_site_on_a_segment_keeps_snat_to_open_unless_the_document_names_it)
 END_TEST
 
 SUITE_MAIN("cli settings", a_site_on_a_segment_keeps_snat_to_open_unless_the_document_names_it,
-           one_setting_changes_and_the_others_stay, settings_open_no_wall_in_silence_and_are_rolled_back,
-           vips_and_groups_open_no_wall_in_silence, a_terminal_gets_the_managers_counters_only_on_request,
-           dips_and_placers_lose_no_restriction_in_silence, status_notes_an_open_wall_without_failing)
+           enforcing_ownership_says_what_it_leaves_in_place, one_setting_changes_and_the_others_stay,
+           settings_open_no_wall_in_silence_and_are_rolled_back, vips_and_groups_open_no_wall_in_silence,
+           a_terminal_gets_the_managers_counters_only_on_request, dips_and_placers_lose_no_restriction_in_silence,
+           status_notes_an_open_wall_without_failing)
