@@ -144,8 +144,8 @@ static struct mux_settings settings_of(const struct program *p)
 	if (address6 != NULL)
 		memcpy(settings.address6, address6->addr.bytes, sizeof settings.address6);
 	struct node_info info = node_config_info(node);
-	(void)spreading_add_sources(&info);
-	encap_sources_init(&settings.encap_sources, info.encap_sources, info.n_encap_sources, settings.address);
+	const uint8_t ttl = spreading_add_sources(&info) ? ENCAP_TTL_MAX : ENCAP_TTL;
+	encap_sources_init(&settings.encap_sources, info.encap_sources, info.n_encap_sources, settings.address, ttl);
 	settings.vectors = choose_vectors(p->config.vectors);
 	return settings;
 }

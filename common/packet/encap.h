@@ -15,6 +15,7 @@
 
 #define ENCAP_BYTES IP4_BYTES // what encapsulation adds to a packet
 #define ENCAP_TTL 64
+#define ENCAP_TTL_MAX 255 // proves that no router has forwarded the packet (RFC 5082)
 #define ENCAP_COUNTED \
 	0x4000u // from a mux, in a large frame: whoever cuts it counts on from here, so that the rest says nothing
 #define ENCAP_PASSED_PIN \

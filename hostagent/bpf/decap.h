@@ -9,11 +9,13 @@
 #include "hostagent/bpf/serve.h"
 #include "hostagent/core/chain/mark.h"
 
-struct prefix_map muxes SEC(".maps"); // the cache takes only the tunnels from these sources
+struct prefix_map muxes SEC(".maps"); // the cache takes only the tunnels from these sources,
+struct prefix_map adjacent_muxes SEC(".maps"); // and those from these sources that have passed no router
 
 struct known_mux {
 	__u64 addr[2];
 	__u64 generation; // 1 + the summary's mux_generation
+	__u64 least_ttl;
 };
 
 enum { KNOWN_MUX_BITS = 9 };
@@ -25,9 +27,9 @@ struct {
 	__type(value, struct known_mux);
 } known_muxes SEC(".maps");
 
-// Returns true if the cache may take tunnels from this source, because it is a mux's. Only the border may evaluate a
-// source within a private network. A search among prefixes is slow, so each CPU remembers its hits.
-static __always_inline bool is_mux(const struct shared_addr *aligned)
+// Returns true if the cache may take a tunnel with this source and TTL, because it is a mux's. Only the border may
+// evaluate a source within a private network. A search among prefixes is slow, so each CPU remembers its hits.
+static __always_inline bool is_mux(const struct shared_addr *aligned, __u32 ttl)
 {
 	const record_word *addr = (const record_word *)aligned;
 	const __u32 at = cache_absorb(addr[0], addr[1] ^ addr[1] >> 32) >> (64 - KNOWN_MUX_BITS);
@@ -35,13 +37,18 @@ static __always_inline bool is_mux(const struct shared_addr *aligned)
 	struct known_mux *known = bpf_map_lookup_elem(&known_muxes, &at);
 	if (known == NULL || s == NULL)
 		return false;
-	const struct known_mux now = { { addr[0], addr[1] }, 1ull + s->mux_generation };
+	struct known_mux now = { { addr[0], addr[1] }, 1ull + s->mux_generation, 0 };
 	if (known->generation == now.generation && known->addr[0] == now.addr[0] && known->addr[1] == now.addr[1])
-		return true;
-	if (!has(&muxes, aligned) || (is_filled(SHARED_NETWORKS) && has(&networks, aligned)))
+		return ttl >= known->least_ttl;
+	if (!has(&muxes, aligned)) {
+		if (!has(&adjacent_muxes, aligned))
+			return false;
+		now.least_ttl = ENCAP_TTL_MAX;
+	}
+	if (is_filled(SHARED_NETWORKS) && has(&networks, aligned))
 		return false;
 	*known = now;
-	return true;
+	return ttl >= now.least_ttl;
 }
 
 // Returns true if the agent takes the packets for this address, as it does for those of its VMs.
@@ -283,7 +290,7 @@ static __always_inline __u64 decap_known(struct __sk_buff *skb, bool is_ip6)
 	union ip_start outer;
 	if (!is_plain_tunnel(skb, is_ip6, &outer, &p))
 		return NO_PLAIN_TUNNEL;
-	if (!is_mux(&p.src))
+	if (!is_mux(&p.src, is_ip6 ? outer.bytes[7] : outer.bytes[8]))
 		return PUNT_NOT_FROM_MUX;
 	if (!read_inner_flow_info(skb, is_ip6, &p, &info))
 		return NO_PLAIN_TUNNEL;

@@ -114,6 +114,7 @@ struct server {
 	struct history_bounds *history_bounds;
 	struct keys_service *keys;
 	struct block_rest_service *block_rests;
+	struct source_service *sources;
 	struct told_muxes *mux_events;
 	struct overload_service *overload;
 	struct trouble_events *troubles;

@@ -8,7 +8,8 @@ struct tunnel {
 	struct tunnel_dst dst;
 	_Alignas(8) struct shared_addr from;
 	__u32 source_number; // counts the outer sources from 1; 0: the machine's address
-	__u32 tos;
+	__u16 tos;
+	__u16 ttl;
 };
 
 // Returns the parity of 64 bits. The product adds up the parities of all nibbles.
@@ -35,7 +36,7 @@ static __always_inline __u32 hash_for_source(const struct cache_sources *s, cons
 	return hash;
 }
 
-// Chooses the outer source of a flow's tunnel, and writes it to `t`. Returns false if it is the machine's address.
+// Writes the outer source and the TTL of a flow's tunnel to `t`. Returns false if the source is the machine's address.
 SUBPROGRAM int choose_source(const struct cache_key *key, __u32 is_ip6, struct tunnel *t)
 {
 	const struct cache_control *control = find_control_block();
@@ -47,6 +48,7 @@ SUBPROGRAM int choose_source(const struct cache_key *key, __u32 is_ip6, struct t
 	if (n == 0 || is_own(&client)) { // encap_sources_spread keeps an outer source that equals the inner one
 		t->from = of_family(settings.own, is_ip6);
 		t->source_number = 0;
+		t->ttl = ENCAP_TTL;
 		return false;
 	}
 	const __u32 hash = is_ip6 ? hash_for_source(s, key, true) : hash_for_source(s, key, false);
@@ -54,6 +56,7 @@ SUBPROGRAM int choose_source(const struct cache_key *key, __u32 is_ip6, struct t
 	const __u64 words[2] = { s->first[0], s->first[1] | choice << 56 };
 	__builtin_memcpy(&t->from, words, sizeof words);
 	t->source_number = choice + 1;
+	t->ttl = s->ttl;
 	return true;
 }
 
@@ -84,10 +87,13 @@ static __always_inline FLATTEN void write_outer(struct frame f, __u8 *ip, const 
 	if (is_ip6) {
 		encap_write_ip6(ip, __builtin_assume_aligned(&t->from, 8), __builtin_assume_aligned(&t->dst.to, 8), inner_bytes,
 		                true, ip6_begin(t->tos, t->dst.mark));
+		ip[offsetof(struct ip6_header, hop_limit)] = t->ttl;
 		return;
 	}
 	encap_template_init(&ends, t->from.words[3], t->dst.to.words[3]);
+	ends.sum += t->ttl - ENCAP_TTL;
 	encap_write_ip4(ip, &ends, ip4_begin(t->tos, inner_bytes), segment_bytes(f) != 0 ? ENCAP_COUNTED : t->dst.mark);
+	ip[offsetof(struct ip4_header, ttl)] = t->ttl;
 }
 
 static __always_inline bool push_by_xdp(struct xdp_md *xdp, const struct tunnel *t, const bool is_ip6,

@@ -1,5 +1,7 @@
 #include "mux/io/source_switch.h"
 
+#include <string.h>
+
 #include "common/base/memory.h"
 #include "common/io/os/log.h"
 #include "common/model/objects/spreading.h"
@@ -14,6 +16,7 @@ struct source_switch {
 	uv_timer_t timer;
 	enum spreading state;
 	struct source_summary tests; // of link-local sources
+	char routed_host[NAME_BYTES]; // has a DIP behind a router; "": no host has
 	bool is_asking;
 	bool is_in_vain; // the configuration has lost them since it asked
 };
@@ -45,9 +48,24 @@ static enum spreading evaluate_tests(struct source_switch *s)
 	if (paths->have_sources_changed)
 		s->tests = path_probes_sum_sources(paths, s->parts.store);
 	paths->have_sources_changed = false;
+	if (s->routed_host[0] != '\0') {
+		(void)text_copy(s->tests.host, sizeof s->tests.host, s->routed_host);
+		return SPREADING_FILTERED;
+	}
 	if (s->tests.verdict == SOURCES_PASSED)
 		return SPREADING_ON;
 	return s->tests.verdict == SOURCES_FILTERED ? SPREADING_FILTERED : SPREADING_UNTESTED;
+}
+
+static void find_routed_host(struct source_switch *s)
+{
+	const struct ip_prefix *subnet = node_config_address(s->parts.node, false);
+	if (subnet == NULL || !s->parts.node->uplink_is_shared)
+		return;
+	const struct dip_info *dip = spreading_find_routed_dip(s->parts.store, subnet);
+	const char *host = dip != NULL ? dip->host : "";
+	s->parts.paths->have_sources_changed |= strcmp(host, s->routed_host) != 0;
+	(void)text_copy(s->routed_host, sizeof s->routed_host, host);
 }
 
 // The workers still send to the hosts that the change removes, so it can only end the spreading.
@@ -56,6 +74,8 @@ void source_switch_before_change(struct source_switch *s, const struct tables_ch
 	if (s->parts.node->n_encap_sources > 0)
 		return;
 	s->parts.paths->have_sources_changed |= path_probes_is_affected(s->parts.paths, s->parts.store, change);
+	if (change->is_all || change->dips.n > 0)
+		find_routed_host(s);
 	const enum spreading state = evaluate_tests(s);
 	if (state != SPREADING_ON)
 		set_state(s, state);

@@ -7,7 +7,7 @@
 // From SCHEMA_ATTACHED on: then no agent is left that does not know them.
 //
 // Nobody has prepared the network for link-local sources (common/model/objects/spreading.h), so those are used only
-// while probes from them reach every host. Threads: the control thread.
+// while no DIP lies behind a router, and probes from them reach every host. Threads: the control thread.
 #pragma once
 
 #include <uv.h>
@@ -37,8 +37,8 @@ void source_switch_destroy(struct source_switch *s);
 // have acknowledged them. Otherwise stops spreading over them.
 void source_switch_on_config(struct source_switch *s);
 
-// Stops spreading over link-local sources if a change adds a host that is untested. Call it when the store has the
-// change, before the workers get it.
+// Stops spreading over link-local sources if a change adds an untested host or a routed DIP. Call it when the store has
+// the change, before the workers get it.
 void source_switch_before_change(struct source_switch *s, const struct tables_change *change);
 
 // Turns spreading over link-local sources on or off, according to the source tests. Call it after each step of the

@@ -3,11 +3,12 @@
 import itertools
 import socket
 
-from classes import long_tier
+from classes import in_ci, long_tier
 from harness import eventually
+from machine import BUILD
 from scripts import build
 from test_flow_cache import CacheTest
-from test_sharing import TWO
+from test_sharing import ONE, TWO
 
 HALVES = ["ip saddr 169.254.76.160/29", "ip saddr 169.254.76.168/29", "ip6 saddr fe80::a9fe:6020/125", "ip6 saddr fe80::a9fe:6028/125"]  # of server2
 
@@ -27,6 +28,9 @@ class SpreadingTest(CacheTest):
 
         eventually(has_state, f"the mux reports {state}", 90)
 
+    def notes(self):
+        return {note["what"]: note["text"] for note in self.lab.ask("status", check=False)["notes"]}
+
     def ask_once_each(self):
         """Nothing repeats a lost datagram."""
         for vip in self.vips:
@@ -42,6 +46,25 @@ class SpreadingTest(CacheTest):
         eventually(lambda: self.ask_once_each() or all(watch.packets() for watch in watches), "clients' packets come from many sources")
 
 
+@in_ci
+class Trust(SpreadingTest):
+    def test_agents_refuse_link_local_sources_from_behind_a_router_and_the_mux_falls_back_without_loss(self):
+        self.assert_spreads()
+        self.assertNotIn("not-spreading", self.notes())
+        self.lab.anantactl("settings", "set", "mux.spread=off")
+        eventually(lambda: self.ask_once_each() or self.lab.ask("mux", "show", "server2")["encap_sources"] == [], "the leader removes the sources")
+        self.assertEqual(self.lab.counters("host", "server1")["drop_encap_source"], 0)
+
+        self.sh("sysctl -qw net.ipv4.conf.eth0.accept_redirects=0 net.ipv4.conf.all.accept_redirects=0", "server2")
+        self.sh(f"ip route add {ONE[0]} via 10.0.0.1", "server2")
+        self.lab.anantactl("settings", "set", "mux.spread=on")
+        eventually(lambda: self.ask_once_each() or self.lab.counters("mux", "server2")["hosts_filtering_sources"] == 1, "the mux finds the router")
+        self.wait_state("filtered", "server1")
+        self.assertGreater(self.lab.counters("host", "server1")["drop_encap_source"], 0)
+        self.ask_once_each()
+        self.assertIn("`encap_sources`", self.notes()["not-spreading"])
+
+
 @long_tier
 class NewSite(SpreadingTest):
     def test_it_spreads_past_strict_rp_filter_until_the_setting_is_off(self):
@@ -54,6 +77,25 @@ class NewSite(SpreadingTest):
         self.ask_once_each()
         self.wait_state("off")
         self.assertEqual(self.lab.counters("mux", "server2")["encap_sources"], 0)
+        self.assertEqual(self.lab.counters("host", "server1")["drop_encap_source"], 0)
+
+    def test_a_dip_behind_a_router_ends_the_spreading_at_once(self):
+        self.assert_spreads()
+        self.lab.anantactl("host", "attach", "server1", "--vm", "far", "--dip", "10.9.9.9", "--interface", "far", "--wait")
+        self.assertEqual(self.lab.ask("mux", "show", "server2")["spreading"]["state"], "filtered")
+
+    def test_the_upgrade_of_a_mux_of_0_6_0_closes_the_hole_and_loses_no_tunnel(self):
+        self.publish(mux=ONE)
+        self.processes = {}
+        self.signal("ananta-mux", "TERM")
+        self.run_by_hand("ananta-mux", build("0.6.0"))
+        eventually(lambda: self.lab.ask("mux", "show", "server1")["spreading"]["state"] == "on", "the old mux spreads", 90)
+        self.assertIn("sources-unguarded", self.notes())
+        self.wait_counted(self.ask_once_each)
+        flood = self.lab.spawn("client1", "socat", "-u", "-b", "20", "/dev/zero", f"udp:{self.vips[0]}:80")
+        self.replace("ananta-mux", f"{BUILD}/bin")
+        eventually(lambda: "sources-unguarded" not in self.notes(), "the note ends")
+        flood.kill()
         self.assertEqual(self.lab.counters("host", "server1")["drop_encap_source"], 0)
 
     def test_a_filter_of_one_source_costs_no_packet_and_is_named(self):

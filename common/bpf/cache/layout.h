@@ -312,7 +312,8 @@ static inline int punt_list_matches(const struct punt_list *list, const uint64_t
 enum { CACHE_SOURCE_BITS = 4, CACHE_KEY_WORDS = 5 };
 struct cache_sources {
 	uint64_t first[2];
-	uint64_t n; // a power of two; 0: the mux uses its own address
+	uint32_t n; // a power of two; 0: the mux uses its own address
+	uint32_t ttl;
 	uint64_t masks[CACHE_SOURCE_BITS][CACHE_KEY_WORDS];
 };
 

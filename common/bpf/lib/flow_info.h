@@ -28,7 +28,7 @@ struct flow_info {
 
 // The beginning of an IP header of either family.
 union ip_start {
-	__u8 bytes[8];
+	__u8 bytes[10];
 	__be16 words[4];
 };
 

@@ -62,6 +62,21 @@ bool address_sets_prune_vips(struct filter_set *s, enum node_role role, const st
 
 // ---- Muxes ----
 
+// Returns the length of the prefix of encap_sources that begins at this address, among the muxes that have or lack
+// `sends_max_ttl`, or 0 if there is none.
+static uint32_t bits_of_encap_sources(const struct ip_addr *addr, const struct store *store, bool sends_max_ttl)
+{
+	for (uint32_t i = 0; i < store->muxes.n; i++) {
+		const struct node_info *mux = store_mux(store, i);
+		if (mux->is_revoked || mux->sends_max_ttl != sends_max_ttl)
+			continue;
+		for (uint32_t k = 0; k < mux->n_encap_sources; k++)
+			if (ip_addr_equal(addr, &mux->encap_sources[k].addr))
+				return 128 - (uint32_t)__builtin_ctz(encap_sources_count(&mux->encap_sources[k]));
+	}
+	return 0;
+}
+
 static uint32_t bits_of_mux(const struct ip_addr *addr, const void *user)
 {
 	const struct store *store = user;
@@ -69,26 +84,35 @@ static uint32_t bits_of_mux(const struct ip_addr *addr, const void *user)
 		const struct node_info *mux = store_mux(store, i);
 		if (!mux->is_revoked && (ip_addr_equal(addr, &mux->addr) || ip_addr_equal(addr, &mux->addr6)))
 			return 128;
-		for (uint32_t k = 0; !mux->is_revoked && k < ENCAP_PREFIXES_MAX; k++) {
-			const struct ip_prefix *sources = &mux->encap_sources[k];
-			if (ip_addr_equal(addr, &sources->addr))
-				return 128 - (uint32_t)__builtin_ctz(encap_sources_count(sources));
-		}
 	}
-	return 0;
+	return bits_of_encap_sources(addr, store, false);
 }
 
-bool address_sets_follow_muxes(struct filter_set *s, const struct store *store)
+static uint32_t bits_of_adjacent_mux(const struct ip_addr *addr, const void *store)
 {
-	if (!filter_set_prune(s, ADDRESS_SET_MUXES, bits_of_mux, store))
+	return bits_of_encap_sources(addr, store, true);
+}
+
+// Fills one set with those addresses and encap_sources of the muxes for which `bits_of` returns a length.
+static bool follow_muxes(struct filter_set *s, enum address_set_id set, const struct store *store,
+                         uint32_t (*bits_of)(const struct ip_addr *addr, const void *store))
+{
+	if (!filter_set_prune(s, set, bits_of, store))
 		return false;
 	for (uint32_t i = 0; i < store->muxes.n; i++) {
 		const struct node_info *mux = store_mux(store, i);
 		const struct ip_addr addrs[] = { mux->addr, mux->addr6, mux->encap_sources[0].addr,
 			                             mux->encap_sources[1].addr };
 		for (size_t k = 0; k < sizeof addrs / sizeof *addrs; k++)
-			if (!filter_set_put(s, ADDRESS_SET_MUXES, &addrs[k], bits_of_mux(&addrs[k], store)))
+			if (!filter_set_put(s, set, &addrs[k], bits_of(&addrs[k], store)))
 				return false;
 	}
 	return true;
+}
+
+bool address_sets_follow_muxes(struct filter_set *s, const struct store *store)
+{
+	if (!follow_muxes(s, ADDRESS_SET_ADJACENT_MUXES, store, bits_of_adjacent_mux))
+		return false;
+	return follow_muxes(s, ADDRESS_SET_MUXES, store, bits_of_mux);
 }

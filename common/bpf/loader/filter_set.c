@@ -24,8 +24,8 @@ static const char *const filter_names[N_FILTERS] = { "ananta_ingress",  "ananta_
 	                                                 "ananta_deliver",  "ananta_reply",  "ananta_other_in",
 	                                                 "ananta_other_out" };
 static const char *const proxy_names[] = { "ananta_proxy_in", "ananta_proxy_eg" };
-static const char *const set_names[N_ADDRESS_SETS] = { "vips",  "addresses", "hidden", "sources",
-	                                                   "muxes", "networks",  "servers" };
+static const char *const set_names[N_ADDRESS_SETS] = { "vips",  "addresses",      "hidden",   "sources",
+	                                                   "muxes", "adjacent_muxes", "networks", "servers" };
 
 // ---- Loading ----
 
@@ -279,9 +279,10 @@ void filter_set_renew_hops(struct filter_set *s)
 
 static bool note_set_change(struct filter_set *s, enum address_set_id set)
 {
-	if (set == ADDRESS_SET_MUXES || set == ADDRESS_SET_NETWORKS)
+	const bool is_of_muxes = set == ADDRESS_SET_MUXES || set == ADDRESS_SET_ADJACENT_MUXES;
+	if (is_of_muxes || set == ADDRESS_SET_NETWORKS)
 		s->summary.mux_generation++;
-	if (set == ADDRESS_SET_MUXES)
+	if (is_of_muxes)
 		return s->object == NULL || write_summary(s);
 	if (set == ADDRESS_SET_ADDRESSES)
 		return filter_set_note_filled(s, SHARED_ADDRESSES);

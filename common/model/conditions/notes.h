@@ -25,6 +25,8 @@
 	  "has more than 64: see docs/guides/holder.md") \
 	X(FROM_COPY, "from-copy", NULL) \
 	X(MANAGER_LOST, "manager-lost", NULL) \
+	X(NOT_SPREADING, "not-spreading", NULL) \
+	X(SOURCES_UNGUARDED, "sources-unguarded", NULL) \
 	X(WITHDRAWAL_COVERED, "withdrawal-covered", NULL) \
 	X(CLIENTS_DENIED, "clients-denied", NULL)
 // clang-format on

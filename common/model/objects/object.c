@@ -81,6 +81,7 @@ static const struct field node_fields[] = {
 	{ .type = FIELD_FLAG, AT(node_info, knows_search) },
 	{ .type = FIELD_FLAG, AT(node_info, knows_stand_ins), .feature = FEATURE_IGNORABLE },
 	{ .type = FIELD_FLAG, AT(node_info, guards_private_vips), .feature = FEATURE_IGNORABLE },
+	{ .type = FIELD_FLAG, AT(node_info, sends_max_ttl), .feature = FEATURE_IGNORABLE },
 	{ NUMBER(node_info, segment_mac), .feature = FEATURE_IGNORABLE },
 	{ NUMBER(node_info, unproven_family), .feature = FEATURE_IGNORABLE },
 	{ .type = FIELD_FLAG, AT(node_info, routes_follow) },

@@ -95,6 +95,7 @@ struct node_info { // a mux, or a host with its agent
 	bool knows_search; // of a host: its agent passes on the search for an owner (common/model/history.h)
 	bool knows_stand_ins; // it keeps connections that began while a mux avoided their DIP (docs/internals/failover.md)
 	bool guards_private_vips; // of a mux: only members and their tunnels reach them (docs/internals/routes.md)
+	bool sends_max_ttl; // of a mux: agents accept its encap_sources only with ENCAP_TTL_MAX (spreading.h)
 	bool routes_follow; // of a host: the network stops sending it the packets of a DIP that has left (BGP, proxy ARP)
 	bool is_revoked; // follows the node's standing, from SCHEMA_OWNERS on: other nodes accept nothing from it
 	bool awaits_agent; // of a host that an operator has added: its agent has not registered yet

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/model/objects/covered.h"
 #include "common/model/schema.h"
 
 #define SPREADING_ROW(id, word, text) { word, text },
@@ -45,6 +46,12 @@ static struct ip_prefix link_local_block(const struct ip_addr *own)
 	return block;
 }
 
+bool spreading_has_link_local(const struct node_info *mux)
+{
+	const struct ip_prefix block = link_local_block(&mux->addr);
+	return mux->n_encap_sources > 0 && ip_prefix_compare(&mux->encap_sources[0], &block) == 0;
+}
+
 bool spreading_add_sources(struct node_info *mux)
 {
 	if (mux->n_encap_sources > 0 || !mux->is_shared)
@@ -60,4 +67,28 @@ bool spreading_assign_sources(const struct store *s, struct node_info *mux)
 	if (s->schema < SCHEMA_NAMES || spreading_check_site(s, mux->is_shared) != SPREADING_ON)
 		return false;
 	return spreading_add_sources(mux);
+}
+
+bool spreading_has_unwanted_sources(const struct store *s, const struct node_info *mux)
+{
+	return spreading_has_link_local(mux) && spreading_check_site(s, mux->is_shared) == SPREADING_OFF;
+}
+
+// Without BGP, each machine has an on-link route to the private networks.
+static bool is_on_link(const struct store *s, const struct ip_prefix *subnet, const struct ip_addr *addr)
+{
+	if (ip_prefix_contains(subnet, addr))
+		return true;
+	return s->settings.announces_on_segment && network_prefixes_contain(&s->settings, addr);
+}
+
+const struct dip_info *spreading_find_routed_dip(const struct store *s, const struct ip_prefix *subnet)
+{
+	for (uint32_t i = 0; i < s->dips.n; i++) {
+		const struct dip_info *dip = store_dip(s, i);
+		const struct ip_addr *tunnel_dst = dip_info_has_via(dip) ? &dip->via : &dip->dip;
+		if (ip_addr_is_v4(tunnel_dst) && !is_on_link(s, subnet, tunnel_dst))
+			return dip;
+	}
+	return NULL;
 }

@@ -2,6 +2,9 @@
 //
 // With the setting `mux.spread`, a mux on a shared uplink that lists none gets link-local ones. They follow from its
 // addresses. The managers store them like listed ones, so agents of earlier releases accept them, too.
+//
+// A router's check of source addresses lets link-local ones pass, so anybody outside could use them. The mux therefore
+// sends such tunnels with the highest TTL, and agents accept no lower one from a mux that has `sends_max_ttl`.
 #pragma once
 
 #include "common/model/objects/store.h"
@@ -18,7 +21,7 @@
 	X(NO_PROBES, "no-probes", "no: probe_hosts is off, so the mux cannot test its link-local sources") \
 	X(UNACKNOWLEDGED, "unacknowledged", "not yet: an agent has not acknowledged its encap_sources") \
 	X(UNTESTED, "untested", "not yet: it waits for answers to its probes from ") \
-	X(FILTERED, "filtered", "no: a router or a filter drops link-local sources on the way to ")
+	X(FILTERED, "filtered", "no: a router or a filter stops link-local sources on the way to ")
 
 #define SPREADING_ID(id, word, text) SPREADING_##id,
 enum spreading { SPREADINGS(SPREADING_ID) SPREADING_END };
@@ -37,10 +40,20 @@ static inline bool spreading_resolve(const struct cluster_info *cluster, uint8_t
 // Returns SPREADING_ON if the site gives link-local sources to a mux that lists none, and otherwise the reason why not.
 enum spreading spreading_check_site(const struct store *s, bool is_shared);
 
+// Returns true if the mux has the link-local sources that follow from its addresses.
+bool spreading_has_link_local(const struct node_info *mux);
+
 // Gives the mux its link-local sources, unless it lists others or has a NIC of its own. Returns true if it added them.
 bool spreading_add_sources(struct node_info *mux);
 
 // Calls spreading_add_sources on behalf of the managers if the site wants such sources, and returns true if it added
-// them. When the site no longer wants them, a mux keeps them until it subscribes again, so that the agents accept its
-// last packets.
+// them.
 bool spreading_assign_sources(const struct store *s, struct node_info *mux);
+
+// Returns true if the mux still has link-local sources although `mux.spread` is off. The leader removes them once the
+// mux has stopped using them.
+bool spreading_has_unwanted_sources(const struct store *s, const struct node_info *mux);
+
+// Returns a DIP whose IPv4 tunnels from a mux in `subnet` would pass a router, or NULL if there is none. Probes visit
+// a host's DIPs in turn, so they would find such a DIP only after packets had been lost.
+const struct dip_info *spreading_find_routed_dip(const struct store *s, const struct ip_prefix *subnet);

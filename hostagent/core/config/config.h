@@ -29,6 +29,7 @@
 #include "common/packet/addr_handles.h"
 #include "common/packet/guest_routes.h"
 #include "common/packet/headers.h"
+#include "common/packet/encap.h"
 #include "hostagent/core/config/config_change.h"
 #include "hostagent/core/config/authorizations.h"
 #include "hostagent/core/config/networks.h"
@@ -524,17 +525,27 @@ static inline bool agent_config_is_usual_source(const struct agent_config *c, co
 	return c->usual_sources.ip4[addr[3]] == load32(addr) && load32(addr) != 0;
 }
 
-// Prefixes do not vouch for an address that the store names: if that is no source by itself, it is a revoked node's or a DIP.
-static inline bool agent_config_is_encap_source(const struct agent_config *c, be32 addr)
+// A source's value counts the nodes that may send from it with any TTL. This bit says that a mux sends from it with
+// ENCAP_TTL_MAX (common/model/objects/spreading.h).
+#define SOURCE_HAS_MAX_TTL 0x8000u
+
+static inline bool source_map_accepts(const struct addr_map *sources, struct addr_ref addr, uint8_t ttl)
 {
-	return __builtin_expect(addr_map_lookup(&c->encap_sources, addr_ref_of_ip4(addr)) != NULL, 1) ||
+	const struct addr_slot *slot = addr_map_lookup(sources, addr);
+	return slot != NULL && (slot->value != SOURCE_HAS_MAX_TTL || ttl == ENCAP_TTL_MAX);
+}
+
+// Prefixes do not vouch for an address that the store names: if that is no source by itself, it is a revoked node's or a DIP.
+static inline bool agent_config_is_encap_source(const struct agent_config *c, be32 addr, uint8_t ttl)
+{
+	return __builtin_expect(source_map_accepts(&c->encap_sources, addr_ref_of_ip4(addr), ttl), 1) ||
 	       (agent_prefixes_hold(&c->hosts, addr) && !agent_config_is_known(c, addr_ref_of_ip4(addr)));
 }
 
 static inline bool agent_config_is_encap_source6(const struct agent_config *c, const uint8_t *addr,
-                                                 struct addr_ref handle)
+                                                 struct addr_ref handle, uint8_t ttl)
 {
-	return __builtin_expect(addr_map_lookup(&c->encap_sources6, handle) != NULL, 1) ||
+	return __builtin_expect(source_map_accepts(&c->encap_sources6, handle, ttl), 1) ||
 	       (agent_prefixes_hold6(&c->hosts, addr) && !agent_config_is_known(c, handle));
 }
 

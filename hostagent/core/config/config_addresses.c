@@ -45,17 +45,20 @@ static void note_usual_source(struct usual_sources *s, const struct ip_addr *add
 		memset(place, 0, n_bytes);
 }
 
+// Counts a node in or out as a source of tunnels, or notes a mux that sends with the highest TTL if `by` is 0.
 // An address may be a host's and a further source of a mux, or pass from host to host within one update.
 static void count_source(struct config_build *b, const struct ip_addr *addr, int by)
 {
 	struct addr_map *m = ip_addr_is_v4(addr) ? &b->config->encap_sources : &b->config->encap_sources6;
 	const struct addr_ref handle = config_handle(b, addr);
 	const struct addr_slot *slot = addr_map_lookup(m, handle);
-	const int n_nodes = (slot != NULL ? slot->value : 0) + by;
-	const bool is_source = n_nodes > 0 && !addr_ref_is_none(handle);
-	note_usual_source(&b->config->usual_sources, addr, is_source);
+	int value = (slot != NULL ? slot->value : 0) + by;
+	if (by == 0)
+		value |= (int)SOURCE_HAS_MAX_TTL;
+	const bool is_source = value > 0 && !addr_ref_is_none(handle);
+	note_usual_source(&b->config->usual_sources, addr, is_source && value != SOURCE_HAS_MAX_TTL);
 	if (is_source)
-		config_map_insert(b, m, handle, (uint16_t)n_nodes);
+		config_map_insert(b, m, handle, (uint16_t)value);
 	else if (slot != NULL)
 		config_map_remove(m, handle);
 }
@@ -79,7 +82,7 @@ static void add_mux(struct config_build *b, const struct node_info *mux)
 		for (uint32_t k = 0; k < encap_sources_count(&mux->encap_sources[i]); k++) {
 			const struct ip_addr addr = encap_source_at(&mux->encap_sources[i], k);
 			if (!mux->is_revoked)
-				count_source(b, &addr, 1);
+				count_source(b, &addr, mux->sends_max_ttl ? 0 : 1);
 			else if (settings_have_host_address(&b->store->settings, &addr))
 				count_known(b, &addr, 1); // so that the prefix does not vouch for it
 		}

@@ -44,6 +44,7 @@
 #include "manager/io/snat/snat_watch.h"
 #include "manager/io/queries/state_query.h"
 #include "manager/io/health/traffic_service.h"
+#include "manager/io/services/source_service.h"
 #include "manager/io/services/trouble_events.h"
 #include "manager/io/services/vip_moves.h"
 #include "manager/io/services/wait_service.h"
@@ -80,6 +81,7 @@ const struct service *const services[] = {
 	&history_bounds_hooks,
 	&keys_service_hooks,
 	&block_rest_service_hooks,
+	&source_service_hooks,
 	&mux_events_hooks,
 	&vip_moves_hooks,
 	&path_service_hooks,

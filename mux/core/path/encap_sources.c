@@ -5,17 +5,20 @@
 
 static void init4(struct encap_sources *s, const struct ip_prefix *prefix, be32 own_address)
 {
+	const be32 before[2] = { own_address, ENCAP_TTL };
 	s->n4 = encap_sources_count(prefix);
 	for (uint32_t i = 0; i < s->n4; i++) {
 		const struct ip_addr addr = encap_source_at(prefix, i);
 		s->ip4[i].addr = ip_addr_to_v4(&addr);
-		s->ip4[i].delta = checksum_delta(&own_address, &s->ip4[i].addr, sizeof own_address);
+		const be32 after[2] = { s->ip4[i].addr, s->ttl };
+		s->ip4[i].delta = checksum_delta(before, after, sizeof before);
 	}
 }
 
-void encap_sources_init(struct encap_sources *s, const struct ip_prefix *prefixes, uint32_t n, be32 own_address)
+void encap_sources_init(struct encap_sources *s, const struct ip_prefix *prefixes, uint32_t n, be32 own_address,
+                        uint8_t ttl)
 {
-	*s = (struct encap_sources){ 0 };
+	*s = (struct encap_sources){ .ttl = ttl };
 	for (uint32_t i = 0; i < n; i++) {
 		if (ip_addr_is_v4(&prefixes[i].addr)) {
 			init4(s, &prefixes[i], own_address);
@@ -48,12 +51,14 @@ static inline uint32_t hash6(const uint8_t *inner)
 static inline void set_source4(const struct encap_sources *s, uint8_t *outer, uint32_t hash)
 {
 	const uint32_t i = hash & (s->n4 - 1);
+	outer[8] = s->ttl;
 	store16(outer + 10, checksum_apply(load16(outer + 10), s->ip4[i].delta));
 	store32(outer + 12, s->ip4[i].addr);
 }
 
 static inline void set_source6(const struct encap_sources *s, uint8_t *outer, uint32_t hash)
 {
+	outer[7] = s->ttl;
 	memcpy(outer + 8, s->ip6.bytes, sizeof s->ip6.bytes);
 	outer[23] |= (uint8_t)(hash & (s->n6 - 1));
 }

@@ -12,8 +12,9 @@
 #include "mux/core/path/pipeline.h"
 
 // Sets up the outer sources from their prefixes. `own_address` is the IPv4 source that packets have before they are
-// spread.
-void encap_sources_init(struct encap_sources *s, const struct ip_prefix *prefixes, uint32_t n, be32 own_address);
+// spread, and `ttl` is the TTL that they have afterwards.
+void encap_sources_init(struct encap_sources *s, const struct ip_prefix *prefixes, uint32_t n, be32 own_address,
+                        uint8_t ttl);
 
 // Replaces the outer source of an encapsulated frame with the one that its inner packet hashes to. Leaves other frames
 // unchanged.

@@ -297,7 +297,7 @@ static uint32_t hash_for_source(const uint64_t key[CACHE_KEY_WORDS], bool is_ip6
 static void describe_sources(const struct encap_sources *s, bool is_ip6, struct cache_sources *ret_sources)
 {
 	const struct ip_addr first = is_ip6 ? s->ip6 : ip_addr_from_v4(s->ip4[0].addr);
-	*ret_sources = (struct cache_sources){ 0 };
+	*ret_sources = (struct cache_sources){ .ttl = s->ttl };
 	memcpy(ret_sources->first, first.bytes, sizeof first.bytes);
 	for (uint32_t i = 0; i < 64 * CACHE_KEY_WORDS; i++) {
 		uint64_t key[CACHE_KEY_WORDS] = { 0 };

@@ -84,9 +84,10 @@ struct encap_sources {
 	uint32_t n6; // likewise
 	struct {
 		be32 addr;
-		uint16_t delta; // by which the outer header's sum changes when it takes the place of the mux's own address
+		uint16_t delta; // by which the outer header's sum changes with this address and `ttl`
 	} ip4[ENCAP_SOURCES_MAX];
 	struct ip_addr ip6; // the first one: the others differ in the last bits
+	uint8_t ttl;
 };
 
 // The instructions of the burst path (mux/core/path/burst/vectors.h).

@@ -90,7 +90,7 @@ void bench_worker_init(struct bench_worker *w, uint32_t i, const struct bench_op
 	if (ip_prefix_parse(BENCH_SOURCES, &sources[0], NULL) != 0 ||
 	    ip_prefix_parse(BENCH_SOURCES6, &sources[1], NULL) != 0)
 		bench_die("no prefixes");
-	encap_sources_init(&w->mux.settings.encap_sources, sources, 2, settings.address);
+	encap_sources_init(&w->mux.settings.encap_sources, sources, 2, settings.address, ENCAP_TTL);
 	w->mux.spreads_sources = o->spreads_sources;
 	learn_gateways(&w->mux);
 	traffic_init(&w->traffic, o, o->path, 42 + i);

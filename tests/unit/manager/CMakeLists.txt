@@ -100,6 +100,7 @@ ananta_test(manager-agent-queue VIRTUAL SOURCES io/test_agent_queue.c DEPENDS te
 ananta_test(manager-liveness VIRTUAL SOURCES io/test_liveness.c DEPENDS test_inner_manager)
 ananta_test(manager-rollback VIRTUAL SOURCES io/test_rollback.c DEPENDS test_inner_manager)
 ananta_test(manager-leader-networks VIRTUAL SOURCES core/networks/test_leader_networks.c DEPENDS test_inner_manager test_vips)
+ananta_test(manager-source-service VIRTUAL SOURCES io/test_source_service.c DEPENDS test_inner_manager test_vips)
 ananta_test(manager-shares VIRTUAL SOURCES io/test_shares.c DEPENDS test_inner_manager)
 ananta_test(manager-streams VIRTUAL SOURCES io/test_streams.c DEPENDS test_inner_manager test_vips)
 ananta_test(manager-crowd VIRTUAL SOURCES io/test_crowd.c DEPENDS test_inner_manager)

@@ -42,11 +42,11 @@ FOR_EACH_FAMILY bool inbound_burst_is_tunnel(const struct agent *a, const uint8_
 	if (is_outer6)
 		return (is_matched || outer[0] >> 4 == 6) && be16_to(load16(outer + 4)) == total &&
 		       (__builtin_expect(agent_config_is_usual_source(a->config, outer + 8, true), 1) ||
-		        agent_config_is_encap_source6(a->config, outer + 8, agent_lookup_handle(a, outer + 8)));
+		        agent_config_is_encap_source6(a->config, outer + 8, agent_lookup_handle(a, outer + 8), outer[7]));
 	const bool is_plain = is_matched || (load64(outer) & BURST_IP4_START_BITS) == 0x45;
 	return is_plain && be16_to(load16(outer + 2)) == total + ENCAP_BYTES &&
 	       (__builtin_expect(agent_config_is_usual_source(a->config, outer + 12, false), 1) ||
-	        agent_config_is_encap_source(a->config, load32(outer + 12)));
+	        agent_config_is_encap_source(a->config, load32(outer + 12), outer[8]));
 }
 
 // Returns true if the outer header has ECN bits that the inner packet lacks.

@@ -31,12 +31,18 @@ static be16 mark_of(const struct packet *p)
 	return p->ip.is_ip6 ? load16(p->frame + ETH_BYTES + 2) : packet_ip4(p)->id;
 }
 
+static HOT_PATH bool has_encap_source(const struct agent *a, const struct packet *p)
+{
+	if (!p->ip.is_ip6)
+		return agent_config_is_encap_source(a->config, addr_ref_ip4(p->ip.src), packet_ip4(p)->ttl);
+	const struct ip6_header *outer = (const struct ip6_header *)(p->frame + ETH_BYTES);
+	return agent_config_is_encap_source6(a->config, packet_src(p), packet_sender(a, p), outer->hop_limit);
+}
+
 // Only muxes and hosts may send through a tunnel. A piece of its packet is nothing that a VM may see.
 static HOT_PATH bool is_good_tunnel(const struct agent *a, struct packet *p)
 {
-	const struct agent_config *c = a->config;
-	if (p->status == DROP_NONE && (p->ip.is_ip6 ? agent_config_is_encap_source6(c, packet_src(p), packet_sender(a, p))
-	                                            : agent_config_is_encap_source(c, addr_ref_ip4(p->ip.src))))
+	if (p->status == DROP_NONE && has_encap_source(a, p))
 		return true;
 	classify_invalid(p, p->status != DROP_NONE ? p->status : DROP_ENCAP_SOURCE);
 	return false;

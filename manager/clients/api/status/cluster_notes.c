@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/model/conditions/conditions.h"
+#include "common/model/objects/spreading.h"
 #include "common/model/schema.h"
 #include "manager/clients/api/facts/role_view.h"
 #include "manager/clients/api/facts/copy_source.h"
@@ -51,6 +52,43 @@ json_t *cluster_notes_make(const struct cluster_view *v)
 	return notes;
 }
 
+// Adds a note whose row has no text, and takes over `text`.
+static void add_named_note(json_t *notes, enum note_type type, json_t *text)
+{
+	json_array_append_new(notes, json_pack("{s:s, s:o}", "what", note_rows[type].word, "text", text));
+}
+
+// Notes the first mux that cannot use its link-local sources.
+static void note_filtered_sources(const struct node_list *nodes, json_t *notes)
+{
+	for (uint32_t i = 0; nodes != NULL && i < nodes->n; i++) {
+		const struct node_status *mux = &nodes->items[i];
+		if (strcmp(mux->spreading, spreading_word(SPREADING_FILTERED)) != 0)
+			continue;
+		add_named_note(
+			notes, CLUSTER_NOTE_NOT_SPREADING,
+			json_sprintf("mux %s sends all tunnels from one address, because link-local sources do not reach "
+		                 "%s: give the muxes routed `encap_sources`, as docs/guides/routers.md describes",
+		                 mux->name, mux->spreading_host));
+		return;
+	}
+}
+
+// Notes the first mux whose link-local sources the agents accept from behind a router, too.
+static void note_unguarded_sources(const struct store *state, json_t *notes)
+{
+	for (uint32_t i = 0; state != NULL && i < state->muxes.n; i++) {
+		const struct node_info *mux = store_mux(state, i);
+		if (mux->sends_max_ttl || mux->is_revoked || !spreading_has_link_local(mux))
+			continue;
+		add_named_note(notes, CLUSTER_NOTE_SOURCES_UNGUARDED,
+		               json_sprintf("agents accept the link-local sources of mux %s even from behind a router: upgrade "
+		                            "it, or run `anantactl settings set mux.spread=off`",
+		                            mux->name));
+		return;
+	}
+}
+
 // NULL: no server that is still listed has had a manager before.
 static const char *find_server_without_manager(const struct status_facts *facts, const struct cluster_reply *leader)
 {
@@ -74,9 +112,8 @@ static void note_covered_black_holes(const struct status_facts *facts, json_t *n
 			continue;
 		if (route_view_explain_cover(facts->nodes, facts->state, vip, cover) == NULL)
 			continue;
-		json_t *text = json_sprintf("vip %s is withdrawn, but %s", ip_addr_format(&vip->vip, addr), cover);
-		json_array_append_new(
-			notes, json_pack("{s:s, s:o}", "what", note_rows[CLUSTER_NOTE_WITHDRAWAL_COVERED].word, "text", text));
+		add_named_note(notes, CLUSTER_NOTE_WITHDRAWAL_COVERED,
+		               json_sprintf("vip %s is withdrawn, but %s", ip_addr_format(&vip->vip, addr), cover));
 	}
 }
 
@@ -92,17 +129,18 @@ json_t *cluster_notes_of_site(const struct status_facts *facts, const struct sta
 		                                copy_source_format(facts->copy, text)));
 	if (facts->state != NULL)
 		note_covered_black_holes(facts, notes);
+	note_filtered_sources(facts->nodes, notes);
+	note_unguarded_sources(facts->state, notes);
 	if (facts->state != NULL && role_view_has_unelected(facts->nodes))
 		add_note(notes, CLUSTER_NOTE_HOLDER_NOT_ELECTED);
 	if (facts->state == NULL || facts->is_partial || leader->n_replicas != 1)
 		return notes;
 	const char *server = find_server_without_manager(facts, leader);
 	if (server != NULL)
-		json_array_append_new(
-			notes, json_pack("{s:s, s:o}", "what", note_rows[CLUSTER_NOTE_MANAGER_LOST].word, "text",
-		                     json_sprintf("only one manager is left, so the loss of its server needs a restore from a "
-		                                  "backup: run `anantactl rejoin` on %s to give it a manager again",
-		                                  server)));
+		add_named_note(notes, CLUSTER_NOTE_MANAGER_LOST,
+		               json_sprintf("only one manager is left, so the loss of its server needs a restore from a "
+		                            "backup: run `anantactl rejoin` on %s to give it a manager again",
+		                            server));
 	else if (facts->state->settings.announces_on_segment && (summary->muxes.n > 1 || summary->hosts.n > 1))
 		add_note(notes, CLUSTER_NOTE_ONE_MANAGER);
 	return notes;

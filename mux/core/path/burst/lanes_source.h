@@ -272,7 +272,7 @@ static HOT_PATH u32x8 add_halves(u32x8 x)
 
 // Prepares outer IPv4 headers as encap_write_ip4 does. Returns the plain frames that have an IPv4 tunnel destination
 // and fit the MTU.
-static uint32_t encap4(struct burst *b, uint32_t mtu, be32 source, uint32_t source_mask)
+static uint32_t encap4(struct burst *b, uint32_t mtu, be32 source, uint32_t source_mask, uint32_t ttl)
 {
 	const uint32_t flags = be16_from(IP4_DONT_FRAGMENT);
 	uint32_t unsuitable = 0;
@@ -280,7 +280,7 @@ static uint32_t encap4(struct burst *b, uint32_t mtu, be32 source, uint32_t sour
 		const struct inner inner = read_inner(b, i);
 		const u32x8 n_bytes = eight_load(&b->l3_bytes[i]) + ENCAP_BYTES;
 		const u32x8 head = 0x45 | inner.tos << 8 | eight_swap_bytes(n_bytes);
-		const u32x8 ttl_protocol = ENCAP_TTL | inner.protocol << 8;
+		const u32x8 ttl_protocol = ttl | inner.protocol << 8;
 		const u32x8 src = source | (eight_load(&b->source_hashes[i]) & source_mask) << 24;
 		const u32x8 dst = eight_load(&b->ways[i]);
 		const u32x8 sum = add_halves(head) + flags + ttl_protocol + add_halves(src) + add_halves(dst);

@@ -108,8 +108,8 @@ static uint32_t send_over_ip4(struct burst *b, const struct mux_worker *w)
 	if (s->address == 0 || !find_gateways(&w->neighbors, w->mac48, ETHER_IP4, &g))
 		return 0;
 	const bool spreads = w->spreads_sources && sources->n4 > 0;
-	const uint32_t sent =
-		b->lanes->encap4(b, s->mtu, spreads ? sources->ip4[0].addr : s->address, spreads ? sources->n4 - 1 : 0);
+	const uint32_t sent = spreads ? b->lanes->encap4(b, s->mtu, sources->ip4[0].addr, sources->n4 - 1, sources->ttl)
+	                              : b->lanes->encap4(b, s->mtu, s->address, 0, ENCAP_TTL);
 	const struct sender sender = { .frames = b->frames, .vips = w->vips, .ethernet = g.headers[0] };
 	BURST_DO(i, sent, write_ip4(b, i, &sender));
 	if (g.n > 1)
@@ -128,8 +128,11 @@ APART static uint32_t send_over_ip6(struct burst *b, const struct mux_worker *w)
 	const uint32_t sent = b->lanes->encap6(b, s->mtu);
 	const struct sender sender = { b->frames, w->vips, s->handles, g.headers[0], source };
 	BURST_DO(i, sent, write_ip6(b, i, &sender));
-	BURST_EACH (i, spreads ? sent : 0)
-		sender.frames[i].data[ETH_BYTES + 23] |= (uint8_t)(b->source_hashes[i] & (s->encap_sources.n6 - 1));
+	BURST_EACH (i, spreads ? sent : 0) {
+		uint8_t *outer = sender.frames[i].data + ETH_BYTES;
+		outer[7] = s->encap_sources.ttl;
+		outer[23] |= (uint8_t)(b->source_hashes[i] & (s->encap_sources.n6 - 1));
+	}
 	if (g.n > 1)
 		choose_gateways(b, sent, &g);
 	return sent;

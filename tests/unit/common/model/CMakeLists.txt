@@ -17,3 +17,4 @@ ananta_test(mux-routes-plan PURE SOURCES routes/test_routes_plan.c DEPENDS mux_f
 ananta_test(mux-bird-config PURE SOURCES routes/test_bird_config.c DEPENDS mux_core)
 ananta_test(mux-bird-sessions PURE SOURCES routes/test_bird_sessions.c DEPENDS mux_core)
 ananta_test(stated-limits PURE SOURCES test_stated_limits.c DEPENDS agent_io mux_io manager_io manager_cli)
+ananta_test(model-spreading PURE SOURCES test_spreading.c DEPENDS model test_vips)

@@ -1,4 +1,5 @@
 // The flows that the filters open by themselves.
+#include "common/bpf/loader/address_sets.h"
 #include "tests/unit/common/bpf/builds.h"
 #include "tests/unit/hostagent/bpf/twin_agents.h"
 
@@ -151,6 +152,49 @@ START_TEST(only_the_worker_gives_out_a_tuple_that_the_machine_has_used_directly)
 	end_without_comparing();
 }
 
+// Registers a mux with link-local sources at the agent and its filters, and returns the first source of the family.
+static const char *put_spreading_mux(const char *name, const char *address, bool sends_max_ttl)
+{
+	struct change mux = test_put_node(OBJECT_MUX, name, address);
+	mux.node.sends_max_ttl = sends_max_ttl;
+	mux.node.n_encap_sources = 1;
+	ck_assert_int_eq(ip_prefix_parse(is_ip6 ? "fe80::a9fe:4010/124" : "169.254.64.16/28", mux.node.encap_sources, NULL),
+	                 0);
+	fixture_change(&cached, mux);
+	ck_assert(address_sets_follow_muxes(&rig.filter_set, &cached.store));
+	return is_ip6 ? "fe80::a9fe:4013" : "169.254.64.19";
+}
+
+// Returns how many of the filters and the worker accept a SYN in a tunnel with this source and TTL.
+static int count_accepting(const char *source, uint8_t ttl)
+{
+	static uint16_t port = 1000;
+	const struct test_tuple t = { .src = addr("198.51.100.1"), .dst = addr(VIP), .src_port = port++, .dst_port = 80 };
+	const struct test_frame inner = test_tcp(&t, TCP_SYN, NULL, 0);
+	struct test_frame frame = fixture_encapsulate(source, addr(MACHINE), &inner);
+	test_data(&frame)[ETH_BYTES + (is_ip6 ? 7 : 8)] = ttl;
+	test_fix_checksums(&frame);
+	rig.action = CACHE_UNWRAP;
+	const int n_filters = rig_carries(&rig, frame, 0);
+	return n_filters + agent_rig_process(&cached, &frame, false);
+}
+
+START_TEST(a_link_local_source_needs_the_highest_ttl_unless_an_older_mux_has_it)
+{
+	begin();
+	warm_both_ports();
+	const char *source = put_spreading_mux("new", "10.0.0.41", true);
+	ck_assert_int_eq(count_accepting(source, 254), 0);
+	ck_assert_int_eq(count_accepting(source, 255), 2);
+	ck_assert_int_eq(count_accepting(source, 254), 0);
+	ck_assert_int_eq(count_accepting(addr(MUX), 63), 2);
+	(void)put_spreading_mux("old", "10.0.0.42", false);
+	ck_assert_int_eq(count_accepting(source, 63), 2);
+	(void)put_spreading_mux("old", "10.0.0.42", true);
+	ck_assert_int_eq(count_accepting(source, 63), 0);
+	end_without_comparing();
+}
+
 int main(void)
 {
 	const TTest *const tests[] = { short_connections_questions_and_floods_never_reach_the_worker,
@@ -158,6 +202,7 @@ int main(void)
 		                           a_datagram_that_an_earlier_owner_may_know_opens_no_flow,
 		                           random_conversations_end_alike_whenever_the_worker_reads_the_news,
 		                           a_mapped_address_in_a_tunnel_of_ipv6_does_not_pass_for_the_mux_or_the_machine,
+		                           a_link_local_source_needs_the_highest_ttl_unless_an_older_mux_has_it,
 		                           only_the_worker_gives_out_a_tuple_that_the_machine_has_used_directly,
 		                           the_filters_open_a_flow_only_for_a_packet_for_which_the_worker_would };
 	const int status = builds_run_suite("first packets, IPv4", tests, sizeof tests / sizeof *tests);

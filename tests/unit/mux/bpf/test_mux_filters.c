@@ -184,7 +184,7 @@ START_TEST(the_filters_and_the_mux_choose_one_outer_source_for_the_machines_own_
 	const struct test_frame frame = test_tcp(&t, TCP_ACK, NULL, 0);
 	load_filters();
 	mux = golden_world.create();
-	encap_sources_init(&mux->worker.settings.encap_sources, &sources, 1, mux->worker.settings.address);
+	encap_sources_init(&mux->worker.settings.encap_sources, &sources, 1, mux->worker.settings.address, ENCAP_TTL);
 	mux->worker.spreads_sources = true;
 	offer(mux, frame);
 	fixture_destroy(mux);

@@ -33,7 +33,7 @@ static void start_mux(const char *dip)
 	rig_load(&rig, NATIVE_MUX, MUX_ADDRESS, MUX_ADDRESS6);
 	mux = mux_rig_create(&rig);
 	mux_rig_add_vip(mux, site->vip, dip);
-	encap_sources_init(&mux->worker.settings.encap_sources, sources, 2, mux->worker.settings.address);
+	encap_sources_init(&mux->worker.settings.encap_sources, sources, 2, mux->worker.settings.address, ENCAP_TTL_MAX);
 	mux->worker.spreads_sources = true;
 	cache = mux_rig_start(&rig, mux);
 	rig_warm(&rig, segment_of(0, 0));

@@ -32,9 +32,9 @@ START_TEST(a_config_knows_this_hosts_part_of_the_store)
 	ck_assert_uint_eq(agent_config_lookup_dip(c, test_ref4("10.1.2.11")), AGENT_NO_PORT);
 	ck_assert_str_eq(c->ports[1].interface, "vm2");
 	ck_assert(memcmp(&c->ports[1].mac, &FIXTURE_VM2_MAC, MAC_BYTES) == 0);
-	ck_assert(agent_config_is_encap_source(c, test_ip4("10.0.0.31")));
-	ck_assert(agent_config_is_encap_source(c, test_ip4("10.0.0.22")));
-	ck_assert(!agent_config_is_encap_source(c, test_ip4("10.1.1.11")));
+	ck_assert(agent_config_is_encap_source(c, test_ip4("10.0.0.31"), ENCAP_TTL));
+	ck_assert(agent_config_is_encap_source(c, test_ip4("10.0.0.22"), ENCAP_TTL));
+	ck_assert(!agent_config_is_encap_source(c, test_ip4("10.1.1.11"), ENCAP_TTL));
 	ck_assert(agent_config_is_known(c, test_ref4("10.1.2.11")));
 	ck_assert(!agent_config_is_known(c, test_ref4("203.0.113.10")));
 	agent_config_destroy(c);
@@ -69,11 +69,11 @@ START_TEST(a_mux_may_send_from_more_addresses_than_its_own)
 	ck_assert_int_eq(ip_prefix_parse("2001:db8:4::/64", &mux.node.encap_sources[1], NULL), 0); // too many: the first 16
 	apply(&s, mux);
 	struct agent_config *c = build(&s, 4, NULL);
-	ck_assert(agent_config_is_encap_source(c, test_ip4("10.0.0.31")));
-	ck_assert(agent_config_is_encap_source(c, test_ip4("10.0.4.16")));
-	ck_assert(agent_config_is_encap_source(c, test_ip4("10.0.4.31")));
-	ck_assert(!agent_config_is_encap_source(c, test_ip4("10.0.4.15")));
-	ck_assert(!agent_config_is_encap_source(c, test_ip4("10.0.4.32")));
+	ck_assert(agent_config_is_encap_source(c, test_ip4("10.0.0.31"), ENCAP_TTL));
+	ck_assert(agent_config_is_encap_source(c, test_ip4("10.0.4.16"), ENCAP_TTL));
+	ck_assert(agent_config_is_encap_source(c, test_ip4("10.0.4.31"), ENCAP_TTL));
+	ck_assert(!agent_config_is_encap_source(c, test_ip4("10.0.4.15"), ENCAP_TTL));
+	ck_assert(!agent_config_is_encap_source(c, test_ip4("10.0.4.32"), ENCAP_TTL));
 	ck_assert(agent_config_is_usual_source(c, (const uint8_t[]){ 10, 0, 4, 16 }, false));
 	ck_assert(!agent_config_is_usual_source(c, (const uint8_t[]){ 10, 0, 5, 16 }, false));
 	ck_assert(agent_config_is_usual_source(c, test_ip6("2001:db8:4::f"), true));
@@ -200,7 +200,7 @@ START_TEST(a_large_store_is_found_again)
 		ck_assert((port != AGENT_NO_PORT) == (strcmp(info->host, "host1") == 0));
 		if (port != AGENT_NO_PORT)
 			ck_assert_str_eq(c->ports[port].interface, info->interface);
-		ck_assert(agent_config_is_encap_source(c, ip_addr_to_v4(&info->dip)));
+		ck_assert(agent_config_is_encap_source(c, ip_addr_to_v4(&info->dip), ENCAP_TTL));
 	}
 	agent_config_destroy(c);
 	store_fini(&s);

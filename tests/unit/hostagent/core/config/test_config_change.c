@@ -136,10 +136,10 @@ static void check_usual_sources(const struct agent_config *c)
 	for (size_t i = 0; i < 256; i++) {
 		const uint8_t *ip4 = (const uint8_t *)&c->usual_sources.ip4[i];
 		const uint8_t *ip6 = c->usual_sources.ip6[i].bytes;
-		if (agent_config_is_usual_source(c, ip4, false) && !agent_config_is_encap_source(c, load32(ip4)))
+		if (agent_config_is_usual_source(c, ip4, false) && !agent_config_is_encap_source(c, load32(ip4), ENCAP_TTL))
 			ck_abort_msg("the IPv4 address that ends in %zu is no source", i);
 		if (agent_config_is_usual_source(c, ip6, true) &&
-		    !agent_config_is_encap_source6(c, ip6, addr_handles_lookup(c->handles, ip6)))
+		    !agent_config_is_encap_source6(c, ip6, addr_handles_lookup(c->handles, ip6), ENCAP_TTL))
 			ck_abort_msg("the IPv6 address that ends in %zu is no source", i);
 	}
 }

@@ -83,7 +83,7 @@ START_TEST(a_prefix_does_not_vouch_for_a_revoked_node)
 	fixture_change(&f, host);
 	fixture_change(&f, mux);
 	ck_assert_int_eq(count_accepted(FAR_HOST), 0);
-	ck_assert(!agent_config_is_encap_source(f.config, test_ip4("198.51.100.17")));
+	ck_assert(!agent_config_is_encap_source(f.config, test_ip4("198.51.100.17"), ENCAP_TTL));
 	ck_assert_int_eq(count_accepted("198.51.100.8"), 2);
 	fixture_fini(&f);
 }

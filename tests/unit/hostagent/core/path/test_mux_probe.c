@@ -239,8 +239,9 @@ START_TEST(the_last_of_the_most_muxes_is_answered_and_all_their_sources_are_acce
 		struct ip_addr ip4 = store_mux(&f.store, i / 16)->addr;
 		struct ip_addr ip6 = store_mux(&f.store, i / 16)->addr6;
 		ip4.bytes[15] = ip6.bytes[15] = (uint8_t)(16 + i % 16);
-		ck_assert(agent_config_is_encap_source(f.config, ip_addr_to_v4(&ip4)) &&
-		          agent_config_is_encap_source6(f.config, ip6.bytes, addr_handles_lookup(f.handles, ip6.bytes)));
+		ck_assert(
+			agent_config_is_encap_source(f.config, ip_addr_to_v4(&ip4), ENCAP_TTL) &&
+			agent_config_is_encap_source6(f.config, ip6.bytes, addr_handles_lookup(f.handles, ip6.bytes), ENCAP_TTL));
 	}
 	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
 		struct test_frame frame = sent(&(struct path_note){ .addr = addr_of("10.1.1.11", is_ip6), .stamp_us = 1 });

@@ -41,7 +41,7 @@ static struct fixture *with_vips(unsigned seed)
 	pins_init(&f->pins, N_PINS, f->pins.sets); // few: some go for others
 	neighbor_table_insert(&f->worker.neighbors, test_ip4("10.0.0.2"));
 	const struct ip_prefix sources[] = { { test_addr("10.0.4.0"), 28 }, { test_addr("2001:db8:4::"), 124 } };
-	encap_sources_init(&f->worker.settings.encap_sources, sources, 2, f->worker.settings.address);
+	encap_sources_init(&f->worker.settings.encap_sources, sources, 2, f->worker.settings.address, ENCAP_TTL_MAX);
 	for (unsigned i = 0; i < N_VIPS; i++)
 		fixture_put_vip(f, test_random_vip(&seed, i + 1));
 	put_refusing_vip(f);

@@ -122,7 +122,7 @@ static struct twin create_twin(void)
 	struct mux_worker *w = &t.f->worker;
 	struct vip_config *prefix = test_empty_vip("2001:db8:7::");
 	gate_init(t.gate, 0, w->now);
-	encap_sources_init(&w->settings.encap_sources, sources, 2, w->settings.address);
+	encap_sources_init(&w->settings.encap_sources, sources, 2, w->settings.address, ENCAP_TTL_MAX);
 	w->spreads_sources = true;
 	for (enum feature feature = PLAIN; feature < N_FEATURES; feature++) {
 		put_vip(t.f, feature, false);
@@ -402,9 +402,9 @@ static void wrong_hash(struct burst *b, uint64_t seed)
 	b->bucket_hashes[BURST_FRAMES / 2] ^= 1;
 }
 
-static uint32_t wrong_wrap4(struct burst *b, uint32_t mtu, be32 source, uint32_t source_mask)
+static uint32_t wrong_wrap4(struct burst *b, uint32_t mtu, be32 source, uint32_t source_mask, uint32_t ttl)
 {
-	return lanes_avx2.encap4(b, mtu, source, source_mask / 2);
+	return lanes_avx2.encap4(b, mtu, source, source_mask / 2, ttl);
 }
 
 START_TEST(the_check_at_the_start_passes_each_variant_and_finds_a_wrong_one)

@@ -19,7 +19,7 @@ static struct fixture *with_sources(const char *prefix, const char *prefix6)
 	struct ip_prefix prefixes[ENCAP_PREFIXES_MAX];
 	ck_assert_int_eq(ip_prefix_parse(prefix, &prefixes[0], NULL), 0);
 	ck_assert_int_eq(ip_prefix_parse(prefix6, &prefixes[1], NULL), 0);
-	encap_sources_init(&f->worker.settings.encap_sources, prefixes, 2, test_ip4(MUX_ADDRESS));
+	encap_sources_init(&f->worker.settings.encap_sources, prefixes, 2, test_ip4(MUX_ADDRESS), ENCAP_TTL_MAX);
 	f->worker.spreads_sources = true;
 	fixture_put_vip(f, test_vip(VIP, "shop", dips));
 	fixture_put_vip(f, test_vip(VIP6, "shop", dips6));
@@ -57,6 +57,7 @@ START_TEST(connections_are_spread_over_all_sources_and_each_keeps_its_own)
 		const uint8_t last = src[is_ip6 ? 15 : 3];
 		ck_assert(is_ip6 ? last >= 0x30 && last < 0x34 : last >= 32 && last < 48);
 		n_of_source[is_ip6][last & 15]++;
+		ck_assert_uint_eq(outer_of(&first)[is_ip6 ? 7 : 8], ENCAP_TTL_MAX);
 		ck_assert(test_checksums_ok(first.data, first.len, NULL));
 	}
 	for (uint32_t i = 0; i < 16; i++) // 100 of 1600 each, give or take 5 standard deviations
