@@ -241,6 +241,7 @@ struct subscribe {
 	struct gateway_info gateways[SUBSCRIBE_GATEWAYS_MAX]; // of its configuration
 	bool is_compatible; // the cluster of `cluster_id` behaves as 0.2.0 did (common/model/objects/compatibility.h)
 	struct log_position position; // of the state that is held
+	bool sends_max_ttl; // of a mux: as in its node_info, as soon as it serves its first update
 };
 
 struct update {

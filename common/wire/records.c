@@ -456,6 +456,7 @@ ROWS(subscribe) = {
 	{ NUMBER(subscribe, have_lease_version) },
 	{ NUMBER(subscribe, lease_digest) },
 	{ .type = FIELD_FLAG, AT(subscribe, is_compatible) },
+	{ .type = FIELD_FLAG, AT(subscribe, sends_max_ttl) },
 	{ BLOCK(log_position, subscribe, position) },
 	{ LIST(FIELD_ARRAY, subscribe, gateways), .most = SUBSCRIBE_GATEWAYS_MAX, .record = &gateway_info_record },
 };

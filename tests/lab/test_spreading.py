@@ -81,7 +81,7 @@ class NewSite(SpreadingTest):
 
     def test_a_dip_behind_a_router_ends_the_spreading_at_once(self):
         self.assert_spreads()
-        self.lab.anantactl("host", "attach", "server1", "--vm", "far", "--dip", "10.9.9.9", "--interface", "far", "--wait")
+        self.lab.anantactl("host", "attach", "server1", "--name", "far", "--dip", "10.9.9.9", "--interface", "far", "--wait")
         self.assertEqual(self.lab.ask("mux", "show", "server2")["spreading"]["state"], "filtered")
 
     def test_the_upgrade_of_a_mux_of_0_6_0_closes_the_hole_and_loses_no_tunnel(self):
@@ -92,11 +92,12 @@ class NewSite(SpreadingTest):
         eventually(lambda: self.lab.ask("mux", "show", "server1")["spreading"]["state"] == "on", "the old mux spreads", 90)
         self.assertIn("sources-unguarded", self.notes())
         self.wait_counted(self.ask_once_each)
+        before = self.lab.counters("host", "server1")["drop_encap_source"]
         flood = self.lab.spawn("client1", "socat", "-u", "-b", "20", "/dev/zero", f"udp:{self.vips[0]}:80")
         self.replace("ananta-mux", f"{BUILD}/bin")
         eventually(lambda: "sources-unguarded" not in self.notes(), "the note ends")
         flood.kill()
-        self.assertEqual(self.lab.counters("host", "server1")["drop_encap_source"], 0)
+        self.assertEqual(self.lab.counters("host", "server1")["drop_encap_source"], before)
 
     def test_a_filter_of_one_source_costs_no_packet_and_is_named(self):
         for source in ("ip saddr 169.254.76.171", "ip6 saddr fe80::a9fe:6025"):

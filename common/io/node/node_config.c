@@ -554,7 +554,7 @@ int node_config_subscribe(const struct node_config *c, enum node_role role, uv_l
 	config.subscribe.node.knows_search = role == ROLE_AGENT;
 	config.subscribe.node.knows_stand_ins = true;
 	config.subscribe.node.guards_private_vips = role == ROLE_MUX;
-	config.subscribe.node.sends_max_ttl = role == ROLE_MUX && c->uplink_is_shared && c->n_encap_sources == 0;
+	config.subscribe.sends_max_ttl = role == ROLE_MUX && c->uplink_is_shared && c->n_encap_sources == 0;
 	config.subscribe.node.segment_mac = c->segment_mac;
 	const enum identity_role identity = role == ROLE_MUX ? IDENTITY_MUX : IDENTITY_AGENT;
 	has_work |= has_joined; // `join` may need the tap to get the first certificate

@@ -14,6 +14,9 @@
 	X(WALLS_DIPS_OPEN, "walls-dips-open", \
 	  "access lists do not apply to packets sent to a DIP directly: close this open wall with `anantactl settings " \
 	  "set walls.dips=closed`") \
+	X(SOURCES_UNGUARDED, "sources-unguarded", \
+	  "agents accept the link-local sources of a mux of 0.6.0 or earlier even from behind a router: upgrade it, or " \
+	  "run `anantactl settings set mux.spread=off`") \
 	X(ONE_MANAGER, "one-manager", \
 	  "the site has only one manager, so the loss of its server needs a restore from a backup: add a second one with " \
 	  "`anantactl token create --roles manager`") \
@@ -26,7 +29,6 @@
 	X(FROM_COPY, "from-copy", NULL) \
 	X(MANAGER_LOST, "manager-lost", NULL) \
 	X(NOT_SPREADING, "not-spreading", NULL) \
-	X(SOURCES_UNGUARDED, "sources-unguarded", NULL) \
 	X(WITHDRAWAL_COVERED, "withdrawal-covered", NULL) \
 	X(CLIENTS_DENIED, "clients-denied", NULL)
 // clang-format on

@@ -115,6 +115,7 @@
 	X(audit_records, COUNTER, "Audit records written.") \
 	X(audit_lost, COUNTER, "Audit records that could not be written.") \
 	X(audit_not_exported, COUNTER, "Audit records that could not be appended to audit.file.") \
+	X(muxes_unguarded, GAUGE, "Older muxes whose link-local sources agents accept even from behind a router.") \
 	X(walls_dips_open, GAUGE, "1 while access lists do not apply to packets sent directly to a DIP.") \
 	X(compatibility, GAUGE, "1 while the cluster behaves as 0.2.0 did, for the sake of its scripts.") \
 	X(schema, GAUGE, "Schema of the state, which says what managers may write.") \

@@ -69,11 +69,6 @@ bool spreading_assign_sources(const struct store *s, struct node_info *mux)
 	return spreading_add_sources(mux);
 }
 
-bool spreading_has_unwanted_sources(const struct store *s, const struct node_info *mux)
-{
-	return spreading_has_link_local(mux) && spreading_check_site(s, mux->is_shared) == SPREADING_OFF;
-}
-
 // Without BGP, each machine has an on-link route to the private networks.
 static bool is_on_link(const struct store *s, const struct ip_prefix *subnet, const struct ip_addr *addr)
 {

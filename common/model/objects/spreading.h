@@ -47,12 +47,8 @@ bool spreading_has_link_local(const struct node_info *mux);
 bool spreading_add_sources(struct node_info *mux);
 
 // Calls spreading_add_sources on behalf of the managers if the site wants such sources, and returns true if it added
-// them.
+// them. manager/io/services/source_service.h removes them again.
 bool spreading_assign_sources(const struct store *s, struct node_info *mux);
-
-// Returns true if the mux still has link-local sources although `mux.spread` is off. The leader removes them once the
-// mux has stopped using them.
-bool spreading_has_unwanted_sources(const struct store *s, const struct node_info *mux);
 
 // Returns a DIP whose IPv4 tunnels from a mux in `subnet` would pass a router, or NULL if there is none. Probes visit
 // a host's DIPs in turn, so they would find such a DIP only after packets had been lost.

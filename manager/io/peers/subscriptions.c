@@ -280,6 +280,16 @@ static void leave_out_unknown(struct peer *p)
 	node->n_encap_sources = 0;
 }
 
+// Copies a mux's `sends_max_ttl` into its registration, unless the filters of an older program may still be spreading
+// in its name. Then source_service.h sets it, once the mux has replaced them.
+static void register_max_ttl(struct peer *p)
+{
+	struct subscribe *sub = &p->subscribe;
+	const struct node_info *old = store_lookup_mux(&p->server->machine.state.store, sub->node.name);
+	const bool may_send_lower = old != NULL && spreading_has_link_local(old) && !old->sends_max_ttl;
+	sub->node.sends_max_ttl = sub->role == ROLE_MUX && sub->sends_max_ttl && !may_send_lower;
+}
+
 // Earlier managers would not derive the machine's DIPs.
 static int check_shared(const struct peer *p, struct error *err)
 {
@@ -341,6 +351,7 @@ void subscriptions_on_request(struct peer *p, const struct message *m)
 	p->schema = m->schema;
 	renewal_service_note_generation(p, m->issuer_generation);
 	leave_out_unknown(p);
+	register_max_ttl(p);
 	distrust_tenant(p);
 	if (p->subscribe.role == ROLE_AGENT)
 		cluster_state_keep_outside(&p->server->machine.state, &p->subscribe.node);

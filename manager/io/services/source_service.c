@@ -5,6 +5,7 @@
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/node.h"
 #include "manager/io/peers/roster.h"
+#include "manager/io/snat_stats.h"
 
 struct source_service {
 	uint64_t version; // of the last change of the settings, or with which this leadership began
@@ -22,24 +23,32 @@ static void on_applied(struct server *s, const struct change_list *changes, cons
 			s->sources->version = result->version;
 }
 
-static void on_removed(const struct error *err, uint64_t version, void *user)
+static void on_result(const struct error *err, uint64_t version, void *user)
 {
 	if (err->code != 0 && err->code != ERR_NOT_LEADER) // it is tried again in a second
-		log_warn("encap-sources-not-removed", "text=\"%s\"", err->text);
+		log_warn("encap-sources-unchanged", "text=\"%s\"", err->text);
 }
 
-// Returns true if the mux has acknowledged the settings, or is not connected. It keeps sources that its own
-// configuration lists.
-static bool may_remove(const struct server *s, const struct node_info *mux)
+// Returns true if the mux's registration is due to change, and then writes the new one.
+static bool plan_narrowing(const struct server *s, const struct node_info *mux, struct node_info *ret_mux)
 {
+	if (!spreading_has_link_local(mux))
+		return false;
 	const struct node *node = roster_lookup(s->roster, ROLE_MUX, mux->name);
-	if (node == NULL)
-		return true;
-	return node->subscribe->node.n_encap_sources == 0 && node_version(node) >= s->sources->version;
+	if (node != NULL && node_version(node) < s->sources->version)
+		return false;
+	if (node != NULL && node->subscribe->node.n_encap_sources > 0) // its own configuration lists them
+		return false;
+	*ret_mux = *mux;
+	if (spreading_check_site(&s->machine.state.store, mux->is_shared) == SPREADING_OFF)
+		ret_mux->n_encap_sources = 0;
+	if (node != NULL)
+		ret_mux->sends_max_ttl = node->subscribe->sends_max_ttl;
+	return !node_info_equal(mux, ret_mux);
 }
 
-// Proposes to remove the unwanted sources. It waits for pending commands, which may register or remove one of the muxes.
-static void remove_sources(struct server *s)
+// Proposes the changes that are due. It waits for pending commands, which may register or remove one of the muxes.
+static void propose_narrowings(struct server *s)
 {
 	const struct store *store = &s->machine.state.store;
 	struct state_command command = { 0 };
@@ -48,26 +57,37 @@ static void remove_sources(struct server *s)
 	if (replica_n_pending(s->replica) > 0)
 		return;
 	for (uint32_t i = 0; code == 0 && i < store->muxes.n; i++) {
-		const struct node_info *mux = store_mux(store, i);
-		if (!spreading_has_unwanted_sources(store, mux) || !may_remove(s, mux))
-			continue;
-		struct change put = { .key = object_key_of_name(OBJECT_MUX, mux->name), .node = *mux };
-		put.node.n_encap_sources = 0;
-		code = change_list_append(&command.changes, &put);
+		struct change put = { .key = object_key_of_name(OBJECT_MUX, store_mux(store, i)->name) };
+		if (plan_narrowing(s, store_mux(store, i), &put.node))
+			code = change_list_append(&command.changes, &put);
 	}
-	if (command.changes.n > 0 && server_propose(s, &command, on_removed, s, &err) != 0)
-		on_removed(&err, 0, s);
+	if (command.changes.n > 0 && server_propose(s, &command, on_result, s, &err) != 0)
+		on_result(&err, 0, s);
 	state_command_fini(&command);
 }
 
 static void on_ack(struct node *node)
 {
-	const struct store *store = &node->server->machine.state.store;
-	const struct node_info *mux = node->role == ROLE_MUX ? store_lookup_mux(store, node->name) : NULL;
-	if (mux != NULL && spreading_has_unwanted_sources(store, mux))
-		remove_sources(node->server);
+	struct node_info narrowed;
+	if (node->role != ROLE_MUX)
+		return;
+	const struct node_info *mux = store_lookup_mux(&node->server->machine.state.store, node->name);
+	if (mux != NULL && plan_narrowing(node->server, mux, &narrowed))
+		propose_narrowings(node->server);
+}
+
+static void fill_counters(const struct server *s, struct counter *counters, uint32_t *n)
+{
+	const struct store *store = &s->machine.state.store;
+	uint32_t n_unguarded = 0;
+	for (uint32_t i = 0; i < store->muxes.n; i++) {
+		const struct node_info *mux = store_mux(store, i);
+		n_unguarded += spreading_has_link_local(mux) && !mux->sends_max_ttl && !mux->is_revoked;
+	}
+	snat_stats_put(counters, n, "muxes_unguarded", n_unguarded);
 }
 
 const struct service source_service_hooks = {
-	SERVICE_STATE(sources), .begin = on_leadership, .applied = on_applied, .node_ack = on_ack, .second = remove_sources,
+	SERVICE_STATE(sources), .fill = fill_counters, .begin = on_leadership,
+	.applied = on_applied,  .node_ack = on_ack,    .second = propose_narrowings,
 };

@@ -19,6 +19,7 @@ static const struct {
 	{ "walls_infrastructure_open", CLUSTER_NOTE_WALLS_INFRASTRUCTURE_OPEN },
 	{ "ownership_open", CLUSTER_NOTE_OWNERSHIP_OPEN },
 	{ "walls_dips_open", CLUSTER_NOTE_WALLS_DIPS_OPEN },
+	{ "muxes_unguarded", CLUSTER_NOTE_SOURCES_UNGUARDED },
 };
 
 static void add_note(json_t *notes, enum note_type type)
@@ -74,21 +75,6 @@ static void note_filtered_sources(const struct node_list *nodes, json_t *notes)
 	}
 }
 
-// Notes the first mux whose link-local sources the agents accept from behind a router, too.
-static void note_unguarded_sources(const struct store *state, json_t *notes)
-{
-	for (uint32_t i = 0; state != NULL && i < state->muxes.n; i++) {
-		const struct node_info *mux = store_mux(state, i);
-		if (mux->sends_max_ttl || mux->is_revoked || !spreading_has_link_local(mux))
-			continue;
-		add_named_note(notes, CLUSTER_NOTE_SOURCES_UNGUARDED,
-		               json_sprintf("agents accept the link-local sources of mux %s even from behind a router: upgrade "
-		                            "it, or run `anantactl settings set mux.spread=off`",
-		                            mux->name));
-		return;
-	}
-}
-
 // NULL: no server that is still listed has had a manager before.
 static const char *find_server_without_manager(const struct status_facts *facts, const struct cluster_reply *leader)
 {
@@ -130,7 +116,6 @@ json_t *cluster_notes_of_site(const struct status_facts *facts, const struct sta
 	if (facts->state != NULL)
 		note_covered_black_holes(facts, notes);
 	note_filtered_sources(facts->nodes, notes);
-	note_unguarded_sources(facts->state, notes);
 	if (facts->state != NULL && role_view_has_unelected(facts->nodes))
 		add_note(notes, CLUSTER_NOTE_HOLDER_NOT_ELECTED);
 	if (facts->state == NULL || facts->is_partial || leader->n_replicas != 1)

@@ -1,6 +1,7 @@
-// The leader takes the link-local sources from the muxes when mux.spread is off.
+// The leader narrows the agents' trust in link-local sources, but not while a mux may still need it.
 #include "tests/support/suite.h"
 
+#include "manager/io/peers/node.h"
 #include "manager/io/peers/roster.h"
 #include "manager/io/services/source_service.h"
 #include "tests/support/vip_builder.h"
@@ -32,12 +33,17 @@ static void put_shared_mux(const char *name, const char *addr, const char *liste
 	submit(c);
 }
 
-static uint32_t count_sources(const char *mux)
+static const struct node_info *mux_of(const char *name)
 {
-	return store_lookup_mux(&m.server->machine.state.store, mux)->n_encap_sources;
+	return store_lookup_mux(&m.server->machine.state.store, name);
 }
 
-START_TEST(a_connected_mux_keeps_its_sources_only_until_it_acknowledges_the_setting)
+static uint32_t count_sources(const char *mux)
+{
+	return mux_of(mux)->n_encap_sources;
+}
+
+START_TEST(trust_in_a_connected_mux_narrows_when_it_has_acknowledged_the_settings)
 {
 	static struct test_node node;
 	uv_loop_t other;
@@ -54,6 +60,13 @@ START_TEST(a_connected_mux_keeps_its_sources_only_until_it_acknowledges_the_sett
 	inner_manager_settle(&m);
 	ck_assert(count_sources("mux1") == 1 && count_sources("away") == 1);
 
+	((struct subscribe *)roster_lookup(m.server->roster, ROLE_MUX, "mux1")->subscribe)->sends_max_ttl = true;
+	source_service_hooks.second(m.server);
+	inner_manager_settle(&m);
+	ck_assert(!mux_of("mux1")->sends_max_ttl);
+	RUN_BOTH_UNTIL(&m, &other, mux_of("mux1")->sends_max_ttl);
+	ck_assert(!mux_of("away")->sends_max_ttl);
+
 	set_spread(SPREAD_OFF);
 	source_service_hooks.second(m.server);
 	inner_manager_settle(&m);
@@ -67,4 +80,4 @@ START_TEST(a_connected_mux_keeps_its_sources_only_until_it_acknowledges_the_sett
 }
 END_TEST
 
-SUITE_MAIN("source service", a_connected_mux_keeps_its_sources_only_until_it_acknowledges_the_setting)
+SUITE_MAIN("source service", trust_in_a_connected_mux_narrows_when_it_has_acknowledged_the_settings)
