@@ -21,7 +21,7 @@ struct lanes {
 	// Make outer headers. They return the frames whose tunnel destination is of that family, and that fit the MTU.
 	// The bits of source_hashes under source_mask go into the last byte of the source.
 	uint32_t (*encap4)(struct burst *b, uint32_t mtu, be32 source, uint32_t source_mask, uint32_t ttl);
-	uint32_t (*encap6)(struct burst *b, uint32_t mtu);
+	uint32_t (*encap6)(struct burst *b, uint32_t mtu, uint32_t ttl);
 };
 
 extern const struct lanes lanes_avx2;

@@ -109,7 +109,7 @@ static bool is_burst_right(struct check *c, uint32_t n)
 	b->lanes->hash(b, c->tables.hash.seed);
 	b->lanes->hash_clients(b, c->tables.hash.seed, c->by_client, c->by_client);
 	c->over4 = b->lanes->encap4(b, CHECK_MTU, c->worker.settings.address, CHECK_SOURCES - 1, ENCAP_TTL);
-	c->over6 = b->lanes->encap6(b, CHECK_MTU);
+	c->over6 = b->lanes->encap6(b, CHECK_MTU, ENCAP_TTL);
 	bool is_right = (b->plain | (damaged & b->all)) == b->all && b->rx_bytes == n * CHECK_FRAME_BYTES;
 	BURST_EACH (i, b->plain)
 		is_right = is_right && is_frame_right(c, i);

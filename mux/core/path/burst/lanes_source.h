@@ -296,7 +296,7 @@ static uint32_t encap4(struct burst *b, uint32_t mtu, be32 source, uint32_t sour
 
 // Prepares outer IPv6 headers as encap_write_ip6 does. Returns the plain frames that have an IPv6 tunnel destination
 // and fit the MTU.
-static uint32_t encap6(struct burst *b, uint32_t mtu)
+static uint32_t encap6(struct burst *b, uint32_t mtu, uint32_t ttl)
 {
 	uint32_t unsuitable = 0;
 	for (size_t i = 0, n = b->n; i < n; i += 8) {
@@ -304,9 +304,8 @@ static uint32_t encap6(struct burst *b, uint32_t mtu)
 		const u32x8 n_bytes = eight_load(&b->l3_bytes[i]);
 		const u32x8 way = eight_load(&b->ways[i]);
 		unsuitable |= eight_to_set((way << 24 != 0) | (way == 0) | (i32x8)(mtu - ENCAP6_BYTES - n_bytes)) << i;
-		eight_store64(&b->heads6[i],
-		              (struct u64x8){ eight_swap_bytes(0x60000000 | inner.tos << 20),
-		                              eight_swap_bytes(n_bytes << 16 | inner.protocol << 8 | ENCAP_TTL) });
+		eight_store64(&b->heads6[i], (struct u64x8){ eight_swap_bytes(0x60000000 | inner.tos << 20),
+		                                             eight_swap_bytes(n_bytes << 16 | inner.protocol << 8 | ttl) });
 	}
 	return b->plain & ~unsuitable;
 }

@@ -125,14 +125,11 @@ APART static uint32_t send_over_ip6(struct burst *b, const struct mux_worker *w)
 		return 0;
 	const bool spreads = w->spreads_sources && s->encap_sources.n6 > 0;
 	const __m128i source = _mm_loadu_si128((const __m128i *)(spreads ? s->encap_sources.ip6.bytes : s->address6));
-	const uint32_t sent = b->lanes->encap6(b, s->mtu);
+	const uint32_t sent = b->lanes->encap6(b, s->mtu, spreads ? s->encap_sources.ttl : ENCAP_TTL);
 	const struct sender sender = { b->frames, w->vips, s->handles, g.headers[0], source };
 	BURST_DO(i, sent, write_ip6(b, i, &sender));
-	BURST_EACH (i, spreads ? sent : 0) {
-		uint8_t *outer = sender.frames[i].data + ETH_BYTES;
-		outer[7] = s->encap_sources.ttl;
-		outer[23] |= (uint8_t)(b->source_hashes[i] & (s->encap_sources.n6 - 1));
-	}
+	BURST_EACH (i, spreads ? sent : 0)
+		sender.frames[i].data[ETH_BYTES + 23] |= (uint8_t)(b->source_hashes[i] & (s->encap_sources.n6 - 1));
 	if (g.n > 1)
 		choose_gateways(b, sent, &g);
 	return sent;
