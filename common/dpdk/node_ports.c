@@ -4,7 +4,7 @@
 #include "common/dpdk/ethtool.h"
 #include "common/dpdk/port_io.h"
 #include "common/io/netlink/bond.h"
-#include "common/io/netlink/netlink.h"
+#include "common/io/netlink/kernel_repair.h"
 
 // Behind any other default route: a machine that is reached over a port for its management stays within reach.
 #define DEFAULT_ROUTE_METRIC 4096
@@ -51,14 +51,9 @@ static int add_default_route(struct netlink *nl, const struct node_config *node,
 	return netlink_add_route(nl, &route, err);
 }
 
-// Addresses and routes are the configuration's: a router's advertisements bring none (RFC 4861 section 6.2.1).
 static int add_addresses_and_routes(struct netlink *nl, const struct node_config *node, struct error *err)
 {
 	struct netlink_link link;
-	netlink_write_sysctl("ipv6", node->tap, "disable_ipv6", "0");
-	netlink_write_sysctl("ipv6", node->tap, "accept_ra", "0");
-	if (node_config_is_unnumbered(node))
-		netlink_write_sysctl("ipv6", node->tap, "addr_gen_mode", "1");
 	int code = netlink_get_link(nl, node->tap, &link, err);
 	// Linux announces an IPv4 address before it can be bound, and BIRD tries the socket of a BFD session once. It waits for the link.
 	if (code == 0)
@@ -76,18 +71,19 @@ static int add_addresses_and_routes(struct netlink *nl, const struct node_config
 	return code != 0 ? code : add_default_route(nl, node, link.index, true, err);
 }
 
-// The machine keeps its addresses, so this tap gets none, not even a link-local one.
-static int leave_bare(struct netlink *nl, const struct node_config *node, struct error *err)
+// Sets the tap's sysctls, for both kinds of uplink. Addresses and routes are the configuration's: a router's
+// advertisements bring none (RFC 4861 section 6.2.1).
+static void write_tap_sysctls(const struct node_config *node)
 {
-	struct netlink_link link;
-	netlink_write_sysctl("ipv6", node->tap, "disable_ipv6", "1");
-	netlink_write_sysctl("ipv6", node->tap, "addr_gen_mode", "1");
+	if (node->uplink_is_shared) { // the machine keeps its addresses, so this tap gets none, not even a link-local one
+		netlink_write_sysctl("ipv6", node->tap, "disable_ipv6", "1");
+		netlink_write_sysctl("ipv4", node->tap, "arp_ignore", "1");
+	}
+	if (node->uplink_is_shared || node_config_is_unnumbered(node))
+		netlink_write_sysctl("ipv6", node->tap, "addr_gen_mode", "1");
 	netlink_write_sysctl("ipv6", node->tap, "accept_ra", "0");
 	netlink_write_sysctl("ipv6", node->tap, "disable_ipv6", "0");
-	netlink_write_sysctl("ipv4", node->tap, "arp_ignore", "1");
-	netlink_write_sysctl("ipv4", node->tap, "rp_filter", "2"); // VMs answer probes here, but their route is the uplink
-	const int code = netlink_get_link(nl, node->tap, &link, err);
-	return code != 0 ? code : netlink_set_arp(nl, link.index, true, err); // which claims it for kernel_watch.h
+	kernel_repair_loosen_rp_filter(node->tap);
 }
 
 static int set_up_tap(const struct node_config *node, struct error *err)
@@ -96,7 +92,11 @@ static int set_up_tap(const struct node_config *node, struct error *err)
 	int code = netlink_open(&nl, err);
 	if (code != 0)
 		return code;
-	code = node->uplink_is_shared ? leave_bare(nl, node, err) : add_addresses_and_routes(nl, node, err);
+	write_tap_sysctls(node);
+	if (node->uplink_is_shared)
+		code = netlink_set_arp(nl, if_nametoindex(node->tap), true, err); // which claims it for kernel_watch.h
+	else
+		code = add_addresses_and_routes(nl, node, err);
 	netlink_close(nl);
 	return code == 0 ? 0 : error_prefix(err, "%s: ", node->tap);
 }

@@ -30,15 +30,18 @@ COMMON_SYSCTLS = {
     "net/ipv4/fib_multipath_hash_policy": 1,
     "net/ipv6/fib_multipath_hash_policy": 1,
 }
+STRICT_RP_FILTER = {"net/ipv4/conf/all/rp_filter": 1, "net/ipv4/conf/default/rp_filter": 1}  # as on Red Hat's systems
 SYSCTLS = {
     "fabric": {"net/ipv6/conf/all/disable_ipv6": 1, "net/ipv6/conf/default/disable_ipv6": 1},
     "router": {"net/ipv4/conf/all/forwarding": 1, "net/ipv4/conf/default/forwarding": 1,
                "net/ipv6/conf/all/forwarding": 1, "net/ipv6/conf/default/forwarding": 1},
     "client": {"net/ipv4/fib_multipath_use_neigh": 1},
-    "server": {"net/ipv4/conf/all/rp_filter": 1},
-    "mux": {"net/ipv4/conf/all/rp_filter": 1, "net/ipv4/conf/all/arp_ignore": 1},
+    "mgr": STRICT_RP_FILTER,
+    "gateway": STRICT_RP_FILTER,
+    "server": STRICT_RP_FILTER,
+    "mux": {**STRICT_RP_FILTER, "net/ipv4/conf/all/arp_ignore": 1},
     # Its kernel would forward VMs' packets, as on a machine with containers, and must not see them.
-    "host": {"net/ipv4/conf/all/rp_filter": 1, "net/ipv4/conf/all/arp_ignore": 1,
+    "host": {**STRICT_RP_FILTER, "net/ipv4/conf/all/arp_ignore": 1,
              "net/ipv4/conf/all/forwarding": 1, "net/ipv4/conf/default/forwarding": 1},
 }
 

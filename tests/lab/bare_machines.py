@@ -36,6 +36,7 @@ from machine import BUILD, ENVIRONMENT, PACKAGES, System, package_of, run
 ROOT = os.environ.get("ANANTA_ROOT")
 POOL, POOL6 = "192.0.2.240/28", "2001:db8::f0/124"
 MAX_SERVERS = 9
+STRICT_RP_FILTER = ("net.ipv4.conf.all.rp_filter=1", "net.ipv4.conf.default.rp_filter=1")  # as on Red Hat's systems
 NGINX = """\
 user www-data;
 pid /run/nginx.pid;
@@ -99,7 +100,7 @@ class Server(System, Node):
     def power_on(self, *options):
         """Takes further options of tools/boot_machine."""
         self.switch.run("bridge", "fdb", "delete", self.mac, "dev", "segment", "self", check=False)
-        self.create("net.ipv4.conf.all.rp_filter=1")
+        self.create(*STRICT_RP_FILTER)
         self.plug_into(self.switch)
         self.boot(*options, "--keep", "--name", self.name, "--root", ROOT or "/", self.directory, self.namespace)
         pathlib.Path(self.directory, "pid").write_text(self.pid, encoding="ascii")

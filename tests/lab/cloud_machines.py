@@ -14,7 +14,7 @@ import subprocess
 import sys
 import tempfile
 
-from bare_machines import Node, Server
+from bare_machines import STRICT_RP_FILTER, Node, Server
 from harness import PREFIX
 from machine import run
 
@@ -69,7 +69,7 @@ class CloudMachine(Server):
 
     def power_on(self, *options):
         router, subnet = ("spine1", "10.0.0") if self.kind == "mgr" else ("office", "192.168.0")
-        self.create()
+        self.create(*STRICT_RP_FILTER)
         self.plug("eth0", self.fabric.nodes[router], self.name, "master lan")
         self.ip("link set lo up", "link set eth0 up", f"address add {subnet}.{self.number}/24 dev eth0", f"route add default via {subnet}.1")
         if self.kind != "mgr":

@@ -46,7 +46,7 @@ class Gateways(unittest.TestCase):
 
     def test_a_leaf_without_spines_is_avoided_also_after_a_restart_and_so_is_a_dead_one(self) -> None:
         for family, vip in VIPS.items():
-            self.lab.apply(document(vip, endpoint(["vm1-1", "vm2-1"], family=family)))
+            self.lab.apply(document(vip, endpoint(["vm1-1", "vm2-1"], family=family) | {"probe": {"type": "tcp"}}))
         including = pathlib.Path(self.lab.directory, "mux1", "including.conf")
         including.write_text('include "bird.conf";\nprotocol kernel { scan time 5; ipv4 { export all; }; }\n', encoding="utf-8")
         self.assertIn("Reconfigur", self.lab.birdc("mux1", "configure", f'"{including}"'))
@@ -77,8 +77,6 @@ class Gateways(unittest.TestCase):
         def rules() -> list[str]:
             return [rule["table"] for family in "46" for rule in json.loads(self.ip("host1", f"-j -{family} rule")) if rule["src"] != "all"]
 
-        for node in (*NODES, "host2"):
-            self.lab.exec(node, "sysctl", "-w", "net.ipv4.conf.all.rp_filter=1")
         self.assertIn("dev login", self.ip("host1", f"route get {CLIENT}"))
         self.lab.restart("host1")
         self.wait_for_first_leaf("good", 0)

@@ -65,14 +65,6 @@ static int read_routes(struct other_links *o, struct netlink_route **ret_routes,
 	return 0;
 }
 
-// Linux applies the higher of the two values, and 1 is the strict one.
-static bool has_strict_rp_filter(const char *interface)
-{
-	const long all = netlink_read_sysctl("ipv4", "all", "rp_filter");
-	const long own = netlink_read_sysctl("ipv4", interface, "rp_filter");
-	return (all > own ? all : own) == 1;
-}
-
 static void open_firewalld(struct other_links *o)
 {
 	const struct route_facts *f = &o->facts;
@@ -275,7 +267,7 @@ static int update_copy(struct other_links *o, struct error *err)
 	struct route_copy *copy = memory_array(1, sizeof *copy);
 	if (copy == NULL)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
-	o->facts.has_strict_rp_filter = has_strict_rp_filter(o->node->uplink_interface);
+	o->facts.has_strict_rp_filter = kernel_has_strict_rp_filter(o->node->uplink_interface);
 	open_firewalld(o);
 	o->facts.has_strict_rp_filter6 = has_strict_rp_filter6(o);
 	for (uint32_t i = 0; i < o->facts.n_routes; i++)

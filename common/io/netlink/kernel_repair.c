@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "common/base/text.h"
+#include "common/io/os/log.h"
 #include "common/packet/martian.h"
 
 #define PREFIX_METRIC6 256 // IP6_RT_PRIO_ADDRCONF
@@ -42,6 +43,23 @@ static void repair_settings(struct repair *r)
 		note(r, REPAIRED_LINK, netlink_set_mac(r->nl, c->index, c->mac, r->err));
 	if ((r->link.flags & c->flag_mask) != c->flags)
 		note(r, REPAIRED_LINK, netlink_set_flags(r->nl, c->index, c->flags, c->flag_mask, r->err));
+}
+
+// Linux applies the higher of the two values, and 1 is the strict one.
+bool kernel_has_strict_rp_filter(const char *interface)
+{
+	const long all = netlink_read_sysctl("ipv4", "all", "rp_filter");
+	const long own = netlink_read_sysctl("ipv4", interface, "rp_filter");
+	return (all > own ? all : own) == 1;
+}
+
+void kernel_repair_loosen_rp_filter(const char *tap)
+{
+	if (!kernel_has_strict_rp_filter(tap))
+		return;
+	netlink_write_sysctl("ipv4", tap, "rp_filter", "2");
+	if (!kernel_has_strict_rp_filter(tap))
+		log_info("rp-filter-loosened", "interface=%s", tap);
 }
 
 // The id is the first member of union bpf_attr, and the kernel takes the rest as 0.

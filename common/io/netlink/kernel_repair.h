@@ -15,6 +15,12 @@ enum repaired {
 	REPAIRED_XDP = 16
 };
 
+bool kernel_has_strict_rp_filter(const char *interface);
+
+// Makes the tap's reverse-path filter loose if it is strict. VMs answer probes on the tap, but the route to them may
+// use a shared uplink or a login NIC.
+void kernel_repair_loosen_rp_filter(const char *tap);
+
 // Claims the XDP program that the interface has now. That takes CAP_SYS_ADMIN, as libxdp does.
 void kernel_repair_keep_xdp(const char *interface);
 

@@ -157,6 +157,8 @@ static struct netlink_notice read_notice(const struct nlmsghdr *nlh)
 			n.kind = type == RTM_DELROUTE ? NOTICE_ROUTE_GONE : NOTICE_ROUTE_REPLACED;
 	} else if (type == RTM_DELRULE) {
 		n.kind = NOTICE_RULE_GONE;
+	} else if (type == RTM_NEWNETCONF) {
+		n.kind = NOTICE_SYSCTL;
 	} else if ((type >= RTM_NEWQDISC && type <= RTM_DELTFILTER) || type == RTM_DELCHAIN) {
 		n.link_index = (uint32_t)((const struct tcmsg *)mnl_nlmsg_get_payload(nlh))->tcm_ifindex;
 	}

@@ -131,6 +131,7 @@ enum notice_kind {
 	NOTICE_LINK_DOWN, // or deleted
 	NOTICE_ADDR_GONE,
 	NOTICE_RULE_GONE,
+	NOTICE_SYSCTL, // such as rp_filter, of any interface
 	NOTICE_ROUTE_GONE,
 	NOTICE_ROUTE_REPLACED, // link_index is the new route's
 };

@@ -91,6 +91,8 @@ static void check_link(struct kernel_watch *w, struct link_claim *claim)
 {
 	struct error err = { 0 };
 	uint32_t repaired = 0;
+	if (claim->index == w->tap_index) // it is no trouble, since udev applies the machine's sysctls after each start
+		kernel_repair_loosen_rp_filter(w->parts.tap);
 	const int code = kernel_repair_link(w->requests, claim, &repaired, &err);
 	claim->needs_check = code != 0;
 	if (code != ERR_NOT_FOUND) {
@@ -230,7 +232,7 @@ static void on_notice(const struct netlink_notice *n, void *user)
 	struct kernel_claims *all = kernel_claims_get();
 	if (w->parts.on_notice != NULL)
 		w->parts.on_notice(n, w->parts.listener);
-	if (n->kind == NOTICE_RULE_GONE)
+	if (n->kind == NOTICE_RULE_GONE || n->kind == NOTICE_SYSCTL)
 		mark_link(w, kernel_claims_lookup(w->tap_index));
 	for (uint32_t i = 0; n->kind == NOTICE_OVERFLOW && i < all->n_links; i++)
 		mark_link(w, &all->links[i]);

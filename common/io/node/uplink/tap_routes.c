@@ -35,6 +35,19 @@ static void add_policy(const struct tap_routes *t, const struct netlink_route *r
 		         err.text);
 }
 
+// Routes the packets of the probe address through the tap, on a host that has no other IPv4 address. Without a route to
+// its IPv4 VMs, even a loose rp_filter would drop their answers.
+static void add_probe_policy(const struct tap_routes *t, uint32_t tap)
+{
+	const struct addr_claim *claimed = kernel_claims_get()->addrs;
+	const struct netlink_route route = { .dst.addr = ip_addr_from_v4(0),
+		                                 .link_index = tap,
+		                                 .protocol = NETLINK_PROTOCOL_STATIC };
+	for (const struct addr_claim *a = claimed; a < claimed + CLAIMED_ADDRS_MAX; a++)
+		if (a->link_index == tap && ip_addr_is_v4(&a->addr.addr))
+			add_policy(t, &route, &a->addr.addr);
+}
+
 void tap_routes_init(struct tap_routes *t, struct netlink *nl, const struct node_config *node, enum node_role role)
 {
 	const struct netlink_route *claimed = kernel_claims_get()->routes;
@@ -51,6 +64,8 @@ void tap_routes_init(struct tap_routes *t, struct netlink *nl, const struct node
 		t->defaults[is_ip6] = *r;
 		add_policy(t, r, &node_config_address(node, is_ip6)->addr);
 	}
+	if (node_config_address(node, false) == NULL)
+		add_probe_policy(t, tap);
 }
 
 void tap_routes_fini(struct tap_routes *t)

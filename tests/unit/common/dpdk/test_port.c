@@ -19,6 +19,8 @@
 #include "common/dpdk/node_ports.h"
 #include "common/dpdk/poller.h"
 #include "common/dpdk/port.h"
+#include "common/io/netlink/kernel_claims.h"
+#include "common/io/node/uplink/tap_routes.h"
 #include "common/io/os/clock.h"
 #include "tests/support/hang.h"
 #include "tests/unit/common/dpdk/netns.h"
@@ -475,6 +477,35 @@ START_TEST(a_default_route_that_the_machine_has_already_is_left_to_it)
 }
 END_TEST
 
+START_TEST(a_strict_filter_passes_the_answers_to_probes_beside_a_login_nic_and_without_any_route)
+{
+	const struct ip_prefix probe_address = prefix_of("169.254.1.1/32");
+	struct node_config n = node_of_ip4();
+	struct node_ports ports;
+	struct tap_routes routes;
+	struct netlink *nl;
+	struct error err = { 0 };
+	ck_assert_int_eq(netlink_open(&nl, &err), 0);
+	netns_run("sysctl -qw net.ipv4.conf.all.rp_filter=1; ip link set lo up; ip link add nv0 type veth peer name nv1");
+	netns_run("ip link add mgmt0 up type veth peer name mgmt1; ip link set mgmt1 up");
+	netns_run("ip address add 192.168.9.2/24 dev mgmt0; ip route add default via 192.168.9.1");
+	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
+		ck_assert_msg(node_ports_open(&ports, &n, 1, &eal, &err) == 0, "%s", err.text);
+		ck_assert_int_eq(netlink_add_addr(nl, if_nametoindex("ntap0"), &probe_address, &err), 0);
+		tap_routes_init(&routes, nl, &n, ROLE_AGENT);
+		netns_run("ip route get 169.254.1.1 from 10.1.1.11 iif ntap0 | grep -q local");
+		tap_routes_fini(&routes);
+		kernel_claims_release(if_nametoindex("ntap0"));
+		node_ports_close(&ports);
+		netns_run("ip route flush default");
+		n.address = prefix_of("2001:db8::31/64");
+		n.n_gateways = 0;
+	}
+	netns_run("sysctl -qw net.ipv4.conf.all.rp_filter=0; ip link del nv0; ip link del mgmt0");
+	netlink_close(nl);
+}
+END_TEST
+
 // ---- a worker
 
 struct worker {
@@ -695,6 +726,7 @@ static TCase *ports_case(void)
 	tcase_add_test(tc, a_frame_in_several_buffers_is_joined);
 	tcase_add_test(tc, the_tap_of_a_node_has_its_addresses_and_a_default_route_of_each_family);
 	tcase_add_test(tc, a_default_route_that_the_machine_has_already_is_left_to_it);
+	tcase_add_test(tc, a_strict_filter_passes_the_answers_to_probes_beside_a_login_nic_and_without_any_route);
 	return tc;
 }
 

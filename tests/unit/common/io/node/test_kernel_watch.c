@@ -207,6 +207,19 @@ static void on_signal(int number)
 	is_told_to_stop = 1;
 }
 
+START_TEST(the_tap_gets_a_loose_filter_whenever_it_would_be_strict_and_that_is_no_trouble)
+{
+	static const char *const interfaces[] = { "tap0", "all" };
+	for (size_t i = 0; i < sizeof interfaces / sizeof *interfaces; i++) {
+		netns_run("sysctl -qw net.ipv4.conf.all.rp_filter=0 net.ipv4.conf.tap0.rp_filter=0");
+		watch_anew();
+		netns_run("sysctl -qw net.ipv4.conf.%s.rp_filter=1", interfaces[i]);
+		RUN_UNTIL(netlink_read_sysctl("ipv4", "tap0", "rp_filter") == 2);
+		ck_assert_uint_eq(troubles.list.n, 0);
+	}
+}
+END_TEST
+
 START_TEST(without_its_tap_the_program_stops)
 {
 	(void)signal(SIGTERM, on_signal);
@@ -226,6 +239,7 @@ int main(void)
 	Suite *suite = suite_create("kernel watch");
 	TCase *tc = tcase_create("in order");
 	tcase_add_test(tc, each_change_is_undone_and_told);
+	tcase_add_test(tc, the_tap_gets_a_loose_filter_whenever_it_would_be_strict_and_that_is_no_trouble);
 	tcase_add_test(tc, what_others_add_and_what_was_given_back_is_left_alone);
 	tcase_add_test(tc, routes_that_cannot_come_back_are_not_counted_until_they_do);
 	tcase_add_test(tc, at_the_limits_own_routes_cost_no_check_and_lost_notifications_lose_nothing);
