@@ -107,6 +107,9 @@ SUBPROGRAM int translate_any(struct __sk_buff *skb, struct packet *p, const stru
 static __always_inline void translate(struct __sk_buff *skb, struct packet *p, const struct shared_addr *addr,
                                       __u32 ports, bool is_src)
 {
+	const __be16 udp_checksum = p->l4.echo_sequence; // they lie in the same place
+	if (p->protocol == IPPROTO_UDP && udp_checksum == 0) // nothing makes up for the ports in a NIC's sum of the packet
+		bpf_csum_update(skb, fold_sum((__u64)~join_ports(p->l4.src_port, p->l4.dst_port) + ports));
 	if (p->l4_off == ETH_BYTES + IP4_BYTES)
 		translate_ip4(skb, addr->words[3], ports, is_src);
 	else

@@ -168,6 +168,12 @@ __s64 bpf_csum_diff(const __be32 *from, __u32 from_bytes, const __be32 *to, __u3
 	return sum;
 }
 
+// No native frame has a NIC's sum. The kernel's runs check those (tests/unit/common/bpf/all_builds.c).
+__s64 bpf_csum_update(struct __sk_buff *skb, __wsum change)
+{
+	return -ENOTSUPP;
+}
+
 long bpf_l4_csum_replace(struct __sk_buff *skb, __u32 off, __u64 from, __u64 to, __u64 flags)
 {
 	const __u64 size = flags & ~(__u64)(BPF_F_PSEUDO_HDR | BPF_F_MARK_MANGLED_0);

@@ -46,6 +46,7 @@ long bpf_skb_vlan_pop(struct __sk_buff *skb);
 long bpf_xdp_adjust_head(struct xdp_md *xdp, int change);
 
 __s64 bpf_csum_diff(const __be32 *from, __u32 from_bytes, const __be32 *to, __u32 to_bytes, __wsum seed);
+__s64 bpf_csum_update(struct __sk_buff *skb, __wsum change);
 long bpf_l3_csum_replace(struct __sk_buff *skb, __u32 off, __u64 from, __u64 to, __u64 size);
 long bpf_l4_csum_replace(struct __sk_buff *skb, __u32 off, __u64 from, __u64 to, __u64 flags);
 

@@ -2,6 +2,7 @@
 #include "tests/unit/common/bpf/builds.h"
 
 #include <bpf/bpf.h>
+#include <errno.h>
 #include <linux/if_packet.h>
 #include <unistd.h>
 
@@ -12,6 +13,10 @@
 #include "tests/unit/common/bpf/rig.h"
 #include "tests/unit/common/dpdk/netns.h"
 
+// With this flag of Linux 6.11, a frame arrives with the sum of its whole packet (CHECKSUM_COMPLETE), as from a Mellanox
+// NIC. The run fails if that sum is wrong afterwards.
+enum { TEST_CHECKSUM_COMPLETE = 1 << 2 };
+
 struct outcome {
 	int32_t verdict;
 	uint32_t len;
@@ -21,6 +26,7 @@ struct outcome {
 
 static FILE *trace;
 static bool wants_compat;
+static bool checks_sums;
 
 static struct outcome outcome_of(const struct rig *r, int verdict)
 {
@@ -61,6 +67,7 @@ static void use_native_build(void)
 
 static int run_in_kernel(struct rig *r, int program_fd)
 {
+	char text[512];
 	struct native_frame *f = &r->last;
 	const struct __sk_buff context = { .gso_size = f->skb.gso_size, .ingress_ifindex = f->skb.ingress_ifindex };
 	LIBBPF_OPTS(bpf_test_run_opts, run, .data_in = f->data, .data_size_in = f->skb.len, .data_out = f->data,
@@ -69,7 +76,12 @@ static int run_in_kernel(struct rig *r, int program_fd)
 		run.ctx_in = &context;
 		run.ctx_size_in = sizeof context;
 	}
-	CHECK(bpf_prog_test_run_opts(program_fd, &run) == 0);
+	if (program_fd == r->filter_set.filters[FILTER_INGRESS].fd && checks_sums)
+		run.flags = TEST_CHECKSUM_COMPLETE;
+	const int code = bpf_prog_test_run_opts(program_fd, &run);
+	if (code == -EBADMSG)
+		ck_abort_msg("the filter spoils the NIC's sum of %s", test_format(f->data, f->skb.len, text, sizeof text));
+	CHECK(code == 0);
 	f->skb.len = run.data_size_out;
 	return (int)run.retval;
 }
@@ -92,6 +104,17 @@ static int run_and_compare(struct rig *r, enum filter_id filter)
 	return kernel.verdict;
 }
 
+static bool can_check_sums(int program_fd)
+{
+	static const uint8_t empty[ETH_BYTES + IP6_BYTES];
+	LIBBPF_OPTS(bpf_test_run_opts, run, .data_in = empty, .data_size_in = sizeof empty,
+	            .flags = TEST_CHECKSUM_COMPLETE);
+	if (bpf_prog_test_run_opts(program_fd, &run) != -EINVAL)
+		return true;
+	(void)fputs("this kernel is older than Linux 6.11, so the sums of NICs are not checked\n", stderr);
+	return false;
+}
+
 static void load_into_kernel(struct rig *r, enum native_role role, const struct shared_settings *settings)
 {
 	static const char refused[] = "no object";
@@ -102,6 +125,7 @@ static void load_into_kernel(struct rig *r, enum native_role role, const struct 
 	ck_assert_msg(filter_set_init(&r->filter_set, &builds, settings, RIG_FLOWS, &err) == 0, "%s", err.text);
 	ck_assert_int_eq(r->filter_set.cache_refusal, 0);
 	ck_assert(r->filter_set.is_compat == wants_compat);
+	checks_sums = can_check_sums(r->filter_set.filters[FILTER_INGRESS].fd);
 }
 
 static void use_usual_object(void)
