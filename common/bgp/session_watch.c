@@ -248,6 +248,8 @@ static void use_answer(struct session_watch *w)
 	judge(w);
 }
 
+static void ask(struct session_watch *w, bool has_scan);
+
 static void take_input(struct session_watch *w, const char *bytes, size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
@@ -264,6 +266,10 @@ static void take_input(struct session_watch *w, const char *bytes, size_t n)
 		return;
 	w->pipe_state = PIPE_READY;
 	use_answer(w);
+	// BIRD 3 first reads the kernel's table after a second, but connects sooner. Its End-of-RIB would then make the
+	// routers flush a host's stale routes.
+	if (w->answer.greets_as_3 && w->parts.bgp->mode == BGP_WRITTEN && w->pipe_state == PIPE_READY)
+		ask(w, true);
 }
 
 // ---- the control socket ----
@@ -307,10 +313,12 @@ static void on_written(uv_write_t *write, int status)
 		close_pipe(write->data, uv_strerror(status));
 }
 
-static void ask(struct session_watch *w)
+static void ask(struct session_watch *w, bool has_scan)
 {
-	uv_buf_t query = uv_buf_init((char *)(uintptr_t)BIRD_SESSIONS_QUERY, sizeof BIRD_SESSIONS_QUERY - 1);
+	const char *text = has_scan ? BIRD_SCAN_COMMAND BIRD_SESSIONS_QUERY : BIRD_SESSIONS_QUERY;
+	uv_buf_t query = uv_buf_init((char *)(uintptr_t)text, (unsigned)strlen(text));
 	bird_sessions_begin(&w->answer);
+	w->answer.has_scan = has_scan;
 	w->pipe_state = PIPE_ASKING;
 	w->asked_ms = uv_now(w->loop);
 	w->write.data = w;
@@ -327,7 +335,7 @@ static void on_connected(uv_connect_t *connect, int status)
 	if (status == 0)
 		status = uv_read_start((uv_stream_t *)&w->pipe, on_alloc, on_read);
 	if (status == 0)
-		ask(w);
+		ask(w, false);
 	else
 		close_pipe(w, uv_strerror(status));
 }
@@ -350,7 +358,7 @@ static void on_timer(uv_timer_t *timer)
 	if (w->pipe_state == PIPE_CLOSED)
 		connect_to_bird(w);
 	else if (w->pipe_state == PIPE_READY)
-		ask(w);
+		ask(w, false);
 	else if (is_waiting && uv_now(w->loop) - w->asked_ms >= BIRD_PATIENCE_MS)
 		close_pipe(w, "no answer");
 }

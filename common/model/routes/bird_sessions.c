@@ -169,7 +169,9 @@ void bird_sessions_take(struct bird_sessions *b, const char *line)
 		is_last = line[4] == ' ' && b->code != CODE_GREETING;
 		b->n_answers += is_last;
 	}
-	if (b->code == CODE_PROTOCOL && text[0] != '\0')
+	if (b->code == CODE_GREETING)
+		b->greets_as_3 = strncmp(text, "BIRD 1.", 7) != 0 && strncmp(text, "BIRD 2.", 7) != 0;
+	else if (b->code == CODE_PROTOCOL && text[0] != '\0')
 		begin_protocol(b, text);
 	else if (b->code == CODE_DETAILS && b->is_in_session)
 		take_detail(b, text);

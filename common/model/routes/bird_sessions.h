@@ -11,12 +11,16 @@
 #include "common/model/advertisement.h"
 
 #define BIRD_SESSIONS_QUERY "show protocols all\nshow bfd sessions\n"
+// Makes BIRD 3 read the kernel's table now, by the protocols of bird_config.h.
+#define BIRD_SCAN_COMMAND "reload filters in \"learn?\"\n"
 
 struct bird_sessions {
 	uint32_t n;
 	struct bgp_session items[BGP_SESSIONS_MAX];
 	bool has_more; // than the list holds
 	uint32_t n_answers; // that are whole; BIRD_SESSIONS_QUERY has two
+	bool has_scan; // the caller has sent BIRD_SCAN_COMMAND before the query, so there is a third answer
+	bool greets_as_3; // the greeting of BIRD 3 or later came before the answers
 	uint32_t code; // of the last line that had one
 	bool is_in_session; // the lines that come are about the last item
 	uint8_t channel; // 4 or 6 while the lines are about that channel of the item; else 0
@@ -31,7 +35,7 @@ void bird_sessions_take(struct bird_sessions *b, const char *line);
 // Returns true once both answers to BIRD_SESSIONS_QUERY are complete.
 static inline bool bird_sessions_are_whole(const struct bird_sessions *b)
 {
-	return b->n_answers >= 2;
+	return b->n_answers >= 2u + b->has_scan;
 }
 
 // Returns true if both sessions have the same router and interface. Link-local routers on different interfaces may have

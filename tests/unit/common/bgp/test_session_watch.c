@@ -28,7 +28,9 @@ static struct world {
 	bool has_client;
 	uv_write_t write;
 	const char *answer;
+	bool is_bird_3;
 	uint32_t n_asked;
+	uint32_t n_scans;
 	char input[256];
 } w;
 
@@ -59,6 +61,10 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 	if (n <= 0)
 		return;
 	w.n_asked++;
+	if (strncmp(buf->base, "reload filters in ", 18) == 0) {
+		w.n_scans++;
+		say("0015-learn4: reloading\n learn6: reloading\n0000 \n");
+	}
 	if (w.answer != NULL)
 		say(w.answer);
 }
@@ -70,7 +76,7 @@ static void on_connection(uv_stream_t *listener, int status)
 	w.has_client = true;
 	ck_assert_int_eq(uv_accept(listener, (uv_stream_t *)&w.client), 0);
 	uv_read_start((uv_stream_t *)&w.client, on_alloc, on_read);
-	say("0001 BIRD 2.0.12 ready.\n");
+	say(w.is_bird_3 ? "0001 BIRD 3.1.8 ready.\n" : "0001 BIRD 2.0.12 ready.\n");
 }
 
 static void start_bird(const char *answer)
@@ -269,7 +275,35 @@ START_TEST(a_start_waits_for_the_sessions_but_not_for_ever)
 }
 END_TEST
 
-SUITE_MAIN("session watch", a_start_waits_for_the_sessions_but_not_for_ever,
+START_TEST(only_a_bird_3_with_our_file_is_made_to_scan_and_once_after_each_start)
+{
+	static const struct {
+		enum bgp_mode mode;
+		bool is_bird_3;
+		uint32_t n_scans;
+	} rows[] = { { BGP_WRITTEN, true, 2 }, { BGP_WRITTEN, false, 0 }, { BGP_OPERATOR, true, 0 } };
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		set_up(rows[i].mode);
+		w.is_bird_3 = rows[i].is_bird_3;
+		for (int start = 0; start < 2; start++) {
+			struct node_status status = { 0 };
+			w.n_asked = 0;
+			start_bird(UP);
+			RUN_UNTIL(w.n_asked == 3);
+			session_watch_fill(w.watch, &status);
+			ck_assert(status.n_sessions == 1 && status.sessions[0].bfd == BFD_UP);
+			node_status_fini(&status);
+			end_bird();
+			RUN_UNTIL(find("bird-down", "BIRD") != NULL);
+		}
+		ck_assert_uint_eq(w.n_scans, rows[i].n_scans);
+		tear_down();
+	}
+}
+END_TEST
+
+SUITE_MAIN("session watch", only_a_bird_3_with_our_file_is_made_to_scan_and_once_after_each_start,
+           a_start_waits_for_the_sessions_but_not_for_ever,
            a_notification_outlasts_birds_retries_but_not_the_next_session,
            bfd_has_some_seconds_to_follow_its_bgp_session, the_hint_of_the_furthest_attempt_is_kept_for_a_while,
            a_peer_that_is_added_has_some_seconds_to_come, a_session_that_was_up_is_missed_at_once_and_back_when_it_is,
