@@ -86,6 +86,14 @@ class NewSite(SpreadingTest):
             (self.assertRegex if state == "off" else self.assertNotRegex)(done.stdout, r"\bok .*eth0 does not segment tunnels")
         self.assertEqual(len(codes), 1)
 
+    def test_doctor_names_a_driver_that_only_advertises_the_segmentation_of_tunnels(self):
+        nic = "/sys/class/net/eth0/"
+        for below, driver, words in ("", "i40e", "Repair: turn on `uplink.xdp`"), ("lower_bond0/lower_eth1/", "iavf", "Repair: .*another NIC"), ("", "ice", ""):
+            said = self.lab.exec("server1", "unshare", "--mount", "sh", "-ec", f"""mount -t tmpfs nic {nic}; mkdir -p {nic}{below}device
+                ln -s ../../bus/pci/drivers/{driver} {nic}{below}device/driver
+                anantactl doctor --local {self.lab.directory}/server1/mux.json --timeout 1 || true""").stdout
+            (self.assertRegex if words else self.assertNotRegex)(said, rf"\bok .*eth0 does not segment tunnels.*{driver} advertises it.*{words}")
+
 
 @long_tier
 class OlderSite(SpreadingTest):

@@ -1,6 +1,9 @@
 #include "manager/clients/cli/doctor/local_sharing.h"
 
+#include <glob.h>
+#include <limits.h>
 #include <net/if.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "common/model/shared_names.h"
@@ -10,6 +13,7 @@
 #define CHECK_NAME "sharing"
 
 enum { ACTIVITY_WAIT_MS = 1500, ACTIVITY_STEP_MS = 10, ACTIVITY_PKTS_MIN = 3 };
+enum { LOWER_LEVELS_MAX = 3 }; // a bridge, a VLAN and a bond
 
 static const char *direction_name(bool is_egress)
 {
@@ -135,10 +139,51 @@ static void check_xdp(const char *uplink, struct report *r)
 		           "%s lacks the mux's XDP hook, so its tc filter carries the packets", uplink);
 }
 
+// These drivers advertise the segmentation of IP-in-IP. But their ndo_features_check expects a UDP or GRE header before
+// the inner IP header, so the kernel segments each such frame itself, whatever ethtool sets.
+static const struct refusing_driver {
+	const char *name;
+	const char *repair;
+} refusing_drivers[] = {
+	{ "i40e", "turn on `uplink.xdp`, which needs no segmentation: docs/guides/xdp.md" },
+	{ "iavf", "iavf has no XDP either, so give the mux another NIC if uploads matter" },
+};
+
+// Returns the row for the driver of an interface in sysfs, or of a NIC below it, or NULL.
+static const struct refusing_driver *find_refusing_driver(const char *directory, int n_levels)
+{
+	char path[PATH_MAX];
+	char target[PATH_MAX] = "";
+	glob_t lower;
+	(void)text_format(path, sizeof path, "%s/device/driver", directory);
+	const char *slash = readlink(path, target, sizeof target - 1) > 0 ? strrchr(target, '/') : NULL;
+	for (size_t i = 0; slash != NULL && i < sizeof refusing_drivers / sizeof *refusing_drivers; i++)
+		if (strcmp(slash + 1, refusing_drivers[i].name) == 0)
+			return &refusing_drivers[i];
+	(void)text_format(path, sizeof path, "%s/lower_*", directory);
+	if (n_levels == 0 || glob(path, 0, NULL, &lower) != 0)
+		return NULL;
+	const struct refusing_driver *found = NULL;
+	for (size_t i = 0; found == NULL && i < lower.gl_pathc; i++)
+		found = find_refusing_driver(lower.gl_pathv[i], n_levels - 1);
+	globfree(&lower);
+	return found;
+}
+
 // Most NICs lack this offload, and nothing is lost without it, so it is only a note.
 static void note_segmentation(const struct node_config *node, struct report *r)
 {
 	const char *uplink = node->uplink_interface;
+	char directory[PATH_MAX];
+	(void)text_format(directory, sizeof directory, "/sys/class/net/%s", uplink);
+	const struct refusing_driver *driver = find_refusing_driver(directory, LOWER_LEVELS_MAX);
+	if (driver != NULL && !hooks_read(uplink).has_mux_xdp) {
+		report_add(r, "offloads", CHECK_OK, driver->repair,
+		           "note: %s does not segment tunnels, so uploads to VIPs cost the mux more CPU time (the driver %s "
+		           "advertises it, but refuses each frame of IP-in-IP)",
+		           uplink, driver->name);
+		return;
+	}
 	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
 		const char *offload = is_ip6 ? "tx-ipxip6-segmentation" : "tx-ipxip4-segmentation";
 		if (node_config_address(node, is_ip6) == NULL || inspect_uses_offload(uplink, offload))
