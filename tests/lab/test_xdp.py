@@ -4,6 +4,7 @@ import itertools
 import json
 import pathlib
 import signal
+import socket
 import subprocess
 
 from bare_machines import POOL
@@ -17,6 +18,7 @@ from test_sharing import AS_SERVICE, CLIENT, ONE, TWO, GuestTest
 
 MUX = "ananta-mux"
 IN_CONTAINER = f"{AS_SERVICE.partition('; ')[2]} {BUILD}/bin"  # without CAP_SYS_ADMIN
+AS_UNIT = IN_CONTAINER.replace("+bpf,", "+bpf,+sys_admin,")
 
 
 class XdpTest(CacheTest):
@@ -67,7 +69,7 @@ class OnVeth(XdpTest):
         config["uplink"] = {"interface": "eth0", "shared": True} | ({"xdp": True} if is_on else {})
         path.write_text(json.dumps(config))
 
-    def test_a_restart_replaces_the_hook_in_place_and_each_way_out_removes_it(self):
+    def test_a_restart_keeps_the_hook_or_replaces_it_in_place_and_each_way_out_removes_it(self):
         self.assert_uses_xdp()
         self.assertIn("xdp      in use\n", self.lab.anantactl("mux", "show", "server1").stdout)
         self.assertRegex(self.doctor("mux"), "(?s)its filters are in place.*XDP hook is attached")
@@ -76,8 +78,11 @@ class OnVeth(XdpTest):
         self.signal(MUX, "KILL")
         for ends in self.kept:
             self.assert_carries(ends, 1 << 18)
+        self.run_by_hand(MUX, AS_UNIT)
+        self.assert_uses_xdp()
         self.assertEqual(self.program_id(), first)
-        self.run_by_hand(MUX, IN_CONTAINER)
+        self.assertNotIn("sys_admin", self.sh(f"getpcaps {self.processes[MUX].pid}"))
+        self.replace(MUX, IN_CONTAINER)
         self.assert_uses_xdp()
         self.assertNotEqual(self.program_id(), first)
         monitor.terminate()
@@ -118,13 +123,17 @@ class OnVeth(XdpTest):
         self.sh("ethtool -K server1 gro on", "fabric")
         self.assert_uses_xdp()
 
-    def test_jumbo_frames_and_a_bridge_stay_with_tc(self):
+    def test_a_jumbo_mtu_needs_one_new_hook_and_a_bridge_stays_with_tc(self):
         self.stop_all()
-        self.sh(f"{MUX} --clean-up; ananta-agent --clean-up")
+        self.sh("ananta-agent --clean-up; ip link set eth0 mtu 9000")
         self.sh("ip link set server1 mtu 9000", "fabric")
-        self.start(MUX)
-        self.assert_falls_back("MTU is too large")
-        self.signal(MUX, "KILL")
+        ids = [self.program_id()]
+        for _ in range(2):
+            self.start(MUX)
+            self.assert_uses_xdp()
+            ids.append(self.program_id())
+            self.signal(MUX, "KILL")
+        self.assertTrue(ids[0] != ids[1] == ids[2], ids)
         self.sh(f"""ip link add br0 up type bridge; ip address flush dev eth0; ip link set eth0 master br0
             ip address add {ONE[0]}/24 dev br0; ip address add {ONE[1]}/64 dev br0 nodad""")
         self.start(MUX)
@@ -147,21 +156,30 @@ class OnVeth(XdpTest):
         self.publish(dips=TWO[:1], deny=[f"{CLIENT[0]}/32"])
         self.assert_dropped(self.kept[0], "mux", "drop_access_denied")
 
-    def test_an_upgrade_from_0_6_0_and_the_way_back_replace_the_hook_in_place_and_keep_connections(self):
+    def test_an_upgrade_from_0_6_0_keeps_its_hook_and_the_way_back_replaces_it_in_place(self):
         old = build("0.6.0")
         self.signal(MUX, "KILL")
         self.sh(f"{MUX} --clean-up")
         self.run_by_hand(MUX, old)
         self.assert_uses_xdp()
         monitor = self.lab.spawn("server1", "ip", "-oneline", "monitor", "link", "dev", "eth0")
-        for by, binaries in itertools.product((signal.SIGKILL, signal.SIGTERM), (IN_CONTAINER, old)):
+        for by, binaries in itertools.product((signal.SIGKILL, signal.SIGTERM), (AS_UNIT, old)):
             self.kept += [self.connect(vip) for vip in self.vips]
             before = self.program_id()
             self.replace(MUX, binaries, by)
             self.assert_uses_xdp()
-            self.assertNotIn(self.program_id(), (before, None))
+            self.assertEqual(self.program_id() == before, binaries == AS_UNIT)
         monitor.terminate()
         self.assertRegex(monitor.communicate()[0], r"\A(.*LOWER_UP.* xdp.*\n)+\Z")
+
+
+@long_tier
+class Jumbo(XdpTest):
+    lab_mtu = 9000
+
+    def test_small_frames_go_by_xdp_and_large_ones_arrive_whole(self):
+        self.assertGreater(self.kept[0][0].getsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG), 8000)
+        self.assert_uses_xdp()
 
 
 @long_tier
@@ -171,34 +189,67 @@ class OnVirtio(GuestTest, XdpTest):
         self.share(guest, "card", "true")
         self.assert_uses_xdp()
         self.assertRegex(guest.run("ethtool -S card").stdout, r"xdp_tx: [1-9]\d\d")
-        changes = guest.run("cat /sys/class/net/card/carrier_changes").stdout
+        before = guest.run(state := "cat /sys/class/net/card/carrier_changes; ip link show card").stdout
         guest.run("kill -9 $(cat /mux.pid)")
         for ends in self.kept:
             self.talk(ends)
-        eventually(lambda: guest.run("! grep -q @ananta-mux /proc/net/unix"), "the mux has ended")
-        guest.run(f"{AS_SERVICE} {MUX} --config /mux.json < /dev/null > /again.log 2>&1 &")
-        eventually(lambda: guest.run("grep event=xdp /again.log"), "the next mux takes over", 120)
+        self.start_again(guest)
         self.assert_uses_xdp()
-        self.assertEqual(guest.run("cat /sys/class/net/card/carrier_changes").stdout, changes)
+        self.assertEqual(guest.run(state).stdout, before)
+        return guest
+
+    def start_again(self, guest):
+        eventually(lambda: guest.run("! grep -q @ananta-mux /proc/net/unix"), "the mux has ended")
+        guest.run(f"{AS_SERVICE.replace('+bpf,', '+bpf,+sys_admin,')} {MUX} --config /mux.json < /dev/null > /again.log 2>&1 & echo $! > /mux.pid")
+        eventually(lambda: guest.run("grep event=subscribed /again.log"), "the next mux subscribes", 120)
+
+    def raise_mtu(self, guest):
+        """The mux ends at such a change. The machine must then receive large frames, also on its VLAN."""
+        self.sh("for link in card mgr1; do ip link set $link mtu 9000; done", "fabric")
+        self.sh("ip link set eth0 mtu 9000", "mgr1")
+        guest.run("ip link set card mtu 9000; ip link add link card name card.7 type vlan id 7")
+        self.start_again(guest)
+        self.lab.exec("mgr1", "ping", "-c", 1, "-w", 20, "-M", "do", "-s", 8000, ONE[0])
+        self.assertEqual(guest.run("cat /sys/class/net/card/mtu /sys/class/net/card.7/mtu").stdout.split(), ["9000"] * 2)
+
+    def check_without_frags(self, version):
+        guest = self.check(version)
+        self.raise_mtu(guest)
+        self.assert_falls_back("MTU too large")
 
     def test_linux_5_10(self):
-        self.check("5.10")
+        self.check_without_frags("5.10")
 
     def test_linux_6_1(self):
-        self.check("6.1")
+        self.check_without_frags("6.1")
 
     def test_linux_6_12(self):
-        self.check("6.12")
+        self.raise_mtu(self.check("6.12"))
+        self.assert_uses_xdp()
+
+    def test_the_members_of_a_bond_with_vlans_must_keep_the_tags(self):
+        guest = self.boot("6.12")
+        self.share(guest, "lag", """ip link add near type veth peer far; ethtool -K far gro on; ip link add br0 up type bridge; ip link set br0 arp off
+            ip link set card master br0 up; ip link set far master br0 up; ip link add lag type bond mode active-backup; ip link set near master lag
+            ip link add link lag name lag.7 type vlan id 7; ethtool -K lag rxvlan off""")
+        self.assert_falls_back("while rxvlan is on at near")
+        guest.run("ethtool -K near rxvlan off")
+        eventually(lambda: self.shown()["counters"]["xdp"] == 1 and not self.causes(), "the mux uses XDP")
 
 
 @long_tier
 class Installed(Machines):
-    def test_init_turns_it_on_also_later_and_a_stop_removes_the_hook(self):
+    def test_init_turns_it_on_also_later_and_the_hook_outlasts_a_restart_but_not_a_stop(self):
         first, second = self.segment.add_server(), self.segment.add_server()
         vip = self.make_site(first, second)
         first.switch.run("ethtool", "--features", first.name, "gro", "on")
         first.anantactl("init", "--pool", POOL, "--xdp")
         eventually(lambda: first.ask("mux", "show", "server1")["counters"]["xdp"], "the mux uses XDP")
         self.assert_serves(vip)
+        before = first.run("ip", "link", "show", "eth0").stdout
+        first.systemctl("restart", MUX)
+        eventually(lambda: first.ask("mux", "show", "server1")["counters"]["xdp"], "the next mux uses XDP")
+        self.assertEqual(first.run("ip", "link", "show", "eth0").stdout, before)
+        self.assertNotIn("sys_admin", first.run("sh", "-c", f"getpcaps $(systemctl show --value -p MainPID {MUX})").stdout)
         first.systemctl("stop", MUX)
         self.assertNotIn("xdp", first.run("ip", "link", "show", "eth0").stdout)

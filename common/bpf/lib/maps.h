@@ -28,6 +28,7 @@ struct shared_settings {
 	struct shared_addr hairpin[2]; // the source that the machine sees when it is its own client
 	__u16 mac[3];
 	__u32 link_secret; // only for a mux: see struct shared_link_tag
+	__u32 xdp_flags; // no filter reads it: ananta_xdp is loaded with the flags of its hook
 };
 
 // The maps that are empty on most machines.

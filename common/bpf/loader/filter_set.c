@@ -77,8 +77,10 @@ static int configure(struct filter_set *s, struct shared_settings *settings, uin
 	resize(s, "own_calls", OWN_CALLS + n_spare);
 	resize(s, "receivers", FRAGMENTED_DATAGRAMS + n_spare);
 	struct bpf_program *xdp = bpf_object__find_program_by_name(s->object, "ananta_xdp");
-	if (xdp != NULL)
+	if (xdp != NULL) {
 		(void)bpf_program__set_autoload(xdp, settings->uses_xdp != 0);
+		(void)bpf_program__set_flags(xdp, settings->xdp_flags);
+	}
 	size_cache(s, settings);
 	if (!size_reply_tables(s, settings, max_flows, n_spare))
 		return -errno;

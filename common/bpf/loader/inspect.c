@@ -79,7 +79,7 @@ int inspect_open_map(uint32_t program_id, const char *name)
 	struct bpf_prog_info program;
 	uint32_t maps[MAPS_MAX];
 	read_program(program_id, &program, maps);
-	if (!is_attached_filter(program.name))
+	if (!is_attached_filter(program.name) && strcmp(program.name, XDP_HOOK_NAME) != 0)
 		return -1;
 	for (uint32_t i = 0; i < MAPS_MAX && maps[i] != 0; i++) {
 		struct bpf_map_info map;

@@ -32,7 +32,7 @@ bool inspect_tcx(uint32_t link_index, bool is_egress, struct tcx_list *ret_list)
 
 // Reads the name of the BPF program with this id. Without CAP_SYS_ADMIN, the name is empty.
 void inspect_program_name(uint32_t id, char ret_name[PROGRAM_NAME_BYTES]);
-// Opens the named map of one of Ananta's ingress or egress filters, and returns a descriptor that the caller closes.
+// Opens the named map of one of Ananta's ingress or egress filters or of its XDP hook. The caller closes the result.
 // Returns -1 if there is no such map, or without CAP_SYS_ADMIN.
 int inspect_open_map(uint32_t program_id, const char *name);
 

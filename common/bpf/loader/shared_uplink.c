@@ -535,6 +535,7 @@ static int load(struct shared_uplink *u, uint32_t max_flows, struct error *err)
 		                                .n_cache_sets = (u->node->uplink_cache_entries + CACHE_WAYS - 1) / CACHE_WAYS };
 	settings.n_pin_sets = u->role == ROLE_MUX ? (max_flows + CACHE_PIN_WAYS - 1) / CACHE_PIN_WAYS : 0;
 	settings.uses_xdp = u->node->uplink_xdp;
+	settings.xdp_flags = xdp_program_flags(u->xdp);
 	settings.has_partial_checksums = true; // the NIC of a VM looks like a real one, and may get them from its host
 	memcpy(settings.mac, u->link.mac, sizeof settings.mac);
 	if (u->role == ROLE_AGENT)
@@ -611,12 +612,9 @@ void shared_uplink_fetch_reports(void *uplink)
 // The driver may reset the link, so this precedes the mux's first announcement.
 static int set_up_xdp(struct shared_uplink *u, struct error *err)
 {
-	if (!u->node->uplink_xdp)
-		return xdp_remove(u->nl, u->link.index, err);
-	u->xdp = xdp_create(u->nl, &u->filter_set, &u->link);
 	if (u->xdp == NULL)
-		return error_set(err, ERR_NO_MEMORY, "out of memory");
-	xdp_restore(u->xdp, false, &(uint32_t){ 0 });
+		return xdp_remove(u->nl, u->link.index, err);
+	xdp_start(u->xdp);
 	return 0;
 }
 
@@ -627,6 +625,8 @@ static int set_up(struct shared_uplink *u, uint32_t max_flows, struct error *err
 		code = link_setup_make_veth(u->nl, port_of(u->role), false, &u->port, err);
 	if (code == 0 && u->role == ROLE_AGENT)
 		code = link_setup_make_veth(u->nl, SHARED_MACHINE_PORT, true, &u->machine, err);
+	if (code == 0 && u->node->uplink_xdp && (u->xdp = xdp_create(u->nl, &u->filter_set, &u->link)) == NULL)
+		code = error_set(err, ERR_NO_MEMORY, "out of memory");
 	if (code == 0)
 		code = load(u, max_flows, err);
 	if (code == 0)

@@ -3,16 +3,32 @@
 #include <bpf/bpf.h>
 #include <bpf/libbpf.h>
 #include <errno.h>
+#include <linux/capability.h>
 #include <net/if.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "common/base/memory.h"
 #include "common/base/text.h"
+#include "common/io/netlink/bond.h"
 #include "common/io/netlink/kernel_repair.h"
 #include "common/io/os/log.h"
 #include "common/io/netlink/netlink_xdp.h"
 #include "common/model/conditions/conditions.h"
+#include "common/packet/mtu.h"
 #include "common/bpf/loader/inspect.h"
+
+#define ARRAY_NAME "xdp_function"
+#define MTU_RECORD ",%u@%u" // ends the alias: a hook's id, and the MTU at which the driver has got that hook
+
+enum { HAS_FRAGS = 1 << 5 }; // BPF_F_XDP_HAS_FRAGS, from Linux 5.18 on
+
+struct hook {
+	int fd;
+	int array_fd;
+	uint32_t id;
+	uint32_t flags; // it calls only a program with the same ones
+};
 
 struct link_facts {
 	uint32_t program_id; // 0: the link has none
@@ -23,9 +39,7 @@ struct xdp {
 	struct netlink *nl;
 	const struct filter_set *filter_set;
 	struct netlink_link link;
-	int array_fd;
-	int hook_fd;
-	uint32_t hook_id;
+	struct hook hook;
 	bool is_active;
 	struct error refusal; // it lasts for this process, since each further attempt could reset the link
 	struct error blocker; // why tc carries the packets; code 0: nothing prevents XDP
@@ -35,30 +49,64 @@ struct xdp {
 
 // ---- The hook ----
 
-static bool load_hook(struct xdp *x)
+static void close_hook(struct hook *h)
 {
-	x->array_fd = bpf_map_create(BPF_MAP_TYPE_PROG_ARRAY, "xdp_function", sizeof(uint32_t), sizeof(uint32_t), 1, NULL);
-	if (x->array_fd < 0)
+	if (h->fd >= 0)
+		close(h->fd);
+	if (h->array_fd >= 0)
+		close(h->array_fd);
+	*h = (struct hook){ .fd = -1, .array_fd = -1 };
+}
+
+// Loads a new hook in the place of *h. Returns false and sets errno if the kernel refuses.
+static bool load_hook(struct hook *h, uint32_t flags)
+{
+	close_hook(h);
+	h->array_fd = bpf_map_create(BPF_MAP_TYPE_PROG_ARRAY, ARRAY_NAME, sizeof(uint32_t), sizeof(uint32_t), 1, NULL);
+	if (h->array_fd < 0)
 		return false;
 	// bpf_tail_call(context, &array, 0); return XDP_PASS;
 	const struct bpf_insn steps[] = {
-		{ .code = BPF_LD | BPF_DW, .dst_reg = BPF_REG_2, .src_reg = BPF_PSEUDO_MAP_FD, .imm = x->array_fd },
+		{ .code = BPF_LD | BPF_DW, .dst_reg = BPF_REG_2, .src_reg = BPF_PSEUDO_MAP_FD, .imm = h->array_fd },
 		{ 0 },
 		{ .code = BPF_ALU64 | BPF_MOV, .dst_reg = BPF_REG_3, .imm = 0 },
 		{ .code = BPF_JMP | BPF_CALL, .imm = BPF_FUNC_tail_call },
 		{ .code = BPF_ALU64 | BPF_MOV, .dst_reg = BPF_REG_0, .imm = XDP_PASS },
 		{ .code = BPF_JMP | BPF_EXIT },
 	};
-	LIBBPF_OPTS(bpf_prog_load_opts, options, .expected_attach_type = BPF_XDP);
-	x->hook_fd =
+	LIBBPF_OPTS(bpf_prog_load_opts, options, .expected_attach_type = BPF_XDP, .prog_flags = flags);
+	h->fd =
 		bpf_prog_load(BPF_PROG_TYPE_XDP, XDP_HOOK_NAME, "Apache-2.0", steps, sizeof steps / sizeof *steps, &options);
 	struct bpf_prog_info info;
 	uint32_t n_bytes = sizeof info;
 	memset(&info, 0, sizeof info);
-	if (x->hook_fd < 0 || bpf_obj_get_info_by_fd(x->hook_fd, &info, &n_bytes) != 0)
+	if (h->fd < 0 || bpf_obj_get_info_by_fd(h->fd, &info, &n_bytes) != 0)
 		return false;
-	x->hook_id = info.id;
+	h->id = info.id;
+	h->flags = flags;
 	return true;
+}
+
+// Returns true if the hook can call a program with these flags. The kernel does not show a program's flags, so this
+// tries an idle program.
+static bool can_call(const struct hook *h, uint32_t flags)
+{
+	const uint32_t key = 0;
+	struct hook idle = { .fd = -1, .array_fd = -1 };
+	const bool is_accepted = load_hook(&idle, flags) && bpf_map_update_elem(h->array_fd, &key, &idle.fd, BPF_ANY) == 0;
+	(void)bpf_map_delete_elem(h->array_fd, &key);
+	close_hook(&idle);
+	return is_accepted;
+}
+
+// Opens the hook of an earlier process. Returns false if it is another program, or without CAP_SYS_ADMIN.
+static bool open_hook(struct hook *h, uint32_t id)
+{
+	*h = (struct hook){ .fd = bpf_prog_get_fd_by_id(id), .array_fd = inspect_open_map(id, ARRAY_NAME), .id = id };
+	if (h->fd < 0 || h->array_fd < 0)
+		return false;
+	h->flags = can_call(h, HAS_FRAGS) ? HAS_FRAGS : 0;
+	return can_call(h, h->flags);
 }
 
 // A mux in a container lacks CAP_SYS_ADMIN, and cannot read the name of its predecessor's hook. So the alias of the
@@ -66,8 +114,21 @@ static bool load_hook(struct xdp *x)
 static int record_hooks(const struct xdp *x, uint32_t replaced_id, struct error *err)
 {
 	char alias[NETLINK_ALIAS_BYTES];
-	(void)text_format(alias, sizeof alias, XDP_HOOK_NAME ",%u,%u", x->hook_id, replaced_id);
+	const uint32_t id = x->hook.id;
+	(void)text_format(alias, sizeof alias, XDP_HOOK_NAME ",%u,%u" MTU_RECORD, id, replaced_id, id, x->link.mtu);
 	return netlink_set_alias(x->nl, if_nametoindex(SHARED_MUX_PORT), alias, err);
+}
+
+// Returns true if the attached hook is known to pass frames of the link's MTU. A driver checks that when it gets the
+// hook, but virtio lets the MTU grow afterwards, and then drops the large frames.
+static bool suits_mtu(const struct xdp *x, uint32_t id)
+{
+	char alias[NETLINK_ALIAS_BYTES];
+	char record[NETLINK_ALIAS_BYTES];
+	netlink_get_alias(x->nl, if_nametoindex(SHARED_MUX_PORT), alias);
+	(void)text_format(record, sizeof record, MTU_RECORD, id, x->link.mtu);
+	const char *last = strrchr(alias, ',');
+	return x->link.mtu <= MTU_XDP_MAX || (last != NULL && strcmp(last, record) == 0);
 }
 
 static bool is_hook(struct netlink *nl, uint32_t program_id)
@@ -88,7 +149,7 @@ int xdp_remove(struct netlink *nl, uint32_t link_index, struct error *err)
 	const uint32_t id = find_program(nl, link_index);
 	if (id == 0 || !is_hook(nl, id))
 		return 0;
-	return netlink_put_xdp(nl, link_index, -1, false, err);
+	return netlink_detach_xdp(nl, link_index, err);
 }
 
 // ---- XDP or tc ----
@@ -99,26 +160,42 @@ static struct link_facts read_facts(struct netlink *nl, const struct netlink_lin
 		                        .loses_frames = link->is_veth && !netlink_sends_xdp(link->index) };
 }
 
+// Checks that no NIC strips VLAN tags. A bond does not pass its own setting on to its members.
+static int check_vlan_tags(const char *name, struct error *err)
+{
+	struct bond bond;
+	char nics[128] = "";
+	bond_read(name, &bond);
+	const bool is_bond = bond.relation == BOND_BELOW;
+	for (uint32_t i = 0; i < (is_bond ? bond.n_members : 1); i++) {
+		const char *nic = is_bond ? bond.members[i].name : name;
+		const size_t n = strlen(nics);
+		if (inspect_uses_offload(nic, "rx-vlan-hw-parse"))
+			(void)text_format(nics + n, sizeof nics - n, "%s%s", n > 0 ? ", " : "", nic);
+	}
+	if (nics[0] == '\0')
+		return 0;
+	return error_set(err, ERR_INVALID, "%s hides the tags of its VLANs from XDP while rxvlan is on at %s", name, nics);
+}
+
 static int check_link(const struct xdp *x, struct link_facts facts, struct error *err)
 {
 	const char *name = x->link.name;
 	const uint32_t id = facts.program_id;
 	if (x->refusal.code != 0)
 		return error_copy(err, &x->refusal);
-	if (id != 0 && id != x->hook_id && !is_hook(x->nl, id))
+	if (id != 0 && id != x->hook.id && !is_hook(x->nl, id))
 		return error_set(err, ERR_CONFLICT, "%s has another XDP program, with the id %u", name, id);
 	if (facts.loses_frames)
 		return error_set(err, ERR_INVALID, "%s is a veth, which needs GRO at its peer and Linux 6.3", name);
-	if (inspect_uses_offload(name, "rx-vlan-hw-parse") && netlink_has_vlans(x->nl, x->link.index))
-		return error_set(err, ERR_INVALID, "%s hides the tags of its VLANs from XDP while rxvlan is on", name);
-	return 0;
+	return netlink_has_vlans(x->nl, x->link.index) ? check_vlan_tags(name, err) : 0;
 }
 
 static int attach_hook(struct xdp *x, uint32_t replaced_id, struct error *err)
 {
 	int code = record_hooks(x, replaced_id, err);
 	if (code == 0)
-		code = netlink_attach_xdp(x->link.index, x->hook_fd, replaced_id != 0, err);
+		code = netlink_attach_xdp(x->link.index, x->hook.fd, replaced_id != 0, err);
 	if (code == 0)
 		return 0;
 	(void)error_prefix(err, "%s (MTU %u) refuses XDP: ", x->link.name, x->link.mtu);
@@ -131,8 +208,8 @@ static void set_active(struct xdp *x, bool is_active)
 	if (is_active == x->is_active)
 		return;
 	if (!is_active) {
-		(void)bpf_map_delete_elem(x->array_fd, &key);
-	} else if (bpf_map_update_elem(x->array_fd, &key, &x->filter_set->xdp_fd, BPF_ANY) != 0) {
+		(void)bpf_map_delete_elem(x->hook.array_fd, &key);
+	} else if (bpf_map_update_elem(x->hook.array_fd, &key, &x->filter_set->xdp_fd, BPF_ANY) != 0) {
 		(void)error_set(&x->blocker, ERR_IO, "the kernel refuses to call the XDP program: %s", strerror(errno));
 		return;
 	}
@@ -149,8 +226,8 @@ void xdp_restore(struct xdp *x, bool may_forward, uint32_t *repaired)
 	x->blocker = (struct error){ 0 };
 	const bool is_possible = check_link(x, x->restored, &x->blocker) == 0;
 	const uint32_t present_id = x->restored.program_id;
-	if (is_possible && present_id != x->hook_id && attach_hook(x, present_id, &x->blocker) == 0) {
-		x->restored.program_id = x->hook_id;
+	if (is_possible && present_id != x->hook.id && attach_hook(x, present_id, &x->blocker) == 0) {
+		x->restored.program_id = x->hook.id;
 		*repaired |= x->is_active ? REPAIRED_XDP : 0;
 	}
 	set_active(x, may_forward && x->blocker.code == 0);
@@ -198,19 +275,57 @@ uint64_t xdp_count_packets(const struct xdp *x)
 
 // ---- Life ----
 
+// Reuses the attached hook, or else loads a new one. Returns false and sets errno if the kernel refuses.
+static bool choose_hook(struct xdp *x)
+{
+	const uint32_t id = x->link.xdp.id;
+	if (suits_mtu(x, id) && open_hook(&x->hook, id))
+		return record_hooks(x, 0, NULL) == 0;
+	if (load_hook(&x->hook, HAS_FRAGS))
+		return true;
+	return load_hook(&x->hook, 0);
+}
+
+// Gives up CAP_SYS_ADMIN, which the unit grants only for open_hook. An unconfined root would gain nothing by that.
+static void drop_sys_admin(void)
+{
+	struct __user_cap_header_struct header = { .version = _LINUX_CAPABILITY_VERSION_3 };
+	struct __user_cap_data_struct sets[_LINUX_CAPABILITY_U32S_3] = { 0 };
+	if (syscall(SYS_capget, &header, sets) != 0 || (sets[0].permitted & CAP_TO_MASK(CAP_SETPCAP)) != 0)
+		return;
+	sets[0].effective &= ~CAP_TO_MASK(CAP_SYS_ADMIN);
+	sets[0].permitted &= ~CAP_TO_MASK(CAP_SYS_ADMIN);
+	sets[0].inheritable &= ~CAP_TO_MASK(CAP_SYS_ADMIN);
+	if (syscall(SYS_capset, &header, sets) != 0)
+		log_warn("capability-kept", "name=CAP_SYS_ADMIN text=\"%s\"", strerror(errno));
+}
+
 struct xdp *xdp_create(struct netlink *nl, const struct filter_set *filter_set, const struct netlink_link *link)
 {
-	struct xdp *x = memory_copy(&(struct xdp){ nl, filter_set, *link, .array_fd = -1, .hook_fd = -1 }, sizeof *x);
+	struct xdp *x = memory_copy(&(struct xdp){ nl, filter_set, *link, .hook = { -1, -1 } }, sizeof *x);
 	if (x == NULL)
 		return NULL;
 	if (link->is_bridge)
 		(void)error_set(&x->refusal, ERR_INVALID, "%s is a bridge, which has no XDP", link->name);
-	else if (filter_set->xdp_fd < 0)
-		(void)error_set(&x->refusal, ERR_IO, "the kernel refuses the XDP program: %s",
-		                strerror(filter_set->xdp_refusal));
-	else if (!load_hook(x))
+	else if (!choose_hook(x))
 		(void)error_set(&x->refusal, ERR_IO, "the kernel refuses the XDP hook: %s", strerror(errno));
+	drop_sys_admin();
 	return x;
+}
+
+uint32_t xdp_program_flags(const struct xdp *x)
+{
+	return x != NULL ? x->hook.flags : 0;
+}
+
+void xdp_start(struct xdp *x)
+{
+	if (x->refusal.code == 0 && x->filter_set->xdp_fd < 0)
+		(void)error_set(&x->refusal, ERR_IO, "the kernel refuses the XDP program: %s",
+		                strerror(x->filter_set->xdp_refusal));
+	xdp_restore(x, false, &(uint32_t){ 0 });
+	if (!suits_mtu(x, x->restored.program_id) && xdp_remove(x->nl, x->link.index, &x->refusal) != 0)
+		(void)error_prefix(&x->refusal, "%s keeps an old XDP hook, which may drop large frames: ", x->link.name);
 }
 
 void xdp_destroy(struct xdp *x)
@@ -218,11 +333,8 @@ void xdp_destroy(struct xdp *x)
 	if (x == NULL)
 		return;
 	const bool is_recorded = if_nametoindex(SHARED_MUX_PORT) != 0; // or the next process could not recognize the hook
-	if (!is_recorded && x->hook_id != 0 && find_program(x->nl, x->link.index) == x->hook_id)
-		(void)!netlink_put_xdp(x->nl, x->link.index, -1, false, NULL);
-	if (x->hook_fd >= 0)
-		close(x->hook_fd);
-	if (x->array_fd >= 0)
-		close(x->array_fd);
+	if (!is_recorded && x->hook.id != 0 && find_program(x->nl, x->link.index) == x->hook.id)
+		(void)!netlink_detach_xdp(x->nl, x->link.index, NULL);
+	close_hook(&x->hook);
 	memory_free(x);
 }

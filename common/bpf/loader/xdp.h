@@ -1,8 +1,8 @@
 // Runs a mux's flow cache in the driver of its shared uplink (docs/internals/shared-uplinks.md#xdp).
 //
 // The interface gets a *hook*, a program that only calls ananta_xdp through a program array. The hook outlives the
-// process, because many drivers reset the link when XDP comes or goes. The kernel empties the array when the process
-// ends, and the hook then passes every packet to tc.
+// process, because many drivers reset the link when XDP comes or goes, and some also when its program changes. The
+// kernel empties the array when the process ends, and the hook then passes every packet to tc.
 // Threads: xdp_sample runs on any thread, beside the other functions but never beside xdp_review. Those run on the
 // control thread.
 #pragma once
@@ -13,10 +13,16 @@
 
 struct xdp;
 
-// Creates a mux's XDP state and loads the hook, without attaching it. It borrows `nl` and `filter_set`.
-// Returns NULL if out of memory. All other functions take NULL for a mux that does not want XDP.
+// Creates a mux's XDP state, with the link's present hook or with a new one that is not attached yet. It borrows `nl`
+// and `filter_set`, which is loaded afterwards. It gives up CAP_SYS_ADMIN, so call it before any thread starts.
+// Returns NULL if out of memory. All other functions but xdp_start take NULL for a mux that does not want XDP.
 struct xdp *xdp_create(struct netlink *nl, const struct filter_set *filter_set, const struct netlink_link *link);
 void xdp_destroy(struct xdp *x);
+
+// Returns the flags with which the filter set must load ananta_xdp.
+uint32_t xdp_program_flags(const struct xdp *x);
+// Makes the first xdp_restore, and removes an earlier hook that it cannot replace and that could drop large frames.
+void xdp_start(struct xdp *x);
 
 // Attaches the hook, or notes why tc must carry the packets. The hook calls nothing until `may_forward`.
 void xdp_restore(struct xdp *x, bool may_forward, uint32_t *repaired);

@@ -3,10 +3,14 @@
 #include <errno.h>
 #include <linux/genetlink.h>
 #include <linux/rtnetlink.h>
+#include <net/if.h>
 #include <string.h>
 
 #include "common/io/os/long_work.h"
 #include "common/io/netlink/netlink_request.h"
+#include "common/packet/mtu.h"
+
+enum { RESTORED_LINKS_MAX = 256 };
 
 // From linux/netdev.h, which older headers lack.
 enum { NETDEV_GET = 1, NETDEV_IFINDEX = 1, NETDEV_XDP_FEATURES = 3, NETDEV_NDO_XMIT = 4 };
@@ -80,6 +84,36 @@ int netlink_attach_xdp(uint32_t link_index, int program_fd, bool replaces, struc
 	if (cause == 0)
 		return 0;
 	return error_set(err, ERR_IO, "%s", text[0] != '\0' ? text : strerror(cause));
+}
+
+// Detaches the link's program at a lower MTU, and restores that. Linux lowers the MTUs of VLANs along with their
+// link's, but never raises them.
+static int detach_at_lower_mtu(struct netlink *nl, const struct netlink_link *link, struct error *err)
+{
+	struct netlink_link others[RESTORED_LINKS_MAX];
+	uint32_t n = 0;
+	struct if_nameindex *all = if_nameindex();
+	for (const struct if_nameindex *l = all; l != NULL && l->if_index != 0 && n < RESTORED_LINKS_MAX; l++)
+		if (netlink_get_link_at(nl, l->if_index, &others[n], NULL) == 0 && others[n].peer_index != 0)
+			n += others[n].mtu > MTU_XDP_MAX && !others[n].is_veth;
+	if (all != NULL)
+		if_freenameindex(all);
+	if (netlink_set_mtu(nl, link->index, MTU_XDP_MAX, err) != 0)
+		return ERR_IO;
+	const int code = netlink_put_xdp(nl, link->index, -1, false, err);
+	if (netlink_set_mtu(nl, link->index, link->mtu, err) != 0)
+		return ERR_IO;
+	for (uint32_t i = 0; i < n; i++)
+		(void)!netlink_set_mtu(nl, others[i].index, others[i].mtu, NULL);
+	return code;
+}
+
+int netlink_detach_xdp(struct netlink *nl, uint32_t link_index, struct error *err)
+{
+	struct netlink_link link;
+	if (netlink_get_link_at(nl, link_index, &link, NULL) != 0 || link.mtu <= MTU_XDP_MAX)
+		return netlink_put_xdp(nl, link_index, -1, false, err);
+	return netlink_put_xdp(nl, link_index, -1, false, NULL) == 0 ? 0 : detach_at_lower_mtu(nl, &link, err);
 }
 
 // ---- Facts about a link ----

@@ -10,6 +10,10 @@ enum { NETLINK_ALIAS_BYTES = 64 };
 // program. The message of ERR_IO is the driver's own explanation.
 NODISCARD int netlink_attach_xdp(uint32_t link_index, int program_fd, bool replaces, struct error *err);
 
+// Detaches the program in the link's driver. Before Linux 6.3, virtio refuses even that at a jumbo MTU, so this lowers
+// the MTU for a moment if it must. Returns 0 or ERR_IO.
+NODISCARD int netlink_detach_xdp(struct netlink *nl, uint32_t link_index, struct error *err);
+
 // Returns true if the link can transmit XDP frames. A veth can do so only while its peer polls for them. Returns false
 // before Linux 6.3, which does not report this feature.
 bool netlink_sends_xdp(uint32_t link_index);
