@@ -46,7 +46,7 @@ class Gateways(unittest.TestCase):
 
     def test_a_leaf_without_spines_is_avoided_also_after_a_restart_and_so_is_a_dead_one(self) -> None:
         for family, vip in VIPS.items():
-            self.lab.apply(document(vip, endpoint(["vm1-1", "vm2-1"], family=family) | {"probe": {"type": "tcp"}}))
+            self.lab.apply(document(vip, endpoint(["vm1-1", "vm2-1"], family=family)))
         including = pathlib.Path(self.lab.directory, "mux1", "including.conf")
         including.write_text('include "bird.conf";\nprotocol kernel { scan time 5; ipv4 { export all; }; }\n', encoding="utf-8")
         self.assertIn("Reconfigur", self.lab.birdc("mux1", "configure", f'"{including}"'))
@@ -72,6 +72,21 @@ class Gateways(unittest.TestCase):
         self.lab.partition("leaf1")
         self.wait_for_first_leaf("silent", 2)
         self.assert_served()
+
+    def test_vms_pass_their_probes_whenever_hardened_sysctls_are_applied(self) -> None:
+        def wait_health(health: str) -> None:
+            eventually(lambda: self.assertEqual({row["health"] for row in self.lab.ask("dip", "list") if row["vm"] == "vm1-1"}, {health}) is None, health)
+
+        for family, vip in VIPS.items():
+            self.lab.apply(document(vip, endpoint(["vm1-1"], family=family) | {"probe": {"type": "tcp"}}))
+        for settings in "", "rp_filter=1 arp_announce=2 arp_filter=1 arp_ignore=2":
+            self.lab.kill("vm1-1", "TERM")
+            wait_health("unhealthy")
+            for setting in settings.split():
+                self.lab.exec("host1", "sysctl", "-qw", f"net.ipv4.conf.all.{setting}", f"net.ipv4.conf.host0.{setting}")
+            self.ip("host1", "neigh flush all")
+            self.lab.start("vm1-1")
+            wait_health("healthy")
 
     def test_the_login_nic_gets_only_the_machines_own_traffic_and_no_rule_stays_behind(self) -> None:
         def rules() -> list[str]:

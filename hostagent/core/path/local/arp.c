@@ -63,15 +63,19 @@ static void from_vm(struct agent *a, struct agent_packet *io, struct decision *d
 }
 
 // The kernel asks for a DIP as for a neighbour (io/health/probe_socket.c): it is behind the gateway's MAC address, as
-// from the VMs' side.
+// from the VMs' side. With the sysctl arp_announce, it asks from the host's address instead of the probe address.
 // It may ask for a real gateway, too, with the address of the packet that waits for it (a late RST to a VM, say): then it asks
 // in the host's own name, for everything that the host sends waits for the same answer.
-static void from_prober(const struct agent *a, struct agent_packet *io, struct decision *d, const struct arp_info *arp)
+static void from_host(const struct agent *a, struct agent_packet *io, struct decision *d, const struct arp_info *arp)
 {
-	if (arp->operation != ARP_REQUEST) {
-		decide_drop(d, DROP_PROBE_NOT_LOCAL);
-	} else if (a->config != NULL && agent_config_lookup_dip(a->config, arp_addr_ref(arp->target_ip)) != AGENT_NO_PORT) {
+	const bool asks = arp->operation == ARP_REQUEST && arp->sender_ip != 0 && arp->sender_ip != arp->target_ip;
+	if (asks && a->config != NULL &&
+	    agent_config_lookup_dip(a->config, arp_addr_ref(arp->target_ip)) != AGENT_NO_PORT) {
 		reply(io, d, &gateway_mac, AGENT_TO_TAP);
+	} else if (!agent_is_prober(a, (const uint8_t *)&arp->sender_ip, false)) {
+		decide_as_is(d, AGENT_TO_UPLINK);
+	} else if (arp->operation != ARP_REQUEST) {
+		decide_drop(d, DROP_PROBE_NOT_LOCAL);
 	} else {
 		((struct arp_packet *)(io->frame + ETH_BYTES))->sender_ip = a->settings.address;
 		decide_as_is(d, AGENT_TO_UPLINK);
@@ -83,8 +87,8 @@ void arp_take(struct agent *a, struct agent_packet *io, struct decision *d)
 	struct arp_info arp;
 	const enum drop_reason reason = arp_parse(io->frame, io->len, &arp);
 	if (io->in.origin == FROM_HOST) {
-		if (reason == DROP_NONE && agent_is_prober(a, (const uint8_t *)&arp.sender_ip, false))
-			from_prober(a, io, d, &arp);
+		if (reason == DROP_NONE)
+			from_host(a, io, d, &arp);
 		else
 			decide_as_is(d, AGENT_TO_UPLINK);
 	} else if (reason != DROP_NONE) {

@@ -113,6 +113,8 @@ START_TEST(the_kernels_arp_for_a_dip_is_answered_with_the_gateways_mac)
 	ck_assert_int_eq(arp.operation, ARP_REPLY);
 	ck_assert_uint_eq(arp.sender_ip, test_ip4("10.1.1.11"));
 	ck_assert_int_eq(memcmp(&arp.sender_mac, &FIXTURE_GATEWAY_MAC, MAC_BYTES), 0);
+	frame = test_arp(1, &TEST_MAC_B, "10.0.0.21", &nobody, "10.1.1.11", &nobody); // as with arp_announce=2
+	ck_assert_int_eq(fixture_from_host(&f, &frame).verdict, AGENT_TO_TAP);
 	frame = test_arp(2, &TEST_MAC_B, PROBE, &nobody, "10.1.1.11", &nobody);
 	p = fixture_from_host(&f, &frame);
 	expect("a reply", &p, "drop probe_not_local");
