@@ -8,6 +8,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "common/base/list_reader.h"
 #include "common/base/memory.h"
 #include "common/base/text.h"
 #include "common/io/netlink/bond.h"
@@ -19,7 +20,7 @@
 #include "common/bpf/loader/inspect.h"
 
 #define ARRAY_NAME "xdp_function"
-#define MTU_RECORD ",%u@%u" // ends the alias: a hook's id, and the MTU at which the driver has got that hook
+#define MTU_RECORD "%u@%u" // in the alias: a hook's id, and the MTU at which the driver has got that hook
 
 enum { HAS_FRAGS = 1 << 5 }; // BPF_F_XDP_HAS_FRAGS, from Linux 5.18 on
 
@@ -115,7 +116,7 @@ static int record_hooks(const struct xdp *x, uint32_t replaced_id, struct error 
 {
 	char alias[NETLINK_ALIAS_BYTES];
 	const uint32_t id = x->hook.id;
-	(void)text_format(alias, sizeof alias, XDP_HOOK_NAME ",%u,%u" MTU_RECORD, id, replaced_id, id, x->link.mtu);
+	(void)text_format(alias, sizeof alias, XDP_HOOK_NAME ",%u,%u," MTU_RECORD, id, replaced_id, id, x->link.mtu);
 	return netlink_set_alias(x->nl, if_nametoindex(SHARED_MUX_PORT), alias, err);
 }
 
@@ -127,8 +128,10 @@ static bool suits_mtu(const struct xdp *x, uint32_t id)
 	char record[NETLINK_ALIAS_BYTES];
 	netlink_get_alias(x->nl, if_nametoindex(SHARED_MUX_PORT), alias);
 	(void)text_format(record, sizeof record, MTU_RECORD, id, x->link.mtu);
-	const char *last = strrchr(alias, ',');
-	return x->link.mtu <= MTU_XDP_MAX || (last != NULL && strcmp(last, record) == 0);
+	for (struct list_reader l = { .rest = alias }; list_next(&l);)
+		if (strcmp(l.item, record) == 0)
+			return true;
+	return x->link.mtu <= MTU_XDP_MAX;
 }
 
 static bool is_hook(struct netlink *nl, uint32_t program_id)
