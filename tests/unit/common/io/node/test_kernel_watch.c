@@ -214,8 +214,10 @@ START_TEST(the_tap_gets_a_loose_filter_whenever_it_would_be_strict_and_that_is_n
 		netns_run("sysctl -qw net.ipv4.conf.all.rp_filter=0 net.ipv4.conf.tap0.rp_filter=0");
 		watch_anew();
 		netns_run("sysctl -qw net.ipv4.conf.%s.rp_filter=1", interfaces[i]);
-		RUN_UNTIL(netlink_read_sysctl("ipv4", "tap0", "rp_filter") == 2);
-		ck_assert_uint_eq(troubles.list.n, 0);
+		netns_run("ip link set up0 allmulticast off"); // its repair shows that the watch has seen both changes
+		RUN_UNTIL(troubles.list.n > 0);
+		ck_assert_int_eq(netlink_read_sysctl("ipv4", "tap0", "rp_filter"), 2);
+		ck_assert_ptr_nonnull(strstr(troubles.list.items[0].cause, "restored the link settings of up0, which"));
 	}
 }
 END_TEST
