@@ -73,12 +73,25 @@ class Gateways(unittest.TestCase):
         self.wait_for_first_leaf("silent", 2)
         self.assert_served()
 
+    def test_vms_pass_their_probes_whenever_hardened_sysctls_are_applied(self) -> None:
+        def wait_health(health: str) -> None:
+            eventually(lambda: self.assertEqual({row["health"] for row in self.lab.ask("dip", "list") if row["vm"] == "vm1-1"}, {health}) is None, health)
+
+        for family, vip in VIPS.items():
+            self.lab.apply(document(vip, endpoint(["vm1-1"], family=family) | {"probe": {"type": "tcp"}}))
+        for settings in "", "rp_filter=1 arp_announce=2 arp_filter=1 arp_ignore=2":
+            self.lab.kill("vm1-1", "TERM")
+            wait_health("unhealthy")
+            for setting in settings.split():
+                self.lab.exec("host1", "sysctl", "-qw", f"net.ipv4.conf.all.{setting}", f"net.ipv4.conf.host0.{setting}")
+            self.ip("host1", "neigh flush all")
+            self.lab.start("vm1-1")
+            wait_health("healthy")
+
     def test_the_login_nic_gets_only_the_machines_own_traffic_and_no_rule_stays_behind(self) -> None:
         def rules() -> list[str]:
             return [rule["table"] for family in "46" for rule in json.loads(self.ip("host1", f"-j -{family} rule")) if rule["src"] != "all"]
 
-        for node in (*NODES, "host2"):
-            self.lab.exec(node, "sysctl", "-w", "net.ipv4.conf.all.rp_filter=1")
         self.assertIn("dev login", self.ip("host1", f"route get {CLIENT}"))
         self.lab.restart("host1")
         self.wait_for_first_leaf("good", 0)
