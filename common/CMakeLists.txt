@@ -59,6 +59,7 @@ ananta_pure_library(model SOURCES
   model/node_state.c
   model/objects/announce_gap.c
   model/objects/announced.c
+  model/objects/compatibility.c
   model/objects/feature.c
   model/objects/health.c
   model/objects/host_path.c
@@ -68,6 +69,7 @@ ananta_pure_library(model SOURCES
   model/objects/store.c
   model/objects/transaction.c
   model/objects/vip_version.c
+  model/release.c
   model/released_texts.c
   model/routes/bird_config.c
   model/routes/bird_sessions.c

@@ -5,6 +5,7 @@
 #include "common/model/field_rows.h"
 #include "common/model/lease.h"
 #include "common/model/limits.h"
+#include "common/model/release.h"
 #include "common/model/settings.h"
 #include "common/model/vip.h"
 
@@ -403,10 +404,10 @@ static const struct field_word hashes6[] = {
 static const struct field_word ownerships[] = {
 	{ "default", OWNERSHIP_DEFAULT }, { "enforced", OWNERSHIP_ENFORCED }, { "open", OWNERSHIP_OPEN }, { NULL, 0 }
 };
-static const struct field_word compatibilities[] = {
-	{ "default", COMPATIBILITY_DEFAULT }, { "0.2.0", COMPATIBILITY_0_2_0 },     { "0.3.0", COMPATIBILITY_0_3_0 },
-	{ "0.4.0", COMPATIBILITY_0_4_0 },     { "current", COMPATIBILITY_CURRENT }, { NULL, 0 }
-};
+#define RELEASE_WORD(id, name, ...) { name, COMPATIBILITY_##id },
+static const struct field_word compatibilities[] = { { "default", COMPATIBILITY_DEFAULT },
+	                                                 RELEASES(RELEASE_WORD){ "current", COMPATIBILITY_CURRENT },
+	                                                 { NULL, 0 } };
 static const struct field_word default_announce_words[] = { { "bgp", false }, { "segment", true }, { NULL, 0 } };
 static const char wall_default[] = "`default`: closed, but open in a cluster that began with 0.1.0";
 
@@ -446,7 +447,7 @@ static const struct field settings_fields[] = {
 	  "the largest share of all muxes that managers take out of service at a time", "0.1.0", .group = "mux" },
 	{ "spread", .type = FIELD_WORD, AT(cluster_settings, spread), .words = spreads, .group = "mux", .example = "\"on\"",
 	  .since = "0.6.0", .feature = FEATURE_SPREAD,
-	  .otherwise = "`default`: on, but off in a cluster that began before 0.6.0",
+	  .otherwise = "`default`: on, but off in a cluster that began before 0.6.0 or behaves as 0.5.0",
 	  .text = "`on`: a mux on a shared uplink spreads its tunnels over 16 link-local sources, where probes show that "
 	          "they reach every host" },
 	{ "restore_s", NUMBER(cluster_settings, overload_restore_s), 1, DAY_S, 60, "s", "300",
@@ -524,8 +525,7 @@ static const struct field settings_fields[] = {
 	  .group = "compatibility", .example = "\"current\"", .since = "0.4.0", .feature = FEATURE_COMPATIBILITY,
 	  .if_null = maybe_off,
 	  .otherwise = "`default`: current, but the earlier release after an upgrade from it, and with `defaults`",
-	  .text = "scripts written for [`0.2.0`](../guides/upgrading.md#from-020), "
-	          "[`0.3.0`](../guides/upgrading.md#from-030) or [`0.4.0`](../guides/upgrading.md#from-040) keep working" },
+	  .text = "the site [behaves as that release did](releases.md), so scripts that were written for it keep working" },
 	{ UNKNOWN(cluster_settings) },
 };
 const struct record settings_record = { "settings", RECORD(settings_fields) };

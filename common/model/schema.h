@@ -38,7 +38,8 @@
 #define SCHEMA_SEAMS 14 // of 0.5.0: the behaviour of 0.3.0, policies of undefined domains, `serve`, and outliers
 #define SCHEMA_EVENT_NAMES SCHEMA_SEAMS // the state does not take a name in an event's object for an address
 #define SCHEMA_NAMES 15 // of 0.6.0: the behaviour of 0.4.0, and VMs that are rebuilt under their names
+#define SCHEMA_RELEASES 16 // of 0.7.0: a site records its two releases, and may behave as any release did
 
 #ifndef SCHEMA_KNOWN // tests build a manager of the next version
-#define SCHEMA_KNOWN 15
+#define SCHEMA_KNOWN 16
 #endif

@@ -23,14 +23,6 @@ enum wall_setting { WALL_DEFAULT, WALL_CLOSED, WALL_OPEN }; // store_wall_is_clo
 enum ownership_setting { OWNERSHIP_DEFAULT, OWNERSHIP_ENFORCED, OWNERSHIP_OPEN }; // store_enforces_ownership likewise
 enum hash6_setting { HASH6_DEFAULT, HASH6_KEYED, HASH6_PLAIN }; // store_has_keyed_hash6 likewise
 enum spread_setting { SPREAD_DEFAULT, SPREAD_ON, SPREAD_OFF }; // common/model/objects/spreading.h
-// The numbers are stored. common/model/objects/compatibility.h explains the values.
-enum compatibility_setting {
-	COMPATIBILITY_DEFAULT,
-	COMPATIBILITY_0_2_0,
-	COMPATIBILITY_CURRENT,
-	COMPATIBILITY_0_3_0,
-	COMPATIBILITY_0_4_0,
-};
 
 struct open_service {
 	struct traffic traffic;
@@ -73,7 +65,7 @@ struct cluster_settings {
 	uint8_t ownership; // enum ownership_setting
 	uint8_t ip6_hash; // enum hash6_setting
 	uint8_t spread; // enum spread_setting
-	uint8_t compatibility; // enum compatibility_setting
+	uint8_t compatibility; // enum compatibility_setting (common/model/release.h)
 	uint32_t n_host_prefixes;
 	struct ip_prefix host_prefixes[LIMIT_HOST_PREFIXES]; // agents take every address in them for a host's; sorted
 	uint32_t n_network_prefixes;

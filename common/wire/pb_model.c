@@ -5,6 +5,7 @@
 #include "common/base/memory.h"
 #include "common/base/unicode.h"
 #include "common/model/field_rows.h"
+#include "common/model/release.h"
 #include "common/wire/pb_fields.h"
 #include "common/wire/pb_unknown.h"
 
@@ -50,6 +51,51 @@ int pb_to_text(const char *pb, char *buf, size_t size, const char *what, struct 
 }
 
 // ---- objects ----
+
+static enum release began_with_by_flags(const Ananta__ClusterInfo *pb)
+{
+	if (pb->began_with_0_6_0)
+		return RELEASE_0_6_0;
+	return pb->keeps_0_4_0 ? RELEASE_0_4_0 : RELEASE_NONE;
+}
+
+static enum release behaves_as_by_flags(const Ananta__ClusterInfo *pb)
+{
+	if (pb->is_compatible)
+		return RELEASE_0_2_0;
+	if (pb->keeps_0_3_0)
+		return RELEASE_0_3_0;
+	return pb->keeps_0_4_0 ? RELEASE_0_4_0 : RELEASE_NONE;
+}
+
+// Writes the flags of the releases before 0.7.0, and leaves out a release that they imply. Every site that those
+// programs can run therefore has the same bytes in all versions.
+static void *from_cluster(struct arena *a, const struct cluster_info *c)
+{
+	void *message = pb_from_fields(a, &cluster_record, c, &ananta__cluster_info__descriptor);
+	Ananta__ClusterInfo *pb = message;
+	if (pb == NULL)
+		return NULL;
+	pb->is_compatible = c->behaves_as == RELEASE_0_1_0 || c->behaves_as == RELEASE_0_2_0;
+	pb->keeps_0_3_0 = c->behaves_as == RELEASE_0_3_0;
+	pb->keeps_0_4_0 = c->began_with != RELEASE_NONE && c->began_with <= RELEASE_0_4_0;
+	pb->began_with_0_6_0 = c->began_with >= RELEASE_0_6_0;
+	if (c->began_with == began_with_by_flags(pb))
+		pb->began_with = RELEASE_NONE;
+	if (c->behaves_as == behaves_as_by_flags(pb))
+		pb->behaves_as = RELEASE_NONE;
+	return pb;
+}
+
+static int to_cluster(const Ananta__ClusterInfo *pb, struct cluster_info *c, struct error *err)
+{
+	const int code = pb_to_fields(&pb->base, &cluster_record, c, err);
+	if (c->began_with == RELEASE_NONE)
+		c->began_with = began_with_by_flags(pb);
+	if (c->behaves_as == RELEASE_NONE)
+		c->behaves_as = behaves_as_by_flags(pb);
+	return code;
+}
 
 void *pb_from_settings(struct arena *a, const struct cluster_settings *s)
 {
@@ -221,6 +267,8 @@ static bool fill_put(struct arena *a, const struct change *c, const ProtobufCMes
 		message = pb_from_history(a, c->history);
 	else if (c->key.kind == OBJECT_SETTINGS)
 		message = pb_from_settings(a, &c->settings);
+	else if (c->key.kind == OBJECT_CLUSTER)
+		message = from_cluster(a, &c->cluster);
 	else if (object_type_of(c->key.kind)->owned_size > 0)
 		message = pb_from_fields(a, object_type_of(c->key.kind)->record, c->owned, type);
 	else
@@ -275,6 +323,8 @@ static int take_put(const Ananta__Change *pb, struct change *c, struct error *er
 		code = pb_to_history(pb->history, &c->history, err);
 	else if (kind == OBJECT_SETTINGS)
 		code = pb_to_settings(pb->settings, &c->settings, err);
+	else if (kind == OBJECT_CLUSTER)
+		code = to_cluster(pb->cluster, &c->cluster, err);
 	else if (kind == OBJECT_KEYS)
 		code = to_keys(pb->keys, &c->keys, err);
 	else if (object_type_of(kind)->owned_size > 0)

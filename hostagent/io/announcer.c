@@ -4,6 +4,7 @@
 #include "common/io/os/log.h"
 #include "common/io/os/long_work.h"
 #include "common/model/conditions/conditions.h"
+#include "common/model/objects/compatibility.h"
 #include "common/packet/bgp_snoop.h"
 
 enum { HALF_OF_SLOTS = LIMIT_VIPS / 2 };
@@ -171,7 +172,7 @@ static void join_groups(struct announcer *a, const struct host_address *list, ui
 // The routers of an older cluster may refuse prepends, and stale routes are not safe without them.
 static void apply_defaults(struct announcer *a)
 {
-	const bool is_older = !a->config->bgp.names_restart_s && !a->store->cluster.began_with_0_6_0;
+	const bool is_older = !a->config->bgp.names_restart_s && !compatibility_has(a->store, BEHAVIOUR_GRACEFUL_RESTART);
 	a->wanted.restart_s = is_older ? 0 : a->config->bgp.bgp.restart_s;
 	a->wanted.omits_unused_prefixes = !a->config->bgp.names_restart_s || a->wanted.restart_s == 0;
 	if (a->config->bgp_book != NULL)

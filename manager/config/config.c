@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include "common/base/text.h"
-#include "common/model/defaults.h"
 #include "common/model/ip_addr.h"
 #include "common/model/limits.h"
 
@@ -97,16 +96,10 @@ static void read_times(struct json_reader *r, struct manager_config *c)
 static void read_defaults(struct json_reader *r, struct manager_config *c)
 {
 	char release[32] = "";
+	struct error err = { 0 };
 	json_reader_string_or(r, "defaults", release, sizeof release);
-	c->has_first_defaults = strcmp(release, DEFAULTS_FIRST) == 0;
-	c->has_second_defaults = strcmp(release, DEFAULTS_SECOND) == 0;
-	c->has_third_defaults = strcmp(release, DEFAULTS_THIRD) == 0;
-	const bool is_earlier = c->has_first_defaults || c->has_second_defaults || c->has_third_defaults;
-	c->has_fourth_defaults = is_earlier || strcmp(release, DEFAULTS_FOURTH) == 0;
-	if (json_given(r->object, "defaults") != NULL && !c->has_fourth_defaults)
-		json_reader_fail(r, "defaults",
-		                 "must be \"%s\", \"%s\", \"%s\" or \"%s\", got \"%s\"; these releases changed the defaults",
-		                 DEFAULTS_FIRST, DEFAULTS_SECOND, DEFAULTS_THIRD, DEFAULTS_FOURTH, release);
+	if (json_given(r->object, "defaults") != NULL && release_parse(release, &c->defaults, &err) != 0)
+		json_reader_fail(r, "defaults", "%s", err.text);
 }
 
 static uint32_t read_u32_or(struct json_reader *r, const char *field, uint32_t least, uint32_t most, uint64_t value)

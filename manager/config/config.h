@@ -11,6 +11,7 @@
 #pragma once
 
 #include "common/io/json/json_reader.h"
+#include "common/model/release.h"
 #include "common/tls/issuer.h"
 #include "common/wire/message.h"
 #include "manager/audit/audit_config.h"
@@ -30,10 +31,7 @@ struct manager_config {
 	struct replica_info replicas[REPLICAS_MAX]; // this one too
 	uint32_t heartbeat_ms;
 	uint32_t election_ms;
-	bool has_first_defaults; // a new cluster begins as one of 0.1.0 did
-	bool has_second_defaults; // a new cluster behaves as 0.2.0 did (common/model/objects/compatibility.h)
-	bool has_third_defaults; // as 0.3.0 did
-	bool has_fourth_defaults; // as 0.4.0 did. The earlier releases include this
+	enum release defaults; // a new cluster behaves as this release did; RELEASE_NONE: the file names none
 	uint32_t schema_known; // by the program (common/model/schema.h); not from the file
 	char tls_dir[CREDENTIALS_DIR_BYTES];
 	struct issuer issuer;

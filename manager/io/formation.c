@@ -12,13 +12,13 @@
 
 #define FORMATION_NOTE "forming" // in data_dir: all others were seen without data
 #define SCHEMA_NOTE "begins-at-schema-%u" // in data_dir: what the founders have settled on
-#define COMPATIBLE_NOTE "begins-compatible" // likewise
-#define THIRD_NOTE "begins-as-0.3.0" // likewise
-#define FOURTH_NOTE "begins-as-0.4.0" // likewise
-#define DEFAULTS_COUNTER "first_defaults" // in answers before there is a cluster; managers of 0.2.0 do not send it
-#define SECOND_DEFAULTS_COUNTER "second_defaults" // likewise, and nor do those of 0.3.0
-#define THIRD_DEFAULTS_COUNTER "third_defaults" // nor those of 0.4.0
-#define FOURTH_DEFAULTS_COUNTER "fourth_defaults" // nor those of 0.5.0
+#define DEFAULTS_NOTE "begins-as-%s" // likewise. The oldest release holds
+#define DEFAULTS_0_2_0_NOTE "begins-compatible"
+#define DEFAULTS_COUNTER "defaults" // in answers before there is a cluster
+#define FIRST_DEFAULTS_COUNTER "first_defaults" // managers before 0.7.0 know only these four
+#define SECOND_DEFAULTS_COUNTER "second_defaults"
+#define THIRD_DEFAULTS_COUNTER "third_defaults"
+#define FOURTH_DEFAULTS_COUNTER "fourth_defaults"
 
 enum { ASK_MS = 50, SITE_ASK_MS = 500, NOTED_SCHEMA_MAX = 64 };
 
@@ -26,9 +26,7 @@ struct other {
 	bool was_empty; // has been seen without data
 	bool is_ready; // to begin with us, or has begun
 	bool has_other_defaults; // than this one
-	bool lacks_second_defaults;
-	bool lacks_third_defaults;
-	bool lacks_fourth_defaults;
+	enum release defaults; // of its file; RELEASE_NONE: it has not said
 	uint32_t schema; // that it knows
 };
 
@@ -50,17 +48,24 @@ static bool must_not_found(const struct manager_config *c)
 	return c->is_of_site && !c->may_found;
 }
 
+static enum release own_defaults(const struct manager_config *c)
+{
+	return c->defaults != RELEASE_NONE ? c->defaults : RELEASE_THIS;
+}
+
 // ---- what others ask ----
 
 static void describe(struct cluster_reply *reply, void *user)
 {
 	const struct formation *f = user;
+	const enum release defaults = own_defaults(f->config);
 	const struct counter counters[] = {
 		{ .name = SCHEMA_COUNTER, .value = f->config->schema_known },
-		{ .name = DEFAULTS_COUNTER, .value = f->config->has_first_defaults },
-		{ .name = SECOND_DEFAULTS_COUNTER, .value = f->config->has_second_defaults },
-		{ .name = THIRD_DEFAULTS_COUNTER, .value = f->config->has_third_defaults },
-		{ .name = FOURTH_DEFAULTS_COUNTER, .value = f->config->has_fourth_defaults },
+		{ .name = DEFAULTS_COUNTER, .value = defaults },
+		{ .name = FIRST_DEFAULTS_COUNTER, .value = defaults == RELEASE_0_1_0 },
+		{ .name = SECOND_DEFAULTS_COUNTER, .value = defaults == RELEASE_0_2_0 },
+		{ .name = THIRD_DEFAULTS_COUNTER, .value = defaults == RELEASE_0_3_0 },
+		{ .name = FOURTH_DEFAULTS_COUNTER, .value = defaults <= RELEASE_0_4_0 },
 		{ .name = "data_lost", .value = f->has_lost_data },
 	};
 	reply->stage = f->stage;
@@ -72,12 +77,8 @@ static void describe(struct cluster_reply *reply, void *user)
 
 static struct formation_outcome wanted_outcome(const struct manager_config *c, enum replica_birth birth)
 {
-	const uint32_t schema = c->has_first_defaults ? SCHEMA_FIRST : c->schema_known;
-	return (struct formation_outcome){ .birth = birth,
-		                               .schema = schema,
-		                               .is_compatible = c->has_second_defaults,
-		                               .keeps_0_3_0 = c->has_third_defaults,
-		                               .keeps_0_4_0 = c->has_fourth_defaults };
+	const uint32_t schema = c->defaults == RELEASE_0_1_0 ? SCHEMA_FIRST : c->schema_known;
+	return (struct formation_outcome){ .birth = birth, .schema = schema, .defaults = own_defaults(c) };
 }
 
 static void settle(struct formation *f, enum replica_birth birth)
@@ -87,12 +88,8 @@ static void settle(struct formation *f, enum replica_birth birth)
 	for (uint32_t i = 0; i < f->config->n_replicas; i++) {
 		if (f->config->replicas[i].id != f->config->id && f->others[i].schema < f->outcome.schema)
 			f->outcome.schema = f->others[i].schema;
-		if (f->others[i].lacks_second_defaults)
-			f->outcome.is_compatible = false;
-		if (f->others[i].lacks_third_defaults)
-			f->outcome.keeps_0_3_0 = false;
-		if (f->others[i].lacks_fourth_defaults)
-			f->outcome.keeps_0_4_0 = false;
+		if (f->others[i].defaults > f->outcome.defaults)
+			f->outcome.defaults = f->others[i].defaults;
 	}
 }
 
@@ -187,23 +184,31 @@ static void move_on(struct formation *f)
 		settle(f, REPLICA_FORMS);
 }
 
+static enum release defaults_of(const struct cluster_reply *reply)
+{
+	static const char *const older[] = { FIRST_DEFAULTS_COUNTER, SECOND_DEFAULTS_COUNTER, THIRD_DEFAULTS_COUNTER,
+		                                 FOURTH_DEFAULTS_COUNTER };
+	for (uint32_t i = 0; i < sizeof older / sizeof *older; i++)
+		if (counter_value(reply->counters, reply->n_counters, older[i], 0) != 0)
+			return RELEASE_0_1_0 + i;
+	const uint64_t named = counter_value(reply->counters, reply->n_counters, DEFAULTS_COUNTER, RELEASE_THIS);
+	return named < RELEASE_THIS ? (enum release)named : RELEASE_THIS;
+}
+
 // A member has begun already, and a manager of 0.1.0 makes the cluster begin at the first schema whatever the files say.
 static void compare_defaults(const struct formation *f, const struct cluster_reply *reply, struct other *o)
 {
-	const bool has_first = counter_value(reply->counters, reply->n_counters, DEFAULTS_COUNTER, 0) != 0;
-	const bool differs =
-		reply->stage != STAGE_MEMBER && o->schema != SCHEMA_FIRST && has_first != f->config->has_first_defaults;
+	const bool has_first = defaults_of(reply) == RELEASE_0_1_0;
+	const bool differs = reply->stage != STAGE_MEMBER && o->schema != SCHEMA_FIRST &&
+	                     has_first != (f->config->defaults == RELEASE_0_1_0);
 	if (differs && !o->has_other_defaults)
 		log_warn("defaults-differ",
 		         "manager=%llu reason=\"only the file of manager %llu sets defaults to " DEFAULTS_FIRST
 		         ": a cluster begins when all files agree\"",
 		         (unsigned long long)reply->id, (unsigned long long)(has_first ? reply->id : f->config->id));
 	o->has_other_defaults = differs;
-	if (reply->stage == STAGE_MEMBER)
-		return;
-	o->lacks_second_defaults = counter_value(reply->counters, reply->n_counters, SECOND_DEFAULTS_COUNTER, 0) == 0;
-	o->lacks_third_defaults = counter_value(reply->counters, reply->n_counters, THIRD_DEFAULTS_COUNTER, 0) == 0;
-	o->lacks_fourth_defaults = counter_value(reply->counters, reply->n_counters, FOURTH_DEFAULTS_COUNTER, 0) == 0;
+	if (reply->stage != STAGE_MEMBER)
+		o->defaults = defaults_of(reply);
 }
 
 static void on_reply(const struct cluster_reply *reply, void *user)
@@ -274,15 +279,20 @@ static int find_out(struct formation *f, uv_loop_t *loop, struct credentials *cr
 	return f->err.code != 0 ? error_copy(err, &f->err) : 0;
 }
 
+static const char *format_defaults_note(enum release release, char buf[NAME_BYTES])
+{
+	(void)text_format(buf, NAME_BYTES, DEFAULTS_NOTE, releases[release].name);
+	return release == RELEASE_0_2_0 ? DEFAULTS_0_2_0_NOTE : buf;
+}
+
 // The log does not have the schema until the first leader writes it, and all founders may restart before that.
 static int note_outcome(const struct manager_config *config, const struct formation_outcome *o, struct error *err)
 {
 	char name[NAME_BYTES];
-	int code = (o->is_compatible ? data_dir_note : data_dir_forget)(config->data_dir, COMPATIBLE_NOTE, err);
-	if (code == 0)
-		code = (o->keeps_0_3_0 ? data_dir_note : data_dir_forget)(config->data_dir, THIRD_NOTE, err);
-	if (code == 0)
-		code = (o->keeps_0_4_0 ? data_dir_note : data_dir_forget)(config->data_dir, FOURTH_NOTE, err);
+	int code = 0;
+	for (enum release r = RELEASE_0_2_0; code == 0 && r < RELEASE_THIS; r++)
+		code =
+			(r == o->defaults ? data_dir_note : data_dir_forget)(config->data_dir, format_defaults_note(r, name), err);
 	for (uint32_t i = SCHEMA_FIRST; code == 0 && i <= NOTED_SCHEMA_MAX; i++) {
 		(void)text_format(name, sizeof name, SCHEMA_NOTE, i);
 		code = (i == o->schema ? data_dir_note : data_dir_forget)(config->data_dir, name, err);
@@ -293,10 +303,9 @@ static int note_outcome(const struct manager_config *config, const struct format
 struct formation_outcome formation_noted(const struct manager_config *config)
 {
 	char name[NAME_BYTES];
-	struct formation_outcome o = { .birth = REPLICA_JOINS };
-	o.is_compatible = data_dir_has_note(config->data_dir, COMPATIBLE_NOTE);
-	o.keeps_0_3_0 = data_dir_has_note(config->data_dir, THIRD_NOTE);
-	o.keeps_0_4_0 = data_dir_has_note(config->data_dir, FOURTH_NOTE);
+	struct formation_outcome o = { .birth = REPLICA_JOINS, .defaults = RELEASE_0_2_0 };
+	while (o.defaults < RELEASE_THIS && !data_dir_has_note(config->data_dir, format_defaults_note(o.defaults, name)))
+		o.defaults++;
 	for (uint32_t i = SCHEMA_FIRST; o.schema == 0 && i <= NOTED_SCHEMA_MAX; i++)
 		if (text_format(name, sizeof name, SCHEMA_NOTE, i) && data_dir_has_note(config->data_dir, name))
 			o.schema = i < config->schema_known ? i : config->schema_known;

@@ -14,7 +14,7 @@
 // passed over by others that lost theirs. It begins at the newest schema that all of them know (common/model/schema.h),
 // or at the first one when all of their files say "defaults": "0.1.0". While the files differ in that, no cluster
 // begins: one file must not open the walls of all.
-// A later release in "defaults" also takes effect only if all files have it. It opens no wall, so files may differ.
+// Later releases in "defaults" open no wall, so the files may differ in them, and the newest one holds.
 // Threads: the main one; runs the loop until it is settled, and answers on the api address meanwhile.
 #pragma once
 
@@ -26,9 +26,7 @@
 struct formation_outcome {
 	enum replica_birth birth;
 	uint32_t schema; // that the cluster begins at, if it has not begun yet
-	bool is_compatible; // likewise (common/model/objects/compatibility.h)
-	bool keeps_0_3_0;
-	bool keeps_0_4_0;
+	enum release defaults; // likewise (common/model/objects/compatibility.h)
 };
 
 // ERR_CONFLICT: this manager may not begin, and what to do; ERR_UNAVAILABLE when *is_stopping has become true; ERR_IO, ERR_NO_MEMORY.

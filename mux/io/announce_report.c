@@ -6,6 +6,7 @@
 
 #include "common/base/memory.h"
 #include "common/model/objects/announce_gap.h"
+#include "common/model/objects/compatibility.h"
 #include "mux/io/interface_report.h"
 
 static void add_segment(struct announce_status *a, const struct segment *s, struct mono_time now)
@@ -93,7 +94,8 @@ static struct announce_gaps observe_gaps(struct report *r, const struct vip_conf
 	struct announce_gaps gaps = announce_gaps_find(&means, f->store, vip);
 	if (vip->announced.is_by_pool && (gaps.segment == GAP_NONE || gaps.segment == GAP_NO_INTERFACE))
 		gaps.segment = (uint8_t)observe_links(f, &vip->vip, slot, gaps.segment);
-	if (gaps.route == GAP_NONE && vip_probes_is_undelivered(f->vip_probes, slot))
+	if (gaps.route == GAP_NONE && vip_probes_is_undelivered(f->vip_probes, slot) &&
+	    compatibility_has(f->store, BEHAVIOUR_LOST_PINGS_FAIL))
 		gaps.route = GAP_UNDELIVERED;
 	// Clients behind the routers reach such a VIP, and scripts wait for it before they send any packet.
 	if (gaps.route == GAP_ON_LINK)

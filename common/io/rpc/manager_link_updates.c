@@ -73,13 +73,13 @@ static void note_cluster(struct manager_link *l, const struct change_list *chang
 // of the cluster's identity, and saves it with its state. False: its copy says otherwise, and only a snapshot helps.
 static bool imply_compatibility(const struct manager_link *l, struct update *part)
 {
-	const bool is_implied = compatibility_is_implied(l->schema);
+	const enum release implied = l->schema < SCHEMA_OWNERS ? RELEASE_0_2_0 : RELEASE_NONE;
 	if (l->schema >= SCHEMA_STAYS)
 		return true;
 	for (uint32_t i = 0; i < part->changes.n; i++)
 		if (part->changes.items[i].key.kind == OBJECT_CLUSTER)
-			part->changes.items[i].cluster.is_compatible = is_implied;
-	return update_is_snapshot(part) || l->cluster.cluster_id == 0 || l->cluster.is_compatible == is_implied;
+			part->changes.items[i].cluster.behaves_as = implied;
+	return update_is_snapshot(part) || l->cluster.cluster_id == 0 || l->cluster.behaves_as == implied;
 }
 
 static void end_update(struct manager_link *l, int code)
@@ -232,7 +232,8 @@ void link_subscribe(struct manager_link *l)
 {
 	l->is_subscribed = true;
 	l->told_term = l->fencing_token.term;
-	l->config.subscribe.is_compatible = compatibility_resolve(&l->cluster, l->compatibility);
+	l->config.subscribe.is_compatible =
+		!compatibility_cluster_has(&l->cluster, l->compatibility, BEHAVIOUR_NODES_KEEP_STATE);
 	l->config.subscribe.position = l->cluster.position;
 	if (l->config.handler.on_subscribe != NULL)
 		l->config.handler.on_subscribe(&l->config.subscribe, l->config.user);

@@ -26,5 +26,6 @@
 	X(FROM_COPY, "from-copy", NULL) \
 	X(MANAGER_LOST, "manager-lost", NULL) \
 	X(WITHDRAWAL_COVERED, "withdrawal-covered", NULL) \
+	X(PINGS_LOST, "pings-lost", NULL) \
 	X(CLIENTS_DENIED, "clients-denied", NULL)
 // clang-format on

@@ -1,5 +1,7 @@
 #include "common/model/objects/feature.h"
 
+#include "common/model/release.h"
+
 #define ROW(id, schema, node_schema, gate, name, refusal) \
 	[FEATURE_##id] = { schema, node_schema, FEATURE_##gate, name, refusal },
 const struct feature_row features[N_FEATURES] = { [FEATURE_NONE] = { .schema = SCHEMA_FIRST }, FEATURES(ROW) };
@@ -58,6 +60,7 @@ static bool settings_use(enum feature f, const struct cluster_settings *s)
 	case FEATURE_COMPATIBILITY: return s->compatibility != COMPATIBILITY_DEFAULT;
 	case FEATURE_RELEASE_0_3_0: return s->compatibility == COMPATIBILITY_0_3_0;
 	case FEATURE_RELEASE_0_4_0: return s->compatibility == COMPATIBILITY_0_4_0;
+	case FEATURE_ALL_RELEASES: return releases[release_of_setting(s->compatibility)].setting_schema == SCHEMA_RELEASES;
 	case FEATURE_HOST_PREFIXES: return s->n_host_prefixes > 0;
 	case FEATURE_SEGMENT: return s->announces_on_segment;
 	case FEATURE_LINK_LOCAL: return s->link_local == WALL_CLOSED;

@@ -216,10 +216,8 @@ static const struct field cluster_fields[] = {
 	{ NUMBER(cluster_info, hash_seed) },
 	{ .type = FIELD_FLAG, AT(cluster_info, began_closed) },
 	{ .type = FIELD_FLAG, AT(cluster_info, began_owned) },
-	{ .type = FIELD_FLAG, AT(cluster_info, is_compatible), .feature = FEATURE_COMPATIBILITY },
-	{ .type = FIELD_FLAG, AT(cluster_info, keeps_0_3_0), .feature = FEATURE_RELEASE_0_3_0 },
-	{ .type = FIELD_FLAG, AT(cluster_info, keeps_0_4_0), .feature = FEATURE_RELEASE_0_4_0 },
-	{ .type = FIELD_FLAG, AT(cluster_info, began_with_0_6_0), .feature = FEATURE_IGNORABLE },
+	{ NUMBER(cluster_info, began_with), .feature = FEATURE_ALL_RELEASES },
+	{ NUMBER(cluster_info, behaves_as), .feature = FEATURE_ALL_RELEASES },
 	{ .type = FIELD_BLOCK, AT(cluster_info, position), .record = &log_position_record, .feature = FEATURE_IGNORABLE },
 };
 const struct record cluster_record = { "a cluster", RECORD(cluster_fields) };

@@ -70,10 +70,8 @@ struct cluster_info {
 	uint64_t hash_seed; // of flow_hash
 	bool began_closed; // what WALL_DEFAULT means here
 	bool began_owned; // likewise for settings.ownership and settings.ip6_hash
-	bool is_compatible; // likewise for settings.compatibility (common/model/objects/compatibility.h)
-	bool keeps_0_3_0; // the same for the behaviour of 0.3.0
-	bool keeps_0_4_0; // and of 0.4.0
-	bool began_with_0_6_0; // or later. It decides the defaults of mux.spread and of a host's bgp.restart_s
+	uint8_t began_with; // enum release; 0: the schema implies it (common/model/objects/compatibility.h)
+	uint8_t behaves_as; // likewise, while settings.compatibility has its default
 	struct log_position position; // only nodes set it, in their own copy, so that it is saved with their state
 };
 

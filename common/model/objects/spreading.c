@@ -27,7 +27,7 @@ enum spreading spreading_check_site(const struct store *s, bool is_shared)
 {
 	if (!is_shared)
 		return SPREADING_DEDICATED;
-	if (!spreading_resolve(&s->cluster, s->settings.spread))
+	if (!spreading_resolve(s, s->settings.spread))
 		return SPREADING_OFF;
 	return s->muxes.n > SPREADING_MUXES_MAX ? SPREADING_MANY_MUXES : SPREADING_ON;
 }

@@ -4,7 +4,7 @@
 // addresses. The managers store them like listed ones, so agents of earlier releases accept them, too.
 #pragma once
 
-#include "common/model/objects/store.h"
+#include "common/model/objects/compatibility.h"
 
 #define SPREADING_MUXES_MAX 64 // more muxes give a backend enough sources, and their probes would near its limit
 
@@ -28,10 +28,10 @@ const char *spreading_word(enum spreading state);
 // Returns the explanation of a spreading state's word. The unknown word of a newer mux is returned as it is.
 const char *spreading_describe(const char *word);
 
-// Returns true if the setting `mux.spread` is on. By default it is on in clusters that began with 0.6.0 or later.
-static inline bool spreading_resolve(const struct cluster_info *cluster, uint8_t setting)
+// Returns true if this value of the setting `mux.spread` means that it is on.
+static inline bool spreading_resolve(const struct store *s, uint8_t setting)
 {
-	return setting == SPREAD_DEFAULT ? cluster->began_with_0_6_0 : setting == SPREAD_ON;
+	return setting == SPREAD_DEFAULT ? compatibility_has(s, BEHAVIOUR_SPREADING) : setting == SPREAD_ON;
 }
 
 // Returns SPREADING_ON if the site gives link-local sources to a mux that lists none, and otherwise the reason why not.

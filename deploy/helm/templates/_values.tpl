@@ -6,7 +6,9 @@ The templates share .Values, so only the first call does the work.
 {{- $values := .Values }}
 {{- if not (hasKey $values "warnings") }}
   {{- $_ := set $values "warnings" list }}
-  {{- $_ := set $values "failsOver" (and (not $values.outsideSite) (kindIs "invalid" $values.lostAfterSeconds)) }}
+  {{- $_ := set $values "release" (($values.compatibility | default dict).release | default "") }}
+  {{- $_ := set $values "isBefore060" (regexMatch `^0\.[1-5]\.` $values.release) }}
+  {{- $_ := set $values "failsOver" (and (not $values.outsideSite) (not $values.isBefore060) (kindIs "invalid" $values.lostAfterSeconds)) }}
   {{- include "ananta.restoreDefaults" $values }}
   {{- $_ := set $values "class" (regexReplaceAll " *, *" (trim $values.class) ",") }}
   {{- range $peer := $values.bgp.peers }}
@@ -112,6 +114,7 @@ The templates share .Values, so only the first call does the work.
 {{- if .outsideSite }}
   {{- $site := dict "manager.config" .manager.config "mux.config" .mux.config "bgp" (compact (values .bgp)) "lostAfterSeconds" (ne (int .lostAfterSeconds) 300) }}
   {{- $_ := set $site "followNodes" (kindIs "bool" .followNodes) }}
+  {{- $_ := set $site "compatibility.release" .release }}
   {{- $_ := set $unused "outsideSite=true" (merge $site $console) }}
 {{- end }}
 {{- if not (include "ananta.isOn" .console) }}{{ $_ := set $unused "console.enabled=false" $console }}{{ end }}

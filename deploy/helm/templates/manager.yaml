@@ -29,7 +29,7 @@ spec:
             - { name: ANANTA_SITE_POD, value: "1" }
             - { name: XDG_CONFIG_HOME, value: /run/ananta-context }
             {{- /* For installations since 0.6.0. Values that name the earlier port rely on it. */}}
-            {{- if not (contains ":8443" (toJson .Values.console.config)) }}
+            {{- if not (or .Values.isBefore060 (contains ":8443" (toJson .Values.console.config))) }}
             - { name: ANANTA_CONSOLE_PORT, value: "7408" }
             {{- end }}
           {{- include "ananta.probes" "exec: { command: [ananta-kubernetes, site, --ready] }" | nindent 10 }}

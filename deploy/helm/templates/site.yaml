@@ -23,6 +23,7 @@
 {{- range $name, $entries := .Values.advertisements }}{{ include "ananta.checkAggregates" (list $name (get $pools $name) $entries) }}{{ end }}
 {{- $labels := .Values.serverSelector | default dict }}
 {{- $apply := dict "pools" $pools "announce" (empty .Values.bgp.peers | ternary "segment" "bgp") }}
+{{- with .Values.release }}{{ $_ := set $apply "release" . }}{{ end }}
 {{- $site := dict "apply" $apply "pool" (include "ananta.defaultPool" .) "servers" $labels "lost_after_s" (int .Values.lostAfterSeconds) }}
 {{- with .Values.advertisements }}{{ $_ := set $site "advertisements" . }}{{ end }}
 {{- $peered := list }}

@@ -49,7 +49,7 @@ static bool site_ejects_outliers(const struct ejection_facts *facts)
 {
 	struct store with_schema = *facts->store;
 	with_schema.schema = facts->schema;
-	return compatibility_ejects_outliers(&with_schema);
+	return facts->schema != 0 && compatibility_has(&with_schema, BEHAVIOUR_OUTLIER_EJECTION);
 }
 
 // By the last decision of a leader.
@@ -65,7 +65,9 @@ static bool gets_clients(const struct store *store, const struct vip_config *vip
 // An older leader would take the result for that of the probe.
 static bool may_give_way(const struct ejection_facts *facts, const struct vip_config *vip, const struct endpoint *e)
 {
-	return vip->stays_at_holder && !e->ignores_refusals && facts->schema >= SCHEMA_NAMES && site_ejects_outliers(facts);
+	if (!vip->stays_at_holder || e->ignores_refusals || facts->schema < SCHEMA_NAMES)
+		return false;
+	return site_ejects_outliers(facts) && compatibility_has(facts->store, BEHAVIOUR_HOLDER_GIVES_WAY);
 }
 
 // The address takes all the VIP's ports with it.

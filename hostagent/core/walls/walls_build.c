@@ -216,7 +216,7 @@ static int add_dips(struct build *b, const struct walls_source *source)
 
 static bool closes_dip(const struct build *b, const struct vip_config *vip)
 {
-	if (compatibility_resolve(&b->store->cluster, b->store->settings.compatibility))
+	if (!compatibility_has(b->store, BEHAVIOUR_ACCESS_LISTS_AT_DIP))
 		return false;
 	return vip->vm.n_access > 0 && is_local(b, &vip->vm.dip) &&
 	       store_wall_is_closed(b->store, b->store->settings.dip_access);

@@ -87,7 +87,7 @@ void named_vips_keep_pool(const struct store *state, struct vip_config *vip, jso
 	const struct vip_config *old = store_lookup_vip(state, &vip->vip);
 	if (old == NULL || old->pool[0] == '\0' || vip->pool[0] != '\0' || vip_name_compare(old, vip) != 0)
 		return;
-	if (compatibility_keeps_0_3_0(state)) // the plan warns that it leaves the pool
+	if (!compatibility_has(state, BEHAVIOUR_VIP_STAYS_IN_POOL)) // the plan warns that it leaves the pool
 		return;
 	memcpy(vip->pool, old->pool, sizeof vip->pool);
 	json_array_append_new(warnings, json_sprintf("%s: pool: is omitted, but the VIP stays in pool \"%s\"; to take it "

@@ -320,6 +320,15 @@ static void reduce_to_outline(struct vip_config *vip, bool keeps_endpoints)
 	*vip = outline;
 }
 
+// Tenants do not get the settings, so they get their effect. A site that began with 0.6.0 has never told them of the
+// values 0.2.0 and 0.4.0, which would change how their commands read a name with a slash.
+static enum release release_for_tenants(const struct store *store)
+{
+	const enum release release = compatibility_release(store, store->settings.compatibility);
+	const bool is_hidden = release == RELEASE_0_2_0 || release == RELEASE_0_4_0;
+	return is_hidden && store->cluster.began_with >= RELEASE_0_6_0 ? store->cluster.behaves_as : release;
+}
+
 void sight_filter_objects(const struct sight *s, bool wants_trust, struct change_list *objects)
 {
 	uint32_t n = 0;
@@ -341,7 +350,7 @@ void sight_filter_objects(const struct sight *s, bool wants_trust, struct change
 			hide_other_tenants(s, c->pool);
 		if (c->key.kind == OBJECT_CLUSTER && !sight_is_whole(s)) {
 			c->cluster.hash_seed = 0;
-			c->cluster.keeps_0_3_0 = compatibility_keeps_0_3_0(&s->state->store); // they do not get the settings
+			c->cluster.behaves_as = release_for_tenants(&s->state->store);
 		}
 		if (c->key.kind == OBJECT_BINDING && !sight_is_whole(s))
 			c->mark = (struct mark_info){ .since_ms = c->mark.since_ms, .is_disowned = c->mark.is_disowned };

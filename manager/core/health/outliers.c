@@ -62,7 +62,7 @@ static const struct endpoint *endpoint_of(const struct store *store, const struc
 	const struct vip_config *vip = store_lookup_vip(store, &key->vip);
 	const struct endpoint *e = vip != NULL ? vip_config_lookup_endpoint(vip, key->protocol, key->port) : NULL;
 	if (e == NULL || e->n_dips < 2 || e->ignores_refusals || vip->stays_at_holder ||
-	    !compatibility_ejects_outliers(store))
+	    !compatibility_has(store, BEHAVIOUR_OUTLIER_EJECTION))
 		return NULL;
 	return endpoint_has_health(e, store->schema) ? e : NULL;
 }

@@ -1,5 +1,6 @@
 #include "manager/core/networks/member_rules.h"
 
+#include "common/model/objects/compatibility.h"
 #include "common/model/objects/feature.h"
 #include "common/model/pools/addr_range.h"
 #include "manager/core/index/owned_array.h"
@@ -179,10 +180,16 @@ static int allocate(const struct network_facts *f, const struct network *network
 	                 field, network->name, is_v4 ? 4 : 6);
 }
 
+bool member_rules_follow_rebuilds(const struct store *store)
+{
+	return feature_is_enabled(FEATURE_VM_IDENTITY, store->schema) &&
+	       compatibility_has(store, BEHAVIOUR_REBUILT_VM_KEEPS_ADDRESS);
+}
+
 int member_rules_allocate(const struct network_facts *f, const struct network *network, const struct dip_info *request,
                           bool is_v4, struct ip_addr *ret_dip, struct error *err)
 {
-	if (feature_is_enabled(FEATURE_VM_IDENTITY, f->store->schema)) {
+	if (member_rules_follow_rebuilds(f->store)) {
 		const struct former_address own = leftovers_find_own(f, network, request, is_v4);
 		if (own.is_awaited) {
 			*ret_dip = own.record->dip;
@@ -315,7 +322,15 @@ bool member_rules_is_same_vm(const struct network_facts *f, const struct dip_inf
 
 // ---- unexpected addresses ----
 
-static const char needs_finalize[] = "a rebuilt VM gets its address back only after `anantactl cluster finalize`";
+// NULL: a rebuilt VM gets its address back.
+static const char *explain_no_rebuilds(const struct store *store)
+{
+	if (!feature_is_enabled(FEATURE_VM_IDENTITY, store->schema))
+		return "a rebuilt VM gets its address back only after `anantactl cluster finalize`";
+	if (!member_rules_follow_rebuilds(store))
+		return "a rebuilt VM does not get its address back while `compatibility.release` is 0.5.0";
+	return NULL;
+}
 
 // Each of these returns why the member has not got *ret_dip. NULL: there is no such address.
 
@@ -328,8 +343,8 @@ static const char *explain_other_nic(const struct network_facts *f, const struct
 		if (other == member || !ip_addr_is_same_family(&dip, &member->dip))
 			continue;
 		*ret_dip = dip;
-		if (other->is_stopped && !feature_is_enabled(FEATURE_VM_IDENTITY, f->store->schema))
-			return needs_finalize;
+		if (other->is_stopped && !member_rules_follow_rebuilds(f->store))
+			return explain_no_rebuilds(f->store);
 		return "it is still attached there with another MAC, so this is a further NIC. Stop a VM before you rebuild it";
 	}
 	return NULL;
@@ -346,7 +361,7 @@ static const char *explain_former(const struct network_facts *f, const struct ne
 		return "that address has gone to another VM or VIP since this VM was deleted";
 	if (!own.is_awaited)
 		return "no VIP, route or rule names that former address of the VM, so it got the lowest free one";
-	return feature_is_enabled(FEATURE_VM_IDENTITY, f->store->schema) ? NULL : needs_finalize;
+	return explain_no_rebuilds(f->store);
 }
 
 static const char *explain_skipped(const struct network_facts *f, const struct network *network,

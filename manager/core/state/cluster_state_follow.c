@@ -486,15 +486,8 @@ static int keep_compatibility(struct cluster_state *s, struct progress *p)
 {
 	if (!p->raises_schema || !s->store.has_cluster || cluster_state_is_founding(p))
 		return 0;
-	const enum compatibility_setting before = compatibility_of_schema(p->old_schema);
 	struct change put = { .key.kind = OBJECT_CLUSTER, .cluster = s->store.cluster };
-	const bool skips_0_5_0 = p->old_schema < SCHEMA_SEAMS && p->schema >= SCHEMA_NAMES;
-	put.cluster.keeps_0_4_0 |= skips_0_5_0;
-	if (before == COMPATIBILITY_0_2_0 && p->schema >= SCHEMA_STAYS)
-		put.cluster.is_compatible = true;
-	else if (before == COMPATIBILITY_0_3_0 && p->schema >= SCHEMA_SEAMS)
-		put.cluster.keeps_0_3_0 = true;
-	else if (!skips_0_5_0)
+	if (!compatibility_keep(&put.cluster, compatibility_implied_by(p->old_schema), p->schema))
 		return 0;
 	return cluster_state_touch(s, &put, p);
 }

@@ -118,7 +118,7 @@ static bool has_ended(const struct store *store, const struct dip_info *member, 
 static const struct dip_info *find_replaced_nic(const struct network_facts *f, const struct network *network,
                                                 const struct dip_info *request)
 {
-	if (!feature_is_enabled(FEATURE_VM_IDENTITY, f->store->schema) || !is_unknown_nic(f, network, request))
+	if (!member_rules_follow_rebuilds(f->store) || !is_unknown_nic(f, network, request))
 		return NULL;
 	const struct dip_info any = member_rules_any_nic(request);
 	const struct dip_info *oldest = NULL;

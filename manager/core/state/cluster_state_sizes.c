@@ -81,7 +81,8 @@ static int check_cluster(const struct tenant_usage *total, const struct tenant_u
 static int check_growth(const struct cluster_state *s, const struct growth *g, const struct identity *author,
                         struct error *err)
 {
-	const bool has_default = author->role == IDENTITY_TENANT && !compatibility_is_on(&s->store);
+	const bool has_default =
+		author->role == IDENTITY_TENANT && compatibility_has(&s->store, BEHAVIOUR_DEFAULT_BYTE_QUOTA);
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < g->tenants.n; i++)
 		code = check_counts(s, g->tenants.items[i], err);

@@ -61,7 +61,7 @@ static void append(const struct turn *t, struct cluster_event e)
 		tenant = owner.name;
 	if (t->store->schema >= SCHEMA_OWNERS)
 		(void)text_copy(e.tenant, sizeof e.tenant, tenant);
-	if (compatibility_is_on(t->store))
+	if (!compatibility_has(t->store, BEHAVIOUR_FAIR_EVENTS))
 		event_ring_append_without_gap(t->ring, &e, t->now_ms);
 	else
 		event_ring_append(t->ring, &e, t->now_ms);

@@ -45,8 +45,8 @@ struct cluster_settings protections_resolve(const struct store *s, const struct 
 	r.dip_access = store_wall_is_closed(s, r.dip_access) ? WALL_CLOSED : WALL_OPEN;
 	r.link_local = r.link_local == WALL_CLOSED ? WALL_CLOSED : WALL_OPEN;
 	r.ip6_hash = store_would_key_hash6(s, r.ip6_hash) ? HASH6_KEYED : HASH6_PLAIN;
-	r.spread = spreading_resolve(&s->cluster, r.spread) ? SPREAD_ON : SPREAD_OFF;
-	r.compatibility = (uint8_t)compatibility_release(s, r.compatibility);
+	r.spread = spreading_resolve(s, r.spread) ? SPREAD_ON : SPREAD_OFF;
+	r.compatibility = (uint8_t)compatibility_resolve(s, r.compatibility);
 	if (r.ownership == OWNERSHIP_DEFAULT)
 		r.ownership = s->cluster.began_owned ? OWNERSHIP_ENFORCED : OWNERSHIP_OPEN;
 	return r;

@@ -147,6 +147,9 @@ static int check_settings(const struct cluster_state *s, struct change *c, struc
 	// An older leader proposes it, and refuses it here.
 	if (feature_check(FEATURE_PROTOCOL_NUMBERS, c, s->store.schema, err) != 0)
 		return ERR_VERSION;
+	// Older replicas refuse these values as invalid.
+	if (!feature_is_enabled(FEATURE_ALL_RELEASES, s->store.schema) && feature_is_used(FEATURE_ALL_RELEASES, c))
+		return error_set(err, ERR_INVALID, "compatibility.release: all managers must support this value");
 	return c->is_delete ? 0 : cluster_settings_validate(&c->settings, err);
 }
 

@@ -179,7 +179,9 @@ bool run_rules_stop_frees(const struct store *store, const struct identity *auth
 		return c->dip.move.frees_address;
 	if (author->role != IDENTITY_AGENT)
 		return c->dip.move.frees_address;
-	return compatibility_is_on(store) || (c->dip.move.frees_address && !compatibility_keeps_0_3_0(store));
+	if (!compatibility_has(store, BEHAVIOUR_STOP_KEEPS_ADDRESS))
+		return true;
+	return c->dip.move.frees_address && compatibility_has(store, BEHAVIOUR_UNDEFINE_FREES_ADDRESS);
 }
 
 bool run_rules_replicas_free(const struct store *store)

@@ -219,7 +219,7 @@ int application_prepare(struct server *s, struct application *a, const struct ce
 	if (a->join.roles != 0 && (rehearse(s, a, err) != 0 || check_offered(s, a->join.roles, err) != 0))
 		return err->code;
 	reply->schema = store->schema;
-	reply->keeps_0_3_0 = compatibility_keeps_0_3_0(store);
+	reply->keeps_0_3_0 = !compatibility_has(store, BEHAVIOUR_JOIN_STARTS_CONSOLE);
 	if (a->request.join_request.is_preview)
 		return application_list_managers(store, reply, err);
 	// The command names the certificates, and a broken issuer must cost no use.

@@ -41,7 +41,8 @@ static int init(struct server *s)
 // Into AUDIT_SHARE_BYTES. Muxes and agents are too many for a series each.
 static const char *format_share(const struct server *s, enum identity_role role, const char *name, char *buf)
 {
-	if (role == IDENTITY_OPERATOR || role == IDENTITY_MANAGER || compatibility_is_on(&s->machine.state.store))
+	if (role == IDENTITY_OPERATOR || role == IDENTITY_MANAGER ||
+	    !compatibility_has(&s->machine.state.store, BEHAVIOUR_AUDIT_BY_ROLE))
 		return NULL;
 	if (role == IDENTITY_MUX || role == IDENTITY_AGENT)
 		return "nodes";

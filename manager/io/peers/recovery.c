@@ -95,7 +95,8 @@ int recovery_check_subscription(struct server *s, const struct subscribe *sub, u
 	const char *name = sub->node.name;
 	const struct node_info *known = (is_mux ? store_lookup_mux : store_lookup_host)(store, name);
 	const struct foreign_attempt attempt = { name, is_mux, known != NULL };
-	const bool must_wait = schema >= SCHEMA_STAYS ? !sub->is_compatible : !compatibility_is_on(store);
+	const bool must_wait =
+		schema >= SCHEMA_STAYS ? !sub->is_compatible : compatibility_has(store, BEHAVIOUR_NODES_KEEP_STATE);
 	if (!admits(s, sub->cluster_id) && is_returning(s, known))
 		note_former(s->recovery, sub->cluster_id);
 	if (must_wait && !admits(s, sub->cluster_id) &&

@@ -103,7 +103,8 @@ static bool is_below(uint32_t n, uint32_t limit)
 
 static bool has_own_slot(const struct account *a, enum share_slot slot)
 {
-	if (slot == SLOT_CONNECTION && identity_is_client(a->role) && compatibility_is_on(&a->server->machine.state.store))
+	if (slot == SLOT_CONNECTION && identity_is_client(a->role) &&
+	    !compatibility_has(&a->server->machine.state.store, BEHAVIOUR_CLIENT_CONNECTION_LIMITS))
 		return true;
 	return is_below(a->n_slots[slot], share_limits_of(a->role)->slots[slot]);
 }

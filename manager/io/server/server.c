@@ -49,13 +49,11 @@ static void log_applied(const struct change_list *changes, uint64_t version)
 static void warn_of_unused_defaults(struct server *s)
 {
 	const struct store *store = &s->machine.state.store;
-	const bool names_0_4_0 = s->config.has_fourth_defaults && !s->config.has_first_defaults &&
-	                         !s->config.has_second_defaults && !s->config.has_third_defaults;
-	const bool is_ignored = (s->config.has_second_defaults && !compatibility_is_on(store)) ||
-	                        (s->config.has_third_defaults && !compatibility_keeps_0_3_0(store)) ||
-	                        (names_0_4_0 && compatibility_ejects_outliers(store));
+	const enum release wanted = s->config.defaults;
+	const bool is_ignored =
+		wanted > RELEASE_0_1_0 && wanted != compatibility_release(store, store->settings.compatibility);
 	const char *reason = NULL;
-	if (s->config.has_first_defaults && store->cluster.began_closed)
+	if (wanted == RELEASE_0_1_0 && store->cluster.began_closed)
 		reason = "the field is for new clusters, and this one began closed; the settings walls.infrastructure, "
 				 "walls.dips and security.ownership open it";
 	else if (is_ignored && store->has_cluster)
@@ -124,11 +122,7 @@ static int append_identity(const struct store *store, const struct formation_out
 	cluster.cluster.position = (struct log_position){ 0 };
 	cluster.cluster.began_closed = o->schema >= SCHEMA_WALLS;
 	cluster.cluster.began_owned = o->schema >= SCHEMA_TRUST;
-	cluster.cluster.is_compatible = o->is_compatible && o->schema >= SCHEMA_STAYS;
-	cluster.cluster.keeps_0_3_0 = o->keeps_0_3_0 && o->schema >= SCHEMA_SEAMS;
-	cluster.cluster.keeps_0_4_0 = o->keeps_0_4_0 && o->schema >= SCHEMA_NAMES;
-	cluster.cluster.began_with_0_6_0 =
-		o->schema >= SCHEMA_NAMES && !o->is_compatible && !o->keeps_0_3_0 && !o->keeps_0_4_0;
+	compatibility_begin(&cluster.cluster, o->defaults, o->schema);
 	keys.keys = keys_service_make(!store->has_cluster && cluster.cluster.began_owned);
 	int code = store->has_keys ? 0 : change_list_append(changes, &keys);
 	return code != 0 || store->has_cluster ? code : change_list_append(changes, &cluster);

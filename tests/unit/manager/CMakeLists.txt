@@ -132,7 +132,7 @@ foreach(test too-early features)
 endforeach()
 ananta_test(manager-unreadable VIRTUAL SOURCES test_unreadable.c DEPENDS test_cluster test_ctl manager_raft)
 # Managers of other versions, as far as upgrades are concerned: the next one knows a schema more, the first one no other than the first.
-foreach(manager "next;16" "first;1")
+foreach(manager "next;17" "first;1")
   list(GET manager 0 version)
   list(GET manager 1 schema)
   string(TOUPPER ${version} name)

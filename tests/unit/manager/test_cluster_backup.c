@@ -106,11 +106,11 @@ START_TEST(a_backup_of_any_schema_is_restored_into_a_new_cluster_of_any)
 		const char *into; // founder of the new cluster
 		const char *want;
 	} rows[] = {
-		{ ANANTA_MANAGER_FIRST, "none", NULL, "\"schema\": 15," },
-		{ ANANTA_MANAGER_FIRST, "client", NULL, "\"schema\": 15," },
+		{ ANANTA_MANAGER_FIRST, "none", NULL, "\"schema\": 16," },
+		{ ANANTA_MANAGER_FIRST, "client", NULL, "\"schema\": 16," },
 		{ ANANTA_MANAGER_FIRST, "client", ANANTA_MANAGER_FIRST, "\"schema\": 2," },
-		{ NULL, "client", ANANTA_MANAGER_FIRST, "\"schema\": 15," },
-		{ NULL, "none", NULL, "\"schema\": 15," },
+		{ NULL, "client", ANANTA_MANAGER_FIRST, "\"schema\": 16," },
+		{ NULL, "none", NULL, "\"schema\": 16," },
 	};
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		begin_with(1, rows[i].founder);

@@ -38,6 +38,7 @@ static const char *const commands[N_FEATURES] = {
 	[FEATURE_RESOLVERS] = "ctl settings set 'networks.resolvers+={\"address\":\"10.0.0.21\"}'",
 	[FEATURE_RELEASE_0_3_0] = "ctl settings set compatibility.release=0.3.0",
 	[FEATURE_RELEASE_0_4_0] = "ctl settings set compatibility.release=0.4.0",
+	[FEATURE_ALL_RELEASES] = "ctl settings set compatibility.release=0.5.0",
 	[FEATURE_NETWORKS] = "ctl settings set networks.prefixes=198.18.0.0/15",
 	[FEATURE_NETWORK_QUOTAS] = "ctl tenant set shop --max-networks 4",
 	[FEATURE_COMPATIBILITY] = "ctl settings set compatibility.release=0.2.0",

@@ -76,7 +76,7 @@ START_TEST(managers_go_to_the_next_version_and_back_one_by_one)
 	put(vip);
 	replace_all(ANANTA_MANAGER_NEXT, vip);
 	replace_all(ANANTA_MANAGER, vip);
-	CHECK_RUN("ctl cluster status -o json", 0, "\"schema\": 15", "\"schema_known\": 15");
+	CHECK_RUN("ctl cluster status -o json", 0, "\"schema\": 16", "\"schema_known\": 16");
 	vip_config_destroy(vip);
 	cluster_end(&cluster);
 }
@@ -86,7 +86,7 @@ START_TEST(after_the_upgrade_is_final_the_version_before_is_refused)
 {
 	begin_with(NULL);
 	for (uint32_t i = 0; i < 3; i++) {
-		CHECK_RUN("ctl cluster finalize", 0, "at schema 15, as before"); // as long as one of them knows no other
+		CHECK_RUN("ctl cluster finalize", 0, "at schema 16, as before"); // as long as one of them knows no other
 		replace(i, ANANTA_MANAGER_NEXT);
 		cluster_wait_version(&cluster, i,
 		                     cluster_must(&cluster, i == 0   ? "mux mux1 10.0.0.31"
@@ -99,14 +99,14 @@ START_TEST(after_the_upgrade_is_final_the_version_before_is_refused)
 	(void)cluster_leader(&cluster);
 	cluster_wait_version(&cluster, 0, cluster_must(&cluster, "mux mux4 10.0.0.34"));
 	CHECK_RUN("ctl status | grep ^note", 0, "the cluster is not finalized");
-	CHECK_RUN("ctl status | grep ^rollback", 0, "possible, as far back as 0.6.0");
-	CHECK_RUN("ctl cluster finalize", 0, "from 15 to 16, which cannot be undone", "the cluster is at schema 16 now");
 	CHECK_RUN("ctl status | grep ^rollback", 0, "not possible: no earlier release knows schema 16");
-	CHECK_RUN("ctl cluster finalize", 0, "the cluster is at schema 16, as before");
+	CHECK_RUN("ctl cluster finalize", 0, "from 16 to 17, which cannot be undone", "the cluster is at schema 17 now");
+	CHECK_RUN("ctl status | grep ^rollback", 0, "not possible: no earlier release knows schema 17");
+	CHECK_RUN("ctl cluster finalize", 0, "the cluster is at schema 17, as before");
 	replace(0, ANANTA_MANAGER);
 	int status = cluster_wait_exit(&cluster, 0);
 	ck_assert(!WIFEXITED(status) || WEXITSTATUS(status) != 0);
-	CHECK_RUN("cat $DIR/log1", 0, "the cluster has moved to schema 16, and this program knows 15");
+	CHECK_RUN("cat $DIR/log1", 0, "the cluster has moved to schema 17, and this program knows 16");
 	cluster.managers[0].program = ANANTA_MANAGER_NEXT;
 	cluster_start(&cluster, 0);
 	cluster_wait_version(&cluster, 0, cluster_must(&cluster, "mux mux5 10.0.0.35"));
@@ -119,8 +119,8 @@ START_TEST(a_new_cluster_begins_at_what_all_of_its_managers_know)
 	static const struct {
 		const char *last;
 		const char *want;
-	} rows[] = { { NULL, "\"schema\": 15," },
-		         { ANANTA_MANAGER_NEXT, "\"schema\": 15," },
+	} rows[] = { { NULL, "\"schema\": 16," },
+		         { ANANTA_MANAGER_NEXT, "\"schema\": 16," },
 		         { ANANTA_MANAGER_FIRST, "\"schema\": 1," } };
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		begin_with(rows[i].last);
@@ -195,7 +195,7 @@ START_TEST(the_second_defaults_hold_when_all_files_say_so_and_files_that_differ_
 	wait_for_log("grep 'defaults-ignored.*compatibility.release' $DIR/log1");
 	CHECK_RUN("ctl cluster status -o json | grep '\"compatibility\": 1'", 1, "");
 	begin_anew(ADD_SECOND_DEFAULTS "$DIR/m3.json");
-	CHECK_RUN("ctl cluster status -o json", 0, "\"schema\": 15,", "\"compatibility\": 1", "\"ownership_open\": 0");
+	CHECK_RUN("ctl cluster status -o json", 0, "\"schema\": 16,", "\"compatibility\": 1", "\"ownership_open\": 0");
 	cluster_end(&cluster);
 }
 END_TEST
@@ -227,6 +227,35 @@ START_TEST(the_fourth_defaults_hold_when_all_files_name_that_release_or_an_earli
 	begin_anew(ADD_THIRD_DEFAULTS "$DIR/m3.json");
 	CHECK_RUN("ctl settings show | grep ^compatibility", 0, "0.4.0");
 	CHECK_RUN("ctl grant set placer/nova --tenants ''", 2, "--tenants");
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(each_later_release_is_a_value_of_defaults_and_the_newest_of_the_files_holds)
+{
+	begin_with(NULL);
+	begin_anew("cd $DIR; " ADD_FOURTH_DEFAULTS "m?.json; sed -i 's/0.4.0/0.5.0/' m3.json");
+	CHECK_RUN("ctl settings show | grep ^compatibility", 0, "0.5.0");
+	CHECK_RUN("ctl settings show | grep ^mux.spread", 0, "off");
+	CHECK_RUN("ctl doctor | grep compatibility", 0, "behaves as 0.5.0");
+	begin_anew("cd $DIR; sed -i 's/0.[45].0\"/0.6.0\"/' m?.json");
+	CHECK_RUN("ctl settings show | grep ^compatibility", 0, "current");
+	CHECK_RUN("ctl settings show | grep ^mux.spread | grep -w on", 0, "");
+	begin_anew("cd $DIR; sed -i 's/0.6.0\"/0.7.0\"/' m?.json");
+	CHECK_RUN("ctl settings show | grep ^compatibility", 0, "current");
+	CHECK_RUN("ctl settings show | grep ^mux.spread | grep -w on", 0, "");
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(each_release_is_a_value_of_the_setting)
+{
+	begin_with(NULL);
+	CHECK_RUN(
+		"for r in 0.1.0 0.2.0 0.3.0 0.4.0 0.5.0 0.6.0 0.7.0 current; do "
+		"ctl settings set compatibility.release=$r && ctl settings show | grep \"^compatibility.* $r\" || exit 1; done",
+		0, "");
+	CHECK_RUN("ctl settings set compatibility.release=0.8.0", 2, "\"0.1.0\", ", "\"0.7.0\" or \"current\"");
 	cluster_end(&cluster);
 }
 END_TEST
@@ -321,8 +350,9 @@ SUITE_MAIN("upgrade", a_full_history_is_reported_until_the_upgrade_is_final,
            the_second_defaults_hold_when_all_files_say_so_and_files_that_differ_still_form_a_cluster,
            the_third_defaults_hold_when_all_files_say_so,
            the_fourth_defaults_hold_when_all_files_name_that_release_or_an_earlier_one,
-           an_older_cluster_reserves_a_name_with_a_slash_literally, the_first_defaults_open_no_cluster_that_exists,
-           a_new_cluster_begins_at_what_all_of_its_managers_know,
+           each_later_release_is_a_value_of_defaults_and_the_newest_of_the_files_holds,
+           each_release_is_a_value_of_the_setting, an_older_cluster_reserves_a_name_with_a_slash_literally,
+           the_first_defaults_open_no_cluster_that_exists, a_new_cluster_begins_at_what_all_of_its_managers_know,
            a_document_with_a_field_of_the_next_schema_takes_the_cluster_there,
            managers_go_to_the_next_version_and_back_one_by_one,
            after_the_upgrade_is_final_the_version_before_is_refused)

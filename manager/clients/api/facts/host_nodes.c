@@ -23,7 +23,7 @@ const char *host_count_state(const struct store *state, const struct node_status
 		return host->state;
 	if (gone != NULL && !store_mark_is_awaited(gone))
 		return "gone";
-	const bool counts_drains = state == NULL || !compatibility_keeps_0_3_0(state);
+	const bool counts_drains = state == NULL || compatibility_has(state, BEHAVIOUR_DRAINED_HOSTS_COUNTED);
 	return drain != NULL && counts_drains ? drain : host->state;
 }
 

@@ -106,9 +106,7 @@ int vip_lookup_split_new(struct api_call *call, const char *text, struct qualifi
 	call->err = (struct error){ 0 };
 	if (code == ERR_CONFLICT || find_former_vip(call) != NULL)
 		return 0;
-	if (!call->state.cluster.began_with_0_6_0)
-		return 0;
-	if (compatibility_release(&call->state, call->state.settings.compatibility) != COMPATIBILITY_CURRENT)
+	if (!compatibility_has(&call->state, BEHAVIOUR_TENANT_BEFORE_SLASH))
 		return 0;
 	if (find_tenant(call->client, second.tenant, &exists, &call->err) != 0)
 		return call->err.code;

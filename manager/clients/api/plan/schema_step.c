@@ -65,9 +65,10 @@ int schema_step_up_to(const struct client_config *managers, uint32_t most, struc
 // A cluster would lose its release's behaviour at the schemas of the next one, so it skips them if its managers can.
 static uint32_t choose_schema(uint32_t from, uint32_t needed, uint32_t known)
 {
-	const uint32_t keeping = compatibility_is_implied(from) ? SCHEMA_STAYS : SCHEMA_SEAMS;
+	const enum release release = compatibility_implied_by(from);
+	const uint32_t keeping = releases[release].setting_schema;
 	uint32_t to = needed;
-	if (compatibility_of_schema(from) != compatibility_of_schema(needed) && needed < keeping && known >= keeping)
+	if (release != compatibility_implied_by(needed) && needed < keeping && known >= keeping)
 		to = keeping;
 	return to == SCHEMA_SEAMS && known >= SCHEMA_NAMES ? SCHEMA_NAMES : to;
 }
@@ -120,18 +121,10 @@ int schema_step_from(uint32_t present, const struct client_config *managers, con
 	return present >= feature_newest(changes)->schema ? 0 : schema_step_find(managers, changes, ret_step, err);
 }
 
-// The newest schema that each earlier release knows.
-static const char *const releases[SCHEMA_KNOWN + 1] = {
-	[SCHEMA_FIRST] = "0.1.0", [SCHEMA_SERVICES] = "0.2.0", [SCHEMA_EVENT_TEXTS] = "0.3.0",
-	[SCHEMA_STAYS] = "0.4.0", [SCHEMA_SEAMS] = "0.5.0",    [SCHEMA_NAMES] = "0.6.0",
-};
-
 const char *schema_oldest_release(uint32_t schema)
 {
-	for (; schema <= SCHEMA_KNOWN; schema++)
-		if (releases[schema] != NULL)
-			return releases[schema];
-	return NULL;
+	const enum release release = release_of_schema(schema);
+	return release < RELEASE_THIS ? releases[release].name : NULL;
 }
 
 // Writes "0.1.0, 0.2.0 and 0.3.0", and returns the last of them. NULL: the step leaves no release behind.
@@ -139,13 +132,11 @@ static const char *list_lost_releases(const struct schema_step *step, char *buf,
 {
 	const char *last = NULL;
 	size_t used = 0;
-	for (uint32_t schema = step->from; schema < step->to && schema <= SCHEMA_KNOWN; schema++) {
-		if (releases[schema] == NULL)
-			continue;
+	for (enum release r = release_of_schema(step->from); r < RELEASE_THIS && releases[r].schema < step->to; r++) {
 		if (last != NULL)
 			(void)text_format(buf + used, size - used, "%s%s", used > 0 ? ", " : "", last);
 		used = strlen(buf);
-		last = releases[schema];
+		last = releases[r].name;
 	}
 	if (last != NULL)
 		(void)text_format(buf + used, size - used, "%s%s", used > 0 ? " and " : "", last);

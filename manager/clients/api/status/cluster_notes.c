@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/model/conditions/conditions.h"
+#include "common/model/objects/compatibility.h"
 #include "common/model/schema.h"
 #include "manager/clients/api/facts/role_view.h"
 #include "manager/clients/api/facts/copy_source.h"
@@ -80,6 +81,20 @@ static void note_covered_black_holes(const struct status_facts *facts, json_t *n
 	}
 }
 
+static void note_lost_pings(const struct node_list *nodes, json_t *notes)
+{
+	char addr[IP_ADDR_TEXT_BYTES];
+	for (const struct node_status *mux = nodes->items; mux < nodes->items + nodes->n; mux++)
+		for (uint32_t i = 0; i < mux->announce.n_undelivered; i++) {
+			const struct ip_addr *vip = &mux->announce.undelivered[i];
+			if (!route_view_speaks_for_undelivered(nodes, mux, vip))
+				continue;
+			json_t *text = json_sprintf("vip %s: " ROUTE_VIEW_UNDELIVERED, ip_addr_format(vip, addr));
+			json_array_append_new(
+				notes, json_pack("{s:s, s:o}", "what", note_rows[CLUSTER_NOTE_PINGS_LOST].word, "text", text));
+		}
+}
+
 // These are notes and not findings, because scripts wait for `status` to succeed after a recovery.
 json_t *cluster_notes_of_site(const struct status_facts *facts, const struct status_summary *summary)
 {
@@ -92,6 +107,8 @@ json_t *cluster_notes_of_site(const struct status_facts *facts, const struct sta
 		                                copy_source_format(facts->copy, text)));
 	if (facts->state != NULL)
 		note_covered_black_holes(facts, notes);
+	if (facts->state != NULL && !compatibility_has(facts->state, BEHAVIOUR_LOST_PINGS_FAIL))
+		note_lost_pings(facts->nodes, notes);
 	if (facts->state != NULL && role_view_has_unelected(facts->nodes))
 		add_note(notes, CLUSTER_NOTE_HOLDER_NOT_ELECTED);
 	if (facts->state == NULL || facts->is_partial || leader->n_replicas != 1)

@@ -1,5 +1,6 @@
 // Finds VIPs that no mux announces or no router delivers, and muxes of one segment that do not hear each other.
 #include "common/model/node_state.h"
+#include "common/model/objects/compatibility.h"
 #include "manager/clients/api/status/evaluate.h"
 #include "manager/clients/api/facts/gap_view.h"
 #include "manager/clients/api/facts/route_view.h"
@@ -92,15 +93,6 @@ static int evaluate_unheard(const struct node_list *nodes, const struct node_sta
 	return 0;
 }
 
-static const struct node_status *find_first_announcer(const struct node_list *nodes, const struct ip_addr *vip)
-{
-	for (uint32_t i = 0; i < nodes->n && nodes->items[i].role == ROLE_MUX; i++)
-		if (route_view_announces(&nodes->items[i], vip))
-			return &nodes->items[i];
-	return NULL;
-}
-
-// All muxes that announce a VIP must agree, so the first of them speaks for it.
 static int add_undelivered(const struct node_list *nodes, const struct node_status *mux, struct findings *f)
 {
 	const struct announce_status *a = &mux->announce;
@@ -112,8 +104,7 @@ static int add_undelivered(const struct node_list *nodes, const struct node_stat
 	if (a->undelivered_vips > a->n_undelivered)
 		(void)text_format(others, sizeof others, " (one of up to %u such VIPs)", a->undelivered_vips);
 	for (uint32_t i = 0; code == 0 && i < a->n_undelivered; i++) {
-		if (find_first_announcer(nodes, &a->undelivered[i]) != mux ||
-		    !route_view_is_undelivered(nodes, &a->undelivered[i]))
+		if (!route_view_speaks_for_undelivered(nodes, mux, &a->undelivered[i]))
 			continue;
 		(void)text_format(object, sizeof object, "vip %s", ip_addr_format(&a->undelivered[i], addr));
 		(void)text_format(command, sizeof command, "vip show %s", addr);
@@ -127,7 +118,8 @@ int evaluate_announcing(const struct status_facts *facts, struct findings *f)
 	const struct node_list *nodes = facts->nodes;
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < nodes->n && nodes->items[i].role == ROLE_MUX; i++) {
-		code = add_undelivered(nodes, &nodes->items[i], f);
+		if (compatibility_has(facts->state, BEHAVIOUR_LOST_PINGS_FAIL))
+			code = add_undelivered(nodes, &nodes->items[i], f);
 		if (code == 0)
 			code = evaluate_unheard(nodes, &nodes->items[i], f);
 		if (code == 0 && facts->live == NULL)

@@ -322,7 +322,7 @@ static enum effect effect_of(const struct command *c, const struct options *o)
 static bool keeps_earlier_release(struct cli *cli)
 {
 	return cli_query(cli, query_all(OBJECT_CLUSTER, 0)) == STATUS_DONE &&
-	       (compatibility_is_on(&cli->state) || compatibility_keeps_0_3_0(&cli->state));
+	       !compatibility_has(&cli->state, BEHAVIOUR_EMPTY_OPTIONS_REFUSED);
 }
 
 // Even "not found" may be out of date in a copy, so the exit code is always that of a missing leader.

@@ -368,6 +368,7 @@ int facts_gather(const struct site_request *r, struct site_facts *f, struct erro
 	if (read_record(&f->site, err) != 0)
 		return err->code;
 	f->used_path = find_used(site_common_paths);
+	f->defaults = site_cluster_own_defaults();
 	f->has_authority = system_is_used(SITE_AUTHORITY_DIR "/ca.crt");
 	f->has_issuer = system_is_used(SITE_ISSUER_DIR "/ca.crt");
 	f->has_rotation = f->is_pod || system_is_used(SITE_ROTATION_FILE);

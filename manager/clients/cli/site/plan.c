@@ -226,6 +226,8 @@ static void plan_founder_files(const struct site_request *r, const struct site_f
 	if (f->has_issuer && !f->is_issuer_expired && r->authority != NULL && f->site.stage == SITE_MEMBER &&
 	    r->restore == NULL)
 		site_plan_warn(p, "--authority is ignored, because this site has its CA already");
+	if (r->defaults != RELEASE_NONE && r->defaults != f->defaults && f->roles[JOIN_MANAGER].has_config)
+		site_plan_warn(p, "--defaults is ignored, because this site has begun; set compatibility.release instead");
 	if (!f->has_issuer)
 		site_plan_add(p, STEP_ISSUER, 0, "create the issuer that renews certificates in " SITE_ISSUER_DIR);
 	SITE_EACH_ROLE (role, roles) {

@@ -17,6 +17,7 @@
 #pragma once
 
 #include "common/model/objects/store.h"
+#include "common/model/release.h"
 #include "common/tls/credentials.h"
 #include "manager/clients/rpc/cluster_view.h"
 #include "manager/clients/kubernetes/api/blocking.h"
@@ -191,6 +192,8 @@ void site_keep_file(const char *name, const json_t *content);
 
 // ---- guest.c ----
 
+// Returns the release in the chart's value compatibility.release, or RELEASE_NONE.
+enum release site_release_of_values(const struct site_round *r);
 // Returns the suffix for a new site's id, which marks the site as a guest, or "". A new site inherits the ports of a
 // lost one.
 const char *site_id_suffix(const struct site_round *r);

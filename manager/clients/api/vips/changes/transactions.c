@@ -213,7 +213,7 @@ static int check_nulls(const struct store *state, const struct change_list *chan
 	struct error blame = { 0 };
 	for (uint32_t i = 0; blame.code == 0 && i < changes->n; i++)
 		blame_null(t, &changes->items[i], &blame);
-	if (blame.code != 0 && !compatibility_keeps_0_3_0(state))
+	if (blame.code != 0 && compatibility_has(state, BEHAVIOUR_NULLS_REFUSED))
 		return error_copy(err, &blame);
 	json_decref(t->null_warning);
 	t->null_warning = blame.code != 0 ? json_pack("[s]", blame.text) : NULL;

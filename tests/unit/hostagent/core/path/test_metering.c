@@ -3,6 +3,7 @@
 
 #include "common/base/memory.h"
 #include "common/model/objects/machine.h"
+#include "common/model/release.h"
 #include "common/model/schema.h"
 #include "common/packet/icmp.h"
 #include "hostagent/core/health/ejections.h"
@@ -797,7 +798,7 @@ END_TEST
 
 START_TEST(a_holder_stays_for_scans_and_for_its_probe_and_where_the_site_does_not_allow_it)
 {
-	enum { SCAN, FORGERY, PROBE_FAILS, SLOW_PROBE, TURNED_OFF, OLD_SCHEMA, OLD_BEHAVIOUR, WOULD_REFUSE, CASES };
+	enum { SCAN, FORGERY, PROBE_FAILS, SLOW_PROBE, TURNED_OFF, OLD_SCHEMA, AS_0_4_0, AS_0_5_0, WOULD_REFUSE, CASES };
 	const struct sender scan = { .address = FORGED, .every_ms = 500, .takeover_timeout_ms = 3000 };
 	for (int i = 0; i < CASES; i++) {
 		begin_failing_holder(true);
@@ -807,7 +808,8 @@ START_TEST(a_holder_stays_for_scans_and_for_its_probe_and_where_the_site_does_no
 		stored_vip()->endpoints->ignores_refusals = i == TURNED_OFF;
 		stored_vip()->when_all_down = i == WOULD_REFUSE ? ALL_DOWN_REFUSE : ALL_DOWN_SEND; // there is no leader
 		site.schema = i == OLD_SCHEMA ? SCHEMA_SEAMS : SCHEMA_NAMES;
-		f.store.cluster.keeps_0_4_0 = i == OLD_BEHAVIOUR;
+		if (i == AS_0_4_0 || i == AS_0_5_0)
+			f.store.cluster.behaves_as = i == AS_0_4_0 ? RELEASE_0_4_0 : RELEASE_0_5_0;
 		for (int round = 0; round < 25; round++) {
 			run(2, i == SCAN ? &scan : &client, round < 15);
 			if (i == PROBE_FAILS && round < 14)

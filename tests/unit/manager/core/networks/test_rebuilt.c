@@ -1,4 +1,5 @@
 // A VM is its tenant, its network and its name, so it keeps its addresses when it is rebuilt with new MACs.
+#include "common/model/release.h"
 #include "manager/core/networks/leftovers.h"
 #include "tests/unit/manager/grants.h"
 #include "tests/unit/manager/authors.h"
@@ -105,6 +106,18 @@ START_TEST(replicas_of_0_5_0_choose_alike_and_the_answer_asks_to_finalize)
 	}
 }
 
+START_TEST(a_site_that_behaves_as_0_5_0_chooses_as_that_release_did_and_says_why)
+{
+	for (enum ending how = DELETED; how < LEFT_ATTACHED; how++) {
+		begin_with_backend("schema 16 ; cluster 7");
+		state.store.cluster.behaves_as = RELEASE_0_5_0;
+		end_vm("db", how);
+		ck_assert_int_eq(start("db", "if1", 2), 2);
+		WARNS("compatibility.release");
+		cluster_state_fini(&state);
+	}
+}
+
 START_TEST(each_nic_gets_its_own_address_by_its_mac_or_else_in_order)
 {
 	for (enum ending how = DELETED; how < N_ENDINGS; how++) {
@@ -207,6 +220,7 @@ START_TEST(a_vm_may_be_rebuilt_more_often_than_records_are_read)
 
 SUITE_MAIN("rebuilt", a_backend_gets_both_addresses_back_however_it_ended_and_whatever_its_mac_is,
            replicas_of_0_5_0_choose_alike_and_the_answer_asks_to_finalize,
+           a_site_that_behaves_as_0_5_0_chooses_as_that_release_did_and_says_why,
            each_nic_gets_its_own_address_by_its_mac_or_else_in_order,
            a_nic_leaves_the_named_address_of_another_nic_alone, a_namesake_of_another_tenant_or_network_is_another_vm,
            a_stopped_namesake_of_another_tenant_does_not_block_a_placer,

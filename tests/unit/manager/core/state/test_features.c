@@ -179,19 +179,21 @@ START_TEST(each_newer_field_of_a_stored_object_names_its_row_or_may_be_ignored)
 }
 END_TEST
 
-static uint64_t features_of(const struct change *c)
+typedef unsigned __int128 feature_set;
+
+static feature_set features_of(const struct change *c)
 {
-	_Static_assert(N_FEATURES <= 64, "one bit for each");
-	uint64_t used = 0;
+	_Static_assert(N_FEATURES <= 128, "one bit for each");
+	feature_set used = 0;
 	for (enum feature f = 0; f < N_FEATURES; f++)
-		used |= (uint64_t)feature_is_used(f, c) << f;
+		used |= (feature_set)feature_is_used(f, c) << f;
 	return used;
 }
 
 // The features that the change uses with any value of the field.
-static uint64_t features_with(const struct change *c, const struct field *f, char *object, size_t size)
+static feature_set features_with(const struct change *c, const struct field *f, char *object, size_t size)
 {
-	uint64_t used = 0;
+	feature_set used = 0;
 	char *saved = memcpy(malloc(size), object, size);
 	for (const struct field_word *w = f->words; f->type == FIELD_WORD && w->text != NULL; w++) {
 		field_set_number(f, object, w->value);
@@ -213,7 +215,7 @@ static void check_rows(const struct change *c, const struct record *record, void
 	for (const struct field *f = record->fields; f < record->fields + record->n_fields; f++) {
 		if (f->feature == FEATURE_NONE || f->type == FIELD_BLOCK)
 			continue;
-		const uint64_t used = features_with(c, f, object, size);
+		const feature_set used = features_with(c, f, object, size);
 		if (f->feature == FEATURE_IGNORABLE) {
 			ck_assert_msg(used == features_of(c), "%s: \"%s\" is not ignorable", record->name, f->name);
 			continue;

@@ -1,5 +1,6 @@
-// Which clusters behave as 0.2.0 or 0.3.0 did, and what that changes in the replicated state.
+// Which clusters behave as an earlier release did, and what that changes in the replicated state.
 #include "common/model/objects/compatibility.h"
+#include "manager/core/distribution/visibility.h"
 #include "manager/core/state/cluster_state_adopt.h"
 #include "manager/core/state/run_rules.h"
 #include "tests/unit/manager/core/trust/owners.h"
@@ -9,6 +10,11 @@ static struct change settings_with(enum compatibility_setting setting)
 	struct change c = { .key.kind = OBJECT_SETTINGS, .settings = cluster_settings_default() };
 	c.settings.compatibility = setting;
 	return c;
+}
+
+static bool is_as_0_2_0(void)
+{
+	return compatibility_release(&state.store, state.store.settings.compatibility) == RELEASE_0_2_0;
 }
 
 START_TEST(the_schemas_that_a_cluster_has_had_decide_and_a_snapshot_keeps_the_result)
@@ -34,10 +40,10 @@ START_TEST(the_schemas_that_a_cluster_has_had_decide_and_a_snapshot_keeps_the_re
 		ck_assert_int_eq(cluster_state_init(&state), 0);
 		for (size_t k = 0; k < 3 && rows[i].commands[k] != NULL; k++)
 			must_apply(&state, rows[i].commands[k]);
-		ck_assert_msg(compatibility_is_on(&state.store) == rows[i].is_on, "%s", rows[i].what);
+		ck_assert_msg(is_as_0_2_0() == rows[i].is_on, "%s", rows[i].what);
 		replace_by_snapshot(&state);
-		ck_assert_msg(compatibility_is_on(&state.store) == rows[i].is_on, "%s, from a snapshot", rows[i].what);
-		ck_assert_msg(state.store.schema >= SCHEMA_STAYS || !state.store.cluster.is_compatible,
+		ck_assert_msg(is_as_0_2_0() == rows[i].is_on, "%s, from a snapshot", rows[i].what);
+		ck_assert_msg(state.store.schema >= SCHEMA_STAYS || state.store.cluster.behaves_as == RELEASE_NONE,
 		              "%s: older replicas would not store it", rows[i].what);
 		cluster_state_fini(&state);
 	}
@@ -46,8 +52,8 @@ END_TEST
 
 static void expect_history(enum compatibility_setting release, bool ejects, size_t row)
 {
-	ck_assert_msg(compatibility_release(&state.store, COMPATIBILITY_DEFAULT) == release, "row %zu", row);
-	ck_assert_msg(compatibility_ejects_outliers(&state.store) == ejects, "row %zu", row);
+	ck_assert_msg(compatibility_resolve(&state.store, COMPATIBILITY_DEFAULT) == release, "row %zu", row);
+	ck_assert_msg(compatibility_has(&state.store, BEHAVIOUR_OUTLIER_EJECTION) == ejects, "row %zu", row);
 }
 
 START_TEST(a_cluster_ejects_outliers_only_if_it_is_new_or_0_5_0_has_finalized_it)
@@ -65,6 +71,10 @@ START_TEST(a_cluster_ejects_outliers_only_if_it_is_new_or_0_5_0_has_finalized_it
 		{ { "schema 13 ; cluster 7", "schema 14", "schema 15" }, COMPATIBILITY_CURRENT, true },
 		{ { "schema 14 ; cluster 7" }, COMPATIBILITY_CURRENT, true },
 		{ { "schema 15 ; cluster 7" }, COMPATIBILITY_CURRENT, true },
+		{ { "schema 13 ; cluster 7", "schema 16" }, COMPATIBILITY_0_4_0, false },
+		{ { "schema 4 ; cluster 7", "schema 16" }, COMPATIBILITY_0_2_0, false },
+		{ { "schema 12 ; cluster 7", "schema 14", "schema 16" }, COMPATIBILITY_0_3_0, true },
+		{ { "schema 14 ; cluster 7", "schema 16" }, COMPATIBILITY_CURRENT, true },
 	};
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		struct state_snapshot backup;
@@ -76,19 +86,9 @@ START_TEST(a_cluster_ejects_outliers_only_if_it_is_new_or_0_5_0_has_finalized_it
 		ck_assert_int_eq(cluster_state_get_snapshot(&state, &backup), 0);
 		cluster_state_fini(&state);
 		ck_assert_int_eq(cluster_state_init(&state), 0);
-		must_apply(&state, "schema 15 ; cluster 8");
+		must_apply(&state, "schema 16 ; cluster 8");
 		ck_assert_msg(cluster_state_adopt(&state, &backup, TEST_TIME_MS, &err) == 0, "%s", err.text);
 		expect_history(rows[i].release, rows[i].ejects, i);
-		for (uint32_t setting = COMPATIBILITY_0_2_0; setting <= COMPATIBILITY_0_4_0; setting++) {
-			ck_assert_int_eq(compatibility_release(&state.store, setting), setting);
-			const bool is_earlier = setting != COMPATIBILITY_CURRENT;
-			const bool is_released = setting != COMPATIBILITY_0_4_0; // so an upgrade must not change its effect
-			const bool ejects = !is_earlier || (is_released && rows[i].ejects);
-			ck_assert(compatibility_is_before_0_5_0(&state.store, setting) == !ejects);
-			struct store new_site = state.store;
-			new_site.cluster.began_with_0_6_0 = true;
-			ck_assert(compatibility_is_before_0_5_0(&new_site, setting) == is_earlier);
-		}
 		state_snapshot_fini(&backup);
 		cluster_state_fini(&state);
 	}
@@ -115,15 +115,15 @@ START_TEST(a_cluster_of_0_3_0_keeps_its_behaviour_unless_0_4_0_has_finalized_it)
 		for (size_t k = 0; k < 3 && rows[i].commands[k] != NULL; k++)
 			must_apply(&state, rows[i].commands[k]);
 		replace_by_snapshot(&state);
-		ck_assert_msg(compatibility_release(&state.store, COMPATIBILITY_DEFAULT) == rows[i].release, "row %zu", i);
+		ck_assert_msg(compatibility_resolve(&state.store, COMPATIBILITY_DEFAULT) == rows[i].release, "row %zu", i);
 		ck_assert_int_eq(cluster_state_get_snapshot(&state, &backup), 0);
 		cluster_state_fini(&state);
 		ck_assert_int_eq(cluster_state_init(&state), 0);
 		must_apply(&state, "schema 14 ; cluster 8");
 		ck_assert_msg(cluster_state_adopt(&state, &backup, TEST_TIME_MS, &err) == 0, "%s", err.text);
-		ck_assert_msg(compatibility_release(&state.store, COMPATIBILITY_DEFAULT) == rows[i].release, "backup %zu", i);
-		ck_assert_int_eq(compatibility_release(&state.store, COMPATIBILITY_CURRENT), COMPATIBILITY_CURRENT);
-		ck_assert_int_eq(compatibility_release(&state.store, COMPATIBILITY_0_3_0), COMPATIBILITY_0_3_0);
+		ck_assert_msg(compatibility_resolve(&state.store, COMPATIBILITY_DEFAULT) == rows[i].release, "backup %zu", i);
+		ck_assert_int_eq(compatibility_resolve(&state.store, COMPATIBILITY_CURRENT), COMPATIBILITY_CURRENT);
+		ck_assert_int_eq(compatibility_resolve(&state.store, COMPATIBILITY_0_3_0), COMPATIBILITY_0_3_0);
 		state_snapshot_fini(&backup);
 		cluster_state_fini(&state);
 	}
@@ -151,9 +151,9 @@ START_TEST(a_backup_brings_the_behaviour_of_its_own_cluster)
 		cluster_state_fini(&state);
 		ck_assert_int_eq(cluster_state_init(&state), 0);
 		must_apply(&state, "schema 13 ; cluster 8");
-		state.store.cluster.is_compatible = i % 2 == 1;
+		state.store.cluster.behaves_as = i % 2 == 1 ? RELEASE_0_2_0 : RELEASE_NONE;
 		ck_assert_msg(cluster_state_adopt(&state, &backup, TEST_TIME_MS, &err) == 0, "%s", err.text);
-		ck_assert_msg(compatibility_is_on(&state.store) == rows[i / 2].is_on, "row %zu", i / 2);
+		ck_assert_msg(is_as_0_2_0() == rows[i / 2].is_on, "row %zu", i / 2);
 		state_snapshot_fini(&backup);
 		cluster_state_fini(&state);
 	}
@@ -165,16 +165,16 @@ START_TEST(the_setting_overrides_the_history_and_enabling_it_is_a_lost_protectio
 	begin("schema 4");
 	ALLOWED(say(OPERATOR, "schema 13"));
 	ALLOWED(put(OPERATOR, settings_with(COMPATIBILITY_CURRENT)));
-	ck_assert(!compatibility_is_on(&state.store) && count_events("protection-removed") == 0);
+	ck_assert(!is_as_0_2_0() && count_events("protection-removed") == 0);
 	ALLOWED(put(OPERATOR, settings_with(COMPATIBILITY_DEFAULT)));
-	ck_assert(compatibility_is_on(&state.store) && count_events("protection-removed") == 1);
+	ck_assert(is_as_0_2_0() && count_events("protection-removed") == 1);
 	cluster_state_fini(&state);
 
 	begin("schema 12"); // a leader of 0.3.0 keeps a field that it does not know
 	ALLOWED(put(OPERATOR, settings_with(COMPATIBILITY_0_2_0)));
-	ck_assert(!compatibility_is_on(&state.store) && count_events("protection-removed") == 0);
+	ck_assert(!is_as_0_2_0() && count_events("protection-removed") == 0);
 	ALLOWED(say(OPERATOR, "schema 13"));
-	ck_assert(compatibility_is_on(&state.store));
+	ck_assert(is_as_0_2_0());
 	cluster_state_fini(&state);
 }
 END_TEST
@@ -228,7 +228,43 @@ START_TEST(a_stop_frees_only_the_address_of_that_vm_on_that_host)
 }
 END_TEST
 
-SUITE_MAIN("compatibility", the_schemas_that_a_cluster_has_had_decide_and_a_snapshot_keeps_the_result,
+START_TEST(replicas_refuse_a_value_of_0_7_0_as_older_ones_do_until_the_schema_has_it)
+{
+	begin("schema 15");
+	ck_assert_int_eq(put(OPERATOR, settings_with(COMPATIBILITY_0_5_0)), ERR_INVALID);
+	ALLOWED(say(OPERATOR, "schema 16"));
+	ALLOWED(put(OPERATOR, settings_with(COMPATIBILITY_0_5_0)));
+	ck_assert(!compatibility_has(&state.store, BEHAVIOUR_PROBE_RESETS));
+	cluster_state_fini(&state);
+}
+END_TEST
+
+static enum release told_to_tenant(void)
+{
+	struct change cluster = { .key.kind = OBJECT_CLUSTER, .cluster = state.store.cluster };
+	const struct identity tenant = identity_of(SHOP);
+	const struct sight sight = sight_of(&state, &tenant);
+	sight_filter_objects(&sight, false, &(struct change_list){ 1, 1, &cluster });
+	return cluster.cluster.behaves_as;
+}
+
+START_TEST(a_tenant_learns_the_effect_of_the_setting)
+{
+	begin("schema 16");
+	compatibility_begin(&state.store.cluster, RELEASE_THIS, SCHEMA_KNOWN);
+	ALLOWED(put(OPERATOR, settings_with(COMPATIBILITY_0_3_0)));
+	ck_assert_int_eq(told_to_tenant(), RELEASE_0_3_0);
+	ALLOWED(put(OPERATOR, settings_with(COMPATIBILITY_0_5_0)));
+	ck_assert_int_eq(told_to_tenant(), RELEASE_0_5_0);
+	ALLOWED(put(OPERATOR, settings_with(COMPATIBILITY_0_4_0))); // as in 0.6.0, its names stay as they are
+	ck_assert_int_eq(told_to_tenant(), RELEASE_THIS);
+	cluster_state_fini(&state);
+}
+END_TEST
+
+SUITE_MAIN("compatibility", replicas_refuse_a_value_of_0_7_0_as_older_ones_do_until_the_schema_has_it,
+           a_tenant_learns_the_effect_of_the_setting,
+           the_schemas_that_a_cluster_has_had_decide_and_a_snapshot_keeps_the_result,
            a_cluster_ejects_outliers_only_if_it_is_new_or_0_5_0_has_finalized_it,
            a_cluster_of_0_3_0_keeps_its_behaviour_unless_0_4_0_has_finalized_it,
            a_backup_brings_the_behaviour_of_its_own_cluster,

@@ -648,7 +648,7 @@ START_TEST(only_a_new_site_with_few_muxes_gives_sources_by_default)
 	struct node_info mux = { .addr = test_addr("10.0.255.255"), .is_shared = true };
 	struct store site = { .schema = SCHEMA_NAMES, .muxes.n = SPREADING_MUXES_MAX };
 	ck_assert(!spreading_assign_sources(&site, &mux));
-	site.cluster.began_with_0_6_0 = true;
+	site.cluster.began_with = RELEASE_0_6_0;
 	ck_assert(spreading_assign_sources(&site, &mux));
 	ck_assert_str_eq(ip_prefix_format(&mux.encap_sources[0], text), "169.254.127.240/28");
 	ck_assert(!spreading_assign_sources(&site, &mux));
