@@ -93,6 +93,19 @@ class Announcing(ChartTest):
         self.shell(f"kubectl -n {SYSTEM} delete daemonset ananta-egress")
         self.wait(lambda: not rules(), "no redirect outlives the pod")
 
+    def test_a_release_in_the_values_brings_its_ports_and_its_setting_follows_them(self):
+        def wait_for_setting(release):
+            self.wait(lambda: self.ask("settings show").get("compatibility", {}).get("release", "default") == release, f"the setting is {release}")
+
+        (self.scratch / "bird.conf").write_text(ROUTER, encoding="ascii")
+        self.start_program("bird", self.segment.router, "bird", "-f", "-c", "bird.conf", "-s", "bird.ctl")
+        self.install(1, BGP, "pool=203.0.113.16/28", "compatibility.release=0.5.0")
+        self.wait_for_ports(self.nodes[0], 8443, 179)
+        wait_for_setting("0.5.0")
+        self.change_values("compatibility.release=")
+        wait_for_setting("default")
+        self.assertRegex(self.shell(f"kubectl -n {SYSTEM} exec ds/ananta-manager -c site -- anantactl settings show"), "compatibility.release .*0.5.0")
+
     def test_a_pool_outside_the_subnet_stays_off_the_segment_if_the_muxes_have_routes_of_their_own(self):
         self.install(1, "pools.far.addresses=203.0.113.16/28")
         self.wait_for_pools(default=[], far=[SEGMENT])

@@ -12,6 +12,7 @@ import unittest
 import yaml
 from harness import REPOSITORY, eventually
 from machine import BUILD
+from scripts import RELEASES
 
 CHART = f"{REPOSITORY}/deploy/helm"
 POOL = "pool=192.0.2.240/28"
@@ -78,6 +79,24 @@ class Values(unittest.TestCase):
     def test_only_new_values_let_the_site_drain_muxes(self):
         for values, follows in (("", None), ("followNodes=true", True), ("announce=segment", True), ("announce=segment,followNodes=false", None)):
             self.assertEqual(field(render(f"{POOL},{values}").stdout, "site.json").get("follow_nodes"), follows, values)
+
+    def test_each_release_is_a_value_and_those_before_0_6_0_keep_their_port_and_rights(self):
+        for release in (*RELEASES, "current", "", "null"):
+            text = render(f"{POOL},compatibility.release={release}").stdout
+            is_earlier = release in RELEASES[:RELEASES.index("0.6.0")]
+            self.assertEqual(field(text, "site.json")["apply"].get("release"), None if release in ("", "null") else release)
+            self.assertEqual(("ANANTA_CONSOLE_PORT" in text, "ananta-failover" in text), (not is_earlier, not is_earlier), release)
+        self.assertRegex(render(f"{POOL},compatibility.release=0.5").stderr, ".*".join(RELEASES))
+
+    def test_the_values_of_0_6_0_need_no_newer_one_and_give_the_console_its_port(self):
+        """`helm upgrade --reuse-values` drops the defaults of newer values, and `kubernetes values` writes none of them."""
+        converted = subprocess.run([f"{BUILD}/bin/anantactl", "kubernetes", "values", "-f", f"{REPOSITORY}/tests/released/0.6.0/metallb.yaml"],
+                                   capture_output=True, text=True, check=True).stdout
+        with tempfile.NamedTemporaryFile("w", encoding="utf-8") as values:
+            print(converted, file=values, flush=True)
+            text = render("compatibility=null", "--is-upgrade", "--values", values.name).stdout
+        self.assertRegex(text, "ANANTA_CONSOLE_PORT.*7408")
+        self.assertNotIn("ananta-warnings", text)
 
     def test_spaces_separate_the_addresses_of_a_pool(self):
         self.assertEqual(field(render("pool=192.0.2.240/28 192.0.2.1 - 192.0.2.9").stdout, "site.json")["apply"]["pools"],

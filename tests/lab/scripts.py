@@ -3,6 +3,7 @@
 import json
 import os
 import pathlib
+import re
 import subprocess
 import unittest
 import unittest.mock
@@ -11,6 +12,7 @@ from harness import REPOSITORY, Labs, dip, document, endpoint, eventually
 
 VIP, GUARDED_VIP = "203.0.113.10", "203.0.113.11"
 CLIENTS = "198.51.100.0/24"
+RELEASES = re.findall(r'X\(\w+, "([\d.]+)"', pathlib.Path(REPOSITORY, "common/model/release.h").read_text(encoding="utf-8"))
 
 
 def build(version):
@@ -18,6 +20,11 @@ def build(version):
     done = subprocess.run([f"{REPOSITORY}/tests/released/build", version], capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
     return done.stdout.strip()
+
+
+def shown_as(release):
+    """The default of `compatibility.release` that `settings show` prints for a site with these defaults."""
+    return "current" if RELEASES.index(release) >= RELEASES.index("0.6.0") else max(release, "0.2.0")
 
 
 class Script(unittest.TestCase):

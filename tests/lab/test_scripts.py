@@ -1,7 +1,7 @@
 """What operators' scripts did with a release, with today's programs. A step uses nothing that came after its release.
 
 Each test is one script in a lab of its own. Its steps build on each other, so the first one that fails ends it. test_compatibility.py has
-the steps of 0.2.0 that need the setting `compatibility.release`.
+the steps of 0.2.0 that need the setting `compatibility.release`, and test_site_scripts.py those that begin with `init`.
 """
 
 import json
@@ -10,9 +10,9 @@ import subprocess
 import time
 
 import domains
-from classes import in_ci
+from classes import in_ci, long_tier
 from harness import REPOSITORY, Labs, dip, document, endpoint, eventually
-from scripts import GUARDED_VIP, VIP, Script
+from scripts import GUARDED_VIP, RELEASES, VIP, Script, shown_as
 
 OTHER_VIP = "203.0.113.12"
 ROUTER, HOST1 = "10.0.0.1", "10.0.0.101"
@@ -22,6 +22,12 @@ import http.server as h, socketserver
 server = socketserver.TCPServer(('', {SERVICE_PORT}), h.SimpleHTTPRequestHandler)
 print('ready', flush=True); server.serve_forever()
 """
+ACCEPTOR = f"""
+import socket
+server = socket.create_server(('', {SERVICE_PORT}))
+print('ready', flush=True); server.accept()
+"""
+REFUSED_VIP = "192.0.2.9"  # outside the router's prefix list
 HINT = '"defaults": "0.1.0"'
 CONFLICTS = ("a drained host", "an empty restriction", "a document without its pool", "a null selector", "an undefined domain")
 RELEASE_0_2_0 = f"{REPOSITORY}/tests/released/0.2.0"
@@ -398,6 +404,85 @@ class ScriptOfTheFifthRelease(Script):
     def read_a_backup(self):
         self.ctl("cluster", "backup", self.files / "backup")
         self.assertIn("door", self.ctl("cluster", "inspect", self.files / "backup", "--tenant", "shop"))
+
+
+@in_ci
+class DifferencesOfTheSixthRelease(Script):
+    """The points where scripts of 0.5.0 and of 0.6.0 expect opposite results."""
+
+    def test_a_new_site_does_what_scripts_of_0_6_0_expect(self):
+        self.begin("--networks", "bgp", muxes=1)
+        self.assertEqual(self.reserve_with_a_slash(), ("vpn", "shop"))
+        self.assertEqual(self.start_another_nic(), "172.20.0.2")
+        self.assertGreater(self.count_hops(), 1)
+        self.publish_a_refused_vip("findings", "vip-undelivered")
+        self.ctl("status", code=5)
+        self.reach_members_by_private_vips_and_all_names()
+
+    def test_the_defaults_of_0_5_0_do_what_its_scripts_expect(self):
+        self.begin("--networks", "bgp", "--defaults", "0.5.0", muxes=1)
+        self.assertEqual(self.reserve_with_a_slash(), ("shop/vpn", "default"))
+        self.assertEqual(self.start_another_nic(), "172.20.0.3")
+        self.assertEqual(self.count_hops(), 1)
+        self.publish_a_refused_vip("notes", "pings-lost")
+        self.assertNotIn("vip-undelivered", self.listed("findings"))
+        self.ctl("vip", "delete", REFUSED_VIP)
+        service = self.lab.spawn("vm1-1", "python3", "-c", ACCEPTOR)
+        service.stdout.readline()
+        self.ctl("vip", "create", "daemon", "--port", SERVICE_PORT, "--to", "vm1-1")
+        eventually(lambda: service.poll() == 0, "the service has accepted a probe")
+
+    def reserve_with_a_slash(self):
+        self.ctl("pool", "create", "default", "203.0.113.128/28", "--tenants", "*")
+        self.ctl("network", "create", "prod", "--tenant", "shop", "--subnet", "172.20.0.0/24")
+        shown = self.lab.ask("vip", "show", self.lab.ask("vip", "reserve", "shop/vpn")["vip"])
+        return shown["name"], shown["tenant"]
+
+    def start_another_nic(self):
+        """Returns the address that a stopped member gets with a new MAC at another interface."""
+        vm = ("fw", "host1", "--network", "prod")
+        self.ctl("vm", "start", *vm, "--interface", "vnet51", "--mac", "52:54:00:00:00:01")
+        self.ctl("vm", "stop", *vm)
+        return self.lab.ask("vm", "start", *vm, "--interface", "vnet52", "--mac", "52:54:00:00:00:02")["addresses"][0]
+
+    def count_hops(self):
+        """Returns the length of the AS path of a VM's route, as the router has it."""
+        def path():
+            return self.lab.birdc("router1", "show", "route", f"{dip('vm1-1')}/32", "all").stdout.partition("as_path:")[2].partition("\n")[0].split()
+
+        return len(eventually(path, "the router has the VM's route"))
+
+    def listed(self, part):
+        return [item["what"] for item in json.loads(self.lab.anantactl("status", "-o", "json", check=False).stdout)[part]]
+
+    def publish_a_refused_vip(self, part, word):
+        self.lab.apply(document(REFUSED_VIP, endpoint(["vm1-1"])))
+        eventually(lambda: word in self.listed(part), f"status has {word} among its {part}")
+
+    def reach_members_by_private_vips_and_all_names(self):
+        members = [self.lab.join(vm, "prod", "shop") for vm in ("vm1-2", "vm2-2")]
+        self.assertEqual([member.address for member in members], ["172.20.0.3", "172.20.0.4"])
+        created = self.lab.ask("vip", "create", "db@shop", "--network", "prod@shop", "--private", "--port", "5432:8080", "--to", "vm2-2", "--wait=120")
+        self.assertEqual(created["vip"], "172.20.0.5%prod@shop")
+        self.lab.wait_routed("vm1-2", "vm2-2")
+        self.assertEqual([self.get("vm1-2", *target) for target in (("172.20.0.4", 8080), ("172.20.0.5", 5432))], 2 * ["vm2-2\n"])
+        for line in ("vip show db", "vip show db@shop", "vip show shop/db", "dip show vm2-2%prod@shop", "network show shop/prod"):
+            self.ctl(*line.split())
+        routes = [line.split()[0] for line in self.lab.birdc("router1", "show", "route").stdout.splitlines() if line.startswith("198.18.")]
+        self.assertEqual({route.partition("/")[2] for route in routes}, {"32"})
+
+
+@long_tier
+class DefaultsOfEachRelease(Script):
+    def test_a_lab_serves_with_each(self):
+        for release in RELEASES:
+            with self.subTest(release):
+                self.begin("--defaults", release, muxes=1)
+                self.lab.apply(document(VIP, endpoint(["vm1-1"])))
+                self.lab.wait_announced(VIP)
+                self.assertEqual(self.get("client1", VIP), "vm1-1\n")
+                self.assertRegex(self.ctl("settings", "show"), f"compatibility.release .*{shown_as(release)}")
+                self.doCleanups()
 
 
 @in_ci
