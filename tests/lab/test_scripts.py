@@ -414,7 +414,7 @@ class DifferencesOfTheSixthRelease(Script):
         self.begin("--networks", "bgp", muxes=1)
         self.assertEqual(self.reserve_with_a_slash(), ("vpn", "shop"))
         self.assertEqual(self.start_another_nic(), "172.20.0.2")
-        self.assertGreater(self.count_hops(), 1)
+        eventually(lambda: self.count_hops() > 1, "the host prepends its AS")
         self.publish_a_refused_vip("findings", "vip-undelivered")
         self.ctl("status", code=5)
         self.reach_members_by_private_vips_and_all_names()
@@ -423,10 +423,9 @@ class DifferencesOfTheSixthRelease(Script):
         self.begin("--networks", "bgp", "--defaults", "0.5.0", muxes=1)
         self.assertEqual(self.reserve_with_a_slash(), ("shop/vpn", "default"))
         self.assertEqual(self.start_another_nic(), "172.20.0.3")
-        self.assertEqual(self.count_hops(), 1)
         self.publish_a_refused_vip("notes", "pings-lost")
         self.assertNotIn("vip-undelivered", self.listed("findings"))
-        self.ctl("vip", "delete", REFUSED_VIP)
+        self.assertEqual(self.count_hops(), 1)
         service = self.lab.spawn("vm1-1", "python3", "-c", ACCEPTOR)
         service.stdout.readline()
         self.ctl("vip", "create", "daemon", "--port", SERVICE_PORT, "--to", "vm1-1")
@@ -447,10 +446,8 @@ class DifferencesOfTheSixthRelease(Script):
 
     def count_hops(self):
         """Returns the length of the AS path of a VM's route, as the router has it."""
-        def path():
-            return self.lab.birdc("router1", "show", "route", f"{dip('vm1-1')}/32", "all").stdout.partition("as_path:")[2].partition("\n")[0].split()
-
-        return len(eventually(path, "the router has the VM's route"))
+        route = self.lab.birdc("router1", "show", "route", f"{dip('vm1-1')}/32", "all")
+        return len(route.partition("as_path:")[2].partition("\n")[0].split())
 
     def listed(self, part):
         return [item["what"] for item in json.loads(self.lab.anantactl("status", "-o", "json", check=False).stdout)[part]]
@@ -460,6 +457,7 @@ class DifferencesOfTheSixthRelease(Script):
         eventually(lambda: word in self.listed(part), f"status has {word} among its {part}")
 
     def reach_members_by_private_vips_and_all_names(self):
+        self.ctl("network", "create", "prod", "--tenant", "bank", "--subnet", "172.20.0.0/24")
         members = [self.lab.join(vm, "prod", "shop") for vm in ("vm1-2", "vm2-2")]
         self.assertEqual([member.address for member in members], ["172.20.0.3", "172.20.0.4"])
         created = self.lab.ask("vip", "create", "db@shop", "--network", "prod@shop", "--private", "--port", "5432:8080", "--to", "vm2-2", "--wait=120")
@@ -468,7 +466,7 @@ class DifferencesOfTheSixthRelease(Script):
         self.assertEqual([self.get("vm1-2", *target) for target in (("172.20.0.4", 8080), ("172.20.0.5", 5432))], 2 * ["vm2-2\n"])
         for line in ("vip show db", "vip show db@shop", "vip show shop/db", "dip show vm2-2%prod@shop", "network show shop/prod"):
             self.ctl(*line.split())
-        routes = [line.split()[0] for line in self.lab.birdc("router1", "show", "route").stdout.splitlines() if line.startswith("198.18.")]
+        routes = [line.split()[0] for line in self.lab.birdc("router1", "show", "route").splitlines() if line.startswith("198.18.")]
         self.assertEqual({route.partition("/")[2] for route in routes}, {"32"})
 
 

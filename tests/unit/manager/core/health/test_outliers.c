@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/model/release.h"
 #include "hostagent/core/health/evidence.h"
 #include "hostagent/core/health/successes.h"
 #include "manager/core/health/health_view.h"

@@ -132,7 +132,8 @@ START_TEST(a_vip_is_unannounced_only_if_every_mux_that_counts_says_so)
 			(void)text_copy(muxes[m].state, sizeof muxes[m].state, m == 0 ? "announcing" : rows[i].state);
 		}
 		const struct node_list nodes = { .n = 2, .items = muxes };
-		ck_assert_int_eq(evaluate_announcing(&(struct status_facts){ .nodes = &nodes }, &f), 0);
+		ck_assert_int_eq(
+			evaluate_announcing(&(struct status_facts){ .state = &(struct store){ 0 }, .nodes = &nodes }, &f), 0);
 		ck_assert_uint_eq(f.n, rows[i].object != NULL);
 		if (rows[i].object != NULL) {
 			ck_assert_str_eq(f.items[0].object, rows[i].object);
@@ -201,7 +202,8 @@ START_TEST(a_vip_is_undelivered_only_if_every_mux_with_routes_says_so)
 		(void)text_copy(muxes[0].state, sizeof muxes[0].state, rows[i].state);
 		muxes[0].announce.routing = rows[i].routing;
 		muxes[0].announce.n_undelivered = rows[i].n_listed;
-		ck_assert_int_eq(evaluate_announcing(&(struct status_facts){ .nodes = &nodes }, &f), 0);
+		ck_assert_int_eq(
+			evaluate_announcing(&(struct status_facts){ .state = &(struct store){ 0 }, .nodes = &nodes }, &f), 0);
 		ck_assert_uint_eq(f.n, rows[i].n_findings);
 		ck_assert(route_view_is_undelivered(&nodes, &vip) == (f.n > 0));
 		findings_fini(&f);
@@ -305,7 +307,8 @@ static uint32_t count_findings(const struct announce_gaps gaps[2])
 			                                           .impaired = &runs[m] } };
 	}
 	const struct node_list nodes = { .n = 2, .items = muxes };
-	ck_assert_int_eq(evaluate_announcing(&(struct status_facts){ .nodes = &nodes }, &f), 0);
+	ck_assert_int_eq(evaluate_announcing(&(struct status_facts){ .state = &(struct store){ 0 }, .nodes = &nodes }, &f),
+	                 0);
 	const uint32_t n = f.n;
 	findings_fini(&f);
 	return n;
