@@ -63,6 +63,8 @@ enum behaviour_scope {
 	X(HOLDER_GIVES_WAY, 0_6_0, 0_5_0, ALL_SITES, \
 	  "a holder that fails its clients [gives way](../guides/endpoints.md#a-holder-that-fails-its-clients), if the " \
 	  "site ejects outliers", "it keeps the address while its probe passes") \
+	X(ONE_SENDER_EJECTS, 0_6_0, 0_5_0, ALL_SITES, \
+	  "one sender's refused datagrams eject a UDP backend, if the site ejects outliers", "that takes several senders") \
 	X(PROBE_RESETS, 0_6_0, 0_5_0, ALL_SITES, "a `tcp` probe resets its handshake, so the service sees no connection", \
 	  "it completes the handshake, so it also fails once a hung service's backlog is full") \
 	X(LOST_PINGS_FAIL, 0_6_0, 0_5_0, ALL_SITES, \

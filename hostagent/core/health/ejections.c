@@ -158,6 +158,8 @@ static bool watched_service_fails(const struct ejection_facts *facts, const stru
 		return true;
 	if (f->span_s < UDP_SPAN_S || port == SERVICE_PORT_OPEN || !site_ejects_outliers(facts))
 		return false;
+	if (!compatibility_has(facts->store, BEHAVIOUR_ONE_SENDER_EJECTS))
+		return false;
 	return port == SERVICE_PORT_CLOSED || !f->report.is_early;
 }
 

@@ -82,6 +82,7 @@ static bool old_has(const struct old_site *s, enum behaviour b)
 	case BEHAVIOUR_KUBE_VIP_ANNOTATIONS: return release != COMPATIBILITY_0_3_0;
 	case BEHAVIOUR_OUTLIER_EJECTION: return old_ejects(s);
 	case BEHAVIOUR_HOLDER_GIVES_WAY:
+	case BEHAVIOUR_ONE_SENDER_EJECTS:
 	case BEHAVIOUR_PROBE_RESETS:
 	case BEHAVIOUR_LOST_PINGS_FAIL:
 	case BEHAVIOUR_REBUILT_VM_KEEPS_ADDRESS:

@@ -857,6 +857,19 @@ START_TEST(one_flow_shows_a_dead_udp_service_but_a_restart_does_not)
 }
 END_TEST
 
+START_TEST(it_takes_several_senders_if_the_site_behaves_as_0_5_0)
+{
+	begin_pair(false, IP_PROTO_UDP, false);
+	f.store.has_cluster = true;
+	f.store.cluster.behaves_as = RELEASE_0_5_0;
+	send_datagrams(10, 1, 1);
+	ck_assert(!is_out());
+	send_datagrams(3, 4, 4);
+	ck_assert(is_out());
+	end();
+}
+END_TEST
+
 START_TEST(banned_senders_eject_nothing_beside_one_that_gets_no_answers)
 {
 	begin_pair(false, IP_PROTO_UDP, false);
@@ -922,27 +935,25 @@ START_TEST(each_leader_hears_of_an_ejection_and_of_its_end)
 }
 END_TEST
 
-SUITE_MAIN("agent metering", a_connection_counts_its_handshake_its_packets_and_its_end,
-           udp_flows_count_as_answered_refused_or_silent_and_silence_is_no_failure,
-           later_fragments_count_with_their_endpoint, snat_and_whole_vips_count_their_bytes,
-           a_restarted_agent_finds_the_open_connections, a_new_owner_starts_at_zero_and_a_deleted_vip_leaves_no_meter,
-           one_dip_cannot_take_all_meters_and_a_full_table_drops_nothing,
-           each_fault_is_named_within_12_seconds_and_ends_with_its_repair, a_full_share_of_flows_is_named,
-           an_egress_limit_is_blamed_only_while_it_drops, a_high_share_of_failures_is_named_and_a_low_one_is_not,
-           a_failure_ends_without_traffic_or_with_another_port, an_hour_with_loss_and_scans_raises_nothing,
-           no_flood_indicts_a_dip_though_it_may_silence_the_vm, slow_scans_of_an_idle_service_raise_nothing,
-           a_range_has_one_meter_and_its_closed_ports_are_no_failure,
-           only_the_vms_own_failures_eject_it_and_only_on_request,
-           a_few_banned_clients_are_no_failure_while_another_is_recent,
-           a_busy_ban_is_no_high_share_and_an_outage_shows_with_the_other_clients_next_attempt,
-           a_connection_in_use_speaks_for_its_dip_however_old_it_is,
-           an_idle_client_hides_no_outage_that_hits_two_others_together,
-           a_check_from_a_server_hides_an_outage_only_briefly,
-           a_holder_gives_way_once_until_it_has_served_again_or_the_hold_down_is_over,
-           a_holder_waits_for_a_standby_but_one_that_has_just_taken_over_does_not_hand_back,
-           a_preferred_holder_stays_out_until_the_standby_fails_or_its_service_restarts,
-           a_holder_stays_for_scans_and_for_its_probe_and_where_the_site_does_not_allow_it,
-           one_flow_shows_a_dead_udp_service_but_a_restart_does_not,
-           banned_senders_eject_nothing_beside_one_that_gets_no_answers,
-           on_a_server_the_socket_distinguishes_a_ban_from_a_dead_service,
-           each_leader_hears_of_an_ejection_and_of_its_end)
+SUITE_MAIN(
+	"agent metering", a_connection_counts_its_handshake_its_packets_and_its_end,
+	udp_flows_count_as_answered_refused_or_silent_and_silence_is_no_failure, later_fragments_count_with_their_endpoint,
+	snat_and_whole_vips_count_their_bytes, a_restarted_agent_finds_the_open_connections,
+	a_new_owner_starts_at_zero_and_a_deleted_vip_leaves_no_meter,
+	one_dip_cannot_take_all_meters_and_a_full_table_drops_nothing,
+	each_fault_is_named_within_12_seconds_and_ends_with_its_repair, a_full_share_of_flows_is_named,
+	an_egress_limit_is_blamed_only_while_it_drops, a_high_share_of_failures_is_named_and_a_low_one_is_not,
+	a_failure_ends_without_traffic_or_with_another_port, an_hour_with_loss_and_scans_raises_nothing,
+	no_flood_indicts_a_dip_though_it_may_silence_the_vm, slow_scans_of_an_idle_service_raise_nothing,
+	a_range_has_one_meter_and_its_closed_ports_are_no_failure, only_the_vms_own_failures_eject_it_and_only_on_request,
+	a_few_banned_clients_are_no_failure_while_another_is_recent,
+	a_busy_ban_is_no_high_share_and_an_outage_shows_with_the_other_clients_next_attempt,
+	a_connection_in_use_speaks_for_its_dip_however_old_it_is,
+	an_idle_client_hides_no_outage_that_hits_two_others_together, a_check_from_a_server_hides_an_outage_only_briefly,
+	a_holder_gives_way_once_until_it_has_served_again_or_the_hold_down_is_over,
+	a_holder_waits_for_a_standby_but_one_that_has_just_taken_over_does_not_hand_back,
+	a_preferred_holder_stays_out_until_the_standby_fails_or_its_service_restarts,
+	a_holder_stays_for_scans_and_for_its_probe_and_where_the_site_does_not_allow_it,
+	one_flow_shows_a_dead_udp_service_but_a_restart_does_not, it_takes_several_senders_if_the_site_behaves_as_0_5_0,
+	banned_senders_eject_nothing_beside_one_that_gets_no_answers,
+	on_a_server_the_socket_distinguishes_a_ban_from_a_dead_service, each_leader_hears_of_an_ejection_and_of_its_end)
