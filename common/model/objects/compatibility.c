@@ -81,7 +81,7 @@ bool compatibility_keep(struct cluster_info *cluster, enum release release, uint
 	if (release > RELEASE_0_4_0 || schema < releases[release].setting_schema)
 		return false;
 	if (cluster->behaves_as == RELEASE_NONE)
-		cluster->behaves_as = release;
+		cluster->behaves_as = (uint8_t)release;
 	if (schema >= SCHEMA_NAMES)
 		cluster->began_with = RELEASE_0_4_0;
 	return true;
@@ -89,7 +89,7 @@ bool compatibility_keep(struct cluster_info *cluster, enum release release, uint
 
 void compatibility_begin(struct cluster_info *cluster, enum release defaults, uint32_t schema)
 {
-	const enum release recorded = schema >= SCHEMA_RELEASES ? defaults : RELEASE_NONE;
+	const uint8_t recorded = schema >= SCHEMA_RELEASES ? (uint8_t)defaults : RELEASE_NONE;
 	cluster->began_with = recorded;
 	cluster->behaves_as = recorded;
 	if (schema == SCHEMA_NAMES && defaults >= RELEASE_0_6_0)

@@ -350,7 +350,7 @@ void sight_filter_objects(const struct sight *s, bool wants_trust, struct change
 			hide_other_tenants(s, c->pool);
 		if (c->key.kind == OBJECT_CLUSTER && !sight_is_whole(s)) {
 			c->cluster.hash_seed = 0;
-			c->cluster.behaves_as = release_for_tenants(&s->state->store);
+			c->cluster.behaves_as = (uint8_t)release_for_tenants(&s->state->store);
 		}
 		if (c->key.kind == OBJECT_BINDING && !sight_is_whole(s))
 			c->mark = (struct mark_info){ .since_ms = c->mark.since_ms, .is_disowned = c->mark.is_disowned };
