@@ -30,5 +30,6 @@
 	X(MANAGER_LOST, "manager-lost", NULL) \
 	X(NOT_SPREADING, "not-spreading", NULL) \
 	X(WITHDRAWAL_COVERED, "withdrawal-covered", NULL) \
+	X(PINGS_LOST, "pings-lost", NULL) \
 	X(CLIENTS_DENIED, "clients-denied", NULL)
 // clang-format on
