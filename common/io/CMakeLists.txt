@@ -41,6 +41,7 @@ ananta_library(io SOURCES
   os/program_credentials.c
   os/state_dir.c
   os/system_calls.c
+  os/trusted_path.c
   os/utc.c
   os/workers.c
   rpc/conn.c

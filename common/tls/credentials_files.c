@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
+#include "common/base/text.h"
 #include "common/base/unicode.h"
 
 #define FILE_MAX_BYTES (256 * 1024)
@@ -37,6 +38,40 @@ static int name_file(const char *dir, const char *name, char *path, struct error
 	return error_set(err, ERR_INVALID, "%.80s...: the path is too long", dir);
 }
 
+// Opens the target of the link `link_fd`, which lies in `dir`, unless the link's owner may not read it.
+static int open_target(const char *dir, int link_fd)
+{
+	char target[PATH_BYTES] = "";
+	char path[2 * PATH_BYTES];
+	struct stat link;
+	struct stat file;
+	if (fstat(link_fd, &link) != 0 || readlinkat(link_fd, "", target, sizeof target - 1) < 0)
+		return -1;
+	(void)text_format(path, sizeof path, "%s/%s", target[0] == '/' ? "" : dir, target);
+	const int fd = open(path, O_RDONLY | O_CLOEXEC);
+	if (fd < 0 || link.st_uid == 0)
+		return fd;
+	if (fstat(fd, &file) == 0 && (file.st_uid == link.st_uid || (file.st_mode & S_IROTH) != 0))
+		return fd;
+	close(fd);
+	errno = EACCES;
+	return -1;
+}
+
+// Root copies these files, and a service's user owns their directory. That user's link must not bring it a secret.
+static int open_to_read(const char *dir, const char *path)
+{
+	const int fd = open(path, O_RDONLY | O_CLOEXEC | (geteuid() == 0 ? O_NOFOLLOW : 0));
+	if (fd >= 0 || errno != ELOOP)
+		return fd;
+	const int link_fd = open(path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+	if (link_fd < 0)
+		return -1;
+	const int target_fd = open_target(dir, link_fd);
+	close(link_fd);
+	return target_fd;
+}
+
 static int read_text(const char *dir, const char *name, char **ret_text, size_t *ret_n,
                      struct credentials_mark *ret_mark, struct error *err)
 {
@@ -44,7 +79,7 @@ static int read_text(const char *dir, const char *name, char **ret_text, size_t 
 	struct stat s;
 	if (name_file(dir, name, path, err) != 0)
 		return ERR_INVALID;
-	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	int fd = open_to_read(dir, path);
 	if (fd < 0 || fstat(fd, &s) != 0 || s.st_size > FILE_MAX_BYTES) {
 		int reason = fd < 0 ? errno : EFBIG;
 		if (fd >= 0)

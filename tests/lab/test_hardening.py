@@ -87,8 +87,8 @@ class Units(unittest.TestCase):
 
 class Setup(unittest.TestCase):
     SCRIPT = """
-        mount -t tmpfs tmpfs /run; mount -t tmpfs tmpfs /etc; cd /run
-        echo ananta-agent:x:999:999::/: > /etc/passwd; echo ananta-agent:x:999: > /etc/group
+        mount -t tmpfs tmpfs /run; cp -a /etc/alternatives /run; mount -t tmpfs -o mode=755 tmpfs /etc; mv /run/alternatives /etc; cd /run
+        echo 'root:x:0:0::/:\\nananta-agent:x:999:999::/:' > /etc/passwd; echo ananta-agent:x:999: > /etc/group
         mkdir -m 755 /etc/ananta; echo "$3" > /etc/ananta/agent.json; echo '{"data_dir": "/run/raft"}' > /etc/ananta/manager.json; echo { > /etc/ananta/mux.json
         cp /usr/bin/jq jq; printf '#!/bin/sh\\necho >> /run/runs; exec /run/jq "$@"' > counter; chmod +x counter; mount --bind counter /usr/bin/jq
         cp "$2" ananta-agent-setup
@@ -105,6 +105,19 @@ class Setup(unittest.TestCase):
                               shell, f"{REPOSITORY}/deploy/systemd/setup", json.dumps({"state_dir": state})).splitlines()
             self.assertLessEqual({"runs: 2", state, f'BindPaths=-"{state.replace("%", "%%")}"', 'InaccessiblePaths=-"/run/raft"'}, set(lines))
             self.assertEqual([line for line in lines if "another configuration" in line], lines[-1:])
+
+    def test_root_hands_over_nothing_by_a_path_that_others_can_change(self):
+        start = """
+            exec 2>&1; mount -t tmpfs tmpfs /run; cp -a /etc/alternatives /run; mount -t tmpfs -o mode=755 tmpfs /etc; cp -a /run/alternatives /etc
+            echo 'root:x:0:0::/:\nananta-manager:x:999:999::/:' > /etc/passwd; echo ananta-manager:x:999: > /etc/group
+            umask 022; chmod 755 /run; cd /run; cp "$1" ananta-manager-setup; mkdir /etc/ananta raft app; touch raft/log secret; chown 4242 app
+            file=/etc/ananta/manager.json; echo '{"data_dir": "/run/raft"}' > $file
+        """
+        for change, given in (("true", ["raft", "raft/log"]), ("ln secret raft/more", ["raft", "raft/log"]), ("chown 4242 $file", []),
+                              ("chmod g+w /etc/ananta", []), ("mv $file app; ln -s /run/app/manager.json $file", [])):
+            script = f"{start} {change}; sh ananta-manager-setup prepare; echo given:; find * -user ananta-manager"
+            said, _, found = output_of("unshare", "--mount", "dash", "-ec", script, "sh", f"{REPOSITORY}/deploy/systemd/setup").partition("given:")
+            self.assertEqual((found.split(), "others than root can change" in said), (given, not given), change)
 
 
 def refusing(error, calls, *argv):
@@ -175,3 +188,7 @@ class Files(LabTest):
             path.chmod(0o644)
             self.lab.anantactl("capture", "--dip", "10.1.1.11", "--seconds", 1, path)
             self.assertEqual(stat.S_IMODE(path.stat().st_mode), 0o600)
+            link = path.with_name("link")
+            link.symlink_to(path)
+            os.lchown(link, 4242, 4242)
+            self.assertIn("another user's link", self.lab.anantactl("capture", "--dip", "10.1.1.11", "--seconds", 1, link, check=False).stderr)

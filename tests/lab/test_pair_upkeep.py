@@ -117,6 +117,15 @@ class CheckScripts(Site):
         self.assertNotIn("sleep 77", server.run("ps", "ax").stdout)
         eventually(lambda: server.journal().count("event=check-changed") == 3, "only changes are logged")
 
+        # The application's user points its own script at one of root's programs, and the service starts anew.
+        server.run("sh", "-ec", f"install -d -o www-data /srv/shop; mv {SCRIPT} /srv/shop/check; ln -s /srv/shop/check {SCRIPT}")
+        server.systemctl("restart", UNIT)
+        self.wait_for("www-data www-data /var/www 503")
+        server.run("runuser", "--user", "www-data", "--", "ln", "-sf", "/usr/bin/id", "/srv/shop/check")
+        server.systemctl("restart", UNIT)
+        self.wait_for("another user owns /srv/shop 500")
+        self.expect("true", "another user owns the script 500")
+
         server.write(f"/etc/systemd/system/{UNIT}.service.d/override.conf", blocks(SCRIPTS_PAGE, "Results", "ini")[0])
         server.power_off()
         server.power_on()

@@ -307,8 +307,14 @@ static enum status open_file(struct capture_view *v)
 	// It shows what tenants send. An old file would keep its mode and its readers; a pipe or a device is the operator's choice.
 	struct stat st;
 	int fd = -1;
-	if (!is_stdout && lstat(v->path, &st) == 0 && !S_ISREG(st.st_mode))
-		fd = open(v->path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+	const bool is_special = !is_stdout && lstat(v->path, &st) == 0 && !S_ISREG(st.st_mode);
+	const bool is_link = is_special && S_ISLNK(st.st_mode);
+	if (is_link && st.st_uid != 0 && st.st_uid != geteuid()) {
+		cli_complain("capture: %s is another user's link; name the file itself", v->path);
+		return STATUS_USAGE;
+	}
+	if (is_special)
+		fd = open(v->path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | (is_link ? 0 : O_NOFOLLOW), 0600);
 	else if (!is_stdout)
 		fd = new_file_create(v->path, 0600);
 	if (is_stdout)

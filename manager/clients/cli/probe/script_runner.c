@@ -1,21 +1,17 @@
 #include "manager/clients/cli/probe/script_runner.h"
 
 #include <errno.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/base/text.h"
+#include "common/io/os/trusted_path.h"
 
 static void begin_run(uv_timer_t *timer);
 
-// Later lines are read too, so that the script never blocks on its output.
-static void on_output(uv_poll_t *poll, int status, int events)
+static void append_to_line(struct script_runner *r, const char *bytes, ssize_t n)
 {
-	struct script_runner *r = poll->data;
-	char bytes[4096];
-	const ssize_t n = read(r->output_fd, bytes, sizeof bytes);
-	if (n == 0)
-		uv_poll_stop(poll);
 	for (ssize_t i = 0; i < n && !r->has_line && r->n_line + 1 < sizeof r->line; i++) {
 		if (bytes[i] == '\n' || bytes[i] == '\r')
 			r->has_line = r->n_line > 0;
@@ -25,6 +21,17 @@ static void on_output(uv_poll_t *poll, int status, int events)
 			r->line[r->n_line++] = '?';
 	}
 	r->line[r->n_line] = '\0';
+}
+
+// Later lines are read too, so that the script never blocks on its output.
+static void on_output(uv_poll_t *poll, int status, int events)
+{
+	struct script_runner *r = poll->data;
+	char bytes[4096];
+	const ssize_t n = read(r->output_fd, bytes, sizeof bytes);
+	if (n == 0)
+		uv_poll_stop(poll);
+	append_to_line(r, bytes, n);
 }
 
 void script_runner_kill(const struct script_runner *r)
@@ -90,8 +97,6 @@ static void spawn_script(struct script_runner *r, const uv_file ends[2])
 		                                   .stdio_count = 3,
 		                                   .stdio = stdio };
 	r->is_late = false;
-	r->has_line = false;
-	r->n_line = 0;
 	r->output_fd = ends[0];
 	uv_poll_init(r->timer.loop, &r->output, r->output_fd);
 	uv_poll_start(&r->output, UV_READABLE, on_output);
@@ -106,28 +111,35 @@ static void spawn_script(struct script_runner *r, const uv_file ends[2])
 }
 
 // The script may be replaced at any time, and nobody must get another user's rights by that. NULL: it may run.
-static const char *check_script(const char *path)
+static const char *check_script(const char *path, struct error *err)
 {
 	struct stat file;
+	const int way = trusted_path_check(path, err); // first, so that nobody can change the file's path after its check
 	if (stat(path, &file) != 0)
 		return uv_strerror(-errno);
 	if ((file.st_mode & (S_IWGRP | S_IWOTH)) != 0)
 		return "others may write the script";
-	return file.st_uid != 0 && file.st_uid != geteuid() ? "another user owns the script" : NULL;
+	if (file.st_uid != 0 && file.st_uid != geteuid())
+		return "another user owns the script";
+	return way != 0 ? err->text : NULL;
 }
 
 static void begin_run(uv_timer_t *timer)
 {
 	struct script_runner *r = timer->data;
+	struct error err = { 0 };
 	uv_file ends[2];
-	const char *problem = check_script(r->path);
+	const char *problem = check_script(r->path, &err);
+	r->has_line = false;
+	r->n_line = 0;
 	if (problem == NULL && uv_pipe(ends, UV_NONBLOCK_PIPE, 0) != 0)
 		problem = "too many open files";
 	if (problem == NULL) {
 		spawn_script(r, ends);
 		return;
 	}
-	r->on_result(SCRIPT_FAILS, problem, r->user);
+	append_to_line(r, problem, (ssize_t)strlen(problem)); // it may name a directory that another user has named
+	r->on_result(SCRIPT_FAILS, r->line, r->user);
 	uv_timer_start(timer, begin_run, r->interval_ms, 0);
 }
 

@@ -17,6 +17,7 @@
 #include "common/base/list_reader.h"
 #include "common/base/memory.h"
 #include "common/io/os/state_dir.h"
+#include "common/io/os/trusted_path.h"
 #include "common/model/typed_addr.h"
 #include "manager/clients/cli/resolver/view.h"
 #include "manager/clients/cli/site/system.h"
@@ -292,6 +293,9 @@ int unbound_start(const char *dir, const struct resolver_addresses *own, const s
 	(void)umask(022);
 	if (unbound_check_installed(err) != 0 || system_make_dir(dir, 0750, err) != 0)
 		return err->code;
+	(void)text_format(path, sizeof path, "%s/.", dir);
+	if (is_root && trusted_path_check(path, err) != 0)
+		return error_prefix(err, "%s is not safe for root: ", dir);
 	if (is_root && give_to_unbounds_group(dir, err) != 0)
 		return err->code;
 	if (realpath(dir, path) == NULL)

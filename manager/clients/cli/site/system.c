@@ -3,11 +3,11 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/base/memory.h"
@@ -74,19 +74,40 @@ bool system_is_used(const char *path)
 	return is_used;
 }
 
-static int remove_entry(const char *path, const struct stat *info, int type, struct FTW *where)
+static int remove_at(int parent, const char *name, bool keeps_directory);
+
+// Takes the descriptor. Returns 0 or an errno, as does remove_at.
+static int empty_directory(int fd)
 {
-	// Other containers hide such a directory behind a mount, which its removal would end.
-	if (type == FTW_DP && where->level == 0 && pod_is_of_site())
-		return 0;
-	return remove(path) == 0 || (errno == EBUSY && where->level == 0) ? 0 : -1;
+	DIR *dir = fdopendir(fd);
+	int cause = dir != NULL ? 0 : errno;
+	for (const struct dirent *e; dir != NULL && cause == 0 && (e = readdir(dir)) != NULL;)
+		if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0)
+			cause = remove_at(fd, e->d_name, false);
+	if (dir != NULL)
+		closedir(dir);
+	else
+		close(fd);
+	return cause;
 }
 
+// It goes by descriptors, because the owner of a directory can replace it with a link at any time.
+static int remove_at(int parent, const char *name, bool keeps_directory)
+{
+	const int fd = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	const int cause = fd >= 0 ? empty_directory(fd) : 0;
+	if (cause != 0 || (fd >= 0 && keeps_directory))
+		return cause;
+	if (unlinkat(parent, name, fd >= 0 ? AT_REMOVEDIR : 0) == 0 || errno == ENOENT)
+		return 0;
+	return errno == EBUSY && parent == AT_FDCWD ? 0 : errno;
+}
+
+// In a pod, other containers hide such a directory behind a mount, which its removal would end.
 int system_remove(const char *path, struct error *err)
 {
-	if (nftw(path, remove_entry, 8, FTW_DEPTH | FTW_PHYS) == 0 || errno == ENOENT)
-		return 0;
-	return error_set(err, ERR_IO, "%s: %s", path, strerror(errno));
+	const int cause = remove_at(AT_FDCWD, path, pod_is_of_site());
+	return cause == 0 ? 0 : error_set(err, ERR_IO, "%s: %s", path, strerror(cause));
 }
 
 int system_remove_all(const char *const *paths, struct error *err)
