@@ -77,7 +77,7 @@ pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
 pkg_check_modules(MNL REQUIRED IMPORTED_TARGET libmnl)
 pkg_check_modules(OPENSSL REQUIRED IMPORTED_TARGET libssl>=3.0 libcrypto>=3.0)
 pkg_check_modules(PROTOBUF_C REQUIRED IMPORTED_TARGET libprotobuf-c)
-pkg_check_modules(RAFT REQUIRED IMPORTED_TARGET raft>=0.22)
+pkg_check_modules(RAFT REQUIRED IMPORTED_TARGET raft=0.22.1) # see manager/raft/replica_parts.h
 pkg_check_modules(CHECK REQUIRED IMPORTED_TARGET check)
 pkg_check_modules(DPDK REQUIRED libdpdk>=22.11)
 

@@ -45,17 +45,12 @@ static int form_cluster(struct replica *r, const struct replica_config *config, 
 static int begin_alone(struct replica *r, const struct replica_config *config, struct error *err)
 {
 	struct raft_configuration members;
-	if (data_dir_is_empty(config->data_dir))
-		return error_set(err, ERR_CONFLICT, "data_dir: %s contains no state to continue from", config->data_dir);
 	int status = set_members(config, true, &members);
 	if (status == 0)
 		status = raft_recover(&r->raft, &members);
 	raft_configuration_close(&members);
 	if (status != 0)
 		return replica_set_error("data_dir: the members cannot be written", status, r->io.errmsg, err);
-	int code = data_dir_accept_damage(config->data_dir, err);
-	if (code != 0)
-		return code;
 	return begin_terms(r, config->data_dir, err);
 }
 

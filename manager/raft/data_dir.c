@@ -66,7 +66,7 @@ int data_dir_open(const char *path, uint64_t replica_id, int *ret_lock_fd, struc
 		return code;
 	if (!text_format(file, sizeof file, "%s/replica", path))
 		return error_set(err, ERR_INVALID, "data_dir: the path is too long");
-	int fd = open(file, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+	int fd = open(file, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
 	if (fd < 0)
 		return error_set(err, ERR_IO, "data_dir: cannot open %s: %s", file, strerror(errno));
 	if (flock(fd, LOCK_EX | LOCK_NB) != 0)
@@ -110,7 +110,7 @@ int data_dir_note(const char *path, const char *name, struct error *err)
 		return code;
 	if (!text_format(file, sizeof file, "%s/%s", path, name))
 		return error_set(err, ERR_INVALID, "data_dir: the path is too long");
-	int fd = open(file, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+	int fd = open(file, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
 	int dir_fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (fd < 0 || dir_fd < 0 || fsync(fd) != 0 || fsync(dir_fd) != 0)
 		code = error_set(err, ERR_IO, "data_dir: cannot write %s: %s", file, strerror(errno));
@@ -178,74 +178,17 @@ static bool is_of_log(const char *name)
 	       (name[0] >= '0' && name[0] <= '9');
 }
 
-// corrupt-TIME-FIRST-LAST. That of an unfinished one (corrupt-TIME-open-N) may be what a machine left that fell while it wrote.
-static bool is_damaged(const char *name)
-{
-	const char *of = strncmp(name, "corrupt-", 8) == 0 ? strchr(name + 8, '-') : NULL;
-	return of != NULL && of[1] >= '0' && of[1] <= '9';
-}
-
-static int remove_files(const char *path, bool (*is_meant)(const char *name), struct error *err)
+int data_dir_clear(const char *path, struct error *err)
 {
 	DIR *dir = opendir(path);
 	int code = 0;
 	if (dir == NULL)
 		return error_set(err, ERR_IO, "data_dir: cannot read %s: %s", path, strerror(errno));
 	for (const struct dirent *entry; code == 0 && (entry = readdir(dir)) != NULL;)
-		if (is_meant(entry->d_name) && unlinkat(dirfd(dir), entry->d_name, 0) != 0)
+		if (is_of_log(entry->d_name) && unlinkat(dirfd(dir), entry->d_name, 0) != 0)
 			code = error_set(err, ERR_IO, "data_dir: cannot remove %s/%s: %s", path, entry->d_name, strerror(errno));
 	closedir(dir);
 	return code != 0 ? code : sync_dir(path, err);
-}
-
-int data_dir_clear(const char *path, struct error *err)
-{
-	return remove_files(path, is_of_log, err);
-}
-
-int data_dir_accept_damage(const char *path, struct error *err)
-{
-	return remove_files(path, is_damaged, err);
-}
-
-static bool pad_segment(int dir_fd, const char *name)
-{
-	enum { PREAMBLE_BYTES = 16 }; // of a batch of entries. The library takes one of zeros for the end
-	struct stat file;
-	const int fd = openat(dir_fd, name, O_WRONLY | O_CLOEXEC);
-	const bool is_padded = fd >= 0 && fstat(fd, &file) == 0 && ftruncate(fd, file.st_size + PREAMBLE_BYTES) == 0;
-	data_dir_close(fd);
-	return is_padded;
-}
-
-int data_dir_pad_open_segments(const char *path, struct error *err)
-{
-	DIR *dir = opendir(path);
-	int code = 0;
-	if (dir == NULL)
-		return error_set(err, ERR_IO, "data_dir: cannot read %s: %s", path, strerror(errno));
-	for (const struct dirent *entry; code == 0 && (entry = readdir(dir)) != NULL;)
-		if (strncmp(entry->d_name, "open-", 5) == 0 && !pad_segment(dirfd(dir), entry->d_name))
-			code = error_set(err, ERR_IO, "data_dir: cannot write %s/%s: %s", path, entry->d_name, strerror(errno));
-	closedir(dir);
-	return code;
-}
-
-int data_dir_check_whole(const char *path, uint64_t replica_id, struct error *err)
-{
-	unsigned long long id = replica_id;
-	DIR *dir = opendir(path);
-	int code = dir == NULL ? error_set(err, ERR_IO, "data_dir: cannot read %s: %s", path, strerror(errno)) : 0;
-	for (const struct dirent *entry; code == 0 && (entry = readdir(dir)) != NULL;)
-		if (is_damaged(entry->d_name))
-			code = error_set(err, ERR_CONFLICT,
-			                 "data_dir: the log is damaged (%s/%s), and manager %llu must not vote without its log. "
-			                 "Run `anantactl cluster remove %llu`, and add this machine with a new number and an empty "
-			                 "data_dir; if no other manager is left, start it once with --alone",
-			                 path, entry->d_name, id, id);
-	if (dir != NULL)
-		closedir(dir);
-	return code;
 }
 
 void data_dir_close(int lock_fd)

@@ -19,17 +19,6 @@ bool data_dir_is_empty(const char *path);
 // The highest term that the log's replica has ever been in; 0: none.
 uint64_t data_dir_term(const char *path);
 
-// ERR_CONFLICT: the library (0.22.1) has found a finished file of the log damaged, and set it aside with all behind it. What was
-// acknowledged is not all there any more.
-NODISCARD int data_dir_check_whole(const char *path, uint64_t replica_id, struct error *err);
-
-// Call it before the library (0.22.1) loads the log. It crashes if the entries of an unfinished file end 8 bytes before
-// the file does, so this appends zeros, which the library cuts off again. ERR_IO.
-NODISCARD int data_dir_pad_open_segments(const char *path, struct error *err);
-
-// Removes what was set aside: what is left is all there is. ERR_IO.
-NODISCARD int data_dir_accept_damage(const char *path, struct error *err);
-
 // A note on the disk that survives restarts: a file of this name in the directory, which is made when it is not there.
 NODISCARD int data_dir_note(const char *path, const char *name, struct error *err);
 bool data_dir_has_note(const char *path, const char *name);

@@ -10,8 +10,7 @@ static void on_trace(struct raft_tracer *tracer, int type, const void *data)
 	const struct raft_tracer_info *info = data;
 	struct replica *r = tracer->impl;
 	struct error err = { 0 };
-	if (!HAS_KNOWN_FAULTS || type != RAFT_TRACER_DIAGNOSTIC ||
-	    strncmp(info->diagnostic.message, "retry failed write", 18) != 0)
+	if (type != RAFT_TRACER_DIAGNOSTIC || strncmp(info->diagnostic.message, "retry failed write", 18) != 0)
 		return;
 	error_set(&err, ERR_IO, "%s", info->diagnostic.message);
 	replica_die(r, "the log cannot be written", &err);
@@ -59,7 +58,7 @@ static int append(struct raft_io *io, struct raft_io_append *request, const stru
 			raft->configuration_uncommitted_index = raft_last_index(raft) - n + 1 + i;
 	const int status = r->guard.append(io, request, entries, n, on_done);
 	// If the kernel refuses to begin the write, the library keeps the request in its queue, and frees the entries twice.
-	if (HAS_KNOWN_FAULTS && status == RAFT_IOERR) {
+	if (status == RAFT_IOERR) {
 		error_set(&err, ERR_IO, "%s", io->errmsg);
 		replica_die(r, "the log cannot be written", &err);
 	}

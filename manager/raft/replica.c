@@ -5,6 +5,7 @@
 #include "common/base/memory.h"
 #include "common/base/text.h"
 #include "manager/raft/data_dir.h"
+#include "manager/raft/log_check.h"
 #include "manager/raft/replica_parts.h"
 
 // A snapshot is taken after so many entries, or so many bytes of them, whichever comes first: small entries come by the
@@ -86,6 +87,7 @@ int replica_set_error(const char *what, int status, const char *detail, struct e
 static void apply_settings(struct replica *r, const struct replica_config *config)
 {
 	raft_uv_set_connect_retry_delay(&r->io, TRANSPORT_RETRY_MS);
+	raft_uv_set_auto_recovery(&r->io, false); // it would set entries aside; log_check.h decides that
 	raft_set_heartbeat_timeout(&r->raft, config->heartbeat_ms);
 	raft_set_election_timeout(&r->raft, config->election_ms);
 	raft_set_pre_vote(&r->raft, true);
@@ -116,10 +118,8 @@ static int init_raft(struct replica *r, const struct replica_config *config, str
 	boot_log_install(r);
 	log_guard_install(r);
 	snapshot_work_install(r);
-	if (HAS_KNOWN_FAULTS) {
-		snapshot_guard_install(r);
-		repeat_guard_install(r);
-	}
+	snapshot_guard_install(r);
+	repeat_guard_install(r);
 	rollback_guard_install(r);
 	r->raft.data = r;
 	status = raft_init(&r->raft, &r->io, &r->fsm, r->id, r->address);
@@ -183,8 +183,7 @@ static int start_raft(struct replica *r, const struct replica_config *config, st
 	r->term = raft_current_term(&r->raft);
 	rollback_guard_step(r);
 	raft_loop_flush(r); // a lone voter has committed its log, and so has its standby
-	code = data_dir_check_whole(config->data_dir, r->id, err);
-	return code != 0 ? code : check_own_address(r, err);
+	return check_own_address(r, err);
 }
 
 static int find_own_address(struct replica *r, const struct replica_config *config, struct error *err)
@@ -199,8 +198,7 @@ void replica_step_library(struct replica *r)
 {
 	snapshot_guard_step(r);
 	rollback_guard_step(r);
-	if (HAS_KNOWN_FAULTS)
-		leadership_be_patient(&r->raft, r->heartbeat_ms, &r->heard_since);
+	leadership_be_patient(&r->raft, r->heartbeat_ms, &r->heard_since);
 }
 
 void replica_step(struct replica *r)
@@ -246,7 +244,7 @@ int replica_create(uv_loop_t *loop, const struct replica_config *config, struct 
 	if (code == 0)
 		code = rollback_guard_open(r, config, err);
 	if (code == 0)
-		code = data_dir_pad_open_segments(config->data_dir, err);
+		code = log_check_run(config->data_dir, r->id, config->is_alone, err);
 	if (code == 0)
 		code = init_raft(r, config, err);
 	if (code != 0) {

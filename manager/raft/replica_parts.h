@@ -11,6 +11,12 @@
 #include "manager/raft/replica.h"
 #include "manager/raft/transport.h"
 
+// This folder uses the library's inner fields, reads its files and works around its faults. Allow another version only
+// after the folder's tests, and the suites `histories` and `chaos`, have passed with it.
+#if RAFT_VERSION_NUMBER != 2201
+#error "manager/raft has been tested only with libraft 0.22.1"
+#endif
+
 #define ADDRESS_BYTES 64
 
 // A call of the machine that waits for the program's loop.
@@ -52,10 +58,6 @@ struct proposal_queue {
 	struct proposal *first;
 	struct proposal **end;
 };
-
-// Whether the library is one whose faults are known; 0.22.1 is its newest release. Where working around them would harm a library without them,
-// it is done for those only: the tests of this folder show whether a newer one has them still.
-#define HAS_KNOWN_FAULTS (RAFT_VERSION_NUMBER <= 2201)
 
 // The library's own functions, around which log_guard.c has put its own.
 struct log_guard {
