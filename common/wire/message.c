@@ -91,6 +91,12 @@ static int encode_envelope(struct arena *a, const struct message *m, uint8_t **r
 	pb.wants_status_links = m->wants_status_links;
 	pb.heard_term = m->fencing_token.term;
 	pb.heard_version = m->fencing_token.version;
+	if (m->uncertain_times.n > 0) {
+		pb.uncertain_times = (Ananta__TimeSpans *)pb_from_fields(a, &time_spans_record, &m->uncertain_times,
+		                                                         &ananta__time_spans__descriptor);
+		if (pb.uncertain_times == NULL)
+			return ERR_NO_MEMORY;
+	}
 	if (m->bearer.secret[0] != '\0') {
 		pb.bearer = (Ananta__Bearer *)pb_from_fields(a, &bearer_record, &m->bearer, &ananta__bearer__descriptor);
 		if (pb.bearer == NULL)
@@ -171,6 +177,8 @@ int message_decode(const uint8_t *bytes, size_t n, struct message *ret_message, 
 	int code = decode_body(pb, m, err);
 	if (code == 0 && pb->bearer != NULL)
 		code = pb_to_fields(&pb->bearer->base, &bearer_record, &m->bearer, err);
+	if (code == 0 && pb->uncertain_times != NULL)
+		code = pb_to_fields(&pb->uncertain_times->base, &time_spans_record, &m->uncertain_times, err);
 	ananta__envelope__free_unpacked(pb, NULL);
 	if (code != 0)
 		message_fini(m);

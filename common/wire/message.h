@@ -409,6 +409,7 @@ struct message {
 	bool accepts_copy;
 	uint64_t copy_of; // of a reply from such a copy: that manager's number
 	bool wants_status_links; // from a leader: the node is to offer its status when it loses the leader
+	struct time_spans uncertain_times; // of a reply with dates from the past
 	union {
 		uint32_t pause_ms; // PING
 		struct error error;

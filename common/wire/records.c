@@ -360,6 +360,7 @@ ROWS(command) = {
 	{ OWN(changes, "changes", state_command, changes) },
 	{ GROWING("snat", state_command, ops), .record = &snat_op_record },
 	{ NUMBER(state_command, time_ms) },
+	{ NUMBER(state_command, clock_error_ms) },
 	{ GROWING("events", state_command, events), .record = &event_record },
 	{ TEXT(state_command, author) },
 	{ .type = FIELD_NUMBER, AS("since_version", state_command, terms.since_version) },
@@ -425,6 +426,21 @@ ROWS(log_stamps) = { { BLOCK(stamp_list, log_stamps, commands), .is_required = t
 	                 { BLOCK(stamp_list, log_stamps, changes) } };
 RECORD_OF(log_stamps, "the stamps of a log");
 
+ROWS(time_span) = { { NUMBER(time_span, since_ms) }, { NUMBER(time_span, until_ms) } };
+RECORD_OF(time_span, "a span of time");
+
+ROWS(time_spans) = {
+	{ LIST_AT("items", FIELD_ARRAY, time_spans, n, items), .most = TIME_SPANS_MAX, .record = &time_span_record },
+};
+const struct record time_spans_record = { "spans of time", RECORD(time_spans_fields) };
+
+ROWS(clock_record) = {
+	{ BLOCK(time_spans, clock_record, uncertain), .is_required = true },
+	{ BLOCK(time_spans, clock_record, gaps) },
+	{ NUMBER(clock_record, last_ms) },
+};
+RECORD_OF(clock_record, "the record of the clock");
+
 ROWS(snapshot) = {
 	{ NUMBER(state_snapshot, version) },
 	{ OWN(changes, "objects", state_snapshot, objects) },
@@ -437,6 +453,7 @@ ROWS(snapshot) = {
 	{ NUMBER(state_snapshot, last_manager) },
 	{ BLOCK(state_part, state_snapshot, restore) },
 	{ BLOCK(log_stamps, state_snapshot, stamps) },
+	{ BLOCK(clock_record, state_snapshot, clock) },
 };
 const struct record snapshot_record = { "a snapshot", RECORD(snapshot_fields) };
 

@@ -12,6 +12,7 @@ extern const struct record join_request_record;
 extern const struct record join_reply_record;
 extern const struct record leave_request_record;
 extern const struct record bearer_record;
+extern const struct record time_spans_record;
 extern const struct record access_request_record;
 extern const struct record access_reply_record;
 

@@ -9,6 +9,7 @@
 #include "common/model/conditions/conditions.h"
 #include "common/model/event_object.h"
 #include "common/wire/changes.h"
+#include "manager/core/clock/clock_record.h"
 #include "manager/core/lineage/log_stamps.h"
 
 // A snapshot copies staged transactions and the parts of a backup on the loop's thread, so it waits while they are more than this.
@@ -112,6 +113,7 @@ void machine_decode_backup(struct machine *m)
 	struct state_snapshot rest;
 	if (snapshot_decode_rest(m->restore.bytes, m->restore.n_bytes, &rest, &b->err) != 0)
 		return;
+	b->uncertain_times = rest.clock.uncertain;
 	int code = adoption_init(&b->adoption, rest.schema, b->schema);
 	if (code == 0)
 		code = snapshot_decode_objects(m->restore.bytes, m->restore.n_bytes, adopt_object, &b->adoption, &b->err);
@@ -158,6 +160,8 @@ static int apply_restore(struct machine *m, const struct state_command *command,
 		m->on_backup_whole(m->user);
 	if (code == 0 && command->restore.is_last) {
 		code = adopt(m, command->time_ms, is_checked, err);
+		if (code == 0)
+			m->clock.uncertain = m->backup.uncertain_times;
 		if (code == 0 && m->on_adopted != NULL)
 			m->on_adopted(&m->backup.adoption.former, m->user);
 		if (code != ERR_NO_MEMORY)
@@ -254,6 +258,7 @@ static int apply(const struct replica_entry *entry, uint64_t *ret_version, struc
 			ANANTA_VERSION);
 	if (code != 0)
 		return code;
+	clock_record_note(&m->clock, command.time_ms, command.clock_error_ms);
 	code = check_schema(m, command.terms.schema, err);
 	if (code == 0 && command.restore.id != 0) {
 		code = apply_restore(m, &command, entry->is_checked, ret_version, err);
@@ -306,6 +311,7 @@ static int freeze(void *user)
 		return ERR_NO_MEMORY;
 	}
 	m->frozen.copied.restore = parts;
+	m->frozen.copied.clock = m->clock;
 	if (log_stamps_copy(&m->stamps, &m->frozen.copied.stamps) != 0) {
 		state_view_fini(&m->frozen);
 		return ERR_NO_MEMORY;
@@ -426,6 +432,7 @@ static int load(const uint8_t *bytes, size_t n, struct error *err, void *user)
 	if (code == 0)
 		code = cluster_state_restore_end(&m->load.state, &rest);
 	m->load.stamps = log_stamps_take(&rest);
+	m->load.clock = rest.clock;
 	m->load.restore = rest.restore;
 	rest.restore = (struct state_part){ 0 };
 	state_snapshot_fini(&rest);
@@ -447,6 +454,7 @@ static int restore(const uint8_t *bytes, size_t n, struct error *err, void *user
 	m->restore = m->load.restore;
 	log_stamps_fini(&m->stamps);
 	m->stamps = m->load.stamps;
+	m->clock = m->load.clock;
 	m->load = (struct machine_load){ 0 };
 	if (m->on_restored != NULL)
 		m->on_restored(m->user);

@@ -38,6 +38,7 @@ struct machine_load {
 	struct cluster_state state; // the old one until it is freed, then the new one
 	struct state_part restore;
 	struct log_stamps stamps;
+	struct clock_record clock;
 };
 
 // A backup that has been decoded before its last part is applied.
@@ -45,6 +46,7 @@ struct machine_backup {
 	uint32_t schema; // of the cluster then; 0: there is none
 	struct error err; // why it cannot be read
 	struct adoption adoption;
+	struct time_spans uncertain_times;
 };
 
 struct machine {
@@ -54,6 +56,7 @@ struct machine {
 	struct state_view frozen; // for Raft's snapshot, while is_frozen
 	bool is_frozen;
 	struct log_stamps stamps;
+	struct clock_record clock;
 	bool is_backing_up; // or making a digest; the server sets it
 	uint32_t n_views; // that the server holds of the state or its parts
 	struct machine_load load;

@@ -8,6 +8,7 @@
 #include "common/model/objects/object.h"
 #include "common/model/objects/transaction.h"
 #include "common/model/objects/vip_version.h"
+#include "common/model/time_spans.h"
 
 // A part of a whole state (the bytes of a snapshot) that is on its way: into a backup, or back.
 struct state_part {
@@ -20,6 +21,7 @@ struct state_part {
 
 struct state_command {
 	uint64_t time_ms; // of the leader's clock, milliseconds since 1970: the only time that the state knows
+	uint64_t clock_error_ms; // the leader has found the state's dates to be too late by so much
 	struct change_list changes;
 	struct snat_op_list ops;
 	struct event_list events; // that the leader saw; what the changes themselves bring is not among them
@@ -43,6 +45,7 @@ struct state_snapshot {
 	uint64_t last_manager; // the highest number that a manager ever had
 	struct state_part restore; // what has come of a state that is being restored; `part` is how many
 	struct log_stamps stamps; // only in Raft's snapshots
+	struct clock_record clock; // a backup has only its uncertain spans
 };
 
 static inline void state_part_fini(struct state_part *p)

@@ -27,6 +27,7 @@ struct client {
 	struct query_page last_page;
 	struct network_cache networks;
 	struct copy_source copy;
+	struct time_spans uncertain_times;
 	struct live_view live;
 	bool awaits_leader; // it was created to accept a copy, and has not yet spent its timeout on waiting for a leader
 	bool has_live_view;
@@ -159,6 +160,11 @@ bool client_has_networks(const struct client *c)
 	return manager_link_has_networks(c->link);
 }
 
+struct time_spans client_uncertain_times(const struct client *c)
+{
+	return c->uncertain_times;
+}
+
 bool client_can_ask_now(const struct client *c)
 {
 	if (c->is_working || !c->is_done || c->capture != NULL)
@@ -275,6 +281,7 @@ static int take_reply(struct client *c, struct message *m, bool *ret_more)
 {
 	if (m->type != c->answer.type)
 		return ERR_MALFORMED;
+	c->uncertain_times = m->uncertain_times;
 	if (m->copy_of != 0 && m->type != MESSAGE_CLUSTER_REPLY)
 		c->copy = (struct copy_source){ m->copy_of, m->state_version };
 	if (m->type == MESSAGE_UPDATE) {

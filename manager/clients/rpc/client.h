@@ -61,6 +61,9 @@ bool client_is_idle(const struct client *c);
 // Has the leader said that the cluster has `networks.prefixes`? An older leader never does.
 bool client_has_networks(const struct client *c);
 
+// Returns the spans in which the dates of the last reply cannot be relied on.
+struct time_spans client_uncertain_times(const struct client *c);
+
 // Is it between two requests, and did the leader answer the last one?
 bool client_can_ask_now(const struct client *c);
 

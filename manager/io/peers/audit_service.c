@@ -8,6 +8,7 @@
 #include "common/base/token_bucket.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/objects/compatibility.h"
+#include "manager/core/clock/clock_record.h"
 #include "manager/core/trust/share.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/peer.h"
@@ -191,8 +192,9 @@ static void on_page(const struct audit_page *page, void *user)
 		at = &(*at)->next;
 	*at = r->next;
 	if (r->peer != NULL && page != NULL) {
-		(void)conn_send(r->peer->conn,
-		                &(struct message){ .type = MESSAGE_AUDIT_REPLY, .request_id = r->request_id, .audit = *page });
+		struct message m = { .type = MESSAGE_AUDIT_REPLY, .request_id = r->request_id, .audit = *page };
+		m.uncertain_times = clock_record_get_uncertain(&s->machine.clock, server_clock_ms());
+		(void)conn_send(r->peer->conn, &m);
 	} else if (r->peer != NULL) {
 		error_set(&err, ERR_NO_MEMORY, "out of memory");
 		server_send_error(r->peer, r->request_id, &err);

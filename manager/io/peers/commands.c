@@ -123,6 +123,13 @@ uint64_t server_state_ms(struct server *s)
 	return wall_ms > ms ? wall_ms : ms;
 }
 
+uint64_t server_state_ahead_ms(struct server *s)
+{
+	const uint64_t state_ms = server_state_ms(s);
+	const uint64_t site_ms = server_clock_ms();
+	return state_ms > site_ms ? state_ms - site_ms : 0;
+}
+
 int server_propose(struct server *s, const struct state_command *command, replica_result_fn on_done, void *user,
                    struct error *err)
 {
@@ -130,6 +137,8 @@ int server_propose(struct server *s, const struct state_command *command, replic
 	size_t n;
 	struct state_command stamped = *command;
 	stamped.time_ms = server_state_ms(s);
+	if (stamped.clock_error_ms == 0)
+		stamped.clock_error_ms = server_state_ahead_ms(s);
 	if (command_encode(&stamped, &bytes, &n) != 0)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	int code = replica_propose(s->replica, bytes, n, on_done, user, err);

@@ -30,5 +30,7 @@ uint64_t server_clock_ms(void);
 // Returns the time with which commands are stamped, in milliseconds since 1970. It is the site's time, but never before
 // the state's time.
 uint64_t server_state_ms(struct server *s);
+// Returns how far that time lies ahead of the site's time.
+uint64_t server_state_ahead_ms(struct server *s);
 
 extern const struct service commands_hooks;

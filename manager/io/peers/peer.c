@@ -3,6 +3,8 @@
 #include "common/base/memory.h"
 #include "common/base/reason.h"
 #include "common/io/os/log.h"
+#include "common/tls/trusted_time.h"
+#include "manager/core/clock/clock_record.h"
 #include "manager/io/peers/copy_reads.h"
 #include "manager/io/peers/node.h"
 #include "manager/io/peers/pending_subscribers.h"
@@ -38,9 +40,16 @@ static bool has_networks(const struct server *s)
 	return server_readable_state(s)->store.settings.n_network_prefixes > 0;
 }
 
+static bool has_past_dates(const struct message *m)
+{
+	return m->type == MESSAGE_LEASES_REPLY || m->type == MESSAGE_EVENTS_REPLY || m->type == MESSAGE_VERSIONS_REPLY;
+}
+
 int server_send(struct peer *p, struct message *m)
 {
 	struct server *s = p->server;
+	if (has_past_dates(m))
+		m->uncertain_times = clock_record_get_uncertain(&s->machine.clock, trusted_time_us() / 1000);
 	m->term = replica_term(s->replica);
 	m->state_version = server_readable_state(s)->store.version;
 	m->schema = server_readable_state(s)->store.schema;

@@ -24,7 +24,10 @@ struct backup_stream {
 // Nobody will commit the staged transactions of a backup.
 static int begin_backup(struct stream *st)
 {
-	return state_view_init(&((struct backup_stream *)st)->view, &st->server->machine.state, false);
+	struct state_view *view = &((struct backup_stream *)st)->view;
+	const int code = state_view_init(view, &st->server->machine.state, false);
+	view->copied.clock.uncertain = st->server->machine.clock.uncertain;
+	return code;
 }
 
 // A backup that cannot be read back would be found out when it is needed.

@@ -81,6 +81,7 @@ ananta_test(manager-snat-pool PURE SOURCES core/snat/test_snat_pool.c DEPENDS te
 ananta_test(manager-snat-pool-level PURE SOURCES core/snat/test_snat_pool_level.c DEPENDS manager_core)
 ananta_test(manager-snat-state PURE SOURCES core/snat/test_snat_state.c DEPENDS test_objects)
 ananta_test(manager-snat-distribution PURE SOURCES core/distribution/test_snat_distribution.c DEPENDS test_objects)
+ananta_test(manager-clock-record PURE SOURCES core/clock/test_clock_record.c DEPENDS manager_core)
 ananta_test(manager-snat-log PURE SOURCES core/snat/test_snat_log.c DEPENDS test_objects)
 ananta_test(manager-membership-plan PURE SOURCES raft/test_membership_plan.c DEPENDS manager_raft)
 ananta_test(manager-heartbeats PURE SOURCES raft/test_heartbeats.c DEPENDS manager_raft)

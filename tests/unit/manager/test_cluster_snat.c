@@ -1,4 +1,6 @@
 // Leases on real managers, as processes: the order of an answer, muxes that hang, leaders that die.
+#include "common/io/os/clock.h"
+#include "common/io/os/utc.h"
 #include "tests/support/suite.h"
 
 #include <signal.h>
@@ -8,6 +10,7 @@
 #include <time.h>
 
 #include "tests/unit/manager/cluster.h"
+#include "tests/unit/manager/ctl.h"
 #include "tests/unit/manager/objects.h"
 
 #define SEQ 1700000000000000ULL
@@ -655,7 +658,102 @@ START_TEST(more_runs_than_one_message_or_slice_holds_are_all_sent_and_listed)
 }
 END_TEST
 
-SUITE_MAIN("cluster-snat", more_runs_than_one_message_or_slice_holds_are_all_sent_and_listed,
+// ---- wrong clocks ----
+
+#define UNCERTAIN "the time is uncertain"
+
+static void restart_with(const char *faults)
+{
+	cluster_kill(&cluster, 0, SIGTERM);
+	cluster_disturb(&cluster, 0, faults);
+	cluster_start(&cluster, 0);
+	(void)cluster_leader(&cluster);
+}
+
+static void set_time_variable(const char *name)
+{
+	clock_sleep(10);
+	setenv(name, utc_format(clock_ms(CLOCK_REALTIME), (char[UTC_TEXT_BYTES]){ 0 }), 1);
+	clock_sleep(10);
+}
+
+// $PORT is leased at the time $DURING, under a clock that is five minutes ahead. At $BEFORE the clock was right.
+static void lease_under_wrong_clock(void)
+{
+	struct test_node agent;
+	char port[32];
+	cluster_begin_with_faults(&cluster, 1);
+	setenv("ANANTA_MANAGERS", cluster.managers[0].api, 1);
+	set_time_variable("BEFORE");
+	configure();
+	restart_with("clock=300000");
+	begin_agent(&agent, "host1");
+	ask(&agent, "10.1.1.11", SEQ, 8);
+	(void)text_format(port, sizeof port, "203.0.113.10:%u", agent.leases.items[0].first_port);
+	setenv("PORT", port, 1);
+	test_node_end(&agent);
+	uv_run(&loop, UV_RUN_DEFAULT);
+	(void)cluster_must(&cluster, "vip 203.0.113.11 shop web tcp 80 10.1.1.11:8080");
+	set_time_variable("DURING");
+}
+
+static void expect_uncertainty(void)
+{
+	CHECK_RUN("ctl snat lookup $PORT --at $DURING", 0, "nobody on record", UNCERTAIN);
+	CHECK_RUN("ctl snat lookup $PORT --at $DURING -o json", 0, "\"time_uncertain\": {");
+	CHECK_RUN("ctl snat lookup $PORT", 0, "10.1.1.11", UNCERTAIN);
+	CHECK_RUN("ctl events --since $DURING", 0, UNCERTAIN);
+	CHECK_RUN("ctl events -o json", 0, "\"time_uncertain\": {");
+	CHECK_RUN("ctl audit --since $DURING", 0, UNCERTAIN);
+	CHECK_RUN("ctl vip history 203.0.113.11", 0, UNCERTAIN);
+	CHECK_RUN("{ ctl snat lookup $PORT --at $BEFORE; ctl settings history; } 2>&1 | grep -c uncertain", 1, "0");
+}
+
+START_TEST(answers_about_the_time_of_a_wrong_clock_say_that_it_is_uncertain)
+{
+	lease_under_wrong_clock();
+	restart_with("");
+	expect_uncertainty();
+	clock_sleep(601000); // the real time catches up
+	set_time_variable("AFTER");
+	restart_with("");
+	expect_uncertainty();
+	CHECK_RUN("ctl snat lookup $PORT --at $AFTER 2>&1 | grep -c uncertain", 1, "0");
+	end();
+}
+END_TEST
+
+START_TEST(a_clock_that_is_corrected_after_a_quiet_time_leaves_uncertainty_too)
+{
+	lease_under_wrong_clock();
+	clock_sleep(1000000); // the state's time is no longer ahead of the real time
+	cluster_disturb(&cluster, 0, "");
+	clock_sleep(5000);
+	restart_with("");
+	expect_uncertainty();
+	end();
+}
+END_TEST
+
+START_TEST(a_backup_keeps_the_uncertainty)
+{
+	lease_under_wrong_clock();
+	restart_with("");
+	clock_sleep(601000);
+	setenv("DIR", cluster.dir, 1);
+	CHECK_RUN("ctl cluster backup $DIR/backup", 0, "");
+	cluster_kill(&cluster, 0, SIGTERM);
+	CHECK_RUN("rm -r $DIR/1", 0, "");
+	cluster_start(&cluster, 0);
+	(void)cluster_leader(&cluster);
+	CHECK_RUN("ctl cluster restore $DIR/backup; ctl snat lookup $PORT --at $DURING", 0, UNCERTAIN);
+	end();
+}
+END_TEST
+
+SUITE_MAIN("cluster-snat", answers_about_the_time_of_a_wrong_clock_say_that_it_is_uncertain,
+           a_clock_that_is_corrected_after_a_quiet_time_leaves_uncertainty_too, a_backup_keeps_the_uncertainty,
+           more_runs_than_one_message_or_slice_holds_are_all_sent_and_listed,
            an_agent_has_its_leases_when_the_answer_comes_and_muxes_had_them_before, refusals_say_at_once_what_to_do,
            a_mux_that_hangs_is_fenced_and_not_waited_for_and_free_when_it_has_caught_up,
            a_request_that_is_repeated_is_granted_once_also_by_another_leader,

@@ -21,6 +21,7 @@ static int list_records(struct api_call *call, json_t *args, json_t **ret_result
 	if (code != 0)
 		return code == ERR_INVALID ? api_bad_request(call) : code;
 	walk.warnings = json_array();
+	walk.marks = json_object();
 	code = audit_walk_run(&walk, call->managers, &call->err);
 	if (code == 0 && walk.n_answers == 0) {
 		const char *why = json_string_value(json_array_get(walk.warnings, 0));
@@ -28,6 +29,7 @@ static int list_records(struct api_call *call, json_t *args, json_t **ret_result
 	}
 	*ret_result = audit_window_finish(&window);
 	json_object_set_new(*ret_result, "warnings", walk.warnings);
+	json_object_update_new(*ret_result, walk.marks);
 	return code;
 }
 
@@ -53,7 +55,8 @@ static const struct operation operations[] = {
 	            ARG("who", ARG_TEXT, IN_QUERY, "A role, or an identity like operator/alice."),
 	            ARG("what", ARG_TEXT, IN_QUERY, "A kind of record, like vip-changed or refused."),
 	            ARG("object", ARG_TEXT, IN_QUERY, "The address or name of an object."), ARGS_PAGE),
-	  "{items: [AuditRecord], next: string|null, warnings: [string] (About managers whose records are missing.)}",
+	  "{items: [AuditRecord], next: string|null, warnings: [string] (About managers whose records are missing.), "
+	  "time_uncertain?: UncertainTime}",
 	  .run = list_records },
 	{ 0 },
 };

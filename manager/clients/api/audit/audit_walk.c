@@ -6,6 +6,7 @@
 #include "common/io/os/clock.h"
 #include "common/io/os/utc.h"
 #include "manager/audit/audit_key.h"
+#include "manager/clients/api/base/uncertain_time.h"
 #include "manager/clients/rpc/cluster_view.h"
 
 #define DEFAULT_SINCE "24h"
@@ -46,6 +47,7 @@ int audit_walk_select(struct audit_walk *w, const json_t *args, struct error *er
 	uint64_t until_ms = now_ms;
 	if (until != NULL && utc_parse(until, &until_ms, NULL) != 0 && utc_parse_past(until, now_ms, &until_ms, err) != 0)
 		return error_prefix(err, "until: ");
+	w->until_ms = until != NULL ? until_ms : UINT64_MAX;
 	if (until != NULL)
 		audit_key_at(until_ms, w->wanted.last);
 	const uint64_t base_ms = since == NULL && until_ms < now_ms ? until_ms : now_ms;
@@ -114,6 +116,7 @@ static int read_pages(struct reading *r, const struct client_config *config, con
 			error_set(&r->problem, ERR_MALFORMED, "gave an invalid answer");
 		else if (reply.audit.lines != NULL)
 			code = take_lines(r, reply.audit.lines, err);
+		uncertain_time_mark(r->walk->marks, &reply.uncertain_times, r->walk->wanted.since_ms, r->walk->until_ms);
 		has_more = code == 0 && r->problem.code == 0 && reply.audit.more;
 		request.audit = r->walk->wanted;
 		request.audit.series = reply.audit.series;

@@ -13,6 +13,8 @@ struct audit_walk {
 	void *user;
 	json_t *warnings; // the caller's list, for sentences about missing managers and damaged lines
 	uint32_t n_answers;
+	uint64_t until_ms; // UINT64_MAX: the walk has no end
+	json_t *marks; // the caller's object, which gets the mark of uncertain_time.h
 };
 
 // Sets the walk's filters from the arguments "since", "until", "who", "what" and "object". The walk borrows their

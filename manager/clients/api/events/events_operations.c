@@ -5,6 +5,7 @@
 #include "common/io/os/utc.h"
 #include "common/model/networks/network.h"
 #include "manager/clients/api/base/page.h"
+#include "manager/clients/api/base/uncertain_time.h"
 #include "manager/clients/api/events/events.h"
 
 struct event_filter {
@@ -62,14 +63,18 @@ static void keep_wanted(struct event_list *events, const struct event_filter *f)
 	events->n = n;
 }
 
-static json_t *make_event(const struct cluster_event *e)
+static json_t *make_event(const struct cluster_event *e, const struct time_spans *uncertain)
 {
-	return json_pack("{s:I, s:o, s:s, s:s, s:s}", "seq", (json_int_t)e->seq, "time", json_from_time(e->time_ms), "what",
-	                 e->what, "object", e->object, "cause", e->cause);
+	json_t *event = json_pack("{s:I, s:o, s:s, s:s, s:s}", "seq", (json_int_t)e->seq, "time",
+	                          json_from_time(e->time_ms), "what", e->what, "object", e->object, "cause", e->cause);
+	uncertain_time_mark(event, uncertain, e->time_ms, e->time_ms);
+	return event;
 }
 
-static json_t *make_page(const struct event_list *events, const json_t *args, uint64_t last_seq)
+static json_t *make_page(const struct message *reply, const json_t *args)
 {
+	const struct event_list *events = &reply->events;
+	uint64_t last_seq = reply->last_seq;
 	const bool has_tail = json_is_integer(json_object_get(args, "tail")) && json_get_text(args, "cursor")[0] == '\0';
 	const uint64_t tail = json_get_number(args, "tail");
 	const uint64_t limit = json_get_number(args, "limit");
@@ -77,7 +82,7 @@ static json_t *make_page(const struct event_list *events, const json_t *args, ui
 	json_t *items = json_array();
 	char next[24] = "";
 	for (const uint64_t first = i; i < events->n && (limit == 0 || i - first < limit); i++)
-		json_array_append_new(items, make_event(&events->items[i]));
+		json_array_append_new(items, make_event(&events->items[i], &reply->uncertain_times));
 	if (i < events->n) {
 		last_seq = events->items[i].seq - 1;
 		(void)text_format(next, sizeof next, "%llu", (unsigned long long)last_seq);
@@ -114,7 +119,9 @@ static int list_events(struct api_call *call, json_t *args, json_t **ret_result)
 		infer_span(&reply, after);
 	const uint64_t n_lost = after != 0 ? reply.n_lost : 0;
 	keep_wanted(&reply.events, &filter);
-	*ret_result = make_page(&reply.events, args, reply.last_seq);
+	*ret_result = make_page(&reply, args);
+	if (since != NULL)
+		uncertain_time_mark(*ret_result, &reply.uncertain_times, filter.since_ms, UINT64_MAX);
 	json_object_set_new(*ret_result, "gap", json_boolean(n_lost > 0 || after > reply.last_seq));
 	json_object_set_new(*ret_result, "lost", json_integer((json_int_t)n_lost));
 	message_fini(&reply);
@@ -122,13 +129,17 @@ static int list_events(struct api_call *call, json_t *args, json_t **ret_result)
 }
 
 static const struct shape shapes[] = {
-	{ "Event", "{seq: integer, time: time|null, what: string, object: string, cause: string}",
+	{ "Event",
+	  "{seq: integer, time: time|null, what: string, object: string, cause: string, time_uncertain?: UncertainTime}",
 	  "Something that happened. `seq` counts the events of the whole cluster." },
 	{ "EventPage",
 	  "{items: [Event], next: string|null, last_seq: integer (the `after` that continues this list), "
 	  "gap: boolean (events are lost, or the cluster has not reached `after`, as after a restore), "
-	  "lost: integer (events since `after` that are no longer kept, whatever they were about)}",
+	  "lost: integer (events since `after` that are no longer kept, whatever they were about), "
+	  "time_uncertain?: UncertainTime (`since` may have selected the wrong events)}",
 	  "Events, oldest first." },
+	{ "UncertainTime", "{since: time|null (null: not known), until: time|null (null: it lasts)}",
+	  "A period whose dates may be wrong, because the managers have believed a wrong clock." },
 	{ 0 },
 };
 

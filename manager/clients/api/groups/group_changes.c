@@ -18,7 +18,7 @@ int groups_list_versions(struct api_call *call, json_t *args, json_t **ret_resul
 	if (code == ERR_NOT_FOUND)
 		error_set(&call->err, ERR_NOT_FOUND, "group: %s does not exist, and has no recent history", path.text);
 	if (code == 0)
-		code = versions_page(call, args, versions_make(&list), ret_result);
+		code = versions_page(call, args, versions_make(call->client, &list), ret_result);
 	vip_version_list_fini(&list);
 	return code;
 }

@@ -4,9 +4,11 @@
 
 #include "common/model/trust/person.h"
 #include "manager/clients/api/base/page.h"
+#include "manager/clients/api/base/uncertain_time.h"
 
-json_t *versions_make(const struct vip_version_list *list)
+json_t *versions_make(const struct client *c, const struct vip_version_list *list)
 {
+	const struct time_spans uncertain = client_uncertain_times(c);
 	json_t *array = json_array();
 	for (uint32_t i = list->n; i > 0; i--) {
 		const struct vip_version *v = &list->items[i - 1];
@@ -16,6 +18,7 @@ json_t *versions_make(const struct vip_version_list *list)
 		                                       "time", json_from_time(v->time_ms), "author", v->author, "author_name",
 		                                       strcmp(shown, v->author) != 0 ? shown : NULL, "deleted",
 		                                       (int)v->is_delete, "present", (int)(i == list->n && !v->is_delete)));
+		uncertain_time_mark(json_array_get(array, list->n - i), &uncertain, v->time_ms, v->time_ms);
 	}
 	return array;
 }

@@ -9,7 +9,7 @@
 #define ARGS_CHANGE ARG_IF_VERSION, ARG_DRY_RUN, ARG_WAIT
 
 // Returns the versions as a list of the shape Version, newest first.
-json_t *versions_make(const struct vip_version_list *list);
+json_t *versions_make(const struct client *c, const struct vip_version_list *list);
 
 // Cuts the requested page out of a list from versions_make, and takes ownership of the list.
 NODISCARD int versions_page(struct api_call *call, const json_t *args, json_t *items, json_t **ret_page);

@@ -56,7 +56,7 @@ int settings_list_versions(struct api_call *call, json_t *args, json_t **ret_res
 	struct vip_version_list list = { 0 };
 	int code = get_history(call, &list);
 	if (code == 0) {
-		json_t *items = versions_make(&list);
+		json_t *items = versions_make(call->client, &list);
 		for (uint32_t i = 0; i < list.n; i++) {
 			json_t *item = json_array_get(items, list.n - 1 - i);
 			json_object_del(item, "deleted");

@@ -45,7 +45,8 @@ static const struct shape shapes[] = {
 	  "any, default?: string (what an omitted word means in this cluster)}]}}",
 	  "The cluster's settings. PUT ignores `status`." },
 	{ "SettingsVersion",
-	  "{version: integer, time: time|null, " SHAPE_AUTHOR ", present: boolean, changes: [FieldChange]}",
+	  "{version: integer, time: time|null, " SHAPE_AUTHOR ", present: boolean, changes: [FieldChange], "
+	  "time_uncertain?: UncertainTime}",
 	  "A stored version of the settings." },
 	{ "SettingsChange", "{...Change, changes: [FieldChange], warnings: [string]}",
 	  "The outcome of a change of the settings." },

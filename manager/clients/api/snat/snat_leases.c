@@ -6,6 +6,7 @@
 #include "common/io/os/utc.h"
 #include "common/model/objects/feature.h"
 #include "manager/clients/api/base/page.h"
+#include "manager/clients/api/base/uncertain_time.h"
 #include "manager/clients/api/names/vip_find.h"
 #include "manager/clients/api/facts/vm_address.h"
 #include "manager/clients/api/plan/submit.h"
@@ -235,8 +236,10 @@ int snat_leases_lookup(struct api_call *call, json_t *args, json_t **ret_result)
 		return call->err.code;
 	if (f.host != NULL && !f.is_history)
 		return refuse_outside(call, f.host);
-	if (get_leases(call, &f) != 0 || (f.host != NULL && add_blocks(call, &f, &(struct ip_addr){ 0 }, 0) != 0) ||
-	    get_holders(call, true) != 0)
+	if (get_leases(call, &f) != 0)
+		return call->err.code;
+	const struct time_spans uncertain = client_uncertain_times(call->client);
+	if ((f.host != NULL && add_blocks(call, &f, &(struct ip_addr){ 0 }, 0) != 0) || get_holders(call, true) != 0)
 		return call->err.code;
 	if (reply->leases.n > 0)
 		qsort(reply->leases.items, reply->leases.n, sizeof *reply->leases.items, compare_granted);
@@ -244,6 +247,10 @@ int snat_leases_lookup(struct api_call *call, json_t *args, json_t **ret_result)
 	                        "at", json_from_time(f.which.at_ms), "log_since", json_from_time(reply->log_since_ms),
 	                        "before_log", !f.is_history && f.which.at_ms < reply->log_since_ms, "leases",
 	                        make_past_leases(call, f.which.at_ms));
+	if (!f.is_history)
+		uncertain_time_mark(*ret_result, &uncertain, f.which.at_ms, f.which.at_ms);
+	else if (reply->leases.n > 0 && f.host == NULL)
+		uncertain_time_mark(*ret_result, &uncertain, reply->leases.items[0].granted_ms, UINT64_MAX);
 	return 0;
 }
 

@@ -69,7 +69,8 @@ static const struct shape shapes[] = {
 	  "VM)}",
 	  "A range of ports that a DIP holds or held." },
 	{ "SnatHolders",
-	  "{vip: address, port: integer, at: time|null, log_since: time|null, before_log: boolean, leases: [SnatLease]}",
+	  "{vip: address, port: integer, at: time|null, log_since: time|null, before_log: boolean, leases: [SnatLease], "
+	  "time_uncertain?: UncertainTime}",
 	  "The holders of a port, oldest first." },
 	{ 0 },
 };

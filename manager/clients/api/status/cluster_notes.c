@@ -8,8 +8,9 @@
 #include "manager/clients/api/facts/copy_source.h"
 #include "manager/clients/api/facts/route_view.h"
 #include "manager/clients/api/status/servers.h"
+#include "manager/core/clock/clock_record.h"
 
-enum { STATE_AHEAD_NOTED_US = 60 * 1000000, COVERED_VIPS_NOTED = 8 };
+enum { COVERED_VIPS_NOTED = 8 };
 
 static const struct {
 	const char *counter;
@@ -46,7 +47,7 @@ json_t *cluster_notes_make(const struct cluster_view *v)
 	for (size_t i = 0; i < sizeof walls / sizeof *walls; i++)
 		if (cluster_reply_counter(best, walls[i].counter, 0) != 0)
 			add_note(notes, walls[i].note);
-	if (cluster_reply_counter(best, "state_ahead_us", 0) >= STATE_AHEAD_NOTED_US)
+	if (cluster_reply_counter(best, "state_ahead_us", 0) / 1000 >= CLOCK_ERROR_NOTED_MS)
 		add_note(notes, CLUSTER_NOTE_STATE_AHEAD);
 	return notes;
 }

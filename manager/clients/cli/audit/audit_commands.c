@@ -123,10 +123,13 @@ static enum status collect(struct cli *cli, struct audit_walk *walk, struct reco
 		return status;
 	const struct client_config managers = cli_managers(cli);
 	walk->warnings = json_array();
+	walk->marks = json_object();
 	const int code = audit_walk_run(walk, &managers, &all->err);
 	for (size_t i = 0; i < json_array_size(walk->warnings); i++)
 		cli_complain("warning: %s", json_string_value(json_array_get(walk->warnings, i)));
+	cli_warn_of_uncertain_time(walk->marks);
 	json_decref(walk->warnings);
+	json_decref(walk->marks);
 	if (code != 0)
 		return code == ERR_DENIED ? cli_report(&all->err) : report_sorting(all);
 	return walk->n_answers > 0 ? STATUS_DONE : STATUS_UNREACHABLE;

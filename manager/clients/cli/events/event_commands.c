@@ -76,6 +76,8 @@ static enum status show_events(struct cli *cli, const char *operand)
 	enum status status = fix_span(cli->options, args);
 	if (status == STATUS_DONE)
 		status = cli_call(cli, "events.list", json_incref(args), &page);
+	if (status == STATUS_DONE && !cli_warn_of_uncertain_time(page))
+		(void)cli_warn_of_uncertain_time(json_object_get(page, "items"));
 	if (status == STATUS_DONE && cli->options->is_json && !has_to_follow) {
 		cli_print_json(json_incref(json_object_get(page, "items")));
 	} else if (status == STATUS_DONE) {

@@ -27,6 +27,7 @@ static json_t *join_keys(const json_t *diff)
 static void print_history(const json_t *versions)
 {
 	json_t *rows = json_deep_copy(versions);
+	cli_warn_of_uncertain_time(versions);
 	for (size_t i = 0; i < json_array_size(rows); i++) {
 		json_t *row = json_array_get(rows, i);
 		json_object_set(row, "author", json_object_get(row, "author_name"));

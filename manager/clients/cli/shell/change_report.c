@@ -146,6 +146,7 @@ void change_report_refused_plan(struct error *err)
 void print_versions(const json_t *versions)
 {
 	json_t *rows = json_deep_copy(versions);
+	cli_warn_of_uncertain_time(versions);
 	for (size_t i = 0; i < json_array_size(rows); i++) {
 		json_t *v = json_array_get(rows, i);
 		json_object_set(v, "author", json_object_get(v, "author_name"));

@@ -15,6 +15,7 @@
 #include "common/model/typed_addr.h"
 #include "common/tls/algorithms.h"
 #include "common/tls/credentials.h"
+#include "manager/clients/api/base/uncertain_time.h"
 #include "manager/clients/cli/shell/connection_use.h"
 #include "manager/clients/cli/shell/member_names.h"
 #include "manager/clients/cli/shell/root_certificate.h"
@@ -350,4 +351,14 @@ void cli_print_rows(const struct cli *cli, const char *titles, json_t *rows)
 		cli_print_json(rows);
 	else
 		table_print_rows(titles, rows);
+}
+
+bool cli_warn_of_uncertain_time(const json_t *answer)
+{
+	json_t *text = uncertain_time_explain(answer);
+	if (text == NULL)
+		return false;
+	cli_complain("warning: %s", json_string_value(text));
+	json_decref(text);
+	return true;
 }

@@ -121,3 +121,6 @@ void cli_print_rows(const struct cli *cli, const char *titles, json_t *rows); //
 // A long list as cli_print_json has it, without all of it in memory: each item, which is freed, and then the end. `depth` is at most 3.
 void cli_print_item(json_t *item, uint32_t index, int depth);
 void cli_end_items(uint32_t n, int depth);
+
+// Prints a warning, and returns true, if the answer or one of its items concerns a time at which a clock was wrong.
+bool cli_warn_of_uncertain_time(const json_t *answer);

@@ -7,6 +7,7 @@
 #include "common/io/os/utc.h"
 #include "common/model/typed_addr.h"
 #include "common/model/typed_port.h"
+#include "manager/clients/api/base/uncertain_time.h"
 #include "manager/clients/cli/shell/binding.h"
 #include "manager/clients/cli/shell/member_names.h"
 #include "manager/clients/cli/shell/page_walk.h"
@@ -154,6 +155,7 @@ static void print_holders(const json_t *result)
 	char ports[PORTS_TEXT_BYTES];
 	json_t *leases = json_object_get(result, "leases");
 	const bool is_before_log = json_get_flag(result, "before_log");
+	json_t *caveat = uncertain_time_explain(result);
 	if (json_given(result, "at") != NULL)
 		cli_complain("at %s", json_get_text(result, "at"));
 	for (size_t i = 0; i < json_array_size(leases); i++) {
@@ -168,10 +170,15 @@ static void print_holders(const json_t *result)
 	if (json_array_size(leases) > 0)
 		table_print_rows("VIP PORTS @DIP HOST SINCE UNTIL <EPOCH", json_incref(leases));
 	else
-		printf("nobody%s\n", is_before_log ? " on record" : "");
+		printf("nobody%s\n", is_before_log || caveat != NULL ? " on record" : "");
 	if (is_before_log)
 		printf("the log reaches back to %s, so leases that ended earlier are missing\n",
 		       json_get_text(result, "log_since"));
+	if (caveat != NULL)
+		printf("%s\n", json_string_value(caveat));
+	if (caveat != NULL && json_given(result, "at") != NULL)
+		puts("omit --at to see all who may have had the port");
+	json_decref(caveat);
 }
 
 static enum status show_holders(struct cli *cli, const char *operand)

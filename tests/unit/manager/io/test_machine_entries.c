@@ -254,7 +254,28 @@ START_TEST(the_mark_of_a_checked_entry_is_where_older_versions_do_not_look)
 }
 END_TEST
 
-SUITE_MAIN("machine_entries", an_old_entry_that_nobody_can_read_changes_nothing_but_the_events,
+START_TEST(a_snapshot_keeps_the_record_of_the_clock)
+{
+	struct machine m, other;
+	struct bytes b;
+	struct error err = { 0 };
+	begin(&m);
+	begin(&other);
+	const struct state_command command = { .time_ms = TEST_TIME_MS + 7200000, .clock_error_ms = 7200000 };
+	ck_assert_int_eq(command_encode(&command, &b.data, &b.n), 0);
+	ck_assert_int_eq(apply(&m, b, 2, true, &err), 0);
+	ck_assert_int_eq(machine_callbacks(&m).snapshot(&b.data, &b.n, &m), 0);
+	ck_assert_int_eq(machine_callbacks(&other).restore(b.data, b.n, &err, &other), 0);
+	ck_assert(other.clock.uncertain.n == 1 && other.clock.last_ms == command.time_ms);
+	ck_assert(other.clock.gaps.n == 1 && other.clock.gaps.items[0].since_ms == TEST_TIME_MS);
+	memory_free(b.data);
+	machine_fini(&m);
+	machine_fini(&other);
+}
+END_TEST
+
+SUITE_MAIN("machine_entries", a_snapshot_keeps_the_record_of_the_clock,
+           an_old_entry_that_nobody_can_read_changes_nothing_but_the_events,
            a_checked_entry_that_this_manager_cannot_read_ends_it,
            a_committed_command_whose_feature_needs_a_higher_schema_is_only_refused, short_memory_passes_over_nothing,
            a_backup_that_cannot_be_read_is_refused_before_it_is_in_the_log,

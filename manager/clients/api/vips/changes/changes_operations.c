@@ -182,7 +182,9 @@ static const struct shape shapes[] = {
 	  "chosen?: [{file: string (the document), vip: address}] (from a tenant's grant), vip?: address, ...Advice, "
 	  "plan?: Plan (of a dry run)}",
 	  "The outcome of a transaction." },
-	{ "Version", "{version: integer, time: time|null, " SHAPE_AUTHOR ", deleted: boolean, present: boolean}",
+	{ "Version",
+	  "{version: integer, time: time|null, " SHAPE_AUTHOR ", deleted: boolean, present: boolean, "
+	  "time_uncertain?: UncertainTime}",
 	  "A stored version of an object." },
 	{ "FieldChange", "{field: string, from: any, to: any}",
 	  "A field's old and new value. Null stands for an omitted one." },

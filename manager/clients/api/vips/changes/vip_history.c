@@ -10,7 +10,7 @@ int vip_history_list(struct api_call *call, json_t *args, json_t **ret_result)
 	if (vip_find_addr(call, json_get_text(args, "vip"), &addr) != 0 ||
 	    client_get_versions(call->client, &addr, 0, &list, &call->err) != 0)
 		return call->err.code;
-	const int code = versions_page(call, args, versions_make(&list), ret_result);
+	const int code = versions_page(call, args, versions_make(call->client, &list), ret_result);
 	vip_version_list_fini(&list);
 	return code;
 }

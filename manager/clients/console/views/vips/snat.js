@@ -36,14 +36,15 @@ const usageView = ({ vip, ports, leased, quarantined, free, dips, n_dips: total,
 ];
 
 /** @param {Shapes["SnatHolders"]} holders */
-function holdersView({ leases, port }) {
+function holdersView({ leases, port, time_uncertain }) {
   if (!leases.length) return empty("search", `The log has no lease of port ${port}`);
-  return table("Holders", leases, (row) => row.epoch, [
+  const holders = table("Holders", leases, (row) => row.epoch, [
     ["DIP", (row) => [link("dip", row.dip, row.vm || row.dip), row.vm && h("small", {}, row.dip)]],
     ["Ports", (row) => `${row.first_port}–${row.last_port}`, "minor"],
     ["From", (row) => (row.since ? dateTime(row.since) : UNKNOWN)],
     ["Until", (row) => (row.until ? dateTime(row.until) : "now")],
   ]);
+  return [time_uncertain && notice("warn", "These dates are uncertain, because the managers have believed a wrong clock."), holders];
 }
 
 /** @param {string} vip @param {Poll<"/v1/vips/{vip}/status">} status */
