@@ -76,6 +76,7 @@ struct server {
 	const uint64_t *lease_floor; // the lease version that all live muxes have; the SNAT service owns it
 	uint32_t leadership; // counts those that have ended, so that a late result is known as such
 	struct mono_time muxes_expected_until; // a leadership has begun
+	uint64_t defers_changes_until_ms; // of the loop: it may have been rolled back, so clients must repeat their changes
 	uint64_t next_request_id; // of requests to nodes
 	uv_timer_t tick;
 	uv_timer_t second;

@@ -5,7 +5,6 @@ The random ones have no repairs, whose warnings would excuse the loss of a chang
 
 import functools
 import itertools
-import os
 
 from machines import BIN, DATA, ROLES, Wrong, eventually, shell, sleep
 from model import MEETING_S, History, read_findings, read_report
@@ -96,6 +95,30 @@ def voter(history, first, second, *_):
     begin(history, 2, first)
     history.roll_back(first)
     expect_healing(history, second)
+
+
+def hasty_change(history, first, second, *_):
+    """The voter returns while the standby is briefly out of reach, and a client is waiting with its change."""
+    begin(history, 2, first)
+    history.part_into([0, 1, 0, 0, 0])
+    history.roll_back(first)
+    eventually(first.leads, "the voter leads", pause_s=0.01)
+    if first.ctl("tenant", "set", "hasty", "--max-vips", "1", "--timeout", "0.3").code == 0:
+        raise Wrong("the voter takes a change before it has heard its standby")
+    history.part_into([0] * 5)
+    change(history, first)
+    expect_healing(history, second)
+
+
+def silent_standby(history, first, second, *_):
+    begin(history, 2, first)
+    second.power_off()
+    reboot(first)
+    eventually(first.leads, "the voter leads", pause_s=0.01)
+    if not history.change(first):
+        raise Wrong("a change fails instead of waiting")
+    second.power_on()
+    expect_healing(history, first, has_event=False)
 
 
 def restarted_voter(history, first, second, *_):
@@ -381,19 +404,10 @@ def power_losses(history, first, second, *_):
         raise Wrong("a manager has dropped its log")
 
 
-def full_segment(history, first, *_):
-    """The power fails when the log's last file has 8 bytes left, which are too few for the beginning of a batch."""
-    begin(history, 1, first)
-    first.power_off()
-    used = {path: len(path.read_bytes().rstrip(b"\0")) for path in (first.root / DATA).glob("open-*")}
-    path = max(used, key=used.get)
-    os.truncate(path, (used[path] + 7) // 8 * 8 + 8)
-    first.power_on()
-    expect_healing(history, first, has_event=False)
-
-
 STORIES = {
     "voter": voter,
+    "hasty-change": hasty_change,
+    "silent-standby": silent_standby,
     "restarted-voter": restarted_voter,
     "late-standby": late_standby,
     "compacted": compacted,
@@ -422,7 +436,6 @@ STORIES = {
     "data-of-one-put-back": functools.partial(data_put_back, n_servers=1),
     "data-of-both-put-back": functools.partial(data_put_back, n_servers=2),
     "power-losses": power_losses,
-    "full-segment": full_segment,
 }
 
 

@@ -14,7 +14,11 @@
 
 #define TAKE_OVER_NOTE "takes-over"
 
-enum { MET_MS = 3000 }; // for which a manager's description counts
+enum {
+	MET_MS = 3000, // for which a manager's description counts
+	STANDBY_WAIT_MS = 1000,
+	TAKEOVER_WAIT_MS = 4000, // less than a client's default timeout
+};
 
 struct met_manager {
 	uint64_t id; // 0: the slot is free
@@ -31,6 +35,7 @@ struct rollback_service {
 	struct stamp reported; // a lost command that has had its event
 	uint64_t quiet_until_ms; // after an event, the other manager needs a moment to act
 	bool had_newer_nodes; // a second ago
+	uint64_t began_ms; // when it first led, if it was a lone voter with a standby then
 	uv_timer_t restart;
 	bool is_restarting;
 };
@@ -130,6 +135,7 @@ static void restart_unless_failed(struct server *s, const struct error *err)
 		return;
 	}
 	s->rollbacks->is_restarting = true;
+	s->defers_changes_until_ms = UINT64_MAX;
 	uv_timer_start(&s->rollbacks->restart, on_restart, 0, 0);
 }
 
@@ -237,6 +243,17 @@ static void report_former_voter(struct server *s, const struct side *own, const 
 
 // ---- deciding ----
 
+// A change that a voter takes after a rollback would keep its standby from taking over, and split the site.
+static void update_deferral(struct server *s, const struct side *own, const struct side *other)
+{
+	const struct rollback_service *r = s->rollbacks;
+	const enum log_match match = rollback_match(own, other);
+	if (r->began_ms == 0 || match == LOG_NOT_COMPARED || !side_lists(own, other->self))
+		return;
+	const bool is_behind = match == LOG_LACKS_CHANGES && rollback_match(other, own) != LOG_LACKS_CHANGES;
+	s->defers_changes_until_ms = is_behind ? r->began_ms + TAKEOVER_WAIT_MS : 0;
+}
+
 bool rollback_service_evaluate(struct server *s, const struct side *own, const struct side *other)
 {
 	struct met_manager *m = find_met(s, other->self->id);
@@ -244,6 +261,7 @@ bool rollback_service_evaluate(struct server *s, const struct side *own, const s
 		return false;
 	const enum rollback_step step = rollback_decide(own, other);
 	m->may_link = rollback_may_link(own, other);
+	update_deferral(s, own, other);
 	if (step == ROLLBACK_SPLIT && side_may_copy(own, other))
 		memcpy(m->api, other->self->api, sizeof m->api);
 	report_own_rollback(s, own, other);
@@ -270,6 +288,20 @@ bool rollback_service_must_take_over(const struct manager_config *config)
 	return data_dir_has_note(config->data_dir, TAKE_OVER_NOTE);
 }
 
+static void await_standby(struct server *s)
+{
+	struct replica_server servers[REPLICA_SERVERS_MAX];
+	const uint32_t n = replica_get_servers(s->replica, servers);
+	if (s->leadership != 0 || replica_lone_voter(s->replica) != s->config.id)
+		return;
+	for (uint32_t i = 0; i < n; i++) {
+		if (!servers[i].is_standby || rollback_service_may_link(s, servers[i].id))
+			continue;
+		s->rollbacks->began_ms = uv_now(s->loop);
+		s->defers_changes_until_ms = s->rollbacks->began_ms + STANDBY_WAIT_MS;
+	}
+}
+
 static void on_leadership(struct server *s)
 {
 	const struct store *store = &s->machine.state.store;
@@ -281,6 +313,7 @@ static void on_leadership(struct server *s)
 		if (store_manager(store, i)->id != s->config.id)
 			report_rollback(s, store_manager(store, i)->id, s->config.id, "which has taken over the vote");
 	s->start.takes_over = false;
+	await_standby(s);
 }
 
 static void start(struct server *s)

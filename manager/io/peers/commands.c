@@ -11,6 +11,7 @@
 #include "common/tls/trusted_time.h"
 #include "common/wire/changes.h"
 #include "manager/audit/object_json.h"
+#include "manager/core/lineage/log_stamps.h"
 #include "manager/core/state/manager_addresses.h"
 #include "manager/core/state/precheck.h"
 #include "manager/core/state/rules.h"
@@ -136,6 +137,8 @@ int server_propose(struct server *s, const struct state_command *command, replic
 	uint8_t *bytes;
 	size_t n;
 	struct state_command stamped = *command;
+	if (log_stamps_is_client(command->author) && uv_now(s->loop) < s->defers_changes_until_ms)
+		return error_set(err, ERR_NOT_LEADER, "this manager waits for its standby; nothing was changed");
 	stamped.time_ms = server_state_ms(s);
 	if (stamped.clock_error_ms == 0)
 		stamped.clock_error_ms = server_state_ahead_ms(s);
