@@ -97,12 +97,18 @@ def voter(history, first, second, *_):
     expect_healing(history, second)
 
 
+def restart_until_it_leads(machine, restart):
+    """`cluster status` would wait too long for the other manager."""
+    n_before = machine.journal().count("became-leader")
+    restart(machine)
+    eventually(lambda: machine.journal().count("became-leader") > n_before, "the voter leads", pause_s=0.01)
+
+
 def hasty_change(history, first, second, *_):
     """The voter returns while the standby is briefly out of reach, and a client is waiting with its change."""
     begin(history, 2, first)
     history.part_into([0, 1, 0, 0, 0])
-    history.roll_back(first)
-    eventually(first.leads, "the voter leads", pause_s=0.01)
+    restart_until_it_leads(first, history.roll_back)
     if first.ctl("tenant", "set", "hasty", "--max-vips", "1", "--timeout", "0.3").code == 0:
         raise Wrong("the voter takes a change before it has heard its standby")
     history.part_into([0] * 5)
@@ -113,8 +119,7 @@ def hasty_change(history, first, second, *_):
 def silent_standby(history, first, second, *_):
     begin(history, 2, first)
     second.power_off()
-    reboot(first)
-    eventually(first.leads, "the voter leads", pause_s=0.01)
+    restart_until_it_leads(first, reboot)
     if not history.change(first):
         raise Wrong("a change fails instead of waiting")
     second.power_on()
