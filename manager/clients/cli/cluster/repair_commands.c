@@ -85,7 +85,15 @@ static int find_keeper(const struct cli *cli, struct decision *d, struct error *
 	return wanted != d->kept.id ? describe(cli, d->keeper, &d->kept, err) : 0;
 }
 
-// The managers that this command was given may belong to a side that the keeper has never met.
+static bool is_rival(const struct cluster_reply *side, const char *api)
+{
+	for (uint32_t i = 0; i < side->n_rivals; i++)
+		if (strcmp(side->rivals[i].api, api) == 0)
+			return true;
+	return false;
+}
+
+// The managers that this command was given may belong to a side that the keeper has never met, or does not report yet.
 static int find_separate_leader(const struct cli *cli, struct decision *d, struct error *err)
 {
 	static struct cluster_view view;
@@ -93,6 +101,9 @@ static int find_separate_leader(const struct cli *cli, struct decision *d, struc
 	if (cluster_view_ask(&managers, false, &view, err) != 0)
 		return err->code;
 	const struct replica_view *other = cluster_view_separate_leader(&view, &d->kept);
+	for (const struct replica_view *m = view.items; other == NULL && m < view.items + view.n; m++)
+		if (m->has_answered && m->reply.is_leader && is_rival(&m->reply, d->keeper))
+			other = m;
 	if (other == NULL)
 		return 0;
 	struct rival *r = &d->kept.rivals[d->kept.n_rivals++];
@@ -140,14 +151,6 @@ static void find_others(const struct cli *cli, struct decision *d)
 			if (!cluster_reply_has_member_at(&d->kept, m->api))
 				lineage_remember(&d->others, m->id, m->api);
 	}
-}
-
-static bool is_rival(const struct cluster_reply *kept, const char *api)
-{
-	for (uint32_t i = 0; i < kept->n_rivals; i++)
-		if (strcmp(kept->rivals[i].api, api) == 0)
-			return true;
-	return false;
 }
 
 // A manager that is switched off is no rival yet, and `status` reports it when it comes back.
