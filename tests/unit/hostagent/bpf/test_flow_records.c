@@ -97,21 +97,24 @@ static void reuse_port(uint16_t port, uint32_t n_connections)
 		run_whole((struct talk){ 1, port, IP_PROTO_TCP, { 9000 * i, 7000 * i }, "SsADdfFa" });
 }
 
-// The worker reads a port's first connection, and leaves its young second one for later. The following connections fill
-// the tuple's sets, so the last one gets the slot of the first, which the second still names as its predecessor.
+// The worker reads a port's first two connections, and leaves its young third one for later. The following ones fill
+// the tuple's sets, so the last one gets the slot of the second, which the third still names as its predecessor. The
+// last but one gets the lowest slot, so the worker finds it before the last one.
 START_TEST(a_port_that_is_reused_quickly_keeps_its_open_connection)
 {
 	begin_warm();
 	for (uint16_t port = 1000; port < 1020; port++) {
-		struct talk second = { 1, port, IP_PROTO_TCP, { 500000, 600000 }, "SsA" };
+		struct talk third = { 1, port, IP_PROTO_TCP, { 500000, 600000 }, "SsA" };
 		const uint32_t n_open = count_open(&cached);
-		reuse_port(port, 1);
-		rig_advance(&rig, DELAY_US); // so the first record has the earliest hold
-		ck_assert(step(&second) && step(&second) && step(&second));
+		for (uint32_t i = 1; i <= 2; i++) {
+			run_whole((struct talk){ 1, port, IP_PROTO_TCP, { 200000 * i, 200000 * i }, "SsADdfFa" });
+			rig_advance(&rig, DELAY_US); // so the holds end in this order
+		}
+		ck_assert(step(&third) && step(&third) && step(&third));
 		cached.agent.news.began.us -= RECORD_SYNC_PERIOD_US;
 		record_sync_poll(&cached.agent);
-		second.script = "fFa";
-		run_whole(second);
+		third.script = "fFa";
+		run_whole(third);
 		reuse_port(port, 2 * RECORD_WAYS - 2);
 		run_whole((struct talk){ 1, port, IP_PROTO_TCP, { 700000, 800000 }, "SsA" });
 		record_sync_catch_up(&cached.agent);
