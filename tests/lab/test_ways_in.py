@@ -208,6 +208,8 @@ class BeyondTheWay(OnServers):
         publishing.run("cat >")
         publishing.run("vip apply", n_lines=0)
         self.wait_until_served_by(*self.segment.servers)
+        joined = re.findall(r"mux-joined +server2 ", self.first.anantactl("events").stdout)
+        self.assertEqual(len(joined), 2, "one event for `join`, and one for the mux's start")
         for follow in (self.changes, self.segment_vips, self.exporter, self.hardening, self.contexts, self.servers):
             with self.subTest(follow.__name__):
                 follow()

@@ -286,7 +286,8 @@ static void register_max_ttl(struct peer *p)
 {
 	struct subscribe *sub = &p->subscribe;
 	const struct node_info *old = store_lookup_mux(&p->server->machine.state.store, sub->node.name);
-	const bool may_send_lower = old != NULL && spreading_has_link_local(old) && !old->sends_max_ttl;
+	const bool has_run = old != NULL && old->knows_stand_ins; // each mux that can spread sets it, and `join` does not
+	const bool may_send_lower = has_run && spreading_has_link_local(old) && !old->sends_max_ttl;
 	sub->node.sends_max_ttl = sub->role == ROLE_MUX && sub->sends_max_ttl && !may_send_lower;
 }
 
