@@ -8,6 +8,7 @@ ananta_pure_library(agent_core SOURCES
   core/config/config_change.c
   core/config/config_dhcp.c
   core/config/config_authorizations.c
+  core/config/config_locators.c
   core/config/config_maps.c
   core/config/config_moves.c
   core/config/config_networks.c
@@ -83,6 +84,7 @@ ananta_pure_library(agent_core SOURCES
   core/path/moves/flow_copy.c
   core/path/moves/move_wire.c
   core/path/moves/moves.c
+  core/path/network/locators.c
   core/path/network/port.c
   core/path/network/self_source.c
   core/path/outbound.c

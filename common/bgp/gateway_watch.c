@@ -239,7 +239,12 @@ static bool serves_dip(const struct gateway_watch *w, const struct store *store,
 {
 	const struct dip_info *info = store_lookup_dip(store, dip);
 	const bool has_via = info != NULL && !ip_addr_is_unspecified(&info->via);
-	return !w->is_unserved[!ip_addr_is_v4(has_via ? &info->via : dip)];
+	return gateway_watch_serves_family(w, has_via ? &info->via : dip);
+}
+
+bool gateway_watch_serves_family(const struct gateway_watch *w, const struct ip_addr *addr)
+{
+	return !w->is_unserved[!ip_addr_is_v4(addr)];
 }
 
 bool gateway_watch_serves(const struct gateway_watch *w, const struct store *store, const struct vip_config *vip)

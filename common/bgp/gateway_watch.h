@@ -46,6 +46,9 @@ bool gateway_watch_knows(const struct gateway_watch *w);
 // Returns true if any gateway answers, or if there are no gateways to watch.
 bool gateway_watch_has_one(const struct gateway_watch *w);
 
+// Returns true if there is a gateway of this address's family, or the configuration has none.
+bool gateway_watch_serves_family(const struct gateway_watch *w, const struct ip_addr *addr);
+
 // Returns true if there is a gateway for each outer header that the VIP's packets get. It ignores an address family
 // that has no gateway in the configuration.
 bool gateway_watch_serves(const struct gateway_watch *w, const struct store *store, const struct vip_config *vip);

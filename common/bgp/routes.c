@@ -119,7 +119,7 @@ static bool adds_first(const struct routes *r)
 	for (uint32_t i = 0; r->policy != NULL && i <= r->policy->last_rule; i++)
 		if (r->policy->rules[i].aggregate_bits[0] != 0 || r->policy->rules[i].aggregate_bits[1] != 0)
 			return true;
-	return false;
+	return r->has_had_covers;
 }
 
 static int apply_plan(struct routes *r, const struct routes_plan *plan, struct error *err)
@@ -207,6 +207,8 @@ int routes_set(struct routes *r, const struct routed_vip *vips, uint32_t n_vips,
 	const struct route_settings settings = { &r->config->prefixes, r->policy };
 	struct vip_route *wanted;
 	uint32_t n_wanted;
+	for (uint32_t i = 0; i < n_vips; i++)
+		r->has_had_covers |= vips[i].is_cover;
 	if (vip_routes_make(vips, n_vips, &settings, protocol, &wanted, &n_wanted) != 0)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	const int code = awaits_policy(r) ? ROUTES_AWAIT_POLICY : routes_replace(r, wanted, n_wanted, err);

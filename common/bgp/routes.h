@@ -27,6 +27,7 @@ struct routes {
 	const struct routes_config *config; // likewise
 	int tun_fd;
 	struct watched_routes watched;
+	bool has_had_covers; // a routed_vip with `is_cover`
 	struct route_counts counts; // as they were written
 	struct route_shares shares;
 	struct export_policy *policy; // of the VIPs' rules; borrowed, and NULL on a host

@@ -54,6 +54,7 @@ struct explain_answer {
 	char state[EXPLAIN_WORD_BYTES]; // of a mux: "announcing"
 	struct ip_addr from; // outer addresses of what is sent in a tunnel
 	struct ip_addr to;
+	struct ip_addr locator; // at which the fabric reaches `to`, if that is a member with one
 	struct ip_addr dip; // whom it is for
 	uint16_t dip_port;
 	bool is_whole; // the DIP's VM has the whole VIP

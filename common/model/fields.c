@@ -522,6 +522,11 @@ static const struct field settings_fields[] = {
 	  .unit = "prefix", .record = &prefix_record, .group = "networks", .example = "[\"198.18.0.0/15\"]",
 	  .since = "0.4.0", .feature = FEATURE_NETWORKS, .otherwise = "none",
 	  .text = "addresses that nothing else uses. Each private subnet takes a block of its size from them" },
+	{ "locators", .type = FIELD_FLAG, AT(cluster_settings, has_locators), .group = "networks", .example = "true",
+	  .since = "0.7.0", .feature = FEATURE_LOCATORS,
+	  .text =
+	      "members are reached at [addresses of their hosts' prefixes](../guides/networks.md#locators), and need no "
+	      "routes of their own" },
 	{ "resolvers", LIST(FIELD_ARRAY, cluster_settings, resolvers), .most = LIMIT_RESOLVERS, .unit = "resolver",
 	  .record = &resolver_record, .group = "networks", .since = "0.5.0", .feature = FEATURE_RESOLVERS,
 	  .otherwise = "none",

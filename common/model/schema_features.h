@@ -25,6 +25,8 @@ enum feature_gate {
 	  "health.agent_ping_ms: all managers must support it") \
 	X(EVENT_SUMMARIES, SCHEMA_RELEASES, 0, RAISES, "`health.event_summaries`", \
 	  "health.event_summaries: all managers must support it") \
+	X(LOCATORS, SCHEMA_RELEASES, SCHEMA_RELEASES, RAISES, "`networks.locators`", \
+	  "networks.locators: all programs must support it") \
 	X(RELEASE_0_4_0, SCHEMA_NAMES, 0, RAISES, "the value `0.4.0` of `compatibility.release`", \
 	  "compatibility.release: all managers must support this value") \
 	X(VM_DHCP, SCHEMA_NAMES, SCHEMA_NAMES, RAISES, "`vm.dhcp`", "vm.dhcp: all programs must support it") \

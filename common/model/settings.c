@@ -131,6 +131,15 @@ static int validate_resolvers(const struct cluster_settings *s, struct error *er
 	return 0;
 }
 
+static int validate_locators(const struct cluster_settings *s, struct error *err)
+{
+	if (!s->has_locators || !s->announces_on_segment)
+		return 0;
+	return error_set(err, ERR_INVALID,
+	                 "networks.locators: needs muxes that announce by BGP, but vips.announce is \"segment\". Members "
+	                 "need no routes on a segment");
+}
+
 int cluster_settings_validate(struct cluster_settings *s, struct error *err)
 {
 	int code = fields_check(&settings_record, s, err);
@@ -146,6 +155,8 @@ int cluster_settings_validate(struct cluster_settings *s, struct error *err)
 		code = validate_network_prefixes(s, err);
 	if (code == 0)
 		code = validate_resolvers(s, err);
+	if (code == 0)
+		code = validate_locators(s, err);
 	return code != 0 ? code : validate_open(s, err);
 }
 

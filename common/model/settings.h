@@ -75,6 +75,7 @@ struct cluster_settings {
 	struct ip_prefix network_prefixes[LIMIT_NETWORK_PREFIXES]; // the blocks of private networks come from them; sorted
 	uint32_t n_resolvers;
 	struct site_resolver resolvers[LIMIT_RESOLVERS]; // they know the names of members (docs/guides/names.md)
+	bool has_locators; // members are reached at addresses of their hosts' prefixes (networks/locator.h)
 	bool translates_open; // members reach other machines' open services by their way out, if they have one
 	struct unknown_fields unknown;
 };

@@ -20,26 +20,25 @@ static void rewrite_headers(uint8_t *packet, uint32_t n_bytes, const struct ip_l
 	ip_layout_update_l4(l, packet, n_bytes, delta);
 }
 
-// The quoted packet went the other way. The error's checksum covers all of it.
-static void rewrite_quoted(uint8_t *packet, uint32_t n_bytes, const struct ip_layout *l, enum nat_side side,
-                           const uint8_t *addr)
+// The error's checksum covers all of the quoted packet.
+void address_nat_rewrite_quoted(uint8_t *packet, uint32_t n_bytes, enum nat_side side, const uint8_t *addr)
 {
-	uint8_t *icmp = packet + l->l4_off;
+	uint8_t *icmp = packet + ip_layout_read(packet, n_bytes).l4_off;
 	uint8_t *inner = icmp + sizeof(struct icmp_header);
 	const uint32_t inner_bytes = n_bytes - (uint32_t)(inner - packet);
 	const struct ip_layout quoted = ip_layout_read(inner, inner_bytes);
-	const enum nat_side other = side == NAT_SOURCE ? NAT_DESTINATION : NAT_SOURCE;
-	if (memcmp(addr_at(inner, &quoted, other), addr_at(packet, l, side), l->addr_bytes) != 0)
-		return;
 	const be16 before = checksum_fold(checksum_add(inner, inner_bytes, 0));
-	rewrite_headers(inner, inner_bytes, &quoted, other, addr);
+	rewrite_headers(inner, inner_bytes, &quoted, side, addr);
 	store16(icmp + 2, checksum_update16(load16(icmp + 2), before, checksum_fold(checksum_add(inner, inner_bytes, 0))));
 }
 
+// A quoted packet went the other way, and has the old address on its other side.
 void address_nat_rewrite(uint8_t *packet, uint32_t n_bytes, enum nat_side side, const uint8_t *addr)
 {
 	const struct ip_layout l = ip_layout_read(packet, n_bytes);
-	if (ip_layout_quote_off(&l, packet, n_bytes) != 0)
-		rewrite_quoted(packet, n_bytes, &l, side, addr);
+	const enum nat_side other = side == NAT_SOURCE ? NAT_DESTINATION : NAT_SOURCE;
+	const uint32_t quote_off = ip_layout_quote_off(&l, packet, n_bytes);
+	if (quote_off != 0 && memcmp(addr_at(packet + quote_off, &l, other), addr_at(packet, &l, side), l.addr_bytes) == 0)
+		address_nat_rewrite_quoted(packet, n_bytes, other, addr);
 	rewrite_headers(packet, n_bytes, &l, side, addr);
 }

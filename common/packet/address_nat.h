@@ -16,6 +16,10 @@ enum nat_side { NAT_SOURCE, NAT_DESTINATION };
 // a whole IP header of either family. `addr` has 4 or 16 bytes accordingly, and must lie outside the packet.
 void address_nat_rewrite(uint8_t *packet, uint32_t n_bytes, enum nat_side side, const uint8_t *addr);
 
+// Replaces one address of the packet that an ICMP error quotes, and updates the checksums. ip_layout_quote_off must
+// have found the quote in these n_bytes.
+void address_nat_rewrite_quoted(uint8_t *packet, uint32_t n_bytes, enum nat_side side, const uint8_t *addr);
+
 // Removes the shortest prefix length from `lengths`, which has a bit for each, and returns it. Sets `ret_start` to
 // `addr` masked to that length. This serves tables of IPv6 prefixes that are searched length by length.
 static inline uint32_t ip6_take_length(unsigned __int128 *lengths, const uint8_t *addr, uint8_t *ret_start)

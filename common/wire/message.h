@@ -243,7 +243,23 @@ struct subscribe {
 	bool is_compatible; // the cluster of `cluster_id` behaves as 0.2.0 did (common/model/objects/compatibility.h)
 	struct log_position position; // of the state that is held
 	bool sends_max_ttl; // of a mux: as in its node_info, as soon as it serves its first update
+	uint32_t n_prefixes;
+	struct ip_prefix prefixes[LIMIT_LOCATOR_PREFIXES]; // of a host: as in its node_info, once networks.locators is on
 };
+
+static inline bool subscribe_has_prefixes_of(const struct subscribe *sub, const struct node_info *host)
+{
+	for (uint32_t i = 0; sub->n_prefixes == host->n_prefixes && i < sub->n_prefixes; i++)
+		if (ip_prefix_compare(&sub->prefixes[i], &host->prefixes[i]) != 0)
+			return false;
+	return sub->n_prefixes == host->n_prefixes;
+}
+
+static inline void subscribe_copy_prefixes(const struct subscribe *sub, struct node_info *host)
+{
+	host->n_prefixes = sub->n_prefixes;
+	memcpy(host->prefixes, sub->prefixes, sizeof host->prefixes);
+}
 
 struct update {
 	uint64_t from_version; // 0: a snapshot

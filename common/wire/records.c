@@ -474,6 +474,7 @@ ROWS(subscribe) = {
 	{ NUMBER(subscribe, lease_digest) },
 	{ .type = FIELD_FLAG, AT(subscribe, is_compatible) },
 	{ .type = FIELD_FLAG, AT(subscribe, sends_max_ttl) },
+	{ LIST(FIELD_ARRAY, subscribe, prefixes), .most = LIMIT_LOCATOR_PREFIXES, .record = &prefix_record },
 	{ BLOCK(log_position, subscribe, position) },
 	{ LIST(FIELD_ARRAY, subscribe, gateways), .most = SUBSCRIBE_GATEWAYS_MAX, .record = &gateway_info_record },
 };
@@ -1172,6 +1173,7 @@ ROWS(explain_answer) = {
 	{ FLAG(explain_answer, is_whole) },
 	{ FLAG(explain_answer, is_cached) },
 	{ ADDR_OR_NONE(explain_answer, next_hop) },
+	{ ADDR_OR_NONE(explain_answer, locator) },
 	{ NUMBER(explain_answer, silent_s) },
 	{ TEXT(explain_answer, interface) },
 	{ NUMBER(explain_answer, shown_port) },

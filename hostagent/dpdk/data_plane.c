@@ -122,6 +122,9 @@ static void steer_uplink(struct data_plane *dp, const struct agent_config *c)
 	for (uint32_t i = 0; i < c->n_moves; i++)
 		if (!c->moves[i].is_here)
 			add_dip_routes(&routes, c, c->moves[i].dip);
+	for (uint32_t i = 0; i <= c->local_locators.mask; i++)
+		if (!addr_ref_is_none(c->local_locators.slots[i].key))
+			add_route(&routes, c, c->local_locators.slots[i].key, c->local_locators.slots[i].value);
 	for (uint32_t i = 0; c->wholes.n > 0 && i <= c->wholes.mask; i++) {
 		const struct agent_whole *w = &c->wholes.slots[i];
 		if (!addr_ref_is_none(w->key) && addr_ref_equal(w->key, w->vip) && w->is_direct)

@@ -12,6 +12,7 @@
 #include "common/packet/bgp_snoop.h"
 #include "hostagent/core/path/cache/agent_cache.h"
 #include "hostagent/core/path/conntrack/metering.h"
+#include "hostagent/core/path/network/locators.h"
 #include "hostagent/core/path/network/self_source.h"
 #include "hostagent/dpdk/loop_parts.h"
 #include "hostagent/dpdk/loop_send.h"
@@ -258,6 +259,8 @@ static uint16_t turn_uplink(struct loop *l)
 		hear_gateways(l, mbufs[0]);
 	if (l->agent.cache != NULL)
 		show_cache(l, mbufs, n, CACHE_UNWRAP);
+	if (locators_are_used(l->agent.config))
+		loop_swap_from_uplink(l, mbufs, n);
 	loop_submit(l, mbufs, l->shards != NULL ? exchange_steer(l, mbufs, n) : n, AGENT_NO_PORT);
 	loop_send_all(l);
 	loop_submit_fragments(l);

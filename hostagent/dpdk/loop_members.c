@@ -1,4 +1,5 @@
-// The ports of members: the loop's calls of core/path/network/port.h.
+// The addresses of members: the loop's calls of core/path/network/port.h and locators.h.
+#include "hostagent/core/path/network/locators.h"
 #include "hostagent/core/path/network/port.h"
 #include "hostagent/dpdk/loop_parts.h"
 
@@ -49,4 +50,20 @@ uint16_t loop_swap_from_member(struct loop *l, struct rte_mbuf **frames, uint16_
 uint16_t loop_swap_to_member(struct loop *l, struct rte_mbuf **frames, uint16_t n, uint16_t port)
 {
 	return swap_all(l, frames, n, port, PORT_TO_VM);
+}
+
+void loop_swap_from_uplink(struct loop *l, struct rte_mbuf **frames, uint16_t n)
+{
+	for (struct rte_mbuf **at = frames; at != frames + n; at++) {
+		struct rte_mbuf *m = *at;
+		const uint32_t n_removed = locators_from_uplink(l->agent.config, rte_pktmbuf_mtod(m, uint8_t *), m->data_len);
+		if (__builtin_expect(n_removed != 0, 0))
+			(void)rte_pktmbuf_adj(m, (uint16_t)n_removed);
+	}
+}
+
+void loop_swap_to_uplink(struct loop *l, struct rte_mbuf *m)
+{
+	if (locators_to_uplink(l->agent.config, rte_pktmbuf_mtod(m, uint8_t *), m->data_len))
+		counter_add(&l->agent.counters.located_frames, 1);
 }

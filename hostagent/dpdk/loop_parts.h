@@ -50,6 +50,10 @@ uint16_t loop_swap_from_member(struct loop *l, struct rte_mbuf **frames, uint16_
 // Swaps the DIPs for private addresses, in place, in frames for a member of a private network. Drops the frames that
 // may not pass, and returns how many remain.
 uint16_t loop_swap_to_member(struct loop *l, struct rte_mbuf **frames, uint16_t n, uint16_t port);
+// Swaps locators for DIPs, in place, in frames from the uplink. Call it only if locators_are_used.
+void loop_swap_from_uplink(struct loop *l, struct rte_mbuf **frames, uint16_t n);
+// Swaps a member's DIP for its locator, in place, in a frame for the uplink. Call it only if locators_are_used.
+void loop_swap_to_uplink(struct loop *l, struct rte_mbuf *m);
 
 // ---- loop_held.c ----
 

@@ -6,6 +6,7 @@
 #include "common/dpdk/large_frames.h"
 #include "common/dpdk/port_io.h"
 #include "common/packet/bgp_snoop.h"
+#include "hostagent/core/path/network/locators.h"
 #include "hostagent/core/path/network/self_source.h"
 #include "hostagent/dpdk/loop_parts.h"
 
@@ -180,6 +181,8 @@ void loop_put_uplink(struct loop *l, struct rte_mbuf *m)
 {
 	if (l->to_uplink.n == AGENT_BURST)
 		loop_send_uplink(l);
+	if (locators_are_used(l->agent.config))
+		loop_swap_to_uplink(l, m);
 	if (__builtin_expect(frame_is_large(m), 0) && !l->lacks_queue && !uplink_takes_whole(l, m)) {
 		counter_add(&l->agent.counters.software_cut_packets, frame_packets(m));
 		put_packets(l, &l->to_uplink, loop_send_uplink, m);

@@ -101,12 +101,18 @@ static bool is_of_vm(const struct agent_config *c, const struct agent_dip *d)
 	return d->port != AGENT_NO_PORT && d->port != c->machine_port && !agent_config_is_yielded(c, d->ref);
 }
 
+static bool needs_route(const struct announcer *a, const struct ip_addr *dip)
+{
+	const struct dip_info *info = store_lookup_dip(a->store, dip);
+	return info == NULL || dip_info_needs_route(info);
+}
+
 static uint32_t list_addresses(const struct announcer *a, const struct data_plane *dp, struct host_address *list)
 {
 	const struct agent_config *c = data_plane_get_config(dp);
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < c->n_dips; i++)
-		if (is_of_vm(c, &c->dips[i]))
+		if (is_of_vm(c, &c->dips[i]) && needs_route(a, &c->dips[i].dip))
 			list[n++] = address_at(a, dp, c->dips[i].ref, c->dips[i].ref, c->dips[i].port);
 	for (uint32_t i = 0; i <= c->local_vias.mask; i++) {
 		const struct addr_pair_slot *via = &c->local_vias.slots[i];
@@ -170,11 +176,13 @@ static void join_groups(struct announcer *a, const struct host_address *list, ui
 }
 
 // The routers of an older cluster may refuse prepends, and stale routes are not safe without them.
-static void apply_defaults(struct announcer *a)
+static void apply_defaults(struct announcer *a, const struct agent_config *c)
 {
 	const bool is_older = !a->config->bgp.names_restart_s && !compatibility_has(a->store, BEHAVIOUR_GRACEFUL_RESTART);
 	a->wanted.restart_s = is_older ? 0 : a->config->bgp.bgp.restart_s;
 	a->wanted.omits_unused_prefixes = !a->config->bgp.names_restart_s || a->wanted.restart_s == 0;
+	if (a->store->settings.has_locators || c->local_locators.n > 0) // a member's start must not wait for BGP
+		a->wanted.omits_unused_prefixes = false;
 	if (a->config->bgp_book != NULL)
 		atomic_store(&a->config->bgp_book->is_passive, a->wanted.restart_s == 0);
 }
@@ -210,7 +218,7 @@ static int announce(struct announcer *a, const struct data_plane *dp, bool asks_
 		memory_free(list);
 		return 0;
 	}
-	apply_defaults(a);
+	apply_defaults(a, c);
 	host_routes_update(&a->wanted, list, list_addresses(a, dp, list), mono_from_us(uv_now(a->loop) * 1000));
 	a->listed_version = c->version;
 	return set_routes(a, asks_kernel, err);

@@ -102,6 +102,8 @@ static void read_own(struct agent_file_config *c, struct json_reader *r)
 		json_reader_fail(r, "routes", "has no effect without \"bgp\"");
 	else if (json_reader_has(r, "routes"))
 		routes_config_read(&c->routes, &c->node, r);
+	for (uint32_t i = 0; i < c->routes.prefixes.n && i < LIMIT_LOCATOR_PREFIXES; i++)
+		c->node.prefixes[c->node.n_prefixes++] = c->routes.prefixes.items[i];
 }
 
 int agent_file_config_read(const char *path, struct agent_file_config *ret_config, struct error *err)

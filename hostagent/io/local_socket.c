@@ -135,6 +135,7 @@ static bool is_attached_so(const struct dip_info *info, struct dip_info wanted)
 	wanted.declared = info->declared;
 	wanted.declared_options = info->declared_options;
 	wanted.move = info->move;
+	dip_info_copy_locators(&wanted, info);
 	return dip_info_equal(info, &wanted);
 }
 
@@ -160,7 +161,7 @@ static bool store_shows(const struct store *store, const struct change_list *cha
 			return false;
 		const struct dip_policy *policy = store_lookup_policy(store, &c->key.addr);
 		if (c->key.kind == OBJECT_DIP_POLICY &&
-		    (c->is_delete ? policy != NULL : policy == NULL || !fields_equal(&dip_policy_record, policy, c->policy)))
+		    (c->is_delete ? policy != NULL : policy == NULL || !dip_policy_has_same_rules(policy, c->policy)))
 			return false;
 	}
 	return true;

@@ -197,6 +197,7 @@ json_t *object_json_make(const struct change *c)
 	case OBJECT_NETWORK: return make_network(c->network);
 	case OBJECT_BLOCK_REST: return json_pack("{s:o}", "blocks", make_prefixes(&c->block_rest.block, 1));
 	case OBJECT_DIP: return make_dip(&c->dip);
+	case OBJECT_LOCATOR_REST: return json_pack("{s:o}", "locator", make_addr(&c->locator_rest.locator));
 	case OBJECT_DIP_POLICY: return make_policy(c->policy);
 	case OBJECT_FREED_POLICY: return make_policy(&c->freed_policy->policy);
 	case OBJECT_FORMER_DIP: return json_pack("{s:s}", "vm", c->former_dip->vm);

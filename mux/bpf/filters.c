@@ -18,6 +18,22 @@ static __always_inline bool mux_takes(const struct shared_addr *addr)
 	return is_mux_address(words[0], words[1]);
 }
 
+// The machine's own packets for these prefixes take its routes, since a member may still have a route of its own.
+struct prefix_map relayed SEC(".maps"); // networks.prefixes, while the mux relays their packets to members
+
+__noinline int is_relayed_address(__u64 start, __u64 end)
+{
+	const struct shared_addr addr = addr_of_words((const uint64_t[]){ start, end });
+	return has(&relayed, &addr);
+}
+
+static __always_inline bool mux_relays(const struct __sk_buff *skb, const struct shared_addr *addr)
+{
+	__u64 words[2];
+	__builtin_memcpy(words, addr, sizeof words);
+	return skb->pkt_type == PACKET_HOST && is_relayed_address(words[0], words[1]);
+}
+
 // ---- The machine's interface ----
 
 // Neighbors' answers to the machine show the mux that it is connected (mux/core/segment/contact.h).
@@ -67,10 +83,10 @@ static __always_inline int steer_packet(struct __sk_buff *skb, struct encap_cont
 {
 	struct packet *p = &ctx->packet;
 	if (skb->pkt_type != PACKET_HOST || !flow_info_init(&ctx->flow, p, CACHE_WRAP))
-		return mux_takes(&p->dst) ? to_program(skb) : pass_to_machine(skb, p);
+		return mux_takes(&p->dst) || mux_relays(skb, &p->dst) ? to_program(skb) : pass_to_machine(skb, p);
 	const enum encap_result result = encap_by_cache(TC_FRAME(skb), ctx);
 	if (result == PUNTED && !mux_takes(&p->dst))
-		return NOT_OURS;
+		return mux_relays(skb, &p->dst) ? to_program(skb) : NOT_OURS;
 	note_seen_by_tc(&ctx->flow, ctx->n_packets);
 	if (result == DROPPED)
 		return TC_ACT_SHOT;

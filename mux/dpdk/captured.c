@@ -2,6 +2,7 @@
 
 #include "common/io/os/clock.h"
 #include "mux/core/path/vip_ping.h"
+#include "mux/core/tables/family.h"
 
 _Static_assert(CAPTURE_BURST >= BURST_MAX, "a note for each");
 
@@ -36,6 +37,22 @@ static struct capture_outcome outcome_of(const struct mux_frame *f)
 	return o;
 }
 
+// Returns true if the frame leaves in a tunnel to the via or the locator of the filter's DIP, which no header names.
+static bool is_sent_to_dip(const struct capture_tap *t, const struct mux_tables *tables, const struct mux_frame *f)
+{
+	struct capture_headers left;
+	struct ip_addr addr;
+	if (tables == NULL || (t->filter.conditions & CAPTURE_DIP) == 0 || f->verdict != MUX_TO_UPLINK)
+		return false;
+	memcpy(addr.bytes, t->filter.dip, sizeof addr.bytes);
+	const struct addr_ref dip = family_lookup(tables->handles, &addr);
+	capture_read_headers(f->data, f->len, &left);
+	if (addr_ref_is_none(dip) || capture_tunnel(&left) == NULL)
+		return false;
+	addr_handles_expand(tables->handles, vias_way_to(&tables->vias, dip), addr.bytes);
+	return memcmp(capture_tunnel(&left)->dst, addr.bytes, sizeof addr.bytes) == 0;
+}
+
 void captured_process(struct capture_tap *t, struct mux_worker *w, const struct mux_tables *tables,
                       struct rte_mbuf **mbufs, uint16_t n, struct burst_out *out)
 {
@@ -50,6 +67,8 @@ void captured_process(struct capture_tap *t, struct mux_worker *w, const struct 
 	mux_pipeline_burst(w, tables, frames, n);
 	for (uint16_t i = 0; i < n; i++) {
 		const struct capture_outcome o = outcome_of(&frames[i]);
+		if (is_sent_to_dip(t, tables, &frames[i]))
+			t->notes[i].found |= CAPTURE_DIP;
 		if (!is_ping[i])
 			capture_settle(t, i, CAPTURED_UPLINK, &o);
 	}

@@ -21,6 +21,7 @@ struct vip_announcer {
 	uint32_t n_open_handles;
 	bool renews; // until no slot is marked
 	bool sets_all; // when no slot is marked any more; slices write nothing until then
+	bool relays; // networks.prefixes have routes
 	bool has_begun; // the first configuration has been announced
 	struct slot_list marked;
 	struct slot_route routes[VIP_SLOTS_MAX];
@@ -69,6 +70,16 @@ static void update_segment(struct vip_announcer *a, uint32_t slot, const struct 
 		a->known[slot] = owner->vip;
 }
 
+// Returns the length of the prefix of networks.prefixes whose route brings this private VIP, or 0 if it needs its own.
+static uint8_t find_cover_bits(const struct vip_announcer *a, const struct vip_config *vip)
+{
+	const struct cluster_settings *s = &a->parts.store->settings;
+	for (uint32_t i = 0; a->relays && s->has_locators && i < s->n_network_prefixes; i++)
+		if (ip_prefix_contains(&s->network_prefixes[i], &vip->vip))
+			return s->network_prefixes[i].bits;
+	return 0;
+}
+
 // Updates the slot's VIP in the segment, and returns its route. A segment VIP has one only to carry the community of a
 // diversion or a black hole.
 static struct slot_route decide(struct vip_announcer *a, uint32_t slot)
@@ -87,8 +98,10 @@ static struct slot_route decide(struct vip_announcer *a, uint32_t slot)
 	const struct rule_set rules = export_policy_hold(&a->policy, &vip->announced);
 	if (rule_set_is_empty(&rules))
 		return (struct slot_route){ 0 };
-	return (struct slot_route){ .vip = { .vip = vip->vip, .way = way, .bits = vip->vm.prefix_bits, .rules = rules },
-		                        .is_announced = true };
+	const struct routed_vip routed = {
+		.vip = vip->vip, .way = way, .bits = vip->vm.prefix_bits, .cover_bits = find_cover_bits(a, vip), .rules = rules
+	};
+	return (struct slot_route){ .vip = routed, .is_announced = true };
 }
 
 // Routers need not bring a private VIP from anywhere but its members' hosts, nor one that is diverted or black-holed.
@@ -106,7 +119,7 @@ static void update_probes(const struct vip_announcer *a, uint32_t slot, const st
 static bool is_same(const struct routed_vip *a, const struct routed_vip *b)
 {
 	return ip_addr_equal(&a->vip, &b->vip) && a->way == b->way && a->bits == b->bits &&
-	       rule_set_equal(&a->rules, &b->rules);
+	       a->cover_bits == b->cover_bits && rule_set_equal(&a->rules, &b->rules);
 }
 
 static int write_slice(struct vip_announcer *a, uint8_t protocol, struct error *err)
@@ -138,13 +151,31 @@ static int write_slice(struct vip_announcer *a, uint8_t protocol, struct error *
 	return code == ROUTES_AWAIT_POLICY ? 0 : code;
 }
 
+// Writes an entry for each of networks.prefixes that the mux can relay packets for, and returns their number.
+static uint32_t list_covers(const struct vip_announcer *a, struct routed_vip *ret_covers)
+{
+	const struct vip_announcer_parts *p = &a->parts;
+	const struct cluster_settings *s = &p->store->settings;
+	uint32_t n = 0;
+	if (!a->relays || !node_state_has_routes(announcement_state(p->announcement)))
+		return 0;
+	for (uint32_t i = 0; i < s->n_network_prefixes; i++) {
+		const struct ip_prefix *prefix = &s->network_prefixes[i];
+		if (node_config_address(&p->config->node, !ip_addr_is_v4(&prefix->addr)) == NULL)
+			continue;
+		if (gateway_watch_serves_family(p->gateways, &prefix->addr))
+			ret_covers[n++] = (struct routed_vip){ .vip = prefix->addr, .cover_bits = prefix->bits, .is_cover = true };
+	}
+	return n;
+}
+
 static int set_all(struct vip_announcer *a, uint8_t protocol, struct error *err)
 {
 	const uint32_t n_slots = a->parts.tables->slots.n_high;
-	struct routed_vip *vips = memory_array(n_slots, sizeof *vips);
-	uint32_t n = 0;
+	struct routed_vip *vips = memory_array(n_slots + LIMIT_NETWORK_PREFIXES, sizeof *vips);
 	if (vips == NULL)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
+	uint32_t n = list_covers(a, vips);
 	for (uint32_t slot = 0; slot < n_slots; slot++)
 		if (a->routes[slot].is_announced)
 			vips[n++] = a->routes[slot].vip;
@@ -246,7 +277,14 @@ void vip_announcer_renew_all(struct vip_announcer *a)
 	for (uint32_t slot = a->parts.tables->slots.n_high; slot-- > 0;)
 		mark(a, slot);
 	a->renews = true;
+	a->sets_all |= a->relays;
 	run(a);
+}
+
+void vip_announcer_set_relays(struct vip_announcer *a, bool relays)
+{
+	a->relays = relays;
+	a->sets_all = true;
 }
 
 void vip_announcer_on_freed_slots(struct vip_announcer *a)

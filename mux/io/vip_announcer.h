@@ -41,6 +41,8 @@ void vip_announcer_destroy(struct vip_announcer *a);
 
 // Announces all slots again, and also writes routes that should be there already. It does the first slice at once.
 void vip_announcer_renew_all(struct vip_announcer *a);
+// Says whether `networks.prefixes` get routes (mux/core/path/relay.h). Call vip_announcer_renew_all afterwards.
+void vip_announcer_set_relays(struct vip_announcer *a, bool relays);
 // Withdraws the VIPs whose slots were freed. It does the first slice at once.
 void vip_announcer_on_freed_slots(struct vip_announcer *a);
 // Updates the announcements of a change's VIPs. It does the first slice at once.

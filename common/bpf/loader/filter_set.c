@@ -24,8 +24,8 @@ static const char *const filter_names[N_FILTERS] = { "ananta_ingress",  "ananta_
 	                                                 "ananta_deliver",  "ananta_reply",  "ananta_other_in",
 	                                                 "ananta_other_out" };
 static const char *const proxy_names[] = { "ananta_proxy_in", "ananta_proxy_eg" };
-static const char *const set_names[N_ADDRESS_SETS] = { "vips",  "addresses",      "hidden",   "sources",
-	                                                   "muxes", "adjacent_muxes", "networks", "servers" };
+static const char *const set_names[N_ADDRESS_SETS] = { "vips",           "addresses", "hidden",  "sources", "muxes",
+	                                                   "adjacent_muxes", "networks",  "servers", "relayed" };
 
 // ---- Loading ----
 

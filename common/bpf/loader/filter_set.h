@@ -30,6 +30,7 @@ enum address_set_id {
 	ADDRESS_SET_ADJACENT_MUXES, // their sources count only with the highest TTL
 	ADDRESS_SET_NETWORKS,
 	ADDRESS_SET_SERVERS,
+	ADDRESS_SET_RELAYED,
 	N_ADDRESS_SETS
 };
 

@@ -356,16 +356,25 @@ static uint32_t bits_in_list(const struct ip_addr *addr, const void *user)
 	return p == NULL ? 0 : ip_addr_is_v4(addr) ? 96u + p->bits : p->bits;
 }
 
-void shared_uplink_set_addresses(struct shared_uplink *u, struct ip_prefix *prefixes, uint32_t n)
+static void replace_set(struct shared_uplink *u, enum address_set_id set, const struct ip_prefix *sorted, uint32_t n)
 {
-	const struct prefix_list list = { prefixes, n };
+	const struct prefix_list list = { sorted, n };
 	if (u == NULL)
 		return;
-	qsort(prefixes, n, sizeof *prefixes, ip_addr_compare_items);
 	for (uint32_t i = 0; i < n; i++)
-		note_outcome(u, filter_set_put(&u->filter_set, ADDRESS_SET_ADDRESSES, &prefixes[i].addr,
-		                               bits_in_list(&prefixes[i].addr, &list)));
-	note_outcome(u, filter_set_prune(&u->filter_set, ADDRESS_SET_ADDRESSES, bits_in_list, &list));
+		note_outcome(u, filter_set_put(&u->filter_set, set, &sorted[i].addr, bits_in_list(&sorted[i].addr, &list)));
+	note_outcome(u, filter_set_prune(&u->filter_set, set, bits_in_list, &list));
+}
+
+void shared_uplink_set_addresses(struct shared_uplink *u, struct ip_prefix *prefixes, uint32_t n)
+{
+	qsort(prefixes, n, sizeof *prefixes, ip_addr_compare_items);
+	replace_set(u, ADDRESS_SET_ADDRESSES, prefixes, n);
+}
+
+void shared_uplink_set_relayed(struct shared_uplink *u, const struct ip_prefix *prefixes, uint32_t n)
+{
+	replace_set(u, ADDRESS_SET_RELAYED, prefixes, n);
 }
 
 void shared_uplink_commit(struct shared_uplink *u, const struct store *store, bool is_all)

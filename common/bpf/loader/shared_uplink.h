@@ -52,6 +52,8 @@ void shared_uplink_watch_links(struct shared_uplink *u, void (*on_change)(void *
 void shared_uplink_follow_vip(struct shared_uplink *u, const struct store *store, const struct ip_addr *vip);
 // Replaces the addresses that the program takes in addition to its VIPs, as part of an update. It sorts `prefixes`.
 void shared_uplink_set_addresses(struct shared_uplink *u, struct ip_prefix *prefixes, uint32_t n);
+// Replaces the prefixes whose packets a mux relays to members, as part of an update. They must be sorted.
+void shared_uplink_set_relayed(struct shared_uplink *u, const struct ip_prefix *prefixes, uint32_t n);
 
 // Completes an update of the filters. `is_all` says that any VIP may have changed. If the kernel has refused a part of
 // the update, the process sends itself SIGTERM, since it would attract packets that it does not get.

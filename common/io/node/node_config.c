@@ -547,6 +547,8 @@ int node_config_subscribe(const struct node_config *c, enum node_role role, uv_l
 	for (int is_ip6 = 0; is_ip6 < 2 && !c->uplink_is_shared; is_ip6++)
 		if (node_config_address(c, is_ip6) != NULL)
 			config.sources[is_ip6] = node_config_address(c, is_ip6)->addr;
+	config.subscribe.n_prefixes = c->n_prefixes;
+	memcpy(config.subscribe.prefixes, c->prefixes, sizeof c->prefixes);
 	config.subscribe.n_gateways = c->n_gateways;
 	for (uint32_t i = 0; i < c->n_gateways; i++)
 		config.subscribe.gateways[i].addr = c->gateways[i];

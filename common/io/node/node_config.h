@@ -80,6 +80,8 @@ struct node_config {
 	uint32_t n_encap_sources;
 	struct ip_prefix encap_sources[ENCAP_PREFIXES_MAX]; // of a mux, which reads them itself
 	bool routes_follow; // of a host, likewise
+	uint32_t n_prefixes;
+	struct ip_prefix prefixes[LIMIT_LOCATOR_PREFIXES]; // of a host, likewise: the first ones that it announces
 	uint32_t n_gateways;
 	struct ip_addr gateways[NODE_GATEWAYS_MAX];
 	uint32_t n_managers;

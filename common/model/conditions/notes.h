@@ -30,6 +30,7 @@
 	X(MANAGER_LOST, "manager-lost", NULL) \
 	X(NOT_SPREADING, "not-spreading", NULL) \
 	X(WITHDRAWAL_COVERED, "withdrawal-covered", NULL) \
+	X(MEMBERS_ROUTED, "members-routed", NULL) \
 	X(PINGS_LOST, "pings-lost", NULL) \
 	X(CLIENTS_DENIED, "clients-denied", NULL)
 // clang-format on

@@ -34,6 +34,7 @@
 	X(routed_in_packets, COUNTER, "Packets from the tunnels between members, including those that groups refuse.") \
 	X(local_packets, COUNTER, "Packets from one DIP of the host to another.") \
 	X(member_frames, COUNTER, "Frames from and to the members of private networks that have passed their ports.") \
+	X(located_frames, COUNTER, "Frames that were sent to the locator of a member.") \
 	X(arp_replies, COUNTER, "ARP replies sent to VMs, or on behalf of DIPs.") \
 	X(nd_replies, COUNTER, "Replies to Neighbor and Router Solicitations, sent to VMs or on behalf of DIPs.") \
 	X(dhcp_replies, COUNTER, "DHCP and DHCPv6 replies sent to VMs.") \

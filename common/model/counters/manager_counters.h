@@ -51,6 +51,8 @@
 	X(agent_snapshots, COUNTER, "Snapshots sent to agents.") \
 	X(agent_bookmarks, COUNTER, "Pings that announced a new version to an agent that it does not affect.") \
 	X(resting_blocks, GAUGE, "Blocks of removed subnets that wait until every host and mux has heard of that.") \
+	X(resting_locators, GAUGE, "Freed locators that wait until every host and mux has heard of that.") \
+	X(routed_members, GAUGE, "Members that have a route of their own although networks.locators is on.") \
 	X(address_audience, GAUGE, "Hosts that are told of each new DIP, because snat.never lacks the DIPs' network.") \
 	X(agents_behind, GAUGE, "Connected agents whose update is queued or not acknowledged.") \
 	X(path_asks, COUNTER, "Queries to muxes about the reachability of hosts.") \

@@ -27,6 +27,7 @@
 	X(pins_ignored, COUNTER, "Pins ignored because their endpoint or DIP is unknown, or their bucket has no history.") \
 	X(pins_refused, COUNTER, "Pins refused because their DIP is not attached to the sending host.") \
 	X(offers_relayed, COUNTER, "Fastpath offers that the mux verified and signed for the other VM's host.") \
+	X(relayed_packets, COUNTER, "Packets for members from senders that know no locator, which the mux passed on.") \
 	X(pins_passed, COUNTER, "Packets sent to the current owner because their pinned DIP cannot answer.") \
 	X(pins_evicted, COUNTER, "Pins evicted because their set was full.") \
 	X(pins_not_shared, COUNTER, "Pins that another worker did not get because it was too far behind.") \

@@ -48,10 +48,15 @@ void dip_info_switch(struct dip_info *dip, const char *host, uint64_t number)
 	swap_names(dip->interface, m->other_interface);
 	m->other_slot = dip->outside_slot;
 	dip->outside_slot = 0;
+	const struct ip_addr locator = m->other_locator;
+	m->other_locator = dip->locator;
+	dip->locator = locator;
 	if (m->first_host[0] == '\0') {
 		memcpy(m->first_host, m->other_host, sizeof m->first_host);
 		m->first_slot = m->other_slot;
+		m->first_locator = m->other_locator;
 	} else if (strcmp(m->first_host, dip->host) == 0) {
 		memset(m->first_host, 0, sizeof m->first_host);
+		m->first_locator = (struct ip_addr){ { 0 } };
 	}
 }

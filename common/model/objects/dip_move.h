@@ -18,6 +18,7 @@ enum move_step {
 	MOVE_DONE_ALL, // and the network does not send it the DIP's packets either
 	MOVE_START, // the VM starts at `interface` (manager/core/state/run_rules.h)
 	MOVE_STOP, // it has ended here, and keeps its address
+	MOVE_LOCATE, // the leader takes a member from its stage of `stage_version` to `locator_stage` (locator_plan.h)
 };
 
 // A VM may run on its new host before its flows have come, because one of the two agents is restarting.
@@ -39,6 +40,8 @@ struct dip_move {
 	// connections still use them. A slot means nothing without its host's name.
 	uint16_t other_slot;
 	uint16_t first_slot;
+	struct ip_addr other_locator; // a member's locators on those two hosts; unspecified: it has none there
+	struct ip_addr first_locator;
 	uint8_t wait; // enum move_wait; only the agent of its host sets it, in its own store
 	bool is_incoming; // it has not switched since it was prepared
 	uint8_t step; // enum move_step

@@ -58,6 +58,7 @@ static bool settings_use(enum feature f, const struct cluster_settings *s)
 	case FEATURE_SPREAD: return s->spread != SPREAD_DEFAULT;
 	case FEATURE_AGENT_PING: return s->agent_ping_ms != 0;
 	case FEATURE_EVENT_SUMMARIES: return s->event_summaries != SUMMARIES_DEFAULT;
+	case FEATURE_LOCATORS: return s->has_locators;
 	case FEATURE_DHCP_RENEWAL: return s->dhcp_renew_s != 0;
 	case FEATURE_COMPATIBILITY: return s->compatibility != COMPATIBILITY_DEFAULT;
 	case FEATURE_RELEASE_0_3_0: return s->compatibility == COMPATIBILITY_0_3_0;
@@ -93,6 +94,7 @@ static bool object_uses(enum feature f, const struct change *c)
 	case FEATURE_NETWORK_QUOTAS:
 		return kind == OBJECT_QUOTA && (c->quota.max_networks != 0 || c->quota.max_addresses != 0);
 	case FEATURE_STARTS: return kind == OBJECT_DIP && (move_is_start_or_stop(&c->dip.move) || c->dip.is_stopped);
+	case FEATURE_LOCATORS: return kind == OBJECT_DIP && c->dip.move.step == MOVE_LOCATE;
 	case FEATURE_SHARING: return kind == OBJECT_DIP && dip_info_is_shared(&c->dip);
 	case FEATURE_MOVES:
 		if (kind == OBJECT_DRAIN) // of an evacuation

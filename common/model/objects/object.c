@@ -92,6 +92,8 @@ static const struct field node_fields[] = {
 	{ NUMBER(node_info, drained_since_ms) },
 	{ LIST(FIELD_ARRAY, node_info, encap_sources), .most = ENCAP_PREFIXES_MAX, .record = &prefix_record },
 	{ .type = FIELD_BLOCK, AT(node_info, outside), .record = &outside_record },
+	{ LIST(FIELD_ARRAY, node_info, prefixes), .most = LIMIT_LOCATOR_PREFIXES, .record = &prefix_record,
+	  .feature = FEATURE_IGNORABLE },
 	{ UNKNOWN(node_info) },
 };
 const struct record node_record = { "a node", RECORD(node_fields) };
@@ -103,7 +105,7 @@ static const struct field move_fields[] = {
 	{ .type = FIELD_TEXT, AT(dip_move, first_host) },
 	{ NUMBER(dip_move, wait), .most = MOVE_WAIT_EARLY },
 	{ .type = FIELD_FLAG, AT(dip_move, is_incoming) },
-	{ NUMBER(dip_move, step), .most = MOVE_STOP },
+	{ NUMBER(dip_move, step), .most = MOVE_LOCATE },
 	{ .type = FIELD_FLAG, AT(dip_move, takes_interface) },
 	{ .type = FIELD_FLAG, AT(dip_move, may_defer) },
 	{ NUMBER(dip_move, other_slot), .most = OUTSIDE_SLOTS_MAX, .feature = FEATURE_IGNORABLE },
@@ -111,6 +113,8 @@ static const struct field move_fields[] = {
 	{ .type = FIELD_FLAG, AT(dip_move, clears_omitted), .feature = FEATURE_IGNORABLE },
 	{ .type = FIELD_FLAG, AT(dip_move, frees_address), .feature = FEATURE_IGNORABLE },
 	{ .type = FIELD_ADDR, AT(dip_move, network), .feature = FEATURE_NETWORKS },
+	{ .type = FIELD_ADDR, AT(dip_move, other_locator), .feature = FEATURE_IGNORABLE },
+	{ .type = FIELD_ADDR, AT(dip_move, first_locator), .feature = FEATURE_IGNORABLE },
 };
 static const struct record move_record = { "a move", RECORD(move_fields) };
 
@@ -152,6 +156,10 @@ static const struct field dip_fields[] = {
 	{ NUMBER(dip_info, declared_options), .feature = FEATURE_IGNORABLE },
 	{ NUMBER(dip_info, last_mac), .feature = FEATURE_NETWORKS },
 	{ .type = FIELD_BLOCK, AT(dip_info, sharing), .record = &sharing_record, .feature = FEATURE_SHARING },
+	{ .type = FIELD_ADDR, AT(dip_info, locator), .feature = FEATURE_IGNORABLE },
+	{ NUMBER(dip_info, locator_stage), .most = LOCATOR_ALONE, .feature = FEATURE_IGNORABLE },
+	{ NUMBER(dip_info, located_version), .feature = FEATURE_IGNORABLE },
+	{ NUMBER(dip_info, stage_version), .feature = FEATURE_IGNORABLE },
 	{ UNKNOWN(dip_info) },
 };
 const struct record dip_record = { "a DIP", RECORD(dip_fields) };
@@ -233,6 +241,14 @@ const char *host_drain_name(uint32_t drain)
 bool node_info_equal(const struct node_info *a, const struct node_info *b)
 {
 	return fields_equal(&node_record, a, b);
+}
+
+struct ip_addr dip_info_tunnel_dst(const struct dip_info *dip)
+{
+	if (dip_info_has_via(dip))
+		return dip->via;
+	const struct ip_addr locator = dip_info_published_locator(dip);
+	return ip_addr_is_unspecified(&locator) ? dip->dip : locator;
 }
 
 bool dip_info_has_mac(const struct dip_info *dip)
@@ -339,6 +355,9 @@ static const struct object_type types[OBJECT_KINDS_END] = {
 	[OBJECT_BLOCK_REST] = { "block-rest", 630, 631, VALUE(block_rest, block_rest), ADDR_OF(block_rest, block.addr),
 		.handling = { SENT_TO_NO_NODE, VISIBLE_TO_NO_OTHER, LISTED_NEVER, BEARERS_READ, BACKUP_RESTORED },
 		.feature = FEATURE_NETWORKS, .has_queries = true },
+	[OBJECT_LOCATOR_REST] = { "locator-rest", 840, 841, VALUE(locator_rest, locator_rest), ADDR_OF(locator_rest, locator),
+		.handling = { SENT_TO_NO_NODE, VISIBLE_TO_NO_OTHER, LISTED_NEVER, BEARERS_BARRED, BACKUP_RESTORED },
+		.feature = FEATURE_LOCATORS },
 	[OBJECT_GRANT] = { "grant", 150, 151, OWNED(grant), ADDR_OF(grant, id),
 		.handling = { SENT_TO_NO_NODE, VISIBLE_BY_RULE, LISTED_ON_REQUEST, BEARERS_CHANGE, BACKUP_RESTORED },
 		.feature = FEATURE_TRUST, .has_queries = true, .validate = validate_grant },

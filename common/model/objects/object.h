@@ -13,6 +13,7 @@
 #include "common/model/cluster_keys.h"
 #include "common/model/history.h"
 #include "common/model/ip_addr.h"
+#include "common/model/networks/locator.h"
 #include "common/model/networks/network.h"
 #include "common/model/objects/dip_move.h"
 #include "common/model/objects/dip_sharing.h"
@@ -62,6 +63,7 @@ enum object_kind {
 	OBJECT_STANDING, // likewise
 	OBJECT_QUOTA, // key: name of the tenant
 	OBJECT_FORMER_DIP, // key: its id
+	OBJECT_LOCATOR_REST, // key: the locator
 };
 
 // What all programs of one cluster share; made once, when the first leader begins.
@@ -105,6 +107,8 @@ struct node_info { // a mux, or a host with its agent
 	uint32_t n_encap_sources;
 	struct ip_prefix encap_sources[ENCAP_PREFIXES_MAX]; // of a mux: further outer sources
 	struct outside outside; // of a host; only operators set it
+	uint32_t n_prefixes;
+	struct ip_prefix prefixes[LIMIT_LOCATOR_PREFIXES]; // of a host: its agent announces them by BGP
 	struct unknown_fields unknown;
 };
 
@@ -117,6 +121,8 @@ struct dip_info {
 	char host[NAME_BYTES];
 	struct ip_addr
 		via; // where encapsulated packets for it are sent instead, in the other family; unspecified: to the DIP itself
+	struct ip_addr locator; // of a running member, on its host; the managers' own. Unspecified: it has none
+	uint8_t locator_stage; // enum locator_stage
 	char vm[NAME_BYTES];
 	char
 		interface[NAME_BYTES]; // of the VM's port, on the host; or the path of its vhost-user socket (from SCHEMA_ATTACHED on)
@@ -134,16 +140,27 @@ struct dip_info {
 	uint64_t declared; // a hash of the policy that the last start named; 0: it was only attached, never started
 	uint64_t last_mac; // of a stopped member, as a number, so that the same NIC gets the address again; else 0
 	struct dip_sharing sharing; // from SCHEMA_STAYS on
+	uint64_t located_version; // since which it has had any locator; 0: it has none
+	uint64_t stage_version; // in which `locator` or its stage changed last
 	struct unknown_fields unknown;
 };
 
-// Address, host and via, which is all that a mux needs of a DIP.
+// Address, host, via and locator, which is all that a mux needs of a DIP.
 #define DIP_BRIEF_BYTES offsetof(struct dip_info, vm)
 
 static inline bool dip_info_has_via(const struct dip_info *dip)
 {
 	return !ip_addr_is_unspecified(&dip->via);
 }
+
+// Returns true if the DIP's tunnels go to a via or a locator, so that every mux must know it.
+static inline bool dip_info_is_reached_elsewhere(const struct dip_info *dip)
+{
+	return dip_info_has_via(dip) || dip->locator_stage >= LOCATOR_PUBLISHED;
+}
+
+// Returns the address to which muxes send the DIP's tunnels: its via, its published locator, or the DIP itself.
+struct ip_addr dip_info_tunnel_dst(const struct dip_info *dip);
 
 bool dip_info_has_mac(const struct dip_info *dip);
 
@@ -271,6 +288,7 @@ struct change {
 		struct http_gateway *gateway; // owned
 		struct pool_rest rest;
 		struct block_rest block_rest;
+		struct locator_rest locator_rest;
 		struct standing standing;
 		struct quota quota;
 		void *owned; // any of those that are
@@ -288,6 +306,14 @@ static inline bool change_is_unplaced(const struct change *c)
 static inline bool change_names_network(const struct change *c)
 {
 	return c->key.kind == OBJECT_DIP && !c->is_delete && !ip_addr_is_unspecified(&c->dip.move.network);
+}
+
+// Returns true for the changes that only the leader proposes: the next stage of a locator, and the end of its rest.
+static inline bool change_is_of_locator_plan(const struct change *c)
+{
+	if (c->key.kind == OBJECT_DIP)
+		return !c->is_delete && c->dip.move.step == MOVE_LOCATE;
+	return c->key.kind == OBJECT_LOCATOR_REST;
 }
 
 // Programs before SCHEMA_CALLERS cannot read it.

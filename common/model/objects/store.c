@@ -74,6 +74,7 @@ static const struct kind kinds[] = {
 	{ OBJECT_DIP_POLICY, offsetof(struct store, policies) },
 	{ OBJECT_NETWORK, offsetof(struct store, networks) },
 	{ OBJECT_BLOCK_REST, offsetof(struct store, block_rests) },
+	{ OBJECT_LOCATOR_REST, offsetof(struct store, locator_rests) },
 	{ OBJECT_FREED_POLICY, offsetof(struct store, freed_policies) },
 	{ OBJECT_FORMER_DIP, offsetof(struct store, former_dips) },
 	{ OBJECT_GRANT, offsetof(struct store, grants) },
@@ -147,6 +148,8 @@ size_t store_object_bytes(const struct store *s, enum object_kind kind)
 
 static bool brief_dips_equal(const struct dip_info *a, const struct dip_info *b)
 {
+	if (!ip_addr_equal(&a->locator, &b->locator) || a->locator_stage != b->locator_stage)
+		return false;
 	return ip_addr_equal(&a->dip, &b->dip) && strcmp(a->host, b->host) == 0 && ip_addr_equal(&a->via, &b->via);
 }
 

@@ -51,6 +51,7 @@ struct store {
 	struct paged_array former_dips; // struct former_dip *
 	struct paged_array networks; // struct network *
 	struct paged_array block_rests; // struct block_rest *
+	struct paged_array locator_rests; // struct locator_rest *
 	struct paged_array grants; // struct grant *
 	struct paged_array standings; // struct standing *
 	struct paged_array quotas; // struct quota *

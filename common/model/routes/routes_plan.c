@@ -84,6 +84,8 @@ static bool make_route(const struct routed_vip *v, const struct route_settings *
 	const struct ip_prefix own = own_prefix(v);
 	const struct ip_prefix *cover = find_cover(&own, settings->prefixes);
 	struct ip_prefix dst = cover != NULL ? *cover : own;
+	if (v->cover_bits != 0)
+		dst = widen(own, v->cover_bits);
 	if (rule != EXPORT_RULE_PLAIN) {
 		const struct export_rule *r = &settings->policy->rules[rule];
 		const uint8_t bits = r->aggregate_bits[!ip_addr_is_v4(&v->vip)];
@@ -292,7 +294,7 @@ static int count_vip(struct route_counts *c, struct route_shares *shares, const 
 	}
 	if (has_own_route)
 		c->n_routes += (uint32_t)by;
-	if (has_route && v->way != VIP_BLACKHOLED)
+	if (has_route && v->way != VIP_BLACKHOLED && !v->is_cover)
 		c->n_announced += (uint32_t)by;
 	return 0;
 }

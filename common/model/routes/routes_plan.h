@@ -26,6 +26,8 @@ struct routed_vip {
 	struct ip_addr vip;
 	enum vip_way way;
 	uint8_t bits; // of a VIP that stands for a prefix; else 0
+	uint8_t cover_bits; // of the prefix of `networks.prefixes` whose route it shares; 0: none
+	bool is_cover; // it is no VIP, and only keeps that route
 	struct rule_set rules; // none: the plain rule
 };
 

@@ -12,6 +12,7 @@ static const struct field policy_fields[] = {
 	{ "groups", LIST(FIELD_ADDRS, dip_policy, groups), 0, LIMIT_GROUPS_PER_TENANT, .unit = "group" },
 	{ "egress-pps", NUMBER(dip_policy, egress_pps), 1, LIMIT_EGRESS_PPS },
 	{ "egress-bps", NUMBER(dip_policy, egress_bps), LIMIT_EGRESS_BPS_MIN, LIMIT_EGRESS_BPS },
+	{ .type = FIELD_ADDR, AT(dip_policy, locator), .feature = FEATURE_IGNORABLE },
 	{ UNKNOWN(dip_policy) },
 };
 const struct record dip_policy_record = { "a DIP's policy", RECORD(policy_fields) };
@@ -39,6 +40,13 @@ int dip_policy_validate(struct dip_policy *p, struct error *err)
 		if (ip_addr_equal(&p->groups[i - 1], &p->groups[i]))
 			return error_set(err, ERR_INVALID, "groups: a group is listed twice");
 	return fields_check(&dip_policy_record, p, err);
+}
+
+bool dip_policy_has_same_rules(const struct dip_policy *a, const struct dip_policy *b)
+{
+	struct dip_policy relocated = *b;
+	relocated.locator = a->locator;
+	return fields_equal(&dip_policy_record, a, &relocated);
 }
 
 bool dip_policy_has_group(const struct dip_policy *p, const struct ip_addr *id)

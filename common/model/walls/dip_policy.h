@@ -12,6 +12,8 @@ struct dip_policy {
 	struct ip_addr *groups; // their ids, ascending
 	uint64_t egress_pps; // 0: as the cluster's settings say
 	uint64_t egress_bps;
+	struct ip_addr
+		locator; // only agents have it: the leader fills in dip_info_published_locator as it sends the policy
 	struct unknown_fields unknown;
 };
 
@@ -36,5 +38,8 @@ extern const struct record freed_policy_record;
 // Checks all fields, and sorts the groups. Fails with ERR_INVALID or ERR_LIMIT, and a message that begins with the
 // field.
 NODISCARD int dip_policy_validate(struct dip_policy *p, struct error *err);
+
+// Returns true if both have the same tenant, groups and limits, whatever their locators are.
+bool dip_policy_has_same_rules(const struct dip_policy *a, const struct dip_policy *b);
 
 bool dip_policy_has_group(const struct dip_policy *p, const struct ip_addr *id);

@@ -242,6 +242,8 @@ static int allocate(struct agent_config *c, const struct store *store)
 	if (code == 0)
 		code = map_init(MAP_OF(&config_pairs, &c->local_vias));
 	if (code == 0)
+		code = map_init(MAP_OF(&config_pairs, &c->local_locators));
+	if (code == 0)
 		code = config_init_vips(c);
 	if (code == 0)
 		code = config_init_grounds(c);
@@ -279,6 +281,7 @@ static void fill(struct config_build *b)
 	add_machine_port(b);
 	add_local_dips(b);
 	add_moves(b);
+	config_add_local_locators(b);
 	add_muxes(b);
 	config_add_shares(b);
 	config_group_nics(b);
@@ -425,6 +428,7 @@ void agent_config_destroy(struct agent_config *c)
 		                    c->fastpath_vips.slots,
 		                    c->vip_options.slots,
 		                    c->local_vias.slots,
+		                    c->local_locators.slots,
 		                    c->grounds.slots };
 	for (uint32_t i = 0; i < c->n_networks; i++)
 		route_table_destroy(c->networks[i].routes);

@@ -295,6 +295,9 @@ struct agent_config {
 	struct addr_map local_dips; // DIP -> port
 	struct addr_pair_map vias; // of all DIPs that have one: DIP -> where what is encapsulated for it is sent
 	struct addr_pair_map local_vias; // of those here: via -> DIP
+	struct addr_pair_map locators; // of all members that this host knows: DIP -> its published locator
+	struct addr_pair_map located; // the reverse
+	struct addr_pair_map local_locators; // locator in this host's prefixes -> DIP, which may have moved away
 	struct addr_map encap_sources; // muxes and hosts: their addresses of IPv4, and further sources of muxes,
 	struct addr_map encap_sources6; // and the handles of those of IPv6, which an IPv4 packet may have for its source
 	struct usual_sources usual_sources;
@@ -433,6 +436,14 @@ static inline struct addr_ref agent_config_way_to(const struct agent_config *c, 
 {
 	struct addr_ref via = __builtin_expect(c->vias.n == 0, 1) ? ADDR_REF_NONE : addr_pair_lookup(&c->vias, dip);
 	return addr_ref_is_none(via) ? dip : via;
+}
+
+// Returns the address to which another tenant's host or a mux must send tunnels for a DIP: its locator, its via, or the
+// DIP itself. This host's own tunnels go to agent_config_way_to, and get the locator at the uplink.
+static inline struct addr_ref agent_config_public_way_to(const struct agent_config *c, struct addr_ref dip)
+{
+	const struct addr_ref locator = c->locators.n == 0 ? ADDR_REF_NONE : addr_pair_lookup(&c->locators, dip);
+	return addr_ref_is_none(locator) ? agent_config_way_to(c, dip) : locator;
 }
 
 // The DIP here that has this via; 0: none has.

@@ -15,6 +15,13 @@ static uint32_t find_pair(const struct addr_pair_map *m, struct addr_ref key)
 	return i;
 }
 
+void config_remove_pair(struct addr_pair_map *m, struct addr_ref key)
+{
+	const uint32_t i = find_pair(m, key);
+	if (!addr_ref_is_none(m->slots[i].key))
+		map_remove(MAP_OF(&config_pairs, m), i);
+}
+
 static void count_known(struct config_build *b, const struct ip_addr *addr, int by)
 {
 	struct addr_pair_map *m = &b->config->known;
@@ -122,8 +129,8 @@ static void count_dip(struct config_build *b, const struct dip_info *info, int b
 	const struct addr_ref dip = config_handle(b, &info->dip);
 	if (by > 0)
 		config_add_pair(b, vias, dip, config_handle(b, &info->via));
-	else if (!addr_ref_is_none(dip))
-		map_remove(MAP_OF(&config_pairs, vias), find_pair(vias, dip));
+	else
+		config_remove_pair(vias, dip);
 }
 
 static void count_vip(struct config_build *b, const struct vip_config *vip, int by)
@@ -155,6 +162,7 @@ void config_add_addresses(struct config_build *b)
 		count_node(b, store_host(store, i), 1);
 	for (uint32_t i = 0; i < store->vips.n; i++)
 		count_vip(b, store_vip(store, i), 1);
+	config_add_locators(b);
 }
 
 void config_change_addresses(struct config_build *b, const struct config_change *change)
@@ -172,6 +180,7 @@ void config_change_addresses(struct config_build *b, const struct config_change 
 		count_vip(b, change->vips[i].config, -1);
 		count_vip(b, store_lookup_vip(b->store, &change->vips[i].addr), 1);
 	}
+	config_change_locators(b, change);
 }
 
 void config_move_addresses(struct agent_config *to, struct agent_config *from)
@@ -179,11 +188,13 @@ void config_move_addresses(struct agent_config *to, struct agent_config *from)
 	to->known = from->known;
 	memcpy(to->may_be_inside, from->may_be_inside, sizeof to->may_be_inside);
 	to->vias = from->vias;
+	to->locators = from->locators;
+	to->located = from->located;
 	to->encap_sources = from->encap_sources;
 	to->encap_sources6 = from->encap_sources6;
 	to->usual_sources = from->usual_sources;
 	to->own = from->own;
-	from->known = from->vias = (struct addr_pair_map){ 0 };
+	from->known = from->vias = from->locators = from->located = (struct addr_pair_map){ 0 };
 	from->encap_sources = from->encap_sources6 = (struct addr_map){ 0 };
 	from->own = (struct own_dips){ 0 };
 }
@@ -192,6 +203,8 @@ void config_fini_addresses(struct agent_config *c)
 {
 	memory_free(c->known.slots);
 	memory_free(c->vias.slots);
+	memory_free(c->locators.slots);
+	memory_free(c->located.slots);
 	memory_free(c->encap_sources.slots);
 	memory_free(c->encap_sources6.slots);
 	memory_free(c->own.list);

@@ -23,12 +23,19 @@ void config_map_insert(struct config_build *b, struct addr_map *m, struct addr_r
 void config_map_remove(struct addr_map *m, struct addr_ref addr);
 
 void config_add_pair(struct config_build *b, struct addr_pair_map *m, struct addr_ref key, struct addr_ref value);
+void config_remove_pair(struct addr_pair_map *m, struct addr_ref key); // if it is there
 
 // The tables that grow with the cluster: `known`, the sources of encapsulated packets, `vias`; and `own`. config_addresses.c
 void config_add_addresses(struct config_build *b);
 void config_change_addresses(struct config_build *b, const struct config_change *change);
 void config_move_addresses(struct agent_config *to, struct agent_config *from);
 void config_fini_addresses(struct agent_config *c);
+
+// `locators` and `located`, which config_add_addresses and its siblings keep with their own tables; and
+// `local_locators`. config_locators.c
+void config_add_locators(struct config_build *b);
+void config_change_locators(struct config_build *b, const struct config_change *change);
+void config_add_local_locators(struct config_build *b);
 
 static inline const struct dip_info *config_own_dip(const struct config_build *b, uint32_t i)
 {

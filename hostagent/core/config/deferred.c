@@ -67,7 +67,7 @@ static bool has_policy(const struct store *store, const struct dip_info *dip, st
 {
 	const struct dip_policy *policy = store_lookup_policy(store, &dip->dip);
 	wanted.dip = dip->dip;
-	return policy != NULL && fields_equal(&dip_policy_record, policy, &wanted);
+	return policy != NULL && dip_policy_has_same_rules(policy, &wanted);
 }
 
 // Would the managers leave the VM's tenant, groups and limits as they are?
@@ -224,7 +224,9 @@ int deferred_apply(struct change_list *list, struct store *store)
 // The route to the VM stays as it is.
 static void end_move(struct dip_move *move)
 {
-	struct dip_move rest = { .number = move->number, .first_slot = move->first_slot };
+	struct dip_move rest = { .number = move->number,
+		                     .first_slot = move->first_slot,
+		                     .first_locator = move->first_locator };
 	memcpy(rest.first_host, move->first_host, sizeof rest.first_host);
 	*move = rest;
 }

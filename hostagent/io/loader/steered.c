@@ -128,7 +128,7 @@ static void add(struct listing *l, struct addr_ref ref, uint8_t bits)
 // These addresses reach the host without a tunnel to its own address.
 static int set_addresses(struct shared_uplink *u, const struct agent_config *c)
 {
-	const uint32_t n_max = c->n_dips + c->local_vias.n + 2 * c->n_moves + c->wholes.n + 2;
+	const uint32_t n_max = c->n_dips + c->local_vias.n + c->local_locators.n + 2 * c->n_moves + c->wholes.n + 2;
 	struct listing l = { .handles = c->handles, .items = memory_array(n_max, sizeof *l.items) };
 	if (l.items == NULL)
 		return ERR_NO_MEMORY;
@@ -136,6 +136,8 @@ static int set_addresses(struct shared_uplink *u, const struct agent_config *c)
 		l.items[l.n++] = (struct ip_prefix){ c->dips[i].dip, ip_addr_is_v4(&c->dips[i].dip) ? 32 : 128 };
 	for (uint32_t i = 0; i <= c->local_vias.mask; i++)
 		add(&l, c->local_vias.slots[i].key, 0);
+	for (uint32_t i = 0; i <= c->local_locators.mask; i++)
+		add(&l, c->local_locators.slots[i].key, 0);
 	for (uint32_t i = 0; c->n_moves > 0 && i <= c->move_ways.mask; i++)
 		if (c->move_ways.slots[i].is_used)
 			add(&l, c->move_ways.slots[i].addr, 0);

@@ -125,6 +125,13 @@ static void leave_out_naming(struct vip_config *vip, bool is_for_mux)
 	vip->n_labels = 0;
 }
 
+// The hosts of a tenant get no other host's DIPs, so a member's locator travels with its policy.
+static void add_locator(const struct store *store, struct dip_policy *policy)
+{
+	const struct dip_info *dip = store_lookup_dip(store, &policy->dip);
+	policy->locator = dip != NULL ? dip_info_published_locator(dip) : (struct ip_addr){ { 0 } };
+}
+
 int distribution_personalise(const struct distribution *d, const struct store *store, struct change *c)
 {
 	const char *mux = d->audience == AUDIENCE_MUX ? d->node : NULL;
@@ -132,6 +139,8 @@ int distribution_personalise(const struct distribution *d, const struct store *s
 		change_fini(c);
 		return ERR_NO_MEMORY;
 	}
+	if (c->key.kind == OBJECT_DIP_POLICY && !c->is_delete)
+		add_locator(store, c->policy);
 	if (c->key.kind == OBJECT_KEYS && !c->is_delete)
 		c->keys = keys_for(d, c->keys);
 	if (c->key.kind == OBJECT_VIP && !c->is_delete)
@@ -178,7 +187,7 @@ bool distribution_mux_holds(const struct distribution *d, const struct store *st
 {
 	if (key->kind == OBJECT_DIP) {
 		const struct dip_info *dip = store_lookup_dip(store, &key->addr);
-		return dip != NULL && (dip_info_has_via(dip) || needs_all_dips(d, store));
+		return dip != NULL && (dip_info_is_reached_elsewhere(dip) || needs_all_dips(d, store));
 	}
 	if (object_is_vip_mark(key->kind)) {
 		const struct store_mark *mark = store_lookup_mark(store, key);

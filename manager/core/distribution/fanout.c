@@ -16,8 +16,9 @@ uint32_t fanout_n_hosts(const struct fanout *f, const struct cluster_state *s, c
 static bool may_be_held(const struct topic_entry *e)
 {
 	const enum topic_kind kind = e->topic->id.kind;
-	return kind != TOPIC_CLUSTER && kind != TOPIC_VIP &&
-	       (topic_is_for_all(e->topic) || e->n_followers > FANOUT_WIDE_HOSTS);
+	if (kind == TOPIC_CLUSTER || kind == TOPIC_VIP)
+		return false;
+	return topic_is_for_all(e->topic) || e->n_followers > FANOUT_WIDE_HOSTS;
 }
 
 static bool is_wide(const struct fanout *f, const struct cluster_state *s, const struct topic_entry *e)
@@ -25,12 +26,24 @@ static bool is_wide(const struct fanout *f, const struct cluster_state *s, const
 	return may_be_held(e) && fanout_n_hosts(f, s, e->topic) > FANOUT_WIDE_HOSTS;
 }
 
+// Returns true if the entry is about a shared address, whose clients wait until their hosts know its new locator.
+static bool is_of_shared_address(const struct cluster_state *s, const struct topic_entry *e)
+{
+	if (e->kind != ENTRY_OBJECT || e->key.kind != OBJECT_DIP_POLICY)
+		return false;
+	const struct dip_info *dip = store_lookup_dip(&s->store, &e->key.addr);
+	return dip != NULL && dip_info_is_shared(dip) && dip->stage_version == e->version;
+}
+
 // A topic is returned for its last entry. If that one is held, its earlier ones are held with it.
 static const struct topic *next_new(struct fanout *f, const struct cluster_state *s)
 {
 	const struct topics *x = &s->audiences.topics;
 	while (f->seq < x->last_seq) {
-		const struct topic *t = topics_entry(x, ++f->seq)->topic;
+		const struct topic_entry *e = topics_entry(x, ++f->seq);
+		const struct topic *t = e->topic;
+		if (is_of_shared_address(s, e))
+			return t;
 		if (is_wide(f, s, topics_entry(x, t->last.seq)))
 			f->held_seq = f->held_seq != 0 ? f->held_seq : f->seq;
 		else if (t->last.seq == f->seq && fanout_n_hosts(f, s, t) > 0)

@@ -3,7 +3,7 @@
 // A topic with more than FANOUT_WIDE_HOSTS followers is wide. A change of one goes out at once if things were quiet.
 // After that, changes of wide topics are gathered for FANOUT_HOST_US for each host that was notified, and for
 // FANOUT_PAUSE_MAX_US at most. VIPs and TOPIC_CLUSTER are never gathered: muxes act on their changes at once, and
-// agents must not lag behind them.
+// agents must not lag behind them. Nor is the new locator of a shared address, since a failover waits for it.
 //
 // Pure. Valid until the state is restored. Cost: O(1) for each entry of the ring.
 #pragma once

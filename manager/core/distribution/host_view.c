@@ -310,7 +310,7 @@ bool host_view_needs(const struct host_view *v, const struct object_key *key)
 	case OBJECT_DIP: {
 		const struct dip_info *dip = store_lookup_dip(store, &key->addr);
 		return dip != NULL && (dip_info_involves(dip, v->name) || sharing_involves(store, dip, v->name) ||
-		                       (dip_info_has_via(dip) && needs_via(v, &key->addr)));
+		                       (dip_info_is_reached_elsewhere(dip) && needs_via(v, &key->addr)));
 	}
 	case OBJECT_GROUP: {
 		const struct security_group *group = store_lookup_group(store, &key->addr);

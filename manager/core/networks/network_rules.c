@@ -105,10 +105,10 @@ const struct block_rest *network_rules_find_oldest_idle(const struct network_fac
 	return ip_addr_is_v4(first) == is_v4 ? store_lookup(f->store, &key) : NULL;
 }
 
-static bool may_be_known(const struct block_rest *rest, const struct held_versions *nodes, uint32_t n)
+bool held_versions_may_be_between(const struct held_versions *nodes, uint32_t n, uint64_t first, uint64_t end)
 {
 	for (uint32_t i = 0; i < n; i++)
-		if (nodes[i].acknowledged < rest->version && nodes[i].latest >= rest->granted_version)
+		if (nodes[i].acknowledged < end && nodes[i].latest >= first)
 			return true;
 	return false;
 }
@@ -119,7 +119,9 @@ int network_rules_list_rested(const struct store *store, const struct held_versi
 	for (uint32_t i = 0; i < store->block_rests.n && changes->n < RESTS_ENDED_PER_COMMAND; i++) {
 		const struct block_rest *rest = store_at(&store->block_rests, i);
 		struct change end = { .key = object_key_of(OBJECT_BLOCK_REST, rest), .is_delete = true };
-		if (!block_rest_is_idle(rest) && !may_be_known(rest, nodes, n) && change_list_append(changes, &end) != 0)
+		if (block_rest_is_idle(rest) || held_versions_may_be_between(nodes, n, rest->granted_version, rest->version))
+			continue;
+		if (change_list_append(changes, &end) != 0)
 			return ERR_NO_MEMORY;
 	}
 	return 0;

@@ -42,6 +42,9 @@ struct held_versions {
 	uint64_t latest; // it cannot have been sent a later one
 };
 
+// Returns true if one of these n nodes may hold a version from `first` on and before `end`.
+bool held_versions_may_be_between(const struct held_versions *nodes, uint32_t n, uint64_t first, uint64_t end);
+
 // Appends the deletions of the rests whose blocks none of these n nodes can know as used, at most
 // RESTS_ENDED_PER_COMMAND. Returns ERR_NO_MEMORY if out of memory.
 NODISCARD int network_rules_list_rested(const struct store *store, const struct held_versions *nodes, uint32_t n,

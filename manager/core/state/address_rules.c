@@ -75,6 +75,10 @@ int address_rules_check_prefix(const struct cluster_state *s, const struct vip_c
 		return refuse_inside(s, &prefix, "a DIP", &dip->dip, err);
 	if (dip != NULL)
 		return refuse_inside(s, &prefix, "the via of a DIP", &dip->via, err);
+	struct object_walk walk = object_index_within(&s->index.vias, &prefix);
+	for (const struct dip_info *member; (member = object_walk_next(&walk)) != NULL;)
+		if (!dip_info_has_via(member) && ip_addr_is_same_family(&member->dip, &prefix.addr))
+			return refuse_inside(s, &prefix, "a locator", &member->locator, err);
 	const struct ip_addr *node = find_node_inside(&s->index.muxes, &prefix);
 	if (node == NULL)
 		node = find_node_inside(&s->index.hosts, &prefix);

@@ -94,6 +94,15 @@ static bool is_server(const struct vip_refresh *r, const struct ip_addr *dip)
 	return ip_addr_equal(&r->vip->vm.dip, dip) || addr_list_has(&r->in_history, dip);
 }
 
+// Returns true if the hosts that send to this DIP for the VIP need the DIP itself. A tenant's own hosts have a member's
+// locator from its policy, but Fastpath brings a whole VIP to the hosts of other tenants.
+static bool needs_tunnel_dst(const struct vip_refresh *r, const struct dip_info *dip)
+{
+	if (vip_config_is_fastpath_vm(r->vip))
+		return dip_info_is_reached_elsewhere(dip);
+	return dip_info_has_via(dip);
+}
+
 static void add_member(const struct vip_refresh *r, const struct ip_addr *addr, bool is_held)
 {
 	struct audiences *a = &r->state->audiences;
@@ -102,7 +111,7 @@ static void add_member(const struct vip_refresh *r, const struct ip_addr *addr, 
 	uint32_t i = 0;
 	if (dip == NULL)
 		return;
-	if (dip_info_has_via(dip) && is_server(r, addr))
+	if (needs_tunnel_dst(r, dip) && is_server(r, addr))
 		keep_code(a, addr_list_append(&t->vias, addr));
 	const bool is_owned = !store_is_disowned(&r->state->store, &r->vip->vip, addr);
 	for (const char *name; (name = next_host(dip, &i)) != NULL;) {
@@ -412,6 +421,19 @@ static void note_topics(struct cluster_state *s, const struct object_key *key)
 	}
 }
 
+// Notes a member's policy if this change of its DIP gives it another locator (distribution_personalise).
+static void note_locator(struct cluster_state *s, const struct change *c)
+{
+	static const struct dip_info none;
+	const struct dip_info *old = store_lookup_dip(&s->store, &c->key.addr);
+	const struct dip_policy *policy = store_lookup_policy(&s->store, &c->key.addr);
+	const struct ip_addr before = dip_info_published_locator(old != NULL ? old : &none);
+	const struct ip_addr after = dip_info_published_locator(c->is_delete ? &none : &c->dip);
+	if (policy != NULL && !ip_addr_equal(&before, &after))
+		add_note(&s->audiences, topic_id_of_name(TOPIC_TENANT, policy->tenant),
+		         object_key_of(OBJECT_DIP_POLICY, policy));
+}
+
 void audiences_begin(struct audiences *a)
 {
 	a->is_open = true;
@@ -424,6 +446,8 @@ int audiences_note(struct cluster_state *s, const struct change *c)
 	if (!a->is_open)
 		return 0;
 	note_topics(s, &c->key);
+	if (c->key.kind == OBJECT_DIP)
+		note_locator(s, c);
 	if (c->key.kind != OBJECT_DIP || audiences_find_cover(&a->settings, addr) != NULL)
 		return a->topics.code;
 	const bool was_listed = audiences_lookup_address(&s->store, addr) != NULL;

@@ -147,13 +147,14 @@ static bool is_noop(const struct cluster_state *s, const struct change *c)
 	}
 }
 
-// Is it a DIP that has no `via`, and had none? Then it is the business of its host's agent only.
+// Returns true for a DIP that has neither a via nor a locator, and had none. It concerns only its host's agent.
 static bool is_of_one_host(const struct cluster_state *s, const struct change *c)
 {
 	if (c->key.kind != OBJECT_DIP)
 		return false;
 	const struct dip_info *old = store_lookup_address(&s->store, &c->key.addr);
-	return (old == NULL || !dip_info_has_via(old)) && (c->is_delete || !dip_info_has_via(&c->dip));
+	return (old == NULL || !dip_info_is_reached_elsewhere(old)) &&
+	       (c->is_delete || !dip_info_is_reached_elsewhere(&c->dip));
 }
 
 // A mark that changes has been there since it was made.
@@ -175,6 +176,13 @@ void cluster_state_keep_outside(const struct cluster_state *s, struct node_info 
 }
 
 int cluster_state_put(struct cluster_state *s, struct change *c, struct progress *p, struct error *err)
+{
+	if (c->key.kind == OBJECT_DIP)
+		return cluster_state_put_dip(s, c, p, err);
+	return cluster_state_put_as_is(s, c, p, err);
+}
+
+int cluster_state_put_as_is(struct cluster_state *s, struct change *c, struct progress *p, struct error *err)
 {
 	if (is_noop(s, c))
 		return 0;
@@ -567,6 +575,8 @@ uint32_t cluster_state_node_schema(const struct cluster_state *s, uint32_t schem
 	const struct site_size size = site_size_of(&s->store);
 	if (site_size_node_schema(&size) > needed)
 		needed = site_size_node_schema(&size);
+	if (s->index.n_located > 0) // they outlast the setting for a while
+		needed = features[FEATURE_LOCATORS].node_schema;
 	for (enum feature f = 0; f < N_FEATURES; f++)
 		if (s->n_using[f] > 0 && feature_is_enabled(f, schema) && features[f].node_schema > needed)
 			needed = features[f].node_schema;

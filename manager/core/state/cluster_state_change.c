@@ -1,6 +1,7 @@
 // One change of a command: the author's rights first, then the rules.
 #include <string.h>
 
+#include "common/model/objects/feature.h"
 #include "common/model/objects/machine.h"
 #include "common/model/objects/plain_step.h"
 #include "common/model/objects/site_size.h"
@@ -209,11 +210,23 @@ static int end_access(struct cluster_state *s, const struct change *c, struct pr
 	return code;
 }
 
+// Only its agent says which prefixes a host announces. An older client would drop them, and the locators with them.
+static void keep_prefixes(const struct store *store, struct node_info *host)
+{
+	const struct node_info *old = store_lookup_host(store, host->name);
+	if (old == NULL || !feature_is_enabled(FEATURE_LOCATORS, store->schema))
+		return;
+	host->n_prefixes = old->n_prefixes;
+	memcpy(host->prefixes, old->prefixes, sizeof host->prefixes);
+}
+
 static int take_other(struct cluster_state *s, struct change *c, struct progress *p, struct error *err)
 {
 	const bool is_agent = p->author.role == IDENTITY_AGENT;
 	if (is_agent && c->key.kind == OBJECT_HOST && !c->is_delete)
 		cluster_state_keep_outside(s, &c->node);
+	if (p->author.role == IDENTITY_OPERATOR && c->key.kind == OBJECT_HOST && !c->is_delete)
+		keep_prefixes(&s->store, &c->node);
 	if (c->key.kind == OBJECT_DRAIN && !c->is_delete)
 		c->mark.is_of_operator = s->store.schema >= SCHEMA_OWNERS && p->author.role == IDENTITY_OPERATOR;
 	bool is_step;
@@ -268,6 +281,8 @@ int cluster_state_take_change(struct cluster_state *s, struct change_list *chang
 	if (p->author.role == IDENTITY_NONE && changes_are_join(changes))
 		return take_of_join(s, changes, i, p, err);
 	struct change *c = &changes->items[i];
+	if (change_is_of_locator_plan(c))
+		return cluster_state_take_locator_plan(s, c, p, err);
 	const bool has_policy = i + 1 < changes->n && change_is_policy_of_attachment(changes, i + 1);
 	if (change_names_network(c))
 		return cluster_state_take_members(s, c, has_policy ? c + 1 : NULL, p, err);

@@ -22,6 +22,8 @@
 
 int cluster_state_touch(struct cluster_state *s, struct change *c, struct progress *p)
 {
+	if (c->key.kind == OBJECT_DIP && cluster_state_touch_locators(s, c, p) != 0)
+		return ERR_NO_MEMORY;
 	if (touched_list_append(&p->touched, &c->key, false) == 0 && cluster_state_replace(s, c) == 0)
 		return 0;
 	change_fini(c);

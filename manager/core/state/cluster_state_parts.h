@@ -76,6 +76,18 @@ NODISCARD int cluster_state_name_former_members(struct cluster_state *s, const s
 // Applies a change that rights and rules allow, and notes how to take it back.
 NODISCARD int cluster_state_put(struct cluster_state *s, struct change *c, struct progress *p, struct error *err);
 
+// The two parts of cluster_state_put. The first gives a DIP its locators, lets those rest that it gives up, and then
+// calls the second. It also fails with ERR_LIMIT.
+NODISCARD int cluster_state_put_dip(struct cluster_state *s, struct change *c, struct progress *p, struct error *err);
+NODISCARD int cluster_state_put_as_is(struct cluster_state *s, struct change *c, struct progress *p, struct error *err);
+
+// Does for the DIP that cluster_state_touch is about to store what cluster_state_put_dip does. ERR_NO_MEMORY.
+NODISCARD int cluster_state_touch_locators(struct cluster_state *s, struct change *c, struct progress *p);
+
+// Applies a change for which change_is_of_locator_plan is true. It does nothing if the state has changed since.
+NODISCARD int cluster_state_take_locator_plan(struct cluster_state *s, const struct change *c, struct progress *p,
+                                              struct error *err);
+
 // cluster_state_replace, and its key is touched; what it owns is freed on failure. ERR_NO_MEMORY.
 NODISCARD int cluster_state_touch(struct cluster_state *s, struct change *c, struct progress *p);
 

@@ -187,6 +187,7 @@ static int take_step(const struct cluster_state *s, const struct dip_info *asked
 	case MOVE_DONE_ALL: finish(&s->store, asked, &c->dip); return 0;
 	case MOVE_START:
 	case MOVE_STOP:
+	case MOVE_LOCATE:
 	case MOVE_NONE: break;
 	}
 	return error_set(err, ERR_INVALID, "move: step %u is not known here", asked->move.step);

@@ -11,6 +11,7 @@
 #include "manager/core/joining/join_rules.h"
 #include "manager/core/joining/token_rules.h"
 #include "manager/core/machines/machine_rules.h"
+#include "manager/core/networks/locator_rules.h"
 #include "manager/core/networks/member_rules.h"
 #include "manager/core/networks/prefix_rules.h"
 #include "manager/core/pools/pool_rules.h"
@@ -96,8 +97,9 @@ static int check_no_via(const struct cluster_state *s, const struct ip_addr *add
 		return 0;
 	if (s->hides_names)
 		return refuse_in_use(addr, field, err);
-	return error_set(err, ERR_CONFLICT, "%s: %s is the via of DIP %s; choose another address", field,
-	                 ip_addr_format(addr, text), ip_addr_format(&dip->dip, other));
+	return error_set(err, ERR_CONFLICT, "%s: %s is the %s of DIP %s; choose another address", field,
+	                 ip_addr_format(addr, text), dip_info_has_via(dip) ? "via" : "locator",
+	                 ip_addr_format(&dip->dip, other));
 }
 
 static int check_cluster(const struct cluster_state *s, const struct change *c, struct error *err)
@@ -477,6 +479,8 @@ int rules_check_unused(const struct cluster_state *s, const struct ip_addr *dip,
 		code = check_no_node_has(s, dip, NULL, "dip", err);
 	if (code == 0)
 		code = check_no_via(s, dip, NULL, "dip", err);
+	if (code == 0)
+		code = locator_rules_check_not_resting(&s->store, dip, err);
 	return code != 0 ? code : site_size_check_room(&s->store, SITE_DIPS, err);
 }
 
@@ -591,6 +595,8 @@ int rules_check_attachment(const struct cluster_state *s, struct dip_info *dip, 
 	if (code == 0)
 		code = check_no_via(s, &dip->dip, NULL, "dip", err);
 	if (code == 0)
+		code = locator_rules_check_not_resting(&s->store, &dip->dip, err);
+	if (code == 0)
 		code = check_via(s, dip, err);
 	return code != 0 ? code : check_interface_free(s, dip, err);
 }
@@ -681,6 +687,7 @@ static int check_by_kind(const struct cluster_state *s, struct change *c, uint64
 	case OBJECT_NETWORK: break; // cluster_state_take_network checks it, since its quotas depend on the author
 	case OBJECT_BLOCK_REST:
 		return c->is_delete ? 0 : error_set(err, ERR_INVALID, "block-rest: only the managers set it");
+	case OBJECT_LOCATOR_REST: return error_set(err, ERR_INVALID, "locator-rest: only the managers set it");
 	case OBJECT_DRAIN: return drains_check_change(s, c, err);
 	case OBJECT_UNHEALTHY:
 	case OBJECT_HOST_GONE:

@@ -21,6 +21,8 @@ static int check_not_reserved(const struct store *store, const struct change *c,
 		return error_set(err, ERR_INVALID, "access: the managers write tokens themselves; ask for one");
 	if (kind == OBJECT_BLOCK_REST)
 		return error_set(err, ERR_INVALID, "block-rest: only the managers end it; remove the hosts that are lost");
+	if (change_is_of_locator_plan(c))
+		return error_set(err, ERR_INVALID, "locator: only the managers set it");
 	if (kind == OBJECT_KEYS && c->keys.signing.id != 0)
 		return error_set(err, ERR_INVALID, "keys: only the managers create them; ask for new ones");
 	if (kind == OBJECT_UNHEALTHY || kind == OBJECT_HOST_GONE)

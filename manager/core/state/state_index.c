@@ -316,6 +316,18 @@ static int link_node(struct object_index *index, const struct node_info *node, i
 	return 0;
 }
 
+static int link_dip(struct state_index *x, const struct dip_info *dip, int sign)
+{
+	struct ip_addr addrs[DIP_LOCATORS + 1] = { [DIP_LOCATORS] = dip->via };
+	dip_info_list_locators(dip, addrs);
+	if (dip->located_version != 0)
+		x->n_located += (uint32_t)sign;
+	for (size_t i = 0; i < sizeof addrs / sizeof *addrs; i++)
+		if (!ip_addr_is_unspecified(&addrs[i]) && object_index_link(&x->vias, &addrs[i], dip, sign) != 0)
+			return ERR_NO_MEMORY;
+	return 0;
+}
+
 static int link_grant(struct state_index *x, const struct grant *g, int sign)
 {
 	for (uint32_t i = 0; g->who.role == IDENTITY_TENANT && i < g->n_dips; i++) {
@@ -358,8 +370,8 @@ static int link_object(struct state_index *x, const struct store *store, const s
 		return ERR_NO_MEMORY;
 	if (key->kind == OBJECT_VIP || key->kind == OBJECT_HISTORY)
 		return link_expiry(x, store, &key->addr, sign);
-	if (key->kind == OBJECT_DIP && dip_info_has_via(object))
-		return object_index_link(&x->vias, &((const struct dip_info *)object)->via, object, sign);
+	if (key->kind == OBJECT_DIP)
+		return link_dip(x, object, sign);
 	if (key->kind == OBJECT_MUX || key->kind == OBJECT_HOST)
 		return link_node(key->kind == OBJECT_MUX ? &x->muxes : &x->hosts, object, sign);
 	if (key->kind == OBJECT_GRANT)

@@ -47,7 +47,7 @@ struct state_index {
 	struct addr_index dependent_networks; // under the key 0: those that depend on a VM (networks/dependencies.h)
 	struct block_index blocks;
 	struct addr_index expiries; // of a generations_expire_ms: the VIPs whose history changes then
-	struct object_index vias; // struct dip_info
+	struct object_index vias; // struct dip_info, by its via and by each of its locators
 	struct object_index muxes; // struct node_info, by each of its addresses
 	struct object_index hosts; // likewise, with outside addresses
 	struct object_index tenant_grants; // struct grant, by each prefix of its DIPs
@@ -56,6 +56,7 @@ struct state_index {
 	struct tenant_usage total; // of all tenants
 	uint32_t n_disowned; // bindings
 	uint32_t n_closed_ports;
+	uint32_t n_located; // DIPs with a locator on any host
 };
 
 static inline struct pool_facts state_index_pool_facts(const struct state_index *x, const struct store *store)

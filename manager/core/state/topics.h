@@ -67,7 +67,7 @@ struct topic {
 	struct interest_list follows; // of a host; sorted by the topics' pointers
 	// Of a host or VIP, for audiences.c:
 	struct interest_list causes; // the interests that it gives rise to, with a reference each
-	struct addr_list vias; // of a VIP: its servers that have a `via`; sorted
+	struct addr_list vias; // of a VIP: its servers whose via or locator its followers need; sorted
 	bool is_fastpath_peer;
 	bool is_stale; // these three are to be worked out anew
 	struct topic *next_stale;

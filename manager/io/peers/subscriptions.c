@@ -285,6 +285,19 @@ static void register_max_ttl(struct peer *p)
 	sub->node.sends_max_ttl = sub->role == ROLE_MUX && sub->sends_max_ttl && !may_send_lower;
 }
 
+// Without networks.locators a host's prefixes stay as they are, since older replicas could not store them.
+static void register_prefixes(struct peer *p)
+{
+	const struct store *store = &p->server->machine.state.store;
+	struct node_info *node = &p->subscribe.node;
+	const struct node_info *old = p->subscribe.role == ROLE_AGENT ? store_lookup_host(store, node->name) : NULL;
+	node->n_prefixes = old != NULL ? old->n_prefixes : 0;
+	if (old != NULL)
+		memcpy(node->prefixes, old->prefixes, sizeof node->prefixes);
+	if (p->subscribe.role == ROLE_AGENT && store->settings.has_locators)
+		subscribe_copy_prefixes(&p->subscribe, node);
+}
+
 // Earlier managers would not derive the machine's DIPs.
 static int check_shared(const struct peer *p, struct error *err)
 {
@@ -348,6 +361,7 @@ void subscriptions_on_request(struct peer *p, const struct message *m)
 	renewal_service_note_generation(p, m->issuer_generation);
 	leave_out_unknown(p);
 	register_max_ttl(p);
+	register_prefixes(p);
 	distrust_tenant(p);
 	if (p->subscribe.role == ROLE_AGENT)
 		cluster_state_keep_outside(&p->server->machine.state, &p->subscribe.node);

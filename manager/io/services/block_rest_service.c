@@ -2,6 +2,7 @@
 
 #include "common/base/memory.h"
 #include "common/io/os/log.h"
+#include "manager/core/networks/locator_plan.h"
 #include "manager/core/networks/network_rules.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/node.h"
@@ -17,6 +18,7 @@ struct block_rest_service {
 	bool is_proposed;
 	uint64_t first_version; // of this leader. A node that it has never seen may hold any version up to this one
 	struct name_table away[2]; // struct away_node, of the hosts and of the muxes that have left this leader
+	struct locator_plan locators;
 };
 
 static struct held_versions find_held_versions(const struct server *s, enum node_role role, const char *name)
@@ -66,7 +68,55 @@ static void forget_nodes(struct server *s)
 static void begin_afresh(struct server *s)
 {
 	forget_nodes(s);
+	s->block_rests->locators = (struct locator_plan){ 0 };
 	s->block_rests->first_version = s->machine.state.store.version;
+}
+
+static uint64_t find_host_version(const char *host, const void *server)
+{
+	const struct node *node = roster_lookup(((const struct server *)server)->roster, ROLE_AGENT, host);
+	return node != NULL ? node_version(node) : 0;
+}
+
+// Appends the hosts whose agents subscribed before networks.locators was turned on. It waits for pending commands,
+// which may change the same hosts.
+static int list_hosts_with_new_prefixes(const struct server *s, struct change_list *changes)
+{
+	const struct store *store = &s->machine.state.store;
+	const uint32_t most = changes->n + LOCATOR_STEPS_PER_COMMAND;
+	if (!store->settings.has_locators || replica_n_pending(s->replica) > 0)
+		return 0;
+	for (uint32_t i = 0; i < store->hosts.n && changes->n < most; i++) {
+		const struct node_info *host = store_host(store, i);
+		const struct node *node = roster_lookup(s->roster, ROLE_AGENT, host->name);
+		if (node == NULL || subscribe_has_prefixes_of(node->subscribe, host))
+			continue;
+		struct change put = { .key = object_key_of(OBJECT_HOST, host), .node = *host };
+		subscribe_copy_prefixes(node->subscribe, &put.node);
+		if (change_list_append(changes, &put) != 0)
+			return ERR_NO_MEMORY;
+	}
+	return 0;
+}
+
+// Appends the changes that no node holds up any longer. `held` has room for all nodes and one more.
+static int list_due_changes(struct server *s, struct held_versions *held, struct change_list *changes)
+{
+	const struct cluster_state *state = &s->machine.state;
+	const struct store *store = &state->store;
+	struct locator_acks acks = { .of_host = find_host_version, .user = s, .nodes = held };
+	held[0] = (struct held_versions){ store->version, UINT64_MAX };
+	acks.n_nodes = list_held_versions(s, ROLE_MUX, &store->muxes, held, 1);
+	if (acks.n_nodes <= store->muxes.n) // not all are away
+		acks.of_muxes = held[0].acknowledged;
+	acks.n_nodes = list_held_versions(s, ROLE_AGENT, &store->hosts, held, acks.n_nodes);
+	if (count_resting(s) > 0 && network_rules_list_rested(store, held, acks.n_nodes, changes) != 0)
+		return ERR_NO_MEMORY;
+	if (!locator_plan_is_needed(store, &state->index))
+		return 0;
+	if (list_hosts_with_new_prefixes(s, changes) != 0)
+		return ERR_NO_MEMORY;
+	return locator_plan_next(&s->block_rests->locators, store, &state->index, &acks, changes);
 }
 
 static void end_rests(struct server *s)
@@ -74,15 +124,14 @@ static void end_rests(struct server *s)
 	const struct store *store = &s->machine.state.store;
 	struct state_command command = { 0 };
 	struct error err = { 0 };
-	if (count_resting(s) == 0 || s->block_rests->is_proposed)
+	if (s->block_rests->is_proposed)
+		return;
+	if (count_resting(s) == 0 && !locator_plan_is_needed(store, &s->machine.state.index))
 		return;
 	struct held_versions *held = memory_array(1 + store->muxes.n + store->hosts.n, sizeof *held);
 	if (held == NULL)
 		return;
-	held[0] = (struct held_versions){ store->version, UINT64_MAX };
-	uint32_t n = list_held_versions(s, ROLE_MUX, &store->muxes, held, 1);
-	n = list_held_versions(s, ROLE_AGENT, &store->hosts, held, n);
-	if (network_rules_list_rested(store, held, n, &command.changes) == 0 && command.changes.n > 0) {
+	if (list_due_changes(s, held, &command.changes) == 0 && command.changes.n > 0) {
 		s->block_rests->is_proposed = true;
 		if (server_propose(s, &command, on_ended, s, &err) != 0)
 			on_ended(&err, 0, s);
@@ -107,6 +156,10 @@ static void fill(const struct server *s, struct counter *counters, uint32_t *n)
 {
 	snat_stats_put(counters, n, "used_networks", s->machine.state.store.networks.n);
 	snat_stats_put(counters, n, "resting_blocks", count_resting(s));
+	if (!s->machine.state.store.settings.has_locators)
+		return;
+	snat_stats_put(counters, n, "resting_locators", s->machine.state.store.locator_rests.n);
+	snat_stats_put(counters, n, "routed_members", s->block_rests->locators.n_routed);
 }
 
 const struct service block_rest_service_hooks = {

@@ -1,4 +1,5 @@
-// Ends the rests of freed blocks once every mux and host has acknowledged them (manager/core/networks/network_rules.h).
+// Proposes, once a second, what has waited for the acknowledgements of muxes and hosts: the end of freed blocks' rests
+// (manager/core/networks/network_rules.h), and the steps of locators (locator_plan.h).
 #pragma once
 
 #include "manager/io/service.h"

@@ -3,6 +3,7 @@
 #include "common/packet/fragments.h"
 #include "common/packet/icmp_error.h"
 #include "mux/core/path/member_tunnel.h"
+#include "mux/core/path/relay.h"
 #include "mux/core/path/verdict.h"
 #include "mux/core/path/vip_ping.h"
 #include "common/base/allowance.h"
@@ -183,7 +184,7 @@ void gate_enter_window(struct gate *g, struct vip_meter *m, uint32_t slot, uint3
 	m->window = g->window;
 	m->n = 0;
 	m->weight = weight;
-	if (g->clock.read_ns != NULL)
+	if (g->clock.read_ns != NULL && slot != GATE_RELAY) // the filters relay nothing
 		m->share_due = UINT64_MAX;
 	const uint64_t pps = gate_share_pps(g, weight);
 	m->share_price = pps == 0 ? 0 : allowance_price(pps);
@@ -195,7 +196,9 @@ void gate_enter_window(struct gate *g, struct vip_meter *m, uint32_t slot, uint3
 static uint32_t slot_of(const struct mux_tables *t, struct addr_ref dst)
 {
 	const struct vip_entry *vip = vip_lookup(t, dst, 0, 0);
-	return vip != NULL ? vip->slot : VIP_SLOTS_MAX;
+	if (vip != NULL)
+		return vip->slot;
+	return relay_is_for_member(t, dst) ? GATE_RELAY : VIP_SLOTS_MAX;
 }
 
 enum drop_reason gate_refuse(struct mux_worker *w, uint32_t slot, uint32_t len, enum drop_reason reason)

@@ -7,6 +7,7 @@
 // Overload: the gate counts what comes for each VIP, and after each window shares what the mux can do (overload.h) among those that
 // asked for it (fair_share.h). Each gets a rate and not a probability: who stays below its share loses nothing, even when others
 // change what they do, and of who is above, every packet has the same chance. What is for no VIP is one of them, of weight 1.
+// The packets that the mux relays to members (relay.h) are another one.
 // The node's own traffic never comes here (own_first.h).
 // Memory: 4.2 MB for VIP_SLOTS_MAX, of which only what VIPs use is ever touched.
 // Several workers have a gate each. A VIP's limits hold for all of them together; a fair share is one of what a worker can do.
@@ -19,7 +20,8 @@
 #include "mux/core/path/limit_signs.h"
 #include "mux/core/path/pipeline.h"
 
-#define GATE_METERS (VIP_SLOTS_MAX + 1) // the last one: of what is for no VIP
+#define GATE_RELAY (VIP_SLOTS_MAX + 1) // the meter of relayed packets. VIP_SLOTS_MAX is that of what is for no VIP
+#define GATE_METERS (GATE_RELAY + 1)
 
 struct vip_meter { // times as allowance.h has them
 	uint64_t share_due; // UINT64_MAX: it is among the dues that the gate shares with filters

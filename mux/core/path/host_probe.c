@@ -3,12 +3,24 @@
 #include "common/packet/encap.h"
 #include "common/packet/signed/role_notice.h"
 #include "mux/core/path/encap_sources.h"
+#include "mux/core/path/relay.h"
 #include "mux/core/path/vip_ping.h"
 
 uint32_t host_probe_full_bytes(uint32_t mtu, bool is_ip6)
 {
 	const uint32_t n_bytes = PATH_PACKET_BYTES_MAX + (is_ip6 ? ENCAP6_BYTES : ENCAP_BYTES);
 	return mtu < n_bytes || mtu > MTU_STANDARD_MAX ? mtu : n_bytes;
+}
+
+// Returns the address at which the tunnels for `addr` arrive. An agent names a member by its DIP.
+static struct pin_addr locate(const struct mux_tables *t, const struct pin_addr *addr)
+{
+	const struct addr_ref dip = family_find_ref(t->handles, addr);
+	if (!relay_is_for_member(t, dip))
+		return *addr;
+	struct pin_addr locator;
+	addr_handles_expand(t->handles, vias_find(&t->vias, dip), locator.bytes);
+	return locator;
 }
 
 uint32_t host_probe_write(const struct mux_worker *w, const struct mux_tables *t, const struct path_note *probe,
@@ -44,19 +56,20 @@ uint32_t host_probe_write(const struct mux_worker *w, const struct mux_tables *t
 	} else if (probe->asks_pins) {
 		p.flags = PATH_ASKS_PINS;
 	}
+	const struct pin_addr dst = locate(t, &probe->addr);
 	uint8_t *outer = frame + ETH_BYTES;
 	if (is_ip6) {
 		eth_write_ip6(frame, gateway, &s->mac);
-		encap_write_ip6(outer, s->address6, probe->addr.bytes, n_bytes, true, ip6_begin(0, 0));
+		encap_write_ip6(outer, s->address6, dst.bytes, n_bytes, true, ip6_begin(0, 0));
 	} else {
 		struct encap_template template;
-		encap_template_init(&template, s->address, pin_addr_to_ip4(&probe->addr));
+		encap_template_init(&template, s->address, pin_addr_to_ip4(&dst));
 		eth_write_ip4(frame, gateway, &s->mac);
 		encap_write_ip4(outer, &template, ip4_begin(0, n_bytes), 0);
 	}
 	if (!is_notice && probe->source != 0)
 		encap_sources_set(&s->encap_sources, outer, probe->source - 1u);
-	path_probe_write(&p, cluster_key_own_bytes(&key), &probe->addr, n_bytes, outer + overhead);
+	path_probe_write(&p, cluster_key_own_bytes(&key), &dst, n_bytes, outer + overhead);
 	return ETH_BYTES + overhead + n_bytes;
 }
 

@@ -11,6 +11,7 @@
 #include "mux/core/path/offer_relay.h"
 #include "mux/core/path/own_traffic.h"
 #include "mux/core/path/refusal.h"
+#include "mux/core/path/relay.h"
 #include "mux/core/path/snat_path.h"
 #include "mux/core/path/vip_icmp.h"
 #include "mux/core/path/vip_ping.h"
@@ -115,6 +116,8 @@ FOR_EACH_FAMILY void take_vip_packet_or_fragment(struct mux_worker *w, const str
 		mux_drop(w, f, DROP_NO_CONFIG);
 	else if (!p->is_ip6 && addr_ref_is_handle(p->dst)) // no handle: what the packet says
 		mux_drop(w, f, DROP_NOT_A_VIP);
+	else if (relay_is_for_member(t, p->dst))
+		relay_take(w, t, f, p);
 	else if (is_fragment)
 		fragment_path_take(w, t, f, p);
 	else if (!ip_protocol_is_tunnel(p->protocol) || !take_member_tunnel(w, t, f, p))

@@ -7,7 +7,10 @@
 
 struct table_dip table_dip_of(const struct dip_info *dip)
 {
-	return (struct table_dip){ .dip = dip->dip, .via = dip->via, .host_id = cluster_keys_host_id(dip->host) };
+	struct table_dip entry = { .dip = dip->dip, .host_id = cluster_keys_host_id(dip->host) };
+	if (dip_info_is_reached_elsewhere(dip))
+		entry.via = dip_info_tunnel_dst(dip);
+	return entry;
 }
 
 struct table_host table_host_of(const struct node_info *host)
@@ -76,6 +79,7 @@ int tables_change_note(struct tables_change *c, const struct store *store, const
 	case OBJECT_SETTINGS: // the others are always taken over
 		c->is_all |=
 			store->settings.announces_on_segment != (!change->is_delete && change->settings.announces_on_segment);
+		c->is_all |= store->settings.has_locators != (!change->is_delete && change->settings.has_locators);
 		c->is_all |= !change->is_delete && memcmp(store->settings.network_prefixes, change->settings.network_prefixes,
 		                                          sizeof store->settings.network_prefixes) != 0;
 		break;

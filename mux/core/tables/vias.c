@@ -30,7 +30,7 @@ static int make_room(struct vias *v)
 {
 	if (2 * v->n < v->mask)
 		return 0;
-	struct vias grown = { .n = v->n, .mask = 2 * v->mask | 3 };
+	struct vias grown = { .n = v->n, .n_locators = v->n_locators, .mask = 2 * v->mask | 3 };
 	grown.items = memory_array(grown.mask + 1, sizeof *grown.items);
 	if (grown.items == NULL)
 		return ERR_NO_MEMORY;
@@ -48,6 +48,7 @@ static void remove_dip(struct vias *v, struct addr_ref dip)
 	uint32_t hole = place_of(v, dip);
 	if (addr_ref_is_none(v->items[hole].dip))
 		return;
+	v->n_locators -= via_is_locator(v->items[hole]);
 	for (uint32_t i = (hole + 1) & v->mask; !addr_ref_is_none(v->items[i].dip); i = (i + 1) & v->mask) {
 		if (((i - via_at(v, v->items[i].dip)) & v->mask) < ((i - hole) & v->mask))
 			continue;
@@ -71,6 +72,7 @@ int vias_set(struct vias *v, struct addr_handles *handles, const struct ip_addr 
 		return ERR_NO_MEMORY;
 	v->items[place_of(v, item.dip)] = item;
 	v->n++;
+	v->n_locators += via_is_locator(item);
 	return 0;
 }
 
@@ -80,8 +82,9 @@ int vias_create(const struct store *store, struct addr_handles *handles, struct 
 	*ret_vias = (struct vias){ 0 };
 	for (uint32_t i = 0; code == 0 && i < store->dips.n; i++) {
 		const struct dip_info *dip = store_dip(store, i);
-		if (dip_info_has_via(dip))
-			code = vias_set(ret_vias, handles, &dip->dip, &dip->via);
+		const struct ip_addr via = dip_info_tunnel_dst(dip);
+		if (dip_info_is_reached_elsewhere(dip))
+			code = vias_set(ret_vias, handles, &dip->dip, &via);
 	}
 	if (code != 0)
 		vias_fini(ret_vias);

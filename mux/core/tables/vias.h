@@ -1,4 +1,5 @@
-// Where packets for a DIP are sent: to itself, unless it has an address of the other family for that (struct dip_info, via).
+// Where packets for a DIP are sent: to itself, unless it has a via or a locator (dip_info_tunnel_dst). Both are called
+// vias here.
 //
 // Open addressing, at most half full; of DIPs with a via only. Memory: 16 to 32 bytes for each. Threads: changed while no worker
 // reads them; read by any worker.
@@ -17,9 +18,16 @@ struct via {
 
 struct vias {
 	uint32_t n;
+	uint32_t n_locators; // of them
 	uint32_t mask;
 	struct via *items; // NULL before the first
 };
+
+// Returns true if the entry has a locator, which is the only via of its DIP's family.
+static inline bool via_is_locator(struct via item)
+{
+	return !addr_ref_equal(item.dip, item.via) && addr_ref_is_handle(item.dip) == addr_ref_is_handle(item.via);
+}
 
 // ERR_NO_MEMORY.
 NODISCARD int vias_create(const struct store *store, struct addr_handles *handles, struct vias *ret_vias);

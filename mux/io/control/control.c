@@ -13,6 +13,7 @@
 #include "common/io/node/store_file.h"
 #include "common/io/os/iteration_meter.h"
 #include "common/bpf/loader/xdp.h"
+#include "common/model/objects/machine.h"
 #include "mux/core/routes/last_resort.h"
 #include "mux/io/explainer.h"
 #include "mux/io/last_state.h"
@@ -37,6 +38,7 @@ struct control {
 	struct manager_link *link;
 	struct updater updater;
 	struct vip_announcer *announcer;
+	bool relays; // it attracts the packets for networks.prefixes
 	struct segment_speaker *speaker;
 	struct vip_sums bases[VIP_SLOTS_MAX]; // what a slot had counted before it was this VIP's
 	struct last_state *last_state; // NULL: nothing is remembered
@@ -398,8 +400,24 @@ static void on_slots(void *user)
 	}
 }
 
-static void steer(const struct control *c, const struct tables_change *change)
+// Returns true if the mux is to relay packets to members. Locators outlast their setting for a while. Its filters would
+// take the packets of members that run on its own machine, so a mux beside such an agent relays nothing.
+static bool should_relay(const struct control *c)
 {
+	const struct store *store = &c->updater.store;
+	const struct mux_tables *live = c->updater.tables.live;
+	if (live == NULL || (!store->settings.has_locators && live->vias.n_locators == 0))
+		return false;
+	const struct node_info *host = store_lookup_machine(store, &c->parts.config->node.address.addr);
+	return host == NULL || !host->routes_follow;
+}
+
+static void steer(const struct control *c, const struct tables_change *change, bool has_relay_changed)
+{
+	const struct cluster_settings *settings = &c->updater.store.settings;
+	if (has_relay_changed || (c->relays && change->is_all))
+		shared_uplink_set_relayed(c->parts.shared, settings->network_prefixes,
+		                          c->relays ? settings->n_network_prefixes : 0);
 	for (uint32_t i = 0; i < change->n_vips; i++)
 		shared_uplink_follow_vip(c->parts.shared, &c->updater.store, &change->vips[i]);
 	shared_uplink_commit(c->parts.shared, &c->updater.store, change->is_all);
@@ -416,11 +434,16 @@ static void on_published(const struct tables_change *change, void *user)
 		obey_lockout(c);
 	}
 	membership_socket_learn(c->membership, &c->updater.store);
-	steer(c, change);
+	const bool has_relay_changed = should_relay(c) != c->relays;
+	if (has_relay_changed) {
+		c->relays = !c->relays;
+		vip_announcer_set_relays(c->announcer, c->relays);
+	}
+	steer(c, change, has_relay_changed);
 	path_prober_on_hosts(c->prober, &c->updater.store, change);
 	source_switch_on_config(c->source_switch);
 	apply_drain_mark(c);
-	if (change->is_all || announcement_state(&c->announcement) != state)
+	if (change->is_all || has_relay_changed || announcement_state(&c->announcement) != state)
 		announce(c);
 	else
 		vip_announcer_on_change(c->announcer, change);
@@ -829,7 +852,8 @@ const char *control_check_start(void *control)
 void control_drain(struct control *c, uint32_t timeout_ms, control_drained_fn on_drained, void *user)
 {
 	announcement_stop(&c->announcement, vip_packets(c), now_of_clock());
-	bool waits = timeout_ms > 0 && (c->parts.routes->counts.n_announced > 0 || segment_speaker_needs_drain(c->speaker));
+	bool waits = timeout_ms > 0 &&
+	             (c->parts.routes->counts.n_announced > 0 || c->relays || segment_speaker_needs_drain(c->speaker));
 	if (!waits)
 		c->announcement.is_quiet = true;
 	announce(c);

@@ -60,6 +60,11 @@ REPLACE(shared_uplink_set_addresses, void, struct shared_uplink *u, struct ip_pr
 		CHECK(filter_set_put(&filter_set, ADDRESS_SET_ADDRESSES, &prefixes[i].addr, 128));
 }
 
+REPLACE(shared_uplink_set_relayed, void, struct shared_uplink *u, const struct ip_prefix *prefixes, uint32_t n)
+{
+	CHECK(n == 0); // a pair has no locators
+}
+
 REPLACE(shared_uplink_steering, struct filter_set *, struct shared_uplink *u)
 {
 	return &filter_set;

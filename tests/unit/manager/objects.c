@@ -436,6 +436,7 @@ static void parse_put(struct words *w, enum object_kind kind, struct change *c)
 	case OBJECT_JOIN:
 	case OBJECT_NETWORK:
 	case OBJECT_BLOCK_REST:
+	case OBJECT_LOCATOR_REST:
 	case OBJECT_FREED_POLICY:
 	case OBJECT_FORMER_DIP:
 	case OBJECT_POOL:

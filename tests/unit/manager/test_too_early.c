@@ -27,6 +27,7 @@ static const char *const commands[N_FEATURES] = {
 	[FEATURE_DIRECT_SEGMENT] = VIP("announce: segment, " WEB) " && ctl vip give 203.0.113.10 10.1.1.11 --direct",
 	[FEATURE_SPREAD] = "ctl settings set mux.spread=on",
 	[FEATURE_AGENT_PING] = "ctl settings set health.agent_ping_ms=1000",
+	[FEATURE_LOCATORS] = "ctl settings set networks.locators=true",
 	[FEATURE_EVENT_SUMMARIES] = "ctl settings set health.event_summaries=on",
 	[FEATURE_DHCP_RENEWAL] = "ctl settings set dhcp.renew_s=60",
 	[FEATURE_PREFER] = VIP("serve: holder, prefer: mux1, " WEB),

@@ -14,6 +14,7 @@
 #include "hostagent/core/path/ingress/ingress.h"
 #include "hostagent/core/path/local/local.h"
 #include "hostagent/core/path/lookup/lookup.h"
+#include "hostagent/core/path/network/locators.h"
 #include "hostagent/core/path/network/port.h"
 #include "hostagent/core/path/output/output.h"
 #include "hostagent/core/path/output/rewrite.h"
@@ -155,6 +156,16 @@ static void note_owners(const struct agent *a, const struct flow_tuple *tuple, s
 		return;
 	for (uint32_t i = 0; i < bucket.n; i++)
 		r->dips[r->n_dips++].dip = addr_of(a, bucket.dips[i]);
+}
+
+// The packet itself keeps the DIP, by which the client finds the next host.
+static void note_locator(const struct agent *a, const struct agent_packet *p, struct explain_answer *r)
+{
+	uint8_t headers[ETH_BYTES + IP6_BYTES];
+	const uint32_t n = p->len < sizeof headers ? p->len : sizeof headers;
+	memcpy(headers, p->frame, n);
+	if (locators_to_uplink(a->config, headers, n))
+		r->locator = addr_in(headers + ETH_BYTES, true);
 }
 
 static void note_sent(const struct agent_packet *p, struct explain_answer *r)
@@ -314,6 +325,8 @@ static uint32_t follow(struct agent_explainer *x, const struct agent *a, const s
 		r->begins = true;
 	if (io->verdict != AGENT_HAND_OVER && !x->is_reply) {
 		note_verdict(io, r);
+		if (r->verdict == EXPLAIN_SENT)
+			note_locator(a, io, r);
 		if (query->is_from_vm || !x->is_whole_packet || r->verdict != EXPLAIN_DELIVERED)
 			return NO_SHARD;
 		note_interface(a, io->port, r);

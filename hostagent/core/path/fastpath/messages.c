@@ -16,7 +16,11 @@ bool fastpath_parse_tunnel_dst(const struct agent *a, const struct pin_addr *way
 
 struct addr_ref fastpath_local_dip(const struct agent *a, struct addr_ref way, const uint8_t *way6)
 {
-	return agent_dip_at(a, addr_ref_is_ip6(way) ? agent_lookup_handle(a, way6) : way);
+	const struct addr_ref addr = addr_ref_is_ip6(way) ? agent_lookup_handle(a, way6) : way;
+	if (a->config == NULL)
+		return ADDR_REF_NONE;
+	const struct addr_ref member = addr_pair_lookup(&a->config->local_locators, addr);
+	return agent_dip_at(a, addr_ref_is_none(member) ? addr : member);
 }
 
 // The whole address of what the tables know by 32 bits, but of a tag.
@@ -41,7 +45,7 @@ static struct fastpath_message message_of(const struct agent *a, const struct fl
 		.from = whole_addr(a, flow->vip),
 		.to = remote,
 		.count = count,
-		.way = whole_addr(a, agent_config_way_to(a->config, flow->dip)),
+		.way = whole_addr(a, agent_config_public_way_to(a->config, flow->dip)),
 	};
 }
 
@@ -84,7 +88,7 @@ void fastpath_answer(struct agent *a, struct addr_ref dip, const struct fastpath
 		                                       .to = m->from,
 		                                       .count = count,
 		                                       .echo = m->count,
-		                                       .way = whole_addr(a, agent_config_way_to(a->config, dip)) } };
+		                                       .way = whole_addr(a, agent_config_public_way_to(a->config, dip)) } };
 	if (note.message.key_id == 0 || !fastpath_parse_tunnel_dst(a, &m->way, &note.way))
 		return;
 	memcpy(note.way6, m->way.bytes, IP6_ADDR_BYTES);

@@ -157,6 +157,9 @@ json_t *address_json_make(const struct address_view *view, const struct dip_info
 	const struct dip_status *status = node_lookup_dip(host, &dip->dip);
 	json_t *row = json_pack("{s:o}", "dip", json_from_addr(&dip->dip));
 	put_port(row, dip);
+	const struct ip_addr locator = dip_info_published_locator(dip);
+	if (!ip_addr_is_unspecified(&locator))
+		json_object_set_new(row, "locator", json_from_addr(&locator));
 	json_object_set_new(row, "state", json_string(find_state(view->state, host, dip, status)));
 	json_object_set_new(row, "flows", status != NULL ? json_integer(status->flows) : json_null());
 	const bool is_probed = put_vips(row, view, &dip->dip);

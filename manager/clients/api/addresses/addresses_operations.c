@@ -14,6 +14,7 @@ static const struct shape shapes[] = {
 	  "A DIP's counters, summed over the VIPs that the caller may see. They fall when it leaves a VIP." },
 	{ "Address",
 	  "{dip: address, host: string, vm: string, interface: string, mac: string|null, via: address|null, "
+	  "locator?: address (The address of its host's prefix at which the fabric reaches a member), "
 	  "state: string (attached, draining, pending, stopped, host-unreachable, or what is wrong with its port), "
 	  "flows: integer|null, vips: [address] (At most 100), more_vips?: boolean (There may be others), drains: "
 	  "[AddressDrain], "

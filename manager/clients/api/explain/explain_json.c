@@ -84,6 +84,7 @@ static json_t *make_mux(const struct explain_trace *t)
 	put_addr(mux, "dip", &a->dip);
 	put_addr(mux, "tunnel_from", &a->from);
 	put_addr(mux, "tunnel_to", &a->to);
+	put_addr(mux, "locator", &a->locator);
 	json_object_set_new(mux, "shares", make_shares(a));
 	return mux;
 }
@@ -110,6 +111,7 @@ static json_t *make_host(const struct explain_hop *h)
 	put_number(host, "vip_port", a->vip_port);
 	json_object_set_new(host, "owners", make_dips(a));
 	put_addr(host, "sent_to", &a->to);
+	put_addr(host, "locator", &a->locator);
 	put_addr(host, "next_hop", &a->next_hop);
 	const bool has_back = a->verdict == EXPLAIN_DELIVERED;
 	put_text(host, "answer_verdict", has_back ? verdict_name(a->back) : "");

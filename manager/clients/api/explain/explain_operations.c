@@ -44,7 +44,8 @@ static const struct shape shapes[] = {
 	  "{name: string|null, state: string|null, verdict: ExplainVerdict|null, reason: string|null, overloaded: boolean, "
 	  "endpoint: boolean, bucket: integer, buckets: integer, owner: address|null, had_other_owners: boolean, "
 	  "pinned: boolean, leased: boolean, whole: boolean, dip: address|null, tunnel_from: address|null, "
-	  "tunnel_to: address|null, shares: [{dip: address, buckets: integer}], "
+	  "tunnel_to: address|null, locator: address|null (at which the fabric reaches that member), "
+	  "shares: [{dip: address, buckets: integer}], "
 	  "cached: boolean (the kernel carries the flow)}",
 	  "The answer of the mux." },
 	{ "ExplainHost",
@@ -52,6 +53,7 @@ static const struct shape shapes[] = {
 	  "begins: boolean, direct: boolean, whole: boolean, as_is: boolean, dip: address|null, dip_port: integer, "
 	  "interface: string|null, client_port_at_vm: integer, vip: address|null, vip_port: integer, owners: [address], "
 	  "sent_to: address|null, answer_verdict: ExplainVerdict|null, answer_reason: string|null, "
+	  "locator: address|null (at which the fabric reaches the member that it is sent to), "
 	  "next_hop: address|null (the member that a route of the private network leads to), "
 	  "cached: boolean (the kernel carries the flow)}",
 	  "The answer of a host's agent." },

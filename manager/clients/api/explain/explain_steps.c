@@ -249,6 +249,20 @@ static void say_cache(json_t *steps, const struct explain_answer *a)
 		say(steps, "cache", "the kernel carries this flow by itself");
 }
 
+// Names the address to which a node really sends a member's packet, and says if the managers have another one.
+static void say_locator(json_t *steps, const struct explain_trace *t, const struct explain_answer *a)
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	const struct dip_info *dip = store_lookup_dip(t->state, &a->to);
+	if (ip_addr_is_unspecified(&a->locator))
+		return;
+	ip_addr_format(&a->locator, text);
+	if (dip != NULL && ip_addr_equal(&dip->locator, &a->locator))
+		say(steps, "locator", "the fabric carries it to %s, an address of %s", text, dip->host);
+	else
+		say(steps, "locator", "the fabric carries it to %s, which is out of date", text);
+}
+
 static void say_mux(json_t *steps, const struct explain_trace *t)
 {
 	const struct explain_answer *a = &t->at_mux;
@@ -267,6 +281,7 @@ static void say_mux(json_t *steps, const struct explain_trace *t)
 	say_bucket(steps, t);
 	if (a->verdict == EXPLAIN_SENT) {
 		say(steps, "tunnel", "%s -> %s", ip_addr_format(&a->from, from), ip_addr_format(&a->to, to));
+		say_locator(steps, t, a);
 		say_cache(steps, a);
 		conclude(steps, "passed", "the mux sends the packet through a tunnel to %s", to);
 	} else if (a->reason[0] != '\0') {
@@ -502,6 +517,7 @@ static bool say_first_host(json_t *steps, const struct explain_trace *t, const s
 		conclude(steps, "passed", "the agent does not change the source");
 	}
 	say_walls(steps, t, a);
+	say_locator(steps, t, a);
 	return !is_refused && a->verdict != EXPLAIN_HELD;
 }
 
@@ -567,6 +583,7 @@ static void say_routed(json_t *steps, const struct explain_trace *t, const struc
 	if (t->route.is_set)
 		say(steps, "route", "%s via %s", ip_prefix_format(&t->route.prefix, prefix), via);
 	say(steps, "tunnel", "the packet goes unchanged to %s", via);
+	say_locator(steps, t, &t->hops[0].answer);
 	conclude(steps, "passed", "the agent sends the packet through a tunnel to %s", via);
 	if (t->err.code == 0 && store_lookup_dip(t->state, next_hop) != NULL)
 		say_receiver(steps, t, next_hop);

@@ -30,6 +30,12 @@ static void add_note(json_t *notes, enum note_type type)
 	json_array_append_new(notes, json_pack("{s:s, s:s}", "what", row->word, "text", row->text));
 }
 
+// Adds a note whose row has no text, and takes over `text`.
+static void add_named_note(json_t *notes, enum note_type type, json_t *text)
+{
+	json_array_append_new(notes, json_pack("{s:s, s:o}", "what", note_rows[type].word, "text", text));
+}
+
 static bool is_finalized(const struct cluster_view *v)
 {
 	const uint64_t schema = cluster_reply_counter(cluster_view_best(v), "schema", UINT64_MAX);
@@ -50,15 +56,16 @@ json_t *cluster_notes_make(const struct cluster_view *v)
 	for (size_t i = 0; i < sizeof walls / sizeof *walls; i++)
 		if (cluster_reply_counter(best, walls[i].counter, 0) != 0)
 			add_note(notes, walls[i].note);
+	const uint64_t n_routed = cluster_reply_counter(best, "routed_members", 0);
+	if (n_routed > 0)
+		add_named_note(notes, CLUSTER_NOTE_MEMBERS_ROUTED,
+		               json_sprintf("networks.locators is on, and the routers still hold %llu %s of members. If that "
+		                            "number stays, `anantactl dip list` shows no locator for them: their hosts are "
+		                            "away, or need a prefix with free addresses",
+		                            (unsigned long long)n_routed, n_routed == 1 ? "route" : "routes"));
 	if (cluster_reply_counter(best, "state_ahead_us", 0) / 1000 >= CLOCK_ERROR_NOTED_MS)
 		add_note(notes, CLUSTER_NOTE_STATE_AHEAD);
 	return notes;
-}
-
-// Adds a note whose row has no text, and takes over `text`.
-static void add_named_note(json_t *notes, enum note_type type, json_t *text)
-{
-	json_array_append_new(notes, json_pack("{s:s, s:o}", "what", note_rows[type].word, "text", text));
 }
 
 // Notes the first mux that cannot use its link-local sources.

@@ -51,7 +51,7 @@ static json_t *format_host(const char *host, const json_t *move)
 
 struct table *dip_view_create_table(void)
 {
-	return table_create("@DIP ?@VIA HOST ?VM INTERFACE MAC STATE <FLOWS VIPS DRAINED ~HEALTH=health_text");
+	return table_create("@DIP ?@VIA ?LOCATOR HOST ?VM INTERFACE MAC STATE <FLOWS VIPS DRAINED ~HEALTH=health_text");
 }
 
 bool dip_view_is_server(const json_t *row)

@@ -168,13 +168,14 @@ static void note_routes(const struct cli *cli, struct check *c)
 			c->is_unannounced = false;
 }
 
-// A mux names the tunnel endpoint of a DIP that has one.
+// A mux names the via or the locator of a DIP that has one.
 static void replace_vias(const struct store *state, struct check *c)
 {
 	for (struct check_connection *k = c->connections; k < c->connections + c->n; k++) {
 		for (uint32_t i = 0; k->reached < CHECK_VM && !ip_addr_is_unspecified(&k->dip) && i < state->dips.n; i++) {
 			const struct dip_info *dip = store_dip(state, i);
-			if (ip_addr_equal(&dip->via, &k->dip) && ip_addr_is_same_family(&dip->dip, &c->vip))
+			const bool is_meant = ip_addr_equal(&dip->via, &k->dip) || dip_info_has_locator(dip, &k->dip);
+			if (is_meant && ip_addr_is_same_family(&dip->dip, &c->vip))
 				k->dip = dip->dip;
 		}
 		const struct dip_info *dip = store_lookup_dip(state, &k->dip);

@@ -1,6 +1,7 @@
 #include "mux/core/path/burst/eight.h"
 #include "mux/core/path/burst/stages.h"
 #include "mux/core/path/own_traffic.h"
+#include "mux/core/path/relay.h"
 
 enum { SRC6_OFF = ETH_BYTES + 8, DST6_OFF = ETH_BYTES + 24, L4_OFF6 = ETH_BYTES + IP6_BYTES };
 
@@ -113,7 +114,9 @@ APART static void find_missed(struct burst *b, const struct mux_worker *w, const
 		const struct vip_entry *e = vip_lookup_key(t, b->keys[i]);
 		if (e == NULL)
 			e = vip_lookup_key(t, vip_own_key(b->vips[i]));
-		if (e == NULL && t->lengths != 0 && (b->ip6 >> i & 1) != 0)
+		if (e == NULL && relay_is_for_member(t, b->vips[i]))
+			b->plain &= ~(1U << i);
+		else if (e == NULL && t->lengths != 0 && (b->ip6 >> i & 1) != 0)
 			e = find_prefix(b, i, w, t);
 		set_entry(b, i, e != NULL ? e : &no_vip);
 	}

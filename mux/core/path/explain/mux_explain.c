@@ -4,8 +4,10 @@
 
 #include "common/base/memory.h"
 #include "common/base/text.h"
+#include "common/packet/address_nat.h"
 #include "common/packet/sample_packet.h"
 #include "mux/core/path/encapsulate.h"
+#include "mux/core/path/relay.h"
 #include "mux/core/path/snat_path.h"
 #include "mux/core/tables/family.h"
 
@@ -150,6 +152,19 @@ static void note_sent(const struct mux_frame *f, struct explain_answer *a)
 	memcpy(a->outer.packet, ip, a->outer.n_packet);
 }
 
+// Puts a member's DIP in the place of its locator, since the client finds the next host by the DIP.
+static void note_locator(const struct mux_tables *t, const struct parsed *p, struct explain_answer *a)
+{
+	if (relay_is_for_member(t, p->dst))
+		a->dip = addr_of(t->handles, p->dst);
+	if (!relay_is_for_member(t, family_lookup(t->handles, &a->dip)))
+		return;
+	const size_t off = ip_addr_is_v4(&a->dip) ? IP6_ADDR_BYTES - sizeof(be32) : 0;
+	a->locator = a->to;
+	a->to = a->dip;
+	address_nat_rewrite(a->outer.packet, a->outer.n_packet, NAT_DESTINATION, a->dip.bytes + off);
+}
+
 static void note_verdict(const struct mux_explainer *x, const struct mux_frame *f, struct explain_answer *a)
 {
 	const struct mux_counters *c = &x->worker.counters;
@@ -202,8 +217,10 @@ void mux_explain(struct mux_explainer *x, const struct mux_worker *w, const stru
 		mux_pipeline_one(&x->worker, t, &frame);
 	}
 	note_verdict(x, &frame, ret_answer);
-	if (t != NULL && ret_answer->verdict == EXPLAIN_SENT)
+	if (t != NULL && ret_answer->verdict == EXPLAIN_SENT) {
 		note_dip(x, t, &p, hash, ret_answer);
+		note_locator(t, &p, ret_answer);
+	}
 }
 
 // ---- shares ----

@@ -179,6 +179,9 @@ static void assert_changes_equal(const struct change_list *a, const struct chang
 		case OBJECT_DIP_POLICY: ck_assert(fields_equal(&dip_policy_record, x->policy, y->policy)); break;
 		case OBJECT_NETWORK: ck_assert(network_equal(x->network, y->network)); break;
 		case OBJECT_BLOCK_REST: ck_assert(fields_equal(&block_rest_record, &x->block_rest, &y->block_rest)); break;
+		case OBJECT_LOCATOR_REST:
+			ck_assert(fields_equal(&locator_rest_record, &x->locator_rest, &y->locator_rest));
+			break;
 		case OBJECT_FREED_POLICY:
 		case OBJECT_FORMER_DIP: ck_assert(fields_equal(object_type_of(x->key.kind)->record, x->owned, y->owned)); break;
 		case OBJECT_POOL: ck_assert(fields_equal(&pool_record, x->pool, y->pool)); break;

@@ -114,6 +114,7 @@ static bool node_wants(const struct node *n, const struct change *c)
 	case OBJECT_GROUP:
 	case OBJECT_NETWORK:
 	case OBJECT_BLOCK_REST:
+	case OBJECT_LOCATOR_REST:
 	case OBJECT_FREED_POLICY:
 	case OBJECT_FORMER_DIP:
 	case OBJECT_ACCESS:

@@ -196,6 +196,7 @@ static bool model_op(struct model *m, const struct op *op)
 	case OBJECT_REST:
 	case OBJECT_NETWORK:
 	case OBJECT_BLOCK_REST:
+	case OBJECT_LOCATOR_REST:
 	case OBJECT_FREED_POLICY:
 	case OBJECT_FORMER_DIP:
 	case OBJECT_GRANT:
