@@ -63,7 +63,7 @@ def parser():
     up.add_argument("--servers", type=int, default=0, metavar="N", help="number of machines whose mux and agent share the uplink with nginx (default 0)")
     up.add_argument("--host-bgp", action="store_true", help="hosts announce the addresses of their VMs by BGP")
     up.add_argument("--networks", nargs="?", choices=topology.NETWORK_ROUTING, const="bgp", default="",
-                    help="prepare for private networks. Routers find their members by the hosts' BGP (the default), or by proxy_arp")
+                    help="prepare for private networks. Routers find their members by the hosts' BGP (the default), by proxy_arp or by locators")
     up.add_argument("--leaf-spine", nargs="?", choices=topology.NODE_LINKS, const="routed", default="",
                     help="put muxes and hosts into two racks, each with two leaves below two spines. Their links are routed by default")
     up.add_argument("--router-software", choices=topology.ROUTER_PROGRAMS, default=defaults.router_software, help="of a leaf-spine (default %(default)s)")

@@ -33,11 +33,11 @@ function pref_vip() {{
   return true;
 }}
 filter only_vips {{
-  if net !~ [{vip_prefix}{{32,32}}, {blocks}{{32,32}}] then reject;
+  if net !~ [{vip_prefix}{{32,32}}, {blocks}, {blocks}{{32,32}}] then reject;
   if pref_vip() then accept;
 }}
 filter only_vips6 {{
-  if net !~ [{vip6_prefix}{{128,128}}, {vm_prefixes}{{56,127}}, {blocks6}{{128,128}}] then reject;
+  if net !~ [{vip6_prefix}{{128,128}}, {vm_prefixes}{{56,127}}, {blocks6}, {blocks6}{{128,128}}] then reject;
   if pref_vip() then accept;
 }}
 filter of_hosts {{
@@ -189,7 +189,7 @@ def agent(topo, node, driver, tls, directory, timers, **more):
         "mss": topo.sizes.mtu_of("vm") - 60,
         "proxy_arp": topo.sizes.networks == "proxy_arp",
         **({"bgp": bgp(node, topology.HOST_AS, directory, timers)} if node.has_bird else {}),
-        **({"routes": {"interface": "dip0", "prefixes": topology.vm_prefixes(node)}} if topo.sizes.leaf_spine else {}),
+        **({"routes": {"interface": "dip0", "prefixes": topology.vm_prefixes(node)}} if topo.sizes.hosts_have_prefixes else {}),
         **more,
     }, indent=2) + "\n"
 

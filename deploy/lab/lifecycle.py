@@ -193,8 +193,10 @@ class Lab:
     @property
     def cluster_settings(self) -> dict:
         """The document of settings that the lab begins with."""
-        networks = {"networks": {"prefixes": [topology.NETWORK_PREFIX, topology.NETWORK_PREFIX6]}} if self.topo.sizes.networks else {}
-        return {**self.timers.settings, **networks}
+        if not self.topo.sizes.networks:
+            return dict(self.timers.settings)
+        locators = {"locators": True} if self.topo.sizes.networks == "locators" else {}
+        return {**self.timers.settings, "networks": {"prefixes": [topology.NETWORK_PREFIX, topology.NETWORK_PREFIX6], **locators}}
 
     @property
     def big_mib(self):

@@ -26,7 +26,7 @@ VMS6 = "2001:db8:1"  # and the number of the host
 VM_GATEWAY6 = "fe80::1"
 NETWORK_PREFIX = "198.18.0.0/15"  # with the next one, the setting networks.prefixes
 NETWORK_PREFIX6 = "fd00:a::/40"
-NETWORK_ROUTING = ("bgp", "proxy_arp")
+NETWORK_ROUTING = ("bgp", "proxy_arp", "locators")
 NODE_LINKS = ("routed", "segment", "unnumbered")
 ROUTER_PROGRAMS = {"frr": list(frr.DAEMONS), "bird": ["bird"]}
 
@@ -62,7 +62,11 @@ class Sizes:
 
     @property
     def hosts_announce(self) -> bool:
-        return self.host_bgp or self.networks == "bgp" or bool(self.leaf_spine)
+        return self.host_bgp or self.networks in ("bgp", "locators") or bool(self.leaf_spine)
+
+    @property
+    def hosts_have_prefixes(self) -> bool:
+        return self.networks == "locators" or bool(self.leaf_spine)
 
     def mtu_of(self, network):
         """Of a bridge, or of "vm"."""

@@ -332,11 +332,11 @@ class Lab:
         return members.join(lab, lab.node(vm), network, tenant, options)
 
     def wait_routed(self, *vms, router="router1"):
-        """Until the router sends all DIPs of these members to their hosts, which announce them by BGP."""
+        """Until the router sends all DIPs of these members to their hosts, which announce them by BGP. Members with locators need no route."""
         lab = lifecycle.Lab(self.prefix)
         hosts = {vm: lab.node(f"host{lab.node(vm).host_number}") for vm in vms}
         want = {row["dip"]: hosts[row["vm"]].address6 if ":" in row["dip"] else hosts[row["vm"]].address
-                for row in self.ask("dip", "list", "--all") if row["vm"] in hosts}
+                for row in self.ask("dip", "list", "--all") if row["vm"] in hosts and not row.get("locator")}
 
         def next_hops():
             routes = [route for family in ("-4", "-6") for route in json.loads(self.exec(router, "ip", "-j", family, "route").stdout)]

@@ -38,6 +38,7 @@ def web_endpoint(*addresses, **more):
 class NetworksTest(unittest.TestCase):
     def run_checks(self, *options, routing="bgp", vms=3, **sizes):
         self.is_bgp = routing == "bgp"
+        self.has_locators = routing == "locators"
         self.lab = Labs.make("n", managers=1, muxes=1, hosts=2, vms=vms, **sizes).up("--networks", routing, *options)
         self.addCleanup(self.lab.down)
         self.set_up_tenants()
@@ -61,8 +62,9 @@ class NetworksTest(unittest.TestCase):
         self.lab.anantactl("apply", "-f", "-", "--wait", stdin=json.dumps(documents))
         for family in FAMILIES:
             self.lab.anantactl("vip", "give", FLOATING[family], f"{private(4, family)}%prod", "--tenant", "shop", "--wait")
+        n_routes = 3 if self.has_locators else 4  # one route covers all private VIPs
         for family in FAMILIES:
-            eventually(lambda: self.lab.exec("router1", "ip", f"-{family}", "route", "show", "via", private(31, family)).stdout.count("\n") == 4,
+            eventually(lambda: self.lab.exec("router1", "ip", f"-{family}", "route", "show", "via", private(31, family)).stdout.count("\n") == n_routes,
                        "mux1 announces two public and two private VIPs")
         if self.is_bgp:
             self.lab.wait_routed(*MEMBERS)
@@ -97,6 +99,10 @@ class NetworksTest(unittest.TestCase):
     def hidden_dips(self, vm):
         """Only operators see them."""
         return [row["dip"] for row in self.lab.ask("dip", "list") if row["vm"] == vm]
+
+    def fabric_addresses(self, vm):
+        """Returns the addresses at which the fabric reaches a member."""
+        return [row.get("locator") or row["dip"] for row in self.lab.ask("dip", "list") if row["vm"] == vm]
 
     def migrate(self, vm, host):
         self.lab.lab("migrate", vm, host)
@@ -141,6 +147,8 @@ class NamespaceChecks(NetworksTest):
     def check_nobody_reaches_a_member_at_its_hidden_dip(self):
         watch = self.lab.watch("vm2-1", f"udp dport {CLOSED_PORT}")
         self.assert_dropped([(node, address) for node in ("vm1-2", "vm2-2", PLAIN, "client1") for address in self.hidden_dips("vm2-1")], "outside_network")
+        if self.has_locators:
+            self.assert_dropped([(node, address) for node in (PLAIN, "client1") for address in self.fabric_addresses("vm2-1")], "outside_network")
         self.assertEqual(watch.packets(), 0)
         self.lab.exec("vm1-1", "socat", "-u", "-", f"UDP:{private(3)}:{CLOSED_PORT}", stdin="?")
         eventually(lambda: watch.packets() == 1, "the watch counts a member's datagram")
@@ -213,6 +221,13 @@ class OtherFabrics(NamespaceChecks):
     def test_with_proxy_arp(self):
         self.run_checks(routing="proxy_arp")
 
+    def test_with_locators(self):
+        self.run_checks(routing="locators")
+
+    def test_with_locators_af_packet_and_two_shards(self):
+        with unittest.mock.patch.dict(os.environ, ANANTA_LAB_AGENT_WORKERS="2"):
+            self.run_checks("--driver", "af_packet", routing="locators")
+
     def check_any_ip_protocol_passes_between_members(self):
         protocols = (33, 47, 50, 112, 132, 136, 253)
         self.start("vm2-2", "any_protocol", "serve", *protocols)
@@ -234,9 +249,9 @@ class OtherFabrics(NamespaceChecks):
     def check_members_learn_a_smaller_mtu_of_the_fabric(self):
         """The router sends the errors. Its own addresses lie in the tenants' subnets."""
         self.lab.serve("vm2-2", "udp-echo", PORT + 2, "vm2-2")
-        for address in self.hidden_dips("vm2-2"):
+        for address in self.fabric_addresses("vm2-2"):
             family = 6 if ":" in address else 4
-            route = (address, *(("via", private(102, family)) if self.is_bgp else ("dev", "eth0")), "metric", 1, "mtu", "lock", 1400)
+            route = (address, *(("via", private(102, family)) if self.is_bgp or self.has_locators else ("dev", "eth0")), "metric", 1, "mtu", "lock", 1400)
             self.lab.exec("router1", "ip", "route", "add", *route)
             self.assertEqual(self.lab.tool("vm1-2", "path_mtu", private(3, family), PORT + 2), {"mtu": 1400, "echoed": 1400 - (28 if family == 4 else 48)})
             self.lab.exec("router1", "ip", "route", "delete", *route)
@@ -265,6 +280,9 @@ class Guests(NetworksTest):
 
     def test_emulated_machines_with_their_default_offloads(self):
         self.run_checks("--timeout", 300, "--driver", "af_packet", vms=0, guests=6)
+
+    def test_emulated_machines_with_locators(self):
+        self.run_checks("--timeout", 300, "--driver", "af_packet", routing="locators", vms=0, guests=6)
 
     def check_large_frames_pass_between_members(self):
         for client, address, port in (("vm1-1", private(3), 8080), ("vm1-2", private(3, 6), 8080), ("vm1-1", private(4, 6), 8080), ("vm1-2", private(200), 80)):

@@ -289,8 +289,11 @@ static void attach(struct sim *s, uint32_t vm)
 	s->event_us = s->now_us;
 	s->vms[vm].is_flapping = false;
 	s->vms[vm].is_alive = s->hosts[s->vms[vm].host].is_alive;
-	if (s->vms[vm].is_alive)
-		managers_attach(s, vm);
+	if (s->vms[vm].is_alive && !managers_attach(s, vm)) { // its host has no free locator
+		s->vms[vm].is_alive = false;
+		s->vms[vm].is_flapping = true;
+		put_off(s, LATER_VM_BACK, vm, within_second(s));
+	}
 }
 
 static void be_late(struct sim *s, const struct churn_item *item)
@@ -327,6 +330,7 @@ static void act(struct sim *s, const struct churn_item *item)
 	case CHURN_REVOKE: revoke(s, item->amount); break;
 	case CHURN_DETACH: detach(s, item); break;
 	case CHURN_KEYS: managers_turn_keys(s); break;
+	case CHURN_LOCATORS: managers_switch_locators(s); break;
 	case CHURN_MIGRATE: migrate_begin(s, amount_of(item, s->options.n_dips)); break;
 	case CHURN_FLOOD: flood_begin(s, item->amount, us_of(item->period_s)); break;
 	case CHURN_SCALE: scale(s, amount_of(item, s->options.n_dips)); break;

@@ -34,6 +34,7 @@ enum cause {
 	X(EXPLAINED,                                                                                                          \
 	  "explained_wrongly") /* a packet went another way than a mux or an agent had said when it was asked */              \
 	X(NETWORK, "crossed_networks") /* a VM got a packet of another network, or with a wrong address */                    \
+	X(LOCATOR, "stale_locator_delivered") /* a packet for one member reached another one */ \
 	X(STUCK, "snat_stuck") /* something waits still, or differs from the managers' state, when all is quiet */            \
 	X(OWN_ADDRESS, "own_address") /* with --filters: a reply left with the address of its server instead of the VIP */
 
@@ -92,6 +93,10 @@ struct sim_stats {
 	uint64_t inner_by_mux;
 	uint64_t inner_us; // that those took which finished, in sum
 	uint64_t private_calls; // connections to private VIPs that were opened
+	uint64_t located;
+	uint64_t relayed;
+	uint64_t stale_locators;
+	uint64_t locator_steps;
 	uint64_t fastpath_agreed;
 	uint64_t fastpath_held;
 	uint64_t fastpath_fallbacks;

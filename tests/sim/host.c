@@ -10,6 +10,7 @@
 #include "hostagent/core/path/network/port.h"
 #include "tests/sim/explained.h"
 #include "tests/sim/failover.h"
+#include "tests/sim/locators.h"
 #include "tests/sim/machine.h"
 #include "tests/sim/migrate.h"
 #include "tests/sim/networks.h"
@@ -262,11 +263,9 @@ static void begin_packet(struct agent_packet *ap, struct sim_packet *p, uint16_t
 	memset(&ap->in, 1, sizeof ap->in);
 }
 
-// The VM at the port; or, where that is broken on purpose, its neighbour, which is in the next network.
-static uint32_t vm_of(struct sim *s, uint32_t host, const struct sim_packet *p, uint16_t port)
+// Returns the VM's neighbour, which is in the next network, where that is broken on purpose.
+static uint32_t choose_receiver(const struct sim *s, uint32_t vm, const struct sim_packet *p)
 {
-	const char *interface = host_agent(s, host)->config->ports[port].interface;
-	const uint32_t vm = (uint32_t)strtoul(interface + strlen("if"), NULL, 10);
 	if (p->outbound == NONE || p->idx % 64 != 0)
 		return vm;
 	const bool is_astray = sim_is_sabotaged(s, s->connections[p->outbound].is_private ? "wrong-network" : "wrong-vm");
@@ -275,13 +274,14 @@ static uint32_t vm_of(struct sim *s, uint32_t host, const struct sim_packet *p, 
 
 static void to_vm(struct sim *s, uint32_t host, struct sim_packet *p, struct agent_packet ap)
 {
-	const uint32_t vm = vm_of(s, host, p, ap.port);
+	const char *interface = host_agent(s, host)->config->ports[ap.port].interface;
+	const uint32_t vm = (uint32_t)strtoul(interface + strlen("if"), NULL, 10);
 	if (network_port_to_vm(s->hosts[host].core->config, ap.port, ap.frame, ap.len) != DROP_NONE)
 		packet_give_back(s, p);
-	else if (s->vms[vm].is_migrating && (s->vms[vm].is_paused || s->vms[vm].host != host))
+	else if (s->vms[vm].is_paused || s->vms[vm].host != host)
 		lose(s, p);
 	else
-		vm_on_packet(s, vm, p);
+		vm_on_packet(s, choose_receiver(s, vm, p), p);
 }
 
 static void to_kernel(struct sim *s, uint32_t host, struct sim_packet *p, const struct agent_packet *ap)
@@ -290,6 +290,12 @@ static void to_kernel(struct sim *s, uint32_t host, struct sim_packet *p, const 
 	if (ap->verdict == AGENT_TO_VM && a->cache != NULL)
 		services_on_delivered(a, ap);
 	machine_from_worker(s, host, ap->verdict == AGENT_TO_VM ? LINK_SELF : LINK_AGENT, p);
+}
+
+static void to_uplink(struct sim *s, uint32_t host, struct sim_packet *p)
+{
+	locators_on_host_sends(s, host, p);
+	network_by_address(s, p);
 }
 
 void host_forward(struct sim *s, uint32_t host, struct sim_packet *p, const struct agent_packet *ap)
@@ -305,7 +311,7 @@ void host_forward(struct sim *s, uint32_t host, struct sim_packet *p, const stru
 	else if (sim_has_filters(s))
 		to_kernel(s, host, p, ap);
 	else if (ap->verdict == AGENT_TO_UPLINK)
-		network_by_address(s, p);
+		to_uplink(s, host, p);
 	else
 		to_vm(s, host, p, *ap);
 }
@@ -357,7 +363,7 @@ void host_send_messages(struct sim *s, uint32_t host)
 		memcpy(packet_frame(p), frame, n);
 		if (sim_is_sabotaged(s, "forged-offers"))
 			packet_frame(p)[n - 1] ^= 1;
-		network_by_address(s, p);
+		to_uplink(s, host, p);
 	}
 }
 
@@ -372,7 +378,7 @@ static void on_message(struct sim *s, uint32_t host, struct sim_packet *p)
 	p->offset = (uint16_t)(ap.frame - p->bytes);
 	p->len = (uint16_t)ap.len;
 	if (ap.verdict == AGENT_TO_UPLINK) // along the chain
-		network_by_address(s, p);
+		to_uplink(s, host, p);
 	else
 		packet_give_back(s, p);
 }
@@ -380,6 +386,7 @@ static void on_message(struct sim *s, uint32_t host, struct sim_packet *p)
 void host_on_packet(struct sim *s, uint32_t host, struct sim_packet *p)
 {
 	struct sim_host *h = &s->hosts[host];
+	locators_on_host_receives(s, host, p);
 	if (p->is_message && host_is_up(s, host)) {
 		on_message(s, host, p);
 		return;

@@ -7,6 +7,7 @@
 #include "common/model/schema.h"
 #include "manager/core/state/generations.h"
 #include "tests/sim/failover.h"
+#include "tests/sim/locators.h"
 #include "tests/sim/migrate.h"
 #include "tests/sim/networks.h"
 #include "tests/sim/snat.h"
@@ -64,7 +65,8 @@ static void on_applied(struct sim *s, const struct apply_result *result, bool cu
 	leader_on_applied(s, result);
 }
 
-static void apply(struct sim *s, struct state_command *command)
+// Returns false if the command is refused.
+static bool apply(struct sim *s, struct state_command *command)
 {
 	struct apply_result result;
 	struct error err = { 0 };
@@ -88,6 +90,7 @@ static void apply(struct sim *s, struct state_command *command)
 		managers_push(s);
 	if (s->leader != NULL)
 		leader_step(s);
+	return code == 0;
 }
 
 static struct change put_node(const struct sim *s, enum object_kind kind, const char *name, be32 address)
@@ -98,6 +101,8 @@ static struct change put_node(const struct sim *s, enum object_kind kind, const 
 	c.node.is_shared = sim_has_filters(s);
 	c.node.knows_stand_ins = true;
 	c.node.routes_follow = kind == OBJECT_HOST && sim_has_networks(s);
+	if (kind == OBJECT_HOST && sim_has_locators(s))
+		locators_fill_host(s, &c.node);
 	return c;
 }
 
@@ -203,18 +208,25 @@ void managers_detach(struct sim *s, uint32_t dip)
 	apply(s, &command);
 }
 
-void managers_attach(struct sim *s, uint32_t dip)
+bool managers_attach(struct sim *s, uint32_t dip)
 {
 	struct state_command command = { 0 };
 	append(&command, put_dip(s, dip));
-	apply(s, &command);
+	return apply(s, &command);
 }
 
-void managers_take_step(struct sim *s, const struct dip_info *step)
+bool managers_take_step(struct sim *s, const struct dip_info *step)
 {
 	struct state_command command = { .terms.schema = SCHEMA_MOVES };
 	append(&command, (struct change){ .key = object_key_of_addr(OBJECT_DIP, &step->dip), .dip = *step });
-	apply(s, &command);
+	return apply(s, &command);
+}
+
+void managers_commit_plan(struct sim *s, struct change_list *changes)
+{
+	struct state_command command = { .terms.schema = SCHEMA_MOVES, .changes = *changes };
+	*changes = (struct change_list){ 0 };
+	CHECK(apply(s, &command));
 }
 
 void managers_put_host_gone(struct sim *s, uint32_t host, enum host_silence silence)
@@ -287,12 +299,26 @@ static struct change put_settings(const struct sim *s)
 			(struct ip_prefix){ .addr = sim_addr(s, server_address(0)), .bits = 24 };
 	if (sim_has_networks(s))
 		networks_add_prefixes(&c.settings);
+	c.settings.has_locators = sim_has_locators(s);
 	CHECK(cluster_settings_validate(&c.settings, NULL) == 0);
 	return c;
 }
 
+void managers_switch_locators(struct sim *s)
+{
+	struct state_command command = { .terms.schema = SCHEMA_MOVES };
+	struct change c = put_settings(s);
+	if (!managers_lead(s))
+		return;
+	c.settings.has_locators = !s->state.store.settings.has_locators;
+	append(&command, c);
+	CHECK(apply(s, &command));
+}
+
 static uint32_t choose_schema(const struct sim *s)
 {
+	if (sim_has_locators(s))
+		return SCHEMA_KNOWN;
 	if (sim_is_sabotaged(s, "no-merging"))
 		return SCHEMA_OWNERS;
 	if (sim_has_filters(s))
@@ -508,6 +534,7 @@ void managers_unsubscribe(struct sim *s, uint32_t node)
 	struct subscriber *sub = subscriber_of(s, node);
 	bool was_connected = sub->is_connected;
 	sub->is_connected = false;
+	sub->left_version = was_connected ? s->state.store.version : sub->left_version;
 	drop_update(sub);
 	if (s->leader == NULL || !was_connected)
 		return;

@@ -231,13 +231,13 @@ static void on_link(struct sim *s, const struct note *note)
 
 // ---- The orchestrator ----
 
-static void take_step(struct sim *s, uint32_t vm, uint32_t host, enum move_step what)
+static bool take_step(struct sim *s, uint32_t vm, uint32_t host, enum move_step what)
 {
 	struct dip_info step = { .dip = ip_addr_from_v4(dip_address(s, vm)), .move.step = (uint8_t)what };
 	memcpy(step.host, s->hosts[host].name, sizeof step.host);
 	(void)text_format(step.vm, sizeof step.vm, "vm%u", vm);
 	(void)text_format(step.interface, sizeof step.interface, "if%u", vm);
-	managers_take_step(s, &step);
+	return managers_take_step(s, &step);
 }
 
 void migrate_begin(struct sim *s, uint32_t n)
@@ -247,8 +247,9 @@ void migrate_begin(struct sim *s, uint32_t n)
 		const uint32_t host = (uint32_t)random_below(&s->trouble, s->options.n_hosts);
 		if (!s->vms[vm].is_alive || s->vms[vm].is_migrating || host == s->vms[vm].host || !s->hosts[host].is_alive)
 			continue;
+		if (!take_step(s, vm, host, MOVE_PREPARE))
+			continue;
 		s->vms[vm].is_migrating = true;
-		take_step(s, vm, host, MOVE_PREPARE);
 		plan(s, s->now_us, (struct note){ .what = PREPARED, .host = host, .vm = vm });
 	}
 }

@@ -13,6 +13,7 @@
 #include "hostagent/core/path/agent.h"
 #include "tests/sim/explained.h"
 #include "tests/sim/failover.h"
+#include "tests/sim/locators.h"
 #include "tests/sim/machine.h"
 #include "tests/sim/networks.h"
 #include "tests/sim/snat.h"
@@ -392,6 +393,20 @@ static void note_called(struct sim *s, uint32_t mux, uint32_t connection, const 
 	TRACE(s, connection, "mux %u sends it to DIP %u", mux, s->connections[connection].target);
 }
 
+// Passes on a packet for a member that has no route. Nobody chooses its DIP, so there is nothing to note.
+static void relay(struct sim *s, struct mux_core *core, struct sim_packet *p)
+{
+	struct mux_frame frame = { .data = packet_frame(p), .len = p->len };
+	p->meant_dip = header_dst(frame.data + ETH_BYTES);
+	run_pipeline(s, core, &frame);
+	p->offset = (uint16_t)(frame.data - p->bytes);
+	p->len = (uint16_t)frame.len;
+	if (frame.verdict == MUX_TO_UPLINK)
+		network_by_address(s, p);
+	else
+		packet_give_back(s, p);
+}
+
 void mux_on_packet(struct sim *s, uint32_t mux, struct sim_packet *p)
 {
 	struct sim_mux *m = &s->muxes[mux];
@@ -404,9 +419,14 @@ void mux_on_packet(struct sim *s, uint32_t mux, struct sim_packet *p)
 		packet_give_back(s, p);
 		return;
 	}
+	if (p->is_relayed) {
+		relay(s, m->core, p);
+		return;
+	}
 	struct mux_frame frame = { .data = packet_frame(p), .len = p->len };
 	explained_ask_mux(s, &m->core->worker, m->core->tables.live, &frame);
 	run_pipeline(s, m->core, &frame);
+	const be32 locator = frame.verdict == MUX_TO_UPLINK ? locators_show_dip(s, mux, frame.data) : 0;
 	explained_check_mux(s, &frame);
 	p->went_by_mux = true;
 	if (p->outbound != NONE && s->connections[p->outbound].is_inner && p->answerer == NONE)
@@ -421,6 +441,7 @@ void mux_on_packet(struct sim *s, uint32_t mux, struct sim_packet *p)
 	p->len = (uint16_t)frame.len;
 	if (p->outbound == NONE && !p->is_message)
 		mux_note_sent(s, mux, frame.data);
+	locators_hide_dip(p, locator);
 	if (sim_has_filters(s))
 		machine_from_worker(s, mux, LINK_MUX, p);
 	else

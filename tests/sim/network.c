@@ -5,6 +5,7 @@
 #include "common/base/memory.h"
 #include "common/model/flow_hash.h"
 #include "tests/sim/failover.h"
+#include "tests/sim/locators.h"
 #include "tests/sim/networks.h"
 #include "tests/sim/sim.h"
 
@@ -85,7 +86,14 @@ void network_by_address(struct sim *s, struct sim_packet *p)
 		return;
 	}
 	const uint32_t vm = dip_number(s, be32_from(dst));
-	if (vm != NONE && failover_is_cut(s, p->to_idx, s->vms[vm].routed))
+	const uint32_t located = locators_find_host(s, be32_from(dst));
+	p->is_relayed = vm != NONE && !locators_is_routed(s, vm);
+	s->stats.relayed += p->is_relayed;
+	if (located != NONE)
+		network_to(s, p, AT_HOST, located);
+	else if (p->is_relayed)
+		network_to_muxes(s, p);
+	else if (vm != NONE && failover_is_cut(s, p->to_idx, s->vms[vm].routed))
 		lose(s, p);
 	else if (vm != NONE)
 		network_to(s, p, AT_HOST, s->vms[vm].routed);

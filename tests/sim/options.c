@@ -33,6 +33,7 @@ static const char *const action_names[CHURN_ACTIONS] = {
 	[CHURN_KEYS] = "keys",
 	[CHURN_FLOOD] = "flood",
 	[CHURN_MIGRATE] = "migrate",
+	[CHURN_LOCATORS] = "locators",
 	[CHURN_SCALE] = "scale",
 	[CHURN_ROLL] = "roll",
 	[CHURN_POWER] = "power",
@@ -174,6 +175,7 @@ static const char help[] =
 	"  --muxes N, --hosts N, --dips N, --routers N  [8, 20, 80, 2]\n"
 	"  --vips N             each has a TCP and a UDP endpoint [DIPs / 20]\n"
 	"  --networks N         all VMs are members of N private networks on one prefix, at most one a VIP [0]\n"
+	"  --locators BITS      with --networks: members have locators, and each host has a prefix of this length\n"
 	"  --out PERCENT        DIPs that start in no VIP, if the plan has dips or roll [20]\n"
 	"  --uptime S           the monotonic clocks at the start [1000]\n"
 	"  --skew S             the longest delay of an update [1]\n"
@@ -227,6 +229,7 @@ static const char help[] =
 	"  revoke=N             an operator revokes leases\n"
 	"  detach=N             VMs are detached, and attached within two periods, half of them on any host\n"
 	"  migrate=N%           running VMs move to another host\n"
+	"  locators             with --locators: the setting is turned off, or on again\n"
 	"  keys                 the keys rotate by one step, once all nodes have the last one\n"
 	"  power=S              a server (host i and mux i) is off, and boots with its saved state\n"
 	"  partition=S          up to half of the servers reach neither the others nor the leader\n"
@@ -254,6 +257,7 @@ static const char help[] =
 	"  shifted-leases       a worker uses the range next to its own\n"
 	"  wrong-vm             one packet in 64 reaches another VM\n"
 	"  wrong-network        one packet in 64 reaches the VM with the same address in another network\n"
+	"  no-acks              the leader moves locators on without waiting for hosts and muxes\n"
 	"  no-nat               the servers are in snat.never\n"
 	"  no-quarantine        managers skip the quarantine\n"
 	"  lost-answers         agents get leases, but no answers\n"
@@ -369,6 +373,7 @@ enum option_id {
 	OPT_SNAT,
 	OPT_INNER,
 	OPT_NETWORKS,
+	OPT_LOCATORS,
 	OPT_PRIVATE,
 	OPT_SNAT_PORTS,
 	OPT_SNAT_MAX_PORTS,
@@ -418,6 +423,7 @@ static const struct option table[] = {
 	{ "snat", required_argument, NULL, OPT_SNAT },
 	{ "inner", required_argument, NULL, OPT_INNER },
 	{ "networks", required_argument, NULL, OPT_NETWORKS },
+	{ "locators", required_argument, NULL, OPT_LOCATORS },
 	{ "private", required_argument, NULL, OPT_PRIVATE },
 	{ "snat-ports", required_argument, NULL, OPT_SNAT_PORTS },
 	{ "snat-max-ports", required_argument, NULL, OPT_SNAT_MAX_PORTS },
@@ -466,6 +472,7 @@ static bool take_size(struct sim_options *o, int id, const char *text)
 	case OPT_SNAT: o->snat_percent = number("snat", text, 0, 100); return true;
 	case OPT_INNER: o->inner_percent = number("inner", text, 0, 100); return true;
 	case OPT_NETWORKS: o->n_networks = number("networks", text, 0, NETWORKS_MAX); return true;
+	case OPT_LOCATORS: o->locator_bits = number("locators", text, 22, 29); return true;
 	case OPT_PRIVATE: o->private_percent = number("private", text, 0, 100); return true;
 	case OPT_SNAT_PORTS: o->snat_ports = number("snat-ports", text, 64, 64512) / 8 * 8; return true;
 	case OPT_SNAT_MAX_PORTS: o->snat_max_ports = number("snat-max-ports", text, 16, 65536); return true;
@@ -530,6 +537,10 @@ static void check_networks(const struct sim_options *o)
 // NULL: the options go together.
 static const char *find_conflict(const struct sim_options *o)
 {
+	if (o->locator_bits > 0 && o->n_networks == 0)
+		return "--locators needs --networks";
+	if (plan_has(o, CHURN_LOCATORS) && o->locator_bits == 0)
+		return "the action locators needs --locators";
 	if (o->filters == FILTERS_NONE)
 		return o->is_ip6 ? "--ip6 needs --filters" : NULL;
 	if (o->n_dips != o->n_hosts)

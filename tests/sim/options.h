@@ -36,6 +36,7 @@ enum churn_action {
 	CHURN_LATE,
 	CHURN_KEYS, // a quarter of the nodes gets what comes next `amount` seconds late
 	CHURN_FLOOD, // `amount` SYNs a second come to one VIP for half a period, from addresses that nobody has
+	CHURN_LOCATORS, // the operator turns networks.locators off, or on again
 	CHURN_MIGRATE, // so many VMs move to other hosts while they run
 	CHURN_SCALE, // so many DIPs get a weight from 1 to 100, each VIP's in a command at once
 	CHURN_ROLL, // so many DIPs leave their VIPs for others that are out, likewise; their VMs run on
@@ -79,6 +80,7 @@ struct sim_options {
 	uint32_t snat_percent; // of the connections: VMs open them, to servers outside
 	uint32_t inner_percent; // of those: they go to VIPs instead
 	uint32_t n_networks; // 0: the VMs have plain DIPs
+	uint32_t locator_bits; // the length of each host's prefix; 0: members have no locators
 	uint32_t private_percent; // of the connections, with networks: members open them, to private VIPs
 	uint32_t snat_ports; // of a VIP, that can be leased
 	uint32_t snat_max_ports; // max_ports_per_dip

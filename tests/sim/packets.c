@@ -27,7 +27,8 @@ struct sim_packet *packet_take(struct sim *s)
 		grow(s);
 	struct sim_packet *p = packet_at(s, s->packets.free_head);
 	s->packets.free_head = p->next_free;
-	p->is_detoured = p->is_message = p->is_flood = p->went_by_mux = false;
+	p->is_detoured = p->is_message = p->is_flood = p->went_by_mux = p->is_relayed = false;
+	p->meant_dip = 0;
 	p->outbound = p->answerer = NONE;
 	return p;
 }

@@ -13,7 +13,7 @@
 //   vm.c        from the side that answers: VMs, or servers outside (server.c)
 //   machine.c   the kernel of a server with a shared uplink;   filters.c  a program's filters in it
 //   inner.c     what must hold of connections between VMs, with Fastpath
-//   networks.c  the addresses of VMs, and private networks
+//   networks.c  the addresses of VMs, and private networks;   locators.c  their locators
 //   overload.c  floods, and what a mux can do;   churn.c     the trouble;   report.c  what is said at the end;   trace.c  what happened to one connection
 //
 // One thread; the only clock is sim->now_us, the only randomness the streams below. A run is a function of its options.
@@ -24,6 +24,7 @@
 #include "common/packet/signed/pin.h"
 #include "manager/core/state/cluster_state.h"
 #include "manager/core/distribution/distribution.h"
+#include "manager/core/networks/locator_plan.h"
 #include "tests/sim/counts.h"
 #include "tests/sim/ip.h"
 #include "tests/sim/options.h"
@@ -77,6 +78,8 @@ struct sim_packet {
 	bool is_message; // between agents, or of a flood: of no connection
 	bool is_flood;
 	bool went_by_mux;
+	bool is_relayed; // it is for a member without a route, so it goes to a mux
+	be32 meant_dip; // of the member to whose locator it was sent; 0: none
 	uint32_t outbound; // the connection that it truly is of, when a VM opened that; NONE
 	uint32_t answerer; // of an inner connection: the VM that was called, and sent it; NONE
 	uint32_t n_sent; // of an inner one: the how manieth of its direction; 0: an agent made it
@@ -168,6 +171,7 @@ struct subscriber {
 	uint64_t last_down_us; // when what was sent last comes: nothing overtakes on a connection
 	uint64_t last_up_us;
 	uint64_t have_lease_version; // what the node says that it holds
+	uint64_t left_version; // of the state, when its last connection ended
 	uint64_t due_us; // when it comes
 	uint64_t late_until_us; // what is sent until then comes late
 	uint64_t late_us; // by this much
@@ -233,6 +237,7 @@ struct sim_vm { // its index is the DIP's
 	uint16_t n_opened; // outbound connections: the next one's port
 	uint64_t asks_us; // since when a request of its agent is not answered; 0: none is
 	uint64_t ask_seq;
+	uint64_t route_due_us; // with locators: routers know its own route no earlier
 };
 
 struct sim_router {
@@ -282,6 +287,8 @@ struct sim {
 	struct cluster_state state;
 	uint64_t leaderless_until_us;
 	uint64_t keys_version; // of the state, with which the cluster's keys last changed
+	struct locator_plan locator_plan;
+	uint64_t next_plan_us;
 	struct leader *leader; // its work on leases; NULL: in a run without outbound connections
 	struct truth *truth;
 	struct explained *explained; // NULL: nobody is asked
@@ -506,8 +513,10 @@ void managers_unsubscribe(struct sim *s, uint32_t node);
 void managers_put_vip(struct sim *s, uint32_t vip); // as the VMs' is_in, is_drained and weight say
 void managers_put_drains(struct sim *s, uint32_t vip);
 void managers_detach(struct sim *s, uint32_t dip);
-void managers_attach(struct sim *s, uint32_t dip); // to its host, where it was detached
-void managers_take_step(struct sim *s, const struct dip_info *step); // of a move
+bool managers_attach(struct sim *s, uint32_t dip); // to its host, where it was detached; false: it is refused
+bool managers_take_step(struct sim *s, const struct dip_info *step); // of a move; likewise
+void managers_commit_plan(struct sim *s, struct change_list *changes); // of locators; takes the changes
+void managers_switch_locators(struct sim *s);
 void managers_put_host_gone(struct sim *s, uint32_t host, enum host_silence silence);
 void managers_delete_host_gone(struct sim *s, uint32_t host);
 void managers_revoke(struct sim *s, const struct snat_op *revoke);

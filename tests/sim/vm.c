@@ -4,6 +4,7 @@
 #include "common/base/check.h"
 #include "common/base/memory.h"
 #include "hostagent/core/path/agent.h"
+#include "tests/sim/locators.h"
 #include "tests/sim/networks.h"
 #include "tests/sim/sim.h"
 
@@ -248,6 +249,7 @@ void vm_on_packet(struct sim *s, uint32_t vm, struct sim_packet *p)
 		return;
 	}
 	networks_on_arrival(s, vm, p);
+	locators_on_arrival(s, vm, p);
 	bool is_call = p->outbound != NONE && s->connections[p->outbound].is_inner && p->answerer == NONE;
 	if (p->outbound != NONE && !is_call) {
 		client_on_reply(s, vm, p);

@@ -5,6 +5,7 @@
 #include "common/base/memory.h"
 #include "tests/sim/explained.h"
 #include "tests/sim/failover.h"
+#include "tests/sim/locators.h"
 #include "tests/sim/machine.h"
 #include "tests/sim/migrate.h"
 #include "tests/sim/snat.h"
@@ -210,6 +211,7 @@ static bool is_over(struct sim *s)
 static void on_tick(struct sim *s)
 {
 	managers_tick(s);
+	locators_tick(s);
 	failover_on_tick(s);
 	for (uint32_t i = 0; i < s->options.n_muxes; i++)
 		mux_on_tick(s, i);

@@ -253,7 +253,7 @@ START_TEST(an_aggregate_takes_the_place_of_the_covering_prefix)
 		const struct ip_prefix own = prefix(cases[i].vip);
 		struct advertisement a = { .local_pref = 1 };
 		a.aggregate_bits[!ip_addr_is_v4(&own.addr)] = cases[i].aggregate;
-		const struct routed_vip vip = { own.addr, cases[i].way, own.bits, hold(a) };
+		const struct routed_vip vip = { .vip = own.addr, .way = cases[i].way, .bits = own.bits, .rules = hold(a) };
 		struct vip_route *routes;
 		uint32_t n;
 		ck_assert_int_eq(vip_routes_make(&vip, 1, &(struct route_settings){ &covers, &policy }, 200, &routes, &n), 0);
