@@ -39,6 +39,7 @@ ananta_pure_library(mux_core SOURCES
   core/path/pin_intake.c
   core/path/pipeline.c
   core/path/refusal.c
+  core/path/relay.c
   core/path/side_frames.c
   core/path/snat_path.c
   core/path/vip_icmp.c

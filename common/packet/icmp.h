@@ -16,7 +16,8 @@ void icmp_write_echo_reply(uint8_t *frame, const struct parsed *p);
 void icmp_write_echo_reply_fragment(uint8_t *frame, const struct parsed *p);
 
 #define ICMP_PROTOCOL_UNREACHABLE 2 // code of ICMP_UNREACHABLE (RFC 1122 section 3.2.2.1)
-#define ICMP_PORT_UNREACHABLE 3 // code of ICMP_UNREACHABLE (RFC 792)
+#define ICMP_HOST_UNREACHABLE 1 // code of ICMP_UNREACHABLE (RFC 792)
+#define ICMP_PORT_UNREACHABLE 3 // likewise
 #define ICMP_FRAGMENTATION_NEEDED 4 // code of ICMP_UNREACHABLE (RFC 1191)
 #define ICMP_ADMIN_PROHIBITED 13 // code of ICMP_UNREACHABLE (RFC 1812 section 5.2.7.1)
 #define ICMP_ERROR_BYTES (IP4_BYTES + 8) // what an error has in front of the packet that it is about
@@ -25,7 +26,8 @@ void icmp_write_echo_reply_fragment(uint8_t *frame, const struct parsed *p);
 #define ICMP6_ERROR_PACKET_BYTES IP6_MTU_MIN // RFC 4443 section 2.4 (c)
 
 #define ICMP6_ADMIN_PROHIBITED 1 // code of ICMP6_UNREACHABLE (RFC 4443 section 3.1)
-#define ICMP6_PORT_UNREACHABLE 4 // code of ICMP6_UNREACHABLE
+#define ICMP6_ADDRESS_UNREACHABLE 3 // code of ICMP6_UNREACHABLE
+#define ICMP6_PORT_UNREACHABLE 4 // likewise
 #define ICMP6_UNKNOWN_NEXT_HEADER 1 // code of ICMP6_PARAMETER_PROBLEM (RFC 4443 section 3.4)
 
 // What an error says, in words that both families have.
@@ -35,6 +37,7 @@ enum icmp_meaning {
 	ICMP_SAYS_PROHIBITED, // by an administrator
 	ICMP_SAYS_TOO_BIG, // fragmentation needed, packet too big: with an MTU
 	ICMP_SAYS_TTL, // time exceeded on the way
+	ICMP_SAYS_HOST, // nobody has the address
 };
 
 // In front of the packet that it is about.
@@ -54,16 +57,18 @@ struct icmp_answer {
 // In the name of the packet's destination.
 static inline struct icmp_answer icmp_answer_make(const struct parsed *p, enum icmp_meaning meaning, uint16_t mtu)
 {
-	static const uint8_t types[2][5][2] = { { { ICMP_UNREACHABLE, ICMP_PORT_UNREACHABLE },
+	static const uint8_t types[2][6][2] = { { { ICMP_UNREACHABLE, ICMP_PORT_UNREACHABLE },
 		                                      { ICMP_UNREACHABLE, ICMP_PROTOCOL_UNREACHABLE },
 		                                      { ICMP_UNREACHABLE, ICMP_ADMIN_PROHIBITED },
 		                                      { ICMP_UNREACHABLE, ICMP_FRAGMENTATION_NEEDED },
-		                                      { ICMP_TIME_EXCEEDED, 0 } },
+		                                      { ICMP_TIME_EXCEEDED, 0 },
+		                                      { ICMP_UNREACHABLE, ICMP_HOST_UNREACHABLE } },
 		                                    { { ICMP6_UNREACHABLE, ICMP6_PORT_UNREACHABLE },
 		                                      { ICMP6_PARAMETER_PROBLEM, ICMP6_UNKNOWN_NEXT_HEADER },
 		                                      { ICMP6_UNREACHABLE, ICMP6_ADMIN_PROHIBITED },
 		                                      { ICMP6_PACKET_TOO_BIG, 0 },
-		                                      { ICMP6_TIME_EXCEEDED, 0 } } };
+		                                      { ICMP6_TIME_EXCEEDED, 0 },
+		                                      { ICMP6_UNREACHABLE, ICMP6_ADDRESS_UNREACHABLE } } };
 	const uint8_t *t = types[p->is_ip6][meaning];
 	return (struct icmp_answer){ .src = addr_ref_ip4(p->dst), .type = t[0], .code = t[1], .mtu = mtu };
 }

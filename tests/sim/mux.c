@@ -393,15 +393,17 @@ static void note_called(struct sim *s, uint32_t mux, uint32_t connection, const 
 	TRACE(s, connection, "mux %u sends it to DIP %u", mux, s->connections[connection].target);
 }
 
-// Passes on a packet for a member that has no route. Nobody chooses its DIP, so there is nothing to note.
+// Passes on a packet for a member that has no route. Nobody chooses its DIP, so there is nothing to note. An
+// ICMP error counts as a loss: only replies come here, and their connections outlast such an error.
 static void relay(struct sim *s, struct mux_core *core, struct sim_packet *p)
 {
 	struct mux_frame frame = { .data = packet_frame(p), .len = p->len };
+	const uint64_t n_relayed = core->worker.counters.relayed_packets;
 	p->meant_dip = header_dst(frame.data + ETH_BYTES);
 	run_pipeline(s, core, &frame);
 	p->offset = (uint16_t)(frame.data - p->bytes);
 	p->len = (uint16_t)frame.len;
-	if (frame.verdict == MUX_TO_UPLINK)
+	if (core->worker.counters.relayed_packets > n_relayed)
 		network_by_address(s, p);
 	else
 		packet_give_back(s, p);

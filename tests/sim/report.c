@@ -51,10 +51,10 @@ uint64_t report_violations(const struct sim *s)
 	X(pins_taken, "pins that muxes took")                                                     \
 	X(pin_hits, "packets that muxes sent by a pin")                                           \
 	X(pins_refused, "datagrams of pins that muxes refused")                                   \
-	X(located, "packets that agents sent to a locator") \
-	X(relayed, "packets for members that went to a mux for want of a route") \
-	X(stale_locators, "packets that came to a locator after another member had got it") \
-	X(locator_steps, "stages that members took in a change-over") \
+	X(located, "packets that agents sent to a locator")                                       \
+	X(relayed, "packets for members that went to a mux for want of a route")                  \
+	X(stale_locators, "packets that came to a locator after another member had got it")       \
+	X(locator_steps, "stages that members took in a change-over")                             \
 	X(migrations, "VMs that moved to another host while they ran")                            \
 	X(move_flows_refused, "flows for which the new host had no room")                         \
 	X(moves_unanswered, "claims that the other host did not answer in time")                  \

@@ -438,11 +438,17 @@ static inline struct addr_ref agent_config_way_to(const struct agent_config *c, 
 	return addr_ref_is_none(via) ? dip : via;
 }
 
+// Returns a member's published locator, or 0.
+static inline struct addr_ref agent_config_lookup_locator(const struct agent_config *c, struct addr_ref dip)
+{
+	return c->locators.n == 0 ? ADDR_REF_NONE : addr_pair_lookup(&c->locators, dip);
+}
+
 // Returns the address to which another tenant's host or a mux must send tunnels for a DIP: its locator, its via, or the
 // DIP itself. This host's own tunnels go to agent_config_way_to, and get the locator at the uplink.
 static inline struct addr_ref agent_config_public_way_to(const struct agent_config *c, struct addr_ref dip)
 {
-	const struct addr_ref locator = c->locators.n == 0 ? ADDR_REF_NONE : addr_pair_lookup(&c->locators, dip);
+	const struct addr_ref locator = agent_config_lookup_locator(c, dip);
 	return addr_ref_is_none(locator) ? agent_config_way_to(c, dip) : locator;
 }
 

@@ -79,7 +79,7 @@ FOR_EACH_FAMILY void take_vip_packet(struct mux_worker *w, const struct mux_tabl
 		return;
 	const struct vip_entry *vip = vip_lookup(t, p->dst, 0, 0);
 	if (vip == NULL) {
-		if (!encap_sources_take_error(w, f, p))
+		if (!encap_sources_take_error(w, f, p) && !relay_take_unused(w, t, f, p))
 			mux_drop(w, f, DROP_NOT_A_VIP);
 	} else if (family_source_is_martian(f->data, p))
 		mux_drop(w, f, DROP_BAD_SOURCE);

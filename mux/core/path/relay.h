@@ -5,7 +5,7 @@
 // this mux has a stale locator. Threads: the worker.
 #pragma once
 
-#include "mux/core/path/encapsulate.h"
+#include "mux/core/path/pipeline.h"
 #include "mux/core/tables/family.h"
 
 // Returns true if `dst` is a member with a locator. A via is always of the other family.
@@ -17,11 +17,8 @@ static inline bool relay_is_for_member(const struct mux_tables *t, struct addr_r
 }
 
 // Sends a packet or a fragment for such a member on.
-static inline void relay_take(struct mux_worker *w, const struct mux_tables *t, struct mux_frame *f,
-                              const struct parsed *p)
-{
-	if (family_source_is_martian(f->data, p))
-		mux_drop(w, f, DROP_BAD_SOURCE);
-	else if (encapsulate(w, f, p->dst, family_client_hash(f->data, p, &t->hash), p->l3_bytes))
-		w->counters.relayed_packets++;
-}
+void relay_take(struct mux_worker *w, const struct mux_tables *t, struct mux_frame *f, const struct parsed *p);
+
+// Tells a member that nobody has the address to which it sends, as a router without a route would. `p` must be for no
+// VIP and no member. Returns false, and does nothing, if the site has no locators or the packet is no member's.
+bool relay_take_unused(struct mux_worker *w, const struct mux_tables *t, struct mux_frame *f, const struct parsed *p);

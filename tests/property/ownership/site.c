@@ -6,6 +6,7 @@
 #include "common/base/memory.h"
 #include "common/io/os/log.h"
 #include "common/model/released_texts.h"
+#include "hostagent/core/path/network/locators.h"
 #include "hostagent/core/path/network/port.h"
 #include "manager/core/networks/network_rules.h"
 #include "manager/core/state/cluster_state_parts.h"
@@ -24,12 +25,19 @@ static uint64_t wall_ms(const struct site *s)
 
 // ---- The managers ----
 
+static uint32_t choose_schema(const struct site *s)
+{
+	if (s->has_prefixes)
+		return SCHEMA_KNOWN;
+	return s->has_networks ? SCHEMA_NAMES : SCHEMA_OWNERS;
+}
+
 bool site_apply(struct site *s, const char *author, struct change *changes, uint32_t n)
 {
 	struct state_command command = { .time_ms = wall_ms(s) };
 	struct apply_result result;
 	if (!s->state.store.has_cluster)
-		command.terms.schema = s->has_networks ? SCHEMA_NAMES : SCHEMA_OWNERS;
+		command.terms.schema = choose_schema(s);
 	CHECK(text_copy(command.author, sizeof command.author, author));
 	for (uint32_t i = 0; i < n; i++)
 		CHECK(change_list_append(&command.changes, &changes[i]) == 0);
@@ -109,11 +117,10 @@ static void distribute(struct site *s)
 	s->lease_floor = s->state.snat.version;
 }
 
-// Stands in for the leader, which frees a resting block when all nodes have acknowledged its deletion.
-static void free_rested_blocks(struct site *s)
+// The mux comes first.
+static void list_held_versions(const struct site *s, struct held_versions held[1 + N_HOSTS])
 {
-	struct change_list rested = { 0 };
-	struct held_versions held[1 + N_HOSTS] = { { distribution_version(&s->mux_subscription, &s->state), UINT64_MAX } };
+	held[0] = (struct held_versions){ distribution_version(&s->mux_subscription, &s->state), UINT64_MAX };
 	for (int i = 0; i < N_HOSTS; i++) {
 		const struct site_host *h = &s->hosts[i];
 		if (h->is_cut_off)
@@ -121,6 +128,36 @@ static void free_rested_blocks(struct site *s)
 		else
 			held[1 + i] = (struct held_versions){ distribution_version(&h->subscription, &s->state), UINT64_MAX };
 	}
+}
+
+static uint64_t find_host_version(const char *name, const void *site)
+{
+	const struct site *s = site;
+	for (const struct site_host *h = s->hosts; h < s->hosts + N_HOSTS; h++)
+		if (strcmp(h->name, name) == 0 && is_connected(h))
+			return distribution_version(&h->subscription, &s->state);
+	return 0;
+}
+
+// Stands in for the leader, which does this once a second.
+static void follow_locator_plan(struct site *s)
+{
+	struct change_list changes = { 0 };
+	struct held_versions held[1 + N_HOSTS];
+	list_held_versions(s, held);
+	const struct locator_acks acks = { find_host_version, s, held[0].acknowledged, held, 1 + N_HOSTS };
+	CHECK(locator_plan_next(&s->locator_plan, &s->state.store, &s->state.index, &acks, &changes) == 0);
+	for (uint32_t i = 0; i < changes.n; i++)
+		apply_as_leader(s, changes.items[i]);
+	change_list_fini(&changes);
+}
+
+// Stands in for the leader, which frees a resting block when all nodes have acknowledged its deletion.
+static void free_rested_blocks(struct site *s)
+{
+	struct change_list rested = { 0 };
+	struct held_versions held[1 + N_HOSTS];
+	list_held_versions(s, held);
 	CHECK(network_rules_list_rested(&s->state.store, held, 1 + N_HOSTS, &rested) == 0);
 	for (uint32_t i = 0; i < rested.n; i++)
 		apply_as_leader(s, rested.items[i]);
@@ -132,6 +169,8 @@ static void free_rested_blocks(struct site *s)
 
 static void converge(struct site *s)
 {
+	if (s->has_prefixes)
+		follow_locator_plan(s);
 	do {
 		for (int i = 0; i < N_HOSTS; i++)
 			if (is_connected(&s->hosts[i]))
@@ -164,6 +203,7 @@ void site_change_leader(struct site *s)
 	CHECK(cluster_state_get_snapshot(&s->state, &snapshot) == 0);
 	CHECK(cluster_state_restore(&s->state, &snapshot) == 0);
 	state_snapshot_fini(&snapshot);
+	s->locator_plan = (struct locator_plan){ 0 };
 }
 
 void site_resubscribe(struct site *s)
@@ -251,24 +291,53 @@ static void pass_mux(struct site *s, struct agent_packet *p)
 	p->reason = frame.reason;
 }
 
+static bool does_announce(const struct site_host *h, const struct ip_addr *dip)
+{
+	const struct dip_info *info = store_lookup_dip(&h->store, dip);
+	return agent_config_dip_is_local(&h->store, h->name, dip) && (info == NULL || dip_info_needs_route(info));
+}
+
 // The host that announces a DIP. If two do, the fabric prefers the one that is cut off.
 static int announcer_of(const struct site *s, const struct ip_addr *dip)
 {
 	int host = NONE;
 	for (const struct site_host *h = s->hosts; h < s->hosts + N_HOSTS; h++)
-		if (h->is_on && !h->is_revoked && (host == NONE || h->is_cut_off) &&
-		    agent_config_dip_is_local(&h->store, h->name, dip))
+		if (h->is_on && !h->is_revoked && (host == NONE || h->is_cut_off) && does_announce(h, dip))
 			host = (int)(h - s->hosts);
 	return host;
+}
+
+// Each host has a quarter of the plain DIPs' subnet. Those lie in the first quarter.
+static struct ip_prefix prefix_of_host(const struct site *s, int host)
+{
+	struct ip_prefix prefix = { .addr = s->addrs[0], .bits = s->is_ip6 ? 122 : 26 };
+	prefix.addr.bytes[15] = (uint8_t)(64 * (host + 1));
+	return prefix;
+}
+
+static struct ip_addr read_destination(const struct site *s, const uint8_t *frame)
+{
+	struct ip_addr dst = ip_addr_from_v4(load32(frame + ETH_BYTES + 16));
+	if (s->is_ip6)
+		memcpy(dst.bytes, frame + ETH_BYTES + 24, sizeof dst.bytes);
+	return dst;
+}
+
+static bool does_mux_relay(const struct site *s)
+{
+	return s->mux->store.settings.has_locators || s->mux->tables->vias.n_locators > 0;
 }
 
 // Where the fabric sends a packet: to a host, to MUX, to another machine with that address, or nowhere (NONE).
 static int next_hop_of(const struct site *s, const uint8_t *frame)
 {
 	const struct cluster_settings *settings = &s->state.store.settings;
-	struct ip_addr dst = ip_addr_from_v4(load32(frame + ETH_BYTES + 16));
-	if (s->is_ip6)
-		memcpy(dst.bytes, frame + ETH_BYTES + 24, sizeof dst.bytes);
+	const struct ip_addr dst = read_destination(s, frame);
+	for (int i = 0; s->has_prefixes && i < N_HOSTS; i++) {
+		const struct ip_prefix prefix = prefix_of_host(s, i);
+		if (ip_prefix_contains(&prefix, &dst))
+			return FIRST_HOST + i;
+	}
 	const bool is_hidden = s->has_networks && ip_prefix_contains(&settings->network_prefixes[0], &dst);
 	const int to = is_hidden ? HIDDEN : destination_of(s, frame);
 	CHECK(to != NONE);
@@ -277,6 +346,8 @@ static int next_hop_of(const struct site *s, const uint8_t *frame)
 	const int host = is_hidden || s->routes[to] == NONE ? announcer_of(s, &dst) : s->routes[to];
 	if (host != NONE)
 		return FIRST_HOST + host;
+	if (is_hidden && does_mux_relay(s))
+		return MUX;
 	return store_lookup_vip(&s->mux->store, &dst) != NULL ? MUX : NONE;
 }
 
@@ -290,9 +361,29 @@ static struct arrival deliver(const struct site *s, int host, const struct agent
 	return arrive(s, (struct place){ host, site_interface_number(config->ports[p->port].interface) }, p);
 }
 
+static void swap_to_uplink(struct site *s, int host, const struct agent_packet *p)
+{
+	const struct agent_config *config = host != NONE ? s->hosts[host].config : NULL;
+	const struct ip_addr dip = read_destination(s, p->frame);
+	if (!locators_are_used(config) || !locators_to_uplink(config, p->frame, p->len))
+		return;
+	const struct dip_info *member = store_lookup_dip(&s->state.store, &dip);
+	const struct ip_addr locator = read_destination(s, p->frame);
+	s->n_located++;
+	s->n_stale += member == NULL || !dip_info_has_locator(member, &locator);
+}
+
+static void swap_from_uplink(const struct site_host *h, struct agent_packet *p)
+{
+	const uint32_t n_removed = locators_are_used(h->config) ? locators_from_uplink(h->config, p->frame, p->len) : 0;
+	p->frame += n_removed;
+	p->len -= n_removed;
+}
+
 struct arrival site_carry(struct site *s, int host, struct agent_packet p)
 {
 	for (int n_hops = 0; p.verdict == AGENT_TO_UPLINK; n_hops++) {
+		swap_to_uplink(s, host, &p);
 		const int to = next_hop_of(s, p.frame);
 		if (n_hops == HOPS_MAX)
 			return (struct arrival){ .loss = "loop" };
@@ -306,11 +397,13 @@ struct arrival site_carry(struct site *s, int host, struct agent_packet p)
 		memcpy(p.frame, TEST_MAC_B.bytes, MAC_BYTES); // of every uplink
 		if (to == MUX) {
 			pass_mux(s, &p);
+			host = NONE;
 			continue;
 		}
 		host = to - FIRST_HOST;
 		if (!s->hosts[host].is_on)
 			return (struct arrival){ .loss = "the host is off" };
+		swap_from_uplink(&s->hosts[host], &p);
 		agent_inbound(&s->hosts[host].dp.agent, &p, 1);
 	}
 	if (p.verdict != AGENT_TO_VM || p.reason != DROP_NONE)
@@ -453,6 +546,7 @@ static void begin_cluster(struct site *s)
 	settings.n_no_snat = 1;
 	settings.no_snat[0] = site_subnet_of(s, NEIGHBOR);
 	settings.n_network_prefixes = s->has_networks;
+	settings.has_locators = s->has_prefixes;
 	if (s->has_networks)
 		CHECK(ip_prefix_parse(s->is_ip6 ? "fd00:a::/60" : "198.18.0.0/20", &settings.network_prefixes[0], NULL) == 0);
 	CHECK(cluster_state_init(&s->state) == 0);
@@ -476,7 +570,8 @@ struct site *site_create(uint64_t seed, bool is_ip6, enum site_kind kind)
 	log_set_level(LOG_ERROR);
 	s->is_ip6 = is_ip6;
 	s->network_follows = kind != SITE_ROUTES_STAY;
-	s->has_networks = kind == SITE_NETWORKS;
+	s->has_networks = kind == SITE_NETWORKS || kind == SITE_LOCATORS;
+	s->has_prefixes = kind == SITE_LOCATORS;
 	s->seed = seed;
 	s->now = mono_from_us(1000000000);
 	s->mux = fixture_create(MUX_ADDRESS);
@@ -490,6 +585,8 @@ struct site *site_create(uint64_t seed, bool is_ip6, enum site_kind kind)
 		store_init(&h->store);
 		struct change host = test_put_node(OBJECT_HOST, h->name, s->texts[FIRST_HOST + i]);
 		host.node.routes_follow = s->network_follows;
+		if (s->has_prefixes)
+			host.node.prefixes[host.node.n_prefixes++] = prefix_of_host(s, i);
 		apply_as_leader(s, host);
 		add_grant(s, IDENTITY_AGENT, h->name, GRANT_ALL_TENANTS);
 		site_host_start(h, false);

@@ -6,6 +6,7 @@
 #include "hostagent/core/path/moves/moves.h"
 #include "hostagent/io/snat/snat_control.h"
 #include "manager/core/distribution/distribution.h"
+#include "manager/core/networks/locator_plan.h"
 #include "tests/property/ownership/world.h"
 
 #define SITE_MESSAGES_MAX 256
@@ -53,6 +54,7 @@ enum site_kind {
 	SITE_ROUTES_STAY, // with a VM's first host
 	SITE_ROUTES_FOLLOW,
 	SITE_NETWORKS, // routes follow, and tenants may have private networks
+	SITE_LOCATORS, // likewise, and each host has a prefix for the locators of members
 };
 
 struct site {
@@ -60,6 +62,10 @@ struct site {
 	bool is_ip6;
 	bool network_follows; // a DIP's route follows its VM
 	bool has_networks;
+	bool has_prefixes;
+	struct locator_plan locator_plan;
+	uint64_t n_located; // packets that hosts have sent to a locator
+	uint64_t n_stale; // of those: the locator was no longer that of their member
 	uint64_t seed;
 	struct mono_time now;
 	char texts[N_ADDRESSES][IP_ADDR_TEXT_BYTES];

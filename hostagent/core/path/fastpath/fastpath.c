@@ -114,11 +114,17 @@ void fastpath_go_direct(struct agent *a, const struct flow_entry *flow)
 	counter_add(&a->counters.fastpath_agreed, 1);
 }
 
+static bool has_locator(const struct agent *a, const struct flow_entry *flow)
+{
+	return !addr_ref_is_none(agent_config_lookup_locator(a->config, flow->dip));
+}
+
 // Both sides know. Nothing may overtake what the VM sent since the state began.
 static void agree(struct agent *a, const struct flow_entry *flow, struct fastpath_flow *d)
 {
 	d->config = (uint32_t)a->config->version;
 	d->vip = (uint16_t)fastpath_vip_place(a->fastpath, flow->vip);
+	d->is_located = has_locator(a, flow);
 	d->heard_ms = 0;
 	d->count = 0;
 	d->state = FASTPATH_AGREED;
@@ -245,7 +251,7 @@ static bool reconsider_direct(struct agent *a, const struct packet *p, struct fl
 	if (d->config != (uint32_t)a->config->version) {
 		d->config = (uint32_t)a->config->version;
 		find_here(a, d);
-		if (!is_allowed(a, flow)) {
+		if (!is_allowed(a, flow) || d->is_located != has_locator(a, flow)) { // the other side follows to the muxes
 			fall_back(a, flow);
 			return false;
 		}
@@ -315,6 +321,12 @@ static bool is_expected(const struct flow_entry *flow, const struct fastpath_flo
 	return flow_entry_has_fastpath(flow) && d->state == state;
 }
 
+static bool is_same_tunnel_dst(const struct agent *a, const struct fastpath_flow *d, const struct fastpath_message *m)
+{
+	struct addr_ref named;
+	return fastpath_parse_tunnel_dst(a, &m->way, &named) && addr_ref_equal(named, d->way);
+}
+
 // With the SYN-ACK inside, nothing of the VM can be in flight but what it sent again.
 static enum drop_reason on_offered_syn_ack(struct agent *a, struct flow_entry *flow, const struct fastpath_message *m,
                                            const struct tcp_header *syn_ack)
@@ -339,11 +351,10 @@ static enum drop_reason on_offered_syn_ack(struct agent *a, struct flow_entry *f
 static enum drop_reason on_offer(struct agent *a, struct flow_entry *flow, const struct fastpath_message *m)
 {
 	struct fastpath_flow *d = fastpath_flow_of(a, flow);
-	struct fastpath_flow other = { 0 };
 	if (!is_allowed(a, flow))
 		return DROP_NONE;
 	bool has_agreed = flow_entry_has_fastpath(flow) && d->state >= FASTPATH_AGREED;
-	if (has_agreed && (!fastpath_parse_tunnel_dst(a, &m->way, &other.way) || !addr_ref_equal(other.way, d->way)))
+	if (has_agreed && !is_same_tunnel_dst(a, d, m))
 		return DROP_FASTPATH_STALE;
 	if (has_agreed) { // the other side forgot it, or this is an old one: nothing changes here
 		fastpath_answer(a, flow->dip, m, FASTPATH_ACCEPT, 0);
@@ -384,7 +395,9 @@ static enum drop_reason on_confirm(struct agent *a, struct flow_entry *flow, con
 		return DROP_NONE;
 	}
 	d->count = 0;
-	if (d->state == FASTPATH_DIRECT) {
+	if (d->state == FASTPATH_DIRECT && !is_same_tunnel_dst(a, d, m)) { // the other VM has got a locator
+		fall_back(a, flow);
+	} else if (d->state == FASTPATH_DIRECT) {
 		(void)fastpath_unpack(a, flow);
 		d->is_asked = false;
 		d->waits_ms = 0;

@@ -79,28 +79,43 @@ static uint32_t total_bytes(const struct header *h)
 	return h->is_ip6 ? IP6_BYTES + be16_to(load16(h->ip + 4)) : be16_to(load16(h->ip + 2));
 }
 
-// Returns true if the tunnel is whole, and holds nothing but a packet for its own destination. The core refuses a
-// tunnel with a packet for another DIP, which a mux with a stale locator may send. A relayed VRRP packet has a trailer.
-static bool is_relayed(const struct agent_config *c, const struct header *outer, const struct header *inner)
+// Returns true if the header is undamaged, has no options, and is no fragment's. An IPv6 one needs no such check.
+static bool is_plain_header(const struct header *h)
 {
-	const uint32_t n_outer = outer->is_ip6 ? ENCAP6_BYTES : ENCAP_BYTES;
-	const uint32_t n_addr = outer->is_ip6 ? IP6_ADDR_BYTES : sizeof(be32);
-	if (inner->ip == NULL || inner->is_ip6 != outer->is_ip6 || memcmp(inner->dst, outer->dst, n_addr) != 0)
-		return false;
-	if (!outer->is_ip6) {
-		const bool is_piece = (load16(outer->ip + 6) & be16_from(IP4_MORE_FRAGMENTS | IP4_OFFSET_MASK)) != 0;
-		if (outer->ip[0] != 0x45 || is_piece || checksum_fold(checksum_add(outer->ip, IP4_BYTES, 0)) != 0xffff)
-			return false;
-	}
-	return total_bytes(outer) == n_outer + total_bytes(inner) && is_from_node(c, outer);
+	if (h->is_ip6)
+		return true;
+	const bool is_piece = (load16(h->ip + 6) & be16_from(IP4_MORE_FRAGMENTS | IP4_OFFSET_MASK)) != 0;
+	return h->ip[0] == 0x45 && !is_piece && checksum_fold(checksum_add(h->ip, IP4_BYTES, 0)) == 0xffff;
 }
 
-// Makes *h the packet inside, and returns the bytes of the outer header. Returns 0 if the packet is no relayed one.
-static uint32_t leave_relay(const struct agent_config *c, struct header *h)
+// Returns the packet in a node's tunnel of the same family, if it is addressed to `dst`.
+static struct header read_tunnel(const struct agent_config *c, const struct header *outer, const uint8_t *dst)
 {
+	const uint32_t n = outer->is_ip6 ? ENCAP6_BYTES : ENCAP_BYTES;
+	const struct header inner = read_packet(outer->ip + n, outer->n_bytes - n);
+	if (inner.ip == NULL || inner.is_ip6 != outer->is_ip6)
+		return (struct header){ 0 };
+	if (memcmp(inner.dst, dst, outer->is_ip6 ? IP6_ADDR_BYTES : sizeof(be32)) != 0)
+		return (struct header){ 0 };
+	return is_plain_header(outer) && is_from_node(c, outer) ? inner : (struct header){ 0 };
+}
+
+// A mux's probe is addressed to the locator inside, too.
+static void restore_probe(const struct agent_config *c, const struct header *outer, const uint8_t *dip)
+{
+	const struct header inner = read_tunnel(c, outer, outer->dst);
+	if (inner.ip != NULL)
+		address_nat_rewrite(inner.ip, inner.n_bytes, NAT_DESTINATION, dip);
+}
+
+// Makes *h the packet inside, and returns the bytes of the outer header. Returns 0 unless the tunnel holds nothing but
+// a packet for this DIP. The core refuses a tunnel with a packet for another DIP, which a mux with a stale locator may
+// send. A relayed VRRP packet has a trailer.
+static uint32_t leave_relay(const struct agent_config *c, struct header *h, const uint8_t *dip)
+{
+	const struct header inner = read_tunnel(c, h, dip);
 	const uint32_t n = h->is_ip6 ? ENCAP6_BYTES : ENCAP_BYTES;
-	const struct header inner = read_packet(h->ip + n, h->n_bytes - n);
-	if (!is_relayed(c, h, &inner) || !ecn_leave_tunnel(inner.ip, ip_tos(h->ip)))
+	if (inner.ip == NULL || total_bytes(h) != n + total_bytes(&inner) || !ecn_leave_tunnel(inner.ip, ip_tos(h->ip)))
 		return 0;
 	memcpy(inner.ip - ETH_BYTES, h->ip - ETH_BYTES, ETH_BYTES);
 	*h = inner;
@@ -128,11 +143,13 @@ uint32_t locators_from_uplink(const struct agent_config *c, uint8_t *frame, uint
 	if (h.ip == NULL)
 		return 0;
 	const struct addr_ref dip = lookup_dst(c, &c->local_locators, &h);
-	if (!addr_ref_is_none(dip)) {
-		address_nat_rewrite(h.ip, h.n_bytes, NAT_DESTINATION, bytes_of(c, &dip));
-		if (h.protocol == encap_protocol(h.is_ip6))
-			n_removed = leave_relay(c, &h);
+	if (!addr_ref_is_none(dip) && h.protocol == encap_protocol(h.is_ip6)) {
+		n_removed = leave_relay(c, &h, bytes_of(c, &dip));
+		if (n_removed == 0)
+			restore_probe(c, &h, bytes_of(c, &dip));
 	}
+	if (!addr_ref_is_none(dip) && n_removed == 0)
+		address_nat_rewrite(h.ip, h.n_bytes, NAT_DESTINATION, bytes_of(c, &dip));
 	if (ip_protocol_is_icmp(h.protocol))
 		restore_quote(c, &h);
 	return n_removed;

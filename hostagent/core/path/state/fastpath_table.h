@@ -61,7 +61,8 @@ struct fastpath_flow { // of one that is packed waits_ms is in its entry, and he
 		uint32_t waits_ms; // DIRECT: since when the VM's data waits for any packet from there; 0: it does not
 	};
 	uint8_t state; // enum fastpath_state
-	bool is_here; // the other VM is on this host
+	bool is_here : 1; // the other VM is on this host
+	bool is_located : 1; // this side has told the other one a locator
 	union {
 		bool is_asked; // DIRECT: a query is on its way
 		uint8_t n_in_a_row; // AGREED: packets without a gap, up to FASTPATH_STREAM_PACKETS

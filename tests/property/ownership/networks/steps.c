@@ -737,6 +737,18 @@ static bool change_leader(struct trial *t, const struct choice *c)
 	return true;
 }
 
+// The members then change over, one stage after the other, while further steps are taken.
+static bool switch_locators(struct trial *t, const struct choice *c)
+{
+	struct cluster_settings settings = t->site->state.store.settings;
+	if (!t->site->has_prefixes || (settings.has_locators && c->host != 0))
+		return false;
+	settings.has_locators = !settings.has_locators;
+	note(t, " %s", settings.has_locators ? "on" : "off");
+	expect(t, true, OPERATOR, (struct change){ .key.kind = OBJECT_SETTINGS, .settings = settings });
+	return true;
+}
+
 // ---- All steps ----
 
 // A step that is seldom possible has a high weight.
@@ -767,6 +779,7 @@ static const struct {
 	{ "reconnect", reconnect, 20 },
 	{ "restart agent", restart_agent, 2 },
 	{ "change leader", change_leader, 1 },
+	{ "switch locators", switch_locators, 8 },
 };
 
 _Static_assert(sizeof kinds / sizeof *kinds == N_STEP_KINDS, "each kind is counted");

@@ -39,7 +39,8 @@ static void take_next_step(struct trial *t, struct sequence *q, struct random *r
 
 static bool play(struct sequence *q, uint16_t n_steps, void *coverage, FILE *log)
 {
-	struct trial t = { .site = site_create(q->seed, has_bit(q->seed, 0), SITE_NETWORKS), .coverage = coverage };
+	const enum site_kind kind = has_bit(q->seed, 2) ? SITE_LOCATORS : SITE_NETWORKS;
+	struct trial t = { .site = site_create(q->seed, has_bit(q->seed, 0), kind), .coverage = coverage };
 	struct random random = random_make(q->seed, 0);
 	model_init(&t.model);
 	steps_begin(&t);
@@ -58,6 +59,8 @@ static bool play(struct sequence *q, uint16_t n_steps, void *coverage, FILE *log
 	q->n_steps = t.step_idx;
 	if (log != NULL)
 		fprintf(log, "second %u: VIOLATION with seed %u: %s\n", t.model.now_s, q->seed, t.violation);
+	t.coverage->located += t.site->n_located;
+	t.coverage->stale += t.site->n_stale;
 	site_destroy(t.site);
 	return t.violation[0] == '\0';
 }
@@ -76,6 +79,7 @@ START_TEST(every_kind_of_step_and_packet_occurs_without_a_violation)
 			              path, i / 2);
 	}
 	ck_assert(c.packets[false][PATH_FORGED][NEW_BLOCKED] > 0 && c.packets[true][PATH_FORGED][NEW_BLOCKED] > 0);
+	ck_assert(c.located > 0 && c.stale > 0);
 	ck_assert(c.reused_blocks > 0 && c.outlived_networks > 0);
 	ck_assert(c.former_addresses[false] > 0 && c.former_addresses[true] > 0 && c.routed_vip_clients > 0);
 	ck_assert(c.icmp[SITE_ECHO] > 0 && c.icmp[SITE_ERROR] > 0 && c.neighbor_answers > 0 && c.leases > 0 && c.vrrp > 0);

@@ -6,7 +6,7 @@
 #include "tests/property/ownership/site.h"
 #include "tests/sim/random.h"
 
-#define N_STEP_KINDS 22
+#define N_STEP_KINDS 23
 #define N_CONNECTIONS 16
 
 enum path {
@@ -34,6 +34,8 @@ struct coverage {
 	uint64_t neighbor_answers;
 	uint64_t leases;
 	uint64_t vrrp;
+	uint64_t located; // packets that hosts sent to a locator
+	uint64_t stale; // of those: their member no longer had it
 	uint64_t outlived_networks; // packets of a VM whose network was deleted
 };
 
