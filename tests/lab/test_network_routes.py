@@ -25,7 +25,10 @@ protocol bgp peer {{ local {own} as {own_as}; neighbor {peer} as {peer_as}; dire
 class Routes(unittest.TestCase):
     """vm1-1, vm1-2 and vm2-1 are members of shop's network. vm2-2 is in bank's, on the same subnets."""
 
+    routing = None  # if set, it replaces that of each test
+
     def begin(self, routing="proxy_arp", *options):
+        routing = self.routing or routing
         self.lab = Labs.make("r", managers=1, muxes=1, hosts=2, vms=2).up("--networks", routing, *options)
         self.addCleanup(self.lab.down)
         self.addCleanup(self.lab.reap)

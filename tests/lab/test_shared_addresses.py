@@ -64,7 +64,14 @@ class SharingTest(unittest.TestCase):
 @in_ci
 class Pairs(SharingTest):
     def test_the_address_follows_the_master_by_multicast_and_by_unicast_in_a_network(self):
-        self.up("--networks")
+        self.follow_master("bgp")
+
+    @long_tier
+    def test_the_address_follows_the_master_with_locators(self):
+        self.follow_master("locators")
+
+    def follow_master(self, routing):
+        self.up("--networks", routing)
         self.lab.create_network("prod", "shop")
         first, second = (self.lab.join(vm, "prod", "shop") for vm in ("vm1-2", "vm2-2"))
         plain, private = {SHARED: FLOATING, SHARED6: FLOATING6}, {PRIVATE: OF_NETWORK}
@@ -185,6 +192,9 @@ class Failover(SharingTest):
     def test_a_floating_ip_follows_within_a_second_by_proxy_arp(self):
         self.fail_over("proxy_arp")
 
+    def test_a_floating_ip_follows_within_a_second_by_locators(self):
+        self.fail_over("locators")
+
 
 @long_tier
 class CutOff(SharingTest):
@@ -207,6 +217,9 @@ class CutOff(SharingTest):
         self.fail_over("bgp")
         eventually(lambda: re.findall(r"10\.0\.0\.10\d", self.lab.exec("router1", "ip", "route", "show", "198.18.0.100").stdout) == ["10.0.0.102"],
                    "only host2 has a route")
+
+    def test_a_former_holder_without_managers_gives_way_with_locators(self):
+        self.fail_over("locators")
 
     def test_a_former_holder_without_managers_answers_no_arp(self):
         self.fail_over("proxy_arp")

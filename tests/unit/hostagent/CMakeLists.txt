@@ -85,6 +85,7 @@ ananta_test(agent-vm-edge PURE SOURCES core/path/test_vm_edge.c DEPENDS agent_fi
 ananta_test(agent-shaper PURE SOURCES core/walls/test_shaper.c DEPENDS agent_core)
 ananta_test(agent-mux-probe PURE SOURCES core/path/test_mux_probe.c DEPENDS agent_fixture mux_core)
 ananta_test(agent-members PURE SOURCES core/path/test_members.c DEPENDS agent_fixture)
+ananta_test(agent-locators PURE SOURCES core/path/test_locators.c DEPENDS agent_fixture)
 ananta_test(agent-routes PURE SOURCES core/path/test_routes.c DEPENDS agent_fixture)
 ananta_test(agent-shared-addresses PURE SOURCES core/path/test_shared_addresses.c DEPENDS agent_fixture)
 ananta_test(agent-walled PURE SOURCES core/path/test_walled.c DEPENDS agent_fixture)

@@ -137,6 +137,23 @@ void members_add_routes(struct agent_fixture *f)
 	fixture_change(f, c);
 }
 
+void members_add_locators(struct agent_fixture *f)
+{
+	static const char *const dips[MEMBERS_PORTS] = { NULL, "198.18.7.5", "198.18.7.6", "198.18.8.5" };
+	static const char *const locators[MEMBERS_PORTS] = { NULL, "10.1.1.251", "10.1.1.252", "10.1.1.253" };
+	for (int is_ip6 = 0; is_ip6 <= 1; is_ip6++) {
+		struct change far = test_put_policy(members_addr("198.18.7.7", is_ip6), "shop", "");
+		far.policy->locator = test_addr(members_addr("10.1.2.254", is_ip6));
+		fixture_change(f, far);
+		for (uint16_t port = WEB; port < (uint16_t)MEMBERS_PORTS; port++) {
+			struct change c = members_put_dip(members_addr(dips[port], is_ip6), port);
+			c.dip.locator = test_addr(members_addr(locators[port], is_ip6));
+			c.dip.locator_stage = LOCATOR_ALONE;
+			fixture_change(f, c);
+		}
+	}
+}
+
 void members_init(struct agent_fixture *f, uint32_t n_flows)
 {
 	fixture_init(f, n_flows);

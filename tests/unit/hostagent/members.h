@@ -25,7 +25,10 @@ void members_add(struct agent_fixture *f);
 // Afterwards DB routes for 192.168.50.0/24, and the host knows a third member of shop, 10.0.0.7.
 void members_add_routes(struct agent_fixture *f);
 
-// All of it but the routes.
+// After members_add_routes. The VM at port P gets the locator 10.1.1.(250 + P), and 10.0.0.7 of shop gets 10.1.2.254.
+void members_add_locators(struct agent_fixture *f);
+
+// All of it but the routes and the locators.
 void members_init(struct agent_fixture *f, uint32_t n_flows);
 
 // The address in a family, until the eighth call after this one. 10.0.S.H is fd12:0:0:S::H, and 198.18.B.H is

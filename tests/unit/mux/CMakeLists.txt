@@ -38,6 +38,7 @@ ananta_test(mux-loop REAL SOURCES dpdk/test_loop.c ../common/dpdk/ring_port.c DE
 ananta_test(mux-gate PURE SOURCES core/path/test_gate.c DEPENDS mux_fixture)
 ananta_test(mux-talkers PURE SOURCES core/overload/test_talkers.c DEPENDS mux_core test_support test_vips)
 ananta_test(mux-refusal PURE SOURCES core/path/test_refusal.c DEPENDS mux_fixture)
+ananta_test(mux-relay PURE SOURCES core/path/test_relay.c DEPENDS mux_fixture)
 ananta_test(mux-side-buffers REAL SOURCES dpdk/test_side_buffers.c DEPENDS mux_fixture mux_dpdk)
 ananta_test(mux-exchange REAL SOURCES dpdk/test_exchange.c DEPENDS mux_fixture Threads::Threads)
 ananta_test(mux-contract PURE SOURCES test_contract.c DEPENDS mux_fixture)

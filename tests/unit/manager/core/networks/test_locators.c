@@ -1,0 +1,244 @@
+// Which locator a member gets, when another one may have it, and how running members change over.
+#include "common/packet/parse.h"
+#include "manager/core/networks/locator_plan.h"
+#include "manager/core/networks/locator_rules.h"
+#include "tests/unit/manager/authors.h"
+#include "tests/unit/manager/core/networks/network_changes.h"
+
+#define OPERATOR "operator/alice"
+
+static struct locator_plan plan;
+static struct held_versions away; // one host that is away; all other nodes are up to date
+static uint64_t host_version;
+static uint64_t mux_version;
+
+static void put_host(const char *name, const char *addr, const char *prefixes)
+{
+	struct change c = put_routing_host(name, addr);
+	c.node.n_prefixes = read_prefixes(prefixes, c.node.prefixes);
+	ALLOWED(put("", c));
+}
+
+static int set_locators(bool is_on)
+{
+	struct change c = put_prefixes("198.18.0.0/15");
+	c.settings.has_locators = is_on;
+	return put(OPERATOR, c);
+}
+
+static void begin(const char *prefixes, bool is_on)
+{
+	plan = (struct locator_plan){ 0 };
+	away = (struct held_versions){ UINT64_MAX, UINT64_MAX };
+	host_version = mux_version = UINT64_MAX;
+	ck_assert_int_eq(cluster_state_init(&state), 0);
+	ALLOWED(say("", "schema 16 ; cluster 7"));
+	put_host("host1", "10.9.0.21", prefixes);
+	put_host("host2", "10.9.0.22", "10.1.2.0/24");
+	ALLOWED(set_locators(is_on));
+	ALLOWED(put(OPERATOR, put_network("shop", "prod", "10.0.0.0/19")));
+	ALLOWED(put(OPERATOR, put_network("bank", "prod", "10.0.0.0/24")));
+}
+
+static int take(enum move_step step, const char *tenant, const char *vm, const char *host)
+{
+	return put(OPERATOR, request_member(step, tenant, "prod", vm, host));
+}
+
+static const struct dip_info *find_vm(const char *vm)
+{
+	for (uint32_t i = 0; i < state.store.dips.n; i++)
+		if (strcmp(store_dip(&state.store, i)->vm, vm) == 0)
+			return store_dip(&state.store, i);
+	ck_abort_msg("%s does not run", vm);
+	return NULL;
+}
+
+static const char *text_of(const struct ip_addr *addr)
+{
+	static char text[IP_ADDR_TEXT_BYTES];
+	return ip_addr_is_unspecified(addr) ? "none" : ip_addr_format(addr, text);
+}
+
+// Returns the locator that the VM gets on host1.
+static const char *start(const char *tenant, const char *vm)
+{
+	ALLOWED(take(MOVE_START, tenant, vm, "host1"));
+	return text_of(&find_vm(vm)->locator);
+}
+
+static uint64_t find_host_version(const char *host, const void *user)
+{
+	return host_version;
+}
+
+static void pass_seconds(int n)
+{
+	for (int i = 0; i < n; i++) {
+		const struct locator_acks acks = { find_host_version, NULL, mux_version, &away, 1 };
+		struct state_command command = { 0 };
+		ck_assert_int_eq(locator_plan_next(&plan, &state.store, &state.index, &acks, &command.changes), 0);
+		ALLOWED(apply("", &command));
+	}
+}
+
+static enum locator_stage stage_after(int n_seconds)
+{
+	pass_seconds(n_seconds);
+	return find_vm("web")->locator_stage;
+}
+
+START_TEST(locators_and_plain_dips_share_a_prefix_from_opposite_ends)
+{
+	begin("10.1.1.0/24", true);
+	ALLOWED(put(OPERATOR, test_put_dip("10.1.1.253", "host1", "plain")));
+	ck_assert_str_eq(start("shop", "web"), "10.1.1.254");
+	ck_assert_str_eq(start("shop", "db"), "10.1.1.252");
+	ck_assert(!dip_info_needs_route(find_vm("web")));
+	REFUSED(put(OPERATOR, test_put_dip("10.1.1.254", "host1", "second")), ERR_CONFLICT, "locator");
+	ALLOWED(take(MOVE_STOP, "shop", "web", "host1"));
+	REFUSED(put(OPERATOR, test_put_dip("10.1.1.254", "host1", "second")), ERR_CONFLICT, "was a member's locator");
+	pass_seconds(3);
+	ALLOWED(put(OPERATOR, test_put_dip("10.1.1.254", "host1", "second")));
+	cluster_state_fini(&state);
+}
+END_TEST
+
+START_TEST(a_member_keeps_its_route_on_a_host_without_a_prefix_of_its_family)
+{
+	begin("2001:db8:1::/64", true);
+	ck_assert_str_eq(start("shop", "web"), "none");
+	ck_assert(dip_info_needs_route(find_vm("web")));
+	pass_seconds(3);
+	ck_assert_uint_eq(plan.n_routed, 1);
+	put_host("host1", "10.9.0.21", "2001:db8:1::/64 10.1.1.0/24");
+	ck_assert_int_eq(stage_after(12), LOCATOR_ALONE);
+	ck_assert_uint_eq(plan.n_routed, 0);
+	cluster_state_fini(&state);
+}
+END_TEST
+
+START_TEST(a_freed_locator_waits_for_a_host_that_is_away_but_only_within_its_network)
+{
+	begin("10.1.1.0/30", true);
+	ck_assert_str_eq(start("shop", "web"), "10.1.1.2");
+	ck_assert_str_eq(start("shop", "db"), "10.1.1.1");
+	REFUSED(take(MOVE_START, "shop", "cache", "host1"), ERR_LIMIT, "no free IPv4 address for a locator; add a prefix");
+	away = (struct held_versions){ 0, state.store.version };
+	ALLOWED(take(MOVE_STOP, "shop", "db", "host1"));
+	ALLOWED(take(MOVE_STOP, "shop", "web", "host1"));
+	pass_seconds(5);
+	replace_by_snapshot(&state);
+	REFUSED(take(MOVE_START, "shop", "cache", "host1"), ERR_LIMIT, "and 2 wait for all hosts and muxes");
+	ck_assert_str_eq(start("bank", "teller"), "10.1.1.1"); // it has been free longest
+	ck_assert_str_eq(start("shop", "web"), "10.1.1.2");
+	ALLOWED(take(MOVE_STOP, "bank", "teller", "host1"));
+	REFUSED(take(MOVE_START, "shop", "cache", "host1"), ERR_LIMIT, "and 1 wait");
+	away = (struct held_versions){ UINT64_MAX, UINT64_MAX };
+	pass_seconds(3);
+	ck_assert_str_eq(start("shop", "cache"), "10.1.1.1");
+	cluster_state_fini(&state);
+}
+END_TEST
+
+START_TEST(a_move_needs_a_locator_on_its_target_and_keeps_the_old_one)
+{
+	begin("10.1.1.0/24", true);
+	(void)start("shop", "web");
+	(void)start("shop", "db");
+	put_host("host3", "10.9.0.23", "10.1.3.0/30");
+	ALLOWED(take(MOVE_START, "shop", "cache", "host3"));
+	ALLOWED(take(MOVE_PREPARE, "shop", "web", "host3"));
+	REFUSED(take(MOVE_PREPARE, "shop", "db", "host3"), ERR_LIMIT, "\"host3\" has no free IPv4 address");
+	ck_assert_str_eq(text_of(&find_vm("web")->locator), "10.1.1.254");
+	ALLOWED(take(MOVE_STOP, "shop", "web", "host1"));
+	ck_assert_str_eq(text_of(&find_vm("web")->locator), "10.1.3.1");
+	ck_assert_str_eq(text_of(&find_vm("web")->move.other_locator), "10.1.1.254");
+	ck_assert(!dip_info_needs_route(find_vm("web")));
+	ck_assert_str_eq(start("bank", "teller"), "10.1.1.252");
+	cluster_state_fini(&state);
+}
+END_TEST
+
+START_TEST(each_stage_of_a_change_over_waits_for_the_nodes_that_must_know_the_last_one)
+{
+	begin("10.1.1.0/24", false);
+	ck_assert_str_eq(start("shop", "web"), "none");
+	ALLOWED(set_locators(true));
+	host_version = mux_version = state.store.version;
+	ck_assert_int_eq(stage_after(9), LOCATOR_ACCEPTED);
+	host_version = state.store.version;
+	ck_assert_int_eq(stage_after(9), LOCATOR_PUBLISHED);
+	mux_version = state.store.version;
+	ck_assert_int_eq(stage_after(9), LOCATOR_ALONE);
+
+	away = (struct held_versions){ 0, state.store.version };
+	ALLOWED(set_locators(false));
+	ck_assert_int_eq(stage_after(9), LOCATOR_PUBLISHED);
+	host_version = state.store.version;
+	ck_assert_int_eq(stage_after(9), LOCATOR_ACCEPTED);
+	away = (struct held_versions){ UINT64_MAX, UINT64_MAX };
+	ck_assert_int_eq(stage_after(9), LOCATOR_NONE);
+	ck_assert(!locator_plan_is_needed(&state.store, &state.index));
+	cluster_state_fini(&state);
+}
+END_TEST
+
+START_TEST(a_stage_leaves_time_for_routes_even_if_all_nodes_answer_at_once)
+{
+	begin("10.1.1.0/24", false);
+	(void)start("shop", "web");
+	ALLOWED(set_locators(true));
+	ck_assert_int_eq(stage_after(1), LOCATOR_ACCEPTED);
+	ck_assert_int_eq(stage_after(LOCATOR_PAUSE_CALLS), LOCATOR_ACCEPTED);
+	ck_assert_int_eq(stage_after(1), LOCATOR_PUBLISHED);
+	cluster_state_fini(&state);
+}
+END_TEST
+
+START_TEST(nobody_but_the_managers_chooses_a_locator_or_its_stage)
+{
+	begin("10.1.1.0/24", true);
+	struct change c = request_member(MOVE_START, "shop", "prod", "web", "host1");
+	c.dip.locator = test_addr("10.1.2.7");
+	c.dip.locator_stage = LOCATOR_ALONE;
+	c.dip.located_version = c.dip.stage_version = 1;
+	ALLOWED(put(OPERATOR, c));
+	ck_assert_str_eq(text_of(&find_vm("web")->locator), "10.1.1.254");
+	c = (struct change){ .key = object_key_of(OBJECT_DIP, find_vm("web")), .dip = *find_vm("web") };
+	c.dip.move.step = MOVE_LOCATE;
+	DENIED(put(OPERATOR, c), "only the managers");
+	cluster_state_fini(&state);
+}
+END_TEST
+
+START_TEST(a_prefix_gives_at_most_4096_locators)
+{
+	char vm[NAME_BYTES];
+	begin("10.1.0.0/16", true);
+	struct quota quota = { .tenant = "shop", .max_networks = 10, .max_addresses = 100000 };
+	ALLOWED(put(OPERATOR, (struct change){ .key = object_key_of(OBJECT_QUOTA, &quota), .quota = quota }));
+	// Addresses that a VIP lists are no locators, and cost much less than so many VMs.
+	for (uint32_t first = 1; first < LOCATOR_SEARCH_MAX; first += 1024) {
+		ck_assert(text_format(vm, sizeof vm, "203.0.113.%u", 1 + first / 1024));
+		struct vip_config *vip = test_empty_vip(vm);
+		struct endpoint *e = test_add_endpoint(vip, IP_PROTO_TCP, 80, 0, "10.1.0.1", 80);
+		e->dips = memory_resize(e->dips, 1024, sizeof *e->dips);
+		e->n_dips = 0;
+		for (uint32_t i = first; i < first + 1024 && i < LOCATOR_SEARCH_MAX; i++)
+			e->dips[e->n_dips++] = (struct endpoint_dip){ ip_addr_from_v4(be32_from(0x0a01ffff - i)), 80, 1 };
+		ALLOWED(put(OPERATOR, test_put_valid_vip(vip)));
+	}
+	ck_assert_str_eq(start("shop", "web"), "10.1.239.255");
+	REFUSED(take(MOVE_START, "shop", "db", "host1"), ERR_LIMIT, "no free IPv4 address");
+	cluster_state_fini(&state);
+}
+END_TEST
+
+SUITE_MAIN("locators", locators_and_plain_dips_share_a_prefix_from_opposite_ends,
+           a_member_keeps_its_route_on_a_host_without_a_prefix_of_its_family,
+           a_freed_locator_waits_for_a_host_that_is_away_but_only_within_its_network,
+           a_move_needs_a_locator_on_its_target_and_keeps_the_old_one,
+           each_stage_of_a_change_over_waits_for_the_nodes_that_must_know_the_last_one,
+           a_stage_leaves_time_for_routes_even_if_all_nodes_answer_at_once,
+           nobody_but_the_managers_chooses_a_locator_or_its_stage, a_prefix_gives_at_most_4096_locators)
