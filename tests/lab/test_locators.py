@@ -97,8 +97,8 @@ class Locators(unittest.TestCase):
     def test_no_start_move_or_stop_of_a_member_touches_bgp(self):
         self.begin(True)
         self.open_traffic()
-        n_updates = self.count_bgp_updates()
-        self.assertGreater(n_updates, 0)
+        n_updates = 10  # in each family: two public VIPs, the prefixes of two hosts, and networks.prefixes
+        eventually(lambda: self.count_bgp_updates() == n_updates, "the router has heard of each prefix and public VIP")
         late = self.lab.join("vm2-2", "prod", "shop")
         for host in ("host1", "host2"):
             self.lab.lab("migrate", "vm2-1", host)
@@ -112,7 +112,7 @@ class Locators(unittest.TestCase):
     def test_a_site_changes_over_and_back_under_open_connections(self):
         self.begin(False, "--mtu", 1500)
         self.open_traffic()
-        download = self.lab.spawn("vm1-2", "sh", "-c", f"exec 2>&1; curl -sS -m 200 --limit-rate 500k http://{WEB[4]}:8080/big | sha256sum")
+        download = self.lab.spawn("vm1-2", "sh", "-c", f"exec 2>&1; curl -sS -m 200 --limit-rate 2M http://{WEB[4]}:8080/big | sha256sum")
         eventually(lambda: self.lab.counters("host", "host1")["fastpath_agreed"] > 0, "bank's connections take Fastpath")
         for is_on, host in ((True, "host1"), (False, "host2")):
             self.set_locators(is_on)

@@ -8,7 +8,7 @@
 #define GROUP_NAME "servers"
 #define SERVER_PORT 8080
 #define NETWORK_NAME "private"
-#define SUBNET_ADDRESSES 128
+#define HOST_PREFIX_BITS 25
 
 struct address_plan {
 	uint32_t ip4;
@@ -20,6 +20,7 @@ static const struct address_plan hosts = { 0x0a010000, 0xfd000001 };
 static const struct address_plan dips = { 0x0a400000, 0xfd000002 };
 static const struct address_plan subnets = { 0xc0a80000, 0xfd120000 }; // of every network
 static const struct address_plan vias = { 0x0a800000, 0 };
+static const struct address_plan locators = { 0x0a800000, 0xfd000003 }; // a member has no via
 static const struct address_plan vips = { 0xc6120000, 0x20010db8 };
 
 static struct ip_addr address_in(struct address_plan net, uint32_t offset, bool is_ip6)
@@ -91,9 +92,19 @@ struct ip_addr cloud_dip(uint32_t vm, bool is_ip6)
 	return address_in(dips, vm + 1, is_ip6);
 }
 
-static struct ip_prefix block_of(uint32_t tenant, bool is_ip6)
+// A subnet of the usual size also has room for the further VMs.
+static uint8_t count_subnet_host_bits(const struct cloud *c)
 {
-	struct ip_prefix block = { address_in(dips, is_ip6 ? 0 : tenant * SUBNET_ADDRESSES, is_ip6), is_ip6 ? 64 : 25 };
+	uint8_t bits = 7;
+	while (1u << bits < c->vms_per_tenant + 3)
+		bits++;
+	return bits;
+}
+
+static struct ip_prefix block_of(const struct cloud *c, uint32_t tenant, bool is_ip6)
+{
+	const uint8_t bits = count_subnet_host_bits(c);
+	struct ip_prefix block = { address_in(dips, is_ip6 ? 0 : tenant << bits, is_ip6), is_ip6 ? 64 : 32 - bits };
 	if (is_ip6)
 		store32(block.addr.bytes + 4, be32_from(tenant));
 	return block;
@@ -104,10 +115,10 @@ static struct ip_addr dip_of(const struct cloud *c, struct cloud_vm vm, bool is_
 {
 	if (!c->has_networks)
 		return cloud_dip(vm.number, is_ip6);
-	struct ip_addr dip = block_of(vm.tenant, is_ip6).addr;
+	struct ip_addr dip = block_of(c, vm.tenant, is_ip6).addr;
 	const uint32_t offset = 2 + vm.number % c->vms_per_tenant + (vm.number < cloud_n_vms(c) ? 0 : c->vms_per_tenant);
-	CHECK(offset < SUBNET_ADDRESSES - 1);
-	dip.bytes[15] |= (uint8_t)offset;
+	CHECK(offset < (1u << count_subnet_host_bits(c)) - 1);
+	store32(dip.bytes + 12, load32(dip.bytes + 12) | be32_from(offset));
 	return dip;
 }
 
@@ -125,6 +136,9 @@ struct change cloud_put_settings(const struct cloud *c)
 		s->host_prefixes[s->n_host_prefixes++] = (struct ip_prefix){ address_in(hosts, 0, true), 64 };
 		s->no_snat[s->n_no_snat++] = (struct ip_prefix){ address_in(dips, 0, true), 64 };
 	}
+	s->has_locators = c->has_locators;
+	if (c->has_locators) // its agents have no grants for their prefixes
+		s->ownership = OWNERSHIP_OPEN;
 	if (c->has_networks) {
 		s->network_prefixes[s->n_network_prefixes++] = (struct ip_prefix){ address_in(dips, 0, false), 10 };
 		s->network_prefixes[s->n_network_prefixes++] = (struct ip_prefix){ address_in(dips, 0, true), 48 };
@@ -156,7 +170,12 @@ struct change cloud_put_host(const struct cloud *c, uint32_t host)
 {
 	char name[NAME_BYTES];
 	name_host(name, host);
-	return put_node(c, OBJECT_HOST, name, host);
+	struct change put = put_node(c, OBJECT_HOST, name, host);
+	for (int is_ip6 = 0; c->has_locators && is_ip6 <= c->has_ip6; is_ip6++)
+		put.node.prefixes[put.node.n_prefixes++] =
+			(struct ip_prefix){ address_in(locators, host << (32 - HOST_PREFIX_BITS), is_ip6),
+			                    HOST_PREFIX_BITS + (is_ip6 ? 96 : 0) };
+	return put;
 }
 
 struct change cloud_put_group(uint32_t tenant)
@@ -181,7 +200,7 @@ static struct change put_network(const struct cloud *c, uint32_t tenant)
 	*n = (struct network){ .name = NETWORK_NAME };
 	name_tenant(n->tenant, tenant);
 	for (int is_ip6 = 0; is_ip6 <= c->has_ip6; is_ip6++) {
-		const struct ip_prefix block = block_of(tenant, is_ip6); // the one that the managers choose
+		const struct ip_prefix block = block_of(c, tenant, is_ip6); // the one that the managers choose
 		n->blocks[n->n_blocks++] = block;
 		n->subnets[n->n_subnets++] = (struct ip_prefix){ address_in(subnets, 0, is_ip6), block.bits };
 	}
@@ -255,6 +274,15 @@ void cloud_add_event(const struct cloud *c, struct cloud_vm vm, enum cloud_event
 			if (c->has_groups)
 				add(list, put_policy(c, vm, is_ip6));
 		}
+	}
+}
+
+void cloud_add_move_step(const struct cloud *c, struct cloud_vm vm, enum move_step step, struct change_list *list)
+{
+	for (int is_ip6 = 0; is_ip6 <= c->has_ip6; is_ip6++) {
+		struct change put = put_dip(c, vm, is_ip6);
+		put.dip.move.step = (uint8_t)step;
+		add(list, put);
 	}
 }
 

@@ -26,6 +26,7 @@ struct cloud {
 	bool has_snat;
 	bool
 		has_networks; // with has_groups: the VMs are members of their tenant's network, whose blocks lie among the DIPs
+	bool has_locators; // with has_networks: each host has a prefix of 128 addresses for them
 	bool has_prefixes; // the settings name the prefixes of hosts and DIPs
 };
 
@@ -60,6 +61,9 @@ enum cloud_event { CLOUD_ATTACH, CLOUD_DETACH, CLOUD_START, CLOUD_STOP }; // `ho
 
 // Appends the changes of one command.
 void cloud_add_event(const struct cloud *c, struct cloud_vm vm, enum cloud_event event, struct change_list *list);
+
+// Appends a step of a move, which the VM's `host` takes.
+void cloud_add_move_step(const struct cloud *c, struct cloud_vm vm, enum move_step step, struct change_list *list);
 
 // Appends the next part of the whole cloud, until the list has at least `n_changes`. *cursor is 0 at first. False: nothing was left.
 // Each part is a valid command after those before it. The cluster's own object and its keys are left to the managers.

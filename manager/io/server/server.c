@@ -38,7 +38,8 @@ static void log_applied(const struct change_list *changes, uint64_t version)
 		const struct change *c = &changes->items[i];
 		char text[IP_ADDR_TEXT_BYTES] = "";
 		bool has_addr = c->key.kind == OBJECT_VIP || c->key.kind == OBJECT_DIP || c->key.kind == OBJECT_DRAIN ||
-		                object_is_vip_mark(c->key.kind) || object_is_of_tenant(c->key.kind);
+		                c->key.kind == OBJECT_LOCATOR_REST || object_is_vip_mark(c->key.kind) ||
+		                object_is_of_tenant(c->key.kind);
 		log_info("applied", "version=%llu change=%s object=%s key=%s", (unsigned long long)version,
 		         c->is_delete ? "delete" : "put", object_type_of(c->key.kind)->name,
 		         has_addr ? ip_addr_format(&c->key.addr, text) : c->key.name);

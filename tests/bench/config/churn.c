@@ -16,12 +16,12 @@
 #include "tests/support/cloud_state.h"
 
 enum { N_ROUNDS = 3, CHURN_VMS = 4 };
-enum { ATTACH, DETACH, STOP, START, VIP_CHANGE, NEW_HOST, RETURN, N_EVENTS };
+enum { ATTACH, DETACH, STOP, START, VIP_CHANGE, NEW_HOST, RETURN, EVACUATION, N_EVENTS };
 enum { LEADER, MUX, AGENT, NEIGHBOUR, N_ROLES };
 enum { MESSAGES, BYTES, CPU_US, N_FIGURES };
 
-static const char *const event_names[] = { "attach",     "detach",   "vm stop",        "vm start",
-	                                       "vip change", "new host", "returning agent" };
+static const char *const event_names[] = { "attach",     "detach",   "vm stop",         "vm start",
+	                                       "vip change", "new host", "returning agent", "evacuation" };
 static const char *const role_names[] = { "leader", "mux", "agent", "other agent" };
 
 struct encoded {
@@ -178,6 +178,8 @@ static void send_to_followers(struct churn *c, int event, const struct topic *t)
 	const bool is_for_all = topic_is_for_all(t) && t->id.kind != TOPIC_COVERED_HOSTS; // no agent here is old
 	for (uint32_t i = 1; is_for_all && i < c->n_subscribers; i++)
 		send_if_due(c, event, i);
+	if (t->id.kind == TOPIC_HOST)
+		send_if_due(c, event, 1 + cloud_host_number(t->id.name));
 	for (uint32_t i = 0; i < t->followers.n; i++)
 		send_if_due(c, event, 1 + cloud_host_number(t->followers.items[i]->host->id.name));
 }
@@ -258,6 +260,29 @@ static void run_round(struct churn *c)
 	distribute(c, RETURN);
 }
 
+static void run_move_step(struct churn *c, struct cloud_vm vm, uint32_t host, enum move_step step)
+{
+	struct change_list changes = { 0 };
+	vm.host = host;
+	cloud_add_move_step(&c->cloud, vm, step, &changes);
+	run_command(c, EVACUATION, &changes);
+}
+
+// Each VM of a host moves to another host. Every step goes out at once, although a real leader would gather those of
+// a wide tenant (fanout.h), so the figures are those of a slow evacuation.
+static void run_evacuation(struct churn *c)
+{
+	const struct cloud *cloud = &c->cloud;
+	const uint32_t source = 2 + c->round; // neither of the two agents
+	for (uint32_t i = 0; i < cloud->vms_per_host; i++) {
+		const struct cloud_vm vm = cloud_vm(cloud, source + i * cloud->n_hosts);
+		const uint32_t target = 2 + N_ROUNDS + i;
+		run_move_step(c, vm, target, MOVE_PREPARE);
+		run_move_step(c, vm, target, MOVE_SWITCH);
+		run_move_step(c, vm, source, MOVE_LEAVE);
+	}
+}
+
 static void begin_agent(struct churn *c, int role, uint32_t host)
 {
 	const double before_mb = heap_mb();
@@ -317,7 +342,7 @@ static void begin(struct churn *c, bool is_restored)
 		message_fini(&greeting);
 	}
 	begin_agent(c, AGENT, 0);
-	begin_agent(c, NEIGHBOUR, c->cloud.vms_per_tenant);
+	begin_agent(c, NEIGHBOUR, c->cloud.has_locators ? 1 : c->cloud.vms_per_tenant);
 }
 
 // ---- report ----
@@ -333,17 +358,32 @@ static unsigned long long median(uint64_t rounds[N_ROUNDS])
 	return rounds[N_ROUNDS / 2];
 }
 
+// Counts what the hosts announce, and the muxes for networks.prefixes. Public VIPs are left out.
+static uint32_t count_routes(const struct store *store)
+{
+	uint32_t n = store->settings.n_network_prefixes;
+	for (uint32_t i = 0; i < store->hosts.n; i++)
+		n += store_host(store, i)->n_prefixes;
+	for (uint32_t i = 0; i < store->dips.n; i++)
+		n += dip_info_needs_route(store_dip(store, i));
+	return n;
+}
+
 static void print_report(struct churn *c, bool is_json)
 {
+	const int first = c->cloud.has_locators ? EVACUATION : ATTACH;
+	const int end = c->cloud.has_locators ? N_EVENTS : EVACUATION;
+	if (c->cloud.has_locators && !is_json)
+		printf("%u routes in the fabric, beside those of public VIPs\n", count_routes(&c->state.store));
 	printf(is_json ? "{ \"hosts\": %u, \"dips\": %u, \"vips\": %u,\n"
 	                 "  \"memory_mb\": { \"manager\": %.1f, \"mux\": %.1f, \"agent\": %.1f },\n  \"costs\": ["
 	               : "%u hosts, %u DIPs, %u VIPs; state and tables: manager %.1f MB, mux %.1f MB, agent %.1f MB\n\n"
 	                 "event            role          messages      bytes     CPU us",
 	       c->cloud.n_hosts, c->state.store.dips.n, c->state.store.vips.n, c->manager_mb, c->mux_mb, c->agent_mb);
-	for (int event = 0; event < N_EVENTS; event++)
+	for (int event = first; event < end; event++)
 		for (int role = 0; role < N_ROLES; role++) {
 			uint64_t(*f)[N_ROUNDS] = c->figures[event][role];
-			printf(is_json && event + role > 0 ? ",\n" : "\n");
+			printf(is_json && event + role > first ? ",\n" : "\n");
 			printf(is_json ? "    { \"event\": \"%s\", \"role\": \"%s\", \"messages\": %llu, \"bytes\": %llu, "
 			                 "\"cpu_us\": %llu }"
 			               : "%-16s %-12s %9llu %10llu %10llu",
@@ -358,8 +398,12 @@ void bench_churn(const struct bench_options *o)
 	c.cloud = o->cloud;
 	begin(&c, o->is_restored);
 	CALLGRIND_START_INSTRUMENTATION;
-	for (; c.round < N_ROUNDS; c.round++)
-		run_round(&c);
+	for (; c.round < N_ROUNDS; c.round++) {
+		if (c.cloud.has_locators)
+			run_evacuation(&c);
+		else
+			run_round(&c);
+	}
 	CALLGRIND_STOP_INSTRUMENTATION;
 	for (uint32_t i = 0; i < c.n_subscribers; i++) // no update went uncounted
 		CHECK(!distribution_is_due(&c.subscribers[i], &c.state, LEASE_FLOOR_NONE));

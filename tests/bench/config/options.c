@@ -25,6 +25,9 @@ static void print_help(void)
 		"  --ip6            DIPs and VIPs of both families\n"
 		"  --vias           the same on a network with IPv4 only\n"
 		"  --networks       each tenant's VMs are members of its private network\n"
+		"  --evacuate N     the same with locators, 50 VMs a host and tenants of N members, a multiple of 50. It "
+	    "measures\n"
+		"                   only the evacuation of a host, and counts the fabric's routes\n"
 		"  --restored       load the cloud as from a snapshot: faster, without events and versions of VIPs\n"
 		"  --no-prefixes    the settings name no prefixes of hosts and of IPv6 DIPs\n");
 }
@@ -41,21 +44,16 @@ static uint32_t read_number(const char *name, uint64_t max)
 struct bench_options bench_options_read(int argc, char **argv)
 {
 	static const struct option table[] = {
-		{ "vips", required_argument, NULL, 'v' },
-		{ "dips", required_argument, NULL, 'd' },
-		{ "changes", required_argument, NULL, 'c' },
-		{ "json", no_argument, NULL, 'j' },
-		{ "hosts", required_argument, NULL, 'H' },
-		{ "vms-per-vip", required_argument, NULL, 'p' },
-		{ "ip6", no_argument, NULL, '6' },
-		{ "vias", no_argument, NULL, 'V' },
-		{ "no-prefixes", no_argument, NULL, 'n' },
-		{ "restored", no_argument, NULL, 'r' },
-		{ "networks", no_argument, NULL, 'N' },
-		{ "help", no_argument, NULL, 'h' },
-		{ 0 },
+		{ "vips", required_argument, NULL, 'v' },    { "dips", required_argument, NULL, 'd' },
+		{ "changes", required_argument, NULL, 'c' }, { "json", no_argument, NULL, 'j' },
+		{ "hosts", required_argument, NULL, 'H' },   { "vms-per-vip", required_argument, NULL, 'p' },
+		{ "ip6", no_argument, NULL, '6' },           { "vias", no_argument, NULL, 'V' },
+		{ "no-prefixes", no_argument, NULL, 'n' },   { "restored", no_argument, NULL, 'r' },
+		{ "networks", no_argument, NULL, 'N' },      { "evacuate", required_argument, NULL, 'e' },
+		{ "help", no_argument, NULL, 'h' },          { 0 },
 	};
 	struct bench_options o = { .n_vips = 20000, .n_dips = 10, .n_changes = 2000, .cloud = cloud_default(0) };
+	uint32_t n_members = 0;
 	for (int c; (c = getopt_long(argc, argv, "", table, NULL)) != -1;) {
 		switch (c) {
 		case 'v': o.n_vips = read_number("vips", LIMIT_VIPS); break;
@@ -67,6 +65,7 @@ struct bench_options bench_options_read(int argc, char **argv)
 		case 'V': o.cloud.has_ip6 = o.cloud.has_vias = true; break;
 		case 'n': o.cloud.has_prefixes = false; break;
 		case 'N': o.cloud.has_networks = true; break;
+		case 'e': n_members = read_number("evacuate", 65000); break;
 		case 'r': o.is_restored = true; break;
 		case 'j': o.is_json = true; break;
 		case 'h': print_help(); exit(0);
@@ -79,6 +78,16 @@ struct bench_options bench_options_read(int argc, char **argv)
 		fprintf(stderr, "config-bench: --hosts must be a multiple of %u from %u on, and --vms-per-vip must divide %u\n",
 		        block, 3 * block, block);
 		exit(2);
+	}
+	if (n_members > 0 && (o.cloud.n_hosts == 0 || n_members % block != 0 || o.is_restored)) {
+		fprintf(stderr, "config-bench: --evacuate needs --hosts and a multiple of %u, and excludes --restored\n",
+		        block);
+		exit(2);
+	}
+	if (n_members > 0) {
+		o.cloud.has_networks = o.cloud.has_locators = true;
+		o.cloud.vms_per_host = 50;
+		o.cloud.vms_per_tenant = n_members;
 	}
 	if (o.cloud.has_networks && o.cloud.has_vias) {
 		fprintf(stderr, "config-bench: --networks and --vias exclude each other, because a member has no via\n");
