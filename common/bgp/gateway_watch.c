@@ -20,6 +20,7 @@ static const struct {
 	[GATEWAY_NO_ROUTE] = { "no-route", "its default route is gone", true },
 	[GATEWAY_BFD_DOWN] = { "bfd-down", "its BFD session is down", true },
 	[GATEWAY_RETURNING] = { "returning", "it was silent, and may have no routes yet", false },
+	[GATEWAY_DRAINED] = { "drained", "it marks its routes with GRACEFUL_SHUTDOWN", false },
 	[GATEWAY_GOOD] = { "good", "", false },
 };
 
@@ -94,6 +95,12 @@ static void report_avoidance(const struct gateway_watch *w, struct watched_gatew
 		                   TROUBLE_OTHER_GATEWAYS);
 	else
 		node_trouble_end(troubles, TROUBLE_GATEWAY_UNUSED, object);
+	if (state == GATEWAY_DRAINED)
+		node_trouble_begin(troubles, TROUBLE_GATEWAY_DRAINED, object, "%s; %s", state_rows[state].cause,
+		                   is_used(&view, g) ? "it is still used, since no other gateway is better"
+		                                     : TROUBLE_OTHER_GATEWAYS);
+	else
+		node_trouble_end(troubles, TROUBLE_GATEWAY_DRAINED, object);
 }
 
 // ---- Following the worker ----

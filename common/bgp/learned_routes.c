@@ -1,5 +1,7 @@
 #include "common/bgp/learned_routes.h"
 
+#include <linux/rtnetlink.h>
+
 #include "common/base/memory.h"
 #include "common/io/os/log.h"
 #include "common/io/os/long_work.h"
@@ -33,18 +35,28 @@ static uint32_t bits_of_router(const struct node_config *node, uint32_t router)
 static void read_tables(struct learned_routes *l, struct netlink *nl)
 {
 	uint32_t has_default[2] = { 0, 0 };
+	uint32_t drained[2] = { 0, 0 };
 	for (uint32_t router = 1; router <= count_routers(l->node); router++) {
 		const uint32_t table = bird_learned_table(l->announced_table, router);
 		struct netlink_route *routes;
 		uint32_t n;
 		if (netlink_list_routes(nl, table, NETLINK_PROTOCOL_ANY, &routes, &n, NULL) != 0)
 			return;
-		for (uint32_t i = 0; i < n; i++)
-			if (routes[i].dst.bits == 0)
-				has_default[!ip_addr_is_v4(&routes[i].dst.addr)] |= bits_of_router(l->node, router);
+		for (uint32_t i = 0; i < n; i++) {
+			const bool is_ip6 = !ip_addr_is_v4(&routes[i].dst.addr);
+			if (routes[i].dst.bits != 0)
+				continue;
+			has_default[is_ip6] |= bits_of_router(l->node, router);
+			if (routes[i].type == RTN_PROHIBIT)
+				drained[is_ip6] |= bits_of_router(l->node, router);
+		}
 		memory_free(routes);
 	}
-	memcpy(l->routes.has_default, has_default, sizeof has_default);
+	for (uint32_t family = 0; family < 2; family++) {
+		l->routes.has_default[family] = has_default[family];
+		l->routes.drained[family] &= ~has_default[family]; // a drain outlasts a restart of the node's own BIRD
+		l->routes.drained[family] |= drained[family];
+	}
 	l->is_dirty = false;
 }
 
@@ -117,6 +129,7 @@ struct gateway_routes learned_routes_read(struct learned_routes *l, struct netli
 		const uint32_t had_default = (r->had_default[family] | r->has_default[family]) & ~r->not_peers;
 		has_changed |= had_default != r->had_default[family];
 		r->had_default[family] = had_default;
+		r->drained[family] &= had_default;
 	}
 	if (has_changed)
 		save_routers(l);

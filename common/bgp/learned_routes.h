@@ -1,5 +1,6 @@
 // Reads which routers offer a default route. The routing daemon keeps each router's in a kernel table of its own, which
 // routes no packet (bird_learned_table). The tables are read again after the kernel has reported a change of one.
+// A route of the type `prohibit` stands for one that is marked with GRACEFUL_SHUTDOWN.
 //
 // A node may start while a leaf is cut off, so a file remembers the routers that have ever offered one, with lines like
 // "ipv4 10.0.1.1". It lies beside the certificates, since only that directory outlives a reboot on every node.

@@ -2,12 +2,13 @@
 
 // Each weighs more than all milder ones together.
 enum {
-	FAULT_RETURNING = 1,
-	FAULT_BFD_DOWN = 2,
-	FAULT_NO_ROUTE = 4,
-	FAULT_LONG_NO_ROUTE = 8, // so that a leaf which is cut off stays unused while the node's own BIRD restarts
-	FAULT_ONE_WAY = 16,
-	FAULT_SILENT = 32,
+	FAULT_DRAINED = 1, // the mildest, because such a router still delivers
+	FAULT_RETURNING = 2,
+	FAULT_BFD_DOWN = 4,
+	FAULT_NO_ROUTE = 8,
+	FAULT_LONG_NO_ROUTE = 16, // so that a leaf which is cut off stays unused while the node's own BIRD restarts
+	FAULT_ONE_WAY = 32,
+	FAULT_SILENT = 64,
 };
 
 static uint32_t weigh_faults(const struct gateway_facts *g)
@@ -23,6 +24,8 @@ static uint32_t weigh_faults(const struct gateway_facts *g)
 		faults |= FAULT_BFD_DOWN;
 	if (g->is_returning && g->route != GATEWAY_PROOF_PRESENT && g->bfd != GATEWAY_PROOF_PRESENT)
 		faults |= FAULT_RETURNING;
+	if (g->is_drained)
+		faults |= FAULT_DRAINED;
 	return faults;
 }
 
@@ -54,5 +57,7 @@ enum gateway_state gateway_rule_state(const struct gateway_facts *g, bool is_use
 		return GATEWAY_NO_ROUTE;
 	if (g->bfd == GATEWAY_PROOF_LOST)
 		return GATEWAY_BFD_DOWN;
+	if (g->is_drained)
+		return GATEWAY_DRAINED;
 	return is_used ? GATEWAY_GOOD : GATEWAY_RETURNING;
 }

@@ -21,6 +21,7 @@ struct gateway_facts {
 	bool is_one_way; // it answers no request, whatever else it sends
 	bool is_returning; // it was silent a moment ago, so it may have no routes yet
 	bool is_route_long_lost;
+	bool is_drained; // its last default route was marked with GRACEFUL_SHUTDOWN (RFC 8326)
 	enum gateway_proof route;
 	enum gateway_proof bfd;
 };
@@ -33,6 +34,7 @@ enum gateway_state {
 	GATEWAY_NO_ROUTE,
 	GATEWAY_BFD_DOWN,
 	GATEWAY_RETURNING,
+	GATEWAY_DRAINED,
 	GATEWAY_GOOD,
 };
 

@@ -93,9 +93,8 @@ struct evaluation {
 	bool are_links;
 };
 
-static enum gateway_proof find_route(const struct gateway_routes *routes, uint32_t router, bool is_ip6)
+static enum gateway_proof find_route(const struct gateway_routes *routes, uint32_t router, bool family)
 {
-	const bool family = (routes->had_default[is_ip6] & router) != 0 ? is_ip6 : !is_ip6;
 	if ((routes->has_default[family] & router) != 0)
 		return GATEWAY_PROOF_PRESENT;
 	return (routes->had_default[family] & router) != 0 ? GATEWAY_PROOF_LOST : GATEWAY_PROOF_NEVER;
@@ -122,7 +121,9 @@ static struct gateway_facts observe_gateway(struct gateway_history *h, const str
 	if (g.is_silent)
 		h->returning_until = mono_add_us(e->now, GATEWAY_RETURN_US);
 	g.is_returning = mono_is_before(e->now, h->returning_until);
-	g.route = find_route(&e->routes, router, is_ip6);
+	const bool route_family = (e->routes.had_default[is_ip6] & router) != 0 ? is_ip6 : !is_ip6;
+	g.route = find_route(&e->routes, router, route_family);
+	g.is_drained = (e->routes.drained[route_family] & router) != 0;
 	if (g.route == GATEWAY_PROOF_PRESENT)
 		h->routed_at = e->now;
 	g.is_route_long_lost = mono_elapsed_us(h->routed_at, e->now) >= GATEWAY_LONG_LOST_US;
@@ -155,6 +156,7 @@ void gateway_set_evaluate(struct gateway_set *s, const struct gateway_list *list
 	for (uint32_t family = 0; family < 2; family++) {
 		e.routes.had_default[family] = atomic_load(&s->had_default[family]);
 		e.routes.has_default[family] = atomic_load(&s->has_default[family]);
+		e.routes.drained[family] = atomic_load(&s->drained[family]);
 		for (uint32_t i = 0; i < list->n[family]; i++)
 			if (mono_is_before(now, s->histories[family][i].bfd_up_until))
 				e.bfd_up |= gateway_bit(family, i);
@@ -168,6 +170,7 @@ void gateway_set_evaluate(struct gateway_set *s, const struct gateway_list *list
 void gateway_set_put_routes(struct gateway_set *s, struct gateway_routes routes)
 {
 	for (uint32_t family = 0; family < 2; family++) { // in this order, a new route never looks lost
+		atomic_store(&s->drained[family], routes.drained[family]);
 		atomic_store(&s->has_default[family], routes.has_default[family]);
 		atomic_store(&s->had_default[family], routes.had_default[family]);
 	}

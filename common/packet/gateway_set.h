@@ -29,6 +29,7 @@ struct gateway_list {
 struct gateway_routes {
 	uint32_t has_default[2]; // by the route's is_ip6
 	uint32_t had_default[2]; // now or earlier
+	uint32_t drained[2]; // the last default route was marked with GRACEFUL_SHUTDOWN
 	uint32_t not_peers;
 };
 
@@ -54,6 +55,7 @@ struct gateway_history {
 struct gateway_set {
 	_Atomic uint32_t has_default[2];
 	_Atomic uint32_t had_default[2];
+	_Atomic uint32_t drained[2];
 	_Atomic uint32_t not_peers;
 	_Atomic uint64_t views[2];
 	struct gateway_history histories[2][NEIGHBOR_MAX];

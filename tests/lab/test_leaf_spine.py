@@ -4,6 +4,7 @@ PAUSES=FILE appends the outage of each case to a file. ANANTA_FAULTS=REGEX repla
 """
 
 import os
+import pathlib
 import re
 import unittest
 from collections.abc import Callable, Collection
@@ -111,6 +112,33 @@ class Routed(FabricTest):
     def test_traffic_outlasts_each_routing_daemon(self) -> None:
         self.check_kind("daemon")
 
+    def drain(self, leaf: str, is_drained: bool) -> None:
+        router = self.site.topo.nodes[leaf]
+        lines = "configure", f"router bgp {router.own_as}", "bgp graceful-shutdown" if is_drained else "no bgp graceful-shutdown"
+        frr.vtysh(self.site.node_directory(router), *(f"--command={line}" for line in lines))
+
+    def wait_for_gateways(self, *wanted: tuple[str, bool]) -> None:
+        def are_shown(node: str) -> bool:
+            gateways = self.lab.ask(node[:-1], "show", node)["gateways"]
+            for family in "ipv4", "ipv6":
+                self.assertEqual(tuple((g["state"], g["used"]) for g in gateways if g["family"] == family), wanted, f"{node}, {family}")
+            return True
+
+        eventually(lambda: are_shown("mux1") and are_shown("host1"), "the nodes of the first rack follow their leaves")
+
+    def test_nodes_leave_a_drained_leaf_unless_the_other_is_cut_off(self) -> None:
+        eventually(lambda: assert_redundant(self, self.lab, ()), "the new fabric is redundant")
+        self.drain("leaf1", True)
+        self.wait_for_gateways(("drained", False), ("good", True))
+        eventually(lambda: "gateway-drained" in str(self.lab.ask("status", check=False)), "status shows the drain")
+        for spine in "spine1", "spine2":
+            self.lab.cut("leaf2", spine)
+        self.wait_for_gateways(("drained", True), ("no-route", False))
+        for spine in "spine1", "spine2":
+            self.lab.mend("leaf2", spine)
+        self.drain("leaf1", False)
+        self.wait_for_gateways(("good", True), ("good", True))
+
 
 class Segment(Routed):
     options = ("segment",)
@@ -122,6 +150,14 @@ class Unnumbered(Routed):
 
 class Bird(Routed):
     options = ("routed", "--router-software", "bird")
+
+    def drain(self, leaf: str, is_drained: bool) -> None:
+        """BIRD has no command for it, so the filter marks the routes from the spines."""
+        plain = pathlib.Path(self.site.node_directory(self.site.topo.nodes[leaf]), "bird.conf")
+        marking = plain.with_name("drained.conf")
+        text = plain.read_text(encoding="utf-8")
+        marking.write_text(text.replace("filter from_upstream {", "filter from_upstream { bgp_community.add((65535, 0));"), encoding="utf-8")
+        self.assertIn("Reconfigur", self.lab.birdc(leaf, "configure", f'"{marking if is_drained else plain}"'))
 
     def test_traffic_outlasts_each_routing_daemon(self) -> None:
         """Routers with BIRD before 2.14 do not keep the routes of a host whose BIRD has died."""

@@ -282,7 +282,7 @@ static int on_route(const struct nlmsghdr *nlh, void *data)
 {
 	struct listing *l = data;
 	const struct rtmsg *info = mnl_nlmsg_get_payload(nlh);
-	struct netlink_route route = { .table = info->rtm_table, .protocol = info->rtm_protocol };
+	struct netlink_route route = { .table = info->rtm_table, .protocol = info->rtm_protocol, .type = info->rtm_type };
 	route.dst.addr = info->rtm_family == AF_INET ? ip_addr_from_v4(0) : (struct ip_addr){ 0 };
 	route.dst.bits = info->rtm_dst_len;
 	if (info->rtm_family != l->family || mnl_attr_parse(nlh, sizeof *info, netlink_read_route_attr, &route) < 0)

@@ -90,7 +90,8 @@
 	  "let IP protocols 4 and 41 pass between muxes and hosts: routers, switches and firewalls. The host also needs " \
 	  "a gateway for each of its address families") \
 	FINDING(HOST_GONE, "host-gone", FAIL, HOSTS, \
-	  LOOK_THERE ". If the machine is retired, run `anantactl host remove`") \
+	  LOOK_THERE ". If the machine is lost, run `anantactl server replace --stop-vms` with its name, which keeps the " \
+	  "addresses of its VMs. If it is retired, run `anantactl host remove`") \
 	FINDING(MUX_LOSSY, "mux-lossy", FAIL, PATHS, \
 	  "check the mux's load, NIC, cable and switch port; `anantactl mux drain` takes it out of service") \
 	FINDING(HOST_LOSSY, "host-lossy", FAIL, PATHS, \
@@ -158,6 +159,9 @@
 	TROUBLE(GATEWAY_UNUSED, "gateway-unused", WARN, GATEWAYS, \
 	  "check the router's links to its spines, and its BGP and BFD sessions", "mux, host", \
 	  "a [gateway](../guides/uplinks.md#gateways) is alive but may not deliver, so the node uses the others") \
+	TROUBLE(GATEWAY_DRAINED, "gateway-drained", WARN, GATEWAYS, \
+	  "end the router's graceful shutdown after its maintenance", "mux, host", \
+	  "a gateway [is drained](../guides/routers.md#drain-a-leaf), so the node prefers the others") \
 	FINDING(HOST_AWAY, "host-away", WARN, HOSTS, LOOK_THERE) \
 	FINDING(HOST_AWAITED, "host-awaited", WARN, HOSTS, \
 	  "start ananta-agent there, with the name and address that `anantactl host show` prints") \

@@ -442,7 +442,8 @@ static void put_fabric_table(struct writer *w, int family)
 	    family, family, family, family, family);
 }
 
-// The program only asks whether the route exists. As `unreachable`, it needs no next hop that the kernel accepts.
+// Writes the protocols that copy a router's default route into its kernel table. The route needs no next hop there: it
+// is `unreachable`, or `prohibit` if it is marked with GRACEFUL_SHUTDOWN.
 static void put_default(struct writer *w, const struct bgp_config *c, uint32_t router, int family, uint32_t table)
 {
 	char name[32];
@@ -460,7 +461,10 @@ static void put_default(struct writer *w, const struct bgp_config *c, uint32_t r
 	    "; }\n"
 	    "protocol kernel kernel_%s {\n"
 	    "  kernel table %u; scan time 5;\n"
-	    "  ipv%d { table %s; import none; export filter { dest = RTD_UNREACHABLE; accept; }; };\n"
+	    "  ipv%d { table %s; import none; export filter {\n"
+	    "    if (65535, 0) ~ bgp_community then dest = RTD_PROHIBIT; else dest = RTD_UNREACHABLE;\n"
+	    "    accept;\n"
+	    "  }; };\n"
 	    "}\n",
 	    name, bird_learned_table(table, router), family, name);
 }

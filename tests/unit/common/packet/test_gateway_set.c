@@ -223,6 +223,35 @@ START_TEST(a_family_with_default_routes_of_its_own_follows_those)
 }
 END_TEST
 
+START_TEST(a_drained_leaf_is_left_unless_no_other_can_deliver)
+{
+	start_routers(2, BOTH, BOTH);
+	w.routes.drained[0] = A;
+	AFTER(STEP_MS, B, GATEWAY_DRAINED);
+	w.routes.has_default[0] = A;
+	AFTER(STEP_MS, A, GATEWAY_DRAINED);
+	w.routes.has_default[0] = 0; // BIRD restarts
+	AFTER(STEP_MS, B, GATEWAY_NO_ROUTE);
+	w.routes.has_default[0] = w.routes.drained[0] = BOTH;
+	AFTER(STEP_MS, BOTH, GATEWAY_DRAINED);
+	w.routes.drained[0] = w.sending = A;
+	AFTER(1000, A, GATEWAY_DRAINED);
+	w.routes.drained[0] = 0;
+	w.sending = BOTH;
+	AFTER(1000, BOTH, GATEWAY_GOOD);
+}
+END_TEST
+
+START_TEST(a_family_with_default_routes_of_its_own_is_drained_by_those)
+{
+	start_routers(2, BOTH, BOTH);
+	w.routes.has_default[1] = BOTH;
+	w.routes.drained[1] = A;
+	pass_ms(STEP_MS);
+	ck_assert(used(false) == BOTH && used(true) == B);
+}
+END_TEST
+
 START_TEST(a_gateway_that_is_no_peer_any_more_only_has_to_answer)
 {
 	start_routers(2, BOTH, BOTH);
@@ -262,4 +291,5 @@ SUITE_MAIN("gateway-set", a_router_that_is_heard_is_asked_once_a_second_in_each_
            a_router_that_has_never_sent_a_default_route_is_used_beside_one_that_has,
            without_any_default_route_the_last_router_is_kept_for_a_while_and_then_all_are_used,
            a_family_with_default_routes_of_its_own_follows_those, a_gateway_that_is_no_peer_any_more_only_has_to_answer,
-           each_of_the_most_gateways_can_be_the_last_one)
+           a_drained_leaf_is_left_unless_no_other_can_deliver,
+           a_family_with_default_routes_of_its_own_is_drained_by_those, each_of_the_most_gateways_can_be_the_last_one)
