@@ -20,7 +20,7 @@ static void write_accept(const struct router *r, enum router_list list, bool is_
 		const struct ip_prefix *prefix = &r->lists[list].items[i];
 		if (ip_addr_is_v4(&prefix->addr) != is_v4)
 			continue;
-		fprintf(out, "%s%s+", separator, ip_prefix_format(prefix, text));
+		fprintf(out, "%s%s%s", separator, ip_prefix_format(prefix, text), list == ROUTER_NETWORKS ? "" : "+");
 		separator = ", ";
 	}
 	fprintf(out, "] then accept; # %s\n", router_list_names[list]);
@@ -41,6 +41,7 @@ static void write_import_filter(const struct router *r, enum router_group group,
 		fputs("  accept;\n}\n", out);
 		return;
 	}
+	write_accepts(r, ROUTER_NETWORKS, out);
 	write_accepts(r, ROUTER_VIPS, out);
 	write_accepts(r, ROUTER_NODE_ADDRESSES, out);
 	if (r->mux_as != 0)

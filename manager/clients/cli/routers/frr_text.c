@@ -10,6 +10,11 @@ struct frr_family {
 
 static const struct frr_family families[] = { { 4, 32, "ip", "0.0.0.0/0" }, { 6, 128, "ipv6", "::/0" } };
 
+// The number of each list's entry in its route map. It never changes, so that a running router can load a new text.
+static const unsigned entry_numbers[ROUTER_LISTS] = {
+	[ROUTER_NETWORKS] = 5, [ROUTER_VIPS] = 10, [ROUTER_NODE_ADDRESSES] = 20, [ROUTER_VMS] = 30, [ROUTER_SUBNETS] = 10,
+};
+
 static void write_prefix_list(const struct router *r, enum router_list list, const struct frr_family *f, FILE *out)
 {
 	char text[IP_PREFIX_TEXT_BYTES];
@@ -19,7 +24,7 @@ static void write_prefix_list(const struct router *r, enum router_list list, con
 			continue;
 		fprintf(out, "%s prefix-list %s seq %u permit %s", f->keyword, router_list_names[list], 5 * (i + 1),
 		        ip_prefix_format(prefix, text));
-		if (prefix->bits < f->bits)
+		if (list != ROUTER_NETWORKS && prefix->bits < f->bits)
 			fprintf(out, " le %u", f->bits);
 		fputs("\n", out);
 	}
@@ -33,7 +38,7 @@ static void write_route_map(const struct router *r, const char *name, enum route
 		if (!router_has_family(r, list, f->version == 4))
 			continue;
 		write_prefix_list(r, list, f, out);
-		fprintf(out, "route-map %s%d permit %u\n", name, f->version, 10 * (list - first + 1));
+		fprintf(out, "route-map %s%d permit %u\n", name, f->version, entry_numbers[list]);
 		fprintf(out, " match %s address prefix-list %s\n", f->keyword, router_list_names[list]);
 		if (list == ROUTER_VMS && r->mux_as != 0)
 			fputs(" match as-path hosts\n", out);
@@ -42,16 +47,32 @@ static void write_route_map(const struct router *r, const char *name, enum route
 	fprintf(out, "route-map %s%d deny 100\nexit\n", name, f->version);
 }
 
+// Writes the route map that gives the muxes' routes a link bandwidth in proportion to their number of paths. By
+// default, FRR weights ECMP by that bandwidth, and passes its sum on to the next tier.
+static void write_weights(const struct router *r, const struct frr_family *f, FILE *out)
+{
+	for (enum router_list list = ROUTER_NETWORKS; list <= ROUTER_VIPS; list++) {
+		if (!router_has_family(r, list, f->version == 4))
+			continue;
+		fprintf(out, "route-map weights%d permit %u\n", f->version, entry_numbers[list]);
+		fprintf(out, " match %s address prefix-list %s\n", f->keyword, router_list_names[list]);
+		fputs(" set extcommunity bandwidth num-multipaths\nexit\n", out);
+	}
+	fprintf(out, "route-map weights%d permit 100\nexit\n", f->version);
+}
+
 static void write_filters(const struct router *r, const struct frr_family *f, FILE *out)
 {
 	if (router_has_group(r, ROUTER_NODES)) {
 		fprintf(out, "%s prefix-list only_default seq 5 permit %s\n", f->keyword, f->default_route);
-		write_route_map(r, "from_nodes", ROUTER_VIPS, ROUTER_VMS, f, out);
+		write_route_map(r, "from_nodes", ROUTER_NETWORKS, ROUTER_VMS, f, out);
 	}
 	if (router_has_group(r, ROUTER_UPSTREAM) || router_has_group(r, ROUTER_DOWNSTREAM))
 		fprintf(out, "%s prefix-list no_default seq 5 permit %s ge 1\n", f->keyword, f->default_route);
 	if (router_has_family(r, ROUTER_SUBNETS, f->version == 4))
 		write_route_map(r, "subnets", ROUTER_SUBNETS, ROUTER_SUBNETS, f, out);
+	if (r->has_weights)
+		write_weights(r, f, out);
 }
 
 static void write_peer_group(const struct router *r, enum router_group group, FILE *out)
@@ -85,6 +106,8 @@ static void write_address_family(const struct router *r, const struct frr_family
 	}
 	if (router_has_group(r, ROUTER_UPSTREAM))
 		fputs("  neighbor upstream prefix-list no_default out\n", out);
+	if (r->has_weights)
+		fprintf(out, "  neighbor upstream route-map weights%d out\n", f->version);
 	if (router_has_group(r, ROUTER_DOWNSTREAM))
 		fputs("  neighbor downstream prefix-list no_default in\n", out);
 	fputs(" exit-address-family\n", out);

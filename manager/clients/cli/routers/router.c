@@ -7,7 +7,7 @@
 #include "common/model/typed_addr.h"
 
 const char *const router_group_names[ROUTER_GROUPS] = { "nodes", "upstream", "downstream" };
-const char *const router_list_names[ROUTER_LISTS] = { "vips", "node_addresses", "vms", "subnets" };
+const char *const router_list_names[ROUTER_LISTS] = { "networks", "vips", "node_addresses", "vms", "subnets" };
 
 static int parse_prefix(const char *text, struct ip_prefix *ret_prefix, struct error *err)
 {
@@ -140,6 +140,21 @@ static int check_upstream(const struct router *r, struct error *err)
 	return 0;
 }
 
+static int check_weights(const struct router *r, struct error *err)
+{
+	if (r->software == ROUTER_BIRD)
+		return error_set(
+			err, ERR_INVALID,
+			"--weights: BIRD cannot tell other routers how many paths a route has; use frr, or give each rack "
+			"the same number of muxes");
+	if (!router_has_group(r, ROUTER_NODES) || !router_has_group(r, ROUTER_UPSTREAM) ||
+	    router_has_group(r, ROUTER_DOWNSTREAM))
+		return error_set(err, ERR_INVALID,
+		                 "--weights: only a leaf takes it, with --nodes and --upstream but no --downstream; a spine "
+		                 "follows the weights by default");
+	return 0;
+}
+
 int router_check(const struct router *r, struct error *err)
 {
 	const bool has_nodes = router_has_group(r, ROUTER_NODES);
@@ -153,12 +168,16 @@ int router_check(const struct router *r, struct error *err)
 		return error_set(err, ERR_INVALID, "--nodes needs --vip-prefixes, or the router would refuse every VIP");
 	if (!has_nodes && (n_accepted > 0 || r->mux_as != 0))
 		return error_set(err, ERR_INVALID, "--vip-prefixes, --vm-prefixes, --node-prefixes and --mux-as need --nodes");
+	if (!has_nodes && r->lists[ROUTER_NETWORKS].n > 0)
+		return error_set(err, ERR_INVALID, "--network-prefixes needs --nodes; other routers pass every route on");
 	if (!has_routers && r->lists[ROUTER_SUBNETS].n > 0)
 		return error_set(err, ERR_INVALID, "--subnets needs --upstream or --downstream, since only routers learn them");
 	if (r->mux_as == r->as)
 		return error_set(err, ERR_INVALID, "--mux-as: must differ from --as, since all sessions are eBGP");
 	if (r->bfd_ms > 0 && r->bfd_ms < 10)
 		return error_set(err, ERR_INVALID, "--bfd-ms: must be at least 10, or 0 for no BFD");
+	if (r->has_weights && check_weights(r, err) != 0)
+		return ERR_INVALID;
 	return check_upstream(r, err);
 }
 

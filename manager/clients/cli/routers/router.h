@@ -15,6 +15,7 @@ enum router_software { ROUTER_FRR, ROUTER_BIRD };
 enum router_group { ROUTER_NODES, ROUTER_UPSTREAM, ROUTER_DOWNSTREAM, ROUTER_GROUPS };
 
 enum router_list {
+	ROUTER_NETWORKS, // the only list that accepts no longer prefixes
 	ROUTER_VIPS,
 	ROUTER_NODE_ADDRESSES,
 	ROUTER_VMS,
@@ -47,6 +48,7 @@ struct router {
 	uint32_t bfd_ms; // 0: no BFD
 	uint32_t bfd_multiplier;
 	uint32_t hold_s;
+	bool has_weights; // its upstream routers learn how many muxes are behind it
 	struct router_peers groups[ROUTER_GROUPS];
 	struct router_prefixes lists[ROUTER_LISTS];
 };

@@ -33,8 +33,8 @@ static int read_numbers(const struct options *o, struct router *r, struct error 
 static int read_lists(const struct options *o, struct router *r, struct error *err)
 {
 	static const char *const groups[ROUTER_GROUPS] = { "--nodes", "--upstream", "--downstream" };
-	static const char *const lists[ROUTER_LISTS] = { "--vip-prefixes", "--node-prefixes", "--vm-prefixes",
-		                                             "--subnets" };
+	static const char *const lists[ROUTER_LISTS] = { "--network-prefixes", "--vip-prefixes", "--node-prefixes",
+		                                             "--vm-prefixes", "--subnets" };
 	for (enum router_group group = 0; group < ROUTER_GROUPS; group++) {
 		const char *text = options_get(o, groups[group]);
 		if (text != NULL && router_add_peers(r, group, text, err) != 0)
@@ -75,6 +75,7 @@ static int read_router(const struct options *o, const char *software, struct rou
 		return ERR_INVALID;
 	if (read_lists(o, r, err) != 0)
 		return ERR_INVALID;
+	r->has_weights = options_has(o, "--weights");
 	if (password_file != NULL && read_password(password_file, r, err) != 0)
 		return error_prefix(err, "--password-file: ");
 	return router_check(r, err);
@@ -134,9 +135,12 @@ const struct command router_commands[] = {
 	                 "the routers below it: prefixes, addresses or interfaces", .is_list = true),
 	          OPTION("--vip-prefixes", "LIST", VALUE_TEXT, "accept VIPs inside these prefixes", .is_list = true),
 	          OPTION("--vm-prefixes", "LIST", VALUE_TEXT, "accept routes to VMs inside these", .is_list = true),
+	          OPTION("--network-prefixes", "LIST", VALUE_TEXT,
+	                 "accept exactly these routes, which muxes announce for networks.prefixes", .is_list = true),
 	          OPTION("--node-prefixes", "LIST", VALUE_TEXT,
 	                 "accept the nodes' own addresses inside these, for routed links", .is_list = true),
 	          OPTION("--mux-as", "N", VALUE_NUMBER, "refuse routes to VMs from this AS"),
+	          FLAG("--weights", "let the spines weight this leaf by its number of muxes (frr only)"),
 	          OPTION("--subnets", "LIST", VALUE_TEXT,
 	                 "announce the connected subnets inside these prefixes to other routers", .is_list = true),
 	          OPTION("--password-file", "FILE", VALUE_TEXT, "the password of all sessions; - is standard input"),

@@ -69,6 +69,36 @@ START_TEST(a_family_without_prefixes_accepts_no_route)
 }
 END_TEST
 
+START_TEST(a_network_prefix_is_accepted_as_it_is_and_also_from_muxes)
+{
+	make_lone_router();
+	router.mux_as = 65001;
+	ck_assert_int_eq(router_add_prefixes(&router, ROUTER_NETWORKS, "198.18.0.0/15,fd00:a::/40", &err), 0);
+	ck_assert(text_has(router_write_frr, "ipv6 prefix-list networks seq 10 permit fd00:a::/40\n"));
+	ck_assert(
+		text_has(router_write_frr, "route-map from_nodes4 permit 5\n match ip address prefix-list networks\nexit"));
+	ck_assert(text_has(router_write_bird, "net ~ [198.18.0.0/15] then accept;"));
+}
+END_TEST
+
+START_TEST(only_a_leaf_with_frr_weights_the_routes_of_muxes)
+{
+	make_lone_router();
+	ck_assert_int_eq(router_add_prefixes(&router, ROUTER_NETWORKS, "198.18.0.0/15", &err), 0);
+	ck_assert_int_eq(router_add_prefixes(&router, ROUTER_VMS, "10.1.0.0/16", &err), 0);
+	ck_assert(!text_has(router_write_frr, "bandwidth"));
+	router.has_weights = true;
+	assert_refused(router_check(&router, &err), "only a leaf");
+	ck_assert_int_eq(router_add_peers(&router, ROUTER_UPSTREAM, "10.9.1.0", &err), 0);
+	ck_assert(text_has(router_write_frr, "prefix-list vips\n set extcommunity bandwidth num-multipaths\n"));
+	ck_assert(text_has(router_write_frr, "prefix-list networks\n set extcommunity bandwidth num-multipaths\n"));
+	ck_assert(!text_has(router_write_frr, "prefix-list vms\n set"));
+	ck_assert(text_has(router_write_frr, "route-map weights6 permit 100\nexit\n"));
+	router.software = ROUTER_BIRD;
+	assert_refused(router_check(&router, &err), "--weights: BIRD");
+}
+END_TEST
+
 START_TEST(bfd_can_be_left_out)
 {
 	make_lone_router();
@@ -143,4 +173,5 @@ SUITE_MAIN("router-config", a_peer_is_a_range_an_address_or_an_interface,
            only_a_router_without_upstream_routers_originates_a_default_route,
            a_family_without_prefixes_accepts_no_route, bfd_can_be_left_out, a_wrong_peer_is_refused_with_the_reason,
            options_that_cannot_work_together_are_refused, a_password_is_one_word_of_up_to_80_characters,
-           lists_fill_to_their_limits)
+           lists_fill_to_their_limits, a_network_prefix_is_accepted_as_it_is_and_also_from_muxes,
+           only_a_leaf_with_frr_weights_the_routes_of_muxes)
