@@ -25,6 +25,8 @@ enum feature_gate {
 	  "health.agent_ping_ms: all managers must support it") \
 	X(EVENT_SUMMARIES, SCHEMA_RELEASES, 0, RAISES, "`health.event_summaries`", \
 	  "health.event_summaries: all managers must support it") \
+	X(ADDED_PREFIXES, SCHEMA_RELEASES, SCHEMA_RELEASES, RAISES, "`host prefix add`", \
+	  "a host's further prefixes: all programs must support them") \
 	X(RELEASE_0_4_0, SCHEMA_NAMES, 0, RAISES, "the value `0.4.0` of `compatibility.release`", \
 	  "compatibility.release: all managers must support this value") \
 	X(VM_DHCP, SCHEMA_NAMES, SCHEMA_NAMES, RAISES, "`vm.dhcp`", "vm.dhcp: all programs must support it") \

@@ -20,7 +20,8 @@ int announcer_init(struct announcer *a, uv_loop_t *loop, const struct agent_file
 	a->config = config;
 	a->loop = loop;
 	a->store = store;
-	a->wanted.prefixes = &config->routes.prefixes;
+	a->prefixes = config->routes.prefixes;
+	a->wanted.prefixes = &a->prefixes;
 	if (config->proxy_arp || config->proxies_members) {
 		a->groups = memory_array(1, sizeof *a->groups);
 		if (a->groups == NULL)
@@ -179,6 +180,18 @@ static void apply_defaults(struct announcer *a)
 		atomic_store(&a->config->bgp_book->is_passive, a->wanted.restart_s == 0);
 }
 
+// Lists the host's prefixes. A host that is locked out has forgotten itself, and leaves them to its successor.
+static void update_prefixes(struct announcer *a)
+{
+	const struct node_info *host = store_lookup_host(a->store, a->config->node.name);
+	a->prefixes.n = 0;
+	if (host == NULL)
+		return;
+	a->prefixes = a->config->routes.prefixes;
+	for (uint32_t i = 0; i < host->n_added_prefixes && a->prefixes.n < ROUTE_PREFIXES_MAX; i++)
+		a->prefixes.items[a->prefixes.n++] = host->added_prefixes[i];
+}
+
 static int set_routes(struct announcer *a, bool asks_kernel, struct error *err)
 {
 	struct vip_route *routes = memory_array(a->wanted.n + a->wanted.prefixes->n, sizeof *routes);
@@ -211,6 +224,7 @@ static int announce(struct announcer *a, const struct data_plane *dp, bool asks_
 		return 0;
 	}
 	apply_defaults(a);
+	update_prefixes(a);
 	host_routes_update(&a->wanted, list, list_addresses(a, dp, list), mono_from_us(uv_now(a->loop) * 1000));
 	a->listed_version = c->version;
 	return set_routes(a, asks_kernel, err);

@@ -18,6 +18,7 @@ struct announcer {
 	struct node_troubles *troubles;
 	struct netlink *netlink; // NULL: there is no "bgp"
 	struct routes routes;
+	struct route_prefixes prefixes; // those of the configuration, and those that the managers have added
 	struct host_routes wanted;
 	const struct agent_file_config *config;
 	uv_loop_t *loop;

@@ -4,7 +4,7 @@
 #include "common/io/os/utc.h"
 #include "common/model/trust/person.h"
 
-static json_t *make_prefixes(const struct ip_prefix *prefixes, uint32_t n)
+json_t *object_json_of_prefixes(const struct ip_prefix *prefixes, uint32_t n)
 {
 	char text[IP_PREFIX_TEXT_BYTES];
 	json_t *list = json_array();
@@ -24,8 +24,9 @@ json_t *object_json_of_grant(const struct grant *g)
 		if ((g->verbs & verb->value) != 0)
 			json_array_append_new(verbs, json_string(verb->text));
 	return json_pack("{s:s, s:o, s:o, s:o, s:o, s:o}", "who", identity_format(&g->who, who), "tenants", tenants,
-	                 "prefixes", make_prefixes(g->dips, g->n_dips), "vip_prefixes", make_prefixes(g->vips, g->n_vips),
-	                 "verbs", verbs, "max_dips", g->max_dips != 0 ? json_integer(g->max_dips) : json_null());
+	                 "prefixes", object_json_of_prefixes(g->dips, g->n_dips), "vip_prefixes",
+	                 object_json_of_prefixes(g->vips, g->n_vips), "verbs", verbs, "max_dips",
+	                 g->max_dips != 0 ? json_integer(g->max_dips) : json_null());
 }
 
 json_t *object_json_of_quota(const struct quota *q)
@@ -110,7 +111,7 @@ static json_t *make_group(const struct security_group *g)
 static json_t *make_network(const struct network *network)
 {
 	json_t *document = make_document(&network_record, network);
-	json_object_set_new(document, "blocks", make_prefixes(network->blocks, network->n_blocks));
+	json_object_set_new(document, "blocks", object_json_of_prefixes(network->blocks, network->n_blocks));
 	return document;
 }
 
@@ -134,7 +135,7 @@ static json_t *make_roles(uint32_t roles)
 json_t *object_json_of_token(const struct token *t)
 {
 	char time[UTC_TEXT_BYTES];
-	json_t *prefixes = t->n_prefixes > 0 ? make_prefixes(t->prefixes, t->n_prefixes) : NULL;
+	json_t *prefixes = t->n_prefixes > 0 ? object_json_of_prefixes(t->prefixes, t->n_prefixes) : NULL;
 	return json_pack("{s:s, s:o, s:I, s:I, s:s, s:b, s:s+, s:s*, s:s*, s:s*, s:o*}", "id", t->id, "roles",
 	                 make_roles(t->roles), "used", (json_int_t)t->n_uses, "uses", (json_int_t)t->max_uses, "expires",
 	                 utc_format(t->expires_ms, time), "revoked", t->is_revoked, "creator", "operator/", t->creator,
@@ -186,6 +187,17 @@ static json_t *make_join(const struct join *j)
 }
 
 #pragma GCC diagnostic error "-Wswitch" // a new kind of object needs a case here
+static json_t *make_node(const struct node_info *node)
+{
+	json_t *json =
+		json_pack("{s:o*, s:o*, s:o}", "address", make_addr(&node->addr), "address6", make_addr(&node->addr6),
+	              "encap_sources", object_json_of_prefixes(node->encap_sources, node->n_encap_sources));
+	if (node->n_added_prefixes > 0)
+		json_object_set_new(json, "added_prefixes",
+		                    object_json_of_prefixes(node->added_prefixes, node->n_added_prefixes));
+	return json;
+}
+
 json_t *object_json_make(const struct change *c)
 {
 	if (c->is_delete)
@@ -195,7 +207,7 @@ json_t *object_json_make(const struct change *c)
 	case OBJECT_SETTINGS: return make_document(&settings_record, &c->settings);
 	case OBJECT_GROUP: return make_group(c->group);
 	case OBJECT_NETWORK: return make_network(c->network);
-	case OBJECT_BLOCK_REST: return json_pack("{s:o}", "blocks", make_prefixes(&c->block_rest.block, 1));
+	case OBJECT_BLOCK_REST: return json_pack("{s:o}", "blocks", object_json_of_prefixes(&c->block_rest.block, 1));
 	case OBJECT_DIP: return make_dip(&c->dip);
 	case OBJECT_DIP_POLICY: return make_policy(c->policy);
 	case OBJECT_FREED_POLICY: return make_policy(&c->freed_policy->policy);
@@ -212,10 +224,7 @@ json_t *object_json_make(const struct change *c)
 	case OBJECT_MANAGER: return json_pack("{s:s, s:s}", "api", c->manager.api, "raft", c->manager.raft);
 	case OBJECT_KEYS: return json_pack("{s:i, s:i}", "signing", c->keys.signing.id, "steps_left", (int)c->keys.n_hasty);
 	case OBJECT_MUX:
-	case OBJECT_HOST:
-		return json_pack("{s:o*, s:o*, s:o}", "address", make_addr(&c->node.addr), "address6",
-		                 make_addr(&c->node.addr6), "encap_sources",
-		                 make_prefixes(c->node.encap_sources, c->node.n_encap_sources));
+	case OBJECT_HOST: return make_node(&c->node);
 	case OBJECT_DRAIN:
 	case OBJECT_BINDING:
 	case OBJECT_UNHEALTHY:

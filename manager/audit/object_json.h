@@ -8,6 +8,7 @@
 // Returns the object of a change as JSON, or JSON's null for a deletion. The caller frees the result with json_decref.
 json_t *object_json_make(const struct change *c);
 
+json_t *object_json_of_prefixes(const struct ip_prefix *prefixes, uint32_t n);
 json_t *object_json_of_grant(const struct grant *g);
 json_t *object_json_of_quota(const struct quota *q);
 json_t *object_json_of_access(const struct access_token *t);

@@ -138,7 +138,7 @@ class Fabric(contextlib.ExitStack):
         switch.ip("link add name rack up type bridge mcast_snooping 0")
         for node, address in ((spine, "10.0.0.1/24"), (self._add_node("office"), "192.168.0.1/24")):
             node.ip("link add name lan address 02:a3:00:00:00:01 up type bridge", f"address add {address} dev lan")
-        for name in ("client1", "vm1-1", "vm2-1"):
+        for name in ("client1", "vm1-1", "vm2-1", "vm3-1"):
             self._spawn(self._add_node(name), sys.executable, "-c", WEB_SERVER, name)
         client = self.nodes["client1"]
         spine.ip(f"link add name outside up type veth peer name eth0 netns {client.namespace}", "address add 198.51.100.1/24 dev outside",

@@ -85,16 +85,17 @@ class OnFabric(unittest.TestCase):
 @long_tier
 class SevenMachines(OnFabric):
     def test_the_pages_lead_from_packages_through_the_life_of_a_cloud(self):
-        self.build(*SEVEN)
-        bare = {name: self.traces(name) for name in ("mux1", "host2")}
+        self.build(*SEVEN, "host3")
+        bare = {name: self.traces(name) for name in ("mux1", "host3")}
         with self.reader(INSTALLING) as page:
             page.run("router config")
             self.start_routers()
         self.reader(VMS).finish()
         self.wait_until_served_by("vm1-1", "vm2-1")
         self.expect("vm2-1", "curl -m 30 http://198.51.100.11:8080/whoami", 0, rf"^{VIP}\s")
-        self.assertEqual(re.findall(r"(?m)^10\S+", self.nodes["spine1"].run("ip", "route", "show", "root", "10.1.0.0/16").stdout),
-                         ["10.1.1.0/24", "10.1.2.0/24"])
+        self.assertEqual(self.prefixes_at_spine(), ["10.1.1.0/24", "10.1.2.0/24"])
+        self.assertIn("198.51.100.53", self.lease_of("vm1-1"))
+        self.weigh_leaves()
         for name in SEVEN[1:]:
             self.expect(name, printed_join(INSTALLING, name), 0, "Nothing needs to change")
         for name in ("mux1", "host1"):
@@ -103,7 +104,9 @@ class SevenMachines(OnFabric):
         with self.reader(MACHINES) as page:
             self.reboot(page)
             self.upgrade(page)
+            self.add_prefix(page)
             self.replace_mux(page)
+            self.replace_host(page)
         self.assertNotIn("warning", self.expect("mux1", "anantactl reset --yes", 0, "is reset"))
         self.assertEqual(self.listed("mux") + self.listed("host"), ["mux2", "host1"])
         self.wait_until_served_by("vm1-1")
@@ -111,6 +114,49 @@ class SevenMachines(OnFabric):
             self.wait_for_traces(name, traces)
         self.manager.anantactl("cluster", "remove", "3")
         self.expect("mgr3", "anantactl rejoin --yes", 0, "mgr3 is ready")
+
+    def prefixes_at_spine(self):
+        return re.findall(r"(?m)^10\S+/24", self.nodes["spine1"].run("ip", "route", "show", "root", "10.1.0.0/16").stdout)
+
+    def lease_of(self, vm):
+        """The script only prints what dhclient would configure."""
+        client = "dhclient -1 -cf /dev/null -sf /usr/bin/env -lf $0.leases -pf $0.pid eth0 >$0.out; until [ -s $0.pid ]; do sleep 0.1; done; kill $(cat $0.pid)"
+        return self.nodes[vm].run("sh", "-c", client + "; grep domain_name_servers $0.out", f"{self.fabric.directory}/{vm}").stdout
+
+    def weigh_leaves(self):
+        def wait_for_weights(*wanted):
+            def weights():
+                hops = json.loads(self.nodes["spine1"].run("ip", "-json", "route", "show", VIP).stdout)[0]["nexthops"]
+                return tuple(hop["weight"] for hop in sorted(hops, key=lambda hop: hop["dev"]))
+
+            eventually(lambda: self.assertEqual(weights(), wanted) is None, "the spine weights each leaf by its muxes")
+
+        self.nodes["mux2"].run("birdc", "disable", "peer_router2")
+        wait_for_weights(66, 33)
+        self.nodes["mux2"].run("birdc", "enable", "peer_router2")
+        wait_for_weights(50, 50)
+
+    def add_prefix(self, page):
+        page.run("host prefix add")
+        eventually(lambda: "10.1.12.0/24" in self.prefixes_at_spine(), "the host announces its new prefix")
+        self.expect("host2", "anantactl --agent-socket /run/ananta/agent.sock vm start new host2 --dip 10.1.12.11 --interface vm2", 0, "attached")
+
+    def replace_host(self, page):
+        """The old host boots again in the end, and must leave its prefixes to its successor."""
+        self.nodes["host2"].power_off()
+        eventually(lambda: self.manager.ask("host", "show", "host2")["gone"], "the managers miss the host")
+        advice = re.search(r"`(.*?)`", self.expect("mgr1", "anantactl host remove host2", 1, "attached"))[1]
+        self.expect("mgr1", advice, 0, "stopped")
+        advice = re.search(r"`(.*?)`", self.expect("mgr1", "anantactl server replace host2", 1, "still has VMs"))[1]
+        self.assertEqual(advice, page.commands[0].script)
+        self.nodes["vm3-1"].ip("address flush dev eth0", "address add 10.1.2.11/24 dev eth0", "route add default via 10.1.2.1")
+        page.run("vm start")
+        self.wait_until_served_by("vm1-1", "vm3-1")
+        eventually(lambda: self.prefixes_at_spine() == ["10.1.1.0/24", "10.1.2.0/24", "10.1.12.0/24"], "the successor announces both prefixes")
+        old = self.nodes["host2"]
+        old.power_on()
+        eventually(lambda: "locked-out" in old.run("journalctl", "--unit", "ananta-agent").stdout, "the old host learns of its removal")
+        eventually(lambda: old.run("ip", "route", "show", "table", "100", check=False).stdout == "", "the old host announces nothing")
 
     def reboot(self, page):
         page.run("host drain")

@@ -13,6 +13,15 @@ static inline bool ip_prefixes_contain(const struct ip_prefix *list, uint32_t n,
 	return false;
 }
 
+// Returns true if one prefix of the list contains all of `prefix`.
+static inline bool ip_prefixes_cover(const struct ip_prefix *list, uint32_t n, const struct ip_prefix *prefix)
+{
+	for (uint32_t i = 0; i < n; i++)
+		if (list[i].bits <= prefix->bits && ip_prefix_contains(&list[i], &prefix->addr))
+			return true;
+	return false;
+}
+
 static inline bool settings_have_host_address(const struct cluster_settings *s, const struct ip_addr *addr)
 {
 	return ip_prefixes_contain(s->host_prefixes, s->n_host_prefixes, addr);

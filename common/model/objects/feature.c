@@ -87,6 +87,7 @@ static bool object_uses(enum feature f, const struct change *c)
 	case FEATURE_OUTSIDE:
 		return kind == OBJECT_HOST && !(ip_addr_is_unspecified(&c->node.outside.addrs[0]) &&
 		                                ip_addr_is_unspecified(&c->node.outside.addrs[1]));
+	case FEATURE_ADDED_PREFIXES: return kind == OBJECT_HOST && c->node.n_added_prefixes > 0;
 	case FEATURE_NETWORKS: return change_names_network(c);
 	case FEATURE_ADVERTISEMENTS: return kind == OBJECT_POOL && c->pool->n_advertisements > 0;
 	case FEATURE_WIDE_ROUTES: return kind == OBJECT_NETWORK && network_has_wide_route(c->network);

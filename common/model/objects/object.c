@@ -92,6 +92,8 @@ static const struct field node_fields[] = {
 	{ NUMBER(node_info, drained_since_ms) },
 	{ LIST(FIELD_ARRAY, node_info, encap_sources), .most = ENCAP_PREFIXES_MAX, .record = &prefix_record },
 	{ .type = FIELD_BLOCK, AT(node_info, outside), .record = &outside_record },
+	{ LIST(FIELD_ARRAY, node_info, added_prefixes), .most = LIMIT_VM_PREFIXES, .record = &prefix_record,
+	  .feature = FEATURE_ADDED_PREFIXES },
 	{ UNKNOWN(node_info) },
 };
 const struct record node_record = { "a node", RECORD(node_fields) };

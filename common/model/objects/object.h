@@ -105,6 +105,8 @@ struct node_info { // a mux, or a host with its agent
 	uint32_t n_encap_sources;
 	struct ip_prefix encap_sources[ENCAP_PREFIXES_MAX]; // of a mux: further outer sources
 	struct outside outside; // of a host; only operators set it
+	uint32_t n_added_prefixes;
+	struct ip_prefix added_prefixes[LIMIT_VM_PREFIXES]; // of a host, beside routes.prefixes; no agent sets them
 	struct unknown_fields unknown;
 };
 

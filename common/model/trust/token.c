@@ -26,6 +26,8 @@ static const struct field token_fields[] = {
 	{ .type = FIELD_TEXT, AT(token, parent), .feature = FEATURE_TOKEN_LIMITS },
 	{ LIST(FIELD_ARRAY, token, prefixes), .most = LIMIT_JOIN_PREFIXES, .record = &prefix_record,
 	  .feature = FEATURE_FABRIC_JOINS },
+	{ LIST(FIELD_ARRAY, token, replaced_prefixes), .most = LIMIT_VM_PREFIXES, .record = &prefix_record,
+	  .feature = FEATURE_ADDED_PREFIXES },
 	{ UNKNOWN(token) },
 };
 const struct record token_record = { "a token", RECORD(token_fields) };

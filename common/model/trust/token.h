@@ -2,6 +2,7 @@
 // manager/core/joining/join_rules.h has their rules.
 #pragma once
 
+#include "common/model/limits.h"
 #include "common/model/trust/revocation.h"
 
 #define LIMIT_TOKENS 1000
@@ -53,6 +54,8 @@ struct token {
 	uint32_t n_prefixes;
 	struct ip_prefix prefixes[LIMIT_JOIN_PREFIXES]; // a joining host may ask for parts of these
 	// The managers set the rest:
+	uint32_t n_replaced_prefixes;
+	struct ip_prefix replaced_prefixes[LIMIT_VM_PREFIXES]; // of the lost server's VMs
 	char pin[TOKEN_PIN_BYTES]; // the first half of the authority's fingerprint
 	char creator[NAME_BYTES]; // an operator
 	char parent[ACCESS_ID_BYTES]; // the access token that created it, and with which it ends; "": a certificate did

@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "manager/core/joining/join_prefixes.h"
+
 const struct token *token_lookup(const struct store *s, const char *id)
 {
 	const struct object_key key = object_key_of_name(OBJECT_TOKEN, id);
@@ -76,6 +78,7 @@ static int complete_new(const struct store *s, struct token *t, uint64_t now_ms,
 		return error_set(err, ERR_LIMIT,
 		                 "the cluster holds %d tokens already, which is the limit; `anantactl token revoke` makes room",
 		                 LIMIT_TOKENS);
+	join_prefixes_note_replaced(s, t);
 	t->n_uses = 0;
 	t->created_ms = now_ms;
 	t->expires_ms = now_ms + t->ttl_s * 1000ull;

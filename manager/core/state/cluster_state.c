@@ -167,6 +167,9 @@ void cluster_state_keep_outside(const struct cluster_state *s, struct node_info 
 {
 	const struct node_info *old = store_lookup_host(&s->store, host->name);
 	host->outside = old != NULL ? old->outside : (struct outside){ 0 };
+	host->n_added_prefixes = old != NULL ? old->n_added_prefixes : 0;
+	if (old != NULL)
+		memcpy(host->added_prefixes, old->added_prefixes, sizeof host->added_prefixes);
 	host->unproven_family = old != NULL ? old->unproven_family : 0;
 	if (s->store.schema < SCHEMA_SERVED)
 		return;

@@ -8,6 +8,7 @@
 #include "common/model/objects/site_size.h"
 #include "common/model/schema.h"
 #include "manager/core/access/access_rules.h"
+#include "manager/core/joining/join_prefixes.h"
 #include "manager/core/joining/join_rules.h"
 #include "manager/core/joining/token_rules.h"
 #include "manager/core/machines/machine_rules.h"
@@ -378,15 +379,19 @@ static int check_mux(const struct cluster_state *s, struct change *c, struct err
 static int check_host(const struct cluster_state *s, struct change *c, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	if (!c->is_delete)
-		return check_node_put(s, c, "host", err);
+	if (!c->is_delete) {
+		const int code = check_node_put(s, c, "host", err);
+		return code != 0 ? code : join_prefixes_check_added(&s->store, &c->node, err);
+	}
 	if (store_lookup_host(&s->store, c->key.name) == NULL)
 		return error_set(err, ERR_NOT_FOUND, "host: no host \"%s\" is known", c->key.name);
 	uint32_t i = 0;
 	for (const struct dip_info *dip; (dip = cluster_state_next_attached(s, c->key.name, &i)) != NULL;)
 		if (store_lookup_machine(&s->store, &dip->dip) == NULL)
-			return error_set(err, ERR_CONFLICT, "host: \"%s\" has DIP %s attached; detach its DIPs first", c->key.name,
-			                 ip_addr_format(&dip->dip, text));
+			return error_set(err, ERR_CONFLICT,
+			                 "host: \"%s\" has DIP %s attached; start its VM elsewhere, or run `anantactl vm stop %s "
+			                 "%s --dip %s`, which keeps the address",
+			                 c->key.name, ip_addr_format(&dip->dip, text), dip->vm, c->key.name, text);
 	return 0;
 }
 

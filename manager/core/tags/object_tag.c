@@ -32,6 +32,8 @@ static void add_node(uint64_t *hash, const struct node_info *node)
 	add_addrs(hash, &node->addr6, 1);
 	add_addrs(hash, node->outside.addrs, 2);
 	add_prefixes(hash, node->encap_sources, node->n_encap_sources);
+	if (node->n_added_prefixes > 0) // earlier releases must compute the same tag for other hosts
+		add_prefixes(hash, node->added_prefixes, node->n_added_prefixes);
 }
 
 static void add_grant(uint64_t *hash, const struct grant *g)

@@ -25,6 +25,7 @@
 static const char *const commands[N_FEATURES] = {
 	[FEATURE_VM_DHCP] = "ctl vip give 203.0.113.10 10.1.1.11 --tenant shop --dhcp",
 	[FEATURE_DIRECT_SEGMENT] = VIP("announce: segment, " WEB) " && ctl vip give 203.0.113.10 10.1.1.11 --direct",
+	[FEATURE_ADDED_PREFIXES] = "ctl host prefix add host1 10.7.0.0/24",
 	[FEATURE_SPREAD] = "ctl settings set mux.spread=on",
 	[FEATURE_AGENT_PING] = "ctl settings set health.agent_ping_ms=1000",
 	[FEATURE_EVENT_SUMMARIES] = "ctl settings set health.event_summaries=on",

@@ -1,7 +1,9 @@
 // Sets the addresses and rights of muxes and hosts, and removes them.
 #include <string.h>
 
+#include "common/model/objects/covered.h"
 #include "common/model/schema.h"
+#include "common/model/typed_addr.h"
 #include "manager/clients/api/facts/host_nodes.h"
 #include "manager/clients/api/nodes/nodes.h"
 #include "manager/clients/api/plan/grant_edit.h"
@@ -66,6 +68,84 @@ static int read_node(struct api_call *call, const json_t *args, const struct obj
 	if (read_addresses(args, node, &call->err) != 0 || read_outside(args, &node->outside, &call->err) != 0)
 		return api_bad_request(call);
 	return 0;
+}
+
+// ---- further prefixes ----
+
+// Removes a prefix from a list. Returns false if the list does not have it.
+static bool remove_prefix(struct ip_prefix *list, uint32_t *n, const struct ip_prefix *prefix)
+{
+	for (uint32_t i = 0; i < *n; i++) {
+		if (ip_prefix_compare(&list[i], prefix) != 0)
+			continue;
+		(*n)--;
+		memmove(&list[i], &list[i + 1], (*n - i) * sizeof *list);
+		return true;
+	}
+	return false;
+}
+
+static int add_vm_prefix(struct node_info *host, struct grant *g, const struct ip_prefix *prefix, struct error *err)
+{
+	if (!ip_prefixes_cover(g->dips, g->n_dips, prefix))
+		g->dips[g->n_dips++] = *prefix;
+	for (uint32_t i = 0; i < host->n_added_prefixes; i++)
+		if (ip_prefix_compare(&host->added_prefixes[i], prefix) == 0)
+			return 0;
+	if (host->n_added_prefixes == LIMIT_VM_PREFIXES)
+		return error_set(err, ERR_LIMIT, "prefixes: a host can have at most %d", LIMIT_VM_PREFIXES);
+	host->added_prefixes[host->n_added_prefixes++] = *prefix;
+	return 0;
+}
+
+static int remove_vm_prefix(struct node_info *host, struct grant *g, const struct ip_prefix *prefix, struct error *err)
+{
+	char text[IP_PREFIX_TEXT_BYTES];
+	if (!remove_prefix(host->added_prefixes, &host->n_added_prefixes, prefix))
+		return error_set(err, ERR_NOT_FOUND,
+		                 "%s was not added to host \"%s\"; `anantactl host show` lists those that were",
+		                 ip_prefix_format(prefix, text), host->name);
+	(void)remove_prefix(g->dips, &g->n_dips, prefix);
+	return 0;
+}
+
+static int try_edit_prefixes(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	const bool adds = json_given(args, "add") != NULL;
+	struct ip_prefix prefix;
+	struct object_key key;
+	if (adds == (json_given(args, "remove") != NULL))
+		return api_refuse(call, "the request needs either add or remove");
+	if (typed_prefix_parse(json_get_text(args, adds ? "add" : "remove"), &prefix, &call->err) != 0)
+		return api_bad_request(call);
+	if (node_fetch(call, args, OBJECT_HOST, &key) != 0)
+		return call->err.code;
+	const struct node_info *host = store_lookup(&call->state, &key);
+	if (host == NULL)
+		return node_refuse_unknown(call, &key);
+
+	struct ip_prefix dips[LIMIT_GRANT_PREFIXES + 1];
+	const struct identity who = object_tag_identity(&key);
+	const struct grant *old = store_lookup_grant(&call->state, &who);
+	struct grant g = old != NULL ? *old : (struct grant){ .id = identity_id(&who), .who = who };
+	for (uint32_t i = 0; i < g.n_dips; i++)
+		dips[i] = g.dips[i];
+	g.dips = dips;
+
+	struct change changes[] = { { .key = key, .node = *host },
+		                        { .key = object_key_of_identity(OBJECT_GRANT, &who), .grant = &g } };
+	struct submission s = { .changes = { 2, 2, changes } };
+	const int code = adds ? add_vm_prefix(&changes[0].node, &g, &prefix, &call->err)
+	                      : remove_vm_prefix(&changes[0].node, &g, &prefix, &call->err);
+	if (code != 0 || edit_submit(call, args, key, &s) != 0)
+		return error_set_change(&call->err, 0, 0); // the caller has asked for one change
+	*ret_result = node_make_change(&s, "set", &key);
+	return 0;
+}
+
+int nodes_edit_prefixes(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	return edit_run(call, args, try_edit_prefixes, ret_result);
 }
 
 // ---- the operations ----

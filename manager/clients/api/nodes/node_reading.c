@@ -77,6 +77,13 @@ static void put_grant(json_t *result, const struct store *state, const struct ob
 	json_object_set_new(result, "grant", grant);
 }
 
+static void put_added_prefixes(json_t *result, const struct node_info *node)
+{
+	if (node != NULL && node->n_added_prefixes > 0)
+		json_object_set_new(result, "added_prefixes",
+		                    object_json_of_prefixes(node->added_prefixes, node->n_added_prefixes));
+}
+
 static int show(struct api_call *call, const json_t *args, enum object_kind kind, json_t **ret_result)
 {
 	const enum node_counters counters = read_counters(args, NODE_COUNTERS_OWN);
@@ -94,6 +101,7 @@ static int show(struct api_call *call, const json_t *args, enum object_kind kind
 	edit_set_etag(call, key);
 	*ret_result = node_json_make(&call->state, &call->nodes.items[0], counters);
 	put_grant(*ret_result, &call->state, &key);
+	put_added_prefixes(*ret_result, store_lookup(&call->state, &key));
 	return 0;
 }
 

@@ -16,6 +16,8 @@ int nodes_list_hosts(struct api_call *call, json_t *args, json_t **ret_result);
 int nodes_show_host(struct api_call *call, json_t *args, json_t **ret_result);
 // Changes a host's addresses or rights.
 int nodes_set_host(struct api_call *call, json_t *args, json_t **ret_result);
+// Gives a host a further prefix for its VMs, or takes one away, together with the right to attach its addresses.
+int nodes_edit_prefixes(struct api_call *call, json_t *args, json_t **ret_result);
 int nodes_remove_host(struct api_call *call, json_t *args, json_t **ret_result);
 int nodes_drain_host(struct api_call *call, json_t *args, json_t **ret_result);
 int nodes_show_host_drain(struct api_call *call, json_t *args, json_t **ret_result);

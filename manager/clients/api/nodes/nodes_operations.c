@@ -53,6 +53,7 @@ static const struct shape shapes[] = {
 	  "{...Node, vms: integer, flows: integer|null, reach: string|null, reach_text: string, "
 	  "muxes: {reaching: integer, small_packets_only: integer, not_reaching: integer}, gone: HostGone|null, "
 	  "outside?: HostOutside|null, drain: 'drained'|'evacuated'|null, grant?: HostGrant (Not in lists), "
+	  "added_prefixes?: [string] (For its VMs, beside those of its configuration. Not in lists), "
 	  "workers?: [HostWorker] (With the counters, if it has several), bgp?: [MuxSession]}",
 	  "A host with its agent." },
 	{ "NodeChange", "{...Change, warnings?: [string]}", "The result of changing a mux or host." },
@@ -146,6 +147,11 @@ static const struct operation operations[] = {
 		  ARG("max_dips", ARG_NUMBER, IN_BODY, "Its quota of DIPs. 0 removes the quota.", .most = UINT32_MAX),
 		  ARGS_EDIT),
 	  "HostChange", .run = nodes_set_host },
+	{ "host.prefixes", "PATCH", "/v1/hosts/{name}/prefixes", "Add or remove a further prefix for a host's VMs",
+	  "The host announces such a prefix, and may attach its addresses. Give either `add` or `remove`.",
+	  ARGUMENTS(ARG_HOST, ARG("add", ARG_TEXT, IN_BODY, "A prefix that no host has."),
+	            ARG("remove", ARG_TEXT, IN_BODY, "One of its `added_prefixes`."), ARGS_EDIT),
+	  "HostChange", .run = nodes_edit_prefixes },
 	{ "host.remove", "DELETE", "/v1/hosts/{name}", "Remove a decommissioned host, and lock it out",
 	  .arguments = ARGUMENTS(ARG_HOST, ARGS_EDIT), .result = "HostChange", .run = nodes_remove_host },
 	{ "host.drain", "PUT", "/v1/hosts/{name}/drain", "Drain a host",

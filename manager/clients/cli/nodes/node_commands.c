@@ -46,6 +46,16 @@ static enum status show_node(struct cli *cli, const char *name)
 	return binding_run(cli);
 }
 
+static enum status edit_prefixes(struct cli *cli, const char *action)
+{
+	if (strcmp(action, "add") != 0 && strcmp(action, "remove") != 0) {
+		cli_complain("host prefix: the action must be add or remove, not \"%s\"", cli_shown(action));
+		return STATUS_USAGE;
+	}
+	json_object_set_new(cli->args, action, json_string(cli->options->operands[4]));
+	return binding_run(cli);
+}
+
 // clang-format off
 #define OPERAND_HOST OPERAND("HOST", VALUE_TEXT, .argument = "name", .completion = OFFER_HOST)
 #define OPERAND_HOST_NAME OPERAND("NAME", VALUE_NAME, .argument = "name", .completion = OFFER_HOST)
@@ -101,6 +111,11 @@ const struct command host_commands[] = {
 	          OPTION("--outside-ports", "N", VALUE_NUMBER, "the ports of that address for each DIP: 1024 by default",
 	                 .presence = ONE_OF),
 	          OPTION_WAIT, OPTION_DRY_RUN) },
+	{ "host", "prefix", CHANGES, TOPIC_SERVERS,
+	  "give a running host a further prefix for its VMs, or take it back; ACTION is add or remove",
+	  "host prefix add host1 10.1.3.0/24", .operation = "host.prefixes", .run = edit_prefixes,
+	  OPERANDS(OPERAND("ACTION", VALUE_TEXT), OPERAND_HOST, OPERAND("PREFIX", VALUE_TEXT)),
+	  OPTIONS(OPTION_WAIT, OPTION_DRY_RUN) },
 	{ "host", "remove", CHANGES, TOPIC_SERVERS, "remove a decommissioned host, and lock it out", "host remove host1",
 	  .operation = "host.remove", OPERANDS(OPERAND_HOST_NAME), OPTIONS(OPTION_WAIT, OPTION_DRY_RUN) },
 	{ "host", "attach", CHANGES, TOPIC_SERVERS, "attach a VM to a host, or change its attachment",

@@ -177,6 +177,7 @@ void node_view_print(const json_t *node)
 	if (json_get_text(node, "reach_text")[0] != '\0')
 		printf("reach    %s\n", json_get_text(node, "reach_text"));
 	print_outside(json_given(node, "outside"));
+	print_each(json_object_get(node, "added_prefixes"), "prefix   ", " (added)\n");
 	if (!answers(node))
 		return;
 	printf("version  %" PRIu64 "\n", json_get_number(node, "version"));

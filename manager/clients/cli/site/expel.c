@@ -170,8 +170,8 @@ static void print_expulsion(const struct cli *cli, const char *operand, const st
 	for (uint32_t i = 0; i < e->n_identities; i++)
 		json_array_append_new(revoked, json_string(identity_format(&e->identities[i], who)));
 	if (e->has_vms)
-		json_array_append_new(warnings, json_string("its host stays listed until you move or detach its DIPs, and run "
-		                                            "`anantactl host remove`"));
+		json_array_append_new(warnings, json_string("its host stays listed until you run `anantactl server remove` "
+		                                            "with --stop-vms, which keeps the addresses of its VMs"));
 	json_t *result = json_pack("{s:s, s:s, s:I, s:o, s:o, s:o}", "server", operand, "result", "expelled", "version",
 	                           (json_int_t)e->version, "revoked", revoked, "issuer",
 	                           e->rotates ? rotation_json(&e->rotation) : json_null(), "warnings", warnings);

@@ -1,6 +1,7 @@
 #include "manager/clients/cli/site/fabric.h"
 
 #include "common/base/list_reader.h"
+#include "manager/audit/object_json.h"
 
 static bool is_numbered(const struct fabric *f)
 {
@@ -287,7 +288,7 @@ json_t *fabric_config(const struct fabric *f, enum join_role role)
 	if (role == JOIN_AGENT && f->n_prefixes > 0)
 		json_object_set_new(config, "routes",
 		                    json_pack("{s:s, s:o}", "interface", "ananta-routes", "prefixes",
-		                              site_prefixes_json(f->prefixes, f->n_prefixes)));
+		                              object_json_of_prefixes(f->prefixes, f->n_prefixes)));
 	return config;
 }
 

@@ -361,7 +361,7 @@ static void plan_setup_steps(const struct site_request *r, const struct site_fac
 		plan_gateway(r, f, p);
 }
 
-// The managers grant the prefixes when the agent joins, so they cannot change later.
+// The managers grant the prefixes when the agent joins, so only an operator can add others later.
 static int choose_prefixes(const struct fabric *wanted, const struct site_facts *f, struct site *s, struct error *err)
 {
 	if (wanted->n_prefixes == 0)
@@ -371,7 +371,9 @@ static int choose_prefixes(const struct fabric *wanted, const struct site_facts 
 		differs |= ip_prefix_compare(&wanted->prefixes[i], &s->prefixes[i]) != 0;
 	if (differs && join_roles_have(site_certified_roles(f), JOIN_AGENT))
 		return error_set(err, ERR_CONFLICT,
-		                 "--prefixes: this host has joined with others; to change them, run `anantactl reset` first");
+		                 "--prefixes: this host has joined with others. To add one, run `anantactl host prefix add %s "
+		                 "PREFIX` on a manager; to replace them, run `anantactl reset` first",
+		                 s->name);
 	s->n_prefixes = wanted->n_prefixes;
 	memcpy(s->prefixes, wanted->prefixes, sizeof s->prefixes);
 	return 0;
@@ -562,8 +564,8 @@ static int plan_exit(const struct site_facts *f, struct site_plan *p, struct err
 		                 c->n_others_up, c->n_others);
 	if (lives_on && f->fabric.n_dips > 0)
 		return error_set(err, ERR_CONFLICT,
-		                 "this host still has VMs, which would lose their network; move them, or run `anantactl host "
-		                 "detach` for each");
+		                 "this host still has VMs, which would lose their network; move them, or run `anantactl vm "
+		                 "stop` for each, which keeps its address");
 	if (c->has_leader && !lives_on)
 		site_plan_warn(p,
 		               "this is the last manager: the cluster ends, with all its VIPs. Reset any other machines first");

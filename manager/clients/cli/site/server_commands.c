@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/model/node_state.h"
+#include "common/model/objects/machine.h"
 #include "manager/clients/cli/shell/change_report.h"
 #include "manager/clients/cli/access/token_commands.h"
 #include "manager/clients/cli/site/expel.h"
@@ -61,6 +62,29 @@ static enum status warn_of_policies(struct cli *cli, const struct lost_server *l
 	return status;
 }
 
+// Appends a stop for each VM of the host, or refuses without --stop-vms. cli->state must have the host's DIPs.
+static enum status plan_vm_stops(struct cli *cli, const char *operand, struct removal *r)
+{
+	for (uint32_t i = 0; i < cli->state.dips.n; i++) {
+		const struct dip_info *dip = store_dip(&cli->state, i);
+		if (dip->is_stopped || dip_info_is_machine(dip) || strcmp(dip->host, r->lost.name) != 0)
+			continue;
+		if (!options_has(cli->options, "--stop-vms")) {
+			cli_complain(
+				"%s still has VMs, such as %s. Start them on other hosts first, or run `anantactl server %s %s "
+				"--stop-vms`. Either way they keep their addresses, tenants and groups",
+				operand, dip->vm, cli->command->verb, operand);
+			return STATUS_REFUSED;
+		}
+		struct change stop = change_of_step(dip, dip->host, MOVE_STOP);
+		if (change_list_append(&r->changes, &stop) != 0) {
+			cli_complain("out of memory");
+			return STATUS_REFUSED;
+		}
+	}
+	return STATUS_DONE;
+}
+
 static enum status plan_removal(struct cli *cli, const char *operand, struct removal *r)
 {
 	enum status status = removal_ensure_leader(cli, &r->managers);
@@ -70,6 +94,8 @@ static enum status plan_removal(struct cli *cli, const char *operand, struct rem
 		status = check_lost(cli, operand, r);
 	if (status == STATUS_DONE && r->lost.has_host)
 		status = warn_of_policies(cli, &r->lost);
+	if (status == STATUS_DONE && r->lost.has_host)
+		status = plan_vm_stops(cli, operand, r);
 	if (status != STATUS_DONE)
 		return status;
 	struct change gateway = { .key = object_key_of_name(OBJECT_GATEWAY, r->lost.name), .is_delete = true };
@@ -134,6 +160,10 @@ static enum status invite_successor(struct cli *cli, const char *operand, struct
 		cli_complain("out of memory");
 		return STATUS_REFUSED;
 	}
+	// The token comes first, so that the managers still find the host's prefixes when they complete it.
+	const struct change put = r->changes.items[r->changes.n - 1];
+	memmove(r->changes.items + 1, r->changes.items, (r->changes.n - 1) * sizeof put);
+	r->changes.items[0] = put;
 	char manager[ENDPOINT_TEXT_BYTES] = "";
 	if (join_tokens_find_leader(cli->client, false, manager, &err) != 0)
 		return cli_report(&err);
@@ -165,6 +195,8 @@ static enum status replace_server(struct cli *cli, const char *operand)
 
 // clang-format off
 #define OPERAND_SERVER OPERAND("SERVER", VALUE_NAME, .argument = "name", .completion = OFFER_HOST)
+#define OPTION_STOP_VMS \
+	FLAG("--stop-vms", "mark its VMs as stopped. They keep their addresses, and can start on any host")
 
 const struct command server_commands[] = {
 	{ "server", "list", READS, TOPIC_SERVERS, "list the servers with their roles, drains and the VIPs that they hold",
@@ -180,14 +212,14 @@ const struct command server_commands[] = {
 	{ "server", "replace", CHANGES, TOPIC_SERVERS,
 	  "remove a lost server, and print the command with which a new machine takes its place", "server replace server2",
 	  .operation = "token.create", .run = replace_server, OPERANDS(OPERAND("SERVER", VALUE_TEXT)),
-	  OPTIONS(OPTION_NO_PROMPT,
+	  OPTIONS(OPTION_NO_PROMPT, OPTION_STOP_VMS,
 	          OPTION("--roles", "ROLE,...", VALUE_TEXT,
 	                 "the new machine's roles, with commas (default: those of the lost server)", .is_list = true),
 	          OPTION("--ttl", "DURATION", VALUE_TEXT,
 	                 "how long the token is valid, like 15m, 1h or 7d (default: 1h)")) },
 	{ "server", "remove", CHANGES, TOPIC_SERVERS,
 	  "remove the manager, mux, host and gateway of a lost server, given by name or address", "server remove server2",
-	  .run = remove_server, OPERANDS(OPERAND("SERVER", VALUE_TEXT)), OPTIONS(OPTION_NO_PROMPT) },
+	  .run = remove_server, OPERANDS(OPERAND("SERVER", VALUE_TEXT)), OPTIONS(OPTION_NO_PROMPT, OPTION_STOP_VMS) },
 	{ "server", "expel", CHANGES, TOPIC_SERVERS,
 	  "remove a machine that you no longer trust, running or not, and end every key that it holds",
 	  "server expel server2", .run = expel_server, OPERANDS(OPERAND("SERVER", VALUE_TEXT)),

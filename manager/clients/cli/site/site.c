@@ -2,6 +2,7 @@
 
 #include "common/io/json/json_reader.h"
 #include "common/model/typed_addr.h"
+#include "manager/audit/object_json.h"
 
 #define ROLE(name, state_dir, identity, tap)                                                                \
 	{                                                                                                       \
@@ -57,15 +58,6 @@ static json_t *roles_json(unsigned roles)
 	return list;
 }
 
-json_t *site_prefixes_json(const struct ip_prefix *prefixes, uint32_t n)
-{
-	char text[IP_PREFIX_TEXT_BYTES];
-	json_t *list = json_array();
-	for (uint32_t i = 0; i < n; i++)
-		json_array_append_new(list, json_string(ip_prefix_format(&prefixes[i], text)));
-	return list;
-}
-
 json_t *site_summary(const struct site *s)
 {
 	char text[IP_PREFIX_TEXT_BYTES];
@@ -79,7 +71,7 @@ json_t *site_summary(const struct site *s)
 		json_object_set_new(document, "uplinks",
 		                    json_pack("[s, s*]", s->uplinks[0], s->uplinks[1][0] != '\0' ? s->uplinks[1] : NULL));
 	if (s->n_prefixes > 0)
-		json_object_set_new(document, "prefixes", site_prefixes_json(s->prefixes, s->n_prefixes));
+		json_object_set_new(document, "prefixes", object_json_of_prefixes(s->prefixes, s->n_prefixes));
 	return document;
 }
 

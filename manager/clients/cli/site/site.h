@@ -82,8 +82,6 @@ static inline bool site_is_dedicated(const struct site *s)
 	return s->uplinks[0][0] != '\0';
 }
 
-json_t *site_prefixes_json(const struct ip_prefix *prefixes, uint32_t n);
-
 // Returns the machine's address of the preferred family, or else that of the other family.
 const struct ip_prefix *site_address(const struct site *s, bool prefers_ip6);
 

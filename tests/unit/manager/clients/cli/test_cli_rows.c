@@ -51,7 +51,8 @@ static const struct {
 	{ NULL, "q,brief,prefix,state", "these filters serve the console's lists, and people have grep" },
 	{ NULL, "document,preview", "the command makes the document, and chooses a preview for those who only read" },
 	{ "grant set,grant delete,tenant set,pool create,pool set,pool delete,network create,mux set,mux remove,host set,"
-	  "host remove,host attach,host detach,host drain,host undrain,host evacuate,dip set,dip share,dip unshare,"
+	  "host prefix,host remove,host attach,host detach,host drain,host undrain,host evacuate,dip set,dip share,dip "
+	  "unshare,"
 	  "vm start,vm stop",
 	  "if_version", "no command shows the version of such an object" },
 	{ "settings set,settings apply,settings reset,settings rollback", "if_version",
@@ -70,7 +71,8 @@ static const struct {
 	{ "host drain,host evacuate", "evacuate", "the verb decides" },
 	{ "host attach,host detach,vm start,vm stop", "host,vm,replace", "the command also sends them to an agent" },
 	{ "server replace", "tenant,uses,dry_run", "the token is for one server, and is only the command's last step" },
-	{ "server replace", "prefixes", "a successor with the same name keeps those of its grant" },
+	{ "server replace", "prefixes", "the successor gets those of the lost host" },
+	{ "host prefix", "add,remove", "the first operand decides" },
 	{ "vip add-backend,vip remove-backend,vip give", "dip,port", "the command looks the backend up by its name" },
 	{ "vip list", "tenant,pool,dip,trouble,arrivals", "these filters serve the console's lists" },
 	{ "vip show", "max_dips,traffic", "the output format and --verbose decide" },
@@ -267,6 +269,7 @@ static const char *const changes[] = {
 	"mux set mux1 --address 10.0.0.33",
 	"mux remove mux2",
 	"host set host1 --max-dips 9",
+	"host prefix add host1 10.7.0.0/24",
 	"host remove host3",
 	"host attach host2 --name new --dip 10.1.2.11 --interface new",
 	"host detach host1 --dip 10.1.1.12",

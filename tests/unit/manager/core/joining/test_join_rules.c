@@ -1,6 +1,7 @@
 // Tokens and joins in the state machine, and the text of a token.
 #include "common/model/objects/machine.h"
 #include "common/tls/token_text.h"
+#include "manager/core/joining/join_prefixes.h"
 #include "manager/core/joining/join_rules.h"
 #include "manager/core/joining/token_rules.h"
 #include "manager/core/state/cluster_state_adopt.h"
@@ -360,6 +361,71 @@ START_TEST(a_host_gets_the_prefixes_that_its_token_or_its_former_grant_covers)
 }
 END_TEST
 
+static int add_prefix(const char *author, const char *name, const char *text)
+{
+	struct node_info host = *store_lookup_host(&state.store, name);
+	ALLOWED(ip_prefix_parse(text, &host.added_prefixes[host.n_added_prefixes++], &err));
+	return put(author, (struct change){ .key = object_key_of_name(OBJECT_HOST, name), .node = host });
+}
+
+static uint32_t count_prefixes(const char *name)
+{
+	struct ip_prefix prefixes[LIMIT_VM_PREFIXES];
+	return join_prefixes_of_host(&state.store, store_lookup_host(&state.store, name), prefixes);
+}
+
+static void begin_with_two_hosts(void)
+{
+	begin(ALL, 9);
+	must_apply(&state, "schema 16");
+	ALLOWED(create_for_hosts("10.1.0.0/16"));
+	ALLOWED(join(dedicated_host(2, 2, "10.1.2.0/24")));
+	ALLOWED(join(dedicated_host(3, 2, "10.1.3.0/24")));
+}
+
+START_TEST(only_an_operator_adds_a_prefix_and_only_one_that_is_free)
+{
+	char text[IP_PREFIX_TEXT_BYTES];
+	begin_with_two_hosts();
+	ALLOWED(add_prefix(OPERATOR, "s2", "10.1.8.0/24"));
+	ALLOWED(add_prefix("agent/s2", "s2", "10.1.9.0/24"));
+	ck_assert_uint_eq(count_prefixes("s2"), 2);
+	REFUSED(add_prefix(OPERATOR, "s2", "10.1.2.0/25"), ERR_INVALID, "overlaps 10.1.2.0/24");
+	REFUSED(add_prefix(OPERATOR, "s3", "10.1.2.0/25"), ERR_CONFLICT, "of host \"s2\"");
+	REFUSED(add_prefix(OPERATOR, "s3", "10.1.8.0/21"), ERR_CONFLICT, "of host \"s2\"");
+	REFUSED(join(dedicated_host(4, 2, "10.1.8.0/24")), ERR_CONFLICT, "of host \"s2\"");
+	REFUSED(add_prefix(OPERATOR, "s2", "10.0.0.0/24"), ERR_INVALID, "own address");
+	REFUSED(add_prefix(OPERATOR, "s2", "2001:db8::/64"), ERR_INVALID, "IPv6 address");
+	for (unsigned n = 3; n <= LIMIT_VM_PREFIXES + 1; n++) {
+		(void)text_format(text, sizeof text, "10.2.%u.0/24", n);
+		ck_assert_int_eq(add_prefix(OPERATOR, "s2", text), n <= LIMIT_VM_PREFIXES ? 0 : ERR_LIMIT);
+	}
+}
+END_TEST
+
+START_TEST(a_successor_of_any_name_gets_the_prefixes_that_are_still_free)
+{
+	const struct token invitation = { .roles = AGENT, .max_uses = 1, .ttl_s = TTL_S, .replaces = "s2" };
+	const struct identity successor = identity_of("agent/s4");
+	const struct ip_addr dip = addr_of("10.1.8.11");
+	for (int asks = 0; asks < 2; asks++) {
+		begin_with_two_hosts();
+		ALLOWED(add_prefix(OPERATOR, "s2", "10.1.8.0/24"));
+		ALLOWED(add_prefix(OPERATOR, "s2", "10.1.9.0/24"));
+		ALLOWED(put_token(OPERATOR, 3, invitation));
+		ALLOWED(say(OPERATOR, "-host s2"));
+		ALLOWED(put_token(OPERATOR, 4, invitation)); // as after the first one has expired
+		ALLOWED(add_prefix(OPERATOR, "s3", "10.1.9.0/24"));
+		DENIED(join(dedicated_host(4, 4, "10.1.4.0/24")), "does not allow");
+		struct join j = dedicated_host(4, 4, "10.1.8.0/24");
+		j.machine.n_prefixes = (uint32_t)asks;
+		ALLOWED(join(j));
+		ck_assert_uint_eq(count_prefixes("s4"), 2);
+		ck_assert(grant_has_dip(store_lookup_grant(&state.store, &successor), &dip));
+	}
+}
+END_TEST
+
 // All pairs of the 15 prefixes from a /21 to its /24s. The model has one bit for each /24.
 START_TEST(two_hosts_join_exactly_if_their_prefixes_are_disjoint)
 {
@@ -384,6 +450,8 @@ START_TEST(two_hosts_join_exactly_if_their_prefixes_are_disjoint)
 END_TEST
 
 SUITE_MAIN("join_rules", a_host_gets_the_prefixes_that_its_token_or_its_former_grant_covers,
+           only_an_operator_adds_a_prefix_and_only_one_that_is_free,
+           a_successor_of_any_name_gets_the_prefixes_that_are_still_free,
            two_hosts_join_exactly_if_their_prefixes_are_disjoint, managers_grow_to_three_unless_a_machine_insists,
            a_gateway_is_listed_at_its_address_and_nobody_takes_its_name, a_token_is_limited_to_its_roles_uses_and_time,
            a_token_falls_with_its_creator_and_is_not_restored, a_token_yields_nothing_that_another_machine_has,

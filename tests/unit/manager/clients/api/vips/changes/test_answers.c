@@ -168,6 +168,7 @@ static const struct step story[] = {
 	{ "mux.undrain", .args = "{'name':'mux1'}" },
 	{ "mux.remove", .args = "{'name':'mux1'}" },
 	{ "host.set", .args = "{'name':'host3','addresses':['10.0.0.23']}" },
+	{ "host.prefixes", .args = "{'name':'host3','add':'10.7.0.0/24'}" },
 	{ "host.drain", .args = "{'name':'host3'}" },
 	{ "host.undrain", .args = "{'name':'host3'}" },
 	{ "host.remove", .args = "{'name':'host3'}" },

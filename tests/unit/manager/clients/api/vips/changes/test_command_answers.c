@@ -61,6 +61,7 @@ static const char *const story[] = {
 	"host drain host3",
 	"host undrain host3",
 	"host evacuate host3",
+	"host prefix add host3 10.7.0.0/24",
 	"host remove host3",
 	"host attach host1 --name vm1 --dip 10.1.1.11 --interface vm1 --tenant shop",
 	"vm start vm2 host1 --dip 10.1.1.12 --interface vm2 --tenant shop",
