@@ -27,6 +27,8 @@ enum feature_gate {
 	  "health.event_summaries: all managers must support it") \
 	X(ADDED_PREFIXES, SCHEMA_RELEASES, SCHEMA_RELEASES, RAISES, "`host prefix add`", \
 	  "a host's further prefixes: all programs must support them") \
+	X(LOCATORS, SCHEMA_RELEASES, SCHEMA_RELEASES, RAISES, "`networks.locators`", \
+	  "networks.locators: all programs must support it") \
 	X(RELEASE_0_4_0, SCHEMA_NAMES, 0, RAISES, "the value `0.4.0` of `compatibility.release`", \
 	  "compatibility.release: all managers must support this value") \
 	X(VM_DHCP, SCHEMA_NAMES, SCHEMA_NAMES, RAISES, "`vm.dhcp`", "vm.dhcp: all programs must support it") \

@@ -28,6 +28,7 @@ static const char *const commands[N_FEATURES] = {
 	[FEATURE_ADDED_PREFIXES] = "ctl host prefix add host1 10.7.0.0/24",
 	[FEATURE_SPREAD] = "ctl settings set mux.spread=on",
 	[FEATURE_AGENT_PING] = "ctl settings set health.agent_ping_ms=1000",
+	[FEATURE_LOCATORS] = "ctl settings set networks.locators=true",
 	[FEATURE_EVENT_SUMMARIES] = "ctl settings set health.event_summaries=on",
 	[FEATURE_DHCP_RENEWAL] = "ctl settings set dhcp.renew_s=60",
 	[FEATURE_PREFER] = VIP("serve: holder, prefer: mux1, " WEB),
