@@ -109,6 +109,21 @@ static int remove_vm_prefix(struct node_info *host, struct grant *g, const struc
 	return 0;
 }
 
+// Refuses the removal of a prefix while a member is reached at one of its addresses.
+static int check_no_locator(struct api_call *call, const char *host, const struct ip_prefix *prefix)
+{
+	if (api_query_more(call, query_name(OBJECT_DIP, QUERY_HOST, host, 0)) != 0)
+		return call->err.code;
+	for (uint32_t i = 0; i < call->state.dips.n; i++) {
+		const struct dip_info *dip = store_dip(&call->state, i);
+		const struct ip_addr locator = dip_info_locator_on(dip, host);
+		if (!ip_addr_is_unspecified(&locator) && ip_prefix_contains(prefix, &locator))
+			return error_set(&call->err, ERR_CONFLICT,
+			                 "VM \"%s\" has its locator in that prefix; move or stop it first", dip->vm);
+	}
+	return 0;
+}
+
 static int try_edit_prefixes(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	const bool adds = json_given(args, "add") != NULL;
@@ -119,6 +134,8 @@ static int try_edit_prefixes(struct api_call *call, json_t *args, json_t **ret_r
 	if (typed_prefix_parse(json_get_text(args, adds ? "add" : "remove"), &prefix, &call->err) != 0)
 		return api_bad_request(call);
 	if (node_fetch(call, args, OBJECT_HOST, &key) != 0)
+		return call->err.code;
+	if (!adds && check_no_locator(call, key.name, &prefix) != 0)
 		return call->err.code;
 	const struct node_info *host = store_lookup(&call->state, &key);
 	if (host == NULL)

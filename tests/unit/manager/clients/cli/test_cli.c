@@ -145,7 +145,13 @@ START_TEST(a_vm_is_attached_and_detached)
 	CHECK_RUN("ctl dip list -o json", 0, "\"state\": \"host-unreachable\"", "\"vips\": [\n      \"203.0.113.10\"");
 	CHECK_RUN("ctl host list", 0, "host1  10.0.0.21  unreachable        -    1      -        -      -  -\n");
 	CHECK_RUN("ctl vip show 203.0.113.10", 0, "host1  vm1  -        -\n");
-	CHECK_RUN("ctl host remove host1", 1, "host: \"host1\" has DIP 10.1.1.11 attached");
+	CHECK_RUN("ctl host prefix add host1 10.7.0.0/24 && ctl host prefix add host1 10.7.0.0/24", 0, "host1 unchanged");
+	CHECK_RUN("ctl host show host1; ctl grant list", 0, "prefix   10.7.0.0/24", "agent/host1  -        10.7.0.0/24");
+	CHECK_RUN("ctl host prefix remove host1 10.7.0.0/24 && ctl grant list | grep -c 10.7", 1, "host1 set");
+	CHECK_RUN("ctl host prefix remove host1 10.7.0.0/24", 1, "was not added");
+	CHECK_RUN("ctl host prefix drop host1 10.7.0.0/24", 2, "add or remove");
+	CHECK_RUN("ctl host remove host1", 1, "host: \"host1\" has DIP 10.1.1.11 attached",
+	          "`anantactl vm stop vm1 host1 --dip 10.1.1.11`");
 	CHECK_RUN("ctl host detach host2 --dip 10.1.1.11", 1,
 	          "dip: 10.1.1.11 is attached on host \"host1\", not on \"host2\"");
 	CHECK_RUN("ctl host detach host1 --dip 10.1.1.11 -o json", 0, "\"result\": \"detached from\"",
