@@ -25,7 +25,7 @@ enum feature_gate {
 	  "health.agent_ping_ms: all managers must support it") \
 	X(EVENT_SUMMARIES, SCHEMA_RELEASES, 0, RAISES, "`health.event_summaries`", \
 	  "health.event_summaries: all managers must support it") \
-	X(ADDED_PREFIXES, SCHEMA_RELEASES, SCHEMA_RELEASES, RAISES, "`host prefix add`", \
+	X(ADDED_PREFIXES, SCHEMA_RELEASES, SCHEMA_RELEASES, RAISES_ADMITS, "`host prefix add`", \
 	  "a host's further prefixes: all programs must support them") \
 	X(LOCATORS, SCHEMA_RELEASES, SCHEMA_RELEASES, RAISES, "`networks.locators`", \
 	  "networks.locators: all programs must support it") \
