@@ -92,6 +92,8 @@ static const struct field node_fields[] = {
 	{ NUMBER(node_info, drained_since_ms) },
 	{ LIST(FIELD_ARRAY, node_info, encap_sources), .most = ENCAP_PREFIXES_MAX, .record = &prefix_record },
 	{ .type = FIELD_BLOCK, AT(node_info, outside), .record = &outside_record },
+	{ LIST(FIELD_ARRAY, node_info, added_prefixes), .most = LIMIT_VM_PREFIXES, .record = &prefix_record,
+	  .feature = FEATURE_ADDED_PREFIXES },
 	{ LIST(FIELD_ARRAY, node_info, prefixes), .most = LIMIT_LOCATOR_PREFIXES, .record = &prefix_record,
 	  .feature = FEATURE_IGNORABLE },
 	{ UNKNOWN(node_info) },

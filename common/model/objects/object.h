@@ -107,6 +107,8 @@ struct node_info { // a mux, or a host with its agent
 	uint32_t n_encap_sources;
 	struct ip_prefix encap_sources[ENCAP_PREFIXES_MAX]; // of a mux: further outer sources
 	struct outside outside; // of a host; only operators set it
+	uint32_t n_added_prefixes;
+	struct ip_prefix added_prefixes[LIMIT_VM_PREFIXES]; // of a host, beside routes.prefixes; no agent sets them
 	uint32_t n_prefixes;
 	struct ip_prefix prefixes[LIMIT_LOCATOR_PREFIXES]; // of a host: its agent announces them by BGP
 	struct unknown_fields unknown;
