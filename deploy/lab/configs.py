@@ -111,6 +111,8 @@ def router_options(topo: topology.Topology, node: topology.Node, timers) -> list
         options["subnets"] = leaf_spine.SUBNETS
     if options.get("nodes"):
         options["vip-prefixes"] = [topology.VIP_PREFIX, topology.VIP6_PREFIX, topology.VM_PREFIXES6, topology.NETWORK_PREFIX, topology.NETWORK_PREFIX6]
+        if topo.sizes.networks == "locators":
+            options["network-prefixes"] = [topology.NETWORK_PREFIX, topology.NETWORK_PREFIX6]
         options["vm-prefixes"] = ["10.1.0.0/16", f"{topology.VMS6}::/48"]
         options["node-prefixes"] = leaf_spine.NODE_PREFIXES
         options["mux-as"] = [topology.MUX_AS]

@@ -186,7 +186,6 @@ static json_t *make_join(const struct join *j)
 	                 j->tenant[0] != '\0' ? j->tenant : NULL);
 }
 
-#pragma GCC diagnostic error "-Wswitch" // a new kind of object needs a case here
 static json_t *make_node(const struct node_info *node)
 {
 	json_t *json =
@@ -198,6 +197,7 @@ static json_t *make_node(const struct node_info *node)
 	return json;
 }
 
+#pragma GCC diagnostic error "-Wswitch" // a new kind of object needs a case here
 json_t *object_json_make(const struct change *c)
 {
 	if (c->is_delete)

@@ -130,7 +130,7 @@ class Routed(FabricTest):
         eventually(lambda: assert_redundant(self, self.lab, ()), "the new fabric is redundant")
         self.drain("leaf1", True)
         self.wait_for_gateways(("drained", False), ("good", True))
-        eventually(lambda: "gateway-drained" in str(self.lab.ask("status", check=False)), "status shows the drain")
+        eventually(lambda: "leaf-drained" in str(self.lab.ask("status")["notes"]), "status shows the drain")
         for spine in "spine1", "spine2":
             self.lab.cut("leaf2", spine)
         self.wait_for_gateways(("drained", True), ("no-route", False))

@@ -31,6 +31,7 @@
 	X(NOT_SPREADING, "not-spreading", NULL) \
 	X(WITHDRAWAL_COVERED, "withdrawal-covered", NULL) \
 	X(MEMBERS_ROUTED, "members-routed", NULL) \
+	X(LEAF_DRAINED, "leaf-drained", NULL) \
 	X(PINGS_LOST, "pings-lost", NULL) \
 	X(CLIENTS_DENIED, "clients-denied", NULL)
 // clang-format on

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/hash.h"
+#include "common/model/objects/covered.h"
 
 #define SHARED_FRACTION 4 // shared addresses take at most a quarter of a host's addresses, since tenants create them
 
@@ -12,6 +13,14 @@ static const struct locator_rest *lookup_rest(const struct store *store, const s
 {
 	const struct object_key key = object_key_of_addr(OBJECT_LOCATOR_REST, addr);
 	return store_lookup(store, &key);
+}
+
+// Returns prefix i of a host, or NULL after the last one. Those of its agent come before those that operators have added.
+static const struct ip_prefix *prefix_at(const struct node_info *host, uint32_t i)
+{
+	if (host == NULL || i >= host->n_prefixes + host->n_added_prefixes)
+		return NULL;
+	return i < host->n_prefixes ? &host->prefixes[i] : &host->added_prefixes[i - host->n_prefixes];
 }
 
 // Returns true if locators of this family may come from the prefix. The agent names its prefixes itself, so they count
@@ -26,18 +35,16 @@ static bool is_usable(const struct store *store, const struct node_info *host, c
 	struct identity agent = { .role = IDENTITY_AGENT };
 	memcpy(agent.name, host->name, sizeof agent.name);
 	const struct grant *g = store_lookup_grant(store, &agent);
-	for (uint32_t i = 0; g != NULL && i < g->n_dips; i++)
-		if (g->dips[i].bits <= prefix->bits && ip_prefix_contains(&g->dips[i], &prefix->addr))
-			return true;
-	return false;
+	return g != NULL && ip_prefixes_cover(g->dips, g->n_dips, prefix);
 }
 
 static bool is_in_usable_prefix(const struct store *store, const char *name, const struct ip_addr *addr)
 {
 	const struct node_info *host = store_lookup_host(store, name);
-	for (uint32_t i = 0; host != NULL && i < host->n_prefixes; i++)
-		if (ip_prefix_contains(&host->prefixes[i], addr))
-			return is_usable(store, host, &host->prefixes[i], addr);
+	const struct ip_prefix *prefix;
+	for (uint32_t i = 0; (prefix = prefix_at(host, i)) != NULL; i++)
+		if (ip_prefix_contains(prefix, addr))
+			return is_usable(store, host, prefix, addr);
 	return false;
 }
 
@@ -146,9 +153,10 @@ static int find_locator(const struct store *store, const struct state_index *ind
 {
 	const struct node_info *host = store_lookup_host(store, name);
 	struct locator_search s = { 0 };
-	for (uint32_t i = 0; host != NULL && i < host->n_prefixes; i++)
-		if (is_usable(store, host, &host->prefixes[i], &dip->dip))
-			search_prefix(store, index, &host->prefixes[i], &dip->dip, &s);
+	const struct ip_prefix *prefix;
+	for (uint32_t i = 0; (prefix = prefix_at(host, i)) != NULL; i++)
+		if (is_usable(store, host, prefix, &dip->dip))
+			search_prefix(store, index, prefix, &dip->dip, &s);
 	const bool is_shared = dip_info_is_shared(dip);
 	if (is_shared && count_shared_locators(store, index, name, &dip->dip) >= s.n_candidates / SHARED_FRACTION)
 		return 0;

@@ -5,6 +5,7 @@
 #include "common/model/conditions/conditions.h"
 #include "common/model/objects/compatibility.h"
 #include "common/model/objects/spreading.h"
+#include "common/model/released_texts.h"
 #include "common/model/schema.h"
 #include "manager/clients/api/facts/role_view.h"
 #include "manager/clients/api/facts/copy_source.h"
@@ -125,6 +126,27 @@ static void note_lost_pings(const struct node_list *nodes, json_t *notes)
 		}
 }
 
+// Notes each drained gateway once, and names a node that still uses it if there is one.
+static void note_drained_gateways(const struct node_list *nodes, json_t *notes)
+{
+	json_t *texts = json_object();
+	for (uint32_t i = 0; nodes != NULL && i < nodes->n; i++) {
+		const struct node_status *node = &nodes->items[i];
+		for (uint32_t k = 0; k < node->n_troubles; k++) {
+			const struct trouble *t = &node->troubles[k];
+			if (!trouble_is(t, TROUBLE_GATEWAY_DRAINED))
+				continue;
+			if (!released_has_other_gateways(t->cause))
+				json_object_set_new(texts, t->object, json_sprintf("%s of %s: %s", t->object, node->name, t->cause));
+			else if (json_object_get(texts, t->object) == NULL)
+				json_object_set_new(texts, t->object, json_sprintf("%s: %s", t->object, t->cause));
+		}
+	}
+	for (void *at = json_object_iter(texts); at != NULL; at = json_object_iter_next(texts, at))
+		add_named_note(notes, CLUSTER_NOTE_LEAF_DRAINED, json_incref(json_object_iter_value(at)));
+	json_decref(texts);
+}
+
 // These are notes and not findings, because scripts wait for `status` to succeed after a recovery.
 json_t *cluster_notes_of_site(const struct status_facts *facts, const struct status_summary *summary)
 {
@@ -138,6 +160,7 @@ json_t *cluster_notes_of_site(const struct status_facts *facts, const struct sta
 	if (facts->state != NULL)
 		note_covered_black_holes(facts, notes);
 	note_filtered_sources(facts->nodes, notes);
+	note_drained_gateways(facts->nodes, notes);
 	if (facts->state != NULL && !compatibility_has(facts->state, BEHAVIOUR_LOST_PINGS_FAIL))
 		note_lost_pings(facts->nodes, notes);
 	if (facts->state != NULL && role_view_has_unelected(facts->nodes))

@@ -391,6 +391,8 @@ static int evaluate_troubles(const struct node_status *node, const struct node_w
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < node->n_troubles; i++) {
 		const struct trouble *t = &node->troubles[i];
+		if (trouble_is(t, TROUBLE_GATEWAY_DRAINED)) // it is a note
+			continue;
 		if (trouble_is(t, TROUBLE_PATH_LOSSY)) // evaluate_loss compares the muxes
 			continue;
 		code = findings_add(f, fault_parse(t->what), t->since_ms, w->object, w->command, "%s: %s", t->object, t->cause);
