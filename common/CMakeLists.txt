@@ -82,7 +82,7 @@ ananta_pure_library(model SOURCES
   model/traffic.c
   model/traffic_finding.c
   model/trouble.c
-  model/networks/locator.c
+  model/objects/locator.c
   model/networks/member_name.c
   model/networks/network.c
   model/networks/network_map.c

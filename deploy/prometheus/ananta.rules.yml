@@ -137,7 +137,7 @@ groups:
           description: "`anantactl events --object {{ $labels.host }}` says since when and why."
 
       - alert: AnantaMuxTrouble
-        expr: max by (mux, trouble) (ananta_mux_trouble{trouble!="path-lossy"}) > 0
+        expr: max by (mux, trouble) (ananta_mux_trouble{trouble!~"path-lossy|gateway-drained"}) > 0
         for: 15s
         labels: { severity: ticket }
         annotations:
@@ -145,7 +145,7 @@ groups:
           description: "`anantactl mux show {{ $labels.mux }}` has the details, and `anantactl doctor` suggests a repair."
 
       - alert: AnantaHostTrouble
-        expr: max by (host, trouble) (ananta_host_trouble{trouble!="snat-exhausted"}) > 0
+        expr: max by (host, trouble) (ananta_host_trouble{trouble!~"snat-exhausted|gateway-drained"}) > 0
         for: 15s
         labels: { severity: ticket }
         annotations:

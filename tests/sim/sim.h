@@ -24,7 +24,7 @@
 #include "common/packet/signed/pin.h"
 #include "manager/core/state/cluster_state.h"
 #include "manager/core/distribution/distribution.h"
-#include "manager/core/networks/locator_plan.h"
+#include "manager/core/state/locator_plan.h"
 #include "tests/sim/counts.h"
 #include "tests/sim/ip.h"
 #include "tests/sim/options.h"

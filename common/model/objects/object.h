@@ -13,7 +13,7 @@
 #include "common/model/cluster_keys.h"
 #include "common/model/history.h"
 #include "common/model/ip_addr.h"
-#include "common/model/networks/locator.h"
+#include "common/model/objects/locator.h"
 #include "common/model/networks/network.h"
 #include "common/model/objects/dip_move.h"
 #include "common/model/objects/dip_sharing.h"

@@ -1,5 +1,5 @@
-// Applies the decisions about locators (manager/core/networks/locator_rules.h).
-#include "manager/core/networks/locator_rules.h"
+// Applies the decisions about locators (manager/core/state/locator_rules.h).
+#include "manager/core/state/locator_rules.h"
 #include "manager/core/state/cluster_state_parts.h"
 
 // Lists the rests of the locators that the present DIP has and `next` lacks. `next` is NULL if the DIP is deleted.

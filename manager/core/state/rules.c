@@ -12,7 +12,7 @@
 #include "manager/core/joining/join_rules.h"
 #include "manager/core/joining/token_rules.h"
 #include "manager/core/machines/machine_rules.h"
-#include "manager/core/networks/locator_rules.h"
+#include "manager/core/state/locator_rules.h"
 #include "manager/core/networks/member_rules.h"
 #include "manager/core/networks/prefix_rules.h"
 #include "manager/core/pools/pool_rules.h"

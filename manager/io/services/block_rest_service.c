@@ -2,7 +2,7 @@
 
 #include "common/base/memory.h"
 #include "common/io/os/log.h"
-#include "manager/core/networks/locator_plan.h"
+#include "manager/core/state/locator_plan.h"
 #include "manager/core/networks/network_rules.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/node.h"

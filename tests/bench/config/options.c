@@ -26,7 +26,7 @@ static void print_help(void)
 		"  --vias           the same on a network with IPv4 only\n"
 		"  --networks       each tenant's VMs are members of its private network\n"
 		"  --evacuate N     the same with locators, 50 VMs a host and tenants of N members, a multiple of 50. It "
-	    "measures\n"
+		"measures\n"
 		"                   only the evacuation of a host, and counts the fabric's routes\n"
 		"  --restored       load the cloud as from a snapshot: faster, without events and versions of VIPs\n"
 		"  --no-prefixes    the settings name no prefixes of hosts and of IPv6 DIPs\n");

@@ -6,7 +6,7 @@
 #include "hostagent/core/path/moves/moves.h"
 #include "hostagent/io/snat/snat_control.h"
 #include "manager/core/distribution/distribution.h"
-#include "manager/core/networks/locator_plan.h"
+#include "manager/core/state/locator_plan.h"
 #include "tests/property/ownership/world.h"
 
 #define SITE_MESSAGES_MAX 256

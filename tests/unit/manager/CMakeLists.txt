@@ -40,7 +40,7 @@ ananta_test(manager-limits PURE SOURCES core/index/test_limits.c DEPENDS test_ob
 ananta_test(manager-networks PURE SOURCES core/networks/test_networks.c DEPENDS test_objects test_vips wire)
 ananta_test(manager-rebuilt PURE SOURCES core/networks/test_rebuilt.c DEPENDS test_objects test_vips wire)
 ananta_test(manager-reuse PURE SOURCES core/networks/test_reuse.c DEPENDS test_objects test_vips wire)
-ananta_test(manager-locators PURE SOURCES core/networks/test_locators.c DEPENDS test_objects test_vips wire)
+ananta_test(manager-locators PURE SOURCES core/state/test_locators.c DEPENDS test_objects test_vips wire)
 ananta_test(manager-staging PURE SOURCES core/state/test_staging.c DEPENDS test_objects)
 ananta_test(manager-object-types PURE SOURCES core/state/test_object_types.c DEPENDS manager_core proto wire)
 ananta_test(manager-queries PURE SOURCES core/queries/test_queries.c DEPENDS test_objects test_vips wire)

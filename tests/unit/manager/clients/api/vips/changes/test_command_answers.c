@@ -246,6 +246,8 @@ START_TEST(each_setting_accepts_the_example_of_its_error_and_its_shown_value)
 		const char *example = strstr(ctl_output, "for example, ") + strlen("for example, ");
 		(void)text_format(line, sizeof line, "ctl settings set %.*s", (int)strcspn(example, "\n"), example);
 		CHECK_RUN(line, 0, "settings changed");
+		if (strcmp(key, "networks.locators=") == 0) // it excludes the example of vips.announce
+			CHECK_RUN("ctl settings set networks.locators=false", 0, "settings changed");
 	}
 	CHECK_RUN("ctl settings set networks.resolvers+=192.0.2.12 'walls.open+={\"prefix\":\"10.0.0.9/32\"}' && "
 	          "ctl settings show >$DIR/examples && " SET_AS_SHOWN("examples"),

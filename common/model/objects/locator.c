@@ -1,4 +1,4 @@
-#include "common/model/networks/locator.h"
+#include "common/model/objects/locator.h"
 
 #include <string.h>
 

@@ -1,7 +1,7 @@
 // Which locator a member gets, when another one may have it, and how running members change over.
 #include "common/packet/parse.h"
-#include "manager/core/networks/locator_plan.h"
-#include "manager/core/networks/locator_rules.h"
+#include "manager/core/state/locator_plan.h"
+#include "manager/core/state/locator_rules.h"
 #include "tests/unit/manager/authors.h"
 #include "tests/unit/manager/core/networks/network_changes.h"
 
@@ -147,7 +147,8 @@ START_TEST(a_full_host_takes_members_again_once_it_has_another_prefix)
 	(void)start("shop", "web");
 	(void)start("shop", "db");
 	REFUSED(take(MOVE_START, "shop", "cache", "host1"), ERR_LIMIT, "anantactl host prefix add");
-	struct change c = { .key = object_key_of_name(OBJECT_HOST, "host1"), .node = *store_lookup_host(&state.store, "host1") };
+	struct change c = { .key = object_key_of_name(OBJECT_HOST, "host1"),
+		                .node = *store_lookup_host(&state.store, "host1") };
 	c.node.n_added_prefixes = read_prefixes("10.1.7.0/24", c.node.added_prefixes);
 	ALLOWED(put(OPERATOR, c));
 	ck_assert_str_eq(start("shop", "cache"), "10.1.7.254");
@@ -252,7 +253,8 @@ END_TEST
 SUITE_MAIN("locators", locators_and_plain_dips_share_a_prefix_from_opposite_ends,
            a_member_keeps_its_route_on_a_host_without_a_prefix_of_its_family,
            a_freed_locator_waits_for_a_host_that_is_away_but_only_within_its_network,
-           a_full_host_takes_members_again_once_it_has_another_prefix, a_move_needs_a_locator_on_its_target_and_keeps_the_old_one,
+           a_full_host_takes_members_again_once_it_has_another_prefix,
+           a_move_needs_a_locator_on_its_target_and_keeps_the_old_one,
            each_stage_of_a_change_over_waits_for_the_nodes_that_must_know_the_last_one,
            a_stage_leaves_time_for_routes_even_if_all_nodes_answer_at_once,
            nobody_but_the_managers_chooses_a_locator_or_its_stage, a_prefix_gives_at_most_4096_locators)

@@ -1,8 +1,8 @@
-#include "manager/core/networks/locator_plan.h"
+#include "manager/core/state/locator_plan.h"
 
 #include <string.h>
 
-#include "manager/core/networks/locator_rules.h"
+#include "manager/core/state/locator_rules.h"
 
 bool locator_plan_is_needed(const struct store *store, const struct state_index *index)
 {

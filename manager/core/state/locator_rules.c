@@ -1,4 +1,4 @@
-#include "manager/core/networks/locator_rules.h"
+#include "manager/core/state/locator_rules.h"
 
 #include <string.h>
 
