@@ -1,4 +1,5 @@
 """Two tenants whose VMs have the same addresses, on a leaf-spine. The lab begins with 0.6.0, and is upgraded under traffic to today's build.
+Its members then change over to locators.
 
     host1   vm1-1 shop .2    vm1-2 bank .2
     host2   vm2-1 shop .3    vm2-2 bank .3
@@ -56,6 +57,7 @@ class Cloud(Upgrade, unittest.TestCase):
         self.setUp()
         self.lab = Labs.make("k", muxes=3, hosts=3, vms=2)
         self.machine = None
+        self.has_locators = False
         self.has_stopped_a_leader = True  # so an upgrade hands the leadership over
         self.paths = [path for tenant in TENANTS for path in paths_of(tenant)]
         self.weights = {tenant: dict.fromkeys(ADDRESSES, 1) for tenant in TENANTS}
@@ -89,11 +91,11 @@ class Cloud(Upgrade, unittest.TestCase):
         eventually(lambda: assert_redundant(self, self.lab, PUBLIC.values()), "the fabric is redundant")
 
     def wait_routed(self, *vms):
-        """Until both leaves of each VM's host send its packets there."""
+        """Until both leaves of each VM's host send its packets there. With locators, no leaf may have a route for them."""
         hosts = {vm: self.lab.node(f"host{self.lab.node(vm).host_number}") for vm in vms}
         dips = {row["dip"]: hosts[row["vm"]] for row in self.lab.ask("dip", "list", "--all") if row["vm"] in hosts}
-        routes = [(leaf.name, dip, host.name) for dip, host in dips.items() for leaf in host.peers]
-        eventually(lambda: all(self.lab.next_hops(leaf, dip) == [host] for leaf, dip, host in routes), f"the leaves have the routes {routes}")
+        routes = [(leaf.name, dip, [] if self.has_locators else [host.name]) for dip, host in dips.items() for leaf in host.peers]
+        eventually(lambda: all(self.lab.next_hops(leaf, dip) == hops for leaf, dip, hops in routes), f"the leaves have the routes {routes}")
 
     def expect_route(self, mux):
         self.assertNotRegex(self.lab.birdc(mux, "show", "bfd", "sessions"), " (Down|Init) ")
@@ -110,6 +112,14 @@ class Cloud(Upgrade, unittest.TestCase):
         self.check()
         self.lab.exec("mgr1", f"{self.today}/anantactl", "cluster", "finalize")
         self.record.note(f"upgraded from {self.version}")
+
+    def turn_locators_on(self):
+        self.record.step, self.record.when = "the change-over", "during the change-over"
+        self.anantactl("settings", "set", "networks.locators=true")
+        self.has_locators = True
+        self.wait_routed(*TENANTS["shop"], *TENANTS["bank"])
+        self.check()
+        self.record.note("the members have locators")
 
     def upgrade_hosts(self):
         """One host after the other. Each restarts gracefully, so it keeps its routes."""
@@ -267,6 +277,7 @@ def soak(chance, seconds):
         c.start_with_the_release()
         try:
             c.upgrade_and_finalize()
+            c.turn_locators_on()
             steps = [c.restart_the_leader, c.restart_a_mux, c.restart_an_agent, c.change_the_backends, c.migrate_a_vm, c.create_and_delete_a_network,
                      c.fail_a_leaf, c.fail_a_spine, c.fail_a_link]
             record.take_steps(chance, seconds, steps, c.check, c.spared_processes)
