@@ -9,6 +9,7 @@ ananta_pure_library(mux_core SOURCES
   core/counters.c
   core/punts.c
   core/health/avoidance.c
+  core/health/dip_probes.c
   core/health/path_loss.c
   core/health/path_probes.c
   core/health/role_notices.c

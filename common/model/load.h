@@ -53,6 +53,7 @@ struct vip_arrivals {
 	bool is_held; // this mux answers ARP or ND for it
 	bool is_probing; // it still looks for another owner of the address, and has not announced it
 	bool is_undelivered; // the routers bring neither this mux's probes nor clients' packets
+	bool is_testing; // the first probes of the VIP's route or of its DIPs have no outcome yet
 	bool counts_punts; // the node has a shared uplink, and is newer than 0.5.0. A host sets these two as well
 	struct punt_counts punts;
 };

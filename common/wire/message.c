@@ -32,6 +32,7 @@ void node_status_fini(struct node_status *status)
 	memory_free(status->announce.moves);
 	memory_free(status->announce.impaired);
 	memory_free(status->announce.interfaces);
+	memory_free(status->announce.unreached);
 	memory_free(status->traffic.rows);
 	memory_free(status->live.rows);
 	memory_free(status->failures.items);

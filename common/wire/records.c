@@ -617,6 +617,7 @@ ROWS(vip_arrivals) = {
 	{ FLAG(vip_arrivals, is_on_segment) },   { FLAG(vip_arrivals, is_held) },
 	{ FLAG(vip_arrivals, is_probing) },      { FLAG(vip_arrivals, is_undelivered) },
 	{ FLAG(vip_arrivals, counts_punts) },    { OWN(counts, "punts", vip_arrivals, punts.packets) },
+	{ FLAG(vip_arrivals, is_testing) },
 };
 RECORD_OF(vip_arrivals, "a mux's arrivals");
 
@@ -656,6 +657,17 @@ ROWS(vip_move) = {
 };
 RECORD_OF(vip_move, "a move of a VIP");
 
+ROWS(unreached_vip) = {
+	{ ADDR(unreached_vip, vip) },
+	{ NUMBER(unreached_vip, n_dips) },
+	{ NUMBER(unreached_vip, n_unreached) },
+	{ ADDR(unreached_vip, dip) },
+	{ ADDR(unreached_vip, tunnel_dst) },
+	{ TEXT(unreached_vip, host) },
+	{ NUMBER(unreached_vip, cause), 0, UNREACHED_FAMILY, UNREACHED_ROUTE },
+};
+RECORD_OF(unreached_vip, "a VIP with unreached DIPs");
+
 ROWS(announce_status) = {
 	{ NUMBER(announce_status, routing), 0, ROUTING_BGP, ROUTING_UNKNOWN },
 	{ .type = FIELD_PREFIX, AT(announce_status, subnet), .record = &prefix_record },
@@ -680,6 +692,7 @@ ROWS(announce_status) = {
 	{ LIST(FIELD_LIST, announce_status, moves), .most = VIP_MOVES_MAX, .record = &vip_move_record },
 	{ LIST(FIELD_LIST, announce_status, impaired), .most = ANNOUNCE_RUNS_MAX, .record = &vip_run_record },
 	{ LIST(FIELD_LIST, announce_status, interfaces), .most = ANNOUNCE_INTERFACES_MAX, .record = &mux_interface_record },
+	{ LIST(FIELD_LIST, announce_status, unreached), .most = ANNOUNCE_UNREACHED_MAX, .record = &unreached_vip_record },
 };
 RECORD_OF(announce_status, "a mux's announcements");
 

@@ -7,6 +7,7 @@
 #include "common/base/memory.h"
 #include "common/model/objects/announce_gap.h"
 #include "common/model/objects/compatibility.h"
+#include "common/model/routes/bird_sessions.h"
 #include "mux/io/interface_report.h"
 
 static void add_segment(struct announce_status *a, const struct segment *s, struct mono_time now)
@@ -84,6 +85,16 @@ static enum announce_gap observe_links(const struct status_facts *f, const struc
 	return segment_links_of(s, vip) != 0 ? GAP_NONE : GAP_NO_INTERFACE;
 }
 
+// Returns true if nothing suggests that the routers bring VIPs of this family. A static route could, and the pings
+// would show that, but a mux without an address of the family cannot send any.
+static bool lacks_family(const struct node_status *s, const struct ip_addr *vip)
+{
+	for (uint32_t i = 0; i < s->n_sessions; i++)
+		if (bgp_session_carries(&s->sessions[i], vip))
+			return false;
+	return s->n_sessions > 0 && ip_addr_is_unspecified(announce_own_addr(&s->announce, vip));
+}
+
 // Corrects what follows from the mux's means by what it observes.
 static struct announce_gaps observe_gaps(struct report *r, const struct vip_config *vip)
 {
@@ -97,6 +108,8 @@ static struct announce_gaps observe_gaps(struct report *r, const struct vip_conf
 	if (gaps.route == GAP_NONE && vip_probes_is_undelivered(f->vip_probes, slot) &&
 	    compatibility_has(f->store, BEHAVIOUR_LOST_PINGS_FAIL))
 		gaps.route = GAP_UNDELIVERED;
+	if (gaps.route == GAP_NONE && !vip->vm.is_direct && lacks_family(s, &vip->vip) && !has_packets(f, slot))
+		gaps.route = GAP_NO_ADDRESS;
 	// Clients behind the routers reach such a VIP, and scripts wait for it before they send any packet.
 	if (gaps.route == GAP_ON_LINK)
 		gaps.route = GAP_ON_LINK_ACCEPTED;
@@ -186,7 +199,17 @@ static struct vip_run *add_run(struct vip_run *runs, uint32_t *n, struct vip_run
 	return &runs[(*n)++];
 }
 
-// Without a pool's advertisements all routes share the fate of the sessions, which the mux's state shows.
+// Returns true if a VIP that the mux has the means to announce needs a run all the same. Without a pool's
+// advertisements all routes share the fate of the sessions, which counts once the mux is isolated.
+static bool is_impaired(const struct report *r, const struct vip_config *vip, struct announce_gaps gaps)
+{
+	if (gaps.route == GAP_UNDELIVERED)
+		return true;
+	if (!vip->announced.is_by_pool && r->facts->state != NODE_ISOLATED)
+		return false;
+	return announce_gap_row(announce_gaps_worst(gaps))->level < LEVEL_ANNOUNCED;
+}
+
 static void list_runs(struct report *r)
 {
 	const struct store *store = r->facts->store;
@@ -199,7 +222,7 @@ static void list_runs(struct report *r)
 		const struct announce_gaps gaps = observe_gaps(r, vip);
 		if (announce_gaps_level(gaps) == LEVEL_NO_MEANS)
 			run = add_run(a->unannounced, &a->n_unannounced, run, make_run(vip, gaps));
-		else if (vip->announced.is_by_pool && announce_gap_row(announce_gaps_worst(gaps))->level < LEVEL_ANNOUNCED)
+		else if (is_impaired(r, vip, gaps))
 			run = add_run(a->impaired, &a->n_impaired, run, make_run(vip, gaps));
 		else
 			run = NULL;
@@ -214,6 +237,20 @@ static void list_undelivered(struct announce_status *a, const struct vip_probes 
 	const uint32_t max = a->undelivered != NULL ? ANNOUNCE_UNDELIVERED_MAX : 0;
 	a->undelivered_vips = vip_probes_list(probes, a->undelivered, max);
 	a->n_undelivered = a->undelivered_vips < max ? a->undelivered_vips : max;
+}
+
+// Lists the lowest VIPs that have unreached DIPs, or only `asked` unless that is NULL.
+static void list_unreached(struct announce_status *a, const struct status_facts *f, const struct vip_config *asked)
+{
+	if (f->dip_probes->unreached.n == 0)
+		return;
+	const uint32_t n_vips = asked != NULL ? 1 : f->store->vips.n;
+	a->unreached = memory_array(ANNOUNCE_UNREACHED_MAX, sizeof *a->unreached);
+	for (uint32_t i = 0; a->unreached != NULL && i < n_vips && a->n_unreached < ANNOUNCE_UNREACHED_MAX; i++) {
+		const struct vip_config *vip = asked != NULL ? asked : store_vip(f->store, i);
+		if (dip_probes_report(f->dip_probes, f->store, vip, &a->unreached[a->n_unreached]))
+			a->n_unreached++;
+	}
 }
 
 static void list_aggregates(struct announce_status *a, const struct routes *routes)
@@ -275,11 +312,16 @@ void announce_report_fill(struct node_status *status, const struct status_facts 
 	if (r.addresses != NULL)
 		freeifaddrs(r.addresses);
 	list_undelivered(a, f->vip_probes);
+	if (status->detail == DETAIL_BRIEF)
+		list_unreached(a, f, asked);
 	list_aggregates(a, f->routes);
 	list_roles(a, f);
 	if (asked == NULL)
 		return;
-	status->arrivals.is_undelivered = vip_probes_is_undelivered(f->vip_probes, vip_slots_lookup(f->slots, &asked->vip));
+	const uint32_t slot = vip_slots_lookup(f->slots, &asked->vip);
+	const bool awaits_ping = f->state == NODE_ANNOUNCING && vip_probes_is_testing(f->vip_probes, slot);
+	status->arrivals.is_undelivered = vip_probes_is_undelivered(f->vip_probes, slot);
+	status->arrivals.is_testing = awaits_ping || dip_probes_is_testing(f->dip_probes, f->store, asked);
 	status->arrivals.is_on_segment = store_is_on_segment(f->store, asked);
 	status->arrivals.is_held = holds(f, &asked->vip);
 	status->arrivals.is_probing = segment_is_probing(&f->segments[!ip_addr_is_v4(&asked->vip)], &asked->vip, f->now);

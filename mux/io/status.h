@@ -9,6 +9,7 @@
 #include "common/bgp/routes.h"
 #include "mux/core/health/avoidance.h"
 #include "mux/core/routes/announcement.h"
+#include "mux/core/health/dip_probes.h"
 #include "mux/core/routes/vip_probes.h"
 #include "mux/core/segment/segment.h"
 #include "mux/dpdk/workers.h"
@@ -35,6 +36,7 @@ struct status_facts { // all borrowed
 	uint32_t n_filtering_hosts;
 	const struct path_probes *paths;
 	const struct vip_probes *vip_probes;
+	const struct dip_probes *dip_probes;
 	const struct avoidance *avoidance; // NULL: nothing is avoided
 	const struct segment *segments; // of IPv4 and IPv6
 	enum routing routing; // by the configuration

@@ -1,5 +1,6 @@
 #include "mux/io/vip_announcer.h"
 
+#include "common/model/objects/covered.h"
 #include "common/base/memory.h"
 #include "common/bgp/export_loader.h"
 #include "common/io/os/log.h"
@@ -91,16 +92,19 @@ static struct slot_route decide(struct vip_announcer *a, uint32_t slot)
 		                        .is_announced = true };
 }
 
-// Routers need not bring a private VIP from anywhere but its members' hosts, nor one that is diverted or black-holed.
+// Routers need not bring a VIP that is diverted or black-holed. A segment's border would refuse a private VIP's reply
+// that comes by way of a router.
 // The pings go to the gateways, which need not be among a pool's peers.
 static void update_probes(const struct vip_announcer *a, uint32_t slot, const struct slot_route *route)
 {
 	const struct vip_announcer_parts *p = &a->parts;
 	const struct vip_slot *owner = &p->tables->slots.slots[slot];
 	const struct vip_config *vip = owner->is_used ? store_lookup_vip(p->store, &owner->vip) : NULL;
-	const bool is_routed = vip != NULL && !vip->is_private && !store_is_on_segment(p->store, vip);
+	const bool is_behind_border = vip != NULL && vip->is_private && store_has_segment_border(p->store);
+	const bool is_routed = vip != NULL && !is_behind_border && !store_is_on_segment(p->store, vip);
 	const bool is_due = route->vip.way == VIP_ROUTED && export_policy_is_for_gateways(&a->policy, route->vip.rules);
 	vip_probes_set(p->probes, slot, is_routed ? &vip->vip : NULL, is_due);
+	vip_probes_set_private(p->probes, slot, is_routed && vip->is_private);
 }
 
 static bool is_same(const struct routed_vip *a, const struct routed_vip *b)

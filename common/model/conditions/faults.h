@@ -30,6 +30,7 @@
 	FINDING(FOREIGN_NODES, "foreign-nodes", FAIL, MANAGERS, \
 	  "`anantactl events` names the nodes; if they belong elsewhere, correct `managers` in their configuration") \
 	FINDING(NO_MUX, "no-mux", FAIL, MUXES, "start a mux, or end its drain with `anantactl mux undrain`") \
+	FINDING(ROUTER_DOWN, "router-down", FAIL, GATEWAYS, "check the router's power, and its links to these nodes") \
 	FINDING(VIP_UNANNOUNCED, "vip-unannounced", FAIL, VIPS, \
 	  "use \"announce\": \"segment\" inside the muxes' subnet, and BGP outside it: docs/guides/segment.md") \
 	FINDING(VIP_UNDELIVERED, "vip-undelivered", FAIL, VIPS, \
@@ -89,6 +90,11 @@
 	FINDING(PATH_BROKEN, "path-broken", FAIL, PATHS, \
 	  "let IP protocols 4 and 41 pass between muxes and hosts: routers, switches and firewalls. The host also needs " \
 	  "a gateway for each of its address families") \
+	FINDING(DIPS_UNREACHED, "dips-unreached", FAIL, ROUTES, \
+	  "let the routers accept the routes of these DIPs from their hosts, and let IP protocols 4 and 41 pass to them") \
+	TROUBLE(PACKETS_TOO_BIG, "packets-too-big", FAIL, PATHS, \
+	  "raise the MTU of that router's links to at least that of the uplinks", "mux", \
+	  "it loses probes of full size, and this router reports by ICMP that its tunnels' packets are too big") \
 	FINDING(HOST_GONE, "host-gone", FAIL, HOSTS, \
 	  LOOK_THERE ". If the machine is retired, run `anantactl host remove`") \
 	FINDING(MUX_LOSSY, "mux-lossy", FAIL, PATHS, \

@@ -18,6 +18,7 @@ enum routing {
 #define ANNOUNCE_RUNS_MAX 256
 #define ANNOUNCE_ADDRS_MAX 256
 #define ANNOUNCE_UNDELIVERED_MAX 64
+#define ANNOUNCE_UNREACHED_MAX 256
 #define ANNOUNCE_AGGREGATES_MAX 64
 #define ANNOUNCE_INTERFACES_MAX 64
 
@@ -34,6 +35,24 @@ struct vip_run {
 	bool is_on_segment;
 	uint8_t segment_gap; // enum announce_gap. Muxes before 0.6.0 leave both at 0
 	uint8_t route_gap;
+};
+
+// Why a mux's probes do not reach a DIP. Statuses carry these numbers.
+enum unreached_cause {
+	UNREACHED_ROUTE, // its host answers other probes
+	UNREACHED_HOST, // the whole path to its host is broken
+	UNREACHED_FAMILY, // the mux has no address in the family of the tunnel
+};
+
+// A VIP whose packets the mux sends to DIPs that do not answer its probes (mux/core/health/dip_probes.h).
+struct unreached_vip {
+	struct ip_addr vip;
+	uint32_t n_dips; // that get its packets. A DIP counts once for each endpoint, and once for SNAT
+	uint32_t n_unreached;
+	struct ip_addr dip; // the first unreached one, to which the remaining fields refer
+	struct ip_addr tunnel_dst; // the DIP or its via
+	char host[NAME_BYTES];
+	uint8_t cause; // enum unreached_cause
 };
 
 // An interface of the machine that is up, once for each of its subnets.
@@ -85,6 +104,8 @@ struct announce_status {
 	uint32_t n_interfaces;
 	struct vip_run *impaired; // like `unannounced`: VIPs for which it has means, but which have a gap
 	struct mux_interface *interfaces; // those on which it can answer. A full list may lack some
+	struct unreached_vip *unreached; // the lowest ones, ascending, or only the VIP that was asked for
+	uint32_t n_unreached;
 };
 
 // Returns true if the mux has VIPs with "serve": "holder", and none of its other VIPs is in use.

@@ -29,6 +29,7 @@
 #define PATH_PACKET_BYTES_MAX 1500 // of a probe of full size, without the outer header: what the Internet brings
 
 #define PATH_ASKS_PINS 1u // a flag: the mux is new or was cut off, and wants the pins of stand-in flows
+#define PATH_TESTS_DIP 2u // a flag: the mux has chosen this DIP itself, so the answer need not name another
 
 enum path_probe_kind { PATH_PROBE = 1, PATH_ANSWER = 2, PATH_PING = 3 };
 

@@ -126,6 +126,11 @@ bool reply_filters_status(const struct sight *sight, struct node_status *status)
 	seen.traffic.has_more = status->traffic.has_more;
 	MOVE_SEEN(&seen, status, unused, sight_has_vip(sight, item));
 	MOVE_SEEN(&seen.announce, &status->announce, undelivered, sight_has_vip(sight, item));
+	MOVE_SEEN(&seen.announce, &status->announce, unreached, sight_has_vip(sight, &item->vip));
+	MOVE_SEEN(&seen.announce, &status->announce, unannounced,
+	          sight_has_vip(sight, &item->first) && sight_has_vip(sight, &item->last));
+	MOVE_SEEN(&seen.announce, &status->announce, impaired,
+	          sight_has_vip(sight, &item->first) && sight_has_vip(sight, &item->last));
 	MOVE_SEEN(&seen.announce, &status->announce, roles, sight_has_vip(sight, &item->vip));
 	seen.arrivals = (struct vip_arrivals){ .is_known = status->arrivals.is_known,
 		                                   .has_more_unused = status->arrivals.has_more_unused,
@@ -135,10 +140,6 @@ bool reply_filters_status(const struct sight *sight, struct node_status *status)
 		MOVE_SEEN(&seen.announce, &status->announce, held, sight_has_vip(sight, item));
 		MOVE_SEEN(&seen.announce, &status->announce, aggregates,
 		          ip_prefix_contains(&item->route.prefix, &status->arrivals.vip));
-		MOVE_SEEN(&seen.announce, &status->announce, unannounced,
-		          sight_has_vip(sight, &item->first) && sight_has_vip(sight, &item->last));
-		MOVE_SEEN(&seen.announce, &status->announce, impaired,
-		          sight_has_vip(sight, &item->first) && sight_has_vip(sight, &item->last));
 	}
 	MOVE_SEEN(&seen, status, groups, sight_has_vip(sight, &item->id));
 	MOVE_SEEN(&seen, status, refused, !is_placer && visibility_has_dip(sight, &item->dip));

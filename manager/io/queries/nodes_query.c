@@ -93,6 +93,7 @@ static size_t status_max_bytes(const struct node_status *s)
 	       (s->n_unused + s->announce.n_held + s->announce.n_unheard) * (sizeof(struct ip_addr) + 4) +
 	       (s->announce.n_uplink_addrs + s->announce.n_other_addrs) * (sizeof(struct ip_addr) + 4) +
 	       s->announce.n_undelivered * (sizeof(struct ip_addr) + 4) +
+	       s->announce.n_unreached * (sizeof(struct unreached_vip) + 32) +
 	       s->announce.n_aggregates * (sizeof(struct aggregate) + 16) +
 	       s->announce.n_roles * (sizeof(struct vip_role) + 16) + s->announce.n_moves * (sizeof(struct vip_move) + 32) +
 	       s->announce.n_bound_services * (sizeof(struct listener) + 12) +

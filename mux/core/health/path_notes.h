@@ -13,6 +13,8 @@
 
 #define PATH_NOTES_MAX 1024 // a power of two
 #define PATH_COOKIE_OF_VIP 0x80000000u // the note is about a ping (vip_probes.h), and `addr` is its destination
+#define PATH_COOKIE_OF_DIP 0x40000000u // it is about the probe of one DIP (dip_probes.h)
+#define PATH_COOKIE_TOO_BIG 0x3fffffffu // it is an ICMP error about a tunnel's packet, and `addr` is the router
 
 struct path_note {
 	struct pin_addr addr; // of a probe: where the outer header goes; of an answer: the host's own address
@@ -23,6 +25,7 @@ struct path_note {
 		uint32_t load;
 		uint32_t notice_flags; // of a role notice, which also has `next` (role_notice.h)
 		bool is_unroutable; // of the answer to a ping: it is a router's error
+		uint32_t mtu; // that a router reports with PATH_COOKIE_TOO_BIG
 		struct { // of a probe
 			bool is_full; // as large as tenants' packets get
 			bool asks_pins;
@@ -51,6 +54,13 @@ static inline bool path_notes_put(struct path_notes *r, const struct path_note *
 	r->items[n % PATH_NOTES_MAX] = *note;
 	atomic_store_explicit(&r->n_written, n + 1, memory_order_release);
 	return true;
+}
+
+// Returns the number of notes in the ring.
+static inline uint32_t path_notes_count(const struct path_notes *r)
+{
+	return atomic_load_explicit(&r->n_written, memory_order_relaxed) -
+	       atomic_load_explicit(&r->n_read, memory_order_relaxed);
 }
 
 // Takes the oldest note from the ring. Returns false if the ring is empty.

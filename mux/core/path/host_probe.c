@@ -1,9 +1,12 @@
 #include "mux/core/path/host_probe.h"
 
 #include "common/packet/encap.h"
+#include "common/packet/icmp_error.h"
 #include "common/packet/signed/role_notice.h"
 #include "mux/core/path/encap_sources.h"
 #include "mux/core/path/vip_ping.h"
+
+#define TOO_BIG_NOTES_MAX 32
 
 uint32_t host_probe_full_bytes(uint32_t mtu, bool is_ip6)
 {
@@ -41,6 +44,8 @@ uint32_t host_probe_write(const struct mux_worker *w, const struct mux_tables *t
 	if (is_notice) {
 		p.next = probe->next;
 		p.flags = probe->notice_flags;
+	} else if ((probe->cookie & PATH_COOKIE_OF_DIP) != 0) {
+		p.flags = PATH_TESTS_DIP;
 	} else if (probe->asks_pins) {
 		p.flags = PATH_ASKS_PINS;
 	}
@@ -79,4 +84,44 @@ enum drop_reason host_probe_take_answer(struct mux_worker *w, const struct mux_t
 		                            .cookie = answer.cookie,
 		                            .load = answer.load };
 	return w->path_answers != NULL && path_notes_put(w->path_answers, &note) ? DROP_NONE : DROP_PATH_PROBE_LIMITED;
+}
+
+// Returns true if the IP header at `quoted` is the outer one of a tunnel from this mux.
+static bool is_own_tunnel(const struct mux_settings *s, const uint8_t *quoted, bool is_ip6)
+{
+	const struct ip4_header *ip4 = (const struct ip4_header *)quoted;
+	const struct ip6_header *ip6 = (const struct ip6_header *)quoted;
+	if (is_ip6)
+		return ip_protocol_is_tunnel(ip6->next_header) && memcmp(ip6->src, s->address6, IP6_ADDR_BYTES) == 0;
+	return ip_protocol_is_tunnel(ip4->protocol) && ip4->src == s->address;
+}
+
+bool host_probe_take_too_big(struct mux_worker *w, struct mux_frame *f, const struct parsed *p)
+{
+	const uint8_t *frame = f->data;
+	enum { FRAGMENTATION_NEEDED = 4 };
+	const struct icmp_header *icmp = (const struct icmp_header *)(frame + p->l4_off);
+	const uint32_t quoted_off = p->l4_off + (uint32_t)sizeof *icmp;
+	if (icmp_kind_of(frame, p) != ICMP_KIND_ERROR)
+		return false;
+	if (p->is_ip6 && icmp->type != ICMP6_PACKET_TOO_BIG)
+		return false;
+	if (!p->is_ip6 && (icmp->type != ICMP_UNREACHABLE || icmp->code != FRAGMENTATION_NEEDED))
+		return false;
+	if (quoted_off + (p->is_ip6 ? IP6_BYTES : IP4_BYTES) > (uint32_t)p->l3_off + p->l3_bytes)
+		return false;
+	if (!is_own_tunnel(&w->settings, frame + quoted_off, p->is_ip6))
+		return false;
+	const struct ip4_header *ip4 = (const struct ip4_header *)(frame + p->l3_off);
+	const struct path_note note = {
+		.addr = p->is_ip6 ? pin_addr_from_ip6(parsed_src6(frame, p)) : pin_addr_from_ip4(ip4->src),
+		.cookie = PATH_COOKIE_TOO_BIG,
+		.mtu = be16_to(icmp->seq),
+	};
+	// Each large packet of a tenant can cause such an error, and a flood of them must not displace the hosts' answers.
+	if (w->path_answers != NULL && path_notes_count(w->path_answers) < TOO_BIG_NOTES_MAX)
+		(void)path_notes_put(w->path_answers, &note);
+	f->verdict = MUX_CONSUMED;
+	f->reason = DROP_NONE;
+	return true;
 }

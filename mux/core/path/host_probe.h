@@ -24,3 +24,7 @@ uint32_t host_probe_write(const struct mux_worker *w, const struct mux_tables *t
 // DROP_PATH_PROBE_LIMITED.
 enum drop_reason host_probe_take_answer(struct mux_worker *w, const struct mux_tables *t, const uint8_t *frame,
                                         const struct parsed *p);
+
+// Consumes a router's ICMP error that a packet of this mux's tunnels is too big, and passes it to the control thread.
+// Returns false for any other packet. `p` must not be a fragment.
+bool host_probe_take_too_big(struct mux_worker *w, struct mux_frame *f, const struct parsed *p);

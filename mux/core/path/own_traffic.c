@@ -125,6 +125,15 @@ static enum drop_reason note_nd(struct mux_worker *w, const uint8_t *frame, cons
 	return reason;
 }
 
+// Consumes an ICMP message about one of the mux's pings or tunnels. Returns false for any other packet.
+static bool take_probe_icmp(struct mux_worker *w, const struct mux_tables *t, struct mux_frame *f,
+                            const struct parsed *p)
+{
+	if (host_probe_take_too_big(w, f, p))
+		return true;
+	return vip_ping_take_reply(w, t, f, p);
+}
+
 void own_traffic_take_ip(struct mux_worker *w, const struct mux_tables *t, struct mux_frame *f, const struct parsed *p,
                          bool is_fragment)
 {
@@ -139,6 +148,6 @@ void own_traffic_take_ip(struct mux_worker *w, const struct mux_tables *t, struc
 		take_message(w, t, f, p);
 	else if (w->segment_in != NULL && !is_fragment && hello_has_port(p))
 		own_traffic_take_for_segment(w, f, p, OWN_HELLO);
-	else if (is_fragment || !vip_ping_take_reply(w, t, f, p))
+	else if (is_fragment || !take_probe_icmp(w, t, f, p))
 		pass(w, f, p, is_nd);
 }

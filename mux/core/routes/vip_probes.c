@@ -4,6 +4,7 @@
 #define LATE_US 2000000u // a reply that is older says nothing
 #define COUNTED_LOSSES 3 // that must have had another VIP's reply beside them
 #define SETTLED_LOSSES 2 // by then, the packets from before the first loss have been counted
+#define AWAITED_RETRIES 2
 
 _Static_assert(VIP_PROBES_PER_ROUND + VIP_PROBES_CONTROLS <= VIP_PROBES_PER_STEP * (VIP_PROBES_ROUND_STEPS - 3),
                "the last reply of a round has time to come");
@@ -22,6 +23,7 @@ static void forget_losses(struct probed_vip *v)
 {
 	v->n_lost = 0;
 	v->n_counted = 0;
+	v->n_awaited = 0;
 	v->awaits_reply = false;
 }
 
@@ -55,13 +57,28 @@ void vip_probes_set(struct vip_probes *p, uint32_t slot, const struct ip_addr *v
 	renew_vip(v);
 }
 
+void vip_probes_set_private(struct vip_probes *p, uint32_t slot, bool is_private)
+{
+	p->vips[slot].is_private = is_private;
+}
+
 // ---- replies and losses ----
 
-// The route of a new VIP takes a moment, so early errors mean nothing.
-static void note_unroutable(const struct vip_probes *p, struct probed_family *family, uint32_t slot)
+// Returns true if a filter seems to drop the pings to VIPs like this one.
+static bool is_behind_filter(const struct vip_probes *p, const struct probed_vip *v)
 {
-	if (p->vips[slot].n_lost < VIP_PROBES_DECISIVE - 1)
+	const struct probed_family *family = &p->families[family_of(&v->addr)];
+	return family->is_filtered || (v->is_private && family->is_private_filtered);
+}
+
+// The route of a new VIP takes a moment, so early errors mean nothing. They only suggest that a retry will get
+// another, since routers limit their errors.
+static void note_unroutable(struct vip_probes *p, struct probed_family *family, uint32_t slot)
+{
+	if (p->vips[slot].n_lost < VIP_PROBES_DECISIVE - 1) {
+		p->vips[slot].n_awaited = AWAITED_RETRIES;
 		return;
+	}
 	family->unroutable_slot = slot;
 	family->unroutable_until = p->round + VIP_PROBES_ERROR_ROUNDS;
 }
@@ -94,6 +111,8 @@ static void note_lost_ping(struct vip_probes *p, uint32_t slot)
 	v->awaits_reply = false;
 	if (v->n_lost < VIP_PROBES_DECISIVE)
 		v->n_lost++;
+	else if (v->n_awaited > 0)
+		v->n_awaited--;
 	if (v->n_counted < COUNTED_LOSSES && p->families[family_of(&v->addr)].has_reply)
 		v->n_counted++;
 	if (v->has_replied && v->n_lost <= SETTLED_LOSSES)
@@ -105,20 +124,21 @@ static void note_lost_ping(struct vip_probes *p, uint32_t slot)
 // Losses behind a filter are forgotten, or its removal would make those VIPs undelivered that are pinged last.
 static void end_round(struct vip_probes *p, bool is_in_service)
 {
-	bool is_filtered[2] = { false, false };
+	bool is_filtered[2][2] = { { false } }; // by family and is_private
 	for (uint32_t slot = 0; slot < p->n_slots; slot++) {
 		struct probed_vip *v = &p->vips[slot];
 		if (!is_in_service && (v->awaits_reply || v->n_lost > 0))
 			renew_vip(v);
 		if (v->awaits_reply)
 			note_lost_ping(p, slot);
-		if (v->n_counted > 0 && p->families[family_of(&v->addr)].is_filtered)
+		if (v->n_counted > 0 && is_behind_filter(p, v))
 			v->n_counted = 0;
 		if (v->is_filtered)
-			is_filtered[family_of(&v->addr)] = true;
+			is_filtered[family_of(&v->addr)][v->is_private] = true;
 	}
 	for (uint32_t i = 0; i < 2; i++) {
-		p->families[i].is_filtered = is_filtered[i];
+		p->families[i].is_filtered = is_filtered[i][false];
+		p->families[i].is_private_filtered = is_filtered[i][true];
 		p->families[i].has_reply = false;
 	}
 }
@@ -231,9 +251,21 @@ bool vip_probes_is_undelivered(const struct vip_probes *p, uint32_t slot)
 	const struct probed_family *family = &p->families[family_of(&v->addr)];
 	const bool should_reply = v->has_replied || p->config.are_pings_allowed;
 	const bool stands_out = should_reply && v->n_counted >= COUNTED_LOSSES;
-	if (family->is_filtered || (!stands_out && !has_routing_error(p, family)))
+	if (is_behind_filter(p, v) || (!stands_out && !has_routing_error(p, family)))
 		return false;
 	return count_packets(p, slot) == v->n_packets;
+}
+
+bool vip_probes_is_testing(const struct vip_probes *p, uint32_t slot)
+{
+	if (slot >= p->n_slots || p->round == 0)
+		return false;
+	const struct probed_vip *v = &p->vips[slot];
+	if (!v->is_announced || v->has_replied || is_behind_filter(p, v))
+		return false;
+	if (count_packets(p, slot) != v->n_packets)
+		return false;
+	return v->n_lost < VIP_PROBES_DECISIVE || (v->n_awaited > 0 && !vip_probes_is_undelivered(p, slot));
 }
 
 // `list` has n items, and room for `max`.

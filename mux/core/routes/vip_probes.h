@@ -8,7 +8,8 @@
 //     may drop the pings of only some VIPs, so this one must have answered before, unless `are_pings_allowed`.
 //   - A router says by ICMP that it cannot route such a VIP. Routers limit these errors, so one speaks for all.
 //
-// No VIP of a family is undelivered while one of them gets packets of clients, but no pings.
+// No VIP of a family is undelivered while one of them gets packets of clients, but no pings. A filter may keep
+// all but members from private VIPs, so such a sign at a private VIP speaks only for the private ones.
 //
 // A round has up to VIP_PROBES_PER_ROUND pings: first for VIPs in doubt, then for new ones, then for some of those that
 // do not answer, and then for all in turn.
@@ -36,7 +37,9 @@ struct probed_vip {
 	uint32_t round; // of the last ping; 0: it is new
 	uint8_t n_lost; // in a row, up to VIP_PROBES_DECISIVE
 	uint8_t n_counted; // losses in rounds in which another VIP answered
+	uint8_t n_awaited; // further losses during which a router's error may still decide
 	bool is_announced : 1;
+	bool is_private : 1;
 	bool awaits_reply : 1;
 	bool has_replied : 1; // ever
 	bool is_filtered : 1; // clients have reached it, and no ping since
@@ -54,7 +57,8 @@ struct probed_family {
 	uint32_t unroutable_slot; // of the VIP in a router's last error
 	uint32_t unroutable_until; // the round in which that error is too old
 	bool has_reply; // in this round
-	bool is_filtered; // one of its VIPs is
+	bool is_filtered; // one of its public VIPs is
+	bool is_private_filtered;
 };
 
 struct vip_probes { // all 0 but for `config` at first
@@ -78,6 +82,9 @@ struct vip_probes { // all 0 but for `config` at first
 // routers are to bring to the muxes.
 void vip_probes_set(struct vip_probes *p, uint32_t slot, const struct ip_addr *vip, bool is_announced);
 
+// Marks the slot's VIP as a private one. Call it after vip_probes_set.
+void vip_probes_set_private(struct vip_probes *p, uint32_t slot, bool is_private);
+
 // Writes the pings to send in this step, and returns their number. Losses count only while the mux `is_in_service`.
 uint32_t vip_probes_step(struct vip_probes *p, bool is_in_service, struct mono_time now,
                          struct path_note ret_pings[VIP_PROBES_PER_STEP]);
@@ -87,6 +94,10 @@ void vip_probes_on_reply(struct vip_probes *p, const struct path_note *reply);
 
 // Returns true if the routers do not deliver the slot's VIP, by the rules above. Accepts VIP_SLOT_NONE.
 bool vip_probes_is_undelivered(const struct vip_probes *p, uint32_t slot);
+
+// Returns true while the slot's VIP is being pinged, has never answered, and may yet turn out undelivered. Accepts
+// VIP_SLOT_NONE.
+bool vip_probes_is_testing(const struct vip_probes *p, uint32_t slot);
 
 // Returns the number of undelivered VIPs, and lists the lowest `max` of them in ascending order.
 uint32_t vip_probes_list(const struct vip_probes *p, struct ip_addr *ret_vips, uint32_t max);

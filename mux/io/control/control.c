@@ -127,6 +127,7 @@ static void fill_status(struct node_status *s, void *user)
 		                          .now = now_of_clock(),
 		                          .avoidance = &c->updater.avoidance,
 		                          .vip_probes = path_prober_vips(c->prober),
+		                          .dip_probes = path_prober_dips(c->prober),
 		                          .paths = path_prober_paths(c->prober) };
 	status_fill(s, &facts);
 	if (s->vip_page <= 1)
@@ -564,6 +565,7 @@ static int watch_hosts(struct control *c, struct error *err)
 	const struct path_prober_parts parts = { .workers = c->parts.workers,
 		                                     .updater = &c->updater,
 		                                     .troubles = &c->troubles,
+		                                     .name = node->name,
 		                                     .has_ip4 = is_on && node_config_address(node, false) != NULL,
 		                                     .has_ip6 = is_on && node_config_address(node, true) != NULL,
 		                                     .mtu = node->mtu,

@@ -11,10 +11,17 @@
 #include "mux/core/path/host_probe.h"
 #include "mux/io/updater.h"
 
-#define PROBES_PER_STEP (PATH_PROBES_URGENT_PER_S / 5)
+#define PROBES_PER_STEP (PATH_NOTES_MAX - VIP_PROBES_PER_STEP - DIP_PROBES_PER_STEP) // the rest of the ring
 #define LOSSY_HOSTS_NAMED 8 // leaves room for the mux's other troubles
+#define TOO_BIG_ROUTERS 4
+#define TOO_BIG_US (2 * PATH_PROBES_IDLE_US) // for which a router's error holds
 
-_Static_assert(PROBES_PER_STEP + VIP_PROBES_PER_STEP <= PATH_NOTES_MAX, "the ring has room for them");
+// A router's last report that a tunnel's packet is too big.
+struct too_big {
+	struct ip_addr router;
+	uint32_t mtu; // 0: there is no report
+	struct mono_time at;
+};
 
 struct path_prober {
 	struct path_prober_parts parts;
@@ -24,6 +31,9 @@ struct path_prober {
 	bool uses_ranges; // that leader takes them
 	bool is_whole; // the next report
 	struct vip_probes vips;
+	struct dip_probes dips;
+	struct too_big too_big[TOO_BIG_ROUTERS];
+	struct mono_time too_big_due; // the next look at them
 	struct role_notices roles;
 };
 
@@ -127,6 +137,54 @@ static void report_loss(struct path_prober *p)
 	p->paths.has_loss_changed = troubles->list.n == TROUBLES_MAX; // one may have found no room
 }
 
+// ---- packets that are too big ----
+
+static void note_too_big(struct path_prober *p, const struct path_note *error, struct mono_time now)
+{
+	struct too_big report = { .mtu = error->mtu, .at = now };
+	struct too_big *place = NULL;
+	memcpy(report.router.bytes, error->addr.bytes, sizeof report.router.bytes);
+	if (report.mtu == 0 || report.mtu >= host_probe_full_bytes(p->parts.mtu, !ip_addr_is_v4(&report.router)))
+		return; // it cannot explain the loss of a probe
+	for (struct too_big *t = p->too_big; t < p->too_big + TOO_BIG_ROUTERS; t++)
+		if (ip_addr_equal(&t->router, &report.router) || (place == NULL && t->mtu == 0))
+			place = t;
+	if (place != NULL)
+		*place = report;
+}
+
+static bool loses_large_probes(const struct path_prober *p)
+{
+	const struct probed_host *hosts = p->paths.hosts.items;
+	for (uint32_t i = 0; i < p->paths.hosts.n * PATH_FAMILIES; i++) {
+		const struct path *x = &hosts[i / PATH_FAMILIES].paths[i % PATH_FAMILIES];
+		if (x->state == PATH_SMALL_ONLY || x->loss.is_lossy)
+			return true;
+	}
+	return false;
+}
+
+// Quotes the routers' errors as troubles. Anybody can forge one, so they count only while probes are lost.
+static void report_too_big(struct path_prober *p, struct mono_time now)
+{
+	char router[IP_ADDR_TEXT_BYTES];
+	char object[NAME_BYTES];
+	p->too_big_due = mono_add_us(now, PATH_PROBES_USED_US);
+	for (struct too_big *t = p->too_big; t < p->too_big + TOO_BIG_ROUTERS; t++) {
+		if (t->mtu == 0)
+			continue;
+		if (mono_elapsed_us(t->at, now) >= TOO_BIG_US)
+			t->mtu = 0;
+		(void)text_format(object, sizeof object, "router %s", ip_addr_format(&t->router, router));
+		if (t->mtu != 0 && loses_large_probes(p))
+			node_trouble_begin(p->parts.troubles, TROUBLE_PACKETS_TOO_BIG, object,
+			                   "it reports \"packet too big, MTU %u\", but the tunnels need %u bytes", t->mtu,
+			                   host_probe_full_bytes(p->parts.mtu, !ip_addr_is_v4(&t->router)));
+		else
+			node_trouble_end(p->parts.troubles, TROUBLE_PACKETS_TOO_BIG, object);
+	}
+}
+
 // ---- role notices ----
 
 static enum vip_presence find_presence(const struct vip_config *vip, const void *user)
@@ -204,12 +262,30 @@ static uint32_t send_pings(struct path_prober *p, struct mono_time now)
 	return n;
 }
 
+static bool probes_dips(const struct path_prober *p)
+{
+	return p->parts.updater != NULL && (p->parts.has_ip4 || p->parts.has_ip6);
+}
+
+static uint32_t send_dip_probes(struct path_prober *p, struct mono_time now)
+{
+	struct path_note probes[DIP_PROBES_PER_STEP];
+	const uint32_t n = probes_dips(p) ? dip_probes_step(&p->dips, &p->parts.updater->store, now, probes) : 0;
+	for (uint32_t i = 0; i < n; i++)
+		(void)path_notes_put(&p->parts.workers->path_probes, &probes[i]);
+	return n;
+}
+
 static void take_answers(struct path_prober *p, struct mono_time now)
 {
 	struct path_note answer;
 	while (path_notes_take(&p->parts.workers->path_answers, &answer)) {
 		if ((answer.cookie & PATH_COOKIE_OF_VIP) != 0)
 			vip_probes_on_reply(&p->vips, &answer);
+		else if ((answer.cookie & PATH_COOKIE_OF_DIP) != 0)
+			dip_probes_on_answer(&p->dips, &answer);
+		else if (answer.cookie == PATH_COOKIE_TOO_BIG)
+			note_too_big(p, &answer, now);
 		else
 			path_probes_on_answer(&p->paths, &answer, now);
 	}
@@ -226,11 +302,14 @@ static void on_timer(uv_timer_t *timer)
 	const uint32_t n = path_probes_step(&p->paths, now, notes, PROBES_PER_STEP);
 	send_probes(p, notes, n);
 	const uint32_t n_pings = send_pings(p, now);
+	const uint32_t n_to_dips = send_dip_probes(p, now);
 	const uint32_t n_notices = send_notices(p, now);
-	if (n + n_pings + n_notices > 0 && w->n > 0)
+	if (n + n_pings + n_to_dips + n_notices > 0 && w->n > 0)
 		dpdk_poller_wake(&w->loops[0]->poller);
 	report_range(p);
 	report(p);
+	if (p->paths.has_loss_changed || !mono_is_before(now, p->too_big_due))
+		report_too_big(p, now);
 	if (p->paths.has_loss_changed)
 		report_loss(p);
 	if (p->parts.on_step != NULL)
@@ -245,6 +324,8 @@ void path_prober_on_hosts(struct path_prober *p, const struct store *store, cons
 		uv_timer_start(&p->timer, on_timer, 0, 0);
 	if (path_probes_change(&p->paths, store, change) != 0)
 		log_warn("hosts-not-probed", "text=\"out of memory for %u hosts\"", store->hosts.n);
+	if (probes_dips(p))
+		dip_probes_on_change(&p->dips, store, change);
 	follow_roles(p, change);
 }
 
@@ -281,6 +362,11 @@ struct vip_probes *path_prober_vips(struct path_prober *p)
 	return &p->vips;
 }
 
+const struct dip_probes *path_prober_dips(const struct path_prober *p)
+{
+	return &p->dips;
+}
+
 // ---- life ----
 
 static uint64_t count_client_packets(uint32_t slot, const void *counts)
@@ -308,6 +394,7 @@ int path_prober_create(uv_loop_t *loop, const struct path_prober_parts *parts, s
 	p->parts = *parts;
 	role_notices_init(&p->roles);
 	path_probes_init(&p->paths, parts->has_ip4, parts->has_ip6, now_of_clock());
+	dip_probes_init(&p->dips, &p->paths, parts->name);
 	if (parts->routed_node != NULL)
 		p->vips.config = configure_pings(parts->routed_node, parts->workers);
 	p->vips.config.are_pings_allowed = parts->are_pings_allowed;
@@ -322,6 +409,7 @@ static void on_closed(uv_handle_t *handle)
 {
 	struct path_prober *p = handle->data;
 	path_probes_fini(&p->paths);
+	dip_probes_fini(&p->dips);
 	role_notices_fini(&p->roles);
 	memory_free(p);
 }

@@ -4,7 +4,8 @@
 //   timer, each PATH_PROBES_STEP_US: answers --> path_probes --> probes --> the first worker
 //                                                  '--> PATH_REPORT --> leader
 //
-// The pings to VIPs (mux/core/routes/vip_probes.h) and the role notices use the same timer and rings.
+// The pings to VIPs (mux/core/routes/vip_probes.h), the probes of single DIPs (mux/core/health/dip_probes.h) and the
+// role notices use the same timer and rings.
 // Threads: the control thread.
 #pragma once
 
@@ -13,6 +14,7 @@
 #include "common/io/node/node_config.h"
 #include "common/io/node/node_troubles.h"
 #include "common/wire/message.h"
+#include "mux/core/health/dip_probes.h"
 #include "mux/core/health/path_probes.h"
 #include "mux/core/routes/announcement.h"
 #include "mux/core/routes/vip_probes.h"
@@ -23,7 +25,8 @@ struct updater;
 
 struct path_prober_parts { // borrowed; they outlive the prober
 	struct workers *workers;
-	const struct updater *updater; // NULL: no role notices are sent
+	const struct updater *updater; // NULL: neither role notices nor probes of single DIPs are sent
+	const char *name; // of the mux
 	struct node_troubles *troubles;
 	bool has_ip4; // whether the mux has an address of each family; neither: nothing is probed
 	bool has_ip6;
@@ -54,6 +57,7 @@ void path_prober_on_link_down(struct path_prober *p);
 // Returns the state of the path probes.
 struct path_probes *path_prober_paths(struct path_prober *p);
 struct vip_probes *path_prober_vips(struct path_prober *p);
+const struct dip_probes *path_prober_dips(const struct path_prober *p);
 
 // Schedules a report of all known paths, if the leader has asked for reports. The leader asks before it sends the first
 // update, but reports reach it only once the link is up.

@@ -125,15 +125,18 @@ void mux_probe_take(struct agent *a, struct agent_packet *io, struct decision *d
 	const bool is_full = p->ip.l3_bytes > path_probe_packet_bytes(is_ip6);
 	struct addr_ref *named = &a->probed_routes.named[mux_idx][is_ip6];
 	const bool is_to_host = addr_ref_is_none(p->dip) || p->port == a->config->machine_port;
-	if (!is_full && is_to_host && moves_is_routed_elsewhere(a, *named))
+	const bool is_of_path = (probe.flags & PATH_TESTS_DIP) == 0;
+	if (is_of_path && !is_full && is_to_host && moves_is_routed_elsewhere(a, *named))
 		probed_routes_note(&a->probed_routes, *named)->n_lost++;
 	if (moves_is_routed_elsewhere(a, p->dip) && is_direct(p, &probe.sender))
 		probed_routes_note(&a->probed_routes, p->dip)->is_direct = true;
-	*named = ADDR_REF_NONE;
 	const struct pin_addr mux = probe.sender;
 	probe.kind = PATH_ANSWER;
 	probe.sender = is_ip6 ? pin_addr_from_ip6(a->settings.address6) : pin_addr_from_ip4(a->settings.address);
-	probe.next = next_dip(a, is_ip6, is_full, named);
+	if (is_of_path) {
+		*named = ADDR_REF_NONE;
+		probe.next = next_dip(a, is_ip6, is_full, named);
+	}
 	probe.load = (uint32_t)(a->counters.inbound_packets + a->shard.others_inbound_packets);
 	const uint32_t n_bytes = path_probe_packet_bytes(is_ip6);
 	path_probe_write(&probe, cluster_key_own_bytes(key), &mux, n_bytes,

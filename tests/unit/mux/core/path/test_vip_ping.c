@@ -96,6 +96,36 @@ START_TEST(an_error_counts_if_it_is_about_routes_and_quotes_the_whole_ping)
 }
 END_TEST
 
+START_TEST(errors_about_big_tunnel_packets_are_noted_but_cannot_fill_the_ring)
+{
+	const struct test_tuple tuples[] = { { .src = MUX_GATEWAY, .dst = MUX_ADDRESS },
+		                                 { .src = "2001:db8:f::1", .dst = MUX_ADDRESS6 } };
+	set_up();
+	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
+		const struct path_note note = { .addr =
+			                                pin_addr_from_ip6(test_addr(is_ip6 ? "2001:db8:1::1" : "10.1.1.1").bytes) };
+		const uint8_t type = is_ip6 ? ICMP6_PACKET_TOO_BIG : ICMP_UNREACHABLE;
+		const uint32_t n_header = is_ip6 ? IP6_BYTES : IP4_BYTES;
+		struct test_frame probe = { .offset = TEST_HEADROOM };
+		const struct test_frame ping = ping_to(vips[is_ip6]);
+		struct path_note taken;
+		probe.len = host_probe_write(&f->worker, f->tables, &note, test_data(&probe));
+		for (uint32_t i = 0; i < PATH_NOTES_MAX; i++) {
+			const uint32_t n_quoted = i % 64;
+			struct test_frame error = test_icmp_error(&tuples[is_ip6], type, is_ip6 ? 0 : 4, &probe, n_quoted);
+			ck_assert((fixture_send(f, &error).verdict == MUX_CONSUMED) == (n_quoted >= n_header));
+			error = test_icmp_error(&tuples[is_ip6], type, is_ip6 ? 0 : 4, &ping, n_quoted);
+			ck_assert(fixture_send(f, &error).verdict != MUX_CONSUMED);
+		}
+		ck_assert(path_notes_count(&replies) > 0 && path_notes_count(&replies) < PATH_NOTES_MAX / 8);
+		const struct ip_addr router = test_addr(tuples[is_ip6].src);
+		while (path_notes_take(&replies, &taken))
+			ck_assert(taken.cookie == PATH_COOKIE_TOO_BIG && memcmp(&taken.addr, &router, sizeof router) == 0);
+	}
+	fixture_destroy(f);
+}
+END_TEST
+
 START_TEST(only_a_signed_ping_passes_the_limits)
 {
 	static struct gate gate;
@@ -136,4 +166,5 @@ END_TEST
 
 SUITE_MAIN("pings to VIPs", a_ping_is_answered_and_counts_only_as_a_received_frame,
            an_error_counts_if_it_is_about_routes_and_quotes_the_whole_ping, only_a_signed_ping_passes_the_limits,
+           errors_about_big_tunnel_packets_are_noted_but_cannot_fill_the_ring,
            the_signature_covers_the_message_and_both_addresses)

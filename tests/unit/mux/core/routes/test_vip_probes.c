@@ -127,6 +127,23 @@ START_TEST(clients_of_one_vip_reveal_a_filter_for_its_family_only)
 }
 END_TEST
 
+START_TEST(a_filter_for_private_vips_hides_no_public_one)
+{
+	set_up(3);
+	vip_probes_set_private(&probes, 0, true);
+	vip_probes_set_private(&probes, 1, true);
+	net.sends_errors = true;
+	memset(net.loses, true, 3);
+	ck_assert_uint_eq(run_for(2), 0);
+	ck_assert(vip_probes_is_testing(&probes, 0));
+	ck_assert_uint_eq(run_for(NEW_S), 3);
+	ck_assert(!vip_probes_is_testing(&probes, 0));
+	net.n_packets[0] = 1;
+	ck_assert_uint_eq(run_for(30), 1);
+	ck_assert(vip_probes_is_undelivered(&probes, 2));
+}
+END_TEST
+
 START_TEST(only_announced_vips_beyond_the_subnet_of_a_mux_in_service_count)
 {
 	const struct ip_addr neighbor = test_addr("10.0.0.80");
@@ -208,7 +225,7 @@ END_TEST
 SUITE_MAIN("VIP probes", the_only_vip_is_undelivered_until_its_ping_returns,
            earlier_clients_do_not_hide_a_route_that_is_refused_later, a_network_that_passes_no_ping_raises_no_alarm,
            a_filter_for_the_pings_of_one_idle_vip_raises_no_alarm,
-           clients_of_one_vip_reveal_a_filter_for_its_family_only,
+           clients_of_one_vip_reveal_a_filter_for_its_family_only, a_filter_for_private_vips_hides_no_public_one,
            only_announced_vips_beyond_the_subnet_of_a_mux_in_service_count,
            an_old_reply_or_one_from_the_slots_former_vip_proves_nothing,
            at_the_limit_of_vips_the_rate_is_bounded_and_a_new_one_goes_first,
