@@ -63,14 +63,15 @@ groups:
             `anantactl vip show {{ $labels.vip }}` says why.
 
       - alert: AnantaClientsFailing
-        expr: max by (vip, cause) (ananta_vip_failing) * on (vip) group_left (name, tenant) vip:ananta_vip_info:one > 0
+        # Without any mux, AnantaTooFewMuxes speaks for all VIPs.
+        expr: max by (vip, cause) (ananta_vip_failing{cause!="no-mux"}) * on (vip) group_left (name, tenant) vip:ananta_vip_info:one > 0
         for: 15s
         labels: { severity: page }
         annotations:
           summary: >-
             Clients of VIP {{ $labels.vip }}{{ with $labels.tenant }} ({{ with $labels.name }}{{ . }}, {{ end }}tenant {{ . }}){{ end }}
             fail: {{ $labels.cause }}
-          description: "`anantactl vip show {{ $labels.vip }}` has the counts of each DIP, and `anantactl doctor` the repair."
+          description: "`anantactl vip show {{ $labels.vip }}` has the cause, the repair and the counts of each DIP."
 
       - alert: AnantaTooFewMuxes
         expr: >-
@@ -161,7 +162,9 @@ groups:
           description: "`anantactl host list` says which. Their DIPs get no new connections."
 
       - alert: AnantaPathLossy
-        expr: max by (mux) (ananta_mux_trouble{trouble="path-lossy"}) > 0
+        expr: >-
+          max by (mux) (ananta_mux_trouble{trouble="path-lossy"}) > 0
+          unless on (mux) ananta_mux_trouble{trouble="packets-too-big"}
         labels: { severity: ticket }
         annotations:
           summary: Ananta mux {{ $labels.mux }} has packet loss to {{ $value }} hosts

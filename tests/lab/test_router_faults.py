@@ -4,7 +4,8 @@ import json
 import unittest
 
 from classes import lengthy
-from harness import Labs, dip, dip6, document, endpoint, eventually
+from fabric_faults import all_faults
+from harness import Labs, dip, dip6, document, endpoint, eventually, lifecycle
 
 VIP, VIP6, FLOATING = "203.0.113.10", "2001:db8:5::10", "203.0.113.11"
 REFUSED, REFUSED6 = "192.0.2.9", "2001:db8:bad::9"  # outside the routers' prefix lists
@@ -118,6 +119,31 @@ class RouterFaults(unittest.TestCase):
             self.wait_said(kind, node, "Administrative shutdown: 'back at 5'")
         self.type_at_leaf(2, "router bgp", "no neighbor nodes shutdown")
         eventually(lambda: not self.findings("bgp-down"), "the sessions are back")
+
+    def causes(self):
+        return [(finding["what"], finding["object"]) for finding in self.status()["findings"] if "caused_by" not in finding]
+
+    @lengthy
+    def test_a_small_mtu_on_one_of_two_ways_and_a_dead_leaf_are_one_finding_each(self):
+        self.up("--leaf-spine", "segment", hosts=2)
+        for spine in "spine1", "spine2":
+            self.lab.exec("leaf1", "ip", "link", "set", spine, "mtu", "1500")
+        eventually(lambda: {what for what, _ in self.causes()} == {"packets-too-big"}, "status quotes the leaf")
+        quoted = {finding["object"]: finding["text"] for finding in self.findings("packets-too-big")}
+        self.assertLessEqual(quoted.keys(), {"router 10.0.1.1", "router 2001:db8:f:1::1"})
+        self.assertTrue(all("MTU 1500" in text for text in quoted.values()), quoted)
+        for spine in "spine1", "spine2":
+            self.lab.exec("leaf1", "ip", "link", "set", spine, "mtu", "1600")
+        eventually(lambda: self.causes() == [], "the repair works")
+        site = lifecycle.Lab(self.lab.prefix)
+        next(fault for fault in all_faults(site.topo) if fault.name == "leaf1 loses power").begin(site)
+        eventually(lambda: len(self.findings("bfd-down")) == 2 and self.causes() == [("router-down", "router 10.0.1.1")], "the leaf is the only cause")
+
+    @lengthy
+    def test_a_shared_uplink_passes_on_the_report_of_big_packets(self):
+        self.up(muxes=0, servers=1)
+        self.lab.exec("router1", "ip", "route", "replace", "10.1.1.0/24", "via", "10.0.0.101", "mtu", "lock", "1400")
+        eventually(lambda: any("MTU 1400" in finding["text"] for finding in self.findings("packets-too-big")), "status quotes the router")
 
     @lengthy
     def test_status_counts_the_vms_away_from_home(self):

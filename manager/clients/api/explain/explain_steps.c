@@ -144,7 +144,8 @@ static void say_route(json_t *steps, const struct explain_trace *t)
 	else if (store_lookup_vip_mark(t->state, OBJECT_VIP_DIVERT, &t->vip->vip) != NULL)
 		say(steps, "route", "%s is diverted: routers send its packets to be scrubbed first", vip);
 	else if (t->vip->announced.is_by_pool && announce_gaps_level(gaps) < LEVEL_ANNOUNCED)
-		say(steps, "route", "no mux announces %s: %s", vip, gap_view_explain(t->muxes, &t->vip->vip, gaps, text));
+		say(steps, "route", "no mux announces %s: %s", vip,
+		    gap_view_explain(t->muxes, t->state, &t->vip->vip, gaps, text));
 	else if (segment_view_applies(t->muxes) && t->vip->announced.by_bgp && n > 0)
 		say(steps, "route", "%s, and routers get its route from %s", segment_view_format(t->muxes, &t->vip->vip, text),
 		    muxes);

@@ -30,13 +30,53 @@ struct announce_gaps gap_view_predict(const struct node_status *mux, const struc
 	return gaps;
 }
 
-const char *gap_view_explain(const struct node_list *nodes, const struct ip_addr *vip, struct announce_gaps gaps,
-                             char buf[GAP_VIEW_TEXT_BYTES])
+// Returns the name of the pool whose advertisements decide how the VIP is announced, or NULL if there is none.
+static const char *find_deciding_pool(const struct store *site, const struct ip_addr *addr)
+{
+	const struct vip_config *vip = store_lookup_vip(site, addr);
+	const struct pool *pool = announced_pool_of(site, &(struct vip_config){ .vip = *addr });
+	if (pool != NULL)
+		return pool->name;
+	if (vip == NULL || !vip->announced.is_by_pool)
+		return NULL;
+	return vip->pool[0] != '\0' ? vip->pool : "POOL";
+}
+
+static bool is_on_segment_without_bgp(const struct node_list *nodes, const struct ip_addr *vip)
+{
+	bool is_on_link = false;
+	for (uint32_t i = 0; i < nodes->n && nodes->items[i].role == ROLE_MUX; i++) {
+		if (nodes->items[i].announce.routing == ROUTING_BGP)
+			return false;
+		is_on_link |= announce_is_on_any_link(&nodes->items[i].announce, vip);
+	}
+	return is_on_link;
+}
+
+const char *gap_view_advise(const struct node_list *nodes, const struct store *site, const struct ip_addr *vip,
+                            struct announce_gaps gaps, char buf[GAP_VIEW_TEXT_BYTES])
 {
 	const enum announce_gap gap = announce_gaps_worst(gaps);
-	const struct announce_gap_row *row = announce_gap_row(gap);
-	if (gap == GAP_NO_SUBNET || (gap == GAP_NO_BGP && gaps.segment == GAP_UNUSED))
+	if (gap == GAP_NO_SUBNET)
+		return NULL;
+	if (gap != GAP_NO_BGP || gaps.segment != GAP_UNUSED)
+		return announce_gap_row(gap)->repair;
+	const char *pool = find_deciding_pool(site, vip);
+	if (pool == NULL || !is_on_segment_without_bgp(nodes, vip))
+		return NULL;
+	(void)text_format(buf, GAP_VIEW_TEXT_BYTES,
+	                  "it lies in a mux's subnet, so run `anantactl pool set %s --announce segment`", pool);
+	return buf;
+}
+
+const char *gap_view_explain(const struct node_list *nodes, const struct store *site, const struct ip_addr *vip,
+                             struct announce_gaps gaps, char buf[GAP_VIEW_TEXT_BYTES])
+{
+	char text[GAP_VIEW_TEXT_BYTES];
+	const enum announce_gap gap = announce_gaps_worst(gaps);
+	const char *repair = gap_view_advise(nodes, site, vip, gaps, text);
+	if (repair == NULL)
 		return segment_view_explain(nodes, vip, gap == GAP_NO_SUBNET);
-	(void)text_format(buf, GAP_VIEW_TEXT_BYTES, "%s; %s", row->cause, row->repair);
+	(void)text_format(buf, GAP_VIEW_TEXT_BYTES, "%s; %s", announce_gap_row(gap)->cause, repair);
 	return buf;
 }

@@ -15,5 +15,10 @@ struct announce_gaps gap_view_predict(const struct node_status *mux, const struc
                                       const struct vip_config *vip);
 
 // Describes the cause of the worst gap, and its repair. Returns buf or a constant string.
-const char *gap_view_explain(const struct node_list *nodes, const struct ip_addr *vip, struct announce_gaps gaps,
-                             char buf[GAP_VIEW_TEXT_BYTES]);
+const char *gap_view_explain(const struct node_list *nodes, const struct store *site, const struct ip_addr *vip,
+                             struct announce_gaps gaps, char buf[GAP_VIEW_TEXT_BYTES]);
+
+// Returns only the repair of gap_view_explain, or NULL if the choice between the segment and BGP is open. It may
+// use buf.
+const char *gap_view_advise(const struct node_list *nodes, const struct store *site, const struct ip_addr *vip,
+                            struct announce_gaps gaps, char buf[GAP_VIEW_TEXT_BYTES]);

@@ -23,6 +23,8 @@ static bool reports_undelivered(const struct node_status *mux, const struct ip_a
 	const struct announce_status *a = &mux->announce;
 	if (ip_addr_equal(&mux->arrivals.vip, vip))
 		return mux->arrivals.is_undelivered;
+	if (mux_verdict_reported_gaps(mux, vip).route == GAP_UNDELIVERED)
+		return true;
 	return sorted_lookup(vip, a->undelivered, a->n_undelivered, sizeof *vip, ip_addr_compare_items) != NULL;
 }
 

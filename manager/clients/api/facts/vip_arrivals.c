@@ -1,5 +1,6 @@
 #include "manager/clients/api/facts/vip_arrivals.h"
 
+#include "common/base/reason.h"
 #include "common/base/sorted.h"
 #include "common/model/limits.h"
 #include "common/model/node_state.h"
@@ -12,6 +13,21 @@ int vip_arrivals_ask(struct client *c, const struct ip_addr *vip, struct node_li
 	const struct nodes_request which = { .role = ROLE_MUX, .detail = DETAIL_BRIEF, .vip_page = 1, .arrivals_of = *vip };
 	node_list_fini(muxes);
 	return client_list_nodes(c, &which, muxes, err);
+}
+
+int vip_arrivals_ask_all(struct client *c, struct node_list *muxes, struct error *err)
+{
+	struct ip_addr beyond_all; // muxes list their unused VIPs from this address on
+	memset(&beyond_all, 0xff, sizeof beyond_all);
+	return vip_arrivals_ask(c, &beyond_all, muxes, err);
+}
+
+bool vip_arrivals_forgive(struct error *err)
+{
+	if (error_reason(err) != REASON_BUSY)
+		return false;
+	*err = (struct error){ 0 };
+	return true;
 }
 
 struct arrivals_sum vip_arrivals_sum(const struct node_list *muxes, const struct ip_addr *vip)

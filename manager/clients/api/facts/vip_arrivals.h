@@ -24,6 +24,14 @@ struct arrivals_sum {
 // Replaces *muxes with the brief statuses of all muxes, including the arrivals of this VIP. Fails like
 // client_list_nodes, and then leaves the list empty.
 NODISCARD int vip_arrivals_ask(struct client *c, const struct ip_addr *vip, struct node_list *muxes, struct error *err);
+
+// Replaces *muxes like vip_arrivals_ask, but the muxes report the faults of all VIPs, and no arrivals.
+NODISCARD int vip_arrivals_ask_all(struct client *c, struct node_list *muxes, struct error *err);
+
+// Returns true if one of those requests has failed only because the leader has too many, and then clears the error. A
+// read of VIPs goes on without the muxes, so that parallel reads do not fail.
+bool vip_arrivals_forgive(struct error *err);
+
 struct arrivals_sum vip_arrivals_sum(const struct node_list *muxes, const struct ip_addr *vip);
 
 struct unused_vips {

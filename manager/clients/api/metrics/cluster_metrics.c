@@ -8,7 +8,9 @@
 #include "common/base/memory.h"
 #include "common/base/text.h"
 #include "common/model/schema.h"
+#include "manager/clients/api/facts/vip_arrivals.h"
 #include "manager/clients/api/facts/vip_status.h"
+#include "manager/clients/api/facts/vip_verdict.h"
 #include "manager/clients/api/metrics/metric_names.h"
 #include "manager/clients/api/metrics/traffic_metrics.h"
 #include "manager/clients/rpc/cluster_view.h"
@@ -20,7 +22,7 @@
 #define SUMMED_VIPS_AT_ONCE 100000 // of all muxes that are asked together, which bounds the memory
 
 // A manager, mux, host or VIP: whose samples they are.
-struct subject {
+struct sampled {
 	enum metric_subject kind;
 	const char *name; // NULL: all of this kind together
 };
@@ -46,7 +48,7 @@ static bool may_be_cut(const struct counter *c)
 	return strlen(counter_format(c, text)) == COUNTER_SHORT_TEXT_BYTES - 1;
 }
 
-static void add_counter(struct metrics *m, const struct subject *s, const struct counter *c)
+static void add_counter(struct metrics *m, const struct sampled *s, const struct counter *c)
 {
 	enum counter_program program = s->kind == OF_MUX    ? COUNTERS_OF_MUX
 	                               : s->kind == OF_HOST ? COUNTERS_OF_AGENT
@@ -67,7 +69,7 @@ static void add_manager(struct metrics *m, const struct replica_view *r)
 {
 	char id[24];
 	(void)text_format(id, sizeof id, "%llu", (unsigned long long)r->info.id);
-	const struct subject s = { OF_MANAGER, r->info.id != 0 ? id : r->info.api };
+	const struct sampled s = { OF_MANAGER, r->info.id != 0 ? id : r->info.api };
 	add(m, METRIC_MANAGER_UP, s.name, r->has_answered);
 	if (!r->has_answered)
 		return;
@@ -117,7 +119,7 @@ static void add_of_uplink(struct metrics *m, enum own_metric metric, const struc
 	metrics_add(m, metric_format_own(metric, name), own_metrics[metric].help, labels, value);
 }
 
-static void add_uplink(struct metrics *m, const struct subject *s, const struct node_status *node,
+static void add_uplink(struct metrics *m, const struct sampled *s, const struct node_status *node,
                        const struct uplink_status *u)
 {
 	struct metric_label labels[METRIC_LABELS_MAX] = { { metric_subject_label(s->kind), s->name },
@@ -154,7 +156,7 @@ static void add_groups(struct metrics *m, const struct store *state, const struc
 static void add_node(struct metrics *m, const struct store *state, const struct node_status *node)
 {
 	bool is_mux = node->role == ROLE_MUX;
-	const struct subject s = { is_mux ? OF_MUX : OF_HOST, node->name };
+	const struct sampled s = { is_mux ? OF_MUX : OF_HOST, node->name };
 	if (!is_mux && host_is_dormant(state, node->name)) {
 		add_of(m, METRIC_HOST_STATE, node->name, "dormant", 1);
 		return;
@@ -223,7 +225,7 @@ static int add_summed_muxes(struct api_call *call, struct metrics *m)
 		struct counter sum = { 0 };
 		counter_parse(json_object_iter_key(at), &sum);
 		sum.value = (uint64_t)json_integer_value(json_object_iter_value(at));
-		add_counter(m, &(struct subject){ .kind = OF_MUX }, &sum);
+		add_counter(m, &(struct sampled){ .kind = OF_MUX }, &sum);
 	}
 	json_decref(sums);
 	node_list_fini(&all);
@@ -266,6 +268,24 @@ static void add_vips(struct metrics *m, const struct store *state, const struct 
 		add(m, METRIC_VIP_SNAT_LEASED_PORTS, vip, p->n_held);
 		add(m, METRIC_VIP_SNAT_QUARANTINED_PORTS, vip, p->n_quarantined);
 	}
+}
+
+// Adds the causes of ananta_vip_failing that the muxes report. They concern all endpoints of a VIP alike.
+static int add_verdicts(struct api_call *call, const struct store *troubled, struct metrics *m)
+{
+	char addr[IP_ADDR_TEXT_BYTES];
+	struct node_list muxes = { 0 };
+	if (vip_arrivals_ask_all(call->client, &muxes, &call->err) != 0)
+		return call->err.code;
+	const struct vip_facts facts = { troubled, &call->failing, &muxes, NULL };
+	for (uint32_t i = 0; i < call->state.vips.n; i++) {
+		const struct vip_config *vip = store_vip(&call->state, i);
+		const struct vip_verdict v = vip_verdict_of(&facts, vip);
+		if (vip_verdict_is_by_muxes(&v))
+			add_of(m, METRIC_VIP_FAILING, ip_addr_format(&vip->vip, addr), v.cause->word, MAX(vip->n_endpoints, 1));
+	}
+	node_list_fini(&muxes);
+	return 0;
 }
 
 // Fills call->nodes. The first page of each host's rows comes with its counters, which spares a second round.
@@ -319,6 +339,8 @@ static int add_cluster(struct api_call *call, bool sums_muxes, struct metrics *m
 		code = ask_nodes(call, sums_muxes ? ROLE_AGENT : ROLE_NONE, m);
 	if (code == 0 && sums_muxes)
 		code = add_summed_muxes(call, m);
+	if (code == 0)
+		code = add_verdicts(call, troubled, m);
 	if (code != 0)
 		return code;
 	for (uint32_t i = 0; i < nodes->n; i++) {

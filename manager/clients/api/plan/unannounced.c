@@ -75,7 +75,7 @@ static void warn_of_gaps(const struct review *r, const struct vip_config *vip, j
 	}
 	if (n_known == 0)
 		return;
-	const char *why = gap_view_explain(&r->muxes, &vip->vip, gaps, text);
+	const char *why = gap_view_explain(&r->muxes, &r->after, &vip->vip, gaps, text);
 	if (announce_gaps_level(gaps) == LEVEL_NO_MEANS)
 		json_array_append_new(sentences, json_sprintf("nobody announces it: %s", why));
 	else if (announce_gap_row(announce_gaps_worst(gaps))->level == LEVEL_NO_MEANS)

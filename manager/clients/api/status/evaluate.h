@@ -12,6 +12,16 @@ NODISCARD int evaluate_nodes(const struct status_facts *facts, struct findings *
 // Compares the muxes' reports to find out which host, mux or path loses packets. Needs facts->state.
 NODISCARD int evaluate_loss(const struct status_facts *facts, struct findings *f);
 
+// Reports routers that several nodes have lost, and routers that refuse the tunnels' packets as too big. Needs
+// facts->state.
+NODISCARD int evaluate_routers(const struct status_facts *facts, struct findings *f);
+
+// Writes the object of the router whose loss would explain this trouble of the node, or "" if there is none.
+void evaluate_name_router(const struct node_status *node, const struct trouble *t, char ret_object[NAME_BYTES]);
+
+// Returns the mux's first report of a router that refuses its packets as too big, or NULL.
+const struct trouble *evaluate_find_too_big(const struct node_status *mux);
+
 // Reports VIPs that nobody announces or delivers, and muxes that do not hear each other. Needs facts->state.
 NODISCARD int evaluate_announcing(const struct status_facts *facts, struct findings *f);
 

@@ -1,67 +1,74 @@
-// Finds VIPs that no mux announces or no router delivers, and muxes of one segment that do not hear each other.
+// Finds VIPs that no mux announces, that no router delivers or whose DIPs the muxes do not reach, and muxes of one
+// segment that do not hear each other.
 #include "common/model/node_state.h"
-#include "common/model/objects/compatibility.h"
+#include "common/model/objects/announce_gap.h"
 #include "manager/clients/api/status/evaluate.h"
-#include "manager/clients/api/facts/gap_view.h"
-#include "manager/clients/api/facts/route_view.h"
 
-// A mux that is out of service announces nothing. It may still be the only one with BGP, and then its own finding says
-// enough.
-static bool has_say(const struct node_status *mux, const struct vip_run *run)
+// Returns true if a mux that does not answer may be the only one with BGP. Its own finding says enough then.
+static bool may_lack_silent_mux(const struct node_list *nodes, const struct vip_run *run)
 {
-	const bool lacks_bgp = !run->is_on_segment && announce_gaps_of_run(run).route == GAP_NO_BGP;
-	return lacks_bgp || node_state_has_routes(node_state_parse(mux->state));
+	if (run->is_on_segment || announce_gaps_of_run(run).route != GAP_NO_BGP)
+		return false;
+	for (uint32_t i = 0; i < nodes->n && nodes->items[i].role == ROLE_MUX; i++)
+		if (node_state_is_unreachable(node_state_parse(nodes->items[i].state)))
+			return true;
+	return false;
 }
 
-// Cuts a mux's run down to what all muxes list, and merges their gaps. False: one of them announces its first VIP, or
-// an earlier mux has a run with the same start.
-static bool intersect(const struct node_list *nodes, uint32_t mux_idx, struct vip_run *run)
+// Returns the run that begins with an unannounced VIP, as far as all muxes in service list it.
+static struct vip_run find_common_run(const struct node_list *nodes, const struct ip_addr *vip)
 {
-	struct announce_gaps gaps = ANNOUNCE_GAPS_OF_NO_MUX;
+	struct vip_run common = { 0 };
 	for (uint32_t i = 0; i < nodes->n && nodes->items[i].role == ROLE_MUX; i++) {
-		const struct node_status *mux = &nodes->items[i];
-		const struct vip_run *other = announce_lookup_run(&mux->announce, &run->first);
-		if (!has_say(mux, other != NULL ? other : run))
+		const struct vip_run *run = announce_lookup_run(&nodes->items[i].announce, vip);
+		if (run == NULL || !node_state_has_routes(node_state_parse(nodes->items[i].state)))
 			continue;
-		if (other == NULL || other->is_on_segment != run->is_on_segment)
-			return false;
-		if (i < mux_idx && ip_addr_equal(&other->first, &run->first))
-			return false;
-		if (ip_addr_compare(&other->last, &run->last) < 0)
-			run->last = other->last;
-		gaps = announce_gaps_merge(gaps, announce_gaps_of_run(other));
+		if (ip_addr_is_unspecified(&common.last) || ip_addr_compare(&run->last, &common.last) < 0)
+			common = *run;
 	}
-	run->segment_gap = gaps.segment;
-	run->route_gap = gaps.route;
-	return announce_gaps_level(gaps) < LEVEL_ANNOUNCED;
+	return common;
 }
 
-static int add_run(const struct node_list *nodes, const struct vip_run *run, struct findings *f)
+// Adds the finding for a verdict, with `more` after its text.
+static int add_verdict(const struct vip_facts *facts, const struct vip_verdict *v, const char *more, struct findings *f)
 {
 	char addr[IP_ADDR_TEXT_BYTES];
 	char object[80];
 	char command[96];
-	char others[80] = "";
-	char why[GAP_VIEW_TEXT_BYTES];
-	(void)text_format(object, sizeof object, "vip %s", ip_addr_format(&run->first, addr));
+	char text[VIP_VERDICT_TEXT_BYTES];
+	(void)text_format(object, sizeof object, "vip %s", ip_addr_format(&v->vip, addr));
 	(void)text_format(command, sizeof command, "vip show %s", addr);
-	if (!ip_addr_equal(&run->first, &run->last))
-		(void)text_format(others, sizeof others, " or the VIPs up to %s", ip_addr_format(&run->last, addr));
-	return findings_add(f, FAULT_VIP_UNANNOUNCED, 0, object, command, "no mux announces it%s: %s", others,
-	                    gap_view_explain(nodes, &run->first, announce_gaps_of_run(run), why));
+	const int code = findings_add(f, (enum fault_type)(v->cause - fault_rows), 0, object, command, "%s%s",
+	                              vip_verdict_explain(facts, v, text), more);
+	return findings_advise(f, vip_verdict_advise(facts, v, text), code);
 }
 
-static int evaluate_runs(const struct node_list *nodes, uint32_t mux_idx, struct findings *f)
+// Adds the finding about a VIP's route. It stands for the VIP's whole run, whose last address goes to *ret_last.
+static int evaluate_route(const struct vip_facts *facts, const struct ip_addr *vip, struct ip_addr *ret_last,
+                          struct findings *f)
 {
-	const struct node_status *mux = &nodes->items[mux_idx];
-	const struct announce_status *a = &mux->announce;
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < a->n_unannounced + a->n_impaired; i++) {
-		struct vip_run run = i < a->n_unannounced ? a->unannounced[i] : a->impaired[i - a->n_unannounced];
-		if (has_say(mux, &run) && intersect(nodes, mux_idx, &run))
-			code = add_run(nodes, &run, f);
-	}
-	return code;
+	char addr[IP_ADDR_TEXT_BYTES];
+	char more[96] = "";
+	const struct vip_verdict v = vip_verdict_of_route(facts, vip);
+	if (v.cause == NULL || v.cause == &fault_rows[FAULT_NO_MUX])
+		return 0;
+	const struct vip_run run = find_common_run(facts->nodes, vip);
+	if (v.cause == &fault_rows[FAULT_VIP_UNANNOUNCED] && may_lack_silent_mux(facts->nodes, &run))
+		return 0;
+	*ret_last = run.last;
+	if (ip_addr_compare(&run.last, vip) > 0)
+		(void)text_format(more, sizeof more, " (likewise the VIPs up to %s)", ip_addr_format(&run.last, addr));
+	return findings_blame(f, "all muxes", add_verdict(facts, &v, more, f));
+}
+
+static int evaluate_dips(const struct vip_facts *facts, const struct ip_addr *vip, struct findings *f)
+{
+	char host[80];
+	const struct vip_verdict v = vip_verdict_of_addr(facts, vip);
+	if (v.unreached == NULL)
+		return 0;
+	(void)text_format(host, sizeof host, "host %s", v.unreached->host);
+	return findings_blame(f, host, add_verdict(facts, &v, "", f));
 }
 
 static const struct node_status *find_mux_at(const struct node_list *nodes, const struct ip_addr *addr)
@@ -93,37 +100,20 @@ static int evaluate_unheard(const struct node_list *nodes, const struct node_sta
 	return 0;
 }
 
-static int add_undelivered(const struct node_list *nodes, const struct node_status *mux, struct findings *f)
-{
-	const struct announce_status *a = &mux->announce;
-	char addr[IP_ADDR_TEXT_BYTES];
-	char object[80];
-	char command[96];
-	char others[48] = "";
-	int code = 0;
-	if (a->undelivered_vips > a->n_undelivered)
-		(void)text_format(others, sizeof others, " (one of up to %u such VIPs)", a->undelivered_vips);
-	for (uint32_t i = 0; code == 0 && i < a->n_undelivered; i++) {
-		if (!route_view_speaks_for_undelivered(nodes, mux, &a->undelivered[i]))
-			continue;
-		(void)text_format(object, sizeof object, "vip %s", ip_addr_format(&a->undelivered[i], addr));
-		(void)text_format(command, sizeof command, "vip show %s", addr);
-		code = findings_add(f, FAULT_VIP_UNDELIVERED, 0, object, command, ROUTE_VIEW_UNDELIVERED "%s", others);
-	}
-	return code;
-}
-
 int evaluate_announcing(const struct status_facts *facts, struct findings *f)
 {
 	const struct node_list *nodes = facts->nodes;
+	const struct vip_facts of_vips = status_facts_of_vips(facts);
+	struct ip_addr last = { 0 }; // of the VIPs that the findings about routes cover so far
 	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < nodes->n && nodes->items[i].role == ROLE_MUX; i++) {
-		if (compatibility_has(facts->state, BEHAVIOUR_LOST_PINGS_FAIL))
-			code = add_undelivered(nodes, &nodes->items[i], f);
+	for (uint32_t i = 0; code == 0 && i < facts->suspects.n; i++) {
+		const struct ip_addr *vip = &facts->suspects.items[i];
+		if (ip_addr_compare(vip, &last) > 0)
+			code = evaluate_route(&of_vips, vip, &last, f);
 		if (code == 0)
-			code = evaluate_unheard(nodes, &nodes->items[i], f);
-		if (code == 0 && facts->live == NULL)
-			code = evaluate_runs(nodes, i, f);
+			code = evaluate_dips(&of_vips, vip, f);
 	}
+	for (uint32_t i = 0; code == 0 && i < nodes->n && nodes->items[i].role == ROLE_MUX; i++)
+		code = evaluate_unheard(nodes, &nodes->items[i], f);
 	return code;
 }

@@ -29,6 +29,8 @@ static void collect(const struct node_list *nodes, struct witnesses *all)
 		struct witness w = { .mux = &nodes->items[i] };
 		if (w.mux->role != ROLE_MUX || node_is_unreachable(w.mux))
 			continue;
+		if (evaluate_find_too_big(w.mux) != NULL) // a router has said why it loses them
+			continue;
 		for (uint32_t k = 0; k < w.mux->n_troubles; k++)
 			w.n_lossy += trouble_is(&w.mux->troubles[k], TROUBLE_PATH_LOSSY);
 		all->items[all->n++] = w;

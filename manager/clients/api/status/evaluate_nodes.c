@@ -128,9 +128,9 @@ static int evaluate_muxes_together(const struct status_facts *facts, struct find
 	const char *repair =
 		n_muxes > 0 ? "repair the faults that are listed for each mux, or end a drain with `anantactl mux undrain`"
 					: NULL;
-	return findings_advise(
-		f, repair,
-		findings_add(f, FAULT_NO_MUX, 0, "muxes", "mux list", "no mux is announcing VIPs (%u known)", n_muxes));
+	const int code =
+		findings_add(f, FAULT_NO_MUX, 0, "muxes", "mux list", "no mux is announcing VIPs (%u known)", n_muxes);
+	return findings_explain(f, "all muxes", findings_advise(f, repair, code));
 }
 
 // Do routers use all muxes? One that gets next to nothing while the others are busy has no route in them that counts.
@@ -183,18 +183,26 @@ static const char *format_size(const struct host_path *path, char buf[32])
 	return buf;
 }
 
-static int evaluate_path(const struct host_path *path, enum path_state state, const char *mux, struct findings *f)
+static int evaluate_path(const struct host_path *path, enum path_state state, const struct node_status *mux,
+                         struct findings *f)
 {
 	const struct node_words w = words_of(ROLE_AGENT, path->host);
 	char size[32];
+	int code;
+	if (state == PATH_SMALL_ONLY) {
+		const struct trouble *too_big = evaluate_find_too_big(mux);
+		code = findings_add(f, FAULT_LARGE_PACKETS_LOST, 0, w.object, w.command,
+		                    "only small packets arrive from mux %s; packets of %s are lost", mux->name,
+		                    format_size(path, size));
+		return findings_blame(f, too_big != NULL ? too_big->object : NULL, code);
+	}
 	if (state == PATH_SILENT)
-		return findings_add(f, FAULT_PATH_BROKEN, 0, w.object, w.command, "no encapsulated packet arrives from mux %s",
-		                    mux);
-	if (state == PATH_HOST_ONLY)
-		return findings_add(f, FAULT_ROUTE_MISSING, 0, w.object, w.command,
-		                    "packets from mux %s reach the host's own address but not its DIPs", mux);
-	return findings_add(f, FAULT_LARGE_PACKETS_LOST, 0, w.object, w.command,
-	                    "only small packets arrive from mux %s; packets of %s are lost", mux, format_size(path, size));
+		code = findings_add(f, FAULT_PATH_BROKEN, 0, w.object, w.command, "no encapsulated packet arrives from mux %s",
+		                    mux->name);
+	else
+		code = findings_add(f, FAULT_ROUTE_MISSING, 0, w.object, w.command,
+		                    "packets from mux %s reach the host's own address but not its DIPs", mux->name);
+	return findings_explain(f, w.object, code);
 }
 
 static const struct store_mark *find_gone(const struct store *state, const char *host)
@@ -233,7 +241,7 @@ static int evaluate_tunnel(const struct host_path *path, const struct node_statu
 	const struct announce_status *a = &mux->announce;
 	if (announce_needs_no_tunnels(a))
 		return 0;
-	const int code = evaluate_path(path, PATH_SILENT, mux->name, f);
+	const int code = evaluate_path(path, PATH_SILENT, mux, f);
 	return ip_addr_is_unspecified(&a->tunnelled_vip) ? code : findings_advise_holder(f, &a->tunnelled_vip, code);
 }
 
@@ -253,7 +261,7 @@ static int evaluate_paths(const struct status_facts *facts, enum path_state stat
 			if (state == PATH_SILENT && peer != NULL && peer != mux)
 				code = evaluate_tunnel(path, mux, f);
 			else
-				code = evaluate_path(path, state, mux->name, f);
+				code = evaluate_path(path, state, mux, f);
 			if (f->n > n_before && json_object_set_new(seen, path->host, json_true()) != 0)
 				code = ERR_NO_MEMORY;
 		}
@@ -331,8 +339,8 @@ static void report_server_down(const char *name, struct findings *f)
 	(void)text_copy(
 		last->repair, sizeof last->repair,
 		"check the server's power and network. If it is lost, run `anantactl server replace` with its name");
-	last->is_server_down = true;
-	(void)text_copy(last->server, sizeof last->server, name);
+	last->is_of_culprit = true;
+	(void)text_copy(last->culprit, sizeof last->culprit, name);
 }
 
 // Without a leader, nobody can tell a dead host from one that serves other clients behind a partition.
@@ -346,9 +354,7 @@ static int report_missing_host(const struct status_facts *facts, const char *nam
 		                    "its agent does not report, and answers no mux");
 	const int code =
 		findings_add(f, FAULT_HOST_GONE, 0, w.object, w.command, "it is down or cut off: no mux reaches it");
-	if (code == 0)
-		f->items[f->n - 1].is_server_down = true;
-	return findings_blame(f, name, findings_advise(f, "check its power and network", code));
+	return findings_explain(f, name, findings_advise(f, "check its power and network", code));
 }
 
 static int evaluate_host(const struct status_facts *facts, const json_t *affected, const struct node_status *host,
@@ -391,10 +397,12 @@ static int evaluate_troubles(const struct node_status *node, const struct node_w
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < node->n_troubles; i++) {
 		const struct trouble *t = &node->troubles[i];
-		if (trouble_is(t, TROUBLE_PATH_LOSSY)) // evaluate_loss compares the muxes
-			continue;
+		char router[NAME_BYTES];
+		if (trouble_is(t, TROUBLE_PATH_LOSSY) || trouble_is(t, TROUBLE_PACKETS_TOO_BIG))
+			continue; // evaluate_loss and evaluate_routers compare the muxes
 		code = findings_add(f, fault_parse(t->what), t->since_ms, w->object, w->command, "%s: %s", t->object, t->cause);
-		if (code != 0)
+		evaluate_name_router(node, t, router);
+		if (findings_blame(f, router, code) != 0)
 			break;
 		struct finding *added = &f->items[f->n - 1];
 		memcpy(added->what, t->what, sizeof t->what); // a newer program's word has no row

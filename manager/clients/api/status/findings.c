@@ -85,11 +85,18 @@ int findings_advise_holder(struct findings *f, const struct ip_addr *vip, int co
 	return 0;
 }
 
-int findings_blame(struct findings *f, const char *server, int code)
+int findings_blame(struct findings *f, const char *culprit, int code)
 {
-	if (code == 0 && server != NULL)
-		(void)text_copy(f->items[f->n - 1].server, NAME_BYTES, server);
+	if (code == 0 && culprit != NULL)
+		(void)text_copy(f->items[f->n - 1].culprit, sizeof f->items->culprit, culprit);
 	return code;
+}
+
+int findings_explain(struct findings *f, const char *culprit, int code)
+{
+	if (code == 0)
+		f->items[f->n - 1].is_of_culprit = true;
+	return findings_blame(f, culprit, code);
 }
 
 // One cause has one repair. Its effects stay in the list, because scripts and alerts look for their kinds.
@@ -97,15 +104,16 @@ static void link_effects(struct findings *f)
 {
 	json_t *down = json_object();
 	for (uint32_t i = 0; i < f->n; i++)
-		if (f->items[i].is_server_down)
-			json_object_set_new(down, f->items[i].server, json_integer(i));
+		if (f->items[i].is_of_culprit)
+			json_object_set_new(down, f->items[i].culprit, json_integer(i));
 	for (struct finding *effect = f->items; effect < f->items + f->n; effect++) {
-		const json_t *index = json_object_get(down, effect->server);
-		if (index == NULL || effect->is_server_down)
+		const json_t *index = json_object_get(down, effect->culprit);
+		if (index == NULL || effect->is_of_culprit)
 			continue;
 		const struct finding *cause = &f->items[json_integer_value(index)];
 		memcpy(effect->cause, cause->object, sizeof effect->cause);
 		memcpy(effect->repair, cause->repair, sizeof effect->repair);
+		effect->is_summed_up = cause->kind == &fault_rows[FAULT_ROUTER_DOWN];
 	}
 	json_decref(down);
 }
@@ -146,6 +154,8 @@ int findings_make(const struct status_facts *facts, struct findings *ret_finding
 		code = evaluate_nodes(facts, &f);
 	if (code == 0 && facts->state != NULL)
 		code = evaluate_loss(facts, &f);
+	if (code == 0 && facts->state != NULL)
+		code = evaluate_routers(facts, &f);
 	if (code == 0 && facts->state != NULL)
 		code = evaluate_announcing(facts, &f);
 	if (code == 0 && facts->state != NULL)

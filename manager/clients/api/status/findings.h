@@ -11,6 +11,7 @@
 
 #include "common/model/conditions/conditions.h"
 #include "common/tls/certificate.h"
+#include "manager/clients/api/facts/vip_verdict.h"
 #include "manager/clients/rpc/cluster_view.h"
 
 // The time from sending a query until all answers had arrived, in ms since 1970 by the requester's clock.
@@ -30,6 +31,7 @@ struct status_facts {
 	const struct node_list *nodes; // muxes and hosts; NULL likewise
 	const struct event_list *events; // fetched only while a mux is down; may be NULL
 	struct traffic_findings failing; // borrowed. If its `census` is known, it and the state have only examples
+	struct addr_list suspects; // borrowed: a set with all VIPs against which the muxes or `failing` say something
 	const struct store *networks; // those in trouble, with the VMs that they depend on; may be NULL
 	uint32_t silent_resolvers; // as in struct query_page, by the settings of that store
 	const struct certificate *own; // of the requester; NULL: not looked at
@@ -51,6 +53,11 @@ static inline struct query_totals status_facts_totals(const struct status_facts 
 				 };
 }
 
+static inline struct vip_facts status_facts_of_vips(const struct status_facts *facts)
+{
+	return (struct vip_facts){ facts->state, &facts->failing, facts->nodes, facts->live };
+}
+
 #define FINDING_OBJECT_BYTES (16 + 2 * NAME_BYTES) // "network NAME@TENANT" is the longest
 
 struct finding {
@@ -61,9 +68,10 @@ struct finding {
 	char text[400];
 	char command[FINDING_OBJECT_BYTES + 16]; // the command that shows details, without "anantactl"
 	uint64_t since_ms; // 0: not known
-	char server[NAME_BYTES]; // whose loss would explain it; "": none
-	bool is_server_down; // this is the finding that reports that loss
+	char culprit[NAME_BYTES + 8]; // a server, or something else whose fault would explain it; "": none
+	bool is_of_culprit; // this is the finding that reports that fault
 	char cause[FINDING_OBJECT_BYTES]; // the object of the finding that explains this one, and has its repair; "": none
+	bool is_summed_up; // by that finding, so that a view need not list it
 	// Of a finding about a VIP, after findings_name_vips; otherwise empty:
 	char vip_name[VIP_NAME_BYTES];
 	char tenant[NAME_BYTES];
@@ -113,9 +121,14 @@ NODISCARD int findings_advise(struct findings *f, const char *repair, int code);
 // result of that findings_add, and is returned.
 NODISCARD int findings_advise_holder(struct findings *f, const struct ip_addr *vip, int code);
 
-// Records the server whose loss would explain the finding that was just added, unless `server` is NULL. `code` is the
-// result of that findings_add, and is returned.
-NODISCARD int findings_blame(struct findings *f, const char *server, int code);
+// Records the culprit whose fault would explain the finding that was just added, unless `culprit` is NULL. That is the
+// name of a server, or a kind and a name, as in "router 10.0.0.1". `code` is the result of that findings_add, and is
+// returned.
+NODISCARD int findings_blame(struct findings *f, const char *culprit, int code);
+
+// Makes the finding that was just added the cause of all those that blame this culprit. `code` is the result of that
+// findings_add, and is returned.
+NODISCARD int findings_explain(struct findings *f, const char *culprit, int code);
 
 // Returns the repair for a manager whose query has failed with `why`. Only a refused TCP connection suggests that the
 // manager is not running.

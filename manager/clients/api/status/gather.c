@@ -147,6 +147,24 @@ static void get_networks(struct gathering *g, struct api_call *call, enum gather
 	g->facts.silent_resolvers = client_last_page(call->client)->silent_resolvers;
 }
 
+// Where the muxes report a whole range of addresses, only the list of all VIPs shows how many that concerns.
+static int list_suspects(struct gathering *g, struct api_call *call)
+{
+	const struct vip_facts facts = status_facts_of_vips(&g->facts);
+	struct store all = { 0 };
+	bool has_more;
+	int code = vip_verdict_list_suspects(&facts, &g->suspects, &has_more);
+	if (code == 0 && has_more) // after an error, the findings still name the range
+		has_more = client_query(call->client, query_all(OBJECT_VIP, 0), &all, &(struct error){ 0 }) == 0;
+	for (uint32_t i = 0; code == 0 && has_more && i < all.vips.n; i++)
+		if (vip_verdict_of_route(&facts, &store_vip(&all, i)->vip).cause != NULL)
+			code = addr_list_append(&g->suspects, &store_vip(&all, i)->vip);
+	store_fini(&all);
+	addr_list_make_set(&g->suspects);
+	g->facts.suspects = g->suspects;
+	return code == 0 ? 0 : error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+}
+
 static int ask_leader(struct gathering *g, struct api_call *call, enum gather_extent extent)
 {
 	struct status_facts *facts = &g->facts;
@@ -172,8 +190,8 @@ static int ask_leader(struct gathering *g, struct api_call *call, enum gather_ex
 	facts->failing = call->failing;
 	facts->live = client_live_view(call->client);
 	facts->copy = client_copy_source(call->client);
-	if (facts->live != NULL)
-		return 0;
+	if (list_suspects(g, call) != 0 || facts->live != NULL)
+		return call->err.code;
 	get_events(g, call);
 	get_networks(g, call, extent);
 	return 0;
@@ -256,5 +274,6 @@ void gathering_fini(struct gathering *g)
 	findings_fini(&g->findings);
 	event_list_fini(&g->events);
 	store_fini(&g->networks);
+	addr_list_fini(&g->suspects);
 	memory_free(g->managers);
 }

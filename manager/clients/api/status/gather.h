@@ -16,6 +16,7 @@ struct gathering {
 	struct cluster_view *managers;
 	struct event_list events;
 	struct store networks;
+	struct addr_list suspects;
 	struct error refusal;
 };
 

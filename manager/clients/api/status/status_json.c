@@ -97,13 +97,15 @@ void status_json_put_counts(json_t *document, const struct status_summary *s, bo
 	                              "bgp_sessions", (int)s->n_sessions, "bgp_sessions_up", (int)s->n_sessions_up));
 	json_object_set_new(document, "hosts",
 	                    json_pack("{s:i, s:o}", "known", (int)s->hosts.n, "states", make_tally(&s->hosts)));
-	json_object_set_new(document, "vips",
-	                    json_pack("{s:i, s:i, s:i, s:i, s:i, s:i, s:b}", "configured", (int)s->n_vips, "healthy",
-	                              (int)s->n_vips_whole, "reduced", (int)s->n_vips_reduced, "down", (int)s->n_vips_down,
-	                              "failing", (int)s->n_vips_failing, "away", (int)s->n_vips_away, "announced",
-	                              s->n_announcing > 0));
-	if (s->n_vips_unknown > 0)
-		json_object_set_new(json_object_get(document, "vips"), "unknown", json_integer(s->n_vips_unknown));
+	const uint32_t *n = s->n_vips_in;
+	json_object_set_new(
+		document, "vips",
+		json_pack("{s:i, s:i, s:i, s:i, s:i, s:i, s:i, s:b}", "configured", (int)s->n_vips, "healthy",
+	              (int)n[VIP_STATE_HEALTHY], "reduced", (int)n[VIP_STATE_REDUCED], "down", (int)n[VIP_STATE_DOWN],
+	              "failing", (int)(n[VIP_STATE_FAILING] + n[VIP_STATE_UNREACHABLE]), "unreachable",
+	              (int)n[VIP_STATE_UNREACHABLE], "away", (int)n[VIP_STATE_AWAY], "announced", s->n_announcing > 0));
+	if (n[VIP_STATE_UNKNOWN] > 0)
+		json_object_set_new(json_object_get(document, "vips"), "unknown", json_integer(n[VIP_STATE_UNKNOWN]));
 }
 
 static void describe_hosts(json_t *hosts, const struct status_facts *facts, const struct status_summary *s)

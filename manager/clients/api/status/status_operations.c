@@ -31,9 +31,10 @@ static const struct shape shapes[] = {
 	  "The hosts by state. A host that is drained, evacuated or gone does not count as ready." },
 	{ "VipCounts",
 	  "{configured: integer, healthy: integer, reduced: integer (some DIPs are down), down: integer (an endpoint has "
-	  "no working DIP), failing: integer (connections of clients fail), away: integer (withdrawn or diverted), "
+	  "no working DIP), failing: integer (connections of clients fail), "
+	  "unreachable: integer (those of `failing` that no client can reach), away: integer (withdrawn or diverted), "
 	  "unknown?: integer (only without a leader), "
-	  "announced: boolean (false if no mux announces VIPs, so that even healthy ones may be unreachable)}",
+	  "announced: boolean (false if no mux announces VIPs)}",
 	  "The VIPs by health. Each VIP counts once." },
 	{ "Status",
 	  "{well: boolean, findings: [Finding] (the worst first), managers: ManagerCounts, muxes: MuxCounts|null, "

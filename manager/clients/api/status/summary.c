@@ -1,13 +1,12 @@
 #include "manager/clients/api/status/summary.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/io/rpc/manager_link.h"
 #include "common/io/rpc/status_report.h"
 #include "common/model/node_state.h"
 #include "manager/clients/api/facts/host_nodes.h"
-#include "manager/clients/rpc/live_view.h"
-#include "manager/core/state/vip_health.h"
 
 static void count(struct tally *t, const char *word, uint32_t n)
 {
@@ -71,61 +70,54 @@ static void summarise_node(const struct store *state, const struct node_status *
 	                    is_mux ? "mux" : "host", node->name);
 }
 
-static void summarise_state(const struct store *state, struct query_totals totals, struct status_summary *s)
+// Counts the VIPs of the state, and the suspects. Returns how many these are.
+static uint32_t count_known_vips(const struct status_facts *facts, uint32_t n_in[VIP_STATES])
 {
+	const struct vip_facts of_vips = status_facts_of_vips(facts);
+	uint32_t n = facts->state->vips.n;
+	for (uint32_t i = 0; i < facts->state->vips.n; i++)
+		n_in[vip_verdict_of(&of_vips, store_vip(facts->state, i)).state]++;
+	for (uint32_t i = 0; i < facts->suspects.n; i++) {
+		if (store_lookup_vip(facts->state, &facts->suspects.items[i]) != NULL)
+			continue;
+		n_in[vip_verdict_of_addr(&of_vips, &facts->suspects.items[i]).state]++;
+		n++;
+	}
+	return n;
+}
+
+// Sorts the omitted VIPs by the leader's counts. Those include the known VIPs, as the leader sees them without muxes.
+static void count_omitted_vips(const struct status_facts *facts, uint32_t omitted[VIP_STATES])
+{
+	const struct vip_grade_counts *c = &facts->failing.census;
+	const uint32_t counted[VIP_STATES] = { [VIP_STATE_DOWN] = c->n_down,
+		                                   [VIP_STATE_AWAY] = c->n_away,
+		                                   [VIP_STATE_FAILING] = c->n_failing,
+		                                   [VIP_STATE_REDUCED] = c->n_reduced };
+	struct status_facts of_leader = *facts;
+	uint32_t known[VIP_STATES] = { 0 };
+	of_leader.nodes = NULL;
+	(void)count_known_vips(&of_leader, known);
+	for (uint32_t i = 0; i < VIP_STATE_HEALTHY; i++) {
+		omitted[i] = MIN(counted[i] - MIN(known[i], counted[i]), omitted[VIP_STATE_HEALTHY]);
+		omitted[VIP_STATE_HEALTHY] -= omitted[i];
+	}
+}
+
+static void summarise_state(const struct status_facts *facts, struct status_summary *s)
+{
+	const struct query_totals totals = status_facts_totals(facts);
+	const struct vip_facts of_vips = status_facts_of_vips(facts);
+	const uint32_t n_known = count_known_vips(facts, s->n_vips_in);
 	s->n_dips = totals.n_attached;
 	s->n_stopped = totals.n_stopped;
-	s->n_vips = totals.n_vips > state->vips.n ? totals.n_vips : state->vips.n; // VIPs may go between two pages
-	s->n_vips_whole = s->n_vips - state->vips.n;
-	for (uint32_t i = 0; i < state->vips.n; i++) {
-		const struct vip_health h = vip_health_of(state, store_vip(state, i));
-		const enum vip_grade grade = vip_health_grade(&h);
-		s->n_vips_whole += grade == GRADE_WHOLE;
-		s->n_vips_down += grade == GRADE_DOWN;
-		s->n_vips_away += grade == GRADE_AWAY;
-	}
-	s->n_vips_reduced = s->n_vips - s->n_vips_whole - s->n_vips_down - s->n_vips_away;
-}
-
-// Takes the failing VIPs out of the counts of healthy and reduced ones. A VIP that is not in the state is otherwise
-// healthy.
-static void summarise_failing(const struct store *state, const struct traffic_findings *failing,
-                              struct status_summary *s)
-{
-	for (uint32_t i = 0; i < failing->n; i++) {
-		const struct traffic_finding *f = &failing->items[i];
-		if (traffic_findings_lookup(failing, &f->key.vip) != f)
-			continue;
-		const struct vip_config *vip = store_lookup_vip(state, &f->key.vip);
-		const struct vip_health h = vip != NULL ? vip_health_of(state, vip) : (struct vip_health){ 0 };
-		uint32_t *n = vip_health_grade(&h) == GRADE_WHOLE ? &s->n_vips_whole : &s->n_vips_reduced;
-		if (vip_health_is_served(&h) && *n > 0) {
-			--*n;
-			s->n_vips_failing++;
-		}
-	}
-}
-
-static void copy_vip_counts(const struct vip_grade_counts *c, struct status_summary *s)
-{
-	s->n_vips = c->n_vips;
-	s->n_vips_down = c->n_down;
-	s->n_vips_away = c->n_away;
-	s->n_vips_failing = c->n_failing;
-	s->n_vips_reduced = c->n_reduced;
-	s->n_vips_whole = c->n_vips - c->n_down - c->n_away - c->n_failing - c->n_reduced;
-}
-
-static void count_live_vips(const struct status_facts *facts, struct status_summary *s)
-{
-	uint32_t n[LIVE_SERVED + 1] = { 0 };
-	for (uint32_t i = 0; i < facts->state->vips.n; i++)
-		n[live_view_vip(facts->live, facts->state, store_vip(facts->state, i)).grade]++;
-	s->n_vips_whole = n[LIVE_SERVED];
-	s->n_vips_reduced = n[LIVE_REDUCED];
-	s->n_vips_unknown = n[LIVE_UNKNOWN];
-	s->n_vips_down = n[LIVE_DOWN];
-	s->n_vips_away = 0;
+	s->n_vips = MAX(totals.n_vips, n_known); // VIPs may go between two pages
+	uint32_t omitted[VIP_STATES] = { [VIP_STATE_HEALTHY] = s->n_vips - n_known };
+	if (facts->failing.census.is_known)
+		count_omitted_vips(facts, omitted);
+	const bool lacks_muxes = vip_verdict_lacks_muxes(&of_vips);
+	for (uint32_t i = 0; i < VIP_STATES; i++)
+		s->n_vips_in[lacks_muxes && i > VIP_STATE_UNREACHABLE ? VIP_STATE_UNREACHABLE : i] += omitted[i];
 }
 
 void status_summarise(const struct status_facts *facts, struct status_summary *ret_summary)
@@ -136,13 +128,7 @@ void status_summarise(const struct status_facts *facts, struct status_summary *r
 		summarise_node(facts->state, &facts->nodes->items[i], &s);
 	if (s.n_sessions > 0) // a leader that has never heard from a mux does not know its sessions, so assume one
 		s.n_sessions += s.n_muxes_unknown;
-	if (facts->state != NULL) {
-		summarise_state(facts->state, status_facts_totals(facts), &s);
-		summarise_failing(facts->state, &facts->failing, &s);
-	}
-	if (facts->state != NULL && facts->live != NULL)
-		count_live_vips(facts, &s);
-	if (facts->failing.census.is_known)
-		copy_vip_counts(&facts->failing.census, &s);
+	if (facts->state != NULL)
+		summarise_state(facts, &s);
 	*ret_summary = s;
 }

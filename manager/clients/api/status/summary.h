@@ -29,12 +29,7 @@ struct status_summary {
 	uint32_t n_stopped;
 	uint32_t n_displaced; // VMs outside their hosts' prefixes
 	uint32_t n_vips;
-	uint32_t n_vips_whole; // those without endpoints among them
-	uint32_t n_vips_down; // with an endpoint that has no DIP for new connections
-	uint32_t n_vips_away; // withdrawn or diverted, and not down
-	uint32_t n_vips_failing; // whose clients fail, and that are neither down nor away
-	uint32_t n_vips_unknown; // only without a leader
-	uint32_t n_vips_reduced; // all others
+	uint32_t n_vips_in[VIP_STATES];
 	uint64_t certificate_days; // of the certificate that ends first; UINT64_MAX: not known
 	char certificate_of[80]; // "mux mux1"
 	struct tally versions; // of programs

@@ -16,70 +16,55 @@ struct listing {
 	struct api_call *call;
 	const json_t *args;
 	struct ip_addr dip;
+	bool wants_trouble;
 	struct query query;
 	struct query_matcher matcher;
 	struct ip_addr next; // the page has the VIPs below it; unspecified: all that are left
 	struct addr_list vips;
-	const struct store *troubled;
+	struct vip_facts facts;
 };
 
 // ---- items ----
 
-static const char *format_health(const struct vip_health *h, const struct traffic_finding *failing,
-                                 char buf[VIP_HEALTH_TEXT_BYTES])
+// Corrects the counts in an item's "health" with the nodes' own reports.
+static void put_live_health(json_t *health, const struct vip_facts *facts, const struct vip_config *vip,
+                            const struct vip_verdict *v)
 {
-	if (failing == NULL || !vip_health_is_served(h))
-		return vip_health_format(h, buf);
-	(void)text_format(buf, VIP_HEALTH_TEXT_BYTES, "clients fail (%s)", traffic_finding_name(failing));
-	return buf;
-}
-
-static const char *state_of(const struct vip_health *h, bool is_failing)
-{
-	static const char *const words[] = {
-		[GRADE_DOWN] = "down", [GRADE_AWAY] = "away", [GRADE_REDUCED] = "reduced", [GRADE_WHOLE] = "healthy"
-	};
-	return is_failing && vip_health_is_served(h) ? "failing" : words[vip_health_grade(h)];
-}
-
-void vip_list_put_health(json_t *item, const struct store *troubled, const struct traffic_findings *findings,
-                         const struct vip_config *vip)
-{
-	char text[VIP_HEALTH_TEXT_BYTES];
-	const struct vip_health h = vip_health_among(troubled, vip);
-	const struct traffic_finding *failing = traffic_findings_lookup(findings, &vip->vip);
-	json_object_set_new(item, "state", json_string(state_of(&h, failing != NULL)));
-	json_object_set_new(item, "health",
-	                    json_pack("{s:s?, s:i, s:i, s:i, s:s*, s:s*, s:o*}", "text",
-	                              h.n_endpoints > 0 ? format_health(&h, failing, text) : NULL, "dips", (int)h.n_dips,
-	                              "dips_fit", (int)h.n_fit, "endpoints_down", (int)h.n_down, "away", h.away, "failing",
-	                              failing != NULL ? traffic_finding_name(failing) : NULL, "withdrawn",
-	                              h.is_withdrawn ? json_true() : NULL));
-}
-
-void vip_list_put_live_health(json_t *item, const struct live_view *live, const struct store *state,
-                              const struct vip_config *vip)
-{
-	static const char *const words[] = {
-		[LIVE_DOWN] = "down", [LIVE_UNKNOWN] = "unknown", [LIVE_REDUCED] = "reduced", [LIVE_SERVED] = "healthy"
-	};
 	char buf[VIP_HEALTH_TEXT_BYTES];
-	if (live == NULL)
-		return;
-	const struct live_verdict verdict = live_view_vip(live, state, vip);
+	const struct live_view *live = facts->live;
+	const struct store *state = facts->troubled;
+	const struct live_verdict seen = live_view_vip(live, state, vip);
 	struct vip_health h = vip_health_of(state, vip);
 	h.is_withdrawn = false; // that is what a leader would do
-	h.n_fit = verdict.n_healthy;
+	h.n_fit = seen.n_healthy;
 	h.n_down = vip_config_has_vm(vip) && live_view_vm(live, state, vip).grade == LIVE_DOWN;
 	for (uint32_t i = 0; i < vip->n_endpoints; i++)
 		h.n_down += live_view_endpoint(live, state, vip, &vip->endpoints[i]).grade == LIVE_DOWN;
-	const bool has_counts = verdict.grade != LIVE_UNKNOWN && h.n_endpoints > 0;
-	const char *text = has_counts ? vip_health_format(&h, buf) : words[verdict.grade];
-	json_object_del(json_object_get(item, "health"), "withdrawn");
-	json_object_set_new(item, "state", json_string(words[verdict.grade]));
-	json_object_update_new(json_object_get(item, "health"),
-	                       json_pack("{s:s, s:i, s:i, s:s}", "text", text, "dips_fit", (int)h.n_fit, "endpoints_down",
-	                                 (int)h.n_down, "observed", verdict.cause));
+	const bool has_counts = v->state != VIP_STATE_UNKNOWN && h.n_endpoints > 0;
+	const char *text = has_counts ? vip_verdict_format(v, &h, buf) : vip_state_name(v->state);
+	json_object_del(health, "withdrawn");
+	json_object_update_new(health, json_pack("{s:s, s:i, s:i, s:s}", "text", text, "dips_fit", (int)h.n_fit,
+	                                         "endpoints_down", (int)h.n_down, "observed", seen.cause));
+}
+
+void vip_list_put_health(json_t *item, const struct vip_facts *facts, const struct vip_config *vip)
+{
+	char text[VIP_HEALTH_TEXT_BYTES];
+	const struct vip_verdict v = vip_verdict_of(facts, vip);
+	const struct vip_health h = vip_health_among(facts->troubled, vip);
+	const struct traffic_finding *failing = traffic_findings_lookup(facts->failing, &vip->vip);
+	const bool has_text = h.n_endpoints > 0 || v.cause != NULL;
+	json_t *health = json_pack("{s:s?, s:i, s:i, s:i, s:s*, s:s*, s:o*, s:o}", "text",
+	                           has_text ? vip_verdict_format(&v, &h, text) : NULL, "dips", (int)h.n_dips, "dips_fit",
+	                           (int)h.n_fit, "endpoints_down", (int)h.n_down, "away", h.away, "failing",
+	                           failing != NULL ? traffic_finding_name(failing) : NULL, "withdrawn",
+	                           h.is_withdrawn ? json_true() : NULL, "verdict", vip_verdict_make_json(facts, &v));
+	if (facts->live != NULL)
+		put_live_health(health, facts, vip, &v);
+	// The released values of "state" lack "unreachable".
+	const enum vip_state state = v.state == VIP_STATE_UNREACHABLE ? VIP_STATE_FAILING : v.state;
+	json_object_set_new(item, "state", json_string(vip_state_name(state)));
+	json_object_set_new(item, "health", health);
 }
 
 // "tcp/80,udp/53", cut with "..." where it would be long.
@@ -119,12 +104,11 @@ static bool append_item(const struct listing *l, const struct vip_config *vip, c
 	if (!is_brief)
 		json_object_set_new(item, "status", json_object());
 	json_t *status = is_brief ? item : json_object_get(item, "status");
-	vip_list_put_health(status, l->troubled, &l->call->failing, vip);
-	vip_list_put_live_health(status, client_live_view(l->call->client), l->troubled, vip);
+	vip_list_put_health(status, &l->facts, vip);
 	if (unused->is_known)
 		json_object_set_new(json_object_get(status, "health"), "no_packets",
 		                    json_boolean(unused_vips_has(unused, &vip->vip)));
-	const bool is_wanted = !l->query.filter.is_impaired || strcmp(json_get_text(status, "state"), "healthy") != 0;
+	const bool is_wanted = !l->wants_trouble || strcmp(json_get_text(status, "state"), "healthy") != 0;
 	if (!is_brief)
 		json_object_del(status, "state");
 	if (is_wanted)
@@ -139,7 +123,7 @@ static json_t *make_page(const struct listing *l)
 	const struct store *state = &l->call->state;
 	struct unused_vips unused = { 0 };
 	if (json_get_flag(l->args, "arrivals"))
-		unused = unused_vips_fetch(l->call->client, state, l->troubled);
+		unused = unused_vips_fetch(l->call->client, state, l->facts.troubled);
 	json_t *items = json_array();
 	bool is_whole = true;
 	for (uint32_t i = 0; is_whole && i < l->vips.n; i++)
@@ -180,7 +164,7 @@ static int read_name(const struct listing *l, const char *argument, char name[NA
 static int read_filters(struct listing *l)
 {
 	struct error why = { 0 };
-	struct query_filter f = { .is_impaired = json_get_flag(l->args, "trouble") };
+	struct query_filter f = { .is_impaired = l->wants_trouble };
 	const char *selector = json_get_text(l->args, "selector");
 	if (read_name(l, "tenant", f.tenant) != 0 || read_name(l, "owner", f.owner) != 0 ||
 	    read_name(l, "pool", f.pool) != 0)
@@ -245,16 +229,19 @@ static int fetch_findings(struct listing *l)
 }
 
 // Clients can fail at a VIP against which the state says nothing.
-static int fetch_failing_vips(struct listing *l)
+static int fetch_suspects(struct listing *l)
 {
 	struct api_call *call = l->call;
 	struct addr_list vips = { 0 };
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < call->failing.n; i++) {
-		const struct traffic_finding *f = &call->failing.items[i];
-		if (traffic_finding_is_fault(f) && is_on_page(l, &f->key.vip) && addr_list_append(&vips, &f->key.vip) != 0)
-			code = error_set(&call->err, ERR_NO_MEMORY, "out of memory");
-	}
+	bool has_more;
+	int code = vip_verdict_list_suspects(&l->facts, &vips, &has_more);
+	if (code != 0)
+		code = error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < vips.n; i++)
+		if (is_on_page(l, &vips.items[i]))
+			vips.items[n++] = vips.items[i];
+	vips.n = n;
 	struct query query = l->query;
 	query.by = QUERY_KEY;
 	query.n_addrs = vips.n;
@@ -292,19 +279,43 @@ static int fetch_health(struct listing *l)
 	};
 	if (l->vips.n == 0 || client_has_everything(call->client))
 		return 0;
-	l->troubled = &call->troubled;
+	l->facts.troubled = &call->troubled;
 	return client_query(call->client, query, &call->troubled, &call->err);
+}
+
+// Asks the muxes. If they cannot name all VIPs that are in trouble, the query must pass over all VIPs. The lack of
+// any mux is no trouble of a single VIP.
+static int fetch_muxes(struct listing *l)
+{
+	struct api_call *call = l->call;
+	struct addr_list vips = { 0 };
+	bool has_more = false;
+	if (vip_arrivals_ask_all(call->client, &call->nodes, &call->err) != 0)
+		return vip_arrivals_forgive(&call->err) ? 0 : call->err.code;
+	l->facts.nodes = &call->nodes;
+	const int code = l->wants_trouble ? vip_verdict_list_suspects(&l->facts, &vips, &has_more) : 0;
+	addr_list_fini(&vips);
+	if (l->wants_trouble && (code != 0 || has_more)) {
+		l->query.filter.is_impaired = false;
+		l->query.by = l->query.by == QUERY_TROUBLE ? query_all(OBJECT_VIP, 0).by : l->query.by;
+	}
+	return 0;
 }
 
 int vip_list_run(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	char next[NAME_BYTES];
-	struct listing l = { .call = call, .args = args, .dip = json_get_addr(args, "dip"), .troubled = &call->state };
-	if (read_filters(&l) != 0 || page_query(call, args, l.query, next) != 0)
+	struct listing l = { .call = call,
+		                 .args = args,
+		                 .dip = json_get_addr(args, "dip"),
+		                 .wants_trouble = json_get_flag(args, "trouble"),
+		                 .facts = { &call->state, &call->failing, NULL, NULL } };
+	if (read_filters(&l) != 0 || fetch_muxes(&l) != 0 || page_query(call, args, l.query, next) != 0)
 		return call->err.code;
 	end_with_query(&l);
-	if (fetch_findings(&l) == 0 && (!l.query.filter.is_impaired || fetch_failing_vips(&l) == 0) &&
-	    choose_vips(&l) == 0 && fetch_health(&l) == 0)
+	l.facts.live = client_live_view(call->client);
+	if (fetch_findings(&l) == 0 && (!l.query.filter.is_impaired || fetch_suspects(&l) == 0) && choose_vips(&l) == 0 &&
+	    fetch_health(&l) == 0)
 		*ret_result = make_page(&l);
 	addr_list_fini(&l.vips);
 	return call->err.code;

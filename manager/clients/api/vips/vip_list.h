@@ -3,15 +3,10 @@
 #pragma once
 
 #include "manager/clients/api/base/operation.h"
+#include "manager/clients/api/facts/vip_verdict.h"
 
 // Lists a page of VIPs. A leader up to 0.2.0 sends all objects, so its list is a single page.
 NODISCARD int vip_list_run(struct api_call *call, json_t *args, json_t **ret_result);
 
-// Adds the VIP's "state" and "health" to an item of the list. `troubled` is passed to vip_health_among.
-void vip_list_put_health(json_t *item, const struct store *troubled, const struct traffic_findings *findings,
-                         const struct vip_config *vip);
-
-// Corrects an item's "state" and "health" with the nodes' own reports, unless `live` is NULL. `state` must contain the
-// VIP's DIPs.
-void vip_list_put_live_health(json_t *item, const struct live_view *live, const struct store *state,
-                              const struct vip_config *vip);
+// Adds the VIP's "state" and "health" to an item of the list.
+void vip_list_put_health(json_t *item, const struct vip_facts *facts, const struct vip_config *vip);

@@ -39,6 +39,7 @@ struct report {
 	const json_t *args;
 	const struct store *state; // empty for a stored version
 	const struct vip_config *vip;
+	const struct node_list *muxes; // NULL: they were not asked
 	char text[NAME_BYTES];
 	uint32_t max_rows;
 	uint32_t n_rows;
@@ -183,7 +184,6 @@ static void put_lists(const struct report *r, json_t *status)
 // The verdicts so far say what a leader would do. Without one, only the muxes know what happens to new connections.
 static void put_live_verdicts(const struct report *r, const struct live_view *live, json_t *status)
 {
-	vip_list_put_live_health(status, live, r->state, r->vip);
 	for (uint32_t i = 0; i < r->vip->n_endpoints; i++) {
 		const struct live_verdict seen = live_view_endpoint(live, r->state, r->vip, &r->vip->endpoints[i]);
 		json_t *verdict = json_object_get(json_array_get(json_object_get(status, "endpoints"), i), "verdict");
@@ -210,8 +210,9 @@ static json_t *make_status(const struct report *r, uint64_t version)
 	              vip_status_make_away(r->state, &vip->vip));
 	if (vip->network[0] != '\0')
 		json_object_set_new(status, "network", json_string(vip->network));
+	const struct vip_facts facts = { r->state, &r->call->failing, r->muxes, client_live_view(r->call->client) };
 	if (r->state->has_cluster)
-		vip_list_put_health(status, r->state, &r->call->failing, vip);
+		vip_list_put_health(status, &facts, vip);
 	put_lists(r, status);
 	if (r->state->has_cluster && client_live_view(r->call->client) != NULL)
 		put_live_verdicts(r, client_live_view(r->call->client), status);
@@ -232,6 +233,8 @@ static void annotate_document(const struct report *r, const json_t *status)
 	json_object_update_new(notes, json_pack("{s:O*, s:O*, s:O*}", "route", json_object_get(status, "route"),
 	                                        "routed_by", json_object_get(status, "routed_by"), "announce_gap",
 	                                        json_object_get(status, "announce_gap")));
+	if (json_given(status, "traffic") != NULL)
+		json_object_set(notes, "verdict", json_object_get(json_object_get(status, "health"), "verdict"));
 	if (json_array_size(json_object_get(status, "servers")) > 0)
 		json_object_set(notes, "servers", json_object_get(status, "servers"));
 	if (client_live_view(r->call->client) != NULL) {
@@ -326,7 +329,27 @@ static void put_gap(const struct report *r, json_t *status)
 		return;
 	json_object_set_new(status, "announce_gap",
 	                    json_pack("{s:b, s:s}", "announced", announce_gaps_level(gaps) >= LEVEL_ANNOUNCED, "text",
-	                              gap_view_explain(&r->call->nodes, &r->vip->vip, gaps, text)));
+	                              gap_view_explain(&r->call->nodes, r->state, &r->vip->vip, gaps, text)));
+}
+
+static bool wants_traffic(const struct report *r)
+{
+	return !json_is_false(json_object_get(r->args, "traffic")) && client_totals(r->call->client).judges_traffic;
+}
+
+// Returns true if more than the verdict depends on the muxes' statuses.
+static bool needs_muxes(const struct report *r)
+{
+	return store_is_on_segment(r->state, r->vip) || r->vip->announced.is_by_pool || wants_traffic(r);
+}
+
+static int ask_muxes(struct report *r)
+{
+	struct api_call *call = r->call;
+	if (vip_arrivals_ask(call->client, &r->vip->vip, &call->nodes, &call->err) != 0)
+		return !needs_muxes(r) && vip_arrivals_forgive(&call->err) ? 0 : call->err.code;
+	r->muxes = &call->nodes;
+	return 0;
 }
 
 static int ask_nodes(const struct report *r, json_t *status)
@@ -334,11 +357,6 @@ static int ask_nodes(const struct report *r, json_t *status)
 	char text[SEGMENT_VIEW_TEXT_BYTES];
 	struct api_call *call = r->call;
 	const bool is_on_segment = store_is_on_segment(r->state, r->vip);
-	const bool wants_traffic =
-		!json_is_false(json_object_get(r->args, "traffic")) && client_totals(call->client).judges_traffic;
-	const bool needs_muxes = is_on_segment || r->vip->announced.is_by_pool || wants_traffic;
-	if (needs_muxes && vip_arrivals_ask(call->client, &r->vip->vip, &call->nodes, &call->err) != 0)
-		return call->err.code;
 	if (is_on_segment && call->nodes.n > 0)
 		json_object_set_new(status, "segment",
 		                    json_pack("{s:o, s:s}", "held_by", segment_view_holders(&call->nodes), "text",
@@ -351,9 +369,11 @@ static int ask_nodes(const struct report *r, json_t *status)
 		                                 "servers_limit", role_view_explain(&call->nodes, r->state, r->vip)));
 	if (r->vip->announced.by_bgp)
 		put_routing_muxes(r, status);
-	put_route(r, status);
-	put_gap(r, status);
-	if (wants_traffic && put_traffic(r, status) == 0)
+	if (needs_muxes(r)) { // scripts compare the plain document
+		put_route(r, status);
+		put_gap(r, status);
+	}
+	if (wants_traffic(r) && put_traffic(r, status) == 0)
 		put_arrivals(r, status);
 	return call->err.code;
 }
@@ -366,6 +386,8 @@ static int report_vip(struct api_call *call, const json_t *args, struct found_vi
 	if (json_given(args, "max_dips") != NULL)
 		r.max_rows = (uint32_t)json_get_number(args, "max_dips");
 	query_filter_set_text(r.text, sizeof r.text, json_get_text(args, "q"));
+	if (r.state->has_cluster && ask_muxes(&r) != 0)
+		return call->err.code;
 	if (choose_rows(&r) != 0)
 		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	*ret_result = make_status(&r, vip.version);

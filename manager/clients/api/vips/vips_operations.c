@@ -103,9 +103,14 @@ static const struct shape shapes[] = {
 	{ "VipState", "'healthy'|'reduced'|'failing'|'away'|'down'|'unknown'",
 	  "reduced: DIPs are down. failing: clients fail. away: black-holed or diverted. down: an endpoint has no DIP "
 	  "left. unknown: there is no leader, and a node has not reported." },
+	{ "VipCondition",
+	  "{state: 'healthy'|'reduced'|'failing'|'unreachable'|'away'|'down'|'unknown', "
+	  "cause?: string (the `what` of a finding, if it is failing or unreachable), text?: string, repair?: string}",
+	  "Whether the VIP works for its clients. unreachable: its packets reach no mux, or no DIP. VipState has the other "
+	  "words, and calls an unreachable VIP failing." },
 	{ "VipHealth",
 	  "{text: string|null, dips: integer, dips_fit: integer, endpoints_down: integer, away?: 'withdrawn'|'diverted', "
-	  "failing?: string, withdrawn?: boolean, no_packets?: boolean, "
+	  "verdict: VipCondition, failing?: string, withdrawn?: boolean, no_packets?: boolean, "
 	  "observed?: string (what the nodes say, while there is no leader)}",
 	  "How many DIPs get new connections. A DIP counts once for each endpoint." },
 	{ "VipListed", "{...VipDocument, status: {health: VipHealth}}",

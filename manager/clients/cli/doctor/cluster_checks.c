@@ -32,11 +32,16 @@ static void add_findings(const char *check, enum subject subject, const struct f
 {
 	char about[FINDING_SUBJECT_BYTES];
 	const char *what = "";
+	const char *router = NULL; // one whose effects were left out
 	uint32_t n = 0; // of this kind
 	for (uint32_t i = 0; i < findings->n; i++) {
 		const struct finding *f = &findings->items[i];
 		if (f->kind->subject != subject)
 			continue;
+		if (f->is_summed_up) {
+			router = f->cause;
+			continue;
+		}
 		n = strcmp(f->what, what) == 0 ? n + 1 : 1;
 		what = f->what;
 		const enum check_word word = f->kind->severity == SEVERITY_FAIL ? CHECK_FAIL : CHECK_WARN;
@@ -46,6 +51,8 @@ static void add_findings(const char *check, enum subject subject, const struct f
 		else if (n == FINDINGS_SHOWN_PER_KIND + 1)
 			report_add(r, check, word, NULL, "and more like this: `anantactl status -o json` has all");
 	}
+	if (router != NULL && n == 0)
+		report_add(r, check, CHECK_WARN, NULL, "affected by the loss of %s", router);
 }
 
 // No fault, since some sites run a metadata service for their VMs there.

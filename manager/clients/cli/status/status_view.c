@@ -94,7 +94,8 @@ static void print_findings(const json_t *findings, json_t *effects, bool has_col
 		const char *object = json_get_text(json_array_get(findings, i), "object");
 		if (n++ < FINDINGS_SHOWN_PER_KIND) {
 			print_finding(json_array_get(findings, i), has_colours, out);
-			print_effects(json_object_get(effects, object), out);
+			if (strcmp(kind_at(findings, i), fault_rows[FAULT_ROUTER_DOWN].word) != 0) // its text sums them up
+				print_effects(json_object_get(effects, object), out);
 			json_object_del(effects, object);
 		}
 		if (strcmp(kind_at(findings, i + 1), kind_at(findings, i)) == 0)
@@ -236,13 +237,13 @@ static void print_vips(const json_t *vips, FILE *out)
 		        count_of(vips, "healthy"), count_of(vips, "reduced"), count_of(vips, "down"));
 	if (count_of(vips, "unknown") > 0)
 		fprintf(out, ", %u unknown", count_of(vips, "unknown"));
-	if (count_of(vips, "failing") > 0)
-		fprintf(out, ", %u with failing clients", count_of(vips, "failing"));
+	if (count_of(vips, "unreachable") > 0)
+		fprintf(out, ", %u unreachable", count_of(vips, "unreachable"));
+	if (count_of(vips, "failing") > count_of(vips, "unreachable"))
+		fprintf(out, ", %u with failing clients", count_of(vips, "failing") - count_of(vips, "unreachable"));
 	if (count_of(vips, "away") > 0)
 		fprintf(out, ", %u withdrawn or diverted", count_of(vips, "away"));
 	fputc('\n', out);
-	if (count_of(vips, "configured") > count_of(vips, "unknown") && !json_get_flag(vips, "announced"))
-		fputs("              no mux announces them, so even healthy ones may be unreachable\n", out);
 	print_first("", json_object_get(vips, "away_vips"), print_away, out);
 	print_unused(vips, out);
 	print_first("roles", json_object_get(vips, "roles"), print_roles, out);

@@ -13,7 +13,7 @@
 #include "manager/clients/api/facts/dip_health.h"
 #include "manager/clients/api/facts/host_nodes.h"
 #include "manager/clients/api/facts/vip_arrivals.h"
-#include "manager/core/state/vip_health.h"
+#include "manager/clients/api/facts/vip_verdict.h"
 
 #define FIRST_PAUSE_MS 50
 #define LONGEST_PAUSE_MS 400
@@ -34,6 +34,15 @@ static bool is_being_probed(const struct node_list *muxes)
 {
 	for (uint32_t i = 0; i < muxes->n; i++)
 		if (muxes->items[i].arrivals.is_held && muxes->items[i].arrivals.is_probing)
+			return true;
+	return false;
+}
+
+// Returns true while a mux's first probes of the VIP's route or of its DIPs have no outcome.
+static bool is_being_tested(const struct node_list *muxes)
+{
+	for (uint32_t i = 0; i < muxes->n; i++)
+		if (muxes->items[i].arrivals.is_testing)
 			return true;
 	return false;
 }
@@ -143,25 +152,33 @@ static void warn_of_servers(const struct store *state, const struct vip_config *
 		json_array_append_new(warnings, json_string(DIP_HEALTH_SERVER_REPAIR));
 }
 
-static void report(const struct store *state, const struct vip_config *vip, json_t *document)
+static void report(const struct cli *cli, const struct vip_config *vip, json_t *document)
 {
-	char text[VIP_HEALTH_TEXT_BYTES];
-	const struct vip_health h = vip_health_of(state, vip);
-	const bool is_served = vip_health_is_served(&h);
+	char text[VIP_VERDICT_TEXT_BYTES];
+	const struct vip_facts facts = { &cli->state, &(struct traffic_findings){ 0 }, &cli->nodes, NULL };
+	const struct vip_verdict v = vip_verdict_of(&facts, vip);
+	const bool is_served = v.state == VIP_STATE_REDUCED || v.state == VIP_STATE_HEALTHY;
+	json_t *warnings = document != NULL ? json_incref(json_object_get(document, "warnings")) : json_array();
+	warn_of_servers(&cli->state, vip, warnings);
+	if (v.cause != NULL) {
+		json_array_append_new(warnings, json_string(vip_verdict_explain(&facts, &v, text)));
+		json_array_append_new(warnings, json_string(vip_verdict_advise(&facts, &v, text)));
+	}
+	if (document == NULL)
+		print_warnings(warnings);
+	json_decref(warnings);
 	if (document != NULL) {
-		warn_of_servers(state, vip, json_object_get(document, "warnings"));
 		json_object_set_new(document, "served", json_boolean(is_served));
+		json_object_set_new(document, "verdict", vip_verdict_make_json(&facts, &v));
 		return;
 	}
-	json_t *warnings = json_array();
-	warn_of_servers(state, vip, warnings);
-	print_warnings(warnings);
-	json_decref(warnings);
+	const struct vip_health h = vip_health_of(&cli->state, vip);
 	const char *addr = member_name_of_addr(&vip->vip, 0);
+	const char *why = v.cause != NULL ? vip_state_name(v.state) : vip_health_format(&h, text);
 	if (is_served)
 		printf("%s is served at %s\n", vip->name, addr);
 	else
-		printf("%s is not served yet (%s); its address is %s\n", vip->name, vip_health_format(&h, text), addr);
+		printf("%s is not served yet (%s); its address is %s\n", vip->name, why, addr);
 }
 
 enum status served_wait(struct cli *cli, const struct ip_addr *vip, uint64_t version, bool awaits_probes,
@@ -180,13 +197,13 @@ enum status served_wait(struct cli *cli, const struct ip_addr *vip, uint64_t ver
 	do {
 		if (look(cli, vip, version, &missing, &err) != 0)
 			return report_failed_wait(&err);
-		if (missing == NULL && !is_being_probed(&cli->nodes))
+		if (missing == NULL && !is_being_probed(&cli->nodes) && !is_being_tested(&cli->nodes))
 			break;
 		if (check_prospects(cli, vip, &err) != 0) {
 			cli_complain("the VIP is created, but %s", member_names_in(err.text));
 			return STATUS_UNREACHABLE;
 		}
-		if (missing == NULL && !has_reported_probes) {
+		if (missing == NULL && is_being_probed(&cli->nodes) && !has_reported_probes) {
 			fputs("checking that no other machine has this address, which takes about 4 s\n", stderr);
 			has_reported_probes = true;
 		}
@@ -196,7 +213,7 @@ enum status served_wait(struct cli *cli, const struct ip_addr *vip, uint64_t ver
 		}
 	} while (polling_pause(&polling));
 	if (missing == NULL) { // also when the time ends before the probes do
-		report(&cli->state, store_lookup_vip(&cli->state, vip), document);
+		report(cli, store_lookup_vip(&cli->state, vip), document);
 		return STATUS_DONE;
 	}
 	cli_complain("the VIP is created, but %s after %u s; `anantactl status` shows why", missing, limit_ms / 1000);

@@ -1,3 +1,4 @@
+#include "common/model/conditions/conditions.h"
 #include "manager/clients/cli/vips/vip_view.h"
 
 #include <string.h>
@@ -247,10 +248,14 @@ static void print_advice(const json_t *status)
 {
 	const char *away = json_get_text(json_object_get(status, "health"), "away");
 	const json_t *advice = json_object_get(status, "advice");
+	const json_t *verdict = json_object_get(json_object_get(status, "health"), "verdict");
 	const json_t *route = json_object_get(status, "route");
 	if (away[0] != '\0')
 		printf("\nthe VIP is %s; `anantactl vip restore %s` ends that\n", away, member_name_of_field(status, "vip"));
-	if (route != NULL)
+	if (json_given(verdict, "cause") != NULL)
+		printf("\nthe VIP is %s: %s\n  %s\n", json_get_text(verdict, "state"), member_names_in_field(verdict, "text"),
+		       member_names_in_field(verdict, "repair"));
+	if (route != NULL && !is_word(verdict, "cause", fault_rows[FAULT_VIP_UNDELIVERED].word))
 		printf("\n%s%s\n", is_word(route, "what", "covered") ? "the VIP is withdrawn, but " : "",
 		       json_get_text(route, "text"));
 	if (advice != NULL)

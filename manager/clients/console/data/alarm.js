@@ -28,9 +28,6 @@ export function forgetSite() {
   poll = undefined;
 }
 
-/** A VIP's own state says nothing about the muxes. */
-export const lacksMuxes = () => poll?.data?.vips?.announced === false && !poll.data.vips.unknown;
-
 export const isSiteWell = () => poll?.data?.verdict === "ok" && !poll.isStale;
 
 /** @returns {{tone: "warn" | "fail", text: string} | undefined} */

@@ -70,7 +70,7 @@ function summary(overview, isStale) {
       tone: finding.severity,
       title: [h("strong", {}, label(finding.what)), subjectOf(finding)],
       text: [h("p", {}, prose(withNames(capital(finding.text)))),
-        effectsOf(finding.object).map((effect) => h("p.muted", {}, prose(withNames(capital(`${effect.object}: ${effect.text}`))))),
+        finding.what !== "router-down" && effectsOf(finding.object).map((effect) => h("p.muted", {}, prose(withNames(capital(`${effect.object}: ${effect.text}`))))),
         seesNodes() && finding.repair && h("small", {}, h("strong", {}, "Next: "), prose(finding.repair))],
       time: finding.since,
     }))),
@@ -82,9 +82,9 @@ function summary(overview, isStale) {
 const byState = (states) => Object.entries(states).filter(([, n]) => n).map(([name, n]) => `${count(n)}\u00a0${name}`).join(", ");
 
 /** @param {NonNullable<Overview["vips"]>} vips */
-function vipStates({ configured, announced, healthy, down, failing, away, reduced, unknown = 0 }) {
+function vipStates({ configured, announced, healthy, down, failing, unreachable, away, reduced, unknown = 0 }) {
   if (configured > unknown && !announced) return state("fail", "not announced");
-  const troubled = byState({ down, failing, unknown, away, reduced });
+  const troubled = byState({ down, unreachable, failing: failing - unreachable, unknown, away, reduced });
   if (!troubled) return byState({ healthy });
   return h("a", { href: href(["vips"], { show: "trouble" }) }, state(down || failing ? "fail" : "warn", troubled));
 }

@@ -3,7 +3,6 @@
 import { h } from "../../base/dom.js";
 import { bitRate, count, counted, percent, perSecond, withPort } from "../../base/format.js";
 import { hrefWith, route } from "../../base/route.js";
-import { lacksMuxes } from "../../data/alarm.js";
 import { latest, pointsOf } from "../../data/series.js";
 import { may } from "../../data/session.js";
 import { chart, LINES_MAX, meter } from "../../widgets/chart.js";
@@ -26,7 +25,7 @@ export const chosenEndpoint = ({ endpoints }) =>
 const portsOf = ({ protocol, ports }) => (protocol === "any" ? "Other protocols" : `${protocol.toUpperCase()} ${ports}`);
 
 /** Whether clients get through to the backends that work. @param {Status} status */
-export const isReached = ({ away, health }) => !lacksMuxes() && !away.length && !health?.withdrawn && !health?.failing;
+export const isReached = ({ away, health }) => !away.length && !health?.withdrawn && !health?.failing && !health?.verdict.cause;
 
 /** @param {Status} status @param {Endpoint} endpoint */
 function endpointState(status, { verdict, n_dips: total }) {

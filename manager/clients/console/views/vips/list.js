@@ -1,7 +1,6 @@
 import { h } from "../../base/dom.js";
 import { count, counted, label, UNKNOWN } from "../../base/format.js";
 import { href, hrefWith, route } from "../../base/route.js";
-import { lacksMuxes } from "../../data/alarm.js";
 import { Poll } from "../../data/poll.js";
 import { may } from "../../data/session.js";
 import { icon } from "../../widgets/icons.js";
@@ -11,12 +10,13 @@ import { link, showsTenants } from "../links.js";
 
 /** @import {Result, Shapes} from "../../data/api.js" */
 
-const TONES = /** @type {const} */ ({ healthy: "ok", reduced: "warn", unknown: "warn", away: "warn", failing: "fail", down: "fail" });
+const TONES = /** @type {const} */ ({ healthy: "ok", reduced: "warn", unknown: "warn", away: "warn", failing: "fail", unreachable: "fail", down: "fail" });
 
-/** @param {{state?: Shapes["VipState"], health?: Shapes["VipHealth"], n_snat_dips?: number, snat?: object}} vip */
-export function vipState({ state: name, health, n_snat_dips: snatDips, snat }) {
+/** @param {{health?: Shapes["VipHealth"], n_snat_dips?: number, snat?: object}} vip */
+export function vipState({ health, n_snat_dips: snatDips, snat }) {
+  const name = health?.verdict.state;
   if (name === "healthy" && health?.dips === 0 && !snatDips && !snat) return state("idle", "Reserved");
-  if (name === "healthy" && lacksMuxes()) return state("fail", "No mux");
+  if (health?.verdict.cause === "no-mux") return state("fail", "No mux");
   if (name === "healthy" && health?.dips && !health.dips_fit) return state("warn", "Drained");
   return name && state(TONES[name], label((name === "away" && health?.away) || name));
 }

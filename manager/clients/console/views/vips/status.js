@@ -3,7 +3,6 @@
 import { h } from "../../base/dom.js";
 import { bitRate, capital, count, counted, dateTime, label, perSecond, scaled, UNKNOWN } from "../../base/format.js";
 import { href } from "../../base/route.js";
-import { lacksMuxes } from "../../data/alarm.js";
 import { request } from "../../data/api.js";
 import { withNames } from "../../data/names.js";
 import { latest, pointsOf } from "../../data/series.js";
@@ -69,11 +68,19 @@ function endpointNotice(endpoint) {
   return notice("warn", h("p", {}, h("strong", {}, title)), causes(endpoint));
 }
 
+/** The findings about clients have notices of their own. @param {NonNullable<Status["health"]>} health */
+function verdictNotice({ verdict: { state: name, cause, text, repair }, failing }) {
+  if (!text || cause === failing) return null;
+  const title = name === "unreachable" ? "Clients cannot reach this VIP. " : "Clients are failing. ";
+  return notice("fail", h("p", {}, h("strong", {}, title), prose(withNames(capital(text)))),
+    isOperator() && repair && h("p", {}, prose(capital(repair))));
+}
+
 /** @param {Status} status */
 function notices({ vip, away, endpoints, traffic, advice, health, vm, state: name }) {
   const all = [
     health?.observed && notice(name === "down" ? "fail" : "info", h("strong", {}, "The live nodes say: "), withNames(health.observed), "."),
-    lacksMuxes() && notice("fail", "No mux is announcing VIPs, so no traffic reaches this one through a mux."),
+    health && verdictNotice(health),
     vm?.trouble && notice("fail", h("strong", {}, "The VM with this address is down. "), capital(vm.trouble)),
     ...away.map(({ what, until, cause, only_at: mux }) => notice("warn", h("div.row", {},
       h("strong", {}, `This VIP is ${what}${mux ? ` at ${mux}` : ""}${until ? ` until ${dateTime(until)}` : ""}.`), capital(cause),

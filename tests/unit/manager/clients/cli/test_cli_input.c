@@ -295,7 +295,7 @@ START_TEST(help_and_tables_fit_the_terminal)
 	RUN("export COLUMNS=80; { ctl --help; ctl host --help; ctl host attach --help; } | awk 'length > 80 { print; n++ } "
 	    "END { exit n || NR < 100 }'",
 	    0, "");
-	RUN("echo '" SHOP "' | ctl vip apply -f - && COLUMNS=30 ctl vips", 0, "TENANT  DIPS  SNAT\n");
+	RUN("echo '" SHOP "' | ctl vip apply -f - && COLUMNS=30 ctl vips", 0, "TENANT  DIPS  SNAT  HEALTH\n");
 	RUN("COLUMNS=80 ctl vips", 0, "TENANT  ENDPOINTS");
 	cluster_end(&cluster);
 }

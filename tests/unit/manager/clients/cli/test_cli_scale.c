@@ -235,7 +235,7 @@ START_TEST(commands_about_one_thing_and_status_fetch_no_more_in_a_large_cluster)
 	ck_assert_uint_eq(count_rows((struct nodes_request){ .role = ROLE_AGENT, .detail = DETAIL_BRIEF }), 1);
 	ck_assert_uint_lt(count_rows((struct nodes_request){ .role = ROLE_AGENT, .is_paged = true }), LARGE);
 	ck_assert_uint_eq(count_rows((struct nodes_request){ .role = ROLE_AGENT }), LARGE); // as anantactl 0.2.0 asks
-	CHECK_RUN("ctl status", 5, "110 ready", "220 attached; 111 VMs displaced", "44: 44 healthy");
+	CHECK_RUN("ctl status", 5, "110 ready", "220 attached; 111 VMs displaced", "44: 0 healthy", "44 unreachable");
 	CHECK_RUN("ctl metrics | grep -c '^ananta_host_up.* 1$'", 0, "110\n");
 	CHECK_RUN("touch $DIR/traffic; ctl tenant traffic -o json | grep -c '\"begun\": 5,'", 0, "44\n");
 	end();
@@ -418,7 +418,7 @@ START_TEST(counts_and_findings_reach_the_views_and_no_other_tenant)
 	CHECK_RUN("ctl grant set tenant/tenant00002 && touch $DIR/failing", 0, "");
 	WAIT_UNTIL(ctl_run("ctl events | grep clients-failing") == 0);
 	CHECK_RUN("ctl status", 5, "FAIL  vip " VIP " tcp", "(3 of 3 failed, at 1 of 5 DIPs)",
-	          "4: 3 healthy, 0 with fewer DIPs, 0 down, 1 with failing clients");
+	          "4: 0 healthy, 0 with fewer DIPs, 0 down, 3 unreachable, 1 with failing clients");
 	CHECK_RUN("ctl doctor", 5, "correct the DIP's port");
 	CHECK_RUN("ctl vip list | grep 'clients fail'", 0, VIP " ");
 	CHECK_RUN("ctl vip show " VIP " | tr -s ' '", 0, " all 5 5 0 0 0 0 0 0\n", " 5497558138880 500 500\n",

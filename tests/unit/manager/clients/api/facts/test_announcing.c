@@ -105,6 +105,16 @@ START_TEST(explain_passes_a_packet_only_if_a_mux_may_attract_it)
 }
 END_TEST
 
+static void evaluate(const struct node_list *nodes, struct findings *f)
+{
+	struct status_facts facts = { .state = &(struct store){ 0 }, .nodes = nodes };
+	const struct vip_facts of_vips = status_facts_of_vips(&facts);
+	bool has_more;
+	ck_assert_int_eq(vip_verdict_list_suspects(&of_vips, &facts.suspects, &has_more), 0);
+	ck_assert_int_eq(evaluate_announcing(&facts, f), 0);
+	addr_list_fini(&facts.suspects);
+}
+
 START_TEST(a_vip_is_unannounced_only_if_every_mux_that_counts_says_so)
 {
 	static const struct {
@@ -116,7 +126,8 @@ START_TEST(a_vip_is_unannounced_only_if_every_mux_that_counts_says_so)
 		{ true, "announcing", "10.0.0.10", "10.0.0.10", "vip 10.0.0.10", "announces it: " },
 		{ true, "announcing", "10.0.0.15", "10.0.0.30", "vip 10.0.0.15", "up to 10.0.0.20" },
 		{ true, "drained", "10.0.0.21", "10.0.0.30", "vip 10.0.0.10", "up to 10.0.0.20" },
-		{ false, "drained", "10.0.0.21", "10.0.0.30", NULL, NULL },
+		{ false, "drained", "10.0.0.21", "10.0.0.30", "vip 10.0.0.10", "up to 10.0.0.20" },
+		{ false, "down", "10.0.0.21", "10.0.0.30", NULL, NULL },
 	};
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		struct vip_run runs[] = {
@@ -132,8 +143,7 @@ START_TEST(a_vip_is_unannounced_only_if_every_mux_that_counts_says_so)
 			(void)text_copy(muxes[m].state, sizeof muxes[m].state, m == 0 ? "announcing" : rows[i].state);
 		}
 		const struct node_list nodes = { .n = 2, .items = muxes };
-		ck_assert_int_eq(
-			evaluate_announcing(&(struct status_facts){ .state = &(struct store){ 0 }, .nodes = &nodes }, &f), 0);
+		evaluate(&nodes, &f);
 		ck_assert_uint_eq(f.n, rows[i].object != NULL);
 		if (rows[i].object != NULL) {
 			ck_assert_str_eq(f.items[0].object, rows[i].object);
@@ -202,8 +212,7 @@ START_TEST(a_vip_is_undelivered_only_if_every_mux_with_routes_says_so)
 		(void)text_copy(muxes[0].state, sizeof muxes[0].state, rows[i].state);
 		muxes[0].announce.routing = rows[i].routing;
 		muxes[0].announce.n_undelivered = rows[i].n_listed;
-		ck_assert_int_eq(
-			evaluate_announcing(&(struct status_facts){ .state = &(struct store){ 0 }, .nodes = &nodes }, &f), 0);
+		evaluate(&nodes, &f);
 		ck_assert_uint_eq(f.n, rows[i].n_findings);
 		ck_assert(route_view_is_undelivered(&nodes, &vip) == (f.n > 0));
 		findings_fini(&f);
@@ -298,7 +307,8 @@ static uint32_t count_findings(const struct announce_gaps gaps[2])
 	for (int m = 0; m < 2; m++) {
 		const bool has_means = announce_gaps_level(gaps[m]) != LEVEL_NO_MEANS;
 		const bool is_impaired = has_means && announce_gaps_worst(gaps[m]) != GAP_NONE;
-		runs[m] = (struct vip_run){ .is_on_segment = true, .segment_gap = gaps[m].segment, .route_gap = gaps[m].route };
+		runs[m] = (struct vip_run){ test_addr("10.0.0.80"), test_addr("10.0.0.80"), .is_on_segment = true,
+			                        .segment_gap = gaps[m].segment, .route_gap = gaps[m].route };
 		muxes[m] = (struct node_status){ .role = ROLE_MUX,
 			                             .state = "announcing",
 			                             .announce = { .n_unannounced = !has_means,
@@ -307,8 +317,7 @@ static uint32_t count_findings(const struct announce_gaps gaps[2])
 			                                           .impaired = &runs[m] } };
 	}
 	const struct node_list nodes = { .n = 2, .items = muxes };
-	ck_assert_int_eq(evaluate_announcing(&(struct status_facts){ .state = &(struct store){ 0 }, .nodes = &nodes }, &f),
-	                 0);
+	evaluate(&nodes, &f);
 	const uint32_t n = f.n;
 	findings_fini(&f);
 	return n;

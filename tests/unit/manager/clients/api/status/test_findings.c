@@ -12,6 +12,7 @@
 #include "manager/clients/cli/status/status_view.h"
 #include "manager/clients/api/status/status_json.h"
 #include "manager/core/state/dirty_vips.h"
+#include "tests/support/vip_builder.h"
 #include "tests/unit/manager/objects.h"
 
 static struct cluster_view managers;
@@ -600,9 +601,71 @@ START_TEST(neither_a_dead_mux_nor_a_host_out_of_service_looks_healthy)
 	print_page(&(struct status_facts){ .managers = &managers, .state = &state, .nodes = &nodes });
 	ck_assert_ptr_nonnull(strstr(page, "\nbgp           1 of 4 sessions up\n"));
 	ck_assert_ptr_nonnull(strstr(page, "\nhosts         1 ready, 1 drained, 1 gone\n"));
-	ck_assert_ptr_nonnull(strstr(page, "no mux announces them"));
+	ck_assert_ptr_nonnull(strstr(page, "no mux is announcing VIPs"));
 	ck_assert_ptr_nonnull(strstr(page, "vip 203.0.113.10 tcp 80 (web@shop): "));
 	change_list_fini(&changes);
+	store_fini(&state);
+}
+END_TEST
+
+static struct trouble trouble_of(enum trouble_type type, const char *object, const char *cause)
+{
+	struct troubles one = { 0 };
+	(void)trouble_begin(&one, 1, type, object, "%s", cause);
+	return one.items[0];
+}
+
+START_TEST(a_router_that_several_nodes_have_lost_is_one_finding)
+{
+	struct store state;
+	struct trouble reported[] = { trouble_of(TROUBLE_NO_GATEWAY, "gateway 2001:db8::1", "silent"),
+		                          trouble_of(TROUBLE_NO_GATEWAY, "gateway 10.0.1.1", "silent"),
+		                          trouble_of(TROUBLE_BGP_DOWN, "router 10.0.1.1", "no session"),
+		                          trouble_of(TROUBLE_BGP_DOWN, "router 10.0.1.2", "wrong password") };
+	struct bgp_session sessions[] = { { .router = test_addr("10.0.1.1") }, { .router = test_addr("10.0.1.2") } };
+	struct node_status items[] = { mux_in("mux1", "announcing"), host_in("host1", "ready"), host_in("host2", "ready") };
+	for (uint32_t i = 0; i < 3; i++) { // the last one has a second fault
+		items[i].troubles = reported;
+		items[i].n_troubles = 3 + (i == 2);
+		items[i].sessions = sessions;
+		items[i].n_sessions = 1 + (i == 2);
+	}
+	store_init(&state);
+	play_managers(1, 1, 1);
+	struct node_list nodes = { 2, items };
+	const struct status_facts facts = { .managers = &managers, .state = &state, .nodes = &nodes };
+	print_page(&facts);
+	ck_assert_msg(strstr(page, "1 thing is wrong\nFAIL  router 10.0.1.1: 2 nodes get no answer") == page, "%s", page);
+	ck_assert_ptr_null(strstr(page, "no session"));
+	nodes.n = 3;
+	print_page(&facts);
+	ck_assert_ptr_nonnull(strstr(page, "FAIL  host host2: router 10.0.1.2: wrong password"));
+	nodes.n = 1;
+	print_page(&facts);
+	ck_assert_ptr_nonnull(strstr(page, "3 things are wrong"));
+	store_fini(&state);
+}
+END_TEST
+
+START_TEST(a_router_that_reports_big_packets_is_quoted_once_and_no_link_is_blamed)
+{
+	struct store state;
+	struct findings f;
+	struct trouble reported[] = { trouble_of(TROUBLE_PATH_LOSSY, "host1", "half are lost"),
+		                          trouble_of(TROUBLE_PACKETS_TOO_BIG, "router 10.9.1.0", "MTU 1500") };
+	struct node_status items[] = { mux_in("mux1", "announcing"), mux_in("mux2", "announcing") };
+	for (uint32_t i = 0; i < 2; i++) {
+		items[i].troubles = reported;
+		items[i].n_troubles = 2;
+	}
+	store_init(&state);
+	play_managers(1, 1, 1);
+	const struct status_facts facts = { .managers = &managers,
+		                                .state = &state,
+		                                .nodes = &(struct node_list){ 2, items } };
+	ck_assert_int_eq(findings_make(&facts, &f), 0);
+	ck_assert_str_eq(list(&f), "packets-too-big router 10.9.1.0: MTU 1500");
+	findings_fini(&f);
 	store_fini(&state);
 }
 END_TEST
@@ -1003,23 +1066,22 @@ START_TEST(a_full_list_of_troubles_says_that_there_may_be_more)
 }
 END_TEST
 
-SUITE_MAIN("findings", a_dead_server_is_one_finding_with_one_repair,
-           a_closed_port_never_suggests_replacing_a_server_that_runs,
-           a_site_that_is_one_fault_away_from_loss_is_not_called_well,
-           a_split_names_the_other_side_and_the_command_that_decides,
-           two_leaders_of_one_cluster_are_a_split_if_neither_lists_the_other,
-           the_survivor_of_two_servers_names_the_command_that_fits_the_loss,
-           the_leader_and_status_read_one_verdict_on_a_vip,
-           a_host_with_a_sign_of_life_is_neither_to_be_started_nor_removed,
-           only_a_mux_that_was_shut_down_is_to_be_started, only_a_manager_whose_port_is_closed_is_to_be_started,
-           a_clock_is_wrong_when_no_delay_explains_it, a_large_cluster_without_prefixes_gets_a_hint_and_is_well,
-           doctor_has_a_line_for_each_subject_and_the_repair_of_each_finding,
-           doctor_shows_every_trouble_with_its_repair, doctor_does_not_call_a_subject_well_that_has_a_fault,
-           many_troubles_of_a_newer_program_do_not_hide_its_other_ones,
-           doctor_does_not_call_well_what_only_a_leader_knows, managers_are_judged_by_what_each_says,
-           certificates_and_disks_are_found_by_the_managers_counters, vips_are_judged_by_the_dips_that_they_have_left,
-           a_standby_is_no_fault_while_it_declines_its_probe,
-           muxes_hosts_and_the_ways_between_them_are_judged_by_what_they_say, an_empty_cluster_is_well,
-           neither_a_dead_mux_nor_a_host_out_of_service_looks_healthy, bgp_sessions_of_all_muxes_are_counted,
-           the_screen_stays_short_with_20000_vips, json_has_the_same_keys_with_and_without_a_leader,
-           a_full_list_of_troubles_says_that_there_may_be_more)
+SUITE_MAIN(
+	"findings", a_dead_server_is_one_finding_with_one_repair, a_closed_port_never_suggests_replacing_a_server_that_runs,
+	a_site_that_is_one_fault_away_from_loss_is_not_called_well,
+	a_split_names_the_other_side_and_the_command_that_decides,
+	two_leaders_of_one_cluster_are_a_split_if_neither_lists_the_other,
+	the_survivor_of_two_servers_names_the_command_that_fits_the_loss, the_leader_and_status_read_one_verdict_on_a_vip,
+	a_host_with_a_sign_of_life_is_neither_to_be_started_nor_removed, only_a_mux_that_was_shut_down_is_to_be_started,
+	only_a_manager_whose_port_is_closed_is_to_be_started, a_clock_is_wrong_when_no_delay_explains_it,
+	a_large_cluster_without_prefixes_gets_a_hint_and_is_well,
+	doctor_has_a_line_for_each_subject_and_the_repair_of_each_finding, doctor_shows_every_trouble_with_its_repair,
+	doctor_does_not_call_a_subject_well_that_has_a_fault, many_troubles_of_a_newer_program_do_not_hide_its_other_ones,
+	doctor_does_not_call_well_what_only_a_leader_knows, managers_are_judged_by_what_each_says,
+	certificates_and_disks_are_found_by_the_managers_counters, vips_are_judged_by_the_dips_that_they_have_left,
+	a_standby_is_no_fault_while_it_declines_its_probe,
+	muxes_hosts_and_the_ways_between_them_are_judged_by_what_they_say, an_empty_cluster_is_well,
+	neither_a_dead_mux_nor_a_host_out_of_service_looks_healthy, bgp_sessions_of_all_muxes_are_counted,
+	a_router_that_several_nodes_have_lost_is_one_finding,
+	a_router_that_reports_big_packets_is_quoted_once_and_no_link_is_blamed, the_screen_stays_short_with_20000_vips,
+	json_has_the_same_keys_with_and_without_a_leader, a_full_list_of_troubles_says_that_there_may_be_more)

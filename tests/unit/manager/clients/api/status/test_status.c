@@ -114,9 +114,10 @@ static uint32_t count_vips_with_findings(const struct status_facts *facts)
 
 START_TEST(after_any_changes_the_census_counts_what_status_finds)
 {
+	struct node_status mux = { .role = ROLE_MUX, .state = "announcing" };
 	const struct status_facts facts = { .managers = &managers,
 		                                .state = &state.store,
-		                                .nodes = &(struct node_list){ 0 } };
+		                                .nodes = &(struct node_list){ .n = 1, .items = &mux } };
 	const struct vip_grade_counts *c = &reply.census;
 	uint32_t n_mixed = 0;
 	srandom((unsigned)test_seed());
@@ -131,9 +132,10 @@ START_TEST(after_any_changes_the_census_counts_what_status_finds)
 		copy_vip_counts("t0");
 		const struct vip_grade_counts other = *c;
 		copy_vip_counts("t1");
-		ck_assert(other.n_vips + c->n_vips == s.n_vips && other.n_down + c->n_down == s.n_vips_down);
+		ck_assert(other.n_vips + c->n_vips == s.n_vips && other.n_down + c->n_down == s.n_vips_in[VIP_STATE_DOWN]);
 		copy_vip_counts(NULL);
-		ck_assert(c->n_down == s.n_vips_down && c->n_away == s.n_vips_away && c->n_reduced == s.n_vips_reduced);
+		ck_assert(c->n_down == s.n_vips_in[VIP_STATE_DOWN] && c->n_away == s.n_vips_in[VIP_STATE_AWAY] &&
+		          c->n_reduced == s.n_vips_in[VIP_STATE_REDUCED]);
 		ck_assert_uint_eq(c->n_worst, count_vips_with_findings(&facts));
 		n_mixed += c->n_down > 0 && c->n_away > 0 && c->n_reduced > 0;
 	}

@@ -1,0 +1,119 @@
+// Sums up what several nodes report about one router, so that its fault is one finding. The nodes' own findings stay in
+// the list as its effects.
+#include "common/model/event_object.h"
+#include "manager/clients/api/status/evaluate.h"
+
+// Returns true if the node reports that the gateway with this address does not answer.
+static bool is_silent_gateway(const struct node_status *node, const struct ip_addr *addr)
+{
+	char object[NAME_BYTES];
+	event_object_format_addr(EVENT_OBJECT_GATEWAY, addr, object);
+	return trouble_lookup(node->troubles, node->n_troubles, TROUBLE_NO_GATEWAY, object) != NULL;
+}
+
+// Names the router that no longer answers the node. On a segment that is its lowest silent gateway. On routed links a
+// router has another address for each node, so the name of the BGP peer stands for it. Returns false if there is no
+// such router, or if a session is down for another reason, too.
+static bool name_lost_router(const struct node_status *node, char ret_object[NAME_BYTES])
+{
+	char text[IP_ADDR_TEXT_BYTES];
+	struct ip_addr lowest = { 0 };
+	const char *name = "";
+	uint32_t n_links = 0; // lost ones, which no session has been matched with yet
+	for (const struct trouble *t = node->troubles; t < node->troubles + node->n_troubles; t++) {
+		const struct event_object o = event_object_of_trouble(t);
+		n_links += trouble_is(t, TROUBLE_UPLINK_DEGRADED);
+		if (o.kind == EVENT_OBJECT_GATEWAY &&
+		    (ip_addr_is_unspecified(&lowest) || ip_addr_compare(&o.addr, &lowest) < 0))
+			lowest = o.addr;
+	}
+	for (const struct bgp_session *s = node->sessions; s < node->sessions + node->n_sessions; s++) {
+		if (s->is_up || is_silent_gateway(node, &s->router))
+			continue;
+		if (n_links-- == 0)
+			return false;
+		name = s->name;
+	}
+	if (!ip_addr_is_unspecified(&lowest))
+		name = ip_addr_format(&lowest, text);
+	(void)text_format(ret_object, NAME_BYTES, "router %s", name);
+	return name[0] != '\0';
+}
+
+void evaluate_name_router(const struct node_status *node, const struct trouble *t, char ret_object[NAME_BYTES])
+{
+	const bool follows_from_loss = trouble_is(t, TROUBLE_NO_GATEWAY) || trouble_is(t, TROUBLE_UPLINK_DEGRADED) ||
+	                               trouble_is(t, TROUBLE_BGP_DOWN) || trouble_is(t, TROUBLE_BFD_DOWN);
+	if (!follows_from_loss || !name_lost_router(node, ret_object))
+		ret_object[0] = '\0';
+}
+
+const struct trouble *evaluate_find_too_big(const struct node_status *mux)
+{
+	for (uint32_t i = 0; i < mux->n_troubles; i++)
+		if (trouble_is(&mux->troubles[i], TROUBLE_PACKETS_TOO_BIG))
+			return &mux->troubles[i];
+	return NULL;
+}
+
+// Counts the node for a router in `counts`, and returns that router's new count.
+static json_int_t count_node(json_t *counts, const char *router)
+{
+	const json_int_t n = json_integer_value(json_object_get(counts, router)) + 1;
+	json_object_set_new(counts, router, json_integer(n));
+	return n;
+}
+
+// Adds a finding for each router that the mux is the first to quote.
+static int add_too_big(const struct node_status *mux, json_t *quoted, struct findings *f)
+{
+	char command[96];
+	int code = 0;
+	(void)text_format(command, sizeof command, "mux show %s", mux->name);
+	for (const struct trouble *t = mux->troubles; code == 0 && t < mux->troubles + mux->n_troubles; t++) {
+		if (!trouble_is(t, TROUBLE_PACKETS_TOO_BIG) || count_node(quoted, t->object) > 1)
+			continue;
+		code = findings_add(f, FAULT_PACKETS_TOO_BIG, t->since_ms, t->object, command, "%s", t->cause);
+		code = findings_explain(f, t->object, code);
+	}
+	return code;
+}
+
+// A single node may just have lost its own link, so it keeps its own findings.
+static int add_lost_routers(const struct node_list *nodes, json_t *counts, struct findings *f)
+{
+	char router[NAME_BYTES];
+	char command[96];
+	int code = 0;
+	for (const struct node_status *node = nodes->items; code == 0 && node < nodes->items + nodes->n; node++) {
+		const json_int_t n = name_lost_router(node, router) ? json_integer_value(json_object_get(counts, router)) : 0;
+		if (n < 2)
+			continue;
+		json_object_del(counts, router);
+		const char *kind = node->role == ROLE_MUX ? "mux" : "host";
+		(void)text_format(command, sizeof command, "%s show %s", kind, node->name);
+		code = findings_add(f, FAULT_ROUTER_DOWN, 0, router, command, "%lld nodes get no answer from it, such as %s %s",
+		                    n, kind, node->name);
+		code = findings_explain(f, router, code);
+	}
+	return code;
+}
+
+int evaluate_routers(const struct status_facts *facts, struct findings *f)
+{
+	const struct node_list *nodes = facts->nodes;
+	char router[NAME_BYTES];
+	json_t *quoted = json_object();
+	json_t *lost = json_object();
+	int code = 0;
+	for (const struct node_status *node = nodes->items; code == 0 && node < nodes->items + nodes->n; node++) {
+		if (name_lost_router(node, router))
+			(void)count_node(lost, router);
+		code = add_too_big(node, quoted, f);
+	}
+	if (code == 0)
+		code = add_lost_routers(nodes, lost, f);
+	json_decref(quoted);
+	json_decref(lost);
+	return code;
+}
