@@ -58,13 +58,16 @@ bool vip_verdict_lacks_muxes(const struct vip_facts *facts)
 }
 
 // One mux is enough, since the routers give each mux a share of the clients.
-static void evaluate_dips(const struct node_list *nodes, struct vip_verdict *v)
+static void evaluate_dips(const struct vip_facts *facts, struct vip_verdict *v)
 {
+	const struct node_list *nodes = facts->nodes;
 	for (uint32_t i = 0; is_mux_at(nodes, i); i++) {
 		const struct announce_status *a = &nodes->items[i].announce;
 		const struct unreached_vip *u =
 			sorted_lookup(&v->vip, a->unreached, a->n_unreached, sizeof *u, ip_addr_compare_items);
 		if (u == NULL || !announces(&nodes->items[i], &v->vip))
+			continue;
+		if (facts->live != NULL && u->cause == UNREACHED_HOST) // without a leader, the mux turns to spare DIPs
 			continue;
 		v->state = u->n_unreached < u->n_dips ? VIP_STATE_FAILING : VIP_STATE_UNREACHABLE;
 		v->cause = &fault_rows[FAULT_DIPS_UNREACHED];
@@ -102,7 +105,7 @@ struct vip_verdict vip_verdict_of(const struct vip_facts *facts, const struct vi
 	const bool is_refuted = traffic != NULL && of_route.cause == &fault_rows[FAULT_NO_MUX];
 	if (of_route.cause != NULL && !is_refuted && !vip->vm.is_direct)
 		return of_route;
-	evaluate_dips(facts->nodes, &v);
+	evaluate_dips(facts, &v);
 	if (v.cause == NULL && traffic != NULL) {
 		v.traffic = traffic;
 		v.state = VIP_STATE_FAILING;
@@ -230,6 +233,8 @@ const char *vip_verdict_advise(const struct vip_facts *facts, const struct vip_v
 	}
 	if (u == NULL)
 		return v->cause->repair;
+	if (u->cause == UNREACHED_HOST)
+		return "check that the host runs, and let IP protocols 4 and 41 pass between the muxes and it";
 	if (u->cause == UNREACHED_FAMILY)
 		return "give the muxes and that host an address and a gateway of the DIP's family";
 	(void)text_format(buf, VIP_VERDICT_TEXT_BYTES,
