@@ -102,6 +102,14 @@ static int validate_open(const struct cluster_settings *s, struct error *err)
 	return 0;
 }
 
+const struct ip_prefix *cluster_settings_network_prefix(const struct cluster_settings *s, const struct ip_addr *addr)
+{
+	for (uint32_t i = 0; i < s->n_network_prefixes; i++)
+		if (ip_prefix_contains(&s->network_prefixes[i], addr))
+			return &s->network_prefixes[i];
+	return NULL;
+}
+
 int cluster_settings_find_resolver(const struct cluster_settings *s, const struct ip_addr *address)
 {
 	for (uint32_t i = 0; i < s->n_resolvers; i++)

@@ -75,7 +75,7 @@ struct cluster_settings {
 	struct ip_prefix network_prefixes[LIMIT_NETWORK_PREFIXES]; // the blocks of private networks come from them; sorted
 	uint32_t n_resolvers;
 	struct site_resolver resolvers[LIMIT_RESOLVERS]; // they know the names of members (docs/guides/names.md)
-	bool has_locators; // members are reached at addresses of their hosts' prefixes (networks/locator.h)
+	bool has_locators; // members are reached at addresses of their hosts' prefixes (objects/locator.h)
 	bool translates_open; // members reach other machines' open services by their way out, if they have one
 	struct unknown_fields unknown;
 };
@@ -90,6 +90,9 @@ bool cluster_settings_equal(const struct cluster_settings *a, const struct clust
 
 // 169.254.0.0/16, which walls.link_local closes.
 struct ip_prefix cluster_settings_link_local(void);
+
+// Returns the prefix of networks.prefixes that contains `addr`, or NULL if none does.
+const struct ip_prefix *cluster_settings_network_prefix(const struct cluster_settings *s, const struct ip_addr *addr);
 
 // The index of the resolver with this address; -1: there is none.
 int cluster_settings_find_resolver(const struct cluster_settings *s, const struct ip_addr *address);

@@ -61,6 +61,7 @@ def parser():
     up.add_argument("--clusters", type=int, default=1, metavar="N",
                     help="number of independent clusters behind the same routers, each with its own managers, muxes and hosts (default 1)")
     up.add_argument("--servers", type=int, default=0, metavar="N", help="number of machines whose mux and agent share the uplink with nginx (default 0)")
+    up.add_argument("--shared-uplinks", type=int, default=0, metavar="N", help="the first N muxes and hosts share the uplink with their kernel (default 0)")
     up.add_argument("--host-bgp", action="store_true", help="hosts announce the addresses of their VMs by BGP")
     up.add_argument("--networks", nargs="?", choices=topology.NETWORK_ROUTING, const="bgp", default="",
                     help="prepare for private networks. Routers find their members by the hosts' BGP (the default), by proxy_arp or by locators")

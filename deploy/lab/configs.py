@@ -119,15 +119,18 @@ def router_options(topo: topology.Topology, node: topology.Node, timers) -> list
     return ["router", "config", node.software, *(f"--{name}={','.join(map(str, values))}" for name, values in options.items() if values)]
 
 
-def uplink(node: topology.Node, driver: str) -> dict:
+def uplink(node: topology.Node, driver: str, tap: str) -> dict:
     """The fields of a mux or agent that follow from its cables."""
+    addresses = {"address": f"{node.address}/24", "address6": f"{node.address6}/64"}
+    if node.shares_uplink:
+        return {**addresses, "uplink": {"interface": "eth0", "shared": True}}
     owned = [i for i in node.interfaces if i.dpdk]
     if len(owned) == 1:
-        return {"address": f"{node.address}/24", "address6": f"{node.address6}/64", "uplink": {"interface": "eth0", "driver": driver},
+        return {**addresses, "uplink": {"interface": "eth0", "driver": driver}, "tap": tap,
                 "gateways": [peer.addresses[family] for family in (0, 1) for peer in node.peers]}
     links = [{"interface": i.name, **({"address": i.cidr, "address6": i.cidr6, "gateways": peer.addresses} if i.cidr else {})}
              for i, peer in zip(owned, node.peers)]
-    return {"address": f"{node.address}/32", "address6": f"{node.address6}/128", "uplink": {"driver": driver, "links": links}}
+    return {"address": f"{node.address}/32", "address6": f"{node.address6}/128", "uplink": {"driver": driver, "links": links}, "tap": tap}
 
 
 def bgp_peer(peer: topology.Peer) -> dict:
@@ -162,8 +165,7 @@ def manager(topo, node, tls, directory, timers, defaults):
 def mux(topo, node, driver, tls, directory, timers):
     return json.dumps({
         "name": node.name,
-        **uplink(node, driver),
-        "tap": "mux0",
+        **uplink(node, driver, "mux0"),
         "managers": topo.manager_endpoints,
         "tls": tls,
         "routes": {"interface": "vip0", "table": 100},
@@ -178,8 +180,7 @@ def mux(topo, node, driver, tls, directory, timers):
 def agent(topo, node, driver, tls, directory, timers, **more):
     return json.dumps({
         "name": node.name,
-        **uplink(node, driver),
-        "tap": "host0",
+        **uplink(node, driver, "host0"),
         "managers": topo.manager_endpoints,
         "tls": tls,
         "local_socket": f"{directory}/agent.sock",

@@ -71,6 +71,9 @@ class LeafSpine(Topology):
                 node.address, node.address6 = f"10.0.9.{last}", f"{FABRIC6}:9::{last}"
                 for n, leaf in enumerate(leaves, 1):
                     self._link(node, f"up{n}", leaf, (20 + leaf.number, last) if self.sizes.leaf_spine == "routed" else None)
-            if office := self.nodes.get("office1"):
+            if node.number <= self.sizes.shared_uplinks:
+                node.interface.dpdk = False
+                node.default_via, node.default_via6 = ([gateway.addresses[family] for gateway in gateways] for family in (0, 1))
+            elif office := self.nodes.get("office1"):
                 self._plug_login(node, last)
                 node.default_via, node.default_via6 = [office.address], [office.address6]

@@ -379,7 +379,7 @@ class Lab:
 
     def _fit_driver(self, node):
         """In a lab with the driver "auto": a release that does not know it gets AF_XDP, and an uplink that takes no large frames gets none."""
-        if self.settings["driver"] != "auto" or node.kind == "server":
+        if self.settings["driver"] != "auto" or node.shares_uplink:
             return
         command = self._command(node, node.programs[0])
         try:

@@ -54,6 +54,7 @@ class Sizes:
     clusters: int = 1  # they share the routers and the clients
     mtu: int = 0  # of all links; 0: FABRIC_MTU and INTERNET_MTU
     servers: int = 0  # machines of the first cluster, whose mux and agent share the uplink with their nginx
+    shared_uplinks: int = 0  # so many muxes and so many hosts share the uplink with their kernel
     gateway: bool = False  # the first cluster has an HTTP gateway
     networks: str = ""  # one of NETWORK_ROUTING: how the routers find the members of private networks
     leaf_spine: str = ""  # one of NODE_LINKS: how muxes and hosts reach their two leaves
@@ -78,6 +79,8 @@ class Sizes:
             raise TopologyError("--networks needs a lab of one cluster")
         if self.leaf_spine and (self.routers > 1 or self.servers or self.networks == "proxy_arp"):
             raise TopologyError("--leaf-spine does not go with --routers, --servers or --networks proxy_arp")
+        if self.shared_uplinks and self.leaf_spine not in ("", "segment"):
+            raise TopologyError("--shared-uplinks needs a segment")
         if not self.leaf_spine and (not self.login or self.router_software != Sizes.router_software):
             raise TopologyError("--no-login and --router-software need --leaf-spine")
         for name, least, most in (
@@ -162,6 +165,10 @@ class Node:
         return self.kind in ("router", "spine", "leaf")
 
     @property
+    def shares_uplink(self) -> bool:
+        return self.kind in ("mux", "host", "server") and not self.interface.dpdk
+
+    @property
     def speaks_bgp(self) -> bool:
         return self.is_router or "bird" in self.programs
 
@@ -242,11 +249,11 @@ class Topology:
             node.routes = [("198.51.100.0/24", "10.0.0.1")]  # for `anantactl check` on a client
         for n in range(1, sizes.clusters * sizes.muxes + 1):
             node = self._add(f"mux{n}", "mux", n, f"10.0.0.{30 + n}", f"{FABRIC6}::{30 + n}")
-            self._plug(node, "fabric", dpdk=True)
+            self._plug_uplink(node)
         for n in range(1, self.n_hosts + 1):
             node = self._add(f"host{n}", "host", n, f"10.0.0.{100 + n}", f"{FABRIC6}::{100 + n}")
             node.has_bird = sizes.hosts_announce
-            self._plug(node, "fabric", dpdk=True)
+            self._plug_uplink(node)
         for h in range(1, self.n_hosts + 1):
             for n in range(1, sizes.vms + 1):
                 self._add_vm(h, n, "vm")
@@ -348,6 +355,12 @@ class Topology:
     def _add_server(self, n: int) -> None:
         node = self._add(f"server{n}", "server", n, f"10.0.0.{200 + n}", f"{FABRIC6}::{200 + n}")
         node.cluster = 1
+        self._plug_uplink(node)
+
+    def _plug_uplink(self, node: Node) -> None:
+        if node.kind != "server" and node.number > self.sizes.shared_uplinks:
+            self._plug(node, "fabric", dpdk=True)
+            return
         self._plug(node, "fabric", cidr=f"{node.address}/24", cidr6=f"{node.address6}/64")
         node.default_via, node.default_via6 = ["10.0.0.1"], [f"{FABRIC6}::1"]
 

@@ -95,7 +95,14 @@ class Locators(unittest.TestCase):
 
     @in_ci
     def test_no_start_move_or_stop_of_a_member_touches_bgp(self):
-        self.begin(True)
+        self.check_bgp_is_untouched()
+
+    @long_tier
+    def test_no_start_move_or_stop_of_a_member_touches_bgp_on_shared_uplinks(self):
+        self.check_bgp_is_untouched("--shared-uplinks", 2)
+
+    def check_bgp_is_untouched(self, *options):
+        self.begin(True, *options)
         self.open_traffic()
         n_updates = 10  # in each family: two public VIPs, the prefixes of two hosts, and networks.prefixes
         eventually(lambda: self.count_bgp_updates() == n_updates, "the router has heard of each prefix and public VIP")
@@ -110,7 +117,14 @@ class Locators(unittest.TestCase):
 
     @long_tier
     def test_a_site_changes_over_and_back_under_open_connections(self):
-        self.begin(False, "--mtu", 1500)
+        self.check_change_over("--mtu", 1500)
+
+    @long_tier
+    def test_a_site_with_both_kinds_of_uplink_changes_over_and_back(self):
+        self.check_change_over("--shared-uplinks", 1)
+
+    def check_change_over(self, *options):
+        self.begin(False, *options)
         self.open_traffic()
         download = self.lab.spawn("vm1-2", "sh", "-c", f"exec 2>&1; curl -sS -m 200 --limit-rate 2M http://{WEB[4]}:8080/big | sha256sum")
         eventually(lambda: self.lab.counters("host", "host1")["fastpath_agreed"] > 0, "bank's connections take Fastpath")

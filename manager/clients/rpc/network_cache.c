@@ -160,10 +160,8 @@ int network_cache_put(struct client *c, const struct network *network, struct er
 // Tenants and placers do not get the settings.
 static bool may_be_in_block(const struct network_cache *cache, const struct ip_addr *addr)
 {
-	const struct cluster_settings *settings = &cache->known.settings;
-	for (uint32_t i = 0; i < settings->n_network_prefixes; i++)
-		if (ip_prefix_contains(&settings->network_prefixes[i], addr))
-			return true;
+	if (cluster_settings_network_prefix(&cache->known.settings, addr) != NULL)
+		return true;
 	return !cache->known.has_settings && ip_addr_is_usable(addr);
 }
 

@@ -275,10 +275,7 @@ const struct ip_prefix *audiences_find_cover(const struct cluster_settings *sett
 	for (uint32_t i = 0; i < settings->n_no_snat; i++)
 		if (ip_prefix_contains(&settings->no_snat[i], dip))
 			return &settings->no_snat[i];
-	for (uint32_t i = 0; i < settings->n_network_prefixes; i++)
-		if (ip_prefix_contains(&settings->network_prefixes[i], dip))
-			return &settings->network_prefixes[i];
-	return NULL;
+	return cluster_settings_network_prefix(settings, dip);
 }
 
 const struct dip_info *audiences_next_address(const struct store *store, const struct cluster_settings *settings,

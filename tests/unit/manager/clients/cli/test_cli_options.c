@@ -99,6 +99,7 @@ static void check_repetition(struct row *r)
 		                                     "router config --downstream",
 		                                     "router config --vm-prefixes",
 		                                     "router config --node-prefixes",
+		                                     "router config --network-prefixes",
 		                                     "router config --subnets",
 		                                     "vip create --to",
 		                                     "vip create --port",
