@@ -44,7 +44,7 @@ static uint8_t first_rank(const struct host_routes *h, const struct host_address
 static void update_rank(const struct host_routes *h, struct host_address *a, struct mono_time now)
 {
 	const struct host_address *old = h->n > 0 ? bsearch(a, h->addresses, h->n, sizeof *a, compare_addresses) : NULL;
-	if (old == NULL) {
+	if (old == NULL || old->lingers) {
 		a->rank = first_rank(h, a);
 		a->rises_at = mono_add_us(now, h->restart_s * UINT64_C(1000000));
 	} else if (old->rank == RANK_SETTLED || mono_is_before(now, old->rises_at)) {
@@ -56,11 +56,36 @@ static void update_rank(const struct host_routes *h, struct host_address *a, str
 	}
 }
 
+// Keeps the routes of VMs that have just left in a live move. Returns the new length of the sorted list `addresses`.
+static uint32_t add_lingering(const struct host_routes *h, struct host_address *addresses, uint32_t n,
+                              struct mono_time now)
+{
+	uint32_t n_all = n;
+	for (uint32_t i = 0; i < h->n; i++) {
+		struct host_address old = h->addresses[i];
+		if (!old.is_moving || !old.is_forwarded)
+			continue;
+		if (!old.lingers)
+			old.lingers_until = mono_add_us(now, ROUTE_LINGER_US);
+		old.lingers = true;
+		old.rank = RANK_UNCONFIRMED;
+		struct host_address *listed = bsearch(&old, addresses, n, sizeof old, compare_addresses);
+		if (!mono_is_before(now, old.lingers_until) || (listed != NULL && listed->is_forwarded))
+			continue;
+		if (listed == NULL)
+			listed = &addresses[n_all++];
+		*listed = old;
+	}
+	qsort(addresses, n_all, sizeof *addresses, compare_addresses);
+	return n_all;
+}
+
 void host_routes_update(struct host_routes *h, struct host_address *addresses, uint32_t n, struct mono_time now)
 {
 	qsort(addresses, n, sizeof *addresses, compare_addresses);
 	for (uint32_t i = 0; i < n; i++)
 		update_rank(h, &addresses[i], now);
+	n = add_lingering(h, addresses, n, now);
 	memory_free(h->addresses);
 	h->addresses = addresses;
 	h->n = n;

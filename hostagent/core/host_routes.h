@@ -15,19 +15,26 @@ enum route_rank {
 	RANK_TAKEN_OVER = 3,
 	RANK_NEW = 6,
 	RANK_SETTLED = 9,
-	RANK_UNCONFIRMED = BIRD_RANK_MAX, // only the saved state says that the address is here
+	RANK_UNCONFIRMED = BIRD_RANK_MAX, // only the saved state says that the address is here, or its VM has just left
 };
 
 // A rank rises by one at a time. After a jump, a leaf could briefly prefer the old route through its twin, and loop.
 #define RANK_STEP_US 2000000
 
+// A VM's route outlasts its live move for this long. Until the new host's route has spread, a router without any would
+// refuse new connections. The old host forwards their packets meanwhile.
+#define ROUTE_LINGER_US 2000000
+
 struct host_address {
 	struct ip_prefix dst;
 	bool is_forwarded; // its port is open
 	bool is_taken_over; // it has come from another host without that host's help. Only read when it first appears
+	bool is_moving; // a live move of its VM is prepared
 	// host_routes_update fills these in.
+	bool lingers; // its VM has left
 	uint8_t rank;
 	struct mono_time rises_at;
+	struct mono_time lingers_until;
 };
 
 struct host_routes {
@@ -39,7 +46,7 @@ struct host_routes {
 };
 
 // Replaces the host's addresses and updates their ranks. `addresses` lists all that are attached now. It must come from
-// memory_array, and `h` takes ownership of it.
+// memory_array with room for h->n more, and `h` takes ownership of it.
 void host_routes_update(struct host_routes *h, struct host_address *addresses, uint32_t n, struct mono_time now);
 
 // Writes the routes in order, and returns their number. `routes` has room for all addresses and prefixes.

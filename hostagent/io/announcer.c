@@ -71,9 +71,8 @@ static struct ip_addr expand(const struct agent_config *c, struct addr_ref ref)
 }
 
 // In a live move, the previous host withdraws its route by itself.
-static bool is_taken_over(const struct announcer *a, const struct ip_addr *dip)
+static bool is_taken_over(const struct announcer *a, const struct dip_info *info)
 {
-	const struct dip_info *info = store_lookup_dip(a->store, dip);
 	if (info == NULL || info->move.other_host[0] != '\0')
 		return false;
 	return dip_info_is_shared(info) || info->move.number >> MOVE_SWITCH_BITS > a->listed_version;
@@ -91,9 +90,11 @@ static struct host_address address_at(const struct announcer *a, const struct da
 {
 	const struct agent_config *c = data_plane_get_config(dp);
 	const struct ip_addr key = expand(c, dip);
+	const struct dip_info *info = store_lookup_dip(a->store, &key);
 	struct host_address address = address_of(expand(c, addr));
 	address.is_forwarded = is_forwarded(dp, port);
-	address.is_taken_over = is_taken_over(a, &key);
+	address.is_taken_over = is_taken_over(a, info);
+	address.is_moving = info != NULL && info->move.other_interface[0] != '\0' && !dip_info_is_shared(info);
 	return address;
 }
 
@@ -222,7 +223,7 @@ static int announce(struct announcer *a, const struct data_plane *dp, bool asks_
 	const struct agent_config *c = data_plane_get_config(dp);
 	if (c == NULL || (a->has_only_members && c->n_networks == 0 && a->joined == 0))
 		return 0;
-	struct host_address *list = memory_array(c->n_dips + c->local_vias.n + c->wholes.n + 2, sizeof *list);
+	struct host_address *list = memory_array(c->n_dips + c->local_vias.n + c->wholes.n + 2 + a->wanted.n, sizeof *list);
 	if (list == NULL)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	if (a->groups != NULL)

@@ -72,6 +72,8 @@ class RefusedRoutes(unittest.TestCase):
         for vm in "vm1-2", "vm2-2":
             self.lab.join(vm, "prod", "shop")
         self.lab.anantactl("vip", "create", "other", "--address", "203.0.113.99", "--port", "80", "--to", "vm1-1:8080")
+        if kind.name == "locator":  # without a DIP that answers, the leader would take all of the host's DIPs out of service
+            self.lab.lab("migrate", "vm1-1", "host2")
         for router in self.topo.routers:
             group = "nodes" if router.kind == "leaf" else "downstream"
             self.configure([router], "ip prefix-list refuse seq 99 permit 0.0.0.0/0 ge 1", "router bgp", "address-family ipv4 unicast",

@@ -27,7 +27,7 @@ static void start_agent(uint32_t restart_s)
 // The host has only this address, or none.
 static void update(const char *address, bool is_taken_over, uint64_t now_ms)
 {
-	struct host_address *list = memory_array(1, sizeof *list);
+	struct host_address *list = memory_array(1 + host.n, sizeof *list);
 	if (address != NULL)
 		*list = (struct host_address){ .dst = prefix(address), .is_forwarded = true, .is_taken_over = is_taken_over };
 	host_routes_update(&host, list, address != NULL, mono_from_us(now_ms * 1000));
@@ -68,6 +68,27 @@ START_TEST(an_address_that_returns_has_its_own_route_until_stale_ones_are_gone)
 	update("10.1.1.5/32", false, 30999);
 	ck_assert_int_eq(rank(true), RANK_RETURNED);
 	update("10.1.1.5/32", false, 31000);
+	ck_assert_int_eq(rank(true), NO_ROUTE);
+}
+END_TEST
+
+START_TEST(the_route_of_a_vm_outlasts_its_live_move_and_ranks_last)
+{
+	start_agent(30);
+	update("10.1.2.5/32", false, 0);
+	host.addresses->is_moving = true;
+	update(NULL, false, 1000);
+	update(NULL, false, 999 + ROUTE_LINGER_US / 1000);
+	ck_assert_int_eq(rank(true), RANK_UNCONFIRMED);
+	update(NULL, false, 1000 + ROUTE_LINGER_US / 1000);
+	ck_assert_int_eq(rank(true), NO_ROUTE);
+
+	update("10.1.2.5/32", false, 10000);
+	host.addresses->is_moving = true;
+	update(NULL, false, 10100);
+	update("10.1.2.5/32", false, 10200); // it resumes here
+	ck_assert_int_eq(rank(true), RANK_NEW);
+	update(NULL, false, 10300); // it stops
 	ck_assert_int_eq(rank(true), NO_ROUTE);
 }
 END_TEST
@@ -113,6 +134,7 @@ START_TEST(at_any_pace_a_rank_outlasts_stale_routes_and_then_rises_in_single_ste
 END_TEST
 
 SUITE_MAIN("host routes", a_host_announces_its_prefixes_and_the_open_addresses_outside_them,
-           an_address_that_returns_has_its_own_route_until_stale_ones_are_gone, saved_state_ranks_last,
+           an_address_that_returns_has_its_own_route_until_stale_ones_are_gone,
+           the_route_of_a_vm_outlasts_its_live_move_and_ranks_last, saved_state_ranks_last,
            without_graceful_restart_routes_have_no_rank,
            at_any_pace_a_rank_outlasts_stale_routes_and_then_rises_in_single_steps)
