@@ -50,7 +50,6 @@ KINDS = [
     Kind("member", lambda lab: f"{dip_of(lab, 'vm2-2')}/32", "dips-unreached", "203.0.113.12", (*NETWORK, "--to", "vm2-2:8080")),
     Kind("network_prefix", lambda _: topology.NETWORK_PREFIX, "vip-undelivered", PRIVATE, (*NETWORK, "--private", "--to", "vm1-2:8080"),
          client="vm2-2", unseen_at=("spine",), routing="locators"),
-    Kind("locator", lambda _: "10.1.2.0/24", "dips-unreached", "203.0.113.13", (*NETWORK, "--to", "vm2-2:8080"), routing="locators"),
 ]
 
 
@@ -72,8 +71,6 @@ class RefusedRoutes(unittest.TestCase):
         for vm in "vm1-2", "vm2-2":
             self.lab.join(vm, "prod", "shop")
         self.lab.anantactl("vip", "create", "other", "--address", "203.0.113.99", "--port", "80", "--to", "vm1-1:8080")
-        if kind.name == "locator":  # without a DIP that answers, the leader would take all of the host's DIPs out of service
-            self.lab.lab("migrate", "vm1-1", "host2")
         for router in self.topo.routers:
             group = "nodes" if router.kind == "leaf" else "downstream"
             self.configure([router], "ip prefix-list refuse seq 99 permit 0.0.0.0/0 ge 1", "router bgp", "address-family ipv4 unicast",
@@ -159,6 +156,20 @@ class RefusedRoutes(unittest.TestCase):
             if re.search(os.environ.get("ANANTA_FAULTS", ""), name):
                 print(name, flush=True)  # a failed case leaves its refusal behind, so it ends the test
                 self.check_case(kind, routers)
+
+    def test_a_host_whose_locators_have_no_route_is_named_and_its_vip_is_down(self) -> None:
+        """With locators, that prefix is the host's only route. No DIP answers there, so the leader takes them all out of service."""
+        kind = Kind("locator", lambda _: "10.1.2.0/24", "route-missing", "203.0.113.13", (*NETWORK, "--to", "vm2-2:8080"), routing="locators")
+        self.up(kind)
+        self.vip = self.create(kind)["vip"]
+        refusal = f"ip prefix-list refuse seq 5 deny {kind.prefix(self.lab)} le 32"
+        self.configure(self.topo.of_kind("spine"), refusal)
+        eventually(lambda: self.lab.ask("vip", "show", self.vip, "--verbose")["status"]["verdict"]["state"] == "down", "the VIP is down")
+        self.assertFalse(self.is_served(kind))
+        findings = json.loads(self.lab.anantactl("-o", "json", "status", check=False).stdout)["findings"]
+        self.assertIn((kind.cause, "host host2"), [(finding["what"], finding["object"]) for finding in findings])
+        self.configure(self.topo.of_kind("spine"), f"no {refusal}")
+        eventually(lambda: self.is_served(kind) and self.verdict() == {"state": "healthy"}, "the VIP is healthy again")
 
 
 def _make_test(kind: Kind):
