@@ -6,7 +6,7 @@
 #include "common/io/os/long_work.h"
 #include "common/model/objects/covered.h"
 
-enum { OVERFLOW_RETRY_MS = 5000 };
+enum { OVERFLOW_RETRY_MS = 5000, COVER_SPREAD_MS = 2000 };
 
 struct slot_route {
 	struct routed_vip vip;
@@ -19,6 +19,7 @@ struct vip_announcer {
 	struct export_loader *loader;
 	uv_idle_t slices;
 	uv_timer_t retry;
+	uv_timer_t cover_spread; // runs while the new routes of networks.prefixes may not have reached all routers
 	uint32_t n_open_handles;
 	bool renews; // until no slot is marked
 	bool sets_all; // when no slot is marked any more; slices write nothing until then
@@ -76,7 +77,9 @@ static uint8_t find_cover_bits(const struct vip_announcer *a, const struct vip_c
 {
 	const struct cluster_settings *s = &a->parts.store->settings;
 	const struct ip_prefix *cover = cluster_settings_network_prefix(s, &vip->vip);
-	return a->relays && s->has_locators && cover != NULL ? cover->bits : 0;
+	if (!a->relays || !s->has_locators || cover == NULL)
+		return 0;
+	return uv_is_active((const uv_handle_t *)&a->cover_spread) ? 0 : cover->bits;
 }
 
 // Updates the slot's VIP in the segment, and returns its route. A segment VIP has one only to carry the community of a
@@ -283,8 +286,16 @@ void vip_announcer_renew_all(struct vip_announcer *a)
 	run(a);
 }
 
+static void on_cover_spread(uv_timer_t *timer)
+{
+	vip_announcer_renew_all(timer->data);
+}
+
+// Routers pass a withdrawal on sooner than a new route, so the private VIPs' own routes must outlast the cover's start.
 void vip_announcer_set_relays(struct vip_announcer *a, bool relays)
 {
+	if (relays && a->has_begun)
+		uv_timer_start(&a->cover_spread, on_cover_spread, COVER_SPREAD_MS, 0);
 	a->relays = relays;
 	a->sets_all = true;
 }
@@ -345,8 +356,9 @@ int vip_announcer_create(uv_loop_t *loop, const struct vip_announcer_parts *part
 	parts->routes->policy = &a->policy;
 	uv_idle_init(loop, &a->slices);
 	uv_timer_init(loop, &a->retry);
-	a->slices.data = a->retry.data = a;
-	a->n_open_handles = 2;
+	uv_timer_init(loop, &a->cover_spread);
+	a->slices.data = a->retry.data = a->cover_spread.data = a;
+	a->n_open_handles = 3;
 	*ret_announcer = a;
 	return 0;
 }
@@ -366,6 +378,7 @@ void vip_announcer_destroy(struct vip_announcer *a)
 	export_loader_destroy(a->loader);
 	uv_close((uv_handle_t *)&a->slices, on_closed);
 	uv_close((uv_handle_t *)&a->retry, on_closed);
+	uv_close((uv_handle_t *)&a->cover_spread, on_closed);
 }
 
 bool vip_announcer_attracts(const struct vip_config *vip, const void *announcer)

@@ -4,6 +4,7 @@
     host2   vm2-1 shop .3    vm2-2 plain
 """
 
+import datetime
 import json
 import pathlib
 import re
@@ -122,6 +123,35 @@ class Locators(unittest.TestCase):
     @long_tier
     def test_a_site_with_both_kinds_of_uplink_changes_over_and_back(self):
         self.check_change_over("--shared-uplinks", 1)
+
+    @long_tier
+    def test_a_private_vip_keeps_its_route_until_that_of_all_networks_has_spread(self):
+        self.begin(False)
+        monitor = self.lab.spawn("router1", "ip", "-ts", "-4", "monitor", "route")
+        self.set_locators(True)
+        self.wait_routes(True)
+        monitor.terminate()
+        lines = monitor.communicate()[0].splitlines()
+        of_cover, of_vip = (datetime.datetime.fromisoformat(next(line for line in lines if re.search(words, line))[1:27])
+                            for words in (f"] {topology.NETWORK_PREFIX}", r"] Deleted \S+\.200 "))
+        self.assertGreater(of_vip - of_cover, datetime.timedelta(seconds=1))
+
+    @long_tier
+    def test_no_connection_to_a_private_vip_fails_while_a_leaf_spine_forgets_its_route(self):
+        self.lab = Labs.make("l", managers=1, muxes=2, hosts=2, vms=1).up("--networks", "bgp", "--leaf-spine", "routed")
+        self.addCleanup(self.lab.down)
+        self.addCleanup(self.lab.reap)
+        self.lab.create_network("prod", "shop")
+        for vm in ("vm1-1", "vm2-1"):
+            self.lab.join(vm, "prod", "shop")
+        self.lab.anantactl("vip", "create", "db", "--network", "prod@shop", "--private", "--address", PRIVATE_VIP[4], "--port", 80, "--to", "vm2-1:8080")
+        eventually(lambda: self.lab.http(PRIVATE_VIP[4], client="vm1-1", timeout=2)["errors"] == [], "the VIP answers")
+        self.sessions = []
+        self.clients = [self.lab.spawn("vm1-1", "python3", f"{TOOLS}/new_connections.py", "--patience", 30, f"{PRIVATE_VIP[4]}:80", stdin=subprocess.PIPE)
+                        for _ in range(8)]
+        self.set_locators(True)
+        eventually(lambda: self.lab.exec("leaf1", "ip", "route", "show", "root", topology.NETWORK_PREFIX).stdout.count("proto") == 1, "one route is left", 90)
+        self.assert_nothing_failed()
 
     def check_change_over(self, *options):
         self.begin(False, *options)

@@ -343,6 +343,7 @@ struct agent_config {
 	bool may_have_whole[AGENT_PORTS_MAX]; // a DIP behind the port has a whole VIP, or had one
 	bool has_egress_limit[AGENT_PORTS_MAX]; // of a DIP behind the port
 	bool is_standby[AGENT_PORTS_MAX]; // a DIP that is elsewhere may come to the port: nothing passes
+	bool hides_loops; // members hear nothing of routing loops that their TCP packets meet (filter/walls.c)
 	bool dhcp_is_off;
 	struct agent_dhcp *dhcp; // as `dips`
 	uint16_t dhcp_of_port[AGENT_PORTS_MAX][2]; // of its lowest DIP of IPv4, and of IPv6: the index + 1; 0: it has none

@@ -221,6 +221,7 @@ void config_add_settings(struct config_build *b)
 	struct agent_config *c = b->config;
 	const struct cluster_settings *settings = &b->store->settings;
 	c->snat_gone_s = settings->snat_gone_s;
+	c->hides_loops = settings->has_locators;
 	c->dhcp_is_off = settings->dhcp_is_off;
 	c->dhcp_renew_s = settings->dhcp_renew_s;
 	config_add_prefixes(&c->no_snat, settings->no_snat, settings->n_no_snat);

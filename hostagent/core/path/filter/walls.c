@@ -212,12 +212,26 @@ static bool is_answer_to_member(const struct agent *a, const struct packet *p, c
 	       is_open_connection(a, &quoted);
 }
 
+// Returns true if a router reports that a TCP packet has run out of hops. While BGP withdraws a private VIP's route, the
+// routers loop for a moment. That error would abort a member's new connection, whose next SYN would get through.
+static bool reports_tcp_loop(const struct packet *p)
+{
+	if (p->kind != PACKET_ERROR || p->error.protocol != IP_PROTO_TCP)
+		return false;
+	const struct icmp_header *icmp = (const struct icmp_header *)(p->frame + p->ip.l4_off);
+	return icmp->type == (p->ip.is_ip6 ? ICMP6_TIME_EXCEEDED : ICMP_TIME_EXCEEDED);
+}
+
 void filter_plain(const struct agent *a, const struct packet *p, struct decision *d)
 {
 	struct plain x;
 	read_plain(p, d->dip, &x);
 	if (d->walls == WALLS_ANSWER && !is_answer_to_member(a, p, &x)) {
 		decide_drop(d, DROP_OUTSIDE_NETWORK);
+		return;
+	}
+	if (d->walls == WALLS_ANSWER && a->config->hides_loops && reports_tcp_loop(p)) {
+		decide_drop(d, DROP_TTL_EXPIRED);
 		return;
 	}
 	if (x.kind == PLAIN_LATER_FRAGMENT ? agent_tracks_fragments(a)

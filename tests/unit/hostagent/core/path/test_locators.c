@@ -138,6 +138,31 @@ START_TEST(a_routers_error_quotes_the_dip_again)
 }
 END_TEST
 
-SUITE_MAIN("agent-locators", only_members_packets_and_tunnels_leave_for_a_locator,
-           a_packet_for_a_locator_of_this_host_gets_its_dip, a_relayed_packet_leaves_its_tunnel_only_at_its_own_member,
+static bool hears_of_loop(bool is_tcp)
+{
+	const struct test_tuple sent = between(WEB_DIP, "198.18.7.200");
+	const struct test_frame quoted = is_tcp ? test_tcp(&sent, TCP_SYN, NULL, 0) : test_udp(&sent, NULL, 20);
+	const struct test_tuple t = between("192.0.2.1", WEB_DIP);
+	struct test_frame error = test_icmp_error(&t, is_ip6 ? ICMP6_TIME_EXCEEDED : ICMP_TIME_EXCEEDED, 0, &quoted, 64);
+	return members_pass(&f, MEMBERS_UPLINK, &error).verdict == AGENT_TO_VM;
+}
+
+START_TEST(with_locators_a_routing_loop_aborts_no_connection_and_traceroute_works)
+{
+	for (int family = 0; family < 2; family++) {
+		begin(family);
+		ck_assert(hears_of_loop(true));
+		struct change settings = { .key.kind = OBJECT_SETTINGS, .settings = f.store.settings };
+		settings.settings.has_locators = true;
+		fixture_change(&f, settings);
+		ck_assert(!hears_of_loop(true));
+		ck_assert(hears_of_loop(false));
+		fixture_fini(&f);
+	}
+}
+END_TEST
+
+SUITE_MAIN("agent-locators", with_locators_a_routing_loop_aborts_no_connection_and_traceroute_works,
+           only_members_packets_and_tunnels_leave_for_a_locator, a_packet_for_a_locator_of_this_host_gets_its_dip,
+           a_relayed_packet_leaves_its_tunnel_only_at_its_own_member,
            a_muxs_probe_gets_the_dip_inside_too_but_a_routed_packet_does_not, a_routers_error_quotes_the_dip_again)
