@@ -69,6 +69,15 @@ class Nodes(ApiTest):
             self.assertEqual(self.operator.patch(path, {field.partition("[")[0]: value}, expect=400)["field"], field)
         self.operator.patch(path, {}, expect=400)
 
+    def test_a_host_gets_a_further_prefix_and_loses_it(self):
+        path = "/v1/hosts/host1/prefixes"
+        self.operator.patch(path, {}, expect=400)
+        self.viewer.patch(path, {"add": "10.9.0.0/24"}, expect=403)
+        self.assertEqual(self.operator.patch(path, {"add": "10.9.0.0/24"})["result"], "set")
+        self.assertEqual(self.viewer.get("/v1/hosts/host1")["added_prefixes"], ["10.9.0.0/24"])
+        self.operator.patch(path, {"remove": "10.9.0.0/24"})
+        self.assertFalse(self.viewer.get("/v1/hosts/host1").json.get("added_prefixes"))
+
     def test_the_dry_run_of_a_hosts_drain_foretells_the_drain(self):
         path = "/v1/hosts/host1/drain"
         self.addCleanup(self.operator.delete, path)

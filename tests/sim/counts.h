@@ -34,7 +34,7 @@ enum cause {
 	X(EXPLAINED,                                                                                                          \
 	  "explained_wrongly") /* a packet went another way than a mux or an agent had said when it was asked */              \
 	X(NETWORK, "crossed_networks") /* a VM got a packet of another network, or with a wrong address */                    \
-	X(LOCATOR, "stale_locator_delivered") /* a packet for one member reached another one */                               \
+	X(LOCATOR, "stale_locator_delivered") /* a packet reached another member */                                           \
 	X(STUCK, "snat_stuck") /* something waits still, or differs from the managers' state, when all is quiet */            \
 	X(OWN_ADDRESS, "own_address") /* with --filters: a reply left with the address of its server instead of the VIP */
 

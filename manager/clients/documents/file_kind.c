@@ -23,8 +23,8 @@ static const char *const top_keys[] = { "vip",    "vips",  "tenant",   "endpoint
 	                                    "groups", "rules", "settings", NULL };
 
 // The first key within "networks", in the settings or in a list of networks.
-static const char *const network_keys[] = { "prefixes", "resolvers", "snat_to_open", "network", "tenant",
-	                                        "subnets",  "dns",       "routes",       "outside", NULL };
+static const char *const network_keys[] = { "prefixes", "locators", "resolvers", "snat_to_open", "network", "tenant",
+	                                        "subnets",  "dns",      "routes",    "outside",      NULL };
 
 // Keys at the top of a play of Ansible.
 static const char *const play_keys[] = { "hosts", "import_playbook", "ansible.builtin.import_playbook", NULL };

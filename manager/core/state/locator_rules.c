@@ -15,7 +15,7 @@ static const struct locator_rest *lookup_rest(const struct store *store, const s
 	return store_lookup(store, &key);
 }
 
-// Returns prefix i of a host, or NULL after the last one. Those of its agent come before those that operators have added.
+// Returns prefix i of a host, or NULL after the last one. Its agent's prefixes come before the added ones.
 static const struct ip_prefix *prefix_at(const struct node_info *host, uint32_t i)
 {
 	if (host == NULL || i >= host->n_prefixes + host->n_added_prefixes)

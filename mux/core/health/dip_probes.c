@@ -169,6 +169,7 @@ static bool begin_test(struct dip_probes *p, struct dip_test *t, const struct st
 		return false;
 	}
 	t->tunnel_dst = dip_info_tunnel_dst(dip);
+	t->probed = dip_info_has_via(dip) ? dip->via : dip->dip;
 	const bool is_hopeless = lacks_family(p, dip, host);
 	if (!is_hopeless && (path_families_of_host(host) >> family_of(&t->tunnel_dst) & 1) != 0)
 		return true;
@@ -257,9 +258,7 @@ uint32_t dip_probes_step(struct dip_probes *p, const struct store *store, struct
 		if (!is_busy && !begin_next_test(p, t, store, &n_looks, now))
 			continue;
 		t->n_sent++;
-		// The worker finds a member's locator itself. Only a via has the other family.
-		const bool has_via = family_of(&t->tunnel_dst) != family_of(&t->dip);
-		ret_probes[n++] = (struct path_note){ .addr = pin_addr_from_ip6(has_via ? t->tunnel_dst.bytes : t->dip.bytes),
+		ret_probes[n++] = (struct path_note){ .addr = pin_addr_from_ip6(t->probed.bytes),
 			                                  .stamp_us = now.us,
 			                                  .cookie = PATH_COOKIE_OF_DIP | (uint32_t)(t - p->tests) };
 	}

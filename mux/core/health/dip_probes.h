@@ -21,6 +21,7 @@
 struct dip_test {
 	struct ip_addr dip; // unspecified: the test is free
 	struct ip_addr tunnel_dst;
+	struct ip_addr probed; // the DIP or its via. The worker finds a member's locator itself
 	uint64_t began_us;
 	uint32_t n_sent;
 };

@@ -127,12 +127,14 @@ static int check_no_locator(struct api_call *call, const char *host, const struc
 static int try_edit_prefixes(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	const bool adds = json_given(args, "add") != NULL;
+	const char *field = adds ? "add" : "remove";
 	struct ip_prefix prefix;
 	struct object_key key;
+	struct error why;
 	if (adds == (json_given(args, "remove") != NULL))
 		return api_refuse(call, "the request needs either add or remove");
-	if (typed_prefix_parse(json_get_text(args, adds ? "add" : "remove"), &prefix, &call->err) != 0)
-		return api_bad_request(call);
+	if (typed_prefix_parse(json_get_text(args, field), &prefix, &why) != 0)
+		return api_refuse(call, "%s: %s", field, why.text);
 	if (node_fetch(call, args, OBJECT_HOST, &key) != 0)
 		return call->err.code;
 	if (!adds && check_no_locator(call, key.name, &prefix) != 0)
