@@ -524,7 +524,6 @@ static const struct field settings_fields[] = {
 	  .text = "addresses that nothing else uses. Each private subnet takes a block of its size from them" },
 	{ "locators", .type = FIELD_FLAG, AT(cluster_settings, has_locators), .group = "networks", .example = "true",
 	  .since = "0.7.0", .feature = FEATURE_LOCATORS, .is_alternative = true,
-	  .if_null = "each member needs a route of its own",
 	  .text =
 	      "members are reached at [addresses of their hosts' prefixes](../guides/networks.md#locators), and need no "
 	      "routes of their own" },

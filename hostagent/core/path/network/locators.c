@@ -131,6 +131,8 @@ static void restore_quote(const struct agent_config *c, const struct header *h)
 	if (off == 0 || !agent_config_is_in_networks(c, h->dst, h->is_ip6))
 		return;
 	const struct header quoted = read_packet(h->ip + off, end - off);
+	if (quoted.ip == NULL)
+		return;
 	const struct addr_ref dip = lookup_dst(c, &c->located, &quoted);
 	if (!addr_ref_is_none(dip))
 		address_nat_rewrite_quoted(h->ip, end, NAT_DESTINATION, bytes_of(c, &dip));

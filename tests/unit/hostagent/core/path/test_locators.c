@@ -133,6 +133,9 @@ START_TEST(a_routers_error_quotes_the_dip_again)
 		                   too_big(WEB_DIP, datagram(WEB_DIP, FAR_DIP)));
 		const struct test_frame of_plain_vm = too_big("10.1.1.11", datagram("10.1.1.11", FAR_LOCATOR));
 		assert_received_as(of_plain_vm, of_plain_vm);
+		struct test_frame garbage = datagram(WEB_DIP, FAR_LOCATOR);
+		test_data(&garbage)[ETH_BYTES] = 0; // no IP version
+		assert_received_as(too_big(WEB_DIP, garbage), too_big(WEB_DIP, garbage));
 		fixture_fini(&f);
 	}
 }
