@@ -73,13 +73,14 @@ static void update_segment(struct vip_announcer *a, uint32_t slot, const struct 
 }
 
 // Returns the length of the prefix of networks.prefixes whose route brings this private VIP, or 0 if it needs its own.
-static uint8_t find_cover_bits(const struct vip_announcer *a, const struct vip_config *vip)
+static uint8_t find_cover_bits(const struct vip_announcer *a, uint32_t slot, const struct vip_config *vip)
 {
 	const struct cluster_settings *s = &a->parts.store->settings;
 	const struct ip_prefix *cover = cluster_settings_network_prefix(s, &vip->vip);
 	if (!a->relays || !s->has_locators || cover == NULL)
 		return 0;
-	return uv_is_active((const uv_handle_t *)&a->cover_spread) ? 0 : cover->bits;
+	const bool has_own_route = a->routes[slot].is_announced && a->routes[slot].vip.cover_bits == 0;
+	return has_own_route && uv_is_active((const uv_handle_t *)&a->cover_spread) ? 0 : cover->bits;
 }
 
 // Updates the slot's VIP in the segment, and returns its route. A segment VIP has one only to carry the community of a
@@ -100,9 +101,11 @@ static struct slot_route decide(struct vip_announcer *a, uint32_t slot)
 	const struct rule_set rules = export_policy_hold(&a->policy, &vip->announced);
 	if (rule_set_is_empty(&rules))
 		return (struct slot_route){ 0 };
-	const struct routed_vip routed = {
-		.vip = vip->vip, .way = way, .bits = vip->vm.prefix_bits, .cover_bits = find_cover_bits(a, vip), .rules = rules
-	};
+	const struct routed_vip routed = { .vip = vip->vip,
+		                               .way = way,
+		                               .bits = vip->vm.prefix_bits,
+		                               .cover_bits = find_cover_bits(a, slot, vip),
+		                               .rules = rules };
 	return (struct slot_route){ .vip = routed, .is_announced = true };
 }
 
