@@ -53,6 +53,13 @@ void trace(const char *format, ...)
 
 // ---- Static variables ----
 
+// Undoes RELRO, so that a restart can reset the whole segment. With `-z norelro`, Debian 12's mold can loop forever.
+static void make_writable(uint8_t *at, size_t n_bytes)
+{
+	const size_t into_page = (uintptr_t)at % (size_t)getpagesize();
+	CHECK(mprotect(at - into_page, n_bytes + into_page, PROT_READ | PROT_WRITE) == 0);
+}
+
 static int save_segments(struct dl_phdr_info *info, size_t size, void *user)
 {
 	struct image *image = user;
@@ -65,6 +72,8 @@ static int save_segments(struct dl_phdr_info *info, size_t size, void *user)
 		if (!is_data && h->p_type != PT_TLS)
 			continue;
 		uint8_t *at = (uint8_t *)(info->dlpi_addr + h->p_vaddr); // NOLINT(performance-no-int-to-ptr)
+		if (is_data)
+			make_writable(at, h->p_memsz);
 		void *copy = malloc(h->p_filesz + 1);
 		CHECK(copy != NULL && image->n_segments < SEGMENTS_MAX);
 		memcpy(copy, at, h->p_filesz);
