@@ -5,6 +5,7 @@
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
+#include "hostagent/core/path/network/locators.h"
 
 #define MUX "10.0.0.31"
 
@@ -208,7 +209,7 @@ static void route(struct two_hosts *w, const struct agent_packet *p)
 		flight.host = strcmp(dip, "10.1.2.11") == 0;
 	} else {
 		CHECK(w->is_ip6 == ip.is_ip6);
-		flight.host = is_addr(to, w, "10.1.2.11");
+		flight.host = is_addr(to, w, "10.1.2.11") || is_addr(to, w, TWO_HOSTS_LOCATOR);
 	}
 	w->n_by_mux += flight.is_by_mux;
 	w->n_direct += !flight.is_by_mux;
@@ -284,6 +285,7 @@ void two_hosts_arrive(struct two_hosts *w, uint32_t host, struct test_frame fram
 		return;
 	eth->src = TEST_MAC_A;
 	eth->dst = TEST_MAC_B;
+	CHECK(locators_from_uplink(w->hosts[host].config, test_data(&frame), frame.len) == 0);
 	struct agent_packet p = fixture_inbound(&w->hosts[host], &frame);
 	finish(w, host, &p);
 }

@@ -13,6 +13,7 @@
 
 #define TWO_HOSTS_FLIGHTS 4096
 #define TWO_HOSTS_GOT 4096
+#define TWO_HOSTS_LOCATOR "10.1.2.251" // the network brings it to host 1
 
 struct flight {
 	uint64_t due_us;

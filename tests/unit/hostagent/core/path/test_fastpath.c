@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/memory.h"
 #include "common/packet/ethernet.h"
 #include "hostagent/core/path/fastpath/fastpath.h"
 #include "hostagent/core/path/conntrack/flows.h"
@@ -283,6 +284,51 @@ START_TEST(the_kill_switch_takes_a_flow_back_and_breaks_nothing)
 	ck_assert_uint_eq(w.n_direct, before);
 	ck_assert_uint_eq(w.n_by_mux, 5);
 	ck_assert_uint_eq(n_direct(0) + n_direct(1), 0);
+	two_hosts_fini(&w);
+}
+END_TEST
+
+// The server becomes a member of a network in which it keeps its address.
+static void make_server_a_member(void)
+{
+	const struct ip_prefix block = { test_addr("10.1.2.0"), 25 };
+	struct agent_fixture *f = &w.hosts[1];
+	struct change settings = { .key.kind = OBJECT_SETTINGS, .settings = f->store.settings };
+	settings.settings.n_network_prefixes = 1;
+	settings.settings.network_prefixes[0] = block;
+	fixture_change(f, settings);
+	struct network *n = memory_array(1, sizeof *n);
+	*n = (struct network){ .name = "prod", .tenant = "store", .n_subnets = 1, .n_blocks = 1 };
+	n->subnets[0] = n->blocks[0] = block;
+	ck_assert_int_eq(network_validate(n, NULL), 0);
+	fixture_change(f, (struct change){ .key = object_key_of_addr(OBJECT_NETWORK, &n->id), .network = n });
+}
+
+static void set_servers_locator(struct ip_addr locator)
+{
+	struct change c = test_put_dip("10.1.2.11", "host2", "vm1");
+	c.dip.locator = locator;
+	c.dip.locator_stage = ip_addr_is_unspecified(&locator) ? LOCATOR_NONE : LOCATOR_ALONE;
+	fixture_change(&w.hosts[1], c);
+}
+
+// The client's host knows the locator only from the handshake. So only the server's host can end its use.
+START_TEST(a_flow_returns_to_the_muxes_when_its_vm_gives_up_its_locator)
+{
+	set_up(false);
+	make_server_a_member();
+	set_servers_locator(test_addr(TWO_HOSTS_LOCATOR));
+	struct connection c = to_port(40000, 80);
+	shake_hands(&c);
+	talk(&c);
+	ck_assert_uint_eq(n_direct(0) + n_direct(1), 2);
+	set_servers_locator((struct ip_addr){ 0 });
+	server_says(&c, TCP_ACK, 8001, 1101, 0);
+	ck_assert_uint_eq(n_direct(1), 0);
+	for (uint32_t ms = 0; ms < 2 * FASTPATH_FELL_BACK_MS; ms++)
+		server_says(&c, TCP_ACK, 8001, 1101, 0);
+	ck_assert_uint_eq(n_direct(0), 0);
+	talk(&c);
 	two_hosts_fini(&w);
 }
 END_TEST
@@ -1052,8 +1098,8 @@ START_TEST(a_plain_flow_with_remote_port_0_gets_no_state)
 }
 END_TEST
 
-SUITE_MAIN("fastpath", under_keys_of_hosts_connections_go_direct_as_before,
-           a_stolen_key_names_no_way_by_an_offer_or_an_accept,
+SUITE_MAIN("fastpath", a_flow_returns_to_the_muxes_when_its_vm_gives_up_its_locator,
+           under_keys_of_hosts_connections_go_direct_as_before, a_stolen_key_names_no_way_by_an_offer_or_an_accept,
            a_vm_that_speaks_again_is_heard_though_its_flow_goes_direct,
            a_look_up_after_a_pause_is_another_one_also_with_a_state_of_fastpath,
            a_connection_whose_vm_sees_another_client_port_goes_direct, after_the_handshake_nothing_passes_a_mux,
