@@ -34,7 +34,8 @@ class Managers:
         self.began = ""  # "2026-12-22T17:26:20.174Z", as answers have times
         self.authority = f"{directory}/authority"
         self.has_issuer = authority is not None
-        self.environment_of_daemons = dict(os.environ)
+        self.clock = {}  # the variables that set a program's clock
+        self.client = f"{binaries}/anantactl"
         self.environment = {**os.environ, "ANANTA_TLS": f"{self.authority}/operator-check",
                             "ANANTA_MANAGERS": ",".join(f"{address}:{API_PORT}" for address in ADDRESSES.values())}
         if authority:
@@ -50,12 +51,17 @@ class Managers:
             self.anantactl("pki", "issue", identity, "--authority", self.authority)
 
     def set_clock(self, time_s):
-        """Their wall clock is set back to this time (tests/chaos/faults.c)."""
+        """Sets the wall clock of the managers and of their clients back to this time (tests/chaos/faults.c).
+
+        The managers renew their certificates for a week by that clock, so a client with the real clock would refuse them a week later. The static
+        anantactl loads no library, so its dynamic twin is the client."""
         library = os.path.realpath(f"{self.binaries}/../lib/libananta-faults.so")
-        assert os.path.exists(library), f"{library} is missing; build the target ananta-faults"
+        self.client = f"{self.binaries}/anantactl-dynamic"
+        assert os.path.exists(library) and os.path.exists(self.client), "build the targets ananta-faults and anantactl-dynamic"
         with open(f"{self.directory}/faults", "w", encoding="ascii") as file:
             file.write(f"clock={int((time_s - time.time()) * 1000)}\n")
-        self.environment_of_daemons.update(LD_PRELOAD=library, RUNTIME_DIRECTORY=self.directory)
+        self.clock = {"LD_PRELOAD": library, "RUNTIME_DIRECTORY": self.directory}
+        self.environment.update(self.clock)
 
     def _configure(self, number, log):
         authority, data = self.authority, f"{self.directory}/data{number}"
@@ -74,7 +80,7 @@ class Managers:
         for number in ADDRESSES:
             with open(f"{self.directory}/log{number}", "wb") as log:
                 argv = [f"{self.binaries}/ananta-manager", "--config", f"{self.directory}/manager{number}.json"]
-                self.children[number] = subprocess.Popen(argv, env=self.environment_of_daemons, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+                self.children[number] = subprocess.Popen(argv, env={**os.environ, **self.clock}, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         try:
             self._wait_until_one_leads()
         except BaseException:
@@ -104,7 +110,7 @@ class Managers:
         return "".join(words)
 
     def run(self, *arguments, timeout_s=DEADLINE_S):
-        return subprocess.run([f"{self.binaries}/anantactl", "--timeout", str(timeout_s), *arguments], env=self.environment, stdin=subprocess.DEVNULL,
+        return subprocess.run([self.client, "--timeout", str(timeout_s), *arguments], env=self.environment, stdin=subprocess.DEVNULL,
                               capture_output=True, text=True, check=False)
 
     def anantactl(self, *arguments):

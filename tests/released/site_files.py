@@ -29,8 +29,10 @@ def make_interface():
         subprocess.run(["ip", "-batch", "-"], input=f"{script}route add default via 192.0.2.1\n", text=True, check=True)
 
 
-def dry_run(binaries, words, files=None):
-    """Runs `init`, `join` or `reset` with --dry-run. `files` is the directory that it finds as /etc/ananta."""
+def dry_run(binaries, words, files=None, client=None, variables=None):
+    """Runs `init`, `join` or `reset` with --dry-run. `files` is the directory that it finds as /etc/ananta.
+
+    `client` replaces anantactl, and `variables` extend its environment."""
     make_interface()
     with tempfile.TemporaryDirectory() as scratch:
         os.mkdir(f"{scratch}/etc")
@@ -40,9 +42,9 @@ def dry_run(binaries, words, files=None):
             shutil.copytree(files, f"{scratch}/etc/ananta")
         pathlib.Path(scratch, "systemctl").write_text(SYSTEMCTL, encoding="ascii")
         os.chmod(f"{scratch}/systemctl", 0o755)
-        return subprocess.run(["unshare", "--mount", "sh", "-c", MACHINE, scratch, f"{binaries}/anantactl", "-o", "json", *words, "--dry-run"],
-                              env={"PATH": f"{scratch}:{binaries}:{os.environ['PATH']}"}, stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                              check=False)
+        return subprocess.run(["unshare", "--mount", "sh", "-c", MACHINE, scratch, client or f"{binaries}/anantactl", "-o", "json", *words, "--dry-run"],
+                              env={"PATH": f"{scratch}:{binaries}:{os.environ['PATH']}", **(variables or {})}, stdin=subprocess.DEVNULL,
+                              capture_output=True, text=True, check=False)
 
 
 def problems(binaries, release):

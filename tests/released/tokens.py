@@ -1,7 +1,7 @@
 """The secrets that a release has printed keep their rights, and revoked ones stay refused.
 
-tokens/ in data.tar.xz has a manager's log, the cluster's authority, and secrets.json. Tokens expire, so the managers and the gateway run with their
-clocks set back to the day of the release.
+tokens/ in data.tar.xz has a manager's log, the cluster's authority, and secrets.json. Tokens expire, so all programs run with their clocks set
+back to the day of the release.
 """
 
 import contextlib
@@ -42,7 +42,7 @@ def gateway_of(cluster):
     config = pathlib.Path(cluster.directory, "gateway.json")
     config.write_text(json.dumps({"managers": cluster.environment["ANANTA_MANAGERS"].split(","), "tls": f"{cluster.authority}/gateway-gw1", "plain": True,
                                   "listen": GATEWAY, "limits": {"managers_ms": 60000}}), encoding="utf-8")
-    with subprocess.Popen([f"{cluster.binaries}/ananta-gateway", "--config", config], env=cluster.environment_of_daemons, stderr=subprocess.DEVNULL) as child:
+    with subprocess.Popen([f"{cluster.binaries}/ananta-gateway", "--config", config], env={**os.environ, **cluster.clock}, stderr=subprocess.DEVNULL) as child:
         try:
             deadline = time.monotonic() + managers.DEADLINE_S
             while not is_ready():
@@ -55,7 +55,8 @@ def gateway_of(cluster):
 
 def join(cluster, token):
     return site_files.dry_run(cluster.binaries, ["--timeout", str(managers.DEADLINE_S), "join", f"{managers.ADDRESSES[1]}:{managers.API_PORT}",
-                                                 "--name", "late", "--interface", site_files.INTERFACE, "--token", token])
+                                                 "--name", "late", "--interface", site_files.INTERFACE, "--token", token], client=cluster.client,
+                              variables=cluster.clock)
 
 
 def use_secret(cluster, secret):
@@ -69,7 +70,8 @@ def use_secret(cluster, secret):
                       "--address", site_files.ADDRESS)
     config = pathlib.Path(cluster.directory, "kubernetes.json")
     config.write_text(json.dumps({"join": str(directory)}), encoding="utf-8")
-    yield subprocess.run([f"{cluster.binaries}/ananta-kubernetes", "--config", config, "--check-config"], capture_output=True, text=True, check=False)
+    yield subprocess.run([f"{cluster.binaries}/ananta-kubernetes", "--config", config, "--check-config"], env={**os.environ, **cluster.clock},
+                         capture_output=True, text=True, check=False)
 
 
 def problems_of(cluster, secrets):

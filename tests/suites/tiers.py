@@ -76,7 +76,7 @@ COMMANDS = {
     "soak-servers": ("tests/soak/run servers", ALONE, []),
     "soak-pair": ("tests/soak/run pair", ALONE, []),
     "soak-cloud": ("tests/soak/run cloud", ALONE, []),
-    "released": ("tests/released/check", LAB, [*PROGRAMS, "ananta-faults"]),
+    "released": ("tests/released/check", LAB, [*PROGRAMS, "ananta-faults", "anantactl-dynamic"]),
     "behaviour": ("tests/released/compare --episodes 1", LAB, PROGRAMS),
     "behaviour-0.3.0": ("tests/released/compare --release 0.3.0 --episodes 30", LAB, PROGRAMS),
     "reasons": ("tests/released/reasons", LAB, ["test-manager-cluster-reasons"]),
