@@ -39,6 +39,7 @@ ananta_pure_library(agent_core SOURCES
   core/path/burst/syn.c
   core/path/cache/agent_cache.c
   core/path/cache/agent_punts.c
+  core/path/cache/reach.c
   core/path/cache/record_sync.c
   core/path/cache/services.c
   core/path/cache/special_flows.c

@@ -112,6 +112,7 @@ static int start_data_plane(struct program *p, struct error *err)
 		.probe_address = c->probe_address,
 		.probe_address6 = c->probe_address6,
 		.cache = shared_uplink_cache(p->shared),
+		.vm_filter = { shared_uplink_vm_filter(p->shared), shared_uplink_is_bypassed },
 		.before_ports = shared_uplink_fetch_reports,
 		.user = p->shared,
 	};

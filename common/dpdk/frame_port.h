@@ -65,6 +65,8 @@ struct frame_port {
 		*trouble; // what is wrong with the device or its other end, in words for operators; NULL: nothing is known
 	bool wants_large; // the device takes large frames as they are: merging pays
 	bool takes_tunnels; // also those with an outer header
+	uint32_t filtered_link; // of a VM: the interface on which a filter carries its packets (packet_filter.h), or 0
+	bool is_veth; // of such a port
 	struct frame_port *next_queue; // of an uplink: the same device for the next worker, or NULL
 	struct frame_port_counters counters;
 };

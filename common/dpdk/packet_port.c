@@ -22,6 +22,7 @@
 #include "common/dpdk/packet_vlan.h"
 #include "common/dpdk/port.h"
 #include "common/dpdk/sockets/packet_ring.h"
+#include "common/io/netlink/kernel_claims.h"
 #include "common/model/released_texts.h"
 #include "common/packet/offload/gso.h"
 #include "common/packet/offload/refragment.h"
@@ -655,6 +656,8 @@ static int open_port(struct packet_buffers *b, struct netlink *nl, const char *i
 {
 	struct packet_vlan vlan;
 	int code = packet_vlan_find(nl, interface, &vlan, err);
+	if (code == 0 && vlan.id == 0) // the new socket takes all frames
+		kernel_claim_ingress(vlan.link.index, 0);
 	if (code == 0)
 		code = prepare_link(nl, vlan.interface, &vlan.link, err);
 	if (code != 0)

@@ -1,4 +1,4 @@
-// Decapsulates a client's packet from a mux's tunnel, and translates it for the machine.
+// Decapsulates a client's packet from a mux's tunnel, and translates it for the machine or a VM.
 //
 // Its steps are global functions that take only the frame and numbers, and each parses what it needs. So their stacks
 // do not add up, and even Linux 5.10 checks each of them only once.
@@ -165,10 +165,10 @@ static __always_inline enum punt_reason decap_later(struct __sk_buff *skb, struc
 	return PUNT_NONE;
 }
 
-// Outcomes in addition to the punt reasons. Among those, PUNT_NONE means that the packet is ready for the machine.
+// Outcomes in addition to the punt reasons. Among those, PUNT_NONE means that the packet can be delivered.
 enum { NO_PLAIN_TUNNEL = PUNT_END, FIRST_PACKET, CARRIED_SPECIAL };
 
-// The result of decap_known, in one word. The last two fields belong to FIRST_PACKET.
+// The result of decap_known, in one word. `record` belongs to FIRST_PACKET.
 union finding {
 	struct {
 		__u32 outcome : 8;
@@ -178,6 +178,15 @@ union finding {
 	__u64 word;
 };
 
+// Returns true if this is a large frame that must not reach the entry's receiver with the mark of a tunnel.
+// `e` may be NULL.
+static __always_inline bool refuses_large(const struct __sk_buff *skb, const struct cache_entry *e)
+{
+	if (skb->gso_size == 0)
+		return false;
+	return e != NULL && e->link != 0 ? (e->traits & CACHE_TAKES_LARGE) == 0 : may_be_forwarded();
+}
+
 // Decapsulates a packet by the port entry at `place`, if its flow has a permit. Returns PUNT_NONE if it has done so,
 // FIRST_PACKET if the packet may open a flow, and otherwise the punt reason.
 static __always_inline __u32 decap_by_port(struct __sk_buff *skb, struct packet *p, const struct flow_info *info,
@@ -185,6 +194,8 @@ static __always_inline __u32 decap_by_port(struct __sk_buff *skb, struct packet 
 {
 	struct flow f;
 	const struct cache_entry *e = entry_at(place);
+	if (refuses_large(skb, e))
+		return PUNT_LARGE_FRAME;
 	if (e == NULL)
 		return PUNT_NO_ENTRY;
 	if (must_wait(info))
@@ -208,6 +219,8 @@ static __always_inline __u32 decap_by_port(struct __sk_buff *skb, struct packet 
 static __always_inline __u32 decap_by_flow(struct __sk_buff *skb, struct packet *p, const struct flow_info *info,
                                            struct cache_entry *e)
 {
+	if (refuses_large(skb, e))
+		return PUNT_LARGE_FRAME;
 	const enum punt_reason reason = check_steady(skb, e, info);
 	if (reason != PUNT_NONE)
 		return reason;
@@ -256,18 +269,14 @@ static __always_inline enum punt_reason check_inner(struct __sk_buff *skb, const
 	reason = check_tunnel(outer, p, info);
 	if (reason != PUNT_NONE)
 		return reason;
-	if (is_large_udp(skb, p))
-		return PUNT_LARGE_FRAME;
-	if (skb->gso_size != 0 && may_be_forwarded())
-		return PUNT_LARGE_FRAME;
-	return PUNT_NONE;
+	return is_large_udp(skb, p) ? PUNT_LARGE_FRAME : PUNT_NONE;
 }
 
-// Returns true if a tunnel goes to the machine's own address, is no fragment and has no options.
+// Returns true if a tunnel is no fragment and has no options.
 // `p` gets the outer header, which the caller knows to be that of a tunnel.
 static __always_inline bool is_plain_tunnel(struct __sk_buff *skb, bool is_ip6, union ip_start *outer, struct packet *p)
 {
-	if (!parse_ip(skb, ETH_BYTES, is_ip6, p) || !addr_equal(&p->dst, &settings.own[is_ip6]))
+	if (!parse_ip(skb, ETH_BYTES, is_ip6, p))
 		return false;
 	if (is_ip6 != addr_is_ip6(&p->src) || is_ip6 != addr_is_ip6(&p->dst)) // mapped, and so no mux's tunnel
 		return false;
@@ -282,6 +291,26 @@ static __always_inline bool read_inner_flow_info(struct __sk_buff *skb, bool is_
 	       flow_info_init(info, p, CACHE_UNWRAP);
 }
 
+// Returns true if a flow's own entry holds for a tunnel to this address. A VM that sees the VIP itself, or that has a
+// via, does not have the tunnel's destination in its entries.
+static __always_inline bool takes_tunnel_to(const struct cache_entry *e, const struct shared_addr *tunnel_dst)
+{
+	const struct shared_addr at_vm = addr_of_words(e->addr);
+	if (e->link == 0)
+		return is_own(tunnel_dst);
+	return (e->traits & CACHE_IS_BARE) == 0 && (addr_equal(tunnel_dst, &at_vm) || agent_takes(tunnel_dst));
+}
+
+// Returns the place of the port entry for a flow's destination and its tunnel's, or NO_PLACE.
+SUBPROGRAM int find_serve_place(const struct cache_key *of_flow, const struct shared_addr *tunnel_dst)
+{
+	const struct cache_head *head = find_head();
+	if (of_flow == NULL || tunnel_dst == NULL || head == NULL)
+		return NO_PLACE;
+	const struct cache_key key = cache_serve_key(of_flow, tunnel_dst);
+	return find_place(&key, cache_hash(&key, head->seed));
+}
+
 // Decapsulates and translates a packet of a known flow. Any other packet stays as it is. Returns a union finding.
 static __always_inline __u64 decap_known(struct __sk_buff *skb, bool is_ip6)
 {
@@ -292,15 +321,17 @@ static __always_inline __u64 decap_known(struct __sk_buff *skb, bool is_ip6)
 		return NO_PLAIN_TUNNEL;
 	if (!is_mux(&p.src, is_ip6 ? outer.bytes[7] : outer.bytes[8]))
 		return PUNT_NOT_FROM_MUX;
+	const struct shared_addr tunnel_dst = p.dst;
 	if (!read_inner_flow_info(skb, is_ip6, &p, &info))
 		return NO_PLAIN_TUNNEL;
 	const enum punt_reason reason = check_inner(skb, &outer, &p, &info);
 	if (reason != PUNT_NONE)
 		return reason;
-	struct cache_entry *e = find_flow_entry(&info);
-	if (e != NULL)
-		return decap_by_flow(skb, &p, &info, e);
-	const __u32 place = find_port_place(&info.key);
+	__u32 place = find_flow_place(&info);
+	struct cache_entry *e = place != (__u32)NO_PLACE ? entry_at(place) : NULL;
+	if (e != NULL && takes_tunnel_to(e, &tunnel_dst))
+		return (union finding){ { decap_by_flow(skb, &p, &info, e), place, 0 } }.word;
+	place = find_serve_place(&info.key, &tunnel_dst);
 	const __u32 outcome = decap_by_port(skb, &p, &info, place);
 	return (union finding){ { outcome, place, p.record } }.word;
 }
@@ -326,16 +357,12 @@ __noinline int stamp_tunnel_punt_seq(struct __sk_buff *skb, enum punt_reason rea
 }
 
 // Returns the permit with which the worker delivers a packet, or 0.
-static __always_inline __u64 cache_read_permit(struct __sk_buff *skb, const struct packet *p)
+static __always_inline __u64 cache_read_permit(struct __sk_buff *skb)
 {
 	__u64 permit = 0;
 	if (!has_cache())
 		return 0;
 	if (bpf_skb_load_bytes(skb, offsetof(struct ethernet, src), &permit, MAC_BYTES) != 0)
 		return 0;
-	if ((permit & 1) == 0) // it is a real MAC address
-		return 0;
-	if (needs_worker(p))
-		return 0;
-	return permit;
+	return (permit & 1) != 0 ? permit : 0; // no real source has that bit
 }

@@ -4,8 +4,8 @@
 #include "common/packet/signed/path_probe.h"
 #include "hostagent/bpf/aliases.h"
 #include "hostagent/bpf/opening.h"
-#include "hostagent/bpf/reply.h"
 #include "hostagent/bpf/reports.h"
+#include "hostagent/bpf/vms.h"
 
 struct {
 	__uint(type, BPF_MAP_TYPE_ARRAY);
@@ -57,26 +57,46 @@ SUBPROGRAM int is_for_agent(struct __sk_buff *skb, const struct packet *p)
 	return agent_takes(&p->src);
 }
 
-// Returns PUNT_NONE if the cache has done the agent's work. Otherwise the frame is unchanged.
-static __always_inline __u32 decap_by_cache(struct __sk_buff *skb)
+// Returns a finding whose outcome is PUNT_NONE or CARRIED_SPECIAL if the cache has done the agent's work. Otherwise the
+// frame is unchanged.
+static __always_inline union finding decap_by_cache(struct __sk_buff *skb)
 {
 	const bool is_ip6 = has_type(skb, ETH_P_IPV6);
 	const __u32 off = is_ip6 ? offsetof(struct ipv6hdr, nexthdr) : offsetof(struct iphdr, protocol);
+	union finding found = { .outcome = NO_PLAIN_TUNNEL };
 	__u8 protocol = 0;
 	if (!has_cache() || skb->pkt_type != PACKET_HOST || (!is_ip6 && !has_type(skb, ETH_P_IP)))
-		return NO_PLAIN_TUNNEL;
+		return found;
 	if (!LOAD(skb, ETH_BYTES + off, &protocol) || protocol != encap_protocol(is_ip6))
-		return NO_PLAIN_TUNNEL;
-	const union finding found = { .word = is_ip6 ? decap_known6(skb) : decap_known4(skb) };
+		return found;
+	found.word = is_ip6 ? decap_known6(skb) : decap_known4(skb);
 	if (found.outcome == FIRST_PACKET)
-		return decap_first(skb, found.entry_place, found.record);
-	if (found.outcome != CARRIED_SPECIAL)
-		return found.outcome;
-	flows_on_delivered(skb, SAME_PERMIT);
-	return PUNT_NONE;
+		found.outcome = decap_first(skb, found.entry_place, found.record);
+	return found;
 }
 
-// Returns the verdict on a frame that the cache has not carried. `outcome` is the result of decap_by_cache.
+// Delivers a packet that the cache has taken out of its tunnel.
+static __always_inline int deliver_cached(struct __sk_buff *skb, union finding found)
+{
+	const struct cache_entry *e = entry_at(found.entry_place);
+	if (skb->vlan_present) // a priority tag
+		bpf_skb_vlan_pop(skb);
+	if (e != NULL && e->link != 0)
+		return to_vm(skb, e, skb->gso_size != 0 ? WAS_TUNNELED : 0);
+	if (found.outcome == CARRIED_SPECIAL)
+		flows_on_delivered(skb, SAME_PERMIT, false);
+	return deliver(skb);
+}
+
+// Passes a tunnel to the agent. `outcome` is that of decap_by_cache.
+static __always_inline int punt_tunnel(struct __sk_buff *skb, __u32 outcome)
+{
+	if (outcome != NO_PLAIN_TUNNEL)
+		stamp_tunnel_punt_seq(skb, outcome);
+	return to_program(skb);
+}
+
+// Returns the verdict on a frame that the cache has not carried. `outcome` is that of decap_by_cache.
 __noinline int steer_received(struct __sk_buff *skb, __u32 outcome)
 {
 	struct packet p;
@@ -85,14 +105,11 @@ __noinline int steer_received(struct __sk_buff *skb, __u32 outcome)
 	if (border_refuses_packet(skb, &p))
 		return TC_ACT_SHOT;
 	if (agent_takes(&p.dst))
-		return to_program(skb);
+		return has_ports(&p) ? receive_bare(skb, &p) : punt_tunnel(skb, outcome);
 	if (is_nd(&p))
 		return copy_nd(skb, &p, agent_takes);
-	if (ip_protocol_is_tunnel(p.protocol) && is_own(&p.dst) && is_for_agent(skb, &p)) {
-		if (outcome != NO_PLAIN_TUNNEL)
-			stamp_tunnel_punt_seq(skb, outcome);
-		return to_program(skb);
-	}
+	if (ip_protocol_is_tunnel(p.protocol) && is_own(&p.dst) && is_for_agent(skb, &p))
+		return punt_tunnel(skb, outcome);
 	flows_on_direct(skb, &p);
 	return NOT_OURS;
 }
@@ -180,12 +197,10 @@ int ananta_ingress(struct __sk_buff *skb)
 		return pass_delivered(skb);
 	if (is_for_others(skb))
 		return NOT_OURS;
-	const __u32 outcome = decap_by_cache(skb);
-	if (outcome != PUNT_NONE)
-		return steer_received(skb, outcome);
-	if (skb->vlan_present) // a priority tag
-		bpf_skb_vlan_pop(skb);
-	return deliver(skb);
+	const union finding found = decap_by_cache(skb);
+	if (found.outcome != PUNT_NONE && found.outcome != CARRIED_SPECIAL)
+		return steer_received(skb, found.outcome);
+	return deliver_cached(skb, found);
 }
 
 SEC("tc")
@@ -261,8 +276,24 @@ int ananta_send(struct __sk_buff *skb)
 	return send_for_program(skb, &p, is_ip, true);
 }
 
+// ---- A VM's interface ----
+
+// Takes the place of the filter that drops all of a VM's frames. So the machine gets none of them from here, either.
+SEC("tc")
+int ananta_from_vm(struct __sk_buff *skb)
+{
+	struct packet p;
+	if (is_with_worker(skb))
+		return TC_ACT_SHOT;
+	if (!parse_frame(skb, &p) || !cache_from_vm(skb, &p))
+		return punt_from_vm(skb);
+	skb->tc_index = SENT;
+	return route_packet(skb, &p);
+}
+
 // ---- The agent's port for the machine ----
 
+// The worker also sends a VM's packet this way if the packet brings a permit.
 SEC("tc")
 int ananta_deliver(struct __sk_buff *skb)
 {
@@ -271,6 +302,10 @@ int ananta_deliver(struct __sk_buff *skb)
 		return TC_ACT_SHOT;
 	if (!parse_frame(skb, &p) || is_nd(&p))
 		return TC_ACT_SHOT;
+	const __u64 permit = cache_read_permit(skb);
+	const __u64 valid_permit = permit != 0 && !needs_worker(&p) ? permit : 0;
+	if (permit != 0 && !is_to_here(skb))
+		return deliver_to_vm(skb, permit, valid_permit);
 	if (is_own_call(&p)) { // it arrives on this interface, where the hairpin address's route leads
 		skb->tc_index = 0;
 		own_calls_note(&p);
@@ -278,7 +313,7 @@ int ananta_deliver(struct __sk_buff *skb)
 		bpf_skb_change_type(skb, PACKET_HOST);
 		return TC_ACT_OK;
 	}
-	flows_on_delivered(skb, cache_read_permit(skb, &p));
+	flows_on_delivered(skb, valid_permit, false);
 	return deliver(skb);
 }
 
@@ -288,6 +323,8 @@ SEC("tc")
 int ananta_reply(struct __sk_buff *skb)
 {
 	struct packet p = { 0 };
+	if (skb->tc_index == CHECKSUM_PROBE)
+		return answer_checksum_probe(skb);
 	if (is_from_here(skb))
 		return TC_ACT_OK;
 	if (!parse_frame(skb, &p))

@@ -1,5 +1,6 @@
 // The connections that the agent has delivered to the machine. Only their replies return to it.
-// Each packet moves its connection's record on, whether the worker or a filter carries it.
+// Each packet moves its connection's record on, whether the worker or a filter carries it. A VM's connection has a
+// record only for its permit, and only the packets of a permitted flow move that record on.
 //
 //   TCP:   HOLD_LOOSE --the handshake ends--> HOLD_SETTLED --the machine's FIN--> HOLD_CALM --the end--> HOLD_LOOSE
 #pragma once
@@ -88,6 +89,7 @@ static __always_inline void give_permit(struct shared_record *r, const struct ca
 	r->vip[0] = e->key.dst[0];
 	r->vip[1] = e->key.dst[1];
 	r->vip_port = e->key.ports >> 16;
+	r->is_of_vm = e->link != 0;
 	r->permit = permit;
 }
 
@@ -138,16 +140,17 @@ static __always_inline void start_over(struct shared_record *r, bool is_guess)
 
 // Adds a record for a tuple, and points `f` at it. Returns false if the tuple gets no slot.
 // If `has_rival`, `f` has another tuple's record with the same tag, which is hidden unless it is established. One in a
-// hundred million tuples meets another one like that.
-static __always_inline bool add_flow(const struct shared_tuple *t, __u64 hash, bool has_rival, struct flow *f)
+// hundred million tuples meets another one like that. `is_forced` is as for claim_slot.
+static __always_inline bool add_flow(const struct shared_tuple *t, __u64 hash, bool has_rival, bool is_forced,
+                                     struct flow *f)
 {
 	if (has_rival && f->record->hold == HOLD_SETTLED)
 		return false;
 	if (has_rival)
 		hide_flow(f);
-	int place = claim_slot(hash, true);
+	int place = claim_slot(hash, is_forced);
 	if (place == NO_RECORD)
-		place = claim_slot(hash, true);
+		place = claim_slot(hash, is_forced);
 	if (!flow_at(place, f))
 		return false;
 	record_begin(f->record, t);
@@ -168,9 +171,9 @@ static __always_inline void renew_permit(struct shared_record *r, __u64 permit)
 		r->permit = 0;
 }
 
-// Creates or updates the record of a packet that the worker, or an entry of its flow, delivers to the machine.
-// The record gets `permit`, unless that is SAME_PERMIT.
-__noinline int flows_on_delivered(struct __sk_buff *skb, __u64 permit)
+// Creates or updates the record of a packet that the worker, or an entry of its flow, delivers.
+// The record gets `permit`, unless that is SAME_PERMIT. A VM's replies reach the worker without a record, too.
+__noinline int flows_on_delivered(struct __sk_buff *skb, __u64 permit, int is_for_vm)
 {
 	struct packet p;
 	struct shared_tuple t;
@@ -180,14 +183,14 @@ __noinline int flows_on_delivered(struct __sk_buff *skb, __u64 permit)
 		return 0;
 	if (t.protocol == IPPROTO_TCP && !LOAD(skb, p.l4_off, &s))
 		return 0;
-	if (is_syn(&s) && has_open_socket(skb, &p))
+	if (is_syn(&s) && !is_for_vm && has_open_socket(skb, &p))
 		return 0;
 	const __u64 hash = hash_tuple(&t);
 	const bool has_tag = flow_at(search_records(hash), &f);
 	const bool is_known = has_tag && record_has_tuple(f.record, &t);
 	if ((s.flags & TCP_RST) != 0 && (!is_known || f.record->phase == RECORD_DIRECT))
 		return 0;
-	if (!is_known && !add_flow(&t, hash, has_tag, &f))
+	if (!is_known && !add_flow(&t, hash, has_tag, !is_for_vm, &f))
 		return 0;
 	if (is_syn(&s))
 		dead_ends_note_repeat(&p, f.record);
@@ -198,6 +201,7 @@ __noinline int flows_on_delivered(struct __sk_buff *skb, __u64 permit)
 		follow_client_segment(f.record, s.flags, bpf_ntohl(s.ack));
 	else
 		follow_client_datagram(f.record);
+	f.record->is_of_vm = is_for_vm;
 	renew_permit(f.record, permit);
 	renew_hold(&f);
 	return 0;

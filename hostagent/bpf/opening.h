@@ -96,7 +96,7 @@ static __always_inline enum punt_reason open_flow(struct __sk_buff *skb, struct 
 	enum punt_reason reason = check_opening(e, p, info, mark);
 	if (reason != PUNT_NONE)
 		return reason;
-	if (p->protocol == IPPROTO_TCP && meets_open_socket(skb, p, info, e))
+	if (p->protocol == IPPROTO_TCP && e->link == 0 && meets_open_socket(skb, p, info, e))
 		return PUNT_FLOW_STATE;
 	const int mss = read_mss(skb, p, info);
 	reason = check_carrying(skb, info, mss, e->mtu, events);

@@ -119,7 +119,7 @@ static __always_inline bool find_flow(const struct shared_tuple *t, struct flow 
 
 static __always_inline __u32 end_of_hold(const struct flow *f)
 {
-	return record_until(record_tick(coarse_now_ns()), f->record->hold);
+	return record_until(record_tick(coarse_now_ns()), record_hold_of(f->record));
 }
 
 // Makes a record visible to lookups, and starts its hold.

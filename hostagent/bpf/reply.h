@@ -1,4 +1,4 @@
-// Translates the machine's reply for its client.
+// Translates a reply of the machine or a VM for its client.
 #pragma once
 
 #include "hostagent/bpf/serve.h"
@@ -15,15 +15,16 @@ static __always_inline __u64 events_of_reply(const struct shared_record *r, cons
 	return (info->flags & TCP_FIN) != 0 ? record_event_bit(EVENT_MACHINE_FIN) : 0;
 }
 
-// Translates a reply by the port entry that its flow's permit names. Returns the reason to punt it, or PUNT_NONE.
+// Translates a reply by the port entry that its flow's permit names. `link` is the sender, as in an entry.
+// Returns the reason to punt the reply, or PUNT_NONE.
 static __always_inline enum punt_reason reply_by_port(struct __sk_buff *skb, struct packet *p,
-                                                      const struct flow_info *info)
+                                                      const struct flow_info *info, __u32 link)
 {
 	struct flow f;
 	if (!flow_at(p->record - 1, &f) || f.record->permit == 0)
 		return PUNT_NO_ENTRY;
 	const struct cache_entry *e = find_entry_of_permit(f.record->permit);
-	if (e == NULL)
+	if (e == NULL || e->link != link)
 		return PUNT_FLOW_STATE;
 	const __u64 events = events_of_reply(f.record, p, info);
 	const int mss = read_mss(skb, p, info);
@@ -41,23 +42,30 @@ static __always_inline enum punt_reason reply_by_port(struct __sk_buff *skb, str
 	return PUNT_NONE;
 }
 
-// Translates a reply by its flow's own entry, or else by its port's. Returns the reason to punt it, or PUNT_NONE.
-static __always_inline enum punt_reason try_reply(struct __sk_buff *skb, struct packet *p, struct flow_info *info)
+// Translates a reply by its flow's own entry. Returns the reason to punt it, or PUNT_NONE.
+static __always_inline enum punt_reason reply_by_flow(struct __sk_buff *skb, struct packet *p,
+                                                      const struct flow_info *info, struct cache_entry *e)
 {
-	enum punt_reason reason = measure(skb, p, ETH_BYTES, info);
-	if (reason != PUNT_NONE)
-		return reason;
-	if (is_cache_expired())
-		return PUNT_NO_ENTRY;
-	struct cache_entry *e = find_flow_entry(info);
-	if (e == NULL)
-		return reply_by_port(skb, p, info);
-	reason = check_steady(skb, e, info);
+	const enum punt_reason reason = check_steady(skb, e, info);
 	if (reason != PUNT_NONE)
 		return reason;
 	translate_by(skb, p, e->addr, e->ports, true);
 	count_carried(skb, e, info);
 	return PUNT_NONE;
+}
+
+// Translates the machine's reply by its flow's own entry, or else by its port's. Returns the reason to punt it, or PUNT_NONE.
+static __always_inline enum punt_reason try_reply(struct __sk_buff *skb, struct packet *p, struct flow_info *info)
+{
+	const enum punt_reason reason = measure(skb, p, ETH_BYTES, info);
+	if (reason != PUNT_NONE)
+		return reason;
+	if (is_cache_expired())
+		return PUNT_NO_ENTRY;
+	struct cache_entry *e = find_flow_entry(info);
+	if (e == NULL || e->link != 0)
+		return reply_by_port(skb, p, info, 0);
+	return reply_by_flow(skb, p, info, e);
 }
 
 // Translates the machine's reply by the flow cache. Returns true if it has done so, and `p` then describes the new

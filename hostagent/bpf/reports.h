@@ -35,6 +35,14 @@ static __always_inline bool is_group_dirty(const struct flow *f)
 	return any != 0;
 }
 
+// Returns true if the record's flow is a VM's, and the next agent is of 0.6.0 or older, which would take it for the
+// machine's.
+static __always_inline bool hides_record(const struct shared_record *r)
+{
+	const struct cache_control *control = find_control_block();
+	return r->is_of_vm && (control == NULL || !control->reports_vms);
+}
+
 // Advances a cursor by one step towards the next unread event. Returns the same cursor if it is at an unread event, or
 // behind the last pass.
 __noinline __u64 step_to_event(__u64 cursor)
@@ -50,6 +58,8 @@ __noinline __u64 step_to_event(__u64 cursor)
 	if (!is_dirty(&f) || pass_of(f.record) != cursor >> CURSOR_PASS_SHIFT)
 		return next_multiple(cursor, CURSOR_EVENTS);
 	if (f.block->slots[slot_of(f.place)].tag == 0) // another connection has its tuple
+		return next_multiple(cursor, CURSOR_EVENTS);
+	if (hides_record(f.record))
 		return next_multiple(cursor, CURSOR_EVENTS);
 	if (event == EVENT_NONE || record_count_events(f.record->events, event) == 0)
 		return cursor + 1;
@@ -108,8 +118,7 @@ static __always_inline void write_report(const struct shared_record *r, __u32 ev
 	}
 	if (event <= EVENT_COMPLETED && then_us != 0)
 		report->time_ns = (now_us - ((__u32)now_us - then_us)) * 1000;
-	if (event == EVENT_ASKED)
-		report->traits = CACHE_OPENED;
+	report->traits = (event == EVENT_ASKED ? CACHE_OPENED : 0) | (r->is_of_vm ? CACHE_OF_VM : 0);
 	report->l4_bytes = sizeof(struct udp_header);
 	if (r->tuple.protocol != IPPROTO_TCP)
 		return;
@@ -142,10 +151,13 @@ static __always_inline void answer_request(struct __sk_buff *skb)
 {
 	struct cache_control *control = find_control_block();
 	__u16 format = 0;
+	__u16 traits = 0;
 	__u64 index = 0;
 	if (control != NULL && LOAD(skb, offsetof(struct cache_request, format), &format) &&
 	    LOAD(skb, offsetof(struct cache_request, index), &index)) {
 		control->is_listening = false;
+		control->reports_vms =
+			LOAD(skb, offsetof(struct cache_request, report.traits), &traits) && (traits & CACHE_OF_VM) != 0;
 		if (index == 0)
 			control->report_cursor = 0;
 		if (format == CACHE_REPORT_FORMAT && put_next_report(skb, index))

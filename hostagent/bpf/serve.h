@@ -1,4 +1,4 @@
-// An agent's filters translate the flows of the machine, by the flow cache (hostagent/core/path/cache/agent_cache.h).
+// An agent's filters translate the flows of the machine and its VMs, by the flow cache (hostagent/core/path/cache/agent_cache.h).
 // This file has the parts that both directions share (decap.h and reply.h).
 #pragma once
 
@@ -93,11 +93,18 @@ static __always_inline void note_carried(const struct __sk_buff *skb, const stru
 	mark_dirty(f);
 }
 
-// Returns the flow's own entry, or NULL if it has none.
-static __always_inline struct cache_entry *find_flow_entry(const struct flow_info *info)
+// Returns the place of the flow's own entry, or NO_PLACE.
+static __always_inline int find_flow_place(const struct flow_info *info)
 {
 	const struct cache_control *control = find_control_block();
 	if (control == NULL || control->lanes[cache_lane_of(info->hash)].n_entries == 0)
-		return NULL;
-	return entry_at(find_place(&info->key, info->hash));
+		return NO_PLACE;
+	return find_place(&info->key, info->hash);
+}
+
+// Returns the flow's own entry, or NULL if it has none.
+static __always_inline struct cache_entry *find_flow_entry(const struct flow_info *info)
+{
+	const int place = find_flow_place(info);
+	return place != NO_PLACE ? entry_at(place) : NULL;
 }

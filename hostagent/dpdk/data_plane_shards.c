@@ -77,10 +77,8 @@ static void append_port(struct counter_list *list, const struct data_plane *dp, 
 		sum.rx_packets += counter_read(&dp->loops[i]->vms[port].rx_packets);
 		sum.tx_packets += counter_read(&dp->loops[i]->vms[port].tx_packets);
 	}
-	if (dp->config != NULL && port == dp->config->machine_port) {
-		sum.rx_packets += counter_read(&dp->loops[HOST_SHARD]->agent.n_cached[FLOW_REPLY]);
-		sum.tx_packets += counter_read(&dp->loops[HOST_SHARD]->agent.n_cached[FLOW_INBOUND]);
-	}
+	sum.rx_packets += counter_read(&dp->loops[HOST_SHARD]->agent.n_cached[port][FLOW_REPLY]);
+	sum.tx_packets += counter_read(&dp->loops[HOST_SHARD]->agent.n_cached[port][FLOW_INBOUND]);
 	append(list, AGENT_interface_rx_packets, interface, sum.rx_packets);
 	append(list, AGENT_interface_tx_packets, interface, sum.tx_packets);
 	if (dp->n_shards > 1)

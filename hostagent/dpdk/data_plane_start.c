@@ -158,6 +158,7 @@ static int open_ports(struct data_plane *dp, const struct data_plane_config *con
 		code = add_probe_addresses(config, err);
 	if (code == 0)
 		code = vm_ports_init(&dp->vms, config->max_vms, dp->eal.frame_pool, &dp->rcu, err);
+	dp->vms.filter = config->vm_filter;
 	dp->vms.host = (struct host_interfaces){ .uplink = config->node->uplink_interface,
 		                                     .second_link = config->node->links[1].interface,
 		                                     .tap = config->node->tap };

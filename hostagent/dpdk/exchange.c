@@ -2,6 +2,7 @@
 
 #include "common/dpdk/frame_checksum.h"
 #include "common/packet/ethernet.h"
+#include "hostagent/core/path/cache/services.h"
 #include "hostagent/dpdk/loop_parts.h"
 #include "hostagent/dpdk/loop_send.h"
 
@@ -96,6 +97,8 @@ static void take_over(struct loop *l, struct rte_mbuf **mbufs, uint16_t n)
 	agent_take_over(&l->agent, packets, handovers, n);
 	if (l->capture.tap != NULL)
 		captured_end(&l->capture, packets, (const struct rte_mbuf *const *)mbufs, n);
+	for (uint16_t i = 0; l->agent.cache != NULL && i < n; i++)
+		services_on_delivered(&l->agent, &packets[i]);
 	for (uint16_t i = 0; i < n; i++)
 		loop_settle(l, &packets[i], mbufs[i], l->agent.now, packets[i].port);
 }

@@ -209,8 +209,7 @@ void loop_submit(struct loop *l, struct rte_mbuf **mbufs, uint16_t n, uint16_t p
 	if (__builtin_expect(is_captured, 0))
 		captured_end(&l->capture, packets, (const struct rte_mbuf *const *)mbufs, n);
 	for (uint16_t i = 0; l->agent.cache != NULL && i < n; i++)
-		if (packets[i].verdict == AGENT_TO_VM && packets[i].port == l->agent.config->machine_port)
-			services_on_delivered(&l->agent, &packets[i]);
+		services_on_delivered(&l->agent, &packets[i]);
 	for (uint16_t i = 0; i < n; i++)
 		loop_settle(l, &packets[i], mbufs[i], l->agent.now, port);
 }
@@ -290,7 +289,7 @@ static uint16_t turn_vm(struct loop *l, uint16_t port)
 	}
 	if (__builtin_expect(vm_macs_is_doubtful(&l->agent.vm_macs, port), 0))
 		look_for_own_mac(l, mbufs, n, port);
-	if (l->agent.cache != NULL && port == l->agent.config->machine_port)
+	if (l->agent.cache != NULL && reach_has_port(&l->agent, port))
 		show_cache(l, mbufs, n, CACHE_REPLY);
 	if (self_source_is_used(&l->agent, port))
 		for (uint16_t i = 0; i < n; i++)
@@ -342,6 +341,11 @@ static void take_view(struct loop *l, const struct view *view)
 	agent_put_port_mtus(&l->agent, view->mtu);
 	for (uint16_t i = 0; i < view->n_open; i++)
 		l->agent.port_is_open[view->open[i]] = l->agent.port_was_open[view->open[i]] = true;
+	for (uint16_t i = 0; l->agent.cache != NULL && i < AGENT_PORTS_MAX; i++) {
+		const struct frame_port *port = view->port[i];
+		l->agent.links[i] =
+			port != NULL ? (struct vm_link){ port->filtered_link, port->is_veth } : (struct vm_link){ 0 };
+	}
 	awake_clear(&l->awake);
 	for (uint16_t i = 0; i < view->n_open; i++)
 		if (agent_owns_port(&l->agent, view->open[i]))

@@ -161,7 +161,9 @@ static void ask_macs(struct loop *l, struct mono_time now)
 	loop_send_all(l);
 	for (uint16_t i = 0; i < l->view_now->n_open; i++) {
 		const uint16_t port = l->view_now->open[i];
-		vm_macs_end_round(macs, port, n_asked[port], l->vms[port].rx_packets, l->vms[port].tx_packets);
+		const uint64_t *n_cached = l->agent.n_cached[port];
+		vm_macs_end_round(macs, port, n_asked[port], l->vms[port].rx_packets + n_cached[FLOW_REPLY],
+		                  l->vms[port].tx_packets + n_cached[FLOW_INBOUND]);
 	}
 }
 

@@ -6,6 +6,7 @@
 #include "common/dpdk/large_frames.h"
 #include "common/dpdk/port_io.h"
 #include "common/packet/bgp_snoop.h"
+#include "common/packet/ethernet.h"
 #include "hostagent/core/path/network/locators.h"
 #include "hostagent/core/path/network/self_source.h"
 #include "hostagent/dpdk/loop_parts.h"
@@ -114,6 +115,28 @@ static void send_tap(struct loop *l)
 	b->n = 0;
 }
 
+static bool has_permit(const struct rte_mbuf *m)
+{
+	return mac_is_group(rte_pktmbuf_mtod_offset(m, const struct mac *, MAC_BYTES));
+}
+
+// Sends a VM's frames in their order. Those that bring a permit (cache/services.h) take the machine's port, whose
+// filter reads the permit. Returns how many packets the ports took.
+static uint32_t send_with_permits(struct loop *l, struct tx_buffer *b, struct frame_port *port)
+{
+	struct frame_port *of_machine = l->view_now->port[l->agent.config->machine_port];
+	uint32_t n_packets = 0;
+	for (uint16_t i = 0; i < b->n;) {
+		const bool has_permits = has_permit(b->frames[i]);
+		struct tx_buffer run = { 0 };
+		while (i < b->n && has_permit(b->frames[i]) == has_permits)
+			run.frames[run.n++] = b->frames[i++];
+		n_packets += send_frames(l, &run, has_permits ? of_machine : port);
+	}
+	b->n = 0;
+	return n_packets;
+}
+
 static void send_vm(struct loop *l, uint16_t number)
 {
 	struct frame_port *port = l->view_now->port[number];
@@ -129,7 +152,8 @@ static void send_vm(struct loop *l, uint16_t number)
 			self_source_to_machine(&l->agent, rte_pktmbuf_mtod(b->frames[i], uint8_t *), b->frames[i]->data_len);
 	if (port->wants_large)
 		b->n = large_frames_merge(b->frames, b->n);
-	counter_add(&l->vms[number].tx_packets, send_frames(l, b, port));
+	const bool may_have_permits = port->filtered_link != 0 && l->agent.config->machine_port != AGENT_NO_PORT;
+	counter_add(&l->vms[number].tx_packets, may_have_permits ? send_with_permits(l, b, port) : send_frames(l, b, port));
 }
 
 static void send_messages(struct loop *l)

@@ -14,6 +14,7 @@
 #include "common/io/os/log.h"
 
 #define CLOSERS 64
+#define FILTER_CHECKS 16
 
 int vm_ports_init(struct vm_ports *v, uint16_t n, struct rte_mempool *frame_pool, struct dpdk_rcu *rcu,
                   struct error *err)
@@ -130,10 +131,28 @@ bool vm_ports_mark_unwanted(struct vm_ports *v, const struct agent_config *confi
 	return any;
 }
 
+// Marks a port whose filter no longer gets the VM's frames first, so that it opens again without one. Each check takes
+// the kernel's routing lock, so one call makes only a few. Returns true if it has marked a port.
+static bool mark_bypassed(struct vm_ports *v)
+{
+	for (uint32_t i = 0, n_checks = 0; i < v->n && n_checks < FILTER_CHECKS; i++) {
+		struct vm_port *p = &v->ports[v->filter_cursor];
+		v->filter_cursor = (uint16_t)((v->filter_cursor + 1) % v->n);
+		if (p->state != VM_PORT_OPEN || p->port->filtered_link == 0)
+			continue;
+		n_checks++;
+		if (v->filter.is_bypassed(p->port->filtered_link)) {
+			p->is_closing = true;
+			return true;
+		}
+	}
+	return false;
+}
+
 bool vm_ports_mark_vanished(struct vm_ports *v)
 {
 	const struct mono_time now = mono_from_us(clock_us(CLOCK_BOOTTIME));
-	bool any = false;
+	bool any = mark_bypassed(v);
 	for (uint16_t i = 0; i < v->n; i++) {
 		struct vm_port *p = &v->ports[i];
 		if (p->state != VM_PORT_OPEN)
@@ -184,6 +203,7 @@ void vm_ports_set_wanted(struct vm_ports *v, const struct agent_config *config)
 			packet_port_give_back(v->netlink, p->interface);
 		memcpy(p->interface, config->ports[i].interface, INTERFACE_BYTES);
 		p->shard = config->shard_of_port[i];
+		p->wants_filter = p->shard == HOST_SHARD && i != config->machine_port && config->network_of_port[i] == NULL;
 		p->state = p->interface[0] == '\0' ? VM_PORT_UNUSED : VM_PORT_MISSING;
 	}
 }
@@ -250,6 +270,16 @@ static int open_device(struct vm_ports *v, struct vm_port *p, struct error *err)
 	                    : packet_port_open(v->buffers[p->shard], v->netlink, p->interface, &p->port, err);
 }
 
+// Without the filter, the worker carries the VM's packets.
+static void add_filter(struct vm_ports *v, struct vm_port *p)
+{
+	struct error err = { 0 };
+	if (v->filter.program_fd == 0 || !p->wants_filter || is_socket(p))
+		return;
+	if (packet_filter_add(&v->filter, v->netlink, p->interface, p->port, &err) != 0)
+		log_info("vm-port-without-filter", "interface=%s text=\"%s\"", p->interface, err.text);
+}
+
 static bool try_open(struct vm_ports *v, struct vm_port *p)
 {
 	struct error err = { 0 };
@@ -270,6 +300,7 @@ static bool try_open(struct vm_ports *v, struct vm_port *p)
 		set_state(p, code == ERR_NOT_FOUND ? VM_PORT_MISSING : VM_PORT_FAILED, &err);
 		return false;
 	}
+	add_filter(v, p);
 	p->is_down = p->is_starting = is_socket(p); // the next look says it
 	p->opened = mono_from_us(clock_us(CLOCK_BOOTTIME));
 	p->trouble = NULL;

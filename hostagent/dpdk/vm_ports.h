@@ -14,6 +14,7 @@
 #pragma once
 
 #include "common/dpdk/poller.h"
+#include "common/dpdk/packet_filter.h"
 #include "common/dpdk/packet_port.h"
 #include "common/dpdk/vhost_port.h"
 #include "common/io/netlink/netlink.h"
@@ -27,6 +28,7 @@ struct vm_port {
 	enum vm_port_state state;
 	bool is_down; // open, and the VM does not listen: its interface has no carrier
 	bool is_starting; // as is_down, but it has been open for less than VM_STARTING_MS: a VM that runs may be found yet
+	bool wants_filter; // the filters may carry this VM's packets
 	bool is_closing; // open still, but in no view from now on
 	uint8_t shard;
 	char interface[INTERFACE_BYTES];
@@ -46,6 +48,8 @@ struct vm_ports {
 	struct host_interfaces host; // which no VM gets; borrowed
 	struct frame_port_counters closed; // what ports that are closed had counted
 	struct netlink *netlink;
+	struct packet_filter filter; // for the VMs of HOST_SHARD, which has the flow cache
+	uint16_t filter_cursor; // the port whose filter is checked next
 	struct vm_port *ports; // n
 	uint16_t cursor; // which to try next
 	int events_fd; // readable when there may be something new of a VM

@@ -131,6 +131,13 @@ long bpf_xdp_adjust_head(struct xdp_md *xdp, int change)
 	return 0;
 }
 
+// The filters call it only for a partial checksum, which no native frame has.
+long bpf_skb_change_tail(struct __sk_buff *skb, __u32 len, __u64 flags)
+{
+	CHECK(false);
+	return -EINVAL;
+}
+
 long bpf_skb_change_type(struct __sk_buff *skb, __u32 type)
 {
 	if (skb->pkt_type > PACKET_OTHERHOST || type > PACKET_OTHERHOST)

@@ -41,6 +41,7 @@ __u8 *helper_frame_data_end(const void *context);
 long bpf_skb_load_bytes(const void *skb, __u32 off, void *to, __u32 n);
 long bpf_skb_store_bytes(struct __sk_buff *skb, __u32 off, const void *from, __u32 n, __u64 flags);
 long bpf_skb_adjust_room(struct __sk_buff *skb, __s32 change, __u32 mode, __u64 flags);
+long bpf_skb_change_tail(struct __sk_buff *skb, __u32 len, __u64 flags);
 long bpf_skb_change_type(struct __sk_buff *skb, __u32 type);
 long bpf_skb_vlan_pop(struct __sk_buff *skb);
 long bpf_xdp_adjust_head(struct xdp_md *xdp, int change);

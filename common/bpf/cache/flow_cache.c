@@ -111,7 +111,7 @@ static bool is_of_port(const struct cache_key *key)
 static bool key_of(const uint8_t *frame, const struct capture_headers *h, enum cache_action action,
                    struct cache_key *ret_key)
 {
-	if (h->n != (action == CACHE_UNWRAP ? 2 : 1))
+	if (h->n != 1 && !(h->n == 2 && action == CACHE_UNWRAP))
 		return false;
 	const struct capture_ends *e = &h->ends[h->n - 1];
 	*ret_key = (struct cache_key){ .ports = e->src_port | (uint32_t)e->dst_port << 16,
@@ -308,8 +308,10 @@ static void for_each_block(struct flow_cache *c, const struct cache_entry *e,
                            void (*callback)(struct cache_arena *, uint32_t))
 {
 	callback(&c->arena, e->table);
-	callback(&c->arena, e->earlier_table);
 	callback(&c->arena, e->list);
+	if (e->key.action != CACHE_WRAP)
+		return;
+	callback(&c->arena, e->earlier_table);
 	callback(&c->arena, e->limits);
 }
 
@@ -470,8 +472,10 @@ static void move_counters(struct flow_cache *c, uint32_t place, uint32_t n_packe
 // Takes the punt sequence number out of a frame. It lies in the source MAC of a frame from the wire, and in the
 // destination MAC of one from the machine. A number that finds no room is lost. The flow's next packet is then punted,
 // too, and brings another one.
+// `key` is the frame's, or NULL if it has none.
 // Returns the punt reason that came with the number, or PUNT_NONE if the frame has no number.
-static enum punt_reason take_punt_seq(struct flow_cache *c, uint8_t *frame, enum cache_action action)
+static enum punt_reason take_punt_seq(struct flow_cache *c, uint8_t *frame, enum cache_action action,
+                                      const struct cache_key *key)
 {
 	static const struct mac next_hop = { { SHARED_NEXT_HOP } };
 	uint8_t *mac = action == CACHE_REPLY ? frame : frame + MAC_BYTES;
@@ -480,6 +484,9 @@ static enum punt_reason take_punt_seq(struct flow_cache *c, uint8_t *frame, enum
 	if (stamp.mark != PUNT_SEQ_MARK)
 		return PUNT_NONE;
 	memcpy(mac, &next_hop, sizeof next_hop);
+	// A VM can forge a number, and must not upset the order of other flows with it.
+	if (action == CACHE_REPLY && (key == NULL || stamp.lane != cache_lane_of(hash_of(c, key))))
+		return PUNT_RESTART;
 	if (c->n_punt_seqs > 0 && c->punt_seqs[c->n_punt_seqs - 1].lane == stamp.lane)
 		c->n_punt_seqs--;
 	if (c->n_punt_seqs < CACHE_PUNT_SEQS_MAX)
@@ -561,9 +568,10 @@ static void on_packet(struct flow_cache *c, const struct cache_key *key, bool is
 		c->notes[place].has_packets = true;
 }
 
-static void on_packet_to_port(struct flow_cache *c, const struct cache_key *key)
+static void on_packet_to_port(struct flow_cache *c, const struct punt *p)
 {
-	const struct cache_key of_port = cache_port_key(key);
+	const struct cache_key of_port =
+		p->key.action == CACHE_WRAP ? cache_port_key(&p->key) : cache_serve_key(&p->key, p->headers.ends[0].dst);
 	on_packet(c, &of_port, false);
 }
 
@@ -572,16 +580,17 @@ struct punt flow_cache_on_frame(struct flow_cache *c, uint8_t *frame, uint32_t n
 	struct punt p = { .reason = PUNT_HEADER };
 	if (n_bytes < ETH_BYTES)
 		return p;
-	const enum punt_reason of_punt_seq = take_punt_seq(c, frame, action);
 	capture_read_headers(frame, n_bytes, &p.headers);
-	if (!key_of(frame, &p.headers, action, &p.key)) {
+	const bool has_key = key_of(frame, &p.headers, action, &p.key);
+	const enum punt_reason of_punt_seq = take_punt_seq(c, frame, action, has_key ? &p.key : NULL);
+	if (!has_key) {
 		p.reason = classify_keyless(frame, n_bytes, &p.headers, action);
 		return p;
 	}
 	if (of_punt_seq != PUNT_NONE)
 		p.reason = of_punt_seq;
-	if (action != CACHE_REPLY)
-		on_packet_to_port(c, &p.key);
+	if (action == CACHE_WRAP || p.headers.n == 2)
+		on_packet_to_port(c, &p);
 	if (action != CACHE_WRAP)
 		on_packet(c, &p.key, begins_or_ends(frame, n_bytes, &p.headers));
 	return p;
@@ -631,11 +640,10 @@ static bool is_punted_for_capture(const struct flow_cache *c, const struct cache
 }
 
 enum punt_reason flow_cache_refine_by_port(const struct flow_cache *c, enum punt_reason reason,
-                                           const struct cache_key *of_client)
+                                           const struct cache_key *of_client, struct cache_key of_port)
 {
 	if (reason != PUNT_NO_ENTRY && reason != PUNT_FLOW_STATE && reason != PUNT_CLIENT)
 		return reason;
-	const struct cache_key of_port = cache_port_key(of_client);
 	const enum punt_reason refusal = find_refusal(c, &of_port);
 	if (refusal != PUNT_NONE)
 		return refusal;

@@ -44,6 +44,8 @@ struct cache_cookie {
 	uint16_t meter;
 	uint16_t traits; // bits for flow_cache_review_some
 	uint32_t vip; // identifies a VIP with many addresses, which get one share of the table together; otherwise 0
+	uint16_t port; // at an agent, the VM port
+	uint16_t counted_as; // at an agent, the counters of the packets
 };
 
 struct cache_dry_run {
@@ -107,7 +109,7 @@ void flow_cache_on_permit_used(struct flow_cache *c, uint64_t permit);
 // Returns the cause behind a punt reason, for a packet that needs a port entry. The filters see only that an entry or a
 // permit is missing, or that the client is on the punt list. Other reasons are returned unchanged.
 enum punt_reason flow_cache_refine_by_port(const struct flow_cache *c, enum punt_reason reason,
-                                           const struct cache_key *of_client);
+                                           const struct cache_key *of_client, struct cache_key of_port);
 // Returns the cause behind a punt reason, for a packet that needs an entry for its own flow. The filters see only that
 // an entry or a permit is missing. Other reasons are returned unchanged.
 enum punt_reason flow_cache_refine_by_flow(const struct flow_cache *c, enum punt_reason reason,

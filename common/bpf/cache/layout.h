@@ -22,13 +22,14 @@ enum { CACHE_FREE, CACHE_CLOSED, CACHE_FIRST_TAG };
 // CACHE_WRAP and CACHE_SERVE have *port entries*, which hold for all clients of one port of a VIP.
 enum cache_action {
 	CACHE_WRAP, // a mux encapsulates the packet for `addr`, or for the DIP that `table` chooses
-	CACHE_UNWRAP, // an agent decapsulates the packet, and delivers it with `addr` as its destination
-	CACHE_REPLY, // an agent sends the machine's packet on with `addr` as its source
+	CACHE_UNWRAP, // an agent takes the packet out of any tunnel, and delivers it with `addr` as its destination
+	CACHE_REPLY, // an agent sends a packet of the machine or a VM on with `addr` as its source
 	CACHE_SERVE, // the previous two in one, for plain flows, which have records instead of entries (records.h)
 };
 
 // Identifies a packet as it arrives, without its tunnel. IPv4 addresses are mapped into IPv6, and addresses and ports
-// are in network byte order. In a port entry, the source and its port are 0.
+// are in network byte order. In a port entry, the source port is 0. So is the source at a mux. An agent has the
+// tunnel's destination there, since several of its DIPs can serve one port.
 struct cache_key {
 	uint64_t src[2];
 	uint64_t dst[2];
@@ -72,6 +73,13 @@ struct cache_counters {
 	uint32_t of_limits[CACHE_LIMIT_COUNTS];
 };
 
+// The traits of an agent's entry.
+enum cache_trait {
+	CACHE_IS_BARE = 1, // the packets arrive without a tunnel
+	CACHE_IS_STATELESS = 2, // the worker has no flow for the packets
+	CACHE_TAKES_LARGE = 4, // the VM's interface need not segment a large frame that has been in a tunnel
+};
+
 // A plain packet to a mux's endpoint needs only the first cache line.
 struct cache_entry {
 	// The worker writes these before the tag, and never changes them.
@@ -79,15 +87,26 @@ struct cache_entry {
 	// The first arena slots of a bucket table, an access list and a mux's limits. 0: there is none.
 	uint32_t table;
 	uint32_t list;
-	uint32_t limits;
+	union {
+		uint32_t limits;
+		uint32_t link; // at an agent, the interface of the VM that gets or sends the packets. 0: the machine does
+	};
 	uint32_t counters; // their first slot, plus CACHE_PER_CPU if each CPU has its own. 0: the filters write `counts`
 	uint16_t mtu; // applies to the packet without its tunnel
 	uint8_t may_open; // the filters also carry packets that begin a flow
-	uint8_t bucket_shift; // a hint that the table has CACHE_BUCKETS_MIN << bucket_shift buckets
-	// These are set while the agent of the server `addr` may be restarting: the bucket table from before, and the ref
-	// by which pins name that server's DIP.
-	uint32_t earlier_table;
-	uint32_t awaited;
+	union {
+		uint8_t bucket_shift; // a hint that the table has CACHE_BUCKETS_MIN << bucket_shift buckets
+		uint8_t traits; // at an agent, a set of enum cache_trait
+	};
+	union {
+		// A mux sets these while the agent of the server `addr` may be restarting: the bucket table from before, and
+		// the ref by which pins name that server's DIP.
+		struct {
+			uint32_t earlier_table;
+			uint32_t awaited;
+		};
+		uint16_t vm_mac[3]; // at an agent, with `link`
+	};
 	uint32_t ports; // the ports with which the packet leaves
 	uint64_t addr[2];
 	uint16_t reply_mtu; // only for CACHE_SERVE, like `mss`
@@ -317,7 +336,9 @@ struct cache_sources {
 	uint64_t masks[CACHE_SOURCE_BITS][CACHE_KEY_WORDS];
 };
 
-enum { CACHE_OPENED = 1 };
+// The traits of a report: the packet has begun its flow, and that flow is a VM's. A request has CACHE_OF_VM if the agent
+// that asks knows that trait.
+enum { CACHE_OPENED = 1, CACHE_OF_VM = 2 };
 
 // A packet that an agent's filters have carried, as they describe it to the next agent.
 struct cache_report {
@@ -332,7 +353,7 @@ struct cache_report {
 	uint16_t payload_bytes;
 	uint8_t l4_bytes; // the length of the TCP or UDP header
 	uint8_t tcp_flags;
-	uint16_t traits; // CACHE_OPENED: the packet has begun its flow
+	uint16_t traits;
 	uint64_t unused;
 };
 
@@ -349,6 +370,7 @@ struct cache_control {
 	uint8_t short_tags[CACHE_LANES];
 	struct cache_waiter waiters[CACHE_WAITERS];
 	uint64_t report_cursor; // the position of the next report (hostagent/bpf/reports.h)
+	uint64_t reports_vms; // the next agent has asked with CACHE_OF_VM
 	// In a time namespace, the program's clocks are ahead of the filters' by these amounts, modulo 2^64.
 	uint64_t monotonic_offset_ns;
 	uint64_t boottime_offset_ns;
@@ -428,13 +450,21 @@ static inline int cache_key_equal(const struct cache_key *a, const struct cache_
 	return addrs == 0 && a->ports == b->ports && a->protocol == b->protocol && a->action == b->action;
 }
 
-// Returns the key of the port entry for a client's packet.
+// Returns the key of a mux's port entry for a client's packet.
 static inline struct cache_key cache_port_key(const struct cache_key *k)
 {
-	return (struct cache_key){ .dst = { k->dst[0], k->dst[1] },
-		                       .ports = k->ports & 0xffff0000u,
-		                       .protocol = k->protocol,
-		                       .action = k->action == CACHE_WRAP ? CACHE_WRAP : CACHE_SERVE };
+	return (struct cache_key){
+		.dst = { k->dst[0], k->dst[1] }, .ports = k->ports & 0xffff0000u, .protocol = k->protocol, .action = CACHE_WRAP
+	};
+}
+
+// Returns the key of an agent's port entry for a client's packet. `tunnel_dst` has 16 bytes.
+static inline struct cache_key cache_serve_key(const struct cache_key *k, const void *tunnel_dst)
+{
+	struct cache_key key = cache_port_key(k);
+	__builtin_memcpy(key.src, tunnel_dst, sizeof key.src);
+	key.action = CACHE_SERVE;
+	return key;
 }
 
 // A *range entry* holds for all ports with the same upper byte. Its key has the first of these ports as its destination

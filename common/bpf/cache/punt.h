@@ -37,7 +37,7 @@
 	X(NO_BACKEND, "no_backend", "the endpoint has no usable DIP") \
 	X(SPECIAL_FLOW, "special_flow", "the outbound flow needs more than translation, or is not established") \
 	X(PROTOCOL, "protocol", "the packet is neither TCP nor UDP, for example a ping") \
-	X(VM, "vm", "the packet belongs to a VM, and the kernel carries only the machine's own flows") \
+	X(VM, "vm", "the VM is moving, is a member of a private network, or has a port that the filters cannot reach") \
 	X(NEIGHBOR, "neighbor", "the frame is ARP or Neighbor Discovery") \
 	X(CONTROL, "control", "the packet is one of Ananta's own probes, health checks or messages")
 

@@ -40,10 +40,21 @@ void record_table_end_permit(const struct record_table *t, const struct shared_t
 	if (!has_ended || r->is_forgotten)
 		return;
 	r->is_forgotten = true;
-	if (r->hold == HOLD_SETTLED) {
+	if (record_hold_of(r) == HOLD_SETTLED) {
 		union record_slot *slot = &record_table_block(t, (uint32_t)place)->slots[place % RECORD_SLOTS];
 		slot->until -= record_until(0, HOLD_SETTLED) - record_until(0, HOLD_FORGOTTEN);
 	}
+}
+
+void record_table_disown(const struct record_table *t, const struct shared_tuple *tuple)
+{
+	const int place = record_table_find(t, tuple);
+	if (place == NO_RECORD)
+		return;
+	struct shared_record *r = record_table_at(t, (uint32_t)place);
+	r->permit = 0;
+	r->phase = RECORD_DIRECT;
+	r->is_forgotten = false;
 }
 
 // A datagram flow has no end, so the machine may still send after its hold.
@@ -81,8 +92,9 @@ static uint32_t add(struct record_table *t, const struct shared_tuple *tuple)
 
 static void set_hold(struct record_table *t, uint32_t place, enum record_hold hold)
 {
-	record_table_at(t, place)->hold = (uint8_t)hold;
-	record_table_block(t, place)->slots[place % RECORD_SLOTS].until = record_until(t->loaded, hold);
+	struct shared_record *r = record_table_at(t, place);
+	r->hold = (uint8_t)hold;
+	record_table_block(t, place)->slots[place % RECORD_SLOTS].until = record_until(t->loaded, record_hold_of(r));
 }
 
 uint32_t record_table_put(struct record_table *t, const struct shared_tuple *tuple, enum record_hold hold)
@@ -130,6 +142,7 @@ static void note_report(struct shared_record *r, const struct cache_report *repo
 	const bool is_reply = report->key.action == CACHE_REPLY;
 	memcpy(r->vip, is_reply ? report->addr : report->key.dst, sizeof r->vip);
 	r->vip_port = (be16)(is_reply ? report->ports : report->key.ports >> 16);
+	r->is_of_vm = (report->traits & CACHE_OF_VM) != 0;
 	if ((report->traits & CACHE_OPENED) != 0) {
 		r->is_new = true;
 		r->events = 0;

@@ -41,6 +41,10 @@ int record_table_find(const struct record_table *t, const struct shared_tuple *t
 // read yet.
 void record_table_end_permit(const struct record_table *t, const struct shared_tuple *tuple, bool has_ended);
 
+// Ends the permit of a VM's tuple, and keeps the filters from opening a flow with it. The worker calls this when it
+// delivers a packet that the record does not see. The next permit starts the record over.
+void record_table_disown(const struct record_table *t, const struct shared_tuple *tuple);
+
 // Returns true if the small part is so full that the table needs its large part. `now` is a tick.
 bool record_table_is_crowded(const struct record_table *t, uint32_t now);
 

@@ -1,4 +1,4 @@
-// The table of the connections that an agent has delivered to its machine (docs/internals/flow-records.md).
+// The table of the connections that an agent has delivered to its machine or a VM (docs/internals/flow-records.md).
 // The agent's filters write it, the worker maps and reads it, and both are compiled with this file.
 //
 // A tuple's hash chooses a block, and two sets of slots in it. Each slot has a record.
@@ -89,6 +89,7 @@ struct shared_record {
 	uint32_t seen_s;
 	uint16_t meter; // the meter that counts the flow as open; 0: none does
 	uint8_t serial; // of a flow that a filter has opened: that of the record at `earlier`, plus one
+	uint8_t is_of_vm; // the flow is a VM's, and not the machine's
 };
 
 _Static_assert(sizeof(struct shared_record) == 128, "a record fills two cache lines");
@@ -99,6 +100,7 @@ RECORD_INLINE void record_begin(struct shared_record *r, const struct shared_tup
 	r->tuple = *t;
 	__builtin_memset(&r->permit, 0, offsetof(struct shared_record, seen_s) - offsetof(struct shared_record, permit));
 	r->hold = HOLD_LOOSE;
+	r->is_of_vm = false;
 }
 
 RECORD_INLINE uint64_t record_event_bit(uint32_t event)
@@ -184,6 +186,12 @@ RECORD_INLINE uint32_t record_tick(uint64_t ns)
 RECORD_INLINE uint32_t record_until(uint32_t now, uint32_t hold)
 {
 	return now + ((uint32_t)RECORD_TICKS_PER_S << hold);
+}
+
+// Returns the hold that a record gets. A VM's flow loses only time with its record, so it gives way to the machine's.
+RECORD_INLINE uint32_t record_hold_of(const struct shared_record *r)
+{
+	return r->is_of_vm && r->hold > HOLD_BUSY ? HOLD_BUSY : r->hold;
 }
 
 typedef uint64_t __attribute__((may_alias)) record_word;

@@ -17,6 +17,8 @@ enum {
 	PLUGIN_FLAGS = 0x1f, // Cilium's flags. The lowest one exempts a packet from its network policies
 	HANDED_OVER = DELIVERED & ~PLUGIN_FLAGS, // replaces DELIVERED behind the agent's filter
 	HAS_ALIAS = 0xa7c0, // sent, and a network plugin will translate it
+	WAS_TUNNELED = 0xa7e0, // a large frame for a VM, which Linux still marks as a tunnel
+	CHECKSUM_PROBE = 0xa760, // a copy of a VM's frame (hostagent/bpf/vm_offloads.h)
 };
 
 enum direction { INGRESS, EGRESS, DIRECTIONS };

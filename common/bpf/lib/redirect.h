@@ -83,6 +83,13 @@ static __always_inline bool is_from_here(struct __sk_buff *skb)
 	return LOAD(skb, 0, &e) && mac_equal(e.src, settings.mac);
 }
 
+// Returns true if the frame's destination is the uplink's MAC address.
+static __always_inline bool is_to_here(struct __sk_buff *skb)
+{
+	struct ethernet e;
+	return LOAD(skb, 0, &e) && mac_equal(e.dst, settings.mac);
+}
+
 static __always_inline bool is_to_group(const struct ethernet *e)
 {
 	return (bpf_ntohs(e->dst[0]) & 0x100) != 0;

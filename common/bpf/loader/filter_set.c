@@ -20,9 +20,9 @@ enum {
 	LRU_SPARE_PER_CPU = 128, // each CPU hoards so many free entries, and the kernel evicts rather than take them back
 };
 
-static const char *const filter_names[N_FILTERS] = { "ananta_ingress",  "ananta_egress", "ananta_send",
-	                                                 "ananta_deliver",  "ananta_reply",  "ananta_other_in",
-	                                                 "ananta_other_out" };
+static const char *const filter_names[N_FILTERS] = { "ananta_ingress",   "ananta_egress", "ananta_send",
+	                                                 "ananta_deliver",   "ananta_reply",  "ananta_other_in",
+	                                                 "ananta_other_out", "ananta_from_vm" };
 static const char *const proxy_names[] = { "ananta_proxy_in", "ananta_proxy_eg" };
 static const char *const set_names[N_ADDRESS_SETS] = { "vips",           "addresses", "hidden",  "sources", "muxes",
 	                                                   "adjacent_muxes", "networks",  "servers", "relayed" };

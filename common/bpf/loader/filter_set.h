@@ -19,6 +19,7 @@ enum filter_id {
 	FILTER_REPLY,
 	FILTER_OTHER_INGRESS,
 	FILTER_OTHER_EGRESS,
+	FILTER_FROM_VM,
 	N_FILTERS
 };
 enum address_set_id {

@@ -712,6 +712,18 @@ const struct cache_memory *shared_uplink_cache(const struct shared_uplink *u)
 	return u != NULL && u->filter_set.cache.n_sets != 0 ? &u->filter_set.cache : NULL;
 }
 
+int shared_uplink_vm_filter(const struct shared_uplink *u)
+{
+	return shared_uplink_cache(u) != NULL ? u->filter_set.filters[FILTER_FROM_VM].fd : 0;
+}
+
+bool shared_uplink_is_bypassed(uint32_t link_index)
+{
+	struct tcx_list list;
+	(void)inspect_tcx(link_index, false, &list);
+	return list.n > 0;
+}
+
 const struct overlaps *shared_uplink_overlaps(const struct shared_uplink *u)
 {
 	return u != NULL ? &u->overlaps : NULL;

@@ -35,6 +35,11 @@ const struct xdp *shared_uplink_xdp(const struct shared_uplink *u);
 // Returns the flow cache's memory for the worker, or NULL if there is no flow cache.
 const struct cache_memory *shared_uplink_cache(const struct shared_uplink *u);
 
+// Returns the descriptor of an agent's filter for the interfaces of VMs, or 0 if there is no flow cache.
+int shared_uplink_vm_filter(const struct shared_uplink *u);
+// Returns true if other software has a tcx program at this interface's ingress, which runs before any tc filter.
+bool shared_uplink_is_bypassed(uint32_t link_index);
+
 // Takes over the flows that an earlier agent's filters have opened (unread_reports.h). Those filters open no more from
 // then on, so the agent calls this just before it opens its ports.
 void shared_uplink_fetch_reports(void *uplink);

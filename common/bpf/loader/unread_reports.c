@@ -15,6 +15,7 @@ static bool ask(int fd, const uint8_t mac[6], uint64_t index, struct cache_repor
 {
 	struct cache_request q = { .ether_type = htons(CACHE_REQUEST_TYPE), .format = CACHE_REPORT_FORMAT, .index = index };
 	memcpy(q.macs, mac, 6);
+	q.report.traits = CACHE_OF_VM;
 	if (send(fd, &q, sizeof q, 0) != sizeof q || recv(fd, &q, sizeof q, 0) != sizeof q || q.format == 0)
 		return false;
 	*ret_report = q.report;

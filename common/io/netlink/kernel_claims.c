@@ -60,6 +60,13 @@ void kernel_claim_drop(uint32_t link_index)
 		l->drops_received = true;
 }
 
+void kernel_claim_ingress(uint32_t link_index, int program_fd)
+{
+	struct link_claim *l = kernel_claims_lookup(link_index);
+	if (l != NULL)
+		l->ingress_fd = program_fd;
+}
+
 void kernel_claim_egress(uint32_t link_index, int program_fd)
 {
 	struct link_claim *l = program_fd >= 0 ? take_link(link_index) : kernel_claims_lookup(link_index);

@@ -20,6 +20,7 @@ struct link_claim {
 	uint32_t mtu; // 0: neither it nor `mac` is claimed
 	uint8_t mac[6];
 	bool drops_received;
+	int ingress_fd; // borrowed: the program that takes the place of the filter that drops. 0: there is none
 	bool needs_check;
 	int egress_fd; // owned; -1: none
 	int xdp_fd; // likewise
@@ -47,6 +48,8 @@ struct link_claim *kernel_claims_lookup(uint32_t link_index);
 void kernel_claim_flag(uint32_t link_index, uint32_t flag, bool is_set);
 // Records that the interface must drop the packets that it receives. This does not end a claim.
 void kernel_claim_drop(uint32_t link_index);
+// Records the program that netlink_drop_received puts on the interface, which must stay open. 0 ends that claim.
+void kernel_claim_ingress(uint32_t link_index, int program_fd);
 // Records the interface's egress program, and keeps a duplicate of `program_fd`. -1 ends the claim.
 void kernel_claim_egress(uint32_t link_index, int program_fd);
 // Records the interface's XDP program, and takes ownership of `program_fd`.

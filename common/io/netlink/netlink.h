@@ -43,7 +43,8 @@ NODISCARD int netlink_set_arp(struct netlink *nl, uint32_t link_index, bool arp,
 NODISCARD int netlink_set_all_multicast(struct netlink *nl, uint32_t link_index, struct error *err);
 
 // The kernel drops what comes in on the interface: it answers, forwards and delivers nothing of it. Sockets of AF_PACKET have seen it before. By a
-// filter of classic BPF in `clsact` (tc(8)), which stays until it is taken away or the interface goes.
+// filter of classic BPF in `clsact` (tc(8)), which stays until it is taken away or the interface goes. A program that
+// kernel_claim_ingress has named takes the place of that filter.
 NODISCARD int netlink_drop_received(struct netlink *nl, uint32_t link_index, bool drops, struct error *err);
 
 // What the interface sends goes through a program of BPF first, in the place of the one before; -1: through none. It stays until it is taken away or the

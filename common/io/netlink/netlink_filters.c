@@ -137,7 +137,10 @@ static int change_filter(struct netlink *nl, uint32_t link_index, const struct f
 
 int netlink_drop_received(struct netlink *nl, uint32_t link_index, bool drops, struct error *err)
 {
-	const struct filter filter = { .direction = TC_H_MIN_INGRESS, .instruction = &drop_all };
+	const struct link_claim *claim = kernel_claims_lookup(link_index);
+	struct filter filter = { .direction = TC_H_MIN_INGRESS, .program_fd = claim != NULL ? claim->ingress_fd : 0 };
+	if (filter.program_fd == 0)
+		filter.instruction = &drop_all;
 	const int cause = change_filter(nl, link_index, &filter, drops);
 	if (!drops)
 		kernel_claims_release(link_index); // the kernel has the interface back

@@ -1,10 +1,10 @@
-// The key of a flow's record in the kernel, if its DIP is the machine itself.
+// The key of a flow's record in the kernel.
 #pragma once
 
 #include "common/bpf/cache/records.h"
 #include "hostagent/core/flows/flow_table.h"
 
-// Returns the key of a flow's record in the kernel. The flow's DIP must be the machine itself.
+// Returns the key of a flow's record in the kernel.
 static inline struct shared_tuple flow_delivered_tuple(const struct flow_table *flows, const struct flow_entry *e)
 {
 	struct shared_tuple t = { .local_port = e->dip_port,

@@ -380,7 +380,7 @@ void mux_cache_on_frame(struct mux_cache *c, uint8_t *frame, uint32_t n_bytes)
 {
 	const struct mux_tables *tables = c->worker->tables;
 	const struct punt p = flow_cache_on_frame(c->flows, frame, n_bytes, CACHE_WRAP);
-	enum punt_reason reason = flow_cache_refine_by_port(c->flows, p.reason, &p.key);
+	enum punt_reason reason = flow_cache_refine_by_port(c->flows, p.reason, &p.key, cache_port_key(&p.key));
 	if (reason != PUNT_NEIGHBOR && is_control(c->worker, &p, frame, n_bytes))
 		reason = PUNT_CONTROL;
 	c->punts->total.packets[reason]++;

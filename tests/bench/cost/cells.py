@@ -5,7 +5,7 @@ import json
 import statistics
 from dataclasses import dataclass
 
-BASELINES = {"balancer": "nftables", "backend": "direct"}  # by side
+BASELINES = {"balancer": "nftables", "backend": "direct", "host": "nftables-vm"}  # by side
 
 
 @dataclass(frozen=True)

@@ -12,7 +12,7 @@ from . import paths, peers, rounds, switch, threads
 from .cells import Cell
 from .client import BULK_BYTES, Client, open_socket
 from .family import PORT, Address, Family
-from .node import Node
+from .node import Namespace, Node
 from .options import Options, Variant
 from .rounds import Unit
 from .testbed import Testbed, testbed
@@ -48,9 +48,10 @@ class Service:
     paths: dict[str, paths.Path]
 
 
-def start_backend(bed: Testbed, options: Options, node: Node, address: Address) -> None:
+def start_backend(bed: Testbed, options: Options, node: Node, address: Address, vm: Namespace | None = None) -> None:
+    """Starts the server on the node, or in its VM."""
     switch.connect(bed, node)
-    with node.entered(), open_socket(bed.family, socket.SOCK_STREAM) as tcp, open_socket(bed.family, socket.SOCK_DGRAM) as udp:
+    with (vm or node).entered(), open_socket(bed.family, socket.SOCK_STREAM) as tcp, open_socket(bed.family, socket.SOCK_DGRAM) as udp:
         for bound in (tcp, udp):
             bound.bind((str(address), PORT))
             bound.setblocking(False)
@@ -104,6 +105,31 @@ def start_ananta(bed: Testbed, options: Options, balancer: Node, backend: Node) 
     yield Service(f"{variant.name}-no-vip", backend.address, {"backend": paths.plain(backend)})
 
 
+def start_nftables_host(bed: Testbed, options: Options) -> Service:
+    """The host translates with conntrack, and routes to its VM."""
+    balancer, host = peers.add_router(bed), peers.add_router(bed)
+    vip = start_balancer(bed, balancer)
+    vm, address = bed.add_vm(host)
+    host.shell(f"ip address add {bed.family.vms[1]}/{bed.family.vms.prefixlen} dev vm0")
+    start_backend(bed, options, host, address, vm)
+    peers.nat_to_backend(balancer, bed.family, vip, host)
+    peers.set_nat_rule(host, bed.family, f"{bed.family.nft} daddr {host.address} th dport {PORT} dnat to {address}")
+    return Service("nftables-vm", vip, {"host": paths.forwarding(host)})
+
+
+def start_ananta_host(bed: Testbed, options: Options, balancer: Node, host: Node) -> Service:
+    vip = start_balancer(bed, balancer)
+    vm, address = bed.add_vm(host)
+    start_backend(bed, options, host, address, vm)
+    balancer.shell(f"ip route add {address} via {host.address}")
+    control = bed.lab.control()
+    control.anantactl("host", "set", host.name, "--prefixes", str(bed.family.vms), "--tenants", "bench")
+    control.anantactl("host", "attach", host.name, "--name", "vm", "--dip", str(address), "--interface", "vm0", "--tenant", "bench",
+                      "--mac", vm.describe_link("eth0")["address"], "--wait=60")
+    bed.publish({vip: [address]}, ("tcp", "udp"))
+    return Service("tc-vm", vip, {"host": paths.agent(bed, host)})
+
+
 def start_services(bed: Testbed, options: Options) -> Iterator[Service]:
     switch.connect(bed, bed.client)
     bed.client.shell(f"ip link set eth0 mtu {CLIENT_MTU}; ip route add local {bed.family.clients} dev lo; sysctl net.ipv4.ip_local_port_range='1024 65000'")
@@ -111,8 +137,11 @@ def start_services(bed: Testbed, options: Options) -> Iterator[Service]:
     yield start_nftables(bed, options)
     if peers.HAS_IPVS:
         yield start_ipvs(bed, options)
-    for balancer, backend in zip(bed.servers[::2], bed.servers[1::2]):
+    *pairs, of_vm = zip(bed.servers[::2], bed.servers[1::2])
+    for balancer, backend in pairs:
         yield from start_ananta(bed, options, balancer, backend)
+    yield start_nftables_host(bed, options)
+    yield start_ananta_host(bed, options, *of_vm)
 
 
 def run_load(service: Service, client: Client, work: Callable[[Client, int], int], times: int) -> int:
@@ -124,6 +153,7 @@ def run_load(service: Service, client: Client, work: Callable[[Client, int], int
 
 def measure(options: Options, family: Family) -> Iterator[Cell]:
     servers = [server for variant in options.variants for server in (variant, Variant(variant.name, variant.programs))]
+    servers += [Variant("tc-vm", options.programs)] * 2
     with testbed(options, family, servers) as bed, bed.client.entered():
         services = list(start_services(bed, options))
         clients = [bed.stack.enter_context(contextlib.closing(Client(family, i, service.address))) for i, service in enumerate(services)]
@@ -131,7 +161,7 @@ def measure(options: Options, family: Family) -> Iterator[Cell]:
             run_load(service, client, Client.request_in_batches, 1)
         bed.settle()
         for service, client in zip(services, clients):
-            if "backend" in service.paths and service.paths["backend"].has_workers:
+            if any(path.has_workers for side, path in service.paths.items() if side != "balancer"):
                 run_load(service, client, Client.query, options.scaled(FIRST_QUERY_BATCHES))
         for name, load in LOADS.items():
             if name not in options.loads:

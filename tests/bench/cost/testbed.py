@@ -24,6 +24,7 @@ from .options import Options, Variant
 
 TIMEOUT_S = 300
 FIRST_NUMBER = 70  # the last part of the first further machine's address
+FIRST_VM_NUMBER = 200  # in the name of the first VM's namespace
 IDLE_PERIODS, IDLE_S = 4, 0.6
 
 
@@ -56,6 +57,7 @@ class Testbed:
         self.stack = stack
         self.fabric = Namespace(f"{lab.prefix}-fabric")
         self.nodes: list[Node] = []
+        self._vm_numbers = itertools.count(FIRST_VM_NUMBER)
         self.client = self._plug_in()
         self.servers = [self._adopt(name) for name in lab.variants]
 
@@ -93,6 +95,16 @@ class Testbed:
 
     def add_machine(self) -> Node:
         return self._route_to_clients(self._plug_in())
+
+    def add_vm(self, host: Node) -> tuple[Namespace, Address]:
+        """Returns a namespace behind the host's veth vm0, which has its default offloads, and its address."""
+        vm = Namespace(f"{self.lab.prefix}-client{next(self._vm_numbers)}")
+        vms = self.family.vms
+        subprocess.run(["ip", "netns", "add", vm.namespace], check=True, capture_output=True, text=True)
+        host.shell(f"ip link add vm0 type veth peer name eth0 netns {vm.namespace}; sysctl net.ipv6.conf.vm0.accept_dad=0; ip link set vm0 up")
+        vm.shell(f"""sysctl net.ipv6.conf.eth0.accept_dad=0 net.ipv4.tcp_slow_start_after_idle=0
+                     ip link set lo up; ip link set eth0 up; ip address add {vms[11]}/{vms.prefixlen} dev eth0; ip route add default via {vms[1]}""")
+        return vm, vms[11]
 
     def port_name(self, node: Node) -> str:
         with self.fabric.entered():

@@ -3,16 +3,15 @@
 #include "hostagent/core/path/cache/special_flows.h"
 #include "hostagent/core/path/conntrack/room.h"
 #include "hostagent/core/path/fastpath/fastpath.h"
-#include "hostagent/core/path/output/egress.h"
 
 static enum punt_reason decide(void *user, struct cache_dry_run *t)
 {
-	const struct agent *a = user;
+	struct agent *a = user;
 	if (!record_sync_is_possible(a))
 		return PUNT_RESTART;
-	if (t->entry.key.action != CACHE_UNWRAP && a->config->has_egress_limits &&
-	    egress_is_limited(a, &(struct agent_packet){ .port = a->config->machine_port }, 1))
-		return PUNT_RATE_LIMIT;
+	const enum punt_reason refusal = reach_name_port(a, reach_find_dip(a, &t->entry.key), t);
+	if (refusal != PUNT_NONE)
+		return refusal;
 	if (t->entry.key.action == CACHE_SERVE)
 		return services_decide(a, t);
 	return special_flows_decide(a, t);
@@ -22,8 +21,11 @@ static void count(void *user, const struct cache_traffic *t)
 {
 	struct agent *a = user;
 	const enum flow_direction direction = t->key->action == CACHE_REPLY ? FLOW_REPLY : FLOW_INBOUND;
-	record_sync_count(a, direction, t->cookie.meter, t->counts.packets, t->counts.bytes);
-	if (t->is_open && a->config != NULL)
+	if (t->key->action == CACHE_SERVE)
+		return;
+	record_sync_count(a, direction, t->cookie, t->counts.packets, t->counts.bytes);
+	if (t->is_open && a->config != NULL && t->cookie.flow != SPECIAL_NO_FLOW &&
+	    a->flows.entries[t->cookie.flow].state != FLOW_FREE)
 		agent_flow_see(a, &a->flows.entries[t->cookie.flow]);
 }
 

@@ -3,6 +3,7 @@
 #include "common/base/memory.h"
 #include "common/packet/signed/path_probe.h"
 #include "hostagent/core/path/cache/record_sync.h"
+#include "hostagent/core/path/cache/services.h"
 #include "hostagent/core/path/conntrack/flows.h"
 #include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/core/path/conntrack/metering_begin.h"
@@ -38,19 +39,6 @@ bool agent_punts_create(struct agent *a)
 
 // ---- A packet's flow and meter ----
 
-static struct ip_addr addr_of(const uint8_t *bytes)
-{
-	struct ip_addr addr;
-	memcpy(addr.bytes, bytes, sizeof addr.bytes);
-	return addr;
-}
-
-static struct addr_ref ref_of(const struct agent *a, const uint8_t *bytes)
-{
-	const struct ip_addr addr = addr_of(bytes);
-	return ip_addr_is_v4(&addr) ? arp_addr_ref(ip_addr_to_v4(&addr)) : agent_lookup_handle(a, bytes);
-}
-
 static const uint8_t *remote_of(const struct capture_ends *packet, enum flow_direction direction)
 {
 	return direction == FLOW_INBOUND ? packet->src : packet->dst;
@@ -59,24 +47,21 @@ static const uint8_t *remote_of(const struct capture_ends *packet, enum flow_dir
 static const struct flow_entry *find_flow(const struct agent *a, const struct capture_ends *packet,
                                           enum flow_direction direction)
 {
-	const bool is_inbound = direction == FLOW_INBOUND;
-	const struct ip_addr remote = addr_of(remote_of(packet, direction));
-	const bool is_ip6 = !ip_addr_is_v4(&remote);
-	const struct addr_ref far = is_ip6 ? flow_table_addr_hash(&a->flows, remote.bytes) : ref_of(a, remote.bytes);
-	const struct addr_ref src = is_inbound ? far : ref_of(a, packet->src);
-	const struct addr_ref dst = is_inbound ? ref_of(a, packet->dst) : far;
-	struct flow_key key = flow_key_make(src, dst, packet->src_port, packet->dst_port, packet->protocol, direction);
-	key.remote6 = is_ip6 ? remote.bytes : NULL;
-	return flow_of_key(a, key);
+	struct cache_key key = { .ports = packet->src_port | (uint32_t)packet->dst_port << 16,
+		                     .protocol = packet->protocol,
+		                     .action = direction == FLOW_REPLY ? CACHE_REPLY : CACHE_UNWRAP };
+	memcpy(key.src, packet->src, sizeof key.src);
+	memcpy(key.dst, packet->dst, sizeof key.dst);
+	return reach_find_flow(a, &key);
 }
 
+// Returns the meter of a packet without a translated flow. `dip` is that of an inbound packet.
 static uint16_t find_meter_without_flow(struct agent *a, const struct capture_ends *packet,
-                                        enum flow_direction direction)
+                                        enum flow_direction direction, struct addr_ref dip)
 {
 	if (direction == FLOW_REPLY)
 		return packet->is_fragment ? a->punts->meter_of_reply : METER_NONE;
-	const struct addr_ref vip = ref_of(a, packet->dst);
-	const struct addr_ref dip = agent_machine_dip(a, addr_ref_is_ip6(vip));
+	const struct addr_ref vip = reach_ref_of(a, packet->dst);
 	if (packet->is_fragment)
 		return metering_meter_of_fragment(a, vip, dip);
 	return meters_lookup(a->meters, metering_endpoint_key(a, vip, packet->dst_port, packet->protocol, dip));
@@ -89,14 +74,9 @@ static bool has_machine(const struct agent *a)
 	return a->config != NULL && a->config->machine_port != AGENT_NO_PORT;
 }
 
-static bool is_machine(const struct agent *a, const uint8_t *addr)
-{
-	return agent_config_is_machine(a->config, ref_of(a, addr));
-}
-
 static bool is_local_dip(const struct agent *a, const uint8_t *addr)
 {
-	return agent_config_lookup_dip(a->config, ref_of(a, addr)) != AGENT_NO_PORT;
+	return agent_config_lookup_dip(a->config, reach_ref_of(a, addr)) != AGENT_NO_PORT;
 }
 
 // The muxes may probe an agent before it has a configuration.
@@ -124,17 +104,19 @@ static enum punt_reason refine_reason(const struct agent *a, const struct punt_n
 		return PUNT_CLIENT;
 	if (flow != NULL && flow_entry_is_balanced(flow)) {
 		const struct cache_key of_client = agent_flow_cache_key(a, flow, CACHE_UNWRAP);
+		const struct cache_key of_port = services_key_of_flow(a, flow);
 		// A reply does not name its port. The filters see only that its flow has no permit.
 		if (note->direction == FLOW_REPLY && p->reason == PUNT_NO_ENTRY)
-			return flow_cache_refine_by_port(a->cache, PUNT_FLOW_STATE, &of_client);
-		return flow_cache_refine_by_port(a->cache, p->reason, &of_client);
+			return flow_cache_refine_by_port(a->cache, PUNT_FLOW_STATE, &of_client, of_port);
+		return flow_cache_refine_by_port(a->cache, p->reason, &of_client, of_port);
 	}
-	if (flow == NULL && note->direction == FLOW_INBOUND)
-		return flow_cache_refine_by_port(a->cache, p->reason, &p->key);
+	if (flow == NULL && capture_tunnel(&p->headers) != NULL && reach_find_whole(a, packet->dst) == NULL)
+		return flow_cache_refine_by_port(a->cache, p->reason, &p->key,
+		                                 cache_serve_key(&p->key, p->headers.ends[0].dst));
 	return flow_cache_refine_by_flow(a->cache, p->reason, &p->key);
 }
 
-// Returns the reason for a noted punt. Sets *meter only if the packet is the machine's traffic with a VIP.
+// Returns the reason for a noted punt. Sets *meter only for a VIP's traffic at a port that the filters reach.
 static enum punt_reason classify_note(struct agent *a, const struct punt_note *note, uint16_t *meter)
 {
 	const struct punt *p = &note->punt;
@@ -145,10 +127,11 @@ static enum punt_reason classify_note(struct agent *a, const struct punt_note *n
 		return PUNT_CONTROL;
 	if (a->config == NULL)
 		return PUNT_RESTART;
-	if (note->direction == FLOW_INBOUND && !is_machine(a, p->headers.ends[0].dst))
-		return PUNT_VM;
 	const struct flow_entry *flow = packet->is_fragment ? NULL : find_flow(a, packet, note->direction);
-	*meter = flow != NULL ? metering_meter_of(a, flow) : find_meter_without_flow(a, packet, note->direction);
+	const struct addr_ref dip = flow != NULL ? flow->dip : reach_find_dip_behind(a, p->headers.ends[0].dst);
+	if (note->direction == FLOW_INBOUND && !reach_has_dip(a, dip))
+		return PUNT_VM;
+	*meter = flow != NULL ? metering_meter_of(a, flow) : find_meter_without_flow(a, packet, note->direction, dip);
 	if (note->direction == FLOW_REPLY)
 		a->punts->meter_of_reply = *meter;
 	return refine_reason(a, note, packet, flow);
@@ -193,9 +176,16 @@ struct punt_counts agent_punts_of_meter(const struct agent *a, uint16_t meter)
 {
 	const uint64_t n_packets = a->volumes.of[meter][FLOW_INBOUND].packets + a->volumes.of[meter][FLOW_REPLY].packets;
 	const struct meter_key *key = &a->meters->items[meter].key;
-	if (key->kind == TRAFFIC_OF_WHOLE || !agent_config_is_machine(a->config, key->dip))
-		return (struct punt_counts){ .packets[PUNT_VM] = n_packets };
+	const bool is_of_vm = !agent_config_is_machine(a->config, key->dip);
 	if (a->cache == NULL)
-		return (struct punt_counts){ .packets[PUNT_CACHE_OFF] = n_packets };
-	return a->punts->of_meters[meter];
+		return (struct punt_counts){ .packets[PUNT_VM] = is_of_vm * n_packets,
+			                         .packets[PUNT_CACHE_OFF] = !is_of_vm * n_packets };
+	// The worker notes no reason for the packets of a VM that the filters do not reach, or for those of a whole VIP.
+	struct punt_counts counts = a->punts->of_meters[meter];
+	uint64_t n_noted = 0;
+	for (uint32_t reason = 0; reason < PUNT_END; reason++)
+		n_noted += counts.packets[reason];
+	if (is_of_vm && n_packets > n_noted)
+		counts.packets[reach_has_dip(a, key->dip) ? PUNT_NO_ENTRY : PUNT_VM] += n_packets - n_noted;
+	return counts;
 }

@@ -1,5 +1,6 @@
 #include "hostagent/core/path/cache/kernel_only.h"
 
+#include "hostagent/core/path/cache/reach.h"
 #include "hostagent/core/path/commit/open.h"
 #include "hostagent/core/path/conntrack/opening.h"
 #include "hostagent/core/path/conntrack/review.h"
@@ -9,10 +10,11 @@ bool kernel_only_read_tuple(const struct agent *a, const struct shared_record *r
 {
 	const bool is_ip6 = cache_addr_is_ip6(r->vip);
 	const uint8_t *remote = (const uint8_t *)&r->tuple.remote;
+	const struct addr_ref dip = r->is_of_vm ? reach_ref_of(a, &r->tuple.local) : agent_machine_dip(a, is_ip6);
 	*ret_tuple = (struct flow_tuple){
 		.remote = is_ip6 ? flow_table_addr_hash(&a->flows, remote) : addr_ref_of_ip4(r->tuple.remote.words[3]),
-		.vip = is_ip6 ? agent_lookup_handle(a, (const uint8_t *)r->vip) : addr_ref_of_ip4((be32)(r->vip[1] >> 32)),
-		.dip = agent_machine_dip(a, is_ip6),
+		.vip = reach_ref_of(a, r->vip),
+		.dip = dip,
 		.remote_port = r->tuple.remote_port,
 		.vip_port = r->vip_port,
 		.dip_port = r->tuple.local_port,
@@ -20,7 +22,7 @@ bool kernel_only_read_tuple(const struct agent *a, const struct shared_record *r
 		.as_is = memcmp(r->vip, &r->tuple.local, sizeof r->vip) == 0,
 		.remote6 = is_ip6 ? remote : NULL,
 	};
-	return !addr_ref_is_none(ret_tuple->vip) && !addr_ref_is_none(ret_tuple->dip);
+	return !addr_ref_is_none(ret_tuple->vip) && !addr_ref_is_none(dip) && (!r->is_of_vm || agent_owns_dip(a, dip));
 }
 
 // ---- Counts of open flows ----

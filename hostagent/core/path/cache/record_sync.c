@@ -32,29 +32,47 @@ static uint8_t flags_of(const struct dirty_record *n, enum record_event event)
 
 // ---- Counts ----
 
-void record_sync_count(struct agent *a, enum flow_direction direction, uint16_t meter, uint64_t n_packets,
+static void count_at_port(struct agent *a, enum flow_direction direction, uint16_t port, uint64_t n_packets)
+{
+	if (port == AGENT_NO_PORT || n_packets == 0)
+		return;
+	counter_add(&a->n_cached[port][direction], n_packets);
+	if (direction == FLOW_REPLY && vm_macs_is_doubtful(&a->vm_macs, port))
+		vm_macs_note_own(&a->vm_macs, port);
+}
+
+void record_sync_count(struct agent *a, enum flow_direction direction, struct cache_cookie of, uint64_t n_packets,
                        uint64_t n_bytes)
 {
 	struct agent_counters *c = &a->counters;
 	const bool is_reply = direction == FLOW_REPLY;
 	counter_add(&c->cached_packets, n_packets);
-	counter_add(&a->n_cached[direction], n_packets);
 	counter_add(is_reply ? &c->tx_packets : &c->rx_packets, n_packets);
+	count_at_port(a, direction, of.port, n_packets);
+	if ((of.counted_as & COUNTED_AS_PLAIN) != 0) {
+		counter_add(is_reply ? &c->outbound_plain_packets : &c->inbound_plain_packets, n_packets);
+		return;
+	}
+	if ((of.counted_as & COUNTED_AS_WHOLE) != 0)
+		counter_add(is_reply ? &c->whole_outbound_packets : &c->whole_inbound_packets, n_packets);
+	if ((of.counted_as & COUNTED_AS_OUTSIDE) != 0)
+		counter_add(&c->outside_inbound_packets, n_packets);
 	counter_add(is_reply ? &c->outbound_packets : &c->inbound_packets, n_packets);
 	counter_add(is_reply ? &c->outbound_bytes : &c->inbound_bytes, n_bytes);
-	a->volumes.of[meter][direction].packets += n_packets;
-	a->volumes.of[meter][direction].bytes += n_bytes;
+	a->volumes.of[of.meter][direction].packets += n_packets;
+	a->volumes.of[of.meter][direction].bytes += n_bytes;
 	if (a->punts != NULL)
-		a->meters->punts[meter].packets[PUNT_NONE] += n_packets;
+		a->meters->punts[of.meter].packets[PUNT_NONE] += n_packets;
 }
 
-static void count_reading(struct agent *a, const struct record_reading *reading, uint16_t meter)
+static void count_reading(struct agent *a, const struct dirty_record *n, uint16_t meter)
 {
+	const struct cache_cookie of = { .meter = meter, .port = agent_config_lookup_dip(a->config, n->tuple.dip) };
 	for (enum flow_direction direction = FLOW_INBOUND; direction <= FLOW_REPLY; direction++) {
-		const uint64_t volume = reading->volumes[direction];
-		record_sync_count(a, direction, meter, volume >> RECORD_BYTE_BITS, volume % (1ull << RECORD_BYTE_BITS));
+		const uint64_t volume = n->reading.volumes[direction];
+		record_sync_count(a, direction, of, volume >> RECORD_BYTE_BITS, volume % (1ull << RECORD_BYTE_BITS));
 	}
-	counter_add(&a->counters.mss_clamped, record_count_events(reading->events, EVENT_CLAMPS));
+	counter_add(&a->counters.mss_clamped, record_count_events(n->reading.events, EVENT_CLAMPS));
 }
 
 // ---- Times ----
@@ -136,13 +154,14 @@ static enum flow_state first_state(const struct dirty_record *n)
 	return flow_state_first(n->tuple.protocol, FLOW_INBOUND, TCP_SYN);
 }
 
-// Returns the state in which a new flow can stay kernel-only, or FLOW_FREE if it needs an entry.
+// Returns the state in which a new flow can stay kernel-only, or FLOW_FREE if it needs an entry. A VM's
+// datagram flow always does, since only the flow table moves with a VM.
 static enum flow_state find_kernel_only_state(const struct agent *a, const struct dirty_record *n)
 {
 	if (!has_event(n, completing_event(n)) || n->record->hold != HOLD_LOOSE)
 		return FLOW_FREE;
 	if (n->tuple.protocol != IP_PROTO_TCP)
-		return FLOW_UDP;
+		return n->record->is_of_vm ? FLOW_FREE : FLOW_UDP;
 	enum flow_state state = FLOW_ESTABLISHED;
 	for (enum record_event event = EVENT_CLIENT_FIN; event < EVENT_NONE; event++)
 		if (has_event(n, event))
@@ -173,6 +192,15 @@ static bool continues(const struct dirty_record *n, const struct flow_entry *flo
 	return has_same_translation(n, flow);
 }
 
+// Returns true if the filters' new connection has ended the flow of the same client's port. A repeated SYN may have
+// gone to another DIP of this host, with which the client has then completed its handshake.
+static bool replaces(const struct dirty_record *n, const struct flow_entry *flow)
+{
+	if (flow_state_is_over(flow_entry_state(flow)))
+		return true;
+	return flow_entry_is_half_open(flow) && !addr_ref_equal(flow->dip, n->tuple.dip) && has_event(n, EVENT_COMPLETED);
+}
+
 // open_flow and follow_flow return the flow's meter.
 static uint16_t open_flow(struct agent *a, const struct dirty_record *n)
 {
@@ -200,7 +228,7 @@ static uint16_t follow_flow(struct agent *a, const struct dirty_record *n)
 	struct shared_record *r = n->record;
 	const struct flow_entry *flow = flow_of_tuple(a, &n->tuple, FLOW_INBOUND);
 	const bool opens = r->is_new && has_event(n, EVENT_ASKED);
-	if (opens && flow != NULL && flow_state_is_over(flow_entry_state(flow))) {
+	if (opens && flow != NULL && replaces(n, flow)) {
 		counter_add(&a->counters.flows_replaced, 1);
 		agent_flow_remove(a, flow_to_change(a, flow));
 		flow = NULL;
@@ -210,7 +238,7 @@ static uint16_t follow_flow(struct agent *a, const struct dirty_record *n)
 	if (flow == NULL && r->kernel_only_state == FLOW_UDP)
 		flow = kernel_only_promote(a, r);
 	if (flow == NULL) {
-		if (r->kernel_only_state == FLOW_FREE)
+		if (r->kernel_only_state == FLOW_FREE || r->is_of_vm) // a VM must not keep a finished connection for ever
 			r->permit = 0;
 		return metering_meter_of_endpoint(a, &n->tuple);
 	}
@@ -229,7 +257,7 @@ static void sync_record(struct agent *a, uint32_t place)
 	struct dirty_record n = { .record = r, .reading = record_table_begin_reading(a->records, place) };
 	kernel_only_note_reuse(a, r);
 	const uint16_t meter = kernel_only_read_tuple(a, r, &n.tuple) ? follow_flow(a, &n) : METER_NONE;
-	count_reading(a, &n.reading, meter);
+	count_reading(a, &n, meter);
 	flow_cache_on_permit_used(a->cache, r->permit);
 	if (has_event(&n, EVENT_ASKED))
 		r->is_new = false;
@@ -298,6 +326,7 @@ static uint32_t read_some(struct agent *a, uint32_t at, uint32_t n_most, bool is
 
 void record_sync_poll(struct agent *a)
 {
+	a->news.has_caught_up = false;
 	if (record_sync_due_in_us(a) > 0)
 		return;
 	if (a->news.at == 0)
@@ -331,7 +360,8 @@ uint32_t record_sync_save(struct agent *a, uint32_t at)
 
 // ---- The flow of a packet ----
 
-static void read_tuple(struct agent *a, const void *local, be16 local_port, const struct cache_key *of_client)
+// Reads the record of this tuple, and adds its flow to the flow table. Returns false if there is no such record.
+static bool read_tuple(struct agent *a, const void *local, be16 local_port, const struct cache_key *of_client)
 {
 	struct shared_tuple t = { .local_port = local_port,
 		                      .remote_port = (be16)of_client->ports,
@@ -340,29 +370,54 @@ static void read_tuple(struct agent *a, const void *local, be16 local_port, cons
 	memcpy(&t.remote, of_client->src, sizeof t.remote);
 	const int place = record_table_find(a->records, &t);
 	if (place == NO_RECORD)
-		return;
+		return false;
 	read_record(a, (uint32_t)place);
 	(void)kernel_only_promote(a, record_table_at(a->records, (uint32_t)place));
+	return true;
 }
 
+// Reads the record of a flow that has begun at another DIP of this host than the one that a mux has chosen now. Only a
+// pass over the dirty records finds it. One pass does for all packets that the worker has received before it.
+static void read_flow_of_other_dip(struct agent *a, const struct cache_key *of_client)
+{
+	if (a->news.has_caught_up || reach_find_flow(a, of_client) != NULL)
+		return;
+	a->news.has_caught_up = true;
+	record_sync_catch_up(a);
+}
+
+// Reads the records of a client's packet in a tunnel. Returns false if the tunnel's DIP has no endpoint for it.
 // The filters translate by the port's entry, which may be older than the configuration, or closed by now.
 // A kernel-only flow may be older than both.
-static void read_flow_to_vip(struct agent *a, const struct cache_key *of_client)
+static bool read_flow_to_endpoint(struct agent *a, const struct cache_key *of_client, const uint8_t *tunnel_dst)
 {
-	struct cache_entry by_config = { .key = cache_port_key(of_client) };
+	struct cache_entry by_config = { .key = cache_serve_key(of_client, tunnel_dst) };
 	struct flow_tuple ignored;
 	const struct cache_entry *e = flow_cache_find(a->cache, &by_config.key);
 	if (e == NULL && services_find_translation(a, &by_config, &ignored))
 		e = &by_config;
-	if (e != NULL)
-		read_tuple(a, e->addr, (be16)(e->ports >> 16), of_client);
+	if (e != NULL && !read_tuple(a, e->addr, (be16)(e->ports >> 16), of_client) && reach_has_vms(a))
+		read_flow_of_other_dip(a, of_client);
 	struct cache_entry earlier = { .key = by_config.key };
 	if (services_find_kernel_only_translation(a, &earlier) && (e == NULL || !services_translate_alike(e, &earlier)))
-		read_tuple(a, earlier.addr, (be16)(earlier.ports >> 16), of_client);
+		(void)read_tuple(a, earlier.addr, (be16)(earlier.ports >> 16), of_client);
+	return e != NULL;
 }
 
-void record_sync_read_flow(struct agent *a, const struct capture_ends *packet, enum flow_direction direction)
+// Reads the record with the tuple that a packet to a DIP or a whole VIP has at its VM.
+static void read_flow_to_vm(struct agent *a, const struct cache_key *of_client)
 {
+	const struct addr_ref dip = reach_find_dip(a, of_client);
+	uint8_t local[IP6_ADDR_BYTES];
+	if (addr_ref_is_none(dip) || agent_config_is_machine(a->config, dip))
+		return;
+	addr_handles_expand(agent_handles(a), dip, local);
+	(void)read_tuple(a, local, (be16)(of_client->ports >> 16), of_client);
+}
+
+void record_sync_read_flow(struct agent *a, const struct capture_headers *h, enum flow_direction direction)
+{
+	const struct capture_ends *packet = &h->ends[h->n - 1];
 	if (!packet->has_ports || !record_sync_is_possible(a))
 		return;
 	const bool is_from_client = (direction == FLOW_INBOUND) != packet->is_quoted;
@@ -374,27 +429,15 @@ void record_sync_read_flow(struct agent *a, const struct capture_ends *packet, e
 	memcpy(key.src, is_from_client ? packet->src : packet->dst, sizeof key.src);
 	memcpy(key.dst, is_from_client ? packet->dst : packet->src, sizeof key.dst);
 	if (direction == FLOW_REPLY)
-		read_tuple(a, key.dst, port, &key);
-	else
-		read_flow_to_vip(a, &key);
-}
-
-static bool is_to_machine(const struct agent *a, const struct capture_headers *h)
-{
-	struct ip_addr dip;
-	memcpy(dip.bytes, h->ends[0].dst, sizeof dip.bytes);
-	return capture_tunnel(h) != NULL && agent_config_is_machine(a->config, agent_lookup_ref(a, &dip));
+		(void)read_tuple(a, key.dst, port, &key);
+	else if (capture_tunnel(h) == NULL || !read_flow_to_endpoint(a, &key, h->ends[0].dst))
+		read_flow_to_vm(a, &key);
 }
 
 struct punt news_on_frame(struct agent *a, uint8_t *frame, uint32_t n_bytes, enum cache_action action)
 {
 	const struct punt punt = flow_cache_on_frame(a->cache, frame, n_bytes, action);
-	const struct capture_headers *h = &punt.headers;
-	if (h->n == 0 || a->config == NULL)
-		return punt;
-	if (action == CACHE_REPLY)
-		record_sync_read_flow(a, &h->ends[h->n - 1], FLOW_REPLY);
-	else if (is_to_machine(a, h))
-		record_sync_read_flow(a, &h->ends[h->n - 1], FLOW_INBOUND);
+	if (punt.headers.n > 0)
+		record_sync_read_flow(a, &punt.headers, action == CACHE_REPLY ? FLOW_REPLY : FLOW_INBOUND);
 	return punt;
 }

@@ -46,12 +46,15 @@ void record_sync_catch_up(struct agent *a);
 uint32_t record_sync_save(struct agent *a, uint32_t at);
 
 // Brings a packet's flow up to date from its record, and adds a kernel-only flow to the flow table. Call it before the
-// packet is processed. For FLOW_INBOUND, `packet` describes the packet inside the tunnel.
-void record_sync_read_flow(struct agent *a, const struct capture_ends *packet, enum flow_direction direction);
+// packet is processed. `h` has the packet's headers.
+void record_sync_read_flow(struct agent *a, const struct capture_headers *h, enum flow_direction direction);
 
 // Passes a punted frame to flow_cache_on_frame, and brings the frame's flow up to date from its record.
 struct punt news_on_frame(struct agent *a, uint8_t *frame, uint32_t n_bytes, enum cache_action action);
 
-// Counts packets that the filters have carried.
-void record_sync_count(struct agent *a, enum flow_direction direction, uint16_t meter, uint64_t n_packets,
+// The counters of an entry's packets, in its cookie. Without any of these, they are a VIP's translated ones.
+enum counted_as { COUNTED_AS_PLAIN = 1, COUNTED_AS_WHOLE = 2, COUNTED_AS_OUTSIDE = 4 };
+
+// Counts packets that the filters have carried, for the meter and the port in `of`. The port may be AGENT_NO_PORT.
+void record_sync_count(struct agent *a, enum flow_direction direction, struct cache_cookie of, uint64_t n_packets,
                        uint64_t n_bytes);

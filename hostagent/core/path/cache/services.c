@@ -67,7 +67,17 @@ static uint32_t copy_buckets(const struct agent *a, struct cache_arena *arena, c
 	return table;
 }
 
-// A SYN begins at any DIP that gets new connections, unless its client may be elsewhere. A datagram may belong to a
+// Returns true if another DIP of this host has owned buckets of the endpoint, or owns some now.
+static bool has_local_rival(const struct agent *a, const struct endpoint_owners *o, struct addr_ref dip)
+{
+	for (uint32_t i = 0; reach_has_vms(a) && i < o->n_dips; i++)
+		if (!addr_ref_equal(o->dips[i], dip) && agent_config_lookup_dip(a->config, o->dips[i]) != AGENT_NO_PORT)
+			return true;
+	return false;
+}
+
+// A SYN begins at any DIP that gets new connections, unless its client may be elsewhere, or the worker may have its
+// flow at another DIP. A datagram may belong to a
 // flow at any owner of its bucket (resolve/chain.c).
 static bool chain_lets_begin(const struct agent *a, struct cache_dry_run *t, const struct flow_tuple *flow)
 {
@@ -79,7 +89,7 @@ static bool chain_lets_begin(const struct agent *a, struct cache_dry_run *t, con
 		return true;
 	if (!owners_is_present(o, flow->dip))
 		return false;
-	if (is_tcp && !o->history.is_by_client)
+	if (is_tcp && !o->history.is_by_client && !has_local_rival(a, o, flow->dip))
 		return true;
 	if (o->history.earlier != NULL || o->history.all_have_more)
 		return false;
@@ -91,7 +101,7 @@ static bool chain_lets_begin(const struct agent *a, struct cache_dry_run *t, con
 static bool walls_let_begin(const struct agent *a, struct cache_dry_run *t, const struct flow_tuple *flow)
 {
 	const struct access_list *list = NULL;
-	if (a->config->has_walls[a->config->machine_port] && !walls_need_only_list(a->config->walls, flow, &list))
+	if (a->config->has_walls[t->cookie.port] && !walls_need_only_list(a->config->walls, flow, &list))
 		return false;
 	t->entry.list = list != NULL ? cache_arena_put_list(t->arena, list) : 0;
 	t->lacks_slots = list != NULL && t->entry.list == 0;
@@ -120,14 +130,11 @@ void services_translate(const struct agent *a, const struct flow_tuple *t, enum 
 	*ret_ports = is_reply ? t->vip_port | (uint32_t)t->remote_port << 16 : port_at_vm | (uint32_t)t->dip_port << 16;
 }
 
-// Returns the tuple of a flow to this port of the machine, without its client and its translation.
+// Returns the tuple of a flow to this entry's port and DIP, without its client and its translation.
 static struct flow_tuple flow_of_port(const struct agent *a, const struct cache_key *key)
 {
-	const bool is_ip6 = cache_addr_is_ip6(key->dst);
-	const struct addr_ref vip =
-		is_ip6 ? agent_lookup_handle(a, (const uint8_t *)key->dst) : arp_addr_ref((be32)(key->dst[1] >> 32));
-	return (struct flow_tuple){ .vip = vip,
-		                        .dip = agent_machine_dip(a, is_ip6),
+	return (struct flow_tuple){ .vip = reach_ref_of(a, key->dst),
+		                        .dip = reach_find_dip(a, key),
 		                        .vip_port = (be16)(key->ports >> 16),
 		                        .protocol = (uint8_t)key->protocol };
 }
@@ -146,7 +153,7 @@ bool services_find_translation(const struct agent *a, struct cache_entry *e, str
 	struct flow_tuple flow = flow_of_port(a, &e->key);
 	const struct agent_endpoint *endpoint =
 		agent_config_lookup_endpoint(a->config, flow.vip, flow.vip_port, flow.protocol, flow.dip);
-	if (endpoint == NULL || !agent_config_is_machine(a->config, flow.dip) || addr_ref_equal(flow.vip, flow.dip))
+	if (endpoint == NULL || addr_ref_equal(flow.vip, flow.dip))
 		return false;
 	flow.dip_port = agent_endpoint_dip_port(endpoint, flow.vip_port);
 	flow.as_is = endpoint->as_is;
@@ -161,11 +168,13 @@ enum punt_reason services_decide(const struct agent *a, struct cache_dry_run *t)
 	struct flow_tuple flow;
 	if (!services_find_translation(a, e, &flow))
 		return PUNT_NO_ENDPOINT;
+	if (flow.as_is && e->link != 0) // a record of such a flow would not name its DIP
+		return PUNT_SPECIAL_FLOW;
 	if (failover_stops(a, &flow))
 		return PUNT_FLOW_STATE;
-	e->mtu = services_machine_mtu(a);
+	e->mtu = reach_mtu(a, t->cookie.port);
 	e->reply_mtu = a->uplink_mtu;
-	e->mss = rewrite_mss(a, a->config->machine_port, flow.dip);
+	e->mss = rewrite_mss(a, t->cookie.port, flow.dip);
 	e->may_open = !agent_flows_were_refused(a) && !may_have_earlier_flows(a, t, &flow) &&
 	              walls_let_begin(a, t, &flow) && chain_lets_begin(a, t, &flow);
 	t->is_volatile = !e->may_open || e->table != 0; // refusals, earlier flows and vacancies end with time
@@ -193,21 +202,34 @@ void services_fill_punt_lists(const struct agent *a, struct punt_list punt_lists
 
 // ---- Permits ----
 
-// Returns the flow of a frame that has been translated for the machine, or NULL. The burst path does not fill in the
-// family and the origin of io->in, so only the frame shows them.
-static const struct flow_entry *find_delivered(const struct agent *a, const struct agent_packet *io,
-                                               uint8_t *ret_tcp_flags)
+// A TCP or UDP packet that the worker delivers.
+struct delivery {
+	struct shared_tuple tuple;
+	const struct flow_entry *flow; // NULL: it has none
+	uint8_t tcp_flags;
+};
+
+// Describes a frame that has been translated for its receiver. Returns false if it has no ports. The burst path does not
+// fill in the family and the origin of io->in, so only the frame shows them.
+static bool read_delivery(const struct agent *a, const struct agent_packet *io, struct delivery *ret_delivery)
 {
 	struct parsed ip;
 	const bool is_ip6 = frame_ether_type(io->frame) == be16_from(ETHER_IP6);
 	if (frame_parse(io->frame, io->len, ETH_BYTES, is_ip6, &ip) != DROP_NONE || !packet_has_ports(&ip))
-		return NULL;
-	if (ip.is_ip6)
+		return false;
+	struct shared_tuple t = { .local_port = ip.dst_port, .remote_port = ip.src_port, .protocol = ip.protocol };
+	if (ip.is_ip6) {
+		memcpy(&t.local, parsed_dst6(io->frame, &ip), sizeof t.local);
+		memcpy(&t.remote, parsed_src6(io->frame, &ip), sizeof t.remote);
 		parsed_handle_inbound(a, io->frame, &ip);
+	} else {
+		memcpy(&t.local, ip_addr_from_v4(addr_ref_ip4(ip.dst)).bytes, sizeof t.local);
+		memcpy(&t.remote, ip_addr_from_v4(addr_ref_ip4(ip.src)).bytes, sizeof t.remote);
+	}
 	struct flow_key key = flow_key_make(ip.dst, ip.src, ip.dst_port, ip.src_port, ip.protocol, FLOW_REPLY);
 	key.remote6 = packet_remote6(io->frame, &ip, FLOW_INBOUND);
-	*ret_tcp_flags = ip.tcp_flags;
-	return flow_of_key(a, key);
+	*ret_delivery = (struct delivery){ t, flow_of_key(a, key), ip.tcp_flags };
+	return true;
 }
 
 // Returns true if the events of the flow's record will report every packet that changes the flow to the worker.
@@ -223,10 +245,17 @@ static bool can_be_followed(const struct flow_entry *flow, uint8_t tcp_flags)
 	return (usual >> state & 1) != 0 && (tcp_flags & TCP_SYN) == 0;
 }
 
-static const struct cache_entry *find_port_entry(const struct agent *a, const struct flow_entry *flow)
+struct cache_key services_key_of_flow(const struct agent *a, const struct flow_entry *flow)
 {
 	const struct cache_key key = agent_flow_cache_key(a, flow, CACHE_UNWRAP);
-	const struct cache_key of_port = cache_port_key(&key);
+	uint8_t tunnel_dst[IP6_ADDR_BYTES];
+	addr_handles_expand(agent_handles(a), agent_config_way_to(a->config, flow->dip), tunnel_dst);
+	return cache_serve_key(&key, tunnel_dst);
+}
+
+static const struct cache_entry *find_port_entry(const struct agent *a, const struct flow_entry *flow)
+{
+	const struct cache_key of_port = services_key_of_flow(a, flow);
 	return flow_cache_find(a->cache, &of_port);
 }
 
@@ -239,20 +268,48 @@ bool services_has_permit(const struct agent *a, const struct flow_entry *flow)
 	       record_table_at(a->records, (uint32_t)place)->permit == flow_cache_permit(a->cache, e);
 }
 
-void services_on_delivered(struct agent *a, const struct agent_packet *io)
+// Returns the permit for a packet that the worker delivers, or 0 if its flow can have none.
+static uint64_t find_permit(struct agent *a, const struct agent_packet *io, const struct delivery *d)
 {
-	uint8_t tcp_flags = 0;
-	const struct flow_entry *flow = find_delivered(a, io, &tcp_flags);
+	const struct flow_entry *flow = d->flow;
 	if (flow == NULL || !flow_entry_is_balanced(flow) || flow_entry_has_shown_port(flow) ||
-	    flow_entry_has_fastpath(flow) || !can_be_followed(flow, tcp_flags))
-		return;
+	    flow_entry_has_fastpath(flow) || !can_be_followed(flow, d->tcp_flags))
+		return 0;
 	if (flow->protocol == IP_PROTO_UDP && (io->in.mark & be16_from(CHAIN_MARK)) != 0)
 		hear_vacancy(a, flow, be16_to(io->in.mark));
 	const struct cache_entry *e = find_port_entry(a, flow);
-	if (e == NULL || e->ports >> 16 != flow->dip_port ||
+	if (e == NULL || e->link != a->links[io->port].index || e->ports >> 16 != flow->dip_port ||
 	    (memcmp(e->addr, e->key.dst, sizeof e->addr) == 0) != flow_entry_is_as_is(flow) ||
 	    flow_review_would_end(a, flow))
+		return 0;
+	return flow_cache_permit(a->cache, e);
+}
+
+// A datagram flow may begin with the tuple of a stateless entry, which would go on translating the VM's replies. A
+// connection's SYN closes such an entry by itself.
+static void close_stateless_reply(struct agent *a, const struct flow_entry *flow)
+{
+	if (flow == NULL || flow->protocol != IP_PROTO_UDP || flow_cache_totals(a->cache)->n_of_flows == 0)
 		return;
-	const uint64_t permit = flow_cache_permit(a->cache, e);
-	memcpy(io->frame + MAC_BYTES, &permit, MAC_BYTES);
+	const struct cache_key key = agent_flow_cache_key(a, flow, CACHE_REPLY);
+	const struct cache_entry *e = flow_cache_find(a->cache, &key);
+	if (e != NULL && (e->traits & CACHE_IS_STATELESS) != 0)
+		flow_cache_close(a->cache, &key);
+}
+
+void services_on_delivered(struct agent *a, const struct agent_packet *io)
+{
+	struct delivery d;
+	if (io->verdict != AGENT_TO_VM || !reach_has_port(a, io->port) || !read_delivery(a, io, &d))
+		return;
+	const bool is_for_vm = io->port != a->config->machine_port;
+	// The entry that a VM's permit names must still be open when the frame leaves.
+	const bool leaves_now = io->hold_slot == 0 && io->part_bytes == 0;
+	const uint64_t permit = !is_for_vm || leaves_now ? find_permit(a, io, &d) : 0;
+	if (permit != 0)
+		memcpy(io->frame + MAC_BYTES, &permit, MAC_BYTES);
+	else if (is_for_vm && (d.flow == NULL || !flow_entry_is_as_is(d.flow)))
+		record_table_disown(a->records, &d.tuple);
+	if (is_for_vm)
+		close_stateless_reply(a, d.flow);
 }

@@ -1,4 +1,4 @@
-// The port entries of the machine's endpoints. By one of them the filters carry each flow that has its *permit*:
+// The port entries of the endpoints of the machine and its VMs. By one of them the filters carry each flow that has its *permit*:
 //
 //   they open a flow themselves          if the stages would open it for any usual client, without asking anyone
 //   the worker permits any other flow     with a packet that it delivers, if the flow is translated as the entry says
@@ -11,6 +11,7 @@
 
 #include <string.h>
 
+#include "hostagent/core/path/cache/reach.h"
 #include "hostagent/core/path/packet/frame.h"
 #include "hostagent/core/path/state/state.h"
 
@@ -19,7 +20,7 @@
 enum punt_reason services_decide(const struct agent *a, struct cache_dry_run *t);
 
 // Fills in a port entry's address and ports from the configuration, and `ret_flow` with the port's tuple without a
-// client. Returns false if the machine has no endpoint at that port.
+// client. Returns false if the entry's DIP has no endpoint at that port.
 bool services_find_translation(const struct agent *a, struct cache_entry *e, struct flow_tuple *ret_flow);
 
 // Fills in a port entry's address and ports as the endpoint's kernel-only flows are translated (kernel_only.h).
@@ -36,17 +37,15 @@ static inline bool services_translate_alike(const struct cache_entry *a, const s
 void services_translate(const struct agent *a, const struct flow_tuple *t, enum cache_action action,
                         uint64_t ret_addr[2], uint32_t *ret_ports);
 
+// Returns the key of the port entry of a flow through an endpoint.
+struct cache_key services_key_of_flow(const struct agent *a, const struct flow_entry *flow);
+
 // Returns true if the flow's record has the present permit of its port entry.
 bool services_has_permit(const struct agent *a, const struct flow_entry *flow);
 
 // Adds the clients whose flows need more than translation to the punt list.
 void services_fill_punt_lists(const struct agent *a, struct punt_list punt_lists[2]);
 
-// Writes the permit for its flow, if there is one, into a frame that the worker delivers to the machine.
+// Writes the permit for its flow, if there is one, into a frame that the worker delivers. It takes the place of the
+// source MAC, and the frame must then leave by the machine's port, even if it is for a VM. Call it for each verdict.
 void services_on_delivered(struct agent *a, const struct agent_packet *io);
-
-static inline uint16_t services_machine_mtu(const struct agent *a)
-{
-	const uint16_t mtu = a->port_mtu[a->config->machine_port];
-	return mtu != 0 ? mtu : a->uplink_mtu;
-}

@@ -1,7 +1,9 @@
 #include "hostagent/core/path/cache/special_flows.h"
 
 #include "common/packet/ethernet.h"
+#include "hostagent/core/path/cache/record_sync.h"
 #include "hostagent/core/path/cache/services.h"
+#include "hostagent/core/path/conntrack/flows.h"
 #include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/core/path/conntrack/review.h"
 #include "hostagent/core/path/filter/filter.h"
@@ -45,66 +47,137 @@ static uint32_t write_frame(uint8_t *frame, const struct cache_key *key, bool is
 	return ETH_BYTES + l3_bytes + l4_bytes;
 }
 
-// A client's packet enters as if a mux had just sent it to the machine's DIP. The filters give a machine that is its
-// own client a stand-in address, which the cache does not know.
-static bool rebuilt_enter(const struct agent *a, const struct cache_key *key, struct rebuilt_packet *ret_packet)
+// Returns true if the packets for this address come to a VM without a tunnel.
+static bool comes_bare(const struct agent *a, const struct cache_entry *e)
+{
+	const struct addr_ref dst = reach_ref_of(a, e->key.dst);
+	const struct agent_whole *w = reach_find_whole(a, e->key.dst);
+	if (e->link == 0)
+		return false;
+	if (w != NULL)
+		return w->is_direct;
+	return agent_is_outside(a, dst) || agent_config_lookup_dip(a->config, dst) != AGENT_NO_PORT;
+}
+
+// Passes the packet through ingress. A client's packet enters as if a mux had just sent it to the entry's DIP, unless it
+// comes without a tunnel. The filters give a machine that is its own client a stand-in address, which the cache does not
+// know.
+static bool rebuilt_enter(const struct agent *a, const struct cache_dry_run *t, struct rebuilt_packet *ret_packet)
 {
 	static const struct mac gateway = AGENT_GATEWAY_MAC;
+	const struct cache_key *key = &t->entry.key;
 	const bool is_ip6 = cache_addr_is_ip6(key->dst);
+	const bool is_bare = (t->entry.traits & CACHE_IS_BARE) != 0;
 	struct agent_packet *io = &ret_packet->io;
 	const struct packet *p = &io->in;
 	*io = (struct agent_packet){ .frame = ret_packet->frame,
 		                         .len = write_frame(ret_packet->frame, key, is_ip6),
-		                         .port = a->config->machine_port };
-	eth_put(io->frame, &gateway, &a->config->ports[io->port].mac, is_ip6);
+		                         .port = t->cookie.port };
+	eth_put(io->frame, is_bare ? &a->settings.uplink_mac : &gateway, &a->config->ports[io->port].mac, is_ip6);
 	if (key->action == CACHE_REPLY)
 		ingress_vm(a, io);
+	else if (is_bare)
+		ingress_uplink(a, io);
 	else
-		ingress_handed(a, io, &(struct handover){ .dip = agent_machine_dip(a, is_ip6), .origin = FROM_MUX });
-	return p->kind == PACKET_FLOW && !local_is_concerned(p) &&
-	       (p->origin == FROM_VM || !agent_config_is_machine(a->config, packet_sender(a, p)));
+		ingress_handed(a, io, &(struct handover){ .dip = reach_find_dip(a, key), .origin = FROM_MUX });
+	if (p->kind != PACKET_FLOW || local_is_concerned(p))
+		return false;
+	if (p->origin == FROM_VM) // the edge may give a member's DIP its locator
+		return !agent_config_is_in_networks(a->config, packet_dst(p), is_ip6);
+	return t->entry.link != 0 || !agent_config_is_machine(a->config, packet_sender(a, p));
 }
 
-static bool rebuilt_decide(const struct agent *a, const struct rebuilt_packet *packet, struct decision *ret_decision)
+// Returns true if the stages send the packet between the uplink and this port.
+static bool rebuilt_decide(const struct agent *a, const struct packet *p, uint16_t port, struct decision *ret_decision)
 {
-	const struct packet *p = &packet->io.in;
 	struct decision *d = ret_decision;
 	decision_begin(d, p);
 	d->flow = lookup_flow(a, p);
 	resolve(a, p, d);
 	filter(a, p, d);
-	if (d->rewrite != REWRITE_FLOW)
+	if (d->reason != DROP_NONE)
 		return false;
-	return p->origin == FROM_VM ? d->action == ACTION_TO_UPLINK
-	                            : d->action == ACTION_TO_VM && d->port == a->config->machine_port;
+	return p->origin == FROM_VM ? d->action == ACTION_TO_UPLINK : d->action == ACTION_TO_VM && d->port == port;
 }
 
-// Returns true if the agent does nothing for the flow's packets but rewrite and count them.
-static bool only_follows(const struct agent *a, const struct packet *p, const struct decision *d)
+// Returns true if the agent does nothing for such packets but rewrite and count them. The machine's port carries only
+// translated flows.
+static bool only_follows(const struct agent *a, const struct packet *p, const struct decision *d, bool is_of_vm)
 {
-	return d->by == BY_FLOW && d->flow_op == OP_FOLLOW && (d->notes & ~(uint32_t)NOTE_OWN_MAC) == 0 &&
-	       flow_entry_is_steady(d->flow, packet_direction(p), 0) && !flow_state_is_query(flow_entry_state(d->flow)) &&
+	if ((d->notes & ~(uint32_t)(NOTE_OWN_MAC | NOTE_OUTSIDE)) != 0)
+		return false;
+	const bool is_translated = d->by == BY_FLOW && d->rewrite == REWRITE_FLOW && d->flow_op == OP_FOLLOW;
+	const bool is_only_tracked =
+		(d->by == BY_WHOLE || d->by == BY_PLAIN) && d->flow_op == (d->flow != NULL ? OP_TOUCH : OP_NONE);
+	if (!is_translated && !(is_of_vm && is_only_tracked))
+		return false;
+	if (d->flow == NULL)
+		return true;
+	if (flow_entry_has_fastpath(d->flow) || (is_translated && a->fastpath != NULL && fastpath_is_allowed(a, d->flow)))
+		return false;
+	return flow_entry_is_steady(d->flow, packet_direction(p), 0) && !flow_state_is_query(flow_entry_state(d->flow)) &&
 	       !flow_review_would_end(a, d->flow);
 }
 
+// Returns true if agent_flow_close_entries would close the entry with this key.
+static bool is_key_of(const struct agent *a, const struct flow_entry *flow, const struct cache_key *key)
+{
+	struct cache_key own = agent_flow_cache_key(a, flow, (enum cache_action)key->action);
+	return cache_key_equal(&own, key) || (agent_flow_whole_key(a, flow, &own) && cache_key_equal(&own, key));
+}
+
+// Fills in the address and the ports that the decision gives to a packet.
+static void translate(const struct agent *a, const struct decision *d, struct cache_entry *e)
+{
+	const bool is_reply = e->key.action == CACHE_REPLY;
+	e->ports = e->key.ports;
+	memcpy(e->addr, is_reply ? e->key.src : e->key.dst, sizeof e->addr);
+	if (d->rewrite == REWRITE_ADDRESS)
+		addr_handles_expand(agent_handles(a), is_reply ? d->vip : d->dip, (uint8_t *)e->addr);
+	if (d->rewrite != REWRITE_FLOW)
+		return;
+	const struct flow_tuple tuple = flow_entry_tuple(&a->flows, d->flow);
+	services_translate(a, &tuple, (enum cache_action)e->key.action, e->addr, &e->ports);
+}
+
+// Names the flow, the meter and the counters of the decision's packets.
+static void fill_cookie(struct agent *a, const struct decision *d, struct cache_cookie *cookie)
+{
+	cookie->flow = d->flow != NULL ? (uint32_t)(d->flow - a->flows.entries) : SPECIAL_NO_FLOW;
+	if (d->by == BY_PLAIN) {
+		cookie->counted_as = COUNTED_AS_PLAIN;
+	} else if (d->by == BY_WHOLE) {
+		cookie->counted_as = COUNTED_AS_WHOLE;
+		cookie->meter = metering_meter_of_whole(a, d->vip, d->dip);
+	} else {
+		cookie->counted_as = (d->notes & NOTE_OUTSIDE) != 0 ? COUNTED_AS_OUTSIDE : 0;
+		cookie->meter = metering_meter_of(a, d->flow);
+	}
+}
+
 // The dry run puts a packet from the middle of the flow through the stages that only decide.
-enum punt_reason special_flows_decide(const struct agent *a, struct cache_dry_run *t)
+enum punt_reason special_flows_decide(struct agent *a, struct cache_dry_run *t)
 {
 	struct cache_entry *e = &t->entry;
+	const bool is_reply = e->key.action == CACHE_REPLY;
 	struct rebuilt_packet packet;
 	struct decision d;
-	if (!rebuilt_enter(a, &e->key, &packet) || !rebuilt_decide(a, &packet, &d) || d.flow == NULL)
+	if (!is_reply && comes_bare(a, e))
+		e->traits |= CACHE_IS_BARE;
+	if (!rebuilt_enter(a, t, &packet) || !rebuilt_decide(a, &packet.io.in, t->cookie.port, &d))
 		return PUNT_SPECIAL_FLOW;
-	if (flow_entry_state(d.flow) == FLOW_UDP_DOUBTED) // only until the machine's next answer
+	if (d.flow != NULL && flow_entry_state(d.flow) == FLOW_UDP_DOUBTED) // only until the backend's next answer
 		return PUNT_FLOW_STATE;
-	if (!only_follows(a, &packet.io.in, &d))
+	if (!only_follows(a, &packet.io.in, &d, e->link != 0))
 		return PUNT_SPECIAL_FLOW;
-	if (services_has_permit(a, d.flow))
+	if (d.flow != NULL && e->link != 0 && !is_key_of(a, d.flow, &e->key))
+		return PUNT_SPECIAL_FLOW;
+	if (d.flow != NULL && services_has_permit(a, d.flow))
 		return PUNT_FLOW_STATE;
-	const struct flow_tuple tuple = flow_entry_tuple(&a->flows, d.flow);
-	services_translate(a, &tuple, (enum cache_action)e->key.action, e->addr, &e->ports);
-	e->mtu = e->key.action == CACHE_REPLY ? a->uplink_mtu : services_machine_mtu(a);
-	t->cookie =
-		(struct cache_cookie){ .flow = (uint32_t)(d.flow - a->flows.entries), .meter = metering_meter_of(a, d.flow) };
+	translate(a, &d, e);
+	fill_cookie(a, &d, &t->cookie);
+	e->mtu = is_reply ? a->uplink_mtu : reach_mtu(a, t->cookie.port);
+	e->traits |= d.flow == NULL ? CACHE_IS_STATELESS : 0;
+	t->is_volatile = d.by != BY_FLOW; // another flow may begin with the same tuple at the VM
 	return PUNT_NONE;
 }

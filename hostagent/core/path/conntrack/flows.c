@@ -31,6 +31,18 @@ struct cache_key agent_flow_cache_key(const struct agent *a, const struct flow_e
 	return key;
 }
 
+bool agent_flow_whole_key(const struct agent *a, const struct flow_entry *e, struct cache_key *ret_key)
+{
+	if (a->config == NULL || !whole_any(a) || !addr_ref_equal(e->vip, e->dip))
+		return false;
+	const struct agent_whole *w = whole_map_lookup(&a->config->wholes, e->dip);
+	if (w == NULL)
+		return false;
+	*ret_key = agent_flow_cache_key(a, e, CACHE_UNWRAP);
+	addr_handles_expand(agent_handles(a), w->vip, (uint8_t *)ret_key->dst);
+	return true;
+}
+
 void agent_flow_close_entries(struct agent *a, const struct flow_entry *e)
 {
 	if (flow_cache_totals(a->cache)->n_of_flows == 0 || !flow_state_is_steady(flow_entry_state(e), FLOW_INBOUND, 0))
@@ -39,14 +51,17 @@ void agent_flow_close_entries(struct agent *a, const struct flow_entry *e)
 		const struct cache_key key = agent_flow_cache_key(a, e, action);
 		flow_cache_close(a->cache, &key);
 	}
+	struct cache_key key;
+	if (agent_flow_whole_key(a, e, &key))
+		flow_cache_close(a->cache, &key);
 }
 
 // The filters stop carrying the flow.
 APART static void take_back(struct agent *a, const struct flow_entry *e, bool has_ended)
 {
 	agent_flow_close_entries(a, e);
-	if (!addr_ref_equal(e->dip, agent_machine_dip(a, flow_entry_is_ip6(e))))
-		return;
+	if (flow_entry_is_as_is(e) && !addr_ref_equal(e->dip, agent_machine_dip(a, flow_entry_is_ip6(e))))
+		return; // it has no record, and the machine may have one with its tuple
 	const struct shared_tuple tuple = flow_delivered_tuple(&a->flows, e);
 	record_table_end_permit(a->records, &tuple, has_ended);
 }

@@ -139,7 +139,7 @@ static uint64_t bit_of_endpoint(struct addr_ref vip, be16 port)
 static void note_earlier_port(struct agent *a, const struct flow_tuple *t)
 {
 	const struct agent_endpoint *e = agent_config_lookup_endpoint(a->config, t->vip, t->vip_port, t->protocol, t->dip);
-	if (e != NULL && !flow_review_is_translated_as(t, e) && agent_config_is_machine(a->config, t->dip))
+	if (e != NULL && !flow_review_is_translated_as(t, e))
 		a->review.earlier_ports |= bit_of_endpoint(t->vip, t->vip_port);
 }
 

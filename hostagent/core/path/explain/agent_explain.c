@@ -374,7 +374,7 @@ static void sync_flow_record(struct agent_explainer *x, struct agent *a, const s
 	eth_put(io.frame, &none, &none, io.frame[ETH_BYTES] >> 4 == 6);
 	capture_read_headers(io.frame, io.len, &h);
 	if (h.n > 0)
-		record_sync_read_flow(a, &h.ends[h.n - 1], q->is_from_vm ? FLOW_REPLY : FLOW_INBOUND);
+		record_sync_read_flow(a, &h, q->is_from_vm ? FLOW_REPLY : FLOW_INBOUND);
 }
 
 uint32_t agent_explain(struct agent_explainer *x, struct agent *a, const struct explain_query *query,

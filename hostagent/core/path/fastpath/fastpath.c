@@ -141,7 +141,7 @@ static bool remote_is_peer(const struct agent *a, const struct flow_entry *flow)
 	       !agent_config_is_of_cluster(a->config, flow->remote, NULL);
 }
 
-static bool is_allowed(const struct agent *a, const struct flow_entry *flow)
+bool fastpath_is_allowed(const struct agent *a, const struct flow_entry *flow)
 {
 	return a->config->keys.signing.id != 0 && agent_config_has_fastpath(a->config, flow->vip) &&
 	       remote_is_peer(a, flow) && !agent_config_is_machine(a->config, flow->dip);
@@ -175,7 +175,7 @@ static bool may_offer(struct agent *a, const struct flow_entry *flow)
 	struct fastpath *f = a->fastpath;
 	struct token_bucket *vip =
 		&f->vip_limits[hash_mix64(flow->vip.value) % (sizeof f->vip_limits / sizeof *f->vip_limits)];
-	if (!is_allowed(a, flow) || whole_has_flow(a, flow) || is_distrusted(a, flow->remote))
+	if (!fastpath_is_allowed(a, flow) || whole_has_flow(a, flow) || is_distrusted(a, flow->remote))
 		return false;
 	if (token_bucket_take(vip, a->now) && token_bucket_take(&f->offer_limit, a->now))
 		return true;
@@ -191,7 +191,7 @@ void fastpath_watch(struct agent *a, struct flow_entry *flow)
 
 void fastpath_on_begun(struct agent *a, const struct packet *p, struct flow_entry *flow)
 {
-	if (p->ip.protocol == IP_PROTO_TCP && flow->remote_port != FASTPATH_PORT && is_allowed(a, flow))
+	if (p->ip.protocol == IP_PROTO_TCP && flow->remote_port != FASTPATH_PORT && fastpath_is_allowed(a, flow))
 		(void)begin(a, flow, FASTPATH_SYN, be32_to(packet_tcp(p)->seq));
 }
 
@@ -251,7 +251,8 @@ static bool reconsider_direct(struct agent *a, const struct packet *p, struct fl
 	if (d->config != (uint32_t)a->config->version) {
 		d->config = (uint32_t)a->config->version;
 		find_here(a, d);
-		if (!is_allowed(a, flow) || d->is_located != has_locator(a, flow)) { // the other side follows to the muxes
+		if (!fastpath_is_allowed(a, flow) ||
+		    d->is_located != has_locator(a, flow)) { // the other side follows to the muxes
 			fall_back(a, flow);
 			return false;
 		}
@@ -270,7 +271,7 @@ static bool is_in_vain(const struct agent *a, const struct flow_entry *flow, con
 	case FASTPATH_SYN: return flow_entry_state(flow) != FLOW_SYN_OUT;
 	case FASTPATH_OFFERED:
 	case FASTPATH_ACCEPTED: return elapsed_ms(a, d->heard_ms) >= FASTPATH_UNANSWERED_MS;
-	case FASTPATH_AGREED: return !is_allowed(a, flow);
+	case FASTPATH_AGREED: return !fastpath_is_allowed(a, flow);
 	case FASTPATH_WATCHED:
 	case FASTPATH_WAITING:
 	case FASTPATH_DIRECT: break;
@@ -338,7 +339,7 @@ static enum drop_reason on_offered_syn_ack(struct agent *a, struct flow_entry *f
 		return DROP_NONE; // Fastpath was off when the SYN went out: the VM gets its answer all the same
 	if (be32_to(syn_ack->ack) - d->count - 1 > FLOW_EARLY_BYTES)
 		return DROP_FASTPATH_STALE;
-	if (!is_allowed(a, flow) || !put_tunnel_dst(a, flow, d, &m->way)) {
+	if (!fastpath_is_allowed(a, flow) || !put_tunnel_dst(a, flow, d, &m->way)) {
 		fastpath_leave(a, flow);
 		return DROP_NONE;
 	}
@@ -351,7 +352,7 @@ static enum drop_reason on_offered_syn_ack(struct agent *a, struct flow_entry *f
 static enum drop_reason on_offer(struct agent *a, struct flow_entry *flow, const struct fastpath_message *m)
 {
 	struct fastpath_flow *d = fastpath_flow_of(a, flow);
-	if (!is_allowed(a, flow))
+	if (!fastpath_is_allowed(a, flow))
 		return DROP_NONE;
 	bool has_agreed = flow_entry_has_fastpath(flow) && d->state >= FASTPATH_AGREED;
 	if (has_agreed && !is_same_tunnel_dst(a, d, m))
@@ -375,7 +376,7 @@ static enum drop_reason on_accept(struct agent *a, struct flow_entry *flow, cons
 	if (!is_expected(flow, d, FASTPATH_OFFERED) || !fastpath_answers_offer(a, flow, m))
 		return DROP_FASTPATH_STALE;
 	trust(a->fastpath, flow->remote);
-	if (!is_allowed(a, flow) || !put_tunnel_dst(a, flow, d, &m->way)) {
+	if (!fastpath_is_allowed(a, flow) || !put_tunnel_dst(a, flow, d, &m->way)) {
 		fastpath_leave(a, flow);
 		return DROP_NONE;
 	}
@@ -408,7 +409,7 @@ static enum drop_reason on_confirm(struct agent *a, struct flow_entry *flow, con
 // Who asks sends direct. If this side does not, it may as well.
 static enum drop_reason on_ask(struct agent *a, struct flow_entry *flow, const struct fastpath_message *m)
 {
-	bool goes_on = is_allowed(a, flow);
+	bool goes_on = fastpath_is_allowed(a, flow);
 	fastpath_answer(a, flow->dip, m, goes_on ? FASTPATH_CONFIRM : FASTPATH_REFUSE, 0);
 	if (goes_on && !flow_entry_has_fastpath(flow))
 		offer_alone(a, flow);

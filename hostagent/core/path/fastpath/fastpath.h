@@ -44,6 +44,9 @@ static inline struct fastpath_flow *fastpath_flow_of(const struct agent *a, cons
 
 // ---- A flow begins, goes on, ends ----
 
+// Returns true if the configuration lets this flow leave the muxes.
+bool fastpath_is_allowed(const struct agent *a, const struct flow_entry *flow);
+
 // Records the sequence number of the SYN with which a VM has begun a flow of SNAT, if Fastpath is allowed for the flow.
 void fastpath_on_begun(struct agent *a, const struct packet *p, struct flow_entry *flow);
 

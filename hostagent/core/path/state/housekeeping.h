@@ -116,8 +116,15 @@ struct flow_review {
 	uint32_t end;
 	struct mono_time last;
 	struct mono_time ended; // when it last ended a flow
-	uint64_t
-		earlier_ports; // a bit for each hash of an endpoint that has datagram flows to an earlier port of the machine
+	uint64_t earlier_ports; // a bit for each hash of an endpoint that has datagram flows to an earlier port of a DIP
+};
+
+// ---- cache/reach.h ----
+
+// The interface of a VM port.
+struct vm_link {
+	uint32_t index; // 0: it has no filter
+	bool is_veth;
 };
 
 // ---- cache/services.h ----
@@ -149,6 +156,7 @@ struct record_sync {
 	uint32_t n_to_review; // blocks
 	uint32_t least_timeout_s; // of that configuration's datagram flows
 	uint32_t empty_s; // when there were last no open flows
+	bool has_caught_up; // since the last poll
 	bool knows_of_refusals; // the port entries do
 	struct unlisted_count { // by family. Any thread may read them
 		struct addr_ref dip;

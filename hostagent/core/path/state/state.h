@@ -110,7 +110,8 @@ struct agent {
 	struct record_sync news;
 	struct agent_punts *punts; // borrowed; NULL: the uplink is not shared (cache/agent_punts.h)
 	struct vacancy vacancies[VACANCIES];
-	uint64_t n_cached[2]; // packets that it has carried, by direction
+	struct vm_link links[AGENT_PORTS_MAX];
+	uint64_t n_cached[AGENT_PORTS_MAX][2]; // packets that it has carried, by port and direction
 	uint64_t n_scalar; // frames that took the scalar path
 	struct failover failover;
 	struct heard_notices notices;
