@@ -17,6 +17,8 @@
 static uint32_t find_socket(void *user, const struct shared_tuple *flow)
 {
 	const struct filters *f = user;
+	if (f->sim->options.has_vms)
+		return 0;
 	const uint32_t connection = connection_of(flow->remote.words[3], flow->remote_port);
 	if (flow->protocol != IP_PROTO_TCP || connection >= f->sim->n_begun)
 		return 0;
@@ -50,7 +52,7 @@ static void describe_machine(struct filters *f)
 {
 	const int fd = bpf_object__find_map_fd_by_name(f->steering.object, "ignores_source");
 	CHECK(bpf_map_update_elem(fd, &(uint32_t){ 0 }, &(uint32_t){ f->server % 2 }, BPF_ANY) == 0);
-	filter_set_mark_alone(&f->steering, f->server >= f->sim->options.n_muxes);
+	filter_set_mark_alone(&f->steering, f->sim->options.has_vms || f->server >= f->sim->options.n_muxes);
 }
 
 struct filters *filters_load(struct sim *s, uint32_t server, enum native_role role)
@@ -103,7 +105,8 @@ static void fetch_reports(struct filters *f, struct filters *earlier)
 	for (uint32_t i = 0;; i++) {
 		struct cache_request q = { .ether_type = be16_from(CACHE_REQUEST_TYPE),
 			                       .format = CACHE_REPORT_FORMAT,
-			                       .index = i };
+			                       .index = i,
+			                       .report.traits = CACHE_OF_VM };
 		struct native_frame frame = { .skb.len = sizeof q, .data = (uint8_t *)&q, .capacity = sizeof q };
 		(void)filters_run(earlier, FILTER_SEND, &frame);
 		CHECK(frame.target.ifindex == LINK_AGENT);
@@ -135,7 +138,7 @@ static void restore_flows(struct filters *f, const struct flow_table *flows)
 
 void filters_inherit(struct filters *f, const struct flow_table *flows, struct filters *earlier)
 {
-	if (!sim_is_sabotaged(f->sim, "no-restore"))
+	if (!f->sim->options.has_vms && !sim_is_sabotaged(f->sim, "no-restore"))
 		restore_flows(f, flows);
 	if (earlier != NULL && !sim_is_sabotaged(f->sim, "no-fetch"))
 		fetch_reports(f, earlier);

@@ -4,8 +4,8 @@
 #include "tests/native/native.h"
 #include "tests/sim/sim.h"
 
-// A machine's interfaces: its own, and the kernel's ends of the programs' veths.
-enum link { LINK_UPLINK = 1, LINK_MUX, LINK_AGENT, LINK_SELF };
+// A machine's interfaces: its own, and the kernel's ends of the programs' veths. Each VM has one, too.
+enum link { LINK_UPLINK = 1, LINK_MUX, LINK_AGENT, LINK_SELF, LINK_FIRST_VM };
 
 struct filters {
 	enum native_role role;

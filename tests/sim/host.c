@@ -14,6 +14,7 @@
 #include "tests/sim/machine.h"
 #include "tests/sim/migrate.h"
 #include "tests/sim/networks.h"
+#include "tests/sim/shared_host.h"
 #include "tests/sim/snat.h"
 
 #define FLOW_OWNER 7
@@ -80,6 +81,8 @@ static void end_iteration(struct agent *a)
 static void steer(struct sim *s, uint32_t host)
 {
 	struct host_core *core = s->hosts[host].core;
+	if (s->options.has_vms)
+		shared_host_follow(s, host, &core->agent, core->config);
 	agent_config_set_machine_mac(core->config, &host_mac);
 	filters_follow_store(machine_filters(s, host, NATIVE_AGENT), &s->hosts[host].store);
 	begin_iteration(s, &core->agent);
@@ -124,7 +127,7 @@ void host_start(struct sim *s, uint32_t host)
 	store_init(&h->store);
 	init_agent(s, h);
 	make_flow_table(s, h);
-	if (sim_has_filters(s))
+	if (sim_agents_have_filters(s))
 		share_uplink(s, host);
 	if (sim_has_snat(s))
 		agent_side_create(s, host);
@@ -189,7 +192,7 @@ void host_restart(struct sim *s, uint32_t host, bool keeps_flows)
 	} else {
 		make_flow_table(s, h);
 	}
-	if (sim_has_filters(s))
+	if (sim_agents_have_filters(s))
 		share_uplink(s, host);
 	agent_side_restart(s, host);
 	migrate_on_restart(s, host);
@@ -233,7 +236,7 @@ void host_use_store(struct sim *s, uint32_t host)
 		agent_snat_order(&h->core->agent, &gone);
 	agent_config_destroy(h->core->config);
 	h->core->config = config;
-	if (sim_has_filters(s))
+	if (sim_agents_have_filters(s))
 		steer(s, host);
 }
 
@@ -272,16 +275,30 @@ static uint32_t choose_receiver(const struct sim *s, uint32_t vm, const struct s
 	return is_astray ? (vm + 1) % s->options.n_dips : vm;
 }
 
-static void to_vm(struct sim *s, uint32_t host, struct sim_packet *p, struct agent_packet ap)
+uint32_t host_vm_of_port(const struct agent_config *config, uint16_t port)
 {
-	const char *interface = host_agent(s, host)->config->ports[ap.port].interface;
-	const uint32_t vm = (uint32_t)strtoul(interface + strlen("if"), NULL, 10);
-	if (network_port_to_vm(s->hosts[host].core->config, ap.port, ap.frame, ap.len) != DROP_NONE)
-		packet_give_back(s, p);
-	else if (s->vms[vm].is_paused || s->vms[vm].host != host)
+	return (uint32_t)strtoul(config->ports[port].interface + strlen("if"), NULL, 10);
+}
+
+void host_to_vm(struct sim *s, uint32_t host, uint32_t vm, struct sim_packet *p)
+{
+	if (s->vms[vm].is_paused || s->vms[vm].host != host)
 		lose(s, p);
 	else
 		vm_on_packet(s, choose_receiver(s, vm, p), p);
+}
+
+static void to_vm(struct sim *s, uint32_t host, struct sim_packet *p, const struct agent_packet *ap)
+{
+	struct agent *a = host_agent(s, host);
+	if (a->cache != NULL)
+		services_on_delivered(a, ap);
+	if (!shared_host_read_permit(s, host, p))
+		lose(s, p);
+	else if (network_port_to_vm(a->config, ap->port, ap->frame, ap->len) != DROP_NONE)
+		packet_give_back(s, p);
+	else
+		host_to_vm(s, host, host_vm_of_port(a->config, ap->port), p);
 }
 
 static void to_kernel(struct sim *s, uint32_t host, struct sim_packet *p, const struct agent_packet *ap)
@@ -298,22 +315,26 @@ static void to_uplink(struct sim *s, uint32_t host, struct sim_packet *p)
 	network_by_address(s, p);
 }
 
+void host_to_uplink(struct sim *s, uint32_t host, struct sim_packet *p)
+{
+	const bool is_opener = p->outbound != NONE && p->answerer == NONE && !s->connections[p->outbound].is_private;
+	if (is_opener && (is_server(load32(packet_frame(p) + ETH_BYTES + 16)) || s->connections[p->outbound].is_inner))
+		truth_on_leaving(s, p);
+	to_uplink(s, host, p);
+}
+
 void host_forward(struct sim *s, uint32_t host, struct sim_packet *p, const struct agent_packet *ap)
 {
 	p->offset = (uint16_t)(ap->frame - p->bytes);
 	p->len = (uint16_t)ap->len;
-	bool is_opener = p->outbound != NONE && p->answerer == NONE && !s->connections[p->outbound].is_private;
-	if (ap->verdict == AGENT_TO_UPLINK && is_opener &&
-	    (is_server(load32(ap->frame + ETH_BYTES + 16)) || s->connections[p->outbound].is_inner))
-		truth_on_leaving(s, p);
 	if (ap->verdict != AGENT_TO_UPLINK && ap->verdict != AGENT_TO_VM)
 		packet_give_back(s, p);
 	else if (sim_has_filters(s))
 		to_kernel(s, host, p, ap);
 	else if (ap->verdict == AGENT_TO_UPLINK)
-		to_uplink(s, host, p);
+		host_to_uplink(s, host, p);
 	else
-		to_vm(s, host, p, *ap);
+		to_vm(s, host, p, ap);
 }
 
 static void note_detour(struct sim *s, struct sim_packet *p, uint32_t connection, const struct agent_packet *ap)
@@ -436,13 +457,12 @@ static void from_port(struct sim *s, uint32_t host, uint16_t port, struct sim_pa
 	host_forward(s, host, p, &ap);
 }
 
-void host_from_vm(struct sim *s, uint32_t vm, struct sim_packet *p)
+static void worker_from_vm(struct sim *s, uint32_t host, uint32_t vm, struct sim_packet *p)
 {
-	uint32_t host = s->vms[vm].host;
 	struct host_core *core = s->hosts[host].core;
 	uint16_t port = AGENT_NO_PORT;
-	if (sim_has_filters(s)) {
-		machine_from_socket(s, host, p);
+	if (s->vms[vm].host != host) { // it has moved while the frame waited
+		lose(s, p);
 		return;
 	}
 	if (host_is_up(s, host) && core->config != NULL)
@@ -454,6 +474,17 @@ void host_from_vm(struct sim *s, uint32_t vm, struct sim_packet *p)
 		return;
 	}
 	from_port(s, host, port, p);
+}
+
+void host_from_vm(struct sim *s, uint32_t vm, struct sim_packet *p)
+{
+	const uint32_t host = s->vms[vm].host;
+	if (sim_has_filters(s))
+		machine_from_socket(s, host, p);
+	else if (s->options.has_vms && !s->vms[vm].is_paused)
+		shared_host_from_vm(s, host, vm, p);
+	else
+		worker_from_vm(s, host, vm, p);
 }
 
 // The reports come first, since the frame's flow may have begun in the filters.
@@ -474,8 +505,12 @@ void host_on_wake(struct sim *s, uint32_t host)
 	begin_iteration(s, a);
 	while ((p = receive(s, host, LINK_AGENT, CACHE_UNWRAP)) != NULL)
 		host_on_packet(s, host, p);
-	while ((p = receive(s, host, LINK_SELF, CACHE_REPLY)) != NULL)
-		from_port(s, host, a->config->machine_port, p);
+	while ((p = receive(s, host, LINK_SELF, CACHE_REPLY)) != NULL) {
+		if (s->options.has_vms)
+			worker_from_vm(s, host, p->sender, p);
+		else
+			from_port(s, host, a->config->machine_port, p);
+	}
 	end_iteration(a);
 	plan_flush(s, host);
 }

@@ -85,6 +85,12 @@ static void enqueue(const struct transit *t, enum link link)
 	wake(s, t->server, role_of(link));
 }
 
+void machine_punt(struct sim *s, uint32_t server, enum link link, struct sim_packet *p)
+{
+	const uint32_t connection = p->outbound != NONE ? p->outbound : packet_connection(p);
+	enqueue(&(struct transit){ .sim = s, .server = server, .connection = connection, .packet = p }, link);
+}
+
 struct sim_packet *machine_receive(struct sim *s, uint32_t server, enum link link)
 {
 	struct ring *ring = &s->machines[server].rings[link];
@@ -271,12 +277,12 @@ void machine_attach(struct sim *s, struct filters *f)
 
 struct filters *machine_filters(const struct sim *s, uint32_t server, enum native_role role)
 {
-	return sim_has_filters(s) ? s->machines[server].filters[role] : NULL;
+	return sim_agents_have_filters(s) ? s->machines[server].filters[role] : NULL;
 }
 
 void machine_lose_power(struct sim *s, uint32_t server)
 {
-	if (!sim_has_filters(s))
+	if (!sim_agents_have_filters(s))
 		return;
 	detach(s, server, NATIVE_MUX);
 	detach(s, server, NATIVE_AGENT);

@@ -25,6 +25,9 @@ void machine_from_wire(struct sim *s, uint32_t server, struct sim_packet *p);
 void machine_from_socket(struct sim *s, uint32_t server, struct sim_packet *p);
 void machine_from_worker(struct sim *s, uint32_t server, enum link link, struct sim_packet *p);
 
+// Puts a frame into a ring, and wakes its worker. It is lost if the worker is away.
+void machine_punt(struct sim *s, uint32_t server, enum link link, struct sim_packet *p);
+
 // Takes the oldest frame of a ring, or returns NULL.
 struct sim_packet *machine_receive(struct sim *s, uint32_t server, enum link link);
 

@@ -4,6 +4,7 @@
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
+#include "hostagent/core/path/cache/record_sync.h"
 #include "hostagent/core/path/moves/moves.h"
 #include "tests/sim/networks.h"
 #include "tests/sim/snat.h"
@@ -130,6 +131,8 @@ static bool run(struct addr_ref dip, moves_work_fn *work, void *arg, void *user)
 {
 	const struct mover *v = user;
 	agent_set_now(host_agent(v->s, v->host), sim_now(v->s));
+	if (host_agent(v->s, v->host)->cache != NULL) // as data_plane_run does
+		record_sync_catch_up(host_agent(v->s, v->host));
 	work(host_agent(v->s, v->host), arg);
 	return true;
 }

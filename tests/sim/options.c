@@ -192,6 +192,7 @@ static const char help[] =
 	"Servers with shared uplinks:\n"
 	"  --filters MODE       each host is its own DIP, mux i runs on host i, and frames pass the tc filters.\n"
 	"                       on; off: without a flow cache; emptied: each cache is emptied about every 5 s\n"
+	"  --vms                with --filters: the hosts keep their VMs, and only the agents have filters\n"
 	"  --worker-delay US    the longest wait of a frame for its worker [1000]\n"
 	"  --ip6                all addresses are IPv6\n"
 	"\n"
@@ -356,6 +357,7 @@ enum option_id {
 	OPT_SEED = 1,
 	OPT_MODE,
 	OPT_FILTERS,
+	OPT_VMS,
 	OPT_WORKER_DELAY,
 	OPT_IP6,
 	OPT_AFFINITY,
@@ -406,6 +408,7 @@ static const struct option table[] = {
 	{ "seed", required_argument, NULL, OPT_SEED },
 	{ "mode", required_argument, NULL, OPT_MODE },
 	{ "filters", required_argument, NULL, OPT_FILTERS },
+	{ "vms", no_argument, NULL, OPT_VMS },
 	{ "worker-delay", required_argument, NULL, OPT_WORKER_DELAY },
 	{ "ip6", no_argument, NULL, OPT_IP6 },
 	{ "affinity", no_argument, NULL, OPT_AFFINITY },
@@ -511,6 +514,7 @@ static void take_option(struct sim_options *o, int id, const char *text)
 		return;
 	switch (id) {
 	case OPT_MODE: o->mode = parse_mode(text); break;
+	case OPT_VMS: o->has_vms = true; break;
 	case OPT_FILTERS: o->filters = parse_filters(text); break;
 	case OPT_IP6: o->is_ip6 = true; break;
 	case OPT_AFFINITY: o->has_affinity = true; break;
@@ -542,15 +546,19 @@ static const char *find_conflict(const struct sim_options *o)
 	if (plan_has(o, CHURN_LOCATORS) && o->locator_bits == 0)
 		return "the action locators needs --locators";
 	if (o->filters == FILTERS_NONE)
-		return o->is_ip6 ? "--ip6 needs --filters" : NULL;
+		return o->is_ip6 ? "--ip6 needs --filters" : o->has_vms ? "--vms needs --filters" : NULL;
+	if (o->has_vms && (o->is_ip6 || o->n_networks > 0 || o->explain > 0 || plan_has(o, CHURN_FLOOD)))
+		return "--vms does not go with --ip6, --networks, --explain or flood";
+	if (o->has_vms)
+		return NULL;
 	if (o->n_dips != o->n_hosts)
 		return "--filters: each host is one DIP, so leave out --dips";
 	if (o->n_muxes > o->n_hosts)
 		return "--filters: each mux needs a host";
 	if (o->snat_percent > 0 || o->n_networks > 0)
-		return "--filters: --snat and --networks need VMs";
+		return "--filters: --snat needs --vms, and --networks needs dedicated uplinks";
 	if (plan_has(o, CHURN_MIGRATE) || plan_has(o, CHURN_DETACH) || plan_has(o, CHURN_HOST_KILL))
-		return "--filters: migrate, detach and host-kill need VMs";
+		return "--filters: migrate, detach and host-kill need --vms";
 	if (o->mode != MODE_ANANTA || o->explain > 0 || o->max_pps > 0 || plan_has(o, CHURN_FLOOD))
 		return "--filters: --mode, --explain, --max-pps and flood need dedicated uplinks";
 	return NULL;
@@ -595,7 +603,7 @@ void sim_options_parse(int argc, char **argv, struct sim_options *ret_options)
 		exit(2);
 	}
 	if (ret_options->n_dips == 0)
-		ret_options->n_dips = ret_options->filters == FILTERS_NONE ? 80 : ret_options->n_hosts;
+		ret_options->n_dips = ret_options->filters == FILTERS_NONE || ret_options->has_vms ? 80 : ret_options->n_hosts;
 	if (ret_options->n_vips == 0)
 		ret_options->n_vips = ret_options->n_dips < 20 ? 1 : ret_options->n_dips / 20;
 	check_networks(ret_options);

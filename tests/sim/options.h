@@ -64,6 +64,7 @@ struct sim_options {
 	uint64_t seed;
 	enum sim_mode mode;
 	enum sim_filters filters;
+	bool has_vms; // with `filters`: the hosts keep their VMs, and only the agents have filters (shared_host.h)
 	bool is_ip6;
 	bool has_affinity;
 	uint32_t worker_delay_us; // from a frame in its ring until a worker wakes, at most

@@ -155,7 +155,7 @@ static void print_json(const struct sim *s, FILE *out)
 #define X(name, text) fprintf(out, "\"%s\": %lu, ", #name, (unsigned long)s->stats.name);
 	COUNTS(X)
 #undef X
-	if (sim_has_filters(s))
+	if (sim_agents_have_filters(s))
 		print_filters_json(&s->stats, out);
 	fprintf(out, "\"detours_per_moved\": %.3f, \"virtual_seconds\": %.3f, \"first_broken\": [", detours_per_moved(s),
 	        virtual_seconds(s));
@@ -181,7 +181,7 @@ static void print_text(const struct sim *s, FILE *out)
 #define X(name, text) fprintf(out, "%12lu  %s: %s\n", (unsigned long)s->stats.name, #name, text);
 	COUNTS(X)
 #undef X
-	if (sim_has_filters(s))
+	if (sim_agents_have_filters(s))
 		print_filters_text(&s->stats, out);
 	fprintf(out, "%12.3f  detours of each connection that moved\n%12.3f  virtual seconds\n", detours_per_moved(s),
 	        virtual_seconds(s));

@@ -71,6 +71,7 @@ struct sim_packet {
 	uint32_t next_free;
 	struct sim_packet *next_in_ring;
 	uint32_t to_idx;
+	uint32_t sender; // the VM, of a frame in the ring of a host with --vms
 	uint8_t to; // enum place
 	uint16_t offset; // of the frame in bytes[]
 	uint16_t len;
@@ -438,7 +439,13 @@ static inline bool sim_has_snat(const struct sim *s)
 	return s->options.snat_percent > 0;
 }
 
+// Returns true if each host is a server, which is its own DIP and may run a mux (machine.h).
 static inline bool sim_has_filters(const struct sim *s)
+{
+	return s->options.filters != FILTERS_NONE && !s->options.has_vms;
+}
+
+static inline bool sim_agents_have_filters(const struct sim *s)
 {
 	return s->options.filters != FILTERS_NONE;
 }
@@ -569,6 +576,11 @@ struct agent *host_agent(struct sim *s, uint32_t host);
 void host_forward(struct sim *s, uint32_t host, struct sim_packet *p,
                   const struct agent_packet *ap); // as the agent's verdict says
 void host_on_packet(struct sim *s, uint32_t host, struct sim_packet *p);
+struct agent_config;
+uint32_t host_vm_of_port(const struct agent_config *config, uint16_t port);
+// These two take a packet that the worker or a filter has finished.
+void host_to_vm(struct sim *s, uint32_t host, uint32_t vm, struct sim_packet *p);
+void host_to_uplink(struct sim *s, uint32_t host, struct sim_packet *p);
 void host_from_vm(struct sim *s, uint32_t vm, struct sim_packet *p);
 void host_send_messages(struct sim *s, uint32_t host); // of its agent, about Fastpath
 void host_on_wake(struct sim *s, uint32_t host);

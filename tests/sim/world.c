@@ -8,6 +8,7 @@
 #include "tests/sim/locators.h"
 #include "tests/sim/machine.h"
 #include "tests/sim/migrate.h"
+#include "tests/sim/shared_host.h"
 #include "tests/sim/snat.h"
 
 #define TICK_US 100000u
@@ -150,7 +151,7 @@ static void on_packet(struct sim *s, uint32_t packet)
 	}
 	switch ((enum place)p->to) {
 	case AT_MUX: mux_on_packet(s, p->to_idx, p); break;
-	case AT_HOST: host_on_packet(s, p->to_idx, p); break;
+	case AT_HOST: (s->options.has_vms ? shared_host_from_wire : host_on_packet)(s, p->to_idx, p); break;
 	case AT_CLIENT: client_on_packet(s, p); break;
 	case AT_SERVER: server_on_packet(s, p); break;
 	}

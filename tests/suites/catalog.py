@@ -38,6 +38,7 @@ ROWS = {
     "lab-steady": Row("4 min", "the real programs in network namespaces", variants={"noise": "noisy", "slow-disks": "slow-disks"}, cpu_s=155),
     "lab-lengthy": Row("8 min", "lab tests of ten seconds or more", cpu_s=30),
     "lab-sharp": Row("5 min", "lab tests of failure detectors and bounds on time", cpu_s=65),
+    "lab-shared": Row("6 min", "the lab tests of VMs again, on shared uplinks"),
     "lab-ci": Row("15 min", "lab tests of servers, packages, guests and earlier releases", cpu_s=160),
     "surroundings": Row("30 min", "each pair of firewalls, bridges, plugins and features"),
     "paper": Row("2 min", "the experiments of the paper's evaluation"),

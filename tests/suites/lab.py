@@ -96,8 +96,11 @@ class LabSuite:
 
     def choose(self, test_classes, profile, directory=LAB_TESTS):
         import classes
+        import profiles
 
-        return [test for test in discover(directory) if classes.class_of(test) in test_classes and self.report.wants(name_of(test, profile))]
+        modules = profiles.PROFILES[profile].modules
+        tests = [test for test in discover(directory) if not modules or type(test).__module__ in modules]
+        return [test for test in tests if classes.class_of(test) in test_classes and self.report.wants(name_of(test, profile))]
 
     def side_by_side(self, tests, profile, where):
         """`where` tells these jobs from others of the same files."""

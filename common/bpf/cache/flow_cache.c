@@ -469,10 +469,18 @@ static void move_counters(struct flow_cache *c, uint32_t place, uint32_t n_packe
 
 // ---- Frames ----
 
-// Takes the punt sequence number out of a frame. It lies in the source MAC of a frame from the wire, and in the
-// destination MAC of one from the machine. A number that finds no room is lost. The flow's next packet is then punted,
+// Keeps a number until its frame has left. A number that finds no room is lost. The flow's next packet is then punted,
 // too, and brings another one.
-// `key` is the frame's, or NULL if it has none.
+static void keep_punt_seq(struct flow_cache *c, struct punt_seq stamp)
+{
+	if (c->n_punt_seqs > 0 && c->punt_seqs[c->n_punt_seqs - 1].lane == stamp.lane)
+		c->n_punt_seqs--;
+	if (c->n_punt_seqs < CACHE_PUNT_SEQS_MAX)
+		c->punt_seqs[c->n_punt_seqs++] = stamp;
+}
+
+// Takes the punt sequence number out of a frame. It lies in the source MAC of a frame from the wire, and in the
+// destination MAC of one from the machine or a VM. `key` is the frame's, or NULL if it has none.
 // Returns the punt reason that came with the number, or PUNT_NONE if the frame has no number.
 static enum punt_reason take_punt_seq(struct flow_cache *c, uint8_t *frame, enum cache_action action,
                                       const struct cache_key *key)
@@ -485,12 +493,8 @@ static enum punt_reason take_punt_seq(struct flow_cache *c, uint8_t *frame, enum
 		return PUNT_NONE;
 	memcpy(mac, &next_hop, sizeof next_hop);
 	// A VM can forge a number, and must not upset the order of other flows with it.
-	if (action == CACHE_REPLY && (key == NULL || stamp.lane != cache_lane_of(hash_of(c, key))))
-		return PUNT_RESTART;
-	if (c->n_punt_seqs > 0 && c->punt_seqs[c->n_punt_seqs - 1].lane == stamp.lane)
-		c->n_punt_seqs--;
-	if (c->n_punt_seqs < CACHE_PUNT_SEQS_MAX)
-		c->punt_seqs[c->n_punt_seqs++] = stamp;
+	if (action != CACHE_REPLY || (key != NULL && stamp.lane == cache_lane_of(hash_of(c, key))))
+		keep_punt_seq(c, stamp);
 	if (!stamp.has_reason || stamp.reason == PUNT_NONE || stamp.reason >= PUNT_OF_FILTERS_END)
 		return PUNT_RESTART; // the filters are of another version
 	return stamp.reason;

@@ -125,13 +125,12 @@ static void add(struct listing *l, struct addr_ref ref, uint8_t bits)
 			                                                                                   : 32 };
 }
 
-// These addresses reach the host without a tunnel to its own address.
-static int set_addresses(struct shared_uplink *u, const struct agent_config *c)
+struct ip_prefix *steered_list_addresses(const struct agent_config *c, uint32_t *ret_n)
 {
 	const uint32_t n_max = c->n_dips + c->local_vias.n + c->local_locators.n + 2 * c->n_moves + c->wholes.n + 2;
 	struct listing l = { .handles = c->handles, .items = memory_array(n_max, sizeof *l.items) };
 	if (l.items == NULL)
-		return ERR_NO_MEMORY;
+		return NULL;
 	for (uint32_t i = 0; i < c->n_dips; i++)
 		l.items[l.n++] = (struct ip_prefix){ c->dips[i].dip, ip_addr_is_v4(&c->dips[i].dip) ? 32 : 128 };
 	for (uint32_t i = 0; i <= c->local_vias.mask; i++)
@@ -148,8 +147,18 @@ static int set_addresses(struct shared_uplink *u, const struct agent_config *c)
 	}
 	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++)
 		add(&l, c->outside[is_ip6].addr, 0);
-	shared_uplink_set_addresses(u, l.items, l.n);
-	memory_free(l.items);
+	*ret_n = l.n;
+	return l.items;
+}
+
+static int set_addresses(struct shared_uplink *u, const struct agent_config *c)
+{
+	uint32_t n;
+	struct ip_prefix *prefixes = steered_list_addresses(c, &n);
+	if (prefixes == NULL)
+		return ERR_NO_MEMORY;
+	shared_uplink_set_addresses(u, prefixes, n);
+	memory_free(prefixes);
 	return 0;
 }
 

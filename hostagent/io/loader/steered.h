@@ -18,6 +18,10 @@ void steered_restore_flows(struct filter_set *s, const struct node_config *node,
 void steered_restore_flows_with(struct filter_set *s, const struct node_config *node, const struct flow_table *flows,
                                 struct tcp_sockets *unacknowledged);
 
+// Returns the addresses that reach the host without a tunnel to its own address, or NULL if out of memory. The caller
+// frees the list with memory_free.
+struct ip_prefix *steered_list_addresses(const struct agent_config *c, uint32_t *ret_n);
+
 // Updates the filters' VIPs and addresses after a change of the configuration. Call it before the worker gets `config`.
 // `has_vms` says that the change concerns this host's VMs. Returns 0 or ERR_NO_MEMORY.
 NODISCARD int steered_follow(struct shared_uplink *u, const struct store *store, const struct agent_config *config,

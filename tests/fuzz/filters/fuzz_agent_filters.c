@@ -1,6 +1,7 @@
 // Any frames through an agent's filters and its worker, between changes of its cache and its machine (steps.h). The
 // scalar path must agree with each frame that the cache carries. The filters may change another IP packet only for a
 // hairpin or an alias, and must keep its checksums right.
+#include "common/packet/ethernet.h"
 #include "common/packet/signed/path_probe.h"
 #include "hostagent/core/chain/mark.h"
 #include "tests/fuzz/filters/steps.h"
@@ -11,12 +12,12 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-enum step_action { WARM = N_FILTERS, SWEEP, WAIT, REVIEW, ADD_TABLES, SET_FLAGS, CHANGE_MACHINE, ACTIONS };
+// The first actions run the filters up to FILTER_OTHER_EGRESS. The corpus depends on these numbers.
+enum step_action { WARM = 7, SWEEP, WAIT, REVIEW, ADD_TABLES, SET_FLAGS, CHANGE_MACHINE, FROM_VM_INTERFACE, ACTIONS };
 
 #define AS_IS_VIP "203.0.113.71"
 #define DENIED "198.51.100.3"
 #define EARLIER_OWNER "10.1.2.11"
-#define VM "10.1.1.11"
 
 static const struct step_site site = {
 	.addresses = { { MACHINE, "2001:db8::10:0:0:21" },
@@ -43,6 +44,11 @@ static bool is_from_machine(const struct step *step)
 	return step->choices.action == FILTER_EGRESS || step->choices.action == FILTER_OTHER_EGRESS;
 }
 
+static bool is_from_vm(const struct step *step)
+{
+	return step->choices.action == FILTER_FROM_VM;
+}
+
 // The worker never sees an alias.
 static bool may_have_alias(const struct step *step)
 {
@@ -66,6 +72,13 @@ static bool is_detour(struct test_frame *in)
 	return chain_is_detour(load16(test_data(in) + ETH_BYTES + (is_ip6 ? 2 : 4)));
 }
 
+static bool is_for_vm(struct test_frame *frame)
+{
+	struct capture_headers h;
+	capture_read_headers(test_data(frame), frame->len, &h);
+	return h.n > 0 && agent_config_lookup_dip(agent.config, reach_ref_of(&agent.agent, h.ends[0].dst)) == 0;
+}
+
 // ---- Steps ----
 
 // The scalar path gets the frame before the worker reads its record, and a large frame as one packet.
@@ -73,16 +86,22 @@ static void compare_carried(struct step *step, struct test_frame *out)
 {
 	struct test_frame of_scalar = step->frame;
 	agent.agent.uplink_mtu = step->context.gso_size != 0 ? TEST_FRAME_BYTES : STEP_MTU;
-	const bool passes = agent_rig_process(&agent, &of_scalar, is_from_machine(step));
+	const bool is_reply = is_from_machine(step) || is_from_vm(step);
+	agent_rig_serves_vm = is_reply ? is_from_vm(step) : mac_equal((struct mac *)test_data(out), &FIXTURE_VM1_MAC);
+	const bool passes = agent_rig_process(&agent, &of_scalar, is_reply);
 	agent.agent.uplink_mtu = STEP_MTU;
-	if (!is_from_machine(step) && !passes)
+	if (!is_reply && !passes)
 		has_diverged = is_detour(&step->frame);
 	if (has_diverged)
 		return;
 	if (!passes)
 		rig_fail("only the filters forward", &step->frame);
 	rig_assert_equal(&of_scalar, out, &step->frame);
-	if (is_from_machine(step))
+	if (is_from_vm(step))
+		REACHED("a VM's packet that is carried");
+	else if (agent_rig_serves_vm)
+		REACHED("a packet that is carried to a VM");
+	else if (is_from_machine(step))
 		REACHED("a reply that is carried");
 	else if (step->context.gso_size != 0)
 		REACHED("a large frame that is unwrapped");
@@ -97,6 +116,8 @@ static void run_frame(struct step *step)
 	if (rig.last.skb.tc_index == RIG_HAS_ALIAS && step->context.tc_index != RIG_HAS_ALIAS)
 		REACHED("a reply that gets its alias back");
 	if (rig_count_carried(&rig) != n_carried) {
+		if (is_from_vm(step) && (step->context.ifindex != RIG_VM_LINK || step->choices.macs >> 4 != 0))
+			rig_fail("the filters carry the frame of another interface or MAC address", &step->frame);
 		step_check_segments(step, &out);
 		if (!step->choices.skips_worker && !may_have_alias(step) && !has_diverged)
 			compare_carried(step, &out);
@@ -106,8 +127,18 @@ static void run_frame(struct step *step)
 	if (!may_change(step))
 		rig_assert_untouched(&out, &step->frame);
 	const uint32_t to = rig.last.target.ifindex;
-	if (!step->choices.skips_worker && (to == RIG_PORT_PEER || to == RIG_MACHINE_PEER))
-		(void)agent_rig_receive(&rig, &agent, &out, to == RIG_MACHINE_PEER);
+	agent_rig_serves_vm = is_from_vm(step) || (to == RIG_PORT_PEER && is_for_vm(&out));
+	if (!step->choices.skips_worker && (is_from_vm(step) || to == RIG_PORT_PEER || to == RIG_MACHINE_PEER))
+		(void)agent_rig_receive(&rig, &agent, &out, is_from_vm(step) || to == RIG_MACHINE_PEER);
+}
+
+// The step's choice of a source MAC says whether the VM uses its own.
+static void run_vm_frame(struct step *step)
+{
+	step->choices.action = FILTER_FROM_VM;
+	memcpy(test_data(&step->frame) + MAC_BYTES, step->choices.macs >> 4 == 0 ? &FIXTURE_VM1_MAC : &FIXTURE_VM2_MAC,
+	       MAC_BYTES);
+	run_frame(step);
 }
 
 static void add_tables(bool is_for_aliases)
@@ -141,6 +172,7 @@ static void run_step(struct step *step)
 		rig_update_map(&rig, "ignores_source", &(uint32_t){ 0 }, &(uint32_t){ c->flags & 2 });
 		break;
 	case CHANGE_MACHINE: step_change_machine(step, &site, &rig); break;
+	case FROM_VM_INTERFACE: run_vm_frame(step); break;
 	default: run_frame(step); break;
 	}
 }
@@ -192,9 +224,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	has_diverged = false;
 	rig_reset(&rig);
 	agent_rig_start(&rig, &agent);
+	agent_rig_link_vm(&rig, &agent);
 	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
 		rig_put(&rig, ADDRESS_SET_VIPS, of_family(AS_IS_VIP, is_ip6));
-		rig_put(&rig, ADDRESS_SET_ADDRESSES, of_family(VM, is_ip6));
 		rig_put(&rig, ADDRESS_SET_ADDRESSES, of_family("10.1.1.12", is_ip6));
 	}
 	for (struct step step; steps_next(&steps, &step);)

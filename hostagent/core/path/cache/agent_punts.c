@@ -128,7 +128,8 @@ static enum punt_reason classify_note(struct agent *a, const struct punt_note *n
 	if (a->config == NULL)
 		return PUNT_RESTART;
 	const struct flow_entry *flow = packet->is_fragment ? NULL : find_flow(a, packet, note->direction);
-	const struct addr_ref dip = flow != NULL ? flow->dip : reach_find_dip_behind(a, p->headers.ends[0].dst);
+	const bool is_by_flow = flow != NULL && capture_tunnel(&p->headers) == NULL; // the outside address names no DIP
+	const struct addr_ref dip = is_by_flow ? flow->dip : reach_find_dip_behind(a, p->headers.ends[0].dst);
 	if (note->direction == FLOW_INBOUND && !reach_has_dip(a, dip))
 		return PUNT_VM;
 	*meter = flow != NULL ? metering_meter_of(a, flow) : find_meter_without_flow(a, packet, note->direction, dip);

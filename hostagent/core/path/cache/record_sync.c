@@ -192,13 +192,13 @@ static bool continues(const struct dirty_record *n, const struct flow_entry *flo
 	return has_same_translation(n, flow);
 }
 
-// Returns true if the filters' new connection has ended the flow of the same client's port. A repeated SYN may have
-// gone to another DIP of this host, with which the client has then completed its handshake.
+// Returns true if the filters' new connection has ended the flow of the same client's port. That flow may be at
+// another DIP of this host than the one with which the client has now completed a handshake.
 static bool replaces(const struct dirty_record *n, const struct flow_entry *flow)
 {
 	if (flow_state_is_over(flow_entry_state(flow)))
 		return true;
-	return flow_entry_is_half_open(flow) && !addr_ref_equal(flow->dip, n->tuple.dip) && has_event(n, EVENT_COMPLETED);
+	return !addr_ref_equal(flow->dip, n->tuple.dip) && has_event(n, EVENT_COMPLETED);
 }
 
 // open_flow and follow_flow return the flow's meter.

@@ -76,20 +76,23 @@ static bool has_local_rival(const struct agent *a, const struct endpoint_owners 
 	return false;
 }
 
-// A SYN begins at any DIP that gets new connections, unless its client may be elsewhere, or the worker may have its
-// flow at another DIP. A datagram may belong to a
-// flow at any owner of its bucket (resolve/chain.c).
+// A SYN begins at any DIP that gets new connections, unless its client may be elsewhere. A datagram may belong to a
+// flow at any owner of its bucket (resolve/chain.c). So may a repeated SYN if the host has several of the DIPs, because
+// the worker keeps only one flow for a client's port, and the muxes may hear of a change before the agent does.
 static bool chain_lets_begin(const struct agent *a, struct cache_dry_run *t, const struct flow_tuple *flow)
 {
-	const bool is_tcp = flow->protocol == IP_PROTO_TCP;
-	const struct endpoint_owners *o = agent_config_lookup_owners(a->config, flow->vip, flow->vip_port, flow->protocol);
-	if (o == NULL && !is_tcp)
-		o = agent_config_find_present(a->config, flow->vip, flow->vip_port, flow->protocol);
+	const struct endpoint_owners *earlier =
+		agent_config_lookup_owners(a->config, flow->vip, flow->vip_port, flow->protocol);
+	const struct endpoint_owners *o =
+		earlier != NULL ? earlier : agent_config_find_present(a->config, flow->vip, flow->vip_port, flow->protocol);
 	if (o == NULL || o->stays_at_holder)
+		return true;
+	const bool begins_anywhere = flow->protocol == IP_PROTO_TCP && !has_local_rival(a, o, flow->dip);
+	if (begins_anywhere && earlier == NULL)
 		return true;
 	if (!owners_is_present(o, flow->dip))
 		return false;
-	if (is_tcp && !o->history.is_by_client && !has_local_rival(a, o, flow->dip))
+	if (begins_anywhere && !o->history.is_by_client)
 		return true;
 	if (o->history.earlier != NULL || o->history.all_have_more)
 		return false;

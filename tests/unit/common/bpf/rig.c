@@ -197,7 +197,10 @@ int rig_filter(struct rig *r, enum filter_id filter, struct test_frame *frame, s
 
 static int run_filter(struct rig *r, enum filter_id filter, struct test_frame *frame, uint32_t gso_size)
 {
-	memset(test_data(frame) + (filter == FILTER_EGRESS ? MAC_BYTES : 0), 0, MAC_BYTES);
+	if (filter == FILTER_FROM_VM)
+		memcpy(test_data(frame), &RIG_GATEWAY_MAC, MAC_BYTES);
+	else if (filter != FILTER_DELIVER || !r->serves_vm)
+		memset(test_data(frame) + (filter == FILTER_EGRESS ? MAC_BYTES : 0), 0, MAC_BYTES);
 	return rig_filter(r, filter, frame, (struct __sk_buff){ .gso_size = gso_size });
 }
 
@@ -215,7 +218,8 @@ void rig_run_everywhere(struct rig *r, const struct test_frame *frame)
 bool rig_run(struct rig *r, struct test_frame *frame, uint32_t gso_size)
 {
 	const uint64_t before = rig_count_carried(r);
-	const int verdict = run_filter(r, r->action == CACHE_REPLY ? FILTER_EGRESS : FILTER_INGRESS, frame, gso_size);
+	const enum filter_id of_replies = r->serves_vm ? FILTER_FROM_VM : FILTER_EGRESS;
+	const int verdict = run_filter(r, r->action == CACHE_REPLY ? of_replies : FILTER_INGRESS, frame, gso_size);
 	const bool is_carried = rig_count_carried(r) != before;
 	CHECK(!is_carried || verdict == TC_ACT_REDIRECT);
 	return is_carried;
@@ -248,7 +252,8 @@ enum punt_reason rig_punt_reason(struct rig *r, struct test_frame frame, uint32_
 	if (rig_run(r, &out, gso_size))
 		return PUNT_NONE;
 	const struct punt_seq stamp = ticket_of(r, &out);
-	const uint32_t program = r->action == CACHE_REPLY ? RIG_MACHINE_PEER : RIG_PORT_PEER;
+	const uint32_t of_replies = r->serves_vm ? RIG_VM_LINK : RIG_MACHINE_PEER;
+	const uint32_t program = r->action == CACHE_REPLY ? of_replies : RIG_PORT_PEER;
 	if (r->last.target.ifindex != program || stamp.mark != PUNT_SEQ_MARK || !stamp.has_reason)
 		rig_fail("it does not reach the program with a ticket", &frame);
 	rig_assert_untouched(&out, &frame);
@@ -318,7 +323,8 @@ bool rig_compare_one(struct rig *r, struct test_frame frame, rig_scalar_fn scala
 {
 	struct test_frame of_filters = frame;
 	const bool is_carried = run_alone(r, &of_filters, 0);
-	if (!is_carried && r->verdict != TC_ACT_SHOT) {
+	const bool is_with_worker = r->serves_vm && r->action == CACHE_REPLY; // its socket has what the filter drops
+	if (!is_carried && (r->verdict != TC_ACT_SHOT || is_with_worker)) {
 		rig_assert_untouched(&of_filters, &frame);
 		totals->n_left++;
 		return false;

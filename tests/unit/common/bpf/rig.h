@@ -10,6 +10,7 @@
 
 enum { RIG_PINS = 600, RIG_FLOWS = 4096 };
 enum { RIG_UPLINK = 1, RIG_PORT_PEER = 102, RIG_MACHINE_PEER, RIG_OTHER_LINK }; // interfaces
+enum { RIG_VM_LINK = RIG_UPLINK }; // the kernel runs each frame on its first interface
 
 // Values of tc_index (common/bpf/lib/hooks.h). Released filters on the same machine read them, so they must never change.
 enum { RIG_HANDED_OVER = 0xa7a0, RIG_DELIVERED, RIG_SENT, RIG_HAS_ALIAS = 0xa7c0 };
@@ -32,6 +33,7 @@ struct rig {
 	struct native_machine machine;
 	struct flow_cache *cache; // the test's
 	enum cache_action action;
+	bool serves_vm; // replies come from a VM's interface, with the source MAC that they have
 	bool is_encapsulated; // as in a native_frame, for the next frames
 	enum rig_path path; // likewise
 	struct test_frame *completed; // the next frame has a partial checksum, and a NIC behind tc makes this of it
@@ -104,7 +106,7 @@ bool rig_carries(struct rig *r, struct test_frame frame, uint32_t gso_size);
 // Returns the reason in the frame's stamp, or PUNT_NONE if the filters carry it. The worker keeps that stamp.
 enum punt_reason rig_punt_reason(struct rig *r, struct test_frame frame, uint32_t gso_size);
 
-// Passes a frame that the agent's worker delivers to the machine.
+// Passes a frame that the agent's worker sends by the machine's port.
 void rig_deliver(struct rig *r, struct test_frame frame);
 
 // As the worker does with a frame that the filters have left to it.

@@ -3,6 +3,16 @@
 #include "common/base/check.h"
 #include "common/io/os/clock.h"
 
+bool agent_rig_serves_vm;
+
+void agent_rig_link_vm(struct rig *r, struct agent_fixture *f)
+{
+	f->agent.port_is_open[0] = true;
+	f->agent.links[0] = (struct vm_link){ RIG_VM_LINK, .is_veth = true };
+	rig_put(r, ADDRESS_SET_ADDRESSES, VM);
+	rig_put(r, ADDRESS_SET_ADDRESSES, fixture_ip6(VM));
+}
+
 void agent_rig_start(struct rig *r, struct agent_fixture *f)
 {
 	rig_put(r, ADDRESS_SET_MUXES, MUX);
@@ -35,13 +45,13 @@ void agent_rig_sweep(struct rig *r, struct agent_fixture *f)
 
 bool agent_rig_process(struct agent_fixture *f, struct test_frame *frame, bool is_reply)
 {
-	const uint16_t machine = f->config->machine_port;
+	const uint16_t port = agent_rig_serves_vm ? 0 : f->config->machine_port;
 	memcpy(test_data(frame), is_reply ? &FIXTURE_GATEWAY_MAC : &f->agent.settings.uplink_mac, MAC_BYTES);
 	if (is_reply)
-		memcpy(test_data(frame) + MAC_BYTES, &f->config->ports[machine].mac, MAC_BYTES);
-	const struct agent_packet p = is_reply ? fixture_outbound(f, machine, frame) : fixture_inbound(f, frame);
-	const bool is_delivered = p.verdict == AGENT_TO_VM && p.port == machine;
-	if (is_delivered && f->agent.cache != NULL)
+		memcpy(test_data(frame) + MAC_BYTES, &f->config->ports[port].mac, MAC_BYTES);
+	const struct agent_packet p = is_reply ? fixture_outbound(f, port, frame) : fixture_inbound(f, frame);
+	const bool is_delivered = p.verdict == AGENT_TO_VM && p.port == port;
+	if (f->agent.cache != NULL)
 		services_on_delivered(&f->agent, &p);
 	frame->offset = (uint32_t)(p.frame - frame->buf);
 	frame->len = p.len;
@@ -55,7 +65,9 @@ bool agent_rig_receive(struct rig *r, struct agent_fixture *f, struct test_frame
 	flow_cache_on_sent(r->cache);
 	if (!agent_rig_process(f, frame, is_reply))
 		return false;
-	if (!is_reply)
+	r->serves_vm = agent_rig_serves_vm;
+	const bool has_permit = (test_data(frame)[MAC_BYTES] & 1) != 0;
+	if (!is_reply && (has_permit || !r->serves_vm))
 		rig_deliver(r, *frame);
 	return true;
 }

@@ -8,6 +8,13 @@
 #define VIP "203.0.113.70"
 #define MACHINE "10.0.0.21"
 #define MUX "10.0.0.31"
+#define VM "10.1.1.11" // at port 0
+
+// The functions below concern the VM at port 0 instead of the machine.
+extern bool agent_rig_serves_vm;
+
+// Opens port 0, and gives the interface of its VM a filter.
+void agent_rig_link_vm(struct rig *r, struct agent_fixture *f);
 
 // Gives the agent a flow cache, and the filters the VIP and the mux of both families.
 void agent_rig_start(struct rig *r, struct agent_fixture *f);

@@ -1,13 +1,13 @@
 // An agent's real filters against its scalar path: the golden tables, the fuzz corpus, tunnels and large frames.
 //
-// Most of the tables are about VMs, whose flows are never cached. So each DIP takes its turn as the machine, for the
-// dry run only. Only the entries of flows count here, and test_first_packets.c tests those of ports.
+// Most of the tables are about VMs. So each DIP also takes its turn as the machine, for the dry run only. Only the entries of flows count here, and test_first_packets.c tests those of ports.
 #include "tests/support/suite.h"
 
 #include <stdio.h>
 
 #include "common/packet/ethernet.h"
 #include "hostagent/core/path/cache/agent_cache.h"
+#include "hostagent/io/loader/steered.h"
 #include "tests/golden/table.h"
 #include "tests/unit/common/bpf/builds.h"
 #include "tests/unit/common/bpf/memory.h"
@@ -21,6 +21,8 @@ enum { N_PORTS = 3 };
 static const char *const dips[N_PORTS] = { "10.1.1.11", "10.1.1.12", "10.0.0.21" };
 static struct rig rigs[N_PORTS];
 static struct rig_totals totals;
+static struct rig of_vms; // its machine has no port of the tables
+static struct rig_totals totals_of_vms;
 
 struct way {
 	struct agent_fixture *f;
@@ -31,17 +33,21 @@ struct way {
 static void load(void)
 {
 	const struct ip_addr muxes[] = { test_addr(MUX), test_addr(fixture_ip6(MUX)) };
-	for (int i = 0; i < N_PORTS; i++) {
-		rig_load(&rigs[i], NATIVE_AGENT, dips[i], fixture_ip6(dips[i]));
+	for (int i = 0; i <= N_PORTS; i++) {
+		struct rig *r = i < N_PORTS ? &rigs[i] : &of_vms;
+		const char *own = dips[i < N_PORTS ? i : N_PORTS - 1];
+		rig_load(r, NATIVE_AGENT, own, fixture_ip6(own));
 		for (int k = 0; k < 2; k++)
-			ck_assert(filter_set_put(&rigs[i].filter_set, ADDRESS_SET_MUXES, &muxes[k], 128));
+			ck_assert(filter_set_put(&r->filter_set, ADDRESS_SET_MUXES, &muxes[k], 128));
 	}
+	of_vms.serves_vm = true;
 }
 
 static void unload(void)
 {
 	for (int i = 0; i < N_PORTS; i++)
 		rig_unload(&rigs[i]);
+	rig_unload(&of_vms);
 }
 
 static bool scalar(struct test_frame *frame, void *user)
@@ -80,8 +86,58 @@ static struct rig *warm_as_machine(struct way w, struct test_frame frame)
 	return r;
 }
 
+static uint32_t wants_none(const struct ip_addr *addr, const void *user)
+{
+	return 0;
+}
+
+static void put_addresses(struct rig *r, const struct agent_config *config)
+{
+	uint32_t n;
+	struct ip_prefix *list = steered_list_addresses(config, &n);
+	ck_assert(list != NULL && filter_set_prune(&r->filter_set, ADDRESS_SET_ADDRESSES, wants_none, NULL));
+	for (const struct ip_prefix *p = list; p < list + n; p++)
+		ck_assert(filter_set_put(&r->filter_set, ADDRESS_SET_ADDRESSES, &p->addr,
+		                         p->bits + (ip_addr_is_v4(&p->addr) ? 96u : 0)));
+	memory_free(list);
+}
+
+// Gives the VM's interface a filter, and the host a machine at its last port unless it has one, for the dry run only.
+static void offer_as_vm(struct way w, struct test_frame frame)
+{
+	struct agent *a = &w.f->agent;
+	struct rig *r = &of_vms;
+	struct agent_config *config = w.f->config;
+	const uint16_t machine_port = config->machine_port;
+	if (w.port == machine_port)
+		return;
+	rig_clear(r);
+	ck_assert(agent_cache_create(a, &r->filter_set.cache));
+	r->cache = a->cache;
+	r->action = w.is_reply ? CACHE_REPLY : CACHE_UNWRAP;
+	config->machine_port = machine_port != AGENT_NO_PORT ? machine_port : (uint16_t)(config->n_ports - 1);
+	a->port_is_open[config->machine_port] = true;
+	a->links[w.port].index = RIG_VM_LINK;
+	memcpy(test_data(&frame) + MAC_BYTES, &config->ports[w.port].mac, MAC_BYTES);
+	rig_advance(r, 0);
+	const bool has_entry =
+		test_cache_warm(r->cache, frame, r->action) && test_cache_entry(&r->filter_set.cache, r->action)->link != 0;
+	const struct cache_entry *of_port = test_cache_entry(&r->filter_set.cache, CACHE_SERVE);
+	if (of_port != NULL)
+		flow_cache_close(r->cache, &of_port->key);
+	a->links[w.port].index = 0;
+	config->machine_port = machine_port;
+	a->cache = NULL;
+	if (has_entry) {
+		put_addresses(r, config);
+		rig_compare(r, &frame, scalar, &w, &totals_of_vms);
+	}
+	flow_cache_destroy(r->cache);
+}
+
 static void offer(struct way w, struct test_frame frame)
 {
+	offer_as_vm(w, frame);
 	struct rig *r = warm_as_machine(w, frame);
 	rig_compare(r, &frame, scalar, &w, &totals);
 	rig_run_everywhere(r, &frame);
@@ -98,7 +154,10 @@ static void finish(const char *what, unsigned least_flows)
 {
 	printf("%s: %u flows, %u frames carried, %u left to the agent\n", what, totals.n_flows, totals.n_carried,
 	       totals.n_left);
+	printf("%s, as VMs: %u flows, %u frames carried, %u left to the agent\n", what, totals_of_vms.n_flows,
+	       totals_of_vms.n_carried, totals_of_vms.n_left);
 	ck_assert_uint_ge(totals.n_flows, least_flows);
+	ck_assert_uint_ge(totals_of_vms.n_flows, least_flows);
 	unload();
 }
 

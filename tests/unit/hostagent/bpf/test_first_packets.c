@@ -50,7 +50,7 @@ START_TEST(a_datagram_that_an_earlier_owner_may_know_opens_no_flow)
 	warm_both_ports();
 	for (int i = 0; i < 2; i++) {
 		fixture_change(i == 0 ? &plain : &cached, fixture_cluster());
-		const char *const owners[] = { addr("10.1.2.11"), addr(MACHINE), NULL };
+		const char *const owners[] = { addr("10.1.2.11"), backend(), NULL };
 		fixture_change(i == 0 ? &plain : &cached, fixture_history(addr(VIP), IP_PROTO_UDP, 53, owners));
 	}
 	flow_cache_review(rig.cache);
@@ -171,7 +171,7 @@ static int count_accepting(const char *source, uint8_t ttl)
 	static uint16_t port = 1000;
 	const struct test_tuple t = { .src = addr("198.51.100.1"), .dst = addr(VIP), .src_port = port++, .dst_port = 80 };
 	const struct test_frame inner = test_tcp(&t, TCP_SYN, NULL, 0);
-	struct test_frame frame = fixture_encapsulate(source, addr(MACHINE), &inner);
+	struct test_frame frame = fixture_encapsulate(source, backend(), &inner);
 	test_data(&frame)[ETH_BYTES + (is_ip6 ? 7 : 8)] = ttl;
 	test_fix_checksums(&frame);
 	rig.action = CACHE_UNWRAP;
@@ -201,11 +201,18 @@ int main(void)
 		                           a_deny_stops_a_flow_that_the_worker_has_not_heard_of_yet,
 		                           a_datagram_that_an_earlier_owner_may_know_opens_no_flow,
 		                           random_conversations_end_alike_whenever_the_worker_reads_the_news,
-		                           a_mapped_address_in_a_tunnel_of_ipv6_does_not_pass_for_the_mux_or_the_machine,
 		                           a_link_local_source_needs_the_highest_ttl_unless_an_older_mux_has_it,
-		                           only_the_worker_gives_out_a_tuple_that_the_machine_has_used_directly,
-		                           the_filters_open_a_flow_only_for_a_packet_for_which_the_worker_would };
-	const int status = builds_run_suite("first packets, IPv4", tests, sizeof tests / sizeof *tests);
-	is_ip6 = true;
-	return builds_run_suite("first packets, IPv6", tests, sizeof tests / sizeof *tests) | status;
+		                           the_filters_open_a_flow_only_for_a_packet_for_which_the_worker_would,
+		                           // only for the machine:
+		                           a_mapped_address_in_a_tunnel_of_ipv6_does_not_pass_for_the_mux_or_the_machine,
+		                           only_the_worker_gives_out_a_tuple_that_the_machine_has_used_directly };
+	static const char *const names[] = { "first packets, IPv4", "first packets, IPv6", "first packets of a VM, IPv4",
+		                                 "first packets of a VM, IPv6" };
+	int status = 0;
+	for (int i = 0; i < 4; i++) {
+		is_ip6 = i % 2;
+		agent_rig_serves_vm = i >= 2;
+		status |= builds_run_suite(names[i], tests, sizeof tests / sizeof *tests - (agent_rig_serves_vm ? 2 : 0));
+	}
+	return status;
 }

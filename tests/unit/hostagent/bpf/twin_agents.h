@@ -29,6 +29,11 @@ static const char *addr(const char *ip4)
 	return is_ip6 ? fixture_ip6(ip4) : ip4;
 }
 
+static const char *backend(void)
+{
+	return addr(agent_rig_serves_vm ? VM : MACHINE);
+}
+
 static struct test_frame make(struct talk *t, bool is_reply, uint8_t flags, uint32_t n_payload)
 {
 	static const uint8_t mss_9000[] = { 2, 4, 0x23, 0x28 };
@@ -39,8 +44,8 @@ static struct test_frame make(struct talk *t, bool is_reply, uint8_t flags, uint
 		.src = addr(client), .dst = addr(VIP), .src_port = t->port, .dst_port = is_tcp ? 80 : 53
 	};
 	if (is_reply) {
-		tuple = vm_tuple(addr(MACHINE), is_tcp ? 8080 : 5353, addr(client), t->port);
-		tuple.src_mac = &plain.config->ports[plain.config->machine_port].mac;
+		tuple = vm_tuple(backend(), is_tcp ? 8080 : 5353, addr(client), t->port);
+		tuple.src_mac = &plain.config->ports[agent_rig_serves_vm ? 0 : plain.config->machine_port].mac;
 	}
 	const uint32_t n_options = (flags & TCP_SYN) != 0 ? sizeof mss_9000 : 0;
 	struct test_frame f = is_tcp ? test_tcp_options(&tuple, flags, mss_9000, n_options, NULL, n_payload)
@@ -52,7 +57,7 @@ static struct test_frame make(struct talk *t, bool is_reply, uint8_t flags, uint
 		t->seq[is_reply] += n_payload + ((flags & (TCP_SYN | TCP_FIN)) != 0);
 		test_fix_checksums(&f);
 	}
-	return is_reply ? f : fixture_encapsulate(addr(MUX), addr(MACHINE), &f);
+	return is_reply ? f : fixture_encapsulate(addr(MUX), backend(), &f);
 }
 
 // The way of a frame through the filters and, if they leave it, through the worker's loop. Returns whether it passes.
@@ -93,8 +98,15 @@ static void begin(void)
 	for (int i = 0; i < 2; i++) {
 		fixture_init(i == 0 ? &plain : &cached, N_FLOWS);
 		fixture_share(i == 0 ? &plain : &cached);
+		if (agent_rig_serves_vm)
+			fixture_change(i == 0 ? &plain : &cached, test_put_vip(fixture_service(addr(VIP), backend())));
 	}
 	rig_load(&rig, NATIVE_AGENT, MACHINE, fixture_ip6(MACHINE));
+	rig.serves_vm = agent_rig_serves_vm;
+	if (agent_rig_serves_vm) {
+		plain.agent.port_is_open[0] = true;
+		agent_rig_link_vm(&rig, &cached);
+	}
 	agent_rig_start(&rig, &cached);
 	totals = (struct rig_totals){ 0 };
 }
@@ -108,7 +120,7 @@ static void pass_second(void)
 
 static uint32_t count_open(const struct agent_fixture *f)
 {
-	return agent_dip_flows(&f->agent, agent_machine_dip(&f->agent, is_ip6));
+	return agent_dip_flows(&f->agent, reach_ref_of(&f->agent, test_addr(backend()).bytes));
 }
 
 static void assert_alike(void)
@@ -122,7 +134,7 @@ static void assert_alike(void)
 	ck_assert_mem_eq(a->drops, b->drops, sizeof a->drops);
 	for (int is_tcp = 0; is_tcp < 2; is_tcp++) {
 		const struct traffic_key key = { .vip = test_addr(addr(VIP)),
-			                             .dip = test_addr(addr(MACHINE)),
+			                             .dip = test_addr(backend()),
 			                             .port = is_tcp ? 80 : 53,
 			                             .protocol = is_tcp ? IP_PROTO_TCP : IP_PROTO_UDP };
 		const struct traffic_counts of_plain = fixture_traffic(&plain, &key);
@@ -141,7 +153,7 @@ static void end_without_comparing(void)
 	fixture_fini(&cached);
 }
 
-static void end(void)
+static inline void end(void)
 {
 	assert_alike();
 	end_without_comparing();
@@ -157,7 +169,7 @@ static void warm_both_ports(void)
 	totals.n_left = 0;
 }
 
-static void deny(const char *client)
+static inline void deny(const char *client)
 {
 	for (uint16_t port = 53; port <= 80; port += 80 - 53) {
 		fixture_add_access(&plain, addr(VIP), port, addr(client), false);

@@ -133,9 +133,11 @@ START_TEST(a_refused_flow_is_seldom_tried_again)
 START_TEST(the_filters_take_over_only_after_the_last_ticket_has_left)
 {
 	begin(N_ENTRIES);
-	const struct cache_lane *lane = &memory.control->lanes[5];
 	struct test_frame f = segment(0, TCP_ACK);
-	memcpy(test_data(&f), &(struct punt_seq){ PUNT_SEQ_MARK, .lane = 5, .number = 7 }, MAC_BYTES);
+	const struct cache_key key = flow_cache_on_frame(cache, test_data(&f), f.len, CACHE_REPLY).key;
+	const uint32_t number = cache_lane_of(cache_hash(&key, memory.head->seed));
+	const struct cache_lane *lane = &memory.control->lanes[number];
+	memcpy(test_data(&f), &(struct punt_seq){ PUNT_SEQ_MARK, .lane = number % CACHE_LANES, .number = 7 }, MAC_BYTES);
 	flow_cache_on_frame(cache, test_data(&f), f.len, CACHE_REPLY);
 	ck_assert_mem_eq(test_data(&f), ((const uint8_t[]){ SHARED_NEXT_HOP }), MAC_BYTES);
 	ck_assert_uint_eq(lane->done, 0);
