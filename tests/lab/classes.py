@@ -30,6 +30,12 @@ def on_shared_uplink(test):
     return test
 
 
+def needs_dedicated_uplinks(test):
+    """The test relies on the paths or the output of nodes with dedicated uplinks, so the suite lab-shared leaves it out."""
+    test.needs_dedicated_uplinks = True
+    return test
+
+
 def _declared(test, name, otherwise):
     method = getattr(test, test.id().rpartition(".")[2], None)
     return getattr(method, name, getattr(test, name, otherwise))
@@ -43,6 +49,10 @@ def class_of(test):
 
 def may_elect(test):
     return _declared(test, "elects", False)
+
+
+def suits_shared_hosts(test):
+    return not has_shared_uplink(test) and not _declared(test, "needs_dedicated_uplinks", False)
 
 
 def has_shared_uplink(test):

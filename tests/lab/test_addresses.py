@@ -3,7 +3,7 @@
 import json
 import unittest
 
-from classes import lengthy
+from classes import lengthy, needs_dedicated_uplinks
 from harness import TOOLS, Labs, LabTest, dip, dip6, document, endpoint, eventually, in_url
 
 PORT = 7000
@@ -215,6 +215,7 @@ class Announcing(unittest.TestCase):
         return words[words.index("via") + 1] if "via" in words else None
 
     @lengthy
+    @needs_dedicated_uplinks
     def test_a_direct_vip_needs_no_mux_and_its_route_stands_while_the_agent_forwards(self):
         self.lab = Labs.make("b", managers=1, muxes=0, hosts=2, vms=1).up("--host-bgp")
         self.addCleanup(self.lab.down)

@@ -5,7 +5,7 @@ import os
 import pathlib
 import tempfile
 
-from classes import lengthy
+from classes import lengthy, needs_dedicated_uplinks
 from harness import TOOLS, LabTest, dip, dip6, document, endpoint, eventually
 
 VMS = ["vm1-1", "vm2-1", "vm3-1"]
@@ -183,6 +183,7 @@ class Quic(EndpointTest):
 
 @lengthy
 class Load(EndpointTest):
+    @needs_dedicated_uplinks
     def test_a_new_vm_begins_with_a_fifth_of_its_weight(self):
         self.apply_vip({**endpoint(VMS[:1]), "slow_start_s": 3600})
         download = self.lab.start_download(self.vip)

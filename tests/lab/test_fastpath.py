@@ -5,6 +5,7 @@ import os
 import signal
 import subprocess
 
+from classes import needs_dedicated_uplinks
 from harness import TOOLS, LabTest, dip, dip6, endpoint, eventually, in_url, namespaces
 
 PORT = 9000
@@ -110,6 +111,7 @@ class OverIpv6(FastpathTest):
 
 
 class HostPrefixes(FastpathTest):
+    @needs_dedicated_uplinks
     def test_hosts_that_know_each_other_by_prefix_alone_send_directly(self):
         self.addCleanup(self.lab.apply_settings)
         self.lab.apply_settings(fastpath={"prefixes": PREFIXES}, hosts={"prefixes": ["10.0.0.96/27", "2001:db8:f::100/120"]})

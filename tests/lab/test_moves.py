@@ -7,7 +7,7 @@ import unittest
 import unittest.mock
 
 import domains
-from classes import lengthy, long_tier, sharp
+from classes import lengthy, long_tier, needs_dedicated_uplinks, sharp
 from harness import TOOLS, Labs, dip, dip6, document, endpoint, eventually, lifecycle
 
 import migration  # of deploy/lab, which harness has put on the path
@@ -115,6 +115,7 @@ class Moves(MovesTest):
         self.assert_none_lost(sessions)
         self.assertIn("dip-move-called-off", self.lab.anantactl("events").stdout)
 
+    @needs_dedicated_uplinks
     def test_a_move_names_its_obstacles_and_outlasts_a_restart_of_either_agent(self):
         self.up()
         self.serve()

@@ -99,7 +99,7 @@ class LabSuite:
         import profiles
 
         modules = profiles.PROFILES[profile].modules
-        tests = [test for test in discover(directory) if not modules or type(test).__module__ in modules]
+        tests = [test for test in discover(directory) if not modules or (type(test).__module__ in modules and classes.suits_shared_hosts(test))]
         return [test for test in tests if classes.class_of(test) in test_classes and self.report.wants(name_of(test, profile))]
 
     def side_by_side(self, tests, profile, where):

@@ -117,7 +117,7 @@ LABS = {
     "lab-lengthy": (["lengthy"], "steady"),
     "lab-ci": (["ci"], "steady"),
     "lab-sharp": (["sharp"], "sharp"),
-    "lab-shared": (["steady", "lengthy"], "shared"),
+    "lab-shared": (["steady", "lengthy", "ci"], "shared"),
     "noisy": (["steady", "lengthy"], "production"),
     "slow-disks": (["steady", "lengthy"], "slow-disks"),
     "machines": (["long"], "sharp"),

@@ -33,6 +33,7 @@ static const struct step_site site = {
 	               { FIXTURE_PROBE_ADDRESS, FIXTURE_PROBE_ADDRESS6 },
 	               { "224.0.0.1", "ff02::1" } },
 	.ports = { 80, 8080, 53, 5353, 40000, 40001, 0, PATH_PORT },
+	.vm = 6,
 };
 
 static struct rig rig;
@@ -190,6 +191,8 @@ static void add_as_is_vip(bool is_ip6)
 	// These share their backend's ports with the other VIP.
 	(void)test_add_endpoint(vip, IP_PROTO_TCP, 8080, 0, of_family(MACHINE, is_ip6), 8080);
 	(void)test_add_endpoint(vip, IP_PROTO_UDP, 5353, 0, of_family(MACHINE, is_ip6), 5353);
+	(void)test_add_endpoint(vip, IP_PROTO_TCP, 40001, 0, of_family(VM, is_ip6), 8080);
+	(void)test_add_endpoint(vip, IP_PROTO_UDP, 40001, 0, of_family(VM, is_ip6), 5353);
 	fixture_change(&agent, test_put_valid_vip(vip));
 	const char *const owners[] = { is_ip6 ? "2001:db8::10:1:2:11 2001:db8::10:0:0:21" : EARLIER_OWNER " " MACHINE,
 		                           of_family(MACHINE, is_ip6), NULL };

@@ -99,9 +99,10 @@ static struct test_frame build_frame(struct steps *s, const struct step_choices 
 		return f;
 	const unsigned from = c->tunnel & 15;
 	const unsigned family = c->tunnel >> 4;
-	const struct test_tuple ends = { .src = address_of(s->site, from, family), .dst = address_of(s->site, 0, family) };
+	const unsigned to = family < FAMILIES ? 0 : s->site->vm;
+	const struct test_tuple ends = { .src = address_of(s->site, from, family), .dst = address_of(s->site, to, family) };
 	f = test_ipip(&ends, &f);
-	map_address(&f, family, address_of(s->site, from, IP4), address_of(s->site, 0, IP4));
+	map_address(&f, family, address_of(s->site, from, IP4), address_of(s->site, to, IP4));
 	return f;
 }
 

@@ -19,7 +19,7 @@ struct step_choices {
 	uint8_t flags; // of TCP, or the type of ICMP or ARP
 	uint8_t size; // of the payload, halved
 	uint8_t shape; // options and fragments
-	uint8_t tunnel; // 0: there is none. Otherwise its source and its family
+	uint8_t tunnel; // 0: there is none. Otherwise its source, its family, and whether it goes to the site's VM
 	uint8_t context; // tc_index, interfaces and VLAN
 	uint8_t gso_size; // halved
 	uint8_t extra_bytes; // signed
@@ -37,6 +37,7 @@ struct step {
 struct step_site {
 	const char *addresses[STEP_ADDRESSES][2]; // IPv4, IPv6. The first one is the machine's own
 	uint16_t ports[STEP_PORTS];
+	uint8_t vm; // the number of a VM's address; 0: there is none
 };
 
 struct steps {

@@ -3,7 +3,6 @@
 #include "common/base/memory.h"
 #include "common/packet/signed/path_probe.h"
 #include "hostagent/core/path/cache/record_sync.h"
-#include "hostagent/core/path/cache/services.h"
 #include "hostagent/core/path/conntrack/flows.h"
 #include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/core/path/conntrack/metering_begin.h"
@@ -104,7 +103,7 @@ static enum punt_reason refine_reason(const struct agent *a, const struct punt_n
 		return PUNT_CLIENT;
 	if (flow != NULL && flow_entry_is_balanced(flow)) {
 		const struct cache_key of_client = agent_flow_cache_key(a, flow, CACHE_UNWRAP);
-		const struct cache_key of_port = services_key_of_flow(a, flow);
+		const struct cache_key of_port = agent_flow_port_key(a, flow);
 		// A reply does not name its port. The filters see only that its flow has no permit.
 		if (note->direction == FLOW_REPLY && p->reason == PUNT_NO_ENTRY)
 			return flow_cache_refine_by_port(a->cache, PUNT_FLOW_STATE, &of_client, of_port);

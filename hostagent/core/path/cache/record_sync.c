@@ -415,6 +415,19 @@ static void read_flow_to_vm(struct agent *a, const struct cache_key *of_client)
 	(void)read_tuple(a, local, (be16)(of_client->ports >> 16), of_client);
 }
 
+// Reads the records of a client's requests to a VM's UDP services, since the VM may answer from another port
+// (resolve/other_port.h).
+static void read_requests(struct agent *a, const struct cache_key *of_client)
+{
+	uint32_t n = 0;
+	const struct addr_ref dip = reach_ref_of(a, of_client->dst);
+	if (of_client->protocol != IP_PROTO_UDP || addr_ref_is_none(dip) || agent_config_is_machine(a->config, dip))
+		return;
+	const struct agent_service *services = agent_config_find_udp_services(a->config, dip, &n);
+	for (uint32_t i = 0; i < n; i++)
+		(void)read_tuple(a, of_client->dst, services[i].endpoint.dip_port, of_client);
+}
+
 void record_sync_read_flow(struct agent *a, const struct capture_headers *h, enum flow_direction direction)
 {
 	const struct capture_ends *packet = &h->ends[h->n - 1];
@@ -428,10 +441,13 @@ void record_sync_read_flow(struct agent *a, const struct capture_headers *h, enu
 		                     .action = CACHE_UNWRAP };
 	memcpy(key.src, is_from_client ? packet->src : packet->dst, sizeof key.src);
 	memcpy(key.dst, is_from_client ? packet->dst : packet->src, sizeof key.dst);
-	if (direction == FLOW_REPLY)
+	if (direction == FLOW_INBOUND) {
+		if (capture_tunnel(h) == NULL || !read_flow_to_endpoint(a, &key, h->ends[0].dst))
+			read_flow_to_vm(a, &key);
+	} else {
 		(void)read_tuple(a, key.dst, port, &key);
-	else if (capture_tunnel(h) == NULL || !read_flow_to_endpoint(a, &key, h->ends[0].dst))
-		read_flow_to_vm(a, &key);
+		read_requests(a, &key);
+	}
 }
 
 struct punt news_on_frame(struct agent *a, uint8_t *frame, uint32_t n_bytes, enum cache_action action)

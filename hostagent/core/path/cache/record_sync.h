@@ -8,6 +8,7 @@
 #pragma once
 
 #include "hostagent/core/path/cache/kernel_only.h"
+#include "hostagent/core/path/cache/reach.h"
 
 #define RECORD_SYNC_PERIOD_US 100000u
 #define RECORD_SYNC_BATCH 128u // records, so that the worker's packets do not wait

@@ -248,17 +248,9 @@ static bool can_be_followed(const struct flow_entry *flow, uint8_t tcp_flags)
 	return (usual >> state & 1) != 0 && (tcp_flags & TCP_SYN) == 0;
 }
 
-struct cache_key services_key_of_flow(const struct agent *a, const struct flow_entry *flow)
-{
-	const struct cache_key key = agent_flow_cache_key(a, flow, CACHE_UNWRAP);
-	uint8_t tunnel_dst[IP6_ADDR_BYTES];
-	addr_handles_expand(agent_handles(a), agent_config_way_to(a->config, flow->dip), tunnel_dst);
-	return cache_serve_key(&key, tunnel_dst);
-}
-
 static const struct cache_entry *find_port_entry(const struct agent *a, const struct flow_entry *flow)
 {
-	const struct cache_key of_port = services_key_of_flow(a, flow);
+	const struct cache_key of_port = agent_flow_port_key(a, flow);
 	return flow_cache_find(a->cache, &of_port);
 }
 

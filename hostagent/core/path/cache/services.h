@@ -37,9 +37,6 @@ static inline bool services_translate_alike(const struct cache_entry *a, const s
 void services_translate(const struct agent *a, const struct flow_tuple *t, enum cache_action action,
                         uint64_t ret_addr[2], uint32_t *ret_ports);
 
-// Returns the key of the port entry of a flow through an endpoint.
-struct cache_key services_key_of_flow(const struct agent *a, const struct flow_entry *flow);
-
 // Returns true if the flow's record has the present permit of its port entry.
 bool services_has_permit(const struct agent *a, const struct flow_entry *flow);
 

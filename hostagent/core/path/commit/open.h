@@ -6,6 +6,7 @@
 #include "hostagent/core/path/conntrack/flows.h"
 #include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/core/path/conntrack/metering_begin.h"
+#include "hostagent/core/path/conntrack/review.h"
 #include "hostagent/core/path/conntrack/room.h"
 #include "hostagent/core/path/packet/decision.h"
 
@@ -93,6 +94,8 @@ static HOT_PATH struct flow_entry *commit_add_flow(struct agent *a, const struct
 	agent_flow_began(a, &copy);
 	metering_on_opened(a, &copy, place, opening != OPENS_OTHER_PORT ? p : NULL);
 	commit_note_opening(a, t, opening);
+	if (opening == OPENS_OTHER_PORT && a->cache != NULL)
+		flow_review_on_other_port(a, flow);
 	if (t->remote_port == FASTPATH_PORT && opening != OPENS_SELF_CALL)
 		fastpath_watch(a, flow);
 	return flow;

@@ -31,6 +31,14 @@ struct cache_key agent_flow_cache_key(const struct agent *a, const struct flow_e
 	return key;
 }
 
+struct cache_key agent_flow_port_key(const struct agent *a, const struct flow_entry *e)
+{
+	const struct cache_key key = agent_flow_cache_key(a, e, CACHE_UNWRAP);
+	uint8_t tunnel_dst[IP6_ADDR_BYTES];
+	addr_handles_expand(agent_handles(a), agent_config_way_to(a->config, e->dip), tunnel_dst);
+	return cache_serve_key(&key, tunnel_dst);
+}
+
 bool agent_flow_whole_key(const struct agent *a, const struct flow_entry *e, struct cache_key *ret_key)
 {
 	if (a->config == NULL || !whole_any(a) || !addr_ref_equal(e->vip, e->dip))

@@ -45,6 +45,9 @@ void agent_flow_adopted(struct agent *a, const struct flow_entry *e);
 // Returns the key that the flow has in the flow cache, for CACHE_UNWRAP or CACHE_REPLY.
 struct cache_key agent_flow_cache_key(const struct agent *a, const struct flow_entry *e, enum cache_action action);
 
+// Returns the key of the port entry of a flow through an endpoint. The agent must have a configuration.
+struct cache_key agent_flow_port_key(const struct agent *a, const struct flow_entry *e);
+
 // Gets the key of the packets that come to this flow through its DIP's whole VIP. The walls track such a connection as
 // one to the DIP itself. Returns false if the flow is translated, or its DIP has no whole VIP.
 bool agent_flow_whole_key(const struct agent *a, const struct flow_entry *e, struct cache_key *ret_key);

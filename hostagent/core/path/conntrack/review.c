@@ -143,6 +143,16 @@ static void note_earlier_port(struct agent *a, const struct flow_tuple *t)
 		a->review.earlier_ports |= bit_of_endpoint(t->vip, t->vip_port);
 }
 
+void flow_review_on_other_port(struct agent *a, const struct flow_entry *e)
+{
+	const struct flow_tuple tuple = flow_entry_tuple(&a->flows, e);
+	const struct cache_key key = agent_flow_port_key(a, e);
+	const struct cache_entry *of_port = flow_cache_find(a->cache, &key);
+	note_earlier_port(a, &tuple);
+	if (of_port != NULL && of_port->may_open)
+		flow_cache_close(a->cache, &key);
+}
+
 // True: it has ended.
 static bool review(struct agent *a, struct flow_entry *e, bool knows_authorizations)
 {

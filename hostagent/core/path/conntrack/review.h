@@ -39,6 +39,10 @@ static inline bool flow_review_is_translated_as(const struct flow_tuple *t, cons
 // changed. While any endpoint has, a pass runs every REVIEW_EARLIER_US. Only an agent with a flow cache looks for them.
 bool flow_review_may_find_earlier(const struct agent *a, struct addr_ref vip, be16 port);
 
+// Keeps the filters from opening flows at an endpoint whose flow `e` has just moved to another port of its VM
+// (resolve/other_port.h). They would take that flow's next datagram for a first one. The agent must have a cache.
+void flow_review_on_other_port(struct agent *a, const struct flow_entry *e);
+
 // Reviews up to `budget` flows at once if a handover is pending. Returns true if none was pending, so that a flow that
 // begins now will not be taken for an earlier owner's.
 bool flow_review_finish_handovers(struct agent *a, uint32_t budget);

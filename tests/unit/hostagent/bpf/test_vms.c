@@ -228,6 +228,18 @@ START_TEST(a_direct_connection_is_not_translated_by_the_record_of_an_earlier_one
 	end_without_comparing();
 }
 
+START_TEST(a_flow_that_the_filters_have_opened_follows_an_answer_from_another_port)
+{
+	begin();
+	warm_both_ports();
+	const struct test_frame request = tunneled(datagram(CLIENT, 4000, VIP, 53));
+	ck_assert(send_to_both(request, false) && totals.n_left == 0);
+	ck_assert(send_to_both(datagram(VM, 40000, CLIENT, 4000), true));
+	ck_assert(ends_up_carried(request, false));
+	ck_assert_uint_eq(cached.agent.counters.flows_followed, 1);
+	end_without_comparing();
+}
+
 START_TEST(a_vm_with_an_egress_limit_sends_through_the_worker)
 {
 	struct talk t = open_connection();
@@ -321,6 +333,7 @@ int main(void)
 		                           the_end_of_a_tracked_flow_closes_its_entry_under_the_floating_ip,
 		                           a_flow_through_an_endpoint_takes_over_the_tuple_of_a_stateless_entry,
 		                           a_direct_connection_is_not_translated_by_the_record_of_an_earlier_one,
+		                           a_flow_that_the_filters_have_opened_follows_an_answer_from_another_port,
 		                           a_vm_with_an_egress_limit_sends_through_the_worker,
 		                           a_port_that_closes_or_gets_another_interface_loses_its_permits,
 		                           large_frames_stay_with_the_worker_where_the_kernel_would_segment_them_badly,
