@@ -9,10 +9,10 @@
 // Threads: all calls from one control thread, the main one; the worker is inside.
 #pragma once
 
-#include "common/dpdk/packet_filter.h"
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/dpdk/packet_filter.h"
 #include "common/base/error.h"
 #include "common/dpdk/uplink/failover_watch.h"
 #include "common/io/node/node_config.h"
@@ -50,7 +50,7 @@ struct data_plane_config {
 	struct ip_addr probe_address; // put on the tap beside the node's own; unspecified: none
 	struct ip_addr probe_address6; // likewise of IPv6
 	const struct cache_memory *cache; // of a shared uplink; NULL: there is none
-	struct packet_filter vm_filter;
+	struct packet_filter vm_filter; // goes with the cache
 	void (*before_ports)(void *user); // called once DPDK runs; may be NULL
 	void *user;
 	struct shard_memory shards[AGENT_WORKERS_MAX];

@@ -6,7 +6,7 @@
 // clang-format off
 #define PUNT_REASONS_OF_FILTERS(X) \
 	X(RESTART, "restart", "the program is starting, or the filters belong to another version") \
-	X(NO_ENTRY, "warming_up", "the port or the outbound flow has had too few packets for an entry in the flow cache") \
+	X(NO_ENTRY, "warming_up", "the port or the flow has had too few packets for an entry in the flow cache") \
 	X(FRAGMENT, "fragment", "the packet is a fragment") \
 	X(HEADER, "header", "a header is malformed, or has unusual options") \
 	X(TOO_BIG, "too_big", "the packet exceeds the MTU") \
@@ -35,7 +35,7 @@
 	X(CAPTURE, "capture", "a running capture may need the packet") \
 	X(NO_ENDPOINT, "no_endpoint", "the node has no endpoint and no lease for this port") \
 	X(NO_BACKEND, "no_backend", "the endpoint has no usable DIP") \
-	X(SPECIAL_FLOW, "special_flow", "the outbound flow needs more than translation, or is not established") \
+	X(SPECIAL_FLOW, "special_flow", "the flow needs more than translation, or is not established") \
 	X(PROTOCOL, "protocol", "the packet is neither TCP nor UDP, for example a ping") \
 	X(VM, "vm", "the VM is moving, is a member of a private network, or has a port that the filters cannot reach") \
 	X(NEIGHBOR, "neighbor", "the frame is ARP or Neighbor Discovery") \

@@ -17,13 +17,14 @@ SERVICES = {"requests": ("a request, 32 at a time", "us"),
             "download": ("a GB of download", "ms"),
             "upload": ("a GB of upload", "ms")}
 LOADS = {"backend": SERVICES,
+         "host": SERVICES,
          "balancer": {**SERVICES,
                       "cut-upload": ("the same if the NIC cannot segment tunnels", "ms"),
                       "packet": ("a 64-byte packet of 1,000 flows", "ns"),
                       "limit": ("the same with a limit that is never reached", "ns"),
                       "many-flows": ("a 64-byte packet of 100,000 flows", "ns"),
                       "many-vips": ("the same with 5,000 VIPs", "ns")}}
-COLUMNS = {"balancer": {"tc": "tc", "xdp": "XDP"}, "backend": {"tc": "through a VIP", "tc-no-vip": "without a VIP"}}
+COLUMNS = {"balancer": {"tc": "tc", "xdp": "XDP"}, "backend": {"tc": "through a VIP", "tc-no-vip": "without a VIP"}, "host": {"tc-vm": "Ananta"}}
 MAIN_LOADS = ("requests", "connections", "queries")
 SCALING = {"the mux's filter by tc": ("two-cpus", "balancer", "tc"),
            "by tc, with a limit": ("two-cpus-limit", "balancer", "tc"),
@@ -70,13 +71,14 @@ def side_table(side: str, figures: Figures) -> Table:
     lines = [[f"the {side}'s CPU time for", baseline, *(head for name in COLUMNS[side].values() for head in (name, "over IPv6")), "workers' share"]]
     for load, (label, unit) in LOADS[side].items():
         ratios = [text for contender in COLUMNS[side] for text in both_families(figures, load, side, contender)]
-        time, workers = figures[key(load, side, baseline)]["value"], figures[key(load, side, "tc")]["workers"]
+        time, workers = figures[key(load, side, baseline)]["value"], figures[key(load, side, next(iter(COLUMNS[side])))]["workers"]
         lines.append([label, f"{number(time.median)} {unit}", *ratios, f"{workers.median:.0%}"])
     return lines
 
 
 def idle_table(figures: Figures) -> Table:
-    return [["idle workers", *COLUMNS], ["% of a core", *(number(figures[key("requests", side, "tc")]["idle %"].median) for side in COLUMNS)]]
+    sides = ("balancer", "backend")
+    return [["idle workers", *sides], ["% of a core", *(number(figures[key("requests", side, "tc")]["idle %"].median) for side in sides)]]
 
 
 def counted_table(figures: Figures) -> Table:

@@ -54,10 +54,27 @@ static const struct flow_entry *find_flow(const struct agent *a, const struct ca
 	return reach_find_flow(a, &key);
 }
 
+// Returns the whole VIP that a packet comes to or would leave with, or NULL.
+static const struct agent_whole *find_whole(const struct agent *a, const struct capture_ends *packet,
+                                            enum flow_direction direction)
+{
+	if (direction == FLOW_INBOUND)
+		return reach_find_whole(a, packet->dst);
+	const struct addr_ref src = reach_ref_of(a, packet->src);
+	const struct addr_ref dst = reach_ref_of(a, packet->dst);
+	if (!whole_any(a) || agent_is_inside(a, dst, addr_ref_is_ip6(src) ? packet->dst : NULL))
+		return NULL;
+	return whole_map_lookup(&a->config->wholes, src);
+}
+
 // Returns the meter of a packet without a translated flow. `dip` is that of an inbound packet.
 static uint16_t find_meter_without_flow(struct agent *a, const struct capture_ends *packet,
                                         enum flow_direction direction, struct addr_ref dip)
 {
+	const struct agent_whole *w = find_whole(a, packet, direction);
+	if (w != NULL && w->port != AGENT_NO_PORT &&
+	    (direction == FLOW_REPLY || !whole_has_endpoint(w, packet->protocol, be16_to(packet->dst_port))))
+		return metering_meter_of_whole(a, w->vip, w->dip);
 	if (direction == FLOW_REPLY)
 		return packet->is_fragment ? a->punts->meter_of_reply : METER_NONE;
 	const struct addr_ref vip = reach_ref_of(a, packet->dst);
@@ -129,11 +146,15 @@ static enum punt_reason classify_note(struct agent *a, const struct punt_note *n
 	const struct flow_entry *flow = packet->is_fragment ? NULL : find_flow(a, packet, note->direction);
 	const bool is_by_flow = flow != NULL && capture_tunnel(&p->headers) == NULL; // the outside address names no DIP
 	const struct addr_ref dip = is_by_flow ? flow->dip : reach_find_dip_behind(a, p->headers.ends[0].dst);
-	if (note->direction == FLOW_INBOUND && !reach_has_dip(a, dip))
+	const uint16_t port = agent_config_lookup_dip(a->config, dip);
+	if (note->direction == FLOW_INBOUND && (port == AGENT_NO_PORT || !reach_has_port(a, port)))
 		return PUNT_VM;
-	*meter = flow != NULL ? metering_meter_of(a, flow) : find_meter_without_flow(a, packet, note->direction, dip);
+	const bool is_translated = flow != NULL && !addr_ref_equal(flow->vip, flow->dip);
+	*meter = is_translated ? metering_meter_of(a, flow) : find_meter_without_flow(a, packet, note->direction, dip);
 	if (note->direction == FLOW_REPLY)
 		a->punts->meter_of_reply = *meter;
+	else if (!reach_has_dip(a, dip))
+		return PUNT_VM;
 	return refine_reason(a, note, packet, flow);
 }
 
@@ -172,20 +193,20 @@ struct punt_counts agent_punts_total(const struct agent *a, uint64_t n_received)
 	return c;
 }
 
+static bool is_empty(const struct punt_counts *counts)
+{
+	return counts->packets[PUNT_NONE] == 0 && punt_counts_punted(counts) == 0;
+}
+
 struct punt_counts agent_punts_of_meter(const struct agent *a, uint16_t meter)
 {
 	const uint64_t n_packets = a->volumes.of[meter][FLOW_INBOUND].packets + a->volumes.of[meter][FLOW_REPLY].packets;
 	const struct meter_key *key = &a->meters->items[meter].key;
 	const bool is_of_vm = !agent_config_is_machine(a->config, key->dip);
-	if (a->cache == NULL)
-		return (struct punt_counts){ .packets[PUNT_VM] = is_of_vm * n_packets,
-			                         .packets[PUNT_CACHE_OFF] = !is_of_vm * n_packets };
-	// The worker notes no reason for the packets of a VM that the filters do not reach, or for those of a whole VIP.
-	struct punt_counts counts = a->punts->of_meters[meter];
-	uint64_t n_noted = 0;
-	for (uint32_t reason = 0; reason < PUNT_END; reason++)
-		n_noted += counts.packets[reason];
-	if (is_of_vm && n_packets > n_noted)
-		counts.packets[reach_has_dip(a, key->dip) ? PUNT_NO_ENTRY : PUNT_VM] += n_packets - n_noted;
-	return counts;
+	if (a->cache == NULL && !is_of_vm)
+		return (struct punt_counts){ .packets[PUNT_CACHE_OFF] = n_packets };
+	// The worker notes nothing for the meters of a port that the filters have never reached.
+	if (a->cache == NULL || (is_of_vm && is_empty(&a->punts->of_meters[meter])))
+		return (struct punt_counts){ .packets[PUNT_VM] = n_packets };
+	return a->punts->of_meters[meter];
 }

@@ -1,7 +1,7 @@
 #include "hostagent/core/path/cache/services.h"
 
 #include "hostagent/core/flows/delivered.h"
-#include "hostagent/core/path/cache/kernel_only.h"
+#include "hostagent/core/path/cache/record_sync.h"
 #include "hostagent/core/path/conntrack/failover.h"
 #include "hostagent/core/path/conntrack/flows.h"
 #include "hostagent/core/path/conntrack/owners.h"
@@ -298,8 +298,8 @@ void services_on_delivered(struct agent *a, const struct agent_packet *io)
 	if (io->verdict != AGENT_TO_VM || !reach_has_port(a, io->port) || !read_delivery(a, io, &d))
 		return;
 	const bool is_for_vm = io->port != a->config->machine_port;
-	// The entry that a VM's permit names must still be open when the frame leaves.
-	const bool leaves_now = io->hold_slot == 0 && io->part_bytes == 0;
+	// The entry that a VM's permit names must still be open when the frame leaves, and so must the machine's port.
+	const bool leaves_now = io->hold_slot == 0 && io->part_bytes == 0 && record_sync_is_possible(a);
 	const uint64_t permit = !is_for_vm || leaves_now ? find_permit(a, io, &d) : 0;
 	if (permit != 0)
 		memcpy(io->frame + MAC_BYTES, &permit, MAC_BYTES);

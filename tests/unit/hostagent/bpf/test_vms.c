@@ -1,4 +1,5 @@
 // What the filters may and may not carry for a VM. test_agent_filters.c and test_first_packets.c compare the bytes.
+#include "common/base/memory.h"
 #include "common/packet/ethernet.h"
 #include "hostagent/core/path/conntrack/flows.h"
 #include "tests/unit/hostagent/bpf/twin_agents.h"
@@ -240,6 +241,41 @@ START_TEST(a_flow_that_the_filters_have_opened_follows_an_answer_from_another_po
 	end_without_comparing();
 }
 
+// A mux that is ahead of the agent may send a repeated SYN to the host's other DIP.
+START_TEST(with_two_dips_of_an_endpoint_the_filters_open_only_the_flows_of_their_own_buckets)
+{
+	enum { N_SYNS = 200 };
+	begin();
+	CHANGE(fixture_cluster());
+	for (int i = 0; i < 2; i++) {
+		struct vip_config *vip = test_empty_vip(addr(VIP));
+		struct endpoint *e = test_add_endpoint(vip, IP_PROTO_TCP, 80, 0, backend(), 8080);
+		e->dips = memory_resize(e->dips, 2, sizeof *e->dips);
+		e->dips[e->n_dips++] =
+			(struct endpoint_dip){ .dip = test_addr(addr("10.1.1.12")), .port = 8080, .weight = e->dips[0].weight };
+		fixture_change(i == 0 ? &plain : &cached, test_put_valid_vip(vip));
+	}
+	for (uint32_t port = 1; port <= N_SYNS; port++)
+		run_whole((struct talk){ 1, (uint16_t)port, IP_PROTO_TCP, .script = "S" });
+	ck_assert(totals.n_carried > N_SYNS / 4 && totals.n_left > N_SYNS / 4);
+	end_without_comparing();
+}
+
+START_TEST(a_vm_that_is_about_to_move_away_leaves_the_kernel_with_all_its_flows_in_the_table)
+{
+	struct talk t = open_connection();
+	struct change dip = test_put_dip(backend(), "host1", "vm1");
+	dip.dip = *store_lookup_dip(&cached.store, &dip.dip.dip);
+	dip.dip.move =
+		(struct dip_move){ .other_host = "host2", .other_interface = "vm9", .number = 1, .is_incoming = true };
+	const uint32_t n_flows = cached.agent.flows.n_flows;
+	fixture_change(&cached, dip);
+	agent_cache_review(&cached.agent);
+	ck_assert_uint_eq(cached.agent.flows.n_flows, n_flows + 1);
+	ck_assert(!carries(make(&t, false, TCP_ACK, 0), false) && !carries(make(&t, true, TCP_ACK, 0), true));
+	end_without_comparing();
+}
+
 START_TEST(a_vm_with_an_egress_limit_sends_through_the_worker)
 {
 	struct talk t = open_connection();
@@ -334,6 +370,8 @@ int main(void)
 		                           a_flow_through_an_endpoint_takes_over_the_tuple_of_a_stateless_entry,
 		                           a_direct_connection_is_not_translated_by_the_record_of_an_earlier_one,
 		                           a_flow_that_the_filters_have_opened_follows_an_answer_from_another_port,
+		                           with_two_dips_of_an_endpoint_the_filters_open_only_the_flows_of_their_own_buckets,
+		                           a_vm_that_is_about_to_move_away_leaves_the_kernel_with_all_its_flows_in_the_table,
 		                           a_vm_with_an_egress_limit_sends_through_the_worker,
 		                           a_port_that_closes_or_gets_another_interface_loses_its_permits,
 		                           large_frames_stay_with_the_worker_where_the_kernel_would_segment_them_badly,
