@@ -118,15 +118,25 @@ static __always_inline bool is_half_open(const struct shared_record *r)
 	return r->hold == HOLD_LOOSE && r->phase <= RECORD_SYN_SENT;
 }
 
-// Returns true if a segment with this acknowledgement number belongs to the record's connection. Otherwise it may
-// belong to a connection with the same tuple at another backend.
-static __always_inline bool belongs_here(const struct shared_record *r, __u32 ack)
+// Returns the sequence number behind a segment's bytes and its FIN.
+static __always_inline __u32 end_of_segment(const struct flow_info *info)
+{
+	return info->seq + info->total - info->header_bytes + (info->flags & TCP_FIN);
+}
+
+// Returns true if a segment belongs to the record's connection. Otherwise it may belong to a connection with the same
+// tuple at another backend.
+static __always_inline bool belongs_here(const struct shared_record *r, const struct flow_info *info)
 {
 	if (r->was_reset)
 		return false;
-	if (r->phase == RECORD_CLOSED) // only a late packet of this connection has that number
-		return ack == r->awaited_ack;
-	return r->hold != HOLD_LOOSE || ends_handshake(r, ack);
+	if (r->phase >= RECORD_FIN_SENT) {
+		if (r->has_client_fin && r->client_seq - end_of_segment(info) > 1) // as metering_is_client_end decides
+			return false;
+		if (r->phase == RECORD_CLOSED) // only a late packet of this connection has that number
+			return info->ack == r->awaited_ack;
+	}
+	return r->hold != HOLD_LOOSE || ends_handshake(r, info->ack);
 }
 
 static __always_inline __u64 events_of_segment(const struct shared_record *r, const struct flow_info *info)
@@ -144,7 +154,7 @@ static __always_inline enum punt_reason decap_later(struct __sk_buff *skb, struc
                                                     const struct flow *f)
 {
 	struct shared_record *r = f->record;
-	if (p->protocol == IPPROTO_TCP && !belongs_here(r, info->ack))
+	if (p->protocol == IPPROTO_TCP && !belongs_here(r, info))
 		return PUNT_OTHER_OWNER;
 	const __u64 events = events_of_segment(r, info);
 	const enum punt_reason reason = check_carrying(skb, info, 0, e->mtu, events);
@@ -155,7 +165,7 @@ static __always_inline enum punt_reason decap_later(struct __sk_buff *skb, struc
 	if (record_count_events(events, EVENT_COMPLETED) != 0)
 		r->completed_us = program_now_us();
 	if ((info->flags & (TCP_FIN | TCP_RST)) != 0)
-		r->client_seq = info->seq + info->total - info->header_bytes + (info->flags & TCP_FIN);
+		r->client_seq = end_of_segment(info);
 	if (p->protocol == IPPROTO_TCP)
 		follow_client_segment(r, info->flags, info->ack);
 	else

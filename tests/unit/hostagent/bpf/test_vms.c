@@ -226,6 +226,9 @@ START_TEST(a_direct_connection_is_not_translated_by_the_record_of_an_earlier_one
 	const struct test_tuple direct = { .src = addr(CLIENT), .dst = backend(), .src_port = 1000, .dst_port = 8080 };
 	ck_assert(send_to_both(test_tcp(&direct, TCP_SYN, NULL, 0), false));
 	ck_assert(send_to_both(make(&t, true, TCP_SYN | TCP_ACK, 0), true));
+	ck_assert(send_to_both(test_tcp(&direct, TCP_ACK, NULL, 0), false));
+	ck_assert(send_to_both(make(&t, true, TCP_ACK, 10), true));
+	ck_assert(!carries(make(&t, false, TCP_SYN, 0), false)); // only the worker knows whether the tuple is free
 	end_without_comparing();
 }
 
