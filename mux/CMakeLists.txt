@@ -18,6 +18,7 @@ ananta_pure_library(mux_core SOURCES
   core/overload/heavy_sources.c
   core/overload/kernel_samples.c
   core/overload/limit_watch.c
+  core/overload/nic_limit.c
   core/overload/overload.c
   core/overload/talkers.c
   core/path/answer.c

@@ -82,7 +82,7 @@ def parser():
     up.add_argument("--timers", choices=timers.BY_NAME, default="production",
                     help="steady: no failure is noticed within 10 s, for a busy machine or a debugger (default production)")
     up.add_argument("--tmpfs", action="store_true", help="keep the lab's files, Raft logs included, in memory")
-    up.add_argument("--xdp", action="store_true", help="the servers' muxes forward by XDP")
+    up.add_argument("--xdp", action="store_true", help="the muxes forward by XDP")
     up.add_argument("--big-mib", type=int, default=lifecycle.Options.big_mib, metavar="N", help="the size of the VMs' /big (default %(default)s)")
     up.add_argument("--timeout", type=float, default=60, metavar="SECONDS", help="give up after this time (default 60)")
     up.add_argument("-q", "--quiet", action="store_true", help="no progress")

@@ -162,10 +162,13 @@ def manager(topo, node, tls, directory, timers, defaults):
     }, indent=2) + "\n"
 
 
-def mux(topo, node, driver, tls, directory, timers):
+def mux(topo, node, driver, tls, directory, timers, xdp=False):
+    cabling = uplink(node, "auto" if xdp else driver, "mux0")
+    if xdp:
+        cabling["uplink"]["xdp"] = True
     return json.dumps({
         "name": node.name,
-        **uplink(node, driver, "mux0"),
+        **cabling,
         "managers": topo.manager_endpoints,
         "tls": tls,
         "routes": {"interface": "vip0", "table": 100},

@@ -224,8 +224,6 @@ class Lab:
             raise LabError(f"--gateway-port must be 1 to 65535, not {options.gateway_port}")
         if options.preload and not os.path.isfile(options.preload):
             raise LabError(f"--preload {options.preload}: there is no such file")
-        if options.xdp and not sizes.servers:
-            raise LabError("--xdp needs --servers, whose muxes share their uplinks")
         if not 1 <= options.big_mib <= 4096:
             raise LabError(f"--big-mib must be 1 to 4096, not {options.big_mib}")
         preload = os.path.realpath(options.preload) if options.preload else ""
@@ -253,7 +251,7 @@ class Lab:
 
     def _bring_up(self, timeout_s, say):
         namespaces.create(self.topo, has_offloads=self.settings["driver"] != "af_xdp")
-        for node in self.topo.of_kind("server") if self.settings["xdp"] else []:
+        for node in (*self.topo.of_kind("server"), *self.topo.of_kind("mux")) if self.settings["xdp"] else []:
             namespaces.receive_xdp(self.topo, node)
         say(f"{len(self.topo.nodes)} namespaces")
         if not self.settings["bare"]:
@@ -321,7 +319,7 @@ class Lab:
         workers = agent_workers(node.number)
         files = {
             "mgr": lambda: {"manager.json": self._manager_config(node, timers.PRODUCTION if node is self._first_candidate(own) else self.timers)},
-            "mux": lambda: {"mux.json": configs.mux(own, node, self.settings["driver"], tls, directory, self.timers)},
+            "mux": lambda: {"mux.json": configs.mux(own, node, self.settings["driver"], tls, directory, self.timers, self.settings.get("xdp", False))},
             "host": lambda: {"agent.json": configs.agent(own, node, self.settings["driver"], tls, directory, self.timers, **workers)},
             "gateway": lambda: {"gateway.json": configs.gateway(own, tls, self.gateway_url)},
             "router": lambda: {f"{node.software}.conf": self._router_config(node)},

@@ -6,6 +6,7 @@
 #include "common/bpf/lib/punt_seq.h"
 #include "mux/bpf/budget.h"
 #include "mux/bpf/counts.h"
+#include "mux/bpf/gateways.h"
 #include "mux/bpf/restarts.h"
 #include "mux/bpf/samples.h"
 #include "mux/bpf/xdp_checksum.h"
@@ -84,7 +85,10 @@ static __always_inline enum punt_reason choose_tunnel(const struct cache_entry *
 	if (ctx->segment_bytes != 0 && !can_mark_large_frame(p, ctx->tunnel.dst.mark))
 		return PUNT_LARGE_FRAME;
 	choose_source(&info->key, p->is_ip6, &ctx->tunnel);
-	return PUNT_NONE;
+	if (!settings.is_dedicated)
+		return PUNT_NONE;
+	ctx->tunnel.gateway = find_gateway_of_flow(&info->key, p->is_ip6);
+	return ctx->tunnel.gateway != 0 ? PUNT_NONE : PUNT_NO_GATEWAY;
 }
 
 // Returns the place of the range entry for a flow's destination, or NO_PLACE.
@@ -128,36 +132,49 @@ static __always_inline enum encap_result apply_limits(struct encap_context *ctx)
 
 // ---- Carrying it out ----
 
-// Encapsulates a packet, and counts and samples it. `hop` may be NULL under tc.
-static __always_inline enum encap_result encap_and_count(struct frame f, struct encap_context *ctx,
-                                                         const struct next_hop *hop)
+// Encapsulates a packet, and counts and samples it. `mac` is the next hop's, and may be NULL under tc.
+static __always_inline enum encap_result encap_and_count(struct frame f, struct encap_context *ctx, const __u16 *mac)
 {
 	const struct tunnel_dst *dst = &ctx->tunnel.dst;
-	if (!put_outer(f, &ctx->tunnel, ctx->packet.is_ip6, ctx->flow.total, hop != NULL ? hop->mac : NULL))
+	if (!put_outer(f, &ctx->tunnel, ctx->packet.is_ip6, ctx->flow.total, mac))
 		return punt(ctx, PUNT_KERNEL_ERROR);
 	count_forwarded(ctx->budget.counters, ctx->n_packets, bytes_of(&ctx->flow, ctx->n_packets), dst->had_others,
 	                dst->is_pinned);
 	sample_packet(&ctx->flow.key, ctx->n_packets);
-	return hop != NULL ? ADDRESSED : ENCAPSULATED;
+	return mac != NULL ? ADDRESSED : ENCAPSULATED;
 }
 
 SUBPROGRAM enum encap_result encap_by_tc(struct __sk_buff *skb, struct encap_context *ctx)
 {
 	if (ctx == NULL)
 		return PUNTED;
-	return encap_and_count(TC_FRAME(skb), ctx, recall_or_await_hop(skb, &ctx->tunnel, ctx->packet.is_ip6, ctx->now_ns));
+	const __u16 *mac = ctx->tunnel.gateway_mac;
+	if (!settings.is_dedicated) {
+		const struct next_hop *hop = recall_or_await_hop(skb, &ctx->tunnel, ctx->packet.is_ip6, ctx->now_ns);
+		mac = hop != NULL ? hop->mac : NULL;
+	}
+	return encap_and_count(TC_FRAME(skb), ctx, mac);
+}
+
+// Returns the MAC address to which XDP can send a packet without reordering its flow, or NULL if it must go to tc.
+static __always_inline const __u16 *find_mac_for_xdp(const struct encap_context *ctx)
+{
+	if (settings.is_dedicated)
+		return is_behind_passed(find_xdp_lane(&ctx->flow), &ctx->flow, ctx->now_ns) ? NULL : ctx->tunnel.gateway_mac;
+	const struct next_hop *hop = recall_hop_in_order(&ctx->flow, &ctx->tunnel, ctx->packet.is_ip6, ctx->now_ns);
+	return hop != NULL ? hop->mac : NULL;
 }
 
 SUBPROGRAM enum encap_result encap_by_xdp(struct xdp_md *xdp, struct encap_context *ctx)
 {
 	if (ctx == NULL)
 		return PUNTED;
-	const struct next_hop *hop = recall_hop_in_order(&ctx->flow, &ctx->tunnel, ctx->packet.is_ip6, ctx->now_ns);
-	if (hop == NULL || !complete_checksum(xdp, &ctx->packet, &ctx->flow))
+	const __u16 *mac = find_mac_for_xdp(ctx);
+	if (mac == NULL || !complete_checksum(xdp, &ctx->packet, &ctx->flow))
 		return PUNTED;
 	if (ctx->budget.limits != 0 && apply_limits(ctx) == DROPPED) // only now, or a packet that tc gets would pay twice
 		return DROPPED;
-	return encap_and_count(XDP_FRAME(xdp), ctx, hop);
+	return encap_and_count(XDP_FRAME(xdp), ctx, mac);
 }
 
 // Encapsulates, drops or punts a packet by the flow cache. Call it after flow_info_init.

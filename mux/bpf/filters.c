@@ -1,4 +1,4 @@
-// The mux's filters on a shared uplink (docs/internals/shared-uplinks.md). Upgrades find programs and maps by name.
+// The mux's filters (docs/internals/shared-uplinks.md). Upgrades find programs and maps by name.
 #include "mux/bpf/link_neighbors.h"
 #include "mux/bpf/overlaps.h"
 #include "mux/bpf/encap.h"
@@ -48,6 +48,8 @@ static __always_inline bool is_arp_answer_to_machine(struct __sk_buff *skb)
 
 __noinline int receive_non_ip(struct __sk_buff *skb)
 {
+	if (settings.is_dedicated)
+		return NOT_OURS;
 	const int verdict = arp_ingress(skb, mux_takes);
 	if (verdict == NOT_OURS && is_arp_answer_to_machine(skb) && !concerns_program(skb, mux_takes))
 		copy_to_program(skb);
@@ -64,7 +66,7 @@ static __noinline int share_nd(struct __sk_buff *skb, const struct packet *p)
 
 static __always_inline int pass_to_machine(struct __sk_buff *skb, const struct packet *p)
 {
-	return is_nd(p) ? share_nd(skb, p) : NOT_OURS;
+	return is_nd(p) && !settings.is_dedicated ? share_nd(skb, p) : NOT_OURS;
 }
 
 // Returns true if only the mux gets this packet to a VIP whose address the machine has, too.
@@ -102,12 +104,10 @@ static __always_inline int steer_packet(struct __sk_buff *skb, struct encap_cont
 	return route_packet(skb, p);
 }
 
-SEC("tc")
-int ananta_ingress(struct __sk_buff *skb)
+static __always_inline int receive_frame(struct __sk_buff *skb)
 {
 	struct encap_context ctx;
 	struct packet *p = &ctx.packet;
-	note_activity(INGRESS);
 	forget_sending(skb);
 	if (is_delivered(skb)) {
 		skb->cb[0] = HANDED_OVER; // shows the agent's filter that this mux knows the value
@@ -124,6 +124,17 @@ int ananta_ingress(struct __sk_buff *skb)
 	if (is_overlap(&p->dst) && !is_for_mux_alone(skb, p))
 		return pass_to_machine(skb, p);
 	return steer_packet(skb, &ctx);
+}
+
+// On a dedicated uplink, the mux also gets the frames that a shared one leaves to the machine.
+SEC("tc")
+int ananta_ingress(struct __sk_buff *skb)
+{
+	note_activity(INGRESS);
+	const int verdict = receive_frame(skb);
+	if (!settings.is_dedicated || verdict != NOT_OURS)
+		return verdict;
+	return is_for_others(skb) ? TC_ACT_SHOT : to_program(skb);
 }
 
 // Returns false if only tc can decide, since XDP knows nothing of VLANs, a bond's members or the machine's sockets.
@@ -170,6 +181,8 @@ int ananta_egress(struct __sk_buff *skb)
 {
 	struct ethernet spare;
 	note_activity(EGRESS);
+	if (settings.is_dedicated)
+		return NOT_OURS;
 	if (is_delivered(skb)) // the machine forwards it
 		skb->tc_index = 0;
 	const struct ethernet *e = HEADER(TC_FRAME(skb), 0, &spare);
@@ -263,6 +276,21 @@ int ananta_other_out(struct __sk_buff *skb)
 
 // ---- The mux's uplink ----
 
+// The worker has addressed its frames, except for the answers to packets whose source MAC a punt sequence number has
+// replaced. Those leave by a gateway.
+static __always_inline int send_on_dedicated(struct __sk_buff *skb, const struct packet *p)
+{
+	struct ethernet e;
+	const struct ethernet routed = from_next_hop();
+	if (LOAD(skb, 0, &e) && mac_equal(e.dst, routed.src)) {
+		const __u64 gateway = find_gateway(p->is_ip6, bpf_ntohl(p->dst.words[3]));
+		if (gateway == 0)
+			return TC_ACT_SHOT;
+		bpf_skb_store_bytes(skb, 0, &gateway, MAC_BYTES, 0);
+	}
+	return (int)bpf_redirect(settings.uplink, 0);
+}
+
 // The filter of an agent on this machine may take the mux's packets, except those that it would mistake for the
 // machine's own.
 SEC("tc")
@@ -270,6 +298,8 @@ int ananta_send(struct __sk_buff *skb)
 {
 	struct packet p = { 0 };
 	const bool is_ip = parse_frame(skb, &p);
+	if (settings.is_dedicated)
+		return send_on_dedicated(skb, &p);
 	if (has_link_tag(skb))
 		return send_on_link(skb, !is_ip || is_advertisement(&p));
 	const bool is_final = !is_ip || is_source(&p.src);

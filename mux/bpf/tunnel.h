@@ -10,6 +10,10 @@ struct tunnel {
 	__u32 source_number; // counts the outer sources from 1; 0: the machine's address
 	__u16 tos;
 	__u16 ttl;
+	union { // only on a dedicated uplink
+		__u64 gateway;
+		__u16 gateway_mac[3];
+	};
 };
 
 // Returns the parity of 64 bits. The product adds up the parities of all nibbles.

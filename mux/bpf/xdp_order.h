@@ -64,6 +64,12 @@ static __always_inline bool has_passed_any(const struct xdp_lane *lane, __u64 no
 	return lane->n_passed != 0 && (__u16)(rough_ms(now_ns) - lane->passed_ms) < PASSED_TIMEOUT_MS;
 }
 
+// Returns true if an earlier packet of this flow may still be on its way to tc. `lane` may be NULL.
+static __always_inline bool is_behind_passed(const struct xdp_lane *lane, const struct flow_info *info, __u64 now_ns)
+{
+	return lane != NULL && has_passed_any(lane, now_ns) && (lane->passed_flows & flow_bit(info)) != 0;
+}
+
 // Records that XDP passes a packet on to tc, so that the flow's next packets do not overtake it.
 static __always_inline void note_passed_to_tc(const struct flow_info *info)
 {
@@ -116,7 +122,7 @@ static __always_inline const struct next_hop *recall_hop_in_order(const struct f
 	const __u64 *n_sent = find_xdp_count();
 	if (lane == NULL || n_sent == NULL)
 		return NULL;
-	if (has_passed_any(lane, now_ns) && (lane->passed_flows & flow_bit(info)) != 0)
+	if (is_behind_passed(lane, info, now_ns))
 		return NULL;
 	__u32 now_us = rough_us(now_ns) + COARSE_LAG_MS * 1000;
 	if (is_hop_due(hop, now_ns)) {

@@ -322,15 +322,26 @@ static void sample(struct loop *l, const struct mux_tables *tables, const struct
 		samples_put(l->samples, frame, g->rest[i]->data_len);
 }
 
+static void follow_max_pps(struct loop *l, struct mono_time now)
+{
+	const uint64_t max_pps = atomic_load_explicit(&l->all->max_pps, memory_order_relaxed);
+	if (max_pps == l->budget.per_s || l->worker.tables == NULL)
+		return;
+	packet_budget_init(&l->budget, max_pps, now);
+	mux_cache_set_max_pps(l->cache, max_pps);
+}
+
 static void end_window(struct loop *l, struct mono_time now)
 {
 	const uint64_t n_missed = atomic_load_explicit(&l->all->rx_missed, memory_order_relaxed);
 	l->gate->seen.n_missed = n_missed - l->n_missed;
 	l->n_missed = n_missed;
-	if (l->cache != NULL)
-		mux_cache_end_window(l->cache, now);
-	else
+	if (l->cache == NULL) {
 		gate_end_window(l->gate, now);
+		return;
+	}
+	mux_cache_end_window(l->cache, now);
+	follow_max_pps(l, now);
 }
 
 // Whatever a gateway sends shows that it is there: own traffic, such as BFD's, and the first of the other packets.
@@ -514,12 +525,16 @@ uint32_t loop_turn(struct loop *l, struct mono_time now)
 	return n;
 }
 
+// A flood that stays in the kernel wakes nobody, but needs its fair shares just as soon.
+static uint32_t longest_sleep_us(const struct loop *l)
+{
+	return l->cache != NULL && l->budget.per_s != 0 ? OVERLOAD_WINDOW_US : TEND_US;
+}
+
 static int run(void *arg)
 {
 	struct loop *l = arg;
 	struct workers *all = l->all;
-	// A flood that stays in the kernel wakes nobody, but needs its fair shares just as soon.
-	const uint32_t sleep_us = l->cache != NULL && l->budget.per_s != 0 ? OVERLOAD_WINDOW_US : TEND_US;
 	dpdk_poller_adopt_thread();
 	watchdog_counter_adopt(l->iterations);
 	if (l->idx == 0)
@@ -531,7 +546,7 @@ static int run(void *arg)
 		watchdog_counter_increment(l->iterations);
 		dpdk_rcu_quiescent(&all->rcu, l->idx);
 		if (dpdk_poller_linger(&l->poller) == IDLING_SLEEP)
-			dpdk_poller_wait(&l->poller, &all->rcu, l->idx, sleep_us);
+			dpdk_poller_wait(&l->poller, &all->rcu, l->idx, longest_sleep_us(l));
 	}
 	dpdk_rcu_offline(&all->rcu, l->idx);
 	return 0;

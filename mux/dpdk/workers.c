@@ -147,6 +147,7 @@ int workers_use_cache(struct workers *w, const struct cache_memory *memory, stru
 		w->punts->of_all = PUNT_CACHE_OFF;
 		return 0;
 	}
+	w->max_pps = l->budget.per_s;
 	if (memory->pins != NULL)
 		loop_move_pins(l, memory->pins);
 	l->cache =

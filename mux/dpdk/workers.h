@@ -52,6 +52,7 @@ struct workers {
 	struct tick_clock clock;
 	struct bgp_book *bgp_book; // records the node's sessions; may be NULL. Set before the start
 	_Atomic uint64_t rx_missed; // as workers_read_uplink has found it
+	_Atomic uint64_t max_pps; // of the configuration, or else as nic_limit.h has found it
 	atomic_bool spreads_sources; // over encap_sources of the settings: the control thread says when
 	struct next_hops next_hops;
 	struct pin_ring *pin_ring; // NULL: nobody is to hear of any

@@ -100,6 +100,10 @@ int mux_config_read(const char *path, struct mux_config *ret_config, struct erro
 	json_reader_u64_or(&r, "workers", 1, MUX_WORKERS_MAX, &n_workers);
 	if (ret_config->node.uplink_is_shared && n_workers > 1)
 		json_reader_fail(&r, "workers", "must be 1 on a shared uplink: more workers need an interface of their own");
+	if (ret_config->node.uplink_xdp && n_workers > 1)
+		json_reader_fail(&r, "workers", "must be 1 with \"xdp\", since the kernel's filters use all receive queues");
+	if (ret_config->node.uplink_xdp && node_config_is_unnumbered(&ret_config->node))
+		json_reader_fail(&r, "uplink", "\"xdp\" does not go with an unnumbered link");
 	json_reader_u64_or(&r, "max_pins", 0, MAX_PINS_LIMIT, &max_pins);
 	json_reader_u64_or(&r, "drain_on_stop_ms", 0, 600000, &drain_on_stop_ms);
 	json_reader_u64_or(&r, "max_pps", 0, MAX_PPS_LIMIT, &ret_config->max_pps);

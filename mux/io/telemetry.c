@@ -5,6 +5,7 @@
 #include "common/io/os/periodic.h"
 #include "mux/core/overload/heavy_sources.h"
 #include "mux/core/overload/limit_watch.h"
+#include "mux/core/overload/nic_limit.h"
 #include "mux/core/overload/talkers.h"
 
 #define LOSSES_US 1000000
@@ -23,6 +24,7 @@ struct telemetry {
 	struct talkers talkers;
 	struct heavy_sources sources;
 	struct limit_watch limits;
+	struct nic_limit nic_limit;
 };
 
 static struct mono_time now_of_clock(void)
@@ -129,6 +131,12 @@ static void look_at_losses(struct telemetry *t, const struct overload_sum *o, st
 	t->asked = now;
 }
 
+static void follow_nic(struct telemetry *t)
+{
+	if (t->parts.nic != NULL && nic_limit_on_counts(&t->nic_limit, t->parts.nic))
+		atomic_store_explicit(&t->parts.workers->max_pps, t->nic_limit.pps, memory_order_relaxed);
+}
+
 static void look_at_overload(struct telemetry *t, struct mono_time now)
 {
 	const struct overload_sum o = sum_up(t);
@@ -172,6 +180,7 @@ static void on_timer(uv_timer_t *timer)
 		talkers_note(&t->talkers, &t->parts.workers->vips, t->parts.slots, now);
 		look_at_limits(t);
 	}
+	follow_nic(t);
 	look_at_overload(t, now);
 	periodic_schedule(timer, on_timer, TELEMETRY_MS);
 }

@@ -6,6 +6,7 @@
 #include <uv.h>
 
 #include "common/io/rpc/manager_link.h"
+#include "common/model/uplink/nic_counts.h"
 #include "mux/dpdk/workers.h"
 
 #define TELEMETRY_MS 40 // the period of the segment's hellos, so that both share a wake-up
@@ -18,6 +19,7 @@ struct telemetry_parts { // borrowed; they outlive the telemetry
 	const struct vip_slots *slots;
 	const struct store *store;
 	const struct mux_tables *const *tables; // the present ones, or NULL
+	const struct nic_counts *nic; // of a NIC whose losses limit the mux (nic_limit.h), or NULL
 	void (*tell)(const struct message *m, void *user); // the leader, if there is one
 	struct manager_link *const *link; // or NULL
 	void *user;

@@ -51,6 +51,8 @@ class CloudMachine(Server):
     def plug_uplinks(self):
         if not self.fabric.has_routed_links:
             self.plug("eth1", self.fabric.nodes["switch"], self.name, "master rack")
+            if self.kind == "mux":  # a veth takes the frames that its peer sends by XDP only while it has GRO
+                self.fabric.nodes["switch"].run("ethtool", "-K", self.name, "gro", "on")
             return
         for n in (1, 2):
             leaf = self.fabric.nodes[f"leaf{n}"]

@@ -317,6 +317,13 @@ struct cache_sources {
 	uint64_t masks[CACHE_SOURCE_BITS][CACHE_KEY_WORDS];
 };
 
+// The gateways of one family that a mux on a dedicated uplink uses. Each MAC address is the low 48 bits of a word.
+enum { CACHE_GATEWAYS = 16 };
+struct cache_gateways {
+	uint64_t n;
+	uint64_t macs[CACHE_GATEWAYS];
+};
+
 enum { CACHE_OPENED = 1 };
 
 // A packet that an agent's filters have carried, as they describe it to the next agent.
@@ -343,6 +350,7 @@ struct cache_control {
 	uint64_t has_pins; // only for a mux. A lookup in an empty pin table would still wait for memory
 	struct punt_list punt_lists[2]; // the punt lists of IPv4 and IPv6
 	struct cache_sources sources[2];
+	struct cache_gateways gateways[2];
 	struct cache_growth growth;
 	struct cache_lane lanes[CACHE_LANES];
 	// The low byte of each lane's tag. Most packets read only these, which take less of a CPU's cache.

@@ -23,7 +23,8 @@
 	X(OTHER_OWNER, "other_owner", "another backend may have this flow") \
 	X(FLOW_STATE, "flow_state", "the packet changes its flow's state, or the agent must check the flow after a change") \
 	X(BACKLOG, "backlog", "the agent has not yet read what the filters have noted of earlier flows") \
-	X(KERNEL_ERROR, "kernel_error", "the kernel could not add or remove the tunnel's header")
+	X(KERNEL_ERROR, "kernel_error", "the kernel could not add or remove the tunnel's header") \
+	X(NO_GATEWAY, "no_gateway", "the mux has a dedicated uplink, and no usable gateway")
 
 // The reasons that a worker finds: why it has made no entry, and why a frame has no punt sequence number. Nodes report
 // their counts by number, so a new reason goes to the end here, too.

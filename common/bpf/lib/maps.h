@@ -29,6 +29,7 @@ struct shared_settings {
 	__u16 mac[3];
 	__u32 link_secret; // only for a mux: see struct shared_link_tag
 	__u32 xdp_flags; // no filter reads it: ananta_xdp is loaded with the flags of its hook
+	__u32 is_dedicated; // only for a mux: it gets all frames of the uplink, and chooses the gateways itself
 };
 
 // The maps that are empty on most machines.

@@ -48,6 +48,8 @@ struct shared_uplink {
 	struct overlaps overlaps; // only for a mux
 	struct xdp *xdp; // NULL unless a mux wants it
 	struct hook_watch hooks;
+	struct nic_counts nic; // only of a dedicated uplink
+	struct nic_counts sampled_nic;
 	struct border border;
 	struct error tcx_failure; // from the last repair
 	const struct store *store; // NULL until the first configuration
@@ -116,7 +118,8 @@ static int update_other_links(struct shared_uplink *u, uint32_t *repaired, struc
 	return code;
 }
 
-// The filters of an earlier process stay until this one can serve their packets.
+// The filters of an earlier process stay until this one can serve their packets. On a dedicated uplink they go at once,
+// since the mux reaches its managers through them.
 static int restore_filters(struct shared_uplink *u, uint32_t *repaired, struct error *err)
 {
 	const uint32_t in = SHARED_PRIORITY(shared_role_of(u->role), false);
@@ -128,7 +131,7 @@ static int restore_filters(struct shared_uplink *u, uint32_t *repaired, struct e
 	};
 	for (int i = 0; i < N_FILTERS && places[i].link_index != 0; i++) {
 		const uint32_t id = link_setup_find_filter(places[i]);
-		if (!u->has_taken_over && id != 0)
+		if (!u->has_taken_over && id != 0 && u->node->uplink_is_shared)
 			continue;
 		if (i <= FILTER_EGRESS)
 			keep_first(u, places[i], id, repaired);
@@ -138,7 +141,7 @@ static int restore_filters(struct shared_uplink *u, uint32_t *repaired, struct e
 			return err->code;
 		*repaired |= REPAIRED_FILTERS;
 	}
-	return update_other_links(u, repaired, err);
+	return u->node->uplink_is_shared ? update_other_links(u, repaired, err) : 0;
 }
 
 // Unconnected UDP sockets answer from the route's source. An IPv6 route silently loses it when the address goes, so the route is always rewritten.
@@ -192,7 +195,7 @@ static int restore_network_routes(struct shared_uplink *u, uint32_t *repaired, s
 {
 	struct netlink_route wanted[LIMIT_NETWORK_PREFIXES];
 	uint32_t n = 0;
-	if (u->store == NULL)
+	if (u->store == NULL || !u->node->uplink_is_shared)
 		return 0;
 	const struct cluster_settings *s = &u->store->settings;
 	for (uint32_t i = 0; s->announces_on_segment && i < s->n_network_prefixes; i++)
@@ -215,8 +218,16 @@ static int note_other_filters(struct shared_uplink *u, struct error *err)
 	return reply_tables_expect_aliases(&u->filter_set.replies, err);
 }
 
+static int restore_dedicated(struct shared_uplink *u, uint32_t *repaired, struct error *err)
+{
+	const int code = restore_veths(u, repaired, err);
+	return code != 0 ? code : restore_filters(u, repaired, err);
+}
+
 static int restore(struct shared_uplink *u, uint32_t *repaired, struct error *err)
 {
+	if (!u->node->uplink_is_shared)
+		return restore_dedicated(u, repaired, err);
 	int code =
 		u->role == ROLE_MUX ? overlaps_read_addresses(&u->overlaps, u->nl, u->store, err) : note_other_filters(u, err);
 	if (code == 0)
@@ -266,7 +277,7 @@ int shared_uplink_restore(void *uplink, uint32_t *repaired, struct error *err)
 	struct shared_uplink *u = uplink;
 	char interface[NODE_INTERFACE_BYTES];
 	memcpy(interface, u->node->uplink_interface, sizeof interface);
-	if (node_config_follow_address(&u->node->address.addr, interface))
+	if (u->node->uplink_is_shared && node_config_follow_address(&u->node->address.addr, interface))
 		stop_process(u, "the machine's address has moved to another interface");
 	if (!is_same_link(u))
 		stop_process(u, "the interface is gone, or has another MAC address or MTU");
@@ -292,9 +303,22 @@ int shared_uplink_restore(void *uplink, uint32_t *repaired, struct error *err)
 	return code;
 }
 
+static void sample_nic(struct shared_uplink *u)
+{
+	struct netlink *nl;
+	struct netlink_link link;
+	if (netlink_open(&nl, NULL) != 0)
+		return;
+	if (netlink_get_link_at(nl, u->link.index, &link, NULL) == 0)
+		u->sampled_nic = (struct nic_counts){ clock_ms(CLOCK_MONOTONIC), link.rx_packets, link.rx_missed };
+	netlink_close(nl);
+}
+
 void shared_uplink_sample(void *uplink)
 {
 	struct shared_uplink *u = uplink;
+	if (!u->node->uplink_is_shared)
+		sample_nic(u);
 	hook_watch_sample(&u->hooks);
 	xdp_sample(u->xdp);
 }
@@ -303,6 +327,7 @@ void shared_uplink_sample(void *uplink)
 bool shared_uplink_review(void *uplink, struct node_troubles *troubles)
 {
 	struct shared_uplink *u = uplink;
+	u->nic = u->sampled_nic;
 	const bool lacks_ports = !overlaps_poll(&u->overlaps, u->store); // the repair tries again, and reports the cause
 	overlaps_report(&u->overlaps, troubles);
 	pool_links_report(&u->pool_links, troubles);
@@ -339,8 +364,10 @@ void shared_uplink_follow_vip(struct shared_uplink *u, const struct store *store
 	const bool is_wanted = address_sets_want_vip(u->role, store, vip);
 	if (!is_wanted) // the filters must never have the VIP without its overlap
 		note_outcome(u, filter_set_put(&u->filter_set, ADDRESS_SET_VIPS, vip, 0));
-	note_outcome(u, overlaps_follow_vip(&u->overlaps, store, vip, u->store != NULL));
-	note_outcome(u, pool_links_follow_vip(&u->pool_links, store, vip));
+	if (u->node->uplink_is_shared) {
+		note_outcome(u, overlaps_follow_vip(&u->overlaps, store, vip, u->store != NULL));
+		note_outcome(u, pool_links_follow_vip(&u->pool_links, store, vip));
+	}
 	note_outcome(u, address_sets_follow_vip(&u->filter_set, u->role, store, vip));
 }
 
@@ -544,6 +571,7 @@ static int load(struct shared_uplink *u, uint32_t max_flows, struct error *err)
 		                                .n_cache_sets = (u->node->uplink_cache_entries + CACHE_WAYS - 1) / CACHE_WAYS };
 	settings.n_pin_sets = u->role == ROLE_MUX ? (max_flows + CACHE_PIN_WAYS - 1) / CACHE_PIN_WAYS : 0;
 	settings.uses_xdp = u->node->uplink_xdp;
+	settings.is_dedicated = !u->node->uplink_is_shared;
 	settings.xdp_flags = xdp_program_flags(u->xdp);
 	settings.has_partial_checksums = true; // the NIC of a VM looks like a real one, and may get them from its host
 	memcpy(settings.mac, u->link.mac, sizeof settings.mac);
@@ -627,15 +655,39 @@ static int set_up_xdp(struct shared_uplink *u, struct error *err)
 	return 0;
 }
 
+// Prepares a dedicated NIC as the other drivers do. A mux that was killed may have left the filters of a packet socket
+// there.
+static int take_nic(struct shared_uplink *u, struct error *err)
+{
+	struct netlink_link link;
+	int code = netlink_get_link(u->nl, u->node->uplink_interface, &link, err);
+	if (code != 0)
+		return code;
+	netlink_write_sysctl("ipv6", link.name, "disable_ipv6", "1");
+	if (netlink_has_filter(u->nl, link.index, false))
+		code = netlink_drop_received(u->nl, link.index, false, err);
+	if (code == 0 && netlink_has_filter(u->nl, link.index, true))
+		code = netlink_put_egress_program(u->nl, link.index, -1, err);
+	if (code == 0 && link.mtu < u->node->mtu)
+		code = netlink_set_mtu(u->nl, link.index, u->node->mtu, err);
+	if (code == 0)
+		code = netlink_set_all_multicast(u->nl, link.index, err);
+	return code != 0 ? code : netlink_set_up(u->nl, link.index, true, err);
+}
+
 static int set_up(struct shared_uplink *u, uint32_t max_flows, struct error *err)
 {
-	int code = read_link(u, err);
+	int code = u->node->uplink_is_shared ? 0 : take_nic(u, err);
+	if (code == 0)
+		code = read_link(u, err);
 	if (code == 0)
 		code = link_setup_make_veth(u->nl, port_of(u->role), false, &u->port, err);
 	if (code == 0 && u->role == ROLE_AGENT)
 		code = link_setup_make_veth(u->nl, SHARED_MACHINE_PORT, true, &u->machine, err);
-	if (code == 0 && u->node->uplink_xdp && (u->xdp = xdp_create(u->nl, &u->filter_set, &u->link)) == NULL)
-		code = error_set(err, ERR_NO_MEMORY, "out of memory");
+	if (code == 0 && u->node->uplink_xdp) {
+		u->xdp = xdp_create(u->nl, &u->filter_set, &u->link, !u->node->uplink_is_shared);
+		code = u->xdp != NULL ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
+	}
 	if (code == 0)
 		code = load(u, max_flows, err);
 	if (code == 0)
@@ -654,8 +706,9 @@ int shared_uplink_create(struct node_config *node, enum node_role role, const st
                          uint32_t max_flows, struct shared_uplink **ret_uplink, struct error *err)
 {
 	const bool is_alone = shared_uplink_claim_role(role);
+	const bool has_filters = node_config_has_filters(node);
 	*ret_uplink = NULL;
-	if (!node->uplink_is_shared && (!is_alone || if_nametoindex(port_of(role)) == 0))
+	if (!has_filters && (!is_alone || if_nametoindex(port_of(role)) == 0))
 		return 0;
 	if (!is_alone)
 		return error_set(err, ERR_CONFLICT, "uplink: another %s runs on this machine", port_of(role));
@@ -665,19 +718,21 @@ int shared_uplink_create(struct node_config *node, enum node_role role, const st
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	int code = netlink_open(&u->nl, err);
 	if (code == 0)
-		code = node->uplink_is_shared ? set_up(u, max_flows, err) : shared_uplink_remove(u->nl, role, err);
+		code = has_filters ? set_up(u, max_flows, err) : shared_uplink_remove(u->nl, role, err);
 	if (code == 0 && node->n_gateways == 0)
 		code = learn_gateways(u, node, err);
-	if (code != 0 || !node->uplink_is_shared) {
+	if (code != 0 || !has_filters) {
+		const char *verb = node->uplink_is_shared ? "share" : "take";
 		shared_uplink_destroy(u);
-		return code == 0 ? 0 : error_prefix(err, "uplink: cannot share %s: ", node->uplink_interface);
+		return code == 0 ? 0 : error_prefix(err, "uplink: cannot %s %s: ", verb, node->uplink_interface);
 	}
 	struct node_info info = node_config_info(node);
 	shared_uplink_set_addresses(u, info.encap_sources, node->n_encap_sources);
 	node->shared_port = port_of(role);
 	node->shared_mtu = u->link.mtu;
 	memcpy(node->shared_mac, u->link.mac, sizeof node->shared_mac);
-	node->segment_mac = border_own_mac(node);
+	if (node->uplink_is_shared)
+		node->segment_mac = border_own_mac(node);
 	*ret_uplink = u;
 	return 0;
 }
@@ -707,6 +762,11 @@ const struct xdp *shared_uplink_xdp(const struct shared_uplink *u)
 	return u != NULL ? u->xdp : NULL;
 }
 
+const struct nic_counts *shared_uplink_nic_counts(const struct shared_uplink *u)
+{
+	return u != NULL && !u->node->uplink_is_shared ? &u->nic : NULL;
+}
+
 const struct cache_memory *shared_uplink_cache(const struct shared_uplink *u)
 {
 	return u != NULL && u->filter_set.cache.n_sets != 0 ? &u->filter_set.cache : NULL;
@@ -714,12 +774,12 @@ const struct cache_memory *shared_uplink_cache(const struct shared_uplink *u)
 
 const struct overlaps *shared_uplink_overlaps(const struct shared_uplink *u)
 {
-	return u != NULL ? &u->overlaps : NULL;
+	return u != NULL && u->node->uplink_is_shared ? &u->overlaps : NULL;
 }
 
 const struct pool_links *shared_uplink_pool_links(const struct shared_uplink *u)
 {
-	return u != NULL ? &u->pool_links : NULL;
+	return u != NULL && u->node->uplink_is_shared ? &u->pool_links : NULL;
 }
 
 void shared_uplink_watch_links(struct shared_uplink *u, void (*on_change)(void *listener), void *listener)

@@ -3,13 +3,15 @@
 // The program drives a veth as its uplink, and tc filters pass it the packets that are its own. Veths and filters stay when the process ends, so
 // that nothing leaks during a restart, and cached flows continue. The next process replaces the filters once it has a
 // configuration.
-// All functions that take a `struct shared_uplink *` do nothing for NULL, which stands for an uplink that is not shared.
+// A mux with `uplink.xdp` has the same veth and filters on a dedicated uplink, where the machine gets no packets.
+// All functions that take a `struct shared_uplink *` do nothing for NULL, which stands for an uplink without filters.
 // Threads: the control thread.
 #pragma once
 
 #include "common/io/netlink/netlink.h"
 #include "common/io/node/node_config.h"
 #include "common/model/objects/store.h"
+#include "common/model/uplink/nic_counts.h"
 #include "common/packet/neighbor.h"
 #include "common/bpf/loader/overlaps.h"
 #include "common/bpf/loader/pool_links.h"
@@ -18,7 +20,7 @@ struct shared_uplink;
 struct xdp;
 
 // Sets up a shared uplink: creates the veths and loads the filters. It borrows `node`, and writes the veth, the
-// machine's MAC address and its gateways to it. For an uplink that is not shared, it removes any remains of an earlier
+// machine's MAC address and its gateways to it. For an uplink without filters, it removes any remains of an earlier
 // configuration, and sets *ret_uplink to NULL.
 // For an agent, `max_flows` is as for filter_set_init. For a mux, it is the number of pins.
 // Returns 0, ERR_NOT_FOUND, ERR_INVALID, ERR_CONFLICT, ERR_IO or ERR_NO_MEMORY.
@@ -31,6 +33,9 @@ struct filter_set *shared_uplink_steering(struct shared_uplink *u);
 
 // Returns the uplink's XDP state, or NULL without `uplink.xdp`.
 const struct xdp *shared_uplink_xdp(const struct shared_uplink *u);
+
+// Returns a dedicated NIC's counters, which shared_uplink_review keeps current. Returns NULL for a shared uplink.
+const struct nic_counts *shared_uplink_nic_counts(const struct shared_uplink *u);
 
 // Returns the flow cache's memory for the worker, or NULL if there is no flow cache.
 const struct cache_memory *shared_uplink_cache(const struct shared_uplink *u);

@@ -41,6 +41,7 @@ struct xdp {
 	const struct filter_set *filter_set;
 	struct netlink_link link;
 	struct hook hook;
+	bool is_dedicated;
 	bool is_active;
 	struct error refusal; // it lasts for this process, since each further attempt could reset the link
 	struct error blocker; // why tc carries the packets; code 0: nothing prevents XDP
@@ -245,11 +246,12 @@ void xdp_sample(struct xdp *x)
 	netlink_close(nl);
 }
 
+// On a dedicated NIC whose driver refuses XDP, tc is still the fastest choice, so there is nothing to repair.
 bool xdp_review(struct xdp *x, struct node_troubles *troubles)
 {
 	if (x == NULL)
 		return false;
-	if (x->blocker.code != 0)
+	if (x->blocker.code != 0 && !(x->is_dedicated && x->refusal.code != 0))
 		node_trouble_begin(troubles, TROUBLE_NO_XDP, "uplink", "the mux uses tc, since %s", x->blocker.text);
 	else
 		node_trouble_end(troubles, TROUBLE_NO_XDP, "uplink");
@@ -303,9 +305,11 @@ static void drop_sys_admin(void)
 		log_warn("capability-kept", "name=CAP_SYS_ADMIN text=\"%s\"", strerror(errno));
 }
 
-struct xdp *xdp_create(struct netlink *nl, const struct filter_set *filter_set, const struct netlink_link *link)
+struct xdp *xdp_create(struct netlink *nl, const struct filter_set *filter_set, const struct netlink_link *link,
+                       bool is_dedicated)
 {
-	struct xdp *x = memory_copy(&(struct xdp){ nl, filter_set, *link, .hook = { -1, -1 } }, sizeof *x);
+	struct xdp *x = memory_copy(
+		&(struct xdp){ nl, filter_set, *link, .hook = { -1, -1 }, .is_dedicated = is_dedicated }, sizeof *x);
 	if (x == NULL)
 		return NULL;
 	if (link->is_bridge)
@@ -329,6 +333,8 @@ void xdp_start(struct xdp *x)
 	xdp_restore(x, false, &(uint32_t){ 0 });
 	if (!suits_mtu(x, x->restored.program_id) && xdp_remove(x->nl, x->link.index, &x->refusal) != 0)
 		(void)error_prefix(&x->refusal, "%s keeps an old XDP hook, which may drop large frames: ", x->link.name);
+	if (x->is_dedicated && x->refusal.code != 0)
+		log_info("xdp", "interface=%s used=0 text=\"the mux uses tc, since %s\"", x->link.name, x->refusal.text);
 }
 
 void xdp_destroy(struct xdp *x)

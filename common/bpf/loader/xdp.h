@@ -16,7 +16,8 @@ struct xdp;
 // Creates a mux's XDP state, with the link's present hook or with a new one that is not attached yet. It borrows `nl`
 // and `filter_set`, which is loaded afterwards. It gives up CAP_SYS_ADMIN, so call it before any thread starts.
 // Returns NULL if out of memory. All other functions but xdp_start take NULL for a mux that does not want XDP.
-struct xdp *xdp_create(struct netlink *nl, const struct filter_set *filter_set, const struct netlink_link *link);
+struct xdp *xdp_create(struct netlink *nl, const struct filter_set *filter_set, const struct netlink_link *link,
+                       bool is_dedicated);
 void xdp_destroy(struct xdp *x);
 
 // Returns the flags with which the filter set must load ananta_xdp.

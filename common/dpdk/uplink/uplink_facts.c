@@ -24,7 +24,7 @@ void uplink_facts_init(const struct dpdk_port *port, const struct node_config *n
 			(void)text_copy(u.driver, sizeof u.driver, info.driver_name);
 	} else {
 		struct ethtool_facts facts;
-		(void)text_copy(u.name, sizeof u.name, node->uplink_is_shared ? node->uplink_interface : port->interface);
+		(void)text_copy(u.name, sizeof u.name, node->shared_port != NULL ? node->uplink_interface : port->interface);
 		ethtool_read(u.name, &facts);
 		(void)text_copy(u.driver, sizeof u.driver, facts.driver);
 	}

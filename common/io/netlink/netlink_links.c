@@ -49,6 +49,7 @@ static void read_counters(const struct nlattr *attr, struct netlink_link *link)
 	struct rtnl_link_stats64 stats = { 0 };
 	const size_t n_bytes = mnl_attr_get_payload_len(attr);
 	memcpy(&stats, mnl_attr_get_payload(attr), n_bytes < sizeof stats ? n_bytes : sizeof stats);
+	link->rx_packets = stats.rx_packets;
 	link->rx_missed = stats.rx_missed_errors + stats.rx_fifo_errors;
 	link->rx_dropped = stats.rx_dropped;
 	link->rx_errors = stats.rx_errors;

@@ -21,6 +21,7 @@ struct netlink_link {
 	uint32_t master_index; // of the bridge or bond that it belongs to; 0: none
 	uint32_t peer_index; // of a veth's other end, or of the link below; 0: none
 	int32_t peer_netns; // the id of its namespace; -1: this one
+	uint64_t rx_packets;
 	uint64_t rx_missed; // with those for which the NIC's own buffer had no room
 	uint64_t rx_dropped;
 	uint64_t rx_errors;

@@ -279,6 +279,17 @@ static void check_shared(struct node_config *c, struct json_reader *r)
 	c->uplink_is_auto = false;
 }
 
+// The worker gets the packets that the filters leave to it by a packet socket, as on a shared uplink.
+static void check_dedicated_xdp(struct node_config *c, struct json_reader *r)
+{
+	if (c->n_links > 0 || c->uplink_interface[0] == '\0' || c->uplink_vlan != 0)
+		json_reader_fail(r, "xdp", "needs one \"interface\", without \"vlan\"");
+	if (json_reader_has(r, "driver") && strcmp(c->uplink_driver, "af_xdp") == 0)
+		json_reader_fail(r, "driver", "must be \"auto\" or \"af_packet\" with \"xdp\"");
+	strcpy(c->uplink_driver, "af_packet");
+	c->uplink_is_auto = false;
+}
+
 // Returns Ethernet's MTU for a missing interface, so that the file can be checked on another machine.
 static uint32_t mtu_of_interface(const char interface[IFNAMSIZ])
 {
@@ -356,13 +367,15 @@ static void read_uplink(struct node_config *c, struct json_reader *r)
 	uint64_t cache_entries = NODE_CACHE_ENTRIES_DEFAULT;
 	json_reader_u64_or(&uplink, "cache_entries", 0, NODE_CACHE_ENTRIES_MAX, &cache_entries);
 	c->uplink_cache_entries = (uint32_t)cache_entries;
-	if (!c->uplink_is_shared && json_reader_has(&uplink, "cache_entries"))
-		json_reader_fail(&uplink, "cache_entries", "applies only to an uplink with \"shared\": true");
 	json_reader_bool_or(&uplink, "xdp", &c->uplink_xdp);
-	if (c->uplink_xdp && (!c->uplink_is_shared || cache_entries == 0))
-		json_reader_fail(&uplink, "xdp", "needs an uplink with \"shared\": true, and its flow cache");
+	if (!node_config_has_filters(c) && json_reader_has(&uplink, "cache_entries"))
+		json_reader_fail(&uplink, "cache_entries", "applies only to an uplink with \"shared\": true, or with \"xdp\"");
+	if (c->uplink_xdp && cache_entries == 0)
+		json_reader_fail(&uplink, "xdp", "needs the flow cache, so \"cache_entries\" must not be 0");
 	if (c->uplink_is_shared)
 		check_shared(c, &uplink);
+	else if (c->uplink_xdp)
+		check_dedicated_xdp(c, &uplink);
 	json_reader_bool_or(&uplink, "zero_copy", &c->uplink_zero_copy);
 	if (c->uplink_zero_copy && !node_config_uses_xdp(c))
 		json_reader_fail(&uplink, "zero_copy", "needs an \"interface\" that is not shared, and the driver \"af_xdp\"");

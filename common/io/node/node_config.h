@@ -93,6 +93,12 @@ struct node_config {
 	char eal_args[NODE_EAL_ARGS_MAX][128];
 };
 
+// Returns true if the kernel's filters get the uplink's packets before the program.
+static inline bool node_config_has_filters(const struct node_config *c)
+{
+	return c->uplink_is_shared || c->uplink_xdp;
+}
+
 static inline bool node_config_uses_xdp(const struct node_config *c)
 {
 	return c->uplink_interface[0] != '\0' && strcmp(c->uplink_driver, "af_xdp") == 0;

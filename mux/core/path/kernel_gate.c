@@ -15,7 +15,6 @@ void kernel_gate_init(struct kernel_gate *k, struct gate *gate, const struct cac
                       struct gate_clock clock)
 {
 	struct cache_budgets *b = memory->budgets;
-	const struct packet_budget max_pps = { .per_s = gate->overload.max_pps };
 	*k = (struct kernel_gate){ .gate = gate, .budgets = b, .cpus = memory->cpus, .n_cpus = memory->n_cpus };
 	gate->dues = (struct vip_dues *)b->dues;
 	gate->syns = &b->syns;
@@ -24,10 +23,17 @@ void kernel_gate_init(struct kernel_gate *k, struct gate *gate, const struct cac
 	b->batch_shift = BUDGET_BATCHES_SHIFT;
 	for (uint32_t n = 1; n < memory->n_cpus; n *= 2)
 		b->batch_shift++;
-	if (max_pps.per_s == 0)
-		return;
-	b->max_pps_price = allowance_price(max_pps.per_s);
-	b->max_pps_burst = (packet_budget_most(&max_pps) / 1000000 - 1) * b->max_pps_price;
+	kernel_gate_set_max_pps(k, gate->overload.max_pps);
+}
+
+void kernel_gate_set_max_pps(struct kernel_gate *k, uint64_t max_pps)
+{
+	struct cache_budgets *b = k->budgets;
+	const uint64_t price = max_pps != 0 ? allowance_price(max_pps) : 0;
+	k->gate->overload.max_pps = max_pps;
+	k->is_metering &= max_pps != 0;
+	b->max_pps_burst = (packet_budget_most(&(struct packet_budget){ .per_s = max_pps }) / 1000000 - 1) * price;
+	__atomic_store_n(&b->max_pps_price, price, __ATOMIC_RELEASE);
 }
 
 bool kernel_gate_put_limits(const struct kernel_gate *k, const struct mux_tables *t, uint32_t slot, bool is_service,

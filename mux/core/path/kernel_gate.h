@@ -21,6 +21,9 @@ struct kernel_gate {
 void kernel_gate_init(struct kernel_gate *k, struct gate *gate, const struct cache_memory *memory,
                       struct gate_clock clock);
 
+// Changes max_pps for the gate and the filters. 0 removes the limit.
+void kernel_gate_set_max_pps(struct kernel_gate *k, uint64_t max_pps);
+
 // Gives the dry run's cache entry the limits of the VIP in this slot, if it needs any. Returns false if there is no
 // room for them.
 bool kernel_gate_put_limits(const struct kernel_gate *k, const struct mux_tables *t, uint32_t slot, bool is_service,

@@ -15,6 +15,7 @@ _Static_assert(sizeof(struct cache_pins) == sizeof(struct pin_set) &&
                    offsetof(struct cache_pins, used) == offsetof(struct pin_set, used),
                "the filters read the worker's pins");
 _Static_assert(1u << CACHE_SOURCE_BITS == ENCAP_SOURCES_MAX, "the filters can choose each outer source");
+_Static_assert(CACHE_GATEWAYS == NEIGHBOR_MAX, "the filters can choose each gateway");
 
 // The traits of an entry. Its cookie's `flow` is the slot of its VIP.
 enum { IS_LEASED = 1 << 0, IS_WHOLE = 1 << 1, IS_AWAITING = 1 << 2, IS_IP6 = 1 << 3 };
@@ -417,9 +418,34 @@ void mux_cache_end_window(struct mux_cache *c, struct mono_time now)
 	count_dropped(c, 0, over.packets, over.bytes);
 }
 
+// Lists the gateways among which neighbor_table_select chooses. It writes only changes, since all CPUs read the list.
+static void publish_gateways(const struct neighbor_table *t, struct cache_gateways *g)
+{
+	uint64_t n = 0;
+	for (const struct neighbor *e = t->entries; e < t->entries + t->n; e++) {
+		if (!e->has_mac || (e->is_avoided && t->n > 1))
+			continue;
+		if (g->macs[n] != mac48(e->mac.bytes))
+			__atomic_store_n(&g->macs[n], mac48(e->mac.bytes), __ATOMIC_RELAXED);
+		n++;
+	}
+	if (g->n != n)
+		__atomic_store_n(&g->n, n, __ATOMIC_RELEASE);
+}
+
+void mux_cache_set_max_pps(struct mux_cache *c, uint64_t max_pps)
+{
+	const bool had_limit = c->gate.gate->overload.max_pps != 0;
+	kernel_gate_set_max_pps(&c->gate, max_pps);
+	if (had_limit != (max_pps != 0)) // only entries with limits meet max_pps
+		flow_cache_review(c->flows);
+}
+
 void mux_cache_update(struct mux_cache *c)
 {
 	struct cache_control *control = flow_cache_control_block(c->flows);
+	publish_gateways(&c->worker->neighbors, &control->gateways[0]);
+	publish_gateways(&c->worker->neighbors6, &control->gateways[1]);
 	if (control->has_pins != (c->worker->pins != NULL && c->worker->pins->n_pins > 0))
 		control->has_pins = !control->has_pins;
 	if (flow_cache_sweep(c->flows))

@@ -38,8 +38,11 @@ uint32_t mux_cache_admit(struct mux_cache *c, uint32_t n_packets);
 // includes the kernel's packets.
 void mux_cache_end_window(struct mux_cache *c, struct mono_time now);
 
-// Shows the filters whether there are pins, advances the sweep, and updates the samples and counters. The worker calls
-// it at the end of each loop iteration.
+// Changes max_pps for the gate and the filters. 0 removes the limit.
+void mux_cache_set_max_pps(struct mux_cache *c, uint64_t max_pps);
+
+// Shows the filters the gateways and whether there are pins, advances the sweep, and updates the samples and counters.
+// The worker calls it at the end of each loop iteration.
 void mux_cache_update(struct mux_cache *c);
 
 // Revalidates the entries that an update may affect. Call it once the worker has that update's tables.

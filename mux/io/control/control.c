@@ -145,9 +145,9 @@ static void fill_status(struct node_status *s, void *user)
 	source_switch_fill(c->source_switch, s);
 	if (s->vip_page <= 1)
 		announce_report_fill(s, &facts, &c->parts.config->node);
-	if (s->vip_page <= 1 && c->parts.shared != NULL)
+	if (s->vip_page <= 1 && c->parts.config->node.uplink_is_shared)
 		announce_report_tunnels(&s->announce, &c->updater.store);
-	if (s->vip_page == 1 && c->parts.shared != NULL)
+	if (s->vip_page == 1 && c->parts.config->node.uplink_is_shared)
 		overlaps_fill_status(shared_uplink_overlaps(c->parts.shared), &s->announce);
 }
 
@@ -577,6 +577,8 @@ static int watch_load(struct control *c, struct error *err)
 		                             .tell = tell,
 		                             .link = &c->link,
 		                             .user = c };
+	if (c->parts.config->max_pps == 0)
+		parts.nic = shared_uplink_nic_counts(c->parts.shared);
 	return telemetry_create(c->loop, &parts, &c->telemetry) == 0 ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
 }
 

@@ -37,6 +37,7 @@ ananta_test(mux-rx-batch REAL SOURCES dpdk/test_rx_batch.c ../common/dpdk/ring_p
 ananta_test(mux-frame-uplink REAL SOURCES dpdk/test_frame_uplink.c ../common/dpdk/ring_port.c DEPENDS test_support mux_dpdk rte_net_ring)
 ananta_test(mux-loop REAL SOURCES dpdk/test_loop.c ../common/dpdk/ring_port.c DEPENDS mux_fixture mux_dpdk rte_net_ring)
 ananta_test(mux-gate PURE SOURCES core/path/test_gate.c DEPENDS mux_fixture)
+ananta_test(mux-nic-limit PURE SOURCES core/overload/test_nic_limit.c DEPENDS mux_core test_support)
 ananta_test(mux-talkers PURE SOURCES core/overload/test_talkers.c DEPENDS mux_core test_support test_vips)
 ananta_test(mux-refusal PURE SOURCES core/path/test_refusal.c DEPENDS mux_fixture)
 ananta_test(mux-relay PURE SOURCES core/path/test_relay.c DEPENDS mux_fixture)

@@ -198,7 +198,7 @@ static void note_segmentation(const struct node_config *node, struct report *r)
 
 void check_sharing(struct machine *m, struct report *r)
 {
-	if (!m->node.uplink_is_shared || !m->is_running)
+	if (!node_config_has_filters(&m->node) || !m->is_running)
 		return;
 	check_filters(m->node.uplink_interface, m->program == PROGRAM_MUX, r);
 	if (m->node.uplink_xdp)

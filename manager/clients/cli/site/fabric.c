@@ -129,6 +129,15 @@ static int check_uplinks(const struct fabric *f, struct error *err)
 	return 0;
 }
 
+static int check_xdp(const struct fabric *f, struct error *err)
+{
+	if (!f->uses_xdp || f->n_uplinks == 0)
+		return 0;
+	if (f->n_uplinks > 1 || is_unnumbered(f) || f->vlan != 0)
+		return error_set(err, ERR_INVALID, "--xdp: needs one NIC or bond with a subnet, and no --vlan");
+	return 0;
+}
+
 static int check_unnumbered(const struct fabric *f, struct error *err)
 {
 	if (f->n_gateways > 0)
@@ -176,6 +185,8 @@ int fabric_check(const struct fabric *f, const struct site *s, struct error *err
 		code = check_sessions(f, err);
 	if (code == 0)
 		code = check_uplinks(f, err);
+	if (code == 0)
+		code = check_xdp(f, err);
 	return code != 0 ? code : check_prefixes(f, s, err);
 }
 
@@ -227,6 +238,8 @@ static json_t *make_uplink(const struct fabric *f)
 	else
 		uplink = json_pack("{s:s}", "interface", f->uplinks[0]);
 	set_number(uplink, "vlan", f->vlan);
+	if (f->uses_xdp)
+		json_object_set_new(uplink, "xdp", json_true());
 	return uplink;
 }
 
@@ -275,7 +288,7 @@ json_t *fabric_config(const struct fabric *f, enum join_role role)
 	json_t *config = json_object();
 	if (f->n_uplinks > 0)
 		json_object_set_new(config, "uplink", make_uplink(f));
-	if (f->uses_xdp)
+	else if (f->uses_xdp)
 		json_object_set_new(config, "uplink", json_pack("{s:b}", "xdp", true));
 	if (f->n_uplinks == 1 && (!is_unnumbered(f) || f->n_peers > 0))
 		json_object_set_new(config, "gateways", make_gateways(f, f->addresses));

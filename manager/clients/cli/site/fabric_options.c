@@ -151,8 +151,6 @@ int fabric_options_read(const struct options *o, struct fabric *f, struct error 
 		                 "--uplink: takes a NIC for Ananta alone, and --interface shares one; give one");
 	if (options_has(o, "--own-daemon") && options_has(o, "--as"))
 		return error_set(err, ERR_INVALID, "--own-daemon: that daemon has the sessions, so leave out --as");
-	if (options_has(o, "--xdp") && options_has(o, "--uplink"))
-		return error_set(err, ERR_INVALID, "--xdp: applies only to a shared interface, so leave out --uplink");
 	int code = read_rows(o, f, err);
 	if (code == 0)
 		code = options_get_number(o, "--mtu", MTU_LEAST, MTU_MAX, &f->mtu, err);

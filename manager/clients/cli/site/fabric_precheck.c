@@ -14,8 +14,10 @@ static int check_roles(const struct fabric *wanted, const struct site_facts *f, 
 		                 site_roles[role].config);
 	if (wanted->n_prefixes > 0 && (s->roles & AGENT) == 0)
 		return error_set(err, ERR_INVALID, "--prefixes: only a host has VMs; add agent to --roles");
-	if (wanted->uses_xdp && (role != JOIN_MUX || site_is_dedicated(s)))
-		return error_set(err, ERR_INVALID, "--xdp: needs the role mux on a shared interface");
+	if (wanted->uses_xdp && role != JOIN_MUX)
+		return error_set(err, ERR_INVALID, "--xdp: needs the role mux");
+	if (wanted->uses_xdp && site_is_dedicated(s) && wanted->n_uplinks == 0)
+		return error_set(err, ERR_INVALID, "--xdp: give --uplink and the other options again");
 	if (!fabric_has_bgp(wanted))
 		return 0;
 	if ((s->roles & (MUX | AGENT)) == 0)

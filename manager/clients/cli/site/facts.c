@@ -156,8 +156,9 @@ static void gather_machine(const struct site_request *r, struct site_facts *f)
 	                      statvfs("/var/lib/ananta", &disk) == 0 || statvfs("/var/lib", &disk) == 0;
 	f->free_disk_mb = has_disk ? disk.f_bavail * disk.f_frsize >> 20 : UINT32_MAX;
 	f->firewall = find_firewall();
+	const bool has_filters = r->fabric.uses_xdp || (r->fabric.n_uplinks == 0 && !site_is_dedicated(&f->site));
 	SITE_EACH_ROLE (role, 1u << JOIN_MUX | 1u << JOIN_AGENT)
-		if (!f->roles[role].is_started && r->fabric.n_uplinks == 0 && !site_is_dedicated(&f->site))
+		if (!f->roles[role].is_started && has_filters)
 			test_kernel(role, &f->roles[role]);
 	const uint16_t port = choice_gateway_port(r, f);
 	if (!f->roles[JOIN_GATEWAY].has_config && network_is_port_taken(port, false))

@@ -28,6 +28,7 @@ static void load_natively(struct rig *r, enum native_role role, const struct sha
 
 struct rig_build rig_build = { load_natively, rig_run_natively };
 bool rig_has_partial_checksums;
+bool rig_is_dedicated;
 
 static struct shared_addr shared_addr_from(const char *text)
 {
@@ -45,6 +46,7 @@ void rig_load(struct rig *r, enum native_role role, const char *own, const char 
 		.n_pin_sets = role == NATIVE_MUX ? RIG_PINS / CACHE_PIN_WAYS : 0,
 		.uses_xdp = role == NATIVE_MUX,
 		.has_partial_checksums = rig_has_partial_checksums,
+		.is_dedicated = rig_is_dedicated,
 		.own = { shared_addr_from(own), shared_addr_from(own6) },
 		.hairpin = { shared_addr_from(RIG_HAIRPIN), shared_addr_from(RIG_HAIRPIN6) },
 	};

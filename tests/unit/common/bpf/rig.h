@@ -56,6 +56,7 @@ int rig_run_natively(struct rig *r, enum filter_id filter);
 
 extern uint32_t rig_n_sets; // of the flow cache
 extern bool rig_has_partial_checksums; // for the next rig_load
+extern bool rig_is_dedicated; // for the next rig_load of a mux
 
 // Puts the frame through the scalar path. False: it does not leave the way that the filters would send it.
 typedef bool (*rig_scalar_fn)(struct test_frame *frame, void *user);

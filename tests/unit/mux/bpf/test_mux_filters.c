@@ -291,6 +291,82 @@ START_TEST(a_partial_checksum_leaves_complete_at_any_length)
 	rig_unload(&rig);
 }
 
+// ---- A dedicated uplink ----
+
+static void add_gateway(const char *addr, const struct mac *mac)
+{
+	if (strchr(addr, ':') != NULL)
+		ck_assert(neighbor_table_insert6(&mux->worker.neighbors6, test_ip6(addr)));
+	else
+		ck_assert(neighbor_table_insert(&mux->worker.neighbors, test_ip4(addr)));
+	fixture_resolve(mux, addr, mac);
+}
+
+// Returns how many of 100 flows the filters send to the fixture's first gateway.
+static unsigned compare_gateways(const char *client, const char *vip)
+{
+	unsigned n_first = 0;
+	for (uint16_t port = 1; port <= 100; port++) {
+		struct test_frame of_scalar = test_udp(&(struct test_tuple){ client, vip, port, .dst_port = 80 }, NULL, 0);
+		struct test_frame of_filters = of_scalar;
+		rig_warm(&rig, of_filters);
+		ck_assert(rig_run(&rig, &of_filters, 0) && mux_rig_process(&of_scalar, mux));
+		ck_assert_mem_eq(test_data(&of_filters), test_data(&of_scalar), MAC_BYTES);
+		n_first += memcmp(test_data(&of_filters), &GATEWAY_MAC, MAC_BYTES) == 0;
+	}
+	return n_first;
+}
+
+static struct mux_cache *start_dedicated(void)
+{
+	rig_is_dedicated = true;
+	load_filters();
+	rig_is_dedicated = false;
+	mux = mux_rig_create(&rig);
+	mux_rig_add_vip(mux, "203.0.113.10", "10.1.1.1");
+	mux_rig_add_vip(mux, "2001:db8::10", "2001:db8:1::1");
+	return mux_rig_start(&rig, mux);
+}
+
+START_TEST(on_a_dedicated_uplink_each_flow_takes_the_workers_gateway)
+{
+	struct mux_cache *cache = start_dedicated();
+	add_gateway("10.0.0.2", &(struct mac){ { 2, 0, 0, 0, 0, 4 } });
+	add_gateway("fe80::2", &(struct mac){ { 2, 0, 0, 0, 0, 6 } });
+	mux_cache_update(cache);
+	ck_assert_double_eq_tol(compare_gateways("198.51.100.7", "203.0.113.10"), 50, 25);
+	ck_assert_double_eq_tol(compare_gateways("2001:db8:c::7", "2001:db8::10"), 50, 25);
+	ck_assert_uint_eq(rig.n_by_xdp, path == RIG_XDP ? 200 : 0);
+	mux->worker.neighbors.entries[0].is_avoided = true;
+	mux_cache_update(cache);
+	ck_assert_uint_eq(compare_gateways("198.51.100.7", "203.0.113.10"), 0);
+	mux->worker.neighbors.entries[1].has_mac = false;
+	mux_cache_update(cache);
+	ck_assert(!carries(segment(100)) && rig.verdict == TC_ACT_REDIRECT);
+	mux_cache_destroy(cache);
+	mux_rig_destroy(mux);
+	rig_unload(&rig);
+}
+
+START_TEST(on_a_dedicated_uplink_the_worker_gets_all_other_frames_and_answers_by_a_gateway)
+{
+	static const char *const destinations[] = { MUX_ADDRESS, "203.0.113.99" };
+	struct mux_cache *cache = start_dedicated();
+	mux_cache_update(cache);
+	for (size_t i = 0; i < sizeof destinations / sizeof *destinations; i++) {
+		const struct test_tuple t = { "198.51.100.7", destinations[i], .src_port = 40000, .dst_port = 179 };
+		ck_assert(!carries(test_tcp(&t, TCP_SYN, NULL, 0)) && rig.verdict == TC_ACT_REDIRECT);
+	}
+	struct test_frame frame = segment(100); // for another machine's MAC address
+	ck_assert_int_eq(rig_filter(&rig, FILTER_INGRESS, &frame, (struct __sk_buff){ 0 }), TC_ACT_SHOT);
+	memcpy(test_data(&frame), &(struct mac){ { SHARED_NEXT_HOP } }, MAC_BYTES);
+	ck_assert_int_eq(rig_filter(&rig, FILTER_SEND, &frame, (struct __sk_buff){ 0 }), TC_ACT_REDIRECT);
+	ck_assert_mem_eq(test_data(&frame), &GATEWAY_MAC, MAC_BYTES);
+	mux_cache_destroy(cache);
+	mux_rig_destroy(mux);
+	rig_unload(&rig);
+}
+
 int main(void)
 {
 	const TTest *const tests[] = { the_filters_agree_with_the_mux_on_the_golden_tables,
@@ -299,6 +375,8 @@ int main(void)
 		                           the_filters_and_the_mux_choose_one_outer_source_for_the_machines_own_packets,
 		                           a_connection_stays_with_a_silent_server_until_its_own_client_repeats_a_segment,
 		                           no_packet_overtakes_one_that_the_worker_has_and_the_lease_ends,
+		                           on_a_dedicated_uplink_each_flow_takes_the_workers_gateway,
+		                           on_a_dedicated_uplink_the_worker_gets_all_other_frames_and_answers_by_a_gateway,
 		                           a_partial_checksum_leaves_complete_at_any_length };
 	path = RIG_TC;
 	const int code = builds_run_suite("cache-mux-filters, tc", tests, sizeof tests / sizeof *tests);

@@ -239,6 +239,24 @@ START_TEST(max_pps_gives_fair_shares_and_still_holds_without_the_worker)
 	end();
 }
 
+START_TEST(a_limit_that_comes_later_gives_fair_shares_by_the_open_entries_and_ends_again)
+{
+	double n_passed[2];
+	begin();
+	put_vip(OTHER_VIP, (struct vip_limits){ 0 });
+	mux_cache_set_max_pps(cache, 10000);
+	flood(true, n_passed);
+	flood(true, n_passed);
+	ck_assert_double_eq_tol(n_passed[0], 8000, 100);
+	ck_assert_double_eq(n_passed[1], 2000);
+	mux_cache_set_max_pps(cache, 0);
+	flood(true, n_passed);
+	flood(true, n_passed);
+	flood(true, n_passed);
+	ck_assert(n_passed[0] == 18000 && !gate_is_policing(&mux_rig_gate));
+	end();
+}
+
 // ---- Many services and ports ----
 
 static const struct cache_totals *totals(void)
@@ -371,4 +389,5 @@ SUITE_MAIN("mux-load", the_default_cache_holds_as_many_services_as_a_site_may_ha
            traffic_at_its_limit_loses_nothing_even_with_the_shortest_burst,
            a_large_frame_pays_for_each_packet_and_a_punted_one_only_in_the_worker,
            max_pps_gives_fair_shares_and_still_holds_without_the_worker,
+           a_limit_that_comes_later_gives_fair_shares_by_the_open_entries_and_ends_again,
            each_cpu_counts_and_samples_by_itself_and_the_samples_show_each_clients_share)

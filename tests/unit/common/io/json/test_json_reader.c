@@ -154,8 +154,10 @@ START_TEST(a_node_configuration_is_checked_field_by_field)
 		{ "{\"name\":\"mux1\",\"address\":\"10.0.0.31/24\",\"uplink\":{}}", "uplink: must have either" },
 		{ "{\"name\":\"m\",\"address\":\"10.0.0.31/24\",\"uplink\":{\"device\":\"0:1.0\",\"zero_copy\":true}}",
 		  "uplink.zero_copy: needs an \"interface\"" },
-		{ "{\"name\":\"m\",\"address\":\"10.0.0.31/24\",\"uplink\":{\"interface\":\"e\",\"xdp\":true}}",
-		  "uplink.xdp: needs an uplink with \"shared\"" },
+		{ "{\"name\":\"m\",\"address\":\"10.0.0.31/24\",\"uplink\":{\"device\":\"0:1.0\",\"xdp\":true}}",
+		  "uplink.xdp: needs one \"interface\"" },
+		{ "{\"name\":\"m\",\"address\":\"10.0.0.31/24\",\"uplink\":{\"interface\":\"e\",\"vlan\":7,\"xdp\":true}}",
+		  "uplink.xdp: needs one \"interface\"" },
 		{ "{\"name\":\"m\",\"address\":\"10.0.0.31/"
 		  "24\",\"uplink\":{\"interface\":\"e\",\"shared\":true,\"zero_copy\":true}}",
 		  "uplink.zero_copy: needs an \"interface\"" },

@@ -273,10 +273,19 @@ START_TEST(a_pool_for_bgp_may_lie_anywhere)
 }
 END_TEST
 
-START_TEST(xdp_is_only_for_a_mux_on_a_shared_interface)
+START_TEST(xdp_is_only_for_a_mux_with_one_plain_link)
 {
 	begin();
-	must_refuse(SEGMENT "--xdp", "--xdp: ");
+	must_refuse(SEGMENT "--xdp", "--xdp: needs the role mux");
+	must_refuse(SEGMENT "--roles mux --xdp --vlan 7", "--xdp: needs one NIC");
+	must_refuse(NUMBERED "--roles mux --xdp", "--xdp: needs one NIC");
+	must_refuse(UNNUMBERED "--roles mux --xdp --uplink eth1", "--xdp: needs one NIC");
+	ck_assert_msg(make_plan(SITE_JOIN, SEGMENT "--roles mux --xdp") == 0, "%s", err.text);
+	json_t *dedicated = fabric_config(&request.fabric, JOIN_MUX);
+	json_t *wanted = json_pack("{s:s, s:b}", "interface", "eth1", "xdp", true);
+	ck_assert(json_equal(json_object_get(dedicated, "uplink"), wanted));
+	json_decref(dedicated);
+	json_decref(wanted);
 	ck_assert_int_eq(make_plan(SITE_INIT, "init --interface eth0 --roles manager,agent --xdp"), ERR_INVALID);
 	ck_assert_ptr_nonnull(strstr(err.text, "--xdp: "));
 	ck_assert_msg(make_plan(SITE_INIT, "init --interface eth0 --xdp") == 0, "%s", err.text);
@@ -286,9 +295,8 @@ START_TEST(xdp_is_only_for_a_mux_on_a_shared_interface)
 }
 END_TEST
 
-SUITE_MAIN("fabric", xdp_is_only_for_a_mux_on_a_shared_interface,
-           the_programs_accept_each_form_with_any_further_options, options_that_cannot_work_are_refused_by_name,
-           sixteen_peers_fit, unnumbered_links_need_no_peers,
+SUITE_MAIN("fabric", xdp_is_only_for_a_mux_with_one_plain_link, the_programs_accept_each_form_with_any_further_options,
+           options_that_cannot_work_are_refused_by_name, sixteen_peers_fit, unnumbered_links_need_no_peers,
            an_advertised_address_protects_a_nic_only_if_the_operator_needs_it, only_an_unused_bird_is_borrowed,
            a_member_changes_its_peers_but_not_its_place,
            the_program_runs_whenever_only_the_uplink_leads_to_the_managers, a_pool_for_bgp_may_lie_anywhere)
