@@ -40,6 +40,7 @@ ananta_pure_library(mux_core SOURCES
   core/path/own_traffic.c
   core/path/pin_intake.c
   core/path/pipeline.c
+  core/path/port_copies.c
   core/path/refusal.c
   core/path/relay.c
   core/path/side_frames.c

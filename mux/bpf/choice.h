@@ -1,6 +1,7 @@
 // Chooses a flow's DIP by the bucket table and the pins. It is the twin of mux/core/path/history_path.c.
 #pragma once
 
+#include "common/bpf/cache/mux_layout.h"
 #include "common/bpf/lib/buckets.h"
 #include "common/bpf/lib/flow_info.h"
 #include "mux/core/tables/bucket.h"
@@ -61,6 +62,24 @@ __noinline __u32 ref_of_dip(__u32 at, __u32 index)
 	if (head == NULL)
 		return 0;
 	return read_dip(&head->table, at + cache_dips_offset(head->table.n_buckets, head->table.is_narrow), index).ref;
+}
+
+// Returns the index of a flow's DIP in the table of a CACHE_BY_LEASE entry.
+static __always_inline __u32 lease_index_of(const struct cache_key *key)
+{
+	return (key->ports >> 24) / CACHE_LEASE_PORTS;
+}
+
+// Chooses a flow's tunnel destination by the leases at the arena slot `at`. Returns the reason to punt the packet, or
+// PUNT_NONE.
+static __always_inline enum punt_reason choose_lessee(__u32 at, const struct flow_info *info, bool is_ip6,
+                                                      struct tunnel_dst *dst)
+{
+	const union arena_slot *slot = find_arena_slot(at + cache_dips_offset(0, false) + lease_index_of(&info->key));
+	if (slot == NULL)
+		return PUNT_NO_ENTRY;
+	set_destination(dst, slot->dip.tunnel_dst);
+	return addr_is_ip6(&dst->to) == is_ip6 ? PUNT_NONE : PUNT_OTHER_FAMILY;
 }
 
 // Returns the table's number of buckets. The CPU predicts that the entry's hint `shift` is right, and so need not wait

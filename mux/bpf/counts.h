@@ -43,6 +43,20 @@ static __always_inline void count_denied(const struct cache_entry *e, __u32 n_pa
 	ADD_COUNT(ref, slot->counts.denied_bytes, n_bytes);
 }
 
+// Counts packets that an entry's port map has dropped.
+static __always_inline void count_refused(__u32 ref, __u32 n_packets, __u32 n_bytes, bool is_unleased, bool is_later)
+{
+	union arena_slot *slot = find_counters(ref, 0);
+	if (slot == NULL)
+		return;
+	ADD_COUNT(ref, slot->counts.denied, n_packets);
+	ADD_COUNT(ref, slot->counts.bytes, n_bytes);
+	if (is_later)
+		ADD_COUNT(ref, slot->counts.later_fragments, n_packets);
+	else if (is_unleased)
+		ADD_COUNT(ref, slot->counts.unleased, n_packets);
+}
+
 // Adds packets to the count `which`, an enum cache_limit_count, and dropped bytes to `denied_bytes`.
 // The result means nothing, but a global function must have one.
 __noinline int count_of_limits(__u32 ref, __u32 which, __u32 n_packets, __u32 n_dropped_bytes)

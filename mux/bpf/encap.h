@@ -9,6 +9,7 @@
 #include "mux/bpf/gateways.h"
 #include "mux/bpf/restarts.h"
 #include "mux/bpf/samples.h"
+#include "mux/bpf/strays.h"
 #include "mux/bpf/xdp_checksum.h"
 #include "mux/bpf/xdp_order.h"
 
@@ -17,6 +18,7 @@ enum encap_result {
 	DROPPED,
 	ENCAPSULATED, // the kernel must find its next hop
 	ADDRESSED, // encapsulated, and ready for the wire
+	STRAY, // only between the steps: the port map of its address entry decides
 };
 
 // The state of one packet while the cache handles it.
@@ -29,6 +31,7 @@ struct encap_context {
 	struct budget budget; // that entry's limits and counters, once its access list has allowed the packet
 	__u32 segment_bytes;
 	__u32 n_packets;
+	enum packet_kind kind;
 	enum punt_reason reason; // why the result is PUNTED, under tc
 };
 
@@ -56,6 +59,8 @@ static __always_inline enum punt_reason find_tunnel_dst(const struct cache_entry
 		set_destination(ret_dst, e->addr);
 		return PUNT_NONE;
 	}
+	if (e->bucket_shift == CACHE_BY_LEASE)
+		return choose_lessee(e->table, info, p->is_ip6, ret_dst);
 	if (e->earlier_table != 0 && stays_with_server(e->earlier_table, e->awaited, info, p->is_ip6)) {
 		set_destination(ret_dst, e->addr);
 		ret_dst->mark = mark_of_table(e->table); // a live agent must look for the connection at the stand-ins
@@ -87,34 +92,66 @@ static __always_inline enum punt_reason choose_tunnel(const struct cache_entry *
 	choose_source(&info->key, p->is_ip6, &ctx->tunnel);
 	if (!settings.is_dedicated)
 		return PUNT_NONE;
-	ctx->tunnel.gateway = find_gateway_of_flow(&info->key, p->is_ip6);
+	ctx->tunnel.gateway = find_gateway_of_flow(&info->key, p->is_ip6, e->bucket_shift == CACHE_TO_VM);
 	return ctx->tunnel.gateway != 0 ? PUNT_NONE : PUNT_NO_GATEWAY;
 }
 
-// Returns the place of the range entry for a flow's destination, or NO_PLACE.
-SUBPROGRAM int find_range_place(const struct cache_key *of_flow)
+// Returns the place of the mux's entry with these parts of its key, or NO_PLACE. It takes no pointer, so that Linux 5.10
+// checks it only once.
+__noinline int find_wide_place(__u64 dst_start, __u64 dst_end, __u32 ports, __u32 protocol)
 {
 	const struct cache_head *head = find_head();
-	if (of_flow == NULL || head == NULL)
+	const struct cache_key key = {
+		.dst = { dst_start, dst_end }, .ports = ports, .protocol = protocol, .action = CACHE_WRAP
+	};
+	if (head == NULL)
 		return NO_PLACE;
-	const struct cache_key key = cache_range_key(of_flow);
 	return find_place(&key, cache_hash(&key, head->seed));
 }
 
+// Returns the place of the range entry that carries a flow, or NO_PLACE.
+static __always_inline int find_range_place(const struct cache_key *k)
+{
+	const int place = find_wide_place(k->dst[0], k->dst[1], cache_range_key(k).ports, k->protocol);
+	const struct cache_entry *e = entry_at(place);
+	if (e != NULL && e->bucket_shift == CACHE_BY_LEASE && ref_of_dip(e->table, lease_index_of(k)) == 0)
+		return NO_PLACE;
+	return place;
+}
+
+// Returns the place of the entry for a packet's port, or else for its range, or else for its address, or NO_PLACE.
+static __always_inline int find_entry_place(const struct encap_context *ctx)
+{
+	const struct cache_key *k = &ctx->flow.key;
+	if (ctx->kind == KIND_FLOW) {
+		int place = find_port_place(k);
+		if (place == NO_PLACE)
+			place = find_range_place(k);
+		if (place != NO_PLACE)
+			return place;
+	}
+	return find_wide_place(k->dst[0], k->dst[1], CACHE_ADDRESS_MARK, k->protocol);
+}
+
 // Looks up a packet's entry, checks its client and chooses its tunnel, without changing the frame.
-// Returns ENCAPSULATED if the packet has its entry and its tunnel, and otherwise PUNTED or DROPPED.
+// Returns ENCAPSULATED if the packet has its entry and its tunnel, and otherwise PUNTED, DROPPED or STRAY.
 SUBPROGRAM enum encap_result decide_encap(struct encap_context *ctx)
 {
 	if (ctx == NULL)
 		return PUNTED;
-	ctx->place = find_port_place(&ctx->flow.key);
-	if (ctx->place == (__u32)NO_PLACE)
-		ctx->place = find_range_place(&ctx->flow.key);
+	ctx->place = find_entry_place(ctx);
 	const struct cache_entry *e = entry_at(ctx->place);
 	if (e == NULL || is_cache_expired_at(ctx->now_ns))
 		return punt(ctx, PUNT_NO_ENTRY);
 	if (is_on_punt_list(&ctx->packet))
 		return punt(ctx, PUNT_CLIENT);
+	if (e->key.ports == CACHE_ADDRESS_MARK) {
+		if (e->bucket_shift == CACHE_BY_PORT_MAP)
+			return STRAY;
+		if (ctx->kind == KIND_FLOW) // its port needs an entry of its own
+			return punt(ctx, PUNT_NO_ENTRY);
+		ctx->flow.key.ports = 0; // all fragments of a datagram take one tunnel
+	}
 	if (is_denied(e, &ctx->packet))
 		return deny(e, ctx);
 	ctx->budget = (struct budget){ e->limits, e->counters };
@@ -126,6 +163,61 @@ static __always_inline enum encap_result apply_limits(struct encap_context *ctx)
 {
 	if (budget_admits(&ctx->budget, &ctx->flow, ctx->n_packets, &ctx->reason))
 		return ctx->reason == PUNT_NONE ? ENCAPSULATED : PUNTED;
+	sample_packet(&ctx->flow.key, ctx->n_packets);
+	return DROPPED;
+}
+
+// ---- Strays ----
+
+// Returns true if no backend would get this stray. `map` is the head of the entry's port map.
+static __always_inline bool is_for_nobody(const struct encap_context *ctx, const struct cache_entry *e,
+                                          const struct cache_table *map)
+{
+	const struct packet *p = &ctx->packet;
+	if (ctx->kind == KIND_PING)
+		return true;
+	const bool follows_refused = ctx->kind != KIND_FLOW && follow_datagram(hash_datagram(p, e), ctx->kind, false);
+	if (p->fragment == LATER_FRAGMENT)
+		return follows_refused || (map->mark & PORT_MAP_IS_EMPTY) != 0;
+	return is_port_closed(e->table, bpf_ntohs(p->l4.dst_port));
+}
+
+// Returns true if the worker answers this stray while its budget lasts.
+static __always_inline bool wants_answer(const struct encap_context *ctx, const struct cache_table *map)
+{
+	if (ctx->kind != KIND_FLOW || (map->mark & PORT_MAP_REFUSES) == 0)
+		return ctx->kind == KIND_PING;
+	return ctx->packet.protocol == IPPROTO_UDP ||
+	       (ctx->flow.flags & (TCP_SYN | TCP_ACK | TCP_RST | TCP_FIN)) == TCP_SYN;
+}
+
+// Drops and counts a stray as the worker would, or punts it. Only tc pays for an answer, since it also gets the packets
+// that XDP punts.
+SUBPROGRAM enum encap_result refuse_stray(struct encap_context *ctx, int is_xdp)
+{
+	if (ctx == NULL)
+		return PUNTED;
+	const struct cache_entry *e = entry_at(ctx->place);
+	const union arena_slot *head = e != NULL ? find_arena_slot(e->table) : NULL;
+	if (head == NULL || !is_for_nobody(ctx, e, &head->table))
+		return punt(ctx, PUNT_NO_ENTRY);
+	const __u32 share = head->table.mark & PORT_MAP_SHARE;
+	if (wants_answer(ctx, &head->table) && has_answer(ctx->kind == KIND_PING, share, ctx->now_ns, false))
+		ctx->reason = PUNT_NO_ENTRY;
+	ctx->budget = (struct budget){ e->limits, e->counters };
+	if (ctx->budget.limits != 0 && apply_limits(ctx) == DROPPED)
+		return DROPPED;
+	if (ctx->reason != PUNT_NONE) {
+		if (ctx->reason == PUNT_NO_ENTRY && !is_xdp)
+			has_answer(ctx->kind == KIND_PING, share, ctx->now_ns, true);
+		return PUNTED;
+	}
+	if (ctx->kind == KIND_FIRST_FRAGMENT)
+		follow_datagram(hash_datagram(&ctx->packet, e), ctx->kind, true);
+	const bool may_be_leased =
+		(head->table.mark & PORT_MAP_HAS_SNAT) != 0 && bpf_ntohs(ctx->packet.l4.dst_port) >= CACHE_FIRST_LEASED_PORT;
+	count_refused(ctx->budget.counters, ctx->n_packets, bytes_of(&ctx->flow, ctx->n_packets), may_be_leased,
+	              ctx->packet.fragment == LATER_FRAGMENT);
 	sample_packet(&ctx->flow.key, ctx->n_packets);
 	return DROPPED;
 }
@@ -170,18 +262,35 @@ SUBPROGRAM enum encap_result encap_by_xdp(struct xdp_md *xdp, struct encap_conte
 	if (ctx == NULL)
 		return PUNTED;
 	const __u16 *mac = find_mac_for_xdp(ctx);
-	if (mac == NULL || !complete_checksum(xdp, &ctx->packet, &ctx->flow))
+	if (mac == NULL || (ctx->kind == KIND_FLOW && !complete_checksum(xdp, &ctx->packet, &ctx->flow)))
 		return PUNTED;
 	if (ctx->budget.limits != 0 && apply_limits(ctx) == DROPPED) // only now, or a packet that tc gets would pay twice
 		return DROPPED;
 	return encap_and_count(XDP_FRAME(xdp), ctx, mac);
 }
 
-// Encapsulates, drops or punts a packet by the flow cache. Call it after flow_info_init.
+// Initializes the packet's flow info. Returns false if no entry can decide such a packet.
+static __always_inline bool encap_context_init(struct encap_context *ctx)
+{
+	return flow_info_init(&ctx->flow, &ctx->packet, CACHE_WRAP) || portless_info_init(&ctx->flow, &ctx->packet);
+}
+
+// Checks a packet's headers, and notes its kind and size. Returns the reason to punt the packet, or PUNT_NONE.
+static __always_inline enum punt_reason measure_for_encap(struct frame f, struct encap_context *ctx)
+{
+	if (ctx->packet.fragment == WHOLE && has_ports(&ctx->packet)) {
+		ctx->kind = KIND_FLOW;
+		return measure_packet(f, &ctx->packet, ETH_BYTES, &ctx->flow);
+	}
+	ctx->kind = measure_stray(f, &ctx->packet, &ctx->flow);
+	return ctx->kind == KIND_FLOW ? PUNT_HEADER : PUNT_NONE;
+}
+
+// Encapsulates, drops or punts a packet by the flow cache. Call it after encap_context_init.
 // Only VIPs have entries, so the caller need not know whether the packet is for one.
 static __always_inline enum encap_result encap_by_cache(struct frame f, struct encap_context *ctx)
 {
-	ctx->reason = measure_packet(f, &ctx->packet, ETH_BYTES, &ctx->flow);
+	ctx->reason = measure_for_encap(f, ctx);
 	ctx->segment_bytes = segment_bytes(f);
 	ctx->n_packets = f.is_xdp ? 1 : packets_of(f.skb, &ctx->flow);
 	if (ctx->reason != PUNT_NONE)
@@ -191,6 +300,8 @@ static __always_inline enum encap_result encap_by_cache(struct frame f, struct e
 	ctx->place = NO_PLACE;
 	ctx->budget = (struct budget){ 0 };
 	enum encap_result result = decide_encap(ctx);
+	if (result == STRAY)
+		return ends_traceroute(f, &ctx->packet) ? punt(ctx, PUNT_NO_ENTRY) : refuse_stray(ctx, f.is_xdp);
 	if (!f.is_xdp && ctx->budget.limits != 0)
 		result = apply_limits(ctx);
 	if (result != ENCAPSULATED)

@@ -84,7 +84,7 @@ static __always_inline bool is_for_mux_alone(struct __sk_buff *skb, const struct
 static __always_inline int steer_packet(struct __sk_buff *skb, struct encap_context *ctx)
 {
 	struct packet *p = &ctx->packet;
-	if (skb->pkt_type != PACKET_HOST || !flow_info_init(&ctx->flow, p, CACHE_WRAP))
+	if (skb->pkt_type != PACKET_HOST || !encap_context_init(ctx))
 		return mux_takes(&p->dst) || mux_relays(skb, &p->dst) ? to_program(skb) : pass_to_machine(skb, p);
 	const enum encap_result result = encap_by_cache(TC_FRAME(skb), ctx);
 	if (result == PUNTED && !mux_takes(&p->dst))
@@ -93,7 +93,8 @@ static __always_inline int steer_packet(struct __sk_buff *skb, struct encap_cont
 	if (result == DROPPED)
 		return TC_ACT_SHOT;
 	if (result == PUNTED) {
-		stamp_punt_seq(skb, ctx->flow.hash, ctx->reason, PUNT_SEQ_FROM_WIRE);
+		if (has_ports(p) && p->fragment != LATER_FRAGMENT)
+			stamp_punt_seq(skb, ctx->flow.hash, p->fragment == WHOLE ? ctx->reason : PUNT_FRAGMENT, PUNT_SEQ_FROM_WIRE);
 		return to_program(skb);
 	}
 	skb->tc_index = SENT;
@@ -146,7 +147,7 @@ static __always_inline bool parse_for_xdp(struct frame f, struct packet *p)
 		return false;
 	if (e->type != bpf_htons(ETH_P_IP) && e->type != bpf_htons(ETH_P_IPV6))
 		return false;
-	if (!parse_packet(f, ETH_BYTES, e->type == bpf_htons(ETH_P_IPV6), p))
+	if (!parse_packet(f, ETH_BYTES, e->type == bpf_htons(ETH_P_IPV6), p) && !parse_fragment6(f, p))
 		return false;
 	return !is_own(&p->dst) && !is_overlap(&p->dst) && !is_impostor(&e->macs, &p->src);
 }
@@ -158,7 +159,7 @@ int ananta_xdp(struct xdp_md *xdp)
 	struct encap_context ctx;
 	if (!parse_for_xdp(XDP_FRAME(xdp), &ctx.packet))
 		return XDP_PASS;
-	if (!flow_info_init(&ctx.flow, &ctx.packet, CACHE_WRAP))
+	if (!encap_context_init(&ctx))
 		return XDP_PASS;
 	const enum encap_result result = encap_by_cache(XDP_FRAME(xdp), &ctx);
 	if (result == PUNTED) {

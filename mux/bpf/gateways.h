@@ -17,8 +17,9 @@ __noinline __u64 find_gateway(__u32 is_ip6, __u32 hash)
 	return g->macs[hash % n % CACHE_GATEWAYS];
 }
 
-// Returns the MAC address of a flow's gateway, as find_gateway does.
-static __always_inline __u64 find_gateway_of_flow(const struct cache_key *key, bool is_ip6)
+// Returns the MAC address of a flow's gateway, as find_gateway does. All packets between a client and a whole VIP
+// take one gateway.
+static __always_inline __u64 find_gateway_of_flow(const struct cache_key *key, bool is_ip6, bool is_to_vm)
 {
-	return find_gateway(is_ip6, (__u32)hash_flow(key, is_ip6, false));
+	return find_gateway(is_ip6, (__u32)hash_flow(key, is_ip6, is_to_vm));
 }

@@ -27,10 +27,11 @@ static __always_inline __u32 parity_of(__u64 bits)
 
 static __always_inline __u32 hash_for_source(const struct cache_sources *s, const struct cache_key *k, bool is_ip6)
 {
+	const uint64_t(*masks)[CACHE_KEY_WORDS] = k->ports != 0 ? s->masks[1] : s->masks[0];
 	__u32 hash = 0;
 #pragma unroll
 	for (int bit = 0; bit < CACHE_SOURCE_BITS; bit++) {
-		const uint64_t *m = s->masks[bit];
+		const uint64_t *m = masks[bit];
 		__u64 bits = (k->src[1] & m[1]) ^ (k->dst[1] & m[3]) ^ (k->ports & m[4]);
 		if (is_ip6)
 			bits ^= (k->src[0] & m[0]) ^ (k->dst[0] & m[2]);

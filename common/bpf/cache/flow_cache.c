@@ -14,6 +14,7 @@ enum {
 	CLOSED_SWEEPS = 2, // the sweeps until a closed entry is freed, since a filter may still be reading it
 	COUNT_BATCH = 32,
 	IDLE_SWEEPS = CACHE_IDLE_US / CACHE_SWEEP_US,
+	ADDRESS_IDLE_SWEEPS = CACHE_ADDRESS_IDLE_US / CACHE_SWEEP_US,
 };
 
 // The state of an entry that only the worker needs.
@@ -25,6 +26,7 @@ struct note {
 	bool is_rated; // n_packets has been read. A copy that the running sweep has made only seems to be quiet
 	bool is_closed;
 	bool is_volatile;
+	bool is_of_address;
 	bool has_packets; // the worker has seen packets since the last sweep
 	uint16_t n_quiet_sweeps; // since the last packet, or since it was closed
 	uint16_t owner;
@@ -234,6 +236,8 @@ static bool is_captured(const struct flow_cache *c, const struct cache_entry *e)
 	}
 	if (cache_key_is_range(&e->key) && (uint8_t)c->capture->port == (uint8_t)(e->key.ports >> 16))
 		found |= c->capture->conditions & CAPTURE_PORT;
+	if (cache_key_is_address(&e->key))
+		found |= c->capture->conditions & CAPTURE_PORT;
 	if (e->key.action == CACHE_UNWRAP || e->key.action == CACHE_SERVE) // the tunnel names the DIP
 		found |= c->capture->conditions & CAPTURE_DIP;
 	return found == c->capture->conditions;
@@ -331,6 +335,7 @@ static bool open_entry(struct flow_cache *c, const struct cache_dry_run *t, bool
 	for_each_block(c, &t->entry, cache_arena_hold);
 	c->notes[place] =
 		(struct note){ .counters = counters, .cookie = t->cookie, .is_volatile = t->is_volatile, .owner = owner };
+	c->notes[place].is_of_address = cache_key_is_address(&t->entry.key);
 	c->used[place / 64] |= 1ull << place % 64;
 	c->n_owned[owner]++;
 	c->totals.n_used++;
@@ -587,6 +592,14 @@ struct punt flow_cache_on_frame(struct flow_cache *c, uint8_t *frame, uint32_t n
 	return p;
 }
 
+// Scans reach all VIPs, so their entries leave the last eighth of the table to the ports in use.
+void flow_cache_on_stray(struct flow_cache *c, const struct cache_key *key)
+{
+	const struct cache_key of_address = cache_address_key(key);
+	if (c->totals.n_used < c->memory.n_sets * CACHE_WAYS / 8 * 7)
+		on_packet(c, &of_address, false);
+}
+
 void flow_cache_on_permit_used(struct flow_cache *c, uint64_t permit)
 {
 	if (permit != 0)
@@ -665,7 +678,7 @@ static void sweep_entry(struct flow_cache *c, uint32_t place)
 {
 	struct note *n = &c->notes[place];
 	const uint32_t n_packets = n->n_packets;
-	const bool is_busy = n_packets != 0 || n->has_packets;
+	const bool is_busy = n->is_of_address ? n_packets >= CACHE_HOT_PACKETS : n_packets != 0 || n->has_packets;
 	if (n->is_closed) {
 		if (++n->n_quiet_sweeps >= CLOSED_SWEEPS)
 			free_entry(c, place);
@@ -674,7 +687,7 @@ static void sweep_entry(struct flow_cache *c, uint32_t place)
 	n->n_packets = 0;
 	n->has_packets = false;
 	n->n_quiet_sweeps = is_busy ? 0 : n->n_quiet_sweeps + 1;
-	if (n->n_quiet_sweeps >= IDLE_SWEEPS)
+	if (n->n_quiet_sweeps >= (n->is_of_address ? ADDRESS_IDLE_SWEEPS : IDLE_SWEEPS))
 		close_entry(c, place);
 	else if (is_busy && n->is_volatile)
 		revalidate_entry(c, place);

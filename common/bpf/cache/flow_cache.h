@@ -17,6 +17,7 @@
 #define CACHE_HOT_PACKETS 8
 #define CACHE_SWEEP_US 200000u // between two readings of the filters' counts
 #define CACHE_IDLE_US 60000000u
+#define CACHE_ADDRESS_IDLE_US 2000000u // an address entry lasts this long without a sweep of CACHE_HOT_PACKETS
 #define CACHE_PUNT_SEQS_MAX 256u // punt sequence numbers that can wait for the end of a loop iteration
 #define CACHE_OWNERS 4096u // VIPs are hashed to this many shares of the table
 
@@ -100,6 +101,9 @@ struct punt {
 // Classifies a punted frame that the worker is about to process, and lets it count towards opening or closing an entry.
 // If the frame has a punt sequence number, this puts a MAC address back in its place.
 struct punt flow_cache_on_frame(struct flow_cache *c, uint8_t *frame, uint32_t n_bytes, enum cache_action action);
+
+// Lets a mux's packet count towards opening the address entry for its destination and protocol.
+void flow_cache_on_stray(struct flow_cache *c, const struct cache_key *key);
 
 // Marks the entry of this permit as not idle, after an agent's filters have carried packets by it. `permit` may be 0.
 void flow_cache_on_permit_used(struct flow_cache *c, uint64_t permit);

@@ -48,8 +48,16 @@ struct cache_counts {
 	uint64_t denied_bytes; // includes the bytes of packets above a limit
 	uint32_t packets;
 	uint32_t denied; // packets that the access list has denied
-	uint32_t with_history; // those of `packets` whose bucket had other owners
-	uint32_t pinned; // those of `with_history` that followed a pin
+	union {
+		struct {
+			uint32_t with_history; // those of `packets` whose bucket had other owners
+			uint32_t pinned; // those of `with_history` that followed a pin
+		};
+		struct { // An entry with a port map forwards nothing. It counts its drops in `denied` and `bytes`.
+			uint32_t unleased; // those of `denied` whose port a DIP could lease
+			uint32_t later_fragments; // those of `denied` without a port
+		};
+	};
 };
 
 // Counts of the packets that a mux's limits have dropped, and of the signs of real clients
@@ -83,7 +91,7 @@ struct cache_entry {
 	uint32_t counters; // their first slot, plus CACHE_PER_CPU if each CPU has its own. 0: the filters write `counts`
 	uint16_t mtu; // applies to the packet without its tunnel
 	uint8_t may_open; // the filters also carry packets that begin a flow
-	uint8_t bucket_shift; // a hint that the table has CACHE_BUCKETS_MIN << bucket_shift buckets
+	uint8_t bucket_shift; // a hint that the table has CACHE_BUCKETS_MIN << bucket_shift buckets, or a cache_mux_kind
 	// These are set while the agent of the server `addr` may be restarting: the bucket table from before, and the ref
 	// by which pins name that server's DIP.
 	uint32_t earlier_table;
@@ -314,7 +322,7 @@ struct cache_sources {
 	uint64_t first[2];
 	uint32_t n; // a power of two; 0: the mux uses its own address
 	uint32_t ttl;
-	uint64_t masks[CACHE_SOURCE_BITS][CACHE_KEY_WORDS];
+	uint64_t masks[2][CACHE_SOURCE_BITS][CACHE_KEY_WORDS]; // for packets without ports, and with them
 };
 
 // The gateways of one family that a mux on a dedicated uplink uses. Each MAC address is the low 48 bits of a word.
@@ -460,6 +468,22 @@ static inline struct cache_key cache_range_key(const struct cache_key *k)
 static inline bool cache_key_is_range(const struct cache_key *k)
 {
 	return k->action == CACHE_WRAP && (uint16_t)k->ports == CACHE_RANGE_MARK;
+}
+
+// A mux's *address entry* holds for the packets of one protocol to a VIP that no port entry carries: pings, fragments
+// and those to closed ports. Its key has CACHE_ADDRESS_MARK in the place of both ports.
+enum { CACHE_ADDRESS_MARK = 2 };
+
+static inline struct cache_key cache_address_key(const struct cache_key *k)
+{
+	struct cache_key key = cache_port_key(k);
+	key.ports = CACHE_ADDRESS_MARK;
+	return key;
+}
+
+static inline bool cache_key_is_address(const struct cache_key *k)
+{
+	return k->action == CACHE_WRAP && k->ports == CACHE_ADDRESS_MARK;
 }
 
 // A *permit* lets the filters carry one flow by a CACHE_SERVE entry. They keep it in the flow's record, and the

@@ -3,6 +3,32 @@
 
 #include "common/bpf/cache/layout.h"
 
+// The `bucket_shift` of an entry without a bucket table.
+enum cache_mux_kind {
+	CACHE_TO_VM = 64, // the VIP is a whole one, and `addr` is its VM
+	CACHE_BY_LEASE, // `table` has no buckets, and a DIP for each CACHE_LEASE_PORTS of the range. Ref 0: it is unleased
+	CACHE_BY_PORT_MAP, // `table` is a port map
+};
+
+enum { CACHE_FIRST_LEASED_PORT = 1024 };
+enum { CACHE_LEASE_PORTS = 8, CACHE_LEASES_PER_RANGE = CACHE_RANGE_PORTS / CACHE_LEASE_PORTS };
+
+// A *port map* says which ports of a VIP have an endpoint or a lease. In the arena, it takes the place of a narrow
+// table's owners. A range with both kinds of ports has a leaf, with one bit for each port.
+enum { PORTS_CLOSED, PORTS_USED, PORTS_FIRST_LEAF };
+struct cache_port_map {
+	uint8_t ranges[65536 / CACHE_RANGE_PORTS];
+	uint8_t leaves[256 - PORTS_FIRST_LEAF][CACHE_RANGE_PORTS / 8]; // the arena has only those in use
+};
+
+// The `mark` of a port map's table.
+enum {
+	PORT_MAP_SHARE = 0xff, // the VIP's share of the answers
+	PORT_MAP_REFUSES = 1 << 8, // the worker answers packets to closed ports
+	PORT_MAP_HAS_SNAT = 1 << 9,
+	PORT_MAP_IS_EMPTY = 1 << 10, // all ports are closed
+};
+
 enum { CACHE_SAMPLES = 256 };
 
 // The addresses of a packet that the filters have forwarded or dropped.

@@ -14,6 +14,17 @@ enum {
 	DUE_OF_MAX_PPS = (LIMIT_VIPS + 1) * DUES_PER_VIP,
 };
 
+// The twin of one of the worker's struct token_shares, by which the filters drop the packets that it would not answer.
+// Its times and prices are in nanoseconds.
+enum { ANSWER_SHARES = 32, REFUSED_DATAGRAMS = 4096 };
+struct answer_budget {
+	uint64_t own_price;
+	uint64_t rest_price;
+	uint64_t burst;
+	uint64_t rest;
+	uint64_t own[ANSWER_SHARES];
+};
+
 struct cache_budgets {
 	uint64_t batch_shift; // gives a CPU's batch from a burst
 	uint64_t max_pps_price; // 0: the mux has no max_pps
@@ -22,5 +33,8 @@ struct cache_budgets {
 	uint64_t shares_until;
 	uint64_t level; // as in fair_share.h
 	_Alignas(64) uint64_t dues[DUE_OF_MAX_PPS + 1];
+	_Alignas(64) struct answer_budget echo_replies;
+	_Alignas(64) struct answer_budget refusals;
+	_Alignas(64) uint32_t refused_datagrams[REFUSED_DATAGRAMS]; // tags of those whose first fragment was dropped
 	_Alignas(64) struct seen_syns syns;
 };

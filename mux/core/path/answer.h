@@ -6,14 +6,18 @@
 #include "mux/core/path/verdict.h"
 #include "mux/core/tables/tables.h"
 
+// Returns the hash by which a packet's VIP has its share of the answers. `dst6` is read only for IPv6.
+static inline uint64_t answer_hash(const struct mux_worker *w, const struct parsed *p, const uint8_t *dst6)
+{
+	const uint64_t seed = w->tables != NULL ? w->tables->hash.seed : 0;
+	return hash_mix64(p->is_ip6 ? hash_mix64(load64(dst6) ^ seed) ^ load64(dst6 + 8) : p->dst.value ^ seed);
+}
+
 // May this packet to a VIP be answered, by one of the worker's limits? What comes for one VIP does not use up what others have.
 static inline bool answer_is_due(struct mux_worker *w, struct token_shares *limit, const uint8_t *frame,
                                  const struct parsed *p)
 {
-	const uint64_t seed = w->tables != NULL ? w->tables->hash.seed : 0;
-	const uint8_t *dst6 = parsed_dst6(frame, p);
-	const uint64_t vip = p->is_ip6 ? hash_mix64(load64(dst6) ^ seed) ^ load64(dst6 + 8) : p->dst.value ^ seed;
-	return token_shares_take(limit, hash_mix64(vip), w->now);
+	return token_shares_take(limit, answer_hash(w, p, parsed_dst6(frame, p)), w->now);
 }
 
 // Turns the frame, an IPv4 packet as it came, into the error, which goes back to where it came from. It is dropped instead for

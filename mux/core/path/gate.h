@@ -77,7 +77,7 @@ static inline bool gate_is_open(const struct gate *g, const struct mux_tables *t
 enum drop_reason gate_ask(struct gate *g, struct mux_worker *w, const struct mux_tables *t, const uint8_t *frame,
                           uint32_t len);
 
-// The list that a TCP or UDP packet meets; NULL: there is none.
+// The list that a TCP or UDP packet meets; NULL: there is none. With protocol 0, it is that of the VIP's VM.
 const struct access_list *gate_find_list(const struct mux_tables *t, const struct parsed *p);
 
 // NULL: the VIP of this slot has none.

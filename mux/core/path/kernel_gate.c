@@ -10,6 +10,16 @@ _Static_assert(sizeof(struct vip_dues) == DUES_PER_VIP * sizeof(uint64_t) &&
                    offsetof(struct vip_dues, bits) == CACHE_OVER_BPS * sizeof(uint64_t),
                "the worker and the filters share the dues");
 _Static_assert(LIMIT_BURST_MS <= UINT16_MAX && LIMIT_VIP_WEIGHT <= UINT16_MAX, "they fit into struct cache_limits");
+_Static_assert(ANSWER_SHARES == TOKEN_SHARES, "the worker and the filters give a VIP the same share");
+
+static struct answer_budget make_answer_budget(uint64_t per_s, uint64_t burst)
+{
+	const uint64_t second_ns = 1000000000;
+	const uint64_t own_per_s = per_s / TOKEN_OWN_PART;
+	return (struct answer_budget){ .own_price = second_ns / own_per_s,
+		                           .rest_price = second_ns / (per_s - own_per_s),
+		                           .burst = second_ns * burst / per_s };
+}
 
 void kernel_gate_init(struct kernel_gate *k, struct gate *gate, const struct cache_memory *memory,
                       struct gate_clock clock)
@@ -20,6 +30,8 @@ void kernel_gate_init(struct kernel_gate *k, struct gate *gate, const struct cac
 	gate->syns = &b->syns;
 	gate->clock = clock;
 	gate->clock_offset_ns = memory->control->monotonic_offset_ns;
+	b->echo_replies = make_answer_budget(MUX_ECHO_RATE_PER_S, MUX_ECHO_RATE_PER_S);
+	b->refusals = make_answer_budget(MUX_REFUSAL_RATE_PER_S, MUX_REFUSALS_SAVED);
 	b->batch_shift = BUDGET_BATCHES_SHIFT;
 	for (uint32_t n = 1; n < memory->n_cpus; n *= 2)
 		b->batch_shift++;
@@ -68,13 +80,15 @@ static void add_demand(struct gate *g, const struct mux_tables *t, uint32_t slot
 	m->n += n_packets;
 }
 
-void kernel_gate_count(struct kernel_gate *k, struct mux_worker *w, uint32_t slot, const struct cache_traffic *traffic)
+void kernel_gate_count(struct kernel_gate *k, struct mux_worker *w, const struct cache_traffic *traffic,
+                       uint32_t n_admitted)
 {
 	static const uint32_t none[CACHE_LIMIT_COUNTS];
+	const uint32_t slot = traffic->cookie.flow;
 	const uint32_t *n = traffic->of_limits;
 	if (k->is_metering) {
 		k->gate->seen.n_offered += traffic->n_offered;
-		add_demand(k->gate, w->tables, slot, traffic->counts.packets + n[CACHE_OVER_SHARE]);
+		add_demand(k->gate, w->tables, slot, n_admitted + n[CACHE_OVER_SHARE]);
 	}
 	if (memcmp(n, none, sizeof none) == 0)
 		return;

@@ -30,7 +30,9 @@ bool kernel_gate_put_limits(const struct kernel_gate *k, const struct mux_tables
                             struct cache_dry_run *dry_run);
 
 // Adds the filters' counts for a VIP to the worker's drops and limit signs, and to the gate's demand.
-void kernel_gate_count(struct kernel_gate *k, struct mux_worker *w, uint32_t slot, const struct cache_traffic *traffic);
+// `n_admitted` of the packets have passed all limits.
+void kernel_gate_count(struct kernel_gate *k, struct mux_worker *w, const struct cache_traffic *traffic,
+                       uint32_t n_admitted);
 
 // Charges up to n of the worker's packets to max_pps, and returns how many it admits.
 uint32_t kernel_gate_admit(struct kernel_gate *k, uint32_t n);

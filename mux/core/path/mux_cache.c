@@ -4,8 +4,10 @@
 #include "common/model/history.h"
 #include "common/model/objects/machine.h"
 #include "mux/core/overload/kernel_samples.h"
+#include "mux/core/path/answer.h"
 #include "mux/core/path/encap_sources.h"
 #include "mux/core/path/kernel_gate.h"
+#include "mux/core/path/port_copies.h"
 #include "mux/core/path/snat_path.h"
 #include "mux/core/path/vip_ping.h"
 #include "mux/core/tables/family.h"
@@ -18,7 +20,7 @@ _Static_assert(1u << CACHE_SOURCE_BITS == ENCAP_SOURCES_MAX, "the filters can ch
 _Static_assert(CACHE_GATEWAYS == NEIGHBOR_MAX, "the filters can choose each gateway");
 
 // The traits of an entry. Its cookie's `flow` is the slot of its VIP.
-enum { IS_LEASED = 1 << 0, IS_WHOLE = 1 << 1, IS_AWAITING = 1 << 2, IS_IP6 = 1 << 3 };
+enum { IS_LEASED = 1 << 0, IS_WHOLE = 1 << 1, IS_AWAITING = 1 << 2, IS_IP6 = 1 << 3, HAS_PORT_MAP = 1 << 4 };
 
 struct mux_cache {
 	struct flow_cache *flows;
@@ -171,11 +173,55 @@ static enum punt_reason decide_single_dip(const struct mux_cache *c, struct cach
 	if (addr_ref_is_none(dip))
 		return PUNT_NO_ENDPOINT;
 	t->entry.may_open = true;
+	t->entry.bucket_shift = t->cookie.traits == IS_WHOLE ? CACHE_TO_VM : 0;
 	put_tunnel_dst(c->worker->tables, dip, t->entry.addr);
 	return cache_addr_is_ip6(t->entry.addr) == p->is_ip6 ? PUNT_NONE : PUNT_OTHER_FAMILY;
 }
 
-// Do all ports of the range that begins at this packet's belong to one endpoint, or all to the VIP's VM?
+// A range without an endpoint, of a VIP without a VM.
+static enum punt_reason decide_leases(const struct mux_cache *c, struct cache_dry_run *t, const struct vip_entry *vip,
+                                      const struct parsed *p)
+{
+	if (!port_copies_has_lease(vip, be16_to(p->dst_port)))
+		return PUNT_NO_ENDPOINT;
+	t->cookie.traits = IS_LEASED;
+	t->entry.may_open = true;
+	t->entry.bucket_shift = CACHE_BY_LEASE;
+	t->entry.table = port_copies_put_leases(t->arena, c->worker->tables, vip, be16_to(p->dst_port));
+	t->lacks_slots = t->entry.table == 0;
+	return t->lacks_slots ? PUNT_CACHE_FULL : PUNT_NONE;
+}
+
+// A whole VIP's VM gets the pings, and also the fragments unless the VIP has endpoints. Other VIPs have a port map.
+static enum punt_reason decide_address(const struct mux_cache *c, struct cache_dry_run *t, const struct vip_entry *vip,
+                                       const struct parsed *p)
+{
+	if (!addr_ref_is_none(vip->vm)) {
+		const bool is_for_vm = ip_protocol_is_icmp(p->protocol) || (vip->traits & VIP_HAS_ONLY_VM) != 0;
+		return is_for_vm ? decide_single_dip(c, t, vip, p) : PUNT_FRAGMENT;
+	}
+	const uint8_t share = answer_hash(c->worker, p, (const uint8_t *)t->entry.key.dst) % TOKEN_SHARES;
+	t->cookie.traits = vip->snat != NULL ? HAS_PORT_MAP | IS_LEASED : HAS_PORT_MAP;
+	t->entry.bucket_shift = CACHE_BY_PORT_MAP;
+	t->entry.table = port_copies_put_map(t->arena, c->worker->tables, vip, p->protocol, share);
+	t->lacks_slots = t->entry.table == 0;
+	return t->lacks_slots ? PUNT_CACHE_FULL : PUNT_NONE;
+}
+
+static enum punt_reason decide_destination(const struct mux_cache *c, struct cache_dry_run *t,
+                                           const struct vip_entry *vip, const struct parsed *p)
+{
+	if (cache_key_is_address(&t->entry.key))
+		return decide_address(c, t, vip, p);
+	const struct vip_entry *endpoint = vip_lookup(c->worker->tables, p->dst, p->dst_port, p->protocol);
+	if (endpoint != NULL)
+		return decide_endpoint(c, t, endpoint);
+	if (cache_key_is_range(&t->entry.key) && addr_ref_is_none(vip->vm))
+		return decide_leases(c, t, vip, p);
+	return decide_single_dip(c, t, vip, p);
+}
+
+// Do all ports of the range that begins at this packet's belong to one endpoint, or all to none?
 // The first range never does, since port 0 is Fastpath's.
 static bool is_range_uniform(const struct mux_tables *t, const struct vip_entry *vip, const struct parsed *p)
 {
@@ -184,8 +230,6 @@ static bool is_range_uniform(const struct mux_tables *t, const struct vip_entry 
 	if (p->dst_port == 0)
 		return false;
 	const struct vip_entry *endpoint = vip_lookup(t, p->dst, be16_from(first), p->protocol);
-	if (endpoint == NULL && addr_ref_is_none(vip->vm))
-		return false;
 	for (uint32_t i = 0; i < t->endpoints[vip->slot].n; i++) {
 		const struct endpoint_table *other = t->endpoints[vip->slot].items[i];
 		if (other->protocol == p->protocol && other->port > first && other->port <= last)
@@ -197,8 +241,11 @@ static bool is_range_uniform(const struct mux_tables *t, const struct vip_entry 
 // Copies the access list and the limits. False: there is no room.
 static bool put_policy(const struct mux_cache *c, struct cache_dry_run *t, const struct parsed *p)
 {
-	const struct access_list *list = gate_find_list(c->worker->tables, p);
-	const bool is_service = t->entry.table != 0 || (t->cookie.traits == IS_WHOLE && p->protocol == IP_PROTO_TCP);
+	const struct parsed of_address = { .dst = p->dst };
+	const bool is_address = cache_key_is_address(&t->entry.key);
+	const struct access_list *list = gate_find_list(c->worker->tables, is_address ? &of_address : p);
+	const bool is_endpoint = (t->cookie.traits & (IS_LEASED | IS_WHOLE | HAS_PORT_MAP)) == 0;
+	const bool is_service = is_endpoint || (t->cookie.traits == IS_WHOLE && p->protocol == IP_PROTO_TCP);
 	if (list != NULL && (t->entry.list = cache_arena_put_list(t->arena, list)) == 0)
 		return false;
 	return kernel_gate_put_limits(&c->gate, c->worker->tables, t->cookie.flow, is_service, t);
@@ -227,9 +274,7 @@ static enum punt_reason decide(void *user, struct cache_dry_run *t)
 	t->wants_counters = true;
 	t->cookie.flow = vip->slot;
 	t->cookie.vip = vip->prefix_bits != 0 ? vip->slot + 1u : 0;
-	const struct vip_entry *endpoint = vip_lookup(tables, p.dst, p.dst_port, p.protocol);
-	const enum punt_reason refusal =
-		endpoint != NULL ? decide_endpoint(c, t, endpoint) : decide_single_dip(c, t, vip, &p);
+	const enum punt_reason refusal = decide_destination(c, t, vip, &p);
 	if (refusal != PUNT_NONE)
 		return refusal;
 	t->lacks_slots = !put_policy(c, t, &p);
@@ -249,9 +294,28 @@ static void count_dropped(struct mux_cache *c, uint64_t n_denied, uint64_t n_lim
 	c->kernel_samples.n_packets += n_packets;
 }
 
-static void count(void *user, const struct cache_traffic *t)
+// The worker drops these packets behind its gate, so they count as the VIP's demand, and not among its refused ones.
+static void count_by_port_map(struct mux_cache *c, const struct cache_traffic *t)
 {
-	struct mux_cache *c = user;
+	struct mux_counters *counters = &c->worker->counters;
+	const struct cache_counts *n = &t->counts;
+	const enum drop_reason usual =
+		ip_protocol_is_icmp((uint8_t)t->key->protocol) ? DROP_RATE_LIMITED : DROP_NO_ENDPOINT;
+	counters->drops[usual] += n->denied - n->unleased - n->later_fragments;
+	counters->drops[DROP_SNAT_NO_LEASE] += n->unleased;
+	counters->drops[DROP_FRAGMENT] += n->later_fragments;
+	counters->cache_refused += n->denied;
+	counters->rx_packets += n->denied;
+	counters->rx_bytes += n->bytes + (uint64_t)n->denied * ETH_BYTES;
+	c->kernel_samples.n_packets += n->denied;
+	if (n->denied_bytes != 0)
+		c->worker->vips->refused[t->cookie.flow].bytes += n->denied_bytes;
+	count_dropped(c, 0, t->n_offered - n->denied, n->denied_bytes);
+	kernel_gate_count(&c->gate, c->worker, t, n->denied);
+}
+
+static void count_by_tunnel(struct mux_cache *c, const struct cache_traffic *t)
+{
 	struct mux_counters *counters = &c->worker->counters;
 	const struct cache_counts *n = &t->counts;
 	const uint16_t traits = t->cookie.traits;
@@ -280,18 +344,27 @@ static void count(void *user, const struct cache_traffic *t)
 	counters->pin_hits += n->pinned;
 	c->kernel_samples.n_packets += packets;
 	count_dropped(c, n->denied, t->n_offered - packets - n->denied, n->denied_bytes);
-	kernel_gate_count(&c->gate, c->worker, t->cookie.flow, t);
+	kernel_gate_count(&c->gate, c->worker, t, n->packets);
+}
+
+static void count(void *user, const struct cache_traffic *t)
+{
+	struct mux_cache *c = user;
+	if ((t->cookie.traits & HAS_PORT_MAP) != 0)
+		count_by_port_map(c, t);
+	else
+		count_by_tunnel(c, t);
 	if (c->punts != NULL)
 		c->punts->vips[t->cookie.flow].packets[PUNT_NONE] += t->n_offered;
 }
 
-static uint32_t hash_for_source(const uint64_t key[CACHE_KEY_WORDS], bool is_ip6)
+static uint32_t hash_for_source(const uint64_t key[CACHE_KEY_WORDS], bool is_ip6, bool has_ports)
 {
 	uint8_t header[IP6_BYTES];
 	memcpy(header + offsetof(struct ip6_header, src), key, 2 * IP6_ADDR_BYTES);
 	const uint32_t hash =
 		is_ip6 ? encap_sources_hash6(header) : encap_sources_hash_addrs4((be32)(key[1] >> 32), (be32)(key[3] >> 32));
-	return encap_sources_hash_ports(hash, (uint32_t)key[4]);
+	return has_ports ? encap_sources_hash_ports(hash, (uint32_t)key[4]) : hash;
 }
 
 // A CRC is linear, so its values for single bits say everything.
@@ -303,8 +376,11 @@ static void describe_sources(const struct encap_sources *s, bool is_ip6, struct 
 	for (uint32_t i = 0; i < 64 * CACHE_KEY_WORDS; i++) {
 		uint64_t key[CACHE_KEY_WORDS] = { 0 };
 		key[i / 64] = 1ull << i % 64;
-		for (uint32_t bit = 0; bit < CACHE_SOURCE_BITS; bit++)
-			ret_sources->masks[bit][i / 64] |= (hash_for_source(key, is_ip6) >> bit & 1) != 0 ? key[i / 64] : 0;
+		for (int has_ports = 0; has_ports < 2; has_ports++) {
+			const uint32_t hash = hash_for_source(key, is_ip6, has_ports);
+			for (uint32_t bit = 0; bit < CACHE_SOURCE_BITS; bit++)
+				ret_sources->masks[has_ports][bit][i / 64] |= (hash >> bit & 1) != 0 ? key[i / 64] : 0;
+		}
 	}
 }
 
@@ -359,11 +435,34 @@ void mux_cache_count_punts(struct mux_cache *c, struct mux_punts *punts)
 	c->punts = punts;
 }
 
-static const struct vip_entry *find_destination(const struct mux_tables *t, const struct capture_ends *packet)
+static struct cache_key key_of_destination(const struct capture_ends *packet)
 {
-	struct cache_key key = { 0 };
+	struct cache_key key = { .ports = (uint32_t)packet->dst_port << 16,
+		                     .protocol = packet->protocol,
+		                     .action = CACHE_WRAP };
 	memcpy(key.dst, packet->dst, sizeof key.dst);
-	return vip_lookup(t, packet_of(t, &key).dst, 0, 0);
+	return key;
+}
+
+static bool is_port_closed(const struct mux_tables *t, const struct vip_entry *vip, const struct parsed *p)
+{
+	if (!addr_ref_is_none(vip->vm) || !addr_ref_is_none(lessee_of(vip, p->dst_port)))
+		return false;
+	return vip_lookup(t, p->dst, p->dst_port, p->protocol) == NULL;
+}
+
+// Lets a ping, a fragment or a packet to a closed port count towards its address entry. Returns its punt reason.
+static enum punt_reason note_stray(struct mux_cache *c, const struct vip_entry *vip, const struct parsed *p,
+                                   const struct cache_key *key, enum punt_reason reason)
+{
+	const bool has_ports = p->protocol == IP_PROTO_TCP || p->protocol == IP_PROTO_UDP;
+	const bool is_closed = has_ports && reason != PUNT_FRAGMENT && is_port_closed(c->worker->tables, vip, p);
+	const bool is_fragment = p->protocol == IP_PROTO_UDP && reason == PUNT_FRAGMENT;
+	if (is_closed || is_fragment || p->protocol == (p->is_ip6 ? IP_PROTO_ICMP6 : IP_PROTO_ICMP))
+		flow_cache_on_stray(c->flows, key);
+	if (is_closed && reason == PUNT_NO_ENTRY && flow_cache_find(c->flows, key) != NULL) // an unleased part of a range
+		return PUNT_NO_ENDPOINT;
+	return reason;
 }
 
 static bool is_control(const struct mux_worker *w, const struct punt *p, const uint8_t *frame, uint32_t n_bytes)
@@ -384,12 +483,16 @@ void mux_cache_on_frame(struct mux_cache *c, uint8_t *frame, uint32_t n_bytes)
 	enum punt_reason reason = flow_cache_refine_by_port(c->flows, p.reason, &p.key);
 	if (reason != PUNT_NEIGHBOR && is_control(c->worker, &p, frame, n_bytes))
 		reason = PUNT_CONTROL;
+	if (!punt_is_overhead(reason) && tables != NULL) {
+		const struct cache_key key = key_of_destination(&p.headers.ends[0]);
+		const struct parsed packet = packet_of(tables, &key);
+		const struct vip_entry *vip = vip_lookup(tables, packet.dst, 0, 0);
+		if (vip != NULL) {
+			reason = note_stray(c, vip, &packet, &key, reason);
+			c->punts->vips[vip->slot].packets[reason]++;
+		}
+	}
 	c->punts->total.packets[reason]++;
-	if (punt_is_overhead(reason) || tables == NULL)
-		return;
-	const struct vip_entry *vip = find_destination(tables, &p.headers.ends[0]);
-	if (vip != NULL)
-		c->punts->vips[vip->slot].packets[reason]++;
 }
 
 bool mux_cache_has(const struct mux_cache *c, const struct explain_query *q)

@@ -1,6 +1,7 @@
 // What a mux contributes to the flow cache (common/bpf/cache/flow_cache.h): a port entry for each port in
 // use, and the counters of what the filters have carried. The entry of an endpoint has a copy of its bucket table, and
-// the filters read the worker's own pins. A leased port and a port of a whole VIP have one DIP.
+// the filters read the worker's own pins. A range of leased ports has a copy of its leases, and a port of a whole VIP
+// has one DIP. Address entries decide pings, fragments and packets to closed ports.
 // Threads: the worker.
 #pragma once
 

@@ -55,14 +55,24 @@ static void compare_carried(struct step *step, struct test_frame *out)
 	CHECK(rig.last.target.is_routed || memcmp(test_data(out), &RIG_GATEWAY_MAC, MAC_BYTES) == 0);
 }
 
+// A fragment without its first one waits at the mux.
+static uint64_t count_strays(const struct mux_counters *c)
+{
+	const uint64_t n_fragments = c->drops[DROP_FRAGMENT] + c->drops[DROP_FRAGMENT_OVERLAP] + c->fragments_held;
+	return c->drops[DROP_NO_ENDPOINT] + c->drops[DROP_SNAT_NO_LEASE] + n_fragments;
+}
+
 static void check_dropped(struct step *step)
 {
 	struct test_frame of_scalar = step->frame;
-	const uint64_t n_denied = mux->worker.counters.drops[DROP_ACCESS_DENIED];
+	const struct mux_counters before = mux->worker.counters;
 	(void)mux_rig_process(&of_scalar, mux);
-	if (mux->worker.counters.drops[DROP_ACCESS_DENIED] == n_denied)
-		rig_fail("only the filters deny", &step->frame);
-	REACHED("a frame that is denied");
+	if (mux->worker.counters.drops[DROP_ACCESS_DENIED] != before.drops[DROP_ACCESS_DENIED])
+		REACHED("a frame that is denied");
+	else if (count_strays(&mux->worker.counters) != count_strays(&before))
+		REACHED("a stray that is dropped");
+	else
+		rig_fail("only the filters drop", &step->frame);
 }
 
 static void run_frame(struct step *step)
@@ -151,6 +161,7 @@ static void reset_mux(void)
 	pins_init(&mux->pins, RIG_PINS, mux->pins.sets);
 	mux->pins.stamps = stamps;
 	mux->worker.spreads_sources = false;
+	mux->worker.now = mono_add_us(mux->worker.now, FRAGMENT_TIMEOUT_US);
 	rig_reset(&rig);
 	for (int i = FIRST_VIP; i < STEP_ADDRESSES; i++) {
 		rig_put(&rig, ADDRESS_SET_VIPS, site.addresses[i][0]);

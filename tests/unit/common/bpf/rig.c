@@ -116,7 +116,11 @@ void rig_warm(struct rig *r, struct test_frame frame)
 	struct ip_addr src, dst;
 	capture_read_headers(test_data(&frame), frame.len, &h);
 	rig_advance(r, 0);
-	if (!test_cache_warm(r->cache, frame, r->action))
+	const uint32_t n_open = flow_cache_totals(r->cache)->n_open;
+	if (r->warm_program != NULL)
+		r->warm_program(frame);
+	const bool has_program_opened = flow_cache_totals(r->cache)->n_open > n_open;
+	if (!test_cache_warm(r->cache, frame, r->action) && !has_program_opened)
 		return;
 	const struct capture_ends *e = capture_inner(&h);
 	memcpy(&src, e->src, sizeof src);
@@ -338,7 +342,9 @@ void rig_compare(struct rig *r, const struct test_frame *frame, rig_scalar_fn sc
                  struct rig_totals *totals)
 {
 	static const uint8_t flips[] = { 0x01, 0x02, 0x04, 0x10, 0x40, 0x80, 0xff };
-	if (flow_cache_totals(r->cache)->n_open == 0 || !rig_compare_one(r, *frame, scalar, user, totals))
+	if (flow_cache_totals(r->cache)->n_open == 0)
+		return;
+	if (!rig_compare_one(r, *frame, scalar, user, totals) && !(r->varies_drops && r->verdict == TC_ACT_SHOT))
 		return;
 	totals->n_flows++;
 	for (uint32_t i = 2 * MAC_BYTES; i < frame->len && i < MUTATED_BYTES; i++) {

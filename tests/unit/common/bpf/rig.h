@@ -31,9 +31,11 @@ struct rig {
 	struct native_filters *filters; // NULL: the kernel has them
 	struct native_machine machine;
 	struct flow_cache *cache; // the test's
+	void (*warm_program)(struct test_frame frame); // shows the program a frame that has warmed the cache. May be NULL
 	enum cache_action action;
 	bool is_encapsulated; // as in a native_frame, for the next frames
 	enum rig_path path; // likewise
+	bool varies_drops; // rig_compare also varies a frame that the filters drop
 	struct test_frame *completed; // the next frame has a partial checksum, and a NIC behind tc makes this of it
 	unsigned n_by_xdp; // frames that XDP has sent
 	// Of the last frame. Only the native build tells its target, its tc_index and its clones.

@@ -6,9 +6,12 @@
 #include "mux/core/path/encap_sources.h"
 #include "mux/core/path/gate.h"
 #include "tests/support/wall_builder.h"
+#include "tests/unit/common/bpf/memory.h"
 
 struct samples mux_rig_samples;
 struct gate mux_rig_gate;
+struct mux_punts mux_rig_punts;
+static struct mux_cache *started;
 static struct avoided avoided = { .dips = KEYED_ARRAY(struct avoided_dip, dip),
 	                              .reports = KEYED_ARRAY(struct backend_report, key) };
 
@@ -79,6 +82,17 @@ static uint64_t read_clock(const void *rig)
 	return ((const struct rig *)rig)->machine.now_ns;
 }
 
+// The filters stamp a first fragment, and the worker knows it by that.
+static void warm_mux(struct test_frame frame)
+{
+	struct parsed p;
+	const bool is_fragment = test_parse(test_data(&frame), frame.len, &p) == DROP_FRAGMENT;
+	for (int i = 0; i < CACHE_HOT_PACKETS; i++) {
+		struct test_frame punted = test_cache_ticket(frame, CACHE_WRAP, is_fragment ? PUNT_FRAGMENT : PUNT_NO_ENTRY);
+		mux_cache_on_frame(started, test_data(&punted), punted.len);
+	}
+}
+
 struct mux_cache *mux_rig_start(struct rig *r, struct fixture *f)
 {
 	if (mux_rig_gate.window == 0)
@@ -87,7 +101,10 @@ struct mux_cache *mux_rig_start(struct rig *r, struct fixture *f)
 	rig_clear(r);
 	struct mux_cache *cache = mux_cache_create(&r->filter_set.cache, &f->worker, &mux_rig_samples, &mux_rig_gate,
 	                                           (struct gate_clock){ read_clock, r });
+	mux_cache_count_punts(cache, &mux_rig_punts);
+	started = cache;
 	r->cache = mux_cache_flows(cache);
+	r->warm_program = warm_mux;
 	return cache;
 }
 

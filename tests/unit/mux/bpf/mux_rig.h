@@ -7,6 +7,7 @@
 
 extern struct samples mux_rig_samples;
 extern struct gate mux_rig_gate;
+extern struct mux_punts mux_rig_punts;
 
 // A mux without VIPs, which keeps its pins in the filters' memory.
 struct fixture *mux_rig_create(struct rig *r);

@@ -6,6 +6,7 @@
 #include "common/packet/checksum.h"
 #include "mux/core/path/encap_sources.h"
 #include "tests/golden/table.h"
+#include "tests/support/wall_builder.h"
 #include "tests/unit/common/bpf/builds.h"
 #include "tests/unit/mux/bpf/mux_rig.h"
 
@@ -291,6 +292,141 @@ START_TEST(a_partial_checksum_leaves_complete_at_any_length)
 	rig_unload(&rig);
 }
 
+// ---- Closed ports, leases, pings and fragments ----
+
+enum { WEB, WITH_SNAT, WHOLE, STRAY_VIPS };
+static const char *const stray_vips[2][STRAY_VIPS] = { { "203.0.113.1", "203.0.113.2", "203.0.113.3" },
+	                                                   { "2001:db8::1", "2001:db8::2", "2001:db8::3" } };
+
+static void add_stray_vips(bool is_ip6)
+{
+	const char *const *vips = stray_vips[is_ip6];
+	const char *dips[] = { is_ip6 ? "2001:db8:1::1" : "10.1.1.1", is_ip6 ? "2001:db8:1::2" : "10.1.1.2" };
+	struct vip_config *vip = test_empty_vip(vips[WEB]);
+	(void)test_add_endpoint(vip, IP_PROTO_TCP, 80, 0, dips[0], 80);
+	(void)test_add_endpoint(vip, IP_PROTO_TCP, 1020, 1700, dips[0], 0);
+	fixture_change(mux, test_put_valid_vip(vip));
+	vip = test_empty_vip(vips[WITH_SNAT]);
+	(void)test_add_endpoint(vip, IP_PROTO_UDP, 80, 0, dips[0], 80);
+	vip->snat_dips[vip->n_snat_dips++] = test_addr(dips[0]);
+	fixture_change(mux, test_put_valid_vip(vip));
+	for (uint16_t i = 0; i < 20; i++)
+		fixture_lease(mux, vips[WITH_SNAT], dips[i % 2], 1024 + 24 * i, 8);
+	struct endpoint lists = { 0 };
+	test_add_access(&lists, is_ip6 ? "2001:db8:c::4/126" : "198.51.100.4/30", false);
+	vip = test_empty_vip(vips[WHOLE]);
+	vip->vm = (struct vip_vm){ .dip = test_addr(dips[1]), .n_access = lists.n_access, .access = lists.access };
+	fixture_change(mux, test_put_valid_vip(vip));
+}
+
+static struct mux_cache *start_with_stray_vips(void)
+{
+	const struct ip_prefix sources[] = { { test_addr("10.0.4.0"), 28 }, { test_addr("2001:db8:4::"), 124 } };
+	load_filters();
+	mux = mux_rig_create(&rig);
+	encap_sources_init(&mux->worker.settings.encap_sources, sources, 2, mux->worker.settings.address, ENCAP_TTL_MAX);
+	mux->worker.spreads_sources = true;
+	add_stray_vips(false);
+	add_stray_vips(true);
+	return mux_rig_start(&rig, mux);
+}
+
+static struct test_frame fragment_of(const struct test_tuple *t, uint16_t piece)
+{
+	struct test_frame f = test_udp(t, NULL, 56);
+	test_set_fragment(&f, piece * 8, piece < 2);
+	return f;
+}
+
+static void compare_stray(struct test_frame frame)
+{
+	rig_warm(&rig, frame);
+	(void)rig_compare_one(&rig, frame, mux_rig_process, mux, &totals);
+}
+
+// The scalar path gets each frame that the filters decide, so each of its counters doubles when theirs are added.
+static void assert_counted_alike(struct mux_cache *cache)
+{
+	static struct vip_counters vips;
+	struct mux_counters of_scalar = mux->worker.counters;
+	const struct mux_counters *sum = &mux->worker.counters;
+	vips = mux->vips;
+	flow_cache_count(mux_cache_flows(cache));
+	for (int reason = 0; reason < DROP_REASON_COUNT; reason++)
+		ck_assert_msg(sum->drops[reason] == 2 * of_scalar.drops[reason], "drops for reason %d", reason);
+	ck_assert(sum->rx_packets == 2 * of_scalar.rx_packets && sum->forwarded_bytes == 2 * of_scalar.forwarded_bytes);
+	ck_assert(sum->snat_bytes == 2 * of_scalar.snat_bytes && sum->whole_packets == 2 * of_scalar.whole_packets);
+	for (uint32_t slot = 0; slot < 2 * STRAY_VIPS; slot++) {
+		ck_assert_uint_eq(mux->vips.endpoints[slot].bytes, 2 * vips.endpoints[slot].bytes);
+		ck_assert_uint_eq(mux->vips.snat[slot].packets, 2 * vips.snat[slot].packets);
+		ck_assert_uint_eq(mux->vips.refused[slot].bytes, 2 * vips.refused[slot].bytes);
+	}
+}
+
+START_TEST(the_filters_decide_and_count_strays_as_the_mux_does)
+{
+	static const uint16_t edges[] = { 0, 79, 80, 81, 1019, 1020, 1023, 1024, 1700, 1701, 65535 };
+	char client[32];
+	unsigned seed = test_seed();
+	rig_n_sets = 256;
+	struct mux_cache *cache = start_with_stray_vips();
+	for (unsigned i = 0; i < 3000; i++) {
+		const bool is_ip6 = pick(&seed, 2) == 0;
+		const unsigned vip = pick(&seed, STRAY_VIPS);
+		ck_assert(text_format(client, sizeof client, is_ip6 ? "2001:db8:c::%u" : "198.51.100.%u", 1 + pick(&seed, 20)));
+		struct test_tuple t = { client, stray_vips[is_ip6][vip], 40000, .dst_port = (uint16_t)pick(&seed, 2000) };
+		if (i % 3 == 0)
+			t.dst_port = edges[pick(&seed, sizeof edges / sizeof *edges)];
+		compare_stray(i % 2 == 0 ? test_udp(&t, NULL, i % 100) : test_tcp(&t, TCP_SYN, NULL, 0));
+		if (vip == WHOLE)
+			compare_stray(test_icmp(&t, is_ip6 ? ICMP6_ECHO : ICMP_ECHO, 0, 7, 1, NULL, i % 100));
+		for (uint16_t piece = 0; piece < 3; piece++)
+			compare_stray(fragment_of(&t, piece));
+	}
+	const struct mux_counters *c = &mux->worker.counters;
+	ck_assert(c->drops[DROP_NO_ENDPOINT] > 1000 && c->drops[DROP_SNAT_NO_LEASE] > 200 &&
+	          c->drops[DROP_FRAGMENT] > 3000);
+	ck_assert(c->drops[DROP_ACCESS_DENIED] > 200 && c->snat_packets > 30 && c->whole_packets > 3000);
+	const uint64_t rx_bytes = c->rx_bytes;
+	assert_counted_alike(cache);
+	ck_assert_uint_eq(c->rx_bytes, 2 * rx_bytes);
+	mux_cache_destroy(cache);
+	mux_rig_destroy(mux);
+	finish("strays", 0);
+}
+
+// A fragment without its first one waits at the mux, so only the drops of whole packets have the same reasons.
+START_TEST(the_filters_leave_each_unusual_stray_to_the_mux)
+{
+	struct mux_cache *cache = start_with_stray_vips();
+	rig.varies_drops = true;
+	for (unsigned i = 0; i < 2 * STRAY_VIPS; i++) {
+		const bool is_ip6 = i >= STRAY_VIPS;
+		const struct test_tuple t = { is_ip6 ? "2001:db8:c::1" : "198.51.100.1", stray_vips[is_ip6][i % STRAY_VIPS],
+			                          40000, 1032, .ttl = 3 };
+		const struct test_frame frames[] = {
+			test_udp(&t, NULL, 8), test_tcp(&t, TCP_SYN, NULL, 0),
+			fragment_of(&t, 0),    fragment_of(&t, 1),
+			fragment_of(&t, 2),    test_icmp(&t, is_ip6 ? ICMP6_ECHO : ICMP_ECHO, 0, 7, 1, NULL, 8)
+		};
+		for (size_t k = 0; k < sizeof frames / sizeof *frames; k++) {
+			rig_warm(&rig, frames[k]);
+			rig_compare(&rig, &frames[k], mux_rig_process, mux, &totals);
+		}
+	}
+	const uint64_t *drops = mux->worker.counters.drops;
+	for (int reason = 0; reason < DROP_REASON_COUNT; reason++) {
+		const bool is_of_datagram =
+			reason == DROP_FRAGMENT || reason == DROP_FRAGMENT_OVERLAP || reason == DROP_FRAGMENT_HOLD_FULL;
+		const bool is_of_port =
+			reason == DROP_NO_ENDPOINT || reason == DROP_SNAT_NO_LEASE || reason == DROP_ACCESS_DENIED;
+		ck_assert_msg(drops[reason] == 0 || is_of_datagram || is_of_port, "drops for reason %d", reason);
+	}
+	mux_cache_destroy(cache);
+	mux_rig_destroy(mux);
+	finish("varied strays", 28);
+}
+
 // ---- A dedicated uplink ----
 
 static void add_gateway(const char *addr, const struct mac *mac)
@@ -375,6 +511,8 @@ int main(void)
 		                           the_filters_and_the_mux_choose_one_outer_source_for_the_machines_own_packets,
 		                           a_connection_stays_with_a_silent_server_until_its_own_client_repeats_a_segment,
 		                           no_packet_overtakes_one_that_the_worker_has_and_the_lease_ends,
+		                           the_filters_decide_and_count_strays_as_the_mux_does,
+		                           the_filters_leave_each_unusual_stray_to_the_mux,
 		                           on_a_dedicated_uplink_each_flow_takes_the_workers_gateway,
 		                           on_a_dedicated_uplink_the_worker_gets_all_other_frames_and_answers_by_a_gateway,
 		                           a_partial_checksum_leaves_complete_at_any_length };

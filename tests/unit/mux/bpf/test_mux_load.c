@@ -366,6 +366,130 @@ START_TEST(ranges_and_whole_vips_need_few_entries_and_yield_to_a_new_endpoint_or
 	end();
 }
 
+// ---- Strays ----
+
+static struct test_frame ping(const char *vip)
+{
+	return test_icmp(&(struct test_tuple){ .src = CLIENT, .dst = vip }, ICMP_ECHO, 0, 7, 1, NULL, 8);
+}
+
+// Takes a frame through the filters, and through the worker if they punt it. Returns true if the filters drop it.
+static bool is_dropped_in_kernel(struct test_frame frame)
+{
+	memset(test_data(&frame), 0, MAC_BYTES);
+	// NOLINTNEXTLINE(clang-analyzer-core.CallAndMessage): it takes unnamed padding for a field
+	if (rig_filter(&rig, FILTER_INGRESS, &frame, (struct __sk_buff){ 0 }) == TC_ACT_SHOT)
+		return true;
+	ck_assert_uint_eq(rig.last.target.ifindex, RIG_PORT_PEER);
+	mux->worker.now = mono_from_us(rig.machine.now_ns / 1000);
+	mux_cache_on_frame(cache, test_data(&frame), frame.len);
+	flow_cache_on_sent(rig.cache);
+	(void)mux_rig_process(&frame, mux);
+	return false;
+}
+
+// Sends 100,000 copies in two seconds, and 100 pings to OTHER_VIP. Returns how many copies reach the worker.
+static uint32_t flood_with(struct test_frame frame)
+{
+	uint32_t n_punted = 0;
+	rig_put(&rig, ADDRESS_SET_VIPS, OTHER_VIP);
+	for (uint32_t i = 0; i < 100000; i++) {
+		rig_advance(&rig, 20);
+		rig.machine.cpu = i % 2;
+		n_punted += !is_dropped_in_kernel(frame);
+		ck_assert(i % 1000 != 0 || !is_dropped_in_kernel(ping(OTHER_VIP)));
+		mux_cache_update(cache);
+	}
+	sweep();
+	return n_punted;
+}
+
+START_TEST(the_worker_gets_only_the_pings_that_it_answers_and_another_vip_keeps_its_share)
+{
+	const struct mux_counters *c;
+	begin();
+	rig.path = RIG_XDP;
+	c = &mux->worker.counters;
+	put_vip(OTHER_VIP, (struct vip_limits){ 0 });
+	ck_assert_double_eq_tol(flood_with(ping(VIP)), 3 * MUX_ECHO_RATE_PER_S, 20);
+	ck_assert_double_eq_tol((double)c->icmp_echo_replies, 3 * MUX_ECHO_RATE_PER_S + 100, 20);
+	ck_assert_uint_eq(c->icmp_echo_replies + c->drops[DROP_RATE_LIMITED], 100100);
+	put_vip(VIP, (struct vip_limits){ .pps = 100 });
+	ck_assert_uint_lt(flood_with(ping(VIP)), 300);
+	ck_assert_uint_gt(c->cache_limited, 99700);
+	end();
+}
+
+START_TEST(the_worker_gets_only_the_packets_to_closed_ports_that_it_refuses)
+{
+	struct vip_config *vip = test_letters_vip(VIP, "a");
+	vip->refuses_other_ports = true;
+	begin();
+	put_vip(OTHER_VIP, (struct vip_limits){ 0 });
+	update_vip(vip);
+	const double n_answers = MUX_REFUSALS_SAVED + 2 * MUX_REFUSAL_RATE_PER_S;
+	ck_assert_double_eq_tol(flood_with(datagram(VIP, 53)), n_answers, 100);
+	ck_assert_double_eq_tol((double)mux->worker.counters.refused_no_endpoint, n_answers, 100);
+	ck_assert_uint_eq(mux->worker.counters.refused_no_endpoint + mux->worker.counters.drops[DROP_NO_ENDPOINT], 100000);
+	end();
+}
+
+static struct vip_config *vip_with_snat(void)
+{
+	struct vip_config *vip = test_empty_vip(VIP);
+	vip->snat_dips[vip->n_snat_dips++] = test_letter('a');
+	return vip;
+}
+
+START_TEST(a_scan_needs_one_entry_which_yields_to_a_lease_an_endpoint_or_a_capture_and_ends_with_the_scan)
+{
+	const struct capture_filter capture = { .conditions = CAPTURE_PORT, .port = be16_from(7) };
+	uint32_t n_punted = 0;
+	begin();
+	update_vip(vip_with_snat());
+	for (uint32_t port = 0; port <= UINT16_MAX; port++)
+		n_punted += !is_dropped_in_kernel(datagram(VIP, port));
+	ck_assert(n_punted == CACHE_HOT_PACKETS && totals()->n_open == 1);
+	fixture_lease(mux, VIP, "10.1.1.1", 2048, 8);
+	mux_cache_on_leases(cache);
+	ck_assert(!is_dropped_in_kernel(datagram(VIP, 2055)) && is_dropped_in_kernel(datagram(VIP, 2056)));
+	struct vip_config *vip = vip_with_snat();
+	(void)test_add_endpoint(vip, IP_PROTO_UDP, 53, 0, "10.1.1.3", 53);
+	update_vip(vip);
+	ck_assert(!is_dropped_in_kernel(datagram(VIP, 53)) && is_dropped_in_kernel(datagram(VIP, 54)));
+	for (uint32_t i = 0; i <= CACHE_ADDRESS_IDLE_US / CACHE_SWEEP_US + 1; i++)
+		sweep();
+	ck_assert_uint_eq(totals()->n_open, 0);
+	rig_warm(&rig, datagram(VIP, 7));
+	ck_assert(is_dropped_in_kernel(datagram(VIP, 7)));
+	flow_cache_begin_iteration(rig.cache, mono_from_us(rig.machine.now_ns / 1000), &capture);
+	mux_cache_on_change(cache, NULL, NULL);
+	ck_assert(!is_dropped_in_kernel(datagram(VIP, 7)));
+	end();
+}
+
+START_TEST(the_leases_of_256_ports_share_one_entry)
+{
+	enum { FIRST = 1024, N_PORTS = 4096 };
+	char dip[16];
+	begin();
+	update_vip(vip_with_snat());
+	for (uint32_t port = FIRST; port < FIRST + N_PORTS; port += 8) {
+		ck_assert(text_format(dip, sizeof dip, "10.1.1.%u", 1 + port / 8 % 100));
+		fixture_lease(mux, VIP, dip, (uint16_t)port, 8);
+	}
+	for (uint32_t port = FIRST; port < FIRST + N_PORTS; port++) {
+		if (port % CACHE_RANGE_PORTS == 0)
+			rig_warm(&rig, datagram(VIP, port));
+		ck_assert_msg(is_wrapped_alike(datagram(VIP, port)), "port %u", port);
+	}
+	ck_assert_uint_eq(totals()->n_open, N_PORTS / CACHE_RANGE_PORTS);
+	fixture_end_lease(mux, VIP, "10.1.1.29", FIRST, 8);
+	mux_cache_on_leases(cache);
+	ck_assert(!is_wrapped_alike(datagram(VIP, FIRST)) && is_wrapped_alike(datagram(VIP, FIRST + 8)));
+	end();
+}
+
 START_TEST(a_flow_that_is_faster_than_the_worker_returns_to_the_kernel)
 {
 	struct test_frame unusual = segment(CLIENT, VIP, TCP_ACK);
@@ -383,7 +507,10 @@ START_TEST(a_flow_that_is_faster_than_the_worker_returns_to_the_kernel)
 
 SUITE_MAIN("mux-load", the_default_cache_holds_as_many_services_as_a_site_may_have_vips,
            ranges_and_whole_vips_need_few_entries_and_yield_to_a_new_endpoint_or_a_capture,
-           a_flow_that_is_faster_than_the_worker_returns_to_the_kernel,
+           the_worker_gets_only_the_pings_that_it_answers_and_another_vip_keeps_its_share,
+           the_worker_gets_only_the_packets_to_closed_ports_that_it_refuses,
+           a_scan_needs_one_entry_which_yields_to_a_lease_an_endpoint_or_a_capture_and_ends_with_the_scan,
+           the_leases_of_256_ports_share_one_entry, a_flow_that_is_faster_than_the_worker_returns_to_the_kernel,
            two_cpus_and_the_worker_drop_and_count_exactly_as_one_gate_does,
            a_fast_limit_is_exact_and_fair_and_few_packets_write_its_due,
            traffic_at_its_limit_loses_nothing_even_with_the_shortest_burst,
