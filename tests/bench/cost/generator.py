@@ -6,6 +6,7 @@ import socket
 import struct
 import time
 from dataclasses import dataclass
+from typing import Callable
 
 from . import frames, threads
 from .family import PORT, Address
@@ -61,6 +62,7 @@ class Stream:
     n_vips: int = 1
     tunnel_source: Address | None = None
     cpu: int = threads.CPUS[0]
+    make_packet: Callable[[Address, Address], bytes] = frames.smallest_datagram
     frame_bytes: int = 0
     n_sent: int = 0
     n_awaited: int = 0
@@ -79,7 +81,7 @@ class Stream:
         """Resets the counts."""
         number = threads.CPUS.index(self.cpu)
         family = self.bed.family
-        packet = frames.smallest_datagram(family.clients[1 + number * self.n_flows], self.first_vip)
+        packet = self.make_packet(family.clients[1 + number * self.n_flows], self.first_vip)
         outer = frames.in_tunnel(self.tunnel_source, self.target.address, packet) if self.tunnel_source else packet
         frame = frames.ethernet(self.bed.client.mac, self.target.mac, outer)
         offsets = [len(frame) - len(packet) + at for at in OFFSETS[family.version]]

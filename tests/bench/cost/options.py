@@ -11,6 +11,7 @@ class Variant:
     name: str
     programs: pathlib.Path
     has_xdp: bool = False
+    has_own_nic: bool = False  # the mux of `join --uplink NIC --xdp`, which only the part `packets` measures
 
 
 @dataclass(frozen=True)

@@ -4,9 +4,9 @@ import functools
 import os
 import random
 from dataclasses import dataclass
-from typing import Iterator
+from typing import Callable, Iterator
 
-from . import generator, paths, peers, rounds, threads
+from . import frames, generator, paths, peers, rounds, threads
 from .cells import Cell
 from .family import Address, Family
 from .generator import Result, Stream
@@ -26,6 +26,7 @@ class Load:
     n_vips: int
     n_flows: int
     has_limit: bool = False
+    make_stray: Callable[[Address, Address], bytes] | None = None  # the muxes get these packets, and nftables the usual ones
 
 
 LOADS = {
@@ -33,6 +34,9 @@ LOADS = {
     "many-flows": Load(2, 1, 100_000),
     "limit": Load(3, 1, 1000, has_limit=True),
     "many-vips": Load(4, 5000, 100_000),
+    "ping": Load(1, 1, 1000, make_stray=frames.smallest_ping),
+    "closed-port": Load(1, 1, 1000, make_stray=frames.datagram_to_closed_port),
+    "fragment": Load(1, 1, 1000, make_stray=frames.first_fragment_to_closed_port),
 }
 
 
@@ -45,6 +49,13 @@ def send_turn(stream: Stream, n: int) -> int:
     stream.prepare()
     stream.send(n)
     return generator.wait_for_arrivals([stream])
+
+
+def send_strays(stream: Stream, n: int) -> int:
+    """The mux preempts the generator, so it has the packets when they are sent. Its counters confirm that later."""
+    stream.prepare()
+    stream.send(n)
+    return stream.n_awaited
 
 
 def measure(options: Options, family: Family) -> Iterator[Cell]:
@@ -68,7 +79,10 @@ def measure(options: Options, family: Family) -> Iterator[Cell]:
             for who, path in balancers.items():
                 result = Result.TRANSLATED if path.node is nat else Result.ENCAPSULATED
                 stream = Stream(bed, path.node, result, family.vips[load.first_vip], load.n_flows, load.n_vips)
+                send = send_turn
+                if load.make_stray and path.node is not nat:
+                    stream.make_packet, send, path = load.make_stray, send_strays, paths.refusing_mux(bed, path.node)
                 stream.prepare()
                 stream.send(max(load.n_flows, WARM_UP_PER_VIP * load.n_vips))
-                contenders.append(rounds.Contender(who, {"balancer": path}, functools.partial(send_turn, stream, options.scaled(PACKETS_PER_TURN))))
+                contenders.append(rounds.Contender(who, {"balancer": path}, functools.partial(send, stream, options.scaled(PACKETS_PER_TURN))))
             yield from rounds.measure(name, family.version, NANOSECONDS, contenders, options)

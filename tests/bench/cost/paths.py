@@ -56,13 +56,27 @@ def ipvs(node: Node) -> Path:
     return without_fallback(node, count_packets)
 
 
+def mux_counters(bed: Testbed, node: Node) -> dict[str, int]:
+    return bed.lab.control().ask("mux", "show", node.name)["counters"]
+
+
 def mux(bed: Testbed, node: Node, variant: Variant) -> Path:
     def count() -> Counts:
-        counters = bed.lab.control().ask("mux", "show", node.name)["counters"]
+        counters = mux_counters(bed, node)
         on_path = queue_counter(node, "xdp_(?:tx|redirect)") if variant.has_xdp else counters["cached_packets"]
         return Counts(counters["forwarded_packets"], on_path)
 
-    eventually(lambda: ("xdp" in node.describe_link("eth0")) == variant.has_xdp, f"the mux of the contender {variant.name} uses its hook")
+    if variant.has_own_nic and not variant.has_xdp:
+        with node.entered():
+            bed.bpf.attach_xdp("pass", node.link)
+    eventually(lambda: mux_counters(bed, node).get("xdp", 0) == variant.has_xdp, f"the mux of the contender {variant.name} uses its hook")
+    return Path(node, count, has_workers=True)
+
+
+def refusing_mux(bed: Testbed, node: Node) -> Path:
+    def count() -> Counts:
+        counters = mux_counters(bed, node)
+        return Counts(counters["rx_packets"], counters.get("cache_refused", 0))
     return Path(node, count, has_workers=True)
 
 

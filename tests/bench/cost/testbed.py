@@ -32,7 +32,9 @@ class MixedLab(lifecycle.Lab):
 
     def __init__(self, variants: list[Variant]) -> None:
         super().__init__(f"c{os.getpid()}")
-        self.variants = {f"server{i}": variant for i, variant in enumerate(variants, 1)}
+        numbers = {"mux": itertools.count(1), "server": itertools.count(1)}
+        kinds = ["mux" if variant.has_own_nic else "server" for variant in variants]
+        self.variants = {f"{kind}{next(numbers[kind])}": variant for kind, variant in zip(kinds, variants)}
 
     def start(self, node: topology.Node, program: str | None = None, binaries: str | None = None) -> None:
         if program in ("ananta-mux", "ananta-agent"):
@@ -40,7 +42,7 @@ class MixedLab(lifecycle.Lab):
             path = pathlib.Path(self.node_directory(node), f"{program.removeprefix('ananta-')}.json")
             config = json.loads(path.read_bytes())
             config.pop("max_flows", None)  # a lab's small tables would fit the CPU's cache
-            if variant.has_xdp and program == "ananta-mux":
+            if (variant.has_xdp or variant.has_own_nic) and program == "ananta-mux":
                 config["uplink"]["xdp"] = True
                 namespaces.receive_xdp(self.topo, node)
             path.write_text(json.dumps(config), encoding="utf-8")
@@ -74,12 +76,12 @@ class Testbed:
     def _adopt(self, name: str) -> Node:
         server = self.lab.node(name)
         node = Node(self.lab.prefix, name, server.address if self.family.version == 4 else server.address6)
-        for program in ("ananta-mux", "ananta-agent"):
+        for program in {"ananta-mux", "ananta-agent"}.intersection(server.programs):
             workers = threads.named("worker", f"/proc/{self.lab.process(server, program).pid()}/task")
             if not workers:
                 raise AssertionError(f"cannot find the worker of {program}")
             node.workers += workers
-        return self._route_to_clients(self._enlist(node))
+        return self._enlist(node) if server.kind == "mux" else self._route_to_clients(self._enlist(node))
 
     def _enlist(self, node: Node) -> Node:
         settings = " ".join(f"net.ipv4.conf.{link}.{key}=0" for link in ("all", "eth0") for key in ("rp_filter", "send_redirects"))
@@ -133,7 +135,8 @@ def testbed(options: Options, family: Family, servers: list[Variant]) -> Iterato
     with contextlib.ExitStack() as stack:
         bpf = stack.enter_context(contextlib.closing(BpfObject(options.programs.parent / "tests/bench/cost/testbed.bpf.o")))
         lab = MixedLab(servers)
-        sizes = topology.Sizes(managers=1, muxes=0, hosts=0, clients=0, servers=len(servers), gateway=False)
+        n_muxes = sum(variant.has_own_nic for variant in servers)
+        sizes = topology.Sizes(managers=1, muxes=n_muxes, hosts=0, clients=0, servers=len(servers) - n_muxes, gateway=False)
         lab.up(sizes, lifecycle.Options(timers="steady", big_mib=1), TIMEOUT_S, lambda _: None)
         stack.callback(lab.down)
         yield Testbed(lab, bpf, family, stack)

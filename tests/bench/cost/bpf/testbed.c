@@ -20,6 +20,7 @@ int switch_frame(struct __sk_buff *skb);
 int strip_skb(struct xdp_md *context);
 int generate(struct xdp_md *context);
 int sink(struct xdp_md *context);
+int pass(struct xdp_md *context);
 int echo(struct __sk_buff *skb);
 
 // ---- the switch (switch.py) ----
@@ -141,6 +142,12 @@ SEC("xdp") int sink(struct xdp_md *context)
 	}
 	s->n_arrived++;
 	return XDP_DROP;
+}
+
+// Takes the place of a mux's XDP hook, so that the mux falls back to tc.
+SEC("xdp") int pass(struct xdp_md *context)
+{
+	return XDP_PASS;
 }
 
 // ---- the echo server (scaling.py) ----
