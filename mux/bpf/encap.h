@@ -110,11 +110,12 @@ __noinline int find_wide_place(__u64 dst_start, __u64 dst_end, __u32 ports, __u3
 }
 
 // Returns the place of the range entry that carries a flow, or NO_PLACE.
-static __always_inline int find_range_place(const struct cache_key *k)
+__noinline int find_range_place(__u64 dst_start, __u64 dst_end, __u32 ports, __u32 protocol)
 {
-	const int place = find_wide_place(k->dst[0], k->dst[1], cache_range_key(k).ports, k->protocol);
+	const struct cache_key k = { .ports = ports };
+	const int place = find_wide_place(dst_start, dst_end, cache_range_key(&k).ports, protocol);
 	const struct cache_entry *e = entry_at(place);
-	if (e != NULL && e->bucket_shift == CACHE_BY_LEASE && ref_of_dip(e->table, lease_index_of(k)) == 0)
+	if (e != NULL && e->bucket_shift == CACHE_BY_LEASE && ref_of_dip(e->table, lease_index_of(&k)) == 0)
 		return NO_PLACE;
 	return place;
 }
@@ -126,7 +127,7 @@ static __always_inline int find_entry_place(const struct encap_context *ctx)
 	if (ctx->kind == KIND_FLOW) {
 		int place = find_port_place(k);
 		if (place == NO_PLACE)
-			place = find_range_place(k);
+			place = find_range_place(k->dst[0], k->dst[1], k->ports, k->protocol);
 		if (place != NO_PLACE)
 			return place;
 	}
@@ -146,8 +147,10 @@ SUBPROGRAM enum encap_result decide_encap(struct encap_context *ctx)
 	if (is_on_punt_list(&ctx->packet))
 		return punt(ctx, PUNT_CLIENT);
 	if (e->key.ports == CACHE_ADDRESS_MARK) {
-		if (e->bucket_shift == CACHE_BY_PORT_MAP)
+		if (e->bucket_shift == CACHE_BY_PORT_MAP) {
+			ctx->budget = (struct budget){ e->limits, e->counters };
 			return STRAY;
+		}
 		if (ctx->kind == KIND_FLOW) // its port needs an entry of its own
 			return punt(ctx, PUNT_NO_ENTRY);
 		ctx->flow.key.ports = 0; // all fragments of a datagram take one tunnel
@@ -167,57 +170,30 @@ static __always_inline enum encap_result apply_limits(struct encap_context *ctx)
 	return DROPPED;
 }
 
-// ---- Strays ----
-
-// Returns true if no backend would get this stray. `map` is the head of the entry's port map.
-static __always_inline bool is_for_nobody(const struct encap_context *ctx, const struct cache_entry *e,
-                                          const struct cache_table *map)
-{
-	const struct packet *p = &ctx->packet;
-	if (ctx->kind == KIND_PING)
-		return true;
-	const bool follows_refused = ctx->kind != KIND_FLOW && follow_datagram(hash_datagram(p, e), ctx->kind, false);
-	if (p->fragment == LATER_FRAGMENT)
-		return follows_refused || (map->mark & PORT_MAP_IS_EMPTY) != 0;
-	return is_port_closed(e->table, bpf_ntohs(p->l4.dst_port));
-}
-
-// Returns true if the worker answers this stray while its budget lasts.
-static __always_inline bool wants_answer(const struct encap_context *ctx, const struct cache_table *map)
-{
-	if (ctx->kind != KIND_FLOW || (map->mark & PORT_MAP_REFUSES) == 0)
-		return ctx->kind == KIND_PING;
-	return ctx->packet.protocol == IPPROTO_UDP ||
-	       (ctx->flow.flags & (TCP_SYN | TCP_ACK | TCP_RST | TCP_FIN)) == TCP_SYN;
-}
-
 // Drops and counts a stray as the worker would, or punts it. Only tc pays for an answer, since it also gets the packets
 // that XDP punts.
-SUBPROGRAM enum encap_result refuse_stray(struct encap_context *ctx, int is_xdp)
+SUBPROGRAM enum encap_result drop_stray(struct encap_context *ctx, int is_xdp)
 {
 	if (ctx == NULL)
 		return PUNTED;
-	const struct cache_entry *e = entry_at(ctx->place);
-	const union arena_slot *head = e != NULL ? find_arena_slot(e->table) : NULL;
-	if (head == NULL || !is_for_nobody(ctx, e, &head->table))
-		return punt(ctx, PUNT_NO_ENTRY);
-	const __u32 share = head->table.mark & PORT_MAP_SHARE;
-	if (wants_answer(ctx, &head->table) && has_answer(ctx->kind == KIND_PING, share, ctx->now_ns, false))
-		ctx->reason = PUNT_NO_ENTRY;
-	ctx->budget = (struct budget){ e->limits, e->counters };
+	const struct packet *p = &ctx->packet;
+	const bool is_plain_syn = (ctx->flow.flags & (TCP_SYN | TCP_ACK | TCP_RST | TCP_FIN)) == TCP_SYN;
+	const union stray s = { .place = ctx->place,
+		                    .port = bpf_ntohs(p->l4.dst_port),
+		                    .kind = ctx->kind,
+		                    .begins_flow = is_plain_syn || p->protocol == IPPROTO_UDP };
+	const __u64 datagram = hash_datagram(p);
+	const enum stray_verdict verdict = judge_stray(s.word, datagram, ctx->now_ns);
+	ctx->reason = verdict == STRAY_DROPPED ? PUNT_NONE : PUNT_NO_ENTRY;
+	if (verdict == STRAY_FOR_BACKEND && p->fragment != LATER_FRAGMENT) // it meets an access list before the limits
+		return PUNTED;
 	if (ctx->budget.limits != 0 && apply_limits(ctx) == DROPPED)
 		return DROPPED;
-	if (ctx->reason != PUNT_NONE) {
-		if (ctx->reason == PUNT_NO_ENTRY && !is_xdp)
-			has_answer(ctx->kind == KIND_PING, share, ctx->now_ns, true);
+	if (verdict == STRAY_ANSWERED && !is_xdp)
+		has_answer(s.word, ctx->now_ns, true);
+	if (ctx->reason != PUNT_NONE)
 		return PUNTED;
-	}
-	if (ctx->kind == KIND_FIRST_FRAGMENT)
-		follow_datagram(hash_datagram(&ctx->packet, e), ctx->kind, true);
-	const bool may_be_leased =
-		(head->table.mark & PORT_MAP_HAS_SNAT) != 0 && bpf_ntohs(ctx->packet.l4.dst_port) >= CACHE_FIRST_LEASED_PORT;
-	count_refused(ctx->budget.counters, ctx->n_packets, bytes_of(&ctx->flow, ctx->n_packets), may_be_leased,
-	              ctx->packet.fragment == LATER_FRAGMENT);
+	count_stray(s.word, datagram, ctx->n_packets, bytes_of(&ctx->flow, ctx->n_packets));
 	sample_packet(&ctx->flow.key, ctx->n_packets);
 	return DROPPED;
 }
@@ -301,7 +277,7 @@ static __always_inline enum encap_result encap_by_cache(struct frame f, struct e
 	ctx->budget = (struct budget){ 0 };
 	enum encap_result result = decide_encap(ctx);
 	if (result == STRAY)
-		return ends_traceroute(f, &ctx->packet) ? punt(ctx, PUNT_NO_ENTRY) : refuse_stray(ctx, f.is_xdp);
+		return ends_traceroute(f, &ctx->packet) ? punt(ctx, PUNT_NO_ENTRY) : drop_stray(ctx, f.is_xdp);
 	if (!f.is_xdp && ctx->budget.limits != 0)
 		result = apply_limits(ctx);
 	if (result != ENCAPSULATED)

@@ -5,9 +5,9 @@ import pathlib
 
 import test_overload
 from classes import lengthy
-from harness import LabTest, document, endpoint, eventually
+from harness import TOOLS, LabTest, document, endpoint, eventually
+from test_noticing import VMS, NoticingTest
 
-VMS = ["vm1-1", "vm2-1", "vm3-1"]
 SIZES = {"xdp": True}
 
 
@@ -20,6 +20,26 @@ class Floods(test_overload.Overload):
         counted = self.lab.counters("mux", "mux1")
         self.assertGreater(counted["xdp_packets"], 0)
         self.assertGreater(counted["cache_limited"], 0.9 * self.shed_by_mux1())
+
+
+@lengthy
+class Strays(NoticingTest):
+    sizes = SIZES
+
+    def count(self, name):
+        return sum(self.lab.counters("mux", mux).get(name, 0) for mux in self.lab.all_muxes())
+
+    def test_the_kernel_drops_floods_of_pings_closed_ports_and_fragments(self):
+        self.serve_udp()
+        for kind, reason in (("ping", "rate_limited"), ("syn", "no_endpoint"), ("fragments", "fragment")):
+            names = ("cache_refused", f"drop_{reason}")
+            before = {name: self.count(name) for name in names}
+            flood = self.lab.spawn("client1", "python3", f"{TOOLS}/flood.py", kind, f"{self.vip}:81", "--rate", 20000, "--seconds", 60)
+            self.assertEqual(flood.stdout.readline(), "ready\n")
+            eventually(lambda: all(self.count(name) > before[name] + 10000 for name in names), f"the filters drop the flood of {kind}")
+            self.assert_answers(self.lab.http(self.vip, 60), VMS, 60)
+            flood.terminate()
+            flood.communicate()
 
 
 @lengthy

@@ -66,7 +66,7 @@
 	X(vips_guarded, GAUGE, "VIPs with limits or access lists.") \
 	X(encap_sources, GAUGE, "Outer source addresses in use. 0 if the mux uses only its own address.") \
 	X(hosts_filtering_sources, GAUGE, "Hosts that the mux reaches, but not from its link-local sources.") \
-	X(xdp, GAUGE, "1 while the mux forwards by XDP on a shared uplink.") \
+	X(xdp, GAUGE, "1 while the mux forwards by XDP.") \
 	X(xdp_packets, COUNTER, "Cached packets that XDP forwarded. The tc filter forwarded the others.") \
 	X(host_probes_sent, COUNTER, "Path probes sent to hosts.") \
 	X(host_probes_answered, COUNTER, "Path probes that hosts answered.") \
