@@ -96,8 +96,8 @@ static __always_inline enum punt_reason choose_tunnel(const struct cache_entry *
 	return ctx->tunnel.gateway != 0 ? PUNT_NONE : PUNT_NO_GATEWAY;
 }
 
-// Returns the place of the mux's entry with these parts of its key, or NO_PLACE. It takes no pointer, so that Linux 5.10
-// checks it only once.
+// Returns the place of the mux's entry with these parts of its key, or NO_PLACE. It takes no pointer, so that
+// Linux 5.10 checks it only once.
 __noinline int find_wide_place(__u64 dst_start, __u64 dst_end, __u32 ports, __u32 protocol)
 {
 	const struct cache_head *head = find_head();
@@ -183,7 +183,7 @@ SUBPROGRAM enum encap_result drop_stray(struct encap_context *ctx, int is_xdp)
 		                    .kind = ctx->kind,
 		                    .begins_flow = is_plain_syn || p->protocol == IPPROTO_UDP };
 	const __u64 datagram = hash_datagram(p);
-	const enum stray_verdict verdict = judge_stray(s.word, datagram, ctx->now_ns);
+	const enum stray_verdict verdict = evaluate_stray(s.word, datagram, ctx->now_ns);
 	ctx->reason = verdict == STRAY_DROPPED ? PUNT_NONE : PUNT_NO_ENTRY;
 	if (verdict == STRAY_FOR_BACKEND && p->fragment != LATER_FRAGMENT) // it meets an access list before the limits
 		return PUNTED;

@@ -59,7 +59,7 @@ static __always_inline bool parse_fragment6(struct frame f, struct packet *p)
 	return true;
 }
 
-// Returns the kind of a UDP fragment with `n_bytes` of its datagram, or KIND_FLOW if only the worker can judge it.
+// Returns the kind of a UDP fragment with `n_bytes` of its datagram, or KIND_FLOW if only the worker can decide it.
 // `field` has the fragment's offset and flags. It takes no pointer, so that Linux 5.10 checks it only once.
 __noinline enum packet_kind classify_fragment(__u32 field, __u32 n_bytes, __u32 checksum, __u32 is_ip6)
 {
@@ -83,7 +83,7 @@ static __always_inline enum packet_kind measure_fragment(struct frame f, const s
 	return classify_fragment(bpf_ntohs(field), n_bytes, checksum, p->is_ip6);
 }
 
-// Checks the headers of a ping or a fragment, and fills in the rest of its flow info, as measure_packet does for others.
+// Checks the headers of a ping or a fragment, and fills in the rest of its flow info, as measure_packet does.
 // Returns its kind, or KIND_FLOW if the packet must be punted.
 static __always_inline enum packet_kind measure_stray(struct frame f, const struct packet *p, struct flow_info *info)
 {
@@ -188,7 +188,7 @@ __noinline int has_answer(__u64 word, __u64 now_ns, int pays)
 }
 
 // Returns what the worker would do with a stray that has passed the limits. `datagram` is the hash of a fragment's.
-__noinline enum stray_verdict judge_stray(__u64 word, __u64 datagram, __u64 now_ns)
+__noinline enum stray_verdict evaluate_stray(__u64 word, __u64 datagram, __u64 now_ns)
 {
 	const union stray s = { word };
 	const struct cache_entry *e = entry_at(s.place);

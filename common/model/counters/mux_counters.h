@@ -15,7 +15,7 @@
 	X(cached_packets, COUNTER, "Forwarded packets that the kernel carried by the flow cache of a shared uplink.") \
 	X(cache_denied, COUNTER, "Packets that the kernel dropped by an access list in the flow cache.") \
 	X(cache_limited, COUNTER, "Packets that the kernel dropped above a limit or a fair share.") \
-	X(cache_refused, COUNTER, "Packets to closed ports, their fragments, and pings above their rate that the kernel dropped.") \
+	X(cache_refused, COUNTER, "Excess pings and packets to closed ports that the kernel dropped.") \
 	X(cache_entries, GAUGE, "Entries in the flow cache: one for each port in use.") \
 	X(cache_full, COUNTER, "Times that a port found no room in the flow cache, and stayed with the worker.") \
 	X(snat_packets, COUNTER, "Packets to a leased port, encapsulated to its DIP.") \

@@ -68,7 +68,7 @@ json_t *kernel_share_make_of_node(const struct node_status *node)
 	for (uint32_t i = 0; i < node->n_counters; i++) {
 		const struct counter *c = &node->counters[i];
 		if (strcmp(c->name, "cached_packets") == 0 || strcmp(c->name, "cache_denied") == 0 ||
-		    strcmp(c->name, "cache_limited") == 0)
+		    strcmp(c->name, "cache_limited") == 0 || strcmp(c->name, "cache_refused") == 0)
 			s.counts.packets[PUNT_NONE] += c->value;
 		if (strcmp(c->name, "punts") != 0)
 			continue;

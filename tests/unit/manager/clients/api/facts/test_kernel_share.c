@@ -48,9 +48,10 @@ START_TEST(the_most_frequent_reasons_come_first_even_those_of_a_later_version)
 
 START_TEST(a_nodes_share_leaves_its_own_messages_out)
 {
-	struct counter counters[] = { { "cached_packets", 50, "" }, { "cache_denied", 900, "" },
-		                          { "cache_limited", 49, "" },  { "punts", 900, "control" },
-		                          { "punts", 900, "neighbor" }, { "punts", 1, "order" } };
+	struct counter counters[] = { { "cached_packets", 25, "" }, { "cache_denied", 25, "" },
+		                          { "cache_refused", 25, "" },  { "cache_limited", 25, "" },
+		                          { "punts", 900, "control" },  { "punts", 900, "neighbor" },
+		                          { "punts", 1, "order" } };
 	struct node_status node = { .counters = counters, .n_counters = 1 }; // as of 0.5.0
 	ck_assert_ptr_null(kernel_share_make_of_node(&node));
 	node.n_counters = sizeof counters / sizeof *counters;
