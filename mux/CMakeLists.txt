@@ -18,6 +18,7 @@ ananta_pure_library(mux_core SOURCES
   core/overload/heavy_sources.c
   core/overload/kernel_samples.c
   core/overload/limit_watch.c
+  core/overload/nic_limit.c
   core/overload/overload.c
   core/overload/talkers.c
   core/path/answer.c
@@ -39,6 +40,7 @@ ananta_pure_library(mux_core SOURCES
   core/path/own_traffic.c
   core/path/pin_intake.c
   core/path/pipeline.c
+  core/path/port_copies.c
   core/path/refusal.c
   core/path/relay.c
   core/path/side_frames.c

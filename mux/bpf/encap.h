@@ -6,8 +6,10 @@
 #include "common/bpf/lib/punt_seq.h"
 #include "mux/bpf/budget.h"
 #include "mux/bpf/counts.h"
+#include "mux/bpf/gateways.h"
 #include "mux/bpf/restarts.h"
 #include "mux/bpf/samples.h"
+#include "mux/bpf/strays.h"
 #include "mux/bpf/xdp_checksum.h"
 #include "mux/bpf/xdp_order.h"
 
@@ -16,6 +18,7 @@ enum encap_result {
 	DROPPED,
 	ENCAPSULATED, // the kernel must find its next hop
 	ADDRESSED, // encapsulated, and ready for the wire
+	STRAY, // only between the steps: the port map of its address entry decides
 };
 
 // The state of one packet while the cache handles it.
@@ -28,6 +31,7 @@ struct encap_context {
 	struct budget budget; // that entry's limits and counters, once its access list has allowed the packet
 	__u32 segment_bytes;
 	__u32 n_packets;
+	enum packet_kind kind;
 	enum punt_reason reason; // why the result is PUNTED, under tc
 };
 
@@ -55,6 +59,8 @@ static __always_inline enum punt_reason find_tunnel_dst(const struct cache_entry
 		set_destination(ret_dst, e->addr);
 		return PUNT_NONE;
 	}
+	if (e->bucket_shift == CACHE_BY_LEASE)
+		return choose_lessee(e->table, info, p->is_ip6, ret_dst);
 	if (e->earlier_table != 0 && stays_with_server(e->earlier_table, e->awaited, info, p->is_ip6)) {
 		set_destination(ret_dst, e->addr);
 		ret_dst->mark = mark_of_table(e->table); // a live agent must look for the connection at the stand-ins
@@ -84,33 +90,81 @@ static __always_inline enum punt_reason choose_tunnel(const struct cache_entry *
 	if (ctx->segment_bytes != 0 && !can_mark_large_frame(p, ctx->tunnel.dst.mark))
 		return PUNT_LARGE_FRAME;
 	choose_source(&info->key, p->is_ip6, &ctx->tunnel);
-	return PUNT_NONE;
+	if (!settings.is_dedicated)
+		return PUNT_NONE;
+	ctx->tunnel.gateway = find_gateway_of_flow(&info->key, p->is_ip6, e->bucket_shift == CACHE_TO_VM);
+	return ctx->tunnel.gateway != 0 ? PUNT_NONE : PUNT_NO_GATEWAY;
 }
 
-// Returns the place of the range entry for a flow's destination, or NO_PLACE.
-SUBPROGRAM int find_range_place(const struct cache_key *of_flow)
+// Returns the place of the port entry for a flow's destination, or NO_PLACE.
+SUBPROGRAM int find_port_place(const struct cache_key *of_flow)
 {
 	const struct cache_head *head = find_head();
 	if (of_flow == NULL || head == NULL)
 		return NO_PLACE;
-	const struct cache_key key = cache_range_key(of_flow);
+	const struct cache_key key = cache_port_key(of_flow);
 	return find_place(&key, cache_hash(&key, head->seed));
 }
 
+// Returns the place of the mux's entry with these parts of its key, or NO_PLACE. It takes no pointer, so that
+// Linux 5.10 checks it only once.
+__noinline int find_wide_place(__u64 dst_start, __u64 dst_end, __u32 ports, __u32 protocol)
+{
+	const struct cache_head *head = find_head();
+	const struct cache_key key = {
+		.dst = { dst_start, dst_end }, .ports = ports, .protocol = protocol, .action = CACHE_WRAP
+	};
+	if (head == NULL)
+		return NO_PLACE;
+	return find_place(&key, cache_hash(&key, head->seed));
+}
+
+// Returns the place of the range entry that carries a flow, or NO_PLACE.
+__noinline int find_range_place(__u64 dst_start, __u64 dst_end, __u32 ports, __u32 protocol)
+{
+	const struct cache_key k = { .ports = ports };
+	const int place = find_wide_place(dst_start, dst_end, cache_range_key(&k).ports, protocol);
+	const struct cache_entry *e = entry_at(place);
+	if (e != NULL && e->bucket_shift == CACHE_BY_LEASE && ref_of_dip(e->table, lease_index_of(&k)) == 0)
+		return NO_PLACE;
+	return place;
+}
+
+// Returns the place of the entry for a packet's port, or else for its range, or else for its address, or NO_PLACE.
+static __always_inline int find_entry_place(const struct encap_context *ctx)
+{
+	const struct cache_key *k = &ctx->flow.key;
+	if (ctx->kind == KIND_FLOW) {
+		int place = find_port_place(k);
+		if (place == NO_PLACE)
+			place = find_range_place(k->dst[0], k->dst[1], k->ports, k->protocol);
+		if (place != NO_PLACE)
+			return place;
+	}
+	return find_wide_place(k->dst[0], k->dst[1], CACHE_ADDRESS_MARK, k->protocol);
+}
+
 // Looks up a packet's entry, checks its client and chooses its tunnel, without changing the frame.
-// Returns ENCAPSULATED if the packet has its entry and its tunnel, and otherwise PUNTED or DROPPED.
+// Returns ENCAPSULATED if the packet has its entry and its tunnel, and otherwise PUNTED, DROPPED or STRAY.
 SUBPROGRAM enum encap_result decide_encap(struct encap_context *ctx)
 {
 	if (ctx == NULL)
 		return PUNTED;
-	ctx->place = find_port_place(&ctx->flow.key);
-	if (ctx->place == (__u32)NO_PLACE)
-		ctx->place = find_range_place(&ctx->flow.key);
+	ctx->place = find_entry_place(ctx);
 	const struct cache_entry *e = entry_at(ctx->place);
 	if (e == NULL || is_cache_expired_at(ctx->now_ns))
 		return punt(ctx, PUNT_NO_ENTRY);
 	if (is_on_punt_list(&ctx->packet))
 		return punt(ctx, PUNT_CLIENT);
+	if (e->key.ports == CACHE_ADDRESS_MARK) {
+		if (e->bucket_shift == CACHE_BY_PORT_MAP) {
+			ctx->budget = (struct budget){ e->limits, e->counters };
+			return STRAY;
+		}
+		if (ctx->kind == KIND_FLOW) // its port needs an entry of its own
+			return punt(ctx, PUNT_NO_ENTRY);
+		ctx->flow.key.ports = 0; // all fragments of a datagram take one tunnel
+	}
 	if (is_denied(e, &ctx->packet))
 		return deny(e, ctx);
 	ctx->budget = (struct budget){ e->limits, e->counters };
@@ -126,45 +180,103 @@ static __always_inline enum encap_result apply_limits(struct encap_context *ctx)
 	return DROPPED;
 }
 
+// Drops and counts a stray as the worker would, or punts it. Only tc pays for an answer, since it also gets the packets
+// that XDP punts.
+SUBPROGRAM enum encap_result drop_stray(struct encap_context *ctx, int is_xdp)
+{
+	if (ctx == NULL)
+		return PUNTED;
+	const struct packet *p = &ctx->packet;
+	const bool is_plain_syn = (ctx->flow.flags & (TCP_SYN | TCP_ACK | TCP_RST | TCP_FIN)) == TCP_SYN;
+	const union stray s = { .place = ctx->place,
+		                    .port = bpf_ntohs(p->l4.dst_port),
+		                    .kind = ctx->kind,
+		                    .begins_flow = is_plain_syn || p->protocol == IPPROTO_UDP };
+	const __u64 datagram = hash_datagram(p);
+	const enum stray_verdict verdict = evaluate_stray(s.word, datagram, ctx->now_ns);
+	ctx->reason = verdict == STRAY_DROPPED ? PUNT_NONE : PUNT_NO_ENTRY;
+	if (verdict == STRAY_FOR_BACKEND && p->fragment != LATER_FRAGMENT) // it meets an access list before the limits
+		return PUNTED;
+	if (ctx->budget.limits != 0 && apply_limits(ctx) == DROPPED)
+		return DROPPED;
+	if (verdict == STRAY_ANSWERED && !is_xdp)
+		has_answer(s.word, ctx->now_ns, true);
+	if (ctx->reason != PUNT_NONE)
+		return PUNTED;
+	count_stray(s.word, datagram, ctx->n_packets, bytes_of(&ctx->flow, ctx->n_packets));
+	sample_packet(&ctx->flow.key, ctx->n_packets);
+	return DROPPED;
+}
+
 // ---- Carrying it out ----
 
-// Encapsulates a packet, and counts and samples it. `hop` may be NULL under tc.
-static __always_inline enum encap_result encap_and_count(struct frame f, struct encap_context *ctx,
-                                                         const struct next_hop *hop)
+// Encapsulates a packet, and counts and samples it. `mac` is the next hop's, and may be NULL under tc.
+static __always_inline enum encap_result encap_and_count(struct frame f, struct encap_context *ctx, const __u16 *mac)
 {
 	const struct tunnel_dst *dst = &ctx->tunnel.dst;
-	if (!put_outer(f, &ctx->tunnel, ctx->packet.is_ip6, ctx->flow.total, hop != NULL ? hop->mac : NULL))
+	if (!put_outer(f, &ctx->tunnel, ctx->packet.is_ip6, ctx->flow.total, mac))
 		return punt(ctx, PUNT_KERNEL_ERROR);
 	count_forwarded(ctx->budget.counters, ctx->n_packets, bytes_of(&ctx->flow, ctx->n_packets), dst->had_others,
 	                dst->is_pinned);
 	sample_packet(&ctx->flow.key, ctx->n_packets);
-	return hop != NULL ? ADDRESSED : ENCAPSULATED;
+	return mac != NULL ? ADDRESSED : ENCAPSULATED;
 }
 
 SUBPROGRAM enum encap_result encap_by_tc(struct __sk_buff *skb, struct encap_context *ctx)
 {
 	if (ctx == NULL)
 		return PUNTED;
-	return encap_and_count(TC_FRAME(skb), ctx, recall_or_await_hop(skb, &ctx->tunnel, ctx->packet.is_ip6, ctx->now_ns));
+	const __u16 *mac = ctx->tunnel.gateway_mac;
+	if (!settings.is_dedicated) {
+		const struct next_hop *hop = recall_or_await_hop(skb, &ctx->tunnel, ctx->packet.is_ip6, ctx->now_ns);
+		mac = hop != NULL ? hop->mac : NULL;
+	}
+	return encap_and_count(TC_FRAME(skb), ctx, mac);
+}
+
+// Returns the MAC address to which XDP can send a packet without reordering its flow, or NULL if it must go to tc.
+static __always_inline const __u16 *find_mac_for_xdp(const struct encap_context *ctx)
+{
+	if (settings.is_dedicated)
+		return is_behind_passed(find_xdp_lane(&ctx->flow), &ctx->flow, ctx->now_ns) ? NULL : ctx->tunnel.gateway_mac;
+	const struct next_hop *hop = recall_hop_in_order(&ctx->flow, &ctx->tunnel, ctx->packet.is_ip6, ctx->now_ns);
+	return hop != NULL ? hop->mac : NULL;
 }
 
 SUBPROGRAM enum encap_result encap_by_xdp(struct xdp_md *xdp, struct encap_context *ctx)
 {
 	if (ctx == NULL)
 		return PUNTED;
-	const struct next_hop *hop = recall_hop_in_order(&ctx->flow, &ctx->tunnel, ctx->packet.is_ip6, ctx->now_ns);
-	if (hop == NULL || !complete_checksum(xdp, &ctx->packet, &ctx->flow))
+	const __u16 *mac = find_mac_for_xdp(ctx);
+	if (mac == NULL || (ctx->kind == KIND_FLOW && !complete_checksum(xdp, &ctx->packet, &ctx->flow)))
 		return PUNTED;
 	if (ctx->budget.limits != 0 && apply_limits(ctx) == DROPPED) // only now, or a packet that tc gets would pay twice
 		return DROPPED;
-	return encap_and_count(XDP_FRAME(xdp), ctx, hop);
+	return encap_and_count(XDP_FRAME(xdp), ctx, mac);
 }
 
-// Encapsulates, drops or punts a packet by the flow cache. Call it after flow_info_init.
+// Initializes the packet's flow info. Returns false if no entry can decide such a packet.
+static __always_inline bool encap_context_init(struct encap_context *ctx)
+{
+	return flow_info_init(&ctx->flow, &ctx->packet, CACHE_WRAP) || portless_info_init(&ctx->flow, &ctx->packet);
+}
+
+// Checks a packet's headers, and notes its kind and size. Returns the reason to punt the packet, or PUNT_NONE.
+static __always_inline enum punt_reason measure_for_encap(struct frame f, struct encap_context *ctx)
+{
+	if (ctx->packet.fragment == WHOLE && has_ports(&ctx->packet)) {
+		ctx->kind = KIND_FLOW;
+		return measure_packet(f, &ctx->packet, ETH_BYTES, &ctx->flow);
+	}
+	ctx->kind = measure_stray(f, &ctx->packet, &ctx->flow);
+	return ctx->kind == KIND_FLOW ? PUNT_HEADER : PUNT_NONE;
+}
+
+// Encapsulates, drops or punts a packet by the flow cache. Call it after encap_context_init.
 // Only VIPs have entries, so the caller need not know whether the packet is for one.
 static __always_inline enum encap_result encap_by_cache(struct frame f, struct encap_context *ctx)
 {
-	ctx->reason = measure_packet(f, &ctx->packet, ETH_BYTES, &ctx->flow);
+	ctx->reason = measure_for_encap(f, ctx);
 	ctx->segment_bytes = segment_bytes(f);
 	ctx->n_packets = f.is_xdp ? 1 : packets_of(f.skb, &ctx->flow);
 	if (ctx->reason != PUNT_NONE)
@@ -174,6 +286,8 @@ static __always_inline enum encap_result encap_by_cache(struct frame f, struct e
 	ctx->place = NO_PLACE;
 	ctx->budget = (struct budget){ 0 };
 	enum encap_result result = decide_encap(ctx);
+	if (result == STRAY)
+		return ends_traceroute(f, &ctx->packet) ? punt(ctx, PUNT_NO_ENTRY) : drop_stray(ctx, f.is_xdp);
 	if (!f.is_xdp && ctx->budget.limits != 0)
 		result = apply_limits(ctx);
 	if (result != ENCAPSULATED)

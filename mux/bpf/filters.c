@@ -1,4 +1,4 @@
-// The mux's filters on a shared uplink (docs/internals/shared-uplinks.md). Upgrades find programs and maps by name.
+// The mux's filters (docs/internals/shared-uplinks.md). Upgrades find programs and maps by name.
 #include "mux/bpf/link_neighbors.h"
 #include "mux/bpf/overlaps.h"
 #include "mux/bpf/encap.h"
@@ -48,6 +48,8 @@ static __always_inline bool is_arp_answer_to_machine(struct __sk_buff *skb)
 
 __noinline int receive_non_ip(struct __sk_buff *skb)
 {
+	if (settings.is_dedicated)
+		return NOT_OURS;
 	const int verdict = arp_ingress(skb, mux_takes);
 	if (verdict == NOT_OURS && is_arp_answer_to_machine(skb) && !concerns_program(skb, mux_takes))
 		copy_to_program(skb);
@@ -64,7 +66,7 @@ static __noinline int share_nd(struct __sk_buff *skb, const struct packet *p)
 
 static __always_inline int pass_to_machine(struct __sk_buff *skb, const struct packet *p)
 {
-	return is_nd(p) ? share_nd(skb, p) : NOT_OURS;
+	return is_nd(p) && !settings.is_dedicated ? share_nd(skb, p) : NOT_OURS;
 }
 
 // Returns true if only the mux gets this packet to a VIP whose address the machine has, too.
@@ -82,7 +84,7 @@ static __always_inline bool is_for_mux_alone(struct __sk_buff *skb, const struct
 static __always_inline int steer_packet(struct __sk_buff *skb, struct encap_context *ctx)
 {
 	struct packet *p = &ctx->packet;
-	if (skb->pkt_type != PACKET_HOST || !flow_info_init(&ctx->flow, p, CACHE_WRAP))
+	if (skb->pkt_type != PACKET_HOST || !encap_context_init(ctx))
 		return mux_takes(&p->dst) || mux_relays(skb, &p->dst) ? to_program(skb) : pass_to_machine(skb, p);
 	const enum encap_result result = encap_by_cache(TC_FRAME(skb), ctx);
 	if (result == PUNTED && !mux_takes(&p->dst))
@@ -91,7 +93,8 @@ static __always_inline int steer_packet(struct __sk_buff *skb, struct encap_cont
 	if (result == DROPPED)
 		return TC_ACT_SHOT;
 	if (result == PUNTED) {
-		stamp_punt_seq(skb, ctx->flow.hash, ctx->reason, PUNT_SEQ_FROM_WIRE);
+		if (has_ports(p) && p->fragment != LATER_FRAGMENT)
+			stamp_punt_seq(skb, ctx->flow.hash, p->fragment == WHOLE ? ctx->reason : PUNT_FRAGMENT, PUNT_SEQ_FROM_WIRE);
 		return to_program(skb);
 	}
 	skb->tc_index = SENT;
@@ -102,12 +105,10 @@ static __always_inline int steer_packet(struct __sk_buff *skb, struct encap_cont
 	return route_packet(skb, p);
 }
 
-SEC("tc")
-int ananta_ingress(struct __sk_buff *skb)
+static __always_inline int receive_frame(struct __sk_buff *skb)
 {
 	struct encap_context ctx;
 	struct packet *p = &ctx.packet;
-	note_activity(INGRESS);
 	forget_sending(skb);
 	if (is_delivered(skb)) {
 		skb->cb[0] = HANDED_OVER; // shows the agent's filter that this mux knows the value
@@ -126,6 +127,17 @@ int ananta_ingress(struct __sk_buff *skb)
 	return steer_packet(skb, &ctx);
 }
 
+// On a dedicated uplink, the mux also gets the frames that a shared one leaves to the machine.
+SEC("tc")
+int ananta_ingress(struct __sk_buff *skb)
+{
+	note_activity(INGRESS);
+	const int verdict = receive_frame(skb);
+	if (!settings.is_dedicated || verdict != NOT_OURS)
+		return verdict;
+	return is_for_others(skb) ? TC_ACT_SHOT : to_program(skb);
+}
+
 // Returns false if only tc can decide, since XDP knows nothing of VLANs, a bond's members or the machine's sockets.
 static __always_inline bool parse_for_xdp(struct frame f, struct packet *p)
 {
@@ -135,7 +147,7 @@ static __always_inline bool parse_for_xdp(struct frame f, struct packet *p)
 		return false;
 	if (e->type != bpf_htons(ETH_P_IP) && e->type != bpf_htons(ETH_P_IPV6))
 		return false;
-	if (!parse_packet(f, ETH_BYTES, e->type == bpf_htons(ETH_P_IPV6), p))
+	if (!parse_packet(f, ETH_BYTES, e->type == bpf_htons(ETH_P_IPV6), p) && !parse_fragment6(f, p))
 		return false;
 	return !is_own(&p->dst) && !is_overlap(&p->dst) && !is_impostor(&e->macs, &p->src);
 }
@@ -147,7 +159,7 @@ int ananta_xdp(struct xdp_md *xdp)
 	struct encap_context ctx;
 	if (!parse_for_xdp(XDP_FRAME(xdp), &ctx.packet))
 		return XDP_PASS;
-	if (!flow_info_init(&ctx.flow, &ctx.packet, CACHE_WRAP))
+	if (!encap_context_init(&ctx))
 		return XDP_PASS;
 	const enum encap_result result = encap_by_cache(XDP_FRAME(xdp), &ctx);
 	if (result == PUNTED) {
@@ -170,6 +182,8 @@ int ananta_egress(struct __sk_buff *skb)
 {
 	struct ethernet spare;
 	note_activity(EGRESS);
+	if (settings.is_dedicated)
+		return NOT_OURS;
 	if (is_delivered(skb)) // the machine forwards it
 		skb->tc_index = 0;
 	const struct ethernet *e = HEADER(TC_FRAME(skb), 0, &spare);
@@ -263,6 +277,21 @@ int ananta_other_out(struct __sk_buff *skb)
 
 // ---- The mux's uplink ----
 
+// The worker has addressed its frames, except for the answers to packets whose source MAC a punt sequence number has
+// replaced. Those leave by a gateway.
+static __always_inline int send_on_dedicated(struct __sk_buff *skb, const struct packet *p)
+{
+	struct ethernet e;
+	const struct ethernet routed = from_next_hop();
+	if (LOAD(skb, 0, &e) && mac_equal(e.dst, routed.src)) {
+		const __u64 gateway = find_gateway(p->is_ip6, bpf_ntohl(p->dst.words[3]));
+		if (gateway == 0)
+			return TC_ACT_SHOT;
+		bpf_skb_store_bytes(skb, 0, &gateway, MAC_BYTES, 0);
+	}
+	return (int)bpf_redirect(settings.uplink, 0);
+}
+
 // The filter of an agent on this machine may take the mux's packets, except those that it would mistake for the
 // machine's own.
 SEC("tc")
@@ -270,6 +299,8 @@ int ananta_send(struct __sk_buff *skb)
 {
 	struct packet p = { 0 };
 	const bool is_ip = parse_frame(skb, &p);
+	if (settings.is_dedicated)
+		return send_on_dedicated(skb, &p);
 	if (has_link_tag(skb))
 		return send_on_link(skb, !is_ip || is_advertisement(&p));
 	const bool is_final = !is_ip || is_source(&p.src);

@@ -10,6 +10,10 @@ struct tunnel {
 	__u32 source_number; // counts the outer sources from 1; 0: the machine's address
 	__u16 tos;
 	__u16 ttl;
+	union { // only on a dedicated uplink
+		__u64 gateway;
+		__u16 gateway_mac[3];
+	};
 };
 
 // Returns the parity of 64 bits. The product adds up the parities of all nibbles.
@@ -23,10 +27,11 @@ static __always_inline __u32 parity_of(__u64 bits)
 
 static __always_inline __u32 hash_for_source(const struct cache_sources *s, const struct cache_key *k, bool is_ip6)
 {
+	const uint64_t(*masks)[CACHE_KEY_WORDS] = k->ports != 0 ? s->masks[1] : s->masks[0];
 	__u32 hash = 0;
 #pragma unroll
 	for (int bit = 0; bit < CACHE_SOURCE_BITS; bit++) {
-		const uint64_t *m = s->masks[bit];
+		const uint64_t *m = masks[bit];
 		__u64 bits = (k->src[1] & m[1]) ^ (k->dst[1] & m[3]) ^ (k->ports & m[4]);
 		if (is_ip6)
 			bits ^= (k->src[0] & m[0]) ^ (k->dst[0] & m[2]);

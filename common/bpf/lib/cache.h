@@ -170,16 +170,6 @@ static __always_inline int find_place(const struct cache_key *key, __u64 hash)
 	return e != NULL && cache_key_equal(&e->key, key) ? place : NO_PLACE;
 }
 
-// Returns the place of the port entry for a flow's destination, or NO_PLACE.
-SUBPROGRAM int find_port_place(const struct cache_key *of_flow)
-{
-	const struct cache_head *head = find_head();
-	if (of_flow == NULL || head == NULL)
-		return NO_PLACE;
-	const struct cache_key key = cache_port_key(of_flow);
-	return find_place(&key, cache_hash(&key, head->seed));
-}
-
 // Returns true if the cache's deadline has passed, after which no entry is valid. A running worker keeps the deadline
 // ahead.
 static __always_inline bool is_cache_expired_at(__u64 now_ns)

@@ -15,6 +15,7 @@
 	X(cached_packets, COUNTER, "Forwarded packets that the kernel carried by the flow cache of a shared uplink.") \
 	X(cache_denied, COUNTER, "Packets that the kernel dropped by an access list in the flow cache.") \
 	X(cache_limited, COUNTER, "Packets that the kernel dropped above a limit or a fair share.") \
+	X(cache_refused, COUNTER, "Excess pings and packets to closed ports that the kernel dropped.") \
 	X(cache_entries, GAUGE, "Entries in the flow cache: one for each port in use.") \
 	X(cache_full, COUNTER, "Times that a port found no room in the flow cache, and stayed with the worker.") \
 	X(snat_packets, COUNTER, "Packets to a leased port, encapsulated to its DIP.") \
@@ -65,7 +66,7 @@
 	X(vips_guarded, GAUGE, "VIPs with limits or access lists.") \
 	X(encap_sources, GAUGE, "Outer source addresses in use. 0 if the mux uses only its own address.") \
 	X(hosts_filtering_sources, GAUGE, "Hosts that the mux reaches, but not from its link-local sources.") \
-	X(xdp, GAUGE, "1 while the mux forwards by XDP on a shared uplink.") \
+	X(xdp, GAUGE, "1 while the mux forwards by XDP.") \
 	X(xdp_packets, COUNTER, "Cached packets that XDP forwarded. The tc filter forwarded the others.") \
 	X(host_probes_sent, COUNTER, "Path probes sent to hosts.") \
 	X(host_probes_answered, COUNTER, "Path probes that hosts answered.") \

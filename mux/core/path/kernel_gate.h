@@ -21,13 +21,18 @@ struct kernel_gate {
 void kernel_gate_init(struct kernel_gate *k, struct gate *gate, const struct cache_memory *memory,
                       struct gate_clock clock);
 
+// Changes max_pps for the gate and the filters. 0 removes the limit.
+void kernel_gate_set_max_pps(struct kernel_gate *k, uint64_t max_pps);
+
 // Gives the dry run's cache entry the limits of the VIP in this slot, if it needs any. Returns false if there is no
 // room for them.
 bool kernel_gate_put_limits(const struct kernel_gate *k, const struct mux_tables *t, uint32_t slot, bool is_service,
                             struct cache_dry_run *dry_run);
 
 // Adds the filters' counts for a VIP to the worker's drops and limit signs, and to the gate's demand.
-void kernel_gate_count(struct kernel_gate *k, struct mux_worker *w, uint32_t slot, const struct cache_traffic *traffic);
+// `n_admitted` of the packets have passed all limits.
+void kernel_gate_count(struct kernel_gate *k, struct mux_worker *w, const struct cache_traffic *traffic,
+                       uint32_t n_admitted);
 
 // Charges up to n of the worker's packets to max_pps, and returns how many it admits.
 uint32_t kernel_gate_admit(struct kernel_gate *k, uint32_t n);

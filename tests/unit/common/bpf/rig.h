@@ -32,10 +32,12 @@ struct rig {
 	struct native_filters *filters; // NULL: the kernel has them
 	struct native_machine machine;
 	struct flow_cache *cache; // the test's
+	void (*warm_program)(struct test_frame frame); // shows the program a frame that has warmed the cache. May be NULL
 	enum cache_action action;
 	bool serves_vm; // replies come from a VM's interface, with the source MAC that they have
 	bool is_encapsulated; // as in a native_frame, for the next frames
 	enum rig_path path; // likewise
+	bool varies_drops; // rig_compare also varies a frame that the filters drop
 	struct test_frame *completed; // the next frame has a partial checksum, and a NIC behind tc makes this of it
 	unsigned n_by_xdp; // frames that XDP has sent
 	// Of the last frame. Only the native build tells its target, its tc_index and its clones.
@@ -58,6 +60,7 @@ int rig_run_natively(struct rig *r, enum filter_id filter);
 
 extern uint32_t rig_n_sets; // of the flow cache
 extern bool rig_has_partial_checksums; // for the next rig_load
+extern bool rig_is_dedicated; // for the next rig_load of a mux
 
 // Puts the frame through the scalar path. False: it does not leave the way that the filters would send it.
 typedef bool (*rig_scalar_fn)(struct test_frame *frame, void *user);
