@@ -207,6 +207,7 @@ static int start_workers(struct program *p, struct error *err)
 		return code;
 	for (uint32_t i = 0; i < p->workers.n; i++) {
 		name_peers(&p->config, &p->workers.loops[i]->worker);
+		p->workers.loops[i]->poller.is_busy_polling = node->uplink_busy_poll;
 		if (node->uplink_is_shared)
 			share_machine(p->workers.loops[i]);
 	}

@@ -64,6 +64,7 @@ struct frame_port {
 	const char
 		*trouble; // what is wrong with the device or its other end, in words for operators; NULL: nothing is known
 	bool wants_large; // the device takes large frames as they are: merging pays
+	bool is_cheap_to_poll; // a receive makes no system call
 	bool takes_tunnels; // also those with an outer header
 	struct frame_port *next_queue; // of an uplink: the same device for the next worker, or NULL
 	struct frame_port_counters counters;

@@ -168,7 +168,7 @@ static void set_napping(struct dpdk_poller *p, bool is_napping)
 
 enum idling_step dpdk_poller_linger(struct dpdk_poller *p)
 {
-	if (p->idle_polls == 0)
+	if (p->idle_polls == 0 || p->is_busy_polling)
 		return IDLING_POLL;
 	if (has_blind_ports(p))
 		return p->idle_polls < POLLER_BLIND_IDLE_POLLS ? IDLING_POLL : IDLING_SLEEP;

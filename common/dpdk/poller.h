@@ -12,7 +12,7 @@
 // level-triggered, because its driver learns of packets by a signal that may come after the descriptor is readable.
 // Ports without descriptors (net_memif, NICs) are only polled: while one is open a worker sleeps later, after POLLER_BLIND_IDLE_POLLS (some
 // 100 us, so that a gap between packets under load is none to sleep in), for 50 us at first, and up to 3.2 ms after a fifth of a second
-// without a packet (1 % of a CPU). That is how late a first packet can be seen.
+// without a packet (1 % of a CPU). That is how late a first packet can be seen. A worker that busy-polls never pauses.
 // Ports of VMs (frame_port.h) have a number by which the worker is told that one of them has something: it looks only at those.
 // Threads: add, remove and wake by any thread, at any time; the rest by its worker only.
 #pragma once
@@ -36,6 +36,7 @@
 struct dpdk_poller {
 	int epoll_fd;
 	int wake_fd;
+	bool is_busy_polling; // set before the first iteration
 	uint32_t idle_polls; // empty turns in a row
 	struct idling idling;
 	bool is_napping;

@@ -59,6 +59,7 @@ struct vhost_port {
 	atomic_uint mtu;
 	atomic_bool takes_large4; // the guest
 	atomic_bool takes_large6;
+	atomic_bool may_kick; // the guest: a ring is new, or the worker has ordered kicks
 	bool is_on[2 * VHOST_PAIRS_MAX];
 	int kick_fds[VHOST_PAIRS_MAX]; // that `fd` watches; -1: none
 	struct vhost_setup setup;
@@ -67,7 +68,6 @@ struct vhost_port {
 	atomic_bool is_cutting; // as `large` says, for the control thread
 	struct moderation moderation;
 	bool is_pausing; // until the bell rings
-	bool is_asleep; // until a kick
 	uint16_t n_idle; // times in a row that nothing was there
 	uint16_t first_pair; // to be asked first
 	uint16_t n_early;
@@ -207,6 +207,7 @@ static int on_ring(int vid, uint16_t i, int is_on)
 		unwatch(p, i / 2);
 		if (is_on)
 			watch(p, vid, i / 2);
+		atomic_store(&p->may_kick, true);
 	}
 	ring_bell(p, 0);
 	return 0;
@@ -230,6 +231,7 @@ static int on_device(int vid)
 	atomic_store(&p->n_failed, 0);
 	atomic_store(&p->setup.refusal, NULL);
 	atomic_store(&p->vid, vid);
+	atomic_store(&p->may_kick, true);
 	ring_bell(p, 0);
 	ring(p->events_fd);
 	return 0;
@@ -304,9 +306,9 @@ static uint16_t vhost_receive(struct frame_port *port, struct rte_mbuf **frames,
 	}
 	if (vid == NO_DEVICE)
 		return 0;
-	if (p->is_asleep)
+	if (atomic_load_explicit(&p->may_kick, memory_order_relaxed) && atomic_exchange(&p->may_kick, false))
 		order_kicks(p, vid, false);
-	p->is_asleep = p->is_pausing = false;
+	p->is_pausing = false;
 	n = dequeue(p, vid, frames, n);
 	p->n_idle = n > 0 ? 0 : p->n_idle + 1;
 	return n;
@@ -332,7 +334,7 @@ static bool vhost_sleep(struct frame_port *port)
 		return false;
 	p->n_idle = 0;
 	order_kicks(p, vid, true);
-	p->is_asleep = true;
+	atomic_store_explicit(&p->may_kick, true, memory_order_relaxed);
 	atomic_thread_fence(memory_order_seq_cst);
 	p->n_early = dequeue(p, vid, p->early, BURST);
 	return p->n_early == 0;
@@ -681,6 +683,7 @@ int vhost_port_open(const struct vhost_port_config *config, struct frame_port **
 	if (p == NULL)
 		return error_set(err, ERR_NO_MEMORY, "out of memory for a vhost-user port");
 	p->base = (struct frame_port){ .ops = &ops, .pool = config->pool, .fd = -1, .mtu = MTU_DEFAULT };
+	p->base.is_cheap_to_poll = true;
 	p->rcu = config->rcu;
 	p->events_fd = config->events_fd;
 	p->bell_fd = -1;

@@ -3,6 +3,9 @@
 //
 // While any port is awake, or has just been, the thread checks for events every AWAKE_EVENTS_US. After some empty
 // iterations (poller.h) it sleeps.
+//
+// A thread that busy-polls has time to spare while its traffic is light. It then keeps the ports awake that are cheap
+// to poll.
 #pragma once
 
 #include "common/base/mono.h"
@@ -16,6 +19,7 @@ struct awake_ports {
 	uint16_t n;
 	uint16_t ports[AGENT_PORTS_MAX];
 	bool has[AGENT_PORTS_MAX];
+	bool keeps_idle; // ports that are cheap to poll
 	struct mono_time looked; // for events
 };
 

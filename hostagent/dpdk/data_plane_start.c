@@ -240,6 +240,7 @@ static int create_loop(struct data_plane *dp, const struct data_plane_config *co
 	if (code == 0)
 		code = connect_ports(dp, shard, err);
 	l->poller.idling.never_yields = config->node->uplink_is_shared;
+	l->poller.is_busy_polling = config->node->uplink_busy_poll;
 	l->idle_sleep_us = config->idle_sleep_us;
 	if (config->node->uplink_is_shared)
 		pages_trim(l, sizeof *l);

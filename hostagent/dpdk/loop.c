@@ -330,6 +330,13 @@ static uint16_t turn_tap(struct loop *l)
 
 // ---- A turn ----
 
+static void wake_all_ports(struct loop *l, const struct view *view)
+{
+	for (uint16_t i = 0; i < view->n_open; i++)
+		if (agent_owns_port(&l->agent, view->open[i]))
+			awake_add(&l->awake, view->open[i]);
+}
+
 static void take_view(struct loop *l, const struct view *view)
 {
 	l->generation = view->generation;
@@ -343,9 +350,7 @@ static void take_view(struct loop *l, const struct view *view)
 	for (uint16_t i = 0; i < view->n_open; i++)
 		l->agent.port_is_open[view->open[i]] = l->agent.port_was_open[view->open[i]] = true;
 	awake_clear(&l->awake);
-	for (uint16_t i = 0; i < view->n_open; i++)
-		if (agent_owns_port(&l->agent, view->open[i]))
-			awake_add(&l->awake, view->open[i]);
+	wake_all_ports(l, view);
 	loop_free_orphans(l, false);
 }
 
@@ -355,6 +360,17 @@ static void wake_ports(struct loop *l)
 	for (uint16_t port; dpdk_poller_next(&l->poller, &port);)
 		if (l->agent.port_is_open[port] && agent_owns_port(&l->agent, port))
 			awake_add(&l->awake, port);
+	const bool keeps_idle = l->poller.is_busy_polling && !l->poller.idling.is_heavy;
+	if (keeps_idle && !l->awake.keeps_idle)
+		wake_all_ports(l, l->view_now);
+	l->awake.keeps_idle = keeps_idle;
+}
+
+static bool put_to_sleep(const struct loop *l, struct frame_port *port)
+{
+	if (l->awake.keeps_idle && port->is_cheap_to_poll)
+		return false;
+	return frame_port_sleep(port);
 }
 
 // Those that had something lately; a port that has nothing goes to sleep as soon as it can.
@@ -365,7 +381,7 @@ static uint32_t turn_vms(struct loop *l)
 		const uint16_t port = l->awake.ports[i];
 		const uint16_t n = turn_vm(l, port);
 		n_all += n;
-		if (n == 0 && frame_port_sleep(l->view_now->port[port]))
+		if (n == 0 && put_to_sleep(l, l->view_now->port[port]))
 			awake_remove(&l->awake, i);
 		else
 			i++;

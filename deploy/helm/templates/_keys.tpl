@@ -118,6 +118,7 @@ mux:
         vlan: number
         links: [{ interface: clearable, device: clearable, address!: text, address6: clearable, gateways!: [text] }]
         offloads: flag
+        busy_poll: flag
         shared: flag
         cache_entries: number
         xdp: flag

@@ -1,11 +1,18 @@
 #include "manager/clients/cli/doctor/local_uplinks.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 #include "common/io/node/uplink/uplink_socket.h"
 #include "common/model/conditions/conditions.h"
 
 enum { PROOF_MS = 2000 }; // that the program may need beyond an ordinary answer
+
+// These devices are sockets of the kernel.
+static bool wakes_workers(const char *device)
+{
+	return strncmp(device, "net_af_", strlen("net_af_")) == 0 || strncmp(device, "net_tap", strlen("net_tap")) == 0;
+}
 
 static void report_nic(const struct machine *m, const struct uplink_status *u, struct report *r)
 {
@@ -20,6 +27,10 @@ static void report_nic(const struct machine *m, const struct uplink_status *u, s
 	if (m->node.uplink_zero_copy && u->mode == UPLINK_AF_XDP_COPY)
 		report_add(r, "nic", CHECK_WARN, "remove `uplink.zero_copy`, which only costs memory here",
 		           "the driver %s has no zero copy", u->driver);
+	if (u->mode == UPLINK_DPDK && !wakes_workers(m->node.uplink_device) && !m->node.uplink_busy_poll)
+		report_add(r, "nic", CHECK_OK, NULL, // a warning would change the exit code on a machine that works
+		           "idle workers nap, so %s can lose a burst. If each worker has its own CPU, set `uplink.busy_poll`",
+		           u->name);
 	if (uplink_is_virtual_function(u->driver) && node_config_address(&m->node, true) != NULL)
 		report_add(r, "nic", CHECK_OK, NULL,
 		           "%s is a virtual function: IPv6 segment VIPs and proxy_arp need `ip link set PF vf N trust on`",

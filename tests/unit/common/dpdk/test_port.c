@@ -540,6 +540,20 @@ START_TEST(a_worker_has_its_own_scheduling_policy_again_before_it_sleeps)
 }
 END_TEST
 
+START_TEST(a_worker_that_busy_polls_never_pauses)
+{
+	struct dpdk_poller p;
+	ck_assert_int_eq(dpdk_poller_init(&p, NULL), 0);
+	ck_assert_int_eq(dpdk_poller_add_port(&p, &(struct dpdk_port){ .n_fds = 0 }, NULL), 0);
+	for (uint32_t i = 0; i < POLLER_BLIND_IDLE_POLLS; i++)
+		dpdk_poller_on_turn(&p, 0, mono_from_us(i));
+	ck_assert_int_eq(dpdk_poller_linger(&p), IDLING_SLEEP);
+	p.is_busy_polling = true;
+	ck_assert_int_eq(dpdk_poller_linger(&p), IDLING_POLL);
+	dpdk_poller_fini(&p);
+}
+END_TEST
+
 static int worker_main(void *arg)
 {
 	struct worker *w = arg;
@@ -738,6 +752,7 @@ static TCase *worker_case(void)
 	tcase_add_test(tc, an_idle_worker_sleeps_and_a_packet_wakes_it_af_packet);
 	tcase_add_test(tc, an_idle_worker_sleeps_with_a_tap);
 	tcase_add_test(tc, ports_are_removed_under_a_running_worker);
+	tcase_add_test(tc, a_worker_that_busy_polls_never_pauses);
 	tcase_add_test(tc, a_worker_has_its_own_scheduling_policy_again_before_it_sleeps);
 	return tc;
 }

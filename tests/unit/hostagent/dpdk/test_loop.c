@@ -281,6 +281,32 @@ START_TEST(a_vm_that_does_not_read_stops_no_other)
 }
 END_TEST
 
+static bool agree_to_sleep(struct frame_port *port)
+{
+	return true;
+}
+
+START_TEST(a_worker_that_busy_polls_keeps_cheap_ports_awake_until_traffic_is_heavy)
+{
+	struct frame_port_ops ops = *vms[0]->ops;
+	const struct frame_port_ops *usual = vms[0]->ops;
+	ops.sleep = agree_to_sleep;
+	vms[0]->ops = vms[1]->ops = &ops;
+	vms[0]->is_cheap_to_poll = true;
+	begin();
+	start();
+	pass(1);
+	ck_assert_uint_eq(l->awake.n, 0);
+	l->poller.is_busy_polling = true;
+	pass(1);
+	ck_assert(l->awake.has[0] && !l->awake.has[1]);
+	l->poller.idling.is_heavy = true;
+	pass(1);
+	ck_assert_uint_eq(l->awake.n, 0);
+	vms[0]->ops = vms[1]->ops = usual;
+}
+END_TEST
+
 static void vm_floods(uint16_t vm, uint32_t n, uint32_t n_bytes)
 {
 	const struct test_tuple t = vm_tuple(vm == 0 ? "10.1.1.11" : "10.1.1.12", 1, ELSEWHERE, 9);
@@ -1025,6 +1051,7 @@ int main(void)
 		an_uplink_that_takes_large_frames_gets_all_but_those_in_tunnels,
 		the_host_itself_gets_the_packets_of_a_large_frame,
 		a_vm_that_does_not_read_stops_no_other,
+		a_worker_that_busy_polls_keeps_cheap_ports_awake_until_traffic_is_heavy,
 		vms_share_a_full_uplink_by_bytes_and_a_modest_one_loses_nothing,
 		a_connection_that_new_walls_forbid_ends_without_a_packet,
 		a_view_is_published_with_a_grace_period,

@@ -154,6 +154,8 @@ START_TEST(a_node_configuration_is_checked_field_by_field)
 		{ "{\"name\":\"mux1\",\"address\":\"10.0.0.31/24\",\"uplink\":{}}", "uplink: must have either" },
 		{ "{\"name\":\"m\",\"address\":\"10.0.0.31/24\",\"uplink\":{\"device\":\"0:1.0\",\"zero_copy\":true}}",
 		  "uplink.zero_copy: needs an \"interface\"" },
+		{ "{\"name\":\"m\",\"address\":\"10.0.0.31/24\",\"uplink\":{\"interface\":\"e\",\"busy_poll\":true}}",
+		  "uplink.busy_poll: applies only to a \"device\"" },
 		{ "{\"name\":\"m\",\"address\":\"10.0.0.31/24\",\"uplink\":{\"interface\":\"e\",\"xdp\":true}}",
 		  "uplink.xdp: needs an uplink with \"shared\"" },
 		{ "{\"name\":\"m\",\"address\":\"10.0.0.31/"
