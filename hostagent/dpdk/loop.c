@@ -247,7 +247,8 @@ static void hear_gateways(struct loop *l, const struct rte_mbuf *m)
 	neighbor_table_on_frame(&l->agent.neighbors6, src_mac, l->agent.now);
 }
 
-static uint16_t turn_uplink(struct loop *l)
+// Leaves the frames for VMs in their buffers.
+static uint16_t take_uplink_burst(struct loop *l)
 {
 	struct rte_mbuf *mbufs[AGENT_BURST];
 	const uint16_t n = l->uplink_frames != NULL ? frame_port_receive(l->uplink_frames, mbufs, AGENT_BURST)
@@ -262,9 +263,25 @@ static uint16_t turn_uplink(struct loop *l)
 	if (locators_are_used(l->agent.config))
 		loop_swap_from_uplink(l, mbufs, n);
 	loop_submit(l, mbufs, l->shards != NULL ? exchange_steer(l, mbufs, n) : n, AGENT_NO_PORT);
-	loop_send_all(l);
+	loop_send_all_but_vms(l);
 	loop_submit_fragments(l);
 	return n;
+}
+
+// A call into a VM's port costs more than all other work for a frame. So while the uplink has more, bursts that are
+// spread over many VMs are gathered. AF_PACKET's pool has too few buffers for that.
+static uint16_t turn_uplink(struct loop *l)
+{
+	uint16_t n = take_uplink_burst(l);
+	uint16_t n_all = n;
+	while (n == AGENT_BURST && l->uplink_frames == NULL && n_all < GATHER_FRAMES_MAX &&
+	       n_all < l->n_touched * GATHER_FRAMES_PER_VM) {
+		n = take_uplink_burst(l);
+		n_all += n;
+	}
+	if (n_all > 0)
+		loop_send_all(l);
+	return n_all;
 }
 
 // The burst path does not note frames from the right MAC, and a VM need not answer ARP to prove that it has it.
@@ -360,7 +377,7 @@ static void wake_ports(struct loop *l)
 	for (uint16_t port; dpdk_poller_next(&l->poller, &port);)
 		if (l->agent.port_is_open[port] && agent_owns_port(&l->agent, port))
 			awake_add(&l->awake, port);
-	const bool keeps_idle = l->poller.is_busy_polling && !l->poller.idling.is_heavy;
+	const bool keeps_idle = l->poller.is_busy_polling && idling_is_light(&l->poller.idling);
 	if (keeps_idle && !l->awake.keeps_idle)
 		wake_all_ports(l, l->view_now);
 	l->awake.keeps_idle = keeps_idle;

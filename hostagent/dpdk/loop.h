@@ -1,6 +1,6 @@
 // The worker: receives from uplink, tap and VM ports, lets the core decide, sends; sleeps when nothing comes.
 //
-// One turn is: orders about leases, the host's own traffic (tap), a burst from the uplink, a burst from every VM port that is awake, frames
+// One turn is: orders about leases, the host's own traffic (tap), one or more bursts from the uplink, a burst from every VM port that is awake, frames
 // whose wait for ports is over, pins to the muxes, reports, and, some hundred times a second at most, next hops and what time brings. Packets are sent at the end of each burst, in order, one transmit call per
 // port; the uplink comes first, with the messages of Fastpath that the burst gave rise to. What a VM's port does not take is dropped and counted (drop_tx_full): a VM that does not read must not stop the others.
 // What the uplink does not take waits for its fair turn (core/walls/fair_queue.h), and what exceeds an egress limit for that limit (core/walls/shaper.h).
@@ -43,6 +43,10 @@ struct held_fragment {
 	struct rte_mbuf *frame; // NULL: none
 	uint16_t port; // the VM port that it came from
 };
+
+// An iteration takes further bursts from the uplink until it has so many frames for each VM that gets any, or in all.
+#define GATHER_FRAMES_PER_VM 16
+#define GATHER_FRAMES_MAX 512
 
 // What a VM sends while its DIP is claimed (core/path/moves/moves.h) waits for that.
 #define FIRST_FRAMES_MAX 256u

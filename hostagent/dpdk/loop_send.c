@@ -142,11 +142,16 @@ static void send_messages(struct loop *l)
 		                          : loop_write_shard(l, shard, PARCEL_HANDED_OVER, frame, n));
 }
 
-void loop_send_all(struct loop *l)
+void loop_send_all_but_vms(struct loop *l)
 {
 	send_messages(l);
 	loop_send_uplink(l);
 	send_tap(l);
+}
+
+void loop_send_all(struct loop *l)
+{
+	loop_send_all_but_vms(l);
 	for (uint16_t i = 0; i < l->n_touched; i++)
 		send_vm(l, l->touched[i]);
 	l->n_touched = 0;

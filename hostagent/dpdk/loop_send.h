@@ -1,5 +1,6 @@
 // How the loop sends; internal to it. Frames wait for the end of their burst in a buffer for each port, and leave in order, by one transmit call for
 // each port; the uplink comes first, with the messages of Fastpath that the burst gave rise to: a VM's answer must not overtake them.
+// Under load, the frames for VMs may wait for some further bursts of the uplink (GATHER_FRAMES_MAX).
 //
 // Large frames go to VMs whole, and packets of a connection are merged before, since what costs there is the frame. The tap gets them cut, and so
 // does the uplink, unless it is one that takes them (node_ports.h, offload.h).
@@ -27,6 +28,8 @@ NODISCARD bool loop_write_vm(struct loop *l, uint16_t port, const uint8_t *frame
 
 // Sends the frames that are queued for the uplink. Those that it does not take join the backlog.
 void loop_send_uplink(struct loop *l);
+// Sends the messages of Fastpath, and the frames that are queued for the uplink and the tap.
+void loop_send_all_but_vms(struct loop *l);
 // Sends all queued frames: to the uplink, the tap, the VMs and other shards.
 void loop_send_all(struct loop *l);
 

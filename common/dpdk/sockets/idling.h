@@ -53,6 +53,12 @@ static inline void idling_on_large_frame(struct idling *i)
 	i->has_large_frames = true;
 }
 
+// Returns true if traffic was not heavy in the last lap, and has not been so far in this one.
+static inline bool idling_is_light(const struct idling *i)
+{
+	return !i->is_heavy && i->n_heavy_iterations < IDLING_HEAVY_TURNS;
+}
+
 // Records a loop iteration and its number of frames. Call it after each one. `begun` is the time at its start.
 void idling_on_turn(struct idling *i, uint32_t n_frames, struct mono_time begun);
 

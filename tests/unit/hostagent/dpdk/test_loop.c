@@ -281,6 +281,37 @@ START_TEST(a_vm_that_does_not_read_stops_no_other)
 }
 END_TEST
 
+// Returns the number of frames that one iteration delivers, of three bursts that are spread over so many VMs.
+static uint32_t deliver_spread(uint32_t n_vms)
+{
+	static const char *const dips[] = { "10.1.1.11", "10.1.1.12", "10.1.1.13" };
+	for (uint32_t i = 0; i < 3 * AGENT_BURST; i++) {
+		const struct test_tuple t = { .src = ELSEWHERE, .dst = dips[i % n_vms], .src_port = 1, .dst_port = 9 };
+		const struct test_frame frame = test_udp(&t, NULL, 0);
+		ring_port_put(to_uplink, pool, &frame);
+	}
+	const uint32_t n_taken = pass(1);
+	ck_assert_uint_eq(rte_ring_count(sent) + rte_ring_count(sent_vm2), n_taken);
+	drop_all(to_uplink);
+	drop_all(sent);
+	drop_all(sent_vm2);
+	return n_taken;
+}
+
+START_TEST(bursts_for_many_vms_are_gathered_and_those_for_few_are_not)
+{
+	begin();
+	fixture_change(&f, test_put_dip("10.1.1.13", "host1", "vm3"));
+	start();
+	view.n_open = 3;
+	view.open[2] = 2;
+	view.port[2] = vms[1];
+	view.mtu[2] = 1500;
+	ck_assert_uint_eq(deliver_spread(2), AGENT_BURST);
+	ck_assert_uint_eq(deliver_spread(3), 2ul * AGENT_BURST);
+}
+END_TEST
+
 static bool agree_to_sleep(struct frame_port *port)
 {
 	return true;
@@ -300,7 +331,8 @@ START_TEST(a_worker_that_busy_polls_keeps_cheap_ports_awake_until_traffic_is_hea
 	l->poller.is_busy_polling = true;
 	pass(1);
 	ck_assert(l->awake.has[0] && !l->awake.has[1]);
-	l->poller.idling.is_heavy = true;
+	for (uint32_t i = 0; i < IDLING_HEAVY_TURNS; i++)
+		dpdk_poller_on_turn(&l->poller, IDLING_HEAVY_FRAMES, now);
 	pass(1);
 	ck_assert_uint_eq(l->awake.n, 0);
 	vms[0]->ops = vms[1]->ops = usual;
@@ -1051,6 +1083,7 @@ int main(void)
 		an_uplink_that_takes_large_frames_gets_all_but_those_in_tunnels,
 		the_host_itself_gets_the_packets_of_a_large_frame,
 		a_vm_that_does_not_read_stops_no_other,
+		bursts_for_many_vms_are_gathered_and_those_for_few_are_not,
 		a_worker_that_busy_polls_keeps_cheap_ports_awake_until_traffic_is_heavy,
 		vms_share_a_full_uplink_by_bytes_and_a_modest_one_loses_nothing,
 		a_connection_that_new_walls_forbid_ends_without_a_packet,
