@@ -61,12 +61,25 @@ uint32_t frame_count_segments(const struct rte_mbuf *m)
 	           : 1; // nobody sends it
 }
 
+// Returns the offset of the transport header. DPDK has parsed the frame, and its type gives that for plain headers.
+static uint32_t find_transport(const struct rte_mbuf *m, uint32_t *ret_type)
+{
+	struct rte_net_hdr_lens lens;
+	const uint32_t lower = m->packet_type & (RTE_PTYPE_L2_MASK | RTE_PTYPE_L3_MASK);
+	*ret_type = m->packet_type;
+	if (lower == (RTE_PTYPE_L2_ETHER | RTE_PTYPE_L3_IPV4))
+		return ETH_BYTES + IP4_BYTES;
+	if (lower == (RTE_PTYPE_L2_ETHER | RTE_PTYPE_L3_IPV6))
+		return ETH_BYTES + IP6_BYTES;
+	*ret_type = rte_net_get_ptype(m, &lens, RTE_PTYPE_L2_MASK | RTE_PTYPE_L3_MASK | RTE_PTYPE_L4_MASK);
+	return (uint32_t)lens.l2_len + lens.l3_len;
+}
+
 // DPDK does not say where the checksum is, but it leaves only those incomplete that rte_net_get_ptype finds.
 static bool complete_checksum(struct rte_mbuf *m)
 {
-	struct rte_net_hdr_lens lens;
-	const uint32_t type = rte_net_get_ptype(m, &lens, RTE_PTYPE_L2_MASK | RTE_PTYPE_L3_MASK | RTE_PTYPE_L4_MASK);
-	const uint32_t start = (uint32_t)lens.l2_len + lens.l3_len;
+	uint32_t type;
+	const uint32_t start = find_transport(m, &type);
 	switch (type & RTE_PTYPE_L4_MASK) {
 	case RTE_PTYPE_L4_TCP: return frame_complete_checksum(m, start, offsetof(struct tcp_header, checksum));
 	case RTE_PTYPE_L4_UDP: return frame_complete_checksum(m, start, offsetof(struct udp_header, checksum));

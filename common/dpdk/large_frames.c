@@ -61,6 +61,8 @@ bool large_frame_is_in_tunnel(const struct rte_mbuf *frame)
 
 // ---- merging
 
+#define MERGE_LEAST_BYTES 100 // a shorter frame is an ACK or a whole message, so it is not read unless it may end a merge
+
 // The latest frame of a flow, to which the next ones may be added.
 struct merging {
 	struct merged merged;
@@ -118,7 +120,7 @@ static bool merge_frame(struct merge_burst *b, struct rte_mbuf *m, const struct 
 		append(g, m, s);
 		return true;
 	}
-	if (s->kind != SEGMENT_PLAIN)
+	if (s->kind != SEGMENT_PLAIN || segment_is_last(s)) // no later frame can join it
 		return false;
 	if (verdict == MERGE_OTHER_FLOW)
 		g = take_place(b);
@@ -140,6 +142,10 @@ uint16_t large_frames_merge(struct rte_mbuf **frames, uint16_t n)
 		return 1;
 	for (uint16_t i = 0; i < n; i++) {
 		struct rte_mbuf *m = frames[i];
+		if (burst.n_flows == 0 && m->pkt_len < MERGE_LEAST_BYTES) {
+			frames[n_left++] = m;
+			continue;
+		}
 		struct segment s = segment_read(rte_pktmbuf_mtod(m, uint8_t *), m->pkt_len);
 		s.is_checked = (m->ol_flags & FRAME_IS_CHECKED) != 0;
 		if (frame_is_large(m) && s.kind == SEGMENT_PLAIN)

@@ -78,6 +78,7 @@ static bool accept_received(struct offload_counters *counters, struct rte_mbuf *
 {
 	const uint64_t verdict = m->ol_flags & RTE_MBUF_F_RX_L4_CKSUM_MASK;
 	if ((m->ol_flags & RTE_MBUF_F_RX_LRO) != 0 || verdict == RTE_MBUF_F_RX_L4_CKSUM_NONE) {
+		m->packet_type = RTE_PTYPE_UNKNOWN; // a NIC's own type may leave out tags and options
 		if (!frame_accept_from_virtio(m))
 			return false;
 		counter_add(&counters->merged, frame_is_large(m) ? frame_count_segments(m) : 0);

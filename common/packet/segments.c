@@ -294,10 +294,15 @@ static bool has_same_tcp(const struct merged *m, const struct segment *next)
 	       memcmp(tcp + 1, other + 1, n_options) == 0;
 }
 
+bool segment_is_last(const struct segment *s)
+{
+	return (s->frame[s->l4_off + offsetof(struct tcp_header, flags)] & FLAGS_OF_LAST) != 0;
+}
+
 void merged_begin(struct merged *m, const struct segment *first)
 {
 	*m = (struct merged){ .first = *first, .payload_bytes = first->payload_bytes, .n_packets = 1 };
-	m->is_closed = (first->frame[first->l4_off + offsetof(struct tcp_header, flags)] & FLAGS_OF_LAST) != 0;
+	m->is_closed = segment_is_last(first);
 }
 
 enum merge_verdict merged_take(struct merged *m, const struct segment *next)

@@ -95,6 +95,9 @@ struct segment {
 // Classifies a frame for merging. It only reads the frame, but merged_end later writes into that of the first segment.
 struct segment segment_read(uint8_t *frame, uint32_t len);
 
+// Returns true if a plain segment has FIN or PSH, so that no later one can be merged with it.
+bool segment_is_last(const struct segment *s);
+
 // Segments that were merged; the first one's headers are those of all.
 struct merged {
 	struct segment first;
