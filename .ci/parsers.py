@@ -31,7 +31,7 @@ EXCEPTIONS: dict[str, dict[str, str]] = {
         **dict.fromkeys(("common/bgp/bird.c", "manager/clients/cli/site/bird_unit.c", "manager/clients/cli/site/facts.c",
                          "manager/clients/cli/site/services.c", "manager/clients/kubernetes/egress/table.c"),
                         "the output of BIRD, nft or systemctl"),
-        "common/dpdk/eal.c": "PCI addresses",
+        **dict.fromkeys(("common/io/os/pci_address.h", "common/dpdk/eal.c"), "PCI addresses"),
         "manager/raft/log_check.c": "the names of libraft's files",
         "manager/clients/http/syntax.c": "percent-encoding",
         "common/bpf/loader/filter_set.c": KERNEL,

@@ -9,6 +9,7 @@
 
 #include "common/dpdk/card/card_numa.h"
 #include "common/dpdk/card/card_probe.h"
+#include "common/dpdk/card/card_setup.h"
 #include "common/io/os/clock.h"
 #include "common/io/netlink/link_local.h"
 #include "common/io/os/log.h"
@@ -231,10 +232,11 @@ int main(int argc, char **argv)
 	struct program_options o;
 	struct error err = { 0 };
 	int status;
-	enum { PRINT_BIRD, PROBE, CLEAN_UP, RELEASE, TEST_KERNEL, N_FLAGS };
+	enum { PRINT_BIRD, PROBE, CLEAN_UP, RELEASE, TEST_KERNEL, PLAN_NICS, TAKE_NICS, RETURN_NICS, N_FLAGS };
 	static struct program_flag flags[N_FLAGS] = {
 		[PRINT_BIRD] = BGP_PRINT_FLAG, [PROBE] = CARD_PROBE_FLAG,        [CLEAN_UP] = CLEAN_UP_FLAG,
-		[RELEASE] = RELEASE_FLAG,      [TEST_KERNEL] = KERNEL_TEST_FLAG,
+		[RELEASE] = RELEASE_FLAG,      [TEST_KERNEL] = KERNEL_TEST_FLAG, [PLAN_NICS] = CARD_PLAN_FLAG,
+		[TAKE_NICS] = CARD_TAKE_FLAG,  [RETURN_NICS] = CARD_RETURN_FLAG,
 	};
 	if (argc == 2 && strcmp(argv[1], WATCHDOG_ARGUMENT) == 0)
 		return agent_watchdog_main();
@@ -249,6 +251,8 @@ int main(int argc, char **argv)
 		return clean_up_release("ananta-agent", ROLE_AGENT);
 	if (flags[TEST_KERNEL].given != NULL)
 		return kernel_test_run(&agent_filters);
+	if (card_setup_run(&flags[PLAN_NICS], "ananta-agent", &status))
+		return status;
 	if (flags[PROBE].given != NULL)
 		return card_probe(flags[PROBE].given, "ananta-agent", AGENT_WORKERS_MAX);
 	int code = agent_file_config_read(o.config, &p.config, &err);

@@ -8,6 +8,7 @@
 #include "common/base/memory.h"
 #include "common/dpdk/card/card_numa.h"
 #include "common/dpdk/card/card_probe.h"
+#include "common/dpdk/card/card_setup.h"
 #include "common/dpdk/eal.h"
 #include "common/dpdk/node_ports.h"
 #include "common/dpdk/uplink/failover_watch.h"
@@ -348,10 +349,11 @@ static int run(struct program *p, const char *path)
 int main(int argc, char **argv)
 {
 	static struct program p;
-	enum { PRINT_BIRD, PROBE, CLEAN_UP, RELEASE, TEST_KERNEL, N_FLAGS };
+	enum { PRINT_BIRD, PROBE, CLEAN_UP, RELEASE, TEST_KERNEL, PLAN_NICS, TAKE_NICS, RETURN_NICS, N_FLAGS };
 	static struct program_flag flags[N_FLAGS] = {
 		[PRINT_BIRD] = BGP_PRINT_FLAG, [PROBE] = CARD_PROBE_FLAG,        [CLEAN_UP] = CLEAN_UP_FLAG,
-		[RELEASE] = RELEASE_FLAG,      [TEST_KERNEL] = KERNEL_TEST_FLAG,
+		[RELEASE] = RELEASE_FLAG,      [TEST_KERNEL] = KERNEL_TEST_FLAG, [PLAN_NICS] = CARD_PLAN_FLAG,
+		[TAKE_NICS] = CARD_TAKE_FLAG,  [RETURN_NICS] = CARD_RETURN_FLAG,
 	};
 	struct program_options o;
 	struct error err = { 0 };
@@ -369,6 +371,8 @@ int main(int argc, char **argv)
 		return clean_up_release("ananta-mux", ROLE_MUX);
 	if (flags[TEST_KERNEL].given != NULL)
 		return kernel_test_run(&mux_filters);
+	if (card_setup_run(&flags[PLAN_NICS], "ananta-mux", &status))
+		return status;
 	if (flags[PROBE].given != NULL)
 		return card_probe(flags[PROBE].given, "ananta-mux", MUX_WORKERS_MAX);
 	const bool prints_bird = flags[PRINT_BIRD].given != NULL;

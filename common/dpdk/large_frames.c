@@ -61,7 +61,8 @@ bool large_frame_is_in_tunnel(const struct rte_mbuf *frame)
 
 // ---- merging
 
-#define MERGE_LEAST_BYTES 100 // a shorter frame is an ACK or a whole message, so it is not read unless it may end a merge
+#define MERGE_LEAST_BYTES \
+	100 // a shorter frame is an ACK or a whole message, so it is not read unless it may end a merge
 
 // The latest frame of a flow, to which the next ones may be added.
 struct merging {

@@ -23,6 +23,7 @@ import guests
 
 MODULES = ("virtio_pci", "virtio_net", "virtio_rng", "qemu_fw_cfg", "9pnet_virtio", "9p", "overlay", "veth", "tun", "bridge", "dummy", "sch_ingress",
            "cls_bpf", "cls_u32", "act_mirred", "tcp_diag", "udp_diag", "crc32c_generic", "nf_tables")
+COUNTING = ("-icount", "shift=0")
 MOUNTS = """
     mkdir /host; mount -t tmpfs -o mode=755 tmpfs /host; cd /host
     mkdir dev proc root run sys; mkdir -m 1777 tmp; ln -s usr/bin usr/lib usr/lib64 usr/sbin .
@@ -37,18 +38,18 @@ MOUNTS = """
 
 
 @contextlib.contextmanager
-def boot(version, root="", more_modules=()):
-    """Yields a Guest, which sees the system in `root`."""
+def boot(version, root="", more_modules=(), hardware=COUNTING, processors=1, kernel_options="tsc_early_khz=1000000"):
+    """Yields a Guest, which sees the system in `root`. `hardware` has options of QEMU."""
     image = guest_image.make(guest_image.Wish(guest_image.kernel_of(version, guest_image.FULL_KERNEL), MODULES + more_modules, ("ip",)))
     sources = {path: root + path for path in ("/usr", "/etc", "/var")} | {path: path for path in (REPOSITORY, BUILD)}
     shares = {f"share{i}": path for i, path in enumerate(sources)}
-    options = ["-cpu", "Westmere", "-icount", "shift=0", "-device", "virtio-rng-pci"]
+    options = ["-cpu", "Westmere", *hardware, "-device", "virtio-rng-pci"]
     for tag, path in shares.items():
         options += ["-virtfs", f"local,path={sources[path]},mount_tag={tag},security_model=none,readonly=on,multidevs=remap"]
     with contextlib.ExitStack() as stack:
         directory = stack.enter_context(tempfile.TemporaryDirectory(prefix="ananta-kernel-"))
-        guest = guests.Guest("kernel", directory, f"{PREFIX}k{os.getpid()}", memory_mib=4096, image=image, more=options,
-                             kernel_options="tsc_early_khz=1000000 norandmaps")  # at random addresses, QEMU translates a program at each start
+        guest = guests.Guest("kernel", directory, f"{PREFIX}k{os.getpid()}", memory_mib=4096, image=image, more=options, processors=processors,
+                             kernel_options=f"{kernel_options} norandmaps")  # at random addresses, QEMU translates a program at each start
         run(["ip", "netns", "add", guest.namespace])
         stack.callback(run, ["ip", "netns", "delete", guest.namespace])
         run(["ip", "-n", guest.namespace, "link", "set", "lo", "up"])

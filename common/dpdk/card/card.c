@@ -183,7 +183,7 @@ static void check_interface(struct card_report *r, const struct card_facts *f, c
 
 // ---- a PCI card
 
-static bool is_bound(const struct card_pci *pci)
+bool card_is_bound(const struct card_pci *pci)
 {
 	static const char *const for_programs[] = { "vfio-pci", "uio_pci_generic", "igb_uio" };
 	for (uint32_t i = 0; i < sizeof for_programs / sizeof *for_programs; i++)
@@ -194,7 +194,7 @@ static bool is_bound(const struct card_pci *pci)
 
 static void check_iommu(struct card_report *r, const struct card_pci *pci, const struct card_machine *machine)
 {
-	if (strcmp(pci->module, "vfio-pci") != 0 || (is_bound(pci) && strcmp(pci->kernel_driver, "vfio-pci") != 0))
+	if (strcmp(pci->module, "vfio-pci") != 0 || (card_is_bound(pci) && strcmp(pci->kernel_driver, "vfio-pci") != 0))
 		return; // UIO does without
 	if (!pci->has_iommu && machine->allows_no_iommu)
 		say(r, CARD_WARNING, "without an IOMMU the NIC can write to all of the machine's memory");
@@ -222,9 +222,9 @@ static void check_binding(struct card_report *r, const struct card_facts *f)
 			    pci->address);
 		return;
 	}
-	if (!is_bound(pci) && !f->machine.has_module)
+	if (!card_is_bound(pci) && !f->machine.has_module)
 		say(r, CARD_MISSING, "this kernel has no module %s, which hands NICs to programs", pci->module);
-	else if (!is_bound(pci))
+	else if (!card_is_bound(pci))
 		say(r, CARD_MISSING, "the NIC is bound to %s and must be bound to %s: `driverctl set-override %s %s`",
 		    pci->kernel_driver[0] != '\0' ? pci->kernel_driver : "no driver", pci->module, pci->address, pci->module);
 	check_iommu(r, pci, &f->machine);

@@ -30,7 +30,11 @@ struct card_pci {
 	char firmware[96]; // that DPDK's driver looks for and the machine has not; "": nothing is missing
 	bool has_iommu;
 	char neighbor[CARD_NAME_BYTES]; // of its IOMMU group, which the kernel's own driver has; "": none
+	uint32_t n_neighbors; // of that kind
 };
+
+// Returns true if the NIC is bound to a driver that hands it to programs, such as vfio-pci.
+bool card_is_bound(const struct card_pci *pci);
 
 // An interface of the kernel.
 struct card_link {
@@ -53,6 +57,7 @@ struct card_machine {
 	bool has_module; // card_pci.module is loaded, or can be
 	bool allows_no_iommu; // vfio's enable_unsafe_noiommu_mode, which kernels of distributions mostly leave out
 	uint32_t free_hugepages_mb;
+	uint32_t available_mb; // of ordinary memory
 };
 
 struct card_facts {

@@ -17,6 +17,7 @@
 #include "common/dpdk/card/card_drivers.h"
 #include "common/dpdk/ethtool.h"
 #include "common/io/netlink/netlink.h"
+#include "common/io/os/pci_address.h"
 
 #define PCI_DEVICES "/sys/bus/pci/devices/"
 #define NETWORK_CLASS 0x02 // PCI's base class
@@ -31,7 +32,7 @@ static const char *last_part(const char *path)
 	return slash != NULL ? slash + 1 : path;
 }
 
-static uint64_t read_number(const char *path)
+uint64_t card_read_number(const char *path)
 {
 	char text[32] = "";
 	FILE *f = fopen(path, "re");
@@ -114,8 +115,10 @@ static void read_iommu_group(const char *root, struct card_pci *pci)
 	for (size_t i = 0; i < members.gl_pathc; i++) {
 		const char *address = last_part(members.gl_pathv[i]);
 		read_driver(root, address, driver);
-		if (strcmp(address, pci->address) != 0 && hinders(driver))
-			(void)text_copy(pci->neighbor, sizeof pci->neighbor, address);
+		if (strcmp(address, pci->address) == 0 || !hinders(driver))
+			continue;
+		(void)text_copy(pci->neighbor, sizeof pci->neighbor, address);
+		pci->n_neighbors++;
 	}
 	globfree(&members);
 }
@@ -127,11 +130,11 @@ static void read_pci(const char *root, struct card_pci *pci)
 	if (access(path, F_OK) != 0)
 		return;
 	pci->exists = true;
-	pci->vendor = (uint16_t)read_number(path);
+	pci->vendor = (uint16_t)card_read_number(path);
 	path_of(path, root, pci->address, "device");
-	pci->device = (uint16_t)read_number(path);
+	pci->device = (uint16_t)card_read_number(path);
 	path_of(path, root, pci->address, "class");
-	pci->is_network = read_number(path) >> 16 == NETWORK_CLASS;
+	pci->is_network = card_read_number(path) >> 16 == NETWORK_CLASS;
 	read_driver(root, pci->address, pci->kernel_driver);
 	read_interface(root, pci);
 	read_iommu_group(root, pci);
@@ -232,9 +235,26 @@ static uint32_t free_hugepages_mb(const char *root)
 		return 0;
 	for (size_t i = 0; i < sizes.gl_pathc; i++) {
 		(void)text_format(path, sizeof path, "%s/free_hugepages", sizes.gl_pathv[i]);
-		n_kb += read_number(path) * strtoull(strrchr(sizes.gl_pathv[i], '-') + 1, NULL, 10);
+		n_kb += card_read_number(path) * strtoull(strrchr(sizes.gl_pathv[i], '-') + 1, NULL, 10);
 	}
 	globfree(&sizes);
+	return (uint32_t)(n_kb >> 10);
+}
+
+static uint32_t available_mb(const char *root)
+{
+	static const char field[] = "MemAvailable:";
+	char path[PATH_BYTES];
+	char line[128];
+	uint64_t n_kb = 0;
+	(void)text_format(path, sizeof path, "%s/proc/meminfo", root);
+	FILE *f = fopen(path, "re");
+	if (f == NULL)
+		return 0;
+	while (fgets(line, sizeof line, f) != NULL)
+		if (strncmp(line, field, strlen(field)) == 0)
+			n_kb = strtoull(line + strlen(field), NULL, 10);
+	fclose(f);
 	return (uint32_t)(n_kb >> 10);
 }
 
@@ -246,20 +266,7 @@ static void read_machine(const char *root, const char *module, struct card_machi
 	(void)text_format(path, sizeof path, "%s/sys/module/vfio/parameters/enable_unsafe_noiommu_mode", root);
 	machine->allows_no_iommu = file_has(path, "Y");
 	machine->free_hugepages_mb = free_hugepages_mb(root);
-}
-
-// "3b:00.0" is of domain 0.
-static bool parse_pci(const char *text, char address[CARD_NAME_BYTES])
-{
-	unsigned domain = 0, bus, slot, function;
-	int n = 0;
-	if (sscanf(text, "%4x:%2x:%2x.%1x%n", &domain, &bus, &slot, &function, &n) != 4 || text[n] != '\0') {
-		domain = 0;
-		n = 0;
-		if (sscanf(text, "%2x:%2x.%1x%n", &bus, &slot, &function, &n) != 3 || text[n] != '\0')
-			return false;
-	}
-	return text_format(address, CARD_NAME_BYTES, "%04x:%02x:%02x.%x", domain, bus, slot, function);
+	machine->available_mb = available_mb(root);
 }
 
 void card_facts_read(const char *root, const char *what, struct card_facts *ret_facts)
@@ -267,7 +274,7 @@ void card_facts_read(const char *root, const char *what, struct card_facts *ret_
 	struct card_facts *f = ret_facts;
 	char bus[CARD_NAME_BYTES] = "";
 	memset(f, 0, sizeof *f);
-	f->is_pci = parse_pci(what, f->pci.address);
+	f->is_pci = pci_address_parse(what, f->pci.address);
 	if (f->is_pci) {
 		read_pci(root, &f->pci);
 		(void)text_copy(f->link.name, sizeof f->link.name, f->pci.interface);
@@ -276,7 +283,7 @@ void card_facts_read(const char *root, const char *what, struct card_facts *ret_
 	}
 	if (f->link.name[0] != '\0')
 		read_link(&f->link, bus);
-	if (!f->is_pci && parse_pci(bus, f->pci.address))
+	if (!f->is_pci && pci_address_parse(bus, f->pci.address))
 		read_pci(root, &f->pci);
 	read_machine(root, f->pci.module, &f->machine);
 }

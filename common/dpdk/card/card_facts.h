@@ -10,3 +10,6 @@ void card_facts_read(const char *root, const char *what, struct card_facts *ret_
 
 // Reads only the facts that card_choose() needs, and so does not search DPDK's drivers for the NIC.
 void card_facts_read_interface(const char *interface, struct card_facts *ret_facts);
+
+// Returns the number with which a file of sysfs begins, or 0.
+uint64_t card_read_number(const char *path);

@@ -64,6 +64,17 @@ static void add_cpus(cpu_set_t *cpus, char *list)
 	}
 }
 
+cpu_set_t card_numa_read_cpus(const char *root, const char *kind)
+{
+	char directory[PATH_MAX];
+	char list[CPUS_TEXT_BYTES];
+	cpu_set_t cpus = { 0 };
+	(void)text_format(directory, sizeof directory, "%s/sys/devices/system/cpu", root);
+	read_line(directory, kind, list, sizeof list);
+	add_cpus(&cpus, list);
+	return cpus;
+}
+
 struct card_numa card_numa_read(const char *root, const char *card)
 {
 	struct card_numa numa = { 0 };

@@ -22,6 +22,9 @@ struct card_numa {
 // node that all NICs below it share.
 struct card_numa card_numa_read(const char *root, const char *card);
 
+// Reads the machine's CPUs of one kind, such as "online" or "isolated", from `root`/sys.
+cpu_set_t card_numa_read_cpus(const char *root, const char *kind);
+
 // How the program was started.
 struct card_numa_start {
 	const struct node_config *node;

@@ -27,7 +27,7 @@ struct program_flag {
 
 // `name` is the program's, `about` what --help says of it, `flags` its own options, up to PROGRAM_FLAGS_MAX. True to go on; else the program ends
 // with *ret_status.
-enum { PROGRAM_FLAGS_MAX = 5 };
+enum { PROGRAM_FLAGS_MAX = 8 };
 bool program_parse_options(int argc, char **argv, const char *name, const char *about, struct program_flag *flags,
                            uint32_t n_flags, struct program_options *ret_options, int *ret_status);
 

@@ -1,7 +1,6 @@
 #include "manager/clients/cli/site/bird_unit.h"
 
 #include <ctype.h>
-#include <limits.h>
 #include <unistd.h>
 
 #include "common/base/memory.h"
@@ -15,10 +14,7 @@
 #define BIRD_DIR "/etc/bird"
 #define BIRD_FILE BIRD_DIR "/ananta.conf"
 #define BIRD_SOCKET "/run/bird/bird.ctl"
-#define UNITS_DIR "/etc/systemd/system"
 #define DROP_IN "ananta-site.conf"
-#define BIRD_DROP_IN UNITS_DIR "/bird.service.d/" DROP_IN
-#define DROP_IN_HEAD "# Written by `anantactl init` or `join`, and removed by `anantactl reset`.\n"
 
 enum { BGP_PORT = 179, BFD_PORT = 3784, SAMPLE_BYTES_MAX = 1 << 16 };
 
@@ -72,7 +68,7 @@ struct bird_facts bird_unit_inspect(void)
 	static const char *const files[] = { BIRD_FILE, "/etc/bird.conf", BIRD_DIR "/bird.conf" };
 	struct bird_facts f = {
 		.is_installed = system_says(WORDS("systemctl", "show", "--property=LoadState", "bird"), "=loaded"),
-		.is_ours = system_is_used(BIRD_DROP_IN),
+		.is_ours = system_has_drop_in("bird", DROP_IN),
 		.is_port_taken = network_is_port_taken(BGP_PORT, false) || network_is_port_taken(BFD_PORT, true),
 	};
 	if (access(BIRD_PROGRAM, X_OK) != 0 || access(BIRD_PROGRAM "6", F_OK) == 0) // only BIRD 1 has bird6
@@ -87,24 +83,6 @@ struct bird_facts bird_unit_inspect(void)
 }
 
 // ---- borrowing ----
-
-static int write_drop_in(const char *unit, const char *text, struct error *err)
-{
-	char dir[PATH_MAX];
-	(void)text_format(dir, sizeof dir, UNITS_DIR "/%s.service.d", unit);
-	const int code = system_make_dir(dir, 0755, err);
-	return code != 0 ? code : credentials_write_text(dir, DROP_IN, text, false, err);
-}
-
-static int remove_drop_in(const char *unit, struct error *err)
-{
-	char path[PATH_MAX];
-	(void)text_format(path, sizeof path, UNITS_DIR "/%s.service.d/" DROP_IN, unit);
-	const int code = system_remove(path, err);
-	*strrchr(path, '/') = '\0';
-	(void)rmdir(path);
-	return code;
-}
 
 // BIRD starts before the program, which keeps the file current from then on.
 static int write_first_file(const struct site_role_info *info, struct error *err)
@@ -133,9 +111,10 @@ int bird_unit_borrow(enum join_role role, struct error *err)
 					 "ExecStart=" BIRD_PROGRAM " -f -u bird -g bird -c " BIRD_FILE " -s " BIRD_SOCKET "\n"
 					 "Restart=always\n"
 					 "RestartSec=1s\n";
-	int code = write_drop_in("bird", settings, err);
+	int code = system_write_drop_in("bird", DROP_IN, settings, err);
 	if (code == 0)
-		code = write_drop_in(site_roles[role].program, DROP_IN_HEAD "[Unit]\nWants=bird.service\n", err);
+		code =
+			system_write_drop_in(site_roles[role].program, DROP_IN, DROP_IN_HEAD "[Unit]\nWants=bird.service\n", err);
 	if (code == 0)
 		code = write_first_file(&site_roles[role], err);
 	if (code == 0)
@@ -145,14 +124,14 @@ int bird_unit_borrow(enum join_role role, struct error *err)
 
 int bird_unit_give_back(enum join_role role, struct error *err)
 {
-	if (!system_is_used(BIRD_DROP_IN))
+	if (!system_has_drop_in("bird", DROP_IN))
 		return 0;
 	memory_free(system_ask(WORDS("systemctl", "stop", "bird"))); // its package may be gone
 	int code = system_remove(BIRD_FILE, err);
 	if (code == 0)
-		code = remove_drop_in(site_roles[role].program, err);
+		code = system_remove_drop_in(site_roles[role].program, DROP_IN, err);
 	if (code == 0)
-		code = remove_drop_in("bird", err);
+		code = system_remove_drop_in("bird", DROP_IN, err);
 	if (code == 0)
 		code = system_run(WORDS("systemctl", "daemon-reload"), err);
 	if (code == 0 && system_says(WORDS("systemctl", "is-enabled", "bird"), "enabled"))

@@ -201,11 +201,16 @@ static json_t *make_gateways(const struct fabric *f, const struct optional_prefi
 	return list;
 }
 
+static json_t *name_nic(const char *uplink)
+{
+	return json_pack("{s:s}", site_is_pci(uplink) ? "device" : "interface", uplink);
+}
+
 static json_t *make_link(const struct fabric *f, uint32_t i)
 {
 	char text[IP_PREFIX_TEXT_BYTES];
 	const char *field = "address";
-	json_t *link = json_pack("{s:s}", "interface", f->uplinks[i]);
+	json_t *link = name_nic(f->uplinks[i]);
 	for (const struct optional_prefix *a = f->link_addresses[i]; a < f->link_addresses[i] + 2; a++) {
 		if (!a->is_set)
 			continue;
@@ -225,7 +230,7 @@ static json_t *make_uplink(const struct fabric *f)
 	if (f->n_uplinks == SITE_UPLINKS_MAX)
 		uplink = json_pack("{s:[o, o]}", "links", make_link(f, 0), make_link(f, 1));
 	else
-		uplink = json_pack("{s:s}", "interface", f->uplinks[0]);
+		uplink = name_nic(f->uplinks[0]);
 	set_number(uplink, "vlan", f->vlan);
 	return uplink;
 }

@@ -4,6 +4,7 @@
 #include "common/base/memory.h"
 #include "common/base/quantity.h"
 #include "common/io/os/input_file.h"
+#include "common/io/os/pci_address.h"
 #include "common/model/typed_addr.h"
 #include "common/packet/mtu.h"
 #include "common/packet/vlan.h"
@@ -14,10 +15,14 @@ enum { PASSWORD_FILE_BYTES = 4096, MTU_LEAST = 1280, BFD_MOST_MS = 60000 };
 
 static int add_uplink(const char *item, struct fabric *f, struct error *err)
 {
+	char address[PCI_ADDRESS_BYTES];
+	const bool is_pci = pci_address_parse(item, address);
+	if (is_pci)
+		item = address;
 	if (f->n_uplinks == SITE_UPLINKS_MAX || strcmp(item, f->uplinks[0]) == 0)
 		return error_set(err, ERR_INVALID, "give one NIC, or two different ones");
-	if (!text_is_name(item) || !text_copy(f->uplinks[f->n_uplinks++], SITE_INTERFACE_BYTES, item))
-		return error_set(err, ERR_INVALID, "\"%.40s\" is not the name of an interface", item);
+	if ((!is_pci && !text_is_name(item)) || !text_copy(f->uplinks[f->n_uplinks++], SITE_INTERFACE_BYTES, item))
+		return error_set(err, ERR_INVALID, "\"%.40s\" is not the name of an interface, or a PCI address", item);
 	return 0;
 }
 

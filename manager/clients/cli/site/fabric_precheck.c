@@ -1,6 +1,7 @@
 #include "manager/clients/cli/site/fabric_precheck.h"
 
 #include "manager/clients/cli/site/choice.h"
+#include "manager/clients/cli/site/pci_uplink.h"
 
 enum { MUX = 1 << JOIN_MUX, AGENT = 1 << JOIN_AGENT, MTU_WITH_TUNNEL = 1540 };
 
@@ -71,7 +72,8 @@ static int check_uplinks(const struct fabric *wanted, const struct site_facts *f
 	const bool is_ours = f->roles[fabric_role(p->site.roles)].has_config;
 	for (uint32_t i = 0; i < wanted->n_uplinks; i++) {
 		const struct machine_link *link = &f->fabric.links[i];
-		if (!is_ours && check_nic(wanted->uplinks[i], link, f, err) != 0)
+		const char *interface = site_is_pci(wanted->uplinks[i]) ? f->fabric.pci.interfaces[i] : wanted->uplinks[i];
+		if (!is_ours && interface[0] != '\0' && check_nic(interface, link, f, err) != 0)
 			return err->code;
 		if (link->mtu_max != 0 && link->mtu_max < mtu)
 			return error_set(err, ERR_INVALID, "--mtu: %s takes at most %u bytes, not %u; give the MTU of your network",
@@ -105,6 +107,8 @@ static int check_bird(const struct site_facts *f, struct error *err)
 int fabric_precheck(const struct site_request *r, const struct site_facts *f, struct site_plan *p, struct error *err)
 {
 	int code = check_roles(&r->fabric, f, &p->site, err);
+	if (code == 0)
+		code = pci_uplink_precheck(&r->fabric, f, p, err);
 	if (code == 0)
 		code = check_uplinks(&r->fabric, f, p, err);
 	if (code == 0 && p->site.bird_roles != 0)

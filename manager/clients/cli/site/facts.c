@@ -20,6 +20,7 @@
 #include "manager/clients/cli/site/keys.h"
 #include "manager/clients/cli/site/node_file.h"
 #include "manager/clients/cli/site/origin.h"
+#include "manager/clients/cli/site/pci_uplink.h"
 #include "manager/clients/cli/site/plan.h"
 #include "manager/clients/cli/site/system.h"
 
@@ -344,6 +345,8 @@ void facts_gather_fabric(const struct site_request *r, struct site_facts *f)
 	f->fabric.login = find_login();
 	for (uint32_t i = 0; i < r->fabric.n_uplinks; i++)
 		f->fabric.links[i] = network_read_link(r->fabric.uplinks[i]);
+	if (site_is_pci(r->fabric.uplinks[0]))
+		pci_uplink_inspect(&site, fabric_role(roles), &f->fabric);
 	node_file_inspect(&site, fabric_role(roles != 0 ? roles : JOIN_USUAL_ROLES), &r->fabric, f);
 }
 

@@ -78,11 +78,23 @@ struct bird_facts {
 	const char *used_file; // where somebody has configured it; NULL: nowhere
 };
 
+// All 0 unless --uplink has PCI addresses.
+struct pci_facts {
+	char missing[ERROR_TEXT_BYTES];
+	char warnings[ERROR_TEXT_BYTES];
+	char interfaces[SITE_UPLINKS_MAX][SITE_INTERFACE_BYTES]; // that the kernel has for the NICs; "": none
+	uint32_t n_eal_args;
+	char eal_args[8][64]; // for DPDK
+	uint32_t worker_cpu;
+	bool is_taken; // by an earlier run
+};
+
 // All 0 on a machine without a dedicated NIC or BGP.
 struct fabric_facts {
 	struct machine_link links[SITE_UPLINKS_MAX]; // of the request's uplinks
 	struct ip_addr login; // this machine's end of the operator's SSH session; unspecified: unknown
 	struct bird_facts bird;
+	struct pci_facts pci;
 	bool changes_config; // the role's file lacks some of the request's options
 	bool changes_daemon; // it has BIRD where the request has the machine's own daemon, or the reverse
 	struct error refusal; // of that file with the options; code 0: it is valid

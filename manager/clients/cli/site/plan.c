@@ -2,6 +2,7 @@
 
 #include "manager/clients/cli/site/choice.h"
 #include "manager/clients/cli/site/fabric_precheck.h"
+#include "manager/clients/cli/site/pci_uplink.h"
 #include "manager/clients/cli/site/plan_maintenance.h"
 #include "manager/clients/cli/site/precheck.h"
 
@@ -281,6 +282,7 @@ static void plan_fabric(const struct site_facts *f, struct site_plan *p)
 		site_plan_add(p, STEP_STOP, 1u << role, "stop %s.service", site_roles[role].program);
 		site_plan_add(p, STEP_CONFIG, 1u << role, "update %s", site_roles[role].config);
 	}
+	pci_uplink_plan(f, p);
 	plan_bird(f, p);
 	if (is_outdated && f->roles[role].is_started)
 		site_plan_add(p, STEP_START, 1u << role, "start %s.service again", site_roles[role].program);
@@ -294,6 +296,7 @@ static void plan_join_through_uplink(const struct site_facts *f, struct site_pla
 	if (f->roles[fabric_role(roles)].has_config)
 		site_plan_add(p, STEP_STOP, roles, "stop the %s of the earlier attempt", info->name);
 	site_plan_add(p, STEP_CONFIG, roles, "write %s", info->config);
+	pci_uplink_plan(f, p);
 	plan_bird(f, p);
 	site_plan_add(p, STEP_START, roles, "enable and start %s.service, since only the uplink leads to the managers",
 	              info->program);
@@ -531,6 +534,8 @@ static void plan_node_exits(const struct site_facts *f, bool notifies_cluster, s
 		}
 		if (join_roles_have(f->site.bird_roles, role))
 			site_plan_add(p, STEP_GIVE_BACK_BIRD, 1u << role, "give bird.service its own configuration back");
+		if (site_is_pci(f->site.uplinks[0]))
+			site_plan_add(p, STEP_GIVE_BACK_NICS, 1u << role, "give the NICs and the hugepages back to the kernel");
 		if (leaves && !leaves_first)
 			site_plan_add(p, STEP_LEAVE, 1u << role, "remove the %s from the cluster", site_roles[role].name);
 	}

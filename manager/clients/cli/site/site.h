@@ -5,6 +5,7 @@
 #pragma once
 
 #include <jansson.h>
+#include <string.h>
 
 #include "common/model/trust/token.h"
 
@@ -80,6 +81,12 @@ struct site {
 static inline bool site_is_dedicated(const struct site *s)
 {
 	return s->uplinks[0][0] != '\0';
+}
+
+// Returns true if an uplink is named by its PCI address. The name of an interface has no colon.
+static inline bool site_is_pci(const char *uplink)
+{
+	return strchr(uplink, ':') != NULL;
 }
 
 // Returns the machine's address of the preferred family, or else that of the other family.

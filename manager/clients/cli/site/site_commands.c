@@ -404,8 +404,8 @@ const struct command site_commands[] = {
 	          OPTION("--token", "TOKEN", VALUE_TEXT, "the token from `token create`"),
 	          OPTION("--token-file", "FILE", VALUE_TEXT, "a file with the token, or \"-\" for standard input"),
 	          OPTION("--uplink", "NIC[,NIC]", VALUE_TEXT,
-	                 "a NIC for the mux or the agent alone, or two routed links. --address then gives it a new "
-	                 "address, with its prefix length", .is_list = true),
+	                 "a NIC for the mux or the agent alone, or two routed links, by name or PCI address. --address "
+	                 "then gives it a new address, with its prefix length", .is_list = true),
 	          OPTION("--link-address", "ADDRESS/LENGTH,...", VALUE_TEXT,
 	                 "the addresses of two links, in their order. Without them, the links are unnumbered",
 	                 .is_list = true),

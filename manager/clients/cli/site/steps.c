@@ -16,6 +16,7 @@
 #include "manager/clients/cli/site/keys.h"
 #include "manager/clients/cli/site/node_file.h"
 #include "manager/clients/cli/site/origin.h"
+#include "manager/clients/cli/site/pci_uplink.h"
 #include "manager/clients/cli/site/resolver_setting.h"
 #include "manager/clients/cli/site/resolver_unit.h"
 #include "manager/clients/cli/site/restore.h"
@@ -116,6 +117,7 @@ static int write_config(const struct site_run *run, enum join_role role, struct 
 		return context_write_json(SITE_DIR, file, config, err);
 	if (join_roles_have(run->site.pending, role))
 		fabric.n_prefixes = 0; // they may yet turn out to be another host's
+	pci_uplink_configure(&run->facts->fabric.pci, config);
 	return node_file_write(role, config, site_keeps_edits(run->facts, role), &fabric, err);
 }
 
@@ -334,11 +336,13 @@ static int await_managers(const struct site_run *run, struct error *err)
 }
 
 // The address of a node that was not admitted may be another node's, so it must not stay in the fabric.
-static int disconnect_uplink(enum join_role role, struct error *err)
+static int disconnect_uplink(const struct site *s, enum join_role role, struct error *err)
 {
 	int code = services_stop(role, err);
 	if (code == 0)
 		code = clean_up(role, err);
+	if (code == 0)
+		code = pci_uplink_give_back(s, role, err);
 	return code != 0 ? code : bird_unit_give_back(role, err);
 }
 
@@ -356,7 +360,7 @@ static int enrol(struct site_run *run, unsigned roles, struct error *err)
 		membership_forget_requests(roles);
 		return 0;
 	}
-	if (uses_uplink && disconnect_uplink(fabric_role(roles), &run->warning) != 0)
+	if (uses_uplink && disconnect_uplink(&run->site, fabric_role(roles), &run->warning) != 0)
 		return code;
 	if (run->facts->site.stage == SITE_ABSENT && code != ERR_TIMEOUT && code != ERR_IO)
 		(void)!remove_files(run, &run->warning);
@@ -452,6 +456,7 @@ int steps_run(struct site_run *run, const struct site_step *step, struct error *
 	case STEP_CERTIFICATE: return issue(run, role, err);
 	case STEP_ENROL: return enrol(run, step->roles, err);
 	case STEP_CONFIG: return write_config(run, role, err);
+	case STEP_TAKE_NICS: return pci_uplink_take(&run->site, role, err);
 	case STEP_BORROW_BIRD: return bird_unit_borrow(role, err);
 	case STEP_ROTATION: return write_rotation(err);
 	case STEP_CONTEXT: return make_operator(run, err);
@@ -466,6 +471,7 @@ int steps_run(struct site_run *run, const struct site_step *step, struct error *
 	case STEP_STOP: return stop_role(run, role, err);
 	case STEP_CLEAN_UP: return clean_up(role, err);
 	case STEP_GIVE_BACK_BIRD: return bird_unit_give_back(role, err);
+	case STEP_GIVE_BACK_NICS: return pci_uplink_give_back(&run->site, role, err);
 	case STEP_LEAVE: return leave(run, role, err);
 	case STEP_KEEP_DATA: return keep_data(run, err);
 	case STEP_KEEP_AUTHORITY: return keep(run, WORDS(SITE_AUTHORITY_DIR), err);

@@ -14,7 +14,9 @@
 #include "common/base/text.h"
 #include "common/io/os/child.h"
 #include "common/io/os/pod.h"
+#include "common/tls/credentials.h"
 
+#define DROP_IN_DIR "/etc/systemd/system/%s.service.d"
 #define LOCK_PATH "/run/ananta-site.lock"
 
 enum { OUTPUT_BYTES = 1 << 20, ASK_MS = 20000, RUN_MS = 620000 }; // a mux may drain for 10 minutes when it stops
@@ -116,6 +118,31 @@ int system_remove_all(const char *const *paths, struct error *err)
 		if (system_remove(*paths, err) != 0)
 			return err->code;
 	return 0;
+}
+
+bool system_has_drop_in(const char *unit, const char *file)
+{
+	char path[PATH_MAX];
+	(void)text_format(path, sizeof path, DROP_IN_DIR "/%s", unit, file);
+	return system_is_used(path);
+}
+
+int system_write_drop_in(const char *unit, const char *file, const char *text, struct error *err)
+{
+	char dir[PATH_MAX];
+	(void)text_format(dir, sizeof dir, DROP_IN_DIR, unit);
+	const int code = system_make_dir(dir, 0755, err);
+	return code != 0 ? code : credentials_write_text(dir, file, text, false, err);
+}
+
+int system_remove_drop_in(const char *unit, const char *file, struct error *err)
+{
+	char path[PATH_MAX];
+	(void)text_format(path, sizeof path, DROP_IN_DIR "/%s", unit, file);
+	const int code = system_remove(path, err);
+	*strrchr(path, '/') = '\0';
+	(void)rmdir(path);
+	return code;
 }
 
 int system_lock(struct error *err)

@@ -7,6 +7,7 @@
 #include "common/base/error.h"
 
 #define WORDS(...) ((const char *const[]){ __VA_ARGS__, NULL })
+#define DROP_IN_HEAD "# Written by `anantactl init` or `join`, and removed by `anantactl reset`.\n"
 
 // Runs a program. Unless it exits with 0, this returns ERR_IO with the program's own error message.
 NODISCARD int system_run(const char *const *argv, struct error *err);
@@ -27,6 +28,11 @@ bool system_is_used(const char *path);
 NODISCARD int system_remove(const char *path, struct error *err);
 // Removes each path as system_remove does. NULL ends the list.
 NODISCARD int system_remove_all(const char *const *paths, struct error *err);
+
+// These handle a file in a service's directory of drop-ins. `unit` has no suffix.
+bool system_has_drop_in(const char *unit, const char *file);
+NODISCARD int system_write_drop_in(const char *unit, const char *file, const char *text, struct error *err);
+NODISCARD int system_remove_drop_in(const char *unit, const char *file, struct error *err);
 
 // Keeps other commands from changing this machine, until the process ends.
 NODISCARD int system_lock(struct error *err);

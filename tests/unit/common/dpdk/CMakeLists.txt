@@ -2,6 +2,7 @@
 ananta_test(dpdk REAL SOURCES test_port.c netns.c DEPENDS dpdk_io)
 ananta_test(card REAL SOURCES test_card.c netns.c DEPENDS dpdk_io)
 ananta_test(card-numa REAL SOURCES test_card_numa.c netns.c DEPENDS dpdk_io)
+ananta_test(card-setup REAL SOURCES test_card_setup.c netns.c DEPENDS dpdk_io)
 ananta_test(uplink-watch REAL SOURCES test_uplink_watch.c netns.c DEPENDS dpdk_io)
 ananta_test(vlan REAL SOURCES test_vlan.c netns.c ring_port.c DEPENDS dpdk_io test_support rte_net_ring)
 ananta_test(vhost-port REAL SOURCES test_vhost_port.c DEPENDS dpdk_io test_support)

@@ -3,6 +3,7 @@
 #include "manager/clients/cli/shell/dispatch.h"
 #include "manager/clients/cli/site/bird_unit.h"
 #include "manager/clients/cli/site/configs.h"
+#include "manager/clients/cli/site/pci_uplink.h"
 #include "manager/clients/cli/site/plan.h"
 #include "manager/clients/cli/site/request.h"
 #include "tests/support/suite.h"
@@ -99,6 +100,7 @@ static void read_as_program(struct node_config *node, struct bgp_file_config *bg
 	struct json_reader r;
 	json_t *config = configs_node(&plan.site, JOIN_AGENT, json_pack("[s]", "10.0.0.11:7400"), facts.memory_mb);
 	json_t *fields = fabric_config(&request.fabric, JOIN_AGENT);
+	pci_uplink_configure(&facts.fabric.pci, config);
 	ck_assert(!fabric_is_configured(config, fields));
 	json_object_update_recursive(config, fields);
 	ck_assert(fabric_is_configured(config, fields));
@@ -185,6 +187,52 @@ START_TEST(options_that_cannot_work_are_refused_by_name)
 	begin();
 	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
 		must_refuse(cases[i][0], cases[i][1]);
+}
+END_TEST
+
+#define PCI "--roles agent --uplink 3b:00.0 --address 10.0.1.31/24 --gateway 10.0.1.1 "
+
+static void give_pci_plan(const char *missing, const char *interface)
+{
+	json_t *said =
+		json_pack("{s:[s*], s:[s], s:[s, s]}", "missing", missing, "interfaces", interface, "eal", "-m", "1");
+	pci_uplink_read_plan(said, &facts.fabric.pci);
+	json_decref(said);
+}
+
+START_TEST(a_pci_address_becomes_a_device_that_is_taken_before_the_start_and_returned_after_the_stop)
+{
+	static struct node_config node;
+	static struct bgp_file_config bgp;
+	begin();
+	give_pci_plan(NULL, "");
+	must_plan("--roles agent --uplink 3b:00.0,3b:00.1 --address 10.0.9.31 " BGP);
+	read_as_program(&node, &bgp);
+	ck_assert_str_eq(node.links[1].device, "0000:3b:00.1");
+	must_plan(PCI);
+	read_as_program(&node, &bgp);
+	ck_assert_str_eq(node.uplink_device, "0000:3b:00.0");
+	ck_assert(node.uplink_busy_poll && node.n_eal_args == 2);
+	ck_assert(position(STEP_ENROL) < position(STEP_TAKE_NICS) && position(STEP_TAKE_NICS) < position(STEP_START));
+	facts.site = plan.site;
+	facts.roles[JOIN_AGENT].has_config = true;
+	ck_assert_int_eq(make_plan(SITE_RESET, "reset"), 0);
+	ck_assert_uint_lt(position(STEP_STOP), position(STEP_GIVE_BACK_NICS));
+}
+END_TEST
+
+START_TEST(a_pci_address_is_refused_if_something_is_missing_or_the_nic_carries_a_login)
+{
+	begin();
+	give_pci_plan("no IOMMU", "");
+	must_refuse(PCI, "--uplink: no IOMMU");
+	give_pci_plan(NULL, "eth0");
+	must_refuse(PCI, "eth0 has the address 192.168.0.31");
+	must_refuse(UNNUMBERED "--uplink eth1,3b:00.0", "two interfaces, or two PCI addresses");
+	must_refuse(UNNUMBERED "--uplink 3b:00.0,0000:3b:00.0", "two different ones");
+	must_refuse(PCI "--xdp", "--xdp: ");
+	pci_uplink_read_plan(NULL, &facts.fabric.pci);
+	must_refuse(PCI, "upgrade it");
 }
 END_TEST
 
@@ -288,7 +336,8 @@ END_TEST
 
 SUITE_MAIN("fabric", xdp_is_only_for_a_mux_on_a_shared_interface,
            the_programs_accept_each_form_with_any_further_options, options_that_cannot_work_are_refused_by_name,
-           sixteen_peers_fit, unnumbered_links_need_no_peers,
-           an_advertised_address_protects_a_nic_only_if_the_operator_needs_it, only_an_unused_bird_is_borrowed,
-           a_member_changes_its_peers_but_not_its_place,
+           a_pci_address_becomes_a_device_that_is_taken_before_the_start_and_returned_after_the_stop,
+           a_pci_address_is_refused_if_something_is_missing_or_the_nic_carries_a_login, sixteen_peers_fit,
+           unnumbered_links_need_no_peers, an_advertised_address_protects_a_nic_only_if_the_operator_needs_it,
+           only_an_unused_bird_is_borrowed, a_member_changes_its_peers_but_not_its_place,
            the_program_runs_whenever_only_the_uplink_leads_to_the_managers, a_pool_for_bgp_may_lie_anywhere)
