@@ -272,10 +272,13 @@ static uint16_t take_uplink_burst(struct loop *l)
 // spread over many VMs are gathered. AF_PACKET's pool has too few buffers for that.
 static uint16_t turn_uplink(struct loop *l)
 {
+	const uint64_t n_earlier = l->agent.counters.rx_packets;
 	uint16_t n = take_uplink_burst(l);
 	uint16_t n_all = n;
-	while (n == AGENT_BURST && l->uplink_frames == NULL && n_all < GATHER_FRAMES_MAX &&
-	       n_all < l->n_touched * GATHER_FRAMES_PER_VM) {
+	while (n == AGENT_BURST && l->uplink_frames == NULL) {
+		const uint64_t n_packets = l->agent.counters.rx_packets - n_earlier; // a large frame holds many buffers
+		if (n_packets >= GATHER_PACKETS_MAX || n_packets >= (uint64_t)l->n_touched * GATHER_PACKETS_PER_VM)
+			break;
 		n = take_uplink_burst(l);
 		n_all += n;
 	}

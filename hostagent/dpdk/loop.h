@@ -44,9 +44,9 @@ struct held_fragment {
 	uint16_t port; // the VM port that it came from
 };
 
-// An iteration takes further bursts from the uplink until it has so many frames for each VM that gets any, or in all.
-#define GATHER_FRAMES_PER_VM 16
-#define GATHER_FRAMES_MAX 512
+// An iteration takes further bursts from the uplink until it has so many packets for each VM that gets any, or in all.
+#define GATHER_PACKETS_PER_VM 16
+#define GATHER_PACKETS_MAX 512
 
 // What a VM sends while its DIP is claimed (core/path/moves/moves.h) waits for that.
 #define FIRST_FRAMES_MAX 256u

@@ -1,6 +1,6 @@
 // How the loop sends; internal to it. Frames wait for the end of their burst in a buffer for each port, and leave in order, by one transmit call for
 // each port; the uplink comes first, with the messages of Fastpath that the burst gave rise to: a VM's answer must not overtake them.
-// Under load, the frames for VMs may wait for some further bursts of the uplink (GATHER_FRAMES_MAX).
+// Under load, the frames for VMs may wait for some further bursts of the uplink (GATHER_PACKETS_MAX).
 //
 // Large frames go to VMs whole, and packets of a connection are merged before, since what costs there is the frame. The tap gets them cut, and so
 // does the uplink, unless it is one that takes them (node_ports.h, offload.h).

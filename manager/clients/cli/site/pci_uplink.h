@@ -1,6 +1,6 @@
 // Uplinks that DPDK's own drivers serve: `join --uplink PCI-ADDRESS`.
 //
-// The mux or the agent knows DPDK's drivers, so it inspects, takes and returns the NICs (common/dpdk/card/card_setup.h).
+// Only the mux and the agent know those drivers, so they inspect, take and return the NICs (card_setup.h).
 #pragma once
 
 #include "manager/clients/cli/site/inputs.h"

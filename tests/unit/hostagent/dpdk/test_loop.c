@@ -319,8 +319,9 @@ static bool agree_to_sleep(struct frame_port *port)
 
 START_TEST(a_worker_that_busy_polls_keeps_cheap_ports_awake_until_traffic_is_heavy)
 {
-	struct frame_port_ops ops = *vms[0]->ops;
+	static struct frame_port_ops ops;
 	const struct frame_port_ops *usual = vms[0]->ops;
+	ops = *usual;
 	ops.sleep = agree_to_sleep;
 	vms[0]->ops = vms[1]->ops = &ops;
 	vms[0]->is_cheap_to_poll = true;
