@@ -150,6 +150,8 @@ class Runner:
         needs = ["--guests" if has_guests else "--tests", *(["--kubelet"] if "kubernetes-long" in suites else [])]
         if suites <= set(tiers.GROUPS["all"]) and self.args.preset == "release":
             needs = ["--short-tests"]
+        if suites & tiers.NEED_PEERS:
+            needs[0] = "--bench"
         if suites & tiers.NEED_BROWSER:
             needs.append("--browser")
         is_installed = subprocess.run([INSTALL, *needs, "--check"], stderr=subprocess.DEVNULL, check=False).returncode == 0

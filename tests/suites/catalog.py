@@ -65,6 +65,7 @@ ROWS = {
     "manager-memory": Row("minutes", "a manager's memory reaches a plateau"),
     "gateway-memory": Row("minutes", "tenants cannot exhaust a gateway's memory"),
     "machine-cost": Row("3 min", "the filters carry each load, at a bounded CPU time"),
+    "port-cost": Row("2 min", "the agent's CPU time for a packet, as a share of OVS-DPDK's"),
     "packages": Row("minutes", "the packages on a fresh Debian", variants={"portable": "portable"}),
     "readme": Row("hours", "the README's commands on a fresh Debian 12 and 13"),
     "distributions": Row("hours", "the unit tests and the packages on Debian 13"),

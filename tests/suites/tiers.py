@@ -23,7 +23,7 @@ LONG = ["compile", "pure", "virtual", "sim-rest", "bench", "growth-ip6", "growth
         "behaviour", "doors",
         "lab-sharp", "kubernetes", "console-lab",
         "sim-long", "ownership", "networks", "pod-change", "tenant-cost", "manager-memory", "gateway-memory", "machine-cost", "behaviour-long",
-        "behaviour-0.3.0", "reasons", "lab-lengthy", "lab-ci", "surroundings", "paper",
+        "port-cost", "behaviour-0.3.0", "reasons", "lab-lengthy", "lab-ci", "surroundings", "paper",
         "api-long", "console-long", *PROXIED, "opentofu", "chaos", "broken-disks",
         "noisy", "slow-disks", "machines", "histories-long", "repeats-long", "clocks-long", "kubernetes-long", "asan-all", "tsan", "fuzz-long", "lint-all",
         "cards", "packages", "portable", "manual-browser", "readme", "api-debian13", "distributions", "architectures", "downloads",
@@ -43,6 +43,7 @@ GROUPS = {
 }
 SUITES = list(dict.fromkeys(GROUPS["ci"] + LONG))
 NEED_GUESTS = {"lab-ci", "lab-sharp", "machines", "cards"}  # but not for their part in the gate
+NEED_PEERS = {"port-cost"}
 NEED_BROWSER = {"console-lab", "console-long", "console-nginx", "console-haproxy", "sign-on", "manual-browser"}
 NEED_NPM = {"openapi", "console-lint", *NEED_BROWSER}
 FILLERS = {"lint", "bench", "sim", "sim-rest", "fuzz"}  # they use the processors that the sharp tests leave idle
@@ -71,6 +72,7 @@ COMMANDS = {
     "api-debian13": ("tests/distributions --api", ALONE, []),
     "gateway-memory": ("tests/bench/gateway/gateway-load --transactions 5", ALONE, PROGRAMS),
     "machine-cost": ("tests/bench/machine-cost --check --rounds 9", ALONE, [*PROGRAMS, "cost-server"]),
+    "port-cost": ("tests/bench/port-cost --check --rounds 45", ALONE, [*PROGRAMS, "port-cost-driver"]),
     "architectures": ("tests/architectures/check", ALONE, PROGRAMS),
     "downloads": ("tests/test_downloads.py", ALONE, []),
     "soak-servers": ("tests/soak/run servers", ALONE, []),

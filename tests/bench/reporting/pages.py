@@ -7,10 +7,10 @@ import re
 from . import cost
 from .part import Table, number
 from .ports import ratio
-from .record import OURS, REPOSITORY, ReportError, Run
+from .record import REPOSITORY, ReportError, Run
 from .runner import BUSY, PARTS
 
-PAGES = (REPOSITORY / "docs/reference/performance.md", REPOSITORY / "README.md")
+PAGES = (REPOSITORY / "docs/reference/performance.md", REPOSITORY / "README.md", REPOSITORY / "docs/reference/beside-ovs.md")
 # Rows of the page, and their names in tests/bench/instructions.json.
 INSTRUCTIONS = {
     "mux: site": "mux site",
@@ -56,17 +56,16 @@ def headlines(run: Run) -> Table:
         return cost.ratio_text(run.parts["cost"].figures[cost.key(load, side, contender)])
 
     balancer, backend = ("{}, {} and {}".format(*(cost_of(load, side) for load in cost.MAIN_LOADS)) for side in ("balancer", "backend"))
-    few, many = (run.parts["memif"].figures[f"lossless {n}"] for n in (1024, 1048576))
+    inbound, many, of_mux = (number(ratio(run.parts["vhost"].figures[load], "ovs")) for load in ("inbound", "many-flows", "mux"))
     mux, agent = (number(run.parts[name].figures["site"]["Mpps"].median) for name in ("mux", "agent"))
-    was_busy = run.was_busy or any(BUSY in run.parts[name].own_run for name in ("cost", "memif", "mux", "agent"))
+    was_busy = run.was_busy or any(BUSY in run.parts[name].own_run for name in ("cost", "vhost", "mux", "agent"))
     return [["measurement", f"unreliable result: {BUSY}" if was_busy else "result", "better"],
             ["BPF: the balancer's CPU time for a request, a short connection and a UDP query", f"{balancer} times nftables' NAT", "less"],
             ["BPF: the backend's CPU time for the same", f"{backend} times a minimal server without a balancer", "less"],
             ["BPF: the balancer's CPU time for a 64-byte packet",
              f"{cost_of('packet', 'balancer')} times nftables' NAT, or {cost_of('packet', 'balancer', 'xdp')} with XDP", "less"],
-            ["DPDK: one mux core, 64-byte frames, lossless through a shared-memory port",
-             f"{number(few[OURS].median)} Mpps, which is {number(ratio(few, 'ovs'))} times OVS-DPDK, or {number(ratio(many, 'ovs'))} with a million flows",
-             "more"],
+            ["DPDK: a worker's CPU time for a 64-byte packet, with its vhost-user ports",
+             f"{of_mux} times OVS-DPDK in a mux. In an agent, {inbound} times OVS-DPDK with NAT, or {many} with 400,000 flows", "less"],
             ["DPDK: one core with a site's mix of features, without ports", f"{mux} Mpps in a mux, and {agent} Mpps in an agent", "more"]]
 
 

@@ -5,9 +5,11 @@ import json
 import os
 import pathlib
 import statistics
-import tempfile
 from dataclasses import dataclass
 from typing import Callable
+
+from vhost import loads
+from vhost.programs import OVS
 
 from .child import output_of
 from .part import Part, Table, bold, with_spread
@@ -15,10 +17,9 @@ from .record import OURS, Figure, Figures, ReportError
 
 PROGRAMS = ("ananta-manager", "ananta-mux", "ananta-agent", "anantactl")
 LAB_TOOLS = ("ip", "bird", "nft", "nginx", "iperf3")
-OVS = "/usr/lib/openvswitch-switch-dpdk/ovs-vswitchd-dpdk"
 LAB = f"r{os.getpid() % 100000}"
 PEERS = {"nftables": "nftables", "haproxy": "HAProxy", "bridge": "bridge", "ovs": "OVS-DPDK"}
-LIMITS = {"testpmd": "testpmd"}  # they do less work, so they get no ratio
+VARIANTS = {loads.NAPPING: "Ananta without `busy_poll`"}  # they get no ratio
 
 
 @dataclass(frozen=True)
@@ -42,10 +43,8 @@ ROWS = {
            Row("out", "VM by SNAT", "Gbit/s"),
            Row("there", "VM to VM", "Gbit/s"),
            Row("back", "VM to VM, back", "Gbit/s")],
-    "memif": [Row("lossless 1024", "1,024 flows without loss", "Mpps"),
-              Row("lossless 1048576", "a million flows without loss", "Mpps"),
-              Row("flooded 1024", "a flood of 1,024 flows", "Mpps"),
-              Row("flooded 1048576", "a flood of a million flows", "Mpps")],
+    "vhost": [Row(name, load.label, load.unit) for name, load in loads.COSTS.items()],
+    "silence": [Row(name, load.label, load.unit) for name, load in loads.SILENCES.items()],
 }
 
 
@@ -61,13 +60,18 @@ def compare(rounds: dict[str, list[float]]) -> dict[str, Figure]:
     return {name: Figure.of(values) for name, values in (rounds | ratios).items()}
 
 
+def means(rounds: dict[str, list[float]]) -> dict[str, Figure]:
+    """For losses, most of which a median would hide."""
+    return {who: Figure.of([statistics.mean(values)]) for who, values in rounds.items()}
+
+
 def table(rows: list[Row], figures: Figures) -> Table:
-    names = {who: name for who, name in {OURS: "Ananta", **PEERS, **LIMITS}.items() if any(who in figures[row.key] for row in rows)}
+    names = {who: name for who, name in {OURS: "Ananta", **PEERS, **VARIANTS}.items() if any(who in figures[row.key] for row in rows)}
     peers = [who for who in names if who in PEERS]
     lines = [["load", *names.values(), *(f"Ananta / {PEERS[peer]}" for peer in peers)]]
     for row in rows:
         of_row = figures[row.key]
-        ratios = [bold(ratio(of_row, peer)) if peer in of_row else "" for peer in peers]
+        ratios = [bold(ratio(of_row, peer)) if f"{OURS}/{peer}" in of_row else "" for peer in peers]
         lines.append([f"{row.label}, {row.unit}", *(with_spread(of_row.get(who)) for who in names), *ratios])
     return lines
 
@@ -97,11 +101,9 @@ def measure_vm(programs: pathlib.Path, rounds: int) -> Figures:
     return {way: compare(contenders) for way, contenders in ways.items()}
 
 
-def measure_memif(programs: pathlib.Path, rounds: int) -> Figures:
-    with tempfile.TemporaryDirectory(prefix="ananta-") as directory:  # an interrupted wire-bench leaves its files behind
-        output = output_of("env", f"TMPDIR={directory}", programs / "wire-bench", "--compare", "--json", "--rounds", rounds,
-                           "--mux", programs / "ananta-mux")
-    return {load: compare(contenders) for load, contenders in json.loads(output).items()}
+def measure_vhost(programs: pathlib.Path, rounds: int) -> Figures:
+    output = output_of("env", f"ANANTA_BIN={programs}", "tests/bench/port-cost", "--json", "--rounds", rounds, timeout_s=None)
+    return {load: means(contenders) if loads.LOADS[load].unit == "packets" else compare(contenders) for load, contenders in json.loads(output).items()}
 
 
 PARTS = [
@@ -111,6 +113,6 @@ PARTS = [
          targets=PROGRAMS, tools=(*LAB_TOOLS, "wrk", "haproxy"), needs_root=True),
     Part("vm", "emulated VMs, beside the kernel's bridge and OVS-DPDK", measure_vm, tables("vm"), rounds=7,
          targets=PROGRAMS, tools=(*LAB_TOOLS, "qemu-system-x86_64", OVS), needs_root=True),
-    Part("memif", "a mux through shared memory, beside OVS-DPDK", measure_memif, tables("memif"), rounds=75,
-         targets=("wire-bench", "ananta-mux", "ananta-manager"), tools=("dpdk-testpmd", OVS), needs_root=True),
+    Part("vhost", "the workers' CPU time and delay through vhost-user, beside OVS-DPDK", measure_vhost, tables("vhost") | tables("silence"), rounds=21,
+         targets=(*PROGRAMS, "port-cost-driver"), tools=(OVS,), needs_root=True),
 ]

@@ -19,6 +19,7 @@ from reporting import cost, pages, ports, runner, sizing  # noqa: E402
 from reporting.child import output_of  # noqa: E402
 from reporting.part import Part, number, with_spread  # noqa: E402
 from reporting.record import OURS, PUBLISHED, REPOSITORY, Figure, ReportError, Result, Run  # noqa: E402
+from vhost import loads  # noqa: E402
 
 
 def shell_part(name: str, script: str) -> Part:
@@ -34,27 +35,31 @@ class Tables(unittest.TestCase):
 
     def test_another_figure_changes_both_pages(self) -> None:
         run = Run.load(PUBLISHED)
-        run.parts["memif"].figures["lossless 1024"][OURS] = Figure.of([98765])
-        self.assertEqual([text.count("98,800") for text in pages.filled(run).values()], [1, 1])
+        run.parts["vhost"].figures["inbound"][f"{OURS}/ovs"] = Figure.of([98765])
+        self.assertEqual([text.count("98,800") for text in pages.filled(run).values()], [0, 1, 1])
 
     def test_a_part_is_updated_alone_and_says_so(self) -> None:
         stored = Run.load(PUBLISHED)
         figures = {row.key: ports.compare({OURS: [87.6], "nftables": [1]}) for row in ports.ROWS["site"]}
         merged = runner.merge(stored, dataclasses.replace(stored, date="2099-01-01", machine="a toaster", parts={"site": Result(1, 1, figures)}))
         self.assertEqual(merged.parts | {"site": stored.parts["site"]}, stored.parts)
-        page, _ = pages.filled(merged).values()
+        page, *_ = pages.filled(merged).values()
         self.assertIn("| a later run of site | 2099-01-01; a toaster", page)
         self.assertEqual(page.count("**87.6** |"), len(figures))
 
     def test_both_pages_say_if_packets_left_the_named_path(self) -> None:
         run = Run.load(PUBLISHED)
         run.parts["cost"].figures[cost.key("packet", "balancer", "xdp")]["on path"] = Figure.of([0.37])
-        self.assertEqual([text.count("(carried 37%)") for text in pages.filled(run).values()], [1, 1])
+        self.assertEqual([text.count("(carried 37%)") for text in pages.filled(run).values()], [1, 1, 0])
 
     def test_the_check_finds_a_cliff_but_not_in_another_release(self) -> None:
         good = cells.Cell("limit", 4, "balancer", "tc", "ns", [900], [0.9], 0, 1)
         bad = dataclasses.replace(good, ratios=[4], path_share=0)
         self.assertEqual([len(list(bounds.violations([cell]))) for cell in (good, bad, dataclasses.replace(bad, contender="before"))], [0, 2, 0])
+
+    def test_the_check_of_port_cost_holds_the_ratios_of_the_rounds(self) -> None:
+        good, bad = {loads.OURS: [39.0, 78, 90], loads.PEER: [100.0, 200, 100]}, {loads.OURS: [41.0], loads.PEER: [100.0]}
+        self.assertEqual([len(loads.violations(results)) for results in ({"inbound": good}, {"inbound": bad}, {"replies": bad})], [0, 1, 0])
 
     def test_a_cell_has_three_digits_and_its_spread(self) -> None:
         self.assertEqual([number(value) for value in (0.456, 9.996, 99.96, 12345)], ["0.46", "10.0", "100", "12,300"])

@@ -1,6 +1,6 @@
 if(NOT ANANTA_SANITIZE)
-  ananta_program(wire-bench SOURCES compare.c forwarder.c main.c memif_client.c verifier.c waits.c wire.c world.c DEPENDS bench_common test_cluster test_support)
-  target_compile_definitions(wire-bench PRIVATE ANANTA_MUX="$<TARGET_FILE:ananta-mux>" OVS_SCRIPT="${CMAKE_CURRENT_SOURCE_DIR}/ovs")
+  ananta_program(wire-bench SOURCES forwarder.c main.c memif_client.c verifier.c waits.c wire.c world.c DEPENDS bench_common test_cluster test_support)
+  target_compile_definitions(wire-bench PRIVATE ANANTA_MUX="$<TARGET_FILE:ananta-mux>")
   add_dependencies(wire-bench ananta-mux)
 endif()
 ananta_test(wire-verifier PURE SOURCES test_verifier.c verifier.c DEPENDS test_support m)

@@ -1,18 +1,17 @@
 // wire-bench: packets a second and latencies of the real ananta-mux process, through a memif port, with a manager that changes its
-// configuration meanwhile. See docs/reference/performance.md, "Through ports".
+// configuration meanwhile. See docs/internals/benchmarks.md.
 #include <getopt.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/text.h"
-#include "tests/bench/wire/compare.h"
 #include "tests/bench/wire/forwarder.h"
 
 struct options {
 	struct world_options world;
-	struct compare_options compare;
-	bool is_comparing;
+	const char *mux; // its program
+	uint32_t n_flows;
 	uint32_t seconds; // of each run
 	uint32_t changes_per_s;
 	bool is_json;
@@ -33,17 +32,10 @@ static void print_help(void)
 	       "  --seconds S   of each of the eight runs, 1 to 60                   (2)\n"
 	       "  --changes N   of the configuration, a second, in every other run   (20)\n"
 	       "  --pinned      the workers on CPU 1 and the following, the control thread on CPU 0\n"
-	       "  --hugepages   packet buffers in hugepages, of which each program needs up to 256 MB\n"
+	       "  --hugepages   packet buffers in hugepages, of which the mux needs up to 256 MB\n"
 	       "  --mux PATH    the mux's program                                    (that of this build)\n"
-	       "  --json        print JSON\n\n"
-	       "  --compare     measure only the full rate, pinned, in turns with OVS-DPDK and dpdk-testpmd\n"
-	       "                without --flows, first with 1024 flows and then with 1048576\n"
-	       "  --ovs LIST    settings of OVS, from tests/bench/wire/README.md     (the fastest)\n"
-	       "                repeat it to compare several lists\n"
-	       "  --before PATH compare another mux too, such as the last release's; up to %d\n"
-	       "  --rounds N    turns of %d ms for each program, 1 to 1000           (75)\n"
-	       "                a round of floods follows for every %d of them\n",
-	       MEMIF_QUEUES_MAX, COMPARE_VARIANTS_MAX - 1, COMPARE_TURN_MS, COMPARE_ROUNDS_PER_FLOOD);
+	       "  --json        print JSON\n",
+	       MEMIF_QUEUES_MAX);
 }
 
 static uint32_t read_number(const char *name, uint64_t min, uint64_t max)
@@ -66,16 +58,6 @@ static uint32_t read_power(const char *name, uint64_t max)
 	exit(2);
 }
 
-static void add_variant(struct options *o, struct variants *variants, const char *name)
-{
-	if (variants->n == COMPARE_VARIANTS_MAX) {
-		fprintf(stderr, "wire-bench: --%s: at most %d variants of a program\n", name, COMPARE_VARIANTS_MAX);
-		exit(2);
-	}
-	variants->items[variants->n++] = optarg;
-	o->is_comparing = true;
-}
-
 static struct options read_options(int argc, char **argv)
 {
 	static const struct option table[] = {
@@ -83,14 +65,13 @@ static struct options read_options(int argc, char **argv)
 		{ "flows", required_argument, NULL, 'f' },   { "workers", required_argument, NULL, 'w' },
 		{ "seconds", required_argument, NULL, 's' }, { "changes", required_argument, NULL, 'c' },
 		{ "pinned", no_argument, NULL, 'p' },        { "json", no_argument, NULL, 'j' },
-		{ "mux", required_argument, NULL, 'm' },     { "compare", no_argument, NULL, 'C' },
-		{ "before", required_argument, NULL, 'b' },  { "rounds", required_argument, NULL, 'r' },
-		{ "ovs", required_argument, NULL, 'o' },     { "hugepages", no_argument, NULL, 'H' },
+		{ "mux", required_argument, NULL, 'm' },     { "hugepages", no_argument, NULL, 'H' },
 		{ "help", no_argument, NULL, 'h' },          { 0 },
 	};
 	struct options o = {
 		.world = { .n_vips = 16, .n_dips = 100, .n_workers = 1 },
-		.compare = { .muxes = { .items = { ANANTA_MUX }, .n = 1 }, .n_rounds = 75 },
+		.mux = ANANTA_MUX,
+		.n_flows = 1 << 20,
 		.seconds = 2,
 		.changes_per_s = 20,
 	};
@@ -98,22 +79,17 @@ static struct options read_options(int argc, char **argv)
 		switch (c) {
 		case 'v': o.world.n_vips = read_power("vips", 128); break;
 		case 'd': o.world.n_dips = read_number("dips", 1, VERIFIER_DIPS_MAX); break;
-		case 'f': o.compare.n_flows = read_power("flows", 1 << 24); break;
+		case 'f': o.n_flows = read_power("flows", 1 << 24); break;
 		case 'w': o.world.n_workers = read_number("workers", 1, MEMIF_QUEUES_MAX); break;
 		case 's': o.seconds = read_number("seconds", 1, 60); break;
 		case 'c': o.changes_per_s = read_number("changes", 0, 1000); break;
 		case 'p': o.world.is_pinned = true; break;
-		case 'm': o.compare.muxes.items[0] = optarg; break;
-		case 'C': o.is_comparing = true; break;
-		case 'b': add_variant(&o, &o.compare.muxes, "before"); break;
-		case 'o': add_variant(&o, &o.compare.switches, "ovs"); break;
+		case 'm': o.mux = optarg; break;
 		case 'H': o.world.has_hugepages = true; break;
-		case 'r': o.compare.n_rounds = read_number("rounds", 1, 1000); break;
 		case 'j': o.is_json = true; break;
 		case 'h': print_help(); exit(0);
 		default: exit(2);
 		}
-	o.world.is_pinned |= o.is_comparing; // OVS always pins its workers
 	return o;
 }
 
@@ -181,10 +157,8 @@ static void run(struct world *world, struct wire *w, const struct options *o)
 
 static void measure_latencies(struct world *world, const struct options *o)
 {
-	struct forwarder mux = { .name = "mux", .n_flows = o->compare.n_flows };
-	if (mux.n_flows == 0)
-		mux.n_flows = COMPARE_MANY_FLOWS;
-	forwarder_start_mux(&mux, world, o->compare.muxes.items[0]);
+	struct forwarder mux = { .n_flows = o->n_flows };
+	forwarder_start(&mux, world, o->mux);
 	print_head(o, &mux.wire);
 	run(world, &mux.wire, o);
 	if (o->is_json)
@@ -198,10 +172,7 @@ int main(int argc, char **argv)
 	const struct options o = read_options(argc, argv);
 	setvbuf(stdout, NULL, _IOLBF, 0);
 	world_begin(&world, &o.world);
-	if (o.is_comparing)
-		compare_run(&world, &o.compare, o.is_json);
-	else
-		measure_latencies(&world, &o);
+	measure_latencies(&world, &o);
 	world_end(&world);
 	return 0;
 }

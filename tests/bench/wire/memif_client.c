@@ -126,14 +126,12 @@ static int make_memory(struct memif_client *c, struct error *err)
 	c->memory = mmap(NULL, c->n_bytes, PROT_READ | PROT_WRITE, MAP_SHARED, c->memory_fd, 0);
 	if (c->memory == MAP_FAILED)
 		return error_set(err, ERR_NO_MEMORY, "memif: no memory for %zu bytes", c->n_bytes);
-	if (c->n_rings > 2 * c->n_queues)
-		(void)make_ring(c, c->n_queues);
 	for (uint32_t i = 0; i < c->n_queues; i++) {
 		struct memif_queue *q = &c->queues[i];
 		q->out = ring_at(c, i);
 		q->out_frames = make_ring(c, i);
-		q->in = ring_at(c, c->n_rings - c->n_queues + i);
-		q->in_frames = make_ring(c, c->n_rings - c->n_queues + i);
+		q->in = ring_at(c, c->n_queues + i);
+		q->in_frames = make_ring(c, c->n_queues + i);
 	}
 	return 0;
 }
@@ -188,13 +186,13 @@ static int try_connect(struct memif_client *c, const char *path, struct error *e
 }
 
 // A server refuses until its port is started.
-int memif_client_connect(struct memif_client *c, const char *path, uint32_t n_queues, bool has_spare_ring,
-                         uint32_t timeout_ms, struct error *err)
+int memif_client_connect(struct memif_client *c, const char *path, uint32_t n_queues, uint32_t timeout_ms,
+                         struct error *err)
 {
 	int code = ERR_IO;
 	for (uint32_t ms = 0; code != 0 && ms < timeout_ms; ms += RETRY_MS) {
 		*c = (struct memif_client){ .socket = -1, .memory_fd = -1, .n_queues = n_queues };
-		c->n_rings = 2 * n_queues + has_spare_ring;
+		c->n_rings = 2 * n_queues;
 		code = try_connect(c, path, err);
 		if (code == 0)
 			break;

@@ -59,9 +59,8 @@ struct memif_client {
 };
 
 // Connects to the server's socket, waiting up to timeout_ms until it is there. ERR_IO with what went wrong.
-// A spare ring precedes the other rings from the server, and takes no frames: OVS keeps queue 0 for its main thread.
-NODISCARD int memif_client_connect(struct memif_client *c, const char *path, uint32_t n_queues, bool has_spare_ring,
-                                   uint32_t timeout_ms, struct error *err);
+NODISCARD int memif_client_connect(struct memif_client *c, const char *path, uint32_t n_queues, uint32_t timeout_ms,
+                                   struct error *err);
 void memif_client_close(struct memif_client *c);
 
 static inline uint8_t *memif_out_frame(const struct memif_queue *q, uint16_t at)

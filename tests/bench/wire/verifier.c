@@ -101,7 +101,7 @@ const char *verifier_fault(const struct verifier *v)
 		return v->fault;
 	if (v->n_repeated < v->flows.n)
 		return "some flows did not return in time";
-	// OVS gives a DIP one or two values of its hash, so up to twice its share. The other terms allow for chance.
+	// A DIP may get up to twice its share. The other terms allow for chance.
 	const double n_expected = 2.0 * v->flows.n / v->n_dips;
 	if (verifier_spread(v).n_most > n_expected + 6 * sqrt(n_expected) + 6)
 		return "one DIP has too many flows";

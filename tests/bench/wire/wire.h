@@ -20,7 +20,8 @@
 
 #define WIRE_WINDOW_US 2000
 #define WIRE_AWAY_US 100 // this thread: between two looks at the rings. A timer's interrupt takes some 15 us here
-// A mux whose receive batches stay full is flooded, and sheds packets to empty its ring. So a window just below a batch finds its lossless rate.
+// A mux whose receive batches stay full is flooded, and sheds packets to empty its ring.
+// So this closed loop stays just below a batch.
 #define WIRE_IN_FLIGHT 224
 #define WIRE_SAMPLE 32 // the latency of one in so many packets is kept
 #define WIRE_SAMPLES_MAX (1u << 21)

@@ -13,13 +13,12 @@ struct world_options {
 	uint32_t n_dips; // of each
 	uint32_t n_workers;
 	bool is_pinned; // the workers have CPU 1 and the following, and the other threads CPU 0
-	bool has_hugepages; // the packet buffers of all programs
+	bool has_hugepages; // the mux's packet buffers
 };
 
 struct world {
 	struct world_options options;
 	struct cluster cluster;
-	uint32_t n_forwarders; // started so far
 	// Changes of the configuration, by a thread of their own:
 	pthread_t changer;
 	atomic_bool is_changing;
