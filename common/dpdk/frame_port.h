@@ -64,6 +64,7 @@ struct frame_port {
 	const char
 		*trouble; // what is wrong with the device or its other end, in words for operators; NULL: nothing is known
 	bool wants_large; // the device takes large frames as they are: merging pays
+	bool is_cheap_to_poll; // a receive makes no system call
 	bool takes_tunnels; // also those with an outer header
 	uint32_t filtered_link; // of a VM: the interface on which a filter carries its packets (packet_filter.h), or 0
 	bool is_veth; // of such a port

@@ -246,7 +246,8 @@ static void hear_gateways(struct loop *l, const struct rte_mbuf *m)
 	neighbor_table_on_frame(&l->agent.neighbors6, src_mac, l->agent.now);
 }
 
-static uint16_t turn_uplink(struct loop *l)
+// Leaves the frames for VMs in their buffers.
+static uint16_t take_uplink_burst(struct loop *l)
 {
 	struct rte_mbuf *mbufs[AGENT_BURST];
 	const uint16_t n = l->uplink_frames != NULL ? frame_port_receive(l->uplink_frames, mbufs, AGENT_BURST)
@@ -261,9 +262,28 @@ static uint16_t turn_uplink(struct loop *l)
 	if (locators_are_used(l->agent.config))
 		loop_swap_from_uplink(l, mbufs, n);
 	loop_submit(l, mbufs, l->shards != NULL ? exchange_steer(l, mbufs, n) : n, AGENT_NO_PORT);
-	loop_send_all(l);
+	loop_send_all_but_vms(l);
 	loop_submit_fragments(l);
 	return n;
+}
+
+// A call into a VM's port costs more than all other work for a frame. So while the uplink has more, bursts that are
+// spread over many VMs are gathered. AF_PACKET's pool has too few buffers for that.
+static uint16_t turn_uplink(struct loop *l)
+{
+	const uint64_t n_earlier = l->agent.counters.rx_packets;
+	uint16_t n = take_uplink_burst(l);
+	uint16_t n_all = n;
+	while (n == AGENT_BURST && l->uplink_frames == NULL) {
+		const uint64_t n_packets = l->agent.counters.rx_packets - n_earlier; // a large frame holds many buffers
+		if (n_packets >= GATHER_PACKETS_MAX || n_packets >= (uint64_t)l->n_touched * GATHER_PACKETS_PER_VM)
+			break;
+		n = take_uplink_burst(l);
+		n_all += n;
+	}
+	if (n_all > 0)
+		loop_send_all(l);
+	return n_all;
 }
 
 // The burst path does not note frames from the right MAC, and a VM need not answer ARP to prove that it has it.
@@ -329,6 +349,13 @@ static uint16_t turn_tap(struct loop *l)
 
 // ---- A turn ----
 
+static void wake_all_ports(struct loop *l, const struct view *view)
+{
+	for (uint16_t i = 0; i < view->n_open; i++)
+		if (agent_owns_port(&l->agent, view->open[i]))
+			awake_add(&l->awake, view->open[i]);
+}
+
 static void take_view(struct loop *l, const struct view *view)
 {
 	l->generation = view->generation;
@@ -347,9 +374,7 @@ static void take_view(struct loop *l, const struct view *view)
 			port != NULL ? (struct vm_link){ port->filtered_link, port->is_veth } : (struct vm_link){ 0 };
 	}
 	awake_clear(&l->awake);
-	for (uint16_t i = 0; i < view->n_open; i++)
-		if (agent_owns_port(&l->agent, view->open[i]))
-			awake_add(&l->awake, view->open[i]);
+	wake_all_ports(l, view);
 	loop_free_orphans(l, false);
 }
 
@@ -359,6 +384,17 @@ static void wake_ports(struct loop *l)
 	for (uint16_t port; dpdk_poller_next(&l->poller, &port);)
 		if (l->agent.port_is_open[port] && agent_owns_port(&l->agent, port))
 			awake_add(&l->awake, port);
+	const bool keeps_idle = l->poller.is_busy_polling && idling_is_light(&l->poller.idling);
+	if (keeps_idle && !l->awake.keeps_idle)
+		wake_all_ports(l, l->view_now);
+	l->awake.keeps_idle = keeps_idle;
+}
+
+static bool put_to_sleep(const struct loop *l, struct frame_port *port)
+{
+	if (l->awake.keeps_idle && port->is_cheap_to_poll)
+		return false;
+	return frame_port_sleep(port);
 }
 
 // Those that had something lately; a port that has nothing goes to sleep as soon as it can.
@@ -369,7 +405,7 @@ static uint32_t turn_vms(struct loop *l)
 		const uint16_t port = l->awake.ports[i];
 		const uint16_t n = turn_vm(l, port);
 		n_all += n;
-		if (n == 0 && frame_port_sleep(l->view_now->port[port]))
+		if (n == 0 && put_to_sleep(l, l->view_now->port[port]))
 			awake_remove(&l->awake, i);
 		else
 			i++;

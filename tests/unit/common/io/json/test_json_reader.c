@@ -158,6 +158,8 @@ START_TEST(a_node_configuration_is_checked_field_by_field)
 		  "uplink.xdp: needs one \"interface\"" },
 		{ "{\"name\":\"m\",\"address\":\"10.0.0.31/24\",\"uplink\":{\"interface\":\"e\",\"vlan\":7,\"xdp\":true}}",
 		  "uplink.xdp: needs one \"interface\"" },
+		{ "{\"name\":\"m\",\"address\":\"10.0.0.31/24\",\"uplink\":{\"interface\":\"e\",\"busy_poll\":true}}",
+		  "uplink.busy_poll: applies only to a \"device\"" },
 		{ "{\"name\":\"m\",\"address\":\"10.0.0.31/"
 		  "24\",\"uplink\":{\"interface\":\"e\",\"shared\":true,\"zero_copy\":true}}",
 		  "uplink.zero_copy: needs an \"interface\"" },
