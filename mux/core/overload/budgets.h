@@ -34,7 +34,7 @@ struct cache_budgets {
 	uint64_t level; // as in fair_share.h
 	_Alignas(64) uint64_t dues[DUE_OF_MAX_PPS + 1];
 	_Alignas(64) struct answer_budget echo_replies;
-	_Alignas(64) struct answer_budget refusals;
-	_Alignas(64) uint32_t refused_datagrams[REFUSED_DATAGRAMS]; // tags of those whose first fragment was dropped
+	struct answer_budget refusals;
+	uint32_t refused_datagrams[REFUSED_DATAGRAMS]; // tags of those whose first fragment was dropped
 	_Alignas(64) struct seen_syns syns;
 };

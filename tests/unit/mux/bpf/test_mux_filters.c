@@ -395,6 +395,25 @@ START_TEST(the_filters_decide_and_count_strays_as_the_mux_does)
 	finish("strays", 0);
 }
 
+// No port in use has an entry here, so the port map meets each packet.
+START_TEST(a_port_map_drops_exactly_the_ports_that_the_mux_drops)
+{
+	struct mux_cache *cache = start_with_stray_vips();
+	for (unsigned vip = WEB; vip <= WITH_SNAT; vip++) {
+		for (uint16_t port = 1; port <= 2100; port++) {
+			const struct test_tuple t = { "198.51.100.1", stray_vips[false][vip], 40000, .dst_port = port };
+			struct test_frame frame = vip == WEB ? test_tcp(&t, TCP_SYN, NULL, 0) : test_udp(&t, NULL, 0);
+			if (port == 1)
+				rig_warm(&rig, frame);
+			ck_assert(!carries(frame));
+			ck_assert_msg((rig.verdict == TC_ACT_SHOT) != mux_rig_process(&frame, mux), "port %u", port);
+		}
+	}
+	mux_cache_destroy(cache);
+	mux_rig_destroy(mux);
+	rig_unload(&rig);
+}
+
 // A fragment without its first one waits at the mux, so only the drops of whole packets have the same reasons.
 START_TEST(the_filters_leave_each_unusual_stray_to_the_mux)
 {
@@ -494,8 +513,10 @@ START_TEST(on_a_dedicated_uplink_the_worker_gets_all_other_frames_and_answers_by
 		ck_assert(!carries(test_tcp(&t, TCP_SYN, NULL, 0)) && rig.verdict == TC_ACT_REDIRECT);
 	}
 	struct test_frame frame = segment(100); // for another machine's MAC address
+	// NOLINTNEXTLINE(clang-analyzer-core.CallAndMessage): it takes unnamed padding for a field
 	ck_assert_int_eq(rig_filter(&rig, FILTER_INGRESS, &frame, (struct __sk_buff){ 0 }), TC_ACT_SHOT);
 	memcpy(test_data(&frame), &(struct mac){ { SHARED_NEXT_HOP } }, MAC_BYTES);
+	// NOLINTNEXTLINE(clang-analyzer-core.CallAndMessage): it takes unnamed padding for a field
 	ck_assert_int_eq(rig_filter(&rig, FILTER_SEND, &frame, (struct __sk_buff){ 0 }), TC_ACT_REDIRECT);
 	ck_assert_mem_eq(test_data(&frame), &GATEWAY_MAC, MAC_BYTES);
 	mux_cache_destroy(cache);
@@ -512,6 +533,7 @@ int main(void)
 		                           a_connection_stays_with_a_silent_server_until_its_own_client_repeats_a_segment,
 		                           no_packet_overtakes_one_that_the_worker_has_and_the_lease_ends,
 		                           the_filters_decide_and_count_strays_as_the_mux_does,
+		                           a_port_map_drops_exactly_the_ports_that_the_mux_drops,
 		                           the_filters_leave_each_unusual_stray_to_the_mux,
 		                           on_a_dedicated_uplink_each_flow_takes_the_workers_gateway,
 		                           on_a_dedicated_uplink_the_worker_gets_all_other_frames_and_answers_by_a_gateway,
