@@ -10,7 +10,7 @@ from .ports import ratio
 from .record import REPOSITORY, ReportError, Run
 from .runner import BUSY, PARTS
 
-PAGES = (REPOSITORY / "docs/reference/performance.md", REPOSITORY / "README.md", REPOSITORY / "docs/reference/beside-ovs.md")
+PAGES = (REPOSITORY / "docs/reference/performance.md", REPOSITORY / "README.md", REPOSITORY / "docs/reference/dpdk-performance.md")
 # Rows of the page, and their names in tests/bench/instructions.json.
 INSTRUCTIONS = {
     "mux: site": "mux site",
