@@ -68,7 +68,7 @@ def both_families(figures: Figures, load: str, side: str, contender: str) -> lis
 
 def side_table(side: str, figures: Figures) -> Table:
     baseline = cells.BASELINES[side]
-    lines = [[f"the {side}'s CPU time for", baseline, *(head for name in COLUMNS[side].values() for head in (name, "over IPv6")), "workers' share"]]
+    lines = [[f"the {side}'s CPU time for", baseline.removesuffix("-vm"), *(head for name in COLUMNS[side].values() for head in (name, "over IPv6")), "workers' share"]]
     for load, (label, unit) in LOADS[side].items():
         ratios = [text for contender in COLUMNS[side] for text in both_families(figures, load, side, contender)]
         time, workers = figures[key(load, side, baseline)]["value"], figures[key(load, side, next(iter(COLUMNS[side])))]["workers"]
