@@ -60,7 +60,8 @@ static void mark_ports(uint8_t *used, uint32_t first, uint32_t n)
 static void mark_endpoints(uint8_t *used, const struct mux_tables *t, const struct vip_entry *vip, uint8_t protocol)
 {
 	const struct vip_endpoints *endpoints = &t->endpoints[vip->slot];
-	const uint32_t place_of_port_0 = vip_range_place(vip_key(ADDR_REF_NONE, 0, protocol));
+	const struct addr_ref addr = { (uint32_t)vip->key }; // a place includes the VIP's family
+	const uint32_t place_of_port_0 = vip_range_place(vip_key(addr, 0, protocol));
 	for (uint32_t i = 0; i < endpoints->n; i++)
 		if (endpoints->items[i]->protocol == protocol)
 			mark_ports(used, endpoints->items[i]->port, 1);

@@ -251,6 +251,7 @@ static void check_rows(void)
 {
 	// No filter of this version gives the first one, and test_mux_punts.c has the others.
 	uint32_t seen = 1u << PUNT_RESTART | 1u << PUNT_PIN | 1u << PUNT_OTHER_FAMILY | 1u << PUNT_KERNEL_ERROR;
+	seen |= 1u << PUNT_NO_GATEWAY;
 	rig_load(&rig, NATIVE_AGENT, MACHINE, fixture_ip6(MACHINE));
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
 		seen |= check_row(rows[i]);

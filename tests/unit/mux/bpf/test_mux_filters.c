@@ -399,9 +399,12 @@ START_TEST(the_filters_decide_and_count_strays_as_the_mux_does)
 START_TEST(a_port_map_drops_exactly_the_ports_that_the_mux_drops)
 {
 	struct mux_cache *cache = start_with_stray_vips();
-	for (unsigned vip = WEB; vip <= WITH_SNAT; vip++) {
+	for (unsigned i = 0; i < 4; i++) {
+		const bool is_ip6 = i >= 2;
+		const unsigned vip = i % 2 == 0 ? WEB : WITH_SNAT;
+		const char *client = is_ip6 ? "2001:db8:c::1" : "198.51.100.1";
 		for (uint16_t port = 1; port <= 2100; port++) {
-			const struct test_tuple t = { "198.51.100.1", stray_vips[false][vip], 40000, .dst_port = port };
+			const struct test_tuple t = { client, stray_vips[is_ip6][vip], 40000, .dst_port = port };
 			struct test_frame frame = vip == WEB ? test_tcp(&t, TCP_SYN, NULL, 0) : test_udp(&t, NULL, 0);
 			if (port == 1)
 				rig_warm(&rig, frame);

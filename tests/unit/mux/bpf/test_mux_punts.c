@@ -21,6 +21,7 @@ struct row {
 	uint32_t n_payload;
 	uint32_t n_padding;
 	uint32_t gso_size;
+	bool is_dedicated; // the uplink
 };
 
 static struct rig rig;
@@ -120,6 +121,11 @@ static void arrive_from_tunnel(void)
 	rig.is_encapsulated = true;
 }
 
+static void lose_gateway(void)
+{
+	mux->worker.neighbors.entries[0].has_mac = false;
+}
+
 static const struct row rows[] = {
 	{ "another port", PUNT_NO_ENTRY, .port = 81 },
 	{ "at the deadline", PUNT_NONE, .prepare = reach_deadline },
@@ -149,10 +155,13 @@ static const struct row rows[] = {
 	{ "a large frame with that request", PUNT_LARGE_FRAME, avoid_owner, .n_payload = 200, .gso_size = 100 },
 	{ "a via of IPv6", PUNT_OTHER_FAMILY, .prepare = tunnel_over_ip6 },
 	{ "a second tunnel", PUNT_KERNEL_ERROR, .prepare = arrive_from_tunnel },
+	{ "a dedicated uplink", PUNT_NONE, .is_dedicated = true },
+	{ "one without a gateway", PUNT_NO_GATEWAY, lose_gateway, .is_dedicated = true },
 };
 
 static enum punt_reason provoke(const struct row *r)
 {
+	rig_is_dedicated = r->is_dedicated;
 	rig_load(&rig, NATIVE_MUX, MUX_ADDRESS, MUX_ADDRESS6);
 	mux = mux_rig_create(&rig);
 	fixture_put_host(mux, "host1", RANDOM_HOST);
