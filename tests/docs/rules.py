@@ -8,7 +8,7 @@ from names import Names, other_names
 from repository import CONFIGURATION, PRINTED_BY_PROGRAMS, Repository
 
 # The pages for operators that may name tests and benchmarks.
-NAME_TESTS = ("docs/reference/performance.md", "docs/reference/survival.md", "docs/reference/nat-behaviour.md")
+NAME_TESTS = ("docs/reference/performance.md", "docs/reference/dpdk-performance.md", "docs/reference/survival.md", "docs/reference/nat-behaviour.md")
 INSTALLED = ("docs/", "deploy/")  # the packages have no other folder that a page could link to
 CONFIGURATION_READERS = ("/io/config.c", "/io/node_config.c", "/bgp/bgp_config.c", "/gateway/config.c", "manager/config/config.c")
 COLUMNS = 160

@@ -103,7 +103,8 @@ struct cache_entry {
 	uint16_t mtu; // applies to the packet without its tunnel
 	uint8_t may_open; // the filters also carry packets that begin a flow
 	union {
-		uint8_t bucket_shift; // a hint that the table has CACHE_BUCKETS_MIN << bucket_shift buckets, or a cache_mux_kind
+		// A hint that the table has CACHE_BUCKETS_MIN << bucket_shift buckets, or else an enum cache_mux_kind.
+		uint8_t bucket_shift;
 		uint8_t traits; // at an agent, a set of enum cache_trait
 	};
 	union {
