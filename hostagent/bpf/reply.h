@@ -54,7 +54,8 @@ static __always_inline enum punt_reason reply_by_flow(struct __sk_buff *skb, str
 	return PUNT_NONE;
 }
 
-// Translates the machine's reply by its flow's own entry, or else by its port's. Returns the reason to punt it, or PUNT_NONE.
+// Translates the machine's reply by its flow's own entry, or else by its port's. Returns the reason to punt it, or
+// PUNT_NONE.
 static __always_inline enum punt_reason try_reply(struct __sk_buff *skb, struct packet *p, struct flow_info *info)
 {
 	const enum punt_reason reason = measure(skb, p, ETH_BYTES, info);

@@ -1,4 +1,5 @@
-// An agent's filters translate the flows of the machine and its VMs, by the flow cache (hostagent/core/path/cache/agent_cache.h).
+// An agent's filters translate the flows of the machine and its VMs, by the flow cache
+// (hostagent/core/path/cache/agent_cache.h).
 // This file has the parts that both directions share (decap.h and reply.h).
 #pragma once
 

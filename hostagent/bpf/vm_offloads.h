@@ -1,8 +1,8 @@
 // Checks the work that a VM leaves to the NIC, before the filters carry its frame.
 //
 // A VM says where the NIC shall write a *partial* checksum. In the place of an address or a port, that checksum would
-// change the packet after the walls have seen it. The worker completes each checksum first. A filter can neither do that
-// nor read the place, so it cuts a copy of the frame, and watches how the kernel treats that copy.
+// change the packet after the walls have seen it. The worker completes each checksum first. A filter can neither do
+// that nor read the place, so it cuts a copy of the frame, and watches how the kernel treats that copy.
 #pragma once
 
 #include "common/bpf/lib/hooks.h"

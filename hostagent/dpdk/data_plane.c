@@ -105,7 +105,7 @@ static void add_route(struct fanout_routes *routes, const struct agent_config *c
 
 static void add_dip_routes(struct fanout_routes *routes, const struct agent_config *c, struct addr_ref dip)
 {
-	const struct addr_ref way = agent_config_way_to(c, dip);
+	const struct addr_ref way = agent_config_tunnel_dst(c, dip);
 	add_route(routes, c, dip, dip);
 	if (!addr_ref_equal(way, dip))
 		add_route(routes, c, way, dip);

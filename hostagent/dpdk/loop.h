@@ -1,8 +1,10 @@
 // The worker: receives from uplink, tap and VM ports, lets the core decide, sends; sleeps when nothing comes.
 //
-// One turn is: orders about leases, the host's own traffic (tap), one or more bursts from the uplink, a burst from every VM port that is awake, frames
-// whose wait for ports is over, pins to the muxes, reports, and, some hundred times a second at most, next hops and what time brings. Packets are sent at the end of each burst, in order, one transmit call per
-// port; the uplink comes first, with the messages of Fastpath that the burst gave rise to. What a VM's port does not take is dropped and counted (drop_tx_full): a VM that does not read must not stop the others.
+// One turn is: orders about leases, the host's own traffic (tap), one or more bursts from the uplink, a burst from
+// every VM port that is awake, frames whose wait for ports is over, pins to the muxes, reports, and, some hundred times
+// a second at most, next hops and what time brings. Packets are sent at the end of each burst, in order, one transmit
+// call per port; the uplink comes first, with the messages of Fastpath that the burst gave rise to. What a VM's port
+// does not take is dropped and counted (drop_tx_full): a VM that does not read must not stop the others.
 // What the uplink does not take waits for its fair turn (core/walls/fair_queue.h), and what exceeds an egress limit for that limit (core/walls/shaper.h).
 // VM ports sleep when they have nothing (awake.h). With several workers each has a loop, and a turn also takes what the others have passed it (exchange.h).
 // A frame that waits for ports stays in its buffer, in a queue of its DIP (core/snat/hold_queue.h); in one of the main pool where it fits, since VM ports

@@ -2,6 +2,7 @@
 #include "common/dpdk/eal.h"
 #include "common/io/os/clock.h"
 #include "common/io/node/watchdog_counter.h"
+#include "hostagent/core/path/cache/reach.h"
 #include "hostagent/core/path/cache/record_sync.h"
 #include "hostagent/dpdk/loop_parts.h"
 
@@ -66,7 +67,7 @@ static void save_last_flows(struct loop *l)
 	__atomic_store_n(&flow_cache_control_block(l->agent.cache)->is_listening, keeps_opening, __ATOMIC_SEQ_CST);
 	do {
 		(void)loop_turn(l, loop_now());
-		is_done = !record_sync_is_possible(&l->agent) || (at = record_sync_save(&l->agent, at)) == 0;
+		is_done = !reach_has_machine(&l->agent) || (at = record_sync_save(&l->agent, at)) == 0;
 		release_view(l);
 	} while (!is_done);
 }

@@ -352,8 +352,8 @@ struct cache_gateways {
 	uint64_t macs[CACHE_GATEWAYS];
 };
 
-// The traits of a report: the packet has begun its flow, and that flow is a VM's. A request has CACHE_OF_VM if the agent
-// that asks knows that trait.
+// The traits of a report: the packet has begun its flow, and that flow is a VM's. A request has CACHE_OF_VM if the
+// agent that asks knows that trait.
 enum { CACHE_OPENED = 1, CACHE_OF_VM = 2 };
 
 // A packet that an agent's filters have carried, as they describe it to the next agent.

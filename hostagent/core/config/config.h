@@ -433,7 +433,7 @@ static inline struct addr_ref addr_pair_lookup(const struct addr_pair_map *m, st
 }
 
 // Where what is encapsulated for a DIP is sent: its via, or the DIP itself.
-static inline struct addr_ref agent_config_way_to(const struct agent_config *c, struct addr_ref dip)
+static inline struct addr_ref agent_config_tunnel_dst(const struct agent_config *c, struct addr_ref dip)
 {
 	struct addr_ref via = __builtin_expect(c->vias.n == 0, 1) ? ADDR_REF_NONE : addr_pair_lookup(&c->vias, dip);
 	return addr_ref_is_none(via) ? dip : via;
@@ -446,11 +446,11 @@ static inline struct addr_ref agent_config_lookup_locator(const struct agent_con
 }
 
 // Returns the address to which another tenant's host or a mux must send tunnels for a DIP: its locator, its via, or the
-// DIP itself. This host's own tunnels go to agent_config_way_to, and get the locator at the uplink.
+// DIP itself. This host's own tunnels go to agent_config_tunnel_dst, and get the locator at the uplink.
 static inline struct addr_ref agent_config_public_way_to(const struct agent_config *c, struct addr_ref dip)
 {
 	const struct addr_ref locator = agent_config_lookup_locator(c, dip);
-	return addr_ref_is_none(locator) ? agent_config_way_to(c, dip) : locator;
+	return addr_ref_is_none(locator) ? agent_config_tunnel_dst(c, dip) : locator;
 }
 
 // The DIP here that has this via; 0: none has.

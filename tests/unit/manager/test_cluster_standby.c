@@ -16,11 +16,17 @@ static struct test_node nodes[N_NODES];
 static char names[N_NODES][NAME_BYTES];
 static uint32_t leader;
 
-static uint64_t counter(uint32_t manager, const char *name)
+static const struct cluster_reply *ask(uint32_t manager)
 {
 	static struct cluster_reply reply;
 	ck_assert(cluster_ask(&cluster, manager, &reply));
-	return counter_value(reply.counters, reply.n_counters, name, UINT64_MAX);
+	return &reply;
+}
+
+static uint64_t counter(uint32_t manager, const char *name)
+{
+	const struct cluster_reply *reply = ask(manager);
+	return counter_value(reply->counters, reply->n_counters, name, UINT64_MAX);
 }
 
 static uint32_t follower(uint32_t i)
@@ -107,6 +113,7 @@ static void check_failover(void (*end_office)(void))
 {
 	begin();
 	const uint64_t n_handshakes = sum_at_followers("handshakes");
+	const uint64_t term = ask(leader)->term;
 	end_office();
 	RUN_UNTIL(&loop, count_ups() == 2 * N_NODES);
 	ck_assert_uint_lt(sum_at_followers("handshakes") - n_handshakes, N_NODES / 2);
@@ -115,7 +122,9 @@ static void check_failover(void (*end_office)(void))
 	for (uint32_t i = 0; i < N_NODES; i++)
 		ck_assert_uint_eq(nodes[i].n_snapshots, 1);
 	if (end_office == freeze_leader) {
-		ck_assert_str_eq(nodes[N_MUXES].down_reason.text, "another manager leads");
+		// After a split vote, the nodes may have timed the leader out before it has a successor.
+		if (ask(follower(1))->term == term + 1)
+			ck_assert_str_eq(nodes[N_MUXES].down_reason.text, "another manager leads");
 		kill_leader();
 	}
 	end();

@@ -139,7 +139,7 @@ bool known_burst_send_whole(struct agent *a, struct agent_packet *io, const stru
 {
 	const struct packet *p = &io->in;
 	const struct agent_whole *peer = whole_find_peer(a, p, w);
-	const struct addr_ref way = peer != NULL ? agent_config_way_to(a->config, peer->dip) : w->vip;
+	const struct addr_ref way = peer != NULL ? agent_config_tunnel_dst(a->config, peer->dip) : w->vip;
 	const struct route route = route_of(a, p, peer != NULL ? agent_addr_bytes(a, &way) : NULL, addr_ref_is_ip6(way));
 	if (route.gateway == NULL || (peer != NULL && peer->port != AGENT_NO_PORT))
 		return false;

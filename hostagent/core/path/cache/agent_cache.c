@@ -1,5 +1,6 @@
 #include "hostagent/core/path/cache/agent_cache.h"
 
+#include "hostagent/core/path/cache/reach.h"
 #include "hostagent/core/path/cache/special_flows.h"
 #include "hostagent/core/path/conntrack/room.h"
 #include "hostagent/core/path/fastpath/fastpath.h"
@@ -7,7 +8,7 @@
 static enum punt_reason decide(void *user, struct cache_dry_run *t)
 {
 	struct agent *a = user;
-	if (!record_sync_is_possible(a))
+	if (!reach_has_machine(a))
 		return PUNT_RESTART;
 	const enum punt_reason refusal = reach_name_port(a, reach_find_dip(a, &t->entry.key), t);
 	if (refusal != PUNT_NONE)

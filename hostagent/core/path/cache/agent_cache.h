@@ -1,4 +1,5 @@
-// The agent's part of the flow cache (common/bpf/cache/flow_cache.h). It concerns the ports that the filters reach (reach.h).
+// The agent's part of the flow cache (common/bpf/cache/flow_cache.h). It concerns the ports that the filters reach
+// (reach.h).
 //
 //   an endpoint at a DIP         has a port entry, by which the filters open flows and carry them (services.h)
 //   such a plain flow            has a record in the kernel, which the worker reads (record_sync.h, kernel_only.h)

@@ -73,7 +73,7 @@ static struct addr_ref find_dip_of_port(const struct agent *a, const struct cach
 {
 	const struct addr_ref dip = reach_find_dip_behind(a, key->src);
 	const bool is_usual =
-		!addr_ref_is_none(dip) && addr_ref_equal(agent_config_way_to(a->config, dip), reach_ref_of(a, key->src));
+		!addr_ref_is_none(dip) && addr_ref_equal(agent_config_tunnel_dst(a->config, dip), reach_ref_of(a, key->src));
 	return is_usual ? dip : ADDR_REF_NONE;
 }
 

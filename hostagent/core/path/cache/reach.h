@@ -1,12 +1,18 @@
 // The ports that the filters *reach*: that of the machine, and those of the VMs whose interfaces have a filter
 // (docs/internals/vms-in-the-kernel.md). Each entry of the flow cache belongs to one of them.
-// All functions but reach_ref_of need a configuration. Threads: the worker of the host's shard.
+// All functions but the first two need a configuration. Threads: the worker of the host's shard.
 #pragma once
 
 #include "hostagent/core/path/state/state.h"
 
 // Returns the reference of an address of 16 bytes, or 0 if the agent can have none for it.
 struct addr_ref reach_ref_of(const struct agent *a, const void *addr);
+
+// Returns true if the worker can read records, which needs a configuration and an open port for the machine.
+static inline bool reach_has_machine(const struct agent *a)
+{
+	return a->config != NULL && a->config->machine_port != AGENT_NO_PORT && a->port_is_open[a->config->machine_port];
+}
 
 // Returns true if the port's frames pass the filters. Its VM may still get no entries.
 static inline bool reach_has_port(const struct agent *a, uint16_t port)

@@ -1,6 +1,7 @@
 #include "hostagent/core/path/cache/record_sync.h"
 
 #include "common/bpf/cache/punt_counts.h"
+#include "hostagent/core/path/cache/reach.h"
 #include "hostagent/core/path/cache/services.h"
 #include "hostagent/core/path/commit/open.h"
 #include "hostagent/core/path/conntrack/failover.h"
@@ -331,7 +332,7 @@ void record_sync_poll(struct agent *a)
 		return;
 	if (a->news.at == 0)
 		a->news.began = a->now;
-	if (!record_sync_is_possible(a)) {
+	if (!reach_has_machine(a)) {
 		a->news.at = 0;
 		return;
 	}
@@ -342,7 +343,7 @@ void record_sync_poll(struct agent *a)
 
 void record_sync_catch_up(struct agent *a)
 {
-	if (record_sync_is_possible(a))
+	if (reach_has_machine(a))
 		(void)read_some(a, 0, RECORD_SYNC_AT_ONCE, false);
 }
 
@@ -431,7 +432,7 @@ static void read_requests(struct agent *a, const struct cache_key *of_client)
 void record_sync_read_flow(struct agent *a, const struct capture_headers *h, enum flow_direction direction)
 {
 	const struct capture_ends *packet = &h->ends[h->n - 1];
-	if (!packet->has_ports || !record_sync_is_possible(a))
+	if (!packet->has_ports || !reach_has_machine(a))
 		return;
 	const bool is_from_client = (direction == FLOW_INBOUND) != packet->is_quoted;
 	const be16 client_port = is_from_client ? packet->src_port : packet->dst_port;

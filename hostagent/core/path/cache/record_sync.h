@@ -14,12 +14,6 @@
 #define RECORD_SYNC_BATCH 128u // records, so that the worker's packets do not wait
 #define RECORD_SYNC_AT_ONCE 4096u // records; the flow table has room for this many without growing
 
-// Returns true if the worker can read records, which needs a configuration and an open port for the machine.
-static inline bool record_sync_is_possible(const struct agent *a)
-{
-	return a->config != NULL && a->config->machine_port != AGENT_NO_PORT && a->port_is_open[a->config->machine_port];
-}
-
 // Reads the next dirty records, about RECORD_SYNC_BATCH. A new pass over the table starts every RECORD_SYNC_PERIOD_US.
 // A flow that has just begun waits for the next pass, since it may be over by then.
 void record_sync_poll(struct agent *a);

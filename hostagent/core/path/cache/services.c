@@ -1,7 +1,8 @@
 #include "hostagent/core/path/cache/services.h"
 
 #include "hostagent/core/flows/delivered.h"
-#include "hostagent/core/path/cache/record_sync.h"
+#include "hostagent/core/path/cache/kernel_only.h"
+#include "hostagent/core/path/cache/reach.h"
 #include "hostagent/core/path/conntrack/failover.h"
 #include "hostagent/core/path/conntrack/flows.h"
 #include "hostagent/core/path/conntrack/owners.h"
@@ -212,8 +213,8 @@ struct delivery {
 	uint8_t tcp_flags;
 };
 
-// Describes a frame that has been translated for its receiver. Returns false if it has no ports. The burst path does not
-// fill in the family and the origin of io->in, so only the frame shows them.
+// Describes a frame that has been translated for its receiver. Returns false if it has no ports. The burst path does
+// not fill in the family and the origin of io->in, so only the frame shows them.
 static bool read_delivery(const struct agent *a, const struct agent_packet *io, struct delivery *ret_delivery)
 {
 	struct parsed ip;
@@ -299,7 +300,7 @@ void services_on_delivered(struct agent *a, const struct agent_packet *io)
 		return;
 	const bool is_for_vm = io->port != a->config->machine_port;
 	// The entry that a VM's permit names must still be open when the frame leaves, and so must the machine's port.
-	const bool leaves_now = io->hold_slot == 0 && io->part_bytes == 0 && record_sync_is_possible(a);
+	const bool leaves_now = io->hold_slot == 0 && io->part_bytes == 0 && reach_has_machine(a);
 	const uint64_t permit = !is_for_vm || leaves_now ? find_permit(a, io, &d) : 0;
 	if (permit != 0)
 		memcpy(io->frame + MAC_BYTES, &permit, MAC_BYTES);

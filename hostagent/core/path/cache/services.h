@@ -1,4 +1,5 @@
-// The port entries of the endpoints of the machine and its VMs. By one of them the filters carry each flow that has its *permit*:
+// The port entries of the endpoints of the machine and its VMs. By one of them the filters carry each flow that has its
+// *permit*:
 //
 //   they open a flow themselves          if the stages would open it for any usual client, without asking anyone
 //   the worker permits any other flow     with a packet that it delivers, if the flow is translated as the entry says

@@ -59,9 +59,9 @@ static bool comes_bare(const struct agent *a, const struct cache_entry *e)
 	return agent_is_outside(a, dst) || agent_config_lookup_dip(a->config, dst) != AGENT_NO_PORT;
 }
 
-// Passes the packet through ingress. A client's packet enters as if a mux had just sent it to the entry's DIP, unless it
-// comes without a tunnel. The filters give a machine that is its own client a stand-in address, which the cache does not
-// know.
+// Passes the packet through ingress. A client's packet enters as if a mux had just sent it to the entry's DIP, unless
+// it comes without a tunnel. The filters give a machine that is its own client a stand-in address, which the cache does
+// not know.
 static bool rebuilt_enter(const struct agent *a, const struct cache_dry_run *t, struct rebuilt_packet *ret_packet)
 {
 	static const struct mac gateway = AGENT_GATEWAY_MAC;

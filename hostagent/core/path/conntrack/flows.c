@@ -35,7 +35,7 @@ struct cache_key agent_flow_port_key(const struct agent *a, const struct flow_en
 {
 	const struct cache_key key = agent_flow_cache_key(a, e, CACHE_UNWRAP);
 	uint8_t tunnel_dst[IP6_ADDR_BYTES];
-	addr_handles_expand(agent_handles(a), agent_config_way_to(a->config, e->dip), tunnel_dst);
+	addr_handles_expand(agent_handles(a), agent_config_tunnel_dst(a->config, e->dip), tunnel_dst);
 	return cache_serve_key(&key, tunnel_dst);
 }
 

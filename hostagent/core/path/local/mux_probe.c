@@ -32,7 +32,7 @@ static struct pin_addr next_dip(struct agent *a, bool is_ip6, bool is_full, stru
 	for (uint32_t i = 0; i < NEXT_TRIES && i < c->n_dips; i++) {
 		const struct agent_dip *dip = &c->dips[a->probed_routes.cursors[is_ip6][is_full]++ % c->n_dips];
 		const struct addr_ref addr = agent_lookup_ref(a, &dip->dip);
-		const struct addr_ref way = addr_ref_is_none(addr) ? addr : agent_config_way_to(c, addr);
+		const struct addr_ref way = addr_ref_is_none(addr) ? addr : agent_config_tunnel_dst(c, addr);
 		if (dip->port == AGENT_NO_PORT || dip->port == c->machine_port || !a->port_is_open[dip->port] ||
 		    addr_ref_is_none(way) || addr_ref_is_handle(way) != is_ip6 ||
 		    (!is_full && moves_is_routed_elsewhere(a, addr)))

@@ -99,7 +99,7 @@ static void unquote(const struct agent *a, struct agent_packet *io, struct decis
 
 void rewrite_encap(const struct agent *a, struct agent_packet *io, struct addr_ref dip)
 {
-	const struct addr_ref way = agent_config_way_to(a->config, dip);
+	const struct addr_ref way = agent_config_tunnel_dst(a->config, dip);
 	const bool is_ip6 = addr_ref_is_ip6(way);
 	const struct tunnel t = { agent_own_addr(a, is_ip6), agent_addr_bytes(a, &way), is_ip6, FASTPATH_MARK };
 	tunnel_enter(io, &t, 0);

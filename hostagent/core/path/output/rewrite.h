@@ -29,7 +29,7 @@ static inline uint16_t rewrite_mss(const struct agent *a, uint16_t port, struct 
 	uint32_t mss = a->settings.mss; // of IPv4 in IPv4
 	if (__builtin_expect(addr_ref_is_ip6(dip) || a->config->vias.n > 0, 0)) {
 		uint32_t longer = IP6_BYTES - IP4_BYTES;
-		uint32_t more = addr_ref_is_ip6(agent_config_way_to(a->config, dip)) ? longer : 0;
+		uint32_t more = addr_ref_is_ip6(agent_config_tunnel_dst(a->config, dip)) ? longer : 0;
 		headers = addr_ref_is_ip6(dip) ? IP6_TCP_BYTES : IP4_TCP_BYTES;
 		more += headers - IP4_TCP_BYTES;
 		mss = mss > more ? mss - more : 0;

@@ -77,7 +77,7 @@ COLD_PATH void chain_refuse_too_big(const struct packet *p, struct decision *d, 
 static HOT_PATH void send_on(const struct agent *a, const struct packet *p, struct decision *d,
                              const struct chain_step *step, const struct chain_asked *asked)
 {
-	const struct addr_ref way = agent_config_way_to(a->config, step->to);
+	const struct addr_ref way = agent_config_tunnel_dst(a->config, step->to);
 	const bool is_ip6 = addr_ref_is_ip6(way);
 	const uint32_t outer_bytes = is_ip6 ? ENCAP6_BYTES : ENCAP_BYTES;
 	if (a->shard.n_others != 0 && agent_config_lookup_dip(a->config, step->to) != AGENT_NO_PORT &&

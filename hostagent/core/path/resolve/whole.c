@@ -137,7 +137,7 @@ const struct agent_whole *whole_find_peer(const struct agent *a, const struct pa
 	const bool is_itself = addr_ref_equal(peer->vip, w->vip) && (peer->rules == NULL || peer->rules->n_endpoints == 0);
 	if (!is_itself && !(w->is_peer && peer->is_peer))
 		return NULL;
-	const bool is_ip6 = addr_ref_is_ip6(agent_config_way_to(a->config, peer->dip));
+	const bool is_ip6 = addr_ref_is_ip6(agent_config_tunnel_dst(a->config, peer->dip));
 	const bool fits = peer->port != AGENT_NO_PORT || packet_fits(p, fastpath_most_bytes(a, is_ip6));
 	return fits && agent_has_family(a, is_ip6) ? peer : NULL;
 }
@@ -150,7 +150,7 @@ bool whole_send(const struct agent *a, const struct packet *p, struct decision *
 	d->vip = w->vip;
 	if (peer == NULL)
 		return decide_forward(a, p, d, rewrite, COUNT_OUTBOUND);
-	const struct addr_ref way = agent_config_way_to(a->config, peer->dip);
+	const struct addr_ref way = agent_config_tunnel_dst(a->config, peer->dip);
 	d->rewrite = (uint8_t)rewrite;
 	d->traffic = COUNT_FASTPATH;
 	if (peer->port != AGENT_NO_PORT)

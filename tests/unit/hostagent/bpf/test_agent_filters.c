@@ -1,6 +1,7 @@
 // An agent's real filters against its scalar path: the golden tables, the fuzz corpus, tunnels and large frames.
 //
-// Most of the tables are about VMs. So each DIP also takes its turn as the machine, for the dry run only. Only the entries of flows count here, and test_first_packets.c tests those of ports.
+// Most of the tables are about VMs. So each DIP also takes its turn as the machine, for the dry run only. Only the
+// entries of flows count here, and test_first_packets.c tests those of ports.
 #include "tests/support/suite.h"
 
 #include <stdio.h>

@@ -8,6 +8,9 @@
 #define FLOATING "203.0.113.90"
 #define NEIGHBOR "10.1.2.11" // another host's VM
 
+static const struct __sk_buff usual;
+static const struct __sk_buff on_other_link = { .ifindex = RIG_OTHER_LINK };
+
 static void change(struct change of_plain, struct change of_cached)
 {
 	fixture_change(&plain, of_plain);
@@ -97,7 +100,7 @@ static void assert_only_vm_may_send(struct test_frame frame)
 	struct test_frame copies[3] = { frame, frame, frame };
 	memcpy(test_data(&copies[0]) + MAC_BYTES, &FIXTURE_VM2_MAC, MAC_BYTES);
 	ck_assert(!carries(copies[0], true));
-	(void)rig_filter(&rig, FILTER_FROM_VM, &copies[1], (struct __sk_buff){ .ifindex = RIG_OTHER_LINK });
+	(void)rig_filter(&rig, FILTER_FROM_VM, &copies[1], on_other_link);
 	ck_assert(rig.last.target.ifindex == RIG_OTHER_LINK && rig.last.target.is_ingress);
 	rig_hand_back(&rig, &copies[1]);
 	rig.serves_vm = false;
@@ -111,7 +114,7 @@ START_TEST(no_other_vm_and_not_the_machine_can_send_by_a_vms_permit_or_entry)
 {
 	struct talk t = open_connection();
 	struct test_frame reset = make(&t, true, TCP_RST, 0);
-	(void)rig_filter(&rig, FILTER_FROM_VM, &reset, (struct __sk_buff){ .ifindex = RIG_OTHER_LINK });
+	(void)rig_filter(&rig, FILTER_FROM_VM, &reset, on_other_link);
 	rig.action = CACHE_REPLY;
 	rig_hand_back(&rig, &reset);
 	ck_assert_msg(carries(make(&t, false, TCP_ACK, 10), false), "a stranger's RST has changed the record");
@@ -311,7 +314,8 @@ START_TEST(large_frames_stay_with_the_worker_where_the_kernel_would_segment_them
 	ck_assert(rig_carries(&rig, make(&t, true, TCP_ACK, 1000), 48) &&
 	          !rig_carries(&rig, make(&t, true, TCP_ACK, 1000), 47));
 	struct test_frame forwarded = make(&t, true, TCP_ACK, 1000);
-	(void)rig_filter(&rig, FILTER_FROM_VM, &forwarded, (struct __sk_buff){ .gso_size = 100, .tc_index = WAS_TUNNELED });
+	static const struct __sk_buff was_tunneled = { .gso_size = 100, .tc_index = WAS_TUNNELED };
+	(void)rig_filter(&rig, FILTER_FROM_VM, &forwarded, was_tunneled);
 	ck_assert(rig.last.target.is_ingress);
 	rig_hand_back(&rig, &forwarded);
 	cached.agent.links[0].is_veth = false;
@@ -328,7 +332,7 @@ START_TEST(a_forged_punt_sequence_number_changes_no_lane)
 		const struct punt_seq forged = { .mark = PUNT_SEQ_MARK, .lane = lane & 1, .number = 5 };
 		struct test_frame frame = datagram(VM, 7000, NEIGHBOR, 7001);
 		memcpy(test_data(&frame), &forged, sizeof forged);
-		ck_assert_int_eq(rig_filter(&rig, FILTER_FROM_VM, &frame, (struct __sk_buff){ 0 }), TC_ACT_SHOT);
+		ck_assert_int_eq(rig_filter(&rig, FILTER_FROM_VM, &frame, usual), TC_ACT_SHOT);
 		rig.action = CACHE_REPLY;
 		rig_hand_back(&rig, &frame);
 	}
@@ -345,7 +349,7 @@ static uint16_t fetch_first_report(uint16_t traits)
 		                       .report.traits = traits };
 	struct test_frame frame = { .offset = TEST_HEADROOM, .len = sizeof q };
 	memcpy(test_data(&frame), &q, sizeof q);
-	(void)rig_filter(&rig, FILTER_SEND, &frame, (struct __sk_buff){ 0 });
+	(void)rig_filter(&rig, FILTER_SEND, &frame, usual);
 	memcpy(&q, test_data(&frame), sizeof q);
 	return q.format != 0 ? q.report.traits : 0;
 }

@@ -17,11 +17,11 @@ struct row {
 	bool is_udp;
 	bool is_syn;
 	bool is_fragment;
+	bool is_dedicated; // the uplink
 	uint32_t option_bytes;
 	uint32_t n_payload;
 	uint32_t n_padding;
 	uint32_t gso_size;
-	bool is_dedicated; // the uplink
 };
 
 static struct rig rig;

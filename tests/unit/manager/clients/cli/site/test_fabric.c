@@ -343,8 +343,8 @@ START_TEST(xdp_is_only_for_a_mux_with_one_plain_link)
 }
 END_TEST
 
-SUITE_MAIN("fabric", xdp_is_only_for_a_mux_with_one_plain_link,
-           the_programs_accept_each_form_with_any_further_options, options_that_cannot_work_are_refused_by_name,
+SUITE_MAIN("fabric", xdp_is_only_for_a_mux_with_one_plain_link, the_programs_accept_each_form_with_any_further_options,
+           options_that_cannot_work_are_refused_by_name,
            a_pci_address_becomes_a_device_that_is_taken_before_the_start_and_returned_after_the_stop,
            a_pci_address_is_refused_if_something_is_missing_or_the_nic_carries_a_login, sixteen_peers_fit,
            unnumbered_links_need_no_peers, an_advertised_address_protects_a_nic_only_if_the_operator_needs_it,
