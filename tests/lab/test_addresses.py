@@ -145,7 +145,11 @@ class Addresses(LabTest):
         self.assert_reaches("vm1-1", [self.vip, self.vip6, other, neighbour], ALL_WAYS)
         self.lab.apply_settings(fastpath={"prefixes": ["203.0.113.0/24"]})
         self.lab.anantactl("fastpath", "on", "--wait")
-        by_muxes = lambda: sum(self.lab.counters("mux", mux)["whole_packets"] for mux in self.lab.all_muxes())  # noqa: E731
+
+        def by_muxes():
+            """The filters' counts come late, and they carry nothing for a port before the worker has."""
+            counters = [self.lab.counters("mux", mux) for mux in self.lab.all_muxes()]
+            return sum(c["whole_packets"] - c["cached_packets"] for c in counters)
         before = by_muxes()
         for vip in (other, neighbour):
             download = self.lab.spawn("vm1-1", "sh", "-c", f"curl -sS --max-time 100 http://{vip}:8080/big | sha256sum")

@@ -68,12 +68,18 @@ static uint32_t copy_buckets(const struct agent *a, struct cache_arena *arena, c
 	return table;
 }
 
-// Returns true if another DIP of this host has owned buckets of the endpoint, or owns some now.
-static bool has_local_rival(const struct agent *a, const struct endpoint_owners *o, struct addr_ref dip)
+// Returns true if another DIP of this host owns buckets of the endpoint, or has done so and still has open flows.
+// The worker may not have read all of those yet, so it makes the entry volatile.
+static bool has_local_rival(const struct agent *a, struct cache_dry_run *t, const struct endpoint_owners *o,
+                            struct addr_ref dip)
 {
-	for (uint32_t i = 0; reach_has_vms(a) && i < o->n_dips; i++)
-		if (!addr_ref_equal(o->dips[i], dip) && agent_config_lookup_dip(a->config, o->dips[i]) != AGENT_NO_PORT)
+	for (uint32_t i = 0; reach_has_vms(a) && i < o->n_dips; i++) {
+		if (addr_ref_equal(o->dips[i], dip) || agent_config_lookup_dip(a->config, o->dips[i]) == AGENT_NO_PORT)
+			continue;
+		t->is_volatile = true;
+		if (owners_is_present(o, o->dips[i]) || dip_flows_read_open(&a->dip_flows, o->dips[i]) > 0)
 			return true;
+	}
 	return false;
 }
 
@@ -88,7 +94,7 @@ static bool chain_lets_begin(const struct agent *a, struct cache_dry_run *t, con
 		earlier != NULL ? earlier : agent_config_find_present(a->config, flow->vip, flow->vip_port, flow->protocol);
 	if (o == NULL || o->stays_at_holder)
 		return true;
-	const bool begins_anywhere = flow->protocol == IP_PROTO_TCP && !has_local_rival(a, o, flow->dip);
+	const bool begins_anywhere = flow->protocol == IP_PROTO_TCP && !has_local_rival(a, t, o, flow->dip);
 	if (begins_anywhere && earlier == NULL)
 		return true;
 	if (!owners_is_present(o, flow->dip))
@@ -181,7 +187,7 @@ enum punt_reason services_decide(const struct agent *a, struct cache_dry_run *t)
 	e->mss = rewrite_mss(a, t->cookie.port, flow.dip);
 	e->may_open = !agent_flows_were_refused(a) && !may_have_earlier_flows(a, t, &flow) &&
 	              walls_let_begin(a, t, &flow) && chain_lets_begin(a, t, &flow);
-	t->is_volatile = !e->may_open || e->table != 0; // refusals, earlier flows and vacancies end with time
+	t->is_volatile |= !e->may_open || e->table != 0; // refusals, earlier flows and vacancies end with time
 	return PUNT_NONE;
 }
 

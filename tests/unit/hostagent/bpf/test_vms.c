@@ -267,6 +267,32 @@ START_TEST(with_two_dips_of_an_endpoint_the_filters_open_only_the_flows_of_their
 	end_without_comparing();
 }
 
+START_TEST(a_removed_dip_of_the_host_keeps_syns_with_the_worker_only_while_it_has_open_flows)
+{
+	begin();
+	CHANGE(fixture_cluster());
+	CHANGE(test_put_vip(fixture_service(addr(VIP), addr("10.1.1.12"))));
+	struct talk old = { 1, 1000, .protocol = IP_PROTO_TCP };
+	struct test_frame syn = make(&old, false, TCP_SYN, 0);
+	const struct test_tuple to_vip = { addr(CLIENT), addr(VIP), 1000, .dst_port = 80 };
+	const struct test_frame first = test_tcp(&to_vip, TCP_SYN, NULL, 0);
+	struct test_frame tunnel = fixture_encapsulate(addr(MUX), addr("10.1.1.12"), &first);
+	ck_assert_int_eq(fixture_inbound(&cached, &tunnel).verdict, AGENT_TO_VM);
+	const char *const owners[] = { addr("10.1.1.12"), backend(), NULL };
+	CHANGE(fixture_two_histories(addr(VIP), owners, owners));
+	CHANGE(test_put_vip(fixture_service(addr(VIP), backend())));
+	const struct addr_ref removed = reach_ref_of(&cached.agent, test_addr(addr("10.1.1.12")).bytes);
+	ck_assert_uint_eq(agent_dip_flows(&cached.agent, removed), 1);
+	for (uint16_t port = 1; port <= 2 * CACHE_HOT_PACKETS; port++)
+		run_whole((struct talk){ 1, port, IP_PROTO_TCP, .script = "S" });
+	ck_assert(!carries(syn, false));
+	agent_flows_end(&cached.agent, removed);
+	run_whole((struct talk){ 1, 2000, IP_PROTO_TCP, .script = "S" });
+	pass_second();
+	ck_assert(carries(syn, false));
+	end_without_comparing();
+}
+
 START_TEST(a_vm_that_is_about_to_move_away_leaves_the_kernel_with_all_its_flows_in_the_table)
 {
 	struct talk t = open_connection();
@@ -378,6 +404,7 @@ int main(void)
 		                           a_direct_connection_is_not_translated_by_the_record_of_an_earlier_one,
 		                           a_flow_that_the_filters_have_opened_follows_an_answer_from_another_port,
 		                           with_two_dips_of_an_endpoint_the_filters_open_only_the_flows_of_their_own_buckets,
+		                           a_removed_dip_of_the_host_keeps_syns_with_the_worker_only_while_it_has_open_flows,
 		                           a_vm_that_is_about_to_move_away_leaves_the_kernel_with_all_its_flows_in_the_table,
 		                           a_vm_with_an_egress_limit_sends_through_the_worker,
 		                           a_port_that_closes_or_gets_another_interface_loses_its_permits,
