@@ -8,7 +8,7 @@ import unittest
 
 import counters
 from classes import in_ci, long_tier
-from harness import DEADLINE_S, HERE, Labs, dip, dip6, document, endpoint, eventually, lifecycle, network_of
+from harness import DEADLINE_S, HERE, Labs, dip, dip6, document, endpoint, eventually, network_of
 from scripts import build
 from tools.raw_send import checksum
 
@@ -161,12 +161,11 @@ class Releases(VmFiltersTest):
     version = "0.6.0"
 
     def test_a_rollback_to_0_6_0_and_the_upgrade_from_it_keep_the_connections_of_vms(self):
-        lab = lifecycle.Lab(self.lab.prefix)
         kept = [self.wait_carried(self.connect("client1", vip, SERVED)) for vip in VIPS]
-        for binaries in (build(self.version), None):
+        for binaries, has_filter in ((build(self.version), False), (os.environ["ANANTA_BIN"], True)):
             self.lab.kill("host1", "TERM")
-            lab.start(lab.node("host1"), None, binaries)
-            eventually(lambda binaries=binaries: ("ananta_from_vm" in self.filter_of(SERVED)) == (binaries is None), "the agent has the VM's interface")
+            self.lab.lab("start", "host1", "--bin", binaries)
+            eventually(lambda wanted=has_filter: ("ananta_from_vm" in self.filter_of(SERVED)) == wanted, "the agent has the VM's interface")
             kept += [self.connect("client1", vip, SERVED) for vip in VIPS]
             for ends in kept:
                 self.talk(ends)
