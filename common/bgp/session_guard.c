@@ -182,7 +182,7 @@ struct bgp_book *session_guard_begin(struct watchdog_process *w, const struct no
 		if (node->links[i].is_unnumbered)
 			page->aliases[i] = node->links[i].gateways[true];
 	}
-	page->book.is_passive = bgp->bgp.restart_s == 0 || !bgp->names_restart_s;
+	page->book.is_passive = true; // until a host has routes
 	page->book.is_closed = bgp->is_host;
 	if (bgp->bgp.restart_s > 0)
 		page->book.md5 = tcp_md5_compute;

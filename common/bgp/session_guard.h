@@ -2,7 +2,8 @@
 // pass through the program. A router would otherwise keep the old sessions, refuse the new ones, and drop the routes
 // when a timer expires, long after the restart.
 //
-// A host with graceful restart starts one, also when BIRD ends or hangs. Any other node sends a Cease and a BFD Down.
+// A host with graceful restart and with routes starts one, also when BIRD ends or hangs. Any other node sends a Cease
+// and a BFD Down.
 // The frames come from the BGP snoop table (common/packet/bgp_snoop.h), which lies in the watchdog's page.
 // Threads: the control thread, and the watchdog's process.
 #pragma once

@@ -185,8 +185,14 @@ static void apply_defaults(struct announcer *a, const struct agent_config *c)
 	a->wanted.omits_unused_prefixes = !a->config->bgp.names_restart_s || a->wanted.restart_s == 0;
 	if (a->store->settings.has_locators || c->local_locators.n > 0) // a member's start must not wait for BGP
 		a->wanted.omits_unused_prefixes = false;
+}
+
+// Lets the watchdog begin a graceful restart only while the routers have a route to keep. FRR 8.4 crashes when the
+// restart of a dynamic neighbor without routes expires.
+static void choose_session_end(const struct announcer *a, uint32_t n_routes)
+{
 	if (a->config->bgp_book != NULL)
-		atomic_store(&a->config->bgp_book->is_passive, a->wanted.restart_s == 0);
+		atomic_store(&a->config->bgp_book->is_passive, a->wanted.restart_s == 0 || n_routes == 0);
 }
 
 // Lists the host's prefixes. A host that is locked out has forgotten itself, and leaves them to its successor.
@@ -207,6 +213,7 @@ static int set_routes(struct announcer *a, bool asks_kernel, struct error *err)
 	if (routes == NULL)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	const uint32_t n = host_routes_list(&a->wanted, a->has_had_leader, routes);
+	choose_session_end(a, n);
 	uint64_t hash = 0;
 	for (uint32_t i = 0; i < n; i++)
 		hash +=

@@ -142,6 +142,10 @@ class CloudOfTheSixthRelease(OnFabric):
         self.fabric.start_router("spine1", spine.stdout)
         self.fabric.start_router("leaf1", pathlib.Path(REPOSITORY, "tests/released/0.6.0/leaf.conf").read_text(encoding="utf-8"))
 
+    def wait_until_leaf_forgets(self, neighbor):
+        """FRR 8.4 crashes when the graceful restart of a dynamic neighbor without routes expires."""
+        eventually(lambda: neighbor not in json.loads(self.fabric.vtysh("leaf1", "show bgp neighbors json")), "the leaf begins no graceful restart")
+
     def found_and_join(self):
         founded = json_of(self.manager, "init --roles manager,gateway --announce bgp --pool 203.0.113.0/25")
         self.assertEqual(founded["roles"], ["manager", "gateway"])
@@ -149,9 +153,10 @@ class CloudOfTheSixthRelease(OnFabric):
         join += " --uplink eth1 --peer 10.0.1.1 --peer-as 65011 --bfd-ms 1000"
         as_host = f"{join} --roles agent --address 10.0.1.101/24 --as 65002 --prefixes"
         self.assertEqual(code_of(self.nodes["host1"], f"{as_host} 10.2.1.0/24"), 1, "the token does not allow the prefix")
+        self.wait_until_leaf_forgets("10.0.1.101")
         for machine, line in (("mux1", f"{join} --roles mux --address 10.0.1.31/24 --as 65001"), ("host1", f"{as_host} 10.1.1.0/24")):
             joined = json_of(self.nodes[machine], line)
-            self.assertEqual((joined["result"], joined["bgp_sessions_up"]), ("done", 1))
+            self.assertEqual((joined["result"], joined.get("bgp_sessions_up")), ("done", 1), f"{machine}: {joined.get('error')}")
         self.assertEqual(json_of(self.nodes["host1"], f"{as_host} 10.1.1.0/24")["result"], "unchanged")
         self.wait_for_route("10.1.1.0/24", "^ *65002$")
 
