@@ -3,7 +3,7 @@ if(ANANTA_SANITIZE)
   return()
 endif()
 
-ananta_program(ananta-pair SOURCES clients.c events.c frames.c invariants.c lan.c main.c report.c service.c site.c
+ananta_program(ananta-pair SOURCES clients.c connections.c events.c frames.c invariants.c lan.c main.c report.c service.c site.c
   os/descriptors.c os/disk.c os/fibers.c os/files.c os/key_cache.c os/processes.c os/random.c os/sockets.c os/syscalls.c os/threads.c
   DEPENDS model test_support PkgConfig::JANSSON PkgConfig::OPENSSL PkgConfig::UV ${CMAKE_DL_LIBS})
 set_target_properties(ananta-pair PROPERTIES ENABLE_EXPORTS TRUE)

@@ -2,18 +2,17 @@
 
 #include "common/base/text.h"
 #include "common/packet/arp.h"
-#include "tests/pair/frames.h"
+#include "tests/pair/connections.h"
 #include "tests/pair/lan.h"
 
-#define ANSWER_US (50 * MS_US)
 #define STEADY_US (100 * MS_US)
 
-enum { FIRST_PORT = 10000, N_PORTS = 50000 };
+enum { FIRST_PORT = OPEN_PORTS_END, N_PORTS = 50000 };
 
 static struct outcome outcomes[VIPS_MAX];
 static bool is_trying;
 
-static void send_to_holder(const struct vip *v, struct test_frame f)
+void clients_send(const struct vip *v, struct test_frame f)
 {
 	const struct server *holder = outcomes[v - vips].holder;
 	if (holder == NULL)
@@ -45,12 +44,16 @@ static void on_packet(const struct server *from, const uint8_t *frame, const str
 	const struct vip *v = vip_at(&src);
 	if (v == NULL)
 		return;
+	if (ntohs(p->dst_port) < OPEN_PORTS_END) {
+		connections_on_segment(from, v, frame, p);
+		return;
+	}
 	if (p->protocol == IP_PROTO_UDP || (p->tcp_flags & TCP_FIN) != 0)
 		outcomes[v - vips].n_served_by[from - servers]++;
 	if ((p->tcp_flags & (TCP_SYN | TCP_FIN)) != 0)
-		send_to_holder(v, frame_answer_tcp(NULL, frame, p, TCP_ACK));
+		clients_send(v, frame_answer_tcp(NULL, frame, p, TCP_ACK));
 	if ((p->tcp_flags & TCP_SYN) != 0)
-		send_to_holder(v, frame_answer_tcp(NULL, frame, p, TCP_ACK | TCP_FIN));
+		clients_send(v, frame_answer_tcp(NULL, frame, p, TCP_ACK | TCP_FIN));
 }
 
 void clients_on_frame(const struct server *from, const uint8_t *frame, uint32_t n)
@@ -90,19 +93,25 @@ void clients_on_refused(const struct server *by, const uint8_t *frame)
 		trace("clients: %s reaches the stopped service of %s", vips[i].name, by->name);
 }
 
+const char *clients_format_address(const struct vip *v, uint32_t number, char buf[IP_ADDR_TEXT_BYTES])
+{
+	const uint32_t host = (1 + number % CLIENTS_PER_PORT) * VIPS_MAX + (uint32_t)(v - vips);
+	(void)text_format(buf, IP_ADDR_TEXT_BYTES, ip_addr_is_v4(&v->addr) ? "198.51.100.%u" : "2001:db8:c::%x", host);
+	return buf;
+}
+
 static void start_client(const struct vip *v)
 {
 	static uint32_t n_started[VIPS_MAX];
 	const uint32_t n = n_started[v - vips]++;
-	const uint32_t host = (1 + n % CLIENTS_PER_PORT) * VIPS_MAX + (uint32_t)(v - vips);
 	char src[IP_ADDR_TEXT_BYTES];
-	(void)text_format(src, sizeof src, ip_addr_is_v4(&v->addr) ? "198.51.100.%u" : "2001:db8:c::%x", host);
-	struct test_tuple tuple = { src, v->address, FIRST_PORT + n % N_PORTS, VIP_TCP_PORT, .src_mac = &router_mac };
+	struct test_tuple tuple = { clients_format_address(v, n, src), v->address, FIRST_PORT + n % N_PORTS, VIP_TCP_PORT,
+		                        .src_mac = &router_mac };
 	outcomes[v - vips].n_tried += 1 + v->has_udp;
-	send_to_holder(v, test_tcp(&tuple, TCP_SYN, NULL, 0));
+	clients_send(v, test_tcp(&tuple, TCP_SYN, NULL, 0));
 	tuple.dst_port = VIP_UDP_PORT;
 	if (v->has_udp)
-		send_to_holder(v, test_udp(&tuple, NULL, 1));
+		clients_send(v, test_udp(&tuple, NULL, 1));
 }
 
 static uint32_t count_unserved(const struct outcome *o)
@@ -119,8 +128,10 @@ static void run_steady_clients(void *unused)
 			if (n > n_unserved[v - vips])
 				trace("clients: %s has not served the last one", v->name);
 			n_unserved[v - vips] = n;
-			if (!is_trying)
-				start_client(v);
+			if (is_trying)
+				continue;
+			start_client(v);
+			connections_send(v);
 		}
 		fiber_sleep(STEADY_US);
 	}
@@ -144,11 +155,12 @@ void clients_try(struct outcome ret_meanwhile[VIPS_MAX], struct outcome ret_outc
 	take_outcomes(ret_meanwhile);
 	EACH_VIP (v)
 		solicit(v);
-	fiber_sleep(ANSWER_US);
+	fiber_sleep(CLIENTS_ANSWER_US);
 	EACH_VIP (v)
 		for (int i = 0; i < CLIENTS_PER_PORT; i++)
 			start_client(v);
-	fiber_sleep(ANSWER_US);
+	fiber_sleep(CLIENTS_ANSWER_US);
 	take_outcomes(ret_outcomes);
+	connections_try();
 	is_trying = false;
 }

@@ -2,13 +2,14 @@
 
 #include "common/base/text.h"
 #include "tests/pair/os/processes.h"
+#include "tests/pair/service.h"
 #include "tests/pair/site.h"
 
 #define SETTLE_US (20 * SECOND_US) // longer than a boot without a leader and the 15 s that end a takeover
 #define FIRMWARE_US (8 * SECOND_US) // a reboot is shorter than health.host_dead_s, and a loss of power is longer
 
-static const char *const names[N_EVENT_KINDS] = { "stop", "start", "off",     "on",     "cut",
-	                                              "plug", "drain", "undrain", "reboot", "rollback" };
+static const char *const names[N_EVENT_KINDS] = { "stop",  "start",  "off",   "on",      "cut",    "plug",
+	                                              "pause", "resume", "drain", "undrain", "reboot", "rollback" };
 
 static struct server_record records[N_SERVERS];
 static bool has_drained;
@@ -48,7 +49,11 @@ const char *event_format(struct pair_event e, char buf[EVENT_NAME_BYTES])
 bool event_is_possible(struct pair_event e)
 {
 	const struct server *s = e.server;
+	if (s->is_paused)
+		return e.kind == RESUME || e.kind == POWER_GOES;
 	switch (e.kind) {
+	case PAUSE: return server_is_connected(s);
+	case RESUME: return false;
 	case SERVICE_STOPS: return s->has_service;
 	case SERVICE_STARTS: return !s->has_service;
 	case POWER_GOES:
@@ -69,11 +74,10 @@ static void set_drained(const struct server *target, bool is_drained)
 {
 	has_drained = true;
 	EACH_SERVER (s)
-		if (s->has_power &&
+		if (s->has_power && !s->is_paused &&
 		    site_ctl(s, NULL, "server %s %s", is_drained ? "drain --yes" : "undrain", target->name) == 0) {
 			records[target - servers].is_drained = is_drained;
 			records[target - servers].has_missed_order |= s != target && !events_is_whole();
-			records[target - servers].ordered_us = world_us;
 			return;
 		}
 }
@@ -103,20 +107,26 @@ void event_apply(struct pair_event e)
 	records[s - servers].n_events++;
 	EACH_SERVER (each)
 		records[each - servers].was_interrupted |= events_record(each)->is_behind && events_is_whole();
-	struct server_record *other = &records[server_peer(s) - servers];
-	other->may_be_skewed |= other->ordered_us != 0 && world_us - other->ordered_us < SECOND_US;
 	switch (e.kind) {
-	case SERVICE_STOPS: s->has_service = false; break;
+	case SERVICE_STOPS:
+		s->has_service = false;
+		service_forget(s);
+		break;
 	case SERVICE_STARTS: s->has_service = true; break;
 	case POWER_GOES: site_power_off(s); break;
 	case POWER_RETURNS: site_power_on(s); break;
 	case LINK_GOES:
-		s->has_link = false;
+	case PAUSE:
+		s->has_link = e.kind == PAUSE;
+		s->is_paused = e.kind == PAUSE;
 		records[s - servers].cut_us = world_us;
 		break;
 	case LINK_RETURNS:
+	case RESUME:
 		s->has_link = true;
+		s->is_paused = false;
 		records[s - servers].outage_us = world_us - events_record(s)->cut_us;
+		records[s - servers].away_us += events_record(s)->outage_us;
 		break;
 	case DRAIN: set_drained(s, true); break;
 	case UNDRAIN: set_drained(s, false); break;
@@ -137,7 +147,6 @@ void events_settle(void)
 		r->is_behind &= events_record(server_peer(s))->is_behind;
 		r->n_events += r->has_missed_order;
 		r->has_missed_order = false;
-		r->may_be_skewed = false;
 		r->was_interrupted &= r->is_behind;
 	}
 }
@@ -147,6 +156,7 @@ void events_reset_counts(void)
 	EACH_SERVER (s) {
 		records[s - servers].n_events = 0;
 		records[s - servers].outage_us = 0;
+		records[s - servers].away_us = 0;
 		records[s - servers].was_rolled_back = false;
 		records[s - servers].had_service = s->has_service;
 	}

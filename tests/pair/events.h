@@ -10,6 +10,8 @@ enum event_kind {
 	POWER_RETURNS,
 	LINK_GOES,
 	LINK_RETURNS,
+	PAUSE,
+	RESUME,
 	DRAIN,
 	UNDRAIN,
 	REBOOT,
@@ -29,13 +31,12 @@ struct server_record {
 	bool is_behind; // it was rolled back, and has not met a server with the newer data since
 	bool was_interrupted; // another event came while it was catching up, so its manager may have no log
 	bool has_missed_order; // it was drained or undrained while it was away, and learns that when it returns
-	bool may_be_skewed; // the other server had an event just after `ordered_us`, so only the agent may know
-	uint64_t ordered_us; // when it was last drained or undrained; 0: never
 	uint32_t n_events; // since the last check
 	bool was_rolled_back; // since then
 	bool had_service; // at any time since then
-	uint64_t cut_us; // when its link last went
+	uint64_t cut_us; // when its link last went, or when it was last paused
 	uint64_t outage_us; // for how long, if it has returned since the last check
+	uint64_t away_us; // the sum of these outages
 };
 
 const struct server_record *events_record(const struct server *s);

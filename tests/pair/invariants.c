@@ -1,9 +1,11 @@
 #include "tests/pair/invariants.h"
 
 #include "tests/pair/clients.h"
+#include "tests/pair/connections.h"
 #include "tests/pair/events.h"
 #include "tests/pair/os/processes.h"
 #include "tests/pair/report.h"
+#include "tests/pair/service.h"
 
 struct status {
 	int code;
@@ -46,16 +48,6 @@ static const struct server *find_active(const struct outcome *o)
 
 // ---- The clients ----
 
-// The limit of docs/reference/failures.md. An agent that knows of its drain, while its mux does not, passes some new
-// connections on to the lost server.
-static bool is_documented_skew(const struct vip *v, const struct outcome *o)
-{
-	EACH_SERVER (s)
-		if (events_record(s)->may_be_skewed && !server_is_connected(server_peer(s)))
-			return !v->stays_at_holder && o->n_served_by[s - servers] > 0;
-	return false;
-}
-
 // The limit of docs/guides/cluster-members.md. In a split site, both muxes may answer for a VIP that does not stay at
 // its holder, and each may miss a change of the other server's health. Only one server knows the newer VIP.
 static void check_service(const struct vip *v, const struct outcome *o, bool is_split)
@@ -64,7 +56,7 @@ static void check_service(const struct vip *v, const struct outcome *o, bool is_
 	const bool needs_both = is_disputed || (is_split && v->is_newer);
 	const bool must_serve = (can_serve(&servers[0], v) || can_serve(&servers[1], v)) &&
 	                        (!needs_both || (servers[0].has_service && servers[1].has_service));
-	if (!is_served(o) && must_serve && !is_documented_skew(v, o))
+	if (!is_served(o) && must_serve)
 		report_violation("clients fail although a server can serve", v->name);
 	if (o->is_claimed_by[0] && o->is_claimed_by[1] && !is_disputed)
 		report_violation("both servers answer for the address", v->name);
@@ -140,6 +132,40 @@ static void check_refusal(const struct vip *v, const struct outcome *meanwhile)
 		const uint32_t n_allowed = events_record(server_peer(s))->was_rolled_back ? 10 : 0;
 		if (meanwhile->n_refused_by[s - servers] > n_allowed && must_avoid(s, v))
 			report_violation("a client reaches a service whose probe has long been failing", v->name);
+	}
+}
+
+// ---- Open connections ----
+
+#define PATIENCE_US (15 * SECOND_US) // docs/guides/holder.md: a server that is back by then keeps its connections
+
+static bool has_other_served(const struct open_connection *c, const struct outcome *o, const struct outcome *meanwhile)
+{
+	const ptrdiff_t other = server_peer(c->server) - servers;
+	return o->n_served_by[other] + meanwhile->n_served_by[other] > 0;
+}
+
+static bool must_survive(const struct vip *v, const struct open_connection *c)
+{
+	const struct server *s = c->server;
+	if (!service_has_accepted(s, c->port) || !server_is_connected(s) || events_record(s)->away_us >= PATIENCE_US)
+		return false;
+	if (!v->closes)
+		return true;
+	return must_stay_at(s, v) || (!events_record(server_peer(s))->had_service && is_in_service(s, v));
+}
+
+static void check_connections(const struct vip *v, const struct outcome *o, const struct outcome *meanwhile)
+{
+	for (const struct open_connection *c = connections_of(v); c < connections_of(v) + OPEN_PER_VIP; c++) {
+		if (c->server == NULL)
+			continue;
+		if (must_survive(v, c) && !c->is_answered)
+			report_violation(c->is_reset ? "a connection is reset although its service has it"
+			                             : "a connection hangs although its service has it",
+			                 v->name);
+		if (v->closes && c->is_answered && has_other_served(c, o, meanwhile) && find_active(o) != c->server)
+			report_violation("a connection stays at the former holder, although the VIP closes them", v->name);
 	}
 }
 
@@ -223,7 +249,7 @@ static void check_vips_of_status(const struct server *s, const json_t *status, c
 		const bool works = is_served(&outcomes[v - vips]);
 		if (works && reports_failure(findings, v))
 			report_violation("status says that a VIP fails, but it serves", v->name);
-		if (!works && !reports_failure(findings, v) && knows_vip(s, v) && !is_documented_skew(v, &outcomes[v - vips]))
+		if (!works && !reports_failure(findings, v) && knows_vip(s, v))
 			report_violation("status does not say that a VIP fails", v->name);
 		const struct server *active = last_active[v - vips];
 		if (active != NULL && (!calls_active(status, v, active) || calls_active(status, v, server_peer(active))))
@@ -268,11 +294,13 @@ void invariants_check(void)
 		if (v->sync_group != NULL)
 			check_group(v, outcomes);
 		check_refusal(v, &meanwhile[v - vips]);
+		check_connections(v, o, &meanwhile[v - vips]);
 	}
 	EACH_SERVER (s) {
 		if (server_is_connected(s))
 			check_status(s, &statuses[s - servers], outcomes);
 		json_decref(statuses[s - servers].json);
 	}
+	connections_renew();
 	events_reset_counts();
 }

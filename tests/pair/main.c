@@ -29,11 +29,11 @@ static const char usage[] =
 	"  --after EVENTS   begin each sequence with these further events, such as stop1,off1\n"
 	"  --replay EVENTS  run one sequence, and print the programs' logs\n"
 	"  --gap-ms N       wait only so long between events, and check only after the last\n"
-	"  --outages        add steady clients, and losses of link or power of 50 ms to 20 s as last events\n"
+	"  --outages        add steady clients, and pauses and losses of link or power of 50 ms to 20 s as last events\n"
 	"  --no-tunnels     the switch drops IP-in-IP\n"
 	"  --seed N         for keys, timeouts and the order in which programs start (default: 1)\n"
 	"  --show N         print so many sequences for each broken rule (default: 5)\n"
-	"events: stop start off on cut plug drain undrain reboot rollback, each followed by 1 or 2.\n"
+	"events: stop start off on cut plug pause resume drain undrain reboot rollback, each followed by 1 or 2.\n"
 	"After cut2:500 the next event follows in 500 ms, without a check.";
 
 static struct {
@@ -172,6 +172,8 @@ static void try_each_event(uint64_t depth)
 			try_outages(&c, e, LINK_RETURNS);
 		if (options.has_outages && e.kind == POWER_GOES)
 			try_outages(&c, e, POWER_RETURNS);
+		if (options.has_outages && e.kind == PAUSE)
+			try_outages(&c, e, RESUME);
 	}
 	EACH_SERVER (s)
 		disk_discard(c.disks[s - servers]);

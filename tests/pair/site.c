@@ -11,6 +11,7 @@
 #include "tests/pair/os/files.h"
 #include "tests/pair/os/random.h"
 #include "tests/pair/os/sockets.h"
+#include "tests/pair/service.h"
 
 #define ROLES "--roles manager,mux,agent"
 #define UPTIME_US (5 * SECOND_US) // when the network comes up
@@ -25,8 +26,10 @@ static const struct vip all_vips[] = {
 	{ "all-ip6", "2001:db8::240", "refuse", .has_udp = true },
 	{ "holder-send", "192.0.2.243", "send", .stays_at_holder = true, .has_udp = true },
 	{ "holder-refuse", "192.0.2.244", "refuse", .stays_at_holder = true },
-	{ "holder-withdraw", "192.0.2.245", "withdraw", .stays_at_holder = true, .sync_group = "db" },
-	{ "holder-ip6", "2001:db8::241", "withdraw", .stays_at_holder = true, .has_udp = true, .sync_group = "db" },
+	{ "holder-close", "192.0.2.249", "refuse", .stays_at_holder = true, .closes = true },
+	{ "holder-withdraw", "192.0.2.245", "withdraw", .stays_at_holder = true, .closes = true, .sync_group = "db" },
+	{ "holder-ip6", "2001:db8::241", "withdraw", .stays_at_holder = true, .closes = true, .has_udp = true,
+	  .sync_group = "db" },
 	{ "prefer1", "192.0.2.246", "refuse", .stays_at_holder = true, .preferred = &servers[0] },
 	{ "prefer2", "192.0.2.247", "send", .stays_at_holder = true, .preferred = &servers[1] },
 	{ "newer", "192.0.2.248", "send", .stays_at_holder = true, .is_newer = true },
@@ -93,6 +96,8 @@ void site_power_on(struct server *s)
 void site_power_off(struct server *s)
 {
 	s->has_power = false;
+	s->is_paused = false;
+	service_forget(s);
 	lan_reset(s);
 	for (enum program p = 0; p < PROGRAM_CTL; p++)
 		process_kill(process_of(s, p));
@@ -103,6 +108,7 @@ void site_shut_down(struct server *s)
 {
 	const bool had_service = s->has_service;
 	s->has_service = false;
+	service_forget(s);
 	for (enum program p = 0; p < PROGRAM_CTL; p++)
 		process_terminate(process_of(s, p));
 	for (enum program p = 0; p < PROGRAM_CTL; p++)
@@ -159,12 +165,12 @@ static void create_vip(const struct vip *v)
 	if (v->preferred != NULL)
 		(void)text_format(more, sizeof more, " --prefer %s", v->preferred->name);
 	else if (v->sync_group != NULL)
-		(void)text_format(more, sizeof more, " --sync-group %s --on-failover close", v->sync_group);
+		(void)text_format(more, sizeof more, " --sync-group %s", v->sync_group);
 	require_success(site_ctl(&servers[0], NULL,
 	                         "vip create %s --address %s --port %d:%d%s --to server1,server2 --probe tcp:%d "
-	                         "--when-all-down %s --serve %s%s",
+	                         "--when-all-down %s --serve %s%s%s",
 	                         v->name, v->address, VIP_TCP_PORT, SERVICE_PORT, udp, SERVICE_PORT, v->when_all_down,
-	                         v->stays_at_holder ? "holder" : "all", more));
+	                         v->stays_at_holder ? "holder" : "all", more, v->closes ? " --on-failover close" : ""));
 }
 
 static void create_vips(bool are_newer)

@@ -12,6 +12,7 @@ struct vip {
 	const char *address;
 	const char *when_all_down;
 	bool stays_at_holder;
+	bool closes; // on a failover
 	bool has_udp;
 	bool is_newer; // than the servers' snapshots
 	const struct server *preferred;

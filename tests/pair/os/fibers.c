@@ -7,6 +7,7 @@
 #include <ucontext.h>
 
 #include "common/base/check.h"
+#include "tests/pair/os/processes.h"
 
 enum { FIBERS_MAX = 96, STACK_BYTES = 8 << 20 };
 
@@ -34,11 +35,16 @@ static struct fiber fibers[FIBERS_MAX] = { { .is_used = true, .context = context
 static struct fiber *end = fibers + 1;
 static struct fiber *current = fibers;
 
+static bool is_paused(const struct fiber *f)
+{
+	return f->process != NULL && f->process->server->is_paused;
+}
+
 static struct fiber *find_earliest(void)
 {
 	struct fiber *next = fibers;
 	for (struct fiber *f = fibers + 1; f < end; f++)
-		if (f->due_us <= next->due_us) // main() comes last, and so sees the end of each instant
+		if (f->due_us <= next->due_us && !is_paused(f)) // main() comes last, and so sees the end of each instant
 			next = f;
 	CHECK(next->due_us != NEVER);
 	return next;
@@ -62,7 +68,8 @@ static void switch_fiber(void)
 		return;
 	current = find_earliest();
 	current_process = current->process;
-	world_us = current->due_us;
+	if (current->due_us > world_us) // else its server was paused
+		world_us = current->due_us;
 	if (current != fibers && current->context->stack == NULL)
 		enter_stack(current->context);
 	_longjmp(current->context->registers, 1);

@@ -12,6 +12,7 @@ struct server {
 	struct ip_addr addrs[2]; // IPv4 and IPv6
 	bool has_power;
 	bool has_link;
+	bool is_paused; // as a VM for a snapshot: its programs stand still while its clocks go on, and its frames get lost
 	bool has_service; // it listens on SERVICE_PORT while the server has power
 	uint64_t booted_us;
 };
@@ -27,7 +28,7 @@ static inline struct server *server_peer(const struct server *s)
 
 static inline bool server_is_connected(const struct server *s)
 {
-	return s->has_power && s->has_link;
+	return s->has_power && s->has_link && !s->is_paused;
 }
 
 // NULL: neither has the address.
