@@ -108,6 +108,9 @@ struct dip_sample {
 	uint32_t age_s; // of the latest failure
 	uint32_t unserved_s; // for how long no client has been served
 	bool is_failing; // for all clients, or for many
+	// Instead of a query, the leader says for how long it has ejected the DIP as an outlier; 0: no longer.
+	bool is_verdict;
+	uint32_t ejection_s;
 };
 
 #define TRAFFIC_PAGE_ROWS 128

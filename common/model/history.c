@@ -25,6 +25,7 @@ void vip_history_destroy(struct vip_history *h)
 	memory_free(h->gone);
 	memory_free(h->silent);
 	memory_free(h->keepers);
+	memory_free(h->wanted);
 	memory_free(h);
 }
 
@@ -61,9 +62,12 @@ struct vip_history *vip_history_clone(const struct vip_history *h)
 	copy->n_silent = h->n_silent;
 	copy->keepers = memory_copy(h->keepers, h->n_keepers * sizeof *copy->keepers);
 	copy->n_keepers = h->n_keepers;
+	copy->wanted = memory_copy(h->wanted, h->n_wanted * sizeof *copy->wanted);
+	copy->n_wanted = h->n_wanted;
 	copy->weight = h->weight;
 	copy->is_withdrawn = h->is_withdrawn;
-	int code = copy->endpoints == NULL || copy->gone == NULL || copy->silent == NULL || copy->keepers == NULL
+	int code = copy->endpoints == NULL || copy->gone == NULL || copy->silent == NULL || copy->keepers == NULL ||
+	                   copy->wanted == NULL
 	               ? ERR_NO_MEMORY
 	               : 0;
 	for (uint32_t i = 0; code == 0 && i < h->n_endpoints; i++)
@@ -128,7 +132,8 @@ bool vip_history_equal(const struct vip_history *a, const struct vip_history *b)
 			return false;
 	return addrs_equal(a->gone, a->n_gone, b->gone, b->n_gone) &&
 	       addrs_equal(a->silent, a->n_silent, b->silent, b->n_silent) &&
-	       addrs_equal(a->keepers, a->n_keepers, b->keepers, b->n_keepers) && a->weight == b->weight;
+	       addrs_equal(a->keepers, a->n_keepers, b->keepers, b->n_keepers) &&
+	       addrs_equal(a->wanted, a->n_wanted, b->wanted, b->n_wanted) && a->weight == b->weight;
 }
 
 const struct endpoint_history *vip_history_lookup(const struct vip_history *h, uint8_t protocol, uint16_t port)
@@ -185,6 +190,11 @@ bool vip_history_is_silent(const struct vip_history *h, const struct ip_addr *di
 bool vip_history_is_keeper(const struct vip_history *h, const struct ip_addr *dip)
 {
 	return has_addr(h->keepers, h->n_keepers, dip);
+}
+
+bool vip_history_is_wanted(const struct vip_history *h, const struct ip_addr *dip)
+{
+	return has_addr(h->wanted, h->n_wanted, dip);
 }
 
 uint32_t vip_longest_list(const struct vip_config *vip)

@@ -25,6 +25,7 @@
 #define GENERATIONS_MAX 64 // of an endpoint, the present one included
 #define HISTORY_MEMBERS_MAX \
 	32768 // of a VIP, in all generations and merged owners together: its history fits into one message
+#define HISTORY_WANTED_MAX 64
 #define OWNERS_MAX 6
 #define OWNER_NONE UINT16_MAX
 
@@ -75,6 +76,10 @@ struct vip_history {
 	struct ip_addr *silent; // others, on a host that nobody reaches: protocols without SYN do not ask there; sorted
 	uint32_t n_keepers;
 	struct ip_addr *keepers; // DIPs at which client affinity keeps clients with an open connection; sorted
+	// The servers' own addresses in the configuration that are attached and not drained, sorted. It is empty before
+	// SCHEMA_RELEASES and beyond HISTORY_WANTED_MAX, and a mux then cannot tell why a server is left out.
+	uint32_t n_wanted;
+	struct ip_addr *wanted;
 	uint32_t weight; // of the VIP in an overloaded mux, unless it has its own; 0: vip_longest_list
 	bool is_withdrawn; // its DIPs are all down, and it has ALL_DOWN_WITHDRAW
 };
@@ -82,6 +87,12 @@ struct vip_history {
 static inline bool vip_history_is_withdrawn(const struct vip_history *h)
 {
 	return h != NULL && h->is_withdrawn;
+}
+
+// Returns true if the leader has recorded that no backend of an endpoint serves. Both may be NULL.
+static inline bool vip_history_is_down(const struct vip_history *h, const struct endpoint_history *e)
+{
+	return vip_history_is_withdrawn(h) || (e != NULL && (e->is_refusing || e->is_down));
 }
 
 // NULL is fine.
@@ -123,6 +134,7 @@ bool vip_history_has_dip(const struct vip_history *h, const struct ip_addr *dip)
 bool vip_history_is_gone(const struct vip_history *h, const struct ip_addr *dip);
 bool vip_history_is_silent(const struct vip_history *h, const struct ip_addr *dip);
 bool vip_history_is_keeper(const struct vip_history *h, const struct ip_addr *dip);
+bool vip_history_is_wanted(const struct vip_history *h, const struct ip_addr *dip);
 
 struct vip_config;
 

@@ -321,6 +321,8 @@ static size_t history_bytes(const struct vip_history *h)
 	size_t n = h->n_gone + h->n_silent + PB_MESSAGE_BYTES + PB_ADDR_BYTES;
 	if (h->n_keepers > 0 || h->weight != 0) // the bits of keepers fit into what MEMBER_BYTES has to spare
 		n += NUMBERS_BYTES;
+	if (h->n_wanted > 0) // they need not be members
+		n += NUMBERS_BYTES + h->n_wanted * (size_t)MEMBER_BYTES;
 	for (uint32_t i = 0; i < h->n_endpoints; i++) {
 		n += PB_MESSAGE_BYTES + 2 * NUMBERS_BYTES;
 		if (h->endpoints[i].n_merged > 0)

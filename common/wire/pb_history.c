@@ -39,13 +39,13 @@ static void insert_addresses(struct addresses *all, const struct ip_addr *dips, 
 	}
 }
 
-// The DIPs of the history and its slow starts, and those that are gone, silent or keepers, which are of them.
+// The DIPs of the history and its slow starts, and those that are gone, silent, keepers or wanted.
 static bool collect_addresses(struct arena *a, const struct vip_history *h, struct addresses *all)
 {
 	struct ip_addr *dips;
 	if (vip_history_list_dips(h, &dips, &all->n) != 0)
 		return false;
-	size_t n = all->n + h->n_gone + h->n_silent + h->n_keepers;
+	size_t n = all->n + h->n_gone + h->n_silent + h->n_keepers + h->n_wanted;
 	for (uint32_t i = 0; i < h->n_endpoints; i++)
 		n += h->endpoints[i].n_starts;
 	all->items = arena_array(a, n, sizeof *all->items);
@@ -60,6 +60,7 @@ static bool collect_addresses(struct arena *a, const struct vip_history *h, stru
 	insert_addresses(all, h->gone, h->n_gone);
 	insert_addresses(all, h->silent, h->n_silent);
 	insert_addresses(all, h->keepers, h->n_keepers);
+	insert_addresses(all, h->wanted, h->n_wanted);
 	return true;
 }
 
@@ -181,7 +182,8 @@ Ananta__VipHistory *pb_from_history(struct arena *a, const struct vip_history *h
 	if (pb->endpoints == NULL || endpoints == NULL || !fill_addresses(a, &all, pb) ||
 	    !fill_bits(a, &all, h->gone, h->n_gone, &pb->gone) ||
 	    !fill_bits(a, &all, h->silent, h->n_silent, &pb->silent) ||
-	    !fill_bits(a, &all, h->keepers, h->n_keepers, &pb->keepers))
+	    !fill_bits(a, &all, h->keepers, h->n_keepers, &pb->keepers) ||
+	    !fill_bits(a, &all, h->wanted, h->n_wanted, &pb->wanted))
 		return NULL;
 	for (uint32_t i = 0; i < h->n_endpoints; i++) {
 		if (!fill_endpoint(a, &all, &h->endpoints[i], &endpoints[i]))
@@ -348,6 +350,8 @@ static int read_history(struct reading *r, struct vip_history *h)
 		code = read_bits(r, &r->pb->gone, &h->gone, &h->n_gone);
 	if (code == 0)
 		code = read_bits(r, &r->pb->keepers, &h->keepers, &h->n_keepers);
+	if (code == 0)
+		code = read_bits(r, &r->pb->wanted, &h->wanted, &h->n_wanted);
 	h->weight = r->pb->weight;
 	h->is_withdrawn = r->pb->is_withdrawn;
 	return code != 0 ? code : read_bits(r, &r->pb->silent, &h->silent, &h->n_silent);

@@ -754,7 +754,8 @@ RECORD_OF(traffic_failure, "a failure of clients");
 ROWS(dip_sample) = {
 	{ BLOCK(traffic_key, dip_sample, key) }, { NUMBER(dip_sample, window_s) }, { NUMBER(dip_sample, n_served) },
 	{ NUMBER(dip_sample, n_clients) },       { NUMBER(dip_sample, n_failed) }, { NUMBER(dip_sample, age_s) },
-	{ NUMBER(dip_sample, unserved_s) },      { FLAG(dip_sample, is_failing) },
+	{ NUMBER(dip_sample, unserved_s) },      { FLAG(dip_sample, is_failing) }, { FLAG(dip_sample, is_verdict) },
+	{ NUMBER(dip_sample, ejection_s) },
 };
 RECORD_OF(dip_sample, "a sample of traffic");
 

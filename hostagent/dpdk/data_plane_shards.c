@@ -184,7 +184,7 @@ uint32_t data_plane_read_refusals(struct data_plane *dp, uint16_t port, struct r
 // What ends something goes to every shard, since the DIP may have left the configuration.
 static bool is_for_shard(const struct data_plane *dp, const struct snat_order *order, uint32_t shard)
 {
-	return (order->kind != SNAT_ORDER_LEASE && order->kind != SNAT_ORDER_HEALTH && order->kind != SNAT_ORDER_FAILING) ||
+	return (order->kind != SNAT_ORDER_LEASE && order->kind != SNAT_ORDER_HEALTH && order->kind != SNAT_ORDER_REPORT) ||
 	       agent_config_shard_of(dp->config, order->dip) == shard;
 }
 

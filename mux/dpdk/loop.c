@@ -36,6 +36,7 @@ static void read_wall_clock(struct loop *l, struct mono_time now)
 
 static int make_pins(struct loop *l, uint32_t max_pins, struct error *err)
 {
+	l->worker.stamps = &l->stamps;
 	if (max_pins == 0)
 		return 0;
 	void *sets = pages_create(pins_memory_bytes(max_pins));

@@ -47,6 +47,7 @@ struct loop {
 	uint32_t next_hops_seen;
 	struct gateway_list gateways; // empty but for the first worker
 	struct pins pins;
+	struct pin_stamps stamps;
 	size_t n_pin_bytes; // of their sets; 0: there are none
 	struct mux_worker worker;
 	struct side_buffers side;

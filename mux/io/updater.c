@@ -265,8 +265,7 @@ bool updater_follow_probes(struct updater *u, struct path_probes *paths, bool ha
 	for (uint32_t i = 0; i < u->avoidance.avoided.holder_vips.n; i++) {
 		struct holder_vip *held = keyed_array_at(&u->avoidance.avoided.holder_vips, i);
 		const struct segment *segment = &segments[!ip_addr_is_v4(&held->vip)];
-		avoidance_set_active(&u->avoidance, held, segment_holds(segment, &held->vip),
-		                     segment_is_active(segment, &held->vip));
+		avoidance_set_active(&u->avoidance, held, segment_is_active(segment, &held->vip));
 	}
 	const bool is_cut_off = contact_is_cut_off(&segments[0].roles.contact, &segments[1].roles.contact, now);
 	avoidance_set_cut_off(&u->avoidance, is_cut_off);

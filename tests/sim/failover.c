@@ -269,13 +269,13 @@ static void report_failing(struct sim *s)
 {
 	struct server_faults *f = s->failover;
 	const struct sim_vm *vm = &s->vms[f->failing_vm];
-	f->vm_avoided_until_us[f->failing_vm] = s->now_us + AVOIDANCE_FAILS_US + REPORT_US;
+	f->vm_avoided_until_us[f->failing_vm] = s->now_us + AVOIDANCE_HEALTH_US + REPORT_US;
 	if (agent_has_leader(s, vm->host) || !host_is_up(s, vm->host))
 		f->failing_since_us = s->now_us;
 	if (f->failing_since_us == s->now_us || s->now_us < f->reported_us + REPORT_US)
 		return;
 	f->reported_us = s->now_us;
-	struct snat_order order = { .kind = SNAT_ORDER_FAILING,
+	struct snat_order order = { .kind = SNAT_ORDER_REPORT,
 		                        .vip = ref_of(s, vip_address(vm->vip)),
 		                        .dip = ref_of(s, dip_address(s, f->failing_vm)),
 		                        .first_port = VIP_TCP_PORT,

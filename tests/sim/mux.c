@@ -23,6 +23,7 @@ struct mux_core {
 	struct path_notes reports;
 	struct mux_worker worker;
 	struct pins pins;
+	struct pin_stamps stamps;
 	void *pins_memory;
 	struct vip_counters *vips;
 	struct tables_pair tables;
@@ -52,6 +53,7 @@ static void make_pins(struct sim *s, struct mux_core *core)
 	CHECK(core->pins_memory != NULL);
 	pins_init(&core->pins, max_pins, core->pins_memory);
 	core->worker.pins = &core->pins;
+	core->worker.stamps = &core->stamps;
 }
 
 static void share_uplink(struct sim *s, uint32_t mux)

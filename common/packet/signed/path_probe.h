@@ -30,6 +30,7 @@
 
 #define PATH_ASKS_PINS 1u // a flag: the mux is new or was cut off, and wants the pins of stand-in flows
 #define PATH_TESTS_DIP 2u // a flag: the mux has chosen this DIP itself, so the answer need not name another
+#define PATH_ASKS_REPORTS 4u // a flag: the site is small, so the mux wants to hear what each server can serve
 
 enum path_probe_kind { PATH_PROBE = 1, PATH_ANSWER = 2, PATH_PING = 3 };
 

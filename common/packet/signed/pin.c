@@ -31,6 +31,11 @@ struct pin_wire {
 _Static_assert(sizeof(struct pin_wire_header) == PIN_HEADER_BYTES, "header of a pin message");
 _Static_assert(sizeof(struct pin_wire) == PIN_BYTES, "pin on the wire");
 
+static struct pin_addr unspecified_like(const struct pin_addr *addr)
+{
+	return pin_addr_is_ip4(addr) ? pin_addr_from_ip4(0) : (struct pin_addr){ { 0 } };
+}
+
 uint32_t pin_message_encode(const struct pin_message *m, const uint8_t key[SIPHASH_KEY_BYTES], uint8_t *out)
 {
 	CHECK(m->n_pins >= 1 && m->n_pins <= PINS_MAX);
@@ -46,6 +51,11 @@ uint32_t pin_message_encode(const struct pin_message *m, const uint8_t key[SIPHA
 	for (uint32_t i = 0; i < m->n_pins; i++, end += PIN_BYTES) {
 		const struct pin *p = &m->pins[i];
 		struct pin_wire wire = { p->remote, p->vip, p->dip, p->remote_port, p->vip_port, p->protocol, p->kind, { 0 } };
+		if (p->kind == PIN_SERVING) {
+			wire.remote = p->vip;
+			wire.vip = unspecified_like(&p->vip);
+			wire.kind = PIN_FAILING;
+		}
 		memcpy(end, &wire, sizeof wire);
 	}
 	store64(end, __builtin_bswap64(siphash24(key, out, (size_t)(end - out))));
@@ -60,7 +70,7 @@ static bool pin_is_well_formed(const uint8_t *data)
 	if (pin_addr_is_ip4(&p->remote) != is_ip4 || pin_addr_is_ip4(&p->dip) != is_ip4)
 		return false;
 	return (has_ports || (ip_protocol_is_any(p->protocol) && (p->remote_port | p->vip_port) == 0)) &&
-	       p->kind < PIN_KINDS && (p->zero[0] | p->zero[1]) == 0;
+	       p->kind <= PIN_FAILING && (p->zero[0] | p->zero[1]) == 0;
 }
 
 bool pin_message_is_well_formed(const uint8_t *data, size_t n_bytes, uint64_t cluster_id)
@@ -100,6 +110,11 @@ void pin_message_decode(const uint8_t *data, struct pin_message *ret_message)
 	for (uint32_t i = 0; i < header->n_pins; i++) {
 		struct pin_wire wire;
 		memcpy(&wire, data + PIN_HEADER_BYTES + i * PIN_BYTES, sizeof wire);
+		const struct pin_addr unspecified = unspecified_like(&wire.vip);
+		if (wire.kind == PIN_FAILING && pin_addr_equal(&wire.vip, &unspecified)) {
+			wire.vip = wire.remote;
+			wire.kind = PIN_SERVING;
+		}
 		ret_message->pins[i] =
 			(struct pin){ wire.remote, wire.vip, wire.dip, wire.remote_port, wire.vip_port, wire.protocol, wire.kind };
 	}

@@ -64,8 +64,9 @@ static inline bool pin_addr_equal(const struct pin_addr *a, const struct pin_add
 enum pin_kind {
 	PIN_DETOUR, // a packet of the flow came by a detour. It replaces the flow's pin
 	PIN_STAND_IN, // the flow began at a stand-in. It replaces no pin that is of use
-	PIN_FAILING, // of no flow: the endpoint's probe fails at the DIP, and the agent has no leader
-	PIN_KINDS,
+	PIN_FAILING, // of no flow: the DIP cannot serve the endpoint
+	PIN_SERVING, // of no flow: it can. On the wire it is a PIN_FAILING whose VIP is unspecified, which muxes before 0.7.0
+	// ignore. The remote then has the VIP
 };
 
 // The flow as its packets to the VIP have it.

@@ -19,12 +19,32 @@ void ejections_fini(struct ejections *e)
 	*e = (struct ejections){ 0 };
 }
 
-// NULL: there is no room.
-static struct ejection *get_ejection(struct ejections *e, const struct traffic_key *key)
+static struct ejection *lookup_ejection(const struct ejections *e, const struct traffic_key *key)
 {
 	for (uint32_t i = 0; i < e->n; i++)
 		if (traffic_key_compare(&e->items[i].key, key) == 0)
 			return &e->items[i];
+	return NULL;
+}
+
+bool ejections_is_out(const struct ejections *e, const struct traffic_key *key)
+{
+	const struct ejection *x = lookup_ejection(e, key);
+	return x != NULL && x->is_out;
+}
+
+bool ejections_is_outlier(const struct ejections *e, const struct traffic_key *key, struct mono_time now)
+{
+	const struct ejection *x = lookup_ejection(e, key);
+	return x != NULL && mono_is_before(now, x->outlier_until);
+}
+
+// NULL: there is no room.
+static struct ejection *get_ejection(struct ejections *e, const struct traffic_key *key)
+{
+	struct ejection *known = lookup_ejection(e, key);
+	if (known != NULL)
+		return known;
 	struct ejection *items = e->n < EJECTIONS_MAX ? memory_grow(e->items, e->n, &e->capacity, sizeof *items) : NULL;
 	if (items == NULL)
 		return NULL;
@@ -198,6 +218,19 @@ bool ejections_on_failure(struct ejections *e, const struct ejection_facts *fact
 	return true;
 }
 
+void ejections_on_verdict(struct ejections *e, const struct traffic_key *key, struct mono_time until)
+{
+	struct ejection *x = get_ejection(e, key);
+	if (x != NULL)
+		x->outlier_until = until;
+}
+
+void ejections_forget_verdicts(struct ejections *e)
+{
+	for (uint32_t i = 0; i < e->n; i++)
+		e->items[i].outlier_until = (struct mono_time){ 0 };
+}
+
 // ---- Time ----
 
 static bool stays_out(struct ejection *x, const struct ejection_facts *facts)
@@ -217,7 +250,7 @@ void ejections_step(struct ejections *e, const struct ejection_facts *facts)
 		}
 		const bool is_remembered = is_within(x->ended_at, (FRESH_S + REPORT_LAG_S) * SECOND_US, facts->now) ||
 		                           is_within(x->held_down_at, EJECTION_HOLD_DOWN_US, facts->now);
-		if (!x->is_out && !x->is_told && !is_remembered)
+		if (!x->is_out && !x->is_told && !is_remembered && !mono_is_before(facts->now, x->outlier_until))
 			*x = e->items[--e->n];
 	}
 }

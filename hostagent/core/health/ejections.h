@@ -29,6 +29,7 @@ struct ejection {
 	struct mono_time since;
 	struct mono_time ended_at;
 	struct mono_time held_down_at; // 0: never
+	struct mono_time outlier_until; // by the verdict of the leader, which the muxes hear from this agent
 };
 
 struct ejections {
@@ -52,6 +53,18 @@ void ejections_fini(struct ejections *e);
 // Ejects the service if this failure calls for it, and returns true if it has. The caller passes only failures that no
 // ban explains.
 bool ejections_on_failure(struct ejections *e, const struct ejection_facts *facts, const struct dip_failure *f);
+
+// Records the leader's verdict that a backend is an outlier until this time.
+void ejections_on_verdict(struct ejections *e, const struct traffic_key *key, struct mono_time until);
+
+// Forgets all such verdicts. Call it for a new link to a leader, which repeats those that still hold.
+void ejections_forget_verdicts(struct ejections *e);
+
+// Returns true if this agent has ejected the backend.
+bool ejections_is_out(const struct ejections *e, const struct traffic_key *key);
+
+// Returns true if the leader has.
+bool ejections_is_outlier(const struct ejections *e, const struct traffic_key *key, struct mono_time now);
 
 // Ends the ejections that are over. Call it about once a second.
 void ejections_step(struct ejections *e, const struct ejection_facts *facts);

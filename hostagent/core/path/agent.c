@@ -157,8 +157,8 @@ void agent_snat_order(struct agent *a, const struct snat_order *order)
 		agent_flows_end(a, order->dip);
 	else if (order->kind == SNAT_ORDER_HEALTH)
 		unanswered_on_health(a, order);
-	else if (order->kind == SNAT_ORDER_FAILING)
-		pinning_on_failing(a, order);
+	else if (order->kind == SNAT_ORDER_REPORT)
+		pinning_on_report(a, order);
 	else
 		snat_order(a->snat, a->config, order, &a->flows);
 	// A lease ends later than its ground, and flows may have begun on it meanwhile.

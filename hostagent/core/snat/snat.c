@@ -295,7 +295,7 @@ void snat_order(struct snat *s, const struct agent_config *config, const struct 
 	case SNAT_ORDER_REBUILD: on_rebuild(s, flows); break;
 	case SNAT_ORDER_VM_GONE: // its flows told already that they ended
 	case SNAT_ORDER_HEALTH:
-	case SNAT_ORDER_FAILING: break;
+	case SNAT_ORDER_REPORT: break;
 	}
 }
 

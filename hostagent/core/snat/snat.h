@@ -69,7 +69,7 @@ enum snat_order_kind {
 	SNAT_ORDER_REBUILD,
 	SNAT_ORDER_VM_GONE, // behind dip is another VM now, or none: all its flows end, also those that are not of SNAT
 	SNAT_ORDER_HEALTH, // not of SNAT, either: what the probe says of the endpoint vip:first_port of `protocol` at dip
-	SNAT_ORDER_FAILING, // likewise: that probe fails, and since no leader can say so, the muxes are to hear it
+	SNAT_ORDER_REPORT, // likewise: the muxes are to hear whether that backend serves
 };
 
 enum service_health {
@@ -98,6 +98,7 @@ enum snat_report_kind {
 	SNAT_REPORT_EXHAUSTED, // a connection of dip to remote:remote_port found no port (at most one a second and DIP)
 	SNAT_REPORT_NEAR_LIMIT, // dip has leased 80 % of what it may: n_ports of n_wanted
 	SNAT_REPORT_ROLE, // not of SNAT: a mux's notice
+	SNAT_REPORT_ASKED, // likewise: a mux wants reports on the backends
 };
 
 struct snat_report {
@@ -114,6 +115,7 @@ struct snat_report {
 	uint64_t seq;
 	enum error_code code; // of SNAT_REPORT_EXHAUSTED: what the last answer said; 0: the limit of the configuration
 	struct heard_notice heard; // of SNAT_REPORT_ROLE
+	bool is_urgent; // of SNAT_REPORT_ASKED: that mux is new, or has missed this host
 };
 
 struct snat;

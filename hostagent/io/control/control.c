@@ -13,6 +13,7 @@
 #include "common/io/os/periodic.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/released_texts.h"
+#include "hostagent/core/health/reports.h"
 #include "hostagent/io/control/control_parts.h"
 #include "hostagent/io/flows/flow_transfer.h"
 #include "hostagent/io/loader/steered.h"
@@ -23,6 +24,7 @@
 #define ASK_MUXES_MS 500 // after a start from the saved state, unless a leader has answered by then
 #define ASK_MUXES_AGAIN_MS 30000 // at the longest: all hosts may be asking
 #define ASK_MUXES_MEMBERS_MS 4000 // instead of both, on a host with members that has lost its leader
+#define ASKED_MS 10000 // for which a mux's request for reports holds, so that they outlast its restart
 #define BOOT_WAIT_MS 2500 // for a leader, before the boot state is used. The server's mux waits a little longer
 #define ALONE_MS 3000 // after which the start is complete even without a configuration
 
@@ -183,41 +185,61 @@ static void on_shortage(const char *dip, const char *cause, void *user)
 		node_trouble_end(&c->troubles, TROUBLE_SNAT_EXHAUSTED, dip);
 }
 
-// Without memory for it, flows of a VM that is down are found by their silence.
-static void order_health(struct control *c, enum snat_order_kind kind, const struct probe_endpoint *endpoint)
+// Without memory for it, flows of a VM that is down are found by their silence, and a report is repeated.
+static void order_health(struct control *c, enum snat_order_kind kind, const struct traffic_key *backend,
+                         enum service_health health)
 {
 	const struct snat_order order = { .kind = kind,
-		                              .vip = addr_handles_give(c->handles, endpoint->vip.bytes),
-		                              .dip = addr_handles_give(c->handles, endpoint->dip.bytes),
-		                              .first_port = endpoint->port,
-		                              .protocol = endpoint->protocol,
-		                              .health = (uint8_t)endpoint->said };
-	if (snat_order_queue_reserve(&c->snat.orders, 1) != 0)
-		return;
-	snat_order_queue_put(&c->snat.orders, &order);
+		                              .vip = addr_handles_give(c->handles, backend->vip.bytes),
+		                              .dip = addr_handles_give(c->handles, backend->dip.bytes),
+		                              .first_port = backend->port,
+		                              .protocol = backend->protocol,
+		                              .health = (uint8_t)health };
+	if (snat_order_queue_reserve(&c->snat.orders, 1) == 0)
+		snat_order_queue_put(&c->snat.orders, &order);
+}
+
+static void on_word(const struct probe_endpoint *e, void *user)
+{
+	const struct traffic_key key = probe_endpoint_key(e);
+	order_health(user, SNAT_ORDER_HEALTH, &key, e->said);
+	send_orders(user);
+}
+
+static void order_report(const struct traffic_key *backend, bool serves, void *user)
+{
+	order_health(user, SNAT_ORDER_REPORT, backend, serves ? SERVICE_WELL : SERVICE_ILL);
+}
+
+static void on_report_due(uv_timer_t *timer)
+{
+	struct control *c = timer->data;
+	const struct report_facts facts = { .store = &c->store,
+		                                .host = c->config->node.name,
+		                                .probes = prober_probes(c->prober),
+		                                .ports = prober_ports(c->prober),
+		                                .ejections = &c->ejections,
+		                                .is_asked = uv_now(c->loop) < c->asked_until_ms,
+		                                .has_booted = c->is_of_earlier_boot,
+		                                .now = mono_from_us(uv_now(c->loop) * 1000) };
+	if (reports_make(&facts, order_report, c) == 0)
+		uv_timer_stop(timer);
 	send_orders(c);
 }
 
-static void on_word(const struct probe_endpoint *endpoint, void *user)
+// Reports to the muxes at once, and repeats that for as long as there is something to say.
+static void report_to_muxes(void *user)
 {
-	order_health(user, SNAT_ORDER_HEALTH, endpoint);
+	struct control *c = user;
+	uv_timer_start(&c->mux_reports, on_report_due, 0, REPORTS_REPEAT_MS);
 }
 
-static void on_failing(const struct probe_endpoint *endpoint, void *user)
+static void on_asked(bool is_urgent, void *user)
 {
-	order_health(user, SNAT_ORDER_FAILING, endpoint);
-}
-
-static void report_ejections_to_muxes(struct control *c)
-{
-	for (uint32_t i = 0; i < c->ejections.n; i++) {
-		const struct traffic_key *k = &c->ejections.items[i].key;
-		const struct probe_endpoint endpoint = {
-			.dip = k->dip, .vip = k->vip, .port = k->port, .protocol = k->protocol
-		};
-		if (c->ejections.items[i].is_out)
-			on_failing(&endpoint, c);
-	}
+	struct control *c = user;
+	c->asked_until_ms = uv_now(c->loop) + ASKED_MS;
+	if (is_urgent || !uv_is_active((uv_handle_t *)&c->mux_reports))
+		report_to_muxes(c);
 }
 
 static void tend_traffic(struct control *c)
@@ -230,8 +252,8 @@ static void tend_traffic(struct control *c)
 	traffic_control_tend(&c->traffic, &c->ejections, facts);
 	manager_link_report_failures(c->link, c->traffic.failures, c->traffic.n_failures);
 	tell_ejections(c);
-	if (!facts.probes->is_up)
-		report_ejections_to_muxes(c);
+	if (c->ejections.n > 0 || !uv_is_active((uv_handle_t *)&c->mux_reports))
+		report_to_muxes(c);
 }
 
 // "What becomes of this packet here?"
@@ -253,7 +275,11 @@ static void on_notice(const struct message *m, void *user)
 		explain(c, m);
 	if (m->type == MESSAGE_CAPTURE_REQUEST)
 		capture_node_on_request(c->capture, &m->capture_request);
-	if (m->type == MESSAGE_SAMPLE_REQUEST) {
+	if (m->type == MESSAGE_SAMPLE_REQUEST && m->sample.is_verdict) {
+		ejections_on_verdict(&c->ejections, &m->sample.key,
+		                     mono_from_us((uv_now(c->loop) + m->sample.ejection_s * 1000ULL) * 1000));
+		report_to_muxes(c);
+	} else if (m->type == MESSAGE_SAMPLE_REQUEST) {
 		const struct message report = { .type = MESSAGE_SAMPLE_REPORT,
 			                            .sample = traffic_control_sample(&c->traffic, &m->sample) };
 		(void)manager_link_send(c->link, &report); // the leader asks again
@@ -596,6 +622,7 @@ static void on_link_state(bool is_up, const struct error *err, void *user)
 		membership_socket_destroy(c->membership);
 		c->membership = NULL;
 		node_troubles_on_link_up(&c->troubles);
+		ejections_forget_verdicts(&c->ejections);
 	} else {
 		log_warn("unsubscribed", "text=\"%s\"", err != NULL ? err->text : "");
 		watch_for_removal(c);
@@ -604,6 +631,7 @@ static void on_link_state(bool is_up, const struct error *err, void *user)
 	send_orders(c);
 	ejections_forget(&c->ejections, false);
 	prober_on_link(c->prober, is_up);
+	report_to_muxes(c);
 	vm_runs_on_link(&c->runs, is_up);
 	c->claims.has_leader = is_up;
 	if (!is_up)
@@ -683,7 +711,7 @@ static int start_prober(struct control *c, uv_loop_t *loop, struct error *err)
 		.device = c->config->node.tap,
 		.send = send_health,
 		.on_word = on_word,
-		.on_failing = on_failing,
+		.on_change = report_to_muxes,
 		.user = c,
 	};
 	return prober_create(&config, &c->prober, err);
@@ -777,12 +805,14 @@ int control_create(uv_loop_t *loop, const struct agent_file_config *config, stru
 	                                                 .send = send_to_leader,
 	                                                 .on_shortage = on_shortage,
 	                                                 .on_role_notice = control_on_role_notice,
+	                                                 .on_asked = on_asked,
 	                                                 .user = c },
 	                  uv_now(loop));
 	uv_timer_init(loop, &c->tend);
 	uv_timer_init(loop, &c->orders);
 	uv_timer_init(loop, &c->boot_wait);
-	c->boot_wait.data = c;
+	uv_timer_init(loop, &c->mux_reports);
+	c->boot_wait.data = c->mux_reports.data = c;
 	c->direct = (struct direct_control){ .dp = dp, .node = &config->node, .troubles = &c->troubles };
 	c->claims = (struct claim_control){ .dp = dp, .announcer = &c->announcer, .store = &c->store };
 	uv_timer_init(loop, &c->claims.timer);
@@ -791,7 +821,7 @@ int control_create(uv_loop_t *loop, const struct agent_file_config *config, stru
 	uv_poll_start(&c->reports, UV_READABLE, on_reports);
 	CHECK(uv_poll_init(loop, &c->vm_events, data_plane_vm_events_fd(c->dp)) == 0);
 	uv_poll_start(&c->vm_events, UV_READABLE, on_vm_events);
-	c->n_open_handles = 6;
+	c->n_open_handles = 7;
 	if (link_watch_open(&c->links, loop, on_links, c, err) == 0)
 		c->n_open_handles++;
 	else
@@ -886,6 +916,7 @@ void control_destroy(struct control *c)
 	uv_close((uv_handle_t *)&c->tend, on_handle_closed);
 	uv_close((uv_handle_t *)&c->boot_wait, on_handle_closed);
 	uv_close((uv_handle_t *)&c->orders, on_handle_closed);
+	uv_close((uv_handle_t *)&c->mux_reports, on_handle_closed);
 	uv_close((uv_handle_t *)&c->claims.timer, on_handle_closed);
 	uv_close((uv_handle_t *)&c->reports, on_handle_closed);
 	uv_close((uv_handle_t *)&c->vm_events, on_handle_closed);

@@ -17,23 +17,12 @@ static struct probe_endpoint endpoint_of(const struct mode_entry *e)
 	return endpoint;
 }
 
-static bool is_ejected(const struct ejections *all, const struct probe_endpoint *e)
-{
-	for (uint32_t i = 0; i < all->n; i++) {
-		const struct traffic_key *r = &all->items[i].key;
-		if (!all->items[i].is_out || r->port != e->port || r->protocol != e->protocol)
-			continue;
-		if (ip_addr_equal(&r->dip, &e->dip) && ip_addr_equal(&r->vip, &e->vip))
-			return true;
-	}
-	return false;
-}
-
 static bool is_unhealthy(const struct mode_entry *e, void *user)
 {
 	const struct control *c = user;
 	const struct probe_endpoint endpoint = endpoint_of(e);
-	return probes_is_unhealthy(prober_probes(c->prober), &endpoint) || is_ejected(&c->ejections, &endpoint);
+	const struct traffic_key key = probe_endpoint_key(&endpoint);
+	return probes_is_unhealthy(prober_probes(c->prober), &endpoint) || ejections_is_out(&c->ejections, &key);
 }
 
 static void log_mode(const struct mode_entry *e, enum backend_mode before, void *user)

@@ -59,6 +59,8 @@ struct control {
 	struct prober *prober;
 	struct ejections ejections;
 	struct traffic_control traffic;
+	uv_timer_t mux_reports;
+	uint64_t asked_until_ms; // until then a mux wants them
 	struct modes modes;
 	bool has_new_notices;
 	struct saved_file for_restart;

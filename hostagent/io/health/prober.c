@@ -24,9 +24,8 @@ struct prober {
 	struct token_bucket events;
 	uint64_t n_suppressed; // since the last line
 	uv_timer_t due;
-	uv_timer_t failing;
 	bool is_closing;
-	uint32_t n_open; // jobs under way, and the timers
+	uint32_t n_open; // jobs under way, and the timer
 	struct job *free;
 	struct job jobs[PROBER_SOCKETS];
 	struct {
@@ -88,24 +87,10 @@ static void send_reports(struct prober *p)
 	}
 }
 
-static void on_failing(uv_timer_t *timer)
+static void tell_change(const struct prober *p)
 {
-	struct prober *p = timer->data;
-	const struct probes *all = &p->probes;
-	if (all->is_up || p->config.on_failing == NULL || probes_n_unhealthy_dips(all) == 0) {
-		uv_timer_stop(timer);
-		return;
-	}
-	for (uint32_t i = 0; i < all->n_endpoints; i++)
-		if (all->targets[all->endpoints[i].target].health.verdict == PROBE_UNHEALTHY)
-			p->config.on_failing(&all->endpoints[i], p->config.user);
-}
-
-// Call it when a probe begins to fail, and when the leader is lost.
-static void report_failing(struct prober *p)
-{
-	if (!p->probes.is_up)
-		uv_timer_start(&p->failing, on_failing, 0, PROBER_FAILING_MS);
+	if (p->config.on_change != NULL)
+		p->config.on_change(p->config.user);
 }
 
 // The data plane first: it is on this host, and the leader's answer may bring other owners.
@@ -150,7 +135,7 @@ static void note_result(struct prober *p, const struct probe_what *what, uint64_
 	const struct probe_target *changed = probes_on_result(&p->probes, what, attempt, outcome, cause, time_now());
 	if (changed != NULL) {
 		log_change(p, changed);
-		report_failing(p);
+		tell_change(p);
 	}
 	tell_all(p);
 }
@@ -254,7 +239,7 @@ void prober_set_port(struct prober *p, const struct ip_addr *dip, enum prober_po
 	if (probes_set_port(&p->probes, dip, port != PROBER_PORT_MISSING, cause, time_now()) > 0) {
 		char text[IP_ADDR_TEXT_BYTES];
 		log_warn("dip-unhealthy", "dip=%s cause=\"%s\"", ip_addr_format(dip, text), cause);
-		report_failing(p);
+		tell_change(p);
 	}
 	tell_all(p);
 	schedule(p);
@@ -263,7 +248,6 @@ void prober_set_port(struct prober *p, const struct ip_addr *dip, enum prober_po
 void prober_on_link(struct prober *p, bool is_up)
 {
 	forget_told(p, is_up);
-	report_failing(p);
 	send_reports(p);
 	schedule(p);
 }
@@ -271,6 +255,11 @@ void prober_on_link(struct prober *p, bool is_up)
 const struct probes *prober_probes(const struct prober *p)
 {
 	return &p->probes;
+}
+
+const struct port_watch *prober_ports(const struct prober *p)
+{
+	return &p->ports;
 }
 
 void prober_read_counters(const struct prober *p, struct counter ret_values[PROBER_N_COUNTERS])
@@ -315,9 +304,8 @@ int prober_create(const struct prober_config *config, struct prober **ret_prober
 	probes_init(&p->probes, seed);
 	token_bucket_init(&p->events, PROBER_EVENTS_PER_S, PROBER_EVENTS_BURST, time_now());
 	uv_timer_init(config->loop, &p->due);
-	uv_timer_init(config->loop, &p->failing);
-	p->due.data = p->failing.data = p;
-	p->n_open = 2;
+	p->due.data = p;
+	p->n_open = 1;
 	for (uint32_t i = 0; i < PROBER_SOCKETS; i++) {
 		p->jobs[i].prober = p;
 		p->jobs[i].next = p->free;
@@ -349,5 +337,4 @@ void prober_destroy(struct prober *p)
 		if (!is_free(p, &p->jobs[i]))
 			probe_socket_abort(&p->jobs[i].socket);
 	uv_close((uv_handle_t *)&p->due, on_timer_closed);
-	uv_close((uv_handle_t *)&p->failing, on_timer_closed);
 }

@@ -19,7 +19,6 @@
 #define PROBER_REPORT_MAX 2048 // results of a message: some 400 KB
 #define PROBER_EVENTS_BURST 20 // lines in a row; later PROBER_EVENTS_PER_S, what is beyond is counted in the next line
 #define PROBER_EVENTS_PER_S 2
-#define PROBER_FAILING_MS 500
 
 struct prober;
 
@@ -33,8 +32,8 @@ struct prober_config {
 	int (*send)(const struct message *m, void *user);
 	// What the data plane of this host should know of an endpoint; NULL: nobody does.
 	void (*on_word)(const struct probe_endpoint *endpoint, void *user);
-	// Called every PROBER_FAILING_MS for each endpoint whose probe fails, while there is no leader to report it to.
-	void (*on_failing)(const struct probe_endpoint *endpoint, void *user);
+	// Called when a probe has changed its verdict; may be NULL.
+	void (*on_change)(void *user);
 	void *user;
 };
 
@@ -54,6 +53,7 @@ void prober_set_port(struct prober *p, const struct ip_addr *dip, enum prober_po
 void prober_on_link(struct prober *p, bool is_up);
 
 const struct probes *prober_probes(const struct prober *p);
+const struct port_watch *prober_ports(const struct prober *p);
 
 enum {
 	PROBER_N_COUNTERS = 0

@@ -215,6 +215,7 @@ void snat_control_on_reports(struct snat_control *s, uint64_t now_ms)
 	while (data_plane_next_report(s->config.dp, &report)) {
 		switch (report.kind) {
 		case SNAT_REPORT_ROLE: s->config.on_role_notice(&report.heard, s->config.user); break;
+		case SNAT_REPORT_ASKED: s->config.on_asked(report.is_urgent, s->config.user); break;
 		case SNAT_REPORT_WANTED: ask_request(&a, &report); break;
 		case SNAT_REPORT_RETURNED: on_returned(s, &report, now_ms); break;
 		case SNAT_REPORT_EXHAUSTED:

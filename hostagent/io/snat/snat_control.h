@@ -45,6 +45,7 @@ struct snat_control_config {
 	int (*send)(const struct message *m, void *user);
 	void (*on_shortage)(const char *dip, const char *cause, void *user); // optional; no cause: it is over
 	void (*on_role_notice)(const struct heard_notice *heard, void *user);
+	void (*on_asked)(bool is_urgent, void *user); // a mux wants reports on the backends
 	void *user;
 };
 

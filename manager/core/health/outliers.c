@@ -201,8 +201,10 @@ static const char *cause_of(const struct outlier *x)
 	return causes[x->cause];
 }
 
-static void set_ejected(struct outliers *o, struct outlier *x, bool is_ejected, struct outlier_actions *actions)
+static void set_ejected(struct outliers *o, struct outlier *x, bool is_ejected, struct mono_time now,
+                        struct outlier_actions *actions)
 {
+	const uint64_t left_us = is_ejected ? mono_elapsed_us(now, x->ejected_until) : 0;
 	struct outlier_action *a = &actions->items[actions->n++];
 	*a = (struct outlier_action){ .verdict = { .dip = x->key.dip,
 		                                       .vip = x->key.vip,
@@ -210,6 +212,9 @@ static void set_ejected(struct outliers *o, struct outlier *x, bool is_ejected, 
 		                                       .port = x->key.port,
 		                                       .is_healthy = !is_ejected,
 		                                       .is_outlier = true } };
+	a->query = (struct dip_sample){ .key = x->key,
+		                            .is_verdict = true,
+		                            .ejection_s = (uint32_t)((left_us + SECOND_US - 1) / SECOND_US) };
 	memcpy(a->host, x->host, NAME_BYTES);
 	(void)text_copy(a->verdict.cause, sizeof a->verdict.cause, cause_of(x));
 	o->n_ejected = o->n_ejected - x->is_ejected + is_ejected;
@@ -271,7 +276,7 @@ static void hear_suspect(struct outliers *o, struct outlier *x, const struct out
 		x->ejected_until = mono_add_us(f->now, OUTLIERS_EJECTION_S * SECOND_US << x->n_doublings);
 		x->n_doublings += x->n_doublings < OUTLIERS_DOUBLINGS;
 		o->n_ejections++;
-		set_ejected(o, x, true, actions);
+		set_ejected(o, x, true, f->now, actions);
 	}
 }
 
@@ -319,7 +324,7 @@ static bool step_outlier(struct outliers *o, struct outlier *x, const struct out
 		const bool stays_out = is_unchanged && mono_is_before(f->now, x->ejected_until) && has_serving_dip(o, f, key);
 		// The health view forgets the verdict when the agent reconnects.
 		if (!stays_out || store_lookup_unhealthy(f->store, &key->dip, &key->vip, endpoint_of(f->store, key)) == NULL)
-			set_ejected(o, x, stays_out, actions);
+			set_ejected(o, x, stays_out, f->now, actions);
 		return is_unchanged;
 	}
 	if (!is_unchanged)

@@ -50,7 +50,7 @@ struct outlier_actions {
 	struct outlier_action {
 		char host[NAME_BYTES];
 		bool is_query;
-		struct dip_sample query; // for the host's agent, or else
+		struct dip_sample query; // for the host's agent; unless is_query, it tells the agent of the verdict
 		struct probe_result verdict; // for the health view, as if the host had reported it
 	} items[OUTLIERS_PER_STEP];
 };

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/model/backend_rank.h"
 #include "common/model/limits.h"
 #include "common/model/objects/machine.h"
 #include "common/model/schema.h"
@@ -135,37 +136,17 @@ static int all_members(const struct endpoint *e, uint64_t since_ms, struct gener
 	return 0;
 }
 
-// What is said against a DIP. Nobody can answer for one that is detached, or whose VM's port is closed.
-enum {
-	DIP_DRAINED = 1,
-	DIP_UNHEALTHY = 2,
-	DIP_GONE = 4,
-	DIP_DETACHED = 8,
-	DIP_CLOSED = 16,
-	DIP_LOST = 32, // on a host that is gone, and that no mux reaches either
-	DIP_REVOKED = 64, // its packets would go to a host whose certificate is revoked, or whose agent has never connected
-	DIP_NO_RESORT = 128, // it is drained, and stays out even if all others are lost: a VM, or any before SCHEMA_NAMES
-	DIP_UNABLE = DIP_DETACHED | DIP_CLOSED | DIP_REVOKED
-};
-
-// Who gets new connections: the DIPs of the first step that leaves any, and its state. The last one leaves all.
-static const struct step {
-	uint8_t against;
-	enum endpoint_state state;
-} steps[] = {
-	{ DIP_UNABLE | DIP_GONE | DIP_DRAINED | DIP_UNHEALTHY, ENDPOINT_SERVED },
-	{ DIP_UNABLE | DIP_GONE | DIP_DRAINED, ENDPOINT_ALL_DOWN },
-	{ DIP_UNABLE | DIP_DRAINED | DIP_LOST, ENDPOINT_STATIC },
-	{ DIP_UNABLE | DIP_GONE | DIP_UNHEALTHY | DIP_NO_RESORT, ENDPOINT_SERVED },
-	{ DIP_UNABLE | DIP_DRAINED, ENDPOINT_STATIC },
-	{ DIP_UNABLE, ENDPOINT_SERVED },
-	{ 0, ENDPOINT_ABSENT },
+// The state of an endpoint whose best DIPs have this rank.
+static const enum endpoint_state states[] = {
+	[RANK_USUAL] = ENDPOINT_SERVED,   [RANK_FAILING] = ENDPOINT_ALL_DOWN, [RANK_AWAY] = ENDPOINT_STATIC,
+	[RANK_DRAINED] = ENDPOINT_SERVED, [RANK_LOST] = ENDPOINT_STATIC,      [RANK_ANY] = ENDPOINT_SERVED,
+	[RANK_NONE] = ENDPOINT_ABSENT,
 };
 
 struct verdict_work {
 	struct endpoint_verdict verdict;
-	uint8_t against; // which of these do not count
-	uint8_t dips[LIMIT_DIPS_PER_ENDPOINT]; // of each DIP of the endpoint
+	enum backend_rank best;
+	uint8_t dips[LIMIT_DIPS_PER_ENDPOINT]; // the flaws of each DIP of the endpoint
 };
 
 static bool is_unhealthy(const struct store *store, struct object_key *key, const struct ip_addr *dip)
@@ -200,24 +181,24 @@ static void look_at_dips(const struct store *store, const struct vip_config *con
 		endpoint_key_format(vip, e->protocol, e->port, key.name);
 	for (uint32_t i = 0; i < e->n_dips; i++) {
 		const struct ip_addr *dip = &e->dips[i].dip;
-		w->dips[i] = store_lookup_drain(store, dip, vip) != NULL ? DIP_DRAINED : 0;
+		w->dips[i] = store_lookup_drain(store, dip, vip) != NULL ? FLAW_DRAINED : 0;
 		if (w->dips[i] != 0 && (store->schema < SCHEMA_NAMES || !dip_info_is_machine(store_lookup_dip(store, dip))))
-			w->dips[i] |= DIP_NO_RESORT;
+			w->dips[i] |= FLAW_NO_RESORT;
 		if (has_unhealthy && is_unhealthy(store, &key, dip))
-			w->dips[i] |= DIP_UNHEALTHY;
+			w->dips[i] |= FLAW_UNHEALTHY;
 		const struct store_mark *gone = store_lookup_gone_host(store, dip);
 		if (gone != NULL && gone->info.silence >= HOST_SILENT)
-			w->dips[i] |= DIP_GONE | DIP_LOST;
+			w->dips[i] |= FLAW_GONE | FLAW_LOST;
 		else if (gone != NULL && !is_left_to_muxes(store, config, dip))
-			w->dips[i] |= DIP_GONE;
+			w->dips[i] |= FLAW_GONE;
 		if (gone != NULL && (is_revoked(store, dip) || store_mark_is_awaited(gone)))
-			w->dips[i] |= DIP_GONE | DIP_REVOKED;
+			w->dips[i] |= FLAW_GONE | FLAW_REVOKED;
 		if (store->schema < SCHEMA_ATTACHED)
 			continue;
 		if (store_lookup_member(store, vip, dip) == NULL)
-			w->dips[i] |= DIP_DETACHED;
+			w->dips[i] |= FLAW_DETACHED;
 		else if (store_lookup_closed_port(store, dip) != NULL)
-			w->dips[i] |= DIP_CLOSED;
+			w->dips[i] |= FLAW_CLOSED;
 	}
 }
 
@@ -232,28 +213,29 @@ static uint16_t count_dips(const struct verdict_work *w, uint32_t n_dips, uint8_
 static void judge(const struct store *store, const struct vip_config *vip, const struct endpoint *e,
                   struct verdict_work *w)
 {
-	const struct step *step = steps;
 	look_at_dips(store, vip, e, w);
-	while (step->against != 0 && count_dips(w, e->n_dips, 0, step->against) == 0)
-		step++;
-	w->against = step->against;
+	w->best = RANK_NONE;
+	for (uint32_t i = 0; i < e->n_dips && w->best != RANK_USUAL; i++)
+		if (backend_rank_of(w->dips[i]) < w->best)
+			w->best = backend_rank_of(w->dips[i]);
+	const enum endpoint_state state = states[w->best];
 	w->verdict = (struct endpoint_verdict){
-		.state = step->state,
+		.state = state,
 		.n_dips = (uint16_t)e->n_dips,
 		.n_fit = count_dips(w, e->n_dips, 0, UINT8_MAX),
-		.n_drained = count_dips(w, e->n_dips, DIP_DRAINED, 0),
-		.n_unhealthy = count_dips(w, e->n_dips, DIP_UNHEALTHY, DIP_DRAINED),
-		.n_gone = count_dips(w, e->n_dips, DIP_GONE, DIP_DRAINED),
-		.n_detached = count_dips(w, e->n_dips, DIP_DETACHED, 0),
-		.n_closed = count_dips(w, e->n_dips, DIP_CLOSED, 0),
+		.n_drained = count_dips(w, e->n_dips, FLAW_DRAINED, 0),
+		.n_unhealthy = count_dips(w, e->n_dips, FLAW_UNHEALTHY, FLAW_DRAINED),
+		.n_gone = count_dips(w, e->n_dips, FLAW_GONE, FLAW_DRAINED),
+		.n_detached = count_dips(w, e->n_dips, FLAW_DETACHED, 0),
+		.n_closed = count_dips(w, e->n_dips, FLAW_CLOSED, 0),
 	};
 	// Without a probe only the next clients can show that a DIP serves again.
-	const uint8_t down = DIP_UNABLE | DIP_LOST | (e->probe.type != PROBE_NONE ? DIP_UNHEALTHY : 0);
-	w->verdict.may_answer = count_dips(w, e->n_dips, 0, down | step->against) > 0;
-	w->verdict.is_refusing =
-		e->n_dips == 0 || (vip->when_all_down == ALL_DOWN_REFUSE && step->state != ENDPOINT_SERVED &&
-	                       count_dips(w, e->n_dips, 0, down | DIP_DRAINED) == 0);
-	w->verdict.is_refusing |= step->state == ENDPOINT_ABSENT && count_dips(w, e->n_dips, DIP_REVOKED, 0) > 0;
+	const uint8_t down = FLAWS_UNABLE | FLAW_LOST | (e->probe.type != PROBE_NONE ? FLAW_UNHEALTHY : 0);
+	for (uint32_t i = 0; i < e->n_dips && !w->verdict.may_answer; i++)
+		w->verdict.may_answer = (w->dips[i] & down) == 0 && backend_rank_of(w->dips[i]) == w->best;
+	w->verdict.is_refusing = e->n_dips == 0 || (vip->when_all_down == ALL_DOWN_REFUSE && state != ENDPOINT_SERVED &&
+	                                            count_dips(w, e->n_dips, 0, down | FLAW_DRAINED) == 0);
+	w->verdict.is_refusing |= state == ENDPOINT_ABSENT && count_dips(w, e->n_dips, FLAW_REVOKED, 0) > 0;
 }
 
 struct endpoint_verdict generations_verdict(const struct store *store, const struct vip_config *vip,
@@ -274,13 +256,14 @@ bool generations_is_withdrawn(const struct store *store, const struct vip_config
 	return true;
 }
 
-// Leaves those against whom none of this is said, and who are in the generation, unless that is NULL. If that is nobody: all.
-static bool leave_members(const struct endpoint *e, const struct verdict_work *w, uint8_t against,
-                          const struct generation *of, struct generation *g)
+// Leaves the DIPs of the best rank that are in `of`, which may be NULL for all. Returns false and changes nothing if
+// there are none.
+static bool leave_members(const struct endpoint *e, const struct verdict_work *w, const struct generation *of,
+                          struct generation *g)
 {
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < e->n_dips; i++)
-		if ((w->dips[i] & against) == 0 && (of == NULL || generation_has_dip(of, &e->dips[i].dip)))
+		if (backend_rank_of(w->dips[i]) == w->best && (of == NULL || generation_has_dip(of, &e->dips[i].dip)))
 			g->members[n++] = (struct maglev_member){ .dip = e->dips[i].dip, .weight = e->dips[i].weight };
 	if (n > 0) // else nothing was overwritten
 		g->n_members = n;
@@ -314,8 +297,8 @@ static int next_members(const struct store *store, const struct vip_config *vip,
 	if (all_members(e, since_ms, ret_generation) != 0)
 		return ERR_NO_MEMORY;
 	bool stands = w.verdict.state >= ENDPOINT_STATIC && present != NULL;
-	if (!stands || !leave_members(e, &w, w.against, present, ret_generation))
-		(void)leave_members(e, &w, w.against, NULL, ret_generation);
+	if (!stands || !leave_members(e, &w, present, ret_generation))
+		(void)leave_members(e, &w, NULL, ret_generation);
 	return 0;
 }
 

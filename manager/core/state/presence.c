@@ -2,6 +2,7 @@
 
 #include "common/base/memory.h"
 #include "common/base/sorted.h"
+#include "common/model/objects/machine.h"
 #include "common/model/schema.h"
 
 static uint32_t count_present(const struct endpoint_verdict *v)
@@ -91,6 +92,23 @@ static int find_keepers(const struct store *store, const struct vip_config *vip,
 	return h->keepers == NULL ? ERR_NO_MEMORY : code;
 }
 
+// Lists the servers' addresses that the VIP's endpoints may use as soon as they report that they serve.
+static int find_wanted(const struct store *store, const struct vip_config *vip, struct vip_history *h)
+{
+	struct addr_list wanted = { 0 };
+	int code = 0;
+	for (const struct endpoint *e = vip->endpoints; code == 0 && e < vip->endpoints + vip->n_endpoints; e++)
+		for (const struct endpoint_dip *d = e->dips; code == 0 && d < e->dips + e->n_dips; d++)
+			if (dip_info_is_machine(store_lookup_dip(store, &d->dip)) && is_present(store, vip, &d->dip) &&
+			    store_lookup_drain(store, &d->dip, &vip->vip) == NULL)
+				code = addr_list_append(&wanted, &d->dip);
+	addr_list_make_set(&wanted);
+	h->n_wanted = wanted.n <= HISTORY_WANTED_MAX ? wanted.n : 0;
+	h->wanted = memory_copy(wanted.items, h->n_wanted * sizeof *h->wanted);
+	addr_list_fini(&wanted);
+	return h->wanted == NULL ? ERR_NO_MEMORY : code;
+}
+
 int presence_complete(const struct store *store, const struct vip_config *vip, const struct endpoint_verdict *verdicts,
                       struct vip_history **history)
 {
@@ -105,7 +123,9 @@ int presence_complete(const struct store *store, const struct vip_config *vip, c
 		return ERR_NO_MEMORY;
 	(*history)->vip = vip->vip;
 	(*history)->weight = weight;
-	const int code = find_keepers(store, vip, *history);
+	int code = find_keepers(store, vip, *history);
+	if (code == 0 && store->schema >= SCHEMA_RELEASES && (*history)->n_endpoints > 0)
+		code = find_wanted(store, vip, *history);
 	if (code != 0)
 		vip_history_destroy(*history);
 	return code;

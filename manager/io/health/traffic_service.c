@@ -63,9 +63,9 @@ static void carry_out_actions(struct server *s)
 		struct node *node = roster_lookup(s->roster, ROLE_AGENT, a->host);
 		if (node == NULL || node->schema < SCHEMA_SEAMS)
 			continue;
-		if (a->is_query)
+		if (a->is_query || node->schema >= SCHEMA_RELEASES)
 			(void)node_send(node, &(struct message){ .type = MESSAGE_SAMPLE_REQUEST, .sample = a->query });
-		else
+		if (!a->is_query)
 			health_service_on_report(node, &(struct health_report){ .n = 1, .items = &a->verdict });
 	}
 }

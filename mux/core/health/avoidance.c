@@ -47,7 +47,10 @@ static bool is_backend(const struct store *store, const struct backend_key *key)
 void avoidance_on_report(struct avoidance *a, const struct store *store, const struct path_note *report,
                          struct mono_time now)
 {
-	const enum backend_fact fact = report->backend.kind == PIN_FAILING ? BACKEND_FAILS : BACKEND_STANDS_IN;
+	static const enum backend_fact facts[] = {
+		[PIN_STAND_IN] = BACKEND_STANDS_IN, [PIN_FAILING] = BACKEND_FAILS, [PIN_SERVING] = BACKEND_SERVES
+	};
+	const enum backend_fact fact = facts[report->backend.kind];
 	struct backend_key key = { .port = report->backend.port, .protocol = report->backend.protocol };
 	memcpy(key.vip.bytes, report->addr.bytes, sizeof key.vip.bytes);
 	memcpy(key.dip.bytes, report->next.bytes, sizeof key.dip.bytes);
@@ -56,12 +59,12 @@ void avoidance_on_report(struct avoidance *a, const struct store *store, const s
 		if (!is_backend(store, &key) || keyed_array_put(&a->due_vips, &key.vip) == NULL)
 			return;
 		r = keyed_array_put(&a->avoided.reports, &key);
-		if (r != NULL && fact == BACKEND_FAILS)
-			r->has_failed = store_lookup_vip(store, &key.vip)->when_all_down != ALL_DOWN_SEND;
 	}
 	if (r == NULL)
 		return;
-	r->until_us[fact] = now.us + (fact == BACKEND_FAILS ? AVOIDANCE_FAILS_US : AVOIDANCE_STANDS_IN_US);
+	if (fact != BACKEND_STANDS_IN)
+		r->until_us[BACKEND_FAILS] = r->until_us[BACKEND_SERVES] = 0;
+	r->until_us[fact] = now.us + (fact == BACKEND_STANDS_IN ? AVOIDANCE_STANDS_IN_US : AVOIDANCE_HEALTH_US);
 	if (r->until_us[fact] < a->reports_expire_us)
 		a->reports_expire_us = r->until_us[fact];
 }
@@ -78,8 +81,7 @@ static void expire_reports(struct avoidance *a, struct mono_time now)
 			if (*until != 0 && *until < a->reports_expire_us)
 				a->reports_expire_us = *until;
 		}
-		const bool is_kept = r->has_failed && a->avoided.is_on_its_own;
-		if (!is_kept && r->until_us[BACKEND_FAILS] == 0 && r->until_us[BACKEND_STANDS_IN] == 0)
+		if ((r->until_us[BACKEND_FAILS] | r->until_us[BACKEND_SERVES] | r->until_us[BACKEND_STANDS_IN]) == 0)
 			keyed_array_remove(&a->avoided.reports, &key);
 	}
 	if (a->avoided.reports.n == 0)
@@ -183,21 +185,14 @@ static void expire_holder_vips(struct avoidance *a, struct mono_time now)
 	}
 }
 
-// A leader that has just returned still has the state from before its loss, so the mux does not follow it at once.
-static void follow_leader(struct avoidance *a, bool has_leader, struct mono_time now)
+static void follow_site(struct avoidance *a, bool has_leader, bool asks_reports, struct mono_time now)
 {
-	const bool has_facts = a->hosts.n + a->avoided.reports.n > 0;
-	if (has_leader != a->avoided.has_leader || a->leader_changed_us == 0) {
-		a->is_stale |= has_facts;
-		a->avoided.has_leader = has_leader;
+	if (has_leader != a->avoided.has_leader || a->leader_changed_us == 0)
 		a->leader_changed_us = now.us;
-	}
-	if (a->avoided.is_on_its_own == !has_leader || now.us - a->leader_changed_us < AVOIDANCE_ALONE_US)
-		return;
-	a->avoided.is_on_its_own = !has_leader;
-	a->has_new_mode = true;
-	a->is_stale |= has_facts;
-	a->reports_expire_us = now.us;
+	if (has_leader != a->avoided.has_leader || asks_reports != a->avoided.asks_reports)
+		a->is_stale |= a->hosts.n + a->avoided.reports.n + a->avoided.holder_vips.n > 0;
+	a->avoided.has_leader = has_leader;
+	a->avoided.asks_reports = asks_reports;
 }
 
 // The mux counts from the loss of the leader, since its own clock may differ from the managers'.
@@ -219,7 +214,7 @@ const struct object_key *avoidance_find_expired_mark(const struct avoidance *a, 
 bool avoidance_step(struct avoidance *a, const struct store *store, struct path_probes *paths, bool has_leader,
                     struct mono_time now)
 {
-	follow_leader(a, has_leader, now);
+	follow_site(a, has_leader, path_probes_are_few(paths), now);
 	if (paths->has_lost && store->settings.host_gone_ms > 0)
 		note_losses(a, paths, store->settings.host_gone_ms * 1000ULL, now);
 	if (paths->hosts.n <= PATH_PROBES_FEW_HOSTS && store->settings.host_gone_ms > 0)
@@ -228,7 +223,7 @@ bool avoidance_step(struct avoidance *a, const struct store *store, struct path_
 	expire_holder_vips(a, now);
 	if (now.us >= a->reports_expire_us)
 		expire_reports(a, now);
-	return a->is_stale || a->has_new_mode || a->due_vips.n > 0;
+	return a->is_stale || a->due_vips.n > 0;
 }
 
 // ---- their DIPs ----
@@ -265,13 +260,10 @@ static void follow_holder_vips(struct avoidance *a, const struct store *store, c
 	}
 }
 
-void avoidance_set_active(struct avoidance *a, struct holder_vip *held, bool is_held, bool is_active)
+void avoidance_set_active(struct avoidance *a, struct holder_vip *held, bool is_active)
 {
-	const bool is_new = held->is_active != is_active || (held->is_held != is_held && a->avoided.is_on_its_own);
-	if (is_new && keyed_array_put(&a->due_vips, &held->vip) == NULL)
-		return;
-	held->is_held = is_held;
-	held->is_active = is_active;
+	if (held->is_active != is_active && keyed_array_put(&a->due_vips, &held->vip) != NULL)
+		held->is_active = is_active;
 }
 
 void avoidance_set_cut_off(struct avoidance *a, bool is_cut_off)
@@ -339,28 +331,15 @@ static int renew_dips(struct avoidance *a, const struct store *store, struct tab
 		code = add_users(store, &a->avoided.dips, change);
 	for (uint32_t i = 0; code == 0 && i < a->avoided.reports.n; i++)
 		code = tables_change_note_vip(change, &reports[i].key.vip);
+	for (uint32_t i = 0; code == 0 && i < a->avoided.holder_vips.n; i++)
+		code = tables_change_note_vip(change, keyed_array_at(&a->avoided.holder_vips, i));
 	a->is_stale = code != 0;
-	return code;
-}
-
-// These may change with `is_on_its_own`, even if nothing is avoided or reported.
-static int add_vips_with_rules(const struct store *store, struct tables_change *change)
-{
-	int code = 0;
-	for (uint32_t i = 0; code == 0 && i < store->vips.n; i++) {
-		const struct vip_config *vip = store_vip(store, i);
-		if (vip->when_all_down != ALL_DOWN_SEND || vip->stays_at_holder)
-			code = tables_change_note_vip(change, &vip->vip);
-	}
 	return code;
 }
 
 int avoidance_collect(struct avoidance *a, const struct store *store, struct tables_change *change)
 {
 	int code = a->is_stale ? renew_dips(a, store, change) : 0;
-	if (code == 0 && a->has_new_mode)
-		code = add_vips_with_rules(store, change);
-	a->has_new_mode = false;
 	change->announces = true; // any of them may be withdrawn now
 	for (uint32_t i = 0; code == 0 && i < a->due_vips.n; i++)
 		code = tables_change_note_vip(change, keyed_array_at(&a->due_vips, i));

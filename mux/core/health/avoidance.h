@@ -18,10 +18,9 @@
 #include "mux/core/tables/backends.h"
 
 #define AVOIDANCE_RETURN_US 2000000u // by then the host has reported its failing probes and its stand-in flows
-#define AVOIDANCE_ALONE_US 2000000u // by then the agents have missed the leader, too, or reported to the new one
 #define AVOIDANCE_RESTART_US 3000000u
 #define AVOIDANCE_GIVE_UP_US 15000000u // a server that is back within this time keeps its connections
-#define AVOIDANCE_FAILS_US 3500000u // how long a report holds. Agents repeat this one twice a second,
+#define AVOIDANCE_HEALTH_US 3500000u // how long a report holds. Agents repeat this kind twice a second,
 #define AVOIDANCE_STANDS_IN_US 30000000u // and this one in each pass over their flows
 #define AVOIDANCE_HOSTS_MAX 1024
 
@@ -31,7 +30,6 @@ struct avoidance {
 	struct keyed_array due_vips; // whose reports have changed, or whose DIPs may have come to this server or left it
 	uint64_t reports_expire_us; // none does so earlier
 	uint64_t leader_changed_us; // when the leader came or went; 0: before the first step
-	bool has_new_mode; // `avoided.is_on_its_own` has changed
 	bool is_stale; // `avoided.dips` does not follow from `hosts` any more
 };
 
@@ -45,9 +43,8 @@ void avoidance_on_report(struct avoidance *a, const struct store *store, const s
 // Follows an update of the store, in which DIPs may have moved to other hosts.
 void avoidance_on_change(struct avoidance *a, const struct store *store, const struct tables_change *change);
 
-// Records whether this mux holds one of avoided.holder_vips, and whether it is active for that VIP. Changes nothing if
-// out of memory.
-void avoidance_set_active(struct avoidance *a, struct holder_vip *held, bool is_held, bool is_active);
+// Records whether this mux is active for one of avoided.holder_vips. Changes nothing if out of memory.
+void avoidance_set_active(struct avoidance *a, struct holder_vip *held, bool is_active);
 
 // Records whether this mux is cut off from its segment.
 void avoidance_set_cut_off(struct avoidance *a, bool is_cut_off);

@@ -29,6 +29,7 @@ struct path_note {
 		struct { // of a probe
 			bool is_full; // as large as tenants' packets get
 			bool asks_pins;
+			bool asks_reports;
 			uint8_t source; // 0: the mux's own address; otherwise one of its further sources, counted from 1
 		};
 		struct { // of a report, whose VIP is `addr` and whose DIP is `next`

@@ -257,8 +257,7 @@ static uint32_t at_least(uint32_t a, uint32_t b)
 static uint32_t steps_to_next(const struct path_probes *p, const struct path *x)
 {
 	const uint32_t longest = PATH_PROBES_IDLE_US / PATH_PROBES_STEP_US;
-	const bool is_small = p->hosts.n <= PATH_PROBES_FEW_HOSTS && p->n_muxes <= PATH_PROBES_FEW_MUXES;
-	const uint32_t shortest = PATH_PROBES_USED_US / PATH_PROBES_STEP_US / (is_small ? 2 : 1);
+	const uint32_t shortest = PATH_PROBES_USED_US / PATH_PROBES_STEP_US / (path_probes_are_few(p) ? 2 : 1);
 	if (is_open(x))
 		return 1;
 	if (x->is_often)
@@ -444,14 +443,15 @@ struct source_summary path_probes_sum_sources(const struct path_probes *p, const
 
 // ---- probes ----
 
-static struct path_note probe_of(const struct path *x, uint32_t number)
+static struct path_note probe_of(const struct path_probes *p, const struct path *x, uint32_t number)
 {
 	const bool is_to_host = x->kind == KIND_HOST || is_none(&x->next);
 	return (struct path_note){ .addr = is_to_host ? x->host : x->next,
 		                       .stamp_us = x->sent_us,
 		                       .cookie = number | (uint32_t)x->kind << COOKIE_KIND_SHIFT,
 		                       .is_full = x->kind == KIND_FULL,
-		                       .asks_pins = x->answered_us == 0 || x->n_missed >= PATH_PROBES_MISSED };
+		                       .asks_pins = x->answered_us == 0 || x->n_missed >= PATH_PROBES_MISSED,
+		                       .asks_reports = path_probes_are_few(p) };
 }
 
 static void note_loss(struct path_probes *p, struct probed_host *h, struct path *x)
@@ -496,7 +496,7 @@ uint32_t path_probes_step(struct path_probes *p, struct mono_time now, struct pa
 		}
 		x->sent_us = now.us;
 		x->awaits = true;
-		ret_probes[n++] = probe_of(x, at);
+		ret_probes[n++] = probe_of(p, x, at);
 		p->due[at] = step + steps_to_loss(p, x, is_urgent);
 	}
 	p->counters.sent += n;

@@ -186,3 +186,9 @@ bool path_probes_next_report(struct path_probes *p, struct host_path *ret_path);
 // state in `ret_n_in`. A host has the worse state of its two families, or PATH_UNKNOWN if it has none.
 uint32_t path_probes_list(const struct path_probes *p, uint32_t ret_n_in[PATH_STATES], struct host_path *ret_worst,
                           uint32_t max);
+
+// Returns true if the site is so small that the mux probes each host often, and asks each server for reports.
+static inline bool path_probes_are_few(const struct path_probes *p)
+{
+	return p->hosts.n > 0 && p->hosts.n <= PATH_PROBES_FEW_HOSTS && p->n_muxes <= PATH_PROBES_FEW_MUXES;
+}

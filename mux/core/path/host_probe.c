@@ -58,8 +58,8 @@ uint32_t host_probe_write(const struct mux_worker *w, const struct mux_tables *t
 		p.flags = probe->notice_flags;
 	} else if ((probe->cookie & PATH_COOKIE_OF_DIP) != 0) {
 		p.flags = PATH_TESTS_DIP;
-	} else if (probe->asks_pins) {
-		p.flags = PATH_ASKS_PINS;
+	} else {
+		p.flags = (probe->asks_pins ? PATH_ASKS_PINS : 0) | (probe->asks_reports ? PATH_ASKS_REPORTS : 0);
 	}
 	const struct pin_addr dst = locate(t, &probe->addr);
 	uint8_t *outer = frame + ETH_BYTES;

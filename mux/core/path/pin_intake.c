@@ -5,18 +5,16 @@
 #include "mux/core/pins/pin_ring.h"
 #include "mux/core/tables/family.h"
 
-// Not heard before, and of this minute. Without pins it does not matter.
+// Not heard before, and of this minute.
 static bool is_fresh(struct mux_worker *w, uint32_t slot, struct addr_ref sender, const struct pin_message *m)
 {
 	uint64_t now_us = w->now_real_us;
 	uint64_t skew_us = m->stamp_us > now_us ? m->stamp_us - now_us : now_us - m->stamp_us;
-	if (w->pins == NULL)
-		return true;
 	if (skew_us > PIN_STAMP_SKEW_US)
 		return false;
 	// Both clocks have been set back if the last stamp is now out of reach. It would block the host until that time.
-	pin_stamps_forget_after(&w->pins->stamps, slot, now_us + PIN_STAMP_SKEW_US);
-	return pin_stamps_advance(&w->pins->stamps, slot, sender, m->stamp_us);
+	pin_stamps_forget_after(w->stamps, slot, now_us + PIN_STAMP_SKEW_US);
+	return pin_stamps_advance(w->stamps, slot, sender, m->stamp_us);
 }
 
 static uint64_t hash_of_pin(const struct pin *pin, const struct flow_hash_key *key)

@@ -124,6 +124,7 @@ struct mux_worker {
 	struct token_shares refusals;
 	struct mono_time now; // of this burst
 	uint64_t now_real_us; // likewise: for the stamps of pins
+	struct pin_stamps *stamps; // the caller's: the last stamp of each host's pins and reports
 	struct pins *pins; // the caller's; NULL: every flow goes to the present owner
 	struct pin_ring *pin_ring; // the caller's: for the other workers; NULL: there are none
 	struct mux_counters counters;

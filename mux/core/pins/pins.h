@@ -7,7 +7,7 @@
 // writes its line only when it is the first of its flow since then, and lines that are only read are cheap to come by). Nothing else
 // expires: the pin of a flow that has ended is in nobody's way until its place is needed.
 // A pin holds its DIP's address, and where the endpoint's list had it: who uses a pin checks that (vip_entry_lookup_dip).
-// Memory: 10.7 bytes a pin, all of them at start, from the caller; and 160 KB of stamps. Threads: one worker.
+// Memory: 10.7 bytes a pin, all of them at start, from the caller. Threads: one worker.
 #pragma once
 
 #include <stdbool.h>
@@ -36,7 +36,6 @@ struct pins {
 	uint32_t n_sets;
 	struct pin_set *sets;
 	uint64_t n_pins; // held
-	struct pin_stamps stamps; // of those who sent them
 };
 
 // How much memory the sets of max_pins pins take: a multiple of PINS_ALIGN. max_pins is 1 to MAX_PINS_LIMIT.

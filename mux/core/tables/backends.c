@@ -29,6 +29,12 @@ bool backends_have_flows_at_holders(const struct stand_in_source *from)
 	return from->vip->stays_at_holder || keyed_array_lookup(&from->avoided->holder_vips, &from->vip->vip) != NULL;
 }
 
+bool backends_is_active_holder(const struct stand_in_source *from)
+{
+	const struct holder_vip *held = keyed_array_lookup(&from->avoided->holder_vips, &from->vip->vip);
+	return from->vip->stays_at_holder && held != NULL && held->is_active;
+}
+
 bool backends_may_be_unsettled(const struct stand_in_source *from)
 {
 	if (from->avoided == NULL || from->config->n_dips == 0)
@@ -60,52 +66,65 @@ bool backend_is_written_off(const struct endpoint_view *v, const struct ip_addr 
 	return v->vip != NULL && (vip_history_is_silent(v->vip, dip) || vip_history_is_gone(v->vip, dip));
 }
 
-// The leader is there, or was lost so recently that the agents may not have reported their failing probes yet.
-static enum backend_rank rank_after_leader(const struct stand_in_source *from, const struct backend *b)
-{
-	const bool has_leader = from->avoided->has_leader;
-	const bool is_well = b->is_listed && !b->fails && b->reach != REACH_LOST;
-	if (!b->is_present && (has_leader || !is_well || backends_must_pass_probe(from)))
-		return RANK_NONE;
-	if (b->reach == REACH_LOST)
-		return RANK_LOST;
-	if (b->fails)
-		return RANK_FAILING;
-	if (b->reach == REACH_RETURNING && !has_leader)
-		return RANK_RETURNING;
-	return b->is_present ? RANK_USUAL : RANK_SPARE;
-}
-
-static bool is_at_active_server(const struct stand_in_source *from, const struct backend *b)
-{
-	const struct holder_vip *held = keyed_array_lookup(&from->avoided->holder_vips, &from->vip->vip);
-	return from->vip->stays_at_holder && !b->is_remote && held != NULL && held->is_held;
-}
-
-static enum backend_rank rank_on_own(const struct stand_in_source *from, const struct backend *b)
-{
-	if (!b->is_present && (!b->is_listed || b->lasting_reach == REACH_LOST))
-		return RANK_NONE;
-	if (b->reach == REACH_LOST)
-		return b->lasting_reach == REACH_LOST ? RANK_GONE : RANK_LOST;
-	if (b->fails)
-		return b->is_present && !backends_must_pass_probe(from) ? RANK_FAILING : RANK_UNHEALTHY;
-	if (b->reach == REACH_RETURNING)
-		return RANK_RETURNING;
-	// A spare that has become the active server stays so when the leader's choice recovers.
-	return b->is_present || is_at_active_server(from, b) ? RANK_USUAL : RANK_SPARE;
-}
-
 static int compare_members(const void *dip, const void *member)
 {
 	return ip_addr_compare(dip, &((const struct maglev_member *)member)->dip);
 }
 
 // A host without one reports no failure, and must not pass for healthy.
-static bool has_agent(const struct stand_in_source *from, const struct ip_addr *dip)
+static bool has_agent(const struct node_info *host)
 {
-	const struct node_info *host = backend_lookup_host(from, dip);
 	return host != NULL && !host->is_revoked && !host->awaits_agent;
+}
+
+// Returns true if the VIP would rather serve nobody than use a DIP whose probe fails. That DIP may be a database's
+// replica.
+static bool must_pass_probe(const struct stand_in_source *from)
+{
+	return from->vip->when_all_down != ALL_DOWN_SEND && from->config->probe.type != PROBE_NONE;
+}
+
+// Returns the flaws that follow from the operator's wishes. Only a history that lists the wanted servers tells them.
+// Otherwise any DIP that the leader has left out may be drained, and it is a spare at best.
+static uint32_t find_wishes(const struct endpoint_view *v, const struct ip_addr *dip, const struct backend *b,
+                            bool serves)
+{
+	const struct stand_in_source *from = v->from;
+	const bool is_server = node_info_shares(backend_lookup_host(from, dip), dip);
+	if (!b->is_present && !b->is_listed)
+		return FLAW_DETACHED;
+	if (is_server && v->vip != NULL && v->vip->n_wanted > 0 && (b->is_present || serves))
+		return vip_history_is_wanted(v->vip, dip) ? 0 : FLAW_DRAINED;
+	if (b->is_present)
+		return 0;
+	// The active server stays so, whatever a leader thought that was cut off from it or is gone.
+	const bool is_overruled = !from->avoided->has_leader || backend_is_written_off(v, dip);
+	if (serves && is_overruled && !b->is_remote && backends_is_active_holder(from))
+		return 0;
+	const bool may_be_tried = b->reach != REACH_LOST && (serves || (!b->fails && !must_pass_probe(from)));
+	return !from->avoided->has_leader && may_be_tried ? FLAW_LEFT_OUT : FLAW_DETACHED;
+}
+
+// Returns the flaws of a DIP's health, by its report or else by the leader's last decision.
+static uint32_t find_health(const struct endpoint_view *v, const struct backend *b, bool serves)
+{
+	if (serves)
+		return 0;
+	if (b->fails || vip_history_is_down(v->vip, v->history))
+		return FLAW_UNHEALTHY | (must_pass_probe(v->from) ? FLAW_UNFIT : 0);
+	return b->reach == REACH_RETURNING && b->is_judged_here ? FLAW_UNPROVEN : 0;
+}
+
+// Without a probe, only the next clients can show that a failing DIP serves again.
+static bool is_down(const struct endpoint_view *v, const struct backend *b, bool serves)
+{
+	const bool has_probe = v->from->config->probe.type != PROBE_NONE;
+	if (!b->is_listed || (b->flaws & (FLAWS_UNABLE | FLAW_LOST)) != 0)
+		return true;
+	if (serves || b->fails)
+		return b->fails && has_probe;
+	const bool is_refusing = v->history != NULL && v->history->is_refusing;
+	return is_refusing || vip_history_is_withdrawn(v->vip) || (b->has_returned && has_probe);
 }
 
 struct backend backend_of(const struct endpoint_view *v, const struct ip_addr *dip)
@@ -114,9 +133,12 @@ struct backend backend_of(const struct endpoint_view *v, const struct ip_addr *d
 	const struct avoided_dip *avoided = keyed_array_lookup(&from->avoided->dips, dip);
 	const struct backend_report *report = backend_lookup_report(from, dip);
 	const struct endpoint_dip *listed = endpoint_lookup_dip(from->config, dip);
+	const struct node_info *host = backend_lookup_host(from, dip);
 	struct backend b = { .weight = listed != NULL ? listed->weight : 1,
 		                 .is_present = listed != NULL,
-		                 .is_listed = listed != NULL && has_agent(from, dip),
+		                 .is_listed = listed != NULL && has_agent(host),
+		                 .is_judged_here =
+		                     !from->avoided->has_leader || (from->avoided->asks_reports && node_info_shares(host, dip)),
 		                 .is_remote = from->vip->stays_at_holder && !backend_is_local(from, dip) };
 	if (v->history != NULL) {
 		const struct generation *g = endpoint_history_present(v->history);
@@ -124,19 +146,22 @@ struct backend backend_of(const struct endpoint_view *v, const struct ip_addr *d
 		b.is_present = member != NULL;
 		b.weight = b.is_present ? member->weight : b.weight;
 	}
+	uint32_t flaws = 0;
+	if (avoided != NULL && v->may_avoid) {
+		const enum reach lasting_reach = b.is_judged_here ? avoided->reach[REACH_FOR_OTHERS] : REACH_WHOLE;
+		b.reach = avoided->reach[from->config->protocol == IP_PROTO_TCP ? REACH_FOR_TCP : REACH_FOR_OTHERS];
+		b.has_returned = lasting_reach == REACH_RETURNING;
+		b.is_given_up = b.reach == REACH_LOST && avoided->reach[REACH_FOR_RESETS] == REACH_LOST;
+		flaws = (b.reach == REACH_LOST ? FLAW_GONE : 0) | (lasting_reach == REACH_LOST ? FLAW_LOST : 0);
+	}
+	bool serves = false;
 	if (report != NULL) {
 		b.stands_in = report->until_us[BACKEND_STANDS_IN] != 0;
 		b.fails = v->may_avoid && report->until_us[BACKEND_FAILS] != 0;
-		b.has_failed = report->has_failed;
+		serves = v->may_avoid && b.is_judged_here && b.reach != REACH_LOST && report->until_us[BACKEND_SERVES] != 0;
 	}
-	if (avoided != NULL && v->may_avoid) {
-		b.lasting_reach = avoided->reach[REACH_FOR_OTHERS];
-		b.reach = from->config->protocol == IP_PROTO_TCP ? avoided->reach[REACH_FOR_TCP] : b.lasting_reach;
-		b.is_given_up = b.reach == REACH_LOST && avoided->reach[REACH_FOR_RESETS] == REACH_LOST;
-	}
-	if (v->may_avoid && b.is_listed && !b.fails && b.reach == REACH_WHOLE && is_at_active_server(from, &b))
-		b.is_wrongly_lost = backend_is_written_off(v, dip);
-	b.is_present |= b.is_wrongly_lost;
-	b.rank = from->avoided->is_on_its_own ? rank_on_own(from, &b) : rank_after_leader(from, &b);
+	b.flaws = (uint16_t)(flaws | find_wishes(v, dip, &b, serves) | find_health(v, &b, serves));
+	b.rank = backend_rank_of(b.flaws);
+	b.is_down = is_down(v, &b, serves);
 	return b;
 }

@@ -1,19 +1,15 @@
 // Whether and how well one mux serves a VIP (docs/internals/failover.md).
 //
-// The leader decides when a VIP refuses its clients or is withdrawn. A mux on its own decides both from its facts.
-// Pure. Cost: a few lookups for each DIP while anything is avoided or there is no leader.
+// A VIP refuses its clients or is withdrawn while none of the DIPs of the best rank (backends.h) would answer.
+// Pure. Cost: a few lookups for each DIP while anything is avoided or reported.
 #pragma once
 
 #include "mux/core/tables/backends.h"
 
-struct endpoint_service {
-	bool may_answer; // some DIP could answer a new connection
-	bool is_refusing;
-};
+// Returns true if the endpoint refuses new connections.
+bool service_is_refusing(const struct stand_in_source *from);
 
-struct endpoint_service service_of_endpoint(const struct stand_in_source *from);
-
-// How well this mux can serve a VIP's clients. A spare DIP counts as a partial shortfall.
+// How well this mux can serve a VIP's clients. A spare or drained DIP counts as a partial shortfall.
 enum shortfall { SHORTFALL_NONE, SHORTFALL_PARTIAL, SHORTFALL_TOTAL };
 
 struct vip_service {

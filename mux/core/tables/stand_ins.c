@@ -38,7 +38,7 @@ static bool unsettles(const struct endpoint_view *v, const struct ip_addr *dip, 
 {
 	if (b->reach == REACH_LOST)
 		return b->is_present || !backend_is_written_off(v, dip) || may_serve_apart(v, dip, b);
-	return b->stands_in || b->reach == REACH_RETURNING || (b->fails && b->is_present);
+	return b->stands_in || b->reach == REACH_RETURNING;
 }
 
 // ---- the endpoint ----
@@ -72,12 +72,6 @@ static uint32_t count_members(const struct endpoint_view *v)
 	return v->from->config->n_dips + (v->history != NULL ? endpoint_history_count_members(v->history) : 0);
 }
 
-static bool is_active_holder(const struct stand_in_source *from)
-{
-	const struct holder_vip *held = keyed_array_lookup(&from->avoided->holder_vips, &from->vip->vip);
-	return from->vip->stays_at_holder && held != NULL && held->is_active;
-}
-
 uint64_t stand_ins_fingerprint(const struct stand_in_source *from)
 {
 	if (!backends_may_be_unsettled(from))
@@ -86,18 +80,23 @@ uint64_t stand_ins_fingerprint(const struct stand_in_source *from)
 	if (!is_concerned(&v))
 		return 0;
 	v.may_avoid = backends_may_be_avoided(from);
-	uint64_t f = from->avoided->has_leader + 2u * from->vip->stays_at_holder + 4u * is_active_holder(from);
-	f += 8u * from->avoided->is_on_its_own + 16u * from->vip->closes_on_failover + 32u * from->avoided->is_cut_off;
+	uint64_t f = from->avoided->has_leader + 2u * from->vip->stays_at_holder + 4u * backends_is_active_holder(from);
+	f += 8u * from->vip->closes_on_failover + 16u * from->avoided->is_cut_off;
 	bool is_unsettled = backends_have_flows_at_holders(from);
+	enum backend_rank best = RANK_NONE;
+	enum backend_rank worst_present = RANK_USUAL;
 	struct dip_walk w = { 0 };
 	for (const struct ip_addr *dip; (dip = next_dip(&v, &w)) != NULL;) {
 		const struct backend b = backend_of(&v, dip);
-		const uint64_t facts = (uint64_t)b.weight << 24 | (uint64_t)b.is_given_up << 17 | (uint64_t)b.is_listed << 16 |
-		                       b.lasting_reach << 12 | b.reach << 8 | backend_order(&b);
+		const uint64_t facts = (uint64_t)b.weight << 32 | (uint64_t)b.flaws << 16 | b.reach << 8 | b.is_given_up << 5 |
+		                       b.is_listed << 4 | b.is_judged_here << 3 | b.has_returned << 2 | b.is_down << 6 |
+		                       b.fails << 1 | b.is_remote;
 		is_unsettled |= unsettles(&v, dip, &b);
+		best = b.rank < best ? b.rank : best;
+		worst_present = b.is_present && b.rank > worst_present ? b.rank : worst_present;
 		f = hash_bytes(dip, sizeof *dip, hash_mix64(f + facts));
 	}
-	return is_unsettled ? f | 1 : 0;
+	return is_unsettled || worst_present > best ? f | 1 : 0;
 }
 
 // ---- its table ----
@@ -159,7 +158,7 @@ static uint32_t list_members(const struct draft *d, bool are_present, struct mag
 static bool would_swallow(const struct draft *d, uint16_t idx)
 {
 	const struct backend *b = &d->backends[idx];
-	if (d->view.from->avoided->is_on_its_own && !b->is_present && b->lasting_reach == REACH_RETURNING)
+	if (!b->is_present && b->has_returned)
 		return true;
 	return b->reach == REACH_LOST && !backend_is_written_off(&d->view, &d->dips[idx]);
 }
@@ -222,8 +221,20 @@ static bool takes_packets(const struct draft *d, uint32_t idx)
 		return false;
 	if (!backend_is_written_off(&d->view, &d->dips[idx]) || may_serve_apart(&d->view, &d->dips[idx], b))
 		return true;
-	const struct avoided *avoided = d->view.from->avoided;
-	return b->is_listed && (b->reach == REACH_RETURNING || !avoided->has_leader || avoided->is_on_its_own);
+	return b->is_listed && (b->reach == REACH_RETURNING || b->is_judged_here);
+}
+
+// Returns true if agents must begin every new flow where it arrives. An agent may have heard more from the lost leader
+// than this mux has, and would pass its own buckets to a DIP that cannot serve. The mark would restart a UDP flow or a
+// client with affinity whose earlier owner still serves.
+static bool must_all_obey(const struct draft *d, const struct stand_in_table *t)
+{
+	const struct stand_in_source *from = d->view.from;
+	bool avoids_member = false;
+	for (uint32_t i = 0; i < d->n_dips; i++)
+		avoids_member |= d->backends[i].is_present && backend_order(&d->backends[i]) != d->best;
+	const bool is_harmless = t->n_dips <= 1 || (from->config->protocol == IP_PROTO_TCP && !t->is_by_client);
+	return !from->avoided->has_leader && avoids_member && is_harmless;
 }
 
 // Sizes nest (maglev.h), so a bucket of the larger table lies in one bucket of the smaller.
@@ -231,28 +242,29 @@ static void fill_buckets(const struct draft *d, const uint16_t *places, struct s
 {
 	// If the VIP stays at its holder, agents begin every flow where it arrives, and need no mark for that.
 	const uint32_t marked = d->view.from->vip->stays_at_holder ? 0 : t->n_dips;
+	const bool marks_all = must_all_obey(d, t);
 	for (uint32_t b = 0; b < t->n_buckets; b++) {
 		const uint32_t bucket = b / (t->n_buckets / d->owners.n_buckets);
 		const uint16_t owner = d->idx_of_owner[d->owners.owners[bucket][0]];
 		if (backend_order(&d->backends[owner]) != d->best)
 			t->owners[b] = (uint16_t)(places[d->stand_ins[b / (t->n_buckets / d->n_stand_in_buckets)]] + marked);
 		else
-			t->owners[b] = (uint16_t)(places[owner] + (has_lost_owner(d, bucket) ? marked : 0));
+			t->owners[b] = (uint16_t)(places[owner] + (marks_all || has_lost_owner(d, bucket) ? marked : 0));
 	}
 }
 
-// Has every other server been away for longer than a restart takes?
-static bool is_last_server(const struct draft *d)
+// Returns true if this server's backend gets the clients, and every other server has been away for longer than a restart
+// takes.
+static bool has_taken_over(const struct draft *d)
 {
-	const bool is_on_its_own = d->view.from->avoided->is_on_its_own;
+	bool gets_clients = false;
 	for (uint32_t i = 0; i < d->n_dips; i++) {
 		const struct backend *b = &d->backends[i];
-		const bool is_gone =
-			is_on_its_own ? b->lasting_reach == REACH_LOST : backend_is_written_off(&d->view, &d->dips[i]);
-		if (b->is_remote && !is_gone)
+		if (b->is_remote && (b->flaws & FLAW_LOST) == 0 && !backend_is_written_off(&d->view, &d->dips[i]))
 			return false;
+		gets_clients |= !b->is_remote && backend_order(b) == d->best && !b->is_down;
 	}
-	return true;
+	return gets_clients;
 }
 
 // If a holder reaches only one DIP, a search gets lost. That protects the connections of a former holder that is only
@@ -269,10 +281,10 @@ static uint16_t choose_mark(const struct draft *d)
 		n_expected += !d->backends[i].is_given_up;
 	}
 	const struct vip_config *vip = d->view.from->vip;
-	const bool closes = vip->stays_at_holder && vip->closes_on_failover && is_last_server(d);
+	const bool closes = vip->stays_at_holder && vip->closes_on_failover && has_taken_over(d);
 	if (closes && n_reached <= 1)
 		return 0;
-	return is_active_holder(d->view.from) && n_expected <= 1 ? 0 : mark;
+	return backends_is_active_holder(d->view.from) && n_expected <= 1 ? 0 : mark;
 }
 
 static int fill_table(const struct draft *d, struct stand_in_table *t)

@@ -103,7 +103,7 @@ static uint32_t policy_traits(const struct mux_tables *t, const struct vip_entry
 
 static uint32_t endpoint_traits(const struct stand_in_source *from, const struct endpoint_table *e)
 {
-	const bool refuses = e->n_buckets == 0 || service_of_endpoint(from).is_refusing;
+	const bool refuses = e->n_buckets == 0 || service_is_refusing(from);
 	return ENTRY_IS_ENDPOINT | (refuses ? ENTRY_REFUSES : 0u) | (e->is_wide ? ENDPOINT_IS_WIDE : 0u) |
 	       (e->is_by_client ? ENDPOINT_IS_BY_CLIENT : 0u) | (e->may_have_vias ? ENDPOINT_MAY_HAVE_VIAS : 0u) |
 	       (e->is_unsettled ? ENDPOINT_IS_UNSETTLED : 0u);

@@ -58,6 +58,7 @@ static void make_pins(struct bench_worker *w)
 		capacity = MAX_PINS_DEFAULT;
 	pins_init(&w->pins, capacity, bench_must(pages_create(pins_memory_bytes(capacity))));
 	w->mux.pins = &w->pins;
+	w->mux.stamps = &w->stamps;
 	for (uint32_t i = 0; i < o->n_flows && w->pins.n_pins < o->n_pins; i++) {
 		struct traffic_flow f = traffic_flow_at(o, &w->traffic.kinds[0], i);
 		const struct addr_ref vip = addr_handles_give(w->tables->handles, f.dst.bytes);

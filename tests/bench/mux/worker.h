@@ -15,6 +15,7 @@ struct bench_worker {
 	struct gate *gate; // of PATH_GUARDED, PATH_OVERLOADED and PATH_SITE
 	bool asks_gate; // now
 	struct pins pins;
+	struct pin_stamps stamps;
 	uint32_t n_evicted; // of those that were pinned
 	struct bench_traffic traffic;
 	struct bench_traffic beside; // inbound packets, measured in turns with those of the path

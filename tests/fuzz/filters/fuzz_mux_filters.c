@@ -156,10 +156,10 @@ static void create_mux(void)
 
 static void reset_mux(void)
 {
-	const struct pin_stamps stamps = mux->pins.stamps;
+	const struct pin_stamps stamps = mux->stamps;
 	memset(mux->pins.sets, 0, mux->pins.n_sets * sizeof *mux->pins.sets);
 	pins_init(&mux->pins, RIG_PINS, mux->pins.sets);
-	mux->pins.stamps = stamps;
+	mux->stamps = stamps;
 	mux->worker.spreads_sources = false;
 	mux->worker.now = mono_add_us(mux->worker.now, FRAGMENT_TIMEOUT_US);
 	rig_reset(&rig);

@@ -141,10 +141,10 @@ static uint32_t put_last(struct mux_frame *staged, struct mux_frame *scalar, uin
 // Each input finds an empty table.
 static void forget_pins(struct fixture *mux)
 {
-	struct pin_stamps stamps = mux->pins.stamps;
+	struct pin_stamps stamps = mux->stamps;
 	memset(mux->pins.sets, 0, N_PINS / PIN_WAYS * sizeof *mux->pins.sets);
 	pins_init(&mux->pins, N_PINS, mux->pins.sets);
-	mux->pins.stamps = stamps;
+	mux->stamps = stamps;
 }
 
 static void go_on(struct fixture *mux, uint64_t us)

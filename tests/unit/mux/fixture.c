@@ -37,6 +37,7 @@ struct fixture *fixture_create(const char *own_address)
 	pins_init(&f->pins, MUX_MAX_PINS, memory_aligned(PINS_ALIGN, pins_memory_bytes(MUX_MAX_PINS)));
 	CHECK(f->pins.sets != NULL);
 	f->worker.pins = &f->pins;
+	f->worker.stamps = &f->stamps;
 	f->side_memory = memory_aligned(64, fragments_memory_bytes(SIDE_DATAGRAMS));
 	CHECK(f->side_memory != NULL);
 	side_frames_init(&f->side, f->side_memory, 42, TEST_FRAME_BYTES);

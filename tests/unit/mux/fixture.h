@@ -28,6 +28,7 @@ struct fixture {
 	const struct mux_tables *tables; // of the pair, those that the worker has
 	struct vip_counters vips;
 	struct pins pins;
+	struct pin_stamps stamps;
 	struct side_frames side;
 	void *side_memory;
 	struct test_frame held[FRAGMENT_SLOTS];

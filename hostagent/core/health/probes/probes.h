@@ -57,6 +57,11 @@ struct probe_endpoint { // a local DIP's part in an endpoint with a probe
 	uint32_t target;
 };
 
+static inline struct traffic_key probe_endpoint_key(const struct probe_endpoint *e)
+{
+	return (struct traffic_key){ .vip = e->vip, .dip = e->dip, .port = e->port, .protocol = e->protocol };
+}
+
 struct probes {
 	uint64_t seed;
 	uint64_t n_attempts;

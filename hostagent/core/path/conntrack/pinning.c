@@ -30,9 +30,11 @@ void pinning_report(struct agent *a, const struct flow_entry *flow, enum pin_kin
 	report(a, &pin, hash);
 }
 
-void pinning_on_failing(struct agent *a, const struct snat_order *order)
+void pinning_on_report(struct agent *a, const struct snat_order *order)
 {
-	struct pin pin = { .vip_port = be16_from(order->first_port), .protocol = order->protocol, .kind = PIN_FAILING };
+	struct pin pin = { .vip_port = be16_from(order->first_port),
+		               .protocol = order->protocol,
+		               .kind = order->health == SERVICE_WELL ? PIN_SERVING : PIN_FAILING };
 	if (a->config == NULL)
 		return;
 	addr_handles_expand(agent_handles(a), order->vip, pin.vip.bytes);

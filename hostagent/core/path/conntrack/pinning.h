@@ -45,8 +45,8 @@ static inline void pinning_on_asked(struct agent *a)
 	a->pinning.due = a->now;
 }
 
-// Queues a PIN_FAILING for the muxes, about the endpoint and DIP that a SNAT_ORDER_FAILING names.
-void pinning_on_failing(struct agent *a, const struct snat_order *order);
+// Queues a PIN_SERVING or PIN_FAILING for the muxes, about the endpoint and DIP that a SNAT_ORDER_REPORT names.
+void pinning_on_report(struct agent *a, const struct snat_order *order);
 
 // Reports the stand-in flows among the next PINNING_ENTRIES entries, if a pass is due. Returns true if it should be
 // called again soon.

@@ -9,6 +9,7 @@ static bool moves_is_routed_elsewhere(const struct agent *a, struct addr_ref dip
 	return m != NULL && m->is_routed_elsewhere;
 }
 
+#define ASK_AGAIN_US 2000000u // between two requests for reports that the control thread hears of
 #define NEXT_TRIES 16 // DIPs that are looked at for one that can be named
 
 // LIMIT_MUXES: it is none.
@@ -79,9 +80,24 @@ static void note_own_mux(struct agent *a, const struct pin_addr *mux)
 		a->notices.own_mux_due = mono_add_us(a->now, ROLE_NOTICE_REPEAT_US);
 }
 
+static void note_request(struct agent *a, bool is_urgent)
+{
+	struct heard_notices *q = &a->notices;
+	if (a->config->machine_port == AGENT_NO_PORT || (!is_urgent && mono_is_before(a->now, q->ask_due)))
+		return;
+	q->is_asked = true;
+	q->is_urgent |= is_urgent;
+	q->ask_due = mono_add_us(a->now, ASK_AGAIN_US);
+}
+
 bool mux_probe_next_report(struct agent *a, struct snat_report *ret_report)
 {
 	struct heard_notices *q = &a->notices;
+	if (q->is_asked) {
+		*ret_report = (struct snat_report){ .kind = SNAT_REPORT_ASKED, .is_urgent = q->is_urgent };
+		q->is_asked = q->is_urgent = false;
+		return true;
+	}
 	if (q->n == 0)
 		return false;
 	*ret_report = (struct snat_report){ .kind = SNAT_REPORT_ROLE, .heard = q->items[q->first] };
@@ -122,6 +138,8 @@ void mux_probe_take(struct agent *a, struct agent_packet *io, struct decision *d
 	}
 	if ((probe.flags & PATH_ASKS_PINS) != 0)
 		pinning_on_asked(a);
+	if ((probe.flags & PATH_ASKS_REPORTS) != 0)
+		note_request(a, (probe.flags & PATH_ASKS_PINS) != 0);
 	const bool is_full = p->ip.l3_bytes > path_probe_packet_bytes(is_ip6);
 	struct addr_ref *named = &a->probed_routes.named[mux_idx][is_ip6];
 	const bool is_to_host = addr_ref_is_none(p->dip) || p->port == a->config->machine_port;

@@ -26,5 +26,5 @@ static inline bool mux_probe_is_one(const struct packet *p)
 // thread instead.
 void mux_probe_take(struct agent *a, struct agent_packet *io, struct decision *d);
 
-// Takes the next role notice for the control thread. Returns false if there is none.
+// Takes the next role notice or request for reports, for the control thread. Returns false if there is none.
 bool mux_probe_next_report(struct agent *a, struct snat_report *ret_report);

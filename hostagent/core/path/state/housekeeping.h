@@ -56,6 +56,9 @@ struct heard_notices {
 	uint32_t first;
 	uint32_t n;
 	struct mono_time own_mux_due; // from then on, a probe of the own mux is worth a report
+	struct mono_time ask_due; // and likewise a request for reports
+	bool is_asked; // the control thread is to hear of such a request
+	bool is_urgent;
 	struct heard_notice items[HEARD_NOTICES_MAX];
 };
 

@@ -145,7 +145,7 @@ START_TEST(what_is_no_message_of_this_cluster_is_malformed)
 		{ "another cluster", 15, 0x89 },
 		{ "ICMP", PIN_HEADER_BYTES + 52, IP_PROTO_ICMP },
 		{ "protocol 0 in the second", PIN_HEADER_BYTES + PIN_BYTES + 52, 0 },
-		{ "an unknown kind", PIN_HEADER_BYTES + 53, PIN_KINDS },
+		{ "an unknown kind", PIN_HEADER_BYTES + 53, PIN_FAILING + 1 },
 		{ "not zero in the first", PIN_HEADER_BYTES + 54, 1 },
 		{ "not zero in the second", PIN_HEADER_BYTES + PIN_BYTES + 55, 1 },
 	};

@@ -152,7 +152,7 @@ START_TEST(a_flow_is_reported_even_if_its_bucket_belongs_to_another_dip_of_this_
 
 START_TEST(a_failing_probe_is_reported_unless_a_mux_is_too_old_for_it)
 {
-	const struct snat_order order = { .kind = SNAT_ORDER_FAILING,
+	const struct snat_order order = { .kind = SNAT_ORDER_REPORT,
 		                              .vip = test_ref4(VIP),
 		                              .dip = test_ref4(HERE),
 		                              .first_port = 80,

@@ -462,7 +462,7 @@ START_TEST(a_failing_backend_gets_no_new_connections_while_another_lives_and_kee
 	pass_ms(1500);
 	ck_assert_str_eq(receivers(), "ab");
 	w.lost = "";
-	pass_ms(AVOIDANCE_FAILS_US / 1000);
+	pass_ms(AVOIDANCE_HEALTH_US / 1000);
 	ck_assert_uint_eq(w.mux->tables->n_unsettled + w.avoidance.avoided.reports.n, 0);
 	end();
 }
@@ -808,7 +808,7 @@ START_TEST(a_mux_that_alone_has_lost_the_leader_takes_no_silent_vm_for_healthy)
 	w.failing = "";
 	pass_ms(AVOIDANCE_ALONE_US / 1000);
 	ck_assert_str_eq(servers(), "b");
-	pass_ms(AVOIDANCE_FAILS_US / 1000);
+	pass_ms(AVOIDANCE_HEALTH_US / 1000);
 	ck_assert_str_eq(servers(), "");
 	ck_assert_uint_eq(w.avoidance.avoided.reports.n, 0);
 	end();
@@ -846,7 +846,7 @@ START_TEST(an_active_server_that_the_leader_has_written_off_serves_while_its_bac
 		step();
 		ck_assert_str_eq(servers(), "");
 		w.failing = "";
-		pass_ms(AVOIDANCE_FAILS_US / 1000);
+		pass_ms(AVOIDANCE_HEALTH_US / 1000);
 		ck_assert_str_eq(servers(), "a");
 		w.lost = "a";
 		pass_ms(1500);
