@@ -19,7 +19,7 @@ enum backend_flaw {
 	// Only muxes find these:
 	FLAW_LEFT_OUT = 1 << 8, // by the last leader, for a reason that the mux does not know and that may be a drain
 	FLAW_UNPROVEN = 1 << 9, // its host has just returned, and has not said yet whether it serves
-	FLAW_UNFIT = 1 << 10, // it is unhealthy, and failing open is not meant for it
+	FLAW_UNFIT = 1 << 10, // it is unhealthy, and the VIP does not fail open or the leader has chosen others
 	FLAWS_UNABLE = FLAW_DETACHED | FLAW_CLOSED | FLAW_REVOKED,
 };
 

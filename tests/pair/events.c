@@ -6,10 +6,11 @@
 #include "tests/pair/site.h"
 
 #define SETTLE_US (20 * SECOND_US) // longer than a boot without a leader and the 15 s that end a takeover
+#define SKEW_US SECOND_US // shorter than the silence after which a mux leaves its leader
 #define FIRMWARE_US (8 * SECOND_US) // a reboot is shorter than health.host_dead_s, and a loss of power is longer
 
-static const char *const names[N_EVENT_KINDS] = { "stop",  "start",  "off",   "on",      "cut",    "plug",
-	                                              "pause", "resume", "drain", "undrain", "reboot", "rollback" };
+static const char *const names[N_EVENT_KINDS] = { "stop",   "start", "off",  "on",      "cut",    "plug",    "pause",
+	                                              "resume", "drain", "skew", "undrain", "reboot", "rollback" };
 
 static struct server_record records[N_SERVERS];
 static bool has_drained;
@@ -61,6 +62,7 @@ bool event_is_possible(struct pair_event e)
 	case POWER_RETURNS: return !s->has_power;
 	case LINK_GOES: return s->has_link;
 	case LINK_RETURNS: return !s->has_link;
+	case SKEW:
 	case DRAIN: return !events_record(s)->is_drained;
 	case UNDRAIN: return events_record(s)->is_drained;
 	case ROLLBACK:
@@ -70,12 +72,11 @@ bool event_is_possible(struct pair_event e)
 }
 
 // Either server may have the vote. Without a leader the command fails.
-static void set_drained(const struct server *target, bool is_drained)
+static void set_drained(const struct server *target, const char *command, bool is_drained)
 {
 	has_drained = true;
 	EACH_SERVER (s)
-		if (s->has_power && !s->is_paused &&
-		    site_ctl(s, NULL, "server %s %s", is_drained ? "drain --yes" : "undrain", target->name) == 0) {
+		if (s->has_power && !s->is_paused && site_ctl(s, NULL, "%s %s", command, target->name) == 0) {
 			records[target - servers].is_drained = is_drained;
 			records[target - servers].has_missed_order |= s != target && !events_is_whole();
 			return;
@@ -94,7 +95,6 @@ static void roll_back(struct server *s)
 	site_power_off(s);
 	site_restore_snapshot(s);
 	records[s - servers].is_behind = true;
-	records[s - servers].was_rolled_back = true;
 	has_rolled_back[s - servers] = true;
 	fiber_sleep(FIRMWARE_US);
 	site_power_on(s);
@@ -128,8 +128,12 @@ void event_apply(struct pair_event e)
 		records[s - servers].outage_us = world_us - events_record(s)->cut_us;
 		records[s - servers].away_us += events_record(s)->outage_us;
 		break;
-	case DRAIN: set_drained(s, true); break;
-	case UNDRAIN: set_drained(s, false); break;
+	case DRAIN: set_drained(s, "server drain --yes", true); break;
+	case SKEW:
+		process_of(s, PROGRAM_MUX)->deaf_until_us = world_us + SKEW_US;
+		set_drained(s, "host drain", true);
+		break;
+	case UNDRAIN: set_drained(s, "server undrain", false); break;
 	case REBOOT: reboot_server(s); break;
 	case ROLLBACK: roll_back(s); break;
 	case N_EVENT_KINDS: break;
@@ -157,7 +161,6 @@ void events_reset_counts(void)
 		records[s - servers].n_events = 0;
 		records[s - servers].outage_us = 0;
 		records[s - servers].away_us = 0;
-		records[s - servers].was_rolled_back = false;
 		records[s - servers].had_service = s->has_service;
 	}
 }

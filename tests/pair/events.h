@@ -13,6 +13,7 @@ enum event_kind {
 	PAUSE,
 	RESUME,
 	DRAIN,
+	SKEW,
 	UNDRAIN,
 	REBOOT,
 	ROLLBACK,
@@ -32,8 +33,7 @@ struct server_record {
 	bool was_interrupted; // another event came while it was catching up, so its manager may have no log
 	bool has_missed_order; // it was drained or undrained while it was away, and learns that when it returns
 	uint32_t n_events; // since the last check
-	bool was_rolled_back; // since then
-	bool had_service; // at any time since then
+	bool had_service; // at any time since the last check
 	uint64_t cut_us; // when its link last went, or when it was last paused
 	uint64_t outage_us; // for how long, if it has returned since the last check
 	uint64_t away_us; // the sum of these outages

@@ -124,20 +124,18 @@ static bool must_avoid(const struct server *s, const struct vip *v)
 	return strcmp(v->when_all_down, "refuse") == 0;
 }
 
-// Its service may be a replica, which would accept the client. The limit of docs/guides/cluster-members.md allows a
-// server that was rolled back one second of such clients.
+// Its service may be a replica, which would accept the client.
 static void check_refusal(const struct vip *v, const struct outcome *meanwhile)
 {
-	EACH_SERVER (s) {
-		const uint32_t n_allowed = events_record(server_peer(s))->was_rolled_back ? 10 : 0;
-		if (meanwhile->n_refused_by[s - servers] > n_allowed && must_avoid(s, v))
+	EACH_SERVER (s)
+		if (meanwhile->n_refused_by[s - servers] > 0 && must_avoid(s, v))
 			report_violation("a client reaches a service whose probe has long been failing", v->name);
-	}
 }
 
 // ---- Open connections ----
 
-#define PATIENCE_US (15 * SECOND_US) // docs/guides/holder.md: a server that is back by then keeps its connections
+// The limit of docs/reference/failures.md: health.host_dead_s counts from the last sign of life to the next one.
+#define PATIENCE_US (14 * SECOND_US)
 
 static bool has_other_served(const struct open_connection *c, const struct outcome *o, const struct outcome *meanwhile)
 {

@@ -33,7 +33,7 @@ static const char usage[] =
 	"  --no-tunnels     the switch drops IP-in-IP\n"
 	"  --seed N         for keys, timeouts and the order in which programs start (default: 1)\n"
 	"  --show N         print so many sequences for each broken rule (default: 5)\n"
-	"events: stop start off on cut plug pause resume drain undrain reboot rollback, each followed by 1 or 2.\n"
+	"events: stop start off on cut plug pause resume drain skew undrain reboot rollback, each followed by 1 or 2.\n"
 	"After cut2:500 the next event follows in 500 ms, without a check.";
 
 static struct {
@@ -135,8 +135,8 @@ static void try_event(const struct checkpoint *c, struct pair_event e, uint64_t 
 // The lengths lie on both sides of the product's timeouts.
 static void try_outages(const struct checkpoint *c, struct pair_event loss, enum event_kind return_kind)
 {
-	static const uint64_t lengths_ms[] = { 50,   95,   120,  200,  400,   700,   1100,  1600,
-		                                   2200, 3000, 4500, 7000, 11000, 14500, 16500, 20000 };
+	static const uint64_t lengths_ms[] = { 50,   95,   120,  200,   400,   700,   1100,  1600, 2200,
+		                                   3000, 4500, 7000, 11000, 13900, 14500, 16500, 20000 };
 	const struct pair_event end = { return_kind, loss.server };
 	const size_t n = strlen(sequence);
 	for (size_t i = 0; i < sizeof lengths_ms / sizeof *lengths_ms; i++) {
@@ -165,7 +165,8 @@ static void try_each_event(uint64_t depth)
 	save_checkpoint(&c);
 	for (int i = 0; i < N_EVENTS; i++) {
 		const struct pair_event e = event_at(i);
-		if (!event_is_possible(e) || !is_in_part(i, depth))
+		const bool is_idle = e.kind == SKEW && options.gap_ms == 0; // it would be over before the next event
+		if (!event_is_possible(e) || is_idle || !is_in_part(i, depth))
 			continue;
 		try_event(&c, e, depth);
 		if (options.has_outages && e.kind == LINK_GOES)

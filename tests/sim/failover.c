@@ -276,6 +276,7 @@ static void report_failing(struct sim *s)
 		return;
 	f->reported_us = s->now_us;
 	struct snat_order order = { .kind = SNAT_ORDER_REPORT,
+		                        .health = SERVICE_ILL,
 		                        .vip = ref_of(s, vip_address(vm->vip)),
 		                        .dip = ref_of(s, dip_address(s, f->failing_vm)),
 		                        .first_port = VIP_TCP_PORT,

@@ -18,7 +18,7 @@ struct report_facts {
 	const struct port_watch *ports;
 	const struct ejections *ejections;
 	bool is_asked; // by a mux
-	bool has_booted; // since the store was current, so a backend may have failed without the store knowing
+	bool has_booted; // so a backend cannot serve before its first probe has passed
 	struct mono_time now;
 };
 

@@ -170,6 +170,7 @@ static int send_health(const struct message *m, void *user)
 	struct control *c = user;
 	const int code = manager_link_send(c->link, m);
 	if (code == 0 && m->health.is_whole) {
+		c->has_booted = false;
 		ejections_forget(&c->ejections, true);
 		tell_ejections(c);
 	}
@@ -220,7 +221,7 @@ static void on_report_due(uv_timer_t *timer)
 		                                .ports = prober_ports(c->prober),
 		                                .ejections = &c->ejections,
 		                                .is_asked = uv_now(c->loop) < c->asked_until_ms,
-		                                .has_booted = c->is_of_earlier_boot,
+		                                .has_booted = c->has_booted,
 		                                .now = mono_from_us(uv_now(c->loop) * 1000) };
 	if (reports_make(&facts, order_report, c) == 0)
 		uv_timer_stop(timer);
@@ -599,7 +600,9 @@ static void on_boot_wait(uv_timer_t *timer)
 // False: there is no saved state.
 static bool load_last(struct control *c)
 {
-	if (use_saved(c, &c->for_restart) || c->store.version != 0)
+	const bool is_used = use_saved(c, &c->for_restart);
+	c->has_booted = !is_used || c->is_of_earlier_boot;
+	if (is_used || c->store.version != 0)
 		return true;
 	if (!control_has_boot_state(c))
 		return false;

@@ -61,6 +61,7 @@ struct control {
 	struct traffic_control traffic;
 	uv_timer_t mux_reports;
 	uint64_t asked_until_ms; // until then a mux wants them
+	bool has_booted; // no earlier process has served, and no leader has got a whole report since
 	struct modes modes;
 	bool has_new_notices;
 	struct saved_file for_restart;

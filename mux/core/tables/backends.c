@@ -93,7 +93,7 @@ static uint32_t find_wishes(const struct endpoint_view *v, const struct ip_addr 
 	const bool is_server = node_info_shares(backend_lookup_host(from, dip), dip);
 	if (!b->is_present && !b->is_listed)
 		return FLAW_DETACHED;
-	if (is_server && v->vip != NULL && v->vip->n_wanted > 0 && (b->is_present || serves))
+	if (is_server && v->vip != NULL && v->vip->n_wanted > 0 && (b->is_present || serves || b->fails))
 		return vip_history_is_wanted(v->vip, dip) ? 0 : FLAW_DRAINED;
 	if (b->is_present)
 		return 0;
@@ -101,7 +101,7 @@ static uint32_t find_wishes(const struct endpoint_view *v, const struct ip_addr 
 	const bool is_overruled = !from->avoided->has_leader || backend_is_written_off(v, dip);
 	if (serves && is_overruled && !b->is_remote && backends_is_active_holder(from))
 		return 0;
-	const bool may_be_tried = b->reach != REACH_LOST && (serves || (!b->fails && !must_pass_probe(from)));
+	const bool may_be_tried = b->reach != REACH_LOST && (serves || b->fails || !must_pass_probe(from));
 	return !from->avoided->has_leader && may_be_tried ? FLAW_LEFT_OUT : FLAW_DETACHED;
 }
 
@@ -111,7 +111,7 @@ static uint32_t find_health(const struct endpoint_view *v, const struct backend 
 	if (serves)
 		return 0;
 	if (b->fails || vip_history_is_down(v->vip, v->history))
-		return FLAW_UNHEALTHY | (must_pass_probe(v->from) ? FLAW_UNFIT : 0);
+		return FLAW_UNHEALTHY | (must_pass_probe(v->from) || !b->is_present ? FLAW_UNFIT : 0);
 	return b->reach == REACH_RETURNING && b->is_judged_here ? FLAW_UNPROVEN : 0;
 }
 
@@ -158,7 +158,7 @@ struct backend backend_of(const struct endpoint_view *v, const struct ip_addr *d
 	if (report != NULL) {
 		b.stands_in = report->until_us[BACKEND_STANDS_IN] != 0;
 		b.fails = v->may_avoid && report->until_us[BACKEND_FAILS] != 0;
-		serves = v->may_avoid && b.is_judged_here && b.reach != REACH_LOST && report->until_us[BACKEND_SERVES] != 0;
+		serves = v->may_avoid && b.reach != REACH_LOST && report->until_us[BACKEND_SERVES] != 0;
 	}
 	b.flaws = (uint16_t)(flaws | find_wishes(v, dip, &b, serves) | find_health(v, &b, serves));
 	b.rank = backend_rank_of(b.flaws);

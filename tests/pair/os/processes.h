@@ -17,6 +17,7 @@ struct process {
 	char arguments[512];
 	bool is_running;
 	bool restarts;
+	uint64_t deaf_until_us; // until then, TCP segments to it get lost
 	uint64_t delay_us; // before main()
 	int status;
 	uv_signal_t *on_sigterm; // NULL: the signal kills it

@@ -9,6 +9,7 @@
 #include "common/base/check.h"
 #include "tests/pair/os/descriptors.h"
 #include "tests/pair/os/interpose.h"
+#include "tests/pair/os/processes.h"
 
 #define RTO_US (200 * MS_US)
 #define SYN_RTO_US SECOND_US
@@ -122,6 +123,9 @@ static struct socket *find_receiver(const struct socket *from)
 
 static bool has_path(const struct socket *s)
 {
+	const struct process *receiver = s->peer != NULL && s->peer->descriptor != NULL ? s->peer->descriptor->owner : NULL;
+	if (receiver != NULL && s->local.family != AF_UNIX && world_us < receiver->deaf_until_us)
+		return false;
 	if (s->remote_server == s->server)
 		return true;
 	return s->remote_server != NULL && server_is_connected(s->server) && server_is_connected(s->remote_server);

@@ -219,7 +219,10 @@ static void format_order(const struct snat_order *o, char *buf, size_t size)
 	case SNAT_ORDER_REBUILD: text_format(buf, size, "rebuild"); return;
 	case SNAT_ORDER_VM_GONE: text_format(buf, size, "vm gone"); return;
 	case SNAT_ORDER_HEALTH: text_format(buf, size, "health %u:%u %u", o->protocol, o->first_port, o->health); return;
-	case SNAT_ORDER_REPORT: text_format(buf, size, "failing %u:%u", o->protocol, o->first_port); return;
+	case SNAT_ORDER_REPORT:
+		text_format(buf, size, "%s %u:%u", o->health == SERVICE_WELL ? "serving" : "failing", o->protocol,
+		            o->first_port);
+		return;
 	}
 }
 

@@ -49,6 +49,8 @@ static struct change put_history(uint32_t n_gone)
 	h->n_silent = n_gone > 0;
 	h->keepers = memory_copy(h->gone + n_gone + 1, sizeof *h->keepers);
 	h->n_keepers = n_gone > 0;
+	h->wanted = memory_copy(h->gone + n_gone, sizeof *h->wanted);
+	h->n_wanted = n_gone > 0;
 	h->weight = n_gone;
 	h->endpoints[1].generations[0].since_ms = 0;
 	return (struct change){ .key = object_key_of_addr(OBJECT_HISTORY, &h->vip), .history = h };

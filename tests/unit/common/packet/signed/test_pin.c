@@ -210,7 +210,28 @@ START_TEST(the_largest_message_fits_into_every_way)
 }
 END_TEST
 
-SUITE_MAIN("pin", what_is_encoded_is_decoded, a_message_on_the_wire_never_changes,
-           every_length_but_its_own_is_malformed, what_is_no_message_of_this_cluster_is_malformed,
-           a_message_with_one_bit_changed_is_not_authentic, another_key_and_another_sender_are_not_authentic,
-           a_pin_of_two_families_is_malformed, the_largest_message_fits_into_every_way)
+// A mux of 0.6.0 drops a whole message for a kind that it does not know, and would take the VIP's own for a failure.
+START_TEST(a_report_that_a_backend_serves_names_no_vip_that_an_older_mux_has)
+{
+	unsigned seed = test_seed();
+	uint8_t data[PIN_MESSAGE_BYTES_MAX];
+	struct pin_message m = random_message(&seed, PINS_MAX);
+	struct pin_message back;
+	for (uint32_t i = 0; i < PINS_MAX; i++)
+		m.pins[i].kind = i % 2 == 0 ? PIN_SERVING : PIN_FAILING;
+	ck_assert(pin_message_is_well_formed(data, pin_message_encode(&m, key, data), cluster_id));
+	pin_message_decode(data, &back);
+	for (size_t i = 0; i < PINS_MAX; i++) {
+		const uint8_t *wire = data + PIN_HEADER_BYTES + i * PIN_BYTES;
+		ck_assert_uint_eq(wire[53], PIN_FAILING);
+		ck_assert((memcmp(wire + 16, m.pins[i].vip.bytes, 16) == 0) == (m.pins[i].kind == PIN_FAILING));
+		ck_assert(back.pins[i].kind == m.pins[i].kind && pin_addr_equal(&back.pins[i].vip, &m.pins[i].vip));
+	}
+}
+END_TEST
+
+SUITE_MAIN("pin", a_report_that_a_backend_serves_names_no_vip_that_an_older_mux_has, what_is_encoded_is_decoded,
+           a_message_on_the_wire_never_changes, every_length_but_its_own_is_malformed,
+           what_is_no_message_of_this_cluster_is_malformed, a_message_with_one_bit_changed_is_not_authentic,
+           another_key_and_another_sender_are_not_authentic, a_pin_of_two_families_is_malformed,
+           the_largest_message_fits_into_every_way)

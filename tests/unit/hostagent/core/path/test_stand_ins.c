@@ -152,15 +152,20 @@ START_TEST(a_flow_is_reported_even_if_its_bucket_belongs_to_another_dip_of_this_
 
 START_TEST(a_failing_probe_is_reported_unless_a_mux_is_too_old_for_it)
 {
-	const struct snat_order order = { .kind = SNAT_ORDER_REPORT,
-		                              .vip = test_ref4(VIP),
-		                              .dip = test_ref4(HERE),
-		                              .first_port = 80,
-		                              .protocol = IP_PROTO_TCP };
+	struct snat_order order = { .kind = SNAT_ORDER_REPORT,
+		                        .health = SERVICE_ILL,
+		                        .vip = test_ref4(VIP),
+		                        .dip = test_ref4(HERE),
+		                        .first_port = 80,
+		                        .protocol = IP_PROTO_TCP };
 	set_up(only_there);
 	agent_snat_order(&f.agent, &order);
 	ck_assert_uint_eq(pin_addr_to_ip4(&f.agent.pin_reports.items[0].dip), test_ip4(HERE));
 	ck_assert_uint_eq(count_pins(PIN_FAILING), 1);
+	order.health = SERVICE_WELL;
+	agent_snat_order(&f.agent, &order);
+	ck_assert_uint_eq(count_pins(PIN_SERVING), 1);
+	order.health = SERVICE_ILL;
 	put_mux(false);
 	pass_us(1000000);
 	agent_snat_order(&f.agent, &order);

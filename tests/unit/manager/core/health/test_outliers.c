@@ -84,6 +84,7 @@ static void carry_out(struct outlier_actions *actions)
 	const struct outlier_facts f = facts();
 	for (struct outlier_action *a = actions->items; a < actions->items + actions->n; a++) {
 		if (!a->is_query) {
+			ck_assert(a->query.is_verdict && (a->query.ejection_s == 0) == a->verdict.is_healthy); // for the agent
 			report(a->verdict);
 			continue;
 		}

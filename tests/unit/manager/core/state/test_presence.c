@@ -105,5 +105,36 @@ START_TEST(a_dip_that_is_no_longer_probed_keeps_no_clients)
 }
 END_TEST
 
-SUITE_MAIN("presence", a_dip_that_is_no_longer_probed_keeps_no_clients, absent_dips_do_not_count_in_any_list,
+// Applies a command, and returns the last digit of each wanted server.
+static const char *wanted_after(struct cluster_state *s, const char *command)
+{
+	static char digits[8];
+	const struct ip_addr vip = addr_of("203.0.113.10");
+	apply(s, command);
+	replace_by_snapshot(s);
+	const struct vip_history *h = store_lookup_history(&s->store, &vip);
+	memset(digits, 0, sizeof digits);
+	for (uint32_t i = 0; h != NULL && i < h->n_wanted; i++)
+		digits[i] = (char)('0' + h->wanted[i].bytes[15] % 10);
+	return digits;
+}
+
+START_TEST(a_history_names_the_servers_that_are_not_drained_from_schema_16_on)
+{
+	struct cluster_state s;
+	ck_assert_int_eq(cluster_state_init(&s), 0);
+	must_apply(&s, "schema 15 ; cluster 7 ; host host1 10.0.0.21 shared=1 ; host host2 10.0.0.22 shared=1");
+	must_apply(&s, ATTACH(3, "host2"));
+	must_apply(&s, VIP "web tcp 80 probe=80 10.0.0.21:80 10.0.0.22:80 10.1.1.3:80");
+	ck_assert_str_eq(wanted_after(&s, "unhealthy 10.0.0.21 203.0.113.10 tcp 80 cause=refused"), "");
+	ck_assert_str_eq(wanted_after(&s, "schema 16"), "12");
+	ck_assert_str_eq(wanted_after(&s, "drain 10.0.0.21"), "2");
+	ck_assert_str_eq(wanted_after(&s, "gone host2 cause=silent"), "2");
+	ck_assert_str_eq(wanted_after(&s, "-drain 10.0.0.21"), "12");
+	cluster_state_fini(&s);
+}
+END_TEST
+
+SUITE_MAIN("presence", a_history_names_the_servers_that_are_not_drained_from_schema_16_on,
+           a_dip_that_is_no_longer_probed_keeps_no_clients, absent_dips_do_not_count_in_any_list,
            drained_and_removed_dips_keep_clients_unless_they_have_failed)

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/memory.h"
 #include "common/model/flow_hash.h"
 #include "mux/core/path/burst/vectors.h"
 #include "mux/core/routes/last_resort.h"
@@ -24,6 +25,7 @@ static struct world {
 	struct mono_time now;
 	const char *lost; // the letters of the hosts that do not answer
 	const char *failing; // the letters of the DIPs whose agents keep reporting a failed probe
+	const char *serving; // and of those whose agents keep reporting that they serve
 	bool loses_all;
 	bool has_leader;
 	uint32_t n_asks; // probes that asked for pins
@@ -57,6 +59,8 @@ static void step(void)
 	struct path_note notes[PATH_NOTES_MAX];
 	for (const char *letter = w.failing; *letter != '\0'; letter++)
 		report(PIN_FAILING, *letter, 0);
+	for (const char *letter = w.serving; *letter != '\0'; letter++)
+		report(PIN_SERVING, *letter, 0);
 	w.now = mono_add_us(w.now, PATH_PROBES_STEP_US);
 	const uint32_t n = path_probes_step(&w.paths, w.now, notes, PATH_NOTES_MAX);
 	for (uint32_t i = 0; i < n; i++) {
@@ -86,7 +90,7 @@ static void pass_ms(uint32_t ms)
 static void begin_with(uint8_t protocol, const char *generations)
 {
 	w = (struct world){
-		.mux = fixture_create(MUX_ADDRESS), .now = mono_from_us(1000000000), .lost = "", .failing = ""
+		.mux = fixture_create(MUX_ADDRESS), .now = mono_from_us(1000000000), .lost = "", .failing = "", .serving = ""
 	};
 	w.protocol = protocol;
 	avoidance_init(&w.avoidance);
@@ -202,6 +206,7 @@ START_TEST(only_its_buckets_move_and_they_go_where_the_next_generation_sends_the
 	struct sent before[PORTS];
 	struct sent next[PORTS];
 	begin_with(IP_PROTO_TCP, "a c");
+	w.has_leader = true;
 	for (uint16_t i = 0; i < PORTS; i++)
 		next[i] = send_from(i + 1, TCP_SYN);
 	fixture_delete_history(w.mux, VIP);
@@ -602,7 +607,7 @@ START_TEST(a_holder_uses_other_servers_only_while_its_own_cannot_serve)
 	pass_ms(16000);
 	ck_assert_str_eq(receivers(), "a");
 	ck_assert_uint_eq(send_from(1, TCP_ACK).mark, ENCAP_UNSETTLED);
-	avoidance_set_active(&w.avoidance, w.avoidance.avoided.holder_vips.items, true, true);
+	avoidance_set_active(&w.avoidance, w.avoidance.avoided.holder_vips.items, true);
 	pass_ms(100);
 	ck_assert(send_from(1, TCP_ACK).mark == 0 && service().shortfall == SHORTFALL_NONE);
 	end();
@@ -612,7 +617,7 @@ START_TEST(a_former_holder_keeps_its_connections_over_each_absence_of_less_than_
 {
 	begin();
 	stay_at_holder();
-	avoidance_set_active(&w.avoidance, w.avoidance.avoided.holder_vips.items, true, true);
+	avoidance_set_active(&w.avoidance, w.avoidance.avoided.holder_vips.items, true);
 	for (int absence = 0; absence < 2; absence++) {
 		w.lost = "bc";
 		for (int second = 0; second < 14; second++) {
@@ -704,6 +709,7 @@ static void make_servers(void)
 		struct change host = { .node = *store_host(&w.mux->store, i) };
 		host.key = object_key_of_name(OBJECT_HOST, host.node.name);
 		host.node.is_shared = true;
+		host.node.addr6 = test_letter(host.node.name[4]); // so that the DIP is an address of its host
 		fixture_change(w.mux, host);
 	}
 }
@@ -746,8 +752,9 @@ static void check_facts(enum all_down mode, int facts)
 	for (int i = 0; i < 3; i++, facts /= CONDITIONS)
 		letters[facts % CONDITIONS][strlen(letters[facts % CONDITIONS])] = (char)('a' + i);
 	w.failing = letters[FAILS];
+	w.serving = letters[WELL];
 	w.lost = letters[LOST];
-	pass_ms(5000);
+	pass_ms(6000);
 	int best = WELL;
 	while (mode == ALL_DOWN_SEND && letters[best][0] == '\0')
 		best++;
@@ -756,16 +763,55 @@ static void check_facts(enum all_down mode, int facts)
 	              "mode %d, failing '%s', lost '%s': '%s' serve", mode, w.failing, w.lost, got);
 }
 
-START_TEST(whatever_the_leader_left_behind_the_facts_decide_who_serves)
+// Records which servers are not drained, as a leader does from SCHEMA_RELEASES on.
+static void put_wanted(const char *letters)
 {
+	const struct ip_addr vip = test_addr(VIP);
+	struct vip_history *h = vip_history_clone(store_lookup_history(&w.mux->store, &vip));
+	memory_free(h->wanted);
+	h->wanted = memory_array(strlen(letters), sizeof *h->wanted);
+	for (h->n_wanted = 0; letters[h->n_wanted] != '\0'; h->n_wanted++)
+		h->wanted[h->n_wanted] = test_letter(letters[h->n_wanted]);
+	fixture_put_history(w.mux, h);
+}
+
+START_TEST(whatever_a_leader_has_recorded_the_reports_decide_which_server_serves)
+{
+	enum { N_RECORDS = 3 * 3 * 2 };
 	static const char *const generations[] = { "a", "a b c", "a b c, a b; c" };
-	for (int i = 0; i < 3 * 3 * 2; i++) {
+	for (int i = 0; i < 3 * N_RECORDS; i++) {
 		const enum all_down mode = (enum all_down)(i % 3);
-		begin_with_probe(mode, generations[i / 3 % 3], i >= 9);
+		begin_with_probe(mode, generations[i / 3 % 3], i % N_RECORDS >= 9);
 		make_servers();
-		w.has_leader = false;
+		if (i >= N_RECORDS)
+			put_wanted("abc");
+		w.has_leader = i >= 2 * N_RECORDS;
 		for (int facts = 0; facts < FACTS; facts++)
-			check_facts(mode, facts);
+			if (!w.has_leader || facts != FACTS - 1) // if all are lost, the leader's choice among them stands
+				check_facts(mode, facts);
+		end();
+	}
+}
+
+START_TEST(a_drained_server_that_serves_gets_clients_only_when_the_others_are_lost)
+{
+	for (int has_leader = 0; has_leader < 2; has_leader++) {
+		begin_with_probe(ALL_DOWN_REFUSE, "a b c, a b", false);
+		make_servers();
+		put_wanted("ab");
+		w.has_leader = has_leader;
+		w.serving = "c";
+		w.failing = "ab";
+		pass_ms(500);
+		ck_assert_str_eq(servers(), "");
+		w.failing = "";
+		w.lost = "ab";
+		pass_ms(6000);
+		ck_assert_str_eq(servers(), "c");
+		w.lost = "a";
+		w.serving = "bc";
+		pass_ms(1000);
+		ck_assert_str_eq(servers(), "b");
 		end();
 	}
 }
@@ -775,20 +821,20 @@ START_TEST(a_replica_gets_no_client_while_its_report_is_late_or_the_primarys_age
 	begin_with_probe(ALL_DOWN_REFUSE, "a b", true);
 	make_servers();
 	w.has_leader = false;
-	pass_ms(AVOIDANCE_ALONE_US / 1000);
+	pass_ms(10000);
 	ck_assert_str_eq(servers(), "");
 	w.failing = "ab";
-	pass_ms(500);
-	ck_assert_str_eq(servers(), "c");
-	w.lost = "c";
-	pass_ms(1500);
+	w.serving = "c";
+	step();
 	ck_assert_str_eq(servers(), "c");
 	end();
 
 	begin_with_probe(ALL_DOWN_REFUSE, "a", false);
+	make_servers();
 	w.has_leader = false;
 	w.lost = "a";
-	pass_ms(AVOIDANCE_ALONE_US / 1000);
+	w.failing = "b";
+	pass_ms(2000);
 	ck_assert_str_eq(servers(), "a");
 	end();
 }
@@ -799,14 +845,13 @@ START_TEST(a_mux_that_alone_has_lost_the_leader_takes_no_silent_vm_for_healthy)
 	w.has_leader = false;
 	pass_ms(10000);
 	ck_assert_str_eq(servers(), "");
-	w.failing = "abc";
-	pass_ms(1000);
 	w.failing = "ac";
-	pass_ms(10000);
+	w.serving = "b";
+	step();
 	ck_assert_str_eq(servers(), "b");
 	w.has_leader = true; // with its old state
-	w.failing = "";
-	pass_ms(AVOIDANCE_ALONE_US / 1000);
+	w.failing = w.serving = "";
+	pass_ms(2000);
 	ck_assert_str_eq(servers(), "b");
 	pass_ms(AVOIDANCE_HEALTH_US / 1000);
 	ck_assert_str_eq(servers(), "");
@@ -814,14 +859,39 @@ START_TEST(a_mux_that_alone_has_lost_the_leader_takes_no_silent_vm_for_healthy)
 	end();
 }
 
-START_TEST(a_spare_that_holds_the_vip_keeps_it_when_the_leaders_choice_recovers)
+START_TEST(a_vm_that_the_leader_has_left_out_stays_out_whatever_it_reports)
+{
+	begin_with_probe(ALL_DOWN_SEND, "a", false);
+	w.failing = "a";
+	w.serving = "bc";
+	pass_ms(1000);
+	ck_assert_str_eq(servers(), "a");
+	end();
+}
+
+START_TEST(without_a_leader_agents_must_keep_the_connections_that_they_get)
+{
+	for (int has_leader = 0; has_leader < 2; has_leader++) {
+		begin();
+		const uint16_t port = port_of('a');
+		w.has_leader = has_leader;
+		w.failing = "b";
+		step();
+		ck_assert_uint_eq(send_from(port, TCP_SYN).mark, has_leader ? ENCAP_UNSETTLED : MARK_STAND_IN);
+		end();
+	}
+}
+
+START_TEST(an_active_server_stays_so_when_the_last_leaders_choice_recovers)
 {
 	begin_with(IP_PROTO_TCP, "b");
 	stay_at_holder();
 	w.failing = "b";
+	w.serving = "a";
+	avoidance_set_active(&w.avoidance, w.avoidance.avoided.holder_vips.items, true);
 	pass_ms(3000);
-	avoidance_set_active(&w.avoidance, w.avoidance.avoided.holder_vips.items, true, false);
 	w.failing = "";
+	w.serving = "ab";
 	pass_ms(10000);
 	ck_assert_str_eq(receivers(), "a");
 	ck_assert_int_eq(service().shortfall, SHORTFALL_NONE);
@@ -837,22 +907,45 @@ START_TEST(an_active_server_that_the_leader_has_written_off_serves_while_its_bac
 		struct vip_config *vip = make_probed_vip(mode);
 		vip->stays_at_holder = true;
 		fixture_put_vip(w.mux, vip);
-		ck_assert_str_eq(servers(), ""); // a standby believes the leader
-		avoidance_set_active(&w.avoidance, w.avoidance.avoided.holder_vips.items, true, true);
+		w.serving = "a";
+		step();
+		ck_assert_str_eq(servers(), ""); // it may be drained
+		avoidance_set_active(&w.avoidance, w.avoidance.avoided.holder_vips.items, true);
 		step();
 		ck_assert_str_eq(servers(), "a");
 		ck_assert_int_eq(service().shortfall, SHORTFALL_NONE);
 		w.failing = "a";
+		w.serving = "";
 		step();
 		ck_assert_str_eq(servers(), "");
 		w.failing = "";
-		pass_ms(AVOIDANCE_HEALTH_US / 1000);
+		w.serving = "a";
+		step();
 		ck_assert_str_eq(servers(), "a");
 		w.lost = "a";
 		pass_ms(1500);
 		ck_assert_str_eq(servers(), "");
 		end();
 	}
+}
+
+START_TEST(silence_closes_no_connection_until_another_backend_gets_clients)
+{
+	begin();
+	stay_at_holder();
+	struct vip_config *vip = make_probed_vip(ALL_DOWN_REFUSE);
+	vip->endpoints[0].n_dips = 2;
+	vip->stays_at_holder = vip->closes_on_failover = true;
+	fixture_put_vip(w.mux, vip);
+	w.failing = "a";
+	w.lost = "b";
+	pass_ms(14000);
+	ck_assert_uint_eq(send_from(1, TCP_ACK).mark, ENCAP_UNSETTLED);
+	w.failing = "";
+	w.serving = "a";
+	step();
+	ck_assert_uint_eq(send_from(1, TCP_ACK).mark, 0);
+	end();
 }
 
 START_TEST(with_on_failover_close_the_clients_of_a_lost_server_are_reset_soon)
@@ -906,10 +999,14 @@ START_TEST(without_hellos_the_probes_say_when_a_drained_mux_is_needed)
 	end();
 }
 
-SUITE_MAIN("avoidance", whatever_the_leader_left_behind_the_facts_decide_who_serves,
+SUITE_MAIN("avoidance", whatever_a_leader_has_recorded_the_reports_decide_which_server_serves,
+           a_drained_server_that_serves_gets_clients_only_when_the_others_are_lost,
+           a_vm_that_the_leader_has_left_out_stays_out_whatever_it_reports,
+           without_a_leader_agents_must_keep_the_connections_that_they_get,
+           silence_closes_no_connection_until_another_backend_gets_clients,
            a_replica_gets_no_client_while_its_report_is_late_or_the_primarys_agent_restarts,
            a_mux_that_alone_has_lost_the_leader_takes_no_silent_vm_for_healthy,
-           a_spare_that_holds_the_vip_keeps_it_when_the_leaders_choice_recovers,
+           an_active_server_stays_so_when_the_last_leaders_choice_recovers,
            an_active_server_that_the_leader_has_written_off_serves_while_its_backend_is_well,
            with_on_failover_close_the_clients_of_a_lost_server_are_reset_soon,
            only_a_leaders_black_hole_expires_and_only_without_a_leader,

@@ -451,6 +451,8 @@ START_TEST(another_key_or_cluster_is_refused_and_nothing_is_taken_before_a_confi
 	f->worker.pins = NULL; // pins are off: they are checked, and ignored
 	ck_assert_int_eq(fixture_send(f, &frame).reason, DROP_NONE);
 	ck_assert_uint_eq(f->worker.counters.pins_ignored, 1);
+	frame = fixture_pin_frame(f, HOST, MUX_NOW_REAL_US, &pin, 1); // it may be a report, which counts without pins
+	ck_assert_int_eq(fixture_send(f, &frame).reason, DROP_PIN_REPLAYED);
 	fixture_destroy(f);
 }
 END_TEST
