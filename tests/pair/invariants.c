@@ -3,6 +3,7 @@
 #include "tests/pair/clients.h"
 #include "tests/pair/connections.h"
 #include "tests/pair/events.h"
+#include "tests/pair/lan.h"
 #include "tests/pair/os/processes.h"
 #include "tests/pair/report.h"
 #include "tests/pair/service.h"
@@ -148,7 +149,7 @@ static bool must_survive(const struct vip *v, const struct open_connection *c)
 	const struct server *s = c->server;
 	if (!service_has_accepted(s, c->port) || !server_is_connected(s) || events_record(s)->away_us >= PATIENCE_US)
 		return false;
-	if (!v->closes)
+	if (!v->closes && !lan_drops_tunnels) // otherwise a move of the address ends it
 		return true;
 	return must_stay_at(s, v) || (!events_record(server_peer(s))->had_service && is_in_service(s, v));
 }
@@ -292,7 +293,8 @@ void invariants_check(void)
 		if (v->sync_group != NULL)
 			check_group(v, outcomes);
 		check_refusal(v, &meanwhile[v - vips]);
-		check_connections(v, o, &meanwhile[v - vips]);
+		if (!is_split) // the limit of docs/guides/cluster-members.md
+			check_connections(v, o, &meanwhile[v - vips]);
 	}
 	EACH_SERVER (s) {
 		if (server_is_connected(s))

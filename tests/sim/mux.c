@@ -47,13 +47,13 @@ static void learn_gateway(struct neighbor_table *t, uint64_t now_us)
 static void make_pins(struct sim *s, struct mux_core *core)
 {
 	uint32_t max_pins = s->options.max_pins;
+	core->worker.stamps = &core->stamps;
 	if (max_pins == 0)
 		return;
 	core->pins_memory = memory_aligned(64, pins_memory_bytes(max_pins));
 	CHECK(core->pins_memory != NULL);
 	pins_init(&core->pins, max_pins, core->pins_memory);
 	core->worker.pins = &core->pins;
-	core->worker.stamps = &core->stamps;
 }
 
 static void share_uplink(struct sim *s, uint32_t mux)
