@@ -130,6 +130,7 @@ void event_apply(struct pair_event e)
 		break;
 	case DRAIN: set_drained(s, "server drain --yes", true); break;
 	case SKEW:
+		set_drained(s, "mux drain", true);
 		process_of(s, PROGRAM_MUX)->deaf_until_us = world_us + SKEW_US;
 		set_drained(s, "host drain", true);
 		break;

@@ -161,7 +161,8 @@ struct backend backend_of(const struct endpoint_view *v, const struct ip_addr *d
 		serves = v->may_avoid && b.reach != REACH_LOST && report->until_us[BACKEND_SERVES] != 0;
 	}
 	b.flaws = (uint16_t)(flaws | find_wishes(v, dip, &b, serves) | find_health(v, &b, serves));
-	b.rank = backend_rank_of(b.flaws);
+	// A host that still reports is only out of reach of tunnels, which must not make a drained server the last resort.
+	b.rank = backend_rank_of(b.fails ? b.flaws & ~FLAW_LOST : b.flaws);
 	b.is_down = is_down(v, &b, serves);
 	return b;
 }
