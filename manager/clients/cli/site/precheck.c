@@ -153,8 +153,10 @@ static int check_firewall(const struct precheck *c, struct error *err)
 	if (firewall == NULL)
 		return 0;
 	if (join_roles_have(c->roles, JOIN_MANAGER))
-		warn(c, "%s drops incoming connections by default: open TCP %d and %d for the other machines", firewall,
-		     SITE_API_PORT, SITE_RAFT_PORT);
+		warn(c,
+		     "%s drops incoming connections by default: open TCP %d and %d for the other machines, as "
+		     "docs/guides/installing.md shows",
+		     firewall, SITE_API_PORT, SITE_RAFT_PORT);
 	if (join_roles_have(c->roles, JOIN_GATEWAY))
 		warn(c, "%s also hides the console: open TCP %u for your browser", firewall, c->site->gateway_port);
 	if (join_roles_have(c->roles, JOIN_AGENT))
