@@ -23,6 +23,12 @@ bool issuer_finds_due(const struct issuer *issuer, const struct certificate *c, 
 	       c->until_s > now_s + issuer->life_s + PKI_SKEW_S;
 }
 
+uint64_t issuer_renewal_days(const struct issuer *issuer)
+{
+	const struct certificate due = { .until_s = issuer->life_s / 2 };
+	return issuer->dir[0] != '\0' ? certificate_days_left(&due, 0) : 0;
+}
+
 bool issuer_finds_tenant_due(const struct certificate *c, uint64_t now_s)
 {
 	return now_s >= c->from_s + (c->until_s - c->from_s) / 3;

@@ -20,6 +20,9 @@ NODISCARD int issuer_read_certificate(const struct issuer *issuer, struct certif
 // would outlast a new one, or is not yet valid.
 bool issuer_finds_due(const struct issuer *issuer, const struct certificate *c, uint64_t now_s);
 
+// Returns the days that a certificate has left when it becomes due, rounded up. Returns 0 if there is no issuer.
+uint64_t issuer_renewal_days(const struct issuer *issuer);
+
 // Returns true if a tenant's certificate is due for renewal. That is after a third of its own life, because it has no
 // grace period.
 bool issuer_finds_tenant_due(const struct certificate *c, uint64_t now_s);

@@ -694,6 +694,7 @@ ROWS(announce_status) = {
 	{ LIST(FIELD_LIST, announce_status, impaired), .most = ANNOUNCE_RUNS_MAX, .record = &vip_run_record },
 	{ LIST(FIELD_LIST, announce_status, interfaces), .most = ANNOUNCE_INTERFACES_MAX, .record = &mux_interface_record },
 	{ LIST(FIELD_LIST, announce_status, unreached), .most = ANNOUNCE_UNREACHED_MAX, .record = &unreached_vip_record },
+	{ FLAG(announce_status, is_cut_off) },
 };
 RECORD_OF(announce_status, "a mux's announcements");
 

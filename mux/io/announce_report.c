@@ -294,6 +294,7 @@ void announce_report_fill(struct node_status *status, const struct status_facts 
 	a->routing = (uint8_t)(status->n_sessions > 0 ? ROUTING_BGP : f->routing);
 	a->subnet = f->segments[0].config.subnet;
 	a->subnet6 = f->segments[1].config.subnet;
+	a->is_cut_off = contact_is_cut_off(&f->segments[0].roles.contact, &f->segments[1].roles.contact, f->now);
 	a->n_network_prefixes = f->store->settings.n_network_prefixes;
 	memcpy(a->network_prefixes, f->store->settings.network_prefixes, sizeof a->network_prefixes);
 	a->unheard = memory_array(ANNOUNCE_UNHEARD_MAX, sizeof *a->unheard);

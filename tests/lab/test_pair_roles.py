@@ -113,7 +113,7 @@ class PairRoles(unittest.TestCase):
         self.publish(on_failover="close")
         self.first.run("rm", ROLE)
         eventually(lambda: "status 404" in self.first.anantactl("vip", "show", VIP).stdout, "the leader knows of the standby")
-        eventually(lambda: f"{VIP}: server2 active, server1 standby (not ready)" in self.first.anantactl("status").stdout, "status is well")
+        eventually(lambda: f"{VIP}: server2 active, server1 standby\n" in self.first.anantactl("status").stdout, "status is well")
         self.assertIn("server1 cannot take over", self.first.anantactl("vip", "move", "db", check=False).stderr)
         self.first.systemctl("stop", "nginx")
         eventually(lambda: "connection refused" in self.first.anantactl("status", check=False).stdout, "a dead standby is a fault")

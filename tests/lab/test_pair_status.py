@@ -1,4 +1,4 @@
-"""Without a leader, anantactl and the gateway say what the clients see."""
+"""A sound pair looks sound, and without a leader, anantactl and the gateway say what the clients see."""
 
 import json
 
@@ -9,6 +9,52 @@ from test_cold_boot import cut_power, wait_until_saved
 from test_lost_servers import VIP, Site
 
 NO_LEADER = 3
+
+
+@long_tier
+class Appearance(Site):
+    def create(self, server, name):
+        return server.anantactl("vip", "create", name, "--port", "80", "--to", "server1:8080,server2:8080", "--probe", "http:8008",
+                                "--serve", "holder", "--when-all-down", "refuse", "--on-failover", "close")
+
+    def test_a_new_pair_with_a_standby_shows_no_fault_until_it_has_no_primary(self):
+        first, second = servers = self.make_site(2, ())
+        for server, code in ((first, 0), (second, 110)):
+            server.run("install", "-D", "/dev/stdin", "/etc/ananta-checks/8008", stdin=f"#!/bin/sh\nexit {code}\n")
+            server.systemctl("enable", "--now", "ananta-check@8008")
+        created = self.create(first, "db")
+        self.assertNotIn("warning", created.stdout + created.stderr)
+        eventually(lambda: "server1 active, server2 standby\n" in first.anantactl("status").stdout, "the standby is ready")
+        for server in servers:
+            for command in ("status", "vip list", "vip show db", "dip list", "server list", "doctor", "doctor --local"):
+                self.assertNotRegex(server.anantactl(*command.split()).stdout, r"not ready|unhealthy since|no healthy|rollback|expires|warn")
+        self.assertIn("1 of 2, 1 on standby", first.anantactl("vip", "list").stdout)
+        self.assertEqual([(dip["health"], dip["standby"]) for dip in first.ask("dip", "list") if "standby" in dip], [("unhealthy", True)])
+        events = first.anantactl("events").stdout
+        self.assertIn("it is a declared standby", events)
+        self.assertNotIn("gone", events)
+
+        first.write("/etc/ananta-checks/8008", "#!/bin/sh\nexit 110\n")
+        eventually(lambda: "promote a standby" in first.anantactl("doctor", check=False).stdout, "a pair without a primary is a fault")
+        created = self.create(first, "other")
+        self.assertIn("promote a standby", created.stdout + created.stderr)
+
+    def test_a_server_that_is_cut_off_blames_its_own_link(self):
+        servers = self.make_site(2)
+        for server in servers:  # the leader, and the standby
+            for cut, mend, cause in (("down", "up", "no link"), ("nomaster", "master segment", "neither its router")):
+                def blames_itself(server=server, cause=cause):
+                    findings = json.loads(server.anantactl("-o", "json", "status", check=False).stdout)["findings"]
+                    self.assertEqual([(f["what"], f["object"], cause in f["text"]) for f in findings if "caused_by" not in f],
+                                     [("uplink-down", f"mux {server.name}", True)], findings)
+                    return True
+
+                self.segment.switch.ip(f"link set {server.name} {cut}")
+                eventually(blames_itself, "status blames the link")
+                for command in ("status", "doctor", "server list"):
+                    self.assertNotRegex(server.anantactl(*command.split(), check=False).stdout, r"replace|recover| down ")
+                self.segment.switch.ip(f"link set {server.name} {mend}")
+                self.wait_until_well(servers[0], 2)
 
 
 @long_tier

@@ -69,6 +69,12 @@ static void warn_of_slow_link(const struct checked_link *link, uint64_t down_ms)
 			link->status.name, (unsigned)(down_ms / 1000));
 }
 
+// Returns true if the link is watched for `uplink-down`. The loss of another kind shows as `no-gateway`.
+static bool is_watched(const struct uplink_status *u)
+{
+	return u->mode == UPLINK_DPDK || u->mode == UPLINK_SHARED;
+}
+
 static void update_link(struct uplink_check *c, struct checked_link *link)
 {
 	const struct uplink_status *u = &link->status;
@@ -86,7 +92,7 @@ static void update_link(struct uplink_check *c, struct checked_link *link)
 		link->up_at_ms = now_ms;
 		link->has_had_link = true;
 		node_trouble_end(c->parts.troubles, TROUBLE_UPLINK_DOWN, u->name);
-	} else if (u->mode == UPLINK_DPDK && c->n_links == 1 && down_ms >= NEGOTIATION_MS) {
+	} else if (is_watched(u) && c->n_links == 1 && down_ms >= NEGOTIATION_MS) {
 		node_trouble_begin(c->parts.troubles, TROUBLE_UPLINK_DOWN, u->name, "the NIC has no link");
 	}
 }
@@ -95,7 +101,7 @@ static uint32_t read_uplinks(struct uplink_check *c, struct uplink_status *uplin
 {
 	for (uint32_t i = 0; i < c->n_links; i++) {
 		update_link(c, &c->links[i]);
-		uplink_facts_update_counters(c->links[i].port, &c->links[i].status);
+		uplink_facts_update_details(c->links[i].port, &c->links[i].status);
 		uplinks[i] = c->links[i].status;
 	}
 	return c->n_links;
@@ -137,7 +143,7 @@ static bool step_link(struct uplink_check *c, struct checked_link *link)
 {
 	const struct mono_time now = mono_from_us(uv_now(c->timer.loop) * 1000);
 	bool is_proving = false;
-	if (link->status.mode == UPLINK_DPDK || !link->status.has_link)
+	if (is_watched(&link->status) || !link->status.has_link)
 		update_link(c, link);
 	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
 		struct uplink_prober *p = &link->probers[is_ip6];

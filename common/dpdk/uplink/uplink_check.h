@@ -1,6 +1,6 @@
 // Proves a node's uplinks at its start, and reports on them: in the log, in the node's status and to `doctor --local`.
 //
-//   uplink-down        The only uplink is a DPDK device, and has no link. The kernel cannot show that.
+//   uplink-down        The only uplink is a DPDK device or shared with the machine, and has no link.
 //   long-frames-lost   The proof has failed (common/model/uplink/uplink_proof.h). It is repeated until it passes.
 //
 // A proof also runs when a device's link returns, and when `doctor` asks. Its result never stops the node.

@@ -42,12 +42,19 @@ static void update_device(uint16_t port, struct uplink_status *u)
 	u->speed_mbps = u->has_link && link.link_speed != RTE_ETH_SPEED_NUM_UNKNOWN ? link.link_speed : 0;
 }
 
+static void update_speed(struct uplink_status *u)
+{
+	u->speed_mbps = u->has_link ? ethtool_read_speed(u->name) : 0;
+}
+
 static void update_interface(struct netlink *nl, struct uplink_status *u)
 {
 	struct netlink_link link;
 	const bool exists = netlink_get_link(nl, u->name, &link, NULL) == 0;
+	const bool had_link = u->has_link;
 	u->has_link = exists && link.has_carrier;
-	u->speed_mbps = u->has_link ? ethtool_read_speed(u->name) : 0;
+	if (u->has_link != had_link)
+		update_speed(u);
 	if (!exists)
 		return;
 	u->rx_missed = link.rx_missed;
@@ -66,10 +73,14 @@ void uplink_facts_update_link(const struct dpdk_port *port, struct netlink *nl, 
 	long_work_end();
 }
 
-void uplink_facts_update_counters(const struct dpdk_port *port, struct uplink_status *status)
+void uplink_facts_update_details(const struct dpdk_port *port, struct uplink_status *status)
 {
-	if (status->mode != UPLINK_DPDK)
+	if (status->mode != UPLINK_DPDK) {
+		long_work_begin();
+		update_speed(status);
+		long_work_end();
 		return;
+	}
 	const struct port_io_counters counters = port_io_read_counters(port->id, NULL);
 	status->rx_missed = counters.rx_missed;
 	status->rx_errors = counters.rx_errors;

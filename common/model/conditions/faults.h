@@ -77,8 +77,9 @@
 	  "start BIRD on the node: `systemctl restart bird`; its log says why it stopped", "mux, host", \
 	  "BIRD does not answer") \
 	TROUBLE(UPLINK_DOWN, "uplink-down", FAIL, GATEWAYS, \
-	  "check the cable, the module, and the speed and FEC mode of the switch port", "mux, host", \
-	  "its DPDK device has had [no link](../guides/nics.md#check-the-uplink) for 3 s") \
+	  "set the interface up, or check the cable, the module, and the speed and FEC mode of the switch port", \
+	  "mux, host", \
+	  "its DPDK device or shared interface has had [no link](../guides/nics.md#check-the-uplink) for 3 s") \
 	TROUBLE(NO_GATEWAY, "no-gateway", FAIL, GATEWAYS, \
 	  "make the router answer ARP or Neighbor Discovery, or correct `gateways` in the node's configuration", \
 	  "mux, host", \

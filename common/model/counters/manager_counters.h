@@ -120,6 +120,7 @@
 	X(certificates_issued, COUNTER, "Certificates that this manager has signed with its issuer.") \
 	X(certificates_not_renewed, COUNTER, "Failed certificate renewals.") \
 	X(issuer_generation, GAUGE, "A number that rises with each change of the issuers that this manager accepts.") \
+	X(issuer_renewal_days, GAUGE, "Days left when the issuer renews a certificate. 0 without an issuer.") \
 	X(issuer_replacing, GAUGE, "1 while the issuer is being replaced, and the old one is still accepted.") \
 	X(audit_records, COUNTER, "Audit records written.") \
 	X(audit_span_us, GAUGE, "How long the audit record lasts once it has filled audit.max_mb. 0 while it has room.") \

@@ -106,6 +106,7 @@ struct announce_status {
 	struct mux_interface *interfaces; // those on which it can answer. A full list may lack some
 	struct unreached_vip *unreached; // the lowest ones, ascending, or only the VIP that was asked for
 	uint32_t n_unreached;
+	bool is_cut_off; // neither the router nor a neighbor answers on its segment, or that was so a moment ago
 };
 
 // Returns true if the mux has VIPs with "serve": "holder", and none of its other VIPs is in use.

@@ -6,6 +6,7 @@
 #include "common/base/sorted.h"
 #include "common/base/text.h"
 #include "common/io/os/utc.h"
+#include "common/model/conditions/conditions.h"
 #include "common/model/node_state.h"
 #include "common/model/objects/health.h"
 #include "common/model/released_texts.h"
@@ -52,6 +53,14 @@ static struct live_row backend_key(const struct vip_config *vip, const struct en
 
 // ---- hosts and DIPs ----
 
+bool node_is_cut_off(const struct node_status *node)
+{
+	for (uint32_t i = 0; i < node->n_troubles; i++)
+		if (trouble_is(&node->troubles[i], TROUBLE_UPLINK_DOWN))
+			return true;
+	return node->announce.is_cut_off;
+}
+
 // NULL: it has not reported.
 static const struct node_status *lookup_agent(const struct live_view *v, const char *host)
 {
@@ -77,14 +86,14 @@ static bool has_lost_host(const struct node_status *mux, const struct store *sto
 	return false;
 }
 
-// Its agent has not reported, and none of the muxes that have can reach it.
+// Its agent has not reported, and none of the muxes that have can reach it, although they reach their network.
 static bool is_host_lost(const struct live_view *v, const struct store *store, const char *host)
 {
 	bool is_lost = false;
 	if (lookup_agent(v, host) != NULL)
 		return false;
 	for (uint32_t i = 0; i < v->n; i++) {
-		if (v->nodes[i].role != ROLE_MUX || !v->nodes[i].live.is_known)
+		if (v->nodes[i].role != ROLE_MUX || !v->nodes[i].live.is_known || node_is_cut_off(&v->nodes[i]))
 			continue;
 		if (!has_lost_host(&v->nodes[i], store, host))
 			return false;
@@ -120,16 +129,16 @@ static struct dip_verdict evaluate_dip(const struct live_view *v, const struct s
 
 // ---- VIPs ----
 
-static bool attracts(const struct node_status *mux, const struct vip_config *vip)
-{
-	const struct live_row *row = lookup_row(mux, (struct live_row){ .vip = vip->vip });
-	return mux->role == ROLE_MUX && row != NULL && row->is_used && !row->is_lost;
-}
-
 static bool is_cut_off(const struct node_status *mux, const struct vip_config *vip)
 {
 	const struct live_row *row = lookup_row(mux, (struct live_row){ .vip = vip->vip });
-	return row != NULL && row->is_lost;
+	return row != NULL && (row->is_lost || node_is_cut_off(mux));
+}
+
+static bool attracts(const struct node_status *mux, const struct vip_config *vip)
+{
+	const struct live_row *row = lookup_row(mux, (struct live_row){ .vip = vip->vip });
+	return mux->role == ROLE_MUX && row != NULL && row->is_used && !is_cut_off(mux, vip);
 }
 
 static struct live_verdict verdict_of_mux(enum live_grade grade, const struct node_status *mux, const char *action,
@@ -150,14 +159,15 @@ struct live_verdict live_view_address(const struct live_view *v, const struct st
 			return verdict_of_mux(LIVE_SERVED, &v->nodes[i], "announces it", "");
 	if (store_lookup_vip_mark(store, OBJECT_VIP_BLACKHOLE, &vip->vip) != NULL)
 		return (struct live_verdict){ .grade = LIVE_DOWN, .cause = "it is withdrawn (black-holed)" };
+	for (const struct node_status *mux = v->nodes; mux < v->nodes + v->n; mux++)
+		if (mux->role == ROLE_MUX && is_cut_off(mux, vip))
+			return verdict_of_mux(LIVE_UNKNOWN, mux, "has no contact with its network, and another may serve it", "");
 	struct live_verdict verdict = { .grade = LIVE_DOWN, .cause = "no mux that can be reached announces it" };
 	for (uint32_t i = 0; i < v->n; i++) {
 		const struct node_status *mux = &v->nodes[i];
 		const size_t used = strlen(verdict.cause);
 		if (mux->role != ROLE_MUX)
 			continue;
-		if (is_cut_off(mux, vip))
-			return verdict_of_mux(LIVE_UNKNOWN, mux, "has no contact with its network, and another may serve it", "");
 		if (!mux->live.is_known && !is_host_lost(v, store, mux->name))
 			return verdict_of_mux(LIVE_UNKNOWN, mux, "does not report, and no other mux is seen to announce it", "");
 		if (node_state_parse(mux->state) != NODE_ANNOUNCING)

@@ -47,3 +47,7 @@ struct live_verdict live_view_vip(const struct live_view *v, const struct store 
 // Replaces the marks of unhealthy DIPs and gone hosts in a reader's store, according to the nodes' reports. New marks
 // have no time. Returns ERR_NO_MEMORY if out of memory.
 NODISCARD int live_view_replace_marks(const struct live_view *v, struct store *store);
+
+// Returns true if the node reports that its uplink has no link, or that nothing answers on its segment. Such a node
+// cannot tell whether other machines are down.
+bool node_is_cut_off(const struct node_status *node);

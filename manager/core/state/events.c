@@ -14,6 +14,7 @@
 #include "manager/core/state/event_storm.h"
 #include "manager/core/state/protections.h"
 #include "manager/core/state/sharing_rules.h"
+#include "manager/core/state/vip_health.h"
 #include "manager/core/trust/share.h"
 
 // An object before and after a command.
@@ -301,6 +302,7 @@ static void append_unhealthy(const struct turn *t, const struct store_mark *mark
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	const struct object_key *key = &t->old->key;
+	const bool is_standby = t->store->schema >= SCHEMA_RELEASES && vip_health_marks_standby(t->store, key);
 	ip_addr_format(&key->addr, text);
 	if (key->name[0] == '\0' && mark != NULL)
 		append(t, event_make(EVENT_PORT_CLOSED, text, "%s", mark->info.cause));
@@ -308,7 +310,8 @@ static void append_unhealthy(const struct turn *t, const struct store_mark *mark
 		append(t, event_make(EVENT_PORT_OPEN, text, "it was closed for %.1f s (%s)", seconds_since(t),
 		                     t->old->mark.cause));
 	else if (mark != NULL)
-		append(t, event_make(EVENT_DIP_UNHEALTHY, text, "%s: %s", key->name, mark->info.cause));
+		append(t, event_make(EVENT_DIP_UNHEALTHY, text, "%s: %s%s", key->name, mark->info.cause,
+		                     is_standby ? "; it is a declared standby" : ""));
 	else
 		append(t, event_make(EVENT_DIP_HEALTHY, text, "%s: it was unhealthy for %.1f s (%s)", key->name,
 		                     seconds_since(t), t->old->mark.cause));
@@ -322,6 +325,8 @@ static void append_gone_host(const struct turn *t, const struct store_mark *mark
 	else if (mark != NULL)
 		append(t, event_make(of_silence[mark->info.silence < HOST_DEAD ? mark->info.silence : HOST_DEAD],
 		                     t->old->key.name, "%s", mark->info.cause));
+	else if (t->store->schema >= SCHEMA_RELEASES && released_read_mark(t->old->mark.cause) == MARK_CAUSE_AWAITED)
+		append(t, event_make(EVENT_HOST_BACK, t->old->key.name, "its agent has connected for the first time"));
 	else
 		append(t, event_make(EVENT_HOST_BACK, t->old->key.name, "it was gone for %.1f s", seconds_since(t)));
 }

@@ -27,6 +27,18 @@ bool vip_health_is_standby(const struct store *state, const struct vip_config *v
 	return store_lookup_gone_host(state, dip) == NULL && store_lookup_closed_port(state, dip) == NULL;
 }
 
+bool vip_health_marks_standby(const struct store *state, const struct object_key *unhealthy)
+{
+	struct ip_addr addr;
+	uint8_t protocol;
+	uint16_t port;
+	if (endpoint_key_parse(unhealthy->name, &addr, &protocol, &port) != 0)
+		return false;
+	const struct vip_config *vip = store_lookup_vip(state, &addr);
+	const struct endpoint *e = vip != NULL ? vip_config_lookup_endpoint(vip, protocol, port) : NULL;
+	return e != NULL && vip_health_is_standby(state, vip, e, &unhealthy->addr);
+}
+
 uint32_t vip_health_count_standbys(const struct store *state, const struct vip_config *vip, const struct endpoint *e)
 {
 	uint32_t n = 0;
@@ -97,6 +109,8 @@ const char *vip_health_format(const struct vip_health *h, char buf[VIP_HEALTH_TE
 		(void)text_copy(buf, VIP_HEALTH_TEXT_BYTES, h->is_withdrawn ? "down, withdrawn" : "down");
 	else if (h->n_down > 0)
 		(void)text_format(buf, VIP_HEALTH_TEXT_BYTES, "%u of %u endpoints down", h->n_down, h->n_endpoints);
+	else if (h->n_standby > 0)
+		(void)text_format(buf, VIP_HEALTH_TEXT_BYTES, "%u of %u, %u on standby", h->n_fit, h->n_dips, h->n_standby);
 	else if (h->n_endpoints > 0)
 		(void)text_format(buf, VIP_HEALTH_TEXT_BYTES, "%u of %u", h->n_fit, h->n_dips);
 	return buf;

@@ -21,6 +21,8 @@ static inline bool vip_health_expects_standbys(const struct vip_config *vip)
 // its service declines the probe. A standby does not make the VIP reduced.
 bool vip_health_is_standby(const struct store *state, const struct vip_config *vip, const struct endpoint *e,
                            const struct ip_addr *dip);
+// Returns true if the OBJECT_UNHEALTHY mark with this key is that of a declared standby.
+bool vip_health_marks_standby(const struct store *state, const struct object_key *unhealthy);
 uint32_t vip_health_count_standbys(const struct store *state, const struct vip_config *vip, const struct endpoint *e);
 
 struct vip_health {
@@ -49,7 +51,7 @@ static inline bool vip_health_is_served(const struct vip_health *h)
 	return vip_health_grade(h) >= GRADE_REDUCED;
 }
 
-// Writes a summary of the health into buf, and returns buf: for example "2 of 3" (DIPs), "withdrawn", "down" or
-// "1 of 2 endpoints down". The summary is "" for a VIP without endpoints.
+// Writes a summary of the health into buf, and returns buf: for example "2 of 3" (DIPs), "1 of 2, 1 on standby",
+// "withdrawn", "down" or "1 of 2 endpoints down". The summary is "" for a VIP without endpoints.
 #define VIP_HEALTH_TEXT_BYTES 48
 const char *vip_health_format(const struct vip_health *h, char buf[VIP_HEALTH_TEXT_BYTES]);

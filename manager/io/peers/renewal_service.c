@@ -241,6 +241,7 @@ static void fill(const struct server *s, struct counter *counters, uint32_t *n)
 	snat_stats_put(counters, n, "certificates_issued", s->renewal->n_issued);
 	snat_stats_put(counters, n, "certificates_not_renewed", s->renewal->n_failed);
 	snat_stats_put(counters, n, "issuer_generation", own_generation(s));
+	snat_stats_put(counters, n, "issuer_renewal_days", issuer_renewal_days(&s->config.issuer));
 	snat_stats_put(counters, n, "issuer_replacing", credentials_issuers(s->credentials)->is_replacing);
 }
 

@@ -99,9 +99,9 @@ START_TEST(after_the_upgrade_is_final_the_version_before_is_refused)
 	(void)cluster_leader(&cluster);
 	cluster_wait_version(&cluster, 0, cluster_must(&cluster, "mux mux4 10.0.0.34"));
 	CHECK_RUN("ctl status | grep ^note", 0, "the cluster is not finalized");
-	CHECK_RUN("ctl status | grep ^rollback", 0, "not possible: no earlier release knows schema 16");
+	CHECK_RUN("ctl status -o json | jq -c .rollback", 0, "\"possible\":false", "\"schema\":16");
 	CHECK_RUN("ctl cluster finalize", 0, "from 16 to 17, which cannot be undone", "the cluster is at schema 17 now");
-	CHECK_RUN("ctl status | grep ^rollback", 0, "not possible: no earlier release knows schema 17");
+	CHECK_RUN("ctl status -o json | jq -c .rollback", 0, "\"possible\":false", "\"schema\":17");
 	CHECK_RUN("ctl cluster finalize", 0, "the cluster is at schema 17, as before");
 	replace(0, ANANTA_MANAGER);
 	int status = cluster_wait_exit(&cluster, 0);

@@ -119,6 +119,8 @@ static void put_health(json_t *row, const struct store *state, const struct ip_a
 	const struct dip_health health = dip_health_of_all(state, dip, is_probed);
 	json_object_set_new(row, "health", json_pack("s?", dip_health_word(&health)));
 	json_object_set_new(row, "health_text", json_string(dip_health_format(&health, true, text)));
+	if (health.is_standby)
+		json_object_set_new(row, "standby", json_true());
 	json_object_set_new(row, "unhealthy", dip_health_make_unhealthy(state, dip));
 	json_object_set_new(row, "host_gone", dip_health_make_mark(health.is_route_gone ? NULL : health.gone));
 	if (health.is_route_gone)

@@ -19,6 +19,7 @@ static const struct shape shapes[] = {
 	  "flows: integer|null, vips: [address] (At most 100), more_vips?: boolean (There may be others), drains: "
 	  "[AddressDrain], "
 	  "health: 'healthy'|'unhealthy'|'host-gone'|'port-closed'|'unknown'|null, health_text: string, "
+	  "standby?: boolean (It is unhealthy only as a declared standby, which is no fault), "
 	  "unhealthy: [AddressFailure], host_gone: HostGone|null, route_gone?: HostGone, "
 	  "server?: boolean (It is the host's own address), dns?: [address], gateway?: string, move?: AddressMove, "
 	  "between?: [address] (Of a shared address: the addresses of the VMs that may claim it), "

@@ -7,6 +7,7 @@
 #include "manager/clients/documents/json_values.h"
 #include "common/io/os/utc.h"
 #include "common/model/released_texts.h"
+#include "manager/core/state/vip_health.h"
 
 static const struct store_mark *find_unknown(const struct store *state, const struct ip_addr *dip)
 {
@@ -41,6 +42,7 @@ struct dip_health dip_health_of_endpoint(const struct store *state, const struct
 	h.is_probed = endpoint->probe.type != PROBE_NONE;
 	h.unhealthy = store_lookup_unhealthy(state, dip, vip, endpoint);
 	h.n_unhealthy = h.unhealthy != NULL;
+	h.is_standby = h.unhealthy != NULL && vip_health_marks_standby(state, &h.unhealthy->key);
 	h.is_detached = state->schema != 0 && h.is_detached; // 0: there is no state to look into
 	return h;
 }
@@ -76,9 +78,14 @@ struct dip_health dip_health_of_all(const struct store *state, const struct ip_a
 	struct dip_health h = { .closed = store_lookup_closed_port(state, dip), .is_probed = is_probed };
 	const struct store_mark *m;
 	find_gone(state, dip, &h);
-	for (uint32_t i = 0; (m = dip_health_mark(state, OBJECT_UNHEALTHY, dip, i)) != NULL; i++)
-		if (m != h.closed && m != find_unknown(state, dip) && h.n_unhealthy++ == 0)
+	for (uint32_t i = 0; (m = dip_health_mark(state, OBJECT_UNHEALTHY, dip, i)) != NULL; i++) {
+		if (m == h.closed || m == find_unknown(state, dip))
+			continue;
+		if (h.n_unhealthy++ == 0 || h.is_standby) { // a real failure comes before a standby's mark
 			h.unhealthy = m;
+			h.is_standby = vip_health_marks_standby(state, &m->key);
+		}
+	}
 	return h;
 }
 
@@ -116,8 +123,8 @@ static void format_unhealthy(const struct dip_health *h, bool names_endpoint, ch
 		(void)text_format(where, sizeof where, " (%s, and %u more)", h->unhealthy->key.name, h->n_unhealthy - 1);
 	else if (names_endpoint)
 		(void)text_format(where, sizeof where, " (%s)", h->unhealthy->key.name);
-	(void)text_format(buf, DIP_HEALTH_TEXT_BYTES, "unhealthy%s%s%s%s", format_since(info->since_ms, time),
-	                  info->cause[0] != '\0' ? ": " : "", info->cause, where);
+	(void)text_format(buf, DIP_HEALTH_TEXT_BYTES, "%s%s%s%s%s", h->is_standby ? "standby" : "unhealthy",
+	                  format_since(info->since_ms, time), info->cause[0] != '\0' ? ": " : "", info->cause, where);
 }
 
 const char *dip_health_format(const struct dip_health *h, bool names_endpoint, char *buf)

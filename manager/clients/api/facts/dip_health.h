@@ -8,7 +8,8 @@
 struct dip_health {
 	bool is_probed; // one of the endpoints meant has a probe, and this DIP in it
 	uint32_t n_unhealthy; // marks
-	const struct store_mark *unhealthy; // the first of them
+	const struct store_mark *unhealthy; // one of them
+	bool is_standby; // all of them are those of a declared standby (manager/core/state/vip_health.h)
 	const struct store_mark *gone; // of its host, or of the one that its route leads to
 	bool is_route_gone; // the latter
 	const struct store_mark *closed; // the port of its VM
@@ -31,15 +32,23 @@ struct dip_health dip_health_of_all(const struct store *state, const struct ip_a
 struct dip_health dip_health_of_endpoint(const struct store *state, const struct ip_addr *vip,
                                          const struct endpoint *endpoint, const struct ip_addr *dip);
 
+// Returns true if something is wrong with the DIP. A declared standby gets no connections, but is not faulty.
+static inline bool dip_health_is_faulty(const struct dip_health *h)
+{
+	return h->is_detached || h->gone != NULL || h->closed != NULL || (h->unhealthy != NULL && !h->is_standby);
+}
+
 // "healthy", "unhealthy", "host-gone", "port-closed", "detached", "unknown".
 // NULL without probes, when nothing is known against it.
 const char *dip_health_word(const struct dip_health *health);
 
-// "healthy", "detached", "host gone since TIME", "port closed since TIME: interface missing", "unhealthy since TIME: tcp 8080: connection refused", behind which stands which endpoint, and how
-// many more there are, when `names_endpoint`. "" without probes.
 #define DIP_HEALTH_SERVER_REPAIR \
 	"check the service with `ss -lntu` on the server: it must listen on that port, and not only on 127.0.0.1"
+#define DIP_HEALTH_STANDBY_REPAIR "start the primary, or promote a standby"
 
+// Describes the health, as in "healthy", "host gone since TIME", "standby since TIME: http 8008 /: status 503" or
+// "unhealthy since TIME: tcp 8080: connection refused". `names_endpoint` adds the endpoint, and how many more fail.
+// Returns buf, which is "" for a DIP without probes.
 #define DIP_HEALTH_TEXT_BYTES 288
 const char *dip_health_format(const struct dip_health *health, bool names_endpoint, char *buf);
 

@@ -4,12 +4,27 @@
 
 #include "common/io/rpc/manager_link.h"
 #include "common/model/node_state.h"
+#include "manager/clients/rpc/live_view.h"
 #include "common/model/objects/compatibility.h"
 #include "manager/core/joining/dormant.h"
 
 bool node_is_unreachable(const struct node_status *node)
 {
 	return node_state_is_unreachable(node_state_parse(node->state));
+}
+
+const struct node_status *node_find_isolated(const struct node_list *nodes)
+{
+	const struct node_status *mux = NULL; // muxes come first
+	for (const struct node_status *node = nodes->items; node < nodes->items + nodes->n; node++) {
+		if (node_is_unreachable(node))
+			continue;
+		if (mux == NULL)
+			mux = node;
+		if (strcmp(node->name, mux->name) != 0 || node->n_alike > 0)
+			return NULL;
+	}
+	return mux != NULL && mux->role == ROLE_MUX && node_is_cut_off(mux) ? mux : NULL;
 }
 
 const char *host_count_state(const struct store *state, const struct node_status *host)

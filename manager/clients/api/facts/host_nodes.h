@@ -4,12 +4,16 @@
 #include <jansson.h>
 
 #include "common/model/objects/store.h"
-#include "common/wire/message.h"
+#include "manager/clients/rpc/client.h"
 
 #define NODES_OWNERSHIP_IS_OPEN \
 	"prefixes and tenants of hosts have no effect until `anantactl settings set security.ownership=enforced`"
 
 bool node_is_unreachable(const struct node_status *node);
+
+// Returns the mux of a server that is cut off from its network, if only that server's nodes answer. The silence of the
+// others then says nothing about them. Returns NULL otherwise.
+const struct node_status *node_find_isolated(const struct node_list *nodes);
 
 // The state under which a host is counted. An agent calls itself ready even if its host is drained, or no mux reaches it.
 const char *host_count_state(const struct store *state, const struct node_status *host);

@@ -82,7 +82,7 @@ static const struct shape shapes[] = {
 	  "silent: [string] (The roles that do not answer), manager: 'leader'|'voter'|'standby'|'joining'|'leaving'|null, "
 	  "drained: 'all'|'host'|'mux'|null, "
 	  "holds: [{vip: address, name: string|null}] (Up to 256 of the VIPs for which it answers ARP or ND), "
-	  "n_held: integer}",
+	  "n_held: integer, cut_off?: boolean (It alone answers, and has lost its network, so the others may be up)}",
 	  "A mux and a host of one name, or one of the two, with the manager at its address." },
 	{ "ServerChange", "{server: string, ...NodeChange, risks?: [string] (Of a drain: the warnings that need `force`)}",
 	  "The result of changing a server." },

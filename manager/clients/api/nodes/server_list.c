@@ -1,10 +1,13 @@
 // Lists the servers. A server is a mux and a host of one name, or one of the two, with the manager at its address.
+#include <string.h>
+
 #include "common/base/memory.h"
 #include "manager/clients/api/base/page.h"
 #include "manager/clients/api/facts/host_nodes.h"
 #include "manager/clients/api/nodes/node_json.h"
 #include "manager/clients/api/nodes/nodes.h"
 #include "manager/clients/api/nodes/server_quorum.h"
+#include "manager/clients/documents/json_values.h"
 #include "manager/core/machines/lost_server.h"
 
 struct server_parts {
@@ -86,6 +89,14 @@ static json_t *make_server(const struct api_call *call, const struct cluster_vie
 	                 mux_status != NULL ? (int)mux_status->announce.held_vips : 0);
 }
 
+static void mark_isolated(const struct node_list *nodes, json_t *servers)
+{
+	const struct node_status *mux = node_find_isolated(nodes);
+	for (size_t i = 0; mux != NULL && json_array_size(servers) > 1 && i < json_array_size(servers); i++)
+		if (strcmp(json_get_text(json_array_get(servers, i), "name"), mux->name) == 0)
+			json_object_set_new(json_array_get(servers, i), "cut_off", json_true());
+}
+
 // A brief list would lack the VIPs that the muxes hold, and most of the hosts that are well.
 static int fetch_servers(struct api_call *call, struct cluster_view *view)
 {
@@ -117,6 +128,7 @@ int nodes_list_servers(struct api_call *call, json_t *args, json_t **ret_result)
 	for (uint32_t i = 0; code == 0 && i < state->hosts.n; i++)
 		if (store_lookup_mux(state, store_host(state, i)->name) == NULL)
 			json_array_append_new(items, make_server(call, view, store_host(state, i)));
+	mark_isolated(&call->nodes, items);
 	*ret_result = page_cut(items, args, "name");
 	memory_free(view);
 	return code;

@@ -38,6 +38,10 @@ NODISCARD int evaluate_networks(const struct status_facts *facts, struct finding
 // Reports programs whose clocks differ from the leader's. Muxes and hosts are checked only if facts->nodes is set.
 NODISCARD int evaluate_clocks(const struct status_facts *facts, struct findings *f);
 
+// If only one server answers, and it is cut off from its network, makes that the cause of the findings about the silent
+// ones. Call it last. Needs facts->state.
+NODISCARD int evaluate_isolation(const struct status_facts *facts, struct findings *f);
+
 // Adds a finding if a program's counters show that its certificate has expired or is due for renewal.
 NODISCARD int evaluate_certificate(struct findings *f, const struct counter *counters, uint32_t n_counters,
                                    const char *object, const char *command);

@@ -9,6 +9,7 @@
 #include "manager/clients/api/facts/host_nodes.h"
 #include "manager/clients/api/facts/host_reach.h"
 #include "manager/clients/api/status/servers.h"
+#include "manager/clients/rpc/live_view.h"
 #include "manager/core/joining/dormant.h"
 
 struct node_words {
@@ -245,14 +246,14 @@ static int evaluate_tunnel(const struct host_path *path, const struct node_statu
 	return ip_addr_is_unspecified(&a->tunnelled_vip) ? code : findings_advise_holder(f, &a->tunnelled_vip, code);
 }
 
-// For each host that has a path in this state, the first mux that says so.
+// For each host that has a path in this state, the first mux that says so and is not cut off itself.
 static int evaluate_paths(const struct status_facts *facts, enum path_state state, struct findings *f)
 {
 	json_t *seen = json_object();
 	int code = 0;
 	for (uint32_t i = 0; i < facts->nodes->n; i++) {
 		const struct node_status *mux = &facts->nodes->items[i];
-		for (uint32_t k = 0; code == 0 && k < mux->n_paths; k++) {
+		for (uint32_t k = 0; code == 0 && k < mux->n_paths && !node_is_cut_off(mux); k++) {
 			const struct host_path *path = &mux->paths[k];
 			if (json_object_get(seen, path->host) != NULL || !is_path_at_fault(facts, path, state))
 				continue;

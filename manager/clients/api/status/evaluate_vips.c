@@ -9,7 +9,7 @@
 // "10.1.1.11 detached", "10.1.1.11 unhealthy since ...: tcp 8080: connection refused": the first DIP of the endpoint that gets nothing.
 // Returns its repair, or NULL for the usual one.
 static const char *describe_dips(const struct store *state, const struct vip_config *vip, const struct endpoint *e,
-                                 bool skips_standbys, char *buf, size_t size)
+                                 bool names_standbys, char *buf, size_t size)
 {
 	char addr[IP_ADDR_TEXT_BYTES];
 	char health[DIP_HEALTH_TEXT_BYTES];
@@ -19,12 +19,11 @@ static const char *describe_dips(const struct store *state, const struct vip_con
 	for (uint32_t i = 0; i < e->n_dips; i++) {
 		const struct ip_addr *dip = &e->dips[i].dip;
 		const struct dip_health h = dip_health_of_endpoint(state, &vip->vip, e, dip);
-		const char *word = dip_health_word(&h);
-		if (word == NULL || h.is_detached + (h.gone != NULL) + (h.closed != NULL) + (h.unhealthy != NULL) == 0)
+		if (h.is_standby ? !names_standbys : !dip_health_is_faulty(&h))
 			continue;
-		if (skips_standbys && vip_health_is_standby(state, vip, e, dip))
-			continue;
-		if (n == 0 && h.gone != NULL)
+		if (n == 0 && h.is_standby)
+			repair = DIP_HEALTH_STANDBY_REPAIR;
+		else if (n == 0 && h.gone != NULL)
 			repair = "the fault is with the DIP's host: see the finding about that host";
 		else if (n == 0 && h.closed != NULL)
 			repair = dip_info_is_machine(store_lookup_dip(state, dip))
@@ -49,7 +48,7 @@ static const char *find_gone_host(const struct store *state, const struct vip_co
 	const char *host = NULL;
 	for (uint32_t i = 0; i < e->n_dips; i++) {
 		const struct dip_health h = dip_health_of_endpoint(state, &vip->vip, e, &e->dips[i].dip);
-		if (h.gone == NULL && (h.is_detached || h.closed != NULL || h.unhealthy != NULL))
+		if (h.gone == NULL && dip_health_is_faulty(&h))
 			return NULL;
 		if (h.gone != NULL && host == NULL)
 			host = h.gone->key.name;
@@ -97,7 +96,7 @@ static int evaluate_endpoint(const struct status_facts *facts, const struct vip_
 		return findings_advise(
 			f, "add a DIP to the endpoint, or remove the endpoint",
 			findings_add(f, FAULT_ENDPOINT_DOWN, 0, object, command, "it has no DIPs: new connections are refused"));
-	const char *repair = describe_dips(state, vip, e, !is_down, dips, sizeof dips);
+	const char *repair = describe_dips(state, vip, e, n_unhealthy == 0, dips, sizeof dips);
 	if (v.n_fit > 0 && has_outlier(facts, vip, e))
 		repair = "see the finding about this endpoint's clients. The DIP gets another try within four minutes";
 	int code;

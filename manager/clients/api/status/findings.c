@@ -164,6 +164,8 @@ int findings_make(const struct status_facts *facts, struct findings *ret_finding
 		code = evaluate_networks(facts, &f);
 	if (code == 0)
 		code = evaluate_clocks(facts, &f);
+	if (code == 0 && facts->state != NULL)
+		code = evaluate_isolation(facts, &f);
 	if (code != 0) {
 		findings_fini(&f);
 		return code;

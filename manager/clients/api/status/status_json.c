@@ -133,12 +133,20 @@ static void describe_vips(json_t *vips, const struct status_facts *facts)
 	for (uint32_t i = 0; i < u.vips.n; i++)
 		json_array_append_new(unused, json_from_addr(&u.vips.items[i]));
 	json_object_set_new(vips, "away_vips", make_away(facts->state));
-	json_object_set_new(vips, "roles", role_view_all(facts->nodes));
+	json_object_set_new(vips, "roles", role_view_all(facts->nodes, facts->state));
 	json_object_set_new(vips, "clients_denied", vip_traffic_make_findings(&facts->failing, false));
 	json_object_set_new(vips, "without_packets", unused);
 	json_object_set_new(vips, "more_without_packets", json_boolean(u.may_be_more));
 	json_object_set_new(vips, "advice", u.vips.n > 0 ? unused_vips_make_advice(&u) : json_array());
 	unused_vips_fini(&u);
+}
+
+static json_t *make_first_certificate(const struct status_summary *s)
+{
+	if (s->certificate_days == UINT64_MAX)
+		return json_null();
+	return json_pack("{s:s, s:I, s:b}", "of", s->certificate_of, "days", (json_int_t)s->certificate_days, "renews",
+	                 s->renews_certificates);
 }
 
 static json_t *make_rollback(const struct cluster_view *managers)
@@ -169,10 +177,7 @@ json_t *status_json_make(const struct status_facts *facts, const struct findings
 		describe_hosts(json_object_get(document, "hosts"), facts, &s);
 		describe_vips(json_object_get(document, "vips"), facts);
 	}
-	json_t *certificate = s.certificate_days == UINT64_MAX
-	                          ? json_null()
-	                          : json_pack("{s:s, s:I}", "of", s.certificate_of, "days", (json_int_t)s.certificate_days);
-	json_object_set_new(document, "first_certificate", certificate);
+	json_object_set_new(document, "first_certificate", make_first_certificate(&s));
 	json_object_set_new(document, "programs", make_tally(&s.versions));
 	json_object_set_new(document, "rollback", make_rollback(facts->managers));
 	json_object_set_new(document, "foreign_dips", make_foreign_dips(facts->state));

@@ -46,7 +46,9 @@ static const struct shape shapes[] = {
 	  "roles: [{vip: address, servers: [VipServer]}], "
 	  "clients_denied: [{what: string, object: string, text: string, since: time|null}], without_packets: [address], "
 	  "more_without_packets: boolean (that list may be cut), advice: [string] (about that list)}|null, "
-	  "first_certificate: {of: string, days: integer}|null, programs: {*: integer} (by version), "
+	  "first_certificate: {of: string, days: integer, "
+	  "renews?: boolean (the managers renew all certificates, and none is overdue)}|null, programs: {*: integer} (by "
+	  "version), "
 	  "rollback: {possible: boolean, oldest_release: string|null (that knows the schema), schema: integer}|null, "
 	  "foreign_dips: [{vip: address, tenant: string, dip: address, owner: string}], notes: [ClusterNote], "
 	  "copy?: Copy}",

@@ -21,8 +21,12 @@ static void count(struct tally *t, const char *word, uint32_t n)
 	t->n += n;
 }
 
-static void look_at_certificate(struct status_summary *s, uint64_t days, const char *kind, const char *name)
+static void look_at_certificate(struct status_summary *s, const struct counter *counters, uint32_t n_counters,
+                                const char *kind, const char *name)
 {
+	const uint64_t days = counter_value(counters, n_counters, LINK_CERTIFICATE_COUNTER, UINT64_MAX);
+	if (counter_value(counters, n_counters, LINK_CERTIFICATE_DUE_COUNTER, 0) != 0)
+		s->renews_certificates = false;
 	if (days >= s->certificate_days)
 		return;
 	s->certificate_days = days;
@@ -46,7 +50,7 @@ static void summarise_managers(const struct cluster_view *managers, struct statu
 		(void)text_format(id, sizeof id, "%llu", (unsigned long long)r->info.id);
 		if (r->reply.program_version[0] != '\0')
 			count(&s->versions, r->reply.program_version, 1);
-		look_at_certificate(s, cluster_reply_counter(&r->reply, LINK_CERTIFICATE_COUNTER, UINT64_MAX), "manager", id);
+		look_at_certificate(s, r->reply.counters, r->reply.n_counters, "manager", id);
 	}
 }
 
@@ -66,8 +70,7 @@ static void summarise_node(const struct store *state, const struct node_status *
 		count(&s->versions, node->program_version, n);
 	for (uint32_t i = 0; i < node->n_sessions; i++)
 		s->n_sessions_up += n * node->sessions[i].is_up;
-	look_at_certificate(s, counter_value(node->counters, node->n_counters, LINK_CERTIFICATE_COUNTER, UINT64_MAX),
-	                    is_mux ? "mux" : "host", node->name);
+	look_at_certificate(s, node->counters, node->n_counters, is_mux ? "mux" : "host", node->name);
 }
 
 // Counts the VIPs of the state, and the suspects. Returns how many these are.
@@ -120,12 +123,24 @@ static void summarise_state(const struct status_facts *facts, struct status_summ
 		s->n_vips_in[lacks_muxes && i > VIP_STATE_UNREACHABLE ? VIP_STATE_UNREACHABLE : i] += omitted[i];
 }
 
+// Returns true if every manager that answers has an issuer, and a certificate with so many days left is not overdue.
+static bool is_renewal_on_time(const struct cluster_view *managers, uint64_t days_left)
+{
+	for (const struct replica_view *r = managers->items; r < managers->items + managers->n; r++) {
+		const uint64_t least = cluster_reply_counter(&r->reply, "issuer_renewal_days", 0);
+		if (r->has_answered && (least == 0 || days_left < least))
+			return false;
+	}
+	return true;
+}
+
 void status_summarise(const struct status_facts *facts, struct status_summary *ret_summary)
 {
-	struct status_summary s = { .certificate_days = UINT64_MAX };
+	struct status_summary s = { .certificate_days = UINT64_MAX, .renews_certificates = true };
 	summarise_managers(facts->managers, &s);
 	for (uint32_t i = 0; facts->nodes != NULL && i < facts->nodes->n; i++)
 		summarise_node(facts->state, &facts->nodes->items[i], &s);
+	s.renews_certificates &= is_renewal_on_time(facts->managers, s.certificate_days);
 	if (s.n_sessions > 0) // a leader that has never heard from a mux does not know its sessions, so assume one
 		s.n_sessions += s.n_muxes_unknown;
 	if (facts->state != NULL)

@@ -32,6 +32,7 @@ struct status_summary {
 	uint32_t n_vips_in[VIP_STATES];
 	uint64_t certificate_days; // of the certificate that ends first; UINT64_MAX: not known
 	char certificate_of[80]; // "mux mux1"
+	bool renews_certificates; // every manager that answers has an issuer, and no renewal is overdue
 	struct tally versions; // of programs
 };
 

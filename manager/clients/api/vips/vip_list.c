@@ -59,6 +59,8 @@ void vip_list_put_health(json_t *item, const struct vip_facts *facts, const stru
 	                           (int)h.n_fit, "endpoints_down", (int)h.n_down, "away", h.away, "failing",
 	                           failing != NULL ? traffic_finding_name(failing) : NULL, "withdrawn",
 	                           h.is_withdrawn ? json_true() : NULL, "verdict", vip_verdict_make_json(facts, &v));
+	if (h.n_standby > 0)
+		json_object_set_new(health, "dips_standby", json_integer(h.n_standby));
 	if (facts->live != NULL)
 		put_live_health(health, facts, vip, &v);
 	// The released values of "state" lack "unreachable".

@@ -68,14 +68,15 @@ static struct candidates list_candidates(const struct node_list *muxes, const st
 	return all;
 }
 
-static int check_target(const struct candidates *c, struct error *err)
+static int check_target(const struct store *state, const struct candidates *c, struct error *err)
 {
 	const struct vip_role *target = c->target.role;
 	if (target->is_active)
 		return 0;
 	const bool is_no_worse = target->blocker == BLOCKER_SOME_BACKENDS && c->active.role->blocker != BLOCKER_NONE;
 	if (target->blocker != BLOCKER_NONE && !is_no_worse)
-		return error_set(err, ERR_CONFLICT, "%s cannot take over: %s", c->target.name, role_view_blocker(target));
+		return error_set(err, ERR_CONFLICT, "%s cannot take over: %s", c->target.name,
+		                 role_view_blocker(state, c->target.name, target));
 	if (c->preferred.role != NULL && !target->is_preferred && c->preferred.role->blocker == target->blocker)
 		return error_set(err, ERR_CONFLICT,
 		                 "the VIP prefers %s, which would take it back; prefer %s instead, or drain %s",
@@ -103,7 +104,7 @@ static int plan_move(struct api_call *call, const struct vip_config *vip, const 
 	ret_move->vip = vip->vip;
 	(void)text_copy(ret_move->from, sizeof ret_move->from, c.active.name);
 	(void)text_copy(ret_move->to, sizeof ret_move->to, c.target.name);
-	return check_target(&c, err);
+	return check_target(&call->state, &c, err);
 }
 
 static int carry_out_move(struct api_call *call, const struct vip_move *move)

@@ -67,7 +67,7 @@ static enum urgency urgency_of(const struct report *r, const struct row *row)
 		key->kind == TRAFFIC_OF_SNAT
 			? dip_health_of_vip(r->state, &key->vip, &key->dip)
 			: dip_health_of_endpoint(r->state, &key->vip, &r->vip->endpoints[row->list_idx], &key->dip);
-	if (h.is_detached || h.gone != NULL || h.closed != NULL || h.unhealthy != NULL ||
+	if (dip_health_is_faulty(&h) ||
 	    sorted_lookup(key, failing->items, failing->n, sizeof *failing->items, traffic_key_compare) != NULL)
 		return URGENCY_TROUBLE;
 	return store_lookup_drain(r->state, &key->dip, &key->vip) != NULL ? URGENCY_DRAINED : URGENCY_NONE;
@@ -148,7 +148,7 @@ static json_t *make_endpoint_dip(const struct report *r, const struct row *row)
 	              "weight", (int)d->weight, "start_percent", (int)dip_health_start_percent(r->state, vip, e, &d->dip),
 	              "drained_since", json_from_time(drain != NULL ? drain->info.since_ms : 0), "health",
 	              dip_health_word(&health), "health_text", dip_health_format(&health, false, text)));
-	if (vip_health_is_standby(r->state, r->vip, e, &d->dip))
+	if (health.is_standby)
 		json_object_set_new(item, "standby", json_true());
 	if (drain != NULL)
 		json_object_set_new(item, "drain",
@@ -364,9 +364,9 @@ static int ask_nodes(const struct report *r, json_t *status)
 	if (r->vip->vm.is_direct)
 		put_direct_holder(r, status);
 	if (r->vip->stays_at_holder)
-		json_object_update_new(status,
-		                       json_pack("{s:o, s:s*}", "servers", role_view_servers(&call->nodes, &r->vip->vip),
-		                                 "servers_limit", role_view_explain(&call->nodes, r->state, r->vip)));
+		json_object_update_new(status, json_pack("{s:o, s:s*}", "servers",
+		                                         role_view_servers(&call->nodes, r->state, &r->vip->vip),
+		                                         "servers_limit", role_view_explain(&call->nodes, r->state, r->vip)));
 	if (r->vip->announced.by_bgp)
 		put_routing_muxes(r, status);
 	if (needs_muxes(r)) { // scripts compare the plain document

@@ -111,7 +111,8 @@ static const struct shape shapes[] = {
 	{ "VipHealth",
 	  "{text: string|null, dips: integer, dips_fit: integer, endpoints_down: integer, away?: 'withdrawn'|'diverted', "
 	  "verdict: VipCondition, failing?: string, withdrawn?: boolean, no_packets?: boolean, "
-	  "observed?: string (what the nodes say, while there is no leader)}",
+	  "dips_standby?: integer (declared standbys, which are no fault), observed?: string (what the nodes say, while "
+	  "there is no leader)}",
 	  "How many DIPs get new connections. A DIP counts once for each endpoint." },
 	{ "VipListed", "{...VipDocument, status: {health: VipHealth}}",
 	  "A document with its health. PUT ignores `status`." },
@@ -135,7 +136,8 @@ static const struct shape shapes[] = {
 	  "document?: any (as `anantactl vip show` prints it)}",
 	  "The state of a VIP." },
 	{ "VipServer",
-	  "{name: string, role: 'active'|'standby', preferred: boolean, blocker: string|null (why it cannot serve)}",
+	  "{name: string, role: 'active'|'standby', preferred: boolean, blocker: string|null (why it cannot serve), "
+	  "declared?: boolean (its only blocker is that it is a declared standby, which is no fault)}",
 	  "A connected server's role for a VIP with `serve: holder`." },
 	{ "VipAway",
 	  "{what: 'withdrawn'|'diverted', since: time|null, until: time|null, cause: string, only_at?: string (a mux)}",

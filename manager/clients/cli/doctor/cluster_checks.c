@@ -24,7 +24,7 @@ static const struct {
 	{ "paths", SUBJECT_PATHS, true, "full-size packets pass from all muxes to all hosts" },
 	{ "dip-routes", SUBJECT_ROUTES, true, "routers forward each DIP to its host" },
 	{ "addresses", SUBJECT_ADDRESSES, true, "no node reports a duplicate address" },
-	{ "vips", SUBJECT_VIPS, true, "all DIPs get new connections, except drained ones" },
+	{ "vips", SUBJECT_VIPS, true, "all DIPs get new connections, except drained ones and declared standbys" },
 	{ "others", SUBJECT_OTHERS, true, "muxes and agents report no other trouble" },
 };
 
@@ -96,12 +96,13 @@ static bool needs_no_tunnels(const struct status_facts *facts)
 
 void cluster_checks_run(const struct status_facts *facts, const struct findings *findings, struct report *r)
 {
+	const bool has_leader = facts->state != NULL && facts->live == NULL;
 	for (size_t i = 0; i < sizeof checks / sizeof *checks; i++) {
 		const uint32_t n_bad = r->n_bad;
 		add_findings(checks[i].name, checks[i].subject, findings, r);
 		if (r->n_bad > n_bad)
 			continue;
-		if (checks[i].needs_leader && facts->state == NULL)
+		if (checks[i].needs_leader && !has_leader)
 			report_add(r, checks[i].name, CHECK_WARN, NULL,
 			           "unknown without a leader; run `anantactl doctor --local` on the machine");
 		else if (checks[i].subject == SUBJECT_PATHS && needs_no_tunnels(facts))
@@ -109,7 +110,7 @@ void cluster_checks_run(const struct status_facts *facts, const struct findings 
 		else
 			report_add(r, checks[i].name, CHECK_OK, NULL, "%s", checks[i].ok);
 	}
-	if (facts->state == NULL)
+	if (!has_leader)
 		return;
 	advise_on_link_local(&facts->state->settings, r);
 	advise_on_compatibility(facts->state, r);

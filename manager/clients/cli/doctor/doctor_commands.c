@@ -55,7 +55,8 @@ static enum status examine_cluster(struct cli *cli)
 	if (gathering_init(&g, &call, GATHER_ALL) == 0) {
 		report_begin(&report);
 		cluster_checks_run(&g.facts, &g.findings, &report);
-		test_replies(g.facts.nodes, &report);
+		if (g.facts.live == NULL)
+			test_replies(g.facts.nodes, &report);
 		status = finish(cli, &report);
 		if (g.facts.state == NULL)
 			status = STATUS_UNREACHABLE;
@@ -111,7 +112,8 @@ static enum status examine(struct cli *cli, const char *operand)
 const struct command doctor_commands[] = {
 	{ "doctor", NULL, READS, TOPIC_OBSERVE,
 	  "find faults and suggest repairs; with --local, check this machine and its programs' configuration",
-	  "doctor --local", .run = examine, OPERANDS(OPTIONAL_OPERAND("FILE", VALUE_TEXT)),
+	  "doctor --local", .run = examine, .reads_copy = true, .reports_outage = true,
+	  OPERANDS(OPTIONAL_OPERAND("FILE", VALUE_TEXT)),
 	  OPTIONS(FLAG("--local", "check this machine, using FILE or the files in /etc/ananta")) },
 	{ "report", NULL, READS, TOPIC_OBSERVE,
 	  "write a tar archive for a bug report, about the cluster and this machine, without keys or passwords",

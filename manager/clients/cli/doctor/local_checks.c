@@ -95,7 +95,8 @@ static void check_certificate(struct machine *m, struct report *r)
 	if (credentials_load_for(m->tls_dir, who.role, who.name, &m->credentials, &err) != 0 || faults.n > 0)
 		return;
 	const unsigned long long days = certificate_days_left(credentials_certificate(m->credentials), now_s);
-	report_add(r, "certificate", CHECK_OK, NULL, "it expires in %llu day%s", days, days == 1 ? "" : "s");
+	report_add(r, "certificate", CHECK_OK, NULL, "it is not due for renewal, and valid for %llu more day%s", days,
+	           days == 1 ? "" : "s");
 }
 
 // A line of /sys/class/net/INTERFACE/; "" when there is none.

@@ -33,8 +33,15 @@ static json_t *name_held_vips(const json_t *server)
 void server_print_list(const json_t *servers)
 {
 	json_t *rows = json_deep_copy(servers);
+	bool is_cut_off = false;
 	for (size_t i = 0; i < json_array_size(rows); i++)
-		json_object_set_new(json_array_get(rows, i), "holds", name_held_vips(json_array_get(rows, i)));
+		is_cut_off |= json_get_flag(json_array_get(rows, i), "cut_off");
+	for (size_t i = 0; i < json_array_size(rows); i++) {
+		json_t *row = json_array_get(rows, i);
+		json_object_set_new(row, "holds", name_held_vips(row));
+		if (is_cut_off)
+			json_object_set_new(row, "state", json_string(json_get_flag(row, "cut_off") ? "cut-off" : "unknown"));
+	}
 	table_print_rows("NAME ADDRESS ROLES STATE ?SILENT MANAGER DRAINED HOLDS", rows);
 }
 

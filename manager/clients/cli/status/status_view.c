@@ -193,7 +193,7 @@ static void print_roles(const json_t *item, FILE *out)
 	for (size_t i = 0; i < json_array_size(servers); i++) {
 		const json_t *server = json_array_get(servers, i);
 		fprintf(out, "%s %s %s", i == 0 ? ":" : ",", json_get_text(server, "name"), json_get_text(server, "role"));
-		if (json_given(server, "blocker") != NULL)
+		if (json_given(server, "blocker") != NULL && !json_get_flag(server, "declared"))
 			fputs(" (not ready)", out);
 	}
 	fputc('\n', out);
@@ -274,7 +274,9 @@ void status_view_print(const json_t *status, bool has_colours, FILE *out)
 		print_vips(vips, out);
 		print_first("foreign dips", json_object_get(status, "foreign_dips"), print_foreign_dip, out);
 	}
-	if (json_is_object(certificate))
+	if (json_get_flag(certificate, "renews"))
+		fputs("certificates  renewed automatically\n", out);
+	else if (json_is_object(certificate))
 		fprintf(out, "certificates  the first expires in %u day%s, that of %s\n", count_of(certificate, "days"),
 		        count_of(certificate, "days") == 1 ? "" : "s", json_get_text(certificate, "of"));
 	if (json_object_size(json_object_get(status, "programs")) > 0)
@@ -282,6 +284,4 @@ void status_view_print(const json_t *status, bool has_colours, FILE *out)
 	const json_t *rollback = json_object_get(status, "rollback");
 	if (json_get_flag(rollback, "possible"))
 		fprintf(out, "rollback      possible, as far back as %s\n", json_get_text(rollback, "oldest_release"));
-	else if (json_is_object(rollback))
-		fprintf(out, "rollback      not possible: no earlier release knows schema %u\n", count_of(rollback, "schema"));
 }

@@ -134,22 +134,30 @@ static enum status report_failed_wait(struct error *err)
 	return cli_report(err);
 }
 
+// Warns of each faulty DIP, and of the standbys of an endpoint that no DIP serves.
 static void warn_of_servers(const struct store *state, const struct vip_config *vip, json_t *warnings)
 {
 	char addr[IP_ADDR_TEXT_BYTES];
 	char text[DIP_HEALTH_TEXT_BYTES];
-	bool needs_advice = false;
+	const char *repair = NULL;
 	for (const struct endpoint *e = vip->endpoints; e < vip->endpoints + vip->n_endpoints; e++) {
+		const struct endpoint_verdict v = vip_health_of_endpoint(state, vip, e);
 		for (uint32_t i = 0; i < e->n_dips; i++) {
 			const struct dip_health h = dip_health_of_endpoint(state, &vip->vip, e, &e->dips[i].dip);
+			if (h.is_standby && !endpoint_is_down(&v))
+				continue;
 			if (h.unhealthy != NULL || h.gone != NULL || h.closed != NULL)
 				json_array_append_new(warnings, json_sprintf("%s: %s", ip_addr_format(&e->dips[i].dip, addr),
 				                                             dip_health_format(&h, false, text)));
-			needs_advice |= h.unhealthy != NULL && dip_info_is_machine(store_lookup_dip(state, &e->dips[i].dip));
+			if (h.is_standby && repair == NULL)
+				repair = DIP_HEALTH_STANDBY_REPAIR;
+			else if (!h.is_standby && h.unhealthy != NULL &&
+			         dip_info_is_machine(store_lookup_dip(state, &e->dips[i].dip)))
+				repair = DIP_HEALTH_SERVER_REPAIR;
 		}
 	}
-	if (needs_advice)
-		json_array_append_new(warnings, json_string(DIP_HEALTH_SERVER_REPAIR));
+	if (repair != NULL)
+		json_array_append_new(warnings, json_string(repair));
 }
 
 static void report(const struct cli *cli, const struct vip_config *vip, json_t *document)

@@ -13,10 +13,10 @@ const NAMES = new Intl.Collator("en", { numeric: true });
  * A probe's last verdict counts only while the VM is attached and its host answers.
  * @param {Address} address @returns {Condition}
  */
-export function conditionOf({ state, health, drains, vips }) {
+export function conditionOf({ state, health, standby, drains, vips }) {
   if (state === "stopped") return { tone: vips.length ? "warn" : "idle", name: state };
   if (health === "unknown") return { tone: "warn", name: health };
-  if (health && health !== "healthy") return { tone: "fail", name: health };
+  if (health && health !== "healthy" && !standby) return { tone: "fail", name: health };
   if (state === "pending" || state === "host-unreachable") return { tone: "warn", name: state };
   if (state !== "attached" && state !== "draining") return { tone: "fail", name: state };
   if (drains.length) {
@@ -24,6 +24,7 @@ export function conditionOf({ state, health, drains, vips }) {
       vips.every((vip) => drains.some((drain) => drain.vip === vip));
     return { tone: "idle", name: isEverywhere ? "drained" : "partly drained" };
   }
+  if (standby) return { tone: "idle", name: "standby" };
   if (health) return { tone: "ok", name: health };
   return { tone: "idle", name: vips.length ? "not probed" : "unused" };
 }

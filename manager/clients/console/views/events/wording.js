@@ -214,5 +214,7 @@ export function wordingOf({ what, cause }) {
   // An endpoint can pass from one kind of outage to another.
   const isStillDown = /^(all|fail-static)-.*-over$/.test(what) && cause.includes("new connections");
   const row = isStillDown ? { kind: "vip", tone: /** @type {Tone} */ ("warn"), title: "The outage has another cause" } : ROWS.get(what);
-  return { ...(row ?? troubleRow(what)), text: capital(text) };
+  const standby = what === "dip-unhealthy" && cause.endsWith("; it is a declared standby") &&
+    { tone: /** @type {Tone} */ ("info"), title: "Backend is a standby" };
+  return { ...(row ?? troubleRow(what)), ...standby, text: capital(text) };
 }

@@ -58,12 +58,12 @@ export function dipsOfHost(host) {
 }
 
 /** @param {Shapes["AddressDetails"]} address */
-function vipCard({ dip, vips, unhealthy, drains }) {
+function vipCard({ dip, vips, unhealthy, standby, drains }) {
   const all = vips.length > PAGE_ROWS && h("a", { href: href(["vips"], { dip }) }, `All ${count(vips.length)}`);
   return card("VIPs", all, !vips.length ? empty("vip", "No VIP uses this DIP") : table("VIPs", vips.slice(0, PAGE_ROWS), (vip) => vip, [
     ["VIP", (vip) => namedLink("vip", vip)],
     ["Drained", (vip) => (drains.some((drain) => (drain.vip ?? vip) === vip) ? "Yes" : "No")],
-    ["Failing probes", (vip) => unhealthy.filter((failure) => failure.vip === vip).map(({ cause }) => cause).join("; ") || "None"],
+    [standby ? "Answers as a standby" : "Failing probes", (vip) => unhealthy.filter((failure) => failure.vip === vip).map(({ cause }) => cause).join("; ") || "None"],
   ]));
 }
 

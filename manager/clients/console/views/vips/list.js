@@ -21,6 +21,10 @@ export function vipState({ health, n_snat_dips: snatDips, snat }) {
   return name && state(TONES[name], label((name === "away" && health?.away) || name));
 }
 
+/** @param {Shapes["VipHealth"]} health */
+const servingText = ({ dips, dips_fit: fit, dips_standby: standby }) =>
+  `${count(fit)} of ${count(dips)}${standby ? `, ${count(standby)} on standby` : ""}`;
+
 /** @param {string} title */
 export const newVipButtons = (title) =>
   may("apply") && [
@@ -36,7 +40,7 @@ export function vipTable(items) {
     ["State", vipState],
     showsTenants() && ["Tenant", (row) => row.tenant, "minor"],
     ["Ports", (row) => row.ports.replace(/^vm/, "All (floating IP)").replaceAll(",", ", ") || UNKNOWN, "minor"],
-    ["DIPs serving", ({ health }) => (health.dips ? `${count(health.dips_fit)} of ${count(health.dips)}` : UNKNOWN), "number minor"],
+    ["DIPs serving", ({ health }) => (health.dips ? servingText(health) : UNKNOWN), "number minor"],
     vips.some((row) => row.n_snat_dips) && ["SNAT DIPs", (row) => count(row.n_snat_dips || null), "number minor"],
   ]);
 }

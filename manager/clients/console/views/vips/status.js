@@ -101,7 +101,8 @@ const millis = (us) => (typeof us === "number" ? `${us < 1e6 ? scaled(us / 1000)
 /** @param {Status} status */
 const figures = ({ vip, health, totals, traffic, segment }) =>
   tiles([
-    health && ["DIPs serving", `${count(health.dips_fit)} of ${count(health.dips)}`, "over all endpoints"],
+    health && ["DIPs serving", `${count(health.dips_fit)} of ${count(health.dips)}`,
+      health.dips_standby ? `${count(health.dips_standby)} on standby` : "over all endpoints"],
     ["Open connections", count(totals?.inbound.open), `${count(totals?.inbound.begun)} opened in total`],
     ["Failed connections", perSecond(latest(`${vip} failed`)), `${count(totals?.failed)} in total`],
     ["Median handshake", millis(totals?.inbound.handshake_p50_us), `99th percentile: ${millis(totals?.inbound.handshake_p99_us)}`],

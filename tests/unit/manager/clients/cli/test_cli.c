@@ -86,7 +86,7 @@ START_TEST(doctor_examines_the_cluster_and_a_managers_machine)
 	          "detached. Repair: take the DIP out of the VIP, or bring it back");
 	CHECK_RUN("ctl doctor -o json", 5, "\"check\": \"vips\",\n    \"result\": \"fail\"");
 	(void)text_format(line, sizeof line, "ANANTA_MANAGERS= ctl doctor --local %s", cluster.managers[0].config);
-	CHECK_RUN(line, 0, "ok    certificate    it expires in 1 day\n",
+	CHECK_RUN(line, 0, "ok    certificate    it is not due for renewal, and valid for 1 more day\n",
 	          "ok    managers       127.0.0.1:", "ok    clock          it agrees with that of a manager\n",
 	          "ok    disk           ");
 	cluster_kill(&cluster, 0, SIGKILL);

@@ -1,6 +1,7 @@
 // What `anantactl status` finds wrong, from tables of facts.
 #include "common/base/reason.h"
 #include "common/model/released_texts.h"
+#include "common/model/schema.h"
 #include "tests/support/suite.h"
 
 #include <string.h>
@@ -973,6 +974,102 @@ START_TEST(a_dead_server_is_one_finding_with_one_repair)
 }
 END_TEST
 
+START_TEST(a_server_that_is_cut_off_blames_no_other)
+{
+	enum { CONNECTED, NO_CARRIER, NO_ANSWER, HEARS_ANOTHER, CASES };
+	struct trouble no_link = { .what = "uplink-down", .object = "eth0", .cause = "the NIC has no link" };
+	for (int i = 0; i < CASES; i++) {
+		begin_site();
+		must_apply(&site, "gone server3 cause=silent");
+		site_nodes[2] = mux_in("server3", "down");
+		site_nodes[5] = host_in("server3", "unreachable");
+		if (i != HEARS_ANOTHER) {
+			must_apply(&site, "gone server2 cause=silent");
+			site_nodes[1] = mux_in("server2", "down");
+			site_nodes[4] = host_in("server2", "unreachable");
+		}
+		site_nodes[0].troubles = site_nodes[3].troubles = &no_link;
+		site_nodes[0].n_troubles = site_nodes[3].n_troubles = i == NO_CARRIER;
+		site_nodes[0].announce.is_cut_off = i == NO_ANSWER || i == HEARS_ANOTHER;
+		play_managers(3, 1, 1);
+		const bool is_cut_off = i == NO_CARRIER || i == NO_ANSWER;
+		const uint32_t n_repairs = end_site();
+		ck_assert_msg((count_on_page("server replace") == 0) == is_cut_off, "%s", page);
+		CHECK_PAGE("1 thing is wrong\nFAIL  mux server1: ", is_cut_off);
+		ck_assert(!is_cut_off || n_repairs == 1);
+	}
+}
+END_TEST
+
+START_TEST(a_declared_standby_is_ready_and_any_other_blocked_server_is_not)
+{
+	static const struct {
+		const char *command;
+		enum role_blocker blocker;
+		bool is_active;
+		bool is_ready;
+	} rows[] = {
+		{ "unhealthy 10.1.3.11 203.0.113.10 tcp 80 cause=http+80:+status+503", BLOCKER_NO_BACKEND, false, true },
+		{ "unhealthy 10.1.3.11 203.0.113.10 tcp 80 cause=http+80:+status+503", BLOCKER_NO_BACKEND, true, false },
+		{ "unhealthy 10.1.3.11 203.0.113.10 tcp 80 cause=http+80:+status+503", BLOCKER_OUT_OF_SERVICE, false, false },
+		{ "unhealthy 10.1.3.11 203.0.113.10 tcp 80 cause=http+80:+status+500", BLOCKER_NO_BACKEND, false, false },
+		{ "drain 10.1.3.11", BLOCKER_NO_BACKEND, false, false },
+	};
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		// The second VIP is healthy, and tied to the first by a sync group.
+		struct vip_role roles[] = {
+			{ .vip = addr_of("203.0.113.10"), .is_active = rows[i].is_active, .blocker = (uint8_t)rows[i].blocker },
+			{ .vip = addr_of("203.0.113.11"), .is_active = rows[i].is_active, .blocker = BLOCKER_SOME_BACKENDS },
+		};
+		if (rows[i].blocker == BLOCKER_OUT_OF_SERVICE)
+			roles[1].blocker = BLOCKER_OUT_OF_SERVICE;
+		begin_site();
+		must_apply(&site, "vip 203.0.113.10 shop web tcp 80 probe=80 10.1.1.11:80 10.1.3.11:80");
+		must_apply(&site, rows[i].command);
+		struct vip_config *vip = (struct vip_config *)store_vip(&site.store, 0);
+		vip->stays_at_holder = vip->closes_on_failover = true;
+		site_nodes[2].announce = (struct announce_status){ .n_roles = 2, .roles = roles };
+		(void)end_site();
+		CHECK_PAGE("(not ready)", rows[i].is_ready ? 0u : 2u);
+	}
+}
+END_TEST
+
+START_TEST(an_expiry_is_shown_unless_the_certificates_are_renewed_in_time)
+{
+	static const struct {
+		uint64_t days, is_due, renewal_days[2];
+		bool renews;
+	} rows[] = {
+		{ 7, 0, { 4, 4 }, true },  { 4, 0, { 4, 4 }, true },  { 3, 0, { 4, 4 }, false },
+		{ 1, 1, { 1, 1 }, false }, { 7, 0, { 4, 0 }, false }, { 365, 0, { 0, 0 }, false },
+	};
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		begin_site();
+		play_managers(2, 2, 1);
+		count_manager(1, "certificate_days", rows[i].days);
+		count_manager(1, "certificate_due", rows[i].is_due);
+		count_manager(0, "issuer_renewal_days", rows[i].renewal_days[0]);
+		count_manager(1, "issuer_renewal_days", rows[i].renewal_days[1]);
+		(void)end_site();
+		CHECK_PAGE("certificates  renewed automatically", rows[i].renews);
+		CHECK_PAGE("the first expires in", !rows[i].renews);
+	}
+}
+END_TEST
+
+START_TEST(only_a_possible_rollback_is_shown)
+{
+	for (uint32_t schema = SCHEMA_KNOWN - 1; schema <= SCHEMA_KNOWN; schema++) {
+		begin_site();
+		managers.items[0].reply.cluster_id = 7;
+		count_manager(0, "schema", schema);
+		(void)end_site();
+		CHECK_PAGE("rollback", schema < SCHEMA_KNOWN);
+	}
+}
+END_TEST
+
 START_TEST(a_closed_port_never_suggests_replacing_a_server_that_runs)
 {
 	begin_site();
@@ -1070,6 +1167,8 @@ END_TEST
 
 SUITE_MAIN(
 	"findings", a_dead_server_is_one_finding_with_one_repair, a_closed_port_never_suggests_replacing_a_server_that_runs,
+	a_server_that_is_cut_off_blames_no_other, a_declared_standby_is_ready_and_any_other_blocked_server_is_not,
+	an_expiry_is_shown_unless_the_certificates_are_renewed_in_time, only_a_possible_rollback_is_shown,
 	a_site_that_is_one_fault_away_from_loss_is_not_called_well,
 	a_split_names_the_other_side_and_the_command_that_decides,
 	two_leaders_of_one_cluster_are_a_split_if_neither_lists_the_other,
