@@ -58,7 +58,6 @@ ananta_pure_library(mux_core SOURCES
   core/segment/contact.c
   core/segment/election.c
   core/segment/hello.c
-  core/segment/keepers.c
   core/segment/ranking.c
   core/segment/roles.c
   core/segment/segment.c

@@ -1,5 +1,7 @@
 #include "mux/core/segment/claims.h"
 
+#include "common/packet/ethernet.h"
+
 static const struct mono_time never = { UINT64_MAX };
 
 // The pauses after the announcements of a series. Some neighbors ignore a change within 1 s of the last one.
@@ -10,12 +12,13 @@ enum { LAST_PAUSE = sizeof pauses_us / sizeof *pauses_us - 1 };
 static const uint32_t probe_pauses_us[] = { 1000000, 1000000, 3000000, 5000000, 10000000, 8000000 };
 enum { PROBATION_PROBES = sizeof probe_pauses_us / sizeof *probe_pauses_us + 1 };
 
-void claims_init(struct claims *c, struct mono_time now)
+void claims_init(struct claims *c, struct election *e, struct mono_time now)
 {
+	c->election = e;
 	token_bucket_init(&c->pace, CLAIM_FRAMES_PER_S, CLAIM_BURST, now);
 }
 
-bool claims_set(struct claims *c, uint32_t slot, const struct ip_addr *vip, bool is_new, uint64_t generation)
+bool claims_set(struct claims *c, uint32_t slot, const struct ip_addr *vip, bool is_new)
 {
 	struct claim *claim = &c->items[slot];
 	if (vip == NULL ? claim->generation == 0 : ip_addr_equal(&claim->vip, vip))
@@ -23,11 +26,12 @@ bool claims_set(struct claims *c, uint32_t slot, const struct ip_addr *vip, bool
 	c->n -= claim->generation != 0;
 	c->digest -= claim->hash;
 	c->has_new_ranks = true;
-	c->has_new_priorities |= claim->weight != 0;
+	c->has_new_priorities |= claim->service.weight != 0 || claim->service.is_barred;
 	*claim = (struct claim){ 0 };
 	if (vip == NULL)
 		return true;
-	*claim = (struct claim){ .vip = *vip, .hash = election_hash(vip), .generation = generation, .is_new = is_new };
+	*claim = (struct claim){ .vip = *vip, .hash = election_hash(vip), .is_new = is_new };
+	claim->generation = c->election->generation + 1;
 	claim->probing_ends = claim->probation_ends = never;
 	claim->tenure = TENURE_FRESH;
 	c->n++;
@@ -37,42 +41,31 @@ bool claims_set(struct claims *c, uint32_t slot, const struct ip_addr *vip, bool
 	return true;
 }
 
-static void set_priority(struct claims *c, struct claim *claim, const struct vip_service *service)
-{
-	const int16_t weight = (int16_t)(service->is_barred ? PRIORITY_BARRED : service->weight);
-	c->has_new_priorities |= claim->placement != service->placement || claim->weight != weight;
-	claim->placement = service->placement;
-	claim->weight = weight;
-	if (claim->absent_servers != service->absent_servers)
-		c->has_new_priorities = c->has_new_ranks = true;
-	claim->absent_servers = service->absent_servers;
-}
-
 void claims_set_service(struct claims *c, uint32_t slot, struct vip_service service)
 {
 	struct claim *claim = &c->items[slot];
-	const bool has_same_mode = claim->stays_at_holder == service.stays_at_holder;
-	claim->awaits_agent = service.awaits_agent;
-	if (claim->generation != 0)
-		set_priority(c, claim, &service);
-	if (claim->generation == 0 || (has_same_mode && claim->shortfall == service.shortfall))
+	const struct vip_service *old = &claim->service;
+	if (claim->generation == 0)
 		return;
-	const bool has_failed = service.stays_at_holder && service.shortfall > claim->shortfall && !service.awaits_agent;
+	const bool has_same_mode = old->stays_at_holder == service.stays_at_holder;
+	const bool has_failed = service.stays_at_holder && service.shortfall > old->shortfall && !service.awaits_agent;
 	if (!has_same_mode || has_failed) {
 		claim->tenure = has_same_mode ? TENURE_FAILED : TENURE_FRESH;
 		claim->steady_s = 0;
 	}
-	claim->shortfall = service.shortfall;
-	claim->stays_at_holder = service.stays_at_holder;
+	const bool has_moved = old->absent_servers != service.absent_servers;
+	c->has_new_ranks |= has_moved || !has_same_mode || old->shortfall != service.shortfall;
+	c->has_new_priorities |= has_moved || old->placement != service.placement || old->weight != service.weight ||
+	                         old->is_barred != service.is_barred;
 	c->has_tenures |= service.stays_at_holder;
-	c->has_new_ranks = true;
+	claim->service = service;
 }
 
 // A yielded VIP keeps the time at which it is to be handed back.
 static void begin_series(struct claim *claim)
 {
 	claim->n_announced = 0;
-	if (!claim->is_yielded)
+	if (!claim_is_yielded(claim))
 		claim->announce_at = mono_from_us(0);
 }
 
@@ -91,13 +84,13 @@ void claims_set_links(struct claims *c, uint32_t slot, uint32_t links, uint32_t 
 
 enum hold claim_find_hold(const struct claim *claim, const struct election *e)
 {
-	if (claim_is_barred(claim))
+	if (claim->service.is_barred)
 		return HOLD_NONE;
 	if (claim->role != CLAIM_NO_ROLE)
 		return claim->role >= CLAIM_MUTED ? HOLD_FULL : HOLD_NONE;
 	if (claim->is_local && e->level != HELLO_OUT)
 		return HOLD_FULL;
-	return claim->has_keeper ? HOLD_NONE : election_hold(e, claim_for_election(claim));
+	return claim->state == CLAIM_KEPT ? HOLD_NONE : election_hold(e, claim_for_election(claim));
 }
 
 void claim_set_role(struct claim *claim, struct election *e, enum claim_role role)
@@ -119,20 +112,9 @@ void claim_set_local(struct claim *claim, struct election *e, bool is_local)
 	e->recount_from = 0;
 }
 
-// A keeper passes for a foreign machine until its mux has sent a hello.
-void claim_set_keeper(struct claim *claim, struct election *e, const struct mac *keeper)
+void claims_follow(struct claims *c, struct mono_time now)
 {
-	if (keeper != NULL && claim->has_foreign && memcmp(&claim->foreign, keeper, sizeof *keeper) == 0)
-		claim->has_foreign = claim->is_conflict = claim->is_yielded = false;
-	if (claim->has_keeper == (keeper != NULL))
-		return;
-	claim->has_keeper = keeper != NULL;
-	claim->owes_assertion = false;
-	e->recount_from = 0;
-}
-
-void claims_follow(struct claims *c, struct election *e, struct mono_time now)
-{
+	struct election *e = c->election;
 	if (e->recount_from == UINT64_MAX)
 		return;
 	for (struct claim *claim = c->items; claim < c->items + c->n_high; claim++) {
@@ -140,16 +122,14 @@ void claims_follow(struct claims *c, struct election *e, struct mono_time now)
 			continue;
 		const enum hold hold = claim_find_hold(claim, e);
 		if (hold != claim->hold) {
-			claim->is_urgent = hold == HOLD_FULL;
+			claim->debt = hold == HOLD_FULL ? OWES_TAKEOVER : OWES_NOTHING;
 			claim->steady_s = 0;
-			claim->owes_assertion = false;
 		}
 		if (hold != claim->hold || e->are_caches_dirty)
 			begin_series(claim);
-		if (hold == HOLD_FULL && claim->is_standby && claim->is_new) // neighbors may know the last holder already
+		const bool has_other_holder = hold == HOLD_NONE && e->level != HELLO_OUT && claim->role != CLAIM_UNDECIDED;
+		if (has_other_holder && claim->is_new) // neighbors may learn that holder, so a takeover must not wait
 			claim->probing_ends = mono_earlier(claim->probing_ends, now);
-		if (claim->role != CLAIM_UNDECIDED)
-			claim->is_standby = hold == HOLD_NONE && e->level != HELLO_OUT;
 		claim->hold = (uint8_t)hold;
 	}
 	c->due = now;
@@ -169,52 +149,25 @@ uint32_t claims_count_unserved(const struct claims *c)
 {
 	uint32_t n = 0;
 	for (uint32_t slot = 0; slot < c->n_high; slot++)
-		n += c->items[slot].shortfall != SHORTFALL_NONE;
+		n += c->items[slot].service.shortfall != SHORTFALL_NONE;
 	return n;
 }
 
-// ---- foreign machines ----
+// ---- the state ----
 
-// A single answer may come from an as_is server whose agent has learned of the VIP a moment after us.
-static uint32_t reprobe_us(const struct claim *claim)
-{
-	return claim->is_conflict ? CLAIM_REPROBE_US : CLAIM_SHORT_PROBING_US;
-}
+enum claim_event { FOREIGN_HEARD, FOREIGN_HEARD_AGAIN, KEEPER_HEARD, MUX_ASSERTED, NOBODY_ANSWERED };
 
 static bool is_on_probation(const struct claim *claim, struct mono_time now)
 {
 	return mono_is_before(now, claim->probation_ends);
 }
 
-// Was the machine heard before one of our probes, too?
-static bool is_heard_again(const struct claim *claim, const struct mac *mac, struct mono_time now)
-{
-	if (claim->has_foreign)
-		return claim->n_unanswered > 0;
-	return is_on_probation(claim, now) && memcmp(&claim->foreign, mac, sizeof *mac) == 0;
-}
-
-void claims_on_foreign(struct claims *c, uint32_t slot, const struct mac *mac, struct mono_time now)
-{
-	struct claim *claim = &c->items[slot];
-	const bool was_conflict = claim->is_conflict;
-	claim->is_conflict |= is_heard_again(claim, mac, now);
-	claim->has_foreign = true;
-	claim->foreign = *mac;
-	claim->n_unanswered = 0;
-	claim->is_yielded |= is_on_probation(claim, now);
-	if (claim->is_yielded && !was_conflict) // before the VIP is handed back, another mux has time to assert it
-		claim->announce_at = mono_add_us(now, 2 * CLAIM_SHORT_PROBING_US);
-	claim->probe_at = mono_earlier(claim->probe_at, mono_add_us(now, reprobe_us(claim)));
-	c->due = mono_earlier(c->due, mono_earlier(claim->probe_at, mono_add_us(now, CLAIM_SHORT_PROBING_US)));
-}
-
-// The owner may only be dozing, so a yielded VIP goes on probation again.
-static void resume(struct claim *claim, struct mono_time now)
+// Puts a yielded VIP on probation again, since its owner may only be dozing.
+static void restart_probation(struct claim *claim, struct mono_time now)
 {
 	claim->probation_ends = never;
 	claim->is_announced = false;
-	if (claim->is_conflict) { // the unanswered probes were a whole trial
+	if (claim->state == CLAIM_YIELDED) { // the unanswered probes were a whole trial
 		claim->is_new = true;
 		claim->n_probes = CLAIM_PROBE_NUM;
 		claim->probing_ends = mono_earlier(claim->probing_ends, now);
@@ -225,38 +178,104 @@ static void resume(struct claim *claim, struct mono_time now)
 		claim->probing_ends = never;
 }
 
-static void end_conflict(struct claim *claim, struct mono_time now)
+// Changes the claim's state as the event demands, and starts what the new state begins with.
+static void advance(struct claims *c, struct claim *claim, enum claim_event event, struct mono_time now)
 {
-	if (claim->is_yielded)
-		resume(claim, now);
-	claim->has_foreign = claim->is_conflict = claim->is_yielded = false;
+	const enum claim_state before = claim->state;
+	const bool is_conflict = claim_has_conflict(claim) || event == FOREIGN_HEARD_AGAIN;
+	const bool was_yielded = claim_is_yielded(claim);
+	switch (event) {
+	case FOREIGN_HEARD:
+	case FOREIGN_HEARD_AGAIN:
+		if (was_yielded || is_on_probation(claim, now))
+			claim->state = is_conflict ? CLAIM_YIELDED : CLAIM_YIELDING;
+		else
+			claim->state = is_conflict ? CLAIM_CONFLICT : CLAIM_SUSPECTED;
+		if (claim_is_yielded(claim) && before != CLAIM_YIELDED) // another mux has time to assert the VIP
+			claim->announce_at = mono_add_us(now, 2 * CLAIM_SHORT_PROBING_US);
+		return;
+	case MUX_ASSERTED:
+		if (!was_yielded)
+			return;
+		claim->state = is_conflict ? CLAIM_CONFLICT : CLAIM_SUSPECTED;
+		claim->probing_ends = mono_earlier(claim->probing_ends, now);
+		claim->probation_ends = c->due = now;
+		break;
+	case KEEPER_HEARD:
+		if (before == CLAIM_KEPT)
+			return;
+		claim->state = CLAIM_KEPT;
+		claim->probing_ends = mono_earlier(claim->probing_ends, now);
+		break;
+	case NOBODY_ANSWERED:
+		if (was_yielded)
+			restart_probation(claim, now);
+		claim->state = CLAIM_ALONE;
+		break;
+	}
 	begin_series(claim);
+	if (before == CLAIM_KEPT || claim->state == CLAIM_KEPT) {
+		claim->debt = OWES_NOTHING;
+		c->election->recount_from = 0;
+	}
 }
 
-// ---- other muxes ----
+static uint32_t reprobe_us(const struct claim *claim)
+{
+	return claim_has_conflict(claim) ? CLAIM_REPROBE_US : CLAIM_SHORT_PROBING_US;
+}
+
+// Returns true if the machine was also heard before one of our probes.
+static bool is_heard_again(const struct claim *claim, const struct mac *mac, struct mono_time now)
+{
+	if (claim->state != CLAIM_ALONE)
+		return claim->n_unanswered > 0;
+	return is_on_probation(claim, now) && mac_equal(&claim->other, mac);
+}
+
+void claims_on_foreign(struct claims *c, uint32_t slot, const struct mac *mac, struct mono_time now)
+{
+	struct claim *claim = &c->items[slot];
+	if (claim->state == CLAIM_KEPT) // the keeper's mux deals with it
+		return;
+	advance(c, claim, is_heard_again(claim, mac, now) ? FOREIGN_HEARD_AGAIN : FOREIGN_HEARD, now);
+	claim->other = *mac;
+	claim->n_unanswered = 0;
+	claim->probe_at = mono_earlier(claim->probe_at, mono_add_us(now, reprobe_us(claim)));
+	c->due = mono_earlier(c->due, mono_earlier(claim->probe_at, mono_add_us(now, CLAIM_SHORT_PROBING_US)));
+}
+
+void claims_on_keeper(struct claims *c, uint32_t slot, const struct mac *mac, bool is_announcement,
+                      struct mono_time now)
+{
+	struct claim *claim = &c->items[slot];
+	if (!is_announcement && claim->state != CLAIM_KEPT && !is_on_probation(claim, now))
+		return;
+	if (claim_is_yielded(claim) && !mac_equal(&claim->other, mac)) // a keeper passes for foreign until its first hello
+		return;
+	advance(c, claim, KEEPER_HEARD, now);
+	claim->other = *mac;
+	claim->n_unanswered = 0;
+	claim->probe_at = mono_add_us(now, CLAIM_POLL_US);
+}
 
 static bool needs_assertion(const struct claim *claim, enum claim_frame frame, bool is_rival, struct mono_time now)
 {
 	if (frame == CLAIM_ANNOUNCEMENT)
-		return (is_rival || claim->stays_at_holder) && claim->hold == HOLD_FULL;
+		return (is_rival || claim->service.stays_at_holder) && claim->hold == HOLD_FULL;
 	return frame == CLAIM_YIELDED_PROBE && claim->is_announced && !is_on_probation(claim, now);
 }
 
 void claims_on_mux(struct claims *c, uint32_t slot, enum claim_frame frame, bool is_rival, struct mono_time now)
 {
 	struct claim *claim = &c->items[slot];
-	if (frame == CLAIM_ASSERTION && claim->is_yielded) {
-		claim->is_yielded = false;
-		claim->probing_ends = mono_earlier(claim->probing_ends, now);
-		claim->probation_ends = now;
-		begin_series(claim);
-		c->due = now;
-	}
-	if (frame == CLAIM_PROBE || claim->is_yielded)
+	if (frame == CLAIM_ASSERTION)
+		advance(c, claim, MUX_ASSERTED, now);
+	if (frame == CLAIM_PROBE || claim_is_yielded(claim))
 		return;
 	claim->is_announced |= frame != CLAIM_YIELDED_PROBE;
-	if (!claim_is_probing(claim, now) && needs_assertion(claim, frame, is_rival, now)) {
-		claim->owes_assertion = true;
+	if (claim->debt == OWES_NOTHING && !claim_is_probing(claim, now) && needs_assertion(claim, frame, is_rival, now)) {
+		claim->debt = OWES_ASSERTION;
 		c->due = mono_earlier(c->due, mono_add_us(now, CLAIM_PAUSE_US));
 	}
 }
@@ -265,13 +284,11 @@ void claims_on_mux(struct claims *c, uint32_t slot, enum claim_frame frame, bool
 
 static struct mono_time announcement_due(const struct claim *claim)
 {
-	if (claim->is_yielded)
-		return claim->is_conflict && claim->has_spoken ? claim->announce_at : never;
-	if (claim->role == CLAIM_MUTED)
+	if (claim_is_yielded(claim))
+		return claim->state == CLAIM_YIELDED && claim->has_spoken ? claim->announce_at : never;
+	if (claim->role == CLAIM_MUTED || (claim->state == CLAIM_KEPT && !claim->is_local))
 		return never;
-	if (claim->has_keeper && !claim->is_local)
-		return never;
-	if (claim->owes_assertion)
+	if (claim->debt == OWES_ASSERTION)
 		return mono_from_us(0);
 	if (claim->is_local && claim->n_announced == LAST_PAUSE) // the kernel would log each one as a conflict
 		return never;
@@ -286,27 +303,25 @@ static bool has_probes_left(const struct claim *claim)
 // Every mux probes during the probation, because an owner answers only the mux that asks.
 static struct mono_time probe_due(const struct claim *claim)
 {
-	if (claim_is_barred(claim) && !claim->has_foreign) // only unanswered probes end a conflict
-		return never;
-	return has_probes_left(claim) || claim->has_foreign || claim->hold == HOLD_FULL ? claim->probe_at : never;
+	if (claim->state != CLAIM_ALONE)
+		return claim->probe_at;
+	const bool probes = !claim->service.is_barred && (has_probes_left(claim) || claim->hold == HOLD_FULL);
+	return probes ? claim->probe_at : never;
 }
 
 static struct claim_action announce(struct claim *claim, struct mono_time now)
 {
-	if (claim->is_yielded) {
-		claim->has_spoken = false;
-		return (struct claim_action){ claim->vip, claim->links, .frame = CLAIM_ANNOUNCEMENT, .owner = &claim->foreign };
-	}
-	claim->has_spoken = true;
-	if (claim->owes_assertion) {
-		claim->owes_assertion = false;
+	const enum claim_debt debt = claim->debt;
+	claim->has_spoken = !claim_is_yielded(claim);
+	if (claim_is_yielded(claim))
+		return (struct claim_action){ claim->vip, claim->links, CLAIM_ANNOUNCEMENT, &claim->other };
+	claim->debt = OWES_NOTHING;
+	if (debt == OWES_ASSERTION)
 		return (struct claim_action){ claim->vip, claim->links, .frame = CLAIM_ASSERTION };
-	}
 	claim->is_announced = true;
 	claim->announce_at = mono_add_us(now, pauses_us[claim->n_announced]);
 	if (claim->n_announced < LAST_PAUSE)
 		claim->n_announced++;
-	claim->is_urgent = false;
 	return (struct claim_action){ claim->vip, claim->links, .frame = CLAIM_ANNOUNCEMENT };
 }
 
@@ -323,20 +338,20 @@ static uint32_t count_probe(struct claim *claim, struct mono_time now)
 	return CLAIM_REFRESH_US;
 }
 
-static struct claim_action probe(struct claim *claim, struct mono_time now)
+static struct claim_action probe(struct claims *c, struct claim *claim, struct mono_time now)
 {
 	uint32_t pause_us = CLAIM_REFRESH_US;
-	if (claim->has_foreign && ++claim->n_unanswered > CLAIM_UNANSWERED_MAX)
-		end_conflict(claim, now);
+	if (claim->state != CLAIM_ALONE && ++claim->n_unanswered > CLAIM_UNANSWERED_MAX)
+		advance(c, claim, NOBODY_ANSWERED, now);
 	if (!claim->is_new)
 		claim->probing_ends = mono_earlier(claim->probing_ends, mono_add_us(now, CLAIM_SHORT_PROBING_US));
-	if (claim->has_foreign)
+	if (claim->state != CLAIM_ALONE)
 		pause_us = reprobe_us(claim);
 	else if (has_probes_left(claim))
 		pause_us = count_probe(claim, now);
 	claim->probe_at = mono_add_us(now, pause_us);
-	return (struct claim_action){ claim->vip, claim->links,
-		                          .frame = claim->is_yielded ? CLAIM_YIELDED_PROBE : CLAIM_PROBE };
+	return (struct claim_action){ claim->vip, claim->links, claim_is_yielded(claim) ? CLAIM_YIELDED_PROBE : CLAIM_PROBE,
+		                          claim->state == CLAIM_KEPT ? &claim->other : NULL };
 }
 
 uint32_t claims_step(struct claims *c, struct mono_time now, struct claim_action *actions, uint32_t n_max)
@@ -347,7 +362,8 @@ uint32_t claims_step(struct claims *c, struct mono_time now, struct claim_action
 		return 0;
 	for (struct claim *claim = c->items; claim < c->items + c->n_high && n < n_max && token_bucket_has(&c->pace, now);
 	     claim++)
-		if (claim->is_urgent && !mono_is_before(now, announcement_due(claim)) && token_bucket_take(&c->pace, now))
+		if (claim->debt == OWES_TAKEOVER && !mono_is_before(now, announcement_due(claim)) &&
+		    token_bucket_take(&c->pace, now))
 			actions[n++] = announce(claim, now);
 	for (uint32_t i = 0; i < c->n_high; i++, c->cursor = (c->cursor + 1) % c->n_high) {
 		struct claim *claim = &c->items[c->cursor];
@@ -357,7 +373,7 @@ uint32_t claims_step(struct claims *c, struct mono_time now, struct claim_action
 				due = now;
 				break;
 			}
-			actions[n++] = announces ? announce(claim, now) : probe(claim, now);
+			actions[n++] = announces ? announce(claim, now) : probe(c, claim, now);
 		}
 		due = mono_earlier(due, mono_earlier(announcement_due(claim), probe_due(claim)));
 	}

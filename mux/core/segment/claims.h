@@ -1,10 +1,16 @@
 // The VIPs of one subnet that this mux could hold, and when it probes and announces each of them.
 //
 //   probing --no answer--> on probation: its holder announces it --no answer--> established
-//      ^   \                 /
-//      |    a foreign machine answers
-//      |      v             v
-//      '---- yielded: probed each second, until three probes get no answer
+//
+// Time alone leads along that line. A claim's *state* says which other machine has the address, and `advance` in
+// claims.c makes all its transitions:
+//
+//   ALONE --a foreign machine is heard--> SUSPECTED --heard again--> CONFLICT
+//     |                                     |  ^                      |  ^        down: heard during the probation
+//     |                                     v  |                      v  |        up: another mux asserts the VIP
+//     '----heard during the probation---> YIELDING ---heard again--> YIELDED
+//
+//   any --another mux's machine is heard--> KEPT          any --three probes or polls get no answer--> ALONE
 //
 // A new VIP is announced after the probes of RFC 5227 section 2.1.1, which also satisfy RFC 4862. A VIP that was in
 // service before this mux took it up is announced after CLAIM_SHORT_PROBING_US, and its probation ends with those
@@ -14,10 +20,13 @@
 // A foreign machine that appears after the probation is only reported: it must not take a service down. Frames are
 // paced, and the first announcement after a takeover goes before all others.
 //
+// A *keeper* is another mux's machine that has the VIP on an interface. Only it may answer, because no other machine can
+// deliver the ports that the VIP does not serve. Its kernel answers our unicast polls even while its mux restarts.
+//
 // A mux *asserts* a VIP by an announcement that answers another mux, and that no mux answers in turn. That wins the neighbors back from a mux
 // that cannot receive. It also tells a mux that has yielded after its restart that the VIP was ours first.
 // A VIP that stays at its holder is asserted against any mux, since connections that begin elsewhere may be lost.
-// Pure; one owner. Memory: 96 bytes a slot (mux/core/tables/vip_slots.h).
+// Pure; one owner. Memory: 104 bytes a slot (mux/core/tables/vip_slots.h).
 #pragma once
 
 #include "common/base/token_bucket.h"
@@ -30,6 +39,7 @@
 #define CLAIM_SHORT_PROBING_US 200000 // muxes also find each other in this time
 #define CLAIM_REFRESH_US 60000000
 #define CLAIM_REPROBE_US 1000000
+#define CLAIM_POLL_US 500000 // after a keeper's answer
 #define CLAIM_UNANSWERED_MAX 3
 #define CLAIM_FRAMES_PER_S 2000
 #define CLAIM_BURST 256
@@ -44,6 +54,18 @@ enum claim_role {
 	CLAIM_ACTIVE,
 };
 
+enum claim_state {
+	CLAIM_ALONE,
+	CLAIM_SUSPECTED, // a single answer may come from an as_is server whose agent has learned of the VIP just after us
+	CLAIM_CONFLICT,
+	CLAIM_YIELDING,
+	CLAIM_YIELDED,
+	CLAIM_KEPT,
+};
+
+// An announcement that does not wait for its turn.
+enum claim_debt { OWES_NOTHING, OWES_TAKEOVER, OWES_ASSERTION };
+
 struct claim {
 	struct ip_addr vip;
 	uint64_t hash;
@@ -52,35 +74,26 @@ struct claim {
 	struct mono_time probation_ends; // it is yielded only before
 	struct mono_time probe_at;
 	struct mono_time announce_at;
+	struct vip_service service;
 	uint32_t links; // the set of those on which it is announced (segment.h)
-	uint32_t placement;
-	uint32_t absent_servers; // as in struct vip_service
-	int16_t weight; // or PRIORITY_BARRED
-	struct mac foreign;
-	bool has_foreign;
-	bool is_conflict; // the foreign machine has answered a later probe, so it is worth a report
-	uint8_t n_unanswered; // probes since it was heard
-	bool is_yielded : 1;
-	bool is_urgent : 1;
-	bool is_new : 1; // no mux can have served it before
-	bool is_announced : 1; // by any mux
-	bool is_standby : 1; // another mux holds it
-	bool has_spoken : 1; // neighbors may have learned this mux's MAC address for it
-	bool owes_assertion : 1;
-	bool is_local : 1; // this mux's machine has the address on an interface, so the mux holds it
-	bool has_keeper : 1; // another mux's machine has it (keepers.h), so this mux does not
-	bool stays_at_holder : 1;
-	bool awaits_agent : 1;
+	struct mac other; // the last foreign machine or keeper that was heard
+	uint8_t state; // enum claim_state
+	uint8_t debt; // enum claim_debt
 	uint8_t role; // enum claim_role
 	uint8_t hold; // enum hold
-	uint8_t shortfall; // enum shortfall
 	uint8_t tenure; // enum tenure
 	uint8_t steady_s; // since `hold` last changed, up to RANKING_TENURE_S
 	uint8_t n_probes; // of the probation
+	uint8_t n_unanswered; // probes or polls since `other` was heard
 	uint8_t n_announced; // of the present series
+	bool is_new : 1; // no mux can have served it before
+	bool is_announced : 1; // by any mux
+	bool has_spoken : 1; // neighbors may have learned this mux's MAC address for it
+	bool is_local : 1; // this mux's machine has the address on an interface, so the mux holds it
 };
 
 struct claims {
+	struct election *election;
 	uint32_t n;
 	uint32_t n_high; // no slot from here on was ever used
 	uint32_t cursor;
@@ -103,14 +116,14 @@ struct claim_action {
 	struct ip_addr vip;
 	uint32_t links;
 	enum claim_frame frame;
-	const struct mac *owner; // not NULL: the announcement hands the VIP back to this machine
+	const struct mac *other; // not NULL: a probe polls this keeper, and an announcement hands the VIP back to this owner
 };
 
-// Initialises the claims. `c` must be all 0.
-void claims_init(struct claims *c, struct mono_time now);
+// Initialises the claims. `c` must be all 0. It borrows the election.
+void claims_init(struct claims *c, struct election *e, struct mono_time now);
 
 // Puts a VIP into a slot, or frees the slot if `vip` is NULL. Returns true if the slot has changed.
-bool claims_set(struct claims *c, uint32_t slot, const struct ip_addr *vip, bool is_new, uint64_t generation);
+bool claims_set(struct claims *c, uint32_t slot, const struct ip_addr *vip, bool is_new);
 
 // Records how well the mux can serve the slot's VIP. A free slot stays free.
 void claims_set_service(struct claims *c, uint32_t slot, struct vip_service service);
@@ -120,7 +133,7 @@ void claims_set_service(struct claims *c, uint32_t slot, struct vip_service serv
 void claims_set_links(struct claims *c, uint32_t slot, uint32_t links, uint32_t changed);
 
 // Updates the claims' holds after changes in the election, and schedules the announcements that follow from them.
-void claims_follow(struct claims *c, struct election *e, struct mono_time now);
+void claims_follow(struct claims *c, struct mono_time now);
 
 // Returns the hold that the next claims_follow will give the claim.
 enum hold claim_find_hold(const struct claim *claim, const struct election *e);
@@ -129,9 +142,11 @@ enum hold claim_find_hold(const struct claim *claim, const struct election *e);
 void claim_set_role(struct claim *claim, struct election *e, enum claim_role role);
 // Records whether this mux's machine has the VIP on an interface. It takes effect with the next claims_follow.
 void claim_set_local(struct claim *claim, struct election *e, bool is_local);
-// Records that another mux's machine has the VIP on an interface, or that none has if `keeper` is NULL. It takes effect
-// with the next claims_follow.
-void claim_set_keeper(struct claim *claim, struct election *e, const struct mac *keeper);
+
+// Records that another mux's machine has the slot's VIP on an interface. After the probation only an announcement makes
+// a new keeper, since a stopped server with an as_is VIP on lo still answers.
+void claims_on_keeper(struct claims *c, uint32_t slot, const struct mac *mac, bool is_announcement,
+                      struct mono_time now);
 
 // Records that a machine that is not known as a mux uses the slot's VIP. Yields the VIP if it is on probation.
 void claims_on_foreign(struct claims *c, uint32_t slot, const struct mac *mac, struct mono_time now);
@@ -149,7 +164,8 @@ uint32_t claims_count_unserved(const struct claims *c);
 
 static inline struct election_vip claim_for_election(const struct claim *claim)
 {
-	return (struct election_vip){ claim->hash, claim->generation, claim->placement, claim->absent_servers };
+	return (struct election_vip){ claim->hash, claim->generation, claim->service.placement,
+		                          claim->service.absent_servers };
 }
 
 // Returns true while the VIP is in its first probes, and may not be announced yet.
@@ -158,12 +174,18 @@ static inline bool claim_is_probing(const struct claim *claim, struct mono_time 
 	return mono_is_before(now, claim->probing_ends);
 }
 
-static inline bool claim_is_barred(const struct claim *claim)
+// Returns true if a foreign machine has answered twice, so that it is worth a report.
+static inline bool claim_has_conflict(const struct claim *claim)
 {
-	return claim->weight == PRIORITY_BARRED;
+	return claim->state == CLAIM_CONFLICT || claim->state == CLAIM_YIELDED;
+}
+
+static inline bool claim_is_yielded(const struct claim *claim)
+{
+	return claim->state == CLAIM_YIELDING || claim->state == CLAIM_YIELDED;
 }
 
 static inline bool claim_is_held(const struct claim *claim)
 {
-	return claim->hold != HOLD_NONE && !claim->is_yielded;
+	return claim->hold != HOLD_NONE && !claim_is_yielded(claim);
 }

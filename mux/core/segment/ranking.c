@@ -28,7 +28,7 @@ static enum tenure next_tenure(const struct election *e, const struct claim *cla
 		return TENURE_ACTIVE;
 	if (claim->steady_s >= RANKING_TENURE_S && claim->tenure != TENURE_FAILED)
 		return TENURE_STANDBY;
-	if (claim->tenure == TENURE_FAILED && is_held && claim->shortfall == SHORTFALL_NONE)
+	if (claim->tenure == TENURE_FAILED && is_held && claim->service.shortfall == SHORTFALL_NONE)
 		return TENURE_STANDBY;
 	if (claim->tenure != TENURE_FRESH || claim->steady_s < LISTEN_S)
 		return claim->tenure;
@@ -43,7 +43,7 @@ static bool count_second(struct claims *c, const struct election *e)
 {
 	bool has_any = false;
 	for (struct claim *claim = c->items; claim < c->items + c->n_high; claim++) {
-		if (!claim->stays_at_holder)
+		if (!claim->service.stays_at_holder)
 			continue;
 		has_any = true;
 		if (claim->steady_s < RANKING_TENURE_S)
@@ -61,16 +61,16 @@ static bool count_second(struct claims *c, const struct election *e)
 
 static uint32_t penalty_of(const struct claim *claim)
 {
-	return claim->shortfall * (uint32_t)TENURES + claim->tenure;
+	return claim->service.shortfall * (uint32_t)TENURES + claim->tenure;
 }
 
 // `own_bits` is this server's service_server_bits, or 0 if the list omits nothing. False: the list is full.
 static bool list_exceptions(const struct claims *c, uint32_t own_bits, bool of_shortfall, struct penalties *p)
 {
 	for (const struct claim *claim = c->items; claim < c->items + c->n_high; claim++) {
-		const bool is_absent = (claim->absent_servers & own_bits) != 0;
+		const bool is_absent = (claim->service.absent_servers & own_bits) != 0;
 		const uint32_t assumed = is_absent ? PENALTY_ABSENT : p->usual;
-		const bool has_other_shortfall = claim->shortfall != assumed / TENURES;
+		const bool has_other_shortfall = claim->service.shortfall != assumed / TENURES;
 		if (claim->generation == 0 || penalty_of(claim) == assumed || has_other_shortfall != of_shortfall)
 			continue;
 		if (is_absent && !of_shortfall)
@@ -88,7 +88,7 @@ static bool make_penalties(const struct claims *c, uint32_t own_bits, struct pen
 	uint32_t n_with[PENALTIES] = { 0 };
 	*p = (struct penalties){ .omits_absent = own_bits != 0 };
 	for (const struct claim *claim = c->items; claim < c->items + c->n_high; claim++)
-		n_with[penalty_of(claim)] += claim->generation != 0 && (claim->absent_servers & own_bits) == 0;
+		n_with[penalty_of(claim)] += claim->generation != 0 && (claim->service.absent_servers & own_bits) == 0;
 	for (uint32_t penalty = 0; penalty < PENALTIES; penalty++)
 		if (n_with[penalty] > n_with[p->usual])
 			p->usual = (uint8_t)penalty;
@@ -134,8 +134,9 @@ static void update_priorities(struct claims *c, struct election *e)
 {
 	struct priorities s = { 0 };
 	for (const struct claim *claim = c->items; claim < c->items + c->n_high; claim++)
-		if (claim->weight != 0)
-			priorities_add(&s, claim->placement, claim->weight);
+		if (claim->service.weight != 0 || claim->service.is_barred)
+			priorities_add(&s, claim->service.placement,
+			               (int16_t)(claim->service.is_barred ? PRIORITY_BARRED : claim->service.weight));
 	election_set_priorities(e, &s);
 	e->recount_from = 0;
 	c->has_new_priorities = false;

@@ -17,7 +17,7 @@ static uint32_t list_lowest(struct claims *c, struct claim *ret_claims[VIP_ROLES
 {
 	uint32_t n = 0;
 	for (struct claim *claim = c->items; c->has_tenures && claim < c->items + c->n_high; claim++) {
-		if (!claim->stays_at_holder)
+		if (!claim->service.stays_at_holder)
 			continue;
 		uint32_t at = n < VIP_ROLES_MAX ? n : VIP_ROLES_MAX;
 		for (; at > 0 && ip_addr_compare(&claim->vip, &ret_claims[at - 1]->vip) < 0; at--)
@@ -109,9 +109,9 @@ static void add_members(struct roles *r, uint64_t service_id, struct service *s,
 			s->home = r;
 			s->anchor = member;
 		}
-		if (member->claim->shortfall != s->shortfall)
+		if (member->claim->service.shortfall != s->shortfall)
 			s->shortfall = SHORTFALL_PARTIAL;
-		s->awaits_agent |= member->claim->awaits_agent;
+		s->awaits_agent |= member->claim->service.awaits_agent;
 		if (member->names_preferred &&
 		    (s->preferring == NULL || ip_addr_compare(&member->vip, &s->preferring->vip) < 0))
 			s->preferring = member;
@@ -120,7 +120,7 @@ static void add_members(struct roles *r, uint64_t service_id, struct service *s,
 
 static struct service service_of(struct roles *r, struct role *role, struct mono_time now)
 {
-	struct service s = { .home = r, .anchor = role, .shortfall = role->claim->shortfall };
+	struct service s = { .home = r, .anchor = role, .shortfall = role->claim->service.shortfall };
 	add_members(r, role->service_id, &s, now);
 	if (r->sibling != NULL)
 		add_members(r->sibling, role->service_id, &s, now);
@@ -137,7 +137,7 @@ static bool must_leave_to_anchor(const struct roles *r, const struct service *s)
 
 static bool abstains(const struct roles *r, const struct role *role, const struct service *s, struct mono_time now)
 {
-	if (claim_is_barred(role->claim) || contact_is_listening(&s->home->contact, now))
+	if (role->claim->service.is_barred || contact_is_listening(&s->home->contact, now))
 		return true;
 	if (s->anchor == role || s->anchor->is_active)
 		return false;
@@ -163,11 +163,11 @@ static uint32_t age_of(const struct role *role, struct mono_time now)
 // The VIP's own choice comes before its pool's.
 static bool is_preferred_for(const struct role *role, const struct service *s)
 {
-	if (claim_is_barred(role->claim))
+	if (role->claim->service.is_barred)
 		return false;
 	if (s->preferring != NULL)
 		return s->preferring->is_preferred;
-	return election_is_preferred(s->home->election, s->anchor->claim->placement);
+	return election_is_preferred(s->home->election, s->anchor->claim->service.placement);
 }
 
 static void update_bid(const struct roles *r, struct role *role, const struct service *s, struct mono_time now)
@@ -258,7 +258,7 @@ static bool has_best_bid(const struct roles *r, const struct role *role, bool ha
 	const struct election *e = r->election;
 	const uint64_t vip_hash = role->claim->hash;
 	const struct bidder own = { role->bid, (uint8_t)e->level, has_offer, hash_mix64(vip_hash ^ e->hash) };
-	if (e->level == HELLO_OUT || claim_is_barred(role->claim) || bid_has(&role->bid, BID_ABSTAINS))
+	if (e->level == HELLO_OUT || role->claim->service.is_barred || bid_has(&role->bid, BID_ABSTAINS))
 		return false;
 	for (const struct election_peer *p = e->peers; p < e->peers + e->n_peers; p++) {
 		const struct bid *bid = bid_of(r, role, p);
@@ -341,7 +341,7 @@ static bool step_role(struct roles *r, struct role *role, struct mono_time now)
 	const struct service s = service_of(r, role, now);
 	update_bid(r, role, &s, now);
 	const struct rivals rivals = find_rivals(r, role);
-	const bool goes_by_bids = !rivals.lacks_bid && !role->claim->is_local && !role->claim->has_keeper;
+	const bool goes_by_bids = !rivals.lacks_bid && !role->claim->is_local && role->claim->state != CLAIM_KEPT;
 	bool is_active;
 	if (goes_by_bids) {
 		is_active = !must_leave_to_anchor(r, &s) && has_best_bid(r, role, rivals.has_offer, now);
@@ -411,7 +411,7 @@ struct vip_role roles_describe(const struct roles *r, const struct role *role)
 		                          .is_active = role->is_active,
 		                          .is_preferred = bid_has(&role->bid, BID_PREFERRED),
 		                          .is_movable = role->claim->role != CLAIM_NO_ROLE };
-	if (claim_is_barred(role->claim))
+	if (role->claim->service.is_barred)
 		described.blocker = BLOCKER_BARRED;
 	else if (r->election->level != HELLO_SERVING)
 		described.blocker = BLOCKER_OUT_OF_SERVICE;

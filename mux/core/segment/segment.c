@@ -23,7 +23,7 @@ void segment_init(struct segment *s, const struct segment_config *config, struct
 	s->config = *config;
 	s->links[0].mac = s->links[0].tag = config->mac;
 	election_init(&s->election, &config->subnet.prefix.addr, config->random);
-	claims_init(&s->claims, now);
+	claims_init(&s->claims, &s->election, now);
 	s->roles.claims = &s->claims;
 	s->roles.election = &s->election;
 	s->roles.sibling = config->sibling != NULL ? &config->sibling->roles : NULL;
@@ -59,15 +59,12 @@ static bool is_on_link(const struct segment *s, const struct ip_addr *vip)
 
 void segment_set_vip(struct segment *s, uint32_t slot, const struct ip_addr *vip, bool is_new)
 {
-	const bool is_here = vip != NULL && is_on_link(s, vip);
-	s->has_new_vips |= claims_set(&s->claims, slot, is_here ? vip : NULL, is_new, s->election.generation + 1);
-	claims_set_links(&s->claims, slot, SEGMENT_UPLINK, 0);
+	segment_set_pool_vip(s, slot, vip != NULL && is_on_link(s, vip) ? vip : NULL, is_new, SEGMENT_UPLINK);
 }
 
 void segment_set_pool_vip(struct segment *s, uint32_t slot, const struct ip_addr *vip, bool is_new, uint32_t links)
 {
-	s->has_new_vips |=
-		claims_set(&s->claims, slot, serves_family(s, vip) ? vip : NULL, is_new, s->election.generation + 1);
+	s->has_new_vips |= claims_set(&s->claims, slot, vip != NULL && serves_family(s, vip) ? vip : NULL, is_new);
 	claims_set_links(&s->claims, slot, links, 0);
 }
 
@@ -187,7 +184,7 @@ bool segment_take_move(struct segment *s, struct ip_addr *ret_vip, struct role_m
 bool segment_is_probing(const struct segment *s, const struct ip_addr *vip, struct mono_time now)
 {
 	const uint32_t slot = slot_of(s, vip);
-	if (slot == VIP_SLOT_NONE || claim_is_barred(&s->claims.items[slot]))
+	if (slot == VIP_SLOT_NONE || s->claims.items[slot].service.is_barred)
 		return false;
 	return claim_is_probing(&s->claims.items[slot], now);
 }
@@ -301,25 +298,15 @@ static void send_answer(struct segment *s, const struct segment_link *link, cons
 	s->counters.answers += send_about(s, link, vip, frame, len, UNREMARKABLE);
 }
 
-// After the probation, only an announcement makes a keeper. A stopped server with an as_is VIP on lo still answers.
-static void note_keeper(struct segment *s, const struct ip_addr *vip, const struct sender *from, bool is_announcement,
-                        struct mono_time now)
-{
-	const uint32_t slot = from->is_peers_machine ? slot_on(s, from->link, vip) : VIP_SLOT_NONE;
-	if (slot == VIP_SLOT_NONE)
-		return;
-	struct claim *claim = &s->claims.items[slot];
-	const bool is_expected = claim->has_keeper || mono_is_before(now, claim->probation_ends);
-	if ((is_announcement || is_expected) && keepers_on_heard(&s->keepers, vip, &from->mac, now))
-		claim_set_keeper(claim, &s->election, &from->mac);
-}
-
-// A neighbor says that it has this address.
-static void note_owner(struct segment *s, const struct ip_addr *addr, const struct sender *from, struct mono_time now)
+// Handles a neighbor's statement that it has this address.
+static void note_owner(struct segment *s, const struct ip_addr *addr, const struct sender *from, bool is_announcement,
+                       struct mono_time now)
 {
 	const uint32_t slot = slot_on(s, from->link, addr);
 	if (slot != VIP_SLOT_NONE && !from->is_mux)
 		claims_on_foreign(&s->claims, slot, &from->mac, now);
+	if (slot != VIP_SLOT_NONE && from->is_peers_machine)
+		claims_on_keeper(&s->claims, slot, &from->mac, is_announcement, now);
 	struct election_peer *peer = election_lookup(&s->election, addr);
 	if (peer == NULL || peer->is_alive || from->link != s->links)
 		return;
@@ -358,8 +345,7 @@ static void on_arp(struct segment *s, const uint8_t *frame, uint32_t len, struct
 	const struct ip_addr sender = ip_addr_from_v4(arp.sender_ip);
 	const struct ip_addr target = ip_addr_from_v4(arp.target_ip);
 	const struct sender from = sender_of(s, frame, len, &arp.sender_mac);
-	note_owner(s, &sender, &from, now);
-	note_keeper(s, &sender, &from, arp.sender_ip == arp.target_ip, now);
+	note_owner(s, &sender, &from, arp.sender_ip == arp.target_ip, now);
 	note_mux(s, &target, &from, now);
 	if (arp.operation == ARP_REQUEST)
 		note_client(s, &target, &sender, &from, now);
@@ -385,10 +371,8 @@ static void on_nd(struct segment *s, const uint8_t *frame, const struct parsed *
 	const struct sender from = sender_of(s, frame, ETH_BYTES + p->l3_bytes, mac);
 	memcpy(target.bytes, nd.target, sizeof target.bytes);
 	note_mux(s, &target, &from, now);
-	if (nd.type == ICMP6_NEIGHBOR_ADVERTISEMENT) {
-		note_owner(s, &target, &from, now);
-		note_keeper(s, &target, &from, !nd.is_solicited, now);
-	}
+	if (nd.type == ICMP6_NEIGHBOR_ADVERTISEMENT)
+		note_owner(s, &target, &from, !nd.is_solicited, now);
 	memcpy(source.bytes, nd.src, sizeof source.bytes);
 	if (nd.type == ICMP6_NEIGHBOR_SOLICITATION)
 		note_client(s, &target, &source, &from, now);
@@ -443,16 +427,16 @@ void segment_on_frame(struct segment *s, const uint8_t *frame, uint32_t len, str
 
 // ---- sending ----
 
-// Asks who has the target. Without a sender, that is a probe.
+// Asks the machine `to` who has the target, or all machines if `to` is NULL. Without a sender, that is a probe.
 static void ask(struct segment *s, const struct segment_link *link, const struct ip_addr *sender,
-                const struct ip_addr *target, enum claim_frame kind)
+                const struct ip_addr *target, const struct mac *to, enum claim_frame kind)
 {
 	uint8_t frame[ND_FRAME_BYTES_MAX];
 	uint32_t len = ARP_FRAME_BYTES;
 	if (is_ip4(s)) {
-		arp_write_request(frame, &link->mac, sender != NULL ? ip_addr_to_v4(sender) : 0, ip_addr_to_v4(target), NULL);
+		arp_write_request(frame, &link->mac, sender != NULL ? ip_addr_to_v4(sender) : 0, ip_addr_to_v4(target), to);
 	} else if (sender != NULL) {
-		nd_write_solicitation(frame, &link->mac, sender->bytes, target->bytes, NULL);
+		nd_write_solicitation(frame, &link->mac, sender->bytes, target->bytes, to);
 		len = ND_SOLICITATION_BYTES;
 	} else {
 		nd_write_probe(frame, &link->mac, target->bytes);
@@ -469,7 +453,7 @@ static void announce(struct segment *s, const struct segment_link *link, const s
 	struct nd_info of_nobody = { 0 };
 	s->counters.announcements++;
 	if (is_ip4(s)) {
-		ask(s, link, vip, vip, kind);
+		ask(s, link, vip, vip, NULL, kind);
 		return;
 	}
 	memcpy(of_nobody.target, vip->bytes, sizeof of_nobody.target);
@@ -501,57 +485,13 @@ static void greet(struct segment *s, struct election_peer *peer, struct mono_tim
 	roles_fill_bids(&s->roles, &peer->addr, now, &h.bids);
 	if (next_hop == NULL && !peer->is_alive && !mono_is_before(now, peer->resolve_at)) {
 		peer->resolve_at = mono_add_us(now, RESOLVE_US);
-		ask(s, s->links, &s->election.addr, &peer->addr, UNREMARKABLE);
+		ask(s, s->links, &s->election.addr, &peer->addr, NULL, UNREMARKABLE);
 	}
 	if (s->keys.signing.id == 0 || (next_hop == NULL && !peer->has_mac))
 		return;
 	const uint32_t len =
 		hello_encode(&h, s->cluster_id, &s->keys.signing, next_hop != NULL ? next_hop : &peer->mac, frame);
 	s->counters.hellos_sent += segment_ring_put(s->config.out, frame, len);
-}
-
-// Over ARP the poll is a probe, which a mux answers only for a local VIP. That holds even if a switch drops the marks.
-static void poll_keeper(struct segment *s, const struct segment_link *link, const struct keeper *k)
-{
-	uint8_t frame[ND_SOLICITATION_BYTES];
-	if (is_ip4(s))
-		arp_write_request(frame, &link->mac, 0, ip_addr_to_v4(&k->vip), &k->mac);
-	else
-		nd_write_solicitation(frame, &link->mac, s->election.addr.bytes, k->vip.bytes, &k->mac);
-	(void)send_about(s, link, &k->vip, frame, is_ip4(s) ? ARP_FRAME_BYTES : sizeof frame, UNREMARKABLE);
-}
-
-// Returns when the next one is due.
-static struct mono_time step_keepers(struct segment *s, struct mono_time now)
-{
-	struct mono_time due = mono_from_us(UINT64_MAX);
-	for (uint32_t i = s->keepers.n; i-- > 0;) {
-		struct keeper *k = &s->keepers.items[i];
-		const uint32_t slot = slot_of(s, &k->vip);
-		const enum keeper_action action = slot != VIP_SLOT_NONE ? keeper_step(k, now) : KEEPER_FORGET;
-		for (const struct segment_link *l = s->links; action == KEEPER_POLL && l < s->links + SEGMENT_LINKS; l++)
-			if (has_link(s, s->claims.items[slot].links, l))
-				poll_keeper(s, l, k);
-		if (action != KEEPER_FORGET) {
-			due = mono_earlier(due, k->due);
-			continue;
-		}
-		if (slot != VIP_SLOT_NONE)
-			claim_set_keeper(&s->claims.items[slot], &s->election, NULL);
-		keepers_remove(&s->keepers, i);
-	}
-	return due;
-}
-
-static void poll_witness(struct segment *s, const struct witness *w)
-{
-	uint8_t frame[ND_SOLICITATION_BYTES];
-	const struct mac *to = w->has_mac ? &w->mac : NULL;
-	if (is_ip4(s))
-		arp_write_request(frame, &s->config.mac, ip_addr_to_v4(&s->election.addr), ip_addr_to_v4(&w->addr), to);
-	else
-		nd_write_solicitation(frame, &s->config.mac, s->election.addr.bytes, w->addr.bytes, to);
-	(void)send_about(s, s->links, &w->addr, frame, is_ip4(s) ? ARP_FRAME_BYTES : sizeof frame, UNREMARKABLE);
 }
 
 static void step_contact(struct segment *s, struct mono_time now)
@@ -566,17 +506,20 @@ static void step_contact(struct segment *s, struct mono_time now)
 	}
 	for (const struct witness *w = c->witnesses; w < c->witnesses + n_polls; w++)
 		if (!ip_addr_is_unspecified(&w->addr))
-			poll_witness(s, w);
+			ask(s, s->links, &s->election.addr, &w->addr, w->has_mac ? &w->mac : NULL, UNREMARKABLE);
 }
 
+// Sends an action's frame on each of its links. Over ARP a keeper's poll is a probe, which a mux answers only for a
+// local VIP. That holds even if a switch drops the marks.
 static void carry_out(struct segment *s, const struct claim_action *action, struct mono_time now)
 {
+	const struct ip_addr *asker = action->other != NULL && !is_ip4(s) ? &s->election.addr : NULL;
 	for (uint32_t left = action->links; left != 0; left &= left - 1) {
 		const struct segment_link *link = &s->links[__builtin_ctz(left)];
-		if (action->owner != NULL)
-			hand_back(s, link, &action->vip, action->owner);
-		else if (action->frame == CLAIM_PROBE || action->frame == CLAIM_YIELDED_PROBE)
-			ask(s, link, NULL, &action->vip, action->frame);
+		if (action->frame == CLAIM_PROBE || action->frame == CLAIM_YIELDED_PROBE)
+			ask(s, link, asker, &action->vip, action->other, action->frame);
+		else if (action->other != NULL)
+			hand_back(s, link, &action->vip, action->other);
 		else if (may_speak_on(s, link, now))
 			announce(s, link, &action->vip, action->frame);
 	}
@@ -597,11 +540,10 @@ struct mono_time segment_step(struct segment *s, struct mono_time now)
 	if (s->claims.n == 0)
 		return mono_from_us(UINT64_MAX);
 	election_expire(e, now);
-	const struct mono_time keepers_due = step_keepers(s, now);
 	const struct mono_time ranking_due = ranking_step(&s->claims, e, now);
 	step_contact(s, now);
 	const struct mono_time ranks_due = mono_earlier(ranking_due, roles_step(&s->roles, now));
-	claims_follow(&s->claims, e, now);
+	claims_follow(&s->claims, now);
 	for (uint32_t i = 0; i < e->n_peers; i++)
 		if (!mono_is_before(now, e->peers[i].greet_at))
 			greet(s, &e->peers[i], now);
@@ -609,5 +551,7 @@ struct mono_time segment_step(struct segment *s, struct mono_time now)
 	const uint32_t n = claims_step(&s->claims, now, actions, room < CLAIM_BURST ? room : CLAIM_BURST);
 	for (uint32_t i = 0; i < n; i++)
 		carry_out(s, &actions[i], now);
-	return mono_earlier(mono_earlier(election_due(e), s->claims.due), mono_earlier(keepers_due, ranks_due));
+	if (e->recount_from != UINT64_MAX) // a keeper is gone
+		return now;
+	return mono_earlier(mono_earlier(election_due(e), s->claims.due), ranks_due);
 }

@@ -6,7 +6,6 @@
 #pragma once
 
 #include "mux/core/segment/claims.h"
-#include "mux/core/segment/keepers.h"
 #include "mux/core/segment/roles.h"
 #include "mux/core/segment/segment_ring.h"
 
@@ -51,7 +50,6 @@ struct segment {
 	struct segment_counters counters;
 	struct election election;
 	struct claims claims;
-	struct keepers keepers;
 	struct roles roles;
 };
 

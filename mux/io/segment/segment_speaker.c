@@ -128,7 +128,7 @@ static uint32_t count_conflicts(const struct claims *claims)
 {
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < claims->n_high; i++)
-		n += claims->items[i].is_conflict;
+		n += claim_has_conflict(&claims->items[i]);
 	return n;
 }
 
@@ -144,12 +144,12 @@ static void review_conflicts(struct segment_speaker *s)
 		const struct claims *claims = &s->segments[i].claims;
 		for (const struct claim *c = claims->items; c < claims->items + claims->n_high && n < SEGMENT_CONFLICTS_SHOWN;
 		     c++) {
-			if (!c->is_conflict)
+			if (!claim_has_conflict(c))
 				continue;
 			event_object_format_addr(EVENT_OBJECT_VIP, &c->vip, objects[n]);
 			node_trouble_begin(troubles, TROUBLE_VIP_CONFLICT, objects[n++], "the machine at %s %s%s",
-			                   mac_format(c->foreign.bytes, text),
-			                   c->is_yielded ? "had this address first, so the mux does not answer for it"
+			                   mac_format(c->other.bytes, text),
+			                   claim_is_yielded(c) ? "had this address first, so the mux does not answer for it"
 			                                 : "answers for it, too",
 			                   more);
 		}
@@ -178,7 +178,7 @@ static void review_groups(struct segment_speaker *s)
 static const char *find_lacking_interface(const struct segment_speaker *s, const struct claims *claims)
 {
 	for (const struct claim *c = claims->items; c < claims->items + claims->n_high; c++) {
-		const struct vip_config *vip = claim_is_barred(c) ? lookup_pool_vip(s, &c->vip) : NULL;
+		const struct vip_config *vip = c->service.is_barred ? lookup_pool_vip(s, &c->vip) : NULL;
 		for (uint32_t i = 0; vip != NULL && i < vip->announced.n_own; i++)
 			if (vip->announced.own[i].n_interfaces > 0)
 				return vip->announced.own[i].interfaces[0].name;
@@ -309,7 +309,7 @@ bool segment_speaker_needs_drain(const struct segment_speaker *s)
 	for (int i = 0; i < 2; i++) {
 		const struct claims *claims = &s->segments[i].claims;
 		for (const struct claim *c = claims->items; c < claims->items + claims->n_high; c++)
-			if (c->stays_at_holder && claim_is_held(c))
+			if (c->service.stays_at_holder && claim_is_held(c))
 				return false;
 	}
 	return has_vips(s) && s->segments[0].election.level != HELLO_OUT;

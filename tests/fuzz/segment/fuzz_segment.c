@@ -24,13 +24,13 @@ static void take(struct lan *l, const uint8_t *data, size_t size)
 		REACHED("an answer");
 	if (s->counters.hellos_refused > 0)
 		REACHED("a hello");
-	if (s->claims.items[0].has_foreign)
+	if (s->claims.items[0].state == CLAIM_SUSPECTED)
 		REACHED("a foreign machine");
 	CHECK(!segment_ring_take(&l->muxes[0].out, &answer));
 	CHECK(lan_holders(l, 0) == 1 && s->election.peers[0].heard.us == peer.heard.us);
 	s->claims.items[0] = claim;
 	s->election.peers[0] = peer;
-	s->keepers.n = 0;
+	s->election.recount_from = UINT64_MAX;
 }
 
 // Anybody can append bytes to a signed hello. The frame has its exact size, so that a read beyond it is found.

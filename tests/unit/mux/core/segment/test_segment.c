@@ -194,14 +194,14 @@ START_TEST(an_address_in_use_is_left_alone_but_a_latecomer_takes_no_vip_away)
 		const struct claim *claim = &l->muxes[0].segment->claims.items[0];
 		l->has_squatter = true;
 		lan_run(l, 10000);
-		ck_assert(claim->is_conflict && l->cache[0] == -1 && lan_ask(l, 0, false) == 0 && l->cache[1] == 0);
+		ck_assert(claim_has_conflict(claim) && l->cache[0] == -1 && lan_ask(l, 0, false) == 0 && l->cache[1] == 0);
 		l->has_squatter = false;
 		lan_run(l, 4100);
-		ck_assert(!claim->is_conflict && lan_is_settled(l));
+		ck_assert(!claim_has_conflict(claim) && lan_is_settled(l));
 		lan_run(l, PROBATION_MS);
 		l->has_squatter = true;
 		lan_run(l, 62000);
-		ck_assert(claim->is_conflict && lan_ask(l, 0, false) == 1);
+		ck_assert(claim_has_conflict(claim) && lan_ask(l, 0, false) == 1);
 		lan_destroy(l);
 	}
 }
@@ -244,7 +244,7 @@ START_TEST(an_owner_that_wakes_during_the_probation_gets_its_address_and_its_nei
 		ck_assert(nap_ms > 2000 || l->n_announcements == 0);
 		for (uint32_t m = 0; m < l->n_muxes; m++) {
 			const struct claim *claim = &l->muxes[m].segment->claims.items[0];
-			ck_assert(claim->is_conflict && claim->foreign.bytes[5] == LAN_SQUATTER);
+			ck_assert(claim_has_conflict(claim) && claim->other.bytes[5] == LAN_SQUATTER);
 		}
 		l->has_squatter = false;
 		lan_run(l, TRIAL_MS + SLACK_MS);
@@ -289,7 +289,7 @@ START_TEST(a_keeper_keeps_its_vip_while_muxes_restart_and_loses_it_with_its_powe
 		lan_run(l, PROBATION_MS);
 		ck_assert(is_held_by(l, keeper));
 		for (uint32_t m = 0; m < l->n_muxes; m++) {
-			ck_assert(!l->muxes[m].segment->claims.items[0].has_foreign);
+			ck_assert_int_eq(l->muxes[m].segment->claims.items[0].state, m == keeper ? CLAIM_ALONE : CLAIM_KEPT);
 			l->muxes[m].is_up = false;
 			lan_run(l, 5000);
 			ck_assert(l->cache[0] == (int8_t)keeper && (lan_holders(l, 0) & ~(1u << keeper)) == 0);
@@ -318,7 +318,7 @@ START_TEST(an_owner_that_answers_now_and_then_is_reported)
 		l->has_squatter = false;
 		lan_run(l, 1500);
 	}
-	ck_assert(l->muxes[0].segment->claims.items[0].is_conflict && l->n_announcements == 0);
+	ck_assert(claim_has_conflict(&l->muxes[0].segment->claims.items[0]) && l->n_announcements == 0);
 	lan_destroy(l);
 }
 END_TEST
@@ -332,7 +332,7 @@ START_TEST(a_machine_that_appears_after_the_probation_is_reported_and_gets_no_ne
 	l->has_squatter = true;
 	for (uint32_t ms = 0; ms < 70000; ms++) {
 		if (ms == 65000) {
-			ck_assert(l->muxes[holder].segment->claims.items[0].is_conflict);
+			ck_assert(claim_has_conflict(&l->muxes[holder].segment->claims.items[0]));
 			lan_start(l, holder);
 			ck_assert_uint_ge(lan_ask(l, 0, false), 1);
 		}
