@@ -25,7 +25,7 @@
 	  "catches up: see docs/guides/clocks.md") \
 	X(HOLDER_NOT_ELECTED, "holder-not-elected", \
 	  "some VIPs with `serve: holder` have no single, lasting active server, because BGP announces them or a subnet " \
-	  "has more than 64: see docs/guides/holder.md") \
+	  "has more than 1,024: see docs/guides/holder.md") \
 	X(FROM_COPY, "from-copy", NULL) \
 	X(MANAGER_LOST, "manager-lost", NULL) \
 	X(NOT_SPREADING, "not-spreading", NULL) \

@@ -4,8 +4,8 @@
 #include "common/base/text.h"
 #include "common/model/ip_addr.h"
 
-#define VIP_ROLES_MAX 64 // in one subnet
-#define VIP_MOVES_MAX (2 * VIP_ROLES_MAX) // that a mux keeps for the leader
+#define VIP_ROLES_MAX 1024 // in one subnet
+#define VIP_MOVES_MAX 128 // that a mux keeps for the leader
 #define VIP_MOVE_CAUSE_BYTES 64
 
 // Why a mux is a worse holder than it could be. Append only.

@@ -4,34 +4,21 @@
 
 #define AGE_ERROR_MS 50
 
-const struct bid *bids_lookup(const struct bids *bids, uint32_t tag, uint32_t hint)
+bool bid_may_serve(const struct bid *bid)
 {
-	for (uint32_t i = 0; i < bids->n; i++) {
-		const struct bid *bid = &bids->items[(hint + i) % bids->n];
-		if (bid->tag == tag)
-			return bid;
-	}
-	return NULL;
+	return bid->shortfall != SHORTFALL_TOTAL || bid_has(bid, BID_AWAITS_AGENT);
 }
 
 bool bid_equal(const struct bid *a, const struct bid *b)
 {
-	return a->tag == b->tag && a->flags == b->flags && a->shortfall == b->shortfall && a->contact == b->contact;
-}
-
-bool bids_have_same_roles(const struct bids *a, const struct bids *b)
-{
-	for (uint32_t i = 0; i < a->n && i < b->n; i++)
-		if (bid_has(&a->items[i], BID_ACTIVE) != bid_has(&b->items[i], BID_ACTIVE))
-			return false;
-	return a->n == b->n;
+	return a->tag == b->tag && a->flags == b->flags && a->shortfall == b->shortfall && a->contact == b->contact &&
+	       a->offer == b->offer && (a->age_ms == BID_NEVER) == (b->age_ms == BID_NEVER);
 }
 
 // A mux that has just returned may not know its own faults yet, and may bring a leader that has written the other off.
 static bool serves_better(const struct bid *a, const struct bid *b)
 {
-	const bool may_still_serve = b->shortfall != SHORTFALL_TOTAL || bid_has(b, BID_AWAITS_AGENT);
-	if (a->contact == CONTACT_NONE && bid_has(b, BID_ACTIVE) && may_still_serve)
+	if (a->contact == CONTACT_NONE && bid_has(b, BID_ACTIVE) && bid_may_serve(b))
 		return false;
 	return a->shortfall < b->shortfall;
 }

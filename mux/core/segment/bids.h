@@ -4,6 +4,7 @@
 #include "common/model/routes/vip_role.h"
 
 #define BID_NEVER UINT32_MAX
+#define BIDS_PER_PAGE 64
 
 enum bid_flag {
 	BID_ACTIVE = 1,
@@ -33,12 +34,16 @@ struct bid {
 	uint8_t offer; // enum offer
 };
 
+// One page of a mux's bids, which are in the order of their VIPs' addresses.
 struct bids {
 	uint32_t boot_id;
 	uint32_t process_id;
 	bool is_drained; // by an operator
+	bool knows_pages; // false: it is of 0.6.0, and reads only the first page
+	bool has_more; // pages
+	uint8_t page;
 	uint8_t n;
-	struct bid items[VIP_ROLES_MAX];
+	struct bid items[BIDS_PER_PAGE];
 };
 
 struct bidder {
@@ -53,13 +58,11 @@ static inline bool bid_has(const struct bid *bid, enum bid_flag flag)
 	return (bid->flags & flag) != 0;
 }
 
-// Returns the bid with this tag, or NULL if there is none. The search begins at the index `hint`.
-const struct bid *bids_lookup(const struct bids *bids, uint32_t tag, uint32_t hint);
+// Returns true if the mux can serve, or may only be waiting for its agent.
+bool bid_may_serve(const struct bid *bid);
 
-// Returns true if two bids are equal, apart from their ages and offers.
+// Returns true if two bids are equal, apart from the growth of their ages.
 bool bid_equal(const struct bid *a, const struct bid *b);
-// Returns true if both lists are equally long, and have BID_ACTIVE at the same positions.
-bool bids_have_same_roles(const struct bids *a, const struct bids *b);
 
 // Returns true if this mux's bid beats the other's. At most one of two muxes finds that it wins, even if each sees the
 // other's age a little late.

@@ -47,17 +47,11 @@ void claims_set_service(struct claims *c, uint32_t slot, struct vip_service serv
 	const struct vip_service *old = &claim->service;
 	if (claim->generation == 0)
 		return;
-	const bool has_same_mode = old->stays_at_holder == service.stays_at_holder;
-	const bool has_failed = service.stays_at_holder && service.shortfall > old->shortfall && !service.awaits_agent;
-	if (!has_same_mode || has_failed) {
-		claim->tenure = has_same_mode ? TENURE_FAILED : TENURE_FRESH;
-		claim->steady_s = 0;
-	}
 	const bool has_moved = old->absent_servers != service.absent_servers;
-	c->has_new_ranks |= has_moved || !has_same_mode || old->shortfall != service.shortfall;
+	c->has_new_ranks |= has_moved || old->shortfall != service.shortfall;
 	c->has_new_priorities |= has_moved || old->placement != service.placement || old->weight != service.weight ||
 	                         old->is_barred != service.is_barred;
-	c->has_tenures |= service.stays_at_holder;
+	c->has_holders |= service.stays_at_holder;
 	claim->service = service;
 }
 
@@ -121,10 +115,8 @@ void claims_follow(struct claims *c, struct mono_time now)
 		if (claim->generation == 0 || claim->generation < e->recount_from)
 			continue;
 		const enum hold hold = claim_find_hold(claim, e);
-		if (hold != claim->hold) {
+		if (hold != claim->hold)
 			claim->debt = hold == HOLD_FULL ? OWES_TAKEOVER : OWES_NOTHING;
-			claim->steady_s = 0;
-		}
 		if (hold != claim->hold || e->are_caches_dirty)
 			begin_series(claim);
 		const bool has_other_holder = hold == HOLD_NONE && e->level != HELLO_OUT && claim->role != CLAIM_UNDECIDED;

@@ -82,7 +82,6 @@ struct claim {
 	uint8_t role; // enum claim_role
 	uint8_t hold; // enum hold
 	uint8_t tenure; // enum tenure
-	uint8_t steady_s; // since `hold` last changed, up to RANKING_TENURE_S
 	uint8_t n_probes; // of the probation
 	uint8_t n_unanswered; // probes or polls since `other` was heard
 	uint8_t n_announced; // of the present series
@@ -100,12 +99,11 @@ struct claims {
 	uint64_t digest;
 	struct mono_time due;
 	struct token_bucket pace;
-	// Of ranking.h:
+	bool has_holders; // some VIP has stayed at its holder
+	// Of penalties_update:
 	bool has_new_ranks; // `penalties` is out of date
 	bool has_new_priorities;
-	bool has_tenures;
 	bool may_omit_absent; // all live peers understand that
-	struct mono_time next_second;
 	struct penalties penalties;
 	struct claim items[VIP_SLOTS_MAX];
 };

@@ -149,13 +149,16 @@ void election_set_peers(struct election *e, const struct ip_addr *addrs, uint32_
 		e->peers[i] = e->peers[--e->n_peers];
 		mark_all_dirty(e);
 	}
-	for (uint32_t k = 0; k < n; k++)
-		if (election_lookup(e, &addrs[k]) == NULL)
-			e->peers[e->n_peers++] = (struct election_peer){ .addr = addrs[k],
-				                                             .hash = election_hash(&addrs[k]),
-				                                             .server_bits = service_server_bits(&addrs[k]),
-				                                             .heard = now,
-				                                             .proved = now };
+	for (uint32_t k = 0; k < n; k++) {
+		if (election_lookup(e, &addrs[k]) != NULL)
+			continue;
+		struct election_peer *p = &e->peers[e->n_peers++];
+		memset(p, 0, offsetof(struct election_peer, bids)); // unused bids take no memory
+		p->addr = addrs[k];
+		p->hash = election_hash(&p->addr);
+		p->server_bits = service_server_bits(&p->addr);
+		p->heard = p->proved = now;
+	}
 }
 
 // 0: none of our recent sets has this digest.
@@ -196,6 +199,8 @@ static bool is_fresh(const struct election *e, const struct election_peer *p, co
 {
 	if (e->stamp_base + now.us - h->echo > ELECTION_ECHO_US)
 		return false;
+	if (h->bids.page > 0)
+		return h->stamp == p->last.stamp && h->bids.page * (uint32_t)BIDS_PER_PAGE == p->n_incoming;
 	return h->echo != p->last.echo ? h->echo > p->last.echo : h->stamp > p->last.stamp;
 }
 
@@ -213,13 +218,34 @@ static void compare_clocks(struct election *e, struct election_peer *p, const st
 	}
 }
 
-static void compare_bids(struct election *e, const struct bids *a, const struct bids *b)
+// Collects a page of bids, and replaces the peer's list once all pages of the hello are there.
+static void take_page(struct election *e, struct election_peer *p, const struct bids *page, struct mono_time now)
 {
-	if (!bids_have_same_roles(a, b))
+	p->n_incoming = page->page * (uint32_t)BIDS_PER_PAGE + page->n;
+	memcpy(p->incoming + p->n_incoming - page->n, page->items, page->n * sizeof *page->items);
+	if (page->has_more)
+		return;
+	if (p->n_incoming != p->n_bids)
 		mark_all_dirty(e);
-	for (uint32_t i = 0; i < a->n && i < b->n; i++)
-		if (!bid_equal(&a->items[i], &b->items[i]) || a->items[i].offer != b->items[i].offer)
+	for (uint32_t i = 0; i < p->n_incoming; i++) {
+		if (i < p->n_bids && bid_has(&p->bids[i], BID_ACTIVE) != bid_has(&p->incoming[i], BID_ACTIVE))
+			mark_all_dirty(e);
+		if (i < p->n_bids && !bid_equal(&p->bids[i], &p->incoming[i]))
 			recount(e, 0);
+		p->bids[i] = p->incoming[i];
+	}
+	p->n_bids = p->n_incoming;
+	p->bids_at = now;
+}
+
+const struct bid *election_lookup_bid(const struct election_peer *p, uint32_t tag, uint32_t hint)
+{
+	for (uint32_t i = 0; i < p->n_bids; i++) { // outwards, since two lists differ by few VIPs
+		const struct bid *bid = &p->bids[(hint + (i % 2 == 0 ? i / 2 : p->n_bids - 1 - i / 2)) % p->n_bids];
+		if (bid->tag == tag)
+			return bid;
+	}
+	return NULL;
 }
 
 void election_on_hello(struct election *e, struct election_peer *p, const struct hello *h, struct mono_time now)
@@ -234,6 +260,7 @@ void election_on_hello(struct election *e, struct election_peer *p, const struct
 	p->has_mac = true;
 	p->knows_penalties = h->has_penalties;
 	p->knows_bids = h->knows_bids;
+	p->knows_pages = h->bids.knows_pages;
 	p->heard = now;
 	if (!counts)
 		return;
@@ -242,11 +269,13 @@ void election_on_hello(struct election *e, struct election_peer *p, const struct
 		mark_all_dirty(e);
 	if (h->seen_level != p->last.seen_level)
 		recount(e, 0);
-	compare_bids(e, &h->bids, &p->last.bids);
+	take_page(e, p, &h->bids, now);
 	compare_clocks(e, p, h, now);
+	p->last = *h;
+	if (!p->is_alive && h->bids.has_more)
+		return;
 	p->is_alive = true;
 	p->proved = now;
-	p->last = *h;
 	compare_digests(e, p, now);
 }
 
@@ -339,6 +368,17 @@ struct hello election_greet(const struct election *e, struct election_peer *p, s
 		                   .has_bids = p->knows_bids,
 		                   .priorities = e->priorities,
 		                   .penalties = p->knows_penalties ? e->penalties : PENALTIES_NEUTRAL };
+}
+
+// A peer gets all pages while it may lack them, and otherwise so seldom that they at most double the hellos.
+uint32_t election_count_due_pages(const struct election *e, const struct election_peer *p, uint32_t n_pages,
+                                  struct mono_time changed, struct mono_time now)
+{
+	if (n_pages <= 1 || !p->knows_pages || mono_elapsed_us(p->heard, now) >= ELECTION_DEAD_US)
+		return 1;
+	const bool has_turn = (now.us / ELECTION_HELLO_US + p->hash) % n_pages == 0;
+	const bool misses_us = !p->is_alive || p->last.seen_level != e->level;
+	return has_turn || misses_us || mono_elapsed_us(changed, now) < ELECTION_DEAD_US ? n_pages : 1;
 }
 
 struct mono_time election_due(const struct election *e)

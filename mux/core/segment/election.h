@@ -45,6 +45,7 @@ struct election_peer {
 	bool is_alive;
 	bool knows_penalties;
 	bool knows_bids;
+	bool knows_pages;
 	bool is_ahead; // it has a newer configuration, with VIPs that we cannot tell
 	uint8_t n_returns;
 	struct hello last; // that counted
@@ -57,6 +58,11 @@ struct election_peer {
 	uint64_t compared_stamp;
 	struct mono_time greet_at;
 	struct mono_time resolve_at; // when the segment may ask for its MAC again
+	struct mono_time bids_at;
+	uint32_t n_bids;
+	uint32_t n_incoming;
+	struct bid bids[VIP_ROLES_MAX]; // its last complete list
+	struct bid incoming[VIP_ROLES_MAX]; // the pages of `last` so far
 };
 
 struct election {
@@ -110,7 +116,7 @@ bool election_is_preferred(const struct election *e, uint32_t placement);
 // Begins the next generation of this mux's set of VIPs. The digest is the sum of election_hash over the VIPs.
 void election_set_digest(struct election *e, uint64_t digest, struct mono_time now);
 
-// Updates a peer from its hello. The caller must have verified the signature.
+// Updates a peer from its hello. The caller must have verified the signature. A peer comes alive only with all its bids.
 void election_on_hello(struct election *e, struct election_peer *p, const struct hello *h, struct mono_time now);
 
 // Marks as dead the peers that have sent no valid hello for ELECTION_DEAD_US.
@@ -118,6 +124,13 @@ void election_expire(struct election *e, struct mono_time now);
 
 // Makes the hello that is due at p->greet_at, without the MAC, and schedules the next one.
 struct hello election_greet(const struct election *e, struct election_peer *p, struct mono_time now);
+
+// Returns how many of its `n_pages` of bids this mux sends with a hello. They last changed at `changed`.
+uint32_t election_count_due_pages(const struct election *e, const struct election_peer *p, uint32_t n_pages,
+                                  struct mono_time changed, struct mono_time now);
+
+// Returns the last bid of a peer, alive or not, that has this tag, or NULL. The search begins at the index `hint`.
+const struct bid *election_lookup_bid(const struct election_peer *p, uint32_t tag, uint32_t hint);
 
 // Returns the time at which the next hello or expiry is due.
 struct mono_time election_due(const struct election *e);

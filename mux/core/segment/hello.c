@@ -42,7 +42,9 @@ struct bids_wire { // the bids, the priorities and a tag follow
 	uint8_t n_priorities;
 } PACKED;
 
-enum { IS_DRAINED = 1, HAS_MORE_PRIORITIES = 2 };
+enum { IS_DRAINED = 1, HAS_MORE_PRIORITIES = 2, KNOWS_PAGES = 4, HAS_MORE_BIDS = 8, PAGE_SHIFT = 4 };
+
+_Static_assert(VIP_ROLES_MAX == BIDS_PER_PAGE << (8 - PAGE_SHIFT), "the flags can name each page, and no other");
 
 struct priority_wire {
 	be32 placement;
@@ -56,7 +58,7 @@ struct bid_wire {
 	uint8_t values; // two bits each, from the lowest: shortfall, contact, offer
 } PACKED;
 
-enum { SHORT_TAG_BYTES = 4, BIDS_BYTES_MAX = sizeof(struct bids_wire) + VIP_ROLES_MAX * sizeof(struct bid_wire) };
+enum { SHORT_TAG_BYTES = 4, BIDS_BYTES_MAX = sizeof(struct bids_wire) + BIDS_PER_PAGE * sizeof(struct bid_wire) };
 
 _Static_assert(AT_LIST + sizeof(be32) * PENALTIES_LISTED_MAX + TAG_BYTES + SHORT_TAG_BYTES + BIDS_BYTES_MAX +
                        sizeof(struct priority_wire) * PRIORITIES_MAX + TAG_BYTES ==
@@ -106,7 +108,9 @@ static uint32_t write_bids(const struct hello *h, const struct cluster_key *key,
 		return at;
 	const struct bids *b = &h->bids;
 	const struct priorities *s = &h->priorities;
-	const uint8_t flags = (b->is_drained ? IS_DRAINED : 0) | (s->has_overflowed ? HAS_MORE_PRIORITIES : 0);
+	const uint8_t flags = (b->is_drained ? IS_DRAINED : 0) | (s->has_overflowed ? HAS_MORE_PRIORITIES : 0) |
+	                      (b->knows_pages ? KNOWS_PAGES : 0) | (b->has_more ? HAS_MORE_BIDS : 0) |
+	                      (uint8_t)(b->page << PAGE_SHIFT);
 	const struct bids_wire head = { be32_from(b->boot_id), be32_from(b->process_id), flags, b->n, s->n };
 	memcpy(hello + at, &head, sizeof head);
 	at += sizeof head;
@@ -152,7 +156,7 @@ static bool read_bids(const uint8_t *hello, uint32_t n_bytes, const struct clust
 		return n_bytes == at;
 	memcpy(&head, hello + at, sizeof head);
 	at += sizeof head;
-	if (head.n > VIP_ROLES_MAX || head.n_priorities > PRIORITIES_MAX)
+	if (head.n > BIDS_PER_PAGE || head.n_priorities > PRIORITIES_MAX)
 		return false;
 	const size_t at_priorities = at + head.n * sizeof w;
 	const size_t end = at_priorities + head.n_priorities * sizeof(struct priority_wire);
@@ -162,6 +166,9 @@ static bool read_bids(const uint8_t *hello, uint32_t n_bytes, const struct clust
 	h->bids.boot_id = be32_to(head.boot_id);
 	h->bids.process_id = be32_to(head.process_id);
 	h->bids.is_drained = (head.flags & IS_DRAINED) != 0;
+	h->bids.knows_pages = (head.flags & KNOWS_PAGES) != 0;
+	h->bids.has_more = (head.flags & HAS_MORE_BIDS) != 0;
+	h->bids.page = head.flags >> PAGE_SHIFT;
 	read_priorities(hello + at_priorities, &head, &h->priorities);
 	for (; at < at_priorities; at += sizeof w) {
 		memcpy(&w, hello + at, sizeof w);

@@ -4,6 +4,7 @@
 // The penalties follow in a trailer with a signature of its own. Muxes before 0.5.0 ignore a trailer that lists no VIP,
 // but have no room for a longer one. A short signature after it says that the sender knows bids, and still fits into
 // the frames of those releases and of 0.5.0. The signed bids follow only for a receiver that has said so.
+// Each further page of bids goes in a copy of the hello, with the same stamp.
 // Pure. Fuzz target: tests/fuzz/segment/fuzz_segment.c.
 #pragma once
 
@@ -16,7 +17,7 @@
 
 #define HELLO_PORT 7405
 #define HELLO_BYTES 96 // without the trailer
-#define HELLO_BYTES_MAX (HELLO_BYTES + 10 + 4 * PENALTIES_LISTED_MAX + 23 + 10 * VIP_ROLES_MAX + 6 * PRIORITIES_MAX)
+#define HELLO_BYTES_MAX (HELLO_BYTES + 10 + 4 * PENALTIES_LISTED_MAX + 23 + 10 * BIDS_PER_PAGE + 6 * PRIORITIES_MAX)
 
 // How much a mux wants to hold VIPs. A higher level wins whatever the hashes are.
 enum hello_level { HELLO_OUT, HELLO_DRAINING, HELLO_SERVING };

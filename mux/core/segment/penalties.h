@@ -16,7 +16,7 @@
 #define PENALTIES_LISTED_MAX 64
 #define PENALTY_MASK 15u
 
-// A penalty is TENURES times the enum shortfall, plus one of these (ranking.h).
+// A penalty is TENURES times the enum shortfall, plus one of these. A VIP without a role (roles.h) is always fresh.
 enum tenure { TENURE_ACTIVE, TENURE_FRESH, TENURE_STANDBY, TENURE_FAILED, TENURES };
 
 #define PENALTY_ABSENT (SHORTFALL_TOTAL * TENURES + TENURE_STANDBY)
@@ -30,6 +30,12 @@ struct penalties {
 
 // Those of a mux that serves all its VIPs, and of every mux before 0.5.0.
 #define PENALTIES_NEUTRAL ((struct penalties){ .usual = TENURE_FRESH })
+
+struct claims;
+
+// Works out this mux's penalties and priorities from its claims, and passes them to the election. It passes over the
+// slots only after a change. Call it before each claims_follow.
+void penalties_update(struct claims *c);
 
 static inline uint32_t penalties_tag(uint64_t vip_hash)
 {

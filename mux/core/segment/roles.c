@@ -1,31 +1,46 @@
 #include "mux/core/segment/roles.h"
 
 #include "common/base/hash.h"
+#include "common/base/sorted.h"
 
 // ---- configuration ----
 
 const struct role *roles_lookup(const struct roles *r, const struct ip_addr *vip)
 {
-	for (const struct role *role = r->items; role < r->items + r->n; role++)
-		if (ip_addr_equal(&role->vip, vip))
-			return role;
-	return NULL;
+	return sorted_lookup(vip, r->items, r->n, sizeof *r->items, ip_addr_compare_items);
 }
 
-// Returns the number of all claims that stay at their holder.
-static uint32_t list_lowest(struct claims *c, struct claim *ret_claims[VIP_ROLES_MAX + 1])
+static void set_tenure(struct roles *r, struct claim *claim, enum tenure tenure)
 {
-	uint32_t n = 0;
-	for (struct claim *claim = c->items; c->has_tenures && claim < c->items + c->n_high; claim++) {
-		if (!claim->service.stays_at_holder)
-			continue;
-		uint32_t at = n < VIP_ROLES_MAX ? n : VIP_ROLES_MAX;
-		for (; at > 0 && ip_addr_compare(&claim->vip, &ret_claims[at - 1]->vip) < 0; at--)
-			ret_claims[at] = ret_claims[at - 1];
-		ret_claims[at] = claim;
-		n++;
-	}
-	return n;
+	r->claims->has_new_ranks |= tenure != claim->tenure;
+	claim->tenure = (uint8_t)tenure;
+}
+
+static void release_claim(struct roles *r, struct claim *claim, struct mono_time now)
+{
+	claim_set_role(claim, r->election, CLAIM_NO_ROLE);
+	set_tenure(r, claim, TENURE_FRESH);
+	r->changed = now;
+}
+
+// Gives the claim a role unless it has one. In a full list, the highest address has none.
+static void add_role(struct roles *r, struct claim *claim, struct mono_time now)
+{
+	bool is_listed;
+	const uint32_t at = sorted_find(&claim->vip, r->items, r->n, sizeof *r->items, ip_addr_compare_items, &is_listed);
+	if (is_listed || at == VIP_ROLES_MAX)
+		return;
+	if (r->n == VIP_ROLES_MAX)
+		release_claim(r, r->items[--r->n].claim, now);
+	memmove(r->items + at + 1, r->items + at, (r->n++ - at) * sizeof *r->items);
+	const bool is_new = claim->is_new && !claim->is_announced;
+	r->items[at] = (struct role){ .vip = claim->vip,
+		                          .claim = claim,
+		                          .is_active = claim->hold != HOLD_NONE,
+		                          .new_until = mono_add_us(now, is_new ? ELECTION_GRACE_US : 0),
+		                          .active_since = now,
+		                          .able_since = now,
+		                          .peer_active_at = now };
 }
 
 static void read_document(struct role *role, const struct vip_config *vip, const char *own_name)
@@ -40,54 +55,36 @@ static void read_document(struct role *role, const struct vip_config *vip, const
 	role->is_preferred = role->names_preferred && strcmp(vip->preferred, own_name) == 0;
 }
 
-static struct role make_role(const struct claim *claim, struct mono_time now)
-{
-	return (struct role){ .vip = claim->vip,
-		                  .is_active = claim->hold != HOLD_NONE,
-		                  .new_until = mono_add_us(now, claim->is_new && !claim->is_announced ? ELECTION_GRACE_US : 0),
-		                  .active_since = now,
-		                  .able_since = now,
-		                  .peer_active_at = now };
-}
-
 void roles_configure(struct roles *r, const struct store *store, const char *own_name, struct mono_time now)
 {
-	struct claim *claims[VIP_ROLES_MAX + 1];
-	struct role items[VIP_ROLES_MAX];
-	const uint32_t n_all = list_lowest(r->claims, claims);
-	const uint32_t n = n_all < VIP_ROLES_MAX ? n_all : VIP_ROLES_MAX;
-	for (uint32_t i = 0; i < n; i++) {
-		const struct role *old = roles_lookup(r, &claims[i]->vip);
-		items[i] = old != NULL ? *old : make_role(claims[i], now);
-		items[i].claim = claims[i];
-		read_document(&items[i], store_lookup_vip(store, &claims[i]->vip), own_name);
-		if (old == NULL || old->service_id != items[i].service_id)
-			items[i].joined = now;
+	struct claims *c = r->claims;
+	const struct role *end = r->items + r->n;
+	uint32_t n_holders = 0;
+	r->n = 0;
+	for (const struct role *role = r->items; role < end; role++) {
+		if (role->claim->service.stays_at_holder && ip_addr_equal(&role->claim->vip, &role->vip))
+			r->items[r->n++] = *role;
+		else
+			release_claim(r, role->claim, now);
 	}
-	for (uint32_t i = 0; i < r->n; i++) {
-		uint32_t k = 0;
-		while (k < n && claims[k] != r->items[i].claim)
-			k++;
-		if (k == n)
-			claim_set_role(r->items[i].claim, r->election, CLAIM_NO_ROLE);
+	for (struct claim *claim = c->items; c->has_holders && claim < c->items + c->n_high; claim++) {
+		n_holders += claim->service.stays_at_holder;
+		if (claim->service.stays_at_holder)
+			add_role(r, claim, now);
 	}
-	memcpy(r->items, items, n * sizeof *items);
-	r->n = n;
-	r->n_beyond = n_all - n;
+	r->n_beyond = n_holders - r->n;
+	for (struct role *role = r->items; role < r->items + r->n; role++) {
+		const uint64_t before = role->service_id;
+		read_document(role, store_lookup_vip(store, &role->vip), own_name);
+		if (role->service_id != before)
+			role->joined = now;
+	}
 	const struct object_key drain = object_key_of_name(OBJECT_MUX_DRAIN, own_name);
 	r->is_drained = store_lookup_mark(store, &drain) != NULL;
 	r->due = now;
 }
 
 // ---- the service ----
-
-struct service {
-	struct roles *home; // of the anchor
-	struct role *anchor;
-	const struct role *preferring; // the first VIP that names a server, or NULL
-	enum shortfall shortfall;
-	bool awaits_agent;
-};
 
 // A VIP that joins a service follows it first, so that it does not draw the service to another server.
 static bool is_better_anchor(const struct role *a, const struct role *b, struct mono_time now)
@@ -100,42 +97,67 @@ static bool is_better_anchor(const struct role *a, const struct role *b, struct 
 	return ip_addr_compare(&a->vip, &b->vip) < 0;
 }
 
-static void add_members(struct roles *r, uint64_t service_id, struct service *s, struct mono_time now)
+static uint32_t count_service_entries(const struct roles *r)
 {
-	for (struct role *member = r->items; member < r->items + r->n; member++) {
-		if (member->service_id != service_id)
-			continue;
-		if (is_better_anchor(member, s->anchor, now)) {
-			s->home = r;
+	return 2 * (r->n + (r->sibling != NULL ? r->sibling->n : 0));
+}
+
+// Returns the entry of the role's service, or the free one where it belongs.
+static struct role_service *service_of(struct roles *r, const struct role *role)
+{
+	const uint32_t n = count_service_entries(r);
+	uint32_t i = (uint32_t)role->service_id % n;
+	while (r->services[i].anchor != NULL && r->services[i].anchor->service_id != role->service_id)
+		i = (i + 1) % n;
+	return &r->services[i];
+}
+
+static void add_members(struct roles *r, struct roles *family, struct mono_time now)
+{
+	for (struct role *member = family->items; member < family->items + family->n; member++) {
+		struct role_service *s = service_of(r, member);
+		const struct vip_service *own = &member->claim->service;
+		s->shortfall = s->anchor == NULL || own->shortfall == s->shortfall ? own->shortfall : SHORTFALL_PARTIAL;
+		s->awaits_agent |= own->awaits_agent;
+		if (s->anchor == NULL || is_better_anchor(member, s->anchor, now)) {
+			s->home = family;
 			s->anchor = member;
 		}
-		if (member->claim->service.shortfall != s->shortfall)
-			s->shortfall = SHORTFALL_PARTIAL;
-		s->awaits_agent |= member->claim->service.awaits_agent;
 		if (member->names_preferred &&
 		    (s->preferring == NULL || ip_addr_compare(&member->vip, &s->preferring->vip) < 0))
 			s->preferring = member;
 	}
 }
 
-static struct service service_of(struct roles *r, struct role *role, struct mono_time now)
+static void gather_services(struct roles *r, struct mono_time now)
 {
-	struct service s = { .home = r, .anchor = role, .shortfall = role->claim->service.shortfall };
-	add_members(r, role->service_id, &s, now);
+	memset(r->services, 0, count_service_entries(r) * sizeof *r->services);
+	add_members(r, r, now);
 	if (r->sibling != NULL)
-		add_members(r->sibling, role->service_id, &s, now);
-	return s;
+		add_members(r, r->sibling, now);
 }
 
 // The anchor's holder may be a peer that we hear only in the anchor's address family.
-static bool must_leave_to_anchor(const struct roles *r, const struct service *s)
+static bool must_leave_to_anchor(const struct roles *r, const struct role_service *s)
 {
 	return !s->anchor->is_active && election_count_alive(r->election) < election_count_alive(s->home->election);
 }
 
 // ---- this mux's bid ----
 
-static bool abstains(const struct roles *r, const struct role *role, const struct service *s, struct mono_time now)
+static const struct bid *last_bid_of(const struct roles *r, const struct role *role, const struct election_peer *p)
+{
+	return election_lookup_bid(p, (uint32_t)role->claim->hash, (uint32_t)(role - r->items));
+}
+
+// Returns the peer that was last seen active, even if it has fallen silent.
+static struct peer_bid find_former(const struct roles *r, const struct role *role)
+{
+	const struct election_peer *p = election_lookup(r->election, &role->succession.former);
+	return (struct peer_bid){ p, p != NULL ? last_bid_of(r, role, p) : NULL };
+}
+
+static bool abstains(const struct roles *r, const struct role *role, const struct role_service *s, struct mono_time now)
 {
 	if (role->claim->service.is_barred || contact_is_listening(&s->home->contact, now))
 		return true;
@@ -161,7 +183,7 @@ static uint32_t age_of(const struct role *role, struct mono_time now)
 }
 
 // The VIP's own choice comes before its pool's.
-static bool is_preferred_for(const struct role *role, const struct service *s)
+static bool is_preferred_for(const struct role *role, const struct role_service *s)
 {
 	if (role->claim->service.is_barred)
 		return false;
@@ -170,7 +192,7 @@ static bool is_preferred_for(const struct role *role, const struct service *s)
 	return election_is_preferred(s->home->election, s->anchor->claim->service.placement);
 }
 
-static void update_bid(const struct roles *r, struct role *role, const struct service *s, struct mono_time now)
+static void update_bid(const struct roles *r, struct role *role, const struct role_service *s, struct mono_time now)
 {
 	const enum contact_grade contact = contact_grade(&s->home->contact, now);
 	const bool is_able = r->election->level == HELLO_SERVING && s->shortfall != SHORTFALL_TOTAL;
@@ -198,20 +220,27 @@ static void update_bid(const struct roles *r, struct role *role, const struct se
 	role->bid = (struct bid){ .tag = (uint32_t)role->claim->hash,
 		                      .flags = flags,
 		                      .shortfall = (uint8_t)s->shortfall,
-		                      .contact = (uint8_t)contact };
+		                      .contact = (uint8_t)contact,
+		                      .offer = (uint8_t)role->succession.offer };
 	role->bid.age_ms = age_of(role, now);
 }
 
-void roles_fill_bids(const struct roles *r, const struct ip_addr *peer, struct mono_time now, struct bids *ret_bids)
+void roles_fill_bids(const struct roles *r, const struct ip_addr *peer, uint32_t page, struct mono_time now,
+                     struct bids *ret_bids)
 {
+	const struct role *roles = &r->items[page * BIDS_PER_PAGE];
+	const uint32_t n_left = r->n - page * BIDS_PER_PAGE;
 	ret_bids->boot_id = r->boot_id;
 	ret_bids->process_id = (uint32_t)hash_mix64(r->election->stamp_base);
 	ret_bids->is_drained = r->is_drained;
-	ret_bids->n = (uint8_t)r->n;
-	for (uint32_t i = 0; i < r->n; i++) {
-		ret_bids->items[i] = r->items[i].bid;
-		ret_bids->items[i].age_ms = age_of(&r->items[i], now);
-		ret_bids->items[i].offer = (uint8_t)succession_offer_to(&r->items[i].succession, peer);
+	ret_bids->knows_pages = true;
+	ret_bids->has_more = n_left > BIDS_PER_PAGE;
+	ret_bids->page = (uint8_t)page;
+	ret_bids->n = (uint8_t)(ret_bids->has_more ? BIDS_PER_PAGE : n_left);
+	for (uint32_t i = 0; i < ret_bids->n; i++) {
+		ret_bids->items[i] = roles[i].bid;
+		ret_bids->items[i].age_ms = age_of(&roles[i], now);
+		ret_bids->items[i].offer = (uint8_t)succession_offer_to(&roles[i].succession, peer);
 	}
 }
 
@@ -220,22 +249,16 @@ void roles_fill_bids(const struct roles *r, const struct ip_addr *peer, struct m
 struct rivals {
 	bool lacks_bid; // a live peer has the VIP, and ranks without bids
 	bool has_offer;
-	const struct election_peer *active;
-	const struct bid *active_bid;
+	struct peer_bid active;
 	const struct election_peer *preferred;
 };
-
-static const struct bid *bid_of(const struct roles *r, const struct role *role, const struct election_peer *p)
-{
-	return p->is_alive ? bids_lookup(&p->last.bids, role->bid.tag, (uint32_t)(role - r->items)) : NULL;
-}
 
 static struct rivals find_rivals(const struct roles *r, const struct role *role)
 {
 	const struct election *e = r->election;
 	struct rivals rivals = { 0 };
 	for (const struct election_peer *p = e->peers; p < e->peers + e->n_peers; p++) {
-		const struct bid *bid = bid_of(r, role, p);
+		const struct bid *bid = p->is_alive ? last_bid_of(r, role, p) : NULL;
 		if (bid == NULL) {
 			rivals.lacks_bid |= p->is_alive && (!p->last.has_bids || role->claim->generation <= p->generation);
 			continue;
@@ -243,13 +266,11 @@ static struct rivals find_rivals(const struct roles *r, const struct role *role)
 		rivals.has_offer |= bid->offer != OFFER_NONE;
 		if (bid_has(bid, BID_STEADY))
 			rivals.preferred = p;
-		if (bid_has(bid, BID_ACTIVE)) {
-			rivals.active = p;
-			rivals.active_bid = bid;
-		}
+		if (bid_has(bid, BID_ACTIVE))
+			rivals.active = (struct peer_bid){ p, bid };
 	}
-	if (rivals.lacks_bid && rivals.active == NULL)
-		rivals.active = election_find_superior(e, claim_for_election(role->claim));
+	if (rivals.lacks_bid && rivals.active.peer == NULL)
+		rivals.active.peer = election_find_superior(e, claim_for_election(role->claim));
 	return rivals;
 }
 
@@ -261,12 +282,12 @@ static bool has_best_bid(const struct roles *r, const struct role *role, bool ha
 	if (e->level == HELLO_OUT || role->claim->service.is_barred || bid_has(&role->bid, BID_ABSTAINS))
 		return false;
 	for (const struct election_peer *p = e->peers; p < e->peers + e->n_peers; p++) {
-		const struct bid *bid = bid_of(r, role, p);
+		const struct bid *bid = p->is_alive ? last_bid_of(r, role, p) : NULL;
 		if (bid == NULL || bid_has(bid, BID_ABSTAINS) || (role->is_active && !bid_has(bid, BID_ACTIVE)))
 			continue;
 		const bool is_invited = succession_offer_to(&role->succession, &p->addr) != OFFER_NONE;
 		struct bidder other = { *bid, p->last.level, is_invited, hash_mix64(vip_hash ^ p->hash) };
-		other.bid.age_ms = add_age(bid->age_ms, p->proved, now);
+		other.bid.age_ms = add_age(bid->age_ms, p->bids_at, now);
 		if (!bidder_wins(&own, &other))
 			return false;
 	}
@@ -275,24 +296,26 @@ static bool has_best_bid(const struct roles *r, const struct role *role, bool ha
 
 // ---- one role ----
 
-static void change_role(struct roles *r, struct role *role, const struct service *s, const struct rivals *rivals,
+static void change_role(struct roles *r, struct role *role, const struct role_service *s, const struct rivals *rivals,
                         struct mono_time now)
 {
 	role->is_active = !role->is_active;
 	role->has_served = false;
 	role->active_since = now;
 	if (!role->is_active) {
-		succession_on_step_down(&role->succession, r->election, rivals->active);
+		succession_on_step_down(&role->succession, r->election, rivals->active.peer);
+		if (s->shortfall != SHORTFALL_NONE && !s->awaits_agent)
+			set_tenure(r, role->claim, TENURE_FAILED);
 		return;
 	}
-	succession_on_takeover(&role->succession, r->election, &role->bid, now);
+	succession_on_takeover(&role->succession, find_former(r, role), r->election->level, &role->bid, now);
 	const bool follows_anchor = mono_elapsed_us(s->anchor->active_since, now) < ELECTION_GRACE_US;
 	if (follows_anchor && role->succession.cause == MOVED_ELECTED)
 		role->succession.cause = s->anchor->succession.cause;
 }
 
-// Tenure grows only while the mux is the only active one that it knows of, and somebody answers it.
-static void extend_tenure(struct roles *r, struct role *role, const struct service *s, struct mono_time now)
+// Seniority grows only while the mux is the only active one that it knows of, and somebody answers it.
+static void extend_seniority(struct roles *r, struct role *role, const struct role_service *s, struct mono_time now)
 {
 	const struct contact *contact = &s->home->contact;
 	if (role->has_active_peer || contact_is_muted(contact, now))
@@ -309,36 +332,46 @@ static void extend_tenure(struct roles *r, struct role *role, const struct servi
 
 static void note_active_peer(struct role *role, const struct rivals *rivals, struct mono_time now)
 {
-	const struct bid *bid = rivals->active_bid;
-	role->has_active_peer = rivals->active != NULL;
+	const struct bid *bid = rivals->active.bid;
+	role->has_active_peer = rivals->active.peer != NULL;
 	role->is_passive = false;
 	if (role->is_active || !role->has_active_peer)
 		return;
 	role->is_passive = bid != NULL && bid->shortfall != SHORTFALL_TOTAL && !bid_has(bid, BID_COVERS);
 	role->peer_active_at = now;
-	succession_on_active_peer(&role->succession, rivals->active, bid);
+	succession_on_active_peer(&role->succession, rivals->active);
 }
 
-// The tenure keeps the VIP in place if an older mux appears.
-static void apply_role(struct roles *r, const struct role *role, const struct service *s, struct mono_time now)
+// Returns the tenure by which a peer without a bid understands the role. It is also sent to all others, so that the
+// VIP stays in place if an older mux appears. While a successor only covers, the former holder keeps its tenure.
+static enum tenure tenure_of(const struct role *role, struct peer_bid active, bool goes_by_bids, struct mono_time now)
 {
-	enum claim_role wanted = role->has_active_peer ? CLAIM_STANDBY : CLAIM_UNDECIDED;
+	const enum tenure tenure = role->claim->tenure;
+	if (role->is_active) {
+		const bool is_certain = goes_by_bids || mono_elapsed_us(role->active_since, now) >= SUCCESSION_COVER_US;
+		if (is_certain && !bid_has(&role->bid, BID_COVERS))
+			return TENURE_ACTIVE;
+		return tenure == TENURE_FAILED ? TENURE_STANDBY : tenure;
+	}
+	if (active.peer == NULL || tenure == TENURE_FAILED)
+		return tenure;
+	const uint32_t penalty = election_penalty_of(active.peer, claim_for_election(role->claim));
+	const bool stays = active.bid != NULL ? !bid_has(active.bid, BID_COVERS) : penalty % TENURES == TENURE_ACTIVE;
+	return stays ? TENURE_STANDBY : tenure;
+}
+
+static enum claim_role claim_role_of(const struct role *role, const struct role_service *s, struct mono_time now)
+{
 	if (role->is_active)
-		wanted = contact_is_muted(&s->home->contact, now) ? CLAIM_MUTED : CLAIM_ACTIVE;
-	claim_set_role(role->claim, r->election, wanted);
-	if (wanted == CLAIM_UNDECIDED)
-		return;
-	const bool stays = role->is_active && !bid_has(&role->bid, BID_COVERS);
-	const uint8_t tenure = stays ? TENURE_ACTIVE : TENURE_STANDBY;
-	r->claims->has_new_ranks |= tenure != role->claim->tenure;
-	role->claim->tenure = tenure;
+		return contact_is_muted(&s->home->contact, now) ? CLAIM_MUTED : CLAIM_ACTIVE;
+	return role->has_active_peer ? CLAIM_STANDBY : CLAIM_UNDECIDED;
 }
 
 // True: the peers must hear of a change.
 static bool step_role(struct roles *r, struct role *role, struct mono_time now)
 {
 	const struct bid before = role->bid;
-	const struct service s = service_of(r, role, now);
+	const struct role_service s = *service_of(r, role);
 	update_bid(r, role, &s, now);
 	const struct rivals rivals = find_rivals(r, role);
 	const bool goes_by_bids = !rivals.lacks_bid && !role->claim->is_local && role->claim->state != CLAIM_KEPT;
@@ -355,12 +388,13 @@ static bool step_role(struct roles *r, struct role *role, struct mono_time now)
 		note_active_peer(role, &rivals, now);
 	}
 	if (is_active) {
-		extend_tenure(r, role, &s, now);
-		succession_step(&role->succession, r->election, &role->bid, rivals.preferred, now);
+		extend_seniority(r, role, &s, now);
+		succession_step(&role->succession, find_former(r, role), &role->bid, rivals.preferred, now);
 	}
 	update_bid(r, role, &s, now);
 	if (goes_by_bids)
-		apply_role(r, role, &s, now);
+		claim_set_role(role->claim, r->election, claim_role_of(role, &s, now));
+	set_tenure(r, role->claim, tenure_of(role, rivals.active, goes_by_bids, now));
 	return !bid_equal(&before, &role->bid);
 }
 
@@ -372,11 +406,14 @@ struct mono_time roles_step(struct roles *r, struct mono_time now)
 		return mono_from_us(UINT64_MAX);
 	if (mono_is_before(now, r->due) && e->recount_from == UINT64_MAX)
 		return r->due;
+	gather_services(r, now);
 	for (struct role *role = r->items; role < r->items + r->n; role++)
 		if (ip_addr_equal(&role->claim->vip, &role->vip)) // the claims may be ahead during an update
 			has_changed |= step_role(r, role, now);
-	if (has_changed)
+	if (has_changed) {
+		r->changed = now;
 		election_greet_all(e);
+	}
 	if (has_changed && r->sibling != NULL)
 		r->sibling->due = now;
 	const uint64_t period_us = e->n_peers > 0 ? ELECTION_HELLO_US : ELECTION_SEEK_US;
@@ -391,7 +428,8 @@ bool roles_hand_over(struct roles *r, const struct ip_addr *vip, const struct ip
 	const struct role *role = roles_lookup(r, vip);
 	if (role == NULL)
 		return false;
-	const struct service s = service_of(r, &r->items[role - r->items], now);
+	gather_services(r, now);
+	const struct role_service s = *service_of(r, role);
 	if (!s.anchor->is_active)
 		return false;
 	s.anchor->new_until = s.home->due = now;

@@ -5,7 +5,8 @@
 //
 // So the successor always comes first. The VIPs of one service share their shortfall, and follow their *anchor*: the
 // lowest address, IPv4 first. Each still has its own bids, so muxes that disagree on a service agree on one holder.
-// While a live peer has the VIP but no bid for it, as a mux before 0.6.0, the role follows election_hold.
+// While a live peer has the VIP but no bid for it, as a mux of 0.5.0 or one of 0.6.0 beyond its 64 lowest VIPs, the
+// role follows election_hold. The claim's tenure then tells that peer what the role is.
 // Pure; one owner. Cost: a pass over the roles and the peers after each change, and one every ELECTION_HELLO_US.
 #pragma once
 
@@ -16,8 +17,8 @@
 #define ROLES_PREFER_US 10000000
 
 struct role {
+	struct ip_addr vip; // the key of the list
 	struct claim *claim;
-	struct ip_addr vip;
 	uint64_t service_id;
 	bool is_preferred; // by this VIP's own document
 	bool names_preferred;
@@ -35,6 +36,15 @@ struct role {
 	struct succession succession;
 };
 
+// What the VIPs of one service have in common, in both address families.
+struct role_service {
+	struct roles *home; // of the anchor
+	struct role *anchor; // NULL: the entry is free
+	const struct role *preferring; // the first VIP that names a server, or NULL
+	enum shortfall shortfall;
+	bool awaits_agent;
+};
+
 struct roles {
 	struct claims *claims;
 	struct election *election;
@@ -43,9 +53,11 @@ struct roles {
 	uint32_t boot_id;
 	bool is_drained;
 	struct mono_time due;
+	struct mono_time changed; // the bids
 	uint32_t n_beyond; // VIPs for which the list has no room
 	uint32_t n;
 	struct role items[VIP_ROLES_MAX]; // the lowest addresses, ascending
+	struct role_service services[4 * VIP_ROLES_MAX]; // a hash table, which each pass fills anew
 };
 
 // Brings the list of roles up to date with the claims and the store. `own_name` is the mux's name.
@@ -58,8 +70,9 @@ const struct role *roles_lookup(const struct roles *r, const struct ip_addr *vip
 // which it is due again.
 struct mono_time roles_step(struct roles *r, struct mono_time now);
 
-// Writes this mux's bids for a hello to `peer`, with any offers to that peer.
-void roles_fill_bids(const struct roles *r, const struct ip_addr *peer, struct mono_time now, struct bids *ret_bids);
+// Writes a page of this mux's bids for a hello to `peer`, with any offers to that peer.
+void roles_fill_bids(const struct roles *r, const struct ip_addr *peer, uint32_t page, struct mono_time now,
+                     struct bids *ret_bids);
 
 // Offers the VIP's whole service to a peer, once. If `peer` is the mux's own address, it ends the mux's cover instead.
 // Returns false if this mux is not active, or if `peer` is no peer in the anchor's address family.

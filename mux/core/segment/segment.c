@@ -7,7 +7,6 @@
 #include "common/packet/ethernet.h"
 #include "common/packet/martian.h"
 #include "common/packet/nd.h"
-#include "mux/core/segment/ranking.h"
 
 #define FLOW_LABEL_MASK 0xfffffu
 #define MARK_FRAME_MASK 3u // these bits of a mark hold an enum claim_frame
@@ -157,8 +156,8 @@ bool segment_holds(const struct segment *s, const struct ip_addr *vip)
 
 bool segment_is_active(const struct segment *s, const struct ip_addr *vip)
 {
-	const uint32_t slot = slot_of(s, vip);
-	return slot != VIP_SLOT_NONE && s->claims.items[slot].tenure == TENURE_ACTIVE;
+	const struct role *role = roles_lookup(&s->roles, vip);
+	return role != NULL && role->is_active && role->claim->tenure == TENURE_ACTIVE;
 }
 
 bool segment_is_passive(const struct segment *s, const struct ip_addr *vip)
@@ -482,16 +481,21 @@ static void greet(struct segment *s, struct election_peer *peer, struct mono_tim
 	const struct mac *next_hop = s->config.next_hop;
 	struct hello h = election_greet(&s->election, peer, now);
 	h.mac = s->config.mac;
-	roles_fill_bids(&s->roles, &peer->addr, now, &h.bids);
 	if (next_hop == NULL && !peer->is_alive && !mono_is_before(now, peer->resolve_at)) {
 		peer->resolve_at = mono_add_us(now, RESOLVE_US);
 		ask(s, s->links, &s->election.addr, &peer->addr, NULL, UNREMARKABLE);
 	}
 	if (s->keys.signing.id == 0 || (next_hop == NULL && !peer->has_mac))
 		return;
-	const uint32_t len =
-		hello_encode(&h, s->cluster_id, &s->keys.signing, next_hop != NULL ? next_hop : &peer->mac, frame);
-	s->counters.hellos_sent += segment_ring_put(s->config.out, frame, len);
+	const uint32_t n_pages = (s->roles.n + BIDS_PER_PAGE - 1) / BIDS_PER_PAGE;
+	const bool has_room = segment_ring_room(s->config.out) > SEGMENT_RING_FRAMES / 2; // for the other peers' hellos
+	const uint32_t n_due = has_room ? election_count_due_pages(&s->election, peer, n_pages, s->roles.changed, now) : 1;
+	for (uint32_t page = 0; page < n_due; page++) {
+		roles_fill_bids(&s->roles, &peer->addr, page, now, &h.bids);
+		const uint32_t len =
+			hello_encode(&h, s->cluster_id, &s->keys.signing, next_hop != NULL ? next_hop : &peer->mac, frame);
+		s->counters.hellos_sent += segment_ring_put(s->config.out, frame, len);
+	}
 }
 
 static void step_contact(struct segment *s, struct mono_time now)
@@ -540,9 +544,9 @@ struct mono_time segment_step(struct segment *s, struct mono_time now)
 	if (s->claims.n == 0)
 		return mono_from_us(UINT64_MAX);
 	election_expire(e, now);
-	const struct mono_time ranking_due = ranking_step(&s->claims, e, now);
+	penalties_update(&s->claims);
 	step_contact(s, now);
-	const struct mono_time ranks_due = mono_earlier(ranking_due, roles_step(&s->roles, now));
+	const struct mono_time roles_due = roles_step(&s->roles, now);
 	claims_follow(&s->claims, now);
 	for (uint32_t i = 0; i < e->n_peers; i++)
 		if (!mono_is_before(now, e->peers[i].greet_at))
@@ -553,5 +557,5 @@ struct mono_time segment_step(struct segment *s, struct mono_time now)
 		carry_out(s, &actions[i], now);
 	if (e->recount_from != UINT64_MAX) // a keeper is gone
 		return now;
-	return mono_earlier(mono_earlier(election_due(e), s->claims.due), ranks_due);
+	return mono_earlier(mono_earlier(election_due(e), s->claims.due), roles_due);
 }

@@ -2,7 +2,7 @@
 //
 // election.h and roles.h say which VIPs this mux holds, and claims.h when it announces them.
 // A segment without VIPs sends nothing.
-// Pure; one owner. Memory: 4 MB, of which only the slots in use are touched.
+// Pure; one owner. Memory: 19 MB, of which only the slots, peers and bids in use are touched.
 #pragma once
 
 #include "mux/core/segment/claims.h"
@@ -84,7 +84,7 @@ void segment_on_frame(struct segment *s, const uint8_t *frame, uint32_t len, str
 struct mono_time segment_step(struct segment *s, struct mono_time now);
 
 bool segment_holds(const struct segment *s, const struct ip_addr *vip);
-// Returns true if this mux's tenure for the VIP is TENURE_ACTIVE (ranking.h).
+// Returns true if this mux is active for the VIP, and no former holder will get it back.
 bool segment_is_active(const struct segment *s, const struct ip_addr *vip);
 
 // Returns true if a live peer is active for the VIP instead of this mux, has backends of its own, and does not merely

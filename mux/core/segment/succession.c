@@ -18,18 +18,20 @@ const char *move_cause_text(enum move_cause cause)
 	return texts[cause];
 }
 
-void succession_on_active_peer(struct succession *s, const struct election_peer *p, const struct bid *bid)
+void succession_on_active_peer(struct succession *s, struct peer_bid active)
 {
-	s->former = p->addr;
-	s->boot_id = p->last.bids.boot_id;
-	s->process_id = p->last.bids.process_id;
-	s->former_covered = bid != NULL && bid_has(bid, BID_COVERS);
+	s->former = active.peer->addr;
+	s->boot_id = active.peer->last.bids.boot_id;
+	s->process_id = active.peer->last.bids.process_id;
+	s->former_covered = active.bid != NULL && bid_has(active.bid, BID_COVERS);
 }
 
-static enum move_cause find_cause(const struct succession *s, struct election *e, const struct bid *own)
+static enum move_cause find_cause(const struct succession *s, struct peer_bid former, enum hello_level level,
+                                  const struct bid *own)
 {
 	static const enum move_cause of_offer[] = { MOVED_ELECTED, MOVED_OPERATOR, MOVED_PREFERRED, MOVED_RESTARTED };
-	const struct election_peer *p = election_lookup(e, &s->former);
+	const struct election_peer *p = former.peer;
+	const struct bid *bid = former.bid;
 	if (ip_addr_is_unspecified(&s->former))
 		return MOVED_NOT;
 	if (p == NULL)
@@ -38,9 +40,8 @@ static enum move_cause find_cause(const struct succession *s, struct election *e
 		return MOVED_LOST;
 	if (p->last.bids.is_drained)
 		return MOVED_DRAINED;
-	if (p->last.level < e->level || p->last.bids.process_id != s->process_id)
+	if (p->last.level < level || p->last.bids.process_id != s->process_id)
 		return MOVED_STOPPED;
-	const struct bid *bid = bids_lookup(&p->last.bids, own->tag, 0);
 	if (bid == NULL) // its penalty does not tell a failed backend from an agent that is being upgraded
 		return MOVED_ELECTED;
 	if (bid_has(own, BID_NEW) && bid_has(bid, BID_NEW))
@@ -50,9 +51,10 @@ static enum move_cause find_cause(const struct succession *s, struct election *e
 	return of_offer[bid->offer];
 }
 
-void succession_on_takeover(struct succession *s, struct election *e, const struct bid *own, struct mono_time now)
+void succession_on_takeover(struct succession *s, struct peer_bid former, enum hello_level level, const struct bid *own,
+                            struct mono_time now)
 {
-	s->cause = find_cause(s, e, own);
+	s->cause = find_cause(s, former, level, own);
 	s->is_apart = s->cause == MOVED_LOST;
 	const bool may_restart = s->cause == MOVED_LOST || s->cause == MOVED_STOPPED || s->cause == MOVED_AGENT;
 	const bool may_upgrade = s->cause == MOVED_ELECTED && s->boot_id == 0;
@@ -84,13 +86,13 @@ void succession_offer(struct succession *s, enum offer offer, const struct ip_ad
 }
 
 // True: the former holder has restarted, and is to get the VIP back.
-static bool follow_former(struct succession *s, struct election *e, const struct bid *own, struct mono_time now)
+static bool follow_former(struct succession *s, struct peer_bid former, struct mono_time now)
 {
-	const struct election_peer *p = election_lookup(e, &s->former);
+	const struct election_peer *p = former.peer;
+	const struct bid *bid = former.bid;
 	if (p == NULL || !p->is_alive)
 		return false;
 	const struct bids *bids = &p->last.bids;
-	const struct bid *bid = bids_lookup(bids, own->tag, 0);
 	if (bid == NULL || bid_has(bid, BID_ACTIVE))
 		return s->offer == OFFER_RESTARTED;
 	s->is_apart = false;
@@ -102,10 +104,10 @@ static bool follow_former(struct succession *s, struct election *e, const struct
 	return has_restarted && succession_covers(s, now);
 }
 
-void succession_step(struct succession *s, struct election *e, const struct bid *own,
+void succession_step(struct succession *s, struct peer_bid former, const struct bid *own,
                      const struct election_peer *preferred, struct mono_time now)
 {
-	const bool returns = follow_former(s, e, own, now);
+	const bool returns = follow_former(s, former, now);
 	if (s->offer == OFFER_OPERATOR && mono_is_before(now, s->offer_ends))
 		return;
 	s->offer = OFFER_NONE;

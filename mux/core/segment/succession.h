@@ -44,13 +44,20 @@ struct succession {
 	struct role_move move; // the owner reports it, and clears it
 };
 
+// A peer with its last bid for the VIP. Either may be NULL.
+struct peer_bid {
+	const struct election_peer *peer;
+	const struct bid *bid;
+};
+
 const char *move_cause_text(enum move_cause cause);
 
-// Remembers the peer that is active while this mux stands by. `bid` is NULL if the peer sends none.
-void succession_on_active_peer(struct succession *s, const struct election_peer *p, const struct bid *bid);
+// Remembers the peer that is active while this mux stands by.
+void succession_on_active_peer(struct succession *s, struct peer_bid active);
 
 // Records why this mux has become active, and begins to cover if the former holder may only be restarting.
-void succession_on_takeover(struct succession *s, struct election *e, const struct bid *own, struct mono_time now);
+void succession_on_takeover(struct succession *s, struct peer_bid former, enum hello_level level, const struct bid *own,
+                            struct mono_time now);
 
 // Records the takeover as a move to report, once. Call it only when the mux knows that it is connected.
 void succession_confirm(struct succession *s, const struct election *e);
@@ -60,7 +67,7 @@ void succession_confirm(struct succession *s, const struct election *e);
 void succession_on_step_down(struct succession *s, const struct election *e, const struct election_peer *winner);
 
 // Renews or ends the offer and the cover of an active mux. `preferred` is a peer with BID_STEADY, or NULL.
-void succession_step(struct succession *s, struct election *e, const struct bid *own,
+void succession_step(struct succession *s, struct peer_bid former, const struct bid *own,
                      const struct election_peer *preferred, struct mono_time now);
 
 void succession_offer(struct succession *s, enum offer offer, const struct ip_addr *to, struct mono_time now);

@@ -52,6 +52,6 @@ ananta_pure_library(mux_lan SOURCES core/segment/lan.c DEPENDS mux_core test_vip
 ananta_test(mux-segment-ring PURE SOURCES core/segment/test_segment_ring.c DEPENDS test_support)
 ananta_test(mux-segment PURE SOURCES core/segment/test_segment.c DEPENDS mux_lan)
 ananta_test(mux-segment-links PURE SOURCES core/segment/test_links.c DEPENDS mux_lan)
-ananta_test(mux-ranking PURE SOURCES core/segment/test_ranking.c DEPENDS mux_lan)
+ananta_test(mux-penalties PURE SOURCES core/segment/test_penalties.c DEPENDS mux_lan)
 ananta_test(mux-priorities PURE SOURCES core/segment/test_priorities.c DEPENDS mux_lan)
 ananta_test(mux-roles PURE SOURCES core/segment/test_roles.c DEPENDS mux_lan)

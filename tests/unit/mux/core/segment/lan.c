@@ -204,6 +204,19 @@ static void deliver_as_of_old(struct lan *l, uint32_t to, struct segment_frame f
 	lan_deliver(l, to, &f);
 }
 
+static void deliver_without_pages(struct lan *l, uint32_t to, struct segment_frame f)
+{
+	const struct cluster_keys *keys = &l->muxes[to].store.keys;
+	const struct mac mac = mac_of(to);
+	struct parsed p = { 0 };
+	struct hello h;
+	CHECK((l->is_ip6 ? parse_ip6 : parse_ip4)(f.data, f.len, ETH_BYTES, &p) == DROP_NONE);
+	CHECK(hello_decode(f.data, &p, 0, keys, &h) && h.bids.page == 0); // 0.6.0 would take any page for the whole list
+	h.bids.knows_pages = h.bids.has_more = false;
+	f.len = hello_encode(&h, 0, &keys->signing, &mac, f.data);
+	lan_deliver(l, to, &f);
+}
+
 static void carry(struct lan *l, uint32_t from, const struct segment_frame *f)
 {
 	struct saying s = { 0 };
@@ -235,6 +248,10 @@ static void carry(struct lan *l, uint32_t from, const struct segment_frame *f)
 		}
 		if (is_hello && (l->muxes[from].is_0_5_0 || l->muxes[to].is_0_5_0)) {
 			deliver_as_of_old(l, to, *f, true);
+			continue;
+		}
+		if (is_hello && (l->muxes[from].is_0_6_0 || l->muxes[to].is_0_6_0)) {
+			deliver_without_pages(l, to, *f);
 			continue;
 		}
 		if (is_hello)

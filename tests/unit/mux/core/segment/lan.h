@@ -16,6 +16,7 @@ struct lan_mux {
 	uint64_t n_sent;
 	bool has_vip; // its kernel answers for VIP 0, even while the mux is down
 	bool is_0_5_0; // it neither sends nor reads bids
+	bool is_0_6_0; // it sends and reads only the first page of bids
 	bool is_cut; // off from the switch
 	bool is_paused;
 	bool has_stopped_clock; // while it is paused

@@ -274,18 +274,94 @@ START_TEST(an_upgrade_and_a_rollback_keep_the_active_server)
 	}
 }
 
-START_TEST(a_group_moves_together_up_to_the_limit_and_further_vips_have_one_holder)
+static uint32_t count_held(uint32_t mux)
 {
-	const uint32_t active = create_site(true, true, 2, VIP_ROLES_MAX);
-	hand_over(active, 1 - active);
-	ck_assert_uint_ne(active_after(100), active);
+	return claims_count_held(&l->muxes[mux].segment->claims);
+}
+
+START_TEST(a_group_of_the_most_vips_moves_together_and_a_returning_standby_claims_none)
+{
+	uint32_t active = create_site(true, true, 2, VIP_ROLES_MAX);
+	for (enum absence how = CUT; how < ABSENCES; how++) {
+		const uint32_t standby = active;
+		active = 1 - standby;
+		hand_over(standby, active);
+		lan_run(l, 100);
+		ck_assert(count_held(active) == VIP_ROLES_MAX && count_held(standby) == 0);
+		ck_assert_uint_eq(active_after(3000), active);
+		l->muxes[standby].n_claims = 0;
+		set_absent(standby, how, true);
+		run_ms(1380);
+		set_absent(standby, how, false);
+		ck_assert_uint_eq(active_after(4000), active);
+		ck_assert_msg(l->muxes[standby].n_claims == 0, "absence %u", how);
+	}
+	const uint64_t n_hellos = l->muxes[active].segment->counters.hellos_sent;
+	lan_run(l, 64 * ELECTION_HELLO_US / 1000);
+	ck_assert_uint_le(l->muxes[active].segment->counters.hellos_sent - n_hellos, 2 * 64);
+	l->muxes[active].is_up = false;
+	lan_run(l, ELECTION_DEAD_US / 1000 + 1);
+	ck_assert_uint_eq(count_held(1 - active), VIP_ROLES_MAX);
 	lan_destroy(l);
+}
+
+START_TEST(lost_pages_of_bids_and_vips_that_come_and_go_move_no_other_vip)
+{
+	uint32_t active = create_site(false, true, 2, 3 * BIDS_PER_PAGE + 1);
+	for (uint32_t round = 0; round < 20; round++) {
+		l->loss_percent[0][1] = l->loss_percent[1][0] = 3;
+		hand_over(active, 1 - active);
+		active = 1 - active;
+		lan_run(l, 1000);
+		for (uint32_t i = 0; i < 4; i++) {
+			lan_set_vip(l, (i + round) % 2, 1, i >= 2);
+			set_service((i + round) % 2, 1, SHORTFALL_NONE, false);
+			for (uint32_t ms = 0; ms < 300; ms++) {
+				lan_run(l, 1);
+				const bool hears_peer = election_count_alive(&l->muxes[1 - active].segment->election) == 1;
+				if (!hears_peer) // three hellos were lost
+					lan_run(l, 1000);
+				ck_assert(count_held(1 - active) <= 1 && count_held(active) >= l->n_vips - 1);
+			}
+		}
+		memset(l->loss_percent, 0, sizeof l->loss_percent);
+		ck_assert_uint_eq(active_after(4000), active);
+	}
+	lan_destroy(l);
+}
+
+START_TEST(a_vip_beyond_the_limit_has_one_holder_and_gets_a_role_when_there_is_room)
+{
 	l = lan_create(true, 2, VIP_ROLES_MAX + 1, 1);
 	start_mux(0);
 	start_mux(1);
 	run_ms(3000);
-	ck_assert(lan_is_settled(l) && l->muxes[0].segment->roles.n_beyond == 1);
+	const struct roles *roles = &l->muxes[0].segment->roles;
+	const struct ip_addr *highest = &l->slots.slots[VIP_ROLES_MAX].vip;
+	ck_assert(lan_is_settled(l) && roles->n_beyond == 1 && roles_lookup(roles, highest) == NULL);
+	lan_set_vip(l, 0, 0, false);
+	ck_assert(roles->n_beyond == 0 && roles_lookup(roles, highest) != NULL);
+	lan_set_vip(l, 0, 0, true);
+	set_service(0, 0, SHORTFALL_NONE, false);
+	run_ms(3000);
+	ck_assert(lan_is_settled(l) && roles->n_beyond == 1 && roles_lookup(roles, highest) == NULL);
 	lan_destroy(l);
+}
+
+START_TEST(a_rollback_to_0_6_0_and_an_upgrade_keep_the_active_server_of_all_pages)
+{
+	for (uint32_t i = 0; i < 2; i++) {
+		const uint32_t active = create_site(i, true, 2, 2 * BIDS_PER_PAGE);
+		for (uint32_t k = 0; k < 4; k++) {
+			const uint32_t mux = (k + i) % 2;
+			set_absent(mux, RESTART, true);
+			run_ms(3000);
+			l->muxes[mux].is_0_6_0 = k < 2;
+			set_absent(mux, RESTART, false);
+			ck_assert_msg(active_after(5000) == active, "site %u, step %u", i, k);
+		}
+		lan_destroy(l);
+	}
 }
 
 static void create_first_vip(void)
@@ -353,5 +429,8 @@ SUITE_MAIN("roles", a_new_address_follows_its_service_even_if_it_is_the_lowest, 
            the_active_server_stays_when_the_switch_restarts, of_two_connected_servers_the_senior_stays,
            the_preferred_server_takes_over_once_it_has_been_steady, a_move_to_a_server_that_cannot_serve_lapses,
            a_restarted_standby_has_time_to_learn_its_own_faults, an_upgrade_and_a_rollback_keep_the_active_server,
-           a_group_moves_together_up_to_the_limit_and_further_vips_have_one_holder,
+           a_group_of_the_most_vips_moves_together_and_a_returning_standby_claims_none,
+           lost_pages_of_bids_and_vips_that_come_and_go_move_no_other_vip,
+           a_vip_beyond_the_limit_has_one_holder_and_gets_a_role_when_there_is_room,
+           a_rollback_to_0_6_0_and_an_upgrade_keep_the_active_server_of_all_pages,
            after_any_faults_and_disagreements_each_address_has_one_lasting_holder)

@@ -1,10 +1,9 @@
 // Muxes whose backends fail and return, and VIPs that stay at their holder.
 #include "tests/support/suite.h"
 
-#include "mux/core/segment/ranking.h"
 #include "tests/unit/mux/core/segment/lan.h"
 
-enum { TENURE_MS = (RANKING_TENURE_S + 2) * 1000, N_EXACT = 2 * PENALTIES_LISTED_MAX };
+enum { TENURE_MS = SUCCESSION_COVER_US / 1000 + 2000, N_EXACT = 2 * PENALTIES_LISTED_MAX };
 
 static void set_service(struct lan *l, uint32_t mux, uint32_t vip, struct vip_service service)
 {
@@ -54,11 +53,13 @@ static void place_backends(struct lan *l, uint32_t vip, uint32_t servers)
 	}
 }
 
-START_TEST(hundreds_of_holders_follow_their_backends_and_then_stay)
+START_TEST(beside_0_6_0_hundreds_of_holders_follow_their_backends_and_then_stay)
 {
 	enum { N = 500 };
 	unsigned seed = test_seed();
 	struct lan *l = lan_create(seed % 2, 3, N, seed);
+	l->muxes[2].is_0_6_0 = true;
+	lan_start(l, 2);
 	uint32_t servers[N];
 	for (int round = 0; round < 2; round++) {
 		for (uint32_t vip = 0; vip < N; vip++) {
@@ -97,24 +98,33 @@ START_TEST(beside_an_older_mux_all_rank_as_it_does)
 	lan_destroy(l);
 }
 
-// ---- tenure, which decides for VIPs without a role ----
+// ---- tenure, which decides between muxes without bids ----
 
 static const struct vip_service serving = { .stays_at_holder = true };
+
+static void commit_service(struct lan *l, uint32_t mux, struct vip_service service)
+{
+	set_service(l, mux, 0, service);
+	lan_commit(l, mux);
+}
 
 static void restart_after(struct lan *l, uint32_t mux, uint32_t ms)
 {
 	l->muxes[mux].is_up = false;
 	ck_assert_uint_ne(holder_after(l, ms), mux);
 	lan_start(l, mux);
-	set_service(l, mux, 0, serving);
+	l->muxes[mux].segment->claims.items[0].hold = HOLD_NONE; // a real mux knows the service from its first step
+	commit_service(l, mux, serving);
 }
 
 static struct lan *create_site(uint32_t n_muxes)
 {
-	struct lan *l = lan_create(false, n_muxes, 1, 1);
+	struct lan *l = lan_create(true, n_muxes, 1, 1);
+	for (uint32_t m = 0; m < n_muxes; m++)
+		l->muxes[m].is_0_5_0 = true;
 	const uint32_t holder = holder_after(l, 2000);
 	for (uint32_t m = 0; m < n_muxes; m++)
-		set_service(l, m, 0, serving);
+		commit_service(l, m, serving);
 	ck_assert_uint_eq(holder_after(l, TENURE_MS), holder);
 	return l;
 }
@@ -137,21 +147,22 @@ START_TEST(a_vip_returns_after_a_restart_but_not_after_a_loss)
 
 START_TEST(a_vip_returns_after_a_restart_of_the_agent_but_not_of_the_service)
 {
-	for (int is_agent = 0; is_agent < 2; is_agent++) {
+	for (int i = 0; i < 4; i++) {
+		const bool is_agent = i % 2 == 1;
+		const struct vip_service failed = { .shortfall = SHORTFALL_TOTAL,
+			                                .stays_at_holder = true,
+			                                .awaits_agent = is_agent };
 		struct lan *l = create_site(2);
-		const uint32_t first = holder_after(l, 0);
-		set_service(l, 1 - first, 0,
-		            (struct vip_service){ .shortfall = SHORTFALL_TOTAL,
-		                                  .stays_at_holder = true,
-		                                  .awaits_agent = is_agent }); // the standby restarts first
-		set_service(l, 1 - first, 0, serving);
-		set_service(
-			l, first, 0,
-			(struct vip_service){ .shortfall = SHORTFALL_TOTAL, .stays_at_holder = true, .awaits_agent = is_agent });
+		if (i >= 2) // the hash then favours the standby
+			restart_after(l, holder_after(l, 0), TENURE_MS);
+		const uint32_t first = holder_after(l, 4000);
+		commit_service(l, 1 - first, failed); // the standby restarts first
+		commit_service(l, 1 - first, serving);
+		commit_service(l, first, failed);
 		ck_assert_uint_ne(holder_after(l, 50), first);
 		lan_run(l, 3000);
-		set_service(l, first, 0, serving);
-		for (int second = 0; second < 3 * RANKING_TENURE_S; second++)
+		commit_service(l, first, serving);
+		for (int ms = 0; ms < 3 * TENURE_MS; ms += 1000)
 			ck_assert_int_eq(holder_after(l, 1000) == first, is_agent);
 		lan_destroy(l);
 	}
@@ -161,7 +172,7 @@ START_TEST(a_vip_returns_after_a_restart_of_the_agent_but_not_of_the_service)
 START_TEST(the_holder_corrects_a_late_announcement_of_another_mux)
 {
 	struct lan *l = create_site(2);
-	const uint32_t holder = holder_after(l, 500); // between two steps of the tenures
+	const uint32_t holder = holder_after(l, 505); // between two hellos
 	struct lan_mux *other = &l->muxes[1 - holder];
 	other->segment->claims.items[0].hold = HOLD_FULL;
 	other->segment->claims.items[0].announce_at = other->segment->claims.due = other->due = l->now;
@@ -172,7 +183,7 @@ START_TEST(the_holder_corrects_a_late_announcement_of_another_mux)
 	lan_destroy(l);
 }
 
-SUITE_MAIN("ranking", hundreds_of_holders_follow_their_backends_and_then_stay,
+SUITE_MAIN("penalties", beside_0_6_0_hundreds_of_holders_follow_their_backends_and_then_stay,
            the_holder_corrects_a_late_announcement_of_another_mux,
            each_vip_goes_to_a_mux_that_can_serve_it_and_has_one_holder_even_beyond_the_limit,
            beside_an_older_mux_all_rank_as_it_does, a_vip_returns_after_a_restart_but_not_after_a_loss,

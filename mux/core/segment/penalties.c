@@ -1,63 +1,10 @@
-#include "mux/core/segment/ranking.h"
+#include "mux/core/segment/penalties.h"
 
-#define SECOND_US 1000000
-#define LISTEN_S 2 // by then a new process has heard all its peers
+#include "mux/core/segment/claims.h"
 
 enum { PENALTIES = (SHORTFALL_TOTAL + 1) * TENURES };
 
 _Static_assert(PENALTIES <= PENALTY_MASK + 1, "a penalty fits beside its tag");
-
-// ---- tenure ----
-
-// TENURES: no peer is alive.
-static uint32_t best_tenure_of_peers(const struct election *e, const struct claim *claim)
-{
-	uint32_t best = TENURES;
-	for (const struct election_peer *p = e->peers; p < e->peers + e->n_peers; p++) {
-		const uint32_t tenure = election_penalty_of(p, claim_for_election(claim)) % TENURES;
-		if (p->is_alive && claim->generation <= p->generation && tenure < best)
-			best = tenure;
-	}
-	return best;
-}
-
-static enum tenure next_tenure(const struct election *e, const struct claim *claim)
-{
-	const bool is_held = claim->hold != HOLD_NONE;
-	if (claim->steady_s >= RANKING_TENURE_S && is_held)
-		return TENURE_ACTIVE;
-	if (claim->steady_s >= RANKING_TENURE_S && claim->tenure != TENURE_FAILED)
-		return TENURE_STANDBY;
-	if (claim->tenure == TENURE_FAILED && is_held && claim->service.shortfall == SHORTFALL_NONE)
-		return TENURE_STANDBY;
-	if (claim->tenure != TENURE_FRESH || claim->steady_s < LISTEN_S)
-		return claim->tenure;
-	const uint32_t best = best_tenure_of_peers(e, claim);
-	if (best == TENURE_ACTIVE && !is_held)
-		return TENURE_STANDBY;
-	return is_held && (best == TENURE_STANDBY || best == TENURE_FAILED) ? TENURE_ACTIVE : TENURE_FRESH;
-}
-
-// False: no VIP has a tenure.
-static bool count_second(struct claims *c, const struct election *e)
-{
-	bool has_any = false;
-	for (struct claim *claim = c->items; claim < c->items + c->n_high; claim++) {
-		if (!claim->service.stays_at_holder)
-			continue;
-		has_any = true;
-		if (claim->steady_s < RANKING_TENURE_S)
-			claim->steady_s++;
-		if (claim->role != CLAIM_NO_ROLE)
-			continue;
-		const enum tenure next = next_tenure(e, claim);
-		c->has_new_ranks |= next != claim->tenure;
-		claim->tenure = (uint8_t)next;
-	}
-	return has_any;
-}
-
-// ---- penalties ----
 
 static uint32_t penalty_of(const struct claim *claim)
 {
@@ -142,15 +89,10 @@ static void update_priorities(struct claims *c, struct election *e)
 	c->has_new_priorities = false;
 }
 
-struct mono_time ranking_step(struct claims *c, struct election *e, struct mono_time now)
+void penalties_update(struct claims *c)
 {
 	if (c->has_new_priorities)
-		update_priorities(c, e);
-	if (c->has_tenures && !mono_is_before(now, c->next_second)) {
-		c->next_second = mono_add_us(now, SECOND_US);
-		c->has_tenures = count_second(c, e);
-	}
-	update_penalties(c, e);
-	election_set_penalties(e, &c->penalties);
-	return c->has_tenures ? c->next_second : mono_from_us(UINT64_MAX);
+		update_priorities(c, c->election);
+	update_penalties(c, c->election);
+	election_set_penalties(c->election, &c->penalties);
 }
