@@ -157,9 +157,23 @@ static struct peer_bid find_former(const struct roles *r, const struct role *rol
 	return (struct peer_bid){ p, p != NULL ? last_bid_of(r, role, p) : NULL };
 }
 
+// Returns true while a mux that cannot serve leaves the VIP to a holder that could, and has only fallen silent. That
+// holder may be paused, and its clients would lose their connections here for nothing.
+static bool awaits_former(const struct roles *r, const struct role *role, const struct role_service *s,
+                          struct mono_time now)
+{
+	if (s->shortfall != SHORTFALL_TOTAL)
+		return false;
+	const struct peer_bid former = find_former(r, role);
+	if (former.bid == NULL || former.peer->is_alive || former.peer->last.level != HELLO_SERVING)
+		return false;
+	return bid_has(former.bid, BID_ACTIVE) && bid_may_serve(former.bid) &&
+	       mono_elapsed_us(former.peer->proved, now) < SUCCESSION_COVER_US;
+}
+
 static bool abstains(const struct roles *r, const struct role *role, const struct role_service *s, struct mono_time now)
 {
-	if (role->claim->service.is_barred || contact_is_listening(&s->home->contact, now))
+	if (role->claim->service.is_barred || contact_is_listening(&s->home->contact, now) || awaits_former(r, role, s, now))
 		return true;
 	if (s->anchor == role || s->anchor->is_active)
 		return false;

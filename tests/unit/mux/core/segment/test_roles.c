@@ -15,6 +15,12 @@ static void set_service(uint32_t mux, uint32_t vip, enum shortfall shortfall, bo
 	lan_commit(l, mux);
 }
 
+static void set_all_services(uint32_t mux, enum shortfall shortfall)
+{
+	for (uint32_t vip = 0; vip < l->n_vips; vip++)
+		set_service(mux, vip, shortfall, false);
+}
+
 static void start_mux(uint32_t mux)
 {
 	lan_start(l, mux);
@@ -243,6 +249,44 @@ START_TEST(a_move_to_a_server_that_cannot_serve_lapses)
 	lan_destroy(l);
 }
 
+START_TEST(a_standby_that_cannot_serve_leaves_the_address_to_a_silent_holder)
+{
+	static const uint32_t times_ms[] = { 200, 2000, 6000, 14000 };
+	for (uint32_t i = 0; i < 4; i++) {
+		const uint32_t active = create_site(i % 2, i / 2, 2, 2);
+		set_all_services(1 - active, SHORTFALL_TOTAL);
+		for (uint32_t k = 0; k < 4 * (SUSPENSION + 1); k++) {
+			l->muxes[1 - active].n_claims = 0;
+			set_absent(active, k / 4, true);
+			run_ms(times_ms[k % 4]);
+			set_absent(active, k / 4, false);
+			ck_assert_uint_eq(active_after(4000), active);
+			ck_assert_msg(l->muxes[1 - active].n_claims == 0, "site %u, case %u", i, k);
+		}
+		lan_destroy(l);
+	}
+}
+
+START_TEST(a_standby_that_cannot_serve_takes_over_when_waiting_is_of_no_use)
+{
+	enum { TIME_IS_UP, IT_CAN_SERVE, HOLDER_HAD_FAILED, HOLDER_SAID_GOODBYE, REASONS };
+	for (int reason = 0; reason < REASONS; reason++) {
+		const uint32_t active = create_site(false, true, 2, 2);
+		set_all_services(1 - active, SHORTFALL_TOTAL);
+		if (reason == HOLDER_HAD_FAILED)
+			set_all_services(active, SHORTFALL_TOTAL);
+		if (reason == HOLDER_SAID_GOODBYE)
+			lan_set_level(l, active, HELLO_OUT);
+		run_ms(50);
+		l->muxes[active].is_up = false;
+		run_ms(reason == TIME_IS_UP ? SUCCESSION_COVER_US / 1000 + 50 : 150);
+		if (reason == IT_CAN_SERVE)
+			set_all_services(1 - active, SHORTFALL_NONE);
+		ck_assert_uint_eq(active_after(50), 1 - active);
+		lan_destroy(l);
+	}
+}
+
 START_TEST(a_restarted_standby_has_time_to_learn_its_own_faults)
 {
 	const uint32_t active = create_site(false, true, 2, 2);
@@ -428,6 +472,8 @@ SUITE_MAIN("roles", a_new_address_follows_its_service_even_if_it_is_the_lowest, 
            a_former_holder_gets_the_address_back_only_after_a_short_restart,
            the_active_server_stays_when_the_switch_restarts, of_two_connected_servers_the_senior_stays,
            the_preferred_server_takes_over_once_it_has_been_steady, a_move_to_a_server_that_cannot_serve_lapses,
+           a_standby_that_cannot_serve_leaves_the_address_to_a_silent_holder,
+           a_standby_that_cannot_serve_takes_over_when_waiting_is_of_no_use,
            a_restarted_standby_has_time_to_learn_its_own_faults, an_upgrade_and_a_rollback_keep_the_active_server,
            a_group_of_the_most_vips_moves_together_and_a_returning_standby_claims_none,
            lost_pages_of_bids_and_vips_that_come_and_go_move_no_other_vip,
