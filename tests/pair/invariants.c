@@ -56,17 +56,15 @@ static bool is_documented_skew(const struct vip *v, const struct outcome *o)
 	return false;
 }
 
-// The limit of docs/guides/cluster-members.md. In a split site, both muxes may answer for a VIP that does not stay at
-// its holder, and each may miss a change of the other server's health. Only one server knows the newer VIP.
+// In a split site, only one server knows the newer VIP, and the other is not its backend.
 static void check_service(const struct vip *v, const struct outcome *o, bool is_split)
 {
-	const bool is_disputed = is_split && !v->stays_at_holder;
-	const bool needs_both = is_disputed || (is_split && v->is_newer);
+	const bool needs_both = is_split && v->is_newer;
 	const bool must_serve = (can_serve(&servers[0], v) || can_serve(&servers[1], v)) &&
 	                        (!needs_both || (servers[0].has_service && servers[1].has_service));
 	if (!is_served(o) && must_serve && !is_documented_skew(v, o))
 		report_violation("clients fail although a server can serve", v->name);
-	if (o->is_claimed_by[0] && o->is_claimed_by[1] && !is_disputed)
+	if (o->is_claimed_by[0] && o->is_claimed_by[1])
 		report_violation("both servers answer for the address", v->name);
 	if (is_served(o) && !o->is_claimed_by[o->holder - servers])
 		report_violation("the router sends to a server that does not answer for the address", v->name);
@@ -132,15 +130,12 @@ static bool must_avoid(const struct server *s, const struct vip *v)
 	return strcmp(v->when_all_down, "refuse") == 0;
 }
 
-// Its service may be a replica, which would accept the client. The limit of docs/guides/cluster-members.md allows a
-// server that was rolled back one second of such clients.
+// Its service may be a replica, which would accept the client.
 static void check_refusal(const struct vip *v, const struct outcome *meanwhile)
 {
-	EACH_SERVER (s) {
-		const uint32_t n_allowed = events_record(server_peer(s))->was_rolled_back ? 10 : 0;
-		if (meanwhile->n_refused_by[s - servers] > n_allowed && must_avoid(s, v))
+	EACH_SERVER (s)
+		if (meanwhile->n_refused_by[s - servers] > 0 && must_avoid(s, v))
 			report_violation("a client reaches a service whose probe has long been failing", v->name);
-	}
 }
 
 // ---- status ----

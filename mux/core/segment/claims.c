@@ -251,22 +251,36 @@ void claims_on_keeper(struct claims *c, uint32_t slot, const struct mac *mac, bo
 	claim->probe_at = mono_add_us(now, CLAIM_POLL_US);
 }
 
-static bool needs_assertion(const struct claim *claim, enum claim_frame frame, bool is_rival, struct mono_time now)
+// A draining mux still holds its VIPs when its successor announces them.
+static bool needs_assertion(const struct claims *c, const struct claim *claim, enum claim_frame frame,
+                            struct mono_time now)
 {
 	if (frame == CLAIM_ANNOUNCEMENT)
-		return (is_rival || claim->service.stays_at_holder) && claim->hold == HOLD_FULL;
+		return claim->hold == HOLD_FULL && (c->election->level == HELLO_SERVING || claim->service.stays_at_holder);
 	return frame == CLAIM_YIELDED_PROBE && claim->is_announced && !is_on_probation(claim, now);
 }
 
-void claims_on_mux(struct claims *c, uint32_t slot, enum claim_frame frame, bool is_rival, struct mono_time now)
+// Learns that a peer has the VIP, which the digests do not show if the two muxes' configurations have diverged.
+static void note_announcer(struct election *e, struct claim *claim, const struct election_peer *p)
+{
+	const struct election_vip vip = claim_for_election(claim);
+	if (p == NULL || election_peer_has(p, vip) || !election_outranks(e, p, vip))
+		return;
+	claim->announcer = election_identify(p);
+	e->recount_from = 0;
+}
+
+void claims_on_mux(struct claims *c, uint32_t slot, enum claim_frame frame, const struct election_peer *sender,
+                   struct mono_time now)
 {
 	struct claim *claim = &c->items[slot];
 	if (frame == CLAIM_ASSERTION)
 		advance(c, claim, MUX_ASSERTED, now);
 	if (frame == CLAIM_PROBE || claim_is_yielded(claim))
 		return;
+	note_announcer(c->election, claim, sender);
 	claim->is_announced |= frame != CLAIM_YIELDED_PROBE;
-	if (claim->debt == OWES_NOTHING && !claim_is_probing(claim, now) && needs_assertion(claim, frame, is_rival, now)) {
+	if (claim->debt == OWES_NOTHING && !claim_is_probing(claim, now) && needs_assertion(c, claim, frame, now)) {
 		claim->debt = OWES_ASSERTION;
 		c->due = mono_earlier(c->due, mono_add_us(now, CLAIM_PAUSE_US));
 	}

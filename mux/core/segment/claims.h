@@ -23,9 +23,9 @@
 // A *keeper* is another mux's machine that has the VIP on an interface. Only it may answer, because no other machine can
 // deliver the ports that the VIP does not serve. Its kernel answers our unicast polls even while its mux restarts.
 //
-// A mux *asserts* a VIP by an announcement that answers another mux, and that no mux answers in turn. That wins the neighbors back from a mux
-// that cannot receive. It also tells a mux that has yielded after its restart that the VIP was ours first.
-// A VIP that stays at its holder is asserted against any mux, since connections that begin elsewhere may be lost.
+// A mux *asserts* a VIP by an announcement that answers another mux, and that no mux answers in turn. That wins the
+// neighbors back from a mux that cannot receive, or does not know that this one has the VIP. It also tells a mux that
+// has yielded after its restart that the VIP was ours first.
 // Pure; one owner. Memory: 104 bytes a slot (mux/core/tables/vip_slots.h).
 #pragma once
 
@@ -76,6 +76,7 @@ struct claim {
 	struct mono_time announce_at;
 	struct vip_service service;
 	uint32_t links; // the set of those on which it is announced (segment.h)
+	uint32_t announcer; // the last peer of higher rank that announced it, as in struct election_vip
 	struct mac other; // the last foreign machine or keeper that was heard
 	uint8_t state; // enum claim_state
 	uint8_t debt; // enum claim_debt
@@ -150,8 +151,9 @@ void claims_on_keeper(struct claims *c, uint32_t slot, const struct mac *mac, bo
 void claims_on_foreign(struct claims *c, uint32_t slot, const struct mac *mac, struct mono_time now);
 
 // Handles another mux's probe, announcement or assertion of the slot's VIP, and schedules an assertion if one is
-// needed. `is_rival` says that the sender may not hear this mux, and that this mux wants to keep its VIPs.
-void claims_on_mux(struct claims *c, uint32_t slot, enum claim_frame frame, bool is_rival, struct mono_time now);
+// needed. `sender` is NULL if it is not known which mux that was.
+void claims_on_mux(struct claims *c, uint32_t slot, enum claim_frame frame, const struct election_peer *sender,
+                   struct mono_time now);
 
 // Fills in the actions that are due, and returns their number.
 uint32_t claims_step(struct claims *c, struct mono_time now, struct claim_action *actions, uint32_t n_max);
@@ -163,7 +165,7 @@ uint32_t claims_count_unserved(const struct claims *c);
 static inline struct election_vip claim_for_election(const struct claim *claim)
 {
 	return (struct election_vip){ claim->hash, claim->generation, claim->service.placement,
-		                          claim->service.absent_servers };
+		                          claim->service.absent_servers, claim->announcer };
 }
 
 // Returns true while the VIP is in its first probes, and may not be announced yet.

@@ -27,11 +27,11 @@ uint32_t election_penalty_of(const struct election_peer *p, struct election_vip 
 }
 
 // We step down only for a peer that knows of our lower level, so that it has taken over already.
-static bool outranks(const struct election *e, const struct election_peer *p, struct election_vip vip)
+bool election_outranks(const struct election *e, const struct election_peer *p, struct election_vip vip)
 {
 	const int own_weight = priorities_lookup(&e->priorities, vip.placement);
 	const int weight = priorities_lookup(&p->last.priorities, vip.placement);
-	if (weight == PRIORITY_BARRED)
+	if (!p->is_alive || weight == PRIORITY_BARRED)
 		return false;
 	if (own_weight == PRIORITY_BARRED)
 		return p->last.level != HELLO_OUT;
@@ -56,9 +56,9 @@ enum hold election_hold(const struct election *e, struct election_vip vip)
 {
 	enum hold hold = e->level == HELLO_OUT ? HOLD_NONE : HOLD_FULL;
 	for (const struct election_peer *p = e->peers; hold != HOLD_NONE && p < e->peers + e->n_peers; p++) {
-		if (!p->is_alive || !outranks(e, p, vip))
+		if (!election_outranks(e, p, vip))
 			continue;
-		if (vip.generation <= p->generation)
+		if (election_peer_has(p, vip))
 			hold = HOLD_NONE;
 		else if (p->is_ahead)
 			hold = HOLD_QUIET;
@@ -72,7 +72,7 @@ const struct election_peer *election_find_superior(const struct election *e, str
 	uint32_t lowest = UINT32_MAX;
 	for (const struct election_peer *p = e->peers; p < e->peers + e->n_peers; p++) {
 		const uint32_t penalty = election_penalty_of(p, vip);
-		if (p->is_alive && vip.generation <= p->generation && penalty < lowest && outranks(e, p, vip)) {
+		if (penalty < lowest && election_peer_has(p, vip) && election_outranks(e, p, vip)) {
 			best = p;
 			lowest = penalty;
 		}
@@ -114,20 +114,12 @@ struct election_peer *election_lookup(struct election *e, const struct ip_addr *
 	return NULL;
 }
 
-bool election_knows_mac(const struct election *e, const struct mac *mac)
-{
-	for (uint32_t i = 0; i < e->n_peers; i++)
-		if (e->peers[i].has_mac && memcmp(&e->peers[i].mac, mac, sizeof *mac) == 0)
-			return true;
-	return false;
-}
-
-bool election_is_heard_by(const struct election *e, const struct mac *mac, struct mono_time now)
+const struct election_peer *election_lookup_mac(const struct election *e, const struct mac *mac)
 {
 	for (const struct election_peer *p = e->peers; p < e->peers + e->n_peers; p++)
-		if (p->is_alive && memcmp(&p->mac, mac, sizeof *mac) == 0)
-			return e->stamp_base + now.us - p->last.echo < ELECTION_DEAD_US;
-	return false;
+		if (p->has_mac && memcmp(&p->mac, mac, sizeof *mac) == 0)
+			return p;
+	return NULL;
 }
 
 uint32_t election_count_alive(const struct election *e)
@@ -176,7 +168,7 @@ static void set_generation(struct election *e, struct election_peer *p, uint64_t
 	if (generation != p->generation)
 		recount(e, (generation < p->generation ? generation : p->generation) + 1);
 	e->are_caches_dirty |= generation < p->generation;
-	if (p->generation == 0 && generation != 0)
+	if ((p->generation == 0) != (generation == 0))
 		p->n_returns++;
 	p->generation = generation;
 }
@@ -267,7 +259,9 @@ void election_on_hello(struct election *e, struct election_peer *p, const struct
 	if (!p->is_alive || h->level != p->last.level || h->n_returns != p->last.n_returns ||
 	    !penalties_equal(&h->penalties, &p->last.penalties) || !priorities_equal(&h->priorities, &p->last.priorities))
 		mark_all_dirty(e);
-	if (h->seen_level != p->last.seen_level)
+	if (h->digest != p->last.digest && p->generation == 0) // only its announcements can tell which VIPs it has now
+		p->n_returns++;
+	if (h->seen_level != p->last.seen_level || h->digest != p->last.digest)
 		recount(e, 0);
 	take_page(e, p, &h->bids, now);
 	compare_clocks(e, p, h, now);

@@ -5,7 +5,8 @@
 //   rank     whether its pool allows the mux, then the level, the shortfall, the pool's weight and the tenure, and at last
 //            a hash of the VIP and the mux's address (rendezvous hashing)
 //   alive    its hellos keep coming and echo a recent stamp of ours, which no replay does
-//   has it   its digest is that of one of our recent sets of VIPs, and the VIP was in that set
+//   has it   its digest is that of one of our recent sets of VIPs, and the VIP was in that set; or it has
+//            announced the VIP since it has had that digest
 //
 // Pure; one owner.
 #pragma once
@@ -34,6 +35,7 @@ struct election_vip {
 	uint64_t generation; // the first one that had it
 	uint32_t placement;
 	uint32_t absent_servers; // as in struct vip_service
+	uint32_t announcer; // from election_identify; 0: none
 };
 
 struct election_peer {
@@ -93,10 +95,8 @@ void election_init(struct election *e, const struct ip_addr *addr, uint64_t rand
 void election_set_peers(struct election *e, const struct ip_addr *addrs, uint32_t n, struct mono_time now);
 // Returns the peer with this address, or NULL if there is none.
 struct election_peer *election_lookup(struct election *e, const struct ip_addr *addr);
-// Returns true if any peer, alive or not, has this MAC address.
-bool election_knows_mac(const struct election *e, const struct mac *mac);
-// Returns true if the live peer with this MAC address has echoed a stamp that is younger than ELECTION_DEAD_US.
-bool election_is_heard_by(const struct election *e, const struct mac *mac, struct mono_time now);
+// Returns the peer, alive or not, that has this MAC address, or NULL.
+const struct election_peer *election_lookup_mac(const struct election *e, const struct mac *mac);
 uint32_t election_count_alive(const struct election *e);
 
 void election_set_level(struct election *e, enum hello_level level);
@@ -140,6 +140,20 @@ uint64_t election_hash(const struct ip_addr *addr);
 
 // Returns the peer's penalty for a VIP, according to its last hello.
 uint32_t election_penalty_of(const struct election_peer *p, struct election_vip vip);
+
+// Returns a number, not 0, that stands for the peer for as long as its set of VIPs stays the same.
+static inline uint32_t election_identify(const struct election_peer *p)
+{
+	return (uint32_t)(p->hash ^ p->last.digest) | 1;
+}
+
+static inline bool election_peer_has(const struct election_peer *p, struct election_vip vip)
+{
+	return vip.generation <= p->generation || vip.announcer == election_identify(p);
+}
+
+// Returns true if the peer is alive, and would take the VIP from this mux if it had it.
+bool election_outranks(const struct election *e, const struct election_peer *p, struct election_vip vip);
 
 // Returns whether this mux holds the VIP by its rank among the live peers, and whether it also announces the VIP.
 enum hold election_hold(const struct election *e, struct election_vip vip);

@@ -28,7 +28,7 @@ struct hello {
 	struct mac mac; // the sender's
 	uint8_t level; // enum hello_level
 	uint8_t seen_level; // the receiver's, as the sender knows it
-	uint8_t n_returns; // counts the times that the sender has given VIPs back to the receiver
+	uint8_t n_returns; // a change asks the receiver to announce its VIPs again
 	uint64_t stamp; // the sender's clock, in microseconds from a random start
 	uint64_t echo; // the last stamp that the sender has had from the receiver
 	uint64_t digest; // of the VIPs that the sender could hold

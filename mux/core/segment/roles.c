@@ -274,7 +274,7 @@ static struct rivals find_rivals(const struct roles *r, const struct role *role)
 	for (const struct election_peer *p = e->peers; p < e->peers + e->n_peers; p++) {
 		const struct bid *bid = p->is_alive ? last_bid_of(r, role, p) : NULL;
 		if (bid == NULL) {
-			rivals.lacks_bid |= p->is_alive && (!p->last.has_bids || role->claim->generation <= p->generation);
+			rivals.lacks_bid |= p->is_alive && (!p->last.has_bids || election_peer_has(p, claim_for_election(role->claim)));
 			continue;
 		}
 		rivals.has_offer |= bid->offer != OFFER_NONE;

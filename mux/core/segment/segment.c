@@ -213,6 +213,7 @@ static bool send_about(struct segment *s, const struct segment_link *link, const
 
 struct sender {
 	const struct segment_link *link;
+	const struct election_peer *peer; // that has this MAC address on its uplink, or NULL
 	struct mac mac;
 	bool is_mux;
 	bool is_own; // this mux or its machine
@@ -244,13 +245,14 @@ static struct sender sender_of(const struct segment *s, const uint8_t *frame, ui
 	const uint32_t word =
 		len >= SHORTEST_FRAME_BYTES ? be32_to(load32(frame + (is_ip4(s) ? ARP_FRAME_BYTES : ETH_BYTES))) : 0;
 	const bool is_own = is_own_mac(s, mac);
-	const bool is_peer = election_knows_mac(&s->election, mac);
+	const struct election_peer *peer = election_lookup_mac(&s->election, mac);
 	const bool is_marked = (word & FLOW_LABEL_MASK & ~MARK_FRAME_MASK) == mark_of(s, mac);
 	return (struct sender){ .link = link_of_frame(s, frame),
+		                    .peer = peer,
 		                    .mac = *mac,
-		                    .is_mux = is_own || is_peer || is_marked,
+		                    .is_mux = is_own || peer != NULL || is_marked,
 		                    .is_own = is_own,
-		                    .is_peers_machine = is_peer && !is_marked,
+		                    .is_peers_machine = peer != NULL && !is_marked,
 		                    .frame = is_marked ? word & MARK_FRAME_MASK : UNREMARKABLE };
 }
 
@@ -315,24 +317,11 @@ static void note_owner(struct segment *s, const struct ip_addr *addr, const stru
 	peer->has_mac = true;
 }
 
-// The peers' MAC addresses are known only on the uplink. Elsewhere, the sender may be any of them.
-static bool is_heard_by(const struct segment *s, const struct sender *from, struct mono_time now)
-{
-	const struct election *e = &s->election;
-	if (from->link == s->links)
-		return election_is_heard_by(e, &from->mac, now);
-	for (const struct election_peer *p = e->peers; p < e->peers + e->n_peers; p++)
-		if (!election_is_heard_by(e, &p->mac, now))
-			return false;
-	return true;
-}
-
 static void note_mux(struct segment *s, const struct ip_addr *vip, const struct sender *from, struct mono_time now)
 {
-	const struct election *e = &s->election;
 	const uint32_t slot = from->frame == UNREMARKABLE ? VIP_SLOT_NONE : slot_on(s, from->link, vip);
-	if (slot != VIP_SLOT_NONE && e->level != HELLO_OUT && !from->is_own)
-		claims_on_mux(&s->claims, slot, from->frame, e->level == HELLO_SERVING && !is_heard_by(s, from, now), now);
+	if (slot != VIP_SLOT_NONE && s->election.level != HELLO_OUT && !from->is_own)
+		claims_on_mux(&s->claims, slot, from->frame, from->peer, now);
 }
 
 static void on_arp(struct segment *s, const uint8_t *frame, uint32_t len, struct mono_time now)

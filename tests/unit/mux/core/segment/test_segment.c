@@ -134,17 +134,59 @@ START_TEST(an_update_that_reaches_the_muxes_one_by_one_disturbs_no_other_vip)
 }
 END_TEST
 
-START_TEST(a_mux_with_an_old_configuration_answers_for_all_and_draws_only_its_share)
+// The first `n_disputed` VIPs may be unannounced, since a mux with a newer configuration may have deleted them.
+static void check_one_holder_each(const struct lan *l, uint32_t n_disputed)
+{
+	for (uint32_t i = 0; i < N_VIPS; i++) {
+		const uint32_t holders = lan_holders(l, i);
+		ck_assert_msg(__builtin_popcount(holders) == 1, "VIP %u has the holders %u", i, holders);
+		ck_assert(i < n_disputed || holders == 1u << l->cache[i]);
+	}
+}
+
+START_TEST(a_mux_with_an_old_configuration_keeps_its_share_and_the_vips_that_only_it_has)
 {
 	struct lan *l = settled(false, 2);
 	int8_t before[N_VIPS];
 	memcpy(before, l->cache, sizeof before);
-	l->muxes[0].store.version++;
-	lan_set_vip(l, 0, 0, false);
-	lan_run(l, 3000);
-	ck_assert_uint_eq(count_held(l, 1), N_VIPS);
-	ck_assert_mem_eq(l->cache, before, sizeof before);
+	for (uint32_t vip = 0; vip < 10; vip++) {
+		l->muxes[0].store.version++;
+		lan_set_vip(l, 0, vip, false);
+		lan_run(l, 3000);
+		check_one_holder_each(l, vip + 1);
+		ck_assert_mem_eq(l->cache + vip + 1, before + vip + 1, N_VIPS - vip - 1);
+	}
 	lan_destroy(l);
+}
+END_TEST
+
+START_TEST(muxes_of_two_histories_agree_on_one_holder_of_each_vip)
+{
+	for (uint32_t i = 0; i < 8; i++) {
+		struct lan *l = settled(i % 2, 2 + i / 2 % 2);
+		for (uint32_t m = 0; m < l->n_muxes; m++) {
+			const uint32_t history = m % 2;
+			l->muxes[m].store.version = i < 4 ? history : 7;
+			lan_start(l, m);
+			segment_set_vip(l->muxes[m].segment, history, NULL, false);
+			l->muxes[m].segment->election.generation = 0; // it has never had that VIP
+			lan_commit(l, m);
+		}
+		lan_run(l, 1000);
+		check_one_holder_each(l, 2);
+		for (uint32_t m = 0; m < l->n_muxes; m++) {
+			lan_run(l, PROBATION_MS);
+			lan_set_level(l, m, HELLO_DRAINING);
+			lan_run(l, 300);
+			check_one_holder_each(l, 2);
+			ck_assert_uint_le(count_held(l, m), 1);
+			lan_set_level(l, m, HELLO_SERVING);
+			lan_run(l, 300);
+			check_one_holder_each(l, 2);
+			ck_assert_uint_gt(count_held(l, m), 1);
+		}
+		lan_destroy(l);
+	}
 }
 END_TEST
 
@@ -539,7 +581,8 @@ SUITE_MAIN("segment", the_most_muxes_agree_on_one_holder, a_mux_that_starts_take
            a_holder_wins_its_neighbors_back_after_a_suspicion_that_it_never_noticed,
            a_holder_announces_again_when_a_mux_dies_that_held_its_vips_in_doubt,
            an_update_that_reaches_the_muxes_one_by_one_disturbs_no_other_vip,
-           a_mux_with_an_old_configuration_answers_for_all_and_draws_only_its_share,
+           a_mux_with_an_old_configuration_keeps_its_share_and_the_vips_that_only_it_has,
+           muxes_of_two_histories_agree_on_one_holder_of_each_vip,
            muxes_one_step_of_the_keys_apart_agree_and_others_hold_everything,
            a_hello_that_is_changed_or_meant_for_another_mux_is_refused,
            an_address_in_use_is_left_alone_but_a_latecomer_takes_no_vip_away,
