@@ -114,6 +114,7 @@ ananta_pure_library(agent_core SOURCES
   core/flows/client_flows.c
   core/health/ejections.c
   core/health/modes.c
+  core/health/notice_stamps.c
   core/shards/flow_sort.c
   core/snat/hold_queue.c
   core/snat/lease_set.c

@@ -175,10 +175,8 @@ void modes_on_notice(struct modes *m, const struct heard_notice *heard, struct m
 	struct mode_state *s = &e->state;
 	struct mode_user *user = find_user(s, heard->mux_tag);
 	const bool is_user = user->mux_tag == heard->mux_tag && mono_is_before(now, user->until);
-	if (is_user && (int32_t)(notice->stamp_ms - user->stamp_ms) < 0) // late, or replayed
-		return;
 	if (notice->role == BACKEND_ROLE_SERVING) {
-		*user = (struct mode_user){ heard->mux_tag, notice->stamp_ms, mono_add_us(now, MODES_SERVING_US) };
+		*user = (struct mode_user){ heard->mux_tag, mono_add_us(now, MODES_SERVING_US) };
 		memset(s->until, 0, sizeof s->until);
 		return;
 	}

@@ -16,7 +16,6 @@
 
 struct mode_user {
 	uint32_t mux_tag;
-	uint32_t stamp_ms;
 	struct mono_time until;
 };
 
@@ -64,7 +63,7 @@ bool modes_are_concerned(const struct store *store, const struct config_change *
 // returns ERR_NO_MEMORY and changes nothing.
 NODISCARD int modes_configure(struct modes *m, const struct store *store, const char *host, struct mono_time now);
 
-// Records a mux's notice about a backend's role. The mode changes in modes_evaluate.
+// Records a mux's fresh notice about a backend's role. The mode changes in modes_evaluate.
 void modes_on_notice(struct modes *m, const struct heard_notice *heard, struct mono_time now);
 
 // Chooses each backend's mode anew, and calls handler->on_change for each one that changes.

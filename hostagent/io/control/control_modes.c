@@ -1,5 +1,7 @@
 // Connects core/health/modes.h to the probes, the log and the workers.
+#include "common/io/os/clock.h"
 #include "common/io/os/log.h"
+#include "common/model/schema.h"
 #include "hostagent/io/control/control_parts.h"
 
 static struct mono_time now_of_loop(const struct control *c)
@@ -75,6 +77,13 @@ int control_configure_modes(struct control *c)
 void control_on_role_notice(const struct heard_notice *heard, void *user)
 {
 	struct control *c = user;
-	modes_on_notice(&c->modes, heard, now_of_loop(c));
+	const struct mono_time now = now_of_loop(c);
+	const bool allows_undated = manager_link_schema(c->link) < SCHEMA_RELEASES;
+	if (heard->notice.role != BACKEND_ROLE_NONE &&
+	    !notice_stamps_advance(&c->notice_stamps, heard, allows_undated, clock_us(CLOCK_REALTIME), now)) {
+		c->n_stale_notices++;
+		return;
+	}
+	modes_on_notice(&c->modes, heard, now);
 	c->has_new_notices = true;
 }

@@ -14,6 +14,7 @@
 #include "hostagent/core/handle_sweeper.h"
 #include "hostagent/core/health/ejections.h"
 #include "hostagent/core/health/modes.h"
+#include "hostagent/core/health/notice_stamps.h"
 #include "hostagent/dpdk/data_plane.h"
 #include "hostagent/io/announcer.h"
 #include "hostagent/io/attach_guard.h"
@@ -60,6 +61,8 @@ struct control {
 	struct ejections ejections;
 	struct traffic_control traffic;
 	struct modes modes;
+	struct notice_stamps notice_stamps;
+	uint64_t n_stale_notices;
 	bool has_new_notices;
 	struct saved_file for_restart;
 	struct saved_file for_boot;
@@ -118,7 +121,7 @@ void control_update_alarms(struct control *c);
 // ERR_NO_MEMORY.
 NODISCARD int control_configure_modes(struct control *c);
 
-// Records a role notice from a mux, for the next control_update_modes. `user` is the struct control.
+// Records a role notice if it is fresh, for the next control_update_modes. `user` is the struct control.
 void control_on_role_notice(const struct heard_notice *heard, void *user);
 
 // Gives the workers the backends' modes if they have changed. Call it after notices, and every second.

@@ -86,7 +86,7 @@ static void fill_direct(const struct control *c, struct node_status *status)
 static void fill_counters(const struct control *c, struct node_status *status)
 {
 	const uint32_t max =
-		COUNTERS_MAX + SNAT_CONTROL_N_COUNTERS + MOVE_N_COUNTERS + PROBER_N_COUNTERS + 6 + 2 * FASTPATH_VIPS_SHOWN;
+		COUNTERS_MAX + SNAT_CONTROL_N_COUNTERS + MOVE_N_COUNTERS + PROBER_N_COUNTERS + 7 + 2 * FASTPATH_VIPS_SHOWN;
 	status->counters = memory_array(max, sizeof *status->counters);
 	if (status->counters == NULL)
 		return;
@@ -105,6 +105,7 @@ static void fill_counters(const struct control *c, struct node_status *status)
 	const bool lacks_boot_state = c->for_boot.saver != NULL && state_saver_is_behind(c->for_boot.saver);
 	status->counters[n++] = counter_of_agent(AGENT_boot_state_unsaved, "", lacks_boot_state);
 	status->counters[n++] = counter_of_agent(AGENT_kernel_repairs, "", kernel_watch_repairs(c->kernel));
+	status->counters[n++] = counter_of_agent(AGENT_role_notices_stale, "", c->n_stale_notices);
 	status->counters[n++] = counter_of_agent(AGENT_vms_displaced, "", announcer_count_displaced(&c->announcer, c->dp));
 	status->n_counters = n;
 	fill_direct(c, status);

@@ -231,7 +231,7 @@ static enum backend_role role_in_holder_vip(enum vip_presence presence, const st
 
 // False: the backend gets no notice.
 static bool write_note(const struct role_source *from, const struct noticed_vip *v, struct noticed_backend *b,
-                       struct mono_time now, struct path_note *ret_note)
+                       uint32_t stamp, struct path_note *ret_note)
 {
 	const struct vip_config *vip = store_lookup_vip(from->store, &v->vip);
 	const struct node_info *host = host_of_dip(from->store, &b->key.dip);
@@ -245,8 +245,9 @@ static bool write_note(const struct role_source *from, const struct noticed_vip 
 		return false;
 	const struct path_probe probe = role_notice_to_probe(&(struct role_notice){
 		.subject = { pin_addr_from_ip6(v->vip.bytes), role_notice_tag(b->key.dip.bytes), b->key.port, b->key.protocol },
-		.stamp_ms = (uint32_t)(now.us / 1000),
-		.role = b->sent });
+		.stamp = stamp,
+		.role = b->sent,
+		.is_dated = true });
 	const bool needs_addr6 = ip_addr_is_v4(&host->addr) && !ip_addr_is_v4(&from->avoided->own);
 	const struct ip_addr *to = needs_addr6 ? &host->addr6 : &host->addr;
 	*ret_note = (struct path_note){ .addr = pin_addr_from_ip6(to->bytes),
@@ -272,16 +273,24 @@ static void begin_round_if_due(struct noticed_vip *v, const struct role_source *
 	v->due = mono_add_us(now, ROLE_NOTICE_REPEAT_US);
 }
 
+// Returns a stamp above the last one, unless that is so far ahead that no agent has accepted it.
+static uint32_t next_stamp(uint32_t last, uint64_t wall_us)
+{
+	const uint32_t stamp = (uint32_t)(wall_us / ROLE_NOTICE_TICK_US);
+	return (int32_t)(stamp - last) > 0 || !role_notice_is_of_now(last + 1, wall_us) ? stamp : last + 1;
+}
+
 uint32_t role_notices_step(struct role_notices *r, const struct role_source *from, struct mono_time now,
-                           struct path_note ret_notes[ROLE_NOTICES_PER_STEP])
+                           uint64_t wall_us, struct path_note ret_notes[ROLE_NOTICES_PER_STEP])
 {
 	uint32_t n = 0;
+	r->stamp = next_stamp(r->stamp, wall_us);
 	for (uint32_t i = 0; i < r->vips.n && n < ROLE_NOTICES_PER_STEP; i++) {
 		r->cursor %= r->vips.n;
 		struct noticed_vip *v = keyed_array_at(&r->vips, r->cursor++);
 		begin_round_if_due(v, from, now);
 		while (v->n_left > 0 && n < ROLE_NOTICES_PER_STEP)
-			n += write_note(from, v, &v->backends[--v->n_left], now, &ret_notes[n]);
+			n += write_note(from, v, &v->backends[--v->n_left], r->stamp, &ret_notes[n]);
 	}
 	return n;
 }

@@ -33,6 +33,7 @@ struct role_source {
 struct role_notices {
 	struct keyed_array vips;
 	uint32_t cursor; // the VIP with which the next step begins
+	uint32_t stamp; // of the last step
 };
 
 void role_notices_init(struct role_notices *r);
@@ -43,6 +44,6 @@ void role_notices_fini(struct role_notices *r);
 NODISCARD int role_notices_follow(struct role_notices *r, const struct role_source *from,
                                   const struct tables_change *change);
 
-// Writes the notices that are due, and returns their number.
+// Writes the notices that are due, and returns their number. `wall_us` is the real time.
 uint32_t role_notices_step(struct role_notices *r, const struct role_source *from, struct mono_time now,
-                           struct path_note ret_notes[ROLE_NOTICES_PER_STEP]);
+                           uint64_t wall_us, struct path_note ret_notes[ROLE_NOTICES_PER_STEP]);

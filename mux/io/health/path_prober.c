@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/io/os/clock.h"
 #include "common/io/os/log.h"
 #include "common/io/os/periodic.h"
 #include "common/model/conditions/conditions.h"
@@ -216,7 +217,7 @@ static uint32_t send_notices(struct path_prober *p, struct mono_time now)
 	if (p->parts.updater == NULL)
 		return 0;
 	const struct role_source from = role_source_of(p);
-	const uint32_t n = role_notices_step(&p->roles, &from, now, notes);
+	const uint32_t n = role_notices_step(&p->roles, &from, now, clock_us(CLOCK_REALTIME), notes);
 	for (uint32_t i = 0; i < n; i++)
 		(void)path_notes_put(&p->parts.workers->path_probes, &notes[i]);
 	return n;

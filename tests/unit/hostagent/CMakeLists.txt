@@ -53,6 +53,7 @@ ananta_test(agent-look-ups PURE SOURCES core/snat/test_look_ups.c DEPENDS agent_
 ananta_test(agent-unanswered PURE SOURCES core/path/test_unanswered.c DEPENDS agent_fixture)
 ananta_test(agent-snat-paths PURE SOURCES core/path/test_snat_paths.c DEPENDS agent_fixture)
 ananta_test(agent-failover PURE SOURCES core/path/test_failover.c DEPENDS agent_fixture)
+ananta_test(agent-notice-stamps PURE SOURCES core/health/test_notice_stamps.c DEPENDS agent_fixture)
 ananta_test(agent-modes PURE SOURCES core/health/test_modes.c DEPENDS agent_fixture)
 ananta_test(agent-snat-model PURE SOURCES core/snat/test_snat_model.c DEPENDS agent_fixture)
 ananta_test(agent-dhcp PURE SOURCES core/path/test_dhcp.c DEPENDS agent_fixture)

@@ -69,18 +69,13 @@ static enum backend_mode after_us(uint64_t us)
 	return mode;
 }
 
-static enum backend_mode hear_late(uint32_t mux, uint32_t role, uint32_t age_ms)
+static enum backend_mode hear(uint32_t mux, uint16_t role)
 {
 	const struct role_subject subject = { pin_addr_from_ip4(test_ip4(VIP)), role_notice_tag(test_addr(f.address).bytes),
 		                                  53, IP_PROTO_UDP };
-	const struct role_notice notice = { subject, (uint32_t)(now.us / 1000) - age_ms, role };
+	const struct role_notice notice = { .subject = subject, .role = role };
 	modes_on_notice(&modes, &(struct heard_notice){ notice, mux, mux == OWN }, now);
 	return after_us(0);
-}
-
-static enum backend_mode hear(uint32_t mux, uint32_t role)
-{
-	return hear_late(mux, role, 0);
 }
 
 START_TEST(a_backend_is_active_while_any_mux_uses_it)
@@ -90,7 +85,6 @@ START_TEST(a_backend_is_active_while_any_mux_uses_it)
 	is_ill = true;
 	ck_assert_int_eq(hear(OWN, BACKEND_ROLE_SERVING), MODE_ACTIVE);
 	ck_assert_int_eq(hear(PEER, BACKEND_ROLE_REPLACED), MODE_ACTIVE);
-	ck_assert_int_eq(hear_late(OWN, BACKEND_ROLE_REPLACED, 1), MODE_ACTIVE);
 	ck_assert_int_eq(hear(OWN, BACKEND_ROLES), MODE_ACTIVE);
 	hear(THIRD, BACKEND_ROLE_SERVING);
 	ck_assert_int_eq(hear(OWN, BACKEND_ROLE_REPLACED), MODE_ACTIVE);

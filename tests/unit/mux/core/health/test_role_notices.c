@@ -78,7 +78,7 @@ static const char *sent_after_us(uint64_t us)
 	struct path_note notes[ROLE_NOTICES_PER_STEP];
 	memset(text, '-', 3);
 	now = mono_add_us(now, us);
-	for (uint32_t i = role_notices_step(&notices, &source, now, notes); i-- > 0;) {
+	for (uint32_t i = role_notices_step(&notices, &source, now, now.us, notes); i-- > 0;) {
 		const struct role_notice n =
 			role_notice_of_probe(&(struct path_probe){ .stamp_us = notes[i].stamp_us, .flags = notes[i].notice_flags });
 		ck_assert(n.subject.port == 80 && n.subject.dip_tag == role_notice_tag(notes[i].addr.bytes));
@@ -144,13 +144,37 @@ START_TEST(notices_beyond_the_limit_of_a_step_follow_in_the_next)
 		(void)text_format(addr, sizeof addr, "203.0.113.%u", i);
 		put_vip(addr, true, false);
 	}
-	ck_assert_uint_eq(role_notices_step(&notices, &source, now, notes), ROLE_NOTICES_PER_STEP);
-	ck_assert_uint_eq(role_notices_step(&notices, &source, now, notes), 300 - ROLE_NOTICES_PER_STEP);
+	ck_assert_uint_eq(role_notices_step(&notices, &source, now, now.us, notes), ROLE_NOTICES_PER_STEP);
+	ck_assert_uint_eq(role_notices_step(&notices, &source, now, now.us, notes), 300 - ROLE_NOTICES_PER_STEP);
 	end();
 }
 END_TEST
 
-SUITE_MAIN("role notices", the_roles_in_a_holder_vip_follow_the_address_at_once_and_are_repeated,
+static uint32_t stamp_at(uint64_t wall_us)
+{
+	struct path_note notes[ROLE_NOTICES_PER_STEP];
+	now = mono_add_us(now, ROLE_NOTICE_REPEAT_US);
+	ck_assert_uint_gt(role_notices_step(&notices, &source, now, wall_us, notes), 0);
+	const struct role_notice n =
+		role_notice_of_probe(&(struct path_probe){ .stamp_us = notes[0].stamp_us, .flags = notes[0].notice_flags });
+	ck_assert(n.is_dated && role_notice_is_of_now(n.stamp, wall_us));
+	return n.stamp;
+}
+
+START_TEST(stamps_follow_the_real_time_and_go_back_only_with_a_clock_that_was_far_ahead)
+{
+	const uint64_t wall_us = 1800000000000000;
+	begin();
+	put_vip(VIP, true, false);
+	const uint32_t first = stamp_at(wall_us);
+	ck_assert_uint_gt(stamp_at(wall_us - PIN_STAMP_SKEW_US / 2), first);
+	ck_assert_uint_lt(stamp_at(wall_us - 2 * PIN_STAMP_SKEW_US), first);
+	end();
+}
+END_TEST
+
+SUITE_MAIN("role notices", stamps_follow_the_real_time_and_go_back_only_with_a_clock_that_was_far_ahead,
+           the_roles_in_a_holder_vip_follow_the_address_at_once_and_are_repeated,
            a_holder_without_a_backend_of_its_own_replaces_nobody,
            a_spread_vip_causes_notices_only_if_it_closes_and_leaves_a_backend_out,
            notices_beyond_the_limit_of_a_step_follow_in_the_next)
