@@ -225,9 +225,8 @@ static bool is_heard_again(const struct claim *claim, const struct mac *mac, str
 	return is_on_probation(claim, now) && mac_equal(&claim->other, mac);
 }
 
-void claims_on_foreign(struct claims *c, uint32_t slot, const struct mac *mac, struct mono_time now)
+void claims_on_foreign(struct claims *c, struct claim *claim, const struct mac *mac, struct mono_time now)
 {
-	struct claim *claim = &c->items[slot];
 	if (claim->state == CLAIM_KEPT) // the keeper's mux deals with it
 		return;
 	advance(c, claim, is_heard_again(claim, mac, now) ? FOREIGN_HEARD_AGAIN : FOREIGN_HEARD, now);
@@ -237,10 +236,9 @@ void claims_on_foreign(struct claims *c, uint32_t slot, const struct mac *mac, s
 	c->due = mono_earlier(c->due, mono_earlier(claim->probe_at, mono_add_us(now, CLAIM_SHORT_PROBING_US)));
 }
 
-void claims_on_keeper(struct claims *c, uint32_t slot, const struct mac *mac, bool is_announcement,
+void claims_on_keeper(struct claims *c, struct claim *claim, const struct mac *mac, bool is_announcement,
                       struct mono_time now)
 {
-	struct claim *claim = &c->items[slot];
 	if (!is_announcement && claim->state != CLAIM_KEPT && !is_on_probation(claim, now))
 		return;
 	if (claim_is_yielded(claim) && !mac_equal(&claim->other, mac)) // a keeper passes for foreign until its first hello
@@ -270,10 +268,9 @@ static void note_announcer(struct election *e, struct claim *claim, const struct
 	e->recount_from = 0;
 }
 
-void claims_on_mux(struct claims *c, uint32_t slot, enum claim_frame frame, const struct election_peer *sender,
+void claims_on_mux(struct claims *c, struct claim *claim, enum claim_frame frame, const struct election_peer *sender,
                    struct mono_time now)
 {
-	struct claim *claim = &c->items[slot];
 	if (frame == CLAIM_ASSERTION)
 		advance(c, claim, MUX_ASSERTED, now);
 	if (frame == CLAIM_PROBE || claim_is_yielded(claim))

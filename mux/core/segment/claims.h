@@ -12,20 +12,8 @@
 //
 //   any --another mux's machine is heard--> KEPT          any --three probes or polls get no answer--> ALONE
 //
-// A new VIP is announced after the probes of RFC 5227 section 2.1.1, which also satisfy RFC 4862. A VIP that was in
-// service before this mux took it up is announced after CLAIM_SHORT_PROBING_US, and its probation ends with those
-// probes. A VIP is answered for while it is probed, so that its first client does not wait. A mux that yields
-// afterwards *hands it back*: it tells the neighbors the owner's MAC address.
-//
-// A foreign machine that appears after the probation is only reported: it must not take a service down. Frames are
-// paced, and the first announcement after a takeover goes before all others.
-//
-// A *keeper* is another mux's machine that has the VIP on an interface. Only it may answer, because no other machine can
-// deliver the ports that the VIP does not serve. Its kernel answers our unicast polls even while its mux restarts.
-//
-// A mux *asserts* a VIP by an announcement that answers another mux, and that no mux answers in turn. That wins the
-// neighbors back from a mux that cannot receive, or does not know that this one has the VIP. It also tells a mux that
-// has yielded after its restart that the VIP was ours first.
+// docs/internals/segment.md describes the probes, the keepers, and when a mux asserts a VIP or hands it back.
+// Frames are paced, and the first announcement after a takeover goes before all others.
 // Pure; one owner. Memory: 104 bytes a slot (mux/core/tables/vip_slots.h).
 #pragma once
 
@@ -60,7 +48,7 @@ enum claim_state {
 	CLAIM_CONFLICT,
 	CLAIM_YIELDING,
 	CLAIM_YIELDED,
-	CLAIM_KEPT,
+	CLAIM_KEPT, // another mux's machine has the address on an interface, so only that one answers
 };
 
 // An announcement that does not wait for its turn.
@@ -115,7 +103,8 @@ struct claim_action {
 	struct ip_addr vip;
 	uint32_t links;
 	enum claim_frame frame;
-	const struct mac *other; // not NULL: a probe polls this keeper, and an announcement hands the VIP back to this owner
+	const struct mac
+		*other; // not NULL: a probe polls this keeper, and an announcement hands the VIP back to this owner
 };
 
 // Initialises the claims. `c` must be all 0. It borrows the election.
@@ -142,17 +131,17 @@ void claim_set_role(struct claim *claim, struct election *e, enum claim_role rol
 // Records whether this mux's machine has the VIP on an interface. It takes effect with the next claims_follow.
 void claim_set_local(struct claim *claim, struct election *e, bool is_local);
 
-// Records that another mux's machine has the slot's VIP on an interface. After the probation only an announcement makes
+// Records that another mux's machine has the VIP on an interface. After the probation only an announcement makes
 // a new keeper, since a stopped server with an as_is VIP on lo still answers.
-void claims_on_keeper(struct claims *c, uint32_t slot, const struct mac *mac, bool is_announcement,
+void claims_on_keeper(struct claims *c, struct claim *claim, const struct mac *mac, bool is_announcement,
                       struct mono_time now);
 
-// Records that a machine that is not known as a mux uses the slot's VIP. Yields the VIP if it is on probation.
-void claims_on_foreign(struct claims *c, uint32_t slot, const struct mac *mac, struct mono_time now);
+// Records that a machine that is not known as a mux uses the VIP. Yields the VIP if it is on probation.
+void claims_on_foreign(struct claims *c, struct claim *claim, const struct mac *mac, struct mono_time now);
 
-// Handles another mux's probe, announcement or assertion of the slot's VIP, and schedules an assertion if one is
+// Handles another mux's probe, announcement or assertion of the VIP, and schedules an assertion if one is
 // needed. `sender` is NULL if it is not known which mux that was.
-void claims_on_mux(struct claims *c, uint32_t slot, enum claim_frame frame, const struct election_peer *sender,
+void claims_on_mux(struct claims *c, struct claim *claim, enum claim_frame frame, const struct election_peer *sender,
                    struct mono_time now);
 
 // Fills in the actions that are due, and returns their number.

@@ -1,6 +1,7 @@
 #include "mux/core/segment/election.h"
 
 #include "common/base/hash.h"
+#include "common/packet/ethernet.h"
 
 #define LAST_HELLO_LEAD_US 3000 // timers count milliseconds, and may be late
 
@@ -117,7 +118,7 @@ struct election_peer *election_lookup(struct election *e, const struct ip_addr *
 const struct election_peer *election_lookup_mac(const struct election *e, const struct mac *mac)
 {
 	for (const struct election_peer *p = e->peers; p < e->peers + e->n_peers; p++)
-		if (p->has_mac && memcmp(&p->mac, mac, sizeof *mac) == 0)
+		if (p->has_mac && mac_equal(&p->mac, mac))
 			return p;
 	return NULL;
 }

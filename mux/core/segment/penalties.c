@@ -39,9 +39,7 @@ static bool make_penalties(const struct claims *c, uint32_t own_bits, struct pen
 	for (uint32_t penalty = 0; penalty < PENALTIES; penalty++)
 		if (n_with[penalty] > n_with[p->usual])
 			p->usual = (uint8_t)penalty;
-	if (!list_exceptions(c, own_bits, true, p))
-		return false;
-	return list_exceptions(c, own_bits, false, p);
+	return list_exceptions(c, own_bits, true, p) && list_exceptions(c, own_bits, false, p);
 }
 
 // A wrong tenure moves a VIP, which changes the tenures again. Without any, the hashes decide.

@@ -173,7 +173,8 @@ static bool awaits_former(const struct roles *r, const struct role *role, const 
 
 static bool abstains(const struct roles *r, const struct role *role, const struct role_service *s, struct mono_time now)
 {
-	if (role->claim->service.is_barred || contact_is_listening(&s->home->contact, now) || awaits_former(r, role, s, now))
+	if (role->claim->service.is_barred || contact_is_listening(&s->home->contact, now) ||
+	    awaits_former(r, role, s, now))
 		return true;
 	if (s->anchor == role || s->anchor->is_active)
 		return false;
@@ -274,7 +275,8 @@ static struct rivals find_rivals(const struct roles *r, const struct role *role)
 	for (const struct election_peer *p = e->peers; p < e->peers + e->n_peers; p++) {
 		const struct bid *bid = p->is_alive ? last_bid_of(r, role, p) : NULL;
 		if (bid == NULL) {
-			rivals.lacks_bid |= p->is_alive && (!p->last.has_bids || election_peer_has(p, claim_for_election(role->claim)));
+			rivals.lacks_bid |=
+				p->is_alive && (!p->last.has_bids || election_peer_has(p, claim_for_election(role->claim)));
 			continue;
 		}
 		rivals.has_offer |= bid->offer != OFFER_NONE;

@@ -35,11 +35,6 @@ static bool is_ip4(const struct segment *s)
 	return ip_addr_is_v4(&s->election.addr);
 }
 
-static bool has_link(const struct segment *s, uint32_t links, const struct segment_link *link)
-{
-	return (links >> (link - s->links) & 1) != 0;
-}
-
 // ---- configuration ----
 
 static bool serves_family(const struct segment *s, const struct ip_addr *vip)
@@ -99,24 +94,25 @@ void segment_commit(struct segment *s, const struct store *store, struct mono_ti
 	roles_configure(&s->roles, store, own_name, now);
 }
 
-// The slots may be ahead of the claims during an update.
-static uint32_t slot_of(const struct segment *s, const struct ip_addr *vip)
+// Returns the VIP's claim, or NULL if it has none. The slots may be ahead of the claims during an update.
+static struct claim *claim_of(const struct segment *s, const struct ip_addr *vip)
 {
 	const uint32_t slot = vip_slots_lookup(s->config.slots, vip);
-	return slot != VIP_SLOT_NONE && ip_addr_equal(&s->claims.items[slot].vip, vip) ? slot : VIP_SLOT_NONE;
+	const bool is_there = slot != VIP_SLOT_NONE && ip_addr_equal(&s->claims.items[slot].vip, vip);
+	return is_there ? (struct claim *)&s->claims.items[slot] : NULL;
 }
 
 uint32_t segment_links_of(const struct segment *s, const struct ip_addr *vip)
 {
-	const uint32_t slot = slot_of(s, vip);
-	return slot != VIP_SLOT_NONE ? s->claims.items[slot].links : 0;
+	const struct claim *claim = claim_of(s, vip);
+	return claim != NULL ? claim->links : 0;
 }
 
-// Other links may have the same address for something else.
-static uint32_t slot_on(const struct segment *s, const struct segment_link *link, const struct ip_addr *vip)
+// Returns the VIP's claim if it is announced on this link. Other links may have the same address for something else.
+static struct claim *claim_on(const struct segment *s, const struct segment_link *link, const struct ip_addr *vip)
 {
-	const uint32_t slot = slot_of(s, vip);
-	return slot != VIP_SLOT_NONE && has_link(s, s->claims.items[slot].links, link) ? slot : VIP_SLOT_NONE;
+	struct claim *claim = claim_of(s, vip);
+	return claim != NULL && (claim->links >> (link - s->links) & 1) != 0 ? claim : NULL;
 }
 
 // A mux that is cut off on its uplink holds all VIPs. It must not take them from a healthy one on the other links.
@@ -125,12 +121,6 @@ static bool may_speak_on(const struct segment *s, const struct segment_link *lin
 	if (link == s->links || ip_addr_is_unspecified(&s->config.router) || s->roles.contact.n_missing == 0)
 		return true;
 	return !mono_is_before(s->roles.contact.speaks_until, now);
-}
-
-static bool is_local(const struct segment *s, const struct ip_addr *vip)
-{
-	const uint32_t slot = slot_of(s, vip);
-	return slot != VIP_SLOT_NONE && s->claims.items[slot].is_local;
 }
 
 void segment_set_local(struct segment *s, const struct ip_addr *vips, uint32_t n)
@@ -142,16 +132,16 @@ void segment_set_local(struct segment *s, const struct ip_addr *vips, uint32_t n
 		claim_set_local(claim, &s->election, is_listed);
 	}
 	for (uint32_t i = 0; i < n; i++) {
-		const uint32_t slot = slot_of(s, &vips[i]);
-		if (slot != VIP_SLOT_NONE)
-			claim_set_local(&s->claims.items[slot], &s->election, true);
+		struct claim *claim = claim_of(s, &vips[i]);
+		if (claim != NULL)
+			claim_set_local(claim, &s->election, true);
 	}
 }
 
 bool segment_holds(const struct segment *s, const struct ip_addr *vip)
 {
-	const uint32_t slot = slot_of(s, vip);
-	return slot != VIP_SLOT_NONE && claim_is_held(&s->claims.items[slot]);
+	const struct claim *claim = claim_of(s, vip);
+	return claim != NULL && claim_is_held(claim);
 }
 
 bool segment_is_active(const struct segment *s, const struct ip_addr *vip)
@@ -182,10 +172,8 @@ bool segment_take_move(struct segment *s, struct ip_addr *ret_vip, struct role_m
 
 bool segment_is_probing(const struct segment *s, const struct ip_addr *vip, struct mono_time now)
 {
-	const uint32_t slot = slot_of(s, vip);
-	if (slot == VIP_SLOT_NONE || s->claims.items[slot].service.is_barred)
-		return false;
-	return claim_is_probing(&s->claims.items[slot], now);
+	const struct claim *claim = claim_of(s, vip);
+	return claim != NULL && !claim->service.is_barred && claim_is_probing(claim, now);
 }
 
 // ---- the mark ----
@@ -206,7 +194,8 @@ static bool send_about(struct segment *s, const struct segment_link *link, const
 	uint8_t *at = marked + (is_ip4(s) ? ARP_FRAME_BYTES : ETH_BYTES);
 	memcpy(marked, frame, len);
 	((struct eth_header *)marked)->src = link->tag;
-	if (!is_local(s, addr))
+	const struct claim *claim = claim_of(s, addr);
+	if (claim == NULL || !claim->is_local)
 		store32(at, load32(at) | be32_from(mark_of(s, &link->mac) | kind));
 	return segment_ring_put(s->config.out, marked, len > SHORTEST_FRAME_BYTES ? len : SHORTEST_FRAME_BYTES);
 }
@@ -217,7 +206,7 @@ struct sender {
 	struct mac mac;
 	bool is_mux;
 	bool is_own; // this mux or its machine
-	bool is_peers_machine; // the frame has another mux's MAC address, but no mark
+	bool is_marked;
 	enum claim_frame frame;
 };
 
@@ -252,62 +241,57 @@ static struct sender sender_of(const struct segment *s, const uint8_t *frame, ui
 		                    .mac = *mac,
 		                    .is_mux = is_own || peer != NULL || is_marked,
 		                    .is_own = is_own,
-		                    .is_peers_machine = peer != NULL && !is_marked,
+		                    .is_marked = is_marked,
 		                    .frame = is_marked ? word & MARK_FRAME_MASK : UNREMARKABLE };
 }
 
 // ---- receiving ----
 
-// Is a probe for a VIP that we hold to be answered?
-static bool defends(const struct segment *s, const struct ip_addr *vip, const struct sender *from, struct mono_time now)
+// Returns true if this mux answers a request or a probe for the VIP.
+static bool answers(const struct segment *s, const struct claim *claim, bool is_probe, const struct sender *from,
+                    struct mono_time now)
 {
-	return is_local(s, vip) || (!from->is_mux && !segment_is_probing(s, vip, now));
-}
-
-// After a pause, requests may be waiting while the roles are still those from before.
-static bool answers_for(const struct segment *s, const struct ip_addr *vip, const struct sender *from,
-                        struct mono_time now)
-{
-	if (slot_on(s, from->link, vip) == VIP_SLOT_NONE || !segment_holds(s, vip))
+	const bool defends = claim->is_local || (!from->is_mux && !claim_is_probing(claim, now));
+	if (!claim_is_held(claim) || (is_probe && !defends))
 		return false;
-	if (!from->is_own && !may_speak_on(s, from->link, now))
-		return false;
-	const enum claim_role role = s->claims.items[slot_of(s, vip)].role;
-	if (role == CLAIM_NO_ROLE || from->is_own)
+	if (from->is_own)
 		return true;
-	return role == CLAIM_ACTIVE && mono_elapsed_us(s->roles.contact.stepped, now) < CONTACT_GAP_US;
+	// After a pause, requests may be waiting while the roles are still those from before.
+	const bool is_current = mono_elapsed_us(s->roles.contact.stepped, now) < CONTACT_GAP_US;
+	return may_speak_on(s, from->link, now) &&
+	       (claim->role == CLAIM_NO_ROLE || (claim->role == CLAIM_ACTIVE && is_current));
 }
 
 // A machine that asks for a VIP can later tell us whether clients reach us.
 static void note_client(struct segment *s, const struct ip_addr *vip, const struct ip_addr *client,
                         const struct sender *from, struct mono_time now)
 {
-	if (from->is_own || from->link != s->links || slot_of(s, vip) == VIP_SLOT_NONE)
+	if (from->is_own || from->link != s->links || claim_of(s, vip) == NULL)
 		return;
 	contact_on_frame(&s->roles.contact, CONTACT_NONE, now);
 	if (s->roles.sibling != NULL) // the VIP's anchor may be there
 		contact_on_frame(&s->roles.sibling->contact, CONTACT_NONE, now);
 	const bool is_neighbor = announce_is_on_link(&s->config.subnet, client) || ip_addr_is_link_local6(client);
-	if (is_neighbor && !from->is_mux && slot_of(s, client) == VIP_SLOT_NONE)
+	if (is_neighbor && !from->is_mux && claim_of(s, client) == NULL)
 		contact_add_witness(&s->roles.contact, client, &from->mac);
 }
 
-static void send_answer(struct segment *s, const struct segment_link *link, const struct ip_addr *vip,
-                        const uint8_t *frame, uint32_t len)
+static void send_answer(struct segment *s, const struct segment_link *link, struct claim *claim, const uint8_t *frame,
+                        uint32_t len)
 {
-	s->claims.items[slot_of(s, vip)].has_spoken = true;
-	s->counters.answers += send_about(s, link, vip, frame, len, UNREMARKABLE);
+	claim->has_spoken = true;
+	s->counters.answers += send_about(s, link, &claim->vip, frame, len, UNREMARKABLE);
 }
 
 // Handles a neighbor's statement that it has this address.
 static void note_owner(struct segment *s, const struct ip_addr *addr, const struct sender *from, bool is_announcement,
                        struct mono_time now)
 {
-	const uint32_t slot = slot_on(s, from->link, addr);
-	if (slot != VIP_SLOT_NONE && !from->is_mux)
-		claims_on_foreign(&s->claims, slot, &from->mac, now);
-	if (slot != VIP_SLOT_NONE && from->is_peers_machine)
-		claims_on_keeper(&s->claims, slot, &from->mac, is_announcement, now);
+	struct claim *claim = claim_on(s, from->link, addr);
+	if (claim != NULL && !from->is_mux)
+		claims_on_foreign(&s->claims, claim, &from->mac, now);
+	if (claim != NULL && from->peer != NULL && !from->is_marked)
+		claims_on_keeper(&s->claims, claim, &from->mac, is_announcement, now);
 	struct election_peer *peer = election_lookup(&s->election, addr);
 	if (peer == NULL || peer->is_alive || from->link != s->links)
 		return;
@@ -317,11 +301,10 @@ static void note_owner(struct segment *s, const struct ip_addr *addr, const stru
 	peer->has_mac = true;
 }
 
-static void note_mux(struct segment *s, const struct ip_addr *vip, const struct sender *from, struct mono_time now)
+static void note_mux(struct segment *s, struct claim *claim, const struct sender *from, struct mono_time now)
 {
-	const uint32_t slot = from->frame == UNREMARKABLE ? VIP_SLOT_NONE : slot_on(s, from->link, vip);
-	if (slot != VIP_SLOT_NONE && s->election.level != HELLO_OUT && !from->is_own)
-		claims_on_mux(&s->claims, slot, from->frame, from->peer, now);
+	if (claim != NULL && from->frame != UNREMARKABLE && s->election.level != HELLO_OUT && !from->is_own)
+		claims_on_mux(&s->claims, claim, from->frame, from->peer, now);
 }
 
 static void on_arp(struct segment *s, const uint8_t *frame, uint32_t len, struct mono_time now)
@@ -334,17 +317,18 @@ static void on_arp(struct segment *s, const uint8_t *frame, uint32_t len, struct
 	const struct ip_addr target = ip_addr_from_v4(arp.target_ip);
 	const struct sender from = sender_of(s, frame, len, &arp.sender_mac);
 	note_owner(s, &sender, &from, arp.sender_ip == arp.target_ip, now);
-	note_mux(s, &target, &from, now);
+	struct claim *claim = claim_on(s, from.link, &target);
+	note_mux(s, claim, &from, now);
 	if (arp.operation == ARP_REQUEST)
 		note_client(s, &target, &sender, &from, now);
 	else if (from.link == s->links && ip_addr_equal(&target, &s->election.addr))
 		contact_on_answer(&s->roles.contact, &sender, &from.mac, now);
-	if (arp.operation != ARP_REQUEST || arp.sender_ip == arp.target_ip || !answers_for(s, &target, &from, now) ||
-	    (arp.sender_ip == 0 && !defends(s, &target, &from, now)))
+	if (arp.operation != ARP_REQUEST || arp.sender_ip == arp.target_ip || claim == NULL ||
+	    !answers(s, claim, arp.sender_ip == 0, &from, now))
 		return;
 	memcpy(reply, frame, sizeof reply);
 	arp_write_reply(reply, &from.link->mac);
-	send_answer(s, from.link, &target, reply, sizeof reply);
+	send_answer(s, from.link, claim, reply, sizeof reply);
 }
 
 static void on_nd(struct segment *s, const uint8_t *frame, const struct parsed *p, struct mono_time now)
@@ -358,7 +342,8 @@ static void on_nd(struct segment *s, const uint8_t *frame, const struct parsed *
 	const struct mac *mac = nd.has_mac ? &nd.mac : &((const struct eth_header *)frame)->src;
 	const struct sender from = sender_of(s, frame, ETH_BYTES + p->l3_bytes, mac);
 	memcpy(target.bytes, nd.target, sizeof target.bytes);
-	note_mux(s, &target, &from, now);
+	struct claim *claim = claim_on(s, from.link, &target);
+	note_mux(s, claim, &from, now);
 	if (nd.type == ICMP6_NEIGHBOR_ADVERTISEMENT)
 		note_owner(s, &target, &from, !nd.is_solicited, now);
 	memcpy(source.bytes, nd.src, sizeof source.bytes);
@@ -366,12 +351,12 @@ static void on_nd(struct segment *s, const uint8_t *frame, const struct parsed *
 		note_client(s, &target, &source, &from, now);
 	else if (from.link == s->links && nd.is_solicited)
 		contact_on_answer(&s->roles.contact, &target, mac, now);
-	if (nd.type != ICMP6_NEIGHBOR_SOLICITATION || !answers_for(s, &target, &from, now) ||
-	    (ip6_is_unspecified(nd.src) && !defends(s, &target, &from, now)))
+	if (nd.type != ICMP6_NEIGHBOR_SOLICITATION || claim == NULL ||
+	    !answers(s, claim, ip6_is_unspecified(nd.src), &from, now))
 		return;
 	// RFC 4429 section 3.3: while an address is probed, its answers must not override those of an owner.
-	nd_write_advertisement(reply, &from.link->mac, &nd, mac, ND_HOST, segment_is_probing(s, &target, now));
-	send_answer(s, from.link, &target, reply, sizeof reply);
+	nd_write_advertisement(reply, &from.link->mac, &nd, mac, ND_HOST, claim_is_probing(claim, now));
+	send_answer(s, from.link, claim, reply, sizeof reply);
 }
 
 static void on_hello(struct segment *s, const uint8_t *frame, const struct parsed *p, struct mono_time now)
@@ -433,35 +418,25 @@ static void ask(struct segment *s, const struct segment_link *link, const struct
 	(void)send_about(s, link, target, frame, len, kind);
 }
 
-// RFC 5227 section 2.3, RFC 4861 section 7.2.6
-static void announce(struct segment *s, const struct segment_link *link, const struct ip_addr *vip,
-                     enum claim_frame kind)
+// Announces the VIP (RFC 5227 section 2.3, RFC 4861 section 7.2.6), or hands it back in its owner's name. Either frame
+// comes from our MAC address, so that switches learn nothing wrong.
+static void announce(struct segment *s, const struct segment_link *link, const struct claim_action *action)
 {
-	uint8_t frame[ND_ADVERTISEMENT_BYTES];
-	struct nd_info of_nobody = { 0 };
-	s->counters.announcements++;
-	if (is_ip4(s)) {
-		ask(s, link, vip, vip, NULL, kind);
-		return;
-	}
-	memcpy(of_nobody.target, vip->bytes, sizeof of_nobody.target);
-	nd_write_advertisement(frame, &link->mac, &of_nobody, &link->mac, ND_HOST, false);
-	(void)send_about(s, link, vip, frame, sizeof frame, kind);
-}
-
-// Announces the VIP in its owner's name. The frame comes from our MAC address, so that switches learn nothing wrong.
-static void hand_back(struct segment *s, const struct segment_link *link, const struct ip_addr *vip,
-                      const struct mac *owner)
-{
+	const struct mac *mac = action->other != NULL ? action->other : &link->mac;
+	const uint32_t len = is_ip4(s) ? SHORTEST_FRAME_BYTES : ND_ADVERTISEMENT_BYTES;
 	uint8_t frame[ND_ADVERTISEMENT_BYTES] = { 0 };
 	struct nd_info of_nobody = { 0 };
-	memcpy(of_nobody.target, vip->bytes, sizeof of_nobody.target);
+	memcpy(of_nobody.target, action->vip.bytes, sizeof of_nobody.target);
 	if (is_ip4(s))
-		arp_write_request(frame, owner, ip_addr_to_v4(vip), ip_addr_to_v4(vip), NULL);
+		arp_write_request(frame, mac, ip_addr_to_v4(&action->vip), ip_addr_to_v4(&action->vip), NULL);
 	else
-		nd_write_advertisement(frame, owner, &of_nobody, owner, ND_HOST, false);
+		nd_write_advertisement(frame, mac, &of_nobody, mac, ND_HOST, false);
 	((struct eth_header *)frame)->src = link->tag;
-	(void)segment_ring_put(s->config.out, frame, is_ip4(s) ? SHORTEST_FRAME_BYTES : sizeof frame);
+	s->counters.announcements += action->other == NULL;
+	if (action->other != NULL)
+		(void)segment_ring_put(s->config.out, frame, len);
+	else
+		(void)send_about(s, link, &action->vip, frame, len, action->frame);
 }
 
 static void greet(struct segment *s, struct election_peer *peer, struct mono_time now)
@@ -511,10 +486,8 @@ static void carry_out(struct segment *s, const struct claim_action *action, stru
 		const struct segment_link *link = &s->links[__builtin_ctz(left)];
 		if (action->frame == CLAIM_PROBE || action->frame == CLAIM_YIELDED_PROBE)
 			ask(s, link, asker, &action->vip, action->other, action->frame);
-		else if (action->other != NULL)
-			hand_back(s, link, &action->vip, action->other);
-		else if (may_speak_on(s, link, now))
-			announce(s, link, &action->vip, action->frame);
+		else if (action->other != NULL || may_speak_on(s, link, now))
+			announce(s, link, action);
 	}
 }
 

@@ -150,7 +150,7 @@ static void review_conflicts(struct segment_speaker *s)
 			node_trouble_begin(troubles, TROUBLE_VIP_CONFLICT, objects[n++], "the machine at %s %s%s",
 			                   mac_format(c->other.bytes, text),
 			                   claim_is_yielded(c) ? "had this address first, so the mux does not answer for it"
-			                                 : "answers for it, too",
+			                                       : "answers for it, too",
 			                   more);
 		}
 	}
