@@ -116,7 +116,8 @@ bool election_is_preferred(const struct election *e, uint32_t placement);
 // Begins the next generation of this mux's set of VIPs. The digest is the sum of election_hash over the VIPs.
 void election_set_digest(struct election *e, uint64_t digest, struct mono_time now);
 
-// Updates a peer from its hello. The caller must have verified the signature. A peer comes alive only with all its bids.
+// Updates a peer from its hello. The caller must have verified the signature.
+// A peer comes alive only with all its bids.
 void election_on_hello(struct election *e, struct election_peer *p, const struct hello *h, struct mono_time now);
 
 // Marks as dead the peers that have sent no valid hello for ELECTION_DEAD_US.
