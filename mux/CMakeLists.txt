@@ -58,7 +58,7 @@ ananta_pure_library(mux_core SOURCES
   core/segment/contact.c
   core/segment/election.c
   core/segment/hello.c
-  core/segment/penalties.c
+  core/segment/own_penalties.c
   core/segment/roles.c
   core/segment/segment.c
   core/segment/succession.c

@@ -89,7 +89,7 @@ struct claims {
 	struct mono_time due;
 	struct token_bucket pace;
 	bool has_holders; // some VIP has stayed at its holder
-	// Of penalties_update:
+	// Of own_penalties.h:
 	bool has_new_ranks; // `penalties` is out of date
 	bool has_new_priorities;
 	bool may_omit_absent; // all live peers understand that

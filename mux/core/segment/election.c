@@ -371,9 +371,9 @@ uint32_t election_count_due_pages(const struct election *e, const struct electio
 {
 	if (n_pages <= 1 || !p->knows_pages || mono_elapsed_us(p->heard, now) >= ELECTION_DEAD_US)
 		return 1;
-	const bool has_turn = (now.us / ELECTION_HELLO_US + p->hash) % n_pages == 0;
+	const bool is_due = (now.us / ELECTION_HELLO_US + p->hash) % n_pages == 0;
 	const bool misses_us = !p->is_alive || p->last.seen_level != e->level;
-	return has_turn || misses_us || mono_elapsed_us(changed, now) < ELECTION_DEAD_US ? n_pages : 1;
+	return is_due || misses_us || mono_elapsed_us(changed, now) < ELECTION_DEAD_US ? n_pages : 1;
 }
 
 struct mono_time election_due(const struct election *e)

@@ -31,12 +31,6 @@ struct penalties {
 // Those of a mux that serves all its VIPs, and of every mux before 0.5.0.
 #define PENALTIES_NEUTRAL ((struct penalties){ .usual = TENURE_FRESH })
 
-struct claims;
-
-// Works out this mux's penalties and priorities from its claims, and passes them to the election. It passes over the
-// slots only after a change. Call it before each claims_follow.
-void penalties_update(struct claims *c);
-
 static inline uint32_t penalties_tag(uint64_t vip_hash)
 {
 	return (uint32_t)vip_hash & ~PENALTY_MASK;

@@ -7,6 +7,7 @@
 #include "common/packet/ethernet.h"
 #include "common/packet/martian.h"
 #include "common/packet/nd.h"
+#include "mux/core/segment/own_penalties.h"
 
 #define FLOW_LABEL_MASK 0xfffffu
 #define MARK_FRAME_MASK 3u // these bits of a mark hold an enum claim_frame
@@ -481,11 +482,11 @@ static void step_contact(struct segment *s, struct mono_time now)
 // local VIP. That holds even if a switch drops the marks.
 static void carry_out(struct segment *s, const struct claim_action *action, struct mono_time now)
 {
-	const struct ip_addr *asker = action->other != NULL && !is_ip4(s) ? &s->election.addr : NULL;
+	const struct ip_addr *sender = action->other != NULL && !is_ip4(s) ? &s->election.addr : NULL;
 	for (uint32_t left = action->links; left != 0; left &= left - 1) {
 		const struct segment_link *link = &s->links[__builtin_ctz(left)];
 		if (action->frame == CLAIM_PROBE || action->frame == CLAIM_YIELDED_PROBE)
-			ask(s, link, asker, &action->vip, action->other, action->frame);
+			ask(s, link, sender, &action->vip, action->other, action->frame);
 		else if (action->other != NULL || may_speak_on(s, link, now))
 			announce(s, link, action);
 	}
@@ -506,7 +507,7 @@ struct mono_time segment_step(struct segment *s, struct mono_time now)
 	if (s->claims.n == 0)
 		return mono_from_us(UINT64_MAX);
 	election_expire(e, now);
-	penalties_update(&s->claims);
+	own_penalties_update(&s->claims);
 	step_contact(s, now);
 	const struct mono_time roles_due = roles_step(&s->roles, now);
 	claims_follow(&s->claims, now);

@@ -1,6 +1,4 @@
-#include "mux/core/segment/penalties.h"
-
-#include "mux/core/segment/claims.h"
+#include "mux/core/segment/own_penalties.h"
 
 enum { PENALTIES = (SHORTFALL_TOTAL + 1) * TENURES };
 
@@ -87,7 +85,7 @@ static void update_priorities(struct claims *c, struct election *e)
 	c->has_new_priorities = false;
 }
 
-void penalties_update(struct claims *c)
+void own_penalties_update(struct claims *c)
 {
 	if (c->has_new_priorities)
 		update_priorities(c, c->election);
