@@ -57,7 +57,7 @@ START_TEST(beside_0_6_0_hundreds_of_holders_follow_their_backends_and_then_stay)
 {
 	enum { N = 500 };
 	unsigned seed = test_seed();
-	struct lan *l = lan_create(seed % 2, 3, N, seed);
+	struct lan *l = lan_create(true, 3, N, seed); // only IPv6 can play 0.5.0
 	l->muxes[2].is_0_6_0 = true;
 	lan_start(l, 2);
 	uint32_t servers[N];
