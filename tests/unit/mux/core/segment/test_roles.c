@@ -349,6 +349,18 @@ START_TEST(a_group_of_the_most_vips_moves_together_and_a_returning_standby_claim
 	lan_destroy(l);
 }
 
+START_TEST(a_holder_that_was_cut_off_stays_silent_until_it_has_all_pages)
+{
+	const uint32_t former = create_site(false, true, 2, 2 * BIDS_PER_PAGE);
+	set_absent(former, CUT, true);
+	run_ms(3000);
+	l->muxes[former].n_claims = 0;
+	set_absent(former, CUT, false);
+	ck_assert_uint_ne(active_after(4000), former);
+	ck_assert_uint_eq(l->muxes[former].n_claims, 0);
+	lan_destroy(l);
+}
+
 START_TEST(lost_pages_of_bids_and_vips_that_come_and_go_move_no_other_vip)
 {
 	uint32_t active = create_site(false, true, 2, 3 * BIDS_PER_PAGE + 1);
@@ -476,6 +488,7 @@ SUITE_MAIN("roles", a_new_address_follows_its_service_even_if_it_is_the_lowest, 
            a_standby_that_cannot_serve_takes_over_when_waiting_is_of_no_use,
            a_restarted_standby_has_time_to_learn_its_own_faults, an_upgrade_and_a_rollback_keep_the_active_server,
            a_group_of_the_most_vips_moves_together_and_a_returning_standby_claims_none,
+           a_holder_that_was_cut_off_stays_silent_until_it_has_all_pages,
            lost_pages_of_bids_and_vips_that_come_and_go_move_no_other_vip,
            a_vip_beyond_the_limit_has_one_holder_and_gets_a_role_when_there_is_room,
            a_rollback_to_0_6_0_and_an_upgrade_keep_the_active_server_of_all_pages,
