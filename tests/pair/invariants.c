@@ -49,17 +49,15 @@ static const struct server *find_active(const struct outcome *o)
 
 // ---- The clients ----
 
-// The limit of docs/guides/cluster-members.md. In a split site, both muxes may answer for a VIP that does not stay at
-// its holder, and each may miss a change of the other server's health. Only one server knows the newer VIP.
+// In a split site, only one server knows the newer VIP, and the other is not its backend.
 static void check_service(const struct vip *v, const struct outcome *o, bool is_split)
 {
-	const bool is_disputed = is_split && !v->stays_at_holder;
-	const bool needs_both = is_disputed || (is_split && v->is_newer);
+	const bool needs_both = is_split && v->is_newer;
 	const bool must_serve = (can_serve(&servers[0], v) || can_serve(&servers[1], v)) &&
 	                        (!needs_both || (servers[0].has_service && servers[1].has_service));
 	if (!is_served(o) && must_serve)
 		report_violation("clients fail although a server can serve", v->name);
-	if (o->is_claimed_by[0] && o->is_claimed_by[1] && !is_disputed)
+	if (o->is_claimed_by[0] && o->is_claimed_by[1])
 		report_violation("both servers answer for the address", v->name);
 	if (is_served(o) && !o->is_claimed_by[o->holder - servers])
 		report_violation("the router sends to a server that does not answer for the address", v->name);

@@ -5,7 +5,8 @@
 //   rank     whether its pool allows the mux, then the level, the shortfall, the pool's weight and the tenure, and at last
 //            a hash of the VIP and the mux's address (rendezvous hashing)
 //   alive    its hellos keep coming and echo a recent stamp of ours, which no replay does
-//   has it   its digest is that of one of our recent sets of VIPs, and the VIP was in that set
+//   has it   its digest is that of one of our recent sets of VIPs, and the VIP was in that set; or it has
+//            announced the VIP since it has had that digest
 //
 // Pure; one owner.
 #pragma once
@@ -34,6 +35,7 @@ struct election_vip {
 	uint64_t generation; // the first one that had it
 	uint32_t placement;
 	uint32_t absent_servers; // as in struct vip_service
+	uint32_t announcer; // from election_identify; 0: none
 };
 
 struct election_peer {
@@ -45,6 +47,7 @@ struct election_peer {
 	bool is_alive;
 	bool knows_penalties;
 	bool knows_bids;
+	bool knows_pages;
 	bool is_ahead; // it has a newer configuration, with VIPs that we cannot tell
 	uint8_t n_returns;
 	struct hello last; // that counted
@@ -57,6 +60,11 @@ struct election_peer {
 	uint64_t compared_stamp;
 	struct mono_time greet_at;
 	struct mono_time resolve_at; // when the segment may ask for its MAC again
+	struct mono_time bids_at;
+	uint32_t n_bids;
+	uint32_t n_incoming;
+	struct bid bids[VIP_ROLES_MAX]; // its last complete list
+	struct bid incoming[VIP_ROLES_MAX]; // the pages of `last` so far
 };
 
 struct election {
@@ -87,10 +95,8 @@ void election_init(struct election *e, const struct ip_addr *addr, uint64_t rand
 void election_set_peers(struct election *e, const struct ip_addr *addrs, uint32_t n, struct mono_time now);
 // Returns the peer with this address, or NULL if there is none.
 struct election_peer *election_lookup(struct election *e, const struct ip_addr *addr);
-// Returns true if any peer, alive or not, has this MAC address.
-bool election_knows_mac(const struct election *e, const struct mac *mac);
-// Returns true if the live peer with this MAC address has echoed a stamp that is younger than ELECTION_DEAD_US.
-bool election_is_heard_by(const struct election *e, const struct mac *mac, struct mono_time now);
+// Returns the peer, alive or not, that has this MAC address, or NULL.
+const struct election_peer *election_lookup_mac(const struct election *e, const struct mac *mac);
 uint32_t election_count_alive(const struct election *e);
 
 void election_set_level(struct election *e, enum hello_level level);
@@ -111,6 +117,7 @@ bool election_is_preferred(const struct election *e, uint32_t placement);
 void election_set_digest(struct election *e, uint64_t digest, struct mono_time now);
 
 // Updates a peer from its hello. The caller must have verified the signature.
+// A peer comes alive only with all its bids.
 void election_on_hello(struct election *e, struct election_peer *p, const struct hello *h, struct mono_time now);
 
 // Marks as dead the peers that have sent no valid hello for ELECTION_DEAD_US.
@@ -118,6 +125,13 @@ void election_expire(struct election *e, struct mono_time now);
 
 // Makes the hello that is due at p->greet_at, without the MAC, and schedules the next one.
 struct hello election_greet(const struct election *e, struct election_peer *p, struct mono_time now);
+
+// Returns how many of its `n_pages` of bids this mux sends with a hello. They last changed at `changed`.
+uint32_t election_count_due_pages(const struct election *e, const struct election_peer *p, uint32_t n_pages,
+                                  struct mono_time changed, struct mono_time now);
+
+// Returns the last bid of a peer, alive or not, that has this tag, or NULL. The search begins at the index `hint`.
+const struct bid *election_lookup_bid(const struct election_peer *p, uint32_t tag, uint32_t hint);
 
 // Returns the time at which the next hello or expiry is due.
 struct mono_time election_due(const struct election *e);
@@ -127,6 +141,20 @@ uint64_t election_hash(const struct ip_addr *addr);
 
 // Returns the peer's penalty for a VIP, according to its last hello.
 uint32_t election_penalty_of(const struct election_peer *p, struct election_vip vip);
+
+// Returns a number, not 0, that stands for the peer for as long as its set of VIPs stays the same.
+static inline uint32_t election_identify(const struct election_peer *p)
+{
+	return (uint32_t)(p->hash ^ p->last.digest) | 1;
+}
+
+static inline bool election_peer_has(const struct election_peer *p, struct election_vip vip)
+{
+	return vip.generation <= p->generation || vip.announcer == election_identify(p);
+}
+
+// Returns true if the peer is alive, and would take the VIP from this mux if it had it.
+bool election_outranks(const struct election *e, const struct election_peer *p, struct election_vip vip);
 
 // Returns whether this mux holds the VIP by its rank among the live peers, and whether it also announces the VIP.
 enum hold election_hold(const struct election *e, struct election_vip vip);
