@@ -145,6 +145,8 @@ void event_apply(struct pair_event e)
 void events_settle(void)
 {
 	fiber_sleep(SETTLE_US);
+	EACH_SERVER (s)
+		records[s - servers].was_behind = events_record(s)->is_behind;
 	if (!events_is_whole())
 		return;
 	EACH_SERVER (s) {
@@ -154,6 +156,12 @@ void events_settle(void)
 		r->has_missed_order = false;
 		r->was_interrupted &= r->is_behind;
 	}
+}
+
+void events_note_split(bool is_split)
+{
+	EACH_SERVER (s)
+		records[s - servers].is_behind |= is_split && events_record(s)->was_behind;
 }
 
 void events_reset_counts(void)

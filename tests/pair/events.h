@@ -30,6 +30,7 @@ struct pair_event {
 struct server_record {
 	bool is_drained;
 	bool is_behind; // it was rolled back, and has not met a server with the newer data since
+	bool was_behind; // before the last events_settle
 	bool was_interrupted; // another event came while it was catching up, so its manager may have no log
 	bool has_missed_order; // it was drained or undrained while it was away, and learns that when it returns
 	uint32_t n_events; // since the last check
@@ -56,4 +57,6 @@ void event_apply(struct pair_event e);
 
 // Lets all timers of the product run out.
 void events_settle(void);
+// Records whether a whole site has turned out to be split, so that a server that was rolled back is still behind.
+void events_note_split(bool is_split);
 void events_reset_counts(void);

@@ -5,8 +5,11 @@
 #include "tests/pair/events.h"
 #include "tests/pair/lan.h"
 #include "tests/pair/os/processes.h"
+#include "tests/pair/os/sockets.h"
 #include "tests/pair/report.h"
 #include "tests/pair/service.h"
+
+enum { CONNECTS_MAX = 3000 }; // between two checks; the probes and a search for a leader need some hundreds
 
 struct status {
 	int code;
@@ -49,10 +52,11 @@ static const struct server *find_active(const struct outcome *o)
 
 // ---- The clients ----
 
-// In a split site, only one server knows the newer VIP, and the other is not its backend.
+// The limit of docs/guides/cluster-members.md. In a split site, only one server knows the newer VIP. The agents also
+// disagree on the owners of a bucket, so one may pass a client on to the other's stopped service.
 static void check_service(const struct vip *v, const struct outcome *o, bool is_split)
 {
-	const bool needs_both = is_split && v->is_newer;
+	const bool needs_both = is_split && (v->is_newer || !v->stays_at_holder);
 	const bool must_serve = (can_serve(&servers[0], v) || can_serve(&servers[1], v)) &&
 	                        (!needs_both || (servers[0].has_service && servers[1].has_service));
 	if (!is_served(o) && must_serve)
@@ -299,6 +303,9 @@ void invariants_check(void)
 			check_status(s, &statuses[s - servers], outcomes);
 		json_decref(statuses[s - servers].json);
 	}
+	if (sockets_take_n_connects() > CONNECTS_MAX)
+		report_violation("a program reconnects without a pause", "site");
+	events_note_split(is_split);
 	connections_renew();
 	events_reset_counts();
 }

@@ -106,6 +106,8 @@ static void on_invitation(struct standby_link *s, const struct message *m)
 		return;
 	}
 	s->now = (struct standby_conn){ 0 };
+	// A leader that refuses the subscription would otherwise get a new offer at once, and invite the node again.
+	s->status_after_ms = uv_now(l->loop) + small_site.check_ms;
 	link_adopt(l, c, s->manager);
 }
 

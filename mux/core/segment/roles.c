@@ -158,7 +158,8 @@ static struct peer_bid find_former(const struct roles *r, const struct role *rol
 }
 
 // Returns true while a mux that cannot serve leaves the VIP to a holder that could, and has only fallen silent. That
-// holder may be paused, and its clients would lose their connections here for nothing.
+// holder may be paused, and its clients would lose their connections here for nothing. If the holder's backend is still
+// reached when the probes would have found it lost, only its mux has stopped, and this one takes over with tunnels.
 static bool awaits_former(const struct roles *r, const struct role *role, const struct role_service *s,
                           struct mono_time now)
 {
@@ -167,8 +168,9 @@ static bool awaits_former(const struct roles *r, const struct role *role, const 
 	const struct peer_bid former = find_former(r, role);
 	if (former.bid == NULL || former.peer->is_alive || former.peer->last.level != HELLO_SERVING)
 		return false;
+	const uint64_t wait_us = role->claim->service.may_tunnel ? 2 * ELECTION_GRACE_US : SUCCESSION_COVER_US;
 	return bid_has(former.bid, BID_ACTIVE) && bid_may_serve(former.bid) &&
-	       mono_elapsed_us(former.peer->proved, now) < SUCCESSION_COVER_US;
+	       mono_elapsed_us(former.peer->proved, now) < wait_us;
 }
 
 static bool abstains(const struct roles *r, const struct role *role, const struct role_service *s, struct mono_time now)

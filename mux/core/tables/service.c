@@ -85,6 +85,7 @@ struct vip_service service_of_vip(const struct store *store, const struct avoide
 		const struct choice c = choose(&(struct stand_in_source){ store, avoided, vip, &vip->endpoints[i] });
 		const enum shortfall shortfall = shortfall_of(&c.best);
 		service.is_withdrawn &= !c.may_answer;
+		service.may_tunnel |= c.best.is_remote && c.best.rank == RANK_USUAL;
 		service.awaits_agent |= c.awaits_agent;
 		service.shortfall = (uint8_t)(i == 0 || shortfall == service.shortfall ? shortfall : SHORTFALL_PARTIAL);
 	}

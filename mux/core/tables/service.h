@@ -21,6 +21,7 @@ struct vip_service {
 	uint8_t shortfall; // enum shortfall
 	bool is_withdrawn;
 	bool stays_at_holder;
+	bool may_tunnel; // the mux reaches a backend on another server that serves one of the endpoints
 	bool awaits_agent; // the agent of the mux's own server counts as unreachable, perhaps only because of a restart
 };
 

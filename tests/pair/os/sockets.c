@@ -57,6 +57,8 @@ struct socket {
 
 static TAILQ_HEAD(, socket) sockets = TAILQ_HEAD_INITIALIZER(sockets);
 
+static uint32_t n_connects;
+
 #define EACH_SOCKET(s) \
 	for (struct socket *s = TAILQ_FIRST(&sockets), *next; s != NULL && (next = TAILQ_NEXT(s, link), true); s = next)
 
@@ -191,8 +193,16 @@ static void append_chunk(struct chunks *list, const struct socket *from, const v
 	STAILQ_INSERT_TAIL(list, c, link);
 }
 
+uint32_t sockets_take_n_connects(void)
+{
+	const uint32_t n = n_connects;
+	n_connects = 0;
+	return n;
+}
+
 static void deliver_syn(struct socket *s)
 {
+	n_connects++;
 	struct socket *listener = find_receiver(s);
 	if (listener != NULL) {
 		pair_up(s, create_socket(listener->server));

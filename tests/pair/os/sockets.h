@@ -10,3 +10,6 @@ void sockets_start(void);
 
 // Call it after the server's processes have ended.
 void sockets_forget(const struct server *s);
+
+// Returns the number of TCP connections that programs have tried to open since the last call.
+uint32_t sockets_take_n_connects(void);

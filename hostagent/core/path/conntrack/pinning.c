@@ -40,7 +40,7 @@ void pinning_on_report(struct agent *a, const struct snat_order *order)
 	addr_handles_expand(agent_handles(a), order->vip, pin.vip.bytes);
 	addr_handles_expand(agent_handles(a), order->dip, pin.dip.bytes);
 	pin.remote = pin.vip;
-	report(a, &pin, hash_bytes(&pin, sizeof pin, 0));
+	report(a, &pin, hash_bytes(&pin, sizeof pin, a->now.us)); // a new mux needs it even if it has just been sent
 }
 
 // ---- stand-in flows ----

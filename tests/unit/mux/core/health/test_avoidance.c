@@ -599,7 +599,7 @@ START_TEST(a_holder_uses_other_servers_only_while_its_own_cannot_serve)
 	report(PIN_FAILING, 'a', 0);
 	pass_ms(100);
 	ck_assert_str_eq(receivers(), "bc");
-	ck_assert(service().shortfall == SHORTFALL_TOTAL && !service().awaits_agent);
+	ck_assert(service().shortfall == SHORTFALL_TOTAL && !service().awaits_agent && service().may_tunnel);
 	w.lost = "a";
 	pass_ms(5000);
 	ck_assert(service().shortfall == SHORTFALL_TOTAL && service().awaits_agent);
@@ -609,7 +609,7 @@ START_TEST(a_holder_uses_other_servers_only_while_its_own_cannot_serve)
 	ck_assert_uint_eq(send_from(1, TCP_ACK).mark, ENCAP_UNSETTLED);
 	avoidance_set_active(&w.avoidance, w.avoidance.avoided.holder_vips.items, true);
 	pass_ms(100);
-	ck_assert(send_from(1, TCP_ACK).mark == 0 && service().shortfall == SHORTFALL_NONE);
+	ck_assert(send_from(1, TCP_ACK).mark == 0 && service().shortfall == SHORTFALL_NONE && !service().may_tunnel);
 	end();
 }
 

@@ -269,7 +269,7 @@ START_TEST(a_standby_that_cannot_serve_leaves_the_address_to_a_silent_holder)
 
 START_TEST(a_standby_that_cannot_serve_takes_over_when_waiting_is_of_no_use)
 {
-	enum { TIME_IS_UP, IT_CAN_SERVE, HOLDER_HAD_FAILED, HOLDER_SAID_GOODBYE, REASONS };
+	enum { TIME_IS_UP, IT_CAN_SERVE, HOLDER_HAD_FAILED, HOLDER_SAID_GOODBYE, ONLY_MUX_IS_GONE, REASONS };
 	for (int reason = 0; reason < REASONS; reason++) {
 		const uint32_t active = create_site(false, true, 2, 2);
 		set_all_services(1 - active, SHORTFALL_TOTAL);
@@ -279,6 +279,10 @@ START_TEST(a_standby_that_cannot_serve_takes_over_when_waiting_is_of_no_use)
 			lan_set_level(l, active, HELLO_OUT);
 		run_ms(50);
 		l->muxes[active].is_up = false;
+		for (uint32_t vip = 0; reason == ONLY_MUX_IS_GONE && vip < l->n_vips; vip++)
+			l->muxes[1 - active].segment->claims.items[vip].service.may_tunnel = true;
+		if (reason == ONLY_MUX_IS_GONE)
+			run_ms(2000);
 		run_ms(reason == TIME_IS_UP ? SUCCESSION_COVER_US / 1000 + 50 : 150);
 		if (reason == IT_CAN_SERVE)
 			set_all_services(1 - active, SHORTFALL_NONE);
