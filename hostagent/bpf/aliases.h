@@ -9,7 +9,6 @@
 
 #include "common/bpf/lib/addresses.h"
 #include "hostagent/bpf/flows.h"
-#include "hostagent/bpf/rewrite.h"
 
 enum { ALIAS_SYN_BYTES = 1500, ALIAS_WINDOW = 1 << 20 };
 
@@ -60,17 +59,16 @@ static __always_inline bool alias_is(const struct shared_alias *alias, const str
 }
 
 // Remembers the destination and the sequence number of a client's last delivered packet. The result means nothing.
-SUBPROGRAM int aliases_on_delivered(struct __sk_buff *skb, const struct packet *p)
+__noinline int aliases_on_delivered(struct __sk_buff *skb)
 {
 	struct shared_tuple t;
+	struct packet p;
 	void *table = alias_table();
-	if (table == NULL || p == NULL)
-		return 0;
-	if (!can_have_alias(p, false, &t))
+	if (table == NULL || !parse_frame(skb, &p) || !can_have_alias(&p, false, &t))
 		return 0;
 	struct shared_alias delivery = { .addr = t.local, .port = t.local_port };
-	if (p->protocol == IPPROTO_TCP)
-		delivery.has_seq = LOAD(skb, p->l4_off + offsetof(struct segment, seq), &delivery.seq);
+	if (p.protocol == IPPROTO_TCP)
+		delivery.has_seq = LOAD(skb, p.l4_off + offsetof(struct segment, seq), &delivery.seq);
 	struct shared_alias *last = bpf_map_lookup_elem(table, alias_key(&t, ALIAS_CLIENT, (struct shared_addr){ 0 }, 0));
 	if (alias_is(last, &delivery.addr, delivery.port))
 		*last = delivery;
@@ -159,7 +157,7 @@ static __always_inline bool aliases_remove(struct __sk_buff *skb, struct packet 
 	const bool is_ours = flows_on_sent(skb, p);
 	p->src = pod;
 	p->l4.src_port = pod_port;
-	if (is_ours)
+	if (is_ours || is_sent(skb)) // the plugin would not know a direct connection by its client's own port
 		translate(skb, p, &source.addr, join_ports(source.port, p->l4.dst_port), true);
 	return is_ours;
 }

@@ -24,7 +24,7 @@ __noinline int deliver_with_care(struct __sk_buff *skb)
 	if (is_link_address(
 			&p.src)) // the worker does not know that the machine is the client, and may have cached the flow
 		return (int)bpf_redirect(settings.machine_peer, BPF_F_INGRESS);
-	aliases_on_delivered(skb, &p);
+	aliases_on_delivered(skb);
 	const struct shared_route *route = routes_lookup(&p.src);
 	if (route == NULL || route->arrival == 0)
 		return to_machine(skb);
@@ -83,8 +83,8 @@ static __always_inline int deliver_cached(struct __sk_buff *skb, union finding f
 		bpf_skb_vlan_pop(skb);
 	if (e != NULL && e->link != 0)
 		return to_vm(skb, e, skb->gso_size != 0 ? WAS_TUNNELED : 0);
-	if (found.outcome == CARRIED_SPECIAL)
-		flows_on_delivered(skb, SAME_PERMIT, false);
+	if (found.outcome == CARRIED_SPECIAL && !flows_on_delivered(skb, SAME_PERMIT))
+		return TC_ACT_SHOT;
 	return deliver(skb);
 }
 
@@ -95,6 +95,23 @@ static __always_inline int punt_tunnel(struct __sk_buff *skb, __u32 outcome)
 		stamp_tunnel_punt_seq(skb, outcome);
 	return to_program(skb);
 }
+
+// Records a packet that comes to the machine directly, and remaps it if a delivered flow has its tuple.
+// Returns the verdict.
+__noinline int receive_direct(struct __sk_buff *skb)
+{
+	const int remap = remap_received(skb, true);
+	if (remap == REMAP_LATER)
+		return TC_ACT_SHOT;
+	flows_on_received(skb, 0, DIRECT, remap);
+	if (remap == 0)
+		return NOT_OURS;
+	skb->tc_index = HANDED_OVER; // in case the filter runs twice
+	aliases_on_delivered(skb);
+	return NOT_OURS;
+}
+
+enum { MAY_CLASH = -2 }; // in the place of a verdict: receive_direct decides
 
 // Returns the verdict on a frame that the cache has not carried. `outcome` is that of decap_by_cache.
 __noinline int steer_received(struct __sk_buff *skb, __u32 outcome)
@@ -110,8 +127,7 @@ __noinline int steer_received(struct __sk_buff *skb, __u32 outcome)
 		return copy_nd(skb, &p, agent_takes);
 	if (ip_protocol_is_tunnel(p.protocol) && is_own(&p.dst) && is_for_agent(skb, &p))
 		return punt_tunnel(skb, outcome);
-	flows_on_direct(skb, &p);
-	return NOT_OURS;
+	return flows_concern(&p) ? MAY_CLASH : NOT_OURS;
 }
 
 // A mux of 0.4.0 does not know HANDED_OVER, and would take the packet again when its filter runs the second time.
@@ -162,6 +178,8 @@ static __always_inline bool needs_agent(struct __sk_buff *skb, struct packet *p)
 			aliases_forget(p);
 		return true;
 	}
+	if (is_sent(skb)) // it was remapped
+		return false;
 	// A packet that the machine only routes back to the wire is another sender's, and has its leased port already.
 	if (skb->ingress_ifindex != settings.uplink && is_source(&p->src))
 		return true;
@@ -198,9 +216,10 @@ int ananta_ingress(struct __sk_buff *skb)
 	if (is_for_others(skb))
 		return NOT_OURS;
 	const union finding found = decap_by_cache(skb);
-	if (found.outcome != PUNT_NONE && found.outcome != CARRIED_SPECIAL)
-		return steer_received(skb, found.outcome);
-	return deliver_cached(skb, found);
+	if (found.outcome == PUNT_NONE || found.outcome == CARRIED_SPECIAL)
+		return deliver_cached(skb, found);
+	const int verdict = steer_received(skb, found.outcome);
+	return verdict == MAY_CLASH ? receive_direct(skb) : verdict;
 }
 
 SEC("tc")
@@ -239,8 +258,7 @@ int ananta_other_in(struct __sk_buff *skb)
 		return pass_delivered(skb);
 	if (is_tagged(skb) || !parse_frame(skb, &p))
 		return NOT_OURS;
-	flows_on_direct(skb, &p);
-	return NOT_OURS;
+	return flows_concern(&p) ? receive_direct(skb) : NOT_OURS;
 }
 
 SEC("tc")
@@ -293,6 +311,32 @@ int ananta_from_vm(struct __sk_buff *skb)
 
 // ---- The agent's port for the machine ----
 
+// Turns the worker's query about an idle connection into its answer, if the machine still has the socket
+// (hostagent/core/path/conntrack/idle_resets.h). Returns true if it has done so.
+__noinline int answer_for_socket(struct __sk_buff *skb, __u32 client_port)
+{
+	struct packet p;
+	if (!parse_frame(skb, &p) || p.protocol != IPPROTO_TCP || !has_open_socket(skb, &p))
+		return false;
+	write_addr(skb, ETH_BYTES, &p, true, p.dst);
+	write_addr(skb, ETH_BYTES, &p, false, p.src);
+	write_ports(skb, &p, join_ports(p.l4.dst_port, client_port));
+	return true;
+}
+
+// Delivers the machine's packet to itself. It arrives on this interface, where the hairpin address's route leads.
+__noinline int deliver_own_call(struct __sk_buff *skb)
+{
+	struct packet p;
+	if (!parse_frame(skb, &p))
+		return TC_ACT_SHOT;
+	skb->tc_index = 0;
+	own_calls_note(&p);
+	hairpin_replace(skb, &p, true, of_family(settings.hairpin, p.is_ip6));
+	bpf_skb_change_type(skb, PACKET_HOST);
+	return TC_ACT_OK;
+}
+
 // The worker also sends a VM's packet this way if the packet brings a permit.
 SEC("tc")
 int ananta_deliver(struct __sk_buff *skb)
@@ -306,14 +350,12 @@ int ananta_deliver(struct __sk_buff *skb)
 	const __u64 valid_permit = permit != 0 && !needs_worker(&p) ? permit : 0;
 	if (permit != 0 && !is_to_here(skb))
 		return deliver_to_vm(skb, permit, valid_permit);
-	if (is_own_call(&p)) { // it arrives on this interface, where the hairpin address's route leads
-		skb->tc_index = 0;
-		own_calls_note(&p);
-		hairpin_replace(skb, &p, true, of_family(settings.hairpin, p.is_ip6));
-		bpf_skb_change_type(skb, PACKET_HOST);
-		return TC_ACT_OK;
-	}
-	flows_on_delivered(skb, valid_permit, false);
+	if (is_own_call(&p))
+		return deliver_own_call(skb);
+	if (!flows_on_delivered(skb, valid_permit))
+		return TC_ACT_SHOT;
+	if (is_from_here(skb) && answer_for_socket(skb, p.l4.src_port))
+		return (int)bpf_redirect(settings.machine_peer, 0);
 	return deliver(skb);
 }
 

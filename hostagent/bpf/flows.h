@@ -1,14 +1,14 @@
 // The connections that the agent has delivered to the machine. Only their replies return to it.
 // Each packet moves its connection's record on, whether the worker or a filter carries it. A VM's connection has a
 // record only for its permit, and only the packets of a permitted flow move that record on.
+// A direct connection to a port that the agent serves has a record, too, which keeps others from its tuple (remaps.h).
 //
 //   TCP:   HOLD_LOOSE --the handshake ends--> HOLD_SETTLED --the machine's FIN--> HOLD_CALM --the end--> HOLD_LOOSE
 #pragma once
 
-#include "common/bpf/lib/sockets.h"
 #include "hostagent/bpf/busy_ports.h"
 #include "hostagent/bpf/dead_ends.h"
-#include "hostagent/bpf/records.h"
+#include "hostagent/bpf/remaps.h"
 
 enum { EARLY_BYTES_MAX = 65535 }; // the most bytes that a server sends before the handshake ends (RFC 7413)
 
@@ -20,55 +20,6 @@ struct {
 	__type(key, struct shared_tuple); // with the datagram's identification as its protocol
 	__type(value, __u32);
 } fragments SEC(".maps"); // the fragmented replies
-
-static __always_inline __u8 echo_type(const struct packet *p, bool is_reply)
-{
-	if (is_reply)
-		return p->is_ip6 ? ICMP6_ECHO_REPLY : ICMP_ECHO_REPLY;
-	return p->is_ip6 ? ICMP6_ECHO : ICMP_ECHO;
-}
-
-// Fills in the tuple of a packet's connection, as the machine sees it. Returns false if the packet belongs to no
-// connection that a client can begin.
-static __always_inline bool tuple_of(const struct packet *p, bool is_reply, struct shared_tuple *t)
-{
-	if (is_reply)
-		*t = (struct shared_tuple){ p->src, p->dst, p->l4.src_port, p->l4.dst_port, p->protocol };
-	else
-		*t = (struct shared_tuple){ p->dst, p->src, p->l4.dst_port, p->l4.src_port, p->protocol };
-	if (p->fragment == LATER_FRAGMENT)
-		return false;
-	if (has_ports(p))
-		return true;
-	t->local_port = 0;
-	t->remote_port = 0;
-	if (!ip_protocol_is_icmp(p->protocol))
-		return true;
-	t->remote_port = p->l4.echo_id;
-	return p->l4.type == echo_type(p, is_reply);
-}
-
-// Finds the record of a connection that the agent has delivered. Returns false if there is none.
-static __always_inline bool find_delivered(const struct shared_tuple *t, struct flow *f)
-{
-	return find_flow(t, f) && f->record->phase != RECORD_DIRECT;
-}
-
-// Marks a record's tuple as one that the machine uses itself, so that its replies no longer go to the agent.
-static __always_inline void mark_direct(const struct flow *f)
-{
-	f->record->phase = RECORD_DIRECT;
-	f->record->permit = 0;
-	f->record->hold = HOLD_LOOSE;
-	renew_hold(f);
-}
-
-// Returns true if the machine has an open TCP connection with this packet's tuple. A client can use one port both for a
-// VIP and for the machine's own address. The connection that the machine has open keeps the tuple.
-static __always_inline bool has_open_socket(struct __sk_buff *skb, const struct packet *p)
-{
-	return match_tcp_socket(skb, p) == OPEN_SOCKET;
-}
 
 // Returns the entry that a permit names, or NULL if the permit has ended. A closed entry keeps its version, so this
 // checks the tag, too.
@@ -94,6 +45,8 @@ static __always_inline void give_permit(struct shared_record *r, const struct ca
 }
 
 // ---- The client's packets ----
+
+enum arrival { DELIVERED_TO_MACHINE, DELIVERED_TO_VM, DIRECT };
 
 static __always_inline bool ends_handshake(const struct shared_record *r, __u32 ack)
 {
@@ -126,16 +79,20 @@ static __always_inline void follow_client_datagram(struct shared_record *r)
 		r->hold = HOLD_BUSY;
 }
 
-// Resets a record's state for a flow that the worker has opened. The record keeps any counts that the worker has not
-// read yet.
-static __always_inline void start_over(struct shared_record *r, bool is_guess)
+// Gives a record to a new flow that no filter has opened. The record keeps any counts that the worker has not read yet.
+static __always_inline void start_over(struct shared_record *r, bool is_direct, __u32 remap, bool is_guess)
 {
 	r->phase = RECORD_OPEN;
 	r->hold = r->tuple.protocol == IPPROTO_TCP ? HOLD_LOOSE : hold_of_new_datagram(r->tuple.local_port);
+	r->is_direct = is_direct;
+	r->remap = remap;
 	r->is_guess = is_guess;
 	r->is_answered = false;
 	r->has_client_fin = false;
 	r->was_reset = false;
+	r->is_forgotten = false;
+	if (is_direct || remap != 0)
+		r->permit = 0;
 }
 
 // Adds a record for a tuple, and points `f` at it. Returns false if the tuple gets no slot.
@@ -154,7 +111,7 @@ static __always_inline bool add_flow(const struct shared_tuple *t, __u64 hash, b
 	if (!flow_at(place, f))
 		return false;
 	record_begin(f->record, t);
-	f->record->phase = RECORD_DIRECT;
+	f->record->is_direct = true; // until it has its state
 	publish_flow(f, hash);
 	return true;
 }
@@ -171,60 +128,74 @@ static __always_inline void renew_permit(struct shared_record *r, __u64 permit)
 		r->permit = 0;
 }
 
-// Creates or updates the record of a packet that the worker, or an entry of its flow, delivers.
+// Returns true if a TCP segment from the middle of a connection takes the record of another flow.
+static __always_inline bool takes_over(const struct flow *f, bool is_direct)
+{
+	if (f->record->is_of_vm)
+		return true;
+	return f->record->is_guess || (!is_direct && !is_alive(f));
+}
+
+// Creates or updates the record of a client's packet, which has passed remap_received with the result `remap`.
 // The record gets `permit`, unless that is SAME_PERMIT. A VM's replies reach the worker without a record, too.
-__noinline int flows_on_delivered(struct __sk_buff *skb, __u64 permit, int is_for_vm)
+__noinline int flows_on_received(struct __sk_buff *skb, __u64 permit, enum arrival arrival, __u32 remap)
 {
 	struct packet p;
 	struct shared_tuple t;
 	struct segment s = { 0 };
 	struct flow f = { 0 };
+	const bool is_direct = arrival == DIRECT;
 	if (!parse_frame(skb, &p) || !tuple_of(&p, false, &t))
 		return 0;
 	if (t.protocol == IPPROTO_TCP && !LOAD(skb, p.l4_off, &s))
 		return 0;
-	if (is_syn(&s) && !is_for_vm && has_open_socket(skb, &p))
+	if (is_syn(&s) && arrival != DELIVERED_TO_VM && has_open_socket(skb, &p))
 		return 0;
 	const __u64 hash = hash_tuple(&t);
 	const bool has_tag = flow_at(search_records(hash), &f);
 	const bool is_known = has_tag && record_has_tuple(f.record, &t);
-	if ((s.flags & TCP_RST) != 0 && (!is_known || f.record->phase == RECORD_DIRECT))
+	const bool continues = is_known && is_record_of(f.record, is_direct, remap);
+	if (!continues && (s.flags & TCP_RST) != 0)
 		return 0;
-	if (!is_known && !add_flow(&t, hash, has_tag, !is_for_vm, &f))
+	if (!continues && is_known && t.protocol == IPPROTO_TCP && !is_syn(&s) && !takes_over(&f, is_direct))
 		return 0;
-	if (is_syn(&s))
+	if (!is_known && !add_flow(&t, hash, has_tag, arrival == DELIVERED_TO_MACHINE || remap != 0, &f))
+		return 0;
+	if (continues && is_syn(&s) && !is_direct)
 		dead_ends_note_repeat(&p, f.record);
-	const bool is_next_datagram_flow = t.protocol != IPPROTO_TCP && f.record->is_forgotten;
-	if (is_syn(&s) || f.record->phase == RECORD_DIRECT || is_next_datagram_flow)
-		start_over(f.record, !is_syn(&s));
+	if (!continues || is_syn(&s) || (t.protocol != IPPROTO_TCP && f.record->is_forgotten))
+		start_over(f.record, is_direct, remap, !is_syn(&s));
 	else if (t.protocol == IPPROTO_TCP)
 		follow_client_segment(f.record, s.flags, bpf_ntohl(s.ack));
 	else
 		follow_client_datagram(f.record);
-	f.record->is_of_vm = is_for_vm;
-	renew_permit(f.record, permit);
+	f.record->is_of_vm = arrival == DELIVERED_TO_VM;
+	renew_permit(f.record, remap == 0 ? permit : 0);
 	renew_hold(&f);
 	return 0;
 }
 
-// Handles a packet that comes to the machine directly, so that its replies do not go to the agent.
-// If its tuple has a stale record of a delivered connection, this marks the record as direct.
-static __always_inline void flows_on_direct(struct __sk_buff *skb, const struct packet *p)
+// Remaps and records a packet that the worker, or an entry of its flow, delivers to the machine.
+// Returns false if the packet must be dropped.
+static __always_inline bool flows_on_delivered(struct __sk_buff *skb, __u64 permit)
+{
+	const int remap = remap_received(skb, false);
+	if (remap == REMAP_LATER)
+		return false;
+	flows_on_received(skb, permit, DELIVERED_TO_MACHINE, remap);
+	return true;
+}
+
+// Returns true if a packet that comes to the machine directly may meet the tuple of a delivered flow.
+static __always_inline bool flows_concern(const struct packet *p)
 {
 	struct shared_tuple t;
-	struct segment s;
 	struct flow f;
-	if (!tuple_of(p, false, &t) || !find_delivered(&t, &f))
-		return;
-	if (p->protocol != IPPROTO_TCP) {
-		mark_direct(&f);
-		return;
-	}
-	if (!LOAD(skb, p->l4_off, &s))
-		return;
-	const bool is_stale = is_syn(&s) ? !has_open_socket(skb, p) : f.record->is_guess;
-	if (is_stale)
-		mark_direct(&f);
+	if (!tuple_of(p, false, &t))
+		return is_icmp_error(p);
+	if (has_ports(p) && is_own(&p->dst) && port_use_of(t.local_port) != SHARED_PORT_UNUSED)
+		return true;
+	return find_flow(&t, &f);
 }
 
 // ---- The machine's packets ----
@@ -255,50 +226,63 @@ static __always_inline void follow_machine_segment(struct shared_record *r, __u3
 		r->hold = r->phase == RECORD_FIN_SENT ? HOLD_CALM : HOLD_SETTLED;
 }
 
-// Updates a flow's record for a packet that the machine sends. Returns false if the machine begins a connection of its
-// own with this tuple, or if the TCP header is cut short.
+// Updates a flow's record for a packet that the machine sends. Returns false if the TCP header is cut short.
 static __always_inline bool follow_machine(struct __sk_buff *skb, const struct packet *p, const struct flow *f)
 {
 	struct segment s;
 	if (p->protocol == IPPROTO_TCP) {
 		if (!LOAD(skb, p->l4_off, &s))
 			return false;
-		if (is_syn(&s)) {
-			mark_direct(f);
-			return false;
-		}
-		follow_machine_segment(f->record, s.flags, bpf_ntohl(s.seq) + skb->len - p->l4_off - (s.data_offset >> 4) * 4);
+		const __u32 end = bpf_ntohl(s.seq) + skb->len - p->l4_off - (s.data_offset >> 4) * 4;
+		if (is_syn(&s)) // the machine begins a connection of its own with this tuple
+			start_over(f->record, true, 0, false);
+		else
+			follow_machine_segment(f->record, s.flags, end);
+	} else if (f->record->is_direct || f->record->remap != 0) {
+		f->record->is_answered = true;
 	}
 	renew_hold(f);
 	return true;
 }
 
-// Returns true if an ICMP error quotes a packet that the agent has delivered.
-SUBPROGRAM int quotes_delivery(struct __sk_buff *skb, const struct packet *p)
+// Returns the place of the record of the client's packet that an ICMP error quotes, or NO_RECORD.
+__noinline int find_quoted_record(struct __sk_buff *skb)
 {
 	struct shared_tuple t;
-	struct packet quoted = { 0 };
+	struct packet p;
 	struct flow f;
-	if (p == NULL || !parse_quoted(skb, p, &quoted))
-		return false;
-	return tuple_of(&quoted, false, &t) && find_delivered(&t, &f);
+	if (!parse_frame(skb, &p) || !parse_ip(skb, p.l4_off + ICMP_BYTES, (int)p.is_ip6, &p))
+		return NO_RECORD;
+	return tuple_of(&p, false, &t) && find_flow(&t, &f) ? (int)f.place : NO_RECORD;
 }
 
 static __always_inline bool answers_delivery(struct __sk_buff *skb, struct packet *p)
 {
 	struct shared_tuple t;
 	struct flow f;
-	if (is_icmp_error(p))
-		return quotes_delivery(skb, p);
-	if (!tuple_of(p, true, &t) || !find_delivered(&t, &f))
-		return false;
-	p->record = 1 + f.place;
-	return follow_machine(skb, p, &f);
+	if (is_icmp_error(p)) {
+		if (!flow_at(find_quoted_record(skb), &f))
+			return false;
+	} else {
+		if (!tuple_of(p, true, &t) || !find_flow(&t, &f) || !follow_machine(skb, p, &f))
+			return false;
+		p->record = 1 + f.place;
+	}
+	const bool is_direct = f.record->is_direct;
+	const __u32 remap = f.record->remap;
+	if (remap != 0) {
+		remap_client_port(skb, true, remap);
+		if (has_ports(p))
+			p->l4.dst_port = record_remap_port(p->l4.dst_port, remap);
+		if (is_direct)
+			skb->tc_index = HAS_ALIAS; // no filter may look the packet up again
+	}
+	return !is_direct;
 }
 
 // Returns true if a packet that the machine sends belongs to a connection that the agent has delivered.
 // Unless the packet is an ICMP error or a later fragment, this also updates the connection's record, and names it in
-// `p`.
+// `p`. The packet of a remapped connection gets its client's own port back.
 SUBPROGRAM int flows_on_sent(struct __sk_buff *skb, struct packet *p)
 {
 	if (p == NULL)

@@ -22,6 +22,25 @@ struct {
 	__array(values, struct record_map);
 } large_records SEC(".maps");
 
+// The state of the next agent's requests (reports.h).
+struct handover_state {
+	__u64 cursor; // the position of the next report
+	__u64 until_ns; // that agent has fetched the remapped flows, and would not know a new one
+	__u64 knows_vms; // it has asked with CACHE_OF_VM
+};
+
+struct {
+	__uint(type, BPF_MAP_TYPE_ARRAY);
+	__uint(max_entries, 1);
+	__type(key, __u32);
+	__type(value, struct handover_state);
+} handover SEC(".maps");
+
+static __always_inline struct handover_state *find_handover(void)
+{
+	return bpf_map_lookup_elem(&handover, &(__u32){ 0 });
+}
+
 // A record, and the place at which it lies.
 struct flow {
 	struct record_block *block;
@@ -60,6 +79,33 @@ static __always_inline bool flow_at(__u32 place, struct flow *f)
 	f->record = &f->block->records[slot_of(place)];
 	f->place = place;
 	return true;
+}
+
+static __always_inline __u8 echo_type(const struct packet *p, bool is_reply)
+{
+	if (is_reply)
+		return p->is_ip6 ? ICMP6_ECHO_REPLY : ICMP_ECHO_REPLY;
+	return p->is_ip6 ? ICMP6_ECHO : ICMP_ECHO;
+}
+
+// Fills in the tuple of a packet's connection, as the machine sees it. Returns false if the packet belongs to no
+// connection that a client can begin.
+static __always_inline bool tuple_of(const struct packet *p, bool is_reply, struct shared_tuple *t)
+{
+	if (is_reply)
+		*t = (struct shared_tuple){ p->src, p->dst, p->l4.src_port, p->l4.dst_port, p->protocol };
+	else
+		*t = (struct shared_tuple){ p->dst, p->src, p->l4.dst_port, p->l4.src_port, p->protocol };
+	if (p->fragment == LATER_FRAGMENT)
+		return false;
+	if (has_ports(p))
+		return true;
+	t->local_port = 0;
+	t->remote_port = 0;
+	if (!ip_protocol_is_icmp(p->protocol))
+		return true;
+	t->remote_port = p->l4.echo_id;
+	return p->l4.type == echo_type(p, is_reply);
 }
 
 static __always_inline __u64 hash_tuple(const struct shared_tuple *t)
@@ -142,6 +188,16 @@ static __always_inline void renew_hold(const struct flow *f)
 	union record_slot *slot = &f->block->slots[slot_of(f->place)];
 	if (until - slot->until + RECORD_TICKS_PER_S > 2 * RECORD_TICKS_PER_S)
 		slot->until = until;
+}
+
+// Returns true if the record's flow may still have packets.
+static __always_inline bool is_alive(const struct flow *f)
+{
+	const struct shared_record *r = f->record;
+	if (r->tuple.protocol == IPPROTO_TCP ? record_is_over(r) : r->is_forgotten)
+		return false;
+	const __u32 n_ticks = f->block->slots[slot_of(f->place)].until - record_tick(coarse_now_ns());
+	return r->hold == HOLD_SETTLED || n_ticks <= record_until(0, HOLD_SETTLED);
 }
 
 // Returns true if the record is dirty, or if the worker is reading it.

@@ -1,14 +1,18 @@
 // Reports the events that no worker has read to the next agent (common/bpf/loader/unread_reports.h). Each event becomes
 // the report of a packet, which every release since 0.5.0 understands.
+// A later request gets the records that the next agent cannot derive from its flow table.
 #pragma once
 
 #include "hostagent/bpf/records.h"
 
 // The reports come in passes over the table, the most important ones first, since 0.5.0 fetches only 8,192.
-enum pass { OF_LASTING, OF_WAITING, OF_FINISHED, PASSES };
+// A cursor stops in the two passes that begin with END.
+enum pass { OF_LASTING, OF_WAITING, OF_FINISHED, END_OF_EVENTS, OF_RECORDS, END_OF_RECORDS };
 
 // After this many reports, only the first pass goes on, so that a flood cannot delay the next agent.
 enum { OPTIONAL_REPORTS_MAX = 32768 };
+
+#define HANDOVER_NS 900000000ull // the next agent replaces the filters within this time after it has the records
 
 // A cursor has a pass in its highest bits, and below them a place times CURSOR_EVENTS, plus an event.
 enum { CURSOR_EVENTS = EVENT_NONE + 1, CURSOR_PASS_SHIFT = 40, SEEK_STEPS = 512 };
@@ -39,23 +43,37 @@ static __always_inline bool is_group_dirty(const struct flow *f)
 // machine's.
 static __always_inline bool hides_record(const struct shared_record *r)
 {
-	const struct cache_control *control = find_control_block();
-	return r->is_of_vm && (control == NULL || !control->reports_vms);
+	const struct handover_state *h = find_handover();
+	return r->is_of_vm && (h == NULL || !h->knows_vms);
 }
 
-// Advances a cursor by one step towards the next unread event. Returns the same cursor if it is at an unread event, or
-// behind the last pass.
+// Returns true if a flow is alive, and its record does not follow from the flow table: it is remapped or direct, or an
+// established connection that the worker has forgotten. A flood leaves no such record.
+static __always_inline bool needs_handover(const struct flow *f)
+{
+	const struct shared_record *r = f->record;
+	if (f->block->slots[slot_of(f->place)].tag == 0 || r->is_of_vm || !is_alive(f))
+		return false;
+	if (r->remap != 0)
+		return true;
+	return r->hold != HOLD_LOOSE && (r->is_direct || r->is_forgotten);
+}
+
+// Advances a cursor by one step towards the next report. Returns the same cursor if it is at one, or at an end.
 __noinline __u64 step_to_event(__u64 cursor)
 {
 	struct flow f;
 	const __u32 event = cursor % CURSOR_EVENTS;
-	if (cursor >> CURSOR_PASS_SHIFT >= PASSES)
+	const __u64 pass = cursor >> CURSOR_PASS_SHIFT;
+	if (pass == END_OF_EVENTS || pass >= END_OF_RECORDS)
 		return cursor;
 	if (!flow_at(cursor / CURSOR_EVENTS, &f))
 		return next_multiple(cursor, 1ull << CURSOR_PASS_SHIFT);
+	if (pass == OF_RECORDS)
+		return event == 0 && needs_handover(&f) ? cursor : next_multiple(cursor, CURSOR_EVENTS);
 	if (!is_group_dirty(&f))
 		return next_multiple(cursor, (__u64)RECORD_GROUP_SLOTS * CURSOR_EVENTS);
-	if (!is_dirty(&f) || pass_of(f.record) != cursor >> CURSOR_PASS_SHIFT)
+	if (!is_dirty(&f) || pass_of(f.record) != pass)
 		return next_multiple(cursor, CURSOR_EVENTS);
 	if (f.block->slots[slot_of(f.place)].tag == 0) // another connection has its tuple
 		return next_multiple(cursor, CURSOR_EVENTS);
@@ -128,21 +146,25 @@ static __always_inline void write_report(const struct shared_record *r, __u32 ev
 	report->ack = r->awaited_ack;
 }
 
-// Writes the report of the next unread event into the request frame. Returns false if there is no further report.
-__noinline int put_next_report(struct __sk_buff *skb, __u64 index)
+// Writes the next report before the pass `end` into the request frame. Returns false if there is none.
+__noinline int put_next_report(struct __sk_buff *skb, __u64 end)
 {
-	struct cache_control *control = find_control_block();
+	const struct cache_control *control = find_control_block();
+	struct handover_state *h = find_handover();
 	struct cache_report report = { 0 };
 	struct flow f;
-	if (control == NULL)
+	if (h == NULL)
 		return false;
-	const __u64 cursor = seek_event(control->report_cursor);
-	const __u64 n_passes = index < OPTIONAL_REPORTS_MAX ? PASSES : 1;
-	if (cursor >> CURSOR_PASS_SHIFT >= n_passes || !flow_at(cursor / CURSOR_EVENTS, &f))
+	const __u64 cursor = seek_event(h->cursor);
+	if (cursor >> CURSOR_PASS_SHIFT >= end || !flow_at(cursor / CURSOR_EVENTS, &f))
 		return false;
-	control->report_cursor = cursor + 1;
-	const __u64 now_us = (bpf_ktime_get_boot_ns() + control->boottime_offset_ns) / 1000;
+	h->cursor = cursor + 1;
+	const __u64 now_us = (bpf_ktime_get_boot_ns() + (control != NULL ? control->boottime_offset_ns : 0)) / 1000;
 	write_report(f.record, cursor % CURSOR_EVENTS, now_us, &report);
+	if (end == END_OF_RECORDS) {
+		report.traits = f.record->is_direct * CACHE_DIRECT | (f.record->hold == HOLD_SETTLED) * CACHE_ESTABLISHED;
+		report.remap = f.record->remap;
+	}
 	return bpf_skb_store_bytes(skb, offsetof(struct cache_request, report), &report, sizeof report, 0) == 0;
 }
 
@@ -150,18 +172,25 @@ __noinline int put_next_report(struct __sk_buff *skb, __u64 index)
 static __always_inline void answer_request(struct __sk_buff *skb)
 {
 	struct cache_control *control = find_control_block();
+	struct handover_state *h = find_handover();
 	__u16 format = 0;
 	__u16 traits = 0;
 	__u64 index = 0;
-	if (control != NULL && LOAD(skb, offsetof(struct cache_request, format), &format) &&
+	if (h != NULL && LOAD(skb, offsetof(struct cache_request, format), &format) &&
 	    LOAD(skb, offsetof(struct cache_request, index), &index)) {
-		control->is_listening = false;
-		control->reports_vms =
-			LOAD(skb, offsetof(struct cache_request, report.traits), &traits) && (traits & CACHE_OF_VM) != 0;
+		if (control != NULL)
+			control->is_listening = false;
+		h->knows_vms = LOAD(skb, offsetof(struct cache_request, report.traits), &traits) && (traits & CACHE_OF_VM) != 0;
 		if (index == 0)
-			control->report_cursor = 0;
-		if (format == CACHE_REPORT_FORMAT && put_next_report(skb, index))
+			h->cursor = format == CACHE_RECORD_FORMAT ? (__u64)OF_RECORDS << CURSOR_PASS_SHIFT : 0;
+		if (format == CACHE_REPORT_FORMAT &&
+		    put_next_report(skb, index < OPTIONAL_REPORTS_MAX ? END_OF_EVENTS : OF_WAITING))
 			return;
+		if (format == CACHE_RECORD_FORMAT) {
+			h->until_ns = coarse_now_ns() + HANDOVER_NS;
+			if (put_next_report(skb, END_OF_RECORDS))
+				return;
+		}
 	}
 	bpf_skb_store_bytes(skb, offsetof(struct cache_request, format), &(__u16){ 0 }, sizeof format, 0);
 }

@@ -103,13 +103,19 @@ SUBPROGRAM int translate_any(struct __sk_buff *skb, struct packet *p, const stru
 	return 0;
 }
 
+// Corrects a NIC's sum of a packet that gets these ports, if it has no checksum that makes up for them.
+static __always_inline void adjust_nic_sum(struct __sk_buff *skb, const struct packet *p, __u32 ports)
+{
+	const __be16 udp_checksum = p->l4.echo_sequence; // they lie in the same place
+	if (p->protocol == IPPROTO_UDP && udp_checksum == 0)
+		bpf_csum_update(skb, fold_sum((__u64)~join_ports(p->l4.src_port, p->l4.dst_port) + ports));
+}
+
 // Rewrites the source or destination address and both ports of a TCP or UDP packet, and updates `p`.
 static __always_inline void translate(struct __sk_buff *skb, struct packet *p, const struct shared_addr *addr,
                                       __u32 ports, bool is_src)
 {
-	const __be16 udp_checksum = p->l4.echo_sequence; // they lie in the same place
-	if (p->protocol == IPPROTO_UDP && udp_checksum == 0) // nothing makes up for the ports in a NIC's sum of the packet
-		bpf_csum_update(skb, fold_sum((__u64)~join_ports(p->l4.src_port, p->l4.dst_port) + ports));
+	adjust_nic_sum(skb, p, ports);
 	if (p->l4_off == ETH_BYTES + IP4_BYTES)
 		translate_ip4(skb, addr->words[3], ports, is_src);
 	else

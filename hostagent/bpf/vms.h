@@ -29,7 +29,7 @@ static __always_inline int deliver_to_vm(struct __sk_buff *skb, __u64 permit, __
 	const struct cache_entry *e = find_entry_of_permit(permit);
 	if (e == NULL || e->link == 0)
 		return TC_ACT_SHOT;
-	flows_on_delivered(skb, valid_permit, true);
+	flows_on_received(skb, valid_permit, DELIVERED_TO_VM, 0);
 	return to_vm(skb, e, 0);
 }
 
@@ -105,7 +105,7 @@ SUBPROGRAM int follow_permitted(struct __sk_buff *skb, struct packet *p)
 {
 	struct shared_tuple t;
 	struct flow f;
-	if (p == NULL || !tuple_of(p, true, &t) || !find_delivered(&t, &f))
+	if (p == NULL || !tuple_of(p, true, &t) || !find_flow(&t, &f) || f.record->is_direct)
 		return false;
 	if (!is_from_vm_of(skb, find_entry_of_permit(f.record->permit)))
 		return false;

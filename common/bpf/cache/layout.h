@@ -354,7 +354,8 @@ struct cache_gateways {
 
 // The traits of a report: the packet has begun its flow, and that flow is a VM's. A request has CACHE_OF_VM if the
 // agent that asks knows that trait.
-enum { CACHE_OPENED = 1, CACHE_OF_VM = 2 };
+// The last two belong to the reports of CACHE_RECORD_FORMAT.
+enum { CACHE_OPENED = 1, CACHE_OF_VM = 2, CACHE_DIRECT = 4, CACHE_ESTABLISHED = 8 };
 
 // A packet that an agent's filters have carried, as they describe it to the next agent.
 struct cache_report {
@@ -370,7 +371,7 @@ struct cache_report {
 	uint8_t l4_bytes; // the length of the TCP or UDP header
 	uint8_t tcp_flags;
 	uint16_t traits;
-	uint64_t unused;
+	uint64_t remap; // only in CACHE_RECORD_FORMAT, as in a record
 };
 
 struct cache_control {
@@ -386,8 +387,7 @@ struct cache_control {
 	// The low byte of each lane's tag. Most packets read only these, which take less of a CPU's cache.
 	uint8_t short_tags[CACHE_LANES];
 	struct cache_waiter waiters[CACHE_WAITERS];
-	uint64_t report_cursor; // the position of the next report (hostagent/bpf/reports.h)
-	uint64_t reports_vms; // the next agent has asked with CACHE_OF_VM
+	uint64_t n_remaps; // the flows that an agent's filters have remapped since the worker last counted them
 	// In a time namespace, the program's clocks are ahead of the filters' by these amounts, modulo 2^64.
 	uint64_t monotonic_offset_ns;
 	uint64_t boottime_offset_ns;
@@ -395,7 +395,8 @@ struct cache_control {
 
 // A new agent sends this frame to the filters of its predecessor. They stop opening flows, fill in a report, and
 // send the frame back. Change the format's number with any change of a report.
-enum { CACHE_REQUEST_TYPE = 0x88b5, CACHE_REPORT_FORMAT = 1 };
+// CACHE_RECORD_FORMAT asks for the records that do not follow from the flow table, instead of the unread events.
+enum { CACHE_REQUEST_TYPE = 0x88b5, CACHE_REPORT_FORMAT = 1, CACHE_RECORD_FORMAT = 2 };
 struct cache_request {
 	uint8_t macs[12];
 	uint16_t ether_type;

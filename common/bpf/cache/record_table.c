@@ -34,7 +34,7 @@ void record_table_end_permit(const struct record_table *t, const struct shared_t
 {
 	const int place = record_table_find(t, tuple);
 	struct shared_record *r = place != NO_RECORD ? record_table_at(t, (uint32_t)place) : NULL;
-	if (r == NULL || r->is_new)
+	if (r == NULL || r->is_new || r->is_direct || r->remap != 0)
 		return;
 	r->permit = 0;
 	if (!has_ended || r->is_forgotten)
@@ -53,7 +53,7 @@ void record_table_disown(const struct record_table *t, const struct shared_tuple
 		return;
 	struct shared_record *r = record_table_at(t, (uint32_t)place);
 	r->permit = 0;
-	r->phase = RECORD_DIRECT;
+	r->is_direct = true;
 	r->is_forgotten = false;
 }
 
@@ -107,7 +107,27 @@ uint32_t record_table_put(struct record_table *t, const struct shared_tuple *tup
 	return place;
 }
 
-static struct shared_tuple tuple_of_report(const struct cache_report *r)
+void record_table_assign(struct record_table *t, uint32_t place, bool is_direct, uint32_t remap)
+{
+	struct shared_record *r = record_table_at(t, place);
+	struct shared_tuple of_client = r->tuple;
+	r->remap = remap & RECORD_REMAPS;
+	r->is_direct = is_direct;
+	r->is_guess = false;
+	set_hold(t, place, r->hold);
+	of_client.remote_port = record_remap_port(of_client.remote_port, remap);
+	const int rival = is_direct ? NO_RECORD : record_table_find(t, &of_client);
+	r = rival != NO_RECORD ? record_table_at(t, (uint32_t)rival) : NULL;
+	if (r == NULL || r->is_direct || r->remap != 0)
+		return;
+	// The flow table knows no remaps, so it has claimed this tuple by mistake. A filter would give a free one to the
+	// flow's next datagram.
+	r->is_direct = true;
+	if (r->tuple.protocol == IP_PROTO_TCP)
+		record_table_block(t, (uint32_t)rival)->slots[rival % RECORD_SLOTS].word = 0;
+}
+
+struct shared_tuple record_tuple_of_report(const struct cache_report *r)
 {
 	const bool is_reply = r->key.action == CACHE_REPLY;
 	struct shared_tuple t = { .local_port = (be16)(is_reply ? r->key.ports : r->ports >> 16),
@@ -162,7 +182,7 @@ static void note_report(struct shared_record *r, const struct cache_report *repo
 
 uint32_t record_table_put_report(struct record_table *t, const struct cache_report *report)
 {
-	const struct shared_tuple tuple = tuple_of_report(report);
+	const struct shared_tuple tuple = record_tuple_of_report(report);
 	const enum record_event event = event_of_report(report);
 	const uint32_t place = record_table_put(t, &tuple, hold_after(report, event));
 	struct record_block *b = record_table_block(t, place);

@@ -37,8 +37,8 @@ static inline struct shared_record *record_table_at(const struct record_table *t
 int record_table_find(const struct record_table *t, const struct shared_tuple *tuple);
 
 // Revokes the permit of this tuple's flow, so that its next packet is punted to the worker. If the flow `has_ended`,
-// its client may also open another one. Neither applies to a newer flow with the same tuple that the worker has not
-// read yet.
+// its client may also open another one. Neither applies to another flow with the same tuple: a direct one, a remapped
+// one, or a newer one that the worker has not read yet.
 void record_table_end_permit(const struct record_table *t, const struct shared_tuple *tuple, bool has_ended);
 
 // Ends the permit of a VM's tuple, and keeps the filters from opening a flow with it. The worker calls this when it
@@ -52,6 +52,11 @@ bool record_table_is_crowded(const struct record_table *t, uint32_t now);
 
 // Gives a tuple a record, unless it has one, and at least this hold. Returns its place.
 uint32_t record_table_put(struct record_table *t, const struct shared_tuple *tuple, enum record_hold hold);
+
+// Gives the record at this place to a direct or remapped flow. Call it after the flow table's flows have their records.
+void record_table_assign(struct record_table *t, uint32_t place, bool is_direct, uint32_t remap);
+
+struct shared_tuple record_tuple_of_report(const struct cache_report *r);
 
 // Applies the report of a packet that an earlier agent's filters have carried, and marks the flow's record as dirty.
 // Returns the record's place.

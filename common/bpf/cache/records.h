@@ -34,7 +34,6 @@ enum record_phase {
 	RECORD_SYN_SENT, // the machine has sent its SYN, or in the next phase its FIN
 	RECORD_FIN_SENT,
 	RECORD_CLOSED, // that FIN is acknowledged, or the machine has sent a RST
-	RECORD_DIRECT, // the machine uses the tuple itself. The worker may still have its flow, so no filter opens another
 };
 
 // For how many seconds after its last packet a record holds its slot, as a power of two. It stays for longer unless
@@ -42,6 +41,7 @@ enum record_phase {
 enum record_hold {
 	HOLD_LOOSE = 3, // a handshake, a connection that has ended, or a single query to a busy port
 	HOLD_BUSY = 6, // a longer datagram flow of a busy port
+	HOLD_DIRECT = 8, // the most for a direct flow that is not remapped
 	HOLD_CALM = 10, // any other datagram flow, or a connection that is closing
 	HOLD_FORGOTTEN = 16, // an established connection whose flow has ended in the worker
 	HOLD_SETTLED = 22, // any other established connection. This hold exceeds LIMIT_IDLE_S
@@ -89,7 +89,10 @@ struct shared_record {
 	uint32_t seen_s;
 	uint16_t meter; // the meter that counts the flow as open; 0: none does
 	uint8_t serial; // of a flow that a filter has opened: that of the record at `earlier`, plus one
-	uint8_t is_of_vm; // the flow is a VM's, and not the machine's
+	uint8_t is_of_vm : 1; // the flow is a VM's, and not the machine's
+	// The flow bypasses the agent. The worker may still have another one with this tuple, so no filter opens a flow.
+	uint8_t is_direct : 1;
+	uint8_t remap : 4; // record_remap_port gives the client's own port for this number; 0: the tuple has that port
 };
 
 _Static_assert(sizeof(struct shared_record) == 128, "a record fills two cache lines");
@@ -101,6 +104,19 @@ RECORD_INLINE void record_begin(struct shared_record *r, const struct shared_tup
 	__builtin_memset(&r->permit, 0, offsetof(struct shared_record, seen_s) - offsetof(struct shared_record, permit));
 	r->hold = HOLD_LOOSE;
 	r->is_of_vm = false;
+	r->is_direct = false;
+	r->remap = 0;
+}
+
+enum { RECORD_REMAPS = 15 };
+
+// Returns a port's substitute of this number, or 0 if there is none. The same call turns the substitute back.
+// Both lie on one side of 1024 and of 512, by which NFS and rsh trust a client. Later versions must keep this function.
+RECORD_INLINE uint16_t record_remap_port(uint16_t wire_port, uint32_t remap)
+{
+	const uint16_t port = __builtin_bswap16(wire_port);
+	const uint16_t other = (uint16_t)(port ^ (remap * 0x9e37 & (port < 1024 ? 511 : UINT16_MAX)));
+	return port != 0 && (other < 1024) == (port < 1024) ? __builtin_bswap16(other) : 0;
 }
 
 RECORD_INLINE uint64_t record_event_bit(uint32_t event)
@@ -188,10 +204,13 @@ RECORD_INLINE uint32_t record_until(uint32_t now, uint32_t hold)
 	return now + ((uint32_t)RECORD_TICKS_PER_S << hold);
 }
 
-// Returns the hold that a record gets. A VM's flow loses only time with its record, so it gives way to the machine's.
+// Returns the hold that a record gets. A VM's flow loses only time with its record, and a direct one nothing unless it
+// is remapped. So both give way to the others.
 RECORD_INLINE uint32_t record_hold_of(const struct shared_record *r)
 {
-	return r->is_of_vm && r->hold > HOLD_BUSY ? HOLD_BUSY : r->hold;
+	if (r->is_of_vm && r->hold > HOLD_BUSY)
+		return HOLD_BUSY;
+	return r->is_direct && r->remap == 0 && r->hold > HOLD_DIRECT ? HOLD_DIRECT : r->hold;
 }
 
 typedef uint64_t __attribute__((may_alias)) record_word;

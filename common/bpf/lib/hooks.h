@@ -16,7 +16,7 @@ enum {
 	SENT = 0xa7a2,
 	PLUGIN_FLAGS = 0x1f, // Cilium's flags. The lowest one exempts a packet from its network policies
 	HANDED_OVER = DELIVERED & ~PLUGIN_FLAGS, // replaces DELIVERED behind the agent's filter
-	HAS_ALIAS = 0xa7c0, // sent, and a network plugin will translate it
+	HAS_ALIAS = 0xa7c0, // sent, and has its last form before a network plugin translates it
 	WAS_TUNNELED = 0xa7e0, // a large frame for a VM, which Linux still marks as a tunnel
 	CHECKSUM_PROBE = 0xa760, // a copy of a VM's frame (hostagent/bpf/vm_offloads.h)
 };

@@ -53,6 +53,9 @@ struct shared_summary {
 
 enum { SHARED_PORT_BINS = 1021 };
 
+// What has happened at a port of the machine's address since the filters were loaded (hostagent/bpf/remaps.h).
+enum shared_port_use { SHARED_PORT_UNUSED, SHARED_PORT_SERVED, SHARED_PORT_REMAPPED };
+
 // The keys of hostagent/bpf/aliases.h are tuples with one of these in their protocol.
 enum shared_alias_kind {
 	ALIAS_CLIENT = 0x100, // the key has no local end, and the value is the destination of the client's last packet

@@ -164,12 +164,28 @@ static void on_restored(struct reply_tables *r, uint32_t place)
 		(void)!reply_tables_grow(r, r->records.loaded, NULL); // the next check reports a failure
 }
 
-void reply_tables_restore(struct reply_tables *r, const struct shared_tuple *tuple, bool is_established)
+uint32_t reply_tables_restore(struct reply_tables *r, const struct shared_tuple *tuple, bool is_established)
 {
 	enum record_hold hold = is_established ? HOLD_SETTLED : HOLD_LOOSE;
 	if (tuple->protocol != IPPROTO_TCP)
 		hold = ++r->n_at_ports[tuple->local_port % SHARED_PORT_BINS] > count_calm_flows(r) ? HOLD_BUSY : HOLD_CALM;
-	on_restored(r, record_table_put(&r->records, tuple, hold));
+	const uint32_t place = record_table_put(&r->records, tuple, hold);
+	on_restored(r, place);
+	return place;
+}
+
+void reply_tables_restore_record(struct reply_tables *r, const struct cache_report *report)
+{
+	const struct shared_tuple tuple = record_tuple_of_report(report);
+	const uint32_t place = reply_tables_restore(r, &tuple, (report->traits & CACHE_ESTABLISHED) != 0);
+	const bool is_direct = (report->traits & CACHE_DIRECT) != 0;
+	if (is_direct || report->remap != 0)
+		record_table_assign(&r->records, place, is_direct, (uint32_t)report->remap);
+	else
+		record_table_end_permit(&r->records, &tuple, true);
+	if (report->remap != 0)
+		(void)bpf_map_update_elem(map_fd(r, "port_uses"), &(uint32_t){ tuple.local_port },
+		                          &(uint32_t){ SHARED_PORT_REMAPPED }, BPF_ANY);
 }
 
 void reply_tables_restore_caller(const struct reply_tables *r, const struct shared_tuple *tuple, bool is_ip6)

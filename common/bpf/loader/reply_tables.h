@@ -48,8 +48,11 @@ NODISCARD int reply_tables_grow(struct reply_tables *r, uint32_t now, struct err
 // Creates the table of hostagent/bpf/aliases.h, unless it exists. Returns 0 or ERR_IO.
 NODISCARD int reply_tables_expect_aliases(struct reply_tables *r, struct error *err);
 
-// Adds a record for a connection that an earlier process has delivered.
-void reply_tables_restore(struct reply_tables *r, const struct shared_tuple *tuple, bool is_established);
+// Adds a record for a connection that an earlier process has delivered, and returns its place.
+uint32_t reply_tables_restore(struct reply_tables *r, const struct shared_tuple *tuple, bool is_established);
+
+// Adds a record that an earlier process's filters have reported in CACHE_RECORD_FORMAT.
+void reply_tables_restore_record(struct reply_tables *r, const struct cache_report *report);
 
 // Restores the address from which the machine has called itself in a connection of an earlier process.
 // Only an address other than the uplink's needs this.

@@ -435,6 +435,15 @@ void shared_uplink_commit(struct shared_uplink *u, const struct store *store, bo
 static int remove_filters(struct netlink *nl, enum node_role role, const struct shared_uplink *spared,
                           struct error *err);
 
+// Fetches the reports of this format from the filters of an earlier agent, if there are any. Returns their number.
+static uint32_t fetch_from_predecessor(struct shared_uplink *u, uint16_t format)
+{
+	const struct filter_place at = { u->port.peer, SHARED_PRIORITY(SHARED_AGENT, false), false };
+	if (u->role != ROLE_AGENT || link_setup_find_filter(at) == u->filter_set.filters[FILTER_SEND].id)
+		return 0;
+	return unread_reports_fetch(&u->filter_set, u->port.port, u->link.mac, format);
+}
+
 void shared_uplink_take_over(struct shared_uplink *u)
 {
 	struct error err = { 0 };
@@ -442,6 +451,7 @@ void shared_uplink_take_over(struct shared_uplink *u)
 		return;
 	u->has_taken_over = true;
 	long_work_begin();
+	(void)fetch_from_predecessor(u, CACHE_RECORD_FORMAT); // only now, since those filters remap until they are replaced
 	if (restore_filters(u, &(uint32_t){ 0 }, &err) != 0)
 		stop_process(u, err.text);
 	if (remove_filters(u->nl, u->role, u, &err) != 0)
@@ -636,12 +646,7 @@ static int learn_gateways(const struct shared_uplink *u, struct node_config *nod
 void shared_uplink_fetch_reports(void *uplink)
 {
 	struct shared_uplink *u = uplink;
-	if (u == NULL)
-		return;
-	const struct filter_place at = { u->port.peer, SHARED_PRIORITY(SHARED_AGENT, false), false };
-	if (link_setup_find_filter(at) == u->filter_set.filters[FILTER_SEND].id) // there was no earlier process
-		return;
-	const uint32_t n = unread_reports_fetch(&u->filter_set, u->port.port, u->link.mac);
+	const uint32_t n = u != NULL ? fetch_from_predecessor(u, CACHE_REPORT_FORMAT) : 0;
 	if (n > 0)
 		log_info("reports-fetched", "n=%u text=\"packets that the kernel has carried since the last agent ended\"", n);
 }

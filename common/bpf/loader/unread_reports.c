@@ -11,9 +11,9 @@
 enum { TIMEOUT_US = 250000 }; // the kernel answers within the call that sends; filters up to 0.4.0 never do
 
 // A frame to the machine's own MAC address never reaches the wire, whichever version the filter has.
-static bool ask(int fd, const uint8_t mac[6], uint64_t index, struct cache_report *ret_report)
+static bool ask(int fd, const uint8_t mac[6], uint16_t format, uint64_t index, struct cache_report *ret_report)
 {
-	struct cache_request q = { .ether_type = htons(CACHE_REQUEST_TYPE), .format = CACHE_REPORT_FORMAT, .index = index };
+	struct cache_request q = { .ether_type = htons(CACHE_REQUEST_TYPE), .format = format, .index = index };
 	memcpy(q.macs, mac, 6);
 	q.report.traits = CACHE_OF_VM;
 	if (send(fd, &q, sizeof q, 0) != sizeof q || recv(fd, &q, sizeof q, 0) != sizeof q || q.format == 0)
@@ -40,7 +40,7 @@ static bool listen_for_answers(int fd, uint32_t port_index)
 	       bind(fd, (const struct sockaddr *)&port, sizeof port) == 0;
 }
 
-uint32_t unread_reports_fetch(struct filter_set *s, uint32_t port_index, const uint8_t mac[6])
+uint32_t unread_reports_fetch(struct filter_set *s, uint32_t port_index, const uint8_t mac[6], uint16_t format)
 {
 	const int fd = socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC, 0);
 	struct cache_report report;
@@ -48,8 +48,12 @@ uint32_t unread_reports_fetch(struct filter_set *s, uint32_t port_index, const u
 	if (fd < 0)
 		return 0;
 	if (listen_for_answers(fd, port_index)) {
-		for (; ask(fd, mac, n, &report); n++)
-			reply_tables_restore_report(&s->replies, &report);
+		for (; ask(fd, mac, format, n, &report); n++) {
+			if (format == CACHE_RECORD_FORMAT)
+				reply_tables_restore_record(&s->replies, &report);
+			else
+				reply_tables_restore_report(&s->replies, &report);
+		}
 	}
 	close(fd);
 	return n;

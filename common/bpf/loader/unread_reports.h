@@ -3,11 +3,11 @@
 // machine has.
 //
 // Opening another process's map would need CAP_SYS_ADMIN, so it asks the filters themselves, with frames.
-// Threads: the control thread, before the worker starts.
+// Threads: the control thread, before its own filters are attached.
 #pragma once
 
 #include "common/bpf/loader/filter_set.h"
 
-// Fetches the reports from the filter behind this port, and restores the reported connections. That filter opens no
-// flows from then on. Returns the number of reports.
-uint32_t unread_reports_fetch(struct filter_set *s, uint32_t port_index, const uint8_t mac[6]);
+// Fetches the reports of one format from the filter behind this port, and restores their connections. That filter opens
+// no flows from then on. Returns the number of reports.
+uint32_t unread_reports_fetch(struct filter_set *s, uint32_t port_index, const uint8_t mac[6], uint16_t format);

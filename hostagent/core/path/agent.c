@@ -241,8 +241,11 @@ uint32_t agent_next_message(struct agent *a, uint8_t *frame, uint32_t *ret_shard
 bool agent_next_idle_frame(struct agent *a, uint8_t *frame, struct agent_packet *ret_packet)
 {
 	struct decision d;
-	while (own_next_idle_frame(a, frame, ret_packet, &d)) {
+	bool is_for_filters;
+	while (own_next_idle_frame(a, frame, ret_packet, &d, &is_for_filters)) {
 		pipeline_send(a, ret_packet, &d);
+		if (is_for_filters)
+			((struct eth_header *)ret_packet->frame)->src = a->settings.uplink_mac;
 		if (ret_packet->verdict != AGENT_DROP)
 			return true;
 	}

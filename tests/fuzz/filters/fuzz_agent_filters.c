@@ -1,6 +1,6 @@
 // Any frames through an agent's filters and its worker, between changes of its cache and its machine (steps.h). The
 // scalar path must agree with each frame that the cache carries. The filters may change another IP packet only for a
-// hairpin or an alias, and must keep its checksums right.
+// hairpin, an alias, a remap or an answer, and must keep its checksums right.
 #include "common/packet/ethernet.h"
 #include "common/packet/signed/path_probe.h"
 #include "hostagent/core/chain/mark.h"
@@ -39,6 +39,7 @@ static const struct step_site site = {
 static struct rig rig;
 static struct agent_fixture agent;
 static bool has_diverged; // in a known way, so the worker is no oracle for the rest of the input
+static bool has_remapped;
 
 static bool is_from_machine(const struct step *step)
 {
@@ -59,11 +60,15 @@ static bool may_have_alias(const struct step *step)
 static bool may_change(struct step *step)
 {
 	const uint16_t type = be16_to(frame_ether_type(test_data(&step->frame)));
+	if (is_from_vm(step) && rig.verdict == TC_ACT_REDIRECT && !rig.last.target.is_ingress) // an answer to ARP or ND
+		return true;
+	if (step->choices.action == FILTER_DELIVER && rig.last.target.ifindex == RIG_MACHINE_PEER) // one for a socket
+		return true;
 	if (type == ETHER_ARP)
 		return step->choices.action == FILTER_EGRESS;
 	if (type == CACHE_REQUEST_TYPE)
 		return step->choices.action == FILTER_SEND;
-	return rig.verdict == TC_ACT_OK || may_have_alias(step);
+	return rig.verdict == TC_ACT_OK || may_have_alias(step) || has_remapped;
 }
 
 // While the worker is away, the filters deliver a segment that has taken a detour (docs/internals/flow-cache.md).
@@ -112,6 +117,8 @@ static void run_frame(struct step *step)
 {
 	const uint64_t n_carried = rig_count_carried(&rig);
 	struct test_frame out = step_run(step, &rig);
+	has_remapped |= rig.filter_set.cache.control->n_remaps != 0;
+	has_diverged |= has_remapped;
 	if (step->is_well_formed && !test_checksums_ok(test_data(&out), out.len, NULL))
 		rig_fail("the filters have broken a checksum", &step->frame);
 	if (rig.last.skb.tc_index == RIG_HAS_ALIAS && step->context.tc_index != RIG_HAS_ALIAS)
@@ -224,7 +231,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	}
 	saved_restore();
 	agent = as_new;
-	has_diverged = false;
+	has_diverged = has_remapped = false;
 	rig_reset(&rig);
 	agent_rig_start(&rig, &agent);
 	agent_rig_link_vm(&rig, &agent);

@@ -60,6 +60,9 @@ void agent_cache_update(struct agent *a)
 		flow_cache_review(a->cache); // the filters must open no more flows
 	a->news.knows_of_refusals = agent_flows_were_refused(a);
 	(void)flow_cache_sweep(a->cache);
+	uint64_t *n_remaps = &flow_cache_control_block(a->cache)->n_remaps;
+	if (__atomic_load_n(n_remaps, __ATOMIC_RELAXED) != 0)
+		counter_add(&a->counters.client_ports_changed, __atomic_exchange_n(n_remaps, 0, __ATOMIC_RELAXED));
 	__atomic_store_n(&a->counters.cache_entries, flow_cache_totals(a->cache)->n_open, __ATOMIC_RELAXED);
 	__atomic_store_n(&a->counters.cache_full, flow_cache_totals(a->cache)->n_without_room, __ATOMIC_RELAXED);
 }

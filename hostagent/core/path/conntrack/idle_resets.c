@@ -21,11 +21,14 @@ static uint16_t open_port_of(const struct agent *a, struct addr_ref dip)
 
 bool idle_resets_ask(struct agent *a, struct flow_entry *e)
 {
-	if (a->config == NULL || flow_entry_state(e) != FLOW_ESTABLISHED || addr_ref_equal(e->vip, e->dip) ||
-	    !flow_idles_want_reset(&a->config->idles, e->vip) || open_port_of(a, e->dip) == AGENT_NO_PORT)
+	if (a->config == NULL || flow_entry_state(e) != FLOW_ESTABLISHED || addr_ref_equal(e->vip, e->dip))
+		return false;
+	const uint16_t port = open_port_of(a, e->dip);
+	const bool wants_reset = flow_idles_want_reset(&a->config->idles, e->vip);
+	if (port == AGENT_NO_PORT || (!wants_reset && port != a->config->machine_port))
 		return false;
 	(void)fastpath_unpack(a, e);
-	if (!idle_resets_queue(a, e, WORD_QUERY_VM, 0))
+	if (!idle_resets_queue(a, e, wants_reset ? WORD_QUERY_VM : WORD_QUERY_SOCKET, 0))
 		return true;
 	e->state = (uint8_t)((e->state & ~FLOW_STATE_MASK) | FLOW_ASKED); // neither is evictable
 	flow_entry_see(&a->flows, e);
@@ -47,7 +50,7 @@ const struct flow_entry *idle_resets_next(struct agent *a, struct idle_word *ret
 		r->first = (r->first + 1) % IDLE_WORDS_MAX;
 		r->n--;
 		const struct flow_entry *e = &a->flows.entries[ret_word->entry_idx];
-		const enum flow_state expected = ret_word->kind == WORD_QUERY_VM ? FLOW_ASKED : FLOW_RESET;
+		const enum flow_state expected = ret_word->kind <= WORD_QUERY_VM ? FLOW_ASKED : FLOW_RESET;
 		if (e->check == ret_word->check && (flow_entry_state(e) == expected || flow_entry_is_aborted(e)))
 			return e;
 	}

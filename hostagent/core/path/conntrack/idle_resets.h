@@ -8,6 +8,9 @@
 //   ESTABLISHED --silent for too long: a query to the VM--> ASKED --its ACK: a RST to each end--> RESET
 //   ASKED --anything else, of either end--> on as if nothing had been    --10 s without an answer--> forgotten, silently
 //
+// The machine is asked even without `idle.reset`, and its ACK then keeps the flow. Such a query has the machine's own
+// MAC address as its source, and the filters answer it for an open socket, since a stateful firewall would drop it.
+//
 // In one of 2^32 / window cases the query falls inside the window, and is not answered. Nor is it answered by stacks
 // that drop segments without the timestamps that they agreed on (RFC 7323 section 3.2).
 // Capacity: IDLE_WORDS_MAX frames to be sent; when they are too many, flows wait for the next round of expiry. Nothing is asked
@@ -19,8 +22,8 @@
 // Queues a frame about an idle flow, or an aborted one (failover.h). Returns false if there is no room.
 bool idle_resets_queue(struct agent *a, const struct flow_entry *e, enum idle_word_kind kind, be32 seq);
 
-// Queues a query to the VM of an expired flow, if its VIP wants resets. Returns true if the flow must stay, because its
-// VM is being queried or will be.
+// Queues a query to the VM of an expired flow, if its VIP wants resets or its DIP is the machine's. Returns true if the
+// flow must stay, because its VM is being queried or will be.
 bool idle_resets_ask(struct agent *a, struct flow_entry *e);
 
 // Returns true if this packet of a VM answers the query about its idle flow: an ACK without data, SYN, FIN or RST.

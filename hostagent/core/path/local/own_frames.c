@@ -101,12 +101,14 @@ static void write_reset(const struct agent *a, const struct flow_entry *e, be32 
 	}
 }
 
-bool own_next_idle_frame(struct agent *a, uint8_t *room, struct agent_packet *ret_io, struct decision *ret_d)
+bool own_next_idle_frame(struct agent *a, uint8_t *room, struct agent_packet *ret_io, struct decision *ret_d,
+                         bool *ret_is_for_filters)
 {
 	struct idle_word word;
 	const struct flow_entry *e = idle_resets_next(a, &word);
 	if (e == NULL)
 		return false;
+	*ret_is_for_filters = word.kind == WORD_QUERY_SOCKET;
 	if (word.kind != WORD_RESET_REMOTE)
 		write_to_vm(a, e, &word, room, ret_io, ret_d);
 	else

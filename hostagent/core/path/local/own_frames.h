@@ -12,7 +12,9 @@ bool own_next_message(struct agent *a, uint8_t *room, struct agent_packet *ret_i
 
 // Builds the next query or RST about an idle flow (conntrack/idle_resets.h) and its decision. `room` has
 // AGENT_FRAME_BYTES_MAX. Returns false if there is none.
-bool own_next_idle_frame(struct agent *a, uint8_t *room, struct agent_packet *ret_io, struct decision *ret_d);
+// *ret_is_for_filters says that the machine's filters may answer the frame.
+bool own_next_idle_frame(struct agent *a, uint8_t *room, struct agent_packet *ret_io, struct decision *ret_d,
+                         bool *ret_is_for_filters);
 
 // Writes the frame that announces or probes a direct VIP, and returns its length. `frame` has AGENT_FRAME_BYTES_MAX.
 uint32_t own_write_direct(struct agent *a, const struct direct_frame *what, uint8_t *frame);

@@ -51,6 +51,9 @@ static HOT_PATH bool known_flow(const struct agent *a, const struct packet *p, s
 		return decide_drop(d, DROP_BACKEND_PASSIVE);
 	}
 	if (idle_resets_is_answer(p, flow)) {
+		d->flow_op = OP_TOUCH;
+		if (p->port == a->config->machine_port && !flow_idles_want_reset(&a->config->idles, flow->vip))
+			return decide_drop(d, DROP_NONE);
 		d->flow_op = OP_IDLE_RESET;
 		return decide_to_vm(d, p->port, REWRITE_RESET, COUNT_NOTHING);
 	}

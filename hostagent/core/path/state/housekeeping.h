@@ -21,7 +21,7 @@ struct ending_dips {
 
 #define IDLE_WORDS_MAX 256u
 
-enum idle_word_kind { WORD_QUERY_VM, WORD_RESET_VM, WORD_RESET_REMOTE };
+enum idle_word_kind { WORD_QUERY_SOCKET, WORD_QUERY_VM, WORD_RESET_VM, WORD_RESET_REMOTE };
 
 // What is to be said, about a flow that may have gone since.
 struct idle_word {

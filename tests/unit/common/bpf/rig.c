@@ -324,6 +324,18 @@ void rig_assert_untouched(struct test_frame *of_filters, struct test_frame *orig
 	rig_fail("they have changed a frame that they do not carry", original);
 }
 
+// Returns true if a frame has a substitute of its source port, as that of a direct flow whose tuple is taken.
+static bool is_remapped(struct test_frame *of_filters, struct test_frame *original)
+{
+	uint32_t off = ETH_BYTES;
+	while (off + 2 < original->len && load16(test_data(of_filters) + off) == load16(test_data(original) + off))
+		off += 2;
+	for (uint32_t remap = 1; off + 2 < original->len && remap <= RECORD_REMAPS; remap++)
+		if (load16(test_data(of_filters) + off) == record_remap_port(load16(test_data(original) + off), remap))
+			return true;
+	return false;
+}
+
 bool rig_compare_one(struct rig *r, struct test_frame frame, rig_scalar_fn scalar, void *user,
                      struct rig_totals *totals)
 {
@@ -331,7 +343,8 @@ bool rig_compare_one(struct rig *r, struct test_frame frame, rig_scalar_fn scala
 	const bool is_carried = run_alone(r, &of_filters, 0);
 	const bool is_with_worker = r->serves_vm && r->action == CACHE_REPLY; // its socket has what the filter drops
 	if (!is_carried && (r->verdict != TC_ACT_SHOT || is_with_worker)) {
-		rig_assert_untouched(&of_filters, &frame);
+		if (r->verdict != TC_ACT_UNSPEC || !is_remapped(&of_filters, &frame))
+			rig_assert_untouched(&of_filters, &frame);
 		totals->n_left++;
 		return false;
 	}

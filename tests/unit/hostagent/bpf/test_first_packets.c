@@ -144,6 +144,9 @@ START_TEST(only_the_worker_gives_out_a_tuple_that_the_machine_has_used_directly)
 		struct test_frame translated = make(&t, false, TCP_SYN, 0);
 		rig.action = CACHE_UNWRAP;
 		ck_assert(rig_run(&rig, &translated, 0));
+		const struct record_table *records = &rig.filter_set.replies.records;
+		for (uint32_t place = 0; place < RECORD_SMALL_BLOCKS * RECORD_SLOTS; place++) // all flows end
+			record_table_at(records, place)->was_reset = record_table_at(records, place)->is_forgotten = true;
 		ck_assert(!rig_run(&rig, &translated, 0) && rig.verdict == TC_ACT_UNSPEC);
 		ck_assert(!rig_carries(&rig, make(&t, false, TCP_SYN, 0), 0) && rig.verdict == TC_ACT_REDIRECT);
 		rig.action = CACHE_REPLY;

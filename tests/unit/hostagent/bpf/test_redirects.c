@@ -296,7 +296,11 @@ START_TEST(a_client_behind_another_interface_is_served_there)
 	const struct __sk_buff sent = { .tc_index = RIG_SENT };
 	ck_assert_int_eq(run_with(&agent, FILTER_OTHER_EGRESS, reply_from(MACHINE), sent), TC_ACT_UNSPEC);
 	ck_assert_uint_eq(target_of(&agent, FILTER_OTHER_INGRESS, request_to(MACHINE)), 0); // now it asks directly
-	ck_assert_uint_eq(target_of(&agent, FILTER_OTHER_EGRESS, reply_from(MACHINE)), 0);
+	ck_assert_uint_eq(agent.last.skb.tc_index, RIG_HANDED_OVER);
+	struct test_frame remapped = out;
+	(void)run_with(&agent, FILTER_OTHER_INGRESS, remapped, agent.last.skb); // the filter runs twice
+	ck_assert_mem_eq(test_data(&out), test_data(&remapped), out.len);
+	ck_assert_uint_eq(target_of(&agent, FILTER_OTHER_EGRESS, reply_from(MACHINE)), RIG_MACHINE_PEER);
 }
 
 START_TEST(a_syn_from_a_dead_end_counts_only_when_it_is_repeated)
@@ -351,7 +355,8 @@ START_TEST(later_fragments_of_a_reply_follow_the_first_one)
 	ck_assert_uint_eq(target_of(&agent, FILTER_EGRESS, later), 0);
 	ck_assert_uint_eq(target_of(&agent, FILTER_EGRESS, first), RIG_MACHINE_PEER);
 	ck_assert_uint_eq(target_of(&agent, FILTER_EGRESS, later), RIG_MACHINE_PEER);
-	ck_assert_uint_eq(target_of(&agent, FILTER_INGRESS, request_to(MACHINE)), 0);
+	first = outgoing(datagram(addr(MACHINE), 54, addr(CLIENT), 999)); // another datagram has that identification
+	test_set_fragment(&first, 0, true);
 	ck_assert_uint_eq(target_of(&agent, FILTER_EGRESS, first), 0);
 	ck_assert_uint_eq(target_of(&agent, FILTER_EGRESS, later), 0);
 }

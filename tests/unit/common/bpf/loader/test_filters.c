@@ -139,15 +139,19 @@ static bool takes_port(uint8_t protocol, uint16_t port)
 	return takes(FILTER_INGRESS, packet(protocol, client, 999, vip, port));
 }
 
-// A router's error about a packet from this port of the VIP.
-static bool takes_error_about(uint8_t protocol, uint16_t port)
+static struct frame error_about(struct frame quoted, struct ip_addr src, struct ip_addr dst)
 {
-	const struct frame quoted = packet(protocol, vip, port, client, 999);
-	struct frame f = packet(is_ip6 ? IP_PROTO_ICMP6 : IP_PROTO_ICMP, address(3), 0, vip, 0);
+	struct frame f = packet(is_ip6 ? IP_PROTO_ICMP6 : IP_PROTO_ICMP, src, 0, dst, 0);
 	f.bytes[l4_off()] = 3;
 	memcpy(f.bytes + l4_off() + 8, quoted.bytes + ETH_BYTES, quoted.n - ETH_BYTES);
 	f.n = l4_off() + 8 + quoted.n - ETH_BYTES;
-	return takes(FILTER_INGRESS, f);
+	return f;
+}
+
+// A router's error about a packet from this port of the VIP.
+static bool takes_error_about(uint8_t protocol, uint16_t port)
+{
+	return takes(FILTER_INGRESS, error_about(packet(protocol, vip, port, client, 999), address(3), vip));
 }
 
 static bool takes_fragment(uint16_t id, uint16_t offset, uint16_t port)
@@ -329,10 +333,8 @@ START_TEST(tables_grow_only_when_they_begin_to_fill_and_then_hold_their_limits)
 		ck_assert(i >= LARGE_DATAGRAMS || takes_udp(FILTER_DELIVER, i));
 	}
 	expect_full_tables();
-	for (uint32_t i = 0; i < LARGE_DATAGRAMS; i += LARGE_DATAGRAMS - 1) {
-		ck_assert(!takes_tcp(FILTER_INGRESS, i, TCP_SYN, 0) && !takes_reply(i));
-		ck_assert(!takes_udp(FILTER_INGRESS, i) && !takes_udp(FILTER_EGRESS, i));
-	}
+	for (uint32_t i = 0; i < LARGE_DATAGRAMS; i += LARGE_DATAGRAMS - 1)
+		ck_assert(!takes_tcp(FILTER_EGRESS, i, TCP_SYN, 0) && !takes_reply(i));
 }
 
 START_TEST(a_first_burst_of_datagrams_loses_no_flow_before_the_tables_grow)
@@ -345,7 +347,6 @@ START_TEST(a_first_burst_of_datagrams_loses_no_flow_before_the_tables_grow)
 	for (uint32_t i = 0; i < N; i++)
 		if (!takes_udp(FILTER_EGRESS, i))
 			ck_abort_msg("the reply of flow %u leaves with the machine's address", i);
-	ck_assert(!takes_udp(FILTER_INGRESS, N - 1) && !takes_udp(FILTER_EGRESS, N - 1));
 }
 
 START_TEST(a_restart_restores_more_connections_than_the_small_tables_hold)
@@ -401,31 +402,6 @@ START_TEST(a_stray_segment_takes_no_connection_from_the_other_side)
 	ck_assert(!takes_tcp(FILTER_INGRESS, 0, TCP_ACK, 0) && takes_reply(0));
 	ck_assert(takes_tcp(FILTER_DELIVER, 1, TCP_ACK, 0) && takes_reply(1));
 	ck_assert(!takes_tcp(FILTER_INGRESS, 1, TCP_ACK, 0) && !takes_reply(1));
-}
-
-START_TEST(replies_take_the_way_of_the_last_connection_with_their_tuple)
-{
-	enum { N = 8 };
-	bool is_delivered[2][N] = { { false } }; // TCP, UDP
-	uint64_t random = test_seed();
-	load(false);
-	for (uint32_t step = 0; step < 3000; step++) {
-		random = hash_mix64(random + step);
-		const uint16_t i = random % N;
-		const bool is_udp = (random >> 8 & 1) != 0;
-		const bool by_agent = is_delivered[is_udp][i] = (random >> 9 & 1) != 0;
-		if (is_udp)
-			ck_assert(takes(by_agent ? FILTER_DELIVER : FILTER_INGRESS,
-			                packet(IP_PROTO_UDP, address(1000 + i), 999, own, PORT)) == by_agent);
-		else if (by_agent)
-			establish(i);
-		else
-			ck_assert(!takes_tcp((random >> 10 & 1) != 0 ? FILTER_INGRESS : FILTER_EGRESS, i, TCP_SYN, 0));
-		for (uint32_t k = 0; k < N; k++)
-			ck_assert(takes_reply(k) == is_delivered[0][k] &&
-			          takes(FILTER_EGRESS, packet(IP_PROTO_UDP, own, PORT, address(1000 + k), 999)) ==
-			              is_delivered[1][k]);
-	}
 }
 
 START_TEST(random_bytes_to_and_from_the_machine_pass_unchanged)
@@ -549,6 +525,187 @@ START_TEST(a_pod_may_send_first_after_a_restart)
 	ck_assert(is_answer_of(own, from_pod(50, TCP_ACK, 9 * ISN)));
 }
 
+// ---- One port of a client, directly and through a VIP ----
+
+static uint16_t port_at(const struct frame *f, uint32_t off)
+{
+	return be16_to(load16(f->bytes + off));
+}
+
+// Returns the port with which the machine gets a client's packet.
+static uint16_t receive(bool is_direct, uint8_t protocol, uint16_t port, uint8_t flags)
+{
+	struct frame f = packet(protocol, client, port, own, PORT);
+	if (protocol == IP_PROTO_TCP)
+		f = with_numbers(f, flags, ISN + 1);
+	ck_assert_int_eq(run_with(is_direct ? FILTER_INGRESS : FILTER_DELIVER, &f, &(struct __sk_buff){ 0 }),
+	                 is_direct ? TC_ACT_UNSPEC : TC_ACT_REDIRECT);
+	return port_at(&f, l4_off());
+}
+
+// Checks that the machine's packet to the port `seen` takes this way, to the client's own port.
+static void expect_reply(bool is_direct, uint8_t protocol, uint16_t seen, uint16_t port, uint8_t flags)
+{
+	struct frame f = packet(protocol, own, PORT, client, seen);
+	if (protocol == IP_PROTO_TCP)
+		f = with_numbers(f, flags, ISN);
+	ck_assert_int_eq(run_with(FILTER_EGRESS, &f, &(struct __sk_buff){ 0 }),
+	                 is_direct ? TC_ACT_UNSPEC : TC_ACT_REDIRECT);
+	ck_assert_uint_eq(port_at(&f, l4_off() + 2), port);
+}
+
+// Begins a flow, and returns the client's port as the machine sees it.
+static uint16_t open_from(bool is_direct, uint8_t protocol, uint16_t port)
+{
+	const uint16_t seen = receive(is_direct, protocol, port, TCP_SYN);
+	ck_assert_uint_eq(receive(is_direct, protocol, port, TCP_SYN), seen);
+	expect_reply(is_direct, protocol, seen, port, TCP_SYN | TCP_ACK);
+	ck_assert_uint_eq(receive(is_direct, protocol, port, TCP_ACK), seen);
+	return seen;
+}
+
+// Passes the records that the flow table does not explain to `next`, which may be NULL.
+static void fetch_records(struct filter_set *next)
+{
+	for (uint64_t i = 0;; i++) {
+		struct cache_request q = { .ether_type = htons(CACHE_REQUEST_TYPE), .format = CACHE_RECORD_FORMAT, .index = i };
+		LIBBPF_OPTS(bpf_test_run_opts, run, .data_in = &q, .data_size_in = sizeof q, .data_out = &q,
+		            .data_size_out = sizeof q);
+		ck_assert_int_eq(bpf_prog_test_run_opts(filter_set.filters[FILTER_SEND].fd, &run), 0);
+		if (q.format == 0 || next == NULL)
+			return;
+		reply_tables_restore_record(&next->replies, &q.report);
+	}
+}
+
+static struct shared_tuple tuple_from(uint8_t protocol, uint16_t port)
+{
+	return (struct shared_tuple){ shared_addr_of(&own), shared_addr_of(&client), be16_from(PORT), be16_from(port),
+		                          protocol };
+}
+
+// Replaces the filters as the next agent does, whose flow table has these flows.
+static void restart(const struct shared_tuple *flows, uint32_t n)
+{
+	struct filter_set earlier = filter_set;
+	load(false);
+	struct filter_set next = filter_set;
+	for (uint32_t i = 0; i < n; i++)
+		reply_tables_restore(&next.replies, &flows[i], true);
+	filter_set = earlier;
+	fetch_records(&next);
+	filter_set_fini(&filter_set);
+	filter_set = next;
+}
+
+// Half of the ports are substitutes of the others, so that remapped flows are in the way, too.
+START_TEST(direct_and_delivered_flows_from_one_port_keep_their_own_replies)
+{
+	enum { N = 16 };
+	struct {
+		uint16_t port;
+		uint16_t seen; // 0: the flow is not open
+		uint8_t protocol;
+		bool is_direct;
+	} flows[N];
+	uint64_t random = test_seed();
+	load(false);
+	for (uint32_t i = 0; i < N; i++) {
+		const be16 port = record_remap_port(be16_from(i / 8 == 0 ? 700 : 50000), i / 4 % 2);
+		flows[i] = (typeof(*flows)){ be16_to(port), 0, i / 2 % 2 == 0 ? IP_PROTO_TCP : IP_PROTO_UDP, i % 2 };
+	}
+	for (uint32_t step = 0; step < 1000; step++) {
+		random = hash_mix64(random + step);
+		typeof(*flows) *f = &flows[random % N];
+		struct shared_tuple delivered[N];
+		uint32_t n_delivered = 0;
+		bool is_taken = false;
+		for (uint32_t k = 0; k < N; k++) {
+			is_taken |= flows[k].protocol == f->protocol && flows[k].seen == f->port;
+			if (flows[k].seen != 0 && !flows[k].is_direct)
+				delivered[n_delivered++] = tuple_from(flows[k].protocol, flows[k].port);
+		}
+		(void)receive(false, IP_PROTO_TCP, 1, TCP_SYN); // direct flows count once the agent serves the port
+		if (step % 400 == 399) {
+			restart(delivered, n_delivered);
+		} else if (f->seen == 0) {
+			f->seen = open_from(f->is_direct, f->protocol, f->port);
+			ck_assert((f->seen != f->port) == is_taken && (f->seen < 1024) == (f->port < 1024));
+		} else if (f->protocol == IP_PROTO_TCP) {
+			expect_reply(f->is_direct, f->protocol, f->seen, f->port, TCP_RST);
+			f->seen = 0;
+		}
+		for (f = flows; f < flows + N; f++) {
+			if (f->seen == 0)
+				continue;
+			expect_reply(f->is_direct, f->protocol, f->seen, f->port, TCP_ACK);
+			ck_assert_uint_eq(receive(f->is_direct, f->protocol, f->port, TCP_ACK), f->seen);
+		}
+	}
+}
+
+// Returns the one's complement sum of a frame's bytes behind its IP header.
+static uint32_t sum_l4(const struct frame *f)
+{
+	uint32_t sum = 0;
+	for (uint32_t off = l4_off(); off < f->n; off += 2)
+		sum += port_at(f, off);
+	return sum % UINT16_MAX;
+}
+
+START_TEST(errors_about_a_remapped_flow_have_the_port_that_their_receiver_knows)
+{
+	const uint32_t quoted_ports = 2 * l4_off() - ETH_BYTES + 8;
+	load(false);
+	for (uint16_t is_direct = 0, port = 2000; is_direct < 2; is_direct++, port++) {
+		(void)open_from(false, IP_PROTO_UDP, 1);
+		(void)open_from(!is_direct, IP_PROTO_UDP, port);
+		const uint16_t seen = open_from(is_direct, IP_PROTO_UDP, port);
+		struct frame f = error_about(packet(IP_PROTO_UDP, own, PORT, client, port), address(3), own);
+		uint32_t sum = sum_l4(&f);
+		(void)run_with(is_direct ? FILTER_INGRESS : FILTER_DELIVER, &f, &(struct __sk_buff){ 0 });
+		ck_assert(seen != port && port_at(&f, quoted_ports + 2) == seen && sum_l4(&f) == sum);
+		f = error_about(packet(IP_PROTO_UDP, client, seen, own, PORT), own, client);
+		sum = sum_l4(&f);
+		ck_assert((run_with(FILTER_EGRESS, &f, &(struct __sk_buff){ 0 }) == TC_ACT_UNSPEC) == is_direct);
+		ck_assert(port_at(&f, quoted_ports) == port && sum_l4(&f) == sum);
+	}
+}
+
+START_TEST(a_new_remap_waits_while_the_next_agent_takes_over)
+{
+	load(false);
+	(void)open_from(false, IP_PROTO_TCP, 2000);
+	struct frame syn = with_numbers(packet(IP_PROTO_TCP, client, 2000, own, PORT), TCP_SYN, 0);
+	fetch_records(NULL);
+	ck_assert_int_eq(run_with(FILTER_INGRESS, &syn, &(struct __sk_buff){ 0 }), TC_ACT_SHOT);
+	ck_assert_uint_eq(open_from(true, IP_PROTO_TCP, 2001), 2001);
+}
+
+START_TEST(a_connection_that_the_worker_has_forgotten_keeps_its_record_across_a_restart)
+{
+	load(false);
+	const struct shared_tuple t = tuple_from(IP_PROTO_TCP, 2000);
+	(void)open_from(false, IP_PROTO_TCP, 2000);
+	record_table_end_permit(&filter_set.replies.records, &t, true);
+	restart(NULL, 0);
+	restart(NULL, 0);
+	expect_reply(false, IP_PROTO_TCP, 2000, 2000, TCP_ACK);
+}
+
+START_TEST(a_pods_reply_to_a_remapped_direct_connection_leaves_from_the_machine)
+{
+	load(false);
+	ck_assert_int_eq(reply_tables_expect_aliases(&filter_set.replies, NULL), 0);
+	(void)open_from(false, IP_PROTO_TCP, 2000);
+	const uint16_t seen = receive(true, IP_PROTO_TCP, 2000, TCP_SYN);
+	struct frame f = with_numbers(packet(IP_PROTO_TCP, address(50), 80, client, seen), TCP_SYN | TCP_ACK, ISN + 2);
+	ck_assert_int_eq(run_with(FILTER_EGRESS, &f, &(struct __sk_buff){ .ingress_ifindex = 1 }), TC_ACT_UNSPEC);
+	const uint32_t n = is_ip6 ? 16 : 4;
+	ck_assert_mem_eq(f.bytes + l4_off() - n - n, own.bytes + 16 - n, n);
+	ck_assert(port_at(&f, l4_off()) == PORT && port_at(&f, l4_off() + 2) == 2000);
+}
+
 START_TEST(the_filters_load_without_a_cache_that_the_kernel_refuses)
 {
 	const struct shared_settings settings = { .n_cache_sets = UINT32_MAX };
@@ -571,7 +728,11 @@ int main(void)
 		a_vip_becomes_a_prefix_and_back,
 		an_agent_leaves_the_machine_its_own_tunnels,
 		a_stray_segment_takes_no_connection_from_the_other_side,
-		replies_take_the_way_of_the_last_connection_with_their_tuple,
+		direct_and_delivered_flows_from_one_port_keep_their_own_replies,
+		errors_about_a_remapped_flow_have_the_port_that_their_receiver_knows,
+		a_new_remap_waits_while_the_next_agent_takes_over,
+		a_connection_that_the_worker_has_forgotten_keeps_its_record_across_a_restart,
+		a_pods_reply_to_a_remapped_direct_connection_leaves_from_the_machine,
 		random_bytes_to_and_from_the_machine_pass_unchanged,
 		a_pods_reply_belongs_to_the_delivery_that_it_acknowledges,
 		a_datagram_of_the_machine_itself_is_not_taken_for_a_pods_reply,

@@ -209,7 +209,29 @@ START_TEST(more_than_can_be_asked_at_once_wait_for_their_turn)
 }
 END_TEST
 
-SUITE_MAIN("agent idle resets", both_ends_of_a_silent_connection_get_a_rst_with_the_number_that_each_expects,
+START_TEST(a_flow_of_the_machine_stays_while_its_socket_answers)
+{
+	uint8_t frame[AGENT_FRAME_BYTES_MAX];
+	struct agent_packet p;
+	begin(false, false);
+	f.config->machine_port = 0;
+	for (int i = 0; i < 3; i++) {
+		fall_silent();
+		ck_assert(agent_next_idle_frame(&f.agent, frame, &p) && p.verdict == AGENT_TO_VM);
+		ck_assert_mem_eq(p.frame + MAC_BYTES, &f.agent.settings.uplink_mac, MAC_BYTES);
+		p = vm_sends(TCP_ACK, 0, false);
+		ck_assert(p.verdict == AGENT_DROP && p.reason == DROP_NONE);
+		expect_state(FLOW_ESTABLISHED);
+	}
+	fall_silent();
+	fixture_pass(&f, flow_state_timeout_s(FLOW_ASKED));
+	expect_state(FLOW_FREE);
+	fixture_fini(&f);
+}
+END_TEST
+
+SUITE_MAIN("agent idle resets", a_flow_of_the_machine_stays_while_its_socket_answers,
+           both_ends_of_a_silent_connection_get_a_rst_with_the_number_that_each_expects,
            a_vip_that_does_not_want_it_forgets_silently, who_speaks_after_all_goes_on,
            a_vm_that_does_not_answer_is_forgotten, a_vm_that_is_gone_is_not_asked,
            more_than_can_be_asked_at_once_wait_for_their_turn)
