@@ -113,6 +113,20 @@ static bool put_filters(const struct other_links *o, uint32_t link_index, bool r
 	return true;
 }
 
+static bool is_guarded(const struct other_links *o, const char *name)
+{
+	for (uint32_t i = 0; i < ROUTE_LINKS_MAX; i++)
+		if (strcmp(o->guarded[i], name) == 0)
+			return true;
+	return false;
+}
+
+void other_links_guard(const struct other_links *o, const struct netlink_link *link, bool is_uplink)
+{
+	if (is_uplink || (is_guarded(o, link->name) && link->master_index == 0))
+		(void)put_filters(o, link->index, is_uplink, &(bool){ false });
+}
+
 static bool leads_to_other_machines(const struct netlink_link *link)
 {
 	return link->is_ethernet && (link->flags & IFF_NOARP) == 0 && !shared_is_internal_interface(link->name);
@@ -129,6 +143,9 @@ static bool add_link(struct other_links *o, const struct route_facts *before, st
 	if (is_restored && old != NULL && old->has_filters)
 		*repaired |= REPAIRED_FILTERS;
 	o->facts.links[o->facts.n_links++] = link;
+	char name[IF_NAMESIZE];
+	if (link.has_filters && old == NULL && if_indextoname(link.index, name) != NULL && !is_guarded(o, name))
+		memcpy(o->guarded[o->n_guarded++ % ROUTE_LINKS_MAX], name, sizeof name);
 	return true;
 }
 

@@ -7,6 +7,8 @@
 // Threads: the control thread.
 #pragma once
 
+#include <net/if.h>
+
 #include "common/io/netlink/netlink.h"
 #include "common/io/node/node_config.h"
 #include "common/io/node/node_troubles.h"
@@ -23,6 +25,8 @@ struct other_links {
 	struct error link_routes_failure; // from the last update, which goes on without the link routes
 	struct netlink *firewalld; // NULL until an agent sees an IPv6 route by another interface
 	struct route_facts facts; // has the routes only during an update
+	char guarded[ROUTE_LINKS_MAX][IF_NAMESIZE]; // the names of the last links that have got the filters
+	uint32_t n_guarded; // counts on beyond that
 	bool has_too_many_routes;
 	bool has_too_many_links;
 	uint32_t n_keys;
@@ -36,6 +40,10 @@ struct other_links {
 // Without `replaces`, an earlier process keeps its filters. It adds to `repaired` as kernel_repair_link does.
 // Returns 0, ERR_IO or ERR_NO_MEMORY.
 NODISCARD int other_links_update(struct other_links *o, bool replaces, uint32_t *repaired, struct error *err);
+
+// Puts the filters on a link at once, if it is the uplink or an earlier link of its name has had them. A network
+// manager may make an interface anew, and without filters its first replies would leave with the machine's address.
+void other_links_guard(const struct other_links *o, const struct netlink_link *link, bool is_uplink);
 
 void other_links_fini(struct other_links *o);
 

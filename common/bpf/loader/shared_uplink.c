@@ -249,6 +249,22 @@ static bool is_same_link(const struct shared_uplink *u)
 	       memcmp(link.mac, u->link.mac, sizeof link.mac) == 0;
 }
 
+// Does the work of shared_uplink_guard_link. `uplink` is the name that the uplink has now.
+static void guard_link(const struct shared_uplink *u, uint32_t link_index, const char *uplink)
+{
+	struct netlink_link link;
+	if (u->role != ROLE_AGENT || netlink_get_link_at(u->nl, link_index, &link, NULL) != 0)
+		return;
+	if (link.index != u->link.index || memcmp(link.mac, u->link.mac, sizeof link.mac) != 0)
+		other_links_guard(&u->other_links, &link, strcmp(link.name, uplink) == 0);
+}
+
+void shared_uplink_guard_link(void *uplink, uint32_t link_index)
+{
+	const struct shared_uplink *u = uplink;
+	guard_link(u, link_index, u->node->uplink_interface);
+}
+
 static bool needs_ip6(const struct shared_uplink *u)
 {
 	return !ip_addr_is_v4(&u->node->address.addr) || (u->store != NULL && store_has_ip6_vip(u->store));
@@ -279,8 +295,13 @@ int shared_uplink_restore(void *uplink, uint32_t *repaired, struct error *err)
 	memcpy(interface, u->node->uplink_interface, sizeof interface);
 	if (u->node->uplink_is_shared && node_config_follow_address(&u->node->address.addr, interface))
 		stop_process(u, "the machine's address has moved to another interface");
-	if (!is_same_link(u))
+	if (u->role == ROLE_AGENT && if_nametoindex(interface) == 0) // it must be there when the interface returns
+		return error_set(err, ERR_IO, "the interface %s is gone", interface);
+	if (!is_same_link(u)) {
+		guard_link(u, if_nametoindex(interface), interface);
 		stop_process(u, "the interface is gone, or has another MAC address or MTU");
+		return 0;
+	}
 	u->tcx_failure.code = 0;
 	int code = restore(u, repaired, err);
 	pool_links_notify(&u->pool_links);

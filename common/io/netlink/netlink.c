@@ -144,6 +144,7 @@ static struct netlink_notice read_notice(const struct nlmsghdr *nlh)
 		const struct ifinfomsg *link = mnl_nlmsg_get_payload(nlh);
 		n.link_index = (uint32_t)link->ifi_index;
 		const bool is_new = link->ifi_change == UINT32_MAX;
+		n.is_of_link = type == RTM_NEWLINK;
 		n.kind = type == RTM_DELLINK || (!is_new && (link->ifi_flags & IFF_UP) == 0) ? NOTICE_LINK_DOWN : NOTICE_OTHER;
 	} else if (type == RTM_NEWADDR || type == RTM_DELADDR) {
 		n.link_index = ((const struct ifaddrmsg *)mnl_nlmsg_get_payload(nlh))->ifa_index;

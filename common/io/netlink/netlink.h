@@ -141,6 +141,7 @@ struct netlink_notice {
 	enum notice_kind kind;
 	uint32_t link_index;
 	uint32_t table; // 0: it is not about a route
+	bool is_of_link; // the link is new, or has changed
 };
 
 uint32_t netlink_port(const struct netlink *nl);

@@ -245,6 +245,8 @@ static void on_notice(const struct netlink_notice *n, void *user)
 		w->link_locals_need_check = true;
 		schedule(w);
 	}
+	if (w->parts.shared_uplink != NULL && w->parts.guard_link != NULL && n->is_of_link)
+		w->parts.guard_link(w->parts.shared_uplink, n->link_index);
 	if (w->parts.shared_uplink != NULL && concerns_shared_uplink(w, n)) {
 		w->uplink_needs_check = true;
 		schedule(w);

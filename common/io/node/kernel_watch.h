@@ -23,6 +23,7 @@ struct kernel_watch_parts { // borrowed
 	void *listener;
 	void *shared_uplink; // NULL: the uplink is not shared
 	int (*restore_uplink)(void *shared_uplink, uint32_t *repaired, struct error *err); // as kernel_repair_link
+	void (*guard_link)(void *shared_uplink, uint32_t link_index); // at once, for a new or changed link; may be NULL
 	// These two follow each other in each poll, for changes that have no notification. They may be NULL.
 	void (*sample_uplink)(void *shared_uplink); // on another thread, since it may wait for the kernel
 	bool (*review_uplink)(void *shared_uplink, struct node_troubles *troubles); // true: it needs restore_uplink

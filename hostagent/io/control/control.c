@@ -739,6 +739,7 @@ static int watch_kernel(struct control *c, struct error *err)
 		                                      .listener = c->gateways,
 		                                      .shared_uplink = c->shared,
 		                                      .restore_uplink = shared_uplink_restore,
+		                                      .guard_link = shared_uplink_guard_link,
 		                                      .sample_uplink = shared_uplink_sample,
 		                                      .review_uplink = shared_uplink_review,
 		                                      .has_connections = has_connections,
