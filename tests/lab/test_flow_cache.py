@@ -1,5 +1,6 @@
 """The flow cache on shared uplinks: the kernel carries flows, and everything that the programs promise still holds."""
 
+import errno
 import hashlib
 import itertools
 import json
@@ -326,6 +327,7 @@ class FirstPackets(CacheTest):
             client = self.socket("client1", vip)
             client.settimeout(0)
             client.connect_ex((vip, 80))
+        eventually(lambda: self.socket("client1", vip).connect_ex((vip, 80)) == errno.ECONNREFUSED, "a connection is refused")
         eventually(lambda: "max_dip_flows is 256" in self.lab.anantactl("status", check=False).stdout, "status names the limit")
 
     def test_the_filters_of_a_mux_with_many_sources_serve_those_of_an_agent(self):

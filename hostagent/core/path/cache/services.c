@@ -118,6 +118,14 @@ static bool walls_let_begin(const struct agent *a, struct cache_dry_run *t, cons
 	return !t->lacks_slots;
 }
 
+// Connections that the filters open can take a DIP beyond its limit (kernel_only.c), but only once.
+static bool has_room(const struct agent *a, const struct flow_tuple *flow)
+{
+	if (agent_flows_were_refused(a))
+		return false;
+	return flow->protocol != IP_PROTO_TCP || dip_flows_count(&a->dip_flows, flow->dip) <= a->settings.max_dip_flows;
+}
+
 // A datagram for an earlier port of the DIP would look like the first one of a new flow.
 static bool may_have_earlier_flows(const struct agent *a, const struct cache_dry_run *t, const struct flow_tuple *flow)
 {
@@ -185,8 +193,8 @@ enum punt_reason services_decide(const struct agent *a, struct cache_dry_run *t)
 	e->mtu = reach_mtu(a, t->cookie.port);
 	e->reply_mtu = a->uplink_mtu;
 	e->mss = rewrite_mss(a, t->cookie.port, flow.dip);
-	e->may_open = !agent_flows_were_refused(a) && !may_have_earlier_flows(a, t, &flow) &&
-	              walls_let_begin(a, t, &flow) && chain_lets_begin(a, t, &flow);
+	e->may_open = has_room(a, &flow) && !may_have_earlier_flows(a, t, &flow) && walls_let_begin(a, t, &flow) &&
+	              chain_lets_begin(a, t, &flow);
 	t->is_volatile |= !e->may_open || e->table != 0; // refusals, earlier flows and vacancies end with time
 	return PUNT_NONE;
 }

@@ -188,7 +188,7 @@ void rewrite_packet(const struct agent *a, struct agent_packet *io, struct decis
 	case REWRITE_ENCAP: rewrite_encap(a, io, d->next); break;
 	case REWRITE_MOVED_AWAY: forward_moved(a, io); break;
 	case REWRITE_MOVED_HERE: restore_moved(a, io, d); break;
-	case REWRITE_RESET: p->ip.l3_bytes = (uint16_t)tcp_write_reset(io->frame, &p->ip); break;
+	case REWRITE_RESET: packet_reframe(io, io->frame + p->ip.l3_off, tcp_write_reset(io->frame, &p->ip)); break;
 	case REWRITE_PROHIBITED: rewrite_into_error(io, ICMP_SAYS_PROHIBITED, 0); break;
 	case REWRITE_TOO_BIG: rewrite_into_error(io, ICMP_SAYS_TOO_BIG, d->mtu); break;
 	}

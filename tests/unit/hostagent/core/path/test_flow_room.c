@@ -248,7 +248,13 @@ START_TEST(a_dip_at_its_quota_is_refused_and_others_are_not)
 		(void)establish(VM1, 80, i);
 	struct clients more = clients_make(VM1, 80, TCP_SYN);
 	struct clients other = clients_make(VM2, 81, TCP_SYN);
-	ck_assert(!deliver(&more, 100));
+	char text[512];
+	struct test_frame syn = more.frame;
+	const struct agent_packet answer = fixture_inbound(&f, &syn);
+	fixture_text(&answer, text, sizeof text);
+	ck_assert_msg(answer.verdict == AGENT_TO_UPLINK && strstr(text, "ip4 " VIP ":80 > ") != NULL &&
+	                  strstr(text, " tcp R") != NULL && strstr(text, "bad") == NULL,
+	              "%s", text);
 	ck_assert_uint_eq(f.agent.counters.drops[DROP_DIP_FLOWS_FULL], 1);
 	ck_assert(deliver(&other, 100));
 	agent_set_now(&f.agent, at_s(1000 + FLOW_IDLE_S));

@@ -293,7 +293,10 @@ START_TEST(a_full_table_refuses_new_flows_and_serves_the_known_ones)
 	fixture_init(&f, 16);
 	for (uint16_t i = 0; i < 16; i++)
 		connect_to_vm1(&f, (uint16_t)(40000 + i));
-	expect_inbound(&f, "new", from_mux("10.1.1.11", 50000, 80, TCP_SYN), "drop flow_table_full");
+	expect_inbound(&f, "new", from_mux("10.1.1.11", 50000, 80, TCP_SYN),
+	               "uplink 02:00:00:00:00:02 > 02:00:00:00:00:01 ip4 203.0.113.10:80 > 198.51.100.7:50000 tcp RA seq 0 "
+	               "ack 2 len 0 ttl 64 id 0");
+	ck_assert_uint_eq(f.agent.counters.drops[DROP_FLOW_TABLE_FULL], 1);
 	expect_inbound(&f, "plain traffic needs no flow", tcp_to("10.1.9.9", 5000, "10.1.1.11", 8080, TCP_SYN),
 	               "vm0 " TO_VM1 "10.1.9.9:5000 > 10.1.1.11:8080 tcp S seq 1 ack 0 len 0 ttl 64 id 4660");
 	expect_inbound(&f, "known", from_mux("10.1.1.11", 40003, 80, TCP_ACK),
