@@ -36,6 +36,8 @@ SYSCTLS = {
     "router": {"net/ipv4/conf/all/forwarding": 1, "net/ipv4/conf/default/forwarding": 1,
                "net/ipv6/conf/all/forwarding": 1, "net/ipv6/conf/default/forwarding": 1},
     "client": {"net/ipv4/fib_multipath_use_neigh": 1},
+    # A move takes its cable's carrier for a moment, which a real guest does not see.
+    "vm": {"net/ipv4/conf/all/arp_evict_nocarrier": 0, "net/ipv6/conf/all/ndisc_evict_nocarrier": 0},
     "mgr": STRICT_RP_FILTER,
     "gateway": STRICT_RP_FILTER,
     "server": STRICT_RP_FILTER,

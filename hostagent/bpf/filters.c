@@ -5,6 +5,7 @@
 #include "hostagent/bpf/aliases.h"
 #include "hostagent/bpf/opening.h"
 #include "hostagent/bpf/reports.h"
+#include "hostagent/bpf/vm_neighbors.h"
 #include "hostagent/bpf/vms.h"
 
 struct {
@@ -302,7 +303,7 @@ int ananta_from_vm(struct __sk_buff *skb)
 {
 	struct packet p;
 	if (is_with_worker(skb))
-		return TC_ACT_SHOT;
+		return answer_neighbor(skb) ? (int)bpf_redirect(skb->ifindex, 0) : TC_ACT_SHOT;
 	if (!parse_frame(skb, &p) || !cache_from_vm(skb, &p))
 		return punt_from_vm(skb);
 	skb->tc_index = SENT;

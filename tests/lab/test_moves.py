@@ -136,8 +136,6 @@ class Moves(MovesTest):
             eventually(lambda cause=cause, host=host: (done := prepare(1, *host)).returncode == 3 and cause in done.stderr, f"it names {cause}")
             self.lab.exec(node, "nft", "delete table inet moves")
         prepare(60, *by_socket).check_returncode()
-        for node in (VM, "router1"):  # a kernel fails new connections after three unanswered ARP requests, and an agent may take longer to start
-            self.lab.exec(node, "sh", "-c", "echo 100 | tee /proc/sys/net/ipv[46]/neigh/*/mcast_solicit")
         for target in ("host2", "host1"):
             self.lab.kill("host1")
             self.migration(target).run()

@@ -145,6 +145,7 @@ class Guarding(VmFiltersTest):
         kept += [self.wait_carried(self.connect(SERVED, client, "client1")) for client in CLIENT]
         self.lab.wait_saved("host1")
         self.lab.kill("host1")
+        self.lab.exec(SERVED, "ip", "neighbour", "flush", "all")
         kept += [self.connect("client1", vip, SERVED) for vip in VIPS]
         for ends in kept:
             self.talk(ends)
