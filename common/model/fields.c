@@ -261,6 +261,7 @@ static const struct field_word announce_words[] = {
 static const struct field_word serve_words[] = { { "all", false }, { "holder", true }, { NULL, 0 } };
 static const struct field_word failover_words[] = { { "keep", false }, { "close", true }, { NULL, 0 } };
 static const struct field_word self_source_words[] = { { "link-local", false }, { "vip", true }, { NULL, 0 } };
+static const struct field_word assign_words[] = { { "never", false }, { "active", true }, { NULL, 0 } };
 static const struct field_word when_no_endpoint[] = { { "drop", false }, { "refuse", true }, { NULL, 0 } };
 
 static const struct field name_fields[] = {
@@ -309,6 +310,10 @@ static const struct field vip_fields[] = {
 	  .example = "\"vip\"", .since = "0.6.0", .feature = FEATURE_SELF_SOURCE,
 	  .text = "the client address that a server sees if it reaches itself through the VIP: a `link-local` one, or the "
 	          "`vip`" },
+	{ "assign_address", .type = FIELD_WORD, AT(vip_config, assigns_address), .words = assign_words,
+	  .example = "\"active\"", .since = "0.7.0", .feature = FEATURE_ASSIGN_ADDRESS, .is_alternative = true,
+	  .text =
+	      "for endpoints with `as_is`: the agent of each `active` server puts the VIP on an interface, or `never`" },
 	{ "name", .type = FIELD_TEXT, AT(vip_config, name), .example = "\"prod/shop/web\"", .since = "0.3.0",
 	  .feature = FEATURE_POOLS,
 	  .text = "A-Z a-z 0-9 . _ - / with at least one letter. A tenant has one VIP of each family under a name" },

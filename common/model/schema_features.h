@@ -29,6 +29,8 @@ enum feature_gate {
 	  "a host's further prefixes: all programs must support them") \
 	X(LOCATORS, SCHEMA_RELEASES, SCHEMA_RELEASES, RAISES, "`networks.locators`", \
 	  "networks.locators: all programs must support it") \
+	X(ASSIGN_ADDRESS, SCHEMA_RELEASES, SCHEMA_RELEASES, RAISES, "the value `active` of `assign_address`", \
+	  "assign_address: all programs must support this value") \
 	X(RELEASE_0_4_0, SCHEMA_NAMES, 0, RAISES, "the value `0.4.0` of `compatibility.release`", \
 	  "compatibility.release: all managers must support this value") \
 	X(VM_DHCP, SCHEMA_NAMES, SCHEMA_NAMES, RAISES, "`vm.dhcp`", "vm.dhcp: all programs must support it") \

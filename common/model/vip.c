@@ -591,6 +591,11 @@ int vip_config_validate(struct vip_config *vip, struct error *err)
 		return error_set(err, ERR_INVALID, "sync_group: must be a name, got \"%s\"", vip->sync_group);
 	if (vip->sync_group[0] != '\0' && !vip->stays_at_holder)
 		return error_set(err, ERR_INVALID, "sync_group: needs `serve: holder`, because otherwise all servers serve");
+	bool has_as_is = false;
+	for (uint32_t i = 0; i < vip->n_endpoints; i++)
+		has_as_is |= vip->endpoints[i].as_is;
+	if (vip->assigns_address && !has_as_is)
+		return error_set(err, ERR_INVALID, "assign_address: needs an endpoint with `as_is`, which delivers to the VIP");
 	code = validate_endpoints(vip, err);
 	if (code == 0 && has_vm)
 		code = validate_vm(vip, err);

@@ -182,6 +182,7 @@ struct vip_config {
 	bool stays_at_holder; // a mux gives new connections to the backends on its own server, as long as one is usable
 	bool closes_on_failover; // agents end the connections of a backend that has become unhealthy or passive
 	bool calls_itself_as_vip; // a server that reaches itself through the VIP sees the VIP as the client's address
+	bool assigns_address; // the agent of an active server of an as_is endpoint puts the VIP on an interface
 	bool avoids_fastpath; // its connections go through muxes, also inside the data centre
 	uint32_t idle_tcp_s; // after which an agent forgets an established connection; 0: as flow_state.h says
 	uint32_t idle_udp_s; // likewise a flow of UDP, or of another protocol without connections

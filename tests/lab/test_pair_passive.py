@@ -224,6 +224,27 @@ class PairPassive(Sockets):
         self.promote(self.second)
         self.assert_reset(held, "the promotion")
 
+    def test_only_the_active_server_has_an_assigned_address(self):
+        def holders():
+            return [server for server in self.servers for vip in VIPS if f" {vip}/" in server.run("ip", "address").stdout]
+
+        listeners = [self.open(server, "::", socket.SOCK_STREAM, PORT) for server in self.servers]
+        for vip in VIPS:
+            self.first.anantactl("vip", "create", "db", "--address", vip, "--port", str(PORT), "--to", "server1,server2", "--as-is",
+                                 "--assign-address", "active", "--probe", "http:8080/files/primary", "--serve", "holder", "--on-failover", "close", check=False)
+        eventually(lambda: holders() == [self.first] * 2, "the primary has the addresses")
+        held = [self.connect(self.segment.remote, vip, listeners) for vip in VIPS]
+        self.assertEqual([served.getsockname()[0].removeprefix("::ffff:") for _, served in held], list(VIPS))
+        self.first.systemctl("restart", "ananta-agent")
+        self.assert_open(held)
+        self.first.run("rm", ROLE)
+        self.second.run("touch", ROLE)
+        self.assert_reset(held, "the promotion")
+        eventually(lambda: holders() == [self.second] * 2, "the addresses follow the promotion")
+        self.assert_open([self.connect(self.segment.remote, vip, listeners) for vip in VIPS])
+        self.second.systemctl("stop", "ananta-agent")
+        self.assertNotIn(self.second, holders())
+
     def test_a_server_sees_its_own_calls_as_the_vip(self):
         self.publish(self_source="vip")
         self.assertIn("sees the VIP as the client", self.first.anantactl("explain", self.first.address, f"{VIPS[0]}:{PORT}").stdout)

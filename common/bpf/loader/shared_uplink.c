@@ -58,6 +58,7 @@ struct shared_uplink {
 	bool needed_ip6; // at the last check of the addresses
 	bool has_taken_over; // from the filters of an earlier process
 	bool has_failed_to_grow; // the reply tables could not grow; repairs then try again, at their slower pace
+	bool has_no_assigned_address; // false: the machine's veth may have some
 	bool is_stopping;
 };
 
@@ -481,6 +482,42 @@ void shared_uplink_take_over(struct shared_uplink *u)
 	long_work_end();
 }
 
+// Gives the machine's veth exactly these addresses, as shared_uplink_assign does.
+static int assign_addresses(struct netlink *nl, const struct assigned_address *list, uint32_t n, struct error *err)
+{
+	const uint32_t link_index = if_nametoindex(SHARED_MACHINE_PORT SHARED_PEER_SUFFIX);
+	struct netlink_addr *own = NULL;
+	uint32_t n_own = 0;
+	int code = netlink_list_machine_addrs(nl, &own, &n_own, err);
+	for (const struct netlink_addr *a = own; code == 0 && a < own + n_own; a++) {
+		bool stays = a->link_index != link_index;
+		for (uint32_t i = 0; !stays && i < n; i++)
+			stays = ip_addr_equal(&list[i].addr, &a->addr);
+		if (!stays)
+			code = netlink_change_addr(nl, link_index,
+			                           &(struct ip_prefix){ a->addr, ip_addr_is_v4(&a->addr) ? 32 : 128 }, false, err);
+	}
+	for (const struct assigned_address *w = list; code == 0 && w < list + n; w++) {
+		bool is_missing = w->is_needed;
+		for (uint32_t i = 0; is_missing && i < n_own; i++)
+			is_missing = own[i].link_index != link_index || !ip_addr_equal(&own[i].addr, &w->addr);
+		if (is_missing)
+			code = netlink_change_addr(nl, link_index,
+			                           &(struct ip_prefix){ w->addr, ip_addr_is_v4(&w->addr) ? 32 : 128 }, true, err);
+	}
+	memory_free(own);
+	return code;
+}
+
+int shared_uplink_assign(struct shared_uplink *u, const struct assigned_address *list, uint32_t n, struct error *err)
+{
+	if (u == NULL || (n == 0 && u->has_no_assigned_address))
+		return 0;
+	const int code = assign_addresses(u->nl, list, n, err);
+	u->has_no_assigned_address = code == 0 && n == 0;
+	return code;
+}
+
 // ---- Life ----
 
 // An abstract socket belongs to its network namespace, and ends with its process.
@@ -574,7 +611,7 @@ int shared_uplink_release(struct netlink *nl, enum node_role role, struct error 
 	for (const struct if_nameindex *l = links; code == 0 && l->if_index != 0; l++)
 		code = clear_sets(l->if_index, err);
 	if_freenameindex(links);
-	return code;
+	return code != 0 ? code : assign_addresses(nl, NULL, 0, err); // no filter hides them from ARP any more
 }
 
 static int read_link(struct shared_uplink *u, struct error *err)

@@ -49,6 +49,20 @@ bool shared_uplink_is_bypassed(uint32_t link_index);
 // then on, so the agent calls this just before it opens its ports.
 void shared_uplink_fetch_reports(void *uplink);
 
+struct assigned_address {
+	struct ip_addr addr;
+	bool is_needed; // otherwise it only stays if the machine has it
+};
+
+// Gives the machine's end of an agent's veth these VIPs, and removes all others. `u` may be NULL.
+// Returns 0, ERR_IO or ERR_NO_MEMORY.
+NODISCARD int shared_uplink_assign(struct shared_uplink *u, const struct assigned_address *list, uint32_t n,
+                                   struct error *err);
+
+// Keeps an agent's replies from leaving untranslated by an interface that was made anew, or has another MAC address.
+// Call it as soon as the kernel reports a link.
+void shared_uplink_guard_link(void *uplink, uint32_t link_index);
+
 // Returns the VIPs whose address the machine has, too. They can change with each update and with shared_uplink_restore.
 const struct overlaps *shared_uplink_overlaps(const struct shared_uplink *u);
 // Returns the interfaces on which pools are announced. They can change with each update and with shared_uplink_restore.

@@ -51,6 +51,10 @@ NODISCARD int netlink_drop_received(struct netlink *nl, uint32_t link_index, boo
 // interface goes.
 NODISCARD int netlink_put_egress_program(struct netlink *nl, uint32_t link_index, int program_fd, struct error *err);
 
+// Adds an address as netlink_add_addr does but without claiming it, or removes one.
+NODISCARD int netlink_change_addr(struct netlink *nl, uint32_t link_index, const struct ip_prefix *addr, bool adds,
+                                  struct error *err);
+
 // "10.0.0.31/24" with its subnet's route. An IPv6 address is usable at once: it is the operator's word that nobody else has it, and
 // duplicate address detection (RFC 4862 section 5.4) would keep it back for a second.
 NODISCARD int netlink_add_addr(struct netlink *nl, uint32_t link_index, const struct ip_prefix *addr,

@@ -27,10 +27,12 @@ static void put_addr(struct nlmsghdr *nlh, uint16_t type, const struct ip_addr *
 		mnl_attr_put(nlh, type, sizeof a->bytes, a->bytes);
 }
 
-int netlink_add_addr(struct netlink *nl, uint32_t link_index, const struct ip_prefix *addr, struct error *err)
+int netlink_change_addr(struct netlink *nl, uint32_t link_index, const struct ip_prefix *addr, bool adds,
+                        struct error *err)
 {
 	char buf[NETLINK_REQUEST_BYTES];
-	struct nlmsghdr *nlh = netlink_begin_request(nl, buf, RTM_NEWADDR, NLM_F_ACK | NLM_F_CREATE | NLM_F_REPLACE);
+	const uint16_t flags = adds ? NLM_F_ACK | NLM_F_CREATE | NLM_F_REPLACE : NLM_F_ACK;
+	struct nlmsghdr *nlh = netlink_begin_request(nl, buf, adds ? RTM_NEWADDR : RTM_DELADDR, flags);
 	struct ifaddrmsg *info = mnl_nlmsg_put_extra_header(nlh, sizeof *info);
 	info->ifa_family = family_of(&addr->addr);
 	info->ifa_prefixlen = addr->bits;
@@ -43,10 +45,17 @@ int netlink_add_addr(struct netlink *nl, uint32_t link_index, const struct ip_pr
 	int cause = netlink_transact(nl, nlh, NULL, NULL);
 	char text[IP_ADDR_TEXT_BYTES];
 	if (cause != 0)
-		return error_set(err, ERR_IO, "cannot add the address %s: %s", ip_addr_format(&addr->addr, text),
-		                 strerror(cause));
-	kernel_claim_addr(link_index, addr);
+		return error_set(err, ERR_IO, "cannot %s the address %s: %s", adds ? "add" : "remove",
+		                 ip_addr_format(&addr->addr, text), strerror(cause));
 	return 0;
+}
+
+int netlink_add_addr(struct netlink *nl, uint32_t link_index, const struct ip_prefix *addr, struct error *err)
+{
+	const int code = netlink_change_addr(nl, link_index, addr, true, err);
+	if (code == 0)
+		kernel_claim_addr(link_index, addr);
+	return code;
 }
 
 static struct nlmsghdr *put_route(struct netlink *nl, void *buf, const struct netlink_route *route, bool is_removal)

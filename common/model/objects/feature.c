@@ -40,6 +40,7 @@ static bool vip_uses(enum feature f, const struct vip_config *vip)
 	case FEATURE_SYNC_GROUP: return vip->sync_group[0] != '\0';
 	case FEATURE_ON_FAILOVER: return vip->closes_on_failover;
 	case FEATURE_SELF_SOURCE: return vip->calls_itself_as_vip;
+	case FEATURE_ASSIGN_ADDRESS: return vip->assigns_address;
 	case FEATURE_RESERVED: return vip->is_reserved;
 	case FEATURE_VM: return vip_config_has_vm(vip);
 	case FEATURE_VM_DHCP: return vip->vm.by_dhcp;

@@ -26,7 +26,7 @@ static struct mode_entry *lookup_entry(const struct modes *m, const struct role_
 
 static bool endpoint_has_modes(const struct vip_config *vip, const struct endpoint *e)
 {
-	if (vip->stays_at_holder || vip->closes_on_failover)
+	if (vip->stays_at_holder || vip->closes_on_failover || vip->assigns_address)
 		return true;
 	return e->protocol != IP_PROTO_TCP && e->probe.type != PROBE_NONE;
 }
@@ -72,6 +72,7 @@ static int list_dip(const struct mode_listing *l, const struct ip_addr *dip)
 		.stays_at_holder = l->vip->stays_at_holder,
 		.closes_on_failover = l->vip->closes_on_failover,
 		.is_machine = node_info_shares(store_lookup_host(l->store, l->host), dip),
+		.assigns_address = l->vip->assigns_address && l->endpoint->as_is,
 		.is_out = l->history != NULL && !generation_has_dip(endpoint_history_present(l->history), dip),
 	};
 	return 0;
@@ -248,8 +249,20 @@ void modes_evaluate(struct modes *m, const struct modes_handler *handler, struct
 		if (e->state.mode == before)
 			continue;
 		m->has_changed = true;
+		e->state.changed = now;
 		handler->on_change(e, before, handler->user);
 	}
+}
+
+enum address_need modes_address_need(const struct mode_entry *e, struct mono_time now)
+{
+	const enum backend_mode mode = e->state.mode;
+	if (!e->assigns_address || !e->is_machine)
+		return ADDRESS_UNWANTED;
+	if (!e->stays_at_holder || mode == MODE_ACTIVE || mode == MODE_FAILED)
+		return ADDRESS_WANTED;
+	const bool is_recent = mono_elapsed_us(e->state.changed, now) < MODES_SILENCE_US;
+	return mode == MODE_UNKNOWN || (e->closes_on_failover && is_recent) ? ADDRESS_MAY_STAY : ADDRESS_UNWANTED;
 }
 
 int modes_make_table(const struct modes *m, struct addr_handles *handles, struct passive_table *ret_table)

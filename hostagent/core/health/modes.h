@@ -26,6 +26,7 @@ struct mode_state {
 	struct mode_user users[MODES_USERS]; // the muxes that give it new connections
 	struct mono_time until[BACKEND_ROLES]; // of the other roles
 	enum backend_mode mode;
+	struct mono_time changed; // when it got that mode
 };
 
 struct mode_entry {
@@ -34,6 +35,7 @@ struct mode_entry {
 	bool stays_at_holder;
 	bool closes_on_failover;
 	bool is_machine;
+	bool assigns_address; // the machine has the VIP on an interface while the backend is active
 	bool is_out; // of the present generation
 	struct mode_state state;
 };
@@ -69,6 +71,12 @@ void modes_on_notice(struct modes *m, const struct heard_notice *heard, struct m
 
 // Chooses each backend's mode anew, and calls handler->on_change for each one that changes.
 void modes_evaluate(struct modes *m, const struct modes_handler *handler, struct mono_time now);
+
+enum address_need { ADDRESS_UNWANTED, ADDRESS_MAY_STAY, ADDRESS_WANTED };
+
+// Returns whether the machine needs this backend's VIP on an interface. The address outlasts a restart, and the start
+// of a failover that closes connections, since their resets must reach the sockets.
+enum address_need modes_address_need(const struct mode_entry *e, struct mono_time now);
 
 // Builds the workers' table of the backends that are not active. The caller frees the table's items. Returns 0 or
 // ERR_NO_MEMORY.

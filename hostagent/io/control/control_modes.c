@@ -1,5 +1,8 @@
 // Connects core/health/modes.h to the probes, the log and the workers.
+#include "common/base/memory.h"
+#include "common/bpf/loader/shared_uplink.h"
 #include "common/io/os/log.h"
+#include "common/model/conditions/conditions.h"
 #include "hostagent/io/control/control_parts.h"
 
 static struct mono_time now_of_loop(const struct control *c)
@@ -51,6 +54,27 @@ static void log_mode(const struct mode_entry *e, enum backend_mode before, void 
 	         ip_addr_format(&e->dip, dip), names[e->state.mode], is_unhealthy(e, user));
 }
 
+// Gives the machine the VIPs with `assign_address` that it serves, and takes the others away.
+static void assign_addresses(struct control *c)
+{
+	const struct mono_time now = now_of_loop(c);
+	struct assigned_address *list = memory_array(c->modes.n, sizeof *list);
+	struct error err = { 0 };
+	uint32_t n = 0;
+	if (list == NULL)
+		return;
+	for (const struct mode_entry *e = c->modes.items; e < c->modes.items + c->modes.n; e++) {
+		const enum address_need need = modes_address_need(e, now);
+		if (need != ADDRESS_UNWANTED)
+			list[n++] = (struct assigned_address){ endpoint_of(e).vip, need == ADDRESS_WANTED };
+	}
+	if (shared_uplink_assign(c->shared, list, n, &err) != 0)
+		node_trouble_begin(&c->troubles, TROUBLE_NETWORK_BROKEN, "assign_address", "%s", err.text);
+	else
+		node_trouble_end(&c->troubles, TROUBLE_NETWORK_BROKEN, "assign_address");
+	memory_free(list);
+}
+
 // If memory is short, the next call tries again.
 void control_update_modes(struct control *c)
 {
@@ -59,6 +83,8 @@ void control_update_modes(struct control *c)
 	if (!c->has_served)
 		c->modes.started = now_of_loop(c);
 	modes_evaluate(&c->modes, &(struct modes_handler){ is_unhealthy, log_mode, c }, now_of_loop(c));
+	if (c->has_served)
+		assign_addresses(c);
 	if (!c->modes.has_changed || modes_make_table(&c->modes, c->handles, &table) != 0)
 		return;
 	c->modes.has_changed = false;

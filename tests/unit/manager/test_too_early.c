@@ -35,6 +35,9 @@ static const char *const commands[N_FEATURES] = {
 	[FEATURE_SYNC_GROUP] = VIP("serve: holder, sync_group: db, " WEB),
 	[FEATURE_ON_FAILOVER] = VIP("on_failover: close, " WEB),
 	[FEATURE_SELF_SOURCE] = VIP("self_source: vip, " WEB),
+	[FEATURE_ASSIGN_ADDRESS] =
+		VIP("assign_address: active, endpoints: [{name: web, protocol: tcp, port: 80, as_is: true, "
+	        "dips: [{dip: 10.1.1.11}]}]"),
 	[FEATURE_HOLDER] = VIP("serve: holder, " WEB),
 	[FEATURE_WIDE_ROUTES] =
 		"ctl settings set networks.prefixes=198.18.0.0/15; echo '--- {network: prod, tenant: shop, "

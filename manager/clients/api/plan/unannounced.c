@@ -130,7 +130,7 @@ static void warn_of_bound_services(const struct node_status *mux, const struct v
 		json_array_append_new(sentences, json_sprintf("server %s has too many services to check whether one listens "
 		                                              "only on this address",
 		                                              mux->name));
-	if (needs_address && !has_address)
+	if (needs_address && !has_address && !vip->assigns_address)
 		json_array_append_new(sentences,
 		                      json_sprintf("server %s lacks this address, so it drops the connections that as_is "
 		                                   "delivers. Run `ip address add %s dev lo` there",

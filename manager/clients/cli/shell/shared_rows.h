@@ -75,6 +75,8 @@
 	       .presence = (presence_)), \
 	OPTION("--self-source", "link-local|vip", VALUE_TEXT, \
 	       "the client address that a server sees if it reaches itself through the VIP (default: link-local)", \
-	       .presence = (presence_))
+	       .presence = (presence_)), \
+	OPTION("--assign-address", "never|active", VALUE_TEXT, \
+	       "for --as-is: put the VIP on an interface of each active server (default: never)", .presence = (presence_))
 #define OPTION_NO_PROMPT FLAG("--yes", "do not ask for confirmation on a terminal")
 // clang-format on

@@ -78,6 +78,8 @@ static void print_servers(const json_t *status)
 		puts("failover connections to a backend that becomes unhealthy or a standby are closed");
 	if (is_word(document, "self_source", "vip"))
 		puts("self     a server that calls itself sees the VIP as the client");
+	if (is_word(document, "assign_address", "active"))
+		puts("assigned each active server has the VIP on an interface");
 	for (size_t i = 0; i < json_array_size(servers); i++) {
 		const json_t *server = json_array_get(servers, i);
 		printf("%-8s %s%s%s\n", json_get_text(server, "role"), json_get_text(server, "name"),

@@ -24,6 +24,7 @@
 	ARG("prefer", ARG_TEXT, IN_BODY, "The server that holds the address whenever it can serve, or `none`."), \
 		ARG("sync_group", ARG_TEXT, IN_BODY, "As in the VIP's document, or `none`."),                        \
 		ARG("on_failover", ARG_WORD, IN_BODY, "As in the VIP's document.", .shape = "'keep'|'close'"),       \
+		ARG("assign_address", ARG_WORD, IN_BODY, "As in the VIP's document.", .shape = "'never'|'active'"),  \
 		ARG("self_source", ARG_WORD, IN_BODY, "As in the VIP's document.", .shape = "'link-local'|'vip'")
 
 static const struct operation operations[] = {

@@ -214,8 +214,8 @@ static int take_name(struct vip_line *line, const char *text, struct error *err)
 // The reader of the document checks their values.
 static void copy_fields(const json_t *args, json_t *document)
 {
-	static const char *const fields[] = { "pool",  "tenant",        "labels",      "announce",
-		                                  "serve", "when_all_down", "on_failover", "self_source" };
+	static const char *const fields[] = { "pool",          "tenant",      "labels",      "announce",      "serve",
+		                                  "when_all_down", "on_failover", "self_source", "assign_address" };
 	const bool is_private = json_get_flag(args, "private");
 	for (size_t i = 0; i < sizeof fields / sizeof *fields; i++)
 		json_object_set(document, fields[i], json_given(args, fields[i]));

@@ -138,6 +138,7 @@ static int set_failover(struct api_call *call, const json_t *args, struct vip_co
 	set_switch(args, "serve", "holder", &vip->stays_at_holder);
 	set_switch(args, "on_failover", "close", &vip->closes_on_failover);
 	set_switch(args, "self_source", "vip", &vip->calls_itself_as_vip);
+	set_switch(args, "assign_address", "active", &vip->assigns_address);
 	set_holder_name(args, "prefer", vip->stays_at_holder, vip->preferred);
 	set_holder_name(args, "sync_group", vip->stays_at_holder, vip->sync_group);
 	return vip_config_validate(vip, &call->err) == 0 ? 0 : api_bad_request(call);
@@ -179,7 +180,8 @@ static int attempt_patch(struct api_call *call, json_t *args, json_t **ret_resul
 
 int vip_patch_run(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	static const char *const patched[] = { "probe", "prefer", "sync_group", "on_failover", "self_source" };
+	static const char *const patched[] = { "probe",       "prefer",      "sync_group",
+		                                   "on_failover", "self_source", "assign_address" };
 	char endpoint[NAME_BYTES];
 	// A null is refused, because a script with an unset variable does not mean all endpoints.
 	const bool has_endpoint = json_object_get(args, "endpoint") != NULL;

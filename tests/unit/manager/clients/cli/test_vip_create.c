@@ -204,6 +204,7 @@ START_TEST(each_option_of_failover_changes_only_its_field)
 	CHECK_RUN("ctl vip set db --prefer ''", 2, "--prefer");
 	CHECK_RUN("ctl vip set db --prefer $(printf %064d 1)", 2, "--prefer");
 	CHECK_RUN("ctl vip set db --serve all --prefer s2", 2, "--prefer: needs");
+	CHECK_RUN("ctl vip set db --assign-address active", 2, "needs an endpoint with `as_is`");
 	CHECK_RUN("ctl vip set db --on-failover drop", 2, "--on-failover");
 	CHECK_RUN("ctl vip set db --prefer s2 && ctl mux remove s2", 0, "removed");
 	CHECK_RUN("ctl vip set db --on-failover keep", 0, "no server s2 has a mux");
