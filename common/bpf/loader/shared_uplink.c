@@ -58,6 +58,7 @@ struct shared_uplink {
 	bool needed_ip6; // at the last check of the addresses
 	bool has_taken_over; // from the filters of an earlier process
 	bool has_failed_to_grow; // the reply tables could not grow; repairs then try again, at their slower pace
+	bool has_no_assigned_address; // false: the machine's veth may have some
 	bool is_stopping;
 };
 
@@ -249,6 +250,22 @@ static bool is_same_link(const struct shared_uplink *u)
 	       memcmp(link.mac, u->link.mac, sizeof link.mac) == 0;
 }
 
+// Does the work of shared_uplink_guard_link. `uplink` is the name that the uplink has now.
+static void guard_link(const struct shared_uplink *u, uint32_t link_index, const char *uplink)
+{
+	struct netlink_link link;
+	if (u->role != ROLE_AGENT || netlink_get_link_at(u->nl, link_index, &link, NULL) != 0)
+		return;
+	if (link.index != u->link.index || memcmp(link.mac, u->link.mac, sizeof link.mac) != 0)
+		other_links_guard(&u->other_links, &link, strcmp(link.name, uplink) == 0);
+}
+
+void shared_uplink_guard_link(void *uplink, uint32_t link_index)
+{
+	const struct shared_uplink *u = uplink;
+	guard_link(u, link_index, u->node->uplink_interface);
+}
+
 static bool needs_ip6(const struct shared_uplink *u)
 {
 	return !ip_addr_is_v4(&u->node->address.addr) || (u->store != NULL && store_has_ip6_vip(u->store));
@@ -279,8 +296,13 @@ int shared_uplink_restore(void *uplink, uint32_t *repaired, struct error *err)
 	memcpy(interface, u->node->uplink_interface, sizeof interface);
 	if (u->node->uplink_is_shared && node_config_follow_address(&u->node->address.addr, interface))
 		stop_process(u, "the machine's address has moved to another interface");
-	if (!is_same_link(u))
+	if (u->role == ROLE_AGENT && if_nametoindex(interface) == 0) // it must be there when the interface returns
+		return error_set(err, ERR_IO, "the interface %s is gone", interface);
+	if (!is_same_link(u)) {
+		guard_link(u, if_nametoindex(interface), interface);
 		stop_process(u, "the interface is gone, or has another MAC address or MTU");
+		return 0;
+	}
 	u->tcx_failure.code = 0;
 	int code = restore(u, repaired, err);
 	pool_links_notify(&u->pool_links);
@@ -435,6 +457,15 @@ void shared_uplink_commit(struct shared_uplink *u, const struct store *store, bo
 static int remove_filters(struct netlink *nl, enum node_role role, const struct shared_uplink *spared,
                           struct error *err);
 
+// Fetches the reports of this format from the filters of an earlier agent, if there are any. Returns their number.
+static uint32_t fetch_from_predecessor(struct shared_uplink *u, uint16_t format)
+{
+	const struct filter_place at = { u->port.peer, SHARED_PRIORITY(SHARED_AGENT, false), false };
+	if (u->role != ROLE_AGENT || link_setup_find_filter(at) == u->filter_set.filters[FILTER_SEND].id)
+		return 0;
+	return unread_reports_fetch(&u->filter_set, u->port.port, u->link.mac, format);
+}
+
 void shared_uplink_take_over(struct shared_uplink *u)
 {
 	struct error err = { 0 };
@@ -442,12 +473,49 @@ void shared_uplink_take_over(struct shared_uplink *u)
 		return;
 	u->has_taken_over = true;
 	long_work_begin();
+	(void)fetch_from_predecessor(u, CACHE_RECORD_FORMAT); // only now, since those filters remap until they are replaced
 	if (restore_filters(u, &(uint32_t){ 0 }, &err) != 0)
 		stop_process(u, err.text);
 	if (remove_filters(u->nl, u->role, u, &err) != 0)
 		log_warn("filters-left", "text=\"%s\"", err.text);
 	xdp_restore(u->xdp, true, &(uint32_t){ 0 });
 	long_work_end();
+}
+
+// Gives the machine's veth exactly these addresses, as shared_uplink_assign does.
+static int assign_addresses(struct netlink *nl, const struct assigned_address *list, uint32_t n, struct error *err)
+{
+	const uint32_t link_index = if_nametoindex(SHARED_MACHINE_PORT SHARED_PEER_SUFFIX);
+	struct netlink_addr *own = NULL;
+	uint32_t n_own = 0;
+	int code = netlink_list_machine_addrs(nl, &own, &n_own, err);
+	for (const struct netlink_addr *a = own; code == 0 && a < own + n_own; a++) {
+		bool stays = a->link_index != link_index;
+		for (uint32_t i = 0; !stays && i < n; i++)
+			stays = ip_addr_equal(&list[i].addr, &a->addr);
+		if (!stays)
+			code = netlink_change_addr(nl, link_index,
+			                           &(struct ip_prefix){ a->addr, ip_addr_is_v4(&a->addr) ? 32 : 128 }, false, err);
+	}
+	for (const struct assigned_address *w = list; code == 0 && w < list + n; w++) {
+		bool is_missing = w->is_needed;
+		for (uint32_t i = 0; is_missing && i < n_own; i++)
+			is_missing = own[i].link_index != link_index || !ip_addr_equal(&own[i].addr, &w->addr);
+		if (is_missing)
+			code = netlink_change_addr(nl, link_index,
+			                           &(struct ip_prefix){ w->addr, ip_addr_is_v4(&w->addr) ? 32 : 128 }, true, err);
+	}
+	memory_free(own);
+	return code;
+}
+
+int shared_uplink_assign(struct shared_uplink *u, const struct assigned_address *list, uint32_t n, struct error *err)
+{
+	if (u == NULL || (n == 0 && u->has_no_assigned_address))
+		return 0;
+	const int code = assign_addresses(u->nl, list, n, err);
+	u->has_no_assigned_address = code == 0 && n == 0;
+	return code;
 }
 
 // ---- Life ----
@@ -543,7 +611,7 @@ int shared_uplink_release(struct netlink *nl, enum node_role role, struct error 
 	for (const struct if_nameindex *l = links; code == 0 && l->if_index != 0; l++)
 		code = clear_sets(l->if_index, err);
 	if_freenameindex(links);
-	return code;
+	return code != 0 ? code : assign_addresses(nl, NULL, 0, err); // no filter hides them from ARP any more
 }
 
 static int read_link(struct shared_uplink *u, struct error *err)
@@ -636,12 +704,7 @@ static int learn_gateways(const struct shared_uplink *u, struct node_config *nod
 void shared_uplink_fetch_reports(void *uplink)
 {
 	struct shared_uplink *u = uplink;
-	if (u == NULL)
-		return;
-	const struct filter_place at = { u->port.peer, SHARED_PRIORITY(SHARED_AGENT, false), false };
-	if (link_setup_find_filter(at) == u->filter_set.filters[FILTER_SEND].id) // there was no earlier process
-		return;
-	const uint32_t n = unread_reports_fetch(&u->filter_set, u->port.port, u->link.mac);
+	const uint32_t n = u != NULL ? fetch_from_predecessor(u, CACHE_REPORT_FORMAT) : 0;
 	if (n > 0)
 		log_info("reports-fetched", "n=%u text=\"packets that the kernel has carried since the last agent ended\"", n);
 }
