@@ -19,7 +19,7 @@ enum backend_flaw {
 	// Only muxes find these:
 	FLAW_LEFT_OUT = 1 << 8, // by the last leader, for a reason that the mux does not know and that may be a drain
 	FLAW_UNPROVEN = 1 << 9, // its host has just returned, and has not said yet whether it serves
-	FLAW_UNFIT = 1 << 10, // it is unhealthy, and the VIP does not fail open or the leader has chosen others
+	FLAW_UNSAFE = 1 << 10, // it is unhealthy, and the VIP does not fail open or the leader has chosen others
 	FLAWS_UNABLE = FLAW_DETACHED | FLAW_CLOSED | FLAW_REVOKED,
 };
 
@@ -29,7 +29,7 @@ enum backend_rank {
 	RANK_UNPROVEN,
 	RANK_FAILING, // the endpoint fails open
 	RANK_AWAY, // it fails static
-	RANK_UNFIT,
+	RANK_UNSAFE,
 	RANK_DRAINED, // a healthy server is the last resort
 	RANK_LOST,
 	RANK_ANY, // all that could answer are drained
@@ -46,9 +46,9 @@ static inline enum backend_rank backend_rank_of(uint32_t flaws)
 		[RANK_UNPROVEN] = UNSURE,
 		[RANK_FAILING] = UNSURE | FLAW_UNHEALTHY,
 		[RANK_AWAY] = AWAY,
-		[RANK_UNFIT] = AWAY | FLAW_UNFIT,
+		[RANK_UNSAFE] = AWAY | FLAW_UNSAFE,
 		[RANK_DRAINED] = UNSURE | FLAW_DRAINED,
-		[RANK_LOST] = AWAY | FLAW_UNFIT | FLAW_LOST,
+		[RANK_LOST] = AWAY | FLAW_UNSAFE | FLAW_LOST,
 		[RANK_ANY] = ~(uint32_t)FLAWS_UNABLE,
 	};
 	enum backend_rank rank = RANK_USUAL;

@@ -87,7 +87,7 @@ static void send_reports(struct prober *p)
 	}
 }
 
-static void tell_change(const struct prober *p)
+static void notify_change(const struct prober *p)
 {
 	if (p->config.on_change != NULL)
 		p->config.on_change(p->config.user);
@@ -135,7 +135,7 @@ static void note_result(struct prober *p, const struct probe_what *what, uint64_
 	const struct probe_target *changed = probes_on_result(&p->probes, what, attempt, outcome, cause, time_now());
 	if (changed != NULL) {
 		log_change(p, changed);
-		tell_change(p);
+		notify_change(p);
 	}
 	tell_all(p);
 }
@@ -239,7 +239,7 @@ void prober_set_port(struct prober *p, const struct ip_addr *dip, enum prober_po
 	if (probes_set_port(&p->probes, dip, port != PROBER_PORT_MISSING, cause, time_now()) > 0) {
 		char text[IP_ADDR_TEXT_BYTES];
 		log_warn("dip-unhealthy", "dip=%s cause=\"%s\"", ip_addr_format(dip, text), cause);
-		tell_change(p);
+		notify_change(p);
 	}
 	tell_all(p);
 	schedule(p);

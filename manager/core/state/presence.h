@@ -6,8 +6,8 @@
 //   keepers   DIPs of endpoints by client against which nothing is said but a drain. Nobody probes a DIP that an endpoint no longer lists,
 //             so it stays a keeper only if it was one. From SCHEMA_CLUSTERS on, the endpoint must also have no probe: a silent connection
 //             would otherwise tie its client to a server whose failure nobody sees
-//   wanted    the servers' own addresses that are attached and not drained, from SCHEMA_RELEASES on. Muxes get no drains, and
-//             would otherwise not know whether a server that reports to serve may get clients
+//   wanted    the servers' own addresses that are attached and not drained, from SCHEMA_RELEASES on. Muxes get no
+//             drains, and would otherwise not know whether a server that reports to serve may get clients
 //
 // Pure and deterministic. Cost: the VIP's `snat` list, and the members of its generations by client.
 #pragma once

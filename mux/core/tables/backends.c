@@ -84,10 +84,10 @@ static bool must_pass_probe(const struct stand_in_source *from)
 	return from->vip->when_all_down != ALL_DOWN_SEND && from->config->probe.type != PROBE_NONE;
 }
 
-// Returns the flaws that follow from the operator's wishes. Only a history that lists the wanted servers tells them.
+// Returns the flaws of a DIP that is or may be drained or removed. Only a history with wanted servers can say so.
 // Otherwise any DIP that the leader has left out may be drained, and it is a spare at best.
-static uint32_t find_wishes(const struct endpoint_view *v, const struct ip_addr *dip, const struct backend *b,
-                            bool serves)
+static uint32_t find_drain(const struct endpoint_view *v, const struct ip_addr *dip, const struct backend *b,
+                           bool serves)
 {
 	const struct stand_in_source *from = v->from;
 	const bool is_server = node_info_shares(backend_lookup_host(from, dip), dip);
@@ -111,8 +111,8 @@ static uint32_t find_health(const struct endpoint_view *v, const struct backend 
 	if (serves)
 		return 0;
 	if (b->fails || vip_history_is_down(v->vip, v->history))
-		return FLAW_UNHEALTHY | (must_pass_probe(v->from) || !b->is_present ? FLAW_UNFIT : 0);
-	return b->reach == REACH_RETURNING && b->is_judged_here ? FLAW_UNPROVEN : 0;
+		return FLAW_UNHEALTHY | (must_pass_probe(v->from) || !b->is_present ? FLAW_UNSAFE : 0);
+	return b->reach == REACH_RETURNING && b->is_decided_here ? FLAW_UNPROVEN : 0;
 }
 
 // Without a probe, only the next clients can show that a failing DIP serves again.
@@ -137,7 +137,7 @@ struct backend backend_of(const struct endpoint_view *v, const struct ip_addr *d
 	struct backend b = { .weight = listed != NULL ? listed->weight : 1,
 		                 .is_present = listed != NULL,
 		                 .is_listed = listed != NULL && has_agent(host),
-		                 .is_judged_here =
+		                 .is_decided_here =
 		                     !from->avoided->has_leader || (from->avoided->asks_reports && node_info_shares(host, dip)),
 		                 .is_remote = from->vip->stays_at_holder && !backend_is_local(from, dip) };
 	if (v->history != NULL) {
@@ -148,7 +148,7 @@ struct backend backend_of(const struct endpoint_view *v, const struct ip_addr *d
 	}
 	uint32_t flaws = 0;
 	if (avoided != NULL && v->may_avoid) {
-		const enum reach lasting_reach = b.is_judged_here ? avoided->reach[REACH_FOR_OTHERS] : REACH_WHOLE;
+		const enum reach lasting_reach = b.is_decided_here ? avoided->reach[REACH_FOR_OTHERS] : REACH_WHOLE;
 		b.reach = avoided->reach[from->config->protocol == IP_PROTO_TCP ? REACH_FOR_TCP : REACH_FOR_OTHERS];
 		b.has_returned = lasting_reach == REACH_RETURNING;
 		b.is_given_up = b.reach == REACH_LOST && avoided->reach[REACH_FOR_RESETS] == REACH_LOST;
@@ -160,7 +160,7 @@ struct backend backend_of(const struct endpoint_view *v, const struct ip_addr *d
 		b.fails = v->may_avoid && report->until_us[BACKEND_FAILS] != 0;
 		serves = v->may_avoid && b.reach != REACH_LOST && report->until_us[BACKEND_SERVES] != 0;
 	}
-	b.flaws = (uint16_t)(flaws | find_wishes(v, dip, &b, serves) | find_health(v, &b, serves));
+	b.flaws = (uint16_t)(flaws | find_drain(v, dip, &b, serves) | find_health(v, &b, serves));
 	// A host that still reports is only out of reach of tunnels, which must not make a drained server the last resort.
 	b.rank = backend_rank_of(b.fails ? b.flaws & ~FLAW_LOST : b.flaws);
 	b.is_down = is_down(v, &b, serves);

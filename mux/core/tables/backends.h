@@ -75,7 +75,7 @@ struct backend {
 	uint16_t weight;
 	bool is_present; // in the leader's last generation
 	bool is_listed; // by the configuration, and attached to a host with an agent
-	bool is_judged_here; // it is one of a few servers, or there is no leader
+	bool is_decided_here; // it is one of a few servers, or there is no leader
 	bool has_returned; // a moment ago, from a loss that lasted longer than a restart of its agent
 	bool is_given_up; // its host has been lost for so long that its clients should get a RST
 	bool is_down; // it would not answer a new connection

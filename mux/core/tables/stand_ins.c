@@ -89,7 +89,7 @@ uint64_t stand_ins_fingerprint(const struct stand_in_source *from)
 	for (const struct ip_addr *dip; (dip = next_dip(&v, &w)) != NULL;) {
 		const struct backend b = backend_of(&v, dip);
 		const uint64_t facts = (uint64_t)b.weight << 32 | (uint64_t)b.flaws << 16 | b.reach << 8 | b.is_given_up << 5 |
-		                       b.is_listed << 4 | b.is_judged_here << 3 | b.has_returned << 2 | b.is_down << 6 |
+		                       b.is_listed << 4 | b.is_decided_here << 3 | b.has_returned << 2 | b.is_down << 6 |
 		                       b.fails << 1 | b.is_remote;
 		is_unsettled |= unsettles(&v, dip, &b);
 		best = b.rank < best ? b.rank : best;
@@ -221,7 +221,7 @@ static bool takes_packets(const struct draft *d, uint32_t idx)
 		return false;
 	if (!backend_is_written_off(&d->view, &d->dips[idx]) || may_serve_apart(&d->view, &d->dips[idx], b))
 		return true;
-	return b->is_listed && (b->reach == REACH_RETURNING || b->is_judged_here);
+	return b->is_listed && (b->reach == REACH_RETURNING || b->is_decided_here);
 }
 
 // Returns true if agents must begin every new flow where it arrives. An agent may have heard more from the lost leader
