@@ -19,6 +19,7 @@ SHAPES = {
             {"probe": {"type": "https"}}, {"probe": {"type": "udp"}}, {"probe": {"type": "grpc"}},
             {"port": None, "ports": "80-81", "dips": [{"dip": "10.1.1.11"}]})),
         {"vip": "203.0.113.21", "tenant": TENANT, "serve": "holder", "endpoints": [ENDPOINT]},
+        {"vip": "203.0.113.21", "tenant": TENANT, "endpoints": [{**ENDPOINT, "as_is": True, "dips": [{"dip": "10.1.1.11", "port": 80}]}]},
     ],
     "Group": [{"group": "db", "tenant": TENANT, "rules": [{"direction": "in", "protocol": "tcp"}]}],
     "Network": [{"network": "test", "tenant": TENANT, "subnets": ["10.0.0.0/24"]}],

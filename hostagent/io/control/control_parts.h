@@ -62,11 +62,11 @@ struct control {
 	struct traffic_control traffic;
 	uv_timer_t mux_reports;
 	uint64_t asked_until_ms; // until then a mux wants them
-	bool has_booted; // no earlier process has served, and no leader has got a whole report since
 	struct modes modes;
 	struct notice_stamps notice_stamps;
 	uint64_t n_stale_notices;
 	bool has_new_notices;
+	bool has_booted; // no earlier process has served, and no leader has got a whole report since
 	struct saved_file for_restart;
 	struct saved_file for_boot;
 	struct snat_image saved_leases; // as they were loaded, until the first update

@@ -96,3 +96,5 @@ SKIP(shared_uplink_watch_links, struct shared_uplink *u, void (*on_change)(void 
 SKIP(shared_uplink_take_over, struct shared_uplink *u);
 SKIP(shared_uplink_fetch_reports, void *uplink);
 SKIP(shared_uplink_destroy, struct shared_uplink *u);
+SUCCEED(shared_uplink_assign, struct shared_uplink *u, const struct assigned_address *list, uint32_t n,
+        struct error *err);
