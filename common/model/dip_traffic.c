@@ -65,6 +65,8 @@ void traffic_counts_add(struct traffic_counts *sum, const struct traffic_counts 
 	for (uint32_t i = 0; i < TRAFFIC_OUTCOMES; i++)
 		sum->outcomes[i] += c->outcomes[i];
 	sum->open += c->open;
+	sum->passed += c->passed;
+	sum->taken += c->taken;
 	sum->packets_in += c->packets_in;
 	sum->packets_out += c->packets_out;
 	sum->bytes_in += c->bytes_in;

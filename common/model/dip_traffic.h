@@ -51,6 +51,8 @@ struct traffic_counts {
 	uint64_t begun;
 	uint64_t outcomes[TRAFFIC_OUTCOMES];
 	uint64_t open;
+	uint64_t passed; // new connections of the DIP's own buckets that went to a candidate. They begin there
+	uint64_t taken; // those among `begun` that another DIP has passed to this one
 	uint64_t packets_in; // to the VM
 	uint64_t packets_out;
 	uint64_t bytes_in; // of IP packets, without a tunnel's header

@@ -161,6 +161,8 @@ const struct record endpoint_dip_record = { "a DIP", RECORD(endpoint_dip_fields)
 
 static const struct field_word affinities[] = { { "none", AFFINITY_NONE }, { "client", AFFINITY_CLIENT }, { NULL, 0 } };
 
+static const struct field_word balances[] = { { "hash", BALANCE_HASH }, { "load", BALANCE_LOAD }, { NULL, 0 } };
+
 static const struct field_word all_ports[] = { { "all", 0 }, { NULL, 0 } };
 
 static bool has_range(const void *endpoint)
@@ -191,6 +193,9 @@ static const struct field endpoint_fields[] = {
 	  .since = "0.2.0", .feature = FEATURE_AFFINITY,
 	  .text = "`client`: all connections from one address go to one DIP, across all endpoints of the VIP that have "
 	          "affinity and the same DIPs" },
+	{ "balance", .type = FIELD_WORD, AT(endpoint, balance), .words = balances, .example = "\"load\"", .since = "0.7.0",
+	  .feature = FEATURE_BALANCE_LOAD, .is_alternative = true,
+	  .text = "`load`: a busy DIP passes a new `tcp` connection to another one that has fewer open connections" },
 	{ "slow_start_s", NUMBER(endpoint, slow_start_s), 1, DAY_S, 0, "s", "60",
 	  "the time in which a new or recovered DIP ramps up from a fifth of its weight to all of it", "0.2.0",
 	  .feature = FEATURE_SLOW_START },

@@ -82,7 +82,7 @@ struct vip_history *vip_history_clone(const struct vip_history *h)
 
 bool generation_equal(const struct generation *a, const struct generation *b)
 {
-	if (a->n_members != b->n_members || a->is_by_client != b->is_by_client)
+	if (a->n_members != b->n_members || a->is_by_client != b->is_by_client || a->has_candidates != b->has_candidates)
 		return false;
 	for (uint32_t i = 0; i < a->n_members; i++)
 		if (!ip_addr_equal(&a->members[i].dip, &b->members[i].dip) || a->members[i].weight != b->members[i].weight)
@@ -328,8 +328,10 @@ uint64_t endpoint_history_fingerprint(const struct vip_history *vip, const struc
 {
 	enum { MERGED, GONE, SILENT };
 	uint64_t f = find_first_of_quick(vip, h);
-	for (uint32_t g = 0; g < h->n_generations; g++)
-		f = hash_mix64(f ^ generation_fingerprint(&h->generations[g])) + h->generations[g].is_by_client;
+	for (uint32_t i = 0; i < h->n_generations; i++) {
+		const struct generation *g = &h->generations[i];
+		f = hash_mix64(f ^ generation_fingerprint(g)) + g->is_by_client + 2ull * g->has_candidates;
+	}
 	for (uint32_t i = 0; i < h->n_merged; i++)
 		f = add_addr(f, &h->merged[i].dip, MERGED);
 	struct history_walk w = { 0 };
@@ -416,12 +418,12 @@ static inline bool lists_owner(const uint16_t owners[OWNERS_MAX], uint16_t owner
 }
 
 // Generations come from the latest to the oldest, so an owner that is new to a bucket becomes its last.
-static void append_owners(struct fold *f, struct owner_history *run, const struct generation_table *t)
+static void append_owners(struct fold *f, struct owner_history *run, const uint16_t *slots, uint32_t n_slots)
 {
 	const uint32_t n_buckets = run->n_buckets;
-	const uint32_t shift = (uint32_t)__builtin_ctz(n_buckets / maglev_table_size(t->n_members));
+	const uint32_t shift = (uint32_t)__builtin_ctz(n_buckets / n_slots);
 	for (uint32_t b = 0; b < n_buckets; b++) {
-		const uint16_t owner = f->index[t->slots[b >> shift]];
+		const uint16_t owner = f->index[slots[b >> shift]];
 		uint16_t *owners = run->owners[b];
 		if (lists_owner(owners, owner) || owner == OWNER_NONE)
 			continue;
@@ -436,6 +438,19 @@ static void append_owners(struct fold *f, struct owner_history *run, const struc
 	}
 }
 
+static int append_candidates(struct fold *f, struct owner_history *run, const struct generation_table *t)
+{
+	const uint32_t n_slots = maglev_table_size(t->n_members);
+	uint16_t *candidates = memory_array(n_slots, sizeof *candidates);
+	if (candidates == NULL)
+		return ERR_NO_MEMORY;
+	for (uint32_t slot = 0; slot < n_slots; slot++)
+		candidates[slot] = maglev_candidate(t->slots, n_slots, t->n_members, slot);
+	append_owners(f, run, candidates, n_slots);
+	memory_free(candidates);
+	return 0;
+}
+
 static int fold_generation(struct fold *f, struct owner_history *run, const struct generation *g)
 {
 	struct generation_table *t = share_table(f->before, g);
@@ -448,12 +463,13 @@ static int fold_generation(struct fold *f, struct owner_history *run, const stru
 		if (run != f->o && f->index[i] != OWNER_NONE) // later runs may fill the list of a flow
 			f->o->is_unlisted[f->index[i]] = true;
 	}
-	append_owners(f, run, t);
+	append_owners(f, run, t->slots, maglev_table_size(g->n_members));
+	const int code = g->has_candidates ? append_candidates(f, run, t) : 0;
 	if (f->o->tables != NULL)
 		f->o->tables[f->o->n_tables++] = t;
 	else
 		table_unref(t);
-	return 0;
+	return code;
 }
 
 // The generations from `first` on that are before `end`. They have one hash.
@@ -513,7 +529,7 @@ static void note_unfolded(struct fold *f)
 int owner_history_fold(const struct vip_history *vip, const struct endpoint_history *h,
                        const struct fold_options *options, struct owner_history *ret_history)
 {
-	struct owner_history o = { 0 };
+	struct owner_history o = { .has_candidates = endpoint_history_present(h)->has_candidates };
 	if (endpoint_history_list_dips(h, &o.dips, &o.n_dips) != 0)
 		return ERR_NO_MEMORY;
 	const uint32_t quick = find_first_of_quick(vip, h);

@@ -9,6 +9,8 @@
 // (common/model/maglev.h), so that a bucket of the larger table lies in exactly one bucket of the smaller.
 // The hash is that of the 5-tuple, or by client that of the addresses alone (flow_hash.h). Where it changes, a flow comes into another
 // bucket, and the owners before are those of the bucket that it was in. So each run of generations with one hash has its own table.
+// If the endpoint balances by load, a generation also gives each bucket a *candidate*, to which the owner may pass a new
+// connection. The candidate counts as an owner of that generation, and follows the real one in the history.
 // No owner is forgotten before its time. Generations for which there is no room are merged into one list of DIPs, which may have owned any
 // bucket. A bucket with more owners than it can list says so, and agents then search for its flows (hostagent/core/config/owner_search.h).
 // Memory: a generation 20 bytes a DIP; an owner history 12 bytes a bucket of the largest table of each run.
@@ -32,6 +34,7 @@
 struct generation {
 	uint64_t since_ms; // when it became the present one, by the managers' clock
 	bool is_by_client; // all flows of a client address have one bucket
+	bool has_candidates; // it balances by load, and has several members
 	uint32_t n_members; // at least 1
 	struct maglev_member *members; // sorted by DIP
 };
@@ -162,6 +165,7 @@ struct owner_history {
 	uint32_t n_buckets; // of the largest table that was folded
 	uint16_t (*owners)[OWNERS_MAX]; // indices into dips, the present owner first; the rest is OWNER_NONE
 	bool is_by_client; // as its generations are
+	bool has_candidates; // the second owner of each bucket is its candidate in the present generation
 	struct owner_history *earlier; // of the run before, with its buckets only; NULL: all generations have one hash
 	bool *has_more; // of each bucket: it had more owners than it lists; NULL: none had
 	bool all_have_more; // some owners are known without their buckets

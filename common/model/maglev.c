@@ -169,3 +169,15 @@ int maglev_build(const struct maglev_member *members, uint32_t n_members, uint16
 	memory_free(b.taken);
 	return has_memory ? 0 : ERR_NO_MEMORY;
 }
+
+uint16_t maglev_candidate(const uint16_t *slots, uint32_t n_slots, uint32_t n_members, uint32_t slot)
+{
+	enum { TRIES = 32, STRIDE = 389 }; // in slots of the smallest table, so that candidates nest as owners do
+	const uint32_t stride = n_slots / maglev_table_size(1) * STRIDE;
+	for (uint32_t i = 1; i <= TRIES; i++) {
+		const uint16_t other = slots[(slot + i * stride) % n_slots];
+		if (other != slots[slot])
+			return other;
+	}
+	return (uint16_t)((slots[slot] + 1 + slot % (n_members - 1)) % n_members); // one member has nearly all slots
+}

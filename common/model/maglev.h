@@ -24,3 +24,8 @@ uint32_t maglev_table_size(uint32_t n_members);
 // Fills slots[0..n_slots) with indices into members, which are sorted by address and distinct. n_slots is greater
 // than n_members. ERR_NO_MEMORY leaves slots unspecified.
 NODISCARD int maglev_build(const struct maglev_member *members, uint32_t n_members, uint16_t *slots, uint32_t n_slots);
+
+// Returns a second member for this slot of a built table, which is never the slot's own. It is the owner of a distant
+// slot, so members are candidates in proportion to their weights, and a change of members moves few candidates.
+// n_members is at least 2, and n_slots is maglev_table_size(n_members).
+uint16_t maglev_candidate(const uint16_t *slots, uint32_t n_slots, uint32_t n_members, uint32_t slot);

@@ -31,6 +31,8 @@ enum feature_gate {
 	  "networks.locators: all programs must support it") \
 	X(ASSIGN_ADDRESS, SCHEMA_RELEASES, SCHEMA_RELEASES, RAISES, "the value `active` of `assign_address`", \
 	  "assign_address: all programs must support this value") \
+	X(BALANCE_LOAD, SCHEMA_RELEASES, SCHEMA_RELEASES, RAISES, "the value `load` of `balance`", \
+	  "balance: all programs must support this value") \
 	X(RELEASE_0_4_0, SCHEMA_NAMES, 0, RAISES, "the value `0.4.0` of `compatibility.release`", \
 	  "compatibility.release: all managers must support this value") \
 	X(VM_DHCP, SCHEMA_NAMES, SCHEMA_NAMES, RAISES, "`vm.dhcp`", "vm.dhcp: all programs must support it") \

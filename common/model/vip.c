@@ -342,6 +342,23 @@ static int validate_probe(const struct endpoint *e, struct error *err)
 	return 0;
 }
 
+static int validate_balance(const struct vip_config *vip, const struct endpoint *e, struct error *err)
+{
+	if (e->balance != BALANCE_LOAD)
+		return 0;
+	if (e->protocol != PROTOCOL_TCP)
+		return error_set(err, ERR_INVALID,
+		                 "balance: \"load\" needs protocol \"tcp\", because only connections can be counted");
+	if (e->affinity != AFFINITY_NONE)
+		return error_set(err, ERR_INVALID,
+		                 "balance: \"load\" cannot be combined with \"affinity\", which keeps a client at one backend");
+	if (vip->stays_at_holder)
+		return error_set(
+			err, ERR_INVALID,
+			"balance: \"load\" cannot be combined with `serve: holder`, which keeps all clients at one server");
+	return 0;
+}
+
 // Of endpoints that are sorted.
 static int validate_ranges(const struct vip_config *vip, struct error *err)
 {
@@ -385,7 +402,7 @@ static int validate_endpoints(struct vip_config *vip, struct error *err)
 				"endpoints[%u].eject_after: needs a single \"tcp\" port, without a probe or \"passive_health\": false",
 				i);
 		if (validate_endpoint_dips(vip, e, err) != 0 || validate_probe(e, err) != 0 ||
-		    access_rules_validate(e->access, e->n_access, &vip->vip, err) != 0)
+		    validate_balance(vip, e, err) != 0 || access_rules_validate(e->access, e->n_access, &vip->vip, err) != 0)
 			return error_prefix(err, "endpoints[%u].", i);
 		n_dips += e->n_dips;
 		n_access += e->n_access;

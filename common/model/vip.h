@@ -74,6 +74,12 @@ enum affinity {
 	AFFINITY_CLIENT, // those of one client address
 };
 
+// How an endpoint's new connections find their DIP.
+enum balance {
+	BALANCE_HASH, // the owner of the bucket takes them
+	BALANCE_LOAD, // a busy owner offers them to the bucket's candidate (docs/internals/load-balancing.md)
+};
+
 struct endpoint {
 	char name[NAME_BYTES];
 	uint8_t protocol; // IP_PROTO_TCP, IP_PROTO_UDP, or IP_PROTO_ANY: all but those and ICMP (common/packet/headers.h)
@@ -86,6 +92,7 @@ struct endpoint {
 	bool as_is; // its DIPs get the packets with the VIP as their destination, and answer from it
 	uint32_t slow_start_s; // in which a DIP that joins others comes to its full weight; 0: at once
 	enum affinity affinity; // as operators want it; what holds, the generations say (history.h)
+	enum balance balance; // likewise
 	struct probe probe;
 	uint32_t n_dips;
 	struct endpoint_dip *dips;

@@ -70,6 +70,7 @@ static bool fill_generation(struct arena *a, const struct addresses *all, const 
 	ananta__generation__init(pb);
 	pb->since_ms = g->since_ms;
 	pb->is_by_client = g->is_by_client;
+	pb->has_candidates = g->has_candidates;
 	pb->n_dip = pb->n_weight = g->n_members;
 	pb->dip = arena_array(a, g->n_members, sizeof *pb->dip);
 	pb->weight = arena_array(a, g->n_members, sizeof *pb->weight);
@@ -226,6 +227,7 @@ static int read_generation(struct reading *r, const Ananta__Generation *pb, stru
 		return error_set(r->err, ERR_MALFORMED, "a generation of %zu DIPs", pb->n_dip);
 	g->since_ms = pb->since_ms;
 	g->is_by_client = pb->is_by_client;
+	g->has_candidates = pb->has_candidates && pb->n_dip > 1;
 	g->members = memory_array(pb->n_dip, sizeof *g->members);
 	if (g->members == NULL)
 		return no_memory(r->err);

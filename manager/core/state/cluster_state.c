@@ -67,12 +67,15 @@ void apply_result_fini(struct apply_result *r)
 	change_list_fini(&r->after);
 }
 
-static bool has_affinity(const struct vip_history *h)
+// Connections outlive a change of the configuration, so a history needs a feature until its generations expire.
+static bool history_uses(const struct vip_history *h, enum feature f)
 {
 	for (uint32_t i = 0; i < h->n_endpoints; i++)
-		for (uint32_t g = 0; g < h->endpoints[i].n_generations; g++)
-			if (h->endpoints[i].generations[g].is_by_client)
+		for (uint32_t k = 0; k < h->endpoints[i].n_generations; k++) {
+			const struct generation *g = &h->endpoints[i].generations[k];
+			if (f == FEATURE_AFFINITY ? g->is_by_client : g->has_candidates)
 				return true;
+		}
 	return false;
 }
 
@@ -84,7 +87,8 @@ static void count_needs(struct cluster_state *s, const struct object_key *key, i
 	if (object == NULL)
 		return;
 	if (key->kind == OBJECT_HISTORY) {
-		s->n_using[FEATURE_AFFINITY] += step * has_affinity(object);
+		s->n_using[FEATURE_AFFINITY] += step * history_uses(object, FEATURE_AFFINITY);
+		s->n_using[FEATURE_BALANCE_LOAD] += step * history_uses(object, FEATURE_BALANCE_LOAD);
 	} else if (key->kind == OBJECT_MUX) {
 		s->n_muxes_with_sources += step * (((const struct node_info *)object)->n_encap_sources > 0);
 	} else if (key->kind == OBJECT_HOST) {

@@ -395,6 +395,7 @@ static int next_endpoint(const struct store *store, const struct vip_config *vip
 	h->is_down =
 		ret_verdict->state != ENDPOINT_SERVED && store->schema >= SCHEMA_SEAMS && store_is_on_segment(store, vip);
 	g.is_by_client = store->schema >= SCHEMA_AFFINITY && e->affinity == AFFINITY_CLIENT;
+	g.has_candidates = e->balance == BALANCE_LOAD && g.n_members > 1;
 	const struct slow_start_facts facts = { .vip = vip,
 		                                    .endpoint = e,
 		                                    .before = before->history,
@@ -484,7 +485,7 @@ bool generations_are_plain(const struct endpoint_history *h, const struct endpoi
 	if (h->n_merged > 0)
 		return false;
 	return h->n_generations == 1 && !h->is_refusing && h->n_starts == 0 && !h->generations[0].is_by_client &&
-	       is_all_of(&h->generations[0], config);
+	       !h->generations[0].has_candidates && is_all_of(&h->generations[0], config);
 }
 
 static void leave_out_plain(const struct vip_config *vip, struct vip_history *h)

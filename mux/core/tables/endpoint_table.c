@@ -39,7 +39,7 @@ static uint64_t settled_fingerprint(const struct endpoint_source *from)
 		return f;
 	}
 	const struct generation *g = endpoint_history_present(h);
-	if (h->n_generations == 1 && h->n_merged == 0 && !g->is_by_client) { // the table of such a configuration
+	if (h->n_generations == 1 && h->n_merged == 0 && !g->is_by_client && !g->has_candidates) { // as without a history
 		for (uint32_t i = 0; i < g->n_members; i++)
 			f = add_member(f, from, &g->members[i].dip, g->members[i].weight);
 		return f;
