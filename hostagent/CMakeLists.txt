@@ -1,5 +1,6 @@
 ananta_pure_library(agent_core SOURCES
   core/chain/chain.c
+  core/chain/offers.c
   core/chain/pin_reports.c
   core/chain/strays.c
   core/claims.c
@@ -53,6 +54,7 @@ ananta_pure_library(agent_core SOURCES
   core/path/conntrack/metering.c
   core/path/conntrack/opening.c
   core/path/conntrack/owners.c
+  core/path/conntrack/passing.c
   core/path/conntrack/pinning.c
   core/path/conntrack/review.c
   core/path/conntrack/room.c
@@ -96,6 +98,7 @@ ananta_pure_library(agent_core SOURCES
   core/path/packet/routes.c
   core/path/resolve/adoption.c
   core/path/resolve/affinity.c
+  core/path/resolve/balance.c
   core/path/resolve/chain.c
   core/path/resolve/inbound.c
   core/path/resolve/moves.c

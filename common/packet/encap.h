@@ -23,6 +23,7 @@
 #define ENCAP_UNSETTLED 4u // the flow may have begun at a stand-in (docs/internals/failover.md)
 #define ENCAP_STAND_IN 8u // the mux avoids an owner of the bucket: a new flow begins where this packet arrives
 #define ENCAP_ASKS_SILENT 16u // the flow may even be at a DIP that the managers have found silent or dead
+// The next three bits belong to agents that balance by load (hostagent/core/chain/mark.h).
 
 // Has a mux set this bit? The marks of agents and of large frames use the same bits for other purposes.
 static inline bool encap_is_marked(uint16_t mark, uint16_t bit)

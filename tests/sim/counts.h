@@ -67,6 +67,9 @@ struct sim_stats {
 	uint64_t agent_drops;
 	uint64_t adopted;
 	uint64_t chain_adopted;
+	uint64_t offered;
+	uint64_t passed;
+	uint64_t offers_unanswered;
 	uint64_t pins_sent;
 	uint64_t pins_taken;
 	uint64_t pin_hits;

@@ -18,6 +18,7 @@
 #include "tests/sim/snat.h"
 
 #define FLOW_OWNER 7
+#define METERS 512
 #define TURN_US 50 // of the agent's loop: pins that come up meanwhile leave together
 
 struct host_core {
@@ -26,6 +27,7 @@ struct host_core {
 	void *block; // of the flow table
 	uint32_t capacity;
 	bool is_flush_due;
+	struct meters *meters; // NULL: in a run that does not balance by load
 	struct fastpath *fastpath; // NULL: in a run without connections between VMs
 };
 
@@ -44,6 +46,11 @@ static void init_agent(struct sim *s, struct sim_host *h)
 	neighbor_table_on_arp(&core->agent.neighbors, &arp, sim_now(s));
 	memset(core->agent.port_is_open, true, sizeof core->agent.port_is_open);
 	core->agent.config = core->config;
+	if (s->options.balances_load) {
+		memory_free(core->meters);
+		core->meters = core->agent.meters = meters_create(METERS, &core->agent.volumes);
+		CHECK(core->meters != NULL);
+	}
 	fastpath_destroy(core->fastpath);
 	core->fastpath = NULL;
 	if (s->options.inner_percent > 0) {
@@ -144,6 +151,7 @@ void host_free(struct sim *s, uint32_t host)
 	flow_cache_destroy(h->core->agent.cache);
 	agent_config_destroy(h->core->config);
 	fastpath_destroy(h->core->fastpath);
+	memory_free(h->core->meters);
 	memory_free(h->core->block);
 	memory_free(h->core);
 	h->core = NULL;
@@ -158,6 +166,9 @@ void host_collect(struct sim *s, uint32_t host)
 	s->stats.stood_in += c->flows_stood_in;
 	s->stats.adopted += c->flows_adopted;
 	s->stats.chain_adopted += c->chain_adopted;
+	s->stats.offered += c->balance_offers;
+	s->stats.passed += c->balance_passed;
+	s->stats.offers_unanswered += c->balance_unanswered;
 	s->stats.pins_sent += c->pins_sent;
 	s->stats.snat_flows += c->snat_flows;
 	s->stats.snat_held += c->snat_held;

@@ -124,6 +124,7 @@ static void fill_endpoint(const struct sim *s, uint32_t vip, struct endpoint *e,
 {
 	*e = (struct endpoint){ .protocol = protocol, .port = port };
 	e->affinity = s->options.has_affinity ? AFFINITY_CLIENT : AFFINITY_NONE;
+	e->balance = s->options.balances_load && protocol == IP_PROTO_TCP ? BALANCE_LOAD : BALANCE_HASH;
 	CHECK(text_copy(e->name, sizeof e->name, protocol == IP_PROTO_TCP ? "web" : "dns"));
 	e->dips = memory_array(s->options.n_dips / s->options.n_vips + 1, sizeof *e->dips);
 	CHECK(e->dips != NULL);

@@ -198,6 +198,7 @@ static const char help[] =
 	"\n"
 	"Connections:\n"
 	"  --affinity           endpoints have client affinity; each client opens 256 connections\n"
+	"  --balance-load       TCP endpoints balance by load\n"
 	"  --connections N      their number [20000]\n"
 	"  --seconds S          the period in which they start [60]\n"
 	"  --lifetime MIN:MAX   in seconds; short ones are more frequent [0.5:25]\n"
@@ -361,6 +362,7 @@ enum option_id {
 	OPT_WORKER_DELAY,
 	OPT_IP6,
 	OPT_AFFINITY,
+	OPT_BALANCE_LOAD,
 	OPT_MUXES,
 	OPT_HOSTS,
 	OPT_DIPS,
@@ -412,6 +414,7 @@ static const struct option table[] = {
 	{ "worker-delay", required_argument, NULL, OPT_WORKER_DELAY },
 	{ "ip6", no_argument, NULL, OPT_IP6 },
 	{ "affinity", no_argument, NULL, OPT_AFFINITY },
+	{ "balance-load", no_argument, NULL, OPT_BALANCE_LOAD },
 	{ "muxes", required_argument, NULL, OPT_MUXES },
 	{ "hosts", required_argument, NULL, OPT_HOSTS },
 	{ "dips", required_argument, NULL, OPT_DIPS },
@@ -518,6 +521,7 @@ static void take_option(struct sim_options *o, int id, const char *text)
 	case OPT_FILTERS: o->filters = parse_filters(text); break;
 	case OPT_IP6: o->is_ip6 = true; break;
 	case OPT_AFFINITY: o->has_affinity = true; break;
+	case OPT_BALANCE_LOAD: o->balances_load = true; break;
 	case OPT_CHURN: parse_churn(text, o); break;
 	case OPT_EXPLAIN: o->explain = number("explain", text, 1, UINT32_MAX); break;
 	case OPT_TRACE: o->n_trace = number("trace", text, 0, 1000); break;

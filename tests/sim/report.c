@@ -46,6 +46,9 @@ uint64_t report_violations(const struct sim *s)
 	X(hops, "hops that these took")                                                           \
 	X(adopted, "flows that agents adopted in the middle of a connection")                     \
 	X(chain_adopted, "of them: at the end of a chain")                                        \
+	X(offered, "new connections that a busy DIP offered to another host")                     \
+	X(passed, "new connections that a candidate took")                                        \
+	X(offers_unanswered, "repeated SYNs that stayed, because their offer had no answer")      \
 	X(drops_skew, "packets that agents dropped because their views of the owners differed")   \
 	X(pins_sent, "pins that agents sent, each to all muxes")                                  \
 	X(pins_taken, "pins that muxes took")                                                     \

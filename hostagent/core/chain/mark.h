@@ -8,6 +8,15 @@
 #define CHAIN_MARK_HOPS 0x0007u
 #define CHAIN_MARKS_DETOUR (CHAIN_MARK | ENCAP_PASSED_PIN) // any of them: muxes should learn where the flow is
 
+// Between the owner of a bucket and its candidate, a mux's mark also has one of these (path/resolve/balance.h).
+enum pass_mark {
+	PASS_FOLLOWS = 0x20, // the packet belongs to a passed connection. By itself, that asks for no pin
+	PASS_OFFER = 0x40, // the owner's load follows the SYN
+	PASS_TAKEN = 0x60,
+	PASS_DECLINED = 0x80,
+	PASS_MASK = 0xe0,
+};
+
 // Returns true if this tunnel mark shows a detour, so that muxes should learn where the packet's flow is. The segments
 // of a mux's large frame have marks that only count, and are no detour.
 static inline bool chain_is_detour(be16 mark)

@@ -114,7 +114,8 @@ struct agent_endpoint {
 	union {
 		struct {
 			uint32_t protocol : 8;
-			uint32_t : 22;
+			uint32_t : 21;
+			uint32_t balances_load : 1; // the scalar path decides its SYNs; not in the table by DIP:port
 			uint32_t as_is : 1; // it does not use the DIP's port, so the table by DIP:port lacks it
 			uint32_t
 				keeps_clients : 1; // it has client affinity (hostagent/core/flows/client_flows.h); not in the table by DIP:port
@@ -332,6 +333,7 @@ struct agent_config {
 	struct agent_mux *muxes; // all of the pool: they get pins
 	bool muxes_know_stand_ins;
 	uint32_t n_owners;
+	uint32_t n_hashed_owners; // of them, the endpoints that do not balance by load
 	struct owners_map owners; // of all endpoints with a history
 	struct owners_map present; // of those without: one owner a bucket
 	struct walls *walls; // NULL: everything is allowed

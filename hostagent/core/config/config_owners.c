@@ -80,6 +80,14 @@ static bool has_only_affinity(const struct vip_config *vip, const struct endpoin
 	return e != NULL && h->n_generations == 1 && h->n_merged == 0 && g->is_by_client && g->n_members == e->n_dips;
 }
 
+// Returns true if the endpoint balances by load. It always has a history, but its own entry keeps its SYNs off the burst
+// path, so those of other endpoints need not look for one.
+static bool balances_load(const struct vip_config *vip, const struct endpoint_history *h)
+{
+	const struct endpoint *e = vip == NULL ? NULL : vip_config_lookup_endpoint(vip, h->protocol, h->port);
+	return e != NULL && e->balance == BALANCE_LOAD;
+}
+
 static int add_history(struct config_build *b, const struct vip_config *vip, const struct vip_history *history)
 {
 	struct agent_config *c = b->config;
@@ -92,6 +100,7 @@ static int add_history(struct config_build *b, const struct vip_config *vip, con
 		}
 		code = add_owners(b, &c->owners, b->previous == NULL ? NULL : &b->previous->owners, history, h);
 		c->n_owners += code == 0;
+		c->n_hashed_owners += code == 0 && !balances_load(vip, h);
 	}
 	return code;
 }
@@ -149,6 +158,7 @@ void config_remove_owners(struct config_build *b, const struct vip_config *vip, 
 		const bool is_present = has_only_affinity(vip, h);
 		remove_owners(b, is_present ? &c->present : &c->owners, &history->vip, h->port, h->protocol);
 		c->n_owners -= !is_present;
+		c->n_hashed_owners -= !is_present && !balances_load(vip, h);
 	}
 	for (uint32_t e = 0; vip != NULL && e < vip->n_endpoints; e++)
 		if (has_present(&vip->endpoints[e], history))

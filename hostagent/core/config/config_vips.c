@@ -94,6 +94,7 @@ static void count_dips(struct config_build *b, const struct ip_addr *vip, const 
 		e.n_users = 1;
 		e.as_is = endpoint->as_is;
 		e.keeps_clients = endpoint->affinity == AFFINITY_CLIENT;
+		e.balances_load = endpoint->balance == BALANCE_LOAD;
 		if (access == NULL)
 			access = access_of(b, endpoint, by);
 		const struct agent_service service = { .endpoint = e,

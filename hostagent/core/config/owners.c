@@ -49,9 +49,11 @@ static int fill_dips(struct endpoint_owners *o, struct addr_handles *handles, co
 		o->is_silent[i] = vip_history_is_silent(vip, dip);
 		o->is_gone[i] = vip_history_is_gone(vip, dip);
 		o->n_silent += o->is_silent[i];
+		const bool is_present = is_in(present, dip, &at);
 		o->by_dip[i] = (struct owner_dip){ .dip = o->dips[i],
-			                               .is_present = is_in(present, dip, &at),
-			                               .is_keeper = vip_history_is_keeper(vip, dip) };
+			                               .is_present = is_present,
+			                               .is_keeper = vip_history_is_keeper(vip, dip),
+			                               .weight = is_present ? present->members[at].weight : 0 };
 		if (addr_ref_is_none(o->dips[i]))
 			return ERR_NO_MEMORY;
 	}
@@ -230,6 +232,21 @@ static inline const struct owner_dip *find_dip(const struct endpoint_owners *o, 
 			high = middle;
 	}
 	return low < o->n_dips && addr_ref_equal(o->by_dip[low].dip, dip) ? &o->by_dip[low] : NULL;
+}
+
+struct bucket_pair owners_pair(const struct endpoint_owners *o, uint64_t flow_hash)
+{
+	const uint16_t *owners = owner_history_of(&o->history, flow_hash);
+	struct bucket_pair pair = { .owner = o->dips[owners[0]], .owner_idx = owners[0] };
+	if (o->history.has_candidates && !o->is_silent[owners[1]] && !o->is_gone[owners[1]])
+		pair.candidate = o->dips[owners[1]];
+	return pair;
+}
+
+uint32_t owners_weight(const struct endpoint_owners *o, struct addr_ref dip)
+{
+	const struct owner_dip *d = find_dip(o, dip);
+	return d != NULL ? d->weight : 0;
 }
 
 bool owners_is_present(const struct endpoint_owners *o, struct addr_ref dip)

@@ -19,6 +19,7 @@ struct owner_dip {
 	struct addr_ref dip;
 	bool is_present; // a member of the present generation
 	bool is_keeper; // vip_history_is_keeper
+	uint16_t weight; // in the present generation
 };
 
 struct endpoint_owners {
@@ -58,6 +59,13 @@ struct bucket_owners {
 	uint64_t words[OWNERS_MAX]; // of those of IPv6, whose handles differ from program to program; see endpoint_owners
 };
 
+// The DIPs at which a new connection of one bucket may begin.
+struct bucket_pair {
+	struct addr_ref owner;
+	struct addr_ref candidate; // none if the endpoint does not balance by load, or nobody reaches that DIP
+	uint32_t owner_idx; // in endpoint_owners.dips
+};
+
 // What stands for an address of IPv6 in `words`.
 static inline uint64_t owners_word(const uint8_t *addr)
 {
@@ -84,6 +92,12 @@ struct bucket_owners owners_of(const struct endpoint_owners *o, uint64_t flow_ha
 
 // The same where the history knows clients (owner_history_knows_clients), by the hash of the flow's client, too.
 struct bucket_owners owners_of_client(const struct endpoint_owners *o, uint64_t flow_hash, uint64_t client_hash);
+
+// Returns the present owner and the candidate of the bucket that this flow hash is in.
+struct bucket_pair owners_pair(const struct endpoint_owners *o, uint64_t flow_hash);
+
+// Returns the DIP's weight in the present generation, or 0 if it is no member.
+uint32_t owners_weight(const struct endpoint_owners *o, struct addr_ref dip);
 
 // Does the DIP get new connections, by the present generation?
 bool owners_is_present(const struct endpoint_owners *o, struct addr_ref dip);

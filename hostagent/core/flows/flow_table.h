@@ -577,6 +577,13 @@ static inline uint32_t flow_entry_served_state(const struct flow_entry *e)
 	return e->state & (FLOW_STATE_MASK | FLOW_IS_SNAT);
 }
 
+// Returns true if the entry only says that its DIP has passed the connection to another one (path/conntrack/passing.h).
+// Earlier releases take it for a refused connection, which they soon forget.
+static inline bool flow_entry_is_passed(const struct flow_entry *e)
+{
+	return e->dip_port == 0 && e->vip_port != 0 && flow_entry_served_state(e) == FLOW_REFUSED;
+}
+
 // Has the VM not heard yet that the client has its SYN-ACK? (Not of SNAT.) A client whose SYN came to two VMs acknowledges what
 // one of them said, and its packets may come to the other one.
 static inline bool flow_entry_is_half_open(const struct flow_entry *e)

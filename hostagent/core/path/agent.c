@@ -5,6 +5,7 @@
 #include "common/base/check.h"
 #include "hostagent/core/path/conntrack/flows.h"
 #include "hostagent/core/path/conntrack/metering.h"
+#include "hostagent/core/path/conntrack/passing.h"
 #include "hostagent/core/path/conntrack/unanswered.h"
 #include "hostagent/core/path/ingress/classify.h"
 #include "hostagent/core/path/ingress/ingress.h"
@@ -58,8 +59,10 @@ void agent_use_flows(struct agent *a, const struct flow_table *flows)
 	if (a->meters != NULL)
 		meters_clear(a->meters);
 	for (uint32_t i = 0; i < flows->high_water; i++) {
-		const struct flow_entry *e = &flows->entries[i];
-		if (e->state != FLOW_FREE)
+		struct flow_entry *e = &flows->entries[i];
+		if (flow_entry_is_passed(e))
+			passing_on_adopted(a, e);
+		else if (e->state != FLOW_FREE)
 			agent_flow_adopted(a, e);
 	}
 	if (flows->high_water > 0)

@@ -120,6 +120,8 @@ void flow_sort_place(const struct flow_tables *tables, struct agent_config *c)
 
 static bool outranks(const struct flow_entry *e, const struct flow_entry *other)
 {
+	if (flow_entry_is_passed(e) != flow_entry_is_passed(other))
+		return flow_entry_is_passed(other);
 	if (flow_entry_is_evictable(e) != flow_entry_is_evictable(other))
 		return flow_entry_is_evictable(other);
 	return e->seen_s > other->seen_s;

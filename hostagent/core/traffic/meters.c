@@ -60,6 +60,7 @@ static void restart(struct meters *m, uint16_t number, const struct ground *grou
 	struct meter *meter = &m->items[number];
 	meter->counts = (struct traffic_counts){ .begun = meter->n_pending, .open = meter->counts.open };
 	meter->evidence = (struct evidence){ 0 };
+	meter->load = (struct backend_load){ 0 };
 	meter->handover = ground != NULL ? ground->handover : 0;
 	for (uint32_t direction = 0; direction < 2; direction++)
 		m->volumes->of[number][direction].packets = m->volumes->of[number][direction].bytes = 0;

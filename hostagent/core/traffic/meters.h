@@ -7,6 +7,7 @@
 // Threads: the worker; `n_failing` may be read by any.
 #pragma once
 
+#include "hostagent/core/chain/offers.h"
 #include "hostagent/core/config/config.h"
 #include "hostagent/core/health/evidence.h"
 #include "hostagent/core/health/successes.h"
@@ -53,6 +54,7 @@ struct meter {
 	uint32_t lost_before_s; // those that are older have ended, since their service has failed
 	uint16_t kernel_only_port_shift; // from their VIP's port to their DIP's
 	bool are_kernel_only_as_is;
+	struct backend_load load; // of an endpoint that balances by load
 };
 
 // What a client's first packet says of it.

@@ -173,6 +173,13 @@ FOR_EACH_FAMILY bool has_usual_source(const struct agent *a, const struct packet
 	       (!a->has_self_calls || agent_config_lookup_dip(a->config, packet_sender(a, p)) == AGENT_NO_PORT);
 }
 
+static HOT_PATH bool has_history(const struct agent_config *c, const struct packet *p)
+{
+	if (__builtin_expect(c->n_hashed_owners == 0, 1))
+		return false;
+	return agent_config_find_owners(c, p->ip.dst, p->ip.dst_port, IP_PROTO_TCP) != NULL;
+}
+
 // ---- Both directions ----
 
 FOR_EACH_FAMILY bool deliver(struct agent *a, struct agent_packet *io, bool is_ip6)
@@ -182,10 +189,9 @@ FOR_EACH_FAMILY bool deliver(struct agent *a, struct agent_packet *io, bool is_i
 	const struct packet_target *target = &p->target;
 	if ((p->mark & be16_from(ENCAP_STAND_IN)) != 0)
 		return false;
-	if (target->endpoint == NULL || target->endpoint->as_is || !is_free(a, p->hash) ||
-	    !is_free(a, target->reply_hash) || !has_usual_source(a, p, is_ip6) ||
-	    !burst_port_takes(a, p->port, p->ip.l3_bytes) ||
-	    agent_config_lookup_owners(c, p->ip.dst, p->ip.dst_port, IP_PROTO_TCP) != NULL ||
+	if (target->endpoint == NULL || (target->endpoint->as_is | target->endpoint->balances_load) ||
+	    !is_free(a, p->hash) || !is_free(a, target->reply_hash) || !has_usual_source(a, p, is_ip6) ||
+	    !burst_port_takes(a, p->port, p->ip.l3_bytes) || has_history(c, p) ||
 	    (c->has_walls[p->port] && !walls_allow(a, p, FLOW_INBOUND)))
 		return false;
 	io->reason = DROP_NONE;

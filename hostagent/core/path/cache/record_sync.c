@@ -387,6 +387,23 @@ static void read_flow_of_other_dip(struct agent *a, const struct cache_key *of_c
 	record_sync_catch_up(a);
 }
 
+// Reads the dirty records before the worker chooses by load, because the filters carry the ends of connections.
+static void read_loads(struct agent *a, const struct cache_key *of_client)
+{
+	if (a->config->n_owners == a->config->n_hashed_owners ||
+	    mono_elapsed_us(a->news.loads_read, a->now) < RECORD_SYNC_LOAD_US)
+		return;
+	const struct endpoint_owners *o = agent_config_lookup_owners(
+		a->config, reach_ref_of(a, of_client->dst), (be16)(of_client->ports >> 16), (uint8_t)of_client->protocol);
+	if (o == NULL || !o->history.has_candidates)
+		return;
+	const struct flow_entry *flow = reach_find_flow(a, of_client);
+	if (flow != NULL && !flow_state_is_over(flow_entry_state(flow))) // the packet begins no connection
+		return;
+	a->news.loads_read = a->now;
+	(void)read_some(a, 0, RECORD_SYNC_AT_ONCE, true);
+}
+
 // Reads the records of a client's packet in a tunnel. Returns false if the tunnel's DIP has no endpoint for it.
 // The filters translate by the port's entry, which may be older than the configuration, or closed by now.
 // A kernel-only flow may be older than both.
@@ -394,6 +411,7 @@ static bool read_flow_to_endpoint(struct agent *a, const struct cache_key *of_cl
 {
 	struct cache_entry by_config = { .key = cache_serve_key(of_client, tunnel_dst) };
 	struct flow_tuple ignored;
+	read_loads(a, of_client);
 	const struct cache_entry *e = flow_cache_find(a->cache, &by_config.key);
 	if (e == NULL && services_find_translation(a, &by_config, &ignored))
 		e = &by_config;

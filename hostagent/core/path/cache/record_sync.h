@@ -11,6 +11,7 @@
 #include "hostagent/core/path/cache/reach.h"
 
 #define RECORD_SYNC_PERIOD_US 100000u
+#define RECORD_SYNC_LOAD_US 5000u // a choice by load knows of all connections that ended before this time
 #define RECORD_SYNC_BATCH 128u // records, so that the worker's packets do not wait
 #define RECORD_SYNC_AT_ONCE 4096u // records; the flow table has room for this many without growing
 

@@ -94,6 +94,8 @@ static bool chain_lets_begin(const struct agent *a, struct cache_dry_run *t, con
 		earlier != NULL ? earlier : agent_config_find_present(a->config, flow->vip, flow->vip_port, flow->protocol);
 	if (o == NULL || o->stays_at_holder)
 		return true;
+	if (o->history.has_candidates) // only the worker knows the load
+		return false;
 	const bool begins_anywhere = flow->protocol == IP_PROTO_TCP && !has_local_rival(a, t, o, flow->dip);
 	if (begins_anywhere && earlier == NULL)
 		return true;

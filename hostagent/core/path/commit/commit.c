@@ -4,6 +4,7 @@
 #include "hostagent/core/path/commit/open.h"
 #include "hostagent/core/path/conntrack/failover.h"
 #include "hostagent/core/path/conntrack/idle_resets.h"
+#include "hostagent/core/path/conntrack/passing.h"
 #include "hostagent/core/path/conntrack/pinning.h"
 #include "hostagent/core/path/conntrack/review.h"
 #include "hostagent/core/path/conntrack/unanswered.h"
@@ -54,6 +55,8 @@ APART static void commit_notes(struct agent *a, const struct packet *p, const st
 	for (uint32_t i = 0; i < d->n_displaced; i++)
 		agent_flow_remove(a, flow_to_change(a, d->displaced[i]));
 	counter_add(&a->counters.flows_replaced, d->n_displaced);
+	if ((d->notes & NOTE_PASSING) != 0)
+		passing_commit(a, p, d);
 }
 
 static void on_refused(struct agent *a, struct flow_entry *flow)

@@ -64,12 +64,13 @@ static struct flow_tuple as_admitted(const struct agent *a, const struct flow_en
 	return t;
 }
 
-// The walls of a DIP that is away are at its own host, and no wall evaluates a connection that a server begins.
+// The walls of a DIP that is away are at its own host, and so are those of a passed connection. No wall evaluates a
+// connection that a server begins.
 static bool meets_walls(const struct agent *a, const struct flow_entry *e)
 {
 	const bool is_begun_by_server =
 		flow_entry_is_as_is(e) && flow_entry_is_snat(e) && agent_config_is_machine(a->config, e->dip);
-	return a->config->walls != NULL && !is_begun_by_server && !moves_is_away(a, e->dip);
+	return a->config->walls != NULL && !is_begun_by_server && !flow_entry_is_passed(e) && !moves_is_away(a, e->dip);
 }
 
 // A flow without translation has no meter, so its handshake has room for the note.

@@ -197,7 +197,7 @@ static void note_decision(const struct agent *a, const struct packet *p, const s
 		flow = (d->notes & NOTE_STALE) != 0 ? d->stale : d->flow;
 	if (packet_is_from_tunnel(p)) // a foreign address may be another DIP's
 		flow = d->flow;
-	if (flow != NULL)
+	if (flow != NULL && !flow_entry_is_passed(flow))
 		note_flow(a, flow, r);
 	if (p->origin == FROM_MUX)
 		note_owners(a, &tuple, r);
@@ -212,7 +212,7 @@ static void note_decision(const struct agent *a, const struct packet *p, const s
 		note_tuple(a, tuple, r);
 	} else if (decision_opens(d)) {
 		note_tuple(a, d->tuple, r);
-	} else if (d->flow != NULL) {
+	} else if (d->flow != NULL && !flow_entry_is_passed(d->flow)) {
 		note_tuple(a, flow_entry_tuple(&a->flows, d->flow), r);
 	}
 }

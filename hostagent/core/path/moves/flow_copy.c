@@ -71,7 +71,7 @@ bool flow_copy_read(const struct agent *a, struct flow_copy *c, struct move_mess
 		const uint32_t i = at++;
 		const struct flow_entry *e = &entries[i];
 		__builtin_prefetch((const char *)e + AHEAD_BYTES);
-		if (e->state == FLOW_FREE || !addr_ref_equal(e->dip, dip))
+		if (e->state == FLOW_FREE || !addr_ref_equal(e->dip, dip) || flow_entry_is_passed(e))
 			continue;
 		const uint32_t signature = signature_of(e);
 		if (sent[i] == signature || flow_review_awaits_handover(a, e))

@@ -114,7 +114,8 @@ enum decision_note {
 	NOTE_REFUSAL = 1 << 5, // the walls have refused `tuple`
 	NOTE_STALE = 1 << 6, // the flow `stale` ends, whatever becomes of the packet
 	NOTE_DISPLACED = 1 << 7, // so do the `displaced` flows
-	NOTES_OF_COMMIT = (1 << 8) - 1,
+	NOTE_PASSING = 1 << 27, // `passing`
+	NOTES_OF_COMMIT = ((1 << 8) - 1) | NOTE_PASSING,
 	// For output.
 	NOTE_OFFER = 1 << 8, // the SYN-ACK leaves inside an offer of Fastpath
 	NOTE_NEW_ID = 1 << 9, // the fragment gets the Identification `id`
@@ -136,6 +137,31 @@ enum decision_note {
 	NOTE_LOCAL = 1 << 24, // between two VMs of this host
 	NOTE_STAND_IN_SEARCH = 1 << 25,
 	NOTE_ROUTED_IN = 1 << 26,
+};
+
+// What the owner of a bucket does about its candidate (conntrack/passing.h).
+enum passing_step {
+	PASSING_NOTHING,
+	PASSING_OFFER,
+	PASSING_PASS, // the SYN goes to the candidate for good
+	PASSING_FOLLOW, // a later packet of the passed flow `flow` does
+	PASSING_UNANSWERED, // a repeated SYN stays, since the candidate is silent
+	PASSING_WITHHELD, // a busy owner makes no offer
+};
+
+struct passing_side {
+	struct addr_ref dip;
+	bool is_here; // it is a DIP of this shard, whose meter gets `load`
+	bool has_moved; // the connection counts as passed or taken there
+	struct backend_load load;
+};
+
+// The changes that a packet of an endpoint with candidates makes.
+struct passing {
+	uint8_t step; // enum passing_step
+	bool has_answer; // of the candidate
+	struct passing_side owner;
+	struct passing_side candidate;
 };
 
 #define DECISION_DISPLACED_MAX 3 // both keys of a new flow, and the key that a VM sees of a call to itself
@@ -177,6 +203,7 @@ struct decision {
 	const struct agent_snat *policy; // of OP_OPEN_SNAT
 	const struct flow_entry *stale;
 	const struct flow_entry *displaced[DECISION_DISPLACED_MAX];
+	struct passing passing;
 };
 
 // Initializes an empty decision for the packet.

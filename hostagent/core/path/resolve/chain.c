@@ -4,6 +4,7 @@
 #include "common/packet/sctp.h"
 #include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/core/path/resolve/affinity.h"
+#include "hostagent/core/path/resolve/balance.h"
 #include "hostagent/core/path/resolve/stand_in_search.h"
 #include "hostagent/core/path/resolve/target.h"
 
@@ -277,6 +278,27 @@ COLD_PATH static bool take_syn_by_client(const struct agent *a, const struct pac
 	return owners_is_present(owners, first) || adopts_beyond_limit(a, d, f);
 }
 
+// Returns false if the ordinary rules apply to this SYN. Only the host that gets it from a mux charges the limit, and
+// beyond the limit it begins there.
+APART static bool balance(const struct agent *a, const struct packet *p, struct decision *d, const struct chain_flow *f,
+                          const struct endpoint_owners *owners, bool *ret_adopts)
+{
+	struct chain_step step;
+	struct chain_asked trailer;
+	const bool is_whole = p->segment_bytes == 0 && !packet_is_piece(p);
+	const bool may_send = is_within_limit(a, d, f->vip, SHARE_SYN) && is_whole && has_room_for_names(a, p);
+	const bool is_decided = balance_syn(a, p, d, f, owners, may_send, &step, &trailer);
+	const bool is_sent = is_decided && step.action == CHAIN_FORWARD;
+	if (!is_sent || encap_is_marked(be16_to(p->mark), PASS_MASK))
+		d->notes &= ~(uint32_t)NOTE_CHAIN_TOKEN;
+	if (is_sent) {
+		send_on(a, p, d, &step, &trailer);
+		d->traffic = COUNT_NOTHING;
+	}
+	*ret_adopts = !is_sent;
+	return is_decided;
+}
+
 // False: nobody has the flow, as far as stand-ins go. The chain then begins here.
 COLD_PATH static bool ask_stand_ins(const struct agent *a, const struct packet *p, struct decision *d,
                                     const struct chain_flow *f, const struct endpoint_owners *owners)
@@ -319,6 +341,9 @@ static bool take_step(const struct agent *a, const struct packet *p, struct deci
 	}
 	if (__builtin_expect(owners->stays_at_holder, 0))
 		return true;
+	bool adopts;
+	if (f->kind == CHAIN_SYN && owners->history.has_candidates && balance(a, p, d, f, owners, &adopts))
+		return adopts;
 	read_names(a, p, mark, &asked);
 	const bool is_by_client = __builtin_expect(owners->history.is_by_client, 0);
 	if (is_by_client && f->kind == CHAIN_SYN)
@@ -460,6 +485,19 @@ bool chain_resolve_ended(const struct agent *a, const struct packet *p, struct d
 	}
 	d->by = BY_CHAIN;
 	return !take_step(a, p, d, &f, owners);
+}
+
+bool chain_resolve_passed(const struct agent *a, const struct packet *p, struct decision *d)
+{
+	const struct endpoint_owners *owners = chain_owners_of_flow(a, d->flow);
+	const struct chain_flow f = flow_of_packet(p);
+	struct chain_step step;
+	if (owners == NULL || !balance_follow(a, p, d, &f, owners, &step))
+		return false;
+	d->by = BY_CHAIN;
+	send_on(a, p, d, &step, NULL);
+	d->traffic = COUNT_NOTHING;
+	return true;
 }
 
 bool chain_resolve_error(const struct agent *a, const struct packet *p, struct decision *d)

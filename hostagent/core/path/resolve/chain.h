@@ -20,6 +20,10 @@ bool chain_resolve(const struct agent *a, const struct packet *p, struct decisio
 // none of them knows. A search passes the ended flow by.
 bool chain_resolve_ended(const struct agent *a, const struct packet *p, struct decision *d);
 
+// Sends a packet of the passed flow d->flow to its bucket's candidate, outside the chain's rate limit. Returns false if
+// the packet must be resolved like one without a flow.
+bool chain_resolve_passed(const struct agent *a, const struct packet *p, struct decision *d);
+
 // Passes an ICMP error about a flow that is unknown here along the chain, or drops it. It always decides.
 bool chain_resolve_error(const struct agent *a, const struct packet *p, struct decision *d);
 

@@ -72,7 +72,7 @@ COLD_PATH static bool withdraw_guess(const struct agent *a, const struct packet 
 static bool split_handshake(const struct agent *a, const struct packet *p, struct decision *d)
 {
 	struct packet_target ignored;
-	if ((p->ip.tcp_flags & TCP_ACK) == 0 || flow_entry_is_answer(d->flow, be32_to(packet_tcp(p)->ack)))
+	if ((p->ip.tcp_flags & TCP_ACK) == 0)
 		return false;
 	d->notes |= NOTE_SPLIT;
 	return chain_resolve(a, p, d, &ignored);
@@ -118,9 +118,15 @@ APART static bool known_flow(const struct agent *a, const struct packet *p, stru
 		decide_stale(d, NOTE_REPLACED);
 		return false;
 	}
-	if (flow_entry_is_half_open(flow) ? split_handshake(a, p, d)
-	                                  : may_be_next_connection(a, p, flow) && chain_resolve_ended(a, p, d))
-		return true;
+	if (!flow_entry_is_half_open(flow)) {
+		if (may_be_next_connection(a, p, flow) && chain_resolve_ended(a, p, d))
+			return true;
+	} else if (!flow_entry_is_answer(flow, be32_to(packet_tcp(p)->ack))) {
+		if (flow_entry_is_passed(flow))
+			return chain_resolve_passed(a, p, d);
+		if (split_handshake(a, p, d))
+			return true;
+	}
 	if ((p->ip.tcp_flags & TCP_RST) != 0 && flow_entry_is_guess(flow) && !flow_entry_is_as_is(flow))
 		return withdraw_guess(a, p, d);
 	return deliver(d, port, OP_FOLLOW);
@@ -132,7 +138,7 @@ COLD_PATH static bool known_error(const struct agent *a, const struct packet *p,
 	if (packet_is_from_martian(p))
 		return decide_drop(d, DROP_BAD_SOURCE);
 	const uint16_t port = d->flow == NULL ? AGENT_NO_PORT : agent_config_lookup_dip(a->config, d->flow->dip);
-	if (port == AGENT_NO_PORT)
+	if (port == AGENT_NO_PORT || flow_entry_is_passed(d->flow))
 		return false;
 	d->by = BY_FLOW;
 	d->dip = d->flow->dip;

@@ -152,6 +152,7 @@ struct flow_room {
 // The state of record sync (cache/record_sync.h) and of kernel-only flows (cache/kernel_only.h).
 struct record_sync {
 	struct mono_time began; // the last round
+	struct mono_time loads_read; // when a choice by load last had all records read
 	uint32_t at; // the place where that round goes on; 0: it has ended
 	uint32_t expired; // the last block in which flows were expired
 	uint64_t n_read; // records

@@ -116,6 +116,7 @@ struct agent {
 	struct failover failover;
 	struct heard_notices notices;
 	struct self_source self_source;
+	struct silent_candidates silent_candidates;
 };
 
 // Returns true if this shard serves the VM port. The agent must have a configuration.

@@ -1,0 +1,163 @@
+#include "hostagent/core/path/conntrack/passing.h"
+
+#include "hostagent/core/path/conntrack/flows.h"
+#include "hostagent/core/path/conntrack/metering.h"
+#include "hostagent/core/path/conntrack/metering_begin.h"
+#include "hostagent/core/path/conntrack/room.h"
+#include "hostagent/core/path/packet/keys.h"
+
+#define BEGUN_BITS 11
+#define BEGUN_MASK ((1u << BEGUN_BITS) - 1)
+
+// A passed flow's word in flow_table.handshakes.
+struct __attribute__((may_alias)) passed_word {
+	uint32_t : 3; // they stay 0, which says that the flow has no handshake and is not open (struct handshake)
+	uint32_t stage : 3; // enum passed_stage
+	uint32_t isn : 8; // the lowest bits of the client's
+	uint32_t n_packets : 7; // up to PASSING_PIN_PACKETS
+	uint32_t begun_s : BEGUN_BITS;
+};
+
+static struct passed_word *word_of(const struct agent *a, const struct flow_entry *flow)
+{
+	return (struct passed_word *)handshake_at(a, (size_t)(flow - a->flows.entries));
+}
+
+enum passed_stage passing_stage(const struct agent *a, const struct flow_entry *flow)
+{
+	return word_of(a, flow)->stage;
+}
+
+bool passing_is_repeated(const struct agent *a, const struct flow_entry *flow, const struct packet *syn)
+{
+	const struct passed_word *w = word_of(a, flow);
+	return w->stage == PASSED_RESTORED || w->isn == (uint8_t)be32_to(packet_tcp(syn)->seq);
+}
+
+static bool is_last(const struct packet *p)
+{
+	return (p->ip.tcp_flags & (TCP_FIN | TCP_RST)) != 0;
+}
+
+bool passing_wants_pin(const struct agent *a, const struct flow_entry *flow, const struct packet *p)
+{
+	const struct passed_word *w = word_of(a, flow);
+	if (is_last(p))
+		return false;
+	if (w->n_packets == PASSING_PIN_PACKETS)
+		return true;
+	return w->stage == PASSED_OPEN && ((a->flows.now_s - w->begun_s) & BEGUN_MASK) >= PASSING_PIN_S;
+}
+
+// ---- Loads ----
+
+struct backend_load passing_read_load(const struct agent *a, const struct packet *p, struct addr_ref dip)
+{
+	const struct meter_key key = metering_endpoint_key(a, p->ip.dst, p->ip.dst_port, IP_PROTO_TCP, dip);
+	const uint16_t number = a->meters != NULL ? meters_lookup(a->meters, key) : METER_NONE;
+	if (number == METER_NONE)
+		return (struct backend_load){ 0 };
+	const struct meter *meter = &a->meters->items[number];
+	struct backend_load load = meter->load;
+	backend_load_update(&load, &meter->counts, meter->n_pending, a->now);
+	return load;
+}
+
+static void store_side(struct agent *a, const struct packet *p, const struct passing_side *side, bool is_owner)
+{
+	const struct flow_tuple t = {
+		.vip = p->ip.dst, .dip = side->dip, .vip_port = p->ip.dst_port, .protocol = IP_PROTO_TCP
+	};
+	const uint16_t number = side->is_here ? metering_meter_of_endpoint(a, &t) : METER_NONE;
+	if (number == METER_NONE)
+		return;
+	struct meter *meter = &a->meters->items[number];
+	meter->load = side->load;
+	if (is_owner)
+		meter->counts.passed += side->has_moved;
+	else
+		meter->counts.taken += side->has_moved;
+	counter_add(&a->counters.balance_passed, is_owner && side->has_moved);
+}
+
+// ---- Flows ----
+
+// Dates the flow ahead, so that it expires as late as an established one, although its state says that it is refused.
+static void keep_as_established(const struct agent *a, struct flow_entry *flow)
+{
+	const struct flow_idles *idles = a->config != NULL ? &a->config->idles : NULL;
+	const uint32_t timeout_s = flow_idles_timeout_s(idles, flow->vip, FLOW_ESTABLISHED);
+	const uint32_t refused_s = flow_state_timeout_s(FLOW_REFUSED);
+	flow->seen_s = a->flows.now_s + (timeout_s > refused_s ? timeout_s - refused_s : 0);
+}
+
+void passing_on_adopted(struct agent *a, struct flow_entry *flow)
+{
+	agent_flow_began(a, flow);
+	a->flows.meters[flow - a->flows.entries] = METER_NONE;
+	*word_of(a, flow) = (struct passed_word){ .stage = PASSED_RESTORED, .n_packets = PASSING_PIN_PACKETS };
+	keep_as_established(a, flow);
+}
+
+// The reply key is taken if the client has a passed connection from the same port to another VIP of this DIP.
+static void record_flow(struct agent *a, const struct packet *p, struct addr_ref owner, enum passed_stage stage)
+{
+	struct flow_tuple t = packet_tuple(p, FLOW_INBOUND);
+	t.dip = owner;
+	t.dip_port = 0;
+	if (flow_of_tuple(a, &t, FLOW_INBOUND) != NULL || flow_of_tuple(a, &t, FLOW_REPLY) != NULL)
+		return;
+	if (agent_flows_make_room(a, &t, false) != DROP_NONE)
+		return;
+	const struct flow_entry *flow = flow_table_insert(&a->flows, &t, FLOW_REFUSED);
+	if (flow == NULL)
+		return;
+	agent_flow_began(a, flow);
+	*word_of(a, flow) = (struct passed_word){ .stage = stage,
+		                                      .isn = (uint8_t)be32_to(packet_tcp(p)->seq),
+		                                      .begun_s = a->flows.now_s & BEGUN_MASK };
+}
+
+// A candidate that already knows the client's port takes a connection without an answer, and the ACK then shows that.
+static void follow_flow(struct agent *a, const struct packet *p, struct flow_entry *flow, struct addr_ref candidate)
+{
+	struct passed_word *w = word_of(a, flow);
+	const bool wants_pin = passing_wants_pin(a, flow, p);
+	if (w->stage == PASSED_OFFERED)
+		offers_on_heard(&a->silent_candidates, candidate);
+	if (wants_pin)
+		w->n_packets = PASSING_PIN_PACKETS;
+	else if (w->n_packets < PASSING_PIN_PACKETS)
+		w->n_packets++;
+	if (wants_pin || is_last(p))
+		w->stage = PASSED_DONE;
+	else if (w->stage != PASSED_DONE)
+		w->stage = PASSED_OPEN;
+	if (w->stage == PASSED_OPEN)
+		keep_as_established(a, flow);
+	else
+		flow->seen_s = a->flows.now_s;
+	counter_add(&a->counters.balance_forwarded, 1);
+}
+
+void passing_commit(struct agent *a, const struct packet *p, const struct decision *d)
+{
+	const struct passing *passing = &d->passing;
+	const struct addr_ref candidate = passing->candidate.dip;
+	store_side(a, p, &passing->owner, true);
+	store_side(a, p, &passing->candidate, false);
+	if (passing->has_answer)
+		offers_on_heard(&a->silent_candidates, candidate);
+	switch ((enum passing_step)passing->step) {
+	case PASSING_NOTHING: break;
+	case PASSING_OFFER:
+		counter_add(&a->counters.balance_offers, 1);
+		offers_on_sent(&a->silent_candidates, candidate, a->now);
+		record_flow(a, p, passing->owner.dip, PASSED_OFFERED);
+		break;
+	case PASSING_PASS: record_flow(a, p, passing->owner.dip, PASSED_TAKEN); break;
+	case PASSING_FOLLOW: follow_flow(a, p, flow_to_change(a, d->flow), candidate); break;
+	case PASSING_UNANSWERED: counter_add(&a->counters.balance_unanswered, 1); break;
+	case PASSING_WITHHELD: counter_add(&a->counters.balance_withheld, 1); break;
+	}
+}
