@@ -100,10 +100,10 @@ static __always_inline __u32 mark_of_table(__u32 table)
 	return head->table.mark;
 }
 
-// Returns true if the packet is a SYN to an unsettled endpoint. Such a SYN takes its pin along to the bucket's owner.
+// Returns true if the packet is a SYN that takes its pin along to the bucket's owner.
 static __always_inline bool moves_pin(const struct cache_table *table, const struct flow_info *info)
 {
-	return (info->flags & TCP_SYN) != 0 && table->n_dips != table->n_pinnable;
+	return (info->flags & TCP_SYN) != 0 && table->moves_pins;
 }
 
 // Chooses a flow's tunnel destination by the bucket table at the arena slot `at`, and by the flow's pin. Returns the

@@ -385,6 +385,8 @@ static void check_answered(struct sim *s, uint32_t connection)
 	bool is_question = c->protocol != IP_PROTO_TCP || c->tcp.state == TCP_OPENING;
 	if (!is_due || !is_question || c->is_outbound)
 		return;
+	if (c->was_offered && c->tcp.n_timeouts == 0) // an unanswered offer costs one SYN, and no more
+		return;
 	if (failover_is_in_plan(s))
 		failover_on_unanswered(s, connection);
 	else if (s->options.again_percent > 0 && s->options.loss == 0 && c->asked_us >= s->event_us + ANSWERED_AFTER_US)

@@ -357,6 +357,8 @@ static void note_detour(struct sim *s, struct sim_packet *p, uint32_t connection
 		s->stats.detours_moved += c->was_moved;
 	}
 	p->is_detoured = true;
+	const uint16_t mark = header_mark(ap->frame + ETH_BYTES);
+	c->was_offered |= mark < ENCAP_COUNTED && (mark & PASS_MASK) == PASS_OFFER;
 	TRACE(s, connection, "    sent on to DIP %u, mark %04x", dip_number(s, header_dst(ap->frame + ETH_BYTES)),
 	      header_mark(ap->frame + ETH_BYTES));
 }

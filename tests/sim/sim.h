@@ -127,6 +127,7 @@ struct connection {
 	uint8_t protocol;
 	uint8_t state; // enum connection_state
 	bool was_moved; // a mux chose another DIP for it than its own
+	bool was_offered; // its owner has offered its SYN to a candidate
 	bool has_left; // a VM that was avoided, which still has its flow
 	bool was_opened;
 	bool comes_again; // from the same port: its VM is gone

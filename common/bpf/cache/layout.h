@@ -191,7 +191,8 @@ struct cache_table {
 	uint32_t n_dips;
 	uint16_t n_pinnable; // pins can name this many DIPs, which come first; the others are stand-ins
 	uint16_t mark;
-	uint16_t is_by_client;
+	uint8_t is_by_client;
+	uint8_t moves_pins;
 	uint8_t is_narrow; // an owner has one byte
 	uint8_t is_ip4; // all tunnel destinations are IPv4, and each DIP is a struct cache_dip4
 };

@@ -39,7 +39,7 @@ static void move_pin(struct mux_worker *w, const struct vip_entry *e, uint32_t o
 static bool send_by_pin(struct mux_worker *w, struct mux_frame *f, const struct parsed *p, const struct vip_entry *e,
                         uint32_t owner, uint64_t hash)
 {
-	if ((e->traits & ENDPOINT_IS_UNSETTLED) != 0 && w->pins != NULL && tcp_is_syn(p->tcp_flags))
+	if ((e->traits & ENDPOINT_MOVES_PINS) != 0 && w->pins != NULL && tcp_is_syn(p->tcp_flags))
 		move_pin(w, e, owner, hash);
 	const struct history_way way = history_way_of(w, e, owner, hash);
 	if (!encapsulate(w, f, way.dip, hash, p->l3_bytes))

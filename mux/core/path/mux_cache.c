@@ -82,6 +82,7 @@ static uint32_t copy_table(struct cache_arena *arena, const struct mux_tables *t
 		                        .n_pinnable = e->dips->n,
 		                        .mark = e->dips->mark,
 		                        .is_by_client = vip_entry_is_by_client(e),
+		                        .moves_pins = (*of_vip)->moves_pins,
 		                        .is_narrow = !vip_entry_is_wide(e) };
 	uint64_t id = (*of_vip)->fingerprint;
 	for (uint32_t i = 0; t->vias.n > 0 && i < e->dips->n; i++) // a table of IPv6 stays when a via comes or goes

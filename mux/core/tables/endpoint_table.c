@@ -175,6 +175,7 @@ static int fill_from_history(struct endpoint_table *e, const struct endpoint_sou
 	code = index_of == NULL ? ERR_NO_MEMORY : allocate(e, o.n_dips, o.n_buckets);
 	if (code == 0) {
 		e->is_by_client = o.is_by_client;
+		e->moves_pins = o.has_candidates;
 		choose_dips(e, from, &o, index_of);
 		fill_owners(e, &o, index_of);
 	}
@@ -204,7 +205,7 @@ static int fill_unsettled(struct endpoint_table *e, const struct endpoint_source
 		e->dips->mark = t.mark;
 		e->n_flagged = t.n_buckets;
 		e->is_by_client = t.is_by_client;
-		e->is_unsettled = true;
+		e->is_unsettled = e->moves_pins = true;
 	}
 	stand_in_table_fini(&t);
 	return code == ERR_LIMIT ? fill_settled(e, from) : code;

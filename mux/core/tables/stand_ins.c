@@ -198,9 +198,12 @@ static int choose_stand_ins(struct draft *d, struct maglev_member *room)
 	return 0;
 }
 
+// Returns true if the bucket's owner must not send a new flow to the bucket's candidate or to its earlier owners.
 static bool has_lost_owner(const struct draft *d, uint32_t bucket)
 {
 	const struct owner_history *o = &d->owners;
+	if (o->has_candidates && backend_order(&d->backends[d->idx_of_owner[o->owners[bucket][1]]]) != d->best)
+		return true;
 	if (o->all_have_more || o->earlier != NULL || (o->has_more != NULL && o->has_more[bucket]))
 		return d->has_lost_owner;
 	for (uint32_t i = 1; i < OWNERS_MAX && o->owners[bucket][i] != OWNER_NONE; i++)

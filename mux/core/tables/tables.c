@@ -67,6 +67,7 @@ static void count_endpoint(struct mux_tables *t, const struct endpoint_table *e,
 	t->n_unsettled += e->is_unsettled ? (uint32_t)by : 0;
 	t->n_buckets += (uint64_t)((int64_t)e->n_buckets * by);
 	t->n_flagged += (uint64_t)((int64_t)e->n_flagged * by);
+	t->n_moving_pins += e->moves_pins ? (uint64_t)((int64_t)e->n_flagged * by) : 0;
 }
 
 static struct endpoint_table *add_endpoint(struct mux_tables *t, const struct mux_tables_sources *from,
@@ -106,7 +107,7 @@ static uint32_t endpoint_traits(const struct stand_in_source *from, const struct
 	const bool refuses = e->n_buckets == 0 || service_is_refusing(from);
 	return ENTRY_IS_ENDPOINT | (refuses ? ENTRY_REFUSES : 0u) | (e->is_wide ? ENDPOINT_IS_WIDE : 0u) |
 	       (e->is_by_client ? ENDPOINT_IS_BY_CLIENT : 0u) | (e->may_have_vias ? ENDPOINT_MAY_HAVE_VIAS : 0u) |
-	       (e->is_unsettled ? ENDPOINT_IS_UNSETTLED : 0u);
+	       (e->moves_pins ? ENDPOINT_MOVES_PINS : 0u);
 }
 
 // An endpoint in the lines; `by`: 1 or -1.

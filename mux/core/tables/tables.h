@@ -46,7 +46,7 @@ enum vip_trait {
 	ENDPOINT_IS_WIDE = 0x01, // these four as in struct endpoint_table
 	ENDPOINT_IS_BY_CLIENT = 0x02,
 	ENDPOINT_MAY_HAVE_VIAS = 0x04,
-	ENDPOINT_IS_UNSETTLED = 0x08,
+	ENDPOINT_MOVES_PINS = 0x08,
 
 	VIP_HAS_RANGES = 0x01,
 	VIP_HAS_SNAT = 0x02,
@@ -126,6 +126,7 @@ struct mux_tables {
 	uint32_t n_unsettled; // endpoints
 	uint64_t n_buckets;
 	uint64_t n_flagged; // buckets
+	uint64_t n_moving_pins; // of them, those of endpoints with ENDPOINT_MOVES_PINS
 	uint32_t n_refusing; // endpoints
 	uint32_t n_ranges; // endpoints with a range of ports, which n_refusing does not count
 	uint64_t cluster_id;

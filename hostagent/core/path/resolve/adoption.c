@@ -128,12 +128,17 @@ COLD_PATH static const struct agent_endpoint *find_speaker(const struct agent *a
 static const struct agent_endpoint *find_owner(const struct agent *a, const struct packet *p,
                                                struct agent_endpoint *room)
 {
-	if (agent_config_count_users(a->config, p->ip.src, p->ip.src_port, IP_PROTO_TCP, room) != 1 ||
-	    !is_reachable(a, p, room))
+	if (agent_config_count_users(a->config, p->ip.src, p->ip.src_port, IP_PROTO_TCP, room) != 1)
 		return NULL;
-	const struct flow_tuple tuple = tuple_of_endpoint(p, room);
-	// The client's connection to the VIP may be another VM's by now.
-	return is_known_inbound(a, &tuple) ? NULL : room;
+	return is_reachable(a, p, room) ? room : NULL;
+}
+
+// Resolves a packet whose client has a connection from the same port to another VM by now. Where that is usual, because
+// the endpoint balances by load, the packet is a late one of the earlier connection, and must not leave untranslated.
+static bool drop_if_replaced(const struct agent *a, struct decision *d, const struct flow_entry *later)
+{
+	const struct endpoint_owners *owners = chain_owners_of_flow(a, later);
+	return owners != NULL && owners->history.has_candidates && decide_drop(d, DROP_FLOW_CONFLICT);
 }
 
 static bool has_affinity(const struct agent_config *c, const struct flow_tuple *t)
@@ -148,6 +153,9 @@ static bool adopt(const struct agent *a, const struct packet *p, struct decision
 	const bool is_tcp = p->ip.protocol == IP_PROTO_TCP;
 	const bool has_walls = walls_are_concerned(a, p, p->port);
 	d->tuple = tuple_of_endpoint(p, e);
+	const struct flow_entry *later = flow_of_tuple(a, &d->tuple, FLOW_INBOUND);
+	if (later != NULL)
+		return drop_if_replaced(a, d, later);
 	if (has_walls && !is_tcp && walls_evaluate_in(a->config->walls, &d->tuple, 0) != DROP_NONE)
 		return false; // the VM is a client then
 	if (!is_tcp && failover_mode(a, &d->tuple) != MODE_ACTIVE)
@@ -185,8 +193,5 @@ bool adoption_resolve_as_is(const struct agent *a, const struct packet *p, struc
 		p->ip.protocol == IP_PROTO_TCP
 			? agent_config_lookup_endpoint(a->config, p->ip.src, p->ip.src_port, IP_PROTO_TCP, p->dip)
 			: find_speaker(a, p);
-	if (e == NULL || !e->as_is)
-		return false;
-	const struct flow_tuple tuple = tuple_of_endpoint(p, e);
-	return !is_known_inbound(a, &tuple) && adopt(a, p, d, e);
+	return e != NULL && e->as_is && adopt(a, p, d, e);
 }

@@ -4,6 +4,7 @@
 #include "hostagent/core/path/conntrack/passing.h"
 #include "hostagent/core/path/conntrack/room.h"
 #include "hostagent/core/path/resolve/affinity.h"
+#include "hostagent/core/path/resolve/chain.h"
 
 #include "hostagent/core/path/packet/read_only.h"
 
@@ -18,6 +19,7 @@ struct choice {
 	const struct chain_flow *flow;
 	const struct endpoint_owners *owners;
 	struct bucket_pair pair;
+	const struct flow_entry *earlier; // the ended or passed flow that the SYN replaces, or NULL
 };
 
 static const struct chain_step adopt = { .action = CHAIN_ADOPT };
@@ -78,11 +80,11 @@ static struct chain_step answer_offer(const struct choice *c)
 	be32 words[OFFER_WORDS] = { 0 };
 	if (p->trailer_bytes == sizeof words)
 		memcpy(words, p->frame + packet_end(p), sizeof words);
+	c->decision->notes &= ~(uint32_t)(NOTE_STALE | NOTE_REPLACED); // the VM may still repeat its last connection's FIN
 	const bool is_taken = accepts(c, be32_to(words[OFFER_CONNECTIONS]), be32_to(words[OFFER_DURATION_US]));
 	return send_to(c->pair.owner, is_taken ? PASS_TAKEN : PASS_DECLINED);
 }
 
-// A SYN also comes here by the pin of its client's earlier connection.
 static struct chain_step at_candidate(const struct choice *c, uint16_t pass)
 {
 	struct passing *passing = &c->decision->passing;
@@ -138,9 +140,22 @@ static struct chain_step make_offer(const struct choice *c, const struct backend
 	return send_to(c->pair.candidate, PASS_OFFER);
 }
 
-// `earlier` is the passed flow that this SYN replaces, or NULL.
-static struct chain_step at_owner(const struct choice *c, uint16_t pass, const struct flow_entry *earlier,
-                                  bool may_send, struct chain_asked *trailer)
+// Returns true if this SYN replaces a connection that the owner has only just closed. Its last packets may still come,
+// and must meet the VM that they are for.
+static bool has_just_closed(const struct choice *c)
+{
+	return c->earlier != NULL && flow_entry_state(c->earlier) == FLOW_CLOSED &&
+	       addr_ref_equal(c->earlier->dip, c->pair.owner) &&
+	       flow_entry_idle_s(&c->agent->flows, c->earlier) < CHAIN_ENDED_S;
+}
+
+static bool is_repeated(const struct choice *c)
+{
+	return c->earlier != NULL && flow_entry_is_passed(c->earlier) &&
+	       passing_is_repeated(c->agent, c->earlier, c->packet);
+}
+
+static struct chain_step at_owner(const struct choice *c, uint16_t pass, bool may_send, struct chain_asked *trailer)
 {
 	const struct agent *a = c->agent;
 	struct backend_load *load = read_load(c, &c->decision->passing.owner);
@@ -152,45 +167,37 @@ static struct chain_step at_owner(const struct choice *c, uint16_t pass, const s
 	if (pass != 0) // its sender has another view of the bucket
 		return adopt;
 	const bool is_paused = offers_are_paused(&a->silent_candidates, c->pair.candidate, a->now);
-	if (!is_neighbor && earlier != NULL && passing_is_repeated(a, earlier, c->packet))
-		return is_paused || passing_stage(a, earlier) == PASSED_OFFERED ? keep(c, PASSING_UNANSWERED) : pass_on(c);
-	if (!offers_is_busy(load))
+	if (!is_neighbor && is_repeated(c))
+		return is_paused || passing_stage(a, c->earlier) == PASSED_OFFERED ? keep(c, PASSING_UNANSWERED) : pass_on(c);
+	if (has_just_closed(c) || !offers_is_busy(load))
 		return adopt;
 	if (load->is_flooded || is_paused || !may_send)
 		return keep(c, PASSING_WITHHELD);
 	return is_neighbor ? ask_neighbor(c, load) : make_offer(c, load, trailer);
 }
 
-// A pin outlives its connection, and would keep a client's port at a DIP that has long left the bucket's history.
-static struct chain_step send_to_owner(const struct choice *c)
-{
-	if (!agent_owns_dip(c->agent, c->pair.owner))
-		return send_to(c->pair.owner, PASS_FOLLOWS);
-	c->decision->dip = c->pair.owner;
-	return adopt;
-}
-
 bool balance_syn(const struct agent *a, const struct packet *p, struct decision *d, const struct chain_flow *f,
                  const struct endpoint_owners *owners, bool may_send, struct chain_step *ret_step,
                  struct chain_asked *trailer)
 {
-	const struct choice c = { a, p, d, f, owners, owners_pair(owners, chain_flow_hash(f, &a->config->hash)) };
+	const struct choice c = { .agent = a,
+		                      .packet = p,
+		                      .decision = d,
+		                      .flow = f,
+		                      .owners = owners,
+		                      .pair = owners_pair(owners, chain_flow_hash(f, &a->config->hash)),
+		                      .earlier = (d->notes & NOTE_STALE) != 0 ? d->stale : NULL };
 	const uint16_t pass = mark_of(p) & PASS_MASK;
-	const struct flow_entry *earlier = NULL;
-	if ((d->notes & NOTE_STALE) != 0 && flow_entry_is_passed(d->stale)) {
-		earlier = d->stale;
+	if (c.earlier != NULL && flow_entry_is_passed(c.earlier))
 		d->notes &= ~(uint32_t)NOTE_REPLACED;
-	}
 	trailer->n = CHAIN_NO_NAMES;
 	if ((be16_to(p->mark) & CHAIN_MARK) != 0)
 		return false;
 	(void)begin_passing(d, &c.pair, PASSING_NOTHING);
 	if (addr_ref_equal(d->dip, c.pair.owner))
-		*ret_step = at_owner(&c, pass, earlier, may_send, trailer);
+		*ret_step = at_owner(&c, pass, may_send, trailer);
 	else if (addr_ref_equal(d->dip, c.pair.candidate))
 		*ret_step = at_candidate(&c, pass);
-	else if (pass == 0 && may_send)
-		*ret_step = send_to_owner(&c);
 	else
 		return false;
 	return true;

@@ -456,14 +456,20 @@ bool chain_resolve(const struct agent *a, const struct packet *p, struct decisio
 	return false;
 }
 
-// Returns true if an earlier owner must ask the others before its ended flow takes this packet. The chain would not
-// bring the packet back to a DIP that is not listed. A repeated FIN that has already passed the present owner stays.
+static bool is_from_agent(const struct packet *p)
+{
+	return (be16_to(p->mark) & CHAIN_MARK) != 0 || encap_is_marked(be16_to(p->mark), PASS_MASK);
+}
+
+// Returns true if an earlier owner must ask the others before its ended flow takes this packet. A repeated FIN that has
+// already passed the present owner stays. The chain would not bring the packet back to a DIP that is not listed, so such
+// a DIP lets it go only if its own connection is certainly closed, and the sender may know of a newer history.
 COLD_PATH static bool must_defer(const struct agent *a, const struct packet *p, const struct flow_entry *flow,
                                  const struct chain_flow *f, const struct endpoint_owners *owners)
 {
 	const struct bucket_owners bucket = chain_find_owners(a, owners, f);
 	if (chain_position(&bucket, flow->dip) == CHAIN_NOT_OWNER)
-		return false;
+		return is_from_agent(p) && flow_entry_state(flow) == FLOW_CLOSED && !metering_is_client_end(a, flow, p);
 	return (p->mark & be16_from(CHAIN_MARK)) == 0 || !metering_is_client_end(a, flow, p);
 }
 

@@ -105,15 +105,15 @@ static bool is_syn(const struct burst *b, size_t i)
 // A SYN that moves its pin is left to the scalar path.
 APART static void choose_marks(struct burst *b)
 {
-	const uint32_t unsettled = b->flagged & burst_with_trait(b, ENDPOINT_IS_UNSETTLED);
-	b->marked = unsettled | b->passed;
+	const uint32_t moving = b->flagged & burst_with_trait(b, ENDPOINT_MOVES_PINS);
+	b->marked = moving | b->passed;
 	BURST_EACH (i, b->marked) {
 		const struct vip_entry *e = b->entries[i];
 		enum pin_outcome outcome = (b->pinned >> i & 1) != 0 ? PIN_HIT : PIN_NONE;
 		if ((b->passed >> i & 1) != 0)
 			outcome = PIN_PASSED;
 		b->marks[i] = history_mark(e, vip_entry_bucket(e, bucket_of(b, i)), outcome);
-		if (outcome != PIN_NONE && (unsettled >> i & 1) != 0 && is_syn(b, i))
+		if (outcome != PIN_NONE && (moving >> i & 1) != 0 && is_syn(b, i))
 			b->ways[i] = ADDR_REF_NONE;
 	}
 }
@@ -131,11 +131,19 @@ void burst_divide(struct burst *b, const struct mux_worker *w, const struct mux_
 	finish_hashes(b, w, t);
 }
 
+// Returns true if no frame of the burst can meet a flagged bucket.
+static bool lacks_flags(const struct burst *b, const struct mux_tables *t)
+{
+	if (t->n_flagged == 0)
+		return true;
+	return t->n_flagged == t->n_moving_pins && (b->to_buckets & burst_with_trait(b, ENDPOINT_MOVES_PINS)) == 0;
+}
+
 void burst_locate(struct burst *b, const struct mux_tables *t)
 {
 	BURST_EACH (i, t->n_entries > BURST_CACHED_ENTRIES ? b->to_lessees : 0)
 		snat_map_prefetch(b->entries[i]->snat, port_of(b, i));
-	if (t->n_buckets <= BURST_CACHED_BUCKETS && t->n_flagged == 0 &&
+	if (t->n_buckets <= BURST_CACHED_BUCKETS && lacks_flags(b, t) &&
 	    (b->to_buckets & burst_with_trait(b, ENDPOINT_IS_WIDE)) == 0)
 		read_cached_buckets(b);
 	else
@@ -176,10 +184,12 @@ void burst_resolve(struct burst *b, const struct mux_worker *w, const struct mux
 {
 	b->pinned = b->passed = b->marked = 0;
 	b->flagged &= b->plain;
-	if (b->flagged != 0 && w->pins != NULL)
-		read_pins(b, w->pins);
-	if ((b->passed | t->n_unsettled) != 0)
-		choose_marks(b);
+	if (b->flagged != 0) {
+		if (w->pins != NULL)
+			read_pins(b, w->pins);
+		if ((b->passed | t->n_moving_pins) != 0)
+			choose_marks(b);
+	}
 	if (t->vias.n == 0)
 		return;
 	BURST_EACH (i, (b->to_buckets & burst_with_trait(b, ENDPOINT_MAY_HAVE_VIAS)) | b->to_vms | b->to_lessees)
