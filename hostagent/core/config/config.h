@@ -121,6 +121,10 @@ struct agent_endpoint {
 				keeps_clients : 1; // it has client affinity (hostagent/core/flows/client_flows.h); not in the table by DIP:port
 		};
 		struct {
+			uint32_t : 29;
+			uint32_t has_scalar_syns : 2; // balances_load and as_is, for one comparison
+		};
+		struct {
 			uint32_t : 8;
 			// 0: the slot is free. In the table by DIP:port, so many endpoints use it; above 1, which VIPs is not said.
 			uint32_t n_users : 24;

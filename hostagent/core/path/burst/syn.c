@@ -189,8 +189,8 @@ FOR_EACH_FAMILY bool deliver(struct agent *a, struct agent_packet *io, bool is_i
 	const struct packet_target *target = &p->target;
 	if ((p->mark & be16_from(ENCAP_STAND_IN)) != 0)
 		return false;
-	if (target->endpoint == NULL || (target->endpoint->as_is | target->endpoint->balances_load) ||
-	    !is_free(a, p->hash) || !is_free(a, target->reply_hash) || !has_usual_source(a, p, is_ip6) ||
+	if (target->endpoint == NULL || target->endpoint->has_scalar_syns != 0 || !is_free(a, p->hash) ||
+	    !is_free(a, target->reply_hash) || !has_usual_source(a, p, is_ip6) ||
 	    !burst_port_takes(a, p->port, p->ip.l3_bytes) || has_history(c, p) ||
 	    (c->has_walls[p->port] && !walls_allow(a, p, FLOW_INBOUND)))
 		return false;

@@ -36,6 +36,8 @@ APART static void commit_notes(struct agent *a, const struct packet *p, const st
 {
 	if ((d->notes & NOTE_CHAIN_TOKEN) != 0)
 		(void)token_shares_take(&a->chain_limit, d->share, a->now);
+	if ((d->notes & NOTES_OF_COMMIT) == NOTE_CHAIN_TOKEN)
+		return;
 	if ((d->notes & NOTE_OWN_MAC) != 0)
 		vm_macs_note_own(&a->vm_macs, p->port);
 	if ((d->notes & NOTE_OTHER_MAC) != 0)
