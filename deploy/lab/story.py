@@ -24,6 +24,9 @@ from watch import Watch
 VIP = "203.0.113.10"
 SECOND_VIP = "203.0.113.20"
 WHOLE_VIP = "203.0.113.50"
+BUSY_VIP = "203.0.113.30"
+BUSY_VMS = {"vm1-1": 500, "vm1-2": 100, "vm2-1": 100, "vm2-2": 100, "vm3-1": 100, "vm3-2": 100}  # milliseconds for a request
+WORKLOAD = os.path.join(os.path.dirname(os.path.realpath(__file__)), "workload.py")
 WEIGHTS = {"vm1-1": 1, "vm2-1": 2, "vm3-1": 3}
 SUBNET = "10.0.0.0/24"  # of both tenants, and of the fabric
 PRIVATE_VIP = "10.0.0.200"
@@ -177,7 +180,7 @@ class Story:
 
     def tell(self):
         for chapter in (self.vip, self.routes, self.spread, self.direct_return, self.four_shapes, self.outbound, self.mux_dies,
-                        self.dip_drained, self.leader_dies, self.address_changes_use, self.vm_moves, self.private_networks):
+                        self.dip_drained, self.leader_dies, self.address_changes_use, self.vm_moves, self.slow_backend, self.private_networks):
             chapter()
             self.close()
 
@@ -451,8 +454,32 @@ class Story:
         self.show_lab(f"migrate {vm.name} {home}")
         migration.Migration(self.lab, self.lab.node(vm.name), self.lab.node(home)).run()
 
+    def slow_backend(self) -> None:
+        heading("13. One VM is slow, and the service is balanced by load",
+                "One of six VMs is healthy, but five times slower than the others. The hash still gives it a sixth of the clients. With "
+                "balancing by load, a busy VM passes a new connection to another one that has fewer.")
+        for server in [self.spawn(vm, "python3", WORKLOAD, "serve", vm, f"9000:{mean_ms}") for vm, mean_ms in BUSY_VMS.items()]:
+            require(server.stdout.readline() == "ready\n", "a VM's service does not start")
+        self.show("mgr1", "anantactl", "vip", "create", BUSY_VIP, "--tenant", "shop", "--port", 9000, "--to", ",".join(BUSY_VMS), "--wait")
+        eventually(lambda: len(self.next_hops(BUSY_VIP)) == 2, "the VIP is announced")
+        before = self.time_requests()
+        self.show("mgr1", "anantactl", "vip", "set", BUSY_VIP, "--balance", "load", "--wait")
+        after = self.time_requests()
+        self.show("mgr1", "anantactl", "vip", "show", BUSY_VIP, only="LOAD|10.1")
+        require(after["timed_out"] + after["failed"] == 0 and after["p99_ms"] < before["p99_ms"], "balancing by load has not helped")
+        good(f"  the 99th percentile fell from {before['p99_ms']} ms to {after['p99_ms']} ms")
+        self.run("mgr1", "anantactl", "vip", "delete", BUSY_VIP)
+
+    def time_requests(self) -> dict[str, int]:
+        say(paint("1", "client1# (130 requests a second for 4 s, each on a new connection)"))
+        outcome = json.loads(self.run("client1", "python3", WORKLOAD, "ask", f"{BUSY_VIP}:9000", "--rate", 130, "--seconds", 4))
+        for label, ms in (("median", outcome["p50_ms"]), ("99th percentile", outcome["p99_ms"])):
+            say(f"  {label:15s}  {ms:5d} ms  {paint('34', '#' * (1 + ms // 80))}")
+        say(f"  {outcome['timed_out']} of {outcome['requests']} requests timed out after 5 s")
+        return outcome
+
     def private_networks(self):
-        heading("13. Two tenants use the same private addresses",
+        heading("14. Two tenants use the same private addresses",
                 f"Each tenant creates a network with {SUBNET}, starts three VMs in it, and puts two of them behind a private load "
                 "balancer. The agents swap each subnet for a hidden block of DIPs, so the addresses cannot collide.")
         for tenant, (_, *servers) in TENANTS.items():

@@ -22,17 +22,19 @@ static uint32_t count_failed(const struct traffic_counts *c)
 }
 
 // By Little's law, the mean duration is the integral of the open connections, divided by those that have ended.
-static void add_to_sums(struct backend_load *load, uint64_t elapsed_us, float n_ended, float n_failed)
+static void add_to_sums(struct backend_load *load, uint64_t elapsed_us, float n_begun, float n_ended, float n_failed)
 {
 	load->open_us += (float)load->n_connections * (float)elapsed_us;
+	load->n_begun += n_begun;
 	load->n_ended += n_ended;
 	load->n_failed += n_failed;
-	if (load->n_ended <= WINDOW)
+	const float most = load->n_begun > load->n_ended ? load->n_begun : load->n_ended;
+	if (most <= WINDOW)
 		return;
-	const float fading = WINDOW / load->n_ended;
-	load->open_us *= fading;
-	load->n_failed *= fading;
-	load->n_ended = WINDOW;
+	load->open_us *= WINDOW / most;
+	load->n_begun *= WINDOW / most;
+	load->n_ended *= WINDOW / most;
+	load->n_failed *= WINDOW / most;
 }
 
 static void update_completion_rate(struct backend_load *load, uint32_t all_completed, struct mono_time now)
@@ -52,9 +54,10 @@ void backend_load_update(struct backend_load *load, const struct traffic_counts 
 	const uint32_t all_ended = (uint32_t)counts->begun - load->n_connections;
 	const uint32_t all_failed = count_failed(counts);
 	if (load->updated.us != 0)
-		add_to_sums(load, mono_elapsed_us(load->updated, now), growth(load->all_ended, all_ended),
-		            growth(load->all_failed, all_failed));
+		add_to_sums(load, mono_elapsed_us(load->updated, now), growth(load->all_begun, (uint32_t)counts->begun),
+		            growth(load->all_ended, all_ended), growth(load->all_failed, all_failed));
 	load->updated = now;
+	load->all_begun = (uint32_t)counts->begun;
 	load->all_ended = all_ended;
 	load->all_failed = all_failed;
 	update_completion_rate(load, (uint32_t)counts->outcomes[TRAFFIC_COMPLETED], now);
@@ -104,16 +107,18 @@ static void note_peer(struct backend_load *load, const struct offer *offer)
 		load->slow_peers |= bit;
 }
 
-// Returns true if the backend may have few connections only because it fails them. It then refuses many, or ends them
-// far sooner than most of its peers do. A single slow peer may just be overloaded, so it proves less.
+// Returns true if the backend may have few connections only because it fails them. It then refuses many, or ends nearly
+// all of them far sooner than most of its peers do. A single slow peer may just be overloaded, so it proves less.
 static bool may_fail_quickly(const struct backend_load *load)
 {
 	const int n_peers = __builtin_popcountll(load->peers);
 	if (load->n_failed >= 2 && 4 * load->n_failed > load->n_ended)
 		return true;
-	if (load->n_ended < LEAST_ENDED || 2 * __builtin_popcountll(load->slow_peers) <= n_peers)
+	if (load->n_ended < LEAST_ENDED || 4 * load->n_ended < 3 * load->n_begun) // it is filling up
 		return false;
-	return n_peers > 1 || backend_load_duration_us(load) < OFFERS_QUICK_US;
+	if (2 * __builtin_popcountll(load->slow_peers) <= n_peers)
+		return false;
+	return backend_load_duration_us(load) < (n_peers > 1 ? OFFERS_QUICK_US : OFFERS_INSTANT_US);
 }
 
 bool offers_accept(struct backend_load *candidate, uint32_t weight, const struct offer *offer)

@@ -15,7 +15,8 @@
 
 #define OFFERS_FLOOD_HANDSHAKES 128u // unfinished ones, beyond the completions of a second
 #define OFFERS_QUICK_FACTOR 8u // a backend whose connections are so much shorter than its peers' may be failing
-#define OFFERS_QUICK_US 10000u // beside a single peer, they must also be shorter than this
+#define OFFERS_QUICK_US 500000u // they must also be shorter than this,
+#define OFFERS_INSTANT_US 10000u // or than this beside a single peer
 #define OFFERS_ANSWER_US 20000u // offers to a candidate pause if it has not answered for so long,
 #define OFFERS_PAUSE_US 10000000u // until it answers after all, or for so long
 #define OFFERS_CANDIDATES 1024u
@@ -25,12 +26,14 @@ struct backend_load {
 	uint32_t n_connections; // open ones and handshakes
 	bool is_flooded;
 	float threshold; // the backend is busy from so many connections on, and at least one
-	// Sums over the latest connections. Older ones fade as new ones end.
+	// Sums over the latest connections. Older ones fade as new ones begin and end.
 	float open_us; // for which they were open
+	float n_begun;
 	float n_ended;
 	float n_failed;
 	// The counts at the last update, and at the start of the present second.
 	struct mono_time updated;
+	uint32_t all_begun;
 	uint32_t all_ended;
 	uint32_t all_failed;
 	struct mono_time second;
