@@ -9,6 +9,7 @@ from harness import LAB, TOOLS, endpoint, eventually
 from test_survival import AGENT, PORT, Load, SurvivalTest
 
 WORKLOAD = os.path.join(os.path.dirname(LAB), "workload.py")
+QUIET = ("--every", 0.5, *Load.PATIENT)
 
 
 @lengthy
@@ -27,13 +28,13 @@ class ByLoad(SurvivalTest):
     def test_new_backends_catch_up_and_their_passed_connections_survive(self):
         old, new = [self.backends[0], self.backends[2]], self.backends[4:]
         self.use(old)
-        first = self.load(200, 0, *Load.PATIENT)
+        first = self.load(600, 0, *QUIET)
         self.change(old + new)
         self.wait_newcomers(old + new)
         passed, pinned = self.grown("balance_passed"), self.grown("pins_sent")
-        second = self.load(200, 0, *Load.PATIENT)
-        # The hash gives the new ones 100 of 200, give or take 7. At best they get the 167 whose bucket they own or stand second in.
-        self.assertGreater(sum(second.tcp.get(backend, 0) for backend in new), 135, second.tcp)
+        second = self.load(500, 0, *QUIET)
+        # The hash gives the new ones 250 of 500, give or take 11. The offers bring that to about 380, give or take 20.
+        self.assertGreater(sum(second.tcp.get(backend, 0) for backend in new), 285, second.tcp)
         eventually(lambda: passed() >= 35 and pinned() > 0, "the agents have counted the passed connections, and pinned those that last")
         self.lab.restart(self.path.hosts[old[0]], AGENT)
         self.lab.restart(self.muxes[1], "ananta-mux")

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/model/limits.h"
 #include "common/model/flow_hash.h"
 #include "common/model/history.h"
 
@@ -34,6 +35,7 @@ static struct generation random_generation(unsigned *seed, unsigned n, unsigned 
 			if (pick(seed, 100) < percent)
 				g.members[g.n_members++] =
 					(struct maglev_member){ .dip = dip_of(i), .weight = (uint16_t)(1 + pick(seed, 4)) };
+	g.has_candidates = g.n_members > 1 && !g.is_by_client && pick(seed, 3) == 0;
 	return g;
 }
 
@@ -92,13 +94,18 @@ static uint32_t naive_owners(const struct vip_history *h, uint16_t *const *table
 	for (uint32_t g = e->n_generations; g > 0 && n < OWNERS_MAX; g--) {
 		const struct generation *gen = &e->generations[g - 1];
 		const uint64_t of_generation = gen->is_by_client ? ~hash : hash; // of the client: another one
-		uint16_t member = tables[g - 1][flow_bucket(of_generation, maglev_table_size(gen->n_members))];
-		struct ip_addr dip = gen->members[member].dip;
-		bool is_there = n > 0 && is_gone(h, &dip);
-		for (uint32_t i = 0; i < n; i++)
-			is_there = is_there || ip_addr_equal(&owners[i], &dip);
-		if (!is_there)
-			owners[n++] = dip;
+		const uint32_t n_slots = maglev_table_size(gen->n_members);
+		const uint32_t slot = flow_bucket(of_generation, n_slots);
+		for (uint32_t k = 0; k <= gen->has_candidates && n < OWNERS_MAX; k++) {
+			const uint16_t member =
+				k == 0 ? tables[g - 1][slot] : maglev_candidate(tables[g - 1], n_slots, gen->n_members, slot);
+			struct ip_addr dip = gen->members[member].dip;
+			bool is_there = g < e->n_generations && is_gone(h, &dip);
+			for (uint32_t i = 0; i < n; i++)
+				is_there = is_there || ip_addr_equal(&owners[i], &dip);
+			if (!is_there)
+				owners[n++] = dip;
+		}
 	}
 	return n;
 }
@@ -228,6 +235,33 @@ START_TEST(short_memory_is_an_answer)
 }
 END_TEST
 
-SUITE_MAIN("property-owner-history", every_generations_owner_of_a_flow_is_in_its_owner_history,
+START_TEST(candidates_differ_from_their_owners_follow_the_weights_and_mostly_stay)
+{
+	enum { N = 40, HEAVY = 3 };
+	static uint16_t slots[2][4036];
+	struct maglev_member members[N];
+	uint32_t n_heavy = 0;
+	uint32_t n_moved = 0;
+	for (uint32_t i = 0; i < N; i++)
+		members[i] = (struct maglev_member){ .dip = dip_of(i), .weight = i == 0 ? HEAVY : 1 };
+	for (uint32_t i = 0; i < 2; i++)
+		ck_assert_int_eq(maglev_build(members, N - i, slots[i], 4036), 0);
+	for (uint32_t slot = 0; slot < 4036; slot++) {
+		const uint16_t candidate = maglev_candidate(slots[0], 4036, N, slot);
+		ck_assert_uint_ne(candidate, slots[0][slot]);
+		n_heavy += candidate == 0;
+		n_moved += candidate != maglev_candidate(slots[1], 4036, N - 1, slot);
+	}
+	ck_assert_double_eq_tol(n_heavy, 4036.0 * HEAVY / (N - 1 + HEAVY), 40);
+	ck_assert_uint_lt(n_moved, 3 * 4036 / N);
+	members[0].weight = LIMIT_WEIGHT;
+	ck_assert_int_eq(maglev_build(members, 2, slots[0], 1009), 0);
+	for (uint32_t slot = 0; slot < 1009; slot++)
+		ck_assert_uint_eq(maglev_candidate(slots[0], 1009, 2, slot), 1 - slots[0][slot]);
+}
+END_TEST
+
+SUITE_MAIN("property-owner-history", candidates_differ_from_their_owners_follow_the_weights_and_mostly_stay,
+           every_generations_owner_of_a_flow_is_in_its_owner_history,
            a_generation_that_comes_back_needs_its_last_place_only, dips_that_flap_do_not_push_out_the_owner_before_them,
            short_memory_is_an_answer)

@@ -1,3 +1,4 @@
+ananta_fuzz_target(agent-offers SOURCES fuzz_agent_offers.c DEPENDS agent_fixture)
 ananta_fuzz_target(agent-inbound SOURCES fuzz_agent_inbound.c DEPENDS agent_fixture)
 ananta_fuzz_target(agent-outbound SOURCES fuzz_agent_outbound.c DEPENDS agent_fixture)
 ananta_fuzz_target(agent-bursts SOURCES fuzz_agent_bursts.c DEPENDS agent_fixture)

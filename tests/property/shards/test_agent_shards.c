@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "hostagent/core/path/conntrack/owners.h"
 #include "tests/property/shards/sharded_host.h"
 #include "tests/support/suite.h"
 
@@ -16,7 +17,7 @@
 #define ANY_OF(list) (list)[pick(sizeof(list) / sizeof *(list))]
 
 enum { IP6 = 1, GROUPS = 2, FASTPATH = 4, AFFINITY = 8, SMALL_MTU = 16, N_WORLDS = 32 };
-enum { AS_IS = N_WORLDS, VIAS = 2 * N_WORLDS }; // by chance
+enum { AS_IS = N_WORLDS, VIAS = 2 * N_WORLDS, BY_LOAD = 4 * N_WORLDS }; // by chance
 enum { N_FLOWS = 2048, N_TALKS = 12, N_STEPS = 300 };
 enum role { HAS_SNAT, HAS_BLOCK, HAS_WHOLE, HAS_DIRECT };
 
@@ -78,11 +79,39 @@ static bool is_to(const uint8_t *frame, const char *ip4)
 	                : load32(frame + ETH_BYTES + 16) == test_ip4(ip4);
 }
 
+static bool is_by_load(void)
+{
+	return has(BY_LOAD) && !has(AFFINITY) && n_owners == N_VMS;
+}
+
+// Returns the VM that owns the bucket of a TCP segment to the service, or else the last generation's VM.
+static unsigned find_owner(const uint8_t *frame)
+{
+	const struct agent *a = &one.shards[0].agent;
+	const struct ip_addr vip = test_addr(of(SERVICE));
+	struct bucket_owners bucket;
+	struct parsed ip;
+	if (is_by_load() && test_parse(frame, TEST_FRAME_BYTES, &ip) == DROP_NONE && ip.protocol == IP_PROTO_TCP) {
+		const struct flow_tuple t = { .remote = ip.src,
+			                          .vip = agent_lookup_ref(a, &vip),
+			                          .remote_port = ip.src_port,
+			                          .vip_port = ip.dst_port,
+			                          .protocol = IP_PROTO_TCP,
+			                          .remote6 = ip.is_ip6 ? parsed_src6(frame, &ip) : NULL };
+		for (unsigned vm = 0; vm < N_VMS && chain_owners(a, &t, &bucket); vm++) {
+			const struct ip_addr dip = test_addr(of(dips[vm]));
+			if (addr_ref_equal(bucket.dips[0], agent_lookup_ref(a, &dip)))
+				return vm;
+		}
+	}
+	return (first_owner + n_owners - 1) % N_VMS;
+}
+
 // In every other generation the mux is out of date about the whole VIP's VM.
 static const char *route(const uint8_t *frame)
 {
 	if (is_to(frame, SERVICE))
-		return has(VIAS) ? via_of(first_owner + n_owners - 1) : owner(n_owners - 1);
+		return has(VIAS) ? via_of(find_owner(frame)) : of(dips[find_owner(frame)]);
 	if (is_to(frame, SNAT_VIP))
 		return dip_that(HAS_SNAT);
 	if (is_to(frame, WHOLE))
@@ -91,6 +120,21 @@ static const char *route(const uint8_t *frame)
 	for (uint32_t i = 0; i < N_VMS; i++)
 		is_here |= is_to(frame, dips[i]);
 	return is_here ? "" : NULL;
+}
+
+// The last generation of TCP has all VMs, so a candidate is on the owner's shard in one host, and often not in the other.
+static void balance_by_load(struct endpoint *e, struct endpoint_history *h)
+{
+	struct generation *g = &h->generations[h->n_generations - 1];
+	e->balance = BALANCE_LOAD;
+	e->dips = memory_resize(e->dips, N_VMS, sizeof *e->dips);
+	g->members = memory_resize(g->members, N_VMS, sizeof *g->members);
+	e->n_dips = g->n_members = N_VMS;
+	g->has_candidates = true;
+	for (uint32_t i = 0; i < N_VMS; i++) {
+		g->members[i] = (struct maglev_member){ .dip = test_addr(of(dips[i])), .weight = 1 };
+		e->dips[i] = (struct endpoint_dip){ .dip = g->members[i].dip, .port = e->dips[0].port, .weight = 1 };
+	}
 }
 
 static void put_service(struct agent_fixture *f)
@@ -110,6 +154,8 @@ static void put_service(struct agent_fixture *f)
 		vip->endpoints[e].as_is = true;
 		vip->endpoints[e].dips->port = vip->endpoints[e].port;
 	}
+	if (is_by_load())
+		balance_by_load(&vip->endpoints[0], &h->endpoints[0]);
 	h->keepers = memory_resize(h->keepers, N_VMS, sizeof *h->keepers);
 	for (; has(AFFINITY) && h->n_keepers < N_VMS; h->n_keepers++)
 		h->keepers[h->n_keepers] = test_addr(of(dips[h->n_keepers]));
@@ -365,6 +411,7 @@ static void expect_same_sums(const struct agent_counters *a, const struct agent_
 	ck_assert_uint_eq(a->flows_tracked, b->flows_tracked);
 	ck_assert_uint_eq(a->snat_flows, b->snat_flows);
 	ck_assert_uint_eq(a->chain_forwarded, b->chain_forwarded);
+	ck_assert_uint_eq(a->balance_passed, b->balance_passed);
 	ck_assert_uint_eq(a->mtu_told, b->mtu_told);
 }
 
@@ -402,7 +449,7 @@ START_TEST(several_shards_do_what_one_does)
 	struct agent_counters of_many = { 0 };
 	seed = test_seed();
 	for (unsigned world = 0; world < N_WORLDS; world++) {
-		features = world + pick(4) * N_WORLDS;
+		features = world + pick(8) * N_WORLDS;
 		run_world();
 		add_counters(&of_one, &one);
 		add_counters(&of_many, &many);
@@ -416,6 +463,7 @@ START_TEST(several_shards_do_what_one_does)
 		                         of_many.outside_inbound_packets,
 		                         of_many.flows_kept_with_client,
 		                         of_many.chain_delivered,
+		                         of_many.balance_forwarded,
 		                         of_many.icmp_errors,
 		                         of_many.fragments };
 	for (size_t i = 0; i < sizeof reached / sizeof *reached; i++)

@@ -214,6 +214,7 @@ static void fill_random_endpoint(struct endpoint_history *h, const struct endpoi
 			if (is_present || g->n_members == 0 || rand_r(seed) % 2 == 0)
 				if (ip_addr_to_v4(&e->dips[i].dip) != (g->n_members > 0 ? ip_addr_to_v4(&g->members[0].dip) : 0))
 					g->members[g->n_members++] = (struct maglev_member){ e->dips[i].dip, e->dips[i].weight };
+		g->has_candidates = !g->is_by_client && g->n_members > 1 && g->n_members % 3 == 0;
 	}
 }
 

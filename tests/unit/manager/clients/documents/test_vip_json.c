@@ -148,6 +148,8 @@ START_TEST(a_bad_document_is_refused_in_one_sentence_that_names_the_field)
 		  "when_all_down: must be \"send\", \"refuse\" or \"withdraw\", got \"drop\"" },
 		{ ENDPOINT("\"name\":\"web\",\"protocol\":\"tcp\",\"port\":80,\"probe\":7,\"dips\":[" DIP "]"),
 		  "endpoints[0].probe: must be an object" },
+		{ RANGES(RANGE("\"ports\":\"all\",\"balance\":\"load\",\"affinity\":\"client\"")),
+		  "endpoints[0].balance: \"load\" cannot be combined with \"affinity\"" },
 		{ RANGES(RANGE("\"ports\":\"all\",\"eject_after\":5")), "endpoints[0].eject_after: needs a single" },
 		{ ENDPOINT("\"name\":\"dns\",\"protocol\":\"udp\",\"port\":53,\"eject_after\":5,\"dips\":[]"),
 		  "endpoints[0].eject_after: needs a single" },

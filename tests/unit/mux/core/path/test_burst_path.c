@@ -17,6 +17,7 @@ enum feature {
 	WIDE,
 	HISTORY,
 	AFFINITY,
+	BY_LOAD,
 	RANGE,
 	LEASES,
 	WHOLE,
@@ -72,12 +73,13 @@ static void add_endpoint(struct vip_config *vip, enum feature feature, bool is_i
 		e->access = deny_one_client(is_ip6, &e->n_access);
 }
 
-static void put_history(struct fixture *f, const char *vip, bool is_ip6, bool is_by_client)
+static void put_history(struct fixture *f, const char *vip, bool is_ip6, enum feature feature)
 {
 	struct vip_history *h = test_history(vip, "a b, a b c");
 	for (uint32_t i = 0; i < 2; i++) {
 		struct generation *g = &h->endpoints[0].generations[i];
-		g->is_by_client = is_by_client;
+		g->is_by_client = feature == AFFINITY;
+		g->has_candidates = feature == BY_LOAD;
 		for (uint32_t k = 0; k < g->n_members; k++)
 			g->members[k].dip = test_addr(addr(is_ip6, "10.1.1", k + 1).text);
 	}
@@ -109,8 +111,8 @@ static void put_vip(struct fixture *f, enum feature feature, bool is_ip6)
 	fixture_put_vip(f, vip);
 	if (feature == LEASES)
 		fixture_lease(f, name.text, vm.text, LEASED_PORT, 8);
-	if (feature == HISTORY || feature == AFFINITY)
-		put_history(f, name.text, is_ip6, feature == AFFINITY);
+	if (feature == HISTORY || feature == AFFINITY || feature == BY_LOAD)
+		put_history(f, name.text, is_ip6, feature);
 	if (feature == VIA)
 		fixture_put_via(f, addr(is_ip6, "10.1.2", 1).text, addr(!is_ip6, "10.9.0", 1).text);
 }

@@ -135,6 +135,24 @@ START_TEST(buckets_have_the_owners_of_the_owner_history_and_are_flagged_when_the
 }
 END_TEST
 
+START_TEST(with_candidates_every_flow_may_have_a_pin_and_a_syn_takes_it_back_to_the_owner)
+{
+	struct fixture *f = with_history("a b c", NULL);
+	struct vip_history *h = test_history(VIP, "a b c");
+	const be32 owner = where(f, 2000, TCP_SYN);
+	const struct pin pin = pin_of(2000, owner == letter('a') ? letter('b') : letter('a'));
+	h->endpoints->generations->has_candidates = true;
+	fixture_put_history(f, h);
+	ck_assert_uint_eq(f->tables->n_flagged, entry(f)->n_buckets);
+	ck_assert_uint_eq(f->tables->n_unsettled, 0);
+	ck_assert_int_eq(take_pins(f, &pin, 1), DROP_NONE);
+	ck_assert_uint_eq(where(f, 2000, TCP_ACK), pin_addr_to_ip4(&pin.dip));
+	ck_assert_uint_eq(where(f, 2000, TCP_SYN), owner);
+	ck_assert_uint_eq(where(f, 2000, TCP_ACK), owner);
+	fixture_destroy(f);
+}
+END_TEST
+
 START_TEST(the_present_generation_counts_not_the_configuration)
 {
 	struct fixture *f = with_history("a b c", "b"); // a and c are drained, and nobody remembers them any more
@@ -622,4 +640,5 @@ SUITE_MAIN("mux history", buckets_have_the_owners_of_the_owner_history_and_are_f
            another_key_or_cluster_is_refused_and_nothing_is_taken_before_a_configuration,
            pins_are_taken_while_keys_change_with_those_that_are_valid,
            the_port_of_pins_is_the_muxs_own_and_others_may_have_it, tables_are_shared_while_a_history_means_the_same,
+           with_candidates_every_flow_may_have_a_pin_and_a_syn_takes_it_back_to_the_owner,
            every_failed_allocation_leaves_the_old_tables, twenty_thousand_endpoints_with_three_generations_fit)
