@@ -29,12 +29,12 @@
 #include "manager/io/service.h"
 #include "manager/io/services/backup_service.h"
 #include "manager/io/services/block_rest_service.h"
-#include "manager/io/services/capture_service.h"
 #include "manager/io/services/clock_service.h"
 #include "manager/io/services/explain_service.h"
 #include "manager/io/health/health_service.h"
 #include "manager/io/services/history_bounds.h"
 #include "manager/io/services/history_watch.h"
+#include "manager/io/services/relay.h"
 #include "manager/io/services/host_reports.h"
 #include "manager/io/services/keys_service.h"
 #include "manager/io/snat/leases_query.h"
@@ -63,7 +63,7 @@ const struct service *const services[] = {
 	&host_reports_hooks,
 	&state_query_hooks,
 	&explain_service_hooks,
-	&capture_service_hooks,
+	&relay_hooks,
 	&pending_subscribers_hooks,
 	&copy_reads_hooks,
 	&standby_links_hooks,

@@ -7,5 +7,3 @@
 void capture_service_on_request(struct peer *p, uint64_t request_id, const struct capture_request *request);
 // Relays a node's captured packets to the requester. It drops them if the requester's connection is too far behind.
 void capture_service_on_reply(struct node *node, struct message *m);
-
-extern const struct service capture_service_hooks;
