@@ -58,6 +58,7 @@ ananta_pure_library(agent_core SOURCES
   core/path/conntrack/room.c
   core/path/conntrack/unanswered.c
   core/path/explain/agent_explain.c
+  core/path/explain/connection_scan.c
   core/path/fastpath/fastpath.c
   core/path/fastpath/messages.c
   core/path/fastpath/stream.c
@@ -173,6 +174,7 @@ ananta_library(agent_io SOURCES
   io/attach_guard.c
   io/claim_control.c
   io/config.c
+  io/connection_lister.c
   io/control/control.c
   io/control/control_alarms.c
   io/control/control_modes.c

@@ -10,6 +10,7 @@
 #include <stdint.h>
 
 #include "common/base/error.h"
+#include "common/model/connection.h"
 #include "common/model/explain.h"
 #include "common/model/objects/command.h"
 #include "common/model/counters/counter.h"
@@ -100,6 +101,8 @@ enum message_type {
 	MESSAGE_SAMPLE_REPORT,
 	MESSAGE_VIP_MOVE_REQUEST, // to the leader, which passes it on to the active mux; answered by a COMMAND_REPLY
 	MESSAGE_INVITATION, // a new leader to a node, on a standby link: subscribe on this connection
+	MESSAGE_CONNECTIONS_REQUEST, // to the leader, and from it to agents that know SCHEMA_RELEASES (connection.h)
+	MESSAGE_CONNECTIONS_REPLY,
 };
 
 enum node_role { ROLE_NONE = 0, ROLE_MUX = 1, ROLE_AGENT = 2 };
@@ -531,6 +534,8 @@ struct message {
 		struct explain_answer explained; // EXPLAIN_REPLY
 		struct capture_request capture_request;
 		struct capture_reply capture;
+		struct connections_request connections_request;
+		struct connections_reply connections;
 		struct {
 			char *pem; // RENEW_REQUEST, RENEW_REPLY; NULL: none
 			char *authorities; // with the leader's RENEW_REPLY

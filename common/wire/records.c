@@ -1258,6 +1258,59 @@ ROWS(capture_reply) = {
 };
 RECORD_OF(capture_reply, "a capture reply");
 
+ROWS(end_filter) = {
+	{ .type = FIELD_PREFIX, AT(end_filter, addrs), .record = &prefix_record },
+	{ NUMBER(end_filter, port) },
+};
+RECORD_OF(end_filter, "a filter of addresses");
+
+ROWS(connections_request) = {
+	{ BLOCK(end_filter, connections_request, vip), .is_required = true },
+	{ BLOCK(end_filter, connections_request, dip), .is_required = true },
+	{ BLOCK(end_filter, connections_request, remote), .is_required = true },
+	{ NUMBER(connections_request, protocol) },
+	{ NUMBER(connections_request, direction), 0, CONNECTION_OUTBOUND, .is_closed = true },
+	{ NUMBER(connections_request, limit), 0, CONNECTIONS_MAX, .is_closed = true },
+	{ NUMBER(connections_request, id) },
+	{ FLAG(connections_request, is_restricted) },
+	{ LIST(FIELD_LIST, connections_request, tenants), .most = LIMIT_GRANT_TENANTS, .is_closed = true,
+	  .record = &grant_tenant_record },
+};
+RECORD_OF(connections_request, "a request for connections");
+
+ROWS(connection_end) = { { ADDR_OR_NONE(connection_end, addr) }, { NUMBER(connection_end, port) } };
+RECORD_OF(connection_end, "an end of a connection");
+
+ROWS(connection) = {
+	{ BLOCK(connection_end, connection, vip) },
+	{ BLOCK(connection_end, connection, dip) },
+	{ BLOCK(connection_end, connection, remote) },
+	{ BLOCK(connection_end, connection, remote_at_vm) },
+	{ FLAG(connection, as_is) },
+	{ NUMBER(connection, protocol) },
+	{ NUMBER(connection, direction) },
+	{ NUMBER(connection, idle_s) },
+	{ TEXT(connection, state) },
+	{ TEXT(connection, host) },
+};
+RECORD_OF(connection, "a connection");
+
+ROWS(missing_host) = { { TEXT(missing_host, name) }, { TEXT(missing_host, reason) } };
+RECORD_OF(missing_host, "a missing host");
+
+ROWS(connections_reply) = {
+	{ NUMBER(connections_reply, id) },
+	{ LIST(FIELD_LIST, connections_reply, items), .most = CONNECTIONS_MAX, .is_closed = true,
+	  .record = &connection_record },
+	{ NUMBER(connections_reply, n_left_out) },
+	{ NUMBER(connections_reply, n_kernel_only) },
+	{ TEXT(connections_reply, failure) },
+	{ NUMBER(connections_reply, n_answered) },
+	{ NUMBER(connections_reply, n_unanswered) },
+	{ LIST(FIELD_LIST, connections_reply, missing), .most = CONNECTIONS_MISSING_MAX, .record = &missing_host_record },
+};
+RECORD_OF(connections_reply, "a list of connections");
+
 ROWS(renewal) = { { OWN(lines, "pem", message, pem) }, { OWN(lines, "authorities", message, authorities) } };
 RECORD_OF(renewal, "a renewal");
 
@@ -1422,6 +1475,8 @@ const struct message_body message_bodies[] = {
 	PART(EXPLAIN_REPLY, EXPLAIN_REPLY, explain_answer, explained),
 	PART(CAPTURE_REQUEST, CAPTURE_REQUEST, capture_request, capture_request),
 	PART(CAPTURE_REPLY, CAPTURE_REPLY, capture_reply, capture),
+	PART(CONNECTIONS_REQUEST, CONNECTIONS_REQUEST, connections_request, connections_request),
+	PART(CONNECTIONS_REPLY, CONNECTIONS_REPLY, connections_reply, connections),
 	WHOLE(RENEW_ASK, RENEW_ASK, empty),
 	WHOLE(RENEW_REQUEST, RENEW_REQUEST, renewal),
 	WHOLE(RENEW_REPLY, RENEW_REPLY, renewal),

@@ -120,6 +120,20 @@ class Vips(ApiTest):
         self.assertEqual(self.viewer.get("/v1/snat/lookup", **port).json, self.lab.ask("snat", "lookup", f"{self.vip}:{port['port']}"))
         self.assertEqual(self.viewer.get("/v1/snat/lookup", at="soon", expect=400, **port)["field"], "at")
 
+    def test_connections_are_listed_for_their_tenant_only(self):
+        self.publish({**document(self.vip, endpoint(["vm1-1", "vm2-1"])), "name": "listed"})
+        self.lab.wait_announced(self.vip)
+        self.lab.http(self.vip, connections=CONNECTIONS)
+        listed = self.tenant().get("/v1/connections", vip="listed:80", limit=30).json
+        self.assertEqual((len(listed["connections"]), listed["left_out"], listed["hosts_answered"]), (30, CONNECTIONS - 30, 2))
+        of_client = self.viewer.get("/v1/connections", client=self.client)["connections"]
+        self.assertEqual({(c["vip"], c["dip"], c["host"]) for c in of_client}, {(self.vip, dip("vm1-1"), "host1"), (self.vip, dip("vm2-1"), "host2")})
+        self.placer.get("/v1/connections", expect=403)
+        self.tenant("bank").get("/v1/connections", vip=self.vip, expect=404)
+        foreign = self.tenant("bank").get("/v1/connections", client=self.client).json
+        self.assertEqual((foreign["connections"], foreign["left_out"], foreign["hosts_answered"]), ([], 0, 0))
+        self.assertEqual(self.viewer.get("/v1/connections", client="soon", expect=400)["field"], "client")
+
     def test_only_operators_change_pools_and_quotas(self):
         path, pool = "/v1/pools/reads", {"addresses": [self.vip], "tenants": ["test", "other"], "rest_s": 60}
         self.addCleanup(self.operator.delete, path, expect=(200, 404))

@@ -29,6 +29,7 @@ ONLY = {
 ALL_BUT = {
     "lab-ci": (
         "lab test_as_is.",
+        "lab test_connection_list.",
         "lab test_filtered_site.",
         "lab test_guests.",
         "lab test_keepalived.test_a_haproxy",

@@ -830,6 +830,11 @@ const struct nic_counts *shared_uplink_nic_counts(const struct shared_uplink *u)
 	return u != NULL && !u->node->uplink_is_shared ? &u->nic : NULL;
 }
 
+struct ip_addr shared_uplink_hairpin(const struct shared_uplink *u, bool is_ip6)
+{
+	return u->hairpins[is_ip6];
+}
+
 const struct cache_memory *shared_uplink_cache(const struct shared_uplink *u)
 {
 	return u != NULL && u->filter_set.cache.n_sets != 0 ? &u->filter_set.cache : NULL;

@@ -40,6 +40,9 @@ const struct nic_counts *shared_uplink_nic_counts(const struct shared_uplink *u)
 // Returns the flow cache's memory for the worker, or NULL if there is no flow cache.
 const struct cache_memory *shared_uplink_cache(const struct shared_uplink *u);
 
+// Returns the source that an agent's machine sees when it is its own client.
+struct ip_addr shared_uplink_hairpin(const struct shared_uplink *u, bool is_ip6);
+
 // Returns the descriptor of an agent's filter for the interfaces of VMs, or 0 if there is no flow cache.
 int shared_uplink_vm_filter(const struct shared_uplink *u);
 // Returns true if other software has a tcx program at this interface's ingress, which runs before any tc filter.

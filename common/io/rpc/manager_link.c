@@ -187,7 +187,7 @@ static void on_message(struct conn *c, struct message *m, void *user)
 		link_on_update_part(l, &m->update);
 	} else if (m->type == MESSAGE_FENCE || m->type == MESSAGE_SNAT_REPLY || m->type == MESSAGE_PATH_ASK ||
 	           m->type == MESSAGE_CAPTURE_REQUEST || m->type == MESSAGE_SAMPLE_REQUEST ||
-	           m->type == MESSAGE_VIP_MOVE_REQUEST) {
+	           m->type == MESSAGE_VIP_MOVE_REQUEST || m->type == MESSAGE_CONNECTIONS_REQUEST) {
 		if (l->config.handler.on_notice != NULL)
 			l->config.handler.on_notice(m, l->config.user);
 	} else if ((m->type == MESSAGE_RENEW_ASK || m->type == MESSAGE_RENEW_REPLY) && l->config.subscribes) {

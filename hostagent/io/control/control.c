@@ -276,6 +276,10 @@ static void on_notice(const struct message *m, void *user)
 		explain(c, m);
 	if (m->type == MESSAGE_CAPTURE_REQUEST)
 		capture_node_on_request(c->capture, &m->capture_request);
+	if (m->type == MESSAGE_CAPTURE_REQUEST && m->capture_request.step == CAPTURE_END)
+		connection_lister_cancel(&c->lister, m->capture_request.id);
+	if (m->type == MESSAGE_CONNECTIONS_REQUEST)
+		connection_lister_begin(&c->lister, &m->connections_request);
 	if (m->type == MESSAGE_SAMPLE_REQUEST && m->sample.is_verdict) {
 		ejections_on_verdict(&c->ejections, &m->sample.key,
 		                     mono_from_us((uv_now(c->loop) + m->sample.ejection_s * 1000ULL) * 1000));
@@ -637,8 +641,10 @@ static void on_link_state(bool is_up, const struct error *err, void *user)
 	report_to_muxes(c);
 	vm_runs_on_link(&c->runs, is_up);
 	c->claims.has_leader = is_up;
-	if (!is_up)
+	if (!is_up) {
 		capture_node_on_link_down(c->capture);
+		connection_lister_cancel(&c->lister, 0);
+	}
 	if (!is_up && c->snat.leases.n > 0)
 		control_save(c); // when that was
 }
@@ -683,6 +689,14 @@ static int take_captures(struct control *c, struct error *err)
 		                                      .tell = send_to_leader,
 		                                      .user = c };
 	return capture_node_create(c->loop, &parts, &c->capture) == 0 ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
+}
+
+static void init_lister(struct control *c)
+{
+	c->lister = (struct connection_lister){ .dp = c->dp, .send = send_to_leader, .user = c };
+	for (uint32_t is_ip6 = 0; c->shared != NULL && is_ip6 < 2; is_ip6++)
+		c->lister.hairpins[is_ip6] = shared_uplink_hairpin(c->shared, is_ip6);
+	uv_timer_init(c->loop, &c->lister.timer);
 }
 
 static const char *judge_interface(const char *interface, char *buf, void *user)
@@ -820,12 +834,13 @@ int control_create(uv_loop_t *loop, const struct agent_file_config *config, stru
 	c->direct = (struct direct_control){ .dp = dp, .node = &config->node, .troubles = &c->troubles };
 	c->claims = (struct claim_control){ .dp = dp, .announcer = &c->announcer, .store = &c->store };
 	uv_timer_init(loop, &c->claims.timer);
+	init_lister(c);
 	c->tend.data = c->orders.data = c->reports.data = c->vm_events.data = c->claims.timer.data = c;
 	CHECK(uv_poll_init(loop, &c->reports, data_plane_report_fd(c->dp)) == 0); // an eventfd can be polled
 	uv_poll_start(&c->reports, UV_READABLE, on_reports);
 	CHECK(uv_poll_init(loop, &c->vm_events, data_plane_vm_events_fd(c->dp)) == 0);
 	uv_poll_start(&c->vm_events, UV_READABLE, on_vm_events);
-	c->n_open_handles = 7;
+	c->n_open_handles = 8;
 	if (link_watch_open(&c->links, loop, on_links, c, err) == 0)
 		c->n_open_handles++;
 	else
@@ -917,6 +932,8 @@ void control_destroy(struct control *c)
 	traffic_control_fini(&c->traffic);
 	capture_node_destroy(c->capture);
 	c->capture = NULL;
+	connection_lister_cancel(&c->lister, 0);
+	uv_close((uv_handle_t *)&c->lister.timer, on_handle_closed);
 	uv_close((uv_handle_t *)&c->tend, on_handle_closed);
 	uv_close((uv_handle_t *)&c->boot_wait, on_handle_closed);
 	uv_close((uv_handle_t *)&c->orders, on_handle_closed);

@@ -20,6 +20,7 @@
 #include "hostagent/io/attach_guard.h"
 #include "hostagent/io/claim_control.h"
 #include "hostagent/io/config.h"
+#include "hostagent/io/connection_lister.h"
 #include "hostagent/io/flows/flow_files.h"
 #include "hostagent/io/direct_control.h"
 #include "hostagent/io/link_watch.h"
@@ -80,6 +81,7 @@ struct control {
 	struct manager_link *link;
 	struct local_socket *socket;
 	struct capture_node *capture;
+	struct connection_lister lister;
 	uv_timer_t tend;
 	bool tends_soon;
 	uint64_t began_ms; // of the loop

@@ -334,6 +334,7 @@ static bool may_change(const struct client *c, const struct message *m)
 {
 	switch ((int)m->type) {
 	case MESSAGE_CLUSTER_REQUEST:
+	case MESSAGE_CONNECTIONS_REQUEST:
 	case MESSAGE_FINDINGS_REQUEST:
 	case MESSAGE_LEASES_REQUEST:
 	case MESSAGE_NODES_REQUEST:

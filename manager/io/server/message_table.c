@@ -23,6 +23,7 @@
 #include "manager/io/services/backup_service.h"
 #include "manager/io/services/capture_service.h"
 #include "manager/io/services/clock_service.h"
+#include "manager/io/services/connections_service.h"
 #include "manager/io/services/explain_service.h"
 #include "manager/io/health/health_service.h"
 #include "manager/io/snat/leases_query.h"
@@ -264,6 +265,10 @@ const struct message_rules *message_rules_of(enum message_type type)
 		[MESSAGE_CAPTURE_REQUEST] = { TO(IDENTITY_OPERATOR), .needs_leader = true,
 		                              .take = on_capture_request }, // it shows what tenants send
 		[MESSAGE_CAPTURE_REPLY] = { TO_NODES, .is_report = true, .take_of_node = capture_service_on_reply },
+		[MESSAGE_CONNECTIONS_REQUEST] = { TO_TENANTS, .verbs = GRANT_READ, .needs_leader = true, .is_query = true,
+		                                  .take = connections_service_on_request },
+		[MESSAGE_CONNECTIONS_REPLY] = { TO(IDENTITY_AGENT), .is_report = true,
+		                                .take_of_node = connections_service_on_reply },
 		[MESSAGE_RENEW_REQUEST] = { TO_NODES, .is_report = true, .is_for_expired = true, .take = on_renew_request },
 		[MESSAGE_RENEW_REPLY] = { TO_NODES, .is_report = true, .is_for_expired = true, .take = on_renew_reply },
 		[MESSAGE_SIGHTINGS_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_VIEWER), .needs_leader = true,

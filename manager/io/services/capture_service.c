@@ -235,8 +235,7 @@ static void report_event(const struct relay *relay, const struct capture_request
 		event_make(EVENT_CAPTURE_BEGUN, ip_addr_format(first, object), "by %s: %s; for %u s, at %u muxes and hosts",
 	               relay->asker->author, what, (r->duration_ms + 999) / 1000, relay->n_active);
 	event_service_add(s, &e);
-	audit_service_note(s, AUDIT_RECORD, relay->asker->author, conn_peer(relay->asker->conn), e.what, e.object,
-	                   e.cause);
+	audit_service_note(s, AUDIT_RECORD, relay->asker->author, conn_peer(relay->asker->conn), e.what, e.object, e.cause);
 }
 
 void capture_service_on_request(struct peer *p, uint64_t request_id, const struct capture_request *request)

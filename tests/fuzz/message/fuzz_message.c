@@ -13,6 +13,7 @@
 #include "common/wire/changes.h"
 #include "common/wire/message.h"
 #include "manager/core/health/traffic_evaluator.h"
+#include "manager/core/queries/connection_query.h"
 #include "manager/core/queries/query_answer.h"
 #include "manager/io/machine.h"
 #include "tests/unit/manager/objects.h"
@@ -208,6 +209,24 @@ static void judge_traffic(const struct node_status *status)
 	traffic_judge_fini(&judge);
 }
 
+// A tenant without a grant gets no host and no connection.
+static void list_connections(const struct connections_request *request, const struct connections_reply *reply)
+{
+	static const enum identity_role roles[] = { IDENTITY_OPERATOR, IDENTITY_TENANT };
+	for (size_t i = 0; i < sizeof roles / sizeof *roles; i++) {
+		const struct sight sight = sight_of(&machine_of(&small)->state, &(struct identity){ roles[i], "x" });
+		struct connection_query q;
+		struct error err = { 0 };
+		if (connection_query_init(&q, &sight, request, &err) == 0) {
+			connection_query_merge(&q, &sight, "host1", reply);
+			connection_query_sort(&q);
+			CHECK(q.reply.n_items <= request->limit);
+			CHECK(roles[i] != IDENTITY_TENANT || q.n_hosts + q.reply.n_items + q.reply.n_missing == 0);
+		}
+		connection_query_fini(&q);
+	}
+}
+
 static void take_message(const struct message *m)
 {
 	if (m->type == MESSAGE_COMMAND_REQUEST && !has_own_objects(&m->changes))
@@ -219,6 +238,10 @@ static void take_message(const struct message *m)
 		ask(&m->state_request.query);
 	else if (m->type == MESSAGE_STATUS_REPLY)
 		judge_traffic(&m->status);
+	else if (m->type == MESSAGE_CONNECTIONS_REQUEST)
+		list_connections(&m->connections_request, &(struct connections_reply){ 0 });
+	else if (m->type == MESSAGE_CONNECTIONS_REPLY)
+		list_connections(&(struct connections_request){ .limit = 2 }, &m->connections);
 	else if (m->type == MESSAGE_SNAT_ASK)
 		propose(&(struct state_command){ .time_ms = NOW_MS, .ops = m->ops }, false);
 	else if (m->type == MESSAGE_SUBSCRIBE && m->subscribe.role != ROLE_NONE)

@@ -91,6 +91,7 @@ ananta_test(agent-locators PURE SOURCES core/path/test_locators.c DEPENDS agent_
 ananta_test(agent-routes PURE SOURCES core/path/test_routes.c DEPENDS agent_fixture)
 ananta_test(agent-shared-addresses PURE SOURCES core/path/test_shared_addresses.c DEPENDS agent_fixture)
 ananta_test(agent-walled PURE SOURCES core/path/test_walled.c DEPENDS agent_fixture)
+ananta_test(agent-connection-scan PURE SOURCES core/path/test_connection_scan.c DEPENDS agent_fixture)
 ananta_test(agent-as-is PURE SOURCES core/path/test_as_is.c DEPENDS agent_fixture)
 ananta_test(agent-direct PURE SOURCES core/path/test_direct.c DEPENDS agent_fixture)
 ananta_test(agent-whole PURE SOURCES core/path/test_whole.c DEPENDS agent_fixture)

@@ -58,6 +58,7 @@ extern const struct command fastpath_commands[];
 extern const struct command metrics_commands[];
 extern const struct command explain_commands[];
 extern const struct command connection_commands[];
+extern const struct command connection_list_commands[];
 extern const struct command pki_commands[];
 extern const struct command token_commands[];
 extern const struct command access_commands[];

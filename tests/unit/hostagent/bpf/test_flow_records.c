@@ -2,6 +2,7 @@
 #include "common/base/memory.h"
 #include "hostagent/core/path/conntrack/flows.h"
 #include "hostagent/core/path/conntrack/unanswered.h"
+#include "hostagent/core/path/explain/connection_scan.h"
 #include "tests/unit/hostagent/bpf/twin_agents.h"
 
 enum { SMALL_SLOTS = RECORD_SMALL_BLOCKS * RECORD_SLOTS, N_QUESTIONS = 100, DELAY_US = 32000 };
@@ -204,6 +205,23 @@ START_TEST(a_single_question_counts_as_open_until_it_expires_and_then_begins_ane
 	pass_sweep_of_flows();
 	ck_assert_uint_eq(count_open(&cached), 0);
 	run_whole((struct talk){ 1, 1, IP_PROTO_UDP, .script = "Dd" });
+	end();
+}
+
+static uint64_t count_in_list(struct connections_request request)
+{
+	struct connection_scan scan = { .request = request };
+	while (!connection_scan_slice(&cached.agent, &scan))
+		continue;
+	return scan.reply.n_kernel_only;
+}
+
+START_TEST(a_list_of_connections_counts_the_single_questions_of_its_endpoints)
+{
+	begin_with_questions();
+	ck_assert_uint_eq(count_in_list((struct connections_request){ .vip.port = 53, .dip.port = 5353 }), N_QUESTIONS);
+	ck_assert_uint_eq(count_in_list((struct connections_request){ .protocol = IP_PROTO_TCP }), 0);
+	ck_assert_uint_eq(count_in_list((struct connections_request){ .is_restricted = true }), 0);
 	end();
 }
 
@@ -524,6 +542,7 @@ int main(void)
 		a_connection_goes_on_after_a_forged_reset_although_the_worker_had_no_entry_for_it,
 		the_filters_stop_carrying_a_flow_that_the_worker_ends,
 		a_single_question_counts_as_open_until_it_expires_and_then_begins_anew,
+		a_list_of_connections_counts_the_single_questions_of_its_endpoints,
 		a_single_question_gets_an_entry_with_a_further_packet_and_so_survives_a_drain,
 		a_single_question_keeps_its_backend_after_that_is_removed,
 		a_single_question_keeps_its_port_after_the_endpoint_gets_another,

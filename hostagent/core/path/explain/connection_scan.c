@@ -1,0 +1,193 @@
+#include "hostagent/core/path/explain/connection_scan.h"
+
+#include "common/bpf/cache/record_table.h"
+#include "hostagent/core/path/conntrack/flows.h"
+#include "hostagent/core/path/conntrack/review.h"
+#include "hostagent/core/path/packet/addresses.h"
+
+// ---- which flows ----
+
+// A passed flow only notes that its connection lives at another host.
+static bool is_passed(const struct flow_entry *e)
+{
+	return flow_entry_protocol(e) == IP_PROTO_TCP && e->dip_port == 0 && e->vip_port != 0 &&
+	       !flow_entry_is_begun_by_vm(e);
+}
+
+static struct connection_end end_of(const struct agent *a, struct addr_ref addr, be16 port)
+{
+	struct connection_end end = { .port = be16_to(port) };
+	addr_handles_expand(agent_handles(a), addr, end.addr.bytes);
+	return end;
+}
+
+static struct connection_end remote_end_of(const struct agent *a, const struct flow_entry *e)
+{
+	if (self_call_is_flow(a, e))
+		return end_of(a, e->dip, e->remote_port);
+	struct connection_end end = { ip_addr_from_v4(addr_ref_ip4(e->remote)), be16_to(e->remote_port) };
+	if (flow_entry_is_ip6(e))
+		memcpy(end.addr.bytes, flow_table_addrs(&a->flows, e)->remote, sizeof end.addr.bytes);
+	return end;
+}
+
+static bool end_matches(const struct end_filter *f, struct connection_end end)
+{
+	return (f->port == 0 || f->port == end.port) && end_filter_has_addr(f, &end.addr);
+}
+
+static enum connection_direction direction_of(const struct flow_entry *e)
+{
+	return flow_entry_is_begun_by_vm(e) ? CONNECTION_OUTBOUND : CONNECTION_INBOUND;
+}
+
+// Applies the whole filter except for the remote.
+static bool service_matches(const struct agent *a, const struct connections_request *r, const struct flow_entry *e)
+{
+	if (r->protocol != 0 && r->protocol != flow_entry_protocol(e))
+		return false;
+	if (r->direction != CONNECTION_ANY && r->direction != direction_of(e))
+		return false;
+	return end_matches(&r->vip, end_of(a, e->vip, e->vip_port)) && end_matches(&r->dip, end_of(a, e->dip, e->dip_port));
+}
+
+static bool flow_matches(const struct agent *a, const struct connections_request *r, const struct flow_entry *e)
+{
+	if (e->state == FLOW_FREE || addr_ref_equal(e->vip, e->dip) || is_passed(e))
+		return false;
+	return service_matches(a, r, e) && end_matches(&r->remote, remote_end_of(a, e));
+}
+
+struct tenant_hashes {
+	bool has_all;
+	uint32_t n;
+	uint64_t items[LIMIT_GRANT_TENANTS];
+};
+
+// Hashes the request's tenants as the authorizations have them.
+static void hash_tenants(const struct agent *a, const struct connections_request *r, struct tenant_hashes *ret_hashes)
+{
+	ret_hashes->has_all = false;
+	ret_hashes->n = r->n_tenants;
+	for (uint32_t i = 0; i < r->n_tenants; i++) {
+		const char *name = r->tenants[i].name;
+		ret_hashes->has_all |= strcmp(name, GRANT_ALL_TENANTS) == 0;
+		ret_hashes->items[i] = hash_bytes(name, strlen(name), a->config->grounds.seed) | 1;
+	}
+}
+
+// An outside address is nobody's VIP, and so has no such authorization.
+static bool is_of_tenants(const struct agent *a, const struct tenant_hashes *tenants, const struct flow_entry *e)
+{
+	const struct ground key = { .vip = e->vip, .dip = e->dip, .protocol = AUTHORIZATION_PAIR };
+	const struct ground *pair = agent_config_find_authorization(a->config, &key);
+	bool is_own = tenants->has_all;
+	for (uint32_t i = 0; pair != NULL && !is_own && i < tenants->n; i++)
+		is_own = tenants->items[i] == pair->tenant;
+	return pair != NULL && is_own;
+}
+
+// Both hosts of a move have the VM's flows, and the one where it runs lists them.
+static bool is_shown(const struct agent *a, const struct connections_request *r, const struct tenant_hashes *tenants,
+                     const struct flow_entry *e)
+{
+	if (!agent_owns_dip(a, e->dip) || moves_is_away(a, e->dip))
+		return false;
+	return !r->is_restricted || is_of_tenants(a, tenants, e);
+}
+
+// ---- what the backend sees ----
+
+// Returns the client's port after the filters' remap (hostagent/bpf/remaps.h), which only the flow's record knows.
+static uint16_t find_remapped_port(const struct agent *a, const struct connection *c)
+{
+	const be16 port = be16_from(c->remote_at_vm.port);
+	struct shared_tuple t = { .local_port = be16_from(c->dip.port), .protocol = c->protocol };
+	memcpy(&t.local, c->as_is ? &c->vip.addr : &c->dip.addr, sizeof t.local);
+	memcpy(&t.remote, &c->remote.addr, sizeof t.remote);
+	for (uint32_t remap = 0; remap <= RECORD_REMAPS; remap++) {
+		t.remote_port = record_remap_port(port, remap);
+		const int place = record_table_find(a->records, &t);
+		const struct shared_record *r = place != NO_RECORD ? record_table_at(a->records, (uint32_t)place) : NULL;
+		if (r != NULL && !r->is_direct && r->remap == remap)
+			return be16_to(t.remote_port);
+	}
+	return c->remote_at_vm.port;
+}
+
+// network/self_source.h has the rule for a machine's call to itself.
+static void apply_machine_view(const struct agent *a, const struct connection_scan *s, const struct flow_entry *e,
+                               struct connection *c)
+{
+	if (a->records != NULL)
+		c->remote_at_vm.port = find_remapped_port(a, c);
+	if (!ip_addr_equal(&c->remote.addr, &c->dip.addr))
+		return;
+	const bool can_see_vip = !c->as_is && flow_entry_port_at_vm(e) != e->dip_port;
+	if (can_see_vip && agent_config_vip_has(a->config, e->vip, VIP_IS_SELF_SOURCE))
+		c->remote_at_vm.addr = c->vip.addr;
+	else
+		c->remote_at_vm.addr = s->hairpins[flow_entry_is_ip6(e)];
+}
+
+static void list_flow(const struct agent *a, struct connection_scan *s, const struct flow_entry *e)
+{
+	struct connection *c = &s->reply.items[s->reply.n_items++];
+	*c = (struct connection){ .vip = end_of(a, e->vip, e->vip_port),
+		                      .dip = end_of(a, e->dip, e->dip_port),
+		                      .remote = remote_end_of(a, e),
+		                      .as_is = flow_entry_is_as_is(e),
+		                      .protocol = flow_entry_protocol(e),
+		                      .direction = (uint8_t)direction_of(e),
+		                      .idle_s = flow_entry_idle_s(&a->flows, e) };
+	(void)text_copy(c->state, sizeof c->state, flow_state_name(flow_entry_state(e)));
+	c->remote_at_vm.addr = self_call_is_flow(a, e) ? c->vip.addr : c->remote.addr;
+	c->remote_at_vm.port = be16_to(flow_entry_port_at_vm(e));
+	if (c->direction == CONNECTION_INBOUND && agent_config_is_machine(a->config, e->dip))
+		apply_machine_view(a, s, e, c);
+}
+
+// ---- the scan ----
+
+static void count_kernel_only(const struct agent *a, struct connection_scan *s, const struct tenant_hashes *tenants)
+{
+	for (uint32_t number = 1; a->cache != NULL && number <= a->meters->high_water; number++) {
+		const struct meter *m = &a->meters->items[number];
+		if (m->n_unlisted == 0)
+			continue;
+		const struct flow_entry like = { .vip = m->key.vip,
+			                             .dip = m->key.dip,
+			                             .vip_port = m->key.port,
+			                             .dip_port =
+			                                 be16_from((uint16_t)(be16_to(m->key.port) + m->kernel_only_port_shift)),
+			                             .protocol = IP_PROTO_UDP };
+		if (service_matches(a, &s->request, &like) && is_shown(a, &s->request, tenants, &like))
+			s->reply.n_kernel_only += m->n_unlisted;
+	}
+}
+
+bool connection_scan_slice(const struct agent *a, struct connection_scan *s)
+{
+	const struct connections_request *r = &s->request;
+	const uint32_t end = s->at + CONNECTION_SCAN_ENTRIES;
+	const uint32_t most_items = s->reply.n_items + CONNECTION_SCAN_LISTED;
+	struct tenant_hashes tenants;
+	hash_tenants(a, r, &tenants);
+	for (uint32_t n_matches = 0; s->at < a->flows.high_water;) {
+		if (s->at == end || n_matches == CONNECTION_SCAN_MATCHES || s->reply.n_items == most_items)
+			return false;
+		const struct flow_entry *e = &a->flows.entries[s->at++];
+		if (!flow_matches(a, r, e))
+			continue;
+		n_matches++;
+		if (!is_shown(a, r, &tenants, e) || (r->is_restricted && flow_review_awaits_handover(a, e)))
+			continue;
+		if (s->reply.n_items < r->limit)
+			list_flow(a, s, e);
+		else
+			s->reply.n_left_out++;
+	}
+	count_kernel_only(a, s, &tenants);
+	s->at = 0;
+	return true;
+}

@@ -1,0 +1,177 @@
+// Lists the connections that the hosts track.
+#include <string.h>
+
+#include "common/model/schema.h"
+#include "common/model/typed_addr.h"
+#include "common/model/typed_port.h"
+#include "common/packet/headers.h"
+#include "manager/clients/api/names/vip_find.h"
+
+// ---- the request ----
+
+// Parses HOST[:PORT[/PROTOCOL]] into *ret_host, and gives the request its protocol.
+static int read_host(struct api_call *call, const char *field, const char *text, struct connections_request *r,
+                     struct typed_host *ret_host)
+{
+	struct error why = { 0 };
+	if (typed_host_parse(text, ret_host, &why) != 0)
+		return api_refuse(call, "%s: %s", field, why.text);
+	if (ret_host->path[strspn(ret_host->path, "/")] != '\0')
+		return api_refuse(call, "%s: must not have a path", field);
+	if (ret_host->protocol != 0 && r->protocol != 0 && ret_host->protocol != r->protocol)
+		return api_refuse(call, "%s: its protocol contradicts another argument", field);
+	if (ret_host->protocol != 0)
+		r->protocol = ret_host->protocol;
+	return 0;
+}
+
+static struct end_filter filter_of_host(const struct typed_host *host)
+{
+	const struct ip_prefix one = { host->addr, ip_addr_is_v4(&host->addr) ? 32 : 128 };
+	return (struct end_filter){ .addrs = { one, true }, .port = typed_host_port(host) };
+}
+
+static int read_vip(struct api_call *call, const json_t *args, struct connections_request *r)
+{
+	struct typed_host host;
+	if (json_given(args, "vip") == NULL)
+		return 0;
+	if (read_host(call, "vip", json_get_text(args, "vip"), r, &host) != 0)
+		return call->err.code;
+	if (!host.has_addr && vip_find_addr(call, host.name, &host.addr) != 0)
+		return call->err.code;
+	r->vip = filter_of_host(&host);
+	return 0;
+}
+
+static int read_end(struct api_call *call, const json_t *args, const char *field, struct connections_request *r,
+                    struct end_filter *ret_filter)
+{
+	const char *text = json_get_text(args, field);
+	struct error why = { 0 };
+	struct typed_host host;
+	if (json_given(args, field) == NULL)
+		return 0;
+	if (typed_host_parse(text, &host, NULL) == 0 && host.has_addr && typed_host_port(&host) != 0) {
+		*ret_filter = filter_of_host(&host);
+		return read_host(call, field, text, r, &host);
+	}
+	ret_filter->addrs.is_set = true;
+	if (typed_prefix_parse(text, &ret_filter->addrs.prefix, &why) != 0)
+		return api_refuse(call, "%s: %s", field, why.text);
+	if (!ip_prefix_is_clean(&ret_filter->addrs.prefix))
+		return api_refuse(call, "%s: \"%.60s\" has bits set beyond its length", field, text);
+	return 0;
+}
+
+static int read_request(struct api_call *call, const json_t *args, struct connections_request *r)
+{
+	struct error why = { 0 };
+	const char *direction = json_get_text(args, "direction");
+	r->limit = json_given(args, "limit") != NULL ? (uint32_t)json_get_number(args, "limit") : CONNECTIONS_DEFAULT;
+	if (direction[0] != '\0')
+		r->direction = strcmp(direction, "inbound") == 0 ? CONNECTION_INBOUND : CONNECTION_OUTBOUND;
+	if (json_given(args, "protocol") != NULL &&
+	    typed_protocol_parse(json_get_text(args, "protocol"), &r->protocol, &why) != 0)
+		return api_refuse(call, "protocol: %s", why.text);
+	if (read_end(call, args, "dip", r, &r->dip) != 0 || read_end(call, args, "client", r, &r->remote) != 0)
+		return call->err.code;
+	return read_vip(call, args, r);
+}
+
+// An older leader would take the request for damaged input, and raise an event.
+static int check_leader(struct api_call *call)
+{
+	const struct message request = { .type = MESSAGE_CLUSTER_REQUEST };
+	struct message m;
+	if (client_request(call->client, &request, MESSAGE_CLUSTER_REPLY, &m, &call->err) != 0)
+		return call->err.code;
+	const uint64_t known = counter_value(m.cluster.counters, m.cluster.n_counters, SCHEMA_COUNTER, 0);
+	message_fini(&m);
+	if (known < SCHEMA_RELEASES)
+		return error_set(&call->err, ERR_VERSION, "the leader is too old to list connections; upgrade all managers");
+	return 0;
+}
+
+// ---- the result ----
+
+static json_t *make_protocol(uint8_t protocol)
+{
+	if (ip_protocol_is_icmp(protocol))
+		return json_string(protocol == IP_PROTO_ICMP ? "icmp" : "icmp6");
+	const char *name = protocol_name(protocol);
+	return name != NULL ? json_string(name) : json_sprintf("%u", protocol);
+}
+
+static json_t *make_connection(const struct connection *c)
+{
+	return json_pack(
+		"{s:o, s:s, s:o, s:i, s:o, s:i, s:o, s:i, s:o, s:i, s:b, s:s, s:I, s:s?}", "protocol",
+		make_protocol(c->protocol), "direction", c->direction == CONNECTION_INBOUND ? "inbound" : "outbound", "remote",
+		json_from_addr(&c->remote.addr), "remote_port", c->remote.port, "vip", json_from_addr(&c->vip.addr), "vip_port",
+		c->vip.port, "dip", json_from_addr(&c->dip.addr), "dip_port", c->dip.port, "remote_at_vm",
+		json_from_addr(&c->remote_at_vm.addr), "remote_port_at_vm", c->remote_at_vm.port, "as_is", c->as_is, "state",
+		c->state, "idle_s", (json_int_t)c->idle_s, "host", c->host[0] != '\0' ? c->host : NULL);
+}
+
+static json_t *make_list(const struct connections_reply *r)
+{
+	json_t *connections = json_array();
+	json_t *missing = json_array();
+	for (uint32_t i = 0; i < r->n_items; i++)
+		json_array_append_new(connections, make_connection(&r->items[i]));
+	for (const struct missing_host *h = r->missing; h != NULL && h < r->missing + r->n_missing; h++)
+		json_array_append_new(missing, json_pack("{s:s, s:s}", "host", h->name, "reason", h->reason));
+	return json_pack("{s:o, s:I, s:I, s:I, s:I, s:o}", "connections", connections, "left_out",
+	                 (json_int_t)r->n_left_out, "kernel_only", (json_int_t)r->n_kernel_only, "hosts_answered",
+	                 (json_int_t)r->n_answered, "hosts_missing", (json_int_t)r->n_unanswered, "missing", missing);
+}
+
+static int list_connections(struct api_call *call, json_t *args, json_t **ret_result)
+{
+	struct message request = { .type = MESSAGE_CONNECTIONS_REQUEST };
+	struct message reply;
+	if (read_request(call, args, &request.connections_request) != 0 || check_leader(call) != 0)
+		return call->err.code;
+	if (client_request(call->client, &request, MESSAGE_CONNECTIONS_REPLY, &reply, &call->err) != 0)
+		return call->err.code;
+	*ret_result = make_list(&reply.connections);
+	message_fini(&reply);
+	return 0;
+}
+
+static const struct shape shapes[] = {
+	{ "Connection",
+	  "{protocol: string, direction: 'inbound'|'outbound', "
+	  "remote: address (the client, or the server of an outbound connection), remote_port: integer, "
+	  "vip: address (or the host's outside address), vip_port: integer, dip: address, dip_port: integer, "
+	  "remote_at_vm: address (the remote as the backend sees it), remote_port_at_vm: integer, "
+	  "as_is: boolean (the backend sees the VIP in place of its DIP), state: string, idle_s: integer, "
+	  "host: string|null}",
+	  "A connection through a VIP." },
+	{ "ConnectionList",
+	  "{connections: [Connection], left_out: integer (further connections that match), "
+	  "kernel_only: integer (single UDP queries of any client, which a shared uplink counts but does not list), "
+	  "hosts_answered: integer, hosts_missing: integer (hosts whose connections are neither listed nor counted), "
+	  "missing: [{host: string, reason: string}] (up to 32 of them)}",
+	  "The connections that match, in the order of VIPs and DIPs." },
+	{ 0 },
+};
+
+static const struct operation operations[] = {
+	{ "connection.list", "GET", "/v1/connections", "List connections",
+	  "Asks the hosts for their inbound and SNAT connections. A tenant gets those of its VIPs.",
+	  ARGUMENTS(ARG("vip", ARG_TEXT, IN_QUERY, "A VIP's address or name, with or without :PORT."),
+	            ARG("dip", ARG_TEXT, IN_QUERY, "A backend: ADDRESS, ADDRESS:PORT or a prefix."),
+	            ARG("client", ARG_TEXT, IN_QUERY, "The remote end, in the same form."),
+	            ARG("protocol", ARG_TEXT, IN_QUERY, "tcp, udp, icmp, icmp6 or a number."),
+	            ARG("direction", ARG_WORD, IN_QUERY, "Only this direction.", .shape = "'inbound'|'outbound'"),
+	            ARG("limit", ARG_NUMBER, IN_QUERY, "The largest number of connections. The default is 100.", .least = 1,
+	                .most = CONNECTIONS_MAX)),
+	  .result = "ConnectionList", .run = list_connections },
+	{ 0 },
+};
+
+const struct api_area connections_area = {
+	.title = "Connections", .text = "The connections that the hosts track.", .operations = operations, .shapes = shapes
+};

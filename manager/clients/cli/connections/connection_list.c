@@ -1,0 +1,83 @@
+// anantactl connection list: the connections that the hosts track.
+#include "manager/clients/cli/shell/binding.h"
+#include "manager/clients/cli/shell/member_names.h"
+#include "manager/clients/cli/shell/table.h"
+
+static const char *format_end(const json_t *connection, const char *addr_field, const char *port_field)
+{
+	const struct ip_addr addr = json_get_addr(connection, addr_field);
+	return member_name_of_addr(&addr, (uint16_t)json_get_number(connection, port_field));
+}
+
+// The cell stays empty if the backend sees what the other columns say.
+static void add_backend_view(struct table *t, const json_t *c)
+{
+	char text[2 * MEMBER_TEXT_BYTES + 32] = "";
+	const bool as_is = json_get_flag(c, "as_is");
+	const char *remote = format_end(c, "remote_at_vm", "remote_port_at_vm");
+	const char *local = format_end(c, as_is ? "vip" : "dip", "dip_port");
+	const char *arrow = strcmp(json_get_text(c, "direction"), "inbound") == 0 ? "->" : "<-";
+	if (as_is || strcmp(remote, format_end(c, "remote", "remote_port")) != 0)
+		(void)text_format(text, sizeof text, "%s%s%s", remote, arrow, local);
+	table_add(t, text);
+}
+
+static void print_omissions(const json_t *result)
+{
+	const json_t *missing = json_object_get(result, "missing");
+	const unsigned long long n_left_out = json_get_number(result, "left_out");
+	const unsigned long long n_kernel_only = json_get_number(result, "kernel_only");
+	const unsigned long long n_unnamed = json_get_number(result, "hosts_missing") - json_array_size(missing);
+	fflush(stdout);
+	if (n_left_out > 0)
+		cli_complain("%llu more left out; narrow the filter, or raise --limit", n_left_out);
+	if (n_kernel_only > 0)
+		cli_complain("%llu single UDP queries of any client are only in the kernel, and not listed", n_kernel_only);
+	for (size_t i = 0; i < json_array_size(missing); i++)
+		cli_complain("warning: the connections of %s are missing: %s",
+		             json_get_text(json_array_get(missing, i), "host"),
+		             json_get_text(json_array_get(missing, i), "reason"));
+	if (n_unnamed > 0)
+		cli_complain("warning: the connections of %llu other host%s are missing; --vip or --dip asks fewer hosts",
+		             n_unnamed, n_unnamed == 1 ? "" : "s");
+}
+
+static void print_connections(const json_t *result)
+{
+	const json_t *connections = json_object_get(result, "connections");
+	struct table *t = table_create("PROTOCOL DIRECTION REMOTE VIP DIP STATE <IDLE HOST ?BACKEND-SEES");
+	for (size_t i = 0; i < json_array_size(connections); i++) {
+		char idle[24];
+		const json_t *c = json_array_get(connections, i);
+		(void)text_format(idle, sizeof idle, "%llus", (unsigned long long)json_get_number(c, "idle_s"));
+		table_add(t, json_get_text(c, "protocol"));
+		table_add(t, json_get_text(c, "direction"));
+		table_add(t, format_end(c, "remote", "remote_port"));
+		table_add(t, format_end(c, "vip", "vip_port"));
+		table_add(t, format_end(c, "dip", "dip_port"));
+		table_add(t, json_get_text(c, "state"));
+		table_add(t, idle);
+		table_add(t, json_get_text(c, "host"));
+		add_backend_view(t, c);
+	}
+	table_print(t, stdout);
+	table_destroy(t);
+	print_omissions(result);
+}
+
+// clang-format off
+const struct command connection_list_commands[] = {
+	{ "connection", "list", READS, TOPIC_OBSERVE,
+	  "list inbound and SNAT connections, with their backend, state and idle time",
+	  "connection list --vip 203.0.113.10:80", .operation = "connection.list", .print = print_connections,
+	  .refuses_empty_values = true,
+	  OPTIONS(OPTION("--vip", "VIP[:PORT]", VALUE_VIP_PLACE, "only this VIP", .completion = OFFER_VIP),
+	          OPTION("--dip", "ADDRESS", VALUE_CLIENT, "only this backend, with or without :PORT, or this prefix",
+	                 .completion = OFFER_DIP),
+	          OPTION("--client", "ADDRESS", VALUE_CLIENT, "only this remote end, in the same form"),
+	          OPTION("--protocol", "PROTOCOL", VALUE_TEXT, "only tcp, udp, icmp, icmp6 or this protocol number"),
+	          OPTION("--direction", "inbound|outbound", VALUE_TEXT, "only this direction"),
+	          OPTION("--limit", "N", VALUE_NUMBER, "the most to list: 100 by default, at most 1,000")) },
+	{ 0 },
+};
+// clang-format on

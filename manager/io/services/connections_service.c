@@ -1,0 +1,125 @@
+#include "manager/io/services/connections_service.h"
+
+#include "common/base/reason.h"
+#include "common/model/schema.h"
+#include "manager/core/queries/connection_query.h"
+#include "manager/io/peers/node.h"
+#include "manager/io/peers/peer.h"
+#include "manager/io/peers/reply_filters.h"
+#include "manager/io/peers/roster.h"
+#include "manager/io/peers/shares.h"
+#include "manager/io/services/relay.h"
+
+struct listing {
+	struct relay relay;
+	struct account *account; // in which it has a slot
+	struct connection_query query;
+	uint32_t n_tried; // of the query's hosts
+};
+
+static void note_missing(struct relay *r, const char *host, const char *why)
+{
+	const struct sight sight = peer_sight(r->asker);
+	connection_query_note_missing(&((struct listing *)r)->query, &sight, host, why);
+}
+
+static void send_list(struct relay *r)
+{
+	struct connection_query *q = &((struct listing *)r)->query;
+	connection_query_sort(q);
+	struct message m = { .type = MESSAGE_CONNECTIONS_REPLY, .request_id = r->request_id, .connections = q->reply };
+	(void)server_send(r->asker, &m);
+	relay_close(r);
+}
+
+// An older agent would close its connection over the request.
+static void ask_host(struct listing *l, const char *name)
+{
+	struct relay *r = &l->relay;
+	const struct sight sight = peer_sight(r->asker);
+	struct node *node = roster_lookup(r->server->roster, ROLE_AGENT, name);
+	struct message m = { .type = MESSAGE_CONNECTIONS_REQUEST };
+	m.connections_request = connection_query_for_host(&l->query, &sight);
+	m.connections_request.id = r->id;
+	if (node != NULL && node->schema < SCHEMA_RELEASES)
+		note_missing(r, name, "its agent is older than 0.7.0");
+	else if (node == NULL || !relay_ask(r, node, &m))
+		note_missing(r, name, "it is not connected");
+}
+
+static void ask_next_hosts(struct relay *r)
+{
+	struct listing *l = (struct listing *)r;
+	while (r->n_active < CONNECTIONS_HOSTS_AT_ONCE && l->n_tried < l->query.n_hosts)
+		ask_host(l, l->query.hosts[l->n_tried++].text);
+	if (r->n_active == 0)
+		send_list(r);
+}
+
+static void redirect(struct relay *r)
+{
+	server_send_redirect(r->asker, r->request_id);
+}
+
+static void release_listing(struct relay *r)
+{
+	struct listing *l = (struct listing *)r;
+	account_release(l->account, SLOT_STATUS);
+	connection_query_fini(&l->query);
+}
+
+static const struct relay_kind listings = { .size = sizeof(struct listing),
+	                                        .report_lost = note_missing,
+	                                        .advance = ask_next_hosts,
+	                                        .finish = send_list,
+	                                        .report_no_leader = redirect,
+	                                        .release = release_listing };
+
+static struct listing *open_listing(struct peer *p, const struct message *m, struct error *err)
+{
+	const struct sight sight = peer_sight(p);
+	struct connection_query query;
+	struct listing *l = NULL;
+	if (connection_query_init(&query, &sight, &m->connections_request, err) == 0) {
+		l = (struct listing *)relay_open(&listings, p, m->request_id, query.n_hosts, CONNECTIONS_MS);
+		if (l == NULL)
+			error_set(err, ERR_NO_MEMORY, "out of memory");
+	}
+	if (l == NULL) {
+		connection_query_fini(&query);
+		return NULL;
+	}
+	l->query = query;
+	l->account = account_take(p->account, SLOT_STATUS);
+	return l;
+}
+
+void connections_service_on_request(struct peer *p, struct message *m)
+{
+	struct error err = { 0 };
+	struct listing *l = NULL;
+	uint32_t n_running;
+	(void)relay_of_kind(p->server, &listings, &n_running);
+	if (n_running >= SERVER_QUERIES_MAX)
+		error_because(&err, REASON_BUSY, "%u lists of connections are being made, which is the limit; try again",
+		              n_running);
+	else
+		l = open_listing(p, m, &err);
+	if (l != NULL)
+		ask_next_hosts(&l->relay);
+	else
+		server_send_error(p, m->request_id, &err);
+}
+
+void connections_service_on_reply(struct node *node, struct message *m)
+{
+	struct relay_source *source;
+	struct listing *l = (struct listing *)relay_of_reply(node, &listings, m->connections.id, &source);
+	if (l == NULL)
+		return; // too late
+	const struct mono_time began = server_now();
+	const struct sight sight = peer_sight(l->relay.asker);
+	connection_query_merge(&l->query, &sight, node->name, &m->connections);
+	account_charge_work(l->account, began);
+	relay_end_source(&l->relay, source);
+}
