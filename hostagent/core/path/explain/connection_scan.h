@@ -9,7 +9,7 @@
 #include "common/model/connection.h"
 #include "hostagent/core/path/state/state.h"
 
-#define CONNECTION_SCAN_ENTRIES 8192u // a slice reads at most so many,
+#define CONNECTION_SCAN_ENTRIES 4096u // a slice reads at most so many,
 #define CONNECTION_SCAN_MATCHES 1024u // and ends at so many that pass the filter,
 #define CONNECTION_SCAN_LISTED 64u // or at so many that it lists
 
