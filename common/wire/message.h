@@ -10,7 +10,7 @@
 #include <stdint.h>
 
 #include "common/base/error.h"
-#include "common/model/connection.h"
+#include "common/model/objects/connection.h"
 #include "common/model/explain.h"
 #include "common/model/objects/command.h"
 #include "common/model/counters/counter.h"

@@ -42,7 +42,7 @@ static void scan_slice(struct agent *a, void *arg)
 // If a worker does not come to its slice, the job stays until the leader ends it.
 static void on_tick(uv_timer_t *timer)
 {
-	struct connection_lister *l = timer->data;
+	struct connection_lister *l = (struct connection_lister *)timer;
 	const uint64_t until_us = clock_us(CLOCK_MONOTONIC) + LISTER_TICK_US;
 	do {
 		struct list_job *job = l->jobs[l->next++ % l->n];
@@ -76,7 +76,6 @@ void connection_lister_begin(struct connection_lister *l, const struct connectio
 		job->tenants[i] = request->tenants[i];
 	job->scan.request.tenants = job->tenants;
 	l->jobs[l->n++] = job;
-	l->timer.data = l;
 	if (l->n == 1)
 		uv_timer_start(&l->timer, on_tick, 0, 0);
 }

@@ -1,4 +1,4 @@
-// Answers the leader's requests for connections (common/model/connection.h).
+// Answers the leader's requests for connections (common/model/objects/connection.h).
 //
 // Each tick of a timer has a worker read slices of its flow table for LISTER_TICK_US, and the requests take turns. So
 // they cost a bounded part of one worker's time, however many there are. Without a request the timer is stopped.
@@ -16,7 +16,7 @@
 
 struct connection_lister {
 	// The owner sets these, initializes the timer and closes it:
-	uv_timer_t timer;
+	uv_timer_t timer; // comes first; its data is the owner's
 	struct data_plane *dp;
 	struct ip_addr hairpins[2]; // as in struct connection_scan
 	int (*send)(const struct message *m, void *user); // to the leader

@@ -9,6 +9,7 @@ OTHERS = "tests/docs/other-names"
 NAME = r"[a-z][a-z0-9]*(?:[_.-][a-z0-9]+)*"
 COMMENT_OR_STRING = re.compile(r'''//.*|^#include.*|'(?:[^'\\\n]|\\.)'|"((?:[^"\\\n]|\\.)*)"''', re.M)
 PROGRAMS = ("ananta-manager", "ananta-mux", "ananta-agent")
+MESSAGES = ("connection refused", "connection reset")  # they look like commands
 
 
 def words_of(text):
@@ -103,7 +104,7 @@ class Names:
         """Of the text between backticks. Text that is no name, path, option, command or piece of JSON passes."""
         first = span.split(" ")[0]
         names = re.findall(rf'"({NAME})":', span)
-        if span in self.others:
+        if span in self.others or span in MESSAGES:
             return
         if first == "anantactl":
             yield from self.command_faults(span[len(first):])

@@ -697,6 +697,7 @@ static void init_lister(struct control *c)
 	for (uint32_t is_ip6 = 0; c->shared != NULL && is_ip6 < 2; is_ip6++)
 		c->lister.hairpins[is_ip6] = shared_uplink_hairpin(c->shared, is_ip6);
 	uv_timer_init(c->loop, &c->lister.timer);
+	c->lister.timer.data = c;
 }
 
 static const char *judge_interface(const char *interface, char *buf, void *user)

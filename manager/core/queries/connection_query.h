@@ -5,7 +5,7 @@
 // listed connection again. Pure.
 #pragma once
 
-#include "common/model/connection.h"
+#include "common/model/objects/connection.h"
 #include "manager/core/distribution/visibility.h"
 
 #define CONNECTION_QUERY_LOOKS_MAX 65536 // VIPs and DIPs that the choice of hosts may read

@@ -29,6 +29,7 @@ ananta_test(agent-flow-growth REAL SOURCES core/flows/test_flow_growth.c DEPENDS
 ananta_test(agent-flow-files REAL SOURCES io/flows/test_flow_files.c DEPENDS agent_io agent_fixture)
 ananta_test(agent-busy-time PURE SOURCES dpdk/shards/test_busy_time.c DEPENDS base)
 ananta_test(agent-control VIRTUAL SOURCES io/control/test_control.c fake_data_plane.c DEPENDS agent_io agent_fixture test_pki)
+ananta_test(agent-connection-lister VIRTUAL SOURCES io/test_connection_lister.c DEPENDS agent_io agent_fixture)
 ananta_test(agent-attach-guard VIRTUAL SOURCES io/test_attach_guard.c fake_data_plane.c DEPENDS agent_io test_pki test_vips)
 ananta_test(agent-snat-control VIRTUAL SOURCES io/snat/test_snat_control.c fake_data_plane.c DEPENDS agent_io agent_fixture)
 # With DPDK, in a network namespace of its own: the tests run in one process, in order (CK_NOFORK).

@@ -6,7 +6,7 @@
 // It only reads. Threads: the worker, after it has read the dirty records.
 #pragma once
 
-#include "common/model/connection.h"
+#include "common/model/objects/connection.h"
 #include "hostagent/core/path/state/state.h"
 
 #define CONNECTION_SCAN_ENTRIES 4096u // a slice reads at most so many,
