@@ -1282,16 +1282,16 @@ ROWS(connection_end) = { { ADDR_OR_NONE(connection_end, addr) }, { NUMBER(connec
 RECORD_OF(connection_end, "an end of a connection");
 
 ROWS(connection) = {
-	{ BLOCK(connection_end, connection, vip) },
-	{ BLOCK(connection_end, connection, dip) },
-	{ BLOCK(connection_end, connection, remote) },
-	{ BLOCK(connection_end, connection, remote_at_vm) },
-	{ FLAG(connection, as_is) },
-	{ NUMBER(connection, protocol) },
-	{ NUMBER(connection, direction) },
-	{ NUMBER(connection, idle_s) },
-	{ TEXT(connection, state) },
-	{ TEXT(connection, host) },
+	{ BLOCK(connection_end, listed_connection, vip) },
+	{ BLOCK(connection_end, listed_connection, dip) },
+	{ BLOCK(connection_end, listed_connection, remote) },
+	{ BLOCK(connection_end, listed_connection, remote_at_vm) },
+	{ FLAG(listed_connection, as_is) },
+	{ NUMBER(listed_connection, protocol) },
+	{ NUMBER(listed_connection, direction) },
+	{ NUMBER(listed_connection, idle_s) },
+	{ TEXT(listed_connection, state) },
+	{ TEXT(listed_connection, host) },
 };
 RECORD_OF(connection, "a connection");
 

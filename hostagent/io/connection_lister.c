@@ -8,7 +8,7 @@ struct list_job {
 	struct connection_scan scan;
 	uint32_t shard; // that is being read
 	struct grant_tenant tenants[LIMIT_GRANT_TENANTS];
-	struct connection items[];
+	struct listed_connection items[];
 };
 
 static void send_failure(struct connection_lister *l, uint64_t id, const char *why)

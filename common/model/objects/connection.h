@@ -46,7 +46,7 @@ struct connection_end {
 	uint16_t port;
 };
 
-struct connection {
+struct listed_connection {
 	struct connection_end vip;
 	struct connection_end dip;
 	struct connection_end remote; // the client, or the server of an outbound connection
@@ -67,7 +67,7 @@ struct missing_host {
 struct connections_reply {
 	uint64_t id; // from an agent
 	uint32_t n_items;
-	struct connection *items;
+	struct listed_connection *items;
 	uint64_t n_left_out; // they match, but exceed the limit
 	uint64_t n_kernel_only; // flows of any client at the matching endpoints (hostagent/core/path/cache/kernel_only.h)
 	char failure[NAME_BYTES]; // why an agent has no list; "": it has one

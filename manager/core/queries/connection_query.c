@@ -192,7 +192,7 @@ struct connections_request connection_query_for_host(const struct connection_que
 // ---- replies ----
 
 // A host speaks only for its own DIPs. The VIP or the DIP may also have changed its owner since the host was asked.
-static bool may_show(const struct sight *sight, const char *host, const struct connection *c)
+static bool may_show(const struct sight *sight, const char *host, const struct listed_connection *c)
 {
 	const struct dip_info *dip = store_lookup_member(&sight->state->store, &c->vip.addr, &c->dip.addr);
 	return dip != NULL && dip_info_involves(dip, host) && sight_has_vip(sight, &c->vip.addr);
@@ -223,7 +223,7 @@ void connection_query_merge(struct connection_query *q, const struct sight *sigh
 			to->n_left_out++;
 			continue;
 		}
-		struct connection *c = &to->items[to->n_items++];
+		struct listed_connection *c = &to->items[to->n_items++];
 		*c = from->items[i];
 		(void)text_copy(c->host, sizeof c->host, shown_host);
 	}
@@ -247,8 +247,8 @@ static int compare_ends(const struct connection_end *a, const struct connection_
 
 static int compare_connections(const void *x, const void *y)
 {
-	const struct connection *a = x;
-	const struct connection *b = y;
+	const struct listed_connection *a = x;
+	const struct listed_connection *b = y;
 	int order = compare_ends(&a->vip, &b->vip);
 	if (order == 0)
 		order = compare_ends(&a->dip, &b->dip);

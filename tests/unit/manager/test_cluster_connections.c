@@ -25,7 +25,7 @@ static struct host {
 	bool is_up;
 	enum behaviour behaviour;
 	uint32_t n_connections;
-	struct connection first; // the others have the next ports of its client
+	struct listed_connection first; // the others have the next ports of its client
 	uint32_t n_requests;
 	uint32_t n_ends;
 	struct connections_request request; // the last one, without its tenants
@@ -37,7 +37,7 @@ static uv_loop_t loop;
 
 static void answer(struct host *h)
 {
-	static struct connection items[CONNECTIONS_MAX];
+	static struct listed_connection items[CONNECTIONS_MAX];
 	struct message m = { .type = MESSAGE_CONNECTIONS_REPLY, .connections = { .id = h->request.id, .items = items } };
 	for (uint32_t i = 0; i < h->n_connections && i < h->request.limit; i++) {
 		items[m.connections.n_items++] = h->first;
@@ -85,14 +85,14 @@ static void connect_host(uint32_t number, uint32_t schema)
 	(void)text_format(text, sizeof text, "10.0.0.%u", 100 + number);
 	node->addr = addr_of(text);
 	(void)text_format(text, sizeof text, "10.1.%u.11", number);
-	h->first = (struct connection){ .vip = { addr_of(VIP), 80 },
-		                            .dip = { addr_of(text), 8080 },
-		                            .remote.addr = addr_of("198.51.100.7"),
-		                            .remote_at_vm.addr = addr_of("198.51.100.7"),
-		                            .protocol = 6,
-		                            .direction = CONNECTION_INBOUND,
-		                            .idle_s = 7,
-		                            .state = "established" };
+	h->first = (struct listed_connection){ .vip = { addr_of(VIP), 80 },
+		                                   .dip = { addr_of(text), 8080 },
+		                                   .remote.addr = addr_of("198.51.100.7"),
+		                                   .remote_at_vm.addr = addr_of("198.51.100.7"),
+		                                   .protocol = 6,
+		                                   .direction = CONNECTION_INBOUND,
+		                                   .idle_s = 7,
+		                                   .state = "established" };
 	(void)text_format(text, sizeof text, "agent/%s", node->name);
 	const struct conn_config config = {
 		.address = cluster.managers[0].api, .credentials = test_credentials(text), .handler = &handler, .user = h

@@ -99,7 +99,7 @@ static bool is_shown(const struct agent *a, const struct connections_request *r,
 // ---- what the backend sees ----
 
 // Returns the client's port after the filters' remap (hostagent/bpf/remaps.h), which only the flow's record knows.
-static uint16_t find_remapped_port(const struct agent *a, const struct connection *c)
+static uint16_t find_remapped_port(const struct agent *a, const struct listed_connection *c)
 {
 	const be16 port = be16_from(c->remote_at_vm.port);
 	struct shared_tuple t = { .local_port = be16_from(c->dip.port), .protocol = c->protocol };
@@ -117,7 +117,7 @@ static uint16_t find_remapped_port(const struct agent *a, const struct connectio
 
 // network/self_source.h has the rule for a machine's call to itself.
 static void apply_machine_view(const struct agent *a, const struct connection_scan *s, const struct flow_entry *e,
-                               struct connection *c)
+                               struct listed_connection *c)
 {
 	if (a->records != NULL)
 		c->remote_at_vm.port = find_remapped_port(a, c);
@@ -132,14 +132,14 @@ static void apply_machine_view(const struct agent *a, const struct connection_sc
 
 static void list_flow(const struct agent *a, struct connection_scan *s, const struct flow_entry *e)
 {
-	struct connection *c = &s->reply.items[s->reply.n_items++];
-	*c = (struct connection){ .vip = end_of(a, e->vip, e->vip_port),
-		                      .dip = end_of(a, e->dip, e->dip_port),
-		                      .remote = remote_end_of(a, e),
-		                      .as_is = flow_entry_is_as_is(e),
-		                      .protocol = flow_entry_protocol(e),
-		                      .direction = (uint8_t)direction_of(e),
-		                      .idle_s = flow_entry_idle_s(&a->flows, e) };
+	struct listed_connection *c = &s->reply.items[s->reply.n_items++];
+	*c = (struct listed_connection){ .vip = end_of(a, e->vip, e->vip_port),
+		                             .dip = end_of(a, e->dip, e->dip_port),
+		                             .remote = remote_end_of(a, e),
+		                             .as_is = flow_entry_is_as_is(e),
+		                             .protocol = flow_entry_protocol(e),
+		                             .direction = (uint8_t)direction_of(e),
+		                             .idle_s = flow_entry_idle_s(&a->flows, e) };
 	(void)text_copy(c->state, sizeof c->state, flow_state_name(flow_entry_state(e)));
 	c->remote_at_vm.addr = self_call_is_flow(a, e) ? c->vip.addr : c->remote.addr;
 	c->remote_at_vm.port = be16_to(flow_entry_port_at_vm(e));

@@ -103,7 +103,7 @@ static json_t *make_protocol(uint8_t protocol)
 	return name != NULL ? json_string(name) : json_sprintf("%u", protocol);
 }
 
-static json_t *make_connection(const struct connection *c)
+static json_t *make_connection(const struct listed_connection *c)
 {
 	return json_pack(
 		"{s:o, s:s, s:o, s:i, s:o, s:i, s:o, s:i, s:o, s:i, s:b, s:s, s:I, s:s?}", "protocol",

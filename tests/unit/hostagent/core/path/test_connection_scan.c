@@ -13,7 +13,7 @@
 
 static struct agent_fixture f;
 static bool is_ip6;
-static struct connection items[CONNECTIONS_MAX];
+static struct listed_connection items[CONNECTIONS_MAX];
 static uint32_t n_slices;
 
 static const char *in_family(const char *ip4)
@@ -84,13 +84,13 @@ static bool is_end(struct connection_end end, const char *addr, uint16_t port)
 	return ip_addr_equal(&end.addr, &wanted) && end.port == port;
 }
 
-static struct connection find_only(struct connections_request request)
+static struct listed_connection find_only(struct connections_request request)
 {
 	ck_assert_uint_eq(scan(request).n_items, 1);
 	return items[0];
 }
 
-static struct connection find_at(const char *vip)
+static struct listed_connection find_at(const char *vip)
 {
 	return find_only((struct connections_request){ .vip = filter_of(vip, 0) });
 }
@@ -103,7 +103,7 @@ START_TEST(a_connection_has_both_tuples_its_state_and_its_idle_time)
 		open_from(CLIENT, 4000, VIP, VM0);
 		open_from(CLIENT, 4000, VIP2, VM0);
 		fixture_pass(&f, 7);
-		struct connection c = find_at(VIP);
+		struct listed_connection c = find_at(VIP);
 		ck_assert(is_end(c.remote, CLIENT, 4000) && is_end(c.vip, VIP, 80) && is_end(c.dip, VM0, 8080));
 		ck_assert(is_end(c.remote_at_vm, CLIENT, 4000) && !c.as_is && c.direction == CONNECTION_INBOUND);
 		ck_assert(strcmp(c.state, "syn") == 0 && c.idle_s == 7);
@@ -121,7 +121,7 @@ START_TEST(a_backend_may_see_the_vip_as_its_own_address_or_as_its_client)
 		fixture_change(&f, test_put_valid_vip(fixture_as_is(VIP2)));
 		open_from(CLIENT, 4000, VIP2, VM1);
 		open_from(VM0, 4001, VIP, VM0);
-		struct connection c = find_at(VIP2);
+		struct listed_connection c = find_at(VIP2);
 		ck_assert(c.as_is && c.protocol == IP_PROTO_TCP && is_end(c.dip, VM1, 80));
 		ck_assert(is_end(c.remote_at_vm, CLIENT, 4000));
 		c = find_only((struct connections_request){ .remote = filter_of(VM0, 0) });
@@ -141,7 +141,7 @@ START_TEST(each_filter_selects_among_inbound_and_outbound_connections)
 		ck_assert_int_eq(fixture_outbound(&f, 0, &frame).verdict, AGENT_TO_UPLINK);
 		open_from(CLIENT, 4000, VIP, VM0);
 		open_from(CLIENT, 4001, VIP, VM0);
-		const struct connection c = find_only((struct connections_request){ .direction = CONNECTION_OUTBOUND });
+		const struct listed_connection c = find_only((struct connections_request){ .direction = CONNECTION_OUTBOUND });
 		ck_assert(is_end(c.dip, VM0, 4000) && is_end(c.remote, in_family("192.0.2.9"), 443));
 		ck_assert(c.vip.port / 8 == 2048 / 8 && is_end(c.vip, in_family("203.0.113.20"), c.vip.port));
 		const char *const clients[] = { "198.51.100.0/24", "2001:db8::198:51:0:0/96" };

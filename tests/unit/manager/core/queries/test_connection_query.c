@@ -38,7 +38,7 @@ static const char *hosts_of(const char *reader, const char *vip, const char *dip
 static void merge(const char *reader, const char *host, const char *dip)
 {
 	const struct sight sight = sight_for(reader);
-	struct connection c = { .vip.addr = addr_of(VIP), .dip.addr = addr_of(dip), .host = "other" };
+	struct listed_connection c = { .vip.addr = addr_of(VIP), .dip.addr = addr_of(dip), .host = "other" };
 	connection_query_merge(&query, &sight, host, &(struct connections_reply){ .n_items = 1, .items = &c });
 }
 
@@ -133,7 +133,7 @@ START_TEST(the_largest_reply_fits_into_a_message)
 	uint8_t *bytes;
 	size_t n;
 	m.connections.items = memory_array(CONNECTIONS_MAX, sizeof *m.connections.items);
-	for (struct connection *c = m.connections.items; c < m.connections.items + CONNECTIONS_MAX; c++) {
+	for (struct listed_connection *c = m.connections.items; c < m.connections.items + CONNECTIONS_MAX; c++) {
 		c->vip = c->dip = c->remote = c->remote_at_vm = (struct connection_end){ addr_of("2001:db8::1"), 65535 };
 		c->idle_s = UINT32_MAX;
 		memset(c->state, 'x', sizeof c->state - 1);
