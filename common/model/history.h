@@ -9,8 +9,8 @@
 // (common/model/maglev.h), so that a bucket of the larger table lies in exactly one bucket of the smaller.
 // The hash is that of the 5-tuple, or by client that of the addresses alone (flow_hash.h). Where it changes, a flow comes into another
 // bucket, and the owners before are those of the bucket that it was in. So each run of generations with one hash has its own table.
-// If the endpoint balances by load, a generation also gives each bucket a *candidate*, to which the owner may pass a new
-// connection. The candidate counts as an owner of that generation, and follows the real one in the history.
+// If the endpoint balances by load, a generation also gives each bucket a *candidate*, to which the owner may pass a
+// new connection. The candidate counts as an owner of that generation, and follows the real one in the history.
 // No owner is forgotten before its time. Generations for which there is no room are merged into one list of DIPs, which may have owned any
 // bucket. A bucket with more owners than it can list says so, and agents then search for its flows (hostagent/core/config/owner_search.h).
 // Memory: a generation 20 bytes a DIP; an owner history 12 bytes a bucket of the largest table of each run.

@@ -50,6 +50,9 @@ struct ground_map { // open addressing, at most half full
 
 struct agent_config;
 
+// Returns the hash by which the authorizations know a tenant, a VM or an interface. It is 0 for an empty name.
+uint64_t agent_config_hash_name(const struct agent_config *c, const char *name);
+
 // Returns the authorization with the key's VIP, DIP, port and protocol, or NULL if there is none.
 const struct ground *agent_config_find_authorization(const struct agent_config *c, const struct ground *key);
 

@@ -89,9 +89,9 @@ const struct ground *agent_config_authorization_of_flow(const struct agent_confi
 
 // ---- Building ----
 
-static uint64_t hash_name(const struct config_build *b, const char *name)
+uint64_t agent_config_hash_name(const struct agent_config *c, const char *name)
 {
-	return name[0] == '\0' ? 0 : hash_bytes(name, strlen(name), b->config->grounds.seed) | 1;
+	return name[0] == '\0' ? 0 : hash_bytes(name, strlen(name), c->grounds.seed) | 1;
 }
 
 // A first name makes no other owner.
@@ -136,9 +136,9 @@ static void put_dip(struct config_build *b, const struct dip_info *info)
 	struct ground g = { .vip = dip,
 		                .dip = dip,
 		                .protocol = AUTHORIZATION_ALL,
-		                .tenant = policy != NULL ? hash_name(b, policy->tenant) : 0,
-		                .vm = (uint32_t)hash_name(b, info->vm),
-		                .interface = (uint32_t)hash_name(b, info->interface) };
+		                .tenant = policy != NULL ? agent_config_hash_name(b->config, policy->tenant) : 0,
+		                .vm = (uint32_t)agent_config_hash_name(b->config, info->vm),
+		                .interface = (uint32_t)agent_config_hash_name(b->config, info->interface) };
 	const struct ground *old = find(b->previous, &g);
 	// An attachment may rename the VM at its interface. A start never does: the address was deleted in between.
 	const bool has_other_vm =
@@ -214,7 +214,7 @@ void config_count_grounds(struct config_build *b, const struct vip_config *vip, 
 {
 	struct ground g = { .vip = config_handle(b, &vip->vip),
 		                .protocol = AUTHORIZATION_ALL,
-		                .tenant = hash_name(b, vip->tenant) };
+		                .tenant = agent_config_hash_name(b->config, vip->tenant) };
 	if (vip_config_has_vm(vip))
 		count_part(b, g, &vip->vm.dip, true, by);
 	g.protocol = AUTHORIZATION_SNAT;

@@ -6,6 +6,7 @@
 #include "hostagent/core/path/conntrack/failover.h"
 #include "hostagent/core/path/conntrack/flows.h"
 #include "hostagent/core/path/conntrack/owners.h"
+#include "hostagent/core/path/conntrack/passing.h"
 #include "hostagent/core/path/conntrack/review.h"
 #include "hostagent/core/path/conntrack/room.h"
 #include "hostagent/core/path/output/rewrite.h"
@@ -324,4 +325,6 @@ void services_on_delivered(struct agent *a, const struct agent_packet *io)
 		record_table_disown(a->records, &d.tuple);
 	if (is_for_vm)
 		close_stateless_reply(a, d.flow);
+	if (d.flow != NULL && !addr_ref_equal(d.flow->dip, io->in.dip))
+		passing_pin_at_neighbor(a, &io->in, d.flow);
 }

@@ -290,6 +290,11 @@ bool metering_is_client_end(const struct agent *a, const struct flow_entry *e, c
 	return ((handshake_of(a, e)->begun - end_of(p)) & TICK_MASK) <= 1;
 }
 
+uint32_t metering_age_us(const struct agent *a, const struct flow_entry *e)
+{
+	return age_us(handshake_of(a, e), a->now);
+}
+
 void metering_on_removed(struct agent *a, const struct flow_entry *e)
 {
 	struct handshake *h = handshake_of(a, e);

@@ -111,6 +111,9 @@ void metering_note_client_end(struct agent *a, const struct flow_entry *e, uint3
 // FIN. The client's last acknowledgement and a repeated FIN do, and so does a segment that the FIN has overtaken.
 bool metering_is_client_end(const struct agent *a, const struct flow_entry *e, const struct packet *p);
 
+// Returns the time since an established connection's SYN. It wraps after 16 s, and is arbitrary for an adopted flow.
+uint32_t metering_age_us(const struct agent *a, const struct flow_entry *e);
+
 // Concludes a pending handshake with `outcome`, when the VM has responded in a way that the flow's state does not show.
 void metering_on_response(struct agent *a, const struct flow_entry *e, enum traffic_outcome outcome);
 

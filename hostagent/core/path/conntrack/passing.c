@@ -3,6 +3,8 @@
 #include "hostagent/core/path/conntrack/flows.h"
 #include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/core/path/conntrack/metering_begin.h"
+#include "hostagent/core/path/conntrack/owners.h"
+#include "hostagent/core/path/conntrack/pinning.h"
 #include "hostagent/core/path/conntrack/room.h"
 #include "hostagent/core/path/packet/keys.h"
 
@@ -138,6 +140,15 @@ static void follow_flow(struct agent *a, const struct packet *p, struct flow_ent
 	else
 		flow->seen_s = a->flows.now_s;
 	counter_add(&a->counters.balance_forwarded, 1);
+}
+
+void passing_pin_at_neighbor(struct agent *a, const struct packet *p, const struct flow_entry *flow)
+{
+	if (flow_entry_served_state(flow) != FLOW_ESTABLISHED || metering_age_us(a, flow) < PASSING_PIN_S * 1000000)
+		return;
+	const struct endpoint_owners *owners = chain_owners_of_flow(a, flow);
+	if (owners != NULL && owners->history.has_candidates)
+		pinning_report(a, flow, PIN_DETOUR, p->hash);
 }
 
 void passing_commit(struct agent *a, const struct packet *p, const struct decision *d)

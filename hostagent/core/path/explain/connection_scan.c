@@ -7,13 +7,6 @@
 
 // ---- which flows ----
 
-// A passed flow only notes that its connection lives at another host.
-static bool is_passed(const struct flow_entry *e)
-{
-	return flow_entry_protocol(e) == IP_PROTO_TCP && e->dip_port == 0 && e->vip_port != 0 &&
-	       !flow_entry_is_begun_by_vm(e);
-}
-
 static struct connection_end end_of(const struct agent *a, struct addr_ref addr, be16 port)
 {
 	struct connection_end end = { .port = be16_to(port) };
@@ -53,7 +46,7 @@ static bool service_matches(const struct agent *a, const struct connections_requ
 
 static bool flow_matches(const struct agent *a, const struct connections_request *r, const struct flow_entry *e)
 {
-	if (e->state == FLOW_FREE || addr_ref_equal(e->vip, e->dip) || is_passed(e))
+	if (e->state == FLOW_FREE || addr_ref_equal(e->vip, e->dip) || flow_entry_is_passed(e))
 		return false;
 	return service_matches(a, r, e) && end_matches(&r->remote, remote_end_of(a, e));
 }
@@ -72,7 +65,7 @@ static void hash_tenants(const struct agent *a, const struct connections_request
 	for (uint32_t i = 0; i < r->n_tenants; i++) {
 		const char *name = r->tenants[i].name;
 		ret_hashes->has_all |= strcmp(name, GRANT_ALL_TENANTS) == 0;
-		ret_hashes->items[i] = hash_bytes(name, strlen(name), a->config->grounds.seed) | 1;
+		ret_hashes->items[i] = agent_config_hash_name(a->config, name);
 	}
 }
 

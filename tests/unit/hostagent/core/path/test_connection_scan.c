@@ -164,7 +164,7 @@ START_TEST(passed_and_untranslated_flows_are_neither_listed_nor_counted)
 	struct flow_tuple t = flow_entry_tuple(&f.agent.flows, &f.agent.flows.entries[0]);
 	t.dip_port = 0;
 	t.remote_port++;
-	struct flow_entry *passed = flow_table_insert(&f.agent.flows, &t, FLOW_SYN);
+	struct flow_entry *passed = flow_table_insert(&f.agent.flows, &t, FLOW_REFUSED);
 	t.vip = t.dip;
 	t.dip_port = t.vip_port;
 	struct flow_entry *untranslated = flow_table_insert(&f.agent.flows, &t, FLOW_SYN);
