@@ -5,6 +5,7 @@
 // set of flaws that the leader can find must never change.
 #pragma once
 
+#include <stdbool.h>
 #include <stdint.h>
 
 enum backend_flaw {
@@ -20,14 +21,17 @@ enum backend_flaw {
 	FLAW_LEFT_OUT = 1 << 8, // by the last leader, for a reason that the mux does not know and that may be a drain
 	FLAW_UNPROVEN = 1 << 9, // its host has just returned, and has not said yet whether it serves
 	FLAW_UNSAFE = 1 << 10, // it is unhealthy, and the VIP does not fail open or the leader has chosen others
+	// Both find this one, by backend_backup_flaw:
+	FLAW_BACKUP = 1 << 11,
 	FLAWS_UNABLE = FLAW_DETACHED | FLAW_CLOSED | FLAW_REVOKED,
 };
 
 enum backend_rank {
 	RANK_USUAL,
-	RANK_SPARE,
+	RANK_SPARE, // also an idle backup
 	RANK_UNPROVEN,
 	RANK_FAILING, // the endpoint fails open
+	RANK_FAILING_BACKUP, // the probe may be at fault, so failing open prefers the other backends
 	RANK_AWAY, // it fails static
 	RANK_UNSAFE,
 	RANK_DRAINED, // a healthy server is the last resort
@@ -36,15 +40,23 @@ enum backend_rank {
 	RANK_NONE,
 };
 
+// Returns the flaw that a backup with these other flaws has. Only a flawless backup that its endpoint needs has none,
+// so it serves beside the eligible backends and never displaces one.
+static inline uint32_t backend_backup_flaw(uint32_t flaws, bool is_needed)
+{
+	return flaws == 0 && is_needed ? 0 : FLAW_BACKUP;
+}
+
 // Returns the first rank that tolerates all of these flaws.
 static inline enum backend_rank backend_rank_of(uint32_t flaws)
 {
-	enum { UNSURE = FLAW_LEFT_OUT | FLAW_UNPROVEN, AWAY = UNSURE | FLAW_UNHEALTHY | FLAW_GONE };
+	enum { UNSURE = FLAW_LEFT_OUT | FLAW_BACKUP | FLAW_UNPROVEN, AWAY = UNSURE | FLAW_UNHEALTHY | FLAW_GONE };
 	static const uint32_t tolerated[RANK_NONE] = {
 		[RANK_USUAL] = 0,
-		[RANK_SPARE] = FLAW_LEFT_OUT,
+		[RANK_SPARE] = FLAW_LEFT_OUT | FLAW_BACKUP,
 		[RANK_UNPROVEN] = UNSURE,
-		[RANK_FAILING] = UNSURE | FLAW_UNHEALTHY,
+		[RANK_FAILING] = (UNSURE & ~FLAW_BACKUP) | FLAW_UNHEALTHY,
+		[RANK_FAILING_BACKUP] = UNSURE | FLAW_UNHEALTHY,
 		[RANK_AWAY] = AWAY,
 		[RANK_UNSAFE] = AWAY | FLAW_UNSAFE,
 		[RANK_DRAINED] = UNSURE | FLAW_DRAINED,

@@ -156,6 +156,9 @@ static const struct field endpoint_dip_fields[] = {
 	  .otherwise = "required, unless the endpoint has `ports`, `as_is` or the protocol `any`" },
 	{ "weight", NUMBER(endpoint_dip, weight), 1, LIMIT_WEIGHT, 1, NULL, "2",
 	  "share of new connections, relative to the other DIPs", "0.1.0" },
+	{ "backup", .type = FIELD_FLAG, AT(endpoint_dip, is_backup), .example = "true", .since = "0.7.0",
+	  .feature = FEATURE_BACKUP, .is_alternative = true,
+	  .text = "it gets new connections only while [too few other DIPs](../guides/endpoints.md#backups) are eligible" },
 };
 const struct record endpoint_dip_record = { "a DIP", RECORD(endpoint_dip_fields) };
 
@@ -196,6 +199,9 @@ static const struct field endpoint_fields[] = {
 	{ "balance", .type = FIELD_WORD, AT(endpoint, balance), .words = balances, .example = "\"load\"", .since = "0.7.0",
 	  .feature = FEATURE_BALANCE_LOAD, .is_alternative = true,
 	  .text = "`load`: a busy DIP passes a new `tcp` connection to another one that has fewer open connections" },
+	{ "min_backends", NUMBER(endpoint, min_backends), 1, LIMIT_DIPS_PER_ENDPOINT, 0, "DIPs", "2",
+	  "the backups get new connections while fewer other DIPs than this are eligible", "0.7.0", .otherwise = "1",
+	  .feature = FEATURE_BACKUP, .is_alternative = true },
 	{ "slow_start_s", NUMBER(endpoint, slow_start_s), 1, DAY_S, 0, "s", "60",
 	  "the time in which a new or recovered DIP ramps up from a fifth of its weight to all of it", "0.2.0",
 	  .feature = FEATURE_SLOW_START },

@@ -20,6 +20,7 @@ void vip_history_destroy(struct vip_history *h)
 		memory_free(e->generations);
 		memory_free(e->starts);
 		memory_free(e->merged);
+		memory_free(e->idle_backups);
 	}
 	memory_free(h->endpoints);
 	memory_free(h->gone);
@@ -36,7 +37,11 @@ static int clone_endpoint(const struct endpoint_history *from, struct endpoint_h
 	to->generations = memory_array(from->n_generations, sizeof *to->generations);
 	to->starts = memory_copy(from->starts, from->n_starts * sizeof *to->starts);
 	to->merged = from->n_merged > 0 ? memory_copy(from->merged, from->n_merged * sizeof *to->merged) : NULL;
-	if (to->generations == NULL || to->starts == NULL || (from->n_merged > 0 && to->merged == NULL))
+	to->idle_backups = NULL;
+	if (from->n_idle_backups > 0)
+		to->idle_backups = memory_copy(from->idle_backups, from->n_idle_backups * sizeof *to->idle_backups);
+	if (to->generations == NULL || to->starts == NULL || (from->n_merged > 0 && to->merged == NULL) ||
+	    (from->n_idle_backups > 0 && to->idle_backups == NULL))
 		return ERR_NO_MEMORY;
 	for (uint32_t g = 0; g < from->n_generations; g++) {
 		const struct generation *old = &from->generations[g];
@@ -90,6 +95,16 @@ bool generation_equal(const struct generation *a, const struct generation *b)
 	return true;
 }
 
+static bool addrs_equal(const struct ip_addr *a, uint32_t n_a, const struct ip_addr *b, uint32_t n_b)
+{
+	if (n_a != n_b)
+		return false;
+	for (uint32_t i = 0; i < n_a; i++)
+		if (!ip_addr_equal(&a[i], &b[i]))
+			return false;
+	return true;
+}
+
 static bool endpoint_equal(const struct endpoint_history *a, const struct endpoint_history *b)
 {
 	if (a->port != b->port || a->protocol != b->protocol || a->n_generations != b->n_generations ||
@@ -110,17 +125,7 @@ static bool endpoint_equal(const struct endpoint_history *a, const struct endpoi
 		if (x->since_ms != y->since_ms || !generation_equal(x, y))
 			return false;
 	}
-	return true;
-}
-
-static bool addrs_equal(const struct ip_addr *a, uint32_t n_a, const struct ip_addr *b, uint32_t n_b)
-{
-	if (n_a != n_b)
-		return false;
-	for (uint32_t i = 0; i < n_a; i++)
-		if (!ip_addr_equal(&a[i], &b[i]))
-			return false;
-	return true;
+	return addrs_equal(a->idle_backups, a->n_idle_backups, b->idle_backups, b->n_idle_backups);
 }
 
 bool vip_history_equal(const struct vip_history *a, const struct vip_history *b)
@@ -152,6 +157,12 @@ const struct dip_start *endpoint_history_lookup_start(const struct endpoint_hist
 static int compare_member(const void *dip, const void *member)
 {
 	return ip_addr_compare(dip, &((const struct maglev_member *)member)->dip);
+}
+
+bool endpoint_history_is_idle_backup(const struct endpoint_history *h, const struct ip_addr *dip)
+{
+	return h != NULL &&
+	       sorted_lookup(dip, h->idle_backups, h->n_idle_backups, sizeof *dip, ip_addr_compare_items) != NULL;
 }
 
 bool generation_has_dip(const struct generation *g, const struct ip_addr *dip)

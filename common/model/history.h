@@ -66,6 +66,8 @@ struct endpoint_history {
 	uint32_t n_merged;
 	struct dip_start *starts; // sorted by DIP
 	struct merged_owner *merged; // sorted by DIP
+	uint32_t n_idle_backups;
+	struct ip_addr *idle_backups; // they are eligible but not needed, so a mux may turn to them by itself; sorted
 };
 
 // Of a VIP. Endpoints that are not in it have one generation: all DIPs of their configuration.
@@ -108,6 +110,9 @@ const struct endpoint_history *vip_history_lookup(const struct vip_history *h, u
 
 // NULL: it has none, or h is NULL.
 const struct dip_start *endpoint_history_lookup_start(const struct endpoint_history *h, const struct ip_addr *dip);
+
+// Returns true if the leader has found this backup eligible, but does not need it. `h` may be NULL.
+bool endpoint_history_is_idle_backup(const struct endpoint_history *h, const struct ip_addr *dip);
 
 // Goes through the members of all generations and the merged owners, so a DIP may come many times. It begins as zeros.
 struct history_walk {

@@ -33,6 +33,8 @@ enum feature_gate {
 	  "assign_address: all programs must support this value") \
 	X(BALANCE_LOAD, SCHEMA_RELEASES, SCHEMA_RELEASES, RAISES, "the value `load` of `balance`", \
 	  "balance: all programs must support this value") \
+	X(BACKUP, SCHEMA_RELEASES, SCHEMA_RELEASES, RAISES, "`backup` and `min_backends`", \
+	  "backup: all programs must support it") \
 	X(RELEASE_0_4_0, SCHEMA_NAMES, 0, RAISES, "the value `0.4.0` of `compatibility.release`", \
 	  "compatibility.release: all managers must support this value") \
 	X(VM_DHCP, SCHEMA_NAMES, SCHEMA_NAMES, RAISES, "`vm.dhcp`", "vm.dhcp: all programs must support it") \

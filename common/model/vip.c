@@ -111,6 +111,14 @@ bool endpoint_has_health(const struct endpoint *e, uint32_t schema)
 	return schema >= SCHEMA_SEAMS && e->protocol == PROTOCOL_TCP && !e->ignores_refusals;
 }
 
+uint32_t endpoint_count_backups(const struct endpoint *e)
+{
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < e->n_dips; i++)
+		n += e->dips[i].is_backup;
+	return n;
+}
+
 bool endpoint_is_watched(const struct endpoint *e)
 {
 	return (e->protocol == PROTOCOL_UDP || e->eject_after != 0) && e->last_port == 0 && e->probe.type == PROBE_NONE &&
@@ -217,6 +225,11 @@ static int validate_endpoint_dips(const struct vip_config *vip, struct endpoint 
 			return error_set(err, ERR_INVALID,
 			                 "dips[%u].port: must be %u or left out, because \"as_is\" translates nothing; got %u", i,
 			                 e->port, d->port);
+		if (d->is_backup && vip->stays_at_holder)
+			return error_set(err, ERR_INVALID,
+			                 "dips[%u].backup: cannot be combined with `serve: holder`, whose other servers stand by "
+			                 "anyway; name the first choice in \"prefer\"",
+			                 i);
 	}
 	if (e->n_dips > 0)
 		qsort(e->dips, e->n_dips, sizeof *e->dips, compare_endpoint_dips);

@@ -18,6 +18,7 @@ struct endpoint_dip {
 	struct ip_addr dip;
 	uint16_t port; // on the DIP; 0 where the endpoint has a range of ports, or its protocol is IP_PROTO_ANY
 	uint16_t weight; // 1 to LIMIT_WEIGHT: share of new connections relative to the other DIPs
+	bool is_backup; // it gets new connections only while its endpoint needs backups (backend_rank.h)
 };
 
 // How agents find out whether a DIP of an endpoint serves.
@@ -90,9 +91,10 @@ struct endpoint {
 	bool ignores_refusals; // see endpoint_is_watched
 	bool answers_from_one_port; // what its DIPs send from other ports is never taken for an answer
 	bool as_is; // its DIPs get the packets with the VIP as their destination, and answer from it
+	uint8_t balance; // enum balance, as operators want it; what holds, the generations say (history.h)
+	uint16_t min_backends; // see endpoint_needs_backups; 0: 1
 	uint32_t slow_start_s; // in which a DIP that joins others comes to its full weight; 0: at once
 	enum affinity affinity; // as operators want it; what holds, the generations say (history.h)
-	enum balance balance; // likewise
 	struct probe probe;
 	uint32_t n_dips;
 	struct endpoint_dip *dips;
@@ -104,6 +106,14 @@ static inline uint16_t endpoint_last_port(const struct endpoint *e)
 {
 	return e->last_port != 0 ? e->last_port : e->port;
 }
+
+// Returns true if the backups get new connections while `n_eligible` of the endpoint's other DIPs are eligible.
+static inline bool endpoint_needs_backups(const struct endpoint *e, uint32_t n_eligible)
+{
+	return n_eligible == 0 || n_eligible < e->min_backends;
+}
+
+uint32_t endpoint_count_backups(const struct endpoint *e);
 
 // Do agents report a DIP that fails its clients? They do for one port without a probe: of UDP by default, of TCP with eject_after.
 bool endpoint_is_watched(const struct endpoint *e);

@@ -39,7 +39,7 @@ static void insert_addresses(struct addresses *all, const struct ip_addr *dips, 
 	}
 }
 
-// The DIPs of the history and its slow starts, and those that are gone, silent, keepers or wanted.
+// The DIPs of the history and its slow starts and idle backups, and those that are gone, silent, keepers or wanted.
 static bool collect_addresses(struct arena *a, const struct vip_history *h, struct addresses *all)
 {
 	struct ip_addr *dips;
@@ -47,16 +47,18 @@ static bool collect_addresses(struct arena *a, const struct vip_history *h, stru
 		return false;
 	size_t n = all->n + h->n_gone + h->n_silent + h->n_keepers + h->n_wanted;
 	for (uint32_t i = 0; i < h->n_endpoints; i++)
-		n += h->endpoints[i].n_starts;
+		n += h->endpoints[i].n_starts + h->endpoints[i].n_idle_backups;
 	all->items = arena_array(a, n, sizeof *all->items);
 	if (all->items != NULL)
 		memcpy(all->items, dips, all->n * sizeof *dips);
 	memory_free(dips);
 	if (all->items == NULL)
 		return false;
-	for (uint32_t i = 0; i < h->n_endpoints; i++)
+	for (uint32_t i = 0; i < h->n_endpoints; i++) {
 		for (uint32_t k = 0; k < h->endpoints[i].n_starts; k++)
 			insert_addresses(all, &h->endpoints[i].starts[k].dip, 1);
+		insert_addresses(all, h->endpoints[i].idle_backups, h->endpoints[i].n_idle_backups);
+	}
 	insert_addresses(all, h->gone, h->n_gone);
 	insert_addresses(all, h->silent, h->n_silent);
 	insert_addresses(all, h->keepers, h->n_keepers);
@@ -187,7 +189,9 @@ Ananta__VipHistory *pb_from_history(struct arena *a, const struct vip_history *h
 	    !fill_bits(a, &all, h->wanted, h->n_wanted, &pb->wanted))
 		return NULL;
 	for (uint32_t i = 0; i < h->n_endpoints; i++) {
-		if (!fill_endpoint(a, &all, &h->endpoints[i], &endpoints[i]))
+		const struct endpoint_history *e = &h->endpoints[i];
+		if (!fill_endpoint(a, &all, e, &endpoints[i]) ||
+		    !fill_bits(a, &all, e->idle_backups, e->n_idle_backups, &endpoints[i].idle_backups))
 			return NULL;
 		pb->endpoints[i] = &endpoints[i];
 	}
@@ -346,8 +350,13 @@ static int read_history(struct reading *r, struct vip_history *h)
 	if (h->endpoints == NULL)
 		return no_memory(r->err);
 	h->n_endpoints = (uint32_t)r->pb->n_endpoints;
-	for (uint32_t i = 0; code == 0 && i < h->n_endpoints; i++)
-		code = read_endpoint(r, r->pb->endpoints[i], &h->endpoints[i]);
+	for (uint32_t i = 0; code == 0 && i < h->n_endpoints; i++) {
+		const Ananta__EndpointHistory *pb = r->pb->endpoints[i];
+		struct endpoint_history *e = &h->endpoints[i];
+		code = read_endpoint(r, pb, e);
+		if (code == 0 && pb->idle_backups.len > 0)
+			code = read_bits(r, &pb->idle_backups, &e->idle_backups, &e->n_idle_backups);
+	}
 	if (code == 0)
 		code = read_bits(r, &r->pb->gone, &h->gone, &h->n_gone);
 	if (code == 0)

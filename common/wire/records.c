@@ -717,6 +717,8 @@ ROWS(traffic_row) = {
 	{ COUNT(begun) },
 	{ OWN(counts, "outcomes", traffic_row, counts.outcomes) },
 	{ COUNT(open) },
+	{ COUNT(passed) },
+	{ COUNT(taken) },
 	{ COUNT(packets_in) },
 	{ COUNT(packets_out) },
 	{ COUNT(bytes_in) },
@@ -1056,6 +1058,7 @@ ROWS(vip_edit) = {
 	{ FLAG(vip_edit, by_dhcp) },       { TEXT(vip_edit, endpoint) },
 	{ NUMBER(vip_edit, port) },        { NUMBER(vip_edit, weight) },
 	{ FLAG(vip_edit, reserves) },      { FLAG(vip_edit, stays_at_holder) },
+	{ NUMBER(vip_edit, role) },
 };
 RECORD_OF(vip_edit, "an edit of a VIP");
 

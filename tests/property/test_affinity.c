@@ -39,7 +39,7 @@ static struct vip_config *random_vip(unsigned *seed, bool is_ip6)
 		for (uint32_t k = 0; k < N_DIPS; k++)
 			if (k == 0 || pick(seed, 2) == 0)
 				e->dips[e->n_dips++] =
-					(struct endpoint_dip){ addr_of(is_ip6, 1, k), 8080, (uint16_t)(1 + pick(seed, 3)) };
+					(struct endpoint_dip){ addr_of(is_ip6, 1, k), 8080, (uint16_t)(1 + pick(seed, 3)), false };
 	}
 	ck_assert_int_eq(vip_config_validate(v, NULL), 0);
 	return v;

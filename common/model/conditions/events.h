@@ -45,6 +45,9 @@
 	X(ALL_ABSENT, "all-absent", ADDRESS, "endpoint", \
 	  "no DIP is attached with an open port, as when a document precedes its VMs") \
 	X(ALL_ABSENT_OVER, "all-absent-over", ADDRESS, "endpoint", "the endpoint has left that state") \
+	X(BACKUPS_SERVE, "backups-serve", ADDRESS, "endpoint", \
+	  "its [backups](../guides/endpoints.md#backups) get new connections") \
+	X(BACKUPS_SERVE_OVER, "backups-serve-over", ADDRESS, "endpoint", "the endpoint has left that state") \
 	X(HISTORY_AT_LIMIT, "history-at-limit", ADDRESS, "VIP", \
 	  "its history has met a [bound](../internals/connection-survival.md#bounds-that-remain), so changes may break " \
 	  "connections. The cause names the remedy") \

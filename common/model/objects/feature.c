@@ -11,6 +11,7 @@ static bool endpoint_uses(enum feature f, const struct endpoint *e)
 	switch ((int)f) {
 	case FEATURE_AFFINITY: return e->affinity != AFFINITY_NONE;
 	case FEATURE_BALANCE_LOAD: return e->balance == BALANCE_LOAD;
+	case FEATURE_BACKUP: return e->min_backends != 0 || endpoint_count_backups(e) > 0;
 	case FEATURE_PORT_RANGES: return e->last_port != 0;
 	case FEATURE_SLOW_START: return e->slow_start_s != 0;
 	case FEATURE_PROBE_TYPES: return e->probe.type > PROBE_HTTP;

@@ -13,6 +13,8 @@ enum vip_edit_kind {
 	VIP_EDIT_SERVE, // from SCHEMA_SEAMS on
 };
 
+enum vip_edit_role { VIP_EDIT_ROLE_STAYS, VIP_EDIT_PRIMARY, VIP_EDIT_BACKUP }; // the numbers are on the wire
+
 struct vip_edit {
 	struct ip_addr vip;
 	uint32_t kind; // enum vip_edit_kind
@@ -34,6 +36,7 @@ struct vip_edit {
 	char endpoint[NAME_BYTES]; // "": all endpoints
 	uint16_t port; // 0: it stays, or is that of the endpoint's other DIPs
 	uint16_t weight; // 0: it stays, or is 1
+	uint8_t role; // enum vip_edit_role, from SCHEMA_RELEASES on
 };
 
 static inline bool vip_edit_is_of_backend(const struct vip_edit *edit)

@@ -73,6 +73,8 @@ static int add_backend(const struct vip_edit *edit, struct endpoint *e, struct e
 	struct endpoint_dip backend = old != NULL ? *old : (struct endpoint_dip){ .dip = edit->dip, .weight = 1 };
 	if (edit->weight != 0)
 		backend.weight = edit->weight;
+	if (edit->role != VIP_EDIT_ROLE_STAYS)
+		backend.is_backup = edit->role == VIP_EDIT_BACKUP;
 	if (edit->port != 0)
 		backend.port = edit->port;
 	else if (old == NULL && choose_port(e, &backend.port, err) != 0)

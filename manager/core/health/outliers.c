@@ -131,7 +131,8 @@ static bool has_serving_dip(const struct outliers *o, const struct outlier_facts
 	for (const struct outlier *x = o->items + first; x < o->items + first + n; x++)
 		n_failing += traffic_key_compare_endpoints(x, key) == 0 && mono_is_before(f->now, x->suspected_until) &&
 		             store_lookup_unhealthy(f->store, &x->key.dip, &key->vip, e) == NULL;
-	return vip_health_of_endpoint(f->store, store_lookup_vip(f->store, &key->vip), e).n_fit > n_failing;
+	const struct endpoint_verdict v = vip_health_of_endpoint(f->store, store_lookup_vip(f->store, &key->vip), e);
+	return (uint32_t)v.n_fit + v.n_idle_backups > n_failing;
 }
 
 // NULL: it cannot be ejected, or there is no room.

@@ -204,6 +204,11 @@ static int append_event(struct progress *p, const struct ip_addr *vip, const str
 	return event_list_append(&p->events, &event);
 }
 
+static enum endpoint_state state_of(const struct endpoint_verdict *v)
+{
+	return v->n_serving_backups > 0 ? ENDPOINT_ON_BACKUPS : v->state;
+}
+
 static int append_turn(struct progress *p, const struct ip_addr *vip, const struct endpoint *e,
                        enum endpoint_state before, const struct endpoint_verdict *v)
 {
@@ -213,12 +218,14 @@ static int append_turn(struct progress *p, const struct ip_addr *vip, const stru
 		[ENDPOINT_ALL_DOWN] = { EVENT_ALL_DOWN, EVENT_ALL_DOWN_OVER },
 		[ENDPOINT_STATIC] = { EVENT_FAIL_STATIC_ENDPOINT, EVENT_FAIL_STATIC_ENDPOINT_OVER },
 		[ENDPOINT_ABSENT] = { EVENT_ALL_ABSENT, EVENT_ALL_ABSENT_OVER },
+		[ENDPOINT_ON_BACKUPS] = { EVENT_BACKUPS_SERVE, EVENT_BACKUPS_SERVE_OVER },
 	};
+	const enum endpoint_state state = state_of(v);
 	int code = 0;
-	if (before != ENDPOINT_SERVED && before != v->state)
+	if (before != ENDPOINT_SERVED && before != state)
 		code = append_event(p, vip, e, events[before].over, v);
-	if (code == 0 && v->state != ENDPOINT_SERVED && before != v->state)
-		code = append_event(p, vip, e, events[v->state].begin, v);
+	if (code == 0 && state != ENDPOINT_SERVED && before != state)
+		code = append_event(p, vip, e, events[state].begin, v);
 	return code;
 }
 
@@ -233,7 +240,7 @@ static int update_states(struct cluster_state *s, const struct vip_config *vip, 
 	endpoint_states_drop_vip(&s->endpoint_states, &vip->vip); // also of endpoints that are not there any more
 	for (uint32_t i = 0; code == 0 && i < vip->n_endpoints; i++) {
 		const struct endpoint *e = &vip->endpoints[i];
-		code = endpoint_states_set(&s->endpoint_states, &vip->vip, e->protocol, e->port, verdicts[i].state);
+		code = endpoint_states_set(&s->endpoint_states, &vip->vip, e->protocol, e->port, state_of(&verdicts[i]));
 		if (code == 0)
 			code = append_turn(p, &vip->vip, e, (enum endpoint_state)before[i], &verdicts[i]);
 	}
@@ -250,7 +257,7 @@ int cluster_state_judge_all(struct cluster_state *s)
 		for (uint32_t k = 0; code == 0 && k < vip->n_endpoints; k++) {
 			const struct endpoint *e = &vip->endpoints[k];
 			struct endpoint_verdict v = generations_verdict(&s->store, vip, e);
-			code = endpoint_states_set(&s->endpoint_states, &vip->vip, e->protocol, e->port, v.state);
+			code = endpoint_states_set(&s->endpoint_states, &vip->vip, e->protocol, e->port, state_of(&v));
 		}
 	}
 	return code;

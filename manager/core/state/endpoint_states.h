@@ -14,6 +14,7 @@ enum endpoint_state {
 	ENDPOINT_ALL_DOWN, // fail open: those that are not drained, on a host that is there, although they are unhealthy
 	ENDPOINT_STATIC, // fail static: their hosts are gone, and the present generation stands
 	ENDPOINT_ABSENT, // no DIP is attached with its port open
+	ENDPOINT_ON_BACKUPS, // only in this table: ENDPOINT_SERVED, and backups are among the eligible DIPs
 };
 
 struct endpoint_state_entry {

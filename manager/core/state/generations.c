@@ -39,6 +39,7 @@ static void endpoint_fini(struct endpoint_history *h)
 	memory_free(h->generations);
 	memory_free(h->starts);
 	memory_free(h->merged);
+	memory_free(h->idle_backups);
 }
 
 // ---- merged owners ----
@@ -138,15 +139,16 @@ static int all_members(const struct endpoint *e, uint64_t since_ms, struct gener
 
 // The state of an endpoint whose best DIPs have this rank.
 static const enum endpoint_state states[] = {
-	[RANK_USUAL] = ENDPOINT_SERVED,   [RANK_FAILING] = ENDPOINT_ALL_DOWN, [RANK_AWAY] = ENDPOINT_STATIC,
-	[RANK_DRAINED] = ENDPOINT_SERVED, [RANK_LOST] = ENDPOINT_STATIC,      [RANK_ANY] = ENDPOINT_SERVED,
-	[RANK_NONE] = ENDPOINT_ABSENT,
+	[RANK_USUAL] = ENDPOINT_SERVED, [RANK_FAILING] = ENDPOINT_ALL_DOWN,
+	[RANK_AWAY] = ENDPOINT_STATIC,  [RANK_DRAINED] = ENDPOINT_SERVED,
+	[RANK_LOST] = ENDPOINT_STATIC,  [RANK_ANY] = ENDPOINT_SERVED,
+	[RANK_NONE] = ENDPOINT_ABSENT,  [RANK_FAILING_BACKUP] = ENDPOINT_ALL_DOWN,
 };
 
 struct verdict_work {
 	struct endpoint_verdict verdict;
 	enum backend_rank best;
-	uint8_t dips[LIMIT_DIPS_PER_ENDPOINT]; // the flaws of each DIP of the endpoint
+	uint16_t dips[LIMIT_DIPS_PER_ENDPOINT]; // the flaws of each DIP of the endpoint
 };
 
 static bool is_unhealthy(const struct store *store, struct object_key *key, const struct ip_addr *dip)
@@ -202,7 +204,7 @@ static void look_at_dips(const struct store *store, const struct vip_config *con
 	}
 }
 
-static uint16_t count_dips(const struct verdict_work *w, uint32_t n_dips, uint8_t with, uint8_t without)
+static uint16_t count_dips(const struct verdict_work *w, uint32_t n_dips, uint16_t with, uint16_t without)
 {
 	uint16_t n = 0;
 	for (uint32_t i = 0; i < n_dips; i++)
@@ -210,10 +212,28 @@ static uint16_t count_dips(const struct verdict_work *w, uint32_t n_dips, uint8_
 	return n;
 }
 
+// Adds FLAW_BACKUP where it belongs. Returns the number of backups that are eligible and needed.
+static uint16_t rank_backups(const struct endpoint *e, struct verdict_work *w)
+{
+	uint32_t n_eligible = 0;
+	for (uint32_t i = 0; i < e->n_dips; i++)
+		n_eligible += !e->dips[i].is_backup && w->dips[i] == 0;
+	uint16_t n_serving = 0;
+	for (uint32_t i = 0; i < e->n_dips; i++) {
+		if (!e->dips[i].is_backup)
+			continue;
+		w->dips[i] |= (uint16_t)backend_backup_flaw(w->dips[i], endpoint_needs_backups(e, n_eligible));
+		if (w->dips[i] == 0)
+			n_serving++;
+	}
+	return n_serving;
+}
+
 static void judge(const struct store *store, const struct vip_config *vip, const struct endpoint *e,
                   struct verdict_work *w)
 {
 	look_at_dips(store, vip, e, w);
+	const uint16_t n_serving_backups = rank_backups(e, w);
 	w->best = RANK_NONE;
 	for (uint32_t i = 0; i < e->n_dips && w->best != RANK_USUAL; i++)
 		if (backend_rank_of(w->dips[i]) < w->best)
@@ -222,7 +242,9 @@ static void judge(const struct store *store, const struct vip_config *vip, const
 	w->verdict = (struct endpoint_verdict){
 		.state = state,
 		.n_dips = (uint16_t)e->n_dips,
-		.n_fit = count_dips(w, e->n_dips, 0, UINT8_MAX),
+		.n_fit = count_dips(w, e->n_dips, 0, UINT16_MAX),
+		.n_serving_backups = n_serving_backups,
+		.n_idle_backups = count_dips(w, e->n_dips, FLAW_BACKUP, (uint16_t)~FLAW_BACKUP),
 		.n_drained = count_dips(w, e->n_dips, FLAW_DRAINED, 0),
 		.n_unhealthy = count_dips(w, e->n_dips, FLAW_UNHEALTHY, FLAW_DRAINED),
 		.n_gone = count_dips(w, e->n_dips, FLAW_GONE, FLAW_DRAINED),
@@ -230,7 +252,7 @@ static void judge(const struct store *store, const struct vip_config *vip, const
 		.n_closed = count_dips(w, e->n_dips, FLAW_CLOSED, 0),
 	};
 	// Without a probe only the next clients can show that a DIP serves again.
-	const uint8_t down = FLAWS_UNABLE | FLAW_LOST | (e->probe.type != PROBE_NONE ? FLAW_UNHEALTHY : 0);
+	const uint16_t down = FLAWS_UNABLE | FLAW_LOST | (e->probe.type != PROBE_NONE ? FLAW_UNHEALTHY : 0);
 	for (uint32_t i = 0; i < e->n_dips && !w->verdict.may_answer; i++)
 		w->verdict.may_answer = (w->dips[i] & down) == 0 && backend_rank_of(w->dips[i]) == w->best;
 	w->verdict.is_refusing = e->n_dips == 0 || (vip->when_all_down == ALL_DOWN_REFUSE && state != ENDPOINT_SERVED &&
@@ -283,9 +305,22 @@ static int stand(const struct generation *present, uint64_t since_ms, struct gen
 	return 0;
 }
 
-// The present generation, which has no members that are not eligible any more.
+static int list_idle_backups(const struct endpoint *e, const struct verdict_work *w, struct endpoint_history *h)
+{
+	if (w->verdict.n_idle_backups == 0)
+		return 0;
+	h->idle_backups = memory_array(w->verdict.n_idle_backups, sizeof *h->idle_backups);
+	if (h->idle_backups == NULL)
+		return ERR_NO_MEMORY;
+	for (uint32_t i = 0; i < e->n_dips; i++)
+		if (w->dips[i] == FLAW_BACKUP)
+			h->idle_backups[h->n_idle_backups++] = e->dips[i].dip;
+	return 0;
+}
+
+// Chooses the members of the next generation, and lists the idle backups in `h`.
 static int next_members(const struct store *store, const struct vip_config *vip, const struct endpoint *e,
-                        const struct endpoint_history *h, uint64_t since_ms, struct generation *ret_generation,
+                        struct endpoint_history *h, uint64_t since_ms, struct generation *ret_generation,
                         struct endpoint_verdict *ret_verdict)
 {
 	struct verdict_work w;
@@ -294,7 +329,7 @@ static int next_members(const struct store *store, const struct vip_config *vip,
 	*ret_verdict = w.verdict;
 	if (e->n_dips == 0)
 		return stand(present, since_ms, ret_generation);
-	if (all_members(e, since_ms, ret_generation) != 0)
+	if (list_idle_backups(e, &w, h) != 0 || all_members(e, since_ms, ret_generation) != 0)
 		return ERR_NO_MEMORY;
 	bool stands = w.verdict.state >= ENDPOINT_STATIC && present != NULL;
 	if (!stands || !leave_members(e, &w, present, ret_generation))

@@ -2,7 +2,9 @@
 //
 //   eligible        the DIPs of an endpoint's configuration that are attached with their port open, not drained, not unhealthy for
 //                   this endpoint, and on no host that is gone
-//   fail open       none is left of these: those that are attached, not drained and whose host is there, unhealthy as they are
+//   backups         those that are eligible join while endpoint_needs_backups; otherwise the history lists them as idle
+//   fail open       none is left of these: those that are attached, not drained and whose host is there, unhealthy as they are;
+//                   backups only if there is no other
 //   fail static     none is left of those either: the present generation stands, but for what is drained, detached, on a host that
 //                   no mux reaches, or no longer in the configuration; without one, those that are attached and not drained
 //   last resort     from SCHEMA_NAMES on, if no mux reaches an undrained one: the drained servers that are healthy
@@ -50,6 +52,8 @@ struct endpoint_verdict {
 	bool may_answer; // at least one of the DIPs that get new connections
 	uint16_t n_dips;
 	uint16_t n_fit; // for new connections: nothing is said against them
+	uint16_t n_serving_backups; // among n_fit
+	uint16_t n_idle_backups; // they would be fit if they were needed
 	uint16_t n_drained;
 	uint16_t n_unhealthy; // that are not drained
 	uint16_t n_gone; // likewise

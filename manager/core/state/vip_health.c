@@ -64,6 +64,8 @@ struct vip_health vip_health_of(const struct store *state, const struct vip_conf
 		h.n_dips += v.n_dips;
 		h.n_fit += v.n_fit;
 		h.n_drained += v.n_drained;
+		h.n_idle_backups += v.n_idle_backups;
+		h.n_serving_backups += v.n_serving_backups;
 		h.n_standby += vip_health_count_standbys(state, vip, &vip->endpoints[i]);
 	}
 	if (vip_config_has_vm(vip)) { // as one more endpoint, of one DIP
@@ -83,12 +85,18 @@ struct vip_health vip_health_among(const struct store *troubled, const struct vi
 	const struct vip_config *found = store_lookup_vip(troubled, &vip->vip);
 	if (found != NULL)
 		return vip_health_of(troubled, found);
-	uint32_t n_dips = vip_config_has_vm(vip);
-	for (uint32_t i = 0; i < vip->n_endpoints; i++)
-		n_dips += vip->endpoints[i].n_dips;
-	return (struct vip_health){ .n_endpoints = vip->n_endpoints + vip_config_has_vm(vip),
-		                        .n_dips = n_dips,
-		                        .n_fit = n_dips };
+	struct vip_health h = { .n_endpoints = vip->n_endpoints + vip_config_has_vm(vip),
+		                    .n_dips = vip_config_has_vm(vip) };
+	for (const struct endpoint *e = vip->endpoints; e < vip->endpoints + vip->n_endpoints; e++) {
+		const uint32_t n_backups = endpoint_count_backups(e);
+		h.n_dips += e->n_dips;
+		if (endpoint_needs_backups(e, e->n_dips - n_backups))
+			h.n_serving_backups += n_backups;
+		else
+			h.n_idle_backups += n_backups;
+	}
+	h.n_fit = h.n_dips - h.n_idle_backups;
+	return h;
 }
 
 enum vip_grade vip_health_grade(const struct vip_health *h)
@@ -97,7 +105,7 @@ enum vip_grade vip_health_grade(const struct vip_health *h)
 		return GRADE_DOWN;
 	if (h->away != NULL)
 		return GRADE_AWAY;
-	return h->n_fit + h->n_drained + h->n_standby < h->n_dips ? GRADE_REDUCED : GRADE_WHOLE;
+	return h->n_fit + h->n_drained + h->n_standby + h->n_idle_backups < h->n_dips ? GRADE_REDUCED : GRADE_WHOLE;
 }
 
 const char *vip_health_format(const struct vip_health *h, char buf[VIP_HEALTH_TEXT_BYTES])
@@ -109,6 +117,10 @@ const char *vip_health_format(const struct vip_health *h, char buf[VIP_HEALTH_TE
 		(void)text_copy(buf, VIP_HEALTH_TEXT_BYTES, h->is_withdrawn ? "down, withdrawn" : "down");
 	else if (h->n_down > 0)
 		(void)text_format(buf, VIP_HEALTH_TEXT_BYTES, "%u of %u endpoints down", h->n_down, h->n_endpoints);
+	else if (h->n_serving_backups > 0)
+		(void)text_format(buf, VIP_HEALTH_TEXT_BYTES, "%u of %u, on backups", h->n_fit, h->n_dips);
+	else if (h->n_idle_backups > 0)
+		(void)text_format(buf, VIP_HEALTH_TEXT_BYTES, "%u of %u, %u as backup", h->n_fit, h->n_dips, h->n_idle_backups);
 	else if (h->n_standby > 0)
 		(void)text_format(buf, VIP_HEALTH_TEXT_BYTES, "%u of %u, %u on standby", h->n_fit, h->n_dips, h->n_standby);
 	else if (h->n_endpoints > 0)

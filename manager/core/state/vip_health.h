@@ -32,6 +32,8 @@ struct vip_health {
 	uint32_t n_fit; // eligible for new connections
 	uint32_t n_drained; // by an operator; not eligible, although nothing is wrong with them
 	uint32_t n_standby; // likewise
+	uint32_t n_idle_backups; // likewise
+	uint32_t n_serving_backups; // among n_fit
 	bool is_withdrawn; // by "when_all_down". All endpoints count as down then
 	const char *away; // "withdrawn" (black-holed) or "diverted"; NULL: neither
 };
@@ -52,6 +54,6 @@ static inline bool vip_health_is_served(const struct vip_health *h)
 }
 
 // Writes a summary of the health into buf, and returns buf: for example "2 of 3" (DIPs), "1 of 2, 1 on standby",
-// "withdrawn", "down" or "1 of 2 endpoints down". The summary is "" for a VIP without endpoints.
+// "1 of 3, on backups", "withdrawn", "down" or "1 of 2 endpoints down". It is "" for a VIP without endpoints.
 #define VIP_HEALTH_TEXT_BYTES 48
 const char *vip_health_format(const struct vip_health *h, char buf[VIP_HEALTH_TEXT_BYTES]);

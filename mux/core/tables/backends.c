@@ -14,7 +14,9 @@ struct endpoint_view backends_view(const struct stand_in_source *from)
 	return v;
 }
 
-bool backends_may_be_avoided(const struct stand_in_source *from)
+// Returns true if the mux may avoid the endpoint's DIPs. It may not if any mux or agent is so old that it would reset a
+// connection that began at a stand-in.
+static bool may_avoid_dips(const struct stand_in_source *from)
 {
 	for (uint32_t i = 0; i < from->config->n_dips; i++) {
 		const struct node_info *host = backend_lookup_host(from, &from->config->dips[i].dip);
@@ -22,6 +24,18 @@ bool backends_may_be_avoided(const struct stand_in_source *from)
 			return false;
 	}
 	return store_muxes_know_stand_ins(from->store);
+}
+
+void backends_assess(struct endpoint_view *v)
+{
+	const struct endpoint *e = v->from->config;
+	v->may_avoid = may_avoid_dips(v->from);
+	if (endpoint_count_backups(e) == 0)
+		return;
+	uint32_t n_eligible = 0;
+	for (uint32_t i = 0; i < e->n_dips; i++)
+		n_eligible += !e->dips[i].is_backup && backend_of(v, &e->dips[i].dip).rank == RANK_USUAL;
+	v->needs_backups = endpoint_needs_backups(e, n_eligible);
 }
 
 bool backends_have_flows_at_holders(const struct stand_in_source *from)
@@ -93,9 +107,9 @@ static uint32_t find_drain(const struct endpoint_view *v, const struct ip_addr *
 	const bool is_server = node_info_shares(backend_lookup_host(from, dip), dip);
 	if (!b->is_present && !b->is_listed)
 		return FLAW_DETACHED;
-	if (is_server && v->vip != NULL && v->vip->n_wanted > 0 && (b->is_present || serves || b->fails))
+	if (is_server && v->vip != NULL && v->vip->n_wanted > 0 && (b->is_approved || serves || b->fails))
 		return vip_history_is_wanted(v->vip, dip) ? 0 : FLAW_DRAINED;
-	if (b->is_present)
+	if (b->is_approved)
 		return 0;
 	// The active server stays so, whatever a leader thought that was cut off from it or is gone.
 	const bool is_overruled = !from->avoided->has_leader || backend_is_written_off(v, dip);
@@ -146,6 +160,7 @@ struct backend backend_of(const struct endpoint_view *v, const struct ip_addr *d
 		b.is_present = member != NULL;
 		b.weight = b.is_present ? member->weight : b.weight;
 	}
+	b.is_approved = b.is_present || endpoint_history_is_idle_backup(v->history, dip);
 	uint32_t flaws = 0;
 	if (avoided != NULL && v->may_avoid) {
 		const enum reach lasting_reach = b.is_decided_here ? avoided->reach[REACH_FOR_OTHERS] : REACH_WHOLE;
@@ -160,7 +175,10 @@ struct backend backend_of(const struct endpoint_view *v, const struct ip_addr *d
 		b.fails = v->may_avoid && report->until_us[BACKEND_FAILS] != 0;
 		serves = v->may_avoid && b.reach != REACH_LOST && report->until_us[BACKEND_SERVES] != 0;
 	}
-	b.flaws = (uint16_t)(flaws | find_drain(v, dip, &b, serves) | find_health(v, &b, serves));
+	flaws |= find_drain(v, dip, &b, serves) | find_health(v, &b, serves);
+	if (listed != NULL && listed->is_backup)
+		flaws |= backend_backup_flaw(flaws, v->needs_backups);
+	b.flaws = (uint16_t)flaws;
 	// A host that still reports is only out of reach of tunnels, which must not make a drained server the last resort.
 	b.rank = backend_rank_of(b.fails ? b.flaws & ~FLAW_LOST : b.flaws);
 	b.is_down = is_down(v, &b, serves);

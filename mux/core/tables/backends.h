@@ -65,7 +65,9 @@ struct endpoint_view {
 	const struct stand_in_source *from;
 	const struct vip_history *vip;
 	const struct endpoint_history *history;
-	bool may_avoid; // see backends_may_be_avoided
+	// backends_assess sets these:
+	bool may_avoid;
+	bool needs_backups;
 };
 
 struct backend {
@@ -74,6 +76,7 @@ struct backend {
 	uint16_t flaws;
 	uint16_t weight;
 	bool is_present; // in the leader's last generation
+	bool is_approved; // it is present, or a backup that the leader has left out only for lack of need
 	bool is_listed; // by the configuration, and attached to a host with an agent
 	bool is_decided_here; // it is one of a few servers, or there is no leader
 	bool has_returned; // a moment ago, from a loss that lasted longer than a restart of its agent
@@ -84,12 +87,11 @@ struct backend {
 	bool is_remote; // the VIP stays at its holder, and this DIP is not on the mux's server
 };
 
-// Returns the view of an endpoint, with its history looked up. It leaves may_avoid false.
+// Returns the view of an endpoint, with its history looked up. It is not assessed yet.
 struct endpoint_view backends_view(const struct stand_in_source *from);
 
-// Returns true if the mux may avoid the endpoint's DIPs. It may not if any mux or agent is so old that it would reset a
-// connection that began at a stand-in.
-bool backends_may_be_avoided(const struct stand_in_source *from);
+// Completes a view for backend_of: decides whether the mux may avoid DIPs, and whether the endpoint needs its backups.
+void backends_assess(struct endpoint_view *v);
 
 // Returns false if the mux knows nothing that could change the endpoint's table. It is a quick test, so true proves
 // nothing.

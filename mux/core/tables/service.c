@@ -17,7 +17,7 @@ static struct choice choose(const struct stand_in_source *from)
 	if (!backends_may_be_unsettled(from))
 		return (struct choice){ .may_answer = !is_refusing && !vip_history_is_withdrawn(v.vip) };
 	struct choice c = { .best.rank = RANK_NONE };
-	v.may_avoid = backends_may_be_avoided(from);
+	backends_assess(&v);
 	for (uint32_t i = 0; i < from->config->n_dips; i++) {
 		const struct ip_addr *dip = &from->config->dips[i].dip;
 		const struct backend b = backend_of(&v, dip);

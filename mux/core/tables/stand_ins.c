@@ -79,7 +79,7 @@ uint64_t stand_ins_fingerprint(const struct stand_in_source *from)
 	struct endpoint_view v = backends_view(from);
 	if (!is_concerned(&v))
 		return 0;
-	v.may_avoid = backends_may_be_avoided(from);
+	backends_assess(&v);
 	uint64_t f = from->avoided->has_leader + 2u * from->vip->stays_at_holder + 4u * backends_is_active_holder(from);
 	f += 8u * from->vip->closes_on_failover + 16u * from->avoided->is_cut_off;
 	bool is_unsettled = backends_have_flows_at_holders(from);
@@ -310,7 +310,7 @@ static int fill_table(const struct draft *d, struct stand_in_table *t)
 int stand_in_table_build(const struct stand_in_source *from, struct stand_in_table *ret_table)
 {
 	struct draft d = { .view = backends_view(from) };
-	d.view.may_avoid = backends_may_be_avoided(from);
+	backends_assess(&d.view);
 	*ret_table = (struct stand_in_table){ 0 };
 	struct maglev_member *room = memory_array(count_members(&d.view), sizeof *room);
 	int code = room != NULL ? list_dips(&d) : ERR_NO_MEMORY;

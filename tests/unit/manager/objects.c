@@ -61,9 +61,9 @@ static uint64_t number(const char *text)
 static struct endpoint_dip parse_dip(const char *word)
 {
 	char endpoint[64];
-	struct endpoint_dip d = { .weight = 1 };
+	struct endpoint_dip d = { .weight = 1, .is_backup = strchr(word, '!') != NULL };
 	const char *star = strchr(word, '*');
-	CHECK(text_format(endpoint, sizeof endpoint, "%.*s", (int)strcspn(word, "*"), word));
+	CHECK(text_format(endpoint, sizeof endpoint, "%.*s", (int)strcspn(word, "*!"), word));
 	CHECK(ip_endpoint_parse(endpoint, &d.dip, &d.port, NULL) == 0);
 	if (star != NULL)
 		d.weight = (uint16_t)number(star + 1);
@@ -144,6 +144,9 @@ static void parse_endpoint(struct words *w, const char *name, struct vip_config 
 	uint64_t slow_start_s;
 	if (take_option(w, "slow", &slow_start_s))
 		e.slow_start_s = (uint32_t)slow_start_s;
+	uint64_t min_backends;
+	if (take_option(w, "min", &min_backends))
+		e.min_backends = (uint16_t)min_backends;
 	while (!ends_list(w)) {
 		e.dips = memory_resize(e.dips, e.n_dips + 1, sizeof *e.dips);
 		e.dips[e.n_dips++] = parse_dip(next(w));

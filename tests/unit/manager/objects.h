@@ -10,6 +10,7 @@
 //   drain 10.1.1.11 | drain 10.1.1.11 203.0.113.10        (of all its VIPs, of one)
 //   vip 203.0.113.10 shop refuse=1 web tcp 80 probe=8080 10.1.1.11:80   (refuses when all are down, or withdraw=1; a TCP probe of this port)
 //   vip 203.0.113.10 shop web tcp 80 affinity=1 slow=60 eject=5 10.1.1.11:80 (by client; slow_start_s; eject_after)
+//   vip 203.0.113.10 shop web tcp 80 min=2 10.1.1.11:80 10.1.1.12:80!        (min_backends; a backup)
 //   unhealthy 10.1.1.11 203.0.113.10 tcp 80 cause=refused | gone host1 cause=silent | muxdrain mux1   (marks; + in a cause is a space)
 //   unhealthy 10.1.1.11 cause=missing       (the port of its VM is closed)
 //   gone host1 silence=2 family=4           (enum host_silence; of the DIPs that are reached over IPv4)

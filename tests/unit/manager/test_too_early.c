@@ -56,6 +56,7 @@ static const char *const commands[N_FEATURES] = {
 	[FEATURE_WITHDRAW] = VIP("when_all_down: withdraw, " WEB),
 	[FEATURE_AFFINITY] = ENDPOINT("port: 80, affinity: client, " DIPS),
 	[FEATURE_BALANCE_LOAD] = ENDPOINT("port: 80, balance: load, " DIPS),
+	[FEATURE_BACKUP] = ENDPOINT("port: 80, dips: [{dip: 10.1.1.11, port: 80, backup: true}]"),
 	[FEATURE_PORT_RANGES] = ENDPOINT("ports: 80-90, dips: [{dip: 10.1.1.11}]"),
 	[FEATURE_SLOW_START] = ENDPOINT("port: 80, slow_start_s: 60, " DIPS),
 	[FEATURE_PROBE_TYPES] = ENDPOINT("port: 80, probe: {type: tls}, " DIPS),

@@ -227,11 +227,13 @@ static void check_rows(const struct change *c, const struct record *record, void
 
 START_TEST(a_field_of_a_document_uses_the_feature_that_it_names)
 {
-	struct endpoint e = { .n_dips = 1 };
+	struct endpoint_dip dip = { 0 };
+	struct endpoint e = { .n_dips = 1, .dips = &dip };
 	struct vip_config vip = { .n_endpoints = 1, .endpoints = &e };
 	struct change put = { .key.kind = OBJECT_VIP, .vip = &vip };
 	check_rows(&put, &vip_record, &vip, sizeof vip);
 	check_rows(&put, &endpoint_record, &e, sizeof e);
+	check_rows(&put, &endpoint_dip_record, &dip, sizeof dip);
 	check_rows(&put, &snat_policy_record, &vip.snat, sizeof vip.snat);
 	e.probe.type = PROBE_UDP; // the newer fields of a probe belong to the newer types
 	check_rows(&put, &probe_record, &e.probe, sizeof e.probe);

@@ -869,6 +869,105 @@ START_TEST(a_vm_that_the_leader_has_left_out_stays_out_whatever_it_reports)
 	end();
 }
 
+// Makes c a backup. The leader's last generation has `present`, and lists c as idle if `is_idle`.
+static void begin_with_backup(enum all_down mode, uint16_t min_backends, const char *present, bool is_idle)
+{
+	begin_with_probe(mode, present, false);
+	struct vip_config *vip = make_probed_vip(mode);
+	vip->endpoints[0].min_backends = min_backends;
+	vip->endpoints[0].dips[2].is_backup = true;
+	fixture_put_vip(w.mux, vip);
+	const struct ip_addr backup = test_letter('c');
+	struct vip_history *h = test_history(VIP, present);
+	h->endpoints[0].idle_backups = memory_copy(&backup, sizeof backup);
+	h->endpoints[0].n_idle_backups = is_idle;
+	fixture_put_history(w.mux, h);
+}
+
+START_TEST(a_mux_turns_to_an_idle_backup_by_itself_and_back)
+{
+	for (int has_leader = 0; has_leader < 2; has_leader++) {
+		begin_with_backup(ALL_DOWN_SEND, 0, "a b", true);
+		w.has_leader = has_leader;
+		w.lost = "a";
+		pass_ms(2000);
+		ck_assert_str_eq(servers(), "b");
+		w.failing = "b";
+		step();
+		ck_assert_str_eq(servers(), "c");
+		w.failing = "bc";
+		step();
+		ck_assert_str_eq(servers(), "b"); // it fails open
+		w.failing = w.lost = "";
+		pass_ms(6000);
+		ck_assert_str_eq(servers(), "ab");
+		end();
+	}
+}
+
+START_TEST(a_connection_stays_at_the_backup_that_stood_in)
+{
+	begin_with_backup(ALL_DOWN_SEND, 0, "a b", true);
+	w.has_leader = false;
+	w.failing = "ab";
+	step();
+	report(PIN_STAND_IN, 'c', PORTS + 1);
+	w.failing = "";
+	pass_ms(4000);
+	ck_assert_str_eq(servers(), "ab");
+	ck_assert_int_eq(send_from(PORTS + 1, TCP_ACK).to, 'c');
+	end();
+}
+
+START_TEST(below_the_minimum_a_backup_gets_buckets_only_from_the_dip_that_fails)
+{
+	struct sent before[PORTS];
+	begin_with_backup(ALL_DOWN_SEND, 2, "a b", true);
+	w.has_leader = false;
+	for (uint16_t i = 0; i < PORTS; i++)
+		before[i] = send_from(i + 1, TCP_SYN);
+	w.failing = "b";
+	step();
+	ck_assert_str_eq(servers(), "ac");
+	for (uint16_t i = 0; i < PORTS; i++)
+		ck_assert(before[i].to != 'a' || send_from(i + 1, TCP_SYN).to == 'a');
+	end();
+}
+
+START_TEST(a_backup_that_the_leader_has_found_unfit_stays_out)
+{
+	begin_with_backup(ALL_DOWN_SEND, 0, "a b", false);
+	w.failing = "ab";
+	pass_ms(1000);
+	ck_assert_str_eq(servers(), "ab");
+	end();
+}
+
+START_TEST(without_a_leader_the_servers_reports_decide_whether_the_backup_serves)
+{
+	static const struct {
+		const char *serving, *failing, *servers;
+	} cases[] = { { "abc", "", "ab" }, { "bc", "a", "b" }, { "c", "ab", "c" }, { "a", "bc", "a" } };
+	for (int i = 0; i < 4; i++) {
+		const bool was_serving = i / 2;
+		begin_with_backup(i % 2 ? ALL_DOWN_REFUSE : ALL_DOWN_SEND, 0, was_serving ? "a b, c" : "a b", !was_serving);
+		make_servers();
+		put_wanted("abc");
+		w.has_leader = false;
+		for (size_t k = 0; k < sizeof cases / sizeof *cases; k++) {
+			w.serving = cases[k].serving;
+			w.failing = cases[k].failing;
+			pass_ms(4000);
+			ck_assert_str_eq(servers(), cases[k].servers);
+		}
+		w.serving = "";
+		w.failing = "abc";
+		step();
+		ck_assert_int_eq(servers()[0] == '\0', i % 2);
+		end();
+	}
+}
+
 START_TEST(without_a_leader_agents_must_keep_the_connections_that_they_get)
 {
 	for (int has_leader = 0; has_leader < 2; has_leader++) {
@@ -1034,4 +1133,8 @@ SUITE_MAIN("avoidance", whatever_a_leader_has_recorded_the_reports_decide_which_
            a_holder_that_no_other_mux_has_reached_has_not_failed,
            a_former_holder_keeps_its_connections_over_each_absence_of_less_than_15_s,
            agents_keep_searching_for_a_while_after_a_vip_is_spread_again, a_vm_that_moves_to_the_holder_gets_its_share,
-           a_mux_that_reaches_no_eligible_backend_falls_short)
+           a_mux_that_reaches_no_eligible_backend_falls_short, a_mux_turns_to_an_idle_backup_by_itself_and_back,
+           a_connection_stays_at_the_backup_that_stood_in,
+           below_the_minimum_a_backup_gets_buckets_only_from_the_dip_that_fails,
+           a_backup_that_the_leader_has_found_unfit_stays_out,
+           without_a_leader_the_servers_reports_decide_whether_the_backup_serves)
