@@ -85,6 +85,20 @@ uint64_t traffic_row_failed(const struct traffic_row *row)
 	return n;
 }
 
+double traffic_counts_load(const struct traffic_counts *c, uint32_t weight)
+{
+	const uint64_t hundredths = c->open * 100 / weight;
+	return (double)hundredths / 100;
+}
+
+uint32_t traffic_counts_passed_permille(const struct traffic_counts *c)
+{
+	const uint64_t n_kept = c->begun > c->taken ? c->begun - c->taken : 0;
+	if (c->passed == 0)
+		return 0;
+	return (uint32_t)(1000 * (double)c->passed / ((double)n_kept + (double)c->passed));
+}
+
 uint32_t traffic_counts_percentile_us(const struct traffic_counts *c, uint32_t percent)
 {
 	uint64_t n = 0;

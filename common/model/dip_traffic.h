@@ -147,5 +147,10 @@ void traffic_counts_add(struct traffic_counts *sum, const struct traffic_counts 
 // Returns the number of the row's connections that have failed. Unanswered flows count only for TCP, not for UDP.
 uint64_t traffic_row_failed(const struct traffic_row *row);
 
+// Returns the open connections for each unit of the DIP's weight, rounded down to hundredths.
+double traffic_counts_load(const struct traffic_counts *c, uint32_t weight);
+// Returns how many of a thousand new connections in its own buckets the DIP has passed on.
+uint32_t traffic_counts_passed_permille(const struct traffic_counts *c);
+
 // Returns the upper bound of the bucket that holds this percentile of the handshakes, or 0 if there are no handshakes.
 uint32_t traffic_counts_percentile_us(const struct traffic_counts *c, uint32_t percent);

@@ -18,6 +18,7 @@ max-bps: { least: 12000, most: 10000000000000 }
 max-connections-per-second: { least: 1, most: 1000000000 }
 snat-max-ports-per-dip: { least: 8, most: 65536 }
 snat-idle: { least: 1, most: 86400 }
+balance: { words: ["hash", "load"] }
 slow-start: { least: 0, most: 86400 }
 passive-health: { words: ["true", "false"] }
 follow-answers: { words: ["true", "false"] }

@@ -30,6 +30,19 @@ class Backends(ApiTest):
         self.assertEqual(self.lab.ask("vip", "remove-backend", self.vip, dip("vm1-1"))["result"], "removed")
         self.assertEqual(self.backends(), {})
 
+    def test_a_backend_stays_a_backup_until_a_request_says_otherwise(self):
+        backend = f"{self.path}/backends/{dip('vm2-1')}"
+        self.tenant().put(backend, {"backup": True})
+        self.tenant().put(backend, {"weight": 2})
+        self.tenant().request("PATCH", self.path, {"balance": "load"})
+        status = self.tenant().get(f"{self.path}/status")
+        self.assertEqual((status["state"], status["health"]["backups_idle"], status["endpoints"][0]["balance"]), ("healthy", 1, "load"))
+        self.assertEqual(status["traffic"]["endpoints"][0]["passed"], 0)
+        self.tenant().request("PATCH", self.path, {"min_backends": 2})
+        self.assertEqual(self.tenant().get(f"{self.path}/status")["endpoints"][0]["verdict"]["backups_serving"], 1)
+        self.tenant().put(backend, {"backup": False})
+        self.assertNotIn("backup", self.backends()[dip("vm2-1")])
+
     def test_the_rights_are_those_for_the_whole_document(self):
         backend = f"{self.path}/backends/{dip('vm2-1')}"
         self.tenant().put(f"{self.path}/backends/10.9.0.1", expect=403)

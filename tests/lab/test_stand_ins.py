@@ -4,7 +4,7 @@ import json
 import signal
 import unittest
 
-from classes import lengthy
+from classes import lengthy, long_tier
 from harness import TOOLS, Labs, dip, dip6, document, endpoint, eventually
 
 VMS = ["vm1-1", "vm2-1"]
@@ -45,6 +45,13 @@ class StandIns(unittest.TestCase):
             return all(words in "".join([line for line in self.lab.log_tail(mux, 200) if "event=stand-ins " in line][-1:]) for mux in self.lab.all_muxes())
         eventually(have_logged, f"the muxes log {words}")
 
+    def assert_none_broke(self):
+        for client in self.held:
+            client.send_signal(signal.SIGTERM)
+        for client in self.held:
+            outcome = json.loads(client.communicate(timeout=120)[0])
+            self.assertEqual((outcome["failed"], outcome["broken"], outcome["finished"]), ({}, {}, CONNECTIONS))
+
     def test_a_failing_backend_gets_no_new_connections_and_none_breaks_when_it_recovers_and_all_muxes_restart(self):
         self.assertEqual(self.hold(), VMS)
         for mux in self.lab.all_muxes():
@@ -61,8 +68,30 @@ class StandIns(unittest.TestCase):
             for vip in VIPS.values():
                 self.lab.wait_announced(vip.strip("[]"))
         self.assertEqual(self.hold(), VMS)
-        for client in self.held:
-            client.send_signal(signal.SIGTERM)
-        for client in self.held:
-            outcome = json.loads(client.communicate(timeout=120)[0])
-            self.assertEqual((outcome["failed"], outcome["broken"], outcome["finished"]), ({}, {}, CONNECTIONS))
+        self.assert_none_broke()
+
+    @long_tier
+    def test_a_backup_steps_in_and_out_with_and_without_a_leader_and_keeps_its_connections(self):
+        primary, backup = VMS
+        addresses = {vip.strip("[]"): dip if family == 4 else dip6 for family, vip in VIPS.items()}
+        for vip, address_of in addresses.items():
+            self.lab.anantactl("vip", "add-backend", vip, address_of(backup), "--backup", "--wait")
+        self.assertEqual(self.hold(), [primary])
+        self.assertIn("1 of 2, 1 as backup", self.lab.anantactl("vip", "list").stdout)
+        self.lab.anantactl("status")
+        for address_of in addresses.values():
+            self.lab.anantactl("dip", "drain", address_of(primary), "--wait")
+        self.assertEqual(self.hold(), [backup])
+        self.assertIn("backups serve, because no other DIP is eligible", self.lab.anantactl("vip", "show", VIPS[4]).stdout)
+        for address_of in addresses.values():
+            self.lab.anantactl("dip", "undrain", address_of(primary), "--wait")
+        self.assertEqual(self.hold(), [primary])
+        self.lab.kill("mgr1")
+        for server in self.probed[primary]:
+            server.kill()
+        self.wait_for_muxes("backends_failing=2 ")
+        self.assertEqual(self.hold(), [backup])
+        self.serve(primary, PROBE_PORT)
+        self.wait_for_muxes("backends_failing=0 ")
+        self.assertEqual(self.hold(), [primary])
+        self.assert_none_broke()

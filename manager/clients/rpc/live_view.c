@@ -206,7 +206,7 @@ static bool count_dips(const struct live_view *v, const struct store *store, con
 		counts->n_used[dip.state] += row->is_used;
 		if (!row->is_used && store_lookup_drain(store, &row->dip, &vip->vip) != NULL)
 			continue;
-		counts->n_healthy += dip.state == DIP_HEALTHY;
+		counts->n_healthy += dip.state == DIP_HEALTHY && (row->is_used || !e->dips[i].is_backup);
 		const bool is_standby =
 			vip_health_expects_standbys(vip) && !row->is_used && released_probe_was_declined(dip.cause);
 		counts->n_faulty += dip.state != DIP_HEALTHY && !is_standby;

@@ -166,9 +166,14 @@ static void say_endpoint(json_t *steps, const struct explain_trace *t, const str
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	const uint32_t percent = dip_health_start_percent(t->state, &t->vip->vip, e, &t->at_mux.owner);
+	const struct endpoint_dip *owner = endpoint_lookup_dip(e, &t->at_mux.owner);
 	if (e->last_port != 0)
 		say(steps, "ports", "%s has the ports %s; the backend gets the one that the client asked for", e->name,
 		    endpoint_ports_format(e, text));
+	if (owner != NULL && owner->is_backup)
+		say(steps, "backup", "%s is a backup, and too few other DIPs are eligible", ip_addr_format(&owner->dip, text));
+	if (e->balance == BALANCE_LOAD)
+		say(steps, "balance", "if the bucket's owner is busy, it may pass a new connection to a DIP with less load");
 	if (percent < 100)
 		say(steps, "slow start", "%s has %u %% of its weight so far", ip_addr_format(&t->at_mux.owner, text), percent);
 }
@@ -185,12 +190,13 @@ static void say_bucket(json_t *steps, const struct explain_trace *t)
 	const struct explain_answer *a = &t->at_mux;
 	const struct endpoint *e =
 		t->vip == NULL ? NULL : vip_config_match_endpoint(t->vip, t->query.protocol, t->query.dst_port);
-	const bool is_unsettled = has_mark(a, ENCAP_UNSETTLED);
+	// In these endpoints, a flagged bucket or a pin does not show that the bucket had another owner.
+	const bool may_be_elsewhere = has_mark(a, ENCAP_UNSETTLED) || (e != NULL && e->balance == BALANCE_LOAD);
 	char dip[IP_ADDR_TEXT_BYTES];
 	if (a->n_buckets > 0)
 		say(steps, "endpoint", "%s%sbucket %u of %u belongs to %s%s", e != NULL ? e->name : "", e != NULL ? ": " : "",
 		    a->bucket, a->n_buckets, ip_addr_format(&a->owner, dip),
-		    a->had_others && !is_unsettled ? "; other DIPs owned it before" : "");
+		    a->had_others && !may_be_elsewhere ? "; other DIPs owned it before" : "");
 	else if (a->has_endpoint)
 		say(steps, "endpoint", "%s has no DIP available", e != NULL ? e->name : "it");
 	if (e != NULL && a->n_buckets > 0)
@@ -202,7 +208,7 @@ static void say_bucket(json_t *steps, const struct explain_trace *t)
 		    "this mux avoids an owner of the bucket, whose host it cannot reach or whose probe fails");
 	if (a->is_pinned)
 		say(steps, "pin", "the connection is pinned to %s%s", ip_addr_format(&a->dip, dip),
-		    is_unsettled ? "" : ", which had the bucket before");
+		    may_be_elsewhere ? "" : ", which had the bucket before");
 	else if (a->passed_pin)
 		say(steps, "pin", "the connection was pinned to a DIP that can no longer answer");
 	if (a->is_whole)

@@ -271,23 +271,36 @@ static json_t *make_probe(const struct probe *p)
 	                 "timeout_ms", (int)p->timeout_ms, "up", p->up, "down", p->down);
 }
 
+void vip_status_put_backups(json_t *object, uint32_t n_serving, uint32_t n_idle)
+{
+	if (n_serving > 0)
+		json_object_set_new(object, "backups_serving", json_integer(n_serving));
+	if (n_idle > 0)
+		json_object_set_new(object, "backups_idle", json_integer(n_idle));
+}
+
 static json_t *make_verdict(const struct store *state, const struct vip_config *vip, const struct endpoint *e)
 {
 	struct endpoint_verdict v;
 	const char *down = find_down(state, vip, e, &v);
 	const uint32_t n_standby = vip_health_count_standbys(state, vip, e);
-	return json_pack("{s:i, s:i, s:i, s:i, s:i, s:i, s:s?, s:o*}", "fit", v.n_fit, "drained", v.n_drained, "unhealthy",
-	                 v.n_unhealthy, "host_gone", v.n_gone, "detached", v.n_detached, "port_closed", v.n_closed,
-	                 "new_connections", down, "standby", n_standby > 0 ? json_integer(n_standby) : NULL);
+	json_t *verdict =
+		json_pack("{s:i, s:i, s:i, s:i, s:i, s:i, s:s?, s:o*}", "fit", v.n_fit, "drained", v.n_drained, "unhealthy",
+	              v.n_unhealthy, "host_gone", v.n_gone, "detached", v.n_detached, "port_closed", v.n_closed,
+	              "new_connections", down, "standby", n_standby > 0 ? json_integer(n_standby) : NULL);
+	vip_status_put_backups(verdict, v.n_serving_backups, v.n_idle_backups);
+	return verdict;
 }
 
 json_t *vip_status_sum_endpoint(const struct store *state, const struct vip_config *vip, const struct endpoint *e)
 {
 	char ports[ENDPOINT_PORTS_BYTES];
 	const struct endpoint_history *h = vip_history_lookup(store_lookup_history(state, &vip->vip), e->protocol, e->port);
-	return json_pack("{s:s, s:s, s:i, s:s, s:i, s:o*, s:o*, s:o*, s:[]}", "name", e->name, "protocol",
+	return json_pack("{s:s, s:s, s:i, s:s, s:i, s:s*, s:o*, s:o*, s:o*, s:o*, s:[]}", "name", e->name, "protocol",
 	                 protocol_name(e->protocol), "port", e->port, "ports", endpoint_ports_format(e, ports), "n_dips",
-	                 (int)e->n_dips, "probe", e->probe.type != PROBE_NONE ? make_probe(&e->probe) : NULL, "verdict",
+	                 (int)e->n_dips, "balance", e->balance == BALANCE_LOAD ? "load" : NULL, "min_backends",
+	                 e->min_backends != 0 ? json_integer(e->min_backends) : NULL, "probe",
+	                 e->probe.type != PROBE_NONE ? make_probe(&e->probe) : NULL, "verdict",
 	                 state->has_cluster ? make_verdict(state, vip, e) : NULL, "generations",
 	                 has_generations(h, e) ? sum_generations(vip, h) : NULL, "dips");
 }

@@ -18,3 +18,6 @@ json_t *vip_status_sum_endpoint(const struct store *state, const struct vip_conf
 
 // The endpoints whose DIPs are all down.
 uint32_t vip_status_count_down(const struct store *state, const struct vip_config *vip);
+
+// Sets "backups_serving" and "backups_idle", each unless it is 0.
+void vip_status_put_backups(json_t *object, uint32_t n_serving, uint32_t n_idle);

@@ -81,6 +81,26 @@ static json_t *make_dip(const struct traffic_row *row)
 	return json_pack("{s:o}", "dip", json_from_addr(&row->key.dip));
 }
 
+static json_t *put_endpoint_counts(json_t *object, const struct endpoint *e, const struct traffic_counts *c)
+{
+	put_counts(object, c);
+	if (e->balance != BALANCE_LOAD)
+		return object;
+	put(object, "passed", c->passed);
+	put(object, "taken", c->taken);
+	json_object_set_new(object, "passed_percent", json_real(traffic_counts_passed_permille(c) / 10.0));
+	return object;
+}
+
+static json_t *make_endpoint_dip(const struct endpoint *e, const struct traffic_row *row)
+{
+	json_t *item = put_endpoint_counts(make_dip(row), e, &row->counts);
+	const struct endpoint_dip *d = endpoint_lookup_dip(e, &row->key.dip);
+	if (e->balance == BALANCE_LOAD && d != NULL)
+		json_object_set_new(item, "load", json_real(traffic_counts_load(&row->counts, d->weight)));
+	return item;
+}
+
 static json_t *make_endpoints(const struct vip_config *vip, struct row_list *rows)
 {
 	json_t *list = json_array();
@@ -95,11 +115,11 @@ static json_t *make_endpoints(const struct vip_config *vip, struct row_list *row
 		for (; k < rows->n && traffic_key_compare_endpoints(&key, &rows->items[k]) == 0; k++) {
 			traffic_counts_add(&sum, &rows->items[k].counts);
 			if (take_place(&rows->choice, &rows->items[k]))
-				json_array_append_new(dips, put_counts(make_dip(&rows->items[k]), &rows->items[k].counts));
+				json_array_append_new(dips, make_endpoint_dip(e, &rows->items[k]));
 		}
 		json_t *item =
 			json_pack("{s:s, s:s, s:i}", "name", e->name, "protocol", protocol_name(e->protocol), "port", (int)e->port);
-		json_object_set_new(put_counts(item, &sum), "dips", dips);
+		json_object_set_new(put_endpoint_counts(item, e, &sum), "dips", dips);
 		json_array_append_new(list, item);
 	}
 	return list;

@@ -255,8 +255,11 @@ static void add_vips(struct metrics *m, const struct store *state, const struct 
 		const struct vip_config *found = store_lookup_vip(troubled, &store_vip(state, i)->vip);
 		ip_addr_format(&store_vip(state, i)->vip, vip);
 		add(m, METRIC_VIP_ENDPOINTS_DOWN, vip, found != NULL ? vip_status_count_down(troubled, found) : 0);
+		const struct vip_health health = vip_health_among(troubled, store_vip(state, i));
+		if (health.n_serving_backups + health.n_idle_backups > 0)
+			add(m, METRIC_VIP_BACKUPS_SERVING, vip, health.n_serving_backups);
 		if (store_vip(state, i)->when_all_down == ALL_DOWN_WITHDRAW)
-			add(m, METRIC_VIP_WITHDRAWN, vip, vip_health_among(troubled, store_vip(state, i)).is_withdrawn);
+			add(m, METRIC_VIP_WITHDRAWN, vip, health.is_withdrawn);
 		const char *away = vip_health_away(state, &store_vip(state, i)->vip);
 		if (away != NULL)
 			add_of(m, METRIC_VIP_AWAY, vip, away, 1);

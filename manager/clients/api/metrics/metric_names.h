@@ -29,6 +29,9 @@ enum metric_subject { OF_CLUSTER, OF_MANAGER, OF_MUX, OF_HOST, OF_VIP, OF_DIP, O
 	X(DIP_OUTCOMES, OF_DIP, "outcomes_total", "outcome", "Connections that were completed, refused, unanswered, incomplete, denied or limited.") \
 	X(DIP_SNAT_REFUSED, OF_DIP, "snat_refused_total", NULL, "Outbound connections that found no port in any VIP of the DIP.") \
 	X(DIP_OPEN, OF_DIP, "open_connections", NULL, "Open connections or flows.") \
+	X(DIP_LOAD, OF_DIP, "load", NULL, "With balance: load, the open connections for each unit of the weight.") \
+	X(DIP_PASSED, OF_DIP, "passed_total", NULL, "With balance: load, new connections that went to another DIP.") \
+	X(DIP_TAKEN, OF_DIP, "taken_total", NULL, "With balance: load, new connections that came from another DIP.") \
 	X(DIP_PACKETS, OF_DIP, "packets_total", "direction", "Packets to the DIP (in) and from it (out).") \
 	X(DIP_BYTES, OF_DIP, "bytes_total", "direction", "Bytes of those IP packets.") \
 	X(DIP_KERNEL_PACKETS, OF_DIP, "kernel_packets_total", NULL, "Packets that the kernel carried, in and out.") \
@@ -60,6 +63,7 @@ enum metric_subject { OF_CLUSTER, OF_MANAGER, OF_MUX, OF_HOST, OF_VIP, OF_DIP, O
 	X(POOL_FREE, OF_POOL, "free_addresses", "family", "Addresses that a new name can get.") \
 	X(VIP_INFO, OF_VIP, "info", "name", "Always 1. Join other series with it to get the VIP's `name` and `tenant`.") \
 	X(VIP_ENDPOINTS_DOWN, OF_VIP, "endpoints_down", NULL, "Endpoints without an eligible DIP.") \
+	X(VIP_BACKUPS_SERVING, OF_VIP, "backups_serving", NULL, "Backups that get new connections, if the VIP has eligible ones.") \
 	X(VIP_WITHDRAWN, OF_VIP, "withdrawn", NULL, "1 while muxes withdraw the VIP because all its DIPs are down. Only VIPs that ask for this have a sample.") \
 	X(VIP_AWAY, OF_VIP, "away", "how", "1 while the VIP is withdrawn (black-holed) or diverted. Other VIPs have no sample.") \
 	X(VIP_SNAT_PORTS, OF_VIP, "snat_ports", NULL, "Ports that can be leased to DIPs.") \

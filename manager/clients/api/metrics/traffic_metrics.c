@@ -73,6 +73,19 @@ static void add_counts(struct series *s, enum traffic_source kind, const struct 
 	add_handshakes(s, c);
 }
 
+// Adds the series of an endpoint that balances by load. `vip` may be NULL.
+static void add_load(struct series *s, const struct vip_config *vip, const struct traffic_row *row)
+{
+	const struct endpoint *e = vip != NULL ? vip_config_lookup_endpoint(vip, row->key.protocol, row->key.port) : NULL;
+	if (e == NULL || e->balance != BALANCE_LOAD)
+		return;
+	add(s, METRIC_DIP_PASSED, NULL, row->counts.passed);
+	add(s, METRIC_DIP_TAKEN, NULL, row->counts.taken);
+	const struct endpoint_dip *d = endpoint_lookup_dip(e, &row->key.dip);
+	if (d != NULL)
+		add_part(s, METRIC_DIP_LOAD, "", NULL, traffic_counts_load(&row->counts, d->weight));
+}
+
 void traffic_metrics_add_row(const struct traffic_row *row, const char *host, void *traffic_metrics)
 {
 	struct traffic_metrics *t = traffic_metrics;
@@ -98,6 +111,7 @@ void traffic_metrics_add_row(const struct traffic_row *row, const char *host, vo
 		                  { "dip", ip_addr_format(&key->dip, dip) },
 		                  { "host", host } } };
 	add_counts(&s, key->kind, &row->counts);
+	add_load(&s, config, row);
 	if (row->n_cached == 0 && row->n_punted == 0)
 		return;
 	add(&s, METRIC_DIP_KERNEL_PACKETS, NULL, row->n_cached);

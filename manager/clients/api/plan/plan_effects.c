@@ -142,6 +142,12 @@ static void warn_of_dips(const struct plan_sides *s, const struct endpoint *old,
 		     "endpoint %s: none of its %u DIPs is eligible for new connections (%u unhealthy, %u on hosts that are "
 		     "gone, %u drained, %u detached, %u with their port closed)",
 		     e->name, v.n_dips, v.n_unhealthy, v.n_gone, v.n_drained, v.n_detached, v.n_closed);
+	if (v.n_serving_backups > 0)
+		warn(list, "endpoint %s: its backups get new connections, because %u other DIPs are eligible and it needs %u",
+		     e->name, v.n_fit - v.n_serving_backups, e->min_backends != 0 ? e->min_backends : 1u);
+	if (endpoint_count_backups(e) > 0 && e->probe.type == PROBE_NONE && !endpoint_is_watched(e))
+		warn(list, "endpoint %s: has no probe, so its backups may not step in when the other DIPs' service fails",
+		     e->name);
 }
 
 static uint32_t count_new_starts(const struct plan_sides *s, const struct endpoint *e)

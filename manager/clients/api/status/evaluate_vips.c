@@ -86,7 +86,7 @@ static int evaluate_endpoint(const struct status_facts *facts, const struct vip_
 	const struct endpoint_verdict v = generations_verdict(state, vip, e);
 	const bool is_down = endpoint_is_down(&v);
 	const uint32_t n_unhealthy =
-		(uint32_t)(v.n_dips - v.n_fit - v.n_drained) - vip_health_count_standbys(state, vip, e);
+		(uint32_t)(v.n_dips - v.n_fit - v.n_drained - v.n_idle_backups) - vip_health_count_standbys(state, vip, e);
 	if (!is_down && n_unhealthy == 0)
 		return 0;
 	ip_addr_format(&vip->vip, addr);
@@ -103,8 +103,9 @@ static int evaluate_endpoint(const struct status_facts *facts, const struct vip_
 	if (is_down)
 		code = findings_add(f, FAULT_ENDPOINT_DOWN, 0, object, command, "%s%s", describe_new_connections(&v), dips);
 	else
-		code = findings_add(f, FAULT_DIPS_DOWN, 0, object, command, "%u of %u DIPs get%s no new connections%s",
-		                    n_unhealthy, v.n_dips, n_unhealthy == 1 ? "s" : "", dips);
+		code = findings_add(f, FAULT_DIPS_DOWN, 0, object, command, "%u of %u DIPs get%s no new connections%s%s",
+		                    n_unhealthy, v.n_dips, n_unhealthy == 1 ? "s" : "",
+		                    v.n_serving_backups > 0 ? ", so backups serve" : "", dips);
 	return findings_blame(f, find_gone_host(state, vip, e), findings_advise(f, repair, code));
 }
 

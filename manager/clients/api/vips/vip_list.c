@@ -4,6 +4,7 @@
 
 #include "manager/clients/api/base/page.h"
 #include "manager/clients/api/facts/vip_arrivals.h"
+#include "manager/clients/api/facts/vip_status.h"
 #include "manager/clients/api/names/vip_find.h"
 #include "manager/clients/rpc/traffic_fetch.h"
 #include "manager/clients/rpc/live_view.h"
@@ -61,6 +62,7 @@ void vip_list_put_health(json_t *item, const struct vip_facts *facts, const stru
 	                           h.is_withdrawn ? json_true() : NULL, "verdict", vip_verdict_make_json(facts, &v));
 	if (h.n_standby > 0)
 		json_object_set_new(health, "dips_standby", json_integer(h.n_standby));
+	vip_status_put_backups(health, h.n_serving_backups, h.n_idle_backups);
 	if (facts->live != NULL)
 		put_live_health(health, facts, vip, &v);
 	// The released values of "state" lack "unreachable".

@@ -148,6 +148,8 @@ static json_t *make_endpoint_dip(const struct report *r, const struct row *row)
 	              "weight", (int)d->weight, "start_percent", (int)dip_health_start_percent(r->state, vip, e, &d->dip),
 	              "drained_since", json_from_time(drain != NULL ? drain->info.since_ms : 0), "health",
 	              dip_health_word(&health), "health_text", dip_health_format(&health, false, text)));
+	if (d->is_backup)
+		json_object_set_new(item, "backup", json_true());
 	if (health.is_standby)
 		json_object_set_new(item, "standby", json_true());
 	if (drain != NULL)

@@ -111,9 +111,11 @@ static const struct shape shapes[] = {
 	{ "VipHealth",
 	  "{text: string|null, dips: integer, dips_fit: integer, endpoints_down: integer, away?: 'withdrawn'|'diverted', "
 	  "verdict: VipCondition, failing?: string, withdrawn?: boolean, no_packets?: boolean, "
-	  "dips_standby?: integer (declared standbys, which are no fault), observed?: string (what the nodes say, while "
-	  "there is no leader)}",
+	  "dips_standby?: integer (declared standbys, which are no fault), ...VipBackups, "
+	  "observed?: string (what the nodes say, while there is no leader)}",
 	  "How many DIPs get new connections. A DIP counts once for each endpoint." },
+	{ "VipBackups", "{backups_serving?: integer (they count as fit), backups_idle?: integer (they are no fault)}",
+	  "The eligible backups." },
 	{ "VipListed", "{...VipDocument, status: {health: VipHealth}}",
 	  "A document with its health. PUT ignores `status`." },
 	{ "VipBrief",
@@ -145,13 +147,14 @@ static const struct shape shapes[] = {
 	{ "VipVm", "{dip: address, host: string|null, name: string|null, trouble: string|null}",
 	  "The VM that has the whole VIP." },
 	{ "VipEndpoint",
-	  "{name: string, protocol: string, port: integer, ports: string, n_dips: integer, probe?: VipProbe, verdict?: "
-	  "VipVerdict, generations?: VipGenerations, dips: [VipEndpointDip]}",
+	  "{name: string, protocol: string, port: integer, ports: string, n_dips: integer, balance?: 'load', "
+	  "min_backends?: integer, probe?: VipProbe, verdict?: VipVerdict, generations?: VipGenerations, dips: "
+	  "[VipEndpointDip]}",
 	  "The state of an endpoint." },
 	{ "VipProbe", "{text: string, interval_ms: integer, timeout_ms: integer, up: integer, down: integer}",
 	  "An endpoint's probe." },
 	{ "VipVerdict",
-	  "{standby?: integer (those of the unhealthy that are declared standbys), "
+	  "{standby?: integer (those of the unhealthy that are declared standbys), ...VipBackups, "
 	  "fit: integer, drained: integer, unhealthy: integer, host_gone: integer, detached: integer, port_closed: "
 	  "integer, new_connections: 'sent to all'|'refused'|'as before'|'unanswered'|null (null unless all DIPs are "
 	  "down)}",
@@ -166,7 +169,7 @@ static const struct shape shapes[] = {
 	  "100 during a slow start), drained_since: time|null, "
 	  "drain?: {of: 'all'|'vip' (only an undrain without `vip` ends a drain of all its VIPs), "
 	  "by_operator: boolean (no tenant may end it)}, "
-	  "standby?: boolean (it answers its probe as a standby, which is no fault), "
+	  "standby?: boolean (it answers its probe as a standby, which is no fault), backup?: boolean, "
 	  "health: 'healthy'|'unhealthy'|'host-gone'|'port-closed'|'detached'|'unknown'|null (null without a probe), "
 	  "health_text: string}",
 	  "A DIP of an endpoint." },
@@ -177,8 +180,15 @@ static const struct shape shapes[] = {
 	  "{...VipVolume, completed: integer, refused: integer, unanswered: integer, incomplete: integer, denied: integer, "
 	  "limited: integer, handshake_p50_us: integer|null, handshake_p99_us: integer|null}",
 	  "Inbound traffic, with the outcomes of its connections." },
-	{ "VipDipCounts", "{dip: address, ...VipInbound}", "The traffic of a DIP in an endpoint." },
-	{ "VipEndpointCounts", "{name: string, protocol: string, port: integer, ...VipInbound, dips: [VipDipCounts]}",
+	{ "VipPassing",
+	  "{passed?: integer (to other DIPs), taken?: integer (from others; they count as begun), "
+	  "passed_percent?: number (of the new connections that the muxes sent here)}",
+	  "Connections that changed their DIP, if the endpoint balances by load." },
+	{ "VipDipCounts",
+	  "{dip: address, ...VipInbound, ...VipPassing, load?: number (open connections for each unit of its weight)}",
+	  "The traffic of a DIP in an endpoint." },
+	{ "VipEndpointCounts",
+	  "{name: string, protocol: string, port: integer, ...VipInbound, ...VipPassing, dips: [VipDipCounts]}",
 	  "The traffic of an endpoint." },
 	{ "VipFinding", "{what: string, object: string, text: string, since: time|null}", "Why clients fail." },
 	{ "KernelShare",

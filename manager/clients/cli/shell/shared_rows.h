@@ -64,6 +64,12 @@
 #define OPTION_VIP OPTION("--vip", "ADDRESS", VALUE_VIP, "only this VIP", .completion = OFFER_VIP)
 #define OPTION_WAIT OPTION("--wait", "SECONDS", VALUE_WAIT, "wait until the affected muxes and agents have the change")
 #define OPTION_YES FLAG("--yes", "confirm a step that cannot be undone")
+#define OPTIONS_BALANCE(presence_) \
+	OPTION("--balance", "hash|load", VALUE_TEXT, \
+	       "with load, a busy backend passes new TCP connections to one that has fewer (default: hash)", \
+	       .presence = (presence_)), \
+	OPTION("--min-backends", "N", VALUE_NUMBER, \
+	       "backups get new connections while fewer other backends are eligible (default: 1)", .presence = (presence_))
 #define OPTIONS_FAILOVER(presence_) \
 	OPTION("--prefer", "SERVER|none", VALUE_TEXT, \
 	       "with --serve holder: the server that holds the address whenever it can serve", \

@@ -39,6 +39,43 @@ static void print_endpoints(const json_t *endpoints)
 	json_decref(rows);
 }
 
+static double get_real(const json_t *object, const char *field)
+{
+	return json_number_value(json_object_get(object, field));
+}
+
+// Adds a row for each DIP of an endpoint that balances by load. The busiest DIP has the longest bar.
+static void add_loads(json_t *rows, const json_t *endpoint)
+{
+	static const char bar[] = "####################";
+	const json_t *dips = json_object_get(endpoint, "dips");
+	double highest = 0;
+	for (size_t i = 0; i < json_array_size(dips); i++)
+		if (get_real(json_array_get(dips, i), "load") > highest)
+			highest = get_real(json_array_get(dips, i), "load");
+	for (size_t i = 0; i < json_array_size(dips); i++) {
+		json_t *dip = json_array_get(dips, i);
+		if (json_given(dip, "load") == NULL)
+			continue;
+		const double load = get_real(dip, "load");
+		const size_t width = load > 0 ? 1 + (size_t)(load / highest * (sizeof bar - 2)) : 0;
+		json_t *row = json_pack("{s:O, s:o, s:s%, s:o}", "name", json_object_get(endpoint, "name"), "load",
+		                        json_sprintf("%.1f", load), "bar", bar, width, "share",
+		                        json_sprintf("%.1f%%", get_real(dip, "passed_percent")));
+		json_object_update_missing(row, dip);
+		json_array_append_new(rows, row);
+	}
+}
+
+static void print_loads(const json_t *endpoints)
+{
+	json_t *rows = json_array();
+	for (size_t i = 0; i < json_array_size(endpoints); i++)
+		add_loads(rows, json_array_get(endpoints, i));
+	print_table("BALANCE=name @DIP <PASSED <PASSED-SHARE=share <TAKEN <LOAD RELATIVE-LOAD=bar", rows);
+	json_decref(rows);
+}
+
 static void print_findings(const char *title, const json_t *list)
 {
 	for (size_t i = 0; i < json_array_size(list); i++)
@@ -80,6 +117,7 @@ void traffic_view_print(const json_t *status)
 	if (n_over_limits == 0 && n_denied == 0 && !has_traffic(traffic, json_object_get(status, "totals")))
 		return;
 	print_endpoints(json_object_get(traffic, "endpoints"));
+	print_loads(json_object_get(traffic, "endpoints"));
 	print_table("@OUTBOUND=dip <BEGUN <REFUSED <OPEN " VOLUME_TITLES, json_object_get(traffic, "snat"));
 	print_table("@VM=dip " VOLUME_TITLES, json_object_get(traffic, "vm"));
 	if (n_missing > 0)

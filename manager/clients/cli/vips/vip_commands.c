@@ -186,6 +186,12 @@ static enum status change_backend(struct cli *cli, const char *operand)
 {
 	const struct options *o = cli->options;
 	json_t *result = NULL;
+	if (options_has(o, "--no-backup") && options_has(o, "--as-backup")) {
+		cli_complain("vip add-backend: --as-backup and --no-backup exclude each other");
+		return STATUS_USAGE;
+	}
+	if (options_has(o, "--no-backup"))
+		json_object_set_new(cli->args, "backup", json_false());
 	const enum status status = cli_perform(cli, cli->command->operation, &result);
 	if (result == NULL)
 		return status;
@@ -223,7 +229,7 @@ const struct command vip_commands[] = {
 	  "vip apply -f shop.json --wait", .run = apply_vip,
 	  OPTIONS(OPTION_FILE, OPTION_WAIT, OPTION_IF_VERSION, OPTION_DRY_RUN, OPTION_TAKE_OVER) },
 	{ "vip", "set", CHANGES, TOPIC_PUBLISH,
-	  "change a VIP's health probes, which servers serve it, or how it fails over",
+	  "change a VIP's health probes or balancing, which servers serve it, or how it fails over",
 	  "vip set web --probe http/healthz", .operation = "vip.set", OPERANDS(OPERAND_VIP),
 	  OPTIONS(OPTION_WAIT, OPTION_IF_VERSION,
 	          OPTION("--serve", "all|holder", VALUE_TEXT,
@@ -232,14 +238,17 @@ const struct command vip_commands[] = {
 	          OPTION("--probe", "TYPE[:PORT][/PATH]", VALUE_TEXT,
 	                 "the health check, as for `vip create`; none removes it. A list gives each endpoint its own, "
 	                 "in the order of `vip show`", .presence = ONE_OF),
-	          OPTIONS_FAILOVER(ONE_OF), OPTION_ENDPOINT, OPTION_DRY_RUN) },
+	          OPTIONS_BALANCE(ONE_OF), OPTIONS_FAILOVER(ONE_OF), OPTION_ENDPOINT, OPTION_DRY_RUN) },
 	{ "vip", "add-backend", CHANGES, TOPIC_PUBLISH,
-	  "add one backend, by its address or name, to a VIP's endpoints, or set its port and weight",
+	  "add one backend, by its address or name, to a VIP's endpoints, or set its port, weight and role",
 	  "vip add-backend shop 10.1.1.13:8080", .operation = "vip.add_backend", .run = change_backend,
 	  OPERANDS(OPERAND_VIP, OPERAND("DIP[:PORT]", VALUE_BACKEND, .argument = "dip", .completion = OFFER_DIP)),
 	  OPTIONS(OPTION_WAIT, OPTION_IF_VERSION, OPTION_ENDPOINT,
 	          OPTION("--weight", "N", VALUE_NUMBER,
 	                 "the backend's share of new connections (default: it stays, or is 1)"),
+	          FLAG("--as-backup", "it gets new connections only while too few other backends are eligible",
+	               .argument = "backup"),
+	          FLAG("--no-backup", "make a backup an ordinary backend"),
 	          OPTION_DRY_RUN) },
 	{ "vip", "remove-backend", CHANGES, TOPIC_PUBLISH, "remove one backend from a VIP's endpoints",
 	  "vip remove-backend shop 10.1.1.13", .operation = "vip.remove_backend", .run = change_backend,

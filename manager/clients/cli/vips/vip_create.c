@@ -192,7 +192,9 @@ const struct command vip_create_commands[] = {
 	          FLAG("--private", "give the VIP an address of --network, which only its members reach"),
 	          OPTION("--serve", "all|holder", VALUE_TEXT,
 	                 "all servers get connections (the default), or only the one that holds the address"),
-	          OPTIONS_FAILOVER(OPTIONAL)) },
+	          OPTION("--backup", "SERVER[:PORT],...", VALUE_PLACE,
+	                 "backends that get new connections only while too few of --to are eligible", .is_list = true),
+	          OPTIONS_BALANCE(OPTIONAL), OPTIONS_FAILOVER(OPTIONAL)) },
 	{ 0 },
 };
 // clang-format on

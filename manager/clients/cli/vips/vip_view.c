@@ -43,6 +43,10 @@ static void print_policies(const json_t *document, const json_t *segment)
 		if (json_get_flag(json_array_get(endpoints, i), "as_is"))
 			printf("as_is    endpoint %s delivers with the VIP as the destination\n",
 			       json_get_text(json_array_get(endpoints, i), "name"));
+	for (size_t i = 0; i < json_array_size(endpoints); i++)
+		if (is_word(json_array_get(endpoints, i), "balance", "load"))
+			printf("balance  endpoint %s passes new connections from busy DIPs to others\n",
+			       json_get_text(json_array_get(endpoints, i), "name"));
 	if (is_word(document, "serve", "holder"))
 		puts("serve    holder: only the server that holds the address gets new connections");
 	if (segment != NULL)
@@ -128,6 +132,8 @@ static void add_dip(struct table *t, json_t *endpoint, json_t *dip)
 		json_object_del(row, "vm");
 	if (json_given(dip, "port") == NULL)
 		json_object_set(row, "port", json_object_get(endpoint, "ports"));
+	if (json_get_flag(dip, "backup"))
+		json_object_set_new(row, "role", json_string("backup"));
 	if (number(dip, "start_percent") < 100)
 		json_object_set_new(row, "weight",
 		                    json_sprintf("%u*%u%%", number(dip, "weight"), number(dip, "start_percent")));
@@ -146,8 +152,8 @@ static bool lists_a_server(const json_t *endpoints)
 	return false;
 }
 
-#define DIP_TITLES(vm)                                                                          \
-	"ENDPOINT=of.name PROTOCOL=of.protocol <PORT=of.ports @DIP <DIP-PORT=port <WEIGHT HOST " vm \
+#define DIP_TITLES(vm)                                                                                \
+	"ENDPOINT=of.name PROTOCOL=of.protocol <PORT=of.ports @DIP <DIP-PORT=port <WEIGHT ?ROLE HOST " vm \
 	" DRAINED=drained_since ~HEALTH=health_text"
 
 static void print_dips(const json_t *endpoints)
@@ -213,6 +219,21 @@ static void print_down(const json_t *endpoints, const json_t *status)
 	}
 	if (json_get_flag(json_object_get(status, "health"), "withdrawn") && json_given(status, "route") == NULL)
 		puts("\nthe VIP is withdrawn: no mux announces it until a DIP is back");
+}
+
+static void print_backups(const json_t *endpoints)
+{
+	for (size_t i = 0, n = 0; i < json_array_size(endpoints); i++) {
+		const json_t *e = json_array_get(endpoints, i);
+		const json_t *v = json_object_get(e, "verdict");
+		if (number(v, "backups_serving") == 0)
+			continue;
+		printf("%sendpoint %s: backups serve, because ", n++ == 0 ? "\n" : "", json_get_text(e, "name"));
+		if (number(e, "min_backends") > 1)
+			printf("fewer than %u other DIPs are eligible\n", number(e, "min_backends"));
+		else
+			puts("no other DIP is eligible");
+	}
 }
 
 static void print_generations(const json_t *endpoints)
@@ -290,6 +311,7 @@ void vip_view_print(const json_t *status)
 		print_dips(endpoints);
 		print_paragraph("ENDPOINT PROBE=text <INTERVAL-MS <TIMEOUT-MS <UP <DOWN", collect(endpoints, "probe"));
 		print_down(endpoints, status);
+		print_backups(endpoints);
 		print_generations(endpoints);
 	}
 	if (json_given(status, "snat") != NULL)

@@ -27,6 +27,12 @@
 		ARG("assign_address", ARG_WORD, IN_BODY, "As in the VIP's document.", .shape = "'never'|'active'"),  \
 		ARG("self_source", ARG_WORD, IN_BODY, "As in the VIP's document.", .shape = "'link-local'|'vip'")
 
+#define ARGS_BALANCE                                                                                                \
+	ARG("balance", ARG_WORD, IN_BODY, "As in an endpoint's document. Among several, only those of TCP get `load`.", \
+	    .shape = "'hash'|'load'"),                                                                                  \
+		ARG("min_backends", ARG_NUMBER, IN_BODY, "As in an endpoint's document.", .least = 1,                       \
+	        .most = LIMIT_DIPS_PER_ENDPOINT)
+
 static const struct operation operations[] = {
 	{ "vip.create", "POST", "/v1/vips", "Create a VIP",
 	  "A document with `name` and without `vip` gets an address from a pool. If the VIP exists with another "
@@ -43,6 +49,7 @@ static const struct operation operations[] = {
 	          .shape = "[string]"),
 		  ARG("to", ARG_JSON, IN_BODY, "The backends' names or addresses, each with an optional `:PORT`.",
 	          .shape = "[string]"),
+		  ARG("backup", ARG_JSON, IN_BODY, "Backups, written like `to`.", .shape = "[string]"), ARGS_BALANCE,
 		  ARG("snat", ARG_JSON, IN_BODY,
 	          "The names or addresses of the VMs whose outbound connections leave with the VIP.", .shape = "[string]"),
 		  ARG("probe", ARG_TEXT, IN_BODY, PROBE_TEXT " A list needs a PORT:TARGET in `port`.", .most = PROBE_TEXT_MAX),
@@ -64,17 +71,18 @@ static const struct operation operations[] = {
 	  "and keeps it. Without `take_over`, a VIP stays in its pool even if the document omits that.",
 	  ARGUMENTS(ARG_VIP, ARG_DOCUMENT, ARG("take_over", ARG_FLAG, IN_QUERY, TAKE_OVER_TEXT), ARGS_CHANGE), "VipChange",
 	  .may_create = true, .has_etag = true, .run = vip_writes_put },
-	{ "vip.set", "PATCH", "/v1/vips/{vip}", "Change a VIP's probes, which servers serve it, or how it fails over",
+	{ "vip.set", "PATCH", "/v1/vips/{vip}",
+	  "Change a VIP's probes or balancing, which servers serve it, or how it fails over",
 	  "A changed probe keeps its timing. A list of probes follows the order of the endpoints in the VIP's document.",
 	  ARGUMENTS(ARG_VIP, ARG("probe", ARG_TEXT, IN_BODY, PROBE_TEXT, .most = PROBE_TEXT_MAX),
 	            ARG("endpoint", ARG_TEXT, IN_BODY, ENDPOINT_TEXT),
 	            ARG("serve", ARG_WORD, IN_BODY, "The field `serve` of the VIP's document.", .shape = "'all'|'holder'"),
-	            ARGS_FAILOVER, ARGS_CHANGE),
+	            ARGS_BALANCE, ARGS_FAILOVER, ARGS_CHANGE),
 	  "VipChange", .has_etag = true, .run = vip_patch_run },
 	{ "vip.delete", "DELETE", "/v1/vips/{vip}", "Delete a VIP", NULL, ARGUMENTS(ARG_VIP, ARGS_CHANGE), "VipChange",
 	  .run = vip_writes_delete },
 	{ "vip.add_backend", "PUT", "/v1/vips/{vip}/backends/{dip}", "Add a backend to a VIP",
-	  "If the VIP has the backend already, this sets its port and weight. Many callers may add and remove backends at "
+	  "If the VIP has the backend already, this sets the given fields. Many callers may add and remove backends at "
 	  "once, and may repeat their requests.",
 	  ARGUMENTS(ARG_VIP, ARG_BACKEND, ARG("endpoint", ARG_TEXT, IN_BODY, ENDPOINT_TEXT),
 	            ARG("port", ARG_NUMBER, IN_BODY,
@@ -82,7 +90,7 @@ static const struct operation operations[] = {
 	                .least = 1, .most = UINT16_MAX),
 	            ARG("weight", ARG_NUMBER, IN_BODY, "Its share of new connections. A new backend has 1.", .least = 1,
 	                .most = LIMIT_WEIGHT),
-	            ARGS_CHANGE),
+	            ARG("backup", ARG_FLAG, IN_BODY, "Whether it is a backup. A new backend is none."), ARGS_CHANGE),
 	  "VipChange", .has_etag = true, .run = vip_editing_add_backend },
 	{ "vip.remove_backend", "DELETE", "/v1/vips/{vip}/backends/{dip}", "Remove a backend from a VIP",
 	  "Its connections go on for the VIP's `drain_s`, and it stays in `snat.dips`. If the VIP lacks the backend, the "

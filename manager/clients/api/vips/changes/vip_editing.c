@@ -44,9 +44,12 @@ static int send_edit(struct api_call *call, const struct vip_edit *edit, struct 
 	return 0;
 }
 
-// Leaders before SCHEMA_NAMES would ignore by_dhcp, and refuse a direct VIP that asks for the segment.
+// Leaders before SCHEMA_NAMES would ignore by_dhcp, and refuse a direct VIP that asks for the segment. Those before
+// SCHEMA_RELEASES would ignore a backend's role.
 static bool is_too_new(const struct api_call *call, const struct vip_edit *edit)
 {
+	if (edit->role == VIP_EDIT_BACKUP)
+		return call->state.schema < SCHEMA_RELEASES;
 	if (call->state.schema >= SCHEMA_NAMES)
 		return false;
 	const struct vip_config *vip = store_lookup_vip(&call->state, &edit->vip);
@@ -187,6 +190,8 @@ static int attempt_backend(struct api_call *call, json_t *args, enum vip_edit_ki
 		                     .dip = json_get_addr(args, "dip"),
 		                     .port = (uint16_t)json_get_number(args, "port"),
 		                     .weight = (uint16_t)json_get_number(args, "weight") };
+	if (json_given(args, "backup") != NULL)
+		edit.role = json_get_flag(args, "backup") ? VIP_EDIT_BACKUP : VIP_EDIT_PRIMARY;
 	// A null is refused too, because a script with an unset variable does not mean all endpoints.
 	if (json_object_get(args, "endpoint") != NULL && edit_read_name(args, "endpoint", edit.endpoint, &call->err) != 0)
 		return api_bad_request(call);

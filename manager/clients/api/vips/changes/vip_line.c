@@ -88,7 +88,7 @@ static int add_server(struct parser *p, const struct typed_host *host, struct li
 	return 0;
 }
 
-static int take_backend(struct parser *p, const char *item)
+static int add_backend(struct parser *p, const char *item, bool is_backup)
 {
 	struct typed_host host;
 	if (typed_host_parse(item, &host, p->err) != 0 || check_server_url(p, &host, item) != 0)
@@ -96,14 +96,27 @@ static int take_backend(struct parser *p, const char *item)
 	// Without brackets, 2001:db8::1:80 could be an address with or without a port.
 	if (strchr(item, '[') == NULL && host.has_addr && host.port == 0 && strchr(item, ':') != strrchr(item, ':'))
 		return error_set(p->err, ERR_INVALID, "write IPv6 as [ADDRESS] or [ADDRESS]:PORT, got \"%.60s\"", item);
-	if (host.port != 0 && p->line->has_targets)
+	// A maintenance page often has a port of its own, which is clear if there is only one endpoint.
+	const bool overrides_target = is_backup && host.port != 0 && json_array_size(endpoints_of(p->line)) == 1;
+	const bool has_target = p->line->has_targets && !overrides_target;
+	if (host.port != 0 && has_target)
 		return error_advise(p->err, ERR_INVALID, ERROR_OPTION_PORT, "--port names the servers' ports already; omit :%u",
 		                    host.port);
 	if (host.port != 0 && p->has_range)
 		return error_set(p->err, ERR_INVALID,
 		                 "with a range, a server gets the port that the client asked for; omit :%u", host.port);
-	const uint16_t port = p->line->has_targets || p->has_range ? 0 : typed_host_port(&host);
-	return add_server(p, &host, (struct line_server){ .port = port });
+	const uint16_t port = has_target || p->has_range ? 0 : typed_host_port(&host);
+	return add_server(p, &host, (struct line_server){ .port = port, .is_backup = is_backup });
+}
+
+static int take_backend(struct parser *p, const char *item)
+{
+	return add_backend(p, item, false);
+}
+
+static int take_backup(struct parser *p, const char *item)
+{
+	return add_backend(p, item, true);
 }
 
 static int take_snat_dip(struct parser *p, const char *item)
@@ -124,12 +137,18 @@ static const struct list_row {
 } lists[] = {
 	{ "port", "ports", LIMIT_ENDPOINTS_PER_VIP, take_endpoint },
 	{ "to", "servers", LIMIT_DIPS_PER_ENDPOINT, take_backend },
+	{ "backup", "servers", LIMIT_DIPS_PER_ENDPOINT, take_backup },
 	{ "snat", "VMs", LIMIT_SNAT_DIPS_PER_VIP, take_snat_dip },
 };
 
 static size_t count_items(const json_t *args, const char *argument)
 {
 	return json_array_size(json_object_get(args, argument));
+}
+
+static size_t count_backends(const json_t *args)
+{
+	return count_items(args, "to") + count_items(args, "backup");
 }
 
 static int check_lists(const json_t *args, struct error *err)
@@ -140,7 +159,7 @@ static int check_lists(const json_t *args, struct error *err)
 		if (edit_check_words(args, l->argument, err) != 0)
 			return ERR_INVALID;
 	}
-	const size_t n_dips = count_items(args, "port") * count_items(args, "to") + count_items(args, "snat");
+	const size_t n_dips = count_items(args, "port") * count_backends(args) + count_items(args, "snat");
 	if (n_dips > LIMIT_DIPS_PER_VIP)
 		return error_set(err, ERR_LIMIT,
 		                 "to: a VIP has at most %d DIPs, where each backend counts once for each port, got %zu",
@@ -151,17 +170,19 @@ static int check_lists(const json_t *args, struct error *err)
 		return error_set(err, ERR_INVALID, "to: is missing");
 	if (has_backends && !has_ports)
 		return error_set(err, ERR_INVALID, "port: is missing");
-	if (!has_ports && json_given(args, "probe") != NULL)
-		return error_advise(err, ERR_INVALID, ERROR_OPTION_PORT, "probe: applies only to the backends of a --port");
-	if (!has_ports && json_get_flag(args, "as_is"))
-		return error_advise(err, ERR_INVALID, ERROR_OPTION_PORT, "as_is: applies only to the backends of a --port");
+	static const char *const of_endpoints[] = { "probe", "as_is", "backup", "balance", "min_backends" };
+	for (size_t i = 0; !has_ports && i < sizeof of_endpoints / sizeof *of_endpoints; i++) {
+		const json_t *value = json_given(args, of_endpoints[i]);
+		if (value != NULL && !json_is_false(value) && (!json_is_array(value) || json_array_size(value) > 0))
+			return error_advise(err, ERR_INVALID, ERROR_OPTION_PORT, "%s: applies only to the backends of a --port",
+			                    of_endpoints[i]);
+	}
 	return 0;
 }
 
 static int take_lists(struct parser *p)
 {
-	p->line->servers =
-		memory_array(count_items(p->args, "to") + count_items(p->args, "snat"), sizeof *p->line->servers);
+	p->line->servers = memory_array(count_backends(p->args) + count_items(p->args, "snat"), sizeof *p->line->servers);
 	if (p->line->servers == NULL)
 		return error_set(p->err, ERR_NO_MEMORY, "out of memory");
 	if (count_items(p->args, "port") > 0)
@@ -173,6 +194,17 @@ static int take_lists(struct parser *p)
 				return error_prefix(p->err, "%s: ", l->argument);
 	}
 	return 0;
+}
+
+// Copies "balance" and "min_backends". Without a port of TCP, all get the balance, and validation refuses `load`.
+static void copy_balancing(const struct parser *p)
+{
+	for (size_t i = 0; i < json_array_size(endpoints_of(p->line)); i++) {
+		json_t *endpoint = json_array_get(endpoints_of(p->line), i);
+		json_object_set(endpoint, "min_backends", json_given(p->args, "min_backends"));
+		if (!p->has_tcp || protocol_parse(json_get_text(endpoint, "protocol")) == TRAFFIC_TCP)
+			json_object_set(endpoint, "balance", json_given(p->args, "balance"));
+	}
 }
 
 // Without PORT:TARGET, a comma belongs to the probe's path, as it did in 0.3.0.
@@ -244,6 +276,7 @@ int vip_line_parse(struct vip_line *line, const json_t *args, struct error *err)
 		                    "pool: cannot be combined with --private, which uses the network's addresses");
 	if (check_lists(args, err) != 0 || take_lists(&p) != 0)
 		return err->code;
+	copy_balancing(&p);
 	if (json_given(args, "probe") != NULL && take_probes(line, json_get_text(args, "probe"), err) != 0)
 		return err->code;
 	if (json_given(args, "network") == NULL)
@@ -262,12 +295,16 @@ void vip_line_fini(struct vip_line *line)
 static int check_repetition(const struct vip_line *line, const struct line_server *s, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	for (const struct line_server *other = line->servers; other < s; other++)
+	for (const struct line_server *other = line->servers; other < s; other++) {
+		if (other->is_backup != s->is_backup && ip_addr_equal(&other->addr, &s->addr))
+			return error_set(err, ERR_INVALID, "backup: %s is also an ordinary backend, and cannot be both",
+			                 ip_addr_format(&s->addr, text));
 		if (other->port != s->port && ip_addr_equal(&other->addr, &s->addr))
 			return error_advise(
 				err, ERR_INVALID, ERROR_OPTION_PORT,
-				"to: %s is listed twice; to map several ports, list it once and write --port 80:8080,443:8443",
-				ip_addr_format(&s->addr, text));
+				"%s: %s is listed twice; to map several ports, list it once and write --port 80:8080,443:8443",
+				line_server_argument(s), ip_addr_format(&s->addr, text));
+	}
 	return 0;
 }
 
@@ -284,7 +321,8 @@ static void add_to_endpoints(struct vip_line *line, const struct line_server *s)
 		json_t *endpoint = json_array_get(endpoints_of(line), i);
 		const uint16_t target = s->port != 0 ? s->port : line->targets[i];
 		json_t *port = target != 0 ? json_integer(target) : json_incref(json_object_get(endpoint, "port"));
-		append_dip(endpoint, json_pack("{s:o, s:o*}", "dip", json_from_addr(&s->addr), "port", port));
+		append_dip(endpoint, json_pack("{s:o, s:o*, s:o*}", "dip", json_from_addr(&s->addr), "port", port, "backup",
+		                               s->is_backup ? json_true() : NULL));
 	}
 }
 

@@ -13,6 +13,7 @@ struct line_server {
 	struct ip_addr addr; // if a name was given, the caller resolves it
 	uint16_t port; // 0: the endpoint's target
 	bool is_for_snat; // it is an item of "snat", and not of "to"
+	bool is_backup; // likewise of "backup"
 };
 
 struct vip_line {
@@ -22,7 +23,7 @@ struct vip_line {
 	bool has_targets;
 	uint16_t targets[LIMIT_ENDPOINTS_PER_VIP]; // the servers' port for each endpoint; 0: the endpoint's own
 	uint32_t n_servers; // at least 1
-	struct line_server *servers; // those of "to", and then those of "snat"
+	struct line_server *servers; // those of "to" and "backup", and then those of "snat"
 };
 
 // Parses the arguments of vip.publish into *line. An ERR_INVALID or ERR_LIMIT names the argument at fault. The caller
@@ -37,5 +38,7 @@ NODISCARD int vip_line_add_dips(struct vip_line *line, struct error *err);
 // Returns the name of the argument that listed this server.
 static inline const char *line_server_argument(const struct line_server *s)
 {
+	if (s->is_backup)
+		return "backup";
 	return s->is_for_snat ? "snat" : "to";
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/io/json/fields_json.h"
+#include "common/model/traffic.h"
 #include "manager/clients/api/vips/changes/probe_text.h"
 #include "manager/clients/api/vips/changes/vip_change.h"
 #include "manager/clients/api/vips/changes/vip_editing.h"
@@ -16,6 +17,18 @@
 static bool is_chosen(const json_t *args, const struct endpoint *e)
 {
 	return json_given(args, "endpoint") == NULL || strcmp(json_get_text(args, "endpoint"), e->name) == 0;
+}
+
+static int check_endpoints(const json_t *args, const struct vip_config *vip, const char *field, struct error *err)
+{
+	if (vip->n_endpoints == 0)
+		return error_set(err, ERR_INVALID, "%s: the VIP has no endpoint to %s", field,
+		                 strcmp(field, "probe") == 0 ? "probe" : "change");
+	for (uint32_t i = 0; i < vip->n_endpoints; i++)
+		if (is_chosen(args, &vip->endpoints[i]))
+			return 0;
+	return error_set(err, ERR_INVALID, "endpoint: the VIP has no endpoint \"%.63s\"; its first one is %s",
+	                 json_get_text(args, "endpoint"), vip->endpoints[0].name);
 }
 
 static void add_servers(const struct store *state, const struct network *n, const struct endpoint *e, json_t *servers)
@@ -46,12 +59,7 @@ static int parse_probes(struct api_call *call, const json_t *args, const struct 
 	json_decref(servers);
 	if (code != 0)
 		return api_bad_request(call);
-	if (vip->n_endpoints == 0)
-		return error_set(&call->err, ERR_INVALID, "probe: the VIP has no endpoint to probe");
-	if (json_array_size(drafts) == 0)
-		return error_set(&call->err, ERR_INVALID, "endpoint: the VIP has no endpoint \"%.63s\"; its first one is %s",
-		                 json_get_text(args, "endpoint"), vip->endpoints[0].name);
-	return 0;
+	return check_endpoints(args, vip, "probe", &call->err);
 }
 
 // The fields that a probe's text cannot express stay, as far as the new type takes them.
@@ -118,6 +126,33 @@ static int set_probes(struct api_call *call, const json_t *args, struct vip_conf
 	return api_bad_request(call);
 }
 
+// Returns the name of an argument for set_balancing that is given, or NULL.
+static const char *find_balancing_argument(const json_t *args)
+{
+	if (json_given(args, "balance") != NULL)
+		return "balance";
+	return json_given(args, "min_backends") != NULL ? "min_backends" : NULL;
+}
+
+// Sets "balance" and "min_backends". If no chosen endpoint is of TCP, all get the balance, and validation refuses `load`.
+static int set_balancing(const json_t *args, struct vip_config *vip, struct error *err)
+{
+	if (find_balancing_argument(args) == NULL)
+		return 0;
+	bool has_tcp = false;
+	for (const struct endpoint *e = vip->endpoints; e < vip->endpoints + vip->n_endpoints; e++)
+		has_tcp |= is_chosen(args, e) && e->protocol == TRAFFIC_TCP;
+	for (struct endpoint *e = vip->endpoints; e < vip->endpoints + vip->n_endpoints; e++) {
+		if (!is_chosen(args, e))
+			continue;
+		if (json_given(args, "min_backends") != NULL)
+			e->min_backends = (uint16_t)json_get_number(args, "min_backends");
+		if (json_given(args, "balance") != NULL && (e->protocol == TRAFFIC_TCP || !has_tcp))
+			e->balance = strcmp(json_get_text(args, "balance"), "load") == 0 ? BALANCE_LOAD : BALANCE_HASH;
+	}
+	return check_endpoints(args, vip, find_balancing_argument(args), err);
+}
+
 static void set_switch(const json_t *args, const char *field, const char *word, bool *is_on)
 {
 	if (json_given(args, field) != NULL)
@@ -155,7 +190,7 @@ static int submit_patch(struct api_call *call, const json_t *args, struct vip_ch
 	if (vip == NULL)
 		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	c->change = (struct change){ .key = object_key_of(OBJECT_VIP, vip), .vip = vip };
-	if (set_failover(call, args, vip) != 0)
+	if (set_balancing(args, vip, &call->err) != 0 || set_failover(call, args, vip) != 0)
 		return call->err.code;
 	if (json_given(args, "probe") != NULL && set_probes(call, args, vip, warnings) != 0)
 		return call->err.code;
@@ -180,14 +215,14 @@ static int attempt_patch(struct api_call *call, json_t *args, json_t **ret_resul
 
 int vip_patch_run(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	static const char *const patched[] = { "probe",       "prefer",      "sync_group",
-		                                   "on_failover", "self_source", "assign_address" };
+	static const char *const patched[] = { "probe",       "prefer",         "sync_group", "on_failover",
+		                                   "self_source", "assign_address", "balance",    "min_backends" };
 	char endpoint[NAME_BYTES];
 	// A null is refused, because a script with an unset variable does not mean all endpoints.
 	const bool has_endpoint = json_object_get(args, "endpoint") != NULL;
 	if (has_endpoint && edit_read_name(args, "endpoint", endpoint, &call->err) != 0)
 		return api_bad_request(call);
-	if (has_endpoint && json_given(args, "probe") == NULL)
+	if (has_endpoint && json_given(args, "probe") == NULL && find_balancing_argument(args) == NULL)
 		return api_refuse(call, "endpoint: chooses the endpoint for a probe, but no probe is given");
 	if (holder_fields_check(call, args) != 0)
 		return call->err.code;

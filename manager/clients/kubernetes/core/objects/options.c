@@ -67,6 +67,7 @@ static const struct exception {
 	{ "deny", KUBE_SCOPE_PORT, .reason = by_spec },
 	{ "as_is", KUBE_SCOPE_PORT, .reason = "ananta.io/delivery decides this field" },
 	{ "eject_after", KUBE_SCOPE_PORT, .reason = "this field is for ports without a probe" },
+	{ "min_backends", KUBE_SCOPE_PORT, .reason = "the controller chooses the backends, and makes no node a backup" },
 	{ "probe", KUBE_SCOPE_PORT, .reason = by_parts },
 	{ "slow_start_s", KUBE_SCOPE_PORT, .takes_zero = true },
 	{ "type", KUBE_SCOPE_PROBE, .reason = of_target },

@@ -86,7 +86,8 @@ static const struct {
 	const char *command;
 	const char *words[2];
 } extras[] = {
-	{ "vip create", { "--port 80 --address 203.0.113.99 --to web1", "--port 80 --address 203.0.113.99 --to db1" } },
+	{ "vip create",
+	  { "--port 80 --address 203.0.113.99 --to 10.1.1.99", "--port 80 --address 203.0.113.99 --to db1" } },
 	{ "vip set", { "--serve all" } },
 	{ "vip policy", { "--on-overload police" } },
 	{ "vip rollback", { "--to 1" } },

@@ -102,6 +102,7 @@ static void check_repetition(struct row *r)
 		                                     "router config --network-prefixes",
 		                                     "router config --subnets",
 		                                     "vip create --to",
+		                                     "vip create --backup",
 		                                     "vip create --port",
 		                                     "vip create --snat",
 		                                     "mux set --address",

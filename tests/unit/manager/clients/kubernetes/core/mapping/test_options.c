@@ -54,6 +54,15 @@ START_TEST(an_annotation_goes_before_the_default_of_its_pool_and_that_before_the
 }
 END_TEST
 
+START_TEST(a_service_balances_by_load_unless_its_other_options_rule_that_out)
+{
+	scene_begin(3);
+	ck_assert_int_eq(map_service("'ananta.io/balance':'load'", "")->endpoints->balance, BALANCE_LOAD);
+	const struct vip_config *vip = map_service("'ananta.io/balance':'load','ananta.io/serve':'holder'", "");
+	ck_assert(vip->stays_at_holder && vip->endpoints->balance == BALANCE_HASH);
+}
+END_TEST
+
 START_TEST(a_bad_default_is_refused_with_its_path)
 {
 	static const char *const cases[][2] = {
@@ -61,6 +70,7 @@ START_TEST(a_bad_default_is_refused_with_its_path)
 		{ "'defaults':{'serve':null}", "defaults: serve: must be" },
 		{ "'defaults':{'ananta.io/serve':'holder'}", "you may mean serve" },
 		{ "'defaults':{'weight':5}", "only an operator" },
+		{ "'defaults':{'min-backends':2}", "makes no node a backup" },
 		{ "'defaults':{'egress':true}", "egress: cannot have a default" },
 		{ "'defaults':{'sync-group':'a'}", "sync-group: cannot have a default" },
 		{ "'pool_defaults':{'a':{'drain':'31d'}}", "pool_defaults: a: drain: must be" },
@@ -181,7 +191,8 @@ START_TEST(with_the_policy_local_the_holder_leaves_an_unready_node_only_for_anot
 END_TEST
 
 SUITE_MAIN("kubernetes-options", an_annotation_goes_before_the_default_of_its_pool_and_that_before_the_general_one,
-           a_bad_default_is_refused_with_its_path, neither_a_default_nor_an_annotation_changes_what_is_the_operators,
+           a_bad_default_is_refused_with_its_path, a_service_balances_by_load_unless_its_other_options_rule_that_out,
+           neither_a_default_nor_an_annotation_changes_what_is_the_operators,
            a_conflicting_option_is_left_out_and_the_service_runs, another_namespace_changes_only_its_own_ports,
            a_sync_group_belongs_to_one_namespace_of_one_cluster, prefer_takes_the_name_of_a_node,
            with_the_policy_cluster_each_mux_has_a_backend_on_its_node,
