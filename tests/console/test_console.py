@@ -93,6 +93,10 @@ class Browser(ApiTest):
         scene.run_script("no-leader.js", os.environ.get("CONSOLE_PICTURES", ""), lab=self.lab)
 
     @long_tier
+    def test_an_endpoint_gets_backups_and_shows_the_load_of_its_backends(self):
+        scene.run_script("balancing.js", os.environ.get("CONSOLE_PICTURES", ""), lab=self.lab)
+
+    @long_tier
     def test_axe_accepts_every_combination_of_view_theme_and_width(self):
         scene.run_script("appearance.js", "all", lab=self.lab)
 

@@ -97,11 +97,14 @@ export function chart(title, whole, format, lowestTop = 1) {
       h("li", { class: style }, h("svg", { "aria-hidden": "true" }, h("path.line", { d: "M1 3h16" })), name, h("strong", {}, format(value))))));
 }
 
-/** A share from 0 to 1, as a bar and a percentage. @param {number | undefined} share @param {import("./parts.js").Tone} tone */
-export const meter = (share, tone = "info") =>
+/**
+ * A share from 0 to 1, as a bar and a percentage or another text.
+ * @param {number | undefined} share @param {import("./parts.js").Tone} tone
+ */
+export const meter = (share, tone = "info", text = percent(share)) =>
   h("span.meter", { class: tone },
     h("svg", { "aria-hidden": "true" }, h("rect", { width: `${Math.min(1, share || 0) * 100}%`, height: "100%" })),
-    h("span", {}, percent(share)));
+    h("span", {}, text));
 
 /** How much of a limit is used. @param {number} used @param {number} limit */
 export const fullness = (used, limit) => meter(limit ? used / limit : 1, used >= 0.8 * limit ? "warn" : "info");

@@ -20,9 +20,9 @@ const keyOf = (vip, endpoint) => `backend:${vip}/${endpoint}`;
 /** @param {string} key */
 const dropUnlessEnded = (key) => session.caller && keepDraft(key, undefined);
 
-/** @param {string} vip @param {string} endpoint @param {{dip: string, name: string, port?: number}} backend */
-function confirmAddition(vip, endpoint, { dip, name, port }) {
-  const body = JSON.stringify({ endpoint, port });
+/** @param {string} vip @param {string} endpoint @param {{dip: string, name: string, port?: number, backup?: boolean}} backend */
+function confirmAddition(vip, endpoint, { dip, name, port, backup }) {
+  const body = JSON.stringify({ endpoint, port, backup });
   /** @param {boolean} dry_run */
   const send = async (dry_run) =>
     (await request("put", "/v1/vips/{vip}/backends/{dip}", { vip, dip, dry_run }, { body })).data;
@@ -43,7 +43,7 @@ export function openAddition({ vip, tenant, network }, { name: endpoint, dips, n
   const hasPort = protocol !== "any" && ports === String(front);
   const key = keyOf(vip, endpoint);
   const draft = draftOf(key);
-  /** @type {{picked: string, port: string}} */
+  /** @type {{picked: string, port: string, backup?: boolean}} */
   const typed = draft ? JSON.parse(draft.text) : { picked: "", port: String(sharedPort(dips) ?? front) };
   /** @param {Partial<typeof typed>} values */
   const keep = (values) => {
@@ -54,9 +54,10 @@ export function openAddition({ vip, tenant, network }, { name: endpoint, dips, n
   const implied = dips.length === total ? sharedPort(dips) : undefined;
   const onsubmit = submitted((values) => {
     const port = Number(values.port) === implied ? undefined : Number(values.port) || undefined;
-    const { picked } = typed;
+    const { picked, backup } = typed;
     if (!picked) return;
-    confirmAddition(vip, endpoint, { dip: choices.referenceOf(picked), name: choices.lookup(picked)?.vm ?? picked, port });
+    confirmAddition(vip, endpoint,
+      { dip: choices.referenceOf(picked), name: choices.lookup(picked)?.vm ?? picked, port, backup });
     keep({}); // This dialog has closed, but the draft lasts through the plan.
   });
   openDialog("Add a backend", () =>
@@ -69,6 +70,10 @@ export function openAddition({ vip, tenant, network }, { name: endpoint, dips, n
       hasPort && field("Backend port", h("input",
         { name: "port", type: "number", min: 1, max: 65535, required: true, value: typed.port,
           oninput: ({ target }) => keep({ port: target.value }) })),
+      h("div", {}, h("label.choice", {},
+        h("input", { type: "checkbox", checked: Boolean(typed.backup),
+          onchange: ({ target }) => keep({ backup: target.checked || undefined }) }),
+        "Only as a backup")),
       h("div.row", {},
         h("button.push", { type: "button", onclick: closeDialog }, "Cancel"),
         h("button.primary", { "aria-disabled": String(!typed.picked) }, "Show plan"))),

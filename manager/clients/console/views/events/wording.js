@@ -18,6 +18,8 @@ const WORDS = {
     "fail-static-endpoint-over": ["ok", "A backend has a host again"],
     "all-absent": ["fail", "No backend is running"],
     "all-absent-over": ["ok", "A backend is running again"],
+    "backups-serve": ["warn", "Backups get new connections"],
+    "backups-serve-over": ["info", "Backups no longer serve"],
     "history-at-limit": ["warn", "Changes may break connections"],
     "vip-blackholed": ["fail", "VIP black-holed"],
     "vip-diverted": ["warn", "VIP diverted"],

@@ -2,7 +2,7 @@
 // fields that the form does not know survive. Text that is no valid value goes into the document as it is, and the
 // gateway says what is wrong with it.
 
-/** @typedef {{dip: string, port?: number | string, weight?: number | string}} Backend */
+/** @typedef {{dip: string, port?: number | string, weight?: number | string, backup?: boolean}} Backend */
 /** @typedef {{type: string, [field: string]: unknown}} Probe */
 /**
  * @typedef {object} Endpoint
@@ -11,6 +11,8 @@
  * @property {number | string} [port]
  * @property {number | string} [ports]
  * @property {boolean} [as_is]
+ * @property {string} [balance]
+ * @property {number | string} [min_backends]
  * @property {Probe} [probe]
  * @property {Backend[]} dips
  */
@@ -123,7 +125,7 @@ export function addEndpoint({ endpoints = [], ...rest }) {
   while (endpoints.some((other) => other.port === port || other.name === nameOf(port))) {
     port = port === 80 ? 443 : Math.max(8080, port + 1);
   }
-  const dips = (endpoints.at(-1)?.dips ?? []).map(({ dip }) => ({ dip, port }));
+  const dips = (endpoints.at(-1)?.dips ?? []).map(({ dip, backup }) => ({ dip, port, ...(backup && { backup }) }));
   const added = { name: nameOf(port), protocol: "tcp", port, probe: { type: "tcp" }, dips };
   return { ...rest, endpoints: [...endpoints, added] };
 }
@@ -155,12 +157,13 @@ export function withPorts(endpoint, text) {
 }
 
 /**
- * A probe that only connects to the endpoint's TCP port goes away with that port.
+ * A probe that only connects to the endpoint's TCP port goes away with that port, and so does balancing by load.
  * @param {Endpoint} endpoint @param {string} protocol
  */
 export function withProtocol(endpoint, protocol) {
   const changed = { ...endpoint, protocol };
   if (protocol !== "tcp" && endpoint.probe?.type === "tcp" && !endpoint.probe.port) delete changed.probe;
+  if (protocol !== "tcp") delete changed.balance;
   return withoutStrayPorts(protocol === "any" ? withFields(changed, { port: "", ports: "" }) : changed);
 }
 

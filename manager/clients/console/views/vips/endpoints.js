@@ -27,12 +27,24 @@ const portsOf = ({ protocol, ports }) => (protocol === "any" ? "Other protocols"
 /** Whether clients get through to the backends that work. @param {Status} status */
 export const isReached = ({ away, health }) => !away.length && !health?.withdrawn && !health?.failing && !health?.verdict.cause;
 
+/** Says which DIPs wait in reserve, or that backups serve. @param {NonNullable<Status["health"]>} health */
+export function reserveText({ dips_standby: standby, backups_serving: serving, backups_idle: idle }) {
+  if (serving) return "on backups";
+  if (idle) return `${count(idle)} as backup`;
+  return standby ? `${count(standby)} on standby` : "";
+}
+
+/** Whether a fault keeps one of its DIPs from serving. @param {Endpoint} endpoint */
+export const isReduced = ({ verdict, n_dips: total }) =>
+  verdict && verdict.fit + verdict.drained + (verdict.standby ?? 0) + (verdict.backups_idle ?? 0) < total;
+
 /** @param {Status} status @param {Endpoint} endpoint */
-function endpointState(status, { verdict, n_dips: total }) {
+function endpointState(status, endpoint) {
+  const { verdict, n_dips: total } = endpoint;
   if (!verdict) return null;
   const text = `${count(verdict.fit)} of ${count(total)} serving`;
   if (!verdict.fit) return state("fail", text);
-  if (verdict.fit + verdict.drained + (verdict.standby ?? 0) < total) return state("warn", text);
+  if (isReduced(endpoint)) return state("warn", text);
   if (!isReached(status)) return state("idle", text);
   return state(verdict.drained ? "info" : "ok", text);
 }
@@ -51,6 +63,26 @@ function dipChart(title, key, { dips }, series) {
     series === "share" ? percent : perSecond, series === "share" ? 0.1 : 1);
 }
 
+/**
+ * Returns a function that gives the cells about a DIP's load, if the endpoint balances by it. The busiest DIP has the
+ * full bar.
+ * @param {Status} status @param {Endpoint} endpoint
+ */
+function loadMeters({ traffic }, { name, balance }) {
+  if (!balance) return undefined;
+  const rows = traffic?.endpoints.find((endpoint) => endpoint.name === name)?.dips ?? [];
+  const byDip = new Map(rows.map((row) => [row.dip, row]));
+  const highest = Math.max(0, ...rows.map(({ load }) => load ?? 0));
+  return (/** @type {string} */ dip) => {
+    const { load, passed_percent: passed, taken } = byDip.get(dip) ?? {};
+    return {
+      load: meter(load && load / highest, "info", count(load && Math.round(load * 10) / 10)),
+      passed: meter(passed && passed / 100),
+      taken: count(taken),
+    };
+  };
+}
+
 /** @param {Status} status @param {Endpoint} endpoint */
 function dipTable(status, endpoint) {
   const { vip } = status;
@@ -59,13 +91,17 @@ function dipTable(status, endpoint) {
   const now = ({ dip }, series) => (counts.of(dip) ? latest(`${vip}/${endpoint.name}/${dip} ${series}`) : undefined);
   /** @param {Endpoint["dips"][number]} row */
   const drainsOf = ({ drain }) => (drain ? [{ ...drain, vip: drain.of === "all" ? null : vip }] : []);
+  const loadOf = loadMeters(status, endpoint);
   return table(`DIPs of ${endpoint.name}`, endpoint.dips, (row) => row.dip, [
     ["DIP", (row) => [link("dip", row.dip, row.vm ?? row.dip), h("small", {}, withPort(row.dip, row.port))]],
     ["Host", (row) => link("host", row.host), "minor"],
-    ["Health", (row) => dipHealth(row, Boolean(row.drained_since))],
+    ["Health", (row) => [dipHealth(row, Boolean(row.drained_since)), row.backup && h("small", {}, "Backup")]],
     ["Weight", (row) => [row.weight, row.start_percent < 100 && h("small", {}, `slow start, ${row.start_percent}%`)], "number minor"],
     ["Share", (row) => meter(now(row, "share")), "number minor"],
     ["Open", (row) => count(counts.of(row.dip)?.open), "number minor"],
+    loadOf && ["Load", (row) => loadOf(row.dip).load, "number"],
+    loadOf && ["Passed on", (row) => loadOf(row.dip).passed, "number minor"],
+    loadOf && ["Taken", (row) => loadOf(row.dip).taken, "number minor"],
     ["New", (row) => perSecond(now(row, "begun")), "number minor"],
     ["Failed", (row) => (now(row, "failed") ? state("fail", perSecond(now(row, "failed"))) : perSecond(now(row, "failed"))), "number minor"],
     (may("drain") || may("apply")) && ["Action", (row) => h("div.actions", {},

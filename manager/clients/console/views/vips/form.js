@@ -23,6 +23,7 @@ import {
 
 const PROTOCOLS = { tcp: "TCP", udp: "UDP", any: "Other protocols" };
 const CLIENTS = { public: "Anybody", private: "Members only" };
+const BALANCES = { hash: "By hash", load: "By load" };
 const PROBES = {
   "": "None", tcp: "TCP", http: "HTTP", https: "HTTPS", tls: "TLS", grpc: "gRPC", grpcs: "gRPC over TLS", udp: "UDP",
   dns: "DNS", ntp: "NTP",
@@ -181,6 +182,18 @@ export class Form extends Fields {
       }));
   }
 
+  /** @param {Endpoint} endpoint @param {string} path @param {(endpoint: Endpoint) => void} change */
+  #balancing(endpoint, path, change) {
+    const hasBalance = endpoint.protocol === "tcp" || endpoint.balance !== undefined;
+    const hasMinimum = endpoint.dips.some(({ backup }) => backup) || endpoint.min_backends !== undefined;
+    return (hasBalance || hasMinimum) && h("div.inputs", {},
+      hasBalance && this.select("Balance", `${path}.balance`, endpoint.balance ?? "hash", BALANCES, (balance) =>
+        change(withFields(endpoint, { balance: balance === "hash" ? "" : balance }))),
+      hasMinimum && this.input("Backups serve below", `${path}.min_backends`, endpoint.min_backends,
+        (text) => change(withFields(endpoint, { min_backends: numberOf(text) })),
+        { inputmode: "numeric", placeholder: 1 }, "eligible backends"));
+  }
+
   /** @param {Subject} subject @param {Endpoint} endpoint @param {string} path @param {Endpoint} [storedEndpoint] */
   #backends({ vip, stored, pools }, endpoint, path, storedEndpoint) {
     const picked = (vip.endpoints ?? []).flatMap(({ dips }) => dips);
@@ -220,7 +233,13 @@ export class Form extends Fields {
         box,
         translatesPort(endpoint) && input("port", ownsPortError ? this.marks(`${at}.port`) : {}),
         input("weight", { ...this.marks(`${at}.weight`), placeholder: 1 }),
-        this.error(`${at}.dip`, `${at}.weight`, ownsPortError ? `${at}.port` : ""),
+        h("label.brief", {}, h("small", {}, "Backup"), h("input", {
+          type: "checkbox", role: "switch", ...this.marks(`${at}.backup`), checked: Boolean(endpoint.dips[i].backup),
+          "aria-label": `Backup role of ${this.choices.lookup(dip)?.vm ?? dip}`,
+          onchange: ({ target }) => this.change(withEndpoint(vip, this.index,
+            withBackend(endpoint, i, { backup: target.checked || undefined }))),
+        })),
+        this.error(`${at}.dip`, `${at}.weight`, `${at}.backup`, ownsPortError ? `${at}.port` : ""),
       ];
     };
 
@@ -247,6 +266,7 @@ export class Form extends Fields {
       this.#ports(endpoint, path, change),
       this.#backends(subject, endpoint, path, stored),
       this.#probe(endpoint, path, change, stored),
+      this.#balancing(endpoint, path, change),
       h("div", {}, h("button", { onclick: remove }, "Remove this port")));
   }
 

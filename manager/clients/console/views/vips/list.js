@@ -7,6 +7,7 @@ import { icon } from "../../widgets/icons.js";
 import { empty, heading, loaded, state } from "../../widgets/parts.js";
 import { choiceFilter, PAGE_ROWS, pager, table, textFilter } from "../../widgets/table.js";
 import { link, showsTenants } from "../links.js";
+import { reserveText } from "./endpoints.js";
 
 /** @import {Result, Shapes} from "../../data/api.js" */
 
@@ -22,8 +23,8 @@ export function vipState({ health, n_snat_dips: snatDips, snat }) {
 }
 
 /** @param {Shapes["VipHealth"]} health */
-const servingText = ({ dips, dips_fit: fit, dips_standby: standby }) =>
-  `${count(fit)} of ${count(dips)}${standby ? `, ${count(standby)} on standby` : ""}`;
+const servingText = (health) =>
+  [`${count(health.dips_fit)} of ${count(health.dips)}`, reserveText(health)].filter(Boolean).join(", ");
 
 /** @param {string} title */
 export const newVipButtons = (title) =>

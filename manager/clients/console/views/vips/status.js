@@ -14,7 +14,7 @@ import { planPreview } from "../editing/plan.js";
 import { recentEvents } from "../events/events.js";
 import { link } from "../links.js";
 import { causeOf } from "../nodes/dips.js";
-import { endpoints, isReached } from "./endpoints.js";
+import { endpoints, isReached, isReduced, reserveText } from "./endpoints.js";
 import { kernelCard } from "./kernel.js";
 import { serversCard } from "./servers.js";
 
@@ -63,7 +63,10 @@ function endpointNotice(endpoint) {
     const effect = ` New connections ${NEW_CONNECTIONS[verdict.new_connections]}.`;
     return notice("fail", h("p", {}, h("strong", {}, `Endpoint ${name} has no working DIP.`), effect), causes(endpoint));
   }
-  if (!verdict || verdict.fit + verdict.drained + (verdict.standby ?? 0) >= total) return null;
+  if (verdict?.backups_serving) {
+    return notice("warn", h("p", {}, h("strong", {}, `Endpoint ${name} sends new connections to its backups.`)), causes(endpoint));
+  }
+  if (!verdict || !isReduced(endpoint)) return null;
   const title = `Endpoint ${name} has only ${count(verdict.fit)} of ${counted(total, "DIP")} in service.`;
   return notice("warn", h("p", {}, h("strong", {}, title)), causes(endpoint));
 }
@@ -102,7 +105,7 @@ const millis = (us) => (typeof us === "number" ? `${us < 1e6 ? scaled(us / 1000)
 const figures = ({ vip, health, totals, traffic, segment }) =>
   tiles([
     health && ["DIPs serving", `${count(health.dips_fit)} of ${count(health.dips)}`,
-      health.dips_standby ? `${count(health.dips_standby)} on standby` : "over all endpoints"],
+      reserveText(health) || "over all endpoints"],
     ["Open connections", count(totals?.inbound.open), `${count(totals?.inbound.begun)} opened in total`],
     ["Failed connections", perSecond(latest(`${vip} failed`)), `${count(totals?.failed)} in total`],
     ["Median handshake", millis(totals?.inbound.handshake_p50_us), `99th percentile: ${millis(totals?.inbound.handshake_p99_us)}`],
