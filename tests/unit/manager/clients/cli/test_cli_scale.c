@@ -491,13 +491,13 @@ START_TEST(the_load_of_each_dip_reaches_the_views_only_if_its_endpoint_balances_
 {
 	begin(SMALL);
 	CHECK_RUN("touch $DIR/traffic && ctl vip show " VIP " | grep -c 'LOAD\\|ROLE\\|balance'", 1, "0");
-	CHECK_RUN("ctl vip show " VIP " -o json | grep -c 'passed\\|taken\\|\"load'", 1, "0");
+	CHECK_RUN("ctl vip show " VIP " -o json --verbose | grep -c 'passed\\|taken\\|\"load'", 1, "0");
 	CHECK_RUN("ctl metrics | grep -c '^ananta_dip_\\(load\\|passed\\|taken\\)'", 1, "0");
 	CHECK_RUN("ctl vip set " VIP " --balance load && ctl vip add-backend " VIP " 10.64.0.4 --weight 3", 0, "");
 	WAIT_UNTIL(ctl_run("ctl vip show " VIP " | grep ' 10.64.0.2 .* 10 .* 25.0% .* 10 .* 10.0  #####$'") == 0);
 	CHECK_RUN("ctl vip show " VIP " | grep ' 10.64.0.4 .* 30 .* 50.0% .* 10 .* 10.0  #####$'", 0, "");
 	CHECK_RUN("ctl vip show " VIP " | grep ' 10.64.0.5 .* 40.0  ####################$'", 0, "");
-	CHECK_RUN("ctl vip show " VIP " -o json", 0, "\"passed_percent\": 25.0,");
+	CHECK_RUN("ctl vip show " VIP " -o json --verbose", 0, "\"passed_percent\": 25.0,");
 	CHECK_RUN("ctl metrics | grep '^ananta_dip_load.*10.64.0.4.* 10$'", 0, "");
 	CHECK_RUN("ctl metrics | grep '^ananta_dip_passed_total.*10.64.0.4.* 30$'", 0, "");
 	end();
@@ -508,13 +508,13 @@ START_TEST(commands_make_and_unmake_backups_and_refuse_what_cannot_work)
 #define CREATE "ctl vip create b --address 198.18.9.9 --dry-run --to 10.64.0.1 "
 	begin(SMALL);
 	CHECK_RUN("ctl vip add-backend " VIP " " DIP " --as-backup --dry-run", 4, "backup false -> true");
-	CHECK_RUN("ctl vip add-backend " VIP " " DIP " --as-backup && ctl vip list", 0, "4 of 5, 1 as backup");
+	CHECK_RUN("ctl vip add-backend " VIP " " DIP " --as-backup && ctl vip list -o json", 0, "\"backups_idle\": 1");
 	CHECK_RUN("ctl vip add-backend " VIP " " DIP " --weight 2 && ctl vip show " VIP, 0, " backup ");
 	CHECK_RUN("ctl vip set " VIP " --min-backends 5 --dry-run", 4, "its backups get new connections");
 	CHECK_RUN("ctl vip set " VIP " --min-backends 5 && ctl vip show " VIP, 0, "fewer than 5 other DIPs are eligible");
 	CHECK_RUN("ctl metrics", 0, "ananta_vip_backups_serving{vip=\"" VIP "\"} 1");
 	CHECK_RUN("ctl vip add-backend " VIP " " DIP " --as-backup --no-backup", 2, "exclude each other");
-	CHECK_RUN("ctl vip add-backend " VIP " " DIP " --no-backup && ctl vip list | grep -c backup", 1, "0");
+	CHECK_RUN("ctl vip add-backend " VIP " " DIP " --no-backup && ctl vip list -o json | grep -c backup", 1, "0");
 	CHECK_RUN("ctl vip set " VIP " --balance load --endpoint nothing", 1, "has no endpoint");
 	CHECK_RUN(CREATE "--port 80:8080 --backup 10.64.0.2:9000", 4, "+ 10.64.0.2 port 9000 weight 1 backup true");
 	CHECK_RUN(CREATE "--port 80 --backup 10.64.0.2 --probe none", 4, "has no probe");
