@@ -75,12 +75,13 @@ class StandIns(unittest.TestCase):
         primary, backup = VMS
         addresses = {vip.strip("[]"): dip if family == 4 else dip6 for family, vip in VIPS.items()}
         for vip, address_of in addresses.items():
-            self.lab.anantactl("vip", "add-backend", vip, address_of(backup), "--backup", "--wait")
+            self.lab.anantactl("vip", "add-backend", vip, address_of(backup), "--as-backup", "--wait")
         self.assertEqual(self.hold(), [primary])
         self.assertIn("1 of 2, 1 as backup", self.lab.anantactl("vip", "list").stdout)
         self.lab.anantactl("status")
-        for address_of in addresses.values():
-            self.lab.anantactl("dip", "drain", address_of(primary), "--wait")
+        for vip, address_of in addresses.items():
+            self.lab.anantactl("dip", "drain", address_of(primary))  # its --wait would wait for the connections
+            self.lab.anantactl("vip", "set", vip, "--min-backends", 1, "--wait")
         self.assertEqual(self.hold(), [backup])
         self.assertIn("backups serve, because no other DIP is eligible", self.lab.anantactl("vip", "show", VIPS[4]).stdout)
         for address_of in addresses.values():

@@ -69,7 +69,7 @@ function dipChart(title, key, { dips }, series) {
  * @param {Status} status @param {Endpoint} endpoint
  */
 function loadMeters({ traffic }, { name, balance }) {
-  if (!balance) return undefined;
+  if (!balance) return false;
   const rows = traffic?.endpoints.find((endpoint) => endpoint.name === name)?.dips ?? [];
   const byDip = new Map(rows.map((row) => [row.dip, row]));
   const highest = Math.max(0, ...rows.map(({ load }) => load ?? 0));
