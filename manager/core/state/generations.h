@@ -3,8 +3,8 @@
 //   eligible        the DIPs of an endpoint's configuration that are attached with their port open, not drained, not unhealthy for
 //                   this endpoint, and on no host that is gone
 //   backups         those that are eligible join while endpoint_needs_backups; otherwise the history lists them as idle
-//   fail open       none is left of these: those that are attached, not drained and whose host is there, unhealthy as they are;
-//                   backups only if there is no other
+//   fail open       none is left of these: those that are attached, not drained and whose host is there, unhealthy
+//                   as they are; backups only if there is no other
 //   fail static     none is left of those either: the present generation stands, but for what is drained, detached, on a host that
 //                   no mux reaches, or no longer in the configuration; without one, those that are attached and not drained
 //   last resort     from SCHEMA_NAMES on, if no mux reaches an undrained one: the drained servers that are healthy

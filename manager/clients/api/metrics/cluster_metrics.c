@@ -247,6 +247,14 @@ static void add_vip_names(struct metrics *m, const struct store *state)
 	}
 }
 
+static bool has_backups(const struct vip_config *vip)
+{
+	for (uint32_t i = 0; i < vip->n_endpoints; i++)
+		if (endpoint_count_backups(&vip->endpoints[i]) > 0)
+			return true;
+	return false;
+}
+
 static void add_vips(struct metrics *m, const struct store *state, const struct store *troubled,
                      const struct leases_reply *leases)
 {
@@ -256,7 +264,7 @@ static void add_vips(struct metrics *m, const struct store *state, const struct 
 		ip_addr_format(&store_vip(state, i)->vip, vip);
 		add(m, METRIC_VIP_ENDPOINTS_DOWN, vip, found != NULL ? vip_status_count_down(troubled, found) : 0);
 		const struct vip_health health = vip_health_among(troubled, store_vip(state, i));
-		if (health.n_serving_backups + health.n_idle_backups > 0)
+		if (has_backups(store_vip(state, i)))
 			add(m, METRIC_VIP_BACKUPS_SERVING, vip, health.n_serving_backups);
 		if (store_vip(state, i)->when_all_down == ALL_DOWN_WITHDRAW)
 			add(m, METRIC_VIP_WITHDRAWN, vip, health.is_withdrawn);

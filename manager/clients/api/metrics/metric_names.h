@@ -63,7 +63,7 @@ enum metric_subject { OF_CLUSTER, OF_MANAGER, OF_MUX, OF_HOST, OF_VIP, OF_DIP, O
 	X(POOL_FREE, OF_POOL, "free_addresses", "family", "Addresses that a new name can get.") \
 	X(VIP_INFO, OF_VIP, "info", "name", "Always 1. Join other series with it to get the VIP's `name` and `tenant`.") \
 	X(VIP_ENDPOINTS_DOWN, OF_VIP, "endpoints_down", NULL, "Endpoints without an eligible DIP.") \
-	X(VIP_BACKUPS_SERVING, OF_VIP, "backups_serving", NULL, "Backups that get new connections, if the VIP has eligible ones.") \
+	X(VIP_BACKUPS_SERVING, OF_VIP, "backups_serving", NULL, "Backups that get new connections.") \
 	X(VIP_WITHDRAWN, OF_VIP, "withdrawn", NULL, "1 while muxes withdraw the VIP because all its DIPs are down. Only VIPs that ask for this have a sample.") \
 	X(VIP_AWAY, OF_VIP, "away", "how", "1 while the VIP is withdrawn (black-holed) or diverted. Other VIPs have no sample.") \
 	X(VIP_SNAT_PORTS, OF_VIP, "snat_ports", NULL, "Ports that can be leased to DIPs.") \

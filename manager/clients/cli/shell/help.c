@@ -6,7 +6,7 @@
 #include "common/base/text.h"
 #include "manager/clients/cli/shell/terminal.h"
 
-#define USAGE_BYTES 512
+#define USAGE_BYTES 1024
 #define OVERVIEW_TERM_WIDTH 13
 #define HELP_USAGE "help [NOUN [VERB]]"
 #define HELP_SUMMARY                                                                                             \

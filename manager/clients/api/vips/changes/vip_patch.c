@@ -134,7 +134,7 @@ static const char *find_balancing_argument(const json_t *args)
 	return json_given(args, "min_backends") != NULL ? "min_backends" : NULL;
 }
 
-// Sets "balance" and "min_backends". If no chosen endpoint is of TCP, all get the balance, and validation refuses `load`.
+// Sets "balance" and "min_backends". Without a TCP endpoint, all get the balance, and validation refuses `load`.
 static int set_balancing(const json_t *args, struct vip_config *vip, struct error *err)
 {
 	if (find_balancing_argument(args) == NULL)

@@ -41,6 +41,13 @@ START_TEST(options_of_one_name_agree_on_what_the_parser_needs)
 }
 END_TEST
 
+START_TEST(no_usage_line_is_cut_off)
+{
+	CHECK_RUN("ctl help markdown | grep '^`.*\\[[^]]*`$'", 1, "");
+	CHECK_RUN("ctl vip create --help", 0, "[--assign-address never|active]");
+}
+END_TEST
+
 // The arguments of operations that their commands have no row for.
 static const struct {
 	const char *commands; // NULL: all
@@ -440,7 +447,7 @@ START_TEST(a_tenants_object_may_be_named_in_both_forms)
 }
 END_TEST
 
-SUITE_MAIN("cli rows", options_of_one_name_agree_on_what_the_parser_needs,
+SUITE_MAIN("cli rows", no_usage_line_is_cut_off, options_of_one_name_agree_on_what_the_parser_needs,
            a_command_offers_each_argument_of_its_operation_or_has_a_reason,
            no_operand_or_option_is_lost_on_its_way_to_the_operation,
            a_terminal_gets_one_screen_with_every_noun_and_a_pipe_gets_every_command,
