@@ -247,6 +247,14 @@ static void add_vip_names(struct metrics *m, const struct store *state)
 	}
 }
 
+static bool has_backups(const struct vip_config *vip)
+{
+	for (uint32_t i = 0; i < vip->n_endpoints; i++)
+		if (endpoint_count_backups(&vip->endpoints[i]) > 0)
+			return true;
+	return false;
+}
+
 static void add_vips(struct metrics *m, const struct store *state, const struct store *troubled,
                      const struct leases_reply *leases)
 {
@@ -255,8 +263,11 @@ static void add_vips(struct metrics *m, const struct store *state, const struct 
 		const struct vip_config *found = store_lookup_vip(troubled, &store_vip(state, i)->vip);
 		ip_addr_format(&store_vip(state, i)->vip, vip);
 		add(m, METRIC_VIP_ENDPOINTS_DOWN, vip, found != NULL ? vip_status_count_down(troubled, found) : 0);
+		const struct vip_health health = vip_health_among(troubled, store_vip(state, i));
+		if (has_backups(store_vip(state, i)))
+			add(m, METRIC_VIP_BACKUPS_SERVING, vip, health.n_serving_backups);
 		if (store_vip(state, i)->when_all_down == ALL_DOWN_WITHDRAW)
-			add(m, METRIC_VIP_WITHDRAWN, vip, vip_health_among(troubled, store_vip(state, i)).is_withdrawn);
+			add(m, METRIC_VIP_WITHDRAWN, vip, health.is_withdrawn);
 		const char *away = vip_health_away(state, &store_vip(state, i)->vip);
 		if (away != NULL)
 			add_of(m, METRIC_VIP_AWAY, vip, away, 1);
