@@ -460,12 +460,13 @@ class Story:
                 "balancing by load, a busy VM passes a new connection to another one that has fewer.")
         for server in [self.spawn(vm, "python3", WORKLOAD, "serve", vm, f"9000:{mean_ms}") for vm, mean_ms in BUSY_VMS.items()]:
             require(server.stdout.readline() == "ready\n", "a VM's service does not start")
-        self.show("mgr1", "anantactl", "vip", "create", BUSY_VIP, "--tenant", "shop", "--port", 9000, "--to", ",".join(BUSY_VMS), "--wait")
+        self.show("mgr1", "anantactl", "vip", "create", "search", "--address", BUSY_VIP, "--tenant", "shop", "--port", 9000,
+                  "--to", ",".join(BUSY_VMS), "--wait")
         eventually(lambda: len(self.next_hops(BUSY_VIP)) == 2, "the VIP is announced")
         before = self.time_requests()
         self.show("mgr1", "anantactl", "vip", "set", BUSY_VIP, "--balance", "load", "--wait")
         after = self.time_requests()
-        self.show("mgr1", "anantactl", "vip", "show", BUSY_VIP, only="LOAD|10.1")
+        self.show("mgr1", "anantactl", "vip", "show", BUSY_VIP, only="PASSED|%")
         require(after["timed_out"] + after["failed"] == 0 and after["p99_ms"] < before["p99_ms"], "balancing by load has not helped")
         good(f"  the 99th percentile fell from {before['p99_ms']} ms to {after['p99_ms']} ms")
         self.run("mgr1", "anantactl", "vip", "delete", BUSY_VIP)

@@ -394,14 +394,23 @@ static void say_vm(json_t *steps, const struct explain_trace *t, const struct ex
 	}
 }
 
-static void say_owners(json_t *steps, const struct explain_answer *a)
+static bool is_balanced_by_load(const struct explain_trace *t)
+{
+	const struct endpoint *e =
+		t->vip != NULL ? vip_config_match_endpoint(t->vip, t->query.protocol, t->query.dst_port) : NULL;
+	return e != NULL && e->balance == BALANCE_LOAD;
+}
+
+static void say_owners(json_t *steps, const struct explain_trace *t, const struct explain_answer *a)
 {
 	char text[EXPLAIN_DIPS_MAX * 4] = "";
 	char dip[IP_ADDR_TEXT_BYTES];
 	for (uint32_t i = 1; i < a->n_dips && i < 6; i++)
 		(void)text_format(text + strlen(text), sizeof text - strlen(text), "%s%s", i > 1 ? ", " : "",
 		                  ip_addr_format(&a->dips[i].dip, dip));
-	if (text[0] != '\0')
+	if (text[0] != '\0' && is_balanced_by_load(t))
+		say(steps, "owners", "the bucket's candidate and earlier owners: %s", text);
+	else if (text[0] != '\0')
 		say(steps, "owners", "earlier owners of the bucket, newest first: %s", text);
 }
 
@@ -411,7 +420,14 @@ static void say_hop(json_t *steps, const struct explain_trace *t, const struct e
 	char to[IP_ADDR_TEXT_BYTES];
 	begin_step(steps, "host", h->host);
 	say(steps, "host", "%s", h->host);
-	say_owners(steps, a);
+	say_owners(steps, t, a);
+	if (a->verdict == EXPLAIN_SENT && is_balanced_by_load(t)) {
+		say(steps, "flow", "%s, so the packet goes to %s",
+		    t->query.is_first ? "the bucket's owner and its candidate compare their loads" : "is not served here",
+		    ip_addr_format(&a->to, to));
+		conclude(steps, "passed", "the endpoint balances by load, and the agent forwards the packet to %s", to);
+		return;
+	}
 	if (a->verdict == EXPLAIN_SENT) {
 		say(steps, "flow", "is not known here, so the packet goes to an earlier owner, %s", ip_addr_format(&a->to, to));
 		conclude(steps, "passed", "the agent does not know the connection, and forwards the packet to %s", to);

@@ -204,7 +204,9 @@ static void add_dip(json_t *list, const struct endpoint_dip *old, const struct e
 	if (old == NULL || new == NULL || old->weight != new->weight)
 		json_array_append_new(fields, plan_field("weight", old != NULL ? json_integer(old->weight) : NULL,
 		                                         new != NULL ? json_integer(new->weight) : NULL));
-	if ((old != NULL && old->is_backup) != (new != NULL &&new->is_backup))
+	const bool was_backup = old != NULL && old->is_backup;
+	const bool is_backup = new != NULL ? new->is_backup : false;
+	if (was_backup != is_backup)
 		json_array_append_new(fields, plan_field("backup", old != NULL ? json_boolean(old->is_backup) : NULL,
 		                                         new != NULL ? json_boolean(new->is_backup) : NULL));
 	if (json_array_size(fields) == 0) {
