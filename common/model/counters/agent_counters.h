@@ -90,8 +90,8 @@
 	X(chain_adopted, COUNTER, "Packets whose connection no host knew, and that were picked up here.") \
 	X(balance_offers, COUNTER, "New connections that a busy DIP offered to a candidate on another host or shard.") \
 	X(balance_passed, COUNTER, "New connections that a candidate took from a busy DIP of this host.") \
-	X(balance_unanswered, COUNTER, "Repeated SYNs that stayed with their owner, because the candidate did not answer.") \
-	X(balance_withheld, COUNTER, "New connections that a busy DIP kept, because of a flood, the rate limit or a silent candidate.") \
+	X(balance_unanswered, COUNTER, "Repeated SYNs that stayed, because their offer had no answer.") \
+	X(balance_withheld, COUNTER, "SYNs that a busy DIP kept in a flood, at the rate limit or in a pause.") \
 	X(balance_forwarded, COUNTER, "Packets of passed connections forwarded to their candidate.") \
 	X(handshakes_split, COUNTER, "Packets forwarded because they acknowledge another DIP's SYN-ACK.") \
 	X(pins_sent, COUNTER, "Connections reported to the muxes as pins.") \

@@ -52,6 +52,8 @@
 #include "hostagent/core/config/owner_search.h"
 #include "hostagent/core/config/owners.h"
 
+#define CHAIN_ENDED_S 2u // after which no packet of an ended connection is expected any more
+
 #define CHAIN_HOPS_MAX (OWNERS_MAX + 1)
 #define CHAIN_NOT_OWNER OWNERS_MAX
 #define CHAIN_NO_NAMES UINT32_MAX

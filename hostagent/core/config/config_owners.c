@@ -80,8 +80,8 @@ static bool has_only_affinity(const struct vip_config *vip, const struct endpoin
 	return e != NULL && h->n_generations == 1 && h->n_merged == 0 && g->is_by_client && g->n_members == e->n_dips;
 }
 
-// Returns true if the endpoint balances by load. It always has a history, but its own entry keeps its SYNs off the burst
-// path, so those of other endpoints need not look for one.
+// Returns true if the endpoint balances by load. It always has a history, but its own entry keeps its SYNs off the
+// burst path, so those of other endpoints need not look for one.
 static bool balances_load(const struct vip_config *vip, const struct endpoint_history *h)
 {
 	const struct endpoint *e = vip == NULL ? NULL : vip_config_lookup_endpoint(vip, h->protocol, h->port);

@@ -6,8 +6,8 @@
 // lists all DIPs that a flow may be pinned to: of all generations, but for DIPs that are gone or silent and not of the present one.
 // All buckets are flagged, too, where a quick fold would leave owners out: a needless flag costs only the lookup of a pin.
 // The table of an unsettled endpoint comes from stand_ins.h. All its buckets are flagged.
-// So are those of an endpoint that balances by load, since each has a candidate. Its pins would otherwise keep a client's
-// port at one DIP for ever, so a SYN moves its pin, as in an unsettled endpoint.
+// So are those of an endpoint that balances by load, since each has a candidate. Its pins would otherwise keep a
+// client's port at one DIP for ever, so a SYN moves its pin, as in an unsettled endpoint.
 // Memory: one block, with 4 bytes a DIP and a byte a bucket, or two beyond NARROW_DIPS_MAX DIPs.
 // Threads: the control thread; workers read `owners` and `dips`.
 #pragma once

@@ -122,7 +122,8 @@ static const char *route(const uint8_t *frame)
 	return is_here ? "" : NULL;
 }
 
-// The last generation of TCP has all VMs, so a candidate is on the owner's shard in one host, and often not in the other.
+// The last generation of TCP has all VMs, so a candidate is on the owner's shard in one host, and often not in the
+// other.
 static void balance_by_load(struct endpoint *e, struct endpoint_history *h)
 {
 	struct generation *g = &h->generations[h->n_generations - 1];

@@ -88,16 +88,27 @@ static HOT_PATH void commit_note_opening(struct agent *a, const struct flow_tupl
 		counter_add(&c->flows_as_is, 1);
 }
 
-// Inserts the flow and counts it, once it has its room and its port. Returns NULL if the index has no room.
-static HOT_PATH struct flow_entry *commit_add_flow(struct agent *a, const struct packet *p, const struct flow_tuple *t,
-                                                   uint8_t state, const uint64_t hashes[2], enum opening opening)
+// Inserts the flow, and counts it among those of its DIP. Returns NULL if the index has no room.
+static HOT_PATH struct flow_entry *commit_insert_flow(struct agent *a, const struct flow_tuple *t, uint8_t state,
+                                                      const uint64_t hashes[2])
 {
-	const uint32_t place = a->flows.free_head;
 	struct flow_entry *flow = flow_table_insert_hashed(&a->flows, t, state, hashes[FLOW_INBOUND], hashes[FLOW_REPLY]);
 	if (__builtin_expect(flow == NULL, 0))
 		return NULL;
 	const struct flow_entry copy = flow_entry_of(t, state); // of which the compiler knows more
 	agent_flow_began(a, &copy);
+	return flow;
+}
+
+// Inserts the flow and counts it, once it has its room and its port. Returns NULL if the index has no room.
+static HOT_PATH struct flow_entry *commit_add_flow(struct agent *a, const struct packet *p, const struct flow_tuple *t,
+                                                   uint8_t state, const uint64_t hashes[2], enum opening opening)
+{
+	const uint32_t place = a->flows.free_head;
+	struct flow_entry *flow = commit_insert_flow(a, t, state, hashes);
+	if (__builtin_expect(flow == NULL, 0))
+		return NULL;
+	const struct flow_entry copy = flow_entry_of(t, state);
 	metering_on_opened(a, &copy, place, opening != OPENS_OTHER_PORT ? p : NULL);
 	commit_note_opening(a, t, opening);
 	if (opening == OPENS_OTHER_PORT && a->cache != NULL)

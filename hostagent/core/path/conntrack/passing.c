@@ -1,5 +1,6 @@
 #include "hostagent/core/path/conntrack/passing.h"
 
+#include "hostagent/core/path/commit/open.h"
 #include "hostagent/core/path/conntrack/flows.h"
 #include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/core/path/conntrack/metering_begin.h"
@@ -111,10 +112,13 @@ static void record_flow(struct agent *a, const struct packet *p, struct addr_ref
 		return;
 	if (agent_flows_make_room(a, &t, false) != DROP_NONE)
 		return;
-	const struct flow_entry *flow = flow_table_insert(&a->flows, &t, FLOW_REFUSED);
+	const struct flow_key keys[] = { flow_tuple_key(&t, FLOW_INBOUND), flow_tuple_key(&t, FLOW_REPLY) };
+	const uint64_t hashes[] = {
+		[FLOW_INBOUND] = flow_table_hash(&a->flows, &keys[0]), [FLOW_REPLY] = flow_table_hash(&a->flows, &keys[1])
+	};
+	const struct flow_entry *flow = commit_insert_flow(a, &t, FLOW_REFUSED, hashes);
 	if (flow == NULL)
 		return;
-	agent_flow_began(a, flow);
 	*word_of(a, flow) = (struct passed_word){ .stage = stage,
 		                                      .isn = (uint8_t)be32_to(packet_tcp(p)->seq),
 		                                      .begun_s = a->flows.now_s & BEGUN_MASK };

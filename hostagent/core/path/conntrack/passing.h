@@ -31,7 +31,8 @@ struct backend_load passing_read_load(const struct agent *a, const struct packet
 void passing_commit(struct agent *a, const struct packet *p, const struct decision *d);
 
 // Pins a lasting connection that its owner has passed to another DIP of this shard, after the worker has delivered one
-// of its packets. Only a shared uplink needs that, since its filters look for a flow at the DIP that the mux has chosen.
+// of its packets. Only a shared uplink needs that, since its filters look for a flow at the DIP that the mux has
+// chosen.
 void passing_pin_at_neighbor(struct agent *a, const struct packet *p, const struct flow_entry *flow);
 
 // Counts and prepares a passed flow of an earlier process.

@@ -4,7 +4,6 @@
 #include "hostagent/core/path/conntrack/passing.h"
 #include "hostagent/core/path/conntrack/room.h"
 #include "hostagent/core/path/resolve/affinity.h"
-#include "hostagent/core/path/resolve/chain.h"
 
 #include "hostagent/core/path/packet/read_only.h"
 

@@ -462,8 +462,8 @@ static bool is_from_agent(const struct packet *p)
 }
 
 // Returns true if an earlier owner must ask the others before its ended flow takes this packet. A repeated FIN that has
-// already passed the present owner stays. The chain would not bring the packet back to a DIP that is not listed, so such
-// a DIP lets it go only if its own connection is certainly closed, and the sender may know of a newer history.
+// already passed the present owner stays. The chain would not bring the packet back to a DIP that is not listed, so
+// such a DIP lets it go only if its own connection is certainly closed, and the sender may know of a newer history.
 COLD_PATH static bool must_defer(const struct agent *a, const struct packet *p, const struct flow_entry *flow,
                                  const struct chain_flow *f, const struct endpoint_owners *owners)
 {

@@ -13,8 +13,6 @@
 // while (chain/strays.h).
 bool chain_resolve(const struct agent *a, const struct packet *p, struct decision *d, struct packet_target *ret_target);
 
-#define CHAIN_ENDED_S 2u // after which no packet of an ended connection is expected any more
-
 // Resolves a packet of d->flow, which has ended. Returns false if the packet stays with that flow.
 // The other owners are asked first, since the client may have used its port again. The chain brings back a packet that
 // none of them knows. A search passes the ended flow by.
