@@ -97,7 +97,7 @@ char balanced_owner(const struct balanced_site *s, uint16_t port)
 		                          .remote6 = s->is_ip6 ? client.bytes : NULL };
 	struct bucket_owners bucket;
 	CHECK(chain_owners(a, &t, &bucket));
-	for (char vm = 'A'; vm < 'C'; vm++) {
+	for (char vm = 'A'; vm != 'C'; vm++) {
 		const struct ip_addr dip = test_addr(balanced_dip(s, vm));
 		if (addr_ref_equal(bucket.dips[0], agent_lookup_ref(a, &dip)))
 			return vm;

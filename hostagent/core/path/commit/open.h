@@ -2,8 +2,8 @@
 // compiler then drops all that a usual SYN does not need.
 #pragma once
 
-#include "hostagent/core/flows/flow_insert.h"
 #include "hostagent/core/path/conntrack/flows.h"
+#include "hostagent/core/path/conntrack/insert.h"
 #include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/core/path/conntrack/metering_begin.h"
 #include "hostagent/core/path/conntrack/review.h"
@@ -88,24 +88,12 @@ static HOT_PATH void commit_note_opening(struct agent *a, const struct flow_tupl
 		counter_add(&c->flows_as_is, 1);
 }
 
-// Inserts the flow, and counts it among those of its DIP. Returns NULL if the index has no room.
-static HOT_PATH struct flow_entry *commit_insert_flow(struct agent *a, const struct flow_tuple *t, uint8_t state,
-                                                      const uint64_t hashes[2])
-{
-	struct flow_entry *flow = flow_table_insert_hashed(&a->flows, t, state, hashes[FLOW_INBOUND], hashes[FLOW_REPLY]);
-	if (__builtin_expect(flow == NULL, 0))
-		return NULL;
-	const struct flow_entry copy = flow_entry_of(t, state); // of which the compiler knows more
-	agent_flow_began(a, &copy);
-	return flow;
-}
-
 // Inserts the flow and counts it, once it has its room and its port. Returns NULL if the index has no room.
 static HOT_PATH struct flow_entry *commit_add_flow(struct agent *a, const struct packet *p, const struct flow_tuple *t,
                                                    uint8_t state, const uint64_t hashes[2], enum opening opening)
 {
 	const uint32_t place = a->flows.free_head;
-	struct flow_entry *flow = commit_insert_flow(a, t, state, hashes);
+	struct flow_entry *flow = agent_flow_insert(a, t, state, hashes);
 	if (__builtin_expect(flow == NULL, 0))
 		return NULL;
 	const struct flow_entry copy = flow_entry_of(t, state);

@@ -1,7 +1,7 @@
 #include "hostagent/core/path/conntrack/passing.h"
 
-#include "hostagent/core/path/commit/open.h"
 #include "hostagent/core/path/conntrack/flows.h"
+#include "hostagent/core/path/conntrack/insert.h"
 #include "hostagent/core/path/conntrack/metering.h"
 #include "hostagent/core/path/conntrack/metering_begin.h"
 #include "hostagent/core/path/conntrack/owners.h"
@@ -116,7 +116,7 @@ static void record_flow(struct agent *a, const struct packet *p, struct addr_ref
 	const uint64_t hashes[] = {
 		[FLOW_INBOUND] = flow_table_hash(&a->flows, &keys[0]), [FLOW_REPLY] = flow_table_hash(&a->flows, &keys[1])
 	};
-	const struct flow_entry *flow = commit_insert_flow(a, &t, FLOW_REFUSED, hashes);
+	const struct flow_entry *flow = agent_flow_insert(a, &t, FLOW_REFUSED, hashes);
 	if (flow == NULL)
 		return;
 	*word_of(a, flow) = (struct passed_word){ .stage = stage,

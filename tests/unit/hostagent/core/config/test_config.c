@@ -348,9 +348,9 @@ START_TEST(counters_have_names)
 	struct agent_counters counters = { .inbound_packets = 7 };
 	counters.drops[DROP_ENCAP_SOURCE] = 3;
 	struct agent_gauges gauges = { .flows = 5, .flow_capacity = 100 };
-	struct counter values[192];
-	uint32_t n = agent_counters_read(&counters, &gauges, values, 192);
-	ck_assert_uint_lt(n, 192);
+	struct counter values[256]; // as many as an agent's status has room for
+	uint32_t n = agent_counters_read(&counters, &gauges, values, 256);
+	ck_assert_uint_lt(n, 256);
 	uint32_t n_seen = 0;
 	for (uint32_t i = 0; i < n; i++) {
 		n_seen += strcmp(values[i].name, "inbound_packets") == 0 && values[i].value == 7;
