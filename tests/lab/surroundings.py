@@ -42,6 +42,7 @@ class Site:
         self.when_started = []  # steps that need the agents
         self.serve_field = "all"  # of the VIPs
         self.vip_fields = {}  # further ones, of all VIPs
+        self.balance = "hash"  # of the TCP endpoints, unless the VIPs stay at their holders
         self.is_filtered = False  # a connection cannot go on when its packets arrive at another server
         self.is_stateful = False
 
@@ -213,6 +214,11 @@ def database(site):
     site.vip_fields = {"on_failover": "close", "self_source": "vip", "when_all_down": "refuse"}
 
 
+def by_load(site):
+    """Busy servers pass new TCP connections to others."""
+    site.balance = "load"
+
+
 def second_nic(site):
     """The servers' default routes leave by another NIC than the one on which the VIPs arrive."""
     site.nics.append("eth1")
@@ -306,4 +312,4 @@ def xdp(site):
     site.configure("mux", lambda config: config["uplink"].update(xdp=config["uplink"].get("cache_entries") != 0))
 
 
-ROWS = (plain, dmz, bridge, firewall, stateful_filter, no_tunnels, holder, database, second_nic, real_wire, plugin, as_is, members, no_cache, xdp)
+ROWS = (plain, dmz, bridge, firewall, stateful_filter, no_tunnels, holder, database, by_load, second_nic, real_wire, plugin, as_is, members, no_cache, xdp)

@@ -82,6 +82,8 @@ class Surroundings(unittest.TestCase):
         for service, family in itertools.product(self.site.services, range(2)):
             dips = [{"dip": service.dips[server][family], **({} if service.as_is else {"port": service.port})} for server in servers]
             endpoints = [{"name": name, "protocol": name, "port": service.port, "dips": dips, "as_is": service.as_is} for name in ("tcp", "udp")]
+            if self.site.serve_field == "all":
+                endpoints[0]["balance"] = self.site.balance
             fields = {"announce": "segment", "serve": self.site.serve_field, **self.site.vip_fields, **service.of_vip}
             documents.append({**document(service.vips[family], *endpoints, tenant="default"), **fields})
         self.lab.anantactl("--timeout", STEADY_DEADLINE_S, "apply", "-f", "-", "--wait", stdin=json.dumps(documents))
