@@ -24,23 +24,33 @@ static uint32_t find_mux(const struct agent *a, const struct pin_addr *sender)
 	return LIMIT_MUXES;
 }
 
+// Returns the address at which a probe reaches this DIP, or none if the answer to this probe may not name the DIP.
+static struct addr_ref way_to(const struct agent *a, struct addr_ref dip, bool is_ip6, bool is_full)
+{
+	const struct agent_config *c = a->config;
+	const uint16_t port = addr_ref_is_none(dip) ? AGENT_NO_PORT : agent_config_lookup_dip(c, dip);
+	if (port == AGENT_NO_PORT || port == c->machine_port || !a->port_is_open[port] ||
+	    (!is_full && moves_is_routed_elsewhere(a, dip)))
+		return ADDR_REF_NONE;
+	const struct addr_ref way = agent_config_tunnel_dst(c, dip);
+	return addr_ref_is_handle(way) == is_ip6 ? way : ADDR_REF_NONE;
+}
+
 // Where the next probe may go: one DIP after the other of those whose VMs are there, by the way of their packets.
 // The loss of a probe that another host has to forward says nothing about this one. A mux that has lost a probe goes on with small
 // ones, so only the answer to one of full size names such a DIP: the mux never loses enough in a row to give this host up.
-static struct pin_addr next_dip(struct agent *a, bool is_ip6, bool is_full, struct addr_ref *ret_dip)
+// `*dip` is a DIP to try first, or none, and becomes the chosen one.
+static struct pin_addr next_dip(struct agent *a, bool is_ip6, bool is_full, struct addr_ref *dip)
 {
 	const struct agent_config *c = a->config;
-	for (uint32_t i = 0; i < NEXT_TRIES && i < c->n_dips; i++) {
-		const struct agent_dip *dip = &c->dips[a->probed_routes.cursors[is_ip6][is_full]++ % c->n_dips];
-		const struct addr_ref addr = agent_lookup_ref(a, &dip->dip);
-		const struct addr_ref way = addr_ref_is_none(addr) ? addr : agent_config_tunnel_dst(c, addr);
-		if (dip->port == AGENT_NO_PORT || dip->port == c->machine_port || !a->port_is_open[dip->port] ||
-		    addr_ref_is_none(way) || addr_ref_is_handle(way) != is_ip6 ||
-		    (!is_full && moves_is_routed_elsewhere(a, addr)))
-			continue;
-		*ret_dip = addr;
-		return is_ip6 ? pin_addr_from_ip6(agent_addr6(a, way)) : pin_addr_from_ip4(addr_ref_ip4(way));
+	struct addr_ref way = way_to(a, *dip, is_ip6, is_full);
+	for (uint32_t i = 0; addr_ref_is_none(way) && i < NEXT_TRIES && i < c->n_dips; i++) {
+		*dip = agent_lookup_ref(a, &c->dips[a->probed_routes.cursors[is_ip6][is_full]++ % c->n_dips].dip);
+		way = way_to(a, *dip, is_ip6, is_full);
 	}
+	if (!addr_ref_is_none(way))
+		return is_ip6 ? pin_addr_from_ip6(agent_addr6(a, way)) : pin_addr_from_ip4(addr_ref_ip4(way));
+	*dip = ADDR_REF_NONE;
 	return (struct pin_addr){ { 0 } };
 }
 
@@ -144,15 +154,21 @@ void mux_probe_take(struct agent *a, struct agent_packet *io, struct decision *d
 	struct addr_ref *named = &a->probed_routes.named[mux_idx][is_ip6];
 	const bool is_to_host = addr_ref_is_none(p->dip) || p->port == a->config->machine_port;
 	const bool is_of_path = (probe.flags & PATH_TESTS_DIP) == 0;
-	if (is_of_path && !is_full && is_to_host && moves_is_routed_elsewhere(a, *named))
+	const bool follows_loss = is_of_path && !is_full && is_to_host;
+	struct addr_ref *reached = &a->probed_routes.reached[is_ip6];
+	if (follows_loss && moves_is_routed_elsewhere(a, *named))
 		probed_routes_note(&a->probed_routes, *named)->n_lost++;
+	if (follows_loss && addr_ref_equal(*reached, *named))
+		*reached = ADDR_REF_NONE;
+	if (!is_to_host && !moves_is_routed_elsewhere(a, p->dip))
+		*reached = p->dip;
 	if (moves_is_routed_elsewhere(a, p->dip) && is_direct(p, &probe.sender))
 		probed_routes_note(&a->probed_routes, p->dip)->is_direct = true;
 	const struct pin_addr mux = probe.sender;
 	probe.kind = PATH_ANSWER;
 	probe.sender = is_ip6 ? pin_addr_from_ip6(a->settings.address6) : pin_addr_from_ip4(a->settings.address);
 	if (is_of_path) {
-		*named = ADDR_REF_NONE;
+		*named = follows_loss ? *reached : ADDR_REF_NONE;
 		probe.next = next_dip(a, is_ip6, is_full, named);
 	}
 	probe.load = (uint32_t)(a->counters.inbound_packets + a->shard.others_inbound_packets);

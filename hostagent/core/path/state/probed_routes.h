@@ -16,6 +16,9 @@ struct route_note {
 struct probed_routes {
 	uint32_t cursors[2][2]; // count through the DIPs that muxes are told to probe: by family, and size of the probe
 	struct addr_ref named[LIMIT_MUXES][2]; // to each mux last, by family
+	// The DIP at which a probe has last arrived, by family. A mux that has lost its probes is sent there, so that a few
+	// DIPs without a route do not make it give up the whole host.
+	struct addr_ref reached[2];
 	struct route_note notes[AGENT_PORTS_MAX];
 };
 

@@ -183,6 +183,38 @@ START_TEST(the_next_probe_goes_the_way_of_the_dips_packets)
 }
 END_TEST
 
+// Sends a probe to this address, and returns where its answer sends the next one.
+static struct pin_addr named_after(const char *to, bool is_ip6, bool is_full)
+{
+	struct path_note answer;
+	struct test_frame frame = sent(&(struct path_note){ .addr = addr_of(to, is_ip6), .is_full = is_full });
+	const struct agent_packet p = fixture_inbound(&f, &frame);
+	ck_assert_int_eq(give_to_mux(&p), DROP_NONE);
+	ck_assert(path_notes_take(&answers, &answer));
+	return answer.next;
+}
+
+START_TEST(a_mux_that_loses_its_probes_is_sent_to_a_dip_with_a_route)
+{
+	begin();
+	for (uint32_t i = 0; i < 8; i++) {
+		const bool is_ip6 = i >= 4;
+		const struct pin_addr routed = addr_of("10.1.1.12", is_ip6);
+		struct pin_addr next = named_after("10.1.1.12", is_ip6, true);
+		if (pin_addr_equal(&next, &routed))
+			next = named_after("10.1.1.12", is_ip6, true);
+		ck_assert(!pin_addr_equal(&next, &routed));
+		next = named_after("10.0.0.21", is_ip6, false);
+		ck_assert(pin_addr_equal(&next, &routed));
+	}
+	// That DIP loses its route as well, so the mux gets to try each of them.
+	const struct pin_addr first = named_after("10.0.0.21", true, false);
+	const struct pin_addr second = named_after("10.0.0.21", true, false);
+	ck_assert(!pin_addr_equal(&first, &second));
+	end();
+}
+END_TEST
+
 static enum drop_reason reason_at_agent(struct test_frame *frame)
 {
 	const struct agent_packet p = fixture_inbound(&f, frame);
@@ -351,5 +383,5 @@ SUITE_MAIN("mux_probe", signed_role_notices_reach_the_control_thread_as_long_as_
            the_hosts_shard_answers_for_the_others_and_tells_their_load, the_next_probe_goes_the_way_of_the_dips_packets,
            a_probe_does_not_reach_the_kernel_before_the_first_configuration, only_signed_probes_of_muxes_are_answered,
            the_last_of_the_most_muxes_is_answered_and_all_their_sources_are_accepted,
-           a_tenants_packet_with_these_ports_is_no_probe, a_mux_takes_signed_answers_of_hosts_only,
-           a_mux_without_a_way_sends_no_probe)
+           a_mux_that_loses_its_probes_is_sent_to_a_dip_with_a_route, a_tenants_packet_with_these_ports_is_no_probe,
+           a_mux_takes_signed_answers_of_hosts_only, a_mux_without_a_way_sends_no_probe)
