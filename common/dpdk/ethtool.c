@@ -108,8 +108,11 @@ void ethtool_stop_merging(const char *interface)
 bool ethtool_keep_tags(const char *interface)
 {
 	int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-	if (fd < 0)
-		return true;
+	if (fd < 0) {
+		log_warn("port-hides-vlans", "interface=%s text=\"cannot make the NIC keep VLAN tags: %s\"", interface,
+		         strerror(errno));
+		return false;
+	}
 	const bool keeps = turn_off(fd, interface, ETH_FLAG_RXVLAN);
 	if (!keeps)
 		log_warn("port-hides-vlans",
