@@ -166,8 +166,9 @@ test("a picked backend gets the port of the others, or else the typed one, or el
 });
 
 test("a new VIP takes a pool that has addresses, and new endpoints have ports and names of their own", () => {
-  const pool = (pool, free) => ({ pool, usage: [{ free }] });
-  assert.deepEqual([[pool("a", 1), pool("default", 1)], [pool("default", 0), pool("b", 1)], []].map(form.preferredPool), ["default", "b", undefined]);
+  const pool = (pool, free, tenant = "*") => ({ pool, tenants: [tenant], usage: [{ free }] });
+  const sites = [[pool("a", 1), pool("default", 1)], [pool("default", 0), pool("b", 1)], [pool("default", 1, "bank"), pool("c", 1, "shop")], []];
+  assert.deepEqual(sites.map((pools) => form.preferredPool(pools, "shop")), ["default", "b", "c", undefined]);
   const { endpoints } = [1, 2, 3].reduce(form.addEndpoint, form.newVip("shop", "public"));
   assert.deepEqual(endpoints.map(({ name, port }) => `${name} ${port}`), ["http 80", "https 443", "port8080 8080", "port8081 8081"]);
 });

@@ -273,12 +273,14 @@ static int add_pools(struct intake *in, const json_t *list, const char *path, st
 	return code;
 }
 
-// A VIP's document has the field "pool", too.
+// A VIP's document has the field "pool", too. A pool that lacks that field is still a pool, so its error names the field.
 static bool is_pool(const json_t *root)
 {
-	if (json_object_get(root, "vip") != NULL || json_object_get(root, "name") != NULL)
+	if (json_object_get(root, "vip") != NULL || json_object_get(root, "addresses") == NULL)
 		return false;
-	return json_object_get(root, "pool") != NULL && json_object_get(root, "addresses") != NULL;
+	if (json_object_get(root, "pool") != NULL)
+		return json_object_get(root, "name") == NULL;
+	return json_object_get(root, "tenant") == NULL && json_object_get(root, "endpoints") == NULL;
 }
 
 static int add_part(const struct document_part *part, void *user, struct error *err);

@@ -46,6 +46,8 @@ static void read_name(struct json_reader *r, struct pool *pool)
 	json_reader_string_or(r, "pool", name, sizeof name);
 	if (pool->name[0] != '\0' && strcmp(name, pool->name) != 0)
 		json_reader_fail(r, "pool", "must be \"%s\", as in the path", pool->name);
+	else if (name[0] == '\0' && json_given(r->object, "pool") == NULL)
+		json_reader_fail(r, "pool", "is missing; this field has the pool's name");
 	else if (!text_is_name(name))
 		json_reader_fail(r, "pool", "must be 1 to 63 characters from A-Z a-z 0-9 . _ -");
 	else if (ip_addr_parse(name, &addr, NULL) == 0)

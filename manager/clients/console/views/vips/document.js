@@ -63,11 +63,14 @@ export function parseVip(text) {
 }
 
 /**
- * Prefers the pool "default", and one that has addresses left.
- * @param {{pool: string, usage: {free: number}[]}[]} pools
+ * Prefers the pool "default", and one that admits the tenant and has addresses left.
+ * @param {{pool: string, tenants: string[], usage: {free: number}[]}[]} pools @param {string} tenant
  */
-export function preferredPool(pools) {
-  const usable = pools.filter(({ usage }) => usage.some(({ free }) => free > 0));
+export function preferredPool(pools, tenant = "default") {
+  const withRoom = pools.filter(({ usage }) => usage.some(({ free }) => free > 0));
+  // Only operators see a pool without tenants, and they may use it for any tenant.
+  const admitting = withRoom.filter(({ tenants }) => tenants.length === 0 || tenants.includes("*") || tenants.includes(tenant));
+  const usable = admitting.length > 0 ? admitting : withRoom;
   return (usable.find(({ pool }) => pool === "default") ?? usable.at(0) ?? pools.at(0))?.pool;
 }
 

@@ -67,7 +67,7 @@ export function newVipEditor(noun, hasForm) {
   function source() {
     const { data, problem } = pools;
     if (!data && problem?.isTransient !== false) return { problem };
-    const vip = (noun === "VIP" ? newVip : newFloatingIp)(tenant, preferredPool(data?.items ?? []));
+    const vip = (noun === "VIP" ? newVip : newFloatingIp)(tenant, preferredPool(data?.items ?? [], tenant));
     return { data: network ? withPrivateAddress({ ...vip, in: network }, "") : vip };
   }
 

@@ -73,7 +73,7 @@ export class Form extends Fields {
     this.#tenant = vip.tenant ?? "";
     this.#networks.refresh(false);
     const names = (this.#networks.data?.items ?? []).map(({ network }) => [network, network]);
-    const pool = preferredPool(pools);
+    const pool = preferredPool(pools, vip.tenant);
     return [
       (names.length > 0 || vip.in !== undefined) &&
         this.select("Network", "in", vip.in ?? "", { "": "None", ...Object.fromEntries(names) }, (name) =>

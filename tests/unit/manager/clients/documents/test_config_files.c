@@ -289,6 +289,8 @@ START_TEST(ambiguous_input_is_refused_with_its_value_and_place)
 		  "rules[1].group: is null" },
 		{ "{\"vips\": null}", "got only null" },
 		{ "snat:", "snat: unknown field" },
+		{ "addresses: [192.0.2.16/28]", "pool: is missing" },
+		{ "name: public\naddresses: [192.0.2.16/28]\ntenants: [shop]", "pool: is missing" },
 		{ "group: a\ntenant: t\nrules: []\n---\napiVersion: v1\nkind: Service", "got a Kubernetes Service" },
 		{ "group: a\ntenant: t\nrules: []\n---\ngroups:\n- {\"group\": \"b\", \"tenant\": \"t\", \"rules\": []}\n- "
 		  "group: 7",
