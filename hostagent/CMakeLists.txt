@@ -34,6 +34,7 @@ ananta_pure_library(agent_core SOURCES
   core/flows/flow_table.c
   core/handle_sweeper.c
   core/host_routes.c
+  core/saved_ranks.c
   core/maps/map.c
   core/path/agent.c
   core/path/burst/known.c

@@ -34,7 +34,7 @@ static bool is_at_home(const struct host_routes *h, const struct ip_prefix *dst)
 
 static uint8_t first_rank(const struct host_routes *h, const struct host_address *a)
 {
-	if (h->addresses == NULL || h->restart_s == 0)
+	if (!h->is_updated || h->restart_s == 0)
 		return RANK_SETTLED;
 	if (!a->is_taken_over)
 		return RANK_NEW;
@@ -80,6 +80,13 @@ static uint32_t add_lingering(const struct host_routes *h, struct host_address *
 	return n_all;
 }
 
+void host_routes_resume(struct host_routes *h, struct host_address *addresses, uint32_t n)
+{
+	qsort(addresses, n, sizeof *addresses, compare_addresses);
+	h->addresses = addresses;
+	h->n = n;
+}
+
 void host_routes_update(struct host_routes *h, struct host_address *addresses, uint32_t n, struct mono_time now)
 {
 	qsort(addresses, n, sizeof *addresses, compare_addresses);
@@ -89,6 +96,7 @@ void host_routes_update(struct host_routes *h, struct host_address *addresses, u
 	memory_free(h->addresses);
 	h->addresses = addresses;
 	h->n = n;
+	h->is_updated = true;
 }
 
 static uint8_t protocol_of(const struct host_routes *h, const struct host_address *a, bool is_confirmed)

@@ -41,9 +41,13 @@ struct host_routes {
 	const struct route_prefixes *prefixes; // borrowed
 	uint32_t restart_s; // 0: routes have no ranks
 	bool omits_unused_prefixes;
+	bool is_updated; // the addresses of the first update have been on the host before this process began
 	uint32_t n;
-	struct host_address *addresses; // sorted; NULL before the first update
+	struct host_address *addresses; // sorted
 };
+
+// Takes over the ranks of an earlier process, before the first update. `h` takes ownership of `addresses`.
+void host_routes_resume(struct host_routes *h, struct host_address *addresses, uint32_t n);
 
 // Replaces the host's addresses and updates their ranks. `addresses` lists all that are attached now. It must come from
 // memory_array with room for h->n more, and `h` takes ownership of it.

@@ -1,11 +1,19 @@
 #include "hostagent/io/announcer.h"
 
+#include <errno.h>
+
 #include "common/base/memory.h"
+#include "common/io/os/boot_id.h"
+#include "common/io/os/input_file.h"
 #include "common/io/os/log.h"
 #include "common/io/os/long_work.h"
+#include "common/io/os/new_file.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/objects/compatibility.h"
 #include "common/packet/bgp_snoop.h"
+#include "hostagent/core/saved_ranks.h"
+
+#define RANKS_FILE "route-ranks"
 
 enum { HALF_OF_SLOTS = LIMIT_VIPS / 2 };
 
@@ -13,11 +21,48 @@ static void on_sessions(void *user)
 {
 }
 
+static struct mono_time now_of(const struct announcer *a)
+{
+	return mono_from_us(uv_now(a->loop) * 1000);
+}
+
+static void load_ranks(struct announcer *a)
+{
+	char path[PATH_MAX];
+	char *text;
+	size_t n;
+	if (input_file_read(state_dir_path(a->dir, RANKS_FILE, path), SAVED_RANKS_BYTES, &text, &n, NULL) != 0)
+		return;
+	saved_ranks_restore(&a->wanted, text, boot_id_hash(), now_of(a));
+	memory_free(text);
+}
+
+// Replaces the file of the ranks, or removes it once all routes are settled.
+static void save_ranks(const struct announcer *a)
+{
+	char path[PATH_MAX];
+	char new_path[PATH_MAX];
+	char *text = saved_ranks_format(&a->wanted, boot_id_hash(), now_of(a));
+	state_dir_path(a->dir, RANKS_FILE, path);
+	if (text == NULL) {
+		(void)unlink(path);
+		return;
+	}
+	const int fd = new_file_create(state_dir_path(a->dir, RANKS_FILE ".new", new_path), 0600);
+	if (fd < 0 || !new_file_write(fd, text, strlen(text)) || rename(new_path, path) != 0)
+		log_warn("route-ranks-not-saved", "text=\"%s\"", strerror(errno));
+	if (fd >= 0)
+		close(fd);
+	memory_free(text);
+}
+
 int announcer_init(struct announcer *a, uv_loop_t *loop, const struct agent_file_config *config,
-                   const struct store *store, struct node_troubles *troubles, struct error *err)
+                   const struct state_dir *dir, const struct store *store, struct node_troubles *troubles,
+                   struct error *err)
 {
 	*a = (struct announcer){ .troubles = troubles, .routes.tun_fd = -1, .has_only_members = config->proxies_members };
 	a->config = config;
+	a->dir = dir;
 	a->loop = loop;
 	a->store = store;
 	a->prefixes = config->routes.prefixes;
@@ -33,6 +78,7 @@ int announcer_init(struct announcer *a, uv_loop_t *loop, const struct agent_file
 	const struct session_watch_parts parts = {
 		.bgp = &config->bgp, .node = &config->node, .troubles = troubles, .on_change = on_sessions
 	};
+	load_ranks(a);
 	int code = bgp_config_use(&config->bgp, &config->node, &config->routes, err);
 	if (code == 0)
 		code = netlink_open(&a->netlink, err);
@@ -49,10 +95,10 @@ void announcer_fini(struct announcer *a)
 		node_groups_fini(a->groups);
 	memory_free(a->groups);
 	a->groups = NULL;
+	host_routes_fini(&a->wanted);
 	if (a->netlink == NULL)
 		return;
 	session_watch_destroy(a->sessions);
-	host_routes_fini(&a->wanted);
 	routes_fini(&a->routes);
 	netlink_close(a->netlink);
 	a->netlink = NULL;
@@ -218,6 +264,8 @@ static int set_routes(struct announcer *a, bool asks_kernel, struct error *err)
 	for (uint32_t i = 0; i < n; i++)
 		hash +=
 			hash_bytes(&routes[i].dst.addr, sizeof routes[i].dst.addr, routes[i].dst.bits * 256u + routes[i].protocol);
+	if (hash != a->announced)
+		save_ranks(a);
 	const int code = asks_kernel || hash != a->announced ? routes_replace(&a->routes, routes, n, err) : 0;
 	if (code == 0)
 		a->announced = hash;
@@ -241,7 +289,7 @@ static int announce(struct announcer *a, const struct data_plane *dp, bool asks_
 	}
 	apply_defaults(a, c);
 	update_prefixes(a);
-	host_routes_update(&a->wanted, list, list_addresses(a, dp, list), mono_from_us(uv_now(a->loop) * 1000));
+	host_routes_update(&a->wanted, list, list_addresses(a, dp, list), now_of(a));
 	a->listed_version = c->version;
 	return set_routes(a, asks_kernel, err);
 }

@@ -10,6 +10,7 @@
 
 #include "common/bgp/session_watch.h"
 #include "common/io/node/uplink/node_groups.h"
+#include "common/io/os/state_dir.h"
 #include "hostagent/core/host_routes.h"
 #include "hostagent/dpdk/data_plane.h"
 #include "hostagent/io/config.h"
@@ -21,6 +22,7 @@ struct announcer {
 	struct route_prefixes prefixes; // those of the configuration, and those that the managers have added
 	struct host_routes wanted;
 	const struct agent_file_config *config;
+	const struct state_dir *dir;
 	uv_loop_t *loop;
 	const struct store *store;
 	uint64_t listed_version; // of the store, when `wanted` was updated
@@ -36,7 +38,8 @@ struct announcer {
 // Sets up the routes, the session watch and the multicast groups that the configuration asks for. It borrows its
 // arguments. Fails with ERR_IO or ERR_NO_MEMORY. Call announcer_fini after a failure, too.
 NODISCARD int announcer_init(struct announcer *a, uv_loop_t *loop, const struct agent_file_config *config,
-                             const struct store *store, struct node_troubles *troubles, struct error *err);
+                             const struct state_dir *dir, const struct store *store, struct node_troubles *troubles,
+                             struct error *err);
 void announcer_fini(struct announcer *a);
 
 // Brings the routes and groups in line with the data plane. It logs a failure, and the next call tries again.

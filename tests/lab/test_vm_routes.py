@@ -66,6 +66,10 @@ class Restarts(RoutesTest):
         eventually(listens, "the monitor listens")
         return log
 
+    def as_paths(self, vm: str) -> list[str]:
+        shown = [json.loads(self.lab.vtysh(leaf, f"show bgp ipv4 {dip(vm)}/32 json")) for leaf in LEAVES["host1"]]
+        return [min((path["aspath"]["string"] for path in route["paths"]), key=len) for route in shown]
+
     def interrupt(self, program: str, number: signal.Signals) -> None:
         process = self.site.process(self.site.node("host1"), program)
         if number == signal.SIGSTOP:
@@ -80,12 +84,13 @@ class Restarts(RoutesTest):
             self.lab.start("host1", program)
 
     def test_no_route_is_withdrawn_when_the_agent_or_bird_stops_crashes_or_hangs(self) -> None:
-        self.lab.lab("migrate", "vm2-1", "host1")
-        self.lab.wait_saved("host1")
         self.lab.configure("host1", "agent", watchdog_ms=60000)
         self.configure_bgp("host1", restart_s=FOREVER_S, **self.bgp)
+        self.lab.lab("migrate", "vm2-1", "host1")
+        self.lab.wait_saved("host1")
         routes = (*PREFIXES, *dips("vm2-1"))
         self.wait_hops("spine1", routes, LEAVES["host1"])
+        paths = self.as_paths("vm2-1")
         logs = [self.monitor_routes(leaf) for leaf in LEAVES["host1"]]
         for program in "ananta-agent", "bird":
             for number in signal.SIGTERM, signal.SIGKILL, signal.SIGSTOP:
@@ -93,7 +98,8 @@ class Restarts(RoutesTest):
                 self.wait_sessions("host1")
                 self.wait_answers("vm2-1")
                 changes = "".join(log.read_text(encoding="utf-8") for log in logs)
-                for route in (*PREFIXES, dip("vm2-1"), self.site.node("host1").address):  # zebra deletes and adds a /128 whose rank changes
+                self.assertEqual(self.as_paths("vm2-1"), paths, "a longer path would make one leaf prefer the stale route of the other")
+                for route in (*routes, self.site.node("host1").address):
                     self.assertNotIn(f"Deleted {route} ", changes, f"{number.name} of {program}")
 
 

@@ -846,7 +846,7 @@ int control_create(uv_loop_t *loop, const struct agent_file_config *config, stru
 		c->n_open_handles++;
 	else
 		log_warn("links-not-watched", "text=\"%s; they are checked every second\"", err->text);
-	int code = announcer_init(&c->announcer, loop, config, &c->store, &c->troubles, err);
+	int code = announcer_init(&c->announcer, loop, config, c->dir, &c->store, &c->troubles, err);
 	if (code == 0)
 		code = watch_gateways(c, err);
 	if (code == 0)

@@ -3,6 +3,7 @@
 
 #include "common/base/memory.h"
 #include "hostagent/core/host_routes.h"
+#include "hostagent/core/saved_ranks.h"
 #include "tests/support/seed.h"
 
 enum { NO_ROUTE = -1 };
@@ -102,6 +103,75 @@ START_TEST(saved_state_ranks_last)
 }
 END_TEST
 
+// The agent dies at `died_ms`, and its successor starts at `now_ms` in the boot `boot`.
+static void restart_agent(uint64_t died_ms, uint64_t boot, uint64_t now_ms)
+{
+	char *text = saved_ranks_format(&host, 1, mono_from_us(died_ms * 1000));
+	start_agent(30);
+	if (text != NULL)
+		saved_ranks_restore(&host, text, boot, mono_from_us(now_ms * 1000));
+	memory_free(text);
+}
+
+START_TEST(a_restart_makes_no_rank_jump)
+{
+	for (uint64_t died_ms = 1000; died_ms < 50000; died_ms += 1000) {
+		start_agent(30);
+		update(NULL, false, 0);
+		for (uint64_t ms = 0; ms <= died_ms; ms += 1000)
+			update("fd00:2::5/128", true, ms);
+		const int before = rank(true);
+		restart_agent(died_ms, 1, died_ms + 500);
+		for (uint64_t ms = 500; ms < 500 + SAVED_RANKS_HOLD_US / 1000; ms += 1000) {
+			update("fd00:2::5/128", false, died_ms + ms);
+			ck_assert_int_eq(rank(true), before);
+			ck_assert_int_le(rank(false), before + 1);
+		}
+		for (uint64_t ms = 60000; ms < 80000; ms += 1000)
+			update("fd00:2::5/128", false, ms);
+		ck_assert_int_eq(rank(true), RANK_SETTLED);
+	}
+}
+END_TEST
+
+START_TEST(saved_ranks_apply_only_to_their_routes_while_routers_keep_them)
+{
+	static const struct {
+		const char *address;
+		uint64_t boot, now_ms;
+		int rank;
+	} rows[] = { { "10.1.2.5/32", 1, 60000, RANK_NEW },
+		         { "10.1.2.6/32", 1, 1000, RANK_SETTLED },
+		         { "10.1.2.5/32", 2, 1000, RANK_SETTLED },
+		         { "10.1.2.5/32", 1, 66000, RANK_SETTLED } };
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		start_agent(30);
+		update(NULL, false, 0);
+		update("10.1.2.5/32", false, 0);
+		restart_agent(0, rows[i].boot, rows[i].now_ms);
+		update(rows[i].address, false, rows[i].now_ms);
+		ck_assert_int_eq(rank(true), rows[i].rank);
+	}
+}
+END_TEST
+
+START_TEST(the_most_ranks_are_saved_and_further_ones_are_left_out)
+{
+	start_agent(30);
+	update(NULL, false, 0);
+	struct host_address *list = memory_array(SAVED_RANKS_MAX + 1, sizeof *list);
+	for (uint32_t i = 0; i <= SAVED_RANKS_MAX; i++) {
+		list[i].dst = prefix("fd00:ffff:ffff:ffff:ffff:ffff:ffff:ffff/128");
+		list[i].dst.addr.bytes[13] = (uint8_t)(i >> 8);
+		list[i].dst.addr.bytes[15] = (uint8_t)i;
+	}
+	const uint64_t late_ms = UINT64_MAX / 2000;
+	host_routes_update(&host, list, SAVED_RANKS_MAX + 1, mono_from_us(late_ms * 1000));
+	restart_agent(late_ms, 1, late_ms);
+	ck_assert_uint_eq(host.n, SAVED_RANKS_MAX);
+}
+END_TEST
+
 START_TEST(without_graceful_restart_routes_have_no_rank)
 {
 	start_agent(0);
@@ -136,5 +206,6 @@ END_TEST
 SUITE_MAIN("host routes", a_host_announces_its_prefixes_and_the_open_addresses_outside_them,
            an_address_that_returns_has_its_own_route_until_stale_ones_are_gone,
            the_route_of_a_vm_outlasts_its_live_move_and_ranks_last, saved_state_ranks_last,
-           without_graceful_restart_routes_have_no_rank,
+           a_restart_makes_no_rank_jump, saved_ranks_apply_only_to_their_routes_while_routers_keep_them,
+           the_most_ranks_are_saved_and_further_ones_are_left_out, without_graceful_restart_routes_have_no_rank,
            at_any_pace_a_rank_outlasts_stale_routes_and_then_rises_in_single_steps)

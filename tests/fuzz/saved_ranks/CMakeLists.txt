@@ -1,0 +1,1 @@
+ananta_fuzz_target(saved-ranks SOURCES fuzz_saved_ranks.c DEPENDS agent_core)
