@@ -47,6 +47,9 @@ class CutOff(LabTest):
             f"ip link add manage0 type veth peer name manage1 netns {fabric}", f"ip -n {fabric} link set manage1 master fabric up",
             "ip link add manage type bridge forward_delay 0", "ip link set manage0 master manage up", "ip link set manage up",
             "ip addr add 10.0.0.240/32 dev manage", *(f"ip route add {manager} dev manage src 10.0.0.240" for manager in managers)]))
+        for manager in "mgr1", "mgr2", "mgr3":  # or the agent would reach them by its uplink, and they could detach the VM
+            self.lab.exec(manager, "ip", "route", "add", "blackhole", "10.0.0.101")
+            self.addCleanup(self.lab.exec, manager, "ip", "route", "del", "blackhole", "10.0.0.101")
         self.lab.kill("host1")
         self.lab.start("host1")
         eventually(lambda: self.state_of_host() == "ready", "it is connected over the bridge")

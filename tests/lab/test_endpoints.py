@@ -188,7 +188,7 @@ class Load(EndpointTest):
         self.apply_vip({**endpoint(VMS[:1]), "slow_start_s": 3600})
         download = self.lab.start_download(self.vip)
         grown = document(self.vip, {**endpoint(VMS[:2]), "slow_start_s": 3600})
-        self.assertIn("slow start of 1 DIPs", self.lab.anantactl("vip", "plan", "-f", self.write("plan.json", grown), check=False).stdout)
+        self.assertIn("slow start of 1 backend", self.lab.anantactl("vip", "plan", "-f", self.write("plan.json", grown), check=False).stdout)
         self.apply_vip(*grown["endpoints"])
         self.assertIn("1*20%", self.lab.anantactl("vip", "show", self.vip).stdout)
         self.assert_spread(self.lab.http(self.vip, 300, sequential=True)["answers"], {VMS[0]: 5, VMS[1]: 1})

@@ -185,10 +185,9 @@ static void warn_of_endpoints(const struct plan_sides *s, json_t *list)
 			     endpoint_last_port(e) + 1u, old->last_port);
 		if (n_starts > 0)
 			warn(list,
-			     "endpoint %s: slow start of %u backends: the figures are those of the first step, and more buckets "
-			     "move "
-			     "within %u s",
-			     e->name, n_starts, e->slow_start_s);
+			     "endpoint %s: slow start of %u backend%s: the figures are those of the first step, and more buckets "
+			     "move within %u s",
+			     e->name, n_starts, n_starts == 1 ? "" : "s", e->slow_start_s);
 	}
 }
 
