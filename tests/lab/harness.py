@@ -178,12 +178,12 @@ class Lab:
         self.kill(node, program=program)
         self.start(node, program)
 
-    def configure(self, node, program="mux", **fields):
+    def configure(self, node, program="mux", *, ends_by="KILL", **fields):
         """Changes fields of a program's configuration file, and starts it anew. repair() takes that back."""
         path = pathlib.Path(self.directory, node, f"{program}.json")
         before = path.read_text(encoding="utf-8")
         self.configured.setdefault((node, path), before)
-        self.kill(node)  # first, since a program that has just started could read half a file and exit
+        self.kill(node, ends_by)  # first, since a program that has just started could read half a file and exit
         path.write_text(json.dumps({**json.loads(before), **fields}), encoding="utf-8")
         self.start(node)
 

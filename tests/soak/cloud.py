@@ -1,9 +1,11 @@
 """Two tenants whose VMs have the same addresses, on a leaf-spine. The lab begins with 0.6.0, and is upgraded under traffic to today's build.
-Its members then change over to locators.
+Its members then change over to locators, and its TCP endpoints balance by load and get backups.
 
     host1   vm1-1 shop .2    vm1-2 bank .2
     host2   vm2-1 shop .3    vm2-2 bank .3
     host3   vm3-1 shop .4    vm3-2 bank .4          no step stops mgr3, mux3 or host3
+
+If the racks are segments, the first two muxes and hosts share their uplinks with their kernels, and mux1 and mux3 forward by XDP.
 """
 
 import collections
@@ -17,6 +19,7 @@ import subprocess
 import unittest
 import unittest.mock
 
+import counters
 import harness
 from fabric_faults import all_faults
 from fabric_traffic import WEB_PORT, serve_pages_outside
@@ -37,6 +40,9 @@ PATIENCE_S = 120  # under ASan an agent takes long to start, and the longest pau
 PATIENCE = ("--patience", PATIENCE_S, "--every", 2)
 HELD, HELD_UDP, NEW = 40, 10, 12  # on each path
 MAX_VMS = 4  # of a lab's host that begins with two
+PROBE_PORT = 7413
+PROBE = {"type": "tcp", "port": PROBE_PORT, "interval_ms": 1000, "timeout_ms": 900, "down": 5}
+BY_XDP = ("mux1", "mux3")
 FINDING = re.compile(r"^.*(?:ERROR: \w+Sanitizer|runtime error:).*$", re.M)
 
 Path = collections.namedtuple("Path", "name client target servers")
@@ -51,24 +57,24 @@ def paths_of(tenant):
 class Cloud(Upgrade, unittest.TestCase):
     version = "0.6.0"
 
-    def __init__(self, chance, record):
+    def __init__(self, chance, record, links):
         super().__init__()
-        self.chance, self.record = chance, record
+        self.chance, self.record, self.links = chance, record, links
         self.setUp()
         self.lab = Labs.make("k", muxes=3, hosts=3, vms=2)
         self.machine = None
-        self.has_locators = False
+        self.has_locators = self.has_backups = False
         self.has_stopped_a_leader = True  # so an upgrade hands the leadership over
         self.paths = [path for tenant in TENANTS for path in paths_of(tenant)]
         self.weights = {tenant: dict.fromkeys(ADDRESSES, 1) for tenant in TENANTS}
+        self.backups = {}  # by tenant: the address of one backend
+        self.probed = {}  # by VM: the server that answers the probes
         self.loads = {}
         self.newcomers = Newcomers(record, PATIENCE_S)
 
     def start_with_the_release(self):
         with unittest.mock.patch.dict(os.environ, ANANTA_BIN=self.before):
-            self.lab.up("--networks", "bgp", "--leaf-spine", "routed", "--no-login")
-        for host in ("host1", "host2", "host3"):
-            configure_bgp(self.lab, host, restart_s=PATIENCE_S)
+            self.lab.up("--networks", "bgp", "--leaf-spine", self.links, "--no-login", "--shared-uplinks", 2 if self.links == "segment" else 0)
         self.machine = harness.lifecycle.Lab(self.lab.prefix)
         self.lab.apply_settings(health={"host_gone_ms": 60000, "host_dead_s": 0})  # as in test_survival, a slow start must not count as a death
         for tenant, vms in TENANTS.items():
@@ -76,16 +82,21 @@ class Cloud(Upgrade, unittest.TestCase):
             for vm in vms:
                 self.lab.join(vm, "prod", tenant)
             self.wait_routed(*vms)
-        self.change()
+        for host in self.nodes("host"):  # the restart also settles the members' routes, whose ranks an agent of 0.6.0 does not save
+            self.lab.wait_saved(host)
+            configure_bgp(self.lab, host, restart_s=PATIENCE_S)
+        eventually(self.change, "all muxes and agents have the VIPs")
         self.wait_until_redundant()
         serve_pages_outside(self.lab)
         for node in ("client1", *TENANTS["shop"], *TENANTS["bank"]):
-            server = self.lab.spawn(node, "python3", f"{TOOLS}/long_lived.py", "serve", PORT, node, *PATIENCE)
-            assert server.stdout.readline() == "ready\n", f"{node} does not serve"
+            self.serve(node, PORT)
         self.loads = {path.name: Load(self.lab, path.target, HELD, HELD_UDP, *PATIENCE, node=path.client) for path in self.paths}
         for path in self.paths:
             target = f"{path.target}:{WEB_PORT}"
             self.newcomers.add(path.client, self.lab.spawn(path.client, *self.newcomers.command, target, stdin=subprocess.PIPE), {target: path.servers})
+
+    def serve(self, node, port):
+        return self.python(node, f"{TOOLS}/long_lived.py", "serve", port, node, *PATIENCE)
 
     def wait_until_redundant(self):
         eventually(lambda: assert_redundant(self, self.lab, PUBLIC.values()), "the fabric is redundant")
@@ -121,6 +132,24 @@ class Cloud(Upgrade, unittest.TestCase):
         self.check()
         self.record.note("the members have locators")
 
+    def turn_xdp_on(self):
+        self.record.step, self.record.when = "the change to XDP", "during the change to XDP"
+        for mux in BY_XDP:
+            eventually(lambda mux=mux: self.can_do_without(mux), f"the others can do the work of {mux}")
+            harness.lifecycle.namespaces.receive_xdp(self.machine.topo, self.machine.node(mux))
+            uplink = {"interface": "eth0", "xdp": True, **({"shared": True} if self.machine.node(mux).shares_uplink else {})}
+            self.lab.configure(mux, ends_by="TERM", uplink=uplink)  # a killed mux would leave the program of AF_XDP behind
+            self.check()
+        self.record.note(f"{' and '.join(BY_XDP)} forward by XDP")
+
+    def turn_balancing_and_backups_on(self):
+        self.record.step, self.record.when = "the change to balancing by load", "during the change to balancing by load"
+        self.probed = {vm: self.serve(vm, PROBE_PORT) for vms in TENANTS.values() for vm in vms}
+        self.has_backups = True
+        self.change_the_backends()
+        self.check()
+        self.record.note("the TCP endpoints balance by load")
+
     def upgrade_hosts(self):
         """One host after the other. Each restarts gracefully, so it keeps its routes."""
         self.record.step = "the upgrade of an agent"
@@ -135,16 +164,23 @@ class Cloud(Upgrade, unittest.TestCase):
     def anantactl(self, *words):
         return self.lab.exec("mgr3", f"{self.today}/anantactl", "-o", "json", *words)
 
+    def endpoint(self, tenant, protocol, port):
+        """A UDP flow leaves a backend whose probe fails, so only the TCP endpoints have probes."""
+        dips = [{"dip": address, "port": port, "weight": weight} for address, weight in self.weights[tenant].items()]
+        plain = {"name": f"{protocol}-{port}", "protocol": protocol, "port": port, "dips": dips}
+        if protocol == "udp" or not self.has_backups:
+            return plain
+        return {**plain, "balance": "load", "probe": PROBE, "dips": [*dips, {"dip": self.backups[tenant], "port": port, "backup": True}]}
+
     def change(self):
         """Applies the weights. Returns whether all muxes and agents have acknowledged them."""
         documents = []
-        for tenant, weights in self.weights.items():
-            endpoints = [{"name": f"{protocol}-{port}", "protocol": protocol, "port": port,
-                          "dips": [{"dip": address, "port": port, "weight": weight} for address, weight in weights.items()]}
-                         for protocol, port in (("tcp", PORT), ("udp", PORT), ("tcp", WEB_PORT))]
+        for tenant in TENANTS:
+            endpoints = [self.endpoint(tenant, protocol, port) for protocol, port in (("tcp", PORT), ("udp", PORT), ("tcp", WEB_PORT))]
             common = {"tenant": tenant, "in": "prod", "drain_s": 86400, "endpoints": endpoints}
             documents += [{**common, "vip": PUBLIC[tenant], "snat": {"dips": [SUBNETS[0]]}}, {**common, "name": "inner", "private": PRIVATE}]
-        said = json.loads(self.lab.anantactl("-o", "json", "apply", "-f", "-", "--wait", stdin=json.dumps(documents), node="mgr3").stdout)
+        binaries = self.today if self.has_backups else self.before
+        said = json.loads(self.lab.exec("mgr3", f"{binaries}/anantactl", "-o", "json", "apply", "-f", "-", "--wait", stdin=json.dumps(documents)).stdout)
         return said["wait"]["acknowledged"] == len(self.nodes("mux") + self.nodes("host"))
 
     def evaluate(self, kind, path, outcome):
@@ -182,6 +218,17 @@ class Cloud(Upgrade, unittest.TestCase):
         for line in ("status", "events", "dip list --all", "host list", "mux list"):
             done = self.lab.exec("mgr3", f"{self.today}/anantactl", *line.split(), check=False)
             self.record.keep_log(f"{line.split()[0]}.txt", done.stdout + done.stderr)
+
+    def check_that_features_worked(self):
+        """A soak says nothing about a feature that no packet has used. The counters begin anew with each restart."""
+        used = {"SYNs were passed to a backend with less load": sum(self.lab.counters("host", host)["balance_passed"] for host in self.nodes("host"))}
+        if self.links == "segment":
+            used |= {f"packets were forwarded by the XDP program of {mux}": self.lab.counters("mux", mux)["xdp_packets"] for mux in BY_XDP}
+            used["packets of VMs were carried by the filters"] = sum(self.lab.counters("host", host)[counters.CACHED] for host in ("host1", "host2"))
+        for what, n in used.items():
+            self.record.count(what, n)
+            if n == 0:
+                self.record.add_problem(f"no {what}")
 
     def end_loads(self):
         for path in self.paths:
@@ -229,9 +276,34 @@ class Cloud(Upgrade, unittest.TestCase):
         self.restart(self.chance.choice(("host1", "host2")))
 
     def change_the_backends(self):
-        self.weights = {tenant: {address: self.chance.randint(1, 4) for address in self.chance.sample(ADDRESSES, self.chance.randint(1, 3))}
-                        for tenant in TENANTS}
+        for tenant in TENANTS:
+            self.backups[tenant], *others = self.chance.sample(ADDRESSES, self.chance.choice((2, 3, 3)))
+            self.weights[tenant] = {address: self.chance.randint(1, 4) for address in others}
         assert self.change(), "a mux or an agent has not acknowledged the change"
+
+    def wait_served_by(self, tenant, addresses):
+        wanted = {TENANTS[tenant][ADDRESSES.index(address)] for address in addresses}
+
+        def is_served():
+            outcome = self.lab.http(PUBLIC[tenant], 20, port=WEB_PORT)
+            self.record.count_problems("requests failed", len(outcome["errors"]), outcome["errors"][:3])
+            return outcome["answers"] and outcome["answers"].keys() <= wanted
+
+        eventually(is_served, f"only {wanted} get new connections")
+
+    def fail_all_backends_but_the_backup(self):
+        """Only their probes fail, so their open connections must go on."""
+        tenant = self.chance.choice(list(TENANTS))
+        failing = [TENANTS[tenant][ADDRESSES.index(address)] for address in self.weights[tenant]]
+        self.record.note(f"  {', '.join(failing)}")
+        for vm in failing:
+            self.probed[vm].kill()
+            self.probed[vm].communicate()
+            self.lab.children.remove(self.probed[vm])
+        self.wait_served_by(tenant, [self.backups[tenant]])
+        self.try_all_paths()
+        self.probed |= {vm: self.serve(vm, PROBE_PORT) for vm in failing}
+        self.wait_served_by(tenant, self.weights[tenant])
 
     def migrate_a_vm(self):
         vm = self.chance.choice(TENANTS["shop"] + TENANTS["bank"])
@@ -269,18 +341,22 @@ class Cloud(Upgrade, unittest.TestCase):
         self.anantactl("network", "delete", "brief", "--tenant", "blog", "--wait")
 
 
-def soak(chance, seconds):
+def soak(chance, seconds, links="segment"):
     Lab.profile = PROFILES["steady"]
-    record = Record("cloud")
-    c = Cloud(chance, record)
+    record = Record("cloud" if links == "segment" else links)
+    c = Cloud(chance, record, links)
     try:
         c.start_with_the_release()
         try:
             c.upgrade_and_finalize()
             c.turn_locators_on()
+            if links == "segment":
+                c.turn_xdp_on()
+            c.turn_balancing_and_backups_on()
             steps = [c.restart_the_leader, c.restart_a_mux, c.restart_an_agent, c.change_the_backends, c.migrate_a_vm, c.create_and_delete_a_network,
-                     c.fail_a_leaf, c.fail_a_spine, c.fail_a_link]
+                     c.fail_all_backends_but_the_backup, c.fail_a_leaf, c.fail_a_spine, c.fail_a_link]
             record.take_steps(chance, seconds, steps, c.check, c.spared_processes)
+            c.check_that_features_worked()
             c.end_loads()
         finally:
             c.keep_evidence()

@@ -10,6 +10,7 @@ from servers import HOST_DEAD_S, VIPS, Servers
 from test_bare_site import wait_for_answers
 
 HOLDER_VIP = "192.0.2.241"
+PAUSES_S = (0.5, 1.5, 3, 8)  # from one that no timer notices, to one after which the other server has taken over
 
 
 class Pair(Servers):
@@ -64,6 +65,17 @@ class Pair(Servers):
             time.sleep(more_s)
         self.welcome(server)
 
+    def pause(self, server):
+        """A hypervisor stops the server for a snapshot. Its programs and its link stand still, and then go on where they were."""
+        seconds = self.chance.choice(PAUSES_S)
+        self.record.note(f"  {server.name} stands still for {seconds} s")
+        freezer = "/sys/fs/cgroup/system.slice/cgroup.freeze"
+        with self.segment.partition(server):
+            server.run("tee", freezer, stdin="1")
+            time.sleep(seconds)
+        server.run("tee", freezer, stdin="0")
+        self.newcomers.check(HOST_DEAD_S)
+
     # ---- The steps ----
 
     def cut_the_power_of_the_leader(self):
@@ -77,6 +89,12 @@ class Pair(Servers):
 
     def cut_the_cable_of_the_follower(self):
         self.cut_the_cable(*self.others(self.leader()))
+
+    def pause_the_leader(self):
+        self.pause(self.leader())
+
+    def pause_the_follower(self):
+        self.pause(*self.others(self.leader()))
 
     def drain_a_server(self):
         """The held connections stay, so `--wait` would not return."""
@@ -99,4 +117,4 @@ def soak(chance, seconds):
         p = Pair(segment, chance, Record("pair"))
         return p.soak(seconds, [p.kill_a_manager, p.kill_a_mux, p.kill_an_agent, p.kill_a_gateway, p.restart_all_services_of_a_server,
                                 p.cut_the_power_of_the_leader, p.cut_the_power_of_the_follower, p.cut_the_cable_of_the_leader, p.cut_the_cable_of_the_follower,
-                                p.drain_a_server, p.move_the_vip])
+                                p.pause_the_leader, p.pause_the_follower, p.drain_a_server, p.move_the_vip])

@@ -48,6 +48,7 @@ ROWS = {
     "soak-servers": Row("1 h", "random faults of three servers that hold connections"),
     "soak-pair": Row("1 h", "random faults of either of two servers, also of the leader"),
     "soak-cloud": Row("1 h", "an upgrade and random faults of a cloud and its routers, under ASan"),
+    "soak-routed": Row("1 h", "the same with routed links, in place of shared uplinks and XDP"),
     "kubernetes": Row("4 min", "the controller and the chart with a real API server; --long has kubelets", "kubernetes-long", cpu_s=25),
     "openapi": Row("5 s", "the OpenAPI description is valid"),
     "api-lab": Row("2 min", "the HTTP API in a lab", "api-long", {"nginx": "api-nginx", "haproxy": "api-haproxy", "debian13": "api-debian13"}, cpu_s=40),

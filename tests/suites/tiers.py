@@ -27,7 +27,7 @@ LONG = ["compile", "pure", "virtual", "sim-rest", "bench", "growth-ip6", "growth
         "api-long", "console-long", *PROXIED, "opentofu", "chaos", "broken-disks",
         "noisy", "slow-disks", "machines", "histories-long", "repeats-long", "clocks-long", "kubernetes-long", "asan-all", "tsan", "fuzz-long", "lint-all",
         "cards", "packages", "portable", "manual-browser", "readme", "api-debian13", "distributions", "architectures", "downloads",
-        "guides", "guides-upgraded", "guides-finalized", "oversized", "pair-long", "soak-servers", "soak-pair", "soak-cloud", "defects"]
+        "guides", "guides-upgraded", "guides-finalized", "oversized", "pair-long", "soak-servers", "soak-pair", "soak-cloud", "soak-routed", "defects"]
 GROUPS = {
     "all": DETERMINISTIC + STEADY,
     "ci": DETERMINISTIC + STEADY + SHARP + CHECKS,
@@ -78,6 +78,7 @@ COMMANDS = {
     "soak-servers": ("tests/soak/run servers", ALONE, []),
     "soak-pair": ("tests/soak/run pair", ALONE, []),
     "soak-cloud": ("tests/soak/run cloud", ALONE, []),
+    "soak-routed": ("tests/soak/run routed", ALONE, []),
     "released": ("tests/released/check", LAB, [*PROGRAMS, "ananta-faults", "anantactl-dynamic"]),
     "behaviour": ("tests/released/compare --episodes 1", LAB, PROGRAMS),
     "behaviour-0.3.0": ("tests/released/compare --release 0.3.0 --episodes 30", LAB, PROGRAMS),
@@ -152,7 +153,7 @@ UNITS = {
 DOOR_PROGRAMS = ["ananta-manager", "ananta-gateway", "ananta-agent", "anantactl"]
 SIMULATIONS = ("sim", "sim-rest", "sim-long")
 HOURS_LONG = {"histories-long", "repeats-long", "clocks-long", "readme", "distributions", "architectures", "downloads", "soak-servers", "soak-cloud",
-              "soak-pair", "pair-long", "guides", "guides-upgraded", "guides-finalized"}
+              "soak-routed", "soak-pair", "pair-long", "guides", "guides-upgraded", "guides-finalized"}
 LONGEST_S = 4 * 3600  # of one of those, and of one list of defects
 FUZZERS = {"corpus": "release", "fuzz": gate.ASAN_PRESET, "fuzz-long": "asan"}  # and their presets
 
