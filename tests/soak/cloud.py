@@ -1,9 +1,9 @@
-"""Two tenants whose VMs have the same addresses, on a leaf-spine. The lab begins with 0.6.0, and is upgraded under traffic to today's build.
-Its members then change over to locators, and its TCP endpoints balance by load and get backups.
+"""Three tenants on a leaf-spine. The VMs of two have the same private addresses, and those of the third are in no network. The lab begins with 0.6.0, and
+is upgraded under traffic to today's build. Its members then change over to locators, and its TCP endpoints balance by load and get backups.
 
-    host1   vm1-1 shop .2    vm1-2 bank .2
-    host2   vm2-1 shop .3    vm2-2 bank .3
-    host3   vm3-1 shop .4    vm3-2 bank .4          no step stops mgr3, mux3 or host3
+    host1   vm1-1 shop .2    vm1-2 bank .2    vm1-3 wiki
+    host2   vm2-1 shop .3    vm2-2 bank .3    vm2-3 wiki
+    host3   vm3-1 shop .4    vm3-2 bank .4    vm3-3 wiki        no step stops mgr3, mux3 or host3
 
 If the racks are segments, the first two muxes and hosts share their uplinks with their kernels, and mux1 and mux3 forward by XDP.
 """
@@ -23,7 +23,7 @@ import counters
 import harness
 from fabric_faults import all_faults
 from fabric_traffic import WEB_PORT, serve_pages_outside
-from harness import SUBNETS, TOOLS, Lab, Labs, eventually
+from harness import SUBNETS, TOOLS, Lab, Labs, dip, eventually
 from newcomers import Newcomers
 from profiles import PROFILES
 from record import Record
@@ -32,14 +32,18 @@ from test_previous_release import Upgrade
 from test_sessions import configure_bgp
 from test_survival import PORT, Load
 
-TENANTS = {"shop": ["vm1-1", "vm2-1", "vm3-1"], "bank": ["vm1-2", "vm2-2", "vm3-2"]}
-PUBLIC = {"shop": "203.0.113.10", "bank": "203.0.113.11"}
+TENANTS = {"shop": ["vm1-1", "vm2-1", "vm3-1"], "bank": ["vm1-2", "vm2-2", "vm3-2"], "wiki": ["vm1-3", "vm2-3", "vm3-3"]}
+WITH_NETWORKS = ("shop", "bank")
+MEMBERS = [vm for tenant in WITH_NETWORKS for vm in TENANTS[tenant]]
+VMS = MEMBERS + TENANTS["wiki"]
+PUBLIC = {"shop": "203.0.113.10", "bank": "203.0.113.11", "wiki": "203.0.113.12"}
 PRIVATE, OUTSIDE = "10.0.0.200", "198.51.100.11"
 ADDRESSES = ("10.0.0.2", "10.0.0.3", "10.0.0.4")
+BACKENDS = {tenant: dict(zip(ADDRESSES if tenant in WITH_NETWORKS else map(dip, vms), vms)) for tenant, vms in TENANTS.items()}  # the VMs by address
 PATIENCE_S = 120  # under ASan an agent takes long to start, and the longest pause is reported
 PATIENCE = ("--patience", PATIENCE_S, "--every", 2)
 HELD, HELD_UDP, NEW = 40, 10, 12  # on each path
-MAX_VMS = 4  # of a lab's host that begins with two
+MAX_VMS = 5  # of a lab's host that begins with three
 PROBE_PORT = 7413
 PROBE = {"type": "tcp", "port": PROBE_PORT, "interval_ms": 1000, "timeout_ms": 900, "down": 5}
 BY_XDP = ("mux1", "mux3")
@@ -50,7 +54,10 @@ Path = collections.namedtuple("Path", "name client target servers")
 
 def paths_of(tenant):
     vms = TENANTS[tenant]
-    return [Path(f"to the public VIP of {tenant}", "client1", PUBLIC[tenant], set(vms)), Path(f"to the private VIP of {tenant}", vms[0], PRIVATE, set(vms)),
+    public = Path(f"to the public VIP of {tenant}", "client1", PUBLIC[tenant], set(vms))
+    if tenant not in WITH_NETWORKS:
+        return [public, Path(f"from {tenant} by SNAT", vms[0], OUTSIDE, {"client1"})]
+    return [public, Path(f"to the private VIP of {tenant}", vms[0], PRIVATE, set(vms)),
             Path(f"between members of {tenant}", vms[1], ADDRESSES[2], {vms[2]}), Path(f"from {tenant} by SNAT", vms[2], OUTSIDE, {"client1"})]
 
 
@@ -61,12 +68,12 @@ class Cloud(Upgrade, unittest.TestCase):
         super().__init__()
         self.chance, self.record, self.links = chance, record, links
         self.setUp()
-        self.lab = Labs.make("k", muxes=3, hosts=3, vms=2)
+        self.lab = Labs.make("k", muxes=3, hosts=3, vms=3)
         self.machine = None
         self.has_locators = self.has_backups = False
         self.has_stopped_a_leader = True  # so an upgrade hands the leadership over
         self.paths = [path for tenant in TENANTS for path in paths_of(tenant)]
-        self.weights = {tenant: dict.fromkeys(ADDRESSES, 1) for tenant in TENANTS}
+        self.weights = {tenant: dict.fromkeys(BACKENDS[tenant], 1) for tenant in TENANTS}
         self.backups = {}  # by tenant: the address of one backend
         self.probed = {}  # by VM: the server that answers the probes
         self.loads = {}
@@ -77,18 +84,18 @@ class Cloud(Upgrade, unittest.TestCase):
             self.lab.up("--networks", "bgp", "--leaf-spine", self.links, "--no-login", "--shared-uplinks", 2 if self.links == "segment" else 0)
         self.machine = harness.lifecycle.Lab(self.lab.prefix)
         self.lab.apply_settings(health={"host_gone_ms": 60000, "host_dead_s": 0})  # as in test_survival, a slow start must not count as a death
-        for tenant, vms in TENANTS.items():
+        for tenant in WITH_NETWORKS:
             self.lab.create_network("prod", tenant, SUBNETS[:1])
-            for vm in vms:
+            for vm in TENANTS[tenant]:
                 self.lab.join(vm, "prod", tenant)
-            self.wait_routed(*vms)
+        self.wait_routed(*MEMBERS)
         for host in self.nodes("host"):  # the restart also settles the members' routes, whose ranks an agent of 0.6.0 does not save
             self.lab.wait_saved(host)
             configure_bgp(self.lab, host, restart_s=PATIENCE_S)
         eventually(self.change, "all muxes and agents have the VIPs")
         self.wait_until_redundant()
         serve_pages_outside(self.lab)
-        for node in ("client1", *TENANTS["shop"], *TENANTS["bank"]):
+        for node in ("client1", *VMS):
             self.serve(node, PORT)
         self.loads = {path.name: Load(self.lab, path.target, HELD, HELD_UDP, *PATIENCE, node=path.client) for path in self.paths}
         for path in self.paths:
@@ -128,7 +135,7 @@ class Cloud(Upgrade, unittest.TestCase):
         self.record.step, self.record.when = "the change-over", "during the change-over"
         self.anantactl("settings", "set", "networks.locators=true")
         self.has_locators = True
-        self.wait_routed(*TENANTS["shop"], *TENANTS["bank"])
+        self.wait_routed(*MEMBERS)
         self.check()
         self.record.note("the members have locators")
 
@@ -144,7 +151,7 @@ class Cloud(Upgrade, unittest.TestCase):
 
     def turn_balancing_and_backups_on(self):
         self.record.step, self.record.when = "the change to balancing by load", "during the change to balancing by load"
-        self.probed = {vm: self.serve(vm, PROBE_PORT) for vms in TENANTS.values() for vm in vms}
+        self.probed = {vm: self.serve(vm, PROBE_PORT) for vm in VMS}
         self.has_backups = True
         self.change_the_backends()
         self.check()
@@ -158,7 +165,7 @@ class Cloud(Upgrade, unittest.TestCase):
             self.replace(host, self.today)
             self.wait_for_all(f"{host} has restarted")
             self.wait_until_redundant()
-            self.wait_routed(*TENANTS["shop"], *TENANTS["bank"])
+            self.wait_routed(*MEMBERS)
             self.newcomers.check()
 
     def anantactl(self, *words):
@@ -177,8 +184,12 @@ class Cloud(Upgrade, unittest.TestCase):
         documents = []
         for tenant in TENANTS:
             endpoints = [self.endpoint(tenant, protocol, port) for protocol, port in (("tcp", PORT), ("udp", PORT), ("tcp", WEB_PORT))]
-            common = {"tenant": tenant, "in": "prod", "drain_s": 86400, "endpoints": endpoints}
-            documents += [{**common, "vip": PUBLIC[tenant], "snat": {"dips": [SUBNETS[0]]}}, {**common, "name": "inner", "private": PRIVATE}]
+            common = {"tenant": tenant, "drain_s": 86400, "endpoints": endpoints}
+            if tenant in WITH_NETWORKS:
+                documents += [{**common, "in": "prod", "vip": PUBLIC[tenant], "snat": {"dips": [SUBNETS[0]]}},
+                              {**common, "in": "prod", "name": "inner", "private": PRIVATE}]
+            else:
+                documents.append({**common, "vip": PUBLIC[tenant], "snat": {"dips": list(BACKENDS[tenant])}})
         binaries = self.today if self.has_backups else self.before
         said = json.loads(self.lab.exec("mgr3", f"{binaries}/anantactl", "-o", "json", "apply", "-f", "-", "--wait", stdin=json.dumps(documents)).stdout)
         return said["wait"]["acknowledged"] == len(self.nodes("mux") + self.nodes("host"))
@@ -277,12 +288,12 @@ class Cloud(Upgrade, unittest.TestCase):
 
     def change_the_backends(self):
         for tenant in TENANTS:
-            self.backups[tenant], *others = self.chance.sample(ADDRESSES, self.chance.choice((2, 3, 3)))
+            self.backups[tenant], *others = self.chance.sample(list(BACKENDS[tenant]), self.chance.choice((2, 3, 3)))
             self.weights[tenant] = {address: self.chance.randint(1, 4) for address in others}
         assert self.change(), "a mux or an agent has not acknowledged the change"
 
     def wait_served_by(self, tenant, addresses):
-        wanted = {TENANTS[tenant][ADDRESSES.index(address)] for address in addresses}
+        wanted = {BACKENDS[tenant][address] for address in addresses}
 
         def is_served():
             outcome = self.lab.http(PUBLIC[tenant], 20, port=WEB_PORT)
@@ -294,7 +305,7 @@ class Cloud(Upgrade, unittest.TestCase):
     def fail_all_backends_but_the_backup(self):
         """Only their probes fail, so their open connections must go on."""
         tenant = self.chance.choice(list(TENANTS))
-        failing = [TENANTS[tenant][ADDRESSES.index(address)] for address in self.weights[tenant]]
+        failing = [BACKENDS[tenant][address] for address in self.weights[tenant]]
         self.record.note(f"  {', '.join(failing)}")
         for vm in failing:
             self.probed[vm].kill()
@@ -306,13 +317,21 @@ class Cloud(Upgrade, unittest.TestCase):
         self.wait_served_by(tenant, self.weights[tenant])
 
     def migrate_a_vm(self):
-        vm = self.chance.choice(TENANTS["shop"] + TENANTS["bank"])
+        vm = self.chance.choice(VMS)
         places = {node.name: node.host_number for node in harness.lifecycle.Lab(self.lab.prefix).topo.vms}
         here, n_vms = places[vm], collections.Counter(places.values())
         there = self.chance.choice([number for number in (1, 2, 3) if number != here and n_vms[number] < MAX_VMS])
         self.record.note(f"  {vm} moves from host{here} to host{there}")
         self.lab.lab("migrate", vm, f"host{there}")
-        self.wait_routed(vm)
+        if vm in MEMBERS:
+            self.wait_routed(vm)
+
+    def route_around(self, leaf):
+        """Does the work of a server's own routing daemon: with a shared uplink, the kernel's default route chooses the gateway, and not Ananta."""
+        for node in map(self.machine.node, self.nodes(("mux", "host"))):
+            for family, ip in enumerate(("-4", "-6")) if node.shares_uplink else ():
+                hops = [word for peer in node.peers if peer.name != leaf for word in ("nexthop", "via", peer.addresses[family])]
+                self.lab.exec(node.name, "ip", ip, "route", "replace", "default", *hops)
 
     def fail_one(self, is_chosen):
         """BGP's hold timer cannot expire within the limit, so a shorter outage proves that BFD, the carrier or a withdrawal has ended it."""
@@ -320,11 +339,13 @@ class Cloud(Upgrade, unittest.TestCase):
         limit_s = self.machine.timers.hold_s - self.machine.timers.keepalive_s
         self.record.note(f"  {fault.name}")
         fault.begin(self.machine)
+        self.route_around(None if fault.kind == "fabric link" else fault.node.name)
         self.newcomers.check(limit_s, loses_routes=True)
         self.try_all_paths()
         self.record.note("  it is repaired")
         fault.end(self.machine)
         self.wait_until_redundant()
+        self.route_around(None)
         self.newcomers.check(limit_s)
 
     def fail_a_leaf(self):
