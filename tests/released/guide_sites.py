@@ -4,13 +4,14 @@ import contextlib
 import json
 import os
 import pathlib
+import re
 import shutil
 from unittest import mock
 
+import guide
 import harness
 import machine
 from classes import class_of
-from guide import blocks
 from profiles import PROFILES
 from suites import lab_worker
 
@@ -24,6 +25,20 @@ def boot_without_sources(boot, system, *arguments):
     """apt installs only files here, and would spend most of a test's CPU time on reading Debian's lists."""
     boot(system, *arguments)
     system.write("/etc/apt/apt.conf.d/no-sources", 'Dir::Etc { SourceList "/dev/null"; SourceParts "/dev/null"; };\n')
+
+
+def reword(text):
+    """Gives a sentence of either version the words of this one."""
+    lines = pathlib.Path(releases.all_of_them()[-1], "reworded.txt").read_text(encoding="utf-8").splitlines()
+    for pattern, replacement in (line.split(" -> ") for line in lines if not line.startswith("#")):
+        text = re.sub(pattern, replacement, text)
+    return text
+
+
+def compare_reworded(compare, expected, output, *more):
+    if isinstance(expected, str) and isinstance(output, str):
+        expected, output = reword(expected), reword(output)
+    return compare(expected, output, *more)
 
 
 class Site(contextlib.ExitStack):
@@ -41,6 +56,9 @@ class Site(contextlib.ExitStack):
         with self:
             self.callback(harness.Labs.close)
             self.wrap(machine.System, "boot", boot_without_sources)
+            self.wrap(guide, "missing_lines", compare_reworded)
+            if type(self.test).__name__ == "Tutorial":  # it has its expected sentences in the test
+                self.wrap(self.test, "assertIn", compare_reworded)
             for module in ("bare_machines", "test_ways_in"):
                 self.enter_context(mock.patch(f"{module}.package_of", lambda _, name: self.package(name)))
             if self.needs_upgrade:
@@ -117,7 +135,7 @@ class Site(contextlib.ExitStack):
     # Each of the following returns a function that runs an operator's script.
 
     def upgrade_servers(self, servers):
-        upgrade = blocks(*UPGRADE_PAGE)[1]
+        upgrade = guide.blocks(*UPGRADE_PAGE)[1]
         for server in filter(self.copy_packages, servers):
             is_member = os.path.exists(server.path("/etc/ananta/site.json"))
             script = upgrade if is_member else "apt install ./*.deb"
