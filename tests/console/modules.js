@@ -1,16 +1,11 @@
 // The console's pure modules, without a browser.
 
 import assert from "node:assert/strict";
-import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync } from "node:fs";
 import test from "node:test";
 
-// The console has no package.json, so older versions of Node.js would take its files for CommonJS.
-const copy = mkdtempSync(`${tmpdir()}/ananta-console-`);
-process.on("exit", () => rmSync(copy, { recursive: true }));
-cpSync(new URL("../../manager/clients/console", import.meta.url), copy, { recursive: true });
-writeFileSync(`${copy}/package.json`, '{"type": "module"}');
-const load = (path) => import(`${copy}/${path}`);
+const CONSOLE = new URL("../../manager/clients/console/", import.meta.url);
+const load = (path) => import(new URL(path, CONSOLE));
 const { diffLines } = await load("base/diff.js");
 const { findField, formatJson, scanJson } = await load("base/json.js");
 const { bitRate, label, percent, replaceAddresses, withPort } = await load("base/format.js");
@@ -220,7 +215,7 @@ test("whole addresses in a sentence are replaced, but no prefixes, times or comm
 test("each event has a title of its own", () => {
   const rows = readFileSync(new URL("../../common/model/conditions/events.h", import.meta.url), "utf8").split("#define AUDIT_EVENTS")[0];
   const words = [...rows.matchAll(/^\tX\(\w+, "([\w-]+)"/gm)].map((match) => match[1]);
-  const table = readFileSync(`${copy}/views/events/wording.js`, "utf8");
+  const table = readFileSync(new URL("views/events/wording.js", CONSOLE), "utf8");
   assert.ok(words.length > 80);
   assert.deepEqual(words.filter((word) => !table.includes(`"${word}": [`)), []);
   assert.equal(new Set(words.map((what) => wordingOf({ what, cause: "" }).title)).size, words.length);

@@ -7,7 +7,7 @@ import { notice, prose } from "../../widgets/parts.js";
 
 /** @import {Child} from "../../base/dom.js" */
 /** @import {Shapes} from "../../data/api.js" */
-/** @typedef {[keyof TONES, ...Child[]]} Row */
+/** @typedef {[keyof typeof TONES, ...Child[]]} Row */
 
 const TONES = { create: "ok", add: "ok", change: "info", none: "idle", remove: "fail", delete: "fail", "cut off": "fail" };
 const ROWS_MAX = 50;
@@ -161,5 +161,5 @@ export function membersPlan(group, changes) {
     adviceView(changes));
 }
 
-/** The preview of a dialog. @param {Parameters<planView>[0]} change @param {string} [remark] */
+/** The preview of a dialog. @param {Parameters<typeof planView>[0]} change @param {string} [remark] */
 export const planPreview = (change, remark) => () => [remark && h("p", {}, remark), planView(change)];

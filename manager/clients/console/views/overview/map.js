@@ -18,7 +18,7 @@ const LINKS_UNCLUTTERED = 16;
 const WORST_FIRST = ["fail", "warn", "idle", "ok"];
 const PLURALS = { router: "routers", mux: "muxes", host: "hosts" };
 
-/** Keeps the worst boxes, and joins the others into one. @param {Box[]} boxes @param {keyof PLURALS} kind @returns {Box[]} */
+/** Keeps the worst boxes, and joins the others into one. @param {Box[]} boxes @param {keyof typeof PLURALS} kind @returns {Box[]} */
 function fold(boxes, kind) {
   if (boxes.length <= BOXES_MAX) return boxes;
   const kept = [...boxes].sort((a, b) => WORST_FIRST.indexOf(a.health) - WORST_FIRST.indexOf(b.health));
