@@ -1,8 +1,8 @@
 # What every target shares: language, warnings, sanitizers, where things go, and the functions that keep the layers.
 
-set(CMAKE_C_STANDARD 11)
+set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_STANDARD_REQUIRED ON)
-set(CMAKE_C_EXTENSIONS ON) # gnu11
+set(CMAKE_C_EXTENSIONS ON) # gnu23
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
@@ -36,9 +36,10 @@ else()
   message(FATAL_ERROR "Ananta builds for x86-64 and arm64, not for ${CMAKE_SYSTEM_PROCESSOR}")
 endif()
 
-add_compile_options(-Wall -Wextra -Wshadow -Wswitch-enum -Wmissing-prototypes -Wstrict-prototypes -Wvla -Wpointer-arith
-                    -Wno-unused-parameter -Werror=implicit-function-declaration -fno-strict-aliasing
-                    -Werror=incompatible-pointer-types -Werror=int-conversion -fno-omit-frame-pointer -ffunction-sections)
+add_compile_options(-Wall -Wextra -Wshadow -Wswitch-enum -Wmissing-prototypes -Wvla -Wpointer-arith -Wno-unused-parameter
+                    -fno-strict-aliasing -fno-omit-frame-pointer -ffunction-sections)
+# Keys are hashed and compared as bytes. GCC would leave the rest of a union undefined where an initializer names a shorter member, or is { 0 }.
+add_compile_options($<$<C_COMPILER_ID:GNU>:-fzero-init-padding-bits=unions>)
 add_compile_definitions(_GNU_SOURCE ANANTA_VERSION="${PROJECT_VERSION}")
 include_directories(${CMAKE_SOURCE_DIR})
 include(${CMAKE_CURRENT_LIST_DIR}/hardening.cmake)
@@ -63,7 +64,7 @@ elseif(ANANTA_SANITIZE STREQUAL "tsan")
   # to ThreadSanitizer, which gcc warns of; that in rte_rcu_qsbr orders nothing that it would have to know.
   add_compile_options(-fsanitize=thread -Wno-tsan)
   add_compile_definitions(RTE_USE_C11_MEM_MODEL)
-  add_link_options(-fsanitize=thread)
+  add_link_options(-fsanitize=thread -static-libtsan) # the machine's shared library may be that of an older GCC
 endif()
 
 find_package(PkgConfig REQUIRED)

@@ -2,6 +2,7 @@
 """deploy/release, in two fresh clones that share only their commit. It needs root on an x86-64 machine, and compiles everything four times."""
 
 import hashlib
+import os
 import pathlib
 import re
 import subprocess
@@ -84,7 +85,7 @@ class Release(unittest.TestCase):
         for name, text in {"LIBRARIES.txt": "", "old.deb": "", "SHA256SUMS": "0  LIBRARIES.txt\n0  old.deb\n"}.items():
             (output / name).write_text(text, encoding="utf-8")
         done = release(clone, "--maintainer", MAINTAINER, "--output", output, umask=0o077, cwd="/",
-                       env={"PATH": "/usr/sbin:/usr/bin", "TZ": "UTC-14", "LC_ALL": "C"})
+                       env={"PATH": os.environ["PATH"], "TZ": "UTC-14", "LC_ALL": "C"})
         self.assertEqual(done.returncode, 0, done.stdout[-3000:] + done.stderr)
         self.assertIn("without your uncommitted changes", done.stderr)
         differing = self.checksums(output).items() ^ self.checksums(self.downloads).items()

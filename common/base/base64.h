@@ -1,7 +1,6 @@
 // Base64 (RFC 4648 section 4) of texts.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

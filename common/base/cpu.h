@@ -4,8 +4,6 @@
 // The compiler's builtin also checks that the kernel saves the vector registers.
 #pragma once
 
-#include <stdbool.h>
-
 #ifdef __x86_64__
 
 // Returns true if the CPU supports x86-64-v3. Every CPU with these four features has the level's other instructions,

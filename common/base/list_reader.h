@@ -6,7 +6,6 @@
 // Fuzz target: tests/fuzz/values.
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "common/base/error.h"

@@ -4,7 +4,6 @@
 // counts against the meter of the thread that frees it. Threads: a meter serves one thread at a time.
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -4,8 +4,6 @@
 // The words go over the wire and never change. A program treats a word that it does not know as no reason.
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/error.h"
 
 enum retry {

@@ -2,7 +2,6 @@
 // array without items may be NULL.
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,7 +2,6 @@
 // All of them give the same results. No argument needs to be aligned.
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

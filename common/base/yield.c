@@ -1,9 +1,8 @@
 #include "common/base/yield.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 
-static _Thread_local struct {
+static thread_local struct {
 	void (*handler)(void *user);
 	void *user;
 	unsigned n_points;

@@ -7,7 +7,7 @@
 #include "common/model/event_object.h"
 #include "common/model/released_texts.h"
 
-_Static_assert(NODE_GATEWAYS_MAX <= UPLINK_GATEWAYS_MAX, "a status has room for all");
+static_assert(NODE_GATEWAYS_MAX <= UPLINK_GATEWAYS_MAX, "a status has room for all");
 
 static const struct {
 	const char *name;

@@ -7,7 +7,7 @@
 #include "common/io/node/uplink/frame_socket.h"
 #include "common/tls/tcp_md5.h"
 
-_Static_assert(BGP_PEERS_MAX <= BGP_SNOOP_ROUTERS && BGP_PASSWORD_BYTES == BGP_KEY_BYTES, "the book holds every peer");
+static_assert(BGP_PEERS_MAX <= BGP_SNOOP_ROUTERS && BGP_PASSWORD_BYTES == BGP_KEY_BYTES, "the book holds every peer");
 
 // The latest graceful restart of an entry of the BGP snoop table.
 struct restart {

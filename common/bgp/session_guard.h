@@ -14,7 +14,7 @@
 
 struct session_guard_page {
 	struct watchdog_page common;
-	_Alignas(64) struct bgp_book book;
+	alignas(64) struct bgp_book book;
 	bool guards_sessions;
 	char interfaces[NODE_LINKS][NODE_INTERFACE_BYTES];
 	struct ip_addr aliases[NODE_LINKS]; // by which BIRD knows the router of an unnumbered link; else unspecified

@@ -7,7 +7,6 @@
 // Threads: any.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/error.h"

@@ -3,7 +3,6 @@
 #pragma once
 
 #include <rte_mbuf.h>
-#include <stdbool.h>
 
 #include "common/base/error.h"
 #include "common/dpdk/frame_port.h"

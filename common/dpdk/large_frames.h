@@ -10,7 +10,6 @@
 #pragma once
 
 #include <rte_mbuf.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/error.h"

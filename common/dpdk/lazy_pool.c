@@ -16,7 +16,7 @@ static int create_ring(struct rte_mempool *pool)
 {
 	const uint32_t n_slots = rte_align32pow2(pool->size + 1);
 	const size_t n_bytes = offsetof(struct lazy_pool, returned) + (size_t)rte_ring_get_memsize(n_slots);
-	struct lazy_pool *lazy = rte_zmalloc(pool->name, n_bytes, _Alignof(struct lazy_pool));
+	struct lazy_pool *lazy = rte_zmalloc(pool->name, n_bytes, alignof(struct lazy_pool));
 	if (lazy == NULL)
 		return -ENOMEM;
 	pool->pool_data = lazy;

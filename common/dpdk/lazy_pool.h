@@ -6,7 +6,6 @@
 #pragma once
 
 #include <rte_mempool.h>
-#include <stdbool.h>
 
 // Gives an empty pool the lazy driver. The pool must then get all its memory in one block. Returns false if DPDK's
 // table of drivers is full.

@@ -3,7 +3,6 @@
 #include <rte_lcore.h>
 #include <rte_log.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdio.h>
 
 #include "common/base/text.h"

@@ -25,7 +25,7 @@ struct frame_queue {
 };
 
 struct link_worker {
-	_Alignas(64) struct frame_port port; // both links, where they take large frames
+	alignas(64) struct frame_port port; // both links, where they take large frames
 	struct frame_port *frames[PAIR_LINKS]; // its queue of each
 	struct link_ports *all;
 	uint16_t queue;

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <linux/mempolicy.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/syscall.h>
 #include <unistd.h>

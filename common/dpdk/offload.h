@@ -35,7 +35,7 @@ struct offload_counters {
 };
 
 struct offload_queue {
-	_Alignas(64) struct offload_counters counters;
+	alignas(64) struct offload_counters counters;
 	const struct rte_eth_rxtx_callback *callback;
 };
 

@@ -40,7 +40,7 @@ enum {
 
 // The kernel's header goes into the first buffer's headroom: with a ninth part, the kernel would allocate memory for each message.
 struct received {
-	_Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(struct tpacket_auxdata))];
+	alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(struct tpacket_auxdata))];
 	uint32_t n_missing; // of the buffers, from the first on
 	struct rte_mbuf *buffers[CHAIN];
 	struct iovec parts[CHAIN];

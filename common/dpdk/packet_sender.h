@@ -6,7 +6,6 @@
 #pragma once
 
 #include <rte_mbuf.h>
-#include <stdbool.h>
 
 #include "common/base/error.h"
 

@@ -5,7 +5,6 @@
 // set of flaws that the leader can find must never change.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum backend_flaw {

@@ -1,7 +1,6 @@
 // A BGP session of a mux's BIRD with a router, as the mux reports it.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/model/ip_addr.h"

@@ -63,7 +63,7 @@ bool cluster_keys_equal(const struct cluster_keys *a, const struct cluster_keys 
 
 uint64_t cluster_keys_host_id(const char *host)
 {
-	static const uint8_t no_secret[SIPHASH_KEY_BYTES] = "ananta host name";
+	[[gnu::nonstring]] static const uint8_t no_secret[SIPHASH_KEY_BYTES] = "ananta host name";
 	return siphash24(no_secret, host, strlen(host)) | 1;
 }
 

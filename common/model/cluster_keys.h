@@ -24,12 +24,12 @@
 // Managers and muxes hold the secret from which the keys of all hosts are derived. An agent holds the key of its own host.
 struct node_key {
 	bool is_set;
-	uint8_t bytes[CLUSTER_KEY_BYTES];
+	[[gnu::nonstring]] uint8_t bytes[CLUSTER_KEY_BYTES];
 };
 
 struct cluster_key {
 	uint16_t id; // as messages name it; 0: there is none
-	uint8_t bytes[CLUSTER_KEY_BYTES]; // all nodes have these
+	[[gnu::nonstring]] uint8_t bytes[CLUSTER_KEY_BYTES]; // all nodes have these
 	struct node_key node;
 };
 

@@ -1,7 +1,6 @@
 // The traffic of one DIP for one VIP, as its agent counts it (hostagent/core/traffic), and the failures that real clients meet there.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/text.h"

@@ -4,7 +4,6 @@
 // as it would leave, so that the next one can be asked about the same bytes.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/model/ip_addr.h"

@@ -164,8 +164,8 @@ static bool field_equal(const struct field *f, const void *a, const void *b)
 	return true;
 }
 
-_Static_assert(sizeof(struct access_rule) == 18 && sizeof(struct ip_prefix) == 17, "no padding");
-_Static_assert(offsetof(struct access_rule, prefix) == 0, "is read and written as a prefix");
+static_assert(sizeof(struct access_rule) == 18 && sizeof(struct ip_prefix) == 17, "no padding");
+static_assert(offsetof(struct access_rule, prefix) == 0, "is read and written as a prefix");
 
 bool fields_equal(const struct record *record, const void *a, const void *b)
 {

@@ -174,7 +174,7 @@ static bool has_range(const void *endpoint)
 	return ((const struct endpoint *)endpoint)->last_port != 0;
 }
 
-_Static_assert(offsetof(struct endpoint, last_port) == offsetof(struct endpoint, port) + 2, "the ends of a range");
+static_assert(offsetof(struct endpoint, last_port) == offsetof(struct endpoint, port) + 2, "the ends of a range");
 
 static const struct field endpoint_fields[] = {
 	{ "name", .type = FIELD_NAME, AT(endpoint, name), .is_required = true, .example = "\"web\"", .since = "0.1.0",

@@ -8,7 +8,6 @@
 // Then print the page: build/release/bin/test-manager-vip-document --print > docs/reference/vip-document.md
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

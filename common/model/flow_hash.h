@@ -29,7 +29,8 @@ static inline uint64_t flow_hash_v4(be32 src, be32 dst, be16 src_port, be16 dst_
 static inline uint64_t flow_hash_fold(uint64_t a, uint64_t b)
 {
 #ifdef __bpf__ // BPF has no product of 128 bits, so its upper half comes from four of 64
-	const uint64_t lower = (a >> 32) * (uint32_t)b + ((uint64_t)(uint32_t)a * (uint32_t)b >> 32);
+	uint64_t lower = (a >> 32) * (uint32_t)b + ((uint64_t)(uint32_t)a * (uint32_t)b >> 32);
+	__asm__("" : "+r"(lower)); // or clang recognises the wide product, and calls a library for it
 	const uint64_t middle = (b >> 32) * (uint32_t)a + (uint32_t)lower;
 	return a * b ^ ((a >> 32) * (b >> 32) + (lower >> 32) + (middle >> 32));
 #else

@@ -1,7 +1,6 @@
 // The managers of a site, and where their history comes from (docs/internals/histories.md).
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/model/log_position.h"

@@ -2,7 +2,6 @@
 // commands, so a position names commands by their content (docs/internals/histories.md).
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 // One command of the log.

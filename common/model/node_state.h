@@ -1,8 +1,6 @@
 // The state of a mux or an agent. Statuses carry its word, which programs decode before they decide anything. Pure.
 #pragma once
 
-#include <stdbool.h>
-
 enum node_state {
 	NODE_NO_CONFIG,
 	NODE_READY, // an agent

@@ -5,7 +5,6 @@
 // reason (common/base/reason.h), and a new fact gets a field.
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "common/base/error.h"

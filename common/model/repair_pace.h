@@ -4,7 +4,6 @@
 // waits for REPAIR_REST_MS. In any case checks get at most a fifth of the time. Pure; times are monotonic.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define REPAIR_SILENCE_MS 50

@@ -1,7 +1,6 @@
 // A kind of traffic, as the rules of security groups and the cluster's open services name it.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/error.h"

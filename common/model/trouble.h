@@ -9,7 +9,6 @@
 #pragma once
 
 #include <stdarg.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/error.h"

@@ -11,7 +11,6 @@
 // nothing.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/bytes.h"
@@ -20,7 +19,7 @@ struct addr_ref {
 	uint32_t value; // as in memory; 0: none
 };
 
-_Static_assert(sizeof(struct addr_ref) == sizeof(be32), "it lies in flow files as an IPv4 address does");
+static_assert(sizeof(struct addr_ref) == sizeof(be32), "it lies in flow files as an IPv4 address does");
 
 #define ADDR_REF_NONE ((struct addr_ref){ 0 })
 

@@ -5,7 +5,6 @@
 // normal mode). An outer header without a mark (0) changes nothing. Any thread; no state.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/packet/checksum.h"

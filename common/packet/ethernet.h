@@ -4,7 +4,6 @@
 // store-forwarding stall each time.
 #pragma once
 
-#include <stdbool.h>
 #include <string.h>
 
 #include "common/base/bytes.h"

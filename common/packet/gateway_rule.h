@@ -5,7 +5,6 @@
 // Pure.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 // A default route, or a BFD session that is up.

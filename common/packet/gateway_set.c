@@ -6,7 +6,7 @@
 
 enum { VIEW_BITS = 4, VIEW_USED = 8 }; // of each gateway in a published view, with its state below VIEW_USED
 
-_Static_assert(NEIGHBOR_MAX <= 64 / VIEW_BITS && (int)GATEWAY_GOOD < VIEW_USED, "a view is one word");
+static_assert(NEIGHBOR_MAX <= 64 / VIEW_BITS && (int)GATEWAY_GOOD < VIEW_USED, "a view is one word");
 
 struct gateway_list gateway_list_of_segment(struct neighbor_table *ip4, struct neighbor_table *ip6)
 {

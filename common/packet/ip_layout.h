@@ -6,7 +6,6 @@
 // Pure; any thread. Nothing is read beyond n_bytes.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct ip_layout {

@@ -6,7 +6,7 @@
 #include "common/packet/martian.h"
 #include "common/packet/vlan.h"
 
-_Static_assert(sizeof(struct link_way) == sizeof(uint64_t), "a way is published as one word");
+static_assert(sizeof(struct link_way) == sizeof(uint64_t), "a way is published as one word");
 
 static struct mac stand_in(uint32_t link, bool is_ip6)
 {

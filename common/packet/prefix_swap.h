@@ -12,7 +12,6 @@
 // Pure; any thread. Nothing is read beyond n_bytes. Fuzz target: tests/fuzz/prefix_swap.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/compiler.h"

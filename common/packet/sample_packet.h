@@ -2,7 +2,6 @@
 // right checksums. Pure.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/packet/headers.h"

@@ -18,7 +18,6 @@
 // Pure; any thread. Cost: one pass over the payload for both copying and summing, and one for the checksum of what is merged.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/error.h"

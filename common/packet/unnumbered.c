@@ -6,7 +6,7 @@
 #include "common/packet/checksum.h"
 #include "common/packet/martian.h"
 
-_Static_assert(ND_ROUTER_ADVERTISEMENT_BYTES <= NEIGHBOR_FRAME_BYTES, "the caller's buffer holds an advertisement");
+static_assert(ND_ROUTER_ADVERTISEMENT_BYTES <= NEIGHBOR_FRAME_BYTES, "the caller's buffer holds an advertisement");
 
 // Its lifetime is 0, so the router learns the node's address but does not take it for a default gateway.
 static uint32_t write_advertisement(const struct unnumbered_link *u, const struct neighbor_table *router,

@@ -7,7 +7,6 @@
 // Who says it has proven nothing: it decides in which order handshakes begin, and who serves the connection.
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

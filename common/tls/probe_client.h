@@ -6,7 +6,6 @@
 // Threads: one.
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

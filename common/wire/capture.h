@@ -7,7 +7,6 @@
 // Programs of 0.1.0 do not know them: muxes and agents that know SCHEMA_ATTACHED do.
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,7 +2,6 @@
 // all managers before the next one begins. docs/internals/issuers.md explains the order.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum issuer_step {

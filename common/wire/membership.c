@@ -16,7 +16,7 @@ struct membership_wire { // numbers are in network byte order
 	char name[NAME_BYTES];
 };
 
-_Static_assert(sizeof(struct membership_wire) == MEMBERSHIP_BYTES, "a membership message on the wire");
+static_assert(sizeof(struct membership_wire) == MEMBERSHIP_BYTES, "a membership message on the wire");
 
 void membership_encode(const struct membership_message *m, uint8_t bytes[MEMBERSHIP_BYTES])
 {

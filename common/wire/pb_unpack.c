@@ -1,7 +1,5 @@
 #include "common/wire/pb_unpack.h"
 
-#include <stdbool.h>
-
 struct unpacking {
 	struct arena *arena;
 	bool is_short; // of memory

@@ -6,8 +6,8 @@
 
 enum { CHECKSUM_AT = 3, FIELDS_AT = 11 };
 
-_Static_assert(FIELDS_AT + sizeof(struct state_header) == STATE_HEADER_BYTES, "the layout is stored");
-_Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "the numbers are stored as they are");
+static_assert(FIELDS_AT + sizeof(struct state_header) == STATE_HEADER_BYTES, "the layout is stored");
+static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "the numbers are stored as they are");
 
 static const uint8_t tag[CHECKSUM_AT] = { 0x82, 0x7d, STATE_HEADER_BYTES - CHECKSUM_AT };
 

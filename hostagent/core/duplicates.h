@@ -6,7 +6,6 @@
 // Threads: one writer and any readers; a note that is just being written is read the next time. DUPLICATES_MAX addresses, the longest silent one gives way.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

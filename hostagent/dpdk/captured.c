@@ -4,7 +4,7 @@
 #include "hostagent/core/path/network/port.h"
 #include "hostagent/core/path/output/egress.h"
 
-_Static_assert(CAPTURE_BURST >= AGENT_BURST, "a note for each");
+static_assert(CAPTURE_BURST >= AGENT_BURST, "a note for each");
 
 // A packet that a VM sends from a VIP has its DIP in no header.
 static bool is_sent_by(const struct agent *a, const struct agent_packet *p, const uint8_t dip[IP6_ADDR_BYTES])

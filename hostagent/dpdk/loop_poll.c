@@ -44,7 +44,7 @@ void loop_send_reports(struct loop *l)
 
 // ---- Pins ----
 
-_Static_assert(PINS_MAX * sizeof(struct pin) <= 1500, "a buffer holds the pins of a turn");
+static_assert(PINS_MAX * sizeof(struct pin) <= 1500, "a buffer holds the pins of a turn");
 
 static void pass_pins(struct loop *l)
 {

@@ -75,7 +75,7 @@ bool loop_send_backlog(struct loop *l)
 	return l->backlog.n_buffers > 0;
 }
 
-_Static_assert(FAIR_QUEUE_SENDERS > AGENT_PORTS_MAX, "each port, and the host");
+static_assert(FAIR_QUEUE_SENDERS > AGENT_PORTS_MAX, "each port, and the host");
 
 void loop_send_uplink(struct loop *l)
 {

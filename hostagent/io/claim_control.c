@@ -37,7 +37,7 @@ static void on_timer(uv_timer_t *timer)
 	change_list_fini(&request.changes);
 }
 
-_Static_assert(offsetof(struct claim_control, timer) == 0, "the timer stands for its struct");
+static_assert(offsetof(struct claim_control, timer) == 0, "the timer stands for its struct");
 
 void claim_control_on_config(struct claim_control *c, const struct agent_config *before)
 {

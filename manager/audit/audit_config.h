@@ -1,7 +1,6 @@
 // The block "audit" of a manager's configuration.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define AUDIT_PATH_BYTES 512

@@ -5,7 +5,6 @@
 // Cost: it reads the log and the newest snapshot once, one file at a time.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/error.h"

@@ -9,7 +9,7 @@
 SHARED_MEMORY(cache_pins, struct cache_pins); // the loader sets the size
 
 struct tunnel_dst {
-	_Alignas(8) struct shared_addr to;
+	alignas(8) struct shared_addr to;
 	__u32 mark;
 	__u16 had_others;
 	__u16 is_pinned;

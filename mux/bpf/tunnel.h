@@ -6,7 +6,7 @@
 
 struct tunnel {
 	struct tunnel_dst dst;
-	_Alignas(8) struct shared_addr from;
+	alignas(8) struct shared_addr from;
 	__u32 source_number; // counts the outer sources from 1; 0: the machine's address
 	__u16 tos;
 	__u16 ttl;
@@ -121,7 +121,7 @@ static __always_inline bool push_by_tc(struct __sk_buff *skb, const struct tunne
 	struct {
 		__u16 padding;
 		struct ethernet_header ethernet;
-		_Alignas(8) __u8 ip[ENCAP6_BYTES];
+		alignas(8) __u8 ip[ENCAP6_BYTES];
 	} h;
 	if (mac != NULL)
 		write_ethernet(&h.ethernet, is_ip6, mac);

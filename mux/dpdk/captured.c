@@ -4,7 +4,7 @@
 #include "mux/core/path/vip_ping.h"
 #include "mux/core/tables/family.h"
 
-_Static_assert(CAPTURE_BURST >= BURST_MAX, "a note for each");
+static_assert(CAPTURE_BURST >= BURST_MAX, "a note for each");
 
 static void note(struct capture_tap *t, uint32_t i, const struct rte_mbuf *m)
 {

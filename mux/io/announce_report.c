@@ -160,7 +160,7 @@ static void accept_reached(struct announce_status *a, const struct status_facts 
 
 static void list_page(struct report *r, const struct vip_config *first)
 {
-	_Static_assert(ANNOUNCE_HELD_MAX <= ANNOUNCE_RUNS_MAX, "each VIP of a page may need a run");
+	static_assert(ANNOUNCE_HELD_MAX <= ANNOUNCE_RUNS_MAX, "each VIP of a page may need a run");
 	const struct store *store = r->facts->store;
 	struct announce_status *a = &r->status->announce;
 	a->held = memory_array(ANNOUNCE_HELD_MAX, sizeof *a->held);
@@ -255,7 +255,7 @@ static void list_unreached(struct announce_status *a, const struct status_facts 
 
 static void list_aggregates(struct announce_status *a, const struct routes *routes)
 {
-	_Static_assert(ROUTE_PREFIXES_MAX <= ANNOUNCE_AGGREGATES_MAX, "a status has room for all");
+	static_assert(ROUTE_PREFIXES_MAX <= ANNOUNCE_AGGREGATES_MAX, "a status has room for all");
 	const struct route_prefixes *prefixes = &routes->config->prefixes;
 	const struct route_shares *shares = &routes->shares;
 	a->aggregates = memory_array(ANNOUNCE_AGGREGATES_MAX, sizeof *a->aggregates);

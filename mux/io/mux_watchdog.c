@@ -5,7 +5,7 @@
 #include "common/io/os/log.h"
 #include "mux/core/counters.h"
 
-_Static_assert(MUX_WORKERS_MAX <= WATCHDOG_WORKERS_MAX, "the watchdog sees every worker");
+static_assert(MUX_WORKERS_MAX <= WATCHDOG_WORKERS_MAX, "the watchdog sees every worker");
 
 const struct watchdog_program mux_watchdog = { .process_name = "mux-watchdog",
 	                                           .node_key = "mux",

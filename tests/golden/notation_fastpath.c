@@ -21,7 +21,7 @@ enum { SIGNED_TO = 16, SIGNED_PORT = 32, SIGNED_INNER = 40, SIGNED_MESSAGE = 48,
 enum { UDP = 8, SIGNING_KEY = 3 };
 
 // Of tests/unit/hostagent/fixture.c.
-static const uint8_t keys[2][SIPHASH_KEY_BYTES] = { "the key of tests", "the next of them" };
+[[gnu::nonstring]] static const uint8_t keys[2][SIPHASH_KEY_BYTES] = { "the key of tests", "the next of them" };
 
 struct fastpath_words {
 	uint32_t key_id;

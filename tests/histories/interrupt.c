@@ -39,7 +39,7 @@ static void count_write(void)
 		kill((pid_t)plan->victim, SIGKILL);
 }
 
-#define REAL(name) ((__typeof__(&(name)))dlsym(RTLD_NEXT, #name))
+#define REAL(name) ((typeof(&(name)))dlsym(RTLD_NEXT, #name))
 
 // The C library names its parameters with reserved identifiers.
 // NOLINTBEGIN(readability-inconsistent-declaration-parameter-name)
@@ -53,7 +53,7 @@ int fsync(int fd)
 // The Raft library appends to its log with io_submit. The virtual clock makes system calls all the time.
 long syscall(long number, ...)
 {
-	static __typeof__(&syscall) real;
+	static typeof(&syscall) real;
 	long a[6];
 	va_list list;
 	va_start(list, number);

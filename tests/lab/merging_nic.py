@@ -55,7 +55,7 @@ class MergingNic(contextlib.ExitStack):
         tap, port = self._shell(f"cd /sys/class/net; cat {self.tap}/ifindex {self.port}/ifindex").split()
         headers = run(["gcc", "-print-multiarch"]).stdout.strip()
         with tempfile.TemporaryDirectory() as work:
-            subprocess.run(["clang", "-O2", "-target", "bpf", f"-I/usr/include/{headers}", f"-DTAP={tap}", f"-DPORT={port}",
+            subprocess.run(["clang-22", "-O2", "-target", "bpf", f"-I/usr/include/{headers}", f"-DTAP={tap}", f"-DPORT={port}",
                             "-c", f"{TOOLS}/merging_nic.bpf.c", "-o", f"{work}/nic.o"], check=True)
             for link, hook, section in ((self.tap, "ingress", "tap"), (self.port, "egress", "port")):
                 self._shell(f"tc qdisc replace dev {link} clsact; tc filter add dev {link} {hook} bpf da obj {work}/nic.o sec {section}")

@@ -250,7 +250,7 @@ def compile_translation(path, is_ingress, old, new, **more):
 
     names = {"IS_INGRESS": int(is_ingress), "FROM4": words(old[0]), "TO4": words(new[0]), "FROM6": words(old[1]), "TO6": words(new[1]), **more}
     headers = subprocess.run(["gcc", "-print-multiarch"], capture_output=True, text=True, check=True).stdout.strip()
-    subprocess.run(["clang", "-O2", "-target", "bpf", f"-I/usr/include/{headers}", *(f"-D{name}={value}" for name, value in names.items()),
+    subprocess.run(["clang-22", "-O2", "-target", "bpf", f"-I/usr/include/{headers}", *(f"-D{name}={value}" for name, value in names.items()),
                     "-c", f"{TOOLS}/translate.bpf.c", "-o", path], check=True)
 
 

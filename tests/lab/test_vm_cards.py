@@ -89,7 +89,7 @@ class VhostUser(unittest.TestCase):
 
     def upload_with_xdp(self):
         source = b'__attribute__((section("xdp"))) int pass(void *packet) { return 2; }'
-        program = subprocess.run("clang -O2 -target bpf -x c -c -o - -".split(), input=source, stdout=subprocess.PIPE, check=True).stdout
+        program = subprocess.run("clang-22 -O2 -target bpf -x c -c -o - -".split(), input=source, stdout=subprocess.PIPE, check=True).stdout
         self.lab.exec(GUEST, "sh", "-c", "xxd -r -p > /run/pass.o && ip link set eth0 xdpdrv obj /run/pass.o sec xdp", stdin=program.hex())
         self.lab.exec("vm1-1", "sh", "-c", "socat -u -b 262144 OPEN:/big TCP-LISTEN:9000 < /dev/null > /dev/null 2>&1 &")
         self.lab.exec(GUEST, "sh", "-c", f"socat -u -b 262144 TCP:{dip('vm1-1')}:9000,retry=100 STDOUT | cmp - /big")

@@ -103,7 +103,7 @@ class OnVeth(XdpTest):
     def test_another_program_stays_and_the_mux_returns_when_it_goes(self):
         other = f"{self.lab.directory}/pass.o"
         source = b'__attribute__((section("xdp"))) int pass(void *packet) { return 2; }'
-        subprocess.run(["clang", "-O2", "-target", "bpf", "-c", "-xc", "-", "-o", other], input=source, check=True)
+        subprocess.run(["clang-22", "-O2", "-target", "bpf", "-c", "-xc", "-", "-o", other], input=source, check=True)
         for mode in ("xdpdrv", "xdpgeneric"):
             self.signal(MUX, "KILL")
             self.sh(f"ip link set eth0 xdpdrv off; ip link set eth0 {mode} obj {other} sec xdp")

@@ -16,7 +16,7 @@ static LIST_HEAD(, native_filters) open_filters;
 static struct native_filters *loading;
 static const struct native_filters *bound;
 
-static _Noreturn void fail_with(const char *problem, const char *detail)
+[[noreturn]] static void fail_with(const char *problem, const char *detail)
 {
 	(void)fprintf(stderr, "native filters: %s: %s\n", problem, detail);
 	abort();

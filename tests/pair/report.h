@@ -1,8 +1,6 @@
 // Collects the violations of all forked processes, and prints the shortest sequences of each kind.
 #pragma once
 
-#include <stdbool.h>
-
 enum { SEQUENCE_BYTES = 120 };
 
 void report_create(void);

@@ -8,9 +8,8 @@
 #include "hostagent/core/chain/chain.h"
 #include "tests/sim/snat.h"
 
-_Static_assert(SHARED_PRIORITY(true, false) < SHARED_PRIORITY(false, false),
-               "the mux's filter is the first at ingress");
-_Static_assert(SHARED_PRIORITY(false, true) < SHARED_PRIORITY(true, true), "and the agent's at egress");
+static_assert(SHARED_PRIORITY(true, false) < SHARED_PRIORITY(false, false), "the mux's filter is the first at ingress");
+static_assert(SHARED_PRIORITY(false, true) < SHARED_PRIORITY(true, true), "and the agent's at egress");
 
 enum { N_ROLES = 2, REDIRECTS_MAX = 8 };
 

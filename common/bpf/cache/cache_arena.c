@@ -5,7 +5,7 @@
 #include "common/base/hash.h"
 #include "common/base/memory.h"
 
-_Static_assert(sizeof(union arena_slot) == ROOTS_PER_SLOT * sizeof(uint32_t), "the roots of a list lie side by side");
+static_assert(sizeof(union arena_slot) == ROOTS_PER_SLOT * sizeof(uint32_t), "the roots of a list lie side by side");
 
 bool cache_arena_init(struct cache_arena *c, union arena_slot *items, uint32_t n, uint32_t n_max)
 {

@@ -1,7 +1,7 @@
 #include "common/bpf/cache/counters.h"
 
-_Static_assert(sizeof(struct cache_counters) == ARENA_SLOTS_PER_LINE * sizeof(union arena_slot),
-               "each CPU has one line");
+static_assert(sizeof(struct cache_counters) == ARENA_SLOTS_PER_LINE * sizeof(union arena_slot),
+              "each CPU has one line");
 
 // At most a quarter of n_max entries can be busy, and any entry may use the other three quarters.
 bool counters_want_per_cpu(const struct counters *c, uint32_t ref, uint64_t n_packets)

@@ -3,7 +3,6 @@
 // of it but the reports, which it asks for with a struct cache_request.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/bpf/cache/punt.h"
@@ -133,7 +132,7 @@ struct cache_set {
 	struct cache_entry entries[CACHE_WAYS];
 };
 
-_Static_assert(sizeof(struct cache_set) == 64 + CACHE_WAYS * 128, "each entry begins a cache line");
+static_assert(sizeof(struct cache_set) == 64 + CACHE_WAYS * 128, "each entry begins a cache line");
 
 // Other versions write zeros over this struct to stop the cache, so it must keep its size.
 struct cache_head {
@@ -283,8 +282,8 @@ struct __attribute__((packed)) punt_seq {
 	uint32_t number : 13;
 };
 
-_Static_assert(sizeof(struct punt_seq) == 6, "a ticket replaces a MAC address");
-_Static_assert(PUNT_OF_FILTERS_END <= 1 << CACHE_REASON_BITS, "a ticket can name each reason");
+static_assert(sizeof(struct punt_seq) == 6, "a ticket replaces a MAC address");
+static_assert(PUNT_OF_FILTERS_END <= 1 << CACHE_REASON_BITS, "a ticket can name each reason");
 
 // The punt sequence of the flows that hash to one lane. The flow with this tag is punted while `last` and `done`
 // differ, since the program may still have one of its packets.

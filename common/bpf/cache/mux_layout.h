@@ -61,7 +61,7 @@ struct cache_syn_drops {
 
 // The state of one CPU. Only the filters on that CPU write it, except for `sample_gap`.
 struct cache_cpu {
-	_Alignas(64) uint64_t random;
+	alignas(64) uint64_t random;
 	uint32_t sample_gap; // one in this many packets becomes a sample
 	uint32_t n_samples; // it wraps around, and the newest sample replaces the oldest
 	uint64_t now; // the CPU's last reading of the clock, as in common/base/allowance.h

@@ -2,7 +2,7 @@
 
 #include <stddef.h>
 
-_Static_assert(PUNT_END <= PUNT_REASONS_MAX, "each reason has a count");
+static_assert(PUNT_END <= PUNT_REASONS_MAX, "each reason has a count");
 
 static const struct {
 	const char *name;

@@ -3,8 +3,6 @@
 // Pure. Threads: one worker, beside the filters on any CPU.
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/bpf/cache/layout.h"
 #include "common/packet/capture/filter.h"
 

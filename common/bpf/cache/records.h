@@ -5,7 +5,6 @@
 // The table lasts only as long as one program's filters, and no other version reads it.
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "common/bpf/cache/layout.h"
@@ -20,7 +19,7 @@ struct shared_addr {
 // A connection as the machine sees it, in network byte order. An echo has its identifier as remote port, and other
 // protocols without ports have 0.
 struct shared_tuple {
-	_Alignas(8) struct shared_addr local;
+	alignas(8) struct shared_addr local;
 	struct shared_addr remote;
 	uint16_t local_port;
 	uint16_t remote_port;
@@ -95,7 +94,7 @@ struct shared_record {
 	uint8_t remap : 4; // record_remap_port gives the client's own port for this number; 0: the tuple has that port
 };
 
-_Static_assert(sizeof(struct shared_record) == 128, "a record fills two cache lines");
+static_assert(sizeof(struct shared_record) == 128, "a record fills two cache lines");
 
 // Resets a record for a new flow with this tuple. The fields that only the worker writes keep their values.
 RECORD_INLINE void record_begin(struct shared_record *r, const struct shared_tuple *t)
@@ -172,7 +171,7 @@ struct record_block {
 	union record_slot slots[RECORD_SLOTS];
 	uint8_t dirty[RECORD_SLOTS]; // each record's dirty state, an enum record_sync_state
 	uint32_t due_s; // only for the worker: no kernel-only flow of the block expires earlier
-	_Alignas(128) struct shared_record records[RECORD_SLOTS];
+	alignas(128) struct shared_record records[RECORD_SLOTS];
 };
 
 // Flags for the groups of slots that have dirty records. They lie side by side, so the worker finds dirty records

@@ -102,6 +102,7 @@ static __always_inline struct cache_entry *entry_at(__u32 place)
 	struct cache_set *set = find_set(place / CACHE_WAYS);
 	if (set == NULL)
 		return NULL;
+	OPAQUE(set); // or clang adds the offset before the check, which the verifier refuses
 	return &set->entries[place % CACHE_WAYS];
 }
 

@@ -1,7 +1,6 @@
 // The filters' clock. The kernel inlines the reading of its tick counter, but every real clock costs a call.
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "common/bpf/lib/compat.h"

@@ -4,7 +4,6 @@
 // A tc filter must write by bpf_skb_store_bytes. If it can write in place, the kernel unshares every packet for it.
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "common/bpf/lib/compat.h"
@@ -46,7 +45,7 @@ static __always_inline __u8 *bytes_in_place(struct frame f, __u64 off, __u32 n_b
 	if (__builtin_expect(at + n_bytes > first_buffer_end(f), false))
 		return NULL;
 	if (at == NULL)
-		__builtin_unreachable();
+		unreachable();
 	return at;
 }
 

@@ -5,7 +5,6 @@
 #include <linux/in.h>
 #include <linux/ip.h>
 #include <linux/ipv6.h>
-#include <stdbool.h>
 #include <stddef.h>
 
 #include <bpf/bpf_endian.h>

@@ -53,7 +53,7 @@ SUBPROGRAM int match_tcp_socket(struct __sk_buff *skb, const struct packet *p)
 }
 
 // Returns the kind of UDP socket that would get this packet, as an enum socket_match.
-__attribute__((unused)) SUBPROGRAM int match_udp_socket(struct __sk_buff *skb, const struct packet *p)
+[[maybe_unused]] SUBPROGRAM int match_udp_socket(struct __sk_buff *skb, const struct packet *p)
 {
 	struct bpf_sock_tuple t = { .ipv6.sport = 0 };
 	if (p == NULL)

@@ -77,7 +77,7 @@ static bool may_change_hops(struct hop_watch *w, const struct nlmsghdr *nlh)
 static void on_readable(uv_poll_t *poll, int status, int events)
 {
 	struct hop_watch *w = poll->data;
-	_Alignas(struct nlmsghdr) char buf[16384];
+	alignas(struct nlmsghdr) char buf[16384];
 	bool is_changed = false;
 	for (int i = 0; i < READS_AT_ONCE; i++) {
 		int left = (int)recv(netlink_fd(w->notices), buf, sizeof buf, MSG_DONTWAIT);

@@ -111,7 +111,7 @@ bool inspect_is_of_role(uint32_t program_id, enum shared_role role)
 	memset(&map, 0, sizeof map);
 	const bool fits = read_info(fd, &map, sizeof map) && map.value_size <= sizeof settings;
 	const bool is_read = fits && read_element(fd, 0, settings);
-	_Static_assert(offsetof(struct shared_settings, role) == 0, "other releases read it there");
+	static_assert(offsetof(struct shared_settings, role) == 0, "other releases read it there");
 	if (fd >= 0)
 		close(fd);
 	return is_read && settings[0] == role;

@@ -3,7 +3,6 @@
 // Threads: any.
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -151,7 +151,7 @@ static bool add_link(struct other_links *o, const struct route_facts *before, st
 
 static void add_pool_links(struct other_links *o, const struct route_facts *before, bool replaces, uint32_t *repaired)
 {
-	_Static_assert((int)SHARED_LINKS_MAX <= (int)ROUTE_LINKS_MAX, "they all have room");
+	static_assert((int)SHARED_LINKS_MAX <= (int)ROUTE_LINKS_MAX, "they all have room");
 	for (struct pool_link *l = o->pool_links->items; l < o->pool_links->items + SHARED_LINKS_MAX; l++) {
 		struct route_link link = { .index = l->index, .has_filters = true };
 		memcpy(link.mac, l->mac, sizeof link.mac);

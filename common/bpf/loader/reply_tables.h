@@ -5,8 +5,6 @@
 // large part comes only when the small one is crowded. It is never given back. Threads: the control thread.
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/error.h"
 #include "common/bpf/lib/maps.h"
 #include "common/bpf/cache/record_table.h"

@@ -4,7 +4,6 @@
 // (card_facts.h reads them), sentences and the uplink's part of the configuration out. Nothing here knows the machine.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define CARD_NAME_BYTES 32

@@ -5,7 +5,6 @@
 #pragma once
 
 #include <sched.h>
-#include <stdbool.h>
 
 #include "common/dpdk/cpus.h"
 #include "common/io/node/node_config.h"

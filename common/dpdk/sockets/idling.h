@@ -12,7 +12,6 @@
 // Pure. A zeroed struct is ready.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/mono.h"

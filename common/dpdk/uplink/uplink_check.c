@@ -20,7 +20,7 @@ enum {
 	NEGOTIATION_MS = 3000, // for which a link may be down without a word
 };
 
-_Static_assert(NODE_LINKS == UPLINKS_MAX, "a status has room for both links");
+static_assert(NODE_LINKS == UPLINKS_MAX, "a status has room for both links");
 
 struct checked_link {
 	const struct dpdk_port *port;

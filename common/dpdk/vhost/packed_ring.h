@@ -13,7 +13,6 @@
 #pragma once
 
 #include <linux/virtio_ring.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define PACKED_AVAIL (1u << VRING_PACKED_DESC_F_AVAIL)

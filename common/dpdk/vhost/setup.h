@@ -2,8 +2,6 @@
 // Threads: librte_vhost's, or the control thread while there is no connection. Any may read `refusal` and `is_postcopy`.
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/dpdk/vhost/ring_memory.h"
 
 #define VHOST_SPARE_FDS 64 // that rings leave to the rest of the program

@@ -107,7 +107,7 @@ static int on_member(const struct nlmsghdr *nlh, void *user)
 // Asks for the members if the bond is known, else for the next interface, else for the named one.
 static bool ask(struct mnl_socket *socket, const char *interface, struct search *s)
 {
-	_Alignas(struct nlmsghdr) char buf[REPLY_BYTES] = "";
+	alignas(struct nlmsghdr) char buf[REPLY_BYTES] = "";
 	const bool wants_members = s->bond_index != 0;
 	struct nlmsghdr *nlh = mnl_nlmsg_put_header(buf);
 	struct ifinfomsg *info = mnl_nlmsg_put_extra_header(nlh, sizeof *info);

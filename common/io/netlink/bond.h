@@ -2,8 +2,6 @@
 // Threads: any. bond_read makes up to three rtnetlink requests; the other functions are pure.
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/bytes.h"
 #include "common/base/error.h"
 

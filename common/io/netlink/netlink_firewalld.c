@@ -48,7 +48,7 @@ static int on_rule(const struct nlmsghdr *nlh, void *is_strict)
 
 static bool has_strict_lookup(struct netlink *nl, const char *chain)
 {
-	_Alignas(struct nlmsghdr) char buf[NETLINK_REQUEST_BYTES] = { 0 };
+	alignas(struct nlmsghdr) char buf[NETLINK_REQUEST_BYTES] = { 0 };
 	bool is_strict = false;
 	struct nlmsghdr *nlh = netlink_begin_request(nl, buf, NFNL_SUBSYS_NFTABLES << 8 | NFT_MSG_GETRULE, NLM_F_DUMP);
 	struct nfgenmsg *head = mnl_nlmsg_put_extra_header(nlh, sizeof *head);

@@ -15,7 +15,7 @@ static int dump_sockets(struct netlink *nl, uint8_t protocol, uint32_t states, m
 {
 	int cause = 0;
 	for (int is_ip6 = 0; cause == 0 && is_ip6 < 2; is_ip6++) {
-		_Alignas(struct nlmsghdr) char buf[NETLINK_REQUEST_BYTES];
+		alignas(struct nlmsghdr) char buf[NETLINK_REQUEST_BYTES];
 		struct nlmsghdr *nlh = netlink_begin_request(nl, buf, SOCK_DIAG_BY_FAMILY, NLM_F_DUMP);
 		struct inet_diag_req_v2 *request = mnl_nlmsg_put_extra_header(nlh, sizeof *request);
 		request->sdiag_family = is_ip6 ? AF_INET6 : AF_INET;

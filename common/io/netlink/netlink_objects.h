@@ -1,7 +1,6 @@
 // Links and routes, as netlink.h reads and writes them.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/model/ip_addr.h"

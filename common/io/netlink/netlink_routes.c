@@ -133,7 +133,7 @@ int netlink_ensure_route(struct netlink *nl, const struct netlink_route *route, 
 static int read_acks(struct netlink *nl, const struct netlink_route *routes, uint32_t n, bool is_removal,
                      uint32_t first_seq, struct error *err)
 {
-	static _Thread_local char buf[NETLINK_RECEIVE_BYTES];
+	static thread_local char buf[NETLINK_RECEIVE_BYTES];
 	int code = 0;
 	for (uint32_t n_acks = 0; n_acks < n;) {
 		ssize_t got = mnl_socket_recvfrom(nl->socket, buf, sizeof buf);
@@ -158,7 +158,7 @@ static int read_acks(struct netlink *nl, const struct netlink_route *routes, uin
 static int send_batch(struct netlink *nl, const struct netlink_route *routes, uint32_t n, bool is_removal,
                       uint32_t *ret_n, struct error *err)
 {
-	static _Thread_local char buf[BATCH_BYTES];
+	static thread_local char buf[BATCH_BYTES];
 	size_t used = 0;
 	uint32_t taken = 0;
 	uint32_t first_seq = nl->seq + 1;

@@ -51,7 +51,7 @@ static struct nlmsghdr *begin_link_request(struct netlink *nl, void *buf, uint16
 // As netlink_transact, and copies the kernel's sentence about a failure.
 static int transact_with_message(struct netlink *nl, const struct nlmsghdr *request, struct wanted_attr *message)
 {
-	_Alignas(struct nlmsghdr) char buf[NETLINK_REQUEST_BYTES];
+	alignas(struct nlmsghdr) char buf[NETLINK_REQUEST_BYTES];
 	(void)mnl_socket_setsockopt(nl->socket, NETLINK_EXT_ACK, &(int){ 1 }, sizeof(int));
 	(void)mnl_socket_setsockopt(nl->socket, NETLINK_CAP_ACK, &(int){ 1 }, sizeof(int));
 	if (mnl_socket_sendto(nl->socket, request, request->nlmsg_len) < 0)

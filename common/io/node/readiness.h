@@ -4,7 +4,6 @@
 // Threads: the control thread.
 #pragma once
 
-#include <stdbool.h>
 #include <uv.h>
 
 #define READINESS_TIMEOUT_MS 20000 // systemd, `init` and `join` wait longer

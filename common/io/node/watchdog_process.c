@@ -25,7 +25,7 @@
 #define RESTART_MS 100
 #define FAST_TICK_MS 40 // of the control thread, with frequent looks. A mux wakes for its hellos that often
 
-static const char page_magic[8] = "ananta-w";
+[[gnu::nonstring]] static const char page_magic[8] = "ananta-w";
 
 struct watchdog_process {
 	const struct watchdog_program *program;

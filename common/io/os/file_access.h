@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdbool.h>
 #include <unistd.h>
 
 // Returns true if this process may access the file in `mode`, which is as for access(2). Otherwise it sets errno.

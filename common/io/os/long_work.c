@@ -2,8 +2,8 @@
 
 #include <stddef.h>
 
-static _Thread_local long_work_fn thread_observer;
-static _Thread_local void *thread_user;
+static thread_local long_work_fn thread_observer;
+static thread_local void *thread_user;
 
 void long_work_observe(long_work_fn observer, void *user)
 {

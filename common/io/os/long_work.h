@@ -4,8 +4,6 @@
 // Threads: each has its own observer, and none at first. Marks may nest.
 #pragma once
 
-#include <stdbool.h>
-
 typedef void (*long_work_fn)(bool begins, void *user); // must leave errno as it is
 
 // Sets the function that is called when long work begins and ends on this thread. NULL removes the observer.

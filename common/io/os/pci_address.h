@@ -1,7 +1,6 @@
 // The address of a PCI device, as sysfs and DPDK write it.
 #pragma once
 
-#include <stdbool.h>
 #include <stdio.h>
 
 #include "common/base/text.h"

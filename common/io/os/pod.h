@@ -4,7 +4,6 @@
 // it.
 #pragma once
 
-#include <stdbool.h>
 #include <stdlib.h>
 
 #define POD_LOCK_SUFFIX ".lock" // locked while the program runs

@@ -9,4 +9,4 @@
 NODISCARD int system_calls_check(struct error *err);
 
 // Logs the call and errno, and ends the process.
-_Noreturn void system_calls_fail(const char *call);
+[[noreturn]] void system_calls_fail(const char *call);

@@ -1,6 +1,5 @@
 #include "common/io/os/workers.h"
 
-#include <stdbool.h>
 #include <sys/eventfd.h>
 #include <sys/resource.h>
 #include <unistd.h>

@@ -11,8 +11,8 @@ const struct fault_row fault_rows[] = { FAULTS(FAULT, FAULT) };
 const struct note_row note_rows[] = { CLUSTER_NOTES(NOTE) };
 const struct check_cause check_causes[] = { CHECK_CAUSES(CAUSE) };
 
-#define HAS_REPAIR(name, word, severity, subject, repair, ...) _Static_assert(sizeof("" repair) > 1, #name);
-#define HAS_ADVICE(name, word, text, advice) _Static_assert(sizeof("" advice) > 1, #name);
+#define HAS_REPAIR(name, word, severity, subject, repair, ...) static_assert(sizeof("" repair) > 1, #name);
+#define HAS_ADVICE(name, word, text, advice) static_assert(sizeof("" advice) > 1, #name);
 FAULTS(HAS_REPAIR, HAS_REPAIR)
 CHECK_CAUSES(HAS_ADVICE)
 

@@ -7,7 +7,6 @@
 // Pure functions.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define COUNTER_NAME_BYTES 32

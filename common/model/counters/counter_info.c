@@ -20,12 +20,12 @@ static const struct counter_info of_managers[] = {
 			{ 0 }
 };
 
-#define X(name, type, help) _Static_assert(sizeof #name <= COUNTER_NAME_BYTES && sizeof(help) > 1, #name);
+#define X(name, type, help) static_assert(sizeof #name <= COUNTER_NAME_BYTES && sizeof(help) > 1, #name);
 MUX_COUNTERS(X)
 AGENT_COUNTERS(X)
 MANAGER_OTHER_COUNTERS(X)
 #undef X
-#define X(name, type, help) _Static_assert(sizeof "snat_" #name <= COUNTER_NAME_BYTES && sizeof(help) > 1, #name);
+#define X(name, type, help) static_assert(sizeof "snat_" #name <= COUNTER_NAME_BYTES && sizeof(help) > 1, #name);
 MANAGER_SNAT_COUNTERS(X)
 #undef X
 

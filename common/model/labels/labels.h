@@ -1,7 +1,6 @@
 // Labels of VIPs, and selectors over them. Fuzz target: tests/fuzz/pool_text.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/error.h"

@@ -97,7 +97,7 @@ bool announced_depends_on_mux(const struct store *store, const struct vip_config
 
 uint32_t announced_select(const struct store *store, const struct vip_config *vip, const char *mux)
 {
-	_Static_assert(LIMIT_ADVERTISEMENTS <= 32, "each advertisement has a bit");
+	static_assert(LIMIT_ADVERTISEMENTS <= 32, "each advertisement has a bit");
 	const struct pool *pool = announced_pool_of(store, vip);
 	uint32_t selected = 0;
 	for (uint32_t i = 0; pool != NULL && i < pool->n_advertisements; i++) {

@@ -12,7 +12,6 @@
 // probes, or the exceptions do not fit. Changes and answers are reported as above.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/error.h"

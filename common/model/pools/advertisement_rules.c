@@ -10,7 +10,7 @@
 
 #define INTERFACE_NAME_BYTES 16 // Linux's IFNAMSIZ
 
-_Static_assert(LIMIT_ADVERTISED_COMMUNITIES == COMMUNITIES_MAX, "they fit into struct communities");
+static_assert(LIMIT_ADVERTISED_COMMUNITIES == COMMUNITIES_MAX, "they fit into struct communities");
 
 // Each returns what the name must be, or NULL if it is that.
 typedef const char *name_check(struct listed_name *listed);

@@ -1,7 +1,6 @@
 // BGP communities: standard ones like "65000:100" (RFC 1997), and large ones like "4200000000:1:2" (RFC 8092). Pure.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define COMMUNITIES_MAX 16

@@ -1,7 +1,6 @@
 // What a mux or an agent reports about each of its uplinks, and the words for it. Pure.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/text.h"

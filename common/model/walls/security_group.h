@@ -1,7 +1,6 @@
 // A security group: which connections its members may accept and begin. Rules only allow; a member's groups add up.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/text.h"

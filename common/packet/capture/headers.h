@@ -5,7 +5,6 @@
 // parse.h). The fuzz target is tests/fuzz/capture.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/packet/addr_handles.h"

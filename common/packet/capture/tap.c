@@ -4,8 +4,8 @@
 
 #include "common/base/memory.h"
 
-_Static_assert((CAPTURE_RING_BYTES & (CAPTURE_RING_BYTES - 1)) == 0, "places are found by a mask");
-_Static_assert(sizeof(struct capture_record) % 8 == 0, "records are aligned");
+static_assert((CAPTURE_RING_BYTES & (CAPTURE_RING_BYTES - 1)) == 0, "places are found by a mask");
+static_assert(sizeof(struct capture_record) % 8 == 0, "records are aligned");
 
 struct capture_tap *capture_tap_create(const struct capture_filter *filter, uint32_t snaplen)
 {

@@ -68,7 +68,7 @@ struct capture_tap {
 	uint8_t *ring;
 	_Atomic uint64_t n_written; // bytes ever
 	_Atomic uint64_t n_lost; // packets for which the ring had no room
-	_Alignas(64) _Atomic uint64_t n_read; // the control thread's, as all before it is the worker's
+	alignas(64) _Atomic uint64_t n_read; // the control thread's, as all before it is the worker's
 };
 
 // Creates a tap that keeps `snaplen` bytes of each matching packet, at most CAPTURE_SNAPLEN_MAX. Returns NULL if out of

@@ -4,7 +4,6 @@
 // tests/fuzz/dhcp. Not taken: relayed requests, options in `file` and `sname`, prefix delegation, temporary addresses.
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

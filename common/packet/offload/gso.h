@@ -10,7 +10,6 @@
 // Pure; any thread. Cost: one pass over the payload.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/error.h"

@@ -12,7 +12,6 @@
 // Pure; one thread. A watch starts as zeros. A frame is given as its first n bytes.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define LARGE_WATCH_LOSSES 2

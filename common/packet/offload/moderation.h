@@ -6,7 +6,6 @@
 // Pure. A zeroed struct is ready.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define MODERATION_LAP_BYTES (4u << 20)

@@ -5,7 +5,6 @@
 // Pure; any thread.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/error.h"

@@ -23,9 +23,9 @@ struct path_wire {
 	uint64_t tag;
 } PACKED;
 
-_Static_assert(sizeof(struct path_wire) == PATH_MESSAGE_BYTES, "message on the wire");
-_Static_assert(offsetof(struct path_wire, next) == PIN_HEADER_BYTES, "it begins as a message of pins does");
-_Static_assert(sizeof(struct icmp_header) == sizeof(struct udp_header), "a ping has it in the same place");
+static_assert(sizeof(struct path_wire) == PATH_MESSAGE_BYTES, "message on the wire");
+static_assert(offsetof(struct path_wire, next) == PIN_HEADER_BYTES, "it begins as a message of pins does");
+static_assert(sizeof(struct icmp_header) == sizeof(struct udp_header), "a ping has it in the same place");
 
 // ---- writing ----
 

@@ -17,7 +17,6 @@
 // Pure and bounded: nothing is read beyond the packet. Fuzz target: tests/fuzz/path_probe.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/packet/parse.h"

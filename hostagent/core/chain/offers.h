@@ -6,7 +6,6 @@
 // Threads: the worker.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/mono.h"

@@ -5,7 +5,7 @@
 #include "common/packet/martian.h"
 #include "hostagent/core/config/config_build.h"
 
-_Static_assert(LIMIT_SUBNETS <= PREFIX_SWAP_PAIRS_MAX, "a swap has room for all subnets of a network");
+static_assert(LIMIT_SUBNETS <= PREFIX_SWAP_PAIRS_MAX, "a swap has room for all subnets of a network");
 
 static const uint8_t *wire_bytes(const struct ip_addr *addr)
 {

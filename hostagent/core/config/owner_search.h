@@ -11,7 +11,6 @@
 // Pure: no state. Cost of a step: a few binary searches.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/bytes.h"

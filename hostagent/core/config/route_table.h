@@ -2,7 +2,6 @@
 // A table is immutable and one allocation. A lookup is a binary search, followed by a step for each enclosing route.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/model/networks/network.h"

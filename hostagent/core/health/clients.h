@@ -2,7 +2,6 @@
 // Pure. All 0 is empty.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define CLIENTS_FEW 5u // so many failing addresses may all be banned

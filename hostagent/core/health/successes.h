@@ -7,7 +7,7 @@
 #define SUCCESSES_SECONDS 32u
 #define SUCCESSES_BUSY 256u // in a second
 
-_Static_assert(DIP_SAMPLE_S <= SUCCESSES_SECONDS, "the longest window fits");
+static_assert(DIP_SAMPLE_S <= SUCCESSES_SECONDS, "the longest window fits");
 
 struct successes {
 	struct successes_second {

@@ -3,7 +3,6 @@
 // Only of snapshots that no worker reads. Cost of each call: constant, but for the growth to twice the slots.
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -21,7 +21,7 @@
 // By meter and direction. They lie apart from the meters, where the burst path reaches them without a pointer.
 struct meter_volumes {
 	struct {
-		_Alignas(16) uint64_t packets;
+		alignas(16) uint64_t packets;
 		uint64_t bytes;
 	} of[TRAFFIC_METERS_MAX + 1][2];
 	// Whole VIPs have no flows, so each VM port keeps the VIP and DIP of its latest one of each family, and their meter.

@@ -10,7 +10,6 @@
 // Threads: the worker. Frames are the caller's pointers; all 0 is an empty shaper that only drops.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/mono.h"

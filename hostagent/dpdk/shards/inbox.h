@@ -7,7 +7,6 @@
 #pragma once
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define INBOX_BUFFERS 1024u // a power of two
@@ -22,12 +21,12 @@ struct handoff {
 };
 
 struct inbox_ring {
-	_Alignas(64) uint32_t n_put;
+	alignas(64) uint32_t n_put;
 	_Atomic uint32_t buffers_put;
-	_Alignas(64) _Atomic uint32_t n_published;
-	_Alignas(64) uint32_t n_taken;
+	alignas(64) _Atomic uint32_t n_published;
+	alignas(64) uint32_t n_taken;
 	_Atomic uint32_t buffers_taken;
-	_Alignas(64) struct handoff handoffs[INBOX_BUFFERS];
+	alignas(64) struct handoff handoffs[INBOX_BUFFERS];
 };
 
 struct inbox {

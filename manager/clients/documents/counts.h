@@ -3,7 +3,6 @@
 // Fuzz target: tests/fuzz/document.
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "common/base/error.h"

@@ -3,8 +3,6 @@
 // Every *.json is read, and every *.yaml and *.yml that is meant as a document (file_kind.h). Names that begin with a dot do not count.
 #pragma once
 
-#include <stdbool.h>
-
 #include "manager/clients/documents/counts.h"
 
 // While this file is there, the directory holds files of two exports.

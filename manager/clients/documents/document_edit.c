@@ -23,7 +23,7 @@ struct assignment {
 	struct error *err;
 };
 
-#define refuse(a, format, ...) error_set((a)->err, ERR_INVALID, "%.120s: " format, (a)->path, ##__VA_ARGS__)
+#define refuse(a, format, ...) error_set((a)->err, ERR_INVALID, "%.120s: " format, (a)->path __VA_OPT__(, ) __VA_ARGS__)
 
 // ---- The schema ----
 

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdio.h>
 
 // Returns true if no reader of YAML takes this unquoted word for anything but a text.

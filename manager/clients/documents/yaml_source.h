@@ -2,7 +2,6 @@
 // and a document cannot make it read more than DOCUMENT_BYTES_MAX.
 #pragma once
 
-#include <stdbool.h>
 #include <yaml.h>
 
 #include "common/base/error.h"

@@ -3,7 +3,6 @@
 // Threads: one at a time, for all references to a body.
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

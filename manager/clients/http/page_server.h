@@ -11,7 +11,6 @@
 // Threads: everything on that of the loop.
 #pragma once
 
-#include <stdbool.h>
 #include <uv.h>
 
 #include "manager/clients/http/listener.h"

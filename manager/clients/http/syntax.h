@@ -3,7 +3,6 @@
 // Pure. A field's value may be NULL, for a field that is absent. Fuzz target: tests/fuzz/gateway_request.
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

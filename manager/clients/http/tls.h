@@ -3,8 +3,6 @@
 // A process has one at a time, because GnuTLS's callback for certificates has no argument for its user. Threads: the server's.
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/error.h"
 
 struct http_tls;

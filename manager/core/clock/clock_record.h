@@ -3,8 +3,6 @@
 // Full: the two oldest uncertain spans become one, and the shortest gap is forgotten.
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/model/time_spans.h"
 
 #define CLOCK_ERROR_NOTED_MS 60000 // smaller errors are not reported

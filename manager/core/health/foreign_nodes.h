@@ -8,8 +8,6 @@
 // Pure; time is counted in steps. Memory: one entry for each certificate. Cost: O(log n) an attempt, O(n) a step, for n waiting nodes.
 #pragma once
 
-#include <stdbool.h>
-
 #include "manager/core/state/name_table.h"
 
 #define FOREIGN_SETTLE_S 10 // for nodes to find a new leader

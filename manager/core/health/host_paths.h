@@ -5,7 +5,6 @@
 // Pure. Threads: one owner. Cost: LIMIT_MUXES bytes for each host that has explicit paths.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/error.h"

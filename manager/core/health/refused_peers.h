@@ -6,7 +6,6 @@
 // Pure. Threads: one owner. Capacity: REFUSED_PEERS_MAX addresses; then the one goes that was not refused for the longest time.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/mono.h"

@@ -208,7 +208,7 @@ static void replace_in_list(void *items, uint32_t *n, size_t size, const struct 
 
 static void replace_in_vip(struct vip_config *vip, const struct ip_addr *old, const struct ip_addr *new)
 {
-	_Static_assert(offsetof(struct endpoint_dip, dip) == 0, "replace_in_list relies on it");
+	static_assert(offsetof(struct endpoint_dip, dip) == 0, "replace_in_list relies on it");
 	for (struct endpoint *e = vip->endpoints; e < vip->endpoints + vip->n_endpoints; e++)
 		replace_in_list(e->dips, &e->n_dips, sizeof *e->dips, old, new);
 	if (vip->n_snat_dips > 0)

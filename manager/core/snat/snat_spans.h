@@ -3,7 +3,6 @@
 // Cost: a lookup O(log n); a change also moves the later spans, 16 KiB at most. Threads: one owner, or only readers.
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

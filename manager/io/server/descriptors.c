@@ -11,7 +11,7 @@
 #define RECONNECTING_PART 8 // one node in so many may have a second connection
 #define CLIENT_CONNS 32 // that are left for operators and gateways
 
-_Static_assert(SERVER_CONNS_MAX >= 2 * (LIMIT_HOSTS + LIMIT_MUXES) + SERVER_READERS_MAX, "the largest site connects");
+static_assert(SERVER_CONNS_MAX >= 2 * (LIMIT_HOSTS + LIMIT_MUXES) + SERVER_READERS_MAX, "the largest site connects");
 
 struct descriptors {
 	bool has_warned;

@@ -55,8 +55,8 @@ static struct dip_list list_at(const struct store *store, const struct vip_confi
 
 static const struct ip_addr *dip_at(struct dip_list list, uint32_t i)
 {
-	_Static_assert(offsetof(struct endpoint_dip, dip) == 0 && offsetof(struct maglev_member, dip) == 0,
-	               "the items of all lists begin with their DIP");
+	static_assert(offsetof(struct endpoint_dip, dip) == 0 && offsetof(struct maglev_member, dip) == 0,
+	              "the items of all lists begin with their DIP");
 	return (const struct ip_addr *)(list.first + i * list.stride);
 }
 

@@ -13,7 +13,6 @@
 // Pure.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define PATH_LOSS_VERDICT 128

@@ -6,7 +6,6 @@
 #pragma once
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/packet/signed/pin.h"
@@ -41,8 +40,8 @@ struct path_note {
 };
 
 struct path_notes {
-	_Alignas(64) _Atomic uint32_t n_written;
-	_Alignas(64) _Atomic uint32_t n_read;
+	alignas(64) _Atomic uint32_t n_written;
+	alignas(64) _Atomic uint32_t n_read;
 	struct path_note items[PATH_NOTES_MAX];
 };
 

@@ -20,9 +20,9 @@ enum kind { KIND_FULL, KIND_SMALL, KIND_HOST, KINDS };
 #define MUXES_PER_FAST_STEP 8 // each so many muxes add a step between fast trains
 #define LATE_US 2000000u // an answer that takes longer says nothing
 
-_Static_assert(LIMIT_HOSTS *PATH_FAMILIES < 1u << COOKIE_KIND_SHIFT, "the number of a path fits into a cookie");
-_Static_assert(FIRST_SOURCE_KIND + ENCAP_SOURCES_MAX <= PATH_COOKIE_TOO_BIG >> COOKIE_KIND_SHIFT,
-               "the other kinds of notes have higher cookies");
+static_assert(LIMIT_HOSTS * PATH_FAMILIES < 1u << COOKIE_KIND_SHIFT, "the number of a path fits into a cookie");
+static_assert(FIRST_SOURCE_KIND + ENCAP_SOURCES_MAX <= PATH_COOKIE_TOO_BIG >> COOKIE_KIND_SHIFT,
+              "the other kinds of notes have higher cookies");
 
 static uint32_t step_of(struct mono_time now)
 {

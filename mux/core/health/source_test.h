@@ -10,7 +10,6 @@
 // Pure. Times are in the steps of path_probes.h.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define SOURCE_TEST_MISSES 4

@@ -32,9 +32,9 @@ struct cache_budgets {
 	// Fair shares take the place of max_pps until this time, which the worker of an overloaded mux keeps ahead.
 	uint64_t shares_until;
 	uint64_t level; // as in fair_share.h
-	_Alignas(64) uint64_t dues[DUE_OF_MAX_PPS + 1];
-	_Alignas(64) struct answer_budget echo_replies;
+	alignas(64) uint64_t dues[DUE_OF_MAX_PPS + 1];
+	alignas(64) struct answer_budget echo_replies;
 	struct answer_budget refusals;
 	uint32_t refused_datagrams[REFUSED_DATAGRAMS]; // tags of those whose first fragment was dropped
-	_Alignas(64) struct seen_syns syns;
+	alignas(64) struct seen_syns syns;
 };

@@ -6,8 +6,6 @@
 // Pure. Threads: the control thread.
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/model/uplink/nic_counts.h"
 
 #define NIC_LIMIT_PERIOD_MS 2000 // some drivers read the NIC's losses no more often

@@ -1,8 +1,6 @@
 // The memory of mux/core/path/limit_signs.h, and its rules. The worker and the filters share both.
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/hash.h"
 #include "common/model/limits.h"
 

@@ -4,13 +4,13 @@
 
 #define SHARES_LAST_US 1000000 // without a worker. After that, the filters only keep to max_pps
 
-_Static_assert(sizeof(struct vip_dues) == DUES_PER_VIP * sizeof(uint64_t) &&
-                   offsetof(struct vip_dues, syn) == CACHE_OVER_SYN * sizeof(uint64_t) &&
-                   offsetof(struct vip_dues, packet) == CACHE_OVER_PPS * sizeof(uint64_t) &&
-                   offsetof(struct vip_dues, bits) == CACHE_OVER_BPS * sizeof(uint64_t),
-               "the worker and the filters share the dues");
-_Static_assert(LIMIT_BURST_MS <= UINT16_MAX && LIMIT_VIP_WEIGHT <= UINT16_MAX, "they fit into struct cache_limits");
-_Static_assert(ANSWER_SHARES == TOKEN_SHARES, "the worker and the filters give a VIP the same share");
+static_assert(sizeof(struct vip_dues) == DUES_PER_VIP * sizeof(uint64_t) &&
+                  offsetof(struct vip_dues, syn) == CACHE_OVER_SYN * sizeof(uint64_t) &&
+                  offsetof(struct vip_dues, packet) == CACHE_OVER_PPS * sizeof(uint64_t) &&
+                  offsetof(struct vip_dues, bits) == CACHE_OVER_BPS * sizeof(uint64_t),
+              "the worker and the filters share the dues");
+static_assert(LIMIT_BURST_MS <= UINT16_MAX && LIMIT_VIP_WEIGHT <= UINT16_MAX, "they fit into struct cache_limits");
+static_assert(ANSWER_SHARES == TOKEN_SHARES, "the worker and the filters give a VIP the same share");
 
 static struct answer_budget make_answer_budget(uint64_t per_s, uint64_t burst)
 {

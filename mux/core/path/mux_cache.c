@@ -12,12 +12,12 @@
 #include "mux/core/path/vip_ping.h"
 #include "mux/core/tables/family.h"
 
-_Static_assert(sizeof(struct cache_pins) == sizeof(struct pin_set) &&
-                   offsetof(struct cache_pins, hints) == offsetof(struct pin_set, hints) &&
-                   offsetof(struct cache_pins, used) == offsetof(struct pin_set, used),
-               "the filters read the worker's pins");
-_Static_assert(1u << CACHE_SOURCE_BITS == ENCAP_SOURCES_MAX, "the filters can choose each outer source");
-_Static_assert(CACHE_GATEWAYS == NEIGHBOR_MAX, "the filters can choose each gateway");
+static_assert(sizeof(struct cache_pins) == sizeof(struct pin_set) &&
+                  offsetof(struct cache_pins, hints) == offsetof(struct pin_set, hints) &&
+                  offsetof(struct cache_pins, used) == offsetof(struct pin_set, used),
+              "the filters read the worker's pins");
+static_assert(1u << CACHE_SOURCE_BITS == ENCAP_SOURCES_MAX, "the filters can choose each outer source");
+static_assert(CACHE_GATEWAYS == NEIGHBOR_MAX, "the filters can choose each gateway");
 
 // The traits of an entry. Its cookie's `flow` is the slot of its VIP.
 enum { IS_LEASED = 1 << 0, IS_WHOLE = 1 << 1, IS_AWAITING = 1 << 2, IS_IP6 = 1 << 3, HAS_PORT_MAP = 1 << 4 };

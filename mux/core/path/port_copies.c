@@ -7,8 +7,8 @@
 enum { N_PORTS = 65536, LEAF_BYTES = CACHE_RANGE_PORTS / 8, PAGE_PORTS = SNAT_PAGE_UNITS * SNAT_UNIT_PORTS };
 enum { LEASES_SEED = 1, PORT_MAP_SEED = 1 << 16 }; // keep the ids of both kinds of copies apart
 
-_Static_assert(CACHE_LEASE_PORTS == SNAT_UNIT_PORTS && SNAT_UNIT_PORTS == 8, "a unit is one byte of a bitmap");
-_Static_assert(CACHE_FIRST_LEASED_PORT == (int)LEASED_PORT_MIN, "the filters count drops as snat_reason_of does");
+static_assert(CACHE_LEASE_PORTS == SNAT_UNIT_PORTS && SNAT_UNIT_PORTS == 8, "a unit is one byte of a bitmap");
+static_assert(CACHE_FIRST_LEASED_PORT == (int)LEASED_PORT_MIN, "the filters count drops as snat_reason_of does");
 
 // ---- Leases ----
 

@@ -6,8 +6,8 @@
 #define SETTLED_LOSSES 2 // by then, the packets from before the first loss have been counted
 #define AWAITED_RETRIES 2
 
-_Static_assert(VIP_PROBES_PER_ROUND + VIP_PROBES_CONTROLS <= VIP_PROBES_PER_STEP * (VIP_PROBES_ROUND_STEPS - 3),
-               "the last reply of a round has time to come");
+static_assert(VIP_PROBES_PER_ROUND + VIP_PROBES_CONTROLS <= VIP_PROBES_PER_STEP * (VIP_PROBES_ROUND_STEPS - 3),
+              "the last reply of a round has time to come");
 
 static uint32_t family_of(const struct ip_addr *addr)
 {

@@ -28,7 +28,7 @@ struct hello_wire { // numbers are in network byte order
 	uint64_t tag;
 } PACKED;
 
-_Static_assert(sizeof(struct hello_wire) == HELLO_BYTES, "a hello on the wire");
+static_assert(sizeof(struct hello_wire) == HELLO_BYTES, "a hello on the wire");
 
 // The trailer has the usual penalty, the number of listed ones, the list, and a tag over all that precedes it.
 enum { AT_USUAL = HELLO_BYTES, AT_COUNT, AT_LIST, TAG_BYTES = sizeof(uint64_t) };
@@ -44,7 +44,7 @@ struct bids_wire { // the bids, the priorities and a tag follow
 
 enum { IS_DRAINED = 1, HAS_MORE_PRIORITIES = 2, KNOWS_PAGES = 4, HAS_MORE_BIDS = 8, PAGE_SHIFT = 4 };
 
-_Static_assert(VIP_ROLES_MAX == BIDS_PER_PAGE << (8 - PAGE_SHIFT), "the flags can name each page, and no other");
+static_assert(VIP_ROLES_MAX == BIDS_PER_PAGE << (8 - PAGE_SHIFT), "the flags can name each page, and no other");
 
 struct priority_wire {
 	be32 placement;
@@ -60,10 +60,10 @@ struct bid_wire {
 
 enum { SHORT_TAG_BYTES = 4, BIDS_BYTES_MAX = sizeof(struct bids_wire) + BIDS_PER_PAGE * sizeof(struct bid_wire) };
 
-_Static_assert(AT_LIST + sizeof(be32) * PENALTIES_LISTED_MAX + TAG_BYTES + SHORT_TAG_BYTES + BIDS_BYTES_MAX +
-                       sizeof(struct priority_wire) * PRIORITIES_MAX + TAG_BYTES ==
-                   HELLO_BYTES_MAX,
-               "the longest hello");
+static_assert(AT_LIST + sizeof(be32) * PENALTIES_LISTED_MAX + TAG_BYTES + SHORT_TAG_BYTES + BIDS_BYTES_MAX +
+                      sizeof(struct priority_wire) * PRIORITIES_MAX + TAG_BYTES ==
+                  HELLO_BYTES_MAX,
+              "the longest hello");
 
 static uint64_t tag_of(const void *bytes, size_t n_bytes, const struct cluster_key *key)
 {

@@ -2,7 +2,7 @@
 
 enum { PENALTIES = (SHORTFALL_TOTAL + 1) * TENURES };
 
-_Static_assert(PENALTIES <= PENALTY_MASK + 1, "a penalty fits beside its tag");
+static_assert(PENALTIES <= PENALTY_MASK + 1, "a penalty fits beside its tag");
 
 static uint32_t penalty_of(const struct claim *claim)
 {

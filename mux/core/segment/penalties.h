@@ -7,7 +7,6 @@
 // Pure.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 
@@ -19,7 +18,7 @@
 // A penalty is TENURES times the enum shortfall, plus one of these. A VIP without a role (roles.h) is always fresh.
 enum tenure { TENURE_ACTIVE, TENURE_FRESH, TENURE_STANDBY, TENURE_FAILED, TENURES };
 
-#define PENALTY_ABSENT (SHORTFALL_TOTAL * TENURES + TENURE_STANDBY)
+#define PENALTY_ABSENT (SHORTFALL_TOTAL * (int)TENURES + TENURE_STANDBY)
 
 struct penalties {
 	uint8_t usual;

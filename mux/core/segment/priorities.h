@@ -6,7 +6,6 @@
 // Pure.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 
@@ -35,7 +34,7 @@ static inline int priorities_lookup(const struct priorities *s, uint32_t placeme
 static inline void priorities_add(struct priorities *s, uint32_t placement, int16_t weight)
 {
 	uint32_t i = 0;
-	while (i < s->n && s->placements[i] != placement)
+	while (i < s->n && i < PRIORITIES_MAX && s->placements[i] != placement)
 		i++;
 	if (i == PRIORITIES_MAX) {
 		s->has_overflowed = true;

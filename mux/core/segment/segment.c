@@ -15,8 +15,8 @@
 #define SHORTEST_FRAME_BYTES 60
 #define RESOLVE_US 1000000 // between requests for the MAC of a peer that is not alive
 
-_Static_assert(ETH_BYTES + IP6_BYTES + sizeof(struct udp_header) + HELLO_BYTES_MAX <= SEGMENT_FRAME_BYTES,
-               "a hello fits");
+static_assert(ETH_BYTES + IP6_BYTES + sizeof(struct udp_header) + HELLO_BYTES_MAX <= SEGMENT_FRAME_BYTES,
+              "a hello fits");
 
 void segment_init(struct segment *s, const struct segment_config *config, struct mono_time now)
 {

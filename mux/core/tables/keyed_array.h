@@ -4,7 +4,6 @@
 // Memory: the items, and 8 to 16 bytes for each. Threads: one owner, or only readers.
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

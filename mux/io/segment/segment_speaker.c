@@ -217,7 +217,7 @@ static void on_review(uv_timer_t *timer)
 
 static void follow_links(struct segment_speaker *s)
 {
-	_Static_assert(SEGMENT_LINKS == SHARED_LINKS_MAX && SEGMENT_UPLINK == SHARED_UPLINK_BIT, "they count links alike");
+	static_assert(SEGMENT_LINKS == SHARED_LINKS_MAX && SEGMENT_UPLINK == SHARED_UPLINK_BIT, "they count links alike");
 	for (uint32_t number = 1; s->parts.links != NULL && number < SEGMENT_LINKS; number++) {
 		const struct pool_link *from = &s->parts.links->published[number];
 		const struct shared_link_tag tag = { SHARED_LINK_MARK, from->index + s->parts.links->secret };

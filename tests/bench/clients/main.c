@@ -36,7 +36,7 @@ static long checked(long result, const char *what)
 	return result;
 }
 
-static _Noreturn void exit_with_usage(void)
+[[noreturn]] static void exit_with_usage(void)
 {
 	fputs(USAGE, stderr);
 	exit(2);
@@ -100,7 +100,7 @@ static void send_as_next_client(struct sender *s, uint8_t protocol)
 	checked(sendto(s->fd, &p, sizeof p, 0, (const struct sockaddr *)&s->to, sizeof s->to), "sendto");
 }
 
-static _Noreturn void answer(uint16_t port)
+[[noreturn]] static void answer(uint16_t port)
 {
 	const int fd = bound_socket(port);
 	for (;;) {

@@ -1,6 +1,5 @@
 // The backend of tests/bench/machine-cost. It does as little as a server can, so that it hides no cost of the filters.
 // It inherits two non-blocking sockets: a TCP listener as standard input, and a UDP socket as standard output.
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>

@@ -20,7 +20,7 @@ struct headers {
 } PACKED;
 
 struct sender {
-	_Alignas(64) const struct generator *g;
+	alignas(64) const struct generator *g;
 	struct trial trial;
 	uint16_t queue;
 	struct trial_counts counts;

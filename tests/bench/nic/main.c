@@ -20,7 +20,7 @@
 enum { BURST = 32, IDLE_POLLS = 100000, IDLE_US = 100, CONFIG_BYTES = 65536, LINE_BYTES = 128, ARP_POLL_MS = 5 };
 
 struct reflector {
-	_Alignas(64) const struct dpdk_port *port;
+	alignas(64) const struct dpdk_port *port;
 	uint16_t queue;
 	atomic_bool is_stopping;
 	uint64_t received;

@@ -1,7 +1,6 @@
 // The agent's real loops, on one or two threads, with the VMs and flows of agent-bench.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 // What arrives at a queue of the uplink. With two workers, the first serves the even VMs and the second the odd ones.

@@ -17,7 +17,7 @@ struct tape {
 };
 
 struct tape_port {
-	_Alignas(128) struct frame_port port;
+	alignas(128) struct frame_port port;
 	const struct tape *tape; // NULL: it receives nothing
 	bool is_vm; // it answers each frame with one, in full bursts
 	const struct inbox *next; // a queue waits while this inbox is behind, so the rate is one without loss; or NULL

@@ -66,7 +66,7 @@ static bool send_request(int socket_fd, enum request request, void *body, uint32
 {
 	uint32_t header[] = { request, 1, n_bytes };
 	struct iovec parts[] = { { header, sizeof header }, { body, n_bytes } };
-	_Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof fd)] = "";
+	alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof fd)] = "";
 	struct msghdr message = { .msg_iov = parts, .msg_iovlen = 2 };
 	if (fd >= 0) {
 		message.msg_control = control;

@@ -6,7 +6,6 @@
 #pragma once
 
 #include <linux/virtio_ring.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/packet/headers.h"

@@ -52,7 +52,7 @@ static struct word lcores_of(const struct world *world)
 	return lcores;
 }
 
-static _Noreturn void fail(struct world *world, const char *why)
+[[noreturn]] static void fail(struct world *world, const char *why)
 {
 	char tail[LOG_TAIL_BYTES];
 	FILE *log = fopen(path_of(world, "log").text, "re");

@@ -12,7 +12,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 // The fuzzer sees what is compared, and puts the tag that was wanted into its next input: so there the key is another one.
 static void make_key(const uint8_t *data, size_t size, uint8_t ret_key[SIPHASH_KEY_BYTES])
 {
-	static const uint8_t of_keys[SIPHASH_KEY_BYTES] = "a key of sixteen";
+	[[gnu::nonstring]] static const uint8_t of_keys[SIPHASH_KEY_BYTES] = "a key of sixteen";
 	const uint64_t half = siphash24(of_keys, data, size);
 	memcpy(ret_key, &half, sizeof half);
 	memcpy(ret_key + sizeof half, &half, sizeof half);

@@ -2,7 +2,6 @@
 // costs milliseconds. What is saved is everything that was allocated since saved_begin and still is at saved_end. The sanitizer tells what that is.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>

@@ -35,7 +35,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		is_ip6 ? parse_ip6(frame, (uint32_t)size, ETH_BYTES, &ip) : parse_ip4(frame, (uint32_t)size, ETH_BYTES, &ip);
 	if (reason == DROP_NONE && path_probe_has_port(&ip) && path_probe_read(frame, &ip, cluster_id, &p)) {
 		// The fuzzer sees what is compared, and puts the tag that was wanted into its next input: so there the key is another one.
-		static const uint8_t of_keys[SIPHASH_KEY_BYTES] = "a key of sixteen";
+		[[gnu::nonstring]] static const uint8_t of_keys[SIPHASH_KEY_BYTES] = "a key of sixteen";
 		const uint64_t halves[2] = { siphash24(of_keys, data, size), size };
 		uint8_t key[SIPHASH_KEY_BYTES];
 		REACHED("a message");

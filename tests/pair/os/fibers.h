@@ -3,7 +3,6 @@
 // A fiber runs until it waits. The clock moves only when all of them wait. main() is a fiber, too, and has no process.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define MS_US 1000ULL

@@ -606,7 +606,7 @@ static const struct {
 	{ "change leader", change_leader, 1 },
 };
 
-_Static_assert(sizeof kinds / sizeof *kinds == N_STEP_KINDS, "each kind is counted");
+static_assert(sizeof kinds / sizeof *kinds == N_STEP_KINDS, "each kind is counted");
 
 const char *step_name(int kind)
 {

@@ -1,7 +1,6 @@
 // The small world of the ownership test, in which everything is a number. The oracle and the product share nothing else.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { NONE = -1, N_HOSTS = 3, N_DIPS = 5, N_VIPS = 3, N_TENANTS = 2, N_GROUPS = 2 };

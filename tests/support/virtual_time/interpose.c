@@ -9,7 +9,6 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
 #include <sys/mman.h>
@@ -24,7 +23,7 @@
 #define NS_PER_MS 1000000ULL
 #define NS_PER_US 1000ULL
 #define FOREVER UINT64_MAX
-#define THREAD_LOCAL _Thread_local __attribute__((tls_model("initial-exec"))) // which never allocates
+#define THREAD_LOCAL thread_local __attribute__((tls_model("initial-exec"))) // which never allocates
 
 // How often a sleeping thread checks, in real time, that somebody is left to wake it.
 static const struct timespec orphan_check = { .tv_sec = 2 };

@@ -5,7 +5,6 @@
 // passes, and the second one proves that no thread has been scheduled since the first.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -24,7 +24,7 @@ static struct shared_clock *shared;
 static struct process_tree tree;
 static char tmpdir[] = "/dev/shm/ananta-test-XXXXXX";
 
-static _Noreturn void fail(const char *what)
+[[noreturn]] static void fail(const char *what)
 {
 	(void)fprintf(stderr, "virtual time: cannot %s: %s\n", what, strerror(errno));
 	_exit(EXIT_FAILURE);

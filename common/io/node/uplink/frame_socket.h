@@ -1,7 +1,6 @@
 // Sends single frames on a kernel interface, for a watchdog that speaks in place of its program. Threads: any.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 // Opens a packet socket that receives nothing. Returns -1 on failure, and every send on that descriptor fails.

@@ -169,7 +169,7 @@ static void send_request(struct uplink_prober *p, const struct ip_addr *peer, en
 static bool receive_reply(struct uplink_prober *p)
 {
 	uint8_t start[128] = { 0 };
-	_Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(int))];
+	alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(int))];
 	struct sockaddr_storage from = { 0 };
 	struct iovec part = { start, sizeof start };
 	struct msghdr h = { .msg_name = &from,

@@ -6,8 +6,8 @@
 #include "hostagent/core/health/probes/dns_probe.h"
 #include "hostagent/core/health/probes/ntp_probe.h"
 
-_Static_assert(PROBE_SEND_BYTES >= DNS_PROBE_BYTES, "room for a query");
-_Static_assert(PROBE_SEND_BYTES >= NTP_PROBE_BYTES, "room for a request");
+static_assert(PROBE_SEND_BYTES >= DNS_PROBE_BYTES, "room for a query");
+static_assert(PROBE_SEND_BYTES >= NTP_PROBE_BYTES, "room for a request");
 
 // Managers have validated the text.
 static size_t decode(const char *text, uint8_t *bytes)

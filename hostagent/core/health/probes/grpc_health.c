@@ -10,7 +10,7 @@ enum { WIRE_VARINT = 0, WIRE_64 = 1, WIRE_BYTES = 2, WIRE_32 = 5, WIRE_MASK = 7,
 enum { GRPC_OK = 0, GRPC_NOT_FOUND = 5, GRPC_UNIMPLEMENTED = 12 };
 enum { SERVING = 1 };
 
-_Static_assert(PROBE_SERVICE_BYTES <= 128, "the name's length is a varint of one byte");
+static_assert(PROBE_SERVICE_BYTES <= 128, "the name's length is a varint of one byte");
 
 size_t grpc_health_write(const char *service, uint8_t body[GRPC_HEALTH_REQUEST_BYTES])
 {

@@ -8,7 +8,6 @@
 // Pure, time is given. Cost: all functions O(number of DIPs), port_watch_set O(log n).
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/mono.h"

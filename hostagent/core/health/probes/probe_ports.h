@@ -5,7 +5,6 @@
 // ones: no other socket of the host gets one by chance.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define PROBE_FIRST_PORT 61000

@@ -45,7 +45,7 @@ int probe_what_compare(const struct probe_what *a, const struct probe_what *b)
 	return order;
 }
 
-_Static_assert(PROBE_AUTHORITY_BYTES >= IP_ENDPOINT_TEXT_BYTES, "room for an address with its port");
+static_assert(PROBE_AUTHORITY_BYTES >= IP_ENDPOINT_TEXT_BYTES, "room for an address with its port");
 
 void probe_what_authority(const struct probe_what *what, char ret_authority[PROBE_AUTHORITY_BYTES])
 {

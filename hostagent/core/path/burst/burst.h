@@ -219,7 +219,7 @@ static HOT_PATH void burst_give(const struct agent *a, struct agent_packet *p, u
                                 uint16_t port, bool is_ip6)
 {
 	static const struct mac gateway = AGENT_GATEWAY_MAC;
-	_Static_assert(offsetof(struct agent_vm_port, mac) + 8 <= sizeof(struct agent_vm_port), "one word is read");
+	static_assert(offsetof(struct agent_vm_port, mac) + 8 <= sizeof(struct agent_vm_port), "one word is read");
 	store64(ip - ETH_BYTES, load64(&a->config->ports[port].mac)); // the next store overwrites its last two bytes
 	store64(ip - ETH_BYTES + MAC_BYTES, burst_src_and_type(&gateway, is_ip6));
 	p->frame = ip - ETH_BYTES;

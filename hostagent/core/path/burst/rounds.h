@@ -88,8 +88,8 @@ static HOT_PATH bool rounds_find_flow(const struct agent *a, struct round_arrays
 }
 
 // Prefetches the Fastpath state of the packet's candidate flow, or its handshake if it has no such state.
-APART __attribute__((unused)) static void rounds_follow_rare(const struct agent *a, const struct agent_packet *p,
-                                                             enum flow_direction direction)
+[[maybe_unused]] APART static void rounds_follow_rare(const struct agent *a, const struct agent_packet *p,
+                                                      enum flow_direction direction)
 {
 	const uint32_t place = p->in.candidate;
 	const struct flow_entry *e = &a->flows.entries[place];

@@ -136,6 +136,7 @@ static void translate(const struct agent *a, const struct decision *d, struct ca
 		addr_handles_expand(agent_handles(a), is_reply ? d->vip : d->dip, (uint8_t *)e->addr);
 	if (d->rewrite != REWRITE_FLOW)
 		return;
+	CHECK(d->flow != NULL);
 	const struct flow_tuple tuple = flow_entry_tuple(&a->flows, d->flow);
 	services_translate(a, &tuple, (enum cache_action)e->key.action, e->addr, &e->ports);
 }

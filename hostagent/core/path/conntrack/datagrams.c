@@ -34,7 +34,7 @@ void agent_fragments_destroy(struct agent_fragments *f)
 // in whose place the address begins; of IPv6, a name has NAME_BITS. The way is from bit 60 on.
 enum { IP4_ID_BITS = 16, IP6_ID_BITS = 32, NAME_BITS = 23, WAY_BIT = 60, IP6_BIT = 63 };
 
-_Static_assert(ADDR_HANDLES_MAX < 1u << NAME_BITS, "a name fits beside an Identification of IPv6");
+static_assert(ADDR_HANDLES_MAX < 1u << NAME_BITS, "a name fits beside an Identification of IPv6");
 
 static uint64_t pack(const struct fragment_decision *d)
 {

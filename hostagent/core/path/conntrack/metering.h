@@ -56,7 +56,7 @@ uint16_t metering_meter_of_whole(struct agent *a, struct addr_ref vip, struct ad
 // Caches a whole VIP's meter under its VM port, for metering_count_whole.
 __attribute__((cold)) void metering_keep_whole(struct agent *a, const struct agent_whole *w);
 
-_Static_assert(offsetof(struct agent_whole, dip) == offsetof(struct agent_whole, vip) + 4, "both are one word");
+static_assert(offsetof(struct agent_whole, dip) == offsetof(struct agent_whole, vip) + 4, "both are one word");
 
 // Returns the index under which a whole VIP's meter is cached. Each VM port has one for each family.
 static inline size_t metering_place_of(const struct agent_whole *w)

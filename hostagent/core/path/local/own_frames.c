@@ -7,7 +7,7 @@
 #include "hostagent/core/path/output/tunnel.h"
 #include "common/packet/ethernet.h"
 
-_Static_assert(ETH_BYTES + TCP_SEGMENT_BYTES_MAX <= AGENT_FRAME_BYTES_MAX, "a frame about an idle flow");
+static_assert(ETH_BYTES + TCP_SEGMENT_BYTES_MAX <= AGENT_FRAME_BYTES_MAX, "a frame about an idle flow");
 
 static void begin_frame(struct agent_packet *io, struct decision *d, uint8_t *packet, uint32_t n_bytes, bool is_ip6)
 {

@@ -31,7 +31,7 @@ static uint32_t isn_of(const struct flow_entry *e)
 // Never 0. A pass computes it for every flow, and the last pass keeps the VM waiting: hence a CRC of the entry's own bytes.
 static uint32_t signature_of(const struct flow_entry *e)
 {
-	_Static_assert(offsetof(struct flow_entry, seen_s) == offsetof(struct flow_entry, remote) + 16, "two words");
+	static_assert(offsetof(struct flow_entry, seen_s) == offsetof(struct flow_entry, remote) + 16, "two words");
 	const uint8_t *key = (const uint8_t *)e + offsetof(struct flow_entry, remote);
 	const uint64_t rest = e->seen_s / FLOW_COPY_SEEN_S | (uint64_t)isn_of(e) << 32;
 	return crc32c_add64(crc32c_add64(crc32c_add64(0, load64(key)), load64(key + 8)), rest) | 1;

@@ -16,7 +16,7 @@ struct handover {
 	uint8_t n_hops; // at least 1
 };
 
-_Static_assert(sizeof(struct handover) == 2 * MAC_BYTES, "the Ethernet type stays");
+static_assert(sizeof(struct handover) == 2 * MAC_BYTES, "the Ethernet type stays");
 
 static inline struct handover handover_read(const uint8_t *frame)
 {

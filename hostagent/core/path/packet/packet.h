@@ -83,7 +83,7 @@ struct packet {
 	};
 };
 
-_Static_assert(DROP_REASON_COUNT <= UINT8_MAX, "a reason fits a byte");
+static_assert(DROP_REASON_COUNT <= UINT8_MAX, "a reason fits a byte");
 
 static inline enum flow_direction packet_direction(const struct packet *p)
 {

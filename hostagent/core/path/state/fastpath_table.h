@@ -11,7 +11,6 @@
 // Threads: one worker; fastpath_read_vips and n_direct any.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/token_bucket.h"
@@ -72,7 +71,7 @@ struct fastpath_flow { // of one that is packed waits_ms is in its entry, and he
 	uint16_t vip; // in `vips`
 };
 
-_Static_assert(sizeof(struct fastpath_flow) == 32, "two fill a cache line");
+static_assert(sizeof(struct fastpath_flow) == 32, "two fill a cache line");
 
 // What came direct to a VIP of this host.
 struct fastpath_vip {
@@ -127,7 +126,7 @@ static inline uint32_t fastpath_vip_start(struct addr_ref vip)
 	return vip.value * 0x9e3779b1u >> 22;
 }
 
-_Static_assert(FASTPATH_VIPS == 1u << (32 - 22), "any place");
+static_assert(FASTPATH_VIPS == 1u << (32 - 22), "any place");
 
 // Returns the index in `vips` at which a VIP is counted, and assigns one for good if it has none. Returns 0 if none is
 // left.

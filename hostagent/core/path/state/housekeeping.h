@@ -1,7 +1,6 @@
 // The state of the work that conntrack/ does between packets.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/mono.h"

@@ -7,7 +7,6 @@
 // Threads: one writer and any readers; vm_macs_forget for ports that the worker does not have.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <jansson.h>
-#include <stdbool.h>
 
 // Returns true if an item of events.list passes the filters in the arguments `vip` and `object`.
 bool events_match(const json_t *event, const json_t *args);

@@ -6,7 +6,7 @@
 
 enum { PUNT_UNKNOWN = PUNT_REASONS_MAX - 1 }; // stands for all reasons of later versions
 
-_Static_assert((int)PUNT_END <= (int)PUNT_UNKNOWN, "no reason has that number");
+static_assert((int)PUNT_END <= (int)PUNT_UNKNOWN, "no reason has that number");
 
 void kernel_share_add(struct kernel_share *s, const struct node_status *node)
 {

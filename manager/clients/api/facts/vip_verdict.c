@@ -164,8 +164,8 @@ int vip_verdict_list_suspects(const struct vip_facts *facts, struct addr_list *v
 
 // ---- words ----
 
-_Static_assert(TRAFFIC_FINDING_TEXT_BYTES <= VIP_VERDICT_TEXT_BYTES && GAP_VIEW_TEXT_BYTES <= VIP_VERDICT_TEXT_BYTES,
-               "the buffers have room for those texts");
+static_assert(TRAFFIC_FINDING_TEXT_BYTES <= VIP_VERDICT_TEXT_BYTES && GAP_VIEW_TEXT_BYTES <= VIP_VERDICT_TEXT_BYTES,
+              "the buffers have room for those texts");
 
 const char *vip_state_name(enum vip_state state)
 {

@@ -6,7 +6,6 @@
 // Pure. Cost: O(log n) for each node, path and DIP of the facts.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/model/conditions/conditions.h"

@@ -1,8 +1,6 @@
 // Prints the shapes Address and AddressDetails.
 #pragma once
 
-#include <stdbool.h>
-
 #include "manager/clients/cli/shell/table.h"
 
 struct table *dip_view_create_table(void);

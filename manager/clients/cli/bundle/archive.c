@@ -17,7 +17,7 @@ struct tar_header {
 	char name[100], mode[8], uid[8], gid[8], size[12], mtime[12], checksum[8], type, link[100];
 	char magic[6], version[2], user[32], group[32], major[8], minor[8], directory[155], padding[12];
 };
-_Static_assert(sizeof(struct tar_header) == BLOCK_BYTES, "a header is a block");
+static_assert(sizeof(struct tar_header) == BLOCK_BYTES, "a header is a block");
 
 static const char zeros[2 * BLOCK_BYTES];
 

@@ -1,7 +1,6 @@
 #include "manager/clients/cli/bundle/secrets.h"
 
 #include <ctype.h>
-#include <stdbool.h>
 #include <string.h>
 #include <strings.h>
 

@@ -2,8 +2,6 @@
 // they wait here for a while, and leave the oldest first.
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/wire/capture.h"
 
 struct ordered_packet {

@@ -4,7 +4,6 @@
 // runs out of memory, it sets is_short, which its user checks once at the end.
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

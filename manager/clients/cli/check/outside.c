@@ -41,7 +41,7 @@ static bool is_hidden_from_servers(const struct traffic_finding *f, const struct
 // Returns the cause of the finding, or FINDING_OTHER.
 static enum finding_cause ask_leader(const struct cli *cli, struct check *c, const struct endpoint *e)
 {
-	_Static_assert(sizeof c->outside_fault >= TRAFFIC_FINDING_TEXT_BYTES, "a finding fits");
+	static_assert(sizeof c->outside_fault >= TRAFFIC_FINDING_TEXT_BYTES, "a finding fits");
 	struct traffic_findings all = { 0 };
 	struct error err = { 0 };
 	enum finding_cause cause = FINDING_OTHER;

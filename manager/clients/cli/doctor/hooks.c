@@ -15,7 +15,7 @@
 
 static void hooks_dump(const struct nlmsghdr *request, void (*on_message)(struct nlmsghdr *h, void *user), void *user)
 {
-	_Alignas(struct nlmsghdr) char buf[32768];
+	alignas(struct nlmsghdr) char buf[32768];
 	const int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE);
 	if (fd < 0)
 		return;

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <linux/netlink.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 // The place of one role's filter in one direction.

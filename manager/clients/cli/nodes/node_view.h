@@ -1,8 +1,6 @@
 // Prints the shapes Mux and Host.
 #pragma once
 
-#include <stdbool.h>
-
 #include "manager/clients/cli/shell/table.h"
 
 // Adds a Mux or a Host to the table as a row. It modifies `node`.

@@ -2,7 +2,6 @@
 // A run ends when the script exits or its time is over. Its whole process group is killed then.
 #pragma once
 
-#include <stdbool.h>
 #include <uv.h>
 
 #define SCRIPT_EXIT_STANDBY 110 // unused by shells, curl, systemctl and sysexits.h

@@ -7,4 +7,4 @@
 
 // Polls the managers and updates unbound's views. Call unbound_start first. It outlasts every outage of the managers,
 // so only a signal ends it.
-_Noreturn void feeder_run(struct cli *cli, struct resolver_addresses *own);
+[[noreturn]] void feeder_run(struct cli *cli, struct resolver_addresses *own);

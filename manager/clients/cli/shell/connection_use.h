@@ -3,8 +3,6 @@
 // The notes belong to the process, since a command may have several `struct cli`. Any thread may call these.
 #pragma once
 
-#include <stdbool.h>
-
 enum connection_option { CONNECTION_MANAGERS, CONNECTION_TLS, CONNECTION_OPTIONS };
 
 void connection_use_note(enum connection_option option);

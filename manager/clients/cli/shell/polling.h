@@ -1,8 +1,6 @@
 // Asking the managers again until something is so: the pauses grow, and end with the time that there is.
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/io/os/clock.h"
 
 struct polling {

@@ -2,8 +2,6 @@
 // once the machine's manager has got a new issuer or a renewed CA.
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/error.h"
 
 // Reissues root's certificate if its ca.crt differs from the manager's. It does nothing if `tls_dir` is any other

@@ -1,7 +1,6 @@
 // Standard output as people see it: its width, text that is wrapped to it, and what happens when it cannot be written.
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 // Returns the output's width: COLUMNS, or else the terminal's. Returns SIZE_MAX if a program reads the output.

@@ -45,7 +45,7 @@ static uint32_t select_neighbors(const struct optional_prefix *own, const struct
 static uint32_t list_gateways(const struct fabric *f, const struct optional_prefix *own,
                               struct ip_addr ret_addrs[FABRIC_GATEWAYS_MAX])
 {
-	_Static_assert(BGP_PEERS_MAX <= FABRIC_GATEWAYS_MAX, "each peer can be a gateway");
+	static_assert(BGP_PEERS_MAX <= FABRIC_GATEWAYS_MAX, "each peer can be a gateway");
 	uint32_t n = select_neighbors(own, f->gateways, f->n_gateways, ret_addrs);
 	if (n == 0)
 		n = select_neighbors(own, f->peers, f->n_peers, ret_addrs);

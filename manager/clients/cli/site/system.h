@@ -1,7 +1,6 @@
 // Programs and directories of the machine.
 #pragma once
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "common/base/error.h"

@@ -11,7 +11,6 @@
 // Pure. Cost: O(lanes with waiting jobs) a decision.
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/queue.h>

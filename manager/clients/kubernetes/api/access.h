@@ -2,7 +2,6 @@
 // Fuzz target: tests/fuzz/kube_api.
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "common/base/error.h"

@@ -31,7 +31,7 @@ static struct nlmsghdr *begin(union request *r, uint8_t subsystem, uint8_t type,
 // Returns 0 or an errno. Unlike mnl_cb_run, it accepts a dump during which another table has changed.
 static int receive(const struct mnl_socket *s, visit_fn visit, void *user)
 {
-	_Alignas(struct nlmsghdr) char bytes[32768];
+	alignas(struct nlmsghdr) char bytes[32768];
 	for (int n; (n = (int)mnl_socket_recvfrom(s, bytes, sizeof bytes)) >= 0;) {
 		for (const struct nlmsghdr *h = (void *)bytes; mnl_nlmsg_ok(h, n); h = mnl_nlmsg_next(h, &n)) {
 			if (h->nlmsg_type == NLMSG_DONE || h->nlmsg_type == NLMSG_ERROR)

@@ -38,7 +38,7 @@
 
 struct burst {
 	// From the packet. Addresses and ports are as on the wire.
-	_Alignas(32) uint32_t first_words[BURST_FRAMES]; // of the IP header
+	alignas(32) uint32_t first_words[BURST_FRAMES]; // of the IP header
 	uint32_t l3_bytes[BURST_FRAMES];
 	uint32_t l4_bytes[BURST_FRAMES];
 	uint32_t l4_checks[BURST_FRAMES]; // byte 0: TCP's data offset; upper half: 0 if UDP lacks a checksum that it needs

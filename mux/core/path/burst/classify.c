@@ -122,9 +122,9 @@ APART static void find_missed(struct burst *b, const struct mux_worker *w, const
 	}
 }
 
-_Static_assert(offsetof(struct vip_entry, traits) == offsetof(struct vip_entry, slot) + 2 &&
-                   offsetof(struct vip_counters, endpoints) == 0,
-               "one load reads slot and traits");
+static_assert(offsetof(struct vip_entry, traits) == offsetof(struct vip_entry, slot) + 2 &&
+                  offsetof(struct vip_counters, endpoints) == 0,
+              "one load reads slot and traits");
 
 // As set_entry for eight frames, plain or not, from the first line of each key. Returns those whose key is there.
 static uint32_t find_eight(struct burst *b, size_t i, const struct vip_line *lines)

@@ -118,7 +118,7 @@ static bool is_burst_right(struct check *c, uint32_t n)
 
 int lanes_check(const struct lanes *lanes)
 {
-	struct check *c = memory_aligned(_Alignof(struct check), sizeof *c);
+	struct check *c = memory_aligned(alignof(struct check), sizeof *c);
 	struct addr_handles *handles = addr_handles_create();
 	int code = c == NULL || handles == NULL ? ERR_NO_MEMORY : 0;
 	if (code == 0) {

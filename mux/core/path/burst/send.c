@@ -48,8 +48,8 @@ static uint32_t sum_l3_bytes(const struct burst *b, uint32_t set)
 	return eight_sum(sum);
 }
 
-_Static_assert(offsetof(struct mux_frame, verdict) == offsetof(struct mux_frame, len) + 4 && DROP_NONE == 0,
-               "one store writes length, verdict and reason");
+static_assert(offsetof(struct mux_frame, verdict) == offsetof(struct mux_frame, len) + 4 && DROP_NONE == 0,
+              "one store writes length, verdict and reason");
 
 // What is constant for a burst. As a local, it stays in registers while frames are written through byte pointers.
 struct sender {

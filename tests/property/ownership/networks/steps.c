@@ -782,7 +782,7 @@ static const struct {
 	{ "switch locators", switch_locators, 8 },
 };
 
-_Static_assert(sizeof kinds / sizeof *kinds == N_STEP_KINDS, "each kind is counted");
+static_assert(sizeof kinds / sizeof *kinds == N_STEP_KINDS, "each kind is counted");
 
 const char *step_name(int kind)
 {

@@ -58,7 +58,7 @@ static int run_and_record(struct rig *r, enum filter_id filter)
 
 static void use_native_build(void)
 {
-	rewind(trace);
+	ck_assert_int_eq(fseek(trace, 0, SEEK_SET), 0);
 	ck_assert(ftruncate(fileno(trace), 0) == 0);
 	rig_build.run = run_and_record;
 }
@@ -130,7 +130,7 @@ static void load_into_kernel(struct rig *r, enum native_role role, const struct 
 
 static void use_usual_object(void)
 {
-	rewind(trace);
+	ck_assert_int_eq(fseek(trace, 0, SEEK_SET), 0);
 	rig_build = (struct rig_build){ load_into_kernel, run_and_compare };
 }
 

@@ -19,7 +19,7 @@ static inline struct cache_memory test_cache_memory(uint32_t n_entries)
 		                          .sets = memory_array(n_sets, sizeof(struct cache_set)),
 		                          .n_sets = n_sets,
 		                          .control =
-		                              memory_aligned(_Alignof(struct cache_control), sizeof(struct cache_control)),
+		                              memory_aligned(alignof(struct cache_control), sizeof(struct cache_control)),
 		                          .arena = memory_array(TEST_CACHE_SLOTS, sizeof(union arena_slot)),
 		                          .n_slots = TEST_CACHE_SLOTS,
 		                          .records = &records,

@@ -121,7 +121,7 @@ void rig_assert_equal(struct test_frame *of_scalar, struct test_frame *of_filter
 // Asserts that only the MAC addresses have changed.
 void rig_assert_untouched(struct test_frame *of_filters, struct test_frame *original);
 
-_Noreturn void rig_fail(const char *problem, struct test_frame *frame);
+[[noreturn]] void rig_fail(const char *problem, struct test_frame *frame);
 
 // Asserts that the filters do what the scalar path does with this frame, or leave it alone. True: they carry it.
 bool rig_compare_one(struct rig *r, struct test_frame frame, rig_scalar_fn scalar, void *user,

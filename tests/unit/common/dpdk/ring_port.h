@@ -5,7 +5,6 @@
 #include <check.h>
 #include <rte_mempool.h>
 #include <rte_ring.h>
-#include <stdbool.h>
 
 #include "common/dpdk/frame_port.h"
 #include "tests/support/packet_builder.h"

@@ -272,7 +272,7 @@ static bool drops_when_full;
 int rte_eth_rx_queue_setup(uint16_t port_id, uint16_t rx_queue_id, uint16_t nb_rx_desc, unsigned socket_id,
                            const struct rte_eth_rxconf *rx_conf, struct rte_mempool *mb_pool)
 {
-	__typeof__(rte_eth_rx_queue_setup) *real = dlsym(RTLD_NEXT, "rte_eth_rx_queue_setup");
+	typeof(rte_eth_rx_queue_setup) *real = dlsym(RTLD_NEXT, "rte_eth_rx_queue_setup");
 	drops_when_full = rx_conf != NULL && rx_conf->rx_drop_en != 0;
 	return real(port_id, rx_queue_id, nb_rx_desc, socket_id, rx_conf, mb_pool);
 }

@@ -11,7 +11,7 @@
 #include "tests/support/packet_builder.h"
 #include "tests/support/suite.h"
 
-static const uint8_t key[SIPHASH_KEY_BYTES] = "a key of sixteen";
+[[gnu::nonstring]] static const uint8_t key[SIPHASH_KEY_BYTES] = "a key of sixteen";
 
 static struct pin_addr addr(const char *ip4, const char *ip6, bool is_ip6)
 {

@@ -3,7 +3,6 @@
 
 #include "tests/support/suite.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <uv.h>
 

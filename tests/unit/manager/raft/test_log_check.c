@@ -79,6 +79,7 @@ static void write_file(const struct file *f)
 static void save_directory(void)
 {
 	DIR *dir = opendir(members[0].dir);
+	ck_assert_ptr_nonnull(dir);
 	n_files = 0;
 	for (const struct dirent *e; (e = readdir(dir)) != NULL;)
 		if (e->d_name[0] != '.' && n_files < FILES_MAX)
@@ -90,6 +91,7 @@ static void save_directory(void)
 static void restore_directory(const struct file *changed)
 {
 	DIR *dir = opendir(members[0].dir);
+	ck_assert_ptr_nonnull(dir);
 	for (const struct dirent *e; (e = readdir(dir)) != NULL;)
 		ck_assert(e->d_name[0] == '.' || unlink(PATH_OF(e->d_name)) == 0);
 	closedir(dir);

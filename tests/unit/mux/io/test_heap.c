@@ -1,7 +1,6 @@
 // Which blocks the mux asks hugepages for. Whether it gets them is up to the kernel.
 #include "tests/support/suite.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>

@@ -172,7 +172,7 @@ void kube_node_set_destroy(struct kube_node_set *set)
 
 bool kube_node_set_equal(const struct kube_node_set *a, const struct kube_node_set *b)
 {
-	_Static_assert(_Alignof(struct kube_backend) == 1, "a backend has no padding");
+	static_assert(alignof(struct kube_backend) == 1, "a backend has no padding");
 	return a->n == b->n && memcmp(a->backends, b->backends, a->n * sizeof *a->backends) == 0;
 }
 

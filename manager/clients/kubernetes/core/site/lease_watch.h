@@ -4,7 +4,6 @@
 // this node's own kubelet shows that the API server takes renewals. After any doubt about that, all waits begin again.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define LEASE_SILENCE_MS 15000 // a kubelet renews its Lease every 10 s

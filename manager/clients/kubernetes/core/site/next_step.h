@@ -6,7 +6,6 @@
 // that the kubelets of those nodes have stopped renewing their Leases.
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define SITE_MANAGERS_WANTED 3

@@ -6,7 +6,6 @@
 // Fuzz target: tests/fuzz/kube_api.
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

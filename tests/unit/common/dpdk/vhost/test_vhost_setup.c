@@ -104,7 +104,7 @@ static void add_word(uint32_t request, uint64_t word)
 // With so many copies of the memory's descriptor. The port may have hung up.
 static void flush(const struct vm *vm, uint32_t n_fds)
 {
-	_Alignas(struct cmsghdr) char control[CMSG_SPACE(16 * sizeof(int))] = { 0 };
+	alignas(struct cmsghdr) char control[CMSG_SPACE(16 * sizeof(int))] = { 0 };
 	struct cmsghdr *c = (struct cmsghdr *)control;
 	struct iovec part = { script, script_bytes };
 	*c = (struct cmsghdr){ .cmsg_len = CMSG_LEN(n_fds * sizeof(int)),

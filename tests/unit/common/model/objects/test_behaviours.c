@@ -163,7 +163,7 @@ static bool is_stored_as(const struct cluster_info *cluster, struct flags flags)
 
 static void compare_answers(struct old_site old, const struct cluster_info *cluster)
 {
-	for (old.setting = COMPATIBILITY_DEFAULT; old.setting <= COMPATIBILITY_0_4_0; old.setting++) {
+	for (old.setting = COMPATIBILITY_DEFAULT; old.setting <= (uint8_t)COMPATIBILITY_0_4_0; old.setting++) {
 		struct store site = { .has_cluster = true, .schema = old.schema, .cluster = *cluster };
 		site.settings.compatibility = old.setting;
 		ck_assert_int_eq(compatibility_resolve(&site, old.setting), old_release(&old));

@@ -6,7 +6,7 @@
 #include "tests/support/packet_builder.h"
 #include "tests/support/suite.h"
 
-static const uint8_t key[SIPHASH_KEY_BYTES] = "a key of sixteen";
+[[gnu::nonstring]] static const uint8_t key[SIPHASH_KEY_BYTES] = "a key of sixteen";
 
 static struct fastpath_message sample(bool is_ip6)
 {

@@ -8,7 +8,7 @@
 #include "tests/support/packet_builder.h"
 #include "tests/support/suite.h"
 
-static const uint8_t key[SIPHASH_KEY_BYTES] = "a key of sixteen";
+[[gnu::nonstring]] static const uint8_t key[SIPHASH_KEY_BYTES] = "a key of sixteen";
 static const uint64_t cluster_id = 0x1122334455667788ull;
 
 static struct pin_addr addr6(uint8_t last)

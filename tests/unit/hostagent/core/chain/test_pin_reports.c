@@ -6,7 +6,7 @@
 #include "tests/support/suite.h"
 #include "tests/unit/hostagent/flow_block.h"
 
-static const uint8_t key[SIPHASH_KEY_BYTES] = "sixteen bytes ..";
+[[gnu::nonstring]] static const uint8_t key[SIPHASH_KEY_BYTES] = "sixteen bytes ..";
 static const struct pin_reports_key signing = { .id = 7, .bytes = key };
 static struct pin_reports reports;
 

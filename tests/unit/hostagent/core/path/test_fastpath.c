@@ -830,7 +830,7 @@ static void expect_refused(const char *what, enum fastpath_kind kind, uint32_t h
 	ck_assert_msg(n_refused() > before, "%s, kind %d: not refused", what, kind);
 }
 
-static const uint8_t right_key[SIPHASH_KEY_BYTES] = "the key of tests";
+[[gnu::nonstring]] static const uint8_t right_key[SIPHASH_KEY_BYTES] = "the key of tests";
 
 START_TEST(forged_and_changed_messages_are_refused)
 {

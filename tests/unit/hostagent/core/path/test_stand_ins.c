@@ -232,8 +232,10 @@ START_TEST(a_search_ends_at_a_silent_or_dead_dip_only_if_the_mux_wants_it)
 	set_up(six);
 	struct change c = fixture_history(VIP, IP_PROTO_TCP, 80, (const char *const[]){ six[0], HERE " " THERE, NULL });
 	struct vip_history *h = c.history;
-	h->gone = realloc(h->gone, sizeof *h->gone);
-	h->silent = realloc(h->silent, sizeof *h->silent);
+	free(h->gone);
+	free(h->silent);
+	h->gone = malloc(sizeof *h->gone);
+	h->silent = malloc(sizeof *h->silent);
 	h->gone[h->n_gone++] = test_addr("10.1.2.12");
 	h->silent[h->n_silent++] = test_addr("10.1.2.13");
 	fixture_change(&f, c);

@@ -55,7 +55,7 @@ static enum status give_twice(struct row *r, char *first, char *second, char **r
 		status = option_values_merge(r->command, NULL, &options, ret_lists);
 	dup2(old_stderr, STDERR_FILENO);
 	close(old_stderr);
-	rewind(messages);
+	ck_assert_int_eq(fseek(messages, 0, SEEK_SET), 0);
 	said[fread(said, 1, sizeof said - 1, messages)] = '\0';
 	(void)fclose(messages);
 	return status;

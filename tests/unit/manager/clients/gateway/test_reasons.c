@@ -43,7 +43,7 @@ static const struct outcome {
 	{ REASON_NONE, ERR_DENIED, 403, "denied", 1, RETRY_NEVER },
 	{ REASON_NONE, ERR_UNAUTHENTICATED, 401, "unauthenticated", 1, RETRY_NEVER },
 };
-_Static_assert(sizeof outcomes / sizeof *outcomes == N_REASONS - 1 - ERR_UNAUTHENTICATED, "each has an outcome");
+static_assert(sizeof outcomes / sizeof *outcomes == N_REASONS - 1 - ERR_UNAUTHENTICATED, "each has an outcome");
 
 static struct error decode(const uint8_t *bytes, size_t n)
 {

@@ -183,7 +183,7 @@ typedef unsigned __int128 feature_set;
 
 static feature_set features_of(const struct change *c)
 {
-	_Static_assert(N_FEATURES <= 128, "one bit for each");
+	static_assert(N_FEATURES <= 128, "one bit for each");
 	feature_set used = 0;
 	for (enum feature f = 0; f < N_FEATURES; f++)
 		used |= (feature_set)feature_is_used(f, c) << f;

@@ -589,7 +589,7 @@ START_TEST(sources_never_pass_while_any_of_them_misses_any_host)
 		ck_assert_uint_lt(w.hosts[1].n_filtered, 25);
 		w.loss_per_10000 = 0;
 		ck_assert_int_eq(verdict_after_ms(10000), SOURCES_FILTERED);
-		ck_assert_str_eq(path_probes_sum_sources(&w.paths, &w.store).host, "host00001");
+		ck_assert_int_eq(strcmp(path_probes_sum_sources(&w.paths, &w.store).host, "host00001"), 0);
 		w.hosts[1].filtered_sources = 0;
 		ck_assert_int_eq(verdict_after_ms(70000), SOURCES_PASSED);
 		end();

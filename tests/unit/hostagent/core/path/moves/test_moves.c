@@ -338,11 +338,11 @@ START_TEST(without_an_answer_the_taker_goes_on_and_repeats_its_claim)
 	is_cut = true;
 	first_frame(target);
 	settle(MOVE_TIMEOUT_US - 1);
-	ck_assert_str_eq(info_at(target).host, "host1");
+	ck_assert_int_eq(strcmp(info_at(target).host, "host1"), 0);
 	settle(1);
 	ck_assert(strcmp(info_at(target).host, "host2") == 0 && target->moves.counters.moves_unanswered == 1);
 	update(target, prepared); // the managers do not know yet
-	ck_assert_str_eq(info_at(target).host, "host2");
+	ck_assert_int_eq(strcmp(info_at(target).host, "host2"), 0);
 	is_cut = false;
 	moves_on_close(&target->moves, &link_tokens[1]);
 	moves_on_close(&source->moves, &link_tokens[1]);
@@ -361,7 +361,7 @@ START_TEST(a_vm_that_resumes_at_the_source_claims_back_but_its_stale_frames_do_n
 	const be16 port = send_datagram(target, 5000, CLIENT);
 	settle(MOVE_STALE_US - 1);
 	first_frame(source);
-	ck_assert_str_eq(info_at(source).host, "host2");
+	ck_assert_int_eq(strcmp(info_at(source).host, "host2"), 0);
 	settle(1);
 	first_frame(source);
 	update(source, switched);

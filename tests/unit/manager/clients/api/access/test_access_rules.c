@@ -96,7 +96,7 @@ START_TEST(only_an_operator_creates_tokens_with_other_rights)
 	const struct access_token alice = certificate(ALICE);
 	const struct access_token bank = must(CREATE(alice, .name = "ci", .tenant = "bank"));
 	ck_assert_str_eq(bank.who.name, "bank");
-	ck_assert_str_eq(must(CREATE(alice, .name = "ci", .role = IDENTITY_VIEWER)).who.name, "ci");
+	ck_assert_int_eq(strcmp(must(CREATE(alice, .name = "ci", .role = IDENTITY_VIEWER)).who.name, "ci"), 0);
 	for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
 		const struct access_token other = certificate(others[i]);
 		const struct access_token own = must(CREATE(other, .name = "bank"));
@@ -128,7 +128,7 @@ START_TEST(only_an_operator_names_a_person_and_all_that_follows_keeps_the_name)
 	const struct access_token bob = must(CREATE(proxy, .person = "bob"));
 	DENIED(CREATE(bob, .person = "carol"), "name a person");
 	const struct access_token code = must(CREATE(bob, .kind = ACCESS_CODE, .tenant = "shop"));
-	ck_assert_str_eq(must(CREATE(code, .kind = ACCESS_SESSION)).person, "bob");
+	ck_assert_int_eq(strcmp(must(CREATE(code, .kind = ACCESS_SESSION)).person, "bob"), 0);
 	cluster_state_fini(&state);
 }
 END_TEST

@@ -57,8 +57,8 @@ static void run_rival(void)
 }
 
 // The linker routes the two ways to the leader through these.
-__typeof__(client_submit) real_submit __asm__("__real_client_submit"), late_submit __asm__("__wrap_client_submit");
-__typeof__(client_request) real_request __asm__("__real_client_request"), late_request __asm__("__wrap_client_request");
+typeof(client_submit) real_submit __asm__("__real_client_submit"), late_submit __asm__("__wrap_client_submit");
+typeof(client_request) real_request __asm__("__real_client_request"), late_request __asm__("__wrap_client_request");
 
 int late_submit(struct client *c, const struct change_list *changes, const struct command_terms *terms,
                 uint64_t *ret_version, bool *ret_is_unchanged, struct error *err)
