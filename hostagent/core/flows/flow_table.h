@@ -299,20 +299,20 @@ static inline void flow_entry_escape(struct flow_entry *e, const struct flow_tup
 	e->as_is_protocol = t->protocol;
 }
 
-// The entry that a flow would have, outside of any table and without its deltas.
-static HOT_PATH struct flow_entry flow_entry_of(const struct flow_tuple *t, uint8_t state)
+// Makes the entry that a flow would have, outside of any table and without its deltas. If it returned the entry, GCC
+// would build it twice.
+static HOT_PATH void flow_entry_make(const struct flow_tuple *t, uint8_t state, struct flow_entry *ret_entry)
 {
-	struct flow_entry e = { .dip = t->dip,
-		                    .remote = t->remote,
-		                    .vip = t->vip,
-		                    .dip_port = t->dip_port,
-		                    .remote_port = t->remote_port,
-		                    .vip_port = t->vip_port,
-		                    .protocol = t->protocol,
-		                    .state = state };
+	*ret_entry = (struct flow_entry){ .dip = t->dip,
+		                              .remote = t->remote,
+		                              .vip = t->vip,
+		                              .dip_port = t->dip_port,
+		                              .remote_port = t->remote_port,
+		                              .vip_port = t->vip_port,
+		                              .protocol = t->protocol,
+		                              .state = state };
 	if (t->shown_port != 0 || t->as_is)
-		flow_entry_escape(&e, t);
-	return e;
+		flow_entry_escape(ret_entry, t);
 }
 
 // The VM's own address in the flow's packets.

@@ -96,7 +96,8 @@ static HOT_PATH struct flow_entry *commit_add_flow(struct agent *a, const struct
 	struct flow_entry *flow = agent_flow_insert(a, t, state, hashes);
 	if (__builtin_expect(flow == NULL, 0))
 		return NULL;
-	const struct flow_entry copy = flow_entry_of(t, state);
+	struct flow_entry copy;
+	flow_entry_make(t, state, &copy);
 	metering_on_opened(a, &copy, place, opening != OPENS_OTHER_PORT ? p : NULL);
 	commit_note_opening(a, t, opening);
 	if (opening == OPENS_OTHER_PORT && a->cache != NULL)

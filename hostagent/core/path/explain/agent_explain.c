@@ -270,7 +270,7 @@ static void explain_reply(struct agent_explainer *x, const struct agent *a, stru
 	decision_begin(&d, p);
 	d.flow = decision_spares(first, lookup_flow(a, p));
 	if (decision_opens(first)) {
-		opened = flow_entry_of(&first->tuple, first->state);
+		flow_entry_make(&first->tuple, first->state, &opened);
 		d.flow = &opened;
 	}
 	if (local_is_concerned(p))

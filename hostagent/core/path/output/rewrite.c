@@ -14,7 +14,8 @@
 // By a table of one flow, so that the bytes are those that a real flow gives.
 static void translate(const struct agent *a, struct agent_packet *io, const struct flow_tuple *t)
 {
-	struct flow_entry entry = flow_entry_of(t, FLOW_ESTABLISHED);
+	struct flow_entry entry;
+	flow_entry_make(t, FLOW_ESTABLISHED, &entry);
 	struct flow_addrs addrs;
 	const struct flow_table table = { .entries = &entry, .handles = a->flows.handles, .addrs6 = &addrs };
 	addr_handles_expand(agent_handles(a), t->vip, addrs.vip);
