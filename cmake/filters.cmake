@@ -22,13 +22,13 @@ function(ananta_filters name source)
                               "${CMAKE_CURRENT_BINARY_DIR}/${name}.bpf.o;${CMAKE_CURRENT_BINARY_DIR}/${name}_compat.bpf.o")
   file(CONFIGURE OUTPUT ${name}.c @ONLY CONTENT [[
 #include "common/bpf/loader/filter_set.h"
-alignas(8) static const unsigned char newest[] = {
+alignas(8) static const unsigned char usual[] = {
 #embed "@name@.bpf.o"
 };
 alignas(8) static const unsigned char compat[] = {
 #embed "@name@_compat.bpf.o"
 };
-const struct filter_builds @name@ = { { newest, sizeof newest }, { compat, sizeof compat } };
+const struct filter_builds @name@ = { { usual, sizeof usual }, { compat, sizeof compat } };
 ]])
   ananta_library(${name} SOURCES ${CMAKE_CURRENT_BINARY_DIR}/${name}.c DEPENDS bpf_loader)
 endfunction()

@@ -65,7 +65,7 @@ static __always_inline void pay_debt(struct payer p, __u32 due, __u64 debt)
 	if (*time < p.cpu->now)
 		*time = p.cpu->now + debt;
 	else
-		__sync_fetch_and_add(time, debt);
+		ATOMIC_ADD(time, debt);
 }
 
 // Reads the clock, and charges `price` to a rate. Returns false if the rate is exceeded. This is the slow path of

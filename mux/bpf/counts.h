@@ -5,12 +5,12 @@
 
 // Adds `n` to one of an entry's counters. A CPU's own counter needs no atomic instruction. Only a real-time kernel lets
 // one filter interrupt another one, and may then lose a count.
-#define ADD_COUNT(ref, counter, n)               \
-	do {                                         \
-		if (((ref)&CACHE_PER_CPU) != 0)          \
-			(counter) += (n);                    \
-		else                                     \
-			__sync_fetch_and_add(&(counter), n); \
+#define ADD_COUNT(ref, counter, n)      \
+	do {                                \
+		if (((ref)&CACHE_PER_CPU) != 0) \
+			(counter) += (n);           \
+		else                            \
+			ATOMIC_ADD(&(counter), n);  \
 	} while (0)
 
 // Returns one of the two arena slots of the counters that this CPU writes. `half` chooses the member of struct

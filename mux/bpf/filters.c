@@ -219,7 +219,7 @@ static __always_inline int refuse_on_link(const struct shared_placement *placeme
 		return NOT_OURS;
 	__u64 *n_dropped = bpf_map_lookup_elem(&wrong_link, &(__u32){ 0 });
 	if (n_dropped != NULL)
-		__sync_fetch_and_add(n_dropped, 1);
+		ATOMIC_ADD(n_dropped, 1);
 	return TC_ACT_SHOT;
 }
 

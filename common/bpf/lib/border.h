@@ -34,7 +34,7 @@ SUBPROGRAM int border_refuses(struct __sk_buff *skb, const struct shared_addr *a
 	if (seen == NULL)
 		return false;
 	__builtin_memcpy(seen->mac, e.src, sizeof e.src);
-	__sync_fetch_and_add(&seen->n_frames, 1);
+	ATOMIC_ADD(&seen->n_frames, 1);
 	return true;
 }
 

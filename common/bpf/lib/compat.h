@@ -69,6 +69,15 @@ static __always_inline __u32 protocol_of(const struct __sk_buff *skb)
 #define ALIGNED_BYTES(bytes, spare, n) (bytes)
 #endif
 
+// Adds to a word atomically. It is a barrier for the compiler, but not for every CPU. Clang would give
+// __sync_fetch_and_add an instruction of Linux 5.12.
+#define ATOMIC_ADD(word, n)                            \
+	do {                                               \
+		asm volatile("" ::: "memory");                 \
+		__atomic_fetch_add(word, n, __ATOMIC_RELAXED); \
+		asm volatile("" ::: "memory");                 \
+	} while (0)
+
 // The instructions for compare_and_swap and add_in_order need Linux 5.12, or 5.18 on arm64. Before that,
 // compare_and_swap uses a lock, and add_in_order is a barrier only on x86.
 #ifdef FOR_LINUX_5_10
@@ -100,7 +109,7 @@ static __always_inline int compare_and_swap(uint64_t *word, __u64 expected, __u6
 static __always_inline void add_in_order(uint64_t *word, __u64 n)
 {
 	OPAQUE(n); // or the compiler would replace an addition of 0
-	__sync_fetch_and_add(word, n);
+	ATOMIC_ADD(word, n);
 }
 
 #else

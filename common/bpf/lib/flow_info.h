@@ -168,7 +168,7 @@ static __always_inline __u32 count_carried(const struct __sk_buff *skb, struct c
                                            const struct flow_info *info)
 {
 	const __u32 n = packets_of(skb, info);
-	__sync_fetch_and_add(&e->counts.packets, n);
-	__sync_fetch_and_add(&e->counts.bytes, bytes_of(info, n));
+	ATOMIC_ADD(&e->counts.packets, n);
+	ATOMIC_ADD(&e->counts.bytes, bytes_of(info, n));
 	return n;
 }
