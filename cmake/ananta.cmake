@@ -40,6 +40,9 @@ add_compile_options(-Wall -Wextra -Wshadow -Wswitch-enum -Wmissing-prototypes -W
                     -fno-strict-aliasing -fno-omit-frame-pointer -ffunction-sections)
 # Keys are hashed and compared as bytes. GCC would leave the rest of a union undefined where an initializer names a shorter member, or is { 0 }.
 add_compile_options($<$<C_COMPILER_ID:GNU>:-fzero-init-padding-bits=unions>)
+if(CMAKE_C_COMPILER_ID STREQUAL "Clang")
+  add_compile_options(-Wno-enum-compare-conditional -Wno-missing-field-initializers -Wno-string-concatenation) # as in .clang-tidy
+endif()
 add_compile_definitions(_GNU_SOURCE ANANTA_VERSION="${PROJECT_VERSION}")
 include_directories(${CMAKE_SOURCE_DIR})
 include(${CMAKE_CURRENT_LIST_DIR}/hardening.cmake)
@@ -55,7 +58,6 @@ if(ANANTA_SANITIZE STREQUAL "asan")
   add_compile_options(-fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all -fno-sanitize=alignment)
   # Otherwise clang reports NULL + 0, the end of an empty array, which gcc allows. It still reports any use of NULL.
   add_compile_options(-fno-delete-null-pointer-checks)
-  add_compile_options(-Wno-missing-field-initializers -Wno-string-concatenation) # as in .clang-tidy
   add_link_options(-fsanitize=address,undefined)
   # Relocating the sanitizers' tables would take a third of a short program's time.
   add_link_options($<$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>:-no-pie>)
@@ -198,7 +200,7 @@ function(ananta_pure_library name)
   add_library(${name} STATIC ${arg_SOURCES})
   ananta_spare_packet_loop(${arg_SOURCES})
   ananta_choose_optimisation(${arg_SOURCES})
-  target_compile_options(${name} PRIVATE -Wconversion -Wno-sign-conversion)
+  target_compile_options(${name} PRIVATE -Wconversion -Wno-sign-conversion $<$<C_COMPILER_ID:Clang>:-Wno-enum-compare-conditional>)
   ananta_optimise_under_asan(${name})
   set_target_properties(${name} PROPERTIES ANANTA_PURE TRUE)
   target_link_libraries(${name} PUBLIC ${arg_DEPENDS})

@@ -148,7 +148,7 @@ ananta_pure_library(agent_core SOURCES
 set_property(SOURCE core/path/inbound.c core/path/outbound.c core/path/burst/known.c core/path/burst/syn.c
              APPEND PROPERTY COMPILE_OPTIONS -fno-tree-slp-vectorize)
 # The search for a free port nearly always ends at its first try.
-set_property(SOURCE core/snat/snat_ports.c APPEND PROPERTY COMPILE_OPTIONS -fno-tree-loop-vectorize)
+set_property(SOURCE core/snat/snat_ports.c APPEND PROPERTY COMPILE_OPTIONS -fno-tree-vectorize)
 ananta_compile_twice(agent_core SOURCES core/path/inbound.c core/path/outbound.c core/path/burst/known.c core/path/burst/syn.c
           core/snat/snat_ports.c core/walls/walls.c
   FUNCTIONS agent_inbound agent_inbound_scalar agent_outbound agent_outbound_scalar known_burst_deliver known_burst_send
