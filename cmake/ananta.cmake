@@ -25,6 +25,8 @@ find_program(ANANTA_MOLD mold)
 if(ANANTA_MOLD AND NOT CMAKE_CROSSCOMPILING)
   add_link_options(-fuse-ld=mold)
 endif()
+# The programs must not need the shared libraries of a GCC that is newer than the system's. Debian 13's mold cannot read their linker scripts, either.
+add_link_options("$<$<C_COMPILER_ID:GNU>:-static-libgcc;-fno-link-libatomic>")
 
 # Every file but those of ananta_compile_for and ananta_compile_twice runs on these CPUs.
 string(COMPARE EQUAL ${CMAKE_SYSTEM_PROCESSOR} x86_64 ANANTA_X86)

@@ -15,7 +15,8 @@ from .ports import PROGRAMS
 from .record import REPOSITORY, ReportError, Run
 
 BUSY_CORES = 0.4
-VERSIONS = {"gcc": "gcc -dumpfullversion", "DPDK": "pkg-config --modversion libdpdk", "HAProxy": "haproxy -v", "OVS": "ovs-vsctl --version",
+GCC = "gcc-16" if shutil.which("gcc-16") else "gcc"  # as cmake/compiler.cmake chooses
+VERSIONS = {"gcc": f"{GCC} -dumpfullversion", "DPDK": "pkg-config --modversion libdpdk", "HAProxy": "haproxy -v", "OVS": "ovs-vsctl --version",
             "QEMU": "qemu-system-x86_64 --version"}
 
 
