@@ -68,7 +68,11 @@ elseif(ANANTA_SANITIZE STREQUAL "tsan")
   # to ThreadSanitizer, which gcc warns of; that in rte_rcu_qsbr orders nothing that it would have to know.
   add_compile_options(-fsanitize=thread -Wno-tsan)
   add_compile_definitions(RTE_USE_C11_MEM_MODEL)
-  add_link_options(-fsanitize=thread -static-libtsan) # the machine's shared library may be that of an older GCC
+  add_link_options(-fsanitize=thread)
+  # The system's library may be that of an older GCC. A static one would clash with the tests' own versions of the C library's functions.
+  execute_process(COMMAND ${CMAKE_C_COMPILER} -print-file-name=libtsan.so OUTPUT_VARIABLE libtsan OUTPUT_STRIP_TRAILING_WHITESPACE)
+  file(REAL_PATH ${libtsan} libtsan)
+  cmake_path(GET libtsan PARENT_PATH CMAKE_BUILD_RPATH)
 endif()
 
 find_package(PkgConfig REQUIRED)
