@@ -117,8 +117,8 @@ static int wait_until(struct pollfd *fds, nfds_t n_fds, uint64_t deadline_ns, co
 		n_ready = ppoll(fds, n_fds, &orphan_check, &during);
 		if (n_ready == 0)
 			exit_if_orphaned();
-		else if (n_ready < 0 && errno == EINTR && is_signalled)
-			n_ready = 0;
+		else if (n_ready < 0 && errno == EINTR && (is_signalled || s->deadline_ns == DEADLINE_REACHED))
+			n_ready = 0; // ThreadSanitizer may delay the handler that sets is_signalled
 	}
 	const int cause = errno;
 	sleeper_release(s);
