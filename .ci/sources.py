@@ -9,6 +9,7 @@ import subprocess
 import tarfile
 
 C_TOKEN = re.compile(r"""^#include "[^"]*"|//.*|/\*(?s:.*?)\*/|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|\w+|\S""", re.MULTILINE)
+C23_SPELLINGS = {"_Alignas": "alignas", "_Alignof": "alignof", "_Static_assert": "static_assert", "_Thread_local": "thread_local", "__typeof__": "typeof"}
 
 
 def tracked():
@@ -34,8 +35,9 @@ def changed_since_release() -> list[str]:
 
 
 def code_of(text: str) -> tuple[str, ...]:
-    """Returns the tokens of a C file without the paths of our headers, and without the comments that the linter does not read."""
-    return tuple(token for token in C_TOKEN.findall(text)
+    """Returns the tokens of a C file without the paths of our headers, and without the comments that the linter does not read.
+    Keywords have the spelling of C23."""
+    return tuple(C23_SPELLINGS.get(token, token) for token in C_TOKEN.findall(text.replace("#include <stdbool.h>", ""))
                  if not token.startswith(("#include", "//", "/*")) or "NOLINT" in token or token.endswith("=*/"))
 
 
