@@ -89,7 +89,7 @@ static bool describe_wait(const json_t *progress, char line[LINE_BYTES])
 	return true;
 }
 
-// Sets "left", and "end" once the drain has ended.
+// Sets "left" and "serving", and "end" once the drain has ended.
 static enum status poll_drain(struct cli *cli, const char *name, json_t *report, char line[LINE_BYTES])
 {
 	struct api_call call;
@@ -98,7 +98,10 @@ static enum status poll_drain(struct cli *cli, const char *name, json_t *report,
 	enum status status = cli_try(cli, "server.progress", args, &call, &progress);
 	if (status != STATUS_DONE)
 		return status;
-	json_object_set_new(report, "left", json_pack("O?", json_object_get(json_object_get(progress, "host"), "left")));
+	const json_t *host = json_object_get(progress, "host");
+	json_t *serving = json_object_get(host, "serving");
+	json_object_set_new(report, "left", json_pack("O?", json_object_get(host, "left")));
+	json_object_set_new(report, "serving", serving != NULL ? json_incref(serving) : json_array());
 	if (call.err.code == ERR_NOT_FOUND || json_is_false(json_object_get(progress, "drained"))) {
 		cli_complain("server drain: %s is no longer drained", name);
 		status = STATUS_REFUSED;
@@ -129,9 +132,13 @@ static enum status wait_for_server(struct cli *cli, const char *name, json_t *re
 	return STATUS_UNREACHABLE;
 }
 
-static void print_ready(const char *name, uint64_t n_left)
+// Prints the end of a drain. After a forced one, the last backend of an endpoint still gets new connections.
+static void print_ready(const char *name, const json_t *report)
 {
-	if (n_left == 0)
+	const uint64_t n_left = json_get_number(report, "left");
+	if (json_array_size(json_object_get(report, "serving")) > 0)
+		printf("%s is ready for a reboot, but a VIP still depends on it, and that VIP's clients will fail\n", name);
+	else if (n_left == 0)
 		printf("%s is ready for a reboot\n", name);
 	else
 		printf("%s is ready for a reboot, which ends its remaining connections: %" PRIu64 "\n", name, n_left);
@@ -154,7 +161,7 @@ enum status server_drain(struct cli *cli, const char *name)
 	if (cli->options->is_json)
 		cli_print_json(json_incref(result));
 	else if (waits && status == STATUS_DONE)
-		print_ready(name, json_get_number(result, "left"));
+		print_ready(name, result);
 	json_decref(result);
 	return status;
 }
