@@ -113,6 +113,7 @@ bool ethtool_keep_tags(const char *interface)
 		         strerror(errno));
 		return false;
 	}
+	link_features_disable(fd, interface, (const char *const[]){ "rx-vlan-stag-hw-parse", NULL }); // 802.1ad
 	const bool keeps = turn_off(fd, interface, ETH_FLAG_RXVLAN);
 	if (!keeps)
 		log_warn("port-hides-vlans",

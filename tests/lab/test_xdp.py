@@ -235,6 +235,10 @@ class OnVirtio(GuestTest, XdpTest):
         self.assert_falls_back("while rxvlan is on at near")
         guest.run("ethtool -K near rxvlan off")
         eventually(lambda: self.shown()["counters"]["xdp"] == 1 and not self.causes(), "the mux uses XDP")
+        guest.run("ip link add link lag name lag.8 type vlan protocol 802.1ad id 8")
+        self.assert_falls_back("while rx-vlan-stag-hw-parse is on at near")
+        guest.run("ethtool -K near rx-vlan-stag-hw-parse off")
+        eventually(lambda: self.shown()["counters"]["xdp"] == 1 and not self.causes(), "the mux uses XDP again")
 
 
 @long_tier

@@ -4,6 +4,7 @@
 #include <bpf/libbpf.h>
 #include <errno.h>
 #include <linux/capability.h>
+#include <linux/if_ether.h>
 #include <net/if.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -164,8 +165,18 @@ static struct link_facts read_facts(struct netlink *nl, const struct netlink_lin
 		                        .loses_frames = link->is_veth && !netlink_sends_xdp(link->index) };
 }
 
-// Checks that no NIC strips VLAN tags. A bond does not pass its own setting on to its members.
-static int check_vlan_tags(const char *name, struct error *err)
+// A NIC has one offload for the tags of 802.1Q, and another for those of 802.1ad.
+static const struct tag_kind {
+	uint16_t ether_type;
+	const char *offload;
+	const char *ethtool_name;
+} tag_kinds[] = {
+	{ ETH_P_8021Q, "rx-vlan-hw-parse", "rxvlan" },
+	{ ETH_P_8021AD, "rx-vlan-stag-hw-parse", "rx-vlan-stag-hw-parse" },
+};
+
+// Checks that no NIC strips this kind of VLAN tag. A bond does not pass its own setting on to its members.
+static int check_vlan_tags(const char *name, const struct tag_kind *kind, struct error *err)
 {
 	struct bond bond;
 	char nics[128] = "";
@@ -174,12 +185,13 @@ static int check_vlan_tags(const char *name, struct error *err)
 	for (uint32_t i = 0; i < (is_bond ? bond.n_members : 1); i++) {
 		const char *nic = is_bond ? bond.members[i].name : name;
 		const size_t n = strlen(nics);
-		if (inspect_uses_offload(nic, "rx-vlan-hw-parse"))
+		if (inspect_uses_offload(nic, kind->offload))
 			(void)text_format(nics + n, sizeof nics - n, "%s%s", n > 0 ? ", " : "", nic);
 	}
 	if (nics[0] == '\0')
 		return 0;
-	return error_set(err, ERR_INVALID, "%s hides the tags of its VLANs from XDP while rxvlan is on at %s", name, nics);
+	return error_set(err, ERR_INVALID, "%s hides the tags of its VLANs from XDP while %s is on at %s", name,
+	                 kind->ethtool_name, nics);
 }
 
 static int check_link(const struct xdp *x, struct link_facts facts, struct error *err)
@@ -192,7 +204,11 @@ static int check_link(const struct xdp *x, struct link_facts facts, struct error
 		return error_set(err, ERR_CONFLICT, "%s has another XDP program, with the id %u", name, id);
 	if (facts.loses_frames)
 		return error_set(err, ERR_INVALID, "%s is a veth, which needs GRO at its peer and Linux 6.3", name);
-	return netlink_has_vlans(x->nl, x->link.index) ? check_vlan_tags(name, err) : 0;
+	int code = 0;
+	for (size_t i = 0; code == 0 && i < sizeof tag_kinds / sizeof *tag_kinds; i++)
+		if (netlink_has_vlans(x->nl, x->link.index, tag_kinds[i].ether_type))
+			code = check_vlan_tags(name, &tag_kinds[i], err);
+	return code;
 }
 
 static int attach_hook(struct xdp *x, uint32_t replaced_id, struct error *err)

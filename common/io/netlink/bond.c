@@ -7,44 +7,11 @@
 #include <string.h>
 
 #include "common/base/text.h"
+#include "common/io/netlink/netlink_attrs.h"
 
 enum { REPLY_BYTES = 32768, FAIL_OVER_MAC_ACTIVE = 1 };
 
 // ---- Reading ----
-
-struct attributes {
-	const void *start;
-	size_t n_bytes;
-};
-
-// Returns the attribute's payload, which is empty if it is missing.
-static struct attributes find(struct attributes in, uint16_t type)
-{
-	const struct nlattr *attr;
-	if (in.n_bytes == 0)
-		return in;
-	mnl_attr_for_each_payload(in.start, in.n_bytes)
-	{
-		if (mnl_attr_get_type(attr) == type)
-			return (struct attributes){ mnl_attr_get_payload(attr), mnl_attr_get_payload_len(attr) };
-	}
-	return (struct attributes){ "", 0 };
-}
-
-// Reads a little-endian number of up to four bytes; 0 if it is missing.
-static uint32_t number(struct attributes in, uint16_t type)
-{
-	const struct attributes found = find(in, type);
-	uint32_t value = 0;
-	memcpy(&value, found.start, found.n_bytes < sizeof value ? found.n_bytes : sizeof value);
-	return value;
-}
-
-static struct attributes attributes_of(const struct nlmsghdr *nlh)
-{
-	return (struct attributes){ mnl_nlmsg_get_payload_offset(nlh, sizeof(struct ifinfomsg)),
-		                        mnl_nlmsg_get_payload_len(nlh) - sizeof(struct ifinfomsg) };
-}
 
 struct search {
 	struct bond *bond;
@@ -53,35 +20,36 @@ struct search {
 	bool is_member;
 };
 
-static void read_options(struct bond *b, struct attributes data)
+static void read_options(struct bond *b, struct netlink_attrs data)
 {
-	const struct attributes targets = find(data, IFLA_BOND_ARP_IP_TARGET);
-	b->mode = (uint8_t)number(data, IFLA_BOND_MODE);
-	b->changes_mac = number(data, IFLA_BOND_FAIL_OVER_MAC) == FAIL_OVER_MAC_ACTIVE;
-	b->miimon_ms = number(data, IFLA_BOND_MIIMON);
-	b->arp_interval_ms = number(data, IFLA_BOND_ARP_INTERVAL);
-	b->active_index = number(data, IFLA_BOND_ACTIVE_SLAVE);
-	b->aggregator = (uint16_t)number(find(data, IFLA_BOND_AD_INFO), IFLA_BOND_AD_INFO_AGGREGATOR);
+	const struct netlink_attrs targets = netlink_attrs_find(data, IFLA_BOND_ARP_IP_TARGET);
+	b->mode = (uint8_t)netlink_attrs_number(data, IFLA_BOND_MODE);
+	b->changes_mac = netlink_attrs_number(data, IFLA_BOND_FAIL_OVER_MAC) == FAIL_OVER_MAC_ACTIVE;
+	b->miimon_ms = netlink_attrs_number(data, IFLA_BOND_MIIMON);
+	b->arp_interval_ms = netlink_attrs_number(data, IFLA_BOND_ARP_INTERVAL);
+	b->active_index = netlink_attrs_number(data, IFLA_BOND_ACTIVE_SLAVE);
+	b->aggregator =
+		(uint16_t)netlink_attrs_number(netlink_attrs_find(data, IFLA_BOND_AD_INFO), IFLA_BOND_AD_INFO_AGGREGATOR);
 	for (uint16_t i = 0; i < BOND_TARGETS_MAX; i++)
-		if (number(targets, i) != 0)
-			b->targets[b->n_targets++] = number(targets, i);
+		if (netlink_attrs_number(targets, i) != 0)
+			b->targets[b->n_targets++] = netlink_attrs_number(targets, i);
 }
 
 static int on_link(const struct nlmsghdr *nlh, void *user)
 {
 	struct search *s = user;
-	const struct attributes link = attributes_of(nlh);
-	const struct attributes info = find(link, IFLA_LINKINFO);
-	const char *kind = find(info, IFLA_INFO_KIND).start;
+	const struct netlink_attrs link = netlink_attrs_of_link(nlh);
+	const struct netlink_attrs info = netlink_attrs_find(link, IFLA_LINKINFO);
+	const char *kind = netlink_attrs_find(info, IFLA_INFO_KIND).start;
 	if (strcmp(kind, "bond") == 0) {
 		s->bond_index = (uint32_t)((const struct ifinfomsg *)mnl_nlmsg_get_payload(nlh))->ifi_index;
-		(void)text_copy(s->bond->name, sizeof s->bond->name, find(link, IFLA_IFNAME).start);
-		read_options(s->bond, find(info, IFLA_INFO_DATA));
-	} else if (strcmp(find(info, IFLA_INFO_SLAVE_KIND).start, "bond") == 0) {
+		(void)text_copy(s->bond->name, sizeof s->bond->name, netlink_attrs_find(link, IFLA_IFNAME).start);
+		read_options(s->bond, netlink_attrs_find(info, IFLA_INFO_DATA));
+	} else if (strcmp(netlink_attrs_find(info, IFLA_INFO_SLAVE_KIND).start, "bond") == 0) {
 		s->is_member = true;
-		s->next_index = number(link, IFLA_MASTER);
-	} else if (strcmp(kind, "vlan") == 0 && find(link, IFLA_LINK_NETNSID).n_bytes == 0) {
-		s->next_index = number(link, IFLA_LINK);
+		s->next_index = netlink_attrs_number(link, IFLA_MASTER);
+	} else if (strcmp(kind, "vlan") == 0 && netlink_attrs_find(link, IFLA_LINK_NETNSID).n_bytes == 0) {
+		s->next_index = netlink_attrs_number(link, IFLA_LINK);
 	}
 	return MNL_CB_STOP;
 }
@@ -89,18 +57,18 @@ static int on_link(const struct nlmsghdr *nlh, void *user)
 static int on_member(const struct nlmsghdr *nlh, void *user)
 {
 	struct bond *b = ((struct search *)user)->bond;
-	const struct attributes link = attributes_of(nlh);
-	const struct attributes data = find(find(link, IFLA_LINKINFO), IFLA_INFO_SLAVE_DATA);
+	const struct netlink_attrs link = netlink_attrs_of_link(nlh);
+	const struct netlink_attrs data = netlink_attrs_find(netlink_attrs_find(link, IFLA_LINKINFO), IFLA_INFO_SLAVE_DATA);
 	b->has_more_members = b->n_members == BOND_MEMBERS_MAX;
 	if (b->has_more_members)
 		return MNL_CB_OK;
 	struct bond_member *m = &b->members[b->n_members++];
-	(void)text_copy(m->name, sizeof m->name, find(link, IFLA_IFNAME).start);
+	(void)text_copy(m->name, sizeof m->name, netlink_attrs_find(link, IFLA_IFNAME).start);
 	m->has_carrier = (((const struct ifinfomsg *)mnl_nlmsg_get_payload(nlh))->ifi_flags & IFF_LOWER_UP) != 0;
-	m->is_up = number(data, IFLA_BOND_SLAVE_MII_STATUS) == BOND_LINK_UP;
-	m->aggregator = (uint16_t)number(data, IFLA_BOND_SLAVE_AD_AGGREGATOR_ID);
-	m->actor_state = (uint8_t)number(data, IFLA_BOND_SLAVE_AD_ACTOR_OPER_PORT_STATE);
-	m->partner_state = (uint8_t)number(data, IFLA_BOND_SLAVE_AD_PARTNER_OPER_PORT_STATE);
+	m->is_up = netlink_attrs_number(data, IFLA_BOND_SLAVE_MII_STATUS) == BOND_LINK_UP;
+	m->aggregator = (uint16_t)netlink_attrs_number(data, IFLA_BOND_SLAVE_AD_AGGREGATOR_ID);
+	m->actor_state = (uint8_t)netlink_attrs_number(data, IFLA_BOND_SLAVE_AD_ACTOR_OPER_PORT_STATE);
+	m->partner_state = (uint8_t)netlink_attrs_number(data, IFLA_BOND_SLAVE_AD_PARTNER_OPER_PORT_STATE);
 	return MNL_CB_OK;
 }
 

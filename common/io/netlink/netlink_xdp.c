@@ -1,13 +1,15 @@
 #include "common/io/netlink/netlink_xdp.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <linux/genetlink.h>
 #include <linux/rtnetlink.h>
 #include <net/if.h>
 #include <string.h>
 
-#include "common/io/os/long_work.h"
+#include "common/io/netlink/netlink_attrs.h"
 #include "common/io/netlink/netlink_request.h"
+#include "common/io/os/long_work.h"
 #include "common/packet/mtu.h"
 
 enum { RESTORED_LINKS_MAX = 256 };
@@ -149,6 +151,7 @@ bool netlink_sends_xdp(uint32_t link_index)
 
 struct vlan_search {
 	uint32_t link_index;
+	uint16_t ether_type;
 	bool is_found;
 };
 
@@ -156,16 +159,18 @@ struct vlan_search {
 static int on_vlan(const struct nlmsghdr *nlh, void *data)
 {
 	struct vlan_search *search = data;
-	uint32_t below = 0;
-	(void)on_answer(nlh, &(struct wanted_attr){ sizeof(struct ifinfomsg), IFLA_LINK, &below, sizeof below });
-	search->is_found |= (nlh->nlmsg_flags & NLM_F_DUMP_FILTERED) != 0 && below == search->link_index;
+	const struct netlink_attrs link = netlink_attrs_of_link(nlh);
+	if ((nlh->nlmsg_flags & NLM_F_DUMP_FILTERED) == 0 || netlink_attrs_number(link, IFLA_LINK) != search->link_index)
+		return MNL_CB_OK;
+	const struct netlink_attrs vlan = netlink_attrs_find(netlink_attrs_find(link, IFLA_LINKINFO), IFLA_INFO_DATA);
+	search->is_found |= netlink_attrs_number(vlan, IFLA_VLAN_PROTOCOL) == htons(search->ether_type);
 	return MNL_CB_OK;
 }
 
-bool netlink_has_vlans(struct netlink *nl, uint32_t link_index)
+bool netlink_has_vlans(struct netlink *nl, uint32_t link_index, uint16_t ether_type)
 {
 	char buf[NETLINK_REQUEST_BYTES];
-	struct vlan_search search = { .link_index = link_index };
+	struct vlan_search search = { .link_index = link_index, .ether_type = ether_type };
 	struct nlmsghdr *nlh = netlink_begin_request(nl, buf, RTM_GETLINK, NLM_F_DUMP);
 	(void)mnl_nlmsg_put_extra_header(nlh, sizeof(struct ifinfomsg));
 	struct nlattr *info = mnl_attr_nest_start(nlh, IFLA_LINKINFO);

@@ -18,8 +18,8 @@ NODISCARD int netlink_detach_xdp(struct netlink *nl, uint32_t link_index, struct
 // before Linux 6.3, which does not report this feature.
 bool netlink_sends_xdp(uint32_t link_index);
 
-// Returns true if this network namespace has a VLAN interface on top of the link.
-bool netlink_has_vlans(struct netlink *nl, uint32_t link_index);
+// Returns true if this network namespace has a VLAN interface on top of the link whose tags have this EtherType.
+bool netlink_has_vlans(struct netlink *nl, uint32_t link_index, uint16_t ether_type);
 
 // Reads the link's description into `ret_alias`, which is left empty on failure.
 void netlink_get_alias(struct netlink *nl, uint32_t link_index, char ret_alias[NETLINK_ALIAS_BYTES]);

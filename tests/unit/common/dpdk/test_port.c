@@ -185,6 +185,20 @@ START_TEST(an_interface_whose_queues_cannot_be_taken_away_is_refused)
 }
 END_TEST
 
+// A frame without its tag would pass for one of the untagged network.
+START_TEST(under_af_xdp_the_nic_keeps_the_tags_of_802_1q_and_802_1ad)
+{
+	struct dpdk_port port;
+	make_veth();
+	netns_run("ethtool -K dv0 rxvlan on rx-vlan-stag-hw-parse on");
+	open_port(&port, DPDK_AF_XDP, "dv0", 0);
+	netns_run("ethtool -k dv0 | grep -q 'rx-vlan-offload: off'");
+	netns_run("ethtool -k dv0 | grep -q 'rx-vlan-stag-hw-parse: off'");
+	dpdk_port_close(&port);
+	netns_run("ip link del dv0");
+}
+END_TEST
+
 // With AF_PACKET it sees every packet, too: it would answer a second time for the address on the tap.
 START_TEST(the_kernel_is_silent_on_the_interface_of_a_port)
 {
@@ -726,6 +740,7 @@ static TCase *ports_case(void)
 	tcase_add_test(tc, af_packet_carries_packets_both_ways);
 	tcase_add_test(tc, an_interface_has_as_many_receive_queues_as_the_program_reads);
 	tcase_add_test(tc, an_interface_whose_queues_cannot_be_taken_away_is_refused);
+	tcase_add_test(tc, under_af_xdp_the_nic_keeps_the_tags_of_802_1q_and_802_1ad);
 	tcase_add_test(tc, the_kernel_is_silent_on_the_interface_of_a_port);
 	tcase_add_test(tc, the_mac_is_that_of_the_kernel_interface);
 	tcase_add_test(tc, buffers_and_descriptors_come_back_when_ports_come_and_go);
