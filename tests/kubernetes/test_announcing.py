@@ -103,6 +103,7 @@ class Announcing(ChartTest):
         self.wait_for_ports(self.nodes[0], 8443, 179)
         wait_for_setting("0.5.0")
         self.change_values("compatibility.release=")
+        self.wait_until_well()
         wait_for_setting("default")
         self.assertRegex(self.shell(f"kubectl -n {SYSTEM} exec ds/ananta-manager -c site -- anantactl settings show"), "compatibility.release .*0.5.0")
 
