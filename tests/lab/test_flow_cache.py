@@ -330,6 +330,26 @@ class FirstPackets(CacheTest):
         eventually(lambda: self.socket("client1", vip).connect_ex((vip, 80)) == errno.ECONNREFUSED, "a connection is refused")
         eventually(lambda: "max_dip_flows is 256" in self.lab.anantactl("status", check=False).stdout, "status names the limit")
 
+    def test_a_changed_client_port_never_meets_a_connection_that_the_filters_have_just_opened(self):
+        """The agent first tries the same offset for each port of a VIP, so one changed port predicts the others."""
+        def connect_from(port, vip):
+            client = self.socket("client1", vip)
+            client.bind(("", port))
+            client.connect((vip, 80))
+            return client, self.accept()[0]
+
+        first, second, ports = self.vips[0], "203.0.113.11", range(10000, 10020)
+        self.change(second)
+        self.sh(f"ip route replace {second} via {ONE[0]} metric 1", "router1")
+        self.wait_opening(first)
+        held = [connect_from(port, first) for port in ports]
+        offset = connect_from(ports[0], second)[1].getpeername()[1] - ports[0]
+        self.assertNotEqual(offset, 0)
+        for port in ports[1:]:
+            held += [connect_from(port + offset, first), connect_from(port, second)]
+        for ends in held:
+            self.talk(ends, 1)
+
     def test_the_filters_of_a_mux_with_many_sources_serve_those_of_an_agent(self):
         self.lab.configure("server2", encap_sources=["10.0.4.0/28", "2001:db8:4::/124"])
         self.sh(f"ip route add 10.0.4.0/28 via {TWO[0]}; ip route add 2001:db8:4::/124 via {TWO[1]}")

@@ -83,7 +83,7 @@ void kernel_only_note_reuse(struct agent *a, struct shared_record *r)
 
 static enum drop_reason make_room(struct agent *a, struct decision *d, enum flow_state state)
 {
-	if (!opening_plan(a, d, CLAIM_LATEST, state, OPENS_BY_FILTER))
+	if (!opening_plan(a, d, state == FLOW_SYN ? CLAIM_DELIVERED : CLAIM_LATEST, state, OPENS_BY_FILTER))
 		return DROP_FLOW_CONFLICT;
 	for (uint32_t i = 0; i < d->n_displaced; i++)
 		agent_flow_remove(a, flow_to_change(a, d->displaced[i]));

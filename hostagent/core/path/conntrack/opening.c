@@ -22,6 +22,25 @@ static be16 other_port(be16 port, uint64_t hash)
 	return be16_from((uint16_t)(first + (number + n - first + step) % n));
 }
 
+// Returns true if the filters have a flow with this tuple at the VM that the flow table lacks. The worker has not read
+// that flow yet, or it is an open kernel-only flow.
+static bool is_used_in_kernel(const struct agent *a, const struct flow_tuple *t)
+{
+	if (a->cache == NULL)
+		return false;
+	struct shared_tuple at_vm = { .local_port = t->dip_port, .remote_port = t->shown_port, .protocol = t->protocol };
+	addr_handles_expand(agent_handles(a), t->dip, (uint8_t *)&at_vm.local);
+	if (t->remote6 != NULL)
+		memcpy(&at_vm.remote, t->remote6, sizeof at_vm.remote);
+	else
+		addr_handles_expand(agent_handles(a), t->remote, (uint8_t *)&at_vm.remote);
+	const int place = record_table_find(a->records, &at_vm);
+	if (place == NO_RECORD)
+		return false;
+	const struct shared_record *r = record_table_at(a->records, (uint32_t)place);
+	return r->is_new || r->kernel_only_state == FLOW_UDP;
+}
+
 // A port with which the VM has no flow of this client.
 static bool find_shown_port(const struct agent *a, struct decision *d)
 {
@@ -31,7 +50,7 @@ static bool find_shown_port(const struct agent *a, struct decision *d)
 	const uint64_t service = service_word(a, &t);
 	for (uint32_t i = 0; i < SHOWN_PORT_TRIES; i++) {
 		t.shown_port = other_port(t.remote_port, hash_mix64(service + i));
-		if (decision_spares(d, flow_of_tuple(a, &t, FLOW_REPLY)) != NULL)
+		if (decision_spares(d, flow_of_tuple(a, &t, FLOW_REPLY)) != NULL || is_used_in_kernel(a, &t))
 			continue;
 		d->tuple = t;
 		return true;
@@ -46,6 +65,16 @@ static bool is_forgotten(const struct agent *a, const struct flow_entry *old)
 	return state == FLOW_RESET || state == FLOW_REFUSED || flow_entry_is_guess(old) || moves_is_away(a, old->dip);
 }
 
+// Returns true if a flow in this state gives way to a new one that has no other client port to use.
+static bool gives_way(enum flow_state state, enum claim claim)
+{
+	if (flow_state_is_over(state))
+		return true;
+	if (state == FLOW_SYN)
+		return claim == CLAIM_DELIVERED;
+	return claim >= CLAIM_LATEST && flow_state_is_udp(state);
+}
+
 bool opening_displaces(const struct agent *a, struct decision *d, const struct flow_entry *old, enum claim claim)
 {
 	if (old == NULL || decision_spares(d, old) == NULL)
@@ -53,8 +82,7 @@ bool opening_displaces(const struct agent *a, struct decision *d, const struct f
 	if (!is_forgotten(a, old)) {
 		if (claim == CLAIM_SHOWN_PORT && find_shown_port(a, d))
 			return true;
-		const enum flow_state state = flow_entry_state(old);
-		if (!flow_state_is_over(state) && !(claim >= CLAIM_LATEST && flow_state_is_udp(state)))
+		if (!gives_way(flow_entry_state(old), claim))
 			return false;
 	}
 	CHECK(d->n_displaced < DECISION_DISPLACED_MAX);

@@ -6,6 +6,7 @@
 //   the new flow is translated by an endpoint, and a port is free                    -->  the VM is shown another client port
 //   the old connection is over                                                       -->  it gives way
 //   neither has a connection, and the new one comes through a VIP                    -->  the latest VIP speaks
+//   the old SYN has no answer, and the filters have delivered the new one before it  -->  it gives way
 //   otherwise                                                                        -->  the old flow stays
 #pragma once
 
@@ -14,8 +15,8 @@
 // So many client ports are tried for a VM that has a connection with the client's own.
 #define SHOWN_PORT_TRIES 16u
 
-// How much of the rule a new flow may use. Each includes those before it.
-enum claim { CLAIM_UNUSED, CLAIM_LATEST, CLAIM_SHOWN_PORT };
+// How much of the rule a new flow may use. CLAIM_LATEST includes CLAIM_UNUSED, and each of the last two includes both.
+enum claim { CLAIM_UNUSED, CLAIM_LATEST, CLAIM_SHOWN_PORT, CLAIM_DELIVERED };
 
 // Clears the way for a new flow: plans the end of the flow `old`, or shows the VM another client port. Returns false if
 // `old` stays in the way. `old` may be NULL.

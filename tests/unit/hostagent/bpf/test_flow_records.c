@@ -176,6 +176,83 @@ START_TEST(the_filters_stop_carrying_a_flow_that_the_worker_ends)
 	end_without_comparing();
 }
 
+// ---- One client port to two VIPs ----
+
+#define SECOND_VIP "203.0.113.71"
+
+static void add_second_vip(void)
+{
+	fixture_change(&plain, test_put_vip(fixture_service(addr(SECOND_VIP), backend())));
+	fixture_change(&cached, test_put_vip(fixture_service(addr(SECOND_VIP), backend())));
+	agent_cache_review(&cached.agent);
+}
+
+static struct test_frame make_for_second_vip(uint8_t flags)
+{
+	return make_for_vip(SECOND_VIP, &(struct talk){ 1, 1000, .protocol = IP_PROTO_TCP }, false, flags, 0);
+}
+
+static uint16_t client_port_of(struct test_frame *delivered)
+{
+	const uint8_t *tcp = test_data(delivered) + ETH_BYTES + (is_ip6 ? IP6_BYTES : IP4_BYTES);
+	return be16_to(((const struct tcp_header *)tcp)->src_port);
+}
+
+// Opens a connection from port 1000 to the first VIP. Returns the client port that the machine would be shown for a
+// connection from the same port to the second VIP.
+static uint16_t begin_with_two_vips(void)
+{
+	begin_warm();
+	add_second_vip();
+	run_whole((struct talk){ 1, 1000, IP_PROTO_TCP, .script = "SsA" });
+	record_sync_catch_up(&cached.agent);
+	struct test_frame syn = make_for_second_vip(TCP_SYN);
+	struct test_frame rst = make_for_second_vip(TCP_RST);
+	ck_assert(agent_rig_process(&plain, &syn, false) && agent_rig_process(&plain, &rst, false));
+	ck_assert_uint_ne(client_port_of(&syn), 1000);
+	return client_port_of(&syn);
+}
+
+static void open_by_filters(struct talk *t)
+{
+	const uint32_t n_left = totals.n_left;
+	t->script = "SsA";
+	ck_assert(step(t) && step(t) && step(t));
+	ck_assert_uint_eq(totals.n_left, n_left);
+}
+
+static void assert_goes_on(struct talk *t)
+{
+	record_sync_catch_up(&cached.agent);
+	t->script = "Dd";
+	ck_assert(step(t) && step(t));
+}
+
+START_TEST(the_machine_is_not_shown_the_port_of_a_connection_that_the_worker_has_yet_to_read)
+{
+	struct talk unread = { 1, begin_with_two_vips(), .protocol = IP_PROTO_TCP };
+	struct test_frame syn = make_for_second_vip(TCP_SYN);
+	open_by_filters(&unread);
+	ck_assert(agent_rig_receive(&rig, &cached, &syn, false));
+	ck_assert(client_port_of(&syn) != unread.port && client_port_of(&syn) != 1000);
+	assert_goes_on(&unread);
+	end_without_comparing();
+}
+
+START_TEST(a_connection_that_overtakes_a_syn_of_the_worker_keeps_its_port)
+{
+	struct talk quicker = { 1, begin_with_two_vips(), .protocol = IP_PROTO_TCP };
+	struct test_frame syn = make_for_second_vip(TCP_SYN);
+	struct test_frame repeated = syn;
+	ck_assert(agent_rig_process(&cached, &syn, false) && client_port_of(&syn) == quicker.port);
+	open_by_filters(&quicker);
+	rig_deliver(&rig, syn);
+	assert_goes_on(&quicker);
+	ck_assert(agent_rig_receive(&rig, &cached, &repeated, false));
+	ck_assert_uint_ne(client_port_of(&repeated), quicker.port);
+	end_without_comparing();
+}
+
 // ---- Questions to a busy port ----
 
 static uint64_t count_unlisted(void)
@@ -214,6 +291,21 @@ static uint64_t count_in_list(struct connections_request request)
 	while (!connection_scan_slice(&cached.agent, &scan))
 		continue;
 	return scan.reply.n_kernel_only;
+}
+
+START_TEST(the_machine_is_not_shown_the_port_of_a_single_question)
+{
+	begin_with_questions();
+	add_second_vip();
+	struct test_frame first = make_for_vip(SECOND_VIP, &(struct talk){ 1, 1, .protocol = IP_PROTO_UDP }, false, 0, 10);
+	struct test_frame next = make_for_vip(SECOND_VIP, &(struct talk){ 1, 2, .protocol = IP_PROTO_UDP }, false, 0, 10);
+	ck_assert(agent_rig_receive(&rig, &cached, &first, false));
+	const uint16_t predicted = client_port_of(&first) + 1; // each port of a VIP first tries the same offset
+	run_whole((struct talk){ 1, predicted, IP_PROTO_UDP, .script = "Dd" });
+	record_sync_catch_up(&cached.agent);
+	ck_assert(agent_rig_receive(&rig, &cached, &next, false));
+	ck_assert_uint_ne(client_port_of(&next), predicted);
+	end_without_comparing();
 }
 
 START_TEST(a_list_of_connections_counts_the_single_questions_of_its_endpoints)
@@ -541,7 +633,10 @@ int main(void)
 		a_connection_to_an_earlier_port_of_the_dip_does_not_end_the_next_one_from_its_client,
 		a_connection_goes_on_after_a_forged_reset_although_the_worker_had_no_entry_for_it,
 		the_filters_stop_carrying_a_flow_that_the_worker_ends,
+		the_machine_is_not_shown_the_port_of_a_connection_that_the_worker_has_yet_to_read,
+		a_connection_that_overtakes_a_syn_of_the_worker_keeps_its_port,
 		a_single_question_counts_as_open_until_it_expires_and_then_begins_anew,
+		the_machine_is_not_shown_the_port_of_a_single_question,
 		a_list_of_connections_counts_the_single_questions_of_its_endpoints,
 		a_single_question_gets_an_entry_with_a_further_packet_and_so_survives_a_drain,
 		a_single_question_keeps_its_backend_after_that_is_removed,

@@ -34,14 +34,14 @@ static const char *backend(void)
 	return addr(agent_rig_serves_vm ? VM : MACHINE);
 }
 
-static struct test_frame make(struct talk *t, bool is_reply, uint8_t flags, uint32_t n_payload)
+static struct test_frame make_for_vip(const char *vip, struct talk *t, bool is_reply, uint8_t flags, uint32_t n_payload)
 {
 	static const uint8_t mss_9000[] = { 2, 4, 0x23, 0x28 };
 	const bool is_tcp = t->protocol == IP_PROTO_TCP;
 	char client[IP_ADDR_TEXT_BYTES];
 	ck_assert(text_format(client, sizeof client, "198.51.100.%u", t->client));
 	struct test_tuple tuple = {
-		.src = addr(client), .dst = addr(VIP), .src_port = t->port, .dst_port = is_tcp ? 80 : 53
+		.src = addr(client), .dst = addr(vip), .src_port = t->port, .dst_port = is_tcp ? 80 : 53
 	};
 	if (is_reply) {
 		tuple = vm_tuple(backend(), is_tcp ? 8080 : 5353, addr(client), t->port);
@@ -58,6 +58,11 @@ static struct test_frame make(struct talk *t, bool is_reply, uint8_t flags, uint
 		test_fix_checksums(&f);
 	}
 	return is_reply ? f : fixture_encapsulate(addr(MUX), backend(), &f);
+}
+
+static struct test_frame make(struct talk *t, bool is_reply, uint8_t flags, uint32_t n_payload)
+{
+	return make_for_vip(VIP, t, is_reply, flags, n_payload);
 }
 
 // The way of a frame through the filters and, if they leave it, through the worker's loop. Returns whether it passes.
