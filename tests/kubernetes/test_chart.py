@@ -309,10 +309,13 @@ class Chart(ChartTest):
         self.wait_for_managers(self.nodes)
         self.wait_until_well()
         site = self.site_id()
+        rollback = "helm rollback ananta"
+        if release in ("0.4.0", "0.5.0"):  # their charts can stall a rollout, and docs/reference/helm.md gives this remedy
+            rollback += f"""; kubectl -n {SYSTEM} patch daemonset ananta-mux ananta-agent -p '{{"spec": {{"minReadySeconds": 0}}}}'"""
         with contextlib.closing(traffic.Held(self.client, address)) as held:
             held.open(100)
             with traffic.Repeating(held.talk, 0.1):
-                for name, command in (("upgraded", "helm upgrade ananta deploy/helm --reuse-values"), ("rolled-back", "helm rollback ananta")):
+                for name, command in (("upgraded", "helm upgrade ananta deploy/helm --reuse-values"), ("rolled-back", rollback)):
                     self.shell(command, f"kubectl -n {SYSTEM} rollout status daemonset,deployment")
                     self.add_service(name)
                     self.wait_for_service(name)
