@@ -58,9 +58,16 @@ controller:
     class: text
     default_class: flag
     pool_namespaces: { "*!": [namespace] }
-    pools: { "*": { auto_assign: flag, priority: number, namespace_selectors: any, service_selectors: any } }
+    pools:
+      "*!":
+        auto_assign: flag
+        priority: number
+        namespace_selectors: &selectors
+          - matchLabels: { "*!": label }
+            matchExpressions: [{ key!: text, operator!: operator, values!: [label] }]
+        service_selectors: *selectors
     defaults: { "*": any }
-    pool_defaults: { "*": { "*": any } }
+    pool_defaults: { "*!": { "*": any } }
     node_selector: text
     egress_namespaces: clearable
     network: text
@@ -177,6 +184,7 @@ source: ['^"(auto|[0-9]+(\.[0-9]+){3}|[0-9A-Fa-f]*:[0-9A-Fa-f.]*:[0-9A-Fa-f:.]*)
 peer: ['^"\w*"$', a name]
 annotation: ['^"', a text]
 label: ['^"[\w.-]{0,63}"$', 'up to 63 letters, digits, dots, hyphens and underscores']
+operator: ['^"(In|NotIn|Exists|DoesNotExist)"$', 'In, NotIn, Exists or DoesNotExist']
 namespace: ['^"([a-z0-9-]+\*?|\*)"$', 'one namespace, like shop or team-*']
 option: ['^"([^-]|"|--(node|kubeconfig|context|class|default-class|never|exempt|namespace|listen)[="])', 'one option of `ananta-kubernetes egress`, or its value']
 {{- end }}

@@ -94,7 +94,7 @@ An image that is newer than the chart may know the key, and a release that alrea
   {{- $json := toJson $value }}
   {{- $isUnset := and (eq $json `""`) (has $shape (list "number" "flag" "text" "address")) }}
   {{- /* Without these, more would be allowed, so the program must see them and refuse. */}}
-  {{- $isGuard := or (eq $key "password") (and (eq $key "prefixes") (eq $json "null")) (hasKey $shapes "*!") }}
+  {{- $isGuard := or (eq $key "password") (and (has $key (list "prefixes" "communities")) (eq $json "null")) (hasKey $shapes "*!") }}
   {{- if not $shape }}
     {{- include "ananta.warn" (list $walk.values $path " has the unknown key " $key) }}
     {{- $_ := set $walk.unknown $path $key }}
