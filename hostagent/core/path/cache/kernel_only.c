@@ -210,7 +210,7 @@ void kernel_only_expire(struct agent *a, uint64_t elapsed_us)
 	if (n->n_to_review == 0 && a->flows.now_s < n->empty_s + n->least_timeout_s)
 		return;
 	for (uint64_t i = 0; i <= n_blocks * elapsed_us / FLOW_SWEEP_US; i++) {
-		n->expired = (n->expired + 1) % n_blocks;
+		n->expired = n->expired + 1 < n_blocks ? n->expired + 1 : 0;
 		expire_block(a, record_table_block(a->records, n->expired * RECORD_SLOTS), n->n_to_review > 0);
 		n->n_to_review -= n->n_to_review > 0;
 	}
