@@ -13,6 +13,7 @@
 #include "common/base/check.h"
 #include "common/io/os/log.h"
 #include "common/model/schema.h"
+#include "manager/io/peers/peer.h"
 #include "manager/io/peers/shares.h"
 #include "tests/bench/tenant/cases.h"
 #include "tests/support/test_pki.h"
@@ -33,9 +34,16 @@ static struct test_node mux, agent;
 static const char *case_name;
 static uint64_t total_us;
 
+// Keeps a connection open while its peer is silent. Both ends share this thread, which the leader can keep for minutes
+// under callgrind.
+static void allow_silence(struct conn *c)
+{
+	conn_set_liveness(c, CONN_PING_MS, UINT32_MAX / 2);
+}
+
 static void on_open(struct conn *c, void *user)
 {
-	conn_set_liveness(c, CONN_PING_MS, UINT32_MAX / 2); // the leader keeps this thread, under callgrind for minutes
+	allow_silence(c);
 	((struct sender *)user)->is_open = true;
 }
 
@@ -153,6 +161,8 @@ static void begin(void)
 	mux.ignores_leases = agent.ignores_leases = true;
 	while (mux.n_snapshots == 0 || agent.n_snapshots == 0)
 		run_loops();
+	for (const struct peer *p = leader.server->peers; p != NULL; p = p->next)
+		allow_silence(p->conn);
 }
 
 // Each case has a process of its own, and so a fresh leader and heap.
