@@ -89,6 +89,27 @@ class NameService(ScratchTest):
 
 
 @in_ci
+class ResolverDirectory(ScratchTest):
+    """Debian's package gives /var/lib/unbound to the user unbound."""
+
+    def run_resolver(self, preparation, *directory):
+        unbound = self.write("bin/unbound", "#!/bin/sh\n", 0o755)
+        script = f'install -d -o unbound /var/lib/unbound; rm -rf /var/lib/unbound/ananta; {preparation}; "$@"'
+        return self.finish(self.start("sh", "-ec", script, "sh", f"{BIN}/anantactl", "--managers", "127.0.0.1:7400", "--tls", ".", "resolver", "run",
+                                      *directory, "--address", "127.0.0.1", PATH=f"{unbound.parent}:/usr/sbin:/usr/bin"), code=1)
+
+    def test_the_resolver_starts_in_the_home_of_unbound(self):
+        self.assertIn("unbound has ended", self.run_resolver("true"))
+
+    def test_root_refuses_a_directory_that_another_user_can_change(self):
+        for preparation, *directory in (["install -d -o unbound /var/lib/unbound/ananta"], ["install -d -m 770 /var/lib/unbound/ananta"],
+                                        ["mkdir /var/other; ln -s /var/other /var/lib/unbound/ananta"],
+                                        ["install -d -o nobody /var/foreign", "/var/foreign/names"]):
+            with self.subTest(preparation):
+                self.assertIn("is not safe for root", self.run_resolver(preparation, *directory))
+
+
+@in_ci
 class SeLinux(ScratchTest):
     """No test runs SELinux. These keep the conditions that docs/reference/packages.md derives from its policy."""
 

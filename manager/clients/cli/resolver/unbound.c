@@ -20,6 +20,7 @@
 #include "common/io/os/trusted_path.h"
 #include "common/model/typed_addr.h"
 #include "manager/clients/cli/resolver/view.h"
+#include "manager/clients/cli/site/resolver_unit.h"
 #include "manager/clients/cli/site/system.h"
 
 #define CONTROL_SOCKET "control"
@@ -284,6 +285,23 @@ static int give_to_unbounds_group(const char *path, struct error *err)
 	return 0;
 }
 
+// Succeeds if no other user can change the directory or the way to it. The only exception is the owner of unbound's
+// home, because distributions give that directory to the user unbound.
+static int check_directory(const char *dir, struct error *err)
+{
+	char path[PATH_MAX];
+	struct stat file;
+	const size_t n_parent = (size_t)(basename(dir) - dir);
+	if (n_parent != strlen(UNBOUND_HOME "/") || strncmp(dir, UNBOUND_HOME "/", n_parent) != 0) {
+		(void)text_format(path, sizeof path, "%s/.", dir);
+		return trusted_path_check(path, err);
+	}
+	if (lstat(dir, &file) != 0 || !S_ISDIR(file.st_mode) || file.st_uid != 0 ||
+	    (file.st_mode & (S_IWGRP | S_IWOTH)) != 0)
+		return error_set(err, ERR_DENIED, "it must be a directory that only root may write");
+	return trusted_path_check(UNBOUND_HOME, err);
+}
+
 // unbound gives up root, and must still read the files when it reloads. No other user may.
 int unbound_start(const char *dir, const struct resolver_addresses *own, const struct resolver_addresses *upstream,
                   struct error *err)
@@ -293,8 +311,7 @@ int unbound_start(const char *dir, const struct resolver_addresses *own, const s
 	(void)umask(022);
 	if (unbound_check_installed(err) != 0 || system_make_dir(dir, 0750, err) != 0)
 		return err->code;
-	(void)text_format(path, sizeof path, "%s/.", dir);
-	if (is_root && trusted_path_check(path, err) != 0)
+	if (is_root && check_directory(dir, err) != 0)
 		return error_prefix(err, "%s is not safe for root: ", dir);
 	if (is_root && give_to_unbounds_group(dir, err) != 0)
 		return err->code;

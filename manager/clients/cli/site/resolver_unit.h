@@ -5,7 +5,8 @@
 #include "common/base/error.h"
 
 #define RESOLVER_UNIT_FILE "/etc/systemd/system/ananta-resolver.service"
-#define RESOLVER_DIR "/var/lib/unbound/ananta" // AppArmor and SELinux let unbound use few other places
+#define UNBOUND_HOME "/var/lib/unbound"
+#define RESOLVER_DIR UNBOUND_HOME "/ananta" // AppArmor and SELinux let unbound use few other places
 
 // Writes and starts the unit with these options of the command, and returns once the resolver answers. Fails with
 // ERR_IO.
