@@ -120,6 +120,7 @@ class Routes(unittest.TestCase):
     def test_a_routers_group_guards_the_addresses_behind_it_also_on_another_worker(self):
         self.begin()
         self.lab.configure("host1", "agent", workers=2)
+        eventually(lambda: len(self.lab.ask("host", "show", "host1").get("workers", [])) == 2 and self.lab.is_well(), "the agent is back with two workers")
         self.add_pods()
         self.set_routes(PODS)
         member = self.vms["vm1-1"]
