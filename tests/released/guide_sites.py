@@ -17,7 +17,7 @@ from suites import lab_worker
 
 import releases
 
-UPGRADE_PAGE = ("docs/guides/upgrading.md", "Upgrade the servers", "sh")
+UPGRADE_PAGE = ("docs/guides/reboots.md", "Upgrade the servers", "sh")  # in the release's manual
 UNITS = ("ananta-manager", "ananta-mux", "ananta-agent", "ananta-gateway")
 
 
