@@ -17,7 +17,7 @@ from suites import lab_worker
 
 import releases
 
-UPGRADE_PAGE = ("docs/guides/reboots.md", "Upgrade the servers", "sh")  # in the release's manual
+UPGRADE_HEADING = "Upgrade the servers"
 UNITS = ("ananta-manager", "ananta-mux", "ananta-agent", "ananta-gateway")
 
 
@@ -25,6 +25,12 @@ def boot_without_sources(boot, system, *arguments):
     """apt installs only files here, and would spend most of a test's CPU time on reading Debian's lists."""
     boot(system, *arguments)
     system.write("/etc/apt/apt.conf.d/no-sources", 'Dir::Etc { SourceList "/dev/null"; SourceParts "/dev/null"; };\n')
+
+
+def find_upgrade_script():
+    """Returns the release's commands that upgrade a server. Their section is not on the same page in every release."""
+    page, = (path for path in pathlib.Path(harness.REPOSITORY, "docs").rglob("*.md") if f"\n## {UPGRADE_HEADING}\n" in path.read_text(encoding="utf-8"))
+    return guide.blocks(str(page.relative_to(harness.REPOSITORY)), UPGRADE_HEADING, "sh")[1]
 
 
 def reword(text):
@@ -135,7 +141,7 @@ class Site(contextlib.ExitStack):
     # Each of the following returns a function that runs an operator's script.
 
     def upgrade_servers(self, servers):
-        upgrade = guide.blocks(*UPGRADE_PAGE)[1]
+        upgrade = find_upgrade_script()
         for server in filter(self.copy_packages, servers):
             is_member = os.path.exists(server.path("/etc/ananta/site.json"))
             script = upgrade if is_member else "apt install ./*.deb"
