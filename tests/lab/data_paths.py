@@ -132,7 +132,8 @@ class TrafficTest(LabTest):
     def wait_in_kernel(self, send=lambda: None, n_packets=20):
         """Calls send(), and repeats it until the filters carry the packets, if there are filters.
 
-        This replaces the check of all packets, for traffic that meets a worker and stays there for as long as that worker is behind."""
+        This replaces the check of all packets in a test with restarts, changes or ICMP errors. Those send packets to the workers, for a time that
+        depends on the machine."""
         if self.meter:
             self.meter.wait_carrying(send, n_packets)
         else:
