@@ -393,7 +393,7 @@ const struct command vm_commands[] = {
 	  "move the attached DIPs of a powered-off VM to another host, with their leases, security groups and endpoints",
 	  "vm move vm1-1 host2 --interface vnet3", .operation = "move.cold", .run = move_vm,
 	  OPERANDS(OPERAND("VM", VALUE_PLACE, .argument = "vm", .completion = OFFER_VM),
-	           OPERAND("HOST", VALUE_HOST, .argument = "host")),
+	           OPERAND("HOST", VALUE_HOST, .argument = "host", .may_be_no_name = true)),
 	  OPTIONS(OPTION("--dip", "ADDRESS", VALUE_DIP, "identify the VM's interface by this DIP",
 	                 .completion = OFFER_DIP),
 	          OPTION_INTERFACE, OPTION_WAIT, OPTION_VHOST_USER,

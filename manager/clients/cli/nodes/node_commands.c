@@ -57,7 +57,7 @@ static enum status edit_prefixes(struct cli *cli, const char *action)
 }
 
 // clang-format off
-#define OPERAND_HOST OPERAND("HOST", VALUE_HOST, .argument = "name")
+#define OPERAND_HOST OPERAND("HOST", VALUE_HOST, .argument = "name", .may_be_no_name = true)
 #define OPERAND_HOST_NAME OPERAND("NAME", VALUE_HOST, .argument = "name")
 #define OPERAND_MUX OPERAND("NAME", VALUE_MUX, .argument = "name")
 

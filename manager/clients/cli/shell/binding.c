@@ -134,7 +134,9 @@ static enum status put_value(struct cli *cli, const struct parameter *p, const c
 	case VALUE_MUX:
 	case VALUE_HOST:
 	case VALUE_NAME:
-		if (text_is_name(text) || (p->type != VALUE_NAME && p->name[0] == '-')) // such an option may be a list
+		if (text_is_name(text) || p->may_be_no_name)
+			break;
+		if (p->type != VALUE_NAME && p->name[0] == '-') // such an option may be a list
 			break;
 		cli_complain("%s: a name is 1 to 63 characters from A-Z a-z 0-9 . _ -", cli->command->noun);
 		return STATUS_USAGE;

@@ -10,7 +10,7 @@
 // clang-format off
 #define OPERAND_VIP OPERAND("VIP", VALUE_VIP, .argument = "vip", .completion = OFFER_VIP)
 #define OPERAND_VIP_PORT OPERAND("VIP:PORT", VALUE_VIP_PLACE, .completion = OFFER_VIP)
-#define OPERAND_VM_HOST OPERAND("HOST", VALUE_HOST)
+#define OPERAND_VM_HOST OPERAND("HOST", VALUE_HOST, .may_be_no_name = true)
 #define OPTION_MEMBER_ADDRESS \
 	OPTION("--address", "ADDRESS", VALUE_ADDRESS, \
 	       "the VM's address in --network. By default it has one of each family")

@@ -154,7 +154,7 @@ static enum status show_top(struct cli *cli, const char *operand)
 const struct command top_commands[] = {
 	{ "top", NULL, READS, TOPIC_OBSERVE, "show the VIPs with the most packets, at all muxes or at one, every 2 s",
 	  "top --once", .operation = "top.show", .run = show_top,
-	  OPERANDS(OPTIONAL_OPERAND("MUX", VALUE_MUX, .argument = "mux")),
+	  OPERANDS(OPTIONAL_OPERAND("MUX", VALUE_MUX, .argument = "mux", .may_be_no_name = true)),
 	  OPTIONS(FLAG("--once", "print once, as when the output is not a terminal")) },
 	{ 0 },
 };

@@ -323,6 +323,10 @@ START_TEST(a_server_that_is_named_like_an_address_keeps_that_name)
 	CHECK_RUN("ctl host set 10.0.0.41 --address 10.0.0.30 && ctl host set other --address 10.0.0.41", 0,
 	          "host other set");
 	CHECK_RUN("ctl host drain 10.0.0.41", 0, "host 10.0.0.41 ");
+	CHECK_RUN("ctl host drain no/name", 1, "no host \"no/name\" is known");
+	CHECK_RUN("ctl host undrain no/name", 1, "no host \"no/name\" is known");
+	CHECK_RUN("ctl host evacuate no/name", 1, "no host \"no/name\" is known");
+	CHECK_RUN("ctl host show no/name", 2, "a name is 1 to 63 characters");
 	CHECK_RUN("ctl server remove '[2001:db8:f::21]' --yes", 1, "still has VMs");
 	end();
 }
