@@ -358,7 +358,7 @@ static void reset_nodes(struct peer *p, uint64_t request_id)
 {
 	struct error err = { 0 };
 	struct cluster_event e =
-		event_make(EVENT_NODES_RESET, "cluster", "%s told nodes to drop the state of another site", p->author);
+		event_make(EVENT_NODES_RESET, "cluster", "%s told nodes to drop the state of another cluster", p->author);
 	if (propose(p, request_id, (struct state_command){ .events = { 1, 1, &e } }, on_nodes_reset, &err) != 0)
 		commands_answer(p, request_id, &err, 0);
 }
