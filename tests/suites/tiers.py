@@ -152,8 +152,8 @@ UNITS = {
 }
 DOOR_PROGRAMS = ["ananta-manager", "ananta-gateway", "ananta-agent", "anantactl"]
 SIMULATIONS = ("sim", "sim-rest", "sim-long")
-HOURS_LONG = {"histories-long", "repeats-long", "clocks-long", "readme", "distributions", "architectures", "downloads", "soak-servers", "soak-cloud",
-              "soak-routed", "soak-pair", "pair-long", "guides", "guides-upgraded", "guides-finalized"}
+HOURS_LONG = {"behaviour-long", "behaviour-0.3.0", "histories-long", "repeats-long", "clocks-long", "readme", "distributions", "architectures",
+              "downloads", "soak-servers", "soak-cloud", "soak-routed", "soak-pair", "pair-long", "guides", "guides-upgraded", "guides-finalized"}
 LONGEST_S = 4 * 3600  # of one of those, and of one list of defects
 FUZZERS = {"corpus": "release", "fuzz": gate.ASAN_PRESET, "fuzz-long": "asan"}  # and their presets
 
