@@ -89,7 +89,7 @@ struct parameter {
 	enum presence presence;
 	char letter; // 'f' for -f
 	bool is_list; // it has commas between its items, and a repeated option adds to it
-	bool may_be_no_name; // of a mux or host: the operation refuses a malformed name as unknown, with exit code 1
+	bool may_be_no_name; // of a mux or host: a malformed name is passed on, and the operation chooses the exit code
 	bool is_many; // the operand takes all further words, or each occurrence of -f counts
 	bool names_service; // a VIP's name may stand for an IPv4 and an IPv6 VIP that move together
 	enum empty_rule on_empty;
