@@ -73,7 +73,7 @@ int pool_json_merge(json_t *root, const char *path, struct pool *pool, struct er
 	if (json_reader_finish(&r) != 0)
 		return err->code;
 	const uint32_t n_given = json_given(root, "announce") != NULL ? pool->n_advertisements : 0;
-	if (advertisements_check_peers(pool->advertisements, n_given, err) != 0 || pool_validate(pool, err) != 0)
+	if (pool_validate(pool, err) != 0 || advertisements_check_peers(pool->advertisements, n_given, err) != 0)
 		return error_prefix(err, "%s", path);
 	return 0;
 }

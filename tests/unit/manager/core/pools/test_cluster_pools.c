@@ -259,6 +259,8 @@ START_TEST(advertisements_are_kept_shown_and_refused_with_their_cause)
 	RUN(ANNOUNCE "bgp --communities 70000:1", 2, "announce[0].communities[0]: must be a community");
 	RUN(ANNOUNCE "'[{\"by\": \"bgp\", \"muxes\": []}]'", 2, "announce[0].muxes: must contain at least one");
 	RUN(ANNOUNCE "'[{\"by\": \"bgp\", \"weight\": 1}]'", 2, "announce[0].weight: only an advertisement by");
+	RUN(ANNOUNCE "'[{\"by\": \"bgp\", \"weight\": 1}, {\"by\": \"bgp\", \"peers\": [\"10.0.0\"]}]'", 2,
+	    "announce[0].weight"); // the first fault, as in 0.6.0
 	RUN(ANNOUNCE "'[{\"by\": \"bgp\", \"selector\": \"a\", \"aggregate4\": 24}]'", 2, "cannot be combined");
 	RUN(ANNOUNCE "\"[$(seq -s, -f '{\"by\": \"arp\", \"weight\": %g}' 32)]\"", 0, "changed");
 	RUN(ANNOUNCE "\"[$(seq -s, -f '{\"by\": \"arp\", \"weight\": %g}' 33)]\"", 2, "at most 32 advertisements");
