@@ -116,7 +116,7 @@ class RoutedLinks(unittest.TestCase):
         loads = [Load(lab, VIP), Load(lab, VIP6)]
         site.set_fault(1, "nr", True)
         wait_degraded(lab, "up1")
-        eventually(lambda: "up1" in lab.anantactl("status", check=False).stdout, "the text names the link")
+        eventually(lambda: "router tor0: 2 nodes get no answer from it" in lab.anantactl("status", check=False).stdout, "the text names the links' router")
         eventually(lambda: lab.anantactl("metrics").stdout.count(f'trouble="{DEGRADED}"}} 1') == 2, "the metrics have both nodes")
         eventually(lambda: {e["object"] for e in lab.ask("events") if e["what"] == DEGRADED} == set(NODES), "both have an event")
         for load in loads:
