@@ -98,8 +98,9 @@ class Comparison:
     def of_lists(self, was, now, path):
         if path == "json.status.fields":  # of the settings, where a new one is no difference either
             now = [item for item in now if item["field"] in {known["field"] for known in was}]
-        if (self.operation, path) == ("anantactl doctor", "json"):  # nor is the advice on a release's behaviour, whose result is "ok"
-            now = [item for item in now if item["check"] != "compatibility" or item["result"] != "ok" or item in was]
+        if (self.operation, path) == ("anantactl doctor", "json"):  # nor is further advice on a release's behaviour, whose result is "ok"
+            old_advice, advice = ([item for item in items if (item["check"], item["result"]) == ("compatibility", "ok")] for items in (was, now))
+            now = [item for item in now if item not in advice[len(old_advice):]]
             about_networks = {item["check"] for item in now if item["text"].startswith("network ") and item not in was}  # see below
             was, now = ([item for item in items if item["check"] not in about_networks] for items in (was, now))
         if "events" in self.operation and path in ("json", "json.items"):
