@@ -41,7 +41,14 @@ int posix_fallocate(int fd, off_t offset, off_t len)
 // ends, it takes that long for all of them.
 __attribute__((no_sanitize("address"))) long syscall(long sysno, ...)
 {
-	long (*const next)(long, ...) = (typeof(next))dlsym(RTLD_NEXT, "syscall");
+	static long (*next)(long, ...);
+	static bool has_asked;
+	if (!has_asked) {
+		has_asked = true;
+		next = (typeof(next))dlsym(RTLD_NEXT, "syscall");
+	}
+	if (next == NULL) // dlsym frees memory, for which ASan reads the clock, and dlsym must not be entered twice
+		return -1;
 	long a[6];
 	va_list list;
 	va_start(list, sysno);

@@ -110,7 +110,8 @@ START_TEST(an_attachment_is_undone_to_what_was_there_before)
 	ck_assert_str_eq(undo.dip.interface, "vnet0");
 	undo = cut_off_undo(&c.suspects[1]);
 	ck_assert(undo.is_delete && undo.key.kind == OBJECT_DIP);
-	ck_assert_str_eq(cut_off_redo(&c.suspects[1]).dip.interface, "eth1");
+	const struct change redo = cut_off_redo(&c.suspects[1]);
+	ck_assert_str_eq(redo.dip.interface, "eth1");
 }
 END_TEST
 
