@@ -1,6 +1,6 @@
 cmake_minimum_required(VERSION 4.4)
 include(cmake/compiler.cmake)
-project(ananta VERSION 0.7.0 LANGUAGES C)
+project(ananta VERSION 0.8.0 LANGUAGES C)
 ananta_check_compiler()
 
 include(cmake/ananta.cmake)

@@ -60,6 +60,7 @@ ananta_pure_library(model SOURCES
   model/objects/announce_gap.c
   model/objects/announced.c
   model/objects/compatibility.c
+  model/objects/inherited.c
   model/objects/feature.c
   model/objects/health.c
   model/objects/host_path.c
@@ -72,6 +73,7 @@ ananta_pure_library(model SOURCES
   model/objects/vip_version.c
   model/release.c
   model/released_texts.c
+  model/schema.c
   model/routes/bird_config.c
   model/routes/bird_sessions.c
   model/routes/community.c

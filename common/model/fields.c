@@ -418,6 +418,9 @@ static const struct field_word walls[] = {
 static const struct field_word spreads[] = {
 	{ "default", SPREAD_DEFAULT }, { "on", SPREAD_ON }, { "off", SPREAD_OFF }, { NULL, 0 }
 };
+static const struct field_word restarts[] = {
+	{ "default", RESTART_DEFAULT }, { "on", RESTART_ON }, { "off", RESTART_OFF }, { NULL, 0 }
+};
 static const struct field_word summaries[] = {
 	{ "default", SUMMARIES_DEFAULT }, { "on", SUMMARIES_ON }, { "off", SUMMARIES_OFF }, { NULL, 0 }
 };
@@ -539,6 +542,11 @@ static const struct field settings_fields[] = {
 	  .feature = FEATURE_HOST_PREFIXES, .if_null = maybe_open,
 	  .text = "networks that contain only hosts, muxes and routers. Agents need no list of the hosts in them",
 	  .otherwise = "none" },
+	{ "graceful_restart", .type = FIELD_WORD, AT(cluster_settings, graceful_restart), .words = restarts,
+	  .group = "hosts", .example = "\"off\"", .since = "0.8.0", .feature = FEATURE_GRACEFUL_RESTART,
+	  .otherwise = "`default`: on", .is_alternative = true,
+	  .text = "`on`: a host's routes [survive its restarts](../guides/vm-routes.md#restarts), so it prepends its AS. A "
+	          "host's own `bgp.restart_s` overrides this" },
 	{ "prefixes", LIST(FIELD_ARRAY, cluster_settings, network_prefixes), .most = LIMIT_NETWORK_PREFIXES,
 	  .unit = "prefix", .record = &prefix_record, .group = "networks", .example = "[\"198.18.0.0/15\"]",
 	  .since = "0.4.0", .feature = FEATURE_NETWORKS, .otherwise = "none",

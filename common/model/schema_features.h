@@ -18,6 +18,8 @@ enum feature_gate {
 
 // clang-format off
 #define FEATURES(X) \
+	X(GRACEFUL_RESTART, SCHEMA_EXPLICIT, SCHEMA_EXPLICIT, RAISES, "`hosts.graceful_restart`", \
+	  "hosts.graceful_restart: all programs must support it") \
 	X(ALL_RELEASES, SCHEMA_RELEASES, 0, RAISES, \
 	  "the values `0.1.0` and `0.5.0` to `0.7.0` of `compatibility.release`", \
 	  "compatibility.release: all managers must support this value") \

@@ -23,6 +23,7 @@ enum wall_setting { WALL_DEFAULT, WALL_CLOSED, WALL_OPEN }; // store_wall_is_clo
 enum ownership_setting { OWNERSHIP_DEFAULT, OWNERSHIP_ENFORCED, OWNERSHIP_OPEN }; // store_enforces_ownership likewise
 enum hash6_setting { HASH6_DEFAULT, HASH6_KEYED, HASH6_PLAIN }; // store_has_keyed_hash6 likewise
 enum spread_setting { SPREAD_DEFAULT, SPREAD_ON, SPREAD_OFF }; // common/model/objects/spreading.h
+enum restart_setting { RESTART_DEFAULT, RESTART_ON, RESTART_OFF }; // common/model/objects/inherited.h
 enum summaries_setting { SUMMARIES_DEFAULT, SUMMARIES_ON, SUMMARIES_OFF }; // manager/core/state/event_storm.h
 
 struct open_service {
@@ -68,6 +69,7 @@ struct cluster_settings {
 	uint8_t ip6_hash; // enum hash6_setting
 	uint8_t event_summaries; // enum summaries_setting
 	uint8_t spread; // enum spread_setting
+	uint8_t graceful_restart; // enum restart_setting
 	uint8_t compatibility; // enum compatibility_setting (common/model/release.h)
 	uint32_t n_host_prefixes;
 	struct ip_prefix host_prefixes[LIMIT_HOST_PREFIXES]; // agents take every address in them for a host's; sorted

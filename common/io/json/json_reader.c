@@ -172,6 +172,15 @@ bool json_reader_has(struct json_reader *r, const char *field)
 	return r->err->code == 0 && value != NULL;
 }
 
+void json_reader_skip_retired(struct json_reader *r, enum retired_place place)
+{
+#define SKIP(where, key)             \
+	if (place == RETIRED_IN_##where) \
+		take(r, key, false);
+	RETIRED_KEYS(SKIP)
+#undef SKIP
+}
+
 static void read_string(struct json_reader *r, const char *field, bool is_required, char *buf, size_t size)
 {
 	char got[JSON_DESCRIPTION_BYTES];

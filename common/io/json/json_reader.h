@@ -12,6 +12,7 @@
 #include <stdint.h>
 
 #include "common/base/error.h"
+#include "common/model/retired_keys.h"
 
 #define JSON_PATH_BYTES 160
 #define JSON_FIELDS_MAX 32
@@ -43,6 +44,9 @@ const char *json_describe(const json_t *value, char *buf);
 void json_reader_init(struct json_reader *r, json_t *object, const char *path, struct error *err);
 
 bool json_reader_has(struct json_reader *r, const char *field);
+
+// Accepts and ignores the keys that an earlier release wrote into this kind of object.
+void json_reader_skip_retired(struct json_reader *r, enum retired_place place);
 
 // A field of the type asked for. Missing: an error, or, in the _or variants, the value stays as it is.
 void json_reader_string(struct json_reader *r, const char *field, char *buf, size_t size);

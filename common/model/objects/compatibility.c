@@ -59,6 +59,8 @@ enum release compatibility_release(const struct store *s, uint8_t setting)
 
 bool compatibility_has(const struct store *s, enum behaviour b)
 {
+	if (s->schema >= SCHEMA_EXPLICIT && rows[b].scope == FOR_ALL_SITES)
+		return true;
 	return has_behaviour(&s->cluster, s->schema, compatibility_release(s, s->settings.compatibility), b);
 }
 

@@ -59,6 +59,7 @@ static bool settings_use(enum feature f, const struct cluster_settings *s)
 	case FEATURE_NETWORKS: return s->n_network_prefixes > 0;
 	case FEATURE_RESOLVERS: return s->n_resolvers > 0;
 	case FEATURE_SPREAD: return s->spread != SPREAD_DEFAULT;
+	case FEATURE_GRACEFUL_RESTART: return s->graceful_restart != RESTART_DEFAULT;
 	case FEATURE_AGENT_PING: return s->agent_ping_ms != 0;
 	case FEATURE_EVENT_SUMMARIES: return s->event_summaries != SUMMARIES_DEFAULT;
 	case FEATURE_LOCATORS: return s->has_locators;

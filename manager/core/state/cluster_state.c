@@ -1,3 +1,4 @@
+#include "common/model/objects/inherited.h"
 #include "manager/core/state/cluster_state.h"
 
 #include <string.h>
@@ -588,6 +589,16 @@ uint32_t cluster_state_node_schema(const struct cluster_state *s, uint32_t schem
 		if (s->n_using[f] > 0 && feature_is_enabled(f, schema) && features[f].node_schema > needed)
 			needed = features[f].node_schema;
 	return needed;
+}
+
+uint32_t cluster_state_node_schema_after_raise(const struct cluster_state *s, uint32_t schema)
+{
+	const uint32_t needed = cluster_state_node_schema(s, schema);
+	if (schema < SCHEMA_EXPLICIT)
+		return needed;
+	struct change put = { .key.kind = OBJECT_SETTINGS, .settings = inherited_resolve(&s->store, &s->store.settings) };
+	const uint32_t written = feature_node_schema(&(struct change_list){ 1, 1, &put });
+	return written > needed ? written : needed;
 }
 
 const struct vip_config *cluster_state_next_holder(const struct cluster_state *s, const struct ip_addr *dip,

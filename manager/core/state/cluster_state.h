@@ -111,6 +111,9 @@ NODISCARD int cluster_state_adopt(struct cluster_state *s, struct state_snapshot
 // programs would misunderstand. Later schemas may be a matter of the managers alone.
 uint32_t cluster_state_node_schema(const struct cluster_state *s, uint32_t schema);
 
+// Works like cluster_state_node_schema, but includes the settings that a raise to `schema` would write.
+uint32_t cluster_state_node_schema_after_raise(const struct cluster_state *s, uint32_t schema);
+
 // Applies a change to the store and the indexes, without rules. ERR_NO_MEMORY.
 NODISCARD int cluster_state_replace(struct cluster_state *s, struct change *c);
 

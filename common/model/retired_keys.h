@@ -1,0 +1,15 @@
+// The keys that earlier releases wrote into files, and that mean nothing any more. Readers accept and ignore them, so
+// that those files still load.
+#pragma once
+
+enum retired_place {
+	RETIRED_IN_MANAGER, // manager.json
+	RETIRED_IN_SETTINGS, // a settings document, also within an export
+	RETIRED_IN_CHART, // the values of the Helm chart
+};
+
+// X(place, key)
+#define RETIRED_KEYS(X)          \
+	X(MANAGER, "defaults")       \
+	X(SETTINGS, "compatibility") \
+	X(CHART, "compatibility")
