@@ -83,7 +83,7 @@ def line_lengths(repository):
 
 
 def one_word_each(repository: Repository) -> Iterator[str]:
-    """The guides say site, backend and floating IP. The reference also has the words of released commands and fields."""
+    """The guides say site, backend and floating IP. The reference also has the words of commands and fields."""
     for page in repository.pages.values():
         if not (page.is_guide or page.path == "README.md"):
             continue
