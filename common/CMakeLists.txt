@@ -73,6 +73,7 @@ ananta_pure_library(model SOURCES
   model/objects/vip_version.c
   model/release.c
   model/released_texts.c
+  model/replay/too_early.c
   model/schema.c
   model/routes/bird_config.c
   model/routes/bird_sessions.c

@@ -4,7 +4,7 @@
 
 #include "common/model/conditions/conditions.h"
 #include "common/model/released_texts.h"
-#include "common/model/schema.h"
+#include "common/model/replay/old_schemas.h"
 #include "common/model/trouble.h"
 #include "common/model/vip.h"
 
@@ -122,7 +122,7 @@ struct event_object event_object_of_trouble(const struct trouble *t)
 struct event_object event_object_of_replicated(const struct cluster_event *e, uint32_t schema)
 {
 	struct event_object o = event_object_of(e);
-	if (schema >= SCHEMA_EVENT_NAMES && event_object_is_name(&o))
+	if (!schema_replays_before(schema, SCHEMA_EVENT_NAMES) && event_object_is_name(&o))
 		return o;
 	o = (struct event_object){ .kind = EVENT_OBJECT_NONE };
 	if (released_read_leading_addr(e->object, &o.addr))

@@ -8,7 +8,7 @@
 #include "common/model/fields.h"
 #include "common/model/lease.h"
 #include "common/model/limits.h"
-#include "common/model/schema.h"
+#include "common/model/replay/old_schemas.h"
 
 enum { PROTOCOL_TCP = 6, PROTOCOL_UDP = 17, PROTOCOL_ANY = 255 };
 
@@ -106,9 +106,9 @@ bool overload_policy_parse(const char *name, enum overload_policy *ret_policy)
 
 bool endpoint_has_health(const struct endpoint *e, uint32_t schema)
 {
-	if (e->probe.type != PROBE_NONE || (schema >= SCHEMA_SERVICES && endpoint_is_watched(e)))
+	if (e->probe.type != PROBE_NONE || (!schema_replays_before(schema, SCHEMA_SERVICES) && endpoint_is_watched(e)))
 		return true;
-	return schema >= SCHEMA_SEAMS && e->protocol == PROTOCOL_TCP && !e->ignores_refusals;
+	return !schema_replays_before(schema, SCHEMA_SEAMS) && e->protocol == PROTOCOL_TCP && !e->ignores_refusals;
 }
 
 uint32_t endpoint_count_backups(const struct endpoint *e)

@@ -1,41 +1,47 @@
 #include "common/model/objects/inherited.h"
 
 #include "common/model/fields.h"
-#include "common/model/objects/spreading.h"
-
-static bool restarts_gracefully(const struct store *s, uint8_t setting)
-{
-	return setting == RESTART_DEFAULT ? compatibility_has(s, BEHAVIOUR_GRACEFUL_RESTART) : setting == RESTART_ON;
-}
+#include "common/model/objects/compatibility.h"
 
 bool store_has_graceful_restart(const struct store *s)
 {
-	return restarts_gracefully(s, s->settings.graceful_restart);
+	if (s->settings.graceful_restart == RESTART_DEFAULT)
+		return !inherited_of(s).lacks_graceful_restart;
+	return s->settings.graceful_restart == RESTART_ON;
 }
 
-struct cluster_settings inherited_resolve(const struct store *s, const struct cluster_settings *settings)
+struct inherited inherited_of(const struct store *s)
 {
-	struct cluster_settings r = *settings;
 	if (!s->has_cluster)
-		return r;
-	if (!store_wall_is_closed(s, r.infrastructure))
-		r.infrastructure = WALL_OPEN;
-	if (!store_wall_is_closed(s, r.dip_access))
-		r.dip_access = WALL_OPEN;
-	if (r.ownership == OWNERSHIP_DEFAULT && !s->cluster.began_owned)
-		r.ownership = OWNERSHIP_OPEN;
-	if (!store_would_key_hash6(s, r.ip6_hash))
-		r.ip6_hash = HASH6_PLAIN;
-	if (!spreading_resolve(s, r.spread))
-		r.spread = SPREAD_OFF;
-	if (!restarts_gracefully(s, r.graceful_restart))
-		r.graceful_restart = RESTART_OFF;
-	return r;
+		return (struct inherited){};
+	return (struct inherited){ .has_open_walls = !s->cluster.began_closed,
+		                       .is_unowned = !s->cluster.began_owned,
+		                       .lacks_spreading = !compatibility_has(s, BEHAVIOUR_SPREADING),
+		                       .lacks_graceful_restart = !compatibility_has(s, BEHAVIOUR_GRACEFUL_RESTART) };
+}
+
+void inherited_apply(struct inherited inherited, struct cluster_settings *settings)
+{
+	if (inherited.has_open_walls && settings->infrastructure == WALL_DEFAULT)
+		settings->infrastructure = WALL_OPEN;
+	if (inherited.has_open_walls && settings->dip_access == WALL_DEFAULT)
+		settings->dip_access = WALL_OPEN;
+	if (inherited.is_unowned && settings->ownership == OWNERSHIP_DEFAULT)
+		settings->ownership = OWNERSHIP_OPEN;
+	if (inherited.is_unowned && settings->ip6_hash == HASH6_DEFAULT)
+		settings->ip6_hash = HASH6_PLAIN;
+	if (inherited.lacks_spreading && settings->spread == SPREAD_DEFAULT)
+		settings->spread = SPREAD_OFF;
+	if (inherited.lacks_graceful_restart && settings->graceful_restart == RESTART_DEFAULT)
+		settings->graceful_restart = RESTART_OFF;
+	settings->compatibility = COMPATIBILITY_DEFAULT;
 }
 
 uint32_t store_inherited_settings(const struct store *s, char ret_assignments[INHERITED_MAX][NAME_BYTES])
 {
-	const struct cluster_settings resolved = inherited_resolve(s, &s->settings);
+	struct cluster_settings resolved = s->settings;
+	inherited_apply(inherited_of(s), &resolved);
+	resolved.compatibility = s->settings.compatibility;
 	uint32_t n = 0;
 	for (const struct field *f = settings_record.fields; f < settings_record.fields + settings_record.n_fields; f++)
 		if (f->type == FIELD_WORD && field_number(f, &resolved) != field_number(f, &s->settings))

@@ -9,13 +9,23 @@
 
 #define INHERITED_MAX 6
 
+// The settings whose `default` means something else in this site than in a new one.
+struct inherited {
+	bool has_open_walls; // walls.infrastructure and walls.dips
+	bool is_unowned; // security.ownership is open, and security.ip6_hash plain
+	bool lacks_spreading;
+	bool lacks_graceful_restart;
+};
+
 // Returns true if hosts keep their routes over a restart, unless their own configuration decides.
 bool store_has_graceful_restart(const struct store *s);
 
-// Returns the settings with an explicit value wherever `default` means something else here than in a new site.
-struct cluster_settings inherited_resolve(const struct store *s, const struct cluster_settings *settings);
+struct inherited inherited_of(const struct store *s);
 
-// Lists the values that inherited_resolve adds to the site's settings, such as "walls.dips=open". Returns their number.
+// Replaces each `default` in the settings by its inherited value, and forgets the release that they name.
+void inherited_apply(struct inherited inherited, struct cluster_settings *settings);
+
+// Lists the values that inherited_apply would add to the site's settings, such as "walls.dips=open". Returns their number.
 uint32_t store_inherited_settings(const struct store *s, char ret_assignments[INHERITED_MAX][NAME_BYTES]);
 
 // Gives a site the bits of a new one, which inherits nothing.

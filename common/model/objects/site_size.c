@@ -1,7 +1,7 @@
 #include "common/model/objects/site_size.h"
 
 #include "common/model/limits.h"
-#include "common/model/objects/feature.h"
+#include "common/model/replay/old_schemas.h"
 
 static const struct {
 	const char *noun;
@@ -16,21 +16,21 @@ static const struct {
 	[SITE_LEASE_RUNS] = { "runs of leases", LIMIT_LEASE_RUNS },
 };
 
-// Each row has the limit of a cluster that lacks the feature. The oldest features come first.
+// Each row has the limit of a site before that schema. The oldest schemas come first.
 static const struct earlier_limit {
-	enum feature feature;
+	enum old_schema until;
 	enum site_count what;
 	uint32_t limit;
 	bool binds_nodes; // older muxes or agents cannot hold more
 } earlier_limits[] = {
-	{ FEATURE_SCALE, SITE_VIPS, LIMIT_VIPS_BEFORE_SCALE, true },
-	{ FEATURE_SCALE, SITE_DIPS, LIMIT_DIPS_BEFORE_SCALE, true },
-	{ FEATURE_MORE_MUXES, SITE_MUXES, LIMIT_MUXES_BEFORE_NAMES, true },
-	{ FEATURE_MORE_HOSTS, SITE_HOSTS, LIMIT_HOSTS_BEFORE_RELEASES, true },
-	{ FEATURE_MORE_HOSTS, SITE_DIPS, LIMIT_DIPS_BEFORE_RELEASES, true },
-	{ FEATURE_MORE_HOSTS, SITE_GRANTS, LIMIT_GRANTS_BEFORE_RELEASES, false },
-	{ FEATURE_MORE_HOSTS, SITE_REVOCATIONS, LIMIT_REVOCATIONS_BEFORE_RELEASES, false },
-	{ FEATURE_MORE_HOSTS, SITE_LEASE_RUNS, LIMIT_LEASE_RUNS_BEFORE_RELEASES, false },
+	{ SCHEMA_SCALE, SITE_VIPS, LIMIT_VIPS_BEFORE_SCALE, true },
+	{ SCHEMA_SCALE, SITE_DIPS, LIMIT_DIPS_BEFORE_SCALE, true },
+	{ SCHEMA_NAMES, SITE_MUXES, LIMIT_MUXES_BEFORE_NAMES, true },
+	{ SCHEMA_RELEASES, SITE_HOSTS, LIMIT_HOSTS_BEFORE_RELEASES, true },
+	{ SCHEMA_RELEASES, SITE_DIPS, LIMIT_DIPS_BEFORE_RELEASES, true },
+	{ SCHEMA_RELEASES, SITE_GRANTS, LIMIT_GRANTS_BEFORE_RELEASES, false },
+	{ SCHEMA_RELEASES, SITE_REVOCATIONS, LIMIT_REVOCATIONS_BEFORE_RELEASES, false },
+	{ SCHEMA_RELEASES, SITE_LEASE_RUNS, LIMIT_LEASE_RUNS_BEFORE_RELEASES, false },
 };
 
 enum { N_EARLIER_LIMITS = sizeof earlier_limits / sizeof *earlier_limits };
@@ -68,14 +68,14 @@ uint32_t site_size_node_schema(const struct site_size *size)
 	uint32_t schema = SCHEMA_FIRST;
 	for (const struct earlier_limit *e = earlier_limits; e < earlier_limits + N_EARLIER_LIMITS; e++)
 		if (e->binds_nodes && size->n[e->what] > e->limit)
-			schema = features[e->feature].node_schema;
+			schema = e->until;
 	return schema;
 }
 
 uint32_t site_size_limit(enum site_count what, uint32_t schema)
 {
 	for (const struct earlier_limit *e = earlier_limits; e < earlier_limits + N_EARLIER_LIMITS; e++)
-		if (e->what == what && !feature_is_enabled(e->feature, schema))
+		if (e->what == what && schema_replays_before(schema, e->until))
 			return e->limit;
 	return counts[what].limit;
 }

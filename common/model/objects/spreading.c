@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/model/objects/covered.h"
-#include "common/model/schema.h"
+#include "common/model/replay/old_schemas.h"
 
 #define SPREADING_ROW(id, word, text) { word, text },
 static const struct {
@@ -64,7 +64,7 @@ bool spreading_add_sources(struct node_info *mux)
 
 bool spreading_assign_sources(const struct store *s, struct node_info *mux)
 {
-	if (s->schema < SCHEMA_NAMES || spreading_check_site(s, mux->is_shared) != SPREADING_ON)
+	if (replays_before(s, SCHEMA_NAMES) || spreading_check_site(s, mux->is_shared) != SPREADING_ON)
 		return false;
 	return spreading_add_sources(mux);
 }

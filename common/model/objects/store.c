@@ -7,7 +7,7 @@
 #include "common/base/yield.h"
 #include "common/model/fields.h"
 #include "common/model/released_texts.h"
-#include "common/model/schema.h"
+#include "common/model/replay/old_schemas.h"
 
 void store_init(struct store *s)
 {
@@ -438,7 +438,7 @@ const struct node_info *store_lookup_host(const struct store *s, const char *nam
 
 bool store_concerns_sharing(const struct store *s, const struct change *c)
 {
-	if (c->key.kind != OBJECT_DIP || s->schema < SCHEMA_STAYS)
+	if (c->key.kind != OBJECT_DIP || replays_before(s, SCHEMA_STAYS))
 		return false;
 	if (!c->is_delete && (dip_info_is_shared(&c->dip) || c->dip.sharing.step != SHARING_NONE))
 		return true;
@@ -642,7 +642,7 @@ const struct store_mark *store_lookup_gone_host(const struct store *s, const str
 	if (info == NULL)
 		return NULL;
 	const struct store_mark *own = lookup_gone(s, info->host, info);
-	if (s->schema < SCHEMA_OWNERS || info->move.first_host[0] == '\0')
+	if (replays_before(s, SCHEMA_OWNERS) || info->move.first_host[0] == '\0')
 		return own;
 	const struct store_mark *first = lookup_gone(s, info->move.first_host, info);
 	return first != NULL && first->info.silence > (own != NULL ? own->info.silence : HOST_REACHED) ? first : own;

@@ -7,6 +7,8 @@
 
 #include <stdint.h>
 
+#include "common/base/error.h"
+
 // Each name says what its schema brought.
 enum old_schema : uint32_t {
 	SCHEMA_FIRST = 1, // of a state that does not name its schema
@@ -40,3 +42,7 @@ static inline bool schema_replays_before(uint32_t schema, enum old_schema step)
 
 // Returns true if the state machine of this store is replaying an entry that was written before `step`.
 #define replays_before(store, step) schema_replays_before((store)->schema, step)
+
+// Refuses a command that came before the schema that it needs, as its own release did. Returns ERR_VERSION.
+#define replay_refuse(err, cause) \
+	error_set(err, ERR_VERSION, cause "; upgrade them, and then run `anantactl cluster finalize`")

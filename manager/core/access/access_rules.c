@@ -1,7 +1,8 @@
-#include "common/model/objects/feature.h"
 #include "manager/core/access/access_rules.h"
 
 #include <string.h>
+
+#include "common/model/replay/old_schemas.h"
 
 #define NAME_RULE "name: must be 1 to 63 characters from A-Z a-z 0-9 . _ -, and begin with a letter or digit"
 
@@ -121,12 +122,13 @@ static int check_rotation(const struct store *s, const struct access_token *t, s
 static int check_token(const struct store *s, const struct access_token *t, struct error *err)
 {
 	const bool is_rotated = t->previous_hash[0] != '\0';
-	if ((t->is_read_only || is_rotated) && feature_require(FEATURE_TOKEN_LIMITS, s->schema, err) != 0)
-		return ERR_VERSION;
+	if ((t->is_read_only || is_rotated) && replays_before(s, SCHEMA_STAYS))
+		return replay_refuse(err,
+		                     "read-only tokens, rotation, and join tokens over HTTP: all managers must support them");
 	if (is_rotated)
 		return check_rotation(s, t, err);
-	if (t->person[0] != '\0' && feature_require(FEATURE_SIGN_ON, s->schema, err) != 0)
-		return ERR_VERSION;
+	if (t->person[0] != '\0' && replays_before(s, SCHEMA_STAYS))
+		return replay_refuse(err, "all managers must support sign-on");
 	if (!text_is_name(t->name))
 		return error_set(err, ERR_INVALID, NAME_RULE);
 	if (lookup(s, t->id) != NULL)
@@ -156,8 +158,8 @@ static int check_gateway(const struct store *s, const struct change *c, struct e
 
 int access_rules_check(const struct store *s, const struct change *c, struct error *err)
 {
-	if (feature_require(FEATURE_ACCESS_TOKENS, s->schema, err) != 0)
-		return ERR_VERSION;
+	if (replays_before(s, SCHEMA_CALLERS))
+		return replay_refuse(err, "access tokens and gateways: all managers must support them");
 	if (c->key.kind == OBJECT_GATEWAY)
 		return check_gateway(s, c, err);
 	if (c->is_delete)

@@ -684,7 +684,7 @@ static enum host_silence silence_of(const struct watched_host *h, const struct s
 	const struct path_sum *paths = &h->paths.sum;
 	if (store_host_is_revoked(s->store, h->name))
 		return HOST_DEAD;
-	if (s->store->schema < SCHEMA_ATTACHED || paths->n_reaching > 0)
+	if (paths->n_reaching > 0)
 		return HOST_REACHED;
 	struct mono_time until;
 	if (may_be_restarting(h, settings, s->now, &until))
@@ -854,7 +854,7 @@ static int step_connected(struct host_watch *w, const struct step *s)
 	struct mono_time look = mono_add_us(s->now, AGAIN_US);
 	if (!has_to_look(w, &s->store->settings) || mono_is_before(s->now, w->look))
 		return 0;
-	struct watched_host *h = s->store->schema < SCHEMA_ATTACHED ? NULL : w->first_explicit;
+	struct watched_host *h = w->first_explicit;
 	for (; code == 0 && h != NULL && s->changes->n < s->most; h = h->next_explicit) {
 		if (h->unreached != 0)
 			code = look_at_unreached(w, h, s, &look);

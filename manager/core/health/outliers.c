@@ -5,7 +5,6 @@
 #include "common/base/hash.h"
 #include "common/base/memory.h"
 #include "common/base/sorted.h"
-#include "common/model/objects/compatibility.h"
 #include "common/packet/headers.h"
 #include "manager/core/state/vip_health.h"
 
@@ -61,8 +60,7 @@ static const struct endpoint *endpoint_of(const struct store *store, const struc
 {
 	const struct vip_config *vip = store_lookup_vip(store, &key->vip);
 	const struct endpoint *e = vip != NULL ? vip_config_lookup_endpoint(vip, key->protocol, key->port) : NULL;
-	if (e == NULL || e->n_dips < 2 || e->ignores_refusals || vip->stays_at_holder ||
-	    !compatibility_has(store, BEHAVIOUR_OUTLIER_EJECTION))
+	if (e == NULL || e->n_dips < 2 || e->ignores_refusals || vip->stays_at_holder)
 		return NULL;
 	return endpoint_has_health(e, store->schema) ? e : NULL;
 }

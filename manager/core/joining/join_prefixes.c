@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "common/model/objects/covered.h"
-#include "common/model/objects/feature.h"
 #include "common/model/objects/site_size.h"
+#include "common/model/replay/old_schemas.h"
 
 static const struct ip_prefix *find_overlap(const struct ip_prefix *p, const struct ip_prefix *list, uint32_t n)
 {
@@ -116,7 +116,7 @@ int join_prefixes_check_added(const struct store *s, const struct node_info *hos
 
 static bool has_predecessor(const struct store *s, const struct token *token)
 {
-	return token->replaces[0] != '\0' && feature_is_enabled(FEATURE_ADDED_PREFIXES, s->schema);
+	return token->replaces[0] != '\0' && !replays_before(s, SCHEMA_RELEASES);
 }
 
 void join_prefixes_note_replaced(const struct store *s, struct token *token)

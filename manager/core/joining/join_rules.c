@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "common/model/objects/feature.h"
 #include "common/model/objects/machine.h"
+#include "common/model/replay/old_schemas.h"
 #include "manager/core/joining/join_prefixes.h"
 #include "manager/core/joining/tenant_rules.h"
 #include "manager/core/joining/token_rules.h"
@@ -280,7 +280,9 @@ static int check_fabric(const struct store *s, const struct join *j, struct erro
 		return error_set(err, ERR_DENIED, "a tenant's token admits no machine with --uplink or --prefixes");
 	if (j->machine.is_dedicated && j->roles != 1u << JOIN_MUX && j->roles != 1u << JOIN_AGENT)
 		return error_set(err, ERR_INVALID, "roles: a machine with a dedicated NIC is either a mux or an agent");
-	return feature_require(FEATURE_FABRIC_JOINS, s->schema, err);
+	if (replays_before(s, SCHEMA_NAMES))
+		return replay_refuse(err, "joins with --uplink or --prefixes: all managers must support them");
+	return 0;
 }
 
 static int check_token(const struct join_facts *f, const struct token *t, const struct join *j, struct error *err)

@@ -3,7 +3,7 @@
 #include "common/base/reason.h"
 #include "common/model/objects/machine.h"
 #include "common/model/objects/site_size.h"
-#include "common/model/schema.h"
+#include "common/model/replay/old_schemas.h"
 #include "manager/core/joining/dormant.h"
 #include "manager/core/joining/token_rules.h"
 
@@ -31,7 +31,7 @@ bool tenant_rules_owns_host(const struct store *s, const char *tenant, const str
 
 const struct node_info *tenant_rules_lookup_host(const struct store *s, const char *name)
 {
-	const struct node_info *host = s->schema >= SCHEMA_CLUSTERS ? store_lookup_host(s, name) : NULL;
+	const struct node_info *host = replays_before(s, SCHEMA_CLUSTERS) ? NULL : store_lookup_host(s, name);
 	return host != NULL && tenant_rules_owns_host(s, store_owner(s, &host->addr), host) ? host : NULL;
 }
 
@@ -59,7 +59,7 @@ static struct identity identity_of_former_hosts(const char *host)
 const struct standing *tenant_rules_lookup_revocation(const struct store *s, const struct identity *who)
 {
 	const struct standing *own = store_lookup_standing(s, who);
-	if (own != NULL || who->role != IDENTITY_AGENT || s->schema < SCHEMA_CLUSTERS ||
+	if (own != NULL || who->role != IDENTITY_AGENT || replays_before(s, SCHEMA_CLUSTERS) ||
 	    store_lookup_host(s, who->name) != NULL)
 		return own;
 	const struct identity all = identity_of_former_hosts(who->name);
@@ -136,7 +136,8 @@ static uint8_t find_unproven_family(const struct store *s, const struct join *j)
 {
 	const struct identity who = token_tenant_identity(j->tenant);
 	const struct ip_addr *other = j->is_at_address6 ? &j->machine.addr : &j->machine.addr6;
-	if (s->schema < SCHEMA_STAYS || ip_addr_is_unspecified(other) || grant_has_dip(store_lookup_grant(s, &who), other))
+	if (replays_before(s, SCHEMA_STAYS) || ip_addr_is_unspecified(other) ||
+	    grant_has_dip(store_lookup_grant(s, &who), other))
 		return 0;
 	return ip_addr_is_v4(other) ? 4 : 6;
 }

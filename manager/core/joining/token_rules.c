@@ -1,8 +1,8 @@
-#include "common/model/objects/feature.h"
 #include "manager/core/joining/token_rules.h"
 
 #include <string.h>
 
+#include "common/model/replay/old_schemas.h"
 #include "manager/core/joining/join_prefixes.h"
 
 const struct token *token_lookup(const struct store *s, const char *id)
@@ -47,23 +47,24 @@ static int check_prefixes(const struct store *s, const struct token *t, struct e
 		return error_set(err, ERR_INVALID, "prefixes: need a token that has the role agent, and no tenant");
 	if (join_prefixes_check(t->prefixes, t->n_prefixes, err) != 0)
 		return error_prefix(err, "prefixes: ");
-	return feature_require(FEATURE_FABRIC_JOINS, s->schema, err);
+	if (replays_before(s, SCHEMA_NAMES))
+		return replay_refuse(err, "joins with --uplink or --prefixes: all managers must support them");
+	return 0;
 }
 
 static int complete_new(const struct store *s, struct token *t, uint64_t now_ms, struct error *err)
 {
 	if (!token_is_hex(t->id, sizeof t->id) || !token_is_hex(t->hash, sizeof t->hash))
 		return error_set(err, ERR_INVALID, "token: its ID and its hash must be hex digits");
-	if (t->tenant[0] != '\0' && !feature_is_enabled(FEATURE_TENANT_TOKENS, s->schema))
+	if (t->tenant[0] != '\0' && replays_before(s, SCHEMA_CLUSTERS))
 		return error_set(
 			err, ERR_VERSION,
 			"tenant: all managers must support it; upgrade them, and then run `anantactl cluster finalize`");
-	if (join_roles_have(t->roles, JOIN_GATEWAY) && !feature_is_enabled(FEATURE_GATEWAYS, s->schema))
-		return error_set(
-			err, ERR_VERSION,
-			"roles: all managers must support gateways; upgrade them, and then run `anantactl cluster finalize`");
-	if (t->parent[0] != '\0' && feature_require(FEATURE_TOKEN_LIMITS, s->schema, err) != 0)
-		return ERR_VERSION;
+	if (join_roles_have(t->roles, JOIN_GATEWAY) && replays_before(s, SCHEMA_CALLERS))
+		return replay_refuse(err, "roles: all managers must support gateways");
+	if (t->parent[0] != '\0' && replays_before(s, SCHEMA_STAYS))
+		return replay_refuse(err,
+		                     "read-only tokens, rotation, and join tokens over HTTP: all managers must support them");
 	if (token_rules_check_roles(t, err) != 0)
 		return ERR_INVALID;
 	if (check_ownership(s, t, err) != 0)

@@ -21,10 +21,10 @@ bool drained_server_has_manager(const struct store *s, uint64_t id)
 	return false;
 }
 
-// An older manager would not finish the move. Two managers that were set up by hand are both meant to vote.
+// Two managers that were set up by hand are both meant to vote.
 bool drained_server_can_yield(const struct store *s, uint64_t id)
 {
-	if (s->schema < SCHEMA_NAMES || s->managers.n != 2)
+	if (s->managers.n != 2)
 		return false;
 	const struct manager_info *first = store_manager(s, 0);
 	const struct manager_info *second = store_manager(s, 1);

@@ -1,11 +1,11 @@
 #include "manager/core/machines/machine_rules.h"
 
-#include "common/model/schema.h"
+#include "common/model/replay/old_schemas.h"
 
 bool machine_rules_may_share(const struct store *s, const struct change *c, const struct node_info *other,
                              const struct ip_addr *addr)
 {
-	return s->schema >= SCHEMA_SITES && node_info_shares(&c->node, addr) && node_info_shares(other, addr) &&
+	return !replays_before(s, SCHEMA_SITES) && node_info_shares(&c->node, addr) && node_info_shares(other, addr) &&
 	       strcmp(c->node.name, other->name) == 0;
 }
 
@@ -45,7 +45,7 @@ static int check_vip(const struct store *s, const struct vip_config *vip, struct
 
 int machine_rules_check(const struct store *s, const struct change *c, struct error *err)
 {
-	if (s->schema < SCHEMA_SITES)
+	if (replays_before(s, SCHEMA_SITES))
 		return 0;
 	if (c->key.kind == OBJECT_DIP)
 		return check_dip(s, c, err);
@@ -64,7 +64,7 @@ static struct change attachment_of(const struct node_info *host, const struct ip
 uint32_t machine_rules_derive(const struct store *s, const struct change *c,
                               struct change ret_dips[MACHINE_CHANGES_MAX])
 {
-	if (s->schema < SCHEMA_SITES)
+	if (replays_before(s, SCHEMA_SITES))
 		return 0;
 	const struct node_info *old = store_lookup_host(s, c->key.name);
 	const struct node_info *next = c->is_delete ? NULL : &c->node;

@@ -258,7 +258,7 @@ static const char *find_only_witness(const struct overload_ladder *l, const stru
 {
 	const struct store_mark *mark = find_own_mark(store, vip);
 	const char *witness = mark != NULL ? mark->info.mux : NULL;
-	if (store->schema < SCHEMA_TRUST || store->muxes.n <= 1)
+	if (store->muxes.n <= 1)
 		return "";
 	for (const struct ladder_mux *m = l->muxes; m < l->muxes + l->n_muxes; m++)
 		for (const struct ladder_talker *t = m->talkers; t < m->talkers + m->n_talkers; t++) {

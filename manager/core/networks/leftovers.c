@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "common/model/objects/feature.h"
 #include "common/model/pools/addr_range.h"
+#include "common/model/replay/old_schemas.h"
 
 bool vip_is_served_by(const struct vip_config *vip, const struct ip_addr *addr)
 {
@@ -98,7 +98,7 @@ static bool is_named_by_rule(const struct network_facts *f, const char *tenant, 
 bool leftovers_exist(const struct network_facts *f, const struct network *network, const struct dip_info *request,
                      const struct ip_addr *dip)
 {
-	if (!feature_is_enabled(FEATURE_FORMER_OWNERS, f->store->schema))
+	if (replays_before(f->store, SCHEMA_SEAMS))
 		return false;
 	const struct former_dip *last = find_last_vm(f, network, dip);
 	if (request != NULL && last != NULL && request_is_of_nic(last->vm, last->mac, request))

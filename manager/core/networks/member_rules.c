@@ -1,8 +1,8 @@
 #include "manager/core/networks/member_rules.h"
 
-#include "common/model/objects/compatibility.h"
-#include "common/model/objects/feature.h"
+#include "common/model/replay/behaviours.h"
 #include "common/model/pools/addr_range.h"
+#include "common/model/replay/old_schemas.h"
 #include "manager/core/index/owned_array.h"
 #include "manager/core/networks/leftovers.h"
 #include "manager/core/networks/prefix_rules.h"
@@ -182,8 +182,7 @@ static int allocate(const struct network_facts *f, const struct network *network
 
 bool member_rules_follow_rebuilds(const struct store *store)
 {
-	return feature_is_enabled(FEATURE_VM_IDENTITY, store->schema) &&
-	       compatibility_has(store, BEHAVIOUR_REBUILT_VM_KEEPS_ADDRESS);
+	return !replays_before(store, SCHEMA_NAMES) && replay_has(store, BEHAVIOUR_REBUILT_VM_KEEPS_ADDRESS);
 }
 
 int member_rules_allocate(const struct network_facts *f, const struct network *network, const struct dip_info *request,
@@ -321,7 +320,7 @@ struct dip_info member_rules_any_nic(const struct dip_info *request)
 
 bool member_rules_is_same_vm(const struct network_facts *f, const struct dip_info *a, const struct dip_info *b)
 {
-	if (!feature_is_enabled(FEATURE_VM_IDENTITY, f->store->schema))
+	if (replays_before(f->store, SCHEMA_NAMES))
 		return strcmp(a->vm, b->vm) == 0;
 	return vm_identity_equal(vm_identity_of(block_index_lookup(f->blocks, &a->dip), a->vm),
 	                         vm_identity_of(block_index_lookup(f->blocks, &b->dip), b->vm));
@@ -332,7 +331,7 @@ bool member_rules_is_same_vm(const struct network_facts *f, const struct dip_inf
 // NULL: a rebuilt VM gets its address back.
 static const char *explain_no_rebuilds(const struct store *store)
 {
-	if (!feature_is_enabled(FEATURE_VM_IDENTITY, store->schema))
+	if (replays_before(store, SCHEMA_NAMES))
 		return "a rebuilt VM gets its address back only after `anantactl cluster finalize`";
 	if (!member_rules_follow_rebuilds(store))
 		return "a rebuilt VM does not get its address back while `compatibility.release` is 0.5.0";

@@ -1,6 +1,6 @@
 #include "manager/core/networks/network_rules.h"
 
-#include "common/model/objects/feature.h"
+#include "common/model/replay/old_schemas.h"
 #include "manager/core/index/owned_array.h"
 #include "manager/core/networks/prefix_rules.h"
 
@@ -260,7 +260,7 @@ int network_rules_allocate(const struct network_facts *f, struct network *networ
 {
 	if (!block_index_find_free(f->blocks, &f->store->settings, network, i, &network->blocks[i]))
 		return refuse_block(f, &network->subnets[i], i, err);
-	if (feature_is_enabled(FEATURE_FORMER_OWNERS, f->store->schema))
+	if (!replays_before(f->store, SCHEMA_SEAMS))
 		set_grant(network, i, f->store->version + 1);
 	return 0;
 }

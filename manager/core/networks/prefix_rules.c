@@ -1,7 +1,7 @@
 #include "manager/core/networks/prefix_rules.h"
 
-#include "common/model/objects/feature.h"
 #include "common/model/pools/addr_range.h"
+#include "common/model/replay/old_schemas.h"
 
 static bool overlaps_prefixes(const struct cluster_settings *settings, const struct addr_range *range)
 {
@@ -41,7 +41,7 @@ int prefix_rules_check_routes(const struct cluster_settings *settings, uint32_t 
 {
 	for (uint32_t i = 0; i < network->n_routes; i++) {
 		const struct ip_prefix *prefix = &network->routes[i].destination.prefix;
-		if (feature_is_enabled(FEATURE_WIDE_ROUTES, schema) && !prefix_rules_cover(settings, prefix))
+		if (!schema_replays_before(schema, SCHEMA_SEAMS) && !prefix_rules_cover(settings, prefix))
 			continue;
 		if (prefix->bits != 0 && prefix_rules_check_outside(settings, prefix, "prefix", err) != 0)
 			return error_prefix(err, "routes[%u].", i);

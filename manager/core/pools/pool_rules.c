@@ -4,6 +4,7 @@
 #include "common/base/sorted.h"
 #include "common/model/objects/feature.h"
 #include "common/model/objects/announced.h"
+#include "common/model/replay/old_schemas.h"
 #include "manager/core/index/owned_array.h"
 #include "manager/core/networks/prefix_rules.h"
 
@@ -166,15 +167,15 @@ static bool is_rest_of_cluster(const struct pool_request *r, const struct pool_r
 {
 	char owner[VIP_NAME_BYTES];
 	const int n = (int)strcspn(rest->name, "/");
-	return feature_is_enabled(FEATURE_CLUSTER_ADDRESSES, r->state->store->schema) &&
-	       strcmp(rest->tenant, vip->tenant) == 0 && rest->name[n] == '/' &&
-	       text_format(owner, sizeof owner, "kubernetes/%.*s", n, rest->name) && strcmp(owner, vip->owner) == 0;
+	return !replays_before(r->state->store, SCHEMA_STAYS) && strcmp(rest->tenant, vip->tenant) == 0 &&
+	       rest->name[n] == '/' && text_format(owner, sizeof owner, "kubernetes/%.*s", n, rest->name) &&
+	       strcmp(owner, vip->owner) == 0;
 }
 
 static bool is_reserved(const struct pool_request *r, const struct ip_addr *addr)
 {
 	const struct command_terms *t = r->terms;
-	return feature_is_enabled(FEATURE_CLUSTER_ADDRESSES, r->state->store->schema) &&
+	return !replays_before(r->state->store, SCHEMA_STAYS) &&
 	       sorted_lookup(addr, t->reserved, t->n_reserved, sizeof *addr, ip_addr_compare_items) != NULL;
 }
 

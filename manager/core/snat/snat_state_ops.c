@@ -1,12 +1,13 @@
 // What agents and operators ask for, one operation at a time.
 #include "manager/core/snat/snat_state.h"
 
+#include "common/model/replay/old_schemas.h"
 #include "manager/core/snat/snat_state_parts.h"
 
 // Each agent numbers requests by its own clock, so a lower number may be a new request from the VM's next host.
 static bool is_repeated(const struct snat_demand *last, uint64_t seq, uint32_t schema)
 {
-	const uint64_t span = schema >= SCHEMA_STAYS ? 1 : SNAT_SEQ_SPAN;
+	const uint64_t span = schema_replays_before(schema, SCHEMA_STAYS) ? SNAT_SEQ_SPAN : 1;
 	return last->asked_ms != 0 && seq <= last->seq && last->seq - seq < span;
 }
 
@@ -148,7 +149,7 @@ struct snat_outcome snat_state_apply(struct snat_state *s, const struct snat_op 
 		.seq = op->seq,
 	};
 	struct snat_op asked = *op;
-	if (store->schema < SCHEMA_CLUSTERS) // earlier managers ignore the VIP of a request
+	if (replays_before(store, SCHEMA_CLUSTERS)) // earlier managers ignore the VIP of a request
 		asked.vip = (struct ip_addr){ 0 };
 	switch (op->kind) {
 	case SNAT_REQUEST: request(s, &asked, store, &out); break;

@@ -2,14 +2,14 @@
 #pragma once
 
 #include "common/base/hash.h"
-#include "common/model/schema.h"
+#include "common/model/replay/old_schemas.h"
 #include "manager/core/snat/snat_state.h"
 
 static inline struct snat_now snat_now_of(const struct snat_state *s, const struct store *store)
 {
 	return (struct snat_now){ .ms = s->clock_ms,
 		                      .quarantine_ms = store->settings.snat_quarantine_s * 1000ULL,
-		                      .has_runs = store->schema >= SCHEMA_SCALE };
+		                      .has_runs = !replays_before(store, SCHEMA_SCALE) };
 }
 
 static inline bool snat_state_is_full(const struct snat_state *s, struct snat_now now)

@@ -2,6 +2,7 @@
 #include "manager/core/snat/snat_state.h"
 
 #include "common/model/limits.h"
+#include "common/model/replay/old_schemas.h"
 #include "manager/core/snat/snat_state_parts.h"
 
 static bool lists_dip(const struct vip_config *vip, const struct ip_addr *dip)
@@ -79,7 +80,7 @@ int snat_state_check_room(const struct snat_state *s, const struct store *store,
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	uint64_t n_runs = s->n_runs;
-	if (store->schema < SCHEMA_SCALE || n_runs + (uint64_t)n_vips * LIMIT_SNAT_DIPS_PER_VIP <= s->max_runs)
+	if (replays_before(store, SCHEMA_SCALE) || n_runs + (uint64_t)n_vips * LIMIT_SNAT_DIPS_PER_VIP <= s->max_runs)
 		return 0;
 	for (uint32_t i = 0; i < n_vips; i++) {
 		const struct vip_config *vip = store_lookup_vip(store, &vips[i]);
@@ -103,7 +104,7 @@ static int shape_pool(struct snat_state *s, const struct store *store, const str
 	if (*pool == NULL && snat_state_make_pool(s, store, &vip->vip, vip->snat.range_size, pool) != 0)
 		return ERR_NO_MEMORY;
 	if ((*pool)->range_size != vip->snat.range_size &&
-	    snat_pool_reshape(*pool, vip->snat.range_size, (*pool)->seed, store->schema >= SCHEMA_SCALE) != 0)
+	    snat_pool_reshape(*pool, vip->snat.range_size, (*pool)->seed, !replays_before(store, SCHEMA_SCALE)) != 0)
 		return ERR_NO_MEMORY;
 	return snat_state_set_retired(s, *pool, false) != 0 ? ERR_NO_MEMORY : snat_pool_set_exclusions(*pool, vip);
 }
@@ -189,8 +190,8 @@ int snat_state_reseed(struct snat_state *s, const struct store *store)
 	for (uint32_t i = 0; i < s->pools.n; i++) {
 		const struct ip_addr vip = ((const struct snat_pool *)paged_array_at(&s->pools, i))->vip;
 		struct snat_pool *pool = snat_state_own_pool(s, &vip);
-		if (pool == NULL ||
-		    snat_pool_reshape(pool, pool->range_size, snat_seed_of(store, &vip), store->schema >= SCHEMA_SCALE) != 0)
+		if (pool == NULL || snat_pool_reshape(pool, pool->range_size, snat_seed_of(store, &vip),
+		                                      !replays_before(store, SCHEMA_SCALE)) != 0)
 			return ERR_NO_MEMORY;
 		if (!pool->is_retired && snat_pool_set_exclusions(pool, store_lookup_vip(store, &vip)) != 0)
 			return ERR_NO_MEMORY;

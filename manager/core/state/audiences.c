@@ -225,7 +225,7 @@ static struct uncovered index_host(struct cluster_state *s, const char *name)
 	void *item = name_table_lookup(&a->uncovered_hosts, name);
 	const struct uncovered u = {
 		.was = item != NULL,
-		.is = host != NULL && (s->store.schema < SCHEMA_SCALE || !settings_cover_host(&s->store.settings, host)),
+		.is = host != NULL && !settings_cover_host(&s->store.settings, host),
 	};
 	if (u.was && !u.is)
 		name_table_remove(&a->uncovered_hosts, item);

@@ -1,4 +1,5 @@
 #include "common/model/objects/inherited.h"
+#include "common/model/replay/old_schemas.h"
 #include "manager/core/state/cluster_state.h"
 
 #include <string.h>
@@ -177,7 +178,7 @@ void cluster_state_keep_outside(const struct cluster_state *s, struct node_info 
 	if (old != NULL)
 		memcpy(host->added_prefixes, old->added_prefixes, sizeof host->added_prefixes);
 	host->unproven_family = old != NULL ? old->unproven_family : 0;
-	if (s->store.schema < SCHEMA_SERVED)
+	if (replays_before(&s->store, SCHEMA_SERVED))
 		return;
 	host->drain = old != NULL ? old->drain : HOST_IN_SERVICE;
 	host->drained_since_ms = old != NULL ? old->drained_since_ms : 0;
@@ -378,7 +379,8 @@ static int apply_rest(struct cluster_state *s, const struct state_command *comma
 		return ERR_NO_MEMORY;
 	r->event_seq = s->events.last_seq;
 	// Agents learn the schema with a version, and until then they take a stop for a deletion.
-	r->is_changed = touched->n > 0 || (p->raises_schema && p->schema >= SCHEMA_OWNERS && s->store.hosts.n > 0);
+	r->is_changed = touched->n > 0 ||
+	                (p->raises_schema && !schema_replays_before(p->schema, SCHEMA_OWNERS) && s->store.hosts.n > 0);
 	s->store.version += r->is_changed;
 	r->version = s->store.version;
 	log_touched(s, touched);
@@ -421,7 +423,7 @@ static void raise_schema(struct cluster_state *s, const struct command_terms *te
 // Managers of earlier schemas check no rights here, and replicas must not differ.
 static int take_author(const struct cluster_state *s, const char *author, struct progress *p, struct error *err)
 {
-	if (s->store.schema < SCHEMA_TRUST || identity_parse(author, &p->author, NULL) != 0)
+	if (replays_before(&s->store, SCHEMA_TRUST) || identity_parse(author, &p->author, NULL) != 0)
 		return 0;
 	const struct standing *standing = store_lookup_standing(&s->store, &p->author);
 	return standing == NULL || standing->state == STANDING_ADMITTED ? 0 : standing_check(standing, 0, "", err);
@@ -545,7 +547,7 @@ int cluster_state_restore_end(struct cluster_state *fresh, struct state_snapshot
 	snapshot->staged = (struct staged_list){ 0 };
 	if (vip_versions_restore(&fresh->versions, &snapshot->versions, snapshot->config_version) != 0)
 		return ERR_NO_MEMORY;
-	if (fresh->store.schema >= SCHEMA_OWNERS && vip_versions_begin_shares(&fresh->versions) != 0)
+	if (!replays_before(&fresh->store, SCHEMA_OWNERS) && vip_versions_begin_shares(&fresh->versions) != 0)
 		return ERR_NO_MEMORY;
 	if (cluster_state_judge_all(fresh) != 0 || audiences_build(fresh) != 0)
 		return ERR_NO_MEMORY;
@@ -596,7 +598,8 @@ uint32_t cluster_state_node_schema_after_raise(const struct cluster_state *s, ui
 	const uint32_t needed = cluster_state_node_schema(s, schema);
 	if (schema < SCHEMA_EXPLICIT)
 		return needed;
-	struct change put = { .key.kind = OBJECT_SETTINGS, .settings = inherited_resolve(&s->store, &s->store.settings) };
+	struct change put = { .key.kind = OBJECT_SETTINGS, .settings = s->store.settings };
+	inherited_apply(inherited_of(&s->store), &put.settings);
 	const uint32_t written = feature_node_schema(&(struct change_list){ 1, 1, &put });
 	return written > needed ? written : needed;
 }

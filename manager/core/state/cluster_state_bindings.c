@@ -15,6 +15,7 @@
 #include "common/base/memory.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/objects/machine.h"
+#include "common/model/replay/old_schemas.h"
 #include "manager/core/index/owned_array.h"
 #include "manager/core/state/addr_list.h"
 #include "manager/core/state/address_rules.h"
@@ -154,7 +155,7 @@ static void add_tenantless(struct binder *b, const struct paged_array *dips, con
 {
 	const struct store *store = &b->state->store;
 	const struct ip_addr first = object_index_first_of(prefix);
-	if (store->schema < SCHEMA_STAYS || store->bindings.n == 0)
+	if (replays_before(store, SCHEMA_STAYS) || store->bindings.n == 0)
 		return;
 	for (uint32_t i = owned_array_seek(dips, &first, ip_addr_compare_pointed); i < dips->n; i++) {
 		const struct ip_addr *dip = &((const struct dip_info *)store_at(dips, i))->dip;
@@ -239,7 +240,7 @@ static void list_unmarked(struct binder *b, const struct vip_config *old, const 
 static bool update_common(struct binder *b, const struct vip_config *old, const struct vip_config *vip)
 {
 	const struct identity *author = &b->progress->author;
-	const bool is_wanted = author->role == IDENTITY_TENANT && b->state->store.schema >= SCHEMA_STAYS;
+	const bool is_wanted = author->role == IDENTITY_TENANT && !replays_before(&b->state->store, SCHEMA_STAYS);
 	if (is_wanted == (lookup_common(&b->state->store, &vip->vip) != NULL))
 		return is_wanted;
 	struct change c = { .key = object_key_of_addr(OBJECT_BINDING, &vip->vip), .is_delete = !is_wanted };
@@ -412,7 +413,7 @@ static void judge(struct binder *b, const struct pair *pair, bool may_restore)
 int cluster_state_bind(struct cluster_state *s, struct progress *p)
 {
 	struct binder b = { .state = s, .progress = p };
-	if (s->store.schema < SCHEMA_OWNERS)
+	if (replays_before(&s->store, SCHEMA_OWNERS))
 		return 0;
 	add_changed_dips(&b);
 	add_changed_vips(&b);
@@ -420,7 +421,7 @@ int cluster_state_bind(struct cluster_state *s, struct progress *p)
 		if (p->undo.items[i].key.kind == OBJECT_GRANT &&
 		    identity_id_role(&p->undo.items[i].key.addr) == IDENTITY_TENANT)
 			add_changed_grant(&b, &p->undo.items[i]);
-	if (p->raises_schema && p->old_schema < SCHEMA_OWNERS)
+	if (p->raises_schema && schema_replays_before(p->old_schema, SCHEMA_OWNERS))
 		add_upgraded(&b);
 	// A DIP is translated to one VIP only, so the former owner's VIP must yield first.
 	for (uint32_t i = 0; i < b.n; i++)

@@ -1,10 +1,10 @@
 // One change of a command: the author's rights first, then the rules.
 #include <string.h>
 
-#include "common/model/objects/feature.h"
 #include "common/model/objects/machine.h"
 #include "common/model/objects/plain_step.h"
 #include "common/model/objects/site_size.h"
+#include "common/model/replay/old_schemas.h"
 #include "manager/core/access/access_rules.h"
 #include "manager/core/joining/join_rules.h"
 #include "manager/core/machines/machine_rules.h"
@@ -171,7 +171,7 @@ static int drop_claims(struct cluster_state *s, const struct change *c, struct p
 {
 	const struct ip_addr *addrs[2] = { &c->key.addr, &c->key.addr };
 	const char *user = "";
-	if (c->is_delete || s->store.schema < SCHEMA_STAYS)
+	if (c->is_delete || replays_before(&s->store, SCHEMA_STAYS))
 		return 0;
 	if (c->key.kind == OBJECT_MUX || c->key.kind == OBJECT_HOST) {
 		addrs[0] = &c->node.addr;
@@ -214,7 +214,7 @@ static int end_access(struct cluster_state *s, const struct change *c, struct pr
 static void keep_prefixes(const struct store *store, struct node_info *host)
 {
 	const struct node_info *old = store_lookup_host(store, host->name);
-	if (old == NULL || !feature_is_enabled(FEATURE_LOCATORS, store->schema))
+	if (old == NULL || replays_before(store, SCHEMA_RELEASES))
 		return;
 	host->n_prefixes = old->n_prefixes;
 	memcpy(host->prefixes, old->prefixes, sizeof host->prefixes);
@@ -228,7 +228,7 @@ static int take_other(struct cluster_state *s, struct change *c, struct progress
 	if (p->author.role == IDENTITY_OPERATOR && c->key.kind == OBJECT_HOST && !c->is_delete)
 		keep_prefixes(&s->store, &c->node);
 	if (c->key.kind == OBJECT_DRAIN && !c->is_delete)
-		c->mark.is_of_operator = s->store.schema >= SCHEMA_OWNERS && p->author.role == IDENTITY_OPERATOR;
+		c->mark.is_of_operator = !replays_before(&s->store, SCHEMA_OWNERS) && p->author.role == IDENTITY_OPERATOR;
 	bool is_step;
 	int code = move_rules_resolve(s, &p->author, c, &is_step, err);
 	if (code == 0 && !(is_step && is_agent))
@@ -295,7 +295,7 @@ int cluster_state_take_change(struct cluster_state *s, struct change_list *chang
 		return err->code;
 	if (cluster_state_is_sharing(s, c))
 		return cluster_state_take_sharing(s, c, p, err);
-	if (s->store.schema < SCHEMA_OWNERS || c->key.kind != OBJECT_DIP || c->is_delete)
+	if (replays_before(&s->store, SCHEMA_OWNERS) || c->key.kind != OBJECT_DIP || c->is_delete)
 		return take_other(s, c, p, err);
 	if (p->author.role == IDENTITY_PLACER && check_placer(s, c, p, err) != 0)
 		return ERR_DENIED;

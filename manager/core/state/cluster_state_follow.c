@@ -6,10 +6,10 @@
 #include "common/model/conditions/conditions.h"
 #include "common/model/limits.h"
 #include "common/model/objects/compatibility.h"
-#include "common/model/objects/feature.h"
+#include "common/model/replay/too_early.h"
 #include "common/model/objects/site_size.h"
 #include "common/model/objects/spreading.h"
-#include "common/model/schema.h"
+#include "common/model/replay/old_schemas.h"
 #include "manager/core/state/addr_list.h"
 #include "manager/core/state/address_rules.h"
 #include "manager/core/state/cluster_state_parts.h"
@@ -45,7 +45,7 @@ static int list_histories_of_dip(const struct cluster_state *s, const struct ip_
 // before the command.
 static bool attaching_matters(const struct cluster_state *s, const struct touched_list *touched)
 {
-	if (s->store.schema >= SCHEMA_ATTACHED)
+	if (!replays_before(&s->store, SCHEMA_ATTACHED))
 		return true;
 	for (uint32_t i = 0; i < touched->n; i++)
 		if (touched->items[i].key.kind == OBJECT_HOST_GONE)
@@ -68,7 +68,7 @@ static int list_histories_of_host(const struct cluster_state *s, const char *hos
 {
 	uint32_t i = 0;
 	int code = 0;
-	if (s->store.schema < SCHEMA_ATTACHED)
+	if (replays_before(&s->store, SCHEMA_ATTACHED))
 		return 0;
 	for (const struct dip_info *dip; code == 0 && (dip = marks_next_dip_of_host(s, host, &i)) != NULL;)
 		code = list_histories_of_dip(s, &dip->dip, vips);
@@ -106,18 +106,12 @@ static bool has_detached_dip(const struct cluster_state *s, const struct vip_con
 	return false;
 }
 
-static bool concerns_nodes(const struct vip_config *vip)
-{
-	struct change put = { .key.kind = OBJECT_VIP, .vip = (struct vip_config *)(uintptr_t)vip };
-	return feature_node_schema(&(struct change_list){ 1, 1, &put }) > SCHEMA_FIRST;
-}
-
 // Those that are judged in another way than while the cluster was at an earlier schema.
 static int list_vips_of_schema(const struct cluster_state *s, struct addr_list *vips)
 {
 	for (uint32_t i = 0; i < s->store.vips.n; i++) {
 		const struct vip_config *vip = store_vip(&s->store, i);
-		if ((s->store.schema >= SCHEMA_OWNERS || concerns_nodes(vip) || has_detached_dip(s, vip)) &&
+		if ((!replays_before(&s->store, SCHEMA_OWNERS) || replay_vip_concerns_nodes(vip) || has_detached_dip(s, vip)) &&
 		    addr_list_append(vips, &vip->vip) != 0)
 			return ERR_NO_MEMORY;
 	}
@@ -126,7 +120,7 @@ static int list_vips_of_schema(const struct cluster_state *s, struct addr_list *
 
 static int list_expired_vips(const struct cluster_state *s, uint64_t now_ms, struct addr_list *vips)
 {
-	const uint32_t most = s->store.schema >= SCHEMA_SCALE ? EXPIRIES_PER_COMMAND : UINT32_MAX;
+	const uint32_t most = replays_before(&s->store, SCHEMA_SCALE) ? UINT32_MAX : EXPIRIES_PER_COMMAND;
 	const struct addr_pair *due;
 	for (uint32_t i = 0; i < most && (due = addr_index_pair(&s->index.expiries, i)) != NULL && due->key <= now_ms; i++)
 		if (addr_list_append(vips, &due->addr) != 0)
@@ -184,8 +178,8 @@ static int append_event(struct progress *p, const struct ip_addr *vip, const str
 	char key[NAME_BYTES];
 	char absent[64] = "";
 	const char *then = "";
-	const bool is_plain = p->schema >= SCHEMA_EVENT_TEXTS;
-	if (v->state == ENDPOINT_STATIC && (!v->is_refusing || p->schema < SCHEMA_ATTACHED))
+	const bool is_plain = !schema_replays_before(p->schema, SCHEMA_EVENT_TEXTS);
+	if (v->state == ENDPOINT_STATIC && (!v->is_refusing || schema_replays_before(p->schema, SCHEMA_ATTACHED)))
 		then = is_plain ? ": new connections use the previous DIPs" : ": new connections go where they went";
 	else if (v->is_refusing)
 		then = ": new connections are refused";
@@ -250,7 +244,7 @@ static int update_states(struct cluster_state *s, const struct vip_config *vip, 
 int cluster_state_judge_all(struct cluster_state *s)
 {
 	int code = 0;
-	if (s->store.schema < SCHEMA_ATTACHED && s->store.unhealthy.n + s->store.gone_hosts.n == 0)
+	if (replays_before(&s->store, SCHEMA_ATTACHED) && s->store.unhealthy.n + s->store.gone_hosts.n == 0)
 		return 0;
 	for (uint32_t i = 0; code == 0 && i < s->store.vips.n; i++) {
 		const struct vip_config *vip = store_vip(&s->store, i);
@@ -324,7 +318,7 @@ static int update_histories(struct cluster_state *s, const struct addr_list *vip
 // At the limit a node is removed all the same, and may come back.
 static int shut_out_removed(struct cluster_state *s, struct progress *p)
 {
-	for (uint32_t i = 0; s->store.schema >= SCHEMA_TRUST && i < p->undo.n; i++) {
+	for (uint32_t i = 0; !replays_before(&s->store, SCHEMA_TRUST) && i < p->undo.n; i++) {
 		const struct object_key *key = &p->undo.items[i].key;
 		const bool is_removed = (key->kind == OBJECT_MUX && store_lookup_mux(&s->store, key->name) == NULL) ||
 		                        (key->kind == OBJECT_HOST && store_lookup_host(&s->store, key->name) == NULL);
@@ -460,11 +454,11 @@ static int follow_nodes_of(struct cluster_state *s, const struct change *old, st
 static int follow_nodes(struct cluster_state *s, struct progress *p)
 {
 	int code = 0;
-	if (s->store.schema < SCHEMA_OWNERS)
+	if (replays_before(&s->store, SCHEMA_OWNERS))
 		return 0;
 	for (uint32_t i = 0; code == 0 && i < p->undo.n; i++)
 		code = follow_nodes_of(s, &p->undo.items[i], p);
-	if (!p->raises_schema || p->old_schema >= SCHEMA_OWNERS)
+	if (!p->raises_schema || !schema_replays_before(p->old_schema, SCHEMA_OWNERS))
 		return code;
 	for (uint32_t i = 0; code == 0 && i < s->store.muxes.n; i++)
 		code = follow_node(s, IDENTITY_MUX, store_mux(&s->store, i)->name, p);
@@ -506,6 +500,8 @@ int cluster_state_follow(struct cluster_state *s, bool is_empty, struct progress
 {
 	struct addr_list vips = { 0 };
 	int code = keep_compatibility(s, p);
+	if (code == 0)
+		code = cluster_state_write_inherited(s, p);
 	if (code == 0)
 		code = cluster_state_record_former_dips(s, p);
 	if (code == 0)

@@ -2,8 +2,8 @@
 #include <string.h>
 
 #include "common/base/memory.h"
-#include "common/model/objects/feature.h"
 #include "common/model/pools/addr_range.h"
+#include "common/model/replay/old_schemas.h"
 #include "manager/core/networks/leftovers.h"
 #include "manager/core/state/cluster_state_parts.h"
 
@@ -69,7 +69,7 @@ static int record_former_dip(struct cluster_state *s, const struct progress *p, 
 		                    .version = s->store.version + 1,
 		                    .mac = leftovers_last_mac(old) };
 	memcpy(f.host, old->host, sizeof f.host);
-	if (feature_is_enabled(FEATURE_VM_IDENTITY, s->store.schema))
+	if (!replays_before(&s->store, SCHEMA_NAMES))
 		memcpy(f.interface, old->interface, sizeof f.interface);
 	if (!dip_info_is_shared(old))
 		memcpy(f.vm, old->vm, sizeof f.vm);
@@ -87,7 +87,7 @@ static int record_former_dip(struct cluster_state *s, const struct progress *p, 
 int cluster_state_record_former_dips(struct cluster_state *s, const struct progress *p)
 {
 	int code = 0;
-	if (!feature_is_enabled(FEATURE_FORMER_OWNERS, s->store.schema))
+	if (replays_before(&s->store, SCHEMA_SEAMS))
 		return 0;
 	for (uint32_t i = 0; code == 0 && i < p->undo.n; i++) {
 		const struct change *old = &p->undo.items[i];

@@ -6,7 +6,7 @@
 
 #include "common/model/conditions/conditions.h"
 #include "common/model/released_texts.h"
-#include "common/model/schema.h"
+#include "common/model/replay/old_schemas.h"
 #include "manager/core/state/cluster_state_parts.h"
 #include "manager/core/state/drains.h"
 
@@ -36,7 +36,7 @@ static void stamp_drain(const struct cluster_state *s, struct node_info *host, u
 int cluster_state_fit_drain(struct cluster_state *s, struct change *c, struct progress *p, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	if (s->store.schema < SCHEMA_SERVED)
+	if (replays_before(&s->store, SCHEMA_SERVED))
 		return 0;
 	if (c->key.kind == OBJECT_HOST && !c->is_delete)
 		stamp_drain(s, &c->node, p->now_ms);
@@ -71,7 +71,7 @@ static int drain_dip(struct cluster_state *s, const struct ip_addr *dip, struct 
 int cluster_state_drain_members(struct cluster_state *s, struct addr_list *vips, struct progress *p)
 {
 	int code = 0;
-	if (s->store.schema < SCHEMA_SERVED || s->n_drained_hosts == 0)
+	if (replays_before(&s->store, SCHEMA_SERVED) || s->n_drained_hosts == 0)
 		return 0;
 	for (uint32_t i = 0, n = vips->n; code == 0 && i < n; i++) {
 		const struct vip_config *vip = store_lookup_vip(&s->store, &vips->items[i]);
@@ -138,7 +138,7 @@ static int end_evacuation(struct cluster_state *s, const struct change *old, str
 int cluster_state_follow_hosts(struct cluster_state *s, struct progress *p)
 {
 	int code = 0;
-	for (uint32_t i = 0; code == 0 && s->store.schema >= SCHEMA_SERVED && i < p->undo.n; i++) {
+	for (uint32_t i = 0; code == 0 && !replays_before(&s->store, SCHEMA_SERVED) && i < p->undo.n; i++) {
 		const struct change *old = &p->undo.items[i];
 		if (old->key.kind == OBJECT_HOST)
 			code = follow_host(s, old, p);

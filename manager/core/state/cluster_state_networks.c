@@ -2,8 +2,8 @@
 #include "common/model/event_object.h"
 #include "common/model/networks/member_name.h"
 #include "common/model/networks/network_map.h"
-#include "common/model/objects/feature.h"
 #include "common/model/objects/plain_step.h"
+#include "common/model/replay/old_schemas.h"
 #include "manager/core/networks/leftovers.h"
 #include "manager/core/networks/member_rules.h"
 #include "manager/core/networks/network_rules.h"
@@ -43,7 +43,7 @@ static int allocate_block(struct cluster_state *s, struct network *network, uint
 int cluster_state_end_block_rest(struct cluster_state *s, struct change *c, struct progress *p, struct error *err)
 {
 	const struct block_rest *rest = store_lookup(&s->store, &c->key);
-	if (rest == NULL || rest->block.bits == 0 || !feature_is_enabled(FEATURE_FORMER_OWNERS, s->store.schema))
+	if (rest == NULL || rest->block.bits == 0 || replays_before(&s->store, SCHEMA_SEAMS))
 		return cluster_state_put(s, c, p, err);
 	struct change idle = { .key = c->key, .block_rest = { .block = rest->block, .version = s->store.version + 1 } };
 	const int code = cluster_state_put(s, &idle, p, err);

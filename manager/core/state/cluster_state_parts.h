@@ -13,6 +13,7 @@ struct progress {
 	uint32_t schema; // of the state, after the command
 	bool raises_schema;
 	uint32_t old_schema; // before the command
+	bool writes_inherited; // the raise has changed the settings
 	struct change_list undo; // how to take the changes back: the object before each, in their order
 	struct touched_list touched;
 	struct event_list events; // of what follows from the changes
@@ -151,3 +152,6 @@ NODISCARD int cluster_state_note_versions(struct cluster_state *s, const struct 
 
 // The states of all endpoints, of a state that was just restored. ERR_NO_MEMORY.
 NODISCARD int cluster_state_judge_all(struct cluster_state *s);
+
+// Turns the site's inherited values into settings if the command raises it to SCHEMA_EXPLICIT. ERR_NO_MEMORY.
+NODISCARD int cluster_state_write_inherited(struct cluster_state *s, struct progress *p);

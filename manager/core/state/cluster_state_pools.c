@@ -1,5 +1,6 @@
 // Changes of VIPs and pools from SCHEMA_SITES on: allocation, and the rests that follow. Rests change like any object, so a refusal takes them back.
 #include "common/model/objects/announced.h"
+#include "common/model/replay/old_schemas.h"
 #include "manager/core/networks/member_rules.h"
 #include "manager/core/pools/pool_rules.h"
 #include "manager/core/state/cluster_state_parts.h"
@@ -106,7 +107,7 @@ int cluster_state_check_with_pools(struct cluster_state *s, struct change *c, st
 {
 	if (c->key.kind == OBJECT_VIP && !c->is_delete) // a client may send back the result of a query
 		announced_forget(c->vip);
-	if (c->key.kind == OBJECT_VIP && !c->is_delete && s->store.schema >= SCHEMA_SITES)
+	if (c->key.kind == OBJECT_VIP && !c->is_delete && !replays_before(&s->store, SCHEMA_SITES))
 		return prepare_put(s, c, p, err);
 	int code = rules_check_change(s, c, p->now_ms, err);
 	if (code == 0 && c->key.kind == OBJECT_VIP && c->is_delete)

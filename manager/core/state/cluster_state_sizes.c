@@ -1,7 +1,8 @@
 // The quotas of tenants, and the limits on all documents together. Only growth is refused, so whatever is beyond a bound can still be changed.
 // Cost: the VIPs and groups that the command changes.
 #include "common/base/memory.h"
-#include "common/model/objects/compatibility.h"
+#include "common/model/replay/behaviours.h"
+#include "common/model/replay/old_schemas.h"
 #include "manager/core/state/cluster_state_parts.h"
 #include "manager/core/trust/share.h"
 
@@ -81,14 +82,13 @@ static int check_cluster(const struct tenant_usage *total, const struct tenant_u
 static int check_growth(const struct cluster_state *s, const struct growth *g, const struct identity *author,
                         struct error *err)
 {
-	const bool has_default =
-		author->role == IDENTITY_TENANT && compatibility_has(&s->store, BEHAVIOUR_DEFAULT_BYTE_QUOTA);
+	const bool has_default = author->role == IDENTITY_TENANT && replay_has(&s->store, BEHAVIOUR_DEFAULT_BYTE_QUOTA);
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < g->tenants.n; i++)
 		code = check_counts(s, g->tenants.items[i], err);
-	for (uint32_t i = 0; code == 0 && s->store.schema >= SCHEMA_OWNERS && i < g->tenants.n; i++)
+	for (uint32_t i = 0; code == 0 && !replays_before(&s->store, SCHEMA_OWNERS) && i < g->tenants.n; i++)
 		code = check_bytes(s, g->tenants.items[i], has_default ? SHARE_DOCUMENTS_MB : 0, err);
-	return code != 0 || s->store.schema < SCHEMA_SCALE ? code : check_cluster(&s->index.total, &g->total, err);
+	return code != 0 || replays_before(&s->store, SCHEMA_SCALE) ? code : check_cluster(&s->index.total, &g->total, err);
 }
 
 int cluster_state_check_sizes(const struct cluster_state *s, const struct progress *p, struct error *err)

@@ -5,7 +5,7 @@
 #include "common/base/memory.h"
 #include "common/base/reason.h"
 #include "common/base/sorted.h"
-#include "common/model/objects/feature.h"
+#include "common/model/replay/old_schemas.h"
 #include "manager/core/state/cluster_state_parts.h"
 #include "manager/core/state/read_set.h"
 #include "manager/core/tags/object_tag.h"
@@ -87,7 +87,7 @@ int cluster_state_check_terms(const struct cluster_state *s, const struct comman
                               const struct object_key *key, struct error *err)
 {
 	const bool has_version =
-		key->kind == OBJECT_VIP || (vip_versions_cover(key->kind) && s->store.schema >= SCHEMA_CALLERS);
+		key->kind == OBJECT_VIP || (vip_versions_cover(key->kind) && !replays_before(&s->store, SCHEMA_CALLERS));
 	int code = key->kind == OBJECT_SETTINGS ? check_settings_since(s, &terms->expects, err) : 0;
 	if (!has_version)
 		return code;
@@ -130,8 +130,7 @@ static bool are_documents(const struct cluster_state *s, const struct change_lis
 {
 	for (uint32_t i = 0; i < changes->n; i++) {
 		const struct object_key *key = &changes->items[i].key;
-		if (key->kind == OBJECT_POOL && feature_is_enabled(FEATURE_ALL_HISTORIES, s->store.schema) &&
-		    !object_tag_covers(terms, key))
+		if (key->kind == OBJECT_POOL && !replays_before(&s->store, SCHEMA_RELEASES) && !object_tag_covers(terms, key))
 			continue;
 		if (!vip_versions_cover(key->kind) && key->kind != OBJECT_SETTINGS)
 			return false;
@@ -146,7 +145,7 @@ int cluster_state_check_untouched(const struct cluster_state *s, const struct ch
 	const struct touched_list *touched = &p->touched;
 	struct addr_list changed = { 0 };
 	int code = 0;
-	if (s->store.schema < SCHEMA_CALLERS || terms->expects.n == 0 || !are_documents(s, changes, terms))
+	if (replays_before(&s->store, SCHEMA_CALLERS) || terms->expects.n == 0 || !are_documents(s, changes, terms))
 		return 0;
 	for (uint32_t i = 0; code == 0 && i < touched->n; i++) {
 		const struct object_key *key = &touched->items[i].key;
@@ -192,7 +191,7 @@ static int append_version(struct cluster_state *s, struct change *undo, const ch
 	(void)text_copy(next.author, sizeof next.author, author);
 	if (kind != OBJECT_POOL) // scripts do not expect a pool to break `apply --if-version`
 		s->versions.config_version = s->store.version;
-	if (kind == OBJECT_NETWORK && !feature_is_enabled(FEATURE_ALL_HISTORIES, s->store.schema))
+	if (kind == OBJECT_NETWORK && replays_before(&s->store, SCHEMA_RELEASES))
 		return vip_versions_append(&s->versions, &next, kind, NULL);
 	undo->is_delete = true; // it does not own it any more
 	return vip_versions_append(&s->versions, &next, kind, before);
@@ -209,7 +208,7 @@ static int compare_undone(const void *a, const void *b)
 
 static int note_documents(struct cluster_state *s, const char *author, struct progress *p)
 {
-	const bool has_pools = feature_is_enabled(FEATURE_ALL_HISTORIES, s->store.schema);
+	const bool has_pools = !replays_before(&s->store, SCHEMA_RELEASES);
 	struct change **all = memory_array(p->undo.n, sizeof *all);
 	uint32_t n = 0;
 	if (all == NULL)
@@ -231,12 +230,15 @@ static int note_settings(struct cluster_state *s, const char *author, const stru
 	uint32_t i = 0;
 	while (i < p->undo.n && p->undo.items[i].key.kind != OBJECT_SETTINGS)
 		i++;
-	if (i == p->undo.n)
+	if (i == p->undo.n && !p->writes_inherited)
 		return 0;
 	s->versions.config_version = s->store.version;
-	const struct cluster_settings before =
-		p->undo.items[i].is_delete ? cluster_settings_default() : p->undo.items[i].settings;
-	if (s->store.schema < SCHEMA_SERVED || cluster_settings_equal(&before, &s->store.settings))
+	struct cluster_settings before = s->store.settings;
+	if (i < p->undo.n)
+		before = p->undo.items[i].is_delete ? cluster_settings_default() : p->undo.items[i].settings;
+	// The raise makes a version, so that a client that has read the settings before it cannot write `default` back.
+	const bool is_changed = p->writes_inherited || !cluster_settings_equal(&before, &s->store.settings);
+	if (replays_before(&s->store, SCHEMA_SERVED) || !is_changed)
 		return 0;
 	struct vip_version next = { .vip = vip_version_settings_id, .version = s->store.version, .time_ms = p->now_ms };
 	(void)text_copy(next.author, sizeof next.author, author);
@@ -251,7 +253,7 @@ int cluster_state_note_versions(struct cluster_state *s, const struct state_comm
 		(void)text_format(author, sizeof author, "%s (%s)", command->author, command->caller.person);
 	else
 		memcpy(author, command->author, sizeof author);
-	if (s->store.schema >= SCHEMA_OWNERS && vip_versions_begin_shares(&s->versions) != 0)
+	if (!replays_before(&s->store, SCHEMA_OWNERS) && vip_versions_begin_shares(&s->versions) != 0)
 		return ERR_NO_MEMORY;
 	return note_settings(s, author, p) != 0 ? ERR_NO_MEMORY : note_documents(s, author, p);
 }

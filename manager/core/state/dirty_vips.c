@@ -79,8 +79,7 @@ int vip_doubts_note(struct cluster_state *s, const struct object_key *key)
 bool dirty_vips_settle(struct cluster_state *s, const struct ip_addr *vip)
 {
 	const bool is_healthy = vip_is_healthy(&s->store, store_lookup_vip(&s->store, vip));
-	if (is_healthy &&
-	    s->store.schema >= SCHEMA_OWNERS) // the steps up to that schema change verdicts without changing an object
+	if (is_healthy)
 		addr_index_remove(&s->doubted, DIRTY_VIPS_KEY, vip);
 	return is_healthy;
 }

@@ -2,6 +2,7 @@
 
 #include "common/model/conditions/conditions.h"
 #include "common/model/limits.h"
+#include "common/model/schema.h"
 
 static const enum event_type of_hosts[] = { EVENT_HOST_GONE, EVENT_HOST_SILENT, EVENT_HOST_DEAD, EVENT_HOST_REACHED,
 	                                        EVENT_HOST_BACK };
@@ -12,11 +13,10 @@ static const enum event_type of_vms[] = {
 	EVENT_BACKUPS_SERVE, EVENT_BACKUPS_SERVE_OVER,
 };
 
-// Scripts may follow each host's events in any site that an earlier release has accepted.
 bool event_storm_is_enabled(const struct store *store)
 {
 	if (store->settings.event_summaries == SUMMARIES_DEFAULT)
-		return store->hosts.n > LIMIT_HOSTS_BEFORE_RELEASES;
+		return store->schema >= SCHEMA_EXPLICIT || store->hosts.n > LIMIT_HOSTS_BEFORE_RELEASES;
 	return store->settings.event_summaries == SUMMARIES_ON;
 }
 

@@ -8,11 +8,10 @@
 #include "common/model/conditions/conditions.h"
 #include "common/model/event_object.h"
 #include "common/model/fields.h"
-#include "common/model/objects/compatibility.h"
-#include "common/model/objects/feature.h"
+#include "common/model/replay/behaviours.h"
 #include "common/model/objects/machine.h"
 #include "common/model/released_texts.h"
-#include "common/model/schema.h"
+#include "common/model/replay/old_schemas.h"
 #include "manager/core/state/event_storm.h"
 #include "manager/core/state/protections.h"
 #include "manager/core/state/sharing_rules.h"
@@ -69,9 +68,9 @@ static void append(const struct turn *t, struct cluster_event e)
 		tenant = tenant_of_address(t->store, &object.addr);
 	if (tenant[0] == '\0' && owner.role == IDENTITY_TENANT)
 		tenant = owner.name;
-	if (t->store->schema >= SCHEMA_OWNERS)
+	if (!replays_before(t->store, SCHEMA_OWNERS))
 		(void)text_copy(e.tenant, sizeof e.tenant, tenant);
-	if (!compatibility_has(t->store, BEHAVIOUR_FAIR_EVENTS))
+	if (!replay_has(t->store, BEHAVIOUR_FAIR_EVENTS))
 		event_ring_append_without_gap(t->ring, &e, t->now_ms);
 	else
 		event_ring_append(t->ring, &e, t->now_ms);
@@ -159,7 +158,7 @@ static void append_vip(const struct turn *t)
 	ip_addr_format(&t->old->key.addr, text);
 	list_parts(had, old);
 	list_parts(has, vip);
-	if (t->store->schema < SCHEMA_EVENT_TEXTS)
+	if (replays_before(t->store, SCHEMA_EVENT_TEXTS))
 		append_released_vip(t, text, old, vip);
 	else if (vip == NULL)
 		append(t, event_make(EVENT_VIP_DELETED, text, "it belonged to tenant %s, and had %s", old->tenant, had));
@@ -194,11 +193,11 @@ static void append_node(const struct turn *t, const struct node_info *node, enum
 		append(t, event_make(joined, name, "address %s", format_addresses(node, now)));
 	else if (node == NULL && old != NULL)
 		append(t, event_make(removed, name, "it had address %s", format_addresses(old, before)));
-	else if (node != NULL && node->drain != old->drain && t->store->schema >= SCHEMA_SERVED)
+	else if (node != NULL && node->drain != old->drain && !replays_before(t->store, SCHEMA_SERVED))
 		append(t, node->drain != HOST_IN_SERVICE
 		              ? event_make(EVENT_HOST_DRAINED, name, "an operator has %s it", host_drain_name(node->drain))
 		              : event_make(EVENT_HOST_UNDRAINED, name, "an operator has put it back in service"));
-	else if (node != NULL && !node_info_equal(node, old) && t->store->schema >= SCHEMA_EVENT_TEXTS &&
+	else if (node != NULL && !node_info_equal(node, old) && !replays_before(t->store, SCHEMA_EVENT_TEXTS) &&
 	         strcmp(format_addresses(node, now), format_addresses(old, before)) == 0)
 		append(t, event_make(joined, name, "its configuration has changed, and it keeps the address %s", now));
 	else if (node != NULL && !node_info_equal(node, old))
@@ -271,9 +270,9 @@ static void append_dip(const struct turn *t)
 	if (dip != NULL && old != NULL &&
 	    (is_same_but_for_locators(old, dip) || append_run(t, text, old, dip) || append_move(t, text, old, dip)))
 		return;
-	if (t->store->schema >= SCHEMA_SITES && dip == NULL && dip_info_is_machine(old))
+	if (!replays_before(t->store, SCHEMA_SITES) && dip == NULL && dip_info_is_machine(old))
 		append(t, event_make(EVENT_DIP_DETACHED, text, "it was the own address of host %s", old->host));
-	else if (t->store->schema >= SCHEMA_SITES && dip_info_is_machine(dip))
+	else if (!replays_before(t->store, SCHEMA_SITES) && dip_info_is_machine(dip))
 		append(t, event_make(EVENT_DIP_ATTACHED, text, "the own address of host %s", dip->host));
 	else if (dip == NULL && old != NULL)
 		append(t, event_make(EVENT_DIP_DETACHED, text, "it was VM %s on host %s", old->vm, old->host));
@@ -304,7 +303,7 @@ static void append_unhealthy(const struct turn *t, const struct store_mark *mark
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	const struct object_key *key = &t->old->key;
-	const bool is_standby = t->store->schema >= SCHEMA_RELEASES && vip_health_marks_standby(t->store, key);
+	const bool is_standby = !replays_before(t->store, SCHEMA_RELEASES) && vip_health_marks_standby(t->store, key);
 	ip_addr_format(&key->addr, text);
 	if (key->name[0] == '\0' && mark != NULL)
 		append(t, event_make(EVENT_PORT_CLOSED, text, "%s", mark->info.cause));
@@ -327,7 +326,7 @@ static void append_gone_host(const struct turn *t, const struct store_mark *mark
 	else if (mark != NULL)
 		append(t, event_make(of_silence[mark->info.silence < HOST_DEAD ? mark->info.silence : HOST_DEAD],
 		                     t->old->key.name, "%s", mark->info.cause));
-	else if (t->store->schema >= SCHEMA_RELEASES && released_read_mark(t->old->mark.cause) == MARK_CAUSE_AWAITED)
+	else if (!replays_before(t->store, SCHEMA_RELEASES) && released_read_mark(t->old->mark.cause) == MARK_CAUSE_AWAITED)
 		append(t, event_make(EVENT_HOST_BACK, t->old->key.name, "its agent has connected for the first time"));
 	else
 		append(t, event_make(EVENT_HOST_BACK, t->old->key.name, "it was gone for %.1f s", seconds_since(t)));
@@ -379,7 +378,7 @@ static void append_mark(const struct turn *t)
 static bool is_told(const struct store *store, const struct field *f)
 {
 	return (f->type == FIELD_NUMBER || f->type == FIELD_FLAG || f->type == FIELD_WORD) &&
-	       (store->schema >= SCHEMA_ATTACHED || strcmp(f->since, "0.1.0") == 0);
+	       (!replays_before(store, SCHEMA_ATTACHED) || strcmp(f->since, "0.1.0") == 0);
 }
 
 // What is now, and in brackets what was before.
@@ -476,7 +475,7 @@ static void append_pool(const struct turn *t)
 	const char *name = t->old->key.name;
 	const struct pool *old = t->old->is_delete ? NULL : t->old->pool;
 	const struct pool *now = store_lookup_pool(t->store, name);
-	if (!feature_is_enabled(FEATURE_ALL_HISTORIES, t->store->schema)) // older replicas raise none
+	if (replays_before(t->store, SCHEMA_RELEASES)) // older replicas raise none
 		return;
 	if (old == NULL || now == NULL) {
 		if (now != NULL)
@@ -524,7 +523,7 @@ static void append_lost_protections(const struct turn *t)
 	struct lost_protections lost;
 	const struct change *old = t->old;
 	const struct ip_addr *addr = &old->key.addr;
-	if (t->store->schema < SCHEMA_SERVED || (old->is_delete && old->key.kind != OBJECT_SETTINGS))
+	if (replays_before(t->store, SCHEMA_SERVED) || (old->is_delete && old->key.kind != OBJECT_SETTINGS))
 		return;
 	lost.n = 0;
 	if (old->key.kind == OBJECT_SETTINGS) {

@@ -7,7 +7,7 @@
 #include "common/model/backend_rank.h"
 #include "common/model/limits.h"
 #include "common/model/objects/machine.h"
-#include "common/model/schema.h"
+#include "common/model/replay/old_schemas.h"
 #include "manager/core/state/slow_start.h"
 
 // ---- lists of generations ----
@@ -89,7 +89,7 @@ static int merge_oldest(const struct store *store, const struct ip_addr *vip, st
 // The oldest generation goes before its time.
 static int push_out_oldest(const struct store *store, const struct ip_addr *vip, struct endpoint_history *h)
 {
-	if (store->schema >= SCHEMA_SCALE && merge_oldest(store, vip, h) != 0)
+	if (!replays_before(store, SCHEMA_SCALE) && merge_oldest(store, vip, h) != 0)
 		return ERR_NO_MEMORY;
 	drop_generation(h, 0);
 	return 0;
@@ -160,7 +160,7 @@ static bool is_unhealthy(const struct store *store, struct object_key *key, cons
 static bool is_revoked(const struct store *store, const struct ip_addr *addr)
 {
 	const struct dip_info *dip = store_lookup_dip(store, addr);
-	return store->schema >= SCHEMA_OWNERS &&
+	return !replays_before(store, SCHEMA_OWNERS) &&
 	       (store_host_is_revoked(store, dip->host) || store_host_is_revoked(store, dip->move.first_host));
 }
 
@@ -170,7 +170,7 @@ static bool is_left_to_muxes(const struct store *store, const struct vip_config 
 {
 	if (!vip->stays_at_holder && vip->when_all_down == ALL_DOWN_SEND)
 		return false;
-	return store->schema >= SCHEMA_NAMES && dip_info_is_machine(store_lookup_dip(store, dip));
+	return !replays_before(store, SCHEMA_NAMES) && dip_info_is_machine(store_lookup_dip(store, dip));
 }
 
 static void look_at_dips(const struct store *store, const struct vip_config *config, const struct endpoint *e,
@@ -184,7 +184,8 @@ static void look_at_dips(const struct store *store, const struct vip_config *con
 	for (uint32_t i = 0; i < e->n_dips; i++) {
 		const struct ip_addr *dip = &e->dips[i].dip;
 		w->dips[i] = store_lookup_drain(store, dip, vip) != NULL ? FLAW_DRAINED : 0;
-		if (w->dips[i] != 0 && (store->schema < SCHEMA_NAMES || !dip_info_is_machine(store_lookup_dip(store, dip))))
+		if (w->dips[i] != 0 &&
+		    (replays_before(store, SCHEMA_NAMES) || !dip_info_is_machine(store_lookup_dip(store, dip))))
 			w->dips[i] |= FLAW_NO_RESORT;
 		if (has_unhealthy && is_unhealthy(store, &key, dip))
 			w->dips[i] |= FLAW_UNHEALTHY;
@@ -195,7 +196,7 @@ static void look_at_dips(const struct store *store, const struct vip_config *con
 			w->dips[i] |= FLAW_GONE;
 		if (gone != NULL && (is_revoked(store, dip) || store_mark_is_awaited(gone)))
 			w->dips[i] |= FLAW_GONE | FLAW_REVOKED;
-		if (store->schema < SCHEMA_ATTACHED)
+		if (replays_before(store, SCHEMA_ATTACHED))
 			continue;
 		if (store_lookup_member(store, vip, dip) == NULL)
 			w->dips[i] |= FLAW_DETACHED;
@@ -270,7 +271,7 @@ struct endpoint_verdict generations_verdict(const struct store *store, const str
 
 bool generations_is_withdrawn(const struct store *store, const struct vip_config *vip)
 {
-	if (vip->when_all_down != ALL_DOWN_WITHDRAW || store->schema < SCHEMA_SITES)
+	if (vip->when_all_down != ALL_DOWN_WITHDRAW || replays_before(store, SCHEMA_SITES))
 		return false;
 	for (uint32_t i = 0; i < vip->n_endpoints; i++)
 		if (generations_verdict(store, vip, &vip->endpoints[i]).may_answer)
@@ -427,18 +428,18 @@ static int next_endpoint(const struct store *store, const struct vip_config *vip
 	if (generations_had(before, h) != 0 || next_members(store, vip, e, h, now_ms, &g, ret_verdict) != 0)
 		return ERR_NO_MEMORY;
 	h->is_refusing = ret_verdict->is_refusing;
-	h->is_down =
-		ret_verdict->state != ENDPOINT_SERVED && store->schema >= SCHEMA_SEAMS && store_is_on_segment(store, vip);
-	g.is_by_client = store->schema >= SCHEMA_AFFINITY && e->affinity == AFFINITY_CLIENT;
+	h->is_down = ret_verdict->state != ENDPOINT_SERVED && !replays_before(store, SCHEMA_SEAMS) &&
+	             store_is_on_segment(store, vip);
+	g.is_by_client = !replays_before(store, SCHEMA_AFFINITY) && e->affinity == AFFINITY_CLIENT;
 	g.has_candidates = e->balance == BALANCE_LOAD && g.n_members > 1;
 	const struct slow_start_facts facts = { .vip = vip,
 		                                    .endpoint = e,
 		                                    .before = before->history,
-		                                    .has_room = store->schema >= SCHEMA_SCALE,
+		                                    .has_room = !replays_before(store, SCHEMA_SCALE),
 		                                    .serving =
 		                                        ret_verdict->state == ENDPOINT_SERVED ? find_serving(before, h) : NULL,
 		                                    .now_ms = now_ms };
-	if (store->schema >= SCHEMA_SERVICES && slow_start_apply(&facts, h, &g) != 0) {
+	if (!replays_before(store, SCHEMA_SERVICES) && slow_start_apply(&facts, h, &g) != 0) {
 		memory_free(g.members);
 		return ERR_NO_MEMORY;
 	}

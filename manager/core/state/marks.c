@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/model/released_texts.h"
-#include "common/model/schema.h"
+#include "common/model/replay/old_schemas.h"
 #include "manager/core/state/addr_list.h"
 #include "manager/core/state/drains.h"
 
@@ -29,13 +29,13 @@ const struct endpoint *marks_lookup_endpoint(const struct store *store, const st
 bool marks_may_be_unhealthy(const struct store *store, const struct object_key *key)
 {
 	if (key->name[0] == '\0')
-		return store->schema >= SCHEMA_ATTACHED && store_lookup_dip(store, &key->addr) != NULL;
+		return !replays_before(store, SCHEMA_ATTACHED) && store_lookup_dip(store, &key->addr) != NULL;
 	return marks_lookup_endpoint(store, key) != NULL;
 }
 
 bool marks_dip_can_answer(const struct store *store, const struct ip_addr *dip)
 {
-	return store->schema < SCHEMA_ATTACHED ||
+	return replays_before(store, SCHEMA_ATTACHED) ||
 	       (store_lookup_dip(store, dip) != NULL && store_lookup_closed_port(store, dip) == NULL &&
 	        !store_mark_is_awaited(store_lookup_gone_host(store, dip)));
 }
@@ -58,7 +58,8 @@ uint32_t marks_first_of_dip(const struct store *store, const struct ip_addr *dip
 
 const struct dip_info *marks_next_dip_of_host(const struct cluster_state *s, const char *host, uint32_t *i)
 {
-	return (s->store.schema < SCHEMA_OWNERS ? cluster_state_next_attached : cluster_state_next_involved)(s, host, i);
+	return (replays_before(&s->store, SCHEMA_OWNERS) ? cluster_state_next_attached
+	                                                 : cluster_state_next_involved)(s, host, i);
 }
 
 static int list_vips_of_host(const struct cluster_state *s, const char *host, struct addr_list *vips)
@@ -150,7 +151,7 @@ int marks_check_change(const struct cluster_state *s, const struct change *c, st
 bool marks_has_unhealthy(const struct store *store, const struct object_key *key, const char *cause)
 {
 	const struct store_mark *mark = store_lookup_mark(store, key);
-	if (mark == NULL || store->schema < SCHEMA_NAMES)
+	if (mark == NULL || replays_before(store, SCHEMA_NAMES))
 		return mark != NULL;
 	return released_probe_was_declined(mark->info.cause) == released_probe_was_declined(cause);
 }

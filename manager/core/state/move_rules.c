@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/model/objects/covered.h"
-#include "common/model/schema.h"
+#include "common/model/replay/old_schemas.h"
 #include "manager/core/state/address_rules.h"
 #include "manager/core/state/rules.h"
 #include "manager/core/trust/rights.h"
@@ -98,7 +98,7 @@ static int prepare(const struct cluster_state *s, const struct dip_info *asked, 
 	if (m->is_incoming && !is_expected)
 		return error_set(err, ERR_CONFLICT, "host: %s is expected on \"%s\"; detach it there to cancel the move", text,
 		                 m->other_host);
-	if (s->store.schema >= SCHEMA_OWNERS && store_host_is_revoked(&s->store, asked->host))
+	if (!replays_before(&s->store, SCHEMA_OWNERS) && store_host_is_revoked(&s->store, asked->host))
 		return error_set(err, ERR_CONFLICT, "host: the certificate of \"%s\" is revoked", asked->host);
 	struct dip_info there = *dip;
 	memcpy(there.host, asked->host, sizeof there.host);
@@ -117,7 +117,7 @@ static int prepare(const struct cluster_state *s, const struct dip_info *asked, 
 static void switch_to(const struct cluster_state *s, struct dip_info *dip, const char *host, uint64_t number)
 {
 	dip_info_switch(dip, host, number);
-	if (s->store.schema < SCHEMA_STAYS)
+	if (replays_before(&s->store, SCHEMA_STAYS))
 		dip->move.other_slot = dip->move.first_slot = 0;
 	if (dip->outside_slot == 0)
 		dip->outside_slot = address_rules_free_slot(s, dip);
@@ -169,7 +169,7 @@ static void finish(const struct store *store, const struct dip_info *asked, stru
 	struct dip_move *m = &dip->move;
 	if (asked->move.number != m->number || (m->is_incoming && is_same(asked->host, m->other_host)))
 		return;
-	if (asked->move.step == MOVE_DONE_ALL && store->schema >= SCHEMA_OWNERS && is_same(asked->host, dip->host))
+	if (asked->move.step == MOVE_DONE_ALL && !replays_before(store, SCHEMA_OWNERS) && is_same(asked->host, dip->host))
 		follow_route(store, dip);
 	else if (asked->move.step == MOVE_DONE_ALL)
 		move_rules_forget_host(m, asked->host);
@@ -207,7 +207,7 @@ int move_rules_resolve(const struct cluster_state *s, const struct identity *aut
 		memcpy(asked.host, author->name, sizeof asked.host);
 		asked.move.step = MOVE_LEAVE;
 	}
-	if (asked.move.step == MOVE_NONE || s->store.schema < SCHEMA_MOVES) {
+	if (asked.move.step == MOVE_NONE || replays_before(&s->store, SCHEMA_MOVES)) {
 		if (!c->is_delete)
 			c->dip.move = old != NULL ? old->move : (struct dip_move){ 0 };
 		return 0;

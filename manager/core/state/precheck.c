@@ -72,7 +72,7 @@ static bool may_depend_on_earlier(const struct change_list *changes, const struc
 int precheck_rights(const struct cluster_state *s, const struct identity *author, const struct change_list *changes,
                     struct error *err)
 {
-	if (s->store.schema < SCHEMA_TRUST || author->role == IDENTITY_OPERATOR)
+	if (author->role == IDENTITY_OPERATOR)
 		return 0;
 	for (uint32_t i = 0; i < changes->n; i++) {
 		struct error denial = { 0 };

@@ -3,7 +3,7 @@
 #include "common/base/memory.h"
 #include "common/base/sorted.h"
 #include "common/model/objects/machine.h"
-#include "common/model/schema.h"
+#include "common/model/replay/old_schemas.h"
 
 static uint32_t count_present(const struct endpoint_verdict *v)
 {
@@ -49,7 +49,7 @@ static int judge_members(const struct store *store, const struct vip_config *vip
 {
 	const struct vip_history *before = store_lookup_history(store, &vip->vip);
 	const struct endpoint *e = vip_config_lookup_endpoint(vip, h->protocol, h->port);
-	const bool trusts_removed = e->probe.type == PROBE_NONE || store->schema < SCHEMA_CLUSTERS;
+	const bool trusts_removed = e->probe.type == PROBE_NONE || replays_before(store, SCHEMA_CLUSTERS);
 	struct object_key key = { .kind = OBJECT_UNHEALTHY };
 	endpoint_key_format(&vip->vip, h->protocol, h->port, key.name);
 	struct ip_addr *dips = NULL;
@@ -112,7 +112,7 @@ static int find_wanted(const struct store *store, const struct vip_config *vip, 
 int presence_complete(const struct store *store, const struct vip_config *vip, const struct endpoint_verdict *verdicts,
                       struct vip_history **history)
 {
-	if (store->schema < SCHEMA_OWNERS)
+	if (replays_before(store, SCHEMA_OWNERS))
 		return 0;
 	const uint32_t weight = find_weight(store, vip, verdicts);
 	if (*history == NULL && weight == 0)
@@ -124,7 +124,7 @@ int presence_complete(const struct store *store, const struct vip_config *vip, c
 	(*history)->vip = vip->vip;
 	(*history)->weight = weight;
 	int code = find_keepers(store, vip, *history);
-	if (code == 0 && store->schema >= SCHEMA_RELEASES && (*history)->n_endpoints > 0)
+	if (code == 0 && !replays_before(store, SCHEMA_RELEASES) && (*history)->n_endpoints > 0)
 		code = find_wanted(store, vip, *history);
 	if (code != 0)
 		vip_history_destroy(*history);
@@ -134,7 +134,8 @@ int presence_complete(const struct store *store, const struct vip_config *vip, c
 int presence_list_vips(const struct cluster_state *s, const struct object_key *key, struct addr_list *vips)
 {
 	const bool is_port = key->kind == OBJECT_UNHEALTHY && key->name[0] == '\0';
-	if (s->store.schema < SCHEMA_OWNERS || (key->kind != OBJECT_DIP && key->kind != OBJECT_DIP_POLICY && !is_port))
+	if (replays_before(&s->store, SCHEMA_OWNERS) ||
+	    (key->kind != OBJECT_DIP && key->kind != OBJECT_DIP_POLICY && !is_port))
 		return 0;
 	uint32_t i = 0;
 	for (const struct vip_config *vip; (vip = cluster_state_next_holder(s, &key->addr, &i)) != NULL;)

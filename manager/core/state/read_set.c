@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "common/model/objects/feature.h"
+#include "common/model/replay/old_schemas.h"
 #include "manager/core/trust/rights.h"
 
 struct reader {
@@ -85,7 +85,7 @@ static uint64_t find_naming(const struct reader *r, const struct ip_addr *name_i
 
 static bool is_narrowed(const struct cluster_state *s, const struct command_terms *terms)
 {
-	return terms->reads.extent != READ_EVERYTHING && feature_is_enabled(FEATURE_READ_SETS, s->store.schema);
+	return terms->reads.extent != READ_EVERYTHING && !replays_before(&s->store, SCHEMA_STAYS);
 }
 
 uint64_t read_set_last_change(const struct cluster_state *s, const struct command_terms *terms,

@@ -3,10 +3,10 @@
 #include <string.h>
 
 #include "common/model/limits.h"
-#include "common/model/objects/feature.h"
+#include "common/model/replay/too_early.h"
 #include "common/model/objects/machine.h"
 #include "common/model/objects/site_size.h"
-#include "common/model/schema.h"
+#include "common/model/replay/old_schemas.h"
 #include "manager/core/access/access_rules.h"
 #include "manager/core/joining/join_prefixes.h"
 #include "manager/core/joining/join_rules.h"
@@ -125,13 +125,10 @@ static int check_settings(const struct cluster_state *s, struct change *c, struc
 			"security.ip6_hash: a change would move the connections of %u IPv6 VIPs; keep \"%s\", or delete "
 			"those VIPs first",
 			s->n_vips6, is_keyed ? "plain" : "keyed");
-	// An older leader proposes it, and refuses it here.
-	if (feature_check(FEATURE_PROTOCOL_NUMBERS, c, s->store.schema, err) != 0)
-		return ERR_VERSION;
-	// Older replicas refuse these values as invalid.
-	if (!feature_is_enabled(FEATURE_ALL_RELEASES, s->store.schema) && feature_is_used(FEATURE_ALL_RELEASES, c))
-		return error_set(err, ERR_INVALID, "compatibility.release: all managers must support this value");
-	return c->is_delete ? 0 : cluster_settings_validate(&c->settings, err);
+	if (c->is_delete)
+		return 0;
+	const int code = replay_check_settings(&s->store, &c->settings, err);
+	return code != 0 ? code : cluster_settings_validate(&c->settings, err);
 }
 
 // Keys without any are the wish for new ones: it holds for those that are there now. Else it must be the step after these.
@@ -251,7 +248,7 @@ static int check_leases_stay(const struct cluster_state *s, const struct vip_con
 // Managers of version 0.1.0 refuse endpoints without DIPs.
 static int check_has_dips(const struct cluster_state *s, const struct vip_config *vip, struct error *err)
 {
-	for (uint32_t i = 0; !feature_is_enabled(FEATURE_NO_DIPS, s->store.schema) && i < vip->n_endpoints; i++)
+	for (uint32_t i = 0; replays_before(&s->store, SCHEMA_ATTACHED) && i < vip->n_endpoints; i++)
 		if (vip->endpoints[i].n_dips == 0)
 			return error_set(
 				err, ERR_INVALID,
@@ -293,10 +290,9 @@ static int check_vip_put(const struct cluster_state *s, struct vip_config *vip, 
 static int check_vip(const struct cluster_state *s, struct change *c, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	if (feature_check(FEATURE_EJECT_AFTER, c, s->store.schema, err) != 0 ||
-	    feature_check(FEATURE_HTTP_PROBE_NAME, c, s->store.schema, err) != 0)
+	if (!c->is_delete && replay_check_vip(&s->store, c->vip, err) != 0)
 		return ERR_INVALID;
-	if (!c->is_delete && vip_is_unplaced(c->vip)) // an earlier leader has proposed it, and refuses it here, too
+	if (!c->is_delete && vip_is_unplaced(c->vip)) // only before SCHEMA_SITES: pools have placed it since
 		return error_set(err, ERR_INVALID, "pool: needs `anantactl cluster finalize`");
 	if (!c->is_delete)
 		return check_vip_put(s, c->vip, err);
@@ -403,7 +399,7 @@ static int check_interface_free(const struct cluster_state *s, const struct dip_
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	char mac[MAC_TEXT_BYTES];
-	const bool takes_more = feature_is_enabled(FEATURE_MORE_DIPS, s->store.schema);
+	const bool takes_more = !replays_before(&s->store, SCHEMA_ADDRESSES);
 	uint32_t i = 0;
 	for (const struct dip_info *other; (other = cluster_state_next_attached(s, dip->host, &i)) != NULL;) {
 		if (ip_addr_equal(&other->dip, &dip->dip) || strcmp(other->interface, dip->interface) != 0 ||
@@ -428,7 +424,7 @@ static int check_interface_free(const struct cluster_state *s, const struct dip_
 static int check_port(const struct cluster_state *s, const struct dip_info *dip, struct error *err)
 {
 	static const char until[] = "until all programs are upgraded, and `anantactl cluster finalize` has run";
-	const bool is_old = !feature_is_enabled(FEATURE_NEW_PORTS, s->store.schema);
+	const bool is_old = replays_before(&s->store, SCHEMA_ATTACHED);
 	if (dip_info_is_vhost_user(dip) && is_old)
 		return error_set(err, ERR_INVALID, "interface: must be a kernel interface, not a socket's path, %s", until);
 	if (dip_info_is_vhost_user(dip) && !text_is_path(dip->interface))
@@ -535,8 +531,8 @@ static int check_quota_of_host(const struct cluster_state *s, const struct dip_i
 		return 0;
 	uint32_t i = 0;
 	for (const struct dip_info *other; (other = cluster_state_next_address(s, host, &i)) != NULL;) {
-		const bool is_expected =
-			s->store.schema >= SCHEMA_OWNERS && other->move.is_incoming && strcmp(other->move.other_host, host) == 0;
+		const bool is_expected = !replays_before(&s->store, SCHEMA_OWNERS) && other->move.is_incoming &&
+		                         strcmp(other->move.other_host, host) == 0;
 		n += (is_expected || strcmp(other->host, host) == 0) && !ip_addr_equal(&other->dip, &dip->dip) &&
 		     store_lookup_machine(&s->store, &other->dip) == NULL && !dip_info_is_shared(other);
 	}
@@ -588,7 +584,7 @@ int rules_check_attachment(const struct cluster_state *s, struct dip_info *dip, 
 		code = member_rules_check_place(&networks, dip, err);
 	if (code != 0)
 		return code;
-	if (old != NULL && !is_here && s->store.schema < SCHEMA_OWNERS)
+	if (old != NULL && !is_here && replays_before(&s->store, SCHEMA_OWNERS))
 		return rules_refuse_attached(old, err);
 	dip->outside_slot = is_here && !old->is_stopped ? old->outside_slot : address_rules_free_slot(s, dip);
 	code = old == NULL ? site_size_check_room(&s->store, SITE_DIPS, err) : 0;
@@ -659,7 +655,7 @@ static int check_manager(const struct cluster_state *s, const struct change *c, 
 		return error_prefix(err, "manager.api: ");
 	if (ip_endpoint_parse(c->manager.raft, &addr, &port, err) != 0)
 		return error_prefix(err, "manager.raft: ");
-	if (!ip_addr_is_v4(&addr) && !feature_is_enabled(FEATURE_MANAGERS6, s->store.schema))
+	if (!ip_addr_is_v4(&addr) && replays_before(&s->store, SCHEMA_SITES))
 		return error_set(err, ERR_INVALID, "manager.raft: must be an IPv4 address with a port");
 	if (strcmp(c->manager.api, c->manager.raft) == 0)
 		return error_set(err, ERR_INVALID,

@@ -4,9 +4,9 @@
 
 #include "common/base/memory.h"
 #include "common/model/fields.h"
-#include "common/model/objects/compatibility.h"
-#include "common/model/objects/feature.h"
+#include "common/model/replay/behaviours.h"
 #include "common/model/released_texts.h"
+#include "common/model/replay/old_schemas.h"
 #include "common/model/walls/declared_policy.h"
 #include "manager/core/networks/leftovers.h"
 #include "manager/core/networks/member_rules.h"
@@ -179,14 +179,14 @@ bool run_rules_stop_frees(const struct store *store, const struct identity *auth
 		return c->dip.move.frees_address;
 	if (author->role != IDENTITY_AGENT)
 		return c->dip.move.frees_address;
-	if (!compatibility_has(store, BEHAVIOUR_STOP_KEEPS_ADDRESS))
+	if (!replay_has(store, BEHAVIOUR_STOP_KEEPS_ADDRESS))
 		return true;
-	return c->dip.move.frees_address && compatibility_has(store, BEHAVIOUR_UNDEFINE_FREES_ADDRESS);
+	return c->dip.move.frees_address && replay_has(store, BEHAVIOUR_UNDEFINE_FREES_ADDRESS);
 }
 
 bool run_rules_replicas_free(const struct store *store)
 {
-	return feature_is_enabled(FEATURE_FREED_POLICIES, store->schema);
+	return !replays_before(store, SCHEMA_SEAMS);
 }
 
 // ---- the policy of a start ----
@@ -243,7 +243,7 @@ uint8_t run_rules_note_options(const struct store *store, const struct dip_info 
                                const struct change *policy)
 {
 	const uint8_t before = old != NULL ? old->declared_options : 0;
-	const bool clears = start->move.clears_omitted && store->schema >= SCHEMA_STAYS;
+	const bool clears = start->move.clears_omitted && !replays_before(store, SCHEMA_STAYS);
 	start->declared_options = clears ? list_options(start, policy) : before;
 	return (uint8_t)(before & ~start->declared_options);
 }

@@ -1,7 +1,7 @@
 #include "manager/core/state/staging.h"
 
 #include "common/base/reason.h"
-#include "common/model/schema.h"
+#include "common/model/replay/old_schemas.h"
 #include "manager/core/state/vip_versions.h"
 #include "manager/core/trust/share.h"
 
@@ -18,7 +18,7 @@ static uint64_t weigh_owned(const struct change *c, uint32_t schema)
 {
 	const struct object_type *type = object_type_of(c->key.kind);
 	if (c->key.kind == OBJECT_VIP) {
-		const uint64_t n_entries = schema >= SCHEMA_SCALE ? share_access_entries(c->vip) : 0;
+		const uint64_t n_entries = schema_replays_before(schema, SCHEMA_SCALE) ? 0 : share_access_entries(c->vip);
 		return vip_config_weight(c->vip) + SHARE_ENTRY_BYTES * n_entries;
 	}
 	if (c->key.kind == OBJECT_GROUP)
@@ -80,7 +80,7 @@ int staging_take(struct staged_list *list, const struct stage_ref *part, struct 
 	uint64_t n_bytes = weigh(changes, schema);
 	for (uint32_t k = 0; k < list->n; k++)
 		n_bytes += weigh(&list->items[k].changes, schema);
-	const uint32_t most = schema >= SCHEMA_SCALE ? STAGED_BYTES_AT_SCALE : STAGED_BYTES;
+	const uint32_t most = schema_replays_before(schema, SCHEMA_SCALE) ? STAGED_BYTES : STAGED_BYTES_AT_SCALE;
 	if (n_bytes > most) {
 		staged_list_remove(list, i);
 		return error_set(err, ERR_LIMIT,

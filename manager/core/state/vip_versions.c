@@ -343,6 +343,28 @@ int vip_versions_append(struct vip_versions *v, const struct vip_version *next, 
 	return append(v, next, &past);
 }
 
+// Each version gets a new node, since a view may read the old one. The settings are in no list of past versions.
+int vip_versions_write_inherited(struct vip_versions *v, struct inherited inherited)
+{
+	struct vip_trail *t = paged_array_lookup(&v->trails, &vip_version_settings_id, ip_addr_compare_pointed);
+	for (uint32_t i = 0; t != NULL && i + 1 < t->n; i++) {
+		const struct vip_version *past = &t->nodes[i]->v;
+		if (past->settings == NULL)
+			continue;
+		struct version_node *node = make_node(past);
+		if (node != NULL)
+			node->v.settings = memory_copy(past->settings, sizeof *past->settings);
+		if (node == NULL || node->v.settings == NULL) {
+			memory_free(node);
+			return ERR_NO_MEMORY;
+		}
+		inherited_apply(inherited, node->v.settings);
+		node_destroy(t->nodes[i]);
+		t->nodes[i] = node;
+	}
+	return 0;
+}
+
 void vip_versions_expire(struct vip_versions *v, uint64_t now_ms)
 {
 	const struct addr_pair *first;

@@ -17,6 +17,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/model/objects/inherited.h"
 #include "common/model/objects/object.h"
 #include "common/model/objects/vip_version.h"
 #include "manager/core/index/addr_index.h"
@@ -90,6 +91,10 @@ NODISCARD int vip_versions_begin_shares(struct vip_versions *v);
 // version the ids. ERR_NO_MEMORY: the state is of no use any more.
 NODISCARD int vip_versions_append(struct vip_versions *v, const struct vip_version *next, enum object_kind kind,
                                   void *before);
+
+// Writes the inherited values into the past versions of the settings, so that a rollback restores what they meant.
+// ERR_NO_MEMORY: the state is of no use any more.
+NODISCARD int vip_versions_write_inherited(struct vip_versions *v, struct inherited inherited);
 
 // What deleted VIPs were goes when it was kept long enough.
 void vip_versions_expire(struct vip_versions *v, uint64_t now_ms);

@@ -4,7 +4,7 @@
 
 #include "common/base/hash.h"
 #include "common/base/reason.h"
-#include "common/model/schema.h"
+#include "common/model/replay/old_schemas.h"
 
 #define TAG_BITS 53
 
@@ -145,13 +145,14 @@ int object_tag_check(const struct store *s, const struct command_terms *terms, c
                      const struct change *c, struct error *err)
 {
 	const struct vip_expect *expect = terms->expects.items;
-	if (s->schema < SCHEMA_CALLERS || !object_tag_covers(terms, &c->key))
+	if (replays_before(s, SCHEMA_CALLERS) || !object_tag_covers(terms, &c->key))
 		return 0;
 	for (uint32_t i = undo->n; i-- > 0;)
 		if (has_id(&undo->items[i].key, &expect->vip)) // the command itself has changed the tag
 			return 0;
 	struct object_key key = c->key;
-	if (key.kind == OBJECT_GRANT && (s->schema < SCHEMA_STAYS || identity_id_role(&key.addr) == IDENTITY_AGENT)) {
+	if (key.kind == OBJECT_GRANT &&
+	    (replays_before(s, SCHEMA_STAYS) || identity_id_role(&key.addr) == IDENTITY_AGENT)) {
 		const struct grant *g = c->is_delete ? store_lookup(s, &key) : c->grant;
 		key = object_key_of_name(OBJECT_HOST, g != NULL ? g->who.name : "");
 	} else if (key.kind == OBJECT_DIP_POLICY) {

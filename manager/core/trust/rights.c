@@ -6,7 +6,7 @@
 #include "common/model/defaults.h"
 #include "common/model/objects/machine.h"
 #include "common/model/objects/covered.h"
-#include "common/model/schema.h"
+#include "common/model/replay/old_schemas.h"
 #include "manager/core/access/access_rules.h"
 
 struct author {
@@ -147,7 +147,7 @@ int rights_check_takeover(const struct store *s, const struct identity *agent, c
 	const struct grant *g = store_lookup_grant(s, agent);
 	const char *owner = store_owner(s, &dip->dip);
 	const bool has_dip = may_attach(s, g, &dip->dip);
-	if (!has_dip || (s->schema >= SCHEMA_OWNERS && dip_info_has_via(dip) && !grant_has_dip(g, &dip->via)))
+	if (!has_dip || (!replays_before(s, SCHEMA_OWNERS) && dip_info_has_via(dip) && !grant_has_dip(g, &dip->via)))
 		return error_set(err, ERR_DENIED,
 		                 "%s: %s is not in the prefixes of host \"%s\"; an operator or a placer prepares the move, or "
 		                 "runs `anantactl host set %s --prefixes`",
@@ -179,7 +179,7 @@ static int check_agent(const struct author *a, const struct change *c, struct er
 		return check_tenants_of_policy(a, c, err);
 	if (attaches && !is_own && !may_attach(a->store, a->grant, &c->dip.dip))
 		return deny_prefix(a, "dip", &c->dip.dip, err);
-	if (attaches && !is_own && old != NULL && a->store->schema >= SCHEMA_OWNERS &&
+	if (attaches && !is_own && old != NULL && !replays_before(a->store, SCHEMA_OWNERS) &&
 	    rights_check_takeover(a->store, a->who, old, err) != 0)
 		return ERR_DENIED;
 	const bool has_new_via =
@@ -228,7 +228,7 @@ static int check_dip_of_vip(const struct author *a, const struct vip_config *old
 {
 	if (vip->network[0] != '\0') // the rules allow only addresses of that network, which is its tenant's
 		return 0;
-	if (!is_kept && old != NULL && (a->store->schema < SCHEMA_OWNERS || is_deleted_own(a, old, dip)))
+	if (!is_kept && old != NULL && (replays_before(a->store, SCHEMA_OWNERS) || is_deleted_own(a, old, dip)))
 		is_kept = vip_config_has_dip(old, dip);
 	return is_kept || rights_has_dip(a->store, a->grant, dip) ? 0 : deny_addr(a, "dips", dip, err);
 }
@@ -286,7 +286,7 @@ static int check_endpoint(const struct author *a, const struct vip_config *old, 
 // A mark ends with its VIP, and covers only the VIP's prefix.
 static bool sheds_mark(const struct store *s, const struct vip_config *old, const struct vip_config *vip)
 {
-	if (s->schema < SCHEMA_OWNERS || old == NULL || (vip != NULL && vip->vm.prefix_bits == old->vm.prefix_bits))
+	if (replays_before(s, SCHEMA_OWNERS) || old == NULL || (vip != NULL && vip->vm.prefix_bits == old->vm.prefix_bits))
 		return false;
 	return store_lookup_vip_mark(s, OBJECT_VIP_BLACKHOLE, &old->vip) != NULL ||
 	       store_lookup_vip_mark(s, OBJECT_VIP_DIVERT, &old->vip) != NULL;
@@ -335,11 +335,11 @@ static int check_vip(const struct author *a, const struct change *c, struct erro
 	if (code != 0)
 		return code;
 	// An unplaced VIP comes here again with its address.
-	if (vip != NULL && vip_is_unplaced(vip) && a->store->schema >= SCHEMA_SITES)
+	if (vip != NULL && vip_is_unplaced(vip) && !replays_before(a->store, SCHEMA_SITES))
 		return check_tenant(a, vip->tenant, err);
 	if (old != NULL ? !grant_has_tenant(a->grant, old->tenant) : !may_create(a, &c->key.addr, vip))
 		return deny_addr(a, "vip", &c->key.addr, err);
-	const bool may_limit = a->store->schema >= SCHEMA_CLUSTERS && (a->grant->verbs & GRANT_LIMITS) != 0;
+	const bool may_limit = !replays_before(a->store, SCHEMA_CLUSTERS) && (a->grant->verbs & GRANT_LIMITS) != 0;
 	if (!has_same_share(old, vip, may_limit))
 		return error_set(
 			err, ERR_DENIED,

@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "common/model/objects/feature.h"
 #include "common/model/objects/site_size.h"
+#include "common/model/replay/old_schemas.h"
 
 static bool has_id(const struct paged_array *a, const struct ip_addr *id)
 {
@@ -61,8 +61,7 @@ static int check_revocation(const struct store *s, struct change *c, uint64_t no
 		return complete_revocation(s, old, next, now_ms, err);
 	if (next->state != STANDING_ADMITTED)
 		return error_set(err, ERR_INVALID, "state: a node is removed by `host remove` or `mux remove`");
-	if (feature_is_enabled(FEATURE_CERTIFICATE_CUTOFF, s->schema) &&
-	    next->revoked_ms > (old != NULL ? old->revoked_ms : 0))
+	if (!replays_before(s, SCHEMA_SEAMS) && next->revoked_ms > (old != NULL ? old->revoked_ms : 0))
 		return check_cutoff(s, old, next, now_ms, err);
 	if (old == NULL)
 		return error_set(err, ERR_NOT_FOUND, "%s was neither revoked nor removed", identity_format(&next->who, who));
