@@ -1,6 +1,7 @@
 #include "common/io/os/utc.h"
 
 #include <stdbool.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
@@ -19,22 +20,6 @@ const char *utc_format(uint64_t ms, char *buf)
 	return buf;
 }
 
-// n digits and the character behind them; -1 for anything else.
-static int take_digits(const char **at, int n, char behind)
-{
-	int value = 0;
-	for (int i = 0; i < n; i++) {
-		char c = (*at)[i];
-		if (c < '0' || c > '9')
-			return -1;
-		value = value * 10 + (c - '0');
-	}
-	if (behind != '\0' && (*at)[n] != behind)
-		return -1;
-	*at += n + (behind != '\0');
-	return value;
-}
-
 // ".5": the milliseconds, or -1. Digits beyond the third are read and left out.
 static int take_fraction(const char **at)
 {
@@ -50,52 +35,36 @@ static int take_fraction(const char **at)
 // "Z", " UTC", "+01:00", "-0530", "+01": the seconds ahead of UTC.
 static bool parse_zone(const char *at, int *ret_s)
 {
+	struct tm t = { 0 };
 	at += *at == ' ';
-	*ret_s = 0;
-	if (*at != '+' && *at != '-')
-		return strcasecmp(at, "Z") == 0 || strcmp(at, "UTC") == 0;
-	const int sign = *at++ == '+' ? 1 : -1;
-	const int hours = take_digits(&at, 2, '\0');
-	const bool has_minutes = *at != '\0';
-	at += *at == ':';
-	const int minutes = has_minutes ? take_digits(&at, 2, '\0') : 0;
-	*ret_s = sign * (hours * 3600 + minutes * 60);
-	return hours >= 0 && hours < 24 && minutes >= 0 && minutes < 60 && *at == '\0';
+	const char *end = strcmp(at, "z") == 0 || strcmp(at, "UTC") == 0 ? "" : strptime(at, "%z", &t);
+	*ret_s = (int)t.tm_gmtoff;
+	return end != NULL && *end == '\0' && abs(*ret_s) < 24 * 3600;
 }
 
 // All but the zone, where *at stands then.
 static bool take_date(const char **at, int64_t *ret_ms)
 {
 	struct tm t = { 0 };
-	t.tm_year = take_digits(at, 4, '-') - 1900;
-	t.tm_mon = take_digits(at, 2, '-') - 1;
-	t.tm_mday = take_digits(at, 2, '\0');
-	if (**at == '\0' || strchr("Tt ", *(*at)++) == NULL)
+	const char *end = strptime(*at, "%Y-%m-%d", &t);
+	if (end == NULL || *end == '\0' || strchr("Tt ", *end) == NULL)
 		return false;
-	t.tm_hour = take_digits(at, 2, ':');
-	t.tm_min = take_digits(at, 2, '\0');
-	int ms = 0;
-	if (**at == ':') {
-		++*at;
-		t.tm_sec = take_digits(at, 2, '\0');
-		ms = take_fraction(at);
-	}
+	*at = strptime(end + 1, "%H:%M:%S", &t);
+	const int ms = *at != NULL ? take_fraction(at) : 0;
+	if (*at == NULL)
+		*at = strptime(end + 1, "%H:%M", &t);
 	struct tm normal = t;
 	const time_t seconds = timegm(&normal); // moves what is no date, the 30th of February, to one that is
 	*ret_ms = seconds * 1000 + ms;
-	return ms >= 0 && t.tm_year >= 69 && normal.tm_mon == t.tm_mon && normal.tm_mday == t.tm_mday &&
-	       normal.tm_hour == t.tm_hour && normal.tm_min == t.tm_min && normal.tm_sec == t.tm_sec;
+	return *at != NULL && ms >= 0 && normal.tm_mday == t.tm_mday && normal.tm_sec == t.tm_sec;
 }
 
 // 20261220, with hours, minutes or seconds. As seconds since 1970 these are in 1970, in 2033 or much later.
 static bool looks_like_date(const char *digits)
 {
 	const size_t n = strlen(digits);
-	if (n < 8 || n > 14 || n % 2 != 0 || take_digits(&digits, 2, '\0') != 20 || take_digits(&digits, 2, '\0') < 0)
-		return false;
-	const int month = take_digits(&digits, 2, '\0');
-	const int day = take_digits(&digits, 2, '\0');
-	return month >= 1 && month <= 12 && day >= 1 && day <= 31;
+	return n >= 8 && n <= 14 && n % 2 == 0 && strspn(digits, "0123456789") >= 8 &&
+	       strptime(digits, "20%y%m%d", &(struct tm){ 0 }) == digits + 8;
 }
 
 int utc_parse(const char *text, uint64_t *ret_ms, struct error *err)
