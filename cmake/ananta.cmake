@@ -80,6 +80,7 @@ find_package(Threads REQUIRED)
 pkg_check_modules(UV REQUIRED IMPORTED_TARGET libuv)
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
 pkg_check_modules(YAML REQUIRED IMPORTED_TARGET yaml-0.1)
+pkg_check_modules(UTF8PROC REQUIRED IMPORTED_TARGET libutf8proc)
 pkg_check_modules(CURL REQUIRED IMPORTED_TARGET libcurl)
 pkg_check_modules(MHD REQUIRED IMPORTED_TARGET libmicrohttpd)
 pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
@@ -131,6 +132,7 @@ ananta_offer_archives(UV "uv_a|uv") # Debian 12, and later
 ananta_offer_archives(JANSSON jansson)
 ananta_offer_archives(ZLIB z)
 ananta_offer_archives(YAML yaml)
+ananta_offer_archives(UTF8PROC utf8proc)
 ananta_offer_archives(MNL) # there is none, and nothing that stands alone needs it
 ananta_offer_archives(OPENSSL ${OPENSSL_STATIC_LIBRARIES}) # that of Debian 13 compresses
 ananta_offer_archives(PROTOBUF_C protobuf-c)

@@ -1,5 +1,6 @@
 ananta_pure_library(base SOURCES base/arena.c base/error.c base/list_reader.c base/memory.c base/paged_array.c base/prose.c base/quantity.c
   base/siphash.c base/text.c base/unicode.c base/watchdog.c base/yield.c)
+target_link_libraries(base PRIVATE PkgConfig::UTF8PROC) # only tables and arithmetic, so base stays pure
 ananta_pure_library(packet SOURCES
   packet/addr_handles.c
   packet/address_nat.c
@@ -95,7 +96,7 @@ ananta_pure_library(model SOURCES
   model/pools/pool.c
   model/pools/vip_name.c
   model/qualified_name.c
-  model/trust/access.c model/trust/person.c
+  model/trust/access.c
   model/trust/grant.c
   model/trust/quota.c
   model/trust/revocation.c

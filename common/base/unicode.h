@@ -1,15 +1,14 @@
-// Text from outside: files as editors save them, and words that must stay words on a terminal and in a log.
+// UTF-8 from outside, decoded by libutf8proc: words that must stay words on a terminal and in a log.
 #pragma once
 
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/error.h"
+#define UNICODE_BOM "\xef\xbb\xbf"
 
-// Converts the *n bytes of a file to UTF-8 without a byte order mark. It recognizes UTF-16 by its mark or its zeros.
-// *text must come from memory_array, and may be replaced. It has a terminator after its *n bytes, before and after the
-// call. After ERR_INVALID or ERR_NO_MEMORY the caller still owns it.
-NODISCARD int unicode_decode_file(char **text, size_t *n, struct error *err);
+// Removes the byte order mark that editors on Windows put before UTF-8, and returns the new length. The text has a
+// terminator after its n bytes, before and after the call.
+size_t unicode_remove_bom(char *text, size_t n);
 
 // Copies the text into `buf`, with an escape like \x1b for each byte of a control or invisible character, of a mark
 // that reverses the direction of text, and of invalid UTF-8. Text that does not fit into `size`, which is at least 1,

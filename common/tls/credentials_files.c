@@ -95,10 +95,11 @@ static int read_text(const char *dir, const char *name, char **ret_text, size_t 
 		memory_free(text);
 		return error_set(err, ERR_IO, "%s: %s", path, strerror(EIO));
 	}
-	size_t n_text = (size_t)n;
-	if (unicode_decode_file(&text, &n_text, err) != 0) {
+	const size_t n_text = unicode_remove_bom(text, (size_t)n);
+	// If only the end of a file is unreadable, its first certificates still work, and certificate_check_file warns.
+	if (strlen(text) < n_text && strstr(text, "-----BEGIN ") == nullptr) {
 		memory_free(text);
-		return error_prefix(err, "%s: ", path);
+		return error_set(err, ERR_INVALID, "%s: is UTF-16 or binary; save the file as UTF-8, in the PEM format", path);
 	}
 	*ret_text = text;
 	*ret_n = n_text;

@@ -5,7 +5,7 @@
 
 #include "common/base/text.h"
 
-#define BOM "\xef\xbb\xbf"
+#define ENCODING_HINT "; save the file as UTF-8"
 #define PATH_BYTES 80
 #define SAMPLE_BYTES (256u << 10)
 
@@ -66,7 +66,8 @@ static bool consume(struct cursor *c, const char *word)
 
 static int fail_at(const struct cursor *c, size_t offset, enum error_code code, const char *what)
 {
-	error_set(c->err, code, "%s", what);
+	const bool is_binary = code == ERR_INVALID && memchr(c->text, '\0', c->n) != nullptr;
+	error_set(c->err, code, "%s%s", what, is_binary ? ENCODING_HINT : "");
 	(void)json_text_locate(c->text, offset < c->n ? offset + 1 : c->n, c->err);
 	return code;
 }
@@ -85,7 +86,7 @@ static int fail_expected(const struct cursor *c, const char *wanted)
 	return fail_at(c, c->at, ERR_INVALID, what);
 }
 
-static int fail_syntax(const struct cursor *c, size_t offset, const char *problem)
+static int fail_syntax(const struct cursor *c, size_t offset, const json_error_t *problem)
 {
 	char what[ERROR_TEXT_BYTES];
 	size_t i = offset;
@@ -93,7 +94,12 @@ static int fail_syntax(const struct cursor *c, size_t offset, const char *proble
 		i--;
 	const bool has_comma =
 		i > 0 && c->text[i - 1] == ',' && offset < c->n && (c->text[offset] == ']' || c->text[offset] == '}');
-	(void)text_format(what, sizeof what, "%s%s", problem, has_comma ? "; remove the comma before it" : "");
+	const char *hint = "";
+	if (json_error_code(problem) == json_error_invalid_utf8 && memchr(c->text, '\0', c->n) == nullptr)
+		hint = ENCODING_HINT;
+	else if (has_comma)
+		hint = "; remove the comma before it";
+	(void)text_format(what, sizeof what, "%s%s", problem->text, hint);
 	return fail_at(c, offset, ERR_INVALID, what);
 }
 
@@ -141,7 +147,7 @@ static int parse_value(struct cursor *c, struct size *size, json_t **ret_value)
 	if (value == NULL && (where.line < 0 || json_error_code(&where) == json_error_out_of_memory))
 		return no_memory(c);
 	if (value == NULL && (fits || n_read < SAMPLE_BYTES / 2))
-		return fail_syntax(c, c->at + n_read - (n_read > 0), where.text);
+		return fail_syntax(c, c->at + n_read - (n_read > 0), &where);
 	if (!fits) {
 		json_decref(value);
 		return fail_at(c, c->at, ERR_LIMIT,
@@ -233,7 +239,6 @@ static bool is_at_bundle(struct cursor c)
 // Stray text behind a document usually means a misplaced brace, which explains more than the document's missing fields.
 static int check_next(struct cursor *c)
 {
-	(void)consume(c, BOM); // of a file that `cat` has appended
 	const char next = peek(c);
 	return c->at == c->n || next == '{' || next == '[' ? 0
 	                                                   : fail_expected(c, "another document or the end of the file");

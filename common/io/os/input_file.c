@@ -49,14 +49,7 @@ static int read_all(int fd, size_t max_bytes, char **bytes, size_t *n, struct er
 	return too_large(max_bytes, err);
 }
 
-static int check_text(char **text, size_t *n, struct error *err)
-{
-	const int code = unicode_decode_file(text, n, err);
-	return code == 0 && strspn(*text, " \t\r\n") == *n ? error_set(err, ERR_INVALID, "is empty") : code;
-}
-
-static int read_file(const char *path, size_t max_bytes, bool is_text, char **ret_bytes, size_t *ret_n,
-                     struct error *err)
+int input_file_read(const char *path, size_t max_bytes, char **ret_bytes, size_t *ret_n, struct error *err)
 {
 	const bool is_stdin = strcmp(path, "-") == 0;
 	const int fd = is_stdin ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
@@ -67,8 +60,6 @@ static int read_file(const char *path, size_t max_bytes, bool is_text, char **re
 	int code = read_all(fd, max_bytes, &bytes, &n, err);
 	if (!is_stdin)
 		close(fd);
-	if (code == 0 && is_text && bytes != NULL)
-		code = check_text(&bytes, &n, err);
 	if (code != 0) {
 		memory_free(bytes);
 		(void)error_prefix(err, "%s: ", input_file_name(path));
@@ -79,12 +70,36 @@ static int read_file(const char *path, size_t max_bytes, bool is_text, char **re
 	return 0;
 }
 
-int input_file_read(const char *path, size_t max_bytes, char **ret_bytes, size_t *ret_n, struct error *err)
+static int read_text(const char *path, size_t max_bytes, bool allows_utf16, char **ret_text, size_t *ret_n,
+                     struct error *err)
 {
-	return read_file(path, max_bytes, false, ret_bytes, ret_n, err);
+	char *text = nullptr;
+	size_t n = 0;
+	const int code = input_file_read(path, max_bytes, &text, &n, err);
+	if (code != 0)
+		return code;
+	n = unicode_remove_bom(text, n);
+	const char *problem = nullptr;
+	if (strspn(text, " \t\r\n") == n)
+		problem = "is empty";
+	else if (!allows_utf16 && strlen(text) < n)
+		problem = "is UTF-16 or binary; save the file as UTF-8";
+	if (problem != nullptr) {
+		memory_free(text);
+		error_set(err, ERR_INVALID, "%s: %s", input_file_name(path), problem);
+		return ERR_INVALID;
+	}
+	*ret_text = text;
+	*ret_n = n;
+	return 0;
 }
 
 int input_file_read_text(const char *path, size_t max_bytes, char **ret_text, size_t *ret_n, struct error *err)
 {
-	return read_file(path, max_bytes, true, ret_text, ret_n, err);
+	return read_text(path, max_bytes, false, ret_text, ret_n, err);
+}
+
+int input_file_read_document(const char *path, size_t max_bytes, char **ret_text, size_t *ret_n, struct error *err)
+{
+	return read_text(path, max_bytes, true, ret_text, ret_n, err);
 }

@@ -12,7 +12,11 @@ const char *input_file_name(const char *path);
 // large is not read. Fails with ERR_IO, ERR_LIMIT or ERR_NO_MEMORY, and a message that begins with the file's name.
 NODISCARD int input_file_read(const char *path, size_t max_bytes, char **ret_bytes, size_t *ret_n, struct error *err);
 
-// Reads a file as input_file_read does, and converts it to UTF-8 with unicode_decode_file. Also fails with ERR_INVALID
-// if the file is empty or cannot be converted.
+// Reads a file as input_file_read does, and removes UTF-8's byte order mark. Also fails with ERR_INVALID if the file is
+// empty, or has zero bytes as UTF-16 does. Other bytes are left to the parser, which may skip them in a comment.
 NODISCARD int input_file_read_text(const char *path, size_t max_bytes, char **ret_text, size_t *ret_n,
                                    struct error *err);
+
+// Reads a file as input_file_read_text does, but passes zero bytes on, since libyaml reads UTF-16 by itself.
+NODISCARD int input_file_read_document(const char *path, size_t max_bytes, char **ret_text, size_t *ret_n,
+                                       struct error *err);

@@ -562,7 +562,7 @@ static int read_file(const struct reading *r, const char *path)
 	size_t n = 0;
 	int code = begin_file(r->set, input_file_name(path), r->err);
 	if (code == 0)
-		code = input_file_read_text(path, LIMIT_CONFIG_SET_BYTES, &text, &n, r->err);
+		code = input_file_read_document(path, LIMIT_CONFIG_SET_BYTES, &text, &n, r->err);
 	if (code == 0 && add_text(r->intake, text, n, path, r->err) != 0)
 		code = error_prefix(r->err, "%.200s: ", input_file_name(path));
 	memory_free(text);

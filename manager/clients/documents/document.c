@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/base/unicode.h"
 #include "common/io/os/input_file.h"
 #include "common/io/json/json_reader.h"
 #include "manager/clients/documents/yaml_tree.h"
@@ -32,8 +33,21 @@ static bool is_yaml(const char *text, size_t n, const char *name)
 	return document_has_yaml_suffix(name) || (i < n && strchr("{[/", text[i]) == NULL);
 }
 
+// `cat` leaves such a mark when it joins files. The parsers would blame the text behind it.
+static int check_inner_bom(const char *text, size_t n, struct error *err)
+{
+	const char *mark = memmem(text, n, "\n" UNICODE_BOM, strlen("\n" UNICODE_BOM));
+	if (mark == nullptr)
+		return 0;
+	error_set(err, ERR_INVALID,
+	          "a byte order mark inside the file; remove it, or name each file instead of joining them");
+	return json_text_locate(text, (size_t)(mark - text) + 2, err);
+}
+
 int document_split(const char *text, size_t n, const char *name, document_part_fn take, void *user, struct error *err)
 {
+	if (check_inner_bom(text, n, err) != 0)
+		return ERR_INVALID;
 	return is_yaml(text, n, name) ? yaml_tree_parse(text, n, true, take, user, err)
 	                              : json_text_split(text, n, take, user, err);
 }
@@ -65,7 +79,7 @@ int document_read_file(const char *path, size_t max_bytes, document_fn take, voi
 {
 	char *text;
 	size_t n;
-	int code = input_file_read_text(path, max_bytes, &text, &n, err);
+	int code = input_file_read_document(path, max_bytes, &text, &n, err);
 	if (code != 0)
 		return code;
 	code = document_parse(text, n, path, take, user, err);

@@ -1,4 +1,5 @@
 // A document in JSON or YAML. What begins with "{" or "[" is JSON, unless its file is called *.yaml or *.yml.
+// UTF-16 begins with a byte order mark instead, so libyaml reads it, even if it is JSON.
 #pragma once
 
 #include <jansson.h>

@@ -12,7 +12,6 @@
 
 #include "common/base/memory.h"
 #include "common/base/text.h"
-#include "common/base/unicode.h"
 #include "common/io/os/input_file.h"
 #include "manager/clients/documents/config_files.h"
 #include "manager/clients/documents/document.h"
@@ -30,7 +29,7 @@ static enum file_kind kind_of_yaml(const char *path, const char *name)
 	if (strncmp(name, "settings.", 9) == 0 || stat(path, &info) != 0 || !S_ISREG(info.st_mode) ||
 	    input_file_read(path, LIMIT_CONFIG_SET_BYTES, &text, &n, &err) != 0)
 		return FILE_DOCUMENT;
-	const enum file_kind kind = unicode_decode_file(&text, &n, &err) == 0 ? file_kind_of_yaml(text, n) : FILE_DOCUMENT;
+	const enum file_kind kind = file_kind_of_yaml(text, n);
 	memory_free(text);
 	return kind;
 }

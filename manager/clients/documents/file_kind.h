@@ -12,7 +12,7 @@ enum file_kind {
 	FILE_DOCUMENT, // is meant as one: it is read, and its faults are errors
 };
 
-// Classifies a *.yaml or *.yml file by its UTF-8 text. Text that is not valid YAML counts as a document.
+// Classifies a *.yaml or *.yml file by its text. Text that is not valid YAML counts as a document.
 enum file_kind file_kind_of_yaml(const char *text, size_t n);
 
 // Classifies a file that is not read because of its name or place. `name` has no directory, and `bytes` may be in any

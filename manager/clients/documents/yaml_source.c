@@ -1,19 +1,26 @@
 #include "manager/clients/documents/yaml_source.h"
 
+#include <endian.h>
 #include <string.h>
 
+#include "common/base/bytes.h"
 #include "common/io/json/json_text.h"
 
 // Between brackets libyaml takes no plain value that begins or ends with a colon, as ::/0 and 2001:db8:: do. It gets a noncharacter of Unicode in the
 // place of such a colon, so columns stay as they are.
 #define MASK "\xef\xb7\x90"
 #define MASK_BYTES (sizeof MASK - 1)
-#define BOM "\xef\xbb\xbf"
-#define BOM_BYTES (sizeof BOM - 1)
 #define EVENT_BYTES_MAX (4u << 20)
 #define EXCERPT_BYTES 60
 #define DIRECTIVES_MAX 16
 #define DIRECTIVE_BYTES 256
+#define DEFAULT_DIRECTIVES 2 // libyaml adds "!" and "!!" to those of a document
+
+// libyaml takes the encoding from the first three bytes.
+static bool is_utf16(const struct yaml_source *s)
+{
+	return s->parser.encoding == YAML_UTF16LE_ENCODING || s->parser.encoding == YAML_UTF16BE_ENCODING;
+}
 
 static bool is_masked(const struct yaml_source *in, size_t i)
 {
@@ -41,49 +48,28 @@ static bool has_at(const char *text, size_t n, size_t i, const char *word)
 	return n - i >= strlen(word) && memcmp(text + i, word, strlen(word)) == 0;
 }
 
-static bool begins_line(const struct yaml_source *s, size_t i, const char *word)
+// libyaml compares each %TAG directive with all before it, and has no event until it has read them all.
+static bool has_too_many_directives(const struct yaml_source *s)
 {
-	return (i == 0 || s->text[i - 1] == '\n' || s->text[i - 1] == '\r') && has_at(s->text, s->n, i, word);
+	return s->parser.tag_directives.top - s->parser.tag_directives.start > DIRECTIVES_MAX + DEFAULT_DIRECTIVES;
 }
 
-// libyaml compares each %TAG directive with all before it, and copies its prefix into each tag. Returns false past a limit.
-static bool count_directive(struct yaml_source *s, size_t i)
-{
-	const unsigned char before = i > 0 ? (unsigned char)s->text[i - 1] : '\n';
-	const bool may_begin_line = before == '\n' || before == '\r' || before > '~'; // a byte order mark, or U+2028
-	if (!may_begin_line || !has_at(s->text, s->n, i, "%TAG"))
-		return true;
-	size_t n = 0;
-	while (n <= DIRECTIVE_BYTES && i + n < s->n && s->text[i + n] != '\n' && s->text[i + n] != '\r')
-		n++;
-	s->n_directives += n <= DIRECTIVE_BYTES ? 1 : DIRECTIVES_MAX + 1;
-	return s->n_directives <= DIRECTIVES_MAX;
-}
-
-// libyaml asks for kilobytes at a time.
+// libyaml asks for kilobytes at a time. It gets single bytes until it knows the encoding, since only UTF-8 is masked.
 static int read_input(void *data, unsigned char *buffer, size_t room, size_t *ret_n)
 {
 	struct yaml_source *s = data;
+	const size_t n = s->parser.encoding == YAML_ANY_ENCODING && s->at < s->n ? s->at + 1 : s->n;
 	unsigned char *end = buffer;
 	size_t i = s->at;
-	while (i < s->n && (size_t)(end - buffer) + MASK_BYTES <= room) {
-		const char c = s->text[i];
-		if (c == '%' && !count_directive(s, i))
-			break;
-		if (s->n_directives > 0 && begins_line(s, i, "---"))
-			s->n_directives = 0;
-		if (c == BOM[0] && begins_line(s, i, BOM)) {
-			i += BOM_BYTES;
-		} else if (c == ':' && is_masked(s, i)) {
+	for (; i < n && (size_t)(end - buffer) + MASK_BYTES <= room; i++) {
+		if (s->text[i] == ':' && !is_utf16(s) && is_masked(s, i))
 			end = mempcpy(end, MASK, MASK_BYTES);
-			i++;
-		} else {
-			*end++ = (unsigned char)s->text[i++];
-		}
+		else
+			*end++ = (unsigned char)s->text[i];
 	}
 	s->at = i;
 	*ret_n = (size_t)(end - buffer);
-	return s->n_directives <= DIRECTIVES_MAX && i - s->event_at <= EVENT_BYTES_MAX &&
+	return !has_too_many_directives(s) && i - s->event_at <= EVENT_BYTES_MAX &&
 	       i - s->document_at <= DOCUMENT_BYTES_MAX;
 }
 
@@ -93,7 +79,6 @@ int yaml_source_init(struct yaml_source *s, const char *text, size_t n, struct e
 	if (!yaml_parser_initialize(&s->parser))
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	yaml_parser_set_input(&s->parser, read_input, s);
-	yaml_parser_set_encoding(&s->parser, YAML_UTF8_ENCODING);
 	return 0;
 }
 
@@ -108,6 +93,24 @@ void yaml_source_end_document(struct yaml_source *s, yaml_mark_t mark)
 	s->document_mark = mark;
 }
 
+static int refuse_directives(yaml_mark_t mark, struct error *err)
+{
+	return error_set(err, ERR_LIMIT, "line %zu: a document has at most %d %%TAG directives of %d bytes each",
+	                 mark.line + 1, DIRECTIVES_MAX, DIRECTIVE_BYTES);
+}
+
+// libyaml copies the prefix of a directive into each tag.
+static int check_directives(const yaml_event_t *document, struct error *err)
+{
+	const yaml_tag_directive_t *first = document->data.document_start.tag_directives.start;
+	for (const yaml_tag_directive_t *d = first; d != document->data.document_start.tag_directives.end; d++) {
+		const size_t n = strlen("%TAG  ") + strlen((const char *)d->handle) + strlen((const char *)d->prefix);
+		if (d - first == DIRECTIVES_MAX || n > DIRECTIVE_BYTES)
+			return refuse_directives(document->start_mark, err);
+	}
+	return 0;
+}
+
 // libyaml decodes ahead of its parser, and knows only the offset in the bytes that it got.
 static int explain_bytes(const struct yaml_source *s, struct error *err)
 {
@@ -116,17 +119,14 @@ static int explain_bytes(const struct yaml_source *s, struct error *err)
 	if (s->at - s->document_at > DOCUMENT_BYTES_MAX)
 		return error_set(err, ERR_LIMIT, "line %zu, column %zu: " DOCUMENT_TOO_MANY_BYTES, s->document_mark.line + 1,
 		                 s->document_mark.column + 1);
-	if (s->n_directives > DIRECTIVES_MAX) {
-		error_set(err, ERR_LIMIT, "a document has at most %d %%TAG directives of %d bytes each", DIRECTIVES_MAX,
-		          DIRECTIVE_BYTES);
-		return json_text_locate(s->text, s->at + 1, err);
-	}
+	if (has_too_many_directives(s))
+		return refuse_directives(s->parser.mark, err);
+	if (is_utf16(s))
+		return error_set(err, ERR_INVALID, "%s; save the file as UTF-8", s->parser.problem);
 	size_t i = 0;
-	for (size_t n_given = 0, n_dropped = 0; i + 1 < s->n && n_given < s->parser.problem_offset + n_dropped; i++) {
+	for (size_t n_given = 0; i + 1 < s->n && n_given < s->parser.problem_offset; i++)
 		n_given += is_masked(s, i) ? MASK_BYTES : 1;
-		n_dropped += begins_line(s, i, BOM) ? BOM_BYTES : 0;
-	}
-	error_set(err, ERR_INVALID, "%s, got the byte \\x%02x; save the file as UTF-8 text", s->parser.problem,
+	error_set(err, ERR_INVALID, "%s, got the byte \\x%02x; save the file as UTF-8", s->parser.problem,
 	          (unsigned char)s->text[i]);
 	return json_text_locate(s->text, i + 1, err);
 }
@@ -135,6 +135,10 @@ static int explain_syntax(const struct yaml_source *s, struct error *err)
 {
 	const char *problem = s->parser.problem;
 	const yaml_mark_t mark = s->parser.problem_mark;
+	if (is_utf16(s))
+		return error_set(err, ERR_INVALID,
+		                 "line %zu, column %zu: %s; if that line is right, save the file as UTF-8 instead of UTF-16",
+		                 mark.line + 1, mark.column + 1, problem);
 	size_t start = 0;
 	for (size_t line = 0; start < s->n && line < mark.line; start++)
 		line += s->text[start] == '\n';
@@ -163,6 +167,10 @@ int yaml_source_next(struct yaml_source *s, yaml_event_t *ret_event, struct erro
 			return error_set(err, ERR_NO_MEMORY, "out of memory");
 		return s->parser.error == YAML_READER_ERROR ? explain_bytes(s, err) : explain_syntax(s, err);
 	}
+	if (ret_event->type == YAML_DOCUMENT_START_EVENT && check_directives(ret_event, err) != 0) {
+		yaml_event_delete(ret_event);
+		return ERR_LIMIT;
+	}
 	char *text = ret_event->type == YAML_SCALAR_EVENT ? (char *)ret_event->data.scalar.value : NULL;
 	if (text != NULL && strchr(text, MASK[0]) != NULL && strlen(text) == ret_event->data.scalar.length) {
 		unmask(text);
@@ -171,8 +179,23 @@ int yaml_source_next(struct yaml_source *s, yaml_event_t *ret_event, struct erro
 	return 0;
 }
 
-// A break directly before a visible one hides nothing. A lone carriage return is visible in a file that has no line feeds.
-int yaml_source_check_breaks(const char *text, size_t n, struct error *err)
+static int check_utf16_breaks(const struct yaml_source *s, struct error *err)
+{
+	const bool is_big_endian = s->parser.encoding == YAML_UTF16BE_ENCODING;
+	uint16_t before = 0;
+	for (size_t i = 0; i + 1 < s->n; i += 2) {
+		const uint16_t unit = is_big_endian ? be16toh(load16(s->text + i)) : le16toh(load16(s->text + i));
+		const bool follows_break = before == '\r' || before == 0x85 || before == 0x2028 || before == 0x2029;
+		if (follows_break && unit != '\n' && unit != '\r')
+			return error_set(err, ERR_INVALID, "invisible line break U+%04X; save the file as UTF-8 to find its line",
+			                 before);
+		before = unit;
+	}
+	return 0;
+}
+
+// A lone carriage return is visible in a file that has no line feeds.
+static int check_utf8_breaks(const char *text, size_t n, struct error *err)
 {
 	static const struct {
 		const char *bytes;
@@ -199,4 +222,10 @@ int yaml_source_check_breaks(const char *text, size_t n, struct error *err)
 		}
 	}
 	return 0;
+}
+
+// A break directly before a visible one hides nothing.
+int yaml_source_check_breaks(const struct yaml_source *s, struct error *err)
+{
+	return is_utf16(s) ? check_utf16_breaks(s, err) : check_utf8_breaks(s->text, s->n, err);
 }

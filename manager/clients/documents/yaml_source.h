@@ -1,5 +1,5 @@
-// The events of a YAML text, from libyaml, with its gaps closed: it accepts ::/0 between brackets and a byte order mark before any document,
-// and a document cannot make it read more than DOCUMENT_BYTES_MAX.
+// The events of a YAML text, from libyaml, with its gaps closed: UTF-8 may have ::/0 between brackets, and a document
+// cannot make it read more than DOCUMENT_BYTES_MAX. libyaml also reads UTF-16 that begins with a byte order mark.
 #pragma once
 
 #include <yaml.h>
@@ -14,7 +14,6 @@ struct yaml_source { // must not move between init and fini
 	size_t event_at; // `at` before the current event
 	size_t document_at;
 	yaml_mark_t document_mark;
-	unsigned n_directives; // %TAG, since the last "---"
 };
 
 NODISCARD int yaml_source_init(struct yaml_source *s, const char *text, size_t n, struct error *err);
@@ -28,5 +27,5 @@ NODISCARD int yaml_source_next(struct yaml_source *s, yaml_event_t *ret_event, s
 void yaml_source_end_document(struct yaml_source *s, yaml_mark_t mark);
 
 // Returns ERR_INVALID if the text has a line break that libyaml sees but editors and diffs do not show. Such a break
-// would turn the rest of a comment into a field.
-NODISCARD int yaml_source_check_breaks(const char *text, size_t n, struct error *err);
+// would turn the rest of a comment into a field. Call it after the first event, which settles the encoding.
+NODISCARD int yaml_source_check_breaks(const struct yaml_source *s, struct error *err);

@@ -350,6 +350,8 @@ static int build_event(struct tree *t, const yaml_event_t *e)
 {
 	struct level *l = &t->levels[t->depth];
 	json_t *value = NULL;
+	if (e->type == YAML_STREAM_START_EVENT)
+		return yaml_source_check_breaks(&t->source, t->err);
 	if (is_end(e)) {
 		const int code = pop(t, &value);
 		if (code != 0)
@@ -431,9 +433,7 @@ int yaml_tree_parse(const char *text, size_t n, bool splits, document_part_fn ta
 	struct tree t = {
 		.levels[0] = { .container = documents, .is_split = splits }, .take = take, .user = user, .err = err
 	};
-	int code = documents != NULL ? yaml_source_check_breaks(text, n, err) : no_memory(&t);
-	if (code == 0)
-		code = preview_aliases(text, n, err);
+	int code = documents != NULL ? preview_aliases(text, n, err) : no_memory(&t);
 	if (code == 0)
 		code = run(&t, text, n, build_event, SIZE_MAX);
 	if (code == 0 && t.levels[0].n_elements == 0)

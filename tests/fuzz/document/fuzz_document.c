@@ -30,9 +30,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	err = (struct error){ 0 };
 	CHECK(file_kind_of_other("input", text, size) != FILE_DOCUMENT);
 	CHECK(file_kind_of_other("README", text, size) != FILE_DOCUMENT);
-	const bool is_text = unicode_decode_file(&text, &size, &err) == 0;
-	const enum file_kind kind = is_text ? file_kind_of_yaml(text, size) : FILE_DOCUMENT;
-	if (is_text && config_set_parse(text, size, "input", &set, &err) == 0) {
+	const enum file_kind kind = file_kind_of_yaml(text, size);
+	size = unicode_remove_bom(text, size);
+	if (config_set_parse(text, size, "input", &set, &err) == 0) {
 		CHECK(kind != FILE_FOREIGN || set.n_vips == 0); // or --prune would delete them
 		config_set_fini(&set);
 	} else {

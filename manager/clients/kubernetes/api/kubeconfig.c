@@ -3,9 +3,9 @@
 #include <limits.h>
 #include <string.h>
 
-#include "common/base/base64.h"
 #include "common/base/memory.h"
 #include "common/base/text.h"
+#include "common/tls/base64.h"
 #include "manager/clients/documents/yaml_tree.h"
 #include "manager/clients/kubernetes/api/access.h"
 

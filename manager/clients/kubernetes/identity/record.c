@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "common/base/base64.h"
 #include "common/base/memory.h"
+#include "common/tls/base64.h"
 
 static json_t *decode_keys(const json_t *secret, const char *const *keys, size_t n)
 {

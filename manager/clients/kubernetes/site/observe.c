@@ -3,12 +3,12 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/base/base64.h"
 #include "common/base/memory.h"
 #include "common/io/os/clock.h"
 #include "common/io/json/json_reader.h"
 #include "common/io/os/pod.h"
 #include "common/model/typed_addr.h"
+#include "common/tls/base64.h"
 #include "manager/config/config.h"
 #include "manager/clients/kubernetes/api/answer.h"
 #include "manager/clients/kubernetes/decode/decode.h"

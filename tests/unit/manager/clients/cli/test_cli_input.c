@@ -26,19 +26,52 @@ static void begin(void)
 
 #define RUN(command, ...) CHECK_RUN("cd $DIR; " command, __VA_ARGS__)
 
-START_TEST(every_reader_takes_the_encodings_of_editors)
+START_TEST(documents_are_utf8_or_utf16)
 {
 	begin();
 	RUN("printf '\\357\\273\\277%s\\r\\n' '" SHOP "' >bom.json; ctl vip apply -f bom.json", 0, "applied");
 	RUN("echo '" SHOP "' | iconv -t UTF-16 | ctl apply -f -", 0, "unchanged");
-	RUN("echo '" SHOP "' | iconv -t UTF-16BE | ctl vip plan -f -", 0, "");
-	RUN("echo 'keys: {rotate_s: 600}' | iconv -t UTF-16 | ctl settings apply -f -", 0, "applied");
-	RUN("iconv -t UTF-16 m1.json >m16.json; " ANANTA_MANAGER " --check-config --config m16.json", 0, "");
-	RUN("mkdir t; for f in tls.key tls.crt ca.crt; do iconv -t UTF-16 $ANANTA_TLS/$f >t/$f; done; ctl --tls t vips", 0,
-	    "shop");
+	RUN("echo '" SHOP "' | iconv -t UTF-16BE | ctl vip plan -f -", 2, "save the file as UTF-8"); // it has no mark
+	RUN("echo '" SHOP "' | iconv -t UTF-16LE | ctl vip plan -f -", 2, "save the file as UTF-8");
+	RUN("echo 'keys: {rotate_s: 600}' | iconv -t UTF-16 | ctl settings apply -f - && ctl export", 0,
+	    "\"rotate_s\": 600");
 	RUN("echo >empty.json; ctl vip apply -f empty.json", 2, "empty.json: is empty");
 	RUN("echo '# later' | ctl apply -f -", 2, "standard input: is empty");
 	RUN("truncate -s 100M big.json; ctl apply -f big.json", 2, "big.json: larger than 64 MiB");
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(other_files_are_utf8_with_or_without_a_mark)
+{
+	begin();
+	RUN("(printf '\\357\\273\\277'; sed 's/$/\\r/' m1.json) >m8.json; " ANANTA_MANAGER
+	    " --check-config --config m8.json",
+	    0, "");
+	RUN("iconv -t UTF-16 m1.json >m16.json; " ANANTA_MANAGER " --check-config --config m16.json", 1,
+	    "m16.json: is UTF-16 or binary; save the file as UTF-8");
+	RUN("printf '{\"data_dir\": \"/caf\\351\"}' >latin.json; " ANANTA_MANAGER " --check-config --config latin.json", 1,
+	    "latin.json: line 1", "save the file as UTF-8");
+	RUN("mkdir t; for f in tls.key tls.crt ca.crt; do (printf '\\357\\273\\277'; sed 's/$/\\r/' $ANANTA_TLS/$f) >t/$f; "
+	    "done; ctl --tls t vips",
+	    0, "");
+	RUN("(printf 'friendlyName: Zo\\353\\n'; cat $ANANTA_TLS/tls.key) >t/tls.key; ctl --tls t vips", 0, "");
+	RUN("iconv -t UTF-16 $ANANTA_TLS/tls.key >t/tls.key; ctl --tls t vips", 2, "t/tls.key: ", "save the file as UTF-8");
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(prune_reads_a_document_in_utf16_and_stops_at_another_encoding)
+{
+	begin();
+	RUN("mkdir d; echo '" SHOP "' >d/a.json; echo '" VIP("203.0.113.11") "' >b; ctl apply -f d -f b", 0, "2 changed");
+	RUN("echo '- hosts: all' | iconv -t UTF-16 >d/play.yml; iconv -t UTF-16 b >d/b.yaml; ctl apply -f d --prune", 0,
+	    "d/play.yml is ignored", "0 changed, 2 unchanged");
+	RUN("iconv -t UTF-16LE b >d/b.yaml; ctl apply -f d --prune", 2, "d/b.yaml: ", "save the file as UTF-8");
+	RUN("iconv -t UTF-32 b >d/b.yaml; ctl apply -f d --prune", 2, "d/b.yaml: ", "save the file as UTF-8");
+	RUN("(printf '# caf\\351\\n'; cat b) >d/b.yaml; ctl apply -f d --prune", 2, "d/b.yaml: line 1",
+	    "save the file as UTF-8");
+	RUN("ctl vips", 0, "203.0.113.11");
 	cluster_end(&cluster);
 }
 END_TEST
@@ -343,7 +376,8 @@ START_TEST(bash_completes_words_options_and_the_clusters_objects)
 }
 END_TEST
 
-SUITE_MAIN("cli input", every_reader_takes_the_encodings_of_editors, a_users_text_stays_text,
+SUITE_MAIN("cli input", documents_are_utf8_or_utf16, other_files_are_utf8_with_or_without_a_mark,
+           prune_reads_a_document_in_utf16_and_stops_at_another_encoding, a_users_text_stays_text,
            what_is_empty_or_lacks_its_length_is_not_taken_for_something_else,
            a_null_opens_and_deletes_nothing_in_silence, prune_deletes_nothing_for_a_file_that_was_not_read,
            files_that_cannot_be_documents_are_named_and_passed_over,

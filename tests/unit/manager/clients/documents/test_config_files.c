@@ -259,9 +259,8 @@ START_TEST(the_output_of_tools_is_read)
 		  "{\"group\": \"b\", \"tenant\": \"t\", \"rules\": []}\n---\nkeys: {rotate_s: 77}",
 		  "\"rotate_s\":77" },
 		{ "groups: &all\n- {\"group\": \"a\", \"tenant\": \"t\", \"rules\": []}", "\"group\":\"a\"" },
-		{ "group: a\ntenant: t\nrules: []\n\357\273\277---\ngroup: b\ntenant: t\nrules: []\n", "\"group\":\"b\"" },
 		{ "# a\342\200\250\r\ngroup: a\ntenant: t\nrules: []\n", "\"group\":\"a\"" },
-		{ "{\"group\": \"a\", \"tenant\": \"t\", \"rules\": []}\n\357\273\277[{\"group\": \"b\", \"tenant\": \"t\", "
+		{ "{\"group\": \"a\", \"tenant\": \"t\", \"rules\": []}\n[{\"group\": \"b\", \"tenant\": \"t\", "
 		  "\"rules\": []}]{\"settings\": null, \"groups\": [{\"group\": \"c\", \"tenant\": \"t\", \"rules\": []}]}",
 		  "\"group\":\"c\"" },
 		{ "[{\"groups\": [{\"group\": \"a\", \"tenant\": \"t\", \"rules\": []}]}, [{\"group\": \"b\", \"tenant\": "
@@ -279,6 +278,10 @@ START_TEST(ambiguous_input_is_refused_with_its_value_and_place)
 		{ "vip: 192.0.2.1\ntenant: t\n# a\342\200\251weight: 3", "line 3, column 4: invisible line break U+2029" },
 		{ "vip: 192.0.2.1\ntenant: t\n# a\302\205weight: 3", "U+0085" },
 		{ "vip: 192.0.2.1\ntenant: t\n# a\rweight: 3", "U+000D" },
+		{ "vips: []\n\357\273\277---\nvips: []", "line 2, column 1: a byte order mark inside the file" },
+		{ "[]\r\n\357\273\277[]", "line 2, column 1: a byte order mark inside the file" },
+		{ "vips: []\n# caf\351\n", "save the file as UTF-8" },
+		{ "{\"vips\": [],\n\"caf\351\": 1}", "save the file as UTF-8" },
 		{ "vip: 192.0.2.1\342\201\240", "\\xe2\\x81\\xa0" },
 		{ "group: a\302\255\ntenant: t\nrules: []\n", "got \"a\\xc2\\xad\"" },
 		{ "vip: 192.0.2.1\ntenant: t\nsnat: {dips: [10.0.0.1]}\nweight: 1.000", "got the string \"1.000\"" },
@@ -355,7 +358,7 @@ START_TEST(input_past_a_limit_is_refused_before_it_is_read)
 	check_refused(repeat(anchor, "- [1, *v]\n", 8001, ""), "more than 160,000 endpoints");
 	free(anchor);
 	check_read(repeat("", "%TAG !t@! a\n", 16, "---\nvips: []\n...\n%TAG ! a\n---\nvips: []"), "vips");
-	check_refused(repeat("", "%TAG !t@! a\n", 17, "---\nvips: []"), "line 17, column 1: a document has at most 16");
+	check_refused(repeat("", "%TAG !t@! a\n", 17, "---\nvips: []"), "line 1: a document has at most 16");
 	check_read(repeat("%TAG ! ", "a", 249, "\n---\nvips: []"), "vips");
 	check_refused(repeat("%TAG ! ", "a", 250, "\n---\nvips: []"), "of 256 bytes each");
 }

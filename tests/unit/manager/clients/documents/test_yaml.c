@@ -1,8 +1,8 @@
 // YAML gives the tree that JSON would, and text from outside stays text.
+#include <iconv.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/base/memory.h"
 #include "common/base/text.h"
 #include "common/base/unicode.h"
 #include "manager/clients/documents/vip_json.h"
@@ -130,23 +130,80 @@ START_TEST(any_bytes_are_escaped_to_a_line_of_utf8_once)
 }
 END_TEST
 
-START_TEST(utf16_has_pairs_and_may_be_cut)
+START_TEST(characters_that_hide_or_steer_are_not_visible)
 {
-	static const char bytes[] = "\xff\xfe"
-								"a\0"
-								"\x3d\xd8\x00\xde"
-								"\xe9\0";
-	static const size_t sizes[] = { 10, 9, 6 };
-	for (size_t i = 0; i < 3; i++) {
-		size_t n = sizes[i];
-		char *text = memory_copy(bytes, sizeof bytes);
-		ck_assert_int_eq(unicode_decode_file(&text, &n, NULL), i == 0 ? 0 : ERR_INVALID);
-		ck_assert(i > 0 || (n == 7 && strcmp(text, "a\xf0\x9f\x98\x80\xc3\xa9") == 0));
-		memory_free(text);
+	static const char *const hidden[] = { "\x7f",   "\u00a0", "\u00ad", "\u034f", "\u115f", "\u200b",     "\u202e",
+		                                  "\u2065", "\u3000", "\u3164", "\ufe0f", "\ufeff", "\U000e0041", "\xc0\xaf" };
+	static const char *const visible[] = { " ", "~", "\u00e9", "\u0301", "\u5c71", "\U0001f600" };
+	uint32_t c;
+	for (size_t i = 0; i < sizeof hidden / sizeof *hidden; i++)
+		ck_assert_msg(unicode_read_visible(hidden[i], &c) == 0, "row %zu", i);
+	for (size_t i = 0; i < sizeof visible / sizeof *visible; i++)
+		ck_assert_uint_eq(unicode_read_visible(visible[i], &c), strlen(visible[i]));
+}
+END_TEST
+
+static const char *const utf16_orders[] = { "UTF-16LE", "UTF-16BE" };
+
+static int read_as(const char *encoding, const char *text, json_t **ret_root, struct error *err)
+{
+	static char bytes[1 << 18];
+	char *from = (char *)text;
+	char *to = bytes;
+	size_t n_from = strlen(text);
+	size_t room = sizeof bytes;
+	iconv_t converter = iconv_open(encoding, "UTF-8");
+	ck_assert_uint_eq(iconv(converter, &from, &n_from, &to, &room), 0);
+	iconv_close(converter);
+	return yaml_tree_read(bytes, (size_t)(to - bytes), ret_root, err);
+}
+
+START_TEST(utf16_gives_the_tree_of_utf8)
+{
+	static const char *const rows[] = {
+		UNICODE_BOM "# caf\u00e9\r\na: [1, \"::/0\", 2001:db8::1, \U0001f600]\r\nb: ::1\r\n",
+		UNICODE_BOM "{\r\n\t\"a\":[1,true,null,\"\\u003c\\/\"],\r\n\t\"b\":  {}\r\n}\r\n",
+		UNICODE_BOM "a: \u3a20\u3a3a\u2c3a\u85c2x", // their bytes look like " ::", "::," and U+0085
+	};
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		for (size_t k = 0; k < 2; k++) {
+			json_t *root = nullptr;
+			struct error err = { 0 };
+			ck_assert_msg(read_as(utf16_orders[k], rows[i], &root, &err) == 0, "row %zu: %s", i, err.text);
+			check_same(rows[i], root);
+		}
+	}
+}
+END_TEST
+
+START_TEST(utf16_is_refused_with_the_cause_and_keeps_the_limits)
+{
+	static char directives[100000] = UNICODE_BOM;
+	for (size_t n = strlen(directives); n + 32 < sizeof directives; n += strlen(directives + n))
+		(void)text_format(directives + n, sizeof directives - n, "%%TAG !t%zu! a\n", n);
+	const char *const rows[][2] = {
+		{ "a: 1", "save the file as UTF-8" },
+		{ UNICODE_BOM "a: \x1b", "control characters are not allowed; save the file as UTF-8" },
+		{ UNICODE_BOM "a: 1\nb: [::/0]", "line 2, column 5: " },
+		{ UNICODE_BOM "a: [2001:db8::]", "save the file as UTF-8 instead of UTF-16" },
+		{ UNICODE_BOM "{}\n{}", "save the file as UTF-8 instead of UTF-16" },
+		{ UNICODE_BOM "# a\u2028b: 1", "invisible line break U+2028" },
+		{ UNICODE_BOM "a: 1\n# a\rb: 1", "invisible line break U+000D" },
+		{ directives, "at most 16 %TAG directives" },
+	};
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		for (size_t k = 0; k < 2; k++) {
+			json_t *root = nullptr;
+			struct error err = { 0 };
+			ck_assert_msg(read_as(utf16_orders[k], rows[i][0], &root, &err) != 0 &&
+			                  strstr(err.text, rows[i][1]) != nullptr,
+			              "row %zu: %s", i, err.text);
+		}
 	}
 }
 END_TEST
 
 SUITE_MAIN("yaml", yaml_reads_as_its_json, every_vips_json_is_its_own_yaml, faults_have_line_and_column,
            a_fields_fault_is_found_in_the_text, any_bytes_are_escaped_to_a_line_of_utf8_once,
-           utf16_has_pairs_and_may_be_cut)
+           characters_that_hide_or_steer_are_not_visible, utf16_gives_the_tree_of_utf8,
+           utf16_is_refused_with_the_cause_and_keeps_the_limits)

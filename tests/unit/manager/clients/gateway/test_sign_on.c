@@ -133,7 +133,7 @@ START_TEST(a_name_is_shown_as_it_is_written_unless_it_imitates_another)
 	{
 		ck_assert_msg(person_encode(rows[i][0], stored), "%s", rows[i][0]);
 		for (const char *at = stored; *at != '\0'; at++)
-			ck_assert(*at >= ' ' && *at <= '~'); // as managers of every version demand
+			ck_assert(*at >= ' ' && *at <= '~'); // as the managers demand
 		ck_assert_str_eq(person_format(stored, shown), rows[i][rows[i][1] != NULL]);
 	}
 	ck_assert(!person_encode("山田太郎山田太郎山田太郎山田太郎山田太郎山田太郎山田太郎山田太x", stored));

@@ -1,9 +1,11 @@
 #include "common/model/trust/person.h"
 
-#include "common/base/base64.h"
 #include "common/base/unicode.h"
+#include "common/tls/base64.h"
 
 #define COMPACT_MARK "%*"
+
+static_assert(sizeof COMPACT_MARK + (PERSON_NAME_MAX_BYTES + 2) / 3 * 4 <= ACCESS_PERSON_BYTES);
 
 // ---- storing ----
 
@@ -29,7 +31,8 @@ bool person_encode(const char *name, char ret_stored[ACCESS_PERSON_BYTES])
 	if (strlen(name) > PERSON_NAME_MAX_BYTES)
 		return false;
 	memcpy(ret_stored, COMPACT_MARK, sizeof COMPACT_MARK);
-	base64_encode_unpadded(name, ret_stored + strlen(COMPACT_MARK));
+	base64_encode(name, ret_stored + strlen(COMPACT_MARK));
+	ret_stored[strcspn(ret_stored, "=")] = '\0'; // the stored form has no padding
 	return true;
 }
 
@@ -44,11 +47,16 @@ static int read_escape(const char *text)
 	return (int)((strchr(digits, text[1]) - digits) * 16 + (strchr(digits, text[2]) - digits));
 }
 
+static bool decode_compact(const char *digits, char name[ACCESS_PERSON_BYTES])
+{
+	const int n_padding = (int)(4 - strlen(digits) % 4) % 4;
+	return text_format(name, ACCESS_PERSON_BYTES, "%s%.*s", digits, n_padding, "==") && base64_decode(name);
+}
+
 static void decode(const char *stored, char name[ACCESS_PERSON_BYTES])
 {
 	const size_t n_mark = strlen(COMPACT_MARK);
-	if (strncmp(stored, COMPACT_MARK, n_mark) == 0 && text_copy(name, ACCESS_PERSON_BYTES, stored + n_mark) &&
-	    base64_decode(name))
+	if (strncmp(stored, COMPACT_MARK, n_mark) == 0 && decode_compact(stored + n_mark, name))
 		return;
 	size_t n = 0;
 	for (const char *at = stored; *at != '\0' && n + 1 < ACCESS_PERSON_BYTES; at++) {
