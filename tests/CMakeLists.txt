@@ -5,7 +5,7 @@ ananta_library(fuzz_replay SOURCES fuzz/replay.c DEPENDS base)
 file(GLOB_RECURSE unit_lists CONFIGURE_DEPENDS unit/CMakeLists.txt)
 file(GLOB first_lists CONFIGURE_DEPENDS support/CMakeLists.txt native/CMakeLists.txt)
 file(GLOB other_lists CONFIGURE_DEPENDS property/CMakeLists.txt fuzz/*/CMakeLists.txt golden/CMakeLists.txt bench/*/CMakeLists.txt
-     sim/CMakeLists.txt chaos/CMakeLists.txt histories/CMakeLists.txt pair/CMakeLists.txt)
+     sim/CMakeLists.txt chaos/CMakeLists.txt histories/CMakeLists.txt pair/CMakeLists.txt replay/CMakeLists.txt)
 set(test_dirs ${first_lists} ${unit_lists} ${other_lists})
 foreach(list IN LISTS test_dirs)
   get_filename_component(dir ${list} DIRECTORY)

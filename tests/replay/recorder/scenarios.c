@@ -1,0 +1,5 @@
+#include "tests/replay/recorder/scenarios.h"
+
+void record_scenarios()
+{
+}
