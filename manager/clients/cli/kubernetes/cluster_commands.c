@@ -209,7 +209,7 @@ const struct command kubernetes_commands[] = {
 	  "kubernetes add prod --pool public", .run = kube_cluster_add, OPERANDS(OPERAND("NAME", VALUE_TEXT)),
 	  OPTIONS(OPTION("--prefixes", "PREFIX,...", VALUE_TEXT,
 	                 "the nodes' networks. Machines must lie in them, and the cluster may use VMs there that have "
-	                 "no tenant", .is_list = true, .on_empty = EMPTY_LIFTED),
+	                 "no tenant", .is_list = true, .on_empty = EMPTY_NEEDS_BRACKETS),
 	          OPTION("--ttl", "DURATION", VALUE_TEXT, "how long the tokens are valid, like 12h or 30d (default: 365d)"),
 	          OPTION("--uses", "N", VALUE_NUMBER, "how often each token can be used (default: 10,000)"),
 	          OPTION("--pool", "NAME", VALUE_TEXT,

@@ -159,7 +159,7 @@ static const char *name_outcome(const struct preview_service *v, size_t n_before
 	return n_after > n_before - n_lost ? "changes" : "loses";
 }
 
-// A script for 0.5.0 passes only Services, and waits for exit code 0 while the old load balancer has the sessions.
+// Without MetalLB's objects a plan checks only the addresses, since the old load balancer may still have the sessions.
 static bool counts_as_problem(const struct migration *m, enum reach reach)
 {
 	return reach == REACH_NONE || (reach == REACH_UNVERIFIED && m->metallb.values != NULL);
@@ -314,7 +314,7 @@ static enum status report_preview(struct cli *cli, const char *name, struct migr
 	return status;
 }
 
-// Up to 0.5.0 a plan ignored MetalLB's objects, so a fault in them does not end it.
+// MetalLB's objects only refine a plan, so a fault in them does not end it.
 static void read_metallb(struct migration *m)
 {
 	struct error err = { 0 };

@@ -121,17 +121,12 @@ static int add_file(struct listing *l, const char *path, struct error *err)
 	return 0;
 }
 
-// Up to 0.5.0 a plan read only the last file, so a fault in another one does not end it.
 static int add_files(struct listing *l, const struct options *o, struct error *err)
 {
 	const char *last = o->n_files > 0 ? o->files[o->n_files - 1] : "-";
-	for (uint32_t i = 0; i + 1 < o->n_files; i++) {
-		if (strcmp(o->files[i], last) == 0 || add_file(l, o->files[i], err) == 0)
-			continue;
-		if (l->purpose != LISTING_FOR_PLAN)
+	for (uint32_t i = 0; i + 1 < o->n_files; i++)
+		if (strcmp(o->files[i], last) != 0 && add_file(l, o->files[i], err) != 0)
 			return err->code;
-		cli_complain("warning: %s; the plan lacks Services of this file", err->text);
-	}
 	return add_file(l, last, err);
 }
 

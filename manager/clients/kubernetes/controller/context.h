@@ -31,7 +31,6 @@ struct kube_context {
 	struct manager_link *link; // NULL unless this replica leads and has a certificate
 	struct kube_counters counters;
 	bool must_refresh_dips; // the managers have denied a change, perhaps because of a DIP
-	bool ignores_kube_vip; // the site keeps the behaviour of 0.3.0
 	struct error fatal; // if it has a code, the program ends
 	void (*wake)(struct kube_context *x);
 };

@@ -1,7 +1,6 @@
 #include "manager/clients/kubernetes/controller/inventory.h"
 
 #include "common/io/os/log.h"
-#include "common/model/objects/compatibility.h"
 #include "common/model/objects/machine.h"
 
 #define POLL_US 1000000
@@ -44,9 +43,6 @@ static bool is_usable(const struct inventory *v, const struct dip_info *dip)
 static int on_object(struct change *object, uint64_t version, void *user)
 {
 	struct inventory *v = user;
-	if (object->key.kind == OBJECT_CLUSTER)
-		v->context->ignores_kube_vip =
-			!compatibility_cluster_has(&object->cluster, COMPATIBILITY_DEFAULT, BEHAVIOUR_KUBE_VIP_ANNOTATIONS);
 	if (object->key.kind != v->query.query.kind)
 		return 0;
 	if (object->key.kind == OBJECT_DIP)

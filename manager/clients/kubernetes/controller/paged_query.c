@@ -19,10 +19,6 @@ static void on_part(struct message *reply, const struct error *err, void *user)
 	q->query.from = u->page.next;
 	if (q->is_short)
 		q->on_end(&(struct error){ .code = ERR_NO_MEMORY, .text = "out of memory" }, q->user);
-	else if (!u->page.is_selected)
-		q->on_end(&(struct error){ .code = ERR_VERSION,
-		                           .text = "the managers are too old for this controller; upgrade them" },
-		          q->user);
 	else if (u->page.has_next)
 		paged_query_start(q);
 	else

@@ -15,13 +15,11 @@ static const char no_mux[] = "no mux announces it; `anantactl status` shows why"
 static const char no_holder[] = "no mux answers ARP or ND for it; another machine may have the address";
 static const char disputed[] = "another machine answers ARP or ND for it, such as a node with IPVS but no strictARP";
 
-// An isolated mux still answers on the segment. But one before 0.6.0 does not list the VIPs that it cannot route.
+// An isolated mux still answers on the segment, and lists the VIPs that it cannot route.
 static bool may_take_vips(const struct node_status *mux)
 {
 	const enum node_state state = node_state_parse(mux->state);
-	if (state == NODE_ISOLATED)
-		return mux->arrivals.is_on_segment || mux->announce.n_impaired > 0;
-	return state == NODE_ANNOUNCING;
+	return state == NODE_ANNOUNCING || state == NODE_ISOLATED;
 }
 
 void served_check_on_mux(struct served_check *c, const struct node_status *mux)

@@ -26,8 +26,7 @@ static int pass_on(const struct kube_collection *c, const json_t *object, bool i
 	struct kube_slice *slice;
 	struct kube_node *node;
 	struct kube_namespace *namespace;
-	if (c->source == KUBE_SOURCE_SERVICES &&
-	    kube_service_decode_for(object, c->view->ignores_kube_vip, &service, err) == 0)
+	if (c->source == KUBE_SOURCE_SERVICES && kube_service_decode(object, &service, err) == 0)
 		kube_sync_on_service(sync, service, is_deleted);
 	else if (c->source == KUBE_SOURCE_SLICES && kube_slice_decode(object, &slice, err) == 0)
 		kube_sync_on_slice(sync, slice, is_deleted);
@@ -127,10 +126,6 @@ static void on_namespace(const struct kube_reply *reply, void *user)
 
 struct mono_time kube_view_step(struct kube_view *v)
 {
-	if (v->ignores_kube_vip != v->context->ignores_kube_vip) { // the Services must be read again before any step
-		v->ignores_kube_vip = v->context->ignores_kube_vip;
-		kube_view_refresh(v);
-	}
 	if (v->is_identified || v->call != NULL || find_mirror_problem(v) != NULL)
 		return mono_from_us(UINT64_MAX);
 	if (mono_is_before(kube_context_now(v->context), v->retry))

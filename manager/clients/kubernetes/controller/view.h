@@ -22,7 +22,6 @@ struct kube_view {
 	struct kube_call *call; // for the UID
 	struct mono_time retry;
 	bool is_identified; // since the last interruption
-	bool ignores_kube_vip; // in the Services that it has read
 	struct error trouble; // with the UID
 	uint64_t log_debt_ms;
 };
@@ -32,8 +31,8 @@ struct kube_view {
 NODISCARD int kube_view_init(struct kube_view *v, struct kube_context *x);
 void kube_view_fini(struct kube_view *v);
 
-// Requests the cluster's UID if it needs confirming, and lists again if `ignores_kube_vip` has changed. Returns the
-// time of the next step, or UINT64_MAX if the view will wake the controller itself.
+// Requests the cluster's UID if it needs confirming. Returns the time of the next step, or UINT64_MAX if the view will
+// wake the controller itself.
 struct mono_time kube_view_step(struct kube_view *v);
 
 // Lists all collections again. The view is not current until it has every change that was made before this call.

@@ -284,8 +284,8 @@ void kube_annotations_decode(json_t *annotations, const char *load_balancer_ip, 
 	struct kube_options *options = &s->options;
 	const bool names_address =
 		json_object_get(annotations, KUBE_VIP_ADDRESSES) != NULL || json_object_get(annotations, KUBE_VIP_HOST) != NULL;
-	// Ananta 0.3.0 ignored these annotations, so a Service that it served may have stale ones, and must not move.
-	const bool may_follow = s->came_from_kube_vip || (!s->condition.is_present && !s->ignores_kube_vip);
+	// A Service that Ananta has served without these annotations must not move because of stale ones.
+	const bool may_follow = s->came_from_kube_vip || !s->condition.is_present;
 	options->is_of_kube_vip = may_follow && (names_address || json_object_get(annotations, KUBE_VIP_EGRESS) != NULL);
 	for (enum kube_option o = 0; o < KUBE_OPTION_FIELDS; o++)
 		read_option(annotations, choose_key(annotations, options, o), o, s, problems);

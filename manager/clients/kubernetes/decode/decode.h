@@ -12,10 +12,6 @@
 NODISCARD int kube_meta_decode(const json_t *object, struct kube_meta *ret_meta, struct error *err);
 
 NODISCARD int kube_service_decode(const json_t *object, struct kube_service **ret_service, struct error *err);
-// Decodes a Service as kube_service_decode does. With `ignores_kube_vip`, a new Service's kube-vip annotations do not
-// count.
-NODISCARD int kube_service_decode_for(const json_t *object, bool ignores_kube_vip, struct kube_service **ret_service,
-                                      struct error *err);
 NODISCARD int kube_slice_decode(const json_t *object, struct kube_slice **ret_slice, struct error *err);
 NODISCARD int kube_node_decode(const json_t *object, struct kube_node **ret_node, struct error *err);
 NODISCARD int kube_namespace_decode(const json_t *object, struct kube_namespace **ret_namespace, struct error *err);

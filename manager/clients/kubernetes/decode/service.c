@@ -159,12 +159,6 @@ static void read_service(struct kube_reader *r, const json_t *object, struct kub
 
 int kube_service_decode(const json_t *object, struct kube_service **ret_service, struct error *err)
 {
-	return kube_service_decode_for(object, false, ret_service, err);
-}
-
-int kube_service_decode_for(const json_t *object, bool ignores_kube_vip, struct kube_service **ret_service,
-                            struct error *err)
-{
 	struct kube_reader r = { 0 };
 	struct kube_meta meta;
 	if (kube_meta_decode(object, &meta, err) != 0)
@@ -174,7 +168,6 @@ int kube_service_decode_for(const json_t *object, bool ignores_kube_vip, struct 
 	struct kube_service *s = kube_read_allocate(&r, 1, sizeof *s);
 	if (s != NULL) {
 		s->meta = meta;
-		s->ignores_kube_vip = ignores_kube_vip;
 		read_service(&r, object, s);
 	}
 	if (r.err.code == ERR_NO_MEMORY) {

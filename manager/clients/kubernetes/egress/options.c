@@ -98,7 +98,6 @@ static int add_namespace(struct egress_options *o, const char *name, struct erro
 	return 0;
 }
 
-// The chart passes them in a variable, because older images would refuse an option.
 static int read_redirects(struct egress_redirects *redirects, struct error *err)
 {
 	const char *list = getenv("ANANTA_REDIRECTS");

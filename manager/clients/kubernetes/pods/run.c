@@ -72,7 +72,7 @@ static void pause_for(struct runner *r, long ms)
 	(void)await_signal(r, &r->signals, ms);
 }
 
-// It also returns after a while, since a successor of 0.5.0 changes no file.
+// It also returns after a while, since no notice comes if the lock is deleted or the directory cannot be watched.
 static void await_change(struct runner *r)
 {
 	sigset_t signals = r->signals;

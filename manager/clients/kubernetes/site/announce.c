@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "common/io/os/log.h"
-#include "common/model/objects/feature.h"
 #include "manager/clients/kubernetes/api/answer.h"
 #include "manager/clients/kubernetes/decode/announce.h"
 #include "manager/clients/kubernetes/site/round.h"
@@ -100,7 +99,7 @@ static int put_advertisements(struct review *v, const struct pool *old, const st
 	return 0;
 }
 
-// Older programs cause only a warning, because an unready pod would stop the rollout that replaces them.
+// A timeout causes only a warning, because the next round tries again, and an unready pod would stop a rollout.
 static int follow_entries(struct review *v, const struct pool *old, struct error *err)
 {
 	struct pool wanted = { 0 };
@@ -112,7 +111,7 @@ static int follow_entries(struct review *v, const struct pool *old, struct error
 	fields_release(&pool_announce_record, &wanted);
 	if (refusal.code == 0)
 		return code;
-	if (refusal.code == ERR_VERSION || refusal.code == ERR_TIMEOUT) {
+	if (refusal.code == ERR_TIMEOUT) {
 		warn_once(v, "announcement of the pool", old->name, refusal.text);
 		return 0;
 	}
@@ -124,8 +123,6 @@ static int follow_entries(struct review *v, const struct pool *old, struct error
 static int put_on_segment(struct review *v, const struct pool *old, const struct pool *wanted, struct error *err)
 {
 	struct site_round *r = v->round;
-	if (!feature_is_enabled(FEATURE_ADVERTISEMENTS, r->state.schema))
-		return error_set(err, ERR_VERSION, "outside the muxes' subnets, it needs `anantactl cluster finalize`");
 	if (json_object_get(v->sources, old->name) == NULL) {
 		json_t *note = json_pack("{s:{s:s}}", "announced", old->name, BY_SUBNET);
 		json_object_update_recursive(r->record, note);
@@ -137,7 +134,7 @@ static int put_on_segment(struct review *v, const struct pool *old, const struct
 	return put_advertisements(v, old, wanted, BY_SUBNET, err);
 }
 
-// For a pool of which the values say nothing. That never raises the schema, and never makes the pod unready.
+// For a pool of which the values say nothing. That never makes the pod unready.
 static void follow_subnets(struct review *v, const struct pool *old)
 {
 	const struct site_round *r = v->round;

@@ -1,11 +1,11 @@
-// Installations since 0.6.0 leave the ports 8443 and 179 to other software, and earlier ones keep them.
+// A site whose id ends in "/guest" leaves the ports 8443 and 179 to other software. Every new site does, but one that
+// began before 0.6.0, or with an earlier behaviour, has stored a plain id and keeps those ports.
 //
-// The site's id tells the two apart. Both the Secret and each node's files have it, and Helm's state plays no part.
+// Both the Secret and each node's files have it, and Helm's state plays no part.
 #include <string.h>
 
 #include "common/base/memory.h"
 #include "common/io/os/pod.h"
-#include "common/model/objects/compatibility.h"
 #include "manager/clients/kubernetes/api/answer.h"
 #include "manager/clients/kubernetes/site/round.h"
 
@@ -22,21 +22,6 @@ static bool site_is_guest(const struct site_round *r)
 	return is_guest(kube_answer_text(r->record, "id"));
 }
 
-enum release site_release_of_values(const struct site_round *r)
-{
-	enum release release = RELEASE_NONE;
-	(void)!release_parse(kube_answer_text(json_object_get(r->values, "apply"), "release"), &release, NULL);
-	return release;
-}
-
-static bool wants_earlier_ports(const struct site_round *r)
-{
-	const enum release named = site_release_of_values(r);
-	const struct cluster_info site = { .began_with = named, .behaves_as = named };
-	return named != RELEASE_NONE &&
-	       !compatibility_cluster_has(&site, COMPATIBILITY_DEFAULT, BEHAVIOUR_CHART_SPARES_PORTS);
-}
-
 const char *site_id_suffix(const struct site_round *r)
 {
 	char *mark;
@@ -44,7 +29,7 @@ const char *site_id_suffix(const struct site_round *r)
 		return site_is_guest(r) ? GUEST_SUFFIX : "";
 	if (site_read_mark(&mark, &(struct error){ 0 }) != 0)
 		return "";
-	const bool keeps_ports = mark != NULL ? !is_guest(mark) : wants_earlier_ports(r);
+	const bool keeps_ports = mark != NULL && !is_guest(mark);
 	memory_free(mark);
 	return keeps_ports ? "" : GUEST_SUFFIX;
 }

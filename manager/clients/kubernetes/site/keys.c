@@ -5,7 +5,6 @@
 #include "common/io/os/clock.h"
 #include "common/io/os/log.h"
 #include "common/io/os/pod.h"
-#include "common/model/objects/feature.h"
 #include "common/tls/credentials_files.h"
 #include "common/tls/pki.h"
 #include "manager/core/machines/lost_server.h"
@@ -78,7 +77,7 @@ static bool has_present_cas(const json_t *context)
 	return is_same;
 }
 
-// The record may come from 0.4.0, whose contexts last a year, or from a backup.
+// The record may come from a backup, or hold a context that lasts a year, as 0.4.0 stored it.
 static bool needs_new_context(const struct site_round *r)
 {
 	struct certificate c;
@@ -197,9 +196,6 @@ int site_note_departure(struct site_round *r, const char *name, struct error *er
 	json_t *note = json_pack("{s:{s:I}}", "departed", name, (json_int_t)now_s());
 	json_object_update_recursive(r->record, note);
 	json_decref(note);
-	if (!feature_is_enabled(FEATURE_CERTIFICATE_CUTOFF, r->state.schema))
-		log_warn("site-warning",
-		         "text=\"the keys of %s stay valid, because the upgrade lacks `anantactl cluster finalize`\"", name);
 	return site_save_record(r, err);
 }
 
@@ -210,8 +206,7 @@ static int cut_off(const struct site_round *r, struct identity who, uint64_t fro
 	const struct standing *old = store_lookup_standing(&r->state, &who);
 	struct change put = { .key = object_key_of_identity(OBJECT_STANDING, &who),
 		                  .standing = { .id = identity_id(&who), .who = who, .revoked_ms = from_s * 1000 + 999 } };
-	if (!feature_is_enabled(FEATURE_CERTIFICATE_CUTOFF, r->state.schema) ||
-	    (old != NULL && (old->state != STANDING_ADMITTED || old->revoked_ms >= put.standing.revoked_ms)))
+	if (old != NULL && (old->state != STANDING_ADMITTED || old->revoked_ms >= put.standing.revoked_ms))
 		return 0;
 	return client_command(r->client, &(struct change_list){ 1, 1, &put }, &(uint64_t){ 0 }, err);
 }

@@ -17,7 +17,6 @@
 #pragma once
 
 #include "common/model/objects/store.h"
-#include "common/model/release.h"
 #include "common/tls/credentials.h"
 #include "manager/clients/rpc/cluster_view.h"
 #include "manager/clients/kubernetes/api/blocking.h"
@@ -83,7 +82,7 @@ struct site_node {
 struct site_round {
 	struct site_process *process;
 	json_t *values;
-	json_t *failover; // NULL: the values set lostAfterSeconds, or come from an earlier chart
+	json_t *failover; // NULL: the values set lostAfterSeconds
 	json_t *secret;
 	json_t *record;
 	struct site_node own;
@@ -192,8 +191,6 @@ void site_keep_file(const char *name, const json_t *content);
 
 // ---- guest.c ----
 
-// Returns the release in the chart's value compatibility.release, or RELEASE_NONE.
-enum release site_release_of_values(const struct site_round *r);
 // Returns the suffix for a new site's id, which marks the site as a guest, or "". A new site inherits the ports of a
 // lost one.
 const char *site_id_suffix(const struct site_round *r);
@@ -240,7 +237,6 @@ NODISCARD int site_apply_values(struct site_round *r, struct error *err);
 // Reads the pools into r->process, unless the managers' state is still the same.
 NODISCARD int site_refresh_pools(const struct site_round *r, struct error *err);
 
-// Raises the schema if the pool needs that. ERR_VERSION: a program is too old.
 NODISCARD int site_put_pool(const struct site_round *r, const struct pool *pool, struct error *err);
 
 // Keeps a copy of the applied values beside a manager's data. If it differs from the record later, one of the two has

@@ -127,9 +127,6 @@ static int set_up(struct site_round *r, const char *const *command, bool gets_co
 
 static int init(struct site_round *r, struct error *err)
 {
-	const enum release defaults = site_release_of_values(r);
-	if (defaults != RELEASE_NONE && !r->facts.is_member)
-		return set_up(r, SITE_WORDS("init", "--yes", "--defaults", releases[defaults].name), true, err);
 	return set_up(r, SITE_WORDS("init", "--yes"), true, err);
 }
 

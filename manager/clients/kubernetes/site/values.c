@@ -7,7 +7,6 @@
 #include "common/io/os/clock.h"
 #include "common/io/json/json_reader.h"
 #include "common/io/os/log.h"
-#include "common/model/objects/feature.h"
 #include "manager/clients/api/plan/submit.h"
 #include "manager/clients/kubernetes/api/answer.h"
 #include "manager/clients/kubernetes/core/site/pool_ranges.h"
@@ -94,7 +93,7 @@ static int append_put(const struct site_round *r, struct pool pool, const struct
 	if (old != NULL) {
 		pool.n_advertisements = old->n_advertisements;
 		pool.advertisements = old->advertisements;
-	} else if (feature_is_enabled(FEATURE_ADVERTISEMENTS, r->state.schema)) {
+	} else {
 		code = site_resolve_advertisements(r, &pool, err);
 	}
 	if (code == 0 && change_list_append_copy(changes, OBJECT_POOL, &pool) != 0)
@@ -291,17 +290,6 @@ void site_note_values(const struct site_round *r)
 	site_keep_file(NOTE_FILE, json_object_get(r->record, "applied"));
 }
 
-// Values that have never named a release leave the setting to the operator.
-static int apply_release(struct site_round *r, const json_t *wanted, struct error *err)
-{
-	char setting[64];
-	const char *release = kube_answer_text(wanted, "release");
-	if (release[0] == '\0' && kube_answer_text(json_object_get(r->record, "applied"), "release")[0] == '\0')
-		return 0;
-	(void)text_format(setting, sizeof setting, "compatibility.release=%s", release[0] != '\0' ? release : "default");
-	return site_run(r, SITE_WORDS("settings", "set", setting), NULL, err);
-}
-
 static int apply_all(struct site_round *r, const json_t *noted, bool are_new, struct pool_drafts *d, struct error *err)
 {
 	char setting[64];
@@ -317,8 +305,6 @@ static int apply_all(struct site_round *r, const json_t *noted, bool are_new, st
 	if (err->code != 0)
 		return err->code;
 	if (are_new && site_run(r, SITE_WORDS("settings", "set", setting), NULL, err) != 0)
-		return err->code;
-	if (are_new && apply_release(r, wanted, err) != 0)
 		return err->code;
 	if (!are_new && json_equal(d->retained, json_object_get(r->record, "retained")))
 		return 0;

@@ -1,5 +1,5 @@
-// Decides which of the node's TCP ports lead to another one. Up to 0.5.0 the chart listened on 8443 and 179. It now
-// leaves them to other programs, but scripts and routers still connect there.
+// Decides which of the node's TCP ports lead to another one. The chart's BIRD leaves port 179 to other programs, but
+// routers connect there.
 #pragma once
 
 #include "common/model/routes/takeover.h"

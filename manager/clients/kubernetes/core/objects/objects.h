@@ -12,7 +12,7 @@
 #define KUBE_FINALIZER "ananta.io/load-balancer"
 #define KUBE_CONDITION "ananta.io/Ready"
 #define KUBE_CONDITION_KUBE_VIP "ananta.io/FromKubeVIP" // the Service came to Ananta with kube-vip's annotations
-// `helm uninstall` leaves this annotation. Controllers of 0.4.0 would report an unknown key in the domain ananta.io.
+// `helm uninstall` leaves this annotation.
 #define KUBE_LAST_ADDRESSES "status.ananta.io/last-addresses"
 
 #define KUBE_NAME_BYTES 254 // a DNS subdomain. The names of namespaces, Services and ports fit into NAME_BYTES
@@ -110,7 +110,6 @@ struct kube_service {
 	struct ip_addr last_addrs[KUBE_FAMILIES]; // all 0: none
 	struct kube_condition condition; // KUBE_CONDITION
 	bool came_from_kube_vip; // it has KUBE_CONDITION_KUBE_VIP
-	bool ignores_kube_vip; // it does not get that condition, because the site keeps the behaviour of 0.3.0
 };
 
 // One pod.

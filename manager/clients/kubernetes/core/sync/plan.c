@@ -175,7 +175,8 @@ static void plan_backends(const struct planner *p, const struct vip_config *want
 	vip_config_destroy(vip);
 }
 
-// Managers before 0.4.0 know no reserved addresses, and always give a name its last address again.
+// The managers give a name its last address again, unless the command reserves it. A command has room for only
+// COMMAND_RESERVED_MAX addresses.
 static bool would_get_foreign_addr(const struct planner *p, const struct vip_config *vip)
 {
 	const struct kube_group all = sync_pools(p->sync);
@@ -270,7 +271,8 @@ static void plan_update(const struct planner *p, const struct kube_mapped *m)
 	p->change->refusal = propose(p, ATTEMPT_PUT, m->vip);
 }
 
-// For a VIP that is not published yet. It yields to a request only once, because older managers would repeat their choice.
+// For a VIP that is not published yet. It yields to a request only once, because the managers repeat their choice if
+// the command cannot reserve the address.
 static bool must_give_back(const struct planner *p, const struct sync_claimants *claimants)
 {
 	const bool is_first_time = !ip_addr_equal(&p->slot->deleted_addr, &p->slot->vip->vip);

@@ -271,12 +271,12 @@ START_TEST(a_port_is_redirected_while_only_its_target_has_a_listener)
 {
 	struct ip_addr own[] = { addr(2), addr(3) };
 	const struct kube_node node = { .meta.name = "here", .n_addresses = 2, .addresses = own };
-	const struct egress_redirects configured = { 1, { { .port = 8443, .target = 7408 } } };
-	struct listener sockets[] = { { own[0], 8443, IP_PROTO_UDP },
-		                          { own[0], 7408, IP_PROTO_TCP },
-		                          { .port = 7408, .protocol = IP_PROTO_TCP },
-		                          { ip_addr_from_v4(0), 8443, IP_PROTO_TCP },
-		                          { own[1], 8443, IP_PROTO_TCP } };
+	const struct egress_redirects configured = { 1, { { .port = 179, .target = 7409 } } };
+	struct listener sockets[] = { { own[0], 179, IP_PROTO_UDP },
+		                          { own[0], 7409, IP_PROTO_TCP },
+		                          { .port = 7409, .protocol = IP_PROTO_TCP },
+		                          { ip_addr_from_v4(0), 179, IP_PROTO_TCP },
+		                          { own[1], 179, IP_PROTO_TCP } };
 	const uint32_t n_expected[] = { 0, 0, 1, 2, 1, 0 };
 	ck_assert_int_eq(egress_facts_put_node(&facts, &node), 0);
 	for (uint32_t n = 0; n < sizeof n_expected / sizeof *n_expected; n++)

@@ -279,7 +279,7 @@ START_TEST(a_plan_reads_all_its_files_and_documents)
 	          "203.0.113.2");
 	CHECK_RUN("printf '{\"items\": [{\"kind\": \"Pod\"}, %s]}' \"$(cat $DIR/a)\" | ctl kubernetes plan prod", 0,
 	          "not Services are ignored: 1", "203.0.113.1");
-	CHECK_RUN("ctl kubernetes plan prod -f $DIR/none -f $DIR/b", 0, "lacks Services of this file", "203.0.113.2");
+	CHECK_RUN("ctl kubernetes plan prod -f $DIR/none -f $DIR/b", 2, "/none");
 	end();
 }
 END_TEST

@@ -27,19 +27,14 @@ static int create(uint32_t id, const char *tenant, uint32_t roles, uint32_t uses
 	return apply(OPERATOR, &command);
 }
 
-static void begin_at(const char *schema)
+static void begin(void)
 {
 	cluster_state_fini(&state);
 	now_ms = TEST_TIME_MS;
 	ALLOWED(cluster_state_init(&state));
-	must_apply(&state, schema);
+	must_apply(&state, "schema 16");
 	must_apply(&state, "cluster 7 ; manager 1 10.0.0.100:7400 10.0.0.100:7401");
 	state.store.cluster.began_owned = true;
-}
-
-static void begin(void)
-{
-	begin_at("schema 10");
 	ALLOWED(create(OF_A, "a", AGENT, LIMIT_TOKEN_USES));
 	ALLOWED(create(OF_B, "b", AGENT, LIMIT_TOKEN_USES));
 	ALLOWED(create(OF_OPERATOR, "", AGENT, 9));
@@ -81,10 +76,8 @@ static void set_standing(const char *text, enum revocation_status to)
 	ALLOWED(put(OPERATOR, (struct change){ .key = object_key_of(OBJECT_STANDING, &s), .standing = s }));
 }
 
-START_TEST(a_tenants_token_needs_its_schema_one_role_and_enforced_ownership)
+START_TEST(a_tenants_token_needs_one_role_and_enforced_ownership)
 {
-	begin_at("schema 9");
-	REFUSED(create(OF_A, "a", AGENT, 1), ERR_VERSION, "cluster finalize");
 	begin();
 	for (uint32_t roles = 0; roles < 32; roles++)
 		ck_assert_int_eq(create(100 + roles, "a", roles, 1) == 0, roles == AGENT || roles == JOIN_AS_TENANT);
@@ -170,7 +163,6 @@ END_TEST
 static void begin_with_claim(void)
 {
 	begin();
-	must_apply(&state, "schema 13");
 	ALLOWED(say(OPERATOR, "host h 10.0.0.20"));
 	ALLOWED(join(machine(OF_A, "a.n", 1, 9)));
 }
@@ -548,7 +540,7 @@ END_TEST
 SUITE_MAIN("tenant_joins", a_stopped_agent_of_a_tenant_gets_minutes_from_each_leader,
            failures_are_detected_after_most_nodes_were_scaled_down,
            an_autoscaler_fills_no_table_and_revives_no_certificate,
-           a_tenants_token_needs_its_schema_one_role_and_enforced_ownership, long_names_stay_apart,
+           a_tenants_token_needs_one_role_and_enforced_ownership, long_names_stay_apart,
            hosts_keep_their_tenant_in_a_restored_backup, a_machine_takes_nothing_that_somebody_else_has,
            an_unproven_address_yields_to_any_other_use, only_its_tenants_hosts_hear_of_an_unproven_address,
            an_address_is_proven_or_granted, a_replacement_stays_in_its_vips_and_undoes_no_measure_of_an_operator,

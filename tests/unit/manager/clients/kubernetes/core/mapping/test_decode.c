@@ -136,21 +136,6 @@ START_TEST(stale_annotations_of_kube_vip_do_not_move_a_service_that_was_served_w
 }
 END_TEST
 
-START_TEST(a_site_that_keeps_0_3_0_ignores_the_annotations_of_kube_vip_on_a_new_service)
-{
-	json_t *json = scene_json("{'metadata':{'namespace':'a','name':'b','annotations':"
-	                          "{'kube-vip.io/loadbalancerIPs':'192.0.2.1'}},"
-	                          "'spec':{'type':'LoadBalancer','ports':[{'port':1}]}}");
-	for (int ignores = 0; ignores < 2; ignores++) {
-		struct kube_service *s = NULL;
-		ck_assert_int_eq(kube_service_decode_for(json, ignores, &s, NULL), 0);
-		ck_assert_int_eq(ip_addr_is_unspecified(&s->options.addresses[KUBE_IPV4]), ignores);
-		kube_service_destroy(s);
-	}
-	json_decref(json);
-}
-END_TEST
-
 START_TEST(class_type_and_deletion_decide_what_is_wanted)
 {
 	ck_assert(!kube_service_is_wanted(scene_service(0, "", ""), "a", false));
@@ -297,7 +282,6 @@ SUITE_MAIN("kubernetes-decode", the_index_of_many_ports_finds_exactly_those_of_t
            annotations_take_units_up_to_their_limits, a_wrong_key_gets_advice,
            the_annotations_of_metallb_and_kube_vip_count_unless_ours_are_set,
            stale_annotations_of_kube_vip_do_not_move_a_service_that_was_served_without_them,
-           a_site_that_keeps_0_3_0_ignores_the_annotations_of_kube_vip_on_a_new_service,
            class_type_and_deletion_decide_what_is_wanted, an_unreadable_service_keeps_its_vips,
            a_node_has_the_worst_rank_that_fits_and_heartbeats_leave_it_equal,
            a_node_counts_once_with_its_best_known_address, a_service_is_decoded_whole_or_not_at_all)

@@ -1,16 +1,19 @@
 #include "tests/unit/manager/clients/kubernetes/core/sync/managers.h"
 
+#include "common/model/schema.h"
 #include "manager/core/queries/query_answer.h"
 #include "tests/unit/manager/core/pools/pools.h"
 
 #define TENANT "tenant/prod"
 
 static struct cluster_state backup;
+static bool ignores_reserved;
 
-void managers_begin(uint32_t schema)
+void managers_begin(void)
 {
 	char command[32];
-	(void)text_format(command, sizeof command, "schema %u ; cluster 7", schema);
+	(void)text_format(command, sizeof command, "schema %u ; cluster 7", SCHEMA_KNOWN);
+	ignores_reserved = false;
 	ck_assert_int_eq(cluster_state_init(&state), 0);
 	now_ms = TEST_TIME_MS;
 	must_apply(&state, command);
@@ -18,6 +21,11 @@ void managers_begin(uint32_t schema)
 	managers_set_pool("other", "198.19.0.1-198.19.3.254", "prod");
 	managers_set_verbs(GRANT_ALL_VERBS);
 	copy_by_snapshot(&state, &backup);
+}
+
+void managers_ignore_reserved(void)
+{
+	ignores_reserved = true;
 }
 
 void managers_end(void)
@@ -40,9 +48,11 @@ const struct vip_config *managers_vip(const char *addr)
 const struct error *managers_command(const struct kube_sync_request *r)
 {
 	const struct change_list *changes = &r->changes;
-	struct state_command command = { .terms = { .takes_over = r->takes_over, .n_reserved = r->n_reserved } };
-	if (r->n_reserved > 0)
+	struct state_command command = { .terms = { .takes_over = r->takes_over } };
+	if (r->n_reserved > 0 && !ignores_reserved) {
+		command.terms.n_reserved = r->n_reserved;
 		command.terms.reserved = memory_copy(r->reserved, r->n_reserved * sizeof *r->reserved);
+	}
 	struct change c;
 	for (uint32_t i = 0; i < changes->n; i++)
 		ck_assert(change_copy(&changes->items[i], &c) == 0 && change_list_append(&command.changes, &c) == 0);

@@ -9,7 +9,9 @@
 
 #define PUBLIC_RANGES "198.18.0.1-198.18.31.254,2001:db8:5::1-2001:db8:5::ffff"
 
-void managers_begin(uint32_t schema);
+void managers_begin(void);
+// Drops the reserved addresses of later commands, as the controller does with those beyond COMMAND_RESERVED_MAX.
+void managers_ignore_reserved(void);
 void managers_end(void);
 const struct store *managers_store(void);
 const struct vip_config *managers_vip(const char *addr);

@@ -3,6 +3,7 @@
 
 #define FIRST "198.18.0.1"
 #define SECOND "198.18.0.2"
+#define THIRD "198.18.0.3"
 
 static void share(struct service *v, const char *key)
 {
@@ -218,12 +219,18 @@ END_TEST
 
 START_TEST(a_request_takes_no_address_from_another_service_and_a_countdown_is_no_news)
 {
-	world_begin_with_old_managers(POD_NODES);
+	world_begin(POD_NODES);
 	struct service *owner = world_add(0);
 	struct service *v = world_add(1);
 	request(v, FIRST);
 	ASSERT_SERVED(v, SECOND, "AddressInUse");
-	api_delete(owner);
+	struct vip_config *by_hand = vip_config_clone(managers_vip(address(owner)));
+	by_hand->vip = addr_of(THIRD);
+	by_hand->owner[0] = '\0';
+	ck_assert(text_copy(by_hand->name, sizeof by_hand->name, "by-hand"));
+	managers_put(by_hand);
+	managers_delete(addr_of(THIRD));
+	request(v, THIRD);
 	world_run(5);
 	ck_assert_ptr_nonnull(strstr(v->message, "is resting"));
 	world_restart();
@@ -235,7 +242,8 @@ END_TEST
 
 START_TEST(the_address_of_another_load_balancer_is_given_back)
 {
-	world_begin_with_old_managers(POD_NODES);
+	world_begin(POD_NODES);
+	managers_ignore_reserved();
 	struct service *theirs = inherit(0, FIRST);
 	theirs->class = "example.com/other";
 	api_save(theirs);

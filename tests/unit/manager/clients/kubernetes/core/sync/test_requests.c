@@ -126,8 +126,9 @@ END_TEST
 
 START_TEST(a_refused_swap_leaves_both_services_where_they_are)
 {
-	world_begin_with_old_managers(POD_NODES);
+	world_begin(POD_NODES);
 	struct service *v[] = { world_add(0), world_add(1) };
+	managers_set_verbs(GRANT_ALL_VERBS & ~GRANT_APPLY);
 	saved(requesting(v[0], SECOND));
 	saved(requesting(v[1], FIRST));
 	world_run(100);

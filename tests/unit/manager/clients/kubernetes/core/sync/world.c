@@ -1,12 +1,10 @@
 #include "tests/unit/manager/clients/kubernetes/core/sync/world.h"
 
-#include "common/model/schema.h"
-
 struct world world;
 
 // ---- lives and lists ----
 
-static void begin_at(uint32_t schema, uint32_t n_nodes)
+void world_begin(uint32_t n_nodes)
 {
 	world = (struct world){
 		.mapping = { .tenant = "prod",
@@ -19,20 +17,10 @@ static void begin_at(uint32_t schema, uint32_t n_nodes)
 		.config = { .mapping = &world.mapping, .class = KUBE_CLASS, .relist_us = RELIST_S * 1000000ULL },
 		.n_nodes = n_nodes,
 	};
-	managers_begin(schema);
+	managers_begin();
 	for (uint32_t i = 0; i < n_nodes; i++)
 		api_set_node(i, true);
 	world_restart();
-}
-
-void world_begin(uint32_t n_nodes)
-{
-	begin_at(SCHEMA_KNOWN, n_nodes);
-}
-
-void world_begin_with_old_managers(uint32_t n_nodes)
-{
-	begin_at(SCHEMA_EVENT_TEXTS, n_nodes);
 }
 
 void world_end(void)

@@ -44,7 +44,6 @@ extern struct world {
 } world;
 
 void world_begin(uint32_t n_nodes);
-void world_begin_with_old_managers(uint32_t n_nodes); // those of 0.3.0
 void world_end(void);
 void world_kill(void); // the new controller leads, and knows nothing
 void world_restart(void); // it has also listed Kubernetes
