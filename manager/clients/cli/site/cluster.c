@@ -91,16 +91,6 @@ int site_cluster_send(struct change *change, struct error *err)
 	return code;
 }
 
-int site_cluster_finalize(struct error *err)
-{
-	struct cli cli = { 0 };
-	int code = site_cluster_connect_operator(&cli, err);
-	if (code == 0)
-		code = schema_raise(&cli, &(uint32_t){ UINT32_MAX }, &(bool){ false }, err);
-	cli_fini(&cli);
-	return code;
-}
-
 int site_cluster_remove_manager(uint64_t id, struct error *err)
 {
 	struct cli cli = { 0 };
@@ -119,14 +109,6 @@ bool site_cluster_read_own(struct replica_info *ret_own)
 	const bool is_read = manager_config_read_file(site_roles[JOIN_MANAGER].config, &config, &err) == 0;
 	*ret_own = is_read ? *manager_config_lookup(&config, config.id) : (struct replica_info){ 0 };
 	return is_read;
-}
-
-enum release site_cluster_own_defaults(void)
-{
-	struct manager_config config;
-	struct error err = { 0 };
-	const bool is_read = manager_config_read_file(site_roles[JOIN_MANAGER].config, &config, &err) == 0;
-	return is_read ? config.defaults : RELEASE_NONE;
 }
 
 uint64_t site_cluster_own_id(void)

@@ -1,7 +1,6 @@
 // This machine's way to its own cluster. It uses the machine's files, whatever options, variables and the user's context say.
 #pragma once
 
-#include "common/model/release.h"
 #include "manager/clients/cli/site/site.h"
 #include "manager/clients/rpc/cluster_view.h"
 #include "manager/clients/cli/shell/command.h"
@@ -23,13 +22,9 @@ NODISCARD int site_cluster_call(const char *operation, json_t *args, struct erro
 // Submits a change that has no operation, as this machine's operator. It borrows the change. A failure has the
 // managers' own code and reason.
 NODISCARD int site_cluster_send(struct change *change, struct error *err);
-// Raises the cluster to the newest schema that its managers know, as this machine's operator.
-NODISCARD int site_cluster_finalize(struct error *err);
 // Removes a manager from the cluster, as this machine's operator. A failure has the managers' own code and reason.
 NODISCARD int site_cluster_remove_manager(uint64_t id, struct error *err);
 
-// Returns the release that this machine's manager has in `defaults`, or RELEASE_NONE.
-enum release site_cluster_own_defaults(void);
 // Returns the id of this machine's manager, or 0 if the machine has none.
 uint64_t site_cluster_own_id(void);
 // Reads the id and addresses of this machine's manager. Returns false and zeroes *ret_own if the machine has none.

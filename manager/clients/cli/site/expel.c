@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "common/model/objects/feature.h"
 #include "manager/clients/cli/shell/change_report.h"
 #include "manager/clients/cli/cluster/cluster_commands.h"
 #include "manager/clients/cli/cluster/schema_raise.h"
@@ -110,22 +109,16 @@ static enum status plan_expulsion(struct cli *cli, const char *operand, struct e
 	return consent_ask(cli->options, "server expel", true);
 }
 
-// A cluster whose schema has no gateways would have to raise it for the revocation of one.
 static enum status revoke_identities(struct cli *cli, struct expulsion *e)
 {
 	struct change changes[LOST_SERVER_IDENTITIES];
-	uint32_t n = 0;
+	const uint32_t n = e->n_identities;
 	bool is_unchanged;
-	for (uint32_t i = 0; i < e->n_identities; i++) {
+	for (uint32_t i = 0; i < n; i++) {
 		const struct identity who = e->identities[i];
-		if (who.role == IDENTITY_GATEWAY && !feature_is_enabled(FEATURE_GATEWAYS, cli->state.schema))
-			continue;
-		e->identities[n] = who;
-		changes[n++] =
-			(struct change){ .key = object_key_of_identity(OBJECT_STANDING, &who),
-			                 .standing = { .id = identity_id(&who), .who = who, .state = STANDING_REVOKED } };
+		changes[i] = (struct change){ .key = object_key_of_identity(OBJECT_STANDING, &who),
+			                          .standing = { .id = identity_id(&who), .who = who, .state = STANDING_REVOKED } };
 	}
-	e->n_identities = n;
 	return schema_submit(cli, &(struct change_list){ n, n, changes }, &e->version, &is_unchanged);
 }
 

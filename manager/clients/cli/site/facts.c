@@ -137,7 +137,6 @@ uint64_t facts_memory_mb(void)
 	return (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE) >> 20;
 }
 
-// A program of an older release lacks the option, and exits with 2.
 static void test_kernel(enum join_role role, struct role_facts *f)
 {
 	const char *const *argv = WORDS(site_roles[role].program, "--test-kernel");
@@ -190,7 +189,7 @@ static int gather_authority(const struct site_request *r, struct site_facts *f, 
 }
 
 // Raft's rule: the log whose last entry has the higher term, and then the longer one. What a manager has applied says
-// nothing after a restart, but it is all that an older release reports.
+// nothing after a restart, but it is all that a machine without an operator's certificate sees.
 static bool is_ahead(const struct cluster_reply *other, const struct cluster_reply *own)
 {
 	const uint64_t terms[] = { cluster_reply_counter(other, "log_last_term", 0),
@@ -372,7 +371,6 @@ int facts_gather(const struct site_request *r, struct site_facts *f, struct erro
 	if (read_record(&f->site, err) != 0)
 		return err->code;
 	f->used_path = find_used(site_common_paths);
-	f->defaults = site_cluster_own_defaults();
 	f->has_authority = system_is_used(SITE_AUTHORITY_DIR "/ca.crt");
 	f->has_issuer = system_is_used(SITE_ISSUER_DIR "/ca.crt");
 	f->has_rotation = f->is_pod || system_is_used(SITE_ROTATION_FILE);

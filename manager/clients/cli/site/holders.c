@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "common/base/memory.h"
-#include "common/model/objects/feature.h"
 #include "manager/clients/cli/pki/revocation_commands.h"
 #include "manager/clients/cli/shell/polling.h"
 #include "manager/clients/rpc/access_client.h"
@@ -56,8 +55,7 @@ static void add_holder(struct search *s, enum identity_role role, const char *na
 static void add_gateways(struct cli *cli, struct search *s)
 {
 	struct access_reply reply;
-	if (!feature_is_enabled(FEATURE_GATEWAYS, s->state->schema) ||
-	    access_client_ask(cli->client, &(struct access_request){ .step = ACCESS_GATEWAYS }, &reply, &s->err) != 0)
+	if (access_client_ask(cli->client, &(struct access_request){ .step = ACCESS_GATEWAYS }, &reply, &s->err) != 0)
 		return;
 	for (uint32_t i = 0; i < reply.n_gateways; i++)
 		add_holder(s, IDENTITY_GATEWAY, reply.gateways[i].name, false);

@@ -2,7 +2,6 @@
 #pragma once
 
 #include "common/model/pools/pool.h"
-#include "common/model/release.h"
 #include "manager/clients/cli/cluster/cluster_commands.h"
 #include "manager/clients/cli/doctor/network.h"
 #include "manager/clients/cli/site/fabric.h"
@@ -31,11 +30,9 @@ struct site_request {
 	struct ip_addr manager; // of `join`
 	bool takes_token_roles; // `join` was given no --roles
 	uint32_t n_managers; // before this machine joins, as the managers say
-	bool keeps_0_3_0; // the site behaves as that release did, as they say
 	const char *token_id;
 	char tenant[NAME_BYTES]; // of the token, as the managers say
 	struct fabric fabric;
-	enum release defaults; // of the site that `init` makes
 	bool announces_by_bgp; // the site of `init` does
 	bool joins_through_uplink; // the managers cannot be asked before the node's program runs
 };
@@ -118,7 +115,6 @@ struct site_facts {
 	struct machine_network network;
 	struct ip_addr source; // towards the request's manager; unspecified: there is no route
 	const char *used_path; // one that belongs to no role, and is not empty
-	enum release defaults; // in the manager's configuration
 	bool has_authority;
 	const char *kept_authority; // the directory of a CA that `init` takes over; NULL: none
 	bool lacks_kept_certificate; // that directory has only the key

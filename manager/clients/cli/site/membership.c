@@ -4,7 +4,6 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
-#include "common/model/objects/feature.h"
 #include "manager/clients/cli/shell/polling.h"
 #include "manager/clients/cli/site/cluster.h"
 #include "manager/clients/cli/site/configs.h"
@@ -103,13 +102,10 @@ int membership_preview(const struct site *s, const struct site_facts *f, const s
 		read_request(site_roles[role].tls_dir, &requests[role]);
 	struct enrolment e = describe(s, f, i, requests);
 	e.roles = r->roles & ~certified;
-	int code = enrol_preview(&e, &reply, err);
+	const int code = enrol_preview(&e, &reply, err);
 	if (code == 0) {
-		if (site_is_dedicated(s) || s->n_prefixes > 0) // an older leader would ignore both
-			code = feature_require(FEATURE_FABRIC_JOINS, reply.schema, err);
 		r->roles = certified | reply.roles;
 		r->n_managers = reply.n_managers;
-		r->keeps_0_3_0 = reply.keeps_0_3_0;
 		memcpy(r->tenant, reply.tenant, sizeof r->tenant);
 		enrol_reply_fini(&reply);
 	}

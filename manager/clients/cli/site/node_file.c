@@ -27,7 +27,7 @@ static void add_router_id(json_t *config)
 	json_object_set_new(bgp, "router_id", json_string(ip_addr_format(&id, text)));
 }
 
-// A host's routes outlive its programs, also in a site that keeps the defaults of an earlier release.
+// A host's routes outlive its programs, even if the site's hosts.graceful_restart is off.
 static void add_restart_time(json_t *bgp)
 {
 	if (json_given(bgp, "restart_s") == NULL)

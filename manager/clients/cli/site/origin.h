@@ -1,6 +1,4 @@
 // Which machine the site's files were made on. A clone has the same files, but another MAC address.
-//
-// The address has a file of its own, because earlier releases refuse a record with a field that they do not know.
 #pragma once
 
 #include "manager/clients/cli/site/inputs.h"

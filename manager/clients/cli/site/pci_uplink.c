@@ -38,7 +38,7 @@ void pci_uplink_read_plan(const json_t *plan, struct pci_facts *ret_facts)
 	for (size_t i = 0; i < sizeof f->eal_args / sizeof *f->eal_args && item_of(plan, "eal", i)[0] != '\0'; i++)
 		(void)text_copy(f->eal_args[f->n_eal_args++], sizeof *f->eal_args, item_of(plan, "eal", i));
 	if (f->missing[0] == '\0' && f->n_eal_args == 0)
-		(void)text_copy(f->missing, sizeof f->missing, "the installed program cannot set up a PCI NIC; upgrade it");
+		(void)text_copy(f->missing, sizeof f->missing, "the node's program is not installed, or its --plan-nics fails");
 }
 
 void pci_uplink_inspect(const struct site *s, enum join_role role, struct fabric_facts *f)

@@ -227,8 +227,6 @@ static void plan_founder_files(const struct site_request *r, const struct site_f
 	if (f->has_issuer && !f->is_issuer_expired && r->authority != NULL && f->site.stage == SITE_MEMBER &&
 	    r->restore == NULL)
 		site_plan_warn(p, "--authority is ignored, because this site has its CA already");
-	if (r->defaults != RELEASE_NONE && r->defaults != f->defaults && f->roles[JOIN_MANAGER].has_config)
-		site_plan_warn(p, "--defaults is ignored, because this site has begun; set compatibility.release instead");
 	if (!f->has_issuer)
 		site_plan_add(p, STEP_ISSUER, 0, "create the issuer that renews certificates in " SITE_ISSUER_DIR);
 	SITE_EACH_ROLE (role, roles) {
@@ -441,8 +439,6 @@ static bool makes_own_gateway(const struct site_request *r, const struct site_fa
 	if ((f->site.roles & ~f->site.pending & GATEWAY) != 0)
 		return true; // an interrupted run has chosen it
 	if (!r->takes_token_roles || roles != JOIN_USUAL_ROLES || (site_certified_roles(f) & MANAGER) != 0)
-		return false;
-	if (r->keeps_0_3_0 && r->gateway_port == 0) // its scripts may give the port to a service after `join`
 		return false;
 	if (wants_gateway(r, gateway))
 		return true;

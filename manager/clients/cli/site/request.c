@@ -67,13 +67,6 @@ static int read_backup(struct site_request *r, struct error *err)
 	return err->code;
 }
 
-static int read_defaults(const char *text, struct site_request *r, struct error *err)
-{
-	if (r->restore != NULL)
-		return error_set(err, ERR_INVALID, "a restored site behaves like that of its backup, so omit this option");
-	return release_parse(text, &r->defaults, err);
-}
-
 static int read_fabric(const struct options *o, struct site_request *r, struct error *err)
 {
 	const char *announce = options_get(o, "--announce");
@@ -105,8 +98,6 @@ int request_read(const struct options *o, struct site_request *r, struct error *
 		return error_prefix(err, "--port: ");
 	if (r->restore != NULL && read_backup(r, err) != 0)
 		return error_prefix(err, "--restore: ");
-	if (options_has(o, "--defaults") && read_defaults(options_get(o, "--defaults"), r, err) != 0)
-		return error_prefix(err, "--defaults: ");
 	if (read_fabric(o, r, err) != 0)
 		return ERR_INVALID;
 	return r->pool != NULL && read_pool(r, err) != 0 ? error_prefix(err, "--pool: ") : 0;

@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
-#include "common/model/objects/feature.h"
 #include "manager/clients/cli/shell/ack_wait.h"
 #include "manager/clients/cli/shell/polling.h"
 #include "manager/clients/cli/site/keys.h"
@@ -55,9 +54,6 @@ static int check_member(const struct replica_view *v, struct error *err)
 		return error_set(err, ERR_UNAVAILABLE,
 		                 "manager %llu does not answer (%s); start it, or remove it with `anantactl server remove`", id,
 		                 v->err.text);
-	if (!cluster_reply_is_filtered(&v->reply) && cluster_reply_counter(&v->reply, "issuer_generation", 0) == 0)
-		return error_set(err, ERR_VERSION, "manager %llu runs version %s; upgrade it first", id,
-		                 v->reply.program_version);
 	return 0;
 }
 
@@ -237,7 +233,7 @@ enum status rotation_prepare(struct cli *cli, const char *except, struct rotatio
 	print_unreachable(r, stderr, "These would be locked out: ", ".");
 	for (uint32_t i = 0; i < r->holders.n && !options_has(cli->options, "--force"); i++)
 		if (r->holders.items[i].is_unreachable) {
-			cli_complain("they are not connected, run an older version, or are gateways that `gateway list` lacks. "
+			cli_complain("they are not connected, or are gateways that `gateway list` lacks. "
 			             "Repair or remove them, or use --force, and join them again later");
 			return STATUS_REFUSED;
 		}
@@ -296,7 +292,7 @@ static enum status revoke_tokens(struct cli *cli, struct rotation *r)
 	struct error err = { 0 };
 	if (options_has(cli->options, "--keep-tokens"))
 		return STATUS_DONE;
-	if (revoke_join_tokens(cli, r, &err) == 0 && feature_is_enabled(FEATURE_ACCESS_TOKENS, cli->state.schema))
+	if (revoke_join_tokens(cli, r, &err) == 0)
 		(void)revoke_access_tokens(cli, r, &err);
 	return err.code == 0 ? STATUS_DONE : cli_report(&err);
 }

@@ -416,7 +416,6 @@ const struct command site_commands[] = {
 	          OPTION("--announce", "HOW", VALUE_TEXT,
 	                 "how a new site announces VIPs: bgp or segment (default: segment, unless this machine has BGP)",
 	                 .words = "bgp|segment"),
-	          OPTION("--defaults", "RELEASE", VALUE_TEXT, "a new site behaves as this release did, such as 0.5.0"),
 	          OPTION_XDP, OPTIONS_OF_BGP) },
 	{ "join", NULL, CHANGES, TOPIC_SERVERS, "add this machine to a site, with a token from `token create`",
 	  "join 192.0.2.11:7400 --token-file token.txt", .run = join, OPERANDS(OPERAND("MANAGER", VALUE_TEXT)),

@@ -103,12 +103,8 @@ static int write_config(const struct site_run *run, enum join_role role, struct 
 	const struct manager_info founder = configs_replica(&run->site, choose_manager_id(run), false);
 	const struct context c = find_context(run);
 	const char *file = basename(site_roles[role].config);
-	if (role == JOIN_MANAGER) {
-		json_t *config = configs_manager(founder.id, &founder, 1, &issuer);
-		if (run->request->defaults != RELEASE_NONE)
-			json_object_set_new(config, "defaults", json_string(releases[run->request->defaults].name));
-		return context_write_json(SITE_DIR, file, config, err);
-	}
+	if (role == JOIN_MANAGER)
+		return context_write_json(SITE_DIR, file, configs_manager(founder.id, &founder, 1, &issuer), err);
 	if (role == JOIN_GATEWAY)
 		return context_write_json(SITE_DIR, file, configs_gateway(&run->site, context_managers_json(&c)), err);
 	struct fabric fabric = run->request->fabric;
@@ -159,9 +155,6 @@ static int stop_role(struct site_run *run, enum join_role role, struct error *er
 // All other protections are on in any new cluster.
 static int make_settings(struct site_run *run, struct error *err)
 {
-	// A cluster with the defaults of 0.1.0 begins at the first schema, which has no servers and no tokens.
-	if (site_cluster_own_defaults() == RELEASE_0_1_0 && site_cluster_finalize(err) != 0)
-		return err->code;
 	json_t *list = json_pack("[s]", "walls.link_local=closed");
 	if (!run->request->announces_by_bgp) {
 		json_array_append_new(list, json_string("vips.announce=segment"));

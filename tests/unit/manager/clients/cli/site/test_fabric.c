@@ -232,7 +232,7 @@ START_TEST(a_pci_address_is_refused_if_something_is_missing_or_the_nic_carries_a
 	must_refuse(UNNUMBERED "--uplink 3b:00.0,0000:3b:00.0", "two different ones");
 	must_refuse(PCI "--xdp", "--xdp: ");
 	pci_uplink_read_plan(NULL, &facts.fabric.pci);
-	must_refuse(PCI, "upgrade it");
+	must_refuse(PCI, "--plan-nics fails");
 }
 END_TEST
 

@@ -501,10 +501,6 @@ START_TEST(a_full_server_makes_its_own_gateway_wherever_its_join_is_killed)
 	request.takes_token_roles = false;
 	must_plan();
 	ck_assert_uint_eq(plan.site.roles, JOIN_USUAL_ROLES);
-	begin_join(2);
-	request.keeps_0_3_0 = true;
-	must_plan();
-	ck_assert_uint_eq(plan.site.roles, JOIN_USUAL_ROLES);
 }
 END_TEST
 
