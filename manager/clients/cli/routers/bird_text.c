@@ -98,9 +98,11 @@ static void write_own_routes(const struct router *r, FILE *out)
 void router_write_bird(const struct router *r, FILE *out)
 {
 	char id[IP_ADDR_TEXT_BYTES];
+	fputs("# Printed by `anantactl router config`.\n"
+	      "# On Linux, enable forwarding and set fib_multipath_hash_policy=1 for both families.\n",
+	      out);
+	router_write_advice(r, '#', out);
 	fprintf(out,
-	        "# Printed by `anantactl router config`.\n"
-	        "# On Linux, enable forwarding and set fib_multipath_hash_policy=1 for both families.\n"
 	        "log stderr all;\n"
 	        "router id %s;\n"
 	        "debug protocols { states };\n"

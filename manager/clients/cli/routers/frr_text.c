@@ -149,8 +149,10 @@ static void write_bgp(const struct router *r, FILE *out)
 void router_write_frr(const struct router *r, FILE *out)
 {
 	fputs("! Printed by `anantactl router config`. Set bgpd=yes and bfdd=yes in /etc/frr/daemons.\n"
-	      "! On Linux, enable forwarding and set fib_multipath_hash_policy=1 for both families.\n"
-	      "! With the kernel's next-hop groups, FRR 8.4 leaves a link out of ECMP after its carrier has returned.\n"
+	      "! On Linux, enable forwarding and set fib_multipath_hash_policy=1 for both families.\n",
+	      out);
+	router_write_advice(r, '!', out);
+	fputs("! With the kernel's next-hop groups, FRR 8.4 leaves a link out of ECMP after its carrier has returned.\n"
 	      "no zebra nexthop kernel enable\n",
 	      out);
 	if (r->bfd_ms > 0)

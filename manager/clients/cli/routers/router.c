@@ -125,6 +125,17 @@ static int check_upstream(const struct router *r, struct error *err)
 	return 0;
 }
 
+static bool is_leaf(const struct router *r)
+{
+	return router_has_group(r, ROUTER_NODES) && router_has_group(r, ROUTER_UPSTREAM) &&
+	       !router_has_group(r, ROUTER_DOWNSTREAM);
+}
+
+bool router_can_weight(const struct router *r)
+{
+	return r->software == ROUTER_FRR && is_leaf(r);
+}
+
 static int check_weights(const struct router *r, struct error *err)
 {
 	if (r->software == ROUTER_BIRD)
@@ -132,8 +143,7 @@ static int check_weights(const struct router *r, struct error *err)
 			err, ERR_INVALID,
 			"--weights: BIRD cannot tell other routers how many paths a route has; use frr, or give each rack "
 			"the same number of muxes");
-	if (!router_has_group(r, ROUTER_NODES) || !router_has_group(r, ROUTER_UPSTREAM) ||
-	    router_has_group(r, ROUTER_DOWNSTREAM))
+	if (!is_leaf(r))
 		return error_set(err, ERR_INVALID,
 		                 "--weights: only a leaf takes it, with --nodes and --upstream but no --downstream; a spine "
 		                 "follows the weights by default");
@@ -166,6 +176,20 @@ int router_check(const struct router *r, struct error *err)
 	if (r->has_weights && check_weights(r, err) != 0)
 		return ERR_INVALID;
 	return check_upstream(r, err);
+}
+
+void router_write_advice(const struct router *r, char comment, FILE *out)
+{
+	if (!router_has_group(r, ROUTER_NODES))
+		return;
+	fprintf(out, "%c Hosts send from VIPs and private networks, so turn strict uRPF (rp_filter=1) off towards them.\n",
+	        comment);
+	if (r->lists[ROUTER_NETWORKS].n == 0)
+		fprintf(out, "%c If the site has private networks, add --network-prefixes with those of networks.prefixes.\n",
+		        comment);
+	else if (r->lists[ROUTER_VMS].n == 0)
+		fprintf(out, "%c If any node is a host, add --vm-prefixes, since the locators of members lie in those.\n",
+		        comment);
 }
 
 bool router_has_family(const struct router *r, enum router_list list, bool is_v4)

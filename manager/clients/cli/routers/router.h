@@ -4,6 +4,8 @@
 // downstream routers. All sessions are eBGP between direct neighbours, and carry both address families.
 #pragma once
 
+#include <stdio.h>
+
 #include "common/model/routes/bird_config.h"
 
 #define ROUTER_PEERS_MAX 512 // in each group
@@ -71,5 +73,11 @@ static inline bool router_has_group(const struct router *r, enum router_group gr
 {
 	return r->groups[group].n > 0;
 }
+
+// Returns true if the router can tell its upstream routers how many muxes are behind it, as only a leaf with FRR can.
+bool router_can_weight(const struct router *r);
+
+// Writes comment lines on what the site needs of the router beyond this configuration.
+void router_write_advice(const struct router *r, char comment, FILE *out);
 
 bool router_has_family(const struct router *r, enum router_list list, bool is_v4);

@@ -62,7 +62,9 @@ static int read_router(const struct options *o, const char *software, struct rou
 		return ERR_INVALID;
 	if (read_lists(o, r, err) != 0)
 		return ERR_INVALID;
-	r->has_weights = options_has(o, "--weights");
+	if (options_has(o, "--weights") && options_has(o, "--no-weights"))
+		return error_set(err, ERR_INVALID, "give either --weights or --no-weights");
+	r->has_weights = options_has(o, "--weights") || (router_can_weight(r) && !options_has(o, "--no-weights"));
 	if (password_options_read(o, r->password, err) != 0)
 		return ERR_INVALID;
 	return router_check(r, err);
@@ -128,7 +130,8 @@ const struct command router_commands[] = {
 	          OPTION("--node-prefixes", "LIST", VALUE_TEXT,
 	                 "accept the nodes' own addresses inside these, for routed links", .is_list = true),
 	          OPTION("--mux-as", "N", VALUE_NUMBER, "refuse routes to VMs from this AS"),
-	          FLAG("--weights", "let the spines weight this leaf by its number of muxes (frr only)"),
+	          FLAG("--weights", "let the spines weight this leaf by its number of muxes (the default with frr)"),
+	          FLAG("--no-weights", "let the spines give this leaf the same share as any other"),
 	          OPTION("--subnets", "LIST", VALUE_TEXT,
 	                 "announce the connected subnets inside these prefixes to other routers", .is_list = true),
 	          OPTIONS_BGP_PASSWORD,

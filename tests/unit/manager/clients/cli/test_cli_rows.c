@@ -48,6 +48,22 @@ START_TEST(no_usage_line_is_cut_off)
 }
 END_TEST
 
+#define ROUTER(software) \
+	"ctl router config " software " --as 1 --router-id 10.0.0.1 --nodes 10.0.0.0/24 --vip-prefixes 203.0.113.0/24"
+#define LEAF(software) ROUTER(software) " --upstream 10.9.1.0"
+
+START_TEST(only_a_leaf_with_frr_gets_weights_by_default)
+{
+	CHECK_RUN(LEAF("frr"), 0, "bandwidth");
+	CHECK_RUN(LEAF("frr") " --weights", 0, "bandwidth");
+	CHECK_RUN(LEAF("frr") " --no-weights | grep -c 'bandwidth\\|^router bgp' | grep -x 1", 0, "");
+	CHECK_RUN(LEAF("frr") " --downstream 10.9.2.0 | grep -c 'bandwidth\\|^router bgp' | grep -x 1", 0, "");
+	CHECK_RUN(ROUTER("frr") " | grep -c 'bandwidth\\|^router bgp' | grep -x 1", 0, "");
+	CHECK_RUN(LEAF("bird"), 0, "protocol bgp");
+	CHECK_RUN(LEAF("frr") " --weights --no-weights", 2, "either");
+}
+END_TEST
+
 // The arguments of operations that their commands have no row for.
 static const struct {
 	const char *commands; // NULL: all
@@ -63,7 +79,7 @@ static const struct {
 	  "vm start,vm stop",
 	  "if_version", "no command shows the version of such an object" },
 	{ "settings set,settings apply,settings reset,settings rollback", "if_version",
-	  "--if-version was released as `unchanged_since`" },
+	  "--if-version sets `unchanged_since`" },
 	{ "vip edit,group edit,network edit,pool edit,settings edit", "if_version,unchanged_since",
 	  "it is the version that was opened" },
 	{ "vip history,group history,network history,pool history,settings history", "changes", "the command shows them" },
@@ -71,7 +87,7 @@ static const struct {
 	{ "access rotate,access revoke,token revoke", "id", "the command finds it from a name or a secret" },
 	{ "console", "name", "a session has the name of its creator" },
 	{ "grant set", "who", "it only repeats the path, for a client that sends back what it has read" },
-	{ "audit", "until,what,object", "the released command reads up to now, and people have grep" },
+	{ "audit", "until,what,object", "the command reads up to now, and people have grep" },
 	{ "events", "after", "--follow sets it" },
 	{ "settings show", "verbose", "the text always has the defaults" },
 	{ "settings set", "assignments", "the command checks its operands first" },
@@ -467,7 +483,8 @@ START_TEST(a_tenants_object_may_be_named_in_both_forms)
 }
 END_TEST
 
-SUITE_MAIN("cli rows", no_usage_line_is_cut_off, options_of_one_name_agree_on_what_the_parser_needs,
+SUITE_MAIN("cli rows", no_usage_line_is_cut_off, only_a_leaf_with_frr_gets_weights_by_default,
+           options_of_one_name_agree_on_what_the_parser_needs,
            a_command_offers_each_argument_of_its_operation_or_has_a_reason,
            no_operand_or_option_is_lost_on_its_way_to_the_operation,
            a_terminal_gets_one_screen_with_every_noun_and_a_pipe_gets_every_command,

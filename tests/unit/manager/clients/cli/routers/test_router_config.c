@@ -99,6 +99,20 @@ START_TEST(only_a_leaf_with_frr_weights_the_routes_of_muxes)
 }
 END_TEST
 
+START_TEST(the_text_says_what_private_networks_still_need)
+{
+	make_lone_router();
+	ck_assert(text_has(router_write_frr, "\n! If the site has private networks, add --network-prefixes"));
+	ck_assert(text_has(router_write_bird, "\n# If the site has private networks, add --network-prefixes"));
+	ck_assert_int_eq(router_add_prefixes(&router, ROUTER_NETWORKS, "198.18.0.0/15", &err), 0);
+	ck_assert(!text_has(router_write_frr, "add --network-prefixes"));
+	ck_assert(text_has(router_write_frr, "add --vm-prefixes"));
+	ck_assert_int_eq(router_add_prefixes(&router, ROUTER_VMS, "10.1.0.0/16", &err), 0);
+	ck_assert(!text_has(router_write_frr, "add --"));
+	ck_assert(text_has(router_write_frr, "strict uRPF"));
+}
+END_TEST
+
 START_TEST(bfd_can_be_left_out)
 {
 	make_lone_router();
@@ -171,4 +185,4 @@ SUITE_MAIN("router-config", a_peer_is_a_range_an_address_or_an_interface,
            a_family_without_prefixes_accepts_no_route, bfd_can_be_left_out, a_wrong_peer_is_refused_with_the_reason,
            options_that_cannot_work_together_are_refused, a_password_is_one_line_of_up_to_80_characters,
            lists_fill_to_their_limits, a_network_prefix_is_accepted_as_it_is_and_also_from_muxes,
-           only_a_leaf_with_frr_weights_the_routes_of_muxes)
+           only_a_leaf_with_frr_weights_the_routes_of_muxes, the_text_says_what_private_networks_still_need)
