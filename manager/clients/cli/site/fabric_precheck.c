@@ -106,6 +106,28 @@ static int check_bird(const struct site_facts *f, struct error *err)
 	return 0;
 }
 
+static bool has_prefix_of_family(const struct site *s, bool is_v4)
+{
+	for (uint32_t i = 0; i < s->n_prefixes; i++)
+		if (ip_addr_is_v4(&s->prefixes[i].addr) == is_v4)
+			return true;
+	return false;
+}
+
+// Locators come from a host's prefixes, and routers that are set up for locators accept no routes of single members.
+static void warn_of_missing_prefixes(const struct fabric *wanted, struct site_plan *p)
+{
+	const struct site *s = &p->site;
+	if (!fabric_has_bgp(wanted) || fabric_role(s->roles) != JOIN_AGENT || (s->pending & AGENT) == 0)
+		return;
+	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++)
+		if (s->addresses[is_ip6].is_set && !has_prefix_of_family(s, !is_ip6))
+			site_plan_warn(p,
+			               "without IPv%d --prefixes, members of private networks get no such locators here, so the "
+			               "routers must accept a route for each: docs/guides/routers.md",
+			               is_ip6 ? 6 : 4);
+}
+
 int fabric_precheck(const struct site_request *r, const struct site_facts *f, struct site_plan *p, struct error *err)
 {
 	int code = check_roles(&r->fabric, f, &p->site, err);
@@ -120,5 +142,7 @@ int fabric_precheck(const struct site_request *r, const struct site_facts *f, st
 	if (code == 0 && p->site.bird_roles != 0 && f->firewall != NULL)
 		site_plan_warn(p, "%s drops incoming packets by default: open TCP 179 and UDP 3784 for the routers",
 		               f->firewall);
+	if (code == 0)
+		warn_of_missing_prefixes(&r->fabric, p);
 	return code;
 }

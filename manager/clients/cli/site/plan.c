@@ -352,8 +352,9 @@ static void plan_setup_steps(const struct site_request *r, const struct site_fac
 		site_plan_add(p, STEP_RESTORE, 0, "restore %.120s, which has %u VIP%s", r->restore, r->backup.n_vips,
 		              r->backup.n_vips == 1 ? "" : "s");
 	else if (r->verb == SITE_INIT && f->site.stage != SITE_MEMBER)
-		site_plan_add(p, STEP_SETTINGS, 0, "turn all protections on, and announce VIPs by %s",
-		              r->announces_by_bgp ? "BGP" : "ARP and ND");
+		site_plan_add(p, STEP_SETTINGS, 0, "%s",
+		              r->announces_by_bgp ? "turn all protections and locators on, and announce VIPs by BGP"
+		                                  : "turn all protections on, and announce VIPs by ARP and ND");
 	if (r->pool != NULL && strcmp(r->pool, f->site.pool) != 0)
 		site_plan_add(p, STEP_POOL, 0, "set the pool \"default\" to %s", r->pool);
 	plan_fabric(f, p);

@@ -129,6 +129,20 @@ static void print_console(const struct site *s)
 	       join_roles_have(s->roles, JOIN_MANAGER) ? "" : " on a manager");
 }
 
+// Returns true if this run of `init` has turned locators on.
+static bool has_enabled_locators(const struct site_run *run)
+{
+	const struct site_request *r = run->request;
+	return r->verb == SITE_INIT && r->announces_by_bgp && r->restore == NULL && run->facts->site.stage != SITE_MEMBER;
+}
+
+static void print_locators(void)
+{
+	puts("\nPrivate networks use locators. They need `join --prefixes` on each host, and routers with\n"
+	     "`router config --network-prefixes` and without strict uRPF. To give each member a route instead, run:\n"
+	     "  anantactl settings set networks.locators=false");
+}
+
 static void print_outcome(const struct site_run *run)
 {
 	const enum site_verb verb = run->request->verb;
@@ -159,6 +173,8 @@ static void print_end(const struct site_run *run, const json_t *next)
 	print_outcome(run);
 	for (size_t i = 0; i < json_array_size(next); i++)
 		printf("  %s\n", json_string_value(json_array_get(next, i)));
+	if (has_enabled_locators(run))
+		print_locators();
 	if (site_verb_sets_up(run->request->verb) && join_roles_have(run->site.roles, JOIN_GATEWAY))
 		print_console(&run->site);
 }
@@ -414,7 +430,8 @@ const struct command site_commands[] = {
 	                 "unused addresses for the pool \"default\": prefixes, ranges A-B or single ones", .is_list = true),
 	          OPTION("--restore", "FILE", VALUE_TEXT, "bring a lost site back from this file of `cluster backup`"),
 	          OPTION("--announce", "HOW", VALUE_TEXT,
-	                 "how a new site announces VIPs: bgp or segment (default: segment, unless this machine has BGP)",
+	                 "how a new site announces VIPs: bgp, which also turns locators on, or segment (default: segment, "
+	                 "unless this machine has BGP)",
 	                 .words = "bgp|segment"),
 	          OPTION_XDP, OPTIONS_OF_BGP) },
 	{ "join", NULL, CHANGES, TOPIC_SERVERS, "add this machine to a site, with a token from `token create`",

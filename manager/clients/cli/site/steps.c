@@ -156,7 +156,9 @@ static int stop_role(struct site_run *run, enum join_role role, struct error *er
 static int make_settings(struct site_run *run, struct error *err)
 {
 	json_t *list = json_pack("[s]", "walls.link_local=closed");
-	if (!run->request->announces_by_bgp) {
+	if (run->request->announces_by_bgp) {
+		json_array_append_new(list, json_string("networks.locators=true"));
+	} else {
 		json_array_append_new(list, json_string("vips.announce=segment"));
 		json_array_append_new(list, json_string("networks.snat_to_open=true"));
 	}

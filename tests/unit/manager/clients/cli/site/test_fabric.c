@@ -321,6 +321,41 @@ START_TEST(a_pool_for_bgp_may_lie_anywhere)
 }
 END_TEST
 
+START_TEST(a_site_with_bgp_begins_with_locators)
+{
+	begin();
+	ck_assert_int_eq(make_plan(SITE_INIT, "--roles manager"), 0);
+	ck_assert_ptr_null(strstr(plan.steps[position(STEP_SETTINGS)].text, "locators"));
+	ck_assert_int_eq(make_plan(SITE_INIT, "--roles manager --announce bgp"), 0);
+	ck_assert_ptr_nonnull(strstr(plan.steps[position(STEP_SETTINGS)].text, "locators"));
+}
+END_TEST
+
+START_TEST(a_new_host_with_bgp_is_warned_of_each_family_that_gets_no_locators)
+{
+	static const struct {
+		const char *line;
+		const char *warning; // NULL: none
+	} cases[] = {
+		{ SEGMENT, "IPv4 --prefixes" },
+		{ SEGMENT "--prefixes 10.1.1.0/24", NULL },
+		{ SEGMENT "--prefixes 10.1.1.0/24 --address 10.0.1.31/24,2001:db8::31/64 --gateway 2001:db8::1",
+		  "IPv6 --prefixes" },
+		{ SEGMENT "--roles mux", NULL },
+		{ NIC "--gateway 10.0.1.1", NULL },
+	};
+	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+		begin();
+		must_plan(cases[i].line);
+		ck_assert_msg(plan.n_warnings == (cases[i].warning != NULL), "%s: %s", cases[i].line, plan.warnings[0]);
+		ck_assert(cases[i].warning == NULL || strstr(plan.warnings[0], cases[i].warning) != NULL);
+	}
+	become_member(SEGMENT);
+	must_plan(SEGMENT);
+	ck_assert_uint_eq(plan.n_warnings, 0);
+}
+END_TEST
+
 START_TEST(xdp_is_only_for_a_mux_with_one_plain_link)
 {
 	begin();
@@ -364,4 +399,5 @@ SUITE_MAIN("fabric", the_plan_has_the_peers_and_their_as_numbers_but_no_password
            a_pci_address_is_refused_if_something_is_missing_or_the_nic_carries_a_login, sixteen_peers_fit,
            unnumbered_links_need_no_peers, an_advertised_address_protects_a_nic_only_if_the_operator_needs_it,
            only_an_unused_bird_is_borrowed, a_member_changes_its_peers_but_not_its_place,
-           the_program_runs_whenever_only_the_uplink_leads_to_the_managers, a_pool_for_bgp_may_lie_anywhere)
+           the_program_runs_whenever_only_the_uplink_leads_to_the_managers, a_pool_for_bgp_may_lie_anywhere,
+           a_site_with_bgp_begins_with_locators, a_new_host_with_bgp_is_warned_of_each_family_that_gets_no_locators)
