@@ -6,9 +6,8 @@ metadata:
   name: ananta-agent
   namespace: ananta-system
 spec:
-  minReadySeconds: 5
   updateStrategy:
-    rollingUpdate: { maxUnavailable: 1, maxSurge: 0 }
+    rollingUpdate: { maxUnavailable: 0, maxSurge: 1 }
   selector:
     matchLabels: { app.kubernetes.io/name: ananta-agent }
   template:

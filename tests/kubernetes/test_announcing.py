@@ -70,9 +70,9 @@ class Announcing(ChartTest):
         for node in servers:
             self.wait_for_ports(node, 7408)
 
-    def test_the_ports_of_0_5_0_work_in_a_new_installation_until_another_program_listens(self):
-        def fetch(machine, scheme):
-            return machine.run("curl", "-sk", "-m", "5", f"{scheme}://{node.address}:8443").stdout
+    def test_the_port_of_bgp_leads_to_bird_until_another_program_listens(self):
+        def fetch():
+            return self.segment.client.run("curl", "-s", "-m", "5", f"http://{node.address}:179", check=False).stdout
 
         def rules():
             return node.run("nft", "list", "table", "inet", "ananta-egress", check=False).stdout
@@ -83,29 +83,14 @@ class Announcing(ChartTest):
         self.install(1, BGP, "pool=203.0.113.16/28")
         [node] = self.nodes
         self.wait_for_ports(node, 7408, 7409)
-        self.wait(lambda: "8443" in rules(), "the port is redirected")
-        for machine in self.segment.client, node:
-            self.assertIn("<html", fetch(machine, "https"))
-        other = self.start_program("other", node, "python3", "-m", "http.server", "8443")
-        self.wait(lambda: "Directory listing" in fetch(self.segment.client, "http"), "the other program has the port")
+        self.assertIn("7409", rules())
+        self.assertNotIn("7408", rules())
+        other = self.start_program("other", node, "python3", "-m", "http.server", "179")
+        self.wait(lambda: "Directory listing" in fetch(), "the other program has the port")
         other.kill()
-        self.wait(lambda: "<html" in fetch(self.segment.client, "https"), "the console has it again")
+        self.wait(lambda: "7409" in rules(), "BIRD has it again")
         self.shell(f"kubectl -n {SYSTEM} delete daemonset ananta-egress")
         self.wait(lambda: not rules(), "no redirect outlives the pod")
-
-    def test_a_release_in_the_values_brings_its_ports_and_its_setting_follows_them(self):
-        def wait_for_setting(release):
-            self.wait(lambda: self.ask("settings show").get("compatibility", {}).get("release", "default") == release, f"the setting is {release}")
-
-        (self.scratch / "bird.conf").write_text(ROUTER, encoding="ascii")
-        self.start_program("bird", self.segment.router, "bird", "-f", "-c", "bird.conf", "-s", "bird.ctl")
-        self.install(1, BGP, "pool=203.0.113.16/28", "compatibility.release=0.5.0")
-        self.wait_for_ports(self.nodes[0], 8443, 179)
-        wait_for_setting("0.5.0")
-        self.change_values("compatibility.release=")
-        self.wait_until_well()
-        wait_for_setting("default")
-        self.assertRegex(self.shell(f"kubectl -n {SYSTEM} exec ds/ananta-manager -c site -- anantactl settings show"), "compatibility.release .*0.5.0")
 
     def test_a_pool_outside_the_subnet_stays_off_the_segment_if_the_muxes_have_routes_of_their_own(self):
         self.install(1, "pools.far.addresses=203.0.113.16/28")
@@ -113,16 +98,16 @@ class Announcing(ChartTest):
         self.change_values("mux.config.routes.interface=ananta-own,mux.config.routes.table=100")
         self.wait_for_pools(default=[], far=[])
 
-    def test_an_installation_of_0_5_0_keeps_its_ports_and_its_schema(self):
+    def test_an_installation_that_has_begun_with_8443_and_179_keeps_them(self):
         def apply(chart, more=""):
             self.shell(f"helm template ananta {chart} --set 'pool={POOL},{BGP}{more}' | kubectl apply -f -", f"kubectl -n {SYSTEM} rollout status daemonset")
 
-        binaries = build("0.5.0")
+        binaries = build("0.7.0")
         subprocess.run(["cmake", "--build", os.path.dirname(binaries), "--target", "ananta-kubernetes"], stdout=subprocess.DEVNULL, check=True)
         self.pack_image(os.path.dirname(binaries), "old.tar")
         [first] = self.add_nodes(1)
         first.kubelet.shell(f"ctr -n k8s.io images import {self.scratch}/old.tar")
-        apply(pathlib.Path(binaries).parents[2] / "deploy/helm")
+        apply(pathlib.Path(binaries).parents[2] / "deploy/helm", ",compatibility.release=0.5.0")
         schema = self.ask("cluster status")["replicas"][0]["counters"]["schema"]
         apply("deploy/helm")
         self.add_nodes(1)

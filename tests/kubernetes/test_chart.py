@@ -288,17 +288,8 @@ class Chart(ChartTest):
         self.wait(lambda: self.site_id() != site, "there is a new site")
         self.wait(lambda: self.assertEqual(visible_secrets(), wanted) or True, "all programs run again")
 
-    def test_a_site_of_0_4_0_is_upgraded_and_rolled_back_with_its_connections(self):
-        self.check_upgrade("0.4.0")
-
-    def test_a_site_of_0_5_0_is_upgraded_and_rolled_back_with_its_connections(self):
-        self.check_upgrade("0.5.0")
-
-    def test_a_site_of_0_6_0_is_upgraded_and_rolled_back_with_its_connections(self):
-        self.check_upgrade("0.6.0")
-
-    def check_upgrade(self, release):
-        binaries = build(release)
+    def test_a_site_of_0_7_0_is_upgraded_and_rolled_back_with_its_connections(self):
+        binaries = build("0.7.0")
         subprocess.run(["cmake", "--build", os.path.dirname(binaries), "--target", "ananta-kubernetes"], stdout=subprocess.DEVNULL, check=True)
         self.pack_image(os.path.dirname(binaries), "old.tar")
         for node in self.add_nodes(3):
@@ -309,13 +300,10 @@ class Chart(ChartTest):
         self.wait_for_managers(self.nodes)
         self.wait_until_well()
         site = self.site_id()
-        rollback = "helm rollback ananta"
-        if release in ("0.4.0", "0.5.0"):  # their charts can stall a rollout, and docs/reference/helm.md gives this remedy
-            rollback += f"""; kubectl -n {SYSTEM} patch daemonset ananta-mux ananta-agent -p '{{"spec": {{"minReadySeconds": 0}}}}'"""
         with contextlib.closing(traffic.Held(self.client, address)) as held:
             held.open(100)
             with traffic.Repeating(held.talk, 0.1):
-                for name, command in (("upgraded", "helm upgrade ananta deploy/helm --reuse-values"), ("rolled-back", rollback)):
+                for name, command in (("upgraded", "helm upgrade ananta deploy/helm --reuse-values"), ("rolled-back", "helm rollback ananta")):
                     self.shell(command, f"kubectl -n {SYSTEM} rollout status daemonset,deployment")
                     self.add_service(name)
                     self.wait_for_service(name)

@@ -1,6 +1,6 @@
 """Today's controller takes over the Services and VIPs that the controller of a release has left (tests/released/VERSION/kubernetes.json).
 
-To record a new release, copy that file, add Services with the new annotations, and run this with the release's programs:
+To record a new release, move that file, add Services with the new annotations, and run this with the release's programs:
 
   ANANTA_RECORD=VERSION tests/run kubernetes test_released
 """

@@ -12,7 +12,6 @@ import unittest
 import yaml
 from harness import REPOSITORY, eventually
 from machine import BUILD
-from scripts import RELEASES
 
 CHART = f"{REPOSITORY}/deploy/helm"
 POOL = "pool=192.0.2.240/28"
@@ -51,52 +50,53 @@ class Values(unittest.TestCase):
         self.assertNotIn("ananta-system", render(POOL, "--namespace", "other").stdout)
 
     def test_overlapping_pods_pause_a_rollout_by_their_probes_and_others_by_min_ready_seconds(self):
-        for value, min_ready_s, delay_s in (("overlapPods=true", 0, 0), ("image=example.org/ananta:old", 0, 5), ("overlapPods=false", 5, 0)):
+        for value, min_ready_s in (("overlapPods=true", 0), ("overlapPods=false", 5)):
             objects = filter(None, yaml.safe_load_all(render(f"{POOL},{value}").stdout))
             specs = {one["metadata"]["name"]: one["spec"] for one in objects if one["kind"] == "DaemonSet"}
-            for name, probe in (("ananta-mux", "startupProbe"), ("ananta-agent", "readinessProbe")):
+            for name in ("ananta-mux", "ananta-agent"):
                 [container] = specs[name]["template"]["spec"]["containers"]
-                self.assertEqual((specs[name].get("minReadySeconds", 0), container[probe].get("initialDelaySeconds", 0)), (min_ready_s, delay_s), value)
+                self.assertEqual((specs[name].get("minReadySeconds", 0), "startupProbe" in container), (min_ready_s, True), value)
 
     def test_the_values_reach_the_programs(self):
         text = render("pools.b.addresses={192.0.2.8/29,2001:db8::1 - 2001:db8::9},pools.a.addresses=192.0.2.1,pools.a.namespaces={shop},defaultClass=true,"
                       "serverSelector.edge=true,bgp.as=4200000000,bgp.peers[0].address=10.0.0.1,bgp.peers[0].as=65000").stdout
         pools = {"a": ["192.0.2.1"], "b": ["192.0.2.8/29", "2001:db8::1-2001:db8::9"]}
         self.assertEqual(field(text, "site.json"),
-                         {"apply": {"announce": "bgp", "pools": pools}, "pool": "b", "servers": {"edge": "true"}, "lost_after_s": 300})
+                         {"apply": {"announce": "bgp", "pools": pools}, "pool": "b", "servers": {"edge": "true"}, "lost_after_s": 300, "follow_nodes": True})
         self.assertLess({("default_class", "True"), ("pool_namespaces", "{'a': ['shop']}")}, {(k, str(v)) for k, v in field(text, "kubernetes.json").items()})
         self.assertEqual(field(text, "peers")["bgp"],
                          {"as": 4200000000, "file": "/run/bird/bird.conf", "peers": [{"name": "router1", "address": "10.0.0.1", "as": 65000}]})
 
-    def test_only_an_image_from_0_6_0_on_gets_the_probe_of_the_mux(self):
-        own = re.search(r"image: localhost/(\S+)", render(POOL).stdout)[1]
-        for image, has_probe in (("", True), (f"registry.example/{own}", True), ("registry.example:5000/ananta:0.6.0", True),
-                                 ("registry.example/ananta:0.10.1-2", True), ("registry.example/ananta:0.5.0", False), ("ananta:latest", False)):
-            text = render(f"{POOL},image={image}").stdout
-            self.assertIn("ananta-mux", text)
-            self.assertEqual("run, --ready" in text, has_probe, image)
+    def test_a_rollout_waits_for_each_mux_whatever_the_images_tag(self):
+        self.assertIn("run, --ready", render(f"{POOL},image=ananta:latest").stdout)
 
-    def test_only_new_values_let_the_site_drain_muxes(self):
-        for values, follows in (("", None), ("followNodes=true", True), ("announce=segment", True), ("announce=segment,followNodes=false", None)):
+    def test_the_site_drains_muxes_unless_the_values_forbid_it(self):
+        """After `helm upgrade --reuse-values` from 0.7.0 the key is absent, as if it were null."""
+        for values, follows in (("", True), ("followNodes=null", True), ("followNodes=true", True), ("followNodes=false", None)):
             self.assertEqual(field(render(f"{POOL},{values}").stdout, "site.json").get("follow_nodes"), follows, values)
+        self.assertNotIn("followNodes", render("outsideSite=true").stdout)
+        self.assertIn("followNodes has no effect", render("outsideSite=true,followNodes=false").stdout)
 
-    def test_each_release_is_a_value_and_those_before_0_6_0_keep_their_port_and_rights(self):
-        for release in (*RELEASES, "current", "", "null"):
-            text = render(f"{POOL},compatibility.release={release}").stdout
-            is_earlier = release in RELEASES[:RELEASES.index("0.6.0")]
-            self.assertEqual(field(text, "site.json")["apply"].get("release"), None if release in ("", "null") else release)
-            self.assertEqual(("ANANTA_CONSOLE_PORT" in text, "ananta-failover" in text), (not is_earlier, not is_earlier), release)
-        self.assertRegex(render(f"{POOL},compatibility.release=0.5").stderr, ".*".join(RELEASES))
+    def test_the_console_gets_port_7408_unless_its_fields_name_8443(self):
+        self.assertRegex(render(POOL).stdout, "ANANTA_CONSOLE_PORT.*7408")
+        self.assertNotIn("ANANTA_CONSOLE_PORT", render(f"{POOL},console.config.url=https://lb.example:8443").stdout)
 
-    def test_the_values_of_0_6_0_need_no_newer_one_and_give_the_console_its_port(self):
-        """`helm upgrade --reuse-values` drops the defaults of newer values, and `kubernetes values` writes none of them."""
-        converted = subprocess.run([f"{BUILD}/bin/anantactl", "kubernetes", "values", "-f", f"{REPOSITORY}/tests/released/0.6.0/metallb.yaml"],
-                                   capture_output=True, text=True, check=True).stdout
-        with tempfile.NamedTemporaryFile("w", encoding="utf-8") as values:
-            print(converted, file=values, flush=True)
-            text = render("compatibility=null", "--is-upgrade", "--values", values.name).stdout
-        self.assertRegex(text, "ANANTA_CONSOLE_PORT.*7408")
-        self.assertNotIn("ananta-warnings", text)
+    def test_only_the_port_of_bgp_is_redirected(self):
+        bgp = f"{POOL},bgp.as=1,bgp.peers[0].address=10.0.0.1,bgp.peers[0].as=2"
+        for values, wanted in ((POOL, []), (bgp, ["179:7409"]), (f"{bgp},bgp.listen_port=179", []), (f"{bgp},bgp.passwordSecret=bgp", [])):
+            self.assertEqual(re.findall(r'ANANTA_REDIRECTS, value: "(.*)"', render(values).stdout), wanted, values)
+
+    def test_each_retired_key_changes_nothing_and_gets_a_warning_if_it_is_set(self):
+        paths = {"CHART": "{}.release", "MANAGER": "manager.config.{}"}
+        header = pathlib.Path(REPOSITORY, "common/model/retired_keys.h").read_text("utf-8")
+        retired = [paths[place].format(key) for place, key in re.findall(r'X\((CHART|MANAGER), "(\w+)"\)', header)]
+        self.assertIn("compatibility.release", retired)
+        plain = render(POOL).stdout
+        for path in retired:
+            self.assertEqual(render(f"{POOL},{path}=").stdout, plain, path)
+            text = render(f"{POOL},{path}=0.5.0").stdout
+            self.assertIn(f"{path.removesuffix('.release')} is retired", text)
+            self.assertEqual([one.strip() for one in text.split("---\n") if "ananta-warnings" not in one], [one.strip() for one in plain.split("---\n")], path)
 
     def test_spaces_separate_the_addresses_of_a_pool(self):
         self.assertEqual(field(render("pool=192.0.2.240/28 192.0.2.1 - 192.0.2.9").stdout, "site.json")["apply"]["pools"],

@@ -28,7 +28,7 @@ securityContext: { privileged: true, readOnlyRootFilesystem: true }
 {{- end }}
 {{- end }}
 
-{{/* Takes the values of a part. `helm upgrade --reuse-values` omits a switch that the earlier chart lacked. */}}
+{{/* Takes the values of a part. `helm upgrade --reuse-values` omits a switch that the stored values lack. */}}
 {{- define "ananta.isOn" -}}
 {{ if ne (toString (. | default dict).enabled) "false" }}true{{ end }}
 {{- end }}
@@ -91,7 +91,6 @@ securityContext:
   {{- with $pool.namespaces }}{{ $_ := set $parts.pool_namespaces $name . }}{{ end }}
   {{- with $pool.defaults }}{{ $_ := set $parts.pool_defaults $name . }}{{ end }}
 {{- end }}
-{{- /* Older images refuse even an empty field that they do not know. */}}
 {{- range $key, $part := $parts }}{{ if $part }}{{ $_ := set $config $key $part }}{{ end }}{{ end }}
 {{- mergeOverwrite $config .Values.controller.config | toJson }}
 {{- end }}
@@ -101,16 +100,10 @@ securityContext:
 { name: ANANTA_FIELDS, value: {{ toJson . | quote }} }
 {{- end }}
 
-{{/* Is empty unless the image is 0.6.0 or later, which only its tag shows. */}}
-{{- define "ananta.hasReadyCommand" -}}
-{{- $version := include "ananta.image" . | regexFind ":[0-9]+[.][0-9]+[.][0-9]+" | trimPrefix ":" | default "0.0.0" -}}
-{{ if semverCompare ">=0.6.0" $version }}true{{ end }}
-{{- end }}
-
 {{/*
 Takes whether pods may overlap. `ananta-kubernetes run` lets only one of them run the program.
 A node must get new connections again before the next one pauses. Beside an old pod, Kubernetes can miss the end of minReadySeconds, and the rollout
-then stalls. So a pod that takes over delays its readiness instead. Images before 0.6.0 do not, so their probes begin later.
+then stalls. So a pod that takes over delays its readiness instead.
 */}}
 {{- define "ananta.rollout" -}}
 {{- if not . -}}
@@ -142,14 +135,11 @@ readinessProbe:
   failureThreshold: 2
 {{- end }}
 
-{{/* The ports of 0.5.0, each with its successor. A BGP password signs the port, so such a session cannot be redirected. */}}
+{{/* Routers dial BGP's port, which BIRD leaves free. A password signs the port, so such a session cannot be redirected. */}}
 {{- define "ananta.redirects" -}}
-{{- $pairs := list }}
-{{- if and (include "ananta.isOn" .Values.console) (not .Values.consolePort) }}{{ $pairs = append $pairs "8443:7408" }}{{ end }}
 {{- $hasPlainPeer := false }}
 {{- range .Values.bgp.peers }}{{ if not (or .password $.Values.bgp.passwordSecret) }}{{ $hasPlainPeer = true }}{{ end }}{{ end }}
-{{- if and $hasPlainPeer (not .Values.bgp.listen_port) }}{{ $pairs = append $pairs "179:7409" }}{{ end }}
-{{- if not .Values.outsideSite }}{{ join "," $pairs }}{{ end }}
+{{- if and $hasPlainPeer (not .Values.bgp.listen_port) (not .Values.outsideSite) }}179:7409{{ end }}
 {{- end }}
 
 {{/* What a mux or an agent needs of its node. */}}

@@ -89,7 +89,6 @@ manager:
     audit: { max_mb: number, max_days: number, file: text, syslog: flag }
     heartbeat_ms: number
     election_ms: number
-    defaults: text
 console:
   enabled: any
   config:

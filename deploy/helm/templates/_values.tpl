@@ -6,10 +6,9 @@ The templates share .Values, so only the first call does the work.
 {{- $values := .Values }}
 {{- if not (hasKey $values "warnings") }}
   {{- $_ := set $values "warnings" list }}
-  {{- $_ := set $values "release" (($values.compatibility | default dict).release | default "") }}
-  {{- $_ := set $values "isBefore060" (regexMatch `^0\.[1-5]\.` $values.release) }}
-  {{- $_ := set $values "failsOver" (and (not $values.outsideSite) (not $values.isBefore060) (kindIs "invalid" $values.lostAfterSeconds)) }}
+  {{- $_ := set $values "failsOver" (and (not $values.outsideSite) (kindIs "invalid" $values.lostAfterSeconds)) }}
   {{- include "ananta.restoreDefaults" $values }}
+  {{- include "ananta.dropRetiredKeys" $values }}
   {{- $_ := set $values "class" (regexReplaceAll " *, *" (trim $values.class) ",") }}
   {{- range $peer := $values.bgp.peers }}
     {{- if and $values.bgp.passwordSecret (not $peer.password) }}{{ $_ := unset $peer "password" }}{{ end }}
@@ -44,15 +43,26 @@ An image that is newer than the chart may know the key, and a release that alrea
 {{- end }}
 {{- end }}
 
-{{/* Helm deletes the default of a key that is null, as one is whose lines are all commented out. */}}
+{{/* Helm deletes the default of a key that is null, as one is whose lines are all commented out. `--reuse-values` also omits newer defaults. */}}
 {{- define "ananta.restoreDefaults" -}}
-{{- $defaults := dict "pool" "" "pools" dict "bgp" dict "class" "" "lostAfterSeconds" 300 "overlapPods" true "outsideSite" false "nodeSelector" dict }}
+{{- $defaults := dict "pool" "" "pools" dict "bgp" dict "class" "" "lostAfterSeconds" 300 "followNodes" true "overlapPods" true "outsideSite" false "nodeSelector" dict }}
 {{- $parts := dict "controller" (dict "replicas" 2) "agent" (dict "enabled" true) "manager" dict "console" dict "mux" dict "egress" dict }}
 {{- range $key, $default := merge $defaults $parts }}
   {{- if kindIs "invalid" (index $ $key) }}{{ $_ := set $ $key $default }}{{ end }}
 {{- end }}
 {{- range $part := list .controller .manager .mux }}{{ $_ := set $part "config" ($part.config | default dict) }}{{ end }}
 {{- $_ := set .egress "args" (.egress.args | default list) }}
+{{- end }}
+
+{{/* Takes the values. `helm upgrade --reuse-values` brings the keys of common/model/retired_keys.h along, even if nobody has set them. */}}
+{{- define "ananta.dropRetiredKeys" -}}
+{{- range $path, $parent := dict "compatibility" . "manager.config.defaults" .manager.config }}
+  {{- $key := last (splitList "." $path) }}
+  {{- $value := get $parent $key }}
+  {{- if kindIs "map" $value }}{{ $value = compact (values $value) }}{{ end }}
+  {{- if $value }}{{ include "ananta.warn" (list $ $path " is retired and has no effect, so remove it") }}{{ end }}
+  {{- $_ := unset $parent $key }}
+{{- end }}
 {{- end }}
 
 {{/* Takes a list: the values, and the parts of a sentence. It must quote no value that may be a secret. */}}
@@ -132,8 +142,7 @@ An image that is newer than the chart may know the key, and a release that alrea
 {{- $unused := dict }}
 {{- if .outsideSite }}
   {{- $site := dict "manager.config" .manager.config "mux.config" .mux.config "bgp" (compact (values .bgp)) "lostAfterSeconds" (ne (int .lostAfterSeconds) 300) }}
-  {{- $_ := set $site "followNodes" (kindIs "bool" .followNodes) }}
-  {{- $_ := set $site "compatibility.release" .release }}
+  {{- $_ := set $site "followNodes" (not .followNodes) }}
   {{- $_ := set $unused "outsideSite=true" (merge $site $console) }}
 {{- end }}
 {{- if not (include "ananta.isOn" .console) }}{{ $_ := set $unused "console.enabled=false" $console }}{{ end }}

@@ -46,9 +46,6 @@ spec:
             {{- end }}
           {{- $check := printf "exec: { command: [anantactl, kubernetes, ready, /run/ananta%s] }" (ternary ", --skip-joined" "" .Values.outsideSite) }}
           {{- include "ananta.probes" $check | nindent 10 }}
-          {{- if and .Values.overlapPods (not (include "ananta.hasReadyCommand" .)) }}
-            initialDelaySeconds: 5
-          {{- end }}
           # No limits: a throttled agent drops packets, and its tables have fixed sizes. It sleeps when idle and needs no hugepages.
           resources: {{- toYaml .Values.agent.resources | nindent 12 }}
           {{- include "ananta.nodeRights" (list $ "BPF, NET_ADMIN, NET_RAW, PERFMON") | nindent 10 }}

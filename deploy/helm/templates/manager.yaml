@@ -28,8 +28,8 @@ spec:
               valueFrom: { fieldRef: { fieldPath: spec.nodeName } }
             - { name: ANANTA_SITE_POD, value: "1" }
             - { name: XDG_CONFIG_HOME, value: /run/ananta-context }
-            {{- /* For installations since 0.6.0. Values that name the earlier port rely on it. */}}
-            {{- if not (or .Values.isBefore060 (contains ":8443" (toJson .Values.console.config))) }}
+            {{- /* The default of a site whose id ends in /guest, unless the console's own fields rely on port 8443. */}}
+            {{- if not (contains ":8443" (toJson .Values.console.config)) }}
             - { name: ANANTA_CONSOLE_PORT, value: "7408" }
             {{- end }}
           {{- include "ananta.probes" "exec: { command: [ananta-kubernetes, site, --ready] }" | nindent 10 }}

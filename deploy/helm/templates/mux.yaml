@@ -22,8 +22,7 @@ metadata:
   namespace: {{ include "ananta.namespace" . }}
 spec:
   {{- /* Two BIRDs cannot share a node. */}}
-  {{- $overlaps := and .Values.overlapPods (not $hasBgp) }}
-  {{- include "ananta.rollout" $overlaps | nindent 2 }}
+  {{- include "ananta.rollout" (and .Values.overlapPods (not $hasBgp)) | nindent 2 }}
   selector:
     matchLabels: { app.kubernetes.io/name: ananta-mux }
   template:
@@ -67,13 +66,7 @@ spec:
             - {{ include "ananta.fields" . }}
             - { name: ANANTA_FIELDS_FILE, value: /run/bird/mux.json } # they may hold passwords
             {{- end }}
-          {{- /* Images before 0.6.0 lack this command. */}}
-          {{- if include "ananta.hasReadyCommand" . }}
           {{- include "ananta.startupProbe" "exec: { command: [ananta-kubernetes, run, --ready] }" | nindent 10 }}
-          {{- else if $overlaps }}
-          {{- include "ananta.startupProbe" "exec: { command: [ananta-kubernetes, --version] }" | nindent 10 }}
-            initialDelaySeconds: 5
-          {{- end }}
           # No limits: a throttled mux drops packets.
           resources: {{- toYaml .Values.mux.resources | nindent 12 }}
           {{- include "ananta.nodeRights" (list $ "BPF, NET_ADMIN, NET_RAW, PERFMON") | nindent 10 }}

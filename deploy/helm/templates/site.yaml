@@ -23,14 +23,12 @@
 {{- range $name, $entries := .Values.advertisements }}{{ include "ananta.checkAggregates" (list $name (get $pools $name) $entries) }}{{ end }}
 {{- $labels := .Values.serverSelector | default dict }}
 {{- $apply := dict "pools" $pools "announce" (empty .Values.bgp.peers | ternary "segment" "bgp") }}
-{{- with .Values.release }}{{ $_ := set $apply "release" . }}{{ end }}
 {{- $site := dict "apply" $apply "pool" (include "ananta.defaultPool" .) "servers" $labels "lost_after_s" (int .Values.lostAfterSeconds) }}
 {{- with .Values.advertisements }}{{ $_ := set $site "advertisements" . }}{{ end }}
 {{- $peered := list }}
 {{- range .Values.bgp.peers }}{{ with .nodeSelectors }}{{ $peered = append $peered (dict "by" "bgp" "node_selectors" .) }}{{ end }}{{ end }}
 {{- with $peered }}{{ $_ := set $site "peers" (uniq .) }}{{ end }}
-{{- /* Values that were written for 0.5.0 have no `announce`, and expect muxes on their control planes. */}}
-{{- if kindIs "bool" .Values.followNodes | ternary .Values.followNodes .Values.advertisements }}{{ $_ := set $site "follow_nodes" true }}{{ end }}
+{{- if .Values.followNodes }}{{ $_ := set $site "follow_nodes" true }}{{ end }}
 {{- if or .Values.mux.config.bgp .Values.mux.config.routes }}{{ $_ := set $site "own_routing" true }}{{ end }}
 {{- with .Values.consolePort }}{{ $_ := set $site "console_port" (int . | toString) }}{{ end }}
 {{- with include "ananta.nodeLabels" . }}{{ $_ := set $site "nodes" . }}{{ end }}

@@ -4,4 +4,4 @@ kind: Component
 images:
   - name: ananta
     newName: localhost/ananta
-    newTag: 0.7.0
+    newTag: 0.8.0
