@@ -30,11 +30,10 @@ cp -a "@root@/." "%{buildroot}"
 %pre
 @preinst@
 
-# rpm passes the number of versions that will be installed. The scripts take dpkg's arguments.
 %post
-if [ "$1" = 1 ]; then set -- configure; else set -- configure earlier; fi
 @postinst@
 
+# rpm passes the number of versions that will be installed. The scripts take dpkg's arguments.
 %preun
 [ "$1" = 0 ] || exit 0
 set -- remove

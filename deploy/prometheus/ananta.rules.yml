@@ -5,11 +5,9 @@
 groups:
   - name: ananta-page
     rules:
-      # One series for each VIP, with its name and tenant. Exporters before 0.4.0 know neither, and their alerts must still fire.
+      # One series for each VIP, with its name and tenant.
       - record: vip:ananta_vip_info:one
-        expr: >-
-          topk by (vip) (1, group by (vip, name, tenant) (ananta_vip_info))
-          or on (vip) group by (vip) (ananta_vip_endpoints_down)
+        expr: topk by (vip) (1, group by (vip, name, tenant) (ananta_vip_info))
 
       - alert: AnantaMetricsMissing
         expr: absent(ananta_up)
