@@ -104,16 +104,17 @@ class Documents(ApiTest):
         self.assertIn(f"cuts off 1 VIP, {self.vip}", " ".join(put["warnings"]))
         self.lab.wait_announced(self.vip, [])
 
-    def test_only_export_with_pools_lets_a_prune_delete_one(self):
+    def test_only_documents_with_pools_let_a_prune_delete_one(self):
         self.create_pool()
         self.lab.apply(document(self.vip, endpoint(["vm1-1"])))
-        self.assertNotIn("pools", self.lab.ask("export"))
+        without = {kind: documents for kind, documents in self.lab.ask("export").items() if kind != "pools"}
+        self.assertEqual(self.operator.post("/v1/transactions", {**without, "prune": True})["result"], "unchanged")
         self.lab.anantactl("apply", "-f", "-", "--prune", "--dry-run", stdin=self.lab.anantactl("export").stdout)
         with tempfile.TemporaryDirectory() as folder:
-            self.lab.anantactl("export", "--pools", folder)
+            self.lab.anantactl("export", folder)
             self.lab.anantactl("pool", "delete", "edited")
             self.assertEqual(self.lab.ask("apply", "-f", folder, "--prune")["pools"], {"edited": "created"})
-        whole = self.lab.ask("export", "--pools")
+        whole = self.lab.ask("export")
         self.lab.anantactl("apply", "-f", "-", "--prune", "--dry-run", stdin=self.lab.anantactl("export", "--pools", "-o", "yaml").stdout)
         whole["pools"] = [pool for pool in whole["pools"] if pool["pool"] != "edited"]
         self.tenant().post("/v1/transactions", {"pools": [{"pool": "mine", "addresses": ["192.0.2.1"]}]}, expect=403)

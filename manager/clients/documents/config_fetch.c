@@ -3,9 +3,6 @@
 #include <string.h>
 
 #include "common/model/limits.h"
-#include "common/model/objects/feature.h"
-#include "common/model/objects/site_size.h"
-#include "common/model/schema.h"
 #include "manager/core/state/addr_list.h"
 #include "manager/core/state/state_index.h"
 #include "manager/core/trust/share.h"
@@ -21,25 +18,17 @@ struct fetch {
 	struct error *err;
 };
 
-int config_fetch_networks(struct client *c, struct query query, struct store *state, struct error *err)
-{
-	return state->schema >= SCHEMA_STAYS ? client_query_more(c, query, state, err) : 0;
-}
-
 int config_fetch_network_of(struct client *c, const struct vip_config *vip, struct store *state, struct error *err)
 {
 	if (vip == NULL || vip->network[0] == '\0' || vip_network_lookup(state, vip) != NULL)
 		return 0;
 	const struct ip_addr id = network_id(vip->tenant, vip->network);
-	const bool may_exist = !state->has_cluster || state->schema >= SCHEMA_STAYS; // an empty store has no schema
-	return may_exist ? client_query_more(c, query_addr(OBJECT_NETWORK, QUERY_KEY, &id, 0), state, err) : 0;
+	return client_query_more(c, query_addr(OBJECT_NETWORK, QUERY_KEY, &id, 0), state, err);
 }
 
 static void ask(struct fetch *f, struct query query)
 {
-	if (f->code == 0 && query.kind == OBJECT_NETWORK)
-		f->code = config_fetch_networks(f->client, query, f->state, f->err);
-	else if (f->code == 0)
+	if (f->code == 0)
 		f->code = client_query_more(f->client, query, f->state, f->err);
 }
 
@@ -100,8 +89,6 @@ int config_fetch_documents(struct client *c, const struct config_set *set, const
 	struct fetch f = { .client = c, .state = state, .err = err };
 	store_fini(state);
 	f.code = client_query(c, query_all(OBJECT_CLUSTER, 0), state, err);
-	if (f.code == 0 && set->networks.networks.n > 0) // an older leader could not read them
-		f.code = feature_require(FEATURE_NETWORKS, state->schema, err);
 	for (uint32_t i = 0; i < set->n_vips; i++)
 		add_key(&f, &set->vips[i].config->vip);
 	for (uint32_t i = 0; i < scope->deleted_vips.n; i++)
@@ -121,8 +108,6 @@ int config_fetch_documents(struct client *c, const struct config_set *set, const
 		add_network(&f, set->vips[i].config);
 	if (set->has_networks || f.keys.n > 0)
 		ask_documents(&f, OBJECT_NETWORK, scope);
-	if (f.code == 0 && set->has_pools) // an older leader could not read them
-		f.code = feature_require(FEATURE_POOLS, state->schema, err);
 	if (set->has_pools)
 		ask(&f, query_all(OBJECT_POOL, 0));
 	return f.code;
@@ -167,7 +152,7 @@ int config_fetch_effects(struct client *c, const struct change_list *changes, st
 int config_fetch_pools(struct client *c, const struct change_list *changes, struct store *state, struct error *err)
 {
 	struct fetch f = { .client = c, .state = state, .err = err };
-	for (uint32_t i = 0; state->schema >= SCHEMA_SITES && i < changes->n; i++) {
+	for (uint32_t i = 0; i < changes->n; i++) {
 		const struct change *change = &changes->items[i];
 		if (change->key.kind != OBJECT_VIP || change->is_delete)
 			continue;
@@ -248,14 +233,14 @@ static bool passes(const struct cluster_reply *reply, const char *counter, uint6
 	return (int64_t)growth > 0 && counter_of(reply, counter) + growth > limit;
 }
 
-static bool may_pass_limit(struct client *c, const struct tenant_usage *growth, uint32_t schema)
+static bool may_pass_limit(struct client *c, const struct tenant_usage *growth)
 {
 	struct message m;
 	struct error err = { 0 };
 	if (client_request(c, &(struct message){ .type = MESSAGE_CLUSTER_REQUEST }, MESSAGE_CLUSTER_REPLY, &m, &err) != 0)
 		return true;
 	const bool may_pass =
-		passes(&m.cluster, "used_vips", growth->counts.n[QUOTA_VIPS], site_size_limit(SITE_VIPS, schema)) ||
+		passes(&m.cluster, "used_vips", growth->counts.n[QUOTA_VIPS], LIMIT_VIPS) ||
 		passes(&m.cluster, "used_groups", growth->counts.n[QUOTA_GROUPS], LIMIT_GROUPS) ||
 		passes(&m.cluster, "used_access_entries", growth->n_access, LIMIT_ACCESS_ENTRIES) ||
 		passes(&m.cluster, "used_document_bytes", growth->n_bytes, (uint64_t)LIMIT_DOCUMENTS_MB << 20);
@@ -266,8 +251,6 @@ static bool may_pass_limit(struct client *c, const struct tenant_usage *growth, 
 bool config_fetch_needs_all(struct client *c, const struct change_list *changes, const struct store *state)
 {
 	struct tenant_usage growth = { 0 };
-	if (client_has_everything(c))
-		return false;
 	for (uint32_t i = 0; i < changes->n; i++) {
 		const struct change *change = &changes->items[i];
 		const enum object_kind kind = change->key.kind;
@@ -282,5 +265,5 @@ bool config_fetch_needs_all(struct client *c, const struct change_list *changes,
 		if (!change->is_delete)
 			tenant_usage_add(&growth, kind, change->owned, 1);
 	}
-	return changes->n > CONFIG_FETCH_CHANGES_MAX || may_pass_limit(c, &growth, state->schema);
+	return changes->n > CONFIG_FETCH_CHANGES_MAX || may_pass_limit(c, &growth);
 }

@@ -1,5 +1,5 @@
 // Fetches the part of the leader's state that documents concern, in three steps. Each adds to the store of the one before.
-// Errors as client_query. A leader of 0.2.0 sends everything in the first step, and the others ask nothing.
+// Errors as client_query.
 #pragma once
 
 #include "manager/clients/documents/config_diff.h"
@@ -11,9 +11,6 @@
 // Replaces *state with the objects that config_diff_make needs for these documents. This is the first step.
 NODISCARD int config_fetch_documents(struct client *c, const struct config_set *set, const struct config_scope *scope,
                                      struct store *state, struct error *err);
-
-// Adds the networks that a query finds to `state`. Sends no query if the cluster's schema has no networks.
-NODISCARD int config_fetch_networks(struct client *c, struct query query, struct store *state, struct error *err);
 
 // Adds the VIP's network to `state`, if the VIP has one and `state` lacks it.
 NODISCARD int config_fetch_network_of(struct client *c, const struct vip_config *vip, struct store *state,

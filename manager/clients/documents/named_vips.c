@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "common/model/objects/compatibility.h"
 #include "manager/core/pools/pool_rules.h"
 #include "manager/core/state/addr_list.h"
 
@@ -22,14 +21,10 @@ static void names_fini(struct names *names)
 	store_fini(&names->store);
 }
 
-// Leaders up to 0.2.0 answer each query with everything.
 static int fetch(struct client *c, struct ip_addr *ids, uint32_t n, struct names *names, struct error *err)
 {
 	const int code = client_query(
 		c, (struct query){ .kind = OBJECT_VIP, .by = QUERY_NAMED, .n_addrs = n, .addrs = ids }, &names->store, err);
-	if (code == 0 && client_has_everything(c))
-		return error_set(err, ERR_VERSION,
-		                 "name, pool, owner, labels: the leader does not know them; upgrade all managers first");
 	for (uint32_t i = 0; i < names->store.vips.n; i++)
 		if (pool_index_link(&names->index, OBJECT_VIP, store_vip(&names->store, i), 1) != 0)
 			return no_memory(err);
@@ -46,7 +41,7 @@ int named_vips_find(struct client *c, const struct vip_config *vip, struct ip_ad
 {
 	struct names names = { 0 };
 	struct ip_addr id = vip_name_id(vip->tenant, vip->name);
-	const int code = vip_has_naming(vip) ? fetch(c, &id, 1, &names, err) : 0;
+	const int code = vip_is_unplaced(vip) ? fetch(c, &id, 1, &names, err) : 0;
 	if (code == 0)
 		look_up(&names, vip, ret_addr);
 	names_fini(&names);
@@ -60,12 +55,11 @@ int named_vips_resolve(struct client *c, struct config_set *set, struct change_l
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < set->n_vips; i++) {
 		struct vip_config *vip = set->vips[i].config;
+		if (!set->vips[i].asks_pool)
+			continue;
 		const struct ip_addr id = vip_name_id(vip->tenant, vip->name);
-		if (set->vips[i].asks_pool)
-			vip_unplace(vip, ip_addr_is_v4(&vip->vip));
-		const bool is_asked =
-			set->vips[i].asks_pool || (ids.n == 0 && vip_has_naming(vip)); // that one tests the leader
-		if (is_asked && addr_list_append(&ids, &id) != 0)
+		vip_unplace(vip, ip_addr_is_v4(&vip->vip));
+		if (addr_list_append(&ids, &id) != 0)
 			code = no_memory(err);
 	}
 	if (code == 0 && ids.n > 0)
@@ -86,8 +80,6 @@ void named_vips_keep_pool(const struct store *state, struct vip_config *vip, jso
 {
 	const struct vip_config *old = store_lookup_vip(state, &vip->vip);
 	if (old == NULL || old->pool[0] == '\0' || vip->pool[0] != '\0' || vip_name_compare(old, vip) != 0)
-		return;
-	if (!compatibility_has(state, BEHAVIOUR_VIP_STAYS_IN_POOL)) // the plan warns that it leaves the pool
 		return;
 	memcpy(vip->pool, old->pool, sizeof vip->pool);
 	json_array_append_new(warnings, json_sprintf("%s: pool: is omitted, but the VIP stays in pool \"%s\"; to take it "

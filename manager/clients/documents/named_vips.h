@@ -6,8 +6,7 @@
 
 // Gives each document with `asks_pool` the address that its name has now, or makes the document unplaced. Also updates
 // the keys of unplaced VIPs in `changes`, which may be NULL.
-// Returns ERR_INVALID if another document has that address, and ERR_VERSION if the leader would store names, owners or
-// labels without effect.
+// Returns ERR_INVALID if another document has that address.
 NODISCARD int named_vips_resolve(struct client *c, struct config_set *set, struct change_list *changes,
                                  struct error *err);
 

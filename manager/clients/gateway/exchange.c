@@ -64,7 +64,7 @@ static const char *locate(const struct exchange *x, const struct call *c, char *
 		return NULL;
 	if (!route_locate(api_areas, x->op, x->path, c->result, buf + prefix.n, size - prefix.n))
 		return NULL;
-	// Without a proxy, a caller gets back the path that it sent, as it did from 0.3.0.
+	// Without a proxy, a caller gets back the path that it sent.
 	if (prefix.n > 0 || c->is_behind_proxy)
 		route_replace_escaped_slashes(buf + prefix.n);
 	return buf;

@@ -16,7 +16,7 @@ static int find_rival_name(struct api_call *api, const char *method, struct span
 	return exists ? 0 : vip_find_alias(api, &first, ret_name);
 }
 
-// Only operators can create such names, and others have done so before 0.5.0.
+// Only operators can create such names, but stored VIPs of other roles may have them too.
 static int find_escaping_name(struct api_call *api, const char *method, struct span path, char ret_name[VIP_NAME_BYTES])
 {
 	struct api_call look = { .client = api->client, .managers = api->managers };

@@ -1,7 +1,6 @@
 #include "manager/clients/gateway/persons.h"
 
 #include "common/io/os/clock.h"
-#include "common/model/objects/feature.h"
 #include "common/tls/token_text.h"
 #include "manager/clients/rpc/access_client.h"
 
@@ -80,10 +79,6 @@ static int create_token(struct api_call *api, const struct sign_on_claim *claim)
 	memcpy(r.name, claim->name, sizeof r.name);
 	memcpy(r.tenant, rule->tenant, sizeof r.tenant);
 	memcpy(r.person, claim->person, sizeof r.person);
-	// An older leader would ignore the person.
-	if (api_query(api, query_all(OBJECT_CLUSTER, 0)) != 0 ||
-	    feature_require(FEATURE_SIGN_ON, api->state.schema, &api->err) != 0)
-		return api->err.code;
 	// A concurrent request may have been faster. Reading the token also tells the followers that it is committed.
 	struct error failure = { 0 };
 	const int code = access_client_change(api->client, &r, &version, &failure);

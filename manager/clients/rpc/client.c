@@ -11,6 +11,7 @@
 #include "common/base/sorted.h"
 #include "common/io/rpc/manager_link.h"
 #include "common/io/rpc/status_report.h"
+#include "common/model/schema.h"
 #include "manager/clients/rpc/known_networks.h"
 #include "manager/clients/rpc/live_view.h"
 
@@ -22,8 +23,8 @@ struct client {
 	struct manager_link *link;
 	struct client_config config;
 	uint32_t extra_ms;
-	bool has_everything; // the leader answered the last query with all objects
-	bool has_trust; // and with those of object_is_of_trust
+	uint32_t schema; // the site's, according to the last reply; 0: none has come
+	bool accepts_old_site;
 	struct query_page last_page;
 	struct network_cache networks;
 	struct copy_source copy;
@@ -108,6 +109,11 @@ int client_act_for(struct client *c, const char *token, const struct ip_addr *fr
 void client_set_reading(struct client *c, bool is_for_reading)
 {
 	c->config.is_for_reading = is_for_reading;
+}
+
+void client_accept_old_site(struct client *c)
+{
+	c->accepts_old_site = true;
 }
 
 void client_accept_copy(struct client *c, bool accepts_copy)
@@ -281,6 +287,7 @@ static int take_reply(struct client *c, struct message *m, bool *ret_more)
 {
 	if (m->type != c->answer.type)
 		return ERR_MALFORMED;
+	c->schema = m->schema;
 	c->uncertain_times = m->uncertain_times;
 	if (m->copy_of != 0 && m->type != MESSAGE_CLUSTER_REPLY)
 		c->copy = (struct copy_source){ m->copy_of, m->state_version };
@@ -389,8 +396,8 @@ static int exchange_messages(struct client *c, const struct message *m, enum mes
 
 // The same, but a first answer from a copy stands only if no leader is elected within the timeout. Scripts start a
 // manager and read at once.
-static int request_for(struct client *c, const struct message *m, enum message_type answer, uint32_t timeout_ms,
-                       struct error *err)
+static int exchange_preferring_leader(struct client *c, const struct message *m, enum message_type answer,
+                                      uint32_t timeout_ms, struct error *err)
 {
 	uv_update_time(&c->loop);
 	const uint64_t deadline_ms = uv_now(&c->loop) + timeout_ms;
@@ -407,6 +414,80 @@ static int request_for(struct client *c, const struct message *m, enum message_t
 		return 0;
 	client_accept_copy(c, true);
 	return exchange_messages(c, m, answer, timeout_ms, err);
+}
+
+int client_refuse_old_site(struct error *err, uint32_t schema)
+{
+	return error_set(err, ERR_VERSION,
+	                 "the site is at schema %u, which is too old for version " ANANTA_VERSION ". To upgrade without "
+	                 "downtime, run `anantactl cluster finalize` while the whole site runs " SCHEMA_OLDEST_RELEASE ". "
+	                 "Otherwise stop all managers, install " ANANTA_VERSION " everywhere, start the managers, and "
+	                 "restart the muxes and agents",
+	                 schema);
+}
+
+int client_check_manager(const struct cluster_reply *reply, struct error *err)
+{
+	char program[NAME_BYTES];
+	if (counter_value(reply->counters, reply->n_counters, SCHEMA_COUNTER, 0) >= SCHEMA_OLDEST)
+		return 0;
+	(void)text_format(program, sizeof program, "manager %llu", (unsigned long long)reply->id);
+	return schema_refuse_old(err, program, reply->program_version);
+}
+
+// Asks the connected manager for its version, and refuses it if it is too old.
+static int check_manager_version(struct client *c, struct error *err)
+{
+	const struct message m = { .type = MESSAGE_CLUSTER_REQUEST };
+	int code = exchange_messages(c, &m, MESSAGE_CLUSTER_REPLY, c->config.timeout_ms, err);
+	if (code != 0)
+		return code;
+	if (c->schema < SCHEMA_OLDEST)
+		code = client_check_manager(&c->answer.cluster, err);
+	message_fini(&c->answer);
+	return code;
+}
+
+// Finds the site's schema before a first change. Every role may ask a manager about itself, but a follower may lag, so
+// only the leader's answer can show that the site is too old.
+static int check_site(struct client *c, struct error *err)
+{
+	const struct message m = { .type = MESSAGE_STATE_REQUEST, .state_request.query = query_all(OBJECT_CLUSTER, 0) };
+	int code = check_manager_version(c, err);
+	if (code != 0 || c->schema >= SCHEMA_OLDEST)
+		return code;
+	struct store *const state = c->state;
+	struct store cluster = { 0 };
+	c->state = &cluster;
+	code = exchange_messages(c, &m, MESSAGE_UPDATE, c->config.timeout_ms, err);
+	c->state = state;
+	store_fini(&cluster);
+	if (code == ERR_DENIED) { // the caller may make changes without the right to read
+		*err = (struct error){ 0 };
+		return 0;
+	}
+	return code == 0 && c->schema < SCHEMA_OLDEST ? client_refuse_old_site(err, c->schema) : code;
+}
+
+// Sends a request, unless the site is too old. Each reply names the site's schema, and all managers know that schema.
+// So the check costs a round trip only if a client begins with a change.
+static int request_for(struct client *c, const struct message *m, enum message_type answer, uint32_t timeout_ms,
+                       struct error *err)
+{
+	if (c->accepts_old_site || m->type == MESSAGE_CLUSTER_REQUEST)
+		return exchange_preferring_leader(c, m, answer, timeout_ms, err);
+	if (c->schema < SCHEMA_OLDEST && may_change(c, m) && check_site(c, err) != 0)
+		return err->code;
+	const int code = exchange_preferring_leader(c, m, answer, timeout_ms, err);
+	if (c->schema >= SCHEMA_OLDEST || (code != 0 && code != ERR_MALFORMED))
+		return code;
+	// An old manager may have misread the request, or found it unreadable.
+	const uint32_t schema = c->schema;
+	struct error refusal = { 0 };
+	message_fini(&c->answer);
+	if (check_manager_version(c, &refusal) == ERR_VERSION)
+		return error_copy(err, &refusal);
+	return code != 0 ? code : client_refuse_old_site(err, schema);
 }
 
 static int request(struct client *c, const struct message *m, enum message_type answer, struct error *err)
@@ -475,19 +556,6 @@ int client_submit(struct client *c, const struct change_list *changes, const str
 	return code;
 }
 
-int client_roll_back(struct client *c, const struct ip_addr *vip, uint64_t to_version, const uint64_t *expect,
-                     uint64_t *ret_version, bool *ret_is_unchanged, struct error *err)
-{
-	struct message m = { .type = MESSAGE_ROLLBACK_REQUEST };
-	m.rollback.vip = *vip;
-	m.rollback.to_version = to_version;
-	m.rollback.has_expect = expect != NULL;
-	m.rollback.expect = expect != NULL ? *expect : 0;
-	int code = send_command(c, &m, ret_version, err);
-	*ret_is_unchanged = code == 0 && c->answer.is_unchanged;
-	return code;
-}
-
 int client_get_versions(struct client *c, const struct ip_addr *vip, uint64_t version,
                         struct vip_version_list *ret_versions, struct error *err)
 {
@@ -547,16 +615,12 @@ static int get_pages(struct client *c, const struct query *query, struct error *
 		                 .state_request = {
 							 .wants_owners = true, .wants_trust = object_is_of_trust(query->kind), .query = *query } };
 	struct query *rest = &m.state_request.query;
-	if (c->has_everything && (c->has_trust || object_is_of_pools(query->kind) || !m.state_request.wants_trust))
-		return 0;
 	for (;;) {
 		const int code = request(c, &m, MESSAGE_UPDATE, err);
 		if (code != 0)
 			return code;
 		const struct query_page *page = &c->answer.update.page;
 		c->keeps_objects = true;
-		c->has_everything = !page->is_selected;
-		c->has_trust = m.state_request.wants_trust;
 		c->last_page = *page;
 		if (!page->has_next || (rest->limit != 0 && page->n_found >= rest->limit) ||
 		    (rest->max_pages != 0 && --rest->max_pages == 0))
@@ -599,7 +663,7 @@ static int run_query(struct client *c, struct query query, struct store *state, 
 int client_query(struct client *c, struct query query, struct store *ret_state, struct error *err)
 {
 	store_init(ret_state);
-	c->keeps_objects = c->has_everything = false;
+	c->keeps_objects = false;
 	const int code = run_query(c, query, ret_state, err);
 	if (code != 0)
 		store_fini(ret_state);
@@ -616,20 +680,10 @@ int client_query_aside(struct client *c, struct query query, struct store *state
                        struct error *err)
 {
 	const struct query_page last_page = c->last_page;
-	const bool has_everything = c->has_everything;
-	const bool has_trust = c->has_trust;
-	c->has_everything = false;
 	const int code = client_query_more(c, query, state, err);
 	*ret_is_complete = !c->last_page.has_next;
 	c->last_page = last_page;
-	c->has_everything = has_everything;
-	c->has_trust = has_trust;
 	return code;
-}
-
-bool client_has_everything(const struct client *c)
-{
-	return c->has_everything;
 }
 
 struct query_totals client_totals(const struct client *c)
@@ -686,11 +740,6 @@ static int list_nodes(struct client *c, const struct nodes_request *which, struc
 		code = request(c, &m, MESSAGE_NODES_REPLY, err);
 		if (code != 0)
 			break;
-		// A leader of 0.2.0 has taken over, and has begun anew.
-		if (all.nodes.n > 0 && c->answer.nodes.n > 0 &&
-		    compare_nodes(c->answer.nodes.items, &all.nodes.items[all.nodes.n - 1]) <= 0)
-			while (all.nodes.n > 0)
-				node_status_fini(&all.nodes.items[--all.nodes.n]);
 		if (take_nodes(&all, &c->answer) != 0)
 			code = error_set(err, ERR_NO_MEMORY, "out of memory");
 		message_fini(&c->answer);
@@ -940,6 +989,7 @@ static void on_open(struct conn *conn, void *user)
 	struct question *q = user;
 	struct message m = *q->request;
 	m.request_id = 1;
+	m.schema = SCHEMA_KNOWN;
 	int code = conn_send(conn, &m);
 	if (code != 0 && q->err.code == 0)
 		error_set(&q->err, (enum error_code)code, "the request cannot be sent");

@@ -1,7 +1,7 @@
 // Requests to the managers, one at a time, waiting for the answer: what anantactl needs of the network.
 //
 // Errors: what the cluster refuses (ERR_INVALID, ERR_NOT_FOUND, ERR_CONFLICT, ERR_LIMIT), or that it could not be asked
-// (ERR_UNAVAILABLE, ERR_TIMEOUT).
+// (ERR_UNAVAILABLE, ERR_TIMEOUT). Requests fail with ERR_VERSION if the site's schema is below SCHEMA_OLDEST.
 #pragma once
 
 #include "common/model/objects/store.h"
@@ -31,6 +31,15 @@ void client_destroy(struct client *c);
 NODISCARD int client_act_for(struct client *c, const char *token, const struct ip_addr *from, struct error *err);
 void client_set_reading(struct client *c, bool is_for_reading); // for further requests
 
+// Lets further requests reach a site that is too old, in order to finalize it or to back it up.
+void client_accept_old_site(struct client *c);
+
+// Returns ERR_VERSION, with both ways to upgrade a site that is at this schema.
+int client_refuse_old_site(struct error *err, uint32_t schema);
+
+// Returns the error of schema_refuse_old if the manager that sent this reply is too old.
+NODISCARD int client_check_manager(const struct cluster_reply *reply, struct error *err);
+
 // Whose copy of the state has answered, since there was no leader.
 struct copy_source {
 	uint64_t manager; // 0: only a leader has answered
@@ -58,7 +67,7 @@ void client_keep_alive(struct client *c);
 // Is it connected to the leader, with its last request answered in full?
 bool client_is_idle(const struct client *c);
 
-// Has the leader said that the cluster has `networks.prefixes`? An older leader never does.
+// Has the leader said that the cluster has `networks.prefixes`?
 bool client_has_networks(const struct client *c);
 
 // Returns the spans in which the dates of the last reply cannot be relied on.
@@ -87,10 +96,6 @@ NODISCARD int client_command(struct client *c, const struct change_list *changes
 NODISCARD int client_submit(struct client *c, const struct change_list *changes, const struct command_terms *terms,
                             uint64_t *ret_version, bool *ret_is_unchanged, struct error *err);
 
-// Makes a VIP what it was at a version; `expect`: that it must be at now, NULL: at any.
-NODISCARD int client_roll_back(struct client *c, const struct ip_addr *vip, uint64_t to_version, const uint64_t *expect,
-                               uint64_t *ret_version, bool *ret_is_unchanged, struct error *err);
-
 // The versions of a VIP, oldest first, without their configurations (version 0), or one with it; for vip_version_list_fini.
 NODISCARD int client_get_versions(struct client *c, const struct ip_addr *vip, uint64_t version,
                                   struct vip_version_list *ret_versions, struct error *err);
@@ -115,13 +120,11 @@ NODISCARD int client_restore(struct client *c, const struct state_part *part, ui
 // All objects; the store is the caller's to finish on success.
 NODISCARD int client_get_state(struct client *c, struct store *ret_state, struct error *err);
 
-// Likewise, but only what says how the endpoints of this VIP would fare, which the cluster may have otherwise, or not at all. A leader of
-// version 0.1.0 sends all objects.
+// Likewise, but only what says how the endpoints of this VIP would fare, which the cluster may have otherwise, or not at all.
 NODISCARD int client_get_vip_context(struct client *c, const struct vip_config *vip, struct store *ret_state,
                                      struct error *err);
 
 // All pages of a query, which may have any number of addresses. The store has the version of the first page, and is empty after a failure.
-// It may hold more than was asked for: a leader up to 0.2.0 sends all objects.
 NODISCARD int client_query(struct client *c, struct query query, struct store *ret_state, struct error *err);
 
 // Adds to the store of the last client_query. The objects that it has stay, and so do pointers to them.
@@ -132,7 +135,6 @@ NODISCARD int client_query_aside(struct client *c, struct query query, struct st
                                  struct error *err);
 
 // Of the last query.
-bool client_has_everything(const struct client *c);
 struct query_totals client_totals(const struct client *c);
 const struct query_page *client_last_page(const struct client *c);
 const struct query_cursor *client_next_cursor(const struct client *c); // NULL unless its limit cut it short
@@ -147,7 +149,7 @@ struct node_list {
 NODISCARD int client_get_nodes(struct client *c, enum node_role role, const char *name, struct node_list *ret_nodes,
                                struct error *err);
 
-// All pages of any request. A leader up to 0.2.0 ignores `detail` and `only`.
+// All pages of any request.
 // With a vip_page of 0 it fetches all pages of the muxes' VIPs.
 NODISCARD int client_list_nodes(struct client *c, const struct nodes_request *which, struct node_list *ret_nodes,
                                 struct error *err);

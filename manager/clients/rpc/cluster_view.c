@@ -244,5 +244,5 @@ uint64_t cluster_reply_counter(const struct cluster_reply *reply, const char *te
 
 bool cluster_reply_is_filtered(const struct cluster_reply *reply)
 {
-	return cluster_reply_counter(reply, "lease_version", UINT64_MAX) == UINT64_MAX; // every release has this one
+	return cluster_reply_counter(reply, "lease_version", UINT64_MAX) == UINT64_MAX;
 }

@@ -49,5 +49,5 @@ bool cluster_reply_has_member_at(const struct cluster_reply *reply, const char *
 // The value of a counter, by its text; `otherwise`: it is not among them.
 uint64_t cluster_reply_counter(const struct cluster_reply *reply, const char *text, uint64_t otherwise);
 
-// The managers hide their counters from tenants and placers, so a missing counter then says nothing about their version.
+// Returns true if the manager has hidden its counters, as it does from tenants and placers.
 bool cluster_reply_is_filtered(const struct cluster_reply *reply);

@@ -1,7 +1,6 @@
 #include "manager/clients/rpc/leader_time.h"
 
 #include "common/io/os/clock.h"
-#include "common/io/rpc/manager_link.h"
 #include "manager/clients/rpc/cluster_view.h"
 
 int leader_time_fetch(struct client *c, struct leader_time *ret_time, struct error *err)
@@ -11,8 +10,7 @@ int leader_time_fetch(struct client *c, struct leader_time *ret_time, struct err
 	*ret_time = (struct leader_time){ 0 };
 	if (client_request(c, &request, MESSAGE_CLUSTER_REPLY, &reply, err) != 0)
 		return err->code;
-	const uint64_t wall_us = cluster_reply_counter(&reply.cluster, LINK_CLOCK_COUNTER, clock_us(CLOCK_REALTIME));
-	const uint64_t site_us = cluster_reply_counter(&reply.cluster, "site_time_us", wall_us);
+	const uint64_t site_us = cluster_reply_counter(&reply.cluster, "site_time_us", clock_us(CLOCK_REALTIME));
 	ret_time->site_ms = site_us / 1000;
 	ret_time->state_ms = (site_us + cluster_reply_counter(&reply.cluster, "state_ahead_us", 0)) / 1000;
 	message_fini(&reply);

@@ -8,6 +8,5 @@ struct leader_time { // since 1970
 	uint64_t state_ms; // tokens and drains end by it. It is later if the managers once believed a wrong clock
 };
 
-// Asks the leader for its time. A leader before 0.6.0 hides its clock from tenants and placers, who then get this
-// machine's time.
+// Asks the leader for its time.
 NODISCARD int leader_time_fetch(struct client *c, struct leader_time *ret_time, struct error *err);

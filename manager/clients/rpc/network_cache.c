@@ -66,18 +66,10 @@ static int fetch_first(struct client *c, struct error *err)
 
 // ---- from names to DIPs ----
 
-// An older leader would not understand a query for networks, so the first request is one that all versions answer.
 static int fetch_wanted(struct client *c, struct query query, struct error *err)
 {
 	struct network_cache *cache = client_network_cache(c);
 	bool is_complete;
-	if (!client_has_networks(c)) {
-		struct store cluster = { 0 };
-		const int code = client_query_aside(c, query_all(OBJECT_CLUSTER, 0), &cluster, &is_complete, err);
-		store_fini(&cluster);
-		if (code != 0 || !client_has_networks(c))
-			return code;
-	}
 	const int code = fetch_first(c, err);
 	return code != 0 || cache->has_all ? code : fetch(c, query, &is_complete, err);
 }

@@ -16,7 +16,7 @@ static int fetch_findings(struct client *c, struct findings_request which, const
 	struct message reply;
 	all->has_more = false;
 	all->n = 0;
-	for (bool has_more = client_totals(c).judges_traffic; has_more && !all->has_more; message_fini(&reply)) {
+	for (bool has_more = true; has_more && !all->has_more; message_fini(&reply)) {
 		const int code = client_request(c, &m, MESSAGE_FINDINGS_REPLY, &reply, err);
 		if (code != 0 || reply.findings.n == 0)
 			return code;
@@ -150,8 +150,6 @@ int traffic_fetch_rows(struct client *c, const struct store *of, struct traffic_
 	which.traffic.page = 1;
 	if (r->on_host != NULL)
 		which.arrivals_of = r->ask.vips[0];
-	if (!client_totals(c).judges_traffic)
-		return 0;
 	if (of == NULL)
 		return read_hosts(c, which, r, err);
 	struct node_name *hosts = memory_array(of->dips.n, sizeof *hosts);

@@ -1,5 +1,4 @@
-// Fetches the leader's findings about traffic, and the hosts' rows. Each function must follow a query, whose answer says whether the leader
-// knows them. With a leader of 0.2.0 they find nothing.
+// Fetches the leader's findings about traffic, and the hosts' rows.
 #pragma once
 
 #include "manager/clients/rpc/client.h"
@@ -22,7 +21,7 @@ struct traffic_reader {
 	// Gets each host once, with the `arrivals` of the first VIP of `ask`. NULL is fine.
 	void (*on_host)(const struct node_status *host, void *user);
 	void *user;
-	uint32_t n_silent; // a result: hosts that did not answer, or are of 0.2.0
+	uint32_t n_silent; // a result: hosts that did not answer
 };
 
 // Fetches the traffic rows from the hosts of the DIPs in `of`, or from all hosts if `of` is NULL, and passes them to

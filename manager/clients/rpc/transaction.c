@@ -3,7 +3,6 @@
 #include <uv.h>
 
 #include "common/base/check.h"
-#include "common/model/released_texts.h"
 #include "common/wire/changes.h"
 
 #define PART_BYTES (MESSAGE_MAX_BYTES - 4096) // what is left for changes beside the envelope and the terms
@@ -40,9 +39,6 @@ static int submit_part(struct client *c, const struct change_list *changes, uint
 	const int code = client_submit(c, &part, terms, ret_version, ret_is_unchanged, err);
 	if (code != 0 && err->n_changes == n)
 		return error_set_change(err, first + err->change_idx, changes->n);
-	for (uint32_t i = first; code == ERR_CONFLICT && err->n_changes == 0 && i < first + n; i++)
-		if (released_error_names_vip(err, &changes->items[i].key.addr))
-			return error_set_change(err, i, changes->n);
 	return code;
 }
 

@@ -3,7 +3,6 @@
 
 #include "common/io/os/clock.h"
 #include "common/io/os/utc.h"
-#include "common/model/objects/feature.h"
 #include "common/tls/token_text.h"
 #include "manager/clients/api/base/page.h"
 #include "manager/clients/api/plan/edit.h"
@@ -76,14 +75,6 @@ static int show_token(struct api_call *call, json_t *args, json_t **ret_result)
 	return 0;
 }
 
-// An older leader would only report the request as unreadable.
-static int require_limits(struct api_call *call)
-{
-	if (api_query(call, query_all(OBJECT_CLUSTER, 0)) != 0)
-		return call->err.code;
-	return feature_require(FEATURE_TOKEN_LIMITS, call->state.schema, &call->err);
-}
-
 // A token that names neither gets all rights of its creator, which a script with an unset variable does not intend.
 static int check_nulls(struct api_call *call, const json_t *args)
 {
@@ -140,7 +131,7 @@ static int create(struct api_call *call, json_t *args, enum access_kind kind, js
 	struct access_reply reply;
 	if (check_nulls(call, args) != 0 || read_holder(call, args, &r) != 0 ||
 	    edit_read_seconds(call, args, "ttl", 1, ACCESS_TTL_MAX_S, &r.ttl_s) != 0 ||
-	    (is_read_only && require_limits(call) != 0) || access_client_create(call->client, &r, &reply, &call->err) != 0)
+	    access_client_create(call->client, &r, &reply, &call->err) != 0)
 		return call->err.code;
 	*ret_result = make_with_secret(&r, &reply);
 	return 0;
@@ -151,7 +142,7 @@ static int rotate_token(struct api_call *call, json_t *args, json_t **ret_result
 	struct access_request r = { .step = ACCESS_ROTATE, .is_dry_run = json_get_flag(args, "dry_run") };
 	struct access_reply reply;
 	if (read_id(call, args, r.id) != 0 || edit_read_seconds(call, args, "ttl", 1, ACCESS_TTL_MAX_S, &r.ttl_s) != 0 ||
-	    edit_read_seconds(call, args, "overlap", 0, ACCESS_TTL_MAX_S, &r.overlap_s) != 0 || require_limits(call) != 0 ||
+	    edit_read_seconds(call, args, "overlap", 0, ACCESS_TTL_MAX_S, &r.overlap_s) != 0 ||
 	    access_client_rotate(call->client, &r, &reply, &call->err) != 0)
 		return call->err.code;
 	*ret_result = make_with_secret(&r, &reply);

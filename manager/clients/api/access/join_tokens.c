@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "common/model/objects/feature.h"
 #include "manager/clients/api/base/page.h"
 #include "manager/clients/api/plan/edit.h"
 #include "manager/audit/object_json.h"
@@ -58,7 +57,7 @@ int join_tokens_read(struct api_call *call, json_t *args, struct token *ret_toke
 }
 
 // The leader is known to run, and its own word gives the address at which other machines reach it.
-int join_tokens_find_leader(struct client *c, bool has_tenant, char *ret_api, struct error *err)
+int join_tokens_find_leader_api(struct client *c, char *ret_api, struct error *err)
 {
 	struct store state = { 0 };
 	struct message reply;
@@ -68,11 +67,7 @@ int join_tokens_find_leader(struct client *c, bool has_tenant, char *ret_api, st
 			client_request(c, &(struct message){ .type = MESSAGE_CLUSTER_REQUEST }, MESSAGE_CLUSTER_REPLY, &reply, err);
 	if (code == 0) {
 		const struct manager_info *leader = store_lookup_manager(&state, reply.cluster.id);
-		const uint64_t known = counter_value(reply.cluster.counters, reply.cluster.n_counters, SCHEMA_COUNTER, 0);
 		(void)text_copy(ret_api, ENDPOINT_TEXT_BYTES, leader != NULL ? leader->api : client_config_of(c)->managers[0]);
-		if (known < features[has_tenant ? FEATURE_TENANT_TOKENS : FEATURE_TOKENS].schema)
-			code = error_set(err, ERR_VERSION, "the leader knows no tokens%s; upgrade all managers first",
-			                 has_tenant ? " of tenants" : "");
 	}
 	store_fini(&state);
 	return code;
@@ -121,8 +116,7 @@ static int create_token(struct api_call *call, json_t *args, json_t **ret_result
 	char manager[ENDPOINT_TEXT_BYTES];
 	struct token t;
 	struct token_text text;
-	if (join_tokens_read(call, args, &t) != 0 ||
-	    join_tokens_find_leader(call->client, t.tenant[0] != '\0', manager, &call->err) != 0 ||
+	if (join_tokens_read(call, args, &t) != 0 || join_tokens_find_leader_api(call->client, manager, &call->err) != 0 ||
 	    join_tokens_draw(&t, &text, &call->err) != 0)
 		return call->err.code;
 	struct change put = { .key = object_key_of(OBJECT_TOKEN, &t), .token = &t };

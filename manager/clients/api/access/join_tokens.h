@@ -9,9 +9,9 @@
 // machine and lasts one hour. A failure is marked as a bad request.
 NODISCARD int join_tokens_read(struct api_call *call, json_t *args, struct token *ret_token);
 
-// Writes the leader's API address to `ret_api`, which has ENDPOINT_TEXT_BYTES. Returns ERR_VERSION if the leader is too
-// old for join tokens or, with `has_tenant`, for the join tokens of tenants.
-NODISCARD int join_tokens_find_leader(struct client *c, bool has_tenant, char *ret_api, struct error *err);
+// Writes the leader's API address to `ret_api`, which has ENDPOINT_TEXT_BYTES.
+NODISCARD int join_tokens_find_leader_api(struct client *c, char *ret_api, struct error *err);
+#define join_tokens_find_leader(c, has_tenant, ret_api, err) join_tokens_find_leader_api(c, ret_api, err)
 
 // Generates a token's random ID and secret into *ret_text, and stores the ID and the secret's hash in *t.
 NODISCARD int join_tokens_draw(struct token *t, struct token_text *ret_text, struct error *err);

@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "common/model/qualified_name.h"
-#include "common/model/schema.h"
 #include "common/tls/credentials.h"
 #include "manager/clients/api/addresses/addresses.h"
 #include "manager/clients/api/addresses/attachment.h"
@@ -80,7 +79,7 @@ static void warn_of_lost(struct api_call *call, struct attachment *a, json_t *re
 	struct lost_protections lost;
 	struct dip_info *dip = &a->changes[0].dip;
 	const struct dip_policy *old = store_lookup_policy(state, &dip->dip);
-	const bool is_merged = dip->move.step == MOVE_START && state->schema >= SCHEMA_OWNERS;
+	const bool is_merged = dip->move.step == MOVE_START;
 	const struct dip_info *last_run = store_lookup_address(state, &dip->dip);
 	if (a->n == 1 || old == NULL || (is_merged && run_rules_declare(state, last_run, dip, &a->changes[1]) != 0))
 		return;

@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "common/model/schema.h"
 #include "manager/clients/api/plan/body.h"
 #include "manager/clients/rpc/network_cache.h"
 
@@ -25,11 +24,10 @@ const struct dip_info *address_fetch(struct api_call *call, const json_t *args, 
 
 int address_fetch_holders(struct api_call *call, struct query holders, bool *is_cut)
 {
-	const uint32_t n_most = call->state.schema >= SCHEMA_CALLERS ? QUERY_DIPS_MAX : 1;
 	holders.kind = OBJECT_VIP;
 	holders.by = QUERY_DIP;
 	for (uint32_t n = holders.n_addrs; n > 0; n -= holders.n_addrs, holders.addrs += holders.n_addrs) {
-		holders.n_addrs = n < n_most ? n : n_most;
+		holders.n_addrs = n < QUERY_DIPS_MAX ? n : QUERY_DIPS_MAX;
 		if (api_query_more(call, holders) != 0)
 			return call->err.code;
 		if (holders.limit != 0 && client_next_cursor(call->client) != NULL)

@@ -132,7 +132,7 @@ static int add_items(struct api_call *call, const json_t *args, json_t *items, c
 	addr_list_make_set(&dips);
 	if (code == 0)
 		code = fetch_view(call, dips.items, dips.n, &view);
-	if (code == 0 && dips.n > 0 && json_get_flag(args, "traffic") && client_totals(call->client).judges_traffic)
+	if (code == 0 && dips.n > 0 && json_get_flag(args, "traffic"))
 		code = fetch_traffic(call, &sums);
 	for (uint32_t i = 0; code == 0 && i < dips.n; i++) {
 		if (limit != 0 && json_array_size(items) == limit) {

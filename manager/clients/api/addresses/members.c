@@ -4,19 +4,6 @@
 #include "manager/clients/rpc/network_cache.h"
 #include "manager/clients/documents/network_json.h"
 
-// A leader of 0.3.0 would ignore the network, and attach a private address as a DIP.
-static int check_leader(struct api_call *call, const json_t *args)
-{
-	const struct message request = { .type = MESSAGE_CLUSTER_REQUEST }; // a host may send this one, too
-	struct message reply;
-	if (client_has_networks(call->client))
-		return 0;
-	if (client_request(call->client, &request, MESSAGE_CLUSTER_REPLY, &reply, &call->err) != 0)
-		return call->err.code;
-	message_fini(&reply);
-	return client_has_networks(call->client) ? 0 : network_json_refuse_unknown(args, &call->err);
-}
-
 // An address that was typed as ADDRESS%NETWORK has arrived as its DIP.
 static void restore_address(struct client *c, struct attachment *a)
 {
@@ -40,8 +27,6 @@ static int submit_step(struct api_call *call, const json_t *args, enum move_step
 	struct submission s = { .changes = { a.n, a.n, a.changes }, .wants_members = true };
 	if (code == 0 && step != MOVE_STOP)
 		code = addresses_check_interface(call, &a.changes[0].dip);
-	if (code == 0)
-		code = check_leader(call, args);
 	if (code == 0) {
 		restore_address(call->client, &a);
 		code = api_submit(call, args, &s);

@@ -1,7 +1,6 @@
 // Lists the connections that the hosts track.
 #include <string.h>
 
-#include "common/model/schema.h"
 #include "common/model/typed_addr.h"
 #include "common/model/typed_port.h"
 #include "common/packet/headers.h"
@@ -79,20 +78,6 @@ static int read_request(struct api_call *call, const json_t *args, struct connec
 	return read_vip(call, args, r);
 }
 
-// An older leader would take the request for damaged input, and raise an event.
-static int check_leader(struct api_call *call)
-{
-	const struct message request = { .type = MESSAGE_CLUSTER_REQUEST };
-	struct message m;
-	if (client_request(call->client, &request, MESSAGE_CLUSTER_REPLY, &m, &call->err) != 0)
-		return call->err.code;
-	const uint64_t known = counter_value(m.cluster.counters, m.cluster.n_counters, SCHEMA_COUNTER, 0);
-	message_fini(&m);
-	if (known < SCHEMA_RELEASES)
-		return error_set(&call->err, ERR_VERSION, "the leader is too old to list connections; upgrade all managers");
-	return 0;
-}
-
 // ---- the result ----
 
 static json_t *make_protocol(uint8_t protocol)
@@ -131,7 +116,7 @@ static int list_connections(struct api_call *call, json_t *args, json_t **ret_re
 {
 	struct message request = { .type = MESSAGE_CONNECTIONS_REQUEST };
 	struct message reply;
-	if (read_request(call, args, &request.connections_request) != 0 || check_leader(call) != 0)
+	if (read_request(call, args, &request.connections_request) != 0)
 		return call->err.code;
 	if (client_request(call->client, &request, MESSAGE_CONNECTIONS_REPLY, &reply, &call->err) != 0)
 		return call->err.code;

@@ -92,14 +92,6 @@ static json_t *make_page(const struct message *reply, const json_t *args)
 	return page;
 }
 
-// A leader up to 0.2.0 sends only the events.
-static void infer_span(struct message *reply, uint64_t after)
-{
-	const struct event_list *events = &reply->events;
-	reply->last_seq = events->n > 0 ? events->items[events->n - 1].seq : after;
-	reply->n_lost = reply->last_seq - after - events->n;
-}
-
 static int list_events(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct event_filter filter = read_filter(args);
@@ -115,8 +107,6 @@ static int list_events(struct api_call *call, json_t *args, json_t **ret_result)
 	const struct message request = { .type = MESSAGE_EVENTS_REQUEST, .after_seq = after };
 	if (client_request(call->client, &request, MESSAGE_EVENTS_REPLY, &reply, &call->err) != 0)
 		return call->err.code;
-	if (reply.last_seq == 0)
-		infer_span(&reply, after);
 	const uint64_t n_lost = after != 0 ? reply.n_lost : 0;
 	keep_wanted(&reply.events, &filter);
 	*ret_result = make_page(&reply, args);

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "manager/clients/api/facts/mux_verdict.h"
-#include "common/model/defaults.h"
 #include "common/model/node_state.h"
 #include "common/model/objects/machine.h"
 #include "common/packet/drop.h"
@@ -451,9 +450,9 @@ static void say_hop(json_t *steps, const struct explain_trace *t, const struct e
 
 // ---- from a VM ----
 
-static void say_wall(json_t *steps, const char *text, const char *name, uint8_t setting)
+static void say_wall(json_t *steps, const char *text, const char *name)
 {
-	say(steps, "walls", "%s; the setting %s opens that%s", text, name, setting == WALL_DEFAULT ? DEFAULTS_HINT : "");
+	say(steps, "walls", "%s; the setting %s opens that", text, name);
 }
 
 // Is the destination the DIP and port of an endpoint with an access list?
@@ -481,12 +480,11 @@ static void say_walls(json_t *steps, const struct explain_trace *t, const struct
 	const struct ip_prefix link_local = cluster_settings_link_local();
 	const bool is_closed = strcmp(a->reason, drop_reason_name(DROP_INFRASTRUCTURE)) == 0;
 	if (is_closed && s->link_local == WALL_CLOSED && ip_prefix_contains(&link_local, &t->query.dst))
-		say_wall(steps, "169.254.0.0/16 is closed", "walls.link_local", s->link_local);
+		say_wall(steps, "169.254.0.0/16 is closed", "walls.link_local");
 	else if (is_closed)
-		say_wall(steps, "the infrastructure is closed", "walls.infrastructure", s->infrastructure);
+		say_wall(steps, "the infrastructure is closed", "walls.infrastructure");
 	else if (store_wall_is_closed(t->state, s->dip_access) && is_guarded_dip(t))
-		say_wall(steps, "the destination's host applies an endpoint's access lists to its DIP, too", "walls.dips",
-		         s->dip_access);
+		say_wall(steps, "the destination's host applies an endpoint's access lists to its DIP, too", "walls.dips");
 }
 
 // The sentences of these reasons already say that the sender is told.

@@ -5,7 +5,6 @@
 #include "common/io/rpc/manager_link.h"
 #include "common/model/node_state.h"
 #include "manager/clients/rpc/live_view.h"
-#include "common/model/objects/compatibility.h"
 #include "manager/core/joining/dormant.h"
 
 bool node_is_unreachable(const struct node_status *node)
@@ -38,8 +37,7 @@ const char *host_count_state(const struct store *state, const struct node_status
 		return host->state;
 	if (gone != NULL && !store_mark_is_awaited(gone))
 		return "gone";
-	const bool counts_drains = state == NULL || compatibility_has(state, BEHAVIOUR_DRAINED_HOSTS_COUNTED);
-	return drain != NULL && counts_drains ? drain : host->state;
+	return drain != NULL ? drain : host->state;
 }
 
 uint64_t node_find_lag(const struct store *state, const struct node_status *node)

@@ -10,7 +10,7 @@
 struct kernel_share {
 	struct punt_counts counts;
 	uint32_t n_nodes;
-	uint32_t n_omitted; // nodes that have no shared uplink, are of 0.5.0, or do not answer
+	uint32_t n_omitted; // nodes that have no shared uplink, or do not answer
 };
 
 // Adds a node's carried and punted packets to the sum. The node must have been queried for the VIP's arrivals.

@@ -17,8 +17,8 @@ enum mux_verdict {
 // stands by for all other VIPs.
 enum mux_verdict mux_verdict_reported(const struct node_status *mux, const struct ip_addr *vip);
 
-// Returns the verdict of mux_verdict_reported, refined by the mux's means of announcing, since an old mux names no
-// VIPs. The caller must check for black holes and withdrawals.
+// Returns the verdict of mux_verdict_reported, refined by the mux's means of announcing, which also cover a VIP that
+// the mux does not have yet. The caller must check for black holes and withdrawals.
 enum mux_verdict mux_verdict_of(const struct node_status *mux, const struct store *store, const struct vip_config *vip);
 
 // Returns the gaps that the mux's status lists for an existing VIP.

@@ -113,9 +113,9 @@ const char *role_view_explain(const struct node_list *muxes, const struct store 
 	for (uint32_t i = 0; i < muxes->n; i++) {
 		const struct vip_role *role = role_view_lookup(&muxes->items[i], &vip->vip);
 		if (role == NULL && muxes->items[i].arrivals.is_held)
-			return "its subnet has more than 1,024 such VIPs, or a program is too old";
+			return "its subnet has more than 1,024 such VIPs";
 		if (role != NULL && !role->is_movable)
-			return "a server has the address on an interface, or a mux is too old";
+			return "a server has the address on an interface";
 	}
 	return NULL;
 }

@@ -41,15 +41,6 @@ bool route_view_is_undelivered(const struct node_list *nodes, const struct ip_ad
 	return is_reported;
 }
 
-bool route_view_speaks_for_undelivered(const struct node_list *nodes, const struct node_status *mux,
-                                       const struct ip_addr *vip)
-{
-	for (uint32_t i = 0; i < nodes->n && nodes->items[i].role == ROLE_MUX; i++)
-		if (route_view_announces(&nodes->items[i], vip))
-			return &nodes->items[i] == mux && route_view_is_undelivered(nodes, vip);
-	return false;
-}
-
 // Returns the name of the first mux with an aggregate around the VIP, or NULL.
 static const char *find_aggregate(const struct node_list *nodes, const struct ip_addr *vip, bool must_be_announced,
                                   char ret_prefix[IP_PREFIX_TEXT_BYTES])

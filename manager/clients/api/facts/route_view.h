@@ -17,10 +17,6 @@ bool route_view_announces(const struct node_status *mux, const struct ip_addr *v
 // those muxes must agree, since clients' packets may reach just one of them.
 bool route_view_is_undelivered(const struct node_list *nodes, const struct ip_addr *vip);
 
-// Returns true if the VIP is undelivered, and `mux` is the first that announces it. That lists each such VIP once.
-bool route_view_speaks_for_undelivered(const struct node_list *nodes, const struct node_status *mux,
-                                       const struct ip_addr *vip);
-
 // Describes how an aggregate route keeps the VIP's traffic coming although the VIP is withdrawn or black-holed. Returns
 // buf, or NULL if no aggregate does so.
 const char *route_view_explain_cover(const struct node_list *nodes, const struct store *state,

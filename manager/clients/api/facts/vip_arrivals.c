@@ -110,7 +110,7 @@ static bool is_covered(const struct node_list *muxes, const struct ip_addr *vip)
 
 struct unused_vips unused_vips_fetch(struct client *c, const struct store *state, const struct store *troubled)
 {
-	struct unused_vips u = { .may_be_more = !client_has_everything(c) }; // a leader of 0.2.0 cannot tell
+	struct unused_vips u = { .may_be_more = true };
 	struct node_list muxes = { 0 };
 	struct error err = { 0 };
 	for (uint32_t i = 0, n_pages = 0; u.may_be_more && i < state->vips.n && n_pages < PAGES_MAX; n_pages++) {

@@ -1,6 +1,6 @@
 // Whether a VIP's packets reach the muxes, from the muxes' brief statuses.
 //
-// A VIP is unused only if every mux says so. A mux that is down or of 0.2.0 may have had its packets, so nothing is claimed then.
+// A VIP is unused only if every mux says so. A mux that is down may have had its packets, so nothing is claimed then.
 // Muxes count from their start, and the managers keep nothing.
 #pragma once
 

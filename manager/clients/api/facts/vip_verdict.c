@@ -2,7 +2,6 @@
 
 #include "common/base/sorted.h"
 #include "common/model/node_state.h"
-#include "common/model/objects/compatibility.h"
 #include "manager/clients/api/facts/gap_view.h"
 #include "manager/clients/api/facts/mux_verdict.h"
 #include "manager/clients/api/facts/route_view.h"
@@ -44,8 +43,7 @@ struct vip_verdict vip_verdict_of_route(const struct vip_facts *facts, const str
 		return v;
 	if (facts->live == NULL) // without a leader, a mux that does not report may still serve
 		v.cause = find_announcing_fault(facts->nodes, vip);
-	const bool counts_pings = compatibility_has(facts->troubled, BEHAVIOUR_LOST_PINGS_FAIL);
-	if (v.cause == NULL && counts_pings && route_view_is_undelivered(facts->nodes, vip))
+	if (v.cause == NULL && route_view_is_undelivered(facts->nodes, vip))
 		v.cause = &fault_rows[FAULT_VIP_UNDELIVERED];
 	if (v.cause != NULL)
 		v.state = VIP_STATE_UNREACHABLE;

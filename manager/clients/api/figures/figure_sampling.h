@@ -9,6 +9,5 @@
 #define FIGURES_NODES_MAX 1024
 #define FIGURES_ROWS_MAX 32768
 
-// Queries the counters of all muxes and hosts, and adds them to the history as one round. Returns ERR_DENIED if the
-// leader is older than 0.4.0.
+// Queries the counters of all muxes and hosts, and adds them to the history as one round.
 NODISCARD int figure_sampling_run(struct client *c, struct figure_history *h, uint64_t now_ms, struct error *err);

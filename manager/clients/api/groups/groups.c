@@ -122,8 +122,6 @@ int groups_list(struct api_call *call, json_t *args, json_t **ret_result)
 	qsort(views, call->state.groups.n, sizeof *views, compare_names);
 	json_t *items = json_array();
 	for (const struct group_view *v = views; v < views + call->state.groups.n; v++) {
-		if (tenant != NULL && strcmp(v->group->tenant, tenant) != 0) // an older leader sends all
-			continue;
 		json_t *item = json_pack("{s:s, s:s, s:i}", "tenant", v->group->tenant, "group", v->group->name, "rules",
 		                         (int)v->group->n_rules);
 		if (!is_brief)

@@ -7,7 +7,6 @@
 
 #include "common/base/memory.h"
 #include "common/base/text.h"
-#include "common/model/schema.h"
 #include "manager/clients/api/facts/vip_arrivals.h"
 #include "manager/clients/api/facts/vip_status.h"
 #include "manager/clients/api/facts/vip_verdict.h"
@@ -41,13 +40,6 @@ static void add(struct metrics *m, enum own_metric metric, const char *of, doubl
 	add_of(m, metric, of, NULL, value);
 }
 
-// A program of 0.1.0 cut names that were too long for it, and two could become one.
-static bool may_be_cut(const struct counter *c)
-{
-	char text[COUNTER_TEXT_BYTES];
-	return strlen(counter_format(c, text)) == COUNTER_SHORT_TEXT_BYTES - 1;
-}
-
 static void add_counter(struct metrics *m, const struct sampled *s, const struct counter *c)
 {
 	enum counter_program program = s->kind == OF_MUX    ? COUNTERS_OF_MUX
@@ -58,7 +50,7 @@ static void add_counter(struct metrics *m, const struct sampled *s, const struct
 	const struct metric_label labels[METRIC_LABELS_MAX] = { { subject_label, s->name },
 		                                                    { counter_label_name(c), c->label } };
 	char name[METRIC_NAME_BYTES];
-	if (info == NULL && (may_be_cut(c) || c->name[strspn(c->name, "abcdefghijklmnopqrstuvwxyz0123456789_")] != '\0'))
+	if (info == NULL && c->name[strspn(c->name, "abcdefghijklmnopqrstuvwxyz0123456789_")] != '\0')
 		return; // one wrong line, and Prometheus takes none of the others
 	double factor = metric_format_counter(s->kind, c->name, info, name);
 	metrics_add(m, name, info != NULL ? info->help : "Counted by a program that is newer than this anantactl.", labels,
@@ -337,12 +329,12 @@ static int add_cluster(struct api_call *call, bool sums_muxes, struct metrics *m
 	int code = api_query(call, query_all(OBJECT_VIP, 0));
 	if (code == 0)
 		code = api_query_more(call, query_all(OBJECT_GROUP, 0));
-	if (code == 0 && state->schema >= SCHEMA_SITES)
+	if (code == 0)
 		code = api_query_more(call, query_all(OBJECT_POOL, 0));
-	if (code == 0 && state->schema >= SCHEMA_CLUSTERS)
+	if (code == 0)
 		code = api_query_more(call, query_all(OBJECT_HOST_GONE, 0));
-	const struct store *troubled = client_has_everything(call->client) ? state : &call->troubled;
-	if (code == 0 && troubled != state)
+	const struct store *troubled = &call->troubled;
+	if (code == 0)
 		code = client_query(call->client, unhealthy, &call->troubled, &call->err);
 	if (code == 0)
 		code = client_get_leases(call->client, &pools, &call->leases, &call->err);

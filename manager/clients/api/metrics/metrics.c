@@ -8,7 +8,7 @@
 
 struct sample {
 	size_t at; // of its line in the text
-	size_t n_name;
+	size_t n_name; // of its family
 	const char *help;
 	bool is_part; // of a histogram
 };
@@ -93,7 +93,7 @@ void metrics_add_part(struct metrics *m, const char *name, const char *part, con
 		return;
 	m->samples = samples;
 	samples[m->n++] = (struct sample){
-		.at = (size_t)ftello(m->lines), .n_name = strlen(name) + strlen(part), .help = help, .is_part = part[0] != '\0'
+		.at = (size_t)ftello(m->lines), .n_name = strlen(name), .help = help, .is_part = part[0] != '\0'
 	};
 	fputs(name, m->lines);
 	fputs(part, m->lines);
@@ -128,7 +128,7 @@ static void write_head(const struct sample *s, const char *name, FILE *to)
 	static const char total[] = "_total";
 	size_t n_total = sizeof total - 1;
 	bool is_counter = s->n_name > n_total && memcmp(name + s->n_name - n_total, total, n_total) == 0;
-	const char *type = s->is_part ? "untyped" : "gauge";
+	const char *type = s->is_part ? "histogram" : "gauge";
 	fprintf(to, "# HELP %.*s %s\n# TYPE %.*s %s\n", (int)s->n_name, name, s->help, (int)s->n_name, name,
 	        is_counter ? "counter" : type);
 }

@@ -24,8 +24,7 @@ struct metric_label {
 void metrics_add(struct metrics *m, const char *name, const char *help,
                  const struct metric_label labels[METRIC_LABELS_MAX], double value);
 
-// One sample of the histogram `name`. `part` is "_bucket", "_sum" or "_count". Each part is an untyped family of its own, because scripts
-// written for earlier releases expect a TYPE line for every sample's name. Prometheus stores the same series either way.
+// One sample of the histogram `name`. `part` is "_bucket", "_sum" or "_count".
 void metrics_add_part(struct metrics *m, const char *name, const char *part, const char *help,
                       const struct metric_label labels[METRIC_LABELS_MAX], double value);
 

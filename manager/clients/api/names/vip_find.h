@@ -23,7 +23,7 @@ NODISCARD int vip_find_addr(struct api_call *call, const char *text, struct ip_a
 
 struct found_vip {
 	const struct vip_config *config; // in call->state
-	uint64_t version; // its ETag, which struct vip_expect takes; 0 from a leader up to 0.2.0
+	uint64_t version; // its ETag, which struct vip_expect takes
 };
 
 // Fetches the configured VIP that the text names and the objects that `with` selects (query.h), in one request. The

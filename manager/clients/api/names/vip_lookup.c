@@ -2,8 +2,6 @@
 
 #include <string.h>
 
-#include "common/model/objects/compatibility.h"
-
 static bool read_second_meaning(const char *text, struct qualified_name *ret_name)
 {
 	if (strchr(text, '@') != NULL || !qualified_name_parse(text, ret_name))
@@ -105,8 +103,6 @@ int vip_lookup_split_new(struct api_call *call, const char *text, struct qualifi
 		return code;
 	call->err = (struct error){ 0 };
 	if (code == ERR_CONFLICT || find_former_vip(call) != NULL)
-		return 0;
-	if (!compatibility_has(&call->state, BEHAVIOUR_TENANT_BEFORE_SLASH))
 		return 0;
 	if (find_tenant(call->client, second.tenant, &exists, &call->err) != 0)
 		return call->err.code;

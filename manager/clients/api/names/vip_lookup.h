@@ -16,7 +16,7 @@ NODISCARD int vip_lookup(struct api_call *call, const char *text, struct ip_addr
 // tenant's name and a slash. This is only advice, so a query that fails gives no note. Leaves `call` alone.
 void vip_lookup_note_literal(const struct api_call *call, const char *name, const char *tenant, json_t *notes);
 
-// Splits a new VIP's name into TENANT/NAME if it can be read that way. For that, the tenant must exist, no VIP may have
-// or recently have had the literal name, and the cluster must not keep the behaviour of an earlier release. Otherwise
-// *ret_name gets the whole text and no tenant. May replace call->state.
+// Splits a new VIP's name into TENANT/NAME if it can be read that way. For that, the tenant must exist, and no VIP may
+// have or recently have had the literal name. Otherwise *ret_name gets the whole text and no tenant.
+// May replace call->state.
 NODISCARD int vip_lookup_split_new(struct api_call *call, const char *text, struct qualified_name *ret_name);

@@ -5,8 +5,6 @@
 
 #include "common/base/memory.h"
 #include "common/model/networks/network_map.h"
-#include "common/model/objects/feature.h"
-#include "common/model/schema.h"
 #include "manager/clients/api/base/page.h"
 #include "manager/clients/api/plan/body.h"
 #include "manager/clients/api/plan/dry_run.h"
@@ -38,9 +36,7 @@ static int fetch_network(struct api_call *call, const json_t *args, struct ip_ad
 	if (locate_network(call, args, &place) != 0)
 		return call->err.code;
 	*ret_id = place.key.addr;
-	if (api_query(call, query_all(OBJECT_CLUSTER, 0)) != 0 ||
-	    config_fetch_networks(call->client, query_addr(OBJECT_NETWORK, QUERY_KEY, ret_id, 0), &call->state,
-	                          &call->err) != 0)
+	if (api_query(call, query_addr(OBJECT_NETWORK, QUERY_KEY, ret_id, 0)) != 0)
 		return call->err.code;
 	*ret_network = store_lookup_network(&call->state, ret_id);
 	call->etag = *ret_network != NULL ? client_last_page(call->client)->found_version : 0;
@@ -104,9 +100,7 @@ int networks_list(struct api_call *call, json_t *args, json_t **ret_result)
 	const bool is_brief = json_get_flag(args, "brief");
 	const struct query query =
 		tenant != NULL ? query_name(OBJECT_NETWORK, QUERY_TENANT, tenant, 0) : query_all(OBJECT_NETWORK, 0);
-	int code = api_query(call, query_all(OBJECT_CLUSTER, 0));
-	if (code == 0 && call->state.schema >= SCHEMA_STAYS)
-		code = page_query(call, args, query, next);
+	int code = page_query(call, args, query, next);
 	if (code == 0 && !is_brief)
 		code = fetch_members(call, tenant == NULL && json_given(args, "limit") == NULL);
 	if (code != 0)
@@ -199,8 +193,6 @@ static int submit(struct api_call *call, const json_t *args, struct network *n, 
 		return call->err.code;
 	if (n == NULL && old == NULL)
 		return network_json_refuse_unknown(args, &call->err);
-	if (feature_require(FEATURE_NETWORKS, call->state.schema, &call->err) != 0)
-		return call->err.code;
 	struct change change = { .key = object_key_of_addr(OBJECT_NETWORK, &expect.vip),
 		                     .is_delete = n == NULL,
 		                     .network = n };

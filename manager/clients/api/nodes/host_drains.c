@@ -1,7 +1,6 @@
 // Drains and evacuates hosts. The managers turn that into drains of the DIPs (manager/core/state/cluster_state_hosts.c).
 #include <string.h>
 
-#include "common/model/objects/feature.h"
 #include "common/model/objects/machine.h"
 #include "common/model/released_texts.h"
 #include "manager/clients/api/addresses/address_fetch.h"
@@ -126,14 +125,11 @@ static int add_plan(struct api_call *call, const char *host, const struct addr_l
 
 // ---- draining and undraining ----
 
-// A cluster that is not finalized keeps only the drains of the DIPs.
 static int set_drain(struct api_call *call, const json_t *args, const struct node_info *host, enum host_drain drain,
                      struct submission *s)
 {
 	struct change put = { .key = object_key_of(OBJECT_HOST, host), .node = *host };
 	*s = (struct submission){ .version = call->state.version, .is_unchanged = true };
-	if (!feature_is_enabled(FEATURE_HOST_DRAIN, call->state.schema))
-		return 0;
 	put.node.drain = (uint8_t)drain;
 	s->changes = (struct change_list){ 1, 1, &put };
 	const int code = edit_submit(call, args, put.key, s);
@@ -194,10 +190,6 @@ static int try_drain(struct api_call *call, json_t *args, json_t **ret_result)
 	struct submission s;
 	if (host == NULL)
 		return call->err.code;
-	if (!evacuates && !feature_is_enabled(FEATURE_HOST_DRAIN, call->state.schema))
-		return error_set(&call->err, ERR_VERSION,
-		                 "host drain: needs `anantactl cluster finalize`; until then, use `anantactl host evacuate %s`",
-		                 host->name);
 	if (set_drain(call, args, host, evacuates && host->drain != HOST_DRAINED ? HOST_EVACUATED : HOST_DRAINED, &s) != 0)
 		return call->err.code;
 	const struct object_key key = object_key_of(OBJECT_HOST, host);
@@ -215,7 +207,7 @@ int nodes_drain_host(struct api_call *call, json_t *args, json_t **ret_result)
 	return edit_run(call, args, try_drain, ret_result);
 }
 
-// An evacuation by 0.2.0, or before the cluster was finalized, has left only the drains of the DIPs.
+// A stored evacuation may consist of nothing but the drains of the DIPs, with the host still in service.
 static int try_undrain(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	const struct node_info *host = fetch_host(call, args);

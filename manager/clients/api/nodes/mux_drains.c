@@ -5,7 +5,6 @@
 #include "common/model/node_state.h"
 #include "common/model/objects/announced.h"
 #include "common/model/released_texts.h"
-#include "common/model/schema.h"
 #include "manager/clients/api/addresses/drain_plan.h"
 #include "manager/clients/api/facts/defaults.h"
 #include "manager/clients/api/facts/host_nodes.h"
@@ -131,7 +130,7 @@ static int add_plan(struct api_call *call, const char *name, json_t *result)
 
 static bool has_advertisements(struct api_call *call)
 {
-	if (api_query(call, query_all(OBJECT_MUX, 0)) != 0 || call->state.schema < SCHEMA_NAMES)
+	if (api_query(call, query_all(OBJECT_MUX, 0)) != 0)
 		return false;
 	if (defaults_fetch_pools(call->client, &call->state, &call->err) != 0)
 		return false;

@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "common/model/objects/covered.h"
-#include "common/model/schema.h"
 #include "common/model/typed_addr.h"
 #include "manager/audit/object_json.h"
 #include "manager/clients/api/facts/host_nodes.h"
@@ -60,7 +59,7 @@ static int read_outside(const json_t *args, struct outside *outside, struct erro
 static int read_node(struct api_call *call, const json_t *args, const struct object_key *key, struct change *ret_change)
 {
 	const struct node_info *old = store_lookup(&call->state, key);
-	const struct node_info fresh = { .awaits_agent = key->kind == OBJECT_HOST && call->state.schema >= SCHEMA_SERVED };
+	const struct node_info fresh = { .awaits_agent = key->kind == OBJECT_HOST };
 	struct node_info *node = &ret_change->node;
 	*ret_change = (struct change){ .key = *key, .node = old != NULL ? *old : fresh };
 	memcpy(node->name, key->name, sizeof node->name);

@@ -24,17 +24,6 @@ static enum node_counters read_counters(const json_t *args, enum node_counters o
 	return strcmp(word, "own") == 0 ? NODE_COUNTERS_OWN : NODE_COUNTERS_ALL;
 }
 
-// A leader up to 0.2.0 sends all DIPs instead of counting them.
-static void complete_counts(const struct store *state, struct node_list *nodes)
-{
-	for (uint32_t i = 0; i < state->dips.n; i++) {
-		const struct dip_info *dip = store_dip(state, i);
-		struct node_status *host = node_list_lookup(nodes, ROLE_AGENT, dip->host);
-		if (host != NULL && !host->census.is_known)
-			host_counts_add(&host->census, store_lookup_host(state, dip->host), dip);
-	}
-}
-
 // ---- one node ----
 
 int node_read_key(struct api_call *call, const json_t *args, enum object_kind kind, struct object_key *ret_key)
@@ -97,7 +86,6 @@ static int show(struct api_call *call, const json_t *args, enum object_kind kind
 		return call->err.code;
 	if (call->nodes.n == 0)
 		return node_refuse_unknown(call, &key);
-	complete_counts(&call->state, &call->nodes);
 	edit_set_etag(call, key);
 	*ret_result = node_json_make(&call->state, &call->nodes.items[0], counters);
 	put_grant(*ret_result, &call->state, &key);
@@ -161,7 +149,7 @@ static int add_large_mux(struct listing *l, const char *name)
 	return 0;
 }
 
-// The leader decides how many nodes it asks at a time. One up to 0.2.0 sends all, wherever the page begins.
+// The leader decides how many nodes it asks at a time.
 static int add_batch(struct listing *l)
 {
 	struct api_call *call = l->call;
@@ -173,11 +161,8 @@ static int add_batch(struct listing *l)
 	call->nodes = (struct node_list){ reply.nodes.n, reply.nodes.items };
 	memcpy(l->request.from.name, reply.nodes.next.name, NAME_BYTES);
 	int code = call->nodes.n > 0 ? fetch_objects(l) : 0;
-	complete_counts(&call->state, &call->nodes);
 	for (uint32_t i = 0; code == 0 && !l->is_full && i < call->nodes.n; i++) {
 		const struct node_status *node = &call->nodes.items[i];
-		if (strcmp(node->name, request.nodes_request.from.name) < 0)
-			continue;
 		if (l->counters == NODE_COUNTERS_ALL && node->role == ROLE_MUX && node->n_vip_pages > 1)
 			code = add_large_mux(l, node->name);
 		else

@@ -3,7 +3,6 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "common/model/objects/feature.h"
 #include "common/model/routes/community.h"
 #include "common/model/typed_addr.h"
 #include "manager/clients/api/base/server_names.h"
@@ -94,19 +93,6 @@ int documents_assign(struct api_call *call, json_t *args, json_t **ret_result)
 
 // ---- The history ----
 
-static int locate_history(struct api_call *call, const json_t *args, struct document_place *ret_place)
-{
-	const enum object_kind kind = call->documents->kind;
-	if (call->documents->locate(call, args, ret_place) != 0 || kind == OBJECT_VIP || kind == OBJECT_GROUP)
-		return call->err.code;
-	if (api_query(call, query_all(OBJECT_CLUSTER, 0)) != 0 ||
-	    feature_is_enabled(FEATURE_ALL_HISTORIES, call->state.schema))
-		return call->err.code;
-	return error_set(&call->err, ERR_VERSION,
-	                 "this site keeps no history of %ss yet; upgrade it, and run `anantactl cluster finalize`",
-	                 noun_of(call));
-}
-
 // Returns the document of a version, or NULL with the reason in call->err.
 static json_t *fetch_version(struct api_call *call, const struct document_place *place, unsigned long long version)
 {
@@ -155,7 +141,7 @@ int documents_list_versions(struct api_call *call, json_t *args, json_t **ret_re
 {
 	struct document_place place;
 	struct vip_version_list list = { 0 };
-	if (locate_history(call, args, &place) != 0)
+	if (call->documents->locate(call, args, &place) != 0)
 		return call->err.code;
 	const struct ip_addr id = vip_version_id(&place.key);
 	int code = client_get_versions(call->client, &id, 0, &list, &call->err);
@@ -173,7 +159,7 @@ int documents_list_versions(struct api_call *call, json_t *args, json_t **ret_re
 int documents_show_version(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct document_place place;
-	if (locate_history(call, args, &place) == 0)
+	if (call->documents->locate(call, args, &place) == 0)
 		*ret_result = fetch_version(call, &place, json_get_number(args, "version"));
 	return call->err.code;
 }
@@ -181,7 +167,7 @@ int documents_show_version(struct api_call *call, json_t *args, json_t **ret_res
 int documents_roll_back(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct document_place place;
-	if (locate_history(call, args, &place) != 0)
+	if (call->documents->locate(call, args, &place) != 0)
 		return call->err.code;
 	json_t *own = json_copy(args);
 	if (json_object_set_new(own, "document", fetch_version(call, &place, json_get_number(args, "to"))) == 0 &&

@@ -56,7 +56,6 @@ static json_t *make_plan(struct api_call *call, const struct store *after, const
 	struct node_list hosts = { 0 };
 	struct error err = { 0 };
 	const bool has_hosts = client_get_hosts_of(call->client, &call->state, &hosts, &err) == 0;
-	schema_step_ask_nodes(call->client, &call->state);
 	struct vip_plans vips = { unannounced_find_for_plan(call->client, &call->state, &s->changes), call->printer,
 		                      json_array() };
 	json_t *plan =

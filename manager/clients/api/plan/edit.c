@@ -29,8 +29,7 @@ int edit_submit(struct api_call *call, const json_t *args, struct object_key key
 	struct vip_expect read = object_tag_of(&call->state, &key);
 	if (json_given(args, "if_version") != NULL && json_get_number(args, "if_version") != read.version)
 		return object_tag_refuse(&key, &call->err);
-	if (call->state.schema >= object_tag_schema(&key))
-		s->terms.expects = (struct vip_expect_list){ 1, 1, &read };
+	s->terms.expects = (struct vip_expect_list){ 1, 1, &read };
 	const int code = api_submit(call, args, s);
 	s->terms.expects = (struct vip_expect_list){ 0 };
 	return code;

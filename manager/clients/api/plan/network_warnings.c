@@ -111,6 +111,18 @@ void network_warn_of_segment(struct client *c, const struct cluster_settings *ol
 				"so keep untrusted machines on another VLAN"));
 }
 
+void network_warn_of_locators(const struct cluster_settings *old, const struct cluster_settings *settings,
+                              json_t *warnings)
+{
+	if (!settings->has_locators || settings->n_network_prefixes <= old->n_network_prefixes)
+		return;
+	json_array_append_new(
+		warnings,
+		json_string("networks.prefixes: with networks.locators, the routers must accept exactly these prefixes "
+	                "from the muxes (`--network-prefixes` of `anantactl router config`), and must not check "
+	                "the hosts' sources strictly. Otherwise set networks.locators=false"));
+}
+
 json_t *network_warnings_make(struct client *c, const struct cluster_settings *settings, const struct network *n)
 {
 	json_t *warnings = network_json_warnings(settings, n);

@@ -21,3 +21,7 @@ json_t *network_warnings_make(struct client *c, const struct cluster_settings *s
 // segment, no router can filter those prefixes.
 void network_warn_of_segment(struct client *c, const struct cluster_settings *old,
                              const struct cluster_settings *settings, json_t *warnings);
+
+// Appends a warning that says what the routers must do, if the new settings add to networks.prefixes and have locators.
+void network_warn_of_locators(const struct cluster_settings *old, const struct cluster_settings *settings,
+                              json_t *warnings);

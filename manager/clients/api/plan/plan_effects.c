@@ -129,10 +129,8 @@ static void warn_of_dips(const struct plan_sides *s, const struct endpoint *old,
 		bool was_there = old != NULL && endpoint_lookup_dip(old, &e->dips[i].dip) != NULL;
 		n_staying += was_there;
 		if (!was_there && store_lookup_dip(s->after, &e->dips[i].dip) == NULL)
-			warn(list, "endpoint %s: DIP %s is not attached to any host: %s", e->name,
-			     ip_addr_format(&e->dips[i].dip, text),
-			     s->after->schema >= SCHEMA_ATTACHED ? "it gets no new connections until it is"
-			                                         : "its new connections will fail");
+			warn(list, "endpoint %s: DIP %s is not attached to any host: it gets no new connections until it is",
+			     e->name, ip_addr_format(&e->dips[i].dip, text));
 	}
 	if (old != NULL && old->n_dips > 0 && n_staying == 0)
 		warn(list, "endpoint %s: none of its backends stays", e->name);
@@ -297,11 +295,10 @@ static void warn_of_vm(const struct plan_sides *s, json_t *list)
 // The history before counts, too: the state at hand may lack removed DIPs, which then seem detached afterwards.
 static void warn_of_history(const struct plan_sides *s, json_t *list)
 {
-	const uint32_t nodes_schema = s->before->nodes_schema != 0 ? s->before->nodes_schema : SCHEMA_KNOWN;
 	const struct vip_history *after = store_lookup_history(s->after, s->vip);
-	const char *bound = generations_find_bound(after, s->after->schema, nodes_schema);
+	const char *bound = generations_find_bound(after, SCHEMA_KNOWN, SCHEMA_KNOWN);
 	if (bound == NULL && after != NULL)
-		bound = generations_find_bound(store_lookup_history(s->before, s->vip), s->after->schema, nodes_schema);
+		bound = generations_find_bound(store_lookup_history(s->before, s->vip), SCHEMA_KNOWN, SCHEMA_KNOWN);
 	if (bound != NULL)
 		warn(list, "%s", bound);
 }

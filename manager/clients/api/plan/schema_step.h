@@ -9,10 +9,10 @@ struct schema_step {
 	uint32_t from; // of the cluster; 0: nobody was asked
 	uint32_t to; // for command_terms.schema; 0: it stays
 	const char *feature; // that needs it; may be NULL
-	struct error refusal; // code 0, or why the leader will refuse the changes
+	struct error refusal; // code 0, or why the site cannot take the changes
 };
 
-// Finds the schema step that the changes need. Queries each manager, unless the first schema is enough for the changes.
+// Finds the schema step that the changes need. Queries each manager, unless SCHEMA_OLDEST is enough for the changes.
 // Returns ERR_TIMEOUT if the schema must rise and a manager does not answer.
 NODISCARD int schema_step_find(const struct client_config *managers, const struct change_list *changes,
                                struct schema_step *ret_step, struct error *err);
@@ -21,16 +21,10 @@ NODISCARD int schema_step_find(const struct client_config *managers, const struc
 NODISCARD int schema_step_from(uint32_t present, const struct client_config *managers,
                                const struct change_list *changes, struct schema_step *ret_step, struct error *err);
 
-// Finds the step to the latest schema that all managers know, but no further than `most`.
+// Finds the step to the latest schema that all managers know, but no further than `most`. Returns ERR_VERSION if a
+// manager is too old.
 NODISCARD int schema_step_up_to(const struct client_config *managers, uint32_t most, struct schema_step *ret_step,
                                 struct error *err);
 
-// Returns the oldest of the earlier releases that can run a cluster at this schema, or NULL if none can.
-const char *schema_oldest_release(uint32_t schema);
-
 // Returns the step in the shape SchemaStep, or NULL if the schema does not change.
 json_t *schema_step_make(const struct schema_step *step);
-
-// Fetches state->nodes_schema from the leader, if a VIP's history is so long that the value matters to a plan's
-// warnings. Does nothing if the leader does not answer.
-void schema_step_ask_nodes(struct client *c, struct store *state);

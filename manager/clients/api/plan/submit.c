@@ -69,6 +69,8 @@ int api_submit(struct api_call *call, const json_t *args, struct submission *s)
 	s->terms.is_dry_run = s->terms.is_dry_run || json_get_flag(args, "dry_run");
 	if (check_new_names(call, &s->changes) != 0)
 		return call->err.code;
+	if (s->schema.refusal.code != 0) // a leader that lacks the feature would store its fields without effect
+		return error_copy(&call->err, &s->schema.refusal);
 	int code = send_once(call, s);
 	if (code == ERR_VERSION && s->schema.from == 0)
 		code = send_raising(call, s);

@@ -3,7 +3,6 @@
 #include "common/model/objects/announced.h"
 #include "common/model/routes/overlap.h"
 #include "common/model/routes/takeover.h"
-#include "common/model/schema.h"
 #include "manager/clients/rpc/client.h"
 #include "manager/clients/documents/json_values.h"
 #include "manager/clients/api/facts/defaults.h"
@@ -245,7 +244,6 @@ static void fetch_pools(struct review *r, const struct change_list *changes)
 	bool is_needed = false;
 	for (uint32_t i = 0; i < changes->n; i++)
 		is_needed |= is_for_muxes(&changes->items[i]);
-	is_needed &= r->before->schema >= SCHEMA_NAMES;
 	store_init(&r->after);
 	if (is_needed)
 		(void)!defaults_fetch_pools(r->client, &r->after, &(struct error){ 0 });

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "common/io/json/fields_json.h"
-#include "common/model/schema.h"
 #include "manager/clients/api/base/server_names.h"
 #include "manager/clients/api/plan/edit.h"
 #include "manager/clients/api/base/page.h"
@@ -31,9 +30,7 @@ static const struct pool *get_pool(struct api_call *call, const json_t *args, bo
 	    api_query(call, query_name(OBJECT_POOL, QUERY_KEY, name, 0)) != 0)
 		return NULL;
 	const struct pool *pool = store_lookup_pool(&call->state, name);
-	if (client_has_everything(call->client))
-		error_set(&call->err, ERR_VERSION, "pool: the leader knows no pools; upgrade all managers first");
-	else if (pool == NULL && must_exist)
+	if (pool == NULL && must_exist)
 		error_set(&call->err, ERR_NOT_FOUND, "pool: there is no pool \"%s\"; see `anantactl pool list`", name);
 	return pool;
 }
@@ -148,7 +145,7 @@ static int submit(struct api_call *call, const json_t *args, struct change *chan
 	return call->err.code;
 }
 
-// A repeated change succeeds whatever "if_version" says. Before SCHEMA_CALLERS the revision stands in for the tag.
+// A repeated change succeeds whatever "if_version" says.
 static int send_pool(struct api_call *call, json_t *args, const struct pool *old, struct change *put,
                      json_t **ret_result)
 {
@@ -157,7 +154,7 @@ static int send_pool(struct api_call *call, json_t *args, const struct pool *old
 		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	if (pool_json_equal(put->pool, old))
 		json_object_del(terms, "if_version");
-	put->pool->revision = call->state.schema >= SCHEMA_CALLERS ? 0 : 1 + (old != NULL ? old->revision : 0);
+	put->pool->revision = 0; // the ETag guards the change
 	const int code = submit(call, terms, put, old == NULL ? "created" : "changed", ret_result);
 	json_decref(terms);
 	if (code != 0 || json_get_flag(args, "dry_run"))

@@ -122,10 +122,6 @@ static void ask(struct search *s, struct query q)
 	q.max_pages = SCAN_PAGES_MAX;
 	if (call->err.code != 0 || s->n_of_kind > s->per_kind || api_query(call, q) != 0)
 		return;
-	if (client_has_everything(call->client)) {
-		error_set(&call->err, ERR_VERSION, "the leader is too old to search; upgrade all managers first");
-		return;
-	}
 	s->is_complete &= client_next_cursor(call->client) == NULL;
 	const struct paged_array *found = store_objects(&call->state, q.kind);
 	for (uint32_t i = 0; i < (q.kind == OBJECT_DIP ? store_n_addresses(&call->state) : found->n); i++) {

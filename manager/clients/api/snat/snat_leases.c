@@ -4,7 +4,6 @@
 
 #include "common/io/os/clock.h"
 #include "common/io/os/utc.h"
-#include "common/model/objects/feature.h"
 #include "manager/clients/api/base/page.h"
 #include "manager/clients/api/base/uncertain_time.h"
 #include "manager/clients/api/names/vip_find.h"
@@ -45,7 +44,6 @@ static bool fits(const struct ip_addr *wanted, const struct ip_addr *addr)
 	return ip_addr_is_unspecified(wanted) || ip_addr_equal(wanted, addr);
 }
 
-// Older leaders ignore parts of the request.
 static bool is_wanted(const struct lease_filter *f, const struct lease *lease)
 {
 	const struct leases_request *w = &f->which;
@@ -91,10 +89,7 @@ static int get_leases(struct api_call *call, const struct lease_filter *f)
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < list->n; i++) {
 		const struct lease lease = list->items[i];
-		// A leader up to 0.2.0 knows no runs.
-		const bool may_join = n > 0 && f->which.takes_runs && client_has_everything(call->client);
-		if (is_wanted(f, &lease) && !is_before_page(f, &lease) &&
-		    !(may_join && lease_join(&list->items[n - 1], &lease)))
+		if (is_wanted(f, &lease) && !is_before_page(f, &lease))
 			list->items[n++] = lease;
 	}
 	list->n = n;
@@ -112,7 +107,7 @@ static int get_holders(struct api_call *call, bool with_former)
 	if (code == 0 && dips.n > 0)
 		code = api_query_more(
 			call, (struct query){ .kind = OBJECT_DIP, .by = QUERY_KEY, .n_addrs = dips.n, .addrs = dips.items });
-	if (code == 0 && dips.n > 0 && with_former && feature_is_enabled(FEATURE_FORMER_OWNERS, call->state.schema))
+	if (code == 0 && dips.n > 0 && with_former)
 		code = api_query_more(
 			call, (struct query){ .kind = OBJECT_FORMER_DIP, .by = QUERY_DIP, .n_addrs = dips.n, .addrs = dips.items });
 	addr_list_fini(&dips);
@@ -161,7 +156,7 @@ int snat_leases_list(struct api_call *call, json_t *args, json_t **ret_result)
 		return api_refuse(call, "cursor: must be the \"next\" of a page of this list");
 	if (read_filter(call, args, &f) != 0)
 		return call->err.code;
-	const uint32_t limit = client_has_everything(call->client) ? 0 : (uint32_t)json_get_number(args, "limit");
+	const uint32_t limit = (uint32_t)json_get_number(args, "limit");
 	f.which.enough = limit != 0 ? limit + 1 : 0;
 	if (!is_in_blocks && get_leases(call, &f) != 0)
 		return call->err.code;

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "common/model/conditions/conditions.h"
-#include "common/model/objects/compatibility.h"
 #include "common/model/objects/spreading.h"
 #include "common/model/released_texts.h"
 #include "common/model/schema.h"
@@ -22,7 +21,6 @@ static const struct {
 	{ "walls_infrastructure_open", CLUSTER_NOTE_WALLS_INFRASTRUCTURE_OPEN },
 	{ "ownership_open", CLUSTER_NOTE_OWNERSHIP_OPEN },
 	{ "walls_dips_open", CLUSTER_NOTE_WALLS_DIPS_OPEN },
-	{ "muxes_unguarded", CLUSTER_NOTE_SOURCES_UNGUARDED },
 };
 
 static void add_note(json_t *notes, enum note_type type)
@@ -113,19 +111,6 @@ static void note_covered_black_holes(const struct status_facts *facts, json_t *n
 	}
 }
 
-static void note_lost_pings(const struct node_list *nodes, json_t *notes)
-{
-	char addr[IP_ADDR_TEXT_BYTES];
-	for (const struct node_status *mux = nodes->items; mux < nodes->items + nodes->n; mux++)
-		for (uint32_t i = 0; i < mux->announce.n_undelivered; i++) {
-			const struct ip_addr *vip = &mux->announce.undelivered[i];
-			if (!route_view_speaks_for_undelivered(nodes, mux, vip))
-				continue;
-			add_named_note(notes, CLUSTER_NOTE_PINGS_LOST,
-			               json_sprintf("vip %s: " ROUTE_VIEW_UNDELIVERED, ip_addr_format(vip, addr)));
-		}
-}
-
 // Notes each drained gateway once, and names a node that still uses it if there is one.
 static void note_drained_gateways(const struct node_list *nodes, json_t *notes)
 {
@@ -161,8 +146,6 @@ json_t *cluster_notes_of_site(const struct status_facts *facts, const struct sta
 		note_covered_black_holes(facts, notes);
 	note_filtered_sources(facts->nodes, notes);
 	note_drained_gateways(facts->nodes, notes);
-	if (facts->state != NULL && !compatibility_has(facts->state, BEHAVIOUR_LOST_PINGS_FAIL))
-		note_lost_pings(facts->nodes, notes);
 	if (facts->state != NULL && role_view_has_unelected(facts->nodes))
 		add_note(notes, CLUSTER_NOTE_HOLDER_NOT_ELECTED);
 	if (facts->state == NULL || facts->is_partial || leader->n_replicas != 1)

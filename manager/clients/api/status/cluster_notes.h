@@ -1,4 +1,4 @@
-// Conditions that are not faults, but that an operator should know of: open walls, and an unfinalized upgrade.
+// Conditions that are not faults, but that an operator should know of, such as open protections and an unfinalized upgrade.
 #pragma once
 
 #include <jansson.h>

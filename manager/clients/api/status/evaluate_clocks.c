@@ -25,7 +25,7 @@ static struct offset offset_of(uint64_t clock_us, const struct moment *asked)
 	return (struct offset){ clock_ms - (int64_t)asked->to_ms, clock_ms - (int64_t)asked->from_ms };
 }
 
-// The site's time as this manager keeps it. A manager before 0.6.0 has only its clock. False: it reports neither.
+// Reads the site's time as this manager keeps it. Returns false if the manager reports no time.
 static bool read_reference(const struct replica_view *r, const struct moment *asked, struct reference *ret_reference)
 {
 	const uint64_t clock_us = cluster_reply_counter(&r->reply, LINK_CLOCK_COUNTER, 0);

@@ -6,7 +6,6 @@
 #include "common/base/reason.h"
 #include "common/io/os/clock.h"
 #include "common/model/node_state.h"
-#include "common/model/schema.h"
 #include "common/tls/credentials.h"
 #include "manager/clients/api/facts/caller.h"
 #include "manager/clients/api/facts/host_nodes.h"
@@ -133,7 +132,7 @@ static int add_muxes(struct api_call *call)
 	return code;
 }
 
-// An older leader refuses the query, and then the networks stay without findings.
+// If the query fails, the networks stay without findings.
 static void get_networks(struct gathering *g, struct api_call *call, enum gather_extent extent)
 {
 	enum { N_EXAMPLES = 10 };
@@ -174,14 +173,13 @@ static int ask_leader(struct gathering *g, struct api_call *call, enum gather_ex
 	int code = extent == GATHER_ALL ? get_all_vips(call, facts) : get_worst_vips(call, facts);
 	if (code == 0)
 		code = api_query_more(call, query_all(OBJECT_HOST_GONE, 0));
-	if (code == 0 && call->state.schema >= SCHEMA_SITES)
+	if (code == 0)
 		code = api_query_more(call, query_all(OBJECT_POOL, 0));
-	const bool has_muxes = client_has_everything(call->client); // as from an old leader
 	facts->nodes_asked.from_ms = clock_ms(CLOCK_REALTIME);
 	if (code == 0)
 		code = client_list_nodes(call->client, &nodes, &call->nodes, &call->err);
 	facts->nodes_asked.to_ms = clock_ms(CLOCK_REALTIME);
-	if (code == 0 && !facts->is_partial && !has_muxes && misses_program(g->managers, &call->nodes))
+	if (code == 0 && !facts->is_partial && misses_program(g->managers, &call->nodes))
 		code = add_muxes(call);
 	if (code != 0)
 		return code;

@@ -7,14 +7,13 @@
 #include "manager/clients/api/facts/copy_source.h"
 #include "manager/clients/api/facts/vip_arrivals.h"
 #include "manager/clients/api/facts/vip_traffic.h"
-#include "manager/clients/api/plan/schema_step.h"
 #include "manager/clients/api/status/cluster_notes.h"
 #include "manager/core/state/vip_health.h"
 #include "manager/clients/documents/json_values.h"
 
 #define HOSTS_FOR_PREFIXES 200 // from so many on, telling every agent of every host costs noticeably
 
-// VIPs that use a DIP of another tenant: an operator wrote the pair, or it is older than SCHEMA_OWNERS.
+// VIPs that use a DIP of another tenant: an operator wrote the pair, or it was stored before DIPs had owners.
 // That is not a fault.
 static json_t *make_foreign_dips(const struct store *state)
 {
@@ -154,8 +153,8 @@ static json_t *make_rollback(const struct cluster_view *managers)
 	const struct cluster_reply *best = cluster_view_best(managers);
 	if (best->cluster_id == 0) // no manager has a state yet
 		return json_null();
-	const uint32_t schema = (uint32_t)cluster_reply_counter(best, "schema", SCHEMA_FIRST);
-	const char *release = schema_oldest_release(schema);
+	const uint32_t schema = (uint32_t)cluster_reply_counter(best, "schema", SCHEMA_OLDEST);
+	const char *release = schema <= SCHEMA_OLDEST ? SCHEMA_OLDEST_RELEASE : NULL;
 	return json_pack("{s:b, s:s?, s:i}", "possible", release != NULL, "oldest_release", release, "schema", (int)schema);
 }
 

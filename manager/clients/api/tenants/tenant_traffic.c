@@ -85,8 +85,6 @@ int tenants_sum_traffic(struct api_call *call, json_t *args, json_t **ret_result
 	                                : get_page_of_vips(call, args, next);
 	if (code != 0)
 		return code;
-	if (!client_totals(call->client).judges_traffic)
-		return error_set(&call->err, ERR_VERSION, "tenant traffic: the leader is too old to collect traffic counters");
 	if (tenant != NULL && call->state.vips.n == 0)
 		return error_set(&call->err, ERR_NOT_FOUND, "tenant: \"%s\" has no VIPs", tenant);
 	return sum_traffic(call, is_all, next, ret_result);

@@ -2,8 +2,6 @@
 
 #include <string.h>
 
-#include "common/model/objects/feature.h"
-#include "common/model/schema.h"
 #include "manager/clients/api/plan/edit.h"
 #include "manager/clients/api/base/page.h"
 #include "manager/audit/object_json.h"
@@ -19,11 +17,11 @@ struct listing {
 // `s` is NULL if the leader cannot report the share.
 static void put_share(json_t *row, const struct tenant_share *s)
 {
-	json_object_set_new(row, "history_bytes", s != NULL ? json_integer((json_int_t)s->history_bytes) : json_null());
-	json_object_set_new(row, "events", s != NULL ? json_integer((json_int_t)s->events) : json_null());
-	json_object_set_new(row, "connections", s != NULL ? json_integer((json_int_t)s->connections) : json_null());
-	json_object_set_new(row, "requests", s != NULL ? json_integer((json_int_t)s->requests) : json_null());
-	json_object_set_new(row, "delayed", s != NULL ? json_integer((json_int_t)s->delayed) : json_null());
+	json_object_set_new(row, "history_bytes", json_integer((json_int_t)s->history_bytes));
+	json_object_set_new(row, "events", json_integer((json_int_t)s->events));
+	json_object_set_new(row, "connections", json_integer((json_int_t)s->connections));
+	json_object_set_new(row, "requests", json_integer((json_int_t)s->requests));
+	json_object_set_new(row, "delayed", json_integer((json_int_t)s->delayed));
 }
 
 // The row of a tenant, which is made where there is none.
@@ -39,7 +37,7 @@ static json_t *row_of(json_t *rows, const struct store *state, const char *tenan
 	for (enum quota_kind k = 0; k < QUOTA_KINDS; k++)
 		json_object_set_new(row, quota_kind_name(k), json_integer(0));
 	json_object_set_new(row, "bytes", json_integer(0));
-	put_share(row, state->schema >= SCHEMA_OWNERS ? &(struct tenant_share){ 0 } : NULL);
+	put_share(row, &(struct tenant_share){ 0 });
 	json_object_set_new(rows, tenant, row);
 	return row;
 }
@@ -57,7 +55,7 @@ static void add_usage(json_t *row, const struct quota_usage *usage, uint64_t n_b
 // A tenant without documents or quotas is listed only if its requests were delayed.
 static void add_share(const struct api_call *call, json_t *rows, const struct tenant_share *s)
 {
-	if (s->document_bytes > 0 && !client_has_everything(call->client))
+	if (s->document_bytes > 0)
 		add_usage(row_of(rows, &call->state, s->tenant), &s->usage, s->document_bytes);
 	if (s->delayed > 0 || json_object_get(rows, s->tenant) != NULL)
 		put_share(row_of(rows, &call->state, s->tenant), s);
@@ -79,9 +77,7 @@ static int add_shares(struct api_call *call, struct listing *l)
 			n_listed += json_object_get(l->rows, reply.shares.items[i].tenant) != NULL;
 		}
 		has_more = reply.shares.more && reply.shares.n > 0 && (l->which.limit == 0 || n_listed <= l->which.limit);
-		if (client_has_everything(call->client)) {
-			r->skip += reply.shares.n;
-		} else if (has_more) {
+		if (has_more) {
 			memcpy(r->from, reply.shares.items[reply.shares.n - 1].tenant, NAME_BYTES);
 			query_keys_skip_name(r->from);
 		}
@@ -90,25 +86,12 @@ static int add_shares(struct api_call *call, struct listing *l)
 	return 0;
 }
 
-// From SCHEMA_OWNERS on, the sums come with the shares.
 static int add_rows(struct api_call *call, struct listing *l)
 {
 	const struct store *state = &call->state;
-	if (state->schema < SCHEMA_OWNERS &&
-	    (api_query_more(call, query_all(OBJECT_VIP, 0)) != 0 || api_query_more(call, query_all(OBJECT_GROUP, 0)) != 0))
-		return call->err.code;
 	for (uint32_t i = 0; i < state->quotas.n; i++)
 		(void)row_of(l->rows, state, ((const struct quota *)store_at(&state->quotas, i))->tenant);
-	for (uint32_t i = 0; i < state->vips.n; i++) {
-		struct quota_usage usage = { 0 };
-		quota_usage_add_vip(&usage, store_vip(state, i));
-		add_usage(row_of(l->rows, state, store_vip(state, i)->tenant), &usage,
-		          share_quota_bytes(store_vip(state, i), NULL));
-	}
-	for (uint32_t i = 0; i < state->groups.n; i++)
-		add_usage(row_of(l->rows, state, store_group(state, i)->tenant), &(struct quota_usage){ .n[QUOTA_GROUPS] = 1 },
-		          share_quota_bytes(NULL, store_group(state, i)));
-	return state->schema >= SCHEMA_OWNERS ? add_shares(call, l) : 0;
+	return add_shares(call, l);
 }
 
 static json_t *make_page(const struct listing *l)
@@ -191,16 +174,7 @@ static int try_set(struct api_call *call, json_t *args, json_t **ret_result)
 	change.is_delete &= !read_limit(args, "addresses", &change.quota.max_addresses);
 	for (enum quota_kind k = 0; k < QUOTA_KINDS; k++)
 		change.is_delete &= !read_limit(args, quota_kind_name(k), &change.quota.most[k]);
-	// Older managers would keep the field without enforcing it.
-	if (change.quota.max_mb != 0 && feature_require(FEATURE_MAX_MB, call->state.schema, &call->err) != 0)
-		return call->err.code;
 	struct submission s = { .changes = { 1, 1, &change } };
-	if (change.quota.max_networks != 0 || change.quota.max_addresses != 0) { // likewise, but these raise the schema
-		if (schema_step_from(call->state.schema, call->managers, &s.changes, &s.schema, &call->err) != 0)
-			return call->err.code;
-		if (s.schema.to == 0 && feature_require(FEATURE_NETWORK_QUOTAS, call->state.schema, &call->err) != 0)
-			return call->err.code;
-	}
 	if (edit_submit(call, args, change.key, &s) != 0)
 		return call->err.code;
 	*ret_result = submission_result(&s, "set", json_pack("{s:s}", "tenant", tenant));

@@ -65,7 +65,7 @@ void vip_list_put_health(json_t *item, const struct vip_facts *facts, const stru
 	vip_status_put_backups(health, h.n_serving_backups, h.n_idle_backups);
 	if (facts->live != NULL)
 		put_live_health(health, facts, vip, &v);
-	// The released values of "state" lack "unreachable".
+	// The documented values of "state" lack "unreachable".
 	const enum vip_state state = v.state == VIP_STATE_UNREACHABLE ? VIP_STATE_FAILING : v.state;
 	json_object_set_new(item, "state", json_string(vip_state_name(state)));
 	json_object_set_new(item, "health", health);
@@ -184,7 +184,7 @@ static int read_filters(struct listing *l)
 	if (query_matcher_init(&l->matcher, &l->query.filter, &why) != 0 ||
 	    (json_given(l->args, "selector") != NULL && selector_parse(selector, &l->matcher.selector, &why) != 0))
 		return api_refuse(l->call, "selector: %s", why.text);
-	// Of a long selector the leader gets the first terms. They end before a set, which older leaders cannot read.
+	// Of a long selector the leader gets the first terms. They end before a set, since its commas end no term.
 	char *labels = l->query.filter.labels;
 	(void)text_format(labels, QUERY_SELECTOR_BYTES, "%.*s", (int)strcspn(selector, "("), selector);
 	if (strlen(labels) < strlen(selector)) {
@@ -261,7 +261,7 @@ static int fetch_suspects(struct listing *l)
 static int choose_vips(struct listing *l)
 {
 	const struct store *state = &l->call->state;
-	const uint32_t limit = client_has_everything(l->call->client) ? 0 : l->query.limit;
+	const uint32_t limit = l->query.limit;
 	for (uint32_t i = 0; i < state->vips.n; i++) {
 		const struct vip_config *vip = store_vip(state, i);
 		if (!is_on_page(l, &vip->vip) || !query_matcher_passes(&l->matcher, OBJECT_VIP, vip) ||
@@ -281,7 +281,7 @@ static int fetch_health(struct listing *l)
 	const struct query query = {
 		.kind = OBJECT_VIP, .by = QUERY_TROUBLE, .with = WITH_DIPS, .n_addrs = l->vips.n, .addrs = l->vips.items
 	};
-	if (l->vips.n == 0 || client_has_everything(call->client))
+	if (l->vips.n == 0)
 		return 0;
 	l->facts.troubled = &call->troubled;
 	return client_query(call->client, query, &call->troubled, &call->err);

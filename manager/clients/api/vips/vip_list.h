@@ -1,11 +1,10 @@
 // The list of VIPs. The leader applies the filters, and a page fetches the health of its own VIPs only.
-// A leader up to 0.2.0 sends all objects, so its list is one page.
 #pragma once
 
 #include "manager/clients/api/base/operation.h"
 #include "manager/clients/api/facts/vip_verdict.h"
 
-// Lists a page of VIPs. A leader up to 0.2.0 sends all objects, so its list is a single page.
+// Lists a page of VIPs.
 NODISCARD int vip_list_run(struct api_call *call, json_t *args, json_t **ret_result);
 
 // Adds the VIP's "state" and "health" to an item of the list.

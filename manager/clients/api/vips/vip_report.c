@@ -336,7 +336,7 @@ static void put_gap(const struct report *r, json_t *status)
 
 static bool wants_traffic(const struct report *r)
 {
-	return !json_is_false(json_object_get(r->args, "traffic")) && client_totals(r->call->client).judges_traffic;
+	return !json_is_false(json_object_get(r->args, "traffic"));
 }
 
 // Returns true if more than the verdict depends on the muxes' statuses.

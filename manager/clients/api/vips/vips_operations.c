@@ -196,7 +196,7 @@ static const struct shape shapes[] = {
 	{ "VipFinding", "{what: string, object: string, text: string, since: time|null}", "Why clients fail." },
 	{ "KernelShare",
 	  "{packets: integer, carried: integer, punts: [{reason: string, packets: integer, text: string}], nodes: integer, "
-	  "nodes_omitted: integer (Those that have no shared uplink, are too old, or do not answer)}",
+	  "nodes_omitted: integer (Those that have no shared uplink, or do not answer)}",
 	  "The packets that the kernel has carried on shared uplinks, and why it left the others to the programs." },
 	{ "VipTraffic",
 	  "{failing: [VipFinding], notes: [VipFinding], endpoints: [VipEndpointCounts], snat: [{dip: address, "

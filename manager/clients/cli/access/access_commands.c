@@ -2,8 +2,6 @@
 #include <string.h>
 
 #include "common/io/os/utc.h"
-#include "common/model/objects/feature.h"
-#include "common/model/schema.h"
 #include "common/tls/certificate.h"
 #include "common/tls/token_text.h"
 #include "manager/clients/cli/shell/change_report.h"
@@ -12,42 +10,6 @@
 #include "manager/clients/cli/shell/call.h"
 #include "manager/clients/cli/shell/polling.h"
 #include "manager/clients/cli/shell/shared_rows.h"
-
-// An earlier manager would report the requests as unreadable.
-static enum status check_manager(struct cli *cli)
-{
-	struct message reply;
-	struct error err = { 0 };
-	const enum status status = cli_connect(cli);
-	if (status != STATUS_DONE)
-		return status;
-	if (client_request(cli->client, &(struct message){ .type = MESSAGE_CLUSTER_REQUEST }, MESSAGE_CLUSTER_REPLY, &reply,
-	                   &err) != 0)
-		return cli_report(&err);
-	const uint32_t known = (uint32_t)cluster_reply_counter(&reply.cluster, SCHEMA_COUNTER, 0);
-	return feature_require(FEATURE_GATEWAYS, known, &err) == 0 ? STATUS_DONE : cli_report(&err);
-}
-
-static enum status call(struct cli *cli, const char *name, json_t *args, json_t **ret_result)
-{
-	const enum status status = check_manager(cli);
-	if (status == STATUS_DONE)
-		return cli_call(cli, name, args, ret_result);
-	json_decref(args);
-	return status;
-}
-
-static enum status perform(struct cli *cli, json_t **ret_result)
-{
-	const enum status status = check_manager(cli);
-	return status != STATUS_DONE ? status : cli_perform(cli, cli->command->operation, ret_result);
-}
-
-static enum status list_items(struct cli *cli, const char *operand)
-{
-	const enum status status = check_manager(cli);
-	return status != STATUS_DONE ? status : binding_run(cli);
-}
 
 // Into CERTIFICATE_TIME_BYTES.
 static const char *format_expiry(const json_t *token, char *buf)
@@ -63,7 +25,7 @@ static enum status print_secret(struct cli *cli, const char *operand)
 {
 	char until[CERTIFICATE_TIME_BYTES];
 	json_t *made = NULL;
-	const enum status status = perform(cli, &made);
+	const enum status status = cli_perform(cli, cli->command->operation, &made);
 	if (made == NULL)
 		return status;
 	if (cli->options->is_json) {
@@ -84,7 +46,7 @@ static enum status find_by_name(struct cli *cli, const char *name, char ret_id[A
 {
 	json_t *page = NULL;
 	uint32_t n = 0;
-	const enum status status = call(cli, "access.list", json_pack("{s:o}", "name", cli_word(name)), &page);
+	const enum status status = cli_call(cli, "access.list", json_pack("{s:o}", "name", cli_word(name)), &page);
 	const json_t *items = json_object_get(page, "items");
 	for (size_t i = 0; i < json_array_size(items); i++) {
 		const json_t *t = json_array_get(items, i);
@@ -104,10 +66,8 @@ static enum status find_by_secret(struct cli *cli, const char *secret, char ret_
 {
 	struct api_call lookup;
 	json_t *token = NULL;
-	enum status status = check_manager(cli);
-	if (status == STATUS_DONE)
-		status = cli_try(cli, "access.show", json_pack("{s:s}", "id", access_secret_rotated_id(secret, ret_id)),
-		                 &lookup, &token);
+	enum status status = cli_try(cli, "access.show", json_pack("{s:s}", "id", access_secret_rotated_id(secret, ret_id)),
+	                             &lookup, &token);
 	if (token == NULL)
 		access_secret_id(secret, ret_id);
 	json_decref(token);
@@ -139,7 +99,7 @@ static enum status revoke_token(struct cli *cli, const char *operand)
 	enum status status = find_token(cli, operand, id);
 	json_object_set_new(cli->args, "id", json_string(id));
 	if (status == STATUS_DONE)
-		status = perform(cli, &result);
+		status = cli_perform(cli, cli->command->operation, &result);
 	if (result != NULL && cli->options->is_json)
 		cli_print_json(json_incref(result));
 	else if (result != NULL)
@@ -174,8 +134,6 @@ static enum status change_gateway(struct cli *cli, const char *name)
 		                .gateway = &g };
 	enum status status = c.is_delete ? STATUS_DONE : read_url(cli, g.url);
 	if (status == STATUS_DONE)
-		status = check_manager(cli);
-	if (status == STATUS_DONE)
 		status = schema_submit(cli, &(struct change_list){ 1, 1, &c }, &version, &is_unchanged);
 	const char *done = c.is_delete ? "removed" : "set";
 	return status != STATUS_DONE
@@ -201,7 +159,7 @@ static enum status list_when_settled(struct cli *cli, json_t **ret_page)
 {
 	struct polling polling = polling_begin(50, 250, GATEWAYS_RETURN_MS);
 	for (;;) {
-		const enum status status = call(cli, "gateway.list", json_object(), ret_page);
+		const enum status status = cli_call(cli, "gateway.list", json_object(), ret_page);
 		const json_t *items = status == STATUS_DONE ? json_object_get(*ret_page, "items") : NULL;
 		const size_t n = json_array_size(items);
 		if (n < 2 || find_connected(items) < n || !polling_pause(&polling))
@@ -237,7 +195,7 @@ static enum status print_link(struct cli *cli, const char *operand)
 	json_t *made = NULL;
 	enum status status = options_has(cli->options, "--url") ? read_url(cli, url) : find_url(cli, url);
 	if (status == STATUS_DONE)
-		status = perform(cli, &made);
+		status = cli_perform(cli, cli->command->operation, &made);
 	if (made == NULL)
 		return status;
 	json_object_update_new(made,
@@ -279,7 +237,7 @@ const struct command access_commands[] = {
 	          OPTION("--ttl", "DURATION", VALUE_TEXT, "how long the token is valid, like 12h or 90d (default: 30d)"),
 	          OPTION_ROLE, OPTION_READ_ONLY, OPTION_DRY_RUN) },
 	{ "access", "list", READS, TOPIC_ACCESS, "list the tokens and sessions of the HTTP API, without their secrets",
-	  "access list", .operation = "access.list", .run = list_items,
+	  "access list", .operation = "access.list",
 	  .columns = "ID NAME KIND WHO EXPIRES CREATOR PARENT READ-ONLY",
 	  OPERANDS(OPTIONAL_OPERAND("NAME", VALUE_TEXT, .argument = "name")),
 	  OPTIONS(OPTION("--tenant", "NAME", VALUE_TEXT, "only this tenant's tokens"),
@@ -301,7 +259,7 @@ const struct command access_commands[] = {
 	  "gateway set gw1 --url https://lb.example.org:8443", .run = change_gateway, OPERANDS(OPERAND("NAME", VALUE_TEXT)),
 	  OPTIONS(OPTION("--url", "URL", VALUE_TEXT, "the gateway's address for browsers", .presence = REQUIRED)) },
 	{ "gateway", "list", READS, TOPIC_SITE, "list the gateways and their URLs", "gateway list",
-	  .operation = "gateway.list", .run = list_items, .columns = "NAME URL STATE" },
+	  .operation = "gateway.list", .columns = "NAME URL STATE" },
 	{ "gateway", "remove", CHANGES, TOPIC_SITE, "forget a gateway's URL; `pki revoke` also shuts it out",
 	  "gateway remove gw1", .run = change_gateway, OPERANDS(OPERAND("NAME", VALUE_TEXT)) },
 	{ 0 },

@@ -12,9 +12,7 @@ static bool has_role(const char *who, const char *prefix)
 // A placer without tenants or prefixes may use all of them.
 static enum empty_rule rule_of_tenants(const char *who)
 {
-	if (has_role(who, "agent/"))
-		return EMPTY_CLEARS;
-	return has_role(who, "placer/") ? EMPTY_LIFTED : EMPTY_NEEDS_BRACKETS;
+	return has_role(who, "agent/") ? EMPTY_CLEARS : EMPTY_NEEDS_BRACKETS;
 }
 
 static enum empty_rule rule_of_prefixes(const char *who)

@@ -2,30 +2,7 @@
 
 #include <string.h>
 
-#include "common/model/objects/plain_step.h"
 #include "manager/clients/api/facts/host_nodes.h"
-
-// Agents of 0.1.0 and 0.2.0 would not read a start or stop, and those up to 0.3.0 would take a private address for a
-// DIP. For other changes, an agent that does not answer fails the command itself.
-static int adapt_to_agent(const struct cli *cli, const char *socket, struct change *c, struct error *err)
-{
-	const struct message request = { .type = MESSAGE_STATUS_REQUEST };
-	const bool is_member = change_names_network(c);
-	struct error why = { 0 };
-	struct message reply = { 0 };
-	if (c->is_delete || !(is_member || move_is_start_or_stop(&c->dip.move)))
-		return 0;
-	if (client_ask(NULL, socket, cli->options->timeout_ms, &request, &reply, &why) != 0)
-		return is_member ? error_copy(err, &why) : 0;
-	const char *version = reply.type == MESSAGE_STATUS_REPLY ? reply.status.program_version : "";
-	const bool lacks_starts = strcmp(version, "0.1.0") == 0 || strcmp(version, "0.2.0") == 0;
-	if (is_member && (lacks_starts || strcmp(version, "0.3.0") == 0))
-		error_set(err, ERR_VERSION, "its version %s has no private networks; upgrade it", version);
-	else if (lacks_starts)
-		change_make_plain(c);
-	message_fini(&reply);
-	return err->code;
-}
 
 static enum status check_options(const struct options *o, const char *socket)
 {
@@ -52,8 +29,7 @@ enum status agent_socket_send(const struct cli *cli, const json_t *args, struct 
 	c->dip.move.may_defer = options_has(cli->options, "--may-defer");
 	c->dip.move.clears_omitted = options_has(cli->options, "--clear-omitted");
 	c->dip.move.frees_address = options_has(cli->options, "--free");
-	if (adapt_to_agent(cli, socket, c, err) != 0 ||
-	    client_ask(NULL, socket, cli->options->timeout_ms, &request, &reply, err) != 0)
+	if (client_ask(NULL, socket, cli->options->timeout_ms, &request, &reply, err) != 0)
 		return STATUS_DONE;
 	const bool is_done = reply.type == MESSAGE_COMMAND_REPLY;
 	const char *host = json_get_text(args, "host");

@@ -28,7 +28,7 @@ static enum status list_dips(struct cli *cli, const char *operand)
 	uint32_t n = 0;
 	struct table *t = dip_view_create_table();
 	struct api_call call = { .client = cli->client };
-	// Scripts of 0.2.0 take each item for an attachment.
+	// Scripts take each item for an attachment.
 	const struct address_sink json = { print_item, &n, .wants_policy = true,
 		                               .wants_stopped = options_has(cli->options, "--all") };
 	const struct address_sink text = { add_row, t, .wants_stopped = true };

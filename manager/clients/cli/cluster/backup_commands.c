@@ -266,7 +266,7 @@ static int prepare_cluster(struct cli *cli, const struct backup_file *f, struct 
 		return 0;
 	if (has_vips && check_discarding(cli, f->snapshot, f->n_snapshot, err) != 0)
 		return err->code;
-	if (schema > SCHEMA_FIRST && schema_raise(cli, &schema, &is_raised, err) != 0)
+	if (schema > SCHEMA_OLDEST && schema_raise(cli, &schema, &is_raised, err) != 0)
 		return err->code;
 	return has_vips && schema >= f->summary.schema ? delete_early_vips(cli, err) : 0;
 }
@@ -343,6 +343,7 @@ enum status backup_write(struct cli *cli, const char *operand)
 	enum status status = cli_connect(cli);
 	if (status != STATUS_DONE)
 		return status;
+	client_accept_old_site(cli->client);
 	if (fetch_backup(cli, operand, &f, &err) != 0 || write_file(operand, &f, &kept, &err) != 0)
 		status = cli_report(&err);
 	else if (!is_stdout)
@@ -420,7 +421,7 @@ enum status backup_print(struct cli *cli, const char *operand)
 		return STATUS_USAGE;
 	}
 	state_snapshot_fini(&rest);
-	cli_print_json(
-		config_set_make(&cli->state, (struct export_extent){ .tenant = options_get(cli->options, "--tenant") }));
+	const char *tenant = options_get(cli->options, "--tenant");
+	cli_print_json(config_set_make(&cli->state, (struct export_extent){ tenant, .has_pools = tenant == NULL }));
 	return STATUS_DONE;
 }

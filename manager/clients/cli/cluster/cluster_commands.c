@@ -5,6 +5,8 @@
 #include "common/base/reason.h"
 #include "common/base/text.h"
 #include "common/tls/credentials.h"
+#include "common/model/objects/inherited.h"
+#include "common/model/schema.h"
 #include "manager/clients/cli/cluster/repair_commands.h"
 #include "manager/clients/cli/cluster/schema_raise.h"
 #include "manager/clients/cli/shell/ack_wait.h"
@@ -235,21 +237,57 @@ static enum status show_status(struct cli *cli, const char *operand)
 
 // ---- finalize ----
 
+// Lists the settings that a raise to `schema` writes, because the site has inherited their values.
+static int list_inherited(struct cli *cli, uint32_t schema, json_t *settings, struct error *err)
+{
+	char assignments[INHERITED_MAX][NAME_BYTES];
+	if (schema < SCHEMA_EXPLICIT)
+		return 0;
+	if (client_query(cli->client, query_all(OBJECT_CLUSTER, 0), &cli->state, err) != 0)
+		return err->code;
+	const uint32_t n = store_inherited_settings(&cli->state, assignments);
+	for (uint32_t i = 0; i < n; i++)
+		json_array_append_new(settings, json_string(assignments[i]));
+	return 0;
+}
+
+static void print_finalized(const struct schema_step *step, const json_t *settings, bool is_dry_run)
+{
+	if (step->to == 0)
+		printf("the site is at schema %u, as before\n", step->from);
+	else if (is_dry_run)
+		printf("the site would go from schema %u to %u, which cannot be undone\n", step->from, step->to);
+	else
+		printf("the site is at schema %u now\n", step->to);
+	if (json_array_size(settings) > 0)
+		printf("these inherited values %s ordinary settings:\n", is_dry_run ? "would become" : "are now");
+	for (size_t i = 0; i < json_array_size(settings); i++)
+		printf("  %s\n", json_string_value(json_array_get(settings, i)));
+}
+
 static enum status finalize(struct cli *cli, const char *operand)
 {
-	uint32_t schema = UINT32_MAX;
-	bool is_raised;
-	cli->means_to_raise = true;
 	struct error err = { 0 };
-	enum status status = cli_connect(cli);
-	if (status == STATUS_DONE && schema_raise(cli, &schema, &is_raised, &err) != 0)
-		return cli_report(&err);
+	struct schema_step step;
+	cli->means_to_raise = true;
+	const enum status status = cli_connect(cli);
 	if (status != STATUS_DONE)
 		return status;
+	client_accept_old_site(cli->client);
+	const struct client_config managers = cli_managers(cli);
+	if (schema_step_up_to(&managers, UINT32_MAX, &step, &err) != 0)
+		return cli_report(&err);
+	json_t *settings = json_array();
+	if (list_inherited(cli, step.to, settings, &err) != 0 || schema_take_step(cli, &step, &err) != 0) {
+		json_decref(settings);
+		return cli_report(&err);
+	}
 	if (cli->options->is_json)
-		cli_print_json(json_pack("{s:i, s:b}", "schema", (int)schema, "raised", (int)is_raised));
+		cli_print_json(json_pack("{s:i, s:b, s:O, s:o*}", "schema", (int)(step.to != 0 ? step.to : step.from), "raised",
+		                         step.to != 0, "settings", settings, "dry_run", cli->is_plan ? json_true() : NULL));
 	else
-		printf("the site is at schema %u%s\n", schema, is_raised ? " now" : ", as before");
+		print_finalized(&step, settings, cli->is_plan);
+	json_decref(settings);
 	return STATUS_DONE;
 }
 
@@ -271,10 +309,6 @@ static enum status reset_nodes(struct cli *cli, const char *operand)
 		status = cli_query(cli, query_all(OBJECT_CLUSTER, 0));
 	if (status == STATUS_DONE && credentials_certificate(cli->credentials)->identity.role != IDENTITY_OPERATOR)
 		return cli_report(&(struct error){ .code = ERR_DENIED, .text = "cluster reset-nodes needs the role operator" });
-	if (status == STATUS_DONE && !client_totals(cli->client).judges_traffic) { // of the same release
-		cli_complain("cluster reset-nodes: the leader is too old for it; nodes join it as soon as it has a VIP");
-		return STATUS_REFUSED;
-	}
 	if (status == STATUS_DONE)
 		status = cli_send_change(cli, &(struct change){ .key.kind = OBJECT_CLUSTER, .cluster = cli->state.cluster },
 		                         &version);
@@ -323,7 +357,8 @@ static enum status rotate_keys(struct cli *cli, const char *operand)
 const struct command cluster_commands[] = {
 	{ "cluster", "finalize", CHANGES, TOPIC_SITE,
 	  "enable the new version's features after all programs are upgraded. This cannot be undone", "cluster finalize",
-	  .run = finalize },
+	  .run = finalize,
+	  OPTIONS(FLAG("--dry-run", "change nothing, and show the new schema and the settings that it writes")) },
 	{ "cluster", "rotate-keys", CHANGES, TOPIC_SITE,
 	  "replace the keys that sign messages between muxes and agents, without interruption",
 	  "cluster rotate-keys --wait", .run = rotate_keys,

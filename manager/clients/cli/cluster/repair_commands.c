@@ -18,7 +18,7 @@ int repair_send(const struct cli *cli, const char *manager, enum repair_step ste
 		return err->code;
 	const bool is_done = reply.type == MESSAGE_COMMAND_REPLY;
 	message_fini(&reply);
-	return is_done ? 0 : error_set(err, ERR_VERSION, "its release does not know this request");
+	return is_done ? 0 : error_set(err, ERR_MALFORMED, "it gave an invalid answer");
 }
 
 json_t *repair_make_rivals_json(const struct cluster_reply *reply)

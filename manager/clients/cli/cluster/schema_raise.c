@@ -10,16 +10,22 @@ static int submit(struct cli *cli, struct submission *s, struct error *err)
 	return api_submit(&call, NULL, s) == 0 ? 0 : error_copy(err, &call.err);
 }
 
+int schema_take_step(struct cli *cli, const struct schema_step *step, struct error *err)
+{
+	struct submission s = { .schema = *step, .terms.is_dry_run = cli->is_plan };
+	return step->to != 0 ? submit(cli, &s, err) : 0;
+}
+
 int schema_raise(struct cli *cli, uint32_t *schema, bool *ret_is_raised, struct error *err)
 {
-	struct submission s = { 0 };
+	struct schema_step step;
 	const struct client_config managers = cli_managers(cli);
-	if (schema_step_up_to(&managers, *schema, &s.schema, err) != 0)
+	if (schema_step_up_to(&managers, *schema, &step, err) != 0)
 		return err->code;
-	*ret_is_raised = s.schema.to != 0;
-	if (s.schema.from < *schema)
-		*schema = *ret_is_raised ? s.schema.to : s.schema.from;
-	return *ret_is_raised ? submit(cli, &s, err) : 0;
+	*ret_is_raised = step.to != 0;
+	if (step.from < *schema)
+		*schema = *ret_is_raised ? step.to : step.from;
+	return schema_take_step(cli, &step, err);
 }
 
 int schema_send_change(struct cli *cli, struct change *change, struct error *err)

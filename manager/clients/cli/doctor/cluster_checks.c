@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "common/model/objects/compatibility.h"
 #include "manager/clients/cli/status/status_view.h"
 #include "manager/clients/cli/shell/command.h"
 
@@ -65,27 +64,6 @@ static void advise_on_link_local(const struct cluster_settings *s, struct report
 	                 "settings set walls.link_local=closed`");
 }
 
-// No fault either, or the upgrade would make `doctor` fail in the very scripts that the setting is for.
-static void advise_on_compatibility(const struct store *state, struct report *r)
-{
-	static const char *const gains[RELEASES_END] = {
-		[RELEASE_0_2_0] = "vm.allow and vm.deny would also guard the DIP, a stopped domain would keep its address, "
-						  "muxes and hosts would keep serving if the managers lost their data, and no tenant could "
-						  "displace others' events or audit lines, or use up the managers' connections or memory",
-		[RELEASE_0_3_0] = "an unset variable could neither lift a placer's restriction nor widen a prune, and each "
-						  "server that joins would get a console",
-		[RELEASE_0_4_0] = "a backend that fails all its clients would be ejected",
-		[RELEASE_0_5_0] =
-			"a VIP that the routers do not deliver would be a fault, and a rebuilt VM would keep its address",
-	};
-	const enum release release = release_of_setting(compatibility_resolve(state, state->settings.compatibility));
-	if (gains[release] != NULL)
-		report_add(r, "compatibility", CHECK_OK, NULL,
-		           "the site behaves as %s did, for the sake of its scripts. With `anantactl settings set "
-		           "compatibility.release=current`, %s",
-		           releases[release].name, gains[release]);
-}
-
 static bool needs_no_tunnels(const struct status_facts *facts)
 {
 	for (uint32_t i = 0; i < facts->nodes->n; i++)
@@ -110,8 +88,6 @@ void cluster_checks_run(const struct status_facts *facts, const struct findings 
 		else
 			report_add(r, checks[i].name, CHECK_OK, NULL, "%s", checks[i].ok);
 	}
-	if (!has_leader)
-		return;
-	advise_on_link_local(&facts->state->settings, r);
-	advise_on_compatibility(facts->state, r);
+	if (has_leader)
+		advise_on_link_local(&facts->state->settings, r);
 }

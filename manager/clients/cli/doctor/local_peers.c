@@ -36,7 +36,7 @@ static bool check_clock(const struct moment *asked, const char *manager, const s
 {
 	const uint64_t theirs_us = counter_value(reply->counters, reply->n_counters, LINK_CLOCK_COUNTER, 0);
 	const uint64_t distance_ms = clock_distance_ms(asked, theirs_us / 1000);
-	if (theirs_us == 0 || distance_ms < CLOCK_MOST_MS) // 0: of 0.1.0
+	if (theirs_us == 0 || distance_ms < CLOCK_MOST_MS) // 0: the manager hides its clock from this role
 		return true;
 	report_add(r, "clock", CHECK_FAIL, "run chrony or systemd-timesyncd on both",
 	           "it differs from that of %s by %llu.%llu s", manager, (unsigned long long)(distance_ms / 1000),

@@ -31,8 +31,7 @@ static bool check_tcx(const char *interface, const struct filter_slot slots[2], 
 		if (list.ids[i] == slots[!is_mux].program_id)
 			continue;
 		inspect_program_name(list.ids[i], name);
-		report_add(r, CHECK_NAME, CHECK_WARN,
-		           "restart the program if it is of 0.3.0 or hangs, or have the other software attach last",
+		report_add(r, CHECK_NAME, CHECK_WARN, "restart the program if it hangs, or have the other software attach last",
 		           "the tcx program \"%s\" (id %u) runs first at the %s of %s, and can hide packets from the program",
 		           name, list.ids[i], direction_name(is_egress), interface);
 		return false;
@@ -105,7 +104,7 @@ static void check_activity(const char *interface, uint32_t program_id, bool is_c
 		return;
 	}
 	if (map_fd < 0)
-		doubt = "only root can see whether they get packets, and only from 0.4.0 on";
+		doubt = "only root can see whether they get packets";
 	else if (silent != 0)
 		doubt = (silent & 1) != 0 ? "no packet arrived during the check" : "no packet left during the check";
 	if (is_clear && doubt != NULL)

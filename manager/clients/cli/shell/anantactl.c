@@ -32,7 +32,5 @@ int main(int argc, char **argv)
 	}
 	if (options_parse(dispatch_table, argc - 1, argv + 1, &options, &err) != 0)
 		return (int)dispatch_refuse(&options, &err);
-	if (options.warning[0] != '\0')
-		cli_complain("warning: %s", options.warning);
 	return (int)dispatch_run(&options);
 }

@@ -56,11 +56,11 @@ enum presence {
 // A script passes an empty value when a variable is unset, so an option of a change must say if it takes one.
 enum empty_rule {
 	EMPTY_REFUSED,
-	EMPTY_PASSED, // the command refuses it itself, with the exit code that it was released with
+	EMPTY_PASSED, // the command refuses it itself, with its own exit code
 	EMPTY_CLEARS, // it means "none". A list also takes the words "none" and "[]"
 	EMPTY_NEEDS_WORD, // only "none" and "[]" clear the list
 	EMPTY_NEEDS_BRACKETS, // an empty list may allow everything, so only "[]" clears it
-	EMPTY_LIFTED, // likewise, but an empty value does too in a cluster that keeps a release before 0.4.0
+	EMPTY_LIFTED = EMPTY_NEEDS_BRACKETS,
 };
 
 // The objects that the shell offers as a value. Most follow from a row's type or name, and need not be given.

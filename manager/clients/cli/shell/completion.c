@@ -136,8 +136,7 @@ static void ask_for_keys(const char *typed, struct cli *cli, enum object_kind ki
 		return;
 	offer_objects(typed, cli, kind);
 	// The shell would complete what these have in common, and the others may not have it.
-	if (typed[0] != '\0' && !client_has_everything(cli->client) &&
-	    store_objects(&cli->state, kind)->n + cli->state.stopped.n >= OFFERS_MAX)
+	if (typed[0] != '\0' && store_objects(&cli->state, kind)->n + cli->state.stopped.n >= OFFERS_MAX)
 		offer(typed, typed);
 	if (kind == OBJECT_VIP && (typed[0] == '\0' || vip_name_is_valid(typed)))
 		ask_for_names(typed, cli, OFFER_VIP);

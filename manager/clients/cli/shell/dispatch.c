@@ -5,7 +5,6 @@
 
 #include "common/base/memory.h"
 #include "common/base/text.h"
-#include "common/model/objects/compatibility.h"
 #include "manager/clients/api/base/private_addresses.h"
 #include "manager/clients/api/facts/copy_source.h"
 #include "manager/clients/api/table/openapi.h"
@@ -372,13 +371,6 @@ static enum effect effect_of(const struct command *c, const struct options *o)
 	return options_has(o, "--dry-run") ? PLANS : c->effect;
 }
 
-// A cluster whose managers do not answer counts as a current one.
-static bool keeps_earlier_release(struct cli *cli)
-{
-	return cli_query(cli, query_all(OBJECT_CLUSTER, 0)) == STATUS_DONE &&
-	       !compatibility_has(&cli->state, BEHAVIOUR_EMPTY_OPTIONS_REFUSED);
-}
-
 // Even "not found" may be out of date in a copy, so the exit code is always that of a missing leader.
 static enum status report_copy(const struct cli *cli, enum status status)
 {
@@ -409,9 +401,8 @@ static enum status run_command(const struct command *c, int n_words, const struc
 	if (!c->has_private_addresses)
 		member_names_begin(
 			(struct member_source){ &cli.client, private_format_dip, private_show_text, private_show_json });
-	const bool may_lift = option_values_would_lift(c, operands[0], o) && keeps_earlier_release(&cli);
 	if (!cli.only_reads || c->refuses_empty_values)
-		status = option_values_check_empty(c, operands[0], o, may_lift);
+		status = option_values_check_empty(c, operands[0], o);
 	if (status == STATUS_DONE)
 		status = option_values_merge(c, operands[0], &resolved, &lists);
 	if (status == STATUS_DONE)

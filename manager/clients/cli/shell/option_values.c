@@ -41,16 +41,6 @@ static enum status check_connection(const struct command *c, const struct option
 	return STATUS_DONE;
 }
 
-bool option_values_would_lift(const struct command *c, const char *operand, const struct options *o)
-{
-	for (const struct option_value *v = o->occurrences; v < o->occurrences + o->n_occurrences; v++) {
-		const struct parameter *p = command_option(c, v->name);
-		if (p != NULL && is_empty(v->text) && rule_of(p, operand) == EMPTY_LIFTED)
-			return true;
-	}
-	return false;
-}
-
 // "web1,$UNSET" has always passed for "web1", so it only gets a warning.
 static void warn_of_empty_item(const struct option_value *v)
 {
@@ -58,8 +48,7 @@ static void warn_of_empty_item(const struct option_value *v)
 		cli_complain("warning: %s has an empty item, which is ignored; is a variable unset?", v->name);
 }
 
-enum status option_values_check_empty(const struct command *c, const char *operand, const struct options *o,
-                                      bool may_lift)
+enum status option_values_check_empty(const struct command *c, const char *operand, const struct options *o)
 {
 	enum status status = STATUS_DONE;
 	for (uint32_t i = 0; status == STATUS_DONE && i < o->n_occurrences; i++) {
@@ -71,8 +60,6 @@ enum status option_values_check_empty(const struct command *c, const char *opera
 			continue;
 		if (p == NULL)
 			status = check_connection(c, o, v->name);
-		else if (may_lift && rule_of(p, operand) == EMPTY_LIFTED)
-			cli_complain("warning: %s is empty, which lifts the restriction; write '[]' if you mean that", v->name);
 		else if (rule_of(p, operand) != EMPTY_CLEARS && rule_of(p, operand) != EMPTY_PASSED)
 			status = refuse_empty(c, v->name);
 	}
@@ -103,7 +90,7 @@ static void warn_of_none_as_name(const struct parameter *p, const char *list)
 static enum status clear_list(struct cli *cli, const struct parameter *p, enum empty_rule rule, const char **value)
 {
 	const bool is_word = text_is_name(*value);
-	const bool needs_brackets = rule == EMPTY_NEEDS_BRACKETS || rule == EMPTY_LIFTED;
+	const bool needs_brackets = rule == EMPTY_NEEDS_BRACKETS;
 	enum status status = STATUS_DONE;
 	bool is_name = is_word && (p->type == VALUE_TENANT || p->type == VALUE_OWN_GROUP); // cli_perform tries the group
 	if (is_word && needs_brackets && !is_name) {

@@ -6,13 +6,8 @@
 
 #include "manager/clients/cli/shell/command.h"
 
-// Refuses an empty value, unless the option's row allows it. With `may_lift`, a value that option_values_would_lift
-// finds only gets a warning.
-NODISCARD enum status option_values_check_empty(const struct command *c, const char *operand, const struct options *o,
-                                                bool may_lift);
-
-// Returns true if an option has an empty value that lifted a restriction before 0.4.0.
-bool option_values_would_lift(const struct command *c, const char *operand, const struct options *o);
+// Refuses an empty value, unless the option's row allows it.
+NODISCARD enum status option_values_check_empty(const struct command *c, const char *operand, const struct options *o);
 
 // Joins the values of each repeated list with commas, and warns of other options that were given different values. The
 // options then point into *ret_lists, which the caller frees with memory_free.

@@ -62,14 +62,6 @@ const struct parameter global_options[] = {
 	[N_GLOBAL] = { 0 },
 };
 
-// Version 0.1.0 took any abbreviation that fitted one of its options only. Later options are never reached by one.
-static const char *const options_of_0_1_0[] = {
-	"--file",     "--name",      "--dip",    "--interface",  "--mac",     "--agent-socket", "--vip",    "--at",
-	"--wait",     "--follow",    "--object", "--if-version", "--dry-run", "--prune",        "--tenant", "--to",
-	"--via",      "--authority", "--days",   "--api",        "--raft",    "--digest",       "--once",   "--on-overload",
-	"--managers", "--tls",       "--output", "--timeout",    "--help",    "--version",      NULL
-};
-
 struct line {
 	const struct command *const *tables;
 	char **next;
@@ -79,11 +71,6 @@ struct line {
 static bool is_same(const char *name, const char *typed)
 {
 	return strcmp(name, typed) == 0;
-}
-
-static bool begins_with(const char *name, const char *typed)
-{
-	return strncmp(name, typed, strlen(typed)) == 0;
 }
 
 static const struct parameter *find_of_commands(const struct line *l, const char *typed)
@@ -112,18 +99,6 @@ static const struct parameter *find_long(struct options *o, const struct line *l
 	const struct parameter *row = find_row(l, typed);
 	if (row != NULL)
 		return row;
-	const char *full = NULL;
-	int n_full = 0;
-	for (const char *const *name = options_of_0_1_0; *name != NULL; name++) {
-		if (begins_with(*name, typed)) {
-			full = *name;
-			n_full++;
-		}
-	}
-	if (n_full == 1) {
-		(void)text_format(o->warning, sizeof o->warning, "%s is read as %s; write it in full", typed, full);
-		return find_row(l, full);
-	}
 	(void)text_copy(o->unknown, sizeof o->unknown, typed);
 	error_set(err, ERR_INVALID, "%.60s: unknown option", word);
 	return NULL;

@@ -44,7 +44,6 @@ struct options {
 	int n_operands;
 	const char *operands[OPERANDS_MAX + 1]; // the rest is NULL
 	char unknown[PARAMETER_USAGE_BYTES]; // the option at which options_parse has failed, if no command has it
-	char warning[ERROR_TEXT_BYTES]; // of a shortened option; "": none
 };
 
 // Those that every command takes.

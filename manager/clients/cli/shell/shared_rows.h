@@ -87,6 +87,7 @@
 	       "the client address that a server sees if it reaches itself through the VIP (default: link-local)", \
 	       .presence = (presence_)), \
 	OPTION("--assign-address", "never|active", VALUE_TEXT, \
-	       "for --as-is: put the VIP on an interface of each active server (default: never)", .presence = (presence_))
+	       "for --as-is: put the VIP on an interface of each active server, as `vip create` does by default", \
+	       .presence = (presence_))
 #define OPTION_NO_PROMPT FLAG("--yes", "do not ask for confirmation on a terminal")
 // clang-format on

@@ -48,7 +48,7 @@ static enum status report_failure(struct resolution *r, enum name_kind kind, con
 		return status == STATUS_REFUSED ? STATUS_USAGE : status;
 	if (strchr(name, '@') != NULL || (err->code == ERR_DENIED && r->cli->only_reads))
 		return status;
-	// A command line that 0.2.0 could run keeps its exit code, and so does what may be a mistyped address.
+	// Without a context, and for what may be a mistyped address, scripts expect the exit code of a usage error.
 	return r->cli->context.dir[0] != '\0' && !isdigit((unsigned char)name[0]) ? status : STATUS_USAGE;
 }
 

@@ -14,7 +14,7 @@ _Static_assert(ROWS_MAX <= TRAFFIC_ASK_VIPS_MAX, "one request names all VIPs of 
 // ---- what the hosts count ----
 
 struct host_counts {
-	bool is_off; // for one mux, or with a leader of 0.2.0
+	bool is_off; // for one mux
 	struct traffic_reading before;
 	struct traffic_reading after;
 };
@@ -48,7 +48,6 @@ static enum status update_host_counts(struct cli *cli, const json_t *loads, stru
 		(struct query){ .kind = OBJECT_VIP, .by = QUERY_KEY, .with = WITH_DIPS, .n_addrs = ask.n_vips, .addrs = vips });
 	if (status != STATUS_DONE)
 		return status;
-	hosts->is_off = !client_totals(cli->client).judges_traffic;
 	int code = read_hosts(cli, ask, hosts, &err);
 	if (code == 0 && hosts->before.n == 0 && hosts->after.n > 0) {
 		clock_sleep(FIRST_RATES_MS);

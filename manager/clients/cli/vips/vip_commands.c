@@ -95,8 +95,8 @@ static enum status give_vip(struct cli *cli, const char *operand)
 	return result != NULL ? change_report(cli, "vip", result) : status;
 }
 
-// Earlier releases read the slash of "shop/vpn" as a part of the name, and scripts may rely on that. So it sets the
-// tenant apart only where the address would otherwise go to the tenant "default", for want of any other.
+// The slash of "shop/vpn" may be a part of the name. So it sets the tenant apart only
+// where the address would otherwise go to the tenant "default", for want of any other.
 static int find_tenant_of_reservation(struct cli *cli, struct api_call *call, struct qualified_name *name)
 {
 	const char *tenant;

@@ -41,6 +41,6 @@ bool sender_check_browser(const struct sender *s, struct problem *p);
 const char *sender_format_cookie(const struct sender *s, const char *token, uint64_t max_age_s,
                                  char buf[SENDER_COOKIE_BYTES]);
 
-// Returns the value of Set-Cookie that removes an old cookie with the path "/", or NULL if the request has none. Before
-// 0.4.0 the cookie had that path even under a prefix, and such a cookie still counts.
+// Returns the value of Set-Cookie that removes a cookie with the path "/", or NULL if the request has none. Such a
+// cookie also counts under a prefix, where a browser has it from a sign-in that bypassed the proxy.
 const char *sender_remove_root_cookie(const struct sender *s, char buf[SENDER_COOKIE_BYTES]);

@@ -3,7 +3,7 @@
 #include "common/io/os/clock.h"
 #include "manager/clients/api/figures/figure_sampling.h"
 
-enum { DENIED_STEPS = 60 }; // an old leader refuses the request, and logs that
+enum { DENIED_STEPS = 60 }; // the pause after a refusal, since the leader logs each one
 
 static void sample(struct job *job, struct client *client)
 {

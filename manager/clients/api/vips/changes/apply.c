@@ -3,7 +3,6 @@
 #include <sys/param.h>
 
 #include "common/base/memory.h"
-#include "common/model/schema.h"
 #include "manager/clients/api/base/server_names.h"
 #include "manager/clients/api/vips/changes/network_step.h"
 #include "manager/clients/api/vips/changes/vip_change.h"
@@ -215,7 +214,7 @@ static int fetch_everything(struct apply *a)
 	struct api_call *call = a->call;
 	store_fini(&call->state);
 	if (client_get_state(call->client, &call->state, &call->err) != 0 ||
-	    config_fetch_networks(call->client, query_all(OBJECT_NETWORK, 0), &call->state, &call->err) != 0 ||
+	    api_query_more(call, query_all(OBJECT_NETWORK, 0)) != 0 ||
 	    (a->request->set->has_pools && api_query_more(call, query_all(OBJECT_POOL, 0)) != 0) ||
 	    (a->asks_leader && api_query_more(call, query_all(OBJECT_QUOTA, 0)) != 0))
 		return call->err.code;
@@ -228,7 +227,7 @@ static int fetch_context(struct apply *a)
 	struct api_call *call = a->call;
 	const struct apply_request *r = a->request;
 	const struct change_list *changes = &a->diff.changes;
-	a->asks_leader = !r->is_dry_run || (!r->is_preview && call->state.schema >= SCHEMA_CALLERS);
+	a->asks_leader = !r->is_dry_run || !r->is_preview;
 	if (r->scope.puts_networks_first) // the leader would choose other blocks
 		a->asks_leader = false;
 	a->predicts = r->is_dry_run && (!a->asks_leader || transaction_needs_parts(changes, &a->submission.terms));
@@ -328,8 +327,7 @@ static int refuse(const struct apply *a, const struct change_list *changes)
 	return a->call->err.code;
 }
 
-// Managers before FEATURE_READ_SETS refuse whenever anybody has changed a VIP meanwhile.
-// All documents together, changed or not, are right at any version.
+// Submits all documents, changed or not. That is right at any version, so it succeeds while others keep changing them.
 static int submit_documents(struct apply *a)
 {
 	struct store empty;
@@ -447,7 +445,6 @@ static int run(struct apply *a, json_t **ret_result)
 		return call->err.code;
 	}
 	if (!r->is_dry_run) { // only now, because a caller without the right must not cause this work
-		schema_step_ask_nodes(call->client, &call->state);
 		client_work(call->client, find_warnings, a);
 		unannounced_warn(call->client, &call->state, &a->diff.changes, a->warnings);
 		if (named_vips_resolve(call->client, r->set, &a->diff.changes, &call->err) != 0)

@@ -24,7 +24,9 @@
 	ARG("prefer", ARG_MUX_NAME, IN_BODY, "The server that holds the address whenever it can serve, or `none`."), \
 		ARG("sync_group", ARG_TEXT, IN_BODY, "As in the VIP's document, or `none`."),                            \
 		ARG("on_failover", ARG_WORD, IN_BODY, "As in the VIP's document.", .shape = "'keep'|'close'"),           \
-		ARG("assign_address", ARG_WORD, IN_BODY, "As in the VIP's document.", .shape = "'never'|'active'"),      \
+		ARG("assign_address", ARG_WORD, IN_BODY,                                                                 \
+	        "As in the VIP's document. A new VIP with `as_is` on servers gets `active`.",                        \
+	        .shape = "'never'|'active'"),                                                                        \
 		ARG("self_source", ARG_WORD, IN_BODY, "As in the VIP's document.", .shape = "'link-local'|'vip'")
 
 #define ARGS_BALANCE                                                                                                \

@@ -58,7 +58,7 @@ static int submit(struct network_step *step, struct api_call *call)
 	step->is_committed = !r->is_dry_run && !s->is_unchanged; // another caller's networks must not be undone
 	if (!r->is_dry_run)
 		return config_fetch_documents(call->client, r->set, &(struct config_scope){ 0 }, &step->after, &call->err);
-	if (config_fetch_networks(call->client, query_all(OBJECT_NETWORK, 0), &step->before, &call->err) != 0)
+	if (client_query_more(call->client, query_all(OBJECT_NETWORK, 0), &step->before, &call->err) != 0)
 		return call->err.code;
 	return plan_apply(&step->before, &s->changes, dry_run_clock_ms(), &step->after, &call->err);
 }

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "common/base/memory.h"
-#include "common/model/objects/compatibility.h"
 #include "manager/clients/api/vips/changes/apply.h"
 #include "manager/clients/api/names/vip_find.h"
 #include "manager/clients/api/plan/body.h"
@@ -23,7 +22,6 @@ struct transaction {
 	struct config_set set;
 	struct apply_request request;
 	struct addr_list deleted[LISTS]; // in the order of the body
-	json_t *null_warning; // see check_nulls
 };
 
 static const char *const list_names[LISTS] = { "vips", "groups", "networks" };
@@ -206,17 +204,12 @@ static int blame_null(const struct transaction *t, const struct change *c, struc
 }
 
 // Many clients send null for a field that is not set, so it counts as an absent field. But a script also sends it for
-// an unset variable. It is refused where it makes a difference, unless the cluster keeps the behaviour of 0.3.0.
+// an unset variable. It is refused where it makes a difference.
 static int check_nulls(const struct store *state, const struct change_list *changes, void *user, struct error *err)
 {
-	struct transaction *t = user;
-	struct error blame = { 0 };
-	for (uint32_t i = 0; blame.code == 0 && i < changes->n; i++)
-		blame_null(t, &changes->items[i], &blame);
-	if (blame.code != 0 && compatibility_has(state, BEHAVIOUR_NULLS_REFUSED))
-		return error_copy(err, &blame);
-	json_decref(t->null_warning);
-	t->null_warning = blame.code != 0 ? json_pack("[s]", blame.text) : NULL;
+	for (uint32_t i = 0; i < changes->n; i++)
+		if (blame_null(user, &changes->items[i], err) != 0)
+			return err->code;
 	return 0;
 }
 
@@ -299,14 +292,11 @@ static int attempt_transaction(struct api_call *call, void *user, bool is_last)
 		json_object_del(args, "vips");
 	if (code == 0)
 		code = apply_run(call, &t.request, &io->result);
-	if (code == 0) {
+	if (code == 0)
 		body_add_warnings(io->result, t.set.warnings);
-		body_add_warnings(io->result, t.null_warning);
-	}
 	if (error_reason(&call->err) == REASON_BAD_REQUEST)
 		call->err.reason = REASON_NONE; // all faults are those of the body's content
 	config_set_fini(&t.set);
-	json_decref(t.null_warning);
 	memory_free(t.request.expects.items);
 	addr_list_fini(&t.request.scope.deleted_vips);
 	addr_list_fini(&t.request.scope.deleted_groups);

@@ -39,7 +39,6 @@ static void find_warnings(struct api_call *call, struct vip_change *c)
 	if (c->change.vip->pool[0] != '\0')
 		named_vips_keep_pool(&call->state, &vip, NULL);
 	const struct change_list put = { 1, 1, &(struct change){ .key = c->change.key, .vip = &vip } };
-	schema_step_ask_nodes(call->client, &call->state);
 	c->warnings = plan_warnings(&call->state, &put, c->submission.schema.to, dry_run_clock_ms());
 	unannounced_warn(call->client, &call->state, &put, c->warnings);
 }

@@ -1,11 +1,9 @@
-// Each edit is predicted here, for its warnings and its plan, and is bound to the version that the prediction read. Before
-// SCHEMA_CALLERS a leader may not know edits, so it gets the predicted change.
+// Each edit is predicted here, for its warnings and its plan, and is bound to the version that the prediction read.
 //
 // Edits of backends come from many callers at once, and would keep overtaking each other. So they are not bound, and the
 // leader applies them one after the other (manager/io/peers/questions.c).
 #include "manager/clients/api/vips/changes/vip_editing.h"
 
-#include "common/model/schema.h"
 #include "common/model/typed_addr.h"
 #include "manager/clients/api/vips/changes/vip_change.h"
 #include "manager/clients/api/names/vip_find.h"
@@ -44,39 +42,18 @@ static int send_edit(struct api_call *call, const struct vip_edit *edit, struct 
 	return 0;
 }
 
-// Leaders before SCHEMA_NAMES would ignore by_dhcp, and refuse a direct VIP that asks for the segment. Those before
-// SCHEMA_RELEASES would ignore a backend's role.
-static bool is_too_new(const struct api_call *call, const struct vip_edit *edit)
-{
-	if (edit->role == VIP_EDIT_BACKUP)
-		return call->state.schema < SCHEMA_RELEASES;
-	if (call->state.schema >= SCHEMA_NAMES)
-		return false;
-	const struct vip_config *vip = store_lookup_vip(&call->state, &edit->vip);
-	return edit->by_dhcp || (edit->is_direct && vip != NULL && vip->announce == ANNOUNCE_SEGMENT);
-}
-
-static bool leader_knows(const struct api_call *call, const struct vip_edit *edit)
-{
-	if (is_too_new(call, edit))
-		return false;
-	if (edit->kind == VIP_EDIT_SERVE)
-		return call->state.schema >= SCHEMA_SEAMS;
-	return call->state.schema >= (vip_edit_is_of_backend(edit) || edit->reserves ? SCHEMA_STAYS : SCHEMA_CALLERS);
-}
-
 // The leader's reason goes before the predicted one: the caller may lack the right to ask at all.
 static int refuse(struct api_call *call, struct vip_edit edit)
 {
 	edit.is_dry_run = true;
-	if (leader_knows(call, &edit) && (call->err.code == ERR_INVALID || call->err.code == ERR_NOT_FOUND))
+	if (call->err.code == ERR_INVALID || call->err.code == ERR_NOT_FOUND)
 		(void)send_edit(call, &edit, &(struct submission){ 0 });
 	if (edit.kind == VIP_EDIT_GIVE && call->err.code == ERR_INVALID)
 		api_bad_request(call);
 	return call->err.code;
 }
 
-static int submit(struct api_call *call, const json_t *args, struct vip_edit edit, struct vip_change *c)
+static int submit(struct api_call *call, struct vip_edit edit, struct vip_change *c)
 {
 	struct submission *s = &c->submission;
 	if (api_query(call, query_addr(OBJECT_VIP, QUERY_KEY, &edit.vip, WITH_NETWORK)) != 0)
@@ -84,14 +61,11 @@ static int submit(struct api_call *call, const json_t *args, struct vip_edit edi
 	const bool is_of_backend = vip_edit_is_of_backend(&edit);
 	if (is_of_backend)
 		vm_lookup_in_network_of(&call->state, &edit.vip, &edit.dip);
-	const bool knows_edit = leader_knows(call, &edit);
-	if (!edit.has_expect && !(is_of_backend && knows_edit)) {
+	if (!edit.has_expect && !is_of_backend) {
 		if (versions_find(call->client, &edit.vip, call->state.version, &edit.expect, &call->err) != 0)
 			return call->err.code;
 		edit.has_expect = true;
 	}
-	c->has_expect = edit.has_expect;
-	c->expect.version = edit.expect;
 	if (predict(call, &edit, c) != 0)
 		return refuse(call, edit);
 	if ((edit.kind == VIP_EDIT_GIVE || edit.kind == VIP_EDIT_TAKE || is_of_backend) && !c->change.is_delete &&
@@ -100,12 +74,7 @@ static int submit(struct api_call *call, const json_t *args, struct vip_edit edi
 	if (edit.kind == VIP_EDIT_ROLLBACK)
 		vip_change_warn_of_owner(call, c);
 	s->changes = (struct change_list){ 1, 1, &c->change };
-	if (knows_edit || (edit.is_dry_run && edit.kind <= VIP_EDIT_POLICY && !is_too_new(call, &edit)))
-		return send_edit(call, &edit, s);
-	if (edit.kind == VIP_EDIT_ROLLBACK)
-		return client_roll_back(call->client, &edit.vip, edit.to_version, &edit.expect, &s->version, &s->is_unchanged,
-		                        &call->err);
-	return vip_change_submit(call, args, c);
+	return send_edit(call, &edit, s);
 }
 
 bool vip_editing_parse_prefix(const char *text, struct ip_prefix *ret_prefix)
@@ -132,7 +101,7 @@ static int run(struct api_call *call, const json_t *args, struct vip_edit edit, 
 	if (read_target(call, args, &edit) != 0)
 		return call->err.code;
 	struct vip_change c = { 0 };
-	int code = submit(call, args, edit, &c);
+	int code = submit(call, edit, &c);
 	if (code == 0)
 		code = vip_change_finish(call, &c, edit.kind == VIP_EDIT_TAKE && c.change.is_delete ? "deleted" : what,
 		                         ret_result);

@@ -214,7 +214,7 @@ static void copy_balancing(const struct parser *p)
 	}
 }
 
-// Without PORT:TARGET, a comma belongs to the probe's path, as it did in 0.3.0.
+// Without PORT:TARGET, a comma belongs to the probe's path.
 static int take_probes(struct vip_line *line, const char *text, struct error *err)
 {
 	char addr[IP_ADDR_TEXT_BYTES];

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/model/objects/machine.h"
 #include "common/model/pools/pool.h"
 #include "common/model/trust/token.h"
 #include "common/packet/headers.h"
@@ -61,9 +62,6 @@ static int fetch_objects(struct api_call *call, const struct vip_line *line)
 	struct query by_addr = { .kind = OBJECT_DIP, .by = QUERY_KEY, .with = WITH_POLICY | WITH_NETWORK, .addrs = addrs };
 	const struct ip_addr id = vip_name_id("", json_get_text(line->document, "name"));
 	int code = api_query(call, query_addr(OBJECT_VIP, QUERY_NAMED, &id, WITH_NETWORK));
-	if (code == 0 && client_has_everything(call->client))
-		return error_set(&call->err, ERR_VERSION,
-		                 "the leader does not know names of VIPs; upgrade all managers, or use `anantactl vip apply`");
 	for (const struct line_server *s = line->servers; code == 0 && s < line->servers + line->n_servers; s++) {
 		if (s->name[0] == '\0')
 			addrs[by_addr.n_addrs++] = s->addr;
@@ -217,6 +215,31 @@ static void keep_pool(struct publication *p)
 		return;
 	memcpy(p->vip->pool, old->pool, sizeof p->vip->pool);
 	json_object_set_new(p->line.document, "pool", json_string(old->pool));
+}
+
+static bool has_server_as_backend(const struct store *state, const struct vip_line *line)
+{
+	for (const struct line_server *s = line->servers; s < line->servers + line->n_servers; s++) {
+		const struct dip_info *dip = store_lookup_address(state, &s->addr);
+		if (!s->is_for_snat && dip != NULL && dip_info_is_machine(dip))
+			return true;
+	}
+	return false;
+}
+
+// A server drops the connections that as_is delivers unless it has the address, so its agent assigns that by default.
+// A VIP that exists keeps its own choice, so that repeating the command changes nothing.
+static void choose_assignment(struct publication *p)
+{
+	const struct vip_config *old = find_namesake(&p->call->state, p->vip);
+	if (!json_get_flag(p->args, "as_is") || json_given(p->args, "assign_address") != NULL)
+		return;
+	if (old != NULL && !json_get_flag(p->args, "replace"))
+		p->vip->assigns_address = old->assigns_address;
+	else
+		p->vip->assigns_address = has_server_as_backend(&p->call->state, &p->line);
+	if (p->vip->assigns_address)
+		json_object_set_new(p->line.document, "assign_address", json_string("active"));
 }
 
 // The managers refuse these, too, but they can speak only of versions.
@@ -424,6 +447,7 @@ static int publish(struct publication *p, json_t **ret_result)
 	    complete_document(p) != 0)
 		return call->err.code;
 	keep_pool(p);
+	choose_assignment(p);
 	if (compare_with_stored(p) != 0)
 		return call->err.code;
 	warn_of_consoles(p);

@@ -220,23 +220,34 @@ static int warn_of_entry(const struct document_dir_entry *entry, const void *use
 	return 0;
 }
 
+// Tenants and placers cannot apply a pool, so their exports have pools only on request.
+static bool exports_pools(const struct cli *cli)
+{
+	if (options_has(cli->options, "--pools"))
+		return true;
+	const enum identity_role role = credentials_certificate(cli->credentials)->identity.role;
+	return !options_has(cli->options, "--tenant") && (role == IDENTITY_OPERATOR || role == IDENTITY_VIEWER);
+}
+
 static enum status export_all(struct cli *cli, const char *operand)
 {
 	const struct store *state;
 	struct error err = { 0 };
 	uint32_t n_files = 0;
-	const struct export_extent extent = { options_get(cli->options, "--tenant"), options_has(cli->options, "--pools") };
-	if (extent.tenant != NULL && extent.has_pools) {
+	if (options_has(cli->options, "--tenant") && options_has(cli->options, "--pools")) {
 		cli_complain("export: pools belong to the whole site, so --pools and --tenant exclude each other");
 		return STATUS_USAGE;
 	}
 	enum status status = cli_get_state(cli, &state);
-	if (status == STATUS_DONE && extent.has_pools)
-		status = cli_query_more(cli, query_all(OBJECT_POOL, 0));
 	if (status != STATUS_DONE)
 		return status;
-	if (config_fetch_networks(cli->client, query_all(OBJECT_NETWORK, 0), &cli->state, &err) != 0)
-		return cli_report(&err);
+	const struct export_extent extent = { options_get(cli->options, "--tenant"), exports_pools(cli) };
+	if (extent.has_pools)
+		status = cli_query_more(cli, query_all(OBJECT_POOL, 0));
+	if (status == STATUS_DONE)
+		status = cli_query_more(cli, query_all(OBJECT_NETWORK, 0));
+	if (status != STATUS_DONE)
+		return status;
 	if (operand == NULL || strcmp(operand, "-") == 0) {
 		cli_print_json(config_set_make(state, extent));
 	} else if (config_files_write(state, extent, operand, &n_files, &err) != 0 ||
@@ -277,11 +288,11 @@ const struct command apply_commands[] = {
 // The output of `export` goes to `apply --prune`, which would delete everything that an empty --tenant leaves out.
 const struct command export_commands[] = {
 	{ "export", NULL, READS, TOPIC_PUBLISH,
-	  "write all VIPs, security groups, networks and settings as files for `apply`. Without DIR, or with \"-\", "
-	  "print one document", "export vips/", .run = export_all, .refuses_empty_values = true,
+	  "write all VIPs, security groups, networks, pools and settings as files for `apply`. Without DIR, or with "
+	  "\"-\", print one document", "export vips/", .run = export_all, .refuses_empty_values = true,
 	  OPERANDS(OPTIONAL_OPERAND("DIR", VALUE_TEXT)),
 	  OPTIONS(OPTION("--tenant", "NAME", VALUE_TEXT, "only this tenant's objects"),
-	          FLAG("--pools", "also write the pools. `apply --prune` then deletes a pool that has no document")) },
+	          FLAG("--pools", "write the pools, which is the default for operators and viewers without --tenant")) },
 	{ 0 },
 };
 // clang-format on

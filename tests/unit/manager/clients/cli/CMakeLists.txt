@@ -29,6 +29,8 @@ ananta_test(manager-cli-snat VIRTUAL SOURCES test_cli_snat.c DEPENDS test_ctl te
 ananta_test(manager-cli-races VIRTUAL SOURCES test_cli_races.c DEPENDS test_ctl test_objects test_played manager_cli)
 ananta_test(manager-cli-drain VIRTUAL SOURCES test_cli_drain.c DEPENDS test_ctl test_objects test_played manager_cli)
 ananta_test(manager-cli-health VIRTUAL SOURCES test_cli_health.c DEPENDS test_ctl test_objects test_played manager_cli)
+ananta_test(manager-cli-old-sites VIRTUAL SOURCES test_cli_old_sites.c DEPENDS test_ctl test_played manager_cli)
+ananta_test(manager-cli-export VIRTUAL SOURCES test_cli_export.c DEPENDS test_cluster test_ctl)
 # With anantactl as it is released, which has only some of OpenSSL's algorithms.
 ananta_test(manager-cli-pki REAL SOURCES test_cli_pki.c ../../ctl.c DEPENDS manager_cli)
 target_compile_definitions(test-manager-cli-pki PRIVATE ANANTACTL="$<TARGET_FILE:anantactl>")

@@ -329,9 +329,7 @@ START_TEST(wrong_usage_is_explained_and_exits_with_2)
 		ck_assert_msg(strchr(ctl_output, '\n') == ctl_output + strlen(ctl_output) - 1, "%s: %s", rows[i].command,
 		              ctl_output);
 	}
-	CHECK_RUN("ctl vip list --n a", 2, "--n is read as --name", "--name NAME is not an option");
-	CHECK_RUN("ctl vip list --w --wa", 2, "--wa is read as --wait", "--wait[=SECONDS] is not an option");
-	CHECK_RUN("ctl vip list --p --pr", 2, "--pr is read as --prune", "--prune is not an option");
+	CHECK_RUN("ctl vip list --ten shop", 2, "--ten: unknown option");
 }
 END_TEST
 

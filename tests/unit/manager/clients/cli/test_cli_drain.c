@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "common/base/memory.h"
+#include "tests/unit/manager/clients/cli/played_reply.h"
 #include "tests/unit/manager/ctl.h"
 #include "tests/unit/manager/objects.h"
 #include "tests/unit/manager/played.h"
@@ -90,7 +91,7 @@ static void send_state(struct conn *c, uint64_t request_id)
 	append_drains(&m.update.changes);
 	if (has_history)
 		append_history(&m.update.changes);
-	(void)conn_send(c, &m);
+	(void)played_reply(c, &m);
 	message_fini(&m);
 }
 
@@ -105,7 +106,7 @@ static void send_muxes(struct conn *c, uint64_t request_id)
 		mux_is_late--;
 		nodes[0].version = FIRST_VERSION;
 	}
-	(void)conn_send(c, &m);
+	(void)played_reply(c, &m);
 }
 
 static void send_hosts(struct conn *c, uint64_t request_id, bool is_one)
@@ -121,7 +122,7 @@ static void send_hosts(struct conn *c, uint64_t request_id, bool is_one)
 	m.nodes.n = is_one ? 1 : 2;
 	if (now < 0)
 		nodes[0] = (struct node_status){ .name = "host1", .role = ROLE_AGENT, .state = "unreachable" };
-	(void)conn_send(c, &m);
+	(void)played_reply(c, &m);
 	n_asked += is_one;
 	if (undrained_at >= 0 && n_asked == (uint32_t)undrained_at) {
 		n_drains = 0;
@@ -158,7 +159,7 @@ static void answer_command(struct conn *c, const struct message *m)
 		apply(&m->changes.items[i]);
 	version += !m->terms.is_dry_run;
 	struct message reply = { .type = MESSAGE_COMMAND_REPLY, .request_id = m->request_id, .version = version };
-	(void)conn_send(c, &reply);
+	(void)played_reply(c, &reply);
 }
 
 static void send_time(struct conn *c, uint64_t request_id)
@@ -167,7 +168,7 @@ static void send_time(struct conn *c, uint64_t request_id)
 	m.cluster.counters[0] =
 		(struct counter){ .name = "site_time_us", .value = (uint64_t)(time(NULL) + site_ahead_s) * 1000000 };
 	m.cluster.counters[1] = (struct counter){ .name = "state_ahead_us", .value = state_ahead_s * 1000000 };
-	ck_assert_int_eq(conn_send(c, &m), 0);
+	ck_assert_int_eq(played_reply(c, &m), 0);
 }
 
 static void on_message(struct conn *c, struct message *m, void *user)

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "tests/unit/manager/cluster.h"
+#include "tests/unit/manager/clients/cli/played_reply.h"
 #include "tests/unit/manager/ctl.h"
 #include "tests/unit/manager/objects.h"
 #include "tests/unit/manager/played.h"
@@ -84,7 +85,7 @@ static void send_state(struct conn *c, uint64_t request_id)
 	ck_assert_int_eq(ip_prefix_parse("2001:db8:f::/48", &put.settings.fastpath[1], NULL), 0);
 	m.update.changes.items[3].vip->avoids_fastpath = true;
 	ck_assert_int_eq(change_list_append(&m.update.changes, &put), 0);
-	(void)conn_send(c, &m);
+	(void)played_reply(c, &m);
 	message_fini(&m);
 }
 
@@ -116,9 +117,9 @@ static void send_nodes(struct conn *c, uint64_t request_id)
 		{ .name = "host1", .role = ROLE_AGENT, .n_counters = 3, .counters = of_host1 },
 		{ .name = "host2", .role = ROLE_AGENT, .n_counters = 2, .counters = of_host2 },
 	};
-	(void)conn_send(c, &(struct message){ .type = MESSAGE_NODES_REPLY,
-	                                      .request_id = request_id,
-	                                      .nodes = { .n = 3, .items = nodes } });
+	(void)played_reply(c, &(struct message){ .type = MESSAGE_NODES_REPLY,
+	                                         .request_id = request_id,
+	                                         .nodes = { .n = 3, .items = nodes } });
 }
 
 static void on_message(struct conn *c, struct message *m, void *user)

@@ -6,6 +6,7 @@
 #include "common/base/memory.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/fields.h"
+#include "tests/unit/manager/clients/cli/played_reply.h"
 #include "tests/unit/manager/ctl.h"
 #include "tests/unit/manager/objects.h"
 #include "tests/unit/manager/played.h"
@@ -73,7 +74,7 @@ static void send_state(struct conn *c, uint64_t request_id)
 		struct change mark = marks[i];
 		ck_assert_int_eq(change_list_append(&m.update.changes, &mark), 0);
 	}
-	(void)conn_send(c, &m);
+	(void)played_reply(c, &m);
 	message_fini(&m);
 }
 
@@ -92,7 +93,7 @@ static void send_muxes(struct conn *c, uint64_t request_id, bool is_one)
 	(void)text_copy(nodes[0].state, sizeof nodes[0].state, state);
 	if (strcmp(state, "down") == 0)
 		nodes[0].version = nodes[0].n_counters = 0;
-	(void)conn_send(c, &m);
+	(void)played_reply(c, &m);
 	n_asked += is_one;
 	if (undrained_at >= 0 && n_asked == (uint32_t)undrained_at) {
 		n_marks = 0;
@@ -112,7 +113,7 @@ static void answer_command(struct conn *c, const struct message *m)
 	if (!change->is_delete)
 		add_mark(change->key, T0, "");
 	struct message reply = { .type = MESSAGE_COMMAND_REPLY, .request_id = m->request_id, .version = ++version };
-	(void)conn_send(c, &reply);
+	(void)played_reply(c, &reply);
 }
 
 static void send_events(struct conn *c, const struct message *m)
@@ -122,7 +123,7 @@ static void send_events(struct conn *c, const struct message *m)
 	for (uint32_t i = 0; i < n; i++)
 		if (events.items[i].seq > m->after_seq)
 			ck_assert_int_eq(event_list_append(&reply.events, &events.items[i]), 0);
-	(void)conn_send(c, &reply);
+	(void)played_reply(c, &reply);
 	message_fini(&reply);
 	if (n_events_asked == 2)
 		conn_close(c); // the leader changes
@@ -135,7 +136,9 @@ static void on_message(struct conn *c, struct message *m, void *user)
 	else if (m->type == MESSAGE_NODES_REQUEST && m->nodes_request.role == ROLE_MUX)
 		send_muxes(c, m->request_id, m->nodes_request.name[0] != '\0');
 	else if (m->type == MESSAGE_NODES_REQUEST)
-		(void)conn_send(c, &(struct message){ .type = MESSAGE_NODES_REPLY, .request_id = m->request_id });
+		(void)played_reply(c, &(struct message){ .type = MESSAGE_NODES_REPLY, .request_id = m->request_id });
+	else if (m->type == MESSAGE_CLUSTER_REQUEST)
+		(void)played_reply(c, &(struct message){ .type = MESSAGE_CLUSTER_REPLY, .request_id = m->request_id });
 	else if (m->type == MESSAGE_COMMAND_REQUEST)
 		answer_command(c, m);
 	else if (m->type == MESSAGE_EVENTS_REQUEST)

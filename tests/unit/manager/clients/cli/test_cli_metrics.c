@@ -11,6 +11,7 @@
 
 #include "common/model/counters/counter_info.h"
 #include "tests/unit/manager/cluster.h"
+#include "tests/unit/manager/clients/cli/played_reply.h"
 #include "tests/unit/manager/ctl.h"
 #include "tests/unit/manager/objects.h"
 #include "tests/unit/manager/played.h"
@@ -157,18 +158,9 @@ static struct counter of_mux1[256];
 static struct counter of_host1[256];
 static uint32_t n_of_mux1, n_of_host1;
 
-// As a mux of 0.1.0 sends them: what was longer than 47 bytes is cut.
 static struct counter of_mux2[] = {
-	{ "rx_packets", 7, "" },
-	{ "drops", 8, "runt" },
-	{ "vip_icmp_errors_steered", 9, V4 },
-	{ "vip_packets", 10, V24 },
-	{ "vip_icmp_errors_steere", 11, V24 },
-	{ "vip_pack", 12, V38 },
-	{ "vip_byte", 13, V38 },
-	{ "vip_snat", 14, V38 },
-	{ "vip_snat", 15, V38 },
-	{ "from_the_future", 16, "" },
+	{ "rx_packets", 7, "" },    { "drops", 8, "runt" },        { "vip_icmp_errors_steered", 9, V4 },
+	{ "vip_packets", 10, V24 }, { "from_the_future", 16, "" },
 };
 
 static void add_vip(const char *vip, uint64_t value)
@@ -202,7 +194,7 @@ static void send_state(struct conn *c, uint64_t request_id)
 	struct message m = { .type = MESSAGE_UPDATE, .request_id = request_id };
 	m.update.to_version = 7;
 	m.update.changes = changes_of("cluster 7 ; vip " V4 " shop web tcp 80 10.1.1.11:80");
-	(void)conn_send(c, &m);
+	(void)played_reply(c, &m);
 	message_fini(&m);
 }
 
@@ -233,7 +225,7 @@ static void send_nodes(struct conn *c, uint64_t request_id)
 		{ .name = "host1", .role = ROLE_AGENT, .state = "ready", .n_counters = n_of_host1, .counters = of_host1 },
 	};
 	struct message m = { .type = MESSAGE_NODES_REPLY, .request_id = request_id, .nodes = { .n = 3, .items = nodes } };
-	(void)conn_send(c, &m);
+	(void)played_reply(c, &m);
 }
 
 static void on_message(struct conn *c, struct message *m, void *user)
@@ -243,13 +235,13 @@ static void on_message(struct conn *c, struct message *m, void *user)
 	cluster.cluster.id = cluster.cluster.leader_id = 1;
 	cluster.cluster.is_leader = true;
 	if (m->type == MESSAGE_CLUSTER_REQUEST)
-		(void)conn_send(c, &cluster);
+		(void)played_reply(c, &cluster);
 	else if (m->type == MESSAGE_STATE_REQUEST)
 		send_state(c, m->request_id);
 	else if (m->type == MESSAGE_NODES_REQUEST)
 		send_nodes(c, m->request_id);
 	else if (m->type == MESSAGE_LEASES_REQUEST)
-		(void)conn_send(c, &leases);
+		(void)played_reply(c, &leases);
 }
 
 START_TEST(the_longest_vips_have_samples_of_their_own)
@@ -272,7 +264,7 @@ START_TEST(the_longest_vips_have_samples_of_their_own)
 }
 END_TEST
 
-START_TEST(what_a_mux_of_0_1_0_has_cut_is_left_out)
+START_TEST(a_counter_of_a_newer_mux_is_passed_on)
 {
 	played_begin(on_message);
 	run("ctl metrics");
@@ -282,10 +274,6 @@ START_TEST(what_a_mux_of_0_1_0_has_cut_is_left_out)
 	check_line("ananta_mux_vip_icmp_errors_steered_total{mux=\"mux2\",vip=\"" V4 "\"} 9");
 	check_line("ananta_mux_vip_packets_total{mux=\"mux2\",vip=\"" V24 "\"} 10");
 	check_line("ananta_mux_from_the_future_total{mux=\"mux2\"} 16");
-	check_no_text("vip_snat{");
-	check_no_text("vip_snat_total");
-	check_no_text("vip_pack_total");
-	check_no_text("vip_icmp_errors_steere_total");
 	played_end();
 }
 END_TEST
@@ -328,7 +316,7 @@ START_TEST(bgp_sessions_are_shown_and_counted)
 }
 END_TEST
 
-START_TEST(other_views_have_the_names_of_0_1_0)
+START_TEST(other_views_put_the_label_into_the_name)
 {
 	fill_counters();
 	played_begin(on_message);
@@ -465,6 +453,6 @@ END_TEST
 SUITE_MAIN("anantactl metrics", counters_are_summed_over_the_muxes_only_on_request,
            prometheus_is_told_the_same_over_http, prometheus_is_told_that_no_manager_answers,
            what_cannot_be_listened_at_is_refused, the_longest_vips_have_samples_of_their_own,
-           what_a_mux_of_0_1_0_has_cut_is_left_out, troubles_are_shown_and_counted_by_their_kind,
-           bgp_sessions_are_shown_and_counted, other_views_have_the_names_of_0_1_0,
+           a_counter_of_a_newer_mux_is_passed_on, troubles_are_shown_and_counted_by_their_kind,
+           bgp_sessions_are_shown_and_counted, other_views_put_the_label_into_the_name,
            every_counter_of_a_manager_is_described)

@@ -412,8 +412,6 @@ START_TEST(a_reservation_reads_a_tenant_only_where_it_would_otherwise_have_none)
 	CHECK_RUN("ctl vip reserve team/vpn && ctl vip show team/vpn@default", 0, "created");
 	CHECK_RUN("ctl vip reserve shop/mail --tenant default", 0, "created", "write mail@shop");
 	CHECK_RUN("ctl vip reserve shop/mail", 0, "unchanged");
-	CHECK_RUN("ctl settings set compatibility.release=0.4.0", 0, "");
-	CHECK_RUN("ctl vip reserve shop/old && ctl vip show shop/old@default", 0, "write old@shop");
 	end();
 }
 END_TEST

@@ -6,6 +6,7 @@
 
 #include "common/base/memory.h"
 #include "common/io/os/clock.h"
+#include "tests/unit/manager/clients/cli/played_reply.h"
 #include "tests/unit/manager/ctl.h"
 #include "tests/unit/manager/objects.h"
 #include "tests/unit/manager/played.h"
@@ -32,7 +33,7 @@ static void send_state(struct conn *c, uint64_t request_id)
 	struct message m = { .type = MESSAGE_UPDATE, .request_id = request_id };
 	m.update.to_version = version;
 	m.update.changes = changes_of(vip_text());
-	(void)conn_send(c, &m);
+	(void)played_reply(c, &m);
 	message_fini(&m);
 }
 
@@ -43,7 +44,7 @@ static void send_versions(struct conn *c, const struct message *request)
 	if (request->versions_request.version != 0)
 		v.config = vip_of(vip_text() + strlen("vip "));
 	ck_assert_int_eq(vip_version_list_append(&m.versions, &v), 0);
-	(void)conn_send(c, &m);
+	(void)played_reply(c, &m);
 	message_fini(&m);
 }
 
@@ -71,7 +72,7 @@ static void answer_command(struct conn *c, const struct message *m)
 	if (err.code != 0)
 		(void)conn_send_error(c, m->request_id, &err);
 	else
-		(void)conn_send(c, &reply);
+		(void)played_reply(c, &reply);
 }
 
 static void on_message(struct conn *c, struct message *m, void *user)
@@ -80,6 +81,8 @@ static void on_message(struct conn *c, struct message *m, void *user)
 		send_state(c, m->request_id);
 	else if (m->type == MESSAGE_VERSIONS_REQUEST)
 		send_versions(c, m);
+	else if (m->type == MESSAGE_CLUSTER_REQUEST)
+		(void)played_reply(c, &(struct message){ .type = MESSAGE_CLUSTER_REPLY, .request_id = m->request_id });
 	else if (m->type == MESSAGE_COMMAND_REQUEST)
 		answer_command(c, m);
 }
@@ -97,7 +100,7 @@ START_TEST(apply_compares_again_with_what_others_have_changed_meanwhile)
 }
 END_TEST
 
-START_TEST(apply_gets_through_a_busy_cluster_of_old_managers_unless_it_prunes)
+START_TEST(apply_gets_through_constant_conflicts_unless_it_prunes)
 {
 	is_busy = true;
 	played_begin(on_message);
@@ -150,7 +153,7 @@ static char apis[2][32];
 static void say_cluster(struct conn *c, struct message *m, void *user)
 {
 	if (m->type != MESSAGE_CLUSTER_REQUEST) {
-		(void)conn_send(c, &(struct message){ .type = MESSAGE_REDIRECT, .request_id = m->request_id });
+		(void)played_reply(c, &(struct message){ .type = MESSAGE_REDIRECT, .request_id = m->request_id });
 		return;
 	}
 	struct message reply = { .type = MESSAGE_CLUSTER_REPLY, .request_id = m->request_id };
@@ -162,7 +165,7 @@ static void say_cluster(struct conn *c, struct message *m, void *user)
 		reply.cluster.replicas[i].id = i + 1;
 		memcpy(reply.cluster.replicas[i].api, apis[i], sizeof apis[i]);
 	}
-	(void)conn_send(c, &reply);
+	(void)played_reply(c, &reply);
 }
 
 static void begin_two(bool first_leads, bool second_leads)
@@ -203,7 +206,7 @@ START_TEST(what_managers_without_a_leader_say_is_shown_as_a_failure)
 END_TEST
 
 SUITE_MAIN("cli_races", apply_compares_again_with_what_others_have_changed_meanwhile,
-           apply_gets_through_a_busy_cluster_of_old_managers_unless_it_prunes, apply_with_a_version_does_not_try_again,
+           apply_gets_through_constant_conflicts_unless_it_prunes, apply_with_a_version_does_not_try_again,
            so_does_one_that_is_larger_than_a_message, a_policy_is_not_put_over_another_change_of_the_vip,
            of_two_that_say_they_lead_the_one_of_the_later_term_counts,
            what_managers_without_a_leader_say_is_shown_as_a_failure)

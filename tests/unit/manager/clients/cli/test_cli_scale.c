@@ -15,13 +15,11 @@
 #include "common/io/os/clock.h"
 #include "common/io/rpc/status_report.h"
 #include "common/model/conditions/conditions.h"
-#include "common/model/schema.h"
 #include "tests/support/cloud.h"
 #include "tests/support/test_pki.h"
 #include "tests/unit/manager/cluster.h"
 #include "tests/unit/manager/ctl.h"
 #include "tests/unit/manager/objects.h"
-#include "tests/unit/manager/played.h"
 
 #define VIP "198.18.0.1"
 #define DIP "10.64.0.1"
@@ -237,7 +235,7 @@ START_TEST(commands_about_one_thing_and_status_fetch_no_more_in_a_large_cluster)
 		ck_assert_msg(large[i] == small[i], "%s: %lu and %lu objects", about_one[i].command, small[i], large[i]);
 	ck_assert_uint_eq(count_rows((struct nodes_request){ .role = ROLE_AGENT, .detail = DETAIL_BRIEF }), 1);
 	ck_assert_uint_lt(count_rows((struct nodes_request){ .role = ROLE_AGENT, .is_paged = true }), LARGE);
-	ck_assert_uint_eq(count_rows((struct nodes_request){ .role = ROLE_AGENT }), LARGE); // as anantactl 0.2.0 asks
+	ck_assert_uint_eq(count_rows((struct nodes_request){ .role = ROLE_AGENT }), LARGE);
 	CHECK_RUN("ctl status", 5, "110 ready", "220 attached; 111 VMs displaced", "44: 0 healthy", "44 unreachable");
 	CHECK_RUN("ctl metrics | grep -c '^ananta_host_up.* 1$'", 0, "110\n");
 	CHECK_RUN("touch $DIR/traffic; ctl tenant traffic -o json | grep -c '\"begun\": 5,'", 0, "44\n");
@@ -304,84 +302,6 @@ START_TEST(a_host_reports_changes_steps_of_its_clock_and_little_else)
 }
 END_TEST
 
-// ---- with an older leader ----
-
-// Passes a request on to the real leader, without the fields that 0.2.0 ignores. It runs in a process that the test kills.
-static void relay(struct conn *c, struct message *m, void *user)
-{
-	static struct client *client;
-	const struct client_config config = { .n_managers = 1,
-		                                  .managers = { cluster.managers[0].api },
-		                                  .credentials = cluster.operator_credentials,
-		                                  .timeout_ms = CLUSTER_WAIT_MS };
-	struct message reply = { .type = MESSAGE_UPDATE, .schema = SCHEMA_KNOWN };
-	struct error err = { 0 };
-	struct store all;
-	CHECK(client != NULL || client_create(&config, &client, &err) == 0);
-	if (m->type == MESSAGE_STATE_REQUEST) {
-		CHECK(client_get_state(client, &all, &err) == 0 && store_get_all(&all, &reply.update.changes) == 0);
-		reply.update.to_version = all.version;
-	} else if (m->type == MESSAGE_NODES_REQUEST) {
-		m->nodes_request.detail = DETAIL_FULL;
-		m->nodes_request.n_only = 0;
-		CHECK(client_request(client, m, MESSAGE_NODES_REPLY, &reply, &err) == 0);
-		for (uint32_t i = 0; i < reply.nodes.n; i++)
-			reply.nodes.items[i].census = (struct host_census){ 0 };
-	} else if (m->type == MESSAGE_EVENTS_REQUEST) {
-		CHECK(client_request(client, m, MESSAGE_EVENTS_REPLY, &reply, &err) == 0);
-	} else {
-		if (m->type == MESSAGE_LEASES_REQUEST)
-			m->leases_request.takes_runs = false;
-		CHECK(client_request(client, m,
-		                     m->type == MESSAGE_LEASES_REQUEST ? MESSAGE_LEASES_REPLY : MESSAGE_CLUSTER_REPLY, &reply,
-		                     &err) == 0);
-	}
-	if (reply.type == MESSAGE_CLUSTER_REPLY)
-		(void)text_copy(reply.cluster.replicas[0].api, ENDPOINT_TEXT_BYTES, getenv("ANANTA_MANAGERS"));
-	reply.request_id = m->request_id;
-	CHECK(conn_send(c, &reply) == 0);
-}
-
-START_TEST(commands_print_the_same_with_a_leader_that_sends_everything)
-{
-	static const char *const commands[] = {
-		"status",
-		"vip list",
-		"vip show " VIP,
-		"dip list --all",
-		"dip show " DIP,
-		"host list",
-		"host show host00001",
-		"mux list",
-		"snat show " VIP,
-		"snat list --dip " DIP,
-		"snat list --vip 198.51.100.1",
-		"snat lookup " VIP ":1030",
-	};
-	char line[512];
-	begin(SMALL);
-	cluster_must(&cluster, "drain " DIP " ; -dip 10.64.0.7 ; blackhole " VIP " ; vip 203.0.113.10 shop web tcp 80 " DIP
-	                       ":80 10.9.9.9:80");
-	CHECK_RUN("touch $DIR/trouble && ctl vm stop vm0000002 host00002 --dip 10.64.0.3 && ctl host set host00001 "
-	          "--outside 198.51.100.1 && "
-	          "ctl host attach host00001 --name new --dip 10.99.0.1 --interface new --wait",
-	          0, "");
-	WAIT_UNTIL(ctl_run("ctl status | grep 'another machine'") == 0);
-	const uint64_t n_whole = counter("queries_whole");
-	played_begin(relay);
-	for (size_t i = 0; i < sizeof commands / sizeof *commands; i++) {
-		(void)text_format(line, sizeof line,
-		                  "run() { { ctl -o json %s \"$@\"; echo $?; } | grep -v clock_us; }; run >$DIR/old; run "
-		                  "--managers %s | diff $DIR/old - && tail -1 $DIR/old",
-		                  commands[i], cluster.managers[0].api);
-		CHECK_RUN(line, 0, i == 0 ? "5\n" : "0\n");
-		ck_assert_uint_eq(counter("queries_whole"), n_whole + i + 1);
-	}
-	played_end();
-	end();
-}
-END_TEST
-
 START_TEST(a_list_by_name_goes_on_behind_its_first_page)
 {
 	const struct cloud cloud = cloud_default(2000);
@@ -428,7 +348,7 @@ START_TEST(counts_and_findings_reach_the_views_and_no_other_tenant)
 	          "wrong port");
 	CHECK_RUN("ctl vip show " VIP " -o json --verbose | ctl vip apply -f -", 0, "unchanged");
 	CHECK_RUN("ctl metrics | grep '^# TYPE ananta_dip\\|\"" DIP "\"\\|failing{vip'", 0,
-	          "ananta_dip_handshake_seconds_bucket untyped\n", "le=\"0.00025\"} 0\n", "le=\"0.001\"} 1\n",
+	          "ananta_dip_handshake_seconds histogram\n", "le=\"0.00025\"} 0\n", "le=\"0.001\"} 1\n",
 	          "le=\"+Inf\"} 1\n", "} 0.0003\n", "ananta_vip_failing{vip=\"" VIP "\",cause=\"clients-refused\"} 1\n");
 	CHECK_RUN("ctl metrics --tenant tenant00002 | grep 'dip_conn\\|omitted\\|_up'", 0, "tenant=\"tenant00002\"",
 	          "ananta_dips_omitted 0\n");
@@ -534,5 +454,4 @@ SUITE_MAIN("cli scale", the_load_of_each_dip_reaches_the_views_only_if_its_endpo
            commands_about_one_thing_and_status_fetch_no_more_in_a_large_cluster,
            status_follows_what_hosts_report_and_asks_those_that_fall_silent,
            a_host_reports_changes_steps_of_its_clock_and_little_else,
-           commands_print_the_same_with_a_leader_that_sends_everything,
            counts_and_findings_reach_the_views_and_no_other_tenant)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "tests/unit/manager/clients/cli/played_reply.h"
 #include "tests/unit/manager/ctl.h"
 #include "tests/unit/manager/objects.h"
 #include "tests/unit/manager/played.h"
@@ -36,7 +37,7 @@ static void send_state(struct conn *c, uint64_t request_id)
 	for (uint32_t i = 0; i < m.update.changes.n; i++)
 		if (m.update.changes.items[i].key.kind == OBJECT_VIP)
 			ck_assert_int_eq(vip_config_validate(m.update.changes.items[i].vip, &(struct error){ 0 }), 0);
-	(void)conn_send(c, &m);
+	(void)played_reply(c, &m);
 	message_fini(&m);
 }
 
@@ -66,13 +67,13 @@ static void send_leases(struct conn *c, const struct message *request)
 		m.leases.more = m.leases.leases.n == LEASES_PER_PART;
 		if (!m.leases.more)
 			continue;
-		(void)conn_send(c, &m);
+		(void)played_reply(c, &m);
 		lease_list_fini(&m.leases.leases);
 		m.leases.n_pools = 0; // only in the first part
 		m.leases.pools = NULL;
 	}
 	m.leases.more = false;
-	(void)conn_send(c, &m);
+	(void)played_reply(c, &m);
 	lease_list_fini(&m.leases.leases);
 }
 
@@ -106,7 +107,7 @@ static void send_nodes(struct conn *c, const struct message *request)
 	struct message m = { .type = MESSAGE_NODES_REPLY, .request_id = request->request_id };
 	m.nodes.n = is_silent_on_agents ? 0 : 2;
 	m.nodes.items = nodes;
-	(void)conn_send(c, &m);
+	(void)played_reply(c, &m);
 }
 
 // Which operation came is told by the version: its port, or 4242 for all of a DIP.
@@ -121,7 +122,7 @@ static void answer_command(struct conn *c, const struct message *m)
 	if (refusal.code != 0)
 		(void)conn_send_error(c, m->request_id, &refusal);
 	else
-		(void)conn_send(c, &reply);
+		(void)played_reply(c, &reply);
 }
 
 static void send_cluster(struct conn *c, const struct message *request)
@@ -132,7 +133,7 @@ static void send_cluster(struct conn *c, const struct message *request)
 		                                .leader_id = 1,
 		                                .n_counters = 2,
 		                                .counters = { { "snat_requests", 17, "" }, { "snat_fences", 3, "" } } };
-	(void)conn_send(c, &m);
+	(void)played_reply(c, &m);
 }
 
 static void on_message(struct conn *c, struct message *m, void *user)

@@ -77,7 +77,7 @@ START_TEST(several_ports_are_mapped_and_each_has_its_probe)
 	PLAN("--port 80:8080 --port 443:8443/tcp --port 53:5353/udp,22 --to vm1,vm2", 0, "1 unchanged");
 	CREATE("web --replace --port 80:8080,443:8443,25 --to vm1 --probe http/healthz,tls,none", 3, "replaced");
 	CHECK_RUN(SHOW, 0, "[80,8080,\"http\",\"/healthz\"]", "[443,8443,\"tls\",", "[25,25,null,");
-	CREATE("web --replace --port 80,443 --to vm1:8080 --probe http/a,tcp", 3, "replaced"); // as in 0.3.0
+	CREATE("web --replace --port 80,443 --to vm1:8080 --probe http/a,tcp", 3, "replaced");
 	CHECK_RUN(SHOW, 0, "[80,8080,\"http\",\"/a,tcp\"]", "[443,8080,\"http\",\"/a,tcp\"]");
 	CHECK_RUN("ctl gateway set console --url https://10.1.1.12:8443", 0, "");
 	CREATE("web --replace --port 443:8443 --to vm1,vm2", 3, "warning: https://10.1.1.12:8443 is Ananta's console");
@@ -218,7 +218,28 @@ START_TEST(each_option_of_failover_changes_only_its_field)
 }
 END_TEST
 
-SUITE_MAIN("vip create", each_option_of_failover_changes_only_its_field, all_ports_and_snat_need_no_document,
+START_TEST(as_is_assigns_the_address_on_servers_unless_told_otherwise)
+{
+#define ASSIGNMENT(name) "ctl vip show " name " -o json | jq -r '.assign_address // \"never\"'"
+	begin();
+	cluster_must(&cluster, "host server1 10.0.0.11 shared=1");
+	CHECK_RUN("ctl pool create default 192.0.2.1-192.0.2.9", 0, "created");
+	CREATE("db --port 5432 --to server1 --as-is", 3, "created");
+	CHECK_RUN(ASSIGNMENT("db"), 0, "active");
+	CREATE("db --port 5432 --to server1 --as-is", 3, "unchanged");
+	CREATE("db --port 5432 --to server1 --as-is --assign-address never --replace", 3, "replaced");
+	CREATE("db --port 5432 --to server1 --as-is", 3, "unchanged");
+	CHECK_RUN(ASSIGNMENT("db"), 0, "never");
+	CREATE("vms --port 80 --to vm1 --as-is", 3, "created");
+	CHECK_RUN(ASSIGNMENT("vms"), 0, "never");
+	CREATE("translated --port 80 --to server1", 3, "created");
+	CHECK_RUN(ASSIGNMENT("translated"), 0, "never");
+	cluster_end(&cluster);
+}
+END_TEST
+
+SUITE_MAIN("vip create", as_is_assigns_the_address_on_servers_unless_told_otherwise,
+           each_option_of_failover_changes_only_its_field, all_ports_and_snat_need_no_document,
            the_name_may_have_a_tenant_which_chooses_among_namesakes, vip_set_reads_a_probe_as_vip_create_does,
            wrong_options_are_named, the_cluster_supplies_pool_family_servers_and_tenant,
            several_ports_are_mapped_and_each_has_its_probe, a_vip_is_created_once_and_replaced_only_on_request)

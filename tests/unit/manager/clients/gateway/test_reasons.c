@@ -7,7 +7,6 @@
 #include "manager/clients/gateway/request/reply.h"
 #include "tests/support/suite.h"
 
-// What 0.3.0 made of each.
 static const struct outcome {
 	enum reason reason;
 	enum error_code code;
@@ -120,38 +119,12 @@ START_TEST(no_sentence_changes_the_status_the_exit_code_or_the_retry)
 }
 END_TEST
 
-START_TEST(only_an_error_without_a_reason_is_read_as_a_released_sentence)
+START_TEST(an_unknown_or_mismatched_reason_is_ignored)
 {
-	const struct error old = receive(ERR_LIMIT, "full; try again", NULL);
 	const struct error newer = receive(ERR_LIMIT, "full; try again", "of-a-later-version");
 	const struct error mismatched = receive(ERR_DENIED, "no", "busy");
-	ck_assert_int_eq(error_reason(&old), REASON_BUSY);
 	ck_assert_int_eq(error_reason(&newer), REASON_NONE);
 	ck_assert_uint_eq(error_row(&mismatched)->http_status, 403);
-}
-END_TEST
-
-START_TEST(a_released_position_is_read_only_if_it_can_be_one)
-{
-	static const struct {
-		const char *text;
-		uint32_t change_idx;
-		uint32_t n_changes;
-		const char *field;
-	} rows[] = {
-		{ "change 2 of 3: vip: no", 1, 3, "vip" },
-		{ "change 0 of 3: vip: no", 0, 0, "" },
-		{ "change 4 of 3: vip: no", 0, 0, "" },
-		{ "change 1 of 4294967296: no", 0, 0, "" },
-		{ "change 2 of 3", 0, 0, "" },
-		{ "change: no", 0, 0, "change" },
-	};
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-		const struct error err = receive(ERR_INVALID, rows[i].text, NULL);
-		ck_assert_msg(err.change_idx == rows[i].change_idx && err.n_changes == rows[i].n_changes, "%s", rows[i].text);
-		ck_assert_str_eq(err.field, rows[i].field);
-		ck_assert_str_eq(err.text, rows[i].text);
-	}
 }
 END_TEST
 
@@ -219,7 +192,5 @@ START_TEST(the_causes_of_events_are_frozen)
 END_TEST
 
 SUITE_MAIN("reasons", no_sentence_changes_the_status_the_exit_code_or_the_retry,
-           only_an_error_without_a_reason_is_read_as_a_released_sentence,
-           a_released_position_is_read_only_if_it_can_be_one,
-           each_front_end_names_the_field_and_the_option_in_its_own_way, the_causes_of_marks_are_frozen,
-           the_causes_of_events_are_frozen)
+           an_unknown_or_mismatched_reason_is_ignored, each_front_end_names_the_field_and_the_option_in_its_own_way,
+           the_causes_of_marks_are_frozen, the_causes_of_events_are_frozen)

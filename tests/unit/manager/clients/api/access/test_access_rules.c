@@ -1,7 +1,6 @@
 // Who may have which access token, and when it ends.
 #include "common/base/hash.h"
 #include "common/model/objects/feature.h"
-#include "common/model/schema.h"
 #include "manager/core/access/access_draft.h"
 #include "manager/core/access/access_rules.h"
 #include "manager/core/state/rules.h"
@@ -26,7 +25,7 @@ static void grant(const char *who)
 static void begin(void)
 {
 	ck_assert_int_eq(cluster_state_init(&state), 0);
-	ALLOWED(say("", "schema 11"));
+	ALLOWED(say("", "schema 17"));
 	grant("tenant/shop");
 	grant("tenant/bank");
 }
@@ -122,7 +121,6 @@ START_TEST(only_an_operator_names_a_person_and_all_that_follows_keeps_the_name)
 	begin();
 	const struct access_token proxy = must(CREATE(certificate(ALICE), .name = "sign-on"));
 	REFUSED(CREATE(proxy, .person = "bob"), ERR_VERSION, "sign-on");
-	ALLOWED(say("", "schema 13"));
 	REFUSED(CREATE(proxy, .person = "bob\n"), ERR_INVALID, "person: ");
 	DENIED(CREATE(certificate("tenant/shop"), .person = "bob"), "name a person");
 	const struct access_token bob = must(CREATE(proxy, .person = "bob"));
@@ -245,19 +243,6 @@ START_TEST(only_operators_store_the_urls_of_gateways)
 }
 END_TEST
 
-START_TEST(nothing_is_proposed_that_earlier_managers_cannot_read)
-{
-	struct change c = standing_of(identity_of("gateway/gw0"), STANDING_REVOKED);
-	ck_assert_int_eq(cluster_state_init(&state), 0);
-	ALLOWED(say("", "schema 10"));
-	struct state_command command;
-	REFUSED(draft(certificate(ALICE), (struct access_draft_request){ 0 }, &command), ERR_VERSION, "cluster finalize");
-	REFUSED(rules_check_operators(&state, &(struct change_list){ 1, 1, &c }, 0, &err), ERR_VERSION, "gateways");
-	ck_assert_uint_eq(feature_newest(&(struct change_list){ 1, 1, &c })->schema, SCHEMA_CALLERS);
-	cluster_state_fini(&state);
-}
-END_TEST
-
 // ---- against a model, in which each token has a bit for everything that it depends on ----
 
 enum { N_IDENTITIES = 4, N_HOLDERS = 64 };
@@ -308,9 +293,6 @@ START_TEST(a_cutoff_ends_earlier_certificates_but_no_token)
 	ALLOWED(CREATE(certificate(ALICE), .name = "prometheus", .role = IDENTITY_VIEWER));
 	const struct identity who = certificate(ALICE).who;
 	struct change cutoff = standing_of(who, STANDING_ADMITTED);
-	cutoff.standing.revoked_ms = 1000;
-	ck_assert_int_eq(put("operator/bob", cutoff), ERR_NOT_FOUND); // as older replicas decide
-	ALLOWED(say("", "schema 14"));
 	cutoff.standing.revoked_ms = UINT64_MAX / 2;
 	ck_assert_int_eq(put("operator/bob", cutoff), ERR_INVALID);
 	for (cutoff.standing.revoked_ms = 1000; cutoff.standing.revoked_ms > 998; cutoff.standing.revoked_ms--) {
@@ -369,7 +351,6 @@ START_TEST(a_rotation_gives_nobody_a_secret_that_outlasts_or_exceeds_its_own)
 	const struct access_token alice = certificate(ALICE);
 	const struct access_token admin = must(CREATE(alice, .name = "admin", .ttl_s = DAY_S));
 	ck_assert_int_eq(rotate(alice, admin, 0), ERR_VERSION);
-	ALLOWED(say("", "schema 13"));
 	const struct access_token other = must(CREATE(alice, .name = "other"));
 	const struct access_token shop = must(CREATE(admin, .tenant = "shop", .ttl_s = 3600));
 	const struct access_token reader = must(CREATE(shop, .is_read_only = true));
@@ -395,7 +376,6 @@ END_TEST
 START_TEST(nobody_else_gets_the_token_or_the_name_of_a_person)
 {
 	begin();
-	ALLOWED(say("", "schema 13"));
 	const struct access_token alice = certificate(ALICE);
 	const struct access_token proxy = must(CREATE(alice, .name = "sign-on"));
 	const struct access_token bob = must(CREATE(proxy, .name = "bob-1", .person = "bob", .tenant = "shop"));
@@ -430,7 +410,6 @@ static uint32_t use_up(struct access_token reader)
 START_TEST(read_only_tokens_leave_room_for_each_other_and_for_those_that_write)
 {
 	begin();
-	ALLOWED(say("", "schema 13"));
 	const struct access_token alice = certificate(ALICE);
 	const struct access_token writer = must(CREATE(alice, .tenant = "shop"));
 	ck_assert_uint_eq(use_up(must(CREATE(alice, .tenant = "shop", .is_read_only = true))), 128);
@@ -446,7 +425,6 @@ START_TEST(a_rotation_neither_undoes_another_nor_revives_a_revoked_token)
 {
 	struct state_command late;
 	begin();
-	ALLOWED(say("", "schema 13"));
 	const struct access_token alice = certificate(ALICE);
 	const struct access_token shop = must(CREATE(alice, .tenant = "shop"));
 	ALLOWED(draft_rotation(alice, shop, 0, &late));
@@ -473,13 +451,10 @@ static int invite(struct access_token h, const char *id)
 START_TEST(a_join_token_ends_with_the_access_token_that_created_it)
 {
 	begin();
-	ALLOWED(say("", "schema 12"));
 	const struct access_token alice = certificate(ALICE);
 	const struct access_token admin = must(CREATE(alice, .name = "admin"));
 	const struct access_token child = must(CREATE(admin, .name = "child"));
 	const struct access_token other = must(CREATE(alice, .name = "other"));
-	ck_assert_int_eq(invite(admin, "00000001"), ERR_VERSION);
-	ALLOWED(say("", "schema 13"));
 	ALLOWED(invite(admin, "00000001"));
 	ALLOWED(invite(child, "00000002"));
 	ALLOWED(invite(other, "00000003"));
@@ -500,5 +475,4 @@ SUITE_MAIN("access_rules", nobody_else_gets_the_token_or_the_name_of_a_person,
            a_join_token_ends_with_the_access_token_that_created_it, only_an_operator_creates_tokens_with_other_rights,
            nothing_outlives_what_created_it, a_refused_command_keeps_the_tokens_that_it_would_end,
            tenants_leave_room_for_each_other_and_for_operators, only_operators_store_the_urls_of_gateways,
-           nothing_is_proposed_that_earlier_managers_cannot_read, a_cutoff_ends_earlier_certificates_but_no_token,
-           a_token_is_valid_exactly_while_all_its_grounds_have_held)
+           a_cutoff_ends_earlier_certificates_but_no_token, a_token_is_valid_exactly_while_all_its_grounds_have_held)

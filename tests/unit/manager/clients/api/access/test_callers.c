@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/tls/token_text.h"
+#include "common/model/schema.h"
 #include "manager/io/peers/copy_reads.h"
 #include "manager/io/peers/questions.h"
 #include "manager/io/peers/requests.h"
@@ -86,6 +87,7 @@ static void post(struct visitor *v, struct bearer bearer, struct message request
 {
 	request.request_id = ++v->n_sent;
 	request.bearer = bearer;
+	request.schema = SCHEMA_KNOWN;
 	ck_assert_int_eq(conn_send(v->conn, &request), 0);
 	message_fini(&request);
 	inner_manager_settle(&m);
@@ -138,7 +140,7 @@ static void begin(void)
 {
 	signal(SIGPIPE, SIG_IGN);
 	inner_manager_begin(&m);
-	inner_manager_commit(&m, "schema 11 ; " SHOP_VIP " ; " BANK_VIP);
+	inner_manager_commit(&m, "schema 17 ; " SHOP_VIP " ; " BANK_VIP);
 	alice = visit("operator/alice");
 	gateway = visit("gateway/gw1");
 	ck_assert_int_eq(ask(alice, nobody, command(test_put_grant("tenant/shop", "shop", GRANT_ALL_VERBS))), 0);
@@ -467,7 +469,6 @@ START_TEST(a_read_only_token_and_all_that_it_creates_change_nothing)
 	struct message sign_in = ACCESS(.step = ACCESS_SIGN_IN);
 	struct message creation = ACCESS(.step = ACCESS_CREATE);
 	begin();
-	inner_manager_commit(&m, "schema 13");
 	const struct bearer writer = create(ACCESS(.tenant = "shop"));
 	const struct bearer readers[] = { create(ACCESS(.step = ACCESS_CREATE_READ_ONLY, .tenant = "shop")), draw(&sign_in),
 		                              draw(&creation) };
@@ -494,7 +495,6 @@ START_TEST(an_older_manager_finds_no_match_for_a_read_only_secret)
 	struct message early = ACCESS(.step = ACCESS_CREATE_READ_ONLY, .tenant = "shop");
 	draw(&early);
 	ck_assert_int_eq(ask(alice, nobody, early), ERR_VERSION);
-	inner_manager_commit(&m, "schema 13");
 	const struct bearer reader = create(early);
 	const struct object_key key = object_key_of_name(OBJECT_ACCESS, access_secret_id(reader.secret, id));
 	struct access_token t = *(const struct access_token *)store_lookup(&m.server->machine.state.store, &key);
@@ -521,7 +521,6 @@ START_TEST(a_replaced_secret_works_only_for_the_overlap_and_cannot_take_the_toke
 	struct bearer second;
 	struct bearer third;
 	begin();
-	inner_manager_commit(&m, "schema 13");
 	const struct bearer first = create(ACCESS(.tenant = "shop"));
 	ck_assert_int_eq(rotate(gateway, first, first, 600, &second), 0);
 	ck_assert(ask(gateway, first, QUERY(OBJECT_VIP)) == 0 && ask(gateway, second, QUERY(OBJECT_VIP)) == 0);

@@ -3,7 +3,6 @@
 
 #include "manager/clients/api/facts/mux_verdict.h"
 #include "common/model/objects/feature.h"
-#include "common/model/schema.h"
 #include "manager/clients/api/explain/explain_steps.h"
 #include "manager/clients/api/facts/route_view.h"
 #include "manager/clients/api/status/evaluate.h"
@@ -42,7 +41,7 @@ START_TEST(the_verdict_on_a_mux_follows_its_report_then_its_means_then_its_state
 		enum mux_verdict want;
 	} rows[] = {
 		{ "the usual case", "announcing", ROUTING_BGP, HELD, false, VERDICT_ANNOUNCES },
-		{ "a mux of 0.2.0", "announcing", ROUTING_UNKNOWN, NOTHING, false, VERDICT_ANNOUNCES },
+		{ "a tenant sees only the state", "announcing", ROUTING_UNKNOWN, NOTHING, false, VERDICT_ANNOUNCES },
 		{ "the state alone is no route", "announcing", ROUTING_NONE, NOTHING, false, VERDICT_NO_MEANS },
 		{ "a static route", "announcing", ROUTING_NONE, HELD, false, VERDICT_ANNOUNCES },
 		{ "a tenant sees no means", "announcing", ROUTING_UNKNOWN, NO_BGP, false, VERDICT_NO_MEANS },
@@ -151,27 +150,6 @@ START_TEST(a_vip_is_unannounced_only_if_every_mux_that_counts_says_so)
 		}
 		findings_fini(&f);
 	}
-}
-END_TEST
-
-START_TEST(the_segment_needs_programs_that_know_it)
-{
-	static struct cluster_state state;
-	struct error err = { 0 };
-	struct change changes[] = { test_put_vip(test_empty_vip("10.0.0.80")),
-		                        { .key.kind = OBJECT_SETTINGS, .settings.announces_on_segment = true } };
-	changes[0].vip->announce = ANNOUNCE_SEGMENT;
-	for (int i = 0; i < 2; i++) {
-		const struct change_list list = { .n = 1, .items = &changes[i] };
-		ck_assert(feature_newest(&list)->schema == SCHEMA_SITES && feature_node_schema(&list) == SCHEMA_SITES);
-		ck_assert_int_eq(rules_check_operators(&state, &list, SCHEMA_SERVED, &err), ERR_VERSION);
-		ck_assert_ptr_nonnull(strstr(err.text, "announce"));
-	}
-	ck_assert_int_eq(cluster_state_init(&state), 0);
-	ck_assert_int_eq(cluster_state_replace(&state, &changes[1]), 0);
-	ck_assert_uint_eq(cluster_state_node_schema(&state, SCHEMA_SITES), SCHEMA_SITES);
-	cluster_state_fini(&state);
-	vip_config_destroy(changes[0].vip);
 }
 END_TEST
 
@@ -341,5 +319,5 @@ SUITE_MAIN("announcing", a_gap_follows_from_the_advertisement_and_the_means_of_t
            an_aggregate_hides_a_withdrawal_while_it_is_announced, explain_passes_a_packet_only_if_a_mux_may_attract_it,
            the_verdict_on_a_mux_follows_its_report_then_its_means_then_its_state,
            a_mux_with_routes_of_its_own_is_doubted_only_inside_its_subnet,
-           a_vip_is_unannounced_only_if_every_mux_that_counts_says_so, the_segment_needs_programs_that_know_it,
+           a_vip_is_unannounced_only_if_every_mux_that_counts_says_so,
            muxes_never_answer_for_a_vip_that_its_host_announces)

@@ -52,7 +52,7 @@ START_TEST(a_nodes_share_leaves_its_own_messages_out)
 		                          { "cache_refused", 25, "" },  { "cache_limited", 25, "" },
 		                          { "punts", 900, "control" },  { "punts", 900, "neighbor" },
 		                          { "punts", 1, "order" } };
-	struct node_status node = { .counters = counters, .n_counters = 1 }; // as of 0.5.0
+	struct node_status node = { .counters = counters, .n_counters = 1 }; // no punts
 	ck_assert_ptr_null(kernel_share_make_of_node(&node));
 	node.n_counters = sizeof counters / sizeof *counters;
 	assert_line(kernel_share_make_of_node(&node), NULL,

@@ -11,7 +11,7 @@ static struct ip_addr dip;
 static void begin(void)
 {
 	ck_assert_int_eq(cluster_state_init(&state), 0);
-	must_apply(&state, "schema 11 ; cluster 7 ; host host1 10.0.0.21 ; host host2 10.0.0.22");
+	must_apply(&state, "schema 17 ; cluster 7 ; host host1 10.0.0.21 ; host host2 10.0.0.22");
 	must_apply(&state, "dip 10.1.1.11 host1 vm1 if1 02:00:00:00:00:01 ; dip 10.1.2.11 host2 vm2 if1 02:00:00:00:00:02");
 	must_apply(&state, "vip 203.0.113.10 shop drain_s=60 web tcp 80 probe=80 10.1.1.11:80 10.1.2.11:80");
 	dip = addr_of("10.1.1.11");

@@ -17,7 +17,7 @@ static void put(struct store *state, const char *text, bool has_joined)
 
 // One letter for each manager: L leads, V votes and S stands by. v and s do not answer. These vote, too: H was added by
 // hand, D is on a drained server, and M on one whose mux alone is drained.
-static enum quorum_step plan_for_first(const char *managers, uint32_t schema, uint64_t *ret_heir)
+static enum quorum_step plan_for_first(const char *managers, uint64_t *ret_heir)
 {
 	static struct cluster_view view;
 	char text[160];
@@ -39,7 +39,7 @@ static enum quorum_step plan_for_first(const char *managers, uint32_t schema, ui
 		if (kind == 'D' || kind == 'M')
 			put(&state, text, false);
 	}
-	state.schema = schema;
+	state.schema = SCHEMA_KNOWN;
 	const enum quorum_step step = server_quorum_step(&state, &view, 1, ret_heir);
 	store_fini(&state);
 	return step;
@@ -58,9 +58,8 @@ START_TEST(a_manager_is_spared_only_if_a_majority_stays)
 	};
 	uint64_t heir = 0;
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
-		ck_assert_msg(plan_for_first(rows[i].managers, SCHEMA_NAMES, &heir) == rows[i].step, "%s", rows[i].managers);
-	ck_assert(plan_for_first("LS", SCHEMA_NAMES - 1, &heir) == QUORUM_NEEDS);
-	ck_assert(plan_for_first("LVVVD", SCHEMA_NAMES - 1, &heir) == QUORUM_TRANSFER && heir == 4);
+		ck_assert_msg(plan_for_first(rows[i].managers, &heir) == rows[i].step, "%s", rows[i].managers);
+	ck_assert(plan_for_first("LVVVD", &heir) == QUORUM_TRANSFER && heir == 4);
 }
 END_TEST
 

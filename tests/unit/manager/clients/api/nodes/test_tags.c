@@ -9,10 +9,10 @@
 
 static struct object_key dip_key;
 
-static void begin(uint32_t schema)
+static void begin(void)
 {
 	struct state_command first = command_of(0, "cluster 7 ; host host1 10.0.0.21 ; host host2 10.0.0.22");
-	first.terms.schema = schema;
+	first.terms.schema = SCHEMA_KNOWN;
 	ck_assert_int_eq(cluster_state_init(&state), 0);
 	ALLOWED(apply("", &first));
 	ALLOWED(say(OPERATOR, "dip " DIP " host1 vm1 if1 02:00:00:00:00:01"));
@@ -45,7 +45,7 @@ static struct change limit(uint64_t pps)
 
 START_TEST(a_cancellation_that_the_switch_overtakes_does_not_delete_the_address)
 {
-	begin(SCHEMA_CALLERS);
+	begin();
 	ALLOWED(put(OPERATOR, step("host2", MOVE_PREPARE)));
 	const struct vip_expect read = object_tag_of(&state.store, &dip_key);
 	struct change leave = step("host2", MOVE_LEAVE);
@@ -58,7 +58,7 @@ END_TEST
 
 START_TEST(a_command_of_several_steps_passes_and_may_be_repeated)
 {
-	begin(SCHEMA_CALLERS);
+	begin();
 	const struct vip_expect read = object_tag_of(&state.store, &dip_key);
 	const uint64_t version = state.store.version;
 	for (int i = 0; i < 2; i++) {
@@ -73,7 +73,7 @@ END_TEST
 
 START_TEST(a_start_that_only_stops_a_stale_neighbour_passes)
 {
-	begin(SCHEMA_CALLERS);
+	begin();
 	struct change start = step("host1", MOVE_START);
 	start.dip.move.takes_interface = true;
 	ALLOWED(put(OPERATOR, start));
@@ -86,7 +86,7 @@ END_TEST
 
 START_TEST(a_host_and_its_grant_have_one_tag)
 {
-	begin(SCHEMA_CALLERS);
+	begin();
 	const struct object_key key = object_key_of_name(OBJECT_HOST, "host1");
 	const struct vip_expect read = object_tag_of(&state.store, &key);
 	struct change grants[] = { test_put_grant("agent/host1", "shop", 0), test_put_grant("agent/host1", "bank", 0) };
@@ -100,19 +100,10 @@ START_TEST(a_host_and_its_grant_have_one_tag)
 }
 END_TEST
 
-START_TEST(tags_do_not_count_while_older_managers_would_ignore_them)
-{
-	begin(SCHEMA_CALLERS - 1);
-	struct change c = limit(5);
-	ALLOWED(put_if((struct vip_expect){ dip_key.addr, 1 }, &c, 1));
-	cluster_state_fini(&state);
-}
-END_TEST
-
 // Replicas of different releases must agree.
 START_TEST(the_hash_of_a_tag_is_fixed)
 {
-	begin(SCHEMA_CALLERS);
+	begin();
 	const struct object_key host = object_key_of_name(OBJECT_HOST, "host1");
 	ALLOWED(put(OPERATOR, limit(5)));
 	ALLOWED(put(OPERATOR, test_put_grant("agent/host1", "shop", 0)));
@@ -122,7 +113,7 @@ START_TEST(the_hash_of_a_tag_is_fixed)
 }
 END_TEST
 
-// The numbers are those of 0.3.0.
+// Stored logs hold such tags.
 START_TEST(the_tags_of_pools_and_quotas_are_fixed)
 {
 	struct addr_range range = { ip_addr_from_v4(be32_from(0xcb007101)), ip_addr_from_v4(be32_from(0xcb007109)) };
@@ -156,7 +147,7 @@ START_TEST(writers_in_any_order_pass_only_with_what_is_current)
 	} seen[3];
 	unsigned seed = test_seed();
 	uint64_t pps = 0;
-	begin(SCHEMA_CALLERS);
+	begin();
 	for (int i = 0; i < 600; i++) {
 		const int who = i < 3 ? i : rand_r(&seed) % 3;
 		if (i < 3 || rand_r(&seed) % 2 == 0) {
@@ -179,6 +170,5 @@ END_TEST
 
 SUITE_MAIN("api-tags", a_cancellation_that_the_switch_overtakes_does_not_delete_the_address,
            a_command_of_several_steps_passes_and_may_be_repeated, a_start_that_only_stops_a_stale_neighbour_passes,
-           a_host_and_its_grant_have_one_tag, tags_do_not_count_while_older_managers_would_ignore_them,
-           the_hash_of_a_tag_is_fixed, the_tags_of_pools_and_quotas_are_fixed,
+           a_host_and_its_grant_have_one_tag, the_hash_of_a_tag_is_fixed, the_tags_of_pools_and_quotas_are_fixed,
            writers_in_any_order_pass_only_with_what_is_current)

@@ -30,7 +30,7 @@ static void play_managers(uint32_t n, uint32_t n_answering, uint32_t leader)
 		r->is_member = true;
 		r->has_answered = i < n_answering;
 		r->reply.is_leader = i + 1 == leader;
-		(void)text_copy(r->reply.program_version, sizeof r->reply.program_version, "0.2.0");
+		(void)text_copy(r->reply.program_version, sizeof r->reply.program_version, "0.8.0");
 		(void)text_copy(r->err.text, sizeof r->err.text, r->has_answered ? "" : "no answer in time");
 	}
 }
@@ -40,7 +40,7 @@ static struct node_status mux_in(const char *name, const char *state)
 	struct node_status node = { .role = ROLE_MUX };
 	(void)text_copy(node.name, sizeof node.name, name);
 	(void)text_copy(node.state, sizeof node.state, state);
-	(void)text_copy(node.program_version, sizeof node.program_version, "0.2.0");
+	(void)text_copy(node.program_version, sizeof node.program_version, "0.8.0");
 	return node;
 }
 
@@ -133,7 +133,7 @@ END_TEST
 // ---- muxes, hosts and VIPs ----
 
 static const char two_hosts[] =
-	"schema 3 ; cluster 7 ; mux mux1 10.0.0.31 ; mux mux2 10.0.0.32 ; host host1 10.0.0.101 ; host host2 10.0.0.102 ; "
+	"schema 17 ; cluster 7 ; mux mux1 10.0.0.31 ; mux mux2 10.0.0.32 ; host host1 10.0.0.101 ; host host2 10.0.0.102 ; "
 	"dip 10.1.1.11 host1 vm1 if1 02:00:00:00:00:01 ; dip 10.1.2.11 host2 vm2 if1 02:00:00:00:00:02 ; "
 	"vip 203.0.113.10 shop web tcp 80 probe=8080 10.1.1.11:8080 10.1.2.11:8080";
 
@@ -185,7 +185,6 @@ START_TEST(a_standby_is_no_fault_while_it_declines_its_probe)
 		                                .nodes = &(struct node_list){ 3, items } };
 	ck_assert_int_eq(cluster_state_init(&state), 0);
 	must_apply(&state, two_hosts);
-	must_apply(&state, "schema 15");
 	struct vip_config *vip = (struct vip_config *)store_vip(&state.store, 0);
 	vip->stays_at_holder = true;
 	play_managers(3, 3, 1);
@@ -195,7 +194,7 @@ START_TEST(a_standby_is_no_fault_while_it_declines_its_probe)
 		(void)text_format(command, sizeof command, "unhealthy %s 203.0.113.10 tcp 80 cause=http+80:+%s", steps[i].dip,
 		                  steps[i].cause);
 		must_apply(&state, command);
-		vip->closes_on_failover = false; // a document of 0.5.0 declares no standby
+		vip->closes_on_failover = false; // such a document declares no standby
 		ck_assert_int_eq(findings_make(&facts, &f), 0);
 		ck_assert_uint_gt(f.n, 0);
 		findings_fini(&f);
@@ -530,7 +529,7 @@ START_TEST(an_empty_cluster_is_well)
 	print_page(&(struct status_facts){ .managers = &managers, .state = &state, .nodes = &nodes });
 	ck_assert_str_eq(page,
 	                 "all is well\n\nmanagers      3 of 3 answer, manager 2 leads\nmuxes         none\n"
-	                 "hosts         none\ndips          0 attached\nvips          none\nprograms      3 of 0.2.0\n");
+	                 "hosts         none\ndips          0 attached\nvips          none\nprograms      3 of 0.8.0\n");
 	store_fini(&state);
 }
 END_TEST
@@ -595,7 +594,7 @@ START_TEST(neither_a_dead_mux_nor_a_host_out_of_service_looks_healthy)
 	items[4].census.drain = HOST_DRAINED;
 	(void)text_copy(changes.items[1].vip->name, sizeof changes.items[1].vip->name, "web");
 	store_init(&state);
-	state.schema = 3;
+	state.schema = SCHEMA_KNOWN;
 	for (uint32_t i = 0; i < changes.n; i++)
 		ck_assert_int_eq(store_apply(&state, &changes.items[i]), 0);
 	play_managers(1, 1, 1);
@@ -680,7 +679,7 @@ START_TEST(the_screen_stays_short_with_20000_vips)
 	const struct node_list nodes = { 1, &mux };
 	char text[128];
 	store_init(&state);
-	state.schema = 3;
+	state.schema = SCHEMA_KNOWN;
 	for (uint32_t i = 0; i < VIPS; i++) {
 		(void)text_format(text, sizeof text, "vip 203.%u.%u.10 shop web tcp 80 10.1.1.11:8080", i / 250, i % 250);
 		struct change_list changes = changes_of(text);
@@ -916,7 +915,7 @@ static void begin_site(void)
 {
 	char text[256];
 	ck_assert_int_eq(cluster_state_init(&site), 0);
-	must_apply(&site, "schema 13 ; cluster 7");
+	must_apply(&site, "schema 17 ; cluster 7");
 	for (uint32_t n = 1; n <= 3; n++) {
 		(void)text_format(text, sizeof text, "mux server%u 10.0.0.1%u shared=1 ; host server%u 10.0.0.1%u shared=1", n,
 		                  n, n, n);
@@ -1060,12 +1059,12 @@ END_TEST
 
 START_TEST(only_a_possible_rollback_is_shown)
 {
-	for (uint32_t schema = SCHEMA_KNOWN - 1; schema <= SCHEMA_KNOWN; schema++) {
+	for (uint32_t schema = SCHEMA_OLDEST; schema <= SCHEMA_KNOWN; schema++) {
 		begin_site();
 		managers.items[0].reply.cluster_id = 7;
 		count_manager(0, "schema", schema);
 		(void)end_site();
-		CHECK_PAGE("rollback", schema < SCHEMA_KNOWN);
+		CHECK_PAGE("rollback", schema == SCHEMA_OLDEST);
 	}
 }
 END_TEST

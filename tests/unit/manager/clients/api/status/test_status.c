@@ -36,7 +36,7 @@ __attribute__((format(printf, 1, 2))) static bool try_apply(const char *format, 
 static void begin(void)
 {
 	ck_assert_int_eq(cluster_state_init(&state), 0);
-	must_apply(&state, "schema 11 ; cluster 7 ; host host0 10.0.0.20 ; host host1 10.0.0.21 ; "
+	must_apply(&state, "schema 17 ; cluster 7 ; host host0 10.0.0.20 ; host host1 10.0.0.21 ; "
 	                   "dip 10.1.1.1 host1 vm1 if1 02:00:00:00:00:01");
 }
 

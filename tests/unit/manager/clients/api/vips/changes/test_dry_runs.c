@@ -13,7 +13,7 @@ static void begin_with_tenant(void)
 {
 	const struct quota quota = { .tenant = "shop", .most[QUOTA_VIPS] = 4 };
 	begin_with_pool("203.0.113.1-203.0.113.5", "shop", 5);
-	must_apply(&state, "schema 11 ; host h0 10.0.0.20 ; host h1 10.0.0.21");
+	must_apply(&state, "schema 17 ; host h0 10.0.0.20 ; host h1 10.0.0.21");
 	ck_assert_int_eq(
 		submit(OPERATOR, grant_of(SHOP, "shop", "10.1.1.0/30", "203.0.113.0/29", GRANT_APPLY | GRANT_DELETE)), 0);
 	ck_assert_int_eq(submit(OPERATOR, (struct change){ .key = object_key_of(OBJECT_QUOTA, &quota), .quota = quota }),
@@ -127,13 +127,11 @@ static struct error try_text(const char *text)
 
 #define GUARDED "expect 203.0.113.9 1 ; vip 203.0.113.7 shop snat 10.1.1.1"
 
-START_TEST(terms_guard_untouched_objects_only_from_their_schema_on)
+START_TEST(terms_guard_untouched_objects)
 {
 	begin_with_pool("203.0.113.1", NULL, 5);
-	err = try_text("schema 11 ; " GUARDED);
+	err = try_text("schema 17 ; " GUARDED);
 	ck_assert_msg(error_row(&err)->retry == RETRY_AFRESH, "%s", err.text);
-	ck_assert_int_eq(try_text("schema 10 ; " GUARDED).code, 0);
-	ck_assert_uint_eq(state.store.schema, SCHEMA_SITES);
 	cluster_state_fini(&state);
 }
 END_TEST
@@ -301,7 +299,6 @@ END_TEST
 SUITE_MAIN("dry-runs", a_plan_in_parts_counts_and_decides_as_one_command_does,
            a_backend_gets_only_a_port_that_is_beyond_doubt,
            edits_of_backends_act_like_those_of_a_set_and_can_be_repeated,
-           a_dry_run_answers_as_the_command_does_and_no_replica_diverges,
-           terms_guard_untouched_objects_only_from_their_schema_on, terms_tell_a_tenant_nothing_about_other_tenants,
-           an_older_leader_finds_no_command_in_a_dry_run,
+           a_dry_run_answers_as_the_command_does_and_no_replica_diverges, terms_guard_untouched_objects,
+           terms_tell_a_tenant_nothing_about_other_tenants, an_older_leader_finds_no_command_in_a_dry_run,
            only_the_first_give_removes_endpoints_and_take_deletes_a_vip_without_them)

@@ -11,11 +11,11 @@
 #define VIP(n, tenant, port) "vip 203.0.113." #n " " tenant " web tcp " #port " 10.1.1.1:80"
 #define MINE VIP(1, "shop", 81) // the change of each command
 
-static void begin_site(uint32_t schema)
+static void begin_site(void)
 {
 	char text[32];
 	begin_with_pool("203.0.113.64-203.0.113.70", "shop", 5);
-	(void)text_format(text, sizeof text, "schema %u", schema);
+	(void)text_format(text, sizeof text, "schema %u", SCHEMA_KNOWN);
 	must_apply(&state, text);
 	ck_assert_int_eq(submit(OPERATOR, grant_of(SHOP, "shop", "10.1.1.0/30", "203.0.113.0/29", GRANT_APPLY)), 0);
 	must_apply(&state, VIP(1, "shop", 80) " ; " VIP(2, "shop", 80) " ; " VIP(9, "bank", 80));
@@ -81,7 +81,7 @@ START_TEST(only_changes_of_what_was_read_refuse_a_command)
 	};
 	for (size_t k = 0; k < 2 * sizeof cases / sizeof *cases; k++) {
 		const size_t i = k / 2;
-		begin_site(SCHEMA_STAYS);
+		begin_site();
 		const uint64_t since = state.store.version;
 		must_apply(&state, cases[i].meanwhile);
 		if (k % 2 == 1) // a replica that was restored decides alike
@@ -95,7 +95,7 @@ END_TEST
 
 START_TEST(a_tenant_is_denied_a_foreign_vip_whenever_that_has_changed)
 {
-	begin_site(SCHEMA_STAYS);
+	begin_site();
 	must_apply(&state, VIP(9, "bank", 81));
 	for (uint64_t since = 1; since <= state.store.version; since++) {
 		struct state_command command = command_of(TEST_TIME_MS, "author " SHOP " ; " VIP(9, "shop", 80));
@@ -109,7 +109,7 @@ END_TEST
 
 START_TEST(a_name_must_still_be_free)
 {
-	begin_site(SCHEMA_STAYS);
+	begin_site();
 	const uint64_t since = state.store.version;
 	struct change other = named("shop", 7, "0.0.0.0");
 	struct ip_addr names[] = { vip_name_id("", other.vip->name), vip_name_id("bank", other.vip->name) };
@@ -118,16 +118,6 @@ START_TEST(a_name_must_still_be_free)
 	ck_assert_int_eq(apply_reading(OPERATOR, since, reads), ERR_CONFLICT);
 	reads.free_names++;
 	ck_assert_int_eq(apply_reading(OPERATOR, since, reads), 0);
-	cluster_state_fini(&state);
-}
-END_TEST
-
-START_TEST(before_its_schema_a_read_set_means_everything_as_it_does_to_old_replicas)
-{
-	begin_site(SCHEMA_STAYS - 1);
-	const uint64_t since = state.store.version;
-	must_apply(&state, VIP(9, "bank", 81));
-	ck_assert_int_eq(apply_reading(SHOP, since, (struct read_set){ .extent = READ_LISTED }), ERR_CONFLICT);
 	cluster_state_fini(&state);
 }
 END_TEST
@@ -146,4 +136,4 @@ END_TEST
 
 SUITE_MAIN("read-sets", a_read_set_ends_before_a_set_of_values_which_the_wire_cannot_carry,
            only_changes_of_what_was_read_refuse_a_command, a_tenant_is_denied_a_foreign_vip_whenever_that_has_changed,
-           a_name_must_still_be_free, before_its_schema_a_read_set_means_everything_as_it_does_to_old_replicas)
+           a_name_must_still_be_free)
