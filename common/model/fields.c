@@ -5,7 +5,6 @@
 #include "common/model/field_rows.h"
 #include "common/model/lease.h"
 #include "common/model/limits.h"
-#include "common/model/release.h"
 #include "common/model/settings.h"
 #include "common/model/vip.h"
 
@@ -24,8 +23,7 @@ bool field_was_given(const struct record *record, uint64_t given, const char *na
 // What a null means in fields that restrict something.
 static const char no_limit[] = "no limit applies; if that is intended, omit it";
 static const char none_denied[] = "no source is denied; if that is intended, omit it or write []";
-static const char maybe_open[] = "the default applies, which may leave the firewall open; if that is intended, omit it";
-static const char maybe_off[] = "the default applies, which may turn a protection off; if that is intended, omit it";
+static const char stays[] = "the setting stays as it is; omit it, or write \"default\" to reset it";
 
 static const struct field vip_limits_fields[] = {
 	{ "pps", NUMBER(vip_limits, pps), 1, LIMIT_VIP_PPS, 0, "packets/s", "200000",
@@ -430,10 +428,6 @@ static const struct field_word hashes6[] = {
 static const struct field_word ownerships[] = {
 	{ "default", OWNERSHIP_DEFAULT }, { "enforced", OWNERSHIP_ENFORCED }, { "open", OWNERSHIP_OPEN }, { NULL, 0 }
 };
-#define RELEASE_WORD(id, name, ...) { name, COMPATIBILITY_##id },
-static const struct field_word compatibilities[] = { { "default", COMPATIBILITY_DEFAULT },
-	                                                 RELEASES(RELEASE_WORD){ "current", COMPATIBILITY_CURRENT },
-	                                                 { NULL, 0 } };
 const struct field_word default_announce_words[] = { ANNOUNCE_WORDS(false, true), { NULL, 0 } };
 static const char wall_default[] = "`default`: closed, but open in a site that began with 0.1.0";
 
@@ -495,31 +489,29 @@ static const struct field settings_fields[] = {
 	{ "rotate_s", NUMBER(cluster_settings, keys_rotate_s), 60, 366 * DAY_S, DAY_S, "s", "3600",
 	  "how often the site's keys are replaced", "0.1.0", .group = "keys", .zero = "never" },
 	{ "infrastructure", .type = FIELD_WORD, AT(cluster_settings, infrastructure), .words = walls, .group = "walls",
-	  .example = "\"closed\"", .since = "0.2.0", .feature = FEATURE_WALLS, .otherwise = wall_default,
-	  .if_null = maybe_open,
+	  .example = "\"closed\"", .since = "0.2.0", .feature = FEATURE_WALLS, .otherwise = wall_default, .if_null = stays,
 	  .text = "`closed`: VMs cannot begin connections to managers, muxes, hosts and their host's gateways" },
 	{ "prefixes", LIST(FIELD_ARRAY, cluster_settings, closed), .most = LIMIT_CLOSED_PREFIXES, .unit = "prefix",
 	  .record = &prefix_record, .group = "walls", .example = "[\"10.0.0.0/16\"]", .since = "0.2.0",
 	  .feature = FEATURE_WALLS, .text = "further addresses that count as infrastructure", .otherwise = "none",
-	  .if_null = maybe_open },
+	  .if_null = stays },
 	{ "open", LIST(FIELD_ARRAY, cluster_settings, open), .most = LIMIT_OPEN_SERVICES, .unit = "service",
 	  .record = &open_service_record, .group = "walls", .since = "0.2.0", .feature = FEATURE_WALLS,
 	  .text = "services of a closed infrastructure that VMs may use", .otherwise = "none" },
 	{ "dips", .type = FIELD_WORD, AT(cluster_settings, dip_access), .words = walls, .group = "walls",
-	  .example = "\"closed\"", .since = "0.2.0", .feature = FEATURE_WALLS, .otherwise = wall_default,
-	  .if_null = maybe_open,
+	  .example = "\"closed\"", .since = "0.2.0", .feature = FEATURE_WALLS, .otherwise = wall_default, .if_null = stays,
 	  .text = "`closed`: an endpoint's `allow` and `deny` also apply to packets sent directly to its DIPs" },
 	{ "link_local", .type = FIELD_WORD, AT(cluster_settings, link_local), .words = walls, .group = "walls",
 	  .example = "\"closed\"", .since = "0.3.0", .feature = FEATURE_LINK_LOCAL, .otherwise = "`default`: open",
-	  .if_null = maybe_open,
+	  .if_null = stays,
 	  .text = "`closed`: VMs cannot begin connections to 169.254.0.0/16, except to the services in `open`" },
 	{ "egress_pps", NUMBER(cluster_settings, egress_pps), 1, LIMIT_EGRESS_PPS, 0, "packets/s", "500000",
 	  "the maximum packet rate of each DIP that has no limit of its own (`drop_over_dip_pps`). The DIPs of one "
 	  "interface and address family share it",
-	  "0.2.0", .feature = FEATURE_WALLS, .group = "walls", .if_null = no_limit },
+	  "0.2.0", .feature = FEATURE_WALLS, .group = "walls", .if_null = stays },
 	{ "egress_bps", NUMBER(cluster_settings, egress_bps), LIMIT_EGRESS_BPS_MIN, LIMIT_EGRESS_BPS, 0, "bit/s",
 	  "2000000000", "the maximum bit rate of such a DIP, counted from the IP header (`drop_over_dip_bps`)", "0.2.0",
-	  .feature = FEATURE_WALLS, .group = "walls", .if_null = no_limit },
+	  .feature = FEATURE_WALLS, .group = "walls", .if_null = stays },
 	{ "enabled", .type = FIELD_NOT, AT(cluster_settings, dhcp_is_off), .group = "dhcp", .example = "false",
 	  .since = "0.2.0", .feature = FEATURE_IGNORABLE,
 	  .text = "`false`: agents do not answer their VMs' DHCP and DHCPv6 requests" },
@@ -527,19 +519,19 @@ static const struct field settings_fields[] = {
 	  "how often guests renew their leases, and so how soon they learn a floating IP with `vm.dhcp`", "0.6.0",
 	  .group = "dhcp", .feature = FEATURE_DHCP_RENEWAL, .otherwise = "43200; a floating IP has at most 30" },
 	{ "ownership", .type = FIELD_WORD, AT(cluster_settings, ownership), .words = ownerships, .group = "security",
-	  .example = "\"enforced\"", .since = "0.2.0", .feature = FEATURE_TRUST, .if_null = maybe_off,
+	  .example = "\"enforced\"", .since = "0.2.0", .feature = FEATURE_TRUST, .if_null = stays,
 	  .otherwise = "`default`: enforced, but open in a site that began before schema 4",
 	  .text = "`enforced`: a host attaches only the DIPs of its grant, keeps its address, and signs with a key of its "
 	          "own" },
 	{ "ip6_hash", .type = FIELD_WORD, AT(cluster_settings, ip6_hash), .words = hashes6, .group = "security",
-	  .example = "\"keyed\"", .since = "0.2.0", .feature = FEATURE_TRUST, .if_null = maybe_off,
+	  .example = "\"keyed\"", .since = "0.2.0", .feature = FEATURE_TRUST, .if_null = stays,
 	  .otherwise = "`default`: keyed, but plain in a site that began before schema 4",
 	  .text =
 	      "`keyed`: clients cannot choose IPv6 addresses that all hash to one backend. You can change it only while "
 	      "there is no IPv6 VIP" },
 	{ "prefixes", LIST(FIELD_ARRAY, cluster_settings, host_prefixes), .most = LIMIT_HOST_PREFIXES, .unit = "prefix",
 	  .record = &prefix_record, .group = "hosts", .example = "[\"10.0.0.0/24\"]", .since = "0.3.0",
-	  .feature = FEATURE_HOST_PREFIXES, .if_null = maybe_open,
+	  .feature = FEATURE_HOST_PREFIXES, .if_null = stays,
 	  .text = "networks that contain only hosts, muxes and routers. Agents need no list of the hosts in them",
 	  .otherwise = "none" },
 	{ "graceful_restart", .type = FIELD_WORD, AT(cluster_settings, graceful_restart), .words = restarts,
@@ -567,12 +559,7 @@ static const struct field settings_fields[] = {
 	{ "announce", .type = FIELD_WORD, AT(cluster_settings, announces_on_segment), .words = default_announce_words,
 	  .group = "vips", .example = "\"segment\"", .since = "0.3.0", .feature = FEATURE_SEGMENT,
 	  .text = "how muxes announce the VIPs, new or existing, whose documents have no `announce`" },
-	{ "release", .type = FIELD_WORD, AS("compatibility", cluster_settings, compatibility), .words = compatibilities,
-	  .group = "compatibility", .example = "\"current\"", .since = "0.4.0", .feature = FEATURE_COMPATIBILITY,
-	  .if_null = maybe_off,
-	  .otherwise = "`default`: current, but the earlier release after an upgrade from it, and with `defaults`",
-	  .text = "the site [behaves as that release did](compatibility.md#the-behaviour-of-earlier-releases), so scripts "
-	          "that were written for it keep working" },
+	{ NUMBER(cluster_settings, compatibility) }, // only the replay reads it
 	{ UNKNOWN(cluster_settings) },
 };
 const struct record settings_record = { "settings", RECORD(settings_fields) };

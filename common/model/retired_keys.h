@@ -2,6 +2,8 @@
 // that those files still load.
 #pragma once
 
+#include <string.h>
+
 enum retired_place {
 	RETIRED_IN_MANAGER, // manager.json
 	RETIRED_IN_SETTINGS, // a settings document, also within an export
@@ -13,3 +15,10 @@ enum retired_place {
 	X(MANAGER, "defaults")       \
 	X(SETTINGS, "compatibility") \
 	X(CHART, "compatibility")
+
+static inline bool retired_key_is_listed(enum retired_place place, const char *key)
+{
+#define RETIRED_MATCHES(where, retired) (place == RETIRED_IN_##where && strcmp(key, retired) == 0) ||
+	return RETIRED_KEYS(RETIRED_MATCHES) false;
+#undef RETIRED_MATCHES
+}

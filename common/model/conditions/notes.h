@@ -14,6 +14,9 @@
 	X(WALLS_DIPS_OPEN, "walls-dips-open", \
 	  "access lists do not apply to packets sent to a DIP directly: close this gap in the firewall with `anantactl settings " \
 	  "set walls.dips=closed`") \
+	X(IP6_HASH_PLAIN, "ip6-hash-plain", \
+	  "clients can choose IPv6 addresses that all reach one backend: while the site has no IPv6 VIP, run `anantactl " \
+	  "settings set security.ip6_hash=keyed`") \
 	X(SOURCES_UNGUARDED, "sources-unguarded", \
 	  "agents accept the link-local sources of a mux of 0.6.0 or earlier even from behind a router: upgrade it, or " \
 	  "run `anantactl settings set mux.spread=off`") \

@@ -41,7 +41,6 @@ uint32_t store_inherited_settings(const struct store *s, char ret_assignments[IN
 {
 	struct cluster_settings resolved = s->settings;
 	inherited_apply(inherited_of(s), &resolved);
-	resolved.compatibility = s->settings.compatibility;
 	uint32_t n = 0;
 	for (const struct field *f = settings_record.fields; f < settings_record.fields + settings_record.n_fields; f++)
 		if (f->type == FIELD_WORD && field_number(f, &resolved) != field_number(f, &s->settings))

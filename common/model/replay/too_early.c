@@ -13,6 +13,8 @@ int replay_check_settings(const struct store *s, const struct cluster_settings *
 	const enum release named = release_of_setting(settings->compatibility);
 	if (replays_before(s, SCHEMA_RELEASES) && releases[named].setting_schema == SCHEMA_RELEASES)
 		return error_set(err, ERR_INVALID, "compatibility.release: all managers must support this value");
+	if (replay_name_release(settings->compatibility) == NULL)
+		return error_set(err, ERR_INVALID, "compatibility.release: is not a release");
 	return 0;
 }
 

@@ -159,10 +159,11 @@ static int append_changed(const struct store *state, const struct store *documen
 
 static int append_settings(const struct store *state, const struct config_set *set, struct config_diff *d)
 {
-	struct change put = { .key = { .kind = OBJECT_SETTINGS }, .settings = set->settings };
+	struct change put = { .key = { .kind = OBJECT_SETTINGS }, .settings = state->settings };
 	if (!set->has_settings)
 		return 0;
-	if (cluster_settings_equal(&state->settings, &set->settings))
+	settings_patch_apply(&set->settings, &put.settings);
+	if (cluster_settings_equal(&state->settings, &put.settings))
 		return addr_list_append(&d->unchanged, &vip_version_settings_id);
 	return change_list_append(&d->changes, &put);
 }

@@ -57,7 +57,7 @@ json_t *config_set_make(const struct store *state, struct export_extent extent)
 	json_t *document = json_object();
 	json_t *vips = json_array();
 	if (state->has_settings && extent.tenant == NULL)
-		json_object_set_new(document, "settings", settings_json_make(&state->settings));
+		json_object_set_new(document, "settings", settings_json_make_whole(state, SETTINGS_FOR_FILE));
 	for (uint32_t i = 0; i < state->vips.n; i++)
 		if (is_of(store_vip(state, i)->tenant, extent))
 			json_array_append_new(vips, make_vip(state, store_vip(state, i)));
@@ -122,7 +122,8 @@ static int write_all_hidden(const struct export *e, const struct store *state, s
 		code = write_hidden(e, json_object_iter_key(at), json_incref(json_object_iter_value(at)));
 	json_decref(files);
 	if (code == 0 && state->has_settings && extent.tenant == NULL)
-		code = write_hidden(e, "settings.json", json_pack("{s:o}", "settings", settings_json_make(&state->settings)));
+		code = write_hidden(e, "settings.json",
+		                    json_pack("{s:o}", "settings", settings_json_make_whole(state, SETTINGS_FOR_FILE)));
 	for (uint32_t i = 0; code == 0 && i < state->vips.n; i++) {
 		const struct vip_config *vip = store_vip(state, i);
 		const struct network *n = vip_network_lookup(state, vip);

@@ -301,19 +301,19 @@ static int add_list(struct intake *in, json_t *list, const char *path, const cha
 
 static int add_settings(struct config_set *set, json_t *root, const char *path, struct error *err)
 {
-	struct cluster_settings settings;
+	struct settings_patch settings;
 	const int code = settings_json_read(root, path, &settings, err);
 	if (code != 0)
 		return code;
 	if (set->has_settings)
 		return are_twins(set->files[set->settings_file], set->files[set->n_files - 1]) &&
-		               cluster_settings_equal(&set->settings, &settings)
+		               set->settings.named == settings.named &&
+		               cluster_settings_equal(&set->settings.values, &settings.values)
 		           ? 0
 		           : error_set(err, ERR_INVALID, "the settings are already defined in %.200s",
 		                       set->files[set->settings_file]);
 	set->has_settings = true;
 	set->settings = settings;
-	set->omitted_settings = settings_json_find_omissions(root);
 	set->settings_file = set->n_files - 1;
 	add_warnings(set, &settings_record, root, path);
 	return 0;

@@ -37,8 +37,7 @@ struct config_set {
 	bool has_pools; // likewise
 	struct store pools;
 	bool has_settings;
-	struct cluster_settings settings;
-	struct settings_omissions omitted_settings;
+	struct settings_patch settings;
 	uint32_t settings_file; // index
 	uint32_t n_files;
 	uint32_t files_capacity;

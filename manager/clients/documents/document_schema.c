@@ -4,6 +4,7 @@
 #include "common/model/fields.h"
 #include "common/model/networks/network.h"
 #include "common/model/walls/security_group.h"
+#include "manager/clients/documents/settings_json.h"
 
 static json_t *of_record(const struct record *record);
 
@@ -115,6 +116,21 @@ static json_t *of_pool(void)
 	return pool;
 }
 
+// Each setting of a request also takes the word "default".
+static json_t *of_settings_input(void)
+{
+	json_t *schema = of_record(&settings_record);
+	for (const struct field *f = settings_record.fields; f < settings_record.fields + settings_record.n_fields; f++) {
+		if (f->name == NULL)
+			continue;
+		json_t *properties = json_object_get(within(schema, f->group), "properties");
+		json_object_set_new(properties, f->name,
+		                    json_pack("{s:[O, {s:s, s:[s]}]}", "anyOf", json_object_get(properties, f->name), "type",
+		                              "string", "enum", SETTINGS_DEFAULT_WORD));
+	}
+	return schema;
+}
+
 json_t *document_schema_of(enum object_kind kind)
 {
 	if (kind == OBJECT_VIP)
@@ -124,8 +140,8 @@ json_t *document_schema_of(enum object_kind kind)
 
 json_t *document_schemas(void)
 {
-	return json_pack("{s:o, s:o, s:o, s:o, s:o}", "VipDocument", of_vip(), "GroupDocument",
+	return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o}", "VipDocument", of_vip(), "GroupDocument",
 	                 of_record(&security_group_record), "NetworkDocument", of_record(&network_record),
-	                 "SettingsDocument", of_record(&settings_record), "Advertisement",
-	                 of_record(&advertisement_record));
+	                 "SettingsDocument", of_record(&settings_record), "SettingsInput", of_settings_input(),
+	                 "Advertisement", of_record(&advertisement_record));
 }

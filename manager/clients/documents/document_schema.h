@@ -5,7 +5,8 @@
 
 #include "common/model/objects/object.h"
 
-// Returns an object with the schemas VipDocument, GroupDocument, NetworkDocument, SettingsDocument and Advertisement.
+// Returns an object with the schemas VipDocument, GroupDocument, NetworkDocument, SettingsDocument, SettingsInput and
+// Advertisement.
 json_t *document_schemas(void);
 
 // Returns the schema of the document of a VIP, a security group, a network or a pool.

@@ -40,7 +40,10 @@ static const struct field *find_field(const char *key, struct error *err)
 		if (rate_likeness(f, key) > (best != NULL ? rate_likeness(best, key) : 0))
 			best = f;
 	}
-	if (best != NULL)
+	text_format(own, sizeof own, "%.*s", (int)strcspn(key, "."), key);
+	if (retired_key_is_listed(RETIRED_IN_SETTINGS, own))
+		error_set(err, ERR_INVALID, "%s: this setting has been removed; the changelog has the upgrade steps", key);
+	else if (best != NULL)
 		error_set(err, ERR_INVALID, "%s: unknown setting; did you mean %s?", key, format_key(best, own));
 	else
 		error_set(err, ERR_INVALID, "%s: unknown setting; `anantactl settings show` lists them", key);
@@ -99,7 +102,7 @@ static json_t *parse_value(const struct field *f, const char *text)
 
 static bool means_default(const struct field *f, const char *text)
 {
-	return strcmp(text, "default") == 0 || (f->type != FIELD_ARRAY && strcmp(text, "-") == 0);
+	return strcmp(text, SETTINGS_DEFAULT_WORD) == 0 || (f->type != FIELD_ARRAY && strcmp(text, "-") == 0);
 }
 
 static json_t *make_example(const struct field *f)
@@ -141,9 +144,12 @@ static int read_value(const struct field *f, json_t *value, json_t *warnings, st
 		return error_set(err, ERR_INVALID, "%s.%s: must be %s", f->group, f->name,
 		                 field_lists_objects(f) ? "JSON in quotes" : "valid UTF-8");
 	json_t *document = json_pack("{s:{s:o}}", f->group, f->name, value);
-	const int code = settings_json_read(document, "", ret_settings, err);
-	if (code == 0)
+	struct settings_patch patch;
+	const int code = settings_json_read(document, "", &patch, err);
+	if (code == 0) {
+		*ret_settings = patch.values;
 		fields_json_warn(&settings_record, document, "", warnings);
+	}
 	json_decref(document);
 	return code;
 }
@@ -185,14 +191,6 @@ static json_t *merge_lists(const struct field *f, const struct cluster_settings 
 	return list;
 }
 
-static void copy_field(const struct field *f, const struct cluster_settings *from, struct cluster_settings *to)
-{
-	const bool is_list = f->type == FIELD_ARRAY;
-	memcpy((char *)to + f->offset, (const char *)from + f->offset, f->size * (is_list ? f->most : 1));
-	if (is_list)
-		memcpy((char *)to + f->count, (const char *)from + f->count, sizeof(uint32_t));
-}
-
 int settings_edit_apply(struct cluster_settings *s, const char *assignment, json_t *warnings, struct error *err)
 {
 	char key[KEY_BYTES];
@@ -213,7 +211,7 @@ int settings_edit_apply(struct cluster_settings *s, const char *assignment, json
 		return append_example(f, assignment, err);
 	if (merges && read_value(f, merge_lists(f, s, &given, equals[-1] == '+', warnings), warnings, &given, err) != 0)
 		return err->code;
-	copy_field(f, &given, s);
+	settings_patch_apply(&(struct settings_patch){ given, settings_patch_bit(f) }, s);
 	return 0;
 }
 
@@ -232,17 +230,4 @@ json_t *settings_edit_diff(const struct cluster_settings *from, const struct clu
 		json_decref(row);
 	}
 	return diff;
-}
-
-int settings_edit_merge(struct cluster_settings *s, json_t *patch, struct error *err)
-{
-	struct cluster_settings given;
-	const int code = settings_json_read(patch, "", &given, err);
-	for (uint32_t i = 0; code == 0 && i < settings_record.n_fields; i++) {
-		const struct field *f = &settings_record.fields[i];
-		const json_t *group = f->name != NULL ? json_object_get(patch, f->group) : NULL;
-		if (json_is_null(group) || json_object_get(group, f->name) != NULL)
-			copy_field(f, &given, s);
-	}
-	return code;
 }

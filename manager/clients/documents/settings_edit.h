@@ -23,7 +23,3 @@ NODISCARD int settings_edit_apply(struct cluster_settings *s, const char *assign
 // Returns the settings that differ, as [{"field": "walls.dips", "from": "closed", "to": null}, ..]. Null stands for a
 // value that documents omit.
 json_t *settings_edit_diff(const struct cluster_settings *from, const struct cluster_settings *to);
-
-// Applies a JSON merge patch to *s. Omitted settings stay, and null restores the default of a setting or of a whole
-// group. Fails like settings_edit_apply.
-NODISCARD int settings_edit_merge(struct cluster_settings *s, json_t *patch, struct error *err);

@@ -8,9 +8,10 @@
 #include "common/model/conditions/conditions.h"
 #include "common/model/event_object.h"
 #include "common/model/fields.h"
-#include "common/model/replay/behaviours.h"
+#include "common/model/objects/feature.h"
 #include "common/model/objects/machine.h"
 #include "common/model/released_texts.h"
+#include "common/model/replay/behaviours.h"
 #include "common/model/replay/old_schemas.h"
 #include "manager/core/state/event_storm.h"
 #include "manager/core/state/protections.h"
@@ -374,11 +375,26 @@ static void append_mark(const struct turn *t)
 		append_mux_drain(t, mark);
 }
 
-// Before SCHEMA_ATTACHED there may be managers of version 0.1.0, whose events have the same words: they do not know later fields.
-static bool is_told(const struct store *store, const struct field *f)
+// The first schemas' events name only the settings that 0.1.0 had.
+static bool is_of_first_schema(const struct field *f)
 {
-	return (f->type == FIELD_NUMBER || f->type == FIELD_FLAG || f->type == FIELD_WORD) &&
-	       (!replays_before(store, SCHEMA_ATTACHED) || strcmp(f->since, "0.1.0") == 0);
+	static const char *const names[] = { "quarantine_s",       "log_s",        "gone_s",
+		                                 "dip_requests_per_s", "host_gone_ms", "withdraw_percent",
+		                                 "restore_s",          "rotate_s",     "fail_static_percent" };
+	for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+		if (strcmp(f->name, names[i]) == 0)
+			return true;
+	return strcmp(f->group, "fastpath") == 0;
+}
+
+// Returns true if the event of a change names this setting. A replica of the previous release cannot name a new one.
+static bool is_named_in_event(const struct store *store, const struct field *f)
+{
+	if (f->name == NULL || (f->type != FIELD_NUMBER && f->type != FIELD_FLAG && f->type != FIELD_WORD))
+		return false;
+	if (f->feature == FEATURE_GRACEFUL_RESTART)
+		return feature_is_enabled(f->feature, store->schema);
+	return !replays_before(store, SCHEMA_ATTACHED) || is_of_first_schema(f);
 }
 
 // What is now, and in brackets what was before.
@@ -392,7 +408,7 @@ static void append_settings(const struct turn *t)
 	for (uint32_t i = 0; i < settings_record.n_fields; i++) {
 		const struct field *f = &settings_record.fields[i];
 		size_t used = strlen(cause);
-		if (!is_told(t->store, f) || field_number(f, &old) == field_number(f, new))
+		if (!is_named_in_event(t->store, f) || field_number(f, &old) == field_number(f, new))
 			continue;
 		const struct field_word *word = f->type == FIELD_WORD ? field_word_of(f->words, field_number(f, new)) : NULL;
 		if (word != NULL)
@@ -403,6 +419,11 @@ static void append_settings(const struct turn *t)
 			                  f->name, (unsigned long long)field_number(f, new),
 			                  (unsigned long long)field_number(f, &old));
 	}
+	const size_t used = strlen(cause);
+	if (old.compatibility != new->compatibility && !replays_before(t->store, SCHEMA_ATTACHED) &&
+	    t->store->schema < SCHEMA_EXPLICIT)
+		text_format(cause + used, sizeof cause - used, "%scompatibility.release %s", used == 0 ? "" : ", ",
+		            replay_name_release(new->compatibility));
 	append(t, event_make(EVENT_SETTINGS_CHANGED, "cluster", "%s", cause[0] == '\0' ? "lists of prefixes" : cause));
 }
 

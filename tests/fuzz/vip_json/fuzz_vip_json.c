@@ -145,8 +145,7 @@ static void try_file(const char *text, size_t n)
 // As the body of a transaction, and as a patch of the settings.
 static void try_body(const char *text, size_t n)
 {
-	const struct cluster_settings defaults = cluster_settings_default();
-	struct cluster_settings settings = defaults;
+	struct cluster_settings settings = cluster_settings_default();
 	struct error err = { 0 };
 	struct config_set set;
 	json_t *body;
@@ -157,10 +156,13 @@ static void try_body(const char *text, size_t n)
 	else
 		CHECK(err.text[0] != '\0');
 	config_set_fini(&set);
-	if (settings_edit_merge(&settings, body, &err) == 0)
-		CHECK(cluster_settings_validate(&settings, &err) == 0);
-	else
-		CHECK(err.text[0] != '\0' && cluster_settings_equal(&settings, &defaults));
+	struct settings_patch patch;
+	if (settings_json_read(body, "", &patch, &err) == 0) {
+		settings_patch_apply(&patch, &settings);
+		CHECK(cluster_settings_equal(&settings, &patch.values)); // it names each value that is not the default
+	} else {
+		CHECK(err.text[0] != '\0');
+	}
 	json_decref(body);
 }
 

@@ -19,7 +19,7 @@
 //   Page<A>                   {items: [A], next: string|null}
 //   Name                      a named shape of any area
 //
-// VipDocument, GroupDocument, NetworkDocument, SettingsDocument, Wait and Problem are always defined.
+// VipDocument, GroupDocument, NetworkDocument, SettingsDocument, SettingsInput, Wait and Problem are always defined.
 struct shape {
 	const char *name; // NULL ends a list
 	const char *notation;

@@ -291,8 +291,8 @@ void unannounced_warn(struct client *c, const struct store *before, const struct
 	json_decref(problems);
 }
 
-int unannounced_complete_settings(struct client *c, const struct cluster_settings *before,
-                                  struct settings_omissions omitted, struct cluster_settings *after, struct error *err)
+int unannounced_check_settings(struct client *c, const struct cluster_settings *before,
+                               const struct cluster_settings *after, struct error *err)
 {
 	const struct nodes_request which = { .role = ROLE_MUX, .detail = DETAIL_BRIEF, .vip_page = 1 };
 	struct node_list muxes = { 0 };
@@ -307,14 +307,7 @@ int unannounced_complete_settings(struct client *c, const struct cluster_setting
 		n_unable += muxes.items[i].announce.routing == ROUTING_NONE;
 	}
 	node_list_fini(&muxes);
-	if (n_unable < n_known)
-		return 0;
-	if (omitted.announce) {
-		after->announces_on_segment = true;
-		after->link_local = omitted.link_local ? before->link_local : after->link_local;
-		after->translates_open = omitted.snat_to_open ? before->translates_open : after->translates_open;
-	}
-	if (omitted.announce || n_known == 0)
+	if (n_unable < n_known || n_known == 0)
 		return 0;
 	return error_set(
 		err, ERR_CONFLICT,

@@ -8,7 +8,6 @@
 #include <jansson.h>
 
 #include "manager/clients/rpc/client.h"
-#include "manager/clients/documents/settings_json.h"
 
 // Returns the warnings for a plan (plan.h), as an object that maps each VIP's address to a list of sentences. May
 // return NULL.
@@ -19,9 +18,6 @@ json_t *unannounced_find_for_plan(struct client *c, const struct store *before, 
 void unannounced_warn(struct client *c, const struct store *before, const struct change_list *changes,
                       json_t *warnings);
 
-// Keeps a site whose muxes have no BGP on the segment, when a command replaces all settings. If *after omits
-// vips.announce, the settings in `omitted` keep their values from *before. Returns ERR_CONFLICT if *after asks for BGP
-// at such a site.
-NODISCARD int unannounced_complete_settings(struct client *c, const struct cluster_settings *before,
-                                            struct settings_omissions omitted, struct cluster_settings *after,
-                                            struct error *err);
+// Returns ERR_CONFLICT if the new settings return to BGP in a site whose muxes have none.
+NODISCARD int unannounced_check_settings(struct client *c, const struct cluster_settings *before,
+                                         const struct cluster_settings *after, struct error *err);

@@ -2,8 +2,6 @@
 #include "manager/clients/api/settings/settings.h"
 
 #include "common/io/json/fields_json.h"
-#include "common/model/objects/feature.h"
-#include "common/model/schema.h"
 #include "manager/clients/api/plan/versions.h"
 #include "manager/core/state/protections.h"
 #include "manager/clients/documents/settings_edit.h"
@@ -12,10 +10,10 @@
 int settings_fetch(struct api_call *call)
 {
 	const int code = api_query(call, query_all(OBJECT_CLUSTER, 0));
-	call->has_etag = code == 0 && call->state.schema >= SCHEMA_SERVED;
-	return call->has_etag
-	           ? versions_find(call->client, &vip_version_settings_id, call->state.version, &call->etag, &call->err)
-	           : code;
+	call->has_etag = code == 0;
+	if (code != 0)
+		return code;
+	return versions_find(call->client, &vip_version_settings_id, call->state.version, &call->etag, &call->err);
 }
 
 // Each version has its settings. The caller finishes the list either way.
@@ -23,10 +21,6 @@ static int get_history(struct api_call *call, struct vip_version_list *list)
 {
 	if (api_query(call, query_all(OBJECT_CLUSTER, 0)) != 0)
 		return call->err.code;
-	if (!feature_is_enabled(FEATURE_SETTINGS_HISTORY, call->state.schema))
-		return error_set(
-			&call->err, ERR_VERSION,
-			"this site keeps no history of its settings yet; upgrade it, and run `anantactl cluster finalize`");
 	int code = client_get_versions(call->client, &vip_version_settings_id, 0, list, &call->err);
 	for (uint32_t i = 0; code == 0 && i < list->n; i++)
 		if (list->items[i].settings == NULL)
@@ -71,7 +65,7 @@ int settings_list_versions(struct api_call *call, json_t *args, json_t **ret_res
 
 static json_t *make_document(const struct store *state, const json_t *args)
 {
-	json_t *document = settings_json_make(&state->settings);
+	json_t *document = settings_json_make_whole(state, SETTINGS_FOR_PROGRAM);
 	if (!json_get_flag(args, "verbose"))
 		return document;
 	const struct cluster_settings resolved = protections_resolve(state, &state->settings);
@@ -90,7 +84,7 @@ static json_t *make_document(const struct store *state, const json_t *args)
 	return document;
 }
 
-// The certificates of tenants and placers get the defaults, as in 0.2.0. Their tokens are refused.
+// The certificates of tenants and placers get the defaults. Their tokens are refused.
 int settings_show(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	const bool has_token = call->managers->bearer.secret[0] != '\0';

@@ -1,5 +1,4 @@
 // Changes of the settings. Each reads them, and holds only for what it has read.
-#include "common/model/schema.h"
 #include "manager/clients/api/plan/body.h"
 #include "manager/clients/api/plan/dry_run.h"
 #include "manager/clients/api/plan/network_warnings.h"
@@ -18,7 +17,8 @@ struct request {
 	// Changes the present settings. Without it, `change` replaces them.
 	int (*edit)(struct api_call *call, struct request *r);
 	json_t *warnings; // of the edit; may be NULL
-	struct settings_omissions omitted; // by the document that replaces them
+	struct settings_patch patch;
+	bool keeps_announcing; // it is refused if no mux could announce the VIPs afterwards
 	json_t *args;
 	struct vip_expect expect;
 	struct submission submission;
@@ -36,9 +36,9 @@ static int prepare(struct api_call *call, json_t *args, struct request *r)
 		return call->err.code;
 	if (r->edit != NULL)
 		r->change.settings = call->state.settings;
-	const int code = r->edit != NULL ? r->edit(call, r)
-	                                 : unannounced_complete_settings(call->client, &call->state.settings, r->omitted,
-	                                                                 &r->change.settings, &call->err);
+	int code = r->edit != NULL ? r->edit(call, r) : 0;
+	if (code == 0 && r->keeps_announcing)
+		code = unannounced_check_settings(call->client, &call->state.settings, &r->change.settings, &call->err);
 	if (code != 0 || json_given(args, "if_version") == NULL || expected == call->etag || !differs(call, r))
 		return code;
 	return error_because(&call->err, REASON_PRECONDITION, "the settings are at version %llu, not at %llu",
@@ -65,24 +65,19 @@ static int predict(struct api_call *call, struct request *r)
 	return call->err.code;
 }
 
-// Before SCHEMA_SERVED, a change of any VIP also breaks the preconditions, so the last attempt to replace all settings
-// has none.
-static int submit(struct api_call *call, const json_t *args, struct request *r, bool is_last)
+static int submit(struct api_call *call, const json_t *args, struct request *r)
 {
 	struct submission *s = &r->submission;
 	const uint64_t since = json_get_number(args, "unchanged_since");
 	const bool is_preview = json_get_flag(args, "preview");
 	*s = (struct submission){ .changes = { 1, 1, &r->change },
 		                      .terms.is_dry_run = is_preview || json_get_flag(args, "dry_run") };
-	if (is_preview || (s->terms.is_dry_run && call->state.schema < SCHEMA_CALLERS))
+	if (is_preview)
 		return predict(call, r);
 	r->expect = (struct vip_expect){ vip_version_settings_id, call->state.version };
 	if (json_given(args, "unchanged_since") != NULL && since < r->expect.version)
 		r->expect.version = since > 0 ? since : 1;
-	if (call->state.schema >= SCHEMA_SERVED)
-		s->terms.expects = (struct vip_expect_list){ 1, 1, &r->expect };
-	else if (r->edit != NULL || !is_last)
-		s->terms.since_version = r->expect.version;
+	s->terms.expects = (struct vip_expect_list){ 1, 1, &r->expect };
 	return api_submit(call, args, s);
 }
 
@@ -119,7 +114,7 @@ static json_t *make_result(struct api_call *call, struct request *r)
 static int attempt_change(struct api_call *call, void *user, bool is_last)
 {
 	struct request *r = user;
-	if (prepare(call, r->args, r) == 0 && submit(call, r->args, r, is_last) == 0)
+	if (prepare(call, r->args, r) == 0 && submit(call, r->args, r) == 0)
 		return 0;
 	return json_given(r->args, "unchanged_since") != NULL ? api_fail_precondition(call) : (int)call->err.code;
 }
@@ -134,30 +129,42 @@ static int change(struct api_call *call, json_t *args, struct request *r, json_t
 	return 0;
 }
 
-int settings_put(struct api_call *call, json_t *args, json_t **ret_result)
+static int merge(struct api_call *call, struct request *r)
 {
-	struct request r = { .what = "applied" };
-	json_t *document = json_copy(json_object_get(args, "document"));
-	json_object_del(document, "status");
-	r.omitted = settings_json_find_omissions(document);
-	if (settings_json_read(document, "", &r.change.settings, &call->err) == 0 &&
-	    change(call, args, &r, ret_result) == 0)
+	settings_patch_apply(&r->patch, &r->change.settings);
+	return 0;
+}
+
+// Takes ownership of the document.
+static int apply_document(struct api_call *call, json_t *args, json_t *document, struct request *r, json_t **ret_result)
+{
+	r->edit = merge;
+	if (settings_json_read(document, "", &r->patch, &call->err) == 0 && change(call, args, r, ret_result) == 0)
 		body_warn(&settings_record, document, *ret_result);
 	json_decref(document);
 	return call->err.code;
 }
 
-static int merge(struct api_call *call, struct request *r)
+int settings_put(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	return settings_edit_merge(&r->change.settings, json_object_get(r->args, "document"), &call->err);
+	json_t *document = json_copy(json_object_get(args, "document"));
+	json_object_del(document, "status");
+	return apply_document(call, args, document, &(struct request){ .what = "applied", .keeps_announcing = true },
+	                      ret_result);
 }
 
+// In a JSON merge patch, null resets a setting or a group.
 int settings_patch(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	const int code = change(call, args, &(struct request){ .what = "changed", .edit = merge }, ret_result);
-	if (code == 0)
-		body_warn(&settings_record, json_object_get(args, "document"), *ret_result);
-	return code;
+	json_t *document = json_deep_copy(json_object_get(args, "document"));
+	for (const struct field *f = settings_record.fields; f < settings_record.fields + settings_record.n_fields; f++) {
+		json_t *group = f->name != NULL ? json_object_get(document, f->group) : NULL;
+		if (json_is_null(group))
+			json_object_set_new(document, f->group, json_string(SETTINGS_DEFAULT_WORD));
+		else if (group != NULL && json_is_null(json_object_get(group, f->name)))
+			json_object_set_new(group, f->name, json_string(SETTINGS_DEFAULT_WORD));
+	}
+	return apply_document(call, args, document, &(struct request){ .what = "changed" }, ret_result);
 }
 
 static int assign(struct api_call *call, struct request *request)
@@ -188,13 +195,14 @@ int settings_assign(struct api_call *call, json_t *args, json_t **ret_result)
 int settings_reset(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct request r = { .what = "reset to the defaults",
+		                 .keeps_announcing = true,
 		                 .change = { .is_delete = true, .settings = cluster_settings_default() } };
 	return change(call, args, &r, ret_result);
 }
 
 int settings_roll_back(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	struct request r = { .what = "rolled back" };
+	struct request r = { .what = "rolled back", .keeps_announcing = true };
 	const int code = settings_get_version(call, json_get_number(args, "to"), &r.change.settings);
 	return code != 0 ? code : change(call, args, &r, ret_result);
 }

@@ -11,10 +11,9 @@
 static const struct operation operations[] = {
 	{ "settings.show", "GET", "/v1/settings", "Show the settings", NULL, ARGUMENTS(ARG_VERBOSE), "Settings",
 	  .has_etag = true, .is_shared = true, .run = settings_show },
-	{ "settings.put", "PUT", "/v1/settings", "Replace all settings",
-	  "Omitted settings return to their defaults. But if no mux has BGP and `vips.announce` is omitted, it stays "
-	  "`segment`, and an omitted `walls.link_local` or `networks.snat_to_open` stays too.",
-	  ARGUMENTS(ARG("document", ARG_JSON, AS_BODY, "The settings.", .is_required = true, .shape = "SettingsDocument"),
+	{ "settings.put", "PUT", "/v1/settings", "Apply a document of settings",
+	  "Omitted settings stay as they are, and the value \"default\" resets a setting.",
+	  ARGUMENTS(ARG("document", ARG_JSON, AS_BODY, "The settings.", .is_required = true, .shape = "SettingsInput"),
 	            ARGS_SETTINGS),
 	  "SettingsChange", .has_etag = true, .run = settings_put },
 	{ "settings.patch", "PATCH", "/v1/settings", "Change some settings",

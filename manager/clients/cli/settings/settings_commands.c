@@ -215,7 +215,7 @@ const struct command settings_commands[] = {
 	  "settings edit", .operation = "settings.put", .run = edits_open_editor,
 	  OPTIONS(OPTION_WAIT, OPTION_YES_TO_PLAN, OPTION_DRY_RUN) },
 	{ "settings", "apply", CHANGES, TOPIC_SITE,
-	  "replace all settings from a JSON or YAML document. Omitted settings return to their defaults",
+	  "apply settings from a JSON or YAML document. Omitted settings stay, and the value default resets one",
 	  "settings apply -f settings.json", .operation = "settings.put", .run = apply_settings, .outcome = "applied",
 	  OPTIONS(OPTION_FILE, OPTION_WAIT, OPTION_IF_VERSION_OF_SETTINGS, OPTION_DRY_RUN) },
 	{ "settings", "reset", CHANGES, TOPIC_SITE, "restore the default settings", "settings reset",

@@ -18,6 +18,7 @@
 #include "manager/clients/documents/config_files.h"
 #include "manager/clients/documents/document.h"
 #include "manager/clients/documents/document_diff.h"
+#include "manager/clients/documents/settings_json.h"
 #include "manager/clients/documents/yaml_print.h"
 
 #define FIRST_ASSIGNMENT 3 // after the noun, the verb and the name
@@ -173,10 +174,13 @@ static enum status edit_once(struct cli *cli, const char *path, struct error *er
 		cli_complain("the editor has failed, so nothing was changed; EDITOR chooses another one");
 		return STATUS_USAGE;
 	}
-	if (document_read_file(path, LIMIT_CONFIG_SET_BYTES, take_draft, cli->args, err) == 0)
-		return plan_and_change(cli, "put", true, err);
-	cli_complain("%s", err->text);
-	return STATUS_USAGE;
+	if (document_read_file(path, LIMIT_CONFIG_SET_BYTES, take_draft, cli->args, err) != 0) {
+		cli_complain("%s", err->text);
+		return STATUS_USAGE;
+	}
+	if (strcmp(cli->command->noun, "settings") == 0) // a line that the user has deleted resets its setting
+		settings_json_reset_omitted(json_object_get(cli->args, "document"));
+	return plan_and_change(cli, "put", true, err);
 }
 
 static bool edits_again(const struct cli *cli, const struct error *err)

@@ -182,7 +182,7 @@ END_TEST
 
 static int read_settings(json_t *root)
 {
-	struct cluster_settings settings;
+	struct settings_patch settings;
 	return settings_json_read(root, "", &settings, &err);
 }
 

@@ -121,10 +121,9 @@ static void add_change(const struct apply *a, const struct store *before, const 
 		(void)!network_cache_put(a->call->client, old, &ignored);
 	if (c->is_delete)
 		return;
-	const struct config_set *set = a->request->set;
-	plan_add_warnings(
-		a->pool_warnings, name,
-		network_warnings_make(a->call->client, set->has_settings ? &set->settings : &before->settings, c->network));
+	struct cluster_settings settings = before->settings;
+	settings_patch_apply(&a->request->set->settings, &settings);
+	plan_add_warnings(a->pool_warnings, name, network_warnings_make(a->call->client, &settings, c->network));
 }
 
 // The comparison came after the step, so it has counted the step's networks as unchanged.
@@ -241,15 +240,13 @@ static int fetch_context(struct apply *a)
 	                                                                     &call->err);
 }
 
-// It asks the muxes, which ends the queries for the state. So it comes after them, and may have to compare again.
-static int complete_settings(struct apply *a)
+// It asks the muxes, which ends the queries for the state. So it must come after them.
+static int check_settings(struct apply *a)
 {
 	struct api_call *call = a->call;
-	struct config_set *set = a->request->set;
-	const bool was_on_segment = set->settings.announces_on_segment;
-	const int code = unannounced_complete_settings(call->client, &call->state.settings, set->omitted_settings,
-	                                               &set->settings, &call->err);
-	return code == 0 && set->settings.announces_on_segment != was_on_segment ? make_diff(a) : code;
+	struct cluster_settings after = call->state.settings;
+	settings_patch_apply(&a->request->set->settings, &after);
+	return unannounced_check_settings(call->client, &call->state.settings, &after, &call->err);
 }
 
 static int compare(struct apply *a)
@@ -263,7 +260,7 @@ static int compare(struct apply *a)
 	if (code == 0)
 		code = check_deletions(a, &call->err);
 	if (code == 0 && a->request->set->has_settings)
-		code = complete_settings(a);
+		code = check_settings(a);
 	if (code == 0 && a->request->on_compared != NULL)
 		code = a->request->on_compared(&call->state, &a->diff.changes, a->request->user, &call->err);
 	if (code != 0)

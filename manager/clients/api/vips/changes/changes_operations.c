@@ -145,7 +145,7 @@ static const struct operation operations[] = {
 		  ARG("groups", ARG_JSON, IN_BODY, "Security groups to create or replace.", .shape = "[GroupDocument]"),
 		  ARG("networks", ARG_JSON, IN_BODY, "Private networks to create or replace.", .shape = "[NetworkDocument]"),
 		  ARG("pools", ARG_JSON, IN_BODY, "Pools to create or replace.", .shape = "[PoolDocument]"),
-		  ARG("settings", ARG_JSON, IN_BODY, "Replaces all settings.", .shape = "SettingsDocument"),
+		  ARG("settings", ARG_JSON, IN_BODY, "The settings to change. Omitted ones stay.", .shape = "SettingsInput"),
 		  ARG("delete", ARG_JSON, IN_BODY, "Up to 4,096 objects of each kind to delete. They must exist.",
 	          .shape = "{vips?: [string] (addresses or names), groups?: [string] (TENANT/NAME), "
 	                   "networks?: [string] (NAME@TENANT)}"),

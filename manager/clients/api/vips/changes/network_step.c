@@ -32,11 +32,11 @@ static int make_diff(struct network_step *step, struct error *err)
 {
 	const struct config_set *set = step->request->set;
 	const struct config_scope scope = { .tenant = step->request->scope.tenant };
-	struct config_set part = { .networks = set->networks, .settings = step->before.settings };
+	struct config_set part = { .networks = set->networks,
+		                       .has_settings = set->has_settings,
+		                       .settings = set->settings };
 	struct command_terms *terms = &step->submission.terms;
-	part.has_settings = set->has_settings;
-	part.settings.n_network_prefixes = set->settings.n_network_prefixes;
-	memcpy(part.settings.network_prefixes, set->settings.network_prefixes, sizeof part.settings.network_prefixes);
+	part.settings.named &= settings_patch_bit(settings_lookup_field("networks", "prefixes"));
 	if (config_diff_make(&step->before, &part, &scope, &step->diff, err) != 0)
 		return err->code;
 	step->submission.changes = step->diff.changes;

@@ -73,7 +73,8 @@ START_TEST(settings_open_no_wall_in_silence_and_are_rolled_back)
 	              "walls.link_local=closed",
 	          0, "(version 3)");
 	CHECK_RUN("ctl apply -f $DIR/old --dry-run", 4, opens);
-	CHECK_RUN("echo {} | ctl settings apply -f - --dry-run", 4, opens, "snat.log_s: 5 -> 604800");
+	CHECK_RUN(JSON("{`snat`:{`log_s`:`default`},`walls`:`default`}") "ctl settings apply -f - --dry-run", 4, opens,
+	          "snat.log_s: 5 -> 604800");
 	CHECK_RUN("ctl settings reset --dry-run", 4, opens);
 	CHECK_RUN("ctl settings rollback --to 1 --dry-run", 4, opens);
 	CHECK_RUN("ctl apply -f $DIR/old && ctl events", 0, opens, "walls.link_local: closed -> default",
@@ -155,18 +156,68 @@ START_TEST(status_notes_an_open_wall_without_failing)
 }
 END_TEST
 
-START_TEST(a_site_on_a_segment_keeps_snat_to_open_unless_the_document_names_it)
+START_TEST(a_file_changes_only_the_settings_that_it_names)
 {
+	static const char *const commands[] = { "ctl settings apply -f -", "ctl apply -f -" };
+	char line[512];
 	begin();
-	CHECK_RUN(SET "vips.announce=segment networks.snat_to_open=true", 0, "settings changed");
-	CHECK_RUN("echo {} | ctl settings apply -f -", 0, "unchanged");
-	CHECK_RUN(JSON("{`networks`:{`snat_to_open`:false}}") "ctl settings apply -f -", 0,
-	          "snat_to_open: true -> default");
+	for (size_t i = 0; i < sizeof commands / sizeof *commands; i++) {
+		CHECK_RUN(SET "networks.prefixes=198.18.0.0/15 networks.locators=true walls.dips=open walls.egress_pps=900 "
+		              "snat.log_s=5",
+		          0, "settings changed");
+		text_format(line, sizeof line, "printf 'snat: {log_s: 30d}\\nwalls: {dips: null}' | %s", commands[i]);
+		CHECK_RUN(line, 0, "snat.log_s: 5 -> 2592000", "walls.dips: is null, so the setting stays");
+		CHECK_RUN("ctl settings show", 0, "networks.locators           true\n", "walls.dips                  open\n",
+		          "198.18.0.0/15", "walls.egress_pps            900\n");
+		text_format(line, sizeof line,
+		            "printf 'networks: {locators: default, prefixes: default}\\nwalls: {egress_pps: default}' | %s",
+		            commands[i]);
+		CHECK_RUN(line, 0, "networks.locators: true -> default", "walls.egress_pps: 900 -> default");
+		CHECK_RUN("ctl settings show", 0, "walls.dips                  open\n",
+		          "snat.log_s                  2592000\n");
+	}
 	cluster_end(&cluster);
 }
 END_TEST
 
-SUITE_MAIN("cli settings", a_site_on_a_segment_keeps_snat_to_open_unless_the_document_names_it,
+START_TEST(a_saved_document_restores_the_settings_that_had_their_defaults)
+{
+	begin();
+	setenv("DIR", cluster.dir, 1);
+	CHECK_RUN(SET "snat.log_s=5 && ctl settings show -o json >$DIR/shown && ctl export $DIR/all", 0, "");
+	CHECK_RUN(SET "walls.infrastructure=open dhcp.enabled=false hosts.prefixes=10.0.0.0/24", 0, "settings changed");
+	CHECK_RUN("ctl settings apply -f $DIR/shown && ctl settings show -o json | cmp - $DIR/shown", 0, "open -> default");
+	CHECK_RUN(SET "walls.infrastructure=open walls.egress_pps=900", 0, "settings changed");
+	CHECK_RUN("ctl apply -f $DIR/all && ctl settings show -o json | cmp - $DIR/shown", 0, "900 -> default");
+	CHECK_RUN("ctl apply -f $DIR/all --dry-run", 0, "");
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(a_line_that_the_editor_deletes_resets_its_setting)
+{
+	begin();
+	CHECK_RUN(SET "walls.dips=open snat.log_s=5", 0, "settings changed");
+	CHECK_RUN("EDITOR='sed -i /dips:/d' ctl settings edit --yes", 0, "- walls.dips: open\n");
+	CHECK_RUN("ctl settings show", 0, "walls.dips                  closed (", "snat.log_s                  5\n");
+	cluster_end(&cluster);
+}
+END_TEST
+
+START_TEST(the_retired_choice_of_a_release_is_skipped_in_files_and_refused_as_an_assignment)
+{
+	begin();
+	CHECK_RUN("printf 'snat: {log_s: 5}\\ncompatibility: {release: 0.4.0}' | ctl apply -f -", 0, "604800 -> 5");
+	CHECK_RUN("echo 'compatibility: {release: current}' | ctl settings apply -f -", 0, "unchanged");
+	CHECK_RUN(SET "compatibility.release=0.4.0", 2, "compatibility.release: this setting has been removed");
+	cluster_end(&cluster);
+}
+END_TEST
+
+SUITE_MAIN("cli settings", a_file_changes_only_the_settings_that_it_names,
+           a_saved_document_restores_the_settings_that_had_their_defaults,
+           a_line_that_the_editor_deletes_resets_its_setting,
+           the_retired_choice_of_a_release_is_skipped_in_files_and_refused_as_an_assignment,
            enforcing_ownership_says_what_it_leaves_in_place, one_setting_changes_and_the_others_stay,
            settings_open_no_wall_in_silence_and_are_rolled_back, vips_and_groups_open_no_wall_in_silence,
            a_terminal_gets_the_managers_counters_only_on_request, dips_and_placers_lose_no_restriction_in_silence,

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/model/schema.h"
 #include "manager/clients/documents/settings_json.h"
 
 #define SNAT(fields) "{\"snat\":{" fields "}}"
@@ -108,5 +109,19 @@ START_TEST(what_is_printed_parses_back)
 }
 END_TEST
 
-SUITE_MAIN("settings_json", a_bad_document_is_refused_in_one_sentence_that_names_the_field,
-           what_is_left_out_is_the_default, what_is_printed_parses_back)
+// Such a document may be applied after `cluster finalize`, when "default" would close the walls.
+START_TEST(a_whole_document_omits_the_values_that_a_site_still_inherits)
+{
+	struct store state = { .has_cluster = true, .schema = SCHEMA_OLDEST, .settings = cluster_settings_default() };
+	state.cluster.began_owned = true;
+	json_t *document = settings_json_make_whole(&state, SETTINGS_FOR_FILE);
+	ck_assert_ptr_null(json_object_get(json_object_get(document, "walls"), "infrastructure"));
+	ck_assert_ptr_null(json_object_get(json_object_get(document, "hosts"), "graceful_restart"));
+	ck_assert_str_eq(json_string_value(json_object_get(json_object_get(document, "security"), "ownership")), "default");
+	json_decref(document);
+}
+END_TEST
+
+SUITE_MAIN("settings_json", a_whole_document_omits_the_values_that_a_site_still_inherits,
+           a_bad_document_is_refused_in_one_sentence_that_names_the_field, what_is_left_out_is_the_default,
+           what_is_printed_parses_back)

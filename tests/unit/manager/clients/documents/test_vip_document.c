@@ -88,7 +88,7 @@ static void print_rows(FILE *out, const struct record *record, const char *prefi
 		fprintf(out, " | %s | ", f->type == FIELD_NUMBER && f->unit != NULL ? f->unit : "");
 		if (f->example != NULL)
 			fprintf(out, "`%s`", f->example);
-		fprintf(out, " | %s | %s |\n", f->since, f->text);
+		fprintf(out, " | %s |\n", f->text);
 		if (f->type == FIELD_BLOCK || (f->type == FIELD_ARRAY && field_lists_objects(f))) {
 			char inner[sizeof path + 3];
 			snprintf(inner, sizeof inner, "%s%s.", path, f->type == FIELD_BLOCK ? "" : "[]");
@@ -100,8 +100,8 @@ static void print_rows(FILE *out, const struct record *record, const char *prefi
 static void print_table(FILE *out, const char *title, const char *text, const struct record *record)
 {
 	fprintf(out,
-	        "\n## %s\n\n%s\n\n| field | type | range | default | unit | example | since | meaning |\n"
-	        "| --- | --- | --- | --- | --- | --- | --- | --- |\n",
+	        "\n## %s\n\n%s\n\n| field | type | range | default | unit | example | meaning |\n"
+	        "| --- | --- | --- | --- | --- | --- | --- |\n",
 	        title, text);
 	print_rows(out, record, "");
 }
@@ -177,7 +177,8 @@ static void print_page(FILE *out)
 	print_table(out, "Routes of a private network", "A route sends the packets for a prefix to a member.",
 	            &network_route_record);
 	print_table(out, "Settings of the cluster",
-	            "`anantactl settings set KEY=VALUE` changes them, and `anantactl settings show` prints them.",
+	            "`anantactl settings set KEY=VALUE` changes them, and `anantactl settings show` prints them. A file "
+	            "changes only the settings that it names, and the value `default` resets any of them.",
 	            &settings_record);
 	print_example(out, make_example(&settings_record));
 }
@@ -237,7 +238,9 @@ START_TEST(each_field_goes_over_the_wire)
 	json_decref(printed);
 	example = make_example(&settings_record);
 	put.key.kind = OBJECT_SETTINGS;
-	ck_assert_int_eq(settings_json_read(example, "", &put.settings, &err), 0);
+	struct settings_patch patch;
+	ck_assert_int_eq(settings_json_read(example, "", &patch, &err), 0);
+	put.settings = patch.values;
 	got = sent_and_received(&put);
 	printed = settings_json_make(&got.settings);
 	ck_assert_msg(json_equal(example, printed), "%s", json_dumps(printed, 0));
@@ -266,7 +269,7 @@ END_TEST
 START_TEST(a_document_with_every_example_is_read_and_printed_as_it_is)
 {
 	struct vip_config *vip;
-	struct cluster_settings settings;
+	struct settings_patch settings;
 	struct error err;
 	json_t *example = make_example(&vip_record);
 	ck_assert_msg(vip_json_read(example, "", &vip, &err) == 0, "%s", err.text);
@@ -277,7 +280,7 @@ START_TEST(a_document_with_every_example_is_read_and_printed_as_it_is)
 	json_decref(printed);
 	example = make_example(&settings_record);
 	ck_assert_msg(settings_json_read(example, "", &settings, &err) == 0, "%s", err.text);
-	printed = settings_json_make(&settings);
+	printed = settings_json_make(&settings.values);
 	ck_assert_msg(json_equal(example, printed), "%s", json_dumps(printed, 0));
 	json_decref(example);
 	json_decref(printed);
