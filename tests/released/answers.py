@@ -2,10 +2,11 @@
 
 QUESTIONS = ("export -", "vip list", "dip list", "mux list", "host list", "snat list", "events", "settings show", "cluster status",
              "group list", "grant list", "tenant list", "pki list", "audit --since 1", "pool list", "gateway list", "settings history", "dip list --all",
-             "network list")
+             "network list", "vm list")
 # Questions about each row of a list.
 OF_EACH = {"vip list": ("vip show {vip}", "vip history {vip}"), "group list": ("group show {tenant}/{group}", "group history {tenant}/{group}"),
-           "dip list": ("dip show {dip}",), "pool list": ("pool show {pool}",)}
+           "dip list": ("dip show {dip}",), "pool list": ("pool show {pool}", "pool history {pool}"),
+           "network list": ("network history {network} --tenant {tenant}",)}
 # What managers see for themselves, and what follows from how often they were started.
 OBSERVED = {"state", "health", "host_gone", "leader", "replicas", "subscribers", "queues"}
 

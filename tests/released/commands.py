@@ -35,7 +35,7 @@ VALUES = {
     "SCRIPT": "/nonexistent/check", "SOFTWARE": "frr",
 }
 # By the first word of a command. The others take a VIP.
-KINDS_OF_FILES = {"settings": "settings", "group": "group", "network": "network", "doctor": "manager", "report": "manager"}
+KINDS_OF_FILES = {"settings": "settings", "group": "group", "network": "network", "pool": "pool", "doctor": "manager", "report": "manager"}
 ENDLESS = ("--listen", "--watch")  # these go on without a manager; lab tests have them
 # These use the site of the machine that they run on, so their lines end with --help, which still refuses an unknown option.
 OF_THE_MACHINE = ("anantactl init", "anantactl join", "anantactl reset", "anantactl kubernetes join", "anantactl kubernetes follow",

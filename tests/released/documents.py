@@ -17,13 +17,14 @@ import tempfile
 import commands
 
 PROGRAMS = {"manager": "ananta-manager", "mux": "ananta-mux", "agent": "ananta-agent", "vip": "anantactl", "settings": "anantactl", "group": "anantactl",
-            "network": "anantactl", "apply": "anantactl", "gateway": "ananta-gateway", "kubernetes": "ananta-kubernetes"}
+            "network": "anantactl", "pool": "anantactl", "apply": "anantactl", "gateway": "ananta-gateway", "kubernetes": "ananta-kubernetes"}
 
 # At the top, these would make a document one of another kind.
 KINDS_KEYS = {"vip", "vips", "group", "groups", "rules", "settings", "network", "networks", "subnets"}
 # Fields that a program reads, and that no document needs to have.
-NOT_RECORDED = {*(("settings", key) for key in ("endpoints", "status", "tenant", "private")),  # these make it a VIP's document
+NOT_RECORDED = {*(("settings", key) for key in ("endpoints", "status", "tenant", "private", "addresses")),  # these make it a document of another kind
                 *(("network", key) for key in ("endpoints", "status", "private", "snat", "vm")),
+                *(("pool", key) for key in ("name", "status", "private", "tenant")),
                 ("kubernetes", "join")}  # it names a Secret, so tokens.py checks it
 
 
