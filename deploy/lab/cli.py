@@ -77,8 +77,6 @@ def parser():
     up.add_argument("--gateway-port", type=int, default=0, metavar="N",
                     help=f"the port of the API and the console on {loopback.ADDRESS} (default: the first free one from {loopback.PORTS[0]})")
     up.add_argument("--preload", metavar="FILE", default="", help="a library to preload into the managers (LD_PRELOAD), to inject faults")
-    up.add_argument("--defaults", choices=("0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0"), default="",
-                    help="begin with the defaults of that release (0.1.0: no walls, no gateway)")
     up.add_argument("--timers", choices=timers.BY_NAME, default="production",
                     help="steady: no failure is noticed within 10 s, for a busy machine or a debugger (default production)")
     up.add_argument("--tmpfs", action="store_true", help="keep the lab's files, Raft logs included, in memory")

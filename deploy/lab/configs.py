@@ -7,7 +7,7 @@ import topology
 
 SLOW_DOWNLOAD_S = 8
 
-# Of the routers of a lab with one segment, which must also run without anantactl or with a release that cannot print this.
+# Of the routers of a lab with one segment, which must also run without anantactl.
 # A mux's BIRD is configured by the mux itself (ananta-mux --print-bird).
 BIRD_COMMON = """\
 log stderr all;
@@ -151,13 +151,12 @@ def bgp(node, own_as, directory, timers):
     }
 
 
-def manager(topo, node, tls, directory, timers, defaults):
+def manager(topo, node, tls, directory, timers):
     return json.dumps({
         "id": node.number,
         "data_dir": f"{directory}/data",
         "tls": tls,
         "cluster": [{"id": n.number, "api": f"{n.address}:7400", "raft": f"{n.address}:7401"} for n in topo.of_kind("mgr")],
-        **({"defaults": defaults} if defaults else {}),
         **timers.manager,
     }, indent=2) + "\n"
 

@@ -42,9 +42,8 @@ class Control:
         self.anantactl("settings", "apply", "-f", "-", stdin=json.dumps(settings))
 
     def grant_prefixes(self, host, prefixes):
-        """Lets a host attach its own VMs, for any tenant. Managers of version 0.1.0 let it do that anyway."""
-        if any(row.get("counters", {}).get("ownership_open") == 0 for row in self.replicas()):
-            self.anantactl("host", "set", host.name, "--prefixes", ",".join(prefixes), "--tenants", "*")
+        """Lets a host attach its own VMs, for any tenant."""
+        self.anantactl("host", "set", host.name, "--prefixes", ",".join(prefixes), "--tenants", "*")
 
     def attach(self, vm, port):
         """By all of its addresses. `port` are the options that name its card."""

@@ -52,7 +52,6 @@ class Options:
     preload: str = ""
     timers: str = "production"
     tmpfs: bool = False
-    defaults: str = ""
     big_mib: int = 64
     xdp: bool = False
     gateway_port: int = 0  # 0: the first free one
@@ -207,7 +206,7 @@ class Lab:
         """Where this machine reaches the API and the console."""
         self.require()
         if not self.topo.sizes.gateway:
-            raise LabError(f"the lab '{self.prefix}' has no gateway: it was made with --no-gateway, --bare or --defaults 0.1.0, or lacks the program")
+            raise LabError(f"the lab '{self.prefix}' has no gateway: it was made with --no-gateway or --bare, or lacks the program")
         return f"http://{loopback.ADDRESS}:{self.settings['gateway_port']}"
 
     def sign_in_link(self, *options: str) -> str:
@@ -228,8 +227,8 @@ class Lab:
             raise LabError(f"--big-mib must be 1 to 4096, not {options.big_mib}")
         preload = os.path.realpath(options.preload) if options.preload else ""
         binaries = find_binaries() if sizes.muxes or sizes.servers or sizes.hosts_announce or not options.bare else ""  # a mux prints its BIRD's file
-        if options.defaults == "0.1.0" or options.bare or not os.access(f"{binaries}/ananta-gateway", os.X_OK):  # releases up to 0.2.0 have none
-            sizes = dataclasses.replace(sizes, gateway=False)  # with the defaults of 0.1.0, a gateway would raise the schema
+        if options.bare or not os.access(f"{binaries}/ananta-gateway", os.X_OK):
+            sizes = dataclasses.replace(sizes, gateway=False)
         if os.geteuid() != 0:
             raise LabError("network namespaces need root")
         if self.exists():
@@ -343,7 +342,7 @@ class Lab:
 
     def _manager_config(self, node, with_timers):
         return configs.manager(self.topo.of_cluster(node.cluster), node, self.certificate_directory(node.identity, node.cluster),
-                               self.node_directory(node), with_timers, self.settings["defaults"])
+                               self.node_directory(node), with_timers)
 
     def _first_candidate(self, topo):
         """The manager that starts with the election timeout of production, so that the first election does not take the lab's own. It may be None."""
@@ -376,27 +375,17 @@ class Lab:
         os.chmod(f"{directory}/bird.conf", 0o600)  # it holds a password; else the mux writes it anew
 
     def _fit_driver(self, node):
-        """In a lab with the driver "auto": a release that does not know it gets AF_XDP, and an uplink that takes no large frames gets none."""
+        """In a lab with the driver "auto": an uplink that takes no large frames gets none."""
         if self.settings["driver"] != "auto" or node.shares_uplink:
             return
-        command = self._command(node, node.programs[0])
         try:
-            with open(command[-1], encoding="utf-8") as file:
+            with open(self._command(node, node.programs[0])[-1], encoding="utf-8") as file:
                 config = json.load(file)
             driver = config["uplink"].get("driver")
         except (OSError, ValueError, LookupError, TypeError, AttributeError):
             return  # the program says what is wrong with its file
-        if driver == "auto" and "uplink.driver" in subprocess.run([*command, "--check"], capture_output=True, text=True, check=False).stderr:
-            driver = config["uplink"]["driver"] = "af_xdp"
-            self._write(command[-1], json.dumps(config, indent=2) + "\n")
         if driver not in ("auto", "af_packet") or (node.kind == "mux" and config.get("workers", 1) != 1):
             namespaces.stop_offloads(self.topo, node)
-
-    def _fit_kernel(self, node):
-        """A mux of 0.1.0 gives its tap an address while the tap is up. BIRD can hear of the address before Linux lets it bind to it, and its BFD
-        session then never sends. Later muxes add the address first, so they get no help."""
-        version = subprocess.run([f"{self._binaries(node)}/ananta-mux", "--version"], capture_output=True, text=True, check=False).stdout
-        namespaces.allow_nonlocal_bind(node, version == "ananta-mux 0.1.0\n")
 
     def _binaries(self, node):
         """Where the node's programs are: its own place, if it was started with one, else the lab's."""
@@ -434,8 +423,6 @@ class Lab:
             self._use_binaries(node, binaries)
         if process.program in ("ananta-mux", "ananta-agent"):
             self._fit_driver(node)
-        if process.program == "ananta-mux":
-            self._fit_kernel(node)
         if node.kind == "guest":
             self.guest(node).start()
         elif process.program in frr.DAEMONS:

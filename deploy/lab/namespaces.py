@@ -173,10 +173,6 @@ def receive_xdp(topo, node):
         _run(inside(topo.nodes[i.peer_node].namespace, "sh"), f"ethtool -K {i.peer} gro on")
 
 
-def allow_nonlocal_bind(node, is_allowed):
-    _run(inside(node.namespace, "sh"), f"echo {int(is_allowed)} > /proc/sys/net/ipv4/ip_nonlocal_bind")
-
-
 def delete(names):
     """Takes namespaces away, with all interfaces in them; what is gone already is fine."""
     present = set(existing()) & set(names)

@@ -285,9 +285,10 @@ class Lab:
         return self.anantactl("vip", "apply", "-f", "-", stdin=document if isinstance(document, str) else json.dumps(document), **more)
 
     def settings(self, **groups):
-        """A document of settings: these, over those that the lab began with."""
-        own = lifecycle.Lab(self.prefix).cluster_settings
-        return {name: {**own.get(name, {}), **groups.get(name, {})} for name in {*own, *groups}}
+        """Returns a document with these settings, over those that the lab began with. It resets all others."""
+        reset = {name: dict.fromkeys(group, "default") for name, group in self.ask("settings", "show").items() if isinstance(group, dict)}
+        layers = reset, lifecycle.Lab(self.prefix).cluster_settings, groups
+        return {name: {key: value for layer in layers for key, value in layer.get(name, {}).items()} for name in itertools.chain(*layers)}
 
     def apply_settings(self, **groups):
         """Returns when all muxes and agents that are connected have them."""

@@ -1,18 +1,15 @@
 """The base of tests that run an operator's script, step by step, in a lab of their own."""
 
 import json
-import os
 import pathlib
-import re
 import subprocess
 import unittest
-import unittest.mock
 
 from harness import REPOSITORY, Labs, dip, document, endpoint, eventually
 
 VIP, GUARDED_VIP = "203.0.113.10", "203.0.113.11"
 CLIENTS = "198.51.100.0/24"
-RELEASES = re.findall(r'X\(\w+, "([\d.]+)"', pathlib.Path(REPOSITORY, "common/model/release.h").read_text(encoding="utf-8"))
+LAST_RELEASE = "0.7.0"
 
 
 def build(version):
@@ -22,29 +19,12 @@ def build(version):
     return done.stdout.strip()
 
 
-def shown_as(release):
-    """The default of `compatibility.release` that `settings show` prints for a site with these defaults."""
-    return "current" if RELEASES.index(release) >= RELEASES.index("0.6.0") else max(release, "0.2.0")
-
-
 class Script(unittest.TestCase):
-    def begin(self, *options, has_gateway=False, release=None, muxes=2):
-        """With `release`, the lab runs that release's programs until upgrade()."""
-        with unittest.mock.patch.dict(os.environ, {"ANANTA_BIN": build(release)} if release else {}):
-            self.lab = Labs.make("o", has_gateway=has_gateway, managers=1, muxes=muxes, hosts=2).up(*options)
+    def begin(self, *options, has_gateway=False, muxes=2):
+        self.lab = Labs.make("o", has_gateway=has_gateway, managers=1, muxes=muxes, hosts=2).up(*options)
         self.addCleanup(self.lab.down)
         self.files = pathlib.Path(self.lab.directory, "vips")
         self.files.mkdir()
-
-    def upgrade(self):
-        """Replaces anantactl, the manager, the muxes and the agents, in that order."""
-        path = pathlib.Path(self.lab.directory, "lab.json")
-        path.write_text(json.dumps({**json.loads(path.read_bytes()), "binaries": os.path.realpath(os.environ["ANANTA_BIN"])}), encoding="utf-8")
-        nodes = [name for kind in ("mgr", "mux", "host") for name in self.lab.status() if name.startswith(kind)]
-        for node in nodes:
-            self.lab.kill(node, "TERM")
-            self.lab.start(node)
-        eventually(lambda: list(self.lab.ask("status")["programs"].values()) == [len(nodes)], "all programs are of one version, and all is well")
 
     def write(self, name, content):
         (self.files / name).write_text(content if isinstance(content, str) else json.dumps(content), encoding="utf-8")

@@ -203,7 +203,7 @@ class Sessions(Case):
         eventually(lambda: "3784" in self.troubles("bfd-port-shared"), "the mux says that BFD's port cannot be shared")
         self.lab.configure("mux1", bgp=self.config["bgp"])
         eventually(lambda: "bgp.listen_port" in self.troubles("bgp-down"), "the mux has seen its sessions")
-        self.assertEqual(self.troubles("bfd-port-shared"), "", "a file of 0.5.0 gets no new warning")
+        self.assertEqual(self.troubles("bfd-port-shared"), "", "a file without `listen_port` gets no such warning")
 
     def test_a_peer_has_its_own_settings_and_missing_ttl_security_is_named(self) -> None:
         self.share_uplink()

@@ -1,4 +1,4 @@
-"""With uplink.busy_poll, the workers of a mux and an agent serve without ever sleeping."""
+"""On a device of DPDK, the workers of a mux and an agent serve without ever sleeping."""
 
 import pathlib
 import re
@@ -29,7 +29,7 @@ class BusyPoll(unittest.TestCase):
         self.addCleanup(self.lab.down)
         self.lab.apply(document(VIP, endpoint(["vm1-1"])))
         for node, program in NODES.items():
-            self.lab.configure(node, program, uplink={"device": "net_af_xdp0,iface=eth0,busy_budget=0", "busy_poll": True})
+            self.lab.configure(node, program, uplink={"device": "net_af_xdp0,iface=eth0,busy_budget=0"})
         eventually(lambda: self.lab.http(VIP, timeout=1)["answers"], "the VIP answers")
         before = self.count_sleeps()
         self.assertEqual(self.lab.http(VIP, requests=REQUESTS, timeout=120)["answers"], {"vm1-1": REQUESTS})

@@ -12,7 +12,7 @@ from classes import long_tier
 from guide import blocks
 from harness import Labs, dip, document, endpoint, eventually
 from machine import BUILD, PACKAGES
-from scripts import build
+from scripts import LAST_RELEASE, build
 from test_bare_site import VIP6
 from test_lost_servers import UNITS, VIP, Site
 
@@ -127,9 +127,9 @@ class UpgradedServers(Site):
         return server
 
     def install_release(self, server):
-        server.install(*PACKAGES, build=os.path.dirname(build("0.5.0")))
+        server.install(*PACKAGES, build=os.path.dirname(build(LAST_RELEASE)))
 
-    def test_a_site_of_0_5_0_needs_only_the_packages_and_can_go_back(self):
+    def test_the_saved_state_survives_an_upgrade_and_a_rollback(self):
         first, second = self.make_site(2)
         wait_until_saved(second)
         first.power_off()

@@ -26,7 +26,7 @@ class CutOff(LabTest):
         self.assertNotIn(DIP, [row["dip"] for row in self.lab.ask("dip", "list")])
 
     def test_an_interface_with_an_address_is_refused_but_to_vms_that_have_it(self):
-        """Release 0.1.0 took such interfaces, and no upgrade takes a VM off the network."""
+        """A VM that is already attached stays on the network."""
         self.assertEqual(self.attach("late0").returncode, 0)  # before it exists
         self.addCleanup(lambda: self.lab.exec("host1", "sh", "-c", "ip link del late0; ip link del other0", check=False))
         for name in ("late", "other"):

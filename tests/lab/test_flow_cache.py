@@ -15,7 +15,7 @@ import tempfile
 from classes import in_ci, long_tier
 from harness import DEADLINE_S, TOOLS, document, eventually, in_url
 from machine import BUILD
-from scripts import build
+from scripts import LAST_RELEASE, build
 from test_sharing import CLIENT, HOOKS, ONE, PROGRAMS, TWO, GuestTest, SharingTest, socket_in
 
 HEAD_BYTES = 24  # of a struct cache_head
@@ -172,7 +172,7 @@ class Carrying(CacheTest):
 
 @in_ci
 class Takeover(CacheTest):
-    version = "0.6.0"  # tests/run builds it before the labs begin
+    version = LAST_RELEASE  # tests/run builds it before the labs begin
 
     def attached_filters(self):
         """Returns the IDs of the BPF programs at each tc hook of server1 that has one."""
@@ -187,7 +187,7 @@ class Takeover(CacheTest):
         self.assertEqual(set(itertools.chain(*now.values())) & set(itertools.chain(*before.values())), set())
         return True
 
-    def test_the_filters_of_0_6_0_carry_connections_until_this_build_takes_them_over(self):
+    def test_the_filters_of_the_last_release_carry_connections_until_this_build_takes_them_over(self):
         self.addCleanup(self.lab.reap)
         self.processes = {}
         self.stop_all()
@@ -359,17 +359,8 @@ class FirstPackets(CacheTest):
             self.wait_opening(vip)
             self.wait_counted(lambda: self.visit(vip, 20), mux="server2")
 
-    def test_an_upgrade_from_0_4_0_and_the_way_back_keep_connections(self):
-        self.upgrade_and_return("0.4.0")
-
-    def test_an_upgrade_from_0_5_0_and_the_way_back_keep_connections(self):
-        self.upgrade_and_return("0.5.0")
-
-    def test_an_upgrade_from_0_6_0_and_the_way_back_keep_connections(self):
-        self.upgrade_and_return("0.6.0")
-
-    def upgrade_and_return(self, release):
-        old, new = build(release), f"{BUILD}/bin"
+    def test_an_upgrade_and_a_rollback_keep_connections(self):
+        old, new = build(LAST_RELEASE), f"{BUILD}/bin"
         self.processes = {}
         self.stop_all()
         for program in PROGRAMS:

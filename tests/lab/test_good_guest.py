@@ -117,12 +117,11 @@ class SeLinux(ScratchTest):
         for package in packages:
             output_of("cmake", "--install", BUILD, "--prefix", "/usr", "--component", package, env={**os.environ, "DESTDIR": str(self.scratch)})
 
-    def test_systemd_runs_only_files_of_bin_and_libexec_and_the_released_path_gives_the_same(self):
+    def test_systemd_runs_only_files_of_bin_and_libexec(self):
         self.install(*DAEMONS, "ananta-libvirt")
         self.write("etc/ananta/site.json", "{}")
         self.write("etc/ananta/mux.json", "{}")
-        self.finish(self.start("sh", "-ec", "/usr/lib/systemd/system-generators/ananta-mux-generator new; /usr/lib/ananta/ananta-mux-setup generate old"))
-        output_of("diff", "--recursive", "old", "new", cwd=self.scratch)
+        self.finish(self.start("/usr/lib/systemd/system-generators/ananta-mux-generator", "new"))
         lines = output_of("grep", "-rhi", "^exec", "usr/lib/systemd", "new", cwd=self.scratch)
         self.assertEqual(set(re.findall(r"^\w+[= ][-+]*(\S*)/", lines, re.M)), {"/usr/bin", "/usr/libexec/ananta"})
 

@@ -116,6 +116,16 @@ class Locators(unittest.TestCase):
         self.assertEqual(self.count_bgp_updates(), n_updates)
         self.assertGreater(self.lab.counters("host", "host1")["located_frames"], 0)
 
+    @in_ci
+    def test_a_settings_file_that_omits_locators_leaves_them_on(self):
+        self.begin(True)
+        other = {"snat": {"log_s": "30d"}, "networks": {"prefixes": [topology.NETWORK_PREFIX, topology.NETWORK_PREFIX6]}}
+        self.lab.anantactl("settings", "apply", "-f", "-", "--wait", stdin=json.dumps(other))
+        self.assertIs(self.lab.ask("settings", "show")["networks"].get("locators"), True)
+        self.wait_routes(True)
+        for client, target in (("vm1-1", self.vms["vm2-1"].address), ("vm1-1", PRIVATE_VIP[4]), ("client1", WEB[4])):
+            self.assertEqual(self.lab.exec(client, "curl", "-sS", "-m", 60, f"http://{target}:8080/").stdout, "vm2-1\n", target)
+
     @long_tier
     def test_a_site_changes_over_and_back_under_open_connections(self):
         self.check_change_over("--mtu", 1500)

@@ -265,7 +265,7 @@ class LostServers(Site):
         held = self.hold_connections()
         clone = self.add_server()
         clone.run("sysctl", "-qw", "net.ipv4.ip_nonlocal_bind=1")
-        for knows_mac in (True, False):  # 0.3.0 noted no MAC address
+        for knows_mac in (True, False):  # the files of an old server may lack it
             copy_files(first, clone, "etc/ananta", "var/lib/ananta")
             if not knows_mac:
                 clone.run("rm", "/etc/ananta/site.mac")

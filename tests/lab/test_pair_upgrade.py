@@ -1,6 +1,6 @@
-"""A pair with VIPs that stay at their holder goes from an earlier release to this one and back, under traffic.
+"""A pair with VIPs that stay at their holder goes from the last release to this version and back, under traffic.
 
-Muxes of 0.5.0 send neither bids nor role notices, and its agents know no modes. The programs restart one at a time, so each mixture occurs."""
+The programs restart one at a time, so each mixture occurs."""
 
 import contextlib
 import json
@@ -15,7 +15,7 @@ from classes import long_tier
 from harness import DEADLINE_S, TOOLS, eventually
 from machine import BUILD
 from promises import SHORT, UDP, Clients
-from scripts import build
+from scripts import LAST_RELEASE, build
 from test_bare_site import VIP6, Held, report
 from test_lost_servers import UNITS
 
@@ -28,7 +28,7 @@ PROBE = {"type": "http", "port": 8080, "path": "/files/primary"}
 
 @long_tier
 class PairUpgrade(unittest.TestCase):
-    version = ""  # tests/run builds it before the labs begin
+    version = LAST_RELEASE  # tests/run builds it before the labs begin
 
     def setUp(self):
         self.old_build = os.path.dirname(build(self.version))
@@ -129,19 +129,8 @@ class PairUpgrade(unittest.TestCase):
                 self.fail_over_to(active)
                 self.replace_programs(self.second, new_build, active)
 
-
-class FromTheFifthRelease(PairUpgrade):
-    version = "0.5.0"
-
     def test_the_active_server_goes_first(self):
         self.upgrade_and_roll_back(self.first, self.second)
 
     def test_the_standby_goes_first(self):
         self.upgrade_and_roll_back(self.second, self.first)
-
-
-class FromTheSixthRelease(PairUpgrade):
-    version = "0.6.0"
-
-    def test_a_pair_of_0_6_0_keeps_its_active_server_and_its_connections(self):
-        self.upgrade_and_roll_back(self.first, self.second)

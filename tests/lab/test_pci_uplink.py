@@ -67,10 +67,10 @@ class PciUplink(unittest.TestCase):
         self.assertEqual(self.kernel_state(), TAKEN)
         self.wait_until_connected()
         config = json.loads(self.on_machine("cat", "/etc/ananta/mux.json").stdout)
-        self.assertEqual((config["uplink"], config["eal"][-1]), ({"device": NIC, "busy_poll": True}, "0@0,1@1"))
+        self.assertEqual((config["uplink"], config["eal"][-1]), ({"device": NIC}, "0@0,1@1"))
         self.assertIn("Nothing needs to change", self.on_machine(*join, "--uplink", NIC).stdout)
         self.assertNotIn("busy_poll", self.on_machine("anantactl", "doctor", "--local", check=False).stdout)
-        self.on_machine("sed", "-i", 's/"busy_poll": true/"busy_poll": false/', "/etc/ananta/mux.json")
+        self.on_machine("sed", "-i", 's/"device":/"busy_poll": false, &/', "/etc/ananta/mux.json")
         self.assertIn("set `uplink.busy_poll`", self.on_machine("anantactl", "doctor", "--local", check=False).stdout)
 
         self.reboot_machine()

@@ -10,7 +10,7 @@ from bare_machines import ROOT
 from classes import long_tier
 from harness import REPOSITORY, eventually
 from machine import BUILD, PACKAGES, kernel_state, package_of, portable_packages
-from scripts import build
+from scripts import LAST_RELEASE, build
 from test_bare_site import curl
 from test_lost_servers import VIP, Site
 
@@ -96,7 +96,7 @@ class Formats(Site):
 class Changes(Site):
     def add_server(self):
         server = self.segment.add_server(installs=False)
-        server.install(*PACKAGES, build=os.path.dirname(build("0.4.0")))
+        server.install(*PACKAGES, build=os.path.dirname(build(LAST_RELEASE)))
         copy_portable(server)
         os.mkdir(server.path("/srv/packages/native"))
         for name in PACKAGES:
@@ -115,7 +115,7 @@ class Changes(Site):
         self.wait_until_well(server, 1)
         server.anantactl("vip", "show", "web0")
 
-    def test_a_server_keeps_its_data_and_its_services_from_0_4_0_through_every_kind(self):
+    def test_a_server_keeps_its_data_and_its_services_from_the_last_release_through_every_kind(self):
         [server] = self.make_site(1)
         self.change(server, INSTALL["deb"])
         server.systemctl("disable", "--now", "ananta-gateway")

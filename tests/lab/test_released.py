@@ -1,6 +1,6 @@
-"""What a release has left, in a data centre of today's programs: saved states of muxes and agents, keys of JSON outputs, metrics.
+"""The saved states of every release's muxes and agents, and the JSON keys and metrics of the last release, with this version's programs.
 
-tests/released/check has what needs managers alone.
+tests/released/check has the checks that need only managers.
 """
 
 import json
@@ -11,6 +11,7 @@ import unittest
 
 from classes import in_ci
 from harness import REPOSITORY, Labs, eventually
+from scripts import LAST_RELEASE
 
 sys.path.insert(0, os.path.join(REPOSITORY, "tests", "released"))
 
@@ -22,26 +23,34 @@ import saved  # noqa: E402
 
 @in_ci
 class Released(unittest.TestCase):
-    def test_saved_states_of_0_1_0_are_used_and_its_outputs_have_their_keys(self):
-        self.check("0.1.0")
+    def test_saved_states_of_0_1_0_are_used(self):
+        self.open_data("0.1.0")
 
-    def test_saved_states_of_0_2_0_are_used_and_its_outputs_have_their_keys(self):
-        self.check("0.2.0")
+    def test_saved_states_of_0_2_0_are_used(self):
+        self.open_data("0.2.0")
 
-    def test_saved_states_of_0_3_0_are_used_and_its_outputs_have_their_keys(self):
-        self.check("0.3.0")
+    def test_saved_states_of_0_3_0_are_used(self):
+        self.open_data("0.3.0")
 
-    def test_saved_states_of_0_4_0_are_used_and_its_outputs_have_their_keys(self):
-        self.check("0.4.0")
+    def test_saved_states_of_0_4_0_are_used(self):
+        self.open_data("0.4.0")
 
-    def test_saved_states_of_0_5_0_are_used_and_its_outputs_have_their_keys(self):
-        self.check("0.5.0")
+    def test_saved_states_of_0_5_0_are_used(self):
+        self.open_data("0.5.0")
 
-    def test_saved_states_of_0_6_0_are_used_and_its_outputs_have_their_keys(self):
-        self.check("0.6.0")
+    def test_saved_states_of_0_6_0_are_used(self):
+        self.open_data("0.6.0")
 
-    def test_two_servers_have_the_keys_and_metrics_of_0_6_0(self):
-        directory = os.path.join(releases.HERE, "0.6.0", "servers")
+    def test_saved_states_of_0_7_0_are_used_and_its_outputs_have_their_keys(self):
+        lab, directory = self.open_data(LAST_RELEASE)
+        release = os.path.join(releases.HERE, LAST_RELEASE)
+        saved.keep_counting(lab)
+        self.assertEqual(outputs.metrics_gone(lab, release), set(), "metrics that are gone")
+        problems = list(outputs.problems(lab, release, directory))
+        self.assertFalse(problems, "\n".join(problems))
+
+    def test_two_servers_have_the_keys_and_metrics_of_the_last_release(self):
+        directory = os.path.join(releases.HERE, LAST_RELEASE, "servers")
         lab = outputs.lab_of_servers()
         self.addCleanup(lab.down)
         problems = list(outputs.problems(lab, directory, ""))
@@ -51,14 +60,15 @@ class Released(unittest.TestCase):
     def test_every_release_has_such_a_test(self):
         for release in map(os.path.basename, releases.all_of_them()):
             self.assertTrue(any(f"_of_{release.replace('.', '_')}_" in name for name in dir(self)), release)
+        self.assertEqual(os.path.basename(releases.all_of_them()[-1]), LAST_RELEASE)
 
-    def check(self, version):
-        release = os.path.join(releases.HERE, version)
-        directory = self.enterContext(data.unpacked(release))
-        is_recent = version not in ("0.1.0", "0.2.0")  # these have no gateway, and no metrics of workers
-        lab = Labs.make("r", has_gateway=is_recent, muxes=2, hosts=2).up()
+    def open_data(self, version):
+        """Returns a lab that serves from the release's data, and the directory with those."""
+        directory = self.enterContext(data.unpacked(os.path.join(releases.HERE, version)))
+        has_outputs = version == LAST_RELEASE
+        lab = Labs.make("r", has_gateway=has_outputs, muxes=2, hosts=2).up()
         self.addCleanup(lab.down)
-        if is_recent:
+        if has_outputs:
             lab.configure("host2", "agent", workers=2, proxy_arp=True)
         saved.put_in(lab, directory)
         if os.path.exists(f"{directory}/boot-state"):  # since 0.6.0
@@ -68,10 +78,7 @@ class Released(unittest.TestCase):
             lab.start(manager)
         eventually(lambda: {row["state"] for row in lab.ask("host", "list")} == {"ready"}, "both hosts are ready")
         saved.open_connections(lab)
-        saved.keep_counting(lab)
-        self.assertEqual(outputs.metrics_gone(lab, release), set(), "metrics that are gone")
-        problems = list(outputs.problems(lab, release, directory))
-        self.assertFalse(problems, "\n".join(problems))
+        return lab, directory
 
     def check_boot_state(self, lab, directory):
         """A reboot has emptied the agent's state_dir, and no manager runs. The directory gets its files back afterwards."""

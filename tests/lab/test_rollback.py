@@ -1,4 +1,4 @@
-"""A cluster that was upgraded from 0.2.0 can go back until its schema rises, and no command raises it by surprise."""
+"""A site that was upgraded from the last release can go back until its schema rises, and no command raises it by surprise."""
 
 import json
 import os
@@ -11,31 +11,23 @@ import unittest.mock
 
 import harness
 from classes import in_ci
-from harness import Labs, dip, document, endpoint, eventually
-from scripts import build
+from harness import Labs, document, endpoint, eventually
+from scripts import LAST_RELEASE, build
 
-VIP, OTHER_VIP = "203.0.113.10", "203.0.113.11"
+VIP = "203.0.113.10"
 VM = "vm1-1"
 QUESTION = "Continue? [y/N] "
-NOTICE = "which cannot be undone and ends the rollback to 0.2.0 and 0.3.0"
-NAMED = json.dumps({**document(OTHER_VIP, endpoint([VM])), "name": "web"})
-APPLY = f"echo {shlex.quote(NAMED)} | anantactl apply -f -"
-CREATE = f"anantactl vip create web --port 80 --to {dip(VM)}:8080 --address {OTHER_VIP} --tenant test"
-RAISING = (
-    CREATE,
-    APPLY,
-    f"echo {shlex.quote(NAMED)} | anantactl -o json vip apply -f -",
-    "anantactl pool create public 203.0.113.64/26",
-    "anantactl settings set walls.link_local=closed",
-    "anantactl gateway set gw1 --url https://lb.example.org",
-    "anantactl grant set tenant/test --tenants test --verbs read,limits",
-    f"anantactl vm stop {VM} host1 --dip {dip(VM)}",
-)
+NOTICE = f"which cannot be undone and ends the rollback to {LAST_RELEASE}"
+RELEASED_SCHEMA = 16
+NEW_SETTING = {"hosts": {"graceful_restart": "off"}}  # the release does not know it
+SET = "anantactl settings set hosts.graceful_restart=off"
+APPLY = f"echo {shlex.quote(json.dumps({'settings': NEW_SETTING}))} | anantactl apply -f -"
+RAISING = (SET, APPLY, f"echo {shlex.quote(json.dumps(NEW_SETTING))} | anantactl -o json settings apply -f -")
 
 
 @in_ci
 class Rollback(unittest.TestCase):
-    version = "0.2.0"
+    version = LAST_RELEASE
 
     def setUp(self):
         self.today = os.path.realpath(os.environ["ANANTA_BIN"])
@@ -96,7 +88,7 @@ class Rollback(unittest.TestCase):
         return json.loads(self.in_script("anantactl -o json status").stdout)["rollback"]
 
     def configuration(self):
-        return self.lab.exec("mgr1", *self.shell("anantactl export && anantactl pool list && anantactl grant list && anantactl dip list")).stdout
+        return self.lab.exec("mgr1", *self.shell("anantactl export")).stdout
 
     def decline_everything(self):
         before = self.configuration()
@@ -107,40 +99,32 @@ class Rollback(unittest.TestCase):
         self.assertEqual(self.configuration(), before)
 
     def plan_everything(self):
-        for line in (f"{APPLY} --dry-run", f"{CREATE} --dry-run", "anantactl settings set walls.link_local=closed --dry-run"):
+        for line in (f"{APPLY} --dry-run", f"{SET} --dry-run"):
             code, _, shown = self.on_terminal(line)
             self.assertEqual(code, 4, shown)
             self.assertIn(NOTICE, shown)
             step = json.loads(self.in_script(f"{line} -o json").stdout)["schema"]
-            self.assertEqual((step["from"], step["to"], step["ends_rollback_to"]), (4, 13, "0.3.0"))
+            self.assertEqual((step["from"], step["to"], step["ends_rollback_to"]), (RELEASED_SCHEMA, RELEASED_SCHEMA + 1, LAST_RELEASE))
 
-    def test_a_rollback_works_after_declined_questions_and_ends_with_a_notice(self):
+    def expect_raise(self, shown):
+        self.assertIn(NOTICE, shown)
+        self.assertEqual({row["counters"]["schema"] for row in self.lab.replicas() if row["role"] == "leader"}, {RELEASED_SCHEMA + 1})
+
+    def test_a_rollback_works_after_declined_questions_and_ends_with_an_accepted_one(self):
         self.replace_all(self.today)
-        self.assertEqual(self.on_terminal("anantactl tenant set test --max-vips 10")[0], 0, "0.2.0 knows quotas")
+        self.assertEqual(self.on_terminal("anantactl tenant set test --max-vips 10")[0], 0, "the release knows quotas")
         self.plan_everything()
         self.decline_everything()
-        self.assertEqual(self.rollback(), {"possible": True, "oldest_release": "0.2.0", "schema": 4})
-        self.assertRegex(self.in_script("anantactl status").stdout, r"\nrollback +possible, as far back as 0\.2\.0")
+        self.assertEqual(self.rollback(), {"possible": True, "oldest_release": LAST_RELEASE, "schema": RELEASED_SCHEMA})
+        self.assertRegex(self.in_script("anantactl status").stdout, rf"\nrollback +possible, as far back as {LAST_RELEASE}")
         self.replace_all(self.before)
         self.replace_all(self.today)
-
-        # Today's anantactl would skip the schemas of 0.3.0 (test_scripts.py), and leave nothing more to raise.
-        self.lab.exec("mgr1", f"{build('0.3.0')}/anantactl", "vm", "start", "spare", "host1", "--dip", "10.1.1.50", "--interface", "vnet50")
-        self.assertEqual(self.lab.replicas()[0]["counters"]["schema"], 5)
-        done = self.in_script("anantactl -o json settings set walls.link_local=closed")
-        self.assertEqual((done.returncode, len(json.loads(done.stdout)["changes"])), (0, 1), done.stderr)
-        self.assertIn("from 5 to 7, which cannot be undone", done.stderr[:done.stderr.index("the site is now at schema 7")])
-        self.assertEqual(self.rollback(), {"possible": True, "oldest_release": "0.3.0", "schema": 7})
-
-        ejecting = json.dumps(document(VIP, {**endpoint([VM]), "eject_after": 5}))
-        code, _, shown = self.on_terminal(f"set -m; echo {shlex.quote(ejecting)} | anantactl apply -f - & wait $!")
-        self.assertEqual((code, self.rollback()["schema"]), (0, 8), shown)
         code, _, shown = self.on_terminal(APPLY, "y\n")
-        self.assertEqual((code, self.rollback()["schema"]), (0, 9), shown)
-        self.assertNotIn("ends the rollback", shown)
-        for line in ("anantactl grant set tenant/test --tenants test --verbs read,limits </dev/null",
-                     "anantactl gateway set gw1 --url https://lb.example.org 2>&1 | cat >&2",
-                     "anantactl cluster finalize"):
-            code, _, shown = self.on_terminal(line)
-            self.assertEqual(code, 0, shown)
-            self.assertIn("raises the site's schema", shown)
+        self.assertEqual(code, 0, shown)
+        self.expect_raise(shown)
+
+    def test_a_background_job_gets_a_notice_instead_of_the_question(self):
+        self.replace_all(self.today)
+        code, _, shown = self.on_terminal(f"set -m; {APPLY} & wait $!")
+        self.assertEqual(code, 0, shown)
+        self.expect_raise(shown)

@@ -57,6 +57,8 @@ class Site:
         ends = [(links[0]["gateways"][0], links[0]["address"]), (links[1]["gateways"][1], links[1]["address6"])]
         del config["gateways"]
         config.update(address=f"10.0.9.{number}/32", address6=f"2001:db8:9::{number}/128", uplink={**self.uplink, "links": links}, workers=self.workers)
+        if "driver" not in self.uplink:
+            config["uplink"]["busy_poll"] = False  # all nodes share the machine's CPUs
         config["bgp"]["peers"] = [{"name": f"tor{i}", "address": router, "as": topology.ROUTER_AS} for i, (router, _) in enumerate(ends)]
         config["bgp"]["bfd"] = True
         path.write_text(json.dumps(config), encoding="utf-8")

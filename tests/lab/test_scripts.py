@@ -1,7 +1,7 @@
-"""What operators' scripts did with a release, with today's programs. A step uses nothing that came after its release.
+"""Operators' scripts, which use only what the last release has.
 
-Each test is one script in a lab of its own. Its steps build on each other, so the first one that fails ends it. test_compatibility.py has
-the steps of 0.2.0 that need the setting `compatibility.release`, and test_site_scripts.py those that begin with `init`.
+Each test is one script in a lab of its own. Its steps build on each other, so the first one that fails ends it. test_site_scripts.py has those that
+begin with `init`.
 """
 
 import json
@@ -10,9 +10,9 @@ import subprocess
 import time
 
 import domains
-from classes import in_ci, long_tier
+from classes import in_ci
 from harness import REPOSITORY, Labs, dip, document, endpoint, eventually
-from scripts import GUARDED_VIP, RELEASES, VIP, Script, shown_as
+from scripts import CLIENTS, GUARDED_VIP, LAST_RELEASE, VIP, Script
 
 OTHER_VIP = "203.0.113.12"
 ROUTER, HOST1 = "10.0.0.1", "10.0.0.101"
@@ -22,24 +22,21 @@ import http.server as h, socketserver
 server = socketserver.TCPServer(('', {SERVICE_PORT}), h.SimpleHTTPRequestHandler)
 print('ready', flush=True); server.serve_forever()
 """
-ACCEPTOR = f"""
-import socket
-server = socket.create_server(('', {SERVICE_PORT}))
-print('ready', flush=True); server.accept()
-"""
 REFUSED_VIP = "192.0.2.9"  # outside the router's prefix list
-HINT = '"defaults": "0.1.0"'
-CONFLICTS = ("a drained host", "an empty restriction", "a document without its pool", "a null selector", "an undefined domain")
-RELEASE_0_2_0 = f"{REPOSITORY}/tests/released/0.2.0"
+TENANT_CONNECTIONS = 64
 
 
-class StepsOfTheFirstRelease(Script):
-    def run_script(self):
+@in_ci
+class OpenSite(Script):
+    def test_a_script_works_with_open_walls_and_open_ownership(self):
+        self.begin()
+        self.ctl("settings", "set", "walls.infrastructure=open", "walls.dips=open", "security.ownership=open", "--wait")
+        self.ctl("grant", "delete", "agent/host1")
         self.hosts_attach_their_own_vms()
         self.apply_a_directory()
         self.reach_everything()
         self.keep_other_files_beside_the_documents()
-        self.type_what_was_taken_then()
+        self.type_short_forms()
         self.remove_mux_and_install_it_anew()
         self.wait_for("mux", "mux2", state="announcing")
         self.renumber_host()
@@ -76,9 +73,9 @@ class StepsOfTheFirstRelease(Script):
         self.assertEqual(self.vips(), {VIP})
         (self.files / "shop.json").unlink()
         self.ctl("export", self.files)
-        self.ctl("apply", "-f", self.files, "--prune", "--dry")
+        self.ctl("apply", "-f", self.files, "--prune", "--dry-run")
 
-    def type_what_was_taken_then(self):
+    def type_short_forms(self):
         one_address = document(OTHER_VIP, {**endpoint(["vm1-1"]), "deny": ["192.0.3.0"]})
         self.assertIn("looks like a network", self.ctl("vip", "apply", "-f", "-", stdin=json.dumps(one_address)))
         self.assertEqual(self.lab.ask("vip", "show", OTHER_VIP)["endpoints"][0]["deny"], ["192.0.3.0/32"])
@@ -88,42 +85,23 @@ class StepsOfTheFirstRelease(Script):
 
 
 @in_ci
-class ScriptOfTheFirstRelease(StepsOfTheFirstRelease):
-    def test_a_script_written_for_0_1_0_works_with_the_defaults_of_that_release(self):
-        self.begin("--defaults", "0.1.0")
-        self.run_script()
-
-
-@in_ci
-class ScriptAfterAnUpgrade(StepsOfTheFirstRelease):
-    version = "0.1.0"
-
-    def test_a_script_written_for_0_1_0_works_in_a_cluster_that_was_upgraded_from_it(self):
-        self.begin(release=self.version)
-        self.upgrade()
-        self.run_script()
-        said = self.ctl("pool", "create", "public", "203.0.113.64/26")  # it would need only schema 9
-        self.assertIn("from 1 to 13, which cannot be undone and ends the rollback to 0.1.0, 0.2.0 and 0.3.0", said)
-        self.assertEqual(self.lab.replicas()[0]["counters"]["compatibility"], 1)
-
-
-@in_ci
-class ScriptOfTheSecondRelease(Script):
-    def test_a_script_written_for_0_2_0_works_and_finds_the_cluster_closed(self):
+class ClosedSite(Script):
+    def test_a_script_finds_a_new_site_closed(self):
         self.begin()
         self.apply_json_and_yaml()
         self.find_the_walls_closed()
         self.give_a_host_its_prefixes()
         self.confine_a_tenant()
         self.give_an_address_to_a_vm_and_move_it()
+        self.guard_a_floating_ip()
         self.start_a_domain()
         self.watch_the_cluster()
         self.remove_mux_and_install_it_anew()
-        self.wait_for_refusal("mux/mux2 was removed", HINT)
+        self.wait_for_refusal("mux/mux2 was removed")
         self.ctl("pki", "admit", "mux/mux2")
         self.wait_for("mux", "mux2", state="announcing")
         self.renumber_host()
-        self.wait_for_refusal("not 10.0.0.122", HINT)
+        self.wait_for_refusal("not 10.0.0.122")
         self.ctl("host", "set", "host2", "--address", "10.0.0.122,2001:db8:f::102")
         self.wait_for("host", "host2", state="ready", address="10.0.0.122")
 
@@ -143,10 +121,7 @@ class ScriptOfTheSecondRelease(Script):
         for address, port, host, counter, setting in ((ROUTER, SERVICE_PORT, "host1", "drop_infrastructure", "walls.infrastructure"),
                                                       (dip("vm2-1"), 8080, "host2", "drop_access_denied", "walls.dips")):
             self.assert_dropped("vm1-2", address, port, host, counter)
-            said = self.ctl("explain", dip("vm1-2"), f"{address}:{port}")
-            self.assertIn(setting, said)
-            self.assertIn(HINT, said)
-        self.assertNotIn(HINT, self.ctl("explain", dip("vm1-2"), f"{dip('vm2-2')}:8080"))
+            self.assertIn(setting, self.ctl("explain", dip("vm1-2"), f"{address}:{port}"))
         opened = {"settings": {"walls": {"open": [{"protocol": "icmp", "prefix": f"{ROUTER}/32"}]}}}
         self.ctl("apply", "-f", "-", "--wait", stdin=json.dumps(opened))
         self.lab.exec("vm1-2", "ping", "-c", 1, "-w", 60, ROUTER)
@@ -154,7 +129,7 @@ class ScriptOfTheSecondRelease(Script):
     def give_a_host_its_prefixes(self):
         self.ctl("grant", "delete", "agent/host1")
         self.lab.detach("vm1-2")
-        self.assertIn(HINT, self.attach_on_host(*self.by_socket(), code=1))
+        self.attach_on_host(*self.by_socket(), code=1)
         self.ctl("host", "set", "host1", "--prefixes", "10.1.1.0/24,2001:db8:1:1::/64", "--tenants", "shop")
         self.attach_on_host(*self.by_socket())
 
@@ -178,8 +153,15 @@ class ScriptOfTheSecondRelease(Script):
         self.assertEqual(self.get("client1", whole, 8080), "vm1-2\n")
         self.ctl("vip", "take", whole)
 
+    def guard_a_floating_ip(self):
+        """Its access list also applies to packets for the VM's own address."""
+        guarded = {"vip": "203.0.113.21", "tenant": "shop", "vm": {"dip": dip("vm2-2"), "allow": [CLIENTS]}}
+        self.ctl("vip", "delete", OTHER_VIP)
+        self.ctl("vip", "apply", "-f", "-", "--wait", stdin=json.dumps(guarded))
+        self.assert_dropped("router1", dip("vm2-2"), 8080, "host2", "drop_access_denied")
+
     def start_a_domain(self):
-        domain = pathlib.Path(RELEASE_0_2_0, "domain.xml").read_text(encoding="utf-8")
+        domain = pathlib.Path(REPOSITORY, "tests/released", LAST_RELEASE, "domain.xml").read_text(encoding="utf-8")
         hook = ("env", f"ANANTA_AGENT_SOCKET={self.by_socket()[1]}", f"ANANTA_LIBVIRT_DIR={self.lab.directory}/libvirt", f"{REPOSITORY}/deploy/libvirt/hook")
         self.lab.exec("host1", *hook, "guest", "prepare", "begin", "-", stdin=domain)
         self.lab.exec("host1", *hook, "guest", "start", "begin", "-", stdin=domain)
@@ -197,8 +179,8 @@ class ScriptOfTheSecondRelease(Script):
 
 
 @in_ci
-class ScriptOfTheThirdRelease(Script):
-    def test_a_script_written_for_0_3_0_works_with_pools_tokens_and_the_http_api(self):
+class Automation(Script):
+    def test_a_script_works_with_pools_tokens_and_the_http_api(self):
         self.begin(has_gateway=True)
         self.create_a_vip_without_a_document()
         self.prune_by_owner()
@@ -206,26 +188,21 @@ class ScriptOfTheThirdRelease(Script):
         self.stop_and_start_a_vm()
         self.change_a_vip_over_http()
         self.confine_a_tenant_by_its_token()
-        self.assertEqual(self.meet_the_conflicts(), dict.fromkeys(CONFLICTS, "0.4.0"))
-        self.ctl("settings", "set", "compatibility.release=0.3.0")
-        self.assertEqual(self.meet_the_conflicts(), dict.fromkeys(CONFLICTS, "0.3.0"))
+        self.leave_values_empty()
+        self.count_a_drained_host()
 
-    def meet_the_conflicts(self):
-        """Whose behaviour the cluster has at each point where 0.3.0 and 0.4.0 differ."""
-        token = self.lab.ask("access", "create", f"conflicts{time.monotonic_ns()}", "--role", "operator")["token"]
-        self.ctl("host", "drain", "host2")
-        counts_as_ready = set(json.loads(self.lab.anantactl("status", "-o", "json", check=False).stdout)["hosts"]["states"]) == {"ready"}
-        self.ctl("host", "undrain", "host2")
-        lifts = self.lab.anantactl("grant", "set", "placer/nova", "--tenants", "", check=False).returncode == 0
+    def leave_values_empty(self):
+        """A variable without a value widens nothing."""
+        token = self.lab.ask("access", "create", "empty", "--role", "operator")["token"]
+        self.ctl("grant", "set", "placer/nova", "--tenants", "", code=2)
         shown = self.lab.ask("vip", "show", "web@shop")
         del shown["pool"]
-        leaves_pool = self.lab.anantactl("vip", "plan", "-f", "-", stdin=json.dumps(shown), check=False).returncode == 4
-        pruning = {"vips": [], "prune": True, "selector": None}
-        prunes = "plan" in self.curl(token, "POST", "/v1/transactions?dry_run=true", None, body=pruning)
-        self.ctl("vm", "start", "guest", "host1", "--dip", "10.1.1.60", "--interface", "vnet60")
-        self.ctl("vm", "stop", "guest", "host1", "--dip", "10.1.1.60", "--free", *self.by_socket(), node="host1")
-        keeps_address = "10.1.1.60" in self.ctl("dip", "list", "--all")
-        return {name: "0.3.0" if is_old else "0.4.0" for name, is_old in zip(CONFLICTS, (counts_as_ready, lifts, leaves_pool, prunes, keeps_address))}
+        self.ctl("vip", "plan", "-f", "-", stdin=json.dumps(shown))
+        self.curl(token, "POST", "/v1/transactions?dry_run=true", 422, body={"vips": [], "prune": True, "selector": None})
+
+    def count_a_drained_host(self):
+        self.ctl("host", "drain", "host2")
+        self.assertNotEqual(set(self.lab.ask("status", check=False)["hosts"]["states"]), {"ready"})
 
     def create_a_vip_without_a_document(self):
         create = ("vip", "create", "web", "--port", 80, "--to", "vm1-1:8080,vm2-1:8080", "--tenant", "shop", "--labels", "env=prod")
@@ -270,13 +247,13 @@ class ScriptOfTheThirdRelease(Script):
         self.assertEqual(self.get("client1", VIP), "vm1-1\n")
 
     def curl(self, token, method, path, status, *headers, body=None):
-        """The JSON of the answer, which must have this status unless that is None. Its ETag goes to self.etag."""
+        """The JSON of the answer, which must have this status. Its ETag goes to self.etag."""
         options = [word for header in (f"Authorization: Bearer {token}", *headers) for word in ("-H", header)]
         options += [] if body is None else ["--json", json.dumps(body)]
         done = subprocess.run(["curl", "-sS", "--noproxy", "*", "-X", method, *options, "-w", r"\n%header{etag}\n%{http_code}", self.lab.gateway_url + path],
                               capture_output=True, text=True, check=True)
         text, self.etag, code = done.stdout.rsplit("\n", 2)
-        self.assertIn(status, (int(code), None), f"{method} {path}: {text}")
+        self.assertEqual(int(code), status, f"{method} {path}: {text}")
         return json.loads(text)
 
     def change_a_vip_over_http(self):
@@ -311,8 +288,47 @@ class ScriptOfTheThirdRelease(Script):
 
 
 @in_ci
-class ScriptOfTheFourthRelease(Script):
-    def test_a_script_written_for_0_4_0_works_with_private_networks_and_undefined_domains(self):
+class Tenants(Script):
+    IDENTITIES = ("tenant/blog1", "tenant/blog2", "tenant/blog3")
+
+    def test_a_script_plans_as_a_reader_and_meets_the_limit_of_connections(self):
+        self.begin(muxes=1)
+        self.lab.apply(document(VIP, endpoint(["vm1-1"]), tenant="shop"))
+        for identity in self.IDENTITIES:
+            self.ctl("grant", "set", identity, "--tenants", "blog", "--vip-prefixes", "198.18.0.0/16", "--prefixes", dip("vm2-1"))
+        self.plan_as_a_reader()
+        self.leave_the_address_blank()
+        self.open_too_many_connections()
+
+    def plan_as_a_reader(self):
+        self.ctl("grant", "set", "tenant/review", "--tenants", "shop", "--vip-prefixes", "203.0.113.0/24", "--prefixes", "10.1.0.0/16", "--verbs", "read")
+        reader = self.as_identity("tenant/review")
+        changed = json.dumps(document(VIP, endpoint(["vm1-2"]), tenant="shop"))
+        self.ctl(*reader, "vip", "plan", "-f", "-", stdin=changed, code=4)
+        self.ctl(*reader, "group", "plan", "-f", "-", stdin=json.dumps({"group": "front", "tenant": "shop", "rules": []}), code=4)
+        self.ctl(*reader, "vip", "apply", "-f", "-", stdin=changed, code=1)
+
+    def leave_the_address_blank(self):
+        blank = f"vip:\ntenant: blog\nsnat: {{dips: [{dip('vm2-1')}]}}\n"
+        self.assertIn("vip: is blank", self.ctl("vip", "check", "-", stdin=blank, code=2))
+        self.ctl(*self.as_identity(self.IDENTITIES[0]), "vip", "apply", "-f", "-", stdin=blank, code=2)
+
+    def open_too_many_connections(self):
+        """Each follower has its connection once it prints."""
+        tenants = [self.as_identity(identity) for identity in self.IDENTITIES]
+        self.ctl(*tenants[0], "vip", "apply", "-f", "-", stdin=json.dumps(document("198.18.0.1", endpoint(["vm2-1"]), tenant="blog")))
+        followers = [self.lab.spawn("mgr1", "anantactl", *tenants[i % len(tenants)], "--timeout", 120, "events", "--follow") for i in range(TENANT_CONNECTIONS)]
+        for follower in followers:
+            self.assertNotEqual(follower.stdout.readline(), "")
+        for command in (("vip", "list"), ("vip", "delete", "198.18.0.1"), ("cluster", "status")):
+            said = self.ctl(*tenants[0], *command, timeout=3, code=3)
+            self.assertIn(f"refuses the connection: {TENANT_CONNECTIONS} connections of this tenant are open", said)
+            self.assertNotIn("no leader can be reached", said)
+
+
+@in_ci
+class PrivateNetworks(Script):
+    def test_a_script_works_with_private_networks_and_undefined_domains(self):
         self.begin("--networks", "proxy_arp", muxes=1)
         self.publish_a_database_in_a_private_network()
         self.rebuild_the_database()
@@ -379,8 +395,8 @@ class ScriptOfTheFourthRelease(Script):
 
 
 @in_ci
-class ScriptOfTheFifthRelease(Script):
-    def test_a_script_written_for_0_5_0_works_with_dry_runs_and_the_names_of_vms(self):
+class DryRuns(Script):
+    def test_a_script_works_with_dry_runs_and_the_names_of_vms(self):
         self.begin("--networks", "proxy_arp", muxes=1)
         self.give_a_floating_ip_to_a_vm_by_its_name()
         self.preview_changes()
@@ -407,29 +423,14 @@ class ScriptOfTheFifthRelease(Script):
 
 
 @in_ci
-class DifferencesOfTheSixthRelease(Script):
-    """The points where scripts of 0.5.0 and of 0.6.0 expect opposite results."""
-
-    def test_a_new_site_does_what_scripts_of_0_6_0_expect(self):
+class HostsWithBgp(Script):
+    def test_a_script_rebuilds_a_member_and_finds_a_vip_that_the_router_refuses(self):
         self.begin("--networks", "bgp", muxes=1)
         self.assertEqual(self.reserve_with_a_slash(), ("vpn", "shop"))
         self.assertEqual(self.start_another_nic(), "172.20.0.2")
         eventually(lambda: self.count_hops() > 1, "the host prepends its AS")
-        self.publish_a_refused_vip("findings", "vip-undelivered")
-        self.ctl("status", code=5)
+        self.publish_a_refused_vip()
         self.reach_members_by_private_vips_and_all_names()
-
-    def test_the_defaults_of_0_5_0_do_what_its_scripts_expect(self):
-        self.begin("--networks", "bgp", "--defaults", "0.5.0", muxes=1)
-        self.assertEqual(self.reserve_with_a_slash(), ("shop/vpn", "default"))
-        self.assertEqual(self.start_another_nic(), "172.20.0.3")
-        self.publish_a_refused_vip("notes", "pings-lost")
-        self.assertNotIn("vip-undelivered", self.listed("findings"))
-        self.assertEqual(self.count_hops(), 1)
-        service = self.lab.spawn("vm1-1", "python3", "-c", ACCEPTOR)
-        service.stdout.readline()
-        self.ctl("vip", "create", "daemon", "--port", SERVICE_PORT, "--to", "vm1-1")
-        eventually(lambda: service.poll() == 0, "the service has accepted a probe")
 
     def reserve_with_a_slash(self):
         self.ctl("pool", "create", "default", "203.0.113.128/28", "--tenants", "*")
@@ -449,12 +450,10 @@ class DifferencesOfTheSixthRelease(Script):
         route = self.lab.birdc("router1", "show", "route", f"{dip('vm1-1')}/32", "all")
         return len(route.partition("as_path:")[2].partition("\n")[0].split())
 
-    def listed(self, part):
-        return [item["what"] for item in json.loads(self.lab.anantactl("status", "-o", "json", check=False).stdout)[part]]
-
-    def publish_a_refused_vip(self, part, word):
+    def publish_a_refused_vip(self):
         self.lab.apply(document(REFUSED_VIP, endpoint(["vm1-1"])))
-        eventually(lambda: word in self.listed(part), f"status has {word} among its {part}")
+        eventually(lambda: "vip-undelivered" in [item["what"] for item in self.lab.ask("status", check=False)["findings"]], "status names the VIP")
+        self.ctl("status", code=5)
 
     def reach_members_by_private_vips_and_all_names(self):
         self.ctl("network", "create", "prod", "--tenant", "bank", "--subnet", "172.20.0.0/24")
@@ -470,25 +469,12 @@ class DifferencesOfTheSixthRelease(Script):
         self.assertEqual({route.partition("/")[2] for route in routes}, {"32"})
 
 
-@long_tier
-class DefaultsOfEachRelease(Script):
-    def test_a_lab_serves_with_each(self):
-        for release in RELEASES:
-            with self.subTest(release):
-                self.begin("--defaults", release, muxes=1)
-                self.lab.apply(document(VIP, endpoint(["vm1-1"])))
-                self.lab.wait_announced(VIP)
-                self.assertEqual(self.get("client1", VIP), "vm1-1\n")
-                self.assertRegex(self.ctl("settings", "show"), f"compatibility.release .*{shown_as(release)}")
-                self.doCleanups()
-
-
 @in_ci
-class ScriptOfTheSixthRelease(Script):
+class TwoServers(Script):
     SERVERS = ("server1", "server2")
     ADDRESSES = {"db": "10.0.0.240", "reports": "10.0.0.241"}
 
-    def test_a_script_written_for_0_6_0_moves_a_service_between_two_servers_and_drains_one(self):
+    def test_a_script_moves_a_service_between_two_servers_and_drains_one(self):
         self.lab = Labs.make("o", managers=1, muxes=0, hosts=0, servers=2, mtu=1500).up("--big-mib", 1)
         self.addCleanup(self.lab.down)
         self.publish_a_sync_group()

@@ -173,7 +173,7 @@ class SegmentFaultsTest(SegmentCase):
             done = self.lab.anantactl(*command, stdin='{"vips": {"announce": "bgp"}}', check=False)
             self.assertIn("VIPs would stop answering", done.stderr)
             self.assertEqual(done.returncode, 1)
-        self.lab.apply_settings()
+        self.lab.anantactl("settings", "apply", "-f", "-", stdin="{}")
         self.assertEqual(self.lab.ask("settings", "show")["vips"], {"announce": "segment"})
         self.lab.anantactl("settings", "set", "vips.announce=bgp", "--wait")
         self.assertEqual(self.held(), [])

@@ -43,11 +43,12 @@ def wait_session(lab: Lab, node: str) -> None:
 
 @long_tier
 class Sessions(unittest.TestCase):
-    """The site is an older one, so a host restarts gracefully only if its file says so. No timer expires during a test."""
+    """The site has `hosts.graceful_restart` off, so a host restarts gracefully only if its file says so. No timer expires during a test."""
 
     def setUp(self) -> None:
-        self.lab = Labs.make("e", managers=1, muxes=1, hosts=1, vms=1).up("--host-bgp", "--defaults", "0.1.0")
+        self.lab = Labs.make("e", managers=1, muxes=1, hosts=1, vms=1).up("--host-bgp")
         self.addCleanup(self.lab.down)
+        self.lab.anantactl("settings", "set", "hosts.graceful_restart=off", "--wait")
         configure_router(self.lab, r"hold time \d+", f"hold time {FOREVER_S}")
         help_graceful_restarts(self.lab)
 
@@ -70,7 +71,7 @@ class Sessions(unittest.TestCase):
     def test_a_mux_leaves_no_session_behind(self) -> None:
         self.end_in_each_way("mux1")
 
-    def test_an_agent_of_an_older_site_leaves_no_session_behind(self) -> None:
+    def test_an_agent_without_graceful_restart_leaves_no_session_behind(self) -> None:
         self.end_in_each_way("host1")
 
     def test_an_agent_without_graceful_restart_leaves_no_session_behind(self) -> None:

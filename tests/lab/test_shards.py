@@ -10,7 +10,7 @@ from typing import Any
 from classes import lengthy, long_tier
 from harness import dip, dip6, document, endpoint, eventually
 from test_moves import CALLERS, CLIENT, CLIENT6, PORT, VIP, VIP6, MovesTest
-from scripts import build
+from scripts import LAST_RELEASE, build
 
 VMS = ["vm1-1", "vm1-2", "vm1-3"]
 GROUP = {"group": "peers", "tenant": "test", "rules": [{"direction": "out"},
@@ -97,11 +97,10 @@ class Shards(MovesTest):
         self.assertEqual(self.flow_files(), ["flows", "flows.1"])
         self.assert_none_lost(sessions)
 
-    def upgrade(self, version: str) -> None:
-        with unittest.mock.patch.dict(os.environ, ANANTA_BIN=build(version), ANANTA_LAB_AGENT_WORKERS="3" if version != "0.1.0" else ""):
+    @long_tier
+    def test_the_flows_of_the_last_release_are_spread_over_the_workers(self) -> None:
+        with unittest.mock.patch.dict(os.environ, ANANTA_BIN=build(LAST_RELEASE), ANANTA_LAB_AGENT_WORKERS=""):
             self.up(hosts=1, vms=3)
-        for vm in VMS:  # agents of 0.1.0 complete no checksums
-            self.lab.exec(vm, "ethtool", "-K", "eth0", "tx", "off")
         sessions = self.begin()
         self.lab.kill("host1")
         path = pathlib.Path(self.lab.directory, "host1", "agent.json")
@@ -109,11 +108,3 @@ class Shards(MovesTest):
         self.lab.lab("start", "host1", "--bin", os.environ["ANANTA_BIN"])
         eventually(lambda: all(self.lab.counters("host", "host1")[f"worker_{n}_flows"] >= 20 for n in range(3)), "each worker has flows")
         self.assert_none_lost(sessions)
-
-    @long_tier
-    def test_the_flows_of_0_1_0_are_spread_over_the_workers(self) -> None:
-        self.upgrade("0.1.0")
-
-    @long_tier
-    def test_the_flows_of_0_2_0_are_spread_over_the_workers(self) -> None:
-        self.upgrade("0.2.0")

@@ -1,16 +1,15 @@
-"""What operators' scripts did with 0.6.0 on packaged machines, in a new site without any option, and `init --defaults`.
+"""Operators' scripts on packaged machines, which use only what the last release has.
 
-A step uses nothing that came after 0.6.0. test_scripts.py has the steps that need no machines, and tests/kubernetes/test_values.py those of the chart.
+test_scripts.py has the scripts that need no machines, and tests/kubernetes/test_values.py those of the chart.
 """
 
 import json
 import pathlib
 import re
 
-from bare_machines import POOL
-from classes import in_ci, long_tier
+from classes import in_ci
 from harness import REPOSITORY, eventually
-from scripts import RELEASES, shown_as
+from scripts import LAST_RELEASE
 from test_bare_site import curl
 from test_cloud_way import OnFabric
 from test_lost_servers import VIP, Site
@@ -28,8 +27,8 @@ def json_of(machine, line):
 
 
 @in_ci
-class PairOfTheSixthRelease(Site):
-    def test_a_script_written_for_0_6_0_runs_an_active_and_a_standby_server(self):
+class Pair(Site):
+    def test_a_script_runs_an_active_and_a_standby_server(self):
         self.first, self.second = self.make_site(2, vips=())
         self.token = self.first.anantactl("access", "create", "deploy", "--role", "operator").stdout.strip()
         self.read_the_timers()
@@ -120,10 +119,10 @@ class PairOfTheSixthRelease(Site):
 
 
 @in_ci
-class CloudOfTheSixthRelease(OnFabric):
+class Cloud(OnFabric):
     VIP = "203.0.113.1"
 
-    def test_a_script_written_for_0_6_0_builds_a_cloud_behind_the_leaf_of_that_release(self):
+    def test_a_script_builds_a_cloud_behind_the_leaf_of_the_last_release(self):
         self.build("mgr1", "mux1", "host1")
         self.start_a_spine_and_the_released_leaf()
         self.found_and_join()
@@ -140,7 +139,7 @@ class CloudOfTheSixthRelease(OnFabric):
     def start_a_spine_and_the_released_leaf(self):
         spine = self.manager.anantactl(*"router config frr --as 65100 --router-id 10.0.0.1 --downstream swp1 --subnets 10.0.0.0/24".split())
         self.fabric.start_router("spine1", spine.stdout)
-        self.fabric.start_router("leaf1", pathlib.Path(REPOSITORY, "tests/released/0.6.0/leaf.conf").read_text(encoding="utf-8"))
+        self.fabric.start_router("leaf1", pathlib.Path(REPOSITORY, "tests/released", LAST_RELEASE, "leaf.conf").read_text(encoding="utf-8"))
 
     def wait_until_leaf_forgets(self, neighbor):
         """FRR 8.4 crashes when the graceful restart of a dynamic neighbor without routes expires."""
@@ -149,6 +148,7 @@ class CloudOfTheSixthRelease(OnFabric):
     def found_and_join(self):
         founded = json_of(self.manager, "init --roles manager,gateway --announce bgp --pool 203.0.113.0/25")
         self.assertEqual(founded["roles"], ["manager", "gateway"])
+        self.assertIs(self.manager.ask("settings", "show")["networks"].get("locators"), True)
         join = re.search(r"anantactl (join .*)", self.manager.anantactl("token", "create", "--uses", "2", "--prefixes", "10.1.0.0/16").stdout)[1]
         join += " --uplink eth1 --peer 10.0.1.1 --peer-as 65011 --bfd-ms 1000"
         as_host = f"{join} --roles agent --address 10.0.1.101/24 --as 65002 --prefixes"
@@ -171,7 +171,7 @@ class CloudOfTheSixthRelease(OnFabric):
         host.plug("vm2", member, "eth0", "mtu 1500")
         host.ip("link set vm2 up")
         member.ip("address add 172.20.0.2/24 dev eth0", "route add default via 172.20.0.1")
-        for line in ("settings set networks.prefixes=198.18.0.0/15", "network create prod --tenant shop --subnet 172.20.0.0/24",
+        for line in ("settings set networks.prefixes=198.18.0.0/15 networks.locators=true", "network create prod --tenant shop --subnet 172.20.0.0/24",
                      "vm start vm2-1 host1 --network prod --interface vm2 --wait",
                      "vip create db --network prod --port 80:8080 --to vm2-1 --address 203.0.113.2"):
             self.manager.anantactl(*line.split())
@@ -189,33 +189,3 @@ class CloudOfTheSixthRelease(OnFabric):
         self.manager.anantactl(*"vip create lost --port 80 --to vm1-1:8080 --address 192.0.2.77".split())
         eventually(lambda: "vip-undelivered" in [finding["what"] for finding in json_of(self.manager, "status")["findings"]], "status names the VIP")
         self.assertEqual(code_of(self.manager, "status"), 5)
-
-
-class Defaults(Site):
-    def found(self, server, release):
-        init = f"init --pool {POOL} --defaults {release}"
-        self.assertEqual(json_of(server, init)["result"], "done")
-        again = json_of(server, init)
-        self.assertEqual((again["result"], "--defaults" in str(again)), ("unchanged", False))
-        self.assertRegex(server.anantactl("settings", "show").stdout, f"compatibility.release .*{shown_as(release)}")
-        server.anantactl("vip", "create", "web", "--port", "80", "--to", f"{server.name}:8080")
-        self.wait_until_served_by(server)
-        self.wait_until_well(server, 1)
-        self.assertEqual(server.ask("mux", "show", server.name)["encap_sources"] != [], shown_as(release) == "current")
-
-    @in_ci
-    def test_a_site_with_those_of_0_5_0_has_no_link_local_tunnels_and_a_wrong_value_is_named(self):
-        server = self.add_server()
-        refused = server.anantactl("init", "--defaults", "0.5", check=False)
-        self.assertEqual(refused.returncode, 2)
-        self.assertRegex(refused.stderr, "--defaults: .*" + ".*".join(RELEASES))
-        self.found(server, "0.5.0")
-        self.assertIn("--defaults is ignored", str(json_of(server, "init --defaults 0.4.0")["warnings"]))
-
-    @long_tier
-    def test_init_makes_a_site_with_those_of_each_release(self):
-        server = self.add_server()
-        for release in RELEASES:
-            with self.subTest(release):
-                self.found(server, release)
-            server.anantactl("reset", "--yes")

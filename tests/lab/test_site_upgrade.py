@@ -1,4 +1,4 @@
-"""A site that the packages of 0.3.0 made is upgraded under traffic, with the commands of the guide."""
+"""A site that the packages of the last release made is upgraded under traffic, with the commands of the guide."""
 
 import functools
 import os
@@ -8,7 +8,7 @@ from bare_machines import PACKAGES
 from classes import long_tier
 from guide import blocks
 from machine import BUILD, package_of
-from scripts import build
+from scripts import LAST_RELEASE, build
 from test_lost_servers import follow, run_printed_join
 from test_stolen_keys import Expelling
 
@@ -19,7 +19,7 @@ PAGE, HEADING = "docs/guides/upgrading.md", "Upgrade the servers"
 class SiteUpgrade(Expelling):
     @functools.cached_property
     def old_build(self):
-        return os.path.dirname(build("0.3.0"))
+        return os.path.dirname(build(LAST_RELEASE))
 
     def add_server(self):
         server = self.segment.add_server(installs=False)
@@ -35,14 +35,14 @@ class SiteUpgrade(Expelling):
 
     def upgrade_site(self, n):
         servers = self.make_site(n)
-        self.assertIn(" of 0.3.0", servers[0].anantactl("status").stdout)
+        self.assertIn(f" of {LAST_RELEASE}", servers[0].anantactl("status").stdout)
         held = self.hold_connections()
         for server in servers:
             self.upgrade(server)
             self.wait_until_served_by(*servers)
             held.assert_whole(f"{server.name} is upgraded")
         self.wait_until_well(servers[0], n)
-        self.assertNotIn(" of 0.3.0", servers[0].anantactl("status").stdout)
+        self.assertNotIn(f" of {LAST_RELEASE}", servers[0].anantactl("status").stdout)
         follow(servers[-1], HEADING, 2, PAGE)
         run_printed_join(servers[-1], servers[0].anantactl("token", "create", "--roles", "gateway"))
         held.assert_whole("the cluster is finalized")

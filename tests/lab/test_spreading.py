@@ -5,8 +5,6 @@ import socket
 
 from classes import in_ci, long_tier
 from harness import eventually
-from machine import BUILD
-from scripts import build
 from test_flow_cache import CacheTest
 from test_sharing import ONE, TWO
 
@@ -84,21 +82,6 @@ class NewSite(SpreadingTest):
         self.lab.anantactl("host", "attach", "server1", "--name", "far", "--dip", "10.9.9.9", "--interface", "far", "--wait")
         self.assertEqual(self.lab.ask("mux", "show", "server2")["spreading"]["state"], "filtered")
 
-    def test_the_upgrade_of_a_mux_of_0_6_0_closes_the_hole_and_loses_no_tunnel(self):
-        self.publish(mux=ONE)
-        self.processes = {}
-        self.signal("ananta-mux", "TERM")
-        self.run_by_hand("ananta-mux", build("0.6.0"))
-        eventually(lambda: self.lab.ask("mux", "show", "server1")["spreading"]["state"] == "on", "the old mux spreads", 90)
-        self.assertIn("sources-unguarded", self.notes())
-        self.wait_counted(self.ask_once_each)
-        before = self.lab.counters("host", "server1")["drop_encap_source"]
-        flood = self.lab.spawn("client1", "socat", "-u", "-b", "20", "/dev/zero", f"udp:{self.vips[0]}:80")
-        self.replace("ananta-mux", f"{BUILD}/bin")
-        eventually(lambda: "sources-unguarded" not in self.notes(), "the note ends")
-        flood.kill()
-        self.assertEqual(self.lab.counters("host", "server1")["drop_encap_source"], before)
-
     def test_a_filter_of_one_source_costs_no_packet_and_is_named(self):
         for source in ("ip saddr 169.254.76.171", "ip6 saddr fe80::a9fe:6025"):
             self.lab.anantactl("settings", "set", "mux.spread=off")
@@ -111,14 +94,6 @@ class NewSite(SpreadingTest):
             self.assertTrue(self.lab.ask("status")["well"])
             self.sh("nft delete table bridge guard", "fabric")
             self.assert_spreads()
-
-    def test_an_agent_of_0_5_0_accepts_the_sources(self):
-        self.assert_spreads()
-        self.processes = {}
-        self.signal("ananta-agent", "TERM")
-        self.run_by_hand("ananta-agent", build("0.5.0"))
-        self.assert_spreads()
-        self.assertEqual(self.lab.counters("host", "server1")["drop_encap_source"], 0)
 
     def test_doctor_only_notes_a_nic_that_does_not_segment_tunnels(self):
         codes = set()
@@ -136,14 +111,3 @@ class NewSite(SpreadingTest):
                 ln -s ../../bus/pci/drivers/{driver} {nic}{below}device/driver
                 anantactl doctor --local {self.lab.directory}/server1/mux.json --timeout 1 || true""").stdout
             (self.assertRegex if words else self.assertNotRegex)(said, rf"\bok .*eth0 does not segment tunnels.*{driver} advertises it.*{words}")
-
-
-@long_tier
-class OlderSite(SpreadingTest):
-    lab_options = ("--defaults", "0.4.0")
-
-    def test_it_spreads_only_with_the_setting(self):
-        self.wait_state("off")
-        self.assertEqual(self.lab.ask("mux", "show", "server2")["encap_sources"], [])
-        self.lab.anantactl("settings", "set", "mux.spread=on")
-        self.assert_spreads()

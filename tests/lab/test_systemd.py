@@ -14,7 +14,7 @@ from classes import long_tier
 from harness import REPOSITORY, Labs, LabTest, dip, document, endpoint, eventually
 from machine import BUILD, PORTABLE, Machine, kernel_state
 from test_hardening import EXPOSURE_MAX
-from scripts import build as build_release
+from scripts import LAST_RELEASE, build as build_release
 
 VMS = ["vm1-1", "vm2-1", "vm3-1"]
 VIP = "203.0.113.10"
@@ -225,12 +225,12 @@ class Systemd(Machines, LabTest):
         machine.write("/srv/roots/state/file", "")
         machine.run("runuser", "--user", "ananta-agent", "--", "sh", "-ec",
                     "ln -s /srv/roots/state/file /etc/ananta/tls/more.key; mv /run/ananta/agent /run/ananta/away; ln -s /srv/roots /run/ananta/agent")
-        self.assertIn("/run/ananta/agent is a link", machine.run("/usr/lib/ananta/ananta-agent-setup", "prepare").stderr)
+        self.assertIn("/run/ananta/agent is a link", machine.run("/usr/libexec/ananta/ananta-agent-setup", "prepare").stderr)
         self.assertEqual(machine.run("find", "/srv/roots", "!", "-user", "root").stdout, "")
 
     def test_a_mux_on_a_device_of_dpdk_may_reach_devices(self):
         self.apply(endpoint(VMS))
-        machine = self.boot("mux1", uplink={"device": "net_af_xdp0,iface=eth0,busy_budget=0"})
+        machine = self.boot("mux1", uplink={"device": "net_af_xdp0,iface=eth0,busy_budget=0", "busy_poll": False})
         self.start(machine)
         start_bird(machine)
         self.lab.wait_announced(self.vip)
@@ -342,26 +342,19 @@ class OwnLabs(Machines):
                 machine.run("ls", "/etc/ananta/tls/tls.key", f"/etc/ananta/{machine.name}.json")
             self.doCleanups()
 
-    def test_a_connection_outlives_the_upgrade_of_packages_that_ran_as_root_and_the_way_back(self):
-        self.upgrade_and_go_back("0.1.0", user="root")
-
-    def test_a_connection_outlives_the_upgrade_of_the_packages_of_0_2_0_and_the_way_back(self):
-        self.upgrade_and_go_back("0.2.0")
-
-    def upgrade_and_go_back(self, version, user=None):
-        binaries = build_release(version)
+    def test_a_connection_outlives_the_upgrade_of_the_packages_and_the_way_back(self):
+        binaries = build_release(LAST_RELEASE)
         self.lab = Labs.make("z", managers=1, muxes=1, hosts=1, vms=1)
         with unittest.mock.patch.dict(os.environ, ANANTA_BIN=binaries):
             self.lab.up()
         self.addCleanup(self.lab.down)
-        self.lab.exec("vm1-1", "ethtool", "-K", "eth0", "tx", "off")  # agents of 0.1.0 complete no checksums
         self.lab.apply(document(VIP, endpoint(["vm1-1"], port=ECHO_PORT, dip_port=ECHO_PORT)))
         self.lab.serve("vm1-1", "tcp-echo", ECHO_PORT)
         before = os.path.dirname(binaries)
         manager, mux, host = self.boot("mgr1", before), self.boot("mux1", before, drain_on_stop_ms=100), self.boot("host1", before)
         for machine in (manager, mux, host):
             self.start(machine)
-            self.assertEqual(user_of(machine), user or machine.service)
+            self.assertEqual(user_of(machine), machine.service)
         eventually(lambda: os.path.exists(mux.path("/etc/bird/ananta.conf")), "the mux has written BIRD's file")
         start_bird(mux)
         eventually(self.is_served, "the VM is attached again")
@@ -380,7 +373,7 @@ class OwnLabs(Machines):
                     directory = machine.paths.get("data_dir") or machine.paths["state_dir"]
                     self.assertEqual(machine.run("find", directory, "/etc/ananta/tls", "!", "-user", machine.service).stdout, "")
                 else:
-                    self.assertEqual(user_of(machine), user or machine.service)
+                    self.assertEqual(user_of(machine), machine.service)
         self.assertEqual(len(re.findall(r"event=flows-restored flows=[1-9]", host.journal())), 2, host.journal())
 
     def is_served(self):

@@ -9,7 +9,7 @@ import unittest
 import counters
 from classes import in_ci, long_tier
 from harness import DEADLINE_S, HERE, Labs, dip, dip6, document, endpoint, eventually, network_of
-from scripts import build
+from scripts import LAST_RELEASE, build
 from tools.raw_send import checksum
 
 SERVED, FLOATING, NEIGHBOR = "vm1-1", "vm1-2", "vm2-1"
@@ -173,14 +173,14 @@ class Guarding(VmFiltersTest):
 
 @long_tier
 class Releases(VmFiltersTest):
-    version = "0.6.0"
+    version = LAST_RELEASE
 
-    def test_a_rollback_to_0_6_0_and_the_upgrade_from_it_keep_the_connections_of_vms(self):
+    def test_a_rollback_and_an_upgrade_keep_the_connections_of_vms(self):
         kept = [self.wait_carried(self.connect("client1", vip, SERVED)) for vip in VIPS]
-        for binaries, has_filter in ((build(self.version), False), (os.environ["ANANTA_BIN"], True)):
+        for binaries in (build(self.version), os.environ["ANANTA_BIN"]):
             self.lab.kill("host1", "TERM")
             self.lab.lab("start", "host1", "--bin", binaries)
-            eventually(lambda wanted=has_filter: ("ananta_from_vm" in self.filter_of(SERVED)) == wanted, "the agent has the VM's interface")
+            eventually(lambda: self.lab.is_well() and "ananta_from_vm" in self.filter_of(SERVED), "the agent has the VM's interface")
             kept += [self.connect("client1", vip, SERVED) for vip in VIPS]
             for ends in kept:
                 self.talk(ends)

@@ -137,7 +137,7 @@ class Moves(RoutesTest):
             self.wait_hops("spine1", PREFIXES, LEAVES["host1"])
             self.assertEqual(self.lab.counters("host", "host2")["vms_displaced"], n_displaced)
 
-    def test_a_file_of_0_5_0_announces_a_prefix_only_while_a_vm_uses_it(self) -> None:
+    def test_a_file_that_names_its_interface_announces_a_prefix_only_while_a_vm_uses_it(self) -> None:
         self.lab.configure("host1", "agent", routes={"interface": "ananta-routes", "prefixes": ["10.1.9.0/24"]})
         self.wait_hops("spine1", dips("vm1-1"), LEAVES["host1"])
         self.assertEqual(self.lab.next_hops("leaf1", "10.1.9.0/24"), [])
@@ -174,14 +174,12 @@ class Moves(RoutesTest):
 
 
 @long_tier
-class OlderSite(RoutesTest):
-    options = ("routed", "--defaults", "0.1.0")
-
-    def test_hosts_announce_as_before_until_their_files_name_the_restart_time(self) -> None:
+class WithoutGracefulRestart(RoutesTest):
+    def test_hosts_do_not_prepend_until_their_files_name_the_restart_time(self) -> None:
         def path() -> str:
             return str(json.loads(self.lab.vtysh("leaf1", f"show bgp ipv4 {dip('vm1-1')}/32 json"))["paths"][0]["aspath"]["string"])
 
-        self.lab.anantactl("cluster", "finalize")
+        self.lab.anantactl("settings", "set", "hosts.graceful_restart=off", "--wait")
         self.lab.configure("host1", "agent", routes={"interface": "ananta-routes", "prefixes": ["10.1.9.0/24"]})
         self.wait_hops("spine1", dips("vm1-1"), LEAVES["host1"])
         self.assertEqual(path().split().count("65002"), 1)

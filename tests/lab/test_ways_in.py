@@ -5,18 +5,21 @@ Other tests run the tutorial, the cloud's own pages, the Kubernetes guide, the r
 
 import codecs
 import json
+import os
 import pathlib
 import re
 import shlex
 import shutil
 import tempfile
 import unittest
+import unittest.mock
 
 from bare_machines import POOL, Segment
 from classes import long_tier
-from guide import Command, Reader, blocks, commands_of, on_terminal, read, section
+from guide import Reader, blocks, commands_of, on_terminal, read, section
 from harness import REPOSITORY, Labs, dip, dip6, document, endpoint, eventually, lifecycle, namespaces
 from machine import BUILD, ENVIRONMENT, PORTABLE, System, package_of
+from scripts import LAST_RELEASE, build
 from test_bare_site import wait_for_answers
 from test_lost_servers import manager_exit_code
 from test_routed_links import Site as RoutedSite
@@ -215,7 +218,7 @@ class FewServers(OnServers):
         self.wait_until_well()
 
     def upgrade(self, page):
-        """The package of the upgrade is the installed one. test_site_upgrade runs the same commands on an earlier release."""
+        """The package of the upgrade is the installed one. test_site_upgrade runs the same commands on the last release."""
         page.run("anantactl upgrade", "server1", "server2")
         self.wait_until_served_by(self.first, self.second)
         self.wait_until_well()
@@ -465,16 +468,24 @@ class Uplinks(InLab):
 
 @long_tier
 class Upgrading(InLab):
-    def test_a_cluster_that_is_not_finalized_warns_as_the_page_shows(self):
-        """A cluster with the defaults of 0.1.0 is like one that was upgraded. test_site_upgrade replaces the programs."""
-        self.start(Labs.make("c", muxes=1, hosts=1, vms=1).up("--defaults", "0.1.0"))
-        self.lab.apply(document(VIP, endpoint(["vm1-1"])))
-        with self.page("upgrading", "Roll back", "Changes that end the rollback") as page:
-            # The page's reader declines the change. This cluster could also go back to more releases than the page's.
-            command = page.take("vip create")
-            page.execute(Command(command.script + " --dry-run", shown=command.shown.splitlines()[0].replace("rollback to ", "rollback to ...")))
-        self.lab.anantactl("cluster", "finalize")
-        self.page("upgrading", "Keep your scripts working").finish()
+    version = LAST_RELEASE
+
+    def test_a_site_that_is_not_finalized_looks_as_the_page_shows(self):
+        with unittest.mock.patch.dict(os.environ, ANANTA_BIN=build(self.version)):
+            self.start(Labs.make("c", managers=1, muxes=1, hosts=1, vms=1).up())
+        path = pathlib.Path(self.lab.directory, "lab.json")
+        path.write_text(json.dumps({**json.loads(path.read_bytes()), "binaries": os.path.realpath(os.environ["ANANTA_BIN"])}), encoding="utf-8")
+        for node in ("mgr1", "mux1", "host1"):
+            self.lab.kill(node, "TERM")
+            self.lab.start(node)
+        self.page("upgrading", "Roll back").finish()
+
+    def test_the_page_closes_the_inherited_settings(self):
+        self.start(Labs.make("c", managers=1, muxes=1, hosts=1, vms=1).up())
+        before = self.lab.ask("settings", "show")
+        self.lab.anantactl("settings", "set", "walls.infrastructure=open", "walls.dips=open", "security.ownership=open")
+        Reader("docs/reference/compatibility.md", self.shell, "mgr1", "Inherited settings").finish()
+        self.assertEqual(self.lab.ask("settings", "show"), before)
 
 
 @long_tier

@@ -11,7 +11,7 @@ from bare_machines import POOL
 from classes import long_tier
 from harness import eventually
 from machine import BUILD
-from scripts import build
+from scripts import LAST_RELEASE, build
 from test_flow_cache import CacheTest
 from test_machines import Machines
 from test_sharing import AS_SERVICE, CLIENT, ONE, TWO, GuestTest
@@ -139,8 +139,8 @@ class OnVeth(XdpTest):
         self.start(MUX)
         self.assert_falls_back("br0 is a bridge")
 
-    def test_an_upgrade_from_0_5_0_and_the_way_back_keep_connections_and_no_stale_table(self):
-        old = build("0.5.0")
+    def test_an_upgrade_that_turns_xdp_on_and_the_way_back_keep_connections_and_no_stale_table(self):
+        old = build(LAST_RELEASE)
         self.signal(MUX, "KILL")
         self.sh(f"{MUX} --clean-up")
         self.set_xdp(False)
@@ -156,8 +156,8 @@ class OnVeth(XdpTest):
         self.publish(dips=TWO[:1], deny=[f"{CLIENT[0]}/32"])
         self.assert_dropped(self.kept[0], "mux", "drop_access_denied")
 
-    def test_an_upgrade_from_0_6_0_keeps_its_hook_and_the_way_back_replaces_it_in_place(self):
-        old = build("0.6.0")
+    def test_an_upgrade_and_a_rollback_do_not_reset_the_link(self):
+        old = build(LAST_RELEASE)
         self.signal(MUX, "KILL")
         self.sh(f"{MUX} --clean-up")
         self.run_by_hand(MUX, old)
@@ -165,10 +165,8 @@ class OnVeth(XdpTest):
         monitor = self.lab.spawn("server1", "ip", "-oneline", "monitor", "link", "dev", "eth0")
         for by, binaries in itertools.product((signal.SIGKILL, signal.SIGTERM), (AS_UNIT, old)):
             self.kept += [self.connect(vip) for vip in self.vips]
-            before = self.program_id()
             self.replace(MUX, binaries, by)
             self.assert_uses_xdp()
-            self.assertEqual(self.program_id() == before, binaries == AS_UNIT)
         monitor.terminate()
         self.assertRegex(monitor.communicate()[0], r"\A(.*LOWER_UP.* xdp.*\n)+\Z")
 

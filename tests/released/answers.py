@@ -10,6 +10,17 @@ OF_EACH = {"vip list": ("vip show {vip}", "vip history {vip}"), "group list": ("
 # What managers see for themselves, and what follows from how often they were started.
 OBSERVED = {"state", "health", "host_gone", "leader", "replicas", "subscribers", "queues"}
 
+RETIRED = "compatibility"  # a group of settings that this version no longer has
+
+
+def without_retired(answer):
+    """Returns a release's answer without the retired settings, and without their changes in the history."""
+    if isinstance(answer, dict):
+        return {key: without_retired(value) for key, value in answer.items() if key != RETIRED}
+    if isinstance(answer, list):
+        return [without_retired(item) for item in answer if not (isinstance(item, dict) and item.get("field") == f"{RETIRED}.release")]
+    return answer
+
 
 def stored(answer):
     """The answer without what was only so at that time."""

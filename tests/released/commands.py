@@ -129,10 +129,8 @@ def is_capture(row):
     return row[1].startswith("anantactl capture")
 
 
-def problems(binaries, release, later=()):
-    """A line that one of the `later` releases has, too, is left to that one, unless it reads a file of the release."""
-    repeated = {row for other in later for row in read(f"{other}/commands.txt") if "FILE" not in row[1] or is_capture(row)}
-    released = sorted((row for row in read(f"{release}/commands.txt") if row not in repeated), key=is_capture, reverse=True)
+def problems(binaries, release):
+    released = sorted(read(f"{release}/commands.txt"), key=is_capture, reverse=True)
     with Runner(binaries, release) as runner:
         for (code, line), (got, complaint) in zip(released, runner.run_all([line for _, line in released])):
             if got != code:

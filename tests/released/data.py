@@ -12,6 +12,7 @@
 
 import contextlib
 import json
+import os
 import tarfile
 import tempfile
 import time
@@ -23,6 +24,9 @@ import managers
 PARTS = ("log", "snapshot", "export", "agent", "boot-state", "mux", "answers", "tokens")
 ANSWERED = ("log", "snapshot", "backup")
 SETTLE_S = 30
+# The site of 0.1.0 has set none of these, so it inherits them from that release.
+INHERITED = {"0.1.0": {"walls.infrastructure": "open", "walls.dips": "open", "security.ownership": "open", "security.ip6_hash": "plain",
+                       "mux.spread": "off", "hosts.graceful_restart": "off"}}
 
 
 def of_nobody(member):
@@ -74,22 +78,49 @@ def run_lines(cluster, path, release, directory):
             yield f"{line}: exit code {done.returncode}, and was {code}: {done.stderr.strip()}"
 
 
-def exit_codes(binaries, release, directory):
-    """What differs from answered.txt."""
-    with managers_on(binaries, f"{directory}/log") as cluster:
+def exit_codes(binaries, release):
+    """Yields the lines of answered.txt that end otherwise."""
+    managers.make_network()
+    with unpacked(release) as directory, managers_on(binaries, f"{directory}/log") as cluster:
         yield from run_lines(cluster, f"{release}/answered.txt", release, directory)
+
+
+def inherited_values(cluster, release):
+    """Yields the inherited values that a finalized site does not have as explicit settings."""
+    settings = cluster.ask("settings", "show")
+    for name, value in INHERITED.get(os.path.basename(release), {}).items():
+        group, key = name.split(".")
+        if settings.get(group, {}).get(key) != value:
+            yield f"{name}: is {settings.get(group, {}).get(key)}, and should be {value}"
+
+
+def export_changes(cluster, directory):
+    """The release's export describes its log, so applying it changes nothing."""
+    done = cluster.run("apply", "-f", f"{directory}/export", "--prune", "--dry-run")
+    if done.returncode != 0:
+        yield f"applying the export: exit code {done.returncode}: {done.stdout.strip()}{done.stderr.strip()}"
+
+
+def problems_of(cluster, release, directory, name):
+    with open(f"{directory}/answers/{name}.json", encoding="utf-8") as file:
+        was = answers.without_retired(json.load(file))
+    yield from differences(cluster, was)
+    if name == "log":
+        yield from export_changes(cluster, directory)
+
+    cluster.anantactl("cluster", "finalize")
+    was.pop("settings history", None)  # the inherited values are a new version
+    found = [*differences(cluster, was), *inherited_values(cluster, release), *(export_changes(cluster, directory) if name == "log" else [])]
+    yield from (f"after finalize: {problem}" for problem in found)
 
 
 def problems(binaries, release):
     managers.make_network()
     with unpacked(release) as directory:
         for name in ANSWERED:
-            with open(f"{directory}/answers/{name}.json", encoding="utf-8") as file:
-                was = json.load(file)
             try:
                 with managers_with(binaries, release, directory, name) as cluster:
-                    found = differences(cluster, was)
+                    found = list(problems_of(cluster, release, directory, name))
             except AssertionError as error:
                 found = [str(error)]
-            yield from (f"{name}: {difference}" for difference in found)
-        yield from exit_codes(binaries, release, directory)
+            yield from (f"{name}: {problem}" for problem in found)

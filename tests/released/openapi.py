@@ -5,7 +5,6 @@ but a request may not need more or allow less, and an answer may not have less o
 """
 
 import json
-import os
 import subprocess
 
 UPPER_BOUNDS = ("maximum", "maxItems", "maxLength")
@@ -124,9 +123,8 @@ def answers_of(root, operation):
 
 
 def problems(binaries, release):
-    if os.path.exists(f"{release}/openapi.json"):  # since 0.3.0
-        with open(f"{release}/openapi.json", encoding="utf-8") as file:
-            yield from dict.fromkeys(Comparison(json.load(file), describe(binaries)).of_descriptions())
+    with open(f"{release}/openapi.json", encoding="utf-8") as file:
+        yield from dict.fromkeys(Comparison(json.load(file), describe(binaries)).of_descriptions())
 
 
 def write(binaries, release):

@@ -36,7 +36,7 @@ def boot_state_of(lab):
 def take_out(lab, directory):
     """The states of mux1 and host1, which then start again. How many connections host1 has goes with them.
 
-    The agent is killed: one that is stopped rewrites its flow table in the layout of 0.1.0, and only a killed one leaves the release's own."""
+    The agent is killed: the flow table must also open after a crash."""
     shutil.copy(boot_state_of(lab), directory)
     for node, signal in (("mux1", "TERM"), ("host1", "KILL")):
         name, place = PLACES[node]
@@ -62,7 +62,7 @@ def agent_of_one_boot(lab, binaries):
 
 # VIP 203.0.113.10 of the data has vm1-1 both as a DIP and for SNAT.
 INBOUND, OUTBOUND = 20, 12
-WHOLE_VIP, WHOLE_DIP = "203.0.113.62", "10.1.1.12"  # since 0.2.0; its group has no rule for port 22
+WHOLE_VIP, WHOLE_DIP = "203.0.113.62", "10.1.1.12"  # its group has no rule for port 22
 SERVE = "import socket, time; s = socket.create_server(('', 9000), backlog=64); print('ready', flush=True); time.sleep(600)"
 OPEN = "import socket, time; c = [socket.create_connection(({!r}, {}), 10) for _ in range({})]; print('open', flush=True); time.sleep(600)"
 VISIT = """import socket, time
@@ -86,7 +86,6 @@ def keep_counting(lab):
     Pings would not do, since a mux answers them itself and does not count them for the VIP."""
     lab.spawn("client1", "python3", "-c", VISIT)
     eventually(lambda: any(row["sources"] for row in lab.ask("top", "mux1", "--once")["vips"]), "mux1 counts the client's packets")
-    if lab.ask("group", "list"):  # data of 0.1.0 have none
-        lab.wait_announced(WHOLE_VIP, ["mux1"])
-        lab.spawn("client1", "curl", "--noproxy", "*", f"http://{WHOLE_VIP}:22/")
-        eventually(lambda: lab.ask("dip", "show", WHOLE_DIP)["refused"], "a group refuses the client")
+    lab.wait_announced(WHOLE_VIP, ["mux1"])
+    lab.spawn("client1", "curl", "--noproxy", "*", f"http://{WHOLE_VIP}:22/")
+    eventually(lambda: lab.ask("dip", "show", WHOLE_DIP)["refused"], "a group refuses the client")

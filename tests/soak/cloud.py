@@ -1,5 +1,5 @@
-"""Three tenants on a leaf-spine. The VMs of two have the same private addresses, and those of the third are in no network. The lab begins with 0.6.0, and
-is upgraded under traffic to today's build. Its members then change over to locators, and its TCP endpoints balance by load and get backups.
+"""Three tenants on a leaf-spine. The VMs of two have the same private addresses, and those of the third are in no network. The lab begins with the last
+release, and is upgraded under traffic. Its members then change over to locators, and its TCP endpoints balance by load and get backups.
 
     host1   vm1-1 shop .2    vm1-2 bank .2    vm1-3 wiki
     host2   vm2-1 shop .3    vm2-2 bank .3    vm2-3 wiki
@@ -62,8 +62,6 @@ def paths_of(tenant):
 
 
 class Cloud(Upgrade, unittest.TestCase):
-    version = "0.6.0"
-
     def __init__(self, chance, record, links):
         super().__init__()
         self.chance, self.record, self.links = chance, record, links
@@ -83,13 +81,13 @@ class Cloud(Upgrade, unittest.TestCase):
         with unittest.mock.patch.dict(os.environ, ANANTA_BIN=self.before):
             self.lab.up("--networks", "bgp", "--leaf-spine", self.links, "--no-login", "--shared-uplinks", 2 if self.links == "segment" else 0)
         self.machine = harness.lifecycle.Lab(self.lab.prefix)
-        self.lab.apply_settings(health={"host_gone_ms": 60000, "host_dead_s": 0})  # as in test_survival, a slow start must not count as a death
+        self.lab.anantactl("settings", "set", "health.host_gone_ms=60000", "health.host_dead_s=0", "--wait")  # a slow start must not count as a death
         for tenant in WITH_NETWORKS:
             self.lab.create_network("prod", tenant, SUBNETS[:1])
             for vm in TENANTS[tenant]:
                 self.lab.join(vm, "prod", tenant)
         self.wait_routed(*MEMBERS)
-        for host in self.nodes("host"):  # the restart also settles the members' routes, whose ranks an agent of 0.6.0 does not save
+        for host in self.nodes("host"):
             self.lab.wait_saved(host)
             configure_bgp(self.lab, host, restart_s=PATIENCE_S)
         eventually(self.change, "all muxes and agents have the VIPs")

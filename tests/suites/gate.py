@@ -25,7 +25,7 @@ ONLY = {
     "kubernetes": ("kubernetes test_manifests.", "kubernetes test_released.", "kubernetes test_services.", "kubernetes test_values."),
     "console-lab": ("console test_console.test_diffs_rates_and_json", "console test_console.test_it_publishes_two_vms"),
 }
-# Of these, it has all tests but those that are listed, and those that need a build of an earlier release.
+# Of these, it has all tests but those that are listed, and those that need a build of the last release.
 ALL_BUT = {
     "lab-ci": (
         "lab test_as_is.",
@@ -42,6 +42,7 @@ ALL_BUT = {
         "lab test_released.test_saved_states_of_0_3_0",
         "lab test_released.test_saved_states_of_0_4_0",
         "lab test_released.test_saved_states_of_0_5_0",
+        "lab test_released.test_saved_states_of_0_6_0",
         "lab test_server_networks.",
         "lab test_shared_addresses.",
         "lab test_sharing.",
@@ -50,6 +51,7 @@ ALL_BUT = {
         "lab test_withdrawal.",
     ),
 }
+UPGRADE = "lab test_previous_release.test_an_upgrade_a_rollback_and_a_final_upgrade"  # the one test for which it builds that release
 LENGTHY_PROGRAMS = {*unit.KERNEL_TWINS, "test-api-vips", "test-manager-cli-names", "test-manager-upgrade"}  # of unit.LENGTHY
 # The broadest of the quick tests of the cores and the parsers. All fuzz targets run with sanitizers, too.
 SANITIZED_PROGRAMS = {f"test-{name}" for name in """
@@ -94,7 +96,7 @@ def version_of(test: unittest.TestCase) -> str:
 
 def has_lab_test(suite: str, test: unittest.TestCase) -> bool:
     name = name_of(test)
-    if name.startswith(promised_tests()):
+    if name.startswith((*promised_tests(), UPGRADE)):
         return True
     if suite in ONLY:
         return name.startswith(ONLY[suite])

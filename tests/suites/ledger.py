@@ -18,7 +18,7 @@ def name_sources(repository: str = REPOSITORY) -> str:
 
     commit = git("rev-parse", "--short=12", "HEAD").decode().strip()
     if not commit:
-        raise SystemExit("the long tier needs a clone with its history, since it builds earlier releases")
+        raise SystemExit("the long tier needs a clone with its history, since it builds the last release")
     changes = git("diff", "--binary", "HEAD")
     for path in git("ls-files", "-z", "--others", "--exclude-standard").split(b"\0")[:-1]:
         changes += path + git("hash-object", "--", os.fsdecode(path))

@@ -20,10 +20,9 @@ CHECKS = ["format", "lint", "workflow", "bench", "asan", "fuzz", "sim-rest", "gr
 PROXIED = ["api-nginx", "api-haproxy", "console-nginx", "console-haproxy", "sign-on"]
 # In the order in which they run: the quick ones first, and the planted defects last, which take as long as all others together.
 LONG = ["compile", "pure", "virtual", "sim-rest", "bench", "growth-ip6", "growth-networks", "histories", "splits", "rollbacks", "repeats", "clocks",
-        "behaviour", "doors",
-        "lab-sharp", "kubernetes", "console-lab",
-        "sim-long", "ownership", "networks", "pod-change", "tenant-cost", "manager-memory", "gateway-memory", "machine-cost", "behaviour-long",
-        "port-cost", "behaviour-0.3.0", "reasons", "lab-lengthy", "lab-ci", "lab-shared", "surroundings", "paper",
+        "doors", "lab-sharp", "kubernetes", "console-lab",
+        "sim-long", "ownership", "networks", "pod-change", "tenant-cost", "manager-memory", "gateway-memory", "machine-cost",
+        "port-cost", "lab-lengthy", "lab-ci", "lab-shared", "surroundings", "paper",
         "api-long", "console-long", *PROXIED, "opentofu", "chaos", "broken-disks",
         "noisy", "slow-disks", "machines", "histories-long", "repeats-long", "clocks-long", "kubernetes-long", "asan-all", "tsan", "fuzz-long", "lint-all",
         "cards", "packages", "portable", "manual-browser", "readme", "api-debian13", "distributions", "architectures", "downloads",
@@ -80,10 +79,6 @@ COMMANDS = {
     "soak-cloud": ("tests/soak/run cloud", ALONE, []),
     "soak-routed": ("tests/soak/run routed", ALONE, []),
     "released": ("tests/released/check", LAB, [*PROGRAMS, "ananta-faults", "anantactl-dynamic"]),
-    "behaviour": ("tests/released/compare --episodes 1", LAB, PROGRAMS),
-    "behaviour-0.3.0": ("tests/released/compare --release 0.3.0 --episodes 30", LAB, PROGRAMS),
-    "reasons": ("tests/released/reasons", LAB, ["test-manager-cluster-reasons"]),
-    "behaviour-long": ("tests/released/compare --episodes 30", LAB, PROGRAMS),
     "guides": ("tests/released/guides new", ALONE, PROGRAMS),
     "guides-upgraded": ("tests/released/guides upgraded", ALONE, PROGRAMS),
     "guides-finalized": ("tests/released/guides finalized", ALONE, PROGRAMS),
@@ -152,7 +147,7 @@ UNITS = {
 }
 DOOR_PROGRAMS = ["ananta-manager", "ananta-gateway", "ananta-agent", "anantactl"]
 SIMULATIONS = ("sim", "sim-rest", "sim-long")
-HOURS_LONG = {"behaviour-long", "behaviour-0.3.0", "histories-long", "repeats-long", "clocks-long", "readme", "distributions", "architectures",
+HOURS_LONG = {"histories-long", "repeats-long", "clocks-long", "readme", "distributions", "architectures",
               "downloads", "soak-servers", "soak-cloud", "soak-routed", "soak-pair", "pair-long", "guides", "guides-upgraded", "guides-finalized"}
 LONGEST_S = 4 * 3600  # of one of those, and of one list of defects
 FUZZERS = {"corpus": "release", "fuzz": gate.ASAN_PRESET, "fuzz-long": "asan"}  # and their presets
