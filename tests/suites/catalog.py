@@ -56,6 +56,7 @@ ROWS = {
     "sign-on": Row("minutes", "single sign-on through oauth2-proxy"),
     "opentofu": Row("minutes", "the example for OpenTofu"),
     "released": Row("1 min", "each release's data open, and the last one's commands work", cpu_s=45),
+    "replay-flips": Row("minutes", "a recorded log notices each changed comparison of the replay"),
     "guides": Row("15 min", "the guides of the last release still work", variants={"upgrade": "guides-upgraded", "finalize": "guides-finalized"}),
     "bench": Row("2 min", "the instructions that a packet costs", cpu_s=15),
     "growth": Row("20 s", "a change costs no more in a larger cloud", variants={"ip6": "growth-ip6", "networks": "growth-networks"}, cpu_s=10),
