@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include "common/base/memory.h"
+#include "common/base/unicode.h"
 #include "common/io/os/log.h"
 #include "common/io/os/utc.h"
 #include "common/io/os/workers.h"
@@ -65,9 +66,7 @@ static json_t *make_text(const char *text)
 	if (string != NULL)
 		return string;
 	(void)text_format(plain, sizeof plain, "%s", text);
-	for (char *c = plain; *c != '\0'; c++)
-		if ((*c & 0x80) != 0)
-			*c = '?';
+	unicode_repair(plain);
 	return json_string(plain);
 }
 

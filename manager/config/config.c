@@ -93,15 +93,6 @@ static void read_times(struct json_reader *r, struct manager_config *c)
 	c->election_ms = (uint32_t)election_ms;
 }
 
-static void read_defaults(struct json_reader *r, struct manager_config *c)
-{
-	char release[32] = "";
-	struct error err = { 0 };
-	json_reader_string_or(r, "defaults", release, sizeof release);
-	if (json_given(r->object, "defaults") != NULL && release_parse(release, &c->defaults, &err) != 0)
-		json_reader_fail(r, "defaults", "%s", err.text);
-}
-
 static uint32_t read_u32_or(struct json_reader *r, const char *field, uint32_t least, uint32_t most, uint64_t value)
 {
 	json_reader_u64_or(r, field, least, most, &value);
@@ -154,7 +145,7 @@ int manager_config_read(json_t *root, struct manager_config *ret_config, struct 
 		json_reader_fail(&r, "data_dir", "must be an absolute path");
 	read_cluster(&r, &c);
 	read_times(&r, &c);
-	read_defaults(&r, &c);
+	json_reader_skip_retired(&r, RETIRED_IN_MANAGER);
 	strcpy(c.tls_dir, CREDENTIALS_DIR);
 	json_reader_string_or(&r, "tls", c.tls_dir, sizeof c.tls_dir);
 	read_block(&r, "issuer", read_issuer, &c);
@@ -167,8 +158,7 @@ int manager_config_read(json_t *root, struct manager_config *ret_config, struct 
 	return code;
 }
 
-// Every release has written the record, so it also protects the sites that earlier ones have made. If it cannot be
-// read, the manager founds nothing.
+// If the record cannot be read, the manager founds nothing.
 static void read_site_record(const char *path, struct manager_config *c)
 {
 	char record[PATH_MAX];

@@ -2,16 +2,14 @@
 //
 //   { "id": 1, "data_dir": "/var/lib/ananta/manager",
 //     "cluster": [ { "id": 1, "api": "10.0.0.11:7400", "raft": "10.0.0.11:7401" }, ... ],
-//     "heartbeat_ms": 50, "election_ms": 500, "tls": "/etc/ananta/tls", "defaults": "0.1.0",
+//     "heartbeat_ms": 50, "election_ms": 500, "tls": "/etc/ananta/tls",
 //     "issuer": { "dir": "/etc/ananta/issuer", "life_s": 604800, "grace_s": 3888000, "share": false },
 //     "audit": { "max_mb": 256, "max_days": 90, "file": "/var/log/ananta/audit.jsonl", "syslog": false } }
 //
 // `cluster` is what a new cluster begins with, the same on every replica; who joins later lists itself and some of the others. `tls` is the directory of its certificate. The fields behind `cluster` may be left out.
-// `defaults` is read when a new cluster begins, and never again.
 #pragma once
 
 #include "common/io/json/json_reader.h"
-#include "common/model/release.h"
 #include "common/tls/issuer.h"
 #include "common/wire/message.h"
 #include "manager/audit/audit_config.h"
@@ -31,7 +29,6 @@ struct manager_config {
 	struct replica_info replicas[REPLICAS_MAX]; // this one too
 	uint32_t heartbeat_ms;
 	uint32_t election_ms;
-	enum release defaults; // a new cluster behaves as this release did; RELEASE_NONE: the file names none
 	uint32_t schema_known; // by the program (common/model/schema.h); not from the file
 	char tls_dir[CREDENTIALS_DIR_BYTES];
 	struct issuer issuer;

@@ -4,29 +4,20 @@
 
 #include "common/io/os/log.h"
 #include "common/io/os/program.h"
-#include "common/model/defaults.h"
 #include "common/model/schema.h"
 #include "manager/core/lineage/lineage_rules.h"
 #include "manager/io/lobby.h"
+#include "manager/io/old_managers.h"
 #include "manager/raft/data_dir.h"
 
 #define FORMATION_NOTE "forming" // in data_dir: all others were seen without data
 #define SCHEMA_NOTE "begins-at-schema-%u" // in data_dir: what the founders have settled on
-#define DEFAULTS_NOTE "begins-as-%s" // likewise. The oldest release holds
-#define DEFAULTS_0_2_0_NOTE "begins-compatible"
-#define DEFAULTS_COUNTER "defaults" // in answers before there is a cluster
-#define FIRST_DEFAULTS_COUNTER "first_defaults" // managers before 0.7.0 know only these four
-#define SECOND_DEFAULTS_COUNTER "second_defaults"
-#define THIRD_DEFAULTS_COUNTER "third_defaults"
-#define FOURTH_DEFAULTS_COUNTER "fourth_defaults"
 
 enum { ASK_MS = 50, SITE_ASK_MS = 500, NOTED_SCHEMA_MAX = 64 };
 
 struct other {
 	bool was_empty; // has been seen without data
 	bool is_ready; // to begin with us, or has begun
-	bool has_other_defaults; // than this one
-	enum release defaults; // of its file; RELEASE_NONE: it has not said
 	uint32_t schema; // that it knows
 };
 
@@ -48,24 +39,13 @@ static bool must_not_found(const struct manager_config *c)
 	return c->is_of_site && !c->may_found;
 }
 
-static enum release own_defaults(const struct manager_config *c)
-{
-	return c->defaults != RELEASE_NONE ? c->defaults : RELEASE_THIS;
-}
-
 // ---- what others ask ----
 
 static void describe(struct cluster_reply *reply, void *user)
 {
 	const struct formation *f = user;
-	const enum release defaults = own_defaults(f->config);
 	const struct counter counters[] = {
 		{ .name = SCHEMA_COUNTER, .value = f->config->schema_known },
-		{ .name = DEFAULTS_COUNTER, .value = defaults },
-		{ .name = FIRST_DEFAULTS_COUNTER, .value = defaults == RELEASE_0_1_0 },
-		{ .name = SECOND_DEFAULTS_COUNTER, .value = defaults == RELEASE_0_2_0 },
-		{ .name = THIRD_DEFAULTS_COUNTER, .value = defaults == RELEASE_0_3_0 },
-		{ .name = FOURTH_DEFAULTS_COUNTER, .value = defaults <= RELEASE_0_4_0 },
 		{ .name = "data_lost", .value = f->has_lost_data },
 	};
 	reply->stage = f->stage;
@@ -77,20 +57,16 @@ static void describe(struct cluster_reply *reply, void *user)
 
 static struct formation_outcome wanted_outcome(const struct manager_config *c, enum replica_birth birth)
 {
-	const uint32_t schema = c->defaults == RELEASE_0_1_0 ? SCHEMA_FIRST : c->schema_known;
-	return (struct formation_outcome){ .birth = birth, .schema = schema, .defaults = own_defaults(c) };
+	return (struct formation_outcome){ .birth = birth, .schema = c->schema_known };
 }
 
 static void settle(struct formation *f, enum replica_birth birth)
 {
 	f->lobby.is_done = true;
 	f->outcome = wanted_outcome(f->config, birth);
-	for (uint32_t i = 0; i < f->config->n_replicas; i++) {
+	for (uint32_t i = 0; i < f->config->n_replicas; i++)
 		if (f->config->replicas[i].id != f->config->id && f->others[i].schema < f->outcome.schema)
 			f->outcome.schema = f->others[i].schema;
-		if (f->others[i].defaults > f->outcome.defaults)
-			f->outcome.defaults = f->others[i].defaults;
-	}
 }
 
 static void refuse(struct formation *f)
@@ -165,7 +141,7 @@ static bool all_others(const struct formation *f, bool must_be_ready)
 {
 	for (uint32_t i = 0; i < f->config->n_replicas; i++)
 		if (f->config->replicas[i].id != f->config->id &&
-		    (f->others[i].has_other_defaults || !(must_be_ready ? f->others[i].is_ready : f->others[i].was_empty)))
+		    !(must_be_ready ? f->others[i].is_ready : f->others[i].was_empty))
 			return false;
 	return true;
 }
@@ -184,37 +160,15 @@ static void move_on(struct formation *f)
 		settle(f, REPLICA_FORMS);
 }
 
-static enum release defaults_of(const struct cluster_reply *reply)
-{
-	static const char *const older[] = { FIRST_DEFAULTS_COUNTER, SECOND_DEFAULTS_COUNTER, THIRD_DEFAULTS_COUNTER,
-		                                 FOURTH_DEFAULTS_COUNTER };
-	for (uint32_t i = 0; i < sizeof older / sizeof *older; i++)
-		if (counter_value(reply->counters, reply->n_counters, older[i], 0) != 0)
-			return RELEASE_0_1_0 + i;
-	const uint64_t named = counter_value(reply->counters, reply->n_counters, DEFAULTS_COUNTER, RELEASE_THIS);
-	return named < RELEASE_THIS ? (enum release)named : RELEASE_THIS;
-}
-
-// A member has begun already, and a manager of 0.1.0 makes the cluster begin at the first schema whatever the files say.
-static void compare_defaults(const struct formation *f, const struct cluster_reply *reply, struct other *o)
-{
-	const bool has_first = defaults_of(reply) == RELEASE_0_1_0;
-	const bool differs = reply->stage != STAGE_MEMBER && o->schema != SCHEMA_FIRST &&
-	                     has_first != (f->config->defaults == RELEASE_0_1_0);
-	if (differs && !o->has_other_defaults)
-		log_warn("defaults-differ",
-		         "manager=%llu reason=\"only the file of manager %llu sets defaults to " DEFAULTS_FIRST
-		         ": a site begins when all files agree\"",
-		         (unsigned long long)reply->id, (unsigned long long)(has_first ? reply->id : f->config->id));
-	o->has_other_defaults = differs;
-	if (reply->stage != STAGE_MEMBER)
-		o->defaults = defaults_of(reply);
-}
-
 static void on_reply(const struct cluster_reply *reply, void *user)
 {
 	struct formation *f = user;
 	const bool is_leader = reply->stage == STAGE_MEMBER && reply->is_leader && reply->cluster_id != 0;
+	const bool is_founder = reply->stage != STAGE_MEMBER && !must_not_found(f->config);
+	if ((is_leader || is_founder) && old_managers_check_reply(reply, &f->err) != 0) {
+		refuse(f);
+		return;
+	}
 	if (must_not_found(f->config) && is_leader)
 		on_site_leader(f, reply);
 	if (must_not_found(f->config) || reply->id == f->config->id)
@@ -224,8 +178,8 @@ static void on_reply(const struct cluster_reply *reply, void *user)
 			continue;
 		f->others[i].was_empty = f->others[i].was_empty || reply->stage != STAGE_MEMBER;
 		f->others[i].is_ready = reply->stage != STAGE_NEW;
-		f->others[i].schema = (uint32_t)counter_value(reply->counters, reply->n_counters, SCHEMA_COUNTER, SCHEMA_FIRST);
-		compare_defaults(f, reply, &f->others[i]);
+		f->others[i].schema =
+			(uint32_t)counter_value(reply->counters, reply->n_counters, SCHEMA_COUNTER, SCHEMA_OLDEST);
 	}
 	if (is_leader && f->stage != STAGE_READY) // else it has begun with us
 		on_leader(f, reply);
@@ -279,21 +233,12 @@ static int find_out(struct formation *f, uv_loop_t *loop, struct credentials *cr
 	return f->err.code != 0 ? error_copy(err, &f->err) : 0;
 }
 
-static const char *format_defaults_note(enum release release, char buf[NAME_BYTES])
-{
-	(void)text_format(buf, NAME_BYTES, DEFAULTS_NOTE, releases[release].name);
-	return release == RELEASE_0_2_0 ? DEFAULTS_0_2_0_NOTE : buf;
-}
-
 // The log does not have the schema until the first leader writes it, and all founders may restart before that.
 static int note_outcome(const struct manager_config *config, const struct formation_outcome *o, struct error *err)
 {
 	char name[NAME_BYTES];
 	int code = 0;
-	for (enum release r = RELEASE_0_2_0; code == 0 && r < RELEASE_THIS; r++)
-		code =
-			(r == o->defaults ? data_dir_note : data_dir_forget)(config->data_dir, format_defaults_note(r, name), err);
-	for (uint32_t i = SCHEMA_FIRST; code == 0 && i <= NOTED_SCHEMA_MAX; i++) {
+	for (uint32_t i = SCHEMA_OLDEST; code == 0 && i <= NOTED_SCHEMA_MAX; i++) {
 		(void)text_format(name, sizeof name, SCHEMA_NOTE, i);
 		code = (i == o->schema ? data_dir_note : data_dir_forget)(config->data_dir, name, err);
 	}
@@ -303,10 +248,8 @@ static int note_outcome(const struct manager_config *config, const struct format
 struct formation_outcome formation_noted(const struct manager_config *config)
 {
 	char name[NAME_BYTES];
-	struct formation_outcome o = { .birth = REPLICA_JOINS, .defaults = RELEASE_0_2_0 };
-	while (o.defaults < RELEASE_THIS && !data_dir_has_note(config->data_dir, format_defaults_note(o.defaults, name)))
-		o.defaults++;
-	for (uint32_t i = SCHEMA_FIRST; o.schema == 0 && i <= NOTED_SCHEMA_MAX; i++)
+	struct formation_outcome o = { .birth = REPLICA_JOINS };
+	for (uint32_t i = SCHEMA_OLDEST; o.schema == 0 && i <= NOTED_SCHEMA_MAX; i++)
 		if (text_format(name, sizeof name, SCHEMA_NOTE, i) && data_dir_has_note(config->data_dir, name))
 			o.schema = i < config->schema_known ? i : config->schema_known;
 	return o;

@@ -11,10 +11,7 @@
 // has `known`, and JOINS when a leader lists it.
 //
 // Any other cluster so begins once all of its managers run, and not before; one that is down, with data, can never be
-// passed over by others that lost theirs. It begins at the newest schema that all of them know (common/model/schema.h),
-// or at the first one when all of their files say "defaults": "0.1.0". While the files differ in that, no cluster
-// begins: one file must not open the walls of all.
-// Later releases in "defaults" open no wall, so the files may differ in them, and the newest one holds.
+// passed over by others that lost theirs. It begins at the newest schema that all of them know (common/model/schema.h).
 // Threads: the main one; runs the loop until it is settled, and answers on the api address meanwhile.
 #pragma once
 
@@ -26,10 +23,10 @@
 struct formation_outcome {
 	enum replica_birth birth;
 	uint32_t schema; // that the cluster begins at, if it has not begun yet
-	enum release defaults; // likewise (common/model/objects/compatibility.h)
 };
 
-// ERR_CONFLICT: this manager may not begin, and what to do; ERR_UNAVAILABLE when *is_stopping has become true; ERR_IO, ERR_NO_MEMORY.
+// ERR_CONFLICT: this manager may not begin, and what to do; ERR_VERSION: a founder or the leader is too old;
+// ERR_UNAVAILABLE when *is_stopping has become true; ERR_IO, ERR_NO_MEMORY.
 NODISCARD int formation_settle(uv_loop_t *loop, const struct manager_config *config, struct credentials *credentials,
                                const struct lineage *known, const bool *is_stopping,
                                struct formation_outcome *ret_outcome, struct error *err);

@@ -197,7 +197,7 @@ static void load(const struct manager_config *config, struct lineage_service *l)
 		read_file(config, l);
 		return;
 	}
-	// They may be all that is left of the managers that an earlier release has removed.
+	// Without the file, only the configuration names the managers that were removed.
 	for (uint32_t i = 0; i < config->n_replicas; i++)
 		lineage_remember(&l->lineage, config->replicas[i].id, config->replicas[i].api);
 }

@@ -8,6 +8,7 @@
 #include "common/io/os/log.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/event_object.h"
+#include "common/model/replay/old_schemas.h"
 #include "common/wire/changes.h"
 #include "manager/core/clock/clock_record.h"
 #include "manager/core/lineage/log_stamps.h"
@@ -77,7 +78,7 @@ static int take_part(struct machine *m, const struct state_part *part, struct er
 {
 	struct state_part *all = &m->restore;
 	const uint32_t max_bytes =
-		m->state.store.schema >= SCHEMA_SCALE ? ADOPTION_MAX_BYTES : ADOPTION_MAX_BYTES_BEFORE_SCALE;
+		replays_before(&m->state.store, SCHEMA_SCALE) ? ADOPTION_MAX_BYTES_BEFORE_SCALE : ADOPTION_MAX_BYTES;
 	await_backup(m);
 	if (part->part == 0) {
 		forget_parts(m); // another one was given up
@@ -149,8 +150,8 @@ static int adopt(struct machine *m, uint64_t now_ms, bool is_checked, struct err
 	return adoption_commit(&m->backup.adoption, &m->state, now_ms, err);
 }
 
-static int apply_restore(struct machine *m, const struct state_command *command, bool is_checked, uint64_t *ret_version,
-                         struct error *err)
+static int apply_restore(struct machine *m, const struct state_command *command, const struct replica_entry *entry,
+                         uint64_t *ret_version, struct error *err)
 {
 	int code = cluster_state_check_adopts(&m->state, err);
 	if (code == 0)
@@ -159,7 +160,9 @@ static int apply_restore(struct machine *m, const struct state_command *command,
 	if (is_whole && m->on_backup_whole != NULL && begin_decoding(m))
 		m->on_backup_whole(m->user);
 	if (code == 0 && command->restore.is_last) {
-		code = adopt(m, command->time_ms, is_checked, err);
+		code = adopt(m, command->time_ms, entry->is_checked, err);
+		if (code == 0 && m->backup.adoption.schema < m->state.store.schema)
+			m->raise_index = entry->index;
 		if (code == 0)
 			m->clock.uncertain = m->backup.uncertain_times;
 		if (code == 0 && m->on_adopted != NULL)
@@ -249,6 +252,7 @@ static int apply(const struct replica_entry *entry, uint64_t *ret_version, struc
 	struct state_command command;
 	struct apply_result result = { 0 };
 	const struct authored_command done = { &command, entry->index, m->state.store.schema, &result };
+	const bool had_cluster = m->state.store.has_cluster;
 	int code = read_entry(entry, &command, err);
 	if (code == ERR_MALFORMED && !entry->is_checked)
 		return pass_over(m, entry, err);
@@ -261,7 +265,7 @@ static int apply(const struct replica_entry *entry, uint64_t *ret_version, struc
 	clock_record_note(&m->clock, command.time_ms, command.clock_error_ms);
 	code = check_schema(m, command.terms.schema, err);
 	if (code == 0 && command.restore.id != 0) {
-		code = apply_restore(m, &command, entry->is_checked, ret_version, err);
+		code = apply_restore(m, &command, entry, ret_version, err);
 		code = stamp_entry(m, entry, command.restore.is_last, code, err);
 		if (code == 0)
 			tell_authored(m, &done);
@@ -274,6 +278,8 @@ static int apply(const struct replica_entry *entry, uint64_t *ret_version, struc
 			code = err->code = ERR_INVALID;
 	}
 	code = stamp_entry(m, entry, result.is_changed && log_stamps_is_client(command.author), code, err);
+	if (had_cluster && m->state.store.schema != done.schema_before)
+		m->raise_index = entry->index;
 	if (m->state.store.vips.n > 0)
 		forget_parts(m); // it was given up: there is nothing any more that it could become
 	if (code == 0) {
@@ -298,6 +304,12 @@ static bool is_busy(void *user)
 		n_changes += m->state.staged.items[i].changes.n;
 	}
 	return m->is_backing_up || n_parts > BUSY_PARTS || n_changes > BUSY_CHANGES;
+}
+
+// After a snapshot, no start has to replay the entries of the former schema.
+static uint64_t snapshot_due_index(void *user)
+{
+	return ((const struct machine *)user)->raise_index;
 }
 
 static int freeze(void *user)
@@ -483,6 +495,7 @@ struct replica_machine machine_callbacks(struct machine *m)
 		.snapshot = snapshot,
 		.thaw = thaw,
 		.is_busy = is_busy,
+		.snapshot_due_index = snapshot_due_index,
 		.shed = shed,
 		.load = load,
 		.restore = restore,

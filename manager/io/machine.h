@@ -61,6 +61,7 @@ struct machine {
 	uint32_t n_views; // that the server holds of the state or its parts
 	struct machine_load load;
 	struct machine_backup backup;
+	uint64_t raise_index; // of the last entry that raised the schema of a site or of its backup; 0: none
 	uint64_t n_snapshots; // begun
 	uint64_t n_snapshots_received;
 	// An empty part says that a backup is whole. on_backup_whole may then run machine_decode_backup on another thread, and await_backup

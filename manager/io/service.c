@@ -2,6 +2,7 @@
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
+#include "common/model/schema.h"
 
 #define TICK_MS 500
 
@@ -16,7 +17,8 @@ const char *server_api_of(const struct server *s, uint64_t id)
 
 bool server_is_serving(const struct server *s)
 {
-	return !s->is_stopping && s->machine.state.store.has_cluster && replica_leads(s->replica);
+	const struct store *store = &s->machine.state.store;
+	return !s->is_stopping && store->has_cluster && store->schema >= SCHEMA_OLDEST && replica_leads(s->replica);
 }
 
 const char *server_leader_api(const struct server *s)

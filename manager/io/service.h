@@ -66,7 +66,6 @@ struct server {
 	bool has_updates; // for the pump
 	bool is_other; // a backup was restored: whatever the leader knew is over
 	bool is_stopping;
-	bool has_warned_of_defaults;
 	struct { // a time that the state had come to, and since when
 		uint64_t ms;
 		struct mono_time since;
@@ -90,6 +89,7 @@ struct server {
 	uint64_t n_unauthenticated;
 	// The state of each service, which the service defines.
 	struct roster *roster;
+	struct schema_floor *floor;
 	struct clock_service *clocks;
 	struct read_barriers *read_barriers;
 	struct certificate_watch *certificates;
@@ -190,7 +190,8 @@ void services_fini(struct server *s);
 // Initialises a timer whose data is the server, and which is closed when the server stops.
 void server_add_timer(struct server *s, uv_timer_t *timer);
 
-// Returns true if this replica answers for the cluster: it leads, its state has a cluster, and it is not stopping.
+// Returns true if this replica answers for the cluster: it leads, its state has a cluster at SCHEMA_OLDEST or later,
+// and it is not stopping.
 bool server_is_serving(const struct server *s);
 
 // Returns the API address of the manager `id`, or "" if it is not known.

@@ -61,6 +61,8 @@ struct replica_machine {
 	int (*snapshot)(uint8_t **ret_bytes, size_t *ret_n, void *user);
 	void (*thaw)(void *user);
 	bool (*is_busy)(void *user); // a snapshot would cost less later, so it may wait a while. May be NULL
+	// Returns the index of an entry that a snapshot must cover as soon as possible, or 0. May be NULL.
+	uint64_t (*snapshot_due_index)(void *user);
 	// `restore` replaces the state. A leader's snapshot passes two steps before, which may both be NULL: `shed` says that no command
 	// will be applied to the present state any more, and `load` checks and decodes the bytes on another thread.
 	void (*shed)(void *user);

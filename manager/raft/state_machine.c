@@ -32,7 +32,13 @@ uint32_t state_machine_snapshot_distance(uint64_t last_index, uint32_t period, u
 	return distance < period / 4 ? distance + period : distance;
 }
 
-// The library compares entries only: when the bytes are too many the next one is enough.
+static bool is_snapshot_requested(const struct replica *r)
+{
+	const struct replica_machine *m = &r->machine;
+	return m->snapshot_due_index != NULL && m->snapshot_due_index(m->user) > r->raft.trail.snapshot.index;
+}
+
+// The library compares entries only: when the bytes are too many, or the machine asks, one entry is enough.
 void state_machine_step(struct replica *r)
 {
 	const struct raft_configuration *members = &r->raft.configuration;
@@ -44,7 +50,7 @@ void state_machine_step(struct replica *r)
 		distance = state_machine_snapshot_distance(r->raft.trail.snapshot.index, distance, i, members->n);
 		max_bytes -= SNAPSHOT_BYTES / 4 / members->n * i;
 	}
-	raft_set_snapshot_threshold(&r->raft, r->n_log_bytes >= max_bytes ? 1 : distance);
+	raft_set_snapshot_threshold(&r->raft, r->n_log_bytes >= max_bytes || is_snapshot_requested(r) ? 1 : distance);
 }
 
 // Called when a snapshot is being taken: how many entries are kept behind it depends on how large they were.

@@ -14,7 +14,6 @@ void distribution_init(struct distribution *d, enum audience audience, const cha
 {
 	memset(d, 0, sizeof *d);
 	d->audience = audience;
-	d->schema = SCHEMA_KNOWN;
 	d->first_lease_version = s->snat.version;
 	(void)text_copy(d->node, sizeof d->node, node);
 	bool is_ours = s->store.has_cluster && cluster_id == s->store.cluster.cluster_id;
@@ -39,7 +38,7 @@ static bool lacks_objects(const struct distribution *d, const struct cluster_sta
 		return true;
 	if (d->is_resting)
 		return false;
-	const struct host_view view = host_view_of(s, d->node, d->schema);
+	const struct host_view view = host_view_of(s, d->node);
 	return host_view_last_version(&view) > d->sent_version;
 }
 
@@ -65,7 +64,7 @@ uint64_t distribution_version(const struct distribution *d, const struct cluster
 {
 	if (d->audience == AUDIENCE_MUX || d->acked_version == 0)
 		return d->acked_version;
-	const struct host_view view = host_view_of(s, d->node, d->schema);
+	const struct host_view view = host_view_of(s, d->node);
 	return host_view_reach(&view, d->acked_version);
 }
 
@@ -80,8 +79,6 @@ void distribution_update_fini(struct distribution_update *u)
 
 static struct cluster_keys keys_for(const struct distribution *d, struct cluster_keys keys)
 {
-	if (d->schema < SCHEMA_TRUST && cluster_keys_have_node_keys(&keys))
-		return (struct cluster_keys){ 0 };
 	if (d->audience == AUDIENCE_AGENT) {
 		keys.signing = cluster_key_for_host(&keys.signing, cluster_keys_host_id(d->node));
 		keys.other = cluster_key_for_host(&keys.other, cluster_keys_host_id(d->node));
@@ -89,7 +86,7 @@ static struct cluster_keys keys_for(const struct distribution *d, struct cluster
 	return keys;
 }
 
-// An agent then opens no flow, sends no probe and applies no access list for them, whatever its version.
+// An agent then opens no flow, sends no probe and applies no access list for them.
 static void leave_out_disowned(const struct store *store, struct vip_config *vip)
 {
 	uint32_t n = 0;
@@ -165,22 +162,17 @@ static int append(const struct distribution *d, const struct store *store, const
 	return c.is_delete && u->from_version == 0 ? 0 : change_list_append(&u->changes, &c);
 }
 
-static bool needs_standing(const struct distribution *d, const struct object_key *key)
-{
-	return d->schema >= SCHEMA_TRUST && audiences_is_manager_standing(key);
-}
-
 // ---- muxes ----
 
 static bool needs_all_dips(const struct distribution *d, const struct store *store)
 {
-	return d->audience == AUDIENCE_MUX && d->schema >= SCHEMA_TRUST && cluster_keys_have_node_keys(&store->keys);
+	return d->audience == AUDIENCE_MUX && cluster_keys_have_node_keys(&store->keys);
 }
 
 // Of other keys a mux is not even told the deletion.
-static bool may_mux_hold(const struct distribution *d, const struct object_key *key)
+static bool may_mux_hold(const struct object_key *key)
 {
-	return key->kind == OBJECT_STANDING ? needs_standing(d, key) : object_is_for_muxes(key->kind);
+	return key->kind == OBJECT_STANDING ? audiences_is_manager_standing(key) : object_is_for_muxes(key->kind);
 }
 
 bool distribution_mux_holds(const struct distribution *d, const struct store *store, const struct object_key *key)
@@ -193,7 +185,7 @@ bool distribution_mux_holds(const struct distribution *d, const struct store *st
 		const struct store_mark *mark = store_lookup_mark(store, key);
 		return mark != NULL && (mark->info.mux[0] == '\0' || strcmp(mark->info.mux, d->node) == 0);
 	}
-	return may_mux_hold(d, key);
+	return may_mux_hold(key);
 }
 
 // The keys may be the first ones that need them.
@@ -228,7 +220,7 @@ static int collect_mux_delta(const struct distribution *d, const struct cluster_
 	}
 	uint32_t n = 0;
 	for (const struct touched_key *t = u->keys.items; t < u->keys.items + u->keys.n; t++)
-		if (may_mux_hold(d, &t->key) && (!t->is_audience_only || needs_all_dips(d, &s->store)))
+		if (may_mux_hold(&t->key) && (!t->is_audience_only || needs_all_dips(d, &s->store)))
 			u->keys.items[n++] = *t;
 	u->keys.n = n;
 	return d->defers_changes ? 0 : distribution_copy_changes(d, &s->store, 0, n, u);
@@ -252,7 +244,7 @@ static int collect_for_mux(const struct distribution *d, const struct cluster_st
 static int append_for_agent(const struct distribution *d, const struct host_view *view, const struct object_key *key,
                             struct distribution_update *u)
 {
-	if (key->kind == OBJECT_STANDING && !needs_standing(d, key))
+	if (key->kind == OBJECT_STANDING && !audiences_is_manager_standing(key))
 		return 0;
 	const bool is_needed = host_view_needs(view, key);
 	// This is all that it learns of a DIP that only counts as inside there.
@@ -261,18 +253,12 @@ static int append_for_agent(const struct distribution *d, const struct host_view
 	return append(d, &view->state->store, key, is_needed, u);
 }
 
-// Leaders up to 0.2.0 send no addresses.
-static bool may_lack_addresses(const struct distribution *d, const struct host_view *view)
-{
-	return !d->is_greeted && view->state->store.schema < SCHEMA_OWNERS && host_view_needs_any_address(view);
-}
-
 static int collect_for_agent(const struct distribution *d, const struct cluster_state *s, struct distribution_update *u)
 {
-	const struct host_view view = host_view_of(s, d->node, d->schema);
+	const struct host_view view = host_view_of(s, d->node);
 	struct touched_list keys = { 0 };
 	int code = ERR_NOT_FOUND;
-	if (d->has_base && !may_lack_addresses(d, &view))
+	if (d->has_base)
 		code = host_view_list_missed(&view, d->sent_version, &keys);
 	if (code == ERR_NOT_FOUND) {
 		u->from_version = 0;

@@ -7,8 +7,8 @@
 //
 // A mux is due at every version, an agent only at those that concern its host.
 //
-// Where hosts have keys of their own, an agent gets its own one, and a mux gets all DIPs, to know for which a host speaks. A program that
-// does not know such keys gets none. Of the objects of trust, nodes get the standings of managers.
+// Where hosts have keys of their own, an agent gets its own one, and a mux gets all DIPs, to know for which a host speaks.
+// Of the objects of trust, nodes get the standings of managers.
 //
 // Drains go to nobody: the present generations say what they come to. To nodes, a stopped VM's DIP is detached, and to agents a disowned
 // DIP is not in its VIP.
@@ -25,7 +25,7 @@
 //                    Nothing if its digest shows that it has them
 //   later            what has changed, when distribution_note_leases says that something of its own has
 //   a DIP attached   a renewal: all leases of that DIP, at the floor as when subscribing. While it was not attached, its leases were nobody's.
-//                    Before SCHEMA_SCALE, and for more than RENEWED_DIPS_MAX at once, all leases of the host
+//                    For more than RENEWED_DIPS_MAX at once, all leases of the host
 //   behind the ring  all leases again
 //
 // Threads: as the state. Pure: the caller sends.
@@ -44,7 +44,6 @@ enum audience { AUDIENCE_MUX, AUDIENCE_AGENT };
 struct distribution {
 	enum audience audience;
 	char node[NAME_BYTES]; // of the mux or host
-	uint32_t schema; // that the subscriber knows; SCHEMA_KNOWN, unless the caller sets another one
 	bool has_all_dips; // a mux was sent a snapshot with them
 	bool has_base; // false: the subscriber holds nothing that a delta can build on
 	bool is_greeted; // a first update was sent, which also tells it that it is subscribed

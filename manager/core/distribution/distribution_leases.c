@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "common/base/hash.h"
-#include "common/model/schema.h"
 #include "manager/core/distribution/distribution_parts.h"
 #include "manager/core/state/lease_digests.h"
 
@@ -129,7 +128,6 @@ void distribution_take_digest(struct distribution *d, const struct cluster_state
 // What ended while a DIP was not attached was said to nobody, and a DIP in an update may have been detached and attached again.
 static void note_renewals(struct distribution *d, const struct cluster_state *s, const struct distribution_update *u)
 {
-	const bool takes_renewals = d->schema >= SCHEMA_SCALE && s->store.schema >= SCHEMA_SCALE;
 	if (u->from_version == 0) {
 		d->first_lease_version = s->snat.version;
 		d->has_lease_base = false;
@@ -139,7 +137,7 @@ static void note_renewals(struct distribution *d, const struct cluster_state *s,
 		if (c->key.kind != OBJECT_DIP || c->is_delete || c->dip.is_stopped || !dip_info_involves(&c->dip, d->node))
 			continue;
 		d->first_lease_version = s->snat.version;
-		if (!takes_renewals || d->n_renewed == RENEWED_DIPS_MAX)
+		if (d->n_renewed == RENEWED_DIPS_MAX)
 			d->has_lease_base = false;
 		else if (!is_renewed(d, &c->key.addr))
 			d->renewed[d->n_renewed++] = c->key.addr;
@@ -193,9 +191,7 @@ int distribution_take_leases(struct distribution *d, const struct cluster_state 
 	if (code == 0 && d->n_renewed > 0 && !u->replaces_leases)
 		code = collect_renewals(d, s, target, &u->leases);
 	d->n_renewed = 0;
-	if (code != 0 || d->schema >= SCHEMA_SCALE)
-		return code;
-	return lease_list_convert(&u->leases, is_mux ? LEASE_BLOCKS : LEASE_RANGES);
+	return code;
 }
 
 void distribution_note_leases(struct distribution *d, uint64_t after_version, uint64_t to_version)

@@ -5,10 +5,10 @@ struct fanout fanout_begin(const struct cluster_state *s)
 	return (struct fanout){ .seq = s->audiences.topics.last_seq, .version = s->store.version };
 }
 
-uint32_t fanout_n_hosts(const struct fanout *f, const struct cluster_state *s, const struct topic *t)
+uint32_t fanout_n_hosts(const struct cluster_state *s, const struct topic *t)
 {
 	if (topic_is_for_all(t))
-		return t->id.kind == TOPIC_COVERED_HOSTS ? f->n_old_agents : s->store.hosts.n;
+		return t->id.kind == TOPIC_COVERED_HOSTS ? 0 : s->store.hosts.n;
 	return t->id.kind == TOPIC_HOST ? 1 : t->followers.n;
 }
 
@@ -21,9 +21,9 @@ static bool may_be_held(const struct topic_entry *e)
 	return topic_is_for_all(e->topic) || e->n_followers > FANOUT_WIDE_HOSTS;
 }
 
-static bool is_wide(const struct fanout *f, const struct cluster_state *s, const struct topic_entry *e)
+static bool is_wide(const struct cluster_state *s, const struct topic_entry *e)
 {
-	return may_be_held(e) && fanout_n_hosts(f, s, e->topic) > FANOUT_WIDE_HOSTS;
+	return may_be_held(e) && fanout_n_hosts(s, e->topic) > FANOUT_WIDE_HOSTS;
 }
 
 // Returns true if the entry is about a shared address, whose clients wait until their hosts know its new locator.
@@ -44,9 +44,9 @@ static const struct topic *next_new(struct fanout *f, const struct cluster_state
 		const struct topic *t = e->topic;
 		if (is_of_shared_address(s, e))
 			return t;
-		if (is_wide(f, s, topics_entry(x, t->last.seq)))
+		if (is_wide(s, topics_entry(x, t->last.seq)))
 			f->held_seq = f->held_seq != 0 ? f->held_seq : f->seq;
-		else if (t->last.seq == f->seq && fanout_n_hosts(f, s, t) > 0)
+		else if (t->last.seq == f->seq && fanout_n_hosts(s, t) > 0)
 			return t;
 	}
 	return NULL;
@@ -57,7 +57,7 @@ static const struct topic *next_held(struct fanout *f, const struct cluster_stat
 	while (f->held_seq <= f->seq) {
 		const uint64_t seq = f->held_seq++;
 		const struct topic_entry *e = topics_entry(&s->audiences.topics, seq);
-		const uint32_t n_hosts = fanout_n_hosts(f, s, e->topic);
+		const uint32_t n_hosts = fanout_n_hosts(s, e->topic);
 		if (e->topic->last.seq == seq && may_be_held(e) && n_hosts > 0) {
 			f->pause_us += (uint64_t)n_hosts * FANOUT_HOST_US;
 			return e->topic;

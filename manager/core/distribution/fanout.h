@@ -16,7 +16,6 @@
 #define FANOUT_PAUSE_MAX_US 2000000
 
 struct fanout {
-	uint32_t n_old_agents; // the caller keeps it: those that follow TOPIC_COVERED_HOSTS
 	uint64_t seq; // of the last entry that was looked at
 	uint64_t held_seq; // of the first one that is being gathered; 0: none
 	uint64_t version; // all topics that changed up to this version were returned
@@ -32,7 +31,7 @@ struct fanout fanout_begin(const struct cluster_state *s);
 const struct topic *fanout_next(struct fanout *f, const struct cluster_state *s, struct mono_time now);
 
 // Returns the number of hosts that the topic concerns.
-uint32_t fanout_n_hosts(const struct fanout *f, const struct cluster_state *s, const struct topic *t);
+uint32_t fanout_n_hosts(const struct cluster_state *s, const struct topic *t);
 
 // Returns the name of the i-th host that the topic concerns. Do not call it if topic_is_for_all is true.
 static inline const char *fanout_host(const struct topic *t, uint32_t i)

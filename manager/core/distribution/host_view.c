@@ -8,18 +8,17 @@
 #include "manager/core/joining/tenant_rules.h"
 #include "manager/core/state/sharing_rules.h"
 
-struct host_view host_view_of(const struct cluster_state *s, const char *host, uint32_t schema)
+struct host_view host_view_of(const struct cluster_state *s, const char *host)
 {
 	return (struct host_view){ .state = s,
 		                       .name = host,
-		                       .schema = schema,
 		                       .host = topics_lookup(&s->audiences.topics, topic_id_of_name(TOPIC_HOST, host)) };
 }
 
 // The topics of the view, from *i = 0; .topic is NULL after the last.
 static struct interest next_topic(const struct host_view *v, uint32_t *i)
 {
-	const uint32_t n_for_all = v->schema < SCHEMA_SCALE ? TOPIC_COVERED_HOSTS + 1 : TOPIC_UNCOVERED + 1;
+	const uint32_t n_for_all = TOPIC_UNCOVERED + 1;
 	const uint32_t at = (*i)++;
 	if (at < n_for_all)
 		return (struct interest){ .topic = v->state->audiences.single[at] };
@@ -152,7 +151,7 @@ static void add_objects(struct listing *l, const struct topic *t)
 	switch (t->id.kind) {
 	case TOPIC_CLUSTER: add_cluster(l); break;
 	case TOPIC_UNCOVERED: add_uncovered(l); break;
-	case TOPIC_COVERED_HOSTS: add_kind(l, OBJECT_HOST); break;
+	case TOPIC_COVERED_HOSTS: break;
 	case TOPIC_ADDRESSES4:
 	case TOPIC_ADDRESSES6: add_addresses(l, t->id.kind == TOPIC_ADDRESSES6); break;
 	case TOPIC_FASTPATH_VMS: add_fastpath_vms(l); break;
@@ -303,7 +302,7 @@ bool host_view_needs(const struct host_view *v, const struct object_key *key)
 	case OBJECT_MUX: return true;
 	case OBJECT_STANDING: return audiences_is_manager_standing(key);
 	case OBJECT_HOST:
-		return v->schema < SCHEMA_SCALE || name_table_lookup(&v->state->audiences.uncovered_hosts, key->name) != NULL ||
+		return name_table_lookup(&v->state->audiences.uncovered_hosts, key->name) != NULL ||
 		       follows(v, topic_id_of_name(TOPIC_NODE, key->name));
 	case OBJECT_VIP: return needed_vip(v, &key->addr) != NULL;
 	case OBJECT_HISTORY: return follows(v, topic_id_of_vip(&key->addr));
@@ -335,15 +334,4 @@ bool host_view_needs_address(const struct host_view *v, const struct ip_addr *di
 	const struct dip_info *info = audiences_lookup_address(store, dip);
 	const struct node_info *host = dip_info_is_machine(info) ? store_lookup_host(store, info->host) : NULL;
 	return info != NULL && !(node_info_only_claims(host, dip) && tenant_rules_hides_address(host, v->name));
-}
-
-bool host_view_needs_any_address(const struct host_view *v)
-{
-	const struct store *store = &v->state->store;
-	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
-		const struct dip_info *dip = audiences_next_address(store, &store->settings, is_ip6, &(uint32_t){ 0 });
-		if (dip != NULL && topic_is_followed(audiences_addresses(&v->state->audiences, &dip->dip), v->host))
-			return true;
-	}
-	return false;
 }

@@ -8,11 +8,10 @@
 struct host_view {
 	const struct cluster_state *state;
 	const char *name;
-	uint32_t schema; // that the agent knows
 	const struct topic *host; // NULL: it follows nothing
 };
 
-struct host_view host_view_of(const struct cluster_state *s, const char *host, uint32_t schema);
+struct host_view host_view_of(const struct cluster_state *s, const char *host);
 
 // Returns the last version that concerned the host.
 uint64_t host_view_last_version(const struct host_view *v);
@@ -33,5 +32,3 @@ bool host_view_needs(const struct host_view *v, const struct object_key *key);
 
 // Returns true if the agent must at least know that this address is a DIP.
 bool host_view_needs_address(const struct host_view *v, const struct ip_addr *dip);
-// Returns true if the host follows the bare addresses of DIPs in a family that has any.
-bool host_view_needs_any_address(const struct host_view *v);

@@ -57,7 +57,7 @@ bool shared_delta_is_current(const struct shared_delta *delta, const struct clus
 
 static bool has_same_base(const struct distribution *a, const struct distribution *b)
 {
-	if (a->schema != b->schema || a->has_all_dips != b->has_all_dips)
+	if (a->has_all_dips != b->has_all_dips)
 		return false;
 	if (a->has_base != b->has_base || a->sent_version != b->sent_version)
 		return false;

@@ -1,6 +1,6 @@
 // Decides which muxes can take a delta that was made for another mux, so that the leader makes it only once.
 //
-// They must hold the same versions and know the same schema. Two kinds of objects also differ from mux to mux: a mark
+// They must hold the same versions. Two kinds of objects also differ from mux to mux: a mark
 // that names one mux, and a VIP whose advertisements are not for all. A delta that has such objects fits only the muxes
 // that would get the same form of each, and only while the state has not moved on.
 //

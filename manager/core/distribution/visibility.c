@@ -6,7 +6,7 @@
 #include "common/base/memory.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/event_object.h"
-#include "common/model/objects/compatibility.h"
+#include "common/model/objects/inherited.h"
 #include "common/model/qualified_name.h"
 #include "common/model/released_texts.h"
 #include "common/model/objects/announced.h"
@@ -320,13 +320,15 @@ static void reduce_to_outline(struct vip_config *vip, bool keeps_endpoints)
 	*vip = outline;
 }
 
-// Tenants do not get the settings, so they get their effect. A site that began with 0.6.0 has never told them of the
-// values 0.2.0 and 0.4.0, which would change how their commands read a name with a slash.
-static enum release release_for_tenants(const struct store *store)
+// A client of 0.7.0 would follow the release that an old site has recorded, since it does not see the setting that may
+// override it. So it is shown the releases of a new site.
+static void reduce_cluster(struct cluster_info *cluster)
 {
-	const enum release release = compatibility_release(store, store->settings.compatibility);
-	const bool is_hidden = release == RELEASE_0_2_0 || release == RELEASE_0_4_0;
-	return is_hidden && store->cluster.began_with >= RELEASE_0_6_0 ? store->cluster.behaves_as : release;
+	const struct cluster_info stored = *cluster;
+	inherited_begin(cluster);
+	cluster->began_closed = stored.began_closed;
+	cluster->began_owned = stored.began_owned;
+	cluster->hash_seed = 0;
 }
 
 void sight_filter_objects(const struct sight *s, bool wants_trust, struct change_list *objects)
@@ -348,10 +350,8 @@ void sight_filter_objects(const struct sight *s, bool wants_trust, struct change
 			reduce_to_outline(c->vip, visibility_has_verb(s, GRANT_DRAIN));
 		if (c->key.kind == OBJECT_POOL)
 			hide_other_tenants(s, c->pool);
-		if (c->key.kind == OBJECT_CLUSTER && !sight_is_whole(s)) {
-			c->cluster.hash_seed = 0;
-			c->cluster.behaves_as = (uint8_t)release_for_tenants(&s->state->store);
-		}
+		if (c->key.kind == OBJECT_CLUSTER && !sight_is_whole(s))
+			reduce_cluster(&c->cluster);
 		if (c->key.kind == OBJECT_BINDING && !sight_is_whole(s))
 			c->mark = (struct mark_info){ .since_ms = c->mark.since_ms, .is_disowned = c->mark.is_disowned };
 		if (n++ != i)

@@ -104,14 +104,14 @@ static void note_reading(struct clock_watch *w, const struct certificate *shown,
 	step_clock(w);
 }
 
-// A manager before 0.6.0 reports only its wall clock.
 static void on_reply(const struct conn *c, const struct cluster_reply *reply, void *user)
 {
 	struct clock_watch *w = user;
 	const uint64_t round_trip_ms = manager_poll_round_trip_ms(w->poll);
-	const uint64_t wall_us = counter_value(reply->counters, reply->n_counters, LINK_CLOCK_COUNTER, 0);
-	const uint64_t steady_us = counter_value(reply->counters, reply->n_counters, "steady_clock_us", wall_us);
-	const uint64_t site_us = counter_value(reply->counters, reply->n_counters, "site_time_us", wall_us);
+	const uint64_t steady_us = counter_value(reply->counters, reply->n_counters, "steady_clock_us", 0);
+	const uint64_t site_us = counter_value(reply->counters, reply->n_counters, "site_time_us", 0);
+	if (find_member_id(w, conn_certificate(c)) == reply->id)
+		old_managers_note(&w->old_managers, reply);
 	if (site_us / US_PER_S >= conn_certificate(c)->until_s) // the connection has outlived that certificate
 		manager_poll_reconnect(w->poll, c);
 	else if (steady_us != 0 && round_trip_ms <= ROUND_TRIP_MAX_MS)

@@ -7,12 +7,14 @@
 
 #include "manager/core/clock/site_clock.h"
 #include "manager/io/manager_poll.h"
+#include "manager/io/old_managers.h"
 
 struct clock_watch {
 	struct site_clock clock;
 	uint64_t own_id;
 	struct lineage members;
 	struct manager_poll *poll; // NULL: the watch does not run
+	struct old_managers old_managers; // among those that have answered
 	uv_timer_t timer;
 	bool is_starting;
 	bool is_wall_clock_wrong; // as it was last logged

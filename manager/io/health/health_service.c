@@ -262,10 +262,6 @@ static void on_ack(struct node *node)
 
 static void on_applied(struct server *s, const struct change_list *changes, const struct apply_result *result)
 {
-	if (s->health->schema != s->machine.state.store.schema) {
-		s->health->schema = s->machine.state.store.schema;
-		health_view_on_schema(&s->health->view);
-	}
 	for (uint32_t i = 0; i < changes->n; i++) {
 		const struct change *c = &changes->items[i];
 		health_view_on_change(&s->health->view, &s->machine.state, &c->key);
@@ -327,7 +323,6 @@ static void begin(struct server *s)
 	struct mono_time now = server_now();
 	s->health->is_proposed = false;
 	s->health->next = s->health->begun = now;
-	s->health->schema = s->machine.state.store.schema;
 	health_view_clear(&s->health->view);
 	if (host_watch_begin(&s->health->hosts, &s->machine.state.store, now) != 0)
 		log_warn("hosts-not-watched", "text=\"out of memory\"");

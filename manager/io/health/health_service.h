@@ -15,7 +15,6 @@ struct health_service {
 	struct mono_time subscribed; // the last agent
 	struct mono_time crowd_begun; // connections wait for their turn since,
 	struct mono_time crowd_seen; // and did then
-	uint32_t schema; // by which the view was last looked at
 	uv_timer_t wake;
 	uv_timer_t ask_pause; // runs while muxes are not to be asked again
 	uint64_t n_reports; // counters

@@ -1,10 +1,6 @@
 // Which hosts muxes reach (common/model/objects/host_path.h): asks them, and gives their reports to the watch of hosts.
-//
-// Muxes of version 0.1.0 do not know the query and would close their connection: they are not asked, and report
-// nothing.
 #include "manager/io/health/path_service.h"
 
-#include "common/model/schema.h"
 #include "manager/io/peers/event_service.h"
 #include "manager/io/peers/node.h"
 #include "manager/io/peers/roster.h"
@@ -15,7 +11,7 @@
 static void ask(struct node *node, const struct path_list *hosts)
 {
 	struct message m = { .type = MESSAGE_PATH_ASK, .paths = *hosts, .takes_ranges = true };
-	if (node->role != ROLE_MUX || node->schema < SCHEMA_ATTACHED)
+	if (node->role != ROLE_MUX)
 		return;
 	node->server->health->n_path_asks += node_send(node, &m) == 0;
 }

@@ -1,6 +1,5 @@
 #include "manager/io/health/traffic_service.h"
 
-#include "common/model/schema.h"
 #include "manager/core/health/traffic_evaluator.h"
 #include "manager/core/queries/vip_grade_counts.h"
 #include "manager/io/peers/commands.h"
@@ -61,10 +60,9 @@ static void carry_out_actions(struct server *s)
 	struct outlier_actions *actions = &s->traffic->actions;
 	for (struct outlier_action *a = actions->items; a < actions->items + actions->n; a++) {
 		struct node *node = roster_lookup(s->roster, ROLE_AGENT, a->host);
-		if (node == NULL || node->schema < SCHEMA_SEAMS)
+		if (node == NULL)
 			continue;
-		if (a->is_query || node->schema >= SCHEMA_RELEASES)
-			(void)node_send(node, &(struct message){ .type = MESSAGE_SAMPLE_REQUEST, .sample = a->query });
+		(void)node_send(node, &(struct message){ .type = MESSAGE_SAMPLE_REQUEST, .sample = a->query });
 		if (!a->is_query)
 			health_service_on_report(node, &(struct health_report){ .n = 1, .items = &a->verdict });
 	}

@@ -3,10 +3,8 @@
 #include <string.h>
 
 #include "common/base/memory.h"
-#include "common/model/schema.h"
 #include "common/tls/pki.h"
 #include "common/tls/token_text.h"
-#include "common/model/objects/compatibility.h"
 #include "manager/core/access/access_rules.h"
 #include "manager/core/joining/join_rules.h"
 #include "manager/core/joining/token_rules.h"
@@ -80,7 +78,7 @@ int application_stamp_tokens(const struct peer *p, struct change_list *changes, 
 }
 
 // A machine learns the tenant from its preview, so only there may its name lack it.
-static void take_tenant(struct application *a, const char *tenant, uint32_t schema)
+static void take_tenant(struct application *a, const char *tenant)
 {
 	const struct join_request *r = &a->request.join_request;
 	struct ip_addr from;
@@ -89,7 +87,7 @@ static void take_tenant(struct application *a, const char *tenant, uint32_t sche
 	memcpy(a->reply.join_reply.tenant, tenant, NAME_BYTES);
 	a->join.is_at_address = ip_endpoint_parse(a->from, &from, &port, NULL) == 0 &&
 	                        (ip_addr_equal(&from, &r->machine.addr) || ip_addr_equal(&from, &r->machine.addr6));
-	a->join.is_at_address6 = schema >= SCHEMA_STAYS && a->join.is_at_address && ip_addr_equal(&from, &r->machine.addr6);
+	a->join.is_at_address6 = a->join.is_at_address && ip_addr_equal(&from, &r->machine.addr6);
 	if (r->is_preview && !join_name_is_of(tenant, r->machine.name))
 		join_name_format(tenant, r->machine.name, a->join.machine.name);
 }
@@ -106,7 +104,7 @@ static int check_secret(const struct store *store, struct application *a, struct
 	a->join =
 		(struct join){ .machine = r->machine, .roles = r->roles != 0 ? r->roles : token->roles, .insists = r->insists };
 	if (!join_roles_have(a->join.roles, JOIN_GATEWAY))
-		a->join.machine.gateway_port = 0; // older managers would not store it
+		a->join.machine.gateway_port = 0;
 	memcpy(a->join.token, token->id, sizeof token->id);
 	(void)text_format(a->author, sizeof a->author, "token/%s", token->id);
 	if (token->roles == JOIN_AS_TENANT && r->tenant_request == NULL)
@@ -114,7 +112,7 @@ static int check_secret(const struct store *store, struct application *a, struct
 	if (token->roles == JOIN_AS_TENANT && strcmp(r->machine.name, token->tenant) != 0)
 		return error_set(err, ERR_DENIED, "token %s is for the cluster \"%s\"", token->id, token->tenant);
 	if (token->tenant[0] != '\0')
-		take_tenant(a, token->tenant, store->schema);
+		take_tenant(a, token->tenant);
 	return 0;
 }
 
@@ -140,15 +138,6 @@ static int check_gateway(const struct server *s, const struct ip_addr *addr, str
 	return error_set(err, ERR_CONFLICT, "address: %s is the gateway of other nodes", ip_addr_format(addr, text));
 }
 
-// Refuses a machine that older muxes and agents have no room for, since they would lose their subscriptions.
-static int check_older_nodes(const struct server *s, const struct change_list *changes, struct error *err)
-{
-	const uint32_t needed = rules_node_schema_of_size(&s->machine.state, changes, &(struct stage_ref){ 0 });
-	if (roster_schema(s->roster, needed) == needed)
-		return 0;
-	return error_set(err, ERR_LIMIT, "older muxes or agents have no room for another machine; upgrade them first");
-}
-
 // Finds out what the state machine would decide now.
 static int rehearse(struct server *s, struct application *a, struct error *err)
 {
@@ -165,8 +154,6 @@ static int rehearse(struct server *s, struct application *a, struct error *err)
 		code = check_gateway(s, &a->join.machine.addr, err);
 	if (code == 0)
 		code = check_gateway(s, &a->join.machine.addr6, err);
-	if (code == 0)
-		code = check_older_nodes(s, &changes, err);
 	a->join.roles = reply->roles;
 	a->join.manager_id = reply->manager_id =
 		join_roles_have(reply->roles, JOIN_MANAGER) ? changes.items[0].join->manager_id : 0;
@@ -230,7 +217,6 @@ int application_prepare(struct server *s, struct application *a, const struct ce
 	if (a->join.roles != 0 && (rehearse(s, a, err) != 0 || check_offered(s, a->join.roles, err) != 0))
 		return err->code;
 	reply->schema = store->schema;
-	reply->keeps_0_3_0 = !compatibility_has(store, BEHAVIOUR_JOIN_STARTS_CONSOLE);
 	if (a->request.join_request.is_preview)
 		return application_list_managers(store, reply, err);
 	// The command names the certificates, and a broken issuer must cost no use.

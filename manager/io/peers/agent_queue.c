@@ -94,8 +94,8 @@ uint64_t agent_queue_take_bookmark(struct node *node)
 {
 	struct agent_queue *q = node->server->agents;
 	const uint64_t version = q->fanout.version;
-	if (node->role != ROLE_AGENT || node->schema < SCHEMA_SCALE || node->place.list != NULL ||
-	    version <= node->place.bookmark || version <= node_distribution(node)->sent_version)
+	if (node->role != ROLE_AGENT || node->place.list != NULL || version <= node->place.bookmark ||
+	    version <= node_distribution(node)->sent_version)
 		return 0;
 	q->n_bookmarks++;
 	node->place.bookmark = version;
@@ -124,10 +124,10 @@ static void wake_below_schema(struct server *s, uint32_t schema, bool is_wide)
 
 static void wake_followers(struct server *s, const struct topic *t)
 {
-	const uint32_t n = fanout_n_hosts(&s->agents->fanout, &s->machine.state, t);
+	const uint32_t n = fanout_n_hosts(&s->machine.state, t);
 	const bool is_wide = n > FANOUT_WIDE_HOSTS && t->id.kind != TOPIC_VIP;
 	if (topic_is_for_all(t)) {
-		wake_below_schema(s, t->id.kind == TOPIC_COVERED_HOSTS ? SCHEMA_SCALE : UINT32_MAX, is_wide);
+		wake_below_schema(s, UINT32_MAX, is_wide);
 		return;
 	}
 	for (uint32_t i = 0; i < n; i++) {
@@ -183,19 +183,8 @@ static void step(struct server *s)
 
 // ---- hooks ----
 
-static bool is_old_agent(const struct node *node)
-{
-	return node->role == ROLE_AGENT && node->schema < SCHEMA_SCALE;
-}
-
-static void on_subscribe(struct node *node)
-{
-	node->server->agents->fanout.n_old_agents += is_old_agent(node);
-}
-
 static void on_unsubscribe(struct node *node, const char *why)
 {
-	node->server->agents->fanout.n_old_agents -= is_old_agent(node);
 	take_out(node);
 	set_awaits_floor(node, false);
 }
@@ -225,6 +214,5 @@ static void fill(const struct server *s, struct counter *counters, uint32_t *n)
 }
 
 const struct service agent_queue_hooks = {
-	SERVICE_STATE(agents),       .start = start, .fill = fill, .begin = begin, .step = step, .node_up = on_subscribe,
-	.node_down = on_unsubscribe,
+	SERVICE_STATE(agents), .start = start, .fill = fill, .begin = begin, .step = step, .node_down = on_unsubscribe,
 };

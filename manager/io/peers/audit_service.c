@@ -7,7 +7,6 @@
 #include "common/base/reason.h"
 #include "common/base/token_bucket.h"
 #include "common/model/conditions/conditions.h"
-#include "common/model/objects/compatibility.h"
 #include "manager/core/clock/clock_record.h"
 #include "manager/core/trust/share.h"
 #include "manager/io/peers/commands.h"
@@ -40,10 +39,9 @@ static int init(struct server *s)
 }
 
 // Into AUDIT_SHARE_BYTES. Muxes and agents are too many for a series each.
-static const char *format_share(const struct server *s, enum identity_role role, const char *name, char *buf)
+static const char *format_share(enum identity_role role, const char *name, char *buf)
 {
-	if (role == IDENTITY_OPERATOR || role == IDENTITY_MANAGER ||
-	    !compatibility_has(&s->machine.state.store, BEHAVIOUR_AUDIT_BY_ROLE))
+	if (role == IDENTITY_OPERATOR || role == IDENTITY_MANAGER)
 		return NULL;
 	if (role == IDENTITY_MUX || role == IDENTITY_AGENT)
 		return "nodes";
@@ -57,7 +55,7 @@ static const char *share_of(const struct server *s, const char *who, char *buf)
 	if (identity_parse(who, &identity, NULL) != 0)
 		return NULL;
 	const struct identity owner = share_owner(&s->machine.state.store, &identity);
-	return format_share(s, owner.role, owner.name, buf);
+	return format_share(owner.role, owner.name, buf);
 }
 
 void audit_service_note(struct server *s, enum audit_series_kind series, const char *who, const char *from,
@@ -116,7 +114,7 @@ static void tick(struct server *s)
 		for (uint32_t i = 0; i < r->accounts.n; i++) {
 			struct account *a = r->accounts.items[i];
 			if (a->n_left_out > 0)
-				note_left_out(s, format_share(s, a->role, a->name, share), &a->n_left_out);
+				note_left_out(s, format_share(a->role, a->name, share), &a->n_left_out);
 		}
 	}
 	if (uv_now(s->loop) >= s->audit->prune_ms) {

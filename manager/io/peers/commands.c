@@ -292,19 +292,6 @@ static int check_command(const struct change_list *changes, const struct snat_op
 	return 0;
 }
 
-static bool adds_keyed_vip6(const struct store *store, const struct change_list *changes)
-{
-	bool is_keyed = store_has_keyed_hash6(store);
-	bool has_vip6 = false;
-	for (uint32_t i = 0; i < changes->n; i++) {
-		const struct change *c = &changes->items[i];
-		if (c->key.kind == OBJECT_SETTINGS)
-			is_keyed = store_would_key_hash6(store, c->is_delete ? HASH6_DEFAULT : c->settings.ip6_hash);
-		has_vip6 = has_vip6 || (c->key.kind == OBJECT_VIP && !c->is_delete && !ip_addr_is_v4(&c->key.addr));
-	}
-	return is_keyed && has_vip6;
-}
-
 // Muxes and agents must know what they are about to be told. The other managers answer for themselves, to anantactl.
 static int check_schema(const struct server *s, const struct change_list *changes, const struct command_terms *terms,
                         struct error *err)
@@ -314,15 +301,10 @@ static int check_schema(const struct server *s, const struct change_list *change
 	if (schema > s->config.schema_known)
 		return error_set(err, ERR_VERSION, "schema: this manager knows %u, not %u; install the newer version first",
 		                 s->config.schema_known, schema);
-	const uint32_t of_state =
-		cluster_state_node_schema(state, schema > state->store.schema ? schema : state->store.schema);
+	const uint32_t of_state = schema > state->store.schema ? cluster_state_node_schema_after_raise(state, schema)
+	                                                       : cluster_state_node_schema(state, state->store.schema);
 	const uint32_t of_changes = feature_node_schema(changes);
-	uint32_t needed = of_changes > of_state ? of_changes : of_state;
-	if (needed < SCHEMA_TRUST && adds_keyed_vip6(&state->store, changes))
-		needed = SCHEMA_TRUST;
-	const uint32_t of_size = rules_node_schema_of_size(state, changes, &terms->stage);
-	if (needed < of_size)
-		needed = of_size;
+	const uint32_t needed = of_changes > of_state ? of_changes : of_state;
 	if (roster_schema(s->roster, needed) == needed)
 		return 0;
 	for (uint32_t i = 0; i < s->roster->n; i++) {
@@ -336,7 +318,7 @@ static int check_schema(const struct server *s, const struct change_list *change
 	return 0;
 }
 
-// `cluster reset-nodes` puts the cluster's own identity, which says that all nodes belong to this cluster. Earlier managers refuse that.
+// `cluster reset-nodes` puts the cluster's own identity, which says that all nodes belong to this cluster.
 static bool is_reset_of_nodes(const struct peer *p, const struct change_list *changes)
 {
 	return p->who.role == IDENTITY_OPERATOR && changes->n == 1 && changes->items[0].key.kind == OBJECT_CLUSTER &&

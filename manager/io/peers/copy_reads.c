@@ -2,6 +2,7 @@
 
 #include "common/base/memory.h"
 #include "common/io/os/log.h"
+#include "common/model/schema.h"
 #include "manager/raft/boot_log.h"
 
 struct copy_reads {
@@ -67,7 +68,9 @@ static bool has_copy(const struct server *s)
 	const struct store *store = &server_readable_state(s)->store;
 	if (s->copy_reads->replayed == NULL && replica_boot_log_state(s->replica) != BOOT_LOG_APPLIED)
 		return false;
-	return store->has_cluster && !s->machine.load.is_shed && copy_reads_are_affordable(store);
+	if (!store->has_cluster || store->schema < SCHEMA_OLDEST)
+		return false;
+	return !s->machine.load.is_shed && copy_reads_are_affordable(store);
 }
 
 bool copy_reads_cover(const struct server *s, const struct message *m)

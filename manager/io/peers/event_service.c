@@ -13,9 +13,7 @@
 #include "common/io/os/log.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/event_object.h"
-#include "common/model/schema.h"
 #include "manager/core/state/event_storm.h"
-#include "manager/core/state/protections.h"
 #include "manager/io/peers/commands.h"
 
 #define EVENTS_SPACING_US 100000
@@ -46,7 +44,6 @@ struct event_service {
 	struct mono_time next; // no command with events before
 	uint32_t n_unsaid; // dropped, which no event says yet
 	uint64_t n_dropped; // a counter
-	struct cluster_settings settings; // before the next command
 	struct summary summaries[SUMMARIES_MAX];
 	uv_timer_t wake;
 };
@@ -128,21 +125,6 @@ static void raise_due_summaries(struct server *s)
 	}
 }
 
-// From SCHEMA_SERVED on the state machine raises these. But operators close and reopen walls right after an upgrade, before they finalize.
-static void raise_lost_protections(struct server *s)
-{
-	const struct store *store = &s->machine.state.store;
-	struct lost_protections lost;
-	if (store->schema >= SCHEMA_SERVED || s->is_other || cluster_settings_equal(&s->events->settings, &store->settings))
-		return;
-	protections_compare_settings(store, &s->events->settings, &store->settings, &lost);
-	s->events->settings = store->settings;
-	for (uint32_t i = 0; i < lost.n; i++) {
-		const struct cluster_event e = event_make(EVENT_PROTECTION_REMOVED, "cluster", "%s", lost.items[i]);
-		event_service_add(s, &e);
-	}
-}
-
 // The log keeps the omitted events of hosts. Those of VMs and VIPs are too many for it.
 static void on_applied(struct server *s, const struct change_list *changes, const struct apply_result *result)
 {
@@ -152,7 +134,6 @@ static void on_applied(struct server *s, const struct change_list *changes, cons
 			write_to_log(e);
 		add_to_summary(s, e);
 	}
-	raise_lost_protections(s);
 }
 
 // ---- commands ----
@@ -255,7 +236,6 @@ static void begin(struct server *s)
 {
 	char object[NAME_BYTES];
 	s->events->is_proposed = false;
-	s->events->settings = s->machine.state.store.settings;
 	s->events->next = server_now();
 	(void)text_format(object, sizeof object, "manager %llu", (unsigned long long)s->config.id);
 	struct cluster_event e =

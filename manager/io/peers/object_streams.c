@@ -87,7 +87,7 @@ static int take_leases(struct mux_stream *m)
 {
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < SLICE_OBJECTS && m->part.leases.n < SLICE_LEASES; i++)
-		code = snat_view_next_leases(m->leases, m->distribution.schema, &m->lease_cursor, &m->part.leases);
+		code = snat_view_next_leases(m->leases, SCHEMA_OLDEST, &m->lease_cursor, &m->part.leases);
 	if (code != ERR_NOT_FOUND)
 		return code;
 	snat_view_destroy(m->leases);
@@ -134,8 +134,6 @@ void object_streams_add_mux(struct peer *p, const struct distribution *d)
 
 struct reader_stream {
 	struct stream stream;
-	bool wants_trust;
-	bool wants_owners;
 	struct objects objects;
 };
 
@@ -158,7 +156,7 @@ static enum stream_step step_reader(struct stream *st)
 		return STREAM_DONE;
 	}
 	const int code = take_slice(&r->objects, NULL, sight_is_whole(&sight) ? NULL : &sight.state->store, &part.changes);
-	replies_filter_objects(st->peer, r->wants_trust, r->wants_owners, &part.changes);
+	sight_filter_objects(&sight, false, &part.changes);
 	part.more = r->objects.has_more;
 	if (code == 0 && (part.changes.n > 0 || !part.more))
 		server_send_update(st->peer, st->request_id, &part);
@@ -191,8 +189,6 @@ void object_streams_add_reader(struct peer *p, const struct message *request)
 		            .lane = p->who.role == IDENTITY_OPERATOR ? LANE_OPERATORS : LANE_OTHERS,
 		            .peer = p,
 		            .request_id = request->request_id },
-		.wants_trust = request->state_request.wants_trust,
-		.wants_owners = request->state_request.wants_owners,
 	};
 	streams_add(&r.stream, sizeof r);
 }

@@ -1,7 +1,6 @@
 // Muxes and agents that subscribe at a manager which does not lead. When the leader has died, nobody knows yet who comes next, and it may be this
 // one: they wait, instead of coming again and again, each time with a handshake. They are sent on when the leader was heard since they
-// asked, or after ELECTION_MS. (Programs of this version mostly wait before their handshake:
-// common/io/rpc/conn_handshake_queue.c.)
+// asked, or after ELECTION_MS. (Most wait before their handshake: common/io/rpc/conn_handshake_queue.c.)
 #include "manager/io/peers/pending_subscribers.h"
 
 #include "manager/io/peers/peer.h"

@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "common/model/schema.h"
 #include "manager/io/peers/requests.h"
 
 static int refuse(const struct identity *who, bool has_token, unsigned allowed, struct error *err)
@@ -79,8 +78,6 @@ static int check_client(const struct identity *who, const struct message *m, con
 	char text[IDENTITY_TEXT_BYTES];
 	const bool is_request = m->type != MESSAGE_PING && m->type != MESSAGE_ERROR && m->type != MESSAGE_CLUSTER_REQUEST;
 	identity_format(who, text);
-	if (is_request && store->schema < SCHEMA_TRUST)
-		return error_set(err, ERR_DENIED, "%s: this role needs `anantactl cluster finalize`", text);
 	if (is_request && who->role == IDENTITY_TENANT && store_lookup_grant(store, who) == NULL)
 		return error_set(err, ERR_DENIED, "%s has no grant; an operator gives one with `anantactl grant set`", text);
 	if (m->type == MESSAGE_COMMAND_REQUEST && (m->ops.n > 0 || m->terms.schema != 0 || m->terms.stage.id != 0))
@@ -131,7 +128,6 @@ static bool is_for_tokens(const struct message *m)
 	case MESSAGE_FINDINGS_REQUEST:
 	case MESSAGE_LEASES_REQUEST:
 	case MESSAGE_NODES_REQUEST:
-	case MESSAGE_ROLLBACK_REQUEST:
 	case MESSAGE_SHARES_REQUEST:
 	case MESSAGE_SIGHTINGS_REQUEST:
 	case MESSAGE_VERSIONS_REQUEST:

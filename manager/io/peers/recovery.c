@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "common/model/conditions/conditions.h"
-#include "common/model/objects/compatibility.h"
 #include "manager/core/health/foreign_nodes.h"
 #include "manager/core/lineage/rollback_rules.h"
 #include "manager/io/lineage_service.h"
@@ -19,7 +18,6 @@ struct recovery {
 	uint64_t newer_reset_term; // the highest of theirs
 	uint32_t n_subscribed;
 	bool has_unreported_restore;
-	bool has_emptied_nodes; // they have joined without waiting, and the cluster has had no VIP since
 	uint64_t seen_seq; // events up to this one were searched for a decision
 	enum decision decision; // the latest
 	bool knows_former; // this process has seen the state before a restore
@@ -88,24 +86,20 @@ static bool is_returning(const struct server *s, const struct node_info *known)
 	       s->recovery->decision == DECISION_NONE;
 }
 
-int recovery_check_subscription(struct server *s, const struct subscribe *sub, uint32_t schema, struct error *err)
+int recovery_check_subscription(struct server *s, const struct subscribe *sub, struct error *err)
 {
 	const struct store *store = &s->machine.state.store;
 	const bool is_mux = sub->role == ROLE_MUX;
 	const char *name = sub->node.name;
 	const struct node_info *known = (is_mux ? store_lookup_mux : store_lookup_host)(store, name);
 	const struct foreign_attempt attempt = { name, is_mux, known != NULL };
-	const bool must_wait =
-		schema >= SCHEMA_STAYS ? !sub->is_compatible : compatibility_has(store, BEHAVIOUR_NODES_KEEP_STATE);
 	if (!admits(s, sub->cluster_id) && is_returning(s, known))
 		note_former(s->recovery, sub->cluster_id);
-	if (must_wait && !admits(s, sub->cluster_id) &&
-	    !foreign_nodes_on_attempt(&s->recovery->nodes, &attempt, count_own(s)))
+	if (!admits(s, sub->cluster_id) && !foreign_nodes_on_attempt(&s->recovery->nodes, &attempt, count_own(s)))
 		return error_set(
 			err, ERR_CONFLICT,
 			"%s \"%s\" keeps the state of another site until `anantactl cluster restore` or `cluster reset-nodes`",
 			is_mux ? "mux" : "host", name);
-	s->recovery->has_emptied_nodes |= !must_wait && !admits(s, sub->cluster_id) && store->vips.n == 0;
 	foreign_nodes_remove(&s->recovery->nodes, is_mux, name);
 	return 0;
 }
@@ -174,7 +168,7 @@ int recovery_check_position(struct server *s, const struct subscribe *sub, struc
 	const struct foreign_attempt attempt = { .name = sub->node.name, .is_mux = sub->role == ROLE_MUX };
 	const char *role = attempt.is_mux ? "mux" : "host";
 	const bool is_newer = rollback_is_node_newer(&s->machine.stamps, &own, &sub->position);
-	if (!is_newer || sub->is_compatible || is_own_boot_state(s, sub)) {
+	if (!is_newer || is_own_boot_state(s, sub)) {
 		foreign_nodes_remove(&r->newer, attempt.is_mux, attempt.name);
 		return 0;
 	}
@@ -214,8 +208,7 @@ static void fill(const struct server *s, struct counter *counters, uint32_t *n)
 	snat_stats_put(counters, n, "foreign_nodes", admits_all(s) ? 0 : foreign_nodes_count(&s->recovery->nodes));
 	snat_stats_put(counters, n, "newer_nodes", recovery_guards_nodes(s) ? foreign_nodes_count(&s->recovery->newer) : 0);
 	// It keeps `cluster backup` from replacing a good backup with an empty one.
-	const bool is_emptied = s->recovery->has_emptied_nodes && s->machine.state.store.vips.n == 0 && !admits_all(s);
-	snat_stats_put(counters, n, "restore_needed", needs_restore(s) || is_emptied);
+	snat_stats_put(counters, n, "restore_needed", needs_restore(s));
 }
 
 void recovery_set_subscribed(struct server *s, uint32_t n_nodes)
@@ -226,8 +219,6 @@ void recovery_set_subscribed(struct server *s, uint32_t n_nodes)
 static void on_tick(struct server *s)
 {
 	observe(s);
-	if (s->machine.state.store.vips.n > 0)
-		s->recovery->has_emptied_nodes = false;
 }
 
 static void on_second(struct server *s)

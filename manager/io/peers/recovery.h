@@ -1,20 +1,17 @@
 // Keeps the state of muxes and agents safe after the managers have lost theirs (manager/core/health/foreign_nodes.h).
 //
 // The operator decides by `cluster restore` or `cluster reset-nodes`. The event of either reports the decision to later
-// leaders, at any schema.
+// leaders.
 // A restore admits only the nodes of the clusters that it has replaced, so the wrong backup costs no node its state. A manager that has
 // started since does not know those clusters, and admits all nodes.
 // Managers whose data directories were put back need no decision: their own nodes return, with those that joined the same interim cluster.
-// A node does not wait if its former cluster behaved as 0.2.0 did. The managers have lost that fact with their data, so
-// the node says it. For a node that is too old to say so, the present cluster decides.
 #pragma once
 
 #include "manager/io/service.h"
 
-// Checks that a node may subscribe if it holds another cluster's state. `schema` is the one that the node knows.
+// Checks that a node may subscribe if it holds another cluster's state.
 // Returns ERR_CONFLICT if the node must keep the state that it holds.
-NODISCARD int recovery_check_subscription(struct server *s, const struct subscribe *sub, uint32_t schema,
-                                          struct error *err);
+NODISCARD int recovery_check_subscription(struct server *s, const struct subscribe *sub, struct error *err);
 
 // Returns true if this manager leads a site of `init` and `join` with one voter, or a pair. Elsewhere, older data
 // counts as a deliberate restore.

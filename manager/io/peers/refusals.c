@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "common/base/memory.h"
-#include "common/base/reason.h"
 #include "common/io/os/log.h"
 #include "common/model/conditions/conditions.h"
 #include "manager/io/peers/audit_service.h"
@@ -35,20 +34,9 @@ void refusals_on_connection(const char *peer, const struct error *reason, void *
 	(void)audit_service_refusal(user, "", peer, "connection", reason);
 }
 
-// Agents drop what a removed, revoked or replaced mux sends, so it must not attract traffic. A mux before 0.4.0 does
-// not conclude that from the refusal. The leader lifts the fence when the mux has subscribed again.
-static void fence_if_locked_out(struct peer *p, const struct error *refusal)
-{
-	const enum reason reason = error_reason(refusal);
-	const bool is_locked_out = reason == REASON_NODE_REMOVED || reason == REASON_REVOKED;
-	if (p->certificate.identity.role == IDENTITY_MUX && is_locked_out && server_is_serving(p->server))
-		(void)server_send(p, &(struct message){ .type = MESSAGE_FENCE, .is_fenced = true });
-}
-
 void refusals_on_identity(struct peer *p, const struct error *reason)
 {
 	const char *peer = conn_peer(p->conn);
-	fence_if_locked_out(p, reason);
 	note(p->server, peer, EVENT_CONNECTION_REFUSED, peer, reason->text);
 	char who[IDENTITY_TEXT_BYTES];
 	if (audit_service_refusal(p->server, identity_format(&p->certificate.identity, who), peer, "connection", reason))

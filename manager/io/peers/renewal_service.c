@@ -7,7 +7,6 @@
 #include "common/io/os/clock.h"
 #include "common/io/os/log.h"
 #include "common/model/conditions/conditions.h"
-#include "common/model/schema.h"
 #include "common/tls/server_names.h"
 #include "manager/io/clock/clock_watch.h"
 #include "manager/io/peers/audit_service.h"
@@ -148,7 +147,7 @@ static void tick(struct server *s)
 	renew_own(s);
 	for (uint32_t i = 0; s->config.issuer.dir[0] != '\0' && n_asked < ASKS_PER_TICK && i < s->roster->n; i++) {
 		struct peer *p = s->roster->items[i]->peer;
-		if (p->schema >= SCHEMA_TRUST && now_ms >= p->renew_after_ms && is_due(p, now_s)) {
+		if (now_ms >= p->renew_after_ms && is_due(p, now_s)) {
 			ask(p);
 			n_asked++;
 		}
@@ -159,7 +158,7 @@ void renewal_service_on_expired(struct peer *p)
 {
 	struct error err = { 0 };
 	char day[CERTIFICATE_TIME_BYTES];
-	if (p->schema >= SCHEMA_TRUST && p->renew_after_ms == 0) {
+	if (p->renew_after_ms == 0) {
 		ask(p);
 		return;
 	}

@@ -1,10 +1,7 @@
 // Answers to questions that the leader's state answers at once: a VIP's context, events; and, of any replica, how it is itself.
 #include "manager/io/peers/replies.h"
 
-#include <string.h>
-
 #include "common/io/os/log.h"
-#include "common/model/schema.h"
 #include "common/wire/changes.h"
 #include "manager/core/distribution/visibility.h"
 #include "manager/core/state/addr_list.h"
@@ -89,41 +86,6 @@ static int get_objects(const struct store *store, struct message *request, struc
 	return vip_context_get(store, &request->state_request.vip, dips.items, dips.n, ret_objects);
 }
 
-// Clients of 0.2.0 cannot read bindings, and would take a stopped VM for an attached one. Neither kind owns memory.
-static void hide_owners(struct change_list *objects)
-{
-	uint32_t n = 0;
-	for (uint32_t i = 0; i < objects->n; i++) {
-		const struct change *c = &objects->items[i];
-		if (c->key.kind != OBJECT_BINDING && !(c->key.kind == OBJECT_DIP && c->dip.is_stopped))
-			memmove(&objects->items[n++], c, sizeof *c);
-	}
-	objects->n = n;
-}
-
-static void hide_newer_kinds(struct change_list *objects)
-{
-	uint32_t n = 0;
-	for (uint32_t i = 0; i < objects->n; i++) {
-		if (object_type_of(objects->items[i].key.kind)->handling.listing == LISTED_NEVER ||
-		    change_needs_callers(&objects->items[i]))
-			change_fini(&objects->items[i]);
-		else
-			memmove(&objects->items[n++], &objects->items[i], sizeof *objects->items);
-	}
-	objects->n = n;
-}
-
-void replies_filter_objects(const struct peer *p, bool wants_trust, bool wants_owners, struct change_list *objects)
-{
-	const struct sight sight = peer_sight(p);
-	sight_filter_objects(&sight, wants_trust, objects);
-	if (wants_trust)
-		hide_newer_kinds(objects);
-	if (!wants_owners)
-		hide_owners(objects);
-}
-
 void replies_send_state(struct peer *p, struct message *request)
 {
 	const struct cluster_state *state = server_readable_state(p->server);
@@ -136,7 +98,8 @@ void replies_send_state(struct peer *p, struct message *request)
 		refuse_for_memory(p, request->request_id);
 		return;
 	}
-	replies_filter_objects(p, request->state_request.wants_trust, request->state_request.wants_owners, &u.changes);
+	const struct sight sight = peer_sight(p);
+	sight_filter_objects(&sight, false, &u.changes);
 	server_send_update(p, request->request_id, &u);
 	change_list_fini(&u.changes);
 }

@@ -16,9 +16,6 @@ struct update replies_take_part(struct update *whole);
 // more follow.
 void server_send_update(struct peer *p, uint64_t request_id, const struct update *update);
 
-// Removes the objects that the peer may not see, or has not asked for.
-void replies_filter_objects(const struct peer *p, bool wants_trust, bool wants_owners, struct change_list *objects);
-
 // Answers a request for the objects of one VIP, or starts a stream of the whole state if the request names no VIP.
 void replies_send_state(struct peer *p, struct message *request);
 // Sends the events after this seq that the peer may see.

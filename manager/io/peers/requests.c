@@ -10,18 +10,30 @@
 #include "manager/io/peers/read_barriers.h"
 #include "manager/io/peers/refusals.h"
 #include "manager/io/peers/pending_subscribers.h"
+#include "manager/io/server/schema_floor.h"
 
-static void refuse_denied(struct peer *p, const struct message *m, const struct error *err)
+static void refuse_message(struct peer *p, const struct message *m, const struct error *err)
 {
-	log_warn("denied", "peer=%s who=%s text=\"%s\"", conn_peer(p->conn), p->author, err->text);
-	p->server->n_denied++;
 	if (m->type == MESSAGE_SUBSCRIBE)
 		refusals_on_subscription(p, err);
 	else
 		audit_service_peer_refusal(p, message_type_name(m->type), err);
 	server_send_error(p, m->request_id, err);
-	if (m->request_id == 0) // who subscribes, or reports, as somebody else
+	if (m->request_id == 0) // a subscription, or a report in the name of another node
 		server_close_peer(p, NULL);
+}
+
+static void refuse_denied(struct peer *p, const struct message *m, const struct error *err)
+{
+	log_warn("denied", "peer=%s who=%s text=\"%s\"", conn_peer(p->conn), p->author, err->text);
+	p->server->n_denied++;
+	refuse_message(p, m, err);
+}
+
+static void refuse_old(struct peer *p, const struct message *m, const struct error *err)
+{
+	log_warn("too-old", "peer=%s who=%s text=\"%s\"", conn_peer(p->conn), p->author, err->text);
+	refuse_message(p, m, err);
 }
 
 static void refuse_unexpected(struct peer *p, const struct message *m)
@@ -99,6 +111,8 @@ void server_route_message(struct peer *p, struct message *m)
 		          identity_format(&p->certificate.identity, (char[IDENTITY_TEXT_BYTES]){ 0 }));
 	if (err.code != 0 || permissions_check(&p->who, m, &server_readable_state(p->server)->store, &err) != 0)
 		refuse_denied(p, m, &err);
+	else if (schema_floor_check_message(p, m, &err) != 0)
+		refuse_old(p, m, &err);
 	else if (m->type == MESSAGE_SUBSCRIBE && !server_is_serving(p->server))
 		pending_subscribers_add(p, m);
 	else if (needs_leader && !server_is_serving(p->server))

@@ -23,6 +23,7 @@ struct message_rules {
 	bool is_report; // counts for what a node may report in a second
 	enum node_role from; // only such a subscriber may send it; ROLE_NONE: anybody
 	bool is_for_expired; // a node whose certificate waits to be renewed may send it
+	bool omits_schema; // a client of 0.7.0 sends it without naming the schema that it knows
 	bool is_query; // waits for its turn (questions.c)
 	// One of these takes it. With neither, a manager does not expect it.
 	void (*take)(struct peer *p, struct message *m);

@@ -12,7 +12,6 @@
 
 #include "common/base/memory.h"
 #include "common/base/reason.h"
-#include "common/model/objects/compatibility.h"
 #include "manager/core/state/precheck.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/peer.h"
@@ -103,9 +102,6 @@ static bool is_below(uint32_t n, uint32_t limit)
 
 static bool has_own_slot(const struct account *a, enum share_slot slot)
 {
-	if (slot == SLOT_CONNECTION && identity_is_client(a->role) &&
-	    !compatibility_has(&a->server->machine.state.store, BEHAVIOUR_CLIENT_CONNECTION_LIMITS))
-		return true;
 	return is_below(a->n_slots[slot], share_limits_of(a->role)->slots[slot]);
 }
 
@@ -310,8 +306,7 @@ static bool run(struct peer *p, struct message *m, size_t n_bytes, uint64_t *aft
 	const struct mono_time began = server_now();
 	struct error err = { 0 };
 	const bool is_denied = lacks_rights(p, m, &err);
-	const bool is_checked_later =
-		(m->type == MESSAGE_ROLLBACK_REQUEST || m->type == MESSAGE_VIP_EDIT_REQUEST) && a->role == IDENTITY_TENANT;
+	const bool is_checked_later = m->type == MESSAGE_VIP_EDIT_REQUEST && a->role == IDENTITY_TENANT;
 	if ((is_denied || is_checked_later) && *after == 0 && shares->n_finished < shares->n_proposed) {
 		*after = shares->n_proposed;
 		return false;

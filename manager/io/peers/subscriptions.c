@@ -4,10 +4,7 @@
 #include <string.h>
 
 #include "common/io/os/log.h"
-#include "common/model/objects/feature.h"
-#include "common/model/objects/site_size.h"
 #include "common/model/objects/spreading.h"
-#include "common/model/schema.h"
 #include "manager/core/distribution/distribution.h"
 #include "manager/core/health/ping_pace.h"
 #include "manager/core/joining/tenant_rules.h"
@@ -66,7 +63,7 @@ uint32_t subscriptions_ping_pause_ms(const struct peer *p)
 	if (p->ping_ms > PING_PACE_USUAL_MS)
 		return p->ping_ms * PING_PACE_LEADER_PINGS - CONN_SUBSCRIBER_PING_MS;
 	const uint32_t interval_ms = p->server->machine.state.store.hosts.n * 1000 / IDLE_PINGS_PER_S;
-	if (p->subscribe.role != ROLE_AGENT || p->schema < SCHEMA_STAYS || interval_ms <= CONN_SUBSCRIBER_PING_MS)
+	if (p->subscribe.role != ROLE_AGENT || interval_ms <= CONN_SUBSCRIBER_PING_MS)
 		return 0;
 	const uint32_t pause_ms = interval_ms - CONN_SUBSCRIBER_PING_MS;
 	return pause_ms < CONN_PING_PAUSE_USUAL_MS ? pause_ms : CONN_PING_PAUSE_USUAL_MS;
@@ -95,8 +92,7 @@ static void send_agent_update(struct peer *p)
 		return;
 	}
 	agent_queue_count_update(p->node, u.from_version == 0);
-	if (p->schema >= SCHEMA_RELEASES)
-		p->named_ping_ms = ping_pace_ms(&s->machine.state.store);
+	p->named_ping_ms = ping_pace_ms(&s->machine.state.store);
 	const struct update update = replies_update_of(&u);
 	server_send_update(p, 0, &update);
 	subscriptions_allow_silence(p, u.changes.n);
@@ -107,12 +103,6 @@ static void send_agent_update(struct peer *p)
 static bool knows_schema(const struct peer *p)
 {
 	const struct cluster_state *s = &p->server->machine.state;
-	// Where hosts have keys of their own, an earlier program gets no keys. A mux then loses the offers of Fastpath, and a host that answers
-	// probes would be taken for dead.
-	const bool needs_keys =
-		p->subscribe.role == ROLE_MUX ? s->store.settings.n_fastpath > 0 : p->subscribe.node.answers_probes;
-	if (p->schema < SCHEMA_TRUST && needs_keys && cluster_keys_have_node_keys(&s->store.keys))
-		return false;
 	return p->schema >= cluster_state_node_schema(s, s->store.schema);
 }
 
@@ -202,7 +192,6 @@ static void accept_subscription(struct peer *p)
 		is_of_us = false; // bookmarks raise its version without a position, so nothing vouches for that version
 	distribution_init(&p->distribution, sub->role == ROLE_MUX ? AUDIENCE_MUX : AUDIENCE_AGENT, sub->node.name,
 	                  is_of_us ? sub->cluster_id : 0, sub->have_version, sub->have_lease_version, &s->machine.state);
-	p->distribution.schema = p->schema;
 	p->distribution.streams_snapshots = sub->role == ROLE_MUX;
 	distribution_take_digest(&p->distribution, &s->machine.state, sub->lease_digest);
 	audit_service_note(s, AUDIT_ACCESS, p->author, conn_peer(p->conn), "keys-read", "subscription",
@@ -260,32 +249,7 @@ void subscriptions_on_read_barrier(struct peer *p)
 		accept_subscription(p);
 }
 
-// Nodes that do not know of a mux's encap_sources would be refused as soon as the state has them: then it goes without.
-static void leave_out_unknown(struct peer *p)
-{
-	struct node_info *node = &p->subscribe.node;
-	const struct server *s = p->server;
-	if (node->n_encap_sources == 0 || s->machine.state.store.schema < SCHEMA_ATTACHED ||
-	    roster_schema(s->roster, SCHEMA_ATTACHED) == SCHEMA_ATTACHED)
-		return;
-	log_warn("encap-sources-left-out",
-	         "mux=%s text=\"nodes of an earlier version are connected; upgrade them, then restart the mux\"",
-	         node->name);
-	node->n_encap_sources = 0;
-}
-
-// Copies a mux's `sends_max_ttl` into its registration, unless the filters of an older program may still be spreading
-// in its name. Then source_service.h sets it, once the mux has replaced them.
-static void register_max_ttl(struct peer *p)
-{
-	struct subscribe *sub = &p->subscribe;
-	const struct node_info *old = store_lookup_mux(&p->server->machine.state.store, sub->node.name);
-	const bool has_run = old != NULL && old->knows_stand_ins; // each mux that can spread sets it, and `join` does not
-	const bool may_send_lower = has_run && spreading_has_link_local(old) && !old->sends_max_ttl;
-	sub->node.sends_max_ttl = sub->role == ROLE_MUX && sub->sends_max_ttl && !may_send_lower;
-}
-
-// Without networks.locators a host's prefixes stay as they are, since older replicas could not store them.
+// Without networks.locators a host's prefixes stay as they are.
 static void register_prefixes(struct peer *p)
 {
 	const struct store *store = &p->server->machine.state.store;
@@ -298,53 +262,12 @@ static void register_prefixes(struct peer *p)
 		subscribe_copy_prefixes(&p->subscribe, node);
 }
 
-// Earlier managers would not derive the machine's DIPs.
-static int check_shared(const struct peer *p, struct error *err)
-{
-	if (!p->subscribe.node.is_shared)
-		return 0;
-	return feature_require(FEATURE_SHARED_UPLINK, p->server->machine.state.store.schema, err);
-}
-
-static bool is_new_node(const struct store *store, const struct subscribe *sub)
-{
-	if (sub->role == ROLE_MUX)
-		return store_lookup_mux(store, sub->node.name) == NULL;
-	return store_lookup_host(store, sub->node.name) == NULL;
-}
-
-// Older muxes and agents would lose their subscriptions to a node that they have no room for, so that node must wait.
-// Nodes whose registrations are still on the way through the log count, too.
-static int check_room_for_node(const struct peer *p, struct error *err)
-{
-	const struct store *store = &p->server->machine.state.store;
-	const uint32_t known = roster_schema(p->server->roster, p->schema);
-	if (known >= features[FEATURE_MORE_HOSTS].node_schema || !is_new_node(store, &p->subscribe))
-		return 0;
-	const enum site_count what = p->subscribe.role == ROLE_MUX ? SITE_MUXES : SITE_HOSTS;
-	const uint32_t limit = site_size_limit(what, known);
-	uint32_t n = site_size_of(store).n[what];
-	for (const struct peer *other = p->server->peers; other != NULL; other = other->next)
-		if (other->state == PEER_REGISTERING && other->subscribe.role == p->subscribe.role)
-			n += is_new_node(store, &other->subscribe);
-	if (n < limit || limit == site_size_limit(what, SCHEMA_KNOWN))
-		return 0;
-	return error_set(err, ERR_LIMIT,
-	                 "the site holds %u %s already, which is the limit; for %u, upgrade all programs, and then "
-	                 "run `anantactl cluster finalize`",
-	                 limit, what == SITE_MUXES ? "muxes" : "hosts", site_size_limit(what, SCHEMA_KNOWN));
-}
-
-// Nobody could use an address that a tenant's agent calls its gateway, or a feature that it says it does not know.
-// Tenants' machines join only since the release that knows SCHEMA_EVENT_TEXTS.
+// Nobody could use an address that a tenant's agent calls its gateway.
 static void distrust_tenant(struct peer *p)
 {
-	if (p->subscribe.role != ROLE_AGENT ||
-	    !tenant_rules_is_tenants_agent(&p->server->machine.state.store, p->subscribe.node.name))
-		return;
-	p->subscribe.n_gateways = 0;
-	if (p->schema < SCHEMA_EVENT_TEXTS)
-		p->schema = SCHEMA_EVENT_TEXTS;
+	if (p->subscribe.role == ROLE_AGENT &&
+	    tenant_rules_is_tenants_agent(&p->server->machine.state.store, p->subscribe.node.name))
+		p->subscribe.n_gateways = 0;
 }
 
 void subscriptions_on_request(struct peer *p, const struct message *m)
@@ -359,8 +282,7 @@ void subscriptions_on_request(struct peer *p, const struct message *m)
 	p->fencing_token = m->fencing_token;
 	p->schema = m->schema;
 	renewal_service_note_generation(p, m->issuer_generation);
-	leave_out_unknown(p);
-	register_max_ttl(p);
+	p->subscribe.node.sends_max_ttl = p->subscribe.role == ROLE_MUX && p->subscribe.sends_max_ttl;
 	register_prefixes(p);
 	distrust_tenant(p);
 	if (p->subscribe.role == ROLE_AGENT)
@@ -370,8 +292,7 @@ void subscriptions_on_request(struct peer *p, const struct message *m)
 		server_close_peer(p, NULL);
 	} else if (p->has_expired) {
 		renewal_service_on_expired(p);
-	} else if (recovery_check_subscription(p->server, &p->subscribe, p->schema, &err) != 0 ||
-	           check_shared(p, &err) != 0 || check_room_for_node(p, &err) != 0) {
+	} else if (recovery_check_subscription(p->server, &p->subscribe, &err) != 0) {
 		refuse(p, &err);
 	} else if (!knows_schema(p)) {
 		refuse_schema(p);

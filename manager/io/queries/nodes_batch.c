@@ -236,7 +236,7 @@ static struct host_census copy_vip_counts(struct lister *l, const struct node_in
 static uint32_t work_of_asking(const struct lister *l, const struct node *node)
 {
 	const uint32_t n_vips = l->sight->state->store.vips.n;
-	const bool counts_vips = node->role == ROLE_MUX && (l->detail != DETAIL_BRIEF || node->schema < SCHEMA_SCALE);
+	const bool counts_vips = node->role == ROLE_MUX && l->detail != DETAIL_BRIEF;
 	return ASK_WORK + (counts_vips ? VIP_WORK * (n_vips < COUNTED_VIPS ? n_vips : COUNTED_VIPS) : 0);
 }
 

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "common/model/objects/announced.h"
-#include "common/model/objects/feature.h"
 #include "manager/core/pools/pool_search.h"
 #include "manager/core/queries/query_answer.h"
 #include "manager/io/peers/commands.h"
@@ -51,11 +50,10 @@ static void add_pool_usage(struct server *s, struct change_list *objects)
 	}
 }
 
-// Older clients would keep the field as an unknown one, and so find each VIP different from its document.
-static void add_announcements(struct server *s, const struct message *request, struct change_list *objects)
+static void add_announcements(struct server *s, struct change_list *objects)
 {
 	const struct store *store = &server_readable_state(s)->store;
-	for (uint32_t i = 0; feature_is_enabled(FEATURE_ADVERTISEMENTS, request->schema) && i < objects->n; i++) {
+	for (uint32_t i = 0; i < objects->n; i++) {
 		struct change *c = &objects->items[i];
 		const struct vip_config *whole = c->key.kind == OBJECT_VIP ? store_lookup_vip(store, &c->key.addr) : NULL;
 		if (whole == NULL)
@@ -131,7 +129,7 @@ void state_query_answer(struct peer *p, struct message *request)
 		a.page.silent_resolvers = check_resolvers(s, &request->state_request.query);
 	a.page.former_vip = find_former_vip(p, &request->state_request.query);
 	add_pool_usage(s, &a.objects);
-	add_announcements(s, request, &a.objects);
+	add_announcements(s, &a.objects);
 	if (a.is_private) {
 		resume_later(p, request, &a.page.next);
 	} else {

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "common/io/rpc/manager_link.h"
-#include "common/model/objects/compatibility.h"
 #include "common/model/schema.h"
 #include "manager/core/distribution/visibility.h"
 #include "manager/core/snat/snat_queue.h"
@@ -13,7 +12,6 @@
 #include "manager/io/peers/peer.h"
 #include "manager/io/peers/reply_filters.h"
 #include "manager/io/peers/roster.h"
-#include "manager/io/server/counter_order.h"
 #include "manager/io/server/image_streams.h"
 #include "manager/io/server/queues.h"
 #include "manager/io/services/members_service.h"
@@ -99,8 +97,6 @@ static void put_counters(const struct server *s, struct cluster_reply *c)
 	               !store_wall_is_closed(&state->store, state->store.settings.infrastructure));
 	snat_stats_put(c->counters, &c->n_counters, "walls_dips_open",
 	               !store_wall_is_closed(&state->store, state->store.settings.dip_access));
-	const uint8_t resolved = compatibility_resolve(&state->store, state->store.settings.compatibility);
-	snat_stats_put(c->counters, &c->n_counters, "compatibility", resolved == COMPATIBILITY_0_2_0);
 	put_refusals(s, c);
 	put_handshake_counters(s, c);
 	SERVICES_CALL(fill, s, c->counters, &c->n_counters);
@@ -125,7 +121,6 @@ void replies_describe_cluster(const struct peer *p, struct cluster_reply *c)
 	put_counters(s, c);
 	put_usage(&s->machine.state, c);
 	reply_filters_cluster(&sight, c);
-	counter_order_by_release(c);
 }
 
 void replies_send_cluster(struct peer *p, uint64_t request_id, bool wants_digest)

@@ -1,7 +1,4 @@
 // One row for each kind of message (requests.h), and the handlers that pass it to a service.
-#include "common/model/objects/plain_step.h"
-#include "manager/core/pools/pool_rules.h"
-#include "manager/core/state/run_rules.h"
 #include "manager/io/access/access_service.h"
 #include "manager/io/joining/application.h"
 #include "manager/io/joining/leaving.h"
@@ -62,12 +59,7 @@ static void on_status_reply(struct peer *p, struct message *m)
 static void on_command_request(struct peer *p, struct message *m)
 {
 	struct error err = { 0 };
-	const struct store *store = &p->server->machine.state.store;
-	for (struct change *c = m->changes.items; c < m->changes.items + m->changes.n; c++)
-		if (!run_rules_replicas_free(store) && run_rules_stop_frees(store, &p->who, c))
-			change_make_plain(c);
-	if (application_stamp_tokens(p, &m->changes, &err) != 0 ||
-	    pool_rules_check_client(store, &m->changes, m->schema, &err) != 0)
+	if (application_stamp_tokens(p, &m->changes, &err) != 0)
 		commands_refuse(p, m->request_id, &m->changes, &err);
 	else
 		commands_on_request(p, m->request_id, &m->changes, &m->ops, &m->terms);
@@ -118,16 +110,6 @@ static void on_events_request(struct peer *p, struct message *m)
 static void on_versions_request(struct peer *p, struct message *m)
 {
 	versions_query_answer(p, m->request_id, &m->versions_request.vip, m->versions_request.version);
-}
-
-static void on_rollback_request(struct peer *p, struct message *m)
-{
-	const struct vip_edit edit = { .vip = m->rollback.vip,
-		                           .kind = VIP_EDIT_ROLLBACK,
-		                           .to_version = m->rollback.to_version,
-		                           .has_expect = m->rollback.has_expect,
-		                           .expect = m->rollback.expect };
-	versions_query_edit(p, m->request_id, &edit);
 }
 
 static void on_vip_edit_request(struct peer *p, struct message *m)
@@ -253,8 +235,6 @@ const struct message_rules *message_rules_of(enum message_type type)
 		[MESSAGE_COMMAND_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_AGENT) | TO(IDENTITY_PLACER) |
 		                                  TO(IDENTITY_TENANT),
 		                              .needs_leader = true, .take = on_command_request }, // see check_agent_command
-		[MESSAGE_ROLLBACK_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_TENANT), .needs_leader = true,
-		                               .is_query = true, .take = on_rollback_request },
 		[MESSAGE_VIP_EDIT_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_TENANT), .needs_leader = true,
 		                               .is_query = true, .take = on_vip_edit_request },
 		[MESSAGE_TRANSFER_REQUEST] = { TO(IDENTITY_OPERATOR), .needs_leader = true, .take = on_transfer_request },
@@ -277,14 +257,17 @@ const struct message_rules *message_rules_of(enum message_type type)
 		                             .is_in_copy = true, .take = shares_query_on_request },
 		[MESSAGE_FINDINGS_REQUEST] = { TO_CLIENTS, .verbs = GRANT_READ, .needs_leader = true, .is_query = true,
 		                               .is_in_copy = true, .take = traffic_service_answer },
-		[MESSAGE_AUDIT_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_VIEWER), .take = on_audit_request },
+		[MESSAGE_AUDIT_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_VIEWER), .omits_schema = true,
+		                            .take = on_audit_request },
 		[MESSAGE_LEAVE_REQUEST] = { TO_NODES, .needs_leader = true, .is_report = true, .take = leaving_on_request },
 		[MESSAGE_JOIN_REQUEST] = { TO(IDENTITY_TENANT) | TO(IDENTITY_GATEWAY), .needs_leader = true,
-		                           .is_for_expired = true, .is_query = true, .take = tenant_renewal_on_request },
+		                           .is_for_expired = true, .is_query = true, .omits_schema = true,
+		                           .take = tenant_renewal_on_request },
 		[MESSAGE_ACCESS_REQUEST] = { TO_CLIENTS & ~TO(IDENTITY_MANAGER), .needs_leader = true, .is_query = true,
 		                             .is_in_copy = true, .take = access_service_on_request },
-		[MESSAGE_ISSUER_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_VIEWER), .take = issuer_service_on_request },
-		[MESSAGE_REPAIR_REQUEST] = { TO(IDENTITY_OPERATOR), .take = rival_service_on_repair },
+		[MESSAGE_ISSUER_REQUEST] = { TO(IDENTITY_OPERATOR) | TO(IDENTITY_VIEWER), .omits_schema = true,
+		                             .take = issuer_service_on_request },
+		[MESSAGE_REPAIR_REQUEST] = { TO(IDENTITY_OPERATOR), .omits_schema = true, .take = rival_service_on_repair },
 		// What only managers say is not expected, as the server says itself.
 		[MESSAGE_REDIRECT] = { TO_ALL },
 		[MESSAGE_UPDATE] = { TO_ALL },

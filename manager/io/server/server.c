@@ -1,11 +1,13 @@
 #include "manager/io/server/server.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/base/check.h"
 #include "common/base/memory.h"
 #include "common/io/os/log.h"
-#include "common/model/objects/compatibility.h"
+#include "common/model/objects/inherited.h"
+#include "common/model/schema.h"
 #include "manager/io/joining/join_service.h"
 #include "manager/io/lineage/departure.h"
 #include "manager/io/lineage/rival_service.h"
@@ -20,6 +22,7 @@
 #include "manager/io/peers/shares.h"
 #include "manager/io/services/standby_links.h"
 #include "manager/io/peers/unreadable.h"
+#include "manager/io/server/schema_floor.h"
 #include "manager/io/service.h"
 #include "manager/io/services/keys_service.h"
 #include "manager/io/services/members_service.h"
@@ -46,32 +49,11 @@ static void log_applied(const struct change_list *changes, uint64_t version)
 	}
 }
 
-// An operator who adds the field to a cluster that exists would otherwise wait in vain for its walls to open.
-static void warn_of_unused_defaults(struct server *s)
-{
-	const struct store *store = &s->machine.state.store;
-	const enum release wanted = s->config.defaults;
-	const bool is_ignored =
-		wanted > RELEASE_0_1_0 && wanted != compatibility_release(store, store->settings.compatibility);
-	const char *reason = NULL;
-	if (wanted == RELEASE_0_1_0 && store->cluster.began_closed)
-		reason = "the field is for new sites, and this one began closed; the settings walls.infrastructure, "
-				 "walls.dips and security.ownership open it";
-	else if (is_ignored && store->has_cluster)
-		reason = "the field is for new sites, and must be in the files of all managers; the setting "
-				 "compatibility.release changes this site";
-	if (reason == NULL || s->has_warned_of_defaults)
-		return;
-	s->has_warned_of_defaults = true;
-	log_warn("defaults-ignored", "reason=\"%s\"", reason);
-}
-
 static void on_applied(const struct change_list *changes, const struct apply_result *result, void *user)
 {
 	struct server *s = user;
 	s->has_updates = true;
 	admission_on_applied(s, changes);
-	warn_of_unused_defaults(s);
 	if (s->replica == NULL) // what is read from the disk at start
 		return;
 	lineage_service_note_joining(s);
@@ -104,7 +86,6 @@ static void on_restored(void *user)
 	struct server *s = user;
 	s->has_updates = s->is_other = true;
 	admission_review(s);
-	warn_of_unused_defaults(s);
 }
 
 static void on_cluster_made(const struct error *err, uint64_t version, void *user)
@@ -114,17 +95,15 @@ static void on_cluster_made(const struct error *err, uint64_t version, void *use
 }
 
 // To a cluster that is new its identity and its keys; to one from before there were keys, these alone.
-static int append_identity(const struct store *store, const struct formation_outcome *o, struct change_list *changes)
+static int append_identity(const struct store *store, struct change_list *changes)
 {
 	struct change keys = { .key.kind = OBJECT_KEYS };
 	struct change cluster = { .key.kind = OBJECT_CLUSTER };
 	CHECK(uv_random(NULL, NULL, &cluster.cluster, sizeof cluster.cluster, 0, NULL) == 0);
 	cluster.cluster.cluster_id |= 1; // never 0
 	cluster.cluster.position = (struct log_position){ 0 };
-	cluster.cluster.began_closed = o->schema >= SCHEMA_WALLS;
-	cluster.cluster.began_owned = o->schema >= SCHEMA_TRUST;
-	compatibility_begin(&cluster.cluster, o->defaults, o->schema);
-	keys.keys = keys_service_make(!store->has_cluster && cluster.cluster.began_owned);
+	inherited_begin(&cluster.cluster);
+	keys.keys = keys_service_make(!store->has_cluster);
 	int code = store->has_keys ? 0 : change_list_append(changes, &keys);
 	return code != 0 || store->has_cluster ? code : change_list_append(changes, &cluster);
 }
@@ -134,11 +113,11 @@ static void make_cluster(struct server *s)
 {
 	struct state_command command = { 0 };
 	struct error err = { 0 };
-	int code = append_identity(&s->machine.state.store, &s->start.formation, &command.changes);
+	int code = append_identity(&s->machine.state.store, &command.changes);
 	if (code == 0)
 		code = members_service_begin(s, &command.changes);
 	if (!s->machine.state.store.has_cluster)
-		command.terms.schema = s->start.formation.schema;
+		command.terms.schema = MAX(s->start.formation.schema, SCHEMA_OLDEST);
 	if (code != 0)
 		error_set(&err, ERR_NO_MEMORY, "out of memory");
 	if (code != 0 || (command.changes.n > 0 && server_propose(s, &command, on_cluster_made, s, &err) != 0))
@@ -157,6 +136,12 @@ static void end_leadership(struct server *s)
 {
 	SERVICES_CALL(end, s);
 	s->leadership++;
+}
+
+void server_restart_leadership(struct server *s)
+{
+	end_leadership(s);
+	begin_leadership(s);
 }
 
 static void on_leadership(bool leads, void *user)
@@ -190,10 +175,8 @@ static void send_updates(struct server *s)
 	s->has_updates = false;
 	if (!server_is_serving(s))
 		return;
-	if (s->is_other) { // subscribers come again, and what is known of them begins anew
-		end_leadership(s);
-		begin_leadership(s);
-	}
+	if (s->is_other) // subscribers come again, and what is known of them begins anew
+		server_restart_leadership(s);
 	SERVICES_CALL(step, s);
 }
 
@@ -333,7 +316,9 @@ int server_create(uv_loop_t *loop, const struct manager_config *config, const st
 	s->more.data = s;
 	s->n_open = 3; // the replica, the pump, and its idle handle
 	services_start(s);
-	code = listen_on_api(s, err);
+	code = schema_floor_check_managers(s, err);
+	if (code == 0)
+		code = listen_on_api(s, err);
 	if (code != 0) {
 		server_stop(s);
 		return code;

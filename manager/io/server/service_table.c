@@ -26,6 +26,7 @@
 #include "manager/io/queries/mux_lag.h"
 #include "manager/io/server/descriptors.h"
 #include "manager/io/server/long_work_service.h"
+#include "manager/io/server/schema_floor.h"
 #include "manager/io/service.h"
 #include "manager/io/services/backup_service.h"
 #include "manager/io/services/block_rest_service.h"
@@ -57,6 +58,7 @@
 
 // Hooks run in this order. Subscriptions end before the services that follow nodes do. Shares come last, since others hold their accounts.
 const struct service *const services[] = {
+	&schema_floor_hooks,
 	&read_barriers_hooks,
 	&certificate_watch_hooks,
 	&nodes_query_hooks,

@@ -12,7 +12,6 @@
 #include "common/base/sorted.h"
 #include "common/io/rpc/status_report.h"
 #include "common/model/conditions/conditions.h"
-#include "common/model/schema.h"
 #include "manager/core/state/addr_list.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/event_service.h"
@@ -157,15 +156,11 @@ static int check(const struct relay *running, const struct capture_request *r, s
 	return 0;
 }
 
-// Those of 0.1.0 do not know the request, and would close their connection.
 static void begin_at(struct relay *r, struct node *node, const struct capture_request *request)
 {
 	struct message m = { .type = MESSAGE_CAPTURE_REQUEST, .capture_request = *request };
 	m.capture_request.id = r->id;
-	if (node->schema < SCHEMA_ATTACHED)
-		report_end(r, node->name, "its version, 0.1.0, cannot capture");
-	else
-		(void)relay_ask(r, node, &m);
+	(void)relay_ask(r, node, &m);
 }
 
 // The hosts of a VIP's DIPs as a set, for memory_free. NULL: there is no such VIP, or no memory.

@@ -1,7 +1,6 @@
 #include "manager/io/services/connections_service.h"
 
 #include "common/base/reason.h"
-#include "common/model/schema.h"
 #include "manager/core/queries/connection_query.h"
 #include "manager/io/peers/node.h"
 #include "manager/io/peers/peer.h"
@@ -32,7 +31,6 @@ static void send_list(struct relay *r)
 	relay_close(r);
 }
 
-// An older agent would close its connection over the request.
 static void ask_host(struct listing *l, const char *name)
 {
 	struct relay *r = &l->relay;
@@ -41,9 +39,7 @@ static void ask_host(struct listing *l, const char *name)
 	struct message m = { .type = MESSAGE_CONNECTIONS_REQUEST };
 	m.connections_request = connection_query_for_host(&l->query, &sight);
 	m.connections_request.id = r->id;
-	if (node != NULL && node->schema < SCHEMA_RELEASES)
-		note_missing(r, name, "its agent is older than 0.7.0");
-	else if (node == NULL || !relay_ask(r, node, &m))
+	if (node == NULL || !relay_ask(r, node, &m))
 		note_missing(r, name, "it is not connected");
 }
 

@@ -5,7 +5,6 @@
 
 #include "common/base/memory.h"
 #include "common/base/reason.h"
-#include "common/model/schema.h"
 #include "manager/io/peers/node.h"
 #include "manager/io/peers/peer.h"
 #include "manager/io/peers/reply_filters.h"
@@ -62,13 +61,13 @@ static void on_deadline(uv_timer_t *timer)
 	refuse(timer->data, ERR_TIMEOUT, "the mux or agent that was asked did not answer in time");
 }
 
-// Any mux that can be asked, or the node of that name. NULL: err says why.
+// Any mux, or the node of that name. NULL: err says why.
 static struct node *find_node(struct server *s, const struct explain_query *query, struct error *err)
 {
 	const enum node_role role = (enum node_role)query->role;
 	const char *kind = role == ROLE_MUX ? "mux" : "host";
 	struct node *found = NULL;
-	for (uint32_t i = 0; i < s->roster->n && (found == NULL || found->schema < SCHEMA_ATTACHED); i++) {
+	for (uint32_t i = 0; i < s->roster->n && found == NULL; i++) {
 		struct node *node = s->roster->items[i];
 		const bool is_meant = query->name[0] == '\0' || strcmp(query->name, node->name) == 0;
 		if (node->role == role && is_meant)
@@ -78,10 +77,7 @@ static struct node *find_node(struct server *s, const struct explain_query *quer
 		error_set(err, ERR_UNAVAILABLE, "no %s is connected", kind);
 	else if (found == NULL)
 		error_set(err, ERR_UNAVAILABLE, "%s %s is not connected", kind, query->name);
-	else if (found->schema < SCHEMA_ATTACHED)
-		error_set(err, ERR_VERSION, "%s %s runs version %s, which cannot be asked about packets", kind, found->name,
-		          found->subscribe->program_version);
-	return err->code == 0 ? found : NULL;
+	return found;
 }
 
 static struct relayed_query *create(struct peer *asker, uint64_t request_id, struct node *asked)

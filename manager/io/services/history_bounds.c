@@ -5,7 +5,6 @@
 #include "manager/core/state/addr_list.h"
 #include "manager/core/state/generations.h"
 #include "manager/io/peers/event_service.h"
-#include "manager/io/peers/roster.h"
 
 enum { HISTORIES_PER_SECOND = 2000, EVENTS_PER_SECOND = 4 };
 
@@ -19,13 +18,12 @@ static void run(struct server *s)
 {
 	struct history_bounds *b = s->history_bounds;
 	const struct store *store = &s->machine.state.store;
-	const uint32_t nodes_schema = roster_schema(s->roster, SCHEMA_SCALE);
 	uint32_t n_events = 0;
 	for (uint32_t n = 0; b->next_idx < store->histories.n; n++) {
 		if (n == HISTORIES_PER_SECOND || n_events == EVENTS_PER_SECOND)
 			return;
 		const struct vip_history *h = store_history(store, b->next_idx++);
-		const char *bound = generations_find_bound(h, store->schema, nodes_schema);
+		const char *bound = generations_find_bound(h, store->schema, SCHEMA_OLDEST);
 		if (bound == NULL || addr_list_append(&b->found, &h->vip) != 0 ||
 		    sorted_lookup(&h->vip, b->reported.items, b->reported.n, sizeof h->vip, ip_addr_compare_items) != NULL)
 			continue;

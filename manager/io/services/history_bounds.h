@@ -1,7 +1,6 @@
 // Reports, by the event `history-at-limit`, each VIP whose history meets a bound that may cost connections (generations_find_bound).
 //
-// The leader does it, since only it knows the versions of the nodes, and since the state machine's events are fixed below SCHEMA_SCALE.
-// It looks at a slice of the histories each second, and reports a VIP again only after it has left the bound, or under a new leader.
+// The leader looks at a slice of the histories each second, and reports a VIP again only after it has left the bound, or under a new leader.
 #pragma once
 
 #include "manager/io/service.h"

@@ -58,7 +58,7 @@ static void step(struct server *s)
 {
 	const struct store *store = &s->machine.state.store;
 	uint64_t now_ms = server_state_ms(s);
-	const bool wants_node_keys = store->schema >= SCHEMA_TRUST && store_enforces_ownership(store);
+	const bool wants_node_keys = store_enforces_ownership(store);
 	const bool are_of_other_kind = store->keys.n_hasty == 0 && (store->keys.signing.node.is_set != wants_node_keys ||
 	                                                            store->keys.other.node.is_set != wants_node_keys);
 	if (s->keys->is_proposed || !store->has_keys ||

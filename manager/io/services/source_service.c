@@ -5,7 +5,6 @@
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/node.h"
 #include "manager/io/peers/roster.h"
-#include "manager/io/snat_stats.h"
 
 struct source_service {
 	uint64_t version; // of the last change of the settings, or with which this leadership began
@@ -32,7 +31,8 @@ static void on_result(const struct error *err, uint64_t version, void *user)
 // Returns true if the mux's registration is due to change, and then writes the new one.
 static bool plan_narrowing(const struct server *s, const struct node_info *mux, struct node_info *ret_mux)
 {
-	if (!spreading_has_link_local(mux))
+	if (!spreading_has_link_local(mux) ||
+	    spreading_check_site(&s->machine.state.store, mux->is_shared) != SPREADING_OFF)
 		return false;
 	const struct node *node = roster_lookup(s->roster, ROLE_MUX, mux->name);
 	if (node != NULL && node_version(node) < s->sources->version)
@@ -40,11 +40,8 @@ static bool plan_narrowing(const struct server *s, const struct node_info *mux, 
 	if (node != NULL && node->subscribe->node.n_encap_sources > 0) // its own configuration lists them
 		return false;
 	*ret_mux = *mux;
-	if (spreading_check_site(&s->machine.state.store, mux->is_shared) == SPREADING_OFF)
-		ret_mux->n_encap_sources = 0;
-	if (node != NULL)
-		ret_mux->sends_max_ttl = node->subscribe->sends_max_ttl;
-	return !node_info_equal(mux, ret_mux);
+	ret_mux->n_encap_sources = 0;
+	return true;
 }
 
 // Proposes the changes that are due. It waits for pending commands, which may register or remove one of the muxes.
@@ -76,18 +73,7 @@ static void on_ack(struct node *node)
 		propose_narrowings(node->server);
 }
 
-static void fill_counters(const struct server *s, struct counter *counters, uint32_t *n)
-{
-	const struct store *store = &s->machine.state.store;
-	uint32_t n_unguarded = 0;
-	for (uint32_t i = 0; i < store->muxes.n; i++) {
-		const struct node_info *mux = store_mux(store, i);
-		n_unguarded += spreading_has_link_local(mux) && !mux->sends_max_ttl && !mux->is_revoked;
-	}
-	snat_stats_put(counters, n, "muxes_unguarded", n_unguarded);
-}
-
 const struct service source_service_hooks = {
-	SERVICE_STATE(sources), .fill = fill_counters, .begin = on_leadership,
-	.applied = on_applied,  .node_ack = on_ack,    .second = propose_narrowings,
+	SERVICE_STATE(sources), .begin = on_leadership,       .applied = on_applied,
+	.node_ack = on_ack,     .second = propose_narrowings,
 };

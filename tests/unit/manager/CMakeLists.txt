@@ -18,6 +18,7 @@ target_compile_definitions(test_cluster PUBLIC ANANTA_MANAGER="$<TARGET_FILE:ana
 add_dependencies(test_cluster ananta-manager ananta-faults)
 
 ananta_library(test_played SOURCES played.c DEPENDS io test_pki test_ports)
+ananta_library(test_written_log SOURCES written_log.c DEPENDS manager_raft test_cluster)
 ananta_library(test_replicas SOURCES raft/replicas.c DEPENDS manager_raft test_pki test_ports)
 
 # An object library is linked before the archives, so its functions take the place of replica.c.
@@ -140,20 +141,19 @@ ananta_test(manager-cluster-health VIRTUAL SOURCES test_cluster_health.c DEPENDS
 ananta_test(manager-cluster-connections VIRTUAL SOURCES test_cluster_connections.c DEPENDS test_cluster test_ctl)
 ananta_test(manager-cluster-capture VIRTUAL SOURCES test_cluster_capture.c DEPENDS test_cluster test_ctl test_support)
 ananta_test(manager-upgrade VIRTUAL SOURCES test_upgrade.c DEPENDS test_cluster test_ctl test_newer)
-ananta_test(manager-too-early VIRTUAL SOURCES test_too_early.c DEPENDS test_cluster test_ctl)
+ananta_test(manager-schema-floor VIRTUAL SOURCES test_schema_floor.c DEPENDS test_cluster test_ctl test_played test_written_log)
+ananta_test(manager-too-early VIRTUAL SOURCES test_too_early.c DEPENDS test_cluster test_ctl test_written_log)
 ananta_test(manager-features PURE SOURCES core/state/test_features.c DEPENDS manager_api)
-foreach(test too-early features)
-  target_compile_definitions(test-manager-${test} PRIVATE REPOSITORY="${PROJECT_SOURCE_DIR}")
-endforeach()
-ananta_test(manager-unreadable VIRTUAL SOURCES test_unreadable.c DEPENDS test_cluster test_ctl manager_raft)
-# Managers of other versions, as far as upgrades are concerned: the next one knows a schema more, the first one no other than the first.
-foreach(manager "next;17" "first;1")
+target_compile_definitions(test-manager-features PRIVATE REPOSITORY="${PROJECT_SOURCE_DIR}")
+ananta_test(manager-unreadable VIRTUAL SOURCES test_unreadable.c DEPENDS test_cluster test_ctl test_written_log)
+# The managers of the previous and of the next release, as far as upgrades are concerned: they know a schema less, or more.
+foreach(manager "previous;16" "next;18")
   list(GET manager 0 version)
   list(GET manager 1 schema)
   string(TOUPPER ${version} name)
   ananta_program(ananta-manager-${version} SOURCES ${PROJECT_SOURCE_DIR}/manager/main.c DEPENDS manager_io)
   target_compile_definitions(ananta-manager-${version} PRIVATE SCHEMA_KNOWN=${schema})
-  foreach(test upgrade too-early cluster-backup cluster-connections)
+  foreach(test upgrade too-early cluster-backup)
     target_compile_definitions(test-manager-${test} PRIVATE ANANTA_MANAGER_${name}="$<TARGET_FILE:ananta-manager-${version}>")
     add_dependencies(test-manager-${test} ananta-manager-${version})
   endforeach()

@@ -314,7 +314,8 @@ void inner_manager_begin(struct inner_manager *m)
 	(void)text_copy(self->raft, sizeof self->raft, "127.0.0.1:1");
 	(void)text_copy(config.data_dir, sizeof config.data_dir, "/nowhere");
 	config.schema_known = SCHEMA_KNOWN;
-	struct server_start start = { .formation.birth = REPLICA_FORMS, .credentials = test_credentials("manager/1") };
+	struct server_start start = { .formation = { REPLICA_FORMS, SCHEMA_KNOWN },
+		                          .credentials = test_credentials("manager/1") };
 	start.clock = &clock_watch;
 	CHECK(clock_watch_start(start.clock, &m->loop, start.credentials, config.id, &(struct lineage){ 0 }, &err) == 0);
 	CHECK(server_create(&m->loop, &config, &start, &m->server, &err) == 0);

@@ -92,30 +92,27 @@ START_TEST(a_new_cluster_goes_on_where_the_backup_of_the_lost_one_was_written)
 }
 END_TEST
 
-#define DOCUMENT                                                                                                      \
-	"echo '{ \"vip\": \"203.0.113.10\", \"tenant\": \"shop\", \"endpoints\": [ { \"name\": \"web\", \"protocol\": "   \
-	"\"tcp\", \"port\": 80, \"affinity\": \"'$AFFINITY'\", \"dips\": [ { \"dip\": \"10.1.1.11\", \"port\": 80 } ] } " \
+#define DOCUMENT                                                                                                    \
+	"echo '{ \"vip\": \"203.0.113.10\", \"tenant\": \"shop\", \"endpoints\": [ { \"name\": \"web\", \"protocol\": " \
+	"\"tcp\", \"port\": 80, \"dips\": [ { \"dip\": \"10.1.1.11\", \"port\": 80 } ] } "                              \
 	"] }' | "
 
-// A cluster begins at the schema that its managers know; one that a manager of 0.1.0 has founded begins at the first.
+// A cluster begins at the schema that its founder knows.
 START_TEST(a_backup_of_any_schema_is_restored_into_a_new_cluster_of_any)
 {
 	static const struct {
 		const char *founder;
-		const char *affinity; // "client" takes it to schema 2
 		const char *into; // founder of the new cluster
 		const char *want;
 	} rows[] = {
-		{ ANANTA_MANAGER_FIRST, "none", NULL, "\"schema\": 16," },
-		{ ANANTA_MANAGER_FIRST, "client", NULL, "\"schema\": 16," },
-		{ ANANTA_MANAGER_FIRST, "client", ANANTA_MANAGER_FIRST, "\"schema\": 2," },
-		{ NULL, "client", ANANTA_MANAGER_FIRST, "\"schema\": 16," },
-		{ NULL, "none", NULL, "\"schema\": 16," },
+		{ ANANTA_MANAGER_PREVIOUS, NULL, "\"schema\": 17," },
+		{ ANANTA_MANAGER_PREVIOUS, ANANTA_MANAGER_PREVIOUS, "\"schema\": 16," },
+		{ NULL, ANANTA_MANAGER_PREVIOUS, "\"schema\": 17," },
+		{ NULL, NULL, "\"schema\": 17," },
 	};
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		begin_with(1, rows[i].founder);
 		replace_founder();
-		setenv("AFFINITY", rows[i].affinity, 1);
 		CHECK_RUN(DOCUMENT "ctl vip apply -f -", 0, "203.0.113.10 applied");
 		CHECK_RUN("ctl cluster backup $DIR/backup", 0, ", 1 VIPs, ");
 		cluster.managers[0].program = rows[i].into;
@@ -200,6 +197,20 @@ static void write_backup(const char *name, uint64_t cluster_id)
 	memory_free(bytes);
 }
 
+START_TEST(a_backup_from_below_the_floor_is_raised_and_followed_by_a_snapshot)
+{
+	begin(1);
+	write_backup("old", 42);
+	CHECK_RUN("ctl cluster restore $DIR/old && ctl cluster status -o json", 0, "restored", "\"schema\": 17,");
+	for (uint32_t ms = 0; ctl_run("ls $DIR/1/snapshot-*[0-9]") != 0; ms += CLUSTER_POLL_MS) {
+		ck_assert_uint_lt(ms, CLUSTER_WAIT_MS);
+		clock_sleep(CLUSTER_POLL_MS);
+	}
+	cluster_must(&cluster, OTHER_VIP);
+	cluster_end(&cluster);
+}
+END_TEST
+
 START_TEST(nodes_keep_their_state_until_the_restore_whatever_is_applied)
 {
 	struct test_node mux;
@@ -208,7 +219,7 @@ START_TEST(nodes_keep_their_state_until_the_restore_whatever_is_applied)
 	RUN_UNTIL(&loop, leader_counter("restore_needed") == 1);
 	CHECK_RUN("ctl status", 5, "FAIL  managers: 1 node holds the state of another site: restore a backup");
 	CHECK_RUN("ctl doctor", 5, "restore a backup");
-	CHECK_RUN("AFFINITY=none; " DOCUMENT "ctl vip apply -f -", 1, "cluster restore FILE");
+	CHECK_RUN(DOCUMENT "ctl vip apply -f -", 1, "cluster restore FILE");
 	ck_assert_uint_eq(mux.n_snapshots, 1);
 	CHECK_RUN("ctl cluster backup $DIR/backup", 1, "could replace the backup that you need");
 	CHECK_RUN("ctl cluster restore $DIR/backup", 1, "holds 1 VIP,", "--yes");
@@ -258,20 +269,6 @@ START_TEST(a_node_that_joined_the_empty_cluster_follows_the_restore)
 }
 END_TEST
 
-START_TEST(an_opened_wall_is_an_event_before_the_cluster_is_finalized)
-{
-	begin_with(1, ANANTA_MANAGER_FIRST);
-	replace_founder();
-	CHECK_RUN("ctl settings set walls.dips=closed && ctl settings reset && ctl status", 0, "not finalized");
-	for (uint32_t ms = 0; ctl_run("ctl events | grep 'protection-removed.*walls.dips opens'") != 0;
-	     ms += CLUSTER_POLL_MS) {
-		ck_assert_uint_lt(ms, CLUSTER_WAIT_MS);
-		clock_sleep(CLUSTER_POLL_MS);
-	}
-	cluster_end(&cluster);
-}
-END_TEST
-
 #define BACK_UP "ctl cluster backup $DIR/daily"
 
 START_TEST(a_backup_keeps_the_file_that_it_replaces_unless_it_has_all_of_it)
@@ -305,7 +302,7 @@ START_TEST(a_backup_keeps_the_file_that_it_replaces_unless_it_has_all_of_it)
 }
 END_TEST
 
-// Releases since 0.3.0 write the record. Without it, lose_everything() shows that a lone manager founds a cluster.
+// Without the record, lose_everything() shows that a lone manager founds a cluster.
 START_TEST(the_only_manager_of_a_site_founds_no_cluster_until_a_restore_asks_for_it)
 {
 	begin(1);
@@ -329,8 +326,8 @@ SUITE_MAIN("cluster_backup", a_backup_keeps_the_file_that_it_replaces_unless_it_
            the_only_manager_of_a_site_founds_no_cluster_until_a_restore_asks_for_it,
            a_new_cluster_goes_on_where_the_backup_of_the_lost_one_was_written,
            a_backup_of_any_schema_is_restored_into_a_new_cluster_of_any,
+           a_backup_from_below_the_floor_is_raised_and_followed_by_a_snapshot,
            what_is_no_whole_backup_or_would_overwrite_something_is_refused,
            nodes_keep_their_state_until_the_restore_whatever_is_applied,
            a_node_that_joined_the_empty_cluster_follows_the_restore, a_node_returns_at_once_to_a_cluster_that_knows_it,
-           an_opened_wall_is_an_event_before_the_cluster_is_finalized,
            an_operator_begins_afresh_and_the_next_leader_knows_it)

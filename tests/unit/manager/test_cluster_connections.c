@@ -73,13 +73,13 @@ static void on_close(struct conn *c, const struct error *reason, void *user)
 	((struct host *)user)->conn = NULL;
 }
 
-static void connect_host(uint32_t number, uint32_t schema)
+static void connect_host(uint32_t number)
 {
 	static const struct conn_handler handler = { .on_open = on_open, .on_message = on_message, .on_close = on_close };
 	struct host *h = &hosts[number];
 	struct node_info *node = &h->hello.subscribe.node;
 	char text[NAME_BYTES];
-	*h = (struct host){ .hello = { .type = MESSAGE_SUBSCRIBE, .schema = schema }, .n_connections = 1 };
+	*h = (struct host){ .hello = { .type = MESSAGE_SUBSCRIBE, .schema = SCHEMA_KNOWN }, .n_connections = 1 };
 	h->hello.subscribe = (struct subscribe){ .role = ROLE_AGENT, .program_version = "test" };
 	(void)text_format(node->name, sizeof node->name, "host%u", number);
 	(void)text_format(text, sizeof text, "10.0.0.%u", 100 + number);
@@ -130,9 +130,9 @@ static void expect(const char *line, int code, const char *text)
 	ck_assert_msg(c.code == code && strstr(ctl_output, text) != NULL, "%s: exit %d: %.2000s", line, c.code, ctl_output);
 }
 
-static void begin_with(const char *manager)
+static void begin_empty(void)
 {
-	cluster_begin_with(&cluster, 1, manager);
+	cluster_begin(&cluster, 1);
 	(void)cluster_leader(&cluster);
 	setenv("ANANTA_MANAGERS", cluster.managers[0].api, 1);
 	setenv("DIR", cluster.dir, 1);
@@ -143,12 +143,12 @@ static void begin_with(const char *manager)
 static void begin(void)
 {
 	char path[128];
-	begin_with(NULL);
+	begin_empty();
 	(void)text_format(path, sizeof path, "%s/shop", cluster.dir);
 	test_pki_write(path, "tenant/shop");
 	CHECK_RUN("ctl grant set tenant/shop", 0, "set");
 	for (uint32_t i = 1; i <= 3; i++)
-		connect_host(i, SCHEMA_KNOWN);
+		connect_host(i);
 	hosts[3].first.vip.addr = addr_of(BANK_VIP);
 	cluster_must(&cluster, "dip 10.1.1.11 host1 vm1 if1 02:00:00:00:00:01 ; dip 10.1.2.11 host2 vm2 if2 "
 	                       "02:00:00:00:00:02 ; dip 10.1.3.11 host3 vm3 if3 02:00:00:00:00:03");
@@ -186,21 +186,18 @@ START_TEST(the_list_has_the_connections_of_the_hosts_that_match_up_to_its_limit)
 	end();
 }
 
-START_TEST(hosts_that_are_silent_old_or_away_are_named)
+START_TEST(hosts_that_are_silent_or_away_are_named)
 {
 	begin();
 	hosts[2].behaviour = IS_SILENT;
 	hosts[3].behaviour = HANGS_UP;
-	connect_host(4, SCHEMA_NAMES);
 	cluster_must(&cluster, "host host5 10.0.0.105");
 	expect(LIST, 0, "10.1.1.11:8080");
 	ck_assert_ptr_nonnull(strstr(ctl_output, "of host2 are missing: it did not finish in time"));
 	ck_assert_ptr_nonnull(strstr(ctl_output, "of host3 are missing: its connection to the leader broke"));
-	ck_assert_ptr_nonnull(strstr(ctl_output, "of host4 are missing: its agent is older than 0.7.0"));
 	ck_assert_ptr_nonnull(strstr(ctl_output, "of host5 are missing: it is not connected"));
 	ck_assert_ptr_null(strstr(ctl_output, "other host"));
 	RUN_UNTIL(&loop, hosts[2].n_ends == 1);
-	ck_assert_uint_eq(hosts[4].n_requests, 0);
 	end();
 }
 
@@ -208,7 +205,7 @@ START_TEST(only_so_many_hosts_are_asked_at_once)
 {
 	begin();
 	for (uint32_t i = 4; i < sizeof hosts / sizeof *hosts; i++)
-		connect_host(i, SCHEMA_KNOWN);
+		connect_host(i);
 	expect(LIST "-o json", 0, "\"hosts_answered\": 66");
 	for (size_t i = 0; i < sizeof hosts / sizeof *hosts; i++)
 		hosts[i] = (struct host){ .conn = hosts[i].conn, .behaviour = IS_SILENT };
@@ -236,9 +233,9 @@ START_TEST(a_tenant_learns_nothing_of_another_one)
 	end();
 }
 
-START_TEST(bad_input_and_an_old_leader_get_a_clear_error)
+START_TEST(bad_input_gets_a_clear_error)
 {
-	begin_with(ANANTA_MANAGER_FIRST);
+	begin_empty();
 	expect(LIST "--limit 1001", 2, "--limit: must be");
 	expect(LIST "--limit 0", 2, "--limit: must be");
 	expect(LIST "--vip " VIP ":0", 2, "--vip: ");
@@ -248,11 +245,9 @@ START_TEST(bad_input_and_an_old_leader_get_a_clear_error)
 	expect(LIST "--dip 10.1.1.1/8", 2, "--dip: ");
 	expect(LIST "--direction up", 2, "--direction: must be one of");
 	expect(LIST "--protocol x", 2, "--protocol: ");
-	expect(LIST, 1, "the leader is too old");
-	expect("ctl cluster status -o json", 0, "\"unreadable_messages\": 0");
 	end();
 }
 
 SUITE_MAIN("cluster connections", the_list_has_the_connections_of_the_hosts_that_match_up_to_its_limit,
-           hosts_that_are_silent_old_or_away_are_named, only_so_many_hosts_are_asked_at_once,
-           a_tenant_learns_nothing_of_another_one, bad_input_and_an_old_leader_get_a_clear_error)
+           hosts_that_are_silent_or_away_are_named, only_so_many_hosts_are_asked_at_once,
+           a_tenant_learns_nothing_of_another_one, bad_input_gets_a_clear_error)

@@ -8,7 +8,6 @@
 
 #include "common/io/os/clock.h"
 #include "common/model/conditions/conditions.h"
-#include "common/model/schema.h"
 #include "manager/core/health/host_watch.h"
 #include "tests/unit/manager/cluster.h"
 #include "tests/unit/manager/objects.h"
@@ -215,21 +214,9 @@ static uint32_t n_gone_dips(void)
 	return h == NULL ? 0 : h->n_gone;
 }
 
-static void raise_schema(void)
-{
-	struct message request = { .type = MESSAGE_COMMAND_REQUEST, .terms.schema = SCHEMA_ATTACHED };
-	struct message reply = { 0 };
-	struct error err = { 0 };
-	ck_assert_msg(client_ask(cluster.operator_credentials, cluster.managers[cluster_leader(&cluster)].api, 1000,
-	                         &request, &reply, &err) == 0,
-	              "%s", err.text);
-	message_fini(&reply);
-}
-
 START_TEST(a_host_that_nobody_reaches_is_silent_and_dead_later)
 {
 	begin(1, 2, "settings 60 host_gone_ms=500 host_dead_s=6");
-	raise_schema();
 	mux.reaches = "host2";
 	RUN_UNTIL(&loop, is_member("10.1.1.11") && is_member("10.1.1.12"));
 	end_host(0);
@@ -251,7 +238,6 @@ END_TEST
 START_TEST(a_host_that_muxes_reach_is_only_gone)
 {
 	begin(1, 2, "settings 60 host_gone_ms=500 host_dead_s=5");
-	raise_schema();
 	mux.reaches = "host1 host2";
 	RUN_UNTIL(&loop, is_member("10.1.1.11") && is_member("10.1.1.12"));
 	end_host(0);
@@ -273,7 +259,6 @@ START_TEST(the_leader_takes_a_range_for_hosts_that_no_report_names)
 	struct error err = { 0 };
 	uint64_t version;
 	begin(1, 2, "settings 60 host_gone_ms=0");
-	raise_schema();
 	ck_assert_msg(client_command(cluster.client, &(struct change_list){ 1, 1, &host3 }, &version, &err) == 0, "%s",
 	              err.text);
 	ck_assert(mux.may_send_ranges);

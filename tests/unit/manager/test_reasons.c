@@ -1,11 +1,8 @@
 // A real manager is made to refuse for each reason, and the client must get that reason.
-//
-// ANANTA_TEST_MANAGER names the manager of a release, which sends only sentences. tests/released/reasons sets it.
 #include <signal.h>
 
 #include "common/base/memory.h"
 #include "common/base/reason.h"
-#include "common/model/schema.h"
 #include "manager/clients/cli/site/enrol.h"
 #include "manager/clients/rpc/transaction.h"
 #include "manager/core/state/staging.h"
@@ -24,20 +21,14 @@
 
 static struct cluster cluster;
 static struct error err;
-static uint32_t schema; // of the new cluster, which says what its release knows
 
 static void begin(void)
 {
-	struct store state;
-	cluster_begin_with(&cluster, 1, getenv("ANANTA_TEST_MANAGER"));
+	cluster_begin(&cluster, 1);
 	setenv("ANANTA_MANAGERS", cluster.managers[0].api, 1);
 	setenv("DIR", cluster.dir, 1);
 	(void)cluster_leader(&cluster);
 	cluster_must(&cluster, WEB);
-	store_init(&state);
-	ck_assert_msg(client_get_state(cluster.client, &state, &err) == 0, "%s", err.text);
-	schema = state.schema;
-	store_fini(&state);
 }
 
 static int submit_command(struct state_command command)
@@ -62,15 +53,13 @@ START_TEST(a_command_that_is_bound_to_an_old_version_is_told_which_has_changed)
 	ck_assert_str_eq(err.field, "vip");
 	REFUSED_FOR(submit("expect 203.0.113.11 1 ; " OTHER), REASON_OBJECT_CHANGED);
 	REFUSED_FOR(submit("since 1 ; " WEB2), REASON_CONFIG_CHANGED);
-	if (schema >= SCHEMA_CALLERS) {
-		struct store empty;
-		struct state_command command = command_of(TEST_TIME_MS, "host host1 10.0.0.22");
-		store_init(&empty);
-		const struct vip_expect absent = object_tag_of(&empty, &command.changes.items[0].key);
-		command.terms.expects = (struct vip_expect_list){ 1, 1, memory_copy(&absent, sizeof absent) };
-		cluster_must(&cluster, "host host1 10.0.0.21");
-		REFUSED_FOR(submit_command(command), REASON_OBJECT_CHANGED);
-	}
+	struct store empty;
+	struct state_command command = command_of(TEST_TIME_MS, "host host1 10.0.0.22");
+	store_init(&empty);
+	const struct vip_expect absent = object_tag_of(&empty, &command.changes.items[0].key);
+	command.terms.expects = (struct vip_expect_list){ 1, 1, memory_copy(&absent, sizeof absent) };
+	cluster_must(&cluster, "host host1 10.0.0.21");
+	REFUSED_FOR(submit_command(command), REASON_OBJECT_CHANGED);
 	cluster_end(&cluster);
 }
 END_TEST
@@ -86,10 +75,8 @@ START_TEST(a_refusal_names_its_change_and_field)
 	uv_loop_init(&loop);
 	test_node_begin(&mux, &loop, &cluster, ROLE_MUX, "mux1", "10.0.0.31"); // its gateway is 10.0.0.1
 	RUN_UNTIL(&loop, manager_link_is_up(mux.link));
-	if (schema > SCHEMA_FIRST) {
-		REFUSED_FOR(submit(OTHER " ; vip 10.0.0.1 shop web tcp 80 10.1.1.11:80"), REASON_NONE);
-		ck_assert_msg(err.change_idx == 1 && err.n_changes == 2 && strcmp(err.field, "vip") == 0, "%s", err.text);
-	}
+	REFUSED_FOR(submit(OTHER " ; vip 10.0.0.1 shop web tcp 80 10.1.1.11:80"), REASON_NONE);
+	ck_assert_msg(err.change_idx == 1 && err.n_changes == 2 && strcmp(err.field, "vip") == 0, "%s", err.text);
 	test_node_end(&mux);
 	uv_run(&loop, UV_RUN_DEFAULT);
 	uv_loop_close(&loop);
@@ -116,15 +103,13 @@ END_TEST
 START_TEST(another_owner_is_advised_to_take_over)
 {
 	begin();
-	if (schema >= SCHEMA_SITES) {
-		struct state_command first = command_of(TEST_TIME_MS, OTHER);
-		struct state_command second = command_of(TEST_TIME_MS, OTHER);
-		(void)text_copy(first.changes.items[0].vip->owner, NAME_BYTES, "team-a");
-		(void)text_copy(second.changes.items[0].vip->owner, NAME_BYTES, "team-b");
-		ck_assert_msg(submit_command(first) == 0, "%s", err.text);
-		REFUSED_FOR(submit_command(second), REASON_NONE);
-		ck_assert_int_eq(err.option, ERROR_OPTION_TAKE_OVER);
-	}
+	struct state_command first = command_of(TEST_TIME_MS, OTHER);
+	struct state_command second = command_of(TEST_TIME_MS, OTHER);
+	(void)text_copy(first.changes.items[0].vip->owner, NAME_BYTES, "team-a");
+	(void)text_copy(second.changes.items[0].vip->owner, NAME_BYTES, "team-b");
+	ck_assert_msg(submit_command(first) == 0, "%s", err.text);
+	REFUSED_FOR(submit_command(second), REASON_NONE);
+	ck_assert_int_eq(err.option, ERROR_OPTION_TAKE_OVER);
 	cluster_end(&cluster);
 }
 END_TEST
@@ -132,27 +117,25 @@ END_TEST
 START_TEST(a_removed_node_is_told_so)
 {
 	begin();
-	if (schema >= SCHEMA_TRUST) {
-		CHECK_RUN("ctl settings set security.ownership=enforced && ctl host set host1 --address 10.0.0.21 && "
-		          "ctl host remove host1",
-		          0, "removed");
-		struct client *client;
-		struct client_config config = { .n_managers = 1,
-			                            .managers = { cluster.managers[0].api },
-			                            .credentials = test_credentials("agent/host1"),
-			                            .timeout_ms = CLUSTER_WAIT_MS };
-		ck_assert_int_eq(client_create(&config, &client, &err), 0);
-		struct message reply;
-		const struct message request = { .type = MESSAGE_CLUSTER_REQUEST };
-		REFUSED_FOR(client_request(client, &request, MESSAGE_CLUSTER_REPLY, &reply, &err), REASON_NODE_REMOVED);
-		client_destroy(client);
-		CHECK_RUN("ctl pki admit agent/host1 && ctl host set host1 --address 10.0.0.21 && ctl pki revoke agent/host1",
-		          0, "revoked");
-		ck_assert_int_eq(client_create(&config, &client, &err), 0);
-		REFUSED_FOR(client_request(client, &request, MESSAGE_CLUSTER_REPLY, &reply, &err), REASON_REVOKED);
-		client_destroy(client);
-		credentials_unref(config.credentials);
-	}
+	CHECK_RUN("ctl settings set security.ownership=enforced && ctl host set host1 --address 10.0.0.21 && "
+	          "ctl host remove host1",
+	          0, "removed");
+	struct client *client;
+	struct client_config config = { .n_managers = 1,
+		                            .managers = { cluster.managers[0].api },
+		                            .credentials = test_credentials("agent/host1"),
+		                            .timeout_ms = CLUSTER_WAIT_MS };
+	ck_assert_int_eq(client_create(&config, &client, &err), 0);
+	struct message reply;
+	const struct message request = { .type = MESSAGE_CLUSTER_REQUEST };
+	REFUSED_FOR(client_request(client, &request, MESSAGE_CLUSTER_REPLY, &reply, &err), REASON_NODE_REMOVED);
+	client_destroy(client);
+	CHECK_RUN("ctl pki admit agent/host1 && ctl host set host1 --address 10.0.0.21 && ctl pki revoke agent/host1", 0,
+	          "revoked");
+	ck_assert_int_eq(client_create(&config, &client, &err), 0);
+	REFUSED_FOR(client_request(client, &request, MESSAGE_CLUSTER_REPLY, &reply, &err), REASON_REVOKED);
+	client_destroy(client);
+	credentials_unref(config.credentials);
 	cluster_end(&cluster);
 }
 END_TEST
@@ -193,25 +176,23 @@ static int join(const char *name)
 START_TEST(a_machine_waits_for_the_host_that_it_replaces)
 {
 	begin();
-	if (schema >= SCHEMA_CLUSTERS) {
-		ck_assert_int_eq(credentials_write_text(cluster.dir, "ca.crt", test_authority()->certificate, false, &err), 0);
-		ck_assert_int_eq(credentials_write_text(cluster.dir, "ca.key", test_authority()->key, true, &err), 0);
-		CHECK_RUN("ctl pki delegate --authority $DIR && "
-		          "sed -i 's|^{|{ \"issuer\": {\"dir\": \"'$DIR'/issuer\"},|' $DIR/m1.json",
-		          0, "");
-		cluster_kill(&cluster, 0, SIGKILL);
-		cluster_start(&cluster, 0);
-		(void)cluster_leader(&cluster);
-		CHECK_RUN("ctl settings set security.ownership=enforced && ctl pool create public 203.0.113.32/28 && "
-		          "ctl kubernetes add prod --prefixes 10.0.0.0/24 -o json | "
-		          "grep -o '\"agent-token\": *\"[^\"]*' | cut -d'\"' -f4 >$DIR/agent-token",
-		          0, "");
-		struct state_command command = command_of(TEST_TIME_MS, "host prod.node1 10.0.0.9");
-		command.changes.items[0].node.is_shared = true;
-		ck_assert_msg(submit_command(command) == 0, "%s", err.text);
-		CHECK_RUN("ctl dip set 10.0.0.9 --tenant prod", 0, "");
-		REFUSED_FOR(join("prod.node2"), REASON_HOST_ALIVE);
-	}
+	ck_assert_int_eq(credentials_write_text(cluster.dir, "ca.crt", test_authority()->certificate, false, &err), 0);
+	ck_assert_int_eq(credentials_write_text(cluster.dir, "ca.key", test_authority()->key, true, &err), 0);
+	CHECK_RUN("ctl pki delegate --authority $DIR && "
+	          "sed -i 's|^{|{ \"issuer\": {\"dir\": \"'$DIR'/issuer\"},|' $DIR/m1.json",
+	          0, "");
+	cluster_kill(&cluster, 0, SIGKILL);
+	cluster_start(&cluster, 0);
+	(void)cluster_leader(&cluster);
+	CHECK_RUN("ctl settings set security.ownership=enforced && ctl pool create public 203.0.113.32/28 && "
+	          "ctl kubernetes add prod --prefixes 10.0.0.0/24 -o json | "
+	          "grep -o '\"agent-token\": *\"[^\"]*' | cut -d'\"' -f4 >$DIR/agent-token",
+	          0, "");
+	struct state_command command = command_of(TEST_TIME_MS, "host prod.node1 10.0.0.9");
+	command.changes.items[0].node.is_shared = true;
+	ck_assert_msg(submit_command(command) == 0, "%s", err.text);
+	CHECK_RUN("ctl dip set 10.0.0.9 --tenant prod", 0, "");
+	REFUSED_FOR(join("prod.node2"), REASON_HOST_ALIVE);
 	cluster_end(&cluster);
 }
 END_TEST

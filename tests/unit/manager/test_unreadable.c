@@ -8,11 +8,11 @@
 #include "common/base/memory.h"
 #include "common/model/schema.h"
 #include "common/wire/changes.h"
-#include "manager/raft/replica.h"
 #include "tests/support/test_pki.h"
 #include "tests/unit/manager/cluster.h"
 #include "tests/unit/manager/ctl.h"
 #include "tests/unit/manager/objects.h"
+#include "tests/unit/manager/written_log.h"
 
 enum { N = 3, BYTES_MAX = 256 };
 
@@ -190,111 +190,6 @@ END_TEST
 
 // ---- a log of version 0.1.0 ----
 
-// Takes whatever there is, and checks nothing: what it proposes goes into the log as that version wrote it.
-static int take_entry(const struct replica_entry *entry, uint64_t *ret_version, struct error *err, void *user)
-{
-	(void)entry;
-	(void)err;
-	(void)user;
-	*ret_version = 1;
-	return 0;
-}
-
-static int take_snapshot(const uint8_t *bytes, size_t n, struct error *err, void *user)
-{
-	(void)bytes;
-	(void)n;
-	(void)err;
-	(void)user;
-	return 0;
-}
-
-static void ignore(bool leads, void *user)
-{
-	(void)leads;
-	(void)user;
-}
-
-static void on_proposed(const struct error *err, uint64_t version, void *user)
-{
-	(void)version;
-	ck_assert_msg(err->code == 0, "%s", err->text);
-	*(bool *)user = true;
-}
-
-static void on_stopped(void *user)
-{
-	--*(uint32_t *)user;
-}
-
-static struct replica *play(uint32_t i, struct credentials *credentials)
-{
-	static char dirs[N][96];
-	struct replica *r;
-	struct error err = { 0 };
-	(void)text_format(dirs[i], sizeof dirs[i], "%s/%u", cluster.dir, i + 1);
-	struct replica_config config = { .id = i + 1,
-		                             .credentials = credentials,
-		                             .data_dir = dirs[i],
-		                             .n_members = N,
-		                             .birth = REPLICA_JOINS,
-		                             .heartbeat_ms = 40,
-		                             .election_ms = 400,
-		                             .machine = {
-										 .apply = take_entry, .restore = take_snapshot, .on_leadership = ignore } };
-	for (uint32_t k = 0; k < N; k++)
-		config.members[k] = (struct replica_member){ .id = k + 1, .address = cluster.managers[k].raft };
-	ck_assert_msg(replica_create(&loop, &config, &r, &err) == 0, "%s", err.text);
-	return r;
-}
-
-static struct replica *leader_of(struct replica *const *replicas)
-{
-	for (uint32_t i = 0; i < N; i++)
-		if (replica_leads(replicas[i]))
-			return replicas[i];
-	return NULL;
-}
-
-// While the managers are stopped.
-static void write_entries(const struct bytes *entries, uint32_t n)
-{
-	struct replica *replicas[N];
-	struct credentials *credentials[N];
-	uint32_t n_running = N;
-	char identity[32];
-	for (uint32_t i = 0; i < N; i++) {
-		(void)text_format(identity, sizeof identity, "manager/%u", i + 1);
-		credentials[i] = test_credentials(identity);
-		replicas[i] = play(i, credentials[i]);
-	}
-	for (uint32_t i = 0; i < n; i++) {
-		bool is_done = false;
-		RUN_UNTIL(&loop, leader_of(replicas) != NULL);
-		ck_assert_int_eq(
-			replica_propose(leader_of(replicas), entries[i].data, entries[i].n, on_proposed, &is_done, NULL), 0);
-		RUN_UNTIL(&loop, is_done);
-	}
-	for (uint32_t i = 0; i < N; i++)
-		replica_stop(replicas[i], on_stopped, &n_running);
-	RUN_UNTIL(&loop, n_running == 0);
-	for (uint32_t i = 0; i < N; i++)
-		credentials_unref(credentials[i]);
-}
-
-static struct bytes command_bytes(const char *text)
-{
-	struct state_command command = command_of(TEST_TIME_MS, text);
-	struct bytes b = { 0 };
-	uint8_t *bytes;
-	ck_assert_int_eq(command_encode(&command, &bytes, &b.n), 0);
-	ck_assert_uint_le(b.n, BYTES_MAX);
-	memcpy(b.data, bytes, b.n);
-	memory_free(bytes);
-	state_command_fini(&command);
-	return b;
-}
-
 START_TEST(an_entry_that_nobody_can_read_is_passed_over_by_all_and_nothing_else_is_lost)
 {
 	begin();
@@ -302,14 +197,14 @@ START_TEST(an_entry_that_nobody_can_read_is_passed_over_by_all_and_nothing_else_
 	for (uint32_t i = 0; i < N; i++)
 		cluster_kill(&cluster, i, SIGTERM);
 	// As 0.1.0 wrote it: the field of the number 0 with a key of one byte.
-	struct bytes entries[] = { command_bytes("mux mux1 10.0.0.31"), command_bytes("mux mux2 10.0.0.32"),
-		                       command_bytes("mux mux3 10.0.0.33") };
+	struct entry_bytes entries[] = { entry_of_command("mux mux1 10.0.0.31"), entry_of_command("mux mux2 10.0.0.32"),
+		                             entry_of_command("mux mux3 10.0.0.33") };
 	memcpy(entries[1].data + entries[1].n,
 	       "\x05"
 	       "abcd",
 	       5);
 	entries[1].n += 5;
-	write_entries(entries, 3);
+	written_log_append(&cluster, entries, 3);
 	for (uint32_t i = 0; i < N; i++)
 		cluster_start(&cluster, i);
 	(void)cluster_leader(&cluster);

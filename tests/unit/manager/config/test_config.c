@@ -46,21 +46,11 @@ START_TEST(times_have_defaults)
 }
 END_TEST
 
-START_TEST(each_release_is_a_value_of_defaults)
+START_TEST(the_retired_key_defaults_is_ignored)
 {
-	char text[512];
 	struct manager_config c;
 	struct error err;
-	ck_assert_msg(read_text("{" HEAD "," THREE "}", &c, &err) == 0, "%s", err.text);
-	ck_assert_int_eq(c.defaults, RELEASE_NONE);
-	for (unsigned minor = 1; minor <= RELEASE_THIS; minor++) {
-		ck_assert(text_format(text, sizeof text, "{" HEAD "," THREE ",\"defaults\":\"0.%u.0\"}", minor));
-		ck_assert_msg(read_text(text, &c, &err) == 0, "%s", err.text);
-		ck_assert_int_eq(c.defaults, minor);
-	}
-	ck_assert_int_eq(read_text("{" HEAD "," THREE ",\"defaults\":\"0.5\"}", &c, &err), ERR_INVALID);
-	ck_assert_str_eq(err.text, "defaults: must be \"0.1.0\", \"0.2.0\", \"0.3.0\", \"0.4.0\", \"0.5.0\", \"0.6.0\" or "
-	                           "\"0.7.0\", got \"0.5\"");
+	ck_assert_msg(read_text("{" HEAD "," THREE ",\"defaults\":\"0.1.0\"}", &c, &err) == 0, "%s", err.text);
 }
 END_TEST
 
@@ -94,8 +84,6 @@ START_TEST(what_is_wrong_is_named)
 		  "election_ms: must be at least 5 times heartbeat_ms, got 400" },
 		{ "{" HEAD "," THREE ",\"heartbeat_ms\":1}", "heartbeat_ms: must be 5 to 10000, got 1" },
 		{ "{" HEAD "," THREE ",\"tls\":{}}", "tls: must be a string" },
-		{ "{" HEAD "," THREE ",\"defaults\":\"\"}", "defaults: " },
-		{ "{" HEAD "," THREE ",\"defaults\":0.1}", "defaults: must be a string" },
 		{ "{" HEAD "," THREE ",\"plaintext\":true}", "plaintext: unknown field" },
 		{ "{" HEAD ",\"cluster\":[{\"id\":1,\"api\":\"10.0.0.1:1\",\"raft\":\"10.0.0.1:2\",\"x\":1}]}",
 		  "cluster[0].x: unknown field" },
@@ -109,5 +97,5 @@ START_TEST(what_is_wrong_is_named)
 }
 END_TEST
 
-SUITE_MAIN("config", a_complete_configuration_is_read, times_have_defaults, each_release_is_a_value_of_defaults,
+SUITE_MAIN("config", a_complete_configuration_is_read, times_have_defaults, the_retired_key_defaults_is_ignored,
            what_is_wrong_is_named)

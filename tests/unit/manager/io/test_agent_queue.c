@@ -113,7 +113,7 @@ static void on_reply(struct message *reply, const struct error *err, void *user)
 	*(uint64_t *)user = reply->version;
 }
 
-// Its local socket waits for that version, and agents of earlier releases know no bookmarks.
+// Its local socket waits for that version.
 START_TEST(an_agent_is_sent_the_version_of_its_own_command_even_if_that_changed_nothing)
 {
 	struct message again = { .type = MESSAGE_COMMAND_REQUEST, .changes = changes_of(ON_NEAR) };

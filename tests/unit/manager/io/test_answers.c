@@ -8,6 +8,7 @@
 #include <signal.h>
 #include <string.h>
 
+#include "common/base/reason.h"
 #include "common/model/schema.h"
 #include "manager/io/peers/roster.h"
 #include "tests/support/test_pki.h"
@@ -35,11 +36,10 @@ static void end(void)
 	inner_manager_end(&m);
 }
 
-static struct error command(const char *text, uint32_t schema)
+static struct error command(const char *text)
 {
 	struct inner_answer answer;
 	struct message request = { .type = MESSAGE_COMMAND_REQUEST, .changes = changes_of(text) };
-	request.terms.schema = schema;
 	inner_manager_ask(&m, &request, &answer);
 	RUN_UNTIL(&m.loop, answer.n > 0);
 	change_list_fini(&request.changes);
@@ -143,7 +143,7 @@ END_TEST
 START_TEST(a_connected_mux_is_not_removed)
 {
 	begin();
-	struct error err = command("-mux mux1", 0);
+	struct error err = command("-mux mux1");
 	ck_assert_int_eq(err.code, ERR_CONFLICT);
 	ck_assert_msg(strstr(err.text, "\"mux1\" is connected") != NULL, "%s", err.text);
 	ck_assert_ptr_nonnull(store_lookup_mux(&m.server->machine.state.store, "mux1"));
@@ -151,32 +151,37 @@ START_TEST(a_connected_mux_is_not_removed)
 }
 END_TEST
 
-#define BY_CLIENT "vip 203.0.113.10 shop web tcp 80 affinity=1 10.1.1.11:80"
+// Only the managers need to know the newest schema, until the state holds something that a mux or agent must know.
+static struct error use_newest_schema(void)
+{
+	struct change put = { .key.kind = OBJECT_SETTINGS, .settings = m.server->machine.state.store.settings };
+	put.settings.graceful_restart = RESTART_OFF;
+	struct inner_answer answer;
+	inner_manager_ask(&m, &(struct message){ .type = MESSAGE_COMMAND_REQUEST, .changes = { 1, 1, &put } }, &answer);
+	RUN_UNTIL(&m.loop, answer.n > 0);
+	return answer.err;
+}
 
-// Later schemas are the managers' own business, until the state holds something that a mux or agent must know.
-START_TEST(affinity_is_refused_while_a_mux_does_not_know_it)
+START_TEST(a_setting_is_refused_while_a_mux_does_not_know_it)
 {
 	begin();
-	const struct cluster_state *state = &m.server->machine.state;
-	set_node_schema(SCHEMA_FIRST);
-	ck_assert_int_eq(command("", SCHEMA_KNOWN).code, 0);
-	ck_assert_uint_eq(state->store.schema, SCHEMA_KNOWN);
-	struct error err = command(BY_CLIENT, 0);
+	set_node_schema(SCHEMA_OLDEST);
+	const struct error err = use_newest_schema();
 	ck_assert_int_eq(err.code, ERR_VERSION);
-	ck_assert_msg(strstr(err.text, "mux \"mux1\" runs version test, which knows 1, not 2") != NULL, "%s", err.text);
-	ck_assert_uint_eq(state->store.vips.n, 0);
-	set_node_schema(SCHEMA_AFFINITY);
-	ck_assert_int_eq(command(BY_CLIENT, 0).code, 0);
+	ck_assert_msg(strstr(err.text, "mux \"mux1\" runs version test, which knows 16, not 17") != NULL, "%s", err.text);
+	set_node_schema(SCHEMA_EXPLICIT);
+	ck_assert_int_eq(use_newest_schema().code, 0);
 	end();
 }
 END_TEST
 
-START_TEST(a_mux_that_came_while_affinity_did_is_sent_away)
+START_TEST(a_mux_that_came_while_such_a_setting_did_is_sent_away)
 {
 	begin();
-	ck_assert_int_eq(command("", SCHEMA_KNOWN).code, 0);
-	set_node_schema(SCHEMA_FIRST);
-	inner_manager_commit(&m, BY_CLIENT);
+	ck_assert_int_eq(use_newest_schema().code, 0);
+	RUN_BOTH_UNTIL(&m, &hung, mux.store.version == m.server->machine.state.store.version);
+	set_node_schema(SCHEMA_OLDEST);
+	inner_manager_commit(&m, "vip 203.0.113.10 shop web tcp 80 10.1.1.11:80");
 	RUN_BOTH_UNTIL(&m, &hung, !manager_link_is_up(mux.link));
 	ck_assert_uint_eq(mux.store.vips.n, 0);
 	end();
@@ -208,10 +213,6 @@ START_TEST(questions_about_packets_are_passed_on_to_who_can_answer_them)
 	struct error err = explain("mux2", &answer);
 	ck_assert_int_eq(err.code, ERR_UNAVAILABLE);
 	ck_assert_str_eq(err.text, "mux mux2 is not connected");
-	set_node_schema(SCHEMA_FIRST);
-	err = explain("mux1", &answer);
-	ck_assert_int_eq(err.code, ERR_VERSION);
-	ck_assert_str_eq(err.text, "mux mux1 runs version test, which cannot be asked about packets");
 	end();
 }
 END_TEST
@@ -235,102 +236,107 @@ START_TEST(a_question_about_packets_to_a_mux_that_hangs_or_goes_is_answered_in_t
 }
 END_TEST
 
-static void subscribe_as_old(struct conn *c, void *user)
-{
-	struct message subscribe = { .type = MESSAGE_SUBSCRIBE, .schema = SCHEMA_FIRST };
-	(void)user;
-	subscribe.subscribe = (struct subscribe){ .role = ROLE_MUX, .node = { .name = "mux2" }, .program_version = "old" };
-	subscribe.subscribe.node.addr = addr_of("10.0.0.32");
-	ck_assert_int_eq(conn_send(c, &subscribe), 0);
-}
-
-struct refused_request {
+// A connection that sends one message, and waits for the answer.
+struct exchange {
+	struct message request;
+	enum message_type reply_type;
 	struct error err;
 	bool is_closed;
 };
 
-static void note_error(struct conn *c, struct message *message, void *user)
+static void send_request(struct conn *c, void *user)
 {
-	(void)c;
-	((struct refused_request *)user)->err = message->error;
+	ck_assert_int_eq(conn_send(c, &((struct exchange *)user)->request), 0);
+}
+
+static void note_reply(struct conn *c, struct message *reply, void *user)
+{
+	struct exchange *x = user;
+	if (x->reply_type != 0)
+		return;
+	x->reply_type = reply->type;
+	if (reply->type == MESSAGE_ERROR)
+		x->err = reply->error;
+	conn_close(c);
 }
 
 static void note_close(struct conn *c, const struct error *why, void *user)
 {
-	(void)c;
-	(void)why;
-	((struct refused_request *)user)->is_closed = true;
+	((struct exchange *)user)->is_closed = true;
+}
+
+// Returns the error that answers the request, or one with the code 0.
+static struct error send_as(const char *who, struct message request)
+{
+	static const struct conn_handler handler = { .on_open = send_request,
+		                                         .on_message = note_reply,
+		                                         .on_close = note_close };
+	struct exchange x = { .request = request };
+	const struct conn_config config = {
+		.address = m.cluster.managers[0].api, .credentials = test_credentials(who), .handler = &handler, .user = &x
+	};
+	struct conn *c;
+	ck_assert_int_eq(conn_connect(&m.loop, &config, &c, NULL), 0);
+	RUN_UNTIL(&m.loop, x.is_closed);
+	credentials_unref(config.credentials);
+	ck_assert_int_ne(x.reply_type, 0);
+	return x.err;
+}
+
+static struct error subscribe_knowing(enum node_role role, uint32_t schema)
+{
+	struct message request = { .type = MESSAGE_SUBSCRIBE, .schema = schema };
+	request.subscribe = (struct subscribe){ .role = role,
+		                                    .node = { .name = "node2", .addr = addr_of("10.0.0.32") },
+		                                    .program_version = "old" };
+	return send_as(role == ROLE_MUX ? "mux/node2" : "agent/node2", request);
+}
+
+static void expect_refusal(struct error err, const char *text)
+{
+	ck_assert_msg(err.code == ERR_VERSION && strstr(err.text, text) != NULL, "%s", err.text);
+	ck_assert_int_eq(error_reason(&err), REASON_NONE); // a mux that is removed or revoked would stop forwarding
 }
 
 START_TEST(a_mux_that_would_misunderstand_the_state_is_refused)
 {
-	static const struct conn_handler handler = { .on_open = subscribe_as_old,
-		                                         .on_message = note_error,
-		                                         .on_close = note_close };
-	struct credentials *mux2 = test_credentials("mux/mux2");
-	struct refused_request refusal = { 0 };
-	struct conn *c;
 	begin();
-	ck_assert_int_eq(command(BY_CLIENT, SCHEMA_KNOWN).code, 0);
-	const struct conn_config config = {
-		.address = m.cluster.managers[0].api, .credentials = mux2, .handler = &handler, .user = &refusal
-	};
-	ck_assert_int_eq(conn_connect(&m.loop, &config, &c, NULL), 0);
-	RUN_UNTIL(&m.loop, refusal.is_closed);
-	ck_assert_int_eq(refusal.err.code, ERR_VERSION);
-	ck_assert_ptr_nonnull(strstr(refusal.err.text, "mux \"mux2\" runs version old, which knows schema"));
-	ck_assert_ptr_null(store_lookup_mux(&m.server->machine.state.store, "mux2"));
-	credentials_unref(mux2);
+	ck_assert_int_eq(use_newest_schema().code, 0);
+	expect_refusal(subscribe_knowing(ROLE_MUX, SCHEMA_OLDEST), "mux \"node2\" runs version old, which knows schema");
+	ck_assert_ptr_null(store_lookup_mux(&m.server->machine.state.store, "node2"));
 	end();
 }
 END_TEST
 
-static void subscribe_with_sources(struct conn *c, void *user)
+START_TEST(a_node_below_the_floor_is_refused)
 {
-	struct message subscribe = { .type = MESSAGE_SUBSCRIBE, .schema = SCHEMA_KNOWN };
-	(void)user;
-	subscribe.subscribe = (struct subscribe){ .role = ROLE_MUX, .node = { .name = "mux2" }, .program_version = "new" };
-	subscribe.subscribe.node.addr = addr_of("10.0.0.32");
-	subscribe.subscribe.node.n_encap_sources = 1;
-	subscribe.subscribe.node.encap_sources[0] = (struct ip_prefix){ addr_of("10.0.4.0"), 28 };
-	ck_assert_int_eq(conn_send(c, &subscribe), 0);
-}
-
-// Of the mux that has subscribed with one.
-static uint32_t sources_with_a_node_that_knows(uint32_t schema, uint32_t *ret_needed)
-{
-	static const struct conn_handler handler = { .on_open = subscribe_with_sources, .on_close = note_close };
-	struct credentials *mux2 = test_credentials("mux/mux2");
-	struct refused_request refusal = { 0 };
-	struct conn *c;
 	begin();
-	const struct cluster_state *state = &m.server->machine.state;
-	ck_assert_int_eq(command("", SCHEMA_KNOWN).code, 0);
-	set_node_schema(schema);
-	const struct conn_config config = {
-		.address = m.cluster.managers[0].api, .credentials = mux2, .handler = &handler, .user = &refusal
-	};
-	ck_assert_int_eq(conn_connect(&m.loop, &config, &c, NULL), 0);
-	RUN_UNTIL(&m.loop, store_lookup_mux(&state->store, "mux2") != NULL);
-	const uint32_t n = store_lookup_mux(&state->store, "mux2")->n_encap_sources;
-	*ret_needed = cluster_state_node_schema(state, SCHEMA_KNOWN);
-	ck_assert_uint_eq(cluster_state_node_schema(state, SCHEMA_AFFINITY), SCHEMA_FIRST);
-	conn_close(c);
-	RUN_UNTIL(&m.loop, refusal.is_closed);
-	inner_manager_commit(&m, "-mux mux2");
-	ck_assert_uint_eq(cluster_state_node_schema(state, SCHEMA_KNOWN), SCHEMA_FIRST);
-	credentials_unref(mux2);
+	const struct store *store = &m.server->machine.state.store;
+	expect_refusal(subscribe_knowing(ROLE_MUX, SCHEMA_OLDEST - 1), "mux \"node2\" runs version old, which is too old");
+	expect_refusal(subscribe_knowing(ROLE_AGENT, 0), "host \"node2\" runs version old, which is too old");
+	ck_assert(store_lookup_mux(store, "node2") == NULL && store_lookup_host(store, "node2") == NULL);
+	ck_assert_int_eq(subscribe_knowing(ROLE_MUX, SCHEMA_OLDEST).code, 0);
 	end();
-	return n;
 }
+END_TEST
 
-START_TEST(a_muxs_outer_sources_are_for_clusters_whose_nodes_know_them)
+START_TEST(a_client_below_the_floor_is_refused_unless_its_request_names_no_schema)
 {
-	uint32_t needed;
-	ck_assert_uint_eq(sources_with_a_node_that_knows(SCHEMA_ATTACHED, &needed), 1);
-	ck_assert_uint_eq(needed, SCHEMA_ATTACHED);
-	ck_assert_uint_eq(sources_with_a_node_that_knows(SCHEMA_AFFINITY, &needed), 0);
-	ck_assert_uint_eq(needed, SCHEMA_FIRST);
+	static const enum message_type naming[] = { MESSAGE_STATE_REQUEST, MESSAGE_COMMAND_REQUEST,
+		                                        MESSAGE_BACKUP_REQUEST };
+	static const enum message_type omitting[] = { MESSAGE_CLUSTER_REQUEST, MESSAGE_AUDIT_REQUEST,
+		                                          MESSAGE_ISSUER_REQUEST, MESSAGE_REPAIR_REQUEST };
+	begin();
+	for (size_t i = 0; i < sizeof naming / sizeof *naming; i++) {
+		struct message request = { .type = naming[i], .request_id = 1, .schema = SCHEMA_OLDEST - 1 };
+		expect_refusal(send_as("operator/eve", request), "the client of operator/eve runs a version before 0.7.0");
+		request.schema = SCHEMA_OLDEST;
+		ck_assert_int_ne(send_as("operator/eve", request).code, ERR_VERSION);
+	}
+	for (size_t i = 0; i < sizeof omitting / sizeof *omitting; i++)
+		ck_assert_int_ne(send_as("operator/eve", (struct message){ .type = omitting[i], .request_id = 1 }).code,
+		                 ERR_VERSION);
+	end();
 }
 END_TEST
 
@@ -380,7 +386,7 @@ START_TEST(keys_take_their_next_step_when_all_have_acknowledged_the_last)
 {
 	begin();
 	const struct cluster_keys *keys = &m.server->machine.state.store.keys;
-	ck_assert_int_eq(command("keys", 0).code, 0);
+	ck_assert_int_eq(command("keys").code, 0);
 	inner_manager_settle(&m);
 	uint32_t n_left = keys->n_hasty;
 	ck_assert_uint_gt(n_left, 0);
@@ -393,8 +399,8 @@ END_TEST
 SUITE_MAIN("answers", who_asks_for_the_state_sees_no_keys, who_asks_about_a_vip_is_told_of_no_other,
            listing_the_vips_leaks_no_memory, questions_about_packets_are_passed_on_to_who_can_answer_them,
            a_question_about_packets_to_a_mux_that_hangs_or_goes_is_answered_in_time, a_connected_mux_is_not_removed,
-           affinity_is_refused_while_a_mux_does_not_know_it, a_mux_that_came_while_affinity_did_is_sent_away,
-           a_mux_that_would_misunderstand_the_state_is_refused,
-           a_muxs_outer_sources_are_for_clusters_whose_nodes_know_them,
+           a_setting_is_refused_while_a_mux_does_not_know_it, a_mux_that_came_while_such_a_setting_did_is_sent_away,
+           a_mux_that_would_misunderstand_the_state_is_refused, a_node_below_the_floor_is_refused,
+           a_client_below_the_floor_is_refused_unless_its_request_names_no_schema,
            a_request_to_wait_is_answered_when_the_mux_has_acknowledged, a_mux_may_ask_which_agents_are_behind_or_away,
            keys_take_their_next_step_when_all_have_acknowledged_the_last)

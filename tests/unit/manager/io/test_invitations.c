@@ -1,6 +1,7 @@
 // In which order and at which pace a new leader invites the nodes that stand by. The nodes here never subscribe.
 #include "tests/support/suite.h"
 
+#include "common/model/schema.h"
 #include "manager/io/lineage_service.h"
 #include "manager/io/peers/peer.h"
 #include "manager/io/services/standby_links.h"
@@ -14,6 +15,8 @@ static struct standing_node {
 	struct conn *conn;
 	struct message offer;
 	bool is_invited;
+	bool is_asked_to_renew;
+	bool has_state;
 	uint64_t history; // of its invitation
 	struct error refusal;
 } nodes[N_NODES];
@@ -33,6 +36,8 @@ static void on_message(struct conn *c, struct message *message, void *user)
 	if (message->type == MESSAGE_INVITATION)
 		n->history = message->history;
 	n_answered += message->type == MESSAGE_CLUSTER_REPLY;
+	n->is_asked_to_renew |= message->type == MESSAGE_RENEW_ASK;
+	n->has_state |= message->type == MESSAGE_UPDATE;
 	if (message->type == MESSAGE_ERROR)
 		n->refusal = message->error;
 }
@@ -102,13 +107,13 @@ END_TEST
 START_TEST(only_a_node_that_asks_for_it_is_invited)
 {
 	begin();
-	const struct standing_node *older = stand_by("agent/host1", (struct message){ .accepts_copy = true });
+	const struct standing_node *reporter = stand_by("agent/host1", (struct message){ .accepts_copy = true });
 	const struct standing_node *person = stand_by("operator/eve", (struct message){ .standby = true });
-	const struct standing_node *newer = stand_by("agent/host2", (struct message){ .standby = true });
+	const struct standing_node *asking = stand_by("agent/host2", (struct message){ .standby = true });
 	inner_manager_lead(true);
-	RUN_UNTIL(&m.loop, newer->is_invited);
+	RUN_UNTIL(&m.loop, asking->is_invited);
 	inner_manager_settle(&m);
-	ck_assert(!older->is_invited && !person->is_invited);
+	ck_assert(!reporter->is_invited && !person->is_invited);
 	end();
 }
 END_TEST
@@ -135,7 +140,9 @@ START_TEST(an_invited_node_cannot_subscribe_in_the_name_of_another)
 	const struct standing_node *n = stand_by("agent/host1", (struct message){ .standby = true });
 	inner_manager_lead(true);
 	RUN_UNTIL(&m.loop, n->is_invited);
-	struct message subscribe = { .type = MESSAGE_SUBSCRIBE, .subscribe = { .role = ROLE_MUX, .node.name = "mux1" } };
+	struct message subscribe = { .type = MESSAGE_SUBSCRIBE,
+		                         .schema = SCHEMA_KNOWN,
+		                         .subscribe = { .role = ROLE_MUX, .node.name = "mux1" } };
 	ck_assert_int_eq(ip_addr_parse("10.0.0.31", &subscribe.subscribe.node.addr, NULL), 0);
 	ck_assert_int_eq(conn_send(n->conn, &subscribe), 0);
 	RUN_UNTIL(&m.loop, n->conn == NULL);
@@ -151,11 +158,13 @@ START_TEST(a_certificate_that_has_expired_on_a_standby_link_gets_no_state)
 	m.server->peers->certificate.until_s = m.server->peers->certificate.from_s + 1;
 	inner_manager_lead(true);
 	RUN_UNTIL(&m.loop, n->is_invited);
-	struct message subscribe = { .type = MESSAGE_SUBSCRIBE, .subscribe = { .role = ROLE_AGENT, .node.name = "host1" } };
+	struct message subscribe = { .type = MESSAGE_SUBSCRIBE,
+		                         .schema = SCHEMA_KNOWN,
+		                         .subscribe = { .role = ROLE_AGENT, .node.name = "host1" } };
 	ck_assert_int_eq(ip_addr_parse("10.0.0.21", &subscribe.subscribe.node.addr, NULL), 0);
 	ck_assert_int_eq(conn_send(n->conn, &subscribe), 0);
 	RUN_UNTIL(&m.loop, n->conn == NULL);
-	ck_assert_ptr_nonnull(strstr(n->refusal.text, "expired"));
+	ck_assert(n->is_asked_to_renew && !n->has_state);
 	end();
 }
 END_TEST

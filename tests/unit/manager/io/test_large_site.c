@@ -78,7 +78,7 @@ static void begin_site(enum summaries_setting summaries, uint32_t n_hosts)
 {
 	char text[64];
 	inner_manager_begin(&m);
-	CHECK(text_format(text, sizeof text, "schema 16 ; settings 60 host_gone_ms=0 summaries=%d", summaries));
+	CHECK(text_format(text, sizeof text, "settings 60 host_gone_ms=0 summaries=%d", summaries));
 	inner_manager_commit(&m, text);
 	for (uint32_t first = 0; first < n_hosts; first += 500)
 		change_hosts("host", first, n_hosts - first < 500 ? n_hosts - first : 500);
@@ -106,7 +106,7 @@ START_TEST(a_rack_that_fails_and_returns_is_a_few_events)
 }
 END_TEST
 
-START_TEST(a_site_that_earlier_releases_accept_keeps_every_event_unless_a_setting_says_otherwise)
+START_TEST(a_site_of_any_size_summarises_a_storm_unless_a_setting_says_otherwise)
 {
 	static const struct {
 		enum summaries_setting summaries;
@@ -114,9 +114,8 @@ START_TEST(a_site_that_earlier_releases_accept_keeps_every_event_unless_a_settin
 		uint32_t n_gone;
 		bool is_storm;
 	} rows[] = {
-		{ SUMMARIES_DEFAULT, 10000, 200, false }, { SUMMARIES_DEFAULT, 10001, 33, true },
-		{ SUMMARIES_OFF, 10001, 200, false },     { SUMMARIES_ON, 100, 32, false },
-		{ SUMMARIES_ON, 100, 33, true },
+		{ SUMMARIES_DEFAULT, 100, 32, false }, { SUMMARIES_DEFAULT, 100, 33, true }, { SUMMARIES_OFF, 10001, 200, false },
+		{ SUMMARIES_ON, 100, 32, false }, { SUMMARIES_ON, 100, 33, true },
 	};
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		begin_site(rows[i].summaries, rows[i].n_hosts);
@@ -197,6 +196,6 @@ END_TEST
 
 SUITE_MAIN("large site", a_manager_reports_when_the_site_outgrows_its_limit_of_open_files,
            a_rack_that_fails_and_returns_is_a_few_events,
-           a_site_that_earlier_releases_accept_keeps_every_event_unless_a_setting_says_otherwise,
+           a_site_of_any_size_summarises_a_storm_unless_a_setting_says_otherwise,
            many_muxes_that_report_the_same_paths_are_summarised,
            a_mux_is_behind_once_it_lacks_a_change_for_three_seconds)

@@ -16,10 +16,12 @@
 #define SLACK_MS (4 * STEP_MS) // for the iterations that a message and its consequence take
 #define IDLE_MS 10000
 
+#define MANY_HOSTS 10000 // the most that keep the usual pace
+
 static const struct size {
 	uint32_t n_hosts;
 	uint32_t ping_ms; // of the leader to an idle agent
-} sizes[] = { { 3, 500 }, { 2000, 500 }, { 4000, 1000 }, { LIMIT_HOSTS_BEFORE_RELEASES, 2500 } };
+} sizes[] = { { 3, 500 }, { 2000, 500 }, { 4000, 1000 }, { MANY_HOSTS, 2500 } };
 
 static struct inner_manager m;
 static struct test_node node;
@@ -59,7 +61,6 @@ static void begin(uint32_t n_hosts, enum node_role role)
 	enum { HOSTS_PER_COMMAND = 500 };
 	static char text[HOSTS_PER_COMMAND * 40];
 	inner_manager_begin(&m);
-	m.server->machine.state.store.schema = SCHEMA_KNOWN;
 	inner_manager_commit(&m, "settings 60 host_gone_ms=2000 fail_static=100");
 	for (uint32_t i = 1; i < n_hosts;) {
 		text[0] = '\0';
@@ -152,25 +153,21 @@ START_TEST(only_the_leader_of_a_large_cluster_pings_an_idle_agent_less_often)
 }
 END_TEST
 
-START_TEST(muxes_and_older_agents_get_their_pings_as_ever)
+START_TEST(muxes_get_their_pings_as_often_in_a_large_cluster)
 {
-	for (enum node_role role = ROLE_MUX; role <= ROLE_AGENT; role++) {
-		begin(LIMIT_HOSTS_BEFORE_RELEASES, role);
-		if (role == ROLE_AGENT)
-			m.server->roster->items[0]->peer->schema = SCHEMA_EVENT_TEXTS;
-		inner_manager_commit(&m, "settings 60 host_gone_ms=0"); // or the mux is asked about the gone hosts
-		run_for(BOTH, IDLE_MS);
-		(void)await_ping();
-		assert_about(await_ping(), CONN_SUBSCRIBER_PING_MS);
-		assert_about(time_to_leave_leader(), CONN_SUBSCRIBER_DEAD_MS);
-		end();
-	}
+	begin(MANY_HOSTS, ROLE_MUX);
+	inner_manager_commit(&m, "settings 60 host_gone_ms=0"); // or the mux is asked about the gone hosts
+	run_for(BOTH, IDLE_MS);
+	(void)await_ping();
+	assert_about(await_ping(), CONN_SUBSCRIBER_PING_MS);
+	assert_about(time_to_leave_leader(), CONN_SUBSCRIBER_DEAD_MS);
+	end();
 }
 END_TEST
 
 START_TEST(an_agent_that_has_sent_something_does_not_wait_out_the_pause)
 {
-	begin(LIMIT_HOSTS_BEFORE_RELEASES, ROLE_AGENT);
+	begin(MANY_HOSTS, ROLE_AGENT);
 	(void)await_ping();
 	test_node_tell_state(&node, "ready"); // it gets no answer, but ends the leader's pause too
 	assert_about(await_ping(), CONN_SUBSCRIBER_PING_MS);
@@ -264,28 +261,18 @@ START_TEST(a_setting_names_the_pace_in_a_site_of_any_size_and_a_dead_host_is_gon
 }
 END_TEST
 
-START_TEST(muxes_and_older_agents_keep_their_pace_and_their_timeout)
+START_TEST(muxes_keep_their_pace)
 {
-	for (enum node_role role = ROLE_MUX; role <= ROLE_AGENT; role++) {
-		begin(3, role);
-		struct peer *p = m.server->roster->items[0]->peer;
-		if (role == ROLE_AGENT) {
-			p->schema = SCHEMA_NAMES;
-			p->named_ping_ms = 0;
-		}
-		inner_manager_commit(&m, "settings 60 host_gone_ms=2000 fail_static=100 agent_ping_ms=1000");
-		assert_about(measure_pace(), 500);
-		if (role == ROLE_AGENT)
-			assert_about(time_to_mark_host(), GONE_MS);
-		end();
-	}
+	begin(3, ROLE_MUX);
+	inner_manager_commit(&m, "settings 60 host_gone_ms=2000 fail_static=100 agent_ping_ms=1000");
+	assert_about(measure_pace(), 500);
+	end();
 }
 END_TEST
 
 SUITE_MAIN("liveness", the_pace_slows_down_beyond_ten_thousand_hosts_and_returns_without_a_lost_connection,
            a_setting_names_the_pace_in_a_site_of_any_size_and_a_dead_host_is_gone_after_three_pings,
-           muxes_and_older_agents_keep_their_pace_and_their_timeout,
-           a_dead_host_is_gone_as_soon_in_a_cluster_of_any_size,
+           muxes_keep_their_pace, a_dead_host_is_gone_as_soon_in_a_cluster_of_any_size,
            only_the_leader_of_a_large_cluster_pings_an_idle_agent_less_often,
-           muxes_and_older_agents_get_their_pings_as_ever, an_agent_that_has_sent_something_does_not_wait_out_the_pause,
-           an_agent_cannot_announce_a_pause_of_its_own)
+           muxes_get_their_pings_as_often_in_a_large_cluster,
+           an_agent_that_has_sent_something_does_not_wait_out_the_pause, an_agent_cannot_announce_a_pause_of_its_own)

@@ -53,7 +53,6 @@ static void run_for(uint32_t ms)
 static void begin(uint32_t n)
 {
 	inner_manager_begin(&m);
-	m.server->machine.state.store.schema = SCHEMA_KNOWN;
 	for (n_muxes = 0; n_muxes < n; n_muxes++) {
 		char addr[IP_ADDR_TEXT_BYTES];
 		(void)text_format(names[n_muxes], NAME_BYTES, "mux%02u", n_muxes);
@@ -171,12 +170,12 @@ START_TEST(two_changes_of_every_vip_are_one_delta_in_parts_and_no_snapshot)
 }
 END_TEST
 
-// Each mux knows another schema, so no two can share a delta.
+// Each mux seems to have other leases, so no two can share a delta.
 START_TEST(muxes_wait_for_room_when_each_needs_a_large_delta_of_its_own)
 {
 	begin(MUX_ROUNDS_LARGE_MAX + 2);
 	for (uint32_t i = 0; i < n_muxes; i++)
-		node_distribution(m.server->roster->items[i])->schema = SCHEMA_KNOWN + i;
+		node_distribution(m.server->roster->items[i])->lease_base = i + 1;
 	const uint64_t n_made = counter("mux_deltas_made");
 	put_vips(N_LARGE, 1);
 	iterate();

@@ -32,7 +32,6 @@ START_TEST(each_role_may_send_what_is_its_own_and_nothing_else)
 		{ MESSAGE_EVENTS_REQUEST, "MOVT" },
 		{ MESSAGE_VERSIONS_REQUEST, "MOVT" },
 		{ MESSAGE_WAIT_REQUEST, "MXOVPT" },
-		{ MESSAGE_ROLLBACK_REQUEST, "OT" },
 		{ MESSAGE_TRANSFER_REQUEST, "O" },
 		{ MESSAGE_BACKUP_REQUEST, "O" },
 		{ MESSAGE_RESTORE_REQUEST, "O" },
@@ -63,7 +62,7 @@ START_TEST(each_role_may_send_what_is_its_own_and_nothing_else)
 	grant->id = identity_id(&grant->who);
 	grant->verbs = GRANT_ALL_VERBS;
 	store_init(&store);
-	store.schema = SCHEMA_TRUST;
+	store.schema = SCHEMA_KNOWN;
 	ck_assert_int_eq(store_apply(&store, &(struct change){ .key = object_key_of(OBJECT_GRANT, grant), .grant = grant }),
 	                 0);
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)

@@ -17,7 +17,7 @@ static const struct {
 } questions[] = {
 	{ "state", { .type = MESSAGE_STATE_REQUEST } },       { "nodes", { .type = MESSAGE_NODES_REQUEST } },
 	{ "leases", { .type = MESSAGE_LEASES_REQUEST } },     { "events", { .type = MESSAGE_EVENTS_REQUEST } },
-	{ "versions", { .type = MESSAGE_VERSIONS_REQUEST } }, { "rollback", { .type = MESSAGE_ROLLBACK_REQUEST } },
+	{ "versions", { .type = MESSAGE_VERSIONS_REQUEST } }, { "edit", { .type = MESSAGE_VIP_EDIT_REQUEST } },
 	{ "backup", { .type = MESSAGE_BACKUP_REQUEST } },     { "wait", { .type = MESSAGE_WAIT_REQUEST } },
 };
 

@@ -36,7 +36,8 @@ static void begin(void)
 
 static struct message to_first(void)
 {
-	return (struct message){ .type = MESSAGE_ROLLBACK_REQUEST, .rollback = { .vip = vip, .to_version = first } };
+	return (struct message){ .type = MESSAGE_VIP_EDIT_REQUEST,
+		                     .vip_edit = { .vip = vip, .kind = VIP_EDIT_ROLLBACK, .to_version = first } };
 }
 
 START_TEST(nobody_elses_change_is_lost_that_comes_between_looking_and_rolling_back)

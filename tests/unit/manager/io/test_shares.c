@@ -1,5 +1,6 @@
 // What a leader lets one client have of its time and its queues, and what it tells a tenant while grants and owners change.
 #include "common/base/yield.h"
+#include "common/model/schema.h"
 #include "manager/core/trust/share.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/questions.h"
@@ -86,6 +87,7 @@ static struct visitor *visit(const char *who)
 // Takes the message.
 static void ask(struct visitor *v, uint32_t n, struct message request)
 {
+	request.schema = SCHEMA_KNOWN;
 	for (uint32_t i = 0; i < n; i++) {
 		request.request_id = ++v->n_sent;
 		ck_assert_int_eq(conn_send(v->conn, &request), 0);
@@ -122,7 +124,7 @@ static void begin(void)
 {
 	signal(SIGPIPE, SIG_IGN);
 	inner_manager_begin(&m);
-	inner_manager_commit(&m, "schema 5 ; host host1 10.0.0.101");
+	inner_manager_commit(&m, "host host1 10.0.0.101");
 	visit("operator/alice");
 	operate(grant("tenant/shop", "shop", GRANT_ALL_VERBS));
 	operate(grant("tenant/shop-ci", "shop", GRANT_ALL_VERBS));
@@ -154,8 +156,9 @@ START_TEST(a_denied_command_or_rollback_is_not_proposed)
 	ask(reader, 64, command("dip 10.1.1.12 host1 vm2 if2 02:00:00:00:00:02"));
 	ask(reader, 1, command(SHOP_VIP " ; " BANK_VIP));
 	ask(reader, 1,
-	    (struct message){ .type = MESSAGE_ROLLBACK_REQUEST,
-	                      .rollback = { .vip = addr_of("203.0.113.10"),
+	    (struct message){ .type = MESSAGE_VIP_EDIT_REQUEST,
+	                      .vip_edit = { .vip = addr_of("203.0.113.10"),
+	                                    .kind = VIP_EDIT_ROLLBACK,
 	                                    .to_version = m.server->machine.state.versions.config_version } });
 	await(reader);
 	ck_assert(reader->n_errors == 66 && reader->err.code == ERR_DENIED);
@@ -312,6 +315,9 @@ START_TEST(a_host_starts_a_thousand_vms_at_once_without_reaching_its_rate)
 {
 	char text[128];
 	begin();
+	struct message open = command("settings 60");
+	open.changes.items[0].settings.ownership = OWNERSHIP_OPEN; // the host has no prefixes
+	operate(open);
 	struct visitor *host = visit("agent/host1");
 	for (uint32_t i = 0; i < 1000; i++) {
 		(void)text_format(text, sizeof text, "dip 10.1.%u.%u host1 vm%u if%u 02:00:00:00:00:01", i / 200, 1 + i % 200,

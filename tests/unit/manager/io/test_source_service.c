@@ -1,8 +1,6 @@
 // The leader narrows the agents' trust in link-local sources, but not while a mux may still need it.
 #include "tests/support/suite.h"
 
-#include "manager/io/peers/node.h"
-#include "manager/io/peers/roster.h"
 #include "manager/io/services/source_service.h"
 #include "tests/support/vip_builder.h"
 #include "tests/unit/manager/inner_manager.h"
@@ -48,7 +46,6 @@ START_TEST(trust_in_a_connected_mux_narrows_when_it_has_acknowledged_the_setting
 	static struct test_node node;
 	uv_loop_t other;
 	inner_manager_begin(&m);
-	inner_manager_commit(&m, "schema 15");
 	ck_assert_int_eq(uv_loop_init(&other), 0);
 	test_node_begin(&node, &other, &m.cluster, ROLE_MUX, "mux1", "10.0.0.31");
 	RUN_BOTH_UNTIL(&m, &other, node.n_snapshots == 1);
@@ -60,13 +57,7 @@ START_TEST(trust_in_a_connected_mux_narrows_when_it_has_acknowledged_the_setting
 	inner_manager_settle(&m);
 	ck_assert(count_sources("mux1") == 1 && count_sources("away") == 1);
 
-	((struct subscribe *)roster_lookup(m.server->roster, ROLE_MUX, "mux1")->subscribe)->sends_max_ttl = true;
-	source_service_hooks.second(m.server);
-	inner_manager_settle(&m);
-	ck_assert(!mux_of("mux1")->sends_max_ttl);
-	RUN_BOTH_UNTIL(&m, &other, mux_of("mux1")->sends_max_ttl);
-	ck_assert(!mux_of("away")->sends_max_ttl);
-
+	RUN_BOTH_UNTIL(&m, &other, node.store.version == m.server->machine.state.store.version);
 	set_spread(SPREAD_OFF);
 	source_service_hooks.second(m.server);
 	inner_manager_settle(&m);

@@ -2,6 +2,7 @@
 #include "tests/support/suite.h"
 
 #include "common/base/hash.h"
+#include "common/model/schema.h"
 #include "common/wire/changes.h"
 #include "manager/io/peers/streams.h"
 #include "tests/support/cloud_state.h"
@@ -24,7 +25,6 @@ static void begin_empty(void)
 {
 	inner_manager_begin(&m);
 	machine = &m.server->machine;
-	machine->state.store.schema = SCHEMA_KNOWN;
 }
 
 static void begin_with_hosts(uint32_t n_hosts)
@@ -111,6 +111,7 @@ static void ask(struct reader *r, const char *who, enum message_type type, bool 
 		.address = m.cluster.managers[0].api, .credentials = test_credentials(who), .handler = &handler, .user = r
 	};
 	*r = (struct reader){ .request = { .type = type, .request_id = 1 }, .is_paused = is_paused };
+	r->request.schema = SCHEMA_KNOWN;
 	r->request.wants_digest = type == MESSAGE_CLUSTER_REQUEST;
 	ck_assert_int_eq(conn_connect(&m.loop, &config, &r->conn, NULL), 0);
 	credentials_unref(config.credentials);

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/model/schema.h"
 #include "manager/core/distribution/distribution.h"
 #include "tests/unit/manager/objects.h"
 
@@ -162,6 +163,7 @@ static void check_converged(struct node *n)
 static void begin(void)
 {
 	ck_assert_int_eq(cluster_state_init(&state), 0);
+	state.store.schema = SCHEMA_KNOWN;
 	must_apply(&state, "cluster 7 ; mux mux1 10.0.0.31 ; host host1 10.0.0.21 ; host host2 10.0.0.22");
 }
 
@@ -233,6 +235,7 @@ START_TEST(drains_are_told_to_nobody_as_such)
 	struct node mux;
 	struct ip_addr vip = addr_of("203.0.113.10");
 	begin();
+	must_apply(&state, "dip 10.1.1.11 host1 vm1 if1 02:00:00:00:00:01 ; dip 10.1.1.12 host1 vm2 if2 02:00:00:00:00:02");
 	must_apply(&state, "vip 203.0.113.10 shop web tcp 80 10.1.1.11:80 10.1.1.12:80");
 	node_begin(&mux, AUDIENCE_MUX, "mux1");
 	check_converged(&mux);

@@ -78,7 +78,7 @@ static uint32_t count_woken(uint64_t now_us)
 {
 	uint32_t n = 0;
 	for (const struct topic *t; (t = fanout_next(&fanout, &state, mono_from_us(now_us))) != NULL;)
-		n += fanout_n_hosts(&fanout, &state, t);
+		n += fanout_n_hosts(&state, t);
 	return n;
 }
 
@@ -101,13 +101,12 @@ START_TEST(a_tenant_comes_to_a_host_and_leaves_it_by_deltas_to_its_own_hosts)
 }
 END_TEST
 
-START_TEST(a_host_within_the_prefixes_is_news_only_to_agents_of_earlier_versions)
+START_TEST(a_host_within_the_prefixes_is_news_to_no_agent)
 {
 	begin(40, 4);
 	ck_assert_uint_eq(subscribe_all(0).n_hosts, 40);
-	agents[7].schema = SCHEMA_TRUST;
 	put(cloud_put_host(&cloud, 40));
-	ck_assert_uint_eq(serve_all().n_updates, 1);
+	ck_assert_uint_eq(serve_all().n_updates, 0);
 	must_apply(&state, "host outlier 10.9.0.1");
 	ck_assert_uint_eq(serve_all().n_hosts, 40);
 	cluster_state_fini(&state);
@@ -292,7 +291,7 @@ SUITE_MAIN("fanout", neither_expiry_nor_a_clock_that_goes_back_gives_a_connected
            an_ipv6_address_reaches_all_hosts_once_and_not_with_each_start,
            an_hour_later_the_ring_is_empty_and_only_agents_that_missed_something_get_a_snapshot,
            a_tenant_comes_to_a_host_and_leaves_it_by_deltas_to_its_own_hosts,
-           a_host_within_the_prefixes_is_news_only_to_agents_of_earlier_versions,
+           a_host_within_the_prefixes_is_news_to_no_agent,
            an_agent_is_up_to_date_until_the_first_version_that_concerns_it,
            an_agent_with_many_topics_is_behind_only_after_a_change_that_concerns_it,
            beyond_the_ring_only_agents_that_missed_something_get_a_snapshot,

@@ -37,7 +37,6 @@ struct node {
 	bool is_under_way;
 	unsigned n_replaced;
 	unsigned n_deltas;
-	bool is_old; // it knows schema 5
 };
 
 static struct node nodes[N_NODES];
@@ -67,20 +66,22 @@ static void run(const char *text)
 	note_grants();
 }
 
-static void node_subscribe(struct node *n)
+static void node_subscribe_without_digest(struct node *n)
 {
 	if (n->is_under_way)
 		distribution_update_fini(&n->under_way);
 	n->is_under_way = false;
 	uint64_t cluster_id = n->store.has_cluster ? n->store.cluster.cluster_id : 0;
 	distribution_init(&n->d, n->audience, n->name, cluster_id, n->store.version, n->lease_version, &state);
+}
+
+static void node_subscribe(struct node *n)
+{
+	node_subscribe_without_digest(n);
 	uint64_t digest = LEASE_DIGEST_EMPTY;
 	for (uint32_t i = 0; i < n->leases.n; i++)
 		digest += lease_digest(&n->leases.items[i]);
-	if (n->is_old)
-		n->d.schema = SCHEMA_OWNERS;
-	else if (state.store.schema >= SCHEMA_SCALE)
-		distribution_take_digest(&n->d, &state, digest);
+	distribution_take_digest(&n->d, &state, digest);
 }
 
 static void node_begin(struct node *n, enum audience audience, const char *name)
@@ -112,7 +113,6 @@ static void node_send(struct node *n)
 	n->is_under_way = true;
 	for (uint32_t i = 0; i < n->under_way.leases.n; i++) {
 		const struct lease *l = &n->under_way.leases.items[i];
-		REQUIRE(!n->is_old || (l->n_more == 0 && !lease_is_renewal(l)));
 		REQUIRE(l->ended_ms != 0 || granted_in[l->epoch] <= f);
 	}
 }
@@ -210,8 +210,6 @@ static void check_leases(const struct node *n)
 	for (uint32_t i = 0; i < n->leases.n && n->audience == AUDIENCE_AGENT; i++) {
 		const struct lease *l = &n->leases.items[i];
 		const struct dip_info *dip = store_lookup_dip(&n->store, &l->dip);
-		// A renewal may be ahead of the version; node_send checks it against the floor.
-		REQUIRE(granted_in[l->epoch] <= n->lease_version || (state.store.schema >= SCHEMA_SCALE && !n->is_old));
 		REQUIRE(dip != NULL && strcmp(dip->host, n->name) == 0);
 	}
 }
@@ -347,6 +345,7 @@ static void random_step(unsigned *seed)
 static void begin(void)
 {
 	ck_assert_int_eq(cluster_state_init(&state), 0);
+	state.store.schema = SCHEMA_KNOWN;
 	now_ms = TEST_TIME_MS;
 	lease_floor = versions_noted = next_seq = 0;
 	must_apply(&state,
@@ -372,28 +371,6 @@ START_TEST(whatever_happens_every_node_comes_to_hold_its_own_leases_and_none_too
 		printf("%s: %u times all, %u deltas\n", nodes[i].name, nodes[i].n_replaced, nodes[i].n_deltas);
 		ck_assert_uint_gt(nodes[i].n_replaced, 2);
 		ck_assert_uint_gt(nodes[i].n_deltas, 100);
-		node_end(&nodes[i]);
-	}
-	cluster_state_fini(&state);
-}
-END_TEST
-
-START_TEST(the_same_holds_with_runs_renewals_and_digests_beside_an_old_agent)
-{
-	unsigned seed = test_seed();
-	srand(seed);
-	begin();
-	must_apply(&state, "schema 6");
-	node_begin(&nodes[0], AUDIENCE_MUX, "mux1");
-	for (int i = 1; i < N_NODES; i++)
-		node_begin(&nodes[i], AUDIENCE_AGENT, (const char *[]){ "host0", "host1", "host2" }[i - 1]);
-	nodes[1].is_old = true;
-	node_subscribe(&nodes[1]);
-	for (int step = 0; step < N_STEPS / 2; step++)
-		random_step(&seed);
-	ck_assert_uint_lt(nodes[2].n_replaced * 2, nodes[1].n_replaced);
-	for (int i = 0; i < N_NODES; i++) {
-		check_converged(&nodes[i]);
 		node_end(&nodes[i]);
 	}
 	cluster_state_fini(&state);
@@ -443,7 +420,7 @@ START_TEST(under_a_new_leader_an_agent_keeps_its_leases_until_the_floor_is_known
 	send_and_receive(&nodes[1]);
 	ck_assert_uint_eq(nodes[1].leases.n, 10);
 	lease_floor = 0; // no mux has reported yet
-	node_subscribe(&nodes[1]);
+	node_subscribe_without_digest(&nodes[1]);
 	run("mux mux1 10.0.0.31");
 	send_and_receive(&nodes[1]); // the configuration does not wait
 	ck_assert_uint_eq(nodes[1].store.muxes.n, 1);
@@ -528,7 +505,7 @@ START_TEST(an_update_that_finds_no_memory_is_made_later)
 			memory_fail_after(UINT64_MAX);
 			ck_assert(code == 0 || (code == ERR_NO_MEMORY && memcmp(&d, &before, sizeof d) == 0));
 		}
-		ck_assert_uint_eq(u.leases.n, audience == AUDIENCE_MUX ? 40 : 20);
+		ck_assert_uint_eq(u.leases.n, audience == AUDIENCE_MUX ? 2 : 1);
 		distribution_update_fini(&u);
 	}
 	cluster_state_fini(&state);
@@ -539,7 +516,6 @@ START_TEST(an_attach_brings_the_leases_of_its_dip_and_a_returning_agent_gets_non
 {
 	struct node *n = &nodes[1];
 	begin();
-	run("schema 6");
 	run("vip 203.0.113.1 shop snat prealloc=1024 10.1.1.1 10.1.1.3");
 	node_begin(n, AUDIENCE_AGENT, "host0");
 	check_converged(n);
@@ -564,27 +540,7 @@ START_TEST(an_attach_brings_the_leases_of_its_dip_and_a_returning_agent_gets_non
 }
 END_TEST
 
-START_TEST(an_old_mux_gets_aligned_blocks)
-{
-	struct node *n = &nodes[0];
-	begin();
-	run("schema 6");
-	run("vip 203.0.113.1 shop snat first=63488 prealloc=1048 10.1.1.1");
-	node_begin(n, AUDIENCE_MUX, "mux1");
-	n->is_old = true;
-	node_subscribe(n);
-	send_and_receive(n);
-	ck_assert_uint_eq(n->leases.n, 3);
-	for (uint32_t i = 0; i < 3; i++)
-		ck_assert(lease_is_valid(&n->leases.items[i]));
-	ck_assert_uint_eq(n->leases.items[0].n_ports + n->leases.items[1].n_ports + n->leases.items[2].n_ports, 1048);
-	node_end(n);
-	cluster_state_fini(&state);
-}
-END_TEST
-
-SUITE_MAIN("snat_distribution", the_same_holds_with_runs_renewals_and_digests_beside_an_old_agent,
-           an_attach_brings_the_leases_of_its_dip_and_a_returning_agent_gets_none, an_old_mux_gets_aligned_blocks,
+SUITE_MAIN("snat_distribution", an_attach_brings_the_leases_of_its_dip_and_a_returning_agent_gets_none,
            whatever_happens_every_node_comes_to_hold_its_own_leases_and_none_too_early,
            an_agent_gets_a_grant_when_the_floor_has_passed_it,
            under_a_new_leader_an_agent_keeps_its_leases_until_the_floor_is_known,
