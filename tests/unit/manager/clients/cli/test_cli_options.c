@@ -50,7 +50,7 @@ static enum status give_twice(struct row *r, char *first, char *second, char **r
 	dup2(fileno(messages), STDERR_FILENO);
 	ck_assert_int_eq(options_parse(dispatch_table, 5, words, &options, NULL), 0);
 	*ret_lists = NULL;
-	enum status status = option_values_check_empty(r->command, NULL, &options, false);
+	enum status status = option_values_check_empty(r->command, NULL, &options);
 	if (status == STATUS_DONE)
 		status = option_values_merge(r->command, NULL, &options, ret_lists);
 	dup2(old_stderr, STDERR_FILENO);
