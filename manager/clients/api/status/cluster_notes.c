@@ -132,6 +132,11 @@ static void note_drained_gateways(const struct node_list *nodes, json_t *notes)
 	json_decref(texts);
 }
 
+static bool has_plain_hash6(const struct store *state)
+{
+	return state->has_cluster && !store_has_keyed_hash6(state);
+}
+
 // These are notes and not findings, because scripts wait for `status` to succeed after a recovery.
 json_t *cluster_notes_of_site(const struct status_facts *facts, const struct status_summary *summary)
 {
@@ -142,6 +147,8 @@ json_t *cluster_notes_of_site(const struct status_facts *facts, const struct sta
 		json_array_insert_new(notes, 0,
 		                      json_pack("{s:s, s:s}", "what", note_rows[CLUSTER_NOTE_FROM_COPY].word, "text",
 		                                copy_source_format(facts->copy, text)));
+	if (facts->state != NULL && !facts->is_partial && has_plain_hash6(facts->state))
+		add_note(notes, CLUSTER_NOTE_IP6_HASH_PLAIN);
 	if (facts->state != NULL)
 		note_covered_black_holes(facts, notes);
 	note_filtered_sources(facts->nodes, notes);

@@ -1057,6 +1057,25 @@ START_TEST(an_expiry_is_shown_unless_the_certificates_are_renewed_in_time)
 }
 END_TEST
 
+START_TEST(a_plain_ip6_hash_is_a_note_whether_it_is_inherited_or_set)
+{
+	static const struct {
+		bool began_owned;
+		uint8_t setting;
+		uint32_t n_notes;
+	} rows[] = {
+		{ true, HASH6_DEFAULT, 0 }, { true, HASH6_PLAIN, 1 }, { false, HASH6_DEFAULT, 1 }, { false, HASH6_KEYED, 0 }
+	};
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		begin_site();
+		site.store.cluster.began_owned = rows[i].began_owned;
+		site.store.settings.ip6_hash = rows[i].setting;
+		ck_assert_uint_eq(end_site(), 0);
+		CHECK_PAGE("security.ip6_hash=keyed", rows[i].n_notes);
+	}
+}
+END_TEST
+
 START_TEST(only_a_possible_rollback_is_shown)
 {
 	for (uint32_t schema = SCHEMA_OLDEST; schema <= SCHEMA_KNOWN; schema++) {
@@ -1167,7 +1186,8 @@ END_TEST
 SUITE_MAIN(
 	"findings", a_dead_server_is_one_finding_with_one_repair, a_closed_port_never_suggests_replacing_a_server_that_runs,
 	a_server_that_is_cut_off_blames_no_other, a_declared_standby_is_ready_and_any_other_blocked_server_is_not,
-	an_expiry_is_shown_unless_the_certificates_are_renewed_in_time, only_a_possible_rollback_is_shown,
+	an_expiry_is_shown_unless_the_certificates_are_renewed_in_time,
+	a_plain_ip6_hash_is_a_note_whether_it_is_inherited_or_set, only_a_possible_rollback_is_shown,
 	a_site_that_is_one_fault_away_from_loss_is_not_called_well,
 	a_split_names_the_other_side_and_the_command_that_decides,
 	two_leaders_of_one_cluster_are_a_split_if_neither_lists_the_other,
