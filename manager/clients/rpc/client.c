@@ -439,7 +439,10 @@ int client_check_manager(const struct cluster_reply *reply, struct error *err)
 static int check_manager_version(struct client *c, struct error *err)
 {
 	const struct message m = { .type = MESSAGE_CLUSTER_REQUEST };
+	const struct bearer bearer = c->config.bearer;
+	c->config.bearer = (struct bearer){ 0 }; // a sign-in code is valid only in the request that uses it
 	int code = exchange_messages(c, &m, MESSAGE_CLUSTER_REPLY, c->config.timeout_ms, err);
+	c->config.bearer = bearer;
 	if (code != 0)
 		return code;
 	if (c->schema < SCHEMA_OLDEST)
@@ -462,7 +465,7 @@ static int check_site(struct client *c, struct error *err)
 	code = exchange_messages(c, &m, MESSAGE_UPDATE, c->config.timeout_ms, err);
 	c->state = state;
 	store_fini(&cluster);
-	if (code == ERR_DENIED) { // the caller may make changes without the right to read
+	if (code == ERR_DENIED || code == ERR_UNAUTHENTICATED) { // the caller may make changes without the right to read
 		*err = (struct error){ 0 };
 		return 0;
 	}

@@ -179,6 +179,8 @@ static void on_message(struct conn *c, struct message *m, void *user)
 		send_muxes(c, m->request_id);
 	else if (m->type == MESSAGE_NODES_REQUEST)
 		send_hosts(c, m->request_id, m->nodes_request.name[0] != '\0');
+	else if (m->type == MESSAGE_FINDINGS_REQUEST)
+		(void)played_reply(c, &(struct message){ .type = MESSAGE_FINDINGS_REPLY, .request_id = m->request_id });
 	else if (m->type == MESSAGE_COMMAND_REQUEST)
 		answer_command(c, m);
 	else if (m->type == MESSAGE_CLUSTER_REQUEST)

@@ -123,6 +123,8 @@ static void send_events(struct conn *c, const struct message *m)
 	for (uint32_t i = 0; i < n; i++)
 		if (events.items[i].seq > m->after_seq)
 			ck_assert_int_eq(event_list_append(&reply.events, &events.items[i]), 0);
+	reply.last_seq = n > 0 ? events.items[n - 1].seq : 0;
+	reply.n_lost = reply.events.n > 0 ? reply.last_seq - m->after_seq - reply.events.n : 0;
 	(void)played_reply(c, &reply);
 	message_fini(&reply);
 	if (n_events_asked == 2)
@@ -139,6 +141,8 @@ static void on_message(struct conn *c, struct message *m, void *user)
 		(void)played_reply(c, &(struct message){ .type = MESSAGE_NODES_REPLY, .request_id = m->request_id });
 	else if (m->type == MESSAGE_CLUSTER_REQUEST)
 		(void)played_reply(c, &(struct message){ .type = MESSAGE_CLUSTER_REPLY, .request_id = m->request_id });
+	else if (m->type == MESSAGE_FINDINGS_REQUEST)
+		(void)played_reply(c, &(struct message){ .type = MESSAGE_FINDINGS_REPLY, .request_id = m->request_id });
 	else if (m->type == MESSAGE_COMMAND_REQUEST)
 		answer_command(c, m);
 	else if (m->type == MESSAGE_EVENTS_REQUEST)

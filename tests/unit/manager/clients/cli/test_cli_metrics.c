@@ -221,7 +221,7 @@ static void send_nodes(struct conn *c, uint64_t request_id)
 		  .troubles = troubles,
 		  .n_sessions = 2,
 		  .sessions = sessions },
-		{ .name = "mux2", .role = ROLE_MUX, .state = "announcing", .n_counters = 10, .counters = of_mux2 },
+		{ .name = "mux2", .role = ROLE_MUX, .state = "announcing", .n_counters = 5, .counters = of_mux2 },
 		{ .name = "host1", .role = ROLE_AGENT, .state = "ready", .n_counters = n_of_host1, .counters = of_host1 },
 	};
 	struct message m = { .type = MESSAGE_NODES_REPLY, .request_id = request_id, .nodes = { .n = 3, .items = nodes } };
@@ -240,6 +240,8 @@ static void on_message(struct conn *c, struct message *m, void *user)
 		send_state(c, m->request_id);
 	else if (m->type == MESSAGE_NODES_REQUEST)
 		send_nodes(c, m->request_id);
+	else if (m->type == MESSAGE_FINDINGS_REQUEST)
+		(void)played_reply(c, &(struct message){ .type = MESSAGE_FINDINGS_REPLY, .request_id = m->request_id });
 	else if (m->type == MESSAGE_LEASES_REQUEST)
 		(void)played_reply(c, &leases);
 }

@@ -83,6 +83,8 @@ static void on_message(struct conn *c, struct message *m, void *user)
 		send_versions(c, m);
 	else if (m->type == MESSAGE_CLUSTER_REQUEST)
 		(void)played_reply(c, &(struct message){ .type = MESSAGE_CLUSTER_REPLY, .request_id = m->request_id });
+	else if (m->type == MESSAGE_VIP_EDIT_REQUEST) // it counts like a command that expects the same version
+		answer_command(c, &(struct message){ .request_id = m->request_id, .terms.since_version = m->vip_edit.expect });
 	else if (m->type == MESSAGE_COMMAND_REQUEST)
 		answer_command(c, m);
 }

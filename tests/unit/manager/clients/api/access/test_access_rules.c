@@ -120,7 +120,6 @@ START_TEST(only_an_operator_names_a_person_and_all_that_follows_keeps_the_name)
 {
 	begin();
 	const struct access_token proxy = must(CREATE(certificate(ALICE), .name = "sign-on"));
-	REFUSED(CREATE(proxy, .person = "bob"), ERR_VERSION, "sign-on");
 	REFUSED(CREATE(proxy, .person = "bob\n"), ERR_INVALID, "person: ");
 	DENIED(CREATE(certificate("tenant/shop"), .person = "bob"), "name a person");
 	const struct access_token bob = must(CREATE(proxy, .person = "bob"));
@@ -350,7 +349,6 @@ START_TEST(a_rotation_gives_nobody_a_secret_that_outlasts_or_exceeds_its_own)
 	begin();
 	const struct access_token alice = certificate(ALICE);
 	const struct access_token admin = must(CREATE(alice, .name = "admin", .ttl_s = DAY_S));
-	ck_assert_int_eq(rotate(alice, admin, 0), ERR_VERSION);
 	const struct access_token other = must(CREATE(alice, .name = "other"));
 	const struct access_token shop = must(CREATE(admin, .tenant = "shop", .ttl_s = 3600));
 	const struct access_token reader = must(CREATE(shop, .is_read_only = true));

@@ -488,18 +488,15 @@ START_TEST(a_read_only_token_and_all_that_it_creates_change_nothing)
 }
 END_TEST
 
-START_TEST(an_older_manager_finds_no_match_for_a_read_only_secret)
+START_TEST(a_read_only_secret_matches_no_token_that_may_write)
 {
 	char id[ACCESS_ID_BYTES];
 	begin();
-	struct message early = ACCESS(.step = ACCESS_CREATE_READ_ONLY, .tenant = "shop");
-	draw(&early);
-	ck_assert_int_eq(ask(alice, nobody, early), ERR_VERSION);
-	const struct bearer reader = create(early);
+	const struct bearer reader = create(ACCESS(.step = ACCESS_CREATE_READ_ONLY, .tenant = "shop"));
 	const struct object_key key = object_key_of_name(OBJECT_ACCESS, access_secret_id(reader.secret, id));
 	struct access_token t = *(const struct access_token *)store_lookup(&m.server->machine.state.store, &key);
 	ck_assert(access_secret_matches(reader.secret, &t, 0));
-	t.is_read_only = false; // as a program sees it that does not know the field
+	t.is_read_only = false;
 	ck_assert(!access_secret_matches(reader.secret, &t, 0));
 	end();
 }
@@ -536,8 +533,7 @@ START_TEST(a_replaced_secret_works_only_for_the_overlap_and_cannot_take_the_toke
 END_TEST
 
 SUITE_MAIN("callers", edits_of_backends_that_arrive_together_all_succeed_and_delay_no_query,
-           a_read_only_token_and_all_that_it_creates_change_nothing,
-           an_older_manager_finds_no_match_for_a_read_only_secret,
+           a_read_only_token_and_all_that_it_creates_change_nothing, a_read_only_secret_matches_no_token_that_may_write,
            a_replaced_secret_works_only_for_the_overlap_and_cannot_take_the_token_back,
            a_gateway_has_only_the_rights_of_each_request, a_token_reaches_neither_secrets_nor_membership,
            no_client_reads_or_writes_a_stored_token,
