@@ -19,7 +19,7 @@ from harness import REPOSITORY
 from machine import BUILD
 
 CHART = pathlib.Path(REPOSITORY, "deploy/helm")
-RELEASED = pathlib.Path(REPOSITORY, "tests/released/0.6.0/config")
+RELEASED = pathlib.Path(REPOSITORY, "tests/released/0.7.0/config")
 # For each part of the chart: the released file that stands for the node's own, and the one whose fields serve as values.
 FILES = {"mux": ("mux-shared", "mux"), "agent": ("agent-shared", "agent"), "manager": ("manager", "manager"), "console": ("gateway", "gateway"),
          "controller": (None, "kubernetes")}

@@ -368,7 +368,7 @@ static enum status carry_out(struct cli *cli, struct addition *a)
 	bool is_unchanged;
 	struct error err = { 0 };
 	enum status status = cli_connect(cli);
-	if (status == STATUS_DONE && join_tokens_find_leader(cli->client, true, leader, &err) != 0)
+	if (status == STATUS_DONE && join_tokens_find_leader_api(cli->client, leader, &err) != 0)
 		return cli_report(&err);
 	if (status == STATUS_DONE)
 		status = kube_cluster_query(cli);

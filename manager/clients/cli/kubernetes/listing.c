@@ -102,7 +102,7 @@ static int add_file(struct listing *l, const char *path, struct error *err)
 	size_t n;
 	if (strcmp(path, "-") == 0 && isatty(STDIN_FILENO))
 		return error_set(err, ERR_INVALID, "pipe the %s into this command, or name a file with -f", wanted);
-	int code = input_file_read_text(path, FILE_BYTES_MAX, &text, &n, err);
+	int code = input_file_read_document(path, FILE_BYTES_MAX, &text, &n, err);
 	if (code != 0)
 		return code;
 	l->n_objects = l->n_foreign = 0;

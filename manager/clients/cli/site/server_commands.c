@@ -165,7 +165,7 @@ static enum status invite_successor(struct cli *cli, const char *operand, struct
 	memmove(r->changes.items + 1, r->changes.items, (r->changes.n - 1) * sizeof put);
 	r->changes.items[0] = put;
 	char manager[ENDPOINT_TEXT_BYTES] = "";
-	if (join_tokens_find_leader(cli->client, false, manager, &err) != 0)
+	if (join_tokens_find_leader_api(cli->client, manager, &err) != 0)
 		return cli_report(&err);
 	const enum status status = removal_submit(cli, r, &version);
 	if (status != STATUS_DONE)

@@ -1,5 +1,16 @@
 #include "manager/clients/kubernetes/controller/paged_query.h"
 
+#include "common/model/schema.h"
+#include "manager/clients/rpc/client.h"
+
+// The controller changes nothing before it has read the state, so this keeps it from a site that is too old.
+static void refuse_old_site(const struct paged_query *q)
+{
+	struct error refusal = { 0 };
+	(void)client_refuse_old_site(&refusal, q->schema);
+	q->on_end(&refusal, q->user);
+}
+
 static void on_part(struct message *reply, const struct error *err, void *user)
 {
 	struct paged_query *q = user;
@@ -19,6 +30,8 @@ static void on_part(struct message *reply, const struct error *err, void *user)
 	q->query.from = u->page.next;
 	if (q->is_short)
 		q->on_end(&(struct error){ .code = ERR_NO_MEMORY, .text = "out of memory" }, q->user);
+	else if (q->schema < SCHEMA_OLDEST)
+		refuse_old_site(q);
 	else if (u->page.has_next)
 		paged_query_start(q);
 	else

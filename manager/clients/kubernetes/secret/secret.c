@@ -56,12 +56,11 @@ static int read_value(const char *dir, const char *key, char *value, struct erro
 		return 0;
 	if (input_file_read_text(path, VALUE_BYTES / 2, &text, &n, err) != 0)
 		return err->code = ERR_INVALID;
-	const bool is_text = strlen(text) == n;
 	while (n > 0 && strchr(SPACES, text[n - 1]) != NULL)
 		text[--n] = '\0';
 	(void)text_copy(value, VALUE_BYTES, text + strspn(text, SPACES));
 	memory_free(text);
-	return is_text ? 0 : error_set(err, ERR_INVALID, "%s: contains a NUL byte", path);
+	return 0;
 }
 
 static int read_required(const char *dir, const char *key, char *value, struct error *err)

@@ -337,10 +337,11 @@ static const char *const changes[] = {
 	"tenant set shop --max-vips 9",
 };
 
-// These need agents, an issuer, a site without networks, or a machine. The tests of each feature have them.
+// These need agents, an issuer, a site without networks or of the last release, or a machine. The tests of each
+// feature have them.
 #define PLANNED_ELSEWHERE                                                                                         \
 	"dip drain,dip undrain,snat revoke,token create,token revoke,settings reset,init,join,reset,upgrade,cluster " \
-	"recover"
+	"recover,cluster finalize"
 
 static bool is_planned_here(const char *name)
 {
