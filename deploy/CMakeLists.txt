@@ -63,10 +63,8 @@ function(ananta_service program configuration)
           COMPONENT ${program})
   install(FILES ${CMAKE_CURRENT_BINARY_DIR}/${unit} DESTINATION lib/systemd/system COMPONENT ${program})
   install(PROGRAMS ${CMAKE_CURRENT_BINARY_DIR}/${program}-generator DESTINATION lib/systemd/system-generators COMPONENT ${program})
-  # With SELinux, a script in lib stays in systemd's own domain, which may not hand over the keys. The link keeps the released path.
+  # With SELinux, a script in lib stays in systemd's own domain, which may not hand over the keys.
   install(PROGRAMS systemd/setup DESTINATION libexec/ananta RENAME ${program}-setup COMPONENT ${program})
-  file(CREATE_LINK ../../libexec/ananta/${program}-setup ${CMAKE_CURRENT_BINARY_DIR}/${program}-setup SYMBOLIC)
-  install(FILES ${CMAKE_CURRENT_BINARY_DIR}/${program}-setup DESTINATION lib/ananta COMPONENT ${program})
   install(FILES config/${configuration} DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/${program}/examples COMPONENT ${program})
   string(TOUPPER ${program} upper)
   set(CPACK_DEBIAN_${upper}_PACKAGE_CONTROL_EXTRA "${scripts}/preinst;${scripts}/postinst;${scripts}/prerm;${scripts}/postrm" PARENT_SCOPE)
