@@ -92,16 +92,6 @@ int config_set_check_networks(const struct config_set *set, const struct store *
 
 // ---- documents ----
 
-// "shop.json" and "shop.yaml": 0.1.0 read no YAML, so its users converted their documents and kept both.
-static bool are_twins(const char *a, const char *b)
-{
-	const char *dot = strrchr(a, '.');
-	if (!document_has_suffix(a) || !document_has_suffix(b) ||
-	    document_has_yaml_suffix(a) == document_has_yaml_suffix(b))
-		return false;
-	return dot - a == strrchr(b, '.') - b && strncmp(a, b, (size_t)(dot - a)) == 0;
-}
-
 static void add_warnings(struct config_set *set, const struct record *record, const json_t *root, const char *path)
 {
 	char where[ERROR_TEXT_BYTES];
@@ -306,12 +296,8 @@ static int add_settings(struct config_set *set, json_t *root, const char *path, 
 	if (code != 0)
 		return code;
 	if (set->has_settings)
-		return are_twins(set->files[set->settings_file], set->files[set->n_files - 1]) &&
-		               set->settings.named == settings.named &&
-		               cluster_settings_equal(&set->settings.values, &settings.values)
-		           ? 0
-		           : error_set(err, ERR_INVALID, "the settings are already defined in %.200s",
-		                       set->files[set->settings_file]);
+		return error_set(err, ERR_INVALID, "the settings are already defined in %.200s",
+		                 set->files[set->settings_file]);
 	set->has_settings = true;
 	set->settings = settings;
 	set->settings_file = set->n_files - 1;
@@ -453,7 +439,7 @@ static int sort_unique(struct config_set *set, bool is_by_name, struct error *er
 		const struct config_vip *b = &set->vips[i];
 		const bool is_same = is_by_name ? a->config->name[0] != '\0' && vip_name_compare(a->config, b->config) == 0
 		                                : compare_places(a->config, b->config) == 0;
-		if (is_same && !(are_twins(set->files[a->file], set->files[b->file]) && vip_config_equal(a->config, b->config)))
+		if (is_same)
 			return error_set(err, ERR_INVALID, "%.150s: vip %s is in %.150s already", set->files[b->file],
 			                 is_by_name ? b->config->name : vip_title(b->config, text), set->files[a->file]);
 	}
@@ -462,17 +448,8 @@ static int sort_unique(struct config_set *set, bool is_by_name, struct error *er
 
 int config_set_sort(struct config_set *set, struct error *err)
 {
-	if (sort_unique(set, true, err) != 0 || sort_unique(set, false, err) != 0)
-		return ERR_INVALID;
-	uint32_t n = 0;
-	for (uint32_t i = 0; i < set->n_vips; i++) {
-		if (n > 0 && compare_places(set->vips[n - 1].config, set->vips[i].config) == 0)
-			vip_config_destroy(set->vips[i].config);
-		else
-			set->vips[n++] = set->vips[i];
-	}
-	set->n_vips = n;
-	return 0;
+	const int code = sort_unique(set, true, err);
+	return code != 0 ? code : sort_unique(set, false, err);
 }
 
 // Completes the set unless the reading has failed with `code`, and frees the intake.

@@ -7,8 +7,7 @@
 //   a directory    its documents (document_dir.h), by name. Its other entries are listed as ignored
 //   -              standard input, as a file
 //
-// Settings that no file has are not touched. A VIP, a group, and settings may be in one file only, or, except for a group, be the same
-// in NAME.json and NAME.yaml.
+// Settings that no file has are not touched. A VIP, a group, and settings may be in one file only.
 #pragma once
 
 #include <jansson.h>
@@ -83,7 +82,7 @@ const struct vip_config *config_set_lookup(const struct config_set *set, const s
 
 struct export_extent {
 	const char *tenant; // NULL: all tenants, and the settings
-	bool has_pools; // `apply --prune` deletes pools only if its documents have any, so they come only on request
+	bool has_pools; // `apply --prune` deletes pools only if its documents have any
 };
 
 // One document of the settings, if any were made, and all objects of the extent.

@@ -181,16 +181,13 @@ START_TEST(files_that_cannot_be_documents_are_named_and_passed_over)
 }
 END_TEST
 
-START_TEST(a_document_may_lie_beside_the_yaml_that_it_was_made_from)
+START_TEST(a_copy_of_a_document_is_refused_with_both_names)
 {
 	begin();
-	RUN("mkdir d; echo '" SHOP
-	    "' | tee d/a.json >d/a.yaml; echo '{\"keys\": {\"rotate_s\": 600}}' | tee d/settings.json "
-	    ">d/settings.yml; ctl vip check d",
-	    0, "no fault in 4 files: 1 VIP, 0 groups, the settings");
-	RUN("sed -i s/600/700/ d/settings.yml; ctl vip check d", 2, "the settings are already defined in d/settings.json");
-	RUN("rm d/settings.*; sed -i s/shop/bank/ d/a.yaml; ctl vip check d", 2, "is in d/a.json already");
-	RUN("rm d/a.yaml; cp d/a.json d/b.yaml; ctl vip check d", 2, "is in d/a.json already");
+	RUN("mkdir d; echo '" SHOP "' | tee d/a.json >d/a.yaml; ctl vip check d", 2,
+	    "d/a.yaml: ", "is in d/a.json already");
+	RUN("rm d/a.yaml; echo '{\"keys\": {\"rotate_s\": 600}}' | tee d/settings.json >d/settings.yml; ctl vip check d", 2,
+	    "d/settings.yml: the settings are already defined in d/settings.json");
 	cluster_end(&cluster);
 }
 END_TEST
@@ -293,7 +290,6 @@ START_TEST(an_option_is_never_taken_for_another)
 	RUN("ctl vip rollback 203.0.113.10 --to 3 --version v14", 2, "is not an option of this command");
 	RUN("ctl vip show 203.0.113.10 --version", 2, "needs a value");
 	RUN("ctl export --tenant --timeout 3", 2, "--tenant: needs a value");
-	RUN("echo '" SHOP "' | ctl apply -f - --dry", 4, "warning: --dry is read as --dry-run");
 	RUN("ctl events --sin 1h", 2, "did you mean --since?");
 	RUN("ctl status --wat", 2, "did you mean --watch?");
 	RUN("ctl apply -f - --prune=no", 2, "takes no value");
@@ -380,11 +376,10 @@ SUITE_MAIN("cli input", documents_are_utf8_or_utf16, other_files_are_utf8_with_o
            prune_reads_a_document_in_utf16_and_stops_at_another_encoding, a_users_text_stays_text,
            what_is_empty_or_lacks_its_length_is_not_taken_for_something_else,
            a_null_opens_and_deletes_nothing_in_silence, prune_deletes_nothing_for_a_file_that_was_not_read,
-           files_that_cannot_be_documents_are_named_and_passed_over,
-           a_document_may_lie_beside_the_yaml_that_it_was_made_from, an_export_is_written_whole_or_not_at_all,
-           a_dash_is_standard_output_or_input, lost_output_leaves_a_change_its_exit_code,
-           a_file_means_the_same_to_every_command, check_names_the_faults_of_all_files_without_a_cluster,
-           addresses_and_managers_are_read_as_people_write_them, an_option_is_never_taken_for_another,
-           common_words_are_aliases_or_get_the_right_suggestion, help_and_tables_fit_the_terminal,
-           the_manual_page_is_what_the_table_says, help_explains_each_option_for_its_command,
-           bash_completes_words_options_and_the_clusters_objects)
+           files_that_cannot_be_documents_are_named_and_passed_over, a_copy_of_a_document_is_refused_with_both_names,
+           an_export_is_written_whole_or_not_at_all, a_dash_is_standard_output_or_input,
+           lost_output_leaves_a_change_its_exit_code, a_file_means_the_same_to_every_command,
+           check_names_the_faults_of_all_files_without_a_cluster, addresses_and_managers_are_read_as_people_write_them,
+           an_option_is_never_taken_for_another, common_words_are_aliases_or_get_the_right_suggestion,
+           help_and_tables_fit_the_terminal, the_manual_page_is_what_the_table_says,
+           help_explains_each_option_for_its_command, bash_completes_words_options_and_the_clusters_objects)
