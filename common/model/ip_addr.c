@@ -33,60 +33,11 @@ const char *ip_addr_problem(const struct ip_addr *a)
 	return NULL;
 }
 
-static char *put_number(char *at, unsigned value, unsigned base)
-{
-	unsigned unit = 1;
-	while (unit * base <= value)
-		unit *= base;
-	for (; unit > 0; unit /= base)
-		*at++ = "0123456789abcdef"[value / unit % base];
-	return at;
-}
-
-static void format_v4(const uint8_t bytes[4], char *at)
-{
-	for (int i = 0; i < 4; i++) {
-		at = put_number(at, bytes[i], 10);
-		*at++ = i < 3 ? '.' : '\0';
-	}
-}
-
-// RFC 5952, section 4: "::" replaces the first of the longest runs of two or more zero groups.
-static void format_v6(const uint8_t bytes[16], char *at)
-{
-	int gap = -1;
-	int gap_length = 1;
-	for (int i = 0, run = 0; i < 8; i++) {
-		run = load16(bytes + 2 * i) == 0 ? run + 1 : 0;
-		if (run > gap_length) {
-			gap = i + 1 - run;
-			gap_length = run;
-		}
-	}
-	for (int i = 0; i < 8; i++) {
-		if (i == gap) {
-			*at++ = ':';
-			*at++ = ':';
-			i += gap_length - 1;
-			continue;
-		}
-		if (i > 0 && at[-1] != ':')
-			*at++ = ':';
-		at = put_number(at, be16_to(load16(bytes + 2 * i)), 16);
-	}
-	*at = '\0';
-}
-
-// The text is that of inet_ntop, which takes ten times as long. The keys of marks hold it, so it must never change.
+// The keys of marks hold this text, so it must never change.
 const char *ip_addr_format(const struct ip_addr *a, char *buf)
 {
-	if (ip_addr_is_v4(a))
-		format_v4(a->bytes + 12, buf);
-	else if (load64(a->bytes) != 0)
-		format_v6(a->bytes, buf);
-	else // some of these end with an IPv4 address
-		return inet_ntop(AF_INET6, a->bytes, buf, IP_ADDR_TEXT_BYTES);
-	return buf;
+	return ip_addr_is_v4(a) ? inet_ntop(AF_INET, a->bytes + 12, buf, IP_ADDR_TEXT_BYTES)
+	                        : inet_ntop(AF_INET6, a->bytes, buf, IP_ADDR_TEXT_BYTES);
 }
 
 int ip_addr_parse(const char *text, struct ip_addr *ret_addr, struct error *err)
