@@ -111,7 +111,7 @@ static int check_directives(const yaml_event_t *document, struct error *err)
 	return 0;
 }
 
-// libyaml decodes ahead of its parser, and knows only the offset in the bytes that it got.
+// libyaml decodes ahead of its parser, and knows only where the bad character begins in the bytes that it got.
 static int explain_bytes(const struct yaml_source *s, struct error *err)
 {
 	if (s->at - s->event_at > EVENT_BYTES_MAX)
@@ -124,7 +124,7 @@ static int explain_bytes(const struct yaml_source *s, struct error *err)
 	if (is_utf16(s))
 		return error_set(err, ERR_INVALID, "%s; save the file as UTF-8", s->parser.problem);
 	size_t i = 0;
-	for (size_t n_given = 0; i + 1 < s->n && n_given < s->parser.problem_offset; i++)
+	for (size_t n_given = 0; i + 1 < s->n && n_given < s->parser.offset; i++)
 		n_given += is_masked(s, i) ? MASK_BYTES : 1;
 	error_set(err, ERR_INVALID, "%s, got the byte \\x%02x; save the file as UTF-8", s->parser.problem,
 	          (unsigned char)s->text[i]);

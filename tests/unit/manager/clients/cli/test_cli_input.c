@@ -130,7 +130,7 @@ START_TEST(a_null_opens_and_deletes_nothing_in_silence)
 	    "ctl settings apply -f -",
 	    0, "walls.open[0].ports: is null");
 	RUN("printf 'vips:\\ngroups:\\nsettings: {walls: null}' >s.yml; ctl settings apply -f s.yml", 0,
-	    "warning: walls.link_local");
+	    "warning: settings.walls: is null");
 	RUN("echo 'walls: {link_local: ~}' | ctl apply -f -", 0, "walls.link_local: is null");
 	RUN("echo 'settings:' | ctl settings apply -f -", 2, "got null");
 	RUN("ctl apply -f s.yml --prune", 2, "\"vips\" is null, so --prune would delete every VIP");

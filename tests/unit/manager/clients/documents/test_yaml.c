@@ -66,7 +66,8 @@ START_TEST(faults_have_line_and_column)
 	check_refused("a: 1\nb: 2\na: 3", "line 3, column 1: duplicate key a");
 	check_refused("a:\n\tb: 1",
 	              "line 2, column 1: found character that cannot start any token (YAML is indented by spaces");
-	check_refused("a: 1\nb: caf\xe9 x", "line 2, column");
+	check_refused("a: caf\xe9\nb: 1",
+	              "line 1, column 7: invalid trailing UTF-8 octet, got the byte \\xe9; save the file");
 	check_refused("[::/0, ::1, *b]", "line 1, column 13: there is no anchor");
 	check_refused("[::/0, ::1, \xff]", "line 1, column 13:");
 	check_refused("vip: 2001:db8::\n", "needs quotes");

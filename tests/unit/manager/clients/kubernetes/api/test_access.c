@@ -64,7 +64,7 @@ START_TEST(errors_name_the_field_and_never_the_secret)
 		{ SERVER, "token: 1234", "", "put it in quotes" },
 		{ SERVER, "client-certificate: c", "", "client-key: is missing" },
 		{ SERVER, "client-key-data: secret!", "", "not in base64" },
-		{ SERVER, "client-key-data: secret", "", "not in PEM" },
+		{ SERVER, "client-key-data: secret==", "", "not in PEM" },
 		{ SERVER, "[", "", "line 7" },
 	};
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
