@@ -363,6 +363,7 @@ static void read_uplink(struct node_config *c, struct json_reader *r)
 	if (!c->uplink_offloads && json_reader_has(&uplink, "offloads"))
 		json_reader_fail(&uplink, "offloads", "applies only to a \"device\"; use ethtool -K for an interface");
 	json_reader_bool_or(&uplink, "offloads", &c->uplink_offloads);
+	c->uplink_busy_poll = c->uplink_device[0] != '\0';
 	json_reader_bool_or(&uplink, "busy_poll", &c->uplink_busy_poll);
 	if (c->uplink_busy_poll && c->uplink_device[0] == '\0')
 		json_reader_fail(&uplink, "busy_poll", "applies only to a \"device\"; an interface wakes the worker");

@@ -71,7 +71,7 @@ struct node_config {
 	uint32_t shared_mtu;
 	char uplink_device[NODE_DEVICE_BYTES]; // DPDK device arguments; "" when an interface is given
 	bool uplink_offloads; // an agent's device may cut, check and merge (common/dpdk/offload.h)
-	bool uplink_busy_poll; // the workers of a device never sleep (common/dpdk/poller.h)
+	bool uplink_busy_poll; // the workers never sleep (common/dpdk/poller.h). It is on by default with a device
 	bool uplink_zero_copy; // AF_XDP lets the NIC work on the packet buffers, if its driver can
 	bool uplink_proof; // the program checks that frames of `mtu` pass (common/model/uplink/uplink_proof.h)
 	uint16_t uplink_vlan; // whose tags its frames have; 0: they have none

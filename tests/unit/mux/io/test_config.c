@@ -66,6 +66,16 @@ END_TEST
 	"{ \"name\": \"mux1\", \"address\": \"10.0.0.31/24\", \"tap\": \"mux0\", \"gateways\": [\"10.0.0.1\"], " \
 	"\"managers\": [\"10.0.0.11:7400\"], \"uplink\": { " fields " } }"
 
+START_TEST(a_device_is_polled_without_pause_unless_the_file_says_otherwise)
+{
+	ck_assert(right(WITH_UPLINK("\"device\": \"3b:00.0\"")).node.uplink_busy_poll);
+	ck_assert(right(WITH_UPLINK("\"device\": \"3b:00.0\", \"busy_poll\": true")).node.uplink_busy_poll);
+	ck_assert(!right(WITH_UPLINK("\"device\": \"3b:00.0\", \"busy_poll\": false")).node.uplink_busy_poll);
+	ck_assert(!right(WITH_UPLINK("\"interface\": \"eth0\"")).node.uplink_busy_poll);
+	ck_assert(!right(WITH_UPLINK("\"interface\": \"eth0\", \"busy_poll\": false")).node.uplink_busy_poll);
+}
+END_TEST
+
 START_TEST(only_a_device_has_offloads_to_turn_off)
 {
 	static struct mux_config c;
@@ -268,6 +278,7 @@ END_TEST
 
 SUITE_MAIN("mux configuration", communities_are_standard_or_large_and_at_most_sixteen,
            vectors_are_the_best_of_the_cpu_unless_the_file_names_others, defaults_are_those_of_the_documentation,
-           an_uplink_may_be_in_a_vlan, only_a_device_has_offloads_to_turn_off, what_is_too_long_is_cut_or_dropped,
+           an_uplink_may_be_in_a_vlan, a_device_is_polled_without_pause_unless_the_file_says_otherwise,
+           only_a_device_has_offloads_to_turn_off, what_is_too_long_is_cut_or_dropped,
            bgp_has_defaults_for_all_but_the_numbers_and_the_routers, outer_sources_are_a_small_prefix_of_each_family,
            all_of_it_can_be_said, what_is_wrong_is_named_by_its_field)
