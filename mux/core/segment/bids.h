@@ -39,7 +39,6 @@ struct bids {
 	uint32_t boot_id;
 	uint32_t process_id;
 	bool is_drained; // by an operator
-	bool knows_pages; // false: it is of 0.6.0, and reads only the first page
 	bool has_more; // pages
 	uint8_t page;
 	uint8_t n;

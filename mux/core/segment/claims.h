@@ -92,7 +92,6 @@ struct claims {
 	// Of own_penalties.h:
 	bool has_new_ranks; // `penalties` is out of date
 	bool has_new_priorities;
-	bool may_omit_absent; // all live peers understand that
 	struct penalties penalties;
 	struct claim items[VIP_SLOTS_MAX];
 };

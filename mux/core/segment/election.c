@@ -201,7 +201,7 @@ static bool is_fresh(const struct election *e, const struct election_peer *p, co
 static void compare_clocks(struct election *e, struct election_peer *p, const struct hello *h, struct mono_time now)
 {
 	const uint64_t own_us = mono_elapsed_us(p->compared, now);
-	const bool is_same_process = h->has_bids && h->bids.process_id == p->last.bids.process_id;
+	const bool is_same_process = h->bids.process_id == p->last.bids.process_id;
 	const bool is_comparable = is_same_process && own_us < ELECTION_SILENT_US;
 	const bool has_leapt = is_comparable && h->stamp > p->compared_stamp + own_us + 2 * ELECTION_ECHO_US;
 	e->was_suspended |= has_leapt;
@@ -251,9 +251,6 @@ void election_on_hello(struct election *e, struct election_peer *p, const struct
 	p->echo = h->stamp;
 	p->mac = h->mac;
 	p->has_mac = true;
-	p->knows_penalties = h->has_penalties;
-	p->knows_bids = h->knows_bids;
-	p->knows_pages = h->bids.knows_pages;
 	p->heard = now;
 	if (!counts)
 		return;
@@ -305,10 +302,6 @@ void election_set_level(struct election *e, enum hello_level level)
 
 void election_set_penalties(struct election *e, const struct penalties *wanted)
 {
-	const struct penalties neutral = PENALTIES_NEUTRAL;
-	for (uint32_t i = 0; i < e->n_peers; i++)
-		if (e->peers[i].is_alive && !e->peers[i].knows_penalties)
-			wanted = &neutral;
 	if (penalties_equal(wanted, &e->penalties))
 		return;
 	e->penalties = *wanted;
@@ -358,18 +351,15 @@ struct hello election_greet(const struct election *e, struct election_peer *p, s
 		                   .echo = p->echo,
 		                   .digest = e->digests[e->generation % ELECTION_GENERATIONS],
 		                   .version = e->version,
-		                   .has_penalties = true,
-		                   .knows_bids = true,
-		                   .has_bids = p->knows_bids,
 		                   .priorities = e->priorities,
-		                   .penalties = p->knows_penalties ? e->penalties : PENALTIES_NEUTRAL };
+		                   .penalties = e->penalties };
 }
 
 // A peer gets all pages while it may lack them, and otherwise so seldom that they at most double the hellos.
 uint32_t election_count_due_pages(const struct election *e, const struct election_peer *p, uint32_t n_pages,
                                   struct mono_time changed, struct mono_time now)
 {
-	if (n_pages <= 1 || !p->knows_pages || mono_elapsed_us(p->heard, now) >= ELECTION_DEAD_US)
+	if (n_pages <= 1 || p->echo == 0 || mono_elapsed_us(p->heard, now) >= ELECTION_DEAD_US)
 		return 1;
 	const bool is_due = (now.us / ELECTION_HELLO_US + p->hash) % n_pages == 0;
 	const bool misses_us = !p->is_alive || p->last.seen_level != e->level;

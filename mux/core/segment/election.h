@@ -45,9 +45,6 @@ struct election_peer {
 	struct mac mac;
 	bool has_mac;
 	bool is_alive;
-	bool knows_penalties;
-	bool knows_bids;
-	bool knows_pages;
 	bool is_ahead; // it has a newer configuration, with VIPs that we cannot tell
 	uint8_t n_returns;
 	struct hello last; // that counted
@@ -104,10 +101,7 @@ void election_set_level(struct election *e, enum hello_level level);
 // Schedules a hello to every peer for the next step, and has all holds recomputed.
 void election_greet_all(struct election *e);
 
-// Sets this mux's penalties. It uses neutral ones instead while any live peer does not know penalties. Such an older
-// peer ranks without them, so three muxes could each leave a VIP to the next.
 void election_set_penalties(struct election *e, const struct penalties *wanted);
-
 void election_set_priorities(struct election *e, const struct priorities *wanted);
 
 // Returns true if the mux has a weight for this placement, and no serving peer has a greater one.

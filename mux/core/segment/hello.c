@@ -42,6 +42,7 @@ struct bids_wire { // the bids, the priorities and a tag follow
 	uint8_t n_priorities;
 } PACKED;
 
+// KNOWS_PAGES is always set, since a mux of 0.7.0 sends only the first page to a peer without it.
 enum { IS_DRAINED = 1, HAS_MORE_PRIORITIES = 2, KNOWS_PAGES = 4, HAS_MORE_BIDS = 8, PAGE_SHIFT = 4 };
 
 static_assert(VIP_ROLES_MAX == BIDS_PER_PAGE << (8 - PAGE_SHIFT), "the flags can name each page, and no other");
@@ -104,13 +105,10 @@ static uint32_t write_bids(const struct hello *h, const struct cluster_key *key,
 {
 	store32(hello + at, (uint32_t)tag_of(hello, at, key));
 	at += SHORT_TAG_BYTES;
-	if (!h->has_bids)
-		return at;
 	const struct bids *b = &h->bids;
 	const struct priorities *s = &h->priorities;
 	const uint8_t flags = (b->is_drained ? IS_DRAINED : 0) | (s->has_overflowed ? HAS_MORE_PRIORITIES : 0) |
-	                      (b->knows_pages ? KNOWS_PAGES : 0) | (b->has_more ? HAS_MORE_BIDS : 0) |
-	                      (uint8_t)(b->page << PAGE_SHIFT);
+	                      KNOWS_PAGES | (b->has_more ? HAS_MORE_BIDS : 0) | (uint8_t)(b->page << PAGE_SHIFT);
 	const struct bids_wire head = { be32_from(b->boot_id), be32_from(b->process_id), flags, b->n, s->n };
 	memcpy(hello + at, &head, sizeof head);
 	at += sizeof head;
@@ -146,14 +144,11 @@ static bool read_bids(const uint8_t *hello, uint32_t n_bytes, const struct clust
 	struct bids_wire head;
 	struct bid_wire w;
 	size_t at = AT_LIST + h->penalties.n * sizeof(be32) + TAG_BYTES;
-	if (n_bytes <= at)
-		return true;
 	if (n_bytes < at + SHORT_TAG_BYTES || load32(hello + at) != (uint32_t)tag_of(hello, at, key))
 		return false;
 	at += SHORT_TAG_BYTES;
-	h->knows_bids = true;
 	if (n_bytes < at + sizeof head)
-		return n_bytes == at;
+		return n_bytes == at && h->echo == 0; // a mux of 0.7.0 greets a peer without bids until it has heard it
 	memcpy(&head, hello + at, sizeof head);
 	at += sizeof head;
 	if (head.n > BIDS_PER_PAGE || head.n_priorities > PRIORITIES_MAX)
@@ -162,11 +157,9 @@ static bool read_bids(const uint8_t *hello, uint32_t n_bytes, const struct clust
 	const size_t end = at_priorities + head.n_priorities * sizeof(struct priority_wire);
 	if (n_bytes < end + TAG_BYTES || load64(hello + end) != tag_of(hello, end, key))
 		return false;
-	h->has_bids = true;
 	h->bids.boot_id = be32_to(head.boot_id);
 	h->bids.process_id = be32_to(head.process_id);
 	h->bids.is_drained = (head.flags & IS_DRAINED) != 0;
-	h->bids.knows_pages = (head.flags & KNOWS_PAGES) != 0;
 	h->bids.has_more = (head.flags & HAS_MORE_BIDS) != 0;
 	h->bids.page = head.flags >> PAGE_SHIFT;
 	read_priorities(hello + at_priorities, &head, &h->priorities);
@@ -234,9 +227,7 @@ uint32_t hello_encode(const struct hello *h, uint64_t cluster_id, const struct c
 	const uint32_t l4_off = ETH_BYTES + (is_ip4 ? IP4_BYTES : IP6_BYTES);
 	uint8_t *hello = frame + l4_off + sizeof(struct udp_header);
 	memcpy(hello, &w, sizeof w);
-	uint32_t n_bytes = h->has_penalties ? write_trailer(&h->penalties, key, hello) : HELLO_BYTES;
-	if (h->has_penalties && h->knows_bids)
-		n_bytes = write_bids(h, key, hello, n_bytes);
+	const uint32_t n_bytes = write_bids(h, key, hello, write_trailer(&h->penalties, key, hello));
 	const uint16_t udp_bytes = (uint16_t)(sizeof(struct udp_header) + n_bytes);
 	struct udp_header udp = { .src_port = be16_from(HELLO_PORT),
 		                      .dst_port = be16_from(HELLO_PORT),
@@ -253,7 +244,7 @@ bool hello_decode(const uint8_t *frame, const struct parsed *p, uint64_t cluster
                   struct hello *ret_hello)
 {
 	struct hello_wire w;
-	struct penalties penalties = PENALTIES_NEUTRAL;
+	struct penalties penalties = { 0 };
 	const uint32_t start = p->l4_off + (uint32_t)sizeof(struct udp_header);
 	const uint32_t end = (uint32_t)p->l3_off + p->l3_bytes;
 	if (end < start + HELLO_BYTES)
@@ -265,8 +256,7 @@ bool hello_decode(const uint8_t *frame, const struct parsed *p, uint64_t cluster
 		return false;
 	if (key == NULL || w.tag != tag_of(&w, offsetof(struct hello_wire, tag), key))
 		return false;
-	const bool has_penalties = end > start + HELLO_BYTES;
-	if (has_penalties && !read_trailer(frame + start, end - start, key, &penalties))
+	if (!read_trailer(frame + start, end - start, key, &penalties))
 		return false;
 	*ret_hello = (struct hello){ .from = w.from,
 		                         .to = w.to,
@@ -278,7 +268,6 @@ bool hello_decode(const uint8_t *frame, const struct parsed *p, uint64_t cluster
 		                         .echo = __builtin_bswap64(w.echo),
 		                         .digest = __builtin_bswap64(w.digest),
 		                         .version = __builtin_bswap64(w.version),
-		                         .has_penalties = has_penalties,
 		                         .penalties = penalties };
 	return read_bids(frame + start, end - start, key, ret_hello);
 }

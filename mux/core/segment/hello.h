@@ -1,9 +1,8 @@
 // The datagram by which two muxes of a subnet tell each other that they are alive (docs/internals/segment.md).
 //
 // It is signed with a key that is derived from the cluster's. Where ownership is enforced, agents cannot derive it.
-// The penalties follow in a trailer with a signature of its own. Muxes before 0.5.0 ignore a trailer that lists no VIP,
-// but have no room for a longer one. A short signature after it says that the sender knows bids, and still fits into
-// the frames of those releases and of 0.5.0. The signed bids follow only for a receiver that has said so.
+// The penalties follow in a trailer with a signature of its own, then a short signature, and then the signed bids.
+// A hello that echoes no stamp may end before the bids.
 // Each further page of bids goes in a copy of the hello, with the same stamp.
 // Pure. Fuzz target: tests/fuzz/segment/fuzz_segment.c.
 #pragma once
@@ -33,10 +32,7 @@ struct hello {
 	uint64_t echo; // the last stamp that the sender has had from the receiver
 	uint64_t digest; // of the VIPs that the sender could hold
 	uint64_t version; // of its configuration
-	bool has_penalties; // false: the hello has no trailer, and decodes with PENALTIES_NEUTRAL
 	struct penalties penalties;
-	bool knows_bids; // needs has_penalties
-	bool has_bids; // needs knows_bids
 	struct bids bids;
 	struct priorities priorities; // they travel with the bids
 };

@@ -48,25 +48,13 @@ static void drop_tenures(const struct claims *c, uint32_t own_bits, struct penal
 	(void)list_exceptions(c, own_bits, true, p);
 }
 
-// Bids and omissions came with the same release.
-static bool do_peers_know_omissions(const struct election *e)
-{
-	for (const struct election_peer *p = e->peers; p < e->peers + e->n_peers; p++)
-		if (p->is_alive && !p->knows_bids)
-			return false;
-	return true;
-}
-
 // A complete list is better, because it holds even between muxes whose configurations differ.
 static void update_penalties(struct claims *c, const struct election *e)
 {
-	const bool may_omit = do_peers_know_omissions(e);
-	if (!c->has_new_ranks && may_omit == c->may_omit_absent)
+	if (!c->has_new_ranks)
 		return;
 	c->has_new_ranks = false;
-	c->may_omit_absent = may_omit;
-	const bool fits = make_penalties(c, 0, &c->penalties);
-	if (fits || !may_omit)
+	if (make_penalties(c, 0, &c->penalties))
 		return;
 	if (!make_penalties(c, e->server_bits, &c->penalties))
 		drop_tenures(c, e->server_bits, &c->penalties);

@@ -27,7 +27,7 @@ struct penalties {
 	uint32_t listed[PENALTIES_LISTED_MAX]; // a VIP's tag plus its penalty
 };
 
-// Those of a mux that serves all its VIPs, and of every mux before 0.5.0.
+// Those of a mux that serves all its VIPs.
 #define PENALTIES_NEUTRAL ((struct penalties){ .usual = TENURE_FRESH })
 
 static inline uint32_t penalties_tag(uint64_t vip_hash)

@@ -250,7 +250,6 @@ void roles_fill_bids(const struct roles *r, const struct ip_addr *peer, uint32_t
 	ret_bids->boot_id = r->boot_id;
 	ret_bids->process_id = (uint32_t)hash_mix64(r->election->stamp_base);
 	ret_bids->is_drained = r->is_drained;
-	ret_bids->knows_pages = true;
 	ret_bids->has_more = n_left > BIDS_PER_PAGE;
 	ret_bids->page = (uint8_t)page;
 	ret_bids->n = (uint8_t)(ret_bids->has_more ? BIDS_PER_PAGE : n_left);
@@ -277,8 +276,7 @@ static struct rivals find_rivals(const struct roles *r, const struct role *role)
 	for (const struct election_peer *p = e->peers; p < e->peers + e->n_peers; p++) {
 		const struct bid *bid = p->is_alive ? last_bid_of(r, role, p) : NULL;
 		if (bid == NULL) {
-			rivals.lacks_bid |=
-				p->is_alive && (!p->last.has_bids || election_peer_has(p, claim_for_election(role->claim)));
+			rivals.lacks_bid |= p->is_alive && election_peer_has(p, claim_for_election(role->claim));
 			continue;
 		}
 		rivals.has_offer |= bid->offer != OFFER_NONE;
@@ -361,7 +359,7 @@ static void note_active_peer(struct role *role, const struct rivals *rivals, str
 }
 
 // Returns the tenure by which a peer without a bid understands the role. It is also sent to all others, so that the
-// VIP stays in place if an older mux appears. While a successor only covers, the former holder keeps its tenure.
+// VIP stays in place if such a peer appears. While a successor only covers, the former holder keeps its tenure.
 static enum tenure tenure_of(const struct role *role, struct peer_bid active, bool goes_by_bids, struct mono_time now)
 {
 	const enum tenure tenure = role->claim->tenure;

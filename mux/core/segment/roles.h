@@ -5,8 +5,8 @@
 //
 // So the successor always comes first. The VIPs of one service share their shortfall, and follow their *anchor*: the
 // lowest address, IPv4 first. Each still has its own bids, so muxes that disagree on a service agree on one holder.
-// While a live peer has the VIP but no bid for it, as a mux of 0.5.0 or one of 0.6.0 beyond its 64 lowest VIPs, the
-// role follows election_hold. The claim's tenure then tells that peer what the role is.
+// A live peer may have the VIP but no bid for it, because its configuration differs or its list of roles is full. The
+// role then follows election_hold, and the claim's tenure tells that peer what the role is.
 // Pure; one owner. Cost: a pass over the roles and the peers after each change, and one every ELECTION_HELLO_US.
 #pragma once
 

@@ -57,8 +57,7 @@ void succession_on_takeover(struct succession *s, struct peer_bid former, enum h
 	s->cause = find_cause(s, former, level, own);
 	s->is_apart = s->cause == MOVED_LOST;
 	const bool may_restart = s->cause == MOVED_LOST || s->cause == MOVED_STOPPED || s->cause == MOVED_AGENT;
-	const bool may_upgrade = s->cause == MOVED_ELECTED && s->boot_id == 0;
-	if ((may_restart || may_upgrade) && !s->former_covered)
+	if (may_restart && !s->former_covered)
 		s->covers_until = mono_add_us(now, SUCCESSION_COVER_US);
 }
 
@@ -96,7 +95,7 @@ static bool follow_former(struct succession *s, struct peer_bid former, struct m
 	if (bid == NULL || bid_has(bid, BID_ACTIVE))
 		return s->offer == OFFER_RESTARTED;
 	s->is_apart = false;
-	const bool has_rebooted = s->boot_id != 0 && bids->boot_id != s->boot_id;
+	const bool has_rebooted = bids->boot_id != s->boot_id;
 	const bool has_restarted = s->cause == MOVED_AGENT || bids->process_id != s->process_id;
 	const bool was_only_away = !has_restarted && p->last.level == HELLO_SERVING;
 	if (has_rebooted || was_only_away || bids->is_drained)

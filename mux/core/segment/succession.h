@@ -31,7 +31,7 @@ struct role_move {
 
 struct succession {
 	struct ip_addr former; // the peer that was last seen active; unspecified: none was
-	uint32_t boot_id; // its own then; 0: it sent no bids
+	uint32_t boot_id; // its own then
 	uint32_t process_id;
 	bool former_covered;
 	bool is_apart; // the former holder has not been seen as a standby since it was lost

@@ -191,28 +191,18 @@ static void answer(struct lan *l, uint32_t machine, uint32_t asker, struct segme
 	lan_deliver(l, asker, &f);
 }
 
-// Older muxes have room for shorter frames. IPv6 has no header checksum that would need a correction.
-static void deliver_as_of_old(struct lan *l, uint32_t to, struct segment_frame f, bool has_penalties)
-{
-	if (!l->is_ip6 || f.len > (has_penalties ? 428 : 188))
-		return;
-	uint16_t n_bytes = sizeof(struct udp_header) + HELLO_BYTES;
-	if (has_penalties)
-		n_bytes += (uint16_t)(10 + 4 * f.data[ETH_BYTES + IP6_BYTES + n_bytes + 1]);
-	((struct ip6_header *)(f.data + ETH_BYTES))->payload_length = be16_from(n_bytes);
-	((struct udp_header *)(f.data + ETH_BYTES + IP6_BYTES))->length = be16_from(n_bytes);
-	lan_deliver(l, to, &f);
-}
-
-static void deliver_without_pages(struct lan *l, uint32_t to, struct segment_frame f)
+static void deliver_without_bids(struct lan *l, uint32_t to, struct segment_frame f)
 {
 	const struct cluster_keys *keys = &l->muxes[to].store.keys;
 	const struct mac mac = mac_of(to);
 	struct parsed p = { 0 };
 	struct hello h;
 	CHECK((l->is_ip6 ? parse_ip6 : parse_ip4)(f.data, f.len, ETH_BYTES, &p) == DROP_NONE);
-	CHECK(hello_decode(f.data, &p, 0, keys, &h) && h.bids.page == 0); // 0.6.0 would take any page for the whole list
-	h.bids.knows_pages = h.bids.has_more = false;
+	CHECK(hello_decode(f.data, &p, 0, keys, &h));
+	if (h.bids.page > 0)
+		return;
+	h.bids.n = h.bids.n < l->n_bids_left ? h.bids.n : l->n_bids_left;
+	h.bids.has_more = false;
 	f.len = hello_encode(&h, 0, &keys->signing, &mac, f.data);
 	lan_deliver(l, to, &f);
 }
@@ -242,16 +232,8 @@ static void carry(struct lan *l, uint32_t from, const struct segment_frame *f)
 		const struct ip_addr addr = addr_of(l, to);
 		if (to == from || !(is_to_all || f->data[5] == to) || rand_r(&l->seed) % 100 < l->loss_percent[from][to])
 			continue;
-		if (is_hello && (l->muxes[from].is_old || l->muxes[to].is_old)) {
-			deliver_as_of_old(l, to, *f, false);
-			continue;
-		}
-		if (is_hello && (l->muxes[from].is_0_5_0 || l->muxes[to].is_0_5_0)) {
-			deliver_as_of_old(l, to, *f, true);
-			continue;
-		}
-		if (is_hello && (l->muxes[from].is_0_6_0 || l->muxes[to].is_0_6_0)) {
-			deliver_without_pages(l, to, *f);
+		if (is_hello && (l->muxes[from].lacks_bids || l->muxes[to].lacks_bids)) {
+			deliver_without_bids(l, to, *f);
 			continue;
 		}
 		if (is_hello)

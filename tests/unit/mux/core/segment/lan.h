@@ -8,15 +8,13 @@
 
 struct lan_mux {
 	bool is_up;
-	bool is_old; // as 0.4.0: it neither sends nor reads the trailer of a hello
 	struct store store; // with the keys and the muxes
 	struct segment *segment;
 	struct segment_ring out;
 	struct mono_time due;
 	uint64_t n_sent;
 	bool has_vip; // its kernel answers for VIP 0, even while the mux is down
-	bool is_0_5_0; // it neither sends nor reads bids
-	bool is_0_6_0; // it sends and reads only the first page of bids
+	bool lacks_bids; // for its VIPs, as if its list of roles were full, and it sees none of its peers' either
 	bool is_cut; // off from the switch
 	bool is_paused;
 	bool has_stopped_clock; // while it is paused
@@ -27,6 +25,7 @@ struct lan_mux {
 
 struct lan {
 	bool is_ip6;
+	uint8_t n_bids_left; // in the hellos of a mux that lacks bids
 	unsigned seed;
 	struct mono_time now;
 	uint32_t n_muxes;

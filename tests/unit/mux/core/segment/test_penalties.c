@@ -53,12 +53,13 @@ static void place_backends(struct lan *l, uint32_t vip, uint32_t servers)
 	}
 }
 
-START_TEST(beside_0_6_0_hundreds_of_holders_follow_their_backends_and_then_stay)
+START_TEST(without_bids_hundreds_of_holders_follow_their_backends_and_then_stay)
 {
 	enum { N = 500 };
 	unsigned seed = test_seed();
-	struct lan *l = lan_create(true, 3, N, seed); // only IPv6 can play 0.5.0
-	l->muxes[2].is_0_6_0 = true;
+	struct lan *l = lan_create(true, 3, N, seed);
+	l->muxes[2].lacks_bids = true;
+	l->n_bids_left = BIDS_PER_PAGE;
 	lan_start(l, 2);
 	uint32_t servers[N];
 	for (int round = 0; round < 2; round++) {
@@ -76,25 +77,6 @@ START_TEST(beside_0_6_0_hundreds_of_holders_follow_their_backends_and_then_stay)
 	memcpy(before, l->cache, sizeof before);
 	(void)holder_after(l, 2 * TENURE_MS);
 	ck_assert_mem_eq(before, l->cache, sizeof before);
-	l->muxes[2].is_0_5_0 = true;
-	lan_start(l, 2);
-	lan_run(l, 1000);
-	ck_assert(!l->muxes[0].segment->election.penalties.omits_absent);
-	lan_destroy(l);
-}
-
-START_TEST(beside_an_older_mux_all_rank_as_it_does)
-{
-	struct lan *l = lan_create(true, 3, 60, 1);
-	l->muxes[2].is_old = true;
-	lan_start(l, 2);
-	for (uint32_t vip = 0; vip < l->n_vips; vip += 2)
-		set_service(l, 0, vip, (struct vip_service){ .shortfall = SHORTFALL_TOTAL });
-	(void)holder_after(l, 3000);
-	l->muxes[2].is_up = false;
-	(void)holder_after(l, 2000);
-	for (uint32_t vip = 0; vip < l->n_vips; vip += 2)
-		ck_assert_uint_eq(lan_holders(l, vip), 2);
 	lan_destroy(l);
 }
 
@@ -121,7 +103,7 @@ static struct lan *create_site(uint32_t n_muxes)
 {
 	struct lan *l = lan_create(true, n_muxes, 1, 1);
 	for (uint32_t m = 0; m < n_muxes; m++)
-		l->muxes[m].is_0_5_0 = true;
+		l->muxes[m].lacks_bids = true;
 	const uint32_t holder = holder_after(l, 2000);
 	for (uint32_t m = 0; m < n_muxes; m++)
 		commit_service(l, m, serving);
@@ -183,8 +165,8 @@ START_TEST(the_holder_corrects_a_late_announcement_of_another_mux)
 	lan_destroy(l);
 }
 
-SUITE_MAIN("penalties", beside_0_6_0_hundreds_of_holders_follow_their_backends_and_then_stay,
+SUITE_MAIN("penalties", without_bids_hundreds_of_holders_follow_their_backends_and_then_stay,
            the_holder_corrects_a_late_announcement_of_another_mux,
            each_vip_goes_to_a_mux_that_can_serve_it_and_has_one_holder_even_beyond_the_limit,
-           beside_an_older_mux_all_rank_as_it_does, a_vip_returns_after_a_restart_but_not_after_a_loss,
+           a_vip_returns_after_a_restart_but_not_after_a_loss,
            a_vip_returns_after_a_restart_of_the_agent_but_not_of_the_service)

@@ -303,7 +303,7 @@ START_TEST(a_restarted_standby_has_time_to_learn_its_own_faults)
 	lan_destroy(l);
 }
 
-START_TEST(an_upgrade_and_a_rollback_keep_the_active_server)
+START_TEST(restarts_keep_the_active_server_while_bids_go_and_return)
 {
 	for (uint32_t i = 0; i < 4; i++) {
 		const uint32_t active = i % 2;
@@ -314,7 +314,7 @@ START_TEST(an_upgrade_and_a_rollback_keep_the_active_server)
 			const uint32_t mux = (k + i / 2) % 2;
 			set_absent(mux, RESTART, true);
 			run_ms(3000);
-			l->muxes[mux].is_0_5_0 = k < 2;
+			l->muxes[mux].lacks_bids = k < 2;
 			set_absent(mux, RESTART, false);
 			ck_assert_msg(active_after(5000) == active, "site %u, step %u", i, k);
 		}
@@ -408,22 +408,6 @@ START_TEST(a_vip_beyond_the_limit_has_one_holder_and_gets_a_role_when_there_is_r
 	lan_destroy(l);
 }
 
-START_TEST(a_rollback_to_0_6_0_and_an_upgrade_keep_the_active_server_of_all_pages)
-{
-	for (uint32_t i = 0; i < 2; i++) {
-		const uint32_t active = create_site(i, true, 2, 2 * BIDS_PER_PAGE);
-		for (uint32_t k = 0; k < 4; k++) {
-			const uint32_t mux = (k + i) % 2;
-			set_absent(mux, RESTART, true);
-			run_ms(3000);
-			l->muxes[mux].is_0_6_0 = k < 2;
-			set_absent(mux, RESTART, false);
-			ck_assert_msg(active_after(5000) == active, "site %u, step %u", i, k);
-		}
-		lan_destroy(l);
-	}
-}
-
 static void create_first_vip(void)
 {
 	lan_create_vip(l, 0);
@@ -490,10 +474,10 @@ SUITE_MAIN("roles", a_new_address_follows_its_service_even_if_it_is_the_lowest, 
            the_preferred_server_takes_over_once_it_has_been_steady, a_move_to_a_server_that_cannot_serve_lapses,
            a_standby_that_cannot_serve_leaves_the_address_to_a_silent_holder,
            a_standby_that_cannot_serve_takes_over_when_waiting_is_of_no_use,
-           a_restarted_standby_has_time_to_learn_its_own_faults, an_upgrade_and_a_rollback_keep_the_active_server,
+           a_restarted_standby_has_time_to_learn_its_own_faults,
+           restarts_keep_the_active_server_while_bids_go_and_return,
            a_group_of_the_most_vips_moves_together_and_a_returning_standby_claims_none,
            a_holder_that_was_cut_off_stays_silent_until_it_has_all_pages,
            lost_pages_of_bids_and_vips_that_come_and_go_move_no_other_vip,
            a_vip_beyond_the_limit_has_one_holder_and_gets_a_role_when_there_is_room,
-           a_rollback_to_0_6_0_and_an_upgrade_keep_the_active_server_of_all_pages,
            after_any_faults_and_disagreements_each_address_has_one_lasting_holder)

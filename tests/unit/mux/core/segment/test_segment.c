@@ -217,14 +217,35 @@ START_TEST(a_hello_that_is_changed_or_meant_for_another_mux_is_refused)
 		lan_deliver(l, 1, &f);
 	}
 	lan_deliver(l, 1, &l->hellos[0][2]);
-	struct segment_frame old; // without a trailer, as from 0.4.0
+	ck_assert_uint_eq(l->muxes[1].segment->counters.hellos_refused, n_bytes + 1);
+	lan_destroy(l);
+}
+END_TEST
+
+// Returns true if the first `n_bytes` of the hello are a valid hello.
+static bool is_valid_prefix(const struct segment *s, const struct hello *h, uint32_t n_bytes)
+{
+	uint8_t frame[SEGMENT_FRAME_BYTES];
+	struct hello decoded;
+	const struct parsed p = { .l3_off = ETH_BYTES,
+		                      .l4_off = ETH_BYTES + IP4_BYTES,
+		                      .l3_bytes = (uint16_t)(IP4_BYTES + sizeof(struct udp_header) + n_bytes) };
+	(void)hello_encode(h, s->cluster_id, &s->keys.signing, &s->config.mac, frame);
+	return hello_decode(frame, &p, s->cluster_id, &s->keys, &decoded);
+}
+
+// A mux of 0.7.0 greets a peer without bids until it has heard it, and sends all pages only to a peer with the flag.
+START_TEST(only_a_first_greeting_may_lack_its_bids_and_all_bids_announce_pages)
+{
+	enum { AT_BIDS = HELLO_BYTES + 14, AT_FLAGS = AT_BIDS + 8, N_BYTES = AT_BIDS + 19, KNOWS_PAGES = 4 };
+	struct lan *l = settled(false, 2);
 	const struct segment *s = l->muxes[1].segment;
-	const struct hello h = { .from = l->muxes[0].segment->election.addr, .to = s->election.addr };
-	old.len = hello_encode(&h, s->cluster_id, &s->keys.signing, &s->config.mac, old.data);
-	lan_deliver(l, 1, &old);
-	old.data[old.len - 1] ^= 1;
-	lan_deliver(l, 1, &old);
-	ck_assert_uint_eq(s->counters.hellos_refused, n_bytes + 2);
+	for (uint64_t echo = 0; echo < 2; echo++) {
+		const struct hello h = { .from = s->election.addr, .echo = echo };
+		for (uint32_t n = 0; n <= N_BYTES; n++)
+			ck_assert_int_eq(is_valid_prefix(s, &h, n), n == N_BYTES || (n == AT_BIDS && echo == 0));
+	}
+	ck_assert_uint_eq(l->hellos[0][1].data[ETH_BYTES + IP4_BYTES + sizeof(struct udp_header) + AT_FLAGS], KNOWS_PAGES);
 	lan_destroy(l);
 }
 END_TEST
@@ -584,6 +605,7 @@ SUITE_MAIN("segment", the_most_muxes_agree_on_one_holder, a_mux_that_starts_take
            a_mux_with_an_old_configuration_keeps_its_share_and_the_vips_that_only_it_has,
            muxes_of_two_histories_agree_on_one_holder_of_each_vip,
            muxes_one_step_of_the_keys_apart_agree_and_others_hold_everything,
+           only_a_first_greeting_may_lack_its_bids_and_all_bids_announce_pages,
            a_hello_that_is_changed_or_meant_for_another_mux_is_refused,
            an_address_in_use_is_left_alone_but_a_latecomer_takes_no_vip_away,
            a_latecomer_takes_no_vip_away_while_the_muxes_restart_in_turn,
