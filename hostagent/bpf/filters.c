@@ -8,13 +8,6 @@
 #include "hostagent/bpf/vm_neighbors.h"
 #include "hostagent/bpf/vms.h"
 
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, 1);
-	__type(key, __u32);
-	__type(value, __u32); // the machine has no mux
-} is_alone SEC(".maps");
-
 // ---- Towards the machine ----
 
 __noinline int deliver_with_care(struct __sk_buff *skb)
@@ -131,22 +124,10 @@ __noinline int steer_received(struct __sk_buff *skb, __u32 outcome)
 	return flows_concern(&p) ? MAY_CLASH : NOT_OURS;
 }
 
-// A mux of 0.4.0 does not know HANDED_OVER, and would take the packet again when its filter runs the second time.
-static __always_inline bool may_meet_old_mux(const struct __sk_buff *skb)
-{
-	if (skb->cb[0] == HANDED_OVER) // a newer mux has seen the packet
-		return false;
-	if (skb->ifindex != settings.uplink)
-		return false;
-	const __u32 *lacks_mux = bpf_map_lookup_elem(&is_alone, &(__u32){ 0 });
-	return lacks_mux == NULL || !*lacks_mux;
-}
-
 // Clears the flags of a delivered packet before other software sees it.
 static __always_inline int pass_delivered(struct __sk_buff *skb)
 {
-	if (!may_meet_old_mux(skb))
-		skb->tc_index = HANDED_OVER;
+	skb->tc_index = HANDED_OVER;
 	skb->cb[0] = 0;
 	return NOT_OURS;
 }

@@ -26,7 +26,6 @@ struct {
 struct handover_state {
 	__u64 cursor; // the position of the next report
 	__u64 until_ns; // that agent has fetched the remapped flows, and would not know a new one
-	__u64 knows_vms; // it has asked with CACHE_OF_VM
 };
 
 struct {

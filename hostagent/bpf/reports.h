@@ -1,11 +1,11 @@
 // Reports the events that no worker has read to the next agent (common/bpf/loader/unread_reports.h). Each event becomes
-// the report of a packet, which every release since 0.5.0 understands.
+// the report of a packet.
 // A later request gets the records that the next agent cannot derive from its flow table.
 #pragma once
 
 #include "hostagent/bpf/records.h"
 
-// The reports come in passes over the table, the most important ones first, since 0.5.0 fetches only 8,192.
+// The reports come in passes over the table, the most important ones first, since a flood may leave too many.
 // A cursor stops in the two passes that begin with END.
 enum pass { OF_LASTING, OF_WAITING, OF_FINISHED, END_OF_EVENTS, OF_RECORDS, END_OF_RECORDS };
 
@@ -39,14 +39,6 @@ static __always_inline bool is_group_dirty(const struct flow *f)
 	return any != 0;
 }
 
-// Returns true if the record's flow is a VM's, and the next agent is of 0.6.0 or older, which would take it for the
-// machine's.
-static __always_inline bool hides_record(const struct shared_record *r)
-{
-	const struct handover_state *h = find_handover();
-	return r->is_of_vm && (h == NULL || !h->knows_vms);
-}
-
 // Returns true if a flow is alive, and its record does not follow from the flow table: it is remapped or direct, or an
 // established connection that the worker has forgotten. A flood leaves no such record.
 static __always_inline bool needs_handover(const struct flow *f)
@@ -76,8 +68,6 @@ __noinline __u64 step_to_event(__u64 cursor)
 	if (!is_dirty(&f) || pass_of(f.record) != pass)
 		return next_multiple(cursor, CURSOR_EVENTS);
 	if (f.block->slots[slot_of(f.place)].tag == 0) // another connection has its tuple
-		return next_multiple(cursor, CURSOR_EVENTS);
-	if (hides_record(f.record))
 		return next_multiple(cursor, CURSOR_EVENTS);
 	if (event == EVENT_NONE || record_count_events(f.record->events, event) == 0)
 		return cursor + 1;
@@ -174,13 +164,11 @@ static __always_inline void answer_request(struct __sk_buff *skb)
 	struct cache_control *control = find_control_block();
 	struct handover_state *h = find_handover();
 	__u16 format = 0;
-	__u16 traits = 0;
 	__u64 index = 0;
 	if (h != NULL && LOAD(skb, offsetof(struct cache_request, format), &format) &&
 	    LOAD(skb, offsetof(struct cache_request, index), &index)) {
 		if (control != NULL)
 			control->is_listening = false;
-		h->knows_vms = LOAD(skb, offsetof(struct cache_request, report.traits), &traits) && (traits & CACHE_OF_VM) != 0;
 		if (index == 0)
 			h->cursor = format == CACHE_RECORD_FORMAT ? (__u64)OF_RECORDS << CURSOR_PASS_SHIFT : 0;
 		if (format == CACHE_REPORT_FORMAT &&

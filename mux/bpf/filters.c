@@ -111,7 +111,7 @@ static __always_inline int receive_frame(struct __sk_buff *skb)
 	struct packet *p = &ctx.packet;
 	forget_sending(skb);
 	if (is_delivered(skb)) {
-		skb->cb[0] = HANDED_OVER; // shows the agent's filter that this mux knows the value
+		skb->cb[0] = HANDED_OVER; // without this, an agent of 0.7.0 leaves the packet marked as DELIVERED
 		return NOT_OURS;
 	}
 	if (is_for_others(skb))

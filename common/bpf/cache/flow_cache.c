@@ -500,7 +500,7 @@ static enum punt_reason take_punt_seq(struct flow_cache *c, uint8_t *frame, enum
 	// A VM can forge a number, and must not upset the order of other flows with it.
 	if (action != CACHE_REPLY || (key != NULL && stamp.lane == cache_lane_of(hash_of(c, key))))
 		keep_punt_seq(c, stamp);
-	if (!stamp.has_reason || stamp.reason == PUNT_NONE || stamp.reason >= PUNT_OF_FILTERS_END)
+	if (stamp.reason == PUNT_NONE || stamp.reason >= PUNT_OF_FILTERS_END)
 		return PUNT_RESTART; // the filters are of another version
 	return stamp.reason;
 }

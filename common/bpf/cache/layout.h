@@ -277,7 +277,7 @@ enum { PUNT_SEQ_MARK = 0xa7fe, CACHE_LANE_BITS = 13, CACHE_LANES = 1 << CACHE_LA
 struct __attribute__((packed)) punt_seq {
 	uint16_t mark;
 	uint32_t lane : CACHE_LANE_BITS;
-	uint32_t has_reason : 1; // the filters of 0.5.0 give none
+	uint32_t has_reason : 1; // always set, since a worker of 0.7.0 reads it
 	uint32_t reason : CACHE_REASON_BITS; // enum punt_reason
 	uint32_t number : 13;
 };

@@ -30,7 +30,7 @@
 // their counts by number, so a new reason goes to the end here, too.
 #define PUNT_REASONS_OF_WORKERS(X) \
 	X(CACHE_OFF, "cache_off", "`uplink.cache_entries` is 0, or the kernel has refused the flow cache") \
-	X(MAX_PPS, "max_pps", "an older mux has `max_pps`, and must count each packet") \
+	X(MAX_PPS, "max_pps", "unused, since the filters apply `max_pps` themselves") \
 	X(CACHE_FULL, "cache_full", "the flow cache has no room; raise `uplink.cache_entries`") \
 	X(RATE_LIMIT, "rate_limit", "the DIP has an egress limit") \
 	X(CAPTURE, "capture", "a running capture may need the packet") \

@@ -351,12 +351,6 @@ bool filter_set_put_overlap(struct filter_set *s, const struct ip_addr *addr, co
 	return bpf_map_update_elem(fd, addr->bytes, &service, BPF_ANY) == 0 && filter_set_note_filled(s, SHARED_OVERLAPS);
 }
 
-void filter_set_mark_alone(struct filter_set *s, bool is_alone)
-{
-	const int fd = bpf_object__find_map_fd_by_name(s->object, "is_alone");
-	(void)bpf_map_update_elem(fd, &(uint32_t){ 0 }, &(uint32_t){ is_alone }, BPF_ANY);
-}
-
 static uint32_t wants_none(const struct ip_addr *addr, const void *user)
 {
 	return 0;

@@ -102,8 +102,5 @@ static inline struct shared_addr shared_addr_of(const struct ip_addr *addr)
 	return a;
 }
 
-// Records for an agent's filters whether the machine lacks a mux.
-void filter_set_mark_alone(struct filter_set *s, bool is_alone);
-
 // Returns the number of frames that the border has refused, and the source MAC of the last one.
 struct shared_impostors filter_set_read_impostors(const struct filter_set *s);

@@ -212,7 +212,6 @@ static int restore_network_routes(struct shared_uplink *u, uint32_t *repaired, s
 static int note_other_filters(struct shared_uplink *u, struct error *err)
 {
 	struct tcx_list list;
-	filter_set_mark_alone(&u->filter_set, if_nametoindex(SHARED_MUX_PORT) == 0);
 	(void)inspect_tcx(u->link.index, true, &list);
 	if (list.n == 0 && netlink_last_filter(u->nl, u->link.index, true) <= SHARED_PRIORITY(SHARED_MUX, true))
 		return 0;

@@ -8,14 +8,14 @@
 #include <sys/time.h>
 #include <unistd.h>
 
-enum { TIMEOUT_US = 250000 }; // the kernel answers within the call that sends; filters up to 0.4.0 never do
+enum { TIMEOUT_US = 250000 }; // the kernel answers within the call that sends
 
 // A frame to the machine's own MAC address never reaches the wire, whichever version the filter has.
 static bool ask(int fd, const uint8_t mac[6], uint16_t format, uint64_t index, struct cache_report *ret_report)
 {
 	struct cache_request q = { .ether_type = htons(CACHE_REQUEST_TYPE), .format = format, .index = index };
 	memcpy(q.macs, mac, 6);
-	q.report.traits = CACHE_OF_VM;
+	q.report.traits = CACHE_OF_VM; // without this, the filters of 0.7.0 omit the flows of VMs
 	if (send(fd, &q, sizeof q, 0) != sizeof q || recv(fd, &q, sizeof q, 0) != sizeof q || q.format == 0)
 		return false;
 	*ret_report = q.report;

@@ -182,18 +182,18 @@ static int count_accepting(const char *source, uint8_t ttl)
 	return n_filters + agent_rig_process(&cached, &frame, false);
 }
 
-START_TEST(a_link_local_source_needs_the_highest_ttl_unless_an_older_mux_has_it)
+START_TEST(a_link_local_source_needs_the_highest_ttl_unless_a_mux_with_a_lower_one_has_it)
 {
 	begin();
 	warm_both_ports();
-	const char *source = put_spreading_mux("new", "10.0.0.41", true);
+	const char *source = put_spreading_mux("high", "10.0.0.41", true);
 	ck_assert_int_eq(count_accepting(source, 254), 0);
 	ck_assert_int_eq(count_accepting(source, 255), 2);
 	ck_assert_int_eq(count_accepting(source, 254), 0);
 	ck_assert_int_eq(count_accepting(addr(MUX), 63), 2);
-	(void)put_spreading_mux("old", "10.0.0.42", false);
+	(void)put_spreading_mux("low", "10.0.0.42", false);
 	ck_assert_int_eq(count_accepting(source, 63), 2);
-	(void)put_spreading_mux("old", "10.0.0.42", true);
+	(void)put_spreading_mux("low", "10.0.0.42", true);
 	ck_assert_int_eq(count_accepting(source, 63), 0);
 	end_without_comparing();
 }
@@ -204,7 +204,7 @@ int main(void)
 		                           a_deny_stops_a_flow_that_the_worker_has_not_heard_of_yet,
 		                           a_datagram_that_an_earlier_owner_may_know_opens_no_flow,
 		                           random_conversations_end_alike_whenever_the_worker_reads_the_news,
-		                           a_link_local_source_needs_the_highest_ttl_unless_an_older_mux_has_it,
+		                           a_link_local_source_needs_the_highest_ttl_unless_a_mux_with_a_lower_one_has_it,
 		                           the_filters_open_a_flow_only_for_a_packet_for_which_the_worker_would,
 		                           // only for the machine:
 		                           a_mapped_address_in_a_tunnel_of_ipv6_does_not_pass_for_the_mux_or_the_machine,

@@ -195,20 +195,18 @@ START_TEST(a_routed_frame_leaves_by_the_interface_and_gateway_of_its_route)
 	}
 }
 
-START_TEST(a_delivered_packet_passes_both_programs_and_keeps_its_mark_for_an_old_mux)
+START_TEST(a_delivered_packet_passes_both_programs_and_loses_its_flags)
 {
 	ck_assert_uint_eq(target_of(&agent, FILTER_DELIVER, request_to(VIP)), INTO | RIG_UPLINK);
 	const struct __sk_buff delivered = agent.last.skb;
 	ck_assert_int_eq(run_with(&agent, FILTER_INGRESS, out, delivered), TC_ACT_UNSPEC);
-	ck_assert_uint_eq(agent.last.skb.tc_index, RIG_DELIVERED);
+	ck_assert_uint_eq(agent.last.skb.tc_index, RIG_HANDED_OVER);
 	for (int i = 0; i < 2; i++) { // by tcx, and by tc
 		ck_assert_int_eq(run_with(&mux, FILTER_INGRESS, out, agent.last.skb), TC_ACT_UNSPEC);
+		ck_assert_uint_eq(mux.last.skb.cb[0], RIG_HANDED_OVER); // an agent of 0.7.0 reads it
 		ck_assert_int_eq(run_with(&agent, FILTER_INGRESS, out, mux.last.skb), TC_ACT_UNSPEC);
 		ck_assert(agent.last.skb.tc_index == RIG_HANDED_OVER && agent.last.skb.cb[0] == 0);
 	}
-	filter_set_mark_alone(&agent.filter_set, true);
-	(void)run_with(&agent, FILTER_INGRESS, out, delivered);
-	ck_assert_uint_eq(agent.last.skb.tc_index, RIG_HANDED_OVER);
 }
 
 START_TEST(a_mark_ends_when_its_packet_turns_round)
@@ -451,7 +449,7 @@ static int run_family(const char *name)
 		a_proxy_decides_as_its_filter,
 		a_programs_frames_reach_the_wire_the_machine_or_both,
 		a_routed_frame_leaves_by_the_interface_and_gateway_of_its_route,
-		a_delivered_packet_passes_both_programs_and_keeps_its_mark_for_an_old_mux,
+		a_delivered_packet_passes_both_programs_and_loses_its_flags,
 		a_mark_ends_when_its_packet_turns_round,
 		a_pools_interface_admits_only_the_vips_that_are_announced_there,
 		a_vips_packets_leave_by_its_pools_interface,

@@ -368,11 +368,11 @@ START_TEST(a_forged_punt_sequence_number_changes_no_lane)
 }
 
 // Returns the traits of the first report that the filters give to a new agent, or 0 if they give none.
-static uint16_t fetch_first_report(uint16_t traits)
+static uint16_t fetch_first_report(void)
 {
 	struct cache_request q = { .ether_type = be16_from(CACHE_REQUEST_TYPE),
 		                       .format = CACHE_REPORT_FORMAT,
-		                       .report.traits = traits };
+		                       .report.traits = CACHE_OF_VM };
 	struct test_frame frame = { .offset = TEST_HEADROOM, .len = sizeof q };
 	memcpy(test_data(&frame), &q, sizeof q);
 	(void)rig_filter(&rig, FILTER_SEND, &frame, usual);
@@ -380,14 +380,13 @@ static uint16_t fetch_first_report(uint16_t traits)
 	return q.format != 0 ? q.report.traits : 0;
 }
 
-START_TEST(an_agent_of_an_older_release_gets_no_report_of_a_vms_flow)
+START_TEST(the_next_agent_gets_the_report_of_a_vms_flow)
 {
 	begin();
 	warm_both_ports();
 	agent_rig_sweep(&rig, &cached);
 	run_whole((struct talk){ 1, 1000, IP_PROTO_TCP, .script = "SsA" });
-	ck_assert_uint_eq(fetch_first_report(0), 0);
-	ck_assert_uint_eq(fetch_first_report(CACHE_OF_VM), CACHE_OPENED | CACHE_OF_VM);
+	ck_assert_uint_eq(fetch_first_report(), CACHE_OPENED | CACHE_OF_VM);
 	end_without_comparing();
 }
 
@@ -410,7 +409,7 @@ int main(void)
 		                           a_port_that_closes_or_gets_another_interface_loses_its_permits,
 		                           large_frames_stay_with_the_worker_where_the_kernel_would_segment_them_badly,
 		                           a_forged_punt_sequence_number_changes_no_lane,
-		                           an_agent_of_an_older_release_gets_no_report_of_a_vms_flow };
+		                           the_next_agent_gets_the_report_of_a_vms_flow };
 	agent_rig_serves_vm = true;
 	const int status = suite_run("VMs, IPv4", tests, sizeof tests / sizeof *tests);
 	is_ip6 = true;

@@ -151,8 +151,6 @@ START_TEST(a_ticket_of_another_version_counts_as_a_restart)
 	begin(N_ENTRIES);
 	struct test_frame f = test_cache_ticket(segment(0, TCP_ACK), CACHE_REPLY, PUNT_OF_FILTERS_MAX);
 	ck_assert_int_eq(flow_cache_on_frame(cache, test_data(&f), f.len, CACHE_REPLY).reason, PUNT_RESTART);
-	memcpy(test_data(&f), (const uint16_t[]){ PUNT_SEQ_MARK, 5, 1 }, MAC_BYTES); // of 0.5.0
-	ck_assert_int_eq(flow_cache_on_frame(cache, test_data(&f), f.len, CACHE_REPLY).reason, PUNT_RESTART);
 	end();
 }
 
