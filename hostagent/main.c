@@ -51,8 +51,6 @@ static void on_signal(uv_signal_t *handle, int number)
 	struct program *p = handle->data;
 	log_info("stopping", "signal=%d", number);
 	session_guard_stop(p->watchdog); // the last save may take long, and the service manager limits a stop
-	if (program_restarts_unchanged())
-		data_plane_keep_opening(p->dp);
 	readiness_stop(&p->readiness);
 	reload_stop(&p->reload);
 	program_close_signals(&p->signals);

@@ -18,7 +18,7 @@ enum bgp_mode { BGP_UNMANAGED, BGP_WRITTEN, BGP_OPERATOR, BGP_EXTERNAL };
 
 struct bgp_file_config {
 	bool is_host; // set before bgp_config_read: only a host has "restart_s"
-	bool names_restart_s; // so it applies even in a cluster from before 0.6.0
+	bool names_restart_s; // so it applies whatever `hosts.graceful_restart` says
 	bool warns_of_unknown_peers; // that a pool names
 	enum bgp_mode mode;
 	struct bgp_config bgp; // of BGP_WRITTEN

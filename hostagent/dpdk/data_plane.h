@@ -72,9 +72,6 @@ enum vm_port_state {
 // Starts DPDK, opens uplink and tap (addresses and default route on the tap), starts the worker.
 NODISCARD int data_plane_start(const struct data_plane_config *config, struct data_plane **ret_dp, struct error *err);
 
-// Lets the filters go on opening flows after data_plane_stop. The next agent must be able to fetch their reports.
-void data_plane_keep_opening(struct data_plane *dp);
-
 // Stops the worker, closes all ports. NULL is fine.
 void data_plane_stop(struct data_plane *dp);
 

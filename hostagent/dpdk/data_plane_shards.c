@@ -27,10 +27,10 @@ static void append(struct counter_list *list, enum agent_counter which, const ch
 	list->n++;
 }
 
-// Of a long path the end, which says more; programs of 0.1.0 take no longer names of counters.
+// Returns the label of a port's counters. A long path keeps its end, which says more.
 static const char *label_of(const char *interface)
 {
-	const size_t max = COUNTER_SHORT_TEXT_BYTES - sizeof "vm__rx_packets";
+	const size_t max = 33; // the labels of released metrics depend on it
 	const size_t n = strlen(interface);
 	return n > max ? interface + n - max : interface;
 }

@@ -297,7 +297,7 @@ static uint32_t uplink_frame_buffers(const struct node_config *node)
 	return node->uplink_is_auto || strcmp(node->uplink_driver, "af_packet") == 0 ? UPLINK_FRAME_BUFFERS : 0;
 }
 
-// These fit wherever an agent of 0.2.0 ran with the same file: one queue, no offloads, and the held frames of one shard.
+// Returns the smallest pools that work: one queue, no offloads, and the held frames of one shard.
 static struct dpdk_eal_config shrink_pools(struct dpdk_eal_config eal)
 {
 	const uint32_t n_of_uplink = eal.node->uplink_device[0] != '\0' ? 0 : uplink_frame_buffers(eal.node);
@@ -359,11 +359,6 @@ int data_plane_start(const struct data_plane_config *config, struct data_plane *
 	return 0;
 }
 
-void data_plane_keep_opening(struct data_plane *dp)
-{
-	atomic_store(&dp->loops[HOST_SHARD]->keeps_opening, true);
-}
-
 void data_plane_stop(struct data_plane *dp)
 {
 	if (dp == NULL)
@@ -373,7 +368,6 @@ void data_plane_stop(struct data_plane *dp)
 	for (uint32_t i = 0; i < dp->n_running; i++) {
 		rte_eal_wait_lcore(dp->eal.workers[i]);
 		(void)atomic_load_explicit(&dp->loops[i]->has_ended, memory_order_acquire);
-		flow_table_leave(&dp->loops[i]->agent.flows);
 	}
 	for (uint32_t i = 0; i < dp->n_shards; i++)
 		destroy_loop(dp->loops[i]);

@@ -57,7 +57,6 @@ struct held_fragment {
 struct loop {
 	_Atomic(const struct view *) view;
 	atomic_bool is_stopping;
-	atomic_bool keeps_opening; // data_plane_keep_opening
 	atomic_bool holds_uplink; // its frames wait in the kernel
 	atomic_bool has_ended; // the worker's last store: what it wrote before may be read and freed
 	_Atomic uint64_t n_flows; // gauge, some ms old

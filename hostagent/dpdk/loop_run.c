@@ -57,14 +57,12 @@ static void release_view(struct loop *l)
 	dpdk_rcu_quiescent(l->rcu, l->agent.shard.index);
 }
 
-// Puts the kernel-only flows into the flow table, which grows with each loop iteration. Unless the next agent is
-// sure to be of a version that can fetch later flows, the filters open no more.
+// Puts the kernel-only flows into the flow table, which grows with each loop iteration. The filters go on
+// opening flows, which the next agent fetches from them.
 static void save_last_flows(struct loop *l)
 {
 	uint32_t at = 0;
 	bool is_done;
-	const bool keeps_opening = atomic_load(&l->keeps_opening);
-	__atomic_store_n(&flow_cache_control_block(l->agent.cache)->is_listening, keeps_opening, __ATOMIC_SEQ_CST);
 	do {
 		(void)loop_turn(l, loop_now());
 		is_done = !reach_has_machine(&l->agent) || (at = record_sync_save(&l->agent, at)) == 0;

@@ -219,8 +219,8 @@ static void set_state(struct vm_port *p, enum vm_port_state state, const struct 
 		         p->interface, err->text);
 }
 
-// One that is attached already is refused only when it cannot be a VM's: an upgrade takes none off the network, nor does an address that somebody
-// gives its interface.
+// One that is attached already is refused only when it cannot be a VM's: an address that somebody gives its interface does not
+// take it off the network.
 static const char *judge(const struct vm_ports *v, const char *interface, bool is_attached, char *buf)
 {
 	struct packet_vlan vlan;

@@ -9,7 +9,7 @@
 #include "common/io/os/long_work.h"
 #include "common/io/os/new_file.h"
 #include "common/model/conditions/conditions.h"
-#include "common/model/objects/compatibility.h"
+#include "common/model/objects/inherited.h"
 #include "common/packet/bgp_snoop.h"
 #include "hostagent/core/saved_ranks.h"
 
@@ -223,11 +223,11 @@ static void join_groups(struct announcer *a, const struct host_address *list, ui
 	}
 }
 
-// The routers of an older cluster may refuse prepends, and stale routes are not safe without them.
+// A site turns graceful restarts off if its routers refuse prepends, since stale routes are not safe without them.
 static void apply_defaults(struct announcer *a, const struct agent_config *c)
 {
-	const bool is_older = !a->config->bgp.names_restart_s && !compatibility_has(a->store, BEHAVIOUR_GRACEFUL_RESTART);
-	a->wanted.restart_s = is_older ? 0 : a->config->bgp.bgp.restart_s;
+	const bool is_graceful = a->config->bgp.names_restart_s || store_has_graceful_restart(a->store);
+	a->wanted.restart_s = is_graceful ? a->config->bgp.bgp.restart_s : 0;
 	a->wanted.omits_unused_prefixes = !a->config->bgp.names_restart_s || a->wanted.restart_s == 0;
 	if (a->store->settings.has_locators || c->local_locators.n > 0) // a member's start must not wait for BGP
 		a->wanted.omits_unused_prefixes = false;

@@ -17,7 +17,7 @@ struct agent_file_config {
 	struct node_config node;
 	char local_socket[100]; // sun_path holds 108
 	char state_dir[STATE_DIR_BYTES];
-	char vm_driver[16]; // has no effect: it was a choice in 0.1.0
+	char vm_driver[16]; // has no effect, but files may have it
 	uint32_t n_workers;
 	uint32_t max_flows;
 	uint32_t max_dip_flows;

@@ -7,7 +7,6 @@
 #include "common/base/memory.h"
 #include "common/base/reason.h"
 #include "common/io/os/log.h"
-#include "common/model/schema.h"
 #include "hostagent/core/config/config.h"
 
 #define TICK_MS 50
@@ -226,9 +225,8 @@ static void on_command(struct local_socket *s, struct conn *c, struct message *m
 	struct error err = { 0 };
 	const int refusal = local_command_check(&m->changes, s->config.host, s->config.store, &err);
 	// Only the managers know the addresses of stopped VMs.
-	const bool may_be_stopped = refusal == ERR_NOT_FOUND && m->changes.n == 1 &&
-	                            manager_link_is_up(s->config.runs->link) &&
-	                            manager_link_schema(s->config.runs->link) >= SCHEMA_OWNERS;
+	const bool may_be_stopped =
+		refusal == ERR_NOT_FOUND && m->changes.n == 1 && manager_link_is_up(s->config.runs->link);
 	if ((refusal != 0 && !may_be_stopped) || check_interfaces(s, &m->changes, &err) != 0) {
 		(void)conn_send_error(c, m->request_id, &err);
 		return;

@@ -5,9 +5,6 @@
 #include "common/io/os/log.h"
 #include "common/io/node/store_file.h"
 #include "common/model/conditions/conditions.h"
-#include "common/model/objects/feature.h"
-#include "common/model/objects/plain_step.h"
-#include "common/model/schema.h"
 #include "hostagent/core/config/deferred.h"
 
 #define FILE_NAME "deferred"
@@ -72,37 +69,19 @@ static void forget(struct vm_runs *r, uint32_t i)
 	save(r);
 }
 
-// Managers before SCHEMA_OWNERS know only attachments, and do not ask whose a DIP is. ERR_NOT_FOUND: there is nothing to stop.
-static int adapt_to_schema(const struct vm_runs *r, struct change *c, struct error *err)
+static bool is_run_of_vm(const struct change *c)
 {
-	char text[IP_ADDR_TEXT_BYTES];
-	if (change_names_network(c) && r->defer_ms == 0)
-		return error_set(err, ERR_UNAVAILABLE, "it has no leader yet, and does not know VM \"%s\"", c->dip.vm);
-	if (change_names_network(c)) // an older leader would take the private address for a DIP
-		return feature_require(FEATURE_NETWORKS, manager_link_schema(r->link), err);
-	if (c->key.kind != OBJECT_DIP || c->is_delete || !move_is_start_or_stop(&c->dip.move) ||
-	    manager_link_schema(r->link) >= SCHEMA_OWNERS)
-		return 0;
-	const struct dip_info *holder = store_lookup_address(r->store, &c->key.addr);
-	const bool is_other = holder != NULL && strcmp(holder->vm, c->dip.vm) != 0;
-	if (r->defer_ms == 0)
-		return error_set(err, ERR_UNAVAILABLE, "it has no leader yet, and does not know VM \"%s\"", c->dip.vm);
-	if (c->dip.move.step == MOVE_STOP && (holder == NULL || is_other))
-		return ERR_NOT_FOUND;
-	if (is_other)
-		return error_set(err, ERR_CONFLICT, "dip: %s belongs to VM \"%s\"; detach it first",
-		                 ip_addr_format(&c->key.addr, text), holder->vm);
-	change_make_plain(c);
-	return 0;
+	return change_names_network(c) ||
+	       (c->key.kind == OBJECT_DIP && !c->is_delete && move_is_start_or_stop(&c->dip.move));
 }
 
-static int send_command(struct vm_runs *r, struct message *command, manager_reply_fn on_reply, void *user,
+static int send_command(struct vm_runs *r, const struct message *command, manager_reply_fn on_reply, void *user,
                         struct error *err)
 {
-	int code = adapt_to_schema(r, &command->changes.items[0], err);
-	if (code != 0)
-		return code;
-	code = manager_link_request(r->link, command, VM_RUNS_COMMAND_MS, on_reply, user);
+	const struct change *first = &command->changes.items[0];
+	if (r->defer_ms == 0 && is_run_of_vm(first)) // a VM's start must not wait for a leader that may never come
+		return error_set(err, ERR_UNAVAILABLE, "it has no leader yet, and does not know VM \"%s\"", first->dip.vm);
+	const int code = manager_link_request(r->link, command, VM_RUNS_COMMAND_MS, on_reply, user);
 	if (code == 0)
 		return 0;
 	return error_set(err, (enum error_code)code, "the command cannot be passed on: %s",
@@ -111,10 +90,7 @@ static int send_command(struct vm_runs *r, struct message *command, manager_repl
 
 static int send_entry(struct vm_runs *r, uint32_t i, manager_reply_fn on_reply, struct error *err)
 {
-	struct change copies[2];
-	struct message command = { .type = MESSAGE_COMMAND_REQUEST };
-	command.changes = deferred_entry(&r->deferred, i);
-	command.changes.items = memcpy(copies, command.changes.items, command.changes.n * sizeof *copies);
+	const struct message command = { .type = MESSAGE_COMMAND_REQUEST, .changes = deferred_entry(&r->deferred, i) };
 	return send_command(r, &command, on_reply, r, err);
 }
 
@@ -218,7 +194,5 @@ int vm_runs_submit(struct vm_runs *r, struct message *command, manager_reply_fn 
 			return error_set(err, ERR_UNAVAILABLE,
 			                 "it has no leader, and an earlier command for this DIP waits for one");
 	send_overtaken(r, &command->changes);
-	const int code = send_command(r, command, on_reply, user, err);
-	*ret_is_done = code == ERR_NOT_FOUND;
-	return *ret_is_done ? 0 : code;
+	return send_command(r, command, on_reply, user, err);
 }

@@ -34,7 +34,7 @@ void vm_runs_load(struct vm_runs *r);
 void vm_runs_fini(struct vm_runs *r);
 
 // Sends a command to the leader, and passes the reply to on_reply. Sets *ret_is_done instead if the command has been
-// deferred or needs no leader. It may rewrite the command.
+// deferred. It may rewrite the command.
 NODISCARD int vm_runs_submit(struct vm_runs *r, struct message *command, manager_reply_fn on_reply, void *user,
                              bool *ret_is_done, struct error *err);
 

@@ -6,7 +6,6 @@
 
 #include "common/base/memory.h"
 #include "common/model/objects/announce_gap.h"
-#include "common/model/objects/compatibility.h"
 #include "common/model/routes/bird_sessions.h"
 #include "mux/io/interface_report.h"
 
@@ -105,8 +104,7 @@ static struct announce_gaps observe_gaps(struct report *r, const struct vip_conf
 	struct announce_gaps gaps = announce_gaps_find(&means, f->store, vip);
 	if (vip->announced.is_by_pool && (gaps.segment == GAP_NONE || gaps.segment == GAP_NO_INTERFACE))
 		gaps.segment = (uint8_t)observe_links(f, &vip->vip, slot, gaps.segment);
-	if (gaps.route == GAP_NONE && vip_probes_is_undelivered(f->vip_probes, slot) &&
-	    compatibility_has(f->store, BEHAVIOUR_LOST_PINGS_FAIL))
+	if (gaps.route == GAP_NONE && vip_probes_is_undelivered(f->vip_probes, slot))
 		gaps.route = GAP_UNDELIVERED;
 	if (gaps.route == GAP_NONE && !vip->vm.is_direct && lacks_family(s, &vip->vip) && !has_packets(f, slot))
 		gaps.route = GAP_NO_ADDRESS;

@@ -5,7 +5,6 @@
 #include "common/base/memory.h"
 #include "common/io/os/log.h"
 #include "common/model/objects/spreading.h"
-#include "common/model/schema.h"
 
 #define ASK_EACH_MS 1000
 #define ACKNOWLEDGED_WITHIN_MS 5000 // then the answer says who is behind
@@ -126,7 +125,7 @@ static void on_reply(struct message *reply, const struct error *err, void *user)
 static void ask(struct source_switch *s)
 {
 	struct manager_link *link = *s->parts.link;
-	if (s->is_asking || s->state == SPREADING_ON || manager_link_schema(link) < SCHEMA_ATTACHED || !is_configured(s))
+	if (s->is_asking || s->state == SPREADING_ON || !is_configured(s))
 		return;
 	const struct message m = { .type = MESSAGE_WAIT_REQUEST,
 		                       .wait_request = { .version = s->parts.store->version,

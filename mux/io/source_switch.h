@@ -4,8 +4,6 @@
 //        at once, and each second until it is so: "has everybody acknowledged that?" --> WAIT_REPLY --> no agent is behind or away: they are used,
 //        and are no longer when the configuration loses them
 //
-// From SCHEMA_ATTACHED on: then no agent is left that does not know them.
-//
 // Nobody has prepared the network for link-local sources (common/model/objects/spreading.h), so those are used only
 // while no DIP lies behind a router, and probes from them reach every host. Threads: the control thread.
 #pragma once

@@ -1,7 +1,7 @@
 // `--reload`: a running program reads its configuration file again, applies what it can, and names the fields that need a restart.
 //
 // The request is a connection to an abstract Unix socket, which is named after the file's absolute path. Nothing is read from it, and only root and
-// the program's own user are served, one at a time. A signal would bring no answer, and would kill a program of 0.2.0 that runs under a newer unit.
+// the program's own user are served, one at a time. A signal would bring no answer.
 // Threads: the loop's, except for `apply`.
 #pragma once
 

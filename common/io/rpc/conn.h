@@ -33,7 +33,7 @@
 #define CONN_SUBSCRIBER_PING_MS 500
 #define CONN_SUBSCRIBER_DEAD_MS 1500
 #define CONN_PING_PAUSE_MAX_MS 3500
-#define CONN_PING_PAUSE_USUAL_MS 2000 // programs before 0.7.0 accept no longer pause
+#define CONN_PING_PAUSE_USUAL_MS 2000 // the longest pause for an agent that pings at the usual pace
 // Of standby links, which are idle until their manager leads.
 #define CONN_STANDBY_PING_MS 30000
 #define CONN_STANDBY_DEAD_MS 90000
@@ -58,7 +58,7 @@ struct conn_handler {
 	// A ping may carry a version, its bookmark: the sender is asked for one (0: none), and the receiver is told. May be NULL.
 	uint64_t (*take_bookmark)(struct conn *c, void *user);
 	void (*on_bookmark)(struct conn *c, uint64_t version, void *user);
-	// The pause to announce with a ping, up to CONN_PING_PAUSE_MAX_MS. 0 for peers before 0.4.0. May be NULL.
+	// The pause to announce with a ping, up to CONN_PING_PAUSE_MAX_MS. May be NULL.
 	uint32_t (*ping_pause_ms)(struct conn *c, void *user);
 };
 

@@ -83,7 +83,7 @@ struct conn {
 enum conn_rank {
 	CONN_FIRST, // operators and muxes
 	CONN_URGENT, // agents for which VMs wait
-	CONN_USUAL, // says nothing of itself: programs of version 0.1.0, other than those that seek the leader
+	CONN_USUAL, // says nothing of itself
 	CONN_PATIENT, // the other agents
 	CONN_RANKS,
 };

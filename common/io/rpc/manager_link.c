@@ -9,10 +9,12 @@
 #include "common/io/rpc/manager_link_parts.h"
 #include "common/io/os/periodic.h"
 #include "common/io/os/program.h"
+#include "common/model/schema.h"
 
 #define BACKOFF_MIN_MS 50
 #define BACKOFF_MAX_MS 1000
 #define BACKOFF_ANSWERED_MAX_MS 200 // while any manager answers: one of them soon leads
+#define OLD_LEADER_RETRY_MS 2000 // each attempt may cost that leader a snapshot
 #define REDIRECTS_MAX 4 // in a row without waiting
 #define SEEK_ROUNDS 2
 #define URGENT_MS 10000
@@ -60,8 +62,10 @@ static void wait_and_retry(struct manager_link *l)
 	uint32_t max_ms = l->n_unanswered < manager_list_n(&l->managers) ? BACKOFF_ANSWERED_MAX_MS : BACKOFF_MAX_MS;
 	uint32_t backoff_ms = l->backoff_ms < max_ms ? l->backoff_ms : max_ms;
 	uint64_t jitter = hash_mix64(uv_hrtime()) % (backoff_ms / 2 + 1);
+	const uint32_t pause_ms = l->is_leader_too_old ? OLD_LEADER_RETRY_MS : backoff_ms / 2;
+	l->is_leader_too_old = false;
 	l->state = LINK_WAITING;
-	uv_timer_start(&l->retry, on_retry, backoff_ms / 2 + jitter, 0);
+	uv_timer_start(&l->retry, on_retry, pause_ms + jitter, 0);
 	l->backoff_ms = backoff_ms * 2 < BACKOFF_MAX_MS ? backoff_ms * 2 : BACKOFF_MAX_MS;
 	l->n_unanswered++;
 }
@@ -74,7 +78,9 @@ static void say_refusal(struct manager_link *l, const char *event, const struct 
 	log_warn(event, "manager=%s code=%s text=\"%s\"", l->target, error_code_name(why->code), why->text);
 	memcpy(l->refusal, why->text, sizeof l->refusal);
 	l->refused_ms = uv_now(l->loop);
-	if (l->config.subscribes)
+	if (l->is_leader_too_old)
+		program_tell_status("%s", why->text);
+	else if (l->config.subscribes)
 		program_tell_status("refused by manager %s: %s", l->target, why->text);
 }
 
@@ -137,7 +143,7 @@ static bool refuse_stale(struct manager_link *l, const struct message *m)
 	return true;
 }
 
-// Only followers state a version, and only those of 0.4.0 or later.
+// Only followers state a version.
 static void report_lockout(const struct manager_link *l, const struct message *refusal)
 {
 	const enum reason reason = error_reason(&refusal->error);
@@ -156,6 +162,32 @@ static void note_full(struct manager_link *l, const struct error *refusal)
 		p->was_sent = false;
 }
 
+// Leaves a leader whose site is below SCHEMA_OLDEST. The subscriber keeps the configuration that it has.
+static void refuse_old_leader(struct manager_link *l, uint32_t schema)
+{
+	char subject[80];
+	struct error err = { 0 };
+	text_format(subject, sizeof subject, "the site has schema %u: it is not finalized, or its leader",
+	            schema != 0 ? schema : 1); // the first schema has no number on the wire
+	schema_refuse_old(&err, subject, "");
+	l->is_leader_too_old = true;
+	say_refusal(l, "leader-too-old", &err);
+	conn_close(l->conn);
+}
+
+static void on_update(struct manager_link *l, struct message *m)
+{
+	if (m->schema < SCHEMA_OLDEST) {
+		refuse_old_leader(l, m->schema);
+		return;
+	}
+	l->has_had_leader = true;
+	l->offers_status = m->wants_status_links;
+	l->history = m->history;
+	l->ping_ms = m->ping_ms;
+	link_on_update_part(l, &m->update);
+}
+
 static void on_message(struct conn *c, struct message *m, void *user)
 {
 	struct manager_link *l = user;
@@ -170,7 +202,6 @@ static void on_message(struct conn *c, struct message *m, void *user)
 	if (m->type == MESSAGE_REDIRECT) {
 		follow_redirect(l, m->request_id, m->leader);
 	} else if (m->type == MESSAGE_STATUS_REQUEST) {
-		l->was_asked_briefly |= m->detail == DETAIL_BRIEF;
 		link_report_status(l, false);
 		link_send_status(l, c, m);
 	} else if (m->type == MESSAGE_EXPLAIN_REQUEST) { // answered by the handler
@@ -179,12 +210,7 @@ static void on_message(struct conn *c, struct message *m, void *user)
 	} else if (m->request_id != 0) {
 		link_on_reply(l, m);
 	} else if (m->type == MESSAGE_UPDATE && l->config.subscribes) {
-		l->schema = m->schema;
-		l->offers_status = m->wants_status_links;
-		l->wants_standby = m->standby;
-		l->history = m->history;
-		l->ping_ms = m->ping_ms;
-		link_on_update_part(l, &m->update);
+		on_update(l, m);
 	} else if (m->type == MESSAGE_FENCE || m->type == MESSAGE_SNAT_REPLY || m->type == MESSAGE_PATH_ASK ||
 	           m->type == MESSAGE_CAPTURE_REQUEST || m->type == MESSAGE_SAMPLE_REQUEST ||
 	           m->type == MESSAGE_VIP_MOVE_REQUEST || m->type == MESSAGE_CONNECTIONS_REQUEST) {
@@ -262,7 +288,7 @@ static void on_open(struct conn *c, void *user)
 	if (l == NULL || l->conn != c || !review_manager(l))
 		return;
 	l->state = LINK_OPEN;
-	l->was_asked_briefly = false;
+	l->is_leader_too_old = false;
 	l->copy_since_ms = 0;
 	l->failures = (struct failure_report){ 0 };
 	l->report = (struct status_report){ 0 };
@@ -527,11 +553,6 @@ bool manager_link_is_up(const struct manager_link *link)
 bool manager_link_has_networks(const struct manager_link *link)
 {
 	return link->has_networks;
-}
-
-uint32_t manager_link_schema(const struct manager_link *link)
-{
-	return link->schema;
 }
 
 struct credentials *manager_link_credentials(const struct manager_link *link)

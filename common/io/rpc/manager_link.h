@@ -10,6 +10,7 @@
 // (or it is a snapshot). What comes for another base closes the link, and a new subscription begins.
 // A subscriber renews its certificate when the leader asks (renewal.h), and leaves a manager whose certificate is revoked, or whose
 // authority is taken out of ca.crt.
+// It also leaves a leader whose site is below SCHEMA_OLDEST, and takes no update from it.
 // Threads: everything on the thread of its uv loop.
 #pragma once
 
@@ -83,9 +84,6 @@ uint64_t manager_link_received_bytes(const struct manager_link *l); // of all me
 // Has any reply said that the cluster has `networks.prefixes`?
 bool manager_link_has_networks(const struct manager_link *link);
 
-// The schema that the state was at when the leader sent the last update; 0 before there was one.
-uint32_t manager_link_schema(const struct manager_link *link);
-
 // Says in a status whose it is: name, role, version of the program.
 void manager_link_describe(const struct manager_link *link, struct node_status *status);
 
@@ -103,7 +101,7 @@ void manager_link_allow_silence(struct manager_link *link, uint32_t extra_ms);
 int manager_link_send(struct manager_link *link, const struct message *m);
 
 // Call it each second with all of the node's failures. They go to the leader if they have changed notably or the connection is new, inside
-// a brief status, which leaders of all versions accept.
+// a brief status.
 void manager_link_report_failures(struct manager_link *link, const struct traffic_failure *items, uint32_t n);
 
 // Those that it connects with; borrowed.

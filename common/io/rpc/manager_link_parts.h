@@ -58,6 +58,7 @@ struct manager_link {
 	char full[ENDPOINT_TEXT_BYTES]; // the manager that has no room for this client's connection; "": none
 	char limit[ERROR_TEXT_BYTES]; // what it has said
 	bool is_over_limit; // the present connection, for that reason
+	bool is_leader_too_old; // the present connection ends for that reason
 	uint64_t heard_ms; // any manager or its machine, on connections before the present one
 	char silent[ENDPOINT_TEXT_BYTES]; // has just timed out, and is tried last
 	uint32_t n_redirects;
@@ -85,12 +86,8 @@ struct manager_link {
 	uint32_t n_denied; // managers in a row that refused the certificate, or whose own was refused
 	uint64_t next_id;
 	struct fencing_token fencing_token; // of subscribers: the newest from any leader
-	uint32_t schema; // of the state that updates are of
-	struct cluster_info cluster; // as the subscriber has it
-	uint8_t compatibility; // its setting, likewise
 	uint64_t told_term; // of it, with the present subscription; 0 once the leader has repeated it
 	uint64_t n_stale; // messages refused
-	bool was_asked_briefly; // on the present connection, so its leader keeps reports whatever the schema
 	struct status_report report;
 	struct failure_report failures;
 	uint64_t acked_version; // on the present connection; bookmarks have led from there to have_version
@@ -104,8 +101,8 @@ struct manager_link {
 	uint64_t next_lease_version;
 	bool is_subscribed; // on the present connection
 	bool offers_status; // until a leader says otherwise
-	bool wants_standby; // the last leader has asked for standby links
-	uint64_t history; // of that leader
+	bool has_had_leader; // one has sent an update
+	uint64_t history; // of the last leader
 	struct standby_link standbys[REPLICAS_MAX];
 	uint32_t ping_ms; // that the leader has named; 0: none
 	uint64_t led_ms; // when the subscriber lost its last leader, or began

@@ -68,7 +68,6 @@ static void give_up(struct standby_link *s, bool includes_status)
 	close_standby(s);
 }
 
-// An older manager would take a subscription at its word. This request is harmless to all releases.
 static void send_offer(struct standby_link *s)
 {
 	s->now.offer = offer_of(s->link);
@@ -159,7 +158,7 @@ static void connect_standby(struct standby_link *s)
 		                                .handler = &handler,
 		                                .user = s,
 		                                .source = link_choose_source(l, s->manager),
-		                                .is_patient = l->is_up || (is_agent && l->schema == 0),
+		                                .is_patient = l->is_up || (is_agent && !l->has_had_leader),
 		                                .is_urgent = l->is_up && !is_agent };
 	if (conn_connect(l->loop, &config, &s->now.conn, &(struct error){ 0 }) != 0)
 		s->now.conn = NULL;
@@ -170,7 +169,7 @@ static void connect_standby(struct standby_link *s)
 
 static bool is_needed_beside_leader(const struct standby_link *s)
 {
-	return s->link->wants_standby && strcmp(s->manager, s->link->target) != 0;
+	return strcmp(s->manager, s->link->target) != 0;
 }
 
 static bool should_connect(const struct standby_link *s)
@@ -204,7 +203,7 @@ static bool is_check_due(const struct standby_link *s)
 	return uv_now(l->loop) - s->now.offered_ms >= check_ms;
 }
 
-// A manager before 0.7.0 closes a connection that offers the status twice, so urgency alone does not repeat such an offer.
+// Urgency matters only to a manager that will invite the node.
 static bool has_offer_changed(const struct standby_link *s)
 {
 	const struct standby_offer offer = offer_of(s->link);
@@ -290,7 +289,7 @@ void link_spread_standbys(struct manager_link *l)
 bool link_awaits_invitation(const struct manager_link *l, const char *manager)
 {
 	const uint32_t i = find_slot(l, manager);
-	if (i == REPLICAS_MAX || !l->wants_standby || leaderless_ms(l) >= INVITATION_WAIT_MS)
+	if (i == REPLICAS_MAX || !l->has_had_leader || leaderless_ms(l) >= INVITATION_WAIT_MS)
 		return false;
 	return l->standbys[i].now.will_invite;
 }

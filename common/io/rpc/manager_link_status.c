@@ -5,7 +5,6 @@
 #include "common/base/text.h"
 #include "common/io/os/clock.h"
 #include "common/io/rpc/manager_link_parts.h"
-#include "common/model/schema.h"
 
 // Of the link itself: the program does not see them.
 static void add_counter(struct node_status *status, const char *name, uint64_t value)
@@ -52,7 +51,7 @@ static void fill_status(struct manager_link *l, struct node_status *status, enum
 
 void link_report_status(struct manager_link *l, bool may_have_changed)
 {
-	if (!l->is_up || l->config.subscribe.role != ROLE_AGENT || (l->schema < SCHEMA_SCALE && !l->was_asked_briefly))
+	if (!l->is_up || l->config.subscribe.role != ROLE_AGENT)
 		return;
 	const uint64_t now_ms = clock_ms(CLOCK_MONOTONIC);
 	const uint64_t time_ms = clock_ms(CLOCK_REALTIME);

@@ -3,7 +3,6 @@
 
 #include "common/io/os/log.h"
 #include "common/io/rpc/manager_link_parts.h"
-#include "common/model/objects/compatibility.h"
 #include "common/model/schema.h"
 
 static void clear_update(struct update *u)
@@ -50,7 +49,6 @@ static void note_cluster(struct manager_link *l, const struct change_list *chang
 	if (is_snapshot) {
 		manager_list_forget(&l->managers);
 		store_fini(&l->revoked);
-		l->compatibility = COMPATIBILITY_DEFAULT;
 	}
 	for (uint32_t i = 0; i < changes->n; i++) {
 		manager_list_on_change(&l->managers, &changes->items[i]);
@@ -60,26 +58,9 @@ static void note_cluster(struct manager_link *l, const struct change_list *chang
 	manager_list_save(&l->managers);
 	for (uint32_t i = 0; i < changes->n; i++) {
 		const struct change *c = &changes->items[i];
-		if (c->key.kind == OBJECT_SETTINGS)
-			l->compatibility = c->is_delete ? COMPATIBILITY_DEFAULT : c->settings.compatibility;
-		if (c->key.kind == OBJECT_CLUSTER && !c->is_delete) {
-			l->cluster = c->cluster;
+		if (c->key.kind == OBJECT_CLUSTER && !c->is_delete)
 			l->config.subscribe.cluster_id = c->cluster.cluster_id;
-		}
 	}
-}
-
-// Before SCHEMA_STAYS only the schema says whether a cluster behaves as 0.2.0 did. The subscriber gets that as a part
-// of the cluster's identity, and saves it with its state. False: its copy says otherwise, and only a snapshot helps.
-static bool imply_compatibility(const struct manager_link *l, struct update *part)
-{
-	const enum release implied = l->schema < SCHEMA_OWNERS ? RELEASE_0_2_0 : RELEASE_NONE;
-	if (l->schema >= SCHEMA_STAYS)
-		return true;
-	for (uint32_t i = 0; i < part->changes.n; i++)
-		if (part->changes.items[i].key.kind == OBJECT_CLUSTER)
-			part->changes.items[i].cluster.behaves_as = implied;
-	return update_is_snapshot(part) || l->cluster.cluster_id == 0 || l->cluster.behaves_as == implied;
 }
 
 static void end_update(struct manager_link *l, int code)
@@ -120,7 +101,7 @@ static void finish_update(struct manager_link *l)
 		return;
 	}
 	note_cluster(l, &u->changes, is_snapshot);
-	l->cluster.position = u->position;
+	l->config.subscribe.position = u->position;
 	const uint64_t version = l->next_version = u->to_version;
 	l->next_lease_version = u->lease_version;
 	l->is_applying = true;
@@ -141,7 +122,7 @@ void link_on_bookmark(struct conn *c, uint64_t version, void *user)
 	struct update u = { .from_version = self->have_version,
 		                .to_version = version,
 		                .lease_version = self->have_lease_version,
-		                .position = l->cluster.position };
+		                .position = self->position };
 	if (self->role != ROLE_AGENT || self->have_version == 0 || version <= self->have_version)
 		return;
 	if (l->config.handler.on_update(&u, l->config.user) == 0)
@@ -176,7 +157,7 @@ static int pass_part(struct manager_link *l, struct update *part)
 	for (uint32_t i = 0; i < part->changes.n; i++) {
 		struct change *c = &part->changes.items[i];
 		const enum object_kind kind = c->key.kind;
-		if (kind == OBJECT_CLUSTER || kind == OBJECT_SETTINGS || kind == OBJECT_MANAGER || kind == OBJECT_STANDING)
+		if (kind == OBJECT_CLUSTER || kind == OBJECT_MANAGER || kind == OBJECT_STANDING)
 			memmove(&part->changes.items[n++], c, sizeof *c);
 		else
 			change_fini(c);
@@ -214,7 +195,7 @@ void link_on_update_part(struct manager_link *l, struct update *part)
 			conn_pause(l->conn);
 		return;
 	}
-	int code = imply_compatibility(l, part) ? pass_part(l, part) : ERR_VERSION;
+	int code = pass_part(l, part);
 	if (!l->has_update) {
 		move_update(&l->update, part);
 		l->has_update = true;
@@ -236,9 +217,6 @@ void link_subscribe(struct manager_link *l)
 {
 	l->is_subscribed = true;
 	l->told_term = l->fencing_token.term;
-	l->config.subscribe.is_compatible =
-		!compatibility_cluster_has(&l->cluster, l->compatibility, BEHAVIOUR_NODES_KEEP_STATE);
-	l->config.subscribe.position = l->cluster.position;
 	if (l->config.handler.on_subscribe != NULL)
 		l->config.handler.on_subscribe(&l->config.subscribe, l->config.user);
 	const struct issuer_list *issuers = credentials_issuers(l->config.credentials);
@@ -273,7 +251,6 @@ void manager_link_learn(struct manager_link *link, const struct store *store)
 		note_revocation(link,
 		                &(struct change){ .key = object_key_of(OBJECT_STANDING, standing), .standing = *standing });
 	}
-	link->cluster = store->cluster;
-	link->compatibility = store->settings.compatibility;
+	link->config.subscribe.position = store->cluster.position;
 	link->config.subscribe.cluster_id = store->cluster.cluster_id;
 }

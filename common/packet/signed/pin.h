@@ -60,13 +60,11 @@ static inline bool pin_addr_equal(const struct pin_addr *a, const struct pin_add
 	return load64(a->bytes) == load64(b->bytes) && load64(a->bytes + 8) == load64(b->bytes + 8);
 }
 
-// Muxes before 0.4.0 know only the first kind.
 enum pin_kind {
 	PIN_DETOUR, // a packet of the flow came by a detour. It replaces the flow's pin
 	PIN_STAND_IN, // the flow began at a stand-in. It replaces no pin that is of use
 	PIN_FAILING, // of no flow: the DIP cannot serve the endpoint
-	PIN_SERVING, // of no flow: it can. On the wire it is a PIN_FAILING whose VIP is unspecified, which muxes before 0.7.0
-	// ignore. The remote then has the VIP
+	PIN_SERVING, // of no flow: it can. On the wire it is a PIN_FAILING with an unspecified VIP, and the VIP as remote
 };
 
 // The flow as its packets to the VIP have it.

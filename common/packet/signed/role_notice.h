@@ -2,12 +2,9 @@
 // It travels as a small path probe (path_probe.h), and needs no answer:
 //
 //   next    the VIP
-//   stamp   the DIP's tag (32 bits) | the mux's real time in ticks if it is dated, else its monotonic clock in ms (32)
+//   stamp   the DIP's tag (32 bits) | the mux's real time in ticks (32)
 //   cookie  ROLE_NOTICE_COOKIE
-//   flags   the endpoint's port (16) | its protocol (8) | the role (4) | is dated (1) | the flags of a probe, all 0 (3)
-//
-// Muxes of 0.6.0 send undated notices, and its agents ignore that flag.
-// An agent of 0.5.0 answers it like any probe. The mux ignores that answer, because the cookie names no path.
+//   flags   the endpoint's port (16) | its protocol (8) | the role (4) | ROLE_NOTICE_DATED (1) | the flags of a probe, all 0 (3)
 #pragma once
 
 #include "common/base/hash.h"
@@ -17,7 +14,7 @@
 #define ROLE_NOTICE_COOKIE 0x00ffffffu
 #define ROLE_NOTICE_REPEAT_US 400000u
 #define ROLE_NOTICE_TICK_US 32000u // stamps repeat after four years
-#define ROLE_NOTICE_DATED 8u
+#define ROLE_NOTICE_DATED 8u // always set, since an agent of 0.7.0 ignores a notice without it
 
 // The numbers are on the wire. Agents ignore those that they do not know.
 enum backend_role {
@@ -41,10 +38,9 @@ struct role_notice {
 	struct role_subject subject;
 	uint32_t stamp;
 	uint16_t role; // enum backend_role
-	bool is_dated;
 };
 
-// An authentic notice on its way to an agent's control thread. One without a role only shows that its mux runs.
+// An authentic notice on its way to an agent's control thread.
 struct heard_notice {
 	struct role_notice notice;
 	uint32_t mux_tag; // role_notice_tag of its sender
@@ -58,7 +54,7 @@ static inline uint32_t role_notice_tag(const uint8_t dip[IP6_ADDR_BYTES])
 	return (uint32_t)hash_mix64(hash_mix64(load64(dip)) ^ load32(dip + 8)) ^ load32(dip + 12);
 }
 
-// Returns true if a dated stamp is no further from the real time than a pin's may be.
+// Returns true if a stamp is no further from the real time than a pin's may be.
 static inline bool role_notice_is_of_now(uint32_t stamp, uint64_t wall_us)
 {
 	const uint32_t most = PIN_STAMP_SKEW_US / ROLE_NOTICE_TICK_US;
@@ -74,7 +70,7 @@ static inline struct path_probe role_notice_to_probe(const struct role_notice *n
 		.stamp_us = (uint64_t)n->subject.dip_tag << 32 | n->stamp,
 		.cookie = ROLE_NOTICE_COOKIE,
 		.flags = (uint32_t)n->subject.port << 16 | (uint32_t)n->subject.protocol << 8 | (uint32_t)n->role << 4 |
-		         (n->is_dated ? ROLE_NOTICE_DATED : 0),
+		         ROLE_NOTICE_DATED,
 	};
 }
 
@@ -87,6 +83,5 @@ static inline struct role_notice role_notice_of_probe(const struct path_probe *p
 		             .protocol = (uint8_t)(p->flags >> 8) },
 		.stamp = (uint32_t)p->stamp_us,
 		.role = p->flags >> 4 & 0xf,
-		.is_dated = (p->flags & ROLE_NOTICE_DATED) != 0,
 	};
 }

@@ -31,7 +31,7 @@ static bool was_asked(const struct chain_packet *p, uint32_t name)
 	return name == p->name || has_name(p, name);
 }
 
-// Of the first of them: agents of version 0.1 know no more than these.
+// Hashes the first four owners. The result travels in the mark, so all agents must compute it alike.
 static HOT_PATH uint8_t list_hash(const struct bucket_owners *owners)
 {
 	const uint32_t n = owners->n < 4 ? owners->n : 4;

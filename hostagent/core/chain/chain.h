@@ -15,7 +15,7 @@
 // to whoever delivers it. So everyone on anybody's list is asked, and nobody twice, also when lists differ.
 // An earlier owner at which the flow has ended cannot tell a late packet from one of the client's next connection. It
 // *defers*: it adds its name with all bits inverted, and gets the packet back if no other owner knows the flow.
-// Where names are missing (a packet nearly as long as the MTU, a host of an older version), the walk goes around the list by the counts
+// Where names are missing (a packet nearly as long as the MTU), the walk goes around the list by the counts
 // in the mark; a DIP that is in none of its owners' places sends to owner 0, from where it is the same. Once lists were found to differ, each
 // holder takes another one of its own owners with each hop then, so that two do not send it to and fro between them.
 //

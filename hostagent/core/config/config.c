@@ -172,7 +172,6 @@ static void add_moves(struct config_build *b)
 static void add_muxes(struct config_build *b)
 {
 	struct agent_config *c = b->config;
-	c->muxes_know_stand_ins = store_muxes_know_stand_ins(b->store);
 	for (uint32_t i = 0; i < b->store->muxes.n; i++) {
 		const struct node_info *mux = store_mux(b->store, i);
 		if (!mux->is_revoked)

@@ -335,7 +335,6 @@ struct agent_config {
 	struct cluster_keys keys; // that pins and Fastpath's messages are signed with
 	uint32_t n_muxes;
 	struct agent_mux *muxes; // all of the pool: they get pins
-	bool muxes_know_stand_ins;
 	uint32_t n_owners;
 	uint32_t n_hashed_owners; // of them, the endpoints that do not balance by load
 	struct owners_map owners; // of all endpoints with a history
@@ -365,7 +364,6 @@ struct agent_config {
 	const struct agent_network *network_of_port[AGENT_PORTS_MAX]; // NULL: its DIPs are plain ones
 	struct agent_prefixes network_prefixes; // all blocks lie in them
 	bool had_routes; // one of `networks` has routes, or had them: flows outlast a route until they are reviewed
-	bool muxes_guard_private_vips;
 	bool translates_open; // as in the settings
 	bool has_further_nics; // an entry of `dhcp` has a first_of_vm
 	bool may_lease_floating; // a VIP of `wholes` has vm.dhcp, or had it

@@ -30,10 +30,6 @@ void config_begin_networks(struct config_build *b)
 	c->translates_open = settings->translates_open;
 	c->n_resolvers = settings->n_resolvers;
 	memcpy(c->resolvers, settings->resolvers, sizeof c->resolvers);
-	c->muxes_guard_private_vips = true;
-	for (uint32_t i = 0; i < b->store->muxes.n; i++)
-		c->muxes_guard_private_vips &=
-			store_mux(b->store, i)->guards_private_vips || store_mux(b->store, i)->is_revoked;
 	for (uint32_t first = 0; first < 256; first++)
 		c->is_unusual[false][first] = ip4_is_martian(be32_from(first << 24));
 	c->is_unusual[true][0] = c->is_unusual[true][0xfe] = c->is_unusual[true][0xff] = true;

@@ -1,6 +1,5 @@
 // Of a snapshot (config.h): wholes.h.
 #include "common/base/memory.h"
-#include "common/model/objects/compatibility.h"
 #include "common/packet/address_nat.h"
 #include "common/packet/checksum.h"
 #include "hostagent/core/config/config_build.h"
@@ -143,8 +142,6 @@ void config_count_whole(struct config_build *b, const struct vip_config *vip, in
 	}
 	if (agent_config_is_machine(c, w.dip)) // the VIP is older than the host
 		return;
-	if (w.announce != ANNOUNCE_SEGMENT && !compatibility_has(b->store, BEHAVIOUR_DIRECT_VIPS_BY_ARP))
-		w.announce = ANNOUNCE_BGP;
 	w.key = w.vip;
 	w.port = agent_config_lookup_dip(c, w.dip);
 	w.delta = checksum_delta(vip->vip.bytes, vip->vm.dip.bytes, sizeof vip->vip.bytes);

@@ -6,8 +6,7 @@
 // So DIPs of one subnet, which often share a host, follow each other, and flows begin their searches at different hosts.
 // The holder's own rank says how far the search has come. The packet needs no list, and cannot loop, whatever each agent knows.
 //
-// Its mark is one that no chain produces: seven owners asked within three hops. An older agent delivers the packet if it knows the
-// flow, and otherwise takes it for the end of a chain.
+// Its mark is one that no chain produces: seven owners asked within three hops.
 // Pure: no state. Cost of a step: a few binary searches.
 #pragma once
 

@@ -2,7 +2,7 @@
 // which the host itself is reached: whoever attaches the uplink cuts off the host, all of its VMs, and the way to undo it.
 //
 // Asked when a VM is to be attached (local_socket.c, and managers for an operator), and before a port is opened, whoever has attached it: then without
-// addresses and bridges, which release 0.1.0 took.
+// addresses and bridges, so that an attached VM keeps its port.
 // Pure: the caller gives what the kernel says.
 #pragma once
 

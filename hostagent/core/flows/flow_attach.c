@@ -110,14 +110,12 @@ static int entries_index(struct flow_table *t, struct error *err)
 	return 0;
 }
 
-// What a process that was killed, or an older one, may have left otherwise than this one wants it.
-static void entry_renew(const struct flow_table *t, struct flow_entry *e, uint32_t layout_version)
+// Resets what belonged to the previous process.
+static void entry_renew(const struct flow_table *t, struct flow_entry *e)
 {
 	if (flow_entry_is_packed(e))
 		flow_entry_unpack(t, e);
 	e->state &= (uint8_t)~FLOW_HAS_FASTPATH;
-	if (layout_version < FLOW_TABLE_LAYOUT_WITH_ISN && flow_entry_state(e) == FLOW_SYN_ACK)
-		e->state = (uint8_t)((e->state & FLOW_IS_SNAT) | FLOW_ESTABLISHED); // the ISN is not known
 	if (flow_entry_state(e) == FLOW_UDP_DOUBTED && !flow_entry_is_forbidden(e)) // this process has no doubts yet
 		e->state = (uint8_t)((e->state & ~FLOW_STATE_MASK) | FLOW_UDP);
 	if (flow_entry_state(e) == FLOW_UDP_LOST)
@@ -159,24 +157,12 @@ int flow_table_attach_sparse(struct flow_table *t, void *block, size_t used_byte
 	flow_table_rebuild_free_list(&found);
 	for (uint32_t i = 0; i < found.high_water; i++)
 		if (found.entries[i].state != FLOW_FREE) {
-			entry_renew(&found, &found.entries[i], h->layout_version);
+			entry_renew(&found, &found.entries[i]);
 			flow_table_note(&found, &found.entries[i]);
 		}
-	h->layout_version = FLOW_TABLE_LAYOUT_VERSION; // what this program adds is not for older ones
+	h->layout_version = FLOW_TABLE_LAYOUT_VERSION;
 	*t = found;
 	return 0;
-}
-
-// As layout 7 has it. What an answered look-up or a ping leaves behind is of no use to anybody.
-static void entry_leave(struct flow_table *t, struct flow_entry *e)
-{
-	enum flow_state state = flow_entry_state(e);
-	if (state == FLOW_ANSWERED || state == FLOW_PINGED)
-		flow_table_remove(t, e);
-	else if (state == FLOW_UDP_LOST)
-		e->state = (uint8_t)((e->state & ~FLOW_STATE_MASK) | FLOW_UDP_IN);
-	else if (flow_state_is_udp(state) && state != FLOW_UDP_IN)
-		e->state = (uint8_t)((e->state & ~FLOW_STATE_MASK) | FLOW_UDP);
 }
 
 static struct flow_table_header *header_of(const struct flow_table *t)
@@ -187,23 +173,6 @@ static struct flow_table_header *header_of(const struct flow_table *t)
 uint64_t *flow_table_config_version(const struct flow_table *t)
 {
 	return &header_of(t)->config_version;
-}
-
-void flow_table_leave(struct flow_table *t)
-{
-	struct flow_table_header *h = header_of(t);
-	if (t->n_escaped > 0)
-		return;
-	for (uint32_t i = 0; i < t->high_water; i++) {
-		const struct flow_entry *e = &t->entries[i];
-		if (flow_entry_is_forbidden(e) || flow_entry_is_aborted(e) ||
-		    flow_entry_is_begun_by_vm(e) != flow_entry_is_snat(e))
-			return;
-	}
-	for (uint32_t i = 0; i < t->high_water; i++)
-		if (t->entries[i].state != FLOW_FREE)
-			entry_leave(t, &t->entries[i]);
-	h->layout_version = FLOW_TABLE_LAYOUT_LEFT;
 }
 
 uint32_t flow_table_capacity_of(const void *block, size_t n_bytes, uint64_t owner)

@@ -85,8 +85,7 @@ enum flow_state {
 	FLOW_STATE_COUNT // the numbers are in saved tables: new ones go to the end
 };
 
-// FLOW_FORBIDDEN of protocols without connections. Flows without translation are never doubted, and agents of 0.2.0 accept this number in their
-// files and in moves.
+// FLOW_FORBIDDEN of protocols without connections. Flows without translation are never doubted, so the number is free.
 #define FLOW_UDP_FORBIDDEN FLOW_UDP_DOUBTED
 
 // Beside the state in an entry's byte: the flow was begun by the VM. If it is translated, it counts among those that use a leased port.

@@ -53,11 +53,11 @@ size_t flow_table_bytes(uint32_t capacity)
 	       (size_t)notes_of(capacity) * sizeof(uint32_t) + links_bytes(capacity) + metering_bytes(capacity);
 }
 
-// The version is left out, so that one store makes a table of the oldest layout one of this.
+// The check always counts the layout as 1, so that a single store can change it.
 uint64_t flow_table_header_check(const struct flow_table_header *h)
 {
 	struct flow_table_header copy = *h;
-	copy.layout_version = FLOW_TABLE_LAYOUT_OLDEST;
+	copy.layout_version = 1;
 	return hash_bytes(&copy, offsetof(struct flow_table_header, check), FLOW_TABLE_MAGIC);
 }
 

@@ -51,16 +51,10 @@
 
 #define FLOW_TABLE_CAPACITY_MIN 16u
 #define FLOW_TABLE_CAPACITY_MAX (1u << 28)
-// Older ones are attached, too. Version 1 has no flows of SNAT. In versions 1 and 2 a flow in FLOW_SYN_ACK has deltas and no ISN.
-// Version 3 has no FLOW_RESET_IN, no FLOW_DISPUTED, and TCP, UDP and ICMP only. Version 4 and those before have IPv4 only, and no place
-// for the addresses of IPv6: what follows a block of theirs, up to flow_table_persistent_bytes, may be anything. Version 5 has no
-// FLOW_UDP_IN, FLOW_ASKED and FLOW_HAS_FASTPATH, version 6 no FLOW_IS_PACKED. Version 7 has no FLOW_QUERY and none of the states behind it,
-// no shown ports, and no flows that a VM began without translation.
 #define FLOW_TABLE_LAYOUT_VERSION 8u
-#define FLOW_TABLE_LAYOUT_LEFT 7u // that of 0.1.0
-#define FLOW_TABLE_LAYOUT_WITH_IP6 5u
-#define FLOW_TABLE_LAYOUT_WITH_ISN 3u
-#define FLOW_TABLE_LAYOUT_OLDEST 1u
+// Layout 7 is attached, too, since releases up to 0.7.0 leave it when they stop. It has no FLOW_QUERY and none of the
+// states behind it, no shown ports, and no flows that a VM began without translation.
+#define FLOW_TABLE_LAYOUT_OLDEST 7u
 
 // What a flow is, addresses and ports as the wire has them. VIP:port equals DIP:port for a connection that goes to the
 // DIP itself: known, but not rewritten.
@@ -203,7 +197,7 @@ struct flow_table {
 size_t flow_table_bytes(uint32_t capacity);
 size_t flow_table_persistent_bytes(uint32_t capacity);
 
-// The persistent part of the layouts before FLOW_TABLE_LAYOUT_WITH_IP6: the same without the addresses of IPv6.
+// The persistent part without the addresses of IPv6.
 size_t flow_table_persistent_bytes_ip4(uint32_t capacity);
 
 // Makes an empty table in a block (64-byte aligned). `seed` is random; `owner` says whose it is and since when (a hash of
@@ -227,10 +221,6 @@ NODISCARD int flow_table_attach_sparse(struct flow_table *t, void *block, size_t
                                        uint64_t owner, struct addr_handles *handles, struct mono_time now,
                                        struct error *err);
 
-// The process ends as it should: its block becomes one that an agent of the version before can attach, too, unless a flow is escaped
-// or is one of the walls', which that one does not know. The table is of no use any more.
-void flow_table_leave(struct flow_table *t);
-
 // For how many flows a block was made, when its header is whole and of this layout and owner; else 0.
 uint32_t flow_table_capacity_of(const void *block, size_t n_bytes, uint64_t owner);
 
@@ -238,7 +228,7 @@ uint32_t flow_table_capacity_of(const void *block, size_t n_bytes, uint64_t owne
 // no room.
 uint32_t flow_table_copy(struct flow_table *t, const struct flow_table *from);
 
-// Where the table keeps the version of the newest configuration that its flows began under; 0: not known. Agents up to 0.2.0 leave it alone.
+// Where the table keeps the version of the newest configuration that its flows began under; 0: not known.
 uint64_t *flow_table_config_version(const struct flow_table *t);
 
 // Sets how many entries flows may take: from high_water up to the capacity.
@@ -578,7 +568,6 @@ static inline uint32_t flow_entry_served_state(const struct flow_entry *e)
 }
 
 // Returns true if the entry only says that its DIP has passed the connection to another one (path/conntrack/passing.h).
-// Earlier releases take it for a refused connection, which they soon forget.
 static inline bool flow_entry_is_passed(const struct flow_entry *e)
 {
 	return e->dip_port == 0 && e->vip_port != 0 && flow_entry_served_state(e) == FLOW_REFUSED;

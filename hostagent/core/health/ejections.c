@@ -2,7 +2,6 @@
 
 #include "common/base/memory.h"
 #include "common/model/history.h"
-#include "common/model/objects/compatibility.h"
 #include "hostagent/core/config/config.h"
 
 #define SECOND_US 1000000ull
@@ -65,13 +64,6 @@ static const struct endpoint *endpoint_of(const struct vip_config *vip, const st
 	return vip != NULL ? vip_config_lookup_endpoint(vip, key->protocol, key->port) : NULL;
 }
 
-static bool site_ejects_outliers(const struct ejection_facts *facts)
-{
-	struct store with_schema = *facts->store;
-	with_schema.schema = facts->schema;
-	return facts->schema != 0 && compatibility_has(&with_schema, BEHAVIOUR_OUTLIER_EJECTION);
-}
-
 // By the last decision of a leader.
 static bool gets_clients(const struct store *store, const struct vip_config *vip, const struct endpoint *e,
                          const struct ip_addr *dip)
@@ -82,12 +74,9 @@ static bool gets_clients(const struct store *store, const struct vip_config *vip
 
 // ---- Holders ----
 
-// An older leader would take the result for that of the probe.
-static bool may_give_way(const struct ejection_facts *facts, const struct vip_config *vip, const struct endpoint *e)
+static bool may_give_way(const struct vip_config *vip, const struct endpoint *e)
 {
-	if (!vip->stays_at_holder || e->ignores_refusals || facts->schema < SCHEMA_NAMES)
-		return false;
-	return site_ejects_outliers(facts) && compatibility_has(facts->store, BEHAVIOUR_HOLDER_GIVES_WAY);
+	return vip->stays_at_holder && !e->ignores_refusals;
 }
 
 // The address takes all the VIP's ports with it.
@@ -146,7 +135,7 @@ static bool goes_on_giving_way(struct ejection *x, const struct ejection_facts *
 {
 	const struct vip_config *vip = store_lookup_vip(facts->store, &x->key.vip);
 	const struct endpoint *e = endpoint_of(vip, &x->key);
-	if (e == NULL || !may_give_way(facts, vip, e) || !has_standby(facts, vip))
+	if (e == NULL || !may_give_way(vip, e) || !has_standby(facts, vip))
 		return false;
 	if (!gets_clients(facts->store, vip, e, &x->key.dip))
 		x->has_left_generation = true;
@@ -169,16 +158,13 @@ static bool fails_all_clients(const struct traffic_failure *f)
 	return f->cause == TRAFFIC_REFUSED || f->cause == TRAFFIC_UNANSWERED;
 }
 
-static bool watched_service_fails(const struct ejection_facts *facts, const struct endpoint *e,
-                                  const struct dip_failure *f, enum service_port port)
+static bool watched_service_fails(const struct endpoint *e, const struct dip_failure *f, enum service_port port)
 {
 	if (e->protocol == TRAFFIC_TCP)
 		return f->report.n_failed >= e->eject_after && !f->report.is_early;
 	if (f->n_clients >= UDP_CLIENTS)
 		return true;
-	if (f->span_s < UDP_SPAN_S || port == SERVICE_PORT_OPEN || !site_ejects_outliers(facts))
-		return false;
-	if (!compatibility_has(facts->store, BEHAVIOUR_ONE_SENDER_EJECTS))
+	if (f->span_s < UDP_SPAN_S || port == SERVICE_PORT_OPEN)
 		return false;
 	return port == SERVICE_PORT_CLOSED || !f->report.is_early;
 }
@@ -198,8 +184,8 @@ bool ejections_on_failure(struct ejections *e, const struct ejection_facts *fact
 	if (endpoint == NULL || !fails_all_clients(&f->report))
 		return false;
 	const enum service_port port = service_port_of(facts->store, facts->listeners, key);
-	const bool is_dead = endpoint_is_watched(endpoint) && watched_service_fails(facts, endpoint, f, port);
-	const bool is_holder = endpoint->eject_after == 0 && may_give_way(facts, vip, endpoint);
+	const bool is_dead = endpoint_is_watched(endpoint) && watched_service_fails(endpoint, f, port);
+	const bool is_holder = endpoint->eject_after == 0 && may_give_way(vip, endpoint);
 	const bool gives_way = is_holder && (!is_dead || port == SERVICE_PORT_OPEN);
 	if (gives_way ? !holder_fails(facts, endpoint, f) : !is_dead)
 		return false;

@@ -41,7 +41,6 @@ struct ejections {
 
 struct ejection_facts {
 	const struct store *store;
-	uint32_t schema; // the cluster's, which an agent's store does not have; 0: no leader has said it yet
 	const char *host;
 	const struct probes *probes;
 	const struct listeners *listeners; // NULL: unknown

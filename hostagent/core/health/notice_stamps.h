@@ -9,7 +9,6 @@
 struct notice_sender {
 	uint32_t mux_tag;
 	uint32_t stamp; // the last one that counted
-	bool is_dated;
 	struct mono_time heard; // that stamp, for the first time
 };
 
@@ -19,7 +18,6 @@ struct notice_stamps {
 	struct notice_sender senders[2 * LIMIT_MUXES]; // a mux can have two addresses
 };
 
-// Returns true if the notice is fresh, and then remembers its stamp. `wall_us` is the real time. `allows_undated` says
-// that the site may still have muxes of 0.6.0.
-bool notice_stamps_advance(struct notice_stamps *s, const struct heard_notice *heard, bool allows_undated,
-                           uint64_t wall_us, struct mono_time now);
+// Returns true if the notice is fresh, and then remembers its stamp. `wall_us` is the real time.
+bool notice_stamps_advance(struct notice_stamps *s, const struct heard_notice *heard, uint64_t wall_us,
+                           struct mono_time now);

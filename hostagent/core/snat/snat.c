@@ -86,7 +86,6 @@ int snat_create(const struct snat_limits *limits, uint64_t seed, uint64_t first_
 	lay_out(s, limits, (uint8_t *)s);
 	s->seed = seed;
 	s->next_seq = first_seq;
-	s->seq_offset = first_seq - now.us;
 	s->now = now;
 	s->link_since = now;
 	s->free_block = NO_BLOCK;

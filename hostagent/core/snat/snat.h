@@ -132,8 +132,8 @@ struct snat_limits {
 // as flows, a quarter as many mappings.
 struct snat_limits snat_limits_default(uint32_t max_flows);
 
-// All memory is allocated here. `seed` is random; requests are numbered from first_seq on, and the numbers rise
-// with the time. With CLOCK_REALTIME in microseconds, they are above those of earlier processes. ERR_NO_MEMORY.
+// All memory is allocated here. `seed` is random; requests are numbered from first_seq on. With
+// CLOCK_REALTIME in microseconds, they are above those of earlier processes. ERR_NO_MEMORY.
 NODISCARD int snat_create(const struct snat_limits *limits, uint64_t seed, uint64_t first_seq, struct mono_time now,
                           struct snat **ret_snat, struct error *err);
 size_t snat_bytes(const struct snat_limits *limits); // of the one block that snat_create returns

@@ -39,10 +39,7 @@ void snat_ask(struct snat *s, uint16_t slot)
 		return;
 	d->is_asking = true;
 	d->n_wanted = 0;
-	// Managers before SCHEMA_STAYS ignore numbers below the last one, which the VM's previous host may have used.
-	const uint64_t by_clock = s->now.us + s->seq_offset;
-	d->seq = by_clock > s->next_seq ? by_clock : s->next_seq;
-	s->next_seq = d->seq + 1;
+	d->seq = s->next_seq++;
 	d->reported = s->now;
 	snat_report_due(s, slot, SNAT_REPORT_WANTED);
 }

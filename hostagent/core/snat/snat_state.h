@@ -156,7 +156,6 @@ struct snat {
 	struct snat_limits limits;
 	uint64_t seed;
 	uint64_t next_seq;
-	uint64_t seq_offset; // from the time `now` to the number of a request
 	struct mono_time now;
 	bool is_rebuilt;
 	bool

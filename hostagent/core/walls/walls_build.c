@@ -5,7 +5,6 @@
 #include "common/base/allowance.h"
 #include "common/base/memory.h"
 #include "common/base/sorted.h"
-#include "common/model/objects/compatibility.h"
 #include "hostagent/core/walls/wall_peers.h"
 
 struct numbered_group {
@@ -216,8 +215,6 @@ static int add_dips(struct build *b, const struct walls_source *source)
 
 static bool closes_dip(const struct build *b, const struct vip_config *vip)
 {
-	if (!compatibility_has(b->store, BEHAVIOUR_ACCESS_LISTS_AT_DIP))
-		return false;
 	return vip->vm.n_access > 0 && is_local(b, &vip->vm.dip) &&
 	       store_wall_is_closed(b->store, b->store->settings.dip_access);
 }

@@ -246,7 +246,6 @@ static void on_asked(bool is_urgent, void *user)
 static void tend_traffic(struct control *c)
 {
 	const struct ejection_facts facts = { .store = &c->store,
-		                                  .schema = manager_link_schema(c->link),
 		                                  .host = c->config->node.name,
 		                                  .probes = prober_probes(c->prober),
 		                                  .now = mono_from_us(uv_now(c->loop) * 1000) };
@@ -579,7 +578,7 @@ static bool use_saved(struct control *c, const struct saved_file *file)
 	         (unsigned long long)c->store.version, c->store.vips.n, c->store.dips.n, c->snat.leases.n,
 	         c->is_of_earlier_boot);
 	send_orders(c);
-	control_save_for_boot(c); // the last process may have crashed, or belonged to a release without a boot state
+	control_save_for_boot(c); // the last process may have crashed
 	return true;
 }
 

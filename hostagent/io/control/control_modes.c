@@ -4,7 +4,6 @@
 #include "common/io/os/clock.h"
 #include "common/io/os/log.h"
 #include "common/model/conditions/conditions.h"
-#include "common/model/schema.h"
 #include "hostagent/io/control/control_parts.h"
 
 static struct mono_time now_of_loop(const struct control *c)
@@ -93,9 +92,7 @@ void control_on_role_notice(const struct heard_notice *heard, void *user)
 {
 	struct control *c = user;
 	const struct mono_time now = now_of_loop(c);
-	const bool allows_undated = manager_link_schema(c->link) < SCHEMA_RELEASES;
-	if (heard->notice.role != BACKEND_ROLE_NONE &&
-	    !notice_stamps_advance(&c->notice_stamps, heard, allows_undated, clock_us(CLOCK_REALTIME), now)) {
+	if (!notice_stamps_advance(&c->notice_stamps, heard, clock_us(CLOCK_REALTIME), now)) {
 		c->n_stale_notices++;
 		return;
 	}

@@ -120,13 +120,9 @@ static int attach(struct flow_file *f, const struct flow_file_config *c, int fd,
 	uint8_t *block = reserve_block(f, capacity, err);
 	if (block == NULL)
 		return ERR_NO_MEMORY;
-	if (file_bytes == flow_table_persistent_bytes_ip4(capacity)) { // of a layout before IPv6
-		if (ftruncate(fd, (off_t)flow_table_persistent_bytes(capacity)) != 0)
-			return error_set(err, ERR_IO, "cannot extend the flow table's file: %s", strerror(errno));
-	} else if (file_bytes != flow_table_persistent_bytes(capacity)) {
+	if (file_bytes != flow_table_persistent_bytes(capacity))
 		return error_set(err, ERR_MALFORMED, "it has %zu bytes, not %zu", file_bytes,
 		                 flow_table_persistent_bytes(capacity));
-	}
 	const off_t hole = c->keeps_holes && capacity == c->capacity ? lseek(fd, 0, SEEK_HOLE) : 0;
 	if (hole > 0 && (size_t)hole < flow_table_persistent_bytes_ip4(capacity))
 		return attach_sparse(block, c, fd, (size_t)hole, ret_table, err);
@@ -229,9 +225,7 @@ static uint32_t capacity_in(int fd, size_t file_bytes, uint64_t owner)
 	if (pread(fd, head, sizeof head, 0) != (ssize_t)sizeof head)
 		return 0;
 	uint32_t capacity = flow_table_capacity_of(head, sizeof head, owner);
-	bool fits = capacity != 0 && (file_bytes == flow_table_persistent_bytes(capacity) ||
-	                              file_bytes == flow_table_persistent_bytes_ip4(capacity));
-	return fits ? capacity : 0;
+	return capacity != 0 && file_bytes == flow_table_persistent_bytes(capacity) ? capacity : 0;
 }
 
 // ---- Opening ----

@@ -128,7 +128,7 @@ int probe_open_tcp(const struct probe_what *what, const struct ip_addr *source, 
 	int fd = open_socket(what, SOCK_STREAM, device, err);
 	if (fd < 0)
 		return fd;
-	if (probe_what_resets(what) && !reset_on_close(fd))
+	if (what->type == PROBE_TCP && !reset_on_close(fd))
 		return give_up(fd, "set SO_LINGER", err);
 	if (!(is_one_exchange ? set_option(fd, IPPROTO_TCP, TCP_QUICKACK, 0)
 	                      : set_option(fd, IPPROTO_TCP, TCP_NODELAY, 1)) ||

@@ -184,7 +184,7 @@ static void check_connected(struct probe_socket *s)
 		fail_errno(s, cause);
 		return;
 	}
-	if (probe_what_resets(&s->what)) {
+	if (s->what.type == PROBE_TCP) {
 		close_all(s); // first, since the RST must leave before the delayed ACK
 		report(s, "");
 		return;

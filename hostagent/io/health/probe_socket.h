@@ -4,8 +4,7 @@
 //   TCP   CONNECTING --> TALKING --on_result--> DRAINING --peer closed, or time over--> closed --on_closed
 //   UDP   AWAITING --a datagram or an ICMP error--on_result---------------------------> closed --on_closed
 //
-// A probe of the type `tcp` answers the SYN-ACK with a RST, so the service never sees a connection, unless the site
-// behaves as 0.5.0 did.
+// A probe of the type `tcp` answers the SYN-ACK with a RST, so the service never sees a connection.
 // After any other result, what the VM still sends is read and thrown away, so that closing sends no RST: a
 // service's log has no broken connections because of probes. A socket lives as long as the probe's timeout at most;
 // only one of HTTP waits more than a moment after its result.

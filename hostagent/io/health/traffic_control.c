@@ -3,7 +3,6 @@
 #include "common/base/memory.h"
 #include "common/io/netlink/netlink_listeners.h"
 #include "common/model/objects/machine.h"
-#include "common/model/schema.h"
 #include "hostagent/core/path/agent.h"
 #include "hostagent/core/path/cache/agent_punts.h"
 #include "hostagent/core/path/conntrack/metering.h"
@@ -121,8 +120,7 @@ static void evaluate_failures(struct traffic_control *t, const struct reading *r
 		const struct dip_failure *f = &r->failures[i];
 		if (bans_explain(f, service_port_of(facts->store, facts->listeners, &f->report.key)))
 			continue;
-		if (!f->report.is_early || facts->schema >= SCHEMA_SEAMS) // an older leader would make a finding of it
-			t->failures[t->n_failures++] = f->report;
+		t->failures[t->n_failures++] = f->report;
 		if (ejections_on_failure(ejections, facts, f) && f->report.key.protocol == IP_PROTO_UDP)
 			(void)data_plane_run(t->dp, 0, count_refusing_service, NULL);
 	}

@@ -108,7 +108,7 @@ static bool lacks_family(const struct dip_probes *p, const struct dip_info *dip,
 {
 	if (!p->paths->has_family[tunnel_family_of(dip)])
 		return true;
-	return host->answers_probes && !host->is_shared && (path_families_of_host(host) >> family_of(&dip->dip) & 1) == 0;
+	return !host->awaits_agent && !host->is_shared && (path_families_of_host(host) >> family_of(&dip->dip) & 1) == 0;
 }
 
 static enum unreached_cause find_cause(const struct dip_probes *p, const struct store *store,

@@ -409,7 +409,7 @@ static enum source_verdict verdict_of_host(const struct path_probes *p, const st
 	if (node->awaits_agent || node->is_revoked) // it gets no packets
 		return SOURCES_PASSED;
 	const struct probed_host *h = lookup_host(p, node->name);
-	if (h == NULL || !node->answers_probes)
+	if (h == NULL)
 		return SOURCES_UNTESTED;
 	enum source_verdict verdict = SOURCES_PASSED;
 	for (uint32_t i = 0; i < PATH_FAMILIES; i++) {
@@ -612,14 +612,11 @@ static bool is_being_asked(const struct probed_host *h)
 	return h->paths[PATH_IP4].is_asked || h->paths[PATH_IP6].is_asked;
 }
 
-void path_probes_report_all(struct path_probes *p, bool uses_ranges)
+void path_probes_report_all(struct path_probes *p)
 {
 	p->range = (struct path_range){ .families = own_families(p, p->skips_spare_ip6) };
-	p->owes_range = uses_ranges && p->range.families != 0;
+	p->owes_range = p->range.families != 0;
 	p->range_due = UINT32_MAX;
-	for (uint32_t i = 0; !uses_ranges && i < p->hosts.n; i++)
-		if ((host_at(p, i)->paths[PATH_IP4].state | host_at(p, i)->paths[PATH_IP6].state) != PATH_UNKNOWN)
-			report(p, host_at(p, i));
 }
 
 // Returns the name at which the next range ends: the first one that waits for its first probe, or "" if none does.

@@ -171,8 +171,8 @@ void path_probes_on_answer(struct path_probes *p, const struct path_note *answer
 // nothing about a host that the mux does not know yet.
 void path_probes_ask(struct path_probes *p, const char *host, struct mono_time now);
 
-// Schedules a report for every host that has a path in a known state, either in ranges or host by host.
-void path_probes_report_all(struct path_probes *p, bool uses_ranges);
+// Schedules reports of ranges that cover all hosts.
+void path_probes_report_all(struct path_probes *p);
 
 // Takes the next range if one is due, and fills the empty list with its exceptions, at most PATHS_PER_REPORT. Returns
 // false if none is due, or if out of memory. A range costs a pass over all hosts.

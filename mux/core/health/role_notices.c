@@ -235,7 +235,7 @@ static bool write_note(const struct role_source *from, const struct noticed_vip 
 {
 	const struct vip_config *vip = store_lookup_vip(from->store, &v->vip);
 	const struct node_info *host = host_of_dip(from->store, &b->key.dip);
-	if (host == NULL || !host->answers_probes)
+	if (host == NULL || host->awaits_agent)
 		return false;
 	if (vip->stays_at_holder)
 		b->sent = (uint8_t)role_in_holder_vip(v->presence, b, node_info_shares(host, &from->avoided->own));
@@ -246,8 +246,7 @@ static bool write_note(const struct role_source *from, const struct noticed_vip 
 	const struct path_probe probe = role_notice_to_probe(&(struct role_notice){
 		.subject = { pin_addr_from_ip6(v->vip.bytes), role_notice_tag(b->key.dip.bytes), b->key.port, b->key.protocol },
 		.stamp = stamp,
-		.role = b->sent,
-		.is_dated = true });
+		.role = b->sent });
 	const bool needs_addr6 = ip_addr_is_v4(&host->addr) && !ip_addr_is_v4(&from->avoided->own);
 	const struct ip_addr *to = needs_addr6 ? &host->addr6 : &host->addr;
 	*ret_note = (struct path_note){ .addr = pin_addr_from_ip6(to->bytes),

@@ -14,22 +14,9 @@ struct endpoint_view backends_view(const struct stand_in_source *from)
 	return v;
 }
 
-// Returns true if the mux may avoid the endpoint's DIPs. It may not if any mux or agent is so old that it would reset a
-// connection that began at a stand-in.
-static bool may_avoid_dips(const struct stand_in_source *from)
-{
-	for (uint32_t i = 0; i < from->config->n_dips; i++) {
-		const struct node_info *host = backend_lookup_host(from, &from->config->dips[i].dip);
-		if (host != NULL && !host->awaits_agent && !host->knows_stand_ins)
-			return false;
-	}
-	return store_muxes_know_stand_ins(from->store);
-}
-
 void backends_assess(struct endpoint_view *v)
 {
 	const struct endpoint *e = v->from->config;
-	v->may_avoid = may_avoid_dips(v->from);
 	if (endpoint_count_backups(e) == 0)
 		return;
 	uint32_t n_eligible = 0;
@@ -162,7 +149,7 @@ struct backend backend_of(const struct endpoint_view *v, const struct ip_addr *d
 	}
 	b.is_approved = b.is_present || endpoint_history_is_idle_backup(v->history, dip);
 	uint32_t flaws = 0;
-	if (avoided != NULL && v->may_avoid) {
+	if (avoided != NULL) {
 		const enum reach lasting_reach = b.is_decided_here ? avoided->reach[REACH_FOR_OTHERS] : REACH_WHOLE;
 		b.reach = avoided->reach[from->config->protocol == IP_PROTO_TCP ? REACH_FOR_TCP : REACH_FOR_OTHERS];
 		b.has_returned = lasting_reach == REACH_RETURNING;
@@ -172,8 +159,8 @@ struct backend backend_of(const struct endpoint_view *v, const struct ip_addr *d
 	bool serves = false;
 	if (report != NULL) {
 		b.stands_in = report->until_us[BACKEND_STANDS_IN] != 0;
-		b.fails = v->may_avoid && report->until_us[BACKEND_FAILS] != 0;
-		serves = v->may_avoid && b.reach != REACH_LOST && report->until_us[BACKEND_SERVES] != 0;
+		b.fails = report->until_us[BACKEND_FAILS] != 0;
+		serves = b.reach != REACH_LOST && report->until_us[BACKEND_SERVES] != 0;
 	}
 	flaws |= find_drain(v, dip, &b, serves) | find_health(v, &b, serves);
 	if (listed != NULL && listed->is_backup)

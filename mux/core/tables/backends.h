@@ -65,9 +65,7 @@ struct endpoint_view {
 	const struct stand_in_source *from;
 	const struct vip_history *vip;
 	const struct endpoint_history *history;
-	// backends_assess sets these:
-	bool may_avoid;
-	bool needs_backups;
+	bool needs_backups; // backends_assess sets it
 };
 
 struct backend {

@@ -140,7 +140,6 @@ void snat_maps_clear(struct snat_maps *maps)
 	while (maps->items.n > 0)
 		retire_map(maps, maps->items.n - 1);
 	maps->is_incomplete = false;
-	maps->has_runs = false;
 }
 
 bool snat_maps_should_collect(const struct snat_maps *maps)
@@ -213,7 +212,6 @@ uint32_t snat_maps_apply(struct snat_maps *maps, const struct lease_list *leases
 		if (m == NULL || !ip_addr_equal(&m->vip, &lease->vip)) // they come VIP by VIP, more or less
 			m = snat_maps_lookup(maps, &lease->vip);
 		struct addr_ref dip = family_give_handle(maps->handles, &lease->dip);
-		maps->has_runs |= lease->n_more > 0;
 		if (m == NULL || !lease_is_valid(lease) || addr_ref_is_none(dip))
 			n_ignored += lease->ended_ms == 0; // that a VIP's leases end with the VIP is as it should be
 		else if (apply_lease(maps, m, lease, dip) != 0)
@@ -231,7 +229,7 @@ uint64_t snat_maps_leased_ports(const struct snat_maps *maps)
 
 int snat_maps_view_init(struct snat_maps *maps, struct snat_maps_view *ret_view)
 {
-	struct snat_maps_view view = { .handles = maps->handles, .has_runs = maps->has_runs };
+	struct snat_maps_view view = { .handles = maps->handles };
 	if (maps->is_incomplete || paged_array_copy(&maps->items, &view.items) != 0)
 		return ERR_NO_MEMORY;
 	maps->n_views++;
@@ -271,8 +269,7 @@ static int get_leases_of(const struct snat_maps_view *view, const struct snat_ma
 			                 .n_ports = (uint16_t)((end - unit) * SNAT_UNIT_PORTS),
 			                 .n_more = (uint16_t)(end - unit - 1) };
 		addr_handles_expand(view->handles, dip, run.dip.bytes);
-		// Until the cluster has runs, the previous version may have to read the saved state.
-		if (lease_list_append_as(list, &run, view->has_runs ? LEASE_RUNS : LEASE_BLOCKS) != 0)
+		if (lease_list_append(list, &run) != 0)
 			return ERR_NO_MEMORY;
 	}
 	return 0;
@@ -288,6 +285,6 @@ int snat_maps_view_get_leases(const struct snat_maps_view *view, struct lease_li
 
 int snat_maps_get_leases(const struct snat_maps *maps, struct lease_list *list)
 {
-	const struct snat_maps_view view = { .items = maps->items, .handles = maps->handles, .has_runs = maps->has_runs };
+	const struct snat_maps_view view = { .items = maps->items, .handles = maps->handles };
 	return snat_maps_view_get_leases(&view, list);
 }

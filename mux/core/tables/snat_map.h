@@ -40,7 +40,6 @@ struct snat_maps { // all 0: empty
 	uint64_t n_units; // leased
 	uint64_t n_bytes; // of maps and pages, the retired ones included
 	bool is_incomplete; // memory was short for a lease; until snat_maps_clear
-	bool has_runs; // a run has been applied, so the cluster is at SCHEMA_SCALE
 	uint32_t n_views;
 	uint32_t n_retired_pages;
 	struct snat_page *retired_pages;
@@ -113,7 +112,6 @@ uint64_t snat_maps_leased_ports(const struct snat_maps *maps);
 struct snat_maps_view {
 	struct paged_array items;
 	const struct addr_handles *handles;
-	bool has_runs;
 };
 
 NODISCARD int snat_maps_view_init(struct snat_maps *maps,

@@ -523,7 +523,7 @@ static void on_notice(const struct message *m, void *user)
 	if (m->type == MESSAGE_FENCE)
 		on_fence(c, m->is_fenced);
 	else if (m->type == MESSAGE_PATH_ASK)
-		path_prober_on_ask(c->prober, &m->paths, m->takes_ranges);
+		path_prober_on_ask(c->prober, &m->paths);
 	else if (m->type == MESSAGE_EXPLAIN_REQUEST)
 		explainer_on_request(c->link, c->parts.workers, c->updater.tables.live,
 		                     node_state_name(announcement_state(&c->announcement)), m);
@@ -597,7 +597,6 @@ static int watch_hosts(struct control *c, struct error *err)
 		                                     .routed_node = pings_vips ? node : NULL,
 		                                     .are_pings_allowed = c->parts.config->names_probe_vips,
 		                                     .announcement = &c->announcement,
-		                                     .link = &c->link,
 		                                     .on_step = on_probes,
 		                                     .tell = tell,
 		                                     .user = c };

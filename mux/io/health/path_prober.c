@@ -7,7 +7,6 @@
 #include "common/io/os/log.h"
 #include "common/io/os/periodic.h"
 #include "common/model/conditions/conditions.h"
-#include "common/model/schema.h"
 #include "mux/core/health/role_notices.h"
 #include "mux/core/path/host_probe.h"
 #include "mux/io/updater.h"
@@ -29,7 +28,6 @@ struct path_prober {
 	struct path_probes paths;
 	uv_timer_t timer;
 	bool reports; // the leader has asked
-	bool uses_ranges; // that leader takes them
 	bool is_whole; // the next report
 	struct vip_probes vips;
 	struct dip_probes dips;
@@ -250,11 +248,10 @@ static void send_probes(struct path_prober *p, const struct path_note *probes, u
 	}
 }
 
-// A mux of 0.5.0 would pass the ping of a floating IP on to the VM, so the pings wait for the end of an upgrade.
 static uint32_t send_pings(struct path_prober *p, struct mono_time now)
 {
 	struct path_note pings[VIP_PROBES_PER_STEP];
-	if (p->parts.routed_node == NULL || manager_link_schema(*p->parts.link) < SCHEMA_NAMES)
+	if (p->parts.routed_node == NULL)
 		return 0;
 	const bool is_in_service = announcement_state(p->parts.announcement) == NODE_ANNOUNCING;
 	const uint32_t n = vip_probes_step(&p->vips, is_in_service, now, pings);
@@ -330,12 +327,11 @@ void path_prober_on_hosts(struct path_prober *p, const struct store *store, cons
 	follow_roles(p, change);
 }
 
-void path_prober_on_ask(struct path_prober *p, const struct path_list *hosts, bool takes_ranges)
+void path_prober_on_ask(struct path_prober *p, const struct path_list *hosts)
 {
 	if (!p->reports) {
 		p->reports = p->is_whole = true;
-		p->uses_ranges = takes_ranges;
-		path_probes_report_all(&p->paths, p->uses_ranges);
+		path_probes_report_all(&p->paths);
 	}
 	for (uint32_t i = 0; i < hosts->n; i++)
 		path_probes_ask(&p->paths, hosts->items[i].host, now_of_clock());
@@ -345,7 +341,7 @@ void path_prober_on_link_up(struct path_prober *p)
 {
 	p->is_whole = p->reports;
 	if (p->reports)
-		path_probes_report_all(&p->paths, p->uses_ranges);
+		path_probes_report_all(&p->paths);
 }
 
 void path_prober_on_link_down(struct path_prober *p)

@@ -34,7 +34,6 @@ struct path_prober_parts { // borrowed; they outlive the prober
 	const struct node_config *routed_node; // the mux's configuration if it pings its VIPs, else NULL
 	bool are_pings_allowed; // see vip_probes_config
 	const struct announcement *announcement;
-	struct manager_link *const *link;
 	void (*tell)(const struct message *m, void *user); // the leader
 	void (*on_step)(struct path_probes *paths, struct mono_time now, void *user); // NULL: nobody follows them
 	void *user;
@@ -50,7 +49,7 @@ void path_prober_destroy(struct path_prober *p);
 void path_prober_on_hosts(struct path_prober *p, const struct store *store, const struct tables_change *change);
 
 // Handles the leader's PATH_ASK: probes these hosts afresh, and turns on reports to the leader.
-void path_prober_on_ask(struct path_prober *p, const struct path_list *hosts, bool takes_ranges);
+void path_prober_on_ask(struct path_prober *p, const struct path_list *hosts);
 // Turns off reports, because the connection to the leader is gone.
 void path_prober_on_link_down(struct path_prober *p);
 

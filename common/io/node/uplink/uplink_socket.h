@@ -13,5 +13,5 @@ int uplink_socket_listen(const char *tap);
 void uplink_socket_answer(int fd, const struct node_status *status);
 
 // Requests the uplinks' status from the program that has this tap. The caller releases *ret_reply with message_fini.
-// Returns ERR_NOT_FOUND if no program listens, as with 0.3.0. The other errors are ERR_IO and ERR_MALFORMED.
+// Returns ERR_NOT_FOUND if no program listens. The other errors are ERR_IO and ERR_MALFORMED.
 NODISCARD int uplink_socket_ask(const char *tap, uint32_t timeout_ms, struct message *ret_reply, struct error *err);

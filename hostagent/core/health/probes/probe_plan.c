@@ -4,7 +4,6 @@
 
 #include "common/base/memory.h"
 #include "common/model/fields.h"
-#include "common/model/objects/compatibility.h"
 #include "common/model/objects/machine.h"
 #include "hostagent/core/config/config.h"
 #include "hostagent/core/health/probes/probes.h"
@@ -53,7 +52,6 @@ static struct wish make_wish(const struct store *store, const struct vip_config 
 		.probe = &e->probe,
 	};
 	w.what.private_address = private_address_of(store, vip, &d->dip);
-	w.what.completes_handshake = !compatibility_has(store, BEHAVIOUR_PROBE_RESETS);
 	w.what.is_machine = dip_info_is_machine(store_lookup_dip(store, &d->dip));
 	if (w.what.is_machine && e->as_is && is_at_service_port(e, w.what.port))
 		w.what.vip = vip->vip;
@@ -159,7 +157,6 @@ static void keep_target(const struct probes *p, struct probe_target *t, struct m
 		return;
 	struct probe_target wanted = *t;
 	*t = *old;
-	t->what.completes_handshake = wanted.what.completes_handshake;
 	t->interval_ms = wanted.interval_ms;
 	t->timeout_ms = wanted.timeout_ms;
 	t->health.up = wanted.health.up;

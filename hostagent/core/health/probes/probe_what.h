@@ -13,7 +13,6 @@ struct probe_what {
 	bool is_machine; // the DIP is this host's own address, so the probe stays in the kernel
 	struct ip_addr vip; // of an as_is endpoint: the probe goes there while the machine has that address; else all 0
 	enum probe_type type;
-	bool completes_handshake; // a `tcp` probe does, instead of resetting it. probe_what_compare ignores this
 	uint16_t port;
 	uint16_t expect_min;
 	uint16_t expect_max;
@@ -33,11 +32,6 @@ int probe_what_compare(const struct probe_what *a, const struct probe_what *b);
 static inline bool probe_what_is_tls(const struct probe_what *what)
 {
 	return what->type == PROBE_TLS || what->type == PROBE_HTTPS || what->type == PROBE_GRPCS;
-}
-
-static inline bool probe_what_resets(const struct probe_what *what)
-{
-	return what->type == PROBE_TCP && !what->completes_handshake;
 }
 
 #define PROBE_AUTHORITY_BYTES PROBE_NAME_BYTES

@@ -8,13 +8,6 @@ static struct pin_addr pin_addr(struct addr_ref addr, const uint8_t *addr6)
 	return addr_ref_is_ip6(addr) ? pin_addr_from_ip6(addr6) : pin_addr_from_ip4(addr_ref_ip4(addr));
 }
 
-// An older mux would drop the whole message for a kind that it does not know.
-static void report(struct agent *a, const struct pin *pin, uint64_t hash)
-{
-	if (pin->kind == PIN_DETOUR || a->config->muxes_know_stand_ins)
-		(void)pin_reports_note(&a->pin_reports, pin, hash, a->now);
-}
-
 void pinning_report(struct agent *a, const struct flow_entry *flow, enum pin_kind kind, uint64_t hash)
 {
 	const struct flow_tuple tuple = chain_tuple_of(a, flow);
@@ -27,7 +20,7 @@ void pinning_report(struct agent *a, const struct flow_entry *flow, enum pin_kin
 		.protocol = flow_entry_protocol(flow),
 		.kind = (uint8_t)kind,
 	};
-	report(a, &pin, hash);
+	(void)pin_reports_note(&a->pin_reports, &pin, hash, a->now);
 }
 
 void pinning_on_report(struct agent *a, const struct snat_order *order)
@@ -40,7 +33,8 @@ void pinning_on_report(struct agent *a, const struct snat_order *order)
 	addr_handles_expand(agent_handles(a), order->vip, pin.vip.bytes);
 	addr_handles_expand(agent_handles(a), order->dip, pin.dip.bytes);
 	pin.remote = pin.vip;
-	report(a, &pin, hash_bytes(&pin, sizeof pin, a->now.us)); // a new mux needs it even if it has just been sent
+	const uint64_t hash = hash_bytes(&pin, sizeof pin, a->now.us); // a new mux needs it even if it has just been sent
+	(void)pin_reports_note(&a->pin_reports, &pin, hash, a->now);
 }
 
 // ---- stand-in flows ----

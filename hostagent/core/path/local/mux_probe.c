@@ -81,15 +81,6 @@ static bool queue_notice(struct agent *a, const struct pin_addr *mux, struct rol
 	return true;
 }
 
-// A mux of 0.5.0 sends no notices, so only its probes show that it runs.
-static void note_own_mux(struct agent *a, const struct pin_addr *mux)
-{
-	if (a->config->holder_digest == 0 || !is_own_mux(a, mux) || mono_is_before(a->now, a->notices.own_mux_due))
-		return;
-	if (queue_notice(a, mux, (struct role_notice){ .role = BACKEND_ROLE_NONE }))
-		a->notices.own_mux_due = mono_add_us(a->now, ROLE_NOTICE_REPEAT_US);
-}
-
 static void note_request(struct agent *a, bool is_urgent)
 {
 	struct heard_notices *q = &a->notices;
@@ -141,7 +132,6 @@ void mux_probe_take(struct agent *a, struct agent_packet *io, struct decision *d
 		decide_drop(d, has_room ? DROP_NONE : DROP_PATH_PROBE_LIMITED);
 		return;
 	}
-	note_own_mux(a, &probe.sender);
 	if (!token_bucket_take(&a->mux_probe_limit, a->now)) {
 		decide_drop(d, DROP_PATH_PROBE_LIMITED);
 		return;

@@ -19,7 +19,7 @@
 
 enum move_kind {
 	MOVE_FETCH = 1, // send the flows, and from then on what changes
-	MOVE_FLOWS, // without records it answers a FETCH: a probe has gone through the tunnel. Version 0.2.0 sends none
+	MOVE_FLOWS, // without records it answers a FETCH: a probe has gone through the tunnel
 	MOVE_CLAIM, // the VM runs here, by the switch of this number
 	MOVE_YIELDED, // the answer, behind the last flows
 };

@@ -326,9 +326,7 @@ static bool answer_fetch(struct moves *m, struct move *v, void *link, const char
 	const struct ip_addr *end = tunnel_end(m, info_of(m, v), peer);
 	if (!begin_giving(m, v, link, now))
 		return false;
-	if (m->probe_tunnel == NULL)
-		return true;
-	if (end != NULL)
+	if (end != NULL && m->probe_tunnel != NULL)
 		m->probe_tunnel(info_of(m, v), end, m->io.user);
 	say(m, link, v, MOVE_FLOWS, v->number);
 	return true;
@@ -428,7 +426,7 @@ static enum move_obstacle blocker_of(const struct moves *m, const struct move *v
 	if (peer_of(m, info)[0] == '\0')
 		return MOVE_BLOCKER_REVOKED;
 	if (!v->is_probed)
-		return v->n_fetches < MOVE_FETCHES_MAX ? MOVE_BLOCKER_LINK : MOVE_BLOCKER_NONE;
+		return MOVE_BLOCKER_LINK;
 	if (v->has_tunnel || is_me(m, info->move.first_host) || do_routes_follow(m, info->host, info))
 		return MOVE_BLOCKER_NONE;
 	return tunnel_end(m, info, m->host) == NULL ? MOVE_BLOCKER_FAMILY : MOVE_BLOCKER_TUNNEL;

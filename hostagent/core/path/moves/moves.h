@@ -22,7 +22,6 @@
 #define MOVE_PASS_US 100000u // also between attempts to connect
 #define MOVE_EARLY_US 10000000u // of MOVE_WAIT_EARLY
 #define MOVE_CLAIM_US 60000000u // for which a claim is repeated
-#define MOVE_FETCHES_MAX 10u // unanswered on an open link: the giver is of a version that sends no probes
 #define MOVE_STALE_US 200000u // after a DIP has left: frames are from before the VM's pause
 #define MOVE_ASK_US 500000u // between requests to the managers
 #define MOVE_LEASES_US 500000u // for new leases to reach the worker, before copies are checked against them

@@ -70,7 +70,7 @@ static inline const struct agent_route *network_route_of_client(const struct age
                                                                 const uint8_t *vip, const uint8_t *client)
 {
 	const struct agent_network *n = agent_config_network_of(c, dip);
-	if (!c->muxes_guard_private_vips || n == NULL || !agent_network_has(n, vip, addr_ref_is_ip6(dip)))
+	if (n == NULL || !agent_network_has(n, vip, addr_ref_is_ip6(dip)))
 		return NULL;
 	return agent_config_route_of_dip(c, dip, client);
 }

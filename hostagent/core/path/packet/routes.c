@@ -17,8 +17,7 @@ struct addr_ref routes_find_router(const struct agent *a, uint16_t port, const u
 
 // ---- The sender ----
 
-// Another address of the blocks is unused or a private VIP, and an older mux would not take the tunnel. This host knows
-// the tenant's DIPs by their policies.
+// Another address of the blocks is unused or a private VIP. This host knows the tenant's DIPs by their policies.
 static bool is_to_member(const struct agent *a, const struct packet *p)
 {
 	const uint8_t *dst = packet_dst(p);
@@ -29,9 +28,9 @@ static bool is_to_member(const struct agent *a, const struct packet *p)
 // A VM's own tunnel would look like one of ours, so it never travels without another header around it.
 static bool needs_tunnel_within_network(const struct agent *a, const struct packet *p)
 {
-	if (ip_protocol_is_tunnel(p->ip.protocol) || (packet_is_from_vip(p) && a->config->muxes_guard_private_vips))
+	if (ip_protocol_is_tunnel(p->ip.protocol) || packet_is_from_vip(p))
 		return true;
-	const bool is_special = packet_is_from_vip(p) || packet_must_keep_ttl(p) || p->kind == PACKET_LATER_FRAGMENT;
+	const bool is_special = packet_must_keep_ttl(p) || p->kind == PACKET_LATER_FRAGMENT;
 	return is_special && is_to_member(a, p);
 }
 

@@ -54,8 +54,7 @@ struct failover {
 struct heard_notices {
 	uint32_t first;
 	uint32_t n;
-	struct mono_time own_mux_due; // from then on, a probe of the own mux is worth a report
-	struct mono_time ask_due; // and likewise a request for reports
+	struct mono_time ask_due; // from then on, a mux's request for reports is passed to the control thread
 	bool is_asked; // the control thread is to hear of such a request
 	bool is_urgent;
 	struct heard_notice items[HEARD_NOTICES_MAX];

@@ -641,7 +641,6 @@ START_TEST(a_tap_or_veth_may_carry_the_host_only_as_a_member_of_a_bridge)
 }
 END_TEST
 
-// Release 0.1.0 attached VMs to such interfaces.
 START_TEST(an_interface_with_an_address_is_refused_to_new_vms_and_kept_by_those_that_have_it)
 {
 	char buf[CAUSE_BYTES];

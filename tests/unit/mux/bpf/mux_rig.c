@@ -62,7 +62,6 @@ void mux_rig_add_random_site(struct fixture *f, unsigned *seed)
 {
 	const struct ip_prefix sources[] = { { test_addr("10.0.4.0"), 28 }, { test_addr("2001:db8:4::"), 124 } };
 	struct change host = test_put_node(OBJECT_HOST, "host1", RANDOM_HOST);
-	host.node.knows_stand_ins = true;
 	encap_sources_init(&f->worker.settings.encap_sources, sources, 2, f->worker.settings.address, ENCAP_TTL_MAX);
 	fixture_change(f, host);
 	for (unsigned i = 0; i < 2 * N_VIPS; i++) {

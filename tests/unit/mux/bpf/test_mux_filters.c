@@ -215,7 +215,7 @@ static void age_waiters(uint32_t by_ms)
 START_TEST(a_connection_stays_with_a_silent_server_until_its_own_client_repeats_a_segment)
 {
 	struct change host = test_put_node(OBJECT_HOST, "server1", "10.1.1.1");
-	host.node.is_shared = host.node.knows_stand_ins = true;
+	host.node.is_shared = true;
 	load_filters();
 	mux = mux_rig_create(&rig);
 	fixture_change(mux, host);

@@ -103,7 +103,6 @@ static void avoid_owner(void)
 {
 	struct change host = test_put_node(OBJECT_HOST, "host1", RANDOM_HOST);
 	struct test_frame frame = frame_of(&(struct row){ 0 });
-	host.node.knows_stand_ins = true;
 	fixture_change(mux, host);
 	put_vip("a b", (struct vip_limits){ 0 });
 	const struct mux_frame sent = fixture_send(mux, &frame);

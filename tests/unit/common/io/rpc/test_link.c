@@ -15,6 +15,7 @@
 #include "common/io/os/log.h"
 #include "common/io/rpc/manager_link.h"
 #include "common/model/objects/store.h"
+#include "common/model/schema.h"
 #include "tests/support/test_pki.h"
 #include "tests/support/vip_builder.h"
 
@@ -200,7 +201,9 @@ static void redirect_to_second(struct fake_manager *m, struct conn *c, struct me
 
 static void send_part(struct conn *c, uint64_t from, uint64_t to, bool more, const char *name)
 {
-	struct message m = { .type = MESSAGE_UPDATE, .update = { .from_version = from, .to_version = to, .more = more } };
+	struct message m = { .type = MESSAGE_UPDATE,
+		                 .schema = SCHEMA_OLDEST,
+		                 .update = { .from_version = from, .to_version = to, .more = more } };
 	struct change change = test_put_node(OBJECT_MUX, name, "10.0.0.31");
 	ck_assert_int_eq(change_list_append(&m.update.changes, &change), 0);
 	ck_assert_int_eq(conn_send(c, &m), 0);
@@ -359,22 +362,30 @@ static struct fencing_token told; // by the subscriber, with its last word that 
 static void lead_in_term_7(struct fake_manager *m, struct conn *c, struct message *msg)
 {
 	if (msg->type == MESSAGE_SUBSCRIBE)
-		conn_send(c,
-		          &(struct message){ .type = MESSAGE_UPDATE, .term = 7, .state_version = 5, .update.to_version = 5 });
+		conn_send(c, &(struct message){ .type = MESSAGE_UPDATE,
+		                                .schema = SCHEMA_OLDEST,
+		                                .term = 7,
+		                                .state_version = 5,
+		                                .update.to_version = 5 });
 }
 
 static void lead_in_the_past(struct fake_manager *m, struct conn *c, struct message *msg)
 {
 	if (msg->type == MESSAGE_SUBSCRIBE)
-		conn_send(c,
-		          &(struct message){ .type = MESSAGE_UPDATE, .term = 6, .state_version = 9, .update.to_version = 9 });
+		conn_send(c, &(struct message){ .type = MESSAGE_UPDATE,
+		                                .schema = SCHEMA_OLDEST,
+		                                .term = 6,
+		                                .state_version = 9,
+		                                .update.to_version = 9 });
 	if (msg->type == MESSAGE_STALE)
 		told = msg->fencing_token;
 }
 
 static void lead_in_the_past_proven(struct fake_manager *m, struct conn *c, struct message *msg)
 {
-	struct message update = { .type = MESSAGE_UPDATE, .term = 2, .state_version = 4, .update.to_version = 4 };
+	struct message update = {
+		.type = MESSAGE_UPDATE, .schema = SCHEMA_OLDEST, .term = 2, .state_version = 4, .update.to_version = 4
+	};
 	update.fencing_token.term = msg->fencing_token.term;
 	if (msg->type == MESSAGE_SUBSCRIBE)
 		conn_send(c, &update);
@@ -885,15 +896,16 @@ END_TEST
 
 enum { LEADER_TERM = 7 };
 
-static bool is_leader_old;
 static uint32_t n_offers;
 static struct message last_offer;
 
 static void lead_large_site(struct fake_manager *m, struct conn *c, struct message *msg)
 {
-	const struct message update = {
-		.type = MESSAGE_UPDATE, .term = LEADER_TERM + (m - managers), .standby = !is_leader_old, .update.to_version = 5
-	};
+	const struct message update = { .type = MESSAGE_UPDATE,
+		                            .schema = SCHEMA_OLDEST,
+		                            .term = LEADER_TERM + (m - managers),
+		                            .standby = true,
+		                            .update.to_version = 5 };
 	if (msg->type == MESSAGE_SUBSCRIBE)
 		ck_assert_int_eq(conn_send(c, &update), 0);
 }
@@ -1035,17 +1047,7 @@ START_TEST(a_node_stays_with_its_leader_when_another_history_invites_it)
 }
 END_TEST
 
-START_TEST(an_older_leader_gets_no_standby_links)
-{
-	is_leader_old = true;
-	begin_beside_follower(accept_offers, NULL);
-	ck_assert_uint_eq(count_handshakes_of_follower(), 0);
-	is_leader_old = false;
-	tear_down();
-}
-END_TEST
-
-START_TEST(an_older_follower_is_asked_once_a_minute_and_found_by_the_search)
+START_TEST(a_follower_that_declines_is_asked_once_a_minute_and_found_by_the_search)
 {
 	begin_beside_follower(decline_offers, NULL);
 	run_for(45000);
@@ -1057,6 +1059,67 @@ START_TEST(an_older_follower_is_asked_once_a_minute_and_found_by_the_search)
 	stop_leader();
 	run_for(500);
 	ck_assert_uint_eq(managers[1].acked, 5);
+	tear_down();
+}
+END_TEST
+
+// ---- sites below SCHEMA_OLDEST ----
+
+static uint32_t old_schema;
+
+static void lead_old_site(struct fake_manager *m, struct conn *c, struct message *msg)
+{
+	if (msg->type == MESSAGE_SUBSCRIBE)
+		conn_send(c, &(struct message){ .type = MESSAGE_UPDATE, .schema = old_schema, .update.to_version = 9 });
+}
+
+// Runs the loop, and returns what the link has logged meanwhile.
+static const char *log_of_run(uint32_t ms)
+{
+	static char text[4096];
+	FILE *file = tmpfile();
+	const int saved = dup(STDERR_FILENO);
+	ck_assert(file != NULL && saved >= 0 && dup2(fileno(file), STDERR_FILENO) >= 0);
+	log_set_level(LOG_WARN);
+	run_for(ms);
+	log_set_level(LOG_ERROR);
+	ck_assert_int_ge(dup2(saved, STDERR_FILENO), 0);
+	close(saved);
+	rewind(file);
+	text[fread(text, 1, sizeof text - 1, file)] = '\0';
+	fclose(file);
+	return text;
+}
+
+START_TEST(a_subscriber_keeps_its_configuration_until_an_old_site_is_finalized)
+{
+	static const struct {
+		uint32_t schema;
+		const char *cause;
+	} sites[] = { { 0, "the site has schema 1:" }, { SCHEMA_OLDEST - 1, "the site has schema 15:" } };
+	set_up();
+	start_manager(&managers[0]);
+	managers[0].on_message = lead;
+	create_link(true);
+	for (size_t i = 0; i < sizeof sites / sizeof *sites; i++) {
+		RUN_UNTIL(manager_link_is_up(test_link) && managers[0].acked == 5);
+		const uint32_t n_accepted = managers[0].n_accepted;
+		n_updates = managers[0].acked = 0;
+		old_schema = sites[i].schema;
+		managers[0].on_message = lead_old_site;
+		conn_close(managers[0].conn);
+		const char *log = log_of_run(10000);
+		ck_assert(!manager_link_is_up(test_link) && n_updates == 0 && managers[0].acked == 0);
+		ck_assert(store.muxes.n == 2 && managers[0].subscribe.have_version == 5);
+		ck_assert_uint_le(managers[0].n_accepted - n_accepted, 6);
+		const char *line = strstr(log, "leader-too-old");
+		ck_assert_msg(line != NULL && strstr(line + 1, "leader-too-old") == NULL, "%s", log);
+		ck_assert_msg(strstr(line, sites[i].cause) != NULL && strstr(line, "cluster finalize") != NULL &&
+		                  strstr(line, "restart the muxes and agents") != NULL,
+		              "%s", line);
+		managers[0].on_message = lead;
+	}
+	RUN_UNTIL(manager_link_is_up(test_link));
 	tear_down();
 }
 END_TEST
@@ -1101,8 +1164,9 @@ SUITE_MAIN("link", a_node_stays_with_its_leader_when_another_history_invites_it,
            a_node_that_is_never_invited_asks_the_followers_in_the_end,
            a_standby_link_that_does_not_answer_does_not_keep_a_node_from_its_manager,
            a_node_whose_leader_lives_returns_to_it_at_once, a_node_leaves_its_leader_only_for_a_later_term,
-           an_older_leader_gets_no_standby_links, an_older_follower_is_asked_once_a_minute_and_found_by_the_search,
+           a_follower_that_declines_is_asked_once_a_minute_and_found_by_the_search,
            a_renewed_certificate_replaces_the_standby_links,
+           a_subscriber_keeps_its_configuration_until_an_old_site_is_finalized,
            a_node_that_waits_for_ports_says_so_as_soon_as_it_has_lost_its_leader,
            a_subscriber_follows_the_redirect_and_takes_a_snapshot_in_parts,
            managers_of_one_family_redirect_to_those_of_the_other,

@@ -210,8 +210,7 @@ START_TEST(the_largest_message_fits_into_every_way)
 }
 END_TEST
 
-// A mux of 0.6.0 drops a whole message for a kind that it does not know, and would take the VIP's own for a failure.
-START_TEST(a_report_that_a_backend_serves_names_no_vip_that_an_older_mux_has)
+START_TEST(a_report_that_a_backend_serves_has_its_vip_in_the_place_of_the_remote)
 {
 	unsigned seed = test_seed();
 	uint8_t data[PIN_MESSAGE_BYTES_MAX];
@@ -230,7 +229,7 @@ START_TEST(a_report_that_a_backend_serves_names_no_vip_that_an_older_mux_has)
 }
 END_TEST
 
-SUITE_MAIN("pin", a_report_that_a_backend_serves_names_no_vip_that_an_older_mux_has, what_is_encoded_is_decoded,
+SUITE_MAIN("pin", a_report_that_a_backend_serves_has_its_vip_in_the_place_of_the_remote, what_is_encoded_is_decoded,
            a_message_on_the_wire_never_changes, every_length_but_its_own_is_malformed,
            what_is_no_message_of_this_cluster_is_malformed, a_message_with_one_bit_changed_is_not_authentic,
            another_key_and_another_sender_are_not_authentic, a_pin_of_two_families_is_malformed,

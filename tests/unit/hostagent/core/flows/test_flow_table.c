@@ -493,7 +493,6 @@ START_TEST(attach_refuses_what_is_not_this_hosts_table)
 }
 END_TEST
 
-// A table of the layout before has no flows of SNAT and is the same otherwise.
 START_TEST(a_table_of_the_oldest_layout_attaches_and_becomes_one_of_this)
 {
 	struct flow_table t;
@@ -507,55 +506,14 @@ START_TEST(a_table_of_the_oldest_layout_attaches_and_becomes_one_of_this)
 	ck_assert_uint_eq(load32((uint8_t *)copy + 8), FLOW_TABLE_LAYOUT_VERSION);
 	ck_assert_uint_eq(flow_table_capacity_of(copy, flow_table_bytes(64), TEST_OWNER), 64);
 	free(copy);
+	version = FLOW_TABLE_LAYOUT_OLDEST - 1;
+	memcpy(block + 8, &version, sizeof version);
+	ck_assert_int_eq(attach_copy(block, 64, TEST_OWNER, &u, &copy), ERR_VERSION);
+	free(copy);
 	version = FLOW_TABLE_LAYOUT_VERSION + 1;
 	memcpy(block + 8, &version, sizeof version);
 	ck_assert_int_eq(attach_copy(block, 64, TEST_OWNER, &u, &copy), ERR_VERSION);
 	free(copy);
-	free(block);
-}
-END_TEST
-
-START_TEST(a_process_that_ends_leaves_a_table_for_the_version_before)
-{
-	static const enum flow_state states[][2] = {
-		// as it was, and as it is left
-		{ FLOW_ESTABLISHED, FLOW_ESTABLISHED }, { FLOW_UDP, FLOW_UDP },         { FLOW_UDP_IN, FLOW_UDP_IN },
-		{ FLOW_UDP_DOUBTED, FLOW_UDP },         { FLOW_UDP_LOST, FLOW_UDP_IN }, { FLOW_QUERY, FLOW_UDP },
-		{ FLOW_QUERY_AGAIN, FLOW_UDP },         { FLOW_ANSWERED, FLOW_FREE },
-	};
-	enum { N = sizeof states / sizeof *states };
-	struct flow_table t;
-	struct flow_table u;
-	void *block = table_with(&t, 64, 0);
-	void *copy;
-	for (uint32_t i = 0; i < N; i++) {
-		struct flow_tuple tuple = flow_number(i);
-		tuple.protocol = states[i][0] == FLOW_ESTABLISHED ? IP_PROTO_TCP : IP_PROTO_UDP;
-		flow_table_insert(&t, &tuple, states[i][0]);
-	}
-	flow_table_leave(&t);
-	ck_assert_uint_eq(load32((uint8_t *)block + 8), 7);
-	ck_assert_int_eq(attach_copy(block, 64, TEST_OWNER, &u, &copy), 0);
-	for (uint32_t i = 0; i < N; i++) {
-		struct flow_tuple tuple = flow_number(i);
-		tuple.protocol = states[i][0] == FLOW_ESTABLISHED ? IP_PROTO_TCP : IP_PROTO_UDP;
-		const struct flow_entry *e = find_flow(&u, &tuple, FLOW_INBOUND);
-		ck_assert_int_eq(e == NULL ? FLOW_FREE : flow_entry_state(e), states[i][1]);
-	}
-	free(copy);
-	free(block);
-}
-END_TEST
-
-START_TEST(a_table_with_shown_ports_is_left_as_it_is)
-{
-	struct flow_table t;
-	void *block = table_with(&t, 64, 3);
-	struct flow_tuple tuple = flow_number(9);
-	tuple.shown_port = be16_from(40000);
-	ck_assert_ptr_nonnull(flow_table_insert(&t, &tuple, FLOW_ESTABLISHED));
-	flow_table_leave(&t);
-	ck_assert_uint_eq(load32((uint8_t *)block + 8), FLOW_TABLE_LAYOUT_VERSION);
 	free(block);
 }
 END_TEST
@@ -623,26 +581,6 @@ START_TEST(a_half_open_flow_keeps_its_isn_until_it_is_open)
 	ck_assert(!flow_entry_is_half_open(e));
 	check_deltas(e);
 	free(larger);
-	free(copy);
-	free(block);
-}
-END_TEST
-
-// Version 2 had deltas in the place of the ISN.
-START_TEST(a_half_open_flow_of_an_older_layout_is_taken_for_open)
-{
-	struct flow_table t;
-	struct flow_table u;
-	struct flow_tuple tuple;
-	uint8_t *block = half_open_table(&t, &tuple, 0x12345678);
-	uint32_t version = FLOW_TABLE_LAYOUT_WITH_ISN - 1;
-	memcpy(block + 8, &version, sizeof version);
-	void *copy;
-	ck_assert_int_eq(attach_copy(block, 64, TEST_OWNER, &u, &copy), 0);
-	struct flow_entry *e = find_flow(&u, &tuple, FLOW_INBOUND);
-	ck_assert_int_eq(flow_entry_state(e), FLOW_ESTABLISHED);
-	check_deltas(e);
-	ck_assert_uint_eq(load32((uint8_t *)copy + 8), FLOW_TABLE_LAYOUT_VERSION);
 	free(copy);
 	free(block);
 }
@@ -946,9 +884,7 @@ SUITE_MAIN("flow table", a_flow_is_found_from_both_directions, vector_and_scalar
            remotes_with_one_tag_are_told_apart, another_process_gives_the_names_anew,
            flows_of_both_families_move_to_a_larger_table, every_damaged_byte_of_a_flow_of_ip6_is_refused,
            a_packed_flow_gets_its_check_and_deltas_back, a_half_open_flow_keeps_its_isn_until_it_is_open,
-           a_half_open_flow_of_an_older_layout_is_taken_for_open, attach_refuses_what_is_not_this_hosts_table,
-           a_process_that_ends_leaves_a_table_for_the_version_before, a_table_with_shown_ports_is_left_as_it_is,
-           a_table_of_the_oldest_layout_attaches_and_becomes_one_of_this,
+           attach_refuses_what_is_not_this_hosts_table, a_table_of_the_oldest_layout_attaches_and_becomes_one_of_this,
            a_datagram_of_the_vm_confirms_a_doubted_flow_but_not_a_forbidden_one,
            a_state_that_does_not_fit_its_protocol_is_damage, a_flow_that_is_there_twice_is_damage,
            a_clock_that_went_back_does_not_keep_flows_for_ever, random_damage_is_refused_or_harmless_and_never_crashes,

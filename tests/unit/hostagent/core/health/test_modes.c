@@ -99,7 +99,7 @@ START_TEST(a_silent_mux_makes_its_server_a_standby_and_closes_nothing)
 	begin(HOLDER | CLOSES);
 	ck_assert_int_eq(after_us(MODES_SILENCE_US - 1), MODE_UNKNOWN);
 	ck_assert_int_eq(after_us(1), MODE_STANDBY);
-	ck_assert_int_eq(hear(OWN, BACKEND_ROLE_NONE), MODE_ACTIVE); // the probe of an older mux
+	ck_assert_int_eq(hear(OWN, BACKEND_ROLE_SERVING), MODE_ACTIVE);
 	hear(OWN, BACKEND_ROLE_STANDBY);
 	for (uint32_t i = 0; i < 600; i++)
 		ck_assert_int_eq(after_us(100000), MODE_STANDBY);

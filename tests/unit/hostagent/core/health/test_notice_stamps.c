@@ -22,47 +22,32 @@ static void wait_s(uint64_t s)
 	wall_us += s * SECOND_US;
 }
 
-static bool takes_dated(uint32_t mux, int64_t lead_s)
+static bool is_fresh(uint32_t mux, int64_t lead_s)
 {
 	const uint32_t stamp = (uint32_t)((wall_us + lead_s * SECOND_US) / ROLE_NOTICE_TICK_US);
-	const struct heard_notice heard = { .notice = { .stamp = stamp, .is_dated = true }, .mux_tag = mux };
-	return notice_stamps_advance(&stamps, &heard, true, wall_us, now);
-}
-
-static bool takes_undated(uint32_t stamp, bool is_allowed)
-{
-	const struct heard_notice heard = { .notice.stamp = stamp, .mux_tag = MUX };
-	return notice_stamps_advance(&stamps, &heard, is_allowed, wall_us, now);
+	const struct heard_notice heard = { .notice.stamp = stamp, .mux_tag = mux };
+	return notice_stamps_advance(&stamps, &heard, wall_us, now);
 }
 
 START_TEST(a_notice_counts_only_within_a_minute_and_in_its_muxs_order)
 {
 	begin();
-	ck_assert(!takes_dated(MUX, -61) && !takes_dated(MUX, 61));
-	ck_assert(takes_dated(MUX, -59) && takes_dated(MUX, 0) && takes_dated(MUX, 0));
-	ck_assert(!takes_dated(MUX, -1) && takes_dated(OTHER_MUX, -1));
+	ck_assert(!is_fresh(MUX, -61) && !is_fresh(MUX, 61));
+	ck_assert(is_fresh(MUX, -59) && is_fresh(MUX, 0) && is_fresh(MUX, 0));
+	ck_assert(!is_fresh(MUX, -1) && is_fresh(OTHER_MUX, -1));
 	for (int64_t s = 1; s < 200; s++) {
 		wait_s(1);
-		ck_assert(!takes_dated(MUX, -s) && takes_dated(OTHER_MUX, 0));
+		ck_assert(!is_fresh(MUX, -s) && is_fresh(OTHER_MUX, 0));
 	}
-	ck_assert(takes_dated(MUX, 59));
+	ck_assert(is_fresh(MUX, 59));
 }
 
 START_TEST(clocks_that_were_far_ahead_block_nothing_once_they_are_right)
 {
 	begin();
-	ck_assert(takes_dated(MUX, 0));
+	ck_assert(is_fresh(MUX, 0));
 	wall_us -= 3600ull * SECOND_US;
-	ck_assert(takes_dated(MUX, 0));
-}
-
-START_TEST(undated_notices_count_while_the_mux_may_be_of_0_6_0)
-{
-	begin();
-	ck_assert(takes_undated(5000, true) && takes_undated(5000, true) && !takes_undated(4999, true));
-	ck_assert(takes_dated(MUX, 0) && !takes_undated(6000, true));
-	wait_s(1); // it is rolled back, and reboots
-	ck_assert(!takes_undated(10, false) && takes_undated(10, true));
+	ck_assert(is_fresh(MUX, 0));
 }
 
 START_TEST(a_full_table_forgets_the_mux_that_was_silent_longest)
@@ -70,11 +55,11 @@ START_TEST(a_full_table_forgets_the_mux_that_was_silent_longest)
 	begin();
 	for (uint32_t mux = 1; mux <= 2 * LIMIT_MUXES + 1; mux++) {
 		now = mono_add_us(now, 1);
-		ck_assert(takes_dated(mux, 0));
+		ck_assert(is_fresh(mux, 0));
 	}
-	ck_assert(!takes_dated(2, -1) && !takes_dated(2 * LIMIT_MUXES + 1, -1) && takes_dated(1, -1));
+	ck_assert(!is_fresh(2, -1) && !is_fresh(2 * LIMIT_MUXES + 1, -1) && is_fresh(1, -1));
 }
 
 SUITE_MAIN("notice stamps", a_notice_counts_only_within_a_minute_and_in_its_muxs_order,
            clocks_that_were_far_ahead_block_nothing_once_they_are_right,
-           undated_notices_count_while_the_mux_may_be_of_0_6_0, a_full_table_forgets_the_mux_that_was_silent_longest)
+           a_full_table_forgets_the_mux_that_was_silent_longest)

@@ -77,7 +77,6 @@ START_TEST(flows_survive_a_restart)
 	IN_BOTH_FAMILIES
 	{
 		struct flow_table next;
-		flow_table_leave(&f.agent.flows);
 		ck_assert_int_eq(flow_table_attach(&next, f.block, flow_table_bytes(N_FLOWS), N_FLOWS, TEST_OWNER, f.handles,
 		                                   f.agent.now, NULL),
 		                 0);

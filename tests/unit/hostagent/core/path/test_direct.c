@@ -90,20 +90,6 @@ START_TEST(a_host_answers_for_its_direct_vips_in_its_subnet_unless_bgp_announces
 }
 END_TEST
 
-START_TEST(a_site_that_behaves_as_0_5_0_answers_only_for_vips_that_ask_for_the_segment)
-{
-	struct change cluster = fixture_cluster();
-	cluster.cluster.behaves_as = RELEASE_0_5_0;
-	set_up(false);
-	fixture_change(&f, cluster);
-	give(VIP, HERE, true, ANNOUNCE_DEFAULT);
-	ck_assert(!is_answered("10.0.0.1", VIP));
-	give(VIP, HERE, true, ANNOUNCE_SEGMENT);
-	ck_assert(is_answered("10.0.0.1", VIP));
-	tear_down();
-}
-END_TEST
-
 START_TEST(a_vip_is_announced_four_times_and_then_probed)
 {
 	char sent[16] = "...............";
@@ -166,7 +152,5 @@ START_TEST(another_machine_contests_a_vip_only_after_the_time_of_a_move)
 END_TEST
 
 SUITE_MAIN("direct VIPs", a_host_answers_for_its_direct_vips_in_its_subnet_unless_bgp_announces_them,
-           a_vip_is_announced_four_times_and_then_probed,
-           a_site_that_behaves_as_0_5_0_answers_only_for_vips_that_ask_for_the_segment,
-           a_vip_is_announced_whenever_the_host_begins_to_answer_for_it,
+           a_vip_is_announced_four_times_and_then_probed, a_vip_is_announced_whenever_the_host_begins_to_answer_for_it,
            another_machine_contests_a_vip_only_after_the_time_of_a_move)

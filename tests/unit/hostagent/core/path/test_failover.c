@@ -149,7 +149,6 @@ FAMILY_TEST(a_muted_flow_stays_muted_in_the_next_process)
 {
 	exchange_datagrams();
 	set_mode(MODE_STANDBY);
-	flow_table_leave(&f.agent.flows);
 	f.agent.config = NULL;
 	set_mode(MODE_UNKNOWN);
 	f.agent.config = f.config;

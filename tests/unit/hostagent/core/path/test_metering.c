@@ -4,7 +4,6 @@
 #include "common/base/memory.h"
 #include "common/model/objects/machine.h"
 #include "common/model/release.h"
-#include "common/model/schema.h"
 #include "common/packet/icmp.h"
 #include "hostagent/core/health/ejections.h"
 #include "tests/support/suite.h"
@@ -52,7 +51,6 @@ static struct site {
 	struct attempt waiting[1024];
 	struct ejections ejections;
 	uint32_t n_ejections;
-	uint32_t schema;
 	struct probes probes;
 	struct listeners listeners;
 } site;
@@ -62,7 +60,6 @@ static const struct sender client = { .address = 1, .every_ms = 200, .takeover_t
 static void begin(bool is_ip6, uint32_t n_flows)
 {
 	site = (struct site){ .is_ip6 = is_ip6, .vip = VIP, .vip_port = 80, .dip_port = 8080, .fault_percent = 100 };
-	site.schema = SCHEMA_NAMES;
 	probes_init(&site.probes, 1);
 	fixture_init(&f, n_flows);
 	fixture_add_ip6(&f);
@@ -199,7 +196,7 @@ static struct traffic_failure failure(void)
 
 static void update_ejections(void)
 {
-	const struct ejection_facts facts = { &f.store, site.schema, "host1", &site.probes, &site.listeners, f.agent.now };
+	const struct ejection_facts facts = { &f.store, "host1", &site.probes, &site.listeners, f.agent.now };
 	const struct dip_failure found = unexplained_failure();
 	ejections_step(&site.ejections, &facts);
 	site.n_ejections += ejections_on_failure(&site.ejections, &facts, &found);
@@ -796,9 +793,9 @@ START_TEST(a_preferred_holder_stays_out_until_the_standby_fails_or_its_service_r
 }
 END_TEST
 
-START_TEST(a_holder_stays_for_scans_and_for_its_probe_and_where_the_site_does_not_allow_it)
+START_TEST(a_holder_stays_for_scans_and_for_its_probe_and_where_its_vip_does_not_allow_it)
 {
-	enum { SCAN, FORGERY, PROBE_FAILS, SLOW_PROBE, TURNED_OFF, OLD_SCHEMA, AS_0_4_0, AS_0_5_0, WOULD_REFUSE, CASES };
+	enum { SCAN, FORGERY, PROBE_FAILS, SLOW_PROBE, TURNED_OFF, WOULD_REFUSE, CASES };
 	const struct sender scan = { .address = FORGED, .every_ms = 500, .takeover_timeout_ms = 3000 };
 	for (int i = 0; i < CASES; i++) {
 		begin_failing_holder(true);
@@ -807,9 +804,6 @@ START_TEST(a_holder_stays_for_scans_and_for_its_probe_and_where_the_site_does_no
 		stored_vip()->endpoints->probe.interval_ms = i == SLOW_PROBE ? 60000 : 2000;
 		stored_vip()->endpoints->ignores_refusals = i == TURNED_OFF;
 		stored_vip()->when_all_down = i == WOULD_REFUSE ? ALL_DOWN_REFUSE : ALL_DOWN_SEND; // there is no leader
-		site.schema = i == OLD_SCHEMA ? SCHEMA_SEAMS : SCHEMA_NAMES;
-		if (i == AS_0_4_0 || i == AS_0_5_0)
-			f.store.cluster.behaves_as = i == AS_0_4_0 ? RELEASE_0_4_0 : RELEASE_0_5_0;
 		for (int round = 0; round < 25; round++) {
 			run(2, i == SCAN ? &scan : &client, round < 15);
 			if (i == PROBE_FAILS && round < 14)
@@ -854,19 +848,6 @@ START_TEST(one_flow_shows_a_dead_udp_service_but_a_restart_does_not)
 		ck_assert(!is_out());
 		end();
 	}
-}
-END_TEST
-
-START_TEST(it_takes_several_senders_if_the_site_behaves_as_0_5_0)
-{
-	begin_pair(false, IP_PROTO_UDP, false);
-	f.store.has_cluster = true;
-	f.store.cluster.behaves_as = RELEASE_0_5_0;
-	send_datagrams(10, 1, 1);
-	ck_assert(!is_out());
-	send_datagrams(3, 4, 4);
-	ck_assert(is_out());
-	end();
 }
 END_TEST
 
@@ -935,25 +916,27 @@ START_TEST(each_leader_hears_of_an_ejection_and_of_its_end)
 }
 END_TEST
 
-SUITE_MAIN(
-	"agent metering", a_connection_counts_its_handshake_its_packets_and_its_end,
-	udp_flows_count_as_answered_refused_or_silent_and_silence_is_no_failure, later_fragments_count_with_their_endpoint,
-	snat_and_whole_vips_count_their_bytes, a_restarted_agent_finds_the_open_connections,
-	a_new_owner_starts_at_zero_and_a_deleted_vip_leaves_no_meter,
-	one_dip_cannot_take_all_meters_and_a_full_table_drops_nothing,
-	each_fault_is_named_within_12_seconds_and_ends_with_its_repair, a_full_share_of_flows_is_named,
-	an_egress_limit_is_blamed_only_while_it_drops, a_high_share_of_failures_is_named_and_a_low_one_is_not,
-	a_failure_ends_without_traffic_or_with_another_port, an_hour_with_loss_and_scans_raises_nothing,
-	no_flood_indicts_a_dip_though_it_may_silence_the_vm, slow_scans_of_an_idle_service_raise_nothing,
-	a_range_has_one_meter_and_its_closed_ports_are_no_failure, only_the_vms_own_failures_eject_it_and_only_on_request,
-	a_few_banned_clients_are_no_failure_while_another_is_recent,
-	a_busy_ban_is_no_high_share_and_an_outage_shows_with_the_other_clients_next_attempt,
-	a_connection_in_use_speaks_for_its_dip_however_old_it_is,
-	an_idle_client_hides_no_outage_that_hits_two_others_together, a_check_from_a_server_hides_an_outage_only_briefly,
-	a_holder_gives_way_once_until_it_has_served_again_or_the_hold_down_is_over,
-	a_holder_waits_for_a_standby_but_one_that_has_just_taken_over_does_not_hand_back,
-	a_preferred_holder_stays_out_until_the_standby_fails_or_its_service_restarts,
-	a_holder_stays_for_scans_and_for_its_probe_and_where_the_site_does_not_allow_it,
-	one_flow_shows_a_dead_udp_service_but_a_restart_does_not, it_takes_several_senders_if_the_site_behaves_as_0_5_0,
-	banned_senders_eject_nothing_beside_one_that_gets_no_answers,
-	on_a_server_the_socket_distinguishes_a_ban_from_a_dead_service, each_leader_hears_of_an_ejection_and_of_its_end)
+SUITE_MAIN("agent metering", a_connection_counts_its_handshake_its_packets_and_its_end,
+           udp_flows_count_as_answered_refused_or_silent_and_silence_is_no_failure,
+           later_fragments_count_with_their_endpoint, snat_and_whole_vips_count_their_bytes,
+           a_restarted_agent_finds_the_open_connections, a_new_owner_starts_at_zero_and_a_deleted_vip_leaves_no_meter,
+           one_dip_cannot_take_all_meters_and_a_full_table_drops_nothing,
+           each_fault_is_named_within_12_seconds_and_ends_with_its_repair, a_full_share_of_flows_is_named,
+           an_egress_limit_is_blamed_only_while_it_drops, a_high_share_of_failures_is_named_and_a_low_one_is_not,
+           a_failure_ends_without_traffic_or_with_another_port, an_hour_with_loss_and_scans_raises_nothing,
+           no_flood_indicts_a_dip_though_it_may_silence_the_vm, slow_scans_of_an_idle_service_raise_nothing,
+           a_range_has_one_meter_and_its_closed_ports_are_no_failure,
+           only_the_vms_own_failures_eject_it_and_only_on_request,
+           a_few_banned_clients_are_no_failure_while_another_is_recent,
+           a_busy_ban_is_no_high_share_and_an_outage_shows_with_the_other_clients_next_attempt,
+           a_connection_in_use_speaks_for_its_dip_however_old_it_is,
+           an_idle_client_hides_no_outage_that_hits_two_others_together,
+           a_check_from_a_server_hides_an_outage_only_briefly,
+           a_holder_gives_way_once_until_it_has_served_again_or_the_hold_down_is_over,
+           a_holder_waits_for_a_standby_but_one_that_has_just_taken_over_does_not_hand_back,
+           a_preferred_holder_stays_out_until_the_standby_fails_or_its_service_restarts,
+           a_holder_stays_for_scans_and_for_its_probe_and_where_its_vip_does_not_allow_it,
+           one_flow_shows_a_dead_udp_service_but_a_restart_does_not,
+           banned_senders_eject_nothing_beside_one_that_gets_no_answers,
+           on_a_server_the_socket_distinguishes_a_ban_from_a_dead_service,
+           each_leader_hears_of_an_ejection_and_of_its_end)

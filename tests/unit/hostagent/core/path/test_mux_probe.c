@@ -358,7 +358,7 @@ START_TEST(signed_role_notices_reach_the_control_thread_as_long_as_there_is_room
 {
 	begin();
 	const struct role_subject subject = { addr_of("203.0.113.10", true), 7, 65535, IP_PROTO_UDP };
-	const struct role_notice notice = { subject, 9, BACKEND_ROLE_REPLACED, true };
+	const struct role_notice notice = { subject, 9, BACKEND_ROLE_REPLACED };
 	const struct path_probe p = role_notice_to_probe(&notice);
 	struct path_note note = { .next = p.next, .stamp_us = p.stamp_us, .cookie = p.cookie, .notice_flags = p.flags };
 	for (uint32_t i = 0; i <= HEARD_NOTICES_MAX; i++) {
@@ -372,7 +372,7 @@ START_TEST(signed_role_notices_reach_the_control_thread_as_long_as_there_is_room
 	ck_assert_uint_eq(f.agent.counters.drops[DROP_PATH_PROBE_LIMITED], 1);
 	uint32_t n = 0;
 	for (struct snat_report report; mux_probe_next_report(&f.agent, &report); n++)
-		ck_assert_mem_eq(&report.heard.notice, &notice, offsetof(struct role_notice, is_dated) + 1);
+		ck_assert_mem_eq(&report.heard.notice, &notice, offsetof(struct role_notice, role) + sizeof notice.role);
 	ck_assert_uint_eq(n, HEARD_NOTICES_MAX);
 	end();
 }

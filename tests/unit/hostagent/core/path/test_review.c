@@ -289,7 +289,6 @@ START_TEST(a_forbidden_conversation_stays_so_in_the_next_process)
 		apply(test_put_policy(VM0, "shop", "a"));
 		ck_assert_int_eq(receiver_of(datagram(CLIENT, 5001, VM0, 5000)), 0);
 		(void)settle(test_put_group("shop", "a", "out any to anywhere"));
-		flow_table_leave(&f.agent.flows);
 		f.agent.counters.flows_forbidden = 0;
 		restart();
 		ck_assert(!leaves_from(VM0, 5000, CLIENT) && f.agent.counters.flows_forbidden == 0);

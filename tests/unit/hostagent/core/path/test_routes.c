@@ -183,12 +183,14 @@ START_TEST(only_the_via_of_the_longest_route_may_send_from_an_address)
 }
 END_TEST
 
-START_TEST(a_foreign_source_reaches_only_members_and_routes)
+START_TEST(a_foreign_source_reaches_only_members_private_vips_and_routes)
 {
 	for (int family = 0; begin(family); family++) {
 		ck_assert_int_eq(refusal(VPN, udp(OFFICE, 4000, INTERNET, 53)), DROP_NO_ROUTE);
 		ck_assert_int_eq(refusal(VPN, udp(OFFICE, 4000, "192.0.2.53", 53)), DROP_NO_ROUTE);
-		ck_assert_int_eq(refusal(VPN, udp(OFFICE, 4000, PRIVATE_VIP, 53)), DROP_NO_ROUTE);
+		const struct test_frame query = udp(OFFICE, 4000, PRIVATE_VIP, 53);
+		ck_assert(reaches(VPN, query, SITE_OUTSIDE)); // in a tunnel, by which the muxes know its network
+		ck_assert_uint_gt(s.arrivals[0].frame.len, query.len);
 		ck_assert_int_eq(refusal(VPN, udp(OFFICE, 4000, "192.168.1.1", 53)), DROP_NO_ROUTE);
 		ck_assert_int_eq(refusal(VPN, udp(of(VPN), 4000, OFFICE, 53)), DROP_NO_ROUTE);
 		ck_assert_int_eq(refusal(VPN, wrapped(OFFICE, INTERNET, udp(OFFICE, 1, INTERNET, 2))), DROP_NO_ROUTE);
@@ -613,7 +615,8 @@ END_TEST
 
 SUITE_MAIN("agent routes", a_route_carries_packets_both_ways_unchanged,
            a_route_wins_over_snat_a_floating_ip_and_a_plain_dip_of_the_same_host,
-           only_the_via_of_the_longest_route_may_send_from_an_address, a_foreign_source_reaches_only_members_and_routes,
+           only_the_via_of_the_longest_route_may_send_from_an_address,
+           a_foreign_source_reaches_only_members_private_vips_and_routes,
            a_router_may_ask_for_its_neighbors_from_a_routed_address, the_receiver_goes_by_its_own_version_of_the_routes,
            the_receiver_checks_every_address_of_a_tunnel, a_members_own_tunnel_arrives_as_a_tunnel,
            members_tunnel_a_ttl_below_16_or_of_255_but_not_to_a_private_vip,

@@ -14,13 +14,6 @@
 
 static struct agent_fixture f;
 
-static void put_mux(bool is_new)
-{
-	struct change mux = test_put_node(OBJECT_MUX, "mux1", MUX);
-	mux.node.knows_stand_ins = is_new;
-	fixture_change(&f, mux);
-}
-
 // `generations` of tcp 80 and udp 53.
 static void set_up(const char *const *generations)
 {
@@ -28,7 +21,7 @@ static void set_up(const char *const *generations)
 	fixture_change(&f, fixture_cluster());
 	fixture_change(&f, fixture_keys());
 	fixture_change(&f, fixture_two_histories(VIP, generations, generations));
-	put_mux(true);
+	fixture_change(&f, test_put_node(OBJECT_MUX, "mux1", MUX));
 }
 
 static const char *const only_there[] = { THERE, NULL };
@@ -165,11 +158,6 @@ START_TEST(a_failing_probe_is_reported_unless_a_mux_is_too_old_for_it)
 	order.health = SERVICE_WELL;
 	agent_snat_order(&f.agent, &order);
 	ck_assert_uint_eq(count_pins(PIN_SERVING), 1);
-	order.health = SERVICE_ILL;
-	put_mux(false);
-	pass_us(1000000);
-	agent_snat_order(&f.agent, &order);
-	ck_assert_uint_eq(count_pins(PIN_FAILING), 0);
 	fixture_fini(&f);
 }
 

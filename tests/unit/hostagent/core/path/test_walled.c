@@ -100,7 +100,6 @@ START_TEST(the_next_process_knows_who_began_a_connection)
 	begin("out udp to anywhere");
 	fixture_add_snat(&f, NULL);
 	ck_assert_int_eq(leaves(0, 4000, 9), DROP_NONE);
-	flow_table_leave(&f.agent.flows);
 	ck_assert_int_eq(
 		flow_table_attach(&next, f.block, flow_table_bytes(N_FLOWS), N_FLOWS, TEST_OWNER, f.handles, f.agent.now, NULL),
 		0);

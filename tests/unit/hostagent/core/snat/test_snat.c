@@ -165,7 +165,7 @@ START_TEST(after_a_refusal_packets_are_refused_and_nothing_is_asked_for_a_second
 	fixture_pass(&f, 1);
 	ck_assert_int_eq(vm2_connects(&f, 50002).verdict, AGENT_HOLD);
 	ck_assert(reported(&f, SNAT_REPORT_WANTED, &r));
-	ck_assert_uint_eq(r.seq, 100 + 1000000); // the numbers rise with the time
+	ck_assert_uint_eq(r.seq, 101);
 	fixture_fini(&f);
 }
 END_TEST

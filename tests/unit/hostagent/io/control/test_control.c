@@ -12,6 +12,7 @@
 #include "common/io/os/clock.h"
 #include "common/io/os/log.h"
 #include "common/wire/state_header.h"
+#include "common/model/schema.h"
 #include "hostagent/io/control/control.h"
 #include "common/io/node/store_file.h"
 #include "tests/unit/hostagent/flow_block.h"
@@ -69,6 +70,7 @@ static void on_watchdog(uv_timer_t *timer)
 static void send_leases(bool replaces, uint64_t version, const struct lease_list *leases)
 {
 	struct message m = { .type = MESSAGE_UPDATE,
+		                 .schema = SCHEMA_KNOWN,
 		                 .update = { .from_version = CONFIG_VERSION,
 		                             .to_version = CONFIG_VERSION,
 		                             .lease_version = version,
@@ -80,6 +82,7 @@ static void send_leases(bool replaces, uint64_t version, const struct lease_list
 static void send_update(uint64_t from, uint64_t to, struct change_list *changes)
 {
 	struct message m = { .type = MESSAGE_UPDATE,
+		                 .schema = SCHEMA_KNOWN,
 		                 .update = { .from_version = from, .to_version = to, .changes = *changes } };
 	ck_assert_int_eq(conn_send(w.agent, &m), 0);
 	change_list_fini(changes);
@@ -111,6 +114,7 @@ static void send_snapshot(void)
 			memset(all.items[i].dip.mac, 0, sizeof all.items[i].dip.mac);
 	store_fini(&s);
 	struct message m = { .type = MESSAGE_UPDATE,
+		                 .schema = SCHEMA_KNOWN,
 		                 .update = { .to_version = CONFIG_VERSION,
 		                             .changes = all,
 		                             .lease_version = 1,
@@ -466,13 +470,12 @@ START_TEST(a_command_that_is_not_this_hosts_is_refused_at_once)
 	ask_command(test_put_dip("10.1.1.50", "host2", "vm50"));
 	RUN_UNTIL(w.reply.type != 0);
 	ck_assert_int_eq(w.refusal.code, ERR_INVALID);
-	ask_command(test_delete(OBJECT_DIP, "10.1.2.11"));
-	RUN_UNTIL(w.reply.type != 0);
-	ck_assert_int_eq(w.refusal.code, ERR_NOT_FOUND);
 	ask(&(struct message){ .type = MESSAGE_CLUSTER_REQUEST, .request_id = 6 });
 	RUN_UNTIL(w.reply.type != 0);
 	ck_assert_int_eq(w.refusal.code, ERR_INVALID);
 	ck_assert_uint_eq(w.command.changes.n, 0); // the leader heard of none of it
+	ask_command(test_delete(OBJECT_DIP, "10.1.2.11")); // only the managers know whether a stopped VM has it
+	RUN_UNTIL(w.command.changes.n == 1);
 	tear_down();
 }
 END_TEST
@@ -668,6 +671,7 @@ START_TEST(addresses_of_ipv6_have_names_inside_and_are_whole_outside)
 
 	struct lease l = { .vip = vip, .dip = dip, .first_port = 1024, .n_ports = 8, .epoch = 3, .granted_ms = 3 };
 	struct message m = { .type = MESSAGE_UPDATE,
+		                 .schema = SCHEMA_KNOWN,
 		                 .update = { .from_version = CONFIG_VERSION + 1,
 		                             .to_version = CONFIG_VERSION + 1,
 		                             .lease_version = 2,

@@ -334,22 +334,6 @@ START_TEST(a_service_that_listens_is_well_and_does_not_see_its_tcp_probes)
 }
 END_TEST
 
-START_TEST(a_service_sees_its_tcp_probes_once_the_site_behaves_as_0_5_0_and_stays_well)
-{
-	set_up();
-	start_service(SERVICE_SILENT, "");
-	probe_dips(1, &tcp_probe);
-	expect_report("127.0.1.1:80 well");
-	w.store.has_cluster = true;
-	w.store.settings.compatibility = COMPATIBILITY_0_5_0;
-	ck_assert_int_eq(prober_configure(w.prober, &w.store), 0);
-	RUN_UNTIL(counter("probes_succeeded") >= 50);
-	ck_assert_uint_gt(w.n_accepted, 25);
-	ck_assert(counter("probes_failed") == 0 && w.n_reports == 1);
-	tear_down();
-}
-END_TEST
-
 START_TEST(a_service_that_ends_is_ill_after_as_many_failures_and_well_again)
 {
 	set_up();
@@ -635,7 +619,6 @@ START_TEST(what_is_under_way_at_the_end_does_no_harm)
 END_TEST
 
 SUITE_MAIN("agent prober", a_service_that_listens_is_well_and_does_not_see_its_tcp_probes,
-           a_service_sees_its_tcp_probes_once_the_site_behaves_as_0_5_0_and_stays_well,
            a_service_of_ipv6_is_probed_from_the_address_of_its_family,
            a_service_that_ends_is_ill_after_as_many_failures_and_well_again,
            a_good_status_is_well_whatever_the_size_of_the_rest, a_slow_status_is_well_if_it_comes_in_time,

@@ -33,21 +33,20 @@ static struct world {
 	uint8_t protocol;
 } w;
 
-static void put_host(const char *name, const char *addr, bool is_new)
+static void put_host(const char *name, const char *addr)
 {
 	struct change host = test_put_node(OBJECT_HOST, name, addr);
 	host.node.answers_probes = true;
-	host.node.knows_stand_ins = is_new;
 	fixture_change(w.mux, host);
 }
 
-static void add_server(char letter, bool is_new)
+static void add_server(char letter)
 {
 	char name[NAME_BYTES];
 	char addr[IP_ADDR_TEXT_BYTES];
 	(void)text_format(name, sizeof name, "host%c", letter);
 	(void)text_format(addr, sizeof addr, "10.0.1.%d", letter - 'a' + 1);
-	put_host(name, addr, is_new);
+	put_host(name, addr);
 	const struct ip_addr dip = test_letter(letter);
 	fixture_change(w.mux, test_put_dip(ip_addr_format(&dip, addr), name, name));
 }
@@ -97,7 +96,7 @@ static void begin_with(uint8_t protocol, const char *generations)
 	w.mux->avoided = &w.avoidance.avoided;
 	w.mux->worker.backend_reports = &w.reports;
 	for (const char *letter = "abc"; *letter != '\0'; letter++)
-		add_server(*letter, true);
+		add_server(*letter);
 	struct vip_config *vip = test_letters_vip(VIP, "a b c");
 	vip->endpoints[0].protocol = protocol;
 	fixture_put_vip(w.mux, vip);
@@ -298,7 +297,6 @@ START_TEST(a_silent_host_unsettles_only_if_it_runs_a_mux_and_a_dead_one_never_do
 		const bool is_dead = i % 2 != 0;
 		const bool runs_mux = i >= 2;
 		struct change mux = test_put_node(OBJECT_MUX, runs_mux ? "hostb" : "mux1", "10.0.1.2");
-		mux.node.knows_stand_ins = true;
 		begin_with(IP_PROTO_TCP, is_dead ? "a b c, a c; b" : "a b c, a c; ; b");
 		fixture_change(w.mux, mux);
 		w.lost = "b";
@@ -313,7 +311,6 @@ START_TEST(a_silent_host_unsettles_only_if_it_runs_a_mux_and_a_dead_one_never_do
 static void put_mux_of_b(void)
 {
 	struct change mux = test_put_node(OBJECT_MUX, "hostb", "10.0.1.2");
-	mux.node.knows_stand_ins = true;
 	fixture_change(w.mux, mux);
 }
 
@@ -393,22 +390,17 @@ START_TEST(without_a_leader_a_listed_dip_comes_in_when_all_present_ones_are_lost
 	end();
 }
 
-START_TEST(nothing_is_avoided_beside_an_older_program_or_if_hosts_are_never_gone)
+START_TEST(nothing_is_avoided_if_hosts_are_never_gone)
 {
-	for (int cause = 0; cause < 3; cause++) {
-		struct change settings = { .key.kind = OBJECT_SETTINGS, .settings = cluster_settings_default() };
-		settings.settings.host_gone_ms = 0;
-		begin();
-		if (cause == 0)
-			add_server('c', false);
-		else
-			fixture_change(w.mux, cause == 1 ? test_put_node(OBJECT_MUX, "old", "10.0.0.32") : settings);
-		w.lost = "b";
-		pass_ms(10000);
-		ck_assert_str_eq(receivers(), "abc");
-		ck_assert_uint_eq(w.mux->tables->n_unsettled, 0);
-		end();
-	}
+	struct change settings = { .key.kind = OBJECT_SETTINGS, .settings = cluster_settings_default() };
+	settings.settings.host_gone_ms = 0;
+	begin();
+	fixture_change(w.mux, settings);
+	w.lost = "b";
+	pass_ms(10000);
+	ck_assert_str_eq(receivers(), "abc");
+	ck_assert_uint_eq(w.mux->tables->n_unsettled, 0);
+	end();
 }
 
 START_TEST(a_dip_that_leaves_a_lost_host_is_avoided_no_more)
@@ -436,7 +428,7 @@ START_TEST(it_avoids_no_more_hosts_than_its_limit)
 		char addr[IP_ADDR_TEXT_BYTES];
 		(void)text_format(name, sizeof name, "more%u", i);
 		(void)text_format(addr, sizeof addr, "10.9.%u.%u", i / 200, i % 200 + 1);
-		put_host(name, addr, true);
+		put_host(name, addr);
 	}
 	ck_assert_int_eq(path_probes_update(&w.paths, &w.mux->store), 0);
 	w.loses_all = true;
@@ -573,7 +565,7 @@ START_TEST(the_burst_path_chooses_and_marks_as_the_scalar_path_does)
 static void stay_at_holder(void)
 {
 	struct change host = test_put_node(OBJECT_HOST, "hosta", "10.0.1.1");
-	host.node.answers_probes = host.node.knows_stand_ins = host.node.is_shared = true;
+	host.node.answers_probes = host.node.is_shared = true;
 	w.avoidance.avoided.own = host.node.addr;
 	fixture_change(w.mux, host);
 	struct vip_config *vip = test_letters_vip(VIP, "a b c");
@@ -763,7 +755,7 @@ static void check_facts(enum all_down mode, int facts)
 	              "mode %d, failing '%s', lost '%s': '%s' serve", mode, w.failing, w.lost, got);
 }
 
-// Records which servers are not drained, as a leader does from SCHEMA_RELEASES on.
+// Records which servers are not drained, as a leader does.
 static void put_wanted(const char *letters)
 {
 	const struct ip_addr vip = test_addr(VIP);
@@ -1122,8 +1114,8 @@ SUITE_MAIN("avoidance", whatever_a_leader_has_recorded_the_reports_decide_which_
            a_mux_that_is_cut_off_resets_no_connection_of_a_server_that_counts_as_dead,
            a_new_mux_sends_no_connection_to_a_server_before_it_has_answered,
            without_a_leader_a_listed_dip_comes_in_when_all_present_ones_are_lost,
-           nothing_is_avoided_beside_an_older_program_or_if_hosts_are_never_gone,
-           a_dip_that_leaves_a_lost_host_is_avoided_no_more, it_avoids_no_more_hosts_than_its_limit,
+           nothing_is_avoided_if_hosts_are_never_gone, a_dip_that_leaves_a_lost_host_is_avoided_no_more,
+           it_avoids_no_more_hosts_than_its_limit,
            a_failing_backend_gets_no_new_connections_while_another_lives_and_keeps_its_own,
            a_report_about_a_dip_of_another_endpoint_is_ignored,
            a_mux_that_never_saw_the_fault_follows_the_pins_of_a_stand_in_for_as_long_as_they_come,

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/hash.h"
+#include "common/model/objects/inherited.h"
 #include "common/model/objects/spreading.h"
 #include "common/model/schema.h"
 #include "tests/support/suite.h"
@@ -424,9 +425,6 @@ START_TEST(what_is_known_stays_when_hosts_come_and_go)
 	ck_assert_str_eq(worst[0].host, "host00050");
 	run_ms(1000);
 	ck_assert_uint_eq(w.n_reports, 102);
-	path_probes_report_all(&w.paths, false);
-	step();
-	ck_assert_uint_eq(w.n_reports, 202);
 	end();
 }
 END_TEST
@@ -642,13 +640,14 @@ START_TEST(a_new_host_or_family_is_untested_before_the_probes_know_of_it)
 }
 END_TEST
 
-START_TEST(only_a_new_site_with_few_muxes_gives_sources_by_default)
+START_TEST(only_a_site_with_few_muxes_gives_sources_by_default)
 {
 	char text[IP_PREFIX_TEXT_BYTES];
 	struct node_info mux = { .addr = test_addr("10.0.255.255"), .is_shared = true };
-	struct store site = { .schema = SCHEMA_NAMES, .muxes.n = SPREADING_MUXES_MAX };
+	struct store site = { .schema = SCHEMA_KNOWN, .settings.spread = SPREAD_OFF, .muxes.n = SPREADING_MUXES_MAX };
+	inherited_begin(&site.cluster);
 	ck_assert(!spreading_assign_sources(&site, &mux));
-	site.cluster.began_with = RELEASE_0_6_0;
+	site.settings.spread = SPREAD_DEFAULT;
 	ck_assert(spreading_assign_sources(&site, &mux));
 	ck_assert_str_eq(ip_prefix_format(&mux.encap_sources[0], text), "169.254.127.240/28");
 	ck_assert(!spreading_assign_sources(&site, &mux));
@@ -660,7 +659,7 @@ END_TEST
 SUITE_MAIN("path_probes", sources_never_pass_while_any_of_them_misses_any_host,
            a_new_filter_is_found_in_a_second_and_harms_no_path, a_dead_host_and_a_little_loss_are_no_filter,
            a_new_host_or_family_is_untested_before_the_probes_know_of_it,
-           only_a_new_site_with_few_muxes_gives_sources_by_default,
+           only_a_site_with_few_muxes_gives_sources_by_default,
            a_servers_ipv6_address_is_probed_only_while_there_is_an_ipv6_vip, hosts_that_answer_are_reached,
            what_breaks_is_told_apart, the_leader_hears_of_a_dead_host_in_time, a_rack_that_dies_is_known_as_soon,
            a_host_that_cannot_be_probed_is_reported_as_unknown, a_dip_that_is_gone_is_not_taken_for_a_broken_path,

@@ -58,7 +58,7 @@ static void begin(void)
 		char addr[IP_ADDR_TEXT_BYTES];
 		const struct ip_addr dip = test_letter(name[0]);
 		struct change host = test_put_node(OBJECT_HOST, name, ip_addr_format(&dip, addr));
-		host.node.answers_probes = host.node.knows_stand_ins = host.node.is_shared = true;
+		host.node.answers_probes = host.node.is_shared = true;
 		fixture_change(mux, host);
 		fixture_change(mux, test_put_dip(addr, name, name));
 	}
@@ -157,7 +157,7 @@ static uint32_t stamp_at(uint64_t wall_us)
 	ck_assert_uint_gt(role_notices_step(&notices, &source, now, wall_us, notes), 0);
 	const struct role_notice n =
 		role_notice_of_probe(&(struct path_probe){ .stamp_us = notes[0].stamp_us, .flags = notes[0].notice_flags });
-	ck_assert(n.is_dated && role_notice_is_of_now(n.stamp, wall_us));
+	ck_assert((notes[0].notice_flags & ROLE_NOTICE_DATED) != 0 && role_notice_is_of_now(n.stamp, wall_us));
 	return n.stamp;
 }
 

@@ -226,7 +226,6 @@ static void begin_with_silent_host(bool is_server)
 	const struct ip_addr dip = test_letter('a');
 	begin();
 	host.node.is_shared = is_server;
-	host.node.knows_stand_ins = true;
 	fixture_change(f, host);
 	fixture_change(f, test_put_dip(DIP_A, "server1", "eth"));
 	ck_assert(!review() && warm(80));

@@ -10,6 +10,7 @@
 #include "common/io/rpc/conn.h"
 #include "common/io/os/log.h"
 #include "common/io/node/store_file.h"
+#include "common/model/schema.h"
 #include "mux/io/control/control.h"
 #include "mux/io/status.h"
 #include "mux/io/vip_announcer.h"
@@ -143,6 +144,7 @@ static void begin_update(struct message *m, uint64_t from, uint64_t to, uint64_t
 {
 	memset(fake.events, 0, sizeof fake.events);
 	*m = (struct message){ .type = MESSAGE_UPDATE,
+		                   .schema = SCHEMA_KNOWN,
 		                   .update = { .from_version = from, .to_version = to, .lease_version = lease_version } };
 }
 
@@ -1198,14 +1200,13 @@ END_TEST
 #define SOURCES "10.0.4.0/28"
 
 // What the managers say of this mux; NULL: it has no further sources.
-static void send_mux(uint64_t version, uint32_t schema, const char *sources)
+static void send_mux(uint64_t version, const char *sources)
 {
 	struct message m;
 	struct change mux = test_put_node(OBJECT_MUX, "mux1", "10.0.0.31");
 	if (sources != NULL)
 		ck_assert_int_eq(ip_prefix_parse(sources, &mux.node.encap_sources[mux.node.n_encap_sources++], NULL), 0);
 	begin_update(&m, version - 1, version, 5);
-	m.schema = schema;
 	add_change(&m, mux);
 	send_update(&m);
 }
@@ -1224,19 +1225,17 @@ START_TEST(outer_sources_are_used_when_every_agent_knows_them_and_as_long)
 	RUN_UNTIL(w.n_subscribed == 1);
 	ck_assert_uint_eq(w.subscribe.node.n_encap_sources, 1);
 	send_snapshot();
-	send_mux(11, 2, SOURCES); // "cluster finalize" is still to come
+	send_mux(11, NULL);
 	ck_assert_uint_eq(w.n_waits, 0);
-	send_mux(12, 3, NULL);
-	ck_assert_uint_eq(w.n_waits, 0);
-	send_mux(13, 3, SOURCES);
+	send_mux(12, SOURCES);
 	ck_assert_uint_eq(w.n_waits, 1);
-	ck_assert_uint_eq(w.waited_for, 13);
+	ck_assert_uint_eq(w.waited_for, 12);
 	RUN_UNTIL(w.n_waits == 2); // an agent is away
 	ck_assert_uint_eq(counter_of(ask_status(), "encap_sources"), 0);
 	w.wait.n_away = w.wait.n_laggards = 1;
 	RUN_UNTIL(atomic_load(&w.workers.spreads_sources));
 	ck_assert_uint_eq(counter_of(ask_status(), "encap_sources"), 16);
-	send_mux(14, 3, NULL); // a backup was restored
+	send_mux(13, NULL); // a backup was restored
 	ck_assert(!atomic_load(&w.workers.spreads_sources));
 	tear_down();
 }

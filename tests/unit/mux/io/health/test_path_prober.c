@@ -78,31 +78,13 @@ START_TEST(only_a_leader_that_asks_is_told_and_first_of_all)
 	const struct path_list nobody = { 0 };
 	begin();
 	turn();
-	ck_assert_uint_eq(n_told, 0); // one of 0.1.0 would close the connection
+	ck_assert_uint_eq(n_told, 0);
 	for (int i = 1; i <= 2; i++) { // with each subscription
-		path_prober_on_ask(prober, &nobody, false);
+		path_prober_on_ask(prober, &nobody);
 		while (n_told < (uint32_t)i)
 			turn();
-		ck_assert(told.is_whole && told.paths.n == 2);
-		ck_assert(told_paths[0].ip4 == PATH_REACHED && told_paths[1].ip4 == PATH_REACHED);
-		path_prober_on_link_down(prober);
-	}
-	end();
-}
-END_TEST
-
-START_TEST(only_a_leader_that_takes_ranges_gets_one)
-{
-	const struct path_list nobody = { 0 };
-	begin();
-	for (uint32_t i = 0; i < 3; i++) {
-		const bool takes_ranges = i != 1;
-		path_prober_on_ask(prober, &nobody, takes_ranges);
-		while (n_told == i)
-			turn();
-		ck_assert(told.is_whole);
-		ck_assert_uint_eq(told.paths.n, takes_ranges ? 0 : 2);
-		ck_assert_uint_eq(told.path_range.families & PATH_HAS_IP4, takes_ranges);
+		ck_assert(told.is_whole && told.paths.n == 0);
+		ck_assert_uint_ne(told.path_range.families & PATH_HAS_IP4, 0);
 		ck_assert_str_eq(told.path_range.end, "");
 		path_prober_on_link_down(prober);
 	}
@@ -116,7 +98,7 @@ START_TEST(a_whole_report_is_sent_though_it_is_empty)
 	begin();
 	store_fini(&store);
 	path_prober_on_hosts(prober, &store, &(struct tables_change){ .is_all = true });
-	path_prober_on_ask(prober, &nobody, false);
+	path_prober_on_ask(prober, &nobody);
 	while (n_told == 0)
 		turn();
 	ck_assert(told.is_whole && told.paths.n == 0);
@@ -129,12 +111,12 @@ START_TEST(what_is_asked_is_answered)
 	struct host_path host2 = { .host = "host2" };
 	const struct path_list ask = { 1, 1, &host2 };
 	begin();
-	path_prober_on_ask(prober, &ask, false);
+	path_prober_on_ask(prober, &ask);
 	while (n_told < 2) // all that is known, then what was asked
 		turn();
 	ck_assert(!told.is_whole && told.paths.n == 1 && told_paths[0].ip4 == PATH_REACHED);
 	is_dead = true;
-	path_prober_on_ask(prober, &ask, false);
+	path_prober_on_ask(prober, &ask);
 	while (n_told < 3)
 		turn();
 	ck_assert(!told.is_whole && told.paths.n == 1 && told_paths[0].ip4 == PATH_SILENT);
@@ -144,4 +126,4 @@ START_TEST(what_is_asked_is_answered)
 END_TEST
 
 SUITE_MAIN("path_prober", only_a_leader_that_asks_is_told_and_first_of_all, a_whole_report_is_sent_though_it_is_empty,
-           what_is_asked_is_answered, only_a_leader_that_takes_ranges_gets_one)
+           what_is_asked_is_answered)

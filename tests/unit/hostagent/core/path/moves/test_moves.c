@@ -641,15 +641,11 @@ START_TEST(a_move_is_ready_when_the_link_and_the_tunnel_work)
 		source->moves.probe_tunnel = probe_tunnel;
 		is_cut = is_tunnel_filtered = true;
 		prepare(PREPARED);
-		ck_assert_int_eq(obstacle_after(2 * MOVE_FETCHES_MAX), MOVE_BLOCKER_LINK);
+		ck_assert_int_eq(obstacle_after(20), MOVE_BLOCKER_LINK);
 		is_cut = false;
-		ck_assert_int_eq(obstacle_after(2 * MOVE_FETCHES_MAX), MOVE_BLOCKER_TUNNEL);
+		ck_assert_int_eq(obstacle_after(20), MOVE_BLOCKER_TUNNEL);
 		is_tunnel_filtered = false;
 		ck_assert_int_eq(obstacle_after(2), MOVE_BLOCKER_NONE);
-		source->moves.probe_tunnel = NULL; // as of version 0.2.0
-		restart(source);
-		ck_assert_int_eq(obstacle_after(MOVE_FETCHES_MAX - 1), MOVE_BLOCKER_LINK);
-		ck_assert_int_eq(obstacle_after(1), MOVE_BLOCKER_NONE);
 		revoke_at(target, OBJECT_HOST, "host1");
 		ck_assert_int_eq(obstacle_after(0), MOVE_BLOCKER_REVOKED);
 		tear_down();
