@@ -253,7 +253,7 @@ int gathering_init(struct gathering *g, struct api_call *call, enum gather_exten
 	facts->managers_asked.to_ms = clock_ms(CLOCK_REALTIME);
 	facts->is_partial = cluster_reply_is_filtered(cluster_view_best(g->managers));
 	const int code = ask_state(g, call, extent);
-	if (caller_is_refused(call, &call->err) || (code == ERR_DENIED && caller_has_token(call)))
+	if (code == ERR_VERSION || caller_is_refused(call, &call->err) || (code == ERR_DENIED && caller_has_token(call)))
 		return code;
 	if (code == ERR_DENIED) {
 		error_copy(&g->refusal, &call->err);

@@ -7,14 +7,12 @@
 #include "manager/audit/object_json.h"
 #include "manager/core/queries/query_filter.h"
 #include "manager/core/queries/query_keys.h"
-#include "manager/core/trust/share.h"
 
 struct listing {
 	struct shares_request which;
 	json_t *rows; // by name
 };
 
-// `s` is NULL if the leader cannot report the share.
 static void put_share(json_t *row, const struct tenant_share *s)
 {
 	json_object_set_new(row, "history_bytes", json_integer((json_int_t)s->history_bytes));

@@ -84,6 +84,7 @@ START_TEST(a_site_below_the_oldest_schema_can_only_be_backed_up_and_finalized)
 {
 	begin(SCHEMA_OLDEST_RELEASE, SCHEMA_OLDEST, 12);
 	CHECK_RUN("ctl pool list", 1, "the site is at schema 12", BOTH_WAYS);
+	CHECK_RUN("ctl status", 1, "the site is at schema 12");
 	CHECK_RUN(UNREAD_CHANGE, 1, "the site is at schema 12");
 	CHECK_RUN("ctl cluster status -o json", 0, "\"commands\": 0");
 	CHECK_RUN("ctl cluster backup --yes - >/dev/null; true", 0, "");
