@@ -134,13 +134,6 @@ void program_close_signals(struct program_signals *s)
 		uv_close((uv_handle_t *)&s->handles[i], NULL);
 }
 
-bool program_restarts_unchanged(void)
-{
-	char path[PATH_MAX] = ""; // ends with " (deleted)" if a package has replaced the file
-	return getenv("NOTIFY_SOCKET") != NULL && readlink("/proc/self/exe", path, sizeof path - 1) > 0 &&
-	       access(path, F_OK) == 0;
-}
-
 // sd_notify(3). False when systemd has not started the program, or does not want to know.
 static bool tell_systemd(const char *text)
 {

@@ -49,9 +49,6 @@ struct program_signals {
 void program_watch_signals(struct program_signals *s, uv_loop_t *loop, uv_signal_cb on_signal, void *user);
 void program_close_signals(struct program_signals *s);
 
-// True if systemd runs the program, and its file has not been replaced. A restart then brings the same version.
-bool program_restarts_unchanged(void);
-
 // Tells systemd that the program does its work now, where its unit says Type=notify (sd_notify(3)); else it does nothing.
 void program_tell_ready(void);
 
