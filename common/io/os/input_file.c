@@ -76,7 +76,7 @@ static int read_text(const char *path, size_t max_bytes, bool allows_utf16, char
 	char *text = nullptr;
 	size_t n = 0;
 	const int code = input_file_read(path, max_bytes, &text, &n, err);
-	if (code != 0)
+	if (text == nullptr)
 		return code;
 	n = unicode_remove_bom(text, n);
 	const char *problem = nullptr;

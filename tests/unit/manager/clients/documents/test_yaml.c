@@ -133,7 +133,7 @@ END_TEST
 
 START_TEST(characters_that_hide_or_steer_are_not_visible)
 {
-	static const char *const hidden[] = { "\x7f",   "\u00a0", "\u00ad", "\u034f", "\u115f", "\u200b",     "\u202e",
+	static const char *const hidden[] = { "\x7f",   "\u00a0", "\u00ad", "\u034f", "\u115f", "\u200b",     "\u202c",
 		                                  "\u2065", "\u3000", "\u3164", "\ufe0f", "\ufeff", "\U000e0041", "\xc0\xaf" };
 	static const char *const visible[] = { " ", "~", "\u00e9", "\u0301", "\u5c71", "\U0001f600" };
 	uint32_t c;
