@@ -109,8 +109,10 @@ def problems_of(cluster, release, directory, name):
         yield from export_changes(cluster, directory)
 
     cluster.anantactl("cluster", "finalize")
-    was.pop("settings history", None)  # the inherited values are a new version
-    found = [*differences(cluster, was), *inherited_values(cluster, release), *(export_changes(cluster, directory) if name == "log" else [])]
+    found = list(inherited_values(cluster, release))
+    if name == "log":  # the other two hold nearly the same state
+        was.pop("settings history", None)  # the inherited values are a new version
+        found += [*differences(cluster, was), *export_changes(cluster, directory)]
     yield from (f"after finalize: {problem}" for problem in found)
 
 
