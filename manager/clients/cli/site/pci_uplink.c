@@ -90,7 +90,7 @@ void pci_uplink_configure(const struct pci_facts *f, json_t *config)
 	json_t *eal = json_array();
 	for (uint32_t i = 0; i < f->n_eal_args; i++)
 		json_array_append_new(eal, json_string(f->eal_args[i]));
-	json_object_set_new(config, "uplink", json_pack("{s:b}", "busy_poll", true));
+	json_object_set_new(config, "uplink", json_object()); // a device needs no "driver", and fabric_config names it
 	json_object_set_new(config, "eal", eal);
 }
 

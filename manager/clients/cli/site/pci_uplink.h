@@ -17,7 +17,7 @@ NODISCARD int pci_uplink_precheck(const struct fabric *wanted, const struct site
 // Adds the step that takes the NICs, if it is needed. Pure.
 void pci_uplink_plan(const struct site_facts *f, struct site_plan *p);
 
-// Adds DPDK's arguments and busy polling to a new configuration. Pure.
+// Adds DPDK's arguments to a new configuration. Pure.
 void pci_uplink_configure(const struct pci_facts *f, json_t *config);
 
 // Takes the NICs now, and has the role's unit do so before each start.

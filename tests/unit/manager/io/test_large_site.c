@@ -114,8 +114,9 @@ START_TEST(a_site_of_any_size_summarises_a_storm_unless_a_setting_says_otherwise
 		uint32_t n_gone;
 		bool is_storm;
 	} rows[] = {
-		{ SUMMARIES_DEFAULT, 100, 32, false }, { SUMMARIES_DEFAULT, 100, 33, true }, { SUMMARIES_OFF, 10001, 200, false },
-		{ SUMMARIES_ON, 100, 32, false }, { SUMMARIES_ON, 100, 33, true },
+		{ SUMMARIES_DEFAULT, 100, 32, false }, { SUMMARIES_DEFAULT, 100, 33, true },
+		{ SUMMARIES_OFF, 10001, 200, false },  { SUMMARIES_ON, 100, 32, false },
+		{ SUMMARIES_ON, 100, 33, true },
 	};
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		begin_site(rows[i].summaries, rows[i].n_hosts);
