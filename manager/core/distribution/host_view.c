@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "common/base/check.h"
-#include "common/model/objects/covered.h"
 #include "common/model/objects/machine.h"
 #include "manager/core/joining/tenant_rules.h"
 #include "manager/core/state/sharing_rules.h"

@@ -10,8 +10,7 @@ void refusals_on_connection(const char *peer, const struct error *reason, void *
 void refusals_on_admitted(struct peer *p);
 // Records and audits the refusal of the peer's subscription.
 void refusals_on_subscription(struct peer *p, const struct error *reason);
-// Records and audits the refusal of a peer that has passed the handshake but may not stay. It also fences a mux that is
-// removed or revoked.
+// Records and audits the refusal of a peer that has passed the handshake but may not stay.
 void refusals_on_identity(struct peer *p, const struct error *reason);
 // Returns the recent refusal that explains why the node is not connected, or NULL if there is none.
 const struct refused_peer *refusals_lookup(const struct server *s, const struct node_info *node);

@@ -141,6 +141,12 @@ START_TEST(an_old_site_is_raised_and_every_manager_takes_a_snapshot)
 		cluster_wait_version(&cluster, i, version);
 	CHECK_RUN("cat $DIR/log? | grep -c event=restored", 0, "3\n");
 	CHECK_RUN("ctl vip list && ctl cluster status -o json", 0, "203.0.113.10", "\"walls_dips_open\": 1");
+
+	char add[128];
+	const uint32_t fourth = cluster_grow(&cluster);
+	text_format(add, sizeof add, "manager 4 %s %s", cluster.managers[fourth].api, cluster.managers[fourth].raft);
+	cluster_wait_version(&cluster, fourth, cluster_must(&cluster, add));
+	await_snapshot(fourth);
 	end();
 }
 END_TEST

@@ -53,6 +53,7 @@ static void run_for(uint32_t ms)
 static void begin(uint32_t n)
 {
 	inner_manager_begin(&m);
+	m.server->machine.state.store.settings.keys_rotate_s = 0; // put_vips may move the time ahead by days
 	for (n_muxes = 0; n_muxes < n; n_muxes++) {
 		char addr[IP_ADDR_TEXT_BYTES];
 		(void)text_format(names[n_muxes], NAME_BYTES, "mux%02u", n_muxes);
