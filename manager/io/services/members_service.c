@@ -144,9 +144,9 @@ void members_service_hand_over(struct peer *p, uint64_t request_id, uint64_t to)
 		return;
 	}
 	audit_service_note(p->server, AUDIT_RECORD, p->author, conn_peer(p->conn), "leader-transferred", "cluster", "");
-	(void)conn_send(p->conn, &(struct message){ .type = MESSAGE_COMMAND_REPLY,
-	                                            .request_id = request_id,
-	                                            .version = p->server->machine.state.store.version });
+	(void)server_send(p, &(struct message){ .type = MESSAGE_COMMAND_REPLY,
+	                                        .request_id = request_id,
+	                                        .version = p->server->machine.state.store.version });
 }
 
 // ---- what is said of them ----

@@ -110,7 +110,7 @@ static void disconnect_mux(void)
 START_TEST(a_new_setting_raises_the_schema_once_all_programs_know_it)
 {
 	begin();
-	CHECK_RUN(SET_RESTART, 1, "hosts.graceful_restart");
+	CHECK_RUN(SET_RESTART, 1, "manager 1 runs version", "knows schema 16, not 17");
 	upgrade_manager();
 	ck_assert(connect_mux(SCHEMA_OLDEST));
 	CHECK_RUN(SET_RESTART, 1, "knows");
