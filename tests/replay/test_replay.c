@@ -2,7 +2,7 @@
 #include "tests/support/suite.h"
 
 #include <glob.h>
-#include <string.h>
+#include <stdcountof.h>
 
 #include "common/base/memory.h"
 #include "common/io/os/log.h"
@@ -62,21 +62,45 @@ static bool replay_log(const char *path)
 	return !differs;
 }
 
-START_TEST(recorded_logs_replay_to_the_same_results_and_states)
+// Replays the logs whose paths below LOGS match the pattern.
+static void replay_logs(const char *pattern)
 {
-	char pattern[sizeof LOGS + 256];
-	const char *chosen = getenv("ANANTA_REPLAY_LOGS");
+	char full_pattern[sizeof LOGS + 256];
 	glob_t paths;
 	size_t n_different = 0;
 	log_set_level(LOG_ERROR + 1);
-	ck_assert(text_format(pattern, sizeof pattern, LOGS "/%s", chosen != nullptr ? chosen : "*/*"));
-	ck_assert_msg(glob(pattern, 0, nullptr, &paths) == 0, "no log matches %s", pattern);
+	ck_assert(text_format(full_pattern, sizeof full_pattern, LOGS "/%s", pattern));
+	ck_assert_msg(glob(full_pattern, 0, nullptr, &paths) == 0, "no log matches %s", full_pattern);
 	for (size_t i = 0; i < paths.gl_pathc; i++)
 		n_different += !replay_log(paths.gl_pathv[i]);
 	fflush(stdout);
 	ck_assert_msg(n_different == 0, "%zu of %zu logs replay differently", n_different, paths.gl_pathc);
 	globfree(&paths);
 }
+
+START_TEST(logs_of_ordinary_sites_replay_as_recorded)
+{
+	replay_logs("*/[!l]*");
+}
 END_TEST
 
-SUITE_MAIN("replay", recorded_logs_replay_to_the_same_results_and_states)
+START_TEST(logs_of_sites_at_their_limits_replay_as_recorded)
+{
+	replay_logs("*/l*");
+}
+END_TEST
+
+START_TEST(the_chosen_logs_replay_as_recorded)
+{
+	replay_logs(getenv("ANANTA_REPLAY_LOGS"));
+}
+END_TEST
+
+int main()
+{
+	const TTest *const all[] = { logs_of_ordinary_sites_replay_as_recorded,
+		                         logs_of_sites_at_their_limits_replay_as_recorded };
+	if (getenv("ANANTA_REPLAY_LOGS") != nullptr)
+		return suite_run("replay", &the_chosen_logs_replay_as_recorded, 1);
+	return suite_run("replay", all, countof(all));
+}

@@ -1,3 +1,4 @@
+#include "common/model/released_texts.h"
 #include "common/model/schema.h"
 #include "tests/replay/recorder/changes.h"
 #include "tests/replay/recorder/founding.h"
@@ -30,7 +31,7 @@ static void cross_limit(struct site *s, const char *one_more)
 	site_say(s, OPERATOR, "%s", one_more);
 	site_raise(s, site_schema(s) + 1);
 	site_say(s, OPERATOR, "%s", one_more);
-	site_destroy(s);
+	site_abandon(s);
 }
 
 static void record_counts()
@@ -129,7 +130,7 @@ static void record_byte_quota()
 		site_put(s, OPERATOR, c);
 		grow_as_tenant(s);
 	}
-	site_destroy(s);
+	site_abandon(s);
 }
 
 // The past versions fit into their room as schema 4 counts them, but not as schema 5 does.
@@ -151,7 +152,7 @@ static void record_access_entries()
 	put_wide_vips(s, 125, 64);
 	site_raise(s, 6);
 	site_put(s, OPERATOR, put_wide_vip(125, 1));
-	site_destroy(s);
+	site_abandon(s);
 }
 
 // Fills the 64 MiB of staged transactions up to 100 KiB. A change counts 512 bytes, and from schema 6 on access lists count.
@@ -176,6 +177,43 @@ static void record_staged_bytes()
 	site_destroy(s);
 }
 
+// Before schema 6 each range is a run, and nothing keeps a site from having more than 2,000,000.
+static void record_lease_runs()
+{
+	struct site *s = create_large_site("lease-runs", 5);
+	for (uint32_t i = 0; i < 249; i++)
+		site_draft(s, "vip %s shop snat size=8 max=65536 prealloc=64512 grows=0 10.1.1.11", NTH_ADDR(100, i));
+	site_submit(s, OPERATOR);
+	site_say(s, OPERATOR, "vip 203.0.113.10 shop snat 10.1.1.12");
+	site_raise(s, 6);
+	site_say(s, OPERATOR, "vip 203.0.113.11 shop snat 10.1.1.12");
+	site_abandon(s);
+}
+
+// A join removes the oldest of a tenant's hosts once more than 256 are dormant.
+static void record_dormant_hosts()
+{
+	struct site *s = create_large_site("dormant-hosts", 10);
+	site_put(s, OPERATOR, put_token(1, (struct token){ .roles = 1 << JOIN_AGENT, .tenant = "shop", .max_uses = 300 }));
+	for (uint32_t i = 0; i < 257; i++)
+		site_put(s, "token/00000001", put_join(1, TEXT("shop.n%u", i), NTH_ADDR(10, i), nullptr, 0));
+	for (uint32_t i = 0; i < 257; i++) {
+		site_draft(s, "gone shop.n%u silence=2", i);
+		SET_TEXT(site_last(s)->mark.cause, HOST_DORMANT);
+	}
+	site_submit(s, LEADER);
+	s->now_ms += 7200000;
+	site_put(s, "token/00000001", put_join(1, "shop.last", "10.0.2.1", nullptr, 0));
+	site_destroy(s);
+}
+
+static void report_for_tenant(struct site *s, uint32_t n_events)
+{
+	for (uint32_t i = 0; i < n_events; i++)
+		site_draft(s, "event mux-up 203.0.113.10");
+	site_submit(s, LEADER);
+}
+
 // A full ring of events loses either its oldest event, or the oldest one of the busiest tenant.
 static void record_full_ring()
 {
@@ -185,17 +223,15 @@ static void record_full_ring()
 	for (uint32_t i = 0; i < EVENTS_KEPT; i++)
 		site_draft(s, "event mux-up mux1");
 	site_submit(s, LEADER);
-	site_raise(s, 5);
-	for (uint32_t i = 0; i < 200; i++)
-		site_draft(s, "event mux-up 203.0.113.10");
-	site_submit(s, LEADER);
-	for (uint32_t schema = 6; schema <= SCHEMA_KNOWN; schema++)
-		site_say(s, OPERATOR, "schema %u ; event mux-up mux1", schema);
+	for (uint32_t schema = 4; schema <= SCHEMA_KNOWN; schema++) {
+		site_raise(s, schema);
+		report_for_tenant(s, schema <= 5 ? 2 * EVENTS_SHARE : 5);
+	}
 	for (uint32_t value = 0; value < N_COMPATIBILITY_VALUES; value++) {
 		struct change c = current_settings(s);
 		settings_choose_release(&c.settings, value);
-		site_add(s, c);
-		site_say(s, OPERATOR, "event mux-up mux1");
+		site_put(s, OPERATOR, c);
+		report_for_tenant(s, 5);
 	}
 	site_destroy(s);
 }
@@ -228,6 +264,8 @@ void record_limits()
 	record_byte_quota();
 	record_access_entries();
 	record_staged_bytes();
+	record_lease_runs();
+	record_dormant_hosts();
 	record_full_ring();
 	record_storm(15, SUMMARIES_DEFAULT);
 	for (enum summaries_setting setting = SUMMARIES_DEFAULT; setting <= SUMMARIES_OFF; setting++)

@@ -28,6 +28,11 @@ void site_destroy(struct site *s)
 {
 	s->skips_digests = false;
 	site_restart(s, STEP_RESTART);
+	site_abandon(s);
+}
+
+void site_abandon(struct site *s)
+{
 	CHECK(fclose(s->log) == 0);
 	machine_fini(&s->machine);
 	memory_free(s);

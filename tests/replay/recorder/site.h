@@ -33,6 +33,9 @@ static inline uint32_t site_schema(const struct site *s)
 // Records a last restart with the digests of the final state, and frees the site.
 void site_destroy(struct site *s);
 
+// Frees a large site without that restart, where only the results of its entries matter.
+void site_abandon(struct site *s);
+
 // Adds changes, operations and terms to the draft, in the notation of tests/unit/manager/objects.h.
 [[gnu::format(printf, 2, 3)]] void site_draft(struct site *s, const char *format, ...);
 
