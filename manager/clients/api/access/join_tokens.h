@@ -11,7 +11,6 @@ NODISCARD int join_tokens_read(struct api_call *call, json_t *args, struct token
 
 // Writes the leader's API address to `ret_api`, which has ENDPOINT_TEXT_BYTES.
 NODISCARD int join_tokens_find_leader_api(struct client *c, char *ret_api, struct error *err);
-#define join_tokens_find_leader(c, has_tenant, ret_api, err) join_tokens_find_leader_api(c, ret_api, err)
 
 // Generates a token's random ID and secret into *ret_text, and stores the ID and the secret's hash in *t.
 NODISCARD int join_tokens_draw(struct token *t, struct token_text *ret_text, struct error *err);

@@ -60,7 +60,6 @@ enum empty_rule {
 	EMPTY_CLEARS, // it means "none". A list also takes the words "none" and "[]"
 	EMPTY_NEEDS_WORD, // only "none" and "[]" clear the list
 	EMPTY_NEEDS_BRACKETS, // an empty list may allow everything, so only "[]" clears it
-	EMPTY_LIFTED = EMPTY_NEEDS_BRACKETS,
 };
 
 // The objects that the shell offers as a value. Most follow from a row's type or name, and need not be given.
