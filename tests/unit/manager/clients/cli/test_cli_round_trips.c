@@ -48,9 +48,9 @@ END_TEST
 
 START_TEST(plain_settings_keep_what_init_has_chosen)
 {
-	static const char kept[] = "{\"walls\":{\"link_local\":\"closed\"},\"vips\":{\"announce\":\"segment\"}}";
+	static const char kept[] = "closed segment";
 	begin();
-#define CHOSEN "ctl settings show -o json | tr -d ' \\n' | sed -E 's/.*(\"walls\".*\"segment\"\\}).*/{\\1}/'"
+#define CHOSEN "ctl settings show -o json | jq -r '.walls.link_local + \" \" + .vips.announce'"
 	RUN(PLAIN "ctl settings apply -f - && " CHOSEN, 0, "quarantine_s", kept);
 	RUN(PLAIN "ctl apply -f - --dry-run", 0, "");
 	RUN("echo 'keys: {rotate_s: 600}' | ctl apply -f - && " CHOSEN, 0, "rotate_s", kept);
