@@ -23,7 +23,7 @@ struct client {
 	struct manager_link *link;
 	struct client_config config;
 	uint32_t extra_ms;
-	uint32_t schema; // the site's, according to the last reply; 0: none has come
+	uint32_t schema; // the highest that a reply has named for the site; 0: none has come
 	bool accepts_old_site;
 	struct query_page last_page;
 	struct network_cache networks;
@@ -287,7 +287,8 @@ static int take_reply(struct client *c, struct message *m, bool *ret_more)
 {
 	if (m->type != c->answer.type)
 		return ERR_MALFORMED;
-	c->schema = m->schema;
+	if (m->schema > c->schema) // some replies have no header
+		c->schema = m->schema;
 	c->uncertain_times = m->uncertain_times;
 	if (m->copy_of != 0 && m->type != MESSAGE_CLUSTER_REPLY)
 		c->copy = (struct copy_source){ m->copy_of, m->state_version };
@@ -451,8 +452,8 @@ static int check_manager_version(struct client *c, struct error *err)
 	return code;
 }
 
-// Finds the site's schema before a first change. Every role may ask a manager about itself, but a follower may lag, so
-// only the leader's answer can show that the site is too old.
+// Returns ERR_VERSION if a manager or the site is too old. Every role may ask a manager about itself, but a follower may
+// lag, so only the leader's answer can show that the site is too old.
 static int check_site(struct client *c, struct error *err)
 {
 	const struct message m = { .type = MESSAGE_STATE_REQUEST, .state_request.query = query_all(OBJECT_CLUSTER, 0) };
@@ -472,7 +473,7 @@ static int check_site(struct client *c, struct error *err)
 	return code == 0 && c->schema < SCHEMA_OLDEST ? client_refuse_old_site(err, c->schema) : code;
 }
 
-// Sends a request, unless the site is too old. Each reply names the site's schema, and all managers know that schema.
+// Sends a request, unless the site is too old. Nearly each reply names the site's schema, which all managers know.
 // So the check costs a round trip only if a client begins with a change.
 static int request_for(struct client *c, const struct message *m, enum message_type answer, uint32_t timeout_ms,
                        struct error *err)
@@ -484,13 +485,15 @@ static int request_for(struct client *c, const struct message *m, enum message_t
 	const int code = exchange_preferring_leader(c, m, answer, timeout_ms, err);
 	if (c->schema >= SCHEMA_OLDEST || (code != 0 && code != ERR_MALFORMED))
 		return code;
-	// An old manager may have misread the request, or found it unreadable.
-	const uint32_t schema = c->schema;
+	// The site is too old, or the reply had no header.
+	struct message reply = c->answer;
 	struct error refusal = { 0 };
-	message_fini(&c->answer);
-	if (check_manager_version(c, &refusal) == ERR_VERSION)
+	if (check_site(c, &refusal) == ERR_VERSION) {
+		message_fini(&reply);
 		return error_copy(err, &refusal);
-	return code != 0 ? code : client_refuse_old_site(err, schema);
+	}
+	c->answer = reply;
+	return code;
 }
 
 static int request(struct client *c, const struct message *m, enum message_type answer, struct error *err)

@@ -1,9 +1,13 @@
 // anantactl against a played manager that is too old, or whose site is not finalized.
 #include "tests/support/suite.h"
 
+#include <stdlib.h>
+
 #include "common/base/text.h"
 #include "common/model/objects/inherited.h"
 #include "common/model/schema.h"
+#include "common/tls/credentials.h"
+#include "manager/clients/rpc/client.h"
 #include "tests/unit/manager/ctl.h"
 #include "tests/unit/manager/played.h"
 
@@ -49,7 +53,10 @@ static void on_message(struct conn *c, struct message *m, void *user)
 		n_commands += !m->terms.is_dry_run;
 		if (m->terms.schema != 0 && !m->terms.is_dry_run)
 			schema = m->terms.schema;
+	} else if (m->type == MESSAGE_TRANSFER_REQUEST) { // 0.7.0 sends these two replies without a header
+		reply = (struct message){ .type = MESSAGE_COMMAND_REPLY, .request_id = m->request_id };
 	} else if (m->type == MESSAGE_BACKUP_REQUEST) {
+		reply.schema = 0;
 		reply.type = MESSAGE_BACKUP_REPLY;
 		reply.state_part.is_last = true;
 	} else {
@@ -114,6 +121,25 @@ START_TEST(a_follower_that_lags_does_not_make_its_site_look_old)
 }
 END_TEST
 
+START_TEST(a_reply_without_a_header_does_not_make_a_site_look_old)
+{
+	struct client_config config = { .n_managers = 1, .timeout_ms = 5000 };
+	struct error err = { 0 };
+	begin(SCHEMA_OLDEST_RELEASE, SCHEMA_OLDEST, SCHEMA_OLDEST);
+	config.managers[0] = getenv("ANANTA_MANAGERS");
+	ck_assert_int_eq(credentials_load(getenv("ANANTA_TLS"), &config.credentials, &err), 0);
+	for (int is_for_reading = 0; is_for_reading < 2; is_for_reading++) { // a reader makes no check beforehand
+		struct client *client;
+		config.is_for_reading = is_for_reading;
+		ck_assert_int_eq(client_create(&config, &client, &err), 0);
+		ck_assert_msg(client_transfer(client, 0, &err) == 0, "%s", err.text);
+		client_destroy(client);
+	}
+	credentials_unref(config.credentials);
+	played_end();
+}
+END_TEST
+
 START_TEST(finalize_names_the_lost_rollback_and_the_inherited_values)
 {
 	begin(ANANTA_VERSION, SCHEMA_EXPLICIT, SCHEMA_OLDEST);
@@ -129,5 +155,5 @@ END_TEST
 
 SUITE_MAIN("old sites", a_manager_that_is_too_old_is_named_and_gets_no_command,
            a_site_below_the_oldest_schema_can_only_be_backed_up_and_finalized, the_check_costs_a_reader_no_request,
-           a_follower_that_lags_does_not_make_its_site_look_old,
+           a_follower_that_lags_does_not_make_its_site_look_old, a_reply_without_a_header_does_not_make_a_site_look_old,
            finalize_names_the_lost_rollback_and_the_inherited_values)
