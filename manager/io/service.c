@@ -115,6 +115,12 @@ void services_start(struct server *s)
 	SERVICES_CALL(start, s);
 }
 
+void services_end_leadership(struct server *s)
+{
+	SERVICES_CALL(end, s);
+	s->leadership++;
+}
+
 static void on_closed(uv_handle_t *handle)
 {
 	server_release(handle->data);

@@ -184,6 +184,7 @@ extern const struct service *const services[]; // ends with NULL
 // The caller must call services_fini either way.
 NODISCARD int services_init(struct server *s);
 void services_start(struct server *s);
+void services_end_leadership(struct server *s);
 void services_stop(struct server *s);
 void services_fini(struct server *s);
 

@@ -10,7 +10,7 @@
 #include "manager/io/peers/read_barriers.h"
 #include "manager/io/peers/refusals.h"
 #include "manager/io/peers/pending_subscribers.h"
-#include "manager/io/server/schema_floor.h"
+#include "manager/io/peers/schema_floor.h"
 
 static void refuse_message(struct peer *p, const struct message *m, const struct error *err)
 {

@@ -19,10 +19,10 @@
 #include "manager/io/peers/read_barriers.h"
 #include "manager/io/peers/refusals.h"
 #include "manager/io/peers/pending_subscribers.h"
+#include "manager/io/peers/schema_floor.h"
 #include "manager/io/peers/shares.h"
 #include "manager/io/services/standby_links.h"
 #include "manager/io/peers/unreadable.h"
-#include "manager/io/server/schema_floor.h"
 #include "manager/io/service.h"
 #include "manager/io/services/keys_service.h"
 #include "manager/io/services/members_service.h"
@@ -132,18 +132,6 @@ static void begin_leadership(struct server *s)
 	SERVICES_CALL(begin, s);
 }
 
-static void end_leadership(struct server *s)
-{
-	SERVICES_CALL(end, s);
-	s->leadership++;
-}
-
-void server_restart_leadership(struct server *s)
-{
-	end_leadership(s);
-	begin_leadership(s);
-}
-
 static void on_leadership(bool leads, void *user)
 {
 	struct server *s = ((struct machine *)user)->user;
@@ -154,7 +142,7 @@ static void on_leadership(bool leads, void *user)
 		return;
 	}
 	log_warn("lost-leadership", "replica=%llu", (unsigned long long)s->config.id);
-	end_leadership(s);
+	services_end_leadership(s);
 }
 
 static void on_read_barrier(uint64_t number, void *user)
@@ -175,8 +163,10 @@ static void send_updates(struct server *s)
 	s->has_updates = false;
 	if (!server_is_serving(s))
 		return;
-	if (s->is_other) // subscribers come again, and what is known of them begins anew
-		server_restart_leadership(s);
+	if (s->is_other) { // subscribers come again, and what is known of them begins anew
+		services_end_leadership(s);
+		begin_leadership(s);
+	}
 	SERVICES_CALL(step, s);
 }
 

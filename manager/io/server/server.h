@@ -29,8 +29,5 @@
 NODISCARD int server_create(uv_loop_t *loop, const struct manager_config *config, const struct server_start *start,
                             struct server **ret_server, struct error *err);
 
-// Makes the leader's services begin again, because what they know of the state no longer holds.
-void server_restart_leadership(struct server *s);
-
 // Closes everything; the loop then has nothing to do once all of it is closed, and the server is freed.
 void server_stop(struct server *s);

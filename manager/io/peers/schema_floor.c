@@ -1,4 +1,4 @@
-#include "manager/io/server/schema_floor.h"
+#include "manager/io/peers/schema_floor.h"
 
 #include "common/io/os/log.h"
 #include "common/model/conditions/conditions.h"
@@ -8,7 +8,6 @@
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/peer.h"
 #include "manager/io/peers/requests.h"
-#include "manager/io/server/server.h"
 
 enum {
 	ANSWER_POLL_MS = 20,
@@ -116,7 +115,9 @@ static void on_raised(const struct error *err, uint64_t version, void *user)
 	text_format(cause, sizeof cause, "from %u to %u", s->floor->old_schema, SCHEMA_OLDEST);
 	log_info("schema-raised", "from=%u to=%u", s->floor->old_schema, SCHEMA_OLDEST);
 	audit_service_note(s, AUDIT_RECORD, author, "", event_words[EVENT_SCHEMA_RAISED], "cluster", cause);
-	server_restart_leadership(s);
+	// The services began by the old schema, and their deadlines have run while no node could subscribe.
+	services_end_leadership(s);
+	SERVICES_CALL(begin, s);
 }
 
 static void raise_when_answered(uv_timer_t *timer)
