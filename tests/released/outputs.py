@@ -187,6 +187,7 @@ def metrics_of(lab):
     if lab.has_gateway:  # its page has the same metrics, and its own
         text += eventually(lambda: request(lab, "GET", "/metrics"), "the gateway reaches the managers")
     types = dict(re.findall(r"^# TYPE (\S+) (\S+)$", text, re.M))
+    types |= {f"{name}_{part}": kind for name, kind in types.items() if kind == "histogram" for part in ("bucket", "sum", "count")}
     found = set()
     for name, labels in (match.groups() for match in map(SAMPLE.fullmatch, text.splitlines()) if match):
         pairs = re.findall(r'([a-z_]+)="([^"]*)"', labels or "")
