@@ -5,6 +5,7 @@ import os
 import pathlib
 import re
 import signal
+import tempfile
 import unittest
 import unittest.mock
 import urllib.error
@@ -89,7 +90,7 @@ class Upgrade:
         node = self.machine.node(name)
         if node.kind == "mgr" and self.lab.leader() == name:
             if self.has_stopped_a_leader:  # an election takes a steady lab 10 s or more, so each test has one
-                self.lab.anantactl("cluster", "transfer", 1 + (node.number + 1) % 3)
+                self.lab.exec("mgr1", f"{binaries}/anantactl", "cluster", "transfer", 1 + (node.number + 1) % 3)
             self.has_stopped_a_leader = True
         self.machine.kill(node, signal.SIGTERM)
         pid = self.machine.start(node, binaries=binaries)
@@ -213,6 +214,9 @@ class FromTheLastRelease(Upgrade, unittest.TestCase):
             self.assertIn(VIP, json.dumps(self.run_line(f"connection list --vip {VIP}", binaries)))
             self.assertEqual(self.run_line(f"explain {dip('vm1-1')} 10.0.0.1:22", binaries)["reason"], "infrastructure")
             self.assertEqual(self.run_line(f"explain {dip('vm1-1')} {CLIENT}:22", binaries)["reason"], "group_out")
+            self.assertTrue(self.run_line("audit --since 1h", binaries))
+            with tempfile.TemporaryDirectory(dir=self.lab.directory) as directory:
+                self.run_line(f"cluster backup {directory}/backup", binaries)
 
     def expect_api(self):
         """The gateway reads the objects, changes a VIP by its name, and refuses a stale change."""
@@ -331,6 +335,7 @@ class FromTheLastRelease(Upgrade, unittest.TestCase):
         self.replace("gateway1", self.today)
         self.go_back()
         self.expect_features()
+        self.lab.exec("mgr1", f"{self.today}/anantactl", "cluster", "transfer")
         self.upgrade(KINDS)
         self.assertEqual(self.run_line("cluster finalize", self.today)["schema"], SCHEMA)
         self.wait_for_all("the site was finalized")
