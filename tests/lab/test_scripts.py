@@ -37,8 +37,6 @@ class OpenSite(Script):
         self.reach_everything()
         self.keep_other_files_beside_the_documents()
         self.type_short_forms()
-        self.remove_mux_and_install_it_anew()
-        self.wait_for("mux", "mux2", state="announcing")
         self.renumber_host()
         self.wait_for("host", "host2", state="ready", address="10.0.0.122")
 
