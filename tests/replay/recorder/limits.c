@@ -138,7 +138,8 @@ static void record_version_bytes(uint32_t schema)
 {
 	struct site *s = create_large_site(TEXT("version-bytes-%02u", schema), schema);
 	put_wide_vips(s, 190, 0);
-	site_restart(s, STEP_RESTART);
+	if (schema == 4)
+		site_restart(s, STEP_RESTART);
 	for (uint32_t i = 0; i < 190; i++)
 		site_draft(s, "-vip %s", NTH_ADDR(100, i));
 	site_submit(s, OPERATOR);
@@ -210,7 +211,7 @@ static void record_dormant_hosts()
 static void report_for_tenant(struct site *s, uint32_t n_events)
 {
 	for (uint32_t i = 0; i < n_events; i++)
-		site_draft(s, "event mux-up 203.0.113.10");
+		site_draft(s, "event vip-applied 203.0.113.10");
 	site_submit(s, LEADER);
 }
 

@@ -110,6 +110,24 @@ static void early_tokens(struct site *s)
 	site_put(s, OPERATOR, c);
 }
 
+// The event names each setting that has changed, in the order of their rows.
+static void change_each_setting(struct site *s)
+{
+	for (uint32_t i = 0; i < settings_record.n_fields; i++) {
+		const struct field *f = &settings_record.fields[i];
+		if (f->type != FIELD_NUMBER && f->type != FIELD_FLAG && f->type != FIELD_WORD)
+			continue;
+		struct change c = current_settings(s);
+		const uint64_t old = field_number(f, &c.settings);
+		settings_choose_release(&c.settings, 1 + (uint32_t)s->index % 2);
+		if (f->type == FIELD_NUMBER)
+			field_set_number(f, &c.settings, old < f->least ? f->least : old + 1);
+		else
+			field_set_number(f, &c.settings, old == 0);
+		site_put(s, OPERATOR, c);
+	}
+}
+
 // ---- health ----
 
 static void mark_backends(struct site *s)
@@ -436,6 +454,7 @@ static const struct story {
 	{ "early-documents", early_documents, { 3, 5, 7, 9 } },
 	{ "early-attachments", early_attachments, { 3, 5, 9, 13 } },
 	{ "early-tokens", early_tokens, { 10, 11, 13, 15 } },
+	{ "settings", change_each_setting, { 3, 16 } },
 	{ "marks", mark_backends, { 3, 4, 14, 15 } },
 	{ "lost-hosts", lose_all_hosts, { 3, 9, 12, 14 } },
 	{ "expired", evaluate_expired, { 2, 4, 5 } },
