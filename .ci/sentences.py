@@ -6,8 +6,8 @@ import functools
 import re
 from collections.abc import Iterator
 
-# They write the text of an error, or turn released sentences into values.
-OWNERS = ("common/base/error.c", "common/model/released_texts.c")
+# They write the text of an error, or turn stored causes into values.
+OWNERS = ("common/base/error.c", "common/model/stored_causes.c")
 REPEATED = "the same message as last time is not reported again"
 # File: why it may search.
 EXCEPTIONS = {
@@ -46,7 +46,7 @@ OBJECT_EXCEPTIONS = {
 }
 OBJECT = r'(?:\.|->)object\b(?!->)|, "object"\)'
 SCAN = re.compile(r"str(?:case)?str|strn(?:case)?cmp|strr?chr\w*|strc?spn|strpbrk|strsep|strto\w+|ato[il]+|memmem|memr?chr|sscanf"
-                  r"|\w+_parse\w*|text_find_\w+|member_name_find|released_read_leading_addr")
+                  r"|\w+_parse\w*|text_find_\w+|member_name_find|cause_read_leading_addr")
 SCRIPT_SCAN = re.compile(r"\.object\??\.\w+\(|\.(?:test|exec)\(\w+\.object\)")
 FUNCTION = re.compile(r"^\w[^\n(]*\b(\w+)\(([^{};]*)\)\n\{\n(.*?)^\}", re.MULTILINE | re.DOTALL)
 

@@ -60,7 +60,7 @@ ananta_pure_library(model SOURCES
   model/node_state.c
   model/objects/announce_gap.c
   model/objects/announced.c
-  model/objects/compatibility.c
+  model/objects/behaviours.c
   model/objects/inherited.c
   model/objects/feature.c
   model/objects/health.c
@@ -72,9 +72,7 @@ ananta_pure_library(model SOURCES
   model/objects/store.c
   model/objects/transaction.c
   model/objects/vip_version.c
-  model/release.c
-  model/released_texts.c
-  model/replay/too_early.c
+  model/stored_causes.c
   model/schema.c
   model/routes/bird_config.c
   model/routes/bird_sessions.c

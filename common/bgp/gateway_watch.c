@@ -5,7 +5,7 @@
 #include "common/io/node/uplink/tap_routes.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/event_object.h"
-#include "common/model/released_texts.h"
+#include "common/model/stored_causes.h"
 
 static_assert(NODE_GATEWAYS_MAX <= UPLINK_GATEWAYS_MAX, "a status has room for all");
 

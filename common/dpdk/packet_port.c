@@ -23,7 +23,7 @@
 #include "common/dpdk/port.h"
 #include "common/dpdk/sockets/packet_ring.h"
 #include "common/io/netlink/kernel_claims.h"
-#include "common/model/released_texts.h"
+#include "common/model/stored_causes.h"
 #include "common/packet/offload/gso.h"
 #include "common/packet/offload/refragment.h"
 #include "common/packet/vlan.h"

@@ -19,7 +19,7 @@
 #include "common/io/os/clock.h"
 #include "common/io/os/file_access.h"
 #include "common/io/os/log.h"
-#include "common/model/released_texts.h"
+#include "common/model/stored_causes.h"
 #include "common/packet/offload/large_watch.h"
 #include "common/packet/offload/moderation.h"
 

@@ -10,33 +10,32 @@ const struct field_word advertise_words[] = { ANNOUNCE_WORDS(ADVERTISE_BGP, ADVE
 	                                          { "none", ADVERTISE_NONE },
 	                                          { NULL, 0 } };
 
-#define SINCE .since = "0.6.0", .feature = FEATURE_ADVERTISEMENTS
 #define NAMES(list, limit) \
-#list, LIST(FIELD_LIST, advertisement, list), 1, limit, .unit = "name", .record = &name_record, SINCE
+#list, LIST(FIELD_LIST, advertisement, list), 1, limit, .unit = "name", .record = &name_record
 
 static const struct field advertisement_fields[] = {
 	{ "by", .type = FIELD_WORD, AT(advertisement, by), .words = advertise_words, .is_required = true, .is_shown = true,
-	  .example = "\"segment\"", SINCE,
+	  .example = "\"segment\"",
 	  .text = "`segment` or `arp`: one mux answers ARP or ND. `bgp`: the muxes announce a route" },
 	{ NAMES(muxes, LIMIT_ADVERTISED_MUXES), .text = "the only muxes that announce",
 	  .if_null = "all muxes announce the pool; if that is intended, omit it" },
-	{ "selector", .type = FIELD_TEXT, AT(advertisement, selector), SINCE,
+	{ "selector", .type = FIELD_TEXT, AT(advertisement, selector),
 	  .text = "the labels that a VIP must have, as for `--selector`",
 	  .if_null = "all VIPs of the pool are announced; if that is intended, omit it" },
 	{ NAMES(interfaces, LIMIT_ADVERTISED_INTERFACES), .text = "the interfaces on which a mux answers, or has its peers",
 	  .if_null = "the muxes choose the interface; if that is intended, omit it" },
 	{ "weight", NUMBER(advertisement, weight), 1, LIMIT_ADVERTISED_WEIGHT, 0, NULL, "10",
-	  "with `segment`: the mux with the greatest sum of weights holds an address", SINCE },
+	  "with `segment`: the mux with the greatest sum of weights holds an address" },
 	{ NAMES(peers, LIMIT_ADVERTISED_PEERS), .text = "with `bgp`: the only peers that get the route, by name or address",
 	  .if_null = "all peers get the routes; if that is intended, omit it" },
 	{ NAMES(communities, LIMIT_ADVERTISED_COMMUNITIES), .text = "with `bgp`: standard or large communities",
 	  .if_null = "the routes have no communities; if that is intended, omit it" },
 	{ "local_pref", NUMBER(advertisement, local_pref), 1, UINT32_MAX, 0, NULL, "200",
-	  "with `bgp`: the local preference, which only peers in the same AS get", SINCE },
+	  "with `bgp`: the local preference, which only peers in the same AS get" },
 	{ "aggregate4", .type = FIELD_NUMBER, AS("aggregate4", advertisement, aggregate_bits[0]), 1, 32, 0, NULL, "24",
-	  "with `bgp`: the prefix length of an IPv4 route", SINCE },
+	  "with `bgp`: the prefix length of an IPv4 route" },
 	{ "aggregate6", .type = FIELD_NUMBER, AS("aggregate6", advertisement, aggregate_bits[1]), 1, 128, 0, NULL, "64",
-	  "with `bgp`: the prefix length of an IPv6 route", SINCE },
+	  "with `bgp`: the prefix length of an IPv6 route" },
 };
 const struct record advertisement_record = { "an advertisement", RECORD(advertisement_fields) };
 

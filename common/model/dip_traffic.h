@@ -127,7 +127,7 @@ struct traffic_ask {
 };
 
 struct traffic_page {
-	bool is_known; // false: the host was not asked, has not answered, or is of 0.2.0
+	bool is_known; // false: the host was not asked, or has not answered
 	bool has_more;
 	uint32_t n_rows;
 	struct traffic_row *rows; // ascending by key

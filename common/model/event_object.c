@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/model/conditions/conditions.h"
-#include "common/model/released_texts.h"
+#include "common/model/stored_causes.h"
 #include "common/model/replay/old_schemas.h"
 #include "common/model/trouble.h"
 #include "common/model/vip.h"
@@ -125,7 +125,7 @@ struct event_object event_object_of_replicated(const struct cluster_event *e, ui
 	if (!schema_replays_before(schema, SCHEMA_EVENT_NAMES) && event_object_is_name(&o))
 		return o;
 	o = (struct event_object){ .kind = EVENT_OBJECT_NONE };
-	if (released_read_leading_addr(e->object, &o.addr))
+	if (cause_read_leading_addr(e->object, &o.addr))
 		o.kind = EVENT_OBJECT_ADDRESS;
 	return o;
 }

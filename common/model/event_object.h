@@ -44,8 +44,8 @@ struct event_object event_object_of(const struct cluster_event *e);
 struct event_object event_object_of_trouble(const struct trouble *t);
 
 // Decodes the object of an event for decisions that change the replicated state, on which the managers of all releases
-// must agree. Only the text counts: the object is an address if the text begins with one. From SCHEMA_EVENT_NAMES on,
-// names are exempt from that rule.
+// must agree. Only the text counts: the object is an address if the text begins with one. Names are exempt from
+// that rule, except in the replay of old logs.
 struct event_object event_object_of_replicated(const struct cluster_event *e, uint32_t schema);
 
 static inline bool event_object_is_name(const struct event_object *o)

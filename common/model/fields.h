@@ -52,7 +52,9 @@ struct field {
 	// those without it, if it is a block.
 	bool is_closed;
 	bool grows; // a list whose number has its capacity behind it
-	uint8_t feature; // if it is newer than 0.1.0: its row in schema_features.h, or FEATURE_IGNORABLE
+	// An empty text means the default, and a prefix may lack its length, since users have stored such documents.
+	bool is_lenient;
+	uint8_t feature; // if the previous release lacks it: its row in schema_features.h, or FEATURE_IGNORABLE
 	uint16_t count; // of lists: the offset of their number, a uint32_t
 	uint16_t offset;
 	uint16_t size; // of the member; of lists of an element
@@ -65,7 +67,6 @@ struct field {
 	const char *unit; // of a list one of its elements: "DIP"
 	const char *example; // as JSON
 	const char *text; // for people, in one line
-	const char *since; // the first version that has it
 	const char *group; // documents have it in an object of this name, with its neighbours
 	const char *zero;
 	const char *otherwise; // what holds without it, where `standard` does not say it

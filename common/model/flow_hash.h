@@ -45,7 +45,7 @@ struct flow_hash_key {
 };
 
 // The halves of a client's address are multiplied. Whoever knows the mask of one can make that factor 0, and all his prefixes meet in one
-// bucket. So the mask is a secret, unless the cluster keeps the public one of 0.1.0 (store_has_keyed_hash6).
+// bucket. So the mask is a secret, unless `security.ip6_hash` is `plain` (store_has_keyed_hash6).
 static inline struct flow_hash_key flow_hash_key_of(uint64_t seed, bool is_keyed)
 {
 	const uint64_t public_mask = 0xa0761d6478bd642fULL;

@@ -48,7 +48,7 @@ struct dip_start {
 	uint8_t step; // it has so many of SLOW_START_STEPS parts of its weight, from 1
 };
 
-// A member of generations that are no longer kept one by one, from SCHEMA_SCALE on. Older programs do not see it.
+// A member of generations that are no longer kept one by one.
 struct merged_owner {
 	struct ip_addr dip;
 	uint32_t until_s; // when the last of these generations ended, rounded up
@@ -58,7 +58,7 @@ struct endpoint_history {
 	uint16_t port; // of the VIP
 	uint8_t protocol;
 	bool is_refusing; // all its DIPs are unhealthy, and the VIP wants new connections refused then
-	bool is_down; // no DIP is eligible. Only of a segment VIP, from SCHEMA_SEAMS on (common/model/routes/takeover.h)
+	bool is_down; // no DIP is eligible. Only of a segment VIP (common/model/routes/takeover.h)
 	bool starts_have_room; // it has slow starts, and their steps need no room, since generations merge
 	uint32_t n_generations; // at least 1
 	struct generation *generations; // oldest first; the last is the present one
@@ -81,8 +81,8 @@ struct vip_history {
 	struct ip_addr *silent; // others, on a host that nobody reaches: protocols without SYN do not ask there; sorted
 	uint32_t n_keepers;
 	struct ip_addr *keepers; // DIPs at which client affinity keeps clients with an open connection; sorted
-	// The servers' own addresses in the configuration that are attached and not drained, sorted. It is empty before
-	// SCHEMA_RELEASES and beyond HISTORY_WANTED_MAX, and a mux then cannot tell why a server is left out.
+	// The servers' own addresses in the configuration that are attached and not drained, sorted. It is empty
+	// beyond HISTORY_WANTED_MAX, and a mux then cannot tell why a server is left out.
 	uint32_t n_wanted;
 	struct ip_addr *wanted;
 	uint32_t weight; // of the VIP in an overloaded mux, unless it has its own; 0: vip_longest_list

@@ -50,35 +50,15 @@ bool lease_join(struct lease *run, const struct lease *other)
 	return true;
 }
 
-int lease_list_append_as(struct lease_list *list, const struct lease *run, enum lease_form form)
+int lease_list_append_ranges(struct lease_list *list, const struct lease *run)
 {
-	if (form == LEASE_RUNS)
-		return lease_list_append(list, run);
 	const uint32_t end = (uint32_t)run->first_port + run->n_ports;
 	for (uint32_t port = run->first_port; port < end;) {
-		struct lease part = lease_range_of_port(run, port);
-		while (form == LEASE_BLOCKS && port + part.n_ports * 2u <= end && lease_range_is_valid(port, part.n_ports * 2u))
-			part.n_ports *= 2;
-		if (lease_list_append(list, &part) != 0)
+		const struct lease range = lease_range_of_port(run, port);
+		if (lease_list_append(list, &range) != 0)
 			return ERR_NO_MEMORY;
-		port += part.n_ports;
+		port += range.n_ports;
 	}
-	return 0;
-}
-
-int lease_list_convert(struct lease_list *list, enum lease_form form)
-{
-	struct lease_list converted = { 0 };
-	if (form == LEASE_RUNS || lease_list_count_ranges(list) == list->n)
-		return 0;
-	for (uint32_t i = 0; i < list->n; i++) {
-		if (lease_list_append_as(&converted, &list->items[i], form) != 0) {
-			lease_list_fini(&converted);
-			return ERR_NO_MEMORY;
-		}
-	}
-	lease_list_fini(list);
-	*list = converted;
 	return 0;
 }
 

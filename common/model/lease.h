@@ -4,7 +4,6 @@
 // managers granted it until they ended it. Ports of a range are good for every protocol.
 //
 // One record holds a run: leases of adjacent ranges with consecutive epochs, and the same DIP and times. Each range of a run can end by itself.
-// Runs of several ranges exist from SCHEMA_SCALE on.
 #pragma once
 
 #include <stdbool.h>
@@ -69,17 +68,8 @@ struct lease lease_range_of_port(const struct lease *run, uint32_t port);
 // Extends the run by `other` if that continues it at either end.
 bool lease_join(struct lease *run, const struct lease *other);
 
-enum lease_form {
-	LEASE_RUNS,
-	LEASE_RANGES, // a record for each range: for agents and clients before SCHEMA_SCALE
-	LEASE_BLOCKS, // the largest aligned blocks, without epochs of their own: for muxes before SCHEMA_SCALE
-};
-
-// Appends a valid run in that form. ERR_NO_MEMORY: a part of it may have been appended.
-NODISCARD int lease_list_append_as(struct lease_list *list, const struct lease *run, enum lease_form form);
-
-// Converts all records. ERR_NO_MEMORY leaves the list as it was.
-NODISCARD int lease_list_convert(struct lease_list *list, enum lease_form form);
+// Appends a record for each range of a valid run. ERR_NO_MEMORY: some may have been appended.
+NODISCARD int lease_list_append_ranges(struct lease_list *list, const struct lease *run);
 
 uint64_t lease_list_count_ranges(const struct lease_list *list);
 

@@ -12,17 +12,11 @@
 #define LIMIT_IDLE_MIN_S 10u // of flows
 #define LIMIT_IDLE_S (30u * 86400)
 #define LIMIT_MUXES 512
-#define LIMIT_MUXES_BEFORE_NAMES 256 // of a cluster below SCHEMA_NAMES, and of programs that do not know it
 #define LIMIT_MANAGERS 9
 #define LIMIT_HOSTS 40000
 #define LIMIT_VM_PREFIXES 8 // of a host: those that it has joined with, and those that were added
 #define LIMIT_DIPS 1000000
 #define LIMIT_LEASE_RUNS 4000000 // that are held in a cluster
-#define LIMIT_HOSTS_BEFORE_RELEASES 10000 // of a cluster below SCHEMA_RELEASES; see objects/site_size.h
-#define LIMIT_DIPS_BEFORE_RELEASES 500000
-#define LIMIT_LEASE_RUNS_BEFORE_RELEASES 2000000
-#define LIMIT_VIPS_BEFORE_SCALE 20000 // of a cluster below SCHEMA_SCALE
-#define LIMIT_DIPS_BEFORE_SCALE 100000
 #define LIMIT_CONFIG_FILE_BYTES (8u << 20)
 
 // The subnets of private networks.

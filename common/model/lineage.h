@@ -60,7 +60,7 @@ struct log_check {
 // What a manager says about its log.
 struct log_report {
 	struct log_position position;
-	uint64_t last_index; // 0: there is nothing to compare, because the manager is joining, or of an earlier release
+	uint64_t last_index; // 0: there is nothing to compare, because the manager is joining
 	bool is_applied; // the position covers all that it may have acknowledged
 	uint64_t lone_voter; // the only voter, by this log; 0: there are several
 	uint32_t n_checks;

@@ -41,7 +41,7 @@ struct punt_counts {
 
 // Whether packets for VIPs reach a mux.
 struct vip_arrivals {
-	bool is_known; // false if the mux or the leader is of 0.2.0
+	bool is_known; // false if the mux has not reported it
 	bool has_more_unused; // the status's list of unused VIPs is cut
 	uint32_t counted_s; // since the mux started
 	struct ip_addr vip; // that was asked for, and that the rest is about; unspecified: the mux has no such VIP
@@ -54,7 +54,7 @@ struct vip_arrivals {
 	bool is_probing; // it still looks for another owner of the address, and has not announced it
 	bool is_undelivered; // the routers bring neither this mux's probes nor clients' packets
 	bool is_testing; // the first probes of the VIP's route or of its DIPs have no outcome yet
-	bool counts_punts; // the node has a shared uplink, and is newer than 0.5.0. A host sets these two as well
+	bool counts_punts; // the node has a shared uplink. A host sets these two as well
 	struct punt_counts punts;
 };
 

@@ -24,7 +24,7 @@ struct log_stamps {
 };
 
 struct log_position {
-	uint64_t cluster_id; // 0: unknown, as from releases up to 0.5.0
+	uint64_t cluster_id; // 0: unknown, as in a state that a release up to 0.5.0 has saved
 	struct stamp command; // the last one
 	struct stamp change; // the last command by which a client has changed something
 	uint64_t reset_term; // of the manager's lineage

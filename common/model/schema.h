@@ -32,5 +32,3 @@
 // Refuses a program that knows less than SCHEMA_OLDEST. Returns ERR_VERSION, with a sentence that names the program,
 // such as "mux mux1", its version, and both ways to upgrade. `version` is "" if the program has not named it.
 int schema_refuse_old(struct error *err, const char *program, const char *version);
-
-#include "common/model/replay/old_schemas.h"

@@ -145,7 +145,7 @@ static int validate_locators(const struct cluster_settings *s, struct error *err
 		return 0;
 	return error_set(err, ERR_INVALID,
 	                 "networks.locators: needs muxes that announce by BGP, but vips.announce is \"segment\". Members "
-	                 "need no routes on a segment");
+	                 "need no routes on a segment, so set networks.locators=false");
 }
 
 int cluster_settings_validate(struct cluster_settings *s, struct error *err)

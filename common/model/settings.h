@@ -70,7 +70,7 @@ struct cluster_settings {
 	uint8_t event_summaries; // enum summaries_setting
 	uint8_t spread; // enum spread_setting
 	uint8_t graceful_restart; // enum restart_setting
-	uint8_t compatibility; // enum compatibility_setting (common/model/release.h)
+	uint8_t compatibility; // the release that the site has chosen to behave as; only the replay reads it
 	uint32_t n_host_prefixes;
 	struct ip_prefix host_prefixes[LIMIT_HOST_PREFIXES]; // agents take every address in them for a host's; sorted
 	uint32_t n_network_prefixes;

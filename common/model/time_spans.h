@@ -15,7 +15,7 @@ struct time_spans { // oldest first
 	struct time_span items[TIME_SPANS_MAX];
 };
 
-// It follows from the commands. Earlier releases do not keep it, so it is no part of the state's digest.
+// It follows from the commands. Old snapshots lack it, so it is no part of the state's digest.
 struct clock_record {
 	struct time_spans uncertain; // neither the dates nor the real times in these spans can be relied on
 	struct time_spans gaps; // between two recent commands. A clock that jumps ahead leaves one

@@ -22,21 +22,19 @@ extern const struct field_word traffic_protocols[];
 // clang-format off
 #define TRAFFIC_ROWS(owner, member, prefix_text, prefix_is_required) \
 	{ "protocol", .type = FIELD_WORD, AS("protocol", owner, member.protocol), .words = traffic_protocols, .standard = TRAFFIC_ANY, \
-	  .least = 1, .most = TRAFFIC_ANY - 1, .unit = "IP protocol", .example = "\"tcp\"", .since = "0.2.0", \
-	  .feature = FEATURE_WALLS, \
-	  .text = "`icmp` and 1 include ICMPv6, and `any` matches every protocol. A number without a name needs schema 5" }, \
+	  .least = 1, .most = TRAFFIC_ANY - 1, .unit = "IP protocol", .example = "\"tcp\"", \
+	  .text = "`icmp` and 1 include ICMPv6, and `any` matches every protocol" }, \
 	{ "ports", .type = FIELD_RANGE, AS("first_port", owner, member.first_port), 1, UINT16_MAX, 0, "port", "\"5000-5999\"", \
-	  "for `tcp` and `udp`: the destination port or port range", "0.2.0", .otherwise = "all", \
-	  .feature = FEATURE_WALLS }, \
+	  "for `tcp` and `udp`: the destination port or port range", .otherwise = "all" }, \
 	{ .type = FIELD_NUMBER, AS("last_port", owner, member.last_port) }, \
 	{ "prefix", .type = FIELD_PREFIX, AS("prefix", owner, member.peers), .is_required = prefix_is_required, \
-	  .example = "\"192.0.2.0/24\"", .since = "0.2.0", .feature = FEATURE_WALLS, .text = prefix_text }
+	  .example = "\"192.0.2.0/24\"", .text = prefix_text }
 // clang-format on
 
 // Checks the port range and the prefix. Fails with ERR_INVALID, and a message that begins with the field.
 NODISCARD int traffic_validate(const struct traffic *t, struct error *err);
 
-// Returns true if the protocol has only a number, and no name. Programs before SCHEMA_OWNERS refuse such a protocol.
+// Returns true if the protocol has only a number, and no name.
 static inline bool traffic_is_by_number(const struct traffic *t)
 {
 	return field_word_of(traffic_protocols, t->protocol) == NULL;

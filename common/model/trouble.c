@@ -4,7 +4,7 @@
 
 #include "common/base/prose.h"
 #include "common/model/conditions/conditions.h"
-#include "common/model/released_texts.h"
+#include "common/model/stored_causes.h"
 
 static uint32_t find(const struct trouble *items, uint32_t n, const char *what, const char *object)
 {
@@ -96,7 +96,7 @@ bool trouble_read_event(const struct cluster_event *e, struct trouble *ret_troub
 	const size_t n_over = sizeof TROUBLE_OVER - 1;
 	bool is_over = n_what > n_over && strcmp(e->what + n_what - n_over, TROUBLE_OVER) == 0;
 	n_what -= is_over ? n_over : 0;
-	if (n_what >= TROUBLE_WHAT_BYTES || !released_read_trouble_object(e->cause, t.object, sizeof t.object))
+	if (n_what >= TROUBLE_WHAT_BYTES || !cause_read_trouble_object(e->cause, t.object, sizeof t.object))
 		return false;
 	memcpy(t.what, e->what, n_what);
 	*ret_trouble = t;

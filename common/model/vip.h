@@ -120,7 +120,7 @@ uint32_t endpoint_count_backups(const struct endpoint *e);
 // Do agents report a DIP that fails its clients? They do for one port without a probe: of UDP by default, of TCP with eject_after.
 bool endpoint_is_watched(const struct endpoint *e);
 
-// May a DIP be marked as unhealthy in it? From SCHEMA_SEAMS on, the leader also ejects outliers of TCP without a probe.
+// May a DIP be marked as unhealthy in it? The leader also ejects outliers of TCP without a probe.
 bool endpoint_has_health(const struct endpoint *e, uint32_t schema);
 
 // "443", "5000-5999" or "all", into ENDPOINT_PORTS_BYTES.

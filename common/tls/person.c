@@ -1,4 +1,4 @@
-#include "common/model/trust/person.h"
+#include "common/tls/person.h"
 
 #include "common/base/unicode.h"
 #include "common/tls/base64.h"

@@ -21,7 +21,7 @@ enum access_step {
 	ACCESS_CREATE,
 	ACCESS_SIGN_IN, // makes a session of the caller's token or code
 	ACCESS_REVOKE, // `id`
-	ACCESS_CREATE_READ_ONLY, // a step of its own, because an older leader would ignore a flag
+	ACCESS_CREATE_READ_ONLY,
 	ACCESS_ROTATE, // gives `id` the `secret`. `ttl_s` may extend its life
 };
 

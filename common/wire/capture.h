@@ -3,8 +3,6 @@
 //   anantactl --CAPTURE_REQUEST, CAPTURE_BEGIN--> leader --the same--> muxes and agents
 //   anantactl --CAPTURE_END, when it has enough-> leader --the same--> each, which sends what it still has
 //   anantactl <--CAPTURE_REPLY, with `more`------ leader <--CAPTURE_REPLY-- each, one at a time: the next when CAPTURE_GO_ON has come
-//
-// Programs of 0.1.0 do not know them: muxes and agents that know SCHEMA_ATTACHED do.
 #pragma once
 
 #include <stddef.h>
@@ -35,7 +33,7 @@ struct capture_request {
 	uint64_t n_packets; // at most, of each node
 	uint32_t snaplen;
 	char node[NAME_BYTES]; // "": all
-	bool skips_other_hosts; // those without a DIP of the VIP; a leader of 0.2.0 ignores it
+	bool skips_other_hosts; // those without a DIP of the VIP
 };
 
 struct captured_packet {

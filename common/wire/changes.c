@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
-#include "common/model/schema.h"
+#include "common/model/replay/old_schemas.h"
 #include "common/wire/pb_model.h"
 #include "common/wire/pb_unknown.h"
 #include "common/wire/pb_unpack.h"

@@ -26,8 +26,7 @@ struct join_reply {
 	char *chains[JOIN_ROLES]; // tls.crt
 	char *tenant_chain;
 	char tenant[NAME_BYTES]; // the token's
-	bool keeps_0_3_0; // the cluster behaves as that release did (common/model/objects/compatibility.h)
-	uint32_t schema; // of the cluster; 0 from a leader before 0.6.0
+	uint32_t schema; // of the cluster
 	// For a manager:
 	char *issuer_certificate;
 	char *issuer_key;

@@ -35,7 +35,6 @@ static const struct field reply_fields[] = {
 	{ PEM("tenant_chain", join_reply, tenant_chain) },
 	{ .type = FIELD_TEXT, AT(join_reply, tenant) },
 	{ PEM("gateway_chain", join_reply, chains[JOIN_GATEWAY]) },
-	{ .type = FIELD_FLAG, AT(join_reply, keeps_0_3_0) },
 	{ NUMBER(join_reply, schema) },
 };
 const struct record join_reply_record = { "an answer to a join", RECORD(reply_fields) };

@@ -64,7 +64,7 @@ void message_fini(struct message *m)
 // ---- encoding ----
 
 // All bodies stand in the same place, so that `ping` is each of them.
-// A dry run has a body of its own: an older leader would ignore a flag, and carry the command out.
+// A dry run has a body of its own.
 static bool encode_body(struct arena *a, const struct message *m, Ananta__Envelope *pb)
 {
 	const struct message_body *b = body_of(m->type);
@@ -181,7 +181,7 @@ int message_decode(const uint8_t *bytes, size_t n, struct message *ret_message, 
 	m->request_id = pb->request_id;
 	m->term = pb->term;
 	m->state_version = pb->state_version;
-	m->schema = pb->schema != 0 ? pb->schema : SCHEMA_FIRST;
+	m->schema = pb->schema;
 	m->fencing_token = (struct fencing_token){ .term = pb->heard_term, .version = pb->heard_version };
 	m->is_for_reading = pb->is_for_reading;
 	m->has_networks = pb->has_networks;

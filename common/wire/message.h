@@ -64,20 +64,19 @@ enum message_type {
 	MESSAGE_VERSIONS_REPLY,
 	MESSAGE_WAIT_REQUEST, // until all that are connected have acknowledged a version
 	MESSAGE_WAIT_REPLY,
-	MESSAGE_ROLLBACK_REQUEST, // answered by a COMMAND_REPLY
 	MESSAGE_OVERLOAD, // mux to leader: it has more to do than it can, or no longer; not answered
 	MESSAGE_TRANSFER_REQUEST, // to the leader, to hand over; answered by a COMMAND_REPLY
 	MESSAGE_BACKUP_REQUEST, // the whole state
 	MESSAGE_BACKUP_REPLY, // in parts
 	MESSAGE_RESTORE_REQUEST, // a part; answered by a COMMAND_REPLY
 	MESSAGE_STALE, // mux or agent to a manager: what it said comes from the past
-	MESSAGE_PATH_ASK, // leader to mux, only to one that knows SCHEMA_ATTACHED: probe these hosts at once (host_path.h)
+	MESSAGE_PATH_ASK, // leader to mux: probe these hosts at once (host_path.h)
 	MESSAGE_PATH_REPORT, // mux to leader, only after a PATH_ASK: which hosts it reaches; not answered
-	MESSAGE_EXPLAIN_REQUEST, // to the leader, and from it to a mux or agent that knows SCHEMA_ATTACHED: what becomes of a packet?
+	MESSAGE_EXPLAIN_REQUEST, // to the leader, and from it to a mux or agent: what becomes of a packet?
 	MESSAGE_EXPLAIN_REPLY,
-	MESSAGE_CAPTURE_REQUEST, // to the leader, and from it to muxes and agents that know SCHEMA_ATTACHED (capture.h)
+	MESSAGE_CAPTURE_REQUEST, // to the leader, and from it to muxes and agents (capture.h)
 	MESSAGE_CAPTURE_REPLY,
-	MESSAGE_RENEW_ASK, // leader to a mux or agent that knows SCHEMA_TRUST: make a key, and send a request for its certificate
+	MESSAGE_RENEW_ASK, // leader to a mux or agent: make a key, and send a request for its certificate
 	MESSAGE_RENEW_REQUEST,
 	MESSAGE_RENEW_REPLY,
 	MESSAGE_SIGHTINGS_REQUEST, // which certificates are in use
@@ -90,18 +89,18 @@ enum message_type {
 	MESSAGE_FINDINGS_REPLY,
 	MESSAGE_JOIN_REQUEST, // only from a newcomer (conn.h)
 	MESSAGE_JOIN_REPLY,
-	MESSAGE_VIP_EDIT_REQUEST, // answered by a COMMAND_REPLY; needs SCHEMA_CALLERS
+	MESSAGE_VIP_EDIT_REQUEST, // answered by a COMMAND_REPLY
 	MESSAGE_LEAVE_REQUEST, // a shared node drains or removes itself; answered by a COMMAND_REPLY
 	MESSAGE_ACCESS_REQUEST, // access.h
 	MESSAGE_ACCESS_REPLY,
 	MESSAGE_ISSUER_REQUEST, // issuer_change.h
 	MESSAGE_ISSUER_REPLY,
 	MESSAGE_REPAIR_REQUEST, // to one manager, leader or not; answered by a COMMAND_REPLY
-	MESSAGE_SAMPLE_REQUEST, // leader to an agent that knows SCHEMA_SEAMS: has this DIP served clients just now?
+	MESSAGE_SAMPLE_REQUEST, // leader to an agent: has this DIP served clients just now?
 	MESSAGE_SAMPLE_REPORT,
 	MESSAGE_VIP_MOVE_REQUEST, // to the leader, which passes it on to the active mux; answered by a COMMAND_REPLY
 	MESSAGE_INVITATION, // a new leader to a node, on a standby link: subscribe on this connection
-	MESSAGE_CONNECTIONS_REQUEST, // to the leader, and from it to agents that know SCHEMA_RELEASES (connection.h)
+	MESSAGE_CONNECTIONS_REQUEST, // to the leader, and from it to agents (connection.h)
 	MESSAGE_CONNECTIONS_REPLY,
 };
 
@@ -135,7 +134,7 @@ struct dip_status {
 	struct dip_snat snat; // all 0 when it has none
 };
 
-// How much of a status is wanted. Programs up to 0.2.0 always send all of it.
+// How much of a status is wanted.
 enum status_detail {
 	DETAIL_FULL,
 	DETAIL_NONZERO, // without the counters that are 0
@@ -170,7 +169,7 @@ struct nodes_request {
 	struct ip_addr arrivals_of; // as of STATUS_REQUEST
 	uint32_t vip_page; // as of STATUS_REQUEST
 	struct traffic_ask traffic;
-	// Leaders before SCHEMA_CALLERS ignore the following; 0 or "" lets all pass.
+	// In the following filters, 0 or "" lets all pass.
 	uint32_t limit; // of a page
 	char prefix[NAME_BYTES];
 	char text[NAME_BYTES]; // a part of the name
@@ -195,7 +194,7 @@ struct node_status {
 	uint32_t n_unused;
 	struct ip_addr *unused; // likewise: VIPs for clients that have had no packet, ascending from arrivals_of
 	struct path_sum reach; // of a host: what muxes say of it; from the leader
-	char spreading[16]; // of a mux: a word of common/model/objects/spreading.h; "" before 0.6.0
+	char spreading[16]; // of a mux: a word of common/model/objects/spreading.h
 	char spreading_host[NAME_BYTES]; // the first host that prevents it, or ""
 	uint32_t n_paths;
 	struct host_path *paths; // of a mux: up to PATHS_SHOWN_MAX hosts that it does not reach, the worst first
@@ -243,7 +242,6 @@ struct subscribe {
 	char program_version[32];
 	uint32_t n_gateways;
 	struct gateway_info gateways[SUBSCRIBE_GATEWAYS_MAX]; // of its configuration
-	bool is_compatible; // the cluster of `cluster_id` behaves as 0.2.0 did (common/model/objects/compatibility.h)
 	struct log_position position; // of the state that is held
 	bool sends_max_ttl; // of a mux: as in its node_info, as soon as it serves its first update
 	uint32_t n_prefixes;
@@ -301,7 +299,6 @@ struct leases_request {
 	struct ip_addr vip; // unspecified: of all VIPs
 	uint16_t port; // 0: any
 	uint64_t at_ms; // 0: now, and of a port also all that the log knows
-	// Managers before SCHEMA_SCALE ignore the following.
 	struct ip_addr dip; // unspecified: of all DIPs
 	bool takes_runs; // else each range is a record
 	struct ip_addr from_vip; // unspecified: the first
@@ -389,7 +386,7 @@ struct audit_page {
 	uint64_t offset;
 	char *lines; // of a reply: JSON, one record a line; NULL: none
 	bool more;
-	// The range of keys that is wanted; "": it is open. Managers before SCHEMA_CALLERS ignore it.
+	// The range of keys that is wanted; "": it is open.
 	char first[AUDIT_KEY_BYTES];
 	char last[AUDIT_KEY_BYTES];
 };
@@ -410,7 +407,7 @@ struct tenant_share {
 	uint64_t connections; // to the leader
 	uint64_t requests; // counters of the leader
 	uint64_t delayed;
-	struct quota_usage usage; // 0 from a leader up to 0.2.0, as is the next
+	struct quota_usage usage;
 	uint64_t document_bytes;
 };
 
@@ -419,7 +416,7 @@ struct message {
 	uint64_t request_id; // a reply carries that of its request; 0: no reply is expected
 	uint64_t term; // of the leader that sent it; 0 from others
 	uint64_t state_version; // of that leader
-	uint32_t schema; // that a subscriber or a client from 0.6.0 on knows; of a leader: that the state is at
+	uint32_t schema; // that a subscriber or a client knows; of a leader: that the state is at
 	struct fencing_token fencing_token; // from muxes and agents; a leader repeats the term (fencing_token.h)
 	struct bearer bearer; // from gateways
 	uint64_t issuer_generation; // SUBSCRIBE, JOIN_REQUEST: of the sender's list of issuers; 0: it knows no lists
@@ -463,7 +460,7 @@ struct message {
 			uint32_t n_dips;
 			struct ip_addr *dips; // that it has, or is to have
 			bool wants_trust; // the objects of object_is_of_trust, too
-			bool wants_owners; // bindings and the addresses of stopped VMs, too: 0.2.0 does not know them
+			bool wants_owners; // bindings and the addresses of stopped VMs, too
 			struct query query; // if it has a kind: in place of all the above
 		} state_request;
 		struct nodes_request nodes_request;
@@ -494,7 +491,7 @@ struct message {
 		uint64_t after_seq; // EVENTS_REQUEST: events after this one; 0: all that are kept
 		struct {
 			struct event_list events; // EVENTS_REPLY
-			uint64_t last_seq; // of the newest event; 0 from a leader up to 0.2.0
+			uint64_t last_seq; // of the newest event
 			uint64_t n_lost; // events after after_seq that are no longer kept
 		};
 		struct {
@@ -507,12 +504,6 @@ struct message {
 			uint32_t timeout_ms;
 		} wait_request;
 		struct wait_reply wait;
-		struct {
-			struct ip_addr vip;
-			uint64_t to_version;
-			bool has_expect;
-			uint64_t expect; // the version that the VIP must be at; 0: deleted
-		} rollback;
 		struct vip_edit vip_edit;
 		struct overload_report overload; // OVERLOAD
 		struct {

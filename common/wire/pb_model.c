@@ -5,7 +5,7 @@
 #include "common/base/memory.h"
 #include "common/base/unicode.h"
 #include "common/model/field_rows.h"
-#include "common/model/release.h"
+#include "common/model/objects/behaviours.h"
 #include "common/wire/pb_fields.h"
 #include "common/wire/pb_unknown.h"
 
@@ -68,8 +68,8 @@ static enum release behaves_as_by_flags(const Ananta__ClusterInfo *pb)
 	return pb->keeps_0_4_0 ? RELEASE_0_4_0 : RELEASE_NONE;
 }
 
-// Writes the flags of the releases before 0.7.0, and leaves out a release that they imply. Every site that those
-// programs can run therefore has the same bytes in all versions.
+// The stored form has flags for the first releases, and leaves out a release that they imply. The replicas' digests
+// cover these bytes.
 static void *from_cluster(struct arena *a, const struct cluster_info *c)
 {
 	void *message = pb_from_fields(a, &cluster_record, c, &ananta__cluster_info__descriptor);
@@ -108,7 +108,7 @@ void *pb_from_settings(struct arena *a, const struct cluster_settings *s)
 	pb->has_health = true;
 	pb->hosts_never_die = s->host_dead_s == 0;
 	if (s->host_dead_s == cluster_settings_default().host_dead_s)
-		pb->host_dead_s = 0; // the settings are then the bytes that version 0.1.0 makes of them
+		pb->host_dead_s = 0; // the default is stored as 0
 	return pb;
 }
 

@@ -9,7 +9,7 @@ Ananta__VipConfig *pb_from_vip(struct arena *a, const struct vip_config *vip)
 	Ananta__VipConfig *pb = (void *)pb_from_fields(a, &vip_record, vip, &ananta__vip_config__descriptor);
 	if (pb == NULL)
 		return NULL;
-	// Older programs keep a field that they do not know, but would read a third value as "refuse".
+	// The stored form has a flag for each value.
 	pb->refuses_when_down = vip->when_all_down == ALL_DOWN_REFUSE;
 	pb->withdraws_when_down = vip->when_all_down == ALL_DOWN_WITHDRAW;
 	if (vip->announced.is_by_pool) {

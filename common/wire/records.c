@@ -7,7 +7,6 @@
 #include "common/base/unicode.h"
 #include "common/model/field_rows.h"
 #include "common/model/limits.h"
-#include "common/model/released_texts.h"
 #include "common/wire/message.h"
 #include "common/wire/pb_model.h"
 
@@ -216,7 +215,6 @@ static void release_data(void *member)
 	state_part_fini((void *)((char *)member - offsetof(struct state_part, bytes)));
 }
 
-// A counter's text stands in `name`; one that is too long for programs of 0.1.0 in `long_name`, too.
 static bool put_counter_text(struct arena *a, const struct field *f, const void *member, ProtobufCMessage *pb,
                              const ProtobufCFieldDescriptor *d)
 {
@@ -225,15 +223,10 @@ static bool put_counter_text(struct arena *a, const struct field *f, const void 
 	to->name = (char *)(uintptr_t)c->name;
 	if (c->label[0] == '\0')
 		return true;
-	char *text = arena_array(a, COUNTER_TEXT_BYTES + COUNTER_SHORT_TEXT_BYTES, 1);
-	to->name = text;
-	if (text == NULL || strlen(counter_format(c, text)) < COUNTER_SHORT_TEXT_BYTES)
-		return text != NULL;
-	to->long_name = text;
-	to->name = text + COUNTER_TEXT_BYTES;
-	(void)text_format(to->name, COUNTER_SHORT_TEXT_BYTES, "%.*s",
-	                  (int)(strstr(text, c->label) + strlen(c->label) - text), text);
-	return true;
+	to->name = arena_array(a, COUNTER_TEXT_BYTES, 1);
+	if (to->name != NULL)
+		counter_format(c, to->name);
+	return to->name != NULL;
 }
 
 static int take_counter_text(const struct field *f, const ProtobufCMessage *pb, const ProtobufCFieldDescriptor *d,
@@ -242,7 +235,7 @@ static int take_counter_text(const struct field *f, const ProtobufCMessage *pb, 
 	char text[COUNTER_TEXT_BYTES];
 	struct counter *c = member;
 	const Ananta__Counter *from = (const Ananta__Counter *)pb;
-	bool is_long = from->long_name[0] != '\0';
+	bool is_long = from->long_name[0] != '\0'; // 0.7.0 then cuts `name`
 	int code = pb_to_text(is_long ? from->long_name : from->name, text, sizeof text, "counter", err);
 	if (code == 0)
 		counter_parse(text, c);
@@ -272,10 +265,6 @@ static bool put_error(struct arena *a, const struct field *f, const void *member
 
 static void take_error_values(const Ananta__Error *pb, struct error *e)
 {
-	if (pb->reason[0] == '\0') {
-		released_read_error(e);
-		return;
-	}
 	e->reason = (uint8_t)reason_parse(pb->reason);
 	e->option = (uint8_t)error_option_parse(pb->option);
 	unicode_escape(pb->field, e->field, sizeof e->field);
@@ -493,7 +482,6 @@ ROWS(subscribe) = {
 	{ TEXT(subscribe, program_version) },
 	{ NUMBER(subscribe, have_lease_version) },
 	{ NUMBER(subscribe, lease_digest) },
-	{ .type = FIELD_FLAG, AT(subscribe, is_compatible) },
 	{ .type = FIELD_FLAG, AT(subscribe, sends_max_ttl) },
 	{ LIST(FIELD_ARRAY, subscribe, prefixes), .most = LIMIT_LOCATOR_PREFIXES, .record = &prefix_record },
 	{ BLOCK(log_position, subscribe, position) },
@@ -1061,14 +1049,6 @@ ROWS(versions_request) = {
 };
 RECORD_OF(versions_request, "a versions request");
 
-ROWS(rollback) = {
-	{ .type = FIELD_ADDR, AS("vip", message, rollback.vip), .is_required = true },
-	{ MESSAGE("to_version", rollback.to_version) },
-	{ MESSAGE("has_expect", rollback.has_expect) },
-	{ MESSAGE("expect", rollback.expect) },
-};
-RECORD_OF(rollback, "a rollback");
-
 ROWS(vip_edit) = {
 	{ ADDR(vip_edit, vip) },           { NUMBER(vip_edit, kind) },
 	{ FLAG(vip_edit, is_dry_run) },    { FLAG(vip_edit, has_expect) },
@@ -1485,7 +1465,6 @@ const struct message_body message_bodies[] = {
 	WHOLE(VERSIONS_REPLY, VIP_VERSIONS_REPLY, versions_reply),
 	WHOLE(WAIT_REQUEST, WAIT_REQUEST, wait_request),
 	PART(WAIT_REPLY, WAIT_REPLY, wait_reply, wait),
-	WHOLE(ROLLBACK_REQUEST, ROLLBACK_REQUEST, rollback),
 	PART(OVERLOAD, OVERLOAD_REPORT, overload, overload),
 	WHOLE(TRANSFER_REQUEST, TRANSFER_REQUEST, transfer),
 	WHOLE(BACKUP_REQUEST, BACKUP_REQUEST, empty),

@@ -2,7 +2,7 @@
 //
 //   0 tag and length | 3 checksum | 11 bytes of the snapshot | 19 owner | 27 boot | 35 booted_ms | 43 the snapshot
 //
-// It is field 2000 of the message Snapshot, so releases up to 0.5.0 skip it. Numbers are little-endian. The checksum
+// It is field 2000 of the message Snapshot. Numbers are little-endian. The checksum
 // covers the rest of the header and the snapshot. Bytes behind the snapshot are spare room.
 // Pure. Fuzz target: tests/fuzz/hostagent/fuzz_state_header.c.
 #pragma once

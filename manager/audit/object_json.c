@@ -2,7 +2,7 @@
 
 #include "common/io/json/fields_json.h"
 #include "common/io/os/utc.h"
-#include "common/model/trust/person.h"
+#include "common/tls/person.h"
 
 json_t *object_json_of_prefixes(const struct ip_prefix *prefixes, uint32_t n)
 {

@@ -39,7 +39,7 @@ static size_t wire_bytes(const struct counter *c)
 	char text[COUNTER_TEXT_BYTES];
 	size_t n_text = strlen(counter_format(c, text));
 	size_t n_value = (size_t)(64 - __builtin_clzll(c->value | 1) + 6) / 7;
-	return 10 + n_value + (n_text < COUNTER_SHORT_TEXT_BYTES ? n_text : n_text + COUNTER_SHORT_TEXT_BYTES);
+	return 10 + n_value + n_text;
 }
 
 // What the gate refused: only what there is.

@@ -21,7 +21,6 @@ struct agent {
 	const char *host;
 	struct distribution d;
 	struct store store;
-	uint32_t schema;
 	bool is_connected;
 	bool is_woken;
 	struct distribution_update under_way;
@@ -104,8 +103,7 @@ static bool wants_host(const struct agent *a, const struct node_info *host)
 	for (uint32_t i = 0; i < s->dips.n; i++)
 		if (dip_info_involves(store_dip(s, i), a->host) && dip_info_involves(store_dip(s, i), host->name))
 			return true;
-	return a->schema < SCHEMA_SCALE || s->schema < SCHEMA_SCALE || !settings_cover_host(&s->settings, host) ||
-	       strcmp(host->name, a->host) == 0;
+	return !settings_cover_host(&s->settings, host) || strcmp(host->name, a->host) == 0;
 }
 
 static bool wants_via(const struct agent *a, const struct dip_info *dip)
@@ -117,7 +115,7 @@ static bool wants_via(const struct agent *a, const struct dip_info *dip)
 		if ((vip_config_has_dip(&servers, &dip->dip) || has_held(&servers, &dip->dip)) && wants_vip(a, store_vip(s, i)))
 			return true;
 	}
-	return !settings_cover_via(&s->settings, s->schema, dip);
+	return !settings_cover_via(&s->settings, dip);
 }
 
 static bool wants_address(const struct agent *a, const struct ip_addr *addr)
@@ -156,8 +154,6 @@ static bool wants(const struct agent *a, struct change *c)
 		return c->standing.who.role == IDENTITY_MANAGER;
 	if (kind != OBJECT_DIP)
 		return !object_is_mark(kind) && !object_is_of_trust(kind);
-	if (c->dip.is_stopped && leader->store.schema < SCHEMA_STAYS)
-		return false;
 	if (is_here(a, &c->key.addr) || (!c->dip.is_stopped && dip_info_has_via(&c->dip) && wants_via(a, &c->dip)))
 		return true;
 	c->dip = (struct dip_info){ .dip = c->key.addr };
@@ -335,7 +331,6 @@ static void elect(struct cluster_state *replica)
 {
 	leader = replica;
 	fanout = fanout_begin(leader);
-	fanout.n_old_agents = 1;
 	for (int i = 0; i < N_HOSTS; i++)
 		disconnect(&agents[i]);
 }
@@ -343,8 +338,8 @@ static void elect(struct cluster_state *replica)
 static bool is_named(const struct topic *t, const struct agent *a)
 {
 	if (topic_is_for_all(t))
-		return t->id.kind != TOPIC_COVERED_HOSTS || a->schema < SCHEMA_SCALE;
-	for (uint32_t i = 0; i < fanout_n_hosts(&fanout, leader, t); i++)
+		return true;
+	for (uint32_t i = 0; i < fanout_n_hosts(leader, t); i++)
 		if (strcmp(fanout_host(t, i), a->host) == 0)
 			return true;
 	return false;
@@ -362,7 +357,6 @@ static void advance(struct agent *a)
 	               a->d.sent_version < leader->audiences.topics.dropped_version;
 	if (!a->is_connected) {
 		distribution_init(&a->d, AUDIENCE_AGENT, a->host, a->store.cluster.cluster_id, a->store.version, 0, leader);
-		a->d.schema = a->schema;
 		a->is_connected = a->is_woken = true;
 	} else if (a->d.is_in_flight) {
 		n_deltas += u->from_version != 0;
@@ -376,36 +370,26 @@ static void advance(struct agent *a)
 	} else {
 		CHECK(distribution_version(&a->d, leader) == leader->store.version);
 		n_bookmarks += a->store.version < fanout.version;
-		if (a->schema >= SCHEMA_SCALE)
-			a->store.version = fanout.version;
+		a->store.version = fanout.version;
 	}
-}
-
-static uint32_t schema_at(uint32_t step)
-{
-	if (step < N_STEPS / 10)
-		return 0;
-	if (step < N_STEPS / 5)
-		return SCHEMA_OWNERS;
-	return step < N_STEPS / 2 ? SCHEMA_SCALE : SCHEMA_STAYS;
 }
 
 static void run_round(void)
 {
 	for (int i = 0; i < 2; i++) {
 		ck_assert_int_eq(cluster_state_init(&replicas[i]), 0);
-		must_apply(&replicas[i], "schema 4 ; cluster 7 ; mux mux1 10.0.0.31 ; host host0 10.0.0.20 ; "
+		must_apply(&replicas[i], "schema 16 ; cluster 7 ; mux mux1 10.0.0.31 ; host host0 10.0.0.20 ; "
 		                         "host host1 10.0.0.21 ; host host2 10.0.0.22 ; host host3 10.0.0.23");
 	}
 	for (int i = 0; i < N_HOSTS; i++) {
-		agents[i] = (struct agent){ .host = hosts[i], .schema = i == 0 ? SCHEMA_TRUST : SCHEMA_KNOWN };
+		agents[i] = (struct agent){ .host = hosts[i] };
 		store_init(&agents[i].store);
 	}
 	elect(&replicas[0]);
 	for (uint32_t step = 0; step < N_STEPS; step++) {
 		struct cluster_state *follower = &replicas[leader == &replicas[0]];
 		struct agent *a = &PICK(agents);
-		apply_any_command(schema_at(step));
+		apply_any_command(step < N_STEPS / 2 ? 0 : SCHEMA_KNOWN);
 		if (pick(100) == 0)
 			replace_by_snapshot(follower);
 		if (pick(60) == 0)

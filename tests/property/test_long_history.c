@@ -201,8 +201,7 @@ START_TEST(a_history_does_not_grow_with_its_changes)
 	for (int i = 0; i < 5000; i++)
 		roll(0, 1);
 	ck_assert_uint_eq(vip_history_count_members(history()), 4 * (GENERATIONS_MAX + 1));
-	ck_assert_ptr_null(generations_find_bound(history(), SCHEMA_SCALE, SCHEMA_SCALE));
-	ck_assert_ptr_nonnull(strstr(generations_find_bound(history(), SCHEMA_SCALE, SCHEMA_OWNERS), "older versions"));
+	ck_assert_ptr_null(generations_find_bound(history()));
 	cluster_state_fini(&state);
 }
 END_TEST
@@ -231,17 +230,11 @@ START_TEST(a_merged_owner_stays_until_it_expires_or_is_detached)
 }
 END_TEST
 
-START_TEST(an_earlier_schema_forgets_generations_and_says_so)
+START_TEST(the_replay_of_an_old_log_forgets_generations)
 {
 	begin(SCHEMA_OWNERS, 100);
-	roll(0, OWNERS_MAX);
-	ck_assert_ptr_null(generations_find_bound(history(), SCHEMA_OWNERS, SCHEMA_OWNERS));
-	roll(OWNERS_MAX, GENERATIONS_MAX - 1);
-	ck_assert_ptr_nonnull(generations_find_bound(history(), SCHEMA_OWNERS, SCHEMA_OWNERS));
-	ck_assert_ptr_null(generations_find_bound(history(), SCHEMA_OWNERS, SCHEMA_SCALE));
-	roll(GENERATIONS_MAX - 1, GENERATIONS_MAX + 1);
+	roll(0, GENERATIONS_MAX + 1);
 	ck_assert(!has_dip(0) && history()->endpoints[0].n_merged == 0);
-	ck_assert_ptr_nonnull(strstr(generations_find_bound(history(), SCHEMA_OWNERS, SCHEMA_SCALE), "finalize"));
 	cluster_state_fini(&state);
 }
 END_TEST
@@ -259,7 +252,7 @@ START_TEST(a_history_full_of_distinct_owners_forgets_the_oldest_and_says_so)
 	}
 	ck_assert(!has_dip(N_DIPS - 1) && has_dip(N_DIPS));
 	ck_assert_uint_eq(vip_history_count_members(history()), HISTORY_MEMBERS_MAX);
-	ck_assert_ptr_nonnull(strstr(generations_find_bound(history(), SCHEMA_SCALE, SCHEMA_SCALE), "removed backends"));
+	ck_assert_ptr_nonnull(strstr(generations_find_bound(history()), "removed backends"));
 	check_wire();
 	cluster_state_fini(&state);
 }
@@ -322,6 +315,6 @@ SUITE_MAIN("property-long-history", no_syn_searches_for_its_client_at_an_older_a
            a_fold_that_ends_early_loses_no_owner,
            every_owner_is_asked_while_weights_dips_table_sizes_and_affinity_change,
            a_history_does_not_grow_with_its_changes, a_merged_owner_stays_until_it_expires_or_is_detached,
-           an_earlier_schema_forgets_generations_and_says_so,
+           the_replay_of_an_old_log_forgets_generations,
            a_history_full_of_distinct_owners_forgets_the_oldest_and_says_so,
            a_slow_start_takes_all_its_steps_in_a_full_history, a_search_comes_to_each_key_once_in_the_order_of_ranks)

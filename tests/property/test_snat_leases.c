@@ -12,6 +12,7 @@
 #include "common/wire/changes.h"
 #include "manager/core/snat/snat_view.h"
 #include "tests/unit/manager/objects.h"
+#include "tests/support/lease_ranges.h"
 
 enum { N_VIPS = 4, N_DIPS = 8, N_COMMANDS = 30000, N_PORTS = 65536, FIRST_PORT = 57344 };
 
@@ -130,7 +131,7 @@ static void check_pool(const struct ledger *r, const struct cluster_state *s, un
 	struct snat_pool_counts counts;
 	uint32_t n_held = 0, n_recorded = 0;
 	REQUIRE(snat_state_list(&s->snat, &addr, 0, 0, &list) == 0);
-	REQUIRE(lease_list_convert(&list, LEASE_RANGES) == 0);
+	lease_list_split_runs(&list);
 	for (uint32_t k = 0; k < list.n; k++) {
 		const struct lease *l = &list.items[k];
 		REQUIRE(may_hold(s, vip, &l->dip));

@@ -7,6 +7,7 @@
 #include "tests/sim/migrate.h"
 #include "tests/sim/networks.h"
 #include "tests/sim/sim.h"
+#include "tests/support/lease_ranges.h"
 
 #define RESTART_US 150000u // of an agent's process
 #define LINK_BACK_US 800000u // until a node has another connection to the leader, at most
@@ -256,7 +257,7 @@ static void revoke(struct sim *s, uint32_t n)
 		struct ip_addr dip = ip_addr_from_v4(dip_address(s, (uint32_t)random_below(&s->trouble, s->options.n_dips)));
 		struct lease_list leases = { 0 };
 		CHECK(snat_state_list_of_dip(&s->state.snat, &dip, &leases) == 0);
-		CHECK(lease_list_convert(&leases, LEASE_RANGES) == 0);
+		lease_list_split_runs(&leases);
 		if (leases.n > 0) {
 			const struct lease *l = &leases.items[random_below(&s->trouble, leases.n)];
 			managers_revoke(s, &(struct snat_op){ .kind = SNAT_REVOKE, .vip = l->vip, .first_port = l->first_port });

@@ -52,7 +52,6 @@ static void describe_machine(struct filters *f)
 {
 	const int fd = bpf_object__find_map_fd_by_name(f->steering.object, "ignores_source");
 	CHECK(bpf_map_update_elem(fd, &(uint32_t){ 0 }, &(uint32_t){ f->server % 2 }, BPF_ANY) == 0);
-	filter_set_mark_alone(&f->steering, f->sim->options.has_vms || f->server >= f->sim->options.n_muxes);
 }
 
 struct filters *filters_load(struct sim *s, uint32_t server, enum native_role role)

@@ -318,17 +318,12 @@ void managers_switch_locators(struct sim *s)
 	CHECK(apply(s, &command));
 }
 
+// Two sabotages use the rules of an old schema, which only the replay knows otherwise.
 static uint32_t choose_schema(const struct sim *s)
 {
-	if (sim_has_locators(s))
-		return SCHEMA_KNOWN;
 	if (sim_is_sabotaged(s, "no-merging"))
 		return SCHEMA_OWNERS;
-	if (sim_has_filters(s))
-		return SCHEMA_KNOWN;
-	if (sim_has_networks(s))
-		return SCHEMA_STAYS;
-	return sim_has_snat(s) && !sim_is_sabotaged(s, "ordered-requests") ? SCHEMA_STAYS : SCHEMA_SCALE;
+	return sim_is_sabotaged(s, "ordered-requests") ? SCHEMA_SCALE : SCHEMA_KNOWN;
 }
 
 void managers_start(struct sim *s)

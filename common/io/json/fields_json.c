@@ -30,12 +30,11 @@ static void read_text(struct json_reader *r, const struct field *f, char *buf, s
 		json_reader_string_or(r, f->name, buf, size);
 }
 
-// An empty text would be stored as none. Fields of 0.1.0 have always taken it for their default.
+// An empty text would be stored as none.
 static void read_name(struct json_reader *r, const struct field *f, char *to)
 {
 	read_text(r, f, to, f->size);
-	const bool is_released = f->since != NULL && strcmp(f->since, "0.1.0") == 0;
-	if (to[0] == '\0' && !f->is_required && !is_released && json_reader_has(r, f->name))
+	if (to[0] == '\0' && !f->is_required && !f->is_lenient && json_reader_has(r, f->name))
 		json_reader_fail(r, f->name, "is empty; give a value, or omit the field");
 	if (f->type == FIELD_NAME && json_reader_has(r, f->name) && !text_is_name(to))
 		json_reader_fail(
@@ -123,12 +122,6 @@ static void read_range(struct json_reader *r, const struct field *f, uint16_t en
 	ends[1] = (uint16_t)most;
 }
 
-// 0.1.0 took "10.0.0.0" for one address, and its documents stay valid. In later fields that is refused: it would leave a hole in a wall.
-static bool takes_any_prefix(const struct field *f)
-{
-	return f->type != FIELD_ADDRS && f->since != NULL && strcmp(f->since, "0.1.0") == 0;
-}
-
 // An address or prefix in a list.
 static void read_element(struct json_reader *r, const struct field *f, uint32_t i, json_t *element, void *to)
 {
@@ -140,9 +133,9 @@ static void read_element(struct json_reader *r, const struct field *f, uint32_t 
 	if (text == NULL || strlen(text) != json_string_length(element))
 		error_set(&err, ERR_INVALID, "must be a string like \"%s\", got %s", is_addr ? "10.1.1.11" : "198.51.100.0/24",
 		          json_describe(element, got));
-	else if ((is_addr               ? typed_addr_parse(text, to, &err)
-	          : takes_any_prefix(f) ? typed_prefix_parse_any(text, to, &err)
-	                                : typed_prefix_parse(text, to, &err)) == 0)
+	else if ((is_addr         ? typed_addr_parse(text, to, &err)
+	          : f->is_lenient ? typed_prefix_parse_any(text, to, &err)
+	                          : typed_prefix_parse(text, to, &err)) == 0)
 		return;
 	(void)text_format(name, sizeof name, "%s[%u]", f->name, i);
 	json_reader_fail(r, name, "%s", err.text);
@@ -357,7 +350,7 @@ void fields_json_warn(const struct record *record, const json_t *object, const c
 		for (size_t k = 0; k < json_array_size(value) && json_array_size(warnings) < FIELDS_WARNINGS_MAX; k++) {
 			const json_t *element = json_array_get(value, k);
 			const char *typed = json_string_value(element);
-			if (!field_lists_objects(f) && !(typed != NULL && takes_any_prefix(f) && typed_prefix_lacks_length(typed)))
+			if (!field_lists_objects(f) && !(typed != NULL && f->is_lenient && typed_prefix_lacks_length(typed)))
 				continue;
 			(void)text_format(inner, sizeof inner, "%s%s%s%s[%zu]%s", path, f->group != NULL ? f->group : "",
 			                  f->group != NULL ? "." : "", f->name, k, typed == NULL ? "." : "");

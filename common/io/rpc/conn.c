@@ -10,7 +10,7 @@
 #include "common/base/reason.h"
 #include "common/io/os/log.h"
 #include "common/io/os/periodic.h"
-#include "common/model/released_texts.h"
+#include "common/model/stored_causes.h"
 
 #define CLOSE_MS 1000 // for what is queued, once a close was asked for
 #define ALIGNED_CONNS 64

@@ -4,7 +4,7 @@
 #include "common/base/bytes.h"
 #include "common/base/memory.h"
 #include "common/io/rpc/conn_parts.h"
-#include "common/model/released_texts.h"
+#include "common/model/stored_causes.h"
 
 // A thread's connections share one buffer for encrypted bytes. TLS borrows them while the handlers run, and a handler
 // may run another loop (common/base/yield.h). The reads of that loop then get a buffer from the heap.

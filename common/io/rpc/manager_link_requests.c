@@ -168,8 +168,8 @@ int manager_link_request(struct manager_link *link, const struct message *reques
 	p->id = copy.request_id;
 	p->deadline_ms = uv_now(link->loop) + timeout_ms;
 	p->timeout_ms = timeout_ms;
-	p->is_command = request->type == MESSAGE_COMMAND_REQUEST || request->type == MESSAGE_ROLLBACK_REQUEST ||
-	                request->type == MESSAGE_RESTORE_REQUEST || request->type == MESSAGE_VIP_EDIT_REQUEST ||
+	p->is_command = request->type == MESSAGE_COMMAND_REQUEST || request->type == MESSAGE_RESTORE_REQUEST ||
+	                request->type == MESSAGE_VIP_EDIT_REQUEST ||
 	                (request->type == MESSAGE_ACCESS_REQUEST && access_request_writes(&request->access_request));
 	p->is_capture = request->type == MESSAGE_CAPTURE_REQUEST;
 	p->is_command = p->is_command || p->is_capture;

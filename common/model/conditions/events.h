@@ -51,10 +51,10 @@
 	  "its [backups](../guides/endpoints.md#backups) get new connections") \
 	X(BACKUPS_SERVE_OVER, "backups-serve-over", ADDRESS, "endpoint", "the endpoint has left that state") \
 	X(HISTORY_AT_LIMIT, "history-at-limit", ADDRESS, "VIP", \
-	  "its history has met a [bound](../internals/connection-survival.md#bounds-that-remain), so changes may break " \
+	  "its history has met a [bound](../internals/connection-survival.md#when-it-cannot), so changes may break " \
 	  "connections. The cause names the remedy") \
 	X(HOST_JOINED, "host-joined", NODE, "host", \
-	  "it is new, its address or outside address has changed, or its agent was upgraded from 0.1.0") \
+	  "it is new, or its address or outside address has changed") \
 	X(MUX_JOINED, "mux-joined", NODE, "mux", "it is new, or its address or configuration has changed") \
 	X(HOST_REMOVED, "host-removed", NODE, "host", "its last address") \
 	X(MUX_REMOVED, "mux-removed", NODE, "mux", "its last address") \

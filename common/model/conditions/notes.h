@@ -17,9 +17,6 @@
 	X(IP6_HASH_PLAIN, "ip6-hash-plain", \
 	  "clients can choose IPv6 addresses that all reach one backend: while the site has no IPv6 VIP, run `anantactl " \
 	  "settings set security.ip6_hash=keyed`") \
-	X(SOURCES_UNGUARDED, "sources-unguarded", \
-	  "agents accept the link-local sources of a mux of 0.6.0 or earlier even from behind a router: upgrade it, or " \
-	  "run `anantactl settings set mux.spread=off`") \
 	X(ONE_MANAGER, "one-manager", \
 	  "the site has only one manager, so the loss of its server needs a restore from a backup: add a second one with " \
 	  "`anantactl token create --roles manager`") \
@@ -35,6 +32,5 @@
 	X(WITHDRAWAL_COVERED, "withdrawal-covered", NULL) \
 	X(MEMBERS_ROUTED, "members-routed", NULL) \
 	X(LEAF_DRAINED, "leaf-drained", NULL) \
-	X(PINGS_LOST, "pings-lost", NULL) \
 	X(CLIENTS_DENIED, "clients-denied", NULL)
 // clang-format on

@@ -12,7 +12,6 @@
 #define COUNTER_NAME_BYTES 32
 #define COUNTER_LABEL_BYTES 40 // the longest are IPv6 addresses
 #define COUNTER_TEXT_BYTES (COUNTER_NAME_BYTES + COUNTER_LABEL_BYTES)
-#define COUNTER_SHORT_TEXT_BYTES 48 // longer ones are refused, or were cut, by programs of 0.1.0
 
 struct counter {
 	char name[COUNTER_NAME_BYTES];

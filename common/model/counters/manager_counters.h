@@ -69,7 +69,7 @@
 	X(versions_bytes, GAUGE, "Memory taken by earlier versions of VIPs.") \
 	X(query_pages, COUNTER, "Pages of query results produced.") \
 	X(query_objects, COUNTER, "Objects sent in pages of query results.") \
-	X(queries_whole, COUNTER, "Requests for all objects at once, such as those of anantactl 0.2.0.") \
+	X(queries_whole, COUNTER, "Requests for all objects at once.") \
 	X(nodes_asked, COUNTER, "Status requests sent to muxes and hosts on behalf of clients.") \
 	X(status_reports, COUNTER, "Unsolicited status reports from hosts.") \
 	X(status_links, GAUGE, "Muxes and agents that have no leader, and give their status to this manager.") \
@@ -126,9 +126,9 @@
 	X(audit_span_us, GAUGE, "How long the audit record lasts once it has filled audit.max_mb. 0 while it has room.") \
 	X(audit_lost, COUNTER, "Audit records that could not be written.") \
 	X(audit_not_exported, COUNTER, "Audit records that could not be appended to audit.file.") \
-	X(muxes_unguarded, GAUGE, "Older muxes whose link-local sources agents accept even from behind a router.") \
+	X(muxes_unguarded, GAUGE, "Always 0, since agents guard the link-local sources of every mux.") \
 	X(walls_dips_open, GAUGE, "1 while access lists do not apply to packets sent directly to a DIP.") \
-	X(compatibility, GAUGE, "1 while the site behaves as 0.2.0 did, for the sake of its scripts.") \
+	X(compatibility, GAUGE, "Always 0, since all sites behave alike.") \
 	X(schema, GAUGE, "Schema of the state, which says what managers may write.") \
 	X(schema_known, GAUGE, "Newest schema that the manager knows.") \
 	X(schema_known_by_nodes, GAUGE, "Newest schema that all connected muxes and agents support.") \

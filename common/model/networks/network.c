@@ -5,51 +5,47 @@
 #include "common/model/pools/addr_range.h"
 #include "common/model/settings.h"
 
-#define SINCE .since = "0.4.0", .feature = FEATURE_NETWORKS
-
 static const struct field route_fields[] = {
-	{ "prefix", .type = FIELD_PREFIX, AS("prefix", network_route, destination), .is_required = true, SINCE,
+	{ "prefix", .type = FIELD_PREFIX, AS("prefix", network_route, destination), .is_required = true,
 	  .example = "\"192.168.50.0/24\"",
 	  .text = "the destinations. The longest prefix wins. A default route serves only the members that have no way out "
 	          "of their own" },
-	{ "via", .type = FIELD_ADDR, AT(network_route, via), .is_required = true, SINCE, .example = "\"10.0.0.9\"",
+	{ "via", .type = FIELD_ADDR, AT(network_route, via), .is_required = true, .example = "\"10.0.0.9\"",
 	  .text = "the private address of the VM that routes them. Only this VM may send from `prefix`" },
 };
 const struct record network_route_record = { "a route", RECORD(route_fields) };
 
 static const struct field grant_fields[] = {
-	{ NUMBER(block_grant, version), .feature = FEATURE_IGNORABLE },
+	{ NUMBER(block_grant, version) },
 };
 static const struct record block_grant_record = { "a block's grant", RECORD(grant_fields) };
 
 static const struct field network_fields[] = {
-	{ "network", .type = FIELD_NAME, AT(network, name), .is_required = true, SINCE, .example = "\"prod\"",
+	{ "network", .type = FIELD_NAME, AT(network, name), .is_required = true, .example = "\"prod\"",
 	  .text = "unique among the tenant's networks" },
-	{ "tenant", .type = FIELD_NAME, AT(network, tenant), .is_required = true, SINCE, .example = "\"shop\"",
+	{ "tenant", .type = FIELD_NAME, AT(network, tenant), .is_required = true, .example = "\"shop\"",
 	  .text = "every member belongs to this tenant" },
 	{ "subnets", LIST(FIELD_ARRAY, network, subnets), 1, LIMIT_SUBNETS, .unit = "subnet", .record = &prefix_record,
-	  .is_required = true, SINCE, .example = "[\"10.0.0.0/24\", \"fd12::/64\"]",
+	  .is_required = true, .example = "[\"10.0.0.0/24\", \"fd12::/64\"]",
 	  .text = "/16 to /29 in IPv4, and /64 in IPv6. The first address of each is its gateway" },
-	{ "dns", LIST(FIELD_ADDRS, network, dns), 0, LIMIT_NETWORK_DNS, .unit = "resolver", SINCE,
-	  .example = "[\"192.0.2.53\"]", .text = "the resolvers that DHCP names, at most two of each family" },
+	{ "dns", LIST(FIELD_ADDRS, network, dns), 0, LIMIT_NETWORK_DNS, .unit = "resolver", .example = "[\"192.0.2.53\"]",
+	  .text = "the resolvers that DHCP names, at most two of each family" },
 	{ "routes", LIST(FIELD_LIST, network, routes), 0, LIMIT_NETWORK_ROUTES, .unit = "route",
-	  .record = &network_route_record, SINCE, .text = "destinations that a member routes for the others" },
-	{ "outside", .type = FIELD_FLAG, AS("outside", network, has_outside), SINCE, .example = "true",
+	  .record = &network_route_record, .text = "destinations that a member routes for the others" },
+	{ "outside", .type = FIELD_FLAG, AS("outside", network, has_outside), .example = "true",
 	  .text = "members without SNAT or a floating IP leave with their host's outside address" },
-	{ LIST(FIELD_ARRAY, network, blocks), .most = LIMIT_SUBNETS, .record = &prefix_record,
-	  .feature = FEATURE_NETWORKS },
-	{ LIST(FIELD_ARRAY, network, grants), .most = LIMIT_SUBNETS, .record = &block_grant_record,
-	  .feature = FEATURE_IGNORABLE },
+	{ LIST(FIELD_ARRAY, network, blocks), .most = LIMIT_SUBNETS, .record = &prefix_record },
+	{ LIST(FIELD_ARRAY, network, grants), .most = LIMIT_SUBNETS, .record = &block_grant_record },
 	{ UNKNOWN(network) },
 };
 const struct record network_record = { "a network", RECORD(network_fields) };
 
 static const struct field rest_fields[] = {
-	{ .type = FIELD_ADDR, AS("first", block_rest, block.addr), .is_required = true, .feature = FEATURE_NETWORKS },
-	{ .type = FIELD_NUMBER, AS("bits", block_rest, block.bits), .most = SUBNET6_BITS, .feature = FEATURE_NETWORKS },
-	{ .type = FIELD_TEXT, AT(block_rest, tenant), .feature = FEATURE_NETWORKS },
-	{ NUMBER(block_rest, version), .feature = FEATURE_NETWORKS },
-	{ NUMBER(block_rest, granted_version), .feature = FEATURE_FORMER_OWNERS },
+	{ .type = FIELD_ADDR, AS("first", block_rest, block.addr), .is_required = true },
+	{ .type = FIELD_NUMBER, AS("bits", block_rest, block.bits), .most = SUBNET6_BITS },
+	{ .type = FIELD_TEXT, AT(block_rest, tenant) },
+	{ NUMBER(block_rest, version) },
+	{ NUMBER(block_rest, granted_version) },
 	{ UNKNOWN(block_rest) },
 };
 const struct record block_rest_record = { "a resting block", RECORD(rest_fields) };

@@ -18,7 +18,7 @@ struct network_route {
 };
 
 struct block_grant {
-	uint64_t version; // of the state in which the subnet got its block; 0: that was before SCHEMA_SEAMS
+	uint64_t version; // of the state in which the subnet got its block; 0: unknown
 };
 
 struct network {
@@ -39,8 +39,8 @@ struct network {
 	struct unknown_fields unknown;
 };
 
-// A freed block is not given out again until every mux and host that may know it has acknowledged `version`. From
-// SCHEMA_SEAMS on it is *idle* afterwards: it has no tenant, and waits until the blocks that are free longer are used.
+// A freed block is not given out again until every mux and host that may know it has acknowledged `version`. It is
+// *idle* afterwards: it has no tenant, and waits until the blocks that are free longer are used.
 struct block_rest {
 	struct ip_prefix block;
 	char tenant[NAME_BYTES]; // that had it
@@ -88,7 +88,7 @@ void network_destroy(struct network *n);
 bool network_equal(const struct network *a, const struct network *b);
 
 // Returns true if the route is *wide*: it is not a default route, but contains a subnet, or begins with addresses that
-// no host has, as 0.0.0.0/1 does. Programs before SCHEMA_SEAMS refuse such a route.
+// no host has, as 0.0.0.0/1 does.
 bool network_route_is_wide(const struct network *n, const struct network_route *r);
 bool network_has_wide_route(const struct network *n);
 

@@ -2,8 +2,6 @@
 //
 //   client --CONNECTIONS_REQUEST--> leader --the same, with its id and the reader's tenants--> agents
 //   client <--CONNECTIONS_REPLY---- leader <--one CONNECTIONS_REPLY of each-------------------
-//
-// Programs that know SCHEMA_RELEASES know them.
 #pragma once
 
 #include "common/model/explain.h"

@@ -3,7 +3,6 @@
 
 #include "common/model/objects/object.h"
 #include "common/model/objects/store.h"
-#include "common/model/schema.h"
 
 static inline bool ip_prefixes_contain(const struct ip_prefix *list, uint32_t n, const struct ip_addr *addr)
 {
@@ -53,14 +52,13 @@ static inline bool settings_cover_host(const struct cluster_settings *s, const s
 // Returns true if only the agents that encapsulate packets for the DIP need its via. For that, `snat.never` must hold
 // the via. If it does not hold the DIP too, hosts that translate get the bare address. An address within
 // `hosts.prefixes` still goes to all agents, since the prefixes vouch for each address that an agent does not know.
-static inline bool settings_cover_via(const struct cluster_settings *s, uint32_t schema, const struct dip_info *dip)
+static inline bool settings_cover_via(const struct cluster_settings *s, const struct dip_info *dip)
 {
-	if (schema < SCHEMA_SCALE || !ip_prefixes_contain(s->no_snat, s->n_no_snat, &dip->via))
+	if (!ip_prefixes_contain(s->no_snat, s->n_no_snat, &dip->via))
 		return false;
 	if (ip_prefixes_contain(s->no_snat, s->n_no_snat, &dip->dip))
 		return true;
-	return schema >= SCHEMA_STAYS && !settings_have_host_address(s, &dip->dip) &&
-	       !settings_have_host_address(s, &dip->via);
+	return !settings_have_host_address(s, &dip->dip) && !settings_have_host_address(s, &dip->via);
 }
 
 // Returns node `i`, counting first the muxes and then the hosts, or NULL after the last.

@@ -36,7 +36,7 @@ struct dip_move {
 	char other_host[NAME_BYTES]; // "": none
 	char other_interface[NAME_BYTES]; // "": the VM cannot appear there
 	char first_host[NAME_BYTES]; // where the network may still send its packets, if that is not its host; else ""
-	// From SCHEMA_STAYS on: the slots of the outside addresses that the VM had on those two hosts (outside.h). Its
+	// The slots of the outside addresses that the VM had on those two hosts (outside.h). Its
 	// connections still use them. A slot means nothing without its host's name.
 	uint16_t other_slot;
 	uint16_t first_slot;

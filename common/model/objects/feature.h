@@ -14,13 +14,11 @@ static inline bool feature_is_enabled(enum feature f, uint32_t schema)
 // Returns true if the change uses the feature. Always returns false for a feature that waits.
 bool feature_is_used(enum feature f, const struct change *c);
 
-// Returns an error with the refusal from the feature's row if the schema is too low for the feature.
-NODISCARD int feature_require(enum feature f, uint32_t schema, struct error *err);
-// Returns the error of feature_require, but only if the change uses the feature.
+// Returns the refusal of the feature's row if the change uses the feature, and the schema is too low for it.
 NODISCARD int feature_check(enum feature f, const struct change *c, uint32_t schema, struct error *err);
 
 // Returns the row of the feature that needs the highest schema among those that these changes use. If there is none, it
-// returns the row of FEATURE_NONE, which has the first schema.
+// returns the row of FEATURE_NONE, which has SCHEMA_OLDEST.
 const struct feature_row *feature_newest(const struct change_list *changes);
 
 // Returns the schema that muxes and agents must know for these changes.

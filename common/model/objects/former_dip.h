@@ -16,7 +16,7 @@ struct former_dip {
 	uint64_t mac; // as a number; 0: it was never known
 	char vm[NAME_BYTES];
 	char host[NAME_BYTES]; // its last one
-	char interface[NAME_BYTES]; // on that host, from SCHEMA_NAMES on; "": it was stopped
+	char interface[NAME_BYTES]; // on that host; "": it was stopped
 	char tenant[NAME_BYTES];
 	char network[NAME_BYTES]; // "": the VM was not a member
 	struct ip_addr address; // in that network

@@ -6,8 +6,7 @@
 
 #include "common/model/objects/object.h"
 
-// Without a VIP it is of the port of the DIP's VM, and healthy while that is open. Managers of version 0.1.0 know of no such endpoint, and pass
-// it over.
+// Without a VIP it is of the port of the DIP's VM, and healthy while that is open.
 struct probe_result {
 	struct ip_addr dip;
 	struct ip_addr vip;

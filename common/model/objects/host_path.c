@@ -17,7 +17,7 @@ uint32_t path_families_of_host(const struct node_info *host)
 {
 	const struct ip_addr *both[] = { &host->addr, &host->addr6 };
 	uint32_t families = 0;
-	if (!host->answers_probes)
+	if (host->awaits_agent)
 		return 0;
 	for (uint32_t i = 0; i < 2; i++)
 		if (!ip_addr_is_unspecified(both[i]))

@@ -1,11 +1,10 @@
 // The state of the path that tenants' packets take to a host, as a mux's probes found it (mux/core/health). Outer
 // headers of IPv4 and of IPv6 may take different paths, so each family has a state of its own.
 //
-// A leader that wants reports asks each mux that has subscribed with SCHEMA_ATTACHED or a later schema, at first
-// without naming a host.
+// A leader that wants reports asks each mux, at first without naming a host.
 // The mux's first report on a connection holds every host of which it knows something (those that do not fit follow in further
 // reports); from then on it reports what has changed, and each host that the leader asks about, as soon as it knows.
-// A mux that was never asked reports nothing: managers of version 0.1.0 would close its connection.
+// A mux that was never asked reports nothing.
 //
 // If the leader takes ranges, the mux does not list the hosts that it reaches. A report then covers a range of names,
 // and lists only the exceptions in that range. One range covers all hosts, unless the mux is still sending its first

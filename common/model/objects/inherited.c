@@ -1,7 +1,7 @@
 #include "common/model/objects/inherited.h"
 
 #include "common/model/fields.h"
-#include "common/model/objects/compatibility.h"
+#include "common/model/objects/behaviours.h"
 
 bool store_has_graceful_restart(const struct store *s)
 {
@@ -12,12 +12,10 @@ bool store_has_graceful_restart(const struct store *s)
 
 struct inherited inherited_of(const struct store *s)
 {
-	if (!s->has_cluster)
-		return (struct inherited){};
 	return (struct inherited){ .has_open_walls = !s->cluster.began_closed,
 		                       .is_unowned = !s->cluster.began_owned,
-		                       .lacks_spreading = !compatibility_has(s, BEHAVIOUR_SPREADING),
-		                       .lacks_graceful_restart = !compatibility_has(s, BEHAVIOUR_GRACEFUL_RESTART) };
+		                       .lacks_spreading = !replay_has(s, BEHAVIOUR_SPREADING),
+		                       .lacks_graceful_restart = !replay_has(s, BEHAVIOUR_GRACEFUL_RESTART) };
 }
 
 void inherited_apply(struct inherited inherited, struct cluster_settings *settings)
@@ -34,7 +32,7 @@ void inherited_apply(struct inherited inherited, struct cluster_settings *settin
 		settings->spread = SPREAD_OFF;
 	if (inherited.lacks_graceful_restart && settings->graceful_restart == RESTART_DEFAULT)
 		settings->graceful_restart = RESTART_OFF;
-	settings->compatibility = COMPATIBILITY_DEFAULT;
+	settings->compatibility = 0;
 }
 
 uint32_t store_inherited_settings(const struct store *s, char ret_assignments[INHERITED_MAX][NAME_BYTES])
@@ -47,6 +45,17 @@ uint32_t store_inherited_settings(const struct store *s, char ret_assignments[IN
 			text_format(ret_assignments[n++], NAME_BYTES, "%s.%s=%s", f->group, f->name,
 			            field_word_of(f->words, field_number(f, &resolved))->text);
 	return n;
+}
+
+bool inherited_is_lost(const struct cluster_settings *before, const struct cluster_settings *after)
+{
+	return (before->infrastructure == WALL_OPEN && after->infrastructure == WALL_DEFAULT) ||
+	       (before->dip_access == WALL_OPEN && after->dip_access == WALL_DEFAULT) ||
+	       (before->ownership == OWNERSHIP_OPEN && after->ownership == OWNERSHIP_DEFAULT) ||
+	       (before->ip6_hash == HASH6_PLAIN && after->ip6_hash == HASH6_DEFAULT) ||
+	       (before->spread == SPREAD_OFF && after->spread == SPREAD_DEFAULT) ||
+	       (before->graceful_restart == RESTART_OFF && after->graceful_restart == RESTART_DEFAULT) ||
+	       after->compatibility != 0;
 }
 
 void inherited_begin(struct cluster_info *cluster)

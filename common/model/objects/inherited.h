@@ -28,5 +28,8 @@ void inherited_apply(struct inherited inherited, struct cluster_settings *settin
 // Lists the values that inherited_apply would add to the site's settings, such as "walls.dips=open". Returns their number.
 uint32_t store_inherited_settings(const struct store *s, char ret_assignments[INHERITED_MAX][NAME_BYTES]);
 
+// Returns true if `after` resets a value that a site can have inherited, or names a release to behave as.
+bool inherited_is_lost(const struct cluster_settings *before, const struct cluster_settings *after);
+
 // Gives a site the bits of a new one, which inherits nothing.
 void inherited_begin(struct cluster_info *cluster);

@@ -6,11 +6,11 @@
 #include "common/model/objects/object.h"
 
 static const struct field rest_fields[] = {
-	{ .type = FIELD_ADDR, AT(locator_rest, locator), .is_required = true, .feature = FEATURE_LOCATORS },
-	{ .type = FIELD_ADDR, AT(locator_rest, dip), .feature = FEATURE_LOCATORS },
-	{ NUMBER(locator_rest, networks), .feature = FEATURE_LOCATORS },
-	{ NUMBER(locator_rest, version), .feature = FEATURE_LOCATORS },
-	{ NUMBER(locator_rest, granted_version), .feature = FEATURE_LOCATORS },
+	{ .type = FIELD_ADDR, AT(locator_rest, locator), .is_required = true },
+	{ .type = FIELD_ADDR, AT(locator_rest, dip) },
+	{ NUMBER(locator_rest, networks) },
+	{ NUMBER(locator_rest, version) },
+	{ NUMBER(locator_rest, granted_version) },
 	{ UNKNOWN(locator_rest) },
 };
 const struct record locator_rest_record = { "a resting locator", RECORD(rest_fields) };

@@ -1,6 +1,6 @@
 // A machine whose agent shares its uplink is a backend itself: each address of its host is also a DIP.
 //
-// The managers derive these DIPs from the host, from SCHEMA_SITES on. They bear the host's name in place of a VM's, and have no MAC.
+// The managers derive these DIPs from the host. They bear the host's name in place of a VM's, and have no MAC.
 #pragma once
 
 #include <string.h>

@@ -56,19 +56,18 @@ static const struct field outside_fields[] = {
 };
 static const struct record outside_record = { "outside addresses", RECORD(outside_fields) };
 
-#define FORMER .feature = FEATURE_FORMER_OWNERS
 static const struct field former_fields[] = {
-	{ .type = FIELD_ADDR, AT(former_dip, id), .is_required = true, FORMER },
-	{ .type = FIELD_ADDR, AT(former_dip, dip), .is_required = true, FORMER },
-	{ NUMBER(former_dip, until_ms), FORMER },
-	{ NUMBER(former_dip, version), FORMER },
-	{ NUMBER(former_dip, mac), FORMER },
-	{ .type = FIELD_TEXT, AT(former_dip, vm), FORMER },
-	{ .type = FIELD_TEXT, AT(former_dip, host), FORMER },
-	{ .type = FIELD_TEXT, AT(former_dip, tenant), FORMER },
-	{ .type = FIELD_TEXT, AT(former_dip, network), FORMER },
-	{ .type = FIELD_ADDR, AT(former_dip, address), FORMER },
-	{ .type = FIELD_TEXT, AT(former_dip, interface), .feature = FEATURE_VM_IDENTITY },
+	{ .type = FIELD_ADDR, AT(former_dip, id), .is_required = true },
+	{ .type = FIELD_ADDR, AT(former_dip, dip), .is_required = true },
+	{ NUMBER(former_dip, until_ms) },
+	{ NUMBER(former_dip, version) },
+	{ NUMBER(former_dip, mac) },
+	{ .type = FIELD_TEXT, AT(former_dip, vm) },
+	{ .type = FIELD_TEXT, AT(former_dip, host) },
+	{ .type = FIELD_TEXT, AT(former_dip, tenant) },
+	{ .type = FIELD_TEXT, AT(former_dip, network) },
+	{ .type = FIELD_ADDR, AT(former_dip, address) },
+	{ .type = FIELD_TEXT, AT(former_dip, interface) },
 	{ UNKNOWN(former_dip) },
 };
 static const struct record former_dip_record = { "a former DIP", RECORD(former_fields) };
@@ -79,11 +78,11 @@ static const struct field node_fields[] = {
 	{ .type = FIELD_ADDR, AS("address6", node_info, addr6) },
 	{ .type = FIELD_FLAG, AT(node_info, answers_probes) },
 	{ .type = FIELD_FLAG, AT(node_info, knows_search) },
-	{ .type = FIELD_FLAG, AT(node_info, knows_stand_ins), .feature = FEATURE_IGNORABLE },
-	{ .type = FIELD_FLAG, AT(node_info, guards_private_vips), .feature = FEATURE_IGNORABLE },
-	{ .type = FIELD_FLAG, AT(node_info, sends_max_ttl), .feature = FEATURE_IGNORABLE },
-	{ NUMBER(node_info, segment_mac), .feature = FEATURE_IGNORABLE },
-	{ NUMBER(node_info, unproven_family), .feature = FEATURE_IGNORABLE },
+	{ .type = FIELD_FLAG, AT(node_info, knows_stand_ins) },
+	{ .type = FIELD_FLAG, AT(node_info, guards_private_vips) },
+	{ .type = FIELD_FLAG, AT(node_info, sends_max_ttl) },
+	{ NUMBER(node_info, segment_mac) },
+	{ NUMBER(node_info, unproven_family) },
 	{ .type = FIELD_FLAG, AT(node_info, routes_follow) },
 	{ .type = FIELD_FLAG, AT(node_info, is_revoked) },
 	{ .type = FIELD_FLAG, AT(node_info, awaits_agent) },
@@ -92,10 +91,8 @@ static const struct field node_fields[] = {
 	{ NUMBER(node_info, drained_since_ms) },
 	{ LIST(FIELD_ARRAY, node_info, encap_sources), .most = ENCAP_PREFIXES_MAX, .record = &prefix_record },
 	{ .type = FIELD_BLOCK, AT(node_info, outside), .record = &outside_record },
-	{ LIST(FIELD_ARRAY, node_info, added_prefixes), .most = LIMIT_VM_PREFIXES, .record = &prefix_record,
-	  .feature = FEATURE_ADDED_PREFIXES },
-	{ LIST(FIELD_ARRAY, node_info, prefixes), .most = LIMIT_LOCATOR_PREFIXES, .record = &prefix_record,
-	  .feature = FEATURE_IGNORABLE },
+	{ LIST(FIELD_ARRAY, node_info, added_prefixes), .most = LIMIT_VM_PREFIXES, .record = &prefix_record },
+	{ LIST(FIELD_ARRAY, node_info, prefixes), .most = LIMIT_LOCATOR_PREFIXES, .record = &prefix_record },
 	{ UNKNOWN(node_info) },
 };
 const struct record node_record = { "a node", RECORD(node_fields) };
@@ -110,32 +107,27 @@ static const struct field move_fields[] = {
 	{ NUMBER(dip_move, step), .most = MOVE_LOCATE },
 	{ .type = FIELD_FLAG, AT(dip_move, takes_interface) },
 	{ .type = FIELD_FLAG, AT(dip_move, may_defer) },
-	{ NUMBER(dip_move, other_slot), .most = OUTSIDE_SLOTS_MAX, .feature = FEATURE_IGNORABLE },
-	{ NUMBER(dip_move, first_slot), .most = OUTSIDE_SLOTS_MAX, .feature = FEATURE_IGNORABLE },
-	{ .type = FIELD_FLAG, AT(dip_move, clears_omitted), .feature = FEATURE_IGNORABLE },
-	{ .type = FIELD_FLAG, AT(dip_move, frees_address), .feature = FEATURE_IGNORABLE },
-	{ .type = FIELD_ADDR, AT(dip_move, network), .feature = FEATURE_NETWORKS },
-	{ .type = FIELD_ADDR, AT(dip_move, other_locator), .feature = FEATURE_IGNORABLE },
-	{ .type = FIELD_ADDR, AT(dip_move, first_locator), .feature = FEATURE_IGNORABLE },
+	{ NUMBER(dip_move, other_slot), .most = OUTSIDE_SLOTS_MAX },
+	{ NUMBER(dip_move, first_slot), .most = OUTSIDE_SLOTS_MAX },
+	{ .type = FIELD_FLAG, AT(dip_move, clears_omitted) },
+	{ .type = FIELD_FLAG, AT(dip_move, frees_address) },
+	{ .type = FIELD_ADDR, AT(dip_move, network) },
+	{ .type = FIELD_ADDR, AT(dip_move, other_locator) },
+	{ .type = FIELD_ADDR, AT(dip_move, first_locator) },
 };
 static const struct record move_record = { "a move", RECORD(move_fields) };
 
 static const struct field sharer_fields[] = {
-	{ .type = FIELD_ADDR,
-	  .member = "dip",
-	  .size = sizeof(struct ip_addr),
-	  .is_required = true,
-	  .feature = FEATURE_SHARING },
+	{ .type = FIELD_ADDR, .member = "dip", .size = sizeof(struct ip_addr), .is_required = true },
 };
 static const struct record sharer_record = { "a sharer", RECORD(sharer_fields) };
 
 static const struct field sharing_fields[] = {
-	{ LIST(FIELD_ARRAY, dip_sharing, sharers), .most = LIMIT_SHARERS, .is_closed = true, .record = &sharer_record,
-	  .feature = FEATURE_SHARING },
-	{ .type = FIELD_ADDR, AT(dip_sharing, holder), .feature = FEATURE_SHARING },
-	{ .type = FIELD_FLAG, AT(dip_sharing, is_claimed), .feature = FEATURE_SHARING },
-	{ NUMBER(dip_sharing, claimed_ms), .feature = FEATURE_SHARING },
-	{ NUMBER(dip_sharing, step), .most = SHARING_ABSENT, .is_closed = true, .feature = FEATURE_SHARING },
+	{ LIST(FIELD_ARRAY, dip_sharing, sharers), .most = LIMIT_SHARERS, .is_closed = true, .record = &sharer_record },
+	{ .type = FIELD_ADDR, AT(dip_sharing, holder) },
+	{ .type = FIELD_FLAG, AT(dip_sharing, is_claimed) },
+	{ NUMBER(dip_sharing, claimed_ms) },
+	{ NUMBER(dip_sharing, step), .most = SHARING_ABSENT, .is_closed = true },
 };
 static const struct record sharing_record = { "a shared address", RECORD(sharing_fields) };
 
@@ -155,13 +147,13 @@ static const struct field dip_fields[] = {
 	{ .type = FIELD_FLAG, AT(dip_info, is_stopped) },
 	{ NUMBER(dip_info, rank) },
 	{ NUMBER(dip_info, declared) },
-	{ NUMBER(dip_info, declared_options), .feature = FEATURE_IGNORABLE },
-	{ NUMBER(dip_info, last_mac), .feature = FEATURE_NETWORKS },
-	{ .type = FIELD_BLOCK, AT(dip_info, sharing), .record = &sharing_record, .feature = FEATURE_SHARING },
-	{ .type = FIELD_ADDR, AT(dip_info, locator), .feature = FEATURE_IGNORABLE },
-	{ NUMBER(dip_info, locator_stage), .most = LOCATOR_ALONE, .feature = FEATURE_IGNORABLE },
-	{ NUMBER(dip_info, located_version), .feature = FEATURE_IGNORABLE },
-	{ NUMBER(dip_info, stage_version), .feature = FEATURE_IGNORABLE },
+	{ NUMBER(dip_info, declared_options) },
+	{ NUMBER(dip_info, last_mac) },
+	{ .type = FIELD_BLOCK, AT(dip_info, sharing), .record = &sharing_record },
+	{ .type = FIELD_ADDR, AT(dip_info, locator) },
+	{ NUMBER(dip_info, locator_stage), .most = LOCATOR_ALONE },
+	{ NUMBER(dip_info, located_version) },
+	{ NUMBER(dip_info, stage_version) },
 	{ UNKNOWN(dip_info) },
 };
 const struct record dip_record = { "a DIP", RECORD(dip_fields) };
@@ -210,15 +202,14 @@ static const struct field keys_fields[] = {
 };
 const struct record keys_record = { "keys", RECORD(keys_fields) };
 
-static const struct field stamp_fields[] = { { NUMBER(stamp, index), .feature = FEATURE_IGNORABLE },
-	                                         { NUMBER(stamp, hash), .feature = FEATURE_IGNORABLE } };
+static const struct field stamp_fields[] = { { NUMBER(stamp, index) }, { NUMBER(stamp, hash) } };
 const struct record stamp_record = { "a stamp", RECORD(stamp_fields) };
 
 static const struct field log_position_fields[] = {
-	{ NUMBER(log_position, cluster_id), .feature = FEATURE_IGNORABLE },
-	{ .type = FIELD_BLOCK, AT(log_position, command), .record = &stamp_record, .feature = FEATURE_IGNORABLE },
-	{ .type = FIELD_BLOCK, AT(log_position, change), .record = &stamp_record, .feature = FEATURE_IGNORABLE },
-	{ NUMBER(log_position, reset_term), .feature = FEATURE_IGNORABLE },
+	{ NUMBER(log_position, cluster_id) },
+	{ .type = FIELD_BLOCK, AT(log_position, command), .record = &stamp_record },
+	{ .type = FIELD_BLOCK, AT(log_position, change), .record = &stamp_record },
+	{ NUMBER(log_position, reset_term) },
 };
 const struct record log_position_record = { "a position", RECORD(log_position_fields) };
 
@@ -227,9 +218,9 @@ static const struct field cluster_fields[] = {
 	{ NUMBER(cluster_info, hash_seed) },
 	{ .type = FIELD_FLAG, AT(cluster_info, began_closed) },
 	{ .type = FIELD_FLAG, AT(cluster_info, began_owned) },
-	{ NUMBER(cluster_info, began_with), .feature = FEATURE_ALL_RELEASES },
-	{ NUMBER(cluster_info, behaves_as), .feature = FEATURE_ALL_RELEASES },
-	{ .type = FIELD_BLOCK, AT(cluster_info, position), .record = &log_position_record, .feature = FEATURE_IGNORABLE },
+	{ NUMBER(cluster_info, began_with) },
+	{ NUMBER(cluster_info, behaves_as) },
+	{ .type = FIELD_BLOCK, AT(cluster_info, position), .record = &log_position_record },
 };
 const struct record cluster_record = { "a cluster", RECORD(cluster_fields) };
 
@@ -334,58 +325,44 @@ static const struct object_type types[OBJECT_KINDS_END] = {
 	[OBJECT_UNHEALTHY] = { "unhealthy", 16, 17, MARK(SENT_TO_NO_NODE, VISIBLE_BY_RULE) },
 	[OBJECT_HOST_GONE] = { "host-gone", 16, 17, MARK(SENT_TO_NO_NODE, VISIBLE_BY_RULE), .has_queries = true },
 	[OBJECT_MUX_DRAIN] = { "mux-drain", 16, 17, MARK(SENT_TO_MUXES, VISIBLE_TO_NO_OTHER) },
-	[OBJECT_BINDING] = { "binding", 16, 17, MARK(SENT_TO_NO_NODE, VISIBLE_WITH_VIP), .feature = FEATURE_STARTS },
+	[OBJECT_BINDING] = { "binding", 16, 17, MARK(SENT_TO_NO_NODE, VISIBLE_WITH_VIP) },
 	[OBJECT_VIP_DIVERT] = { "vip-divert", 16, 17, MARK(SENT_TO_MUXES, VISIBLE_WITH_VIP) },
 	[OBJECT_VIP_BLACKHOLE] = { "vip-blackhole", 16, 17, MARK(SENT_TO_MUXES, VISIBLE_WITH_VIP) },
 	[OBJECT_MANAGER] = { "manager", 40, 41, VALUE(manager_info, manager), NO_PARTS, .has_queries = true,
 		.handling = { SENT_TO_BOTH, VISIBLE_TO_NO_OTHER, LISTED_ALWAYS, BEARERS_READ, BACKUP_DROPPED } },
 	[OBJECT_GROUP] = { "group", 140, 141, OWNED(security_group), ADDR_OF(security_group, id),
-		.handling = { SENT_TO_AGENTS, VISIBLE_WITH_VIP, LISTED_ALWAYS, BEARERS_CHANGE, BACKUP_RESTORED },
-		.feature = FEATURE_WALLS, .has_queries = true, .validate = validate_group },
+		.handling = { SENT_TO_AGENTS, VISIBLE_WITH_VIP, LISTED_ALWAYS, BEARERS_CHANGE, BACKUP_RESTORED }, .has_queries = true, .validate = validate_group },
 	[OBJECT_DIP_POLICY] = { "dip-policy", 142, 143, OWNED(dip_policy), ADDR_OF(dip_policy, dip),
-		.handling = { SENT_TO_AGENTS, VISIBLE_BY_RULE, LISTED_ALWAYS, BEARERS_CHANGE, BACKUP_RESTORED },
-		.feature = FEATURE_WALLS, .validate = validate_policy },
+		.handling = { SENT_TO_AGENTS, VISIBLE_BY_RULE, LISTED_ALWAYS, BEARERS_CHANGE, BACKUP_RESTORED }, .validate = validate_policy },
 	[OBJECT_FREED_POLICY] = { "freed-policy", 700, 701, OWNED(freed_policy), ADDR_OF(freed_policy, id),
-		.handling = { SENT_TO_NO_NODE, VISIBLE_TO_NO_OTHER, LISTED_NEVER, BEARERS_BARRED, BACKUP_RESTORED },
-		.feature = FEATURE_FREED_POLICIES },
+		.handling = { SENT_TO_NO_NODE, VISIBLE_TO_NO_OTHER, LISTED_NEVER, BEARERS_BARRED, BACKUP_RESTORED } },
 	[OBJECT_FORMER_DIP] = { "former-dip", 740, 741, OWNED(former_dip), ADDR_OF(former_dip, id), TENANT_OF(former_dip),
-		.handling = { SENT_TO_NO_NODE, VISIBLE_TO_TENANT, LISTED_NEVER, BEARERS_READ, BACKUP_RESTORED },
-		.feature = FEATURE_FORMER_OWNERS, .has_queries = true },
+		.handling = { SENT_TO_NO_NODE, VISIBLE_TO_TENANT, LISTED_NEVER, BEARERS_READ, BACKUP_RESTORED }, .has_queries = true },
 	[OBJECT_NETWORK] = { "network", 620, 621, OWNED(network), ADDR_OF(network, id),
-		.handling = { SENT_TO_AGENTS, VISIBLE_BY_RULE, LISTED_NEVER, BEARERS_CHANGE, BACKUP_RESTORED },
-		.feature = FEATURE_NETWORKS, .has_queries = true, .validate = validate_network },
+		.handling = { SENT_TO_AGENTS, VISIBLE_BY_RULE, LISTED_NEVER, BEARERS_CHANGE, BACKUP_RESTORED }, .has_queries = true, .validate = validate_network },
 	[OBJECT_BLOCK_REST] = { "block-rest", 630, 631, VALUE(block_rest, block_rest), ADDR_OF(block_rest, block.addr),
-		.handling = { SENT_TO_NO_NODE, VISIBLE_TO_NO_OTHER, LISTED_NEVER, BEARERS_READ, BACKUP_RESTORED },
-		.feature = FEATURE_NETWORKS, .has_queries = true },
+		.handling = { SENT_TO_NO_NODE, VISIBLE_TO_NO_OTHER, LISTED_NEVER, BEARERS_READ, BACKUP_RESTORED }, .has_queries = true },
 	[OBJECT_LOCATOR_REST] = { "locator-rest", 840, 841, VALUE(locator_rest, locator_rest), ADDR_OF(locator_rest, locator),
-		.handling = { SENT_TO_NO_NODE, VISIBLE_TO_NO_OTHER, LISTED_NEVER, BEARERS_BARRED, BACKUP_RESTORED },
-		.feature = FEATURE_LOCATORS },
+		.handling = { SENT_TO_NO_NODE, VISIBLE_TO_NO_OTHER, LISTED_NEVER, BEARERS_BARRED, BACKUP_RESTORED } },
 	[OBJECT_GRANT] = { "grant", 150, 151, OWNED(grant), ADDR_OF(grant, id),
-		.handling = { SENT_TO_NO_NODE, VISIBLE_BY_RULE, LISTED_ON_REQUEST, BEARERS_CHANGE, BACKUP_RESTORED },
-		.feature = FEATURE_TRUST, .has_queries = true, .validate = validate_grant },
+		.handling = { SENT_TO_NO_NODE, VISIBLE_BY_RULE, LISTED_ON_REQUEST, BEARERS_CHANGE, BACKUP_RESTORED }, .has_queries = true, .validate = validate_grant },
 	[OBJECT_STANDING] = { "standing", 152, 153, VALUE(standing, standing), ADDR_OF(standing, id),
-		.handling = { SENT_TO_BOTH, VISIBLE_TO_NO_OTHER, LISTED_ON_REQUEST, BEARERS_READ, BACKUP_RESTORED },
-		.feature = FEATURE_TRUST, .has_queries = true },
+		.handling = { SENT_TO_BOTH, VISIBLE_TO_NO_OTHER, LISTED_ON_REQUEST, BEARERS_READ, BACKUP_RESTORED }, .has_queries = true },
 	[OBJECT_QUOTA] = { "quota", 154, 155, VALUE(quota, quota), NAME_OF(quota, tenant),
-		.handling = { SENT_TO_NO_NODE, VISIBLE_TO_TENANT, LISTED_ON_REQUEST, BEARERS_CHANGE, BACKUP_RESTORED },
-		.feature = FEATURE_TRUST, TENANT_OF(quota), .has_queries = true, .hash = quota_hash },
+		.handling = { SENT_TO_NO_NODE, VISIBLE_TO_TENANT, LISTED_ON_REQUEST, BEARERS_CHANGE, BACKUP_RESTORED }, TENANT_OF(quota), .has_queries = true, .hash = quota_hash },
 	[OBJECT_POOL] = { "pool", 330, 331, OWNED(pool), NAME_OF(pool, name),
-		.handling = { SENT_TO_NO_NODE, VISIBLE_BY_RULE, LISTED_NEVER, BEARERS_CHANGE, BACKUP_RESTORED },
-		.feature = FEATURE_POOLS, .has_queries = true, .validate = validate_pool, .hash = pool_hash },
+		.handling = { SENT_TO_NO_NODE, VISIBLE_BY_RULE, LISTED_NEVER, BEARERS_CHANGE, BACKUP_RESTORED }, .has_queries = true, .validate = validate_pool, .hash = pool_hash },
 	[OBJECT_REST] = { "rest", 332, 333, VALUE(pool_rest, pool_rest), ADDR_OF(pool_rest, addr),
-		.handling = { SENT_TO_NO_NODE, VISIBLE_TO_TENANT, LISTED_NEVER, BEARERS_CHANGE, BACKUP_RESTORED },
-		.feature = FEATURE_POOLS, TENANT_OF(pool_rest), .has_queries = true },
+		.handling = { SENT_TO_NO_NODE, VISIBLE_TO_TENANT, LISTED_NEVER, BEARERS_CHANGE, BACKUP_RESTORED }, TENANT_OF(pool_rest), .has_queries = true },
 	// A backup does not restore tokens and joins, which may have been used or revoked since.
 	[OBJECT_TOKEN] = { "token", 360, 361, OWNED(token), NAME_OF(token, id),
-		.handling = { SENT_TO_NO_NODE, VISIBLE_TO_NO_OTHER, LISTED_NEVER, BEARERS_CHANGE, BACKUP_DROPPED },
-		.feature = FEATURE_TOKENS, .has_queries = true },
-	[OBJECT_JOIN] = { "join", 362, 363, OWNED(join), NAME_OF(join, machine.name), .feature = FEATURE_TOKENS,
+		.handling = { SENT_TO_NO_NODE, VISIBLE_TO_NO_OTHER, LISTED_NEVER, BEARERS_CHANGE, BACKUP_DROPPED }, .has_queries = true },
+	[OBJECT_JOIN] = { "join", 362, 363, OWNED(join), NAME_OF(join, machine.name),
 		.handling = { SENT_TO_NO_NODE, VISIBLE_TO_NO_OTHER, LISTED_NEVER, BEARERS_BARRED, BACKUP_DROPPED } },
-	[OBJECT_ACCESS] = { "access", 410, 411, OWNED(access_token), NAME_OF(access_token, id), .feature = FEATURE_GATEWAYS,
+	[OBJECT_ACCESS] = { "access", 410, 411, OWNED(access_token), NAME_OF(access_token, id),
 		.handling = { SENT_TO_NO_NODE, VISIBLE_TO_NO_OTHER, LISTED_NEVER, BEARERS_READ, BACKUP_DROPPED } },
 	[OBJECT_GATEWAY] = { "gateway", 412, 413, OWNED(http_gateway), NAME_OF(http_gateway, name),
-		.handling = { SENT_TO_NO_NODE, VISIBLE_TO_NO_OTHER, LISTED_NEVER, BEARERS_READ, BACKUP_RESTORED },
-		.feature = FEATURE_GATEWAYS },
+		.handling = { SENT_TO_NO_NODE, VISIBLE_TO_NO_OTHER, LISTED_NEVER, BEARERS_READ, BACKUP_RESTORED } },
 };
 // clang-format on
 

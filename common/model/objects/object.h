@@ -70,14 +70,15 @@ enum object_kind {
 struct cluster_info {
 	uint64_t cluster_id; // random, never 0
 	uint64_t hash_seed; // of flow_hash
-	bool began_closed; // what WALL_DEFAULT means here
-	bool began_owned; // likewise for settings.ownership and settings.ip6_hash
-	uint8_t began_with; // enum release; 0: the schema implies it (common/model/objects/compatibility.h)
-	uint8_t behaves_as; // likewise, while settings.compatibility has its default
+	// The site's inherited values (inherited.h). From SCHEMA_EXPLICIT on, they are the same in every site.
+	bool began_closed;
+	bool began_owned;
+	uint8_t began_with; // enum release (common/model/objects/behaviours.h)
+	uint8_t behaves_as; // likewise
 	struct log_position position; // only nodes set it, in their own copy, so that it is saved with their state
 };
 
-// From SCHEMA_SERVED on. The DIPs of such a host have drains with the cause MOVE_EVACUATION.
+// The DIPs of such a host have drains with the cause MOVE_EVACUATION.
 enum host_drain {
 	HOST_IN_SERVICE,
 	HOST_EVACUATED, // the DIPs that it had were drained; it is in service again when one returns
@@ -97,7 +98,7 @@ struct node_info { // a mux, or a host with its agent
 	bool guards_private_vips; // of a mux: only members and their tunnels reach them (docs/internals/routes.md)
 	bool sends_max_ttl; // of a mux: agents accept its encap_sources only with ENCAP_TTL_MAX (spreading.h)
 	bool routes_follow; // of a host: the network stops sending it the packets of a DIP that has left (BGP, proxy ARP)
-	bool is_revoked; // follows the node's standing, from SCHEMA_OWNERS on: other nodes accept nothing from it
+	bool is_revoked; // follows the node's standing: other nodes accept nothing from it
 	bool awaits_agent; // of a host that an operator has added: its agent has not registered yet
 	bool is_shared; // its addresses are the machine's own (machine.h)
 	uint8_t unproven_family; // of a tenant's host: 4 or 6 if it has only claimed that address (machine.h); else 0
@@ -126,8 +127,7 @@ struct dip_info {
 	struct ip_addr locator; // of a running member, on its host; the managers' own. Unspecified: it has none
 	uint8_t locator_stage; // enum locator_stage
 	char vm[NAME_BYTES];
-	char
-		interface[NAME_BYTES]; // of the VM's port, on the host; or the path of its vhost-user socket (from SCHEMA_ATTACHED on)
+	char interface[NAME_BYTES]; // of the VM's port, on the host; or the path of its vhost-user socket
 	uint8_t mac[6]; // of the VM; all 0 until its host has seen it (likewise)
 	// What DHCP tells the VM beside its address; each may be unspecified.
 	struct ip_addr dns[2];
@@ -135,13 +135,13 @@ struct dip_info {
 	uint8_t subnet_bits; // of the subnet that the gateway is in
 	uint16_t outside_slot; // the managers' own (outside.h); 0: none
 	struct dip_move move; // likewise, but for its step
-	// The managers' own, from SCHEMA_OWNERS on:
+	// The managers' own:
 	bool is_stopped; // it has no attachment
-	uint8_t declared_options; // from SCHEMA_STAYS on: those that the last start with `clears_omitted` named, as bits
+	uint8_t declared_options; // those that the last start with `clears_omitted` named, as bits
 	uint32_t rank; // DHCP gives a card its DIP of the lowest rank, which is the oldest
 	uint64_t declared; // a hash of the policy that the last start named; 0: it was only attached, never started
 	uint64_t last_mac; // of a stopped member, as a number, so that the same NIC gets the address again; else 0
-	struct dip_sharing sharing; // from SCHEMA_STAYS on
+	struct dip_sharing sharing;
 	uint64_t located_version; // since which it has had any locator; 0: it has none
 	uint64_t stage_version; // in which `locator` or its stage changed last
 	struct unknown_fields unknown;
@@ -200,7 +200,7 @@ bool manager_info_equal(const struct manager_info *a, const struct manager_info 
 // Marks say something of another object, for as long as they are there:
 //   OBJECT_DRAIN      the DIP gets no new connections; those that it has go on
 //   OBJECT_UNHEALTHY  the probe of this endpoint fails at the DIP: no new connections of this endpoint. Without an endpoint: the port of
-//                     its VM is closed on its host, and the DIP gets no new connections at all (from SCHEMA_ATTACHED on)
+//                     its VM is closed on its host, and the DIP gets no new connections at all
 //   OBJECT_HOST_GONE  its agent does not answer: no new connections for the DIPs attached there; more follows when muxes do not
 //                     reach the host either (enum host_silence)
 //   OBJECT_MUX_DRAIN  the mux asks routers to send its traffic elsewhere (RFC 8326), and withdraws when none comes any more
@@ -209,7 +209,7 @@ bool manager_info_equal(const struct manager_info *a, const struct manager_info 
 //   OBJECT_BINDING        the VIP may use the DIP only while that belongs to the mark's tenant, or to the VIP's (docs/adr/019-owners.md)
 #define CAUSE_BYTES 96
 
-// Who has lost a host that is gone. From SCHEMA_ATTACHED on; marks made before have HOST_REACHED.
+// Who has lost a host that is gone.
 enum host_silence {
 	HOST_REACHED, // the managers; muxes reach it, and its connections go on
 	HOST_SILENT, // everyone: packets of a flow that has no SYN are not passed on to it, since they may be the first of a new flow
@@ -225,7 +225,7 @@ struct mark_info {
 	char mux[NAME_BYTES]; // of VIP_MARK_OF_LEADER: the only mux that is told of it; "": all are
 	char tenant[NAME_BYTES]; // of OBJECT_BINDING; "": the DIP had none
 	bool is_disowned; // likewise: the DIP has another owner, and counts as detached in this VIP
-	bool is_of_operator; // of OBJECT_DRAIN, from SCHEMA_OWNERS on: no tenant may end it
+	bool is_of_operator; // of OBJECT_DRAIN: no tenant may end it
 	struct unknown_fields unknown;
 };
 
@@ -245,11 +245,6 @@ static inline bool object_is_mark(enum object_kind kind)
 static inline bool object_is_of_tenant(enum object_kind kind)
 {
 	return kind == OBJECT_GROUP || kind == OBJECT_DIP_POLICY;
-}
-
-static inline bool object_is_of_pools(enum object_kind kind)
-{
-	return kind == OBJECT_POOL || kind == OBJECT_REST;
 }
 
 // Only an ACCESS_REQUEST returns these.
@@ -318,14 +313,6 @@ static inline bool change_is_of_locator_plan(const struct change *c)
 	return c->key.kind == OBJECT_LOCATOR_REST;
 }
 
-// Programs before SCHEMA_CALLERS cannot read it.
-static inline bool change_needs_callers(const struct change *c)
-{
-	if (c->is_delete || (c->key.kind != OBJECT_GRANT && c->key.kind != OBJECT_STANDING))
-		return object_is_of_access(c->key.kind);
-	return (c->key.kind == OBJECT_GRANT ? c->grant->who : c->standing.who).role == IDENTITY_GATEWAY;
-}
-
 // Whichever object it is.
 static inline void *change_object(const struct change *c)
 {
@@ -344,7 +331,7 @@ enum object_visibility {
 	VISIBLE_BY_RULE, // manager/core/distribution/visibility.c has a case for the kind
 };
 
-// Does a reply with the whole state include the kind? Released clients cannot read a new one, so it is LISTED_NEVER.
+// Does a reply with the whole state include the kind? The previous release's clients cannot read a new one, so it is LISTED_NEVER.
 enum object_listing { LISTED_ALWAYS = 1, LISTED_ON_REQUEST, LISTED_NEVER };
 
 // The most that a caller may do with an access token instead of a certificate. Its role must allow it, too.
@@ -367,7 +354,7 @@ struct object_type {
 	uint32_t put_field; // the fields of Change in proto/ananta.proto
 	uint32_t delete_field; // 0: it is never deleted
 	struct object_handling handling;
-	uint8_t feature; // its row in schema_features.h, which even a deletion needs; 0: release 0.1.0 has the kind
+	uint8_t feature; // its row in schema_features.h, which even a deletion needs; 0: the previous release has the kind
 	const struct record *record; // its fields; NULL: common/wire knows them alone
 	size_t size; // of its value in a struct change; 0: the change owns the object
 	size_t owned_size; // of an object that changes own, and that its record describes completely

@@ -31,7 +31,7 @@ enum query_selector {
 
 // Networks have QUERY_TENANT, too. QUERY_KEY also finds the network whose block holds an address, and QUERY_NAMED those
 // that have a network_id("", name) among `addrs`. QUERY_TROUBLE finds those that depend on a VM that is down, with the
-// VMs that they depend on. It needs a leader of SCHEMA_SEAMS, as QUERY_CHANGED does.
+// VMs that they depend on.
 
 // An object's marks always come with it. An OBJECT_HOST_GONE comes with its host, and with one DIP that has lost its route by it.
 enum {
@@ -41,7 +41,7 @@ enum {
 	WITH_GROUPS = 8,
 	WITH_HOST = 16,
 	WITH_NETWORK = 32, // of a DIP or VIP; leaders that know no networks ignore it
-	WITH_STOPPED = 64, // QUERY_VM also finds stopped VMs; leaders up to 0.5.0 ignore it
+	WITH_STOPPED = 64, // QUERY_VM also finds stopped VMs
 };
 
 // The key at which a page begins. All 0: at the first one.

@@ -21,16 +21,15 @@ static const struct earlier_limit {
 	enum old_schema until;
 	enum site_count what;
 	uint32_t limit;
-	bool binds_nodes; // older muxes or agents cannot hold more
 } earlier_limits[] = {
-	{ SCHEMA_SCALE, SITE_VIPS, LIMIT_VIPS_BEFORE_SCALE, true },
-	{ SCHEMA_SCALE, SITE_DIPS, LIMIT_DIPS_BEFORE_SCALE, true },
-	{ SCHEMA_NAMES, SITE_MUXES, LIMIT_MUXES_BEFORE_NAMES, true },
-	{ SCHEMA_RELEASES, SITE_HOSTS, LIMIT_HOSTS_BEFORE_RELEASES, true },
-	{ SCHEMA_RELEASES, SITE_DIPS, LIMIT_DIPS_BEFORE_RELEASES, true },
-	{ SCHEMA_RELEASES, SITE_GRANTS, LIMIT_GRANTS_BEFORE_RELEASES, false },
-	{ SCHEMA_RELEASES, SITE_REVOCATIONS, LIMIT_REVOCATIONS_BEFORE_RELEASES, false },
-	{ SCHEMA_RELEASES, SITE_LEASE_RUNS, LIMIT_LEASE_RUNS_BEFORE_RELEASES, false },
+	{ SCHEMA_SCALE, SITE_VIPS, 20000 },
+	{ SCHEMA_SCALE, SITE_DIPS, 100000 },
+	{ SCHEMA_NAMES, SITE_MUXES, 256 },
+	{ SCHEMA_RELEASES, SITE_HOSTS, 10000 },
+	{ SCHEMA_RELEASES, SITE_DIPS, 500000 },
+	{ SCHEMA_RELEASES, SITE_GRANTS, 30000 },
+	{ SCHEMA_RELEASES, SITE_REVOCATIONS, 30000 },
+	{ SCHEMA_RELEASES, SITE_LEASE_RUNS, 2000000 },
 };
 
 enum { N_EARLIER_LIMITS = sizeof earlier_limits / sizeof *earlier_limits };
@@ -45,31 +44,6 @@ struct site_size site_size_of(const struct store *store)
 		[SITE_GRANTS] = store->grants.n,
 		[SITE_REVOCATIONS] = store->standings.n,
 	} };
-}
-
-void site_size_add_changes(struct site_size *size, const struct store *store, const struct change_list *changes)
-{
-	for (uint32_t i = 0; i < changes->n; i++) {
-		const struct change *c = &changes->items[i];
-		const uint32_t n_after = !c->is_delete;
-		if (c->key.kind == OBJECT_HOST)
-			size->n[SITE_HOSTS] += n_after - (store_lookup_host(store, c->key.name) != NULL);
-		else if (c->key.kind == OBJECT_MUX)
-			size->n[SITE_MUXES] += n_after - (store_lookup_mux(store, c->key.name) != NULL);
-		else if (c->key.kind == OBJECT_VIP)
-			size->n[SITE_VIPS] += n_after - (store_lookup_vip(store, &c->key.addr) != NULL);
-		else if (c->key.kind == OBJECT_DIP)
-			size->n[SITE_DIPS] += n_after - (store_lookup_address(store, &c->key.addr) != NULL);
-	}
-}
-
-uint32_t site_size_node_schema(const struct site_size *size)
-{
-	uint32_t schema = SCHEMA_FIRST;
-	for (const struct earlier_limit *e = earlier_limits; e < earlier_limits + N_EARLIER_LIMITS; e++)
-		if (e->binds_nodes && size->n[e->what] > e->limit)
-			schema = e->until;
-	return schema;
 }
 
 uint32_t site_size_limit(enum site_count what, uint32_t schema)

@@ -22,12 +22,6 @@ struct site_size {
 // Counts the objects of a store. The store has no leases, so their count is 0.
 struct site_size site_size_of(const struct store *store);
 
-// Adds the objects that these changes create in the store to *size, and subtracts those that they delete.
-void site_size_add_changes(struct site_size *size, const struct store *store, const struct change_list *changes);
-
-// Returns the schema that muxes and agents must know to hold a site of this size.
-uint32_t site_size_node_schema(const struct site_size *size);
-
 // Returns the limit of a cluster at this schema.
 uint32_t site_size_limit(enum site_count what, uint32_t schema);
 

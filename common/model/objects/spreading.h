@@ -1,13 +1,13 @@
 // Decides which outer sources (encap_sources.h) a mux has, and names the reasons why it may not be using them.
 //
 // With the setting `mux.spread`, a mux on a shared uplink that lists none gets link-local ones. They follow from its
-// addresses. The managers store them like listed ones, so agents of earlier releases accept them, too.
+// addresses. The managers store them like listed ones.
 //
 // A router's check of source addresses lets link-local ones pass, so anybody outside could use them. The mux therefore
 // sends such tunnels with the highest TTL, and agents accept no lower one from a mux that has `sends_max_ttl`.
 #pragma once
 
-#include "common/model/objects/compatibility.h"
+#include "common/model/objects/inherited.h"
 
 #define SPREADING_MUXES_MAX 64 // more muxes give a backend enough sources, and their probes would near its limit
 
@@ -34,7 +34,7 @@ const char *spreading_describe(const char *word);
 // Returns true if this value of the setting `mux.spread` means that it is on.
 static inline bool spreading_resolve(const struct store *s, uint8_t setting)
 {
-	return setting == SPREAD_DEFAULT ? compatibility_has(s, BEHAVIOUR_SPREADING) : setting == SPREAD_ON;
+	return setting == SPREAD_DEFAULT ? !inherited_of(s).lacks_spreading : setting == SPREAD_ON;
 }
 
 // Returns SPREADING_ON if the site gives link-local sources to a mux that lists none, and otherwise the reason why not.

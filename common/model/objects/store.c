@@ -6,7 +6,7 @@
 #include "common/base/memory.h"
 #include "common/base/yield.h"
 #include "common/model/fields.h"
-#include "common/model/released_texts.h"
+#include "common/model/stored_causes.h"
 #include "common/model/replay/old_schemas.h"
 
 void store_init(struct store *s)
@@ -784,12 +784,12 @@ bool store_equal(const struct store *a, const struct store *b)
 
 bool store_mark_is_awaited(const struct store_mark *gone)
 {
-	return gone != NULL && released_read_mark(gone->info.cause) == MARK_CAUSE_AWAITED;
+	return gone != NULL && cause_read_mark(gone->info.cause) == MARK_CAUSE_AWAITED;
 }
 
 const struct store_mark *store_lookup_evacuation(const struct store *s, const struct ip_addr *dip)
 {
 	const struct object_key key = object_key_of_addr(OBJECT_DRAIN, dip);
 	const struct store_mark *drain = store_lookup_mark(s, &key);
-	return drain != NULL && released_read_mark(drain->info.cause) == MARK_CAUSE_EVACUATION ? drain : NULL;
+	return drain != NULL && cause_read_mark(drain->info.cause) == MARK_CAUSE_EVACUATION ? drain : NULL;
 }

@@ -30,7 +30,6 @@ struct store {
 	uint64_t version; // of the state as a whole: that of the last applied change
 	uint32_t
 		schema; // of the managers' state: by which rules they judge it (common/model/schema.h); muxes and agents do not know
-	uint32_t nodes_schema; // that all muxes and agents know, where anantactl has asked; else 0
 	struct paged_array vips; // struct vip_config *
 	struct paged_array muxes; // struct node_info *
 	struct paged_array hosts; // struct node_info *
@@ -185,7 +184,7 @@ static inline bool store_host_is_revoked(const struct store *s, const char *name
 	return host != NULL && host->is_revoked;
 }
 
-// Is the host on which the DIP is attached gone, or, from SCHEMA_OWNERS on, do muxes not reach the host that its route leads to?
+// Is the host on which the DIP is attached gone, or do muxes not reach the host that its route leads to?
 // NULL: neither, or the DIP is not attached.
 const struct store_mark *store_lookup_gone_host(const struct store *s, const struct ip_addr *dip);
 
@@ -226,14 +225,6 @@ bool store_is_routed(const struct store *s, const struct vip_config *vip);
 static inline const struct node_info *store_mux(const struct store *s, uint32_t i)
 {
 	return store_at(&s->muxes, i);
-}
-
-static inline bool store_muxes_know_stand_ins(const struct store *s)
-{
-	for (uint32_t i = 0; i < s->muxes.n; i++)
-		if (!store_mux(s, i)->knows_stand_ins && !store_mux(s, i)->is_revoked)
-			return false;
-	return true;
 }
 
 static inline const struct node_info *store_host(const struct store *s, uint32_t i)

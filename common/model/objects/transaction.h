@@ -12,7 +12,7 @@
 #include "common/model/objects/object.h"
 
 // The VIP must be at this version; 0: there must be none. With vip_version_settings_id: the settings must not have changed after it.
-// From SCHEMA_CALLERS on it may also name a group, or an object that the command does not change.
+// It may also name a group, or an object that the command does not change.
 struct vip_expect {
 	struct ip_addr vip;
 	uint64_t version;
@@ -35,7 +35,7 @@ struct stage_ref {
 
 // The numbers are on the wire.
 enum read_extent {
-	READ_EVERYTHING, // all VIPs, groups and settings. Before FEATURE_READ_SETS every extent means this
+	READ_EVERYTHING, // all VIPs, groups and settings
 	READ_LISTED, // those that the command changes, and `ids`
 	READ_VIPS, // also the VIPs of the tenant, owner and selector
 	READ_VIPS_AND_GROUPS, // also the groups and networks of the tenant
@@ -63,7 +63,7 @@ struct command_terms {
 	struct vip_expect_list expects;
 	struct stage_ref stage;
 	uint32_t n_reserved;
-	struct ip_addr *reserved; // pools do not choose these addresses for this command (FEATURE_CLUSTER_ADDRESSES)
+	struct ip_addr *reserved; // pools do not choose these addresses for this command
 	bool takes_over; // VIPs may change their owner or name, and an operator may take resting addresses
 	bool is_dry_run; // only in a request: the leader answers as it would, and changes nothing
 };

@@ -8,9 +8,9 @@ enum vip_edit_kind {
 	VIP_EDIT_GIVE,
 	VIP_EDIT_TAKE,
 	VIP_EDIT_POLICY,
-	VIP_EDIT_ADD_BACKEND, // leaders know these two from SCHEMA_STAYS on
+	VIP_EDIT_ADD_BACKEND,
 	VIP_EDIT_REMOVE_BACKEND,
-	VIP_EDIT_SERVE, // from SCHEMA_SEAMS on
+	VIP_EDIT_SERVE,
 };
 
 enum vip_edit_role { VIP_EDIT_ROLE_STAYS, VIP_EDIT_PRIMARY, VIP_EDIT_BACKUP }; // the numbers are on the wire
@@ -30,13 +30,13 @@ struct vip_edit {
 	uint32_t prefix_bits; // 0: it stays
 	bool as_is;
 	bool is_direct;
-	bool by_dhcp; // from SCHEMA_NAMES on
-	bool reserves; // VIP_EDIT_TAKE, from SCHEMA_STAYS on: the VIP stays, and becomes a reserved one
+	bool by_dhcp;
+	bool reserves; // VIP_EDIT_TAKE: the VIP stays, and becomes a reserved one
 	// Of a backend:
 	char endpoint[NAME_BYTES]; // "": all endpoints
 	uint16_t port; // 0: it stays, or is that of the endpoint's other DIPs
 	uint16_t weight; // 0: it stays, or is 1
-	uint8_t role; // enum vip_edit_role, from SCHEMA_RELEASES on
+	uint8_t role; // enum vip_edit_role
 };
 
 static inline bool vip_edit_is_of_backend(const struct vip_edit *edit)

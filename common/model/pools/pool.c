@@ -24,12 +24,11 @@ static const struct field usage_fields[] = {
 };
 static const struct record usage_record = { "a pool's usage", RECORD(usage_fields) };
 
-#define ADVERTISEMENTS                                                                                     \
-	LIST(FIELD_LIST, pool, advertisements), .most = LIMIT_ADVERTISEMENTS, .record = &advertisement_record, \
-											.feature = FEATURE_ADVERTISEMENTS
+#define ADVERTISEMENTS \
+	LIST(FIELD_LIST, pool, advertisements), .most = LIMIT_ADVERTISEMENTS, .record = &advertisement_record
 
 static const struct field announce_fields[] = {
-	{ "announce", ADVERTISEMENTS, .unit = "advertisement", .since = "0.6.0",
+	{ "announce", ADVERTISEMENTS, .unit = "advertisement",
 	  .text = "how and where the muxes announce the pool's addresses",
 	  .if_null = "it limits no announcements; if that is intended, omit it" },
 };

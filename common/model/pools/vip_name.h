@@ -36,8 +36,7 @@ void vip_unplace(struct vip_config *vip, bool is_v4);
 // Writes the VIP's address into `buf`, or its name if it is unplaced. Returns `buf`.
 const char *vip_title(const struct vip_config *vip, char buf[VIP_NAME_BYTES]);
 
-// Returns true if the VIP has a name, a pool, an owner or labels. These fields need SCHEMA_SITES in the managers, and
-// nothing in muxes and agents.
+// Returns true if the VIP has a name, a pool, an owner or labels.
 bool vip_has_naming(const struct vip_config *vip);
 
 // Returns ERR_CONFLICT if replacing `old` with `vip` would change its owner, or take its name away.

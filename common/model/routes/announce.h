@@ -7,7 +7,7 @@
 
 // Who passes a mux's routes on.
 enum routing {
-	ROUTING_UNKNOWN, // the mux is down or of 0.2.0, or the reader may not know
+	ROUTING_UNKNOWN, // the mux is down, or the reader may not know
 	ROUTING_NONE, // its configuration has neither "routes" nor "bgp"
 	ROUTING_OTHER, // it has "routes" and sees no BIRD: there may be static routes, or another daemon
 	ROUTING_BGP,
@@ -33,7 +33,7 @@ struct vip_run {
 	struct ip_addr first;
 	struct ip_addr last;
 	bool is_on_segment;
-	uint8_t segment_gap; // enum announce_gap. Muxes before 0.6.0 leave both at 0
+	uint8_t segment_gap; // enum announce_gap
 	uint8_t route_gap;
 };
 

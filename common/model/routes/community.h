@@ -20,5 +20,5 @@ struct communities {
 // Parses the numbers, or the name of a well-known community such as no-export.
 bool community_parse(const char *text, struct community *ret_community);
 
-// Formats a community as numbers. Store only this form, because programs before 0.7.0 know no names. Returns buf.
+// Formats a community as numbers. Only this form is stored. Returns buf.
 const char *community_format(const struct community *c, char buf[COMMUNITY_TEXT_BYTES]);

@@ -20,10 +20,10 @@ static const struct field token_fields[] = {
 	{ NUMBER(access_token, created_ms) },
 	{ NUMBER(access_token, expires_ms) },
 	{ NUMBER(access_token, session_ends_ms) },
-	{ .type = FIELD_FLAG, AT(access_token, is_read_only), .feature = FEATURE_TOKEN_LIMITS },
-	{ .type = FIELD_TEXT, AT(access_token, previous_hash), .feature = FEATURE_TOKEN_LIMITS },
-	{ NUMBER(access_token, previous_ends_ms), .feature = FEATURE_TOKEN_LIMITS },
-	{ .type = FIELD_TEXT, AT(access_token, person), .feature = FEATURE_SIGN_ON },
+	{ .type = FIELD_FLAG, AT(access_token, is_read_only) },
+	{ .type = FIELD_TEXT, AT(access_token, previous_hash) },
+	{ NUMBER(access_token, previous_ends_ms) },
+	{ .type = FIELD_TEXT, AT(access_token, person) },
 	{ UNKNOWN(access_token) },
 };
 const struct record access_token_record = { "an access token", RECORD(token_fields) };

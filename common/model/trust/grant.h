@@ -8,7 +8,6 @@
 #include "common/model/unknown.h"
 
 #define LIMIT_GRANTS 60000 // one for each host, and one for each tenant with a quota
-#define LIMIT_GRANTS_BEFORE_RELEASES 30000
 #define LIMIT_GRANT_TENANTS 256
 #define LIMIT_GRANT_PREFIXES 256
 #define GRANT_ALL_TENANTS "*"
@@ -21,7 +20,7 @@ enum grant_verb {
 	GRANT_DRAIN = 8, // DIPs
 	GRANT_GROUPS = 16, // security groups, and which DIPs are members
 	GRANT_ALL_VERBS = 31, // of a new grant
-	GRANT_LIMITS = 32, // of VIPs, including those that an operator has set; it counts from SCHEMA_CLUSTERS on
+	GRANT_LIMITS = 32, // of VIPs, including those that an operator has set
 	GRANT_RENEW = 64, // its own certificate
 	GRANT_NETWORKS = 128, // private networks
 	GRANT_STATE_VERBS = GRANT_ALL_VERBS | GRANT_NETWORKS, // each of these shows a part of the state

@@ -11,8 +11,8 @@ static const struct field quota_fields[] = {
 	{ .type = FIELD_NUMBER, AS("max_ports", quota, most[QUOTA_PORTS]) },
 	{ .type = FIELD_NUMBER, AS("max_groups", quota, most[QUOTA_GROUPS]) },
 	{ .type = FIELD_NUMBER, AT(quota, max_mb) },
-	{ NUMBER(quota, max_networks), .feature = FEATURE_NETWORK_QUOTAS },
-	{ NUMBER(quota, max_addresses), .feature = FEATURE_NETWORK_QUOTAS },
+	{ NUMBER(quota, max_networks) },
+	{ NUMBER(quota, max_addresses) },
 	{ UNKNOWN(quota) },
 };
 const struct record quota_record = { "a quota", RECORD(quota_fields) };
@@ -24,7 +24,7 @@ uint64_t quota_hash(const void *object)
 	hash_add_number(&hash, quota->max_mb);
 	for (int k = 0; k < QUOTA_KINDS; k++)
 		hash_add_number(&hash, quota->most[k]);
-	if (quota->max_networks != 0 || quota->max_addresses != 0) // other quotas keep the tags that older managers compute
+	if (quota->max_networks != 0 || quota->max_addresses != 0) // stored logs hold the tags of quotas without them
 		hash_add_number(&hash, (uint64_t)quota->max_networks << 32 | quota->max_addresses);
 	return hash;
 }

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "common/base/reason.h"
-#include "common/model/defaults.h"
 #include "common/model/field_rows.h"
 
 static const struct field revocation_fields[] = {
@@ -35,8 +34,7 @@ int standing_check(const struct standing *s, uint64_t from_s, const char *finger
 	identity_format(&s->who, who);
 	if (s->state == REVOCATION_REMOVED)
 		return error_because(err, REASON_NODE_REMOVED,
-		                     "%s was removed from the cluster; `anantactl pki admit %s` lets it in" DEFAULTS_HINT, who,
-		                     who);
+		                     "%s was removed from the cluster; `anantactl pki admit %s` lets it in", who, who);
 	if (s->state == STANDING_REVOKED || standing_covers(s, from_s, fingerprint))
 		return error_because(err, REASON_REVOKED,
 		                     "the certificate of %s is revoked; `anantactl pki admit %s -f FILE` admits a new one", who,

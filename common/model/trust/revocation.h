@@ -16,7 +16,6 @@
 #include "common/model/unknown.h"
 
 #define LIMIT_REVOCATIONS 120000
-#define LIMIT_REVOCATIONS_BEFORE_RELEASES 30000
 #define FINGERPRINT_BYTES 65 // SHA-256 of a certificate in hex, with its terminator
 
 enum revocation_status { STANDING_ADMITTED, REVOCATION_REMOVED, STANDING_REVOKED };

@@ -20,14 +20,12 @@ static const struct field token_fields[] = {
 	{ NUMBER(token, created_ms) },
 	{ NUMBER(token, expires_ms) },
 	{ .type = FIELD_TEXT, AT(token, tenant) },
-	{ .type = FIELD_TEXT, AT(token, replaces), .feature = FEATURE_IGNORABLE },
-	{ .type = FIELD_ADDR, AS("replaced_address", token, replaced_addr), .feature = FEATURE_IGNORABLE },
-	{ .type = FIELD_ADDR, AS("replaced_address6", token, replaced_addr6), .feature = FEATURE_IGNORABLE },
-	{ .type = FIELD_TEXT, AT(token, parent), .feature = FEATURE_TOKEN_LIMITS },
-	{ LIST(FIELD_ARRAY, token, prefixes), .most = LIMIT_JOIN_PREFIXES, .record = &prefix_record,
-	  .feature = FEATURE_FABRIC_JOINS },
-	{ LIST(FIELD_ARRAY, token, replaced_prefixes), .most = LIMIT_VM_PREFIXES, .record = &prefix_record,
-	  .feature = FEATURE_ADDED_PREFIXES },
+	{ .type = FIELD_TEXT, AT(token, replaces) },
+	{ .type = FIELD_ADDR, AS("replaced_address", token, replaced_addr) },
+	{ .type = FIELD_ADDR, AS("replaced_address6", token, replaced_addr6) },
+	{ .type = FIELD_TEXT, AT(token, parent) },
+	{ LIST(FIELD_ARRAY, token, prefixes), .most = LIMIT_JOIN_PREFIXES, .record = &prefix_record },
+	{ LIST(FIELD_ARRAY, token, replaced_prefixes), .most = LIMIT_VM_PREFIXES, .record = &prefix_record },
 	{ UNKNOWN(token) },
 };
 const struct record token_record = { "a token", RECORD(token_fields) };
@@ -39,9 +37,8 @@ static const struct field machine_fields[] = {
 	{ .type = FIELD_TEXT, AT(join_machine, api) },
 	{ .type = FIELD_TEXT, AT(join_machine, raft) },
 	{ NUMBER(join_machine, gateway_port) },
-	{ .type = FIELD_FLAG, AT(join_machine, is_dedicated), .feature = FEATURE_FABRIC_JOINS },
-	{ LIST(FIELD_ARRAY, join_machine, prefixes), .most = LIMIT_JOIN_PREFIXES, .record = &prefix_record,
-	  .feature = FEATURE_FABRIC_JOINS },
+	{ .type = FIELD_FLAG, AT(join_machine, is_dedicated) },
+	{ LIST(FIELD_ARRAY, join_machine, prefixes), .most = LIMIT_JOIN_PREFIXES, .record = &prefix_record },
 };
 const struct record join_machine_record = { "a machine", RECORD(machine_fields) };
 
@@ -60,7 +57,7 @@ static const struct field join_fields[] = {
 	{ NUMBER(join, joined_ms) },
 	{ .type = FIELD_TEXT, AT(join, tenant) },
 	{ .type = FIELD_FLAG, AT(join, is_at_address) },
-	{ .type = FIELD_FLAG, AT(join, is_at_address6), .feature = FEATURE_IGNORABLE },
+	{ .type = FIELD_FLAG, AT(join, is_at_address6) },
 	{ .type = FIELD_TEXT, AS("gateway_key", join, keys[JOIN_GATEWAY]) },
 	{ .type = FIELD_TEXT, AS("gateway_certificate", join, certificates[JOIN_GATEWAY]) },
 	{ UNKNOWN(join) },

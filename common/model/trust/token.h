@@ -46,7 +46,7 @@ struct token {
 	uint32_t max_uses;
 	uint32_t ttl_s;
 	bool is_revoked;
-	char tenant[NAME_BYTES]; // owns what joins, from SCHEMA_CLUSTERS on; "": nobody
+	char tenant[NAME_BYTES]; // owns what joins; "": nobody
 	// The lost server whose place in the VIPs goes to the machine that joins. "": there is none.
 	char replaces[NAME_BYTES];
 	struct ip_addr replaced_addr; // as in struct node_info
@@ -113,7 +113,7 @@ struct join {
 	bool insists; // it becomes a manager even if there are three
 	bool is_member; // it has shown the certificate of a role that it has already
 	bool is_at_address; // its request came from one of its addresses; only set with a tenant
-	bool is_at_address6; // and that was addr6; only set from SCHEMA_STAYS on
+	bool is_at_address6; // and that was addr6
 	char tenant[NAME_BYTES]; // the token's
 	char keys[JOIN_ROLES][FINGERPRINT_BYTES]; // SHA-256 of its public keys
 	char certificates[JOIN_ROLES][FINGERPRINT_BYTES]; // that the leader has signed for all but a manager

@@ -12,18 +12,18 @@ static const struct field policy_fields[] = {
 	{ "groups", LIST(FIELD_ADDRS, dip_policy, groups), 0, LIMIT_GROUPS_PER_TENANT, .unit = "group" },
 	{ "egress-pps", NUMBER(dip_policy, egress_pps), 1, LIMIT_EGRESS_PPS },
 	{ "egress-bps", NUMBER(dip_policy, egress_bps), LIMIT_EGRESS_BPS_MIN, LIMIT_EGRESS_BPS },
-	{ .type = FIELD_ADDR, AT(dip_policy, locator), .feature = FEATURE_IGNORABLE },
+	{ .type = FIELD_ADDR, AT(dip_policy, locator) },
 	{ UNKNOWN(dip_policy) },
 };
 const struct record dip_policy_record = { "a DIP's policy", RECORD(policy_fields) };
 
 static const struct field freed_fields[] = {
-	{ .type = FIELD_ADDR, AT(freed_policy, id), .is_required = true, .feature = FEATURE_FREED_POLICIES },
-	{ .type = FIELD_TEXT, AT(freed_policy, host), .feature = FEATURE_FREED_POLICIES },
-	{ NUMBER(freed_policy, until_ms), .feature = FEATURE_FREED_POLICIES },
-	{ NUMBER(freed_policy, declared), .feature = FEATURE_FREED_POLICIES },
-	{ NUMBER(freed_policy, declared_options), .feature = FEATURE_FREED_POLICIES },
-	{ .type = FIELD_BLOCK, AT(freed_policy, policy), .record = &dip_policy_record, .feature = FEATURE_FREED_POLICIES },
+	{ .type = FIELD_ADDR, AT(freed_policy, id), .is_required = true },
+	{ .type = FIELD_TEXT, AT(freed_policy, host) },
+	{ NUMBER(freed_policy, until_ms) },
+	{ NUMBER(freed_policy, declared) },
+	{ NUMBER(freed_policy, declared_options) },
+	{ .type = FIELD_BLOCK, AT(freed_policy, policy), .record = &dip_policy_record },
 	{ UNKNOWN(freed_policy) },
 };
 const struct record freed_policy_record = { "a freed policy", RECORD(freed_fields) };

@@ -9,13 +9,12 @@ const struct field_word rule_directions[] = { { "in", RULE_IN }, { "out", RULE_O
 
 static const struct field rule_fields[] = {
 	{ "direction", .type = FIELD_WORD, AT(group_rule, direction), .words = rule_directions, .is_required = true,
-	  .is_shown = true, .example = "\"in\"", .since = "0.2.0", .feature = FEATURE_WALLS,
+	  .is_shown = true, .example = "\"in\"",
 	  .text = "`in`: connections to a member. `out`: connections from a member" },
 	TRAFFIC_ROWS(group_rule, traffic,
 	             "the remote addresses. A rule without `prefix` or `group` matches all addresses of both families",
 	             false),
-	{ "group", .type = FIELD_TEXT, AT(group_rule, group), .example = "\"web\"", .since = "0.2.0",
-	  .feature = FEATURE_WALLS,
+	{ "group", .type = FIELD_TEXT, AT(group_rule, group), .example = "\"web\"",
 	  .text = "instead of `prefix`: the other end is a member of this group of the same tenant" },
 };
 
@@ -30,12 +29,12 @@ static int complete_rule(void *object, uint64_t given, struct error *err)
 const struct record group_rule_record = { "a rule", RECORD(rule_fields), complete_rule };
 
 static const struct field group_fields[] = {
-	{ "group", .type = FIELD_NAME, AT(security_group, name), .is_required = true, .example = "\"db\"", .since = "0.2.0",
-	  .feature = FEATURE_WALLS, .text = "unique among the tenant's security groups" },
+	{ "group", .type = FIELD_NAME, AT(security_group, name), .is_required = true, .example = "\"db\"",
+	  .text = "unique among the tenant's security groups" },
 	{ "tenant", .type = FIELD_NAME, AT(security_group, tenant), .is_required = true, .example = "\"shop\"",
-	  .since = "0.2.0", .feature = FEATURE_WALLS, .text = "only DIPs of this tenant can be members" },
+	  .text = "only DIPs of this tenant can be members" },
 	{ "rules", LIST(FIELD_LIST, security_group, rules), 0, LIMIT_RULES_PER_DIP, .unit = "rule",
-	  .record = &group_rule_record, .is_required = true, .is_shown = true, .since = "0.2.0", .feature = FEATURE_WALLS,
+	  .record = &group_rule_record, .is_required = true, .is_shown = true,
 	  .text = "the allowed connections. `[]` allows none" },
 	{ UNKNOWN(security_group) },
 };

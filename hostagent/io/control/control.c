@@ -12,7 +12,7 @@
 #include "common/io/os/long_work.h"
 #include "common/io/os/periodic.h"
 #include "common/model/conditions/conditions.h"
-#include "common/model/released_texts.h"
+#include "common/model/stored_causes.h"
 #include "hostagent/core/health/reports.h"
 #include "hostagent/io/control/control_parts.h"
 #include "hostagent/io/flows/flow_transfer.h"

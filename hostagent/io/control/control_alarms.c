@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "common/model/conditions/conditions.h"
-#include "common/model/released_texts.h"
+#include "common/model/stored_causes.h"
 #include "hostagent/io/control/control_parts.h"
 
 // ---- Interfaces of VMs ----

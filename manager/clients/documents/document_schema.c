@@ -124,9 +124,13 @@ static json_t *of_settings_input(void)
 		if (f->name == NULL)
 			continue;
 		json_t *properties = json_object_get(within(schema, f->group), "properties");
-		json_object_set_new(properties, f->name,
-		                    json_pack("{s:[O, {s:s, s:[s]}]}", "anyOf", json_object_get(properties, f->name), "type",
-		                              "string", "enum", SETTINGS_DEFAULT_WORD));
+		json_t *property = json_object_get(properties, f->name);
+		if (f->type != FIELD_WORD)
+			json_object_set_new(properties, f->name,
+			                    json_pack("{s:[O, {s:s, s:s}]}", "anyOf", property, "type", "string", "pattern",
+			                              "^" SETTINGS_DEFAULT_WORD "$"));
+		else if (field_word_parse(f->words, SETTINGS_DEFAULT_WORD) == NULL)
+			json_array_append_new(json_object_get(property, "enum"), json_string(SETTINGS_DEFAULT_WORD));
 	}
 	return schema;
 }

@@ -188,7 +188,8 @@ json_t *settings_json_make_whole(const struct store *state, enum settings_reader
 	{
 		const bool is_inherited =
 			f->type == FIELD_WORD && field_number(f, &finalized) != field_number(f, &state->settings);
-		if (is_inherited || (f->feature < N_FEATURES && !feature_is_enabled(f->feature, state->schema)))
+		if (is_inherited ||
+		    (f->feature != FEATURE_NONE && f->feature < N_FEATURES && !feature_is_enabled(f->feature, state->schema)))
 			continue;
 		json_t *value = make_value(f, &state->settings);
 		if (value == NULL && f->type == FIELD_NUMBER && reader == SETTINGS_FOR_FILE)

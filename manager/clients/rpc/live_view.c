@@ -9,7 +9,7 @@
 #include "common/model/conditions/conditions.h"
 #include "common/model/node_state.h"
 #include "common/model/objects/health.h"
-#include "common/model/released_texts.h"
+#include "common/model/stored_causes.h"
 #include "manager/core/joining/dormant.h"
 #include "manager/core/state/vip_health.h"
 
@@ -208,7 +208,7 @@ static bool count_dips(const struct live_view *v, const struct store *store, con
 			continue;
 		counts->n_healthy += dip.state == DIP_HEALTHY && (row->is_used || !e->dips[i].is_backup);
 		const bool is_standby =
-			vip_health_expects_standbys(vip) && !row->is_used && released_probe_was_declined(dip.cause);
+			vip_health_expects_standbys(vip) && !row->is_used && cause_probe_was_declined(dip.cause);
 		counts->n_faulty += dip.state != DIP_HEALTHY && !is_standby;
 		if (dip.state != DIP_HEALTHY)
 			append_dip(counts->faults, sizeof counts->faults, &row->dip, dip.cause);

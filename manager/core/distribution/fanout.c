@@ -8,7 +8,7 @@ struct fanout fanout_begin(const struct cluster_state *s)
 uint32_t fanout_n_hosts(const struct cluster_state *s, const struct topic *t)
 {
 	if (topic_is_for_all(t))
-		return t->id.kind == TOPIC_COVERED_HOSTS ? 0 : s->store.hosts.n;
+		return s->store.hosts.n;
 	return t->id.kind == TOPIC_HOST ? 1 : t->followers.n;
 }
 

@@ -150,7 +150,6 @@ static void add_objects(struct listing *l, const struct topic *t)
 	switch (t->id.kind) {
 	case TOPIC_CLUSTER: add_cluster(l); break;
 	case TOPIC_UNCOVERED: add_uncovered(l); break;
-	case TOPIC_COVERED_HOSTS: break;
 	case TOPIC_ADDRESSES4:
 	case TOPIC_ADDRESSES6: add_addresses(l, t->id.kind == TOPIC_ADDRESSES6); break;
 	case TOPIC_FASTPATH_VMS: add_fastpath_vms(l); break;
@@ -330,7 +329,7 @@ bool host_view_needs_address(const struct host_view *v, const struct ip_addr *di
 	if (!topic_is_followed(audiences_addresses(&v->state->audiences, dip), v->host) ||
 	    audiences_find_cover(&store->settings, dip) != NULL)
 		return false;
-	const struct dip_info *info = audiences_lookup_address(store, dip);
+	const struct dip_info *info = store_lookup_address(store, dip);
 	const struct node_info *host = dip_info_is_machine(info) ? store_lookup_host(store, info->host) : NULL;
 	return info != NULL && !(node_info_only_claims(host, dip) && tenant_rules_hides_address(host, v->name));
 }

@@ -8,7 +8,7 @@
 #include "common/model/event_object.h"
 #include "common/model/objects/inherited.h"
 #include "common/model/qualified_name.h"
-#include "common/model/released_texts.h"
+#include "common/model/stored_causes.h"
 #include "common/model/objects/announced.h"
 #include "manager/core/trust/rights.h"
 
@@ -143,7 +143,7 @@ static bool is_about_service(const struct cluster_event *e)
 static bool has_event_of_dip(const struct sight *s, const struct cluster_event *e, const struct ip_addr *dip)
 {
 	struct ip_addr named;
-	if (released_read_vip_of_dip_event(e->cause, &named))
+	if (cause_read_vip_of_dip_event(e->cause, &named))
 		return visibility_has_vip_at(s, &named, e->time_ms - 1);
 	if (e->tenant[0] != '\0' && strcmp(e->tenant, store_owner(&s->state->store, dip)) == 0)
 		return true;
@@ -181,7 +181,7 @@ void event_redact_for(const struct sight *s, struct cluster_event *e)
 static bool has_mark_of_dip(const struct sight *s, const struct object_key *key)
 {
 	struct ip_addr vip;
-	return released_read_leading_addr(key->name, &vip) ? sight_has_vip(s, &vip) : visibility_has_dip(s, &key->addr);
+	return cause_read_leading_addr(key->name, &vip) ? sight_has_vip(s, &vip) : visibility_has_dip(s, &key->addr);
 }
 
 bool visibility_has_dip_on(const struct sight *s, const char *host)

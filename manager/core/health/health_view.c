@@ -263,16 +263,6 @@ void health_view_on_change(struct health_view *v, const struct cluster_state *s,
 	}
 }
 
-void health_view_on_schema(struct health_view *v)
-{
-	for (uint32_t i = 0; i < v->n_hosts; i++)
-		for (struct health_result *r = v->hosts[i]->results; r != NULL; r = r->next_of_host)
-			if (probe_result_is_of_port(&r->probe)) {
-				r->absent_version = 0;
-				health_results_set_due(&v->results, r, !v->hosts[i]->is_due);
-			}
-}
-
 // ---- changes to propose ----
 
 static int append(const struct object_key *key, const char *cause, struct change_list *changes)

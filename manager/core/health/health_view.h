@@ -9,7 +9,7 @@
 // The word of a host counts for the DIPs that are attached there, in endpoints that have a probe; what else it says is kept
 // and counts when it becomes so (a VIP is deleted and made again before the agent sees either), unless the agent has
 // acknowledged a version without it: then its probe begins anew, and its next result is news.
-// What hosts say of the ports of their VMs takes the same way, as results without an endpoint; it counts from SCHEMA_ATTACHED on.
+// What hosts say of the ports of their VMs takes the same way, as results without an endpoint.
 // Nothing needs to be told of the fate of a command: what the state does not say stays due.
 //
 // Threads: one owner. Pure. Cost: a report O(results), plus for a whole one the DIPs of the host; a change of a VIP or a
@@ -53,9 +53,6 @@ void health_view_on_disconnect(struct health_view *v, const char *host); // forg
 
 // An object of this key was changed by a command that is applied: for each change of it, whoever made it.
 void health_view_on_change(struct health_view *v, const struct cluster_state *s, const struct object_key *key);
-
-// The state has another schema: marks of ports may be now.
-void health_view_on_schema(struct health_view *v);
 
 // May there be changes?
 static inline bool health_view_is_due(const struct health_view *v)

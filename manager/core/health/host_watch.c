@@ -4,7 +4,7 @@
 
 #include "common/base/memory.h"
 #include "common/model/conditions/conditions.h"
-#include "common/model/released_texts.h"
+#include "common/model/stored_causes.h"
 #include "common/model/schema.h"
 #include "manager/core/health/ping_pace.h"
 #include "manager/core/joining/dormant.h"
@@ -285,7 +285,7 @@ int host_watch_expect(struct host_watch *w, const struct store *store, const cha
 	struct watched_host *h = insert(w, host, HOST_EXPECTED, now);
 	if (h == NULL)
 		return ERR_NO_MEMORY;
-	h->has_ended = mark != NULL && released_read_mark(mark->info.cause) == MARK_CAUSE_STOPPED;
+	h->has_ended = mark != NULL && cause_read_mark(mark->info.cause) == MARK_CAUSE_STOPPED;
 	set_dormant(w, h, host_is_dormant(store, host));
 	set_to_ask(w, h, true);
 	return follow_families(w, store, host);

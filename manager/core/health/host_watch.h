@@ -17,13 +17,12 @@
 //   and that for so long     DEAD, settings.host_dead_s after anybody last heard of it: agents let VMs reset its connections
 //   none has said anything   SILENT when it is marked, then as before, never DEAD
 //
-// So where no mux can say it (they are of version 0.1.0, or there is none) a host counts as silent at once: a dead host is far more frequent
+// So where no mux can say it (there may be none) a host counts as silent at once: a dead host is far more frequent
 // than one that only managers have lost, and of the latter no more is lost than UDP flows whose bucket has another owner. To be taken for
 // dead would cost its TCP connections, too; nobody has seen that they are lost. Muxes are asked when an agent is disconnected, which
 // is before its mark is due, and again as long as the host is marked: until they answer, what they said before does not count.
 // A host that is connected, while no mux has reached it for host_gone_ms over IPv4 or IPv6, is marked, too, for its DIPs of that family: nothing
 // that tenants send arrives there. The mark goes when a mux reaches it. Not so if that would make more than fail_static_percent of all hosts: then muxes are cut off.
-// The marks are the same when the cluster is at an earlier schema than SCHEMA_ATTACHED, but for their silence, which is then not written.
 //
 // The mark of a host that is back is taken away by its whole health report (health_view.h), not here: connected alone is not
 // yet known to be well. Coming back before the mark was proposed leaves no trace.

@@ -3,11 +3,11 @@
 #pragma once
 
 #include "common/model/objects/store.h"
-#include "common/model/released_texts.h"
+#include "common/model/stored_causes.h"
 
 static inline bool mark_is_dormant(const struct mark_info *gone)
 {
-	return released_read_mark(gone->cause) == MARK_CAUSE_DORMANT;
+	return cause_read_mark(gone->cause) == MARK_CAUSE_DORMANT;
 }
 
 static inline bool host_is_dormant(const struct store *s, const char *host)

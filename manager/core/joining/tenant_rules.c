@@ -31,7 +31,7 @@ bool tenant_rules_owns_host(const struct store *s, const char *tenant, const str
 
 const struct node_info *tenant_rules_lookup_host(const struct store *s, const char *name)
 {
-	const struct node_info *host = replays_before(s, SCHEMA_CLUSTERS) ? NULL : store_lookup_host(s, name);
+	const struct node_info *host = store_lookup_host(s, name);
 	return host != NULL && tenant_rules_owns_host(s, store_owner(s, &host->addr), host) ? host : NULL;
 }
 

@@ -11,7 +11,7 @@
 #include "manager/core/joining/join_facts.h"
 
 #define TENANT_RULES_DORMANT_KEPT 256 // not counting those that went within the last hour
-#define TENANT_RULES_MANY_REVOCATIONS (LIMIT_REVOCATIONS_BEFORE_RELEASES / 2)
+#define TENANT_RULES_MANY_REVOCATIONS 15000
 
 // Checks that the certificate tenant/NAME may be issued. Returns ERR_DENIED if it is revoked or has no grant.
 NODISCARD int tenant_rules_check_certificate(const struct store *s, const char *tenant, struct error *err);

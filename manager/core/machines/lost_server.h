@@ -38,7 +38,7 @@ bool lost_server_find_former(const struct store *s, const struct lineage *l, con
 uint64_t lost_server_manager_of(const struct store *s, const struct node_info *node);
 
 // Lists the identities that root may have on a server, and returns their number. New certificates get the first, in
-// which a long name ends in a hash. Releases up to 0.5.0 cut such a name, which gives the second.
+// which a long name ends in a hash. Certificates of releases up to 0.5.0 have the second, in which it is cut.
 #define SERVER_ROOT_IDENTITIES 2
 uint32_t server_root_identities(const char *server, struct identity ret_identities[SERVER_ROOT_IDENTITIES]);
 

@@ -4,7 +4,7 @@
 
 #include "common/model/conditions/conditions.h"
 #include "common/model/event_object.h"
-#include "common/model/released_texts.h"
+#include "common/model/stored_causes.h"
 #include "common/model/schema.h"
 
 #define SUMS_MAX 64 // VIPs that are compared: muxes name those that are farthest above their shares first
@@ -215,7 +215,7 @@ static bool read_away(const struct cluster_event *e, uint32_t *ret_away_s)
 	uint64_t away_s;
 	if (!event_is(e, EVENT_VIP_BLACKHOLED) && !event_is(e, EVENT_VIP_DIVERTED))
 		return false;
-	if (!released_read_back_in(e->cause, LADDER_AWAY_MAX_S, &away_s))
+	if (!cause_read_back_in(e->cause, LADDER_AWAY_MAX_S, &away_s))
 		return false;
 	*ret_away_s = (uint32_t)away_s;
 	return true;

@@ -12,7 +12,7 @@
 //             twice as long, LADDER_AWAY_MAX_S at most
 //
 // A mark holds at all muxes only on the word of two, or of the only one that there is. On the word of one it holds at that mux alone. When
-// routers then send the flood to another mux, and that reports the same VIP, the mark is extended to all. (From SCHEMA_TRUST on.)
+// routers then send the flood to another mux, and that reports the same VIP, the mark is extended to all.
 //
 // At most one VIP a time, and no other for LADDER_INTERVAL_MS: what muxes report then has to be the effect of the one before. A burst that is
 // shorter than LADDER_PATIENCE_MS, less the second over which muxes measure, costs nobody anything here.

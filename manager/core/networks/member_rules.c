@@ -1,6 +1,6 @@
 #include "manager/core/networks/member_rules.h"
 
-#include "common/model/replay/behaviours.h"
+#include "common/model/objects/behaviours.h"
 #include "common/model/pools/addr_range.h"
 #include "common/model/replay/old_schemas.h"
 #include "manager/core/index/owned_array.h"
@@ -331,10 +331,8 @@ bool member_rules_is_same_vm(const struct network_facts *f, const struct dip_inf
 // NULL: a rebuilt VM gets its address back.
 static const char *explain_no_rebuilds(const struct store *store)
 {
-	if (replays_before(store, SCHEMA_NAMES))
-		return "a rebuilt VM gets its address back only after `anantactl cluster finalize`";
 	if (!member_rules_follow_rebuilds(store))
-		return "a rebuilt VM does not get its address back while `compatibility.release` is 0.5.0";
+		return "a rebuilt VM gets its address back only after `anantactl cluster finalize`";
 	return NULL;
 }
 

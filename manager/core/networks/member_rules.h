@@ -56,8 +56,7 @@ struct dip_info member_rules_any_nic(const struct dip_info *request);
 // Returns true if a VM that is rebuilt with new MACs keeps its addresses.
 bool member_rules_follow_rebuilds(const struct store *store);
 
-// Returns true if both addresses belong to one VM (common/model/networks/vm_identity.h). Before SCHEMA_NAMES, only the
-// VM names decide.
+// Returns true if both addresses belong to one VM (common/model/networks/vm_identity.h).
 bool member_rules_is_same_vm(const struct network_facts *f, const struct dip_info *a, const struct dip_info *b);
 
 // Writes into `warning` why a member that has just been given its address has neither its VM's earlier address nor the

@@ -10,8 +10,7 @@
 // Returns ERR_CONFLICT if the change is refused.
 NODISCARD int prefix_rules_check(const struct store *store, const struct change *c, struct error *err);
 
-// Checks the network's routes, and returns ERR_CONFLICT if one lies in networks.prefixes. Before SCHEMA_SEAMS, only a
-// default route may contain those prefixes.
+// Checks the network's routes, and returns ERR_CONFLICT if one lies in networks.prefixes.
 NODISCARD int prefix_rules_check_routes(const struct cluster_settings *settings, uint32_t schema,
                                         const struct network *network, struct error *err);
 

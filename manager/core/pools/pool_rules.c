@@ -101,22 +101,6 @@ int pool_rules_check_change(const struct store *store, const struct pool_index *
 	return old != NULL ? check_vips_stay(store, old, c->pool, err) : 0;
 }
 
-int pool_rules_check_client(const struct store *store, const struct change_list *changes, uint32_t schema,
-                            struct error *err)
-{
-	for (uint32_t i = 0; !feature_is_enabled(FEATURE_ADVERTISEMENTS, schema) && i < changes->n; i++) {
-		const struct change *c = &changes->items[i];
-		if (c->key.kind != OBJECT_POOL || c->is_delete)
-			continue;
-		const struct pool *old = store_lookup_pool(store, c->key.name);
-		if (old != NULL && old->n_advertisements > 0)
-			return error_set(err, ERR_VERSION,
-			                 "pool: \"%s\" has the field announce, which this client would drop; upgrade the client",
-			                 old->name);
-	}
-	return 0;
-}
-
 // ---- choosing an address ----
 
 static unsigned long long whole_seconds(uint64_t ms)

@@ -1,4 +1,4 @@
-// What pools, names and owners demand of a command, from SCHEMA_SITES on. These functions only decide, and
+// What pools, names and owners demand of a command. These functions only decide, and
 // manager/core/state/cluster_state_pools.c acts.
 //
 //   pool    overlaps no other one, and keeps the addresses of the VIPs that name it
@@ -47,8 +47,3 @@ struct pool_cursor { // all 0: the beginning
 // Returns the next VIP that has an address of the pool, whether or not it names the pool.
 // Returns NULL after the last one.
 const struct vip_config *pool_next_vip(const struct store *store, const struct pool *pool, struct pool_cursor *cursor);
-
-// Returns ERR_VERSION if a client changes a pool that has advertisements, but knows only an earlier schema and would
-// therefore drop them.
-NODISCARD int pool_rules_check_client(const struct store *store, const struct change_list *changes, uint32_t schema,
-                                      struct error *err);

@@ -1,4 +1,4 @@
-// Holds objects against the filter of a query. Clients use it too, because leaders up to 0.2.0 send all objects.
+// Holds objects against the filter of a query.
 //
 // The text is looked for in these, in any case:
 //   VIP        address, NAME@TENANT

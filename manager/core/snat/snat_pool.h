@@ -8,7 +8,7 @@
 //   held       leased to one holder
 //
 // A holder is a DIP that may lease here. Ranges are numbered by port / range_size.
-// With runs (SCHEMA_SCALE), a grant is the first unused span that is long enough, from a place that the seed chooses. If there is none, freed runs
+// With runs, a grant is the first unused span that is long enough, from a place that the seed chooses. If there is none, freed runs
 // are added, the longest free first, until there is one. If that fails too, it is the longest span. Without runs, a grant is one range, and unused
 // ranges come in a scrambled order.
 // Deterministic: the next grant depends only on the leases, on when ranges were freed and in which order, on the VIP's

@@ -16,7 +16,7 @@
 // The version rises by one with every command that changed a lease; beside it the state keeps which leases changed lately.
 // Deterministic: the only time is that of the commands, and it never goes back.
 // A pool outlives its VIP until the quarantine of its ranges has passed, for the case that the VIP comes back.
-// From SCHEMA_SCALE on, leases are granted in runs. At max_runs, requests and new holders are refused, and holders get no more ahead of need.
+// Leases are granted in runs. At max_runs, requests and new holders are refused, and holders get no more ahead of need.
 // An end is never refused, although it may cut a run in two.
 // Cost: that of the pools concerned, and O(log n) to find them. Threads: as cluster_state.
 #pragma once
@@ -38,7 +38,7 @@
 	600000 // a range that has been free for so long after its quarantine is as one that was never leased
 #define SNAT_DEMAND_SHARE 16 // a request gets at most this part of what is left, or as much as its DIP holds
 
-// Agents number requests by their clocks, in microseconds. Before SCHEMA_STAYS, a request also counts as a repetition
+// Agents number requests by their clocks, in microseconds. In old logs, a request also counts as a repetition
 // if it is older than the DIP's last one by less than this.
 #define SNAT_SEQ_SPAN 60000000u
 

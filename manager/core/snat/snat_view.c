@@ -3,7 +3,6 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
-#include "common/model/schema.h"
 
 struct snat_view {
 	struct snat_image head; // without lists
@@ -37,11 +36,11 @@ void snat_view_destroy(struct snat_view *view)
 	memory_free(view);
 }
 
-static int append_held(const struct snat_pool *pool, enum lease_form form, struct lease_list *list)
+static int append_held(const struct snat_pool *pool, struct lease_list *list)
 {
 	for (uint32_t i = 0; i < pool->held.n; i++) {
 		const struct lease run = snat_pool_run_at(pool, i);
-		if (lease_list_append_as(list, &run, form) != 0)
+		if (lease_list_append(list, &run) != 0)
 			return ERR_NO_MEMORY;
 	}
 	return 0;
@@ -50,7 +49,7 @@ static int append_held(const struct snat_pool *pool, enum lease_form form, struc
 static int get_pool(const struct snat_pool *pool, struct snat_image *image)
 {
 	struct lease run;
-	int code = append_held(pool, LEASE_RUNS, &image->held);
+	int code = append_held(pool, &image->held);
 	for (uint32_t at = 0; code == 0 && snat_pool_next_freed(pool, &at, &run);)
 		code = lease_list_append(&image->freed, &run);
 	for (uint32_t i = 0; code == 0 && i < pool->holders.n; i++)
@@ -89,10 +88,9 @@ int snat_view_get_image(const struct snat_view *view, struct snat_image *ret_ima
 	return 0;
 }
 
-int snat_view_next_leases(const struct snat_view *view, uint32_t mux_schema, uint32_t *cursor, struct lease_list *list)
+int snat_view_next_leases(const struct snat_view *view, uint32_t *cursor, struct lease_list *list)
 {
 	if (*cursor == view->pools.n)
 		return ERR_NOT_FOUND;
-	return append_held(paged_array_at(&view->pools, (*cursor)++), mux_schema < SCHEMA_SCALE ? LEASE_BLOCKS : LEASE_RUNS,
-	                   list);
+	return append_held(paged_array_at(&view->pools, (*cursor)++), list);
 }

@@ -13,7 +13,6 @@ void snat_view_destroy(struct snat_view *view);
 
 NODISCARD int snat_view_get_image(const struct snat_view *view, struct snat_image *ret_image);
 
-// Appends the held leases of the next VIP, at most SNAT_UNITS records, in the form that a mux of this schema reads. Set
+// Appends the held leases of the next VIP, at most SNAT_UNITS records. Set
 // *cursor to 0 first. Returns ERR_NOT_FOUND after the last VIP, and ERR_NO_MEMORY if out of memory.
-NODISCARD int snat_view_next_leases(const struct snat_view *view, uint32_t mux_schema, uint32_t *cursor,
-                                    struct lease_list *list);
+NODISCARD int snat_view_next_leases(const struct snat_view *view, uint32_t *cursor, struct lease_list *list);

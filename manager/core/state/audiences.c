@@ -238,7 +238,7 @@ static struct uncovered index_via(struct cluster_state *s, struct ip_addr addr)
 {
 	const struct dip_info *dip = store_lookup_dip(&s->store, &addr);
 	const bool has_via = dip != NULL && dip_info_has_via(dip);
-	const bool is = has_via && !settings_cover_via(&s->store.settings, s->store.schema, dip);
+	const bool is = has_via && !settings_cover_via(&s->store.settings, dip);
 	(void)set_member(&s->audiences, SET_VIAS, &addr, has_via);
 	return (struct uncovered){ .was = set_member(&s->audiences, SET_UNCOVERED_VIAS, &addr, is), .is = is };
 }
@@ -260,16 +260,6 @@ static int compare_end(const void *key, const void *item)
 	return ip_addr_compare(dip, run->first) <= 0 || ip_prefix_contains(run->prefix, dip) ? 1 : -1;
 }
 
-static bool keeps_stopped_addresses(const struct store *store)
-{
-	return store->schema >= SCHEMA_STAYS;
-}
-
-const struct dip_info *audiences_lookup_address(const struct store *store, const struct ip_addr *addr)
-{
-	return keeps_stopped_addresses(store) ? store_lookup_address(store, addr) : store_lookup_dip(store, addr);
-}
-
 const struct ip_prefix *audiences_find_cover(const struct cluster_settings *settings, const struct ip_addr *dip)
 {
 	for (uint32_t i = 0; i < settings->n_no_snat; i++)
@@ -283,7 +273,7 @@ const struct dip_info *audiences_next_address(const struct store *store, const s
 {
 	const struct ip_prefix families[2] = { { .addr = ip_addr_from_v4(0) }, { .bits = 0 } };
 	void *ignored;
-	const uint32_t n = keeps_stopped_addresses(store) ? store_n_addresses(store) : store->dips.n;
+	const uint32_t n = store_n_addresses(store);
 	while (*i < n) {
 		const struct dip_info *dip = store_address(store, (*i)++);
 		struct dip_run run = { &dip->dip, ip_addr_is_v4(&dip->dip) == is_ip6 ? &families[!is_ip6] : NULL };
@@ -447,8 +437,8 @@ int audiences_note(struct cluster_state *s, const struct change *c)
 		note_locator(s, c);
 	if (c->key.kind != OBJECT_DIP || audiences_find_cover(&a->settings, addr) != NULL)
 		return a->topics.code;
-	const bool was_listed = audiences_lookup_address(&s->store, addr) != NULL;
-	const bool is_listed = !c->is_delete && (!c->dip.is_stopped || keeps_stopped_addresses(&s->store));
+	const bool was_listed = store_lookup_address(&s->store, addr) != NULL;
+	const bool is_listed = !c->is_delete;
 	if (was_listed != is_listed)
 		add_note(a, audiences_addresses(a, addr)->id, c->key);
 	return a->topics.code;
@@ -483,7 +473,8 @@ static void touch_host(struct cluster_state *s, const struct object_key *key)
 {
 	struct audiences *a = &s->audiences;
 	const struct uncovered u = index_host(s, key->name);
-	publish(a, a->single[u.was || u.is ? TOPIC_UNCOVERED : TOPIC_COVERED_HOSTS], *key);
+	if (u.was || u.is)
+		publish(a, a->single[TOPIC_UNCOVERED], *key);
 	add_note(a, topic_id_of_name(TOPIC_NODE, key->name), *key);
 	(void)make_stale(a, topic_id_of_name(TOPIC_HOST, key->name));
 }

@@ -4,7 +4,6 @@
 //   CLUSTER         cluster, settings, keys, muxes, managers, and the     all
 //                   revocation statuses of managers
 //   UNCOVERED       hosts and `via` DIPs outside the prefixes (covered.h) all
-//   COVERED_HOSTS   the other hosts                                       agents from before SCHEMA_SCALE
 //   ADDRESSES4, 6   the bare addresses of DIPs outside snat.never         hosts that translate for a DIP of that family
 //   FASTPATH_VMS    whole VIPs that may use Fastpath, and their vias      hosts that have one
 //   HOST            the DIPs that involve the host, and their policies    that host
@@ -12,7 +11,6 @@
 //   TENANT          its groups, policies and networks                     hosts of its DIPs, and of its VIPs with access lists
 //   VIP             it, its history, and the vias of its servers          hosts of the DIPs that it holds or held, unless disowned
 //
-// Prefixes cover nothing before SCHEMA_SCALE, since a leader of an earlier version would send other objects.
 // Not replicated: after a restore the record begins at that version, and an agent with an older one gets a snapshot.
 // Threads: as the state. Cost of a command: the DIPs of the hosts and VIPs that it touches, however many hosts follow a topic.
 #pragma once
@@ -67,10 +65,6 @@ NODISCARD int audiences_note(struct cluster_state *s, const struct change *c);
 NODISCARD int audiences_commit(struct cluster_state *s, const struct touched_list *touched);
 // Ends the tracking of a command, and frees its notes.
 void audiences_end(struct audiences *a);
-
-// Returns the DIP at this address if translating hosts must know it (unless snat.never holds it), or else NULL. From
-// SCHEMA_STAYS on that includes the DIPs of stopped VMs, so that a start or stop causes no update for these hosts.
-const struct dip_info *audiences_lookup_address(const struct store *store, const struct ip_addr *addr);
 
 // Returns the prefix of snat.never or networks.prefixes that holds the DIP, or NULL if there is none. Hosts need not
 // know the address of a DIP in such a prefix.

@@ -69,18 +69,6 @@ void apply_result_fini(struct apply_result *r)
 	change_list_fini(&r->after);
 }
 
-// Connections outlive a change of the configuration, so a history needs a feature until its generations expire.
-static bool history_uses(const struct vip_history *h, enum feature f)
-{
-	for (uint32_t i = 0; i < h->n_endpoints; i++)
-		for (uint32_t k = 0; k < h->endpoints[i].n_generations; k++) {
-			const struct generation *g = &h->endpoints[i].generations[k];
-			if (f == FEATURE_AFFINITY ? g->is_by_client : g->has_candidates)
-				return true;
-		}
-	return false;
-}
-
 // Adds (sign 1) or subtracts (sign -1) what the object of this key needs of muxes and agents.
 static void count_needs(struct cluster_state *s, const struct object_key *key, int sign)
 {
@@ -88,12 +76,7 @@ static void count_needs(struct cluster_state *s, const struct object_key *key, i
 	const void *object = store_lookup(&s->store, key);
 	if (object == NULL)
 		return;
-	if (key->kind == OBJECT_HISTORY) {
-		s->n_using[FEATURE_AFFINITY] += step * history_uses(object, FEATURE_AFFINITY);
-		s->n_using[FEATURE_BALANCE_LOAD] += step * history_uses(object, FEATURE_BALANCE_LOAD);
-	} else if (key->kind == OBJECT_MUX) {
-		s->n_muxes_with_sources += step * (((const struct node_info *)object)->n_encap_sources > 0);
-	} else if (key->kind == OBJECT_HOST) {
+	if (key->kind == OBJECT_HOST) {
 		s->n_drained_hosts += step * (cluster_state_host_drain(s, key->name) == HOST_DRAINED);
 	} else if (key->kind == OBJECT_SETTINGS || object_type_of(key->kind)->size == 0) {
 		struct change put = { .key = *key, .owned = (void *)(uintptr_t)object };
@@ -574,19 +557,7 @@ int cluster_state_restore(struct cluster_state *s, struct state_snapshot *snapsh
 
 uint32_t cluster_state_node_schema(const struct cluster_state *s, uint32_t schema)
 {
-	uint32_t needed = SCHEMA_FIRST;
-	// Agents must know of these sources, or they drop what comes from there.
-	if (schema >= SCHEMA_ATTACHED && s->n_muxes_with_sources > 0)
-		needed = SCHEMA_ATTACHED;
-	if (schema < SCHEMA_WALLS && s->n_using[FEATURE_WALLS] > 0) // a leader of 0.1.0 has kept the setting
-		needed = schema;
-	if (s->n_vips6 > 0 && store_has_keyed_hash6(&s->store))
-		needed = SCHEMA_TRUST;
-	const struct site_size size = site_size_of(&s->store);
-	if (site_size_node_schema(&size) > needed)
-		needed = site_size_node_schema(&size);
-	if (s->index.n_located > 0) // they outlast the setting for a while
-		needed = features[FEATURE_LOCATORS].node_schema;
+	uint32_t needed = SCHEMA_OLDEST;
 	for (enum feature f = 0; f < N_FEATURES; f++)
 		if (s->n_using[f] > 0 && feature_is_enabled(f, schema) && features[f].node_schema > needed)
 			needed = features[f].node_schema;

@@ -36,7 +36,7 @@
 #include "manager/core/state/staging.h"
 #include "manager/core/state/vip_versions.h"
 
-#define EXPIRIES_PER_COMMAND 500 // histories, from SCHEMA_SCALE on; the others wait for the next command
+#define EXPIRIES_PER_COMMAND 500 // histories; the others wait for the next command
 
 struct cluster_state {
 	struct store
@@ -54,7 +54,6 @@ struct cluster_state {
 	struct staged_list staged;
 	uint64_t last_manager; // the highest number that a manager ever had
 	uint32_t n_using[N_FEATURES]; // derived: documents that use a feature which muxes and agents must know
-	uint32_t n_muxes_with_sources; // derived: those with encap_sources
 	uint32_t n_vips6; // derived: VIPs of IPv6
 	uint32_t n_drained_hosts; // derived: HOST_DRAINED
 	bool hides_names; // only while a command is checked: its author may not learn of other tenants from a refusal
@@ -107,8 +106,8 @@ NODISCARD int cluster_state_restore_end(struct cluster_state *fresh, struct stat
 NODISCARD int cluster_state_adopt(struct cluster_state *s, struct state_snapshot *backup, uint64_t now_ms,
                                   struct error *err);
 
-// Which schema muxes and agents must know to follow the state, were it at `schema`: the first one, unless it holds something that earlier
-// programs would misunderstand. Later schemas may be a matter of the managers alone.
+// Returns the schema that muxes and agents must know to follow the state, were it at `schema`. That is SCHEMA_OLDEST,
+// unless the state holds something that the previous release would misunderstand.
 uint32_t cluster_state_node_schema(const struct cluster_state *s, uint32_t schema);
 
 // Works like cluster_state_node_schema, but includes the settings that a raise to `schema` would write.

@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "common/model/objects/machine.h"
-#include "common/model/objects/plain_step.h"
 #include "common/model/objects/site_size.h"
 #include "common/model/replay/old_schemas.h"
 #include "manager/core/access/access_rules.h"
@@ -210,7 +209,7 @@ static int end_access(struct cluster_state *s, const struct change *c, struct pr
 	return code;
 }
 
-// Only its agent says which prefixes a host announces. An older client would drop them, and the locators with them.
+// Only its agent says which prefixes a host announces. A client would drop them, and the locators with them.
 static void keep_prefixes(const struct store *store, struct node_info *host)
 {
 	const struct node_info *old = store_lookup_host(store, host->name);
@@ -271,7 +270,7 @@ static int take_of_join(struct cluster_state *s, struct change_list *changes, ui
 static int free_address(struct cluster_state *s, struct change *c, struct progress *p, struct error *err)
 {
 	const bool may_return = p->author.role == IDENTITY_AGENT && c->dip.move.frees_address;
-	change_make_plain(c);
+	change_stop_to_deletion(c);
 	return may_return ? cluster_state_keep_policy(s, &c->key.addr, p, err) : 0;
 }
 

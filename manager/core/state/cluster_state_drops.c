@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "common/base/text.h"
-#include "common/model/replay/old_schemas.h"
 #include "manager/core/state/cluster_state_parts.h"
 #include "manager/core/state/drains.h"
 #include "manager/core/state/marks.h"
@@ -103,7 +102,7 @@ static int drop_kept_drains(struct cluster_state *s, const struct ip_addr *dip, 
 {
 	struct object_key end = object_key_of_addr(OBJECT_DRAIN, dip);
 	end.name[0] = '~'; // after the text of any VIP
-	for (uint32_t i = store_seek(&s->store.drains, &end); !replays_before(&s->store, SCHEMA_OWNERS) && i-- > 0;) {
+	for (uint32_t i = store_seek(&s->store.drains, &end); i-- > 0;) {
 		const struct store_mark *drain = store_mark_at(&s->store.drains, i);
 		if (!ip_addr_equal(&drain->key.addr, dip))
 			break;

@@ -5,8 +5,8 @@
 #include "common/base/memory.h"
 #include "common/model/conditions/conditions.h"
 #include "common/model/limits.h"
-#include "common/model/objects/compatibility.h"
-#include "common/model/replay/too_early.h"
+#include "common/model/objects/behaviours.h"
+#include "manager/core/state/too_early.h"
 #include "common/model/objects/site_size.h"
 #include "common/model/objects/spreading.h"
 #include "common/model/replay/old_schemas.h"
@@ -244,8 +244,6 @@ static int update_states(struct cluster_state *s, const struct vip_config *vip, 
 int cluster_state_judge_all(struct cluster_state *s)
 {
 	int code = 0;
-	if (replays_before(&s->store, SCHEMA_ATTACHED) && s->store.unhealthy.n + s->store.gone_hosts.n == 0)
-		return 0;
 	for (uint32_t i = 0; code == 0 && i < s->store.vips.n; i++) {
 		const struct vip_config *vip = store_vip(&s->store, i);
 		for (uint32_t k = 0; code == 0 && k < vip->n_endpoints; k++) {
@@ -486,12 +484,12 @@ static int give_sources(struct cluster_state *s, struct progress *p)
 
 // A cluster that skips the schemas of the next release keeps behaving as before. The command that founds a cluster also
 // skips them, and says for itself what it wants.
-static int keep_compatibility(struct cluster_state *s, struct progress *p)
+static int keep_release(struct cluster_state *s, struct progress *p)
 {
 	if (!p->raises_schema || !s->store.has_cluster || cluster_state_is_founding(p))
 		return 0;
 	struct change put = { .key.kind = OBJECT_CLUSTER, .cluster = s->store.cluster };
-	if (!compatibility_keep(&put.cluster, compatibility_implied_by(p->old_schema), p->schema))
+	if (!replay_keep_release(&put.cluster, p->old_schema, p->schema))
 		return 0;
 	return cluster_state_touch(s, &put, p);
 }
@@ -499,7 +497,7 @@ static int keep_compatibility(struct cluster_state *s, struct progress *p)
 int cluster_state_follow(struct cluster_state *s, bool is_empty, struct progress *p)
 {
 	struct addr_list vips = { 0 };
-	int code = keep_compatibility(s, p);
+	int code = keep_release(s, p);
 	if (code == 0)
 		code = cluster_state_write_inherited(s, p);
 	if (code == 0)

@@ -1,11 +1,11 @@
-// Hosts that are out of service on purpose, from SCHEMA_SERVED on: those that await their agent, and those that are drained.
+// Hosts that are out of service on purpose: those that await their agent, and those that are drained.
 //
 // A host's drain acts through ordinary drains of its DIPs, which have the cause MOVE_EVACUATION. Their rule holds: the last DIP of an
 // endpoint is not drained. It is looked at again with each command that concerns its VIP.
 #include <string.h>
 
 #include "common/model/conditions/conditions.h"
-#include "common/model/released_texts.h"
+#include "common/model/stored_causes.h"
 #include "common/model/replay/old_schemas.h"
 #include "manager/core/state/cluster_state_parts.h"
 #include "manager/core/state/drains.h"
@@ -116,7 +116,7 @@ static bool has_returned(const struct cluster_state *s, const struct change *old
 	return !old->is_delete && store_lookup_mark(&s->store, &old->key) == NULL;
 }
 
-// Scripts for 0.2.0 know no `host undrain`: they move VMs back, or undrain each DIP.
+// An evacuation also ends without `host undrain`, when a VM moves back or a DIP is undrained.
 static int end_evacuation(struct cluster_state *s, const struct change *old, struct progress *p)
 {
 	const struct dip_info *dip = store_lookup_dip(&s->store, &old->key.addr);

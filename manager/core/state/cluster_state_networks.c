@@ -2,7 +2,6 @@
 #include "common/model/event_object.h"
 #include "common/model/networks/member_name.h"
 #include "common/model/networks/network_map.h"
-#include "common/model/objects/plain_step.h"
 #include "common/model/replay/old_schemas.h"
 #include "manager/core/networks/leftovers.h"
 #include "manager/core/networks/member_rules.h"
@@ -202,7 +201,7 @@ static int take_for_member(struct cluster_state *s, const struct change *request
 	if (old != NULL && !dip_info_has_mac(member) && strcmp(old->vm, member->vm) == 0 && is_at_interface(old, member))
 		memcpy(member->mac, old->mac, sizeof old->mac);
 	if (!run_rules_replicas_free(&s->store) && run_rules_stop_frees(&s->store, &p->author, &copies[0]))
-		change_make_plain(&copies[0]);
+		change_stop_to_deletion(&copies[0]);
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < list.n; i++)
 		code = cluster_state_take_change(s, &list, i, p, err);

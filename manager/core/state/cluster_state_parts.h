@@ -20,6 +20,13 @@ struct progress {
 	struct change_list members; // the changes of DIPs that its requests with a network came to
 };
 
+// Turns the stop of a VM that is gone for good into the deletion of its address.
+static inline void change_stop_to_deletion(struct change *c)
+{
+	c->is_delete = true;
+	c->dip.move = (struct dip_move){};
+}
+
 // Checks the i-th change of a command, and applies what it comes to.
 NODISCARD int cluster_state_take_change(struct cluster_state *s, struct change_list *changes, uint32_t i,
                                         struct progress *p, struct error *err);

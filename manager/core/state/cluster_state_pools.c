@@ -1,4 +1,4 @@
-// Changes of VIPs and pools from SCHEMA_SITES on: allocation, and the rests that follow. Rests change like any object, so a refusal takes them back.
+// Changes of VIPs and pools: allocation, and the rests that follow. Rests change like any object, so a refusal takes them back.
 #include "common/model/objects/announced.h"
 #include "common/model/replay/old_schemas.h"
 #include "manager/core/networks/member_rules.h"

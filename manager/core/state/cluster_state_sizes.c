@@ -1,7 +1,7 @@
 // The quotas of tenants, and the limits on all documents together. Only growth is refused, so whatever is beyond a bound can still be changed.
 // Cost: the VIPs and groups that the command changes.
 #include "common/base/memory.h"
-#include "common/model/replay/behaviours.h"
+#include "common/model/objects/behaviours.h"
 #include "common/model/replay/old_schemas.h"
 #include "manager/core/state/cluster_state_parts.h"
 #include "manager/core/trust/share.h"

@@ -18,8 +18,7 @@ bool vip_is_healthy(const struct store *store, const struct vip_config *vip);
 // Returns ERR_NO_MEMORY if out of memory.
 NODISCARD int vip_doubts_note(struct cluster_state *s, const struct object_key *key);
 
-// Evaluates a VIP, which must exist, and returns true if it is healthy. From SCHEMA_OWNERS on, a healthy VIP leaves the
-// dirty set.
+// Evaluates a VIP, which must exist, and returns true if it is healthy. A healthy VIP leaves the dirty set.
 bool dirty_vips_settle(struct cluster_state *s, const struct ip_addr *vip);
 
 // ---- grades, for manager/core/queries/vip_grade_counts.h ----

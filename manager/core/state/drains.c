@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "common/model/released_texts.h"
+#include "common/model/stored_causes.h"
 #include "common/model/replay/old_schemas.h"
 #include "manager/core/state/addr_list.h"
 #include "manager/core/state/marks.h"
@@ -103,7 +103,7 @@ static bool awaits_agent(const struct store *store, const struct ip_addr *dip)
 static bool may_hold_back(const struct store *store, const struct ip_addr *vip, const struct endpoint *e,
                           const struct change *c)
 {
-	if (replays_before(store, SCHEMA_NAMES) || released_read_mark(c->mark.cause) == MARK_CAUSE_EVACUATION)
+	if (replays_before(store, SCHEMA_NAMES) || cause_read_mark(c->mark.cause) == MARK_CAUSE_EVACUATION)
 		return false;
 	return awaits_agent(store, &c->key.addr) && has_other(store, vip, e, &c->key.addr, awaits_agent);
 }

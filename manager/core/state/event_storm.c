@@ -1,8 +1,9 @@
 #include "manager/core/state/event_storm.h"
 
 #include "common/model/conditions/conditions.h"
-#include "common/model/limits.h"
 #include "common/model/schema.h"
+
+enum { LARGE_SITE_HOSTS = 10000 }; // until a site is finalized, only a larger one has summaries by default
 
 static const enum event_type of_hosts[] = { EVENT_HOST_GONE, EVENT_HOST_SILENT, EVENT_HOST_DEAD, EVENT_HOST_REACHED,
 	                                        EVENT_HOST_BACK };
@@ -16,7 +17,7 @@ static const enum event_type of_vms[] = {
 bool event_storm_is_enabled(const struct store *store)
 {
 	if (store->settings.event_summaries == SUMMARIES_DEFAULT)
-		return store->schema >= SCHEMA_EXPLICIT || store->hosts.n > LIMIT_HOSTS_BEFORE_RELEASES;
+		return store->schema >= SCHEMA_EXPLICIT || store->hosts.n > LARGE_SITE_HOSTS;
 	return store->settings.event_summaries == SUMMARIES_ON;
 }
 

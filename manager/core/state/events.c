@@ -10,8 +10,8 @@
 #include "common/model/fields.h"
 #include "common/model/objects/feature.h"
 #include "common/model/objects/machine.h"
-#include "common/model/released_texts.h"
-#include "common/model/replay/behaviours.h"
+#include "common/model/stored_causes.h"
+#include "common/model/objects/behaviours.h"
 #include "common/model/replay/old_schemas.h"
 #include "manager/core/state/event_storm.h"
 #include "manager/core/state/protections.h"
@@ -52,7 +52,7 @@ static const char *tenant_of_change(const struct store *store, const struct chan
 		return (old->is_delete ? store_lookup_network(store, &old->key.addr) : old->network)->tenant;
 	struct ip_addr vip;
 	const bool may_name_vip = old->key.kind == OBJECT_UNHEALTHY || old->key.kind == OBJECT_DRAIN;
-	return may_name_vip && released_read_leading_addr(old->key.name, &vip) ? tenant_of_address(store, &vip) : "";
+	return may_name_vip && cause_read_leading_addr(old->key.name, &vip) ? tenant_of_address(store, &vip) : "";
 }
 
 static void append(const struct turn *t, struct cluster_event e)
@@ -327,7 +327,7 @@ static void append_gone_host(const struct turn *t, const struct store_mark *mark
 	else if (mark != NULL)
 		append(t, event_make(of_silence[mark->info.silence < HOST_DEAD ? mark->info.silence : HOST_DEAD],
 		                     t->old->key.name, "%s", mark->info.cause));
-	else if (!replays_before(t->store, SCHEMA_RELEASES) && released_read_mark(t->old->mark.cause) == MARK_CAUSE_AWAITED)
+	else if (!replays_before(t->store, SCHEMA_RELEASES) && cause_read_mark(t->old->mark.cause) == MARK_CAUSE_AWAITED)
 		append(t, event_make(EVENT_HOST_BACK, t->old->key.name, "its agent has connected for the first time"));
 	else
 		append(t, event_make(EVENT_HOST_BACK, t->old->key.name, "it was gone for %.1f s", seconds_since(t)));
@@ -423,7 +423,7 @@ static void append_settings(const struct turn *t)
 	if (old.compatibility != new->compatibility && !replays_before(t->store, SCHEMA_ATTACHED) &&
 	    t->store->schema < SCHEMA_EXPLICIT)
 		text_format(cause + used, sizeof cause - used, "%scompatibility.release %s", used == 0 ? "" : ", ",
-		            replay_name_release(new->compatibility));
+		            replay_name_setting(new->compatibility));
 	append(t, event_make(EVENT_SETTINGS_CHANGED, "cluster", "%s", cause[0] == '\0' ? "lists of prefixes" : cause));
 }
 

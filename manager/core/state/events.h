@@ -3,7 +3,7 @@
 // Deterministic: texts are made of the state before and after a command, times are the state's. One command brings at most one event for
 // each object, of what it was before and what it is after the command as a whole; what changed and came back is no event.
 // Protections that an object loses are further events (protections.h).
-// From SCHEMA_OWNERS on, an event counts against the tenant of its object, or else against the tenant whose certificate caused it.
+// An event counts against the tenant of its object, or else against the tenant whose certificate caused it.
 // The events that a storm keeps out of the ring (event_storm.h) go to the list `omitted`, unless that is NULL.
 // Threads: as the state.
 #pragma once

@@ -566,46 +566,21 @@ int generations_next(const struct store *store, const struct vip_config *vip, co
 
 // ---- bounds ----
 
-// Can a bucket have more owners than it lists? An exact answer would take a fold.
-static bool may_overflow(const struct vip_history *vip, const struct endpoint_history *h)
-{
-	struct ip_addr seen[OWNERS_MAX + 1];
-	uint32_t n = 0;
-	struct history_walk w = { 0 };
-	if (h->n_generations <= OWNERS_MAX)
-		return false;
-	for (const struct ip_addr *dip; n <= OWNERS_MAX && (dip = endpoint_history_next_dip(h, &w)) != NULL;) {
-		uint32_t at = 0;
-		while (at < n && !ip_addr_equal(&seen[at], dip))
-			at++;
-		if (at == n && !vip_history_is_gone(vip, dip))
-			seen[n++] = *dip;
-	}
-	return n > OWNERS_MAX;
-}
-
-const char *generations_find_bound(const struct vip_history *h, uint32_t schema, uint32_t nodes_schema)
+const char *generations_find_bound(const struct vip_history *h)
 {
 	uint32_t n_longest = 0;
-	bool needs_search = false;
 	if (h == NULL)
 		return NULL;
 	for (uint32_t i = 0; i < h->n_endpoints; i++) {
 		const struct endpoint_history *e = &h->endpoints[i];
 		n_longest = e->n_generations > n_longest ? e->n_generations : n_longest;
-		needs_search = needs_search || (nodes_schema < SCHEMA_SCALE && (e->n_merged > 0 || may_overflow(h, e)));
 	}
 	// A generation that was pushed out leaves less room than the largest one takes.
 	const bool is_full = vip_history_count_members(h) + LIMIT_DIPS_PER_ENDPOINT > HISTORY_MEMBERS_MAX;
-	if (schema < SCHEMA_SCALE && (n_longest == GENERATIONS_MAX || is_full))
-		return "the history is full: changes drop generations before drain_s, and break connections; run `anantactl "
-			   "cluster finalize`";
 	if (is_full && n_longest == 1)
 		return "the history is full: changes drop removed backends before drain_s, and break connections; detach them, "
 			   "or "
 			   "lower drain_s";
-	if (needs_search)
-		return "the history is too long for muxes and agents of older versions: connections may break; upgrade them";
 	return NULL;
 }
 

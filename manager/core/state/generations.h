@@ -7,7 +7,7 @@
 //                   as they are; backups only if there is no other
 //   fail static     none is left of those either: the present generation stands, but for what is drained, detached, on a host that
 //                   no mux reaches, or no longer in the configuration; without one, those that are attached and not drained
-//   last resort     from SCHEMA_NAMES on, if no mux reaches an undrained one: the drained servers that are healthy
+//   last resort     if no mux reaches an undrained one: the drained servers that are healthy
 //   all drained     of those that are attached: all of them
 //   absent          none is attached with its port open: the present generation stands; without one, all
 //   refusing        when all that are attached and not drained are unhealthy, or on a host that nobody reaches, or when none is
@@ -15,8 +15,7 @@
 //   withdrawn       when no DIP that gets new connections could answer them, in any endpoint, and the VIP wants it, muxes do not
 //                   announce the VIP. They still forward its packets by the rules above
 //   no DIPs         an endpoint without any refuses new connections; the present generation stands as it is
-//   before          SCHEMA_ATTACHED every DIP counts as attached with its port open, and muxes as reaching every host
-//   by client       as the endpoint's affinity says, from SCHEMA_AFFINITY on: before, managers keep the field and nobody follows it
+//   by client       as the endpoint's affinity says
 //   weights         those of the configuration, but during a slow start (slow_start.h)
 //   generation      begins when the eligible (DIP, weight) set changes, or whether it is by client; an older one is kept until
 //                   drain_s have passed since it was last the present one
@@ -24,7 +23,7 @@
 //                   DIPs that flap push nothing out
 //   limits          GENERATIONS_MAX of an endpoint, the oldest goes; HISTORY_MEMBERS_MAX of a VIP, the oldest of the endpoint
 //                   with the most members goes
-//   merged          from SCHEMA_SCALE on, the members of a generation that goes at a limit stay as merged owners, until it would have
+//   merged          the members of a generation that goes at a limit stay as merged owners, until it would have
 //                   expired or they are detached. Only if these alone fill the history are the oldest of them forgotten
 //   not listed      an endpoint whose only generation is its whole configuration, unless it refuses, is_down or is by
 //                   client; one that never had a DIP; a VIP without any other has no history
@@ -57,7 +56,7 @@ struct endpoint_verdict {
 	uint16_t n_drained;
 	uint16_t n_unhealthy; // that are not drained
 	uint16_t n_gone; // likewise
-	uint16_t n_detached; // from SCHEMA_ATTACHED on, as the next one
+	uint16_t n_detached;
 	uint16_t n_closed; // attached, and the VM's port is closed on its host
 };
 
@@ -78,8 +77,7 @@ NODISCARD int generations_next(const struct store *store, const struct vip_confi
 bool generations_are_plain(const struct endpoint_history *h, const struct endpoint *config);
 
 // Says, for a warning or an event, which bound may cost the VIP connections within drain_s; NULL: none. `h` may be NULL.
-// `nodes_schema` is the one that all muxes and agents know.
-const char *generations_find_bound(const struct vip_history *h, uint32_t schema, uint32_t nodes_schema);
+const char *generations_find_bound(const struct vip_history *h);
 
 // When the first generation or merged owner of this history has been kept long enough, or a slow start is due; UINT64_MAX: time changes nothing.
 uint64_t generations_expire_ms(const struct vip_history *h, const struct vip_config *vip);

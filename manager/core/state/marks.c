@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "common/model/released_texts.h"
+#include "common/model/stored_causes.h"
 #include "common/model/replay/old_schemas.h"
 #include "manager/core/state/addr_list.h"
 #include "manager/core/state/drains.h"
@@ -153,5 +153,5 @@ bool marks_has_unhealthy(const struct store *store, const struct object_key *key
 	const struct store_mark *mark = store_lookup_mark(store, key);
 	if (mark == NULL || replays_before(store, SCHEMA_NAMES))
 		return mark != NULL;
-	return released_probe_was_declined(mark->info.cause) == released_probe_was_declined(cause);
+	return cause_probe_was_declined(mark->info.cause) == cause_probe_was_declined(cause);
 }

@@ -2,7 +2,7 @@
 //
 //   unhealthy   a DIP that is attached, in an endpoint that has a probe. Goes with the endpoint, the DIP's place in it, the
 //               probe, and when the DIP is detached or attached on another host; stays when the probe is defined anew
-//   port closed an unhealthy mark without an endpoint, from SCHEMA_ATTACHED on: of a DIP that is attached. Goes when it is detached, or
+//   port closed an unhealthy mark without an endpoint: of a DIP that is attached. Goes when it is detached, or
 //               attached on another host
 //   host gone   of a known host; goes with it
 //   mux drain   of a known mux, and one that is not drained must be left; goes with the mux
@@ -23,7 +23,7 @@ const struct endpoint *marks_lookup_endpoint(const struct store *store, const st
 // Could there be an unhealthy mark of this key now: of an endpoint, or of the port of a VM?
 bool marks_may_be_unhealthy(const struct store *store, const struct object_key *key);
 
-// Can the DIP answer, as far as is known: is it attached on a host that has had an agent, with its VM's port open? Before SCHEMA_ATTACHED nobody asks.
+// Can the DIP answer, as far as is known: is it attached on a host that has had an agent, with its VM's port open?
 bool marks_dip_can_answer(const struct store *store, const struct ip_addr *dip);
 
 // The index in store->unhealthy of the first mark of this DIP; the others follow it.

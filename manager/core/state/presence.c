@@ -35,7 +35,7 @@ static uint32_t find_weight(const struct store *store, const struct vip_config *
 	return n < vip_longest_list(vip) ? n : 0;
 }
 
-// An older agent would begin a connection with any SYN that searches for its client there.
+// In old logs, an agent may lack this flag. It would begin a connection with any SYN that searches for its client there.
 static bool may_be_searched(const struct store *store, const struct ip_addr *addr)
 {
 	const struct dip_info *dip = store_lookup_dip(store, addr);

@@ -1,12 +1,12 @@
-// The part of a VIP's history that reports to nodes which DIPs have a running VM, from SCHEMA_OWNERS on. Nodes cannot
+// The part of a VIP's history that reports to nodes which DIPs have a running VM. Nodes cannot
 // see that for themselves.
 //
 //   weight    the most DIPs of one list that are attached for this VIP with their port open. Drains and health do not lower it: an
 //             overload may be what fails the probes. A VIP may have a history for its weight alone
 //   keepers   DIPs of endpoints by client against which nothing is said but a drain. Nobody probes a DIP that an endpoint no longer lists,
-//             so it stays a keeper only if it was one. From SCHEMA_CLUSTERS on, the endpoint must also have no probe: a silent connection
+//             so it stays a keeper only if it was one. The endpoint must also have no probe: a silent connection
 //             would otherwise tie its client to a server whose failure nobody sees
-//   wanted    the servers' own addresses that are attached and not drained, from SCHEMA_RELEASES on. Muxes get no
+//   wanted    the servers' own addresses that are attached and not drained. Muxes get no
 //             drains, and would otherwise not know whether a server that reports to serve may get clients
 //
 // Pure and deterministic. Cost: the VIP's `snat` list, and the members of its generations by client.

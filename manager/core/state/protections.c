@@ -1,6 +1,6 @@
 #include "manager/core/state/protections.h"
 
-#include "common/model/objects/compatibility.h"
+#include "common/model/objects/behaviours.h"
 #include "common/model/objects/spreading.h"
 
 #include <stdarg.h>
@@ -46,7 +46,7 @@ struct cluster_settings protections_resolve(const struct store *s, const struct 
 	r.link_local = r.link_local == WALL_CLOSED ? WALL_CLOSED : WALL_OPEN;
 	r.ip6_hash = store_would_key_hash6(s, r.ip6_hash) ? HASH6_KEYED : HASH6_PLAIN;
 	r.spread = spreading_resolve(s, r.spread) ? SPREAD_ON : SPREAD_OFF;
-	r.compatibility = (uint8_t)compatibility_resolve(s, r.compatibility);
+	r.compatibility = replay_behaves_as(s, r.compatibility) <= RELEASE_0_2_0 ? SETTING_0_2_0 : 0;
 	if (r.ownership == OWNERSHIP_DEFAULT)
 		r.ownership = s->cluster.began_owned ? OWNERSHIP_ENFORCED : OWNERSHIP_OPEN;
 	return r;
@@ -141,7 +141,7 @@ static void compare_trust(const struct cluster_settings *before, const struct cl
 static void compare_safeguards(const struct cluster_settings *before, const struct cluster_settings *after,
                                struct lost_protections *lost)
 {
-	if (before->compatibility != COMPATIBILITY_0_2_0 && after->compatibility == COMPATIBILITY_0_2_0)
+	if (before->compatibility != SETTING_0_2_0 && after->compatibility == SETTING_0_2_0)
 		add(lost, "compatibility.release: packets sent directly to a DIP bypass vm.allow and vm.deny, and the other "
 		          "protections that came after 0.2.0 end");
 	if (before->snat_quarantine_s != 0 && after->snat_quarantine_s == 0)

@@ -1,6 +1,6 @@
 // Finds the protections that a change removes or weakens. The managers raise events from the sentences, and anantactl warns with them.
 //
-// From SCHEMA_SERVED on, the sentences are part of the replicated state: changing them needs a new schema.
+// The sentences are part of the replicated state: changing them needs a new schema.
 // Pure. Cost: linear in the objects, except that a group's old rules are searched for each new rule that admits any source.
 #pragma once
 

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/model/limits.h"
-#include "common/model/replay/too_early.h"
+#include "manager/core/state/too_early.h"
 #include "common/model/objects/machine.h"
 #include "common/model/objects/site_size.h"
 #include "common/model/replay/old_schemas.h"

@@ -45,16 +45,15 @@ int rules_refuse_attached(const struct dip_info *holder, struct error *err);
 // Can the host take one more DIP, at this interface?
 NODISCARD int rules_check_place(const struct cluster_state *s, const struct dip_info *dip, struct error *err);
 
-// Returns the schema that muxes and agents must know to hold as many objects as the state has after these changes and
-// the earlier parts of their transaction.
-uint32_t rules_node_schema_of_size(const struct cluster_state *s, const struct change_list *changes,
-                                   const struct stage_ref *stage);
-
 // May an operator ask for these changes in a command that raises the cluster to this schema (0: to none)? ERR_INVALID: one is the leader's own
-// (unhealthy, host gone, keys). ERR_VERSION: one has a field that is not followed at the schema that the cluster is at then (affinity). To be
+// (unhealthy, host gone, keys). ERR_VERSION: one uses a feature that needs a later schema. To be
 // asked of each command that comes from outside, before it is proposed: in the replicated log nobody knows any more who asked.
 NODISCARD int rules_check_operators(const struct cluster_state *s, const struct change_list *changes, uint32_t schema,
                                     struct error *err);
+
+// Returns ERR_VERSION if a client that knows only `client_schema` must not ask for these changes.
+NODISCARD int rules_check_client(const struct store *store, const struct change_list *changes, uint32_t client_schema,
+                                 struct error *err);
 
 // Runs join_rules_expand (manager/core/joining/join_rules.h), and checks the nodes and the manager that it adds.
 NODISCARD int rules_expand_join(const struct cluster_state *s, struct change_list *changes, uint64_t now_ms,

@@ -1,18 +1,7 @@
 // Of rules.h: what the leader refuses before it proposes a command.
 #include "common/model/objects/feature.h"
-#include "common/model/objects/site_size.h"
+#include "common/model/objects/inherited.h"
 #include "manager/core/state/rules.h"
-
-uint32_t rules_node_schema_of_size(const struct cluster_state *s, const struct change_list *changes,
-                                   const struct stage_ref *stage)
-{
-	struct site_size size = site_size_of(&s->store);
-	site_size_add_changes(&size, &s->store, changes);
-	for (uint32_t i = 0; i < s->staged.n; i++)
-		if (s->staged.items[i].id == stage->id)
-			site_size_add_changes(&size, &s->store, &s->staged.items[i].changes);
-	return site_size_node_schema(&size);
-}
 
 static int check_not_reserved(const struct store *store, const struct change *c, struct error *err)
 {
@@ -41,16 +30,6 @@ static int check_not_reserved(const struct store *store, const struct change *c,
 	return 0;
 }
 
-// These features raise no schema, so feature_check does not look for them. An older replica would store such a token.
-static int check_token(const struct change *c, uint32_t schema, struct error *err)
-{
-	if (c->key.kind != OBJECT_TOKEN || c->is_delete)
-		return 0;
-	if (c->token->n_prefixes > 0)
-		return feature_require(FEATURE_FABRIC_JOINS, schema, err);
-	return c->token->parent[0] != '\0' ? feature_require(FEATURE_TOKEN_LIMITS, schema, err) : 0;
-}
-
 int rules_check_operators(const struct cluster_state *s, const struct change_list *changes, uint32_t schema,
                           struct error *err)
 {
@@ -59,10 +38,23 @@ int rules_check_operators(const struct cluster_state *s, const struct change_lis
 	for (uint32_t i = 0; code == 0 && i < changes->n; i++) {
 		code = check_not_reserved(&s->store, &changes->items[i], err);
 		for (enum feature f = 0; code == 0 && f < N_FEATURES; f++)
-			if (features[f].refusal != NULL)
-				code = feature_check(f, &changes->items[i], next, err);
-		if (code == 0)
-			code = check_token(&changes->items[i], next, err);
+			code = feature_check(f, &changes->items[i], next, err);
 	}
 	return code;
+}
+
+// Such a client replaces all settings by those of a file. It would reset each inherited value that the file omits.
+int rules_check_client(const struct store *store, const struct change_list *changes, uint32_t client_schema,
+                       struct error *err)
+{
+	if (store->schema < SCHEMA_EXPLICIT || client_schema >= SCHEMA_EXPLICIT)
+		return 0;
+	const struct cluster_settings defaults = cluster_settings_default();
+	for (const struct change *c = changes->items; c < changes->items + changes->n; c++)
+		if (c->key.kind == OBJECT_SETTINGS &&
+		    inherited_is_lost(&store->settings, c->is_delete ? &defaults : &c->settings))
+			return error_set(
+				err, ERR_VERSION,
+				"settings: this client could reset settings that `cluster finalize` has written; upgrade it");
+	return 0;
 }

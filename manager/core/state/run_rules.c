@@ -4,8 +4,8 @@
 
 #include "common/base/memory.h"
 #include "common/model/fields.h"
-#include "common/model/replay/behaviours.h"
-#include "common/model/released_texts.h"
+#include "common/model/objects/behaviours.h"
+#include "common/model/stored_causes.h"
 #include "common/model/replay/old_schemas.h"
 #include "common/model/walls/declared_policy.h"
 #include "manager/core/networks/leftovers.h"
@@ -40,7 +40,7 @@ static bool is_lost(const struct store *store, const char *host)
 static bool has_no_vm(const struct store *store, const struct dip_info *dip)
 {
 	const struct store_mark *closed = store_lookup_closed_port(store, &dip->dip);
-	return closed != NULL && released_read_mark(closed->info.cause) == MARK_CAUSE_NO_VM;
+	return closed != NULL && cause_read_mark(closed->info.cause) == MARK_CAUSE_NO_VM;
 }
 
 bool run_rules_is_stale(const struct store *store, const struct dip_info *dip)
@@ -175,7 +175,7 @@ bool run_rules_stop_frees(const struct store *store, const struct identity *auth
 		return false;
 	if (old->move.other_interface[0] != '\0')
 		return false;
-	if (network_prefixes_contain(&store->settings, &old->dip)) // 0.2.0 had no members, so no script expects this
+	if (network_prefixes_contain(&store->settings, &old->dip)) // the older behaviours never applied to members
 		return c->dip.move.frees_address;
 	if (author->role != IDENTITY_AGENT)
 		return c->dip.move.frees_address;

@@ -1,4 +1,4 @@
-// What starts and stops make of a VM's address, from SCHEMA_OWNERS on.
+// What starts and stops make of a VM's address.
 //
 //   (none) --START--> attached --STOP--> stopped --START, on any host--> attached        a deletion ends either state
 //
@@ -17,9 +17,8 @@ NODISCARD int run_rules_resolve_put(const struct cluster_state *s, struct dip_in
 // Turns a STOP into the DIP to be stored. Returns false if the STOP changes nothing.
 bool run_rules_resolve_stop(const struct cluster_state *s, struct dip_info *dip);
 
-// Returns true if the change is a STOP that must become a deletion. That is the case if the VM is gone for good, or if
-// an agent reports the STOP in a cluster that behaves as 0.2.0 did. In a cluster that behaves as 0.3.0 did, an agent's
-// STOP frees only the address of a network's member.
+// Returns true if the change is a STOP that must become a deletion. That is the case if the VM is gone for good.
+// Below SCHEMA_EXPLICIT, the release that the site behaves as has a say, too.
 bool run_rules_stop_frees(const struct store *store, const struct identity *author, const struct change *c);
 
 // Returns true if the replicas turn a STOP for which run_rules_stop_frees holds into a deletion. Otherwise the leader

@@ -2,9 +2,8 @@
 //
 //   begins      when a DIP becomes eligible beside DIPs that were so already, at 1/5 of its weight; 5/5 is reached after slow_start_s
 //   flapping    the start is remembered for twice slow_start_s, and its clock runs on while the DIP is not eligible
-//   room        steps use the first half of GENERATIONS_MAX only. Beyond it no start begins, and those under way end with their next
-//               step. With no room at all they wait for a generation to expire: a step never pushes one out.
-//               From SCHEMA_SCALE on there is always room, since generations merge
+//   room        there is always room for a step, since generations merge. In old logs, steps use only the first half of
+//               GENERATIONS_MAX, and never push a generation out
 //
 // The weights of a generation are those of the configuration times SLOW_START_STEPS, as far as LIMIT_WEIGHT lets them be; Maglev
 // tables depend on their ratios only. Pure and deterministic. Cost: the endpoint's DIPs, and the VIP's generations.

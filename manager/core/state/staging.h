@@ -4,8 +4,8 @@
 //   part      the first one begins a transaction; one that is there already changes nothing; one out of order is refused
 //   commit    whatever it comes to, the transaction is gone
 //   never     a transaction without commit goes STAGED_MS after its first part, and with it everything that was uploaded
-//   full      STAGED_MAX transactions, STAGED_BYTES (vip_config_weight) in all: refused, and that transaction is gone. From SCHEMA_SCALE on
-//             access lists count too, and the bound is STAGED_BYTES_AT_SCALE
+//   full      STAGED_MAX transactions, STAGED_BYTES_AT_SCALE in all (vip_config_weight and access lists): refused, and that
+//             transaction is gone. In old logs, the bound is STAGED_BYTES
 //
 // Pure and deterministic. Threads: as the state.
 #pragma once

@@ -14,10 +14,9 @@
 #define TOPICS_LOG_AGE_S 3600 // an agent that was away for longer, and has missed something, gets a snapshot
 
 enum topic_kind {
-	// Agents follow these three without an interest.
+	// Agents follow these two without an interest.
 	TOPIC_CLUSTER,
 	TOPIC_UNCOVERED,
-	TOPIC_COVERED_HOSTS,
 	TOPIC_ADDRESSES4,
 	TOPIC_ADDRESSES6,
 	TOPIC_FASTPATH_VMS,
@@ -144,5 +143,5 @@ bool topic_is_followed(const struct topic *t, const struct topic *host);
 
 static inline bool topic_is_for_all(const struct topic *t)
 {
-	return t->id.kind <= TOPIC_COVERED_HOSTS;
+	return t->id.kind <= TOPIC_UNCOVERED;
 }

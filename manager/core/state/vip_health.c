@@ -1,7 +1,7 @@
 #include "manager/core/state/vip_health.h"
 
 #include "common/base/text.h"
-#include "common/model/released_texts.h"
+#include "common/model/stored_causes.h"
 
 struct endpoint_verdict vip_health_of_endpoint(const struct store *state, const struct vip_config *vip,
                                                const struct endpoint *e)
@@ -20,7 +20,7 @@ bool vip_health_is_standby(const struct store *state, const struct vip_config *v
 	if (!vip_health_expects_standbys(vip))
 		return false;
 	const struct store_mark *mark = store_lookup_unhealthy(state, dip, &vip->vip, e);
-	if (mark == NULL || !released_probe_was_declined(mark->info.cause))
+	if (mark == NULL || !cause_probe_was_declined(mark->info.cause))
 		return false;
 	if (store_lookup_member(state, &vip->vip, dip) == NULL || store_lookup_drain(state, dip, &vip->vip) != NULL)
 		return false;

@@ -11,7 +11,7 @@ struct endpoint_verdict vip_health_of_endpoint(const struct store *state, const 
 bool endpoint_is_down(const struct endpoint_verdict *v);
 
 // Returns true if the VIP's configuration declares that some of its DIPs are standbys. "serve": "holder" alone is not
-// enough, since scripts of 0.5.0 learn from `status` that such a VIP's standby fails.
+// enough, since such a VIP's standby may well be expected to pass its probe.
 static inline bool vip_health_expects_standbys(const struct vip_config *vip)
 {
 	return vip->stays_at_holder && (vip->closes_on_failover || vip->preferred[0] != '\0');

@@ -7,8 +7,8 @@
 //                 VERSIONS_SHARE-th of the room. So a tenant may fill unused room, but displaces no more than that part
 //   deleted VIPs  keep their versions for VERSIONS_DELETED_MS, then all of them go
 //
-// Security groups, networks and pools are kept in the same way, by their ids. Before FEATURE_ALL_HISTORIES, networks
-// have versions without documents, and pools have none. The settings count no bytes, and nothing else displaces them.
+// Security groups, networks and pools are kept in the same way, by their ids. An old version of a network may lack
+// its document. The settings count no bytes, and nothing else displaces them.
 // What a configuration counts in bytes is a formula (vip_config_weight; with shares share_document_bytes),
 // the same in every program and on every machine.
 // Deterministic: the only time is that of the commands. Threads: as the state. Cost: O(log n) a version.

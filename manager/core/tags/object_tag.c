@@ -32,7 +32,7 @@ static void add_node(uint64_t *hash, const struct node_info *node)
 	add_addrs(hash, &node->addr6, 1);
 	add_addrs(hash, node->outside.addrs, 2);
 	add_prefixes(hash, node->encap_sources, node->n_encap_sources);
-	if (node->n_added_prefixes > 0) // earlier releases must compute the same tag for other hosts
+	if (node->n_added_prefixes > 0) // stored logs hold the tags of hosts without them
 		add_prefixes(hash, node->added_prefixes, node->n_added_prefixes);
 }
 
@@ -88,11 +88,6 @@ static struct ip_addr id_of(const struct object_key *key)
 		return vip_name_id(type->name, key->name);
 	const struct identity who = object_tag_identity(key);
 	return key->kind == OBJECT_MUX || key->kind == OBJECT_HOST ? identity_id(&who) : (struct ip_addr){ 0 };
-}
-
-uint32_t object_tag_schema(const struct object_key *key)
-{
-	return key->kind == OBJECT_GRANT ? SCHEMA_STAYS : SCHEMA_CALLERS;
 }
 
 struct vip_expect object_tag_of(const struct store *s, const struct object_key *key)

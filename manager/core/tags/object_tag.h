@@ -8,9 +8,6 @@
 #include "common/model/objects/store.h"
 #include "common/model/objects/transaction.h"
 
-// Returns the schema from which on the managers compare the tags of objects of this key's kind.
-uint32_t object_tag_schema(const struct object_key *key);
-
 // Computes the tag of the object with this key. The object must be a mux, a host, a DIP, the grant of a tenant or
 // placer, or of a kind whose row has a `hash`.
 struct vip_expect object_tag_of(const struct store *s, const struct object_key *key);
@@ -19,7 +16,7 @@ struct vip_expect object_tag_of(const struct store *s, const struct object_key *
 bool object_tag_covers(const struct command_terms *terms, const struct object_key *key);
 
 // Checks the command's tag for a change that is about to take effect. `undo` has the command's earlier changes.
-// From SCHEMA_CALLERS on, it returns ERR_CONFLICT if the object has changed since it was read.
+// Returns ERR_CONFLICT if the object has changed since it was read.
 NODISCARD int object_tag_check(const struct store *s, const struct command_terms *terms, const struct change_list *undo,
                                const struct change *c, struct error *err);
 

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "common/base/sorted.h"
-#include "common/model/defaults.h"
 #include "common/model/objects/machine.h"
 #include "common/model/objects/covered.h"
 #include "common/model/replay/old_schemas.h"
@@ -94,12 +93,6 @@ static int check_tenant(const struct author *a, const char *tenant, struct error
 
 // ---- muxes, hosts and placers ----
 
-// An operator who has asked for ownership needs no word about defaults.
-static const char *ownership_hint(const struct author *a)
-{
-	return a->store->settings.ownership == OWNERSHIP_DEFAULT ? DEFAULTS_HINT : "";
-}
-
 static int check_own_node(const struct author *a, const struct change *c, struct error *err)
 {
 	char known[IP_ADDR_TEXT_BYTES];
@@ -113,10 +106,10 @@ static int check_own_node(const struct author *a, const struct change *c, struct
 	const bool is_first = !ip_addr_equal(&old->addr, &c->node.addr);
 	if (!is_first && ip_addr_equal(&old->addr6, &c->node.addr6))
 		return 0;
-	return error_set(err, ERR_DENIED, "address: %s has %s, not %s; `anantactl %s set %s --address` changes it%s",
-	                 a->text, ip_addr_format(is_first ? &old->addr : &old->addr6, known),
+	return error_set(err, ERR_DENIED, "address: %s has %s, not %s; `anantactl %s set %s --address` changes it", a->text,
+	                 ip_addr_format(is_first ? &old->addr : &old->addr6, known),
 	                 ip_addr_format(is_first ? &c->node.addr : &c->node.addr6, tried), is_mux ? "mux" : "host",
-	                 c->key.name, ownership_hint(a));
+	                 c->key.name);
 }
 
 // A member of a tenant's groups passes the walls of the tenant's other VMs.
@@ -136,8 +129,8 @@ static int deny_prefix(const struct author *a, const char *field, const struct i
 	return error_set(
 		err, ERR_DENIED,
 		"%s: %s is not in the prefixes of host \"%s\"; an operator attaches it, or runs `anantactl host set "
-		"%s --prefixes`%s",
-		field, ip_addr_format(addr, text), a->who->name, a->who->name, ownership_hint(a));
+		"%s --prefixes`",
+		field, ip_addr_format(addr, text), a->who->name, a->who->name);
 }
 
 int rights_check_takeover(const struct store *s, const struct identity *agent, const struct dip_info *dip,

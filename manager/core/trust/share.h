@@ -12,7 +12,7 @@
 #define SHARE_VIP_BYTES 4096 // beside its document: so the default holds less than half of LIMIT_VIPS
 #define SHARE_ENTRY_BYTES 24 // of a DIP or prefix in a list
 
-// Of all tenants together, from SCHEMA_SCALE on. A tenant with the default quota can use up neither.
+// Of all tenants together. A tenant with the default quota can use up neither.
 #define LIMIT_DOCUMENTS_MB 512 // share_quota_bytes
 #define LIMIT_ACCESS_ENTRIES 2000000
 

@@ -87,7 +87,7 @@ static int take_leases(struct mux_stream *m)
 {
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < SLICE_OBJECTS && m->part.leases.n < SLICE_LEASES; i++)
-		code = snat_view_next_leases(m->leases, SCHEMA_OLDEST, &m->lease_cursor, &m->part.leases);
+		code = snat_view_next_leases(m->leases, &m->lease_cursor, &m->part.leases);
 	if (code != ERR_NOT_FOUND)
 		return code;
 	snat_view_destroy(m->leases);

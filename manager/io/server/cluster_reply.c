@@ -97,6 +97,8 @@ static void put_counters(const struct server *s, struct cluster_reply *c)
 	               !store_wall_is_closed(&state->store, state->store.settings.infrastructure));
 	snat_stats_put(c->counters, &c->n_counters, "walls_dips_open",
 	               !store_wall_is_closed(&state->store, state->store.settings.dip_access));
+	snat_stats_put(c->counters, &c->n_counters, "compatibility", 0);
+	snat_stats_put(c->counters, &c->n_counters, "muxes_unguarded", 0);
 	put_refusals(s, c);
 	put_handshake_counters(s, c);
 	SERVICES_CALL(fill, s, c->counters, &c->n_counters);

@@ -1,4 +1,5 @@
 // One row for each kind of message (requests.h), and the handlers that pass it to a service.
+#include "manager/core/state/rules.h"
 #include "manager/io/access/access_service.h"
 #include "manager/io/joining/application.h"
 #include "manager/io/joining/leaving.h"
@@ -59,7 +60,8 @@ static void on_status_reply(struct peer *p, struct message *m)
 static void on_command_request(struct peer *p, struct message *m)
 {
 	struct error err = { 0 };
-	if (application_stamp_tokens(p, &m->changes, &err) != 0)
+	if (application_stamp_tokens(p, &m->changes, &err) != 0 ||
+	    rules_check_client(&p->server->machine.state.store, &m->changes, m->schema, &err) != 0)
 		commands_refuse(p, m->request_id, &m->changes, &err);
 	else
 		commands_on_request(p, m->request_id, &m->changes, &m->ops, &m->terms);

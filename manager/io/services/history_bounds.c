@@ -23,7 +23,7 @@ static void run(struct server *s)
 		if (n == HISTORIES_PER_SECOND || n_events == EVENTS_PER_SECOND)
 			return;
 		const struct vip_history *h = store_history(store, b->next_idx++);
-		const char *bound = generations_find_bound(h, store->schema, SCHEMA_OLDEST);
+		const char *bound = generations_find_bound(h);
 		if (bound == NULL || addr_list_append(&b->found, &h->vip) != 0 ||
 		    sorted_lookup(&h->vip, b->reported.items, b->reported.n, sizeof h->vip, ip_addr_compare_items) != NULL)
 			continue;

@@ -7,7 +7,7 @@
 
 #include "common/base/memory.h"
 #include "common/model/conditions/conditions.h"
-#include "common/model/released_texts.h"
+#include "common/model/stored_causes.h"
 #include "manager/core/health/refused_peers.h"
 #include "manager/core/muxes/mux_watch.h"
 #include "manager/io/peers/event_service.h"
@@ -71,7 +71,7 @@ static void take_event(struct server *s, const struct cluster_event *e)
 	if (m == NULL)
 		return;
 	if (is_state)
-		(void)released_read_mux_state(e->cause, m->state, sizeof m->state);
+		(void)cause_read_mux_state(e->cause, m->state, sizeof m->state);
 	else
 		m->is_up = is_up;
 }

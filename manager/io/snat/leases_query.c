@@ -47,7 +47,7 @@ static int append_if_wanted(const struct leases_request *r, const struct lease *
 	if (r->at_ms != 0 && (r->at_ms < run->granted_ms || (run->ended_ms != 0 && r->at_ms >= run->ended_ms)))
 		return 0;
 	const struct lease wanted = r->port != 0 ? lease_range_of_port(run, r->port) : *run;
-	return lease_list_append_as(list, &wanted, r->takes_runs ? LEASE_RUNS : LEASE_RANGES);
+	return r->takes_runs ? lease_list_append(list, &wanted) : lease_list_append_ranges(list, &wanted);
 }
 
 static int list_vip(struct server *s, const struct leases_request *r, const struct ip_addr *vip,

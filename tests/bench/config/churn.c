@@ -316,7 +316,7 @@ static void begin_mux(struct churn *c)
 	struct snat_view *view;
 	int code = snat_view_create(&c->state.snat, &view);
 	for (uint32_t vip = 0; code == 0;)
-		code = snat_view_next_leases(view, SCHEMA_KNOWN, &vip, &m.update.leases);
+		code = snat_view_next_leases(view, &vip, &m.update.leases);
 	CHECK(code == ERR_NOT_FOUND);
 	snat_view_destroy(view);
 	deliver(c, MUX, m);

@@ -102,8 +102,8 @@ static int on_update(struct update *u, void *user)
 	a->has_leases = a->has_leases || u->replaces_leases;
 	for (uint32_t i = 0; i < u->leases.n; i++)
 		if (u->leases.items[i].ended_ms == 0)
-			CHECK(lease_list_append_as(&w->dips[index_of(&u->leases.items[i].dip)].leases, &u->leases.items[i],
-			                           LEASE_RANGES) == 0);
+			CHECK(lease_list_append_ranges(&w->dips[index_of(&u->leases.items[i].dip)].leases, &u->leases.items[i]) ==
+			      0);
 	return 0;
 }
 

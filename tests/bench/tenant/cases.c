@@ -221,8 +221,9 @@ static void rollback(uint32_t size)
 	attach_vms(size);
 	add_endpoints(add_vip(0), 1, VMS, 0, size);
 	bench_prepare(&request);
-	struct message back = { .type = MESSAGE_ROLLBACK_REQUEST,
-		                    .rollback = { .vip = vip_at(0), .to_version = bench_version() } };
+	struct message back = { .type = MESSAGE_VIP_EDIT_REQUEST,
+		                    .vip_edit = {
+								.kind = VIP_EDIT_ROLLBACK, .vip = vip_at(0), .to_version = bench_version() } };
 	add_snat(add_vip(0), 1, size);
 	bench_prepare(&request);
 	bench_measure("roll back", &back);

@@ -175,10 +175,7 @@ static void run_step(struct step *step)
 	case WAIT: rig.machine.now_ns += c->size * 250000000ull; break;
 	case REVIEW: flow_cache_review(rig.cache); break;
 	case ADD_TABLES: add_tables(c->flags % 2); break;
-	case SET_FLAGS:
-		filter_set_mark_alone(&rig.filter_set, c->flags & 1);
-		rig_update_map(&rig, "ignores_source", &(uint32_t){ 0 }, &(uint32_t){ c->flags & 2 });
-		break;
+	case SET_FLAGS: rig_update_map(&rig, "ignores_source", &(uint32_t){ 0 }, &(uint32_t){ c->flags & 2 }); break;
 	case CHANGE_MACHINE: step_change_machine(step, &site, &rig); break;
 	case FROM_VM_INTERFACE: run_vm_frame(step); break;
 	default: run_frame(step); break;

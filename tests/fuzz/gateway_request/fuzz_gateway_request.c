@@ -5,7 +5,7 @@
 #include "common/base/memory.h"
 #include "common/base/unicode.h"
 #include "common/model/objects/vip_version.h"
-#include "common/model/trust/person.h"
+#include "common/tls/person.h"
 #include "manager/clients/api/table/operations.h"
 #include "manager/clients/gateway/request/arguments.h"
 #include "manager/clients/gateway/request/proxies.h"

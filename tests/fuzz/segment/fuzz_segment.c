@@ -37,18 +37,17 @@ static void take(struct lan *l, const uint8_t *data, size_t size)
 static void take_as_trailer(const struct segment *s, int n_signed_parts, const uint8_t *data, size_t size)
 {
 	uint8_t head[SEGMENT_FRAME_BYTES];
-	struct hello h = { .from = s->election.addr,
-		               .stamp = siphash24((const uint8_t *)"a key of sixteen", data, size),
-		               .has_penalties = n_signed_parts > 1,
-		               .knows_bids = n_signed_parts > 2 };
-	const uint32_t n_head = hello_encode(&h, s->cluster_id, &s->keys.signing, &s->config.mac, head);
+	struct hello h = { .from = s->election.addr, .stamp = siphash24((const uint8_t *)"a key of sixteen", data, size) };
+	static const uint32_t part_ends[] = { HELLO_BYTES, HELLO_BYTES + 10, HELLO_BYTES + 14 };
+	const uint32_t n_head = ETH_BYTES + IP6_BYTES + sizeof(struct udp_header) + part_ends[n_signed_parts - 1];
+	(void)hello_encode(&h, s->cluster_id, &s->keys.signing, &s->config.mac, head);
 	const struct parsed p = { .l3_off = ETH_BYTES,
 		                      .l4_off = ETH_BYTES + IP6_BYTES,
 		                      .l3_bytes = (uint16_t)(n_head - ETH_BYTES + size) };
 	uint8_t *frame = malloc(n_head + size);
 	memcpy(frame, head, n_head);
 	memcpy(frame + n_head, data, size);
-	CHECK(hello_decode(frame, &p, s->cluster_id, &s->keys, &h) == (size == 0));
+	CHECK(hello_decode(frame, &p, s->cluster_id, &s->keys, &h) == (size == 0 && n_signed_parts == 3));
 	free(frame);
 }
 

@@ -5,7 +5,7 @@
 #include "common/base/check.h"
 #include "common/base/memory.h"
 #include "common/io/os/log.h"
-#include "common/model/released_texts.h"
+#include "common/model/stored_causes.h"
 #include "hostagent/core/path/network/locators.h"
 #include "hostagent/core/path/network/port.h"
 #include "manager/core/networks/network_rules.h"

@@ -7,7 +7,7 @@
 #include "common/base/check.h"
 #include "common/base/hash.h"
 #include "common/model/fields.h"
-#include "common/model/released_texts.h"
+#include "common/model/stored_causes.h"
 #include "manager/core/tags/object_tag.h"
 #include "tests/replay/recorder/changes.h"
 #include "tests/replay/recorder/founding.h"

@@ -314,7 +314,7 @@ static void apply_leases(struct test_node *n, const struct update *u)
 		if (!u->replaces_leases)
 			remove_leases(&n->leases, run);
 		if (run->ended_ms == 0)
-			CHECK(lease_list_append_as(&n->leases, run, LEASE_RANGES) == 0);
+			CHECK(lease_list_append_ranges(&n->leases, run) == 0);
 	}
 }
 

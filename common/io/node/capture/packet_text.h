@@ -1,5 +1,5 @@
 // What became of a captured packet, in words for people: "mux1: forwarded to 10.1.2.11", "host2: dropped: runt: the frame is ...".
-// `anantactl check` reads how they begin (common/model/released_texts.h), so those words never change.
+// `anantactl check` reads how they begin (common/model/stored_causes.h), so those words never change.
 #pragma once
 
 #include "common/packet/capture/tap.h"

@@ -4,7 +4,7 @@
 
 #include "common/base/hash.h"
 #include "common/base/memory.h"
-#include "common/model/released_texts.h"
+#include "common/model/stored_causes.h"
 #include "common/packet/headers.h"
 
 #define FEW_TARGETS 64 // their probes need no spreading
@@ -154,7 +154,7 @@ const struct probe_target *probes_on_result(struct probes *p, const struct probe
 	due_queue_put(&p->queue, t->due, (uint32_t)(t - p->targets));
 	bool has_changed = false;
 	bool was_doubted = probe_health_is_doubted(&t->health);
-	const bool was_declined = released_probe_was_declined(t->health.cause);
+	const bool was_declined = cause_probe_was_declined(t->health.cause);
 	switch (outcome) {
 	case PROBE_SUCCEEDED: has_changed = probe_health_on_success(&t->health, now); break;
 	case PROBE_FAILED: has_changed = probe_health_on_failure(&t->health, cause, now); break;
@@ -164,7 +164,7 @@ const struct probe_target *probes_on_result(struct probes *p, const struct probe
 		note_change(p, t);
 	else if (probe_health_is_doubted(&t->health) != was_doubted)
 		p->has_words = true;
-	if (!has_changed && released_probe_was_declined(t->health.cause) != was_declined)
+	if (!has_changed && cause_probe_was_declined(t->health.cause) != was_declined)
 		report_again(p, t);
 	return has_changed ? t : NULL;
 }

@@ -6,7 +6,7 @@
 #include "manager/clients/rpc/live_view.h"
 #include "manager/clients/documents/json_values.h"
 #include "common/io/os/utc.h"
-#include "common/model/released_texts.h"
+#include "common/model/stored_causes.h"
 #include "manager/core/state/vip_health.h"
 
 static const struct store_mark *find_unknown(const struct store *state, const struct ip_addr *dip)

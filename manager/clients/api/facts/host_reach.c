@@ -3,7 +3,7 @@
 #include "manager/clients/rpc/client.h"
 #include "manager/clients/documents/json_values.h"
 #include "common/io/os/utc.h"
-#include "common/model/released_texts.h"
+#include "common/model/stored_causes.h"
 #include "manager/clients/api/facts/dip_health.h"
 #include "manager/core/joining/dormant.h"
 

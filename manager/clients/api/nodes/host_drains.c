@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "common/model/objects/machine.h"
-#include "common/model/released_texts.h"
+#include "common/model/stored_causes.h"
 #include "manager/clients/api/addresses/address_fetch.h"
 #include "manager/clients/api/addresses/drain_plan.h"
 #include "manager/clients/api/nodes/nodes.h"

@@ -4,7 +4,7 @@
 #include "manager/clients/api/facts/mux_verdict.h"
 #include "common/model/node_state.h"
 #include "common/model/objects/announced.h"
-#include "common/model/released_texts.h"
+#include "common/model/stored_causes.h"
 #include "manager/clients/api/addresses/drain_plan.h"
 #include "manager/clients/api/facts/defaults.h"
 #include "manager/clients/api/facts/host_nodes.h"
@@ -14,7 +14,7 @@
 static bool is_drained_for_node(const struct api_call *call, const char *name)
 {
 	const struct store_mark *drain = node_lookup_mux_drain(&call->state, name);
-	return drain != NULL && released_read_mark(drain->info.cause) == MARK_CAUSE_NODE_DRAIN;
+	return drain != NULL && cause_read_mark(drain->info.cause) == MARK_CAUSE_NODE_DRAIN;
 }
 
 static int submit(struct api_call *call, const json_t *args, bool is_delete, json_t **ret_result)

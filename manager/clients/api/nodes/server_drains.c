@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
-#include "common/model/released_texts.h"
+#include "common/model/stored_causes.h"
 #include "manager/clients/api/nodes/node_json.h"
 #include "manager/clients/api/nodes/nodes.h"
 #include "manager/clients/api/nodes/server_quorum.h"

@@ -296,9 +296,9 @@ static void warn_of_vm(const struct plan_sides *s, json_t *list)
 static void warn_of_history(const struct plan_sides *s, json_t *list)
 {
 	const struct vip_history *after = store_lookup_history(s->after, s->vip);
-	const char *bound = generations_find_bound(after, SCHEMA_KNOWN, SCHEMA_KNOWN);
+	const char *bound = generations_find_bound(after);
 	if (bound == NULL && after != NULL)
-		bound = generations_find_bound(store_lookup_history(s->before, s->vip), SCHEMA_KNOWN, SCHEMA_KNOWN);
+		bound = generations_find_bound(store_lookup_history(s->before, s->vip));
 	if (bound != NULL)
 		warn(list, "%s", bound);
 }

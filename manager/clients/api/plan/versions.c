@@ -2,7 +2,7 @@
 
 #include <inttypes.h>
 
-#include "common/model/trust/person.h"
+#include "common/tls/person.h"
 #include "manager/clients/api/base/page.h"
 #include "manager/clients/api/base/uncertain_time.h"
 

@@ -107,6 +107,7 @@ static json_t *make_result(struct api_call *call, struct request *r)
 	json_object_set_new(result, "warnings", plan_add_lost(json_array(), &lost));
 	network_warn_of_segment(call->client, &call->state.settings, &r->change.settings,
 	                        json_object_get(result, "warnings"));
+	network_warn_of_locators(&call->state.settings, &r->change.settings, json_object_get(result, "warnings"));
 	warn_of_attachments(&call->state, &r->change.settings, json_object_get(result, "warnings"));
 	return result;
 }

@@ -4,7 +4,7 @@
 
 #include "common/model/conditions/conditions.h"
 #include "common/model/objects/spreading.h"
-#include "common/model/released_texts.h"
+#include "common/model/stored_causes.h"
 #include "common/model/schema.h"
 #include "manager/clients/api/facts/role_view.h"
 #include "manager/clients/api/facts/copy_source.h"
@@ -121,7 +121,7 @@ static void note_drained_gateways(const struct node_list *nodes, json_t *notes)
 			const struct trouble *t = &node->troubles[k];
 			if (!trouble_is(t, TROUBLE_GATEWAY_DRAINED))
 				continue;
-			if (!released_has_other_gateways(t->cause))
+			if (!cause_has_other_gateways(t->cause))
 				json_object_set_new(texts, t->object, json_sprintf("%s of %s: %s", t->object, node->name, t->cause));
 			else if (json_object_get(texts, t->object) == NULL)
 				json_object_set_new(texts, t->object, json_sprintf("%s: %s", t->object, t->cause));

@@ -4,7 +4,7 @@
 #include "common/model/event_object.h"
 #include "common/model/node_state.h"
 #include "common/model/objects/machine.h"
-#include "common/model/released_texts.h"
+#include "common/model/stored_causes.h"
 #include "manager/clients/api/status/evaluate.h"
 #include "manager/clients/api/facts/host_nodes.h"
 #include "manager/clients/api/facts/host_reach.h"
@@ -61,9 +61,9 @@ static const char *last_cause(const struct event_list *events, const char *mux, 
 static int evaluate_absent_mux(const struct status_facts *facts, const struct node_status *mux, struct findings *f)
 {
 	const struct node_words w = words_of(mux->role, mux->name);
-	const enum link_end end = released_read_link_end(last_cause(facts->events, mux->name, EVENT_MUX_DOWN));
+	const enum link_end end = cause_read_link_end(last_cause(facts->events, mux->name, EVENT_MUX_DOWN));
 	char state[NAME_BYTES] = "";
-	(void)released_read_mux_state(last_cause(facts->events, mux->name, EVENT_MUX_STATE), state, sizeof state);
+	(void)cause_read_mux_state(last_cause(facts->events, mux->name, EVENT_MUX_STATE), state, sizeof state);
 	const char *how = "";
 	const char *repair = NULL;
 	if (is_refused(mux)) {
@@ -217,8 +217,7 @@ static bool lacks_gateway(const struct node_status *host, bool is_ip6)
 	for (uint32_t i = 0; i < host->n_troubles; i++) {
 		const struct trouble *t = &host->troubles[i];
 		const struct event_object o = event_object_of_trouble(t);
-		if (o.kind == EVENT_OBJECT_GATEWAY && ip_addr_is_v4(&o.addr) != is_ip6 &&
-		    !released_has_other_gateways(t->cause))
+		if (o.kind == EVENT_OBJECT_GATEWAY && ip_addr_is_v4(&o.addr) != is_ip6 && !cause_has_other_gateways(t->cause))
 			return true;
 	}
 	return false;

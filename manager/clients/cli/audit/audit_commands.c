@@ -4,7 +4,7 @@
 #include "common/base/check.h"
 #include "common/base/prose.h"
 #include "common/io/os/utc.h"
-#include "common/model/trust/person.h"
+#include "common/tls/person.h"
 #include "manager/clients/api/audit/audit_walk.h"
 #include "manager/audit/audit_key.h"
 #include "manager/audit/line_sort.h"

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "common/model/released_texts.h"
+#include "common/model/stored_causes.h"
 #include "common/packet/capture/headers.h"
 
 void evidence_write_datagram(const struct check *c, uint32_t i, uint8_t datagram[EVIDENCE_DATAGRAM_BYTES])
@@ -81,7 +81,7 @@ void evidence_add_packet(struct check *c, const char *node, const struct capture
 	char detail[CAPTURE_TEXT_BYTES];
 	enum packet_fate fate;
 	if (e == NULL || !e->has_ports || e->protocol != c->protocol ||
-	    !released_read_fate(p->comment, node, &fate, detail, sizeof detail))
+	    !cause_read_fate(p->comment, node, &fate, detail, sizeof detail))
 		return;
 	const bool is_request = is_end(e->dst, e->dst_port, &c->vip, c->port);
 	const bool is_at_host = capture_tunnel(&h) != NULL || (c->config != NULL && c->config->vm.is_direct);

@@ -178,8 +178,9 @@ static enum status edit_once(struct cli *cli, const char *path, struct error *er
 		cli_complain("%s", err->text);
 		return STATUS_USAGE;
 	}
-	if (strcmp(cli->command->noun, "settings") == 0) // a line that the user has deleted resets its setting
-		settings_json_reset_omitted(json_object_get(cli->args, "document"));
+	json_t *document = json_object_get(cli->args, "document");
+	if (settings_json_is_document(document)) // a line that the user has deleted resets its setting
+		settings_json_reset_omitted(document);
 	return plan_and_change(cli, "put", true, err);
 }
 

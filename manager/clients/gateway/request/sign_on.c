@@ -3,7 +3,7 @@
 #include <ctype.h>
 #include <inttypes.h>
 
-#include "common/model/trust/person.h"
+#include "common/tls/person.h"
 #include "common/tls/base64.h"
 #include "common/tls/token_text.h"
 #include "manager/clients/http/syntax.h"

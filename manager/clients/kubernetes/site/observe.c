@@ -15,6 +15,8 @@
 #include "manager/clients/kubernetes/decode/selector.h"
 #include "manager/clients/kubernetes/site/round.h"
 
+enum { SELECTED_MUXES_MAX = 256 }; // a selected node gets a mux only while the site has fewer
+
 #define IMPORTED_TLS SITE_SCRATCH "/ananta-context/ananta/tls" // below the container's XDG_CONFIG_HOME
 
 enum { API_PORT = 7400, FILE_BYTES_MAX = 1 << 16 };
@@ -310,7 +312,7 @@ static int ask_leader(struct site_round *r, struct error *err)
 	const struct node_info *host = store_lookup_host(&r->state, name);
 	const struct standing *standing = store_lookup_standing(&r->state, &agent);
 	f->has_host = host != NULL;
-	const bool has_room = r->state.muxes.n < LIMIT_MUXES_BEFORE_NAMES;
+	const bool has_room = r->state.muxes.n < SELECTED_MUXES_MAX;
 	f->needs_mux = has_room && access(SITE_FILES "/mux.json", F_OK) != 0 && site_selects_node(r, &r->own);
 	f->is_listed = host != NULL || store_lookup_mux(&r->state, name) != NULL;
 	f->is_removed = standing != NULL && standing->state == REVOCATION_REMOVED;

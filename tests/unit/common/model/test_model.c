@@ -31,23 +31,17 @@ START_TEST(addresses_are_read_strictly_and_printed_back)
 }
 END_TEST
 
-// Keys in the replicated state hold this text, and earlier releases got it from inet_ntop.
-START_TEST(addresses_are_printed_as_inet_ntop_prints_them)
+// Keys in the replicated state hold this text, so it must never change.
+START_TEST(addresses_are_printed_in_their_stored_form)
 {
-	static const uint16_t groups[] = { 1, 0xf, 0x10, 0x96, 0xff, 0x100, 0xa63, 0xfff, 0x1000, 0x6409, 0xffff };
-	const size_t n_groups = sizeof groups / sizeof *groups;
-	char ours[IP_ADDR_TEXT_BYTES];
-	char theirs[IP_ADDR_TEXT_BYTES];
-	for (unsigned is_set = 0; is_set < 256; is_set++) {
-		for (size_t first = 0; first < n_groups; first++) {
-			struct ip_addr a = { { 0 } };
-			for (size_t i = 0; i < 8; i++)
-				store16(a.bytes + 2 * i, (is_set >> i & 1) != 0 ? be16_from(groups[(first + i) % n_groups]) : 0);
-			const struct ip_addr v4 = ip_addr_from_v4(load32(a.bytes + 12));
-			ck_assert_str_eq(ip_addr_format(&v4, ours), inet_ntop(AF_INET, a.bytes + 12, theirs, sizeof theirs));
-			if (!ip_addr_is_v4(&a))
-				ck_assert_str_eq(ip_addr_format(&a, ours), inet_ntop(AF_INET6, a.bytes, theirs, sizeof theirs));
-		}
+	static const char *const texts[] = {
+		"0.0.0.0",       "10.1.100.255",     "::",          "::1", "1::", "2001:db8::1:0:0:1", "2001:db8:0:1:1:1:1:1",
+		"2001:0:0:1::1", "64:ff9b::a01:10b", "fd00:abcd::f"
+	};
+	char printed[IP_ADDR_TEXT_BYTES];
+	for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
+		const struct ip_addr addr = test_addr(texts[i]);
+		ck_assert_str_eq(ip_addr_format(&addr, printed), texts[i]);
 	}
 }
 END_TEST
@@ -381,7 +375,7 @@ START_TEST(a_store_is_unchanged_when_memory_is_short)
 }
 END_TEST
 
-SUITE_MAIN("model", addresses_are_read_strictly_and_printed_back, addresses_are_printed_as_inet_ntop_prints_them,
+SUITE_MAIN("model", addresses_are_read_strictly_and_printed_back, addresses_are_printed_in_their_stored_form,
            an_ipv4_address_is_the_same_as_its_mapped_form, prefixes_endpoints_and_macs_are_read,
            a_valid_configuration_is_sorted, addresses_that_no_machine_can_be_reached_by_say_why,
            each_broken_rule_is_refused_with_the_field, two_endpoints_of_one_port_or_one_name_are_refused,

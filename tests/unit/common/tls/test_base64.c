@@ -1,6 +1,6 @@
 // Base64 from outside, and the names of people that the managers store in it.
 #include "common/base/text.h"
-#include "common/model/trust/person.h"
+#include "common/tls/person.h"
 #include "common/tls/base64.h"
 #include "tests/support/suite.h"
 

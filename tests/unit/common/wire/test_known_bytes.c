@@ -159,9 +159,6 @@ static struct message messages[] = {
 	{ .type = MESSAGE_STALE, .fencing_token = { 6, 7 } },
 	{ .type = MESSAGE_COMMAND_REPLY, .request_id = 4, .version = 9, .is_unchanged = true },
 	{ .type = MESSAGE_WAIT_REQUEST, .request_id = 5, .wait_request = { 9, 1000 } },
-	{ .type = MESSAGE_ROLLBACK_REQUEST,
-	  .request_id = 6,
-	  .rollback = { .to_version = 3, .has_expect = true, .expect = 4 } },
 	{ .type = MESSAGE_CLUSTER_REPLY,
 	  .request_id = 7,
 	  .cluster = { 1,
@@ -189,7 +186,6 @@ static void set_addresses(void)
 	leases[0].vip = ops[1].vip = results[0].vip = loads[0].vip = vip;
 	leases[0].dip = ops[0].dip = ops[1].dip = results[0].dip = dips[0].dip = dip;
 	messages[10].snat_reply.dip = dip;
-	messages[16].rollback.vip = vip;
 }
 
 START_TEST(messages_are_written_as_0_1_0_reads_them)

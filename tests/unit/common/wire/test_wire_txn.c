@@ -153,14 +153,6 @@ START_TEST(questions_and_answers_come_back_equal)
 	ck_assert(ip_addr_equal(&got.versions_request.vip, &m.versions_request.vip));
 	ck_assert_uint_eq(got.versions_request.version, 7);
 
-	m = (struct message){ .type = MESSAGE_ROLLBACK_REQUEST };
-	m.rollback.vip = test_addr("203.0.113.10");
-	m.rollback.to_version = 5;
-	m.rollback.has_expect = true;
-	m.rollback.expect = 6;
-	got = sent_and_received(&m);
-	ck_assert(got.rollback.to_version == 5 && got.rollback.has_expect && got.rollback.expect == 6);
-
 	m = (struct message){ .type = MESSAGE_WAIT_REQUEST };
 	m.wait_request.version = 12;
 	m.wait_request.timeout_ms = 5000;

@@ -1,7 +1,7 @@
 #include "manager/clients/kubernetes/core/site/mux_drains.h"
 
 #include "common/model/objects/announced.h"
-#include "common/model/released_texts.h"
+#include "common/model/stored_causes.h"
 
 // A Node is better than another if its sum of these is lower.
 enum { FLAW_LABELLED = 1, FLAW_UNREADY = 2, FLAW_LEAVING = 4 };
@@ -35,7 +35,7 @@ static const struct store_mark *lookup_drain(const struct site_muxes *all, const
 
 static bool is_own_drain(const struct store_mark *drain)
 {
-	return drain != NULL && released_read_mark(drain->info.cause) == MARK_CAUSE_NODE_DRAIN;
+	return drain != NULL && cause_read_mark(drain->info.cause) == MARK_CAUSE_NODE_DRAIN;
 }
 
 bool site_muxes_need_review(const struct site_muxes *all)

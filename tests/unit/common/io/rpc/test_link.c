@@ -626,7 +626,7 @@ END_TEST
 
 START_TEST(a_command_whose_connection_broke_is_not_sent_twice)
 {
-	static const enum message_type commands[] = { MESSAGE_COMMAND_REQUEST, MESSAGE_ROLLBACK_REQUEST,
+	static const enum message_type commands[] = { MESSAGE_COMMAND_REQUEST, MESSAGE_VIP_EDIT_REQUEST,
 		                                          MESSAGE_RESTORE_REQUEST };
 	set_up();
 	start_manager(&managers[0]);

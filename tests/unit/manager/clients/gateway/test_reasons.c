@@ -1,7 +1,7 @@
 // Programs decide by an error's values. Its sentence may say anything.
 
 #include "common/base/memory.h"
-#include "common/model/released_texts.h"
+#include "common/model/stored_causes.h"
 #include "common/wire/message.h"
 #include "manager/clients/cli/shell/command.h"
 #include "manager/clients/gateway/request/reply.h"
@@ -170,7 +170,7 @@ START_TEST(the_causes_of_marks_are_frozen)
 		{ "", MARK_CAUSE_OTHER },
 	};
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
-		ck_assert_msg(released_read_mark(rows[i].text) == rows[i].cause, "%s", rows[i].text);
+		ck_assert_msg(cause_read_mark(rows[i].text) == rows[i].cause, "%s", rows[i].text);
 }
 END_TEST
 
@@ -178,16 +178,16 @@ START_TEST(the_causes_of_events_are_frozen)
 {
 	char word[16];
 	uint64_t seconds = 0;
-	ck_assert(released_read_back_in("900 packets/s, share 100, diverted; back in 60 s", 60, &seconds) && seconds == 60);
-	ck_assert(!released_read_back_in("diverted; back in 61 s", 60, &seconds));
-	ck_assert(!released_read_back_in("an operator asked for it", 60, &seconds));
-	ck_assert(released_read_mux_state("withdrawn, before announcing", word, sizeof word));
+	ck_assert(cause_read_back_in("900 packets/s, share 100, diverted; back in 60 s", 60, &seconds) && seconds == 60);
+	ck_assert(!cause_read_back_in("diverted; back in 61 s", 60, &seconds));
+	ck_assert(!cause_read_back_in("an operator asked for it", 60, &seconds));
+	ck_assert(cause_read_mux_state("withdrawn, before announcing", word, sizeof word));
 	ck_assert_str_eq(word, "withdrawn");
-	ck_assert_int_eq(released_read_link_end("the peer is silent"), LINK_END_SILENT);
+	ck_assert_int_eq(cause_read_link_end("the peer is silent"), LINK_END_SILENT);
 	ck_assert_str_eq(PEER_SILENT, "the peer is silent");
-	ck_assert_int_eq(released_read_link_end("closed by the peer; it is revoked"), LINK_END_CLOSED);
-	ck_assert_int_eq(released_read_link_end("connection reset by peer"), LINK_END_OTHER);
-	ck_assert(released_has_other_gateways("it does not answer; other gateways are used instead"));
+	ck_assert_int_eq(cause_read_link_end("closed by the peer; it is revoked"), LINK_END_CLOSED);
+	ck_assert_int_eq(cause_read_link_end("connection reset by peer"), LINK_END_OTHER);
+	ck_assert(cause_has_other_gateways("it does not answer; other gateways are used instead"));
 }
 END_TEST
 

@@ -2,7 +2,7 @@
 #include "tests/support/suite.h"
 
 #include "common/model/objects/vip_version.h"
-#include "common/model/trust/person.h"
+#include "common/tls/person.h"
 #include "manager/clients/gateway/config.h"
 
 #define EACH(i, rows) for (size_t i = 0; i < sizeof(rows) / sizeof *(rows); i++)

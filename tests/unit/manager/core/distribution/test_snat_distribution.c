@@ -10,6 +10,7 @@
 #include "common/model/schema.h"
 #include "manager/core/distribution/distribution.h"
 #include "tests/unit/manager/objects.h"
+#include "tests/support/lease_ranges.h"
 
 #define REQUIRE(condition)                                     \
 	do {                                                       \
@@ -224,7 +225,7 @@ static void node_receive(struct node *n)
 	REQUIRE(store_apply_update(&n->store, &u->changes, u->from_version == 0, u->to_version) == 0);
 	if (n->audience == AUDIENCE_AGENT)
 		drop_leases_of_detached(n);
-	REQUIRE(lease_list_convert(&u->leases, LEASE_RANGES) == 0);
+	lease_list_split_runs(&u->leases);
 	for (uint32_t i = 0; i < u->leases.n; i++)
 		if (lease_is_renewal(&u->leases.items[i]))
 			renew_leases(n, &u->leases.items[i].dip, &u->leases);
@@ -254,7 +255,7 @@ static void check_converged(struct node *n)
 	}
 	REQUIRE(!n->is_under_way);
 	REQUIRE(snat_state_list(&state.snat, &any, 0, 0, &all) == 0);
-	REQUIRE(lease_list_convert(&all, LEASE_RANGES) == 0);
+	lease_list_split_runs(&all);
 	for (uint32_t i = 0; i < all.n; i++) {
 		const struct dip_info *dip = store_lookup_dip(&state.store, &all.items[i].dip);
 		if (n->audience == AUDIENCE_AGENT && strcmp(dip->host, n->name) != 0)

@@ -80,10 +80,7 @@ static void report(const char *text)
 static void change_state(const char *command)
 {
 	struct change_list changes = changes_of(command);
-	uint32_t schema = state.store.schema;
 	must_apply(&state, command);
-	if (state.store.schema != schema)
-		health_view_on_schema(&view);
 	for (uint32_t i = 0; i < changes.n; i++)
 		health_view_on_change(&view, &state, &changes.items[i].key);
 	change_list_fini(&changes);

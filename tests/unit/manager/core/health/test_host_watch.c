@@ -190,8 +190,7 @@ static const char *step_text(struct mono_time now, uint32_t max)
 	}
 	change_list_fini(&changes);
 	event_list_fini(&events);
-	if (state.store.schema >= SCHEMA_ATTACHED)
-		add_ask(buf, sizeof buf);
+	add_ask(buf, sizeof buf);
 	return buf;
 }
 

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "common/base/memory.h"
-#include "common/model/release.h"
 #include "hostagent/core/health/evidence.h"
 #include "hostagent/core/health/successes.h"
 #include "manager/core/health/health_view.h"
@@ -201,21 +200,6 @@ START_TEST(a_dip_that_fails_all_clients_is_out_in_seconds_with_or_without_a_prob
 	}
 }
 
-START_TEST(the_behaviour_of_0_4_0_ends_an_ejection_and_begins_none_but_keeps_the_finding)
-{
-	for (uint32_t i = 0; i < 2; i++) {
-		begin(i == 0 ? WEB("probe=0") : WEB(""));
-		must_apply(&w.state, "schema 15");
-		w.dips[0].outcome = TRAFFIC_REFUSED;
-		ck_assert_uint_le(seconds_until(true), 5);
-		w.state.store.settings.compatibility = COMPATIBILITY_0_4_0;
-		ck_assert_uint_le(seconds_until(false), 2);
-		pass(60);
-		ck_assert(!is_out(0) && w.judge.outliers.n_ejections == 1 && w.judge.n_faults == 1);
-		end();
-	}
-}
-
 START_TEST(it_is_tried_again_ever_more_rarely_and_its_finding_stays_until_it_serves)
 {
 	begin(WEB("probe=0"));
@@ -352,7 +336,6 @@ START_TEST(suspects_end_at_their_limits)
 }
 
 SUITE_MAIN("outliers", a_dip_that_fails_all_clients_is_out_in_seconds_with_or_without_a_probe,
-           the_behaviour_of_0_4_0_ends_an_ejection_and_begins_none_but_keeps_the_finding,
            it_is_tried_again_ever_more_rarely_and_its_finding_stays_until_it_serves,
            forged_syns_eject_nothing_however_few_real_clients_there_are,
            new_clients_that_have_only_just_failed_make_no_finding,

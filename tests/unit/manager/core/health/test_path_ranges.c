@@ -71,7 +71,7 @@ static void put_host(uint32_t host, uint32_t kind)
 	if (kind == 2 || kind == 3)
 		put.node.addr6 = addr_of(ip6);
 	put.node.is_shared = kind == 3;
-	put.node.answers_probes = kind != 4;
+	put.node.awaits_agent = kind == 4;
 	apply_change(&put);
 	ck_assert_int_eq(host_watch_expect(&site.watch, &site.state.store, put.node.name, site.now), 0);
 }
@@ -86,10 +86,36 @@ static void connect_host(uint32_t host)
 		apply_change(&removal);
 }
 
+static void deliver_report(uint32_t mux, struct path_list *paths, const struct path_range *range)
+{
+	const struct mux_paths report = { mux_names[mux], paths, site.muxes[mux].is_whole, NULL, *range };
+	struct event_list events = { 0 };
+	site.muxes[mux].is_whole = false;
+	site.n_reports++;
+	site.n_records += paths->n;
+	ck_assert_int_eq(host_watch_on_paths(&site.watch, &report, site.now, &events), 0);
+	event_list_fini(&events);
+	path_list_fini(paths);
+}
+
+// A mux without ranges is the model: it lists every host whose state it knows.
 static void subscribe_mux(uint32_t mux)
 {
-	site.muxes[mux].is_whole = true;
-	path_probes_report_all(&site.muxes[mux].paths, (site.range_muxes >> mux & 1) != 0);
+	struct played_mux *m = &site.muxes[mux];
+	const struct probed_host *hosts = m->paths.hosts.items;
+	struct path_list paths = { 0 };
+	m->is_whole = true;
+	if ((site.range_muxes >> mux & 1) != 0) {
+		path_probes_report_all(&m->paths);
+		return;
+	}
+	for (uint32_t i = 0; i < m->paths.hosts.n; i++) {
+		struct host_path path = { .ip4 = hosts[i].paths[PATH_IP4].state, .ip6 = hosts[i].paths[PATH_IP6].state };
+		(void)text_copy(path.host, sizeof path.host, hosts[i].name);
+		if (path.ip4 != PATH_UNKNOWN || path.ip6 != PATH_UNKNOWN)
+			ck_assert_int_eq(path_list_append(&paths, &path), 0);
+	}
+	deliver_report(mux, &paths, &(struct path_range){ 0 });
 }
 
 static void start_mux(uint32_t mux)
@@ -139,18 +165,6 @@ static void close_site(void)
 		stop_mux(mux);
 	host_watch_fini(&site.watch);
 	cluster_state_fini(&site.state);
-}
-
-static void deliver_report(uint32_t mux, struct path_list *paths, const struct path_range *range)
-{
-	const struct mux_paths report = { mux_names[mux], paths, site.muxes[mux].is_whole, NULL, *range };
-	struct event_list events = { 0 };
-	site.muxes[mux].is_whole = false;
-	site.n_reports++;
-	site.n_records += paths->n;
-	ck_assert_int_eq(host_watch_on_paths(&site.watch, &report, site.now, &events), 0);
-	event_list_fini(&events);
-	path_list_fini(paths);
 }
 
 static void probe_and_report(uint32_t mux)

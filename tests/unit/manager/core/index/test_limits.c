@@ -93,45 +93,6 @@ START_TEST(each_kind_fills_its_limit_and_no_more)
 }
 END_TEST
 
-START_TEST(nodes_must_be_new_only_beyond_the_earlier_limits)
-{
-	begin("schema 6");
-	fill(&state.store.vips, LIMIT_VIPS_BEFORE_SCALE - 1);
-	struct change_list last = changes_of("vip " VIP " shop web tcp 80 " DIP ":80");
-	must_apply(&state, "part 7 0 ; vip 203.0.113.11 shop web tcp 80 " DIP ":80");
-	ck_assert(rules_node_schema_of_size(&state, &last, &(struct stage_ref){ 0 }) < SCHEMA_SCALE);
-	ck_assert(rules_node_schema_of_size(&state, &last, &(struct stage_ref){ .id = 7 }) == SCHEMA_SCALE);
-	must_apply(&state, "commit 7 1");
-	ck_assert_uint_lt(cluster_state_node_schema(&state, SCHEMA_SCALE), SCHEMA_SCALE);
-	ALLOWED(put(OPERATOR, numbered(OBJECT_VIP, 0)));
-	ck_assert_uint_eq(cluster_state_node_schema(&state, SCHEMA_SCALE), SCHEMA_SCALE);
-	change_list_fini(&last);
-	end_filled(&state.store.vips);
-}
-END_TEST
-
-START_TEST(older_nodes_stay_until_the_hosts_or_dips_outgrow_them)
-{
-	static const struct {
-		enum object_kind kind;
-		uint32_t limit;
-	} rows[] = { { OBJECT_HOST, 10000 }, { OBJECT_DIP, 500000 } };
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-		struct paged_array *objects = (struct paged_array *)(uintptr_t)store_objects(&state.store, rows[i].kind);
-		struct change next = numbered(rows[i].kind, 0);
-		begin("schema 16");
-		fill(objects, rows[i].limit);
-		ck_assert_uint_lt(cluster_state_node_schema(&state, SCHEMA_RELEASES), SCHEMA_RELEASES);
-		ck_assert_uint_eq(
-			rules_node_schema_of_size(&state, &(struct change_list){ 1, 1, &next }, &(struct stage_ref){ 0 }),
-			SCHEMA_RELEASES);
-		ALLOWED(put(OPERATOR, next));
-		ck_assert_uint_eq(cluster_state_node_schema(&state, SCHEMA_RELEASES), SCHEMA_RELEASES);
-		end_filled(objects);
-	}
-}
-END_TEST
-
 START_TEST(the_limit_of_leases_follows_the_schema_through_refusals_and_snapshots)
 {
 	struct state_snapshot snapshot;
@@ -204,15 +165,14 @@ START_TEST(a_quota_of_dips_that_older_replicas_refuse_is_refused)
 	for (int is_new = 0; is_new < 2; is_new++) {
 		begin(is_new ? "schema 6" : "schema 5");
 		struct change c = grant_of(HOST1, "*", NULL, NULL, 0);
-		c.grant->max_dips = LIMIT_DIPS_BEFORE_SCALE + 1;
+		c.grant->max_dips = 100000 + 1;
 		ck_assert_int_eq(put(OPERATOR, c), is_new ? 0 : ERR_INVALID);
 		cluster_state_fini(&state);
 	}
 }
 END_TEST
 
-SUITE_MAIN("limits", each_kind_fills_its_limit_and_no_more, nodes_must_be_new_only_beyond_the_earlier_limits,
-           older_nodes_stay_until_the_hosts_or_dips_outgrow_them,
+SUITE_MAIN("limits", each_kind_fills_its_limit_and_no_more,
            the_limit_of_leases_follows_the_schema_through_refusals_and_snapshots,
            access_lists_and_documents_cannot_grow_beyond_the_limits_but_may_stay_there,
            access_lists_count_in_a_transaction, a_quota_of_dips_that_older_replicas_refuse_is_refused)

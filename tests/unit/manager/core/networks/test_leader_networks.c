@@ -110,7 +110,8 @@ START_TEST(a_rollback_accepts_the_unused_addresses_of_a_subnet_under_snat)
 	submit(c);
 	const uint64_t version = answer.reply.version;
 	submit(test_delete(OBJECT_VIP, "203.0.113.50"));
-	ask((struct message){ .type = MESSAGE_ROLLBACK_REQUEST, .rollback = { .vip = vip, .to_version = version } });
+	ask((struct message){ .type = MESSAGE_VIP_EDIT_REQUEST,
+	                      .vip_edit = { .kind = VIP_EDIT_ROLLBACK, .vip = vip, .to_version = version } });
 	ck_assert_uint_eq(store()->vips.n, 1);
 	inner_manager_end(&m);
 }

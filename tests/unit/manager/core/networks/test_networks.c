@@ -283,7 +283,6 @@ START_TEST(the_prefixes_may_grow_and_shrink_around_their_blocks)
 	struct change c = put_prefixes(PREFIXES);
 	c.settings.n_host_prefixes = read_prefixes("198.19.0.0/24", c.settings.host_prefixes);
 	REFUSED(put(OPERATOR, c), ERR_CONFLICT, "hosts.prefixes: 198.19.0.0/24");
-	ck_assert_uint_eq(cluster_state_node_schema(&state, SCHEMA_STAYS), SCHEMA_STAYS);
 	end();
 }
 END_TEST

@@ -1,5 +1,5 @@
 // A VM is its tenant, its network and its name, so it keeps its addresses when it is rebuilt with new MACs.
-#include "common/model/release.h"
+#include "common/model/objects/behaviours.h"
 #include "manager/core/networks/leftovers.h"
 #include "tests/unit/manager/grants.h"
 #include "tests/unit/manager/authors.h"
@@ -113,7 +113,7 @@ START_TEST(a_site_that_behaves_as_0_5_0_chooses_as_that_release_did_and_says_why
 		state.store.cluster.behaves_as = RELEASE_0_5_0;
 		end_vm("db", how);
 		ck_assert_int_eq(start("db", "if1", 2), 2);
-		WARNS("compatibility.release");
+		WARNS("cluster finalize");
 		cluster_state_fini(&state);
 	}
 }

@@ -261,27 +261,18 @@ START_TEST(with_the_most_vips_a_search_is_a_bisection_and_rests_are_bounded)
 }
 END_TEST
 
-START_TEST(pools_and_names_need_new_managers_but_no_new_nodes)
+START_TEST(the_replay_refuses_a_name_that_came_too_early)
 {
-	struct change changes[] = { pool_of("p", "192.0.2.1", NULL, 0), named("shop", 1, ANY4) };
 	ck_assert_int_eq(cluster_state_init(&state), 0);
 	now_ms = TEST_TIME_MS;
 	must_apply(&state, "schema 8 ; cluster 7");
-	for (int i = 0; i < 2; i++) {
-		const struct change_list one = { 1, 1, &changes[i] };
-		ck_assert_int_eq(rules_check_operators(&state, &one, 0, &err), ERR_VERSION);
-		ck_assert_uint_eq(feature_newest(&one)->schema, SCHEMA_SITES);
-		ck_assert_uint_le(feature_node_schema(&one), SCHEMA_ATTACHED);
-	}
-	change_fini(&changes[0]);
-	REJECTED(OPERATOR, changes[1], "finalize");
+	REJECTED(OPERATOR, named("shop", 1, ANY4), "finalize");
 	cluster_state_fini(&state);
 }
 END_TEST
 
-START_TEST(advertisements_survive_older_clients_and_follow_a_replaced_server)
+START_TEST(advertisements_follow_a_replaced_server)
 {
-	struct error problem = { 0 };
 	struct change_list changes = { 0 };
 	struct advertisement a = { .by = ADVERTISE_BGP, .n_muxes = 2 };
 	a.muxes = memory_copy((struct listed_name[]){ { "a-long-name" }, { "b" } }, 2 * sizeof *a.muxes);
@@ -293,19 +284,16 @@ START_TEST(advertisements_survive_older_clients_and_follow_a_replaced_server)
 	ck_assert_int_eq(submit(OPERATOR, put), 0);
 	ck_assert_int_eq(lost_server_move_preferences(&state.store, "a-long-name", (char[NAME_BYTES]){ "c" }, &changes), 0);
 	ck_assert_uint_eq(changes.n, 1);
-	ck_assert_int_eq(pool_rules_check_client(&state.store, &changes, SCHEMA_KNOWN, &problem), 0);
-	ck_assert_int_eq(pool_rules_check_client(&state.store, &changes, SCHEMA_FIRST, &problem), ERR_VERSION);
 	ck_assert_int_eq(apply(OPERATOR, &(struct state_command){ .changes = changes }), 0);
 	const struct advertisement *moved = store_lookup_pool(&state.store, "p")->advertisements;
 	ck_assert(advertisement_has_mux(moved, "b") && advertisement_has_mux(moved, "c"));
 	cluster_state_fini(&state);
 }
 
-SUITE_MAIN("pools", advertisements_survive_older_clients_and_follow_a_replaced_server,
-           ranges_are_read_or_refused_with_their_cause, a_selector_needs_all_of_its_terms,
-           a_tenant_gets_no_resting_or_foreign_address_by_naming_it,
+SUITE_MAIN("pools", advertisements_follow_a_replaced_server, ranges_are_read_or_refused_with_their_cause,
+           a_selector_needs_all_of_its_terms, a_tenant_gets_no_resting_or_foreign_address_by_naming_it,
            a_kubernetes_cluster_reuses_its_own_resting_addresses_last,
            a_pool_skips_the_addresses_that_a_command_reserves, a_tenant_cannot_drain_a_pool_by_creating_and_deleting,
            the_prefix_of_a_vip_is_skipped_at_once, pools_are_bounded_and_disjoint,
            with_the_most_vips_a_search_is_a_bisection_and_rests_are_bounded,
-           pools_and_names_need_new_managers_but_no_new_nodes)
+           the_replay_refuses_a_name_that_came_too_early)

@@ -248,25 +248,6 @@ START_TEST(with_as_is_a_new_endpoint_ends_the_lease_on_its_port)
 }
 END_TEST
 
-START_TEST(as_is_waits_for_all_programs_and_then_keeps_older_ones_out)
-{
-	static const char vip[] = "vip 203.0.113.10 shop snat as_is=1 10.1.1.11";
-	struct error err = { 0 };
-	struct change_list changes = changes_of(vip);
-	begin();
-	ck_assert_uint_eq(feature_node_schema(&changes), SCHEMA_CLUSTERS);
-	ck_assert_int_eq(rules_check_operators(&state, &changes, SCHEMA_SITES, &err), ERR_VERSION);
-	ck_assert_int_eq(rules_check_operators(&state, &changes, SCHEMA_CLUSTERS, &err), 0);
-	must_apply(&state, "schema 10");
-	must_apply(&state, vip);
-	ck_assert_uint_eq(cluster_state_node_schema(&state, SCHEMA_CLUSTERS), SCHEMA_CLUSTERS);
-	must_apply(&state, "-vip 203.0.113.10");
-	ck_assert_uint_lt(cluster_state_node_schema(&state, SCHEMA_CLUSTERS), SCHEMA_CLUSTERS);
-	change_list_fini(&changes);
-	end();
-}
-END_TEST
-
 START_TEST(a_request_spills_over_to_the_next_vip)
 {
 	struct ip_addr dip = addr_of("10.1.1.11"), first = addr_of("203.0.113.10"), second = addr_of("203.0.113.11");
@@ -774,5 +755,4 @@ SUITE_MAIN("snat_state", what_a_dip_gets_ahead_of_need_stays_one_record_through_
            no_range_with_the_port_of_an_endpoint_is_leased, a_refused_command_changes_no_lease_and_no_clock,
            one_command_makes_one_lease_version_and_an_outcome_for_each_operation, the_log_says_who_held_a_port_and_when,
            short_memory_is_reported_and_never_crashes, a_snapshot_that_finds_no_memory_changes_nothing,
-           a_vip_with_as_is_serves_only_requests_that_name_it, with_as_is_a_new_endpoint_ends_the_lease_on_its_port,
-           as_is_waits_for_all_programs_and_then_keeps_older_ones_out)
+           a_vip_with_as_is_serves_only_requests_that_name_it, with_as_is_a_new_endpoint_ends_the_lease_on_its_port)

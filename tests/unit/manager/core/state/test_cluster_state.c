@@ -415,10 +415,10 @@ START_TEST(a_limit_is_refused_by_its_number)
 	struct error err;
 	char command[128];
 	ck_assert_int_eq(cluster_state_init(&state), 0);
-	for (unsigned i = 0; i <= LIMIT_MUXES_BEFORE_NAMES; i++) {
+	for (unsigned i = 0; i <= 256; i++) {
 		(void)text_format(command, sizeof command, "mux m%u 10.9.%u.%u", i, i / 250, i % 250 + 1);
 		int code = apply_text(&state, command, &result, &err);
-		ck_assert_int_eq(code, i < LIMIT_MUXES_BEFORE_NAMES ? 0 : ERR_LIMIT);
+		ck_assert_int_eq(code, i < 256 ? 0 : ERR_LIMIT);
 	}
 	ck_assert_str_eq(
 		err.text,

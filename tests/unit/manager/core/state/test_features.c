@@ -11,7 +11,6 @@
 #include "common/base/memory.h"
 #include "common/model/objects/feature.h"
 #include "common/wire/changes.h"
-#include "manager/clients/api/plan/schema_step.h"
 
 // For free(); it ends with a 0.
 static char *read_file(const char *path, size_t *ret_n)
@@ -30,8 +29,7 @@ static char *read_file(const char *path, size_t *ret_n)
 
 static const char *release_of(uint32_t schema)
 {
-	const char *release = schema_oldest_release(schema);
-	return release != NULL ? release : ANANTA_VERSION;
+	return schema <= SCHEMA_OLDEST ? SCHEMA_OLDEST_RELEASE : ANANTA_VERSION;
 }
 
 // ---- the page ----
@@ -51,7 +49,7 @@ static void print_table(FILE *out)
 	fputs("| feature | schema | managers | muxes and agents | at a lower schema, the change |\n"
 	      "| --- | --- | --- | --- | --- |\n",
 	      out);
-	for (uint32_t schema = SCHEMA_FIRST; schema <= SCHEMA_KNOWN; schema++)
+	for (uint32_t schema = SCHEMA_OLDEST; schema <= SCHEMA_KNOWN; schema++)
 		for (enum feature f = FEATURE_NONE + 1; f < N_FEATURES; f++)
 			if (features[f].schema == schema)
 				print_row(out, &features[f]);
@@ -82,20 +80,16 @@ START_TEST(this_version_adds_at_most_one_schema_to_the_last_release)
 	uint32_t last = 0;
 	ck_assert_int_eq(glob(REPOSITORY "/tests/released/*/backup.ananta", 0, NULL, &backups), 0);
 	for (size_t i = 0; i < backups.gl_pathc; i++) {
-		const char *version = backups.gl_pathv[i] + strlen(REPOSITORY "/tests/released/");
 		uint32_t schema;
 		size_t n;
 		char *backup = read_file(backups.gl_pathv[i], &n);
 		const char *snapshot = strchr(backup, '\n') + 1;
 		ck_assert_int_eq(snapshot_check((const uint8_t *)snapshot, n - (size_t)(snapshot - backup), &schema, NULL), 0);
-		const char *oldest = schema_oldest_release(schema);
-		ck_assert_msg(schema == last || (oldest != NULL && strncmp(version, oldest, strlen(oldest)) == 0),
-		              "%s has schema %u: add the release to manager/clients/api/plan/schema_step.c", version, schema);
 		last = schema > last ? schema : last;
 		free(backup);
 	}
 	globfree(&backups);
-	ck_assert_ptr_null(schema_oldest_release(last + 1));
+	ck_assert_msg(last == SCHEMA_OLDEST, "the last release has schema %u, so raise SCHEMA_OLDEST to it", last);
 	ck_assert_msg(SCHEMA_KNOWN <= last + 1, "the last release has schema %u, so all new features share %u", last,
 	              last + 1);
 	for (enum feature f = FEATURE_NONE + 1; f < N_FEATURES; f++)
@@ -105,77 +99,26 @@ END_TEST
 
 // ---- the fields ----
 
-static bool is_of_first_release(const struct field *f)
+static uint32_t count_fields_without_feature(const struct record *record)
 {
-	return f->since != NULL && strcmp(f->since, "0.1.0") == 0;
-}
-
-// Fields outside of documents do not say which release brought them. These numbers are of 0.3.0, and never rise.
-static uint32_t count_released(const struct record *record)
-{
-	static const struct {
-		const char *record;
-		uint32_t n;
-	} released[] = {
-		{ "a DIP", 15 },
-		{ "a DIP's policy", 5 },
-		{ "a SNAT policy", 1 },
-		{ "a cluster", 4 },
-		{ "a gateway", 3 },
-		{ "a grant", 8 },
-		{ "a join", 16 },
-		{ "a key", 3 },
-		{ "a label", 2 },
-		{ "a machine", 6 },
-		{ "a manager", 4 },
-		{ "a mark", 9 },
-		{ "a move", 9 },
-		{ "a node", 13 },
-		{ "a node's key", 2 },
-		{ "a pool", 7 },
-		{ "a pool's usage", 5 },
-		{ "a prefix", 2 },
-		{ "a probe", 1 },
-		{ "a quota", 6 },
-		{ "a range", 2 },
-		{ "a rest", 6 },
-		{ "a rule", 1 },
-		{ "a standing", 6 },
-		{ "a tenant", 1 },
-		{ "a token", 12 },
-		{ "an access token", 12 },
-		{ "an endpoint", 1 },
-		{ "an open service", 1 },
-		{ "keys", 4 },
-		{ "outside addresses", 3 },
-	};
-	for (size_t i = 0; i < sizeof released / sizeof *released; i++)
-		if (strcmp(released[i].record, record->name) == 0)
-			return released[i].n;
-	return 0;
-}
-
-static void check_record(const struct record *record)
-{
-	uint32_t n_silent = 0;
+	uint32_t n = 0;
 	for (const struct field *f = record->fields; f < record->fields + record->n_fields; f++) {
+		n += f->feature == FEATURE_NONE;
 		if (f->record != NULL)
-			check_record(f->record);
-		if (f->feature != FEATURE_NONE || f->type == FIELD_UNKNOWN || is_of_first_release(f))
-			continue;
-		ck_assert_msg(f->since == NULL, "%s: \"%s\" needs .feature: its row, or FEATURE_IGNORABLE", record->name,
-		              f->name);
-		n_silent++;
+			n += count_fields_without_feature(f->record);
 	}
-	ck_assert_msg(n_silent <= count_released(record), "%s: a new field needs .feature: its row, or FEATURE_IGNORABLE",
-	              record->name);
+	return n;
 }
 
-START_TEST(each_newer_field_of_a_stored_object_names_its_row_or_may_be_ignored)
+START_TEST(each_new_field_of_a_stored_object_names_its_row_or_may_be_ignored)
 {
+	enum { FIELDS_OF_THE_LAST_RELEASE = 1 };
+	uint32_t n = 0;
 	for (enum object_kind kind = 0; kind < OBJECT_KINDS_END; kind++)
 		if (object_type_of(kind)->record != NULL)
-			check_record(object_type_of(kind)->record);
+			n += count_fields_without_feature(object_type_of(kind)->record);
+	ck_assert_msg(n == FIELDS_OF_THE_LAST_RELEASE,
+	              "%u fields have no .feature. A new one needs its row, or FEATURE_IGNORABLE", n);
 }
 END_TEST
 
@@ -221,7 +164,6 @@ static void check_rows(const struct change *c, const struct record *record, void
 			continue;
 		}
 		ck_assert_msg((used >> f->feature & 1) != 0, "%s: feature.c does not see \"%s\"", record->name, f->name);
-		ck_assert_str_eq(f->since, release_of(features[f->feature].schema));
 	}
 }
 
@@ -235,9 +177,7 @@ START_TEST(a_field_of_a_document_uses_the_feature_that_it_names)
 	check_rows(&put, &endpoint_record, &e, sizeof e);
 	check_rows(&put, &endpoint_dip_record, &dip, sizeof dip);
 	check_rows(&put, &snat_policy_record, &vip.snat, sizeof vip.snat);
-	e.probe.type = PROBE_UDP; // the newer fields of a probe belong to the newer types
 	check_rows(&put, &probe_record, &e.probe, sizeof e.probe);
-	vip.vm.dip.bytes[0] = 0x20;
 	check_rows(&put, &vip_vm_record, &vip.vm, sizeof vip.vm);
 	put = (struct change){ .key.kind = OBJECT_SETTINGS, .settings = cluster_settings_default() };
 	check_rows(&put, &settings_record, &put.settings, sizeof put.settings);
@@ -248,7 +188,7 @@ int main(int argc, char **argv)
 {
 	const TTest *const tests[] = { the_table_of_the_manual_is_printed_from_the_rows,
 		                           this_version_adds_at_most_one_schema_to_the_last_release,
-		                           each_newer_field_of_a_stored_object_names_its_row_or_may_be_ignored,
+		                           each_new_field_of_a_stored_object_names_its_row_or_may_be_ignored,
 		                           a_field_of_a_document_uses_the_feature_that_it_names };
 	if (argc == 2 && strcmp(argv[1], "--print") == 0) {
 		print_table(stdout);

@@ -96,26 +96,6 @@ START_TEST(groups_their_versions_and_members_are_in_a_snapshot)
 }
 END_TEST
 
-START_TEST(programs_that_know_no_walls_are_not_told_of_any)
-{
-	struct change changes[] = { group_of("a", 1),
-		                        deletion_of(group_of("a", 0)),
-		                        { .key.kind = OBJECT_SETTINGS, .settings.infrastructure = WALL_CLOSED } };
-	begin();
-	ck_assert_uint_eq(cluster_state_node_schema(&state, SCHEMA_WALLS), SCHEMA_FIRST);
-	state.store.schema = SCHEMA_AFFINITY;
-	for (uint32_t i = 0; i < 3; i++) {
-		ck_assert_int_eq(rules_check_operators(&state, &(struct change_list){ 1, 1, &changes[i] }, 0, &err),
-		                 ERR_VERSION);
-		ck_assert_int_eq(rules_check_operators(&state, &(struct change_list){ 1, 1, &changes[i] }, SCHEMA_WALLS, &err),
-		                 0);
-	}
-	ck_assert_int_eq(apply(changes[0]), 0);
-	ck_assert_uint_eq(cluster_state_node_schema(&state, SCHEMA_WALLS), SCHEMA_WALLS);
-	cluster_state_fini(&state);
-}
-END_TEST
-
 // ---- hosts ----
 
 struct host {
@@ -246,31 +226,6 @@ START_TEST(whatever_happens_a_host_holds_what_its_tenants_have_and_no_more)
 }
 END_TEST
 
-START_TEST(a_protocol_number_needs_managers_and_nodes_that_know_it)
-{
-	struct change changes[] = { test_put_group("shop", "a", "in gre from ::/0"),
-		                        { .key.kind = OBJECT_SETTINGS, .settings = cluster_settings_default() } };
-	changes[0].group->rules[0].traffic.protocol = 112;
-	changes[1].settings.open[changes[1].settings.n_open++].traffic = changes[0].group->rules[0].traffic;
-	for (uint32_t i = 0; i < 2; i++) {
-		const struct change_list list = { 1, 1, &changes[i] };
-		struct state_snapshot snapshot;
-		begin();
-		ck_assert_int_eq(apply(changes[1]), ERR_VERSION);
-		ck_assert_int_eq(rules_check_operators(&state, &list, SCHEMA_SERVICES, &err), ERR_VERSION);
-		ck_assert_uint_eq(feature_node_schema(&list), SCHEMA_OWNERS);
-		must_apply(&state, "schema 5");
-		ck_assert_int_eq(apply(changes[i]), 0);
-		ck_assert(cluster_state_get_snapshot(&state, &snapshot) == 0 && cluster_state_restore(&state, &snapshot) == 0);
-		ck_assert_uint_eq(cluster_state_node_schema(&state, SCHEMA_OWNERS), SCHEMA_OWNERS);
-		ck_assert_int_eq(apply((struct change){ .key = changes[i].key, .is_delete = true }), 0);
-		ck_assert_uint_eq(cluster_state_node_schema(&state, SCHEMA_OWNERS), SCHEMA_FIRST);
-		state_snapshot_fini(&snapshot);
-		cluster_state_fini(&state);
-	}
-}
-END_TEST
-
 static uint32_t dips_after(struct host *h, struct change c)
 {
 	ck_assert_int_eq(apply(c), 0);
@@ -308,8 +263,7 @@ START_TEST(a_host_that_translates_knows_the_address_of_every_dip_outside_snat_ne
 END_TEST
 
 SUITE_MAIN("groups", the_id_of_a_group_never_changes, no_dip_has_more_rules_and_no_tenant_more_groups_than_the_limits,
-           groups_their_versions_and_members_are_in_a_snapshot, programs_that_know_no_walls_are_not_told_of_any,
+           groups_their_versions_and_members_are_in_a_snapshot,
            a_member_that_joins_a_large_group_costs_a_host_a_few_bytes,
            whatever_happens_a_host_holds_what_its_tenants_have_and_no_more,
-           a_protocol_number_needs_managers_and_nodes_that_know_it,
            a_host_that_translates_knows_the_address_of_every_dip_outside_snat_never)

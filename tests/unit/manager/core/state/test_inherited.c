@@ -1,11 +1,11 @@
 // The raise to SCHEMA_EXPLICIT, which writes a site's inherited values as settings.
 #include "common/model/objects/inherited.h"
 #include "common/model/objects/spreading.h"
+#include "common/model/objects/behaviours.h"
 #include "manager/core/state/cluster_state_adopt.h"
 #include "manager/core/state/event_storm.h"
+#include "manager/core/state/rules.h"
 #include "tests/unit/manager/core/trust/owners.h"
-
-enum { SETTING_0_5_0 = 6 }; // the stored value of `compatibility.release`
 
 static const struct site {
 	const char *what;
@@ -26,11 +26,15 @@ static const struct site {
 	  0,
 	  "mux.spread=off security.ownership=open security.ip6_hash=plain hosts.graceful_restart=off " },
 	{ "of 0.5.0", 14, { .began_closed = true, .began_owned = true }, 0, "mux.spread=off hosts.graceful_restart=off " },
-	{ "of 0.6.0", 15, { .began_closed = true, .began_owned = true, .began_with = 6 }, 0, "" },
-	{ "of 0.7.0", 16, { .began_closed = true, .began_owned = true, .began_with = 7, .behaves_as = 7 }, 0, "" },
+	{ "of 0.6.0", 15, { .began_closed = true, .began_owned = true, .began_with = RELEASE_0_6_0 }, 0, "" },
+	{ "of 0.7.0",
+	  16,
+	  { .began_closed = true, .began_owned = true, .began_with = RELEASE_0_7_0, .behaves_as = RELEASE_0_7_0 },
+	  0,
+	  "" },
 	{ "of 0.7.0 that behaves as 0.5.0",
 	  16,
-	  { .began_closed = true, .began_owned = true, .began_with = 7, .behaves_as = 7 },
+	  { .began_closed = true, .began_owned = true, .began_with = RELEASE_0_7_0, .behaves_as = RELEASE_0_7_0 },
 	  SETTING_0_5_0,
 	  "mux.spread=off hosts.graceful_restart=off " },
 };
@@ -192,7 +196,46 @@ START_TEST(a_small_site_summarises_events_from_the_raise_on)
 }
 END_TEST
 
-SUITE_MAIN("inherited", the_raise_changes_no_effect_and_default_then_means_that_of_a_new_site,
+START_TEST(the_behaviours_of_old_releases_end_with_the_raise)
+{
+	static const enum behaviour all[] = { BEHAVIOUR_STOP_KEEPS_ADDRESS, BEHAVIOUR_FAIR_EVENTS,
+		                                  BEHAVIOUR_DEFAULT_BYTE_QUOTA, BEHAVIOUR_UNDEFINE_FREES_ADDRESS,
+		                                  BEHAVIOUR_REBUILT_VM_KEEPS_ADDRESS };
+	unsigned missed = 0;
+	for (uint8_t setting = SETTING_DEFAULT; setting <= SETTING_0_7_0; setting++) {
+		struct site site = sites[4];
+		site.release_setting = setting;
+		found(&site);
+		for (size_t i = 0; i < sizeof all / sizeof *all; i++)
+			missed |= !replay_has(&state.store, all[i]) << i;
+		ALLOWED(say(OPERATOR, "schema 17"));
+		for (size_t i = 0; i < sizeof all / sizeof *all; i++)
+			ck_assert(replay_has(&state.store, all[i]));
+		cluster_state_fini(&state);
+	}
+	ck_assert_uint_eq(missed, 31); // some value turned each of them off
+}
+END_TEST
+
+START_TEST(a_client_of_the_previous_release_cannot_reset_what_the_raise_has_written)
+{
+	struct change replacement = { .key.kind = OBJECT_SETTINGS, .settings = cluster_settings_default() };
+	const struct change_list changes = { 1, 1, &replacement };
+	found(&sites[0]);
+	ck_assert_int_eq(rules_check_client(&state.store, &changes, SCHEMA_OLDEST, &err), 0);
+	ALLOWED(say(OPERATOR, "schema 17"));
+	ck_assert_int_eq(rules_check_client(&state.store, &changes, SCHEMA_OLDEST, &err), ERR_VERSION);
+	ck_assert_int_eq(rules_check_client(&state.store, &changes, SCHEMA_EXPLICIT, &err), 0);
+	replacement = present_settings();
+	replacement.settings.snat_log_s = 5;
+	ck_assert_int_eq(rules_check_client(&state.store, &changes, SCHEMA_OLDEST, &err), 0);
+	cluster_state_fini(&state);
+}
+END_TEST
+
+SUITE_MAIN("inherited", the_behaviours_of_old_releases_end_with_the_raise,
+           a_client_of_the_previous_release_cannot_reset_what_the_raise_has_written,
+           the_raise_changes_no_effect_and_default_then_means_that_of_a_new_site,
            a_backup_that_is_restored_into_a_new_site_keeps_its_effects,
            an_explicit_value_stays_and_each_past_version_keeps_its_meaning,
            a_command_that_raises_the_schema_and_changes_a_setting_keeps_the_others,

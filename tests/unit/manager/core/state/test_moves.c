@@ -1,5 +1,5 @@
 // The steps of a move in the replicated state: who may take them, what they leave, and whom the managers tell.
-#include "common/model/released_texts.h"
+#include "common/model/stored_causes.h"
 #include "common/model/schema.h"
 #include "manager/core/distribution/distribution.h"
 #include "manager/core/health/host_watch.h"

@@ -84,25 +84,6 @@ START_TEST(passive_health_withdraws_nothing)
 }
 END_TEST
 
-START_TEST(withdraw_and_as_is_wait_for_all_programs)
-{
-	struct cluster_state s;
-	struct error err = { 0 };
-	ck_assert_int_eq(cluster_state_init(&s), 0);
-	must_apply(&s, "schema 8 ; " HOSTS);
-	for (int as_is = 0; as_is < 2; as_is++) {
-		struct change_list changes = changes_of(as_is ? "vip 203.0.113.10 shop " WEB : VIP WEB);
-		changes.items[0].vip->endpoints[0].as_is = as_is;
-		ck_assert_uint_eq(feature_node_schema(&changes), SCHEMA_SITES);
-		ck_assert_int_eq(rules_check_operators(&s, &changes, 0, &err), ERR_VERSION);
-		ck_assert_int_eq(rules_check_operators(&s, &changes, SCHEMA_SITES, &err), 0);
-		change_list_fini(&changes);
-	}
-	cluster_state_fini(&s);
-}
-END_TEST
-
 SUITE_MAIN("withdrawal", one_dip_of_any_endpoint_keeps_the_route, a_vip_without_dips_is_withdrawn,
            drained_dips_count_while_they_get_the_connections, a_host_that_muxes_reach_is_not_down,
-           a_drained_server_counts_once_the_others_are_lost_and_a_drained_vm_does_not, passive_health_withdraws_nothing,
-           withdraw_and_as_is_wait_for_all_programs)
+           a_drained_server_counts_once_the_others_are_lost_and_a_drained_vm_does_not, passive_health_withdraws_nothing)

@@ -102,16 +102,13 @@ START_TEST(the_hash_of_ipv6_changes_only_while_no_connection_depends_on_it)
 	const char *vip6 = "vip 2001:db8::10 bank web tcp 80 [fd00::11]:80";
 	begin(false);
 	ALLOWED(say(OPERATOR, vip6));
-	const uint32_t of_nodes = cluster_state_node_schema(&state, SCHEMA_TRUST);
-	ck_assert(!store_has_keyed_hash6(&state.store) && of_nodes < SCHEMA_TRUST);
+	ck_assert(!store_has_keyed_hash6(&state.store));
 	REFUSED(put(OPERATOR, hash6(HASH6_KEYED)), ERR_CONFLICT, "would move the connections of 1 IPv6 VIPs");
 	ALLOWED(put(OPERATOR, hash6(HASH6_PLAIN)));
 	ALLOWED(put(OPERATOR, test_delete(OBJECT_VIP, "2001:db8::10")));
 	ALLOWED(put(OPERATOR, hash6(HASH6_KEYED)));
-	ck_assert_uint_eq(cluster_state_node_schema(&state, SCHEMA_TRUST), of_nodes);
 	ALLOWED(say(OPERATOR, vip6));
 	ck_assert(store_has_keyed_hash6(&state.store));
-	ck_assert_uint_eq(cluster_state_node_schema(&state, SCHEMA_TRUST), SCHEMA_TRUST);
 	REFUSED(put(OPERATOR, hash6(HASH6_DEFAULT)), ERR_CONFLICT, "keep \"keyed\"");
 	cluster_state_fini(&state);
 }
@@ -353,29 +350,27 @@ static void step_keys(bool has_node_key)
 
 START_TEST(each_host_gets_its_own_key_and_muxes_learn_whose_the_dips_are)
 {
-	static const char *const names[] = { "mux1", "host1", "host2", "host1" };
-	struct distribution d[4];
-	struct store held[4];
+	static const char *const names[] = { "mux1", "host1", "host2" };
+	struct distribution d[3];
+	struct store held[3];
 	begin(true);
 	step_keys(false);
-	for (int i = 0; i < 4; i++) {
+	for (int i = 0; i < 3; i++) {
 		store_init(&held[i]);
 		distribution_init(&d[i], i == 0 ? AUDIENCE_MUX : AUDIENCE_AGENT, names[i], 0, 0, 0, &state);
-		d[i].schema = i == 3 ? SCHEMA_FIRST : SCHEMA_TRUST;
 		update(&d[i], &held[i]);
 	}
-	ck_assert(held[0].dips.n == 0 && held[3].keys.signing.id == 1);
+	ck_assert(held[0].dips.n == 0);
 	step_keys(true);
 	step_keys(true);
 	ALLOWED(put(OPERATOR, standing_of("manager/7", STANDING_REVOKED, "")));
 	ALLOWED(put(OPERATOR, standing_of("agent/host9", STANDING_REVOKED, "")));
-	for (int i = 0; i < 4; i++) {
+	for (int i = 0; i < 3; i++) {
 		update(&d[i], &held[i]);
 		ck_assert_uint_eq(held[i].grants.n, 0);
-		ck_assert_uint_eq(held[i].standings.n, i == 3 ? 0 : 1);
+		ck_assert_uint_eq(held[i].standings.n, 1);
 	}
 	ck_assert_uint_eq(held[0].dips.n, 2);
-	ck_assert_uint_eq(held[3].keys.signing.id, 0);
 	ck_assert_str_eq((const char *)held[0].keys.other.node.bytes, "secret of muxes");
 	for (int i = 1; i < 3; i++) {
 		const struct cluster_key derived = cluster_key_for_host(&held[0].keys.other, cluster_keys_host_id(names[i]));
@@ -385,7 +380,7 @@ START_TEST(each_host_gets_its_own_key_and_muxes_learn_whose_the_dips_are)
 	ALLOWED(say(HOST1, "dip 10.1.1.12 host1 vm2 if2" MAC " ; -dip 10.1.1.11"));
 	update(&d[0], &held[0]);
 	ck_assert(held[0].dips.n == 2 && strcmp(store_dip(&held[0], 0)->vm, "vm2") == 0);
-	for (int i = 0; i < 4; i++)
+	for (int i = 0; i < 3; i++)
 		store_fini(&held[i]);
 	cluster_state_fini(&state);
 }

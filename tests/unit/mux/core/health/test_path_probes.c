@@ -525,14 +525,14 @@ END_TEST
 
 START_TEST(all_muxes_together_stay_below_what_an_agent_answers)
 {
-	for (uint32_t n_muxes = 1; n_muxes <= LIMIT_MUXES; n_muxes += n_muxes < LIMIT_MUXES_BEFORE_NAMES ? 3 : 16) {
+	for (uint32_t n_muxes = 1; n_muxes <= LIMIT_MUXES; n_muxes += n_muxes < LIMIT_MUXES / 2 ? 3 : 16) {
 		begin_with_trains(1);
 		w.paths.n_muxes = n_muxes;
 		w.hosts[0].loss_per_10000 = 400; // keeps the verdict in doubt
 		w.hosts[0].n_probes = 0;
 		run_ms(100000);
 		ck_assert_uint_lt(w.hosts[0].n_probes / 100 * PATH_FAMILIES * n_muxes,
-		                  n_muxes <= LIMIT_MUXES_BEFORE_NAMES ? 5000 : 10000);
+		                  n_muxes <= LIMIT_MUXES / 2 ? 5000 : 10000);
 		end();
 	}
 }

@@ -1,6 +1,6 @@
 // What `anantactl status` finds wrong, from tables of facts.
 #include "common/base/reason.h"
-#include "common/model/released_texts.h"
+#include "common/model/stored_causes.h"
 #include "common/model/schema.h"
 #include "tests/support/suite.h"
 

@@ -1,8 +1,8 @@
-// The only module that turns sentences into values.
+// Reads the causes that marks, events and captured packets hold as text. It is the only module that turns sentences
+// into values.
 //
-// Released managers send errors without a reason, and marks, events and captured packets hold only text. Old and new
-// programs work together, and stored data stay, so the sentences here are frozen. Do not add one: a new error gets a
-// reason (common/base/reason.h), and a new fact gets a field.
+// Such causes are stored, so the sentences here are frozen. Do not add one: a new error gets a reason
+// (common/base/reason.h), and a new fact gets a field.
 #pragma once
 
 #include <stddef.h>
@@ -10,20 +10,9 @@
 #include "common/base/error.h"
 #include "common/model/ip_addr.h"
 
-struct ip_addr;
-
-// ---- errors of managers before 0.4.0 ----
-
-// Adds the reason, the option and the refused change to an error that has only a code and a text.
-void released_read_error(struct error *err);
-
-// Returns true if the error refuses this VIP because it is on a gateway's address. Old leaders did not say which change
-// they had refused for that reason.
-bool released_error_names_vip(const struct error *err, const struct ip_addr *vip);
-
 // ---- the causes of marks ----
 
-#define HOST_AWAITED "its agent has never connected" // a new host begins as gone, from SCHEMA_SERVED on
+#define HOST_AWAITED "its agent has never connected" // a new host begins as gone
 #define HOST_DORMANT "dormant: it has been gone for long, and no VIP lists it"
 #define HOST_STOPPED "agent stopped" // more follows
 #define MOVE_EVACUATION "evacuation" // a drain that ends when its DIP has moved
@@ -45,11 +34,11 @@ enum mark_cause {
 	MARK_CAUSE_NO_VM, // a port is closed because no VM is behind it
 };
 
-enum mark_cause released_read_mark(const char *cause);
+enum mark_cause cause_read_mark(const char *cause);
 
 // Returns true if the cause says that the service answered its probe with a deliberate no. That is gRPC's NOT_SERVING,
 // or an HTTP status other than 500, 502 and 504, which stand for a broken service.
-bool released_probe_was_declined(const char *cause);
+bool cause_probe_was_declined(const char *cause);
 
 // ---- the causes of events and troubles ----
 
@@ -66,24 +55,24 @@ enum link_end {
 
 // Reads the seconds that follow VIP_BACK_IN. Returns false if the cause has another form, or the number is not 1 to
 // `most_s`.
-bool released_read_back_in(const char *cause, uint64_t most_s, uint64_t *ret_s);
+bool cause_read_back_in(const char *cause, uint64_t most_s, uint64_t *ret_s);
 // Reads the trouble's object from the cause of its event. Returns false if the cause has another form, or the object
 // does not fit.
-bool released_read_trouble_object(const char *cause, char *ret_object, size_t size);
+bool cause_read_trouble_object(const char *cause, char *ret_object, size_t size);
 // Reads the state's word from the cause of a mux-state event. Returns false if the cause has another form, or the word
 // does not fit.
-bool released_read_mux_state(const char *cause, char *ret_word, size_t size);
+bool cause_read_mux_state(const char *cause, char *ret_word, size_t size);
 // Reads the address with which a text begins, such as a cause or the name of a DIP's mark. Returns false if there is
 // none.
-bool released_read_leading_addr(const char *text, struct ip_addr *ret_addr);
+bool cause_read_leading_addr(const char *text, struct ip_addr *ret_addr);
 // Reads the VIP from the cause of dip-unhealthy, dip-healthy, dip-drained or dip-undrained. Returns false if the cause
 // has another form, as it does for a drain of all VIPs.
-bool released_read_vip_of_dip_event(const char *cause, struct ip_addr *ret_vip);
+bool cause_read_vip_of_dip_event(const char *cause, struct ip_addr *ret_vip);
 
 // Returns how the link ended, according to the cause of a mux-down event.
-enum link_end released_read_link_end(const char *cause);
+enum link_end cause_read_link_end(const char *cause);
 // Returns true if the cause of a no-gateway trouble says that other gateways are used, so that no traffic is lost.
-bool released_has_other_gateways(const char *cause);
+bool cause_has_other_gateways(const char *cause);
 
 // ---- the comments of captured packets (common/io/node/capture/packet_text.h) ----
 
@@ -97,5 +86,4 @@ enum packet_fate {
 
 // Reads a captured packet's fate and its detail from the packet's comment. Returns false if the comment is not from
 // this node.
-bool released_read_fate(const char *comment, const char *node, enum packet_fate *ret_fate, char *ret_detail,
-                        size_t size);
+bool cause_read_fate(const char *comment, const char *node, enum packet_fate *ret_fate, char *ret_detail, size_t size);

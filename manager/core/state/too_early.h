@@ -10,6 +10,6 @@ NODISCARD int replay_check_settings(const struct store *s, const struct cluster_
 // Returns ERR_INVALID if the VIP came too early.
 NODISCARD int replay_check_vip(const struct store *s, const struct vip_config *vip, struct error *err);
 
-// Returns true if the VIP has a field that the muxes and agents of the first schema did not know. A raise to a schema
-// below SCHEMA_OWNERS evaluated only such VIPs again.
+// Returns true if the VIP has a field that the muxes and agents of the first schema did not know. The first raises
+// evaluated only such VIPs again.
 bool replay_vip_concerns_nodes(const struct vip_config *vip);

@@ -1,6 +1,6 @@
-#include "common/model/replay/too_early.h"
+#include "manager/core/state/too_early.h"
 
-#include "common/model/replay/behaviours.h"
+#include "common/model/objects/behaviours.h"
 #include "common/model/replay/old_schemas.h"
 
 #define UPGRADE "; upgrade them, and then run `anantactl cluster finalize`"
@@ -10,11 +10,10 @@ int replay_check_settings(const struct store *s, const struct cluster_settings *
 	for (uint32_t i = 0; replays_before(s, SCHEMA_OWNERS) && i < settings->n_open; i++)
 		if (traffic_is_by_number(&settings->open[i].traffic))
 			return replay_refuse(err, "protocol: all programs must support numbers");
-	const enum release named = release_of_setting(settings->compatibility);
-	if (replays_before(s, SCHEMA_RELEASES) && releases[named].setting_schema == SCHEMA_RELEASES)
+	if (replay_name_setting(settings->compatibility) == NULL)
+		return error_set(err, ERR_INVALID, "compatibility.release: names no release");
+	if (replays_before(s, SCHEMA_RELEASES) && settings->compatibility >= SETTING_0_1_0)
 		return error_set(err, ERR_INVALID, "compatibility.release: all managers must support this value");
-	if (replay_name_release(settings->compatibility) == NULL)
-		return error_set(err, ERR_INVALID, "compatibility.release: is not a release");
 	return 0;
 }
 
