@@ -43,7 +43,8 @@ class AsIs(unittest.TestCase):
     def create(self, backends):
         for vip in self.vips:
             self.addCleanup(self.lab.anantactl, "vip", "delete", vip)
-            said = self.lab.anantactl("vip", "create", "web", "--address", vip, "--port", "80,80/udp", "--to", ",".join(backends), "--as-is").stdout
+            said = self.lab.anantactl("vip", "create", "web", "--address", vip, "--port", "80,80/udp", "--to", ",".join(backends), "--as-is",
+                                      "--assign-address", "never").stdout
             self.assertIn(f"web is served at {vip}\n", said)
             eventually(lambda vip=vip: self.lab.routes(vip), f"the router knows {vip}")
 

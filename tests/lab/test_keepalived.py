@@ -76,7 +76,7 @@ class Moving(unittest.TestCase):
         prompt, *shown = blocks(PAGE, heading, "console")[0].splitlines()
         create = prompt.split()[2:]
         warnings = [line.removeprefix(f"warning: {ADDRESS}: ") for line in shown if line.startswith("warning")]
-        self.assertIn("server2 lacks this address", self.master.anantactl(*create, "--as-is", "--dry-run", check=False).stdout)
+        self.assertIn("server2 lacks this address", self.master.anantactl(*create, "--as-is", "--assign-address", "never", "--dry-run", check=False).stdout)
         for options in (["--dry-run"], []):
             done = self.master.anantactl(*create, *options, check=False)
             self.assertEqual([warning for warning in warnings if warning not in done.stdout + done.stderr], [])

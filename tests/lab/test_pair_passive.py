@@ -231,7 +231,7 @@ class PairPassive(Sockets):
         listeners = [self.open(server, "::", socket.SOCK_STREAM, PORT) for server in self.servers]
         for vip in VIPS:
             self.first.anantactl("vip", "create", "db", "--address", vip, "--port", str(PORT), "--to", "server1,server2", "--as-is",
-                                 "--assign-address", "active", "--probe", "http:8080/files/primary", "--serve", "holder", "--on-failover", "close", check=False)
+                                 "--probe", "http:8080/files/primary", "--serve", "holder", "--on-failover", "close", check=False)
         eventually(lambda: holders() == [self.first] * 2, "the primary has the addresses")
         held = [self.connect(self.segment.remote, vip, listeners) for vip in VIPS]
         self.assertEqual([served.getsockname()[0].removeprefix("::ffff:") for _, served in held], list(VIPS))

@@ -548,11 +548,11 @@ class Plans(unittest.TestCase):
             self.assertEqual([start for start in starts if not any(name.startswith(start) for name in names)], [])
         self.assertLessEqual(gate.LENGTHY_PROGRAMS, unit.LENGTHY)
 
-    def test_the_gate_compiles_each_source_at_most_twice_and_no_earlier_release(self):
-        for line, presets in (("ci", {"release", gate.ASAN_PRESET}), ("all", {"release"})):
+    def test_the_gate_compiles_each_source_at_most_twice_and_the_last_release_once(self):
+        for line, presets, made in (("all", {"release"}, 0), ("ci", {"release", gate.ASAN_PRESET}, 1)):
             self.plan(line)
             self.assertEqual({call.args[0] for call in self.schedule.build.call_args_list}, presets)
-            self.schedule.make.assert_not_called()
+            self.assertEqual([call.args[1][0] for call in self.schedule.make.call_args_list], made * [f"{tiers.REPOSITORY}/tests/released/build"])
 
     def test_each_weight_belongs_to_a_suite_or_a_build_of_the_gate(self) -> None:
         self.plan("ci")
