@@ -71,7 +71,7 @@ class Sessions(unittest.TestCase):
     def test_a_mux_leaves_no_session_behind(self) -> None:
         self.end_in_each_way("mux1")
 
-    def test_an_agent_without_graceful_restart_leaves_no_session_behind(self) -> None:
+    def test_an_agent_that_follows_the_setting_leaves_no_session_behind(self) -> None:
         self.end_in_each_way("host1")
 
     def test_an_agent_without_graceful_restart_leaves_no_session_behind(self) -> None:

@@ -168,7 +168,7 @@ class OnVeth(XdpTest):
             self.replace(MUX, binaries, by)
             self.assert_uses_xdp()
         monitor.terminate()
-        self.assertRegex(monitor.communicate()[0], r"\A(.*LOWER_UP.* xdp.*\n)+\Z")
+        self.assertRegex(monitor.communicate()[0], r"\A(.*LOWER_UP.* xdp.*\n)*\Z")  # an unchanged program is kept, without any event
 
 
 @long_tier
