@@ -1,4 +1,5 @@
 // An address outlives the runs of its VM.
+#include "manager/core/state/run_rules.h"
 #include "tests/unit/manager/core/trust/owners.h"
 
 #define OTHER "10.1.1.12"
@@ -314,7 +315,32 @@ START_TEST(a_placer_neither_touches_nor_hears_of_another_tenants_vm)
 }
 END_TEST
 
-SUITE_MAIN("runs", a_stopped_vm_keeps_its_groups_and_leases_and_gets_no_connections,
+static bool frees(const char *author, const char *vm, const char *host, bool is_asked)
+{
+	struct dip_info info = { .dip = addr_of(DIP) };
+	const struct identity who = identity_of(author);
+	text_copy(info.vm, sizeof info.vm, vm);
+	struct change stop = change_of_step(&info, host, MOVE_STOP);
+	stop.dip.move.frees_address = is_asked;
+	return run_rules_stop_frees(&state.store, &who, &stop);
+}
+
+START_TEST(a_stop_frees_only_the_address_of_that_vm_on_that_host)
+{
+	begin("schema 17");
+	ck_assert(!frees(HOST1, "web", "host1", false));
+	ck_assert(frees(HOST1, "web", "host1", true));
+	ck_assert(!frees(HOST1, "clone", "host1", true) && !frees(HOST2, "web", "host2", true));
+
+	struct change prepare = change_of_step(store_lookup_dip(&state.store, ADDR(DIP)), "host2", MOVE_PREPARE);
+	text_copy(prepare.dip.interface, sizeof prepare.dip.interface, "if2");
+	ALLOWED(put(HOST2, prepare));
+	ck_assert(!frees(HOST1, "web", "host1", true) && !frees(HOST2, "web", "host2", true));
+	cluster_state_fini(&state);
+}
+END_TEST
+
+SUITE_MAIN("runs", a_stop_frees_only_the_address_of_that_vm_on_that_host, a_stopped_vm_keeps_its_groups_and_leases_and_gets_no_connections,
            the_host_that_the_route_leads_to_forwards_wherever_the_vm_starts,
            a_vm_keeps_its_address_whatever_other_vms_do, a_vm_starts_elsewhere_only_when_it_cannot_be_running,
            a_stale_attachment_yields_its_interface_and_keeps_its_address,
