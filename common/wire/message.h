@@ -85,7 +85,7 @@ enum message_type {
 	MESSAGE_AUDIT_REPLY,
 	MESSAGE_SHARES_REQUEST, // what tenants use of the managers
 	MESSAGE_SHARES_REPLY,
-	MESSAGE_FINDINGS_REQUEST, // where clients fail; only to a leader that has said query_totals.judges_traffic
+	MESSAGE_FINDINGS_REQUEST, // where clients fail
 	MESSAGE_FINDINGS_REPLY,
 	MESSAGE_JOIN_REQUEST, // only from a newcomer (conn.h)
 	MESSAGE_JOIN_REPLY,

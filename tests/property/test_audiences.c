@@ -169,7 +169,6 @@ static void check_store(const struct agent *a)
 	store_init(&fresh);
 	store_init(&scanned);
 	distribution_init(&d, AUDIENCE_AGENT, a->host, 0, 0, 0, leader);
-	d.schema = a->schema;
 	CHECK(distribution_take_update(&d, leader, LEASE_FLOOR_NONE, &u) == 0 &&
 	      store_apply_update(&fresh, &u.changes, true, a->store.version) == 0 &&
 	      store_get_all(&leader->store, &all) == 0);

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/model/replay/old_schemas.h"
 #include "common/wire/changes.h"
 #include "hostagent/core/config/owner_search.h"
 #include "manager/core/state/generations.h"
@@ -126,7 +127,7 @@ START_TEST(every_owner_is_asked_while_weights_dips_table_sizes_and_affinity_chan
 	enum { N_CHANGES = 120, N_EACH = 10 };
 	static struct flow flows[N_CHANGES * N_EACH];
 	struct owner_history o = { 0 };
-	begin(SCHEMA_SCALE, 100);
+	begin(SCHEMA_KNOWN, 100);
 	roll(0, 1);
 	for (uint32_t i = 0; i < N_CHANGES; i++) {
 		put(i % 40 > 34 ? WEB "affinity=1 10.1.0.1:80" : WEB "10.1.0.1:80", i / 2, 4 + (uint32_t)(random64() % 9));
@@ -170,7 +171,7 @@ static bool are_latest_crowded(uint32_t n_generations)
 START_TEST(a_fold_that_ends_early_loses_no_owner)
 {
 	struct owner_history all;
-	begin(SCHEMA_SCALE, 300);
+	begin(SCHEMA_KNOWN, 300);
 	for (uint32_t i = 0; i < 24; i++)
 		put(WEB "10.1.0.1:80", 4 * i, 200);
 	ck_assert_int_eq(owner_history_build(history(), history()->endpoints, &all), 0);
@@ -197,7 +198,7 @@ END_TEST
 
 START_TEST(a_history_does_not_grow_with_its_changes)
 {
-	begin(SCHEMA_SCALE, 4);
+	begin(SCHEMA_KNOWN, 4);
 	for (int i = 0; i < 5000; i++)
 		roll(0, 1);
 	ck_assert_uint_eq(vip_history_count_members(history()), 4 * (GENERATIONS_MAX + 1));
@@ -214,7 +215,7 @@ static bool has_dip(uint32_t i)
 
 START_TEST(a_merged_owner_stays_until_it_expires_or_is_detached)
 {
-	begin(SCHEMA_SCALE, 100);
+	begin(SCHEMA_KNOWN, 100);
 	roll(0, 90);
 	replace_by_snapshot(&state);
 	apply("-dip 10.1.0.2");
@@ -245,7 +246,7 @@ START_TEST(a_history_full_of_distinct_owners_forgets_the_oldest_and_says_so)
 	char document[2048] = WEB "10.1.0.1:80";
 	for (uint32_t i = 1; i < N_ENDPOINTS; i++)
 		text_format(document + strlen(document), 64, " , e%u tcp %u 10.1.0.1:80", i, 80 + i);
-	begin(SCHEMA_SCALE, (N_SETS + 1) * N_DIPS);
+	begin(SCHEMA_KNOWN, (N_SETS + 1) * N_DIPS);
 	for (uint32_t i = 0; i <= N_SETS; i++, now_ms += 1000) {
 		ck_assert(i < 2 || has_dip(0));
 		put(document, i * N_DIPS, N_DIPS);
@@ -263,7 +264,7 @@ START_TEST(no_syn_searches_for_its_client_at_an_older_agent)
 	struct change_list hosts = changes_of("host h1 10.0.0.2");
 	struct state_command command = { .time_ms = TEST_TIME_MS, .changes = hosts };
 	struct apply_result result;
-	begin(SCHEMA_SCALE, 102);
+	begin(SCHEMA_KNOWN, 102);
 	hosts.items[0].node.knows_search = true;
 	ck_assert_int_eq(cluster_state_apply(&state, &command, &result, NULL), 0);
 	for (uint32_t i = 0; i < GENERATIONS_MAX + 4; i++) {
@@ -278,7 +279,7 @@ END_TEST
 
 START_TEST(a_slow_start_takes_all_its_steps_in_a_full_history)
 {
-	begin(SCHEMA_SCALE, 100);
+	begin(SCHEMA_KNOWN, 100);
 	roll(0, 70);
 	put(WEB "slow=40 10.1.0.1:80", 70, 4);
 	for (uint32_t step = 1; step < SLOW_START_STEPS; step++) {

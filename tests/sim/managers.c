@@ -5,6 +5,7 @@
 #include "common/base/memory.h"
 #include "common/model/flow_hash.h"
 #include "common/model/schema.h"
+#include "common/model/replay/old_schemas.h"
 #include "manager/core/state/generations.h"
 #include "tests/sim/failover.h"
 #include "tests/sim/locators.h"

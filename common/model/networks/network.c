@@ -160,14 +160,6 @@ bool network_route_is_wide(const struct network *n, const struct network_route *
 	return p->bits < SPECIAL_BITS_MIN && ip_addr_problem(&p->addr) != NULL;
 }
 
-bool network_has_wide_route(const struct network *n)
-{
-	for (uint32_t i = 0; i < n->n_routes; i++)
-		if (network_route_is_wide(n, &n->routes[i]))
-			return true;
-	return false;
-}
-
 static int validate_destination(const struct network *n, uint32_t i, struct error *err)
 {
 	char text[IP_PREFIX_TEXT_BYTES];

@@ -90,7 +90,6 @@ bool network_equal(const struct network *a, const struct network *b);
 // Returns true if the route is *wide*: it is not a default route, but contains a subnet, or begins with addresses that
 // no host has, as 0.0.0.0/1 does.
 bool network_route_is_wide(const struct network *n, const struct network_route *r);
-bool network_has_wide_route(const struct network *n);
 
 // Writes the domain of the members' names, such as "prod.internal". Returns false if the network's name cannot be a
 // part of a domain.

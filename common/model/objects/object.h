@@ -247,12 +247,6 @@ static inline bool object_is_of_tenant(enum object_kind kind)
 	return kind == OBJECT_GROUP || kind == OBJECT_DIP_POLICY;
 }
 
-// Only an ACCESS_REQUEST returns these.
-static inline bool object_is_of_access(enum object_kind kind)
-{
-	return kind == OBJECT_ACCESS || kind == OBJECT_GATEWAY;
-}
-
 struct object_key {
 	enum object_kind kind;
 	struct ip_addr addr; // VIP, DIP, history, drain, unhealthy, marks of VIPs; else all 0

@@ -86,11 +86,11 @@ struct query_totals {
 	uint32_t n_vips;
 	uint32_t n_attached;
 	uint32_t n_stopped;
-	bool judges_traffic; // in every answer of a leader that knows dip_traffic.h
+	bool judges_traffic; // always set, since the clients of 0.7.0 read it
 };
 
 struct query_page {
-	bool is_selected; // false: the leader knows no queries, and has sent all objects
+	bool is_selected; // always set, since the clients of 0.7.0 read it
 	bool has_next;
 	struct query_cursor next;
 	uint32_t n_found; // objects of the kind

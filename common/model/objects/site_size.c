@@ -34,18 +34,6 @@ static const struct earlier_limit {
 
 enum { N_EARLIER_LIMITS = sizeof earlier_limits / sizeof *earlier_limits };
 
-struct site_size site_size_of(const struct store *store)
-{
-	return (struct site_size){ {
-		[SITE_HOSTS] = store->hosts.n,
-		[SITE_MUXES] = store->muxes.n,
-		[SITE_VIPS] = store->vips.n,
-		[SITE_DIPS] = store_n_addresses(store),
-		[SITE_GRANTS] = store->grants.n,
-		[SITE_REVOCATIONS] = store->standings.n,
-	} };
-}
-
 uint32_t site_size_limit(enum site_count what, uint32_t schema)
 {
 	for (const struct earlier_limit *e = earlier_limits; e < earlier_limits + N_EARLIER_LIMITS; e++)
@@ -57,7 +45,12 @@ uint32_t site_size_limit(enum site_count what, uint32_t schema)
 int site_size_check_room(const struct store *store, enum site_count what, struct error *err)
 {
 	const uint32_t limit = site_size_limit(what, store->schema);
-	if (site_size_of(store).n[what] < limit)
+	const uint32_t n[SITE_COUNTS] = {
+		[SITE_HOSTS] = store->hosts.n,   [SITE_MUXES] = store->muxes.n,
+		[SITE_VIPS] = store->vips.n,     [SITE_DIPS] = store_n_addresses(store),
+		[SITE_GRANTS] = store->grants.n, [SITE_REVOCATIONS] = store->standings.n,
+	};
+	if (n[what] < limit)
 		return 0;
 	if (limit == counts[what].limit)
 		return error_set(err, ERR_LIMIT, "the site holds %u %s already, which is the limit", limit, counts[what].noun);

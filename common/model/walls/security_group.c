@@ -87,14 +87,6 @@ bool security_group_equal(const struct security_group *a, const struct security_
 	return a == NULL || b == NULL ? a == b : fields_equal(&security_group_record, a, b);
 }
 
-bool security_group_has_numbers(const struct security_group *g)
-{
-	for (uint32_t i = 0; g != NULL && i < g->n_rules; i++)
-		if (traffic_is_by_number(&g->rules[i].traffic))
-			return true;
-	return false;
-}
-
 uint32_t security_group_weight(const struct security_group *g)
 {
 	return 256 + 96 * g->n_rules;

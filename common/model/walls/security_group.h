@@ -48,9 +48,6 @@ void security_group_destroy(struct security_group *g);
 // Returns true if the groups are equal, or are both NULL.
 bool security_group_equal(const struct security_group *a, const struct security_group *b);
 
-// Returns true if a rule of the group has a protocol without a name (traffic_is_by_number). Returns false for NULL.
-bool security_group_has_numbers(const struct security_group *g);
-
 // Returns the approximate size of the group in bytes, by a formula that is the same on every replica.
 uint32_t security_group_weight(const struct security_group *g);
 

@@ -34,7 +34,7 @@ bool access_depends_on(const struct store *s, const struct access_token *t, cons
 NODISCARD int access_rules_check_right(const struct store *s, const struct identity *author, const struct change *c,
                                        struct error *err);
 
-// Checks a change of an access token or a gateway (object_is_of_access) against the state.
+// Checks a change of an access token or a gateway against the state.
 NODISCARD int access_rules_check(const struct store *s, const struct change *c, struct error *err);
 
 // Appends the deletions of the tokens and gateways that a change ends. Call it for an allowed change of any kind,

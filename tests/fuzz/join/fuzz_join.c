@@ -39,8 +39,7 @@ static const struct cluster_state *site(void)
 	struct change token = { .key = object_key_of(OBJECT_TOKEN, &t),
 		                    .token = fields_clone(&token_record, &t, sizeof t) };
 	struct change host = { .key = object_key_of_name(OBJECT_HOST, "s1"), .node = { .name = "s1", .is_shared = true } };
-	CHECK(ip_addr_parse("10.0.0.1", &host.node.addr, NULL) == 0 &&
-	      cluster_state_restore_begin(&s, SCHEMA_CLUSTERS) == 0);
+	CHECK(ip_addr_parse("10.0.0.1", &host.node.addr, NULL) == 0 && cluster_state_restore_begin(&s, SCHEMA_KNOWN) == 0);
 	CHECK(cluster_state_restore_object(&s, &token) == 0 && cluster_state_restore_object(&s, &host) == 0);
 	const struct token of_tenant = {
 		.id = "2", .roles = 1u << JOIN_AGENT, .tenant = "a", .max_uses = 1, .expires_ms = 2

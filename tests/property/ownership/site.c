@@ -25,19 +25,12 @@ static uint64_t wall_ms(const struct site *s)
 
 // ---- The managers ----
 
-static uint32_t choose_schema(const struct site *s)
-{
-	if (s->has_prefixes)
-		return SCHEMA_KNOWN;
-	return s->has_networks ? SCHEMA_NAMES : SCHEMA_OWNERS;
-}
-
 bool site_apply(struct site *s, const char *author, struct change *changes, uint32_t n)
 {
 	struct state_command command = { .time_ms = wall_ms(s) };
 	struct apply_result result;
 	if (!s->state.store.has_cluster)
-		command.terms.schema = choose_schema(s);
+		command.terms.schema = SCHEMA_KNOWN;
 	CHECK(text_copy(command.author, sizeof command.author, author));
 	for (uint32_t i = 0; i < n; i++)
 		CHECK(change_list_append(&command.changes, &changes[i]) == 0);

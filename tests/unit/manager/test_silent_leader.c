@@ -60,7 +60,7 @@ static void check_successor(uint32_t n_hosts, uint32_t pause_ms)
 		run_for(LOOK_MS);
 	run_for(CONN_SUBSCRIBER_DEAD_MS);
 
-	agent.link->wants_standby = false; // as after the followers have just restarted
+	agent.link->has_had_leader = false; // as after the followers have just restarted
 	link_close_standbys(agent.link);
 	const uint32_t old = cluster_leader(&cluster);
 	const uint64_t heard_ms = manager_link_heard_ms(agent.link);

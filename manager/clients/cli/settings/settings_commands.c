@@ -127,7 +127,7 @@ static enum status plan(struct cli *cli)
 	enum status status = cli_connect(cli);
 	const enum identity_role role =
 		status == STATUS_DONE ? credentials_certificate(cli->credentials)->identity.role : IDENTITY_NONE;
-	if (role == IDENTITY_TENANT || role == IDENTITY_PLACER) // older leaders would show them the defaults
+	if (role == IDENTITY_TENANT || role == IDENTITY_PLACER) // the leader would show them the defaults
 		status = cli_report(
 			&(struct error){ .code = ERR_DENIED, .text = "settings: --dry-run needs the role operator or viewer" });
 	if (status != STATUS_DONE)

@@ -1,7 +1,7 @@
 // The objects of events and troubles, between their released texts and their values.
 #include "common/model/conditions/conditions.h"
 #include "common/model/event_object.h"
-#include "common/model/schema.h"
+#include "common/model/replay/old_schemas.h"
 #include "common/model/trouble.h"
 #include "tests/support/suite.h"
 

@@ -1,5 +1,4 @@
 // Direct floating IPs on a segment: who answers ARP and ND, and when the host announces and probes.
-#include "common/model/release.h"
 #include "hostagent/core/direct_vips.h"
 #include "tests/support/suite.h"
 #include "tests/unit/hostagent/fixture.h"

@@ -3,7 +3,6 @@
 
 #include "common/base/memory.h"
 #include "common/model/objects/machine.h"
-#include "common/model/release.h"
 #include "common/packet/icmp.h"
 #include "hostagent/core/health/ejections.h"
 #include "tests/support/suite.h"

@@ -6,7 +6,6 @@
 
 #include "common/io/os/clock.h"
 #include "common/io/os/log.h"
-#include "common/model/release.h"
 #include "hostagent/core/health/probes/probe_ports.h"
 #include "hostagent/io/health/probe_open.h"
 #include "hostagent/io/health/prober.h"

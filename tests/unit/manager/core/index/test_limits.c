@@ -1,5 +1,6 @@
 // The limits of a cluster: the last object fits, and the next one is refused by name.
 #include "common/model/limits.h"
+#include "common/model/replay/old_schemas.h"
 #include "manager/core/state/rules.h"
 #include "manager/core/trust/share.h"
 #include "tests/support/cloud.h"

@@ -1,4 +1,5 @@
 // The index says what a scan of the store would.
+#include "common/model/replay/old_schemas.h"
 #include "manager/core/state/generations.h"
 #include "tests/support/cloud_state.h"
 #include "tests/unit/manager/core/trust/owners.h"

@@ -1,6 +1,6 @@
 // The steps of a move in the replicated state: who may take them, what they leave, and whom the managers tell.
 #include "common/model/stored_causes.h"
-#include "common/model/schema.h"
+#include "common/model/replay/old_schemas.h"
 #include "manager/core/distribution/distribution.h"
 #include "manager/core/health/host_watch.h"
 #include "manager/core/state/rules.h"

@@ -340,7 +340,8 @@ START_TEST(a_stop_frees_only_the_address_of_that_vm_on_that_host)
 }
 END_TEST
 
-SUITE_MAIN("runs", a_stop_frees_only_the_address_of_that_vm_on_that_host, a_stopped_vm_keeps_its_groups_and_leases_and_gets_no_connections,
+SUITE_MAIN("runs", a_stop_frees_only_the_address_of_that_vm_on_that_host,
+           a_stopped_vm_keeps_its_groups_and_leases_and_gets_no_connections,
            the_host_that_the_route_leads_to_forwards_wherever_the_vm_starts,
            a_vm_keeps_its_address_whatever_other_vms_do, a_vm_starts_elsewhere_only_when_it_cannot_be_running,
            a_stale_attachment_yields_its_interface_and_keeps_its_address,
