@@ -7,7 +7,7 @@ import re
 import urllib.parse
 
 import commands
-from behaviour.cluster import Command
+from cluster import Command
 from kinds import TENANT, example_of
 from world import CERTIFIED, DIPS, MIGHTY, POWERLESS
 

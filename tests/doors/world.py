@@ -3,7 +3,7 @@
 import json
 import re
 
-from behaviour.cluster import Command, Request
+from cluster import Command, Request
 from kinds import TENANT
 
 OPERATOR = "operator/check"
@@ -53,6 +53,8 @@ class World:
         cluster.start_agent()
         for line in ONCE:
             self.must(line)
+        groups = {name: group for name, group in self.must("settings show").items() if isinstance(group, dict) and name != "status"}
+        self.settings = {name: {**dict.fromkeys(group, "default"), **SETTINGS.get(name, {})} for name, group in groups.items()}
         self.tokens = {"read-only": self.must(f"access create reader --tenant {TENANT} --read-only")["token"]}
         for caller in CERTIFIED:
             role, name = caller.split("/")
@@ -97,7 +99,7 @@ class World:
     def rebuild(self):
         """Takes away what an attempt has created, and puts back what it has deleted."""
         prod = {"network": "prod", "tenant": TENANT, "subnets": ["10.0.0.0/24"]}
-        self.as_operator("PUT", "/v1/settings", SETTINGS)
+        self.as_operator("PUT", "/v1/settings", self.settings)
         for dip in DIPS:
             self.as_operator("DELETE", f"/v1/addresses/{dip.replace('%', '%25')}")
         outcome = self.as_operator("POST", "/v1/transactions", {"vips": [], "groups": [{"group": "web", "tenant": TENANT, "rules": []}], "networks": [prod],

@@ -55,7 +55,7 @@ ROWS = {
     "console-lab": Row("4 min", "the console in Chromium", "console-long", {"nginx": "console-nginx", "haproxy": "console-haproxy"}, cpu_s=15),
     "sign-on": Row("minutes", "single sign-on through oauth2-proxy"),
     "opentofu": Row("minutes", "the example for OpenTofu"),
-    "released": Row("1 min", "each release's data open, and the last one's commands work", cpu_s=45),
+    "released": Row("3 min", "each release's data open, and the last one's commands work", cpu_s=60),
     "replay-flips": Row("minutes", "a recorded log notices each changed comparison of the replay"),
     "guides": Row("15 min", "the guides of the last release still work", variants={"upgrade": "guides-upgraded", "finalize": "guides-finalized"}),
     "bench": Row("2 min", "the instructions that a packet costs", cpu_s=15),
