@@ -41,7 +41,7 @@ class Subject:
 
 def schema_name(schema):
     """"vip" for a VipDocument, or for a list of them."""
-    match = re.search(r"/(\w+)Document$", schema.get("items", schema).get("$ref", ""))
+    match = re.search(r"/(\w+)(Document|Input)$", schema.get("items", schema).get("$ref", ""))
     return match and match[1].lower()
 
 
