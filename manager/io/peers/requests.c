@@ -1,6 +1,7 @@
 #include "manager/io/peers/requests.h"
 
 #include "common/io/os/log.h"
+#include "common/model/schema.h"
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/copy_reads.h"
 #include "manager/io/peers/node.h"
@@ -10,7 +11,6 @@
 #include "manager/io/peers/read_barriers.h"
 #include "manager/io/peers/refusals.h"
 #include "manager/io/peers/pending_subscribers.h"
-#include "manager/io/peers/schema_floor.h"
 
 static void refuse_message(struct peer *p, const struct message *m, const struct error *err)
 {
@@ -28,6 +28,29 @@ static void refuse_denied(struct peer *p, const struct message *m, const struct 
 	log_warn("denied", "peer=%s who=%s text=\"%s\"", conn_peer(p->conn), p->author, err->text);
 	p->server->n_denied++;
 	refuse_message(p, m, err);
+}
+
+static bool names_schema(const struct message *m)
+{
+	const struct message_rules *rules = message_rules_of(m->type);
+	if (m->type == MESSAGE_SUBSCRIBE)
+		return true;
+	return m->request_id != 0 && rules->roles != TO_ALL && !rules->is_report && !rules->omits_schema;
+}
+
+// Returns ERR_VERSION if the message is a subscription or a request of a program that is too old.
+static int check_not_too_old(const struct peer *p, const struct message *m, struct error *err)
+{
+	if (m->schema >= SCHEMA_OLDEST || !names_schema(m))
+		return 0;
+	char program[2 * NAME_BYTES];
+	if (m->type != MESSAGE_SUBSCRIBE) {
+		text_format(program, sizeof program, "the client of %s", p->author);
+		return schema_refuse_old(err, program, "");
+	}
+	text_format(program, sizeof program, "%s \"%s\"", m->subscribe.role == ROLE_MUX ? "mux" : "host",
+	            m->subscribe.node.name);
+	return schema_refuse_old(err, program, m->subscribe.program_version);
 }
 
 static void refuse_old(struct peer *p, const struct message *m, const struct error *err)
@@ -111,7 +134,7 @@ void server_route_message(struct peer *p, struct message *m)
 		          identity_format(&p->certificate.identity, (char[IDENTITY_TEXT_BYTES]){ 0 }));
 	if (err.code != 0 || permissions_check(&p->who, m, &server_readable_state(p->server)->store, &err) != 0)
 		refuse_denied(p, m, &err);
-	else if (schema_floor_check_message(p, m, &err) != 0)
+	else if (check_not_too_old(p, m, &err) != 0)
 		refuse_old(p, m, &err);
 	else if (m->type == MESSAGE_SUBSCRIBE && !server_is_serving(p->server))
 		pending_subscribers_add(p, m);

@@ -7,7 +7,6 @@
 #include "manager/io/peers/audit_service.h"
 #include "manager/io/peers/commands.h"
 #include "manager/io/peers/peer.h"
-#include "manager/io/peers/requests.h"
 
 enum {
 	ANSWER_POLL_MS = 20,
@@ -25,30 +24,6 @@ struct schema_floor {
 static bool is_below_floor(const struct server *s)
 {
 	return s->machine.state.store.schema < SCHEMA_OLDEST;
-}
-
-// ---- nodes and clients ----
-
-static bool names_schema(const struct message *m)
-{
-	const struct message_rules *rules = message_rules_of(m->type);
-	if (m->type == MESSAGE_SUBSCRIBE)
-		return true;
-	return m->request_id != 0 && rules->roles != TO_ALL && !rules->is_report && !rules->omits_schema;
-}
-
-int schema_floor_check_message(const struct peer *p, const struct message *m, struct error *err)
-{
-	if (m->schema >= SCHEMA_OLDEST || !names_schema(m))
-		return 0;
-	char program[2 * NAME_BYTES];
-	if (m->type != MESSAGE_SUBSCRIBE) {
-		text_format(program, sizeof program, "the client of %s", p->author);
-		return schema_refuse_old(err, program, "");
-	}
-	text_format(program, sizeof program, "%s \"%s\"", m->subscribe.role == ROLE_MUX ? "mux" : "host",
-	            m->subscribe.node.name);
-	return schema_refuse_old(err, program, m->subscribe.program_version);
 }
 
 // ---- managers ----

@@ -1,7 +1,7 @@
 // Keeps everything below SCHEMA_OLDEST (common/model/schema.h) away from the rest of the manager.
 //
 //   the site          its leader raises it, and serves only afterwards
-//   a node or client  is refused. A node keeps forwarding by the state that it has
+//   a node or client  is refused (requests.c). A node keeps forwarding by the state that it has
 //   a manager         would end at that raise. So while the site is below the floor, this one does not run beside it.
 //                     One that comes after the raise ends by itself, and its message asks for the newer version
 //
@@ -13,8 +13,5 @@
 
 // Returns ERR_VERSION if the site is below the floor and has a running manager that is too old.
 NODISCARD int schema_floor_check_managers(const struct server *s, struct error *err);
-
-// Returns ERR_VERSION if the message is a subscription or a request of a program that is too old.
-NODISCARD int schema_floor_check_message(const struct peer *p, const struct message *m, struct error *err);
 
 extern const struct service schema_floor_hooks;

@@ -60,8 +60,9 @@ static void check_successor(uint32_t n_hosts, uint32_t pause_ms)
 		run_for(LOOK_MS);
 	run_for(CONN_SUBSCRIBER_DEAD_MS);
 
-	agent.link->has_had_leader = false; // as after the followers have just restarted
-	link_close_standbys(agent.link);
+	link_close_standbys(agent.link); // as after the followers have just restarted
+	for (uint32_t i = 0; i < REPLICAS_MAX; i++)
+		agent.link->standbys[i].standby_after_ms = UINT64_MAX;
 	const uint32_t old = cluster_leader(&cluster);
 	const uint64_t heard_ms = manager_link_heard_ms(agent.link);
 	RUN_UNTIL(&loop, manager_link_heard_ms(agent.link) != heard_ms); // the whole pause lies ahead

@@ -219,12 +219,12 @@ START_TEST(a_whole_report_brings_the_host_in_line_and_back)
 }
 END_TEST
 
-START_TEST(ports_of_vms_are_marked_likewise_from_a_schema_on)
+START_TEST(ports_of_vms_are_marked_likewise)
 {
 	static const struct step steps[] = {
-		{ "closed, while managers of 0.1.0 may lead", "host1 whole 11 port down 12 web down", "+12 web refused" },
+		{ "a closed port", "= schema 3", "" },
+		{ NULL, "host1 whole 11 port down", "+11 port refused" },
 		{ NULL, "ack host1", "" },
-		{ NULL, "= schema 3", "+11 port refused" },
 		{ NULL, "host1 11 port up", "-11 port" },
 		{ "a whole report brings them in line", "= schema 3", "" },
 		{ NULL, "= unhealthy 10.1.1.11 ; unhealthy 10.1.1.12", "" },
@@ -645,9 +645,8 @@ END_TEST
 
 SUITE_MAIN("health_view", a_holder_is_unhealthy_while_it_gives_way_or_its_probe_fails,
            an_ejection_ends_when_the_agent_stops_watching_the_endpoint,
-           a_host_that_says_more_than_there_is_room_for_takes_no_room_from_others,
-           ports_of_vms_are_marked_likewise_from_a_schema_on, what_an_agent_reports_becomes_marks_and_they_go_again,
-           a_whole_report_brings_the_host_in_line_and_back,
+           a_host_that_says_more_than_there_is_room_for_takes_no_room_from_others, ports_of_vms_are_marked_likewise,
+           what_an_agent_reports_becomes_marks_and_they_go_again, a_whole_report_brings_the_host_in_line_and_back,
            the_word_of_a_host_counts_for_the_dips_that_are_attached_there,
            what_vanishes_and_comes_back_unseen_by_the_agent_is_marked_again,
            a_host_is_back_only_when_all_its_marks_are_in_line, short_memory_is_reported_and_a_new_subscription_mends_it,

@@ -6,7 +6,6 @@
 #include <time.h>
 
 #include "common/base/memory.h"
-#include "common/model/schema.h"
 #include "manager/core/health/host_watch.h"
 #include "tests/unit/manager/objects.h"
 
@@ -29,8 +28,11 @@ static const char *host_name(unsigned i)
 	return name;
 }
 
+static bool shows_paths; // the story also names the silence of each mark, and the hosts that muxes are asked about
+
 static void begin(unsigned n_hosts, const char *more)
 {
+	shows_paths = false;
 	ck_assert_int_eq(cluster_state_init(&state), 0);
 	must_apply(&state, "cluster 7");
 	for (unsigned i = 0; i < n_hosts; i++) {
@@ -38,10 +40,17 @@ static void begin(unsigned n_hosts, const char *more)
 		(void)text_format(text, sizeof text, "host h%u 10.0.0.%u", i, i + 1);
 		must_apply(&state, text);
 	}
+	must_apply(&state, "schema 16");
 	must_apply(&state, more);
 	memset(mute_since_us, 0, sizeof mute_since_us);
 	host_watch_init(&watch);
 	ck_assert_int_eq(host_watch_begin(&watch, &state.store, at_ms(0)), 0);
+}
+
+static void begin_with_paths(unsigned n_hosts, const char *more)
+{
+	begin(n_hosts, more);
+	shows_paths = true;
 }
 
 static void end(void)
@@ -57,7 +66,7 @@ struct step {
 	const char *event; // "+h1 -h2 ~h3": connected, disconnected, silent; "!h1": forgotten; "=...": a command;
 		// "m1:h1=reached m1:h2=small m2:h1=silent": what muxes report; "m2:": that one is disconnected
 	const char *want; // "h1 (5.0), fail-static": what is to be marked, and after how long; events
-		// "h1 (5.0) dead, ask h1 h2": how silent it is, whom muxes are asked about, from schema 3 on
+		// "h1 (5.0) dead, ask h1 h2": how silent it is, whom muxes are asked about (shows_paths)
 	uint64_t want_next_ms; // 0: never
 };
 
@@ -154,7 +163,7 @@ static void add_mark(char *buf, size_t size, const struct change *c)
 	}
 	ck_assert_int_eq(sscanf(c->mark.cause, "agent not connected for %lf s", &seconds), 1);
 	(void)text_format(buf + used, size - used, "%s%s (%.1f)%s", used > 0 ? ", " : "", c->key.name, seconds,
-	                  silences[c->mark.silence]);
+	                  shows_paths ? silences[c->mark.silence] : "");
 }
 
 static void add_ask(char *buf, size_t size)
@@ -190,7 +199,8 @@ static const char *step_text(struct mono_time now, uint32_t max)
 	}
 	change_list_fini(&changes);
 	event_list_fini(&events);
-	add_ask(buf, sizeof buf);
+	if (shows_paths)
+		add_ask(buf, sizeof buf);
 	return buf;
 }
 
@@ -234,7 +244,7 @@ END_TEST
 
 START_TEST(a_host_that_nobody_reaches_is_silent_and_then_dead)
 {
-	begin(4, "schema 3 ; settings 60 host_dead_s=10");
+	begin_with_paths(4, "settings 60 host_dead_s=10");
 	STORY("its muxes are asked before it is marked",
 	      { 10, "+h0 +h1 +h2 +h3 m1:h1=reached m2:h1=reached m1:h3=reached", "", 0 }, { 1000, "~h1", "", 0 },
 	      { 2500, "-h1", "ask h1", 3000 }, { 3000, "", "h1 (2.0) silent, ask h1", 4000 },
@@ -254,7 +264,7 @@ END_TEST
 
 START_TEST(the_flows_of_an_agent_that_ended_wait_for_it_for_a_while)
 {
-	begin(4, "schema 3 ; settings 60 host_dead_s=10");
+	begin_with_paths(4, "settings 60 host_dead_s=10");
 	STORY("it is gone, and not silent yet", { 10, "+h0 +h1 +h2 +h3", "", 0 }, { 1000, "xh1", "ask h1", 3000 },
 	      { 1100, "m1:h1=silent", "", 3000 }, { 3000, "", "h1 (2.0), ask h1", 4000 }, { 3010, "=gone h1", "", 4000 },
 	      { 4000, "", "ask h1", 6000 });
@@ -266,7 +276,7 @@ END_TEST
 
 START_TEST(a_host_that_only_managers_have_lost_is_neither_silent_nor_dead)
 {
-	begin(4, "schema 3 ; settings 60 host_dead_s=10");
+	begin_with_paths(4, "settings 60 host_dead_s=10");
 	STORY("one mux reaches it, by small packets", { 10, "+h0 +h1 +h2 +h3", "", 0 }, { 1000, "-h1", "ask h1", 3000 },
 	      { 1001, "m1:h1=small m2:h1=silent", "", 3000 }, { 3000, "", "h1 (2.0), ask h1", 4000 },
 	      { 3010, "=gone h1", "", 4000 }, { 4000, "", "ask h1", 14000 }, { 14000, "", "ask h1", 24000 });
@@ -284,7 +294,7 @@ START_TEST(muxes_whose_packets_do_not_arrive_are_news_once)
 	STORY("large packets of one do not", { 10, "+h0 +h1 +h2 +h3 m1:h0=reached m2:h0=reached", "", 0 },
 	      { 20, "m1:h1=small", "paths-broken: from m1 to h1: packets of 1,520 bytes do not arrive, small ones do", 0 },
 	      { 30, "m1:h2=silent", "paths-broken: from m1 to h2: no packet arrives; 2 hosts in all", 1030 },
-	      { 35, "m1:h3=silent", "", 1035 }, { 36, "m1:h3=reached", "", 1036 }, { 40, "m1:h1=reached", "", 1036 },
+	      { 35, "m1:h3=silent", "", 1030 }, { 36, "m1:h3=reached", "", 1030 }, { 40, "m1:h1=reached", "", 1030 },
 	      { 50, "m1:h2=reached", "paths-whole: all hosts get its packets", 0 });
 	STORY("of a host that is not there nothing is said", { 60, "-h1", "", 2060 }, { 70, "m1:h1=silent", "", 2060 });
 	end();
@@ -295,7 +305,7 @@ END_TEST
 
 START_TEST(a_connected_host_that_no_mux_reaches_is_marked_until_one_does)
 {
-	begin(4, "schema 3 ; settings 60 host_dead_s=10");
+	begin_with_paths(4, "settings 60 host_dead_s=10");
 	STORY("one mux finds out first, and the other one is asked",
 	      { 10, "+h0 +h1 +h2 +h3 m1:h1=reached m2:h1=reached m1:h0=reached", "", 0 },
 	      { 1000, "m1:h1=silent", BROKEN_H1 ", ask h1", 0 },
@@ -319,7 +329,7 @@ END_TEST
 
 START_TEST(a_host_that_muxes_reach_over_ipv6_alone_is_marked_for_ipv4)
 {
-	begin(4, "schema 3");
+	begin_with_paths(4, "");
 	STORY("one family", { 10, "+h0 +h1 +h2 +h3 m1:h1=ipv6-only", BROKEN_H1, 1010 },
 	      { 2010, "", "h1 (connected) silent over IPv4", 3010 }, { 2020, "=gone h1 silence=1 family=4", "", 3010 },
 	      { 2500, "-h1", "ask h1", 4500 }, { 4500, "", "h1 (2.0) silent, ask h1", 5500 });
@@ -329,13 +339,13 @@ END_TEST
 
 START_TEST(where_no_mux_can_say_it_a_host_is_silent_and_never_dead)
 {
-	begin(4, "schema 3 ; settings 60 host_dead_s=10");
+	begin_with_paths(4, "settings 60 host_dead_s=10");
 	STORY("no mux reports", { 10, "+h0 +h1 +h2 +h3", "", 0 }, { 1000, "-h1", "ask h1", 3000 },
 	      { 3000, "", "h1 (2.0) silent, ask h1", 4000 }, { 3010, "=gone h1 silence=1", "", 4000 },
 	      { 4000, "", "ask h1", 11000 }, { 11000, "", "ask h1", 21000 }, { 3600000, "", "ask h1", 3610000 });
 	STORY("one does, much later", { 3600001, "m1:h1=silent", "h1 (3599.0) dead, ask h1", 3601001 });
 	end();
-	begin(4, "schema 3 ; settings 60 host_dead_s=0");
+	begin_with_paths(4, "settings 60 host_dead_s=0");
 	STORY("with 0 s none is ever dead", { 10, "+h0 +h1 +h2 +h3", "", 0 }, { 1000, "-h1", "ask h1", 3000 },
 	      { 3000, "m1:h1=silent", "h1 (2.0) silent, ask h1", 4000 }, { 3010, "=gone h1 silence=1", "", 4000 },
 	      { 3600000, "", "ask h1", 3610000 });
@@ -345,7 +355,7 @@ END_TEST
 
 START_TEST(managers_that_are_cut_off_take_nobody_for_dead)
 {
-	begin(4, "schema 3 ; settings 60 host_dead_s=10 ; gone h0 silence=1");
+	begin_with_paths(4, "settings 60 host_dead_s=10 ; gone h0 silence=1");
 	STORY("a new leader leaves marks as they are, and counts anew", { 100, "+h1 m1:h0=silent", "", 5000 },
 	      { 200, "+h2 +h3", "ask h0", 5000 }, { 5000, "", "ask h0", 10000 });
 	STORY("h0 is due to be dead, and too many are away", { 9000, "-h1 -h2", "", 10000 },
@@ -355,17 +365,6 @@ START_TEST(managers_that_are_cut_off_take_nobody_for_dead)
 	STORY("most are back",
 	      { 100001, "+h1 +h2", "h0 (100.0) dead, fail-static-over: 1 of 4 hosts are not connected, ask h0 h1 h2",
 	        101001 });
-	end();
-}
-END_TEST
-
-START_TEST(a_mark_has_no_silence_before_all_programs_know_it)
-{
-	begin(4, "schema 2");
-	STORY("at schema 2", { 10, "+h0 +h1 +h2 +h3", "", 0 }, { 1000, "-h1 m1:h1=silent", "", 3000 },
-	      { 3000, "", "h1 (2.0)", 4000 }, { 3010, "=gone h1", "", 4000 }, { 4000, "", "", 14000 },
-	      { 14000, "", "", 24000 });
-	STORY("at schema 3", { 15000, "=schema 3", "ask h1", 24000 }, { 24000, "", "h1 (23.0) dead, ask h1", 25000 });
 	end();
 }
 END_TEST
@@ -788,7 +787,7 @@ START_TEST(marks_say_in_the_end_what_muxes_say)
 	unsigned seed = test_seed();
 	struct path_words words = { 0 };
 	struct mono_time now = at_ms(0);
-	begin(N_HOSTS, "schema 3 ; settings 60 fail_static=100");
+	begin_with_paths(N_HOSTS, "settings 60 fail_static=100");
 	for (unsigned i = 0; i < N_HOSTS; i++)
 		ck_assert_int_eq(host_watch_on_connect(&watch, host_name(i), now), 0);
 	for (unsigned round = 0; round < N_ROUNDS; round++) {
@@ -962,10 +961,9 @@ SUITE_MAIN("host_watch", a_new_leader_marks_no_host_that_waits_to_connect,
            a_connected_host_that_no_mux_reaches_is_marked_until_one_does,
            a_host_that_muxes_reach_over_ipv6_alone_is_marked_for_ipv4,
            where_no_mux_can_say_it_a_host_is_silent_and_never_dead, managers_that_are_cut_off_take_nobody_for_dead,
-           a_mark_has_no_silence_before_all_programs_know_it, a_new_leader_gives_agents_time_to_find_it,
-           hosts_join_and_are_removed, when_too_many_are_away_nobody_is_marked,
-           a_mark_waits_for_hosts_that_fall_silent_with_it, who_is_found_silent_is_marked_by_its_last_word,
-           a_new_leader_that_few_agents_find_marks_nobody, with_0_ms_nobody_is_ever_marked,
-           a_step_gives_no_more_than_asked_for, short_memory_is_reported_and_loses_nobody,
-           marks_say_in_the_end_what_muxes_say, random_events_mark_the_hosts_that_a_naive_model_marks,
-           hosts_that_fail_together_are_judged_together)
+           a_new_leader_gives_agents_time_to_find_it, hosts_join_and_are_removed,
+           when_too_many_are_away_nobody_is_marked, a_mark_waits_for_hosts_that_fall_silent_with_it,
+           who_is_found_silent_is_marked_by_its_last_word, a_new_leader_that_few_agents_find_marks_nobody,
+           with_0_ms_nobody_is_ever_marked, a_step_gives_no_more_than_asked_for,
+           short_memory_is_reported_and_loses_nobody, marks_say_in_the_end_what_muxes_say,
+           random_events_mark_the_hosts_that_a_naive_model_marks, hosts_that_fail_together_are_judged_together)

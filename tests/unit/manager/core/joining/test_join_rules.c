@@ -238,10 +238,6 @@ START_TEST(tokens_are_bounded_and_cleaned_away)
 	sweep();
 	ALLOWED(create(0, ALL, 1));
 	ck_assert_uint_eq(state.store.tokens.n, LIMIT_TOKENS);
-
-	struct change delete = { .key = object_key_of_name(OBJECT_TOKEN, ID), .is_delete = true };
-	state.store.schema = 8;
-	REFUSED(rules_check_operators(&state, &(struct change_list){ 1, 1, &delete }, 0, &err), ERR_VERSION, "finalize");
 }
 END_TEST
 

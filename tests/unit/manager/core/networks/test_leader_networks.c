@@ -36,7 +36,6 @@ static void submit(struct change c)
 static void begin(void)
 {
 	inner_manager_begin(&m);
-	inner_manager_commit(&m, "schema 13");
 	submit(put_prefixes("198.18.0.0/15 fd00:a::/40"));
 	submit(put_network("shop", "prod", "10.0.0.0/24 fd12::/64"));
 }
@@ -125,11 +124,22 @@ static uint32_t let_leader_look(void)
 	return store()->block_rests.n - addr_index_size(&m.server->machine.state.index.idle_blocks);
 }
 
+// Lets a node acknowledge the present state, and then disconnect.
+static void visit(enum node_role role, const char *name, const char *addr)
+{
+	static struct test_node node;
+	test_node_begin(&node, &m.loop, &m.cluster, role, name, addr);
+	RUN_UNTIL(&m.loop, m.server->roster->n == 1 && node_version(m.server->roster->items[0]) >= store()->version);
+	test_node_end(&node);
+	RUN_UNTIL(&m.loop, m.server->roster->n == 0);
+}
+
 START_TEST(a_block_rests_until_each_host_and_mux_has_acknowledged_or_is_removed)
 {
 	static struct test_node node;
 	begin();
-	inner_manager_commit(&m, "host lost 10.0.0.22 ; mux lost 10.0.0.32");
+	visit(ROLE_AGENT, "lost", "10.0.0.22");
+	visit(ROLE_MUX, "lost-mux", "10.0.0.32");
 	test_node_begin(&node, &m.loop, &m.cluster, ROLE_AGENT, "host1", "10.0.0.21");
 	RUN_UNTIL(&m.loop, m.server->roster->n == 1);
 	submit(put_network("shop", "prod", "10.0.0.0/24"));
@@ -141,10 +151,10 @@ START_TEST(a_block_rests_until_each_host_and_mux_has_acknowledged_or_is_removed)
 	ck_assert_uint_eq(let_leader_look(), 2);
 	inner_manager_commit(&m, "-host lost");
 	ck_assert_uint_eq(let_leader_look(), 2);
-	inner_manager_commit(&m, "-mux lost");
+	inner_manager_commit(&m, "-mux lost-mux");
 	ck_assert_msg(let_leader_look() == 1, "host1 has heard of the first block only");
 	test_node_begin(&node, &m.loop, &m.cluster, ROLE_AGENT, "host1", "10.0.0.21");
-	RUN_UNTIL(&m.loop, store()->block_rests.n == 0);
+	RUN_UNTIL(&m.loop, store()->block_rests.n == addr_index_size(&m.server->machine.state.index.idle_blocks));
 	test_node_end(&node);
 	inner_manager_end(&m);
 }

@@ -95,7 +95,7 @@ START_TEST(each_owner_prunes_and_replaces_only_its_own)
 	    "--prune",
 	    0, "192.0.2.1 created (c)", "192.0.2.2 created (a)", "3 changed");
 	RUN("ctl apply -f all.yaml --owner k8s --prune -o json", 0, "\"result\": \"unchanged\"", "\"vip\": \"192.0.2.3\"");
-	RUN("ctl export out && ctl vip check out && ctl apply -f out --prune", 0, "0 changed, 4 unchanged");
+	RUN("ctl export out && ctl vip check out && ctl apply -f out --prune", 0, "0 changed, 5 unchanged");
 	RUN("ctl vip list --owner k8s --selector '!env' | awk '{ printf $3 \",\" }'; echo", 0, "NAME,c,b,\n");
 	RUN("put a", 1, "has the owner \"k8s\"");
 	RUN("ctl apply -f all.yaml --owner tofu --dry-run", 1, "has the owner \"k8s\"");

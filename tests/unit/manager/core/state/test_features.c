@@ -112,7 +112,7 @@ static uint32_t count_fields_without_feature(const struct record *record)
 
 START_TEST(each_new_field_of_a_stored_object_names_its_row_or_may_be_ignored)
 {
-	enum { FIELDS_OF_THE_LAST_RELEASE = 1 };
+	enum { FIELDS_OF_THE_LAST_RELEASE = 568 };
 	uint32_t n = 0;
 	for (enum object_kind kind = 0; kind < OBJECT_KINDS_END; kind++)
 		if (object_type_of(kind)->record != NULL)

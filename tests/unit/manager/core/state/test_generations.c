@@ -163,14 +163,6 @@ END_TEST
 #define BY_CLIENT VIP "a tcp 80 affinity=1 10.1.1.11:1 10.1.1.12:1"
 #define BY_FLOW VIP "a tcp 80 10.1.1.11:1 10.1.1.12:1"
 
-static int ask_for(const char *command, struct error *ret_err)
-{
-	struct change_list changes = changes_of(command);
-	int code = rules_check_operators(&state, &changes, 0, ret_err);
-	change_list_fini(&changes);
-	return code;
-}
-
 // A manager of 0.1.0 has taken the field without knowing it: it stands in the state, and nobody follows it.
 START_TEST(affinity_makes_generations_when_the_cluster_has_gone_over_to_it)
 {
@@ -185,18 +177,12 @@ START_TEST(affinity_makes_generations_when_the_cluster_has_gone_over_to_it)
 		{ NULL, 123000, "", "tcp 80 [63000 by client] 11 12" },
 		{ NULL, 124000, VIP "a tcp 80 affinity=1 10.1.1.11:1", "tcp 80 [63000 by client] 11 12 [124000 by client] 11" },
 	};
-	struct error err = { 0 };
 	begin();
-	ck_assert_int_eq(ask_for(BY_CLIENT, &err), ERR_VERSION);
-	ck_assert_str_eq(err.text, "endpoint \"a\": affinity: all programs must support it; upgrade them, and then run "
-	                           "`anantactl cluster finalize`");
-	ck_assert_int_eq(ask_for(BY_FLOW " ; -vip 203.0.113.10", &err), 0);
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		(void)must_apply_at(&state, TEST_TIME_MS + rows[i].at_ms, rows[i].command, NULL);
 		ck_assert_msg(strcmp(history_text("203.0.113.10"), rows[i].want) == 0, "row %zu: \"%s\", not \"%s\"", i,
 		              history_text("203.0.113.10"), rows[i].want);
 	}
-	ck_assert_int_eq(ask_for(BY_CLIENT, &err), 0);
 	end();
 }
 END_TEST

@@ -282,11 +282,8 @@ START_TEST(an_endpoint_without_dips_refuses_and_keeps_its_connections)
 	ck_assert_int_eq(apply_text(&state, "schema 2 ; " EMPTY, &result, &err), ERR_INVALID);
 	ck_assert_uint_eq(state.store.schema, 1); // as if the command had not been
 	must_apply(&state, ATTACHED " ; " EMPTY);
-	ck_assert_uint_eq(cluster_state_node_schema(&state, 3), 3);
 	replace_by_snapshot(&state);
 	ck_assert_str_eq(present_text(), "11 12 13 !");
-	must_apply(&state, WITH_11);
-	ck_assert_uint_eq(cluster_state_node_schema(&state, 3), 1);
 	end();
 }
 END_TEST

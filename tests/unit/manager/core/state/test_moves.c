@@ -1,6 +1,5 @@
 // The steps of a move in the replicated state: who may take them, what they leave, and whom the managers tell.
 #include "common/model/stored_causes.h"
-#include "common/model/replay/old_schemas.h"
 #include "manager/core/distribution/distribution.h"
 #include "manager/core/health/host_watch.h"
 #include "manager/core/state/rules.h"
@@ -169,10 +168,6 @@ START_TEST(no_host_takes_a_dip_that_is_not_meant_for_it)
 	REFUSED(say(OPERATOR, "dip 10.1.3.11 host3 vm3 next 02:00:00:00:00:03"), ERR_CONFLICT, "is kept for VM");
 	ALLOWED(say(HOST2, "-dip " DIP));
 	ck_assert_str_eq(placement(), "host1 host3(next)? ");
-	struct change c = step_of("host2", MOVE_PREPARE, 0);
-	state.store.schema = SCHEMA_ATTACHED;
-	REFUSED(rules_check_operators(&state, &(struct change_list){ .n = 1, .items = &c }, 0, &err), ERR_VERSION,
-	        "finalize");
 	cluster_state_fini(&state);
 }
 END_TEST

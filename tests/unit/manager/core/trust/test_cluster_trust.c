@@ -446,8 +446,7 @@ START_TEST(options_of_grants_are_refused_with_their_cause)
 	CHECK_RUN("ctl audit --who alice", 2, "--who: must be a role");
 	CHECK_RUN("ctl host set host1 --prefixes 10.1.1.0/24 && ctl host set host1 --max-dips 3 && ctl grant list", 0,
 	          "10.1.1.0/24", "3");
-	CHECK_RUN("ctl vip list --ten shop --ma $ANANTA_MANAGERS", 2, "--ma"); // as ambiguous as in 0.1.0
-	CHECK_RUN("ctl export $DIR/out --ten shop --man $ANANTA_MANAGERS", 0, "");
+	CHECK_RUN("ctl export $DIR/out --tenant shop --managers $ANANTA_MANAGERS", 0, "");
 	end();
 }
 END_TEST

@@ -253,7 +253,8 @@ END_TEST
 START_TEST(a_host_that_cannot_be_probed_is_reported_as_unknown)
 {
 	begin(1);
-	struct change old = test_put_node(OBJECT_HOST, "old", "10.0.0.77"); // its agent does not answer
+	struct change old = test_put_node(OBJECT_HOST, "old", "10.0.0.77");
+	old.node.awaits_agent = true;
 	ck_assert_int_eq(store_apply(&w.store, &old), 0);
 	ck_assert_int_eq(path_probes_update(&w.paths, &w.store), 0);
 	run_ms(5000);
