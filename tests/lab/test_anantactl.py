@@ -95,13 +95,14 @@ def parse_metrics(text):
             assert " " in meaning and "newer than this anantactl" not in meaning, f"says nothing: {line}"
         elif line.startswith("# TYPE "):
             _, _, family, kind = line.split(" ")
-            assert family == helped and kind == ("counter" if family.endswith("_total") else "untyped" if "_handshake_seconds_" in family else "gauge"), line
-            types[family] = kind
+            assert family == helped and kind in (("counter",) if family.endswith("_total") else ("gauge", "histogram")), line
+            series = {f"{family}_{part}": "counter" for part in ("bucket", "sum", "count")} if kind == "histogram" else {family: kind}
+            types.update({family: kind, **series})
         else:
             name, inside, value = SAMPLE.fullmatch(line).groups()
             labels = LABEL.findall(inside or "")
             assert ",".join(f'{label}="{text}"' for label, text in labels) == (inside or ""), line
-            assert name == family and (name, *labels) not in values, line
+            assert name in series and (name, *labels) not in values, line
             values[(name, *labels)] = float(value)
     return types, values
 
