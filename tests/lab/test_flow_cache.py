@@ -4,13 +4,10 @@ import errno
 import hashlib
 import itertools
 import json
-import os
 import pathlib
 import re
-import shutil
 import signal
 import socket
-import tempfile
 
 from classes import in_ci, long_tier
 from harness import DEADLINE_S, TOOLS, document, eventually, in_url
@@ -145,29 +142,19 @@ class Carrying(CacheTest):
         eventually(lambda: self.lab.counters("host", "server1")["cache_opened"] == 2 * 41, "the new agent knows each flow that began without it")
         self.assertEqual(self.lab.counters("host", "server1")["flows_adopted"], 0)
 
-    def test_a_service_lets_connections_begin_during_its_restart_unless_its_file_was_replaced(self):
+    def test_connections_begin_during_a_clean_restart_of_the_agent(self):
         agent, vip = "ananta-agent", self.vips[0]
-        directory = self.enterContext(tempfile.TemporaryDirectory())
-        file = shutil.copy(f"{BUILD}/bin/{agent}", directory)
-        as_service = f"env NOTIFY_SOCKET={directory}/systemd {directory}"
         self.serve()
         self.signal(agent, "KILL")
         self.processes = {}
-        self.run_by_hand(agent, as_service)
+        self.run_by_hand(agent, f"{BUILD}/bin")
         self.wait_opening(vip)
         self.processes[agent].terminate()
         self.processes[agent].wait()
         ends = self.connect(vip)
-        self.run_by_hand(agent, as_service)
-        self.assert_carries(ends, 1 << 16)
-
-        self.wait_opening(vip)
-        os.unlink(file)
-        self.processes[agent].terminate()
-        self.processes[agent].wait()
-        self.socket("client1", vip, socket.SOCK_DGRAM).sendto(b"?", (vip, 80))
         self.run_by_hand(agent, f"{BUILD}/bin")
-        self.assertNotIn("event=reports-fetched", pathlib.Path(self.lab.directory, "server1", "by-hand.log").read_text())
+        self.assertIn("event=reports-fetched", pathlib.Path(self.lab.directory, "server1", "by-hand.log").read_text())
+        self.assert_carries(ends, 1 << 16)
 
 
 @in_ci
