@@ -175,7 +175,7 @@ static void receive(struct churn *c, int event, int role)
 
 static void send_to_followers(struct churn *c, int event, const struct topic *t)
 {
-	const bool is_for_all = topic_is_for_all(t) && t->id.kind != TOPIC_COVERED_HOSTS; // no agent here is old
+	const bool is_for_all = topic_is_for_all(t);
 	for (uint32_t i = 1; is_for_all && i < c->n_subscribers; i++)
 		send_if_due(c, event, i);
 	if (t->id.kind == TOPIC_HOST)
