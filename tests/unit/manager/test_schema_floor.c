@@ -26,9 +26,10 @@ static void begin_with_log(const char *const *commands)
 	setenv("DIR", cluster.dir, 1);
 }
 
+// The site is founded at its schema, so the only snapshot is the one that follows the raise to SCHEMA_OLDEST.
 static void begin_with_old_site(void)
 {
-	begin_with_log((const char *[]){ "cluster 7", WEB, "schema 15", nullptr });
+	begin_with_log((const char *[]){ "schema 15 ; cluster 7", WEB, nullptr });
 }
 
 static void end(void)
