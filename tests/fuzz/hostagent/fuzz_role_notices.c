@@ -33,7 +33,7 @@ static struct heard_notice read_notice(const struct arrival *r)
 	const struct role_notice notice = role_notice_of_probe(&probe);
 	const struct path_probe again = role_notice_to_probe(&notice);
 	CHECK(pin_addr_equal(&again.next, &probe.next) && again.stamp_us == probe.stamp_us);
-	CHECK(again.flags == (probe.flags & ~7u));
+	CHECK(again.flags == ((probe.flags & ~7u) | ROLE_NOTICE_DATED));
 	return (struct heard_notice){ notice, r->mux, r->mux == 0 };
 }
 
