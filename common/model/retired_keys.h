@@ -18,7 +18,9 @@ enum retired_place {
 
 static inline bool retired_key_is_listed(enum retired_place place, const char *key)
 {
-#define RETIRED_MATCHES(where, retired) (place == RETIRED_IN_##where && strcmp(key, retired) == 0) ||
-	return RETIRED_KEYS(RETIRED_MATCHES) false;
+	bool is_listed = false;
+#define RETIRED_MATCHES(where, retired) is_listed |= place == RETIRED_IN_##where && strcmp(key, retired) == 0;
+	RETIRED_KEYS(RETIRED_MATCHES)
 #undef RETIRED_MATCHES
+	return is_listed;
 }

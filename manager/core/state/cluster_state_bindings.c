@@ -373,8 +373,8 @@ static bool is_granted_away(const struct cluster_state *s, const struct pair *pa
 	const struct grant *g = store_lookup_grant(&s->store, &writer);
 	if (grant_has_dip(g, &pair->dip) && grant_has_tenant(g, pair->vip->tenant))
 		return false;
-	for (struct ip_prefix around = { .addr = pair->dip }; around.bits <= (ip_addr_is_v4(&pair->dip) ? 32 : 128);
-	     around.bits++) {
+	const uint8_t most_bits = ip_addr_is_v4(&pair->dip) ? 32 : 128;
+	for (struct ip_prefix around = { .addr = pair->dip }; around.bits <= most_bits; around.bits++) {
 		const struct ip_addr first = object_index_first_of(&around);
 		for (struct object_walk walk = object_index_at(&s->index.tenant_grants, &first);
 		     (g = object_walk_next(&walk)) != NULL;) {

@@ -7,6 +7,12 @@
 #include "tests/support/wall_builder.h"
 #include "tests/unit/manager/objects.h"
 
+#if __has_include("common/model/stored_causes.h")
+#include "common/model/stored_causes.h"
+#else
+#include "common/model/released_texts.h" // its name in 0.7.0, in whose tree the recorder is built too
+#endif
+
 #define SET_TEXT(array, ...) text_format(array, sizeof(array), __VA_ARGS__)
 
 // Formats a text that lives until the end of the enclosing block.

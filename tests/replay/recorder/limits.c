@@ -1,4 +1,3 @@
-#include "common/model/released_texts.h"
 #include "common/model/schema.h"
 #include "tests/replay/recorder/changes.h"
 #include "tests/replay/recorder/founding.h"

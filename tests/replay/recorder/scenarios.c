@@ -6,7 +6,6 @@
 
 #include "common/base/check.h"
 #include "common/model/fields.h"
-#include "common/model/released_texts.h"
 #include "common/model/schema.h"
 #include "common/model/shared_names.h"
 #include "manager/core/tags/object_tag.h"

@@ -10,32 +10,32 @@
 static const struct site {
 	const char *what;
 	uint32_t schema;
-	struct cluster_info cluster;
 	uint8_t release_setting;
+	struct cluster_info cluster;
 	const char *written;
 } sites[] = {
 	{ "of 0.1.0",
 	  1,
-	  {},
 	  0,
+	  {},
 	  "mux.spread=off walls.infrastructure=open walls.dips=open security.ownership=open security.ip6_hash=plain "
 	  "hosts.graceful_restart=off " },
 	{ "of schema 3",
 	  3,
-	  { .began_closed = true },
 	  0,
+	  { .began_closed = true },
 	  "mux.spread=off security.ownership=open security.ip6_hash=plain hosts.graceful_restart=off " },
-	{ "of 0.5.0", 14, { .began_closed = true, .began_owned = true }, 0, "mux.spread=off hosts.graceful_restart=off " },
-	{ "of 0.6.0", 15, { .began_closed = true, .began_owned = true, .began_with = RELEASE_0_6_0 }, 0, "" },
+	{ "of 0.5.0", 14, 0, { .began_closed = true, .began_owned = true }, "mux.spread=off hosts.graceful_restart=off " },
+	{ "of 0.6.0", 15, 0, { .began_closed = true, .began_owned = true, .began_with = RELEASE_0_6_0 }, "" },
 	{ "of 0.7.0",
 	  16,
-	  { .began_closed = true, .began_owned = true, .began_with = RELEASE_0_7_0, .behaves_as = RELEASE_0_7_0 },
 	  0,
+	  { .began_closed = true, .began_owned = true, .began_with = RELEASE_0_7_0, .behaves_as = RELEASE_0_7_0 },
 	  "" },
 	{ "of 0.7.0 that behaves as 0.5.0",
 	  16,
-	  { .began_closed = true, .began_owned = true, .began_with = RELEASE_0_7_0, .behaves_as = RELEASE_0_7_0 },
 	  SETTING_0_5_0,
+	  { .began_closed = true, .began_owned = true, .began_with = RELEASE_0_7_0, .behaves_as = RELEASE_0_7_0 },
 	  "mux.spread=off hosts.graceful_restart=off " },
 };
 

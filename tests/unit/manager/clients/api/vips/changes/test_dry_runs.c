@@ -9,6 +9,8 @@
 
 #define SHOP "tenant/shop"
 
+static unsigned seed;
+
 static void begin_with_tenant(void)
 {
 	const struct quota quota = { .tenant = "shop", .most[QUOTA_VIPS] = 4 };
@@ -23,10 +25,10 @@ static void begin_with_tenant(void)
 static void add_random_change(struct change_list *changes)
 {
 	char text[160];
-	const int vip = 1 + rand() % 10;
-	const int dip = 1 + rand() % 4;
-	const char *tenant = rand() % 4 != 0 ? "shop" : "bank";
-	switch (rand() % 12) {
+	const int vip = 1 + rand_r(&seed) % 10;
+	const int dip = 1 + rand_r(&seed) % 4;
+	const char *tenant = rand_r(&seed) % 4 != 0 ? "shop" : "bank";
+	switch (rand_r(&seed) % 12) {
 	case 0: (void)text_format(text, sizeof text, "vip 203.0.113.%d %s snat 10.1.1.%d", vip, tenant, dip); break;
 	case 1:
 		(void)text_format(text, sizeof text, "vip 203.0.113.%d %s web tcp 80 10.1.1.%d:80", vip, tenant, dip);
@@ -57,12 +59,12 @@ static void add_random_change(struct change_list *changes)
 static struct state_command random_command(void)
 {
 	char text[96];
-	(void)text_format(text, sizeof text, rand() % 6 == 0 ? "author %s ; expect 203.0.113.%d 0" : "author %s",
-	                  rand() % 3 == 0 ? SHOP : OPERATOR, 1 + rand() % 10);
+	(void)text_format(text, sizeof text, rand_r(&seed) % 6 == 0 ? "author %s ; expect 203.0.113.%d 0" : "author %s",
+	                  rand_r(&seed) % 3 == 0 ? SHOP : OPERATOR, 1 + rand_r(&seed) % 10);
 	struct state_command command = command_of(now_ms += 300, text);
 	do
 		add_random_change(&command.changes);
-	while (rand() % 3 == 0);
+	while (rand_r(&seed) % 3 == 0);
 	return command;
 }
 
@@ -93,14 +95,14 @@ START_TEST(a_dry_run_answers_as_the_command_does_and_no_replica_diverges)
 {
 	static struct cluster_state follower;
 	uint32_t codes = 0;
-	srand(test_seed());
+	seed = test_seed();
 	begin_with_tenant();
 	copy_by_snapshot(&state, &follower);
 	for (int i = 0; i < 2000; i++) {
 		struct state_command command = random_command();
 		const struct outcome dry = run_copy(&state, &command, true);
 		codes |= 1u << -dry.err.code;
-		if (rand() % 2 == 0) {
+		if (rand_r(&seed) % 2 == 0) {
 			const struct outcome real = run_copy(&follower, &command, false);
 			ck_assert_int_eq(run_copy(&state, &command, false).err.code, real.err.code);
 			ck_assert_int_eq(dry.err.code, real.err.code);
@@ -230,12 +232,12 @@ START_TEST(edits_of_backends_act_like_those_of_a_set_and_can_be_repeated)
 	uint16_t weights[N_DIPS] = { 1 }; // 0: it is no backend
 	struct change_list first = changes_of("vip 203.0.113.1 shop web tcp 80 10.1.1.1:8080");
 	struct change *now = &first.items[0];
-	srand(test_seed());
+	seed = test_seed();
 	for (int step = 0; step < 500; step++) {
-		const int i = rand() % N_DIPS;
+		const int i = rand_r(&seed) % N_DIPS;
 		struct vip_edit edit = { .vip = now->key.addr, .dip = addr_of("10.1.1.1"), .port = 8080 };
-		edit.kind = rand() % 2 == 0 ? VIP_EDIT_ADD_BACKEND : VIP_EDIT_REMOVE_BACKEND;
-		edit.weight = (uint16_t)(rand() % 3);
+		edit.kind = rand_r(&seed) % 2 == 0 ? VIP_EDIT_ADD_BACKEND : VIP_EDIT_REMOVE_BACKEND;
+		edit.weight = (uint16_t)(rand_r(&seed) % 3);
 		edit.dip.bytes[15] += (uint8_t)i;
 		if (edit.kind == VIP_EDIT_REMOVE_BACKEND)
 			weights[i] = 0;
