@@ -33,6 +33,7 @@ from suites.lab import flatten  # noqa: E402
 from suites.processes import CALMLY, Outcome, run  # noqa: E402
 from suites.report import Report  # noqa: E402
 from suites.schedule import ALONE, CALCULATES, FILLS, Job, Lane, Schedule  # noqa: E402
+from suites.test_first_run import FirstRun  # noqa: E402, F401  (unittest finds it here)
 from suites.test_interruptions import Interruptions  # noqa: E402, F401  (unittest finds it here)
 
 
