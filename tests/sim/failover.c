@@ -176,7 +176,6 @@ static void fail_probe(struct sim *s, uint64_t until_us)
 void failover_act(struct sim *s, const struct churn_item *item)
 {
 	const uint64_t until_us = s->now_us + us_of(item->amount);
-	CHECK(s->options.n_hosts > 1 && !sim_has_snat(s));
 	if (item->action == CHURN_POWER)
 		cut_power(s, until_us);
 	else if (item->action == CHURN_PARTITION)

@@ -586,6 +586,11 @@ static const char *find_conflict(const struct sim_options *o)
 		return "--locators needs --networks";
 	if (plan_has(o, CHURN_LOCATORS) && o->locator_bits == 0)
 		return "the action locators needs --locators";
+	if (plan_has(o, CHURN_MUX_AWAY) && o->snat_percent > 0)
+		return "the action mux-away does not go with --snat, because a simulated mux saves no leases";
+	for (enum churn_action action = CHURN_POWER; action < CHURN_ACTIONS; action++)
+		if (plan_has(o, action) && o->n_hosts < 2)
+			return "the actions from power to mux-away need two hosts";
 	if (o->filters == FILTERS_NONE)
 		return o->is_ip6 ? "--ip6 needs --filters" : o->has_vms ? "--vms needs --filters" : NULL;
 	if (o->has_vms && (o->is_ip6 || o->n_networks > 0 || o->explain > 0 || plan_has(o, CHURN_FLOOD)))
