@@ -129,6 +129,7 @@ ananta_test(manager-cluster-reasons VIRTUAL SOURCES test_reasons.c DEPENDS test_
 ananta_test(manager-cluster VIRTUAL SOURCES test_cluster.c DEPENDS test_cluster)
 ananta_test(manager-cluster-members VIRTUAL SOURCES test_cluster_members.c DEPENDS test_cluster test_ctl test_played)
 ananta_test(manager-cluster-standby VIRTUAL SOURCES test_cluster_standby.c DEPENDS test_cluster test_ctl)
+ananta_test(manager-cluster-locators VIRTUAL SOURCES test_cluster_locators.c DEPENDS test_cluster test_vips)
 ananta_test(manager-silent-leader VIRTUAL SOURCES test_silent_leader.c DEPENDS test_cluster)
 ananta_test(manager-cluster-backup VIRTUAL SOURCES test_cluster_backup.c DEPENDS test_cluster test_ctl)
 ananta_test(manager-cluster-disks VIRTUAL SOURCES test_cluster_disks.c DEPENDS test_cluster test_ctl)

@@ -336,6 +336,31 @@ START_TEST(a_delivered_syn_takes_no_tuple_from_an_open_socket)
 	ck_assert_uint_eq(target_of(&agent, FILTER_EGRESS, reply), RIG_MACHINE_PEER);
 }
 
+// `user` lists the client ports of the machine's open connections, and ends with 0.
+static uint32_t find_listed_socket(void *user, const struct shared_tuple *flow)
+{
+	for (const be16 *port = user; *port != 0; port++)
+		if (flow->remote_port == *port)
+			return BPF_TCP_ESTABLISHED;
+	return 0;
+}
+
+// The filters have no record of a connection that began before they were loaded.
+START_TEST(a_remapped_syn_takes_no_tuple_from_an_open_socket_without_a_record)
+{
+	const be16 port = be16_from(999);
+	const struct test_tuple to = { addr(CLIENT), addr(MACHINE), be16_to(port), .dst_port = 80 };
+	struct test_tuple remapped = to;
+	static be16 open_ports[3];
+	open_ports[0] = port;
+	open_ports[1] = record_remap_port(port, 1);
+	remapped.src_port = be16_to(record_remap_port(port, 2));
+	agent.machine.find_socket = find_listed_socket;
+	agent.machine.user = open_ports;
+	ck_assert_int_ne(run_plain(&agent, FILTER_DELIVER, test_tcp(&to, TCP_SYN, NULL, 0)), TC_ACT_SHOT);
+	assert_out(test_tcp(&remapped, TCP_SYN, NULL, 0));
+}
+
 START_TEST(the_agent_takes_a_shared_source_only_from_the_machine_itself)
 {
 	const struct __sk_buff from_wire = { .ingress_ifindex = RIG_UPLINK };
@@ -457,6 +482,7 @@ static int run_family(const char *name)
 		a_client_behind_another_interface_is_served_there,
 		a_syn_from_a_dead_end_counts_only_when_it_is_repeated,
 		a_delivered_syn_takes_no_tuple_from_an_open_socket,
+		a_remapped_syn_takes_no_tuple_from_an_open_socket_without_a_record,
 		the_agent_takes_a_shared_source_only_from_the_machine_itself,
 		later_fragments_of_a_reply_follow_the_first_one,
 		the_machine_sees_itself_as_a_client_under_the_hairpin_address,

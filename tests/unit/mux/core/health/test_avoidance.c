@@ -291,6 +291,39 @@ START_TEST(a_new_flow_does_not_ask_an_earlier_owner_that_is_lost)
 	end();
 }
 
+// Checks that exactly those connections must begin where they arrive whose owner or candidate is b.
+static void check_offers_avoid_b(const char *generations, const char *lost, const char *failing)
+{
+	struct owner_history owners;
+	begin();
+	struct vip_history *history = test_history(VIP, generations);
+	history->endpoints->generations->has_candidates = true;
+	ck_assert_int_eq(owner_history_build(history, history->endpoints, &owners), 0);
+	fixture_put_history(w.mux, history);
+	w.has_leader = true; // without one, every packet gets the mark
+	w.lost = lost;
+	w.failing = failing;
+	pass_ms(3000);
+	const struct ip_addr b = test_letter('b');
+	for (uint16_t port = 1; port < PORTS; port++) {
+		const uint64_t hash =
+			flow_hash_v4(test_ip4(CLIENT), test_ip4(VIP), be16_from(port), be16_from(80), IP_PROTO_TCP, 42);
+		const uint32_t bucket = flow_bucket(hash, owners.n_buckets);
+		const bool is_owner = ip_addr_equal(&owners.dips[owners.owners[bucket][0]], &b);
+		const bool is_candidate = ip_addr_equal(&owners.dips[owners.owners[bucket][1]], &b);
+		ck_assert(encap_is_marked(send_from(port, TCP_SYN).mark, ENCAP_STAND_IN) == (is_owner || is_candidate));
+	}
+	owner_history_fini(&owners);
+	end();
+}
+
+START_TEST(an_owner_may_offer_a_connection_only_to_a_candidate_that_can_serve)
+{
+	check_offers_avoid_b("a b c", "b", "");
+	check_offers_avoid_b("a b c; ; b", "b", ""); // the leader has written it off, too
+	check_offers_avoid_b("a b c", "", "b");
+}
+
 START_TEST(a_silent_host_unsettles_only_if_it_runs_a_mux_and_a_dead_one_never_does)
 {
 	for (int i = 0; i < 4; i++) {
@@ -1108,6 +1141,7 @@ SUITE_MAIN("avoidance", whatever_a_leader_has_recorded_the_reports_decide_which_
            with_a_leader_it_gets_connections_at_once_while_agents_still_search,
            a_mux_that_reaches_nobody_sends_where_it_did_and_takes_the_first_that_returns,
            udp_waits_as_long_as_an_agent_may_take_to_restart, a_new_flow_does_not_ask_an_earlier_owner_that_is_lost,
+           an_owner_may_offer_a_connection_only_to_a_candidate_that_can_serve,
            a_silent_host_unsettles_only_if_it_runs_a_mux_and_a_dead_one_never_does,
            a_server_that_answers_keeps_its_connections_while_the_managers_still_call_it_dead,
            a_server_that_is_lost_or_returns_is_asked_even_if_only_the_agents_call_it_silent,
