@@ -71,7 +71,7 @@ def searches(code: str, error_names: set[str]) -> Iterator[int]:
     code = without_comments(code)
     if not SEARCH.search(code):
         return
-    text = rf"\b(?:{'|'.join(sorted(error_names))})(?:\[\w*\])?(?:\.|->)text\b|(?:\.|->)cause\b(?!->| [!=]= NULL)"
+    text = rf"\b(?:{'|'.join(sorted(error_names))})(?:\[\w*\])?(?:\.|->)text\b|(?:\.|->)cause\b(?!->| [!=]= (?:NULL|nullptr))"
     aliases = re.findall(rf"char \*(\w+) = [^;(]*(?:{text})", code) + re.findall(r"char \*(cause)\b", code)
     aliases += re.findall(rf"#define (\w+) {PHRASE.pattern}", code)
     sentence = re.compile("|".join([text, *(rf"(?<![.>\w]){alias}\b(?!->|\.)" for alias in aliases)]))

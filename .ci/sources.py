@@ -9,7 +9,9 @@ import subprocess
 import tarfile
 
 C_TOKEN = re.compile(r"""^#include "[^"]*"|//.*|/\*(?s:.*?)\*/|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|\w+|\S""", re.MULTILINE)
-C23_SPELLINGS = {"_Alignas": "alignas", "_Alignof": "alignof", "_Static_assert": "static_assert", "_Thread_local": "thread_local", "__typeof__": "typeof"}
+C23_SPELLINGS = {"_Alignas": "alignas", "_Alignof": "alignof", "_Static_assert": "static_assert", "_Thread_local": "thread_local", "__typeof__": "typeof",
+                 "NULL": "nullptr"}
+NEEDLESS = re.compile(r"#include <stdbool\.h>|(?<=\{) 0 (?=\})|\(void\)(?=text_)")
 
 
 def tracked():
@@ -36,8 +38,8 @@ def changed_since_release() -> list[str]:
 
 def code_of(text: str) -> tuple[str, ...]:
     """Returns the tokens of a C file without the paths of our headers, and without the comments that the linter does not read.
-    Keywords have the spelling of C23."""
-    return tuple(C23_SPELLINGS.get(token, token) for token in C_TOKEN.findall(text.replace("#include <stdbool.h>", ""))
+    Keywords, null pointers and empty initializers have the spelling of C23."""
+    return tuple(C23_SPELLINGS.get(token, token) for token in C_TOKEN.findall(NEEDLESS.sub("", text))
                  if not token.startswith(("#include", "//", "/*")) or "NOLINT" in token or token.endswith("=*/"))
 
 

@@ -15,19 +15,19 @@ static size_t measure_bracketed_address(const char *text)
 	const size_t n = text[0] == '[' ? 1 + strspn(text + 1, "0123456789abcdefABCDEF:.") : 0;
 	if (n == 0 || text[n] != ']')
 		return 0;
-	return memchr(text, ':', n) != NULL || text[n + 1] == ':' ? n + 1 : 0;
+	return memchr(text, ':', n) != nullptr || text[n + 1] == ':' ? n + 1 : 0;
 }
 
 // Removes the list's own brackets and quotes from the ends of a word.
 static void trim_word(const char **first, const char **end)
 {
-	while (*first < *end && strchr("[" QUOTES, **first) != NULL && measure_bracketed_address(*first) == 0)
+	while (*first < *end && strchr("[" QUOTES, **first) != nullptr && measure_bracketed_address(*first) == 0)
 		++*first;
 	const char *kept = *first;
 	for (const char *at = *first; at < *end; at++)
 		if (measure_bracketed_address(at) > 0)
 			kept = at + measure_bracketed_address(at);
-	while (*end > kept && strchr("]" QUOTES, (*end)[-1]) != NULL)
+	while (*end > kept && strchr("]" QUOTES, (*end)[-1]) != nullptr)
 		--*end;
 }
 
@@ -57,7 +57,7 @@ bool list_next(struct list_reader *l)
 		end = l->rest;
 	}
 	const size_t n = (size_t)(end - first);
-	(void)text_format(l->item, sizeof l->item, "%.*s", n < sizeof l->item ? (int)n : (int)sizeof l->item, first);
+	text_format(l->item, sizeof l->item, "%.*s", n < sizeof l->item ? (int)n : (int)sizeof l->item, first);
 	l->n_items += n > 0;
 	return n > 0;
 }
@@ -84,5 +84,5 @@ int list_check_complete(const char *text, struct error *err)
 
 bool list_is_none(const char *text)
 {
-	return text != NULL && (strcmp(text, "none") == 0 || strcmp(text, "[]") == 0);
+	return text != nullptr && (strcmp(text, "none") == 0 || strcmp(text, "[]") == 0);
 }

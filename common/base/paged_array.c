@@ -11,7 +11,7 @@ void paged_array_fini(struct paged_array *a)
 		memory_free(a->pages[p].items);
 	memory_free(a->pages);
 	memory_free(a->starts);
-	*a = (struct paged_array){ 0 };
+	*a = (struct paged_array){};
 }
 
 static uint32_t page_of(const struct paged_array *a, uint32_t i)
@@ -52,15 +52,15 @@ static void count(struct paged_array *a, uint32_t p, int step)
 static int add_page(struct paged_array *a, uint32_t p, uint32_t start, uint32_t capacity)
 {
 	struct array_page *pages = memory_resize(a->pages, a->n_pages + 1, sizeof *pages);
-	if (pages == NULL)
+	if (pages == nullptr)
 		return ERR_NO_MEMORY;
 	a->pages = pages;
 	uint32_t *starts = memory_resize(a->starts, a->n_pages + 1, sizeof *starts);
-	if (starts == NULL)
+	if (starts == nullptr)
 		return ERR_NO_MEMORY;
 	a->starts = starts;
-	void **items = memory_resize(NULL, capacity, sizeof *items);
-	if (items == NULL)
+	void **items = memory_resize(nullptr, capacity, sizeof *items);
+	if (items == nullptr)
 		return ERR_NO_MEMORY;
 	memmove(pages + p + 1, pages + p, (a->n_pages - p) * sizeof *pages);
 	memmove(starts + p + 1, starts + p, (a->n_pages - p) * sizeof *starts);
@@ -96,7 +96,7 @@ int paged_array_insert(struct paged_array *a, uint32_t i, void *item)
 	}
 	struct array_page *page = &a->pages[p];
 	void **items = memory_grow(page->items, page->n, &page->capacity, sizeof *items);
-	if (items == NULL)
+	if (items == nullptr)
 		return ERR_NO_MEMORY;
 	const uint32_t at = i - a->starts[p];
 	memmove(items + at + 1, items + at, (page->n - at) * sizeof *items);

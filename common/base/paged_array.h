@@ -39,7 +39,7 @@ NODISCARD int paged_array_copy(const struct paged_array *a, struct paged_array *
 static inline uint32_t paged_array_find(const struct paged_array *a, const void *key, sorted_compare_fn compare,
                                         void **ret_item)
 {
-	*ret_item = NULL;
+	*ret_item = nullptr;
 	if (a->n == 0)
 		return 0;
 	uint32_t p = 0;

@@ -1,6 +1,8 @@
 #include "common/base/quantity.h"
 
 #include <inttypes.h>
+#include <stdckdint.h>
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/text.h"
@@ -62,13 +64,13 @@ static const struct unit_row {
 	const char *endings; // that may follow the suffix, and change nothing
 	const char *advice;
 } units[] = {
-	[UNIT_PLAIN] = { no_suffixes, 1, 1, "", NULL },
+	[UNIT_PLAIN] = { no_suffixes, 1, 1, "", nullptr },
 	[UNIT_AS] = { no_suffixes, 1, 1, "", "write it like 65001, or dotted like 64086.10" },
 	[UNIT_COUNT] = { multiples, 1, 1, "", "write it like 500, 20k or 1.5M" },
 	[UNIT_PER_SECOND] = { multiples, 1, 1, "/s pps packets/s ", "write it like 500, 20k or 1.5M" },
 	[UNIT_BITS_PER_SECOND] = { multiples, 1, 1, "bits/sec bits/s bit/s bits bit bps b/s /s b ",
 	                           "write bits a second, like 100M, 1.5G or 100Mi" },
-	[UNIT_PERCENT] = { no_suffixes, 1, 1, "% ", NULL },
+	[UNIT_PERCENT] = { no_suffixes, 1, 1, "% ", nullptr },
 	[UNIT_BYTES] = { sizes, 1, 1, "", SIZE_ADVICE },
 	[UNIT_MIB] = { sizes, KI << 10, KI << 10, "", SIZE_ADVICE },
 	[UNIT_MS] = { times, MS_NS, MS_NS, "", TIME_ADVICE },
@@ -106,9 +108,9 @@ enum unit quantity_unit_of(const char *name)
 	const char *last = name + strlen(name);
 	while (last > name && last[-1] != '_' && last[-1] != '-')
 		last--;
-	if (strstr(name, "_per_s") != NULL)
+	if (strstr(name, "_per_s") != nullptr)
 		return UNIT_PER_SECOND;
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+	for (size_t i = 0; i < countof(rows); i++)
 		if (has_word(rows[i].last_words, last, strlen(last)))
 			return rows[i].unit;
 	return strncmp(name + strspn(name, "-"), "max", 3) == 0 ? UNIT_COUNT : UNIT_PLAIN;
@@ -130,7 +132,7 @@ static bool is_digit(char c)
 
 static void multiply_saturating(wide *value, uint64_t factor)
 {
-	if (__builtin_mul_overflow(*value, factor, value) || *value > WIDE_MAX)
+	if (ckd_mul(value, *value, factor) || *value > WIDE_MAX)
 		*value = WIDE_MAX;
 }
 
@@ -176,7 +178,7 @@ static const char *take_decimal(const char **at, struct decimal *d)
 		return "write a fraction with a point, and thousands without a separator";
 	d->may_be_thousands = n_decimals == 3 && **at != 'e' && **at != 'E';
 	d->exponent = n_zeros - n_decimals + take_exponent(at);
-	return NULL;
+	return nullptr;
 }
 
 static const char *add_term(struct decimal d, uint64_t factor, wide *sum)
@@ -192,7 +194,7 @@ static const char *add_term(struct decimal d, uint64_t factor, wide *sum)
 		d.digits /= 10;
 	}
 	*sum += d.digits;
-	return *sum >= WIDE_MAX ? TOO_LARGE : NULL;
+	return *sum >= WIDE_MAX ? TOO_LARGE : nullptr;
 }
 
 // The factor of the n characters behind a number; 0 if they mean nothing here.
@@ -220,7 +222,7 @@ static const char *explain_suffix(const struct unit_row *u, const char *text, si
 		return "months differ in length; write days like 30d, or minutes like 30m";
 	if (u->suffixes == multiples && text[0] == 'm')
 		return "m may mean a thousandth or a million; write a million as 1M";
-	if (u == &units[UNIT_BITS_PER_SECOND] && memchr(text, 'B', n) != NULL)
+	if (u == &units[UNIT_BITS_PER_SECOND] && memchr(text, 'B', n) != nullptr)
 		return "B means bytes; write bits a second, like 800M for 100 MB/s";
 	return "";
 }
@@ -231,9 +233,9 @@ static const char *sum_components(const char *at, const struct unit_row *u, wide
 	enum { SUFFIX_MAX = 16 };
 	at += strspn(at, SPACES);
 	for (bool is_first = true; is_first || *at != '\0'; is_first = false) {
-		struct decimal d = { 0 };
+		struct decimal d = {};
 		const char *cause = take_decimal(&at, &d);
-		if (cause != NULL)
+		if (cause != nullptr)
 			return cause;
 		at += strspn(at, SPACES);
 		const size_t n = strcspn(at, SPACES ".0123456789");
@@ -247,10 +249,10 @@ static const char *sum_components(const char *at, const struct unit_row *u, wide
 		if (d.may_be_thousands && (n == 0 || factor == 1))
 			return "the point may separate thousands; leave it out";
 		cause = add_term(d, factor, sum);
-		if (cause != NULL)
+		if (cause != nullptr)
 			return cause;
 	}
-	return *sum % u->result_factor != 0 ? NOT_WHOLE : NULL;
+	return *sum % u->result_factor != 0 ? NOT_WHOLE : nullptr;
 }
 
 // Reads an AS number. Two halves of 16 bits are the dotted notation, unless a leading zero shows that the point
@@ -264,12 +266,12 @@ static const char *read_as_number(const char *at, wide *sum)
 	if (strncasecmp(at, "AS", 2) == 0)
 		at += 2;
 	const char *dot = strchr(at, '.');
-	if (dot == NULL || (dot[1] == '0' && dot[2] != '\0') ||
+	if (dot == nullptr || (dot[1] == '0' && dot[2] != '\0') ||
 	    !text_format(high_text, sizeof high_text, "%.*s", (int)(dot - at), at) ||
 	    !text_parse_u64(high_text, 0, UINT16_MAX, &high) || !text_parse_u64(dot + 1, 0, UINT16_MAX, &low))
 		return sum_components(at, &units[UNIT_AS], sum);
 	*sum = high << 16 | low;
-	return NULL;
+	return nullptr;
 }
 
 int quantity_parse(const char *text, enum unit unit, uint64_t least, uint64_t most, uint64_t *ret_value,
@@ -279,7 +281,7 @@ int quantity_parse(const char *text, enum unit unit, uint64_t least, uint64_t mo
 	wide sum = 0;
 	const char *cause = unit == UNIT_AS ? read_as_number(text, &sum) : sum_components(text, u, &sum);
 	const wide value = sum / u->result_factor;
-	if (cause == NULL && value >= least && value <= most) {
+	if (cause == nullptr && value >= least && value <= most) {
 		*ret_value = (uint64_t)value;
 		return 0;
 	}
@@ -287,13 +289,13 @@ int quantity_parse(const char *text, enum unit unit, uint64_t least, uint64_t mo
 	char to[QUANTITY_TEXT_BYTES];
 	char range[3 * QUANTITY_TEXT_BYTES] = "a whole number";
 	if (least > 0 || most < INT64_MAX)
-		(void)text_format(range, sizeof range, "%s to %s", quantity_format(least, unit, from),
-		                  quantity_format(most, unit, to));
-	if (cause == NULL && value > INT64_MAX)
+		text_format(range, sizeof range, "%s to %s", quantity_format(least, unit, from),
+		            quantity_format(most, unit, to));
+	if (cause == nullptr && value > INT64_MAX)
 		cause = TOO_LARGE;
-	if (cause != NULL && cause[0] == '\0')
+	if (cause != nullptr && cause[0] == '\0')
 		cause = u->advice;
-	if (cause == NULL)
+	if (cause == nullptr)
 		return error_set(err, ERR_INVALID, "must be %s, got \"%.40s\"", range, text);
 	return error_set(err, ERR_INVALID, "must be %s, got \"%.40s\": %s", range, text, cause);
 }
@@ -303,12 +305,12 @@ const char *quantity_format(uint64_t value, enum unit unit, char buf[QUANTITY_TE
 	const struct unit_row *u = &units[unit];
 	wide rest = (wide)value * u->result_factor;
 	size_t n = 0;
-	(void)text_format(buf, QUANTITY_TEXT_BYTES, "%" PRIu64, value);
+	text_format(buf, QUANTITY_TEXT_BYTES, "%" PRIu64, value);
 	for (const struct suffix *s = u->suffixes; s->factor != 0 && unit != UNIT_COUNT; s++) {
 		if (!s->is_printed || rest < s->factor || (u->suffixes != times && rest % s->factor != 0))
 			continue;
-		(void)text_format(buf + n, QUANTITY_TEXT_BYTES - n, "%" PRIu64 "%.*s", (uint64_t)(rest / s->factor),
-		                  (int)strcspn(s->spellings, " "), s->spellings);
+		text_format(buf + n, QUANTITY_TEXT_BYTES - n, "%" PRIu64 "%.*s", (uint64_t)(rest / s->factor),
+		            (int)strcspn(s->spellings, " "), s->spellings);
 		n = strlen(buf);
 		rest %= s->factor;
 	}

@@ -32,5 +32,5 @@ static inline void *sorted_lookup(const void *key, const void *items, uint32_t n
 {
 	bool found;
 	uint32_t i = sorted_find(key, items, n, size, compare, &found);
-	return found ? (char *)(uintptr_t)items + i * size : NULL;
+	return found ? (char *)(uintptr_t)items + i * size : nullptr;
 }

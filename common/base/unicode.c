@@ -58,7 +58,7 @@ const char *unicode_escape(const char *text, char *buf, size_t size)
 		if (is_plain)
 			memcpy(buf + used, text, n);
 		else
-			(void)text_format(buf + used, size - used, "\\x%02x", (uint8_t)*text);
+			text_format(buf + used, size - used, "\\x%02x", (uint8_t)*text);
 		used += n_shown;
 		text += is_plain ? n : 1;
 	}

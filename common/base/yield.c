@@ -17,7 +17,7 @@ void yield_set_handler(void (*handler)(void *user), void *user)
 
 void yield_point(void)
 {
-	if (++thread.n_points % YIELD_POINTS != 0 || thread.handler == NULL || thread.is_yielding)
+	if (++thread.n_points % YIELD_POINTS != 0 || thread.handler == nullptr || thread.is_yielding)
 		return;
 	thread.is_yielding = true;
 	thread.handler(thread.user);

@@ -31,7 +31,7 @@ static void report(struct export_loader *l, struct reported *r, const char *obje
 			return;
 	if (r->n == OBJECTS_MAX)
 		return;
-	(void)text_copy(r->objects[r->n++], NAME_BYTES, object);
+	text_copy(r->objects[r->n++], NAME_BYTES, object);
 	node_trouble_begin(l->parts.troubles, TROUBLE_BGP_POLICY, object, "%s", cause);
 }
 
@@ -49,7 +49,7 @@ static void report_unknown_peers(struct export_loader *l, struct reported *r, co
 	for (uint32_t i = 0; i < rule->n_peers; i++) {
 		if (has_peer(&l->parts.bgp->bgp, &rule->peers[i]))
 			continue;
-		(void)text_format(object, sizeof object, "peer %s", rule->peers[i].name);
+		text_format(object, sizeof object, "peer %s", rule->peers[i].name);
 		report(l, r, object, "a pool is announced to this peer, but bgp.peers has none with that name or address");
 	}
 }
@@ -79,10 +79,10 @@ static void report_missing_filter(struct export_loader *l, struct reported *r, c
 static void update_troubles(struct export_loader *l)
 {
 	const struct export_policy *p = l->parts.policy;
-	struct reported r = { 0 };
+	struct reported r = {};
 	char cause[EVENT_CAUSE_BYTES];
 	if (l->failure.code != 0) {
-		(void)text_format(cause, sizeof cause, "routes that need new filters are withheld: %s", l->failure.text);
+		text_format(cause, sizeof cause, "routes that need new filters are withheld: %s", l->failure.text);
 		report(l, &r, "filters", cause);
 	}
 	if (p->has_overflowed)
@@ -111,8 +111,8 @@ static void release_loader(struct export_loader *l)
 static void on_work(uv_work_t *work)
 {
 	struct export_loader *l = work->data;
-	l->result = (struct error){ 0 };
-	if (l->copy == NULL)
+	l->result = (struct error){};
+	if (l->copy == nullptr)
 		error_set(&l->result, ERR_NO_MEMORY, "out of memory");
 	else
 		(void)!bgp_config_load_policy(l->parts.bgp, l->parts.node, l->parts.routes, l->copy, &l->result);
@@ -171,8 +171,8 @@ void export_loader_update(struct export_loader *l)
 struct export_loader *export_loader_create(uv_loop_t *loop, const struct export_loader_parts *parts)
 {
 	struct export_loader *l = memory_array(1, sizeof *l);
-	if (l == NULL)
-		return NULL;
+	if (l == nullptr)
+		return nullptr;
 	l->parts = *parts;
 	l->n_references = 1;
 	uv_timer_init(loop, &l->timer);

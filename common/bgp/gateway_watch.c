@@ -46,7 +46,7 @@ struct gateway_watch {
 
 static struct gateway_set *choosing_set(const struct gateway_watch *w)
 {
-	return w->parts.sets.links != NULL ? w->parts.sets.links : w->parts.sets.core;
+	return w->parts.sets.links != nullptr ? w->parts.sets.links : w->parts.sets.core;
 }
 
 static bool is_used(const struct gateway_view *view, const struct watched_gateway *g)
@@ -86,8 +86,8 @@ static void report_avoidance(const struct gateway_watch *w, struct watched_gatew
 	const uint64_t now_ms = uv_now(w->timer.loop);
 	char name[IP_ADDR_TEXT_BYTES];
 	char object[NAME_BYTES];
-	(void)text_format(object, sizeof object, "IPv%d gateway %s", g->is_ip6 ? 6 : 4,
-	                  node_config_name_gateway(w->parts.node, g->addr, name));
+	text_format(object, sizeof object, "IPv%d gateway %s", g->is_ip6 ? 6 : 4,
+	            node_config_name_gateway(w->parts.node, g->addr, name));
 	if (is_used(&view, g) || !state_rows[state].is_trouble)
 		g->healthy_at_ms = now_ms;
 	if (now_ms - g->healthy_at_ms >= GATEWAY_UNUSED_MS)
@@ -151,7 +151,7 @@ static void on_timer(uv_timer_t *timer)
 		report_silence(w, g, views[g->is_ip6].states[g->at]);
 		report_avoidance(w, g);
 	}
-	if (has_changed && w->parts.on_change != NULL)
+	if (has_changed && w->parts.on_change != nullptr)
 		w->parts.on_change(w->parts.user);
 }
 
@@ -182,7 +182,7 @@ int gateway_watch_create(uv_loop_t *loop, const struct gateway_watch_parts *part
 {
 	const bool has_work = parts->node->n_gateways > 0 && !parts->node->uplink_is_shared;
 	struct gateway_watch *w = memory_array(1, sizeof *w);
-	if (w == NULL)
+	if (w == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	if (has_work && netlink_open(&w->netlink, err) != 0) {
 		memory_free(w);
@@ -204,7 +204,7 @@ static void on_closed(uv_handle_t *handle)
 
 void gateway_watch_destroy(struct gateway_watch *w)
 {
-	if (w == NULL)
+	if (w == nullptr)
 		return;
 	tap_routes_fini(&w->tap);
 	netlink_close(w->netlink);
@@ -218,17 +218,17 @@ void gateway_watch_fill(const struct gateway_watch *w, struct node_status *statu
 	if (w->n == 0 || status->detail == DETAIL_BRIEF || status->vip_page > 1)
 		return;
 	status->gateways = memory_array(w->n, sizeof *status->gateways);
-	for (uint32_t i = 0; status->gateways != NULL && i < w->n; i++) {
+	for (uint32_t i = 0; status->gateways != nullptr && i < w->n; i++) {
 		const struct watched_gateway *g = &w->gateways[i];
 		const struct gateway_view view = gateway_set_view(choosing_set(w), g->is_ip6);
 		struct gateway_status *s = &status->gateways[status->n_gateways++];
 		*s = (struct gateway_status){ .address = *g->addr, .is_used = is_used(&view, g), .is_ip6 = g->is_ip6 };
-		(void)text_copy(s->state, sizeof s->state, state_rows[view.states[g->at]].name);
-		(void)text_copy(s->cause, sizeof s->cause, state_rows[view.states[g->at]].cause);
+		text_copy(s->state, sizeof s->state, state_rows[view.states[g->at]].name);
+		text_copy(s->cause, sizeof s->cause, state_rows[view.states[g->at]].cause);
 		if (node_config_is_unnumbered(w->parts.node))
 			s->address = w->parts.node->links[g->at].router;
 		if (w->parts.node->n_links > 0)
-			(void)text_format(s->link, sizeof s->link, "%s", node_link_name(&w->parts.node->links[g->at]));
+			text_format(s->link, sizeof s->link, "%s", node_link_name(&w->parts.node->links[g->at]));
 	}
 }
 
@@ -245,7 +245,7 @@ bool gateway_watch_has_one(const struct gateway_watch *w)
 static bool serves_dip(const struct gateway_watch *w, const struct store *store, const struct ip_addr *dip)
 {
 	const struct dip_info *info = store_lookup_dip(store, dip);
-	const bool has_via = info != NULL && !ip_addr_is_unspecified(&info->via);
+	const bool has_via = info != nullptr && !ip_addr_is_unspecified(&info->via);
 	return gateway_watch_serves_family(w, has_via ? &info->via : dip);
 }
 

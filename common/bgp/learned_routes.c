@@ -40,7 +40,7 @@ static void read_tables(struct learned_routes *l, struct netlink *nl)
 		const uint32_t table = bird_learned_table(l->announced_table, router);
 		struct netlink_route *routes;
 		uint32_t n;
-		if (netlink_list_routes(nl, table, NETLINK_PROTOCOL_ANY, &routes, &n, NULL) != 0)
+		if (netlink_list_routes(nl, table, NETLINK_PROTOCOL_ANY, &routes, &n, nullptr) != 0)
 			return;
 		for (uint32_t i = 0; i < n; i++) {
 			const bool is_ip6 = !ip_addr_is_v4(&routes[i].dst.addr);
@@ -79,27 +79,27 @@ static const char *format_line(const struct node_config *node, uint32_t router, 
 	const struct ip_addr *gateway = &node->gateways[router - 1];
 	if (node->n_links > 0)
 		gateway = &node->links[router - 1].gateways[!ip_addr_is_v4(&node->address.addr)];
-	(void)text_format(line, LINE_BYTES, "ipv%d %s\n", is_ip6 ? 6 : 4, node_config_name_gateway(node, gateway, name));
+	text_format(line, LINE_BYTES, "ipv%d %s\n", is_ip6 ? 6 : 4, node_config_name_gateway(node, gateway, name));
 	return line;
 }
 
 static void load_routers(struct learned_routes *l)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	char line[LINE_BYTES];
 	char *saved;
 	if (credentials_read_text(l->node->tls_dir, LEARNED_ROUTES_FILE, &saved, &err) != 0)
 		return;
 	for (uint32_t router = 1; router <= count_routers(l->node); router++)
 		for (uint32_t family = 0; family < 2; family++)
-			if (strstr(saved, format_line(l->node, router, family, line)) != NULL)
+			if (strstr(saved, format_line(l->node, router, family, line)) != nullptr)
 				l->routes.had_default[family] |= bits_of_router(l->node, router);
 	memory_free(saved);
 }
 
 static void save_routers(const struct learned_routes *l)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	char text[2 * NODE_GATEWAYS_MAX * LINE_BYTES] = "";
 	for (uint32_t router = 1; router <= count_routers(l->node); router++)
 		for (uint32_t family = 0; family < 2; family++)

@@ -32,7 +32,7 @@ static const struct bgp_peer *find_peer(const struct session_guard_page *page, c
 	for (uint32_t i = 0; i < page->bgp.n_peers; i++)
 		if (ip_addr_equal(&page->bgp.peers[i].address, &router))
 			return &page->bgp.peers[i];
-	return NULL;
+	return nullptr;
 }
 
 static bool send_frame(const struct session_guard *g, uint32_t link, const struct bgp_frame *f)
@@ -48,7 +48,7 @@ static void restart_session(struct session_guard *g, uint32_t index, const struc
 	const struct mono_time deadline = bgp_record_deadline(&g->page->book, r);
 	struct restart *restart = &g->restarts[index];
 	struct bgp_frame frames[BGP_RESTART_FRAMES];
-	if (peer == NULL || deadline.us == restart->deadline.us)
+	if (peer == nullptr || deadline.us == restart->deadline.us)
 		return;
 	const uint32_t n = bgp_record_write_restart(&g->page->book, r, tcp_md5_compute, frames);
 	uint32_t n_sent = 0;
@@ -92,7 +92,7 @@ static void restart_all(struct session_guard *g, const char *cause)
 			continue;
 		if (r.tcp.n_bytes > 0) {
 			restart_session(g, i, &r, cause);
-		} else if (find_peer(g->page, &r) != NULL) { // only BFD has come up so far
+		} else if (find_peer(g->page, &r) != nullptr) { // only BFD has come up so far
 			g->restarts[i].link = r.link;
 			(void)bgp_record_write_admin_down(&r, &g->restarts[i].admin_down);
 		}
@@ -125,7 +125,7 @@ static uint64_t restart_overdue(struct mono_time now, void *user)
 // A reset would start a graceful restart if BIRD has offered one. An operator's own sessions get only the BFD Down.
 static void cease_session(const struct session_guard *g, const struct bgp_record *r, struct ended_sessions *ended)
 {
-	const bool has_bgp = r->tcp.n_bytes > 0 && find_peer(g->page, r) != NULL;
+	const bool has_bgp = r->tcp.n_bytes > 0 && find_peer(g->page, r) != nullptr;
 	const bool has_bfd = r->bfd.n_bytes > 0;
 	bool is_sent = false;
 	struct bgp_frame f;
@@ -143,7 +143,7 @@ static void cease_session(const struct session_guard *g, const struct bgp_record
 
 static struct ended_sessions end_all(struct session_guard *g, const char *restart_cause)
 {
-	struct ended_sessions ended = { 0 };
+	struct ended_sessions ended = {};
 	struct bgp_record r;
 	if (!atomic_load(&g->page->book.is_passive)) {
 		restart_all(g, restart_cause);
@@ -167,9 +167,9 @@ struct bgp_book *session_guard_begin(struct watchdog_process *w, const struct no
 {
 	struct session_guard_page *page = page_of(w);
 	if (node->uplink_is_shared) // there, BIRD's packets bypass the worker
-		return NULL;
+		return nullptr;
 	if (bgp->is_host && bgp->mode != BGP_WRITTEN) // the operator may have set up a graceful restart
-		return NULL;
+		return nullptr;
 	page->guards_sessions = true;
 	page->vlan = node->uplink_vlan;
 	for (uint32_t i = 0; i == 0 || i < node->n_links; i++) {
@@ -178,7 +178,7 @@ struct bgp_book *session_guard_begin(struct watchdog_process *w, const struct no
 			name = node->tap;
 			page->vlan = 0;
 		}
-		(void)text_copy(page->interfaces[i], sizeof page->interfaces[i], name);
+		text_copy(page->interfaces[i], sizeof page->interfaces[i], name);
 		if (node->links[i].is_unnumbered)
 			page->aliases[i] = node->links[i].gateways[true];
 	}
@@ -194,7 +194,7 @@ struct bgp_book *session_guard_begin(struct watchdog_process *w, const struct no
 
 void session_guard_set_peers(struct watchdog_process *w, const struct bgp_file_config *bgp)
 {
-	if (w == NULL || !page_of(w)->guards_sessions)
+	if (w == nullptr || !page_of(w)->guards_sessions)
 		return;
 	struct session_guard_page *page = page_of(w);
 	page->bgp = bgp->bgp;
@@ -207,7 +207,7 @@ void session_guard_set_peers(struct watchdog_process *w, const struct bgp_file_c
 void session_guard_stop(struct watchdog_process *w)
 {
 	watchdog_process_stop(w);
-	if (w == NULL || !page_of(w)->guards_sessions)
+	if (w == nullptr || !page_of(w)->guards_sessions)
 		return;
 	struct session_guard g = { .page = page_of(w), .fd = frame_socket_open() };
 	atomic_store(&page_of(w)->book.is_closed, true);

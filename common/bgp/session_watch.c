@@ -58,12 +58,12 @@ static const char *name_router(const struct session_watch *w, const struct bgp_s
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	const struct node_config *node = w->parts.node;
-	if (node != NULL && node_config_link_to(node, &s->router) != NULL)
-		(void)text_format(buf, NAME_BYTES, "router %s", node_config_name_gateway(node, &s->router, text));
+	if (node != nullptr && node_config_link_to(node, &s->router) != nullptr)
+		text_format(buf, NAME_BYTES, "router %s", node_config_name_gateway(node, &s->router, text));
 	else if (s->interface[0] != '\0')
-		(void)text_format(buf, NAME_BYTES, "router %s%%%s", ip_addr_format(&s->router, text), s->interface);
+		text_format(buf, NAME_BYTES, "router %s%%%s", ip_addr_format(&s->router, text), s->interface);
 	else
-		(void)text_format(buf, NAME_BYTES, "router %s", ip_addr_format(&s->router, text));
+		text_format(buf, NAME_BYTES, "router %s", ip_addr_format(&s->router, text));
 	return buf;
 }
 
@@ -72,7 +72,7 @@ static struct bgp_session best_attempt(const struct session_watch *w, uint32_t i
 {
 	struct bgp_session best = w->sessions[i];
 	if (uv_now(w->loop) < w->past[i].hint_until_ms && strcmp(best.state, "Down") != 0)
-		(void)text_copy(best.state, sizeof best.state, "OpenSent");
+		text_copy(best.state, sizeof best.state, "OpenSent");
 	return best;
 }
 
@@ -83,12 +83,12 @@ static const struct bgp_peer *peer_of(const struct session_watch *w, uint32_t i)
 	for (const struct bgp_peer *p = c->peers; p < c->peers + c->n_peers; p++)
 		if (ip_addr_equal(&p->address, &w->sessions[i].router))
 			return p;
-	return NULL;
+	return nullptr;
 }
 
 static bool lacks_source(const struct bgp_peer *p)
 {
-	return p != NULL && p->is_off_uplink && !bgp_peer_has_other_link(p);
+	return p != nullptr && p->is_off_uplink && !bgp_peer_has_other_link(p);
 }
 
 static void add_configured(struct session_watch *w, uint32_t i)
@@ -96,9 +96,9 @@ static void add_configured(struct session_watch *w, uint32_t i)
 	const struct bgp_peer *p = peer_of(w, i);
 	const struct bgp_session best = best_attempt(w, i);
 	struct bgp_session *s = &w->sessions[i];
-	if (p == NULL)
+	if (p == nullptr)
 		return;
-	(void)text_copy(s->name, sizeof s->name, p->name);
+	text_copy(s->name, sizeof s->name, p->name);
 	if (p->ttl_security && !w->past[i].was_up && !lacks_source(p))
 		s->suspects_ttl = bgp_session_is_silent(&best);
 }
@@ -125,7 +125,7 @@ static void check_bfd_ports(struct session_watch *w)
 		bool is_shared = false;
 		for (int is_ip6 = 0; is_ip6 < 2; is_ip6++)
 			is_shared |= is_used[i][is_ip6] && netlink_is_udp_port_shared(ports[i], is_ip6);
-		(void)text_format(object, sizeof object, "UDP port %u", ports[i]);
+		text_format(object, sizeof object, "UDP port %u", ports[i]);
 		if (is_shared)
 			node_trouble_begin(w->parts.troubles, TROUBLE_BFD_PORT_SHARED, object,
 			                   "another program listens on it too, so either that one or BIRD gets no BFD packets");
@@ -209,7 +209,7 @@ static struct session_past extend_past(const struct session_watch *w, uint32_t k
 		past.bfd_grace_until_ms = now_ms + SESSION_WATCH_GRACE_MS;
 	if (strncmp(s->state, "Open", 4) == 0)
 		past.hint_until_ms = now_ms + SESSION_WATCH_HINT_MS;
-	else if (s->is_up || strstr(s->error, "refused") != NULL || bgp_session_is_rejected(s))
+	else if (s->is_up || strstr(s->error, "refused") != nullptr || bgp_session_is_rejected(s))
 		past.hint_until_ms = 0;
 	return past;
 }
@@ -368,7 +368,7 @@ static void on_timer(uv_timer_t *timer)
 int session_watch_create(uv_loop_t *loop, const struct session_watch_parts *parts, struct session_watch **ret_watch)
 {
 	struct session_watch *w = memory_array(1, sizeof *w);
-	if (w == NULL)
+	if (w == nullptr)
 		return ERR_NO_MEMORY;
 	w->parts = *parts;
 	w->loop = loop;
@@ -384,7 +384,7 @@ int session_watch_create(uv_loop_t *loop, const struct session_watch_parts *part
 
 void session_watch_destroy(struct session_watch *w)
 {
-	if (w == NULL)
+	if (w == nullptr)
 		return;
 	w->is_ending = true;
 	uv_close((uv_handle_t *)&w->timer, on_closed);
@@ -398,7 +398,7 @@ bool session_watch_is_isolated(const struct session_watch *w)
 
 bool session_watch_is_starting(const struct session_watch *w)
 {
-	if (w == NULL || is_grace_over(w))
+	if (w == nullptr || is_grace_over(w))
 		return false;
 	if (w->n == 0) // an operator's BIRD may have no session, or its socket elsewhere
 		return w->parts.bgp->mode == BGP_WRITTEN || (!w->has_answered && w->pipe_state != PIPE_CLOSED);
@@ -411,5 +411,5 @@ bool session_watch_is_starting(const struct session_watch *w)
 void session_watch_fill(const struct session_watch *w, struct node_status *status)
 {
 	status->sessions = memory_copy(w->sessions, w->n * sizeof *w->sessions);
-	status->n_sessions = status->sessions != NULL ? w->n : 0;
+	status->n_sessions = status->sessions != nullptr ? w->n : 0;
 }

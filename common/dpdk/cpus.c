@@ -22,7 +22,7 @@ const char *cpus_format(const cpu_set_t *cpus, char buf[CPUS_TEXT_BYTES])
 	for (int cpu = 0; cpu < CPU_SETSIZE; cpu++) {
 		if (!CPU_ISSET(cpu, cpus))
 			continue;
-		(void)text_format(buf + n, CPUS_TEXT_BYTES - n, "%s%d", n > 0 ? "," : "", cpu);
+		text_format(buf + n, CPUS_TEXT_BYTES - n, "%s%d", n > 0 ? "," : "", cpu);
 		n += strlen(buf + n);
 	}
 	return buf;

@@ -30,10 +30,10 @@ struct dpdk_errands {
 // Runs the pending cross-thread call, if there is one, and wakes its caller. The worker calls it in each iteration.
 static inline void dpdk_errands_take(struct dpdk_errands *e)
 {
-	if (__builtin_expect(atomic_load_explicit(&e->next, memory_order_relaxed) == NULL, 1))
+	if (__builtin_expect(atomic_load_explicit(&e->next, memory_order_relaxed) == nullptr, 1))
 		return;
-	struct dpdk_call *call = atomic_exchange_explicit(&e->next, NULL, memory_order_acq_rel);
-	if (call == NULL) // the control thread has not waited for it
+	struct dpdk_call *call = atomic_exchange_explicit(&e->next, nullptr, memory_order_acq_rel);
+	if (call == nullptr) // the control thread has not waited for it
 		return;
 	call->work(call->user);
 	atomic_store_explicit(&call->is_done, true, memory_order_release);
@@ -56,7 +56,8 @@ static inline bool dpdk_errands_run(struct dpdk_errands *e, struct dpdk_poller *
 	do
 		code = sem_clockwait(&call.ended, CLOCK_MONOTONIC, &until);
 	while (code != 0 && errno == EINTR);
-	if (code != 0 && atomic_exchange_explicit(&e->next, NULL, memory_order_acq_rel) == NULL) // the worker is at it
+	if (code != 0 &&
+	    atomic_exchange_explicit(&e->next, nullptr, memory_order_acq_rel) == nullptr) // the worker is at it
 		while (sem_wait(&call.ended) != 0)
 			continue;
 	sem_destroy(&call.ended);

@@ -17,7 +17,7 @@
 static int ask(int fd, const char *interface, void *command)
 {
 	struct ifreq request = { .ifr_data = command };
-	(void)text_copy(request.ifr_name, sizeof request.ifr_name, interface);
+	text_copy(request.ifr_name, sizeof request.ifr_name, interface);
 	return ioctl(fd, SIOCETHTOOL, &request) == 0 ? 0 : errno;
 }
 
@@ -54,7 +54,7 @@ int ethtool_reduce_queues(const char *interface, uint32_t n, struct error *err)
 
 int ethtool_explain_xdp(const char *interface, uint32_t n, const char *refusal, struct error *err)
 {
-	if (strstr(refusal, "MTU") != NULL)
+	if (strstr(refusal, "MTU") != nullptr)
 		return error_set(err, err->code,
 		                 "%s: the link's MTU is too large for AF_XDP (%s); set \"driver\" to \"auto\" or \"af_packet\"",
 		                 interface, refusal);
@@ -101,7 +101,7 @@ void ethtool_stop_merging(const char *interface)
 		         "interface=%s text=\"the kernel keeps merging TCP segments, so they must be segmented again: %s\"",
 		         interface, strerror(cause));
 	(void)turn_off(fd, interface, ETH_FLAG_LRO);
-	link_features_disable(fd, interface, (const char *const[]){ "rx-gro-hw", NULL });
+	link_features_disable(fd, interface, (const char *const[]){ "rx-gro-hw", nullptr });
 	close(fd);
 }
 
@@ -113,7 +113,7 @@ bool ethtool_keep_tags(const char *interface)
 		         strerror(errno));
 		return false;
 	}
-	link_features_disable(fd, interface, (const char *const[]){ "rx-vlan-stag-hw-parse", NULL }); // 802.1ad
+	link_features_disable(fd, interface, (const char *const[]){ "rx-vlan-stag-hw-parse", nullptr }); // 802.1ad
 	const bool keeps = turn_off(fd, interface, ETH_FLAG_RXVLAN);
 	if (!keeps)
 		log_warn("port-hides-vlans",
@@ -133,8 +133,8 @@ void ethtool_read(const char *interface, struct ethtool_facts *ret_facts)
 	if (fd < 0)
 		return;
 	if (ask(fd, interface, &info) == 0) {
-		(void)text_copy(ret_facts->driver, sizeof ret_facts->driver, info.driver);
-		(void)text_copy(ret_facts->bus, sizeof ret_facts->bus, info.bus_info);
+		text_copy(ret_facts->driver, sizeof ret_facts->driver, info.driver);
+		text_copy(ret_facts->bus, sizeof ret_facts->bus, info.bus_info);
 	}
 	if (ask(fd, interface, &c) == 0 && c.combined_count + c.rx_count > 0) {
 		ret_facts->n_queues = c.combined_count + c.rx_count;

@@ -75,7 +75,7 @@ struct frame_port {
 // is no such queue.
 static inline struct frame_port *frame_port_queue(struct frame_port *first, uint16_t queue)
 {
-	for (; first != NULL && queue > 0; queue--)
+	for (; first != nullptr && queue > 0; queue--)
 		first = first->next_queue;
 	return first;
 }
@@ -103,7 +103,7 @@ static inline bool frame_port_look(struct frame_port *p)
 // Closes and frees the port. Accepts NULL.
 static inline void frame_port_close(struct frame_port *p)
 {
-	if (p != NULL)
+	if (p != nullptr)
 		p->ops->close(p);
 }
 

@@ -11,12 +11,12 @@ static struct rte_mbuf *cut_last(struct rte_mbuf *frame, uint32_t most_bytes, st
 	struct ip4_cut cut;
 	uint8_t *d = rte_pktmbuf_mtod(frame, uint8_t *);
 	struct rte_mbuf *part = rte_pktmbuf_alloc(pool);
-	if (part == NULL)
-		return NULL;
+	if (part == nullptr)
+		return nullptr;
 	uint8_t *to = rte_pktmbuf_mtod(part, uint8_t *);
 	if (!ip4_cut_last(d + ETH_BYTES, frame->data_len - ETH_BYTES, most_bytes, to + ETH_BYTES, &cut)) {
 		rte_pktmbuf_free(part);
-		return NULL;
+		return nullptr;
 	}
 	memcpy(to, d, ETH_BYTES);
 	part->data_len = (uint16_t)(ETH_BYTES + cut.second_bytes);
@@ -33,8 +33,8 @@ uint16_t ip_parts_cut(struct rte_mbuf *frame, uint16_t most_bytes, struct rte_me
 	const uint32_t most = most_bytes < room ? most_bytes : room;
 	uint16_t first = IP_PARTS_MAX; // the last one is there first
 	while (frame->data_len > ETH_BYTES + most) {
-		struct rte_mbuf *part = first > 1 ? cut_last(frame, most, pool) : NULL;
-		if (part == NULL) {
+		struct rte_mbuf *part = first > 1 ? cut_last(frame, most, pool) : nullptr;
+		if (part == nullptr) {
 			rte_pktmbuf_free_bulk(ret_parts + first, IP_PARTS_MAX - first);
 			return 0;
 		}

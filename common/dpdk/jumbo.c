@@ -17,7 +17,7 @@ static uint16_t join(uint16_t port, uint16_t queue, struct rte_mbuf **frames, ui
 		if ((m->ol_flags & RTE_MBUF_F_RX_LRO) != 0 || rte_pktmbuf_linearize(m) == 0)
 			continue;
 		rte_pktmbuf_free(m->next);
-		m->next = NULL;
+		m->next = nullptr;
 		m->nb_segs = 1;
 		m->pkt_len = m->data_len;
 	}
@@ -28,8 +28,8 @@ int jumbo_join_received(struct jumbo_callbacks *c, uint16_t port, uint16_t n_que
 {
 	CHECK(n_queues <= DPDK_WORKERS_MAX);
 	for (uint16_t q = 0; q < n_queues; q++) {
-		c->rx[q] = rte_eth_add_rx_callback(port, q, join, NULL);
-		if (c->rx[q] == NULL)
+		c->rx[q] = rte_eth_add_rx_callback(port, q, join, nullptr);
+		if (c->rx[q] == nullptr)
 			return error_set(err, ERR_NO_MEMORY, "out of memory for the jumbo frames of port %u", port);
 	}
 	return 0;
@@ -49,17 +49,17 @@ static uint16_t understate_length(uint16_t port, uint16_t queue, struct rte_mbuf
 
 int jumbo_widen_tap(struct jumbo_callbacks *c, uint16_t port, struct error *err)
 {
-	c->tx = rte_eth_add_tx_callback(port, 0, understate_length, NULL);
-	return c->tx != NULL ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory for the jumbo frames of port %u", port);
+	c->tx = rte_eth_add_tx_callback(port, 0, understate_length, nullptr);
+	return c->tx != nullptr ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory for the jumbo frames of port %u", port);
 }
 
 // DPDK leaves the memory of a removed callback to the caller.
 void jumbo_remove(struct jumbo_callbacks *c, uint16_t port)
 {
 	for (uint16_t q = 0; q < DPDK_WORKERS_MAX; q++)
-		if (c->rx[q] != NULL && rte_eth_remove_rx_callback(port, q, c->rx[q]) == 0)
+		if (c->rx[q] != nullptr && rte_eth_remove_rx_callback(port, q, c->rx[q]) == 0)
 			rte_free((void *)c->rx[q]);
-	if (c->tx != NULL && rte_eth_remove_tx_callback(port, 0, c->tx) == 0)
+	if (c->tx != nullptr && rte_eth_remove_tx_callback(port, 0, c->tx) == 0)
 		rte_free((void *)c->tx);
-	*c = (struct jumbo_callbacks){ .tx = NULL };
+	*c = (struct jumbo_callbacks){ .tx = nullptr };
 }

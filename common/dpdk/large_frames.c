@@ -40,7 +40,7 @@ uint16_t large_cut_next(struct large_cut *c, struct rte_mempool *pool, struct rt
 	uint16_t n_made = 0;
 	for (; n_made < n && c->segments.n_left > 0; n_made++) {
 		struct rte_mbuf *m = rte_pktmbuf_alloc(pool);
-		if (m == NULL)
+		if (m == nullptr)
 			break;
 		uint8_t *packet = rte_pktmbuf_mtod(m, uint8_t *);
 		copy_payload(c, packet);
@@ -112,7 +112,7 @@ static struct merging *take_place(struct merge_burst *b)
 static bool merge_frame(struct merge_burst *b, struct rte_mbuf *m, const struct segment *s)
 {
 	enum merge_verdict verdict = MERGE_OTHER_FLOW;
-	struct merging *g = NULL;
+	struct merging *g = nullptr;
 	for (uint32_t i = 0; i < b->n_flows && verdict == MERGE_OTHER_FLOW; i++) {
 		g = &b->flows[i];
 		verdict = merged_take(&g->merged, s);

@@ -17,7 +17,7 @@ static int create_ring(struct rte_mempool *pool)
 	const uint32_t n_slots = rte_align32pow2(pool->size + 1);
 	const size_t n_bytes = offsetof(struct lazy_pool, returned) + (size_t)rte_ring_get_memsize(n_slots);
 	struct lazy_pool *lazy = rte_zmalloc(pool->name, n_bytes, alignof(struct lazy_pool));
-	if (lazy == NULL)
+	if (lazy == nullptr)
 		return -ENOMEM;
 	pool->pool_data = lazy;
 	return rte_ring_init(&lazy->returned, pool->name, n_slots, 0);
@@ -40,7 +40,7 @@ static int adopt_block(struct rte_mempool *pool, unsigned n, void *block, rte_io
 static int put_buffers(struct rte_mempool *pool, void *const *buffers, unsigned n)
 {
 	struct lazy_pool *lazy = pool->pool_data;
-	return rte_ring_mp_enqueue_bulk(&lazy->returned, buffers, n, NULL) == n ? 0 : -ENOBUFS;
+	return rte_ring_mp_enqueue_bulk(&lazy->returned, buffers, n, nullptr) == n ? 0 : -ENOBUFS;
 }
 
 // False: none is left.
@@ -55,7 +55,7 @@ static __attribute__((cold)) bool add_untouched_buffer(struct rte_mempool *pool)
 	const size_t stride = pool->header_size + pool->elt_size + pool->trailer_size;
 	void *buffer = lazy->block + (n - 1) * stride + pool->header_size;
 	*rte_mempool_get_header(buffer) = (struct rte_mempool_objhdr){ .mp = pool, .iova = RTE_BAD_IOVA };
-	rte_pktmbuf_init(pool, NULL, buffer, n - 1);
+	rte_pktmbuf_init(pool, nullptr, buffer, n - 1);
 	return put_buffers(pool, &buffer, 1) == 0;
 }
 
@@ -63,13 +63,13 @@ static __attribute__((cold)) bool add_untouched_buffer(struct rte_mempool *pool)
 static bool is_for_cache(struct rte_mempool *pool, void **buffers)
 {
 	const struct rte_mempool_cache *cache = rte_mempool_default_cache(pool, rte_lcore_id());
-	return cache != NULL && buffers == cache->objs;
+	return cache != nullptr && buffers == cache->objs;
 }
 
 static int get_buffers(struct rte_mempool *pool, void **buffers, unsigned n)
 {
 	struct lazy_pool *lazy = pool->pool_data;
-	while (rte_ring_mc_dequeue_bulk(&lazy->returned, buffers, n, NULL) != n)
+	while (rte_ring_mc_dequeue_bulk(&lazy->returned, buffers, n, nullptr) != n)
 		if (is_for_cache(pool, buffers) || !add_untouched_buffer(pool))
 			return -ENOBUFS;
 	return 0;
@@ -90,8 +90,8 @@ bool lazy_pool_set_ops(struct rte_mempool *pool)
 		                                        .dequeue = get_buffers,
 		                                        .get_count = count_buffers,
 		                                        .populate = adopt_block };
-	if (rte_mempool_set_ops_byname(pool, ops.name, NULL) == 0)
+	if (rte_mempool_set_ops_byname(pool, ops.name, nullptr) == 0)
 		return true;
 	(void)rte_mempool_register_ops(&ops);
-	return rte_mempool_set_ops_byname(pool, ops.name, NULL) == 0;
+	return rte_mempool_set_ops_byname(pool, ops.name, nullptr) == 0;
 }

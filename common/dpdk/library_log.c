@@ -24,7 +24,7 @@ static ssize_t on_line(void *cookie, const char *text, size_t n)
 	if (rte_lcore_id() == LCORE_ID_ANY || rte_lcore_id() == rte_get_main_lcore()) {
 		log_warn("dpdk", "text=\"%.*s\"", length, text);
 	} else if (atomic_fetch_add(&of_workers.n_lines, 1) == 0) {
-		(void)text_format(of_workers.text, sizeof of_workers.text, "%.*s", length, text);
+		text_format(of_workers.text, sizeof of_workers.text, "%.*s", length, text);
 		atomic_store(&of_workers.has_text, true);
 	}
 	return (ssize_t)n;
@@ -32,10 +32,10 @@ static ssize_t on_line(void *cookie, const char *text, size_t n)
 
 void library_log_redirect(void)
 {
-	FILE *stream = fopencookie(NULL, "w", (cookie_io_functions_t){ .write = on_line });
-	if (stream == NULL)
+	FILE *stream = fopencookie(nullptr, "w", (cookie_io_functions_t){ .write = on_line });
+	if (stream == nullptr)
 		return;
-	setvbuf(stream, NULL, _IOLBF, BUFSIZ);
+	setvbuf(stream, nullptr, _IOLBF, BUFSIZ);
 	rte_openlog_stream(stream);
 }
 
@@ -44,6 +44,6 @@ void library_log_flush(void)
 	char text[sizeof of_workers.text];
 	if (!atomic_exchange(&of_workers.has_text, false))
 		return;
-	(void)text_copy(text, sizeof text, of_workers.text);
+	text_copy(text, sizeof text, of_workers.text);
 	log_warn("dpdk", "text=\"%s\" suppressed=%u", text, atomic_exchange(&of_workers.n_lines, 0) - 1);
 }

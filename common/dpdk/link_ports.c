@@ -83,15 +83,15 @@ static void send_link(struct link_ports *p, uint32_t link, uint16_t queue, struc
 {
 	struct frame_port *port = p->workers[queue].frames[link];
 	if (q->n > 0)
-		queue_skip(q, port != NULL ? frame_port_send(port, q->frames, q->n)
-		                           : port_io_send_one(p->config.ports[link]->id, queue, q->frames, q->n));
+		queue_skip(q, port != nullptr ? frame_port_send(port, q->frames, q->n)
+		                              : port_io_send_one(p->config.ports[link]->id, queue, q->frames, q->n));
 }
 
 // ---- The links' own frames ----
 
 static void wake_first(struct link_ports *p)
 {
-	if (p->first_poller != NULL)
+	if (p->first_poller != nullptr)
 		dpdk_poller_wake(p->first_poller);
 }
 
@@ -136,7 +136,7 @@ static void deliver(struct link_ports *p, struct rte_mbuf *m, const struct link_
 {
 	m->pkt_len = m->pkt_len - m->data_len + f->len;
 	m->data_len = (uint16_t)f->len;
-	if (p->bgp_book != NULL)
+	if (p->bgp_book != nullptr)
 		target = record_bgp(p->bgp_book, f, target);
 	if (target == LINK_TO_WIRE) {
 		queue_put(&p->to_wire[f->link], m);
@@ -160,7 +160,7 @@ static void step(struct link_ports *p, struct mono_time now)
 			queue_clear(&p->to_wire[link]);
 	while (link_pair_step(&p->pair, now, &f)) {
 		struct rte_mbuf *m = rte_pktmbuf_alloc(p->config.tap->pool);
-		if (m == NULL)
+		if (m == nullptr)
 			continue;
 		memcpy(rte_pktmbuf_mtod(m, void *), request, f.len);
 		deliver(p, m, &f, LINK_TO_WIRE);
@@ -196,8 +196,8 @@ static uint16_t receive_link(struct link_ports *p, uint32_t link, uint16_t queue
 {
 	struct frame_port *port = p->workers[queue].frames[link];
 	uint16_t n_kept = 0;
-	n = port != NULL ? frame_port_receive(port, frames, n)
-	                 : port_io_receive_one(p->config.ports[link]->id, queue, frames, n);
+	n = port != nullptr ? frame_port_receive(port, frames, n)
+	                    : port_io_receive_one(p->config.ports[link]->id, queue, frames, n);
 	for (uint16_t i = 0; i < n; i++)
 		rte_prefetch0(rte_pktmbuf_mtod(frames[i], void *));
 	for (uint16_t i = 0; i < n; i++) {
@@ -323,7 +323,7 @@ static bool look(struct frame_port *port)
 
 struct frame_port *link_ports_frames(struct link_ports *p)
 {
-	return p->config.frames[0] != NULL ? &p->workers[0].port : NULL;
+	return p->config.frames[0] != nullptr ? &p->workers[0].port : nullptr;
 }
 
 // ---- The control thread ----
@@ -337,19 +337,19 @@ static void init_worker(struct link_ports *p, uint16_t queue)
 	token_bucket_init(&w->remote_limit, REMOTE_PER_S, BURST, read_clock(p));
 	for (uint32_t link = 0; link < PAIR_LINKS; link++)
 		w->frames[link] = frame_port_queue(p->config.frames[link], queue);
-	if (w->frames[0] == NULL)
+	if (w->frames[0] == nullptr)
 		return;
 	w->port = *w->frames[0];
 	w->port.ops = &ops;
-	w->port.next_queue = w->port.next_queue != NULL ? &w[1].port : NULL;
+	w->port.next_queue = w->port.next_queue != nullptr ? &w[1].port : nullptr;
 }
 
 int link_ports_create(const struct link_ports_config *config, struct link_ports **ret_ports, struct error *err)
 {
 	struct link_ports *p = memory_aligned(64, sizeof *p);
-	if (p != NULL)
+	if (p != nullptr)
 		p->to_first = rte_ring_create("links", RING_FRAMES, SOCKET_ID_ANY, RING_F_SC_DEQ);
-	if (p == NULL || p->to_first == NULL) {
+	if (p == nullptr || p->to_first == nullptr) {
 		memory_free(p);
 		return error_set(err, ERR_NO_MEMORY, "out of memory for two links");
 	}
@@ -365,7 +365,7 @@ int link_ports_create(const struct link_ports_config *config, struct link_ports 
 void link_ports_destroy(struct link_ports *p)
 {
 	struct rte_mbuf *m;
-	if (p == NULL)
+	if (p == nullptr)
 		return;
 	while (rte_ring_sc_dequeue(p->to_first, (void **)&m) == 0)
 		rte_pktmbuf_free(m);
@@ -378,7 +378,7 @@ void link_ports_destroy(struct link_ports *p)
 
 int link_ports_watch(struct link_ports *p, struct dpdk_poller *poller, uint16_t queue, struct error *err)
 {
-	if (p == NULL)
+	if (p == nullptr)
 		return 0;
 	if (queue == 0)
 		p->first_poller = poller;
@@ -399,5 +399,5 @@ uint16_t link_ports_id(const struct link_ports *p, uint32_t link)
 
 struct gateway_set *link_ports_gateways(struct link_ports *p)
 {
-	return p != NULL ? &p->pair.gateways : NULL;
+	return p != nullptr ? &p->pair.gateways : nullptr;
 }

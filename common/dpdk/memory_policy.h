@@ -16,7 +16,7 @@ struct memory_policy {
 static inline struct memory_policy memory_policy_read(void)
 {
 	struct memory_policy policy = { .mode = MPOL_DEFAULT };
-	(void)syscall(SYS_get_mempolicy, &policy.mode, policy.nodes, (unsigned long)MEMORY_NODES_MAX, NULL, 0UL);
+	(void)syscall(SYS_get_mempolicy, &policy.mode, policy.nodes, (unsigned long)MEMORY_NODES_MAX, nullptr, 0UL);
 	return policy;
 }
 

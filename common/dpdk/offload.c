@@ -112,7 +112,7 @@ int offload_start(struct offload *o, uint16_t port, uint16_t n_queues, struct er
 {
 	for (uint16_t q = 0; q < n_queues && o->plan.rx != 0; q++) {
 		o->queues[q].callback = rte_eth_add_rx_callback(port, q, on_received, &o->queues[q].counters);
-		if (o->queues[q].callback == NULL)
+		if (o->queues[q].callback == nullptr)
 			return error_set(err, ERR_NO_MEMORY, "out of memory for the offloads of port %u", port);
 	}
 	return 0;
@@ -121,9 +121,9 @@ int offload_start(struct offload *o, uint16_t port, uint16_t n_queues, struct er
 void offload_stop(struct offload *o, uint16_t port)
 {
 	for (uint16_t q = 0; q < DPDK_WORKERS_MAX; q++) {
-		if (o->queues[q].callback != NULL && rte_eth_remove_rx_callback(port, q, o->queues[q].callback) == 0)
+		if (o->queues[q].callback != nullptr && rte_eth_remove_rx_callback(port, q, o->queues[q].callback) == 0)
 			rte_free((void *)o->queues[q].callback);
-		o->queues[q].callback = NULL;
+		o->queues[q].callback = nullptr;
 	}
 }
 
@@ -155,8 +155,9 @@ static bool has_plain_lengths(const struct offload_plan *plan, const struct segm
 // A packet lies in the headers' buffer, in one at each end of its payload, and in those between.
 static bool has_few_buffers(const struct offload_plan *plan, const struct rte_mbuf *frame)
 {
-	for (const struct rte_mbuf *m = frame->next; m != NULL; m = m->next)
-		if (m->data_len == 0 || 3 + (m->next != NULL ? frame->tso_segsz / m->data_len : 0) > plan->packet_buffers_max)
+	for (const struct rte_mbuf *m = frame->next; m != nullptr; m = m->next)
+		if (m->data_len == 0 ||
+		    3 + (m->next != nullptr ? frame->tso_segsz / m->data_len : 0) > plan->packet_buffers_max)
 			return false;
 	return frame->nb_segs <= plan->frame_buffers_max;
 }

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <linux/filter.h>
+#include <stdcountof.h>
 #include <string.h>
 #include <sys/socket.h>
 
@@ -34,7 +35,7 @@ static int leave_flows_to_filter(int fd)
 		[TAKE] = BPF_STMT(BPF_RET | BPF_K, UINT32_MAX),
 	};
 #undef TO
-	const struct sock_fprog all = { .len = sizeof program / sizeof *program, .filter = program };
+	const struct sock_fprog all = { .len = countof(program), .filter = program };
 	return setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &all, sizeof all) == 0 ? 0 : errno;
 }
 
@@ -46,7 +47,7 @@ int packet_filter_add(const struct packet_filter *filter, struct netlink *nl, co
 		return err->code;
 	if (vlan.id != 0)
 		return error_set(err, ERR_INVALID, "it is a VLAN of a trunk");
-	if (kernel_claims_lookup(vlan.link.index) == NULL)
+	if (kernel_claims_lookup(vlan.link.index) == nullptr)
 		return error_set(err, ERR_INVALID, "the agent watches too many interfaces");
 	if (filter->is_bypassed(vlan.link.index))
 		return error_set(err, ERR_INVALID, "other software has a tcx program there");

@@ -83,8 +83,8 @@ struct packet_port {
 struct packet_buffers *packet_buffers_create(struct rte_mempool *pool)
 {
 	struct packet_buffers *b = memory_array(1, sizeof *b);
-	if (b == NULL)
-		return NULL;
+	if (b == nullptr)
+		return nullptr;
 	b->pool = pool;
 	for (uint32_t i = 0; i < BATCH; i++) {
 		struct received *r = &b->received[i];
@@ -96,7 +96,7 @@ struct packet_buffers *packet_buffers_create(struct rte_mempool *pool)
 
 void packet_buffers_destroy(struct packet_buffers *b)
 {
-	for (uint32_t i = 0; b != NULL && i < BATCH; i++)
+	for (uint32_t i = 0; b != nullptr && i < BATCH; i++)
 		for (uint32_t k = b->received[i].n_missing; k < CHAIN; k++)
 			rte_pktmbuf_free_seg(b->received[i].buffers[k]);
 	memory_free(b);
@@ -106,7 +106,7 @@ static bool refill(struct packet_buffers *b, struct received *r)
 {
 	while (r->n_missing > 0) {
 		struct rte_mbuf *m = rte_pktmbuf_alloc(b->pool);
-		if (m == NULL)
+		if (m == nullptr)
 			return false;
 		r->buffers[--r->n_missing] = m;
 		const size_t n_before = r->n_missing == 0 ? HEADER_BYTES : 0;
@@ -157,16 +157,16 @@ static uint16_t type_of_tag(const struct tpacket_auxdata *aux)
 static const struct tpacket_auxdata *tag_to_keep(const struct packet_port *p, const struct tpacket_auxdata *aux)
 {
 	if ((aux->tp_status & TP_STATUS_VLAN_VALID) == 0)
-		return NULL;
+		return nullptr;
 	const bool is_own = p->vlan != 0 || (p->is_uplink && (aux->tp_vlan_tci & VLAN_ID_MASK) == 0);
-	return is_own && type_of_tag(aux) == ETHER_VLAN ? NULL : aux;
+	return is_own && type_of_tag(aux) == ETHER_VLAN ? nullptr : aux;
 }
 
 static const struct tpacket_auxdata *find_tag(const struct packet_port *p, const struct msghdr *h)
 {
 	const struct cmsghdr *c = CMSG_FIRSTHDR(h);
-	if (c == NULL || c->cmsg_level != SOL_PACKET || c->cmsg_type != PACKET_AUXDATA)
-		return NULL;
+	if (c == nullptr || c->cmsg_level != SOL_PACKET || c->cmsg_type != PACKET_AUXDATA)
+		return nullptr;
 	return tag_to_keep(p, (const struct tpacket_auxdata *)CMSG_DATA(c));
 }
 
@@ -230,7 +230,7 @@ static bool read_datagram(const struct rte_mbuf *m, struct refragment *r)
 static bool mark_reassembled(const struct packet_port *p, struct rte_mbuf *m, const struct virtio_net_hdr *h)
 {
 	if (p->longest_frame == 0 || m->pkt_len <= p->longest_frame || h->gso_type != VIRTIO_NET_HDR_GSO_NONE ||
-	    (h->flags & VIRTIO_NET_HDR_F_NEEDS_CSUM) != 0 || !read_datagram(m, &(struct refragment){ 0 }))
+	    (h->flags & VIRTIO_NET_HDR_F_NEEDS_CSUM) != 0 || !read_datagram(m, &(struct refragment){}))
 		return false;
 	m->ol_flags |= TO_CUT;
 	m->tso_segsz = 0;
@@ -246,12 +246,12 @@ static bool complete(struct rte_mbuf *m, const struct virtio_net_hdr *h, const s
 			return false;
 		if ((h->flags & VIRTIO_NET_HDR_F_NEEDS_CSUM) != 0 && !frame_complete_checksum(m, h->csum_start, h->csum_offset))
 			return false;
-		if (__builtin_expect(tag != NULL, 0))
+		if (__builtin_expect(tag != nullptr, 0))
 			put_tag(m, tag);
 		return true;
 	}
 	const bool is_tcp = gso_type == VIRTIO_NET_HDR_GSO_TCPV4 || gso_type == VIRTIO_NET_HDR_GSO_TCPV6;
-	return tag == NULL && (is_tcp || gso_type == GSO_UDP_L4) && mark_segmented(m, h, is_tcp);
+	return tag == nullptr && (is_tcp || gso_type == GSO_UDP_L4) && mark_segmented(m, h, is_tcp);
 }
 
 // A copy of the frame's first bytes, and of n more from `off` on. NULL: no buffer is left.
@@ -259,8 +259,8 @@ static struct rte_mbuf *copy_part(const struct rte_mbuf *large, uint32_t headers
                                   struct rte_mempool *pool)
 {
 	struct rte_mbuf *m = rte_pktmbuf_alloc(pool);
-	if (m == NULL)
-		return NULL;
+	if (m == nullptr)
+		return nullptr;
 	uint8_t *packet = (uint8_t *)rte_pktmbuf_append(m, (uint16_t)(headers_bytes + n));
 	uint8_t *to = packet + headers_bytes;
 	memcpy(packet, rte_pktmbuf_mtod(large, uint8_t *), headers_bytes);
@@ -277,7 +277,7 @@ static struct rte_mbuf *cut_segment(struct packet_port *p, const struct rte_mbuf
 		(void)read_gso(large, &p->gso); // as it was when it came
 	struct rte_mbuf *m = copy_part(large, g->headers_bytes, g->headers_bytes + p->n_cut * g->segment_bytes,
 	                               gso_payload_bytes(g, p->n_cut), p->port.pool);
-	if (m != NULL)
+	if (m != nullptr)
 		gso_finish(g, rte_pktmbuf_mtod(m, uint8_t *), p->n_cut);
 	return m;
 }
@@ -289,7 +289,7 @@ static struct rte_mbuf *cut_fragment(struct packet_port *p, const struct rte_mbu
 		(void)read_datagram(large, &p->datagram);
 	struct rte_mbuf *m = copy_part(large, r->headers_bytes, r->payload_off + p->n_cut * REFRAGMENT_PAYLOAD_BYTES,
 	                               refragment_payload_bytes(r, p->n_cut), p->port.pool);
-	if (m != NULL)
+	if (m != nullptr)
 		refragment_finish(r, rte_pktmbuf_mtod(m, uint8_t *), p->n_cut);
 	return m;
 }
@@ -300,7 +300,7 @@ static struct rte_mbuf *next_left(struct packet_port *p)
 	if (is_to_cut(m)) {
 		const bool has_segments = m->tso_segsz != 0;
 		struct rte_mbuf *packet = has_segments ? cut_segment(p, m) : cut_fragment(p, m);
-		if (packet == NULL || ++p->n_cut < (has_segments ? p->gso.n_packets : p->datagram.n_fragments))
+		if (packet == nullptr || ++p->n_cut < (has_segments ? p->gso.n_packets : p->datagram.n_fragments))
 			return packet;
 		p->n_cut = 0;
 		rte_pktmbuf_free(m);
@@ -314,7 +314,7 @@ static struct rte_mbuf *next_left(struct packet_port *p)
 static uint16_t give_left(struct packet_port *p, struct rte_mbuf **frames, uint16_t n)
 {
 	uint16_t n_given = 0;
-	while (n_given < n && p->n_left > 0 && (frames[n_given] = next_left(p)) != NULL)
+	while (n_given < n && p->n_left > 0 && (frames[n_given] = next_left(p)) != nullptr)
 		n_given++;
 	return n_given;
 }
@@ -345,7 +345,7 @@ static uint16_t read_queue(struct packet_port *p, struct taken *t, uint16_t n)
 {
 	struct packet_buffers *b = p->buffers;
 	const uint16_t n_ready = make_ready(b, n);
-	const int n_received = n_ready == 0 ? 0 : recvmmsg(p->port.fd, b->in, n_ready, MSG_DONTWAIT, NULL);
+	const int n_received = n_ready == 0 ? 0 : recvmmsg(p->port.fd, b->in, n_ready, MSG_DONTWAIT, nullptr);
 	if (n_received < 0) {
 		const bool is_refused = errno == EINVAL; // the kernel cannot describe the frame's offloads
 		p->is_empty = errno == EAGAIN;
@@ -370,7 +370,7 @@ static bool read_slot(struct packet_port *p, struct taken *t, const struct tpack
 		return true;
 	}
 	struct rte_mbuf *m = rte_pktmbuf_alloc(p->port.pool);
-	if (m == NULL)
+	if (m == nullptr)
 		return false;
 	const struct tpacket_auxdata aux = { .tp_status = slot->tp_status,
 		                                 .tp_vlan_tci = slot->tp_vlan_tci,
@@ -393,8 +393,8 @@ static void read_ring(struct packet_port *p, struct taken *t, uint16_t n)
 {
 	for (uint32_t i = 0; t->n < n && i < PACKET_RING_SLOTS; i++) { // a flood of refused frames must not hold the worker
 		const struct tpacket2_hdr *slot = packet_ring_peek(&p->ring, 0);
-		p->is_empty = slot == NULL;
-		if (slot == NULL)
+		p->is_empty = slot == nullptr;
+		if (slot == nullptr)
 			return;
 		const uint16_t n_queued = packet_ring_count_queued(&p->ring, (uint16_t)(n - t->n));
 		const uint16_t n_read = n_queued > 0 ? read_long_frames(p, t, n_queued) : read_slot(p, t, slot);
@@ -411,7 +411,7 @@ static uint16_t receive(struct frame_port *port, struct rte_mbuf **frames, uint1
 	if (__builtin_expect(p->n_left > 0, 0))
 		return give_left(p, frames, n);
 	p->is_empty = false;
-	if (p->ring.slots != NULL)
+	if (p->ring.slots != nullptr)
 		read_ring(p, &t, n < BATCH ? n : BATCH);
 	else
 		(void)read_queue(p, &t, n < BATCH ? n : BATCH);
@@ -493,7 +493,7 @@ static uint16_t lay_out(struct packet_port *p, struct rte_mbuf **frames, uint16_
 		struct rte_mbuf *m = frames[i];
 		if (i == BATCH || n_parts + n_more + m->nb_segs > SENT_PARTS)
 			return i;
-		b->sent[i] = (struct virtio_net_hdr){ 0 };
+		b->sent[i] = (struct virtio_net_hdr){};
 		if (frame_is_large(m) && !describe(p, m, &b->sent[i]))
 			b->sent[i].gso_type = UINT8_MAX; // which the kernel refuses
 		struct iovec *parts = &b->sent_parts[n_parts];
@@ -504,7 +504,7 @@ static uint16_t lay_out(struct packet_port *p, struct rte_mbuf **frames, uint16_
 			parts = lay_tag(p, m, &b->sent[i], parts);
 			m = m->next;
 		}
-		for (; m != NULL; m = m->next)
+		for (; m != nullptr; m = m->next)
 			*parts++ = (struct iovec){ .iov_base = rte_pktmbuf_mtod(m, void *), .iov_len = m->data_len };
 	}
 	return n;
@@ -588,7 +588,7 @@ static bool look(struct frame_port *port)
 	if (ask(p, SIOCGIFFLAGS, &answer)) {
 		const bool is_up = (answer.ifr_flags & IFF_UP) != 0;
 		port->has_carrier = is_up && (answer.ifr_flags & IFF_RUNNING) != 0;
-		port->trouble = !is_up || port->has_carrier ? NULL : PORT_NO_CARRIER;
+		port->trouble = !is_up || port->has_carrier ? nullptr : PORT_NO_CARRIER;
 	}
 	if (ask(p, SIOCGIFMTU, &answer))
 		port->mtu = mtu_of((uint32_t)answer.ifr_mtu);
@@ -629,7 +629,7 @@ static int open_socket(int link_index, uint16_t vlan, struct packet_ring *ring)
 	if (setsockopt(fd, SOL_PACKET, PACKET_VNET_HDR, &one, sizeof one) == 0 &&
 	    setsockopt(fd, SOL_PACKET, PACKET_IGNORE_OUTGOING, &one, sizeof one) == 0 &&
 	    setsockopt(fd, SOL_PACKET, PACKET_AUXDATA, &one, sizeof one) == 0 &&
-	    (ring == NULL || packet_ring_init(ring, fd) == 0) &&
+	    (ring == nullptr || packet_ring_init(ring, fd) == 0) &&
 	    (vlan == 0 || setsockopt(fd, SOL_PACKET, PACKET_ADD_MEMBERSHIP, &all, sizeof all) == 0) &&
 	    (vlan == 0 || packet_vlan_select(fd, vlan) == 0) && bind(fd, (const struct sockaddr *)&addr, sizeof addr) == 0)
 		return fd;
@@ -663,7 +663,7 @@ static int open_port(struct packet_buffers *b, struct netlink *nl, const char *i
 	if (code != 0)
 		return code;
 	struct packet_port *p = memory_array(1, sizeof *p);
-	if (p == NULL)
+	if (p == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "%s: out of memory for a port", interface);
 	*p = (struct packet_port){
 		.port = { .ops = &packet_port_ops,
@@ -678,14 +678,14 @@ static int open_port(struct packet_buffers *b, struct netlink *nl, const char *i
 		.is_uplink = has_ring,
 		.tag = { ETHER_VLAN >> 8, ETHER_VLAN & 0xff, (uint8_t)(vlan.id >> 8), (uint8_t)vlan.id },
 	};
-	p->port.fd = open_socket(p->link_index, vlan.id, has_ring ? &p->ring : NULL);
+	p->port.fd = open_socket(p->link_index, vlan.id, has_ring ? &p->ring : nullptr);
 	if (p->port.fd < 0) {
 		code = error_set(err, ERR_IO, "%s: no packet socket: %s", interface, strerror(errno));
 		close_port(&p->port);
 		return code;
 	}
 	memcpy(p->port.mac.bytes, vlan.link.mac, sizeof p->port.mac.bytes);
-	(void)text_copy(p->interface, sizeof p->interface, vlan.interface);
+	text_copy(p->interface, sizeof p->interface, vlan.interface);
 	(void)look(&p->port);
 	*ret_port = &p->port;
 	return 0;

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <linux/bpf.h>
+#include <stdcountof.h>
 #include <stddef.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -108,7 +109,7 @@ static int load_program(void)
 	union bpf_attr attr;
 	memset(&attr, 0, sizeof attr); // what the kernel does not know must be 0, padding included
 	attr.prog_type = BPF_PROG_TYPE_SCHED_CLS;
-	attr.insn_cnt = sizeof program / sizeof *program;
+	attr.insn_cnt = countof(program);
 	attr.insns = (uintptr_t)program;
 	attr.license = (uintptr_t) "Apache-2.0";
 	memcpy(attr.prog_name, "ananta_tunnel", sizeof "ananta_tunnel");

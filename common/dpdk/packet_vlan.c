@@ -1,6 +1,7 @@
 #include "common/dpdk/packet_vlan.h"
 
 #include <linux/filter.h>
+#include <stdcountof.h>
 #include <string.h>
 #include <sys/socket.h>
 
@@ -15,9 +16,9 @@ int packet_vlan_find(struct netlink *nl, const char *name, struct packet_vlan *r
 	const char *dot = strrchr(name, '.');
 	if (code == 0 && !text_copy(v.interface, sizeof v.interface, name))
 		return error_set(err, ERR_INVALID, "%s: the name is too long for an interface", name);
-	if (code != 0 && dot != NULL && text_parse_u64(dot + 1, 1, VLAN_ID_MAX, &id) &&
+	if (code != 0 && dot != nullptr && text_parse_u64(dot + 1, 1, VLAN_ID_MAX, &id) &&
 	    text_format(v.interface, sizeof v.interface, "%.*s", (int)(dot - name), name) &&
-	    netlink_get_link(nl, v.interface, &v.link, NULL) == 0) {
+	    netlink_get_link(nl, v.interface, &v.link, nullptr) == 0) {
 		v.id = (uint16_t)id;
 		code = 0;
 	}
@@ -37,7 +38,7 @@ int packet_vlan_select(int fd, uint16_t id)
 		BPF_STMT(BPF_RET | BPF_K, UINT32_MAX), // all of the frame
 		BPF_STMT(BPF_RET | BPF_K, 0),
 	};
-	const struct sock_fprog all = { .len = sizeof program / sizeof *program, .filter = program };
+	const struct sock_fprog all = { .len = countof(program), .filter = program };
 	return setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &all, sizeof all);
 }
 

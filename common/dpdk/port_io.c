@@ -16,7 +16,7 @@ int port_io_init(const struct dpdk_port *port, uint16_t vlan, struct error *err)
 	if (port->driver != DPDK_AF_PACKET)
 		return 0;
 	io->senders = memory_array(port->n_queues, sizeof *io->senders);
-	if (io->senders == NULL)
+	if (io->senders == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory for a port");
 	for (; io->n_senders < port->n_queues; io->n_senders++) {
 		const int code = packet_sender_init(&io->senders[io->n_senders], port->interface, vlan, err);
@@ -32,7 +32,7 @@ void port_io_fini(uint16_t port)
 	for (uint16_t i = 0; i < io->n_senders; i++)
 		packet_sender_fini(&io->senders[i]);
 	memory_free(io->senders);
-	*io = (struct port_io){ .senders = NULL };
+	*io = (struct port_io){ .senders = nullptr };
 }
 
 bool port_io_prepare_large(uint16_t port, uint16_t queue, struct rte_mbuf *frame)
@@ -48,7 +48,7 @@ bool port_io_prepare_large(uint16_t port, uint16_t queue, struct rte_mbuf *frame
 
 struct offload_counters port_io_read_offloads(uint16_t port)
 {
-	struct offload_counters sum = { 0 };
+	struct offload_counters sum = {};
 	if (port != PORT_IO_LINKS)
 		offload_add_counters(&port_ios[port].offload, &sum);
 	for (uint32_t link = 0; port == PORT_IO_LINKS && link < link_ports_count(port_io_links); link++)
@@ -58,7 +58,7 @@ struct offload_counters port_io_read_offloads(uint16_t port)
 
 struct port_io_dropped port_io_give_up(uint16_t port, uint16_t queue, struct rte_mbuf **frames, uint16_t n)
 {
-	struct port_io_dropped dropped = { 0 };
+	struct port_io_dropped dropped = {};
 	uint32_t refused_bytes = n > 0 ? frames[0]->pkt_len : 0;
 	for (uint16_t i = 0; i < n; i++) {
 		const uint32_t n_bytes = frames[i]->pkt_len;
@@ -110,8 +110,8 @@ static bool ask_card(uint16_t port, struct rte_eth_stats *ret_stats)
 
 static struct port_io_counters read_queues(struct frame_port *first)
 {
-	struct port_io_counters sum = { 0 };
-	for (struct frame_port *queue = first; queue != NULL; queue = queue->next_queue) {
+	struct port_io_counters sum = {};
+	for (struct frame_port *queue = first; queue != nullptr; queue = queue->next_queue) {
 		(void)frame_port_look(queue);
 		sum.rx_missed += counter_read(&queue->counters.rx_missed);
 		sum.tx_refused += counter_read(&queue->counters.tx_refused);
@@ -121,7 +121,7 @@ static struct port_io_counters read_queues(struct frame_port *first)
 
 static struct port_io_counters read_one(uint16_t port, struct frame_port *frames)
 {
-	if (frames != NULL)
+	if (frames != nullptr)
 		return read_queues(frames);
 	struct port_io *io = &port_ios[port];
 	struct rte_eth_stats stats;
@@ -141,12 +141,12 @@ static struct port_io_counters read_one(uint16_t port, struct frame_port *frames
 
 struct port_io_counters port_io_read_counters(uint16_t port, struct frame_port *frames)
 {
-	if (port != PORT_IO_LINKS || frames != NULL)
+	if (port != PORT_IO_LINKS || frames != nullptr)
 		return read_one(port, frames);
-	const struct port_io_counters a = read_one(link_ports_id(port_io_links, 0), NULL);
+	const struct port_io_counters a = read_one(link_ports_id(port_io_links, 0), nullptr);
 	if (link_ports_count(port_io_links) == 1)
 		return a;
-	const struct port_io_counters b = read_one(link_ports_id(port_io_links, 1), NULL);
+	const struct port_io_counters b = read_one(link_ports_id(port_io_links, 1), nullptr);
 	return (struct port_io_counters){ .rx_missed = a.rx_missed + b.rx_missed,
 		                              .rx_errors = a.rx_errors + b.rx_errors,
 		                              .tx_refused = a.tx_refused + b.tx_refused,

@@ -58,7 +58,7 @@ static inline uint16_t port_io_receive_one(uint16_t port, uint16_t queue, struct
 // Sends up to n frames on a single DPDK port, which cannot be PORT_IO_LINKS.
 static inline uint16_t port_io_send_one(uint16_t port, uint16_t queue, struct rte_mbuf **frames, uint16_t n)
 {
-	if (port_ios[port].senders != NULL)
+	if (port_ios[port].senders != nullptr)
 		return packet_sender_send(&port_ios[port].senders[queue], frames, n);
 	return port_io_is_paused(port) ? 0 : rte_eth_tx_burst(port, queue, frames, n);
 }

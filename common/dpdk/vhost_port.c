@@ -91,7 +91,7 @@ static void put_off_connecting(struct vhost_port *p)
 static struct vhost_port *find(const char *path)
 {
 	struct vhost_port *p = ports;
-	while (p != NULL && strcmp(p->path, path) != 0)
+	while (p != nullptr && strcmp(p->path, path) != 0)
 		p = p->next;
 	return p;
 }
@@ -105,7 +105,7 @@ static void ring(int fd)
 // Replaces the time that was set before. A timer of 0 ns would never ring.
 static void ring_bell(const struct vhost_port *p, uint32_t after_us)
 {
-	(void)timerfd_settime(p->bell_fd, 0, &(struct itimerspec){ .it_value.tv_nsec = after_us * 1000L + 1 }, NULL);
+	(void)timerfd_settime(p->bell_fd, 0, &(struct itimerspec){ .it_value.tv_nsec = after_us * 1000L + 1 }, nullptr);
 }
 
 static void moderate(struct vhost_port *p, enum moderation_way way, struct rte_mbuf *const *frames, uint16_t n)
@@ -128,15 +128,15 @@ static void moderate(struct vhost_port *p, enum moderation_way way, struct rte_m
 static enum rte_vhost_msg_result on_message(int vid, void *message)
 {
 	struct vhost_port *p = atomic_load(&port_of_vid[vid]);
-	return p == NULL || vhost_setup_on_message(&p->setup, message) ? RTE_VHOST_MSG_RESULT_NOT_HANDLED
-	                                                               : RTE_VHOST_MSG_RESULT_ERR;
+	return p == nullptr || vhost_setup_on_message(&p->setup, message) ? RTE_VHOST_MSG_RESULT_NOT_HANDLED
+	                                                                  : RTE_VHOST_MSG_RESULT_ERR;
 }
 
 static enum rte_vhost_msg_result on_handled(int vid, void *message)
 {
 	struct vhost_port *p = atomic_load(&port_of_vid[vid]);
 	(void)message;
-	if (p != NULL)
+	if (p != nullptr)
 		vhost_setup_on_handled(&p->setup);
 	return RTE_VHOST_MSG_RESULT_NOT_HANDLED;
 }
@@ -145,12 +145,13 @@ static int on_connection(int vid)
 {
 	static const struct rte_vhost_user_extern_ops ops = { .pre_msg_handle = on_message, .post_msg_handle = on_handled };
 	char path[PATH_MAX];
-	if (rte_vhost_get_ifname(vid, path, sizeof path) != 0 || rte_vhost_extern_callback_register(vid, &ops, NULL) != 0)
+	if (rte_vhost_get_ifname(vid, path, sizeof path) != 0 ||
+	    rte_vhost_extern_callback_register(vid, &ops, nullptr) != 0)
 		return -1;
 	pthread_mutex_lock(&ports_lock);
 	struct vhost_port *p = find(path);
 	pthread_mutex_unlock(&ports_lock);
-	if (p == NULL)
+	if (p == nullptr)
 		return -1;
 	atomic_store(&port_of_vid[vid], p);
 	atomic_store(&p->is_connected, true);
@@ -161,9 +162,9 @@ static int on_connection(int vid)
 static void on_connection_end(int vid)
 {
 	pthread_mutex_lock(&connect_lock);
-	struct vhost_port *p = atomic_exchange(&port_of_vid[vid], NULL);
+	struct vhost_port *p = atomic_exchange(&port_of_vid[vid], nullptr);
 	pthread_mutex_unlock(&connect_lock);
-	if (p == NULL)
+	if (p == nullptr)
 		return;
 	put_off_connecting(p);
 	vhost_setup_on_end(&p->setup);
@@ -188,7 +189,7 @@ static void watch(struct vhost_port *p, int vid, uint16_t pair)
 static void unwatch(struct vhost_port *p, uint16_t pair)
 {
 	if (p->kick_fds[pair] >= 0)
-		(void)epoll_ctl(p->base.fd, EPOLL_CTL_DEL, p->kick_fds[pair], NULL);
+		(void)epoll_ctl(p->base.fd, EPOLL_CTL_DEL, p->kick_fds[pair], nullptr);
 	p->kick_fds[pair] = -1;
 }
 
@@ -196,7 +197,7 @@ static void unwatch(struct vhost_port *p, uint16_t pair)
 static int on_ring(int vid, uint16_t i, int is_on)
 {
 	struct vhost_port *p = atomic_load(&port_of_vid[vid]);
-	if (p == NULL || i >= 2 * VHOST_PAIRS_MAX || p->is_on[i] == (is_on != 0))
+	if (p == nullptr || i >= 2 * VHOST_PAIRS_MAX || p->is_on[i] == (is_on != 0))
 		return 0;
 	const bool is_from_guest = (i & 1) != 0;
 	p->is_on[i] = is_on != 0;
@@ -220,7 +221,7 @@ static int on_device(int vid)
 	struct vhost_port *p = atomic_load(&port_of_vid[vid]);
 	uint64_t features = 0;
 	uint16_t mtu = 0;
-	if (p == NULL || atomic_load(&p->is_closing) || p->setup.is_refused || atomic_load(&p->setup.is_postcopy))
+	if (p == nullptr || atomic_load(&p->is_closing) || p->setup.is_refused || atomic_load(&p->setup.is_postcopy))
 		return -1;
 	(void)rte_vhost_get_negotiated_features(vid, &features);
 	if (rte_vhost_get_mtu(vid, &mtu) != 0 || mtu == 0)
@@ -229,7 +230,7 @@ static int on_device(int vid)
 	atomic_store(&p->takes_large4, (features >> VIRTIO_GUEST_TSO4 & 1) != 0);
 	atomic_store(&p->takes_large6, (features >> VIRTIO_GUEST_TSO6 & 1) != 0);
 	atomic_store(&p->n_failed, 0);
-	atomic_store(&p->setup.refusal, NULL);
+	atomic_store(&p->setup.refusal, nullptr);
 	atomic_store(&p->vid, vid);
 	atomic_store(&p->may_kick, true);
 	ring_bell(p, 0);
@@ -242,7 +243,7 @@ static int on_device(int vid)
 static void on_device_end(int vid)
 {
 	struct vhost_port *p = atomic_load(&port_of_vid[vid]);
-	if (p == NULL)
+	if (p == nullptr)
 		return;
 	atomic_store(&p->vid, NO_DEVICE);
 	ring(p->events_fd);
@@ -548,8 +549,9 @@ static void try_to_connect(struct vhost_port *p)
 	unregister(p);
 	const uint64_t postcopy = vhost_setup_can_postcopy() ? RTE_VHOST_USER_POSTCOPY_SUPPORT : 0;
 	const char *shortage = vhost_setup_find_shortage();
-	if (shortage != NULL || rte_vhost_driver_register(p->path, flags | postcopy) != 0) {
-		atomic_store(&p->setup.refusal, shortage != NULL ? shortage : "the agent is out of memory or file descriptors");
+	if (shortage != nullptr || rte_vhost_driver_register(p->path, flags | postcopy) != 0) {
+		atomic_store(&p->setup.refusal,
+		             shortage != nullptr ? shortage : "the agent is out of memory or file descriptors");
 		p->is_unanswered = false;
 		return;
 	}
@@ -571,24 +573,24 @@ static const char *find_socket_trouble(const struct vhost_port *p)
 		return "that path is not a socket";
 	if (!file_is_accessible(p->path, W_OK))
 		return "the agent has no permission to write to the socket";
-	return p->is_unanswered ? PORT_NO_LISTENER : NULL;
+	return p->is_unanswered ? PORT_NO_LISTENER : nullptr;
 }
 
 static const char *find_trouble(struct vhost_port *p)
 {
 	if (atomic_load(&p->vid) != NO_DEVICE)
-		return NULL;
+		return nullptr;
 	const bool is_connected = atomic_load(&p->is_connected);
-	const char *of_socket = is_connected ? NULL : find_socket_trouble(p);
-	if (of_socket != NULL) { // the next QEMU starts with a clean record
-		atomic_store(&p->setup.refusal, NULL);
+	const char *of_socket = is_connected ? nullptr : find_socket_trouble(p);
+	if (of_socket != nullptr) { // the next QEMU starts with a clean record
+		atomic_store(&p->setup.refusal, nullptr);
 		atomic_store(&p->n_failed, 0);
 		return of_socket;
 	}
 	if (atomic_load(&p->setup.is_postcopy))
 		return "the VM's memory still arrives by post-copy";
 	const char *refusal = atomic_load(&p->setup.refusal);
-	if (refusal != NULL)
+	if (refusal != nullptr)
 		return refusal;
 	if (atomic_load(&p->n_failed) >= FAILED_MIN)
 		return "QEMU hangs up before the NIC works: is the VM's memory shared (share=on), in up to 8 regions?";
@@ -614,7 +616,7 @@ static bool vhost_look(struct frame_port *port)
 static void forget(struct vhost_port *p)
 {
 	pthread_mutex_lock(&ports_lock);
-	for (struct vhost_port **at = &ports; *at != NULL; at = &(*at)->next) {
+	for (struct vhost_port **at = &ports; *at != nullptr; at = &(*at)->next) {
 		if (*at != p)
 			continue;
 		*at = p->next;
@@ -641,7 +643,7 @@ static void vhost_close(struct frame_port *port)
 	for (uint32_t vid = 0; vid < RTE_MAX_VHOST_DEVICE;
 	     vid++) { // nobody reports the end of a connection that existed until now
 		struct vhost_port *expected = p;
-		(void)atomic_compare_exchange_strong(&port_of_vid[vid], &expected, NULL);
+		(void)atomic_compare_exchange_strong(&port_of_vid[vid], &expected, nullptr);
 	}
 	rte_pktmbuf_free_bulk(p->early, p->n_early);
 	ring_memory_release(&p->setup.memory);
@@ -653,7 +655,7 @@ static int take_path(struct vhost_port *p, struct error *err)
 {
 	int code = 0;
 	pthread_mutex_lock(&ports_lock);
-	if (find(p->path) != NULL) {
+	if (find(p->path) != nullptr) {
 		code = error_set(err, ERR_CONFLICT, "another port has the socket %s", p->path);
 	} else if (n_ports == VHOST_PORTS_MAX) {
 		code = error_set(err, ERR_LIMIT, "%d vhost-user ports are already open", VHOST_PORTS_MAX);
@@ -680,7 +682,7 @@ int vhost_port_open(const struct vhost_port_config *config, struct frame_port **
 {
 	static const struct frame_port_ops ops = { vhost_receive, vhost_send, vhost_sleep, vhost_look, vhost_close };
 	struct vhost_port *p = memory_array(1, sizeof *p);
-	if (p == NULL)
+	if (p == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory for a vhost-user port");
 	p->base = (struct frame_port){ .ops = &ops, .pool = config->pool, .fd = -1, .mtu = MTU_DEFAULT };
 	p->base.is_cheap_to_poll = true;

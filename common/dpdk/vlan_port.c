@@ -62,7 +62,7 @@ static bool write_tag(struct rte_mbuf *m, const struct vlan_port *v)
 	if (vlan_has_tag(rte_pktmbuf_mtod(m, uint8_t *), m->data_len, v->id))
 		return true; // the port had no room for it the last time
 	uint8_t *frame = (uint8_t *)rte_pktmbuf_prepend(m, VLAN_TAG_BYTES);
-	if (frame == NULL)
+	if (frame == nullptr)
 		return false;
 	vlan_insert_tag(frame, v->id);
 	if ((m->ol_flags & RTE_MBUF_F_TX_TUNNEL_MASK) != 0) // a NIC that cuts the frame finds the headers by these lengths
@@ -93,13 +93,13 @@ int vlan_port_start(uint16_t port, uint16_t n_queues, uint16_t vlan, struct vlan
 {
 	CHECK(n_queues <= QUEUES_MAX);
 	struct vlan_port *v = memory_array(1, sizeof *v);
-	if (v == NULL)
+	if (v == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory for the VLAN of port %u", port);
 	*v = (struct vlan_port){ .port = port, .n_queues = n_queues, .id = vlan };
 	for (uint16_t q = 0; q < n_queues; q++) {
 		v->rx[q] = rte_eth_add_rx_callback(port, q, on_received, v);
 		v->tx[q] = rte_eth_add_tx_callback(port, q, on_sending, v);
-		if (v->rx[q] != NULL && v->tx[q] != NULL)
+		if (v->rx[q] != nullptr && v->tx[q] != nullptr)
 			continue;
 		vlan_port_stop(v);
 		return error_set(err, ERR_NO_MEMORY, "out of memory for the VLAN of port %u", port);
@@ -111,12 +111,12 @@ int vlan_port_start(uint16_t port, uint16_t n_queues, uint16_t vlan, struct vlan
 // DPDK leaves the memory of what it removes to the caller.
 void vlan_port_stop(struct vlan_port *v)
 {
-	if (v == NULL)
+	if (v == nullptr)
 		return;
 	for (uint16_t q = 0; q < v->n_queues; q++) {
-		if (v->rx[q] != NULL && rte_eth_remove_rx_callback(v->port, q, v->rx[q]) == 0)
+		if (v->rx[q] != nullptr && rte_eth_remove_rx_callback(v->port, q, v->rx[q]) == 0)
 			rte_free((void *)v->rx[q]);
-		if (v->tx[q] != NULL && rte_eth_remove_tx_callback(v->port, q, v->tx[q]) == 0)
+		if (v->tx[q] != nullptr && rte_eth_remove_tx_callback(v->port, q, v->tx[q]) == 0)
 			rte_free((void *)v->tx[q]);
 	}
 	memory_free(v);

@@ -1,5 +1,6 @@
 #include "common/model/advertisement.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/hash.h"
@@ -8,7 +9,7 @@
 
 const struct field_word advertise_words[] = { ANNOUNCE_WORDS(ADVERTISE_BGP, ADVERTISE_SEGMENT),
 	                                          { "none", ADVERTISE_NONE },
-	                                          { NULL, 0 } };
+	                                          { nullptr, 0 } };
 
 #define NAMES(list, limit) \
 #list, LIST(FIELD_LIST, advertisement, list), 1, limit, .unit = "name", .record = &name_record
@@ -24,17 +25,17 @@ static const struct field advertisement_fields[] = {
 	  .if_null = "all VIPs of the pool are announced; if that is intended, omit it" },
 	{ NAMES(interfaces, LIMIT_ADVERTISED_INTERFACES), .text = "the interfaces on which a mux answers, or has its peers",
 	  .if_null = "the muxes choose the interface; if that is intended, omit it" },
-	{ "weight", NUMBER(advertisement, weight), 1, LIMIT_ADVERTISED_WEIGHT, 0, NULL, "10",
+	{ "weight", NUMBER(advertisement, weight), 1, LIMIT_ADVERTISED_WEIGHT, 0, nullptr, "10",
 	  "with `segment`: the mux with the greatest sum of weights holds an address" },
 	{ NAMES(peers, LIMIT_ADVERTISED_PEERS), .text = "with `bgp`: the only peers that get the route, by name or address",
 	  .if_null = "all peers get the routes; if that is intended, omit it" },
 	{ NAMES(communities, LIMIT_ADVERTISED_COMMUNITIES), .text = "with `bgp`: standard or large communities",
 	  .if_null = "the routes have no communities; if that is intended, omit it" },
-	{ "local_pref", NUMBER(advertisement, local_pref), 1, UINT32_MAX, 0, NULL, "200",
+	{ "local_pref", NUMBER(advertisement, local_pref), 1, UINT32_MAX, 0, nullptr, "200",
 	  "with `bgp`: the local preference, which only peers in the same AS get" },
-	{ "aggregate4", .type = FIELD_NUMBER, AS("aggregate4", advertisement, aggregate_bits[0]), 1, 32, 0, NULL, "24",
+	{ "aggregate4", .type = FIELD_NUMBER, AS("aggregate4", advertisement, aggregate_bits[0]), 1, 32, 0, nullptr, "24",
 	  "with `bgp`: the prefix length of an IPv4 route" },
-	{ "aggregate6", .type = FIELD_NUMBER, AS("aggregate6", advertisement, aggregate_bits[1]), 1, 128, 0, NULL, "64",
+	{ "aggregate6", .type = FIELD_NUMBER, AS("aggregate6", advertisement, aggregate_bits[1]), 1, 128, 0, nullptr, "64",
 	  "with `bgp`: the prefix length of an IPv6 route" },
 };
 const struct record advertisement_record = { "an advertisement", RECORD(advertisement_fields) };
@@ -64,7 +65,7 @@ static void add_names_to_hash(uint64_t *hash, const struct listed_name *names, u
 void advertisement_add_to_hash(uint64_t *hash, const struct advertisement *a)
 {
 	const uint32_t numbers[] = { a->by, a->weight, a->local_pref, a->aggregate_bits[0], a->aggregate_bits[1] };
-	for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
+	for (size_t i = 0; i < countof(numbers); i++)
 		hash_add_number(hash, numbers[i]);
 	hash_add_text(hash, a->selector);
 	add_names_to_hash(hash, a->muxes, a->n_muxes);
@@ -75,7 +76,8 @@ void advertisement_add_to_hash(uint64_t *hash, const struct advertisement *a)
 
 bool advertisement_has_mux(const struct advertisement *a, const char *mux)
 {
-	return a->n_muxes == 0 || sorted_lookup(mux, a->muxes, a->n_muxes, sizeof *a->muxes, listed_name_compare) != NULL;
+	return a->n_muxes == 0 ||
+	       sorted_lookup(mux, a->muxes, a->n_muxes, sizeof *a->muxes, listed_name_compare) != nullptr;
 }
 
 bool vip_announcement_allows(const struct vip_announcement *a, enum advertise by)

@@ -1,5 +1,6 @@
 #include "common/model/event_object.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/model/conditions/conditions.h"
@@ -27,9 +28,9 @@ const char *event_object_format(const struct event_object *o, char buf[NAME_BYTE
 	char rest[NAME_BYTES] = "";
 	switch (o->kind) {
 	case EVENT_OBJECT_NONE: break;
-	case EVENT_OBJECT_NODE: (void)text_copy(rest, sizeof rest, o->name); break;
+	case EVENT_OBJECT_NODE: text_copy(rest, sizeof rest, o->name); break;
 	case EVENT_OBJECT_QUALIFIED: event_object_format_qualified(o->tenant, o->name, rest); break;
-	case EVENT_OBJECT_ENTRY: (void)text_format(rest, sizeof rest, "%llu", (unsigned long long)o->entry_idx); break;
+	case EVENT_OBJECT_ENTRY: text_format(rest, sizeof rest, "%llu", (unsigned long long)o->entry_idx); break;
 	case EVENT_OBJECT_ADDRESS:
 	case EVENT_OBJECT_VIP:
 	case EVENT_OBJECT_GATEWAY:
@@ -38,7 +39,7 @@ const char *event_object_format(const struct event_object *o, char buf[NAME_BYTE
 		else
 			ip_addr_format(&o->addr, rest);
 	}
-	(void)text_format(buf, NAME_BYTES, "%s%s", prefix_of(o->kind), rest);
+	text_format(buf, NAME_BYTES, "%s%s", prefix_of(o->kind), rest);
 	return buf;
 }
 
@@ -49,7 +50,7 @@ const char *event_object_format_addr(enum event_object_kind kind, const struct i
 
 const char *event_object_format_qualified(const char *tenant, const char *name, char buf[NAME_BYTES])
 {
-	(void)text_format(buf, NAME_BYTES, "%s/%s", tenant, name);
+	text_format(buf, NAME_BYTES, "%s/%s", tenant, name);
 	return buf;
 }
 
@@ -61,7 +62,7 @@ static bool parse_qualified(const char *text, struct event_object *o)
 	if (strlen(text) >= NAME_BYTES)
 		return false;
 	memcpy(o->tenant, text, n);
-	(void)text_copy(o->name, sizeof o->name, name);
+	text_copy(o->name, sizeof o->name, name);
 	const bool has_lost_name = name[0] == '\0' && strlen(text) == NAME_BYTES - 1;
 	return text_is_name(o->tenant) && (text_is_name(name) || has_lost_name);
 }
@@ -77,7 +78,7 @@ static bool parse_fields(const char *text, struct event_object *o)
 	case EVENT_OBJECT_ADDRESS:
 	case EVENT_OBJECT_VIP:
 	case EVENT_OBJECT_GATEWAY:
-		return ip_addr_parse(text, &o->addr, NULL) == 0 ||
+		return ip_addr_parse(text, &o->addr, nullptr) == 0 ||
 		       endpoint_key_parse(text, &o->addr, &o->protocol, &o->port) == 0;
 	}
 	return false;
@@ -101,7 +102,7 @@ struct event_object event_object_of(const struct cluster_event *e)
 		const char *word;
 		enum event_object_kind kind;
 	} rows[] = { STATE_EVENTS(EVENT) LEADER_EVENTS(EVENT) AUDIT_EVENTS(EVENT) FAULTS(ENUM_NOTHING, TROUBLE) };
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+	for (size_t i = 0; i < countof(rows); i++)
 		if (strcmp(rows[i].word, e->what) == 0)
 			return event_object_parse(rows[i].kind, e->object);
 	return (struct event_object){ .kind = EVENT_OBJECT_NONE };

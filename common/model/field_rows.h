@@ -16,5 +16,5 @@
 	.offset = offsetof(struct struct_name, items), .size = sizeof *((struct struct_name *)0)->items
 // A member that is a struct of `n`, `capacity` and `items`.
 #define GROWING(name, struct_name, field) LIST_AT(name, FIELD_LIST, struct_name, field.n, field.items), .grows = true
-#define UNKNOWN(struct_name) .type = FIELD_UNKNOWN, AS(NULL, struct_name, unknown)
+#define UNKNOWN(struct_name) .type = FIELD_UNKNOWN, AS(nullptr, struct_name, unknown)
 #define RECORD(rows) .fields = rows, .n_fields = sizeof(rows) / sizeof *(rows)

@@ -31,24 +31,24 @@ void field_set_number(const struct field *f, void *object, uint64_t value)
 
 const struct field_word *field_word_of(const struct field_word *words, uint64_t value)
 {
-	while (words->text != NULL && words->value != value)
+	while (words->text != nullptr && words->value != value)
 		words++;
-	return words->text != NULL ? words : NULL;
+	return words->text != nullptr ? words : nullptr;
 }
 
 const struct field_word *field_word_parse(const struct field_word *words, const char *text)
 {
-	while (words->text != NULL && strcasecmp(words->text, text) != 0)
+	while (words->text != nullptr && strcasecmp(words->text, text) != 0)
 		words++;
-	return words->text != NULL ? words : NULL;
+	return words->text != nullptr ? words : nullptr;
 }
 
 const char *field_words_format(const struct field_word *words, char *buf)
 {
 	size_t n = 0;
-	for (const struct field_word *w = words; w->text != NULL; w++) {
-		const char *before = w == words ? "" : w[1].text != NULL ? ", " : " or ";
-		(void)text_format(buf + n, FIELD_WORDS_BYTES - n, "%s\"%s\"", before, w->text);
+	for (const struct field_word *w = words; w->text != nullptr; w++) {
+		const char *before = w == words ? "" : w[1].text != nullptr ? ", " : " or ";
+		text_format(buf + n, FIELD_WORDS_BYTES - n, "%s\"%s\"", before, w->text);
 		n += strlen(buf + n);
 	}
 	return buf;
@@ -79,8 +79,8 @@ char *field_extend(const struct field *f, void *object, uint32_t n)
 	}
 	uint32_t n_new = n_old + n;
 	items = memory_resize(items, n_new, f->size);
-	if (items == NULL)
-		return NULL;
+	if (items == nullptr)
+		return nullptr;
 	memcpy((char *)object + f->offset, &items, sizeof items);
 	memcpy((char *)object + f->count, &n_new, sizeof n_new);
 	if (f->grows)
@@ -184,7 +184,8 @@ static bool owns_list(const struct field *f)
 static bool owns_lists(const struct record *record)
 {
 	for (uint32_t i = 0; i < record->n_fields; i++)
-		if (owns_list(&record->fields[i]) || record->fields[i].type == FIELD_BLOCK || record->fields[i].release != NULL)
+		if (owns_list(&record->fields[i]) || record->fields[i].type == FIELD_BLOCK ||
+		    record->fields[i].release != nullptr)
 			return true;
 	return false;
 }
@@ -196,13 +197,13 @@ void fields_release(const struct record *record, void *object)
 		char *at = (char *)object + f->offset;
 		if (f->type == FIELD_BLOCK)
 			fields_release(f->record, at);
-		if (f->release != NULL)
+		if (f->release != nullptr)
 			f->release(at);
 		if (!owns_list(f))
 			continue;
 		uint32_t n;
 		char *items = (char *)(uintptr_t)field_items(f, object, &n);
-		bool has_more = f->type == FIELD_LIST && items != NULL && owns_lists(f->record);
+		bool has_more = f->type == FIELD_LIST && items != nullptr && owns_lists(f->record);
 		for (uint32_t k = 0; has_more && k < n; k++)
 			fields_release(f->record, items + (size_t)k * f->size);
 		memory_free(items);
@@ -224,8 +225,8 @@ int fields_copy_lists(const struct record *record, void *object)
 		const char *items = field_items(f, object, &n);
 		char *copy = memory_copy(items, (size_t)n * f->size);
 		memcpy((char *)object + f->offset, &copy, sizeof copy);
-		code = copy == NULL ? ERR_NO_MEMORY : code;
-		bool has_more = f->type == FIELD_LIST && copy != NULL && owns_lists(f->record);
+		code = copy == nullptr ? ERR_NO_MEMORY : code;
+		bool has_more = f->type == FIELD_LIST && copy != nullptr && owns_lists(f->record);
 		for (uint32_t k = 0; has_more && k < n; k++)
 			if (fields_copy_lists(f->record, copy + (size_t)k * f->size) != 0)
 				code = ERR_NO_MEMORY;
@@ -236,22 +237,22 @@ int fields_copy_lists(const struct record *record, void *object)
 void *fields_clone(const struct record *record, const void *object, size_t size)
 {
 	void *copy = memory_copy(object, size);
-	if (copy == NULL || fields_copy_lists(record, copy) == 0)
+	if (copy == nullptr || fields_copy_lists(record, copy) == 0)
 		return copy;
 	fields_destroy(record, copy);
-	return NULL;
+	return nullptr;
 }
 
 void fields_destroy(const struct record *record, void *object)
 {
-	if (object != NULL)
+	if (object != nullptr)
 		fields_release(record, object);
 	memory_free(object);
 }
 
 static int check_number(const struct field *f, uint64_t value, struct error *err)
 {
-	if ((value >= f->least && value <= f->most) || (value == 0 && (f->standard == 0 || f->zero != NULL)))
+	if ((value >= f->least && value <= f->most) || (value == 0 && (f->standard == 0 || f->zero != nullptr)))
 		return 0;
 	return error_set(err, ERR_INVALID, "%s: must be %llu to %llu, got %llu", f->name, (unsigned long long)f->least,
 	                 (unsigned long long)f->most, (unsigned long long)value);
@@ -275,11 +276,12 @@ static int check_field(const struct field *f, const void *object, struct error *
 	char words[FIELD_WORDS_BYTES];
 	const void *at = (const char *)object + f->offset;
 	switch (f->type) {
-	case FIELD_NUMBER: return f->name == NULL ? 0 : check_number(f, field_number(f, object), err);
+	case FIELD_NUMBER: return f->name == nullptr ? 0 : check_number(f, field_number(f, object), err);
 	case FIELD_WORD:
-		if (f->otherwise != NULL && field_number(f, object) == f->standard) // this default needs no word
+		if (f->otherwise != nullptr && field_number(f, object) == f->standard) // this default needs no word
 			return 0;
-		if (field_word_of(f->words, field_number(f, object)) != NULL || field_takes_number(f, field_number(f, object)))
+		if (field_word_of(f->words, field_number(f, object)) != nullptr ||
+		    field_takes_number(f, field_number(f, object)))
 			return 0;
 		return error_set(err, ERR_INVALID, "%s: must be %s", f->name, field_words_format(f->words, words));
 	case FIELD_NAME:
@@ -314,7 +316,7 @@ int fields_check(const struct record *record, const void *object, struct error *
 		const struct field *f = &record->fields[i];
 		int code = check_field(f, object, err);
 		if (code != 0)
-			return f->group != NULL ? error_prefix(err, "%s.", f->group) : code;
+			return f->group != nullptr ? error_prefix(err, "%s.", f->group) : code;
 	}
 	return 0;
 }

@@ -13,7 +13,7 @@
 bool field_was_given(const struct record *record, uint64_t given, const char *name)
 {
 	for (uint32_t i = 0; i < record->n_fields; i++)
-		if (record->fields[i].name != NULL && strcmp(record->fields[i].name, name) == 0)
+		if (record->fields[i].name != nullptr && strcmp(record->fields[i].name, name) == 0)
 			return (given >> i & 1) != 0;
 	return false;
 }
@@ -42,7 +42,7 @@ const struct record vip_limits_record = { "limits", RECORD(vip_limits_fields) };
 static const struct field snat_policy_fields[] = {
 	{ "range_size", NUMBER(snat_policy, range_size), SNAT_UNIT_PORTS, SNAT_RANGE_PORTS_MAX, 8, "ports", "64",
 	  "ports of one lease: a power of two" },
-	{ "first_port", NUMBER(snat_policy, first_port), 1024, 65536 - SNAT_UNIT_PORTS, 1024, NULL, "2048",
+	{ "first_port", NUMBER(snat_policy, first_port), 1024, 65536 - SNAT_UNIT_PORTS, 1024, nullptr, "2048",
 	  "the lowest port that is leased: a multiple of `range_size`" },
 	{ "max_ports_per_dip", NUMBER(snat_policy, max_ports_per_dip), SNAT_UNIT_PORTS, 65536, 16384, "ports", "4096",
 	  "the most ports of this VIP that one DIP may lease: at least `range_size`" },
@@ -73,23 +73,21 @@ const struct record snat_policy_record = { "a SNAT policy", RECORD(snat_policy_f
 // ---- probes ----
 
 const struct field_word probe_type_words[] = {
-	{ "tcp", PROBE_TCP },     { "http", PROBE_HTTP },
-	{ "udp", PROBE_UDP },     { "dns", PROBE_DNS },
-	{ "ntp", PROBE_NTP },     { "tls", PROBE_TLS },
-	{ "https", PROBE_HTTPS }, { "grpc", PROBE_GRPC },
-	{ "grpcs", PROBE_GRPCS }, { NULL, 0 },
+	{ "tcp", PROBE_TCP },     { "http", PROBE_HTTP }, { "udp", PROBE_UDP },     { "dns", PROBE_DNS },
+	{ "ntp", PROBE_NTP },     { "tls", PROBE_TLS },   { "https", PROBE_HTTPS }, { "grpc", PROBE_GRPC },
+	{ "grpcs", PROBE_GRPCS }, { nullptr, 0 },
 };
 
 static const struct field probe_fields[] = {
 	{ "type", .type = FIELD_WORD, AT(probe, type), .most = PROBE_GRPCS, .words = probe_type_words, .is_required = true,
 	  .is_closed = true, .example = "\"http\"", .text = "the [protocol of the check](../guides/probes.md#types)" },
-	{ "port", NUMBER(probe, port), 1, UINT16_MAX, 0, NULL, "8080",
+	{ "port", NUMBER(probe, port), 1, UINT16_MAX, 0, nullptr, "8080",
 	  "the port to probe. Required if the endpoint has no single port, or if the probe uses TCP and the endpoint does "
 	  "not",
 	  .otherwise = "the backend's port of the endpoint" },
 	{ "path", .type = FIELD_TEXT, AT(probe, path), .example = "\"/health\"", .is_lenient = true,
 	  .text = "for `http` and `https`: the path to GET, beginning with `/`", .otherwise = "`/`" },
-	{ "expect", .type = FIELD_RANGE, AT(probe, expect_min), 100, 599, 200, NULL, "\"200-299\"",
+	{ "expect", .type = FIELD_RANGE, AT(probe, expect_min), 100, 599, 200, nullptr, "\"200-299\"",
 	  "for `http` and `https`: the status code, or range of codes, that means success", .otherwise = "`200-399`" },
 	{ NUMBER(probe, expect_max), .standard = 399 },
 	{ "interval_ms", NUMBER(probe, interval_ms), 100, 3600000, 2000, "ms", "1000", "the time between probes" },
@@ -128,7 +126,7 @@ const struct record probe_record = { "a probe", RECORD(probe_fields), complete_p
 
 // ---- endpoints ----
 
-const struct field_word protocol_words[] = { { "tcp", 6 }, { "udp", 17 }, { "any", 255 }, { NULL, 0 } };
+const struct field_word protocol_words[] = { { "tcp", 6 }, { "udp", 17 }, { "any", 255 }, { nullptr, 0 } };
 
 static const struct field prefix_fields[] = {
 	{ .type = FIELD_ADDR, AS("address", ip_prefix, addr), .is_required = true },
@@ -141,10 +139,10 @@ static const char no_port[] = "of protocol `any`";
 static const struct field endpoint_dip_fields[] = {
 	{ "dip", .type = FIELD_ADDR, AT(endpoint_dip, dip), .is_required = true, .example = "\"10.1.1.11\"",
 	  .text = "the backend's address, of the VIP's family" },
-	{ "port", NUMBER(endpoint_dip, port), 1, UINT16_MAX, 0, NULL, "8080", "the backend's port",
+	{ "port", NUMBER(endpoint_dip, port), 1, UINT16_MAX, 0, nullptr, "8080", "the backend's port",
 	  .zero = "with `ports`, or of protocol `any`",
 	  .otherwise = "required, unless the endpoint has `ports`, `as_is` or the protocol `any`" },
-	{ "weight", NUMBER(endpoint_dip, weight), 1, LIMIT_WEIGHT, 1, NULL, "2",
+	{ "weight", NUMBER(endpoint_dip, weight), 1, LIMIT_WEIGHT, 1, nullptr, "2",
 	  "share of new connections, relative to the other backends" },
 	{ "backup", .type = FIELD_FLAG, AT(endpoint_dip, is_backup), .example = "true", .is_alternative = true,
 	  .text =
@@ -152,11 +150,13 @@ static const struct field endpoint_dip_fields[] = {
 };
 const struct record endpoint_dip_record = { "a DIP", RECORD(endpoint_dip_fields) };
 
-static const struct field_word affinities[] = { { "none", AFFINITY_NONE }, { "client", AFFINITY_CLIENT }, { NULL, 0 } };
+static const struct field_word affinities[] = { { "none", AFFINITY_NONE },
+	                                            { "client", AFFINITY_CLIENT },
+	                                            { nullptr, 0 } };
 
-static const struct field_word balances[] = { { "hash", BALANCE_HASH }, { "load", BALANCE_LOAD }, { NULL, 0 } };
+static const struct field_word balances[] = { { "hash", BALANCE_HASH }, { "load", BALANCE_LOAD }, { nullptr, 0 } };
 
-static const struct field_word all_ports[] = { { "all", 0 }, { NULL, 0 } };
+static const struct field_word all_ports[] = { { "all", 0 }, { nullptr, 0 } };
 
 static bool has_range(const void *endpoint)
 {
@@ -170,9 +170,9 @@ static const struct field endpoint_fields[] = {
 	  .text = "unique in the VIP" },
 	{ "protocol", .type = FIELD_WORD, AT(endpoint, protocol), .words = protocol_words, .is_required = true,
 	  .example = "\"tcp\"", .text = "`any`: all protocols but TCP, UDP, ICMP and IP-in-IP" },
-	{ "port", NUMBER(endpoint, port), 1, UINT16_MAX, 0, NULL, "443", "the VIP's port", .zero = no_port,
+	{ "port", NUMBER(endpoint, port), 1, UINT16_MAX, 0, nullptr, "443", "the VIP's port", .zero = no_port,
 	  .otherwise = "required, unless the endpoint has `ports` or the protocol `any`", .is_replaced = has_range },
-	{ "ports", .type = FIELD_RANGE, AS(NULL, endpoint, port), 1, UINT16_MAX, 0, "port", "\"5000-5999\"",
+	{ "ports", .type = FIELD_RANGE, AS(nullptr, endpoint, port), 1, UINT16_MAX, 0, "port", "\"5000-5999\"",
 	  "instead of `port`: a range of the VIP's ports, or `all`. The backends get the port that the client asked for",
 	  .words = all_ports, .is_alternative = true },
 	{ NUMBER(endpoint, last_port) },
@@ -248,19 +248,19 @@ const struct record vip_vm_record = { "a VM", RECORD(vip_vm_fields) };
 // ---- VIPs ----
 
 const struct field_word overload_policy_words[] = {
-	{ "police", OVERLOAD_POLICE }, { "divert", OVERLOAD_DIVERT }, { "blackhole", OVERLOAD_BLACKHOLE }, { NULL, 0 }
+	{ "police", OVERLOAD_POLICE }, { "divert", OVERLOAD_DIVERT }, { "blackhole", OVERLOAD_BLACKHOLE }, { nullptr, 0 }
 };
 static const struct field_word when_all_down[] = {
-	{ "send", ALL_DOWN_SEND }, { "refuse", ALL_DOWN_REFUSE }, { "withdraw", ALL_DOWN_WITHDRAW }, { NULL, 0 }
+	{ "send", ALL_DOWN_SEND }, { "refuse", ALL_DOWN_REFUSE }, { "withdraw", ALL_DOWN_WITHDRAW }, { nullptr, 0 }
 };
 static const struct field_word announce_words[] = { { "default", ANNOUNCE_DEFAULT },
 	                                                ANNOUNCE_WORDS(ANNOUNCE_BGP, ANNOUNCE_SEGMENT),
-	                                                { NULL, 0 } };
-static const struct field_word serve_words[] = { { "all", false }, { "holder", true }, { NULL, 0 } };
-static const struct field_word failover_words[] = { { "keep", false }, { "close", true }, { NULL, 0 } };
-static const struct field_word self_source_words[] = { { "link-local", false }, { "vip", true }, { NULL, 0 } };
-static const struct field_word assign_words[] = { { "never", false }, { "active", true }, { NULL, 0 } };
-static const struct field_word when_no_endpoint[] = { { "drop", false }, { "refuse", true }, { NULL, 0 } };
+	                                                { nullptr, 0 } };
+static const struct field_word serve_words[] = { { "all", false }, { "holder", true }, { nullptr, 0 } };
+static const struct field_word failover_words[] = { { "keep", false }, { "close", true }, { nullptr, 0 } };
+static const struct field_word self_source_words[] = { { "link-local", false }, { "vip", true }, { nullptr, 0 } };
+static const struct field_word assign_words[] = { { "never", false }, { "active", true }, { nullptr, 0 } };
+static const struct field_word when_no_endpoint[] = { { "drop", false }, { "refuse", true }, { nullptr, 0 } };
 
 static const struct field name_fields[] = { { .type = FIELD_TEXT, AT(listed_name, name) } };
 const struct record name_record = { "a name", RECORD(name_fields) };
@@ -271,9 +271,10 @@ static const struct field label_fields[] = {
 };
 const struct record label_record = { "a label", RECORD(label_fields) };
 
-static const struct field_word families[] = { { "auto", 0 }, { "ipv4", 4 }, { "ipv6", 6 }, { NULL, 0 } };
+static const struct field_word families[] = { { "auto", 0 }, { "ipv4", 4 }, { "ipv6", 6 }, { nullptr, 0 } };
 
-static const struct field_word private_words[] = { { "auto", true }, { NULL, 0 } }; // vip_json.c reads addresses, too
+static const struct field_word private_words[] = { { "auto", true },
+	                                               { nullptr, 0 } }; // vip_json.c reads addresses, too
 
 static const struct field vip_fields[] = {
 	{ "vip", .type = FIELD_ADDR, AT(vip_config, vip), .is_required = true, .example = "\"203.0.113.10\"",
@@ -315,7 +316,7 @@ static const struct field vip_fields[] = {
 	  .otherwise = "`default`, if there is `name` but no `vip`",
 	  .text = "the [pool](../guides/pools.md) that gives the address. It needs `name`",
 	  .if_null = "a VIP without `vip` gets an address of the pool \"default\"; if that is intended, omit it" },
-	{ "family", .type = FIELD_WORD, AS(NULL, vip_config, family), .words = families, .is_alternative = true,
+	{ "family", .type = FIELD_WORD, AS(nullptr, vip_config, family), .words = families, .is_alternative = true,
 	  .example = "\"ipv6\"",
 	  .text = "the family of the address from the pool. `auto` follows the DIPs, and needs one" },
 	{ "owner", .type = FIELD_TEXT, AT(vip_config, owner), .example = "\"terraform\"",
@@ -335,7 +336,7 @@ static const struct field vip_fields[] = {
 	  .text = "the tenant keeps the address while nothing uses it, so `endpoints`, `snat` and `vm` may all be absent" },
 	{ "drain_s", NUMBER(vip_config, drain_s), 1, LIMIT_DRAIN_S, DRAIN_DEFAULT_S, "s", "600",
 	  "how long established connections survive after their backend is removed or drained" },
-	{ "when_all_down", .type = FIELD_WORD, AS(NULL, vip_config, when_all_down), .words = when_all_down,
+	{ "when_all_down", .type = FIELD_WORD, AS(nullptr, vip_config, when_all_down), .words = when_all_down,
 	  .is_shown = true, .example = "\"refuse\"",
 	  .text =
 	      "if an endpoint has no eligible backend: `send` new connections to the remaining backends, or `refuse` them. "
@@ -349,7 +350,7 @@ static const struct field vip_fields[] = {
 	  "the idle timeout of UDP and other connectionless protocols", .group = "idle", .otherwise = "300" },
 	{ "reset", .type = FIELD_FLAG, AT(vip_config, idle_resets), .group = "idle", .example = "true",
 	  .text = "send a RST to both ends when a TCP connection times out" },
-	{ "weight", NUMBER(vip_config, weight), 1, LIMIT_VIP_WEIGHT, 0, NULL, "20",
+	{ "weight", NUMBER(vip_config, weight), 1, LIMIT_VIP_WEIGHT, 0, nullptr, "20",
 	  "the VIP's share of an overloaded mux, relative to other VIPs",
 	  .otherwise = "the most DIPs with a running VM in one of its lists" },
 	{ "on_overload", .type = FIELD_WORD, AT(vip_config, on_overload), .words = overload_policy_words,
@@ -388,24 +389,24 @@ const struct record vip_record = { "a VIP", RECORD(vip_fields), complete_vip };
 												   .is_shown = true
 
 static const struct field_word walls[] = {
-	{ "default", WALL_DEFAULT }, { "closed", WALL_CLOSED }, { "open", WALL_OPEN }, { NULL, 0 }
+	{ "default", WALL_DEFAULT }, { "closed", WALL_CLOSED }, { "open", WALL_OPEN }, { nullptr, 0 }
 };
 static const struct field_word spreads[] = {
-	{ "default", SPREAD_DEFAULT }, { "on", SPREAD_ON }, { "off", SPREAD_OFF }, { NULL, 0 }
+	{ "default", SPREAD_DEFAULT }, { "on", SPREAD_ON }, { "off", SPREAD_OFF }, { nullptr, 0 }
 };
 static const struct field_word restarts[] = {
-	{ "default", RESTART_DEFAULT }, { "on", RESTART_ON }, { "off", RESTART_OFF }, { NULL, 0 }
+	{ "default", RESTART_DEFAULT }, { "on", RESTART_ON }, { "off", RESTART_OFF }, { nullptr, 0 }
 };
 static const struct field_word summaries[] = {
-	{ "default", SUMMARIES_DEFAULT }, { "on", SUMMARIES_ON }, { "off", SUMMARIES_OFF }, { NULL, 0 }
+	{ "default", SUMMARIES_DEFAULT }, { "on", SUMMARIES_ON }, { "off", SUMMARIES_OFF }, { nullptr, 0 }
 };
 static const struct field_word hashes6[] = {
-	{ "default", HASH6_DEFAULT }, { "keyed", HASH6_KEYED }, { "plain", HASH6_PLAIN }, { NULL, 0 }
+	{ "default", HASH6_DEFAULT }, { "keyed", HASH6_KEYED }, { "plain", HASH6_PLAIN }, { nullptr, 0 }
 };
 static const struct field_word ownerships[] = {
-	{ "default", OWNERSHIP_DEFAULT }, { "enforced", OWNERSHIP_ENFORCED }, { "open", OWNERSHIP_OPEN }, { NULL, 0 }
+	{ "default", OWNERSHIP_DEFAULT }, { "enforced", OWNERSHIP_ENFORCED }, { "open", OWNERSHIP_OPEN }, { nullptr, 0 }
 };
-const struct field_word default_announce_words[] = { ANNOUNCE_WORDS(false, true), { NULL, 0 } };
+const struct field_word default_announce_words[] = { ANNOUNCE_WORDS(false, true), { nullptr, 0 } };
 static const char wall_default[] = "`default`: closed";
 
 static const struct field open_service_fields[] = {
@@ -456,8 +457,9 @@ static const struct field settings_fields[] = {
 	          "they reach every host" },
 	{ "restore_s", NUMBER(cluster_settings, overload_restore_s), 1, DAY_S, 60, "s", "300",
 	  "the initial duration of an automatic diversion or black hole", .group = "overload" },
-	{ "enabled", .type = FIELD_FLAG, AS(NULL, cluster_settings, fastpath_is_on), .standard = true, .group = "fastpath",
-	  .is_shown = true, .example = "false", .text = "`false`: every packet to a VIP goes through a mux" },
+	{ "enabled", .type = FIELD_FLAG, AS(nullptr, cluster_settings, fastpath_is_on), .standard = true,
+	  .group = "fastpath", .is_shown = true, .example = "false",
+	  .text = "`false`: every packet to a VIP goes through a mux" },
 	{ "prefixes", PREFIXES(fastpath, LIMIT_FASTPATH_PREFIXES), .group = "fastpath", .example = "[\"203.0.113.0/24\"]",
 	  .is_lenient = true, .text = "the VIPs that may use Fastpath, as sources and destinations", .otherwise = "none" },
 	{ "rotate_s", NUMBER(cluster_settings, keys_rotate_s), 60, 366 * DAY_S, DAY_S, "s", "3600",

@@ -131,7 +131,7 @@ const struct field_word *field_word_parse(const struct field_word *words, const 
 // Returns true if a FIELD_WORD field accepts `value` as a number, whether or not the value has a word.
 static inline bool field_takes_number(const struct field *f, uint64_t value)
 {
-	return f->unit != NULL && value >= f->least && value <= f->most;
+	return f->unit != nullptr && value >= f->least && value <= f->most;
 }
 
 // Lists the words, as in `"tcp", "udp" or "any"`, in `buf`, which has FIELD_WORDS_BYTES. Returns `buf`.

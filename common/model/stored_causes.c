@@ -1,5 +1,6 @@
 #include "common/model/stored_causes.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,7 +10,7 @@
 // The rest of the text; NULL: it begins otherwise.
 static const char *skip_start(const char *text, const char *start)
 {
-	return strncmp(text, start, strlen(start)) == 0 ? text + strlen(start) : NULL;
+	return strncmp(text, start, strlen(start)) == 0 ? text + strlen(start) : nullptr;
 }
 
 // ---- marks ----
@@ -25,24 +26,24 @@ enum mark_cause cause_read_mark(const char *cause)
 		{ PORT_NO_CARRIER, MARK_CAUSE_NO_VM },      { PORT_NO_SOCKET, MARK_CAUSE_NO_VM },
 		{ PORT_NO_LISTENER, MARK_CAUSE_NO_VM },     { SERVER_DRAIN, MARK_CAUSE_SERVER_DRAIN },
 	};
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+	for (size_t i = 0; i < countof(rows); i++)
 		if (strcmp(cause, rows[i].text) == 0)
 			return rows[i].cause;
-	if (skip_start(cause, NODE_DRAIN) != NULL)
+	if (skip_start(cause, NODE_DRAIN) != nullptr)
 		return MARK_CAUSE_NODE_DRAIN;
-	return skip_start(cause, HOST_STOPPED) != NULL ? MARK_CAUSE_STOPPED : MARK_CAUSE_OTHER;
+	return skip_start(cause, HOST_STOPPED) != nullptr ? MARK_CAUSE_STOPPED : MARK_CAUSE_OTHER;
 }
 
 // Replicas must agree on this.
 bool cause_probe_was_declined(const char *cause)
 {
 	const char *failure = strstr(cause, ": "); // the first one, since a check script's reason may follow
-	if (failure == NULL)
+	if (failure == nullptr)
 		return false;
 	const char *number = skip_start(failure, ": status ");
-	if (number == NULL)
+	if (number == nullptr)
 		return strcmp(failure, ": NOT_SERVING") == 0;
-	const unsigned long status = strtoul(number, NULL, 10);
+	const unsigned long status = strtoul(number, nullptr, 10);
 	return status >= 200 && status != 500 && status != 502 && status != 504;
 }
 
@@ -59,15 +60,15 @@ bool cause_read_back_in(const char *cause, uint64_t most_s, uint64_t *ret_s)
 {
 	char digits[16];
 	const char *words = strstr(cause, VIP_BACK_IN);
-	return words != NULL && copy_word(words + strlen(VIP_BACK_IN), " ", digits, sizeof digits) &&
+	return words != nullptr && copy_word(words + strlen(VIP_BACK_IN), " ", digits, sizeof digits) &&
 	       text_parse_u64(digits, 1, most_s, ret_s);
 }
 
 bool cause_read_trouble_object(const char *cause, char *ret_object, size_t size)
 {
 	const char *object = skip_start(cause, "[");
-	const char *end = object != NULL ? strstr(object, "] ") : NULL;
-	return end != NULL && end > object && text_format(ret_object, size, "%.*s", (int)(end - object), object);
+	const char *end = object != nullptr ? strstr(object, "] ") : nullptr;
+	return end != nullptr && end > object && text_format(ret_object, size, "%.*s", (int)(end - object), object);
 }
 
 bool cause_read_mux_state(const char *cause, char *ret_word, size_t size)
@@ -78,25 +79,25 @@ bool cause_read_mux_state(const char *cause, char *ret_word, size_t size)
 bool cause_read_leading_addr(const char *text, struct ip_addr *ret_addr)
 {
 	char word[IP_ADDR_TEXT_BYTES];
-	return copy_word(text, " ", word, sizeof word) && ip_addr_parse(word, ret_addr, NULL) == 0;
+	return copy_word(text, " ", word, sizeof word) && ip_addr_parse(word, ret_addr, nullptr) == 0;
 }
 
 bool cause_read_vip_of_dip_event(const char *cause, struct ip_addr *ret_vip)
 {
 	const char *of_drain = skip_start(cause, "of VIP ");
-	return cause_read_leading_addr(of_drain != NULL ? of_drain : cause, ret_vip);
+	return cause_read_leading_addr(of_drain != nullptr ? of_drain : cause, ret_vip);
 }
 
 enum link_end cause_read_link_end(const char *cause)
 {
-	if (strstr(cause, "silent") != NULL)
+	if (strstr(cause, "silent") != nullptr)
 		return LINK_END_SILENT;
-	return strstr(cause, PEER_CLOSED) != NULL ? LINK_END_CLOSED : LINK_END_OTHER;
+	return strstr(cause, PEER_CLOSED) != nullptr ? LINK_END_CLOSED : LINK_END_OTHER;
 }
 
 bool cause_has_other_gateways(const char *cause)
 {
-	return strstr(cause, TROUBLE_OTHER_GATEWAYS) != NULL;
+	return strstr(cause, TROUBLE_OTHER_GATEWAYS) != nullptr;
 }
 
 // ---- captured packets ----
@@ -114,10 +115,10 @@ bool cause_read_fate(const char *comment, const char *node, enum packet_fate *re
 	};
 	const char *rest = skip_start(comment, node);
 	*ret_fate = FATE_OTHER;
-	for (size_t i = 0; rest != NULL && *ret_fate == FATE_OTHER && i < sizeof rows / sizeof *rows; i++) {
+	for (size_t i = 0; rest != nullptr && *ret_fate == FATE_OTHER && i < countof(rows); i++) {
 		const char *detail = skip_start(rest, rows[i].start);
-		if (detail != NULL && copy_word(detail, rows[i].ends, ret_detail, size))
+		if (detail != nullptr && copy_word(detail, rows[i].ends, ret_detail, size))
 			*ret_fate = rows[i].fate;
 	}
-	return rest != NULL;
+	return rest != nullptr;
 }

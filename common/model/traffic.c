@@ -4,7 +4,7 @@
 
 const struct field_word traffic_protocols[] = {
 	{ "tcp", TRAFFIC_TCP }, { "udp", TRAFFIC_UDP }, { "icmp", TRAFFIC_ICMP }, { "sctp", 132 }, { "gre", 47 },
-	{ "esp", 50 },          { "ah", 51 },           { "any", TRAFFIC_ANY },   { NULL, 0 },
+	{ "esp", 50 },          { "ah", 51 },           { "any", TRAFFIC_ANY },   { nullptr, 0 },
 };
 
 int traffic_validate(const struct traffic *t, struct error *err)
@@ -25,13 +25,13 @@ int traffic_validate(const struct traffic *t, struct error *err)
 const char *traffic_format_service(const struct traffic *t, char buf[TRAFFIC_TEXT_BYTES])
 {
 	const struct field_word *word = field_word_of(traffic_protocols, t->protocol);
-	if (word == NULL)
-		(void)text_format(buf, TRAFFIC_TEXT_BYTES, "protocol %u", t->protocol);
+	if (word == nullptr)
+		text_format(buf, TRAFFIC_TEXT_BYTES, "protocol %u", t->protocol);
 	else if (t->first_port == 0)
-		(void)text_copy(buf, TRAFFIC_TEXT_BYTES, word->text);
+		text_copy(buf, TRAFFIC_TEXT_BYTES, word->text);
 	else if (t->first_port == t->last_port)
-		(void)text_format(buf, TRAFFIC_TEXT_BYTES, "%s %u", word->text, t->first_port);
+		text_format(buf, TRAFFIC_TEXT_BYTES, "%s %u", word->text, t->first_port);
 	else
-		(void)text_format(buf, TRAFFIC_TEXT_BYTES, "%s %u-%u", word->text, t->first_port, t->last_port);
+		text_format(buf, TRAFFIC_TEXT_BYTES, "%s %u-%u", word->text, t->first_port, t->last_port);
 	return buf;
 }

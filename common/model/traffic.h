@@ -37,7 +37,7 @@ NODISCARD int traffic_validate(const struct traffic *t, struct error *err);
 // Returns true if the protocol has only a number, and no name.
 static inline bool traffic_is_by_number(const struct traffic *t)
 {
-	return field_word_of(traffic_protocols, t->protocol) == NULL;
+	return field_word_of(traffic_protocols, t->protocol) == nullptr;
 }
 
 // Writes the protocol and its ports, such as "tcp 80", "udp 5000-5999", "icmp" or "any". Returns `buf`.

@@ -37,7 +37,7 @@ const char *traffic_finding_name(const struct traffic_finding *f)
 const char *traffic_finding_format_object(const struct traffic_finding *f, char buf[NAME_BYTES])
 {
 	struct event_object o = { .kind = EVENT_OBJECT_ADDRESS, .addr = f->key.vip };
-	if (protocol_name(f->key.protocol) != NULL) {
+	if (protocol_name(f->key.protocol) != nullptr) {
 		o.protocol = f->key.protocol;
 		o.port = f->key.port;
 	}
@@ -51,15 +51,14 @@ const char *traffic_finding_format(const struct traffic_finding *f, char buf[TRA
 	char dip[IP_ADDR_TEXT_BYTES];
 	char port[24] = "";
 	if (f->dip_port != 0)
-		(void)text_format(port, sizeof port, " port %u", f->dip_port);
+		text_format(port, sizeof port, " port %u", f->dip_port);
 	if (f->cause == FINDING_VIP_LIMIT)
-		(void)text_format(buf, TRAFFIC_FINDING_TEXT_BYTES,
-		                  "its rate limit drops its clients' packets (%llu of %llu recent packets dropped)", n_failed,
-		                  n);
+		text_format(buf, TRAFFIC_FINDING_TEXT_BYTES,
+		            "its rate limit drops its clients' packets (%llu of %llu recent packets dropped)", n_failed, n);
 	else
-		(void)text_format(buf, TRAFFIC_FINDING_TEXT_BYTES, "%s%s%s%s (%llu of %llu failed, at %u of %u backends)",
-		                  causes[f->cause].before, ip_addr_format(&f->key.dip, dip), port, causes[f->cause].after,
-		                  n_failed, n, f->n_failing_dips, f->n_dips);
+		text_format(buf, TRAFFIC_FINDING_TEXT_BYTES, "%s%s%s%s (%llu of %llu failed, at %u of %u backends)",
+		            causes[f->cause].before, ip_addr_format(&f->key.dip, dip), port, causes[f->cause].after, n_failed,
+		            n, f->n_failing_dips, f->n_dips);
 	return buf;
 }
 
@@ -70,5 +69,5 @@ const struct traffic_finding *traffic_findings_lookup(const struct traffic_findi
 	for (; i < list->n && ip_addr_equal(&list->items[i].key.vip, vip); i++)
 		if (traffic_finding_is_fault(&list->items[i]))
 			return &list->items[i];
-	return NULL;
+	return nullptr;
 }

@@ -17,7 +17,7 @@ static uint32_t find(const struct trouble *items, uint32_t n, const char *what, 
 const struct trouble *trouble_lookup_word(const struct trouble *items, uint32_t n, const char *what, const char *object)
 {
 	uint32_t i = find(items, n, what, object);
-	return i < n ? &items[i] : NULL;
+	return i < n ? &items[i] : nullptr;
 }
 
 const struct trouble *trouble_lookup(const struct trouble *items, uint32_t n, enum trouble_type type,
@@ -35,8 +35,8 @@ bool trouble_vbegin(struct troubles *t, uint64_t now_ms, enum trouble_type type,
                     const char *cause_format, va_list args)
 {
 	struct trouble new = { .since_ms = now_ms };
-	(void)text_format(new.what, sizeof new.what, "%s", fault_rows[type].word);
-	(void)text_format(new.object, sizeof new.object, "%s", object);
+	text_format(new.what, sizeof new.what, "%s", fault_rows[type].word);
+	text_format(new.object, sizeof new.object, "%s", object);
 	prose_vformat(new.cause, sizeof new.cause, cause_format, args);
 	uint32_t i = find(t->items, t->n, new.what, new.object);
 	if (i == TROUBLES_MAX || (i < t->n && strcmp(t->items[i].cause, new.cause) == 0))
@@ -73,19 +73,19 @@ bool trouble_end(struct troubles *t, enum trouble_type type, const char *object)
 
 struct cluster_event trouble_make_begin_event(const struct trouble *t, const char *node)
 {
-	struct cluster_event e = { 0 };
-	(void)text_format(e.what, sizeof e.what, "%s", t->what);
-	(void)text_format(e.object, sizeof e.object, "%s", node);
+	struct cluster_event e = {};
+	text_format(e.what, sizeof e.what, "%s", t->what);
+	text_format(e.object, sizeof e.object, "%s", node);
 	prose_append(e.cause, sizeof e.cause, "[%s] %s", t->object, t->cause);
 	return e;
 }
 
 struct cluster_event trouble_make_end_event(const struct trouble *t, const char *node, uint64_t lasted_ms)
 {
-	struct cluster_event e = { 0 };
-	(void)text_format(e.what, sizeof e.what, "%s%s", t->what, TROUBLE_OVER);
-	(void)text_format(e.object, sizeof e.object, "%s", node);
-	(void)text_format(e.cause, sizeof e.cause, "[%s] after %llu ms", t->object, (unsigned long long)lasted_ms);
+	struct cluster_event e = {};
+	text_format(e.what, sizeof e.what, "%s%s", t->what, TROUBLE_OVER);
+	text_format(e.object, sizeof e.object, "%s", node);
+	text_format(e.cause, sizeof e.cause, "[%s] after %llu ms", t->object, (unsigned long long)lasted_ms);
 	return e;
 }
 

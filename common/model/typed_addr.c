@@ -20,21 +20,21 @@ static const char *find_cause(const char *text)
 	for (const char *at = text; *at != '\0'; at++)
 		if ((unsigned char)*at > '~' || (*at < ' ' && *at != '\t'))
 			return ": it contains an invisible or non-ASCII character";
-	if (strstr(text, "://") != NULL)
+	if (strstr(text, "://") != nullptr)
 		return ": it is a URL";
-	if (ip_endpoint_parse(text, &addr, &port, NULL) == 0)
+	if (ip_endpoint_parse(text, &addr, &port, nullptr) == 0)
 		return ": leave out the port";
-	if (strchr(text, '/') != NULL && strchr(strchr(text, '/'), '.') != NULL)
+	if (strchr(text, '/') != nullptr && strchr(strchr(text, '/'), '.') != nullptr)
 		return ": write the prefix length instead of a netmask, like /24";
-	if (strchr(text, '%') != NULL)
+	if (strchr(text, '%') != nullptr)
 		return ": leave out the zone, from % on";
-	if (strpbrk(text, " \t,;") != NULL)
+	if (strpbrk(text, " \t,;") != nullptr)
 		return ": it contains a space or a separator";
-	if (text[strspn(text, "0123456789.-")] == '\0' && strchr(text, '-') != NULL)
+	if (text[strspn(text, "0123456789.-")] == '\0' && strchr(text, '-') != nullptr)
 		return ": it is a range";
 	if (text[strspn(text, "0123456789.")] == '\0')
 		return has_leading_zero(text) ? ": a leading zero may mean octal; leave it out" : "";
-	return text_is_host_name(text) && strchr(text, '.') != NULL ? ": names are not looked up here" : "";
+	return text_is_host_name(text) && strchr(text, '.') != nullptr ? ": names are not looked up here" : "";
 }
 
 int typed_prefix_parse_any(const char *text, struct ip_prefix *ret_prefix, struct error *err)
@@ -45,8 +45,8 @@ int typed_prefix_parse_any(const char *text, struct ip_prefix *ret_prefix, struc
 	    text_format(line, sizeof line, "%.*s", (int)n, text))
 		text = line;
 	char bare[IP_PREFIX_TEXT_BYTES];
-	const char *end = text[0] == '[' ? strchr(text, ']') : NULL;
-	const bool has_brackets = end != NULL && (end[1] == '\0' || end[1] == '/') && strchr(text, ':') != NULL &&
+	const char *end = text[0] == '[' ? strchr(text, ']') : nullptr;
+	const bool has_brackets = end != nullptr && (end[1] == '\0' || end[1] == '/') && strchr(text, ':') != nullptr &&
 	                          text_format(bare, sizeof bare, "%.*s%s", (int)(end - text - 1), text + 1, end + 1);
 	if (ip_prefix_parse(has_brackets ? bare : text, ret_prefix, err) == 0)
 		return 0;
@@ -70,7 +70,7 @@ int typed_addr_parse(const char *text, struct ip_addr *ret_addr, struct error *e
 bool typed_prefix_lacks_length(const char *text)
 {
 	struct ip_prefix p;
-	if (strchr(text, '/') != NULL || typed_prefix_parse_any(text, &p, NULL) != 0)
+	if (strchr(text, '/') != nullptr || typed_prefix_parse_any(text, &p, nullptr) != 0)
 		return false;
 	return ip_addr_is_v4(&p.addr) ? p.addr.bytes[15] == 0 : load64(p.addr.bytes + 8) == 0;
 }

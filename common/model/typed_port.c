@@ -11,10 +11,10 @@ int typed_protocol_parse(const char *text, uint8_t *ret_protocol, struct error *
 {
 	static const struct field_word icmp6_words[] = { { "icmp6", 58 }, { "icmpv6", 58 }, { "ipv6-icmp", 58 }, { 0 } };
 	const struct field_word *word = field_word_parse(traffic_protocols, text);
-	if (word == NULL)
+	if (word == nullptr)
 		word = field_word_parse(icmp6_words, text);
-	uint64_t number = word != NULL ? word->value : 0;
-	if (number == TRAFFIC_ANY || (word == NULL && !text_parse_u64(text, 1, TRAFFIC_ANY - 1, &number)))
+	uint64_t number = word != nullptr ? word->value : 0;
+	if (number == TRAFFIC_ANY || (word == nullptr && !text_parse_u64(text, 1, TRAFFIC_ANY - 1, &number)))
 		return error_set(err, ERR_INVALID, "must be tcp, udp, icmp, icmp6 or a number, got \"%.40s\"", text);
 	*ret_protocol = (uint8_t)number;
 	return 0;
@@ -23,7 +23,7 @@ int typed_protocol_parse(const char *text, uint8_t *ret_protocol, struct error *
 int typed_port_parse(const char *text, uint16_t *ret_port, struct error *err)
 {
 	uint64_t port;
-	if (quantity_parse(text, UNIT_PLAIN, 1, UINT16_MAX, &port, NULL) != 0)
+	if (quantity_parse(text, UNIT_PLAIN, 1, UINT16_MAX, &port, nullptr) != 0)
 		return error_set(err, ERR_INVALID, "a port must be 1 to 65535, got \"%.40s\"", text);
 	*ret_port = (uint16_t)port;
 	return 0;
@@ -33,15 +33,15 @@ int typed_port_parse(const char *text, uint16_t *ret_port, struct error *err)
 static char *cut_at(char *text, const char *separator)
 {
 	char *at = strstr(text, separator);
-	if (at == NULL)
-		return NULL;
+	if (at == nullptr)
+		return nullptr;
 	*at = '\0';
 	return at + strlen(separator);
 }
 
 static int parse_transport(const char *text, uint8_t *ret_protocol, struct error *err)
 {
-	if (typed_protocol_parse(text, ret_protocol, NULL) != 0 ||
+	if (typed_protocol_parse(text, ret_protocol, nullptr) != 0 ||
 	    (*ret_protocol != TRAFFIC_TCP && *ret_protocol != TRAFFIC_UDP))
 		return error_set(err, ERR_INVALID, "the protocol must be tcp or udp, got \"%.40s\"", text);
 	return 0;
@@ -52,33 +52,34 @@ int typed_ports_parse(const char *text, struct typed_ports *ret_ports, struct er
 	static const struct field_word all_ports[] = { { "all", 0 }, { 0 } };
 	char copy[PORTS_TEXT_BYTES];
 	char *first = copy;
-	struct typed_ports p = { 0 };
+	struct typed_ports p = {};
 	if (!text_copy(copy, sizeof copy, text))
 		return error_set(err, ERR_INVALID, "a port must be 1 to 65535, got \"%.40s...\"", text);
 	char *protocol = cut_at(first, "/");
-	if (protocol != NULL && field_word_parse(traffic_protocols, first) != NULL) { // udp/53, as firewalls write it
+	if (protocol != nullptr && field_word_parse(traffic_protocols, first) != nullptr) { // udp/53, as firewalls write it
 		first = protocol;
 		protocol = copy;
 	}
-	if (strchr(first, '.') != NULL && strchr(first, ':') != NULL)
+	if (strchr(first, '.') != nullptr && strchr(first, ':') != nullptr)
 		return error_set(err, ERR_INVALID, "takes no address; write it like 443:8443, got \"%.60s\"", text);
-	const char *target = cut_at(first, strstr(first, "->") != NULL ? "->" : ":");
+	const char *target = cut_at(first, strstr(first, "->") != nullptr ? "->" : ":");
 	const char *last = cut_at(first, "-");
-	if (field_word_parse(traffic_protocols, first) != NULL || (protocol != NULL && strchr(protocol, ':') != NULL))
+	if (field_word_parse(traffic_protocols, first) != nullptr ||
+	    (protocol != nullptr && strchr(protocol, ':') != nullptr))
 		return error_set(err, ERR_INVALID, "the protocol comes last, as in 53:5353/udp");
-	const bool is_all = last == NULL && field_word_parse(all_ports, first) != NULL;
+	const bool is_all = last == nullptr && field_word_parse(all_ports, first) != nullptr;
 	if (is_all)
 		last = "65535";
 	if (typed_port_parse(is_all ? "1" : first, &p.first, err) != 0 ||
-	    (last != NULL && typed_port_parse(last, &p.last, err) != 0) ||
-	    (protocol != NULL && parse_transport(protocol, &p.protocol, err) != 0))
+	    (last != nullptr && typed_port_parse(last, &p.last, err) != 0) ||
+	    (protocol != nullptr && parse_transport(protocol, &p.protocol, err) != 0))
 		return ERR_INVALID;
-	if (last != NULL && p.last <= p.first)
+	if (last != nullptr && p.last <= p.first)
 		return error_set(err, ERR_INVALID, "a range must ascend, got %u-%u", p.first, p.last);
-	if (target != NULL && last != NULL)
+	if (target != nullptr && last != nullptr)
 		return error_set(err, ERR_INVALID,
 		                 "with a range, a server gets the port that the client asked for; omit :%.20s", target);
-	if (target != NULL && typed_port_parse(target, &p.target, err) != 0)
+	if (target != nullptr && typed_port_parse(target, &p.target, err) != 0)
 		return ERR_INVALID;
 	*ret_ports = p;
 	return 0;
@@ -103,20 +104,20 @@ static const char *take_scheme(const char *text, struct typed_host *h)
 static int split_host(struct typed_host *h, struct error *err)
 {
 	char *name = h->name;
-	if (typed_addr_parse(name, &h->addr, NULL) == 0) {
+	if (typed_addr_parse(name, &h->addr, nullptr) == 0) {
 		h->has_addr = true;
 		return 0;
 	}
 	char *tail = name[0] == '[' ? strchr(name, ']') : name;
-	if (tail == NULL || strchr(tail, ':') != strrchr(tail, ':'))
+	if (tail == nullptr || strchr(tail, ':') != strrchr(tail, ':'))
 		return error_set(err, ERR_INVALID, "write IPv6 as [ADDRESS] or [ADDRESS]:PORT, got \"%.60s\"", name);
 	char *port = cut_at(tail, ":");
-	const char *protocol = port != NULL ? cut_at(port, "/") : NULL;
-	if ((port != NULL && typed_port_parse(port, &h->port, err) != 0) ||
-	    (protocol != NULL && parse_transport(protocol, &h->protocol, err) != 0))
+	const char *protocol = port != nullptr ? cut_at(port, "/") : nullptr;
+	if ((port != nullptr && typed_port_parse(port, &h->port, err) != 0) ||
+	    (protocol != nullptr && parse_transport(protocol, &h->protocol, err) != 0))
 		return ERR_INVALID;
-	h->has_addr = name[0] == '[' || (strchr(name, '.') != NULL && name[strspn(name, "0123456789.")] == '\0');
-	if (name[0] == '[' && strchr(name, ':') == NULL && strcmp(tail, "]") == 0 && port != NULL) { // [10.0.0.1]:80
+	h->has_addr = name[0] == '[' || (strchr(name, '.') != nullptr && name[strspn(name, "0123456789.")] == '\0');
+	if (name[0] == '[' && strchr(name, ':') == nullptr && strcmp(tail, "]") == 0 && port != nullptr) { // [10.0.0.1]:80
 		*tail = '\0';
 		name++;
 	}
@@ -125,7 +126,7 @@ static int split_host(struct typed_host *h, struct error *err)
 
 int typed_host_parse(const char *text, struct typed_host *ret_host, struct error *err)
 {
-	struct typed_host h = { 0 };
+	struct typed_host h = {};
 	const char *host = take_scheme(text, &h);
 	const bool is_url = host != text;
 	h.path = host + strcspn(host, is_url ? "/?#" : "");
@@ -133,7 +134,7 @@ int typed_host_parse(const char *text, struct typed_host *ret_host, struct error
 	if (n >= sizeof h.name)
 		return error_set(err, ERR_INVALID, "\"%.60s...\" is too long", text);
 	memcpy(h.name, host, n);
-	if (is_url && strchr(h.name, '@') != NULL) // the message must not repeat a password
+	if (is_url && strchr(h.name, '@') != nullptr) // the message must not repeat a password
 		return error_set(err, ERR_INVALID, "the URL must have no user name or password");
 	if (split_host(&h, err) != 0)
 		return ERR_INVALID;

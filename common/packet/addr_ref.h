@@ -21,7 +21,7 @@ struct addr_ref {
 
 static_assert(sizeof(struct addr_ref) == sizeof(be32), "it lies in flow files as an IPv4 address does");
 
-#define ADDR_REF_NONE ((struct addr_ref){ 0 })
+#define ADDR_REF_NONE ((struct addr_ref){})
 
 static inline struct addr_ref addr_ref_of_ip4(be32 addr)
 {

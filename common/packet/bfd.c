@@ -6,7 +6,7 @@ enum { BFD_STATE_UP = 3 };
 
 struct parsed_bfd bfd_parse(const uint8_t *frame, uint32_t len)
 {
-	struct parsed_bfd f = { .packet = NULL };
+	struct parsed_bfd f = { .packet = nullptr };
 	struct parsed ip;
 	uint8_t ttl = 0;
 	if (len < ETH_BYTES + IP4_BYTES)

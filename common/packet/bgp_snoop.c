@@ -119,7 +119,7 @@ static const char *find_password(const struct bgp_book *book, const struct bgp_r
 	for (const struct bgp_key *k = book->keys; k < book->keys + BGP_SNOOP_ROUTERS; k++)
 		if (k->password[0] != '\0' && memcmp(k->router, r->router, sizeof r->router) == 0)
 			return k->password;
-	return NULL;
+	return nullptr;
 }
 
 // Writes the signature, if there is a password, and the checksum.
@@ -127,7 +127,7 @@ static void seal_segment(uint8_t *frame, uint32_t len, const char *password, bgp
 {
 	struct tcp_header *tcp = (struct tcp_header *)(frame + l4_offset(frame));
 	tcp->checksum = 0;
-	if (password != NULL) {
+	if (password != nullptr) {
 		uint8_t covered[IP6_BYTES + SEALED_BYTES_MAX];
 		const uint32_t data_off = l4_offset(frame) + tcp_header_length(tcp);
 		uint32_t n = write_pseudo_header(frame, len, IP_PROTO_TCP, covered);
@@ -273,10 +273,10 @@ static void set_forwarding_state(const struct bgp_book *book, const struct bgp_r
 	uint8_t *data = frame + p->l4_off + tcp_header_length(tcp);
 	uint32_t at = OPEN_FIXED_BYTES;
 	uint32_t end = l4_length(p) - tcp_header_length(tcp);
-	if (book->md5 == NULL || message_type(data, end) != BGP_OPEN || l4_length(p) > SEALED_BYTES_MAX)
+	if (book->md5 == nullptr || message_type(data, end) != BGP_OPEN || l4_length(p) > SEALED_BYTES_MAX)
 		return;
 	const char *password = find_password(book, r);
-	if (is_signed(tcp) != (password != NULL))
+	if (is_signed(tcp) != (password != nullptr))
 		return;
 	if (!find_value(data, OPEN_CAPABILITIES, &at, &end))
 		return;
@@ -428,7 +428,7 @@ static void begin_segment(const struct bgp_record *r, be32 seq, uint8_t flags, b
 
 static void write_reset(const struct bgp_record *r, be32 seq, const char *password, bgp_md5 *md5, struct bgp_frame *f)
 {
-	begin_segment(r, seq, TCP_RST, password != NULL, f);
+	begin_segment(r, seq, TCP_RST, password != nullptr, f);
 	((struct tcp_header *)(f->bytes + l4_offset(f->bytes)))->ack = 0;
 	set_ip_length(f);
 	seal_segment(f->bytes, f->n_bytes, password, md5);
@@ -438,7 +438,7 @@ void bgp_record_write_cease(const struct bgp_book *book, const struct bgp_record
 {
 	static const uint8_t cease[] = { 0, BGP_HEADER_BYTES + 2, BGP_NOTIFICATION, BGP_CEASE, BGP_CEASE_RESET };
 	const char *password = find_password(book, r);
-	begin_segment(r, be32_from(r->next_seq), TCP_ACK | TCP_PSH, password != NULL, f);
+	begin_segment(r, be32_from(r->next_seq), TCP_ACK | TCP_PSH, password != nullptr, f);
 	memset(f->bytes + f->n_bytes, 0xff, BGP_MARKER_BYTES);
 	memcpy(f->bytes + f->n_bytes + BGP_MARKER_BYTES, cease, sizeof cease);
 	f->n_bytes += BGP_MARKER_BYTES + (uint32_t)sizeof cease;

@@ -69,7 +69,7 @@ void gateway_set_on_received(struct gateway_set *s, const struct gateway_list *l
                              struct mono_time now)
 {
 	const struct parsed_bfd f = bfd_parse(frame, len);
-	for (uint32_t i = 0; f.packet != NULL && i < list->n[f.is_ip6]; i++) {
+	for (uint32_t i = 0; f.packet != nullptr && i < list->n[f.is_ip6]; i++) {
 		struct neighbor *n = list->of[f.is_ip6][i];
 		if (is_of_gateway(&f, n, false))
 			gateway_on_bfd_received(&s->histories[f.is_ip6][i], n, frame, f.packet, now);
@@ -79,7 +79,7 @@ void gateway_set_on_received(struct gateway_set *s, const struct gateway_list *l
 void gateway_set_on_sent(struct gateway_set *s, const struct gateway_list *list, const uint8_t *frame, uint32_t len)
 {
 	const struct parsed_bfd f = bfd_parse(frame, len);
-	for (uint32_t i = 0; f.packet != NULL && i < list->n[f.is_ip6]; i++)
+	for (uint32_t i = 0; f.packet != nullptr && i < list->n[f.is_ip6]; i++)
 		if (is_of_gateway(&f, list->of[f.is_ip6][i], true))
 			gateway_on_bfd_sent(&s->histories[f.is_ip6][i], f.packet);
 }
@@ -134,7 +134,7 @@ static struct gateway_facts observe_gateway(struct gateway_history *h, const str
 static void evaluate_family(struct gateway_set *s, const struct gateway_list *list, const struct evaluation *e,
                             bool is_ip6)
 {
-	struct gateway_facts facts[NEIGHBOR_MAX] = { 0 };
+	struct gateway_facts facts[NEIGHBOR_MAX] = {};
 	const uint32_t n = list->n[is_ip6];
 	for (uint32_t i = 0; i < n; i++)
 		facts[i] =

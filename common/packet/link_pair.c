@@ -259,9 +259,9 @@ enum link_target link_pair_on_received(struct link_pair *p, struct link_frame *f
 	if (g.kind != PREPARSE_IP)
 		return LINK_TO_NOBODY;
 	const struct bfd_packet *bfd = bfd_parse(f->data, f->len).packet;
-	if (p->links[f->link].is_unnumbered && !accept_unnumbered(p, f, g.src, bfd != NULL))
+	if (p->links[f->link].is_unnumbered && !accept_unnumbered(p, f, g.src, bfd != nullptr))
 		return LINK_TO_NOBODY;
-	if (bfd != NULL) {
+	if (bfd != nullptr) {
 		struct neighbor *router = p->routers[f->link][g.is_ip6].entries;
 		gateway_on_bfd_received(&p->gateways.histories[g.is_ip6][f->link], router, f->data, bfd, now);
 		publish(p, now);
@@ -321,7 +321,7 @@ enum link_target link_pair_on_sending(struct link_pair *p, struct link_frame *f)
 		if (!is_bound_to(&p->links[f->link], &g))
 			continue;
 		const struct bfd_packet *bfd = bfd_parse(f->data, f->len).packet;
-		if (bfd != NULL)
+		if (bfd != nullptr)
 			gateway_on_bfd_sent(&p->gateways.histories[g.is_ip6][f->link], bfd);
 		const struct neighbor *router = p->routers[f->link][g.is_ip6].entries;
 		if (!router->has_mac) // which includes the IPv4 gateway of an unnumbered link

@@ -12,6 +12,7 @@
 // Pure; any thread. Nothing is read beyond n_bytes. Fuzz target: tests/fuzz/prefix_swap.
 #pragma once
 
+#include <stdckdint.h>
 #include <stdint.h>
 
 #include "common/base/compiler.h"
@@ -65,7 +66,7 @@ FOR_EACH_FAMILY const struct prefix_pair *prefix_swap_lookup(const struct prefix
 	for (const struct prefix_pair *pair = s->pairs[is_ip6]; pair->mask != 0; pair++)
 		if (__builtin_expect((word & pair->mask) == pair->from, 1))
 			return pair;
-	return NULL;
+	return nullptr;
 }
 
 // Swaps the prefix of the address at `addr`, which must lie in the pair's prefix. Returns the checksum delta.
@@ -83,16 +84,16 @@ FOR_EACH_FAMILY uint16_t prefix_pair_apply(const struct prefix_pair *pair, uint8
 FOR_EACH_FAMILY bool prefix_swap_bytes(const struct prefix_swap *s, uint8_t *addr, bool is_ip6, uint32_t *sum)
 {
 	const struct prefix_pair *pair = prefix_swap_lookup(s, addr, is_ip6);
-	if (pair != NULL)
+	if (pair != nullptr)
 		*sum += prefix_pair_apply(pair, addr, is_ip6);
-	return pair != NULL;
+	return pair != nullptr;
 }
 
 // Applies a delta to a checksum as checksum_apply does, in a form that compiles to fewer instructions here.
 static inline be16 prefix_swap_update(be16 checksum, uint16_t delta)
 {
 	be16 difference;
-	const bool borrows = __builtin_sub_overflow(checksum, delta, &difference);
+	const bool borrows = ckd_sub(&difference, checksum, delta);
 	return (be16)(difference - borrows);
 }
 
@@ -125,12 +126,12 @@ FOR_EACH_FAMILY uint32_t prefix_swap_header(const struct prefix_swap *s, uint8_t
 	}
 	const struct prefix_pair *from = prefix_swap_lookup(s, src, is_ip6);
 	const struct prefix_pair *to = prefix_swap_lookup(s, dst, is_ip6);
-	if (from == NULL) {
-		*ret_delta = to != NULL ? prefix_pair_apply(to, dst, is_ip6) : 0;
-		return to != NULL ? SWAPPED_DESTINATION : 0;
+	if (from == nullptr) {
+		*ret_delta = to != nullptr ? prefix_pair_apply(to, dst, is_ip6) : 0;
+		return to != nullptr ? SWAPPED_DESTINATION : 0;
 	}
 	*ret_delta = prefix_pair_apply(from, src, is_ip6);
-	if (to == NULL)
+	if (to == nullptr)
 		return SWAPPED_SOURCE;
 	*ret_delta = checksum_fold((uint32_t)*ret_delta + prefix_pair_apply(to, dst, is_ip6));
 	return SWAPPED_BOTH;

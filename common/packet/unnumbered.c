@@ -14,7 +14,7 @@ static uint32_t write_advertisement(const struct unnumbered_link *u, const struc
 {
 	struct nd_router self = { .mac = router->my_mac, .mtu = u->mtu };
 	memcpy(self.addr, router->my_ip6, sizeof self.addr);
-	nd_write_router_advertisement(frame, &self, NULL, NULL);
+	nd_write_router_advertisement(frame, &self, nullptr, nullptr);
 	return ND_ROUTER_ADVERTISEMENT_BYTES;
 }
 

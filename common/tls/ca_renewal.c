@@ -23,16 +23,16 @@ struct cursor {
 static bool cursor_next(struct cursor *c)
 {
 	X509_free(c->x);
-	c->x = NULL;
+	c->x = nullptr;
 	c->begin = strstr(c->end, PEM_BEGIN);
-	const char *last_line = c->begin != NULL ? strstr(c->begin, PEM_END) : NULL;
-	if (last_line == NULL)
+	const char *last_line = c->begin != nullptr ? strstr(c->begin, PEM_END) : nullptr;
+	if (last_line == nullptr)
 		return false;
 	c->end = last_line + strlen(PEM_END);
 	BIO *in = BIO_new_mem_buf(c->begin, (int)(c->end - c->begin));
-	c->x = in != NULL ? PEM_read_bio_X509(in, NULL, NULL, (void *)"") : NULL;
+	c->x = in != nullptr ? PEM_read_bio_X509(in, nullptr, nullptr, (void *)"") : nullptr;
 	BIO_free(in);
-	return c->x != NULL;
+	return c->x != nullptr;
 }
 
 static int cursor_length(const struct cursor *c)
@@ -50,7 +50,7 @@ static bool is_valid_at(const X509 *x, uint64_t now_s)
 static bool has_signed(const X509 *ca, X509 *x)
 {
 	EVP_PKEY *key = X509_get0_pubkey(ca);
-	if (key == NULL || X509_NAME_cmp(X509_get_subject_name(ca), X509_get_issuer_name(x)) != 0)
+	if (key == nullptr || X509_NAME_cmp(X509_get_subject_name(ca), X509_get_issuer_name(x)) != 0)
 		return false;
 	return X509_verify(x, key) == 1;
 }
@@ -99,10 +99,10 @@ char *ca_renewal_update_chain(const char *chain, const char *authorities, const 
 	const bool is_offered =
 		is_needed && find_renewal(&new_issuer, issuer.x, ca.x, now_s) && find_renewal(&new_ca, ca.x, ca.x, now_s);
 	const size_t size = strlen(chain) + 2 * strlen(offered) + sizeof "\n\n";
-	char *text = is_offered ? memory_array(size, 1) : NULL;
-	if (text != NULL)
-		(void)text_format(text, size, "%.*s%.*s\n%.*s\n", (int)(issuer.begin - chain), chain,
-		                  cursor_length(&new_issuer), new_issuer.begin, cursor_length(&new_ca), new_ca.begin);
+	char *text = is_offered ? memory_array(size, 1) : nullptr;
+	if (text != nullptr)
+		text_format(text, size, "%.*s%.*s\n%.*s\n", (int)(issuer.begin - chain), chain, cursor_length(&new_issuer),
+		            new_issuer.begin, cursor_length(&new_ca), new_ca.begin);
 	X509_free(issuer.x);
 	X509_free(ca.x);
 	X509_free(new_issuer.x);
@@ -114,17 +114,17 @@ char *ca_renewal_update_chain(const char *chain, const char *authorities, const 
 char *ca_renewal_update_authorities(const char *authorities, const char *chain, uint64_t now_s)
 {
 	struct cursor ca = { .end = authorities };
-	struct cursor new_ca = { 0 };
+	struct cursor new_ca = {};
 	bool is_offered = false;
 	while (!is_offered && cursor_next(&ca)) {
 		new_ca.end = chain;
 		is_offered = !is_valid_at(ca.x, now_s) && find_renewal(&new_ca, ca.x, ca.x, now_s);
 	}
 	const size_t size = strlen(authorities) + strlen(chain) + 1;
-	char *text = is_offered ? memory_array(size, 1) : NULL;
-	if (text != NULL)
-		(void)text_format(text, size, "%.*s%.*s%s", (int)(ca.begin - authorities), authorities, cursor_length(&new_ca),
-		                  new_ca.begin, ca.end);
+	char *text = is_offered ? memory_array(size, 1) : nullptr;
+	if (text != nullptr)
+		text_format(text, size, "%.*s%.*s%s", (int)(ca.begin - authorities), authorities, cursor_length(&new_ca),
+		            new_ca.begin, ca.end);
 	X509_free(ca.x);
 	X509_free(new_ca.x);
 	ERR_clear_error();
@@ -135,16 +135,17 @@ char *ca_renewal_update_authorities(const char *authorities, const char *chain, 
 int ca_renewal_update_files(const char *dir, const char *offered, struct error *err)
 {
 	const uint64_t now_s = trusted_time_s();
-	char *authorities = NULL;
-	char *chain = NULL;
+	char *authorities = nullptr;
+	char *chain = nullptr;
 	int code = credentials_read_text(dir, "ca.crt", &authorities, err);
 	if (code == 0)
 		code = credentials_read_text(dir, "tls.crt", &chain, err);
-	char *new_chain = code == 0 ? ca_renewal_update_chain(chain, authorities, offered, now_s) : NULL;
-	char *new_authorities = new_chain != NULL ? ca_renewal_update_authorities(authorities, new_chain, now_s) : NULL;
-	if (new_authorities != NULL)
+	char *new_chain = code == 0 ? ca_renewal_update_chain(chain, authorities, offered, now_s) : nullptr;
+	char *new_authorities =
+		new_chain != nullptr ? ca_renewal_update_authorities(authorities, new_chain, now_s) : nullptr;
+	if (new_authorities != nullptr)
 		code = credentials_write_text(dir, "ca.crt", new_authorities, false, err);
-	if (code == 0 && new_chain != NULL)
+	if (code == 0 && new_chain != nullptr)
 		code = credentials_write_text(dir, "tls.crt", new_chain, false, err);
 	memory_free(new_authorities);
 	memory_free(new_chain);
@@ -171,7 +172,7 @@ int ca_renewal_sign(const struct pki_pair *ca, const char *issuer, uint64_t now_
 	struct cursor old_issuer = { .end = issuer };
 	struct cursor old_ca = { .end = ca->certificate };
 	struct pki_pair signer = *ca;
-	char *new_ca = NULL;
+	char *new_ca = nullptr;
 	int code = 0;
 	if (!find_issuer(&old_issuer) || !cursor_next(&old_ca) || !has_signed(old_ca.x, old_issuer.x))
 		code = error_set(err, ERR_INVALID, "this CA has not signed the site's issuer");

@@ -32,7 +32,7 @@ static void add(struct check *c, bool is_warning, const char *format, ...)
 	struct credentials_fault *fault = &c->faults->items[c->faults->n++];
 	fault->is_warning = is_warning;
 	va_start(args, format);
-	(void)text_vformat(fault->text, sizeof fault->text, format, args);
+	text_vformat(fault->text, sizeof fault->text, format, args);
 	va_end(args);
 }
 
@@ -40,10 +40,10 @@ static void add(struct check *c, bool is_warning, const char *format, ...)
 
 static BIO *open_file(struct check *c, int file)
 {
-	if (c->files[file].text != NULL)
+	if (c->files[file].text != nullptr)
 		return BIO_new_mem_buf(c->files[file].text, -1);
 	add(c, false, "%s", c->files[file].error.text);
-	return NULL;
+	return nullptr;
 }
 
 static void close_file(BIO *bio)
@@ -57,13 +57,13 @@ static void read_authorities(struct check *c)
 	int n = 0;
 	BIO *bio = open_file(c, CREDENTIALS_FILE_AUTHORITIES);
 	X509_STORE *store = X509_STORE_new();
-	for (X509 *x; bio != NULL && (x = PEM_read_bio_X509(bio, NULL, NULL, NULL)) != NULL; X509_free(x))
+	for (X509 *x; bio != nullptr && (x = PEM_read_bio_X509(bio, nullptr, nullptr, nullptr)) != nullptr; X509_free(x))
 		n += X509_STORE_add_cert(store, x);
 	if (n > 0) {
 		c->authorities = store;
 	} else {
 		X509_STORE_free(store);
-		if (bio != NULL)
+		if (bio != nullptr)
 			add(c, false, "%s/ca.crt: contains no PEM certificate", c->dir);
 	}
 	close_file(bio);
@@ -73,12 +73,12 @@ static void read_certificate(struct check *c)
 {
 	BIO *bio = open_file(c, CREDENTIALS_FILE_CERTIFICATE);
 	c->chain = sk_X509_new_null();
-	if (bio != NULL)
-		c->certificate = PEM_read_bio_X509(bio, NULL, NULL, NULL);
-	for (X509 *x; c->certificate != NULL && (x = PEM_read_bio_X509(bio, NULL, NULL, NULL)) != NULL;)
+	if (bio != nullptr)
+		c->certificate = PEM_read_bio_X509(bio, nullptr, nullptr, nullptr);
+	for (X509 *x; c->certificate != nullptr && (x = PEM_read_bio_X509(bio, nullptr, nullptr, nullptr)) != nullptr;)
 		if (sk_X509_push(c->chain, x) == 0)
 			X509_free(x);
-	if (bio != NULL && c->certificate == NULL)
+	if (bio != nullptr && c->certificate == nullptr)
 		add(c, false, "%s/tls.crt: contains no PEM certificate", c->dir);
 	close_file(bio);
 }
@@ -86,9 +86,9 @@ static void read_certificate(struct check *c)
 static void read_key(struct check *c)
 {
 	BIO *bio = open_file(c, CREDENTIALS_FILE_KEY);
-	if (bio != NULL)
-		c->key = PEM_read_bio_PrivateKey(bio, NULL, NULL, NULL);
-	if (bio != NULL && c->key == NULL)
+	if (bio != nullptr)
+		c->key = PEM_read_bio_PrivateKey(bio, nullptr, nullptr, nullptr);
+	if (bio != nullptr && c->key == nullptr)
 		add(c, false, "%s/tls.key: contains no PEM private key", c->dir);
 	close_file(bio);
 }
@@ -97,7 +97,7 @@ static void read_key(struct check *c)
 
 static void check_key(struct check *c)
 {
-	if (c->certificate != NULL && c->key != NULL && X509_check_private_key(c->certificate, c->key) != 1)
+	if (c->certificate != nullptr && c->key != nullptr && X509_check_private_key(c->certificate, c->key) != 1)
 		add(c, false, "%s/tls.key: is not the key of the certificate in tls.crt", c->dir);
 	ERR_clear_error();
 }
@@ -138,8 +138,8 @@ static void check_chain_dates(struct check *c, const STACK_OF(X509) * chain)
 	for (int i = 1; i < sk_X509_num(chain); i++) {
 		struct certificate authority;
 		certificate_read(sk_X509_value(chain, i), &authority);
-		(void)text_format(whose, sizeof whose, "the certificate of \"%s\" ",
-		                  certificate_format_name(authority.subject, name));
+		text_format(whose, sizeof whose, "the certificate of \"%s\" ",
+		            certificate_format_name(authority.subject, name));
 		check_dates(c, &authority, i + 1 < sk_X509_num(chain) ? "tls.crt" : "ca.crt", whose);
 	}
 }
@@ -149,7 +149,7 @@ static bool check_signature(struct check *c, const struct certificate *is, int p
 {
 	char name[CERTIFICATE_NAME_BYTES];
 	X509_STORE_CTX *context = X509_STORE_CTX_new();
-	CHECK(context != NULL && X509_STORE_CTX_init(context, c->authorities, c->certificate, c->chain) == 1);
+	CHECK(context != nullptr && X509_STORE_CTX_init(context, c->authorities, c->certificate, c->chain) == 1);
 	X509_STORE_CTX_set_flags(context, X509_V_FLAG_NO_CHECK_TIME);
 	X509_STORE_CTX_set_purpose(context, purpose);
 	bool is_good = X509_verify_cert(context) == 1;
@@ -171,7 +171,7 @@ static bool check_signature(struct check *c, const struct certificate *is, int p
 static void check_loading(struct check *c)
 {
 	struct credentials *credentials;
-	struct error err = { 0 };
+	struct error err = {};
 	for (uint32_t i = 0; i < c->faults->n; i++)
 		if (!c->faults->items[i].is_warning)
 			return;
@@ -200,12 +200,12 @@ void credentials_check(const char *dir, const struct identity *owner, uint64_t n
 	read_key(&c);
 	credentials_free_files(c.files);
 	check_key(&c);
-	if (c.certificate != NULL) {
+	if (c.certificate != nullptr) {
 		struct certificate is;
 		certificate_read(c.certificate, &is);
 		check_owner(&c, &is);
 		check_dates(&c, &is, "tls.crt", "");
-		if (c.authorities != NULL && check_signature(&c, &is, X509_PURPOSE_SSL_CLIENT) &&
+		if (c.authorities != nullptr && check_signature(&c, &is, X509_PURPOSE_SSL_CLIENT) &&
 		    owner->role == IDENTITY_MANAGER)
 			(void)check_signature(&c, &is, X509_PURPOSE_SSL_SERVER);
 	}

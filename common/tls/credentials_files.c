@@ -47,7 +47,7 @@ static int open_target(const char *dir, int link_fd)
 	struct stat file;
 	if (fstat(link_fd, &link) != 0 || readlinkat(link_fd, "", target, sizeof target - 1) < 0)
 		return -1;
-	(void)text_format(path, sizeof path, "%s/%s", target[0] == '/' ? "" : dir, target);
+	text_format(path, sizeof path, "%s/%s", target[0] == '/' ? "" : dir, target);
 	const int fd = open(path, O_RDONLY | O_CLOEXEC);
 	if (fd < 0 || link.st_uid == 0)
 		return fd;
@@ -87,9 +87,9 @@ static int read_text(const char *dir, const char *name, char **ret_text, size_t 
 		return error_set(err, ERR_IO, "%s: %s", path, strerror(reason));
 	}
 	char *text = memory_array((size_t)s.st_size + 1, 1);
-	ssize_t n = text != NULL ? read(fd, text, (size_t)s.st_size) : 0;
+	ssize_t n = text != nullptr ? read(fd, text, (size_t)s.st_size) : 0;
 	close(fd);
-	if (text == NULL)
+	if (text == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	if (n < 0) {
 		memory_free(text);
@@ -120,10 +120,10 @@ bool credentials_find_ignored(const char *dir, struct error *ret_warning)
 	for (int i = CREDENTIALS_FILE_AUTHORITIES; !is_found && i <= CREDENTIALS_FILE_CERTIFICATE; i++) {
 		struct credentials_mark mark;
 		struct certificate first;
-		char *text = NULL;
+		char *text = nullptr;
 		size_t n = 0;
-		is_found = read_text(dir, credentials_file_names[i], &text, &n, &mark, NULL) == 0 &&
-		           certificate_check_file(text, n, ret_warning) != 0 && certificate_parse(text, &first, NULL) == 0;
+		is_found = read_text(dir, credentials_file_names[i], &text, &n, &mark, nullptr) == 0 &&
+		           certificate_check_file(text, n, ret_warning) != 0 && certificate_parse(text, &first, nullptr) == 0;
 		if (is_found)
 			(void)error_prefix(ret_warning, "%s/%s: ", dir, credentials_file_names[i]);
 		memory_free(text);
@@ -134,15 +134,15 @@ bool credentials_find_ignored(const char *dir, struct error *ret_warning)
 static bool has_file(const char *dir, const char *name)
 {
 	char path[PATH_BYTES];
-	return name_file(dir, name, path, NULL) == 0 && stat(path, &(struct stat){ 0 }) == 0;
+	return name_file(dir, name, path, nullptr) == 0 && stat(path, &(struct stat){}) == 0;
 }
 
 static void read_file(const char *dir, int file, struct credentials_file *files)
 {
 	struct credentials_file *f = &files[file];
-	struct error why = { 0 };
+	struct error why = {};
 	size_t n;
-	*f = (struct credentials_file){ .text = NULL };
+	*f = (struct credentials_file){ .text = nullptr };
 	const int code = read_text(dir, credentials_file_names[file], &f->text, &n, &f->mark, &why);
 	if (code != 0)
 		error_set(&f->error, (enum error_code)code, "%s%s", why.text,
@@ -152,8 +152,9 @@ static void read_file(const char *dir, int file, struct credentials_file *files)
 // Between the two moves of credentials_replace_files, the certificate of tls.key is the next one. That is read first, since it becomes tls.crt.
 static void read_certificate(const char *dir, struct credentials_file *files)
 {
-	char *next = NULL;
-	const bool is_between = credentials_read_text(dir, NEXT_CERTIFICATE, &next, NULL) == 0 && !has_file(dir, NEXT_KEY);
+	char *next = nullptr;
+	const bool is_between =
+		credentials_read_text(dir, NEXT_CERTIFICATE, &next, nullptr) == 0 && !has_file(dir, NEXT_KEY);
 	read_file(dir, CREDENTIALS_FILE_CERTIFICATE, files);
 	if (is_between) {
 		memory_free(files[CREDENTIALS_FILE_CERTIFICATE].text);
@@ -170,7 +171,8 @@ void credentials_read_files(const char *dir, struct credentials_file ret_files[C
 		read_file(dir, CREDENTIALS_FILE_KEY, ret_files);
 		read_certificate(dir, ret_files);
 		read_file(dir, CREDENTIALS_FILE_AUTHORITIES, ret_files);
-		if (key->text == NULL || n == READS_MAX || !credentials_file_has_changed(dir, CREDENTIALS_FILE_KEY, &key->mark))
+		if (key->text == nullptr || n == READS_MAX ||
+		    !credentials_file_has_changed(dir, CREDENTIALS_FILE_KEY, &key->mark))
 			return;
 		credentials_free_files(ret_files);
 	}
@@ -179,7 +181,7 @@ void credentials_read_files(const char *dir, struct credentials_file ret_files[C
 void credentials_free_files(struct credentials_file files[CREDENTIALS_FILES])
 {
 	for (int i = 0; i < CREDENTIALS_FILES; i++) {
-		if (files[i].text != NULL)
+		if (files[i].text != nullptr)
 			OPENSSL_cleanse(files[i].text, strlen(files[i].text));
 		memory_free(files[i].text);
 	}
@@ -189,8 +191,8 @@ bool credentials_file_has_changed(const char *dir, int file, const struct creden
 {
 	char path[PATH_BYTES];
 	struct stat s;
-	struct credentials_mark now = { 0 };
-	if (name_file(dir, credentials_file_names[file], path, NULL) == 0 && stat(path, &s) == 0)
+	struct credentials_mark now = {};
+	if (name_file(dir, credentials_file_names[file], path, nullptr) == 0 && stat(path, &s) == 0)
 		now = mark_of(&s);
 	return !mark_equal(&now, mark);
 }
@@ -213,7 +215,7 @@ int credentials_write_text(const char *dir, const char *name, const char *text, 
 {
 	char new_name[NAME_BYTES];
 	char path[PATH_BYTES];
-	(void)text_format(new_name, sizeof new_name, "%s.new", name);
+	text_format(new_name, sizeof new_name, "%s.new", name);
 	if (name_file(dir, new_name, path, err) != 0)
 		return ERR_INVALID;
 	(void)unlink(path);
@@ -241,5 +243,5 @@ int credentials_replace_files(const char *dir, const char *chain, const char *ke
 void credentials_finish_replacing(const char *dir)
 {
 	if (has_file(dir, NEXT_CERTIFICATE) && !has_file(dir, NEXT_KEY))
-		(void)move(dir, NEXT_CERTIFICATE, credentials_file_names[CREDENTIALS_FILE_CERTIFICATE], NULL);
+		(void)move(dir, NEXT_CERTIFICATE, credentials_file_names[CREDENTIALS_FILE_CERTIFICATE], nullptr);
 }

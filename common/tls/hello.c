@@ -20,7 +20,7 @@ const uint8_t hello_wait[HELLO_WAIT_BYTES] = { 20, 3, 3, 0, 1, 1 };
 
 static bool has_name(const uint8_t *bytes, size_t n, const struct name *name)
 {
-	return memmem(bytes, n, name->text, name->n) != NULL;
+	return memmem(bytes, n, name->text, name->n) != nullptr;
 }
 
 static bool is_whole(const uint8_t *bytes, size_t n)

@@ -37,13 +37,13 @@ bool issuer_finds_tenant_due(const struct certificate *c, uint64_t now_s)
 int issuer_sign(const struct issuer *issuer, const struct identity *who, const char *request, uint64_t now_s,
                 uint64_t not_before_s, char **ret_chain, struct error *err)
 {
-	return issuer_sign_server(issuer, who, NULL, request, now_s, not_before_s, ret_chain, err);
+	return issuer_sign_server(issuer, who, nullptr, request, now_s, not_before_s, ret_chain, err);
 }
 
 int issuer_sign_server(const struct issuer *issuer, const struct identity *who, const char *names, const char *request,
                        uint64_t now_s, uint64_t not_before_s, char **ret_chain, struct error *err)
 {
-	struct pki_pair authority = { 0 };
+	struct pki_pair authority = {};
 	const uint64_t from_s = now_s - (issuer->life_s / 10 < PKI_SKEW_S ? issuer->life_s / 10 : PKI_SKEW_S);
 	const struct pki_validity validity = { from_s > not_before_s ? from_s : not_before_s, now_s + issuer->life_s };
 	int code = pki_read_authority(issuer->dir, &authority, err);
@@ -56,8 +56,8 @@ int issuer_sign_server(const struct issuer *issuer, const struct identity *who, 
 int issuer_reissue(const struct issuer *issuer, struct credentials *own, const char *authorities, uint64_t now_s,
                    struct error *err)
 {
-	struct pki_pair request = { 0 };
-	char *chain = NULL;
+	struct pki_pair request = {};
+	char *chain = nullptr;
 	int code = pki_make_request(&request, err);
 	if (code == 0)
 		code = issuer_sign(issuer, &credentials_certificate(own)->identity, request.certificate, now_s, 0, &chain, err);
@@ -72,16 +72,16 @@ int issuer_reissue(const struct issuer *issuer, struct credentials *own, const c
 static int follow_ca_renewal(const struct issuer *issuer, const struct credentials *own, uint64_t now_s,
                              struct error *err)
 {
-	struct error unread = { 0 }; // signing reports that
-	char *present = NULL;
-	char *authorities = NULL;
-	char *offered = NULL;
-	char *renewed = NULL;
+	struct error unread = {}; // signing reports that
+	char *present = nullptr;
+	char *authorities = nullptr;
+	char *offered = nullptr;
+	char *renewed = nullptr;
 	if (credentials_read_text(issuer->dir, "ca.crt", &present, &unread) == 0 &&
 	    credentials_read_text(credentials_dir(own), "ca.crt", &authorities, &unread) == 0 &&
 	    credentials_read_text(credentials_dir(own), "tls.crt", &offered, &unread) == 0)
 		renewed = ca_renewal_update_chain(present, authorities, offered, now_s);
-	const int code = renewed != NULL ? credentials_write_text(issuer->dir, "ca.crt", renewed, false, err) : 0;
+	const int code = renewed != nullptr ? credentials_write_text(issuer->dir, "ca.crt", renewed, false, err) : 0;
 	memory_free(renewed);
 	memory_free(offered);
 	memory_free(authorities);
@@ -97,7 +97,7 @@ int issuer_renew_own(const struct issuer *issuer, struct credentials *own, uint6
 		return 0;
 	int code = follow_ca_renewal(issuer, own, now_s, err);
 	if (code == 0)
-		code = issuer_reissue(issuer, own, NULL, now_s, err);
+		code = issuer_reissue(issuer, own, nullptr, now_s, err);
 	*ret_is_renewed = code == 0;
 	return code;
 }

@@ -42,7 +42,7 @@ int issuer_list_begin(struct issuer_list *list, const struct named_issuer *next,
 	if (!list->is_replacing)
 		list->outgoing = list->current;
 	if (list->outgoing_ca[0] == '\0')
-		(void)text_copy(list->outgoing_ca, sizeof list->outgoing_ca, outgoing_ca);
+		text_copy(list->outgoing_ca, sizeof list->outgoing_ca, outgoing_ca);
 	list->current = *next;
 	list->n_departed = n_departed;
 	list->is_replacing = true;
@@ -59,10 +59,10 @@ void issuer_list_finish(struct issuer_list *list)
 // Returns what follows the prefix, or NULL if no line begins with it.
 static const char *find_line(const char *text, const char *prefix)
 {
-	for (const char *at = text; at != NULL && (at = strstr(at, prefix)) != NULL; at++)
+	for (const char *at = text; at != nullptr && (at = strstr(at, prefix)) != nullptr; at++)
 		if (at == text || at[-1] == '\n')
 			return at + strlen(prefix);
-	return NULL;
+	return nullptr;
 }
 
 static bool read_word(const char **at, char word[FINGERPRINT_BYTES])
@@ -101,12 +101,12 @@ int issuer_list_parse(const char *text, struct issuer_list *ret_list, struct err
 {
 	const char *current = find_line(text, CURRENT_PREFIX);
 	const char *outgoing = find_line(text, OUTGOING_PREFIX);
-	struct issuer_list list = { .is_replacing = outgoing != NULL };
-	bool is_valid = outgoing == NULL;
-	if (current != NULL)
+	struct issuer_list list = { .is_replacing = outgoing != nullptr };
+	bool is_valid = outgoing == nullptr;
+	if (current != nullptr)
 		is_valid = read_issuer(&current, &list.current) && read_number(&current, &list.n_departed) &&
 		           list.current.fingerprint[0] != '\0' && list.current.from_s != 0;
-	if (is_valid && outgoing != NULL)
+	if (is_valid && outgoing != nullptr)
 		is_valid = read_issuer(&outgoing, &list.outgoing) && read_fingerprint(&outgoing, list.outgoing_ca);
 	if (!is_valid)
 		return error_set(err, ERR_INVALID,
@@ -124,15 +124,15 @@ char *issuer_list_format(const struct issuer_list *list, const char *certificate
 {
 	const size_t size = ISSUER_LIST_TEXT_BYTES + strlen(certificates);
 	char *text = memory_array(size, 1);
-	if (text == NULL)
-		return NULL;
+	if (text == nullptr)
+		return nullptr;
 	if (list->current.fingerprint[0] != '\0')
-		(void)text_format(text, size, CURRENT_PREFIX "%s %llu %llu\n", list->current.fingerprint,
-		                  (unsigned long long)list->current.from_s, (unsigned long long)list->n_departed);
+		text_format(text, size, CURRENT_PREFIX "%s %llu %llu\n", list->current.fingerprint,
+		            (unsigned long long)list->current.from_s, (unsigned long long)list->n_departed);
 	if (list->is_replacing)
-		(void)text_format(text + strlen(text), size - strlen(text), OUTGOING_PREFIX "%s %llu %s\n",
-		                  spell(list->outgoing.fingerprint), (unsigned long long)list->outgoing.from_s,
-		                  spell(list->outgoing_ca));
+		text_format(text + strlen(text), size - strlen(text), OUTGOING_PREFIX "%s %llu %s\n",
+		            spell(list->outgoing.fingerprint), (unsigned long long)list->outgoing.from_s,
+		            spell(list->outgoing_ca));
 	memcpy(text + strlen(text), certificates, strlen(certificates) + 1);
 	return text;
 }

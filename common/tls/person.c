@@ -93,9 +93,9 @@ const char *person_format(const char *stored, char buf[PERSON_SHOWN_BYTES])
 	for (const char *at = name; *at != '\0'; used += strlen(buf + used)) {
 		const size_t n = measure_shown(name, at);
 		if (n > 0)
-			(void)text_format(buf + used, PERSON_SHOWN_BYTES - used, "%.*s", (int)n, at);
+			text_format(buf + used, PERSON_SHOWN_BYTES - used, "%.*s", (int)n, at);
 		else
-			(void)text_format(buf + used, PERSON_SHOWN_BYTES - used, "%%%02X", (unsigned char)*at);
+			text_format(buf + used, PERSON_SHOWN_BYTES - used, "%%%02X", (unsigned char)*at);
 		at += n > 0 ? n : 1;
 	}
 	return buf;
@@ -106,12 +106,12 @@ const char *person_format_author(const char *author, size_t size, char buf[PERSO
 	char stored[ACCESS_PERSON_BYTES];
 	char shown[PERSON_SHOWN_BYTES];
 	const char *start = strstr(author, " (");
-	if (start == NULL || start[strlen(" (")] == '\0')
+	if (start == nullptr || start[strlen(" (")] == '\0')
 		return author;
 	start += strlen(" (");
 	const bool is_whole = strlen(author) + 1 < size;
-	(void)text_format(stored, sizeof stored, "%.*s", (int)strlen(start) - is_whole, start);
-	(void)text_format(buf, PERSON_SHOWN_BYTES, "%.*s%s%s", (int)(start - author), author, person_format(stored, shown),
-	                  is_whole ? ")" : "...");
+	text_format(stored, sizeof stored, "%.*s", (int)strlen(start) - is_whole, start);
+	text_format(buf, PERSON_SHOWN_BYTES, "%.*s%s%s", (int)(start - author), author, person_format(stored, shown),
+	            is_whole ? ")" : "...");
 	return buf;
 }

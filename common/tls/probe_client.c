@@ -27,18 +27,18 @@ static int accept_any(X509_STORE_CTX *store, void *unused)
 struct probe_clients *probe_clients_create(void)
 {
 	struct probe_clients *clients = memory_array(1, sizeof *clients);
-	if (clients == NULL)
-		return NULL;
+	if (clients == nullptr)
+		return nullptr;
 	algorithms_begin();
 	SSL_CTX *context = clients->context = SSL_CTX_new(TLS_client_method());
-	if (context == NULL || SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION) != 1 ||
+	if (context == nullptr || SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION) != 1 ||
 	    SSL_CTX_set_cipher_list(context, "HIGH:!aNULL:!kDHE:!PSK:!SRP") != 1 ||
 	    SSL_CTX_set1_groups_list(context, "X25519:P-256:P-384:P-521") != 1) {
 		ERR_clear_error();
 		probe_clients_destroy(clients);
-		return NULL;
+		return nullptr;
 	}
-	SSL_CTX_set_cert_verify_callback(context, accept_any, NULL);
+	SSL_CTX_set_cert_verify_callback(context, accept_any, nullptr);
 	SSL_CTX_set_max_cert_list(context, PROBE_CLIENT_CHAIN_BYTES);
 	SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_TICKET | SSL_OP_LEGACY_SERVER_CONNECT);
 	SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
@@ -47,7 +47,7 @@ struct probe_clients *probe_clients_create(void)
 
 void probe_clients_destroy(struct probe_clients *clients)
 {
-	if (clients != NULL)
+	if (clients != nullptr)
 		SSL_CTX_free(clients->context);
 	memory_free(clients);
 }
@@ -63,25 +63,25 @@ static bool offer_protocol(SSL *ssl, const char *protocol)
 struct probe_client *probe_client_create(struct probe_clients *clients, const char *server_name, const char *protocol)
 {
 	struct probe_client *c = memory_array(1, sizeof *c);
-	if (c == NULL)
-		return NULL;
+	if (c == nullptr)
+		return nullptr;
 	c->ssl = SSL_new(clients->context);
-	if (c->ssl != NULL) {
+	if (c->ssl != nullptr) {
 		SSL_set_bio(c->ssl, BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
 		SSL_set_connect_state(c->ssl);
-		if (SSL_get_rbio(c->ssl) != NULL && SSL_get_wbio(c->ssl) != NULL &&
+		if (SSL_get_rbio(c->ssl) != nullptr && SSL_get_wbio(c->ssl) != nullptr &&
 		    (server_name[0] == '\0' || SSL_set_tlsext_host_name(c->ssl, server_name) == 1) &&
 		    (protocol[0] == '\0' || offer_protocol(c->ssl, protocol)))
 			return c;
 	}
 	ERR_clear_error();
 	probe_client_destroy(c);
-	return NULL;
+	return nullptr;
 }
 
 void probe_client_destroy(struct probe_client *c)
 {
-	if (c != NULL)
+	if (c != nullptr)
 		SSL_free(c->ssl);
 	memory_free(c);
 }

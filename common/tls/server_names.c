@@ -41,7 +41,7 @@ int server_names_spell(const char *names, char buf[SERVER_NAMES_SPELLED_BYTES], 
 		struct ip_addr addr;
 		if (l.n_items > LIMIT_SERVER_NAMES)
 			return refuse_count(err);
-		const bool is_address = typed_addr_parse(l.item, &addr, NULL) == 0;
+		const bool is_address = typed_addr_parse(l.item, &addr, nullptr) == 0;
 		if (is_address)
 			ip_addr_format(&addr, l.item);
 		const bool is_any = l.item[strspn(l.item, "0.:")] == '\0';
@@ -49,8 +49,8 @@ int server_names_spell(const char *names, char buf[SERVER_NAMES_SPELLED_BYTES], 
 			return error_set(err, ERR_INVALID,
 			                 "must be a machine's addresses or DNS names, with commas and without ports, got \"%.70s\"",
 			                 l.item);
-		(void)text_format(buf + strlen(buf), SERVER_NAMES_SPELLED_BYTES - strlen(buf), ",%s:%s",
-		                  is_address ? "IP" : "DNS", l.item);
+		text_format(buf + strlen(buf), SERVER_NAMES_SPELLED_BYTES - strlen(buf), ",%s:%s", is_address ? "IP" : "DNS",
+		            l.item);
 	}
 	return 0;
 }
@@ -60,13 +60,13 @@ static bool format_name(int type, const ASN1_STRING *value, char *buf)
 	const char *bytes = (const char *)ASN1_STRING_get0_data(value);
 	const int n = ASN1_STRING_length(value);
 	if (type == GEN_IPADD)
-		return (n == 4 || n == 16) && inet_ntop(n == 4 ? AF_INET : AF_INET6, bytes, buf, SERVER_NAME_BYTES) != NULL;
+		return (n == 4 || n == 16) && inet_ntop(n == 4 ? AF_INET : AF_INET6, bytes, buf, SERVER_NAME_BYTES) != nullptr;
 	return text_format(buf, SERVER_NAME_BYTES, "%.*s", n, bytes) && strlen(buf) == (size_t)n && is_dns_name(buf);
 }
 
 int server_names_read(const X509 *x509, char buf[SERVER_NAMES_BYTES], struct error *err)
 {
-	GENERAL_NAMES *all = X509_get_ext_d2i(x509, NID_subject_alt_name, NULL, NULL);
+	GENERAL_NAMES *all = X509_get_ext_d2i(x509, NID_subject_alt_name, nullptr, nullptr);
 	uint32_t n = 0;
 	int code = 0;
 	buf[0] = '\0';
@@ -81,7 +81,7 @@ int server_names_read(const X509 *x509, char buf[SERVER_NAMES_BYTES], struct err
 		else if (!format_name(type, value, name))
 			code = error_set(err, ERR_INVALID, "the certificate has a malformed address or DNS name");
 		else
-			(void)text_format(buf + strlen(buf), SERVER_NAMES_BYTES - strlen(buf), "%s%s", n > 1 ? "," : "", name);
+			text_format(buf + strlen(buf), SERVER_NAMES_BYTES - strlen(buf), "%s%s", n > 1 ? "," : "", name);
 	}
 	GENERAL_NAMES_free(all);
 	return code;

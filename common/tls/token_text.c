@@ -21,13 +21,13 @@ static bool draw_hex(char *buf, size_t size)
 	if (RAND_bytes(bytes, sizeof bytes) != 1)
 		return false;
 	for (size_t i = 0; i < size / 2; i++)
-		(void)text_format(buf + 2 * i, 3, "%02x", bytes[i]);
+		text_format(buf + 2 * i, 3, "%02x", bytes[i]);
 	return true;
 }
 
 int token_text_draw(struct token_text *ret_token, struct error *err)
 {
-	struct token_text t = { 0 };
+	struct token_text t = {};
 	if (!draw_hex(t.id, sizeof t.id) || !draw_hex(t.secret, sizeof t.secret))
 		return error_set(err, ERR_IO, "OpenSSL gives no random numbers");
 	*ret_token = t;
@@ -37,10 +37,10 @@ int token_text_draw(struct token_text *ret_token, struct error *err)
 const char *token_text_format(const struct token_text *t, char *buf)
 {
 	char hash[FINGERPRINT_BYTES];
-	(void)text_format(buf, TOKEN_TEXT_BYTES, TOKEN_TEXT_PREFIX "%s-%s-%s-", t->id, t->pin, t->secret);
+	text_format(buf, TOKEN_TEXT_BYTES, TOKEN_TEXT_PREFIX "%s-%s-%s-", t->id, t->pin, t->secret);
 	const size_t n = strlen(buf);
 	fingerprint_bytes(buf, n, hash);
-	(void)text_format(buf + n, TOKEN_TEXT_BYTES - n, "%.*s", LENGTH - CHECKSUM_AT, hash);
+	text_format(buf + n, TOKEN_TEXT_BYTES - n, "%.*s", LENGTH - CHECKSUM_AT, hash);
 	return buf;
 }
 
@@ -57,7 +57,7 @@ static size_t strip_noise(const char *typed, size_t n_max, char buf[TOKEN_TEXT_B
 	size_t n = 0;
 	memset(buf, 0, TOKEN_TEXT_BYTES);
 	for (; *typed != '\0' && n < n_max; typed++) {
-		if (strchr(" \t\r\n\\\"'>", *typed) != NULL)
+		if (strchr(" \t\r\n\\\"'>", *typed) != nullptr)
 			continue;
 		if (n < LENGTH)
 			buf[n] = *typed;
@@ -69,7 +69,7 @@ static size_t strip_noise(const char *typed, size_t n_max, char buf[TOKEN_TEXT_B
 // `text` begins with the prefix, and had n characters.
 static int parse_stripped(const char *text, size_t n, struct token_text *ret_token, struct error *err)
 {
-	struct token_text t = { 0 };
+	struct token_text t = {};
 	char again[TOKEN_TEXT_BYTES];
 	if (n != LENGTH)
 		return error_set(err, ERR_INVALID, "the token is %s: it has %zu characters instead of %d; copy it again",
@@ -86,13 +86,13 @@ static int parse_stripped(const char *text, size_t n, struct token_text *ret_tok
 static int find_in_output(const char *output, struct token_text *ret_token, struct error *err)
 {
 	char text[TOKEN_TEXT_BYTES];
-	struct token_text found = { 0 };
-	struct token_text t = { 0 };
-	struct error failure = { 0 };
+	struct token_text found = {};
+	struct token_text t = {};
+	struct error failure = {};
 	error_set(&failure, ERR_INVALID,
 	          "the token is mistyped or cut: it must begin with " TOKEN_TEXT_PREFIX
 	          "; `anantactl token create` prints one");
-	for (const char *at = output; (at = strstr(at, TOKEN_TEXT_PREFIX)) != NULL; at++) {
+	for (const char *at = output; (at = strstr(at, TOKEN_TEXT_PREFIX)) != nullptr; at++) {
 		if (parse_stripped(text, strip_noise(at, LENGTH, text), &t, &failure) != 0)
 			continue;
 		if (found.id[0] != '\0' && strcmp(found.id, t.id) != 0)
@@ -134,7 +134,7 @@ bool token_secret_matches(const char *secret, const struct token *t)
 int access_secret_draw(char *ret_secret, struct error *err)
 {
 	const size_t n = strlen(ACCESS_SECRET_PREFIX);
-	(void)text_copy(ret_secret, ACCESS_SECRET_BYTES, ACCESS_SECRET_PREFIX);
+	text_copy(ret_secret, ACCESS_SECRET_BYTES, ACCESS_SECRET_PREFIX);
 	return draw_hex(ret_secret + n, ACCESS_SECRET_BYTES - n)
 	           ? 0
 	           : error_set(err, ERR_IO, "OpenSSL gives no random numbers");
@@ -144,14 +144,14 @@ const char *access_secret_id(const char *secret, char *buf)
 {
 	char hash[FINGERPRINT_BYTES];
 	token_secret_hash(secret, hash);
-	(void)text_format(buf, ACCESS_ID_BYTES, "%.*s", ACCESS_ID_BYTES - 1, hash);
+	text_format(buf, ACCESS_ID_BYTES, "%.*s", ACCESS_ID_BYTES - 1, hash);
 	return buf;
 }
 
 const char *access_secret_rotated_id(const char *secret, char *buf)
 {
 	const char *digits = access_is_secret(secret) ? secret + strlen(ACCESS_SECRET_PREFIX) : "";
-	(void)text_format(buf, ACCESS_ID_BYTES, "%.*s", ACCESS_ID_BYTES - 1, digits);
+	text_format(buf, ACCESS_ID_BYTES, "%.*s", ACCESS_ID_BYTES - 1, digits);
 	return buf;
 }
 

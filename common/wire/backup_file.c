@@ -23,7 +23,7 @@ int backup_file_find_snapshot(const uint8_t *bytes, size_t n, const uint8_t **re
 	uint64_t hash;
 	size_t n_snapshot;
 	const uint8_t *end = memchr(bytes, '\n', n < BACKUP_LINE_BYTES ? n : BACKUP_LINE_BYTES);
-	if (end != NULL)
+	if (end != nullptr)
 		memcpy(line, bytes, (size_t)(end - bytes));
 	if (sscanf(line, "ananta-backup 1 version=%" SCNu64 " bytes=%zu hash=%" SCNx64, &version, &n_snapshot, &hash) != 3)
 		return error_set(err, ERR_INVALID, "is not a backup of `anantactl cluster backup`");

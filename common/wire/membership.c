@@ -57,7 +57,7 @@ bool membership_deny(const struct store *store, struct membership_message *m)
 	if (m->is_denial || store->version == 0 || m->cluster_id != store->cluster.cluster_id)
 		return false;
 	const struct node_info *node = m->is_mux ? store_lookup_mux(store, m->name) : store_lookup_host(store, m->name);
-	if (node != NULL && !node->is_revoked && ip_addr_equal(&node->addr, &m->addr))
+	if (node != nullptr && !node->is_revoked && ip_addr_equal(&node->addr, &m->addr))
 		return false;
 	m->is_denial = true;
 	m->version = store->version;

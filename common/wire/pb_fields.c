@@ -17,7 +17,7 @@ static const ProtobufCFieldDescriptor *find(const ProtobufCMessageDescriptor *ty
 	const ProtobufCFieldDescriptor *d = &type->fields[*hint];
 	if (*hint >= type->n_fields || strcmp(d->name, f->member) != 0)
 		d = protobuf_c_message_descriptor_get_field_by_name(type, f->member);
-	CHECK(d != NULL);
+	CHECK(d != nullptr);
 	*hint = (unsigned)(d - type->fields) + 1;
 	return d;
 }
@@ -38,11 +38,11 @@ static bool put_addrs(struct arena *a, const struct field *f, const void *from, 
 	uint32_t n;
 	const struct ip_addr *items = (const void *)field_items(f, from, &n);
 	ProtobufCBinaryData *addrs = arena_array(a, n, sizeof *addrs);
-	for (uint32_t i = 0; addrs != NULL && i < n; i++)
+	for (uint32_t i = 0; addrs != nullptr && i < n; i++)
 		addrs[i] = pb_from_addr(&items[i]);
 	*pb_count(pb, d) = n;
 	*(ProtobufCBinaryData **)pb_slot(pb, d) = addrs;
-	return addrs != NULL;
+	return addrs != nullptr;
 }
 
 // The elements of a list that the field is about, as messages.
@@ -55,7 +55,7 @@ static bool put_list(struct arena *a, const struct field *f, const void *from, c
 	const char *items = field_items(f, from, &n);
 	ProtobufCMessage **messages = arena_array(a, n, sizeof *messages);
 	char *room = arena_array(a, n, type->sizeof_message);
-	if (messages == NULL || room == NULL)
+	if (messages == nullptr || room == nullptr)
 		return false;
 	for (uint32_t i = 0; i < n; i++) {
 		const char *item = items + (size_t)i * f->size;
@@ -76,7 +76,7 @@ static bool put_field(struct arena *a, const struct field *f, const char *from, 
 {
 	if (f->type == FIELD_UNKNOWN)
 		return pb_restore_fields(a, (const struct unknown_fields *)(from + f->offset), pb) == 0;
-	if (f->member == NULL)
+	if (f->member == nullptr)
 		return true;
 	const ProtobufCFieldDescriptor *d = find(pb->descriptor, f, hint);
 	const char *at = from + f->offset;
@@ -102,7 +102,7 @@ static bool put_field(struct arena *a, const struct field *f, const char *from, 
 		if (!((const struct optional_prefix *)at)->is_set)
 			return true;
 		*(ProtobufCMessage **)to = pb_from_fields(a, &prefix_record, at, d->descriptor);
-		return *(ProtobufCMessage **)to != NULL;
+		return *(ProtobufCMessage **)to != nullptr;
 	case FIELD_BYTES:
 		*(ProtobufCBinaryData *)to = (ProtobufCBinaryData){ f->size, (uint8_t *)(uintptr_t)at };
 		return true;
@@ -110,7 +110,7 @@ static bool put_field(struct arena *a, const struct field *f, const char *from, 
 		if (!f->is_required && !fields_are_set(f->record, at))
 			return true;
 		*(ProtobufCMessage **)to = pb_from_fields(a, f->record, at, d->descriptor);
-		return *(ProtobufCMessage **)to != NULL;
+		return *(ProtobufCMessage **)to != nullptr;
 	case FIELD_ADDRS: return put_addrs(a, f, from, d, pb);
 	case FIELD_LIST:
 	case FIELD_ALLOW:
@@ -138,7 +138,7 @@ ProtobufCMessage *pb_from_fields(struct arena *a, const struct record *record, c
                                  const ProtobufCMessageDescriptor *type)
 {
 	ProtobufCMessage *pb = arena_array(a, 1, type->sizeof_message);
-	return pb != NULL && fill(a, record, from, type, pb) ? pb : NULL;
+	return pb != nullptr && fill(a, record, from, type, pb) ? pb : nullptr;
 }
 
 // ---- how large it is at most ----
@@ -198,7 +198,7 @@ static int take_number(const char *record, const struct field *f, uint64_t value
 	if (!fits || (f->is_closed && (value < f->least || value > f->most)))
 		return error_set(err, ERR_MALFORMED, "%s that cannot be: %s %llu", record, f->member,
 		                 (unsigned long long)value);
-	bool is_beyond = f->name == NULL && f->most != 0 && value > f->most;
+	bool is_beyond = f->name == nullptr && f->most != 0 && value > f->most;
 	field_set_number(f, to, is_beyond ? f->standard : value);
 	return 0;
 }
@@ -206,7 +206,7 @@ static int take_number(const char *record, const struct field *f, uint64_t value
 // How many of n elements are read; more than n: they are too many.
 static size_t admit(const struct field *f, size_t n)
 {
-	bool is_document = f->name != NULL; // whose limits are another's
+	bool is_document = f->name != nullptr; // whose limits are another's
 	size_t most = is_document && (f->type == FIELD_LIST || f->type == FIELD_ADDRS) ? LIMIT_DIPS_PER_VIP : f->most;
 	if (most == 0 || n <= most)
 		return n;
@@ -223,7 +223,7 @@ static int take_list(const struct field *f, const ProtobufCMessage *pb, const Pr
 	if (n == 0)
 		return 0;
 	char *items = field_extend(f, to, (uint32_t)n);
-	if (items == NULL)
+	if (items == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	int code = 0;
 	for (size_t i = 0; code == 0 && i < n; i++) {
@@ -251,7 +251,7 @@ static int take_field(const char *record, const struct field *f, const ProtobufC
 {
 	if (f->type == FIELD_UNKNOWN)
 		return pb_keep_fields(pb, (struct unknown_fields *)(to + f->offset), err);
-	if (f->member == NULL)
+	if (f->member == nullptr)
 		return 0;
 	const ProtobufCFieldDescriptor *d = find(pb->descriptor, f, hint);
 	const void *from = pb_slot(pb, d);
@@ -269,13 +269,13 @@ static int take_field(const char *record, const struct field *f, const ProtobufC
 		return f->is_required ? pb_to_addr(from, (struct ip_addr *)at, err)
 		                      : pb_to_addr_or_none(from, (struct ip_addr *)at, err);
 	case FIELD_PREFIX:
-		if (*(ProtobufCMessage *const *)from == NULL)
+		if (*(ProtobufCMessage *const *)from == nullptr)
 			return 0;
 		((struct optional_prefix *)at)->is_set = true;
 		return pb_to_fields(*(ProtobufCMessage *const *)from, &prefix_record, at, err);
 	case FIELD_BYTES: return take_bytes(f, from, at, err);
 	case FIELD_BLOCK:
-		if (*(ProtobufCMessage *const *)from == NULL)
+		if (*(ProtobufCMessage *const *)from == nullptr)
 			return f->is_closed ? error_set(err, ERR_MALFORMED, "%s: is missing", f->member) : 0;
 		return pb_to_fields(*(ProtobufCMessage *const *)from, f->record, at, err);
 	case FIELD_LIST:

@@ -30,7 +30,7 @@ static bool put_changes(struct arena *a, const struct field *f, const void *memb
 	const struct change_list *changes = member;
 	*pb_count(pb, d) = changes->n;
 	*(Ananta__Change ***)pb_slot(pb, d) = pb_from_changes(a, changes);
-	return *(Ananta__Change ***)pb_slot(pb, d) != NULL;
+	return *(Ananta__Change ***)pb_slot(pb, d) != nullptr;
 }
 
 static int take_changes(const struct field *f, const ProtobufCMessage *pb, const ProtobufCFieldDescriptor *d,
@@ -52,7 +52,7 @@ static bool put_leases(struct arena *a, const struct field *f, const void *membe
 	if (leases->n == 0 && !f->is_required)
 		return true;
 	*(Ananta__Leases **)pb_slot(pb, d) = pb_from_leases(a, leases);
-	return *(Ananta__Leases **)pb_slot(pb, d) != NULL;
+	return *(Ananta__Leases **)pb_slot(pb, d) != nullptr;
 }
 
 static int take_leases(const struct field *f, const ProtobufCMessage *pb, const ProtobufCFieldDescriptor *d,
@@ -71,24 +71,24 @@ static bool put_vip(struct arena *a, const struct field *f, const void *member, 
                     const ProtobufCFieldDescriptor *d)
 {
 	const struct vip_config *vip = *(struct vip_config *const *)member;
-	if (vip == NULL)
+	if (vip == nullptr)
 		return true;
 	*(Ananta__VipConfig **)pb_slot(pb, d) = pb_from_vip(a, vip);
-	return *(Ananta__VipConfig **)pb_slot(pb, d) != NULL;
+	return *(Ananta__VipConfig **)pb_slot(pb, d) != nullptr;
 }
 
 static int take_vip(const struct field *f, const ProtobufCMessage *pb, const ProtobufCFieldDescriptor *d, void *member,
                     struct error *err)
 {
 	const Ananta__VipConfig *vip = *(Ananta__VipConfig **)pb_slot(pb, d);
-	return vip != NULL ? pb_to_vip(vip, member, err) : 0;
+	return vip != nullptr ? pb_to_vip(vip, member, err) : 0;
 }
 static const struct pb_codec vip_codec = { put_vip, take_vip };
 
 static void release_vip(void *member)
 {
 	vip_config_destroy(*(struct vip_config **)member);
-	*(struct vip_config **)member = NULL;
+	*(struct vip_config **)member = nullptr;
 }
 
 // These two handle a pointer to an object whose kind has a record. The row's `standard` is that kind.
@@ -96,25 +96,25 @@ static bool put_object(struct arena *a, const struct field *f, const void *membe
                        const ProtobufCFieldDescriptor *d)
 {
 	const void *object = *(void *const *)member;
-	if (object == NULL)
+	if (object == nullptr)
 		return true;
 	*(ProtobufCMessage **)pb_slot(pb, d) =
 		pb_from_fields(a, object_type_of(f->standard)->record, object, d->descriptor);
-	return *(ProtobufCMessage **)pb_slot(pb, d) != NULL;
+	return *(ProtobufCMessage **)pb_slot(pb, d) != nullptr;
 }
 
 static int take_object(const struct field *f, const ProtobufCMessage *pb, const ProtobufCFieldDescriptor *d,
                        void *member, struct error *err)
 {
 	const ProtobufCMessage *from = *(ProtobufCMessage **)pb_slot(pb, d);
-	return from != NULL ? pb_to_owned(from, f->standard, member, err) : 0;
+	return from != nullptr ? pb_to_owned(from, f->standard, member, err) : 0;
 }
 static const struct pb_codec object_codec = { put_object, take_object };
 
 static void release_object(enum object_kind kind, void **object)
 {
 	object_destroy(kind, *object);
-	*object = NULL;
+	*object = nullptr;
 }
 
 static void release_group(void *member)
@@ -136,10 +136,10 @@ static bool put_settings(struct arena *a, const struct field *f, const void *mem
                          const ProtobufCFieldDescriptor *d)
 {
 	const struct cluster_settings *settings = *(struct cluster_settings *const *)member;
-	if (settings == NULL)
+	if (settings == nullptr)
 		return true;
 	*(Ananta__ClusterSettings **)pb_slot(pb, d) = pb_from_settings(a, settings);
-	return *(Ananta__ClusterSettings **)pb_slot(pb, d) != NULL;
+	return *(Ananta__ClusterSettings **)pb_slot(pb, d) != nullptr;
 }
 
 static int take_settings(const struct field *f, const ProtobufCMessage *pb, const ProtobufCFieldDescriptor *d,
@@ -147,17 +147,17 @@ static int take_settings(const struct field *f, const ProtobufCMessage *pb, cons
 {
 	const Ananta__ClusterSettings *from = *(Ananta__ClusterSettings **)pb_slot(pb, d);
 	struct cluster_settings **to = member;
-	if (from == NULL)
+	if (from == nullptr)
 		return 0;
 	*to = memory_array(1, sizeof **to);
-	return *to != NULL ? pb_to_settings(from, *to, err) : error_set(err, ERR_NO_MEMORY, "out of memory");
+	return *to != nullptr ? pb_to_settings(from, *to, err) : error_set(err, ERR_NO_MEMORY, "out of memory");
 }
 static const struct pb_codec settings_codec = { put_settings, take_settings };
 
 static void release_settings(void *member)
 {
 	memory_free(*(struct cluster_settings **)member);
-	*(struct cluster_settings **)member = NULL;
+	*(struct cluster_settings **)member = nullptr;
 }
 
 // A text of any length, with its line ends.
@@ -166,7 +166,7 @@ static bool put_lines(struct arena *a, const struct field *f, const void *member
 {
 	char *text = *(char *const *)member;
 	*(ProtobufCBinaryData *)pb_slot(pb, d) =
-		(ProtobufCBinaryData){ .len = text != NULL ? strlen(text) : 0, .data = (uint8_t *)text };
+		(ProtobufCBinaryData){ .len = text != nullptr ? strlen(text) : 0, .data = (uint8_t *)text };
 	return true;
 }
 
@@ -174,18 +174,18 @@ static int take_lines(const struct field *f, const ProtobufCMessage *pb, const P
                       void *member, struct error *err)
 {
 	const ProtobufCBinaryData *data = pb_slot(pb, d);
-	char *text = data->len > 0 ? memory_array(data->len + 1, 1) : NULL;
-	if (text != NULL)
+	char *text = data->len > 0 ? memory_array(data->len + 1, 1) : nullptr;
+	if (text != nullptr)
 		memcpy(text, data->data, data->len);
 	*(char **)member = text;
-	return text != NULL || data->len == 0 ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
+	return text != nullptr || data->len == 0 ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
 }
 const struct pb_codec lines_codec = { put_lines, take_lines };
 
 void release_lines(void *member)
 {
 	memory_free(*(char **)member);
-	*(char **)member = NULL;
+	*(char **)member = nullptr;
 }
 
 // The bytes of a part of the state.
@@ -205,8 +205,8 @@ static int take_data(const struct field *f, const ProtobufCMessage *pb, const Pr
 	if (data->len == 0)
 		return 0;
 	part->bytes = memory_copy(data->data, data->len);
-	part->n_bytes = part->bytes != NULL ? data->len : 0;
-	return part->bytes != NULL ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
+	part->n_bytes = part->bytes != nullptr ? data->len : 0;
+	return part->bytes != nullptr ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
 }
 static const struct pb_codec data_codec = { put_data, take_data };
 
@@ -224,9 +224,9 @@ static bool put_counter_text(struct arena *a, const struct field *f, const void 
 	if (c->label[0] == '\0')
 		return true;
 	to->name = arena_array(a, COUNTER_TEXT_BYTES, 1);
-	if (to->name != NULL)
+	if (to->name != nullptr)
 		counter_format(c, to->name);
-	return to->name != NULL;
+	return to->name != nullptr;
 }
 
 static int take_counter_text(const struct field *f, const ProtobufCMessage *pb, const ProtobufCFieldDescriptor *d,
@@ -242,7 +242,7 @@ static int take_counter_text(const struct field *f, const ProtobufCMessage *pb, 
 	return code;
 }
 static const struct pb_codec counter_codec = { put_counter_text, take_counter_text };
-#define release_counter NULL
+#define release_counter nullptr
 
 // An error's code and text; programs of a later version may have further codes and longer texts. An error that is
 // required is the message Error, which also has the values of struct error.
@@ -287,7 +287,7 @@ static int take_error(const struct field *f, const ProtobufCMessage *pb, const P
 	return 0;
 }
 static const struct pb_codec error_codec = { put_error, take_error };
-#define release_error NULL
+#define release_error nullptr
 
 // An array of uint64_t, without the zeros at its end. Further elements of a later version are ignored.
 static bool put_counts(struct arena *a, const struct field *f, const void *member, ProtobufCMessage *pb,
@@ -311,7 +311,7 @@ static int take_counts(const struct field *f, const ProtobufCMessage *pb, const 
 	return 0;
 }
 static const struct pb_codec counts_codec = { put_counts, take_counts };
-#define release_counts NULL
+#define release_counts nullptr
 
 // ---- what the state keeps ----
 
@@ -1220,8 +1220,8 @@ static int take_packet(const struct field *f, const ProtobufCMessage *pb, const 
 	struct captured_packet *p = (void *)((char *)member - offsetof(struct captured_packet, bytes));
 	const ProtobufCBinaryData *data = pb_slot(pb, d);
 	p->bytes = memory_copy(data->data, data->len);
-	p->n_bytes = p->bytes != NULL ? data->len : 0;
-	return p->bytes != NULL ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
+	p->n_bytes = p->bytes != nullptr ? data->len : 0;
+	return p->bytes != nullptr ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
 }
 static const struct pb_codec packet_codec = { put_packet, take_packet };
 
@@ -1229,7 +1229,7 @@ static void release_packet(void *member)
 {
 	struct captured_packet *p = (void *)((char *)member - offsetof(struct captured_packet, bytes));
 	memory_free(p->bytes);
-	p->bytes = NULL;
+	p->bytes = nullptr;
 	p->n_bytes = 0;
 }
 
@@ -1425,7 +1425,7 @@ RECORD_OF(audit_page, "a page of the audit record");
 ROWS(ping) = { { MESSAGE("pause_ms", pause_ms) } };
 RECORD_OF(ping, "a ping");
 
-static const struct record empty_record = { "nothing", NULL, 0, NULL };
+static const struct record empty_record = { "nothing", nullptr, 0, nullptr };
 
 #define WHOLE(type, number, record)                                          \
 	{                                                                        \

@@ -53,7 +53,7 @@ static __always_inline bool can_have_alias(const struct packet *p, bool is_reply
 
 static __always_inline bool alias_is(const struct shared_alias *alias, const struct shared_addr *addr, __be16 port)
 {
-	if (alias == NULL)
+	if (alias == nullptr)
 		return false;
 	return alias->port == port && addr_equal(&alias->addr, addr);
 }
@@ -64,12 +64,12 @@ __noinline int aliases_on_delivered(struct __sk_buff *skb)
 	struct shared_tuple t;
 	struct packet p;
 	void *table = alias_table();
-	if (table == NULL || !parse_frame(skb, &p) || !can_have_alias(&p, false, &t))
+	if (table == nullptr || !parse_frame(skb, &p) || !can_have_alias(&p, false, &t))
 		return 0;
 	struct shared_alias delivery = { .addr = t.local, .port = t.local_port };
 	if (p.protocol == IPPROTO_TCP)
 		delivery.has_seq = LOAD(skb, p.l4_off + offsetof(struct segment, seq), &delivery.seq);
-	struct shared_alias *last = bpf_map_lookup_elem(table, alias_key(&t, ALIAS_CLIENT, (struct shared_addr){ 0 }, 0));
+	struct shared_alias *last = bpf_map_lookup_elem(table, alias_key(&t, ALIAS_CLIENT, (struct shared_addr){}, 0));
 	if (alias_is(last, &delivery.addr, delivery.port))
 		*last = delivery;
 	else
@@ -83,12 +83,12 @@ static __always_inline const struct shared_alias *find_pair(void *table, struct 
                                                             enum shared_alias_kind kind)
 {
 	const struct shared_alias *there = bpf_map_lookup_elem(table, alias_key(t, kind, p->src, p->l4.src_port));
-	if (there == NULL)
-		return NULL;
+	if (there == nullptr)
+		return nullptr;
 	const enum shared_alias_kind other = kind == ALIAS_POD ? ALIAS_DELIVERED : ALIAS_POD;
 	const struct shared_alias *back = bpf_map_lookup_elem(table, alias_key(t, other, there->addr, there->port));
 	if (!alias_is(back, &p->src, p->l4.src_port))
-		return NULL;
+		return nullptr;
 	return there;
 }
 
@@ -116,9 +116,9 @@ static __always_inline bool answers(const struct __sk_buff *skb, const struct pa
 SUBPROGRAM int aliases_resolve(struct __sk_buff *skb, const struct packet *p, struct shared_alias *ret_source)
 {
 	struct shared_tuple t;
-	struct segment s = { 0 };
+	struct segment s = {};
 	void *table = alias_table();
-	if (table == NULL || p == NULL || ret_source == NULL)
+	if (table == nullptr || p == nullptr || ret_source == nullptr)
 		return false;
 	if (!can_have_alias(p, true, &t))
 		return false;
@@ -127,12 +127,12 @@ SUBPROGRAM int aliases_resolve(struct __sk_buff *skb, const struct packet *p, st
 	if ((s.flags & TCP_SYN) != 0)
 		bpf_map_delete_elem(table, alias_key(&t, ALIAS_POD, p->src, p->l4.src_port));
 	const struct shared_alias *source = find_pair(table, &t, p, ALIAS_POD);
-	if (source != NULL) {
+	if (source != nullptr) {
 		*ret_source = *source;
 		return true;
 	}
-	source = bpf_map_lookup_elem(table, alias_key(&t, ALIAS_CLIENT, (struct shared_addr){ 0 }, 0));
-	if (source == NULL || !answers(skb, p, &s, source))
+	source = bpf_map_lookup_elem(table, alias_key(&t, ALIAS_CLIENT, (struct shared_addr){}, 0));
+	if (source == nullptr || !answers(skb, p, &s, source))
 		return false;
 	const struct shared_alias delivered = *source; // older kernels take values only from the stack
 	const struct shared_alias pod = { .addr = p->src, .port = p->l4.src_port, .link = skb->ifindex };
@@ -147,7 +147,7 @@ SUBPROGRAM int aliases_resolve(struct __sk_buff *skb, const struct packet *p, st
 // Returns true if the packet is a reply all the same, and now has the delivered source.
 static __always_inline bool aliases_remove(struct __sk_buff *skb, struct packet *p)
 {
-	struct shared_alias source = { 0 };
+	struct shared_alias source = {};
 	if (!aliases_resolve(skb, p, &source))
 		return false;
 	const struct shared_addr pod = p->src;
@@ -167,12 +167,12 @@ SUBPROGRAM int aliases_put_back(struct __sk_buff *skb, struct packet *p)
 {
 	struct shared_tuple t;
 	void *table = alias_table();
-	if (table == NULL || p == NULL)
+	if (table == nullptr || p == nullptr)
 		return false;
 	if (!parse_frame(skb, p) || !can_have_alias(p, true, &t))
 		return false;
 	const struct shared_alias *pod = find_pair(table, &t, p, ALIAS_DELIVERED);
-	if (pod == NULL || pod->link != skb->ifindex) // the plugin may be missing on another interface
+	if (pod == nullptr || pod->link != skb->ifindex) // the plugin may be missing on another interface
 		return false;
 	t.local = pod->addr;
 	translate(skb, p, &t.local, join_ports(pod->port, p->l4.dst_port), true);
@@ -185,11 +185,11 @@ SUBPROGRAM int aliases_forget(const struct packet *p)
 {
 	struct shared_tuple t;
 	void *table = alias_table();
-	if (table == NULL || p == NULL)
+	if (table == nullptr || p == nullptr)
 		return 0;
 	if (!can_have_alias(p, true, &t))
 		return 0;
-	if (bpf_map_lookup_elem(table, alias_key(&t, ALIAS_DELIVERED, t.local, t.local_port)) != NULL)
+	if (bpf_map_lookup_elem(table, alias_key(&t, ALIAS_DELIVERED, t.local, t.local_port)) != nullptr)
 		bpf_map_delete_elem(table, &t);
 	return 0;
 }

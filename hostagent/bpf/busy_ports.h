@@ -25,7 +25,7 @@ __noinline int hold_of_new_datagram(__u32 port)
 {
 	struct port_rate *r = bpf_map_lookup_elem(&port_rates, &(__u32){ port % SHARED_PORT_BINS });
 	const __u32 second = coarse_now_ns() / 1000000000;
-	if (r == NULL)
+	if (r == nullptr)
 		return HOLD_CALM;
 	if (second > r->second) {
 		const bool was_busy = r->second + 1 == second && r->n >= settings.n_calm_per_s;

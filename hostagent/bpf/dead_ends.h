@@ -15,10 +15,10 @@ struct {
 SUBPROGRAM int note_if_dead_end(const struct packet *p)
 {
 	struct shared_unanswered *last = bpf_map_lookup_elem(&unanswered, &(__u32){ 0 });
-	if (p == NULL || last == NULL)
+	if (p == nullptr || last == nullptr)
 		return 0;
 	const struct shared_route *route = routes_lookup(&p->src);
-	if (route == NULL || !route->is_dead_end)
+	if (route == nullptr || !route->is_dead_end)
 		return 0;
 	last->client = p->src;
 	last->n_syns++;

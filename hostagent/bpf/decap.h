@@ -35,7 +35,7 @@ static __always_inline bool is_mux(const struct shared_addr *aligned, __u32 ttl)
 	const __u32 at = cache_absorb(addr[0], addr[1] ^ addr[1] >> 32) >> (64 - KNOWN_MUX_BITS);
 	const struct shared_summary *s = find_summary();
 	struct known_mux *known = bpf_map_lookup_elem(&known_muxes, &at);
-	if (known == NULL || s == NULL)
+	if (known == nullptr || s == nullptr)
 		return false;
 	struct known_mux now = { { addr[0], addr[1] }, 1ull + s->mux_generation, 0 };
 	if (known->generation == now.generation && known->addr[0] == now.addr[0] && known->addr[1] == now.addr[1])
@@ -68,7 +68,7 @@ static __always_inline void cache_on_forwarded(struct __sk_buff *skb)
 	struct cache_head *head = find_head();
 	__u8 protocol = 0;
 	const __u32 off = has_type(skb, ETH_P_IP) ? offsetof(struct iphdr, protocol) : offsetof(struct ipv6hdr, nexthdr);
-	if (head == NULL)
+	if (head == nullptr)
 		return;
 	if (LOAD(skb, ETH_BYTES + off, &protocol) && protocol == IPPROTO_TCP)
 		head->forwards_until_ns = coarse_now_ns() + FORWARDING_NS;
@@ -78,14 +78,14 @@ static __always_inline void cache_on_forwarded(struct __sk_buff *skb)
 static __always_inline bool may_be_forwarded(void)
 {
 	const struct cache_head *head = find_head();
-	return head == NULL || head->forwards_until_ns > coarse_now_ns();
+	return head == nullptr || head->forwards_until_ns > coarse_now_ns();
 }
 
 // Returns true if no worker has renewed the cache's deadline within the last AWAY_NS.
 static __always_inline bool is_agent_away(void)
 {
 	const struct cache_head *head = find_head();
-	return head != NULL && head->until_ns + AWAY_NS < coarse_now_ns() + CACHE_DEADLINE_US * 1000ull;
+	return head != nullptr && head->until_ns + AWAY_NS < coarse_now_ns() + CACHE_DEADLINE_US * 1000ull;
 }
 
 // Removes the outer header, and gives the packet the entry's address as its destination, and these ports.
@@ -194,7 +194,7 @@ static __always_inline bool refuses_large(const struct __sk_buff *skb, const str
 {
 	if (skb->gso_size == 0)
 		return false;
-	return e != NULL && e->link != 0 ? (e->traits & CACHE_TAKES_LARGE) == 0 : may_be_forwarded();
+	return e != nullptr && e->link != 0 ? (e->traits & CACHE_TAKES_LARGE) == 0 : may_be_forwarded();
 }
 
 // Decapsulates a packet by the port entry at `place`, if its flow has a permit. Returns PUNT_NONE if it has done so,
@@ -206,7 +206,7 @@ static __always_inline __u32 decap_by_port(struct __sk_buff *skb, struct packet 
 	const struct cache_entry *e = entry_at(place);
 	if (refuses_large(skb, e))
 		return PUNT_LARGE_FRAME;
-	if (e == NULL)
+	if (e == nullptr)
 		return PUNT_NO_ENTRY;
 	if (must_wait(info))
 		return PUNT_ORDER;
@@ -315,7 +315,7 @@ static __always_inline bool takes_tunnel_to(const struct cache_entry *e, const s
 SUBPROGRAM int find_serve_place(const struct cache_key *of_flow, const struct shared_addr *tunnel_dst)
 {
 	const struct cache_head *head = find_head();
-	if (of_flow == NULL || tunnel_dst == NULL || head == NULL)
+	if (of_flow == nullptr || tunnel_dst == nullptr || head == nullptr)
 		return NO_PLACE;
 	const struct cache_key key = cache_serve_key(of_flow, tunnel_dst);
 	return find_place(&key, cache_hash(&key, head->seed));
@@ -338,8 +338,8 @@ static __always_inline __u64 decap_known(struct __sk_buff *skb, bool is_ip6)
 	if (reason != PUNT_NONE)
 		return reason;
 	__u32 place = find_flow_place(&info);
-	struct cache_entry *e = place != (__u32)NO_PLACE ? entry_at(place) : NULL;
-	if (e != NULL && takes_tunnel_to(e, &tunnel_dst))
+	struct cache_entry *e = place != (__u32)NO_PLACE ? entry_at(place) : nullptr;
+	if (e != nullptr && takes_tunnel_to(e, &tunnel_dst))
 		return (union finding){ { decap_by_flow(skb, &p, &info, e), place, 0 } }.word;
 	place = find_serve_place(&info.key, &tunnel_dst);
 	const __u32 outcome = decap_by_port(skb, &p, &info, place);

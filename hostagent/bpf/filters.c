@@ -20,7 +20,7 @@ __noinline int deliver_with_care(struct __sk_buff *skb)
 		return (int)bpf_redirect(settings.machine_peer, BPF_F_INGRESS);
 	aliases_on_delivered(skb);
 	const struct shared_route *route = routes_lookup(&p.src);
-	if (route == NULL || route->arrival == 0)
+	if (route == nullptr || route->arrival == 0)
 		return to_machine(skb);
 	return to_arrival(skb, route);
 }
@@ -30,7 +30,7 @@ __noinline int deliver_with_care(struct __sk_buff *skb)
 static __always_inline int deliver(struct __sk_buff *skb)
 {
 	skb->tc_index = DELIVERED;
-	if (is_filled(SHARED_ROUTES) || alias_table() != NULL)
+	if (is_filled(SHARED_ROUTES) || alias_table() != nullptr)
 		return deliver_with_care(skb);
 	return to_machine(skb);
 }
@@ -39,8 +39,8 @@ static __always_inline int deliver(struct __sk_buff *skb)
 // from a DIP that moves.
 SUBPROGRAM int is_for_agent(struct __sk_buff *skb, const struct packet *p)
 {
-	struct packet inner = { 0 };
-	if (p == NULL || p->fragment == LATER_FRAGMENT)
+	struct packet inner = {};
+	if (p == nullptr || p->fragment == LATER_FRAGMENT)
 		return false;
 	if (parse_ip(skb, p->l4_off, p->protocol == IPPROTO_IPV6, &inner)) {
 		if (has(&vips, &inner.dst))
@@ -75,7 +75,7 @@ static __always_inline int deliver_cached(struct __sk_buff *skb, union finding f
 	const struct cache_entry *e = entry_at(found.entry_place);
 	if (skb->vlan_present) // a priority tag
 		bpf_skb_vlan_pop(skb);
-	if (e != NULL && e->link != 0)
+	if (e != nullptr && e->link != 0)
 		return to_vm(skb, e, skb->gso_size != 0 ? WAS_TUNNELED : 0);
 	if (found.outcome == CARRIED_SPECIAL && !flows_on_delivered(skb, SAME_PERMIT))
 		return TC_ACT_SHOT;
@@ -146,7 +146,7 @@ static __always_inline void forget_delivery(struct __sk_buff *skb)
 // Lets a packet leave by this interface. One from the agent or its cache may need its alias.
 static __always_inline int pass_sent(struct __sk_buff *skb, struct packet *p)
 {
-	if (skb->tc_index != SENT || alias_table() == NULL)
+	if (skb->tc_index != SENT || alias_table() == nullptr)
 		return NOT_OURS;
 	if (aliases_put_back(skb, p))
 		skb->tc_index = HAS_ALIAS;
@@ -156,7 +156,7 @@ static __always_inline int pass_sent(struct __sk_buff *skb, struct packet *p)
 static __always_inline bool needs_agent(struct __sk_buff *skb, struct packet *p)
 {
 	if (flows_on_sent(skb, p)) {
-		if (alias_table() != NULL)
+		if (alias_table() != nullptr)
 			aliases_forget(p);
 		return true;
 	}
@@ -165,7 +165,7 @@ static __always_inline bool needs_agent(struct __sk_buff *skb, struct packet *p)
 	// A packet that the machine only routes back to the wire is another sender's, and has its leased port already.
 	if (skb->ingress_ifindex != settings.uplink && is_source(&p->src))
 		return true;
-	return alias_table() != NULL && aliases_remove(skb, p);
+	return alias_table() != nullptr && aliases_remove(skb, p);
 }
 
 // The agent gets the machine's packet, unless its cache carries it.
@@ -207,12 +207,12 @@ int ananta_ingress(struct __sk_buff *skb)
 SEC("tc")
 int ananta_egress(struct __sk_buff *skb)
 {
-	struct packet p = { 0 };
+	struct packet p = {};
 	struct ethernet spare;
 	note_activity(EGRESS);
 	forget_delivery(skb);
 	const struct ethernet *e = HEADER(TC_FRAME(skb), 0, &spare);
-	if (is_tagged(skb) || e == NULL)
+	if (is_tagged(skb) || e == nullptr)
 		return NOT_OURS;
 	if (is_sent(skb) && is_data_to_wire(skb, e))
 		return pass_sent(skb, &p);
@@ -234,7 +234,7 @@ int ananta_egress(struct __sk_buff *skb)
 SEC("tc")
 int ananta_other_in(struct __sk_buff *skb)
 {
-	struct packet p = { 0 };
+	struct packet p = {};
 	forget_sending(skb);
 	if (is_delivered(skb))
 		return pass_delivered(skb);
@@ -246,7 +246,7 @@ int ananta_other_in(struct __sk_buff *skb)
 SEC("tc")
 int ananta_other_out(struct __sk_buff *skb)
 {
-	struct packet p = { 0 };
+	struct packet p = {};
 	forget_delivery(skb);
 	if (is_sent(skb))
 		return pass_sent(skb, &p);
@@ -267,7 +267,7 @@ int ananta_other_out(struct __sk_buff *skb)
 SEC("tc")
 int ananta_send(struct __sk_buff *skb)
 {
-	struct packet p = { 0 };
+	struct packet p = {};
 	if (has_type(skb, CACHE_REQUEST_TYPE)) {
 		answer_request(skb);
 		return (int)bpf_redirect(settings.port_peer, 0);
@@ -323,7 +323,7 @@ __noinline int deliver_own_call(struct __sk_buff *skb)
 SEC("tc")
 int ananta_deliver(struct __sk_buff *skb)
 {
-	struct packet p = { 0 };
+	struct packet p = {};
 	if (skb->pkt_type == PACKET_MULTICAST)
 		return TC_ACT_SHOT;
 	if (!parse_frame(skb, &p) || is_nd(&p))
@@ -346,7 +346,7 @@ int ananta_deliver(struct __sk_buff *skb)
 SEC("tc")
 int ananta_reply(struct __sk_buff *skb)
 {
-	struct packet p = { 0 };
+	struct packet p = {};
 	if (skb->tc_index == CHECKSUM_PROBE)
 		return answer_checksum_probe(skb);
 	if (is_from_here(skb))

@@ -27,11 +27,11 @@ static __always_inline const struct cache_entry *find_entry_of_permit(__u64 perm
 {
 	const __u32 place = cache_place_of_permit(permit);
 	const struct cache_set *set = find_set(place / CACHE_WAYS);
-	if (set == NULL || *(const volatile __u16 *)&set->tags[place % CACHE_WAYS] < CACHE_FIRST_TAG)
-		return NULL;
+	if (set == nullptr || *(const volatile __u16 *)&set->tags[place % CACHE_WAYS] < CACHE_FIRST_TAG)
+		return nullptr;
 	const struct cache_entry *e = &set->entries[place % CACHE_WAYS];
 	if (cache_permit(place, e->version) != permit)
-		return NULL;
+		return nullptr;
 	return e;
 }
 
@@ -122,7 +122,7 @@ static __always_inline void renew_permit(struct shared_record *r, __u64 permit)
 		return;
 	const struct cache_entry *e = find_entry_of_permit(permit);
 	r->is_forgotten = false;
-	if (e != NULL)
+	if (e != nullptr)
 		give_permit(r, e, permit);
 	else
 		r->permit = 0;
@@ -142,8 +142,8 @@ __noinline int flows_on_received(struct __sk_buff *skb, __u64 permit, enum arriv
 {
 	struct packet p;
 	struct shared_tuple t;
-	struct segment s = { 0 };
-	struct flow f = { 0 };
+	struct segment s = {};
+	struct flow f = {};
 	const bool is_direct = arrival == DIRECT;
 	if (!parse_frame(skb, &p) || !tuple_of(&p, false, &t))
 		return 0;
@@ -285,14 +285,14 @@ static __always_inline bool answers_delivery(struct __sk_buff *skb, struct packe
 // `p`. The packet of a remapped connection gets its client's own port back.
 SUBPROGRAM int flows_on_sent(struct __sk_buff *skb, struct packet *p)
 {
-	if (p == NULL)
+	if (p == nullptr)
 		return false;
 	const bool is_ours = answers_delivery(skb, p);
 	if (p->fragment == WHOLE)
 		return is_ours;
 	const struct shared_tuple datagram = { .local = p->src, .remote = p->dst, .protocol = p->fragment_id };
 	if (p->fragment == LATER_FRAGMENT)
-		return bpf_map_lookup_elem(&fragments, &datagram) != NULL;
+		return bpf_map_lookup_elem(&fragments, &datagram) != nullptr;
 	if (is_ours)
 		bpf_map_update_elem(&fragments, &datagram, &(__u32){ 0 }, BPF_ANY);
 	else

@@ -89,8 +89,8 @@ static __always_inline enum punt_reason open_flow(struct __sk_buff *skb, struct 
 {
 	const struct cache_entry *e = entry_at(entry_place);
 	const __u64 events = record_event_bit(EVENT_ASKED);
-	struct flow f = { 0 };
-	if (e == NULL)
+	struct flow f = {};
+	if (e == nullptr)
 		return PUNT_NO_ENTRY;
 	const __u64 permit = cache_permit(entry_place, e->version);
 	enum punt_reason reason = check_opening(e, p, info, mark);

@@ -21,7 +21,7 @@ static __always_inline bool is_own_call(const struct packet *p)
 static __always_inline void note_caller(const struct shared_own_call *call, const struct shared_addr *caller)
 {
 	const struct shared_addr *known = bpf_map_lookup_elem(&own_calls, call);
-	if (known != NULL ? !addr_equal(known, caller) : !is_own(caller))
+	if (known != nullptr ? !addr_equal(known, caller) : !is_own(caller))
 		bpf_map_update_elem(&own_calls, call, caller, BPF_ANY);
 }
 
@@ -41,6 +41,6 @@ static __always_inline struct shared_addr own_calls_find_caller(const struct pac
 	struct shared_own_call call = { .is_ip6 = reply->is_ip6 };
 	if (has_ports(reply))
 		call = (struct shared_own_call){ reply->l4.dst_port, reply->l4.src_port, reply->is_ip6 };
-	const struct shared_addr *caller = is_filled(SHARED_ROUTES) ? bpf_map_lookup_elem(&own_calls, &call) : NULL;
-	return caller != NULL ? *caller : of_family(settings.own, reply->is_ip6);
+	const struct shared_addr *caller = is_filled(SHARED_ROUTES) ? bpf_map_lookup_elem(&own_calls, &call) : nullptr;
+	return caller != nullptr ? *caller : of_family(settings.own, reply->is_ip6);
 }

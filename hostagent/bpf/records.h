@@ -55,8 +55,8 @@ static __always_inline struct record_block *find_small_block(__u32 number)
 static __always_inline struct record_block *find_large_block(__u32 number)
 {
 	void *large = bpf_map_lookup_elem(&large_records, &(__u32){ 0 });
-	if (large == NULL)
-		return NULL;
+	if (large == nullptr)
+		return nullptr;
 	return bpf_map_lookup_elem(large, &number);
 }
 
@@ -73,7 +73,7 @@ static __always_inline bool flow_at(__u32 place, struct flow *f)
 	if (place == (__u32)NO_RECORD)
 		return false;
 	f->block = number < RECORD_SMALL_BLOCKS ? find_small_block(number) : find_large_block(number - RECORD_SMALL_BLOCKS);
-	if (f->block == NULL)
+	if (f->block == nullptr)
 		return false;
 	f->record = &f->block->records[slot_of(place)];
 	f->place = place;
@@ -118,12 +118,12 @@ __noinline int search_records(__u64 hash)
 {
 	__u32 number = record_block_of(hash, settings.n_large_blocks);
 	const struct record_block *b = find_large_block(number);
-	int slot = b != NULL ? record_search(b, hash) : NO_RECORD;
+	int slot = b != nullptr ? record_search(b, hash) : NO_RECORD;
 	if (slot != NO_RECORD)
 		return (int)((RECORD_SMALL_BLOCKS + number) * RECORD_SLOTS) + slot;
 	number = record_block_of(hash, RECORD_SMALL_BLOCKS);
 	b = find_small_block(number);
-	slot = b != NULL ? record_search(b, hash) : NO_RECORD;
+	slot = b != nullptr ? record_search(b, hash) : NO_RECORD;
 	return slot != NO_RECORD ? (int)(number * RECORD_SLOTS) + slot : NO_RECORD;
 }
 
@@ -137,11 +137,11 @@ __noinline int claim_slot(__u64 hash, int is_forced)
 	const __u32 now = record_tick(coarse_now_ns());
 	__u32 number = RECORD_SMALL_BLOCKS + record_block_of(hash, settings.n_large_blocks);
 	struct record_block *b = find_large_block(number - RECORD_SMALL_BLOCKS);
-	if (b == NULL) {
+	if (b == nullptr) {
 		number = record_block_of(hash, RECORD_SMALL_BLOCKS);
 		b = find_small_block(number);
 	}
-	if (b == NULL)
+	if (b == nullptr)
 		return NO_RECORD;
 	const struct record_offer offer = record_choose(b, hash, now);
 	const __u64 slot = slot_of(offer.least);
@@ -213,7 +213,7 @@ static __always_inline void mark_dirty(const struct flow *f)
 	if (*dirty == RECORD_DIRTY)
 		return;
 	union record_signs *signs = bpf_map_lookup_elem(&record_signs, &(__u32){ f->place / RECORD_SIGNED_SLOTS });
-	if (signs == NULL)
+	if (signs == nullptr)
 		return;
 	*dirty = RECORD_DIRTY;
 	add_in_order(&f->record->events, 0);

@@ -21,13 +21,13 @@ struct {
 static __always_inline enum shared_port_use port_use_of(__u32 port)
 {
 	const __u32 *use = bpf_map_lookup_elem(&port_uses, &port);
-	return use != NULL ? *use : SHARED_PORT_UNUSED;
+	return use != nullptr ? *use : SHARED_PORT_UNUSED;
 }
 
 static __always_inline void raise_port_use(__u32 port, enum shared_port_use least)
 {
 	__u32 *use = bpf_map_lookup_elem(&port_uses, &port);
-	if (use != NULL && *use < least)
+	if (use != nullptr && *use < least)
 		*use = least;
 }
 
@@ -87,7 +87,7 @@ __noinline int test_remap(struct __sk_buff *skb, int is_direct, __u32 remap, enu
 {
 	struct packet p;
 	struct shared_tuple t;
-	struct flow f = { 0 };
+	struct flow f = {};
 	__u32 icmp_off;
 	if (!parse_ports(skb, &p, &icmp_off) || !tuple_of(&p, icmp_off != 0, &t))
 		return false;
@@ -124,7 +124,7 @@ __noinline __u32 read_remap_need(struct __sk_buff *skb, int is_direct)
 {
 	struct packet p;
 	struct shared_tuple t;
-	struct segment s = { 0 };
+	struct segment s = {};
 	__u32 icmp_off;
 	if (!parse_ports(skb, &p, &icmp_off) || !tuple_of(&p, icmp_off != 0, &t) || !is_own(&t.local))
 		return 0;
@@ -158,12 +158,12 @@ __noinline int remap_received(struct __sk_buff *skb, int is_direct)
 		return 0;
 	int remap = need.may_be_remapped ? search_remaps(skb, is_direct, need.may_begin ? IS_STILL_OURS : IS_OURS) : 0;
 	if (remap == 0 && need.may_begin && !test_remap(skb, is_direct, 0, IS_FREE)) {
-		if (h != NULL && h->until_ns > coarse_now_ns())
+		if (h != nullptr && h->until_ns > coarse_now_ns())
 			return REMAP_LATER;
 		raise_port_use(need.port, SHARED_PORT_REMAPPED);
 		remap = search_remaps(skb, is_direct, IS_FREE);
 		struct cache_control *control = find_control_block();
-		if (control != NULL && remap != 0)
+		if (control != nullptr && remap != 0)
 			add_in_order(&control->n_remaps, 1);
 	}
 	if (remap != 0)

@@ -24,7 +24,7 @@ static __always_inline enum punt_reason reply_by_port(struct __sk_buff *skb, str
 	if (!flow_at(p->record - 1, &f) || f.record->permit == 0)
 		return PUNT_NO_ENTRY;
 	const struct cache_entry *e = find_entry_of_permit(f.record->permit);
-	if (e == NULL || e->link != link)
+	if (e == nullptr || e->link != link)
 		return PUNT_FLOW_STATE;
 	const __u64 events = events_of_reply(f.record, p, info);
 	const int mss = read_mss(skb, p, info);
@@ -64,7 +64,7 @@ static __always_inline enum punt_reason try_reply(struct __sk_buff *skb, struct 
 	if (is_cache_expired())
 		return PUNT_NO_ENTRY;
 	struct cache_entry *e = find_flow_entry(info);
-	if (e == NULL || e->link != 0)
+	if (e == nullptr || e->link != 0)
 		return reply_by_port(skb, p, info, 0);
 	return reply_by_flow(skb, p, info, e);
 }
@@ -74,7 +74,7 @@ static __always_inline enum punt_reason try_reply(struct __sk_buff *skb, struct 
 SUBPROGRAM int cache_reply(struct __sk_buff *skb, struct packet *p)
 {
 	struct flow_info info;
-	if (p == NULL || !flow_info_init(&info, p, CACHE_REPLY))
+	if (p == nullptr || !flow_info_init(&info, p, CACHE_REPLY))
 		return false;
 	const enum punt_reason reason = try_reply(skb, p, &info);
 	if (reason == PUNT_NONE)

@@ -141,15 +141,15 @@ __noinline int put_next_report(struct __sk_buff *skb, __u64 end)
 {
 	const struct cache_control *control = find_control_block();
 	struct handover_state *h = find_handover();
-	struct cache_report report = { 0 };
+	struct cache_report report = {};
 	struct flow f;
-	if (h == NULL)
+	if (h == nullptr)
 		return false;
 	const __u64 cursor = seek_event(h->cursor);
 	if (cursor >> CURSOR_PASS_SHIFT >= end || !flow_at(cursor / CURSOR_EVENTS, &f))
 		return false;
 	h->cursor = cursor + 1;
-	const __u64 now_us = (bpf_ktime_get_boot_ns() + (control != NULL ? control->boottime_offset_ns : 0)) / 1000;
+	const __u64 now_us = (bpf_ktime_get_boot_ns() + (control != nullptr ? control->boottime_offset_ns : 0)) / 1000;
 	write_report(f.record, cursor % CURSOR_EVENTS, now_us, &report);
 	if (end == END_OF_RECORDS) {
 		report.traits = f.record->is_direct * CACHE_DIRECT | (f.record->hold == HOLD_SETTLED) * CACHE_ESTABLISHED;
@@ -165,9 +165,9 @@ static __always_inline void answer_request(struct __sk_buff *skb)
 	struct handover_state *h = find_handover();
 	__u16 format = 0;
 	__u64 index = 0;
-	if (h != NULL && LOAD(skb, offsetof(struct cache_request, format), &format) &&
+	if (h != nullptr && LOAD(skb, offsetof(struct cache_request, format), &format) &&
 	    LOAD(skb, offsetof(struct cache_request, index), &index)) {
-		if (control != NULL)
+		if (control != nullptr)
 			control->is_listening = false;
 		if (index == 0)
 			h->cursor = format == CACHE_RECORD_FORMAT ? (__u64)OF_RECORDS << CURSOR_PASS_SHIFT : 0;

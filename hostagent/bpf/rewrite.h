@@ -95,7 +95,7 @@ __noinline int translate_ip4(struct __sk_buff *skb, __be32 addr, __u32 ports, in
 SUBPROGRAM int translate_any(struct __sk_buff *skb, struct packet *p, const struct shared_addr *addr, __u32 ports,
                              int is_src)
 {
-	if (p == NULL || addr == NULL)
+	if (p == nullptr || addr == nullptr)
 		return 0;
 	if (!addr_equal(is_src ? &p->src : &p->dst, addr))
 		fix_l4_checksum(skb, p, write_addr(skb, ETH_BYTES, p, is_src, *addr));
@@ -130,7 +130,7 @@ static __always_inline void translate(struct __sk_buff *skb, struct packet *p, c
 // ours.
 static __always_inline void hairpin_replace(struct __sk_buff *skb, struct packet *p, bool is_src, struct shared_addr to)
 {
-	struct packet quoted = { 0 };
+	struct packet quoted = {};
 	fix_l4_checksum(skb, p, write_addr(skb, ETH_BYTES, p, is_src, to));
 	if (!parse_quoted(skb, p, &quoted))
 		return;

@@ -65,7 +65,7 @@ static __always_inline enum punt_reason check_carrying(const struct __sk_buff *s
 		return PUNT_HEADER;
 	if (!fits(skb, info, mtu))
 		return PUNT_TOO_BIG;
-	if (events != 0 && (control == NULL || !control->is_listening))
+	if (events != 0 && (control == nullptr || !control->is_listening))
 		return PUNT_BACKLOG;
 	return PUNT_NONE;
 }
@@ -74,7 +74,7 @@ static __always_inline enum punt_reason check_carrying(const struct __sk_buff *s
 static __always_inline __u32 program_now_us(void)
 {
 	const struct cache_control *control = find_control_block();
-	if (control == NULL)
+	if (control == nullptr)
 		return 0;
 	return (bpf_ktime_get_boot_ns() + control->boottime_offset_ns) / 1000;
 }
@@ -98,7 +98,7 @@ static __always_inline void note_carried(const struct __sk_buff *skb, const stru
 static __always_inline int find_flow_place(const struct flow_info *info)
 {
 	const struct cache_control *control = find_control_block();
-	if (control == NULL || control->lanes[cache_lane_of(info->hash)].n_entries == 0)
+	if (control == nullptr || control->lanes[cache_lane_of(info->hash)].n_entries == 0)
 		return NO_PLACE;
 	return find_place(&info->key, info->hash);
 }
@@ -107,5 +107,5 @@ static __always_inline int find_flow_place(const struct flow_info *info)
 static __always_inline struct cache_entry *find_flow_entry(const struct flow_info *info)
 {
 	const int place = find_flow_place(info);
-	return place != NO_PLACE ? entry_at(place) : NULL;
+	return place != NO_PLACE ? entry_at(place) : nullptr;
 }

@@ -52,14 +52,14 @@ static __always_inline bool write_advertisement(struct __sk_buff *skb, struct ma
 		return false;
 	if (m.type != ICMP6_NEIGHBOR_SOLICITATION || m.option != OPTION_SOURCE_MAC)
 		return false;
-	__u32 difference = bpf_csum_diff((__be32 *)&m, sizeof m, NULL, 0, 0);
+	__u32 difference = bpf_csum_diff((__be32 *)&m, sizeof m, nullptr, 0, 0);
 	m.dst = m.src; // in place, since clang 14 loses the stores to a copy
 	m.src = m.target;
 	m.type = ICMP6_NEIGHBOR_ADVERTISEMENT;
 	m.flags = bpf_htonl(ROUTER_AND_SOLICITED);
 	m.option = OPTION_TARGET_MAC;
 	m.mac = gateway;
-	difference = bpf_csum_diff(NULL, 0, (__be32 *)&m, sizeof m, difference);
+	difference = bpf_csum_diff(nullptr, 0, (__be32 *)&m, sizeof m, difference);
 	bpf_skb_store_bytes(skb, off, &m, sizeof m, 0);
 	return bpf_l4_csum_replace(skb, off + offsetof(struct neighbor_message, checksum), 0, difference, 0) == 0;
 }

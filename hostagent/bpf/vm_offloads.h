@@ -47,7 +47,7 @@ static __always_inline int answer_checksum_probe(struct __sk_buff *skb)
 {
 	enum { INVALID_ARGUMENT = -22 };
 	struct checksum_probe *probe = find_checksum_probe();
-	if (probe == NULL)
+	if (probe == nullptr)
 		return TC_ACT_STOLEN;
 	const long code = bpf_skb_change_tail(skb, probe->field_off + 1, 0);
 	probe->is_harmless = code == INVALID_ARGUMENT || (code == 0 && !has_partial_checksum(skb));
@@ -59,7 +59,7 @@ static __always_inline int answer_checksum_probe(struct __sk_buff *skb)
 static __always_inline bool probe_checksum(struct __sk_buff *skb, __u32 field_off)
 {
 	struct checksum_probe *probe = find_checksum_probe();
-	if (probe == NULL)
+	if (probe == nullptr)
 		return false;
 	*probe = (struct checksum_probe){ .field_off = field_off };
 	skb->tc_index = CHECKSUM_PROBE;
@@ -82,7 +82,7 @@ static __always_inline __u16 sum_pseudo_header(const struct packet *p, __u32 l4_
 // tunnel may have a partial checksum while the tunnel's is complete, and the helpers would then spoil the tunnel's.
 SUBPROGRAM int has_usual_checksum(struct __sk_buff *skb, const struct packet *p, __u32 l4_bytes)
 {
-	if (p == NULL)
+	if (p == nullptr)
 		return false;
 	if (!has_partial_checksum(skb))
 		return true;

@@ -27,7 +27,7 @@ static __always_inline int to_vm(struct __sk_buff *skb, const struct cache_entry
 static __always_inline int deliver_to_vm(struct __sk_buff *skb, __u64 permit, __u64 valid_permit)
 {
 	const struct cache_entry *e = find_entry_of_permit(permit);
-	if (e == NULL || e->link == 0)
+	if (e == nullptr || e->link == 0)
 		return TC_ACT_SHOT;
 	flows_on_received(skb, valid_permit, DELIVERED_TO_VM, 0);
 	return to_vm(skb, e, 0);
@@ -40,7 +40,7 @@ static __always_inline enum punt_reason check_bare(struct __sk_buff *skb, const 
 	const enum punt_reason reason = measure(skb, p, ETH_BYTES, info);
 	if (reason != PUNT_NONE)
 		return reason;
-	if (e == NULL || (e->traits & CACHE_IS_BARE) == 0 || is_cache_expired())
+	if (e == nullptr || (e->traits & CACHE_IS_BARE) == 0 || is_cache_expired())
 		return PUNT_NO_ENTRY;
 	return is_large_udp(skb, p) ? PUNT_LARGE_FRAME : check_steady(skb, e, info);
 }
@@ -50,11 +50,11 @@ static __always_inline enum punt_reason check_bare(struct __sk_buff *skb, const 
 SUBPROGRAM int receive_bare(struct __sk_buff *skb, struct packet *p)
 {
 	struct flow_info info;
-	if (p == NULL || skb->pkt_type != PACKET_HOST || !flow_info_init(&info, p, CACHE_UNWRAP))
+	if (p == nullptr || skb->pkt_type != PACKET_HOST || !flow_info_init(&info, p, CACHE_UNWRAP))
 		return to_program(skb);
 	struct cache_entry *e = find_flow_entry(&info);
 	const enum punt_reason reason = check_bare(skb, p, &info, e);
-	if (e == NULL || reason != PUNT_NONE) {
+	if (e == nullptr || reason != PUNT_NONE) {
 		stamp_punt_seq(skb, info.hash, reason, PUNT_SEQ_FROM_WIRE);
 		return to_program(skb);
 	}
@@ -96,7 +96,7 @@ static __always_inline int punt_from_vm(struct __sk_buff *skb)
 static __always_inline bool is_from_vm_of(struct __sk_buff *skb, const struct cache_entry *e)
 {
 	struct ethernet macs;
-	return e != NULL && e->link == skb->ifindex && LOAD(skb, 0, &macs) && mac_equal(macs.src, e->vm_mac);
+	return e != nullptr && e->link == skb->ifindex && LOAD(skb, 0, &macs) && mac_equal(macs.src, e->vm_mac);
 }
 
 // Returns true if the packet belongs to a flow that has a permit for this VM. It then updates the flow's record, and
@@ -105,7 +105,7 @@ SUBPROGRAM int follow_permitted(struct __sk_buff *skb, struct packet *p)
 {
 	struct shared_tuple t;
 	struct flow f;
-	if (p == NULL || !tuple_of(p, true, &t) || !find_flow(&t, &f) || f.record->is_direct)
+	if (p == nullptr || !tuple_of(p, true, &t) || !find_flow(&t, &f) || f.record->is_direct)
 		return false;
 	if (!is_from_vm_of(skb, find_entry_of_permit(f.record->permit)))
 		return false;
@@ -123,13 +123,13 @@ static __always_inline enum punt_reason try_from_vm(struct __sk_buff *skb, struc
 	if (is_cache_expired())
 		return PUNT_NO_ENTRY;
 	const bool has_permit = follow_permitted(skb, p);
-	struct cache_entry *e = has_permit ? NULL : find_flow_entry(info);
+	struct cache_entry *e = has_permit ? nullptr : find_flow_entry(info);
 	if (!has_permit && !is_from_vm_of(skb, e))
 		return PUNT_NO_ENTRY;
 	reason = check_offloads(skb, p, info);
 	if (reason != PUNT_NONE)
 		return reason;
-	return e != NULL ? reply_by_flow(skb, p, info, e) : reply_by_port(skb, p, info, skb->ifindex);
+	return e != nullptr ? reply_by_flow(skb, p, info, e) : reply_by_port(skb, p, info, skb->ifindex);
 }
 
 // Translates a VM's packet by the flow cache. Returns true if it has done so, and `p` then describes the new packet.
@@ -137,7 +137,7 @@ static __always_inline enum punt_reason try_from_vm(struct __sk_buff *skb, struc
 SUBPROGRAM int cache_from_vm(struct __sk_buff *skb, struct packet *p)
 {
 	struct flow_info info;
-	if (p == NULL || !flow_info_init(&info, p, CACHE_REPLY))
+	if (p == nullptr || !flow_info_init(&info, p, CACHE_REPLY))
 		return false;
 	const enum punt_reason reason = try_from_vm(skb, p, &info);
 	if (reason == PUNT_NONE)

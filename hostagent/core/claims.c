@@ -20,10 +20,10 @@ void claims_carry_over(const struct agent_config *before, const struct agent_con
 	for (uint32_t i = 0; i < config->shares.addresses.n; i++) {
 		const struct agent_share *share = &config->shares.addresses.items[i];
 		config->shares.states[i].claim = (struct share_claim){ .since = now };
-		if (before == NULL || before->shares.addresses.items == NULL)
+		if (before == nullptr || before->shares.addresses.items == nullptr)
 			continue;
 		const struct agent_share *old = share_list_lookup(&before->shares.addresses, share->key.port, &share->key.addr);
-		if (old == NULL || !ip_addr_equal(&old->sharer, &share->sharer))
+		if (old == nullptr || !ip_addr_equal(&old->sharer, &share->sharer))
 			continue;
 		struct share_state *state = &before->shares.states[old - before->shares.addresses.items];
 		read_signs(state);
@@ -51,7 +51,7 @@ static int collect_claim(const struct store *store, const struct agent_share *sh
 {
 	const struct dip_info *shared = store_lookup_dip(store, &share->key.addr);
 	const struct dip_info *sharer = store_lookup_dip(store, &share->sharer);
-	if (shared == NULL || sharer == NULL) // the snapshot lags behind the store
+	if (shared == nullptr || sharer == nullptr) // the snapshot lags behind the store
 		return 0;
 	const bool is_holder = ip_addr_equal(&shared->sharing.holder, &share->sharer);
 	const enum sharing_step step = choose_step(c, is_holder && shared->sharing.is_claimed, now);
@@ -96,7 +96,7 @@ void claims_on_answer(const struct agent_config *config, bool is_applied)
 static bool has_given_up(const struct share_claim *c, const struct dip_info *shared, struct mono_time now)
 {
 	const uint64_t seen_us = later(c->since.us, later(c->signs.announced_us, c->signs.answered_us));
-	if (shared == NULL || mono_elapsed_us(mono_from_us(seen_us), now) < CLAIM_SILENCE_US)
+	if (shared == nullptr || mono_elapsed_us(mono_from_us(seen_us), now) < CLAIM_SILENCE_US)
 		return false;
 	return shared->sharing.is_claimed || c->signs.answered_us != 0 || c->signs.peer_us != 0;
 }

@@ -1,5 +1,6 @@
 #include "hostagent/core/direct_vips.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #include "common/base/memory.h"
@@ -28,7 +29,7 @@ int direct_vips_update(struct direct_vips *d, const struct agent_config *c, cons
                        const bool *port_is_open, struct mono_time now)
 {
 	struct direct_vip *items = memory_array(c->wholes.n + 1, sizeof *items);
-	if (items == NULL)
+	if (items == nullptr)
 		return ERR_NO_MEMORY;
 	uint32_t n = 0;
 	bool has_new = false;
@@ -38,8 +39,8 @@ int direct_vips_update(struct direct_vips *d, const struct agent_config *c, cons
 		struct direct_vip vip = { .since = now, .due = now };
 		addr_handles_expand(c->handles, w->vip, vip.addr.bytes);
 		const struct direct_vip *old = direct_vips_lookup(d, &vip.addr);
-		items[n++] = old != NULL ? *old : vip;
-		has_new |= old == NULL;
+		items[n++] = old != nullptr ? *old : vip;
+		has_new |= old == nullptr;
 	}
 	qsort(items, n, sizeof *items, ip_addr_compare_items);
 	if (has_new || n != d->n)
@@ -53,7 +54,7 @@ int direct_vips_update(struct direct_vips *d, const struct agent_config *c, cons
 void direct_vips_fini(struct direct_vips *d)
 {
 	memory_free(d->items);
-	*d = (struct direct_vips){ 0 };
+	*d = (struct direct_vips){};
 }
 
 uint32_t direct_vips_take_due(struct direct_vips *d, struct mono_time now, struct direct_frame *ret_frames,
@@ -66,7 +67,7 @@ uint32_t direct_vips_take_due(struct direct_vips *d, struct mono_time now, struc
 			continue;
 		ret_frames[n++] = (struct direct_frame){ vip->addr, schedule[vip->step].is_probe };
 		vip->due = mono_add_us(now, schedule[vip->step].pause_ms * 1000ull);
-		if (vip->step + 1 < sizeof schedule / sizeof *schedule)
+		if (vip->step + 1 < countof(schedule))
 			vip->step++;
 	}
 	return n;
@@ -75,5 +76,5 @@ uint32_t direct_vips_take_due(struct direct_vips *d, struct mono_time now, struc
 bool direct_vips_is_contested(const struct direct_vips *d, const struct duplicate *other)
 {
 	const struct direct_vip *vip = direct_vips_lookup(d, &other->addr);
-	return vip != NULL && mono_elapsed_us(vip->since, other->last) >= DUPLICATE_MOVE_US;
+	return vip != nullptr && mono_elapsed_us(vip->since, other->last) >= DUPLICATE_MOVE_US;
 }

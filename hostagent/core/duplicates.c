@@ -47,7 +47,7 @@ void duplicates_note(struct duplicates *d, const struct ip_addr *addr, const str
 	uint32_t place = 0;
 	uint64_t oldest = UINT64_MAX;
 	for (uint32_t i = 0; i < DUPLICATES_MAX; i++) {
-		struct duplicate item = { .last = { 0 } };
+		struct duplicate item = { .last = {} };
 		if (load(d, i, &item) && ip_addr_equal(&item.addr, addr)) {
 			if (mono_elapsed_us(item.last, now) < DUPLICATE_OVER_US) {
 				next.first = item.first;

@@ -26,11 +26,11 @@ static void keep(bool *is_kept, struct addr_ref addr)
 static int keep_configured(bool *is_kept, const struct addr_handles *handles, const struct handle_holders *holders)
 {
 	struct addr_handles *needed = addr_handles_create();
-	if (needed == NULL)
+	if (needed == nullptr)
 		return ERR_NO_MEMORY;
-	struct agent_config *config = NULL;
+	struct agent_config *config = nullptr;
 	const int code =
-		agent_config_create(holders->store, holders->host, holders->config->n_ports, needed, NULL, &config, NULL);
+		agent_config_create(holders->store, holders->host, holders->config->n_ports, needed, nullptr, &config, nullptr);
 	for (uint32_t i = 1; i <= needed->n; i++)
 		keep(is_kept, addr_handles_lookup(handles, addr_handle_address(needed, (struct addr_ref){ be32_from(i) })));
 	// On a host with more interfaces than ports, the configuration in use may serve other VMs than the new one.
@@ -43,7 +43,7 @@ static int keep_configured(bool *is_kept, const struct addr_handles *handles, co
 
 static void keep_leased(bool *is_kept, const struct lease_set *leases)
 {
-	for (uint32_t i = 0; leases->slots != NULL && i <= leases->mask; i++) {
+	for (uint32_t i = 0; leases->slots != nullptr && i <= leases->mask; i++) {
 		if (leases->slots[i].state == HELD_NONE)
 			continue;
 		keep(is_kept, leases->slots[i].vip);
@@ -56,7 +56,7 @@ void handle_sweeper_run(struct handle_sweeper *s, const struct handle_holders *h
 	s->is_resting = true;
 	s->rests_until = mono_add_us(now, HANDLE_REST_MS * 1000ull);
 	bool *is_kept = memory_array(s->handles->n + 1, sizeof *is_kept);
-	if (is_kept != NULL && keep_configured(is_kept, s->handles, holders) == 0) {
+	if (is_kept != nullptr && keep_configured(is_kept, s->handles, holders) == 0) {
 		keep_leased(is_kept, holders->leases);
 		for (uint32_t i = 0; i < holders->n_others; i++)
 			keep(is_kept, holders->others[i]);

@@ -43,8 +43,8 @@ static uint8_t first_rank(const struct host_routes *h, const struct host_address
 
 static void update_rank(const struct host_routes *h, struct host_address *a, struct mono_time now)
 {
-	const struct host_address *old = h->n > 0 ? bsearch(a, h->addresses, h->n, sizeof *a, compare_addresses) : NULL;
-	if (old == NULL || old->lingers) {
+	const struct host_address *old = h->n > 0 ? bsearch(a, h->addresses, h->n, sizeof *a, compare_addresses) : nullptr;
+	if (old == nullptr || old->lingers) {
 		a->rank = first_rank(h, a);
 		a->rises_at = mono_add_us(now, h->restart_s * UINT64_C(1000000));
 	} else if (old->rank == RANK_SETTLED || mono_is_before(now, old->rises_at)) {
@@ -70,9 +70,9 @@ static uint32_t add_lingering(const struct host_routes *h, struct host_address *
 		old.lingers = true;
 		old.rank = RANK_UNCONFIRMED;
 		struct host_address *listed = bsearch(&old, addresses, n, sizeof old, compare_addresses);
-		if (!mono_is_before(now, old.lingers_until) || (listed != NULL && listed->is_forwarded))
+		if (!mono_is_before(now, old.lingers_until) || (listed != nullptr && listed->is_forwarded))
 			continue;
-		if (listed == NULL)
+		if (listed == nullptr)
 			listed = &addresses[n_all++];
 		*listed = old;
 	}
@@ -142,6 +142,6 @@ bool host_routes_is_displaced(const struct host_routes *h, const struct ip_addr 
 void host_routes_fini(struct host_routes *h)
 {
 	memory_free(h->addresses);
-	h->addresses = NULL;
+	h->addresses = nullptr;
 	h->n = 0;
 }

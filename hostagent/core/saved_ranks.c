@@ -18,19 +18,18 @@ char *saved_ranks_format(const struct host_routes *h, uint64_t boot, struct mono
 	uint32_t n_new = 0;
 	for (uint32_t i = 0; i < h->n && n_new < SAVED_RANKS_MAX; i++)
 		n_new += is_new(&h->addresses[i]);
-	char *text = n_new > 0 ? memory_array(n_new + 1, SAVED_RANK_BYTES) : NULL;
-	if (text == NULL)
-		return NULL;
+	char *text = n_new > 0 ? memory_array(n_new + 1, SAVED_RANK_BYTES) : nullptr;
+	if (text == nullptr)
+		return nullptr;
 	// A running agent writes again within restart_s, and the routers keep its routes for another restart_s.
 	const struct mono_time expires = mono_add_us(now, h->restart_s * UINT64_C(2000000) + SAVED_RANKS_HOLD_US);
 	char *end = text;
-	(void)text_format(end, SAVED_RANK_BYTES, "%" PRIu64 ",%" PRIu64, boot, expires.us);
+	text_format(end, SAVED_RANK_BYTES, "%" PRIu64 ",%" PRIu64, boot, expires.us);
 	for (const struct host_address *a = h->addresses; n_new > 0; a++) {
 		if (!is_new(a))
 			continue;
 		end += strlen(end);
-		(void)text_format(end, SAVED_RANK_BYTES, ",%s,%u,%" PRIu64, ip_prefix_format(&a->dst, dst), a->rank,
-		                  a->rises_at.us);
+		text_format(end, SAVED_RANK_BYTES, ",%s,%u,%" PRIu64, ip_prefix_format(&a->dst, dst), a->rank, a->rises_at.us);
 		n_new--;
 	}
 	return text;
@@ -44,7 +43,7 @@ static bool read_number(struct list_reader *l, uint64_t most, uint64_t *ret_numb
 static bool read_route(struct list_reader *l, struct host_address *ret_address)
 {
 	uint64_t rank;
-	if (!list_next(l) || ip_prefix_parse(l->item, &ret_address->dst, NULL) != 0 ||
+	if (!list_next(l) || ip_prefix_parse(l->item, &ret_address->dst, nullptr) != 0 ||
 	    !read_number(l, RANK_SETTLED - 1, &rank))
 		return false;
 	ret_address->rank = (uint8_t)rank;
@@ -60,7 +59,7 @@ void saved_ranks_restore(struct host_routes *h, const char *text, uint64_t boot,
 	    !mono_is_before(now, expires))
 		return;
 	struct host_address *addresses = memory_array(SAVED_RANKS_MAX, sizeof *addresses);
-	if (addresses == NULL)
+	if (addresses == nullptr)
 		return;
 	const struct mono_time earliest = mono_add_us(now, SAVED_RANKS_HOLD_US);
 	uint32_t n = 0;

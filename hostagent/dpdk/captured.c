@@ -10,7 +10,7 @@ static_assert(CAPTURE_BURST >= AGENT_BURST, "a note for each");
 static bool is_sent_by(const struct agent *a, const struct agent_packet *p, const uint8_t dip[IP6_ADDR_BYTES])
 {
 	uint8_t addr[IP6_ADDR_BYTES];
-	if (a->config == NULL || p->port >= a->config->n_ports)
+	if (a->config == nullptr || p->port >= a->config->n_ports)
 		return false;
 	const struct sender sender = egress_sender_of(a, p);
 	if (addr_ref_is_none(sender.dip) || agent_config_lookup_dip(a->config, sender.dip) != p->port)
@@ -35,7 +35,7 @@ void captured_begin(struct captured *c, const struct agent *a, const struct agen
 		capture_note(t, i, rte_pktmbuf_read(m, 0, n_bytes, capture_tap_copy(t, i)), n_bytes, m->pkt_len);
 		if (is_from_vms && (t->filter.conditions & CAPTURE_DIP) != 0 && is_sent_by(a, &packets[i], t->filter.dip))
 			t->notes[i].found |= CAPTURE_DIP;
-		if (t->notes[i].is_wanted && a->config != NULL)
+		if (t->notes[i].is_wanted && a->config != nullptr)
 			network_port_show(a->config, is_from_vms ? packets[i].port : AGENT_NO_PORT, capture_tap_copy(t, i),
 			                  t->notes[i].n_bytes);
 	}
@@ -100,8 +100,8 @@ void captured_end(struct captured *c, const struct agent_packet *packets, const 
 			c->is_settled = true;
 			return;
 		}
-		c->large[i] = packets[i].verdict == AGENT_CUT ? mbufs[i] : NULL;
-		if (c->large[i] == NULL && !is_noted_later(&packets[i]))
+		c->large[i] = packets[i].verdict == AGENT_CUT ? mbufs[i] : nullptr;
+		if (c->large[i] == nullptr && !is_noted_later(&packets[i]))
 			settle(c, i, &o);
 	}
 }
@@ -111,7 +111,7 @@ void captured_begin_cut(struct captured *c, const struct rte_mbuf *large)
 	c->is_settled = false;
 	for (uint16_t i = 0; i < AGENT_BURST && c->cutting == 0; i++)
 		if (c->large[i] == large) {
-			c->large[i] = NULL;
+			c->large[i] = nullptr;
 			c->cutting = i + 1;
 		}
 }

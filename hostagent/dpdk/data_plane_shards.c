@@ -37,8 +37,8 @@ static const char *label_of(const char *interface)
 
 static uint32_t read_sums(const struct data_plane *dp, struct counter *ret_values, uint32_t max)
 {
-	struct agent_counters sums = { 0 };
-	struct agent_gauges gauges = { 0 };
+	struct agent_counters sums = {};
+	struct agent_gauges gauges = {};
 	for (uint32_t i = 0; i < dp->n_shards; i++) {
 		const struct loop *l = dp->loops[i];
 #define X(name, type, help) sums.name += counter_read(&l->agent.counters.name);
@@ -72,7 +72,7 @@ bool data_plane_has_flows(const struct data_plane *dp)
 static void append_port(struct counter_list *list, const struct data_plane *dp, uint16_t port)
 {
 	const char *interface = label_of(dp->vms.ports[port].interface);
-	struct vm_counters sum = { 0 };
+	struct vm_counters sum = {};
 	for (uint32_t i = 0; i < dp->n_shards; i++) {
 		sum.rx_packets += counter_read(&dp->loops[i]->vms[port].rx_packets);
 		sum.tx_packets += counter_read(&dp->loops[i]->vms[port].tx_packets);
@@ -91,7 +91,7 @@ static void append_worker(struct counter_list *list, const struct loop *l)
 	uint64_t n_of_vms = 0;
 	for (uint32_t i = 0; i < AGENT_PORTS_MAX; i++)
 		n_of_vms += counter_read(&l->vms[i].rx_packets) + counter_read(&l->vms[i].tx_packets);
-	(void)text_format(worker, sizeof worker, "%u", l->agent.shard.index);
+	text_format(worker, sizeof worker, "%u", l->agent.shard.index);
 	append(list, AGENT_worker_rx_packets, worker, counter_read(&l->agent.counters.rx_packets));
 	append(list, AGENT_worker_vm_packets, worker, n_of_vms);
 	append(list, AGENT_worker_handed_over_packets, worker, counter_read(&l->n_handed_over));
@@ -104,18 +104,18 @@ static void append_punts(struct counter_list *list, const struct data_plane *dp)
 {
 	const struct loop *l = dp->loops[HOST_SHARD];
 	uint64_t n_received = counter_read(&l->agent.counters.rx_packets);
-	if (dp->config != NULL && dp->config->machine_port != AGENT_NO_PORT)
+	if (dp->config != nullptr && dp->config->machine_port != AGENT_NO_PORT)
 		n_received += counter_read(&l->vms[dp->config->machine_port].rx_packets);
 	const struct punt_counts punts = agent_punts_total(&l->agent, n_received);
 	for (uint32_t reason = 0; reason < PUNT_END; reason++)
-		if (punt_reason_name(reason) != NULL)
+		if (punt_reason_name(reason) != nullptr)
 			append(list, AGENT_punts, punt_reason_name(reason), punts.packets[reason]);
 }
 
 uint32_t data_plane_read_counters(const struct data_plane *dp, struct counter *ret_values, uint32_t max)
 {
 	struct counter_list list = { ret_values, max, read_sums(dp, ret_values, max) };
-	if (dp->loops[HOST_SHARD]->agent.punts != NULL)
+	if (dp->loops[HOST_SHARD]->agent.punts != nullptr)
 		append_punts(&list, dp);
 	for (uint32_t i = 0; dp->n_shards > 1 && i < dp->n_shards; i++)
 		append_worker(&list, dp->loops[i]);
@@ -251,7 +251,7 @@ struct agent_call {
 static void run_agent_call(void *user)
 {
 	const struct agent_call *e = user;
-	if (e->agent->cache != NULL)
+	if (e->agent->cache != nullptr)
 		record_sync_catch_up(e->agent);
 	e->work(e->agent, e->arg);
 }
@@ -285,9 +285,9 @@ static void review_cache(struct agent *a, void *arg)
 
 void data_plane_review_cache(struct data_plane *dp)
 {
-	if (dp->n_running == 0 || dp->loops[HOST_SHARD]->agent.cache == NULL)
+	if (dp->n_running == 0 || dp->loops[HOST_SHARD]->agent.cache == nullptr)
 		return;
-	while (!data_plane_run(dp, HOST_SHARD, review_cache, NULL))
+	while (!data_plane_run(dp, HOST_SHARD, review_cache, nullptr))
 		continue; // a worker that hangs is the watchdog's finding
 }
 
@@ -321,7 +321,7 @@ void data_plane_synchronize(struct data_plane *dp)
 void data_plane_set_capture(struct data_plane *dp, struct capture_tap *const *taps)
 {
 	for (uint32_t i = 0; i < dp->n_shards; i++)
-		atomic_store_explicit(&dp->loops[i]->capture_tap, taps != NULL ? taps[i] : NULL, memory_order_release);
+		atomic_store_explicit(&dp->loops[i]->capture_tap, taps != nullptr ? taps[i] : nullptr, memory_order_release);
 	dpdk_rcu_synchronize(&dp->rcu);
 	data_plane_review_cache(dp);
 }

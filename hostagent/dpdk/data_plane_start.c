@@ -38,7 +38,7 @@ static struct agent_settings make_settings(const struct data_plane *dp, const st
 	const struct ip_addr *probe = &config->probe_address;
 	struct agent_settings settings = {
 		.uplink_mac = dp->host.uplink.mac,
-		.address = address != NULL ? ip_addr_to_v4(&address->addr) : 0,
+		.address = address != nullptr ? ip_addr_to_v4(&address->addr) : 0,
 		.mtu = dp->host.uplink.mtu,
 		.mss = config->mss,
 		.max_dip_flows = config->max_dip_flows,
@@ -47,13 +47,13 @@ static struct agent_settings make_settings(const struct data_plane *dp, const st
 		.proxies_members = config->proxies_members,
 		.probe_address = ip_addr_is_unspecified(probe) ? 0 : ip_addr_to_v4(probe),
 	};
-	if (address6 != NULL)
+	if (address6 != nullptr)
 		memcpy(settings.address6, address6->addr.bytes, sizeof settings.address6);
 	memcpy(settings.probe_address6, config->probe_address6.bytes, sizeof settings.probe_address6);
 	settings.direct.has_bgp = config->node->routes_by_bgp;
-	if (address != NULL && config->node->n_links == 0)
+	if (address != nullptr && config->node->n_links == 0)
 		settings.direct.subnets[0] = *address;
-	if (address6 != NULL && config->node->n_links == 0)
+	if (address6 != nullptr && config->node->n_links == 0)
 		settings.direct.subnets[1] = *address6;
 	return settings;
 }
@@ -80,14 +80,14 @@ static int init_agent(struct data_plane *dp, const struct data_plane_config *con
 		shared_uplink_route(&l->agent.neighbors, &l->agent.neighbors6);
 	else if (shard == HOST_SHARD)
 		watch_gateways(l);
-	if (node_config_address(node, true) == NULL) // its VMs may still use an IPv6 gateway
+	if (node_config_address(node, true) == nullptr) // its VMs may still use an IPv6 gateway
 		nd_link_local(&settings.uplink_mac, l->agent.neighbors6.my_ip6);
 	l->agent.meters = meters_create(TRAFFIC_METERS_MAX, &l->agent.volumes);
-	if (l->agent.meters == NULL)
+	if (l->agent.meters == nullptr)
 		return ERR_NO_MEMORY;
 	agent_use_flows(&l->agent, &memory->flows);
 	l->growth.is_on = memory->flows.n_usable < memory->flows.capacity;
-	if (shard == HOST_SHARD && config->cache != NULL && !agent_cache_create(&l->agent, config->cache))
+	if (shard == HOST_SHARD && config->cache != nullptr && !agent_cache_create(&l->agent, config->cache))
 		return ERR_NO_MEMORY;
 	if (node->uplink_is_shared && !agent_punts_create(&l->agent))
 		return ERR_NO_MEMORY;
@@ -124,7 +124,7 @@ static int add_probe_route(struct netlink *nl, uint32_t link_index, const struct
 // A kernel without IPv6, or without routes by source, is no reason not to serve: only probes of DIPs of IPv6 are not made then.
 static void add_probe_address6(struct netlink *nl, uint32_t link_index, const struct ip_addr *address)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	if (ip_addr_is_unspecified(address))
 		return;
 	int code = add_probe_address(nl, link_index, address, &err);
@@ -195,10 +195,10 @@ static int create_tables(struct loop *l, uint32_t n_held, struct error *err)
 	const struct flow_table *flows = &l->agent.flows;
 	const uint64_t seed = flows->seed + 2u * l->agent.shard.index;
 	l->agent.fragments = agent_fragments_create(FRAGMENT_DATAGRAMS, hash_mix64(seed));
-	if (l->agent.fragments == NULL)
+	if (l->agent.fragments == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory for %u datagrams in fragments", FRAGMENT_DATAGRAMS);
 	l->agent.fastpath = fastpath_create(flows->capacity, hash_mix64(seed + 1));
-	if (l->agent.fastpath == NULL)
+	if (l->agent.fastpath == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory for Fastpath of %" PRIu32 " flows", flows->capacity);
 	l->agent.fastpath->stream.is_possible = true;
 	if (hold_queue_init(&l->held, snat_slots(l->agent.snat), n_held) != 0)
@@ -213,7 +213,7 @@ static int join_shards(struct data_plane *dp, uint16_t shard, struct error *err)
 	s->n_queues = dp->host.uplink.n_queues;
 	s->loops[shard] = dp->loops[shard];
 	s->inboxes[shard] = inbox_create(s->n);
-	if (s->inboxes[shard] == NULL)
+	if (s->inboxes[shard] == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory for the queues between workers");
 	dp->loops[shard]->shards = s;
 	return 0;
@@ -222,12 +222,12 @@ static int join_shards(struct data_plane *dp, uint16_t shard, struct error *err)
 static int create_loop(struct data_plane *dp, const struct data_plane_config *config, uint16_t shard, struct error *err)
 {
 	struct loop *l = dp->loops[shard] = memory_aligned(64, sizeof *l);
-	if (l == NULL)
+	if (l == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory for a worker");
 	l->poller.epoll_fd = l->poller.wake_fd = l->rings.report_fd = -1;
-	if (config->iterations != NULL)
+	if (config->iterations != nullptr)
 		l->iterations = &config->iterations[shard];
-	if (dp->host.links != NULL)
+	if (dp->host.links != nullptr)
 		link_ports_record_bgp(dp->host.links, config->bgp_book);
 	else if (shard == HOST_SHARD)
 		l->bgp_book = config->bgp_book;
@@ -235,7 +235,7 @@ static int create_loop(struct data_plane *dp, const struct data_plane_config *co
 		return error_set(err, ERR_NO_MEMORY, "out of memory for the connection counters");
 	int code = create_tables(l, held_max(config), err);
 	if (code == 0)
-		code = snat_rings_init(&l->rings, shard > 0 ? &dp->loops[0]->rings : NULL, err);
+		code = snat_rings_init(&l->rings, shard > 0 ? &dp->loops[0]->rings : nullptr, err);
 	if (code == 0 && dp->n_shards > 1)
 		code = join_shards(dp, shard, err);
 	if (code == 0)
@@ -250,9 +250,9 @@ static int create_loop(struct data_plane *dp, const struct data_plane_config *co
 
 static void destroy_loop(struct loop *l)
 {
-	if (l == NULL)
+	if (l == nullptr)
 		return;
-	if (l->shards != NULL) {
+	if (l->shards != nullptr) {
 		exchange_discard(l);
 		memory_free(loop_inbox(l));
 	}
@@ -324,7 +324,7 @@ static int start_eal(struct data_plane *dp, const struct data_plane_config *conf
 		.n_frame_buffers = config->n_workers * (FRAME_BUFFERS + uplink_frame_buffers(config->node) + n_in_inbox),
 	};
 	const struct dpdk_eal_config least = shrink_pools(eal);
-	eal.fallback = least.n_frame_buffers < eal.n_frame_buffers ? &least : NULL;
+	eal.fallback = least.n_frame_buffers < eal.n_frame_buffers ? &least : nullptr;
 	const int code = dpdk_eal_start(&eal, &dp->eal, err);
 	if (code == 0 && dp->eal.wanted_mb != 0)
 		log_warn("packet-memory-short",
@@ -337,13 +337,13 @@ static int start_eal(struct data_plane *dp, const struct data_plane_config *conf
 int data_plane_start(const struct data_plane_config *config, struct data_plane **ret_dp, struct error *err)
 {
 	struct data_plane *dp = memory_array(1, sizeof *dp);
-	if (dp == NULL)
+	if (dp == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory for the data plane");
 	dp->vms.events_fd = -1;
 	dp->n_shards = config->n_workers;
 	dp->has_room6 = true;
 	int code = start_eal(dp, config, err);
-	if (code == 0 && config->before_ports != NULL)
+	if (code == 0 && config->before_ports != nullptr)
 		config->before_ports(config->user);
 	if (code == 0)
 		code = open_ports(dp, config, err);
@@ -361,7 +361,7 @@ int data_plane_start(const struct data_plane_config *config, struct data_plane *
 
 void data_plane_stop(struct data_plane *dp)
 {
-	if (dp == NULL)
+	if (dp == nullptr)
 		return;
 	for (uint32_t i = 0; i < dp->n_running; i++)
 		loop_stop(dp->loops[i]);
@@ -377,7 +377,7 @@ void data_plane_stop(struct data_plane *dp)
 	dpdk_rcu_fini(&dp->rcu);
 	agent_config_destroy(dp->config);
 	memory_free(dp->passive.items);
-	if (dp->eal.pool != NULL)
+	if (dp->eal.pool != nullptr)
 		dpdk_eal_stop(&dp->eal);
 	memory_free(dp);
 }

@@ -92,12 +92,12 @@ static void take_over(struct loop *l, struct rte_mbuf **mbufs, uint16_t n)
 		handovers[i] = agent_unpack_handover(&l->agent, rte_pktmbuf_mtod(mbufs[i], uint8_t *));
 		loop_begin_packet(&packets[i], mbufs[i], captured_port_of(l, &handovers[i]));
 	}
-	if (l->capture.tap != NULL)
+	if (l->capture.tap != nullptr)
 		captured_begin(&l->capture, &l->agent, packets, (const struct rte_mbuf *const *)mbufs, n, 0);
 	agent_take_over(&l->agent, packets, handovers, n);
-	if (l->capture.tap != NULL)
+	if (l->capture.tap != nullptr)
 		captured_end(&l->capture, packets, (const struct rte_mbuf *const *)mbufs, n);
-	for (uint16_t i = 0; l->agent.cache != NULL && i < n; i++)
+	for (uint16_t i = 0; l->agent.cache != nullptr && i < n; i++)
 		services_on_delivered(&l->agent, &packets[i]);
 	for (uint16_t i = 0; i < n; i++)
 		loop_settle(l, &packets[i], mbufs[i], l->agent.now, packets[i].port);

@@ -20,7 +20,7 @@ int loop_explain(struct loop *const *loops, const struct explain_query *query, s
                  struct error *err)
 {
 	struct question q = { loops, HOST_SHARD, agent_explainer_create(), query, ret_answer };
-	if (q.explainer == NULL)
+	if (q.explainer == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	bool is_answered = true;
 	while (is_answered && q.shard != NO_SHARD)

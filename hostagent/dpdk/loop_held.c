@@ -13,10 +13,10 @@ struct rte_mbuf *loop_keep(struct loop *l, struct rte_mbuf *m)
 	if (m->pool == l->pool)
 		return m;
 	struct rte_mbuf *copy =
-		m->nb_segs == 1 && m->data_len <= dpdk_pool_data_bytes(l->pool) ? rte_pktmbuf_alloc(l->pool) : NULL;
-	if (copy == NULL && rte_mempool_avail_count(m->pool) > m->pool->size / 2)
+		m->nb_segs == 1 && m->data_len <= dpdk_pool_data_bytes(l->pool) ? rte_pktmbuf_alloc(l->pool) : nullptr;
+	if (copy == nullptr && rte_mempool_avail_count(m->pool) > m->pool->size / 2)
 		return m;
-	if (copy != NULL)
+	if (copy != nullptr)
 		memcpy(rte_pktmbuf_append(copy, m->data_len), rte_pktmbuf_mtod(m, void *), m->data_len);
 	rte_pktmbuf_free(m);
 	return copy;
@@ -28,7 +28,7 @@ void loop_hold_fragment(struct loop *l, const struct agent_packet *p, struct rte
 	struct held_fragment *held = &l->fragments[p->hold_slot];
 	rte_pktmbuf_free(held->frame);
 	*held = (struct held_fragment){ .frame = loop_keep(l, m), .port = p->port };
-	if (held->frame == NULL)
+	if (held->frame == nullptr)
 		counter_add(&l->agent.counters.drops[DROP_FRAGMENT_HOLD_FULL], 1);
 }
 
@@ -37,12 +37,12 @@ void loop_hold_packet(struct loop *l, uint16_t slot, const struct held_frame *fr
 {
 	struct held_frame kept = *frame;
 	kept.frame = loop_keep(l, frame->frame);
-	if (kept.frame == NULL) {
+	if (kept.frame == nullptr) {
 		counter_add(&l->agent.counters.drops[DROP_SNAT_HOLD_FULL], 1);
 		return;
 	}
 	struct rte_mbuf *gone = hold_queue_put(&l->held, slot, &kept);
-	if (gone != NULL)
+	if (gone != nullptr)
 		loop_drop(l, gone, DROP_SNAT_HOLD_FULL);
 }
 
@@ -50,7 +50,7 @@ void loop_hold_stream(struct loop *l, const struct held_frame *frame)
 {
 	l->stream[l->n_stream] = *frame;
 	l->stream[l->n_stream].frame = loop_keep(l, frame->frame);
-	if (l->stream[l->n_stream].frame != NULL)
+	if (l->stream[l->n_stream].frame != nullptr)
 		l->n_stream++;
 	else
 		counter_add(&l->agent.counters.drops[DROP_NO_BUFFER], 1);
@@ -64,12 +64,12 @@ void loop_submit_fragments(struct loop *l)
 	while (agent_next_fragment(&l->agent, &released)) {
 		struct held_fragment *held = &l->fragments[released.slot];
 		struct agent_packet p;
-		if (held->frame == NULL)
+		if (held->frame == nullptr)
 			continue; // it was too long to be kept
 		loop_begin_packet(&p, held->frame, held->port);
 		agent_release_fragment(&l->agent, &released, &p);
 		loop_settle(l, &p, held->frame, l->agent.now, held->port);
-		held->frame = NULL;
+		held->frame = nullptr;
 		if (++n % AGENT_BURST == 0)
 			loop_send_all(l);
 	}
@@ -94,7 +94,7 @@ COLD_PATH void loop_hold_first_frames(struct loop *l, struct rte_mbuf **mbufs, u
 			continue;
 		}
 		const struct held_frame frame = { .frame = loop_keep(l, mbufs[i]), .since = l->agent.now, .port = port };
-		if (frame.frame != NULL)
+		if (frame.frame != nullptr)
 			l->first_frames[l->n_first_frames++] = frame;
 		else
 			counter_add(&l->agent.counters.drops[DROP_NO_BUFFER], 1);
@@ -131,10 +131,10 @@ static void submit_held(struct loop *l, const struct held_frame *frames, uint16_
 		packets[i].held_too_long = held_too_long;
 		mbufs[i] = frames[i].frame;
 	}
-	if (l->capture.tap != NULL)
+	if (l->capture.tap != nullptr)
 		captured_begin(&l->capture, &l->agent, packets, mbufs, n, 0);
 	agent_outbound(&l->agent, packets, n);
-	if (l->capture.tap != NULL)
+	if (l->capture.tap != nullptr)
 		captured_end(&l->capture, packets, mbufs, n);
 	for (uint16_t i = 0; i < n; i++) {
 		if (packets[i].verdict == AGENT_HOLD && held_too_long)
@@ -209,7 +209,7 @@ static bool is_orphan(const struct loop *l, const struct held_frame *frame)
 {
 	const struct rte_mbuf *m = frame->frame;
 	const struct agent_config *config = l->agent.config;
-	return !l->agent.port_is_open[frame->port] || config == NULL ||
+	return !l->agent.port_is_open[frame->port] || config == nullptr ||
 	       agent_config_lookup_dip(config, source_of(config, rte_pktmbuf_mtod(m, const uint8_t *))) != frame->port;
 }
 
@@ -219,7 +219,7 @@ void loop_free_orphans(struct loop *l, bool is_all)
 	static const bool none_is_open[AGENT_PORTS_MAX];
 	const bool *is_open = is_all ? none_is_open : l->agent.port_is_open;
 	uint32_t cursor = 0;
-	for (struct rte_mbuf *m; (m = shaper_cancel_next(&l->agent.shaper, is_open, &cursor)) != NULL;)
+	for (struct rte_mbuf *m; (m = shaper_cancel_next(&l->agent.shaper, is_open, &cursor)) != nullptr;)
 		loop_drop(l, m, DROP_VM_NOT_READY);
 	for (uint32_t slot = 0; l->held.n > 0 && slot < l->held.n_slots; slot++) {
 		for (uint32_t n = hold_queue_count(&l->held, (uint16_t)slot); n > 0; n--) {

@@ -19,7 +19,7 @@ COLD_PATH static void capture_drop(struct loop *l, struct rte_mbuf *m, uint16_t 
 
 COLD_PATH static void drop(struct loop *l, struct rte_mbuf *m, uint16_t port, enum port_direction direction)
 {
-	if (direction == PORT_FROM_VM && l->capture.tap != NULL)
+	if (direction == PORT_FROM_VM && l->capture.tap != nullptr)
 		capture_drop(l, m, port);
 	counter_add(&l->agent.counters.drops[DROP_OUTSIDE_NETWORK], frame_packets(m));
 	rte_pktmbuf_free(m);

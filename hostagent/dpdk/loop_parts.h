@@ -41,7 +41,7 @@ void loop_submit_from_vm(struct loop *l, struct rte_mbuf **mbufs, uint16_t n, ui
 // Returns true if the port's VM is a member of a private network.
 static inline bool loop_is_member(const struct loop *l, uint16_t port)
 {
-	return l->agent.config != NULL && l->agent.config->network_of_port[port] != NULL;
+	return l->agent.config != nullptr && l->agent.config->network_of_port[port] != nullptr;
 }
 
 // Swaps the private addresses for DIPs, in place, in frames from a member of a private network. Drops the frames that

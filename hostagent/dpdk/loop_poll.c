@@ -144,10 +144,10 @@ static void ask_macs(struct loop *l, struct mono_time now)
 {
 	const struct agent_config *config = l->agent.config;
 	struct vm_macs *macs = &l->agent.vm_macs;
-	if (config == NULL || mono_elapsed_us(l->macs_asked, now) < MACS_US)
+	if (config == nullptr || mono_elapsed_us(l->macs_asked, now) < MACS_US)
 		return;
 	uint8_t frame[AGENT_FRAME_BYTES_MAX];
-	uint32_t n_asked[AGENT_PORTS_MAX] = { 0 };
+	uint32_t n_asked[AGENT_PORTS_MAX] = {};
 	l->macs_asked = now;
 	for (uint32_t i = 0; i < config->n_dips; i++) {
 		const struct agent_dip *dip = &config->dips[i];
@@ -182,7 +182,7 @@ static void poll_host(struct loop *l, struct mono_time now)
 	ask_neighbors(l, &l->agent.neighbors, now);
 	ask_neighbors(l, &l->agent.neighbors6, now);
 	gateway_set_evaluate(&l->gateway_set, &l->gateways, now);
-	if (l->shards != NULL)
+	if (l->shards != nullptr)
 		host_state_sum_load(l);
 }
 

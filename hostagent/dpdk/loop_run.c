@@ -13,10 +13,10 @@ struct mono_time loop_now(void)
 
 static void sleep_for(struct loop *l, uint32_t most_us)
 {
-	if (l->shards != NULL && !inbox_sleep(loop_inbox(l)))
+	if (l->shards != nullptr && !inbox_sleep(loop_inbox(l)))
 		return;
 	dpdk_poller_wait(&l->poller, l->rcu, l->agent.shard.index, most_us);
-	if (l->shards != NULL)
+	if (l->shards != nullptr)
 		inbox_wake(loop_inbox(l));
 }
 
@@ -28,7 +28,7 @@ static uint32_t longest_sleep_us(const struct loop *l, struct mono_time now)
 		return (uint32_t)RTE_MIN(mono_elapsed_us(now, shaper->due), (uint64_t)AWAKE_IDLE_US);
 	if (failover_is_busy(&l->agent))
 		return LOOP_POLL_US;
-	if (l->agent.cache != NULL && record_sync_is_needed(&l->agent)) // a dirty record does not wake the worker
+	if (l->agent.cache != nullptr && record_sync_is_needed(&l->agent)) // a dirty record does not wake the worker
 		return RTE_MAX(1u, record_sync_due_in_us(&l->agent));
 	const bool is_idle = l->agent.flows.n_flows == 0 && l->held.n == 0 && l->n_first_frames == 0;
 	return is_idle && !l->has_sharers && l->idle_sleep_us != 0 ? l->idle_sleep_us : AWAKE_IDLE_US;
@@ -52,8 +52,8 @@ static void wait_or_look(struct loop *l, struct mono_time now)
 // fails every time.
 static void release_view(struct loop *l)
 {
-	l->view_now = NULL;
-	l->agent.config = NULL;
+	l->view_now = nullptr;
+	l->agent.config = nullptr;
 	dpdk_rcu_quiescent(l->rcu, l->agent.shard.index);
 }
 
@@ -74,8 +74,8 @@ int loop_run(void *arg)
 {
 	struct loop *l = arg;
 	uint32_t n_frames = 0;
-	struct watchdog_counter unwatched = { 0 };
-	struct watchdog_counter *iterations = l->iterations != NULL ? l->iterations : &unwatched;
+	struct watchdog_counter unwatched = {};
+	struct watchdog_counter *iterations = l->iterations != nullptr ? l->iterations : &unwatched;
 	watchdog_counter_adopt(iterations);
 	dpdk_poller_adopt_thread();
 	if (loop_serves_host(l))
@@ -90,7 +90,7 @@ int loop_run(void *arg)
 		release_view(l);
 		wait_or_look(l, now);
 	}
-	if (l->agent.cache != NULL)
+	if (l->agent.cache != nullptr)
 		save_last_flows(l);
 	dpdk_rcu_offline(l->rcu, l->agent.shard.index);
 	atomic_store_explicit(&l->has_ended, true, memory_order_release);
@@ -105,7 +105,7 @@ void loop_stop(struct loop *l)
 
 const struct view *loop_publish(struct loop *const *loops, uint32_t n, const struct view *view)
 {
-	const struct view *old = NULL;
+	const struct view *old = nullptr;
 	for (uint32_t i = 0; i < n; i++)
 		old = atomic_exchange_explicit(&loops[i]->view, view, memory_order_acq_rel);
 	dpdk_rcu_synchronize(loops[0]->rcu);

@@ -44,29 +44,29 @@ static uint32_t send_frames(struct loop *l, struct tx_buffer *b, struct frame_po
 static uint16_t offer_uplink(struct loop *l, struct rte_mbuf **frames, uint16_t n)
 {
 	const uint32_t n_packets = loop_count_packets(frames, n);
-	const uint16_t n_sent = l->uplink_frames != NULL ? frame_port_send(l->uplink_frames, frames, n)
-	                                                 : port_io_send(l->uplink, l->agent.shard.index, frames, n);
+	const uint16_t n_sent = l->uplink_frames != nullptr ? frame_port_send(l->uplink_frames, frames, n)
+	                                                    : port_io_send(l->uplink, l->agent.shard.index, frames, n);
 	counter_add(&l->agent.counters.tx_packets, n_packets - loop_count_packets(frames + n_sent, (uint16_t)(n - n_sent)));
 	return n_sent;
 }
 
 void loop_trim_backlog(struct loop *l, uint32_t most_buffers)
 {
-	for (struct rte_mbuf *m; (m = fair_queue_evict(&l->backlog, most_buffers)) != NULL;)
+	for (struct rte_mbuf *m; (m = fair_queue_evict(&l->backlog, most_buffers)) != nullptr;)
 		(void)drop_unsent(l, &m, 1);
 }
 
 // Each frame is offered once more, since the uplink may refuse only the first.
 static void give_up_backlog(struct loop *l)
 {
-	for (struct rte_mbuf *m; (m = fair_queue_peek(&l->backlog)) != NULL; fair_queue_pop(&l->backlog))
+	for (struct rte_mbuf *m; (m = fair_queue_peek(&l->backlog)) != nullptr; fair_queue_pop(&l->backlog))
 		if (offer_uplink(l, &m, 1) == 0)
 			(void)drop_unsent(l, &m, 1);
 }
 
 bool loop_send_backlog(struct loop *l)
 {
-	for (struct rte_mbuf *m; (m = fair_queue_peek(&l->backlog)) != NULL && offer_uplink(l, &m, 1) == 1;) {
+	for (struct rte_mbuf *m; (m = fair_queue_peek(&l->backlog)) != nullptr && offer_uplink(l, &m, 1) == 1;) {
 		fair_queue_pop(&l->backlog);
 		l->uplink_took = l->agent.now;
 	}
@@ -106,7 +106,7 @@ static void send_tap(struct loop *l)
 	for (uint16_t i = 0; i < b->n; i++)
 		gateway_set_on_received(&l->gateway_set, &l->gateways, rte_pktmbuf_mtod(b->frames[i], uint8_t *),
 		                        b->frames[i]->data_len, l->agent.now);
-	for (uint16_t i = 0; i < b->n && l->bgp_book != NULL; i++)
+	for (uint16_t i = 0; i < b->n && l->bgp_book != nullptr; i++)
 		bgp_snoop_on_received(l->bgp_book, rte_pktmbuf_mtod(b->frames[i], uint8_t *), b->frames[i]->data_len);
 	const uint16_t n_sent = b->n > 0 ? port_io_send(l->tap, 0, b->frames, b->n) : 0;
 	if (n_sent < b->n)
@@ -128,7 +128,7 @@ static uint32_t send_with_permits(struct loop *l, struct tx_buffer *b, struct fr
 	uint32_t n_packets = 0;
 	for (uint16_t i = 0; i < b->n;) {
 		const bool has_permits = has_permit(b->frames[i]);
-		struct tx_buffer run = { 0 };
+		struct tx_buffer run = {};
 		while (i < b->n && has_permit(b->frames[i]) == has_permits)
 			run.frames[run.n++] = b->frames[i++];
 		n_packets += send_frames(l, &run, has_permits ? of_machine : port);
@@ -201,7 +201,7 @@ static void put_packets(struct loop *l, struct tx_buffer *b, void (*send)(struct
 
 static bool uplink_takes_whole(struct loop *l, struct rte_mbuf *large)
 {
-	if (l->uplink_frames == NULL)
+	if (l->uplink_frames == nullptr)
 		return port_io_prepare_large(l->uplink, l->agent.shard.index, large);
 	return !large_frame_is_in_tunnel(large); // the kernel cuts none with two headers
 }
@@ -243,7 +243,7 @@ void loop_put_vm(struct loop *l, uint16_t port, struct rte_mbuf *m)
 static struct rte_mbuf *write_frame(struct loop *l, const uint8_t *frame, uint32_t n)
 {
 	struct rte_mbuf *m = rte_pktmbuf_alloc(l->pool);
-	if (m != NULL)
+	if (m != nullptr)
 		memcpy(rte_pktmbuf_append(m, (uint16_t)n), frame, n);
 	return m;
 }
@@ -251,23 +251,23 @@ static struct rte_mbuf *write_frame(struct loop *l, const uint8_t *frame, uint32
 bool loop_write_uplink(struct loop *l, const uint8_t *frame, uint32_t n)
 {
 	struct rte_mbuf *m = write_frame(l, frame, n);
-	if (m != NULL)
+	if (m != nullptr)
 		loop_put_uplink(l, m);
-	return m != NULL;
+	return m != nullptr;
 }
 
 bool loop_write_vm(struct loop *l, uint16_t port, const uint8_t *frame, uint32_t n)
 {
 	struct rte_mbuf *m = write_frame(l, frame, n);
-	if (m != NULL)
+	if (m != nullptr)
 		loop_put_vm(l, port, m);
-	return m != NULL;
+	return m != nullptr;
 }
 
 bool loop_write_shard(struct loop *l, uint32_t shard, enum handoff_kind kind, const uint8_t *frame, uint32_t n)
 {
 	struct rte_mbuf *m = write_frame(l, frame, n);
-	if (m != NULL)
+	if (m != nullptr)
 		exchange_put(l, shard, kind, m);
-	return m != NULL;
+	return m != nullptr;
 }

@@ -12,7 +12,7 @@ const struct watchdog_program agent_watchdog = {
 int agent_watchdog_main(void)
 {
 	const struct watchdog_page *page = watchdog_process_attach(&agent_watchdog);
-	if (page == NULL)
+	if (page == nullptr)
 		return EXIT_FAILURE;
 	(void)session_guard_watch(&agent_watchdog, page);
 	return EXIT_SUCCESS;

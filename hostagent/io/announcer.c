@@ -31,7 +31,7 @@ static void load_ranks(struct announcer *a)
 	char path[PATH_MAX];
 	char *text;
 	size_t n;
-	if (input_file_read(state_dir_path(a->dir, RANKS_FILE, path), SAVED_RANKS_BYTES, &text, &n, NULL) != 0)
+	if (input_file_read(state_dir_path(a->dir, RANKS_FILE, path), SAVED_RANKS_BYTES, &text, &n, nullptr) != 0)
 		return;
 	saved_ranks_restore(&a->wanted, text, boot_id_hash(), now_of(a));
 	memory_free(text);
@@ -44,7 +44,7 @@ static void save_ranks(const struct announcer *a)
 	char new_path[PATH_MAX];
 	char *text = saved_ranks_format(&a->wanted, boot_id_hash(), now_of(a));
 	state_dir_path(a->dir, RANKS_FILE, path);
-	if (text == NULL) {
+	if (text == nullptr) {
 		(void)unlink(path);
 		return;
 	}
@@ -69,7 +69,7 @@ int announcer_init(struct announcer *a, uv_loop_t *loop, const struct agent_file
 	a->wanted.prefixes = &a->prefixes;
 	if (config->proxy_arp || config->proxies_members) {
 		a->groups = memory_array(1, sizeof *a->groups);
-		if (a->groups == NULL)
+		if (a->groups == nullptr)
 			return error_set(err, ERR_NO_MEMORY, "out of memory");
 		node_groups_init(a->groups, config->node.uplink_is_shared ? config->node.uplink_interface : config->node.tap);
 	}
@@ -91,17 +91,17 @@ int announcer_init(struct announcer *a, uv_loop_t *loop, const struct agent_file
 
 void announcer_fini(struct announcer *a)
 {
-	if (a->groups != NULL)
+	if (a->groups != nullptr)
 		node_groups_fini(a->groups);
 	memory_free(a->groups);
-	a->groups = NULL;
+	a->groups = nullptr;
 	host_routes_fini(&a->wanted);
-	if (a->netlink == NULL)
+	if (a->netlink == nullptr)
 		return;
 	session_watch_destroy(a->sessions);
 	routes_fini(&a->routes);
 	netlink_close(a->netlink);
-	a->netlink = NULL;
+	a->netlink = nullptr;
 }
 
 static bool is_forwarded(const struct data_plane *dp, uint16_t port)
@@ -119,7 +119,7 @@ static struct ip_addr expand(const struct agent_config *c, struct addr_ref ref)
 // In a live move, the previous host withdraws its route by itself.
 static bool is_taken_over(const struct announcer *a, const struct dip_info *info)
 {
-	if (info == NULL || info->move.other_host[0] != '\0')
+	if (info == nullptr || info->move.other_host[0] != '\0')
 		return false;
 	return dip_info_is_shared(info) || info->move.number >> MOVE_SWITCH_BITS > a->listed_version;
 }
@@ -140,7 +140,7 @@ static struct host_address address_at(const struct announcer *a, const struct da
 	struct host_address address = address_of(expand(c, addr));
 	address.is_forwarded = is_forwarded(dp, port);
 	address.is_taken_over = is_taken_over(a, info);
-	address.is_moving = info != NULL && info->move.other_interface[0] != '\0' && !dip_info_is_shared(info);
+	address.is_moving = info != nullptr && info->move.other_interface[0] != '\0' && !dip_info_is_shared(info);
 	return address;
 }
 
@@ -152,7 +152,7 @@ static bool is_of_vm(const struct agent_config *c, const struct agent_dip *d)
 static bool needs_route(const struct announcer *a, const struct ip_addr *dip)
 {
 	const struct dip_info *info = store_lookup_dip(a->store, dip);
-	return info == NULL || dip_info_needs_route(info);
+	return info == nullptr || dip_info_needs_route(info);
 }
 
 static uint32_t list_addresses(const struct announcer *a, const struct data_plane *dp, struct host_address *list)
@@ -237,7 +237,7 @@ static void apply_defaults(struct announcer *a, const struct agent_config *c)
 // restart of a dynamic neighbor without routes expires.
 static void choose_session_end(const struct announcer *a, uint32_t n_routes)
 {
-	if (a->config->bgp_book != NULL)
+	if (a->config->bgp_book != nullptr)
 		atomic_store(&a->config->bgp_book->is_passive, a->wanted.restart_s == 0 || n_routes == 0);
 }
 
@@ -246,7 +246,7 @@ static void update_prefixes(struct announcer *a)
 {
 	const struct node_info *host = store_lookup_host(a->store, a->config->node.name);
 	a->prefixes.n = 0;
-	if (host == NULL)
+	if (host == nullptr)
 		return;
 	a->prefixes = a->config->routes.prefixes;
 	for (uint32_t i = 0; i < host->n_added_prefixes && a->prefixes.n < ROUTE_PREFIXES_MAX; i++)
@@ -256,7 +256,7 @@ static void update_prefixes(struct announcer *a)
 static int set_routes(struct announcer *a, bool asks_kernel, struct error *err)
 {
 	struct vip_route *routes = memory_array(a->wanted.n + a->wanted.prefixes->n, sizeof *routes);
-	if (routes == NULL)
+	if (routes == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	const uint32_t n = host_routes_list(&a->wanted, a->has_had_leader, routes);
 	choose_session_end(a, n);
@@ -276,14 +276,14 @@ static int set_routes(struct announcer *a, bool asks_kernel, struct error *err)
 static int announce(struct announcer *a, const struct data_plane *dp, bool asks_kernel, struct error *err)
 {
 	const struct agent_config *c = data_plane_get_config(dp);
-	if (c == NULL || (a->has_only_members && c->n_networks == 0 && a->joined == 0))
+	if (c == nullptr || (a->has_only_members && c->n_networks == 0 && a->joined == 0))
 		return 0;
 	struct host_address *list = memory_array(c->n_dips + c->local_vias.n + c->wholes.n + 2 + a->wanted.n, sizeof *list);
-	if (list == NULL)
+	if (list == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
-	if (a->groups != NULL)
+	if (a->groups != nullptr)
 		join_groups(a, list, keep_proxied(a, c, list, list_addresses(a, dp, list)));
-	if (a->netlink == NULL) {
+	if (a->netlink == nullptr) {
 		memory_free(list);
 		return 0;
 	}
@@ -296,15 +296,15 @@ static int announce(struct announcer *a, const struct data_plane *dp, bool asks_
 
 void announcer_tend(struct announcer *a, const struct data_plane *dp)
 {
-	struct error err = { 0 };
-	if ((a->netlink != NULL || a->groups != NULL) && announce(a, dp, false, &err) != 0)
+	struct error err = {};
+	if ((a->netlink != nullptr || a->groups != nullptr) && announce(a, dp, false, &err) != 0)
 		log_error("routes-failed", "text=\"%s\"", err.text);
 }
 
 void announcer_allow_sessions(const struct announcer *a, bool has_all_routes)
 {
 	struct bgp_book *book = a->config->bgp_book;
-	if (book != NULL && (has_all_routes || a->wanted.restart_s == 0))
+	if (book != nullptr && (has_all_routes || a->wanted.restart_s == 0))
 		atomic_store(&book->is_closed, false);
 }
 
@@ -318,12 +318,12 @@ uint32_t announcer_count_displaced(const struct announcer *a, const struct data_
 	const struct agent_config *c = data_plane_get_config(dp);
 	const char *vms[AGENT_PORTS_MAX];
 	uint32_t n = 0;
-	for (uint32_t i = 0; c != NULL && i < c->n_dips && n < AGENT_PORTS_MAX; i++) {
+	for (uint32_t i = 0; c != nullptr && i < c->n_dips && n < AGENT_PORTS_MAX; i++) {
 		const struct ip_addr *dip = &c->dips[i].dip;
 		if (!is_of_vm(c, &c->dips[i]) || !host_routes_is_displaced(&a->wanted, dip) || agent_config_is_member(c, dip))
 			continue;
 		const struct dip_info *info = store_lookup_dip(a->store, dip);
-		if (info == NULL || dip_info_is_shared(info))
+		if (info == nullptr || dip_info_is_shared(info))
 			continue;
 		uint32_t k = 0;
 		while (k < n && strcmp(vms[k], info->vm) != 0)
@@ -336,6 +336,6 @@ uint32_t announcer_count_displaced(const struct announcer *a, const struct data_
 
 void announcer_fill(const struct announcer *a, struct node_status *status)
 {
-	if (a->sessions != NULL)
+	if (a->sessions != nullptr)
 		session_watch_fill(a->sessions, status);
 }

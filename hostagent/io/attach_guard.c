@@ -27,8 +27,8 @@ static void on_reply(struct message *reply, const struct error *err, void *user)
 {
 	struct attach_guard *g = user;
 	g->is_asking = false;
-	g->is_told = reply != NULL;
-	if (reply != NULL)
+	g->is_told = reply != nullptr;
+	if (reply != nullptr)
 		return;
 	log_warn("attachment-not-undone", "text=\"%s\"", err->text);
 	if (err->code != ERR_UNAVAILABLE && err->code != ERR_TIMEOUT)
@@ -38,14 +38,14 @@ static void on_reply(struct message *reply, const struct error *err, void *user)
 // By its interface: the VM's MAC may have been learnt meanwhile.
 static bool is_attached_so(const struct dip_info *info, const struct dip_info *dip)
 {
-	return info != NULL && strcmp(info->host, dip->host) == 0 && strcmp(info->interface, dip->interface) == 0;
+	return info != nullptr && strcmp(info->host, dip->host) == 0 && strcmp(info->interface, dip->interface) == 0;
 }
 
 // Did somebody attach the DIP elsewhere meanwhile? Then that holds.
 static bool is_overtaken(const struct store *store, const struct suspect *s)
 {
 	const struct dip_info *info = store_lookup_dip(store, &s->dip.dip);
-	return info != NULL && !is_attached_so(info, &s->dip) && !is_attached_so(info, &s->before);
+	return info != nullptr && !is_attached_so(info, &s->dip) && !is_attached_so(info, &s->before);
 }
 
 static bool is_shown(const struct attach_guard *g, const struct store *store)
@@ -105,12 +105,12 @@ void attach_guard_on_update(struct attach_guard *g, const struct store *store, c
 		if (dip_info_is_machine(&c->dip) || dip_info_is_shared(&c->dip)) // it takes no interface from the host
 			continue;
 		const struct dip_info *before = store_lookup_dip(store, &c->key.addr);
-		const bool was_here = before != NULL && strcmp(before->host, g->host) == 0;
+		const bool was_here = before != nullptr && strcmp(before->host, g->host) == 0;
 		if (!was_here && c->dip.move.number != 0) // to take that back would detach a VM that runs
 			continue;
 		const bool is_new = !was_here || strcmp(before->interface, c->dip.interface) != 0;
 		if (is_new && data_plane_may_carry_host(g->dp, c->dip.interface))
-			cut_off_on_attach(&g->state, &c->dip, was_here ? before : NULL, from_ms(now_ms));
+			cut_off_on_attach(&g->state, &c->dip, was_here ? before : nullptr, from_ms(now_ms));
 	}
 }
 

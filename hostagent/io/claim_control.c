@@ -15,8 +15,8 @@ static void on_reply(struct message *reply, const struct error *err, void *user)
 {
 	struct claim_control *c = user;
 	c->is_asking = false;
-	claims_on_answer(data_plane_get_config(c->dp), reply != NULL);
-	if (reply == NULL)
+	claims_on_answer(data_plane_get_config(c->dp), reply != nullptr);
+	if (reply == nullptr)
 		log_warn("claim-not-committed", "text=\"%s\"", err->text);
 }
 

@@ -14,7 +14,7 @@ struct list_job {
 static void send_failure(struct connection_lister *l, uint64_t id, const char *why)
 {
 	struct message m = { .type = MESSAGE_CONNECTIONS_REPLY, .connections.id = id };
-	(void)text_copy(m.connections.failure, sizeof m.connections.failure, why);
+	text_copy(m.connections.failure, sizeof m.connections.failure, why);
 	(void)l->send(&m, l->user); // a leader that has gone asks no more
 }
 
@@ -33,8 +33,8 @@ void connection_lister_cancel(struct connection_lister *l, uint64_t id)
 static void scan_slice(struct agent *a, void *arg)
 {
 	struct list_job *job = arg;
-	if (a->config == NULL)
-		(void)text_copy(job->scan.reply.failure, sizeof job->scan.reply.failure, "it has no configuration yet");
+	if (a->config == nullptr)
+		text_copy(job->scan.reply.failure, sizeof job->scan.reply.failure, "it has no configuration yet");
 	else if (connection_scan_slice(a, &job->scan))
 		job->shard++;
 }
@@ -65,7 +65,7 @@ void connection_lister_begin(struct connection_lister *l, const struct connectio
 		return;
 	}
 	struct list_job *job = memory_array(1, sizeof *job + request->limit * sizeof *job->items);
-	if (job == NULL) {
+	if (job == nullptr) {
 		send_failure(l, request->id, "it is out of memory");
 		return;
 	}

@@ -28,17 +28,17 @@ static void report_unannounced(struct direct_control *d, const struct agent_conf
 
 static void leave_groups(struct direct_control *d)
 {
-	if (d->groups != NULL)
+	if (d->groups != nullptr)
 		node_groups_fini(d->groups);
 	memory_free(d->groups);
-	d->groups = NULL;
+	d->groups = nullptr;
 }
 
 // It joins before it leaves, so the switch keeps the groups that are still needed. False: one is missing.
 static bool join_groups(struct direct_control *d)
 {
 	struct node_groups *groups = memory_array(1, sizeof *groups);
-	if (groups == NULL)
+	if (groups == nullptr)
 		return false;
 	bool has_all = true;
 	long_work_begin(); // a join waits for the kernel's routing lock
@@ -69,11 +69,11 @@ static void update_groups(struct direct_control *d)
 void direct_control_poll(struct direct_control *d)
 {
 	const struct agent_config *c = data_plane_get_config(d->dp);
-	if (c == NULL)
+	if (c == nullptr)
 		return;
 	report_unannounced(d, c);
 	const struct mono_time now = mono_from_us(clock_us(CLOCK_BOOTTIME)); // the workers' clock
-	bool port_is_open[AGENT_PORTS_MAX] = { 0 };
+	bool port_is_open[AGENT_PORTS_MAX] = {};
 	for (uint16_t port = 0; c->wholes.n > 0 && port < c->n_ports; port++)
 		port_is_open[port] = data_plane_port_state(d->dp, port) == VM_PORT_OPEN;
 	if (direct_vips_update(&d->vips, c, data_plane_direct_means(d->dp), port_is_open, now) != 0)
@@ -95,15 +95,15 @@ void direct_control_fill(const struct direct_control *d, struct node_status *sta
 {
 	const struct agent_config *c = data_plane_get_config(d->dp);
 	const struct ip_addr *vip = &status->arrivals_of;
-	if (c == NULL || ip_addr_is_unspecified(vip))
+	if (c == nullptr || ip_addr_is_unspecified(vip))
 		return;
 	const bool is_ip6 = !ip_addr_is_v4(vip);
 	const uint8_t *bytes = is_ip6 ? vip->bytes : vip->bytes + IP6_ADDR_BYTES - sizeof(be32);
 	const struct agent_whole *w = whole_map_find_vip(&c->wholes, c->handles, bytes, is_ip6);
-	if (w == NULL)
+	if (w == nullptr)
 		return;
 	const enum direct_method method = whole_direct_method(w, c->handles, data_plane_direct_means(d->dp));
 	status->arrivals.vip = *vip;
 	status->arrivals.is_on_segment = method == DIRECT_ON_SEGMENT || method == DIRECT_OFF_LINK;
-	status->arrivals.is_held = direct_vips_lookup(&d->vips, vip) != NULL;
+	status->arrivals.is_held = direct_vips_lookup(&d->vips, vip) != nullptr;
 }

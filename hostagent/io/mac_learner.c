@@ -10,7 +10,7 @@ static void on_reply(struct message *reply, const struct error *err, void *user)
 {
 	struct mac_learner *l = user;
 	l->is_asking = false;
-	if (reply == NULL)
+	if (reply == nullptr)
 		log_warn("mac-not-learnt", "text=\"%s\"", err->text);
 }
 
@@ -27,12 +27,12 @@ void mac_learner_tend(struct mac_learner *l, const struct store *store)
 	const struct agent_config *config = data_plane_get_config(l->dp);
 	struct message request = { .type = MESSAGE_COMMAND_REQUEST };
 	int code = 0;
-	for (uint32_t i = 0; code == 0 && !l->is_asking && config != NULL && i < config->n_dips; i++) {
+	for (uint32_t i = 0; code == 0 && !l->is_asking && config != nullptr && i < config->n_dips; i++) {
 		const struct agent_dip *dip = &config->dips[i];
-		const struct dip_info *info = dip->port == AGENT_NO_PORT ? NULL : store_lookup_dip(store, &dip->dip);
+		const struct dip_info *info = dip->port == AGENT_NO_PORT ? nullptr : store_lookup_dip(store, &dip->dip);
 		struct change put = { .key = object_key_of_addr(OBJECT_DIP, &dip->dip) };
 		char text[MAC_TEXT_BYTES];
-		if (info == NULL || dip_info_has_mac(info) || dip_info_is_shared(info) || dip->port == config->machine_port)
+		if (info == nullptr || dip_info_has_mac(info) || dip_info_is_shared(info) || dip->port == config->machine_port)
 			continue;
 		put.dip = *info;
 		if (!find_mac(l, store, dip, &put.dip))

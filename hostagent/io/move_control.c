@@ -44,7 +44,7 @@ static struct mono_time now(void)
 static bool has_port(const struct move_control *c, const char *interface)
 {
 	const struct agent_config *config = data_plane_get_config(c->config.dp);
-	for (uint16_t port = 0; config != NULL && port < config->n_ports; port++)
+	for (uint16_t port = 0; config != nullptr && port < config->n_ports; port++)
 		if (config->is_standby[port] && strcmp(config->ports[port].interface, interface) == 0)
 			return true;
 	return false;
@@ -62,24 +62,23 @@ static bool format_blocker(const struct move_control *c, const struct dip_info *
 	case MOVE_BLOCKER_NONE:
 		if (has_port(c, dip->move.other_interface))
 			return false;
-		(void)text_format(buf, EVENT_CAUSE_BYTES, "%s serves as many interfaces as max_vms allows", me);
+		text_format(buf, EVENT_CAUSE_BYTES, "%s serves as many interfaces as max_vms allows", me);
 		break;
 	case MOVE_BLOCKER_REVOKED:
-		(void)text_format(buf, EVENT_CAUSE_BYTES, "the certificate of %s is revoked", dip->host);
+		text_format(buf, EVENT_CAUSE_BYTES, "the certificate of %s is revoked", dip->host);
 		break;
 	case MOVE_BLOCKER_LINK:
-		(void)text_format(buf, EVENT_CAUSE_BYTES,
-		                  "no answer on TCP %d of %s; check the firewalls, and its agent and certificate", MOVE_PORT,
-		                  dip->host);
+		text_format(buf, EVENT_CAUSE_BYTES,
+		            "no answer on TCP %d of %s; check the firewalls, and its agent and certificate", MOVE_PORT,
+		            dip->host);
 		break;
 	case MOVE_BLOCKER_FAMILY:
-		(void)text_format(buf, EVENT_CAUSE_BYTES, "%s has no IPv%d address that packets could be forwarded to", me,
-		                  ip_addr_is_v4(way) ? 4 : 6);
+		text_format(buf, EVENT_CAUSE_BYTES, "%s has no IPv%d address that packets could be forwarded to", me,
+		            ip_addr_is_v4(way) ? 4 : 6);
 		break;
 	case MOVE_BLOCKER_TUNNEL:
-		(void)text_format(buf, EVENT_CAUSE_BYTES, "IP protocol %d with source %s does not get from %s to %s",
-		                  ip_addr_is_v4(&dip->dip) ? IP_PROTO_IPIP : IP_PROTO_IP6, ip_addr_format(way, text), dip->host,
-		                  me);
+		text_format(buf, EVENT_CAUSE_BYTES, "IP protocol %d with source %s does not get from %s to %s",
+		            ip_addr_is_v4(&dip->dip) ? IP_PROTO_IPIP : IP_PROTO_IP6, ip_addr_format(way, text), dip->host, me);
 		break;
 	}
 	return true;
@@ -90,10 +89,10 @@ static const struct dip_info *find_blocked(const struct move_control *c, const c
 {
 	for (uint32_t i = 0; c->moves.n > 0 && i < c->config.store->dips.n; i++) {
 		const struct dip_info *dip = store_dip(c->config.store, i);
-		if ((interface == NULL || strcmp(dip->move.other_interface, interface) == 0) && format_blocker(c, dip, buf))
+		if ((interface == nullptr || strcmp(dip->move.other_interface, interface) == 0) && format_blocker(c, dip, buf))
 			return dip;
 	}
-	return NULL;
+	return nullptr;
 }
 
 void move_control_fill(const struct move_control *c, struct node_status *status)
@@ -104,18 +103,18 @@ void move_control_fill(const struct move_control *c, struct node_status *status)
 const char *move_control_find_trouble(const struct move_control *c, const struct ip_addr *dip, char *buf)
 {
 	if (!moves_is_unreached(&c->moves, dip))
-		return NULL;
-	(void)text_format(buf, CAUSE_BYTES, "no mux reaches it by way of %s",
-	                  store_lookup_dip(c->config.store, dip)->move.first_host);
+		return nullptr;
+	text_format(buf, CAUSE_BYTES, "no mux reaches it by way of %s",
+	            store_lookup_dip(c->config.store, dip)->move.first_host);
 	return buf;
 }
 
 static void note_blocked(struct move_control *c)
 {
 	char cause[EVENT_CAUSE_BYTES];
-	const struct dip_info *dip = find_blocked(c, NULL, cause);
-	if (dip == NULL || !ip_addr_equal(&dip->dip, &c->blocked)) {
-		c->blocked = dip != NULL ? dip->dip : (struct ip_addr){ 0 };
+	const struct dip_info *dip = find_blocked(c, nullptr, cause);
+	if (dip == nullptr || !ip_addr_equal(&dip->dip, &c->blocked)) {
+		c->blocked = dip != nullptr ? dip->dip : (struct ip_addr){};
 		c->blocked_since = now();
 		node_trouble_end(c->config.troubles, TROUBLE_MOVE_BLOCKED, "moves");
 	} else if (mono_elapsed_us(c->blocked_since, now()) >= BLOCKED_US) {
@@ -152,8 +151,8 @@ static void on_timer(uv_timer_t *timer)
 static struct link *add_link(struct move_control *c)
 {
 	struct link *l = memory_array(1, sizeof *l);
-	if (l == NULL)
-		return NULL;
+	if (l == nullptr)
+		return nullptr;
 	*l = (struct link){ .control = c, .next = c->links };
 	c->links = l;
 	return l;
@@ -179,7 +178,7 @@ static void close_link(void *link, void *user)
 static void on_open(struct conn *conn, void *user)
 {
 	struct link *l = user;
-	if (l == NULL || l->is_closed)
+	if (l == nullptr || l->is_closed)
 		return;
 	moves_on_open(&l->control->moves, l);
 	tend(l->control);
@@ -189,7 +188,7 @@ static void on_bytes(struct conn *conn, const uint8_t *bytes, size_t n, void *us
 {
 	struct link *l = user;
 	const struct identity *peer = &conn_certificate(conn)->identity;
-	if (l == NULL || l->is_closed)
+	if (l == nullptr || l->is_closed)
 		return;
 	moves_on_bytes(&l->control->moves, l, peer->role == IDENTITY_AGENT ? peer->name : "", bytes, n, now());
 	tend(l->control);
@@ -203,10 +202,10 @@ static void on_message(struct conn *conn, struct message *m, void *user)
 static void on_close(struct conn *conn, const struct error *reason, void *user)
 {
 	struct link *l = user;
-	if (l == NULL)
+	if (l == nullptr)
 		return;
 	struct move_control *c = l->control;
-	if (!l->is_closed && reason != NULL && reason->code == ERR_DENIED)
+	if (!l->is_closed && reason != nullptr && reason->code == ERR_DENIED)
 		log_warn("move-link-refused", "peer=%s text=\"%s\"", conn_peer(conn), reason->text);
 	moves_on_close(&c->moves, l);
 	remove_link(l);
@@ -219,9 +218,9 @@ static const struct conn_handler handler = {
 
 static void on_accept(struct conn *conn, void *user)
 {
-	struct link *l = conn_certificate(conn)->identity.role == IDENTITY_AGENT ? add_link(user) : NULL;
+	struct link *l = conn_certificate(conn)->identity.role == IDENTITY_AGENT ? add_link(user) : nullptr;
 	conn_set_user(conn, l);
-	if (l != NULL)
+	if (l != nullptr)
 		l->conn = conn;
 	else
 		conn_close(conn);
@@ -231,7 +230,7 @@ static void on_accept(struct conn *conn, void *user)
 static struct ip_addr choose_source(const struct node_config *node, const struct ip_addr *peer)
 {
 	const struct ip_prefix *own = node_config_address(node, !ip_addr_is_v4(peer));
-	return own != NULL && !node->uplink_is_shared ? own->addr : (struct ip_addr){ { 0 } };
+	return own != nullptr && !node->uplink_is_shared ? own->addr : (struct ip_addr){ { 0 } };
 }
 
 static void *connect_to(const struct node_info *host, void *user)
@@ -239,17 +238,17 @@ static void *connect_to(const struct node_info *host, void *user)
 	struct move_control *c = user;
 	char address[IP_ENDPOINT_TEXT_BYTES];
 	struct credentials *credentials = manager_link_credentials(c->config.link);
-	struct link *l = credentials_are_usable(credentials) ? add_link(c) : NULL;
+	struct link *l = credentials_are_usable(credentials) ? add_link(c) : nullptr;
 	const struct conn_config config = { .address = ip_endpoint_format(&host->addr, MOVE_PORT, address),
 		                                .credentials = credentials,
 		                                .handler = &handler,
 		                                .user = l,
 		                                .source = choose_source(&c->config.agent->node, &host->addr),
 		                                .is_to_agent = true };
-	if (l == NULL || conn_connect(c->config.loop, &config, &l->conn, NULL) == 0)
+	if (l == nullptr || conn_connect(c->config.loop, &config, &l->conn, nullptr) == 0)
 		return l;
 	remove_link(l);
-	return NULL;
+	return nullptr;
 }
 
 static void send_bytes(void *link, const uint8_t *bytes, size_t n, void *user)
@@ -268,14 +267,14 @@ static bool is_busy(void *link, void *user)
 static void poll_listener(struct move_control *c)
 {
 	char address[IP_ENDPOINT_TEXT_BYTES];
-	struct error err = { 0 };
+	struct error err = {};
 	struct credentials *credentials = manager_link_credentials(c->config.link);
 	if (c->moves.n == 0) {
 		conn_listener_destroy(c->listener);
-		c->listener = NULL;
+		c->listener = nullptr;
 		node_trouble_end(c->config.troubles, TROUBLE_MOVES_NOT_LISTENING, "moves");
 	}
-	if (c->moves.n == 0 || c->listener != NULL || !credentials_are_usable(credentials))
+	if (c->moves.n == 0 || c->listener != nullptr || !credentials_are_usable(credentials))
 		return;
 	const struct conn_listener_config config = {
 		.address = ip_endpoint_format(&c->config.agent->node.address.addr, MOVE_PORT, address),
@@ -328,9 +327,9 @@ static void on_reply(struct message *reply, const struct error *err, void *user)
 {
 	struct request *r = user;
 	const struct dip_info *dip = store_lookup_dip(r->control->config.store, &r->step.dip);
-	if (reply != NULL) {
+	if (reply != nullptr) {
 		moves_on_answer(&r->control->moves, &r->step);
-		if (r->step.move.step == MOVE_SWITCH && dip != NULL && strcmp(dip->host, r->step.host) == 0)
+		if (r->step.move.step == MOVE_SWITCH && dip != nullptr && strcmp(dip->host, r->step.host) == 0)
 			on_arrived(dip, r->control);
 	} else if (err->code != ERR_TIMEOUT && err->code != ERR_UNAVAILABLE) {
 		log_warn("move-not-committed", "text=\"%s\"", err->text);
@@ -345,7 +344,7 @@ static void ask(const struct dip_info *step, void *user)
 	struct change put = { .key = object_key_of_addr(OBJECT_DIP, &step->dip), .dip = *step };
 	const struct message m = { .type = MESSAGE_COMMAND_REQUEST, .changes = { .n = 1, .capacity = 1, .items = &put } };
 	struct request *r = memory_array(1, sizeof *r);
-	if (r == NULL)
+	if (r == nullptr)
 		return;
 	*r = (struct request){ .control = c, .step = *step };
 	if (manager_link_request(c->config.link, &m, COMMAND_MS, on_reply, r) != 0)
@@ -359,7 +358,7 @@ static bool is_start(const struct move_control *c, const struct change *change)
 	    change->dip.interface[0] == '\0' || change->dip.move.other_host[0] != '\0')
 		return false;
 	const struct dip_info *old = store_lookup_dip(c->config.store, &change->key.addr);
-	return old == NULL || old->interface[0] == '\0' || strcmp(old->host, c->moves.host) != 0;
+	return old == nullptr || old->interface[0] == '\0' || strcmp(old->host, c->moves.host) != 0;
 }
 
 bool move_control_merge(struct move_control *c, struct change_list *changes)
@@ -397,7 +396,7 @@ void move_control_on_leases(struct move_control *c)
 void move_control_on_vm_events(struct move_control *c)
 {
 	const struct agent_config *config = data_plane_get_config(c->config.dp);
-	if (c->moves.n == 0 || config == NULL)
+	if (c->moves.n == 0 || config == nullptr)
 		return;
 	for (uint16_t port = 0; port < config->n_ports; port++)
 		if (data_plane_take_first_frame(c->config.dp, port))
@@ -419,7 +418,7 @@ int move_control_create(const struct move_control_config *config, struct move_co
 {
 	const struct agent_file_config *agent = config->agent;
 	struct move_control *c = memory_array(1, sizeof *c);
-	if (c == NULL)
+	if (c == nullptr)
 		return ERR_NO_MEMORY;
 	c->config = *config;
 	c->moves = (struct moves){ .host = agent->node.name,
@@ -450,13 +449,13 @@ static void on_timer_closed(uv_handle_t *handle)
 
 void move_control_destroy(struct move_control *c)
 {
-	if (c == NULL)
+	if (c == nullptr)
 		return;
 	moves_fini(&c->moves);
 	conn_listener_destroy(c->listener);
-	for (struct link *l = c->links, *next; l != NULL; l = next) {
+	for (struct link *l = c->links, *next; l != nullptr; l = next) {
 		next = l->next;
-		conn_set_user(l->conn, NULL);
+		conn_set_user(l->conn, nullptr);
 		close_link(l, c);
 		memory_free(l);
 	}

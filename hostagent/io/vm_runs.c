@@ -11,14 +11,14 @@
 
 static void save(const struct vm_runs *r)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	if (store_file_write_as(r->dir, FILE_NAME, &(struct state_snapshot){ .objects = r->deferred }, &err) != 0)
 		log_warn("deferred-not-saved", "text=\"%s\"", err.text);
 }
 
 void vm_runs_load(struct vm_runs *r)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	struct state_snapshot saved;
 	if (store_file_read_origin(r->dir, FILE_NAME).is_of_earlier_boot) // its interfaces may belong to other VMs now
 		return;
@@ -28,7 +28,7 @@ void vm_runs_load(struct vm_runs *r)
 	if (code != 0)
 		return;
 	r->deferred = saved.objects;
-	saved.objects = (struct change_list){ 0 };
+	saved.objects = (struct change_list){};
 	state_snapshot_fini(&saved);
 }
 
@@ -120,7 +120,7 @@ static void on_entry_reply(struct message *reply, const struct error *err, void 
 {
 	struct vm_runs *r = user;
 	r->is_asking = false;
-	if (take_answer(r, reply != NULL ? 0 : (int)err->code, err))
+	if (take_answer(r, reply != nullptr ? 0 : (int)err->code, err))
 		vm_runs_tend(r);
 }
 
@@ -129,7 +129,7 @@ void vm_runs_tend(struct vm_runs *r)
 	if (r->next >= r->deferred.n && uv_now(r->loop) >= r->repeat_ms)
 		r->next = 0;
 	while (!r->is_asking && r->defer_ms == UINT64_MAX && r->next < r->deferred.n) {
-		struct error err = { 0 };
+		struct error err = {};
 		r->asked = r->deferred.items[r->next];
 		if (deferred_find(&r->deferred, &r->asked) != r->next) { // the file held something that is no entry
 			forget(r, r->next);
@@ -175,7 +175,7 @@ static void ignore_reply(struct message *reply, const struct error *err, void *u
 // The store shows them already, so the managers must hear of them, and before the command that follows them.
 static void send_overtaken(struct vm_runs *r, const struct change_list *command)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	for (uint32_t k = 0; k < command->n; k++)
 		for (uint32_t i; (i = deferred_find(&r->deferred, &command->items[k])) < r->deferred.n;) {
 			(void)send_entry(r, i, ignore_reply, &err);

@@ -63,9 +63,9 @@ static json_t *make_text(const char *text)
 {
 	char plain[ERROR_TEXT_BYTES];
 	json_t *string = json_string(text);
-	if (string != NULL)
+	if (string != nullptr)
 		return string;
-	(void)text_format(plain, sizeof plain, "%s", text);
+	text_format(plain, sizeof plain, "%s", text);
 	unicode_repair(plain);
 	return json_string(plain);
 }
@@ -116,7 +116,7 @@ static void write_item(struct job *j, struct audit_series *series, uint32_t item
 {
 	struct audit *a = j->audit;
 	char *line = make_line(j, item);
-	if (line == NULL) {
+	if (line == nullptr) {
 		j->counts.n_lost++;
 		return;
 	}
@@ -141,8 +141,8 @@ static void run_writing(struct work *work)
 	if (j->time_ms / 1000 + files->max_age_s < trusted_time_s()) // an old entry of the log
 		return;
 	struct audit_share *share =
-		audit_files_open(files, trusted_time_s()) == 0 ? audit_files_share(files, j->share) : NULL;
-	if (share == NULL) {
+		audit_files_open(files, trusted_time_s()) == 0 ? audit_files_share(files, j->share) : nullptr;
+	if (share == nullptr) {
 		j->counts.n_lost = j->after.n + j->n_notes;
 		return;
 	}
@@ -198,8 +198,8 @@ static void on_done(struct work *work)
 		log_error("audit-not-written", "text=\"%s\"", j->err.text);
 		memcpy(a->problem, j->err.text, sizeof a->problem);
 	}
-	if (j->on_page != NULL)
-		j->on_page(j->page.lines != NULL ? &j->page : NULL, j->user);
+	if (j->on_page != nullptr)
+		j->on_page(j->page.lines != nullptr ? &j->page : nullptr, j->user);
 	memory_free(j->page.lines);
 	change_list_fini(&j->before);
 	change_list_fini(&j->after);
@@ -223,27 +223,27 @@ static void submit(struct audit *a, struct job *j, void (*run)(struct work *w))
 static struct job *create_writing(struct audit *a, const struct audit_author *author, uint32_t n_changes,
                                   uint32_t n_notes)
 {
-	const bool has_room = a->n_waiting[author->share != NULL] < AUDIT_WAITING_MAX;
-	struct job *j = has_room ? memory_array(1, sizeof *j + n_notes * sizeof *j->notes) : NULL;
-	if (j == NULL) {
+	const bool has_room = a->n_waiting[author->share != nullptr] < AUDIT_WAITING_MAX;
+	struct job *j = has_room ? memory_array(1, sizeof *j + n_notes * sizeof *j->notes) : nullptr;
+	if (j == nullptr) {
 		a->counts.n_lost += n_changes + n_notes;
-		return NULL;
+		return nullptr;
 	}
 	j->time_ms = author->time_ms;
 	j->n_notes = n_notes;
-	if (author->caller != NULL)
+	if (author->caller != nullptr)
 		j->caller = *author->caller;
-	(void)text_format(j->who, sizeof j->who, "%s", author->who);
-	(void)text_format(j->from, sizeof j->from, "%s", author->from);
-	(void)text_format(j->share, sizeof j->share, "%s", author->share != NULL ? author->share : "");
+	text_format(j->who, sizeof j->who, "%s", author->who);
+	text_format(j->from, sizeof j->from, "%s", author->from);
+	text_format(j->share, sizeof j->share, "%s", author->share != nullptr ? author->share : "");
 	return j;
 }
 
 static void set_note(struct note *note, const char *what, const char *object, const char *text)
 {
-	(void)text_format(note->what, sizeof note->what, "%s", what);
-	(void)text_format(note->object, sizeof note->object, "%s", object);
-	(void)text_format(note->text, sizeof note->text, "%s", text);
+	text_format(note->what, sizeof note->what, "%s", what);
+	text_format(note->object, sizeof note->object, "%s", object);
+	text_format(note->text, sizeof note->text, "%s", text);
 }
 
 // A list has room for eight changes at least, and a restart may queue the whole log.
@@ -251,16 +251,16 @@ static struct change_list move_changes(struct change_list *from)
 {
 	struct change_list list = *from;
 	struct change *fitted = memory_resize(list.items, list.n, sizeof *fitted);
-	*from = (struct change_list){ 0 };
-	return fitted != NULL ? (struct change_list){ .n = list.n, .capacity = list.n, .items = fitted } : list;
+	*from = (struct change_list){};
+	return fitted != nullptr ? (struct change_list){ .n = list.n, .capacity = list.n, .items = fitted } : list;
 }
 
 void audit_add_command(struct audit *a, const struct audit_author *author, uint64_t entry, uint64_t version,
                        struct change_list *before, struct change_list *after, const struct event_list *notes,
                        json_t *members)
 {
-	struct job *j = after->n + notes->n > 0 ? create_writing(a, author, after->n, notes->n) : NULL;
-	if (j == NULL) {
+	struct job *j = after->n + notes->n > 0 ? create_writing(a, author, after->n, notes->n) : nullptr;
+	if (j == nullptr) {
 		json_decref(members);
 		return;
 	}
@@ -278,7 +278,7 @@ void audit_add(struct audit *a, enum audit_series_kind series, const struct audi
                const char *object, const char *text)
 {
 	struct job *j = create_writing(a, author, 0, 1);
-	if (j == NULL)
+	if (j == nullptr)
 		return;
 	j->series = series;
 	set_note(j->notes, what, object, text);
@@ -288,17 +288,17 @@ void audit_add(struct audit *a, enum audit_series_kind series, const struct audi
 void audit_prune(struct audit *a)
 {
 	struct job *j = memory_array(1, sizeof *j);
-	if (j != NULL)
+	if (j != nullptr)
 		submit(a, j, run_pruning);
 }
 
 int audit_read(struct audit *a, const struct audit_page *request, audit_page_fn on_page, void *user)
 {
 	struct job *j = memory_array(1, sizeof *j);
-	if (j == NULL)
+	if (j == nullptr)
 		return ERR_NO_MEMORY;
 	j->page = *request;
-	j->page.lines = NULL;
+	j->page.lines = nullptr;
 	j->on_page = on_page;
 	j->user = user;
 	submit(a, j, run_reading);
@@ -315,7 +315,7 @@ int audit_create(uv_loop_t *loop, const struct audit_config *config, const char 
 {
 	struct audit *a = memory_array(1, sizeof *a);
 	// At a lower priority, the thread would fall behind on a busy machine, and its queue would fill the memory.
-	if (a == NULL || workers_create(loop, 1, 0, &a->workers) != 0) {
+	if (a == nullptr || workers_create(loop, 1, 0, &a->workers) != 0) {
 		memory_free(a);
 		return ERR_NO_MEMORY;
 	}
@@ -328,7 +328,7 @@ int audit_create(uv_loop_t *loop, const struct audit_config *config, const char 
 
 void audit_destroy(struct audit *a)
 {
-	if (a == NULL)
+	if (a == nullptr)
 		return;
 	a->is_ending = true;
 	end_if_idle(a);

@@ -17,7 +17,7 @@ void audit_files_init(struct audit_files *f, const struct audit_config *config, 
 	const uint64_t quarter = (uint64_t)(config->max_mb != 0 ? config->max_mb : AUDIT_DEFAULT_MB) << 18;
 	*f = (struct audit_files){ .max_bytes = { [AUDIT_RECORD] = 3 * quarter, [AUDIT_ACCESS] = quarter } };
 	f->max_age_s = (config->max_days != 0 ? config->max_days : AUDIT_DEFAULT_DAYS) * 86400ull;
-	(void)text_format(f->dir, sizeof f->dir, "%s/audit", data_dir);
+	text_format(f->dir, sizeof f->dir, "%s/audit", data_dir);
 }
 
 void audit_files_fini(struct audit_files *f)
@@ -47,7 +47,7 @@ static void open_share(struct audit_files *f, const char *name, struct audit_sha
 	char head[AUDIT_HEAD_BYTES];
 	for (int kind = 0; kind < AUDIT_SERIES; kind++) {
 		struct audit_series *s = &share->series[kind];
-		(void)text_format(s->dir, sizeof s->dir, "%s%s%s", f->dir, share->id != 0 ? "/" AUDIT_SHARE_PREFIX : "", name);
+		text_format(s->dir, sizeof s->dir, "%s%s%s", f->dir, share->id != 0 ? "/" AUDIT_SHARE_PREFIX : "", name);
 		s->name = names[kind];
 		s->file_bytes = f->max_bytes[kind] / (share->id != 0 ? SHARE_FILES : MAIN_FILES);
 		s->max_age_s = f->max_age_s;
@@ -77,12 +77,12 @@ struct audit_share *audit_files_share(struct audit_files *f, const char *name)
 	if (is_there)
 		return f->shares[i];
 	struct audit_share **shares = memory_grow(f->shares, f->n, &f->capacity, sizeof *shares);
-	if (shares == NULL)
-		return NULL;
+	if (shares == nullptr)
+		return nullptr;
 	f->shares = shares;
 	struct audit_share *share = memory_array(1, sizeof *share);
-	if (share == NULL)
-		return NULL;
+	if (share == nullptr)
+		return nullptr;
 	memmove(shares + i + 1, shares + i, (f->n++ - i) * sizeof *shares);
 	shares[i] = share;
 	share->id = id;
@@ -94,13 +94,13 @@ int audit_files_open(struct audit_files *f, uint64_t now_s)
 {
 	if (f->is_open)
 		return 0;
-	bool ok = audit_files_share(f, "") != NULL;
+	bool ok = audit_files_share(f, "") != nullptr;
 	DIR *dir = opendir(f->dir);
 	const size_t n_prefix = strlen(AUDIT_SHARE_PREFIX);
-	for (const struct dirent *e; ok && dir != NULL && (e = readdir(dir)) != NULL;)
+	for (const struct dirent *e; ok && dir != nullptr && (e = readdir(dir)) != nullptr;)
 		if (strncmp(e->d_name, AUDIT_SHARE_PREFIX, n_prefix) == 0)
-			ok = audit_files_share(f, e->d_name + n_prefix) != NULL;
-	if (dir != NULL)
+			ok = audit_files_share(f, e->d_name + n_prefix) != nullptr;
+	if (dir != nullptr)
 		closedir(dir);
 	if (!ok)
 		return ERR_NO_MEMORY;
@@ -162,7 +162,7 @@ void audit_files_read(const struct audit_files *f, struct audit_page *page)
 	size_t n_scanned = 0;
 	page->lines = memory_array(AUDIT_PAGE_BYTES + 1, 1);
 	page->more = false;
-	for (uint32_t i = 0; page->lines != NULL && !page->more && i < f->n * AUDIT_SERIES; i++) {
+	for (uint32_t i = 0; page->lines != nullptr && !page->more && i < f->n * AUDIT_SERIES; i++) {
 		const struct audit_share *share = f->shares[i / AUDIT_SERIES];
 		const uint32_t number = share->id * AUDIT_SERIES + i % AUDIT_SERIES;
 		if (number < page->series)

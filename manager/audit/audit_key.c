@@ -11,7 +11,7 @@
 static uint64_t find_number(const char *line, const char *start, uint64_t otherwise)
 {
 	const char *at = memmem(line, strnlen(line, AUDIT_HEAD_BYTES), start, strlen(start));
-	return at != NULL ? strtoull(at + strlen(start), NULL, 10) : otherwise;
+	return at != nullptr ? strtoull(at + strlen(start), nullptr, 10) : otherwise;
 }
 
 struct audit_place audit_place_of(const char *line)
@@ -22,8 +22,8 @@ struct audit_place audit_place_of(const char *line)
 
 static const char *format(const char *time, struct audit_place place, char *buf)
 {
-	(void)text_format(buf, AUDIT_KEY_BYTES, "%-*.*s%016llx%016llx", TIME_CHARS, TIME_CHARS, time,
-	                  (unsigned long long)place.entry, (unsigned long long)place.item);
+	text_format(buf, AUDIT_KEY_BYTES, "%-*.*s%016llx%016llx", TIME_CHARS, TIME_CHARS, time,
+	            (unsigned long long)place.entry, (unsigned long long)place.item);
 	return buf;
 }
 

@@ -19,7 +19,7 @@
 
 static const char *path_of(const struct audit_series *s, uint64_t number, char *buf)
 {
-	(void)text_format(buf, PATH_MAX, "%s/%s-%08llu.jsonl", s->dir, s->name, (unsigned long long)number);
+	text_format(buf, PATH_MAX, "%s/%s-%08llu.jsonl", s->dir, s->name, (unsigned long long)number);
 	return buf;
 }
 
@@ -34,10 +34,10 @@ static void find_files(struct audit_series *s)
 	DIR *dir = opendir(s->dir);
 	const size_t n = strlen(s->name);
 	s->first = s->last = 0;
-	if (dir == NULL)
+	if (dir == nullptr)
 		return;
-	for (const struct dirent *e; (e = readdir(dir)) != NULL;) {
-		char *end = NULL;
+	for (const struct dirent *e; (e = readdir(dir)) != nullptr;) {
+		char *end = nullptr;
 		const bool is_ours = strncmp(e->d_name, s->name, n) == 0 && e->d_name[n] == '-';
 		const uint64_t number = is_ours ? strtoull(e->d_name + n + 1, &end, 10) : 0;
 		if (number == 0 || number > UINT32_MAX || strcmp(end, ".jsonl") != 0)
@@ -51,13 +51,13 @@ static void find_files(struct audit_series *s)
 void audit_series_open(struct audit_series *s)
 {
 	char path[PATH_MAX];
-	char *line = NULL;
+	char *line = nullptr;
 	size_t size = 0;
 	struct stat facts;
 	find_files(s);
 	s->last_bytes = 0;
-	FILE *file = s->last != 0 ? open_file(s, s->last) : NULL;
-	if (file == NULL)
+	FILE *file = s->last != 0 ? open_file(s, s->last) : nullptr;
+	if (file == nullptr)
 		return;
 	for (ssize_t n; (n = getline(&line, &size, file)) > 0 && line[n - 1] == '\n';)
 		s->last_bytes += (uint64_t)n;
@@ -147,16 +147,16 @@ int audit_series_append(struct audit_series *s, const char *lines, size_t n, boo
 
 bool audit_series_find_last(const struct audit_series *s, const char *text, char *buf, size_t size)
 {
-	char *line = NULL;
+	char *line = nullptr;
 	size_t line_size = 0;
 	bool is_found = false;
 	for (uint64_t number = s->last; !is_found && number >= s->first && number > 0; number--) {
 		FILE *file = open_file(s, number);
-		if (file == NULL)
+		if (file == nullptr)
 			continue;
 		for (ssize_t n; (n = getline(&line, &line_size, file)) > 0;) {
 			line[(size_t)n < size ? (size_t)n : size - 1] = '\0';
-			if (strstr(line, text) != NULL)
+			if (strstr(line, text) != nullptr)
 				is_found = text_copy(buf, size, line);
 		}
 		fclose(file);
@@ -194,7 +194,7 @@ static bool is_wanted(const struct reader *r, const char *line, size_t n)
 static bool read_file(struct reader *r, FILE *file)
 {
 	struct audit_page *page = r->page;
-	char *line = NULL;
+	char *line = nullptr;
 	size_t size = 0;
 	ssize_t n = 0;
 	bool goes_on = page->offset > 0 && fseeko(file, (off_t)page->offset - 1, SEEK_SET) == 0 && getc(file) != '\n';
@@ -217,9 +217,9 @@ int audit_series_read(const struct audit_series *s, struct audit_page *page, siz
 {
 	struct reader r = { .page = page, .n_scanned = *n_scanned };
 	utc_format(page->since_ms, r.since);
-	if (page->lines == NULL)
+	if (page->lines == nullptr)
 		page->lines = memory_array(AUDIT_PAGE_BYTES + 1, 1);
-	if (page->lines == NULL)
+	if (page->lines == nullptr)
 		return ERR_NO_MEMORY;
 	r.n_taken = strlen(page->lines);
 	if (page->file < s->first) {
@@ -229,7 +229,7 @@ int audit_series_read(const struct audit_series *s, struct audit_page *page, siz
 	page->more = false;
 	for (; page->file != 0 && page->file <= s->last; page->file++, page->offset = 0) {
 		FILE *file = open_file(s, page->file);
-		if (file == NULL)
+		if (file == nullptr)
 			continue;
 		page->more = !read_file(&r, file);
 		fclose(file);

@@ -24,7 +24,7 @@ void line_sort_fini(struct line_sort *s)
 static const char *directory(void)
 {
 	const char *dir = getenv("TMPDIR");
-	return dir != NULL && dir[0] != '\0' ? dir : "/var/tmp";
+	return dir != nullptr && dir[0] != '\0' ? dir : "/var/tmp";
 }
 
 static int report_file(struct error *err)
@@ -39,7 +39,7 @@ static int advance(struct line_run *run, struct error *err)
 		return 0;
 	const int code = feof(run->file) ? 0 : report_file(err);
 	free(run->line);
-	run->line = NULL;
+	run->line = nullptr;
 	return code;
 }
 
@@ -54,18 +54,18 @@ int line_sort_drain(struct line_sort *s, void (*take)(const char *line, void *us
 	if (s->n > 0)
 		qsort(s->lines, s->n, sizeof *s->lines, compare_lines);
 	for (uint32_t next = 0; code == 0;) {
-		const char *least = next < s->n ? s->lines[next] : NULL;
-		struct line_run *from = NULL;
+		const char *least = next < s->n ? s->lines[next] : nullptr;
+		struct line_run *from = nullptr;
 		for (struct line_run *run = s->runs; run < s->runs + s->n_runs; run++) {
-			if (run->line != NULL && (least == NULL || strcmp(run->line, least) < 0)) {
+			if (run->line != nullptr && (least == nullptr || strcmp(run->line, least) < 0)) {
 				least = run->line;
 				from = run;
 			}
 		}
-		if (least == NULL)
+		if (least == nullptr)
 			break;
 		take(least, user);
-		if (from != NULL)
+		if (from != nullptr)
 			code = advance(from, err);
 		else
 			next++;
@@ -79,10 +79,10 @@ static FILE *create_file(void)
 	char path[PATH_MAX];
 	const int fd = text_format(path, sizeof path, "%s/ananta-XXXXXX", directory()) ? mkstemp(path) : -1;
 	if (fd < 0)
-		return NULL;
+		return nullptr;
 	(void)unlink(path);
 	FILE *file = fdopen(fd, "w+");
-	if (file == NULL)
+	if (file == nullptr)
 		close(fd);
 	return file;
 }
@@ -96,14 +96,14 @@ static void write_line(const char *line, void *file)
 static int spill(struct line_sort *s, struct error *err)
 {
 	FILE *file = create_file();
-	if (file == NULL) {
+	if (file == nullptr) {
 		s->max_bytes = SIZE_MAX;
 		return 0;
 	}
 	struct line_sort moved = *s;
 	s->n_runs %= LINE_SORT_RUNS;
 	moved.n_runs -= s->n_runs;
-	s->lines = NULL;
+	s->lines = nullptr;
 	s->n_bytes = s->n = s->capacity = 0;
 	struct line_run *run = &s->runs[s->n_runs++];
 	*run = (struct line_run){ .file = file };
@@ -117,10 +117,10 @@ int line_sort_add(struct line_sort *s, const char *key, const char *text, struct
 {
 	const size_t size = strlen(key) + strlen(text) + 1;
 	char **lines = memory_grow(s->lines, s->n, &s->capacity, sizeof *lines);
-	if (lines != NULL)
+	if (lines != nullptr)
 		s->lines = lines;
-	char *line = lines != NULL ? memory_array(size, 1) : NULL;
-	if (line == NULL)
+	char *line = lines != nullptr ? memory_array(size, 1) : nullptr;
+	if (line == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	(void)stpcpy(stpcpy(line, key), text);
 	lines[s->n++] = line;

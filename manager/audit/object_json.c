@@ -20,7 +20,7 @@ json_t *object_json_of_grant(const struct grant *g)
 	json_t *verbs = json_array();
 	for (uint32_t i = 0; i < g->n_tenants; i++)
 		json_array_append_new(tenants, json_string(g->tenants[i].name));
-	for (const struct field_word *verb = grant_verbs; verb->text != NULL; verb++)
+	for (const struct field_word *verb = grant_verbs; verb->text != nullptr; verb++)
 		if ((g->verbs & verb->value) != 0)
 			json_array_append_new(verbs, json_string(verb->text));
 	return json_pack("{s:s, s:o, s:o, s:o, s:o, s:o}", "who", identity_format(&g->who, who), "tenants", tenants,
@@ -34,7 +34,7 @@ json_t *object_json_of_quota(const struct quota *q)
 	json_t *document = json_pack("{s:s}", "tenant", q->tenant);
 	for (enum quota_kind k = 0; k < QUOTA_KINDS; k++) {
 		char name[32];
-		(void)text_format(name, sizeof name, "max_%s", quota_kind_name(k));
+		text_format(name, sizeof name, "max_%s", quota_kind_name(k));
 		json_object_set_new(document, name, q->most[k] != 0 ? json_integer(q->most[k]) : json_null());
 	}
 	json_object_set_new(document, "max_mb", q->max_mb != 0 ? json_integer(q->max_mb) : json_null());
@@ -69,7 +69,7 @@ static json_t *make_rest(const struct pool_rest *rest)
 static json_t *make_addr(const struct ip_addr *addr)
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	return ip_addr_is_unspecified(addr) ? NULL : json_string(ip_addr_format(addr, text));
+	return ip_addr_is_unspecified(addr) ? nullptr : json_string(ip_addr_format(addr, text));
 }
 
 static json_t *make_document(const struct record *record, const void *object)
@@ -82,13 +82,13 @@ static json_t *make_document(const struct record *record, const void *object)
 static json_t *make_dip(const struct dip_info *dip)
 {
 	char mac[MAC_TEXT_BYTES];
-	json_t *between = dip_info_is_shared(dip) ? json_array() : NULL;
+	json_t *between = dip_info_is_shared(dip) ? json_array() : nullptr;
 	for (uint32_t i = 0; i < dip->sharing.n_sharers; i++)
 		json_array_append_new(between, make_addr(&dip->sharing.sharers[i]));
 	return json_pack("{s:s, s:s, s:s, s:s*, s:o*, s:s*, s:o*, s:o*}", "host", dip->host, "vm", dip->vm, "interface",
-	                 dip->interface, "mac", dip_info_has_mac(dip) ? mac_format(dip->mac, mac) : NULL, "via",
-	                 make_addr(&dip->via), "incoming", dip->move.is_incoming ? dip->move.other_host : NULL, "stopped",
-	                 dip->is_stopped ? json_true() : NULL, "between", between);
+	                 dip->interface, "mac", dip_info_has_mac(dip) ? mac_format(dip->mac, mac) : nullptr, "via",
+	                 make_addr(&dip->via), "incoming", dip->move.is_incoming ? dip->move.other_host : nullptr,
+	                 "stopped", dip->is_stopped ? json_true() : nullptr, "between", between);
 }
 
 static json_t *make_policy(const struct dip_policy *p)
@@ -119,8 +119,8 @@ static json_t *make_revocation(const struct standing *s)
 {
 	char time[UTC_TEXT_BYTES];
 	return json_pack("{s:s, s:s*, s:s*}", "state", revocation_status_name(s->state), "revoked",
-	                 s->revoked_ms != 0 ? utc_format(s->revoked_ms, time) : NULL, "admitted",
-	                 s->admitted[0] != '\0' ? s->admitted : NULL);
+	                 s->revoked_ms != 0 ? utc_format(s->revoked_ms, time) : nullptr, "admitted",
+	                 s->admitted[0] != '\0' ? s->admitted : nullptr);
 }
 
 static json_t *make_roles(uint32_t roles)
@@ -135,13 +135,13 @@ static json_t *make_roles(uint32_t roles)
 json_t *object_json_of_token(const struct token *t)
 {
 	char time[UTC_TEXT_BYTES];
-	json_t *prefixes = t->n_prefixes > 0 ? object_json_of_prefixes(t->prefixes, t->n_prefixes) : NULL;
+	json_t *prefixes = t->n_prefixes > 0 ? object_json_of_prefixes(t->prefixes, t->n_prefixes) : nullptr;
 	return json_pack("{s:s, s:o, s:I, s:I, s:s, s:b, s:s+, s:s*, s:s*, s:s*, s:o*}", "id", t->id, "roles",
 	                 make_roles(t->roles), "used", (json_int_t)t->n_uses, "uses", (json_int_t)t->max_uses, "expires",
 	                 utc_format(t->expires_ms, time), "revoked", t->is_revoked, "creator", "operator/", t->creator,
-	                 "tenant", t->tenant[0] != '\0' ? t->tenant : NULL, "replaces",
-	                 t->replaces[0] != '\0' ? t->replaces : NULL, "parent", t->parent[0] != '\0' ? t->parent : NULL,
-	                 "prefixes", prefixes);
+	                 "tenant", t->tenant[0] != '\0' ? t->tenant : nullptr, "replaces",
+	                 t->replaces[0] != '\0' ? t->replaces : nullptr, "parent",
+	                 t->parent[0] != '\0' ? t->parent : nullptr, "prefixes", prefixes);
 }
 
 static json_t *with_person(json_t *object, const char *stored)
@@ -163,18 +163,18 @@ json_t *object_json_of_access(const struct access_token *t)
 	json_t *token = json_pack(
 		"{s:s, s:s, s:s, s:s, s:s, s:s?, s:s, s:s?, s:s, s:s, s:b, s:s*}", "id", t->id, "name", t->name, "kind",
 		access_kind_name(t->kind), "who", identity_format(&t->who, who), "role", identity_role_name(t->who.role),
-		"tenant", t->who.role == IDENTITY_TENANT ? t->who.name : NULL, "creator", identity_format(&t->creator, creator),
-		"parent", t->parent[0] != '\0' ? t->parent : NULL, "created", utc_format(t->created_ms, created), "expires",
-		utc_format(t->expires_ms, expires), "read_only", t->is_read_only, "previous_secret_expires",
-		t->previous_ends_ms != 0 ? utc_format(t->previous_ends_ms, previous) : NULL);
+		"tenant", t->who.role == IDENTITY_TENANT ? t->who.name : nullptr, "creator",
+		identity_format(&t->creator, creator), "parent", t->parent[0] != '\0' ? t->parent : nullptr, "created",
+		utc_format(t->created_ms, created), "expires", utc_format(t->expires_ms, expires), "read_only", t->is_read_only,
+		"previous_secret_expires", t->previous_ends_ms != 0 ? utc_format(t->previous_ends_ms, previous) : nullptr);
 	return with_person(token, t->person);
 }
 
 json_t *object_json_of_caller(const struct caller *c)
 {
 	const bool has_token = c->token[0] != '\0';
-	json_t *caller = json_pack("{s:s*, s:s*, s:s, s:o*}", "id", has_token ? c->token : NULL, "name",
-	                           has_token ? c->name : NULL, "gateway", c->gateway, "address", make_addr(&c->client));
+	json_t *caller = json_pack("{s:s*, s:s*, s:s, s:o*}", "id", has_token ? c->token : nullptr, "name",
+	                           has_token ? c->name : nullptr, "gateway", c->gateway, "address", make_addr(&c->client));
 	return with_person(caller, c->person);
 }
 
@@ -182,8 +182,8 @@ static json_t *make_join(const struct join *j)
 {
 	return json_pack("{s:s, s:o, s:o*, s:o*, s:o*, s:s*}", "token_id", j->token, "roles", make_roles(j->roles),
 	                 "address", make_addr(&j->machine.addr), "address6", make_addr(&j->machine.addr6), "manager",
-	                 j->manager_id != 0 ? json_integer((json_int_t)j->manager_id) : NULL, "tenant",
-	                 j->tenant[0] != '\0' ? j->tenant : NULL);
+	                 j->manager_id != 0 ? json_integer((json_int_t)j->manager_id) : nullptr, "tenant",
+	                 j->tenant[0] != '\0' ? j->tenant : nullptr);
 }
 
 static json_t *make_node(const struct node_info *node)
@@ -243,20 +243,20 @@ const char *object_format_name(const struct change *c, char *buf)
 {
 	char addr[IP_ADDR_TEXT_BYTES] = "";
 	if (change_is_unplaced(c)) {
-		(void)text_format(buf, OBJECT_NAME_BYTES, "%s", c->vip->name);
+		text_format(buf, OBJECT_NAME_BYTES, "%s", c->vip->name);
 		return buf;
 	}
 	if (!c->is_delete && c->key.kind == OBJECT_GROUP)
 		return security_group_format(c->group, buf);
 	if (!c->is_delete && c->key.kind == OBJECT_NETWORK) {
-		(void)text_format(buf, OBJECT_NAME_BYTES, "%s/%s", c->network->tenant, c->network->name);
+		text_format(buf, OBJECT_NAME_BYTES, "%s/%s", c->network->tenant, c->network->name);
 		return buf;
 	}
 	if (!c->is_delete && (c->key.kind == OBJECT_GRANT || c->key.kind == OBJECT_STANDING))
 		return identity_format(c->key.kind == OBJECT_GRANT ? &c->grant->who : &c->standing.who, buf);
 	if (!ip_addr_is_unspecified(&c->key.addr))
 		ip_addr_format(&c->key.addr, addr);
-	(void)text_format(buf, OBJECT_NAME_BYTES, "%s%s%s", addr, addr[0] != '\0' && c->key.name[0] != '\0' ? " " : "",
-	                  c->key.name);
+	text_format(buf, OBJECT_NAME_BYTES, "%s%s%s", addr, addr[0] != '\0' && c->key.name[0] != '\0' ? " " : "",
+	            c->key.name);
 	return buf;
 }

@@ -59,11 +59,11 @@ struct log_position lineage_service_position(const struct server *s)
 static void read_file(const struct manager_config *config, struct lineage_service *l)
 {
 	char path[PATH_MAX];
-	struct error err = { 0 };
+	struct error err = {};
 	struct message m;
-	char *bytes = NULL;
+	char *bytes = nullptr;
 	size_t n;
-	(void)text_format(path, sizeof path, "%s/" LINEAGE_FILE, config->data_dir);
+	text_format(path, sizeof path, "%s/" LINEAGE_FILE, config->data_dir);
 	if (input_file_read(path, MESSAGE_MAX_BYTES, &bytes, &n, &err) == 0 &&
 	    message_decode((const uint8_t *)bytes, n, &m, &err) == 0) {
 		if (m.type == MESSAGE_CLUSTER_REPLY) {
@@ -83,7 +83,7 @@ static void save(struct server *s)
 {
 	struct lineage_service *l = s->lineage;
 	struct message m = { .type = MESSAGE_CLUSTER_REPLY };
-	struct error err = { 0 };
+	struct error err = {};
 	uint8_t *bytes;
 	size_t n;
 	m.cluster.lineage = l->lineage;
@@ -187,7 +187,7 @@ static void on_applied(struct server *s, const struct change_list *changes, cons
 
 void lineage_service_note_joining(struct server *s)
 {
-	if (s->lineage->cluster_id == 0 && store_lookup_manager(&s->machine.state.store, s->config.id) != NULL)
+	if (s->lineage->cluster_id == 0 && store_lookup_manager(&s->machine.state.store, s->config.id) != nullptr)
 		tick(s);
 }
 
@@ -204,7 +204,7 @@ static void load(const struct manager_config *config, struct lineage_service *l)
 
 struct lineage lineage_service_load(const struct manager_config *config)
 {
-	struct lineage_service l = { 0 };
+	struct lineage_service l = {};
 	load(config, &l);
 	return l.lineage;
 }
@@ -228,7 +228,7 @@ static void start(struct server *s)
 	follow_state(s);
 	save(s);
 	if (!s->lineage->is_dirty)
-		(void)!data_dir_forget(s->config.data_dir, WENT_ALONE_NOTE, &(struct error){ 0 });
+		(void)!data_dir_forget(s->config.data_dir, WENT_ALONE_NOTE, &(struct error){});
 }
 
 const struct service lineage_service_hooks = {

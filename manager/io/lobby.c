@@ -53,7 +53,7 @@ static void on_reply(const struct conn *c, const struct cluster_reply *reply, vo
 {
 	struct lobby_run *run = user;
 	learn_from(run, reply);
-	if (run->lobby->on_reply != NULL && !run->lobby->is_done)
+	if (run->lobby->on_reply != nullptr && !run->lobby->is_done)
 		run->lobby->on_reply(reply, run->lobby->user);
 }
 
@@ -68,18 +68,18 @@ static void describe(const struct lobby_run *run, struct conn *c, uint64_t reque
 	m.cluster.stage = STAGE_NEW;
 	m.cluster.n_replicas = has_leader ? run->n_members : l->config->n_replicas;
 	memcpy(m.cluster.replicas, has_leader ? run->members : l->config->replicas, sizeof m.cluster.replicas);
-	(void)text_copy(m.cluster.program_version, sizeof m.cluster.program_version, ANANTA_VERSION);
-	if (l->describe != NULL)
+	text_copy(m.cluster.program_version, sizeof m.cluster.program_version, ANANTA_VERSION);
+	if (l->describe != nullptr)
 		l->describe(&m.cluster, l->user);
 	(void)conn_send(c, &m);
 }
 
 static void take_repair(struct lobby *l, struct conn *c, const struct message *m)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	if (conn_certificate(c)->identity.role != IDENTITY_OPERATOR || conn_issuer_status(c) != ISSUER_ACCEPTED)
 		error_set(&err, ERR_DENIED, "only an operator may repair a site");
-	else if (m->repair.step != REPAIR_FOUND || l->on_found == NULL)
+	else if (m->repair.step != REPAIR_FOUND || l->on_found == nullptr)
 		error_set(&err, ERR_CONFLICT, "this manager has no state");
 	else
 		l->on_found(l->user);
@@ -92,7 +92,7 @@ static void take_repair(struct lobby *l, struct conn *c, const struct message *m
 static void on_request(struct conn *c, struct message *m, void *user)
 {
 	const struct asker *a = user;
-	if (a == NULL || m->type == MESSAGE_PING)
+	if (a == nullptr || m->type == MESSAGE_PING)
 		return;
 	struct lobby_run *run = a->run;
 	struct lobby *l = run->lobby;
@@ -114,8 +114,8 @@ static void on_request(struct conn *c, struct message *m, void *user)
 static void on_requester_close(struct conn *c, const struct error *reason, void *user)
 {
 	struct asker *a = user;
-	if (a != NULL)
-		a->conn = NULL;
+	if (a != nullptr)
+		a->conn = nullptr;
 }
 
 static void on_accept(struct conn *c, void *user)
@@ -123,14 +123,14 @@ static void on_accept(struct conn *c, void *user)
 	struct lobby_run *run = user;
 	const struct certificate *shown = conn_certificate(c);
 	if (shown->identity.role == IDENTITY_MANAGER && !certificate_is_valid(shown, trusted_time_s())) {
-		conn_set_user(c, NULL); // its grace lets it ask for the time, which only a member reports
+		conn_set_user(c, nullptr); // its grace lets it ask for the time, which only a member reports
 		conn_close(c);
 		return;
 	}
 	uint32_t i = 0;
-	while (i < REQUESTERS_MAX && run->askers[i].conn != NULL)
+	while (i < REQUESTERS_MAX && run->askers[i].conn != nullptr)
 		i++;
-	conn_set_user(c, i < REQUESTERS_MAX ? &run->askers[i] : NULL);
+	conn_set_user(c, i < REQUESTERS_MAX ? &run->askers[i] : nullptr);
 	if (i == REQUESTERS_MAX) {
 		conn_close(c);
 		return;
@@ -141,9 +141,9 @@ static void on_accept(struct conn *c, void *user)
 static void close_requesters(struct lobby_run *run)
 {
 	for (uint32_t i = 0; i < REQUESTERS_MAX; i++) {
-		if (run->askers[i].conn == NULL)
+		if (run->askers[i].conn == nullptr)
 			continue;
-		conn_set_user(run->askers[i].conn, NULL);
+		conn_set_user(run->askers[i].conn, nullptr);
 		conn_close(run->askers[i].conn);
 	}
 }
@@ -153,7 +153,7 @@ static void close_requesters(struct lobby_run *run)
 static void on_waiting(uv_timer_t *timer)
 {
 	const struct lobby *l = timer->data;
-	if (l->on_waiting != NULL)
+	if (l->on_waiting != nullptr)
 		l->on_waiting(l->user);
 }
 
@@ -177,7 +177,7 @@ static int ask_and_wait(struct lobby_run *run, uv_loop_t *loop, const bool *is_s
 	program_tell_ready(); // the others may be started hours later
 	while (!l->is_done && !*is_stopping)
 		uv_run(loop, UV_RUN_ONCE);
-	uv_close((uv_handle_t *)&waiting, NULL);
+	uv_close((uv_handle_t *)&waiting, nullptr);
 	manager_poll_destroy(poll, on_poll_closed, &is_closed);
 	while (!is_closed)
 		uv_run(loop, UV_RUN_ONCE);

@@ -10,9 +10,9 @@ const char *server_api_of(const struct server *s, uint64_t id)
 {
 	const struct manager_info *m = store_lookup_manager(&s->machine.state.store, id);
 	const struct replica_info *configured = manager_config_lookup(&s->config, id);
-	if (m != NULL)
+	if (m != nullptr)
 		return m->api;
-	return configured != NULL ? configured->api : "";
+	return configured != nullptr ? configured->api : "";
 }
 
 bool server_is_serving(const struct server *s)
@@ -61,12 +61,12 @@ static void **state_of(struct server *s, const struct service *service)
 
 int services_init(struct server *s)
 {
-	for (const struct service *const *row = services; *row != NULL; row++) {
+	for (const struct service *const *row = services; *row != nullptr; row++) {
 		if ((*row)->size == 0)
 			continue;
 		void **state = state_of(s, *row);
 		*state = memory_array(1, (*row)->size);
-		if (*state == NULL || ((*row)->init != NULL && (*row)->init(s) != 0))
+		if (*state == nullptr || ((*row)->init != nullptr && (*row)->init(s) != 0))
 			return ERR_NO_MEMORY;
 	}
 	return 0;
@@ -74,10 +74,10 @@ int services_init(struct server *s)
 
 void services_fini(struct server *s)
 {
-	for (const struct service *const *row = services; *row != NULL; row++) {
-		if ((*row)->size == 0 || *state_of(s, *row) == NULL)
+	for (const struct service *const *row = services; *row != nullptr; row++) {
+		if ((*row)->size == 0 || *state_of(s, *row) == nullptr)
 			continue;
-		if ((*row)->fini != NULL)
+		if ((*row)->fini != nullptr)
 			(*row)->fini(s);
 		memory_free(*state_of(s, *row));
 	}

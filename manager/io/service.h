@@ -169,15 +169,16 @@ struct service {
 };
 
 // The server allocates what this member points to, zeroed, before `init`, and frees it after `fini`.
-#define SERVICE_STATE(member) .offset = offsetof(struct server, member), .size = sizeof *((struct server *)NULL)->member
+#define SERVICE_STATE(member) \
+	.offset = offsetof(struct server, member), .size = sizeof *((struct server *)nullptr)->member
 
 extern const struct service *const services[]; // ends with NULL
 
-#define SERVICES_CALL(hook, ...)                                                  \
-	do {                                                                          \
-		for (const struct service *const *row_ = services; *row_ != NULL; row_++) \
-			if ((*row_)->hook != NULL)                                            \
-				(*row_)->hook(__VA_ARGS__);                                       \
+#define SERVICES_CALL(hook, ...)                                                     \
+	do {                                                                             \
+		for (const struct service *const *row_ = services; *row_ != nullptr; row_++) \
+			if ((*row_)->hook != nullptr)                                            \
+				(*row_)->hook(__VA_ARGS__);                                          \
 	} while (0)
 
 // Allocates and initializes the state of each service. Returns ERR_NO_MEMORY if out of memory.

@@ -14,7 +14,7 @@ struct boot_record {
 
 void boot_log_fini(struct replica *r)
 {
-	while (r->boot_log.first != NULL) {
+	while (r->boot_log.first != nullptr) {
 		struct boot_record *record = r->boot_log.first;
 		r->boot_log.first = record->next;
 		memory_free(record);
@@ -25,8 +25,9 @@ void boot_log_fini(struct replica *r)
 static bool prepend_record(struct boot_log *log, raft_index index, const struct raft_buffer *buf)
 {
 	log->n_bytes += buf->len;
-	struct boot_record *record = log->n_bytes <= BOOT_LOG_MAX_BYTES ? memory_array(1, sizeof *record + buf->len) : NULL;
-	if (record == NULL)
+	struct boot_record *record =
+		log->n_bytes <= BOOT_LOG_MAX_BYTES ? memory_array(1, sizeof *record + buf->len) : nullptr;
+	if (record == nullptr)
 		return false;
 	*record = (struct boot_record){ .next = log->first, .index = index, .n_bytes = buf->len };
 	memcpy(record->words, buf->base, buf->len);
@@ -42,13 +43,13 @@ static int load_and_keep(struct raft_io *io, raft_term *term, raft_id *voted_for
 	const int status = log->load(io, term, voted_for, snapshot, start_index, entries, n_entries);
 	if (status != 0)
 		return status;
-	const raft_index snapshot_index = *snapshot != NULL ? (*snapshot)->index : 0;
+	const raft_index snapshot_index = *snapshot != nullptr ? (*snapshot)->index : 0;
 	bool has_room = true;
 	log->last_index = *start_index + *n_entries - 1;
 	for (size_t i = *n_entries; has_room && i-- > 0;)
 		if ((*entries)[i].type == RAFT_COMMAND && *start_index + i > snapshot_index)
 			has_room = prepend_record(log, *start_index + i, &(*entries)[i].buf);
-	if (has_room && *snapshot != NULL)
+	if (has_room && *snapshot != nullptr)
 		has_room = prepend_record(log, 0, &(*snapshot)->bufs[0]);
 	if (!has_room)
 		boot_log_fini(r);
@@ -75,7 +76,7 @@ enum boot_log_state replica_boot_log_state(const struct replica *r)
 {
 	if (r->boot_log.last_index == 0)
 		return BOOT_LOG_APPLIED;
-	return r->boot_log.first != NULL ? BOOT_LOG_KEPT : BOOT_LOG_TOO_LARGE;
+	return r->boot_log.first != nullptr ? BOOT_LOG_KEPT : BOOT_LOG_TOO_LARGE;
 }
 
 static int replay_record(struct boot_record *record, const struct replica_machine *machine, struct error *err)
@@ -83,7 +84,7 @@ static int replay_record(struct boot_record *record, const struct replica_machin
 	const struct raft_buffer buf = { .base = record->words, .len = record->n_bytes };
 	struct replica_entry entry = { .index = record->index };
 	uint64_t version;
-	*err = (struct error){ 0 };
+	*err = (struct error){};
 	if (padded_decode(&buf, &entry.bytes, &entry.n))
 		entry.is_checked = padded_is_checked(&buf);
 	if (record->index == 0)
@@ -96,7 +97,7 @@ static int replay_record(struct boot_record *record, const struct replica_machin
 int replica_replay_boot_log(const struct replica *r, const struct replica_machine *machine, struct error *err)
 {
 	int code = 0;
-	for (struct boot_record *record = r->boot_log.first; code == 0 && record != NULL; record = record->next)
+	for (struct boot_record *record = r->boot_log.first; code == 0 && record != nullptr; record = record->next)
 		code = replay_record(record, machine, err);
 	return code;
 }

@@ -73,7 +73,7 @@ static struct log_file identify_file(const char *name)
 {
 	struct log_file f = { .kind = FILE_OTHER };
 	uint64_t counter;
-	(void)text_copy(f.name, sizeof f.name, name);
+	text_copy(f.name, sizeof f.name, name);
 	if (matches(name, "corrupt-%*u-%llu-%llu%n", &f.order, &f.last)) {
 		f.kind = FILE_CORRUPT;
 	} else if (strcmp(name, "metadata1") == 0 || strcmp(name, "metadata2") == 0) {
@@ -105,9 +105,9 @@ static int compare_files(const void *a, const void *b)
 static int list_files(struct log_check *c, DIR *dir)
 {
 	uint32_t capacity = 0;
-	for (const struct dirent *entry; (entry = readdir(dir)) != NULL;) {
+	for (const struct dirent *entry; (entry = readdir(dir)) != nullptr;) {
 		struct log_file *files = memory_grow(c->files, c->n_files, &capacity, sizeof *files);
-		if (files == NULL)
+		if (files == nullptr)
 			return ENOMEM;
 		c->files = files;
 		c->files[c->n_files++] = identify_file(entry->d_name);
@@ -124,7 +124,7 @@ static int read_bytes(struct log_check *c, int fd)
 		return errno;
 	memory_free(c->bytes);
 	c->bytes = memory_array((size_t)file.st_size + 1, 1);
-	if (c->bytes == NULL)
+	if (c->bytes == nullptr)
 		return ENOMEM;
 	ssize_t n;
 	for (c->n_bytes = 0; (n = read(fd, c->bytes + c->n_bytes, (size_t)file.st_size - c->n_bytes)) > 0;)
@@ -264,7 +264,7 @@ static int check_snapshot(struct log_check *c, struct log_file *f)
 	const uint8_t *state;
 	size_t n;
 	const bool has_state = padded_decode(&(struct raft_buffer){ c->bytes, c->n_bytes }, &state, &n);
-	(void)text_format(meta, sizeof meta, "%s.meta", f->name);
+	text_format(meta, sizeof meta, "%s.meta", f->name);
 	const int cause = read_file(c, meta);
 	if (cause != 0)
 		return cause == ENOENT ? 0 : cause;
@@ -316,9 +316,9 @@ static void check_closed(struct log_check *c, struct log_file *f)
 static void check_open(struct log_check *c, struct log_file *f)
 {
 	const struct whole_part part = find_whole_part(c);
-	if (c->empty != NULL && c->n_bytes > 0)
+	if (c->empty != nullptr && c->n_bytes > 0)
 		note_gap(c, c->empty, "is cut short");
-	if (c->unfinished != NULL && part.n_entries > 0)
+	if (c->unfinished != nullptr && part.n_entries > 0)
 		note_gap(c, c->unfinished, "is not whole");
 	if (c->lacks_anchor && part.n_entries > 0)
 		note_gap(c, f->name, "does not continue the log");
@@ -381,9 +381,9 @@ static int mend_file(const struct log_check *c, const struct log_file *f)
 			return cause;
 	}
 	if (f->is_dropped)
-		(void)text_format(name, sizeof name, "damaged-%s", f->name);
+		text_format(name, sizeof name, "damaged-%s", f->name);
 	else if (f->kind == FILE_CLOSED && c->damage.code != 0)
-		(void)text_format(name, sizeof name, CLOSED_NAME, f->order, f->last);
+		text_format(name, sizeof name, CLOSED_NAME, f->order, f->last);
 	else
 		return 0;
 	return renameat(c->dir_fd, f->name, c->dir_fd, name) == 0 && fsync(c->dir_fd) == 0 ? 0 : errno;
@@ -420,7 +420,7 @@ static int check_files(struct log_check *c, const char *data_dir, unsigned long 
 			c->damage.text, id, id);
 	if (c->damage.code != 0)
 		log_warn("log-damaged", "text=\"%s, so the last changes may be lost\"", c->damage.text);
-	else if (c->unfinished != NULL)
+	else if (c->unfinished != nullptr)
 		log_warn("log-unfinished", "file=%s text=\"its last write is not whole, and is dropped\"", c->unfinished);
 	for (uint32_t i = c->n_files; i-- > 0;) { // from the end, so that an interruption leaves no gap
 		const int cause = mend_file(c, &c->files[i]);
@@ -433,7 +433,7 @@ static int check_files(struct log_check *c, const char *data_dir, unsigned long 
 int log_check_run(const char *data_dir, uint64_t replica_id, bool accepts_loss, struct error *err)
 {
 	DIR *dir = opendir(data_dir);
-	if (dir == NULL)
+	if (dir == nullptr)
 		return set_file_error(data_dir, "", errno, err);
 	struct log_check c = { .dir_fd = dirfd(dir) };
 	fill_crc_table(c.crc_table);

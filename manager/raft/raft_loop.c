@@ -51,7 +51,7 @@ bool raft_loop_is_machine_current(const struct replica *r)
 uint64_t replica_applied_index(const struct replica *r)
 {
 	const struct delivery *first = STAILQ_FIRST(&r->own.deliveries);
-	return first != NULL ? first->applied_before : raft_last_applied((struct raft *)&r->raft);
+	return first != nullptr ? first->applied_before : raft_last_applied((struct raft *)&r->raft);
 }
 
 // ---- running ----
@@ -105,7 +105,7 @@ static void on_closed(uv_handle_t *handle)
 // The library reports finished requests in its loop's next iteration, but does not wake the loop for that.
 static bool has_finished_requests(const struct replica *r)
 {
-	return r->raft.legacy.requests[0] != NULL && r->raft.legacy.requests[0] != r->raft.legacy.requests;
+	return r->raft.legacy.requests[0] != nullptr && r->raft.legacy.requests[0] != r->raft.legacy.requests;
 }
 
 static void on_prepare(uv_prepare_t *prepare)

@@ -27,21 +27,21 @@ struct deferred_send {
 static const struct raft_server *find_lone_voter(const struct replica *r)
 {
 	const struct raft_configuration *c = &r->raft.configuration;
-	const struct raft_server *voter = NULL;
+	const struct raft_server *voter = nullptr;
 	for (unsigned i = 0; i < c->n; i++) {
 		if (c->servers[i].role != RAFT_VOTER)
 			continue;
-		if (voter != NULL)
-			return NULL;
+		if (voter != nullptr)
+			return nullptr;
 		voter = &c->servers[i];
 	}
-	return r->rollback_guard.is_copying ? NULL : voter;
+	return r->rollback_guard.is_copying ? nullptr : voter;
 }
 
 uint64_t replica_lone_voter(const struct replica *r)
 {
 	const struct raft_server *voter = find_lone_voter(r);
-	return voter != NULL ? voter->id : 0;
+	return voter != nullptr ? voter->id : 0;
 }
 
 uint64_t replica_members_index(const struct replica *r)
@@ -53,7 +53,7 @@ uint64_t replica_members_index(const struct replica *r)
 bool replica_is_established(const struct replica *r)
 {
 	if (replica_has_role(r, RAFT_STANDBY))
-		return find_lone_voter(r) != NULL;
+		return find_lone_voter(r) != nullptr;
 	return replica_has_role(r, RAFT_VOTER) && !r->rollback_guard.is_copying;
 }
 
@@ -91,10 +91,10 @@ static int send_message(struct raft_io *io, struct raft_io_send *request, const 
 	if (!must_defer(r, m))
 		return r->rollback_guard.send(io, request, m, on_sent);
 	struct deferred_send *d = memory_array(1, sizeof *d);
-	if (d == NULL)
+	if (d == nullptr)
 		return RAFT_NOMEM;
 	*d = (struct deferred_send){ .request = request, .message = *m, .on_sent = on_sent };
-	(void)text_copy(d->address, sizeof d->address, m->server_address);
+	text_copy(d->address, sizeof d->address, m->server_address);
 	d->message.server_address = d->address;
 	STAILQ_INSERT_TAIL(&r->rollback_guard.deferred, d, next);
 	return 0;
@@ -104,7 +104,7 @@ void rollback_guard_flush(struct replica *r)
 {
 	struct rollback_guard *g = &r->rollback_guard;
 	const bool leads = !r->is_stopping && raft_state(&r->raft) == RAFT_LEADER;
-	for (struct deferred_send *d; (d = STAILQ_FIRST(&g->deferred)) != NULL;) {
+	for (struct deferred_send *d; (d = STAILQ_FIRST(&g->deferred)) != nullptr;) {
 		if (leads && !is_stored(r, &d->message.append_entries))
 			return;
 		STAILQ_REMOVE_HEAD(&g->deferred, next);
@@ -122,7 +122,7 @@ static void commit_whole_log(struct replica *r)
 {
 	const struct raft_server *voter = find_lone_voter(r);
 	const raft_index last = raft_last_index(&r->raft);
-	if (voter == NULL || !replica_has_role(r, RAFT_STANDBY) || replica_leader_id(r) != 0)
+	if (voter == nullptr || !replica_has_role(r, RAFT_STANDBY) || replica_leader_id(r) != 0)
 		return;
 	if (r->raft.commit_index >= last || r->raft.last_stored != last || r->raft.snapshot.installing)
 		return;
@@ -203,7 +203,7 @@ static bool contradicts_log(const struct replica *r, const struct raft_message *
 static void end_copy_if_complete(struct replica *r)
 {
 	struct rollback_guard *g = &r->rollback_guard;
-	struct error err = { 0 };
+	struct error err = {};
 	if (!g->is_copying || g->copy_index == 0 || r->raft.last_stored < g->copy_index)
 		return;
 	if (data_dir_forget(g->data_dir, REPLICA_COPY_NOTE, &err) != 0)
@@ -216,12 +216,12 @@ static void watch_copy(struct replica *r)
 {
 	enum { COPY_STALL_MS = 10000 };
 	struct rollback_guard *g = &r->rollback_guard;
-	if (g->copy_stalls_ms == 0 && replica_conn_of(r, g->copy_source) == NULL)
+	if (g->copy_stalls_ms == 0 && replica_conn_of(r, g->copy_source) == nullptr)
 		g->copy_stalls_ms = uv_now(r->loop) + COPY_STALL_MS;
 	if (g->copy_stalls_ms == 0 || uv_now(r->loop) < g->copy_stalls_ms)
 		return;
 	g->copy_stalls_ms = 0;
-	if (g->on_copy_stalled != NULL)
+	if (g->on_copy_stalled != nullptr)
 		g->on_copy_stalled(g->user);
 }
 
@@ -243,7 +243,7 @@ static void on_message(struct raft_io *io, struct raft_message *m)
 	struct rollback_guard *g = &r->rollback_guard;
 	if (contradicts_log(r, m)) {
 		replica_free_payload(m);
-		if (g->on_contradicted != NULL)
+		if (g->on_contradicted != nullptr)
 			g->on_contradicted(m->server_id, g->user);
 		return;
 	}
@@ -278,7 +278,7 @@ int rollback_guard_open(struct replica *r, const struct replica_config *config, 
 {
 	struct rollback_guard *g = &r->rollback_guard;
 	STAILQ_INIT(&g->deferred);
-	(void)text_copy(g->data_dir, sizeof g->data_dir, config->data_dir);
+	text_copy(g->data_dir, sizeof g->data_dir, config->data_dir);
 	g->on_contradicted = config->on_contradicted;
 	g->on_copy_stalled = config->on_copy_stalled;
 	g->user = config->user;

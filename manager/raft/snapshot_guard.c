@@ -42,7 +42,7 @@ static void keep_waiting(struct replica *r, const struct raft_message *m)
 	drop_waiting(g);
 	g->has_waiting = true;
 	g->waiting = *m;
-	(void)text_copy(g->waiting_from, sizeof g->waiting_from, m->server_address);
+	text_copy(g->waiting_from, sizeof g->waiting_from, m->server_address);
 	g->waiting.server_address = g->waiting_from;
 }
 
@@ -73,7 +73,7 @@ static struct snapshot_receiver *find_receiver(struct snapshot_guard *g, raft_id
 	for (uint32_t i = 0; i < REPLICA_SERVERS_MAX; i++)
 		if (g->receivers[i].id == id)
 			return &g->receivers[i];
-	return NULL;
+	return nullptr;
 }
 
 // A request of the library to read a snapshot or to send one, inside a request of this file.
@@ -91,8 +91,8 @@ struct snapshot_transfer {
 static struct snapshot_transfer *begin_transfer(struct snapshot_guard *g, raft_id to, void *request)
 {
 	struct snapshot_transfer *t = memory_array(1, sizeof *t);
-	if (t == NULL)
-		return NULL;
+	if (t == nullptr)
+		return nullptr;
 	*t = (struct snapshot_transfer){
 		.next = g->transfers, .guard = g, .to = to, .get.data = t, .send.data = t, .request = request
 	};
@@ -120,7 +120,7 @@ static int get_snapshot(struct raft_io *io, struct raft_io_snapshot_get *request
 {
 	struct replica *r = ((struct raft *)io->data)->data;
 	struct snapshot_transfer *t = begin_transfer(&r->snapshot_guard, 0, request);
-	if (t == NULL)
+	if (t == nullptr)
 		return RAFT_NOMEM;
 	t->on_got = on_got;
 	const int status = r->snapshot_guard.get(io, &t->get, on_snapshot_got);
@@ -146,12 +146,12 @@ static int send_message(struct raft_io *io, struct raft_io_send *request, const 
 	if (r->is_stopping) // the library would open a connection for it, and never finish closing
 		return RAFT_CANCELED;
 	struct snapshot_receiver *receiver = find_receiver(g, m->server_id);
-	if (receiver == NULL)
+	if (receiver == nullptr)
 		receiver = find_receiver(g, 0);
-	if (receiver != NULL)
+	if (receiver != nullptr)
 		*receiver = (struct snapshot_receiver){ .id = m->server_id, .term = m->install_snapshot.term };
 	struct snapshot_transfer *t = begin_transfer(g, m->server_id, request);
-	if (t == NULL)
+	if (t == nullptr)
 		return RAFT_NOMEM;
 	t->on_sent = on_sent;
 	const int status = g->send(io, &t->send, m, on_snapshot_sent);
@@ -166,7 +166,7 @@ static bool is_early_refusal(const struct replica *r, const struct raft_message 
 	if (m->type != RAFT_APPEND_ENTRIES_RESULT || m->append_entries_result.rejected == 0 ||
 	    m->append_entries_result.rejected > r->raft.trail.snapshot.index)
 		return false;
-	for (const struct snapshot_transfer *t = r->snapshot_guard.transfers; t != NULL; t = t->next)
+	for (const struct snapshot_transfer *t = r->snapshot_guard.transfers; t != nullptr; t = t->next)
 		if (t->to == 0 || t->to == m->server_id)
 			return true;
 	return false;
@@ -183,7 +183,7 @@ static void on_message(struct raft_io *io, struct raft_message *m)
 		r->appended_ms = uv_now(r->loop);
 	if (is_early_refusal(r, m))
 		m->append_entries_result.rejected = m->append_entries_result.last_log_index = 0;
-	else if (m->type == RAFT_APPEND_ENTRIES_RESULT && receiver != NULL)
+	else if (m->type == RAFT_APPEND_ENTRIES_RESULT && receiver != nullptr)
 		receiver->id = 0; // it speaks for itself again
 	if (!intercept(r, m))
 		g->on_message(io, m);
@@ -218,7 +218,7 @@ void snapshot_guard_step(struct replica *r)
 		struct snapshot_receiver *receiver = &g->receivers[i];
 		if (receiver->id != 0 && (receiver->term != raft_current_term(&r->raft) || raft_state(&r->raft) != RAFT_LEADER))
 			receiver->id = 0;
-		if (receiver->id != 0 && transport_conn_of(&r->transport, receiver->id) != NULL)
+		if (receiver->id != 0 && transport_conn_of(&r->transport, receiver->id) != nullptr)
 			speak_for(r, receiver);
 	}
 }

@@ -15,7 +15,7 @@
 
 static int check(const struct replica_machine *m, const uint8_t *bytes, size_t n, struct error *err)
 {
-	return m->check_snapshot == NULL ? 0 : m->check_snapshot(bytes, n, err, m->user);
+	return m->check_snapshot == nullptr ? 0 : m->check_snapshot(bytes, n, err, m->user);
 }
 
 static int encode(const struct replica_machine *m, struct snapshot_work *w)
@@ -32,7 +32,7 @@ static int load(const struct replica_machine *m, struct snapshot_work *w)
 	size_t n;
 	if (!padded_decode(&w->received, &bytes, &n))
 		return error_set(&w->err, ERR_MALFORMED, "a snapshot in an unknown format");
-	return m->load != NULL ? m->load(bytes, n, &w->err, m->user) : check(m, bytes, n, &w->err);
+	return m->load != nullptr ? m->load(bytes, n, &w->err, m->user) : check(m, bytes, n, &w->err);
 }
 
 static void run(uv_work_t *work)
@@ -49,7 +49,7 @@ void snapshot_work_free_bytes(struct replica *r)
 	if (r->snapshot_work.is_running)
 		return; // the replica stops, and deliver_end frees them
 	memory_free(r->snapshot_work.bytes);
-	r->snapshot_work.bytes = NULL;
+	r->snapshot_work.bytes = nullptr;
 }
 
 // The library drops a cancelled snapshot and keeps its log, but asserts that this happens only while it closes.
@@ -63,7 +63,7 @@ static void give_up(struct replica *r)
 	r->raft.legacy.closing = true;
 	w->on_done(w->request, RAFT_CANCELED);
 	r->raft.legacy.closing = false;
-	if (is_unreadable && r->machine.on_bad_snapshot != NULL)
+	if (is_unreadable && r->machine.on_bad_snapshot != nullptr)
 		r->machine.on_bad_snapshot(&w->err, r->machine.user);
 }
 
@@ -85,7 +85,7 @@ static void deliver_end(struct replica *r, struct delivery *d)
 {
 	struct snapshot_work *w = &r->snapshot_work;
 	w->is_running = false;
-	if (w->trailing != 0 && r->machine.thaw != NULL)
+	if (w->trailing != 0 && r->machine.thaw != nullptr)
 		r->machine.thaw(r->machine.user);
 	if (!r->is_stopping)
 		store(r);
@@ -105,7 +105,7 @@ static void on_ran(uv_work_t *work, int status)
 static void deliver_start(struct replica *r, struct delivery *d)
 {
 	struct snapshot_work *w = &r->snapshot_work;
-	if (w->trailing == 0 && r->machine.shed != NULL)
+	if (w->trailing == 0 && r->machine.shed != nullptr)
 		r->machine.shed(r->machine.user);
 	CHECK(uv_queue_work(r->loop, &w->work, run, on_ran) == 0);
 }
@@ -133,7 +133,7 @@ void snapshot_work_stop(struct replica *r)
 	if (!w->is_running)
 		return;
 	if (w->trailing == 0)
-		w->snapshot->bufs[0].base = NULL; // the thread still reads it
+		w->snapshot->bufs[0].base = nullptr; // the thread still reads it
 	w->on_done(w->request, RAFT_CANCELED);
 }
 

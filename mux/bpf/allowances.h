@@ -17,14 +17,14 @@ struct payer {
 static __always_inline struct cache_budgets *find_budgets(void)
 {
 	if (!has_cache())
-		return NULL;
+		return nullptr;
 	return bpf_map_lookup_elem(&cache_budgets, &(__u32){ 0 });
 }
 
 static __always_inline bool find_payer(struct payer *ret_payer)
 {
 	*ret_payer = (struct payer){ find_budgets(), find_cpu(), UINT64_MAX };
-	return ret_payer->budgets != NULL && ret_payer->cpu != NULL;
+	return ret_payer->budgets != nullptr && ret_payer->cpu != nullptr;
 }
 
 // Returns `index`, limited to `last`. The verifier must see the check of the very register that indexes the array.

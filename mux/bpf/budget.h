@@ -77,7 +77,7 @@ SUBPROGRAM int note_signs(__u32 counters, __u32 limits, const struct flow_info *
 {
 	struct payer p;
 	const struct cache_limits *l = find_limits(limits);
-	if (info == NULL || l == NULL || l->burst_ms == 0 || !find_payer(&p))
+	if (info == nullptr || l == nullptr || l->burst_ms == 0 || !find_payer(&p))
 		return 0;
 	if (begins_connection(info))
 		count_of_limits(counters, CACHE_SYNS, 1, 0);
@@ -120,7 +120,7 @@ SUBPROGRAM __u32 spend_limits(__u32 limits, const struct flow_info *info, __u32 
 {
 	struct payer p;
 	const struct cache_limits *l = find_limits(limits);
-	if (info == NULL || reason == NULL || l == NULL || !find_payer(&p))
+	if (info == nullptr || reason == nullptr || l == nullptr || !find_payer(&p))
 		return CACHE_OVER_PPS;
 	if (*reason == PUNT_NONE && is_too_coarse(l, n_packets, bytes_of(info, n_packets)))
 		*reason = PUNT_LARGE_FRAME;
@@ -143,7 +143,7 @@ __noinline int spend_capacity(__u32 counters, __u32 limits, __u32 n_packets, __u
 {
 	struct payer p;
 	const struct cache_limits *l = find_limits(limits);
-	if (l == NULL || !find_payer(&p))
+	if (l == nullptr || !find_payer(&p))
 		return false;
 	if (reason != PUNT_NONE)
 		p.price_mask = 0;
@@ -177,7 +177,7 @@ static __always_inline bool budget_admits(const struct budget *b, const struct f
 	if (begins_connection(info) && *reason == PUNT_NONE)
 		note_signs(b->counters, b->limits, info, 0);
 	const struct cache_budgets *budgets = find_budgets();
-	if (budgets == NULL || budgets->max_pps_price == 0)
+	if (budgets == nullptr || budgets->max_pps_price == 0)
 		return true;
 	return spend_capacity(b->counters, b->limits, n_packets, bytes_of(info, n_packets), *reason);
 }

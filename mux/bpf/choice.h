@@ -27,11 +27,11 @@ static __always_inline __u32 follow_pin(const struct flow_info *info, __u32 is_i
 	if (settings.n_pin_sets == 0)
 		return 0;
 	const struct cache_control *control = find_control_block();
-	if (control == NULL || !control->has_pins)
+	if (control == nullptr || !control->has_pins)
 		return 0;
 	const __u64 hash = hash_flow(&info->key, (int)is_ip6, false);
 	struct cache_pins *s = bpf_map_lookup_elem(&cache_pins, &(__u32){ (__u64)(__u32)hash * settings.n_pin_sets >> 32 });
-	if (s == NULL)
+	if (s == nullptr)
 		return 0;
 #pragma unroll
 	for (__u32 i = 0; i < CACHE_PIN_WAYS; i++) {
@@ -49,8 +49,8 @@ static __always_inline __u32 follow_pin(const struct flow_info *info, __u32 is_i
 static __always_inline struct cache_dip read_dip(const struct cache_table *table, __u32 dips, __u32 index)
 {
 	const union arena_slot *slot = find_arena_slot(dips + (table->is_ip4 ? index / DIPS4_PER_SLOT : index));
-	if (slot == NULL)
-		return (struct cache_dip){ 0 };
+	if (slot == nullptr)
+		return (struct cache_dip){};
 	return table->is_ip4 ? cache_dip_of4(slot->dips4[index % DIPS4_PER_SLOT]) : slot->dip;
 }
 
@@ -59,7 +59,7 @@ static __always_inline struct cache_dip read_dip(const struct cache_table *table
 __noinline __u32 ref_of_dip(__u32 at, __u32 index)
 {
 	const union arena_slot *head = find_arena_slot(at);
-	if (head == NULL)
+	if (head == nullptr)
 		return 0;
 	return read_dip(&head->table, at + cache_dips_offset(head->table.n_buckets, head->table.is_narrow), index).ref;
 }
@@ -76,7 +76,7 @@ static __always_inline enum punt_reason choose_lessee(__u32 at, const struct flo
                                                       struct tunnel_dst *dst)
 {
 	const union arena_slot *slot = find_arena_slot(at + cache_dips_offset(0, false) + lease_index_of(&info->key));
-	if (slot == NULL)
+	if (slot == nullptr)
 		return PUNT_NO_ENTRY;
 	set_destination(dst, slot->dip.tunnel_dst);
 	return addr_is_ip6(&dst->to) == is_ip6 ? PUNT_NONE : PUNT_OTHER_FAMILY;
@@ -95,7 +95,7 @@ static __always_inline __u32 count_buckets(const struct cache_table *table, __u3
 static __always_inline __u32 mark_of_table(__u32 table)
 {
 	const union arena_slot *head = find_arena_slot(table);
-	if (head == NULL)
+	if (head == nullptr)
 		return 0;
 	return head->table.mark;
 }
@@ -113,7 +113,7 @@ SUBPROGRAM enum punt_reason choose_dip(__u32 at, __u32 bucket_shift, const struc
                                        struct tunnel_dst *dst)
 {
 	const union arena_slot *head = find_arena_slot(at);
-	if (info == NULL || dst == NULL || head == NULL)
+	if (info == nullptr || dst == nullptr || head == nullptr)
 		return PUNT_NO_ENTRY;
 	const struct cache_table *table = &head->table;
 	const __u64 hash = hash_flow(&info->key, (int)is_ip6, table->is_by_client);

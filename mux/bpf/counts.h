@@ -23,7 +23,7 @@ static __always_inline union arena_slot *find_counters(__u32 ref, __u32 half)
 static __always_inline void count_forwarded(__u32 ref, __u32 n_packets, __u32 n_bytes, bool had_others, bool is_pinned)
 {
 	union arena_slot *slot = find_counters(ref, 0);
-	if (slot == NULL)
+	if (slot == nullptr)
 		return;
 	ADD_COUNT(ref, slot->counts.packets, n_packets);
 	ADD_COUNT(ref, slot->counts.bytes, n_bytes);
@@ -37,7 +37,7 @@ static __always_inline void count_denied(const struct cache_entry *e, __u32 n_pa
 {
 	const __u32 ref = e->counters;
 	union arena_slot *slot = find_counters(ref, 0);
-	if (slot == NULL)
+	if (slot == nullptr)
 		return;
 	ADD_COUNT(ref, slot->counts.denied, n_packets);
 	ADD_COUNT(ref, slot->counts.denied_bytes, n_bytes);
@@ -47,7 +47,7 @@ static __always_inline void count_denied(const struct cache_entry *e, __u32 n_pa
 static __always_inline void count_refused(__u32 ref, __u32 n_packets, __u32 n_bytes, bool is_unleased, bool is_later)
 {
 	union arena_slot *slot = find_counters(ref, 0);
-	if (slot == NULL)
+	if (slot == nullptr)
 		return;
 	ADD_COUNT(ref, slot->counts.denied, n_packets);
 	ADD_COUNT(ref, slot->counts.bytes, n_bytes);
@@ -63,7 +63,7 @@ __noinline int count_of_limits(__u32 ref, __u32 which, __u32 n_packets, __u32 n_
 {
 	union arena_slot *first = find_counters(ref, 0);
 	union arena_slot *second = find_counters(ref, 1);
-	if (first == NULL || second == NULL)
+	if (first == nullptr || second == nullptr)
 		return 0;
 	ADD_COUNT(ref, second->of_limits[which % CACHE_LIMIT_COUNTS], n_packets);
 	ADD_COUNT(ref, first->counts.denied_bytes, n_dropped_bytes);

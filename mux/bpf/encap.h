@@ -100,7 +100,7 @@ static __always_inline enum punt_reason choose_tunnel(const struct cache_entry *
 SUBPROGRAM int find_port_place(const struct cache_key *of_flow)
 {
 	const struct cache_head *head = find_head();
-	if (of_flow == NULL || head == NULL)
+	if (of_flow == nullptr || head == nullptr)
 		return NO_PLACE;
 	const struct cache_key key = cache_port_key(of_flow);
 	return find_place(&key, cache_hash(&key, head->seed));
@@ -114,7 +114,7 @@ __noinline int find_wide_place(__u64 dst_start, __u64 dst_end, __u32 ports, __u3
 	const struct cache_key key = {
 		.dst = { dst_start, dst_end }, .ports = ports, .protocol = protocol, .action = CACHE_WRAP
 	};
-	if (head == NULL)
+	if (head == nullptr)
 		return NO_PLACE;
 	return find_place(&key, cache_hash(&key, head->seed));
 }
@@ -125,7 +125,7 @@ __noinline int find_range_place(__u64 dst_start, __u64 dst_end, __u32 ports, __u
 	const struct cache_key k = { .ports = ports };
 	const int place = find_wide_place(dst_start, dst_end, cache_range_key(&k).ports, protocol);
 	const struct cache_entry *e = entry_at(place);
-	if (e != NULL && e->bucket_shift == CACHE_BY_LEASE && ref_of_dip(e->table, lease_index_of(&k)) == 0)
+	if (e != nullptr && e->bucket_shift == CACHE_BY_LEASE && ref_of_dip(e->table, lease_index_of(&k)) == 0)
 		return NO_PLACE;
 	return place;
 }
@@ -148,11 +148,11 @@ static __always_inline int find_entry_place(const struct encap_context *ctx)
 // Returns ENCAPSULATED if the packet has its entry and its tunnel, and otherwise PUNTED, DROPPED or STRAY.
 SUBPROGRAM enum encap_result decide_encap(struct encap_context *ctx)
 {
-	if (ctx == NULL)
+	if (ctx == nullptr)
 		return PUNTED;
 	ctx->place = find_entry_place(ctx);
 	const struct cache_entry *e = entry_at(ctx->place);
-	if (e == NULL || is_cache_expired_at(ctx->now_ns))
+	if (e == nullptr || is_cache_expired_at(ctx->now_ns))
 		return punt(ctx, PUNT_NO_ENTRY);
 	if (is_on_punt_list(&ctx->packet))
 		return punt(ctx, PUNT_CLIENT);
@@ -184,7 +184,7 @@ static __always_inline enum encap_result apply_limits(struct encap_context *ctx)
 // that XDP punts.
 SUBPROGRAM enum encap_result drop_stray(struct encap_context *ctx, int is_xdp)
 {
-	if (ctx == NULL)
+	if (ctx == nullptr)
 		return PUNTED;
 	const struct packet *p = &ctx->packet;
 	const bool is_plain_syn = (ctx->flow.flags & (TCP_SYN | TCP_ACK | TCP_RST | TCP_FIN)) == TCP_SYN;
@@ -219,17 +219,17 @@ static __always_inline enum encap_result encap_and_count(struct frame f, struct 
 	count_forwarded(ctx->budget.counters, ctx->n_packets, bytes_of(&ctx->flow, ctx->n_packets), dst->had_others,
 	                dst->is_pinned);
 	sample_packet(&ctx->flow.key, ctx->n_packets);
-	return mac != NULL ? ADDRESSED : ENCAPSULATED;
+	return mac != nullptr ? ADDRESSED : ENCAPSULATED;
 }
 
 SUBPROGRAM enum encap_result encap_by_tc(struct __sk_buff *skb, struct encap_context *ctx)
 {
-	if (ctx == NULL)
+	if (ctx == nullptr)
 		return PUNTED;
 	const __u16 *mac = ctx->tunnel.gateway_mac;
 	if (!settings.is_dedicated) {
 		const struct next_hop *hop = recall_or_await_hop(skb, &ctx->tunnel, ctx->packet.is_ip6, ctx->now_ns);
-		mac = hop != NULL ? hop->mac : NULL;
+		mac = hop != nullptr ? hop->mac : nullptr;
 	}
 	return encap_and_count(TC_FRAME(skb), ctx, mac);
 }
@@ -238,17 +238,17 @@ SUBPROGRAM enum encap_result encap_by_tc(struct __sk_buff *skb, struct encap_con
 static __always_inline const __u16 *find_mac_for_xdp(const struct encap_context *ctx)
 {
 	if (settings.is_dedicated)
-		return is_behind_passed(find_xdp_lane(&ctx->flow), &ctx->flow, ctx->now_ns) ? NULL : ctx->tunnel.gateway_mac;
+		return is_behind_passed(find_xdp_lane(&ctx->flow), &ctx->flow, ctx->now_ns) ? nullptr : ctx->tunnel.gateway_mac;
 	const struct next_hop *hop = recall_hop_in_order(&ctx->flow, &ctx->tunnel, ctx->packet.is_ip6, ctx->now_ns);
-	return hop != NULL ? hop->mac : NULL;
+	return hop != nullptr ? hop->mac : nullptr;
 }
 
 SUBPROGRAM enum encap_result encap_by_xdp(struct xdp_md *xdp, struct encap_context *ctx)
 {
-	if (ctx == NULL)
+	if (ctx == nullptr)
 		return PUNTED;
 	const __u16 *mac = find_mac_for_xdp(ctx);
-	if (mac == NULL || (ctx->kind == KIND_FLOW && !complete_checksum(xdp, &ctx->packet, &ctx->flow)))
+	if (mac == nullptr || (ctx->kind == KIND_FLOW && !complete_checksum(xdp, &ctx->packet, &ctx->flow)))
 		return PUNTED;
 	if (ctx->budget.limits != 0 && apply_limits(ctx) == DROPPED) // only now, or a packet that tc gets would pay twice
 		return DROPPED;
@@ -284,7 +284,7 @@ static __always_inline enum encap_result encap_by_cache(struct frame f, struct e
 	ctx->tunnel = (struct tunnel){ .tos = ctx->flow.tos };
 	ctx->now_ns = coarse_now_ns();
 	ctx->place = NO_PLACE;
-	ctx->budget = (struct budget){ 0 };
+	ctx->budget = (struct budget){};
 	enum encap_result result = decide_encap(ctx);
 	if (result == STRAY)
 		return ends_traceroute(f, &ctx->packet) ? punt(ctx, PUNT_NO_ENTRY) : drop_stray(ctx, f.is_xdp);

@@ -143,7 +143,7 @@ static __always_inline bool parse_for_xdp(struct frame f, struct packet *p)
 {
 	struct ethernet_header spare;
 	const struct ethernet_header *e = HEADER(f, 0, &spare);
-	if (e == NULL || !mac_equal(e->macs.dst, settings.mac))
+	if (e == nullptr || !mac_equal(e->macs.dst, settings.mac))
 		return false;
 	if (e->type != bpf_htons(ETH_P_IP) && e->type != bpf_htons(ETH_P_IPV6))
 		return false;
@@ -172,7 +172,7 @@ int ananta_xdp(struct xdp_md *xdp)
 		return XDP_DROP;
 	note_activity(EGRESS);
 	__u64 *n_sent = find_xdp_count();
-	if (n_sent != NULL)
+	if (n_sent != nullptr)
 		++*n_sent;
 	return XDP_TX;
 }
@@ -187,13 +187,13 @@ int ananta_egress(struct __sk_buff *skb)
 	if (is_delivered(skb)) // the machine forwards it
 		skb->tc_index = 0;
 	const struct ethernet *e = HEADER(TC_FRAME(skb), 0, &spare);
-	if (is_tagged(skb) || e == NULL)
+	if (is_tagged(skb) || e == nullptr)
 		return NOT_OURS;
 	if (skb->ingress_ifindex != 0 && awaits_hop())
 		learn_next_hop(skb);
 	if (is_data_to_wire(skb, e))
 		return NOT_OURS;
-	struct packet p = { 0 };
+	struct packet p = {};
 	if (!parse_frame(skb, &p))
 		return arp_egress(skb, mux_takes);
 	if (is_nd(&p))
@@ -218,7 +218,7 @@ static __always_inline int refuse_on_link(const struct shared_placement *placeme
 	if (placement->is_routed || is_overlap(&p->dst))
 		return NOT_OURS;
 	__u64 *n_dropped = bpf_map_lookup_elem(&wrong_link, &(__u32){ 0 });
-	if (n_dropped != NULL)
+	if (n_dropped != nullptr)
 		ATOMIC_ADD(n_dropped, 1);
 	return TC_ACT_SHOT;
 }
@@ -227,10 +227,10 @@ static __always_inline int refuse_on_link(const struct shared_placement *placeme
 SEC("tc")
 int ananta_other_in(struct __sk_buff *skb)
 {
-	struct packet p = { 0 };
+	struct packet p = {};
 	const struct shared_link *link = find_link(skb->ifindex);
 	forget_sending(skb);
-	if (link == NULL || is_delivered(skb) || is_for_others(skb))
+	if (link == nullptr || is_delivered(skb) || is_for_others(skb))
 		return NOT_OURS;
 	if (!parse_frame(skb, &p)) {
 		copy_link_arp(skb, link);
@@ -239,7 +239,7 @@ int ananta_other_in(struct __sk_buff *skb)
 	if (is_nd(&p))
 		copy_link_nd(skb, link, &p);
 	const struct shared_placement *placement = find_placement(&p.dst);
-	if (placement == NULL || is_own(&p.dst))
+	if (placement == nullptr || is_own(&p.dst))
 		return NOT_OURS;
 	if ((placement->links & link->bit) == 0)
 		return refuse_on_link(placement, &p);
@@ -256,9 +256,9 @@ SEC("tc")
 int ananta_other_out(struct __sk_buff *skb)
 {
 	struct ethernet e;
-	struct packet p = { 0 };
+	struct packet p = {};
 	const struct shared_link *link = find_link(skb->ifindex);
-	if (link == NULL || is_tagged(skb) || !LOAD(skb, 0, &e))
+	if (link == nullptr || is_tagged(skb) || !LOAD(skb, 0, &e))
 		return NOT_OURS;
 	const bool is_to_self = mac_equal(e.dst, link->mac); // see is_looped
 	if (is_sent(skb) && !is_to_self)
@@ -297,7 +297,7 @@ static __always_inline int send_on_dedicated(struct __sk_buff *skb, const struct
 SEC("tc")
 int ananta_send(struct __sk_buff *skb)
 {
-	struct packet p = { 0 };
+	struct packet p = {};
 	const bool is_ip = parse_frame(skb, &p);
 	if (settings.is_dedicated)
 		return send_on_dedicated(skb, &p);

@@ -8,7 +8,7 @@
 __noinline __u64 find_gateway(__u32 is_ip6, __u32 hash)
 {
 	const struct cache_control *control = find_control_block();
-	if (control == NULL)
+	if (control == nullptr)
 		return 0;
 	const volatile struct cache_gateways *g = is_ip6 ? &control->gateways[1] : &control->gateways[0];
 	const __u32 n = g->n;

@@ -6,7 +6,7 @@
 static __always_inline bool is_announced_on(const struct shared_link *link, const struct shared_addr *vip)
 {
 	const struct shared_placement *placement = find_placement(vip);
-	return placement != NULL && (placement->links & link->bit) != 0;
+	return placement != nullptr && (placement->links & link->bit) != 0;
 }
 
 // Sends the mux a copy of the frame, with a tag that names this interface. The tag replaces the MAC address at `place`,
@@ -56,7 +56,7 @@ static __always_inline bool has_link_tag(struct __sk_buff *skb)
 {
 	struct ethernet spare;
 	const struct ethernet *e = HEADER(TC_FRAME(skb), 0, &spare);
-	return e != NULL && e->src[0] == SHARED_LINK_MARK;
+	return e != nullptr && e->src[0] == SHARED_LINK_MARK;
 }
 
 // Sends a frame from the mux on the link that its tag names. It is the twin of send_for_program.
@@ -68,7 +68,7 @@ static __always_inline int send_on_link(struct __sk_buff *skb, bool is_for_neigh
 		return TC_ACT_SHOT;
 	index -= settings.link_secret;
 	const struct shared_link *link = find_link(index);
-	if (link == NULL) // it has just gone
+	if (link == nullptr) // it has just gone
 		return TC_ACT_SHOT;
 	bpf_skb_store_bytes(skb, offsetof(struct ethernet, src), link->mac, MAC_BYTES, 0);
 	if (mac_equal(e.dst, link->mac))

@@ -85,7 +85,7 @@ static __always_inline struct next_hop describe_hop(const struct tunnel *t, bool
 	__builtin_memcpy(hop.to, &t->dst.to, sizeof hop.to);
 	if (is_ip6) // it is the flow label
 		hop.variant |= t->dst.mark << 16;
-	if (s == NULL)
+	if (s == nullptr)
 		return hop;
 	if (!s->has_single_paths)
 		hop.variant |= t->source_number << 8;
@@ -108,8 +108,8 @@ static __always_inline __u32 first_place_of(const struct next_hop *hop)
 static __always_inline struct next_hop *hop_at(__u32 place)
 {
 	struct hop_page *page = bpf_map_lookup_elem(&next_hops, &(__u32){ place / HOPS_PER_PAGE });
-	if (page == NULL)
-		return NULL;
+	if (page == nullptr)
+		return nullptr;
 	OPAQUE(place);
 	struct next_hop *hop = &page->hops[place % HOPS_PER_PAGE];
 	OPAQUE(hop);
@@ -122,10 +122,10 @@ static __always_inline struct next_hop *find_same_hop(const struct next_hop *wan
 #pragma unroll
 	for (__u32 i = 0; i < HOP_WAYS; i++) {
 		struct next_hop *hop = hop_at(first ^ i);
-		if (__builtin_expect(hop != NULL && is_same_hop(hop, wanted), true))
+		if (__builtin_expect(hop != nullptr && is_same_hop(hop, wanted), true))
 			return hop;
 	}
-	return NULL;
+	return nullptr;
 }
 
 // Returns this CPU's unexpired entry for a next hop, or NULL if only the kernel knows the hop.
@@ -133,8 +133,8 @@ static __always_inline struct next_hop *find_same_hop(const struct next_hop *wan
 static __always_inline struct next_hop *find_next_hop(const struct next_hop *wanted, __u64 now_ns)
 {
 	struct next_hop *hop = find_same_hop(wanted);
-	if (hop == NULL || is_hop_expired(hop, now_ns))
-		return NULL;
+	if (hop == nullptr || is_hop_expired(hop, now_ns))
+		return nullptr;
 	if (hop->generation != wanted->generation)
 		suspect_hop(hop, now_ns);
 	return hop;
@@ -153,17 +153,17 @@ static __always_inline const struct next_hop *recall_or_await_hop(const struct _
                                                                   bool is_ip6, __u64 now_ns)
 {
 	struct awaited_hop *awaited = find_awaited_hop();
-	if (awaited == NULL)
-		return NULL;
+	if (awaited == nullptr)
+		return nullptr;
 	awaited->is_set = false;
 	if (skb->mark != 0) // a rule may route by it
-		return NULL;
+		return nullptr;
 	const struct next_hop wanted = describe_hop(t, is_ip6, now_ns);
 	const struct next_hop *hop = find_next_hop(&wanted, now_ns);
-	if (__builtin_expect(hop != NULL && !is_hop_due(hop, now_ns), true))
+	if (__builtin_expect(hop != nullptr && !is_hop_due(hop, now_ns), true))
 		return hop;
 	*awaited = (struct awaited_hop){ wanted, t->from, .is_set = !is_own(&t->dst.to) };
-	return NULL;
+	return nullptr;
 }
 
 // Returns the place in which to store a learned hop, or NULL if there is no room. No hop that is in use is evicted for
@@ -172,21 +172,21 @@ static __always_inline struct next_hop *find_room_for(const struct next_hop *lea
 {
 	const __u64 now_ns = coarse_now_ns();
 	struct next_hop *hop = find_same_hop(learned);
-	if (hop != NULL)
+	if (hop != nullptr)
 		return hop;
 #pragma unroll
 	for (__u32 i = 0; i < HOP_WAYS; i++) {
 		hop = hop_at(first_place_of(learned) ^ i);
-		if (hop != NULL && is_hop_expired(hop, now_ns))
+		if (hop != nullptr && is_hop_expired(hop, now_ns))
 			return hop;
 	}
-	return NULL;
+	return nullptr;
 }
 
 static __always_inline bool awaits_hop(void)
 {
 	const struct awaited_hop *awaited = find_awaited_hop();
-	return awaited != NULL && awaited->is_set;
+	return awaited != nullptr && awaited->is_set;
 }
 
 // Stores the destination MAC of a forwarded frame that leaves by the uplink, if it is the tunnel that this CPU awaits.
@@ -197,7 +197,7 @@ __noinline int learn_next_hop(struct __sk_buff *skb)
 	struct ethernet e;
 	struct shared_addr to;
 	struct awaited_hop *awaited = find_awaited_hop();
-	if (awaited == NULL || !LOAD(skb, 0, &e) || !parse_frame(skb, &p))
+	if (awaited == nullptr || !LOAD(skb, 0, &e) || !parse_frame(skb, &p))
 		return false;
 	const struct next_hop learned = awaited->hop;
 	awaited->is_set = false;
@@ -207,7 +207,7 @@ __noinline int learn_next_hop(struct __sk_buff *skb)
 	if (mac_equal(e.dst, settings.mac)) // a VM of this machine
 		return false;
 	struct next_hop *hop = find_room_for(&learned);
-	if (hop == NULL)
+	if (hop == nullptr)
 		return false;
 	*hop = learned;
 	__builtin_memcpy(hop->mac, e.dst, sizeof hop->mac);

@@ -30,7 +30,7 @@ __noinline int find_endpoint(__u64 vip_start, __u64 vip_end, __u32 protocol, __u
 {
 	const __u64 vip[2] = { vip_start, vip_end };
 	const struct shared_service *service = bpf_map_lookup_elem(&overlaps, vip);
-	if (service == NULL)
+	if (service == nullptr)
 		return SHARED_PASS_NOTHING;
 	for (__u32 i = 0; i < LIMIT_ENDPOINTS_PER_VIP && i < service->n_endpoints; i++) {
 		const struct shared_endpoint *e = &service->endpoints[i];
@@ -47,7 +47,7 @@ __noinline int find_endpoint(__u64 vip_start, __u64 vip_end, __u32 protocol, __u
 SUBPROGRAM int stays_with_machine(struct __sk_buff *skb, const struct packet *p, int match, int pass)
 {
 	struct segment s;
-	if (p == NULL || match == NO_SOCKET)
+	if (p == nullptr || match == NO_SOCKET)
 		return false;
 	if (pass == SHARED_PASS_NOTHING)
 		return match == OPEN_SOCKET || match == OPENING_SOCKET;
@@ -65,12 +65,12 @@ SUBPROGRAM int stays_with_machine(struct __sk_buff *skb, const struct packet *p,
 // many ports that they do not use, so there the machine's services come first, too.
 SUBPROGRAM int is_served(struct __sk_buff *skb, const struct packet *p)
 {
-	if (p == NULL || ip_protocol_is_icmp(p->protocol))
+	if (p == nullptr || ip_protocol_is_icmp(p->protocol))
 		return false;
 	__u64 vip[2];
 	__builtin_memcpy(vip, &p->dst, sizeof vip);
 	const struct shared_service *service = bpf_map_lookup_elem(&overlaps, vip);
-	if (service == NULL) // the machine has lost the address just now
+	if (service == nullptr) // the machine has lost the address just now
 		return true;
 	if (!has_ports(p)) {
 		const bool is_whole_vip = service->first_spare_port == 0;
@@ -105,7 +105,7 @@ static __always_inline enum receiver receiver_of_datagram(struct __sk_buff *skb,
 // Returns true if this is a VIP whose address the machine has, too.
 static __always_inline bool is_overlap(const struct shared_addr *vip)
 {
-	return is_filled(SHARED_OVERLAPS) && bpf_map_lookup_elem(&overlaps, vip) != NULL;
+	return is_filled(SHARED_OVERLAPS) && bpf_map_lookup_elem(&overlaps, vip) != nullptr;
 }
 
 // Decides who gets a packet to a VIP whose address the machine has, too. Later fragments follow the first one, and both
@@ -118,7 +118,7 @@ static __noinline enum receiver overlaps_find_receiver(struct __sk_buff *skb, co
 	const struct shared_tuple datagram = { .local = p->dst, .remote = p->src, .protocol = p->fragment_id };
 	if (p->fragment == LATER_FRAGMENT) {
 		const __u32 *known = bpf_map_lookup_elem(&receivers, &datagram);
-		return known != NULL ? *known : BOTH;
+		return known != nullptr ? *known : BOTH;
 	}
 	if (p->fragment == FIRST_FRAGMENT)
 		bpf_map_update_elem(&receivers, &datagram, &receiver, BPF_ANY);

@@ -36,7 +36,7 @@ static __always_inline bool has_given_up(const struct cache_waiter *last, const 
 SUBPROGRAM int stays_with_server(__u32 earlier_table, __u32 awaited, const struct flow_info *info, __u32 is_ip6)
 {
 	struct cache_control *control = find_control_block();
-	if (info == NULL || control == NULL)
+	if (info == nullptr || control == nullptr)
 		return false;
 	if (find_earlier_dip(earlier_table, info, is_ip6) != awaited)
 		return false;

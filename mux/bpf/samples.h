@@ -9,7 +9,7 @@ SHARED_MEMORY(cache_cpus, struct cache_cpu); // the loader sets the size
 static __always_inline struct cache_cpu *find_cpu(void)
 {
 	if (!has_cache())
-		return NULL;
+		return nullptr;
 	return bpf_map_lookup_elem(&cache_cpus, &(__u32){ bpf_get_smp_processor_id() });
 }
 
@@ -17,7 +17,7 @@ static __always_inline struct cache_cpu *find_cpu(void)
 static __always_inline void sample_packet(const struct cache_key *of_flow, __u32 n_packets)
 {
 	struct cache_cpu *cpu = find_cpu();
-	if (cpu == NULL)
+	if (cpu == nullptr)
 		return;
 	cpu->random = cpu->random * 6364136223846793005ull + 1442695040888963407ull; // Knuth's MMIX
 	if ((cpu->random >> 32) * cpu->sample_gap >> 32 >= n_packets)

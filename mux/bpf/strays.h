@@ -48,7 +48,7 @@ static __always_inline bool parse_fragment6(struct frame f, struct packet *p)
 {
 	struct extension_header spare;
 	const struct extension_header *h = HEADER(f, ETH_BYTES + IP6_BYTES, &spare);
-	if (!p->is_ip6 || p->protocol != IPPROTO_FRAGMENT || h == NULL)
+	if (!p->is_ip6 || p->protocol != IPPROTO_FRAGMENT || h == nullptr)
 		return false;
 	p->protocol = h->next;
 	p->l4_off = ETH_BYTES + IP6_BYTES + sizeof *h;
@@ -90,7 +90,7 @@ static __always_inline enum packet_kind measure_stray(struct frame f, const stru
 	union ip_start spare;
 	const union ip_start *ip = HEADER(f, ETH_BYTES, &spare);
 	const __u32 front_bytes = ip_bytes(p) + (p->is_ip6 && p->fragment != WHOLE ? IP6_FRAGMENT_BYTES : 0);
-	if (ip == NULL || ip->bytes[0] >> 4 != (p->is_ip6 ? 6 : 4) || p->l4_off != ETH_BYTES + front_bytes)
+	if (ip == nullptr || ip->bytes[0] >> 4 != (p->is_ip6 ? 6 : 4) || p->l4_off != ETH_BYTES + front_bytes)
 		return KIND_FLOW;
 	info->total = total_of(ip, p);
 	info->tos = ip_tos(ip->bytes);
@@ -143,7 +143,7 @@ static __always_inline bool is_port_closed(__u32 at, __u32 port)
 static __always_inline __u64 hash_datagram(const struct packet *p)
 {
 	const struct cache_head *head = find_head();
-	__u64 hash = head != NULL ? head->seed : 0;
+	__u64 hash = head != nullptr ? head->seed : 0;
 #pragma unroll
 	for (int i = 0; i < 4; i++)
 		hash = cache_absorb(hash, p->addrs[i]);
@@ -157,7 +157,7 @@ static __always_inline bool follow_datagram(const struct cache_entry *e, __u64 d
 {
 	struct cache_budgets *budgets = find_budgets();
 	const __u64 hash = cache_mix(datagram, e->version);
-	if (budgets == NULL)
+	if (budgets == nullptr)
 		return false;
 	uint32_t *record = &budgets->refused_datagrams[hash % REFUSED_DATAGRAMS];
 	const __u32 tag = (__u32)(hash >> 32) | 1;
@@ -176,7 +176,7 @@ __noinline int has_answer(__u64 word, __u64 now_ns, int pays)
 	const union stray s = { word };
 	const struct cache_entry *e = entry_at(s.place);
 	struct cache_budgets *budgets = find_budgets();
-	if (e == NULL || budgets == NULL)
+	if (e == nullptr || budgets == nullptr)
 		return true;
 	struct answer_budget *b = s.kind == KIND_PING ? &budgets->echo_replies : &budgets->refusals;
 	uint64_t *own = &b->own[(mark_of_table(e->table) & PORT_MAP_SHARE) % ANSWER_SHARES];
@@ -192,7 +192,7 @@ __noinline enum stray_verdict evaluate_stray(__u64 word, __u64 datagram, __u64 n
 {
 	const union stray s = { word };
 	const struct cache_entry *e = entry_at(s.place);
-	if (e == NULL)
+	if (e == nullptr)
 		return STRAY_FOR_BACKEND;
 	const __u32 mark = mark_of_table(e->table);
 	if (s.kind == KIND_PING)
@@ -212,7 +212,7 @@ __noinline int count_stray(__u64 word, __u64 datagram, __u32 n_packets, __u32 n_
 {
 	const union stray s = { word };
 	const struct cache_entry *e = entry_at(s.place);
-	if (e == NULL)
+	if (e == nullptr)
 		return 0;
 	if (s.kind == KIND_FIRST_FRAGMENT)
 		follow_datagram(e, datagram, s.kind, true);

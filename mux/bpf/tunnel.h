@@ -45,7 +45,7 @@ static __always_inline __u32 hash_for_source(const struct cache_sources *s, cons
 SUBPROGRAM int choose_source(const struct cache_key *key, __u32 is_ip6, struct tunnel *t)
 {
 	const struct cache_control *control = find_control_block();
-	if (key == NULL || t == NULL || control == NULL)
+	if (key == nullptr || t == nullptr || control == nullptr)
 		return false;
 	const struct cache_sources *s = is_ip6 ? &control->sources[1] : &control->sources[0];
 	const struct shared_addr client = addr_of_words(key->src);
@@ -108,7 +108,7 @@ static __always_inline bool push_by_xdp(struct xdp_md *xdp, const struct tunnel 
 	if (bpf_xdp_adjust_head(xdp, -n_bytes) != 0)
 		return false;
 	__u8 *start = bytes_in_place(XDP_FRAME(xdp), 0, ETH_BYTES + n_bytes);
-	if (start == NULL)
+	if (start == nullptr)
 		return false;
 	write_ethernet((struct ethernet_header *)start, is_ip6, mac);
 	write_outer(XDP_FRAME(xdp), (__u8 *)ANY_ALIGNMENT(start + ETH_BYTES), t, is_ip6, inner_bytes);
@@ -123,14 +123,14 @@ static __always_inline bool push_by_tc(struct __sk_buff *skb, const struct tunne
 		struct ethernet_header ethernet;
 		alignas(8) __u8 ip[ENCAP6_BYTES];
 	} h;
-	if (mac != NULL)
+	if (mac != nullptr)
 		write_ethernet(&h.ethernet, is_ip6, mac);
 	else
 		write_ethernet(&h.ethernet, is_ip6, (const __u16[3]){ 0 });
 	write_outer(TC_FRAME(skb), h.ip, t, is_ip6, inner_bytes);
 	// The kernel must know of the tunnel in order to cut a frame or to fill in a checksum. It never forgets it, though.
 	__u64 flags = TUNNEL_ROOM_FLAGS;
-	if (mac != NULL || skb->gso_size != 0 || !is_own(&t->dst.to))
+	if (mac != nullptr || skb->gso_size != 0 || !is_own(&t->dst.to))
 		flags |= is_ip6 ? BPF_F_ADJ_ROOM_ENCAP_L3_IPV6 : BPF_F_ADJ_ROOM_ENCAP_L3_IPV4;
 	if (skb->vlan_present) // a priority tag
 		bpf_skb_vlan_pop(skb);

@@ -26,7 +26,7 @@ __noinline __u64 sum_blocks(struct xdp_md *xdp, __u32 off, __u32 n_blocks)
 	for (__u32 i = 0; i < SUMMED_BYTES_MAX / SUM_BLOCK_BYTES && i < n_blocks; i++) {
 		__u32 spare[SUM_BLOCK_WORDS];
 		const __u32 *words = header_at(XDP_FRAME(xdp), off + i * SUM_BLOCK_BYTES, spare, sizeof spare);
-		if (words == NULL)
+		if (words == nullptr)
 			break;
 #pragma unroll
 		for (__u32 k = 0; k < SUM_BLOCK_WORDS; k++)
@@ -41,7 +41,7 @@ __noinline __u64 sum_last_bytes(struct xdp_md *xdp, __u32 off, __u32 n_bytes)
 	__u64 sum = 0;
 	for (__u32 i = 0; i < SUM_BLOCK_BYTES && i < n_bytes; i++) {
 		const __u8 *byte = bytes_in_place(XDP_FRAME(xdp), off + i, 1);
-		if (byte == NULL)
+		if (byte == nullptr)
 			break;
 		sum += (__u32)*byte << i % 2 * 8;
 	}
@@ -67,7 +67,7 @@ static __always_inline bool complete_checksum(struct xdp_md *xdp, const struct p
 	const __u32 l4_bytes = info->total - ip_bytes(p);
 	const __u32 off = is_udp ? offsetof(struct udp_header, checksum) : offsetof(struct tcp_header, checksum);
 	__be16 *field = (__be16 *)bytes_in_place(XDP_FRAME(xdp), p->l4_off + off, sizeof *field);
-	if (field == NULL)
+	if (field == nullptr)
 		return false;
 	if (*field != sum_pseudo_header(&info->key, p->is_ip6, l4_bytes))
 		return true;

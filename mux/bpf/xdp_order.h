@@ -41,8 +41,8 @@ struct {
 static __always_inline struct xdp_lane *find_xdp_lane(const struct flow_info *info)
 {
 	struct xdp_lanes *all = bpf_map_lookup_elem(&xdp_lanes, &(__u32){ 0 });
-	if (all == NULL)
-		return NULL;
+	if (all == nullptr)
+		return nullptr;
 	return &all->lanes[cache_lane_of(info->hash) % XDP_LANES];
 }
 
@@ -67,7 +67,7 @@ static __always_inline bool has_passed_any(const struct xdp_lane *lane, __u64 no
 // Returns true if an earlier packet of this flow may still be on its way to tc. `lane` may be NULL.
 static __always_inline bool is_behind_passed(const struct xdp_lane *lane, const struct flow_info *info, __u64 now_ns)
 {
-	return lane != NULL && has_passed_any(lane, now_ns) && (lane->passed_flows & flow_bit(info)) != 0;
+	return lane != nullptr && has_passed_any(lane, now_ns) && (lane->passed_flows & flow_bit(info)) != 0;
 }
 
 // Records that XDP passes a packet on to tc, so that the flow's next packets do not overtake it.
@@ -75,7 +75,7 @@ static __always_inline void note_passed_to_tc(const struct flow_info *info)
 {
 	const __u64 now_ns = coarse_now_ns();
 	struct xdp_lane *lane = find_xdp_lane(info);
-	if (lane == NULL)
+	if (lane == nullptr)
 		return;
 	if (!has_passed_any(lane, now_ns))
 		*lane = (struct xdp_lane){ lane->sent_number, lane->sent_us, .passed_ms = rough_ms(now_ns) };
@@ -89,7 +89,7 @@ static __always_inline void note_seen_by_tc(const struct flow_info *info, __u32 
 	if (!settings.uses_xdp)
 		return;
 	struct xdp_lane *lane = find_xdp_lane(info);
-	if (lane != NULL)
+	if (lane != nullptr)
 		lane->n_passed = lane->n_passed > n ? lane->n_passed - n : 0;
 }
 
@@ -116,20 +116,20 @@ static __always_inline const struct next_hop *recall_hop_in_order(const struct f
 {
 	const struct next_hop wanted = describe_hop(t, is_ip6, now_ns);
 	struct next_hop *hop = find_next_hop(&wanted, now_ns);
-	if (hop == NULL)
-		return NULL;
+	if (hop == nullptr)
+		return nullptr;
 	struct xdp_lane *lane = find_xdp_lane(info);
 	const __u64 *n_sent = find_xdp_count();
-	if (lane == NULL || n_sent == NULL)
-		return NULL;
+	if (lane == nullptr || n_sent == nullptr)
+		return nullptr;
 	if (is_behind_passed(lane, info, now_ns))
-		return NULL;
+		return nullptr;
 	__u32 now_us = rough_us(now_ns) + COARSE_LAG_MS * 1000;
 	if (is_hop_due(hop, now_ns)) {
 		now_us = rough_us(bpf_ktime_get_ns());
 		if (is_first_of_poll(lane, *n_sent, now_us)) {
 			suspect_hop(hop, now_ns); // the kernel may have no route any more
-			return NULL;
+			return nullptr;
 		}
 	}
 	lane->sent_number = *n_sent;

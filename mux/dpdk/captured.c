@@ -42,12 +42,12 @@ static bool is_sent_to_dip(const struct capture_tap *t, const struct mux_tables 
 {
 	struct capture_headers left;
 	struct ip_addr addr;
-	if (tables == NULL || (t->filter.conditions & CAPTURE_DIP) == 0 || f->verdict != MUX_TO_UPLINK)
+	if (tables == nullptr || (t->filter.conditions & CAPTURE_DIP) == 0 || f->verdict != MUX_TO_UPLINK)
 		return false;
 	memcpy(addr.bytes, t->filter.dip, sizeof addr.bytes);
 	const struct addr_ref dip = family_lookup(tables->handles, &addr);
 	capture_read_headers(f->data, f->len, &left);
-	if (addr_ref_is_none(dip) || capture_tunnel(&left) == NULL)
+	if (addr_ref_is_none(dip) || capture_tunnel(&left) == nullptr)
 		return false;
 	addr_handles_expand(tables->handles, vias_way_to(&tables->vias, dip), addr.bytes);
 	return memcmp(capture_tunnel(&left)->dst, addr.bytes, sizeof addr.bytes) == 0;

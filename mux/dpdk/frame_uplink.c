@@ -23,7 +23,7 @@ void frame_uplink_begin_turn(struct frame_uplink *u, const struct mux_settings *
 
 void frame_uplink_fini(struct frame_uplink *u)
 {
-	frame_uplink_begin_turn(u, NULL);
+	frame_uplink_begin_turn(u, nullptr);
 	rte_pktmbuf_free_bulk(u->received + u->first, u->n_received);
 	rte_pktmbuf_free_bulk(u->waiting, u->n_waiting);
 	u->n_received = u->n_waiting = 0;
@@ -35,7 +35,7 @@ static void leave_first(struct frame_uplink *u)
 {
 	u->first++;
 	u->n_received--;
-	u->cut_pool = NULL;
+	u->cut_pool = nullptr;
 }
 
 // Longer packets than the worker's buffers take (from a client with jumbo frames) lie in buffers like the frame's: the pipeline answers them.
@@ -52,7 +52,7 @@ static bool begin_cut(struct frame_uplink *u, const struct rte_mbuf *large)
 static bool may_cut_stubs(const struct frame_uplink *u)
 {
 	const struct segments *s = &u->cut.segments;
-	if (u->stub_settings == NULL || !u->port->takes_tunnels || s->outer_off != 0 ||
+	if (u->stub_settings == nullptr || !u->port->takes_tunnels || s->outer_off != 0 ||
 	    own_first_is_own(u->stub_settings, s->headers, s->headers_bytes))
 		return false;
 	const uint32_t l3_bytes = segments_packet_bytes_max(s) - ETH_BYTES;
@@ -93,7 +93,7 @@ static uint16_t cut_first(struct frame_uplink *u, struct rte_mbuf **packets, uin
 {
 	struct rte_mbuf *large = u->received[u->first];
 	uint16_t n_cut = 0;
-	const bool is_readable = u->cut_pool != NULL || begin_cut(u, large);
+	const bool is_readable = u->cut_pool != nullptr || begin_cut(u, large);
 	u->kept[u->n_kept] = large; // it counts once it is cut to its end
 	if (is_readable) {
 		const uint32_t idx = u->cut.segments.idx;
@@ -258,7 +258,7 @@ static bool attach_payload(struct rte_mbuf *m, struct rte_mbuf *part, uint32_t o
 		offset -= part->data_len;
 	for (uint32_t n_left = m->pkt_len - m->data_len; n_left > 0; n_left -= last->data_len) {
 		last->next = rte_pktmbuf_alloc(m->pool);
-		if (last->next == NULL)
+		if (last->next == nullptr)
 			return false;
 		last = last->next;
 		m->nb_segs++;

@@ -14,11 +14,11 @@ static void add_segment(struct announce_status *a, const struct segment *s, stru
 	a->segment_vips += s->claims.n;
 	for (const struct claim *c = s->claims.items; c < s->claims.items + s->claims.n_high; c++) {
 		a->held_vips += claim_is_held(c);
-		if (claim_is_held(c) && a->held != NULL && a->n_held < ANNOUNCE_HELD_MAX)
+		if (claim_is_held(c) && a->held != nullptr && a->n_held < ANNOUNCE_HELD_MAX)
 			a->held[a->n_held++] = c->vip;
 	}
 	for (const struct election_peer *p = s->election.peers; p < s->election.peers + s->election.n_peers; p++)
-		if (mono_elapsed_us(p->proved, now) >= ELECTION_SILENT_US && a->unheard != NULL &&
+		if (mono_elapsed_us(p->proved, now) >= ELECTION_SILENT_US && a->unheard != nullptr &&
 		    a->n_unheard < ANNOUNCE_UNHEARD_MAX)
 			a->unheard[a->n_unheard++] = p->addr;
 }
@@ -26,9 +26,9 @@ static void add_segment(struct announce_status *a, const struct segment *s, stru
 static bool has_address(const struct ifaddrs *list, const struct ip_addr *addr)
 {
 	const bool is_ip4 = ip_addr_is_v4(addr);
-	for (; list != NULL; list = list->ifa_next) {
+	for (; list != nullptr; list = list->ifa_next) {
 		const void *own = list->ifa_addr;
-		if (own == NULL || list->ifa_addr->sa_family != (is_ip4 ? AF_INET : AF_INET6))
+		if (own == nullptr || list->ifa_addr->sa_family != (is_ip4 ? AF_INET : AF_INET6))
 			continue;
 		if (is_ip4 ? ((const struct sockaddr_in *)own)->sin_addr.s_addr == ip_addr_to_v4(addr)
 		           : memcmp(&((const struct sockaddr_in6 *)own)->sin6_addr, addr, sizeof *addr) == 0)
@@ -47,8 +47,8 @@ struct report {
 
 static const struct ifaddrs *read_addresses(struct report *r)
 {
-	if (r->addresses == NULL && getifaddrs(&r->addresses) != 0)
-		r->addresses = NULL;
+	if (r->addresses == nullptr && getifaddrs(&r->addresses) != 0)
+		r->addresses = nullptr;
 	return r->addresses;
 }
 
@@ -137,7 +137,7 @@ static bool allocate_runs(struct announce_status *a)
 {
 	a->unannounced = memory_array(ANNOUNCE_RUNS_MAX, sizeof *a->unannounced);
 	a->impaired = memory_array(ANNOUNCE_RUNS_MAX, sizeof *a->impaired);
-	return a->unannounced != NULL && a->impaired != NULL;
+	return a->unannounced != nullptr && a->impaired != nullptr;
 }
 
 // Clients' packets for one address show that the network also brings its neighbors that have the same gap.
@@ -162,7 +162,7 @@ static void list_page(struct report *r, const struct vip_config *first)
 	const struct store *store = r->facts->store;
 	struct announce_status *a = &r->status->announce;
 	a->held = memory_array(ANNOUNCE_HELD_MAX, sizeof *a->held);
-	uint32_t n_left = a->held != NULL && allocate_runs(a) ? ANNOUNCE_HELD_MAX : 0;
+	uint32_t n_left = a->held != nullptr && allocate_runs(a) ? ANNOUNCE_HELD_MAX : 0;
 	for (uint32_t i = 0; n_left > 0 && i < store->vips.n; i++) {
 		const struct vip_config *vip = store_vip(store, i);
 		if (ip_addr_compare(&vip->vip, &first->vip) < 0 || strcmp(vip->tenant, first->tenant) != 0)
@@ -186,13 +186,13 @@ static void list_page(struct report *r, const struct vip_config *first)
 static struct vip_run *add_run(struct vip_run *runs, uint32_t *n, struct vip_run *before, struct vip_run run)
 {
 	const bool is_alike =
-		before != NULL && before->segment_gap == run.segment_gap && before->route_gap == run.route_gap;
+		before != nullptr && before->segment_gap == run.segment_gap && before->route_gap == run.route_gap;
 	if (is_alike && *n > ANNOUNCE_RUNS_MAX / 2) {
 		before->last = run.last;
 		return before;
 	}
 	if (*n == ANNOUNCE_RUNS_MAX)
-		return NULL;
+		return nullptr;
 	runs[*n] = run;
 	return &runs[(*n)++];
 }
@@ -212,7 +212,7 @@ static void list_runs(struct report *r)
 {
 	const struct store *store = r->facts->store;
 	struct announce_status *a = &r->status->announce;
-	struct vip_run *run = NULL;
+	struct vip_run *run = nullptr;
 	if (!allocate_runs(a))
 		return;
 	for (uint32_t i = 0; i < store->vips.n; i++) {
@@ -223,7 +223,7 @@ static void list_runs(struct report *r)
 		else if (is_impaired(r, vip, gaps))
 			run = add_run(a->impaired, &a->n_impaired, run, make_run(vip, gaps));
 		else
-			run = NULL;
+			run = nullptr;
 	}
 }
 
@@ -232,7 +232,7 @@ static void list_runs(struct report *r)
 static void list_undelivered(struct announce_status *a, const struct vip_probes *probes)
 {
 	a->undelivered = memory_array(ANNOUNCE_UNDELIVERED_MAX, sizeof *a->undelivered);
-	const uint32_t max = a->undelivered != NULL ? ANNOUNCE_UNDELIVERED_MAX : 0;
+	const uint32_t max = a->undelivered != nullptr ? ANNOUNCE_UNDELIVERED_MAX : 0;
 	a->undelivered_vips = vip_probes_list(probes, a->undelivered, max);
 	a->n_undelivered = a->undelivered_vips < max ? a->undelivered_vips : max;
 }
@@ -242,10 +242,10 @@ static void list_unreached(struct announce_status *a, const struct status_facts 
 {
 	if (f->dip_probes->unreached.n == 0)
 		return;
-	const uint32_t n_vips = asked != NULL ? 1 : f->store->vips.n;
+	const uint32_t n_vips = asked != nullptr ? 1 : f->store->vips.n;
 	a->unreached = memory_array(ANNOUNCE_UNREACHED_MAX, sizeof *a->unreached);
-	for (uint32_t i = 0; a->unreached != NULL && i < n_vips && a->n_unreached < ANNOUNCE_UNREACHED_MAX; i++) {
-		const struct vip_config *vip = asked != NULL ? asked : store_vip(f->store, i);
+	for (uint32_t i = 0; a->unreached != nullptr && i < n_vips && a->n_unreached < ANNOUNCE_UNREACHED_MAX; i++) {
+		const struct vip_config *vip = asked != nullptr ? asked : store_vip(f->store, i);
 		if (dip_probes_report(f->dip_probes, f->store, vip, &a->unreached[a->n_unreached]))
 			a->n_unreached++;
 	}
@@ -257,7 +257,7 @@ static void list_aggregates(struct announce_status *a, const struct routes *rout
 	const struct route_prefixes *prefixes = &routes->config->prefixes;
 	const struct route_shares *shares = &routes->shares;
 	a->aggregates = memory_array(ANNOUNCE_AGGREGATES_MAX, sizeof *a->aggregates);
-	if (a->aggregates == NULL)
+	if (a->aggregates == nullptr)
 		return;
 	for (const struct ip_prefix *p = prefixes->items; p < prefixes->items + prefixes->n; p++)
 		a->aggregates[a->n_aggregates++] = (struct aggregate){ { *p, true }, route_shares_have(shares, p) };
@@ -273,7 +273,7 @@ static void list_aggregates(struct announce_status *a, const struct routes *rout
 static void list_roles(struct announce_status *a, const struct status_facts *f)
 {
 	a->roles = memory_array(f->segments[0].roles.n + f->segments[1].roles.n, sizeof *a->roles);
-	for (const struct segment *s = f->segments; a->roles != NULL && s < f->segments + 2; s++) {
+	for (const struct segment *s = f->segments; a->roles != nullptr && s < f->segments + 2; s++) {
 		for (uint32_t i = 0; i < s->roles.n; i++)
 			a->roles[a->n_roles++] = roles_describe(&s->roles, &s->roles.items[i]);
 		a->unelected_vips += s->roles.n_beyond;
@@ -299,23 +299,23 @@ void announce_report_fill(struct node_status *status, const struct status_facts 
 	if (status->detail != DETAIL_BRIEF)
 		a->held = memory_array(ANNOUNCE_HELD_MAX, sizeof *a->held);
 	else
-		interface_report_fill(a, node, node->uplink_is_shared ? read_addresses(&r) : NULL);
+		interface_report_fill(a, node, node->uplink_is_shared ? read_addresses(&r) : nullptr);
 	for (int i = 0; i < 2; i++)
 		add_segment(a, &f->segments[i], f->now);
-	if (a->held != NULL)
+	if (a->held != nullptr)
 		qsort(a->held, a->n_held, sizeof *a->held, ip_addr_compare_items);
-	else if (asked != NULL)
+	else if (asked != nullptr)
 		list_page(&r, asked);
 	else
 		list_runs(&r);
-	if (r.addresses != NULL)
+	if (r.addresses != nullptr)
 		freeifaddrs(r.addresses);
 	list_undelivered(a, f->vip_probes);
 	if (status->detail == DETAIL_BRIEF)
 		list_unreached(a, f, asked);
 	list_aggregates(a, f->routes);
 	list_roles(a, f);
-	if (asked == NULL)
+	if (asked == nullptr)
 		return;
 	const uint32_t slot = vip_slots_lookup(f->slots, &asked->vip);
 	const bool awaits_ping = f->state == NODE_ANNOUNCING && vip_probes_is_testing(f->vip_probes, slot);

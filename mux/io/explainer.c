@@ -7,13 +7,13 @@ void explainer_on_request(struct manager_link *link, struct workers *workers, co
                           const char *state, const struct message *request)
 {
 	struct message reply = { .type = MESSAGE_EXPLAIN_REPLY, .request_id = request->request_id };
-	struct error err = { 0 };
+	struct error err = {};
 	if (ask_workers(workers, &request->explain, &reply.explained, &err) != 0) {
 		reply.type = MESSAGE_ERROR;
 		reply.error = err;
 	} else {
-		(void)text_copy(reply.explained.state, sizeof reply.explained.state, state);
-		if (tables != NULL && request->explain.wants_shares)
+		text_copy(reply.explained.state, sizeof reply.explained.state, state);
+		if (tables != nullptr && request->explain.wants_shares)
 			mux_explain_shares(tables, &request->explain, &reply.explained);
 	}
 	(void)manager_link_send(link, &reply); // a leader that has gone asks no more

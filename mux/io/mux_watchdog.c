@@ -15,7 +15,7 @@ const struct watchdog_program mux_watchdog = { .process_name = "mux-watchdog",
 int mux_watchdog_main(void)
 {
 	const struct watchdog_page *page = watchdog_process_attach(&mux_watchdog);
-	if (page == NULL)
+	if (page == nullptr)
 		return EXIT_FAILURE;
 	const struct ended_sessions ended = session_guard_watch(&mux_watchdog, page);
 	log_warn("mux-died", "mux=%s pid=%d routers_told=%u of=%u", page->name, page->pid, ended.n_reached,

@@ -41,14 +41,14 @@ static enum spreading evaluate_tests(struct source_switch *s)
 		state = SPREADING_NO_PROBES;
 	path_probes_test_sources(paths, state == SPREADING_ON);
 	if (state != SPREADING_ON) {
-		s->tests = (struct source_summary){ 0 };
+		s->tests = (struct source_summary){};
 		return state;
 	}
 	if (paths->have_sources_changed)
 		s->tests = path_probes_sum_sources(paths, s->parts.store);
 	paths->have_sources_changed = false;
 	if (s->routed_host[0] != '\0') {
-		(void)text_copy(s->tests.host, sizeof s->tests.host, s->routed_host);
+		text_copy(s->tests.host, sizeof s->tests.host, s->routed_host);
 		return SPREADING_FILTERED;
 	}
 	if (s->tests.verdict == SOURCES_PASSED)
@@ -59,12 +59,12 @@ static enum spreading evaluate_tests(struct source_switch *s)
 static void find_routed_host(struct source_switch *s)
 {
 	const struct ip_prefix *subnet = node_config_address(s->parts.node, false);
-	if (subnet == NULL || !s->parts.node->uplink_is_shared)
+	if (subnet == nullptr || !s->parts.node->uplink_is_shared)
 		return;
 	const struct dip_info *dip = spreading_find_routed_dip(s->parts.store, subnet);
-	const char *host = dip != NULL ? dip->host : "";
+	const char *host = dip != nullptr ? dip->host : "";
 	s->parts.paths->have_sources_changed |= strcmp(host, s->routed_host) != 0;
-	(void)text_copy(s->routed_host, sizeof s->routed_host, host);
+	text_copy(s->routed_host, sizeof s->routed_host, host);
 }
 
 // The workers still send to the hosts that the change removes, so it can only end the spreading.
@@ -97,7 +97,7 @@ uint32_t source_switch_count_filtering(const struct source_switch *s)
 static bool is_configured(const struct source_switch *s)
 {
 	const struct node_info *told = store_lookup_mux(s->parts.store, s->parts.node->name);
-	if (told == NULL)
+	if (told == nullptr)
 		return false;
 	struct node_info want = node_config_info(s->parts.node);
 	want.knows_stand_ins = told->knows_stand_ins; // no part of the mux's configuration
@@ -118,7 +118,7 @@ static void on_reply(struct message *reply, const struct error *err, void *user)
 {
 	struct source_switch *s = user;
 	s->is_asking = false;
-	if (reply != NULL && reply->type == MESSAGE_WAIT_REPLY && has_every_agent(&reply->wait) && !s->is_in_vain)
+	if (reply != nullptr && reply->type == MESSAGE_WAIT_REPLY && has_every_agent(&reply->wait) && !s->is_in_vain)
 		set_state(s, SPREADING_ON);
 }
 
@@ -155,14 +155,14 @@ void source_switch_on_config(struct source_switch *s)
 
 void source_switch_fill(const struct source_switch *s, struct node_status *status)
 {
-	(void)text_copy(status->spreading, sizeof status->spreading, spreading_word(s->state));
-	(void)text_copy(status->spreading_host, sizeof status->spreading_host, s->tests.host);
+	text_copy(status->spreading, sizeof status->spreading, spreading_word(s->state));
+	text_copy(status->spreading_host, sizeof status->spreading_host, s->tests.host);
 }
 
 int source_switch_create(uv_loop_t *loop, const struct source_switch_parts *parts, struct source_switch **ret_switch)
 {
 	struct source_switch *s = memory_array(1, sizeof *s);
-	if (s == NULL)
+	if (s == nullptr)
 		return ERR_NO_MEMORY;
 	s->parts = *parts;
 	s->state = parts->node->n_encap_sources > 0 ? SPREADING_UNACKNOWLEDGED : evaluate_tests(s);
@@ -181,6 +181,6 @@ static void on_closed(uv_handle_t *handle)
 
 void source_switch_destroy(struct source_switch *s)
 {
-	if (s != NULL)
+	if (s != nullptr)
 		uv_close((uv_handle_t *)&s->timer, on_closed);
 }

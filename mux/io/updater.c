@@ -19,7 +19,7 @@ void updater_init(struct updater *u, uv_loop_t *loop, const struct updater_parts
 
 void updater_fini(struct updater *u)
 {
-	(void)workers_publish(u->parts.workers, NULL);
+	(void)workers_publish(u->parts.workers, nullptr);
 	staged_update_fini(&u->staged);
 	tables_pair_fini(&u->tables);
 	avoidance_fini(&u->avoidance);
@@ -59,13 +59,13 @@ void updater_drop_parts(struct updater *u)
 {
 	if (u->is_busy)
 		return;
-	struct dropped *dropped = u->staged.first != NULL ? memory_array(1, sizeof *dropped) : NULL;
-	if (dropped == NULL) {
+	struct dropped *dropped = u->staged.first != nullptr ? memory_array(1, sizeof *dropped) : nullptr;
+	if (dropped == nullptr) {
 		staged_update_fini(&u->staged);
 		return;
 	}
 	dropped->staged = u->staged;
-	u->staged = (struct staged_update){ 0 };
+	u->staged = (struct staged_update){};
 	(void)uv_queue_work(u->turn.loop, &dropped->work, free_dropped, on_freed);
 }
 
@@ -84,13 +84,13 @@ static void finish(struct updater *u, int code)
 		u->lease_version = u->update.lease_version;
 	else if (u->update.leases.n > 0) // some of them may have changed the live maps
 		review_leases(u);
-	if (code == 0 && u->file == NULL && !u->is_local)
+	if (code == 0 && u->file == nullptr && !u->is_local)
 		u->store.cluster.position = u->update.position;
 	u->snat_totals = u->tables.snat;
 	u->is_busy = false;
 	u->is_broken = code != 0;
 	u->parts.on_done(code, u->parts.user);
-	u->file = NULL;
+	u->file = nullptr;
 	u->is_local = false;
 	lease_list_fini(&u->update.leases);
 	updater_drop_parts(u);
@@ -99,9 +99,9 @@ static void finish(struct updater *u, int code)
 // A step that names no next one is the last.
 static void run(struct updater *u, updater_step_fn step)
 {
-	u->next = NULL;
+	u->next = nullptr;
 	const int code = step(u);
-	if (code != 0 || u->next == NULL)
+	if (code != 0 || u->next == nullptr)
 		finish(u, code);
 }
 
@@ -178,7 +178,7 @@ static int publish(struct updater *u)
 	(void)workers_publish(u->parts.workers, u->tables.spare);
 	long_work_end();
 	tables_pair_swap(&u->tables);
-	if (u->parts.handles != NULL)
+	if (u->parts.handles != nullptr)
 		addr_handles_collect(u->parts.handles);
 	u->store.version = u->update.to_version;
 	avoidance_on_change(&u->avoidance, &u->store, &u->staged.change);
@@ -244,8 +244,8 @@ static int apply_leases(struct updater *u)
 void updater_apply(struct updater *u, struct update *whole)
 {
 	u->update = *whole;
-	u->update.changes = (struct change_list){ 0 };
-	whole->leases = (struct lease_list){ 0 };
+	u->update.changes = (struct change_list){};
+	whole->leases = (struct lease_list){};
 	u->is_busy = true;
 	const bool is_short =
 		!updater_has_objects(u) && u->update.leases.n <= UPDATER_SLICE && !snat_maps_should_collect(&u->tables.snat);
@@ -256,7 +256,7 @@ void updater_apply(struct updater *u, struct update *whole)
 
 bool updater_follow_probes(struct updater *u, struct path_probes *paths, bool has_leader, struct mono_time now)
 {
-	if (u->is_busy || u->staged.has_begun || u->is_broken || u->tables.live == NULL)
+	if (u->is_busy || u->staged.has_begun || u->is_broken || u->tables.live == nullptr)
 		return false;
 	struct path_note report;
 	for (uint32_t i = 0; i < PATH_NOTES_MAX && path_notes_take(&u->parts.workers->backend_reports, &report); i++)
@@ -270,14 +270,14 @@ bool updater_follow_probes(struct updater *u, struct path_probes *paths, bool ha
 	const bool is_cut_off = contact_is_cut_off(&segments[0].roles.contact, &segments[1].roles.contact, now);
 	avoidance_set_cut_off(&u->avoidance, is_cut_off);
 	return avoidance_step(&u->avoidance, &u->store, paths, has_leader, now) ||
-	       avoidance_find_expired_mark(&u->avoidance, &u->store, now) != NULL;
+	       avoidance_find_expired_mark(&u->avoidance, &u->store, now) != nullptr;
 }
 
 // The next leader deletes these marks, too, since their time is over. If memory is short, the next step tries again.
 static void delete_expired_marks(struct updater *u, struct mono_time now)
 {
 	char vip[IP_ADDR_TEXT_BYTES];
-	for (const struct object_key *key; (key = avoidance_find_expired_mark(&u->avoidance, &u->store, now)) != NULL;) {
+	for (const struct object_key *key; (key = avoidance_find_expired_mark(&u->avoidance, &u->store, now)) != nullptr;) {
 		struct change change = { .key = *key, .is_delete = true };
 		if (tables_change_note(&u->staged.change, &u->store, &change) != 0 || store_apply(&u->store, &change) != 0)
 			return;
@@ -314,7 +314,7 @@ static int read_file(struct updater *u)
 		.to_version = u->loaded.version, .lease_version = leases.version, .replaces_leases = true, .leases = leases.held
 	};
 	u->saved_ms = leases.clock_ms;
-	leases.held = (struct lease_list){ 0 };
+	leases.held = (struct lease_list){};
 	snat_image_fini(&leases);
 	return 0;
 }

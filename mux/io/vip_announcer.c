@@ -33,9 +33,9 @@ struct vip_announcer {
 
 static enum vip_way way_of(const struct store *store, const struct ip_addr *vip)
 {
-	if (store_lookup_vip_mark(store, OBJECT_VIP_BLACKHOLE, vip) != NULL)
+	if (store_lookup_vip_mark(store, OBJECT_VIP_BLACKHOLE, vip) != nullptr)
 		return VIP_BLACKHOLED;
-	return store_lookup_vip_mark(store, OBJECT_VIP_DIVERT, vip) != NULL ? VIP_DIVERTED : VIP_ROUTED;
+	return store_lookup_vip_mark(store, OBJECT_VIP_DIVERT, vip) != nullptr ? VIP_DIVERTED : VIP_ROUTED;
 }
 
 // The slot's VIP if this mux can forward its packets, else NULL.
@@ -43,10 +43,10 @@ static const struct vip_config *served_vip(const struct vip_announcer_parts *p, 
 {
 	const struct vip_slot *owner = &p->tables->slots.slots[slot];
 	const struct vip_config *vip =
-		owner->is_used && p->tables->live != NULL ? store_lookup_vip(p->store, &owner->vip) : NULL;
-	if (vip == NULL || vip->vm.is_direct || mux_tables_lookup_vip(p->tables->live, &vip->vip) == NULL ||
+		owner->is_used && p->tables->live != nullptr ? store_lookup_vip(p->store, &owner->vip) : nullptr;
+	if (vip == nullptr || vip->vm.is_direct || mux_tables_lookup_vip(p->tables->live, &vip->vip) == nullptr ||
 	    !gateway_watch_serves(p->gateways, p->store, vip))
-		return NULL;
+		return nullptr;
 	return vip;
 }
 
@@ -61,14 +61,14 @@ static void update_segment(struct vip_announcer *a, uint32_t slot, const struct 
 {
 	const struct vip_announcer_parts *p = &a->parts;
 	const struct vip_slot *owner = &p->tables->slots.slots[slot];
-	const struct vip_config *config = owner->is_used ? store_lookup_vip(p->store, &owner->vip) : NULL;
+	const struct vip_config *config = owner->is_used ? store_lookup_vip(p->store, &owner->vip) : nullptr;
 	const bool is_new = a->has_begun && !ip_addr_equal(&a->known[slot], &owner->vip);
 	segment_speaker_set_vip(p->speaker, slot, vip, is_new);
-	if (vip != NULL)
+	if (vip != nullptr)
 		segment_speaker_set_service(p->speaker, slot, service_of(p, vip));
-	if (config == NULL || !store_is_on_segment(p->store, config))
+	if (config == nullptr || !store_is_on_segment(p->store, config))
 		a->known[slot] = (struct ip_addr){ { 0 } };
-	else if (vip != NULL || !a->has_begun)
+	else if (vip != nullptr || !a->has_begun)
 		a->known[slot] = owner->vip;
 }
 
@@ -77,7 +77,7 @@ static uint8_t find_cover_bits(const struct vip_announcer *a, uint32_t slot, con
 {
 	const struct cluster_settings *s = &a->parts.store->settings;
 	const struct ip_prefix *cover = cluster_settings_network_prefix(s, &vip->vip);
-	if (!a->relays || !s->has_locators || cover == NULL)
+	if (!a->relays || !s->has_locators || cover == nullptr)
 		return 0;
 	const bool has_own_route = a->routes[slot].is_announced && a->routes[slot].vip.cover_bits == 0;
 	return has_own_route && uv_is_active((const uv_handle_t *)&a->cover_spread) ? 0 : cover->bits;
@@ -89,18 +89,18 @@ static struct slot_route decide(struct vip_announcer *a, uint32_t slot)
 {
 	const struct vip_announcer_parts *p = &a->parts;
 	const struct vip_config *vip = served_vip(p, slot);
-	const enum vip_way way = vip != NULL ? way_of(p->store, &vip->vip) : VIP_ROUTED;
-	if (vip != NULL && way != VIP_BLACKHOLED && service_of(p, &vip->vip).is_withdrawn)
-		vip = NULL; // only a black hole's route stays
-	const bool is_on_segment = vip != NULL && store_is_on_segment(p->store, vip);
-	update_segment(a, slot, is_on_segment && way != VIP_BLACKHOLED ? &vip->vip : NULL);
-	if (vip == NULL || !node_state_has_routes(announcement_state(p->announcement)))
-		return (struct slot_route){ 0 };
+	const enum vip_way way = vip != nullptr ? way_of(p->store, &vip->vip) : VIP_ROUTED;
+	if (vip != nullptr && way != VIP_BLACKHOLED && service_of(p, &vip->vip).is_withdrawn)
+		vip = nullptr; // only a black hole's route stays
+	const bool is_on_segment = vip != nullptr && store_is_on_segment(p->store, vip);
+	update_segment(a, slot, is_on_segment && way != VIP_BLACKHOLED ? &vip->vip : nullptr);
+	if (vip == nullptr || !node_state_has_routes(announcement_state(p->announcement)))
+		return (struct slot_route){};
 	if (way == VIP_ROUTED && !store_is_routed(p->store, vip))
-		return (struct slot_route){ 0 };
+		return (struct slot_route){};
 	const struct rule_set rules = export_policy_hold(&a->policy, &vip->announced);
 	if (rule_set_is_empty(&rules))
-		return (struct slot_route){ 0 };
+		return (struct slot_route){};
 	const struct routed_vip routed = { .vip = vip->vip,
 		                               .way = way,
 		                               .bits = vip->vm.prefix_bits,
@@ -116,11 +116,11 @@ static void update_probes(const struct vip_announcer *a, uint32_t slot, const st
 {
 	const struct vip_announcer_parts *p = &a->parts;
 	const struct vip_slot *owner = &p->tables->slots.slots[slot];
-	const struct vip_config *vip = owner->is_used ? store_lookup_vip(p->store, &owner->vip) : NULL;
-	const bool is_behind_border = vip != NULL && vip->is_private && store_has_segment_border(p->store);
-	const bool is_routed = vip != NULL && !is_behind_border && !store_is_on_segment(p->store, vip);
+	const struct vip_config *vip = owner->is_used ? store_lookup_vip(p->store, &owner->vip) : nullptr;
+	const bool is_behind_border = vip != nullptr && vip->is_private && store_has_segment_border(p->store);
+	const bool is_routed = vip != nullptr && !is_behind_border && !store_is_on_segment(p->store, vip);
 	const bool is_due = route->vip.way == VIP_ROUTED && export_policy_is_for_gateways(&a->policy, route->vip.rules);
-	vip_probes_set(p->probes, slot, is_routed ? &vip->vip : NULL, is_due);
+	vip_probes_set(p->probes, slot, is_routed ? &vip->vip : nullptr, is_due);
 	vip_probes_set_private(p->probes, slot, is_routed && vip->is_private);
 }
 
@@ -169,7 +169,7 @@ static uint32_t list_covers(const struct vip_announcer *a, struct routed_vip *re
 		return 0;
 	for (uint32_t i = 0; i < s->n_network_prefixes; i++) {
 		const struct ip_prefix *prefix = &s->network_prefixes[i];
-		if (node_config_address(&p->config->node, !ip_addr_is_v4(&prefix->addr)) == NULL)
+		if (node_config_address(&p->config->node, !ip_addr_is_v4(&prefix->addr)) == nullptr)
 			continue;
 		if (gateway_watch_serves_family(p->gateways, &prefix->addr))
 			ret_covers[n++] = (struct routed_vip){ .vip = prefix->addr, .cover_bits = prefix->bits, .is_cover = true };
@@ -181,7 +181,7 @@ static int set_all(struct vip_announcer *a, uint8_t protocol, struct error *err)
 {
 	const uint32_t n_slots = a->parts.tables->slots.n_high;
 	struct routed_vip *vips = memory_array(n_slots + LIMIT_NETWORK_PREFIXES, sizeof *vips);
-	if (vips == NULL)
+	if (vips == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	uint32_t n = list_covers(a, vips);
 	for (uint32_t slot = 0; slot < n_slots; slot++)
@@ -246,7 +246,7 @@ static void run(struct vip_announcer *a)
 {
 	const enum node_state state = announcement_state(a->parts.announcement);
 	const uint8_t protocol = protocol_of(state);
-	struct error err = { 0 };
+	struct error err = {};
 	uv_idle_stop(&a->slices);
 	if (state == NODE_WITHDRAWN)
 		return; // the tun is gone
@@ -263,7 +263,7 @@ static void run(struct vip_announcer *a)
 		uv_idle_start(&a->slices, on_slice);
 	} else {
 		a->renews = false;
-		a->has_begun = a->parts.tables->live != NULL;
+		a->has_begun = a->parts.tables->live != nullptr;
 		segment_speaker_commit(a->parts.speaker);
 	}
 	if (code == 0)
@@ -339,7 +339,7 @@ bool vip_announcer_is_busy(const struct vip_announcer *a)
 int vip_announcer_create(uv_loop_t *loop, const struct vip_announcer_parts *parts, struct vip_announcer **ret_announcer)
 {
 	struct vip_announcer *a = memory_array(1, sizeof *a);
-	if (a == NULL)
+	if (a == nullptr)
 		return ERR_NO_MEMORY;
 	const struct export_loader_parts loader = { .bgp = &parts->config->bgp,
 		                                        .node = &parts->config->node,
@@ -350,7 +350,7 @@ int vip_announcer_create(uv_loop_t *loop, const struct vip_announcer_parts *part
 		                                        .on_offered = on_policy_offered,
 		                                        .user = a };
 	a->loader = export_loader_create(loop, &loader);
-	if (a->loader == NULL) {
+	if (a->loader == nullptr) {
 		memory_free(a);
 		return ERR_NO_MEMORY;
 	}
@@ -375,9 +375,9 @@ static void on_closed(uv_handle_t *handle)
 
 void vip_announcer_destroy(struct vip_announcer *a)
 {
-	if (a == NULL)
+	if (a == nullptr)
 		return;
-	a->parts.routes->policy = NULL;
+	a->parts.routes->policy = nullptr;
 	export_loader_destroy(a->loader);
 	uv_close((uv_handle_t *)&a->slices, on_closed);
 	uv_close((uv_handle_t *)&a->retry, on_closed);

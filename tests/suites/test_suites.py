@@ -305,6 +305,10 @@ class NewCode(unittest.TestCase):
     def test_comments_and_the_paths_of_headers_are_no_code(self):
         self.assertEqual(code_of(self.OLD.replace("a/b.h", "c/b.h").replace("// Counts.", "/* It's\nnew. */")), code_of(self.OLD))
 
+    def test_the_spelling_of_c23_is_no_new_code(self):
+        self.assertEqual(code_of("struct a x = { 0 }; (void)text_copy(NULL);"), code_of("struct a x = {}; text_copy(nullptr);"))
+        self.assertNotEqual(code_of("(void)write(1);"), code_of("write(1);"))
+
     def test_all_that_the_linter_reads_is_code(self):
         for old, new in (("time", "math"), ("int n", "intn"), ("a b", "a  b"), ("true", "false"), ("is_x", "is_y"), ("NOLINT(x)", "")):
             self.assertNotEqual(code_of(self.OLD.replace(old, new)), code_of(self.OLD), old)

@@ -14,7 +14,7 @@ bool cache_arena_init(struct cache_arena *c, union arena_slot *items, uint32_t n
 	c->n_too_many = UINT32_MAX;
 	c->next_line = 1; // slot 0 means "none"
 	c->used_lines = memory_array(n_max / ARENA_SLOTS_PER_LINE / 64 + 1, sizeof *c->used_lines);
-	return c->used_lines != NULL;
+	return c->used_lines != nullptr;
 }
 
 void cache_arena_fini(struct cache_arena *c)

@@ -60,7 +60,7 @@ void counters_prefetch(const struct counters *c, uint32_t ref)
 
 struct cache_counters counters_read(const struct counters *c, uint32_t ref)
 {
-	struct cache_counters sum = { 0 };
+	struct cache_counters sum = {};
 	for (uint32_t cpu = 0; cpu < count_lines(c, ref); cpu++) {
 		const volatile union arena_slot *line = &c->arena->items[cache_counters_slot(ref, cpu)];
 		sum.counts.bytes += line->counts.bytes;

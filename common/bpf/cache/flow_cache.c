@@ -68,13 +68,13 @@ struct flow_cache *flow_cache_create(const struct cache_memory *memory, const st
 {
 	const size_t n_places = (size_t)memory->n_sets * CACHE_WAYS;
 	struct flow_cache *c = memory_array(1, sizeof *c + (n_places / 64 + 1) * sizeof *c->used);
-	if (c == NULL)
-		return NULL;
+	if (c == nullptr)
+		return nullptr;
 	c->notes = memory_array(n_places, sizeof *c->notes);
 	const uint32_t max_slots = memory->n_slots + memory->max_chunks * ARENA_SLOTS_PER_CHUNK;
-	if (c->notes == NULL || !cache_arena_init(&c->arena, memory->arena, memory->n_slots, max_slots)) {
+	if (c->notes == nullptr || !cache_arena_init(&c->arena, memory->arena, memory->n_slots, max_slots)) {
 		flow_cache_destroy(c);
-		return NULL;
+		return nullptr;
 	}
 	c->memory = *memory;
 	c->program = *program;
@@ -85,7 +85,7 @@ struct flow_cache *flow_cache_create(const struct cache_memory *memory, const st
 
 void flow_cache_destroy(struct flow_cache *c)
 {
-	if (c == NULL)
+	if (c == nullptr)
 		return;
 	cache_arena_fini(&c->arena);
 	memory_free(c->notes);
@@ -144,15 +144,15 @@ static uint64_t hash_of(const struct flow_cache *c, const struct cache_key *key)
 // none.
 static uint32_t find(const struct flow_cache *c, uint64_t hash, const struct cache_key *key)
 {
-	const uint16_t tag = key != NULL ? cache_tag_of(hash) : CACHE_FREE;
+	const uint16_t tag = key != nullptr ? cache_tag_of(hash) : CACHE_FREE;
 	for (uint32_t probe = 0; probe < CACHE_PROBES; probe++) {
 		const uint32_t set = cache_probed_set_of(hash, probe, c->memory.n_sets);
 		for (uint32_t i = 0; i < CACHE_WAYS; i++) {
 			const uint32_t place = set * CACHE_WAYS + (cache_way_of(hash) + i) % CACHE_WAYS;
-			if (*tag_at(c, place) == tag && (key == NULL || cache_key_equal(&entry_at(c, place)->key, key)))
+			if (*tag_at(c, place) == tag && (key == nullptr || cache_key_equal(&entry_at(c, place)->key, key)))
 				return place;
 		}
-		if (key != NULL && c->memory.sets[set].n_passed == 0)
+		if (key != nullptr && c->memory.sets[set].n_passed == 0)
 			break;
 	}
 	return NO_PLACE;
@@ -193,7 +193,7 @@ static uint32_t next_used(const struct flow_cache *c, uint32_t place)
 const struct cache_entry *flow_cache_find(const struct flow_cache *c, const struct cache_key *key)
 {
 	const uint32_t place = find_covering(c, hash_of(c, key), key);
-	return place != NO_PLACE ? entry_at(c, place) : NULL;
+	return place != NO_PLACE ? entry_at(c, place) : nullptr;
 }
 
 bool flow_cache_has_carried(const struct flow_cache *c, const struct cache_key *key, uint32_t us)
@@ -260,7 +260,7 @@ static enum punt_reason do_dry_run(struct flow_cache *c, struct cache_dry_run *t
 	(void)await_arena_chunks(c);
 	t->arena = &c->arena;
 	const enum punt_reason refusal = c->program.decide(c->program.user, t);
-	if (refusal == PUNT_NONE && c->capture != NULL && is_captured(c, &t->entry))
+	if (refusal == PUNT_NONE && c->capture != nullptr && is_captured(c, &t->entry))
 		return PUNT_CAPTURE;
 	return refusal;
 }
@@ -325,7 +325,7 @@ static bool open_entry(struct flow_cache *c, const struct cache_dry_run *t, bool
 	const uint64_t hash = hash_of(c, &t->entry.key);
 	const uint64_t *vip = t->entry.key.action == CACHE_REPLY ? t->entry.addr : t->entry.key.dst;
 	const uint16_t owner = t->cookie.vip != 0 ? t->cookie.vip % CACHE_OWNERS : owner_of(c, vip);
-	const uint32_t place = find(c, hash, NULL);
+	const uint32_t place = find(c, hash, nullptr);
 	if (place == NO_PLACE || c->n_owned[owner] >= c->memory.n_sets * CACHE_WAYS - c->totals.n_used)
 		return false;
 	const uint32_t counters = t->wants_counters ? counters_allocate(&c->counters, is_per_cpu) : 0;
@@ -430,7 +430,7 @@ static void conclude_dry_run(struct flow_cache *c, const struct cache_dry_run *t
 	c->totals.n_without_room += lacks_room;
 	*heat = (struct heat){ .tag = heat_tag_of(hash), .refusal = (uint8_t)refusal };
 	const bool is_lasting = refusal != PUNT_NONE && refusal != PUNT_FLOW_STATE;
-	if (is_lasting && t->before == NULL)
+	if (is_lasting && t->before == nullptr)
 		heat->n = -REFUSED_PACKETS;
 }
 
@@ -498,7 +498,7 @@ static enum punt_reason take_punt_seq(struct flow_cache *c, uint8_t *frame, enum
 		return PUNT_NONE;
 	memcpy(mac, &next_hop, sizeof next_hop);
 	// A VM can forge a number, and must not upset the order of other flows with it.
-	if (action != CACHE_REPLY || (key != NULL && stamp.lane == cache_lane_of(hash_of(c, key))))
+	if (action != CACHE_REPLY || (key != nullptr && stamp.lane == cache_lane_of(hash_of(c, key))))
 		keep_punt_seq(c, stamp);
 	if (stamp.reason == PUNT_NONE || stamp.reason >= PUNT_OF_FILTERS_END)
 		return PUNT_RESTART; // the filters are of another version
@@ -525,7 +525,7 @@ static enum punt_reason classify_keyless(const uint8_t *frame, uint32_t n_bytes,
 		return PUNT_NEIGHBOR;
 	if (h->n == 0)
 		return PUNT_HEADER;
-	const bool is_tunnelled = action == CACHE_UNWRAP && h->n > 1 && capture_tunnel(h) != NULL;
+	const bool is_tunnelled = action == CACHE_UNWRAP && h->n > 1 && capture_tunnel(h) != nullptr;
 	const struct capture_ends *packet = &h->ends[is_tunnelled ? 1 : 0];
 	if (packet->is_fragment)
 		return PUNT_FRAGMENT;
@@ -591,7 +591,7 @@ struct punt flow_cache_on_frame(struct flow_cache *c, uint8_t *frame, uint32_t n
 		return p;
 	capture_read_headers(frame, n_bytes, &p.headers);
 	const bool has_key = key_of(frame, &p.headers, action, &p.key);
-	const enum punt_reason of_punt_seq = take_punt_seq(c, frame, action, has_key ? &p.key : NULL);
+	const enum punt_reason of_punt_seq = take_punt_seq(c, frame, action, has_key ? &p.key : nullptr);
 	if (!has_key) {
 		p.reason = classify_keyless(frame, n_bytes, &p.headers, action);
 		return p;
@@ -653,7 +653,7 @@ static enum punt_reason find_refusal(const struct flow_cache *c, const struct ca
 static bool is_punted_for_capture(const struct flow_cache *c, const struct cache_key *key)
 {
 	const struct cache_key source = { .src = { key->src[0], key->src[1] }, .ports = (uint16_t)key->ports };
-	return c->capture != NULL && find_conditions(c, &source, source.dst, source.ports) != 0;
+	return c->capture != nullptr && find_conditions(c, &source, source.dst, source.ports) != 0;
 }
 
 enum punt_reason flow_cache_refine_by_port(const struct flow_cache *c, enum punt_reason reason,

@@ -15,12 +15,12 @@ static const struct {
 
 const char *punt_reason_name(uint32_t reason)
 {
-	return reason < PUNT_END ? reasons[reason].name : NULL;
+	return reason < PUNT_END ? reasons[reason].name : nullptr;
 }
 
 const char *punt_reason_text(uint32_t reason)
 {
-	return reason < PUNT_END ? reasons[reason].text : NULL;
+	return reason < PUNT_END ? reasons[reason].text : nullptr;
 }
 
 void punt_counts_add(struct punt_counts *sum, const struct punt_counts *c)

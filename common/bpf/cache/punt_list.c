@@ -1,5 +1,6 @@
 #include "common/bpf/cache/punt_list.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 void punt_list_add_masked(struct punt_list punt_lists[2], const void *addr, const void *mask)
@@ -11,12 +12,12 @@ void punt_list_add_masked(struct punt_list punt_lists[2], const void *addr, cons
 	if (k->n < PUNT_LIST_MAX)
 		k->prefixes[k->n++] = p;
 	else
-		k->prefixes[k->n - 1] = (struct cache_prefix){ 0 };
+		k->prefixes[k->n - 1] = (struct cache_prefix){};
 }
 
 void punt_list_add(struct punt_list punt_lists[2], const void *addr, uint32_t bits)
 {
-	uint8_t mask[IP6_ADDR_BYTES] = { 0 };
+	uint8_t mask[IP6_ADDR_BYTES] = {};
 	memset(mask, 0xff, bits / 8);
 	if (bits % 8 != 0)
 		mask[bits / 8] = (uint8_t)(0xff00 >> bits % 8);
@@ -36,9 +37,9 @@ void punt_list_init(struct punt_list ret_lists[2], const struct capture_filter *
 		{ { 0 }, 64 },
 		{ { 0xfe }, 7 },
 	};
-	const uint32_t conditions = capture != NULL ? capture->conditions : 0;
+	const uint32_t conditions = capture != nullptr ? capture->conditions : 0;
 	memset(ret_lists, 0, 2 * sizeof *ret_lists);
-	for (size_t i = 0; i < sizeof martians / sizeof *martians; i++)
+	for (size_t i = 0; i < countof(martians); i++)
 		punt_list_add(ret_lists, martians[i].addr, martians[i].bits);
 	if ((conditions & CAPTURE_VIP) != 0)
 		punt_list_add(ret_lists, capture->vip, 128);

@@ -23,7 +23,7 @@ int record_table_find(const struct record_table *t, const struct shared_tuple *t
 	for (int is_large = 1; is_large >= 0; is_large--) {
 		const uint32_t first = first_place_of(t, hash, is_large);
 		const struct record_block *b = record_table_block(t, first);
-		const int slot = b != NULL ? record_search(b, hash) : NO_RECORD;
+		const int slot = b != nullptr ? record_search(b, hash) : NO_RECORD;
 		if (slot != NO_RECORD && record_has_tuple(&b->records[slot], tuple))
 			return (int)first + slot;
 	}
@@ -33,8 +33,8 @@ int record_table_find(const struct record_table *t, const struct shared_tuple *t
 void record_table_end_permit(const struct record_table *t, const struct shared_tuple *tuple, bool has_ended)
 {
 	const int place = record_table_find(t, tuple);
-	struct shared_record *r = place != NO_RECORD ? record_table_at(t, (uint32_t)place) : NULL;
-	if (r == NULL || r->is_new || r->is_direct || r->remap != 0)
+	struct shared_record *r = place != NO_RECORD ? record_table_at(t, (uint32_t)place) : nullptr;
+	if (r == nullptr || r->is_new || r->is_direct || r->remap != 0)
 		return;
 	r->permit = 0;
 	if (!has_ended || r->is_forgotten)
@@ -82,7 +82,7 @@ bool record_table_is_crowded(const struct record_table *t, uint32_t now)
 static uint32_t add(struct record_table *t, const struct shared_tuple *tuple)
 {
 	const uint64_t hash = record_hash(tuple, t->seed);
-	const uint32_t first = first_place_of(t, hash, t->large != NULL);
+	const uint32_t first = first_place_of(t, hash, t->large != nullptr);
 	struct record_block *b = record_table_block(t, first);
 	const uint32_t slot = record_choose(b, hash, t->loaded).least % RECORD_SLOTS;
 	b->slots[slot].tag = record_tag(hash);
@@ -117,8 +117,8 @@ void record_table_assign(struct record_table *t, uint32_t place, bool is_direct,
 	set_hold(t, place, r->hold);
 	of_client.remote_port = record_remap_port(of_client.remote_port, remap);
 	const int rival = is_direct ? NO_RECORD : record_table_find(t, &of_client);
-	r = rival != NO_RECORD ? record_table_at(t, (uint32_t)rival) : NULL;
-	if (r == NULL || r->is_direct || r->remap != 0)
+	r = rival != NO_RECORD ? record_table_at(t, (uint32_t)rival) : nullptr;
+	if (r == nullptr || r->is_direct || r->remap != 0)
 		return;
 	// The flow table knows no remaps, so it has claimed this tuple by mistake. A filter would give a free one to the
 	// flow's next datagram.
@@ -186,7 +186,7 @@ uint32_t record_table_put_report(struct record_table *t, const struct cache_repo
 	const enum record_event event = event_of_report(report);
 	const uint32_t place = record_table_put(t, &tuple, hold_after(report, event));
 	struct record_block *b = record_table_block(t, place);
-	CHECK(b != NULL);
+	CHECK(b != nullptr);
 	note_report(&b->records[place % RECORD_SLOTS], report, event);
 	if (b->records[place % RECORD_SLOTS].events >= record_event_bit(EVENT_MACHINE_FIN)) // or a RST
 		set_hold(t, place, HOLD_CALM);

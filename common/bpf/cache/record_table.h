@@ -16,7 +16,7 @@ struct record_table {
 
 static inline uint32_t record_table_count_blocks(const struct record_table *t)
 {
-	return RECORD_SMALL_BLOCKS + (__atomic_load_n(&t->large, __ATOMIC_ACQUIRE) != NULL ? t->n_large : 0);
+	return RECORD_SMALL_BLOCKS + (__atomic_load_n(&t->large, __ATOMIC_ACQUIRE) != nullptr ? t->n_large : 0);
 }
 
 // Returns the block that contains this place, or NULL if the place is beyond the end of the table.
@@ -25,7 +25,7 @@ static inline struct record_block *record_table_block(const struct record_table 
 	const uint32_t number = place / RECORD_SLOTS;
 	if (number < RECORD_SMALL_BLOCKS)
 		return &t->small[number];
-	return number < record_table_count_blocks(t) ? &t->large[number - RECORD_SMALL_BLOCKS] : NULL;
+	return number < record_table_count_blocks(t) ? &t->large[number - RECORD_SMALL_BLOCKS] : nullptr;
 }
 
 static inline struct shared_record *record_table_at(const struct record_table *t, uint32_t place)

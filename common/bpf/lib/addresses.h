@@ -24,7 +24,7 @@ static __always_inline bool has(struct prefix_map *map, const struct shared_addr
 	if (map == &sources && !is_filled(SHARED_SOURCES))
 		return false;
 	const struct shared_prefix key = { 128, *addr };
-	return bpf_map_lookup_elem(map, &key) != NULL;
+	return bpf_map_lookup_elem(map, &key) != nullptr;
 }
 
 // Returns true if this is the machine's own IPv4 or IPv6 address on the uplink.

@@ -19,7 +19,7 @@ static __always_inline bool is_impostor(const struct ethernet *e, const struct s
 {
 	if (!is_filled(SHARED_NETWORKS) || !has(&networks, addr))
 		return false;
-	struct shared_addr server = { 0 };
+	struct shared_addr server = {};
 	__builtin_memcpy(&server, e->src, sizeof e->src);
 	return !has(&servers, &server);
 }
@@ -28,10 +28,10 @@ static __always_inline bool is_impostor(const struct ethernet *e, const struct s
 SUBPROGRAM int border_refuses(struct __sk_buff *skb, const struct shared_addr *addr)
 {
 	struct ethernet e;
-	if (addr == NULL || !LOAD(skb, 0, &e) || !is_impostor(&e, addr))
+	if (addr == nullptr || !LOAD(skb, 0, &e) || !is_impostor(&e, addr))
 		return false;
 	struct shared_impostors *seen = bpf_map_lookup_elem(&impostors, &(__u32){ 0 });
-	if (seen == NULL)
+	if (seen == nullptr)
 		return false;
 	__builtin_memcpy(seen->mac, e.src, sizeof e.src);
 	ATOMIC_ADD(&seen->n_frames, 1);

@@ -44,14 +44,14 @@ static __always_inline bool has_cache(void)
 static __always_inline struct cache_head *find_head(void)
 {
 	if (!has_cache())
-		return NULL;
+		return nullptr;
 	return bpf_map_lookup_elem(&cache_head, &(__u32){ 0 });
 }
 
 static __always_inline struct cache_control *find_control_block(void)
 {
 	if (!has_cache())
-		return NULL;
+		return nullptr;
 	return bpf_map_lookup_elem(&cache_board, &(__u32){ 0 });
 }
 
@@ -59,14 +59,14 @@ static __always_inline struct cache_control *find_control_block(void)
 static __always_inline const union arena_slot *find_arena_slot(__u32 at)
 {
 	if (!has_cache())
-		return NULL;
+		return nullptr;
 	const union arena_slot *slot = bpf_map_lookup_elem(&cache_cells, &at);
-	if (__builtin_expect(slot != NULL, 1))
+	if (__builtin_expect(slot != nullptr, 1))
 		return slot;
 	at -= cache_count_first_slots(settings.n_cache_sets);
 	void *chunk = bpf_map_lookup_elem(&cache_chunks, &(__u32){ at / ARENA_SLOTS_PER_CHUNK });
-	if (chunk == NULL)
-		return NULL;
+	if (chunk == nullptr)
+		return nullptr;
 	at %= ARENA_SLOTS_PER_CHUNK;
 	return bpf_map_lookup_elem(chunk, &at);
 }
@@ -75,14 +75,14 @@ static __always_inline const union arena_slot *find_arena_slot(__u32 at)
 // continues past a load whose value nobody needs, so the misses overlap.
 static __always_inline void prefetch(const void *memory)
 {
-	if (memory != NULL)
+	if (memory != nullptr)
 		(void)*(const volatile __u8 *)memory;
 }
 
 static __always_inline struct cache_set *find_set(__u32 number)
 {
 	if (!has_cache())
-		return NULL;
+		return nullptr;
 	return bpf_map_lookup_elem(&cache_sets, &number);
 }
 
@@ -100,8 +100,8 @@ enum { NO_PLACE = -1 };
 static __always_inline struct cache_entry *entry_at(__u32 place)
 {
 	struct cache_set *set = find_set(place / CACHE_WAYS);
-	if (set == NULL)
-		return NULL;
+	if (set == nullptr)
+		return nullptr;
 	OPAQUE(set); // or clang adds the offset before the check, which the verifier refuses
 	return &set->entries[place % CACHE_WAYS];
 }
@@ -123,7 +123,7 @@ __noinline int search_sets(__u64 hash)
 	for (__u32 probe = 0; probe < CACHE_PROBES; probe++) {
 		const __u32 number = cache_probed_set_of(hash, probe, settings.n_cache_sets);
 		const volatile struct cache_set *set = find_set(number);
-		if (set == NULL)
+		if (set == nullptr)
 			break;
 #pragma unroll
 		for (__u32 i = 0; i < CACHE_WAYS; i++) {
@@ -158,7 +158,7 @@ static __always_inline int find_place(const struct cache_key *key, __u64 hash)
 {
 	const __u32 number = cache_set_of(hash, settings.n_cache_sets);
 	const struct cache_set *set = find_set(number);
-	if (set == NULL)
+	if (set == nullptr)
 		return NO_PLACE;
 	prefetch(&set->entries[cache_way_of(hash)]);
 	const __u32 way = find_tag(set, hash);
@@ -168,7 +168,7 @@ static __always_inline int find_place(const struct cache_key *key, __u64 hash)
 		return NO_PLACE;
 	const int place = search_sets(hash);
 	const struct cache_entry *e = entry_at(place);
-	return e != NULL && cache_key_equal(&e->key, key) ? place : NO_PLACE;
+	return e != nullptr && cache_key_equal(&e->key, key) ? place : NO_PLACE;
 }
 
 // Returns true if the cache's deadline has passed, after which no entry is valid. A running worker keeps the deadline
@@ -176,7 +176,7 @@ static __always_inline int find_place(const struct cache_key *key, __u64 hash)
 static __always_inline bool is_cache_expired_at(__u64 now_ns)
 {
 	const struct cache_head *head = find_head();
-	return head == NULL || head->until_ns < now_ns;
+	return head == nullptr || head->until_ns < now_ns;
 }
 
 static __always_inline bool is_cache_expired(void)

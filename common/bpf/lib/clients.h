@@ -12,7 +12,7 @@ __noinline int matches_punt_list(__u64 src_start, __u64 src_end, __u32 src_port,
 {
 	const struct cache_control *control = find_control_block();
 	const uint64_t src[2] = { src_start, src_end };
-	if (control == NULL)
+	if (control == nullptr)
 		return true;
 	return punt_list_matches(is_ip6 ? &control->punt_lists[1] : &control->punt_lists[0], src, src_port);
 }
@@ -22,7 +22,7 @@ __noinline int matches_punt_list(__u64 src_start, __u64 src_end, __u32 src_port,
 static __always_inline bool is_on_punt_list(const struct packet *p)
 {
 	const struct cache_control *control = find_control_block();
-	if (control == NULL)
+	if (control == nullptr)
 		return true;
 	if (p->l4.src_port == 0) // Fastpath's messages use it
 		return true;
@@ -65,18 +65,18 @@ static __always_inline __u32 take_bits(struct list_walk *walk, __u32 n)
 __noinline int walk_list(__u32 at, __u64 high, __u64 low)
 {
 	const union arena_slot *list = find_arena_slot(at);
-	if (list == NULL)
+	if (list == nullptr)
 		return false;
 	struct list_walk walk = { high, low };
 	const __u32 root = take_bits(&walk, list->list.root_bits);
 	const union arena_slot *slot = find_arena_slot(at + 1 + root / ROOTS_PER_SLOT);
-	if (slot == NULL)
+	if (slot == nullptr)
 		return false;
 	__u32 next = slot->roots[root % ROOTS_PER_SLOT];
 	for (int i = 0; i < LIST_DEPTH_MAX && next >= ACCESS_FIRST_NODE; i++) {
 		const __u64 bit = 1ull << take_bits(&walk, ACCESS_STRIDE);
 		slot = find_arena_slot(list->list.first_node + next - ACCESS_FIRST_NODE);
-		if (slot == NULL)
+		if (slot == nullptr)
 			return false;
 		if ((slot->node.has_node & bit) == 0)
 			return (slot->node.allows & bit) != 0;

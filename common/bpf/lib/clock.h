@@ -24,7 +24,7 @@ static __always_inline __u64 coarse_now_ns(void)
 {
 	const __u64 tick = bpf_jiffies64();
 	struct clock_reading *last = bpf_map_lookup_elem(&clock_readings, &(__u32){ 0 });
-	if (last == NULL)
+	if (last == nullptr)
 		return 0;
 	if (__builtin_expect(last->tick != tick, false))
 		*last = (struct clock_reading){ tick, bpf_ktime_get_ns() };

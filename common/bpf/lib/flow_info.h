@@ -38,7 +38,7 @@ static __always_inline FLATTEN bool flow_info_init(struct flow_info *info, const
                                                    enum cache_action action)
 {
 	const struct cache_head *head = find_head();
-	if (head == NULL)
+	if (head == nullptr)
 		return false;
 	if (!has_ports(p) || p->fragment == LATER_FRAGMENT)
 		return false;
@@ -81,7 +81,7 @@ static __always_inline bool measure_l4(struct frame f, const struct packet *p, s
 		return checksum != 0 || !p->is_ip6;
 	}
 	const struct segment *s = HEADER(f, p->l4_off, &spare);
-	if (s == NULL)
+	if (s == nullptr)
 		return false;
 	const __u32 tcp_bytes = (s->data_offset >> 4) * 4;
 	info->header_bytes = ip_bytes(p) + tcp_bytes;
@@ -106,7 +106,7 @@ static __always_inline enum punt_reason measure_packet(struct frame f, const str
 	if (p->fragment != WHOLE)
 		return PUNT_FRAGMENT;
 	const union ip_start *ip = HEADER(f, off, &spare);
-	if (ip == NULL || !is_plain(ip, p, off))
+	if (ip == nullptr || !is_plain(ip, p, off))
 		return PUNT_HEADER;
 	info->total = total_of(ip, p);
 	info->tos = ip_tos(ip->bytes);

@@ -39,12 +39,12 @@ static __always_inline __u8 *bytes_in_place(struct frame f, __u64 off, __u32 n_b
 	if (!__builtin_constant_p(off))
 		OPAQUE(off);
 	if (off > IN_PLACE_OFFSET_MAX)
-		return NULL;
+		return nullptr;
 	__u8 *at = frame_start(f) + off;
 	OPAQUE(at);
 	if (__builtin_expect(at + n_bytes > first_buffer_end(f), false))
-		return NULL;
-	if (at == NULL)
+		return nullptr;
+	if (at == nullptr)
 		unreachable();
 	return at;
 }
@@ -60,9 +60,9 @@ static __always_inline bool copy_bytes(struct frame f, __u32 off, void *into, __
 static __always_inline const void *header_at(struct frame f, __u32 off, void *spare, __u32 n_bytes)
 {
 	const __u8 *at = bytes_in_place(f, off, n_bytes);
-	if (__builtin_expect(at != NULL, true))
+	if (__builtin_expect(at != nullptr, true))
 		return ALIGNED_BYTES(at, spare, n_bytes);
-	return copy_bytes(f, off, spare, n_bytes) ? spare : NULL;
+	return copy_bytes(f, off, spare, n_bytes) ? spare : nullptr;
 }
 
 #define HEADER(frame, off, spare) ((const typeof(*(spare)) *)header_at(frame, off, spare, sizeof *(spare)))
@@ -71,9 +71,9 @@ static __always_inline const void *header_at(struct frame f, __u32 off, void *sp
 #define LOAD_FROM(frame, off, into)                                     \
 	({                                                                  \
 		const __u8 *at_ = bytes_in_place(frame, off, sizeof *(into));   \
-		if (at_ != NULL)                                                \
+		if (at_ != nullptr)                                             \
 			__builtin_memcpy(into, ANY_ALIGNMENT(at_), sizeof *(into)); \
-		at_ != NULL || copy_bytes(frame, off, into, sizeof *(into));    \
+		at_ != nullptr || copy_bytes(frame, off, into, sizeof *(into)); \
 	})
 #define LOAD(skb, off, into) LOAD_FROM(TC_FRAME(skb), off, into)
 

@@ -44,7 +44,7 @@ static __always_inline void note_activity(__u32 direction)
 {
 	const __u64 now = bpf_jiffies64();
 	__u64 *last = bpf_map_lookup_elem(&activity, &direction);
-	if (__builtin_expect(last != NULL && *last != now, false)) // CPUs share the cache line for most packets
+	if (__builtin_expect(last != nullptr && *last != now, false)) // CPUs share the cache line for most packets
 		*last = now;
 }
 

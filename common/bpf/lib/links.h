@@ -50,5 +50,5 @@ static __always_inline const struct shared_route *find_link_route(__u32 links, c
 // Returns true if the machine has this address on one of the pools' links.
 static __always_inline bool is_link_address(const struct shared_addr *addr)
 {
-	return is_filled(SHARED_ROUTES) && find_link_route(0, addr) != NULL;
+	return is_filled(SHARED_ROUTES) && find_link_route(0, addr) != nullptr;
 }

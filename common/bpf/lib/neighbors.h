@@ -68,10 +68,10 @@ __noinline int hide_pool_vips(struct __sk_buff *skb)
 	if (!load_arp_addr(skb, ARP_FIELD(sender_ip), &sender))
 		return true;
 	const struct shared_placement *placement = find_placement(&sender);
-	if (placement == NULL || !placement->is_by_pool)
+	if (placement == nullptr || !placement->is_by_pool)
 		return true;
 	const struct shared_link *link = find_link(skb->ifindex);
-	return hide_vips(skb, link != NULL && link->own != 0 ? link->own : own_ip4());
+	return hide_vips(skb, link != nullptr && link->own != 0 ? link->own : own_ip4());
 }
 
 // Replaces the uplink's address in an ARP request with that of the pool's interface, as arp_announce=2 would.
@@ -82,7 +82,7 @@ static __always_inline void ask_from_link_address(struct __sk_buff *skb)
 	const struct shared_link *link = find_link(skb->ifindex);
 	struct shared_addr sender;
 	__be16 operation;
-	if (link == NULL || link->own == 0 || !load_arp_addr(skb, ARP_FIELD(sender_ip), &sender) || !is_own(&sender))
+	if (link == nullptr || link->own == 0 || !load_arp_addr(skb, ARP_FIELD(sender_ip), &sender) || !is_own(&sender))
 		return;
 	if (LOAD(skb, ARP_FIELD(operation), &operation) && operation == bpf_htons(ARP_REQUEST))
 		bpf_skb_store_bytes(skb, ARP_FIELD(sender_ip), &link->own, sizeof link->own, 0);

@@ -106,7 +106,7 @@ static __always_inline void load_l4(struct frame f, __u32 off, struct packet *p)
 {
 	__u64 spare;
 	const __u64 *l4 = HEADER(f, off, &spare);
-	if (l4 != NULL)
+	if (l4 != nullptr)
 		__builtin_memcpy(&p->l4, l4, sizeof p->l4);
 }
 
@@ -114,7 +114,7 @@ static __always_inline bool load_ip4(struct frame f, __u32 off, struct packet *p
 {
 	struct iphdr spare;
 	const struct iphdr *ip = HEADER(f, off, &spare);
-	if (ip == NULL)
+	if (ip == nullptr)
 		return false;
 	p->addrs[1] = mapped_word(ip->saddr);
 	p->addrs[3] = mapped_word(ip->daddr);
@@ -148,7 +148,7 @@ static __always_inline bool has_options6(const struct packet *p)
 SUBPROGRAM int skip_extensions(struct __sk_buff *skb, struct packet *p)
 {
 	struct extension_header h;
-	if (p == NULL)
+	if (p == nullptr)
 		return false;
 #pragma unroll
 	for (int i = 0; i < EXTENSIONS_MAX; i++) {

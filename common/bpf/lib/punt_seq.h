@@ -14,7 +14,7 @@ enum punt_seq_place {
 static __always_inline bool must_wait(const struct flow_info *info)
 {
 	const struct cache_control *control = find_control_block();
-	if (control == NULL)
+	if (control == nullptr)
 		return true;
 	if (__builtin_expect(control->short_tags[cache_lane_of(info->hash)] != (__u8)info->hash, true))
 		return false;
@@ -27,7 +27,7 @@ static __always_inline bool must_wait(const struct flow_info *info)
 __noinline int stamp_punt_seq(struct __sk_buff *skb, __u64 hash, enum punt_reason reason, enum punt_seq_place place)
 {
 	struct cache_control *control = find_control_block();
-	if (control == NULL)
+	if (control == nullptr)
 		return 0;
 	struct cache_lane *lane = &control->lanes[cache_lane_of(hash)];
 	const struct punt_seq stamp = { .mark = PUNT_SEQ_MARK,

@@ -36,17 +36,17 @@ static __always_inline int to_arrival(struct __sk_buff *skb, const struct shared
 static __noinline int routes_send(struct __sk_buff *skb, const struct packet *p)
 {
 	if (!is_filled(SHARED_ROUTES))
-		return (int)bpf_redirect_neigh(settings.uplink, NULL, 0, 0);
+		return (int)bpf_redirect_neigh(settings.uplink, nullptr, 0, 0);
 	const struct shared_route *route = routes_lookup_for_vip(p);
-	if (route != NULL && route->arrival != 0)
+	if (route != nullptr && route->arrival != 0)
 		return to_arrival(skb, route);
-	if (route != NULL && route->exit != 0)
+	if (route != nullptr && route->exit != 0)
 		return to_neighbor(route->exit, route->has_gateway ? &route->gateway : &p->dst, p->is_ip6);
 	route = routes_lookup(&p->dst);
-	if (route == NULL || route->exit == 0)
-		return (int)bpf_redirect_neigh(settings.uplink, NULL, 0, 0);
+	if (route == nullptr || route->exit == 0)
+		return (int)bpf_redirect_neigh(settings.uplink, nullptr, 0, 0);
 	if (!route->has_gateway)
-		return (int)bpf_redirect_neigh(route->exit, NULL, 0, 0);
+		return (int)bpf_redirect_neigh(route->exit, nullptr, 0, 0);
 	return to_neighbor(route->exit, &route->gateway, p->is_ip6);
 }
 

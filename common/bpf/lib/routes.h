@@ -24,13 +24,13 @@ struct {
 static __always_inline bool routes_ignore_source(void)
 {
 	const __u32 *is_true = bpf_map_lookup_elem(&ignores_source, &(__u32){ 0 });
-	return is_true != NULL && *is_true;
+	return is_true != nullptr && *is_true;
 }
 
 static __always_inline const struct shared_route *routes_lookup(const struct shared_addr *remote)
 {
 	if (!is_filled(SHARED_ROUTES))
-		return NULL;
+		return nullptr;
 	const struct shared_prefix key = { 128, *remote };
 	return bpf_map_lookup_elem(&routes, &key);
 }
@@ -40,8 +40,8 @@ static __always_inline const struct shared_route *routes_lookup(const struct sha
 static __always_inline const struct shared_route *routes_lookup_for_vip(const struct packet *p)
 {
 	const struct shared_placement *placement = find_placement(&p->src);
-	if (placement == NULL || placement->links <= SHARED_UPLINK_BIT)
-		return NULL;
+	if (placement == nullptr || placement->links <= SHARED_UPLINK_BIT)
+		return nullptr;
 	return find_link_route(placement->links, &p->dst);
 }
 

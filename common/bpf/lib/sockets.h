@@ -28,7 +28,7 @@ static __always_inline __u32 write_socket_tuple(const struct packet *p, struct b
 // Releases a socket that a lookup has found, and returns its kind. `socket` may be NULL.
 static __always_inline enum socket_match release_socket(struct bpf_sock *socket)
 {
-	if (socket == NULL)
+	if (socket == nullptr)
 		return NO_SOCKET;
 	const __u32 state = socket->state;
 	bpf_sk_release(socket);
@@ -46,7 +46,7 @@ static __always_inline enum socket_match release_socket(struct bpf_sock *socket)
 SUBPROGRAM int match_tcp_socket(struct __sk_buff *skb, const struct packet *p)
 {
 	struct bpf_sock_tuple t = { .ipv6.sport = 0 };
-	if (p == NULL)
+	if (p == nullptr)
 		return NO_SOCKET;
 	const __u32 size = write_socket_tuple(p, &t);
 	return release_socket(bpf_skc_lookup_tcp(skb, &t, size, BPF_F_CURRENT_NETNS, 0));
@@ -56,7 +56,7 @@ SUBPROGRAM int match_tcp_socket(struct __sk_buff *skb, const struct packet *p)
 [[maybe_unused]] SUBPROGRAM int match_udp_socket(struct __sk_buff *skb, const struct packet *p)
 {
 	struct bpf_sock_tuple t = { .ipv6.sport = 0 };
-	if (p == NULL)
+	if (p == nullptr)
 		return NO_SOCKET;
 	const __u32 size = write_socket_tuple(p, &t);
 	return release_socket(bpf_sk_lookup_udp(skb, &t, size, BPF_F_CURRENT_NETNS, 0));

@@ -19,5 +19,5 @@ static __always_inline const struct shared_summary *find_summary(void)
 static __always_inline bool is_filled(enum shared_optional_map map)
 {
 	const struct shared_summary *s = find_summary();
-	return __builtin_expect(s == NULL || s->is_filled[map], false);
+	return __builtin_expect(s == nullptr || s->is_filled[map], false);
 }

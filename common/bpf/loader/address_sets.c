@@ -1,5 +1,7 @@
 #include "common/bpf/loader/address_sets.h"
 
+#include <stdcountof.h>
+
 #include "common/model/routes/overlap.h"
 
 // ---- VIPs ----
@@ -7,14 +9,14 @@
 static uint32_t bits_for_agent(const struct ip_addr *addr, const void *store)
 {
 	const struct vip_config *vip = store_lookup_vip(store, addr);
-	return vip == NULL ? 0 : vip->vm.prefix_bits != 0 ? vip->vm.prefix_bits : 128;
+	return vip == nullptr ? 0 : vip->vm.prefix_bits != 0 ? vip->vm.prefix_bits : 128;
 }
 
 // A direct VIP belongs to its VM's agent, which may run on this machine.
 static uint32_t bits_for_mux(const struct ip_addr *addr, const void *store)
 {
 	const struct vip_config *vip = store_lookup_vip(store, addr);
-	return vip != NULL && vip->vm.is_direct ? 0 : bits_for_agent(addr, store);
+	return vip != nullptr && vip->vm.is_direct ? 0 : bits_for_agent(addr, store);
 }
 
 static filter_set_wanted_fn bits_for(enum node_role role)
@@ -26,14 +28,14 @@ static filter_set_wanted_fn bits_for(enum node_role role)
 static uint32_t bits_to_hide(const struct ip_addr *addr, const void *store)
 {
 	const struct vip_config *vip = store_lookup_vip(store, addr);
-	return vip != NULL && vip_config_is_as_is(vip) && store_is_on_segment(store, vip) ? 128 : 0;
+	return vip != nullptr && vip_config_is_as_is(vip) && store_is_on_segment(store, vip) ? 128 : 0;
 }
 
 // The VIP need not list the machine: the agent then drops its packets, which would use the ports of other DIPs.
 static uint32_t bits_of_source(const struct ip_addr *addr, const void *store)
 {
 	const struct vip_config *vip = store_lookup_vip(store, addr);
-	return vip != NULL && vip->snat.as_is ? 128 : 0;
+	return vip != nullptr && vip->snat.as_is ? 128 : 0;
 }
 
 bool address_sets_want_vip(enum node_role role, const struct store *store, const struct ip_addr *vip)
@@ -103,7 +105,7 @@ static bool follow_muxes(struct filter_set *s, enum address_set_id set, const st
 		const struct node_info *mux = store_mux(store, i);
 		const struct ip_addr addrs[] = { mux->addr, mux->addr6, mux->encap_sources[0].addr,
 			                             mux->encap_sources[1].addr };
-		for (size_t k = 0; k < sizeof addrs / sizeof *addrs; k++)
+		for (size_t k = 0; k < countof(addrs); k++)
 			if (!filter_set_put(s, set, &addrs[k], bits_of(&addrs[k], store)))
 				return false;
 	}

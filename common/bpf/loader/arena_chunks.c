@@ -23,7 +23,8 @@ bool arena_chunks_map(const struct bpf_object *object, struct cache_memory *m)
 	m->n_slots = cache_count_first_slots(m->n_sets);
 	m->max_chunks = (m->n_sets + CACHE_SETS_PER_CHUNK - 1) / CACHE_SETS_PER_CHUNK;
 	const size_t n_bytes = m->n_slots * sizeof *m->arena;
-	void *addresses = mmap(NULL, n_bytes + m->max_chunks * CHUNK_BYTES, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+	void *addresses =
+		mmap(nullptr, n_bytes + m->max_chunks * CHUNK_BYTES, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
 	if (addresses == MAP_FAILED)
 		return false;
 	m->arena = addresses;
@@ -64,7 +65,7 @@ bool arena_chunks_poll(const struct bpf_object *object, const struct cache_memor
 
 void arena_chunks_unmap(const struct cache_memory *m)
 {
-	if (m->arena == NULL)
+	if (m->arena == nullptr)
 		return;
 	munmap(m->arena, m->n_slots * sizeof *m->arena);
 	for (uint32_t i = 0; i < m->max_chunks; i++)

@@ -34,7 +34,7 @@ static struct ip_addr key_of_server(const struct node_info *node)
 static uint32_t bits_of_server(const struct ip_addr *key, const void *store)
 {
 	const struct node_info *node;
-	for (uint32_t i = 0; (node = store_node(store, i)) != NULL; i++) {
+	for (uint32_t i = 0; (node = store_node(store, i)) != nullptr; i++) {
 		const struct ip_addr own = key_of_server(node);
 		if (node->segment_mac != 0 && ip_addr_equal(&own, key))
 			return 128;
@@ -45,7 +45,7 @@ static uint32_t bits_of_server(const struct ip_addr *key, const void *store)
 static uint32_t bits_of_prefix(const struct ip_addr *addr, const void *settings)
 {
 	const struct cluster_settings *s = settings;
-	for (uint32_t i = 0; s != NULL && i < s->n_network_prefixes; i++)
+	for (uint32_t i = 0; s != nullptr && i < s->n_network_prefixes; i++)
 		if (ip_addr_equal(&s->network_prefixes[i].addr, addr))
 			return s->network_prefixes[i].bits + (ip_addr_is_v4(addr) ? 96u : 0u);
 	return 0;
@@ -57,7 +57,7 @@ static uint64_t digest_of(const struct store *store)
 	if (!store_has_segment_border(store))
 		return 0;
 	uint64_t digest = hash_bytes(store->settings.network_prefixes, sizeof store->settings.network_prefixes, 0);
-	for (uint32_t i = 0; (node = store_node(store, i)) != NULL; i++)
+	for (uint32_t i = 0; (node = store_node(store, i)) != nullptr; i++)
 		hash_add_number(&digest, node->segment_mac);
 	return digest | 1;
 }
@@ -68,7 +68,7 @@ static bool close_border(struct filter_set *s, const struct store *store)
 	const struct cluster_settings *settings = &store->settings;
 	const struct node_info *node;
 	bool is_done = filter_set_put(s, ADDRESS_SET_SERVERS, &next_hop, 128);
-	for (uint32_t i = 0; is_done && (node = store_node(store, i)) != NULL; i++) {
+	for (uint32_t i = 0; is_done && (node = store_node(store, i)) != nullptr; i++) {
 		const struct ip_addr key = key_of_server(node);
 		is_done = node->segment_mac == 0 || filter_set_put(s, ADDRESS_SET_SERVERS, &key, 128);
 	}
@@ -86,7 +86,7 @@ bool border_follow(struct border *b, struct filter_set *s, const struct store *s
 	if (digest == b->digest)
 		return true;
 	b->digest = digest;
-	return digest != 0 ? close_border(s, store) : filter_set_prune(s, ADDRESS_SET_NETWORKS, bits_of_prefix, NULL);
+	return digest != 0 ? close_border(s, store) : filter_set_prune(s, ADDRESS_SET_NETWORKS, bits_of_prefix, nullptr);
 }
 
 void border_poll(struct border *b, const struct filter_set *s, struct node_troubles *troubles, uint64_t now_ms)

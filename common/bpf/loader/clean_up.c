@@ -28,7 +28,7 @@ static int give_back_all(struct netlink *nl, enum node_role role, struct error *
 {
 	struct if_nameindex *links = if_nameindex();
 	int code = 0;
-	if (links == NULL)
+	if (links == nullptr)
 		return error_set(err, ERR_IO, "cannot list the interfaces: %s", strerror(errno));
 	for (const struct if_nameindex *l = links; l->if_index != 0; l++)
 		if (give_back(nl, role, l->if_index, err) != 0)
@@ -42,8 +42,8 @@ static int give_back_link(struct netlink *nl, const json_t *fields, struct error
 {
 	const char *name = json_string_value(json_object_get(fields, "interface"));
 	struct netlink_link link;
-	if (name == NULL || json_is_true(json_object_get(fields, "shared")) ||
-	    netlink_get_link(nl, name, &link, NULL) != 0 || (link.flags & IFF_ALLMULTI) == 0)
+	if (name == nullptr || json_is_true(json_object_get(fields, "shared")) ||
+	    netlink_get_link(nl, name, &link, nullptr) != 0 || (link.flags & IFF_ALLMULTI) == 0)
 		return 0;
 	int code = netlink_set_flags(nl, link.index, 0, IFF_ALLMULTI | IFF_NOARP, err);
 	if (code == 0 && (kernel_program_has_name(link.xdp.id, "xsk_def_prog") ||
@@ -58,7 +58,7 @@ static int give_back_link(struct netlink *nl, const json_t *fields, struct error
 static int give_back_uplink(struct netlink *nl, const char *path, struct error *err)
 {
 	json_t *root;
-	if (path == NULL || json_read_file(path, LIMIT_CONFIG_FILE_BYTES, &root, &(struct error){ 0 }) != 0)
+	if (path == nullptr || json_read_file(path, LIMIT_CONFIG_FILE_BYTES, &root, &(struct error){}) != 0)
 		return 0;
 	const json_t *uplink = json_object_get(root, "uplink");
 	int code = give_back_link(nl, uplink, err);
@@ -77,8 +77,8 @@ static int open_if_stopped(enum node_role role, struct netlink **ret_netlink, st
 
 int clean_up_release(const char *program, enum node_role role)
 {
-	struct error err = { 0 };
-	struct netlink *nl = NULL;
+	struct error err = {};
+	struct netlink *nl = nullptr;
 	int code = open_if_stopped(role, &nl, &err);
 	if (code == 0)
 		code = shared_uplink_release(nl, role, &err);
@@ -90,8 +90,8 @@ int clean_up_release(const char *program, enum node_role role)
 
 int clean_up(const char *program, enum node_role role, const char *path)
 {
-	struct error err = { 0 };
-	struct netlink *nl = NULL;
+	struct error err = {};
+	struct netlink *nl = nullptr;
 	int code = open_if_stopped(role, &nl, &err);
 	if (code == 0)
 		code = shared_uplink_remove(nl, role, &err);

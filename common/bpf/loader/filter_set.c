@@ -33,7 +33,7 @@ static const char *const set_names[N_ADDRESS_SETS] = { "vips",           "addres
 static void resize(struct filter_set *s, const char *name, uint32_t n)
 {
 	struct bpf_map *map = bpf_object__find_map_by_name(s->object, name);
-	if (map == NULL)
+	if (map == nullptr)
 		return;
 	(void)bpf_map__set_max_entries(map, n);
 	(void)bpf_map__set_autocreate(map, n != 0);
@@ -55,7 +55,7 @@ static void size_cache(struct filter_set *s, const struct shared_settings *setti
 static bool size_reply_tables(struct filter_set *s, struct shared_settings *settings, uint32_t max_flows,
                               uint32_t n_spare)
 {
-	if (bpf_object__find_map_by_name(s->object, "small_records") == NULL)
+	if (bpf_object__find_map_by_name(s->object, "small_records") == nullptr)
 		return true;
 	s->replies = (struct reply_tables){ s->object, .n_spare = n_spare };
 	if (!reply_tables_configure(&s->replies, settings, max_flows))
@@ -77,7 +77,7 @@ static int configure(struct filter_set *s, struct shared_settings *settings, uin
 	resize(s, "own_calls", OWN_CALLS + n_spare);
 	resize(s, "receivers", FRAGMENTED_DATAGRAMS + n_spare);
 	struct bpf_program *xdp = bpf_object__find_program_by_name(s->object, "ananta_xdp");
-	if (xdp != NULL) {
+	if (xdp != nullptr) {
 		(void)bpf_program__set_autoload(xdp, settings->uses_xdp != 0);
 		(void)bpf_program__set_flags(xdp, settings->xdp_flags);
 	}
@@ -91,15 +91,15 @@ static int configure(struct filter_set *s, struct shared_settings *settings, uin
 static void *map_memory(const struct filter_set *s, const char *map, size_t n_bytes)
 {
 	const int fd = bpf_object__find_map_fd_by_name(s->object, map);
-	void *memory = mmap(NULL, n_bytes, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
-	return memory != MAP_FAILED ? memory : NULL;
+	void *memory = mmap(nullptr, n_bytes, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+	return memory != MAP_FAILED ? memory : nullptr;
 }
 
 // A time namespace shifts the program's clocks, but not those of the filters.
 static void read_clock_offsets(uint64_t *monotonic_ns, uint64_t *boottime_ns)
 {
 	FILE *file = fopen("/proc/self/timens_offsets", "re");
-	if (file == NULL) // the kernel has no such namespaces
+	if (file == nullptr) // the kernel has no such namespaces
 		return;
 	long long s[2];
 	unsigned long long ns[2];
@@ -114,7 +114,7 @@ static void read_clock_offsets(uint64_t *monotonic_ns, uint64_t *boottime_ns)
 static bool map_reply_tables(struct filter_set *s)
 {
 	uint64_t offset_ns = 0;
-	if (s->replies.object == NULL)
+	if (s->replies.object == nullptr)
 		return true;
 	read_clock_offsets(&offset_ns, &(uint64_t){ 0 });
 	s->cache.records = &s->replies.records;
@@ -125,12 +125,12 @@ static bool map_mux_memory(struct filter_set *s)
 {
 	struct cache_memory *m = &s->cache;
 	const struct bpf_map *budgets = bpf_object__find_map_by_name(s->object, "cache_budgets");
-	if (budgets == NULL)
+	if (budgets == nullptr)
 		return true;
 	m->cpus = map_memory(s, "cache_cpus", m->n_cpus * sizeof *m->cpus);
 	m->n_budget_bytes = bpf_map__value_size(budgets);
 	m->budgets = map_memory(s, "cache_budgets", m->n_budget_bytes);
-	return m->cpus != NULL && m->budgets != NULL;
+	return m->cpus != nullptr && m->budgets != nullptr;
 }
 
 static bool map_cache(struct filter_set *s, const struct shared_settings *settings)
@@ -139,11 +139,11 @@ static bool map_cache(struct filter_set *s, const struct shared_settings *settin
 	uint64_t seed;
 	m->n_sets = settings->n_cache_sets;
 	m->n_pin_sets = settings->n_pin_sets;
-	if ((m->head = map_memory(s, "cache_head", sizeof *m->head)) == NULL ||
-	    (m->control = map_memory(s, "cache_board", sizeof *m->control)) == NULL ||
-	    (m->sets = map_memory(s, "cache_sets", m->n_sets * sizeof *m->sets)) == NULL ||
+	if ((m->head = map_memory(s, "cache_head", sizeof *m->head)) == nullptr ||
+	    (m->control = map_memory(s, "cache_board", sizeof *m->control)) == nullptr ||
+	    (m->sets = map_memory(s, "cache_sets", m->n_sets * sizeof *m->sets)) == nullptr ||
 	    !arena_chunks_map(s->object, m) ||
-	    (m->n_pin_sets != 0 && (m->pins = map_memory(s, "cache_pins", m->n_pin_sets * sizeof *m->pins)) == NULL) ||
+	    (m->n_pin_sets != 0 && (m->pins = map_memory(s, "cache_pins", m->n_pin_sets * sizeof *m->pins)) == nullptr) ||
 	    getrandom(&seed, sizeof seed, 0) != sizeof seed)
 		return false;
 	m->head->seed = seed;
@@ -157,7 +157,7 @@ static int load_object(struct filter_set *s, struct filter_build build, struct s
 {
 	LIBBPF_OPTS(bpf_object_open_opts, options, .object_name = "ananta");
 	*s = (struct filter_set){ .object = bpf_object__open_mem(build.bytes, build.n_bytes, &options) };
-	if (s->object != NULL && configure(s, &settings, max_flows) == 0 && bpf_object__load(s->object) == 0 &&
+	if (s->object != nullptr && configure(s, &settings, max_flows) == 0 && bpf_object__load(s->object) == 0 &&
 	    map_reply_tables(s) && (settings.n_cache_sets == 0 || map_cache(s, &settings)))
 		return 0;
 	const int cause = errno != 0 ? errno : EINVAL;
@@ -169,7 +169,7 @@ static int load_object(struct filter_set *s, struct filter_build build, struct s
 static int load(struct filter_set *s, const struct filter_builds *builds, struct shared_settings settings,
                 uint32_t max_flows)
 {
-	const libbpf_print_fn_t print = libbpf_set_print(NULL); // the first refusal is no error
+	const libbpf_print_fn_t print = libbpf_set_print(nullptr); // the first refusal is no error
 	int cause = load_object(s, builds->usual, settings, max_flows);
 	libbpf_set_print(print);
 	if (cause == 0)
@@ -214,7 +214,7 @@ int filter_set_init(struct filter_set *s, const struct filter_builds *builds, co
 		struct bpf_prog_info info;
 		uint32_t n = sizeof info;
 		const struct bpf_program *program = bpf_object__find_program_by_name(s->object, filter_names[i]);
-		const int fd = program != NULL ? bpf_program__fd(program) : -1;
+		const int fd = program != nullptr ? bpf_program__fd(program) : -1;
 		memset(&info, 0, sizeof info);
 		s->filters[i].fd = fd >= 0 && bpf_obj_get_info_by_fd(fd, &info, &n) == 0 ? fd : -1;
 		s->filters[i].id = info.id;
@@ -227,14 +227,14 @@ int filter_set_init(struct filter_set *s, const struct filter_builds *builds, co
 		                          BPF_ANY);
 	}
 	const struct bpf_program *xdp = bpf_object__find_program_by_name(s->object, "ananta_xdp");
-	s->xdp_fd = xdp != NULL ? bpf_program__fd(xdp) : -1;
+	s->xdp_fd = xdp != nullptr ? bpf_program__fd(xdp) : -1;
 	s->activity_fd = bpf_object__find_map_fd_by_name(s->object, "activity");
 	return 0;
 }
 
 static void unmap(void *memory, size_t n_bytes)
 {
-	if (memory != NULL)
+	if (memory != nullptr)
 		munmap(memory, n_bytes);
 }
 
@@ -248,10 +248,10 @@ void filter_set_fini(struct filter_set *s)
 	unmap(m->pins, m->n_pin_sets * sizeof *m->pins);
 	unmap(m->budgets, m->n_budget_bytes);
 	unmap(m->cpus, m->n_cpus * sizeof *m->cpus);
-	s->cache = (struct cache_memory){ 0 };
+	s->cache = (struct cache_memory){};
 	reply_tables_fini(&s->replies);
 	bpf_object__close(s->object);
-	s->object = NULL;
+	s->object = nullptr;
 }
 
 // ---- Maps ----
@@ -266,10 +266,10 @@ bool filter_set_note_filled(struct filter_set *s, enum shared_optional_map map)
 {
 	static const char *const names[SHARED_OPTIONAL_MAPS] = { "addresses", "sources", "networks", "routes", "overlaps" };
 	struct shared_prefix first; // no key is longer
-	if (s->object == NULL) // the filters of another process, whose sets only shrink
+	if (s->object == nullptr) // the filters of another process, whose sets only shrink
 		return true;
 	const int fd = bpf_object__find_map_fd_by_name(s->object, names[map]);
-	s->summary.is_filled[map] = bpf_map_get_next_key(fd, NULL, &first) != -ENOENT;
+	s->summary.is_filled[map] = bpf_map_get_next_key(fd, nullptr, &first) != -ENOENT;
 	return write_summary(s);
 }
 
@@ -285,7 +285,7 @@ static bool note_set_change(struct filter_set *s, enum address_set_id set)
 	if (is_of_muxes || set == ADDRESS_SET_NETWORKS)
 		s->summary.mux_generation++;
 	if (is_of_muxes)
-		return s->object == NULL || write_summary(s);
+		return s->object == nullptr || write_summary(s);
 	if (set == ADDRESS_SET_ADDRESSES)
 		return filter_set_note_filled(s, SHARED_ADDRESSES);
 	if (set == ADDRESS_SET_SOURCES)
@@ -299,7 +299,7 @@ bool filter_set_put(struct filter_set *s, enum address_set_id set, const struct 
 {
 	const int fd = s->set_fds[set];
 	const struct shared_prefix wanted = { bits, shared_addr_of(addr) };
-	struct shared_prefix old = { 0 };
+	struct shared_prefix old = {};
 	if (bpf_map_lookup_elem(fd, &(struct shared_prefix){ 128, wanted.addr }, &old) != 0 ||
 	    memcmp(&old.addr, &wanted.addr, sizeof old.addr) != 0)
 		old.bits = 0;
@@ -317,7 +317,7 @@ bool filter_set_prune(struct filter_set *s, enum address_set_id set, filter_set_
 {
 	const int fd = s->set_fds[set];
 	struct shared_prefix next;
-	int code = bpf_map_get_next_key(fd, NULL, &next);
+	int code = bpf_map_get_next_key(fd, nullptr, &next);
 	while (code == 0) {
 		const struct shared_prefix key = next;
 		struct ip_addr addr;
@@ -333,7 +333,7 @@ bool filter_set_put_overlap(struct filter_set *s, const struct ip_addr *addr, co
                             const struct takeover *takeovers)
 {
 	const int fd = bpf_object__find_map_fd_by_name(s->object, "overlaps");
-	if (vip == NULL)
+	if (vip == nullptr)
 		return bpf_map_delete_elem(fd, addr->bytes) == 0 && filter_set_note_filled(s, SHARED_OVERLAPS);
 	struct shared_service service = { .first_spare_port = SHARED_NO_PORT, .n_endpoints = vip->n_endpoints };
 	if (vip_config_has_vm(vip))
@@ -358,26 +358,26 @@ static uint32_t wants_none(const struct ip_addr *addr, const void *user)
 
 bool filter_set_clear_addresses_of(uint32_t program_id)
 {
-	struct filter_set other = { 0 };
+	struct filter_set other = {};
 	bool is_done = true;
 	for (enum address_set_id set = 0; is_done && set < N_ADDRESS_SETS; set++) {
 		other.set_fds[set] = inspect_open_map(program_id, set_names[set]);
 		if (other.set_fds[set] < 0) // each filter uses only some of the sets
 			continue;
-		is_done = filter_set_prune(&other, set, wants_none, NULL);
+		is_done = filter_set_prune(&other, set, wants_none, nullptr);
 		close(other.set_fds[set]);
 	}
 	const int head_fd = is_done ? inspect_open_map(program_id, "cache_head") : -1;
 	if (head_fd < 0)
 		return is_done;
-	is_done = bpf_map_update_elem(head_fd, &(uint32_t){ 0 }, &(struct cache_head){ 0 }, BPF_ANY) == 0;
+	is_done = bpf_map_update_elem(head_fd, &(uint32_t){ 0 }, &(struct cache_head){}, BPF_ANY) == 0;
 	close(head_fd);
 	return is_done;
 }
 
 struct shared_impostors filter_set_read_impostors(const struct filter_set *s)
 {
-	struct shared_impostors seen = { 0 };
+	struct shared_impostors seen = {};
 	(void)bpf_map_lookup_elem(bpf_object__find_map_fd_by_name(s->object, "impostors"), &(uint32_t){ 0 }, &seen);
 	return seen;
 }

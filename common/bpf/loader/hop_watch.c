@@ -4,6 +4,7 @@
 #include <libmnl/libmnl.h>
 #include <linux/rtnetlink.h>
 #include <net/if.h>
+#include <stdcountof.h>
 
 #include "common/base/check.h"
 #include "common/base/hash.h"
@@ -41,7 +42,7 @@ static int digest_neighbor(const struct nlattr *attr, void *user)
 static bool has_neighbor_changed(struct hop_watch *w, const struct nlmsghdr *nlh)
 {
 	const struct ndmsg *neighbor = mnl_nlmsg_get_payload(nlh);
-	struct neighbor_digest d = { 0 };
+	struct neighbor_digest d = {};
 	if ((uint32_t)neighbor->ndm_ifindex != w->uplink || neighbor->ndm_family == AF_BRIDGE)
 		return false;
 	(void)mnl_attr_parse(nlh, sizeof *neighbor, digest_neighbor, &d);
@@ -102,7 +103,7 @@ static int subscribe(struct hop_watch *w, struct error *err)
 		                          RTNLGRP_IPV6_ROUTE, RTNLGRP_IPV4_RULE, RTNLGRP_IPV6_RULE };
 	if (netlink_open(&w->notices, err) != 0)
 		return err->code;
-	for (size_t i = 0; i < sizeof groups / sizeof *groups; i++)
+	for (size_t i = 0; i < countof(groups); i++)
 		if (setsockopt(netlink_fd(w->notices), SOL_NETLINK, NETLINK_ADD_MEMBERSHIP, &groups[i], sizeof *groups) != 0)
 			return error_set(err, ERR_IO, "cannot watch routes and neighbors: %s", strerror(errno));
 	return 0;
@@ -118,11 +119,11 @@ static void release_watch(uv_handle_t *poll)
 int hop_watch_create(uv_loop_t *loop, struct filter_set *filter_set, const char *uplink, struct hop_watch **ret_watch,
                      struct error *err)
 {
-	*ret_watch = NULL;
-	if (filter_set == NULL)
+	*ret_watch = nullptr;
+	if (filter_set == nullptr)
 		return 0;
 	struct hop_watch *w = memory_array(1, sizeof *w);
-	if (w == NULL)
+	if (w == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	w->filter_set = filter_set;
 	w->uplink = if_nametoindex(uplink);
@@ -139,6 +140,6 @@ int hop_watch_create(uv_loop_t *loop, struct filter_set *filter_set, const char 
 
 void hop_watch_destroy(struct hop_watch *w)
 {
-	if (w != NULL)
+	if (w != nullptr)
 		uv_close((uv_handle_t *)&w->poll, release_watch);
 }

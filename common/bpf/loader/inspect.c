@@ -106,7 +106,7 @@ static bool read_element(int map_fd, uint32_t key, void *ret_value)
 bool inspect_is_of_role(uint32_t program_id, enum shared_role role)
 {
 	struct bpf_map_info map;
-	uint32_t settings[256] = { 0 };
+	uint32_t settings[256] = {};
 	const int fd = inspect_open_map(program_id, ".rodata.settings");
 	memset(&map, 0, sizeof map);
 	const bool fits = read_info(fd, &map, sizeof map) && map.value_size <= sizeof settings;
@@ -123,7 +123,7 @@ bool inspect_is_xdp_hook(uint32_t program_id, const char *mux_alias)
 	char name[PROGRAM_NAME_BYTES];
 	if (program_id == 0)
 		return false;
-	(void)text_format(id, sizeof id, "%u", program_id);
+	text_format(id, sizeof id, "%u", program_id);
 	for (struct list_reader l = { .rest = mux_alias }; list_next(&l);)
 		if (strcmp(l.item, id) == 0)
 			return true;
@@ -139,11 +139,11 @@ static uint64_t read_link_column(const char *interface, int column)
 	char line[512];
 	uint64_t value = 0;
 	FILE *file = fopen("/proc/thread-self/net/dev", "re");
-	if (file == NULL)
+	if (file == nullptr)
 		return 0;
-	while (fgets(line, sizeof line, file) != NULL) {
+	while (fgets(line, sizeof line, file) != nullptr) {
 		char *at = strchr(line, ':');
-		if (at == NULL)
+		if (at == nullptr)
 			continue;
 		*at++ = '\0';
 		for (int i = 0; i <= column && strcmp(line + strspn(line, " "), interface) == 0; i++)
@@ -155,7 +155,7 @@ static uint64_t read_link_column(const char *interface, int column)
 
 struct activity inspect_activity(int map_fd, const char *interface, bool is_egress)
 {
-	struct activity a = { 0 };
+	struct activity a = {};
 	a.link_pkts = read_link_column(interface, is_egress ? SENT_PKTS_COLUMN : RECEIVED_PKTS_COLUMN);
 	(void)read_element(map_fd, is_egress, &a.filter_tick);
 	return a;
@@ -169,7 +169,7 @@ static bool query_ethtool(const char *interface, void *query)
 	const int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	if (fd < 0)
 		return false;
-	(void)text_copy(request.ifr_name, sizeof request.ifr_name, interface);
+	text_copy(request.ifr_name, sizeof request.ifr_name, interface);
 	const bool is_answered = ioctl(fd, SIOCETHTOOL, &request) == 0;
 	close(fd);
 	return is_answered;
@@ -197,7 +197,7 @@ static struct offload read_offload(const char *interface, const char *name)
 		char room[sizeof(struct ethtool_gfeatures) + FEATURE_WORDS * sizeof(struct ethtool_get_features_block)];
 	} states = { .list = { .cmd = ETHTOOL_GFEATURES, .size = FEATURE_WORDS } };
 	if (!query_ethtool(interface, &names) || !query_ethtool(interface, &states))
-		return (struct offload){ 0 };
+		return (struct offload){};
 	for (size_t i = 0; i < names.list.len; i++) {
 		const struct ethtool_get_features_block *block = &states.list.features[i / 32];
 		const uint32_t bit = 1u << i % 32;

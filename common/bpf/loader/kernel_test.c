@@ -30,10 +30,10 @@ static int attach_to_veth(const struct filter_set *s, struct error *err)
 // The flow cache is left out, because the programs serve without it.
 int kernel_test_run(const struct filter_builds *builds)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	struct filter_set s;
-	libbpf_set_print(NULL); // `init` quotes standard error
-	int code = filter_set_init(&s, builds, &(struct shared_settings){ 0 }, 1, &err);
+	libbpf_set_print(nullptr); // `init` quotes standard error
+	int code = filter_set_init(&s, builds, &(struct shared_settings){}, 1, &err);
 	if (code == 0)
 		code = attach_to_veth(&s, &err);
 	filter_set_fini(&s);

@@ -7,16 +7,16 @@ const char *link_choice_find_on_link(const struct machine_subnet *all, uint32_t 
                                      const struct ip_addr *vip)
 {
 	const uint32_t host_bits = ip_addr_is_v4(vip) ? 32 : 128;
-	const struct machine_subnet *best = NULL;
+	const struct machine_subnet *best = nullptr;
 	for (uint32_t i = 0; i < n; i++) {
 		if (all[i].own.bits == host_bits || !ip_prefix_contains(&all[i].own, vip))
 			continue;
 		if (strcmp(all[i].link, uplink) == 0)
 			return uplink;
-		if (best == NULL || all[i].own.bits > best->own.bits)
+		if (best == nullptr || all[i].own.bits > best->own.bits)
 			best = &all[i];
 	}
-	return best != NULL ? best->link : NULL;
+	return best != nullptr ? best->link : nullptr;
 }
 
 static bool is_candidate(const struct netlink_route *route, const uint32_t *indexes, uint32_t n_indexes)

@@ -22,8 +22,8 @@ static void add_route(struct draft *d, uint32_t links, struct ip_prefix to, stru
 	struct link_routes *r = &d->routes;
 	const uint32_t bits = ip_addr_is_v4(&to.addr) ? 96u + to.bits : to.bits;
 	struct link_route *grown = memory_grow(r->items, r->n, &r->capacity, sizeof *grown);
-	d->is_incomplete |= grown == NULL;
-	if (grown == NULL)
+	d->is_incomplete |= grown == nullptr;
+	if (grown == nullptr)
 		return;
 	r->items = grown;
 	r->items[r->n++] = (struct link_route){ { SHARED_LINKS_MAX + bits, links, shared_addr_of(&to.addr) }, value };
@@ -65,7 +65,7 @@ static void add_set(struct draft *d, uint32_t links, const struct pool_links *p,
 		has_ip4_default |= r->dst.bits == 0 && ip_addr_is_v4(&r->dst.addr);
 	}
 	if (!has_ip4_default) // that of IPv6 would match
-		add_route(d, links, (struct ip_prefix){ .addr = ip_addr_from_v4(0) }, (struct shared_route){ 0 });
+		add_route(d, links, (struct ip_prefix){ .addr = ip_addr_from_v4(0) }, (struct shared_route){});
 }
 
 static bool is_first_of_its_set(const struct pool_links *p, uint32_t use)
@@ -92,7 +92,7 @@ static int write_routes(int fd, const struct link_routes *old, const struct link
 			cause = errno;
 	for (uint32_t i = 0; i < old->n; i++) {
 		const struct link_route *r = &old->items[i];
-		if (wanted->n == 0 || bsearch(r, wanted->items, wanted->n, sizeof *r, compare_keys) == NULL)
+		if (wanted->n == 0 || bsearch(r, wanted->items, wanted->n, sizeof *r, compare_keys) == nullptr)
 			(void)bpf_map_delete_elem(fd, &r->key);
 	}
 	return cause;
@@ -101,7 +101,7 @@ static int write_routes(int fd, const struct link_routes *old, const struct link
 int link_routes_update(struct link_routes *r, const struct pool_links *links, const struct route_facts *facts,
                        struct error *err)
 {
-	struct draft d = { 0 };
+	struct draft d = {};
 	for (uint32_t i = 1; i < SHARED_LINKS_MAX; i++)
 		if (links->items[i].fault == LINK_USABLE)
 			add_own_addresses(&d, 0, links, &links->items[i]);

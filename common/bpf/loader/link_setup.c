@@ -17,14 +17,15 @@
 
 // The kernel must segment these large frames, since it cannot describe them to a packet socket
 // (common/dpdk/packet_port.h).
-static const char *const unreadable_offloads[] = { "tx-udp-segmentation", "tx-sctp-segmentation", "tx-gso-list", NULL };
+static const char *const unreadable_offloads[] = { "tx-udp-segmentation", "tx-sctp-segmentation", "tx-gso-list",
+	                                               nullptr };
 
 // Also returns ERR_NOT_FOUND for an interface of this name that is not ours.
 static int find_veth(struct netlink *nl, const char *name, char ret_peer_name[IFNAMSIZ], struct veth *ret_veth,
                      struct error *err)
 {
 	struct netlink_link port;
-	(void)text_format(ret_peer_name, IFNAMSIZ, "%s" SHARED_PEER_SUFFIX, name);
+	text_format(ret_peer_name, IFNAMSIZ, "%s" SHARED_PEER_SUFFIX, name);
 	const int code = netlink_get_link(nl, name, &port, err);
 	if (code != 0)
 		return code;
@@ -38,7 +39,7 @@ int link_setup_make_veth(struct netlink *nl, const char *name, bool has_routes, 
                          struct error *err)
 {
 	char peer[IFNAMSIZ] = "";
-	if (find_veth(nl, name, peer, ret_veth, NULL) != 0 &&
+	if (find_veth(nl, name, peer, ret_veth, nullptr) != 0 &&
 	    (netlink_add_veth(nl, name, peer, err) != 0 || find_veth(nl, name, peer, ret_veth, err) != 0))
 		return err->code;
 	netlink_write_sysctl("ipv6", name, "disable_ipv6", "1");
@@ -70,8 +71,8 @@ int link_setup_restore_veth(struct netlink *nl, struct veth veth, uint32_t port_
 int link_setup_remove_veth(struct netlink *nl, const char *name, struct error *err)
 {
 	char peer[IFNAMSIZ];
-	struct veth veth = { 0 };
-	return find_veth(nl, name, peer, &veth, NULL) == 0 ? netlink_remove_link(nl, veth.port, err) : 0;
+	struct veth veth = {};
+	return find_veth(nl, name, peer, &veth, nullptr) == 0 ? netlink_remove_link(nl, veth.port, err) : 0;
 }
 
 // Linux does the same when an interface joins a bridge or begins to forward. A bond passes the change on to its members.
@@ -79,7 +80,7 @@ int link_setup_disable_lro(struct netlink *nl, const char *interface, bool *is_c
 {
 	struct ethtool_value flags = { .cmd = ETHTOOL_GFLAGS };
 	struct ifreq request = { .ifr_data = (void *)&flags };
-	(void)text_copy(request.ifr_name, sizeof request.ifr_name, interface);
+	text_copy(request.ifr_name, sizeof request.ifr_name, interface);
 	if (ioctl(netlink_fd(nl), SIOCETHTOOL, &request) != 0 || (flags.data & ETH_FLAG_LRO) == 0)
 		return 0;
 	flags = (struct ethtool_value){ .cmd = ETHTOOL_SFLAGS, .data = flags.data & ~(uint32_t)ETH_FLAG_LRO };
@@ -98,7 +99,7 @@ static struct bpf_tc_hook hook_of(struct filter_place at)
 {
 	LIBBPF_OPTS(bpf_tc_hook, hook, .ifindex = (int)at.link_index,
 	            .attach_point = at.is_egress ? BPF_TC_EGRESS : BPF_TC_INGRESS);
-	libbpf_set_print(NULL); // it would log each missing filter as an error
+	libbpf_set_print(nullptr); // it would log each missing filter as an error
 	return hook;
 }
 

@@ -29,14 +29,14 @@ static enum shared_role role_of(const struct other_links *o)
 bool other_links_has(const struct other_links *o, uint32_t link_index)
 {
 	const struct route_link *link = route_choice_find_link(&o->facts, link_index);
-	return link != NULL && link->has_filters;
+	return link != nullptr && link->has_filters;
 }
 
 // Returns the route of the machine's replies to this address. Its link_index is 0 if there is none.
 static struct netlink_route find_reply_route(const struct other_links *o, const struct ip_addr *remote)
 {
 	const struct ip_prefix *own = node_config_address(o->node, !ip_addr_is_v4(remote));
-	return own != NULL ? netlink_find_route(o->nl, &own->addr, remote) : (struct netlink_route){ 0 };
+	return own != nullptr ? netlink_find_route(o->nl, &own->addr, remote) : (struct netlink_route){};
 }
 
 // ---- the routes ----
@@ -44,7 +44,7 @@ static struct netlink_route find_reply_route(const struct other_links *o, const 
 // The caller frees the list with memory_free.
 static int read_routes(struct other_links *o, struct netlink_route **ret_routes, struct error *err)
 {
-	struct netlink_route *routes = NULL;
+	struct netlink_route *routes = nullptr;
 	uint32_t n_all = 0;
 	uint32_t n = 0;
 	if (!o->has_too_many_routes &&
@@ -52,7 +52,7 @@ static int read_routes(struct other_links *o, struct netlink_route **ret_routes,
 		return err->code;
 	for (uint32_t i = 0; i < n_all; i++)
 		if (route_choice_is_relevant(&routes[i], o->facts.uplink) &&
-		    node_config_address(o->node, !ip_addr_is_v4(&routes[i].dst.addr)) != NULL)
+		    node_config_address(o->node, !ip_addr_is_v4(&routes[i].dst.addr)) != nullptr)
 			routes[n++] = routes[i];
 	if (n > SHARED_ROUTES_MAX - 2) { // the two default routes may come on top
 		log_warn("too-many-routes", "n=%u text=\"only clients whose route uses %s are served\"", n,
@@ -68,15 +68,15 @@ static int read_routes(struct other_links *o, struct netlink_route **ret_routes,
 static void open_firewalld(struct other_links *o)
 {
 	const struct route_facts *f = &o->facts;
-	for (uint32_t i = 0; is_agent(o) && o->firewalld == NULL && i < f->n_routes; i++)
+	for (uint32_t i = 0; is_agent(o) && o->firewalld == nullptr && i < f->n_routes; i++)
 		if (!ip_addr_is_v4(&f->routes[i].dst.addr) && other_links_has(o, f->routes[i].link_index) &&
-		    netlink_firewalld_open(&o->firewalld, NULL) != 0)
+		    netlink_firewalld_open(&o->firewalld, nullptr) != 0)
 			return; // a kernel without netfilter has no firewalld
 }
 
 static bool has_strict_rp_filter6(const struct other_links *o)
 {
-	return o->firewalld != NULL && netlink_firewalld_has_strict_rp_filter(o->firewalld);
+	return o->firewalld != nullptr && netlink_firewalld_has_strict_rp_filter(o->firewalld);
 }
 
 bool other_links_has_firewall_changed(const struct other_links *o)
@@ -95,7 +95,7 @@ void other_links_fini(struct other_links *o)
 // Returns false if the link cannot have the filters, for example because of an `ingress` qdisc.
 static bool put_filters(const struct other_links *o, uint32_t link_index, bool replaces, bool *is_restored)
 {
-	struct error ignored = { 0 };
+	struct error ignored = {};
 	for (int is_egress = 0; is_egress < 2; is_egress++) {
 		const enum filter_id filter = is_egress ? FILTER_OTHER_EGRESS : FILTER_OTHER_INGRESS;
 		const struct filter_place at = { link_index, SHARED_PRIORITY(role_of(o), is_egress), is_egress };
@@ -140,11 +140,11 @@ static bool add_link(struct other_links *o, const struct route_facts *before, st
 	bool is_restored = false;
 	if (link.has_filters && !put_filters(o, link.index, replaces, &is_restored))
 		return false;
-	if (is_restored && old != NULL && old->has_filters)
+	if (is_restored && old != nullptr && old->has_filters)
 		*repaired |= REPAIRED_FILTERS;
 	o->facts.links[o->facts.n_links++] = link;
 	char name[IF_NAMESIZE];
-	if (link.has_filters && old == NULL && if_indextoname(link.index, name) != NULL && !is_guarded(o, name))
+	if (link.has_filters && old == nullptr && if_indextoname(link.index, name) != nullptr && !is_guarded(o, name))
 		memcpy(o->guarded[o->n_guarded++ % ROUTE_LINKS_MAX], name, sizeof name);
 	return true;
 }
@@ -160,7 +160,7 @@ static void add_pool_links(struct other_links *o, const struct route_facts *befo
 		if (!add_link(o, before, link, replaces, repaired))
 			l->fault = LINK_NO_FILTERS;
 		else if (!is_agent(o)) // a NIC that keeps it on still serves small requests
-			(void)!link_setup_disable_lro(o->nl, l->name, &(bool){ false }, NULL);
+			(void)!link_setup_disable_lro(o->nl, l->name, &(bool){ false }, nullptr);
 	}
 }
 
@@ -173,8 +173,8 @@ static bool add_links(struct other_links *o, const struct route_facts *before, b
 		struct netlink_link link;
 		if (r->has_gateway != has_gateway)
 			continue;
-		if (r->link_index == f->uplink || route_choice_find_link(f, r->link_index) != NULL ||
-		    netlink_get_link_at(o->nl, r->link_index, &link, NULL) != 0 || !leads_to_other_machines(&link))
+		if (r->link_index == f->uplink || route_choice_find_link(f, r->link_index) != nullptr ||
+		    netlink_get_link_at(o->nl, r->link_index, &link, nullptr) != 0 || !leads_to_other_machines(&link))
 			continue;
 		if (f->n_links == ROUTE_LINKS_MAX)
 			return false;
@@ -231,9 +231,9 @@ static bool has_key(const struct route_copy *copy, const struct shared_prefix *k
 static struct shared_route choose_route(const struct other_links *o, const struct ip_prefix *prefix)
 {
 	struct ip_addr sample;
-	if (o->has_too_many_routes || node_config_address(o->node, !ip_addr_is_v4(&prefix->addr)) == NULL ||
+	if (o->has_too_many_routes || node_config_address(o->node, !ip_addr_is_v4(&prefix->addr)) == nullptr ||
 	    route_choice_is_plain(&o->facts, prefix))
-		return (struct shared_route){ 0 };
+		return (struct shared_route){};
 	for (uint32_t i = 0; i < ROUTE_SAMPLES; i++) {
 		if (!route_choice_sample(&o->facts, prefix, i, &sample))
 			continue;
@@ -241,7 +241,7 @@ static struct shared_route choose_route(const struct other_links *o, const struc
 		if (reply.type != RTN_LOCAL && reply.type != RTN_BROADCAST)
 			return route_choice_make(&o->facts, prefix, &reply);
 	}
-	return (struct shared_route){ 0 };
+	return (struct shared_route){};
 }
 
 static void add_prefix(const struct other_links *o, struct route_copy *copy, const struct ip_prefix *prefix)
@@ -282,7 +282,7 @@ static int write_copy(struct other_links *o, const struct route_copy *copy, stru
 static int update_copy(struct other_links *o, struct error *err)
 {
 	struct route_copy *copy = memory_array(1, sizeof *copy);
-	if (copy == NULL)
+	if (copy == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	o->facts.has_strict_rp_filter = kernel_has_strict_rp_filter(o->node->uplink_interface);
 	open_firewalld(o);
@@ -290,7 +290,7 @@ static int update_copy(struct other_links *o, struct error *err)
 	for (uint32_t i = 0; i < o->facts.n_routes; i++)
 		add_prefix(o, copy, &o->facts.routes[i].dst);
 	add_prefix(o, copy, &(struct ip_prefix){ .addr = ip_addr_from_v4(0) });
-	add_prefix(o, copy, &(struct ip_prefix){ 0 });
+	add_prefix(o, copy, &(struct ip_prefix){});
 	o->link_routes_failure.code =
 		link_routes_update(&o->link_routes, o->pool_links, &o->facts, &o->link_routes_failure);
 	if (!copy->is_needed && o->link_routes.n == 0)
@@ -302,14 +302,14 @@ static int update_copy(struct other_links *o, struct error *err)
 
 int other_links_update(struct other_links *o, bool replaces, uint32_t *repaired, struct error *err)
 {
-	struct netlink_route *routes = NULL;
+	struct netlink_route *routes = nullptr;
 	int code = read_routes(o, &routes, err);
 	if (code == 0)
 		code = update_links(o, replaces, repaired, err);
 	if (code == 0)
 		code = update_copy(o, err);
 	memory_free(routes);
-	o->facts.routes = NULL;
+	o->facts.routes = nullptr;
 	o->facts.n_routes = 0;
 	return code;
 }
@@ -325,7 +325,7 @@ static bool report_client(const struct other_links *o, struct node_troubles *tro
 	if (reply.link_index == o->facts.uplink || other_links_has(o, reply.link_index))
 		return false;
 	ip_addr_format(&o->client, text);
-	if (if_indextoname(reply.link_index, interface) == NULL)
+	if (if_indextoname(reply.link_index, interface) == nullptr)
 		node_trouble_begin(troubles, TROUBLE_NO_CLIENT_ROUTE, TROUBLE_OBJECT,
 		                   "the client %s gets no replies, because the machine has no route to it", text);
 	else

@@ -23,7 +23,7 @@ void overlaps_fini(struct overlaps *o)
 
 static const struct netlink_addr *lookup_addr(const struct overlaps *o, const struct ip_addr *addr)
 {
-	return o->n_addrs == 0 ? NULL : bsearch(addr, o->addrs, o->n_addrs, sizeof *o->addrs, ip_addr_compare_items);
+	return o->n_addrs == 0 ? nullptr : bsearch(addr, o->addrs, o->n_addrs, sizeof *o->addrs, ip_addr_compare_items);
 }
 
 // Returns the VIP at this address, or NULL if there is no overlap there.
@@ -31,16 +31,16 @@ static const struct vip_config *find_overlap(const struct overlaps *o, const str
                                              const struct ip_addr *addr)
 {
 	const struct netlink_addr *own = lookup_addr(o, addr);
-	const struct vip_config *vip = own != NULL ? store_lookup_vip(store, addr) : NULL;
-	if (vip == NULL || vip->vm.is_direct)
-		return NULL;
-	return overlap_exists(vip, store_is_on_segment(store, vip), own->link_index == o->uplink_index) ? vip : NULL;
+	const struct vip_config *vip = own != nullptr ? store_lookup_vip(store, addr) : nullptr;
+	if (vip == nullptr || vip->vm.is_direct)
+		return nullptr;
+	return overlap_exists(vip, store_is_on_segment(store, vip), own->link_index == o->uplink_index) ? vip : nullptr;
 }
 
 // Without the list, probes alone decide when a port is taken over.
 static void read_listeners(struct overlaps *o, uint64_t now_ms)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	if (o->listed_ms != 0 && now_ms - o->listed_ms < LISTENERS_FRESH_MS)
 		return;
 	memory_free(o->listeners.items);
@@ -69,11 +69,11 @@ static bool put_ports(struct overlaps *o, const struct store *store, const struc
 		                                  .own = o->own[!ip_addr_is_v4(&vip->vip)],
 		                                  .now = mono_from_us(now_ms * 1000) };
 	struct takeover *items = memory_array(vip->n_endpoints, sizeof *items);
-	for (uint32_t i = 0; items != NULL && i < vip->n_endpoints; i++) {
-		items[i] = find_takeover(ports, &vip->endpoints[i], may_be_new || ports->items != NULL);
+	for (uint32_t i = 0; items != nullptr && i < vip->n_endpoints; i++) {
+		items[i] = find_takeover(ports, &vip->endpoints[i], may_be_new || ports->items != nullptr);
 		takeover_step(&items[i], &facts, &vip->endpoints[i]);
 	}
-	if (items == NULL || !filter_set_put_overlap(o->filter_set, &vip->vip, vip, items)) {
+	if (items == nullptr || !filter_set_put_overlap(o->filter_set, &vip->vip, vip, items)) {
 		memory_free(items);
 		return false;
 	}
@@ -84,14 +84,14 @@ static bool put_ports(struct overlaps *o, const struct store *store, const struc
 
 static bool remove_overlap(struct overlaps *o, uint32_t i)
 {
-	if (!filter_set_put_overlap(o->filter_set, &o->vips[i], NULL, NULL))
+	if (!filter_set_put_overlap(o->filter_set, &o->vips[i], nullptr, nullptr))
 		return false;
 	memory_free(o->ports[i].items);
 	o->version++;
 	o->n--;
 	o->vips[i] = o->vips[o->n];
 	o->ports[i] = o->ports[o->n];
-	o->ports[o->n] = (struct overlap_ports){ 0 };
+	o->ports[o->n] = (struct overlap_ports){};
 	return true;
 }
 
@@ -101,7 +101,7 @@ bool overlaps_follow_vip(struct overlaps *o, const struct store *store, const st
 	uint32_t i = 0;
 	while (i < o->n && !ip_addr_equal(&o->vips[i], vip))
 		i++;
-	if (i == o->n && config == NULL)
+	if (i == o->n && config == nullptr)
 		return true;
 	if (i == FILTER_OVERLAPS_MAX) {
 		if (!o->has_overflowed)
@@ -110,7 +110,7 @@ bool overlaps_follow_vip(struct overlaps *o, const struct store *store, const st
 		o->has_overflowed = true;
 		return true;
 	}
-	if (config == NULL)
+	if (config == nullptr)
 		return remove_overlap(o, i);
 	if (!put_ports(o, store, config, &o->ports[i], may_be_new))
 		return false;
@@ -128,8 +128,8 @@ bool overlaps_poll(struct overlaps *o, const struct store *store)
 		bool is_done = true;
 		for (uint32_t k = 0; k < o->ports[i].n; k++)
 			is_done &= o->ports[i].items[k].state == TAKEOVER_DONE;
-		const struct vip_config *vip = is_done ? NULL : find_overlap(o, store, &o->vips[i]);
-		if (vip != NULL && !put_ports(o, store, vip, &o->ports[i], true))
+		const struct vip_config *vip = is_done ? nullptr : find_overlap(o, store, &o->vips[i]);
+		if (vip != nullptr && !put_ports(o, store, vip, &o->ports[i], true))
 			return false;
 	}
 	return true;
@@ -139,7 +139,7 @@ bool overlaps_follow_all(struct overlaps *o, const struct store *store)
 {
 	for (uint32_t i = o->n; i-- > 0;) {
 		const struct ip_addr vip = o->vips[i];
-		if (find_overlap(o, store, &vip) == NULL && !overlaps_follow_vip(o, store, &vip, false))
+		if (find_overlap(o, store, &vip) == nullptr && !overlaps_follow_vip(o, store, &vip, false))
 			return false;
 	}
 	for (uint32_t i = 0; i < o->n_addrs; i++)
@@ -170,7 +170,7 @@ int overlaps_read_addresses(struct overlaps *o, struct netlink *nl, const struct
 	if (o->n_addrs > 0)
 		qsort(o->addrs, o->n_addrs, sizeof *o->addrs, ip_addr_compare_items);
 	remove_duplicates(o);
-	if (store != NULL && !overlaps_follow_all(o, store))
+	if (store != nullptr && !overlaps_follow_all(o, store))
 		return error_set(err, ERR_IO, "the kernel refuses the ports of a VIP for the filters: %s", strerror(errno));
 	return 0;
 }
@@ -186,7 +186,7 @@ static const struct takeover *find_occupied_port(const struct overlaps *o, uint3
 		if (t->state == TAKEOVER_BOUND || (t->state == TAKEOVER_DOWN && listeners_accept(&o->listeners, &service)))
 			return t;
 	}
-	return NULL;
+	return nullptr;
 }
 
 void overlaps_report(const struct overlaps *o, struct node_troubles *troubles)
@@ -197,7 +197,7 @@ void overlaps_report(const struct overlaps *o, struct node_troubles *troubles)
 	for (uint32_t i = 0; i < n; i++) {
 		event_object_format_addr(EVENT_OBJECT_VIP, &o->vips[i], objects[i]);
 		const struct takeover *occupied = find_occupied_port(o, i);
-		if (occupied == NULL)
+		if (occupied == nullptr)
 			node_trouble_begin(troubles, TROUBLE_VIP_OVERLAP, objects[i],
 			                   "this server already has the address, and keeps the ports that the VIP does not serve%s",
 			                   more);
@@ -216,7 +216,7 @@ static struct ip_addr *list_addrs(const struct overlaps *o, bool is_on_uplink, u
 {
 	struct ip_addr *list = memory_array(ANNOUNCE_ADDRS_MAX, sizeof *list);
 	*ret_n = 0;
-	for (uint32_t i = 0; list != NULL && i < o->n_addrs && *ret_n < ANNOUNCE_ADDRS_MAX; i++)
+	for (uint32_t i = 0; list != nullptr && i < o->n_addrs && *ret_n < ANNOUNCE_ADDRS_MAX; i++)
 		if ((o->addrs[i].link_index == o->uplink_index) == is_on_uplink)
 			list[(*ret_n)++] = o->addrs[i].addr;
 	return list;
@@ -242,12 +242,12 @@ static void add_bound_services(const struct overlaps *o, const struct listeners 
 static void list_bound_services(const struct overlaps *o, struct announce_status *status)
 {
 	struct listeners all;
-	struct error err = { 0 };
+	struct error err = {};
 	if (netlink_list_listeners(&all, &err) == 0 && all.n > 0) {
 		qsort(all.items, all.n, sizeof *all.items, compare_ports);
 		status->bound_services = memory_array(ANNOUNCE_ADDRS_MAX, sizeof *status->bound_services);
 	}
-	for (uint32_t first = 0, end = 0; status->bound_services != NULL && first < all.n; first = end) {
+	for (uint32_t first = 0, end = 0; status->bound_services != nullptr && first < all.n; first = end) {
 		while (end < all.n && all.items[end].port == all.items[first].port)
 			end++;
 		add_bound_services(o, &(struct listeners){ end - first, all.items + first }, status);

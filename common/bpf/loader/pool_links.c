@@ -26,7 +26,7 @@ void pool_links_fini(struct pool_links *p)
 // Returns the link's bit, or 0 if the link has no number.
 static uint32_t find_link_bit(const struct pool_links *p, const char *name)
 {
-	if (name == NULL || strcmp(name, p->node->uplink_interface) == 0)
+	if (name == nullptr || strcmp(name, p->node->uplink_interface) == 0)
 		return SHARED_UPLINK_BIT;
 	for (uint32_t i = 1; i < SHARED_LINKS_MAX; i++)
 		if (strcmp(p->items[i].name, name) == 0)
@@ -46,10 +46,10 @@ static uint32_t want_link(struct pool_links *p, const char *name)
 			vacant = i;
 	p->needs_update = true;
 	if (vacant == 0) {
-		(void)text_copy(p->excess, sizeof p->excess, name);
+		text_copy(p->excess, sizeof p->excess, name);
 		return 0;
 	}
-	(void)text_copy(p->items[vacant].name, sizeof p->items[vacant].name, name);
+	text_copy(p->items[vacant].name, sizeof p->items[vacant].name, name);
 	return 1u << vacant;
 }
 
@@ -76,18 +76,18 @@ static struct placement_use *lookup_use(const struct pool_links *p, const struct
 	for (uint32_t i = 0; i < p->n_uses; i++)
 		if (memcmp(&p->uses[i].placement, placement, sizeof *placement) == 0)
 			return &p->uses[i];
-	return NULL;
+	return nullptr;
 }
 
 static bool add_use(struct pool_links *p, const struct shared_placement *placement)
 {
 	struct placement_use *use = lookup_use(p, placement);
-	if (use != NULL) {
+	if (use != nullptr) {
 		use->n_vips++;
 		return true;
 	}
 	struct placement_use *grown = memory_grow(p->uses, p->n_uses, &p->uses_capacity, sizeof *grown);
-	if (grown == NULL) {
+	if (grown == nullptr) {
 		errno = ENOMEM;
 		return false;
 	}
@@ -100,7 +100,7 @@ static bool add_use(struct pool_links *p, const struct shared_placement *placeme
 static void remove_use(struct pool_links *p, const struct shared_placement *placement)
 {
 	struct placement_use *use = lookup_use(p, placement);
-	if (use == NULL || --use->n_vips > 0)
+	if (use == nullptr || --use->n_vips > 0)
 		return;
 	*use = p->uses[--p->n_uses];
 	p->needs_update = true;
@@ -118,7 +118,7 @@ static bool needs_placement(const struct store *store, const struct vip_config *
 bool pool_links_follow_vip(struct pool_links *p, const struct store *store, const struct ip_addr *vip)
 {
 	const struct vip_config *config = store_lookup_vip(store, vip);
-	const bool is_placed = config != NULL && needs_placement(store, config);
+	const bool is_placed = config != nullptr && needs_placement(store, config);
 	if (!p->is_active && is_placed && config->announced.is_by_pool)
 		p->is_active = p->needs_all = p->needs_update = true;
 	if (!p->is_active || (p->needs_all && is_placed))
@@ -149,12 +149,12 @@ bool pool_links_prune(struct pool_links *p, const struct store *store)
 {
 	const int fd = map_fd(p, "placements");
 	struct shared_prefix next;
-	for (int code = bpf_map_get_next_key(fd, NULL, &next); code == 0;) {
+	for (int code = bpf_map_get_next_key(fd, nullptr, &next); code == 0;) {
 		const struct shared_prefix key = next;
 		struct ip_addr vip;
 		memcpy(vip.bytes, &key.addr, sizeof vip.bytes);
 		code = bpf_map_get_next_key(fd, &key, &next);
-		if (store_lookup_vip(store, &vip) == NULL && !pool_links_follow_vip(p, store, &vip))
+		if (store_lookup_vip(store, &vip) == nullptr && !pool_links_follow_vip(p, store, &vip))
 			return false;
 	}
 	return true;
@@ -197,7 +197,7 @@ static bool falls_back_to_uplink(const struct pool_links *p, const struct vip_co
 	for (uint32_t i = 0; i < vip->announced.n_own; i++)
 		if (vip->announced.own[i].by == ADVERTISE_SEGMENT && vip->announced.own[i].n_interfaces > 0)
 			return false;
-	return find_on_link(p, &vip->vip) == NULL;
+	return find_on_link(p, &vip->vip) == nullptr;
 }
 
 static uint32_t find_segment_links(const struct pool_links *p, const struct vip_config *vip)
@@ -218,7 +218,7 @@ static uint32_t find_segment_links(const struct pool_links *p, const struct vip_
 struct vip_links pool_links_of_vip(const struct pool_links *p, const struct vip_config *vip)
 {
 	const struct shared_prefix key = { 128, shared_addr_of(&vip->vip) };
-	struct shared_placement placement = { 0 };
+	struct shared_placement placement = {};
 	(void)bpf_map_lookup_elem(map_fd(p, "placements"), &key, &placement);
 	placement.links &= find_segment_links(p, vip);
 	const uint32_t usable = placement.links & find_usable(p);
@@ -240,7 +240,7 @@ static struct ip_addr addr_of_socket(const void *addr, bool is_ip4)
 // `subnet` is all 0, and stays so unless the result is true.
 static bool read_subnet(const struct ifaddrs *a, struct machine_subnet *subnet)
 {
-	if (a->ifa_addr == NULL || a->ifa_netmask == NULL || (a->ifa_flags & (IFF_NOARP | IFF_LOOPBACK)) != 0)
+	if (a->ifa_addr == nullptr || a->ifa_netmask == nullptr || (a->ifa_flags & (IFF_NOARP | IFF_LOOPBACK)) != 0)
 		return false;
 	const bool is_ip4 = a->ifa_addr->sa_family == AF_INET;
 	if (!is_ip4 && a->ifa_addr->sa_family != AF_INET6)
@@ -253,7 +253,7 @@ static bool read_subnet(const struct ifaddrs *a, struct machine_subnet *subnet)
 	for (size_t i = is_ip4 ? 12 : 0; i < sizeof mask.bytes; i++)
 		subnet->own.bits += (uint8_t)__builtin_popcount(mask.bytes[i]);
 	const int n_name_bytes = (int)strcspn(a->ifa_name, ":"); // an address may have a label, such as eth1:0
-	(void)text_format(subnet->link, sizeof subnet->link, "%.*s", n_name_bytes, a->ifa_name);
+	text_format(subnet->link, sizeof subnet->link, "%.*s", n_name_bytes, a->ifa_name);
 	return true;
 }
 
@@ -264,13 +264,13 @@ static int read_subnets(struct pool_links *p, struct error *err)
 	uint32_t n = 0;
 	if (getifaddrs(&list) != 0)
 		return error_set(err, ERR_IO, "cannot list the machine's addresses: %s", strerror(errno));
-	for (const struct ifaddrs *a = list; a != NULL; a = a->ifa_next)
+	for (const struct ifaddrs *a = list; a != nullptr; a = a->ifa_next)
 		n_max++;
 	struct machine_subnet *subnets = memory_array(n_max, sizeof *subnets);
-	for (const struct ifaddrs *a = list; subnets != NULL && a != NULL; a = a->ifa_next)
+	for (const struct ifaddrs *a = list; subnets != nullptr && a != nullptr; a = a->ifa_next)
 		n += read_subnet(a, &subnets[n]);
 	freeifaddrs(list);
-	if (subnets == NULL)
+	if (subnets == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	p->needs_all |= n != p->n_subnets || (n > 0 && memcmp(subnets, p->subnets, n * sizeof *subnets) != 0);
 	memory_free(p->subnets);
@@ -294,8 +294,8 @@ static enum link_fault find_fault(const struct netlink_link *link, const char *n
 
 static void read_link(struct netlink *nl, struct pool_link *item)
 {
-	struct netlink_link link = { 0 };
-	const int code = netlink_get_link(nl, item->name, &link, NULL);
+	struct netlink_link link = {};
+	const int code = netlink_get_link(nl, item->name, &link, nullptr);
 	if (code != 0 && code != ERR_NOT_FOUND)
 		return;
 	item->index = link.index;
@@ -310,7 +310,7 @@ static void free_unwanted(struct pool_links *p)
 		wanted |= p->uses[i].placement.links;
 	for (uint32_t i = 1; i < SHARED_LINKS_MAX; i++)
 		if ((wanted >> i & 1) == 0)
-			p->items[i] = (struct pool_link){ 0 };
+			p->items[i] = (struct pool_link){};
 }
 
 int pool_links_read(struct pool_links *p, const struct store *store, struct error *err)
@@ -367,7 +367,7 @@ int pool_links_publish(struct pool_links *p, struct error *err)
 
 void pool_links_notify(struct pool_links *p)
 {
-	if (p->must_notify && p->on_change != NULL)
+	if (p->must_notify && p->on_change != nullptr)
 		p->on_change(p->listener);
 	p->must_notify = false;
 }
@@ -375,7 +375,7 @@ void pool_links_notify(struct pool_links *p)
 uint64_t pool_links_count_dropped(const struct pool_links *p)
 {
 	uint64_t n = 0;
-	if (p != NULL)
+	if (p != nullptr)
 		(void)bpf_map_lookup_elem(map_fd(p, "wrong_link"), &(uint32_t){ 0 }, &n);
 	return n;
 }
@@ -412,7 +412,7 @@ void pool_links_report(const struct pool_links *p, struct node_troubles *trouble
 	char objects[POOL_LINKS_REPORTED][NAME_BYTES];
 	uint32_t n = 0;
 	if (p->excess[0] != 0) {
-		(void)text_copy(objects[n++], NAME_BYTES, p->excess);
+		text_copy(objects[n++], NAME_BYTES, p->excess);
 		node_trouble_begin(troubles, TROUBLE_INTERFACE_UNUSABLE, p->excess,
 		                   "%s: the pools name more than %d further interfaces", effect, SHARED_LINKS_MAX - 1);
 	}
@@ -420,7 +420,7 @@ void pool_links_report(const struct pool_links *p, struct node_troubles *trouble
 		const struct pool_link *link = &p->published[i];
 		if ((links >> i & 1) == 0)
 			continue;
-		(void)text_copy(objects[n++], NAME_BYTES, link->name);
+		text_copy(objects[n++], NAME_BYTES, link->name);
 		node_trouble_begin(troubles, TROUBLE_INTERFACE_UNUSABLE, link->name, "%s: %s", effect, causes[link->fault]);
 	}
 	node_troubles_end_others(troubles, TROUBLE_INTERFACE_UNUSABLE, objects, n);

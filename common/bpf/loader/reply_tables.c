@@ -44,13 +44,13 @@ bool reply_tables_configure(struct reply_tables *r, struct shared_settings *sett
 
 static void *map_array(int fd, uint32_t n, size_t item_bytes)
 {
-	void *memory = mmap(NULL, n * item_bytes, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
-	return memory != MAP_FAILED ? memory : NULL;
+	void *memory = mmap(nullptr, n * item_bytes, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+	return memory != MAP_FAILED ? memory : nullptr;
 }
 
 static void unmap_array(void *memory, uint32_t n, size_t item_bytes)
 {
-	if (memory != NULL)
+	if (memory != nullptr)
 		munmap(memory, n * item_bytes);
 }
 
@@ -66,7 +66,7 @@ bool reply_tables_map(struct reply_tables *r, uint64_t clock_offset_ns)
 	t->loaded = reply_tables_read_clock(r);
 	t->small = map_array(map_fd(r, "small_records"), RECORD_SMALL_BLOCKS, sizeof *t->small);
 	t->signs = map_array(map_fd(r, "record_signs"), record_count_signs(t->n_large), sizeof *t->signs);
-	return t->small != NULL && t->signs != NULL;
+	return t->small != nullptr && t->signs != nullptr;
 }
 
 void reply_tables_fini(struct reply_tables *r)
@@ -79,7 +79,7 @@ void reply_tables_fini(struct reply_tables *r)
 		close(r->aliases_fd);
 	if (r->large_fd != 0)
 		close(r->large_fd);
-	*r = (struct reply_tables){ 0 };
+	*r = (struct reply_tables){};
 }
 
 // ---- Tables that come when they are needed ----
@@ -98,7 +98,7 @@ int reply_tables_expect_aliases(struct reply_tables *r, struct error *err)
 	const uint32_t n_entries = 3 * REPLY_TABLES_ALIASED_FLOWS + r->n_spare; // one of each kind
 	long_work_begin();
 	const int fd = bpf_map_create(BPF_MAP_TYPE_LRU_HASH, "aliased", sizeof(struct shared_tuple),
-	                              sizeof(struct shared_alias), n_entries, NULL);
+	                              sizeof(struct shared_alias), n_entries, nullptr);
 	const int code = fd < 0 ? fd : bpf_map_update_elem(holder_fd, &(uint32_t){ 0 }, &fd, BPF_ANY);
 	long_work_end();
 	if (code == 0)
@@ -121,10 +121,10 @@ static int add_large_part(struct reply_tables *r)
 			return -fd;
 		r->large_fd = fd;
 	}
-	if (r->records.large == NULL)
+	if (r->records.large == nullptr)
 		__atomic_store_n(&r->records.large, map_array(r->large_fd, r->records.n_large, sizeof *r->records.large),
 		                 __ATOMIC_RELEASE);
-	if (r->records.large == NULL)
+	if (r->records.large == nullptr)
 		return errno;
 	const volatile uint8_t *bytes = (const uint8_t *)r->records.large;
 	for (size_t i = 0; i < r->records.n_large * sizeof *r->records.large; i += PAGE_BYTES_MIN)
@@ -134,7 +134,7 @@ static int add_large_part(struct reply_tables *r)
 
 int reply_tables_grow(struct reply_tables *r, uint32_t now, struct error *err)
 {
-	if (r->object == NULL || r->has_grown || !record_table_is_crowded(&r->records, now))
+	if (r->object == nullptr || r->has_grown || !record_table_is_crowded(&r->records, now))
 		return 0;
 	long_work_begin();
 	const int cause = add_large_part(r);
@@ -161,7 +161,7 @@ static void on_restored(struct reply_tables *r, uint32_t place)
 	if (r->aliases_fd != 0)
 		restore_delivery(r, &record_table_at(&r->records, place)->tuple);
 	if (!r->has_tried_to_grow && ++r->n_restored % RESTORED_PER_CHECK == 0)
-		(void)!reply_tables_grow(r, r->records.loaded, NULL); // the next check reports a failure
+		(void)!reply_tables_grow(r, r->records.loaded, nullptr); // the next check reports a failure
 }
 
 uint32_t reply_tables_restore(struct reply_tables *r, const struct shared_tuple *tuple, bool is_established)

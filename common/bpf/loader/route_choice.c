@@ -23,7 +23,7 @@ const struct route_link *route_choice_find_link(const struct route_facts *f, uin
 	for (uint32_t i = 0; i < f->n_links; i++)
 		if (f->links[i].index == index)
 			return &f->links[i];
-	return NULL;
+	return nullptr;
 }
 
 bool route_choice_is_plain(const struct route_facts *f, const struct ip_prefix *prefix)
@@ -84,10 +84,10 @@ static bool is_better(const struct netlink_route *a, const struct netlink_route 
 // Returns the best route by the uplink that covers the prefix, whatever its metric and table.
 static const struct netlink_route *find_uplink_route(const struct route_facts *f, const struct ip_prefix *prefix)
 {
-	const struct netlink_route *best = NULL;
+	const struct netlink_route *best = nullptr;
 	for (const struct netlink_route *r = f->routes; r < f->routes + f->n_routes; r++)
 		if (r->link_index == f->uplink && r->dst.bits <= prefix->bits && ip_prefix_contains(&r->dst, &prefix->addr) &&
-		    (best == NULL || is_better(r, best)))
+		    (best == nullptr || is_better(r, best)))
 			best = r;
 	return best;
 }
@@ -105,16 +105,16 @@ struct shared_route route_choice_make(const struct route_facts *f, const struct 
 	const bool is_ip4 = ip_addr_is_v4(&prefix->addr);
 	const struct route_link *other = route_choice_find_link(f, reply->link_index);
 	const struct netlink_route *by_uplink = find_uplink_route(f, prefix);
-	struct shared_route choice = { .is_dead_end = other == NULL && reply->link_index != f->uplink };
-	if (other != NULL && (is_ip4 ? f->has_strict_rp_filter : f->has_strict_rp_filter6)) {
+	struct shared_route choice = { .is_dead_end = other == nullptr && reply->link_index != f->uplink };
+	if (other != nullptr && (is_ip4 ? f->has_strict_rp_filter : f->has_strict_rp_filter6)) {
 		choice.arrival = other->index;
 		memcpy(choice.arrival_mac, other->mac, sizeof choice.arrival_mac);
 	}
 	// A VIP's packets leave by the uplink if they can, since routers expect them there. An IPv6 lookup takes the
 	// interface only as a hint, so it would find the other link's gateway.
-	if (by_uplink == NULL && other != NULL)
+	if (by_uplink == nullptr && other != nullptr)
 		set_exit(&choice, reply);
-	else if (by_uplink != NULL && (by_uplink->table != RT_TABLE_MAIN || (!is_ip4 && other != NULL)))
+	else if (by_uplink != nullptr && (by_uplink->table != RT_TABLE_MAIN || (!is_ip4 && other != nullptr)))
 		set_exit(&choice, by_uplink);
 	return choice;
 }

@@ -150,7 +150,7 @@ static int restore_routes(struct shared_uplink *u, uint32_t *repaired, struct er
 {
 	for (int is_ip6 = 0; u->machine.peer != 0 && is_ip6 < 2; is_ip6++) {
 		const struct ip_prefix *own = node_config_address(u->node, is_ip6);
-		if (own == NULL || !netlink_is_local(u->nl, &own->addr))
+		if (own == nullptr || !netlink_is_local(u->nl, &own->addr))
 			continue;
 		const struct netlink_route route = { .dst = { u->hairpins[is_ip6], is_ip6 ? 128 : 32 },
 			                                 .source = own->addr,
@@ -159,7 +159,7 @@ static int restore_routes(struct shared_uplink *u, uint32_t *repaired, struct er
 			                                 .protocol = NETLINK_PROTOCOL_STATIC };
 		bool is_added = false;
 		if (netlink_ensure_route(u->nl, &route, &is_added, err) != 0 ||
-		    netlink_change_routes(u->nl, &route, 1, NULL, 0, err) != 0)
+		    netlink_change_routes(u->nl, &route, 1, nullptr, 0, err) != 0)
 			return err->code;
 		*repaired |= is_added ? REPAIRED_ROUTES : 0;
 	}
@@ -180,7 +180,7 @@ static int set_network_routes(struct netlink *nl, const struct netlink_route *wa
 		for (uint32_t i = 0; i < n_wanted; i++)
 			is_wanted |= ip_prefix_compare(&r->dst, &wanted[i].dst) == 0 && r->link_index == wanted[i].link_index;
 		if (!is_wanted)
-			code = netlink_change_routes(nl, NULL, 0, r, 1, err);
+			code = netlink_change_routes(nl, nullptr, 0, r, 1, err);
 	}
 	memory_free(present);
 	for (uint32_t i = 0; code == 0 && i < n_wanted; i++) {
@@ -196,11 +196,11 @@ static int restore_network_routes(struct shared_uplink *u, uint32_t *repaired, s
 {
 	struct netlink_route wanted[LIMIT_NETWORK_PREFIXES];
 	uint32_t n = 0;
-	if (u->store == NULL || !u->node->uplink_is_shared)
+	if (u->store == nullptr || !u->node->uplink_is_shared)
 		return 0;
 	const struct cluster_settings *s = &u->store->settings;
 	for (uint32_t i = 0; s->announces_on_segment && i < s->n_network_prefixes; i++)
-		if (node_config_address(u->node, !ip_addr_is_v4(&s->network_prefixes[i].addr)) != NULL)
+		if (node_config_address(u->node, !ip_addr_is_v4(&s->network_prefixes[i].addr)) != nullptr)
 			wanted[n++] = (struct netlink_route){ .dst = s->network_prefixes[i],
 				                                  .link_index = u->link.index,
 				                                  .table = NETLINK_TABLE_MAIN,
@@ -242,7 +242,7 @@ static int restore(struct shared_uplink *u, uint32_t *repaired, struct error *er
 static bool is_same_link(const struct shared_uplink *u)
 {
 	struct netlink_link link;
-	const int code = netlink_get_link(u->nl, u->node->uplink_interface, &link, NULL);
+	const int code = netlink_get_link(u->nl, u->node->uplink_interface, &link, nullptr);
 	if (code != 0)
 		return code != ERR_NOT_FOUND;
 	return link.index == u->link.index && link.mtu == u->link.mtu &&
@@ -253,7 +253,7 @@ static bool is_same_link(const struct shared_uplink *u)
 static void guard_link(const struct shared_uplink *u, uint32_t link_index, const char *uplink)
 {
 	struct netlink_link link;
-	if (u->role != ROLE_AGENT || netlink_get_link_at(u->nl, link_index, &link, NULL) != 0)
+	if (u->role != ROLE_AGENT || netlink_get_link_at(u->nl, link_index, &link, nullptr) != 0)
 		return;
 	if (link.index != u->link.index || memcmp(link.mac, u->link.mac, sizeof link.mac) != 0)
 		other_links_guard(&u->other_links, &link, strcmp(link.name, uplink) == 0);
@@ -267,7 +267,7 @@ void shared_uplink_guard_link(void *uplink, uint32_t link_index)
 
 static bool needs_ip6(const struct shared_uplink *u)
 {
-	return !ip_addr_is_v4(&u->node->address.addr) || (u->store != NULL && store_has_ip6_vip(u->store));
+	return !ip_addr_is_v4(&u->node->address.addr) || (u->store != nullptr && store_has_ip6_vip(u->store));
 }
 
 static int check_addresses(struct shared_uplink *u, struct error *err)
@@ -276,7 +276,7 @@ static int check_addresses(struct shared_uplink *u, struct error *err)
 	u->needed_ip6 = needs_ip6(u);
 	for (int is_ip6 = 0; is_ip6 <= u->needed_ip6; is_ip6++) {
 		const struct ip_prefix *own = node_config_address(u->node, is_ip6);
-		if (own != NULL && !netlink_is_local(u->nl, &own->addr))
+		if (own != nullptr && !netlink_is_local(u->nl, &own->addr))
 			return error_set(err, ERR_INVALID, "the machine does not have the address %s",
 			                 ip_addr_format(&own->addr, text));
 	}
@@ -328,9 +328,9 @@ static void sample_nic(struct shared_uplink *u)
 {
 	struct netlink *nl;
 	struct netlink_link link;
-	if (netlink_open(&nl, NULL) != 0)
+	if (netlink_open(&nl, nullptr) != 0)
 		return;
-	if (netlink_get_link_at(nl, u->link.index, &link, NULL) == 0)
+	if (netlink_get_link_at(nl, u->link.index, &link, nullptr) == 0)
 		u->sampled_nic = (struct nic_counts){ clock_ms(CLOCK_MONOTONIC), link.rx_packets, link.rx_missed };
 	netlink_close(nl);
 }
@@ -361,7 +361,7 @@ bool shared_uplink_review(void *uplink, struct node_troubles *troubles)
 	other_links_poll(&u->other_links, troubles, clock_ms(CLOCK_MONOTONIC));
 	border_poll(&u->border, &u->filter_set, troubles, clock_ms(CLOCK_MONOTONIC));
 	const bool has_new_hooks = u->has_taken_over ? hook_watch_review(&u->hooks, troubles) : u->hooks.has_new_lists;
-	const bool fails_to_grow = !u->has_failed_to_grow && grow_reply_tables(u, NULL) != 0;
+	const bool fails_to_grow = !u->has_failed_to_grow && grow_reply_tables(u, nullptr) != 0;
 	u->has_failed_to_grow |= fails_to_grow;
 	const bool has_xdp_changed = xdp_review(u->xdp, troubles);
 	if (u->pool_links.needs_update || u->pool_links.must_notify || u->other_links.link_routes_failure.code != 0)
@@ -380,13 +380,13 @@ static void note_outcome(struct shared_uplink *u, bool is_done)
 
 void shared_uplink_follow_vip(struct shared_uplink *u, const struct store *store, const struct ip_addr *vip)
 {
-	if (u == NULL)
+	if (u == nullptr)
 		return;
 	const bool is_wanted = address_sets_want_vip(u->role, store, vip);
 	if (!is_wanted) // the filters must never have the VIP without its overlap
 		note_outcome(u, filter_set_put(&u->filter_set, ADDRESS_SET_VIPS, vip, 0));
 	if (u->node->uplink_is_shared) {
-		note_outcome(u, overlaps_follow_vip(&u->overlaps, store, vip, u->store != NULL));
+		note_outcome(u, overlaps_follow_vip(&u->overlaps, store, vip, u->store != nullptr));
 		note_outcome(u, pool_links_follow_vip(&u->pool_links, store, vip));
 	}
 	note_outcome(u, address_sets_follow_vip(&u->filter_set, u->role, store, vip));
@@ -401,13 +401,13 @@ static uint32_t bits_in_list(const struct ip_addr *addr, const void *user)
 {
 	const struct prefix_list *list = user;
 	const struct ip_prefix *p = bsearch(addr, list->items, list->n, sizeof *p, ip_addr_compare_items);
-	return p == NULL ? 0 : ip_addr_is_v4(addr) ? 96u + p->bits : p->bits;
+	return p == nullptr ? 0 : ip_addr_is_v4(addr) ? 96u + p->bits : p->bits;
 }
 
 static void replace_set(struct shared_uplink *u, enum address_set_id set, const struct ip_prefix *sorted, uint32_t n)
 {
 	const struct prefix_list list = { sorted, n };
-	if (u == NULL)
+	if (u == nullptr)
 		return;
 	for (uint32_t i = 0; i < n; i++)
 		note_outcome(u, filter_set_put(&u->filter_set, set, &sorted[i].addr, bits_in_list(&sorted[i].addr, &list)));
@@ -427,10 +427,10 @@ void shared_uplink_set_relayed(struct shared_uplink *u, const struct ip_prefix *
 
 void shared_uplink_commit(struct shared_uplink *u, const struct store *store, bool is_all)
 {
-	struct error err = { 0 };
-	if (u == NULL)
+	struct error err = {};
+	if (u == nullptr)
 		return;
-	const bool is_first = u->store == NULL;
+	const bool is_first = u->store == nullptr;
 	u->store = store;
 	long_work_begin();
 	if (is_all || is_first) {
@@ -441,7 +441,7 @@ void shared_uplink_commit(struct shared_uplink *u, const struct store *store, bo
 			shared_uplink_follow_vip(u, store, &store_vip(store, i)->vip);
 		if (u->role == ROLE_AGENT) // the change of a mux concerns everything
 			note_outcome(u, address_sets_follow_muxes(&u->filter_set, store));
-		(void)restore_network_routes(u, &(uint32_t){ 0 }, NULL); // the next repair reports a failure
+		(void)restore_network_routes(u, &(uint32_t){ 0 }, nullptr); // the next repair reports a failure
 	}
 	if (u->pool_links.needs_update) // the next repair reports a failure
 		(void)update_other_links(u, &(uint32_t){ 0 }, &err);
@@ -467,8 +467,8 @@ static uint32_t fetch_from_predecessor(struct shared_uplink *u, uint16_t format)
 
 void shared_uplink_take_over(struct shared_uplink *u)
 {
-	struct error err = { 0 };
-	if (u == NULL || u->has_taken_over || u->is_stopping)
+	struct error err = {};
+	if (u == nullptr || u->has_taken_over || u->is_stopping)
 		return;
 	u->has_taken_over = true;
 	long_work_begin();
@@ -485,7 +485,7 @@ void shared_uplink_take_over(struct shared_uplink *u)
 static int assign_addresses(struct netlink *nl, const struct assigned_address *list, uint32_t n, struct error *err)
 {
 	const uint32_t link_index = if_nametoindex(SHARED_MACHINE_PORT SHARED_PEER_SUFFIX);
-	struct netlink_addr *own = NULL;
+	struct netlink_addr *own = nullptr;
 	uint32_t n_own = 0;
 	int code = netlink_list_machine_addrs(nl, &own, &n_own, err);
 	for (const struct netlink_addr *a = own; code == 0 && a < own + n_own; a++) {
@@ -510,7 +510,7 @@ static int assign_addresses(struct netlink *nl, const struct assigned_address *l
 
 int shared_uplink_assign(struct shared_uplink *u, const struct assigned_address *list, uint32_t n, struct error *err)
 {
-	if (u == NULL || (n == 0 && u->has_no_assigned_address))
+	if (u == nullptr || (n == 0 && u->has_no_assigned_address))
 		return 0;
 	const int code = assign_addresses(u->nl, list, n, err);
 	u->has_no_assigned_address = code == 0 && n == 0;
@@ -539,7 +539,7 @@ static bool may_be_pool_link(const struct shared_uplink *u, uint32_t link_index)
 	struct netlink_link link;
 	if (u->has_taken_over || link_setup_find_filter(at) == 0)
 		return false;
-	return netlink_get_link_at(u->nl, link_index, &link, NULL) == 0 && link.master_index == 0;
+	return netlink_get_link_at(u->nl, link_index, &link, nullptr) == 0 && link.master_index == 0;
 }
 
 static bool needs_filters(const struct shared_uplink *u, uint32_t link_index)
@@ -554,12 +554,12 @@ static int remove_filters(struct netlink *nl, enum node_role role, const struct 
 {
 	struct if_nameindex *links = if_nameindex();
 	int code = 0;
-	if (links == NULL)
+	if (links == nullptr)
 		return error_set(err, ERR_IO, "cannot list the interfaces: %s", strerror(errno));
 	for (const struct if_nameindex *l = links; code == 0 && l->if_index != 0; l++) {
-		if (role == ROLE_MUX && (spared == NULL || l->if_index != spared->link.index))
+		if (role == ROLE_MUX && (spared == nullptr || l->if_index != spared->link.index))
 			code = xdp_remove(nl, l->if_index, err);
-		if (spared != NULL && needs_filters(spared, l->if_index))
+		if (spared != nullptr && needs_filters(spared, l->if_index))
 			continue;
 		if (code == 0)
 			code = tcx_remove(l->if_index, shared_role_of(role), err);
@@ -573,9 +573,9 @@ static int remove_filters(struct netlink *nl, enum node_role role, const struct 
 int shared_uplink_remove(struct netlink *nl, enum node_role role, struct error *err)
 {
 	const bool is_last = if_nametoindex(port_of(role == ROLE_MUX ? ROLE_AGENT : ROLE_MUX)) == 0;
-	int code = remove_filters(nl, role, NULL, err);
+	int code = remove_filters(nl, role, nullptr, err);
 	if (code == 0 && is_last)
-		code = set_network_routes(nl, NULL, 0, NULL, err);
+		code = set_network_routes(nl, nullptr, 0, nullptr, err);
 	if (code == 0 && role == ROLE_AGENT)
 		code = link_setup_remove_veth(nl, SHARED_MACHINE_PORT, err);
 	return code != 0 ? code : link_setup_remove_veth(nl, port_of(role), err);
@@ -605,12 +605,12 @@ int shared_uplink_release(struct netlink *nl, enum node_role role, struct error 
 		return error_set(err, ERR_IO, "only root can change the filters of another process");
 	struct if_nameindex *links = if_nameindex();
 	int code = 0;
-	if (links == NULL)
+	if (links == nullptr)
 		return error_set(err, ERR_IO, "cannot list the interfaces: %s", strerror(errno));
 	for (const struct if_nameindex *l = links; code == 0 && l->if_index != 0; l++)
 		code = clear_sets(l->if_index, err);
 	if_freenameindex(links);
-	return code != 0 ? code : assign_addresses(nl, NULL, 0, err); // no filter hides them from ARP any more
+	return code != 0 ? code : assign_addresses(nl, nullptr, 0, err); // no filter hides them from ARP any more
 }
 
 static int read_link(struct shared_uplink *u, struct error *err)
@@ -620,7 +620,7 @@ static int read_link(struct shared_uplink *u, struct error *err)
 		return err->code;
 	if (!u->link.is_ethernet)
 		return error_set(err, ERR_INVALID, "it is not an Ethernet interface");
-	if (u->link.master_index != 0 && if_indextoname(u->link.master_index, master) != NULL)
+	if (u->link.master_index != 0 && if_indextoname(u->link.master_index, master) != nullptr)
 		return error_set(err, ERR_INVALID, "it belongs to %s: name the interface that has the machine's address",
 		                 master);
 	if (u->node->mtu > u->link.mtu)
@@ -647,9 +647,9 @@ static int load(struct shared_uplink *u, uint32_t max_flows, struct error *err)
 	u->hairpins[1] = hairpin6;
 	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
 		const struct ip_prefix *own = node_config_address(u->node, is_ip6);
-		settings.own[is_ip6] = shared_addr_of(own != NULL ? &own->addr : &u->node->address.addr);
+		settings.own[is_ip6] = shared_addr_of(own != nullptr ? &own->addr : &u->node->address.addr);
 		settings.hairpin[is_ip6] = shared_addr_of(&u->hairpins[is_ip6]);
-		if (own != NULL)
+		if (own != nullptr)
 			u->overlaps.own[is_ip6] = own->addr;
 	}
 	if (getrandom(&settings.link_secret, sizeof settings.link_secret, 0) < 0)
@@ -703,7 +703,7 @@ static int learn_gateways(const struct shared_uplink *u, struct node_config *nod
 void shared_uplink_fetch_reports(void *uplink)
 {
 	struct shared_uplink *u = uplink;
-	const uint32_t n = u != NULL ? fetch_from_predecessor(u, CACHE_REPORT_FORMAT) : 0;
+	const uint32_t n = u != nullptr ? fetch_from_predecessor(u, CACHE_REPORT_FORMAT) : 0;
 	if (n > 0)
 		log_info("reports-fetched", "n=%u text=\"packets that the kernel has carried since the last agent ended\"", n);
 }
@@ -711,7 +711,7 @@ void shared_uplink_fetch_reports(void *uplink)
 // The driver may reset the link, so this precedes the mux's first announcement.
 static int set_up_xdp(struct shared_uplink *u, struct error *err)
 {
-	if (u->xdp == NULL)
+	if (u->xdp == nullptr)
 		return xdp_remove(u->nl, u->link.index, err);
 	xdp_start(u->xdp);
 	return 0;
@@ -748,7 +748,7 @@ static int set_up(struct shared_uplink *u, uint32_t max_flows, struct error *err
 		code = link_setup_make_veth(u->nl, SHARED_MACHINE_PORT, true, &u->machine, err);
 	if (code == 0 && u->node->uplink_xdp) {
 		u->xdp = xdp_create(u->nl, &u->filter_set, &u->link, !u->node->uplink_is_shared);
-		code = u->xdp != NULL ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
+		code = u->xdp != nullptr ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
 	}
 	if (code == 0)
 		code = load(u, max_flows, err);
@@ -757,7 +757,7 @@ static int set_up(struct shared_uplink *u, uint32_t max_flows, struct error *err
 	if (code == 0) // an earlier process may have shared another interface
 		code = remove_filters(u->nl, u->role, u, err);
 	if (code == 0) // the first repair reports a failure
-		(void)!link_setup_disable_lro(u->nl, u->link.name, &(bool){ false }, NULL);
+		(void)!link_setup_disable_lro(u->nl, u->link.name, &(bool){ false }, nullptr);
 	if (code == 0 && u->role == ROLE_MUX)
 		code = set_up_xdp(u, err);
 	u->hooks = (struct hook_watch){ u->link.name, u->link.index, .activity_fd = u->filter_set.activity_fd };
@@ -769,14 +769,14 @@ int shared_uplink_create(struct node_config *node, enum node_role role, const st
 {
 	const bool is_alone = shared_uplink_claim_role(role);
 	const bool has_filters = node_config_has_filters(node);
-	*ret_uplink = NULL;
+	*ret_uplink = nullptr;
 	if (!has_filters && (!is_alone || if_nametoindex(port_of(role)) == 0))
 		return 0;
 	if (!is_alone)
 		return error_set(err, ERR_CONFLICT, "uplink: another %s runs on this machine", port_of(role));
 	struct shared_uplink *u = memory_copy(
 		&(struct shared_uplink){ .node = node, .role = role, .builds = builds, .multicast_fd = -1 }, sizeof *u);
-	if (u == NULL)
+	if (u == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	int code = netlink_open(&u->nl, err);
 	if (code == 0)
@@ -801,7 +801,7 @@ int shared_uplink_create(struct node_config *node, enum node_role role, const st
 
 void shared_uplink_destroy(struct shared_uplink *u)
 {
-	if (u == NULL)
+	if (u == nullptr)
 		return;
 	if (u->multicast_fd >= 0)
 		close(u->multicast_fd);
@@ -816,17 +816,17 @@ void shared_uplink_destroy(struct shared_uplink *u)
 
 struct filter_set *shared_uplink_steering(struct shared_uplink *u)
 {
-	return u != NULL ? &u->filter_set : NULL;
+	return u != nullptr ? &u->filter_set : nullptr;
 }
 
 const struct xdp *shared_uplink_xdp(const struct shared_uplink *u)
 {
-	return u != NULL ? u->xdp : NULL;
+	return u != nullptr ? u->xdp : nullptr;
 }
 
 const struct nic_counts *shared_uplink_nic_counts(const struct shared_uplink *u)
 {
-	return u != NULL && !u->node->uplink_is_shared ? &u->nic : NULL;
+	return u != nullptr && !u->node->uplink_is_shared ? &u->nic : nullptr;
 }
 
 struct ip_addr shared_uplink_hairpin(const struct shared_uplink *u, bool is_ip6)
@@ -836,12 +836,12 @@ struct ip_addr shared_uplink_hairpin(const struct shared_uplink *u, bool is_ip6)
 
 const struct cache_memory *shared_uplink_cache(const struct shared_uplink *u)
 {
-	return u != NULL && u->filter_set.cache.n_sets != 0 ? &u->filter_set.cache : NULL;
+	return u != nullptr && u->filter_set.cache.n_sets != 0 ? &u->filter_set.cache : nullptr;
 }
 
 int shared_uplink_vm_filter(const struct shared_uplink *u)
 {
-	return shared_uplink_cache(u) != NULL ? u->filter_set.filters[FILTER_FROM_VM].fd : 0;
+	return shared_uplink_cache(u) != nullptr ? u->filter_set.filters[FILTER_FROM_VM].fd : 0;
 }
 
 bool shared_uplink_is_bypassed(uint32_t link_index)
@@ -853,17 +853,17 @@ bool shared_uplink_is_bypassed(uint32_t link_index)
 
 const struct overlaps *shared_uplink_overlaps(const struct shared_uplink *u)
 {
-	return u != NULL && u->node->uplink_is_shared ? &u->overlaps : NULL;
+	return u != nullptr && u->node->uplink_is_shared ? &u->overlaps : nullptr;
 }
 
 const struct pool_links *shared_uplink_pool_links(const struct shared_uplink *u)
 {
-	return u != NULL && u->node->uplink_is_shared ? &u->pool_links : NULL;
+	return u != nullptr && u->node->uplink_is_shared ? &u->pool_links : nullptr;
 }
 
 void shared_uplink_watch_links(struct shared_uplink *u, void (*on_change)(void *listener), void *listener)
 {
-	if (u == NULL)
+	if (u == nullptr)
 		return;
 	u->pool_links.on_change = on_change;
 	u->pool_links.listener = listener;

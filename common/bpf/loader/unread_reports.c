@@ -4,6 +4,7 @@
 #include <linux/filter.h>
 #include <linux/if_ether.h>
 #include <netpacket/packet.h>
+#include <stdcountof.h>
 #include <sys/socket.h>
 #include <sys/time.h>
 #include <unistd.h>
@@ -30,7 +31,7 @@ static bool listen_for_answers(int fd, uint32_t port_index)
 		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, CACHE_REQUEST_TYPE, 0, 1),
 		BPF_STMT(BPF_RET | BPF_K, sizeof(struct cache_request)), BPF_STMT(BPF_RET | BPF_K, 0)
 	};
-	const struct sock_fprog filter = { sizeof only_answers / sizeof *only_answers, only_answers };
+	const struct sock_fprog filter = { countof(only_answers), only_answers };
 	const struct sockaddr_ll port = { .sll_family = AF_PACKET,
 		                              .sll_protocol = htons(ETH_P_ALL),
 		                              .sll_ifindex = (int)port_index };

@@ -6,6 +6,7 @@
 #include <linux/capability.h>
 #include <linux/if_ether.h>
 #include <net/if.h>
+#include <stdcountof.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -65,7 +66,7 @@ static void close_hook(struct hook *h)
 static bool load_hook(struct hook *h, uint32_t flags)
 {
 	close_hook(h);
-	h->array_fd = bpf_map_create(BPF_MAP_TYPE_PROG_ARRAY, ARRAY_NAME, sizeof(uint32_t), sizeof(uint32_t), 1, NULL);
+	h->array_fd = bpf_map_create(BPF_MAP_TYPE_PROG_ARRAY, ARRAY_NAME, sizeof(uint32_t), sizeof(uint32_t), 1, nullptr);
 	if (h->array_fd < 0)
 		return false;
 	// bpf_tail_call(context, &array, 0); return XDP_PASS;
@@ -78,8 +79,7 @@ static bool load_hook(struct hook *h, uint32_t flags)
 		{ .code = BPF_JMP | BPF_EXIT },
 	};
 	LIBBPF_OPTS(bpf_prog_load_opts, options, .expected_attach_type = BPF_XDP, .prog_flags = flags);
-	h->fd =
-		bpf_prog_load(BPF_PROG_TYPE_XDP, XDP_HOOK_NAME, "Apache-2.0", steps, sizeof steps / sizeof *steps, &options);
+	h->fd = bpf_prog_load(BPF_PROG_TYPE_XDP, XDP_HOOK_NAME, "Apache-2.0", steps, countof(steps), &options);
 	struct bpf_prog_info info;
 	uint32_t n_bytes = sizeof info;
 	memset(&info, 0, sizeof info);
@@ -118,7 +118,7 @@ static int record_hooks(const struct xdp *x, uint32_t replaced_id, struct error 
 {
 	char alias[NETLINK_ALIAS_BYTES];
 	const uint32_t id = x->hook.id;
-	(void)text_format(alias, sizeof alias, XDP_HOOK_NAME ",%u,%u," MTU_RECORD, id, replaced_id, id, x->link.mtu);
+	text_format(alias, sizeof alias, XDP_HOOK_NAME ",%u,%u," MTU_RECORD, id, replaced_id, id, x->link.mtu);
 	return netlink_set_alias(x->nl, if_nametoindex(SHARED_MUX_PORT), alias, err);
 }
 
@@ -129,7 +129,7 @@ static bool suits_mtu(const struct xdp *x, uint32_t id)
 	char alias[NETLINK_ALIAS_BYTES];
 	char record[NETLINK_ALIAS_BYTES];
 	netlink_get_alias(x->nl, if_nametoindex(SHARED_MUX_PORT), alias);
-	(void)text_format(record, sizeof record, MTU_RECORD, id, x->link.mtu);
+	text_format(record, sizeof record, MTU_RECORD, id, x->link.mtu);
 	for (struct list_reader l = { .rest = alias }; list_next(&l);)
 		if (strcmp(l.item, record) == 0)
 			return true;
@@ -146,7 +146,7 @@ static bool is_hook(struct netlink *nl, uint32_t program_id)
 static uint32_t find_program(struct netlink *nl, uint32_t link_index)
 {
 	struct netlink_link link;
-	return netlink_get_link_at(nl, link_index, &link, NULL) == 0 ? link.xdp.id : 0;
+	return netlink_get_link_at(nl, link_index, &link, nullptr) == 0 ? link.xdp.id : 0;
 }
 
 int xdp_remove(struct netlink *nl, uint32_t link_index, struct error *err)
@@ -186,7 +186,7 @@ static int check_vlan_tags(const char *name, const struct tag_kind *kind, struct
 		const char *nic = is_bond ? bond.members[i].name : name;
 		const size_t n = strlen(nics);
 		if (inspect_uses_offload(nic, kind->offload))
-			(void)text_format(nics + n, sizeof nics - n, "%s%s", n > 0 ? ", " : "", nic);
+			text_format(nics + n, sizeof nics - n, "%s%s", n > 0 ? ", " : "", nic);
 	}
 	if (nics[0] == '\0')
 		return 0;
@@ -205,7 +205,7 @@ static int check_link(const struct xdp *x, struct link_facts facts, struct error
 	if (facts.loses_frames)
 		return error_set(err, ERR_INVALID, "%s is a veth, which needs GRO at its peer and Linux 6.3", name);
 	int code = 0;
-	for (size_t i = 0; code == 0 && i < sizeof tag_kinds / sizeof *tag_kinds; i++)
+	for (size_t i = 0; code == 0 && i < countof(tag_kinds); i++)
 		if (netlink_has_vlans(x->nl, x->link.index, tag_kinds[i].ether_type))
 			code = check_vlan_tags(name, &tag_kinds[i], err);
 	return code;
@@ -240,10 +240,10 @@ static void set_active(struct xdp *x, bool is_active)
 // A hook that may not forward stays attached, which spares the link two resets.
 void xdp_restore(struct xdp *x, bool may_forward, uint32_t *repaired)
 {
-	if (x == NULL)
+	if (x == nullptr)
 		return;
 	x->restored = read_facts(x->nl, &x->link);
-	x->blocker = (struct error){ 0 };
+	x->blocker = (struct error){};
 	const bool is_possible = check_link(x, x->restored, &x->blocker) == 0;
 	const uint32_t present_id = x->restored.program_id;
 	if (is_possible && present_id != x->hook.id && attach_hook(x, present_id, &x->blocker) == 0) {
@@ -256,7 +256,7 @@ void xdp_restore(struct xdp *x, bool may_forward, uint32_t *repaired)
 void xdp_sample(struct xdp *x)
 {
 	struct netlink *nl;
-	if (x == NULL || netlink_open(&nl, NULL) != 0)
+	if (x == nullptr || netlink_open(&nl, nullptr) != 0)
 		return;
 	x->sampled = read_facts(nl, &x->link);
 	netlink_close(nl);
@@ -265,7 +265,7 @@ void xdp_sample(struct xdp *x)
 // On a dedicated NIC whose driver refuses XDP, tc is still the fastest choice, so there is nothing to repair.
 bool xdp_review(struct xdp *x, struct node_troubles *troubles)
 {
-	if (x == NULL)
+	if (x == nullptr)
 		return false;
 	if (x->blocker.code != 0 && !(x->is_dedicated && x->refusal.code != 0))
 		node_trouble_begin(troubles, TROUBLE_NO_XDP, "uplink", "the mux uses tc, since %s", x->blocker.text);
@@ -276,18 +276,18 @@ bool xdp_review(struct xdp *x, struct node_troubles *troubles)
 
 bool xdp_is_active(const struct xdp *x)
 {
-	return x != NULL && x->is_active;
+	return x != nullptr && x->is_active;
 }
 
 uint64_t xdp_count_packets(const struct xdp *x)
 {
-	const int n_cpus = x != NULL ? libbpf_num_possible_cpus() : 0;
+	const int n_cpus = x != nullptr ? libbpf_num_possible_cpus() : 0;
 	if (n_cpus <= 0)
 		return 0;
 	const int fd = bpf_object__find_map_fd_by_name(x->filter_set->object, "xdp_packets");
 	uint64_t *counts = memory_array((size_t)n_cpus, sizeof *counts);
 	uint64_t sum = 0;
-	if (counts != NULL && bpf_map_lookup_elem(fd, &(uint32_t){ 0 }, counts) == 0)
+	if (counts != nullptr && bpf_map_lookup_elem(fd, &(uint32_t){ 0 }, counts) == 0)
 		for (int i = 0; i < n_cpus; i++)
 			sum += counts[i];
 	memory_free(counts);
@@ -301,7 +301,7 @@ static bool choose_hook(struct xdp *x)
 {
 	const uint32_t id = x->link.xdp.id;
 	if (suits_mtu(x, id) && open_hook(&x->hook, id))
-		return record_hooks(x, 0, NULL) == 0;
+		return record_hooks(x, 0, nullptr) == 0;
 	if (load_hook(&x->hook, HAS_FRAGS))
 		return true;
 	return load_hook(&x->hook, 0);
@@ -311,7 +311,7 @@ static bool choose_hook(struct xdp *x)
 static void drop_sys_admin(void)
 {
 	struct __user_cap_header_struct header = { .version = _LINUX_CAPABILITY_VERSION_3 };
-	struct __user_cap_data_struct sets[_LINUX_CAPABILITY_U32S_3] = { 0 };
+	struct __user_cap_data_struct sets[_LINUX_CAPABILITY_U32S_3] = {};
 	if (syscall(SYS_capget, &header, sets) != 0 || (sets[0].permitted & CAP_TO_MASK(CAP_SETPCAP)) != 0)
 		return;
 	sets[0].effective &= ~CAP_TO_MASK(CAP_SYS_ADMIN);
@@ -326,8 +326,8 @@ struct xdp *xdp_create(struct netlink *nl, const struct filter_set *filter_set, 
 {
 	struct xdp *x = memory_copy(
 		&(struct xdp){ nl, filter_set, *link, .hook = { -1, -1 }, .is_dedicated = is_dedicated }, sizeof *x);
-	if (x == NULL)
-		return NULL;
+	if (x == nullptr)
+		return nullptr;
 	if (link->is_bridge)
 		(void)error_set(&x->refusal, ERR_INVALID, "%s is a bridge, which has no XDP", link->name);
 	else if (!choose_hook(x))
@@ -338,7 +338,7 @@ struct xdp *xdp_create(struct netlink *nl, const struct filter_set *filter_set, 
 
 uint32_t xdp_program_flags(const struct xdp *x)
 {
-	return x != NULL ? x->hook.flags : 0;
+	return x != nullptr ? x->hook.flags : 0;
 }
 
 void xdp_start(struct xdp *x)
@@ -355,11 +355,11 @@ void xdp_start(struct xdp *x)
 
 void xdp_destroy(struct xdp *x)
 {
-	if (x == NULL)
+	if (x == nullptr)
 		return;
 	const bool is_recorded = if_nametoindex(SHARED_MUX_PORT) != 0; // or the next process could not recognize the hook
 	if (!is_recorded && x->hook.id != 0 && find_program(x->nl, x->link.index) == x->hook.id)
-		(void)!netlink_detach_xdp(x->nl, x->link.index, NULL);
+		(void)!netlink_detach_xdp(x->nl, x->link.index, nullptr);
 	close_hook(&x->hook);
 	memory_free(x);
 }

@@ -1,6 +1,7 @@
 #include "common/dpdk/card/card.h"
 
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/prose.h"
@@ -76,7 +77,7 @@ static bool has_native_xdp(const char *driver)
 		                                   "ice",      "igb",        "igc", "ixgbe", "ixgbevf",   "mana",
 		                                   "mlx4_en",  "mlx5_core",  "nfp", "qede",  "sfc",       "st_gmac",
 		                                   "tun",      "virtio_net", "vif" };
-	for (size_t i = 0; i < sizeof drivers / sizeof *drivers; i++)
+	for (size_t i = 0; i < countof(drivers); i++)
 		if (strcmp(driver, drivers[i]) == 0)
 			return true;
 	return false;
@@ -90,23 +91,23 @@ struct card_choice card_choose(const struct card_facts *facts, uint32_t mtu, uin
 	const uint32_t n_xdp_queues = least(link->n_queues, link->n_combined_max);
 	struct card_choice c = { .driver = "af_packet" };
 	if (longest > xdp_mtu) {
-		(void)text_format(c.why, sizeof c.why, "the MTU is %u, and AF_XDP would take at most %u", longest, xdp_mtu);
+		text_format(c.why, sizeof c.why, "the MTU is %u, and AF_XDP would take at most %u", longest, xdp_mtu);
 	} else if (strcmp(link->driver, "veth") == 0) {
-		(void)text_copy(c.why, sizeof c.why, "it is faster than AF_XDP on a veth");
+		text_copy(c.why, sizeof c.why, "it is faster than AF_XDP on a veth");
 	} else if (strcmp(link->driver, "bonding") == 0) {
-		(void)text_copy(c.why, sizeof c.why, "AF_XDP gets no packets on a bond");
+		text_copy(c.why, sizeof c.why, "AF_XDP gets no packets on a bond");
 	} else if (!facts->machine.has_af_xdp) {
-		(void)text_copy(c.why, sizeof c.why, "this machine has no AF_XDP (the kernel, or DPDK's driver for it)");
+		text_copy(c.why, sizeof c.why, "this machine has no AF_XDP (the kernel, or DPDK's driver for it)");
 	} else if (!has_native_xdp(link->driver)) {
-		(void)text_format(c.why, sizeof c.why, "AF_XDP needs native XDP, which the driver %s is not known to have",
-		                  link->driver);
+		text_format(c.why, sizeof c.why, "AF_XDP needs native XDP, which the driver %s is not known to have",
+		            link->driver);
 	} else if (n_queues > n_xdp_queues) {
-		(void)text_format(c.why, sizeof c.why,
-		                  "AF_XDP needs a queue for each of %u workers, and the interface has %u (ethtool -l)",
-		                  n_queues, n_xdp_queues);
+		text_format(c.why, sizeof c.why,
+		            "AF_XDP needs a queue for each of %u workers, and the interface has %u (ethtool -l)", n_queues,
+		            n_xdp_queues);
 	} else {
 		c.driver = "af_xdp";
-		(void)text_format(c.why, sizeof c.why, "the driver %s has native XDP", link->driver);
+		text_format(c.why, sizeof c.why, "the driver %s has native XDP", link->driver);
 	}
 	return c;
 }
@@ -159,7 +160,7 @@ static void check_interface(struct card_report *r, const struct card_facts *f, c
 		return;
 	}
 	r->has_uplink = true;
-	(void)text_copy(r->interface, sizeof r->interface, link->name);
+	text_copy(r->interface, sizeof r->interface, link->name);
 	say(r, CARD_FACT, "interface %s: %s, MTU %u, %s, %u receive queue%s", link->name, link->driver, link->mtu,
 	    !link->is_up        ? "down (the program sets it up)"
 	    : link->has_carrier ? "up"
@@ -186,7 +187,7 @@ static void check_interface(struct card_report *r, const struct card_facts *f, c
 bool card_is_bound(const struct card_pci *pci)
 {
 	static const char *const for_programs[] = { "vfio-pci", "uio_pci_generic", "igb_uio" };
-	for (uint32_t i = 0; i < sizeof for_programs / sizeof *for_programs; i++)
+	for (uint32_t i = 0; i < countof(for_programs); i++)
 		if (strcmp(pci->kernel_driver, for_programs[i]) == 0)
 			return true;
 	return false;
@@ -250,7 +251,7 @@ static void check_pci(struct card_report *r, const struct card_facts *f, const s
 		return;
 	}
 	r->has_uplink = true;
-	(void)text_copy(r->device, sizeof r->device, pci->address);
+	text_copy(r->device, sizeof r->device, pci->address);
 	say(r, CARD_FACT, "card %s (%04x:%04x), driven by DPDK's driver %s%s", pci->address, pci->vendor, pci->device,
 	    pci->dpdk_driver, pci->module[0] == '\0' ? ", beside the kernel's" : "");
 	if (f->link.n_combined_max > 1 || program->n_workers_max == 1)

@@ -28,7 +28,7 @@ static const char *next_string(const struct file *f, const char *from, const cha
 {
 	const size_t n_rest = f->n - (size_t)(from - f->bytes);
 	const char *at = memmem(from, n_rest, prefix, strlen(prefix));
-	return at != NULL && memchr(at, 0, f->n - (size_t)(at - f->bytes)) != NULL ? at : NULL;
+	return at != nullptr && memchr(at, 0, f->n - (size_t)(at - f->bytes)) != nullptr ? at : nullptr;
 }
 
 static bool id_is(const json_t *ids, size_t which, uint16_t id)
@@ -40,16 +40,16 @@ static bool id_is(const json_t *ids, size_t which, uint16_t id)
 // "* igb_uio | vfio-pci": one of them takes the card from the kernel. "* ib_uverbs & mlx5_core": all of them drive it, beside DPDK.
 static const char *module_of(const char *modules)
 {
-	if (strstr(modules, "vfio") != NULL)
+	if (strstr(modules, "vfio") != nullptr)
 		return "vfio-pci";
-	if (strstr(modules, UIO) != NULL)
+	if (strstr(modules, UIO) != nullptr)
 		return UIO;
-	return strstr(modules, "igb_uio") != NULL ? "igb_uio" : "";
+	return strstr(modules, "igb_uio") != nullptr ? "igb_uio" : "";
 }
 
 static bool knows(const char *text, struct card_pci *pci)
 {
-	json_t *info = json_loads(text, 0, NULL);
+	json_t *info = json_loads(text, 0, nullptr);
 	const json_t *ids = json_object_get(info, "pci_ids");
 	const char *name = json_string_value(json_object_get(info, "name"));
 	const char *modules = json_string_value(json_object_get(info, "kmod"));
@@ -58,13 +58,13 @@ static bool knows(const char *text, struct card_pci *pci)
 		const json_t *id = json_array_get(ids, i);
 		is_known = json_integer_value(json_array_get(id, 0)) == pci->vendor && id_is(id, 1, pci->device);
 	}
-	if (is_known && name != NULL) {
-		(void)text_copy(pci->dpdk_driver, sizeof pci->dpdk_driver, name);
-		(void)text_copy(pci->module, sizeof pci->module, modules != NULL ? module_of(modules) : "vfio-pci");
-		pci->takes_uio = modules != NULL && strstr(modules, UIO) != NULL;
+	if (is_known && name != nullptr) {
+		text_copy(pci->dpdk_driver, sizeof pci->dpdk_driver, name);
+		text_copy(pci->module, sizeof pci->module, modules != nullptr ? module_of(modules) : "vfio-pci");
+		pci->takes_uio = modules != nullptr && strstr(modules, UIO) != nullptr;
 	}
 	json_decref(info);
-	return is_known && name != NULL;
+	return is_known && name != nullptr;
 }
 
 // A driver may name several, for cards of several kinds: one of them is enough.
@@ -72,18 +72,18 @@ static void find_firmware(const char *root, const struct file *f, struct card_pc
 {
 	char path[PATH_BYTES];
 	pci->firmware[0] = '\0';
-	for (const char *at = f->bytes; (at = next_string(f, at, FIRMWARE)) != NULL; at += strlen(at)) {
+	for (const char *at = f->bytes; (at = next_string(f, at, FIRMWARE)) != nullptr; at += strlen(at)) {
 		if (text_format(path, sizeof path, "%s%s", root, at) && access(path, F_OK) == 0) {
 			pci->firmware[0] = '\0';
 			return;
 		}
-		(void)text_copy(pci->firmware, sizeof pci->firmware, at);
+		text_copy(pci->firmware, sizeof pci->firmware, at);
 	}
 }
 
 static bool search(const char *root, const struct file *f, struct card_pci *pci)
 {
-	for (const char *at = f->bytes; (at = next_string(f, at, INFO)) != NULL; at += strlen(at)) {
+	for (const char *at = f->bytes; (at = next_string(f, at, INFO)) != nullptr; at += strlen(at)) {
 		if (!knows(at + strlen(INFO), pci))
 			continue;
 		find_firmware(root, f, pci);
@@ -101,7 +101,7 @@ static bool search_file(const char *root, const char *path, struct card_pci *pci
 		return false;
 	if (fstat(fd, &status) == 0 && status.st_size > 0) {
 		struct file f = { .n = (size_t)status.st_size };
-		void *map = mmap(NULL, f.n, PROT_READ, MAP_PRIVATE, fd, 0);
+		void *map = mmap(nullptr, f.n, PROT_READ, MAP_PRIVATE, fd, 0);
 		f.bytes = map;
 		is_found = map != MAP_FAILED && search(root, &f, pci);
 		if (map != MAP_FAILED)
@@ -116,7 +116,7 @@ void card_drivers_find(const char *root, struct card_pci *pci)
 	char pattern[PATH_BYTES];
 	glob_t files;
 	if (!text_format(pattern, sizeof pattern, "%s%s/librte_net_*.so*", root, RTE_EAL_PMD_PATH) ||
-	    glob(pattern, 0, NULL, &files) != 0)
+	    glob(pattern, 0, nullptr, &files) != 0)
 		return;
 	for (size_t i = 0; i < files.gl_pathc && !search_file(root, files.gl_pathv[i], pci); i++)
 		;
@@ -128,7 +128,7 @@ bool card_drivers_has(const char *root, const char *name)
 	char pattern[PATH_BYTES];
 	glob_t files;
 	if (!text_format(pattern, sizeof pattern, "%s%s/librte_%s.so*", root, RTE_EAL_PMD_PATH, name) ||
-	    glob(pattern, 0, NULL, &files) != 0)
+	    glob(pattern, 0, nullptr, &files) != 0)
 		return false;
 	globfree(&files);
 	return true;

@@ -29,19 +29,19 @@ enum { PATH_BYTES = 512 };
 static const char *last_part(const char *path)
 {
 	const char *slash = strrchr(path, '/');
-	return slash != NULL ? slash + 1 : path;
+	return slash != nullptr ? slash + 1 : path;
 }
 
 uint64_t card_read_number(const char *path)
 {
 	char text[32] = "";
 	FILE *f = fopen(path, "re");
-	if (f == NULL)
+	if (f == nullptr)
 		return 0;
-	if (fgets(text, sizeof text, f) == NULL)
+	if (fgets(text, sizeof text, f) == nullptr)
 		text[0] = '\0';
 	fclose(f);
-	return strtoull(text, NULL, 0); // "0x8086" and "512"
+	return strtoull(text, nullptr, 0); // "0x8086" and "512"
 }
 
 static bool file_has(const char *path, const char *word)
@@ -49,9 +49,9 @@ static bool file_has(const char *path, const char *word)
 	char line[1024];
 	bool has = false;
 	FILE *f = fopen(path, "re");
-	while (f != NULL && !has && fgets(line, sizeof line, f) != NULL)
-		has = strstr(line, word) != NULL;
-	if (f != NULL)
+	while (f != nullptr && !has && fgets(line, sizeof line, f) != nullptr)
+		has = strstr(line, word) != nullptr;
+	if (f != nullptr)
 		fclose(f);
 	return has;
 }
@@ -65,14 +65,14 @@ static void read_link_name(const char *path, char *name, size_t size)
 	if (n <= 0)
 		return;
 	target[n] = '\0';
-	(void)text_copy(name, size, last_part(target));
+	text_copy(name, size, last_part(target));
 }
 
 // ---- the card
 
 static void path_of(char *path, const char *root, const char *address, const char *file)
 {
-	(void)text_format(path, PATH_BYTES, "%s" PCI_DEVICES "%s/%s", root, address, file);
+	text_format(path, PATH_BYTES, "%s" PCI_DEVICES "%s/%s", root, address, file);
 }
 
 static void read_interface(const char *root, struct card_pci *pci)
@@ -82,9 +82,9 @@ static void read_interface(const char *root, struct card_pci *pci)
 		char pattern[PATH_BYTES];
 		glob_t found;
 		path_of(pattern, root, pci->address, places[i]);
-		if (glob(pattern, 0, NULL, &found) != 0)
+		if (glob(pattern, 0, nullptr, &found) != 0)
 			continue;
-		(void)text_copy(pci->interface, sizeof pci->interface, last_part(found.gl_pathv[0]));
+		text_copy(pci->interface, sizeof pci->interface, last_part(found.gl_pathv[0]));
 		globfree(&found);
 	}
 }
@@ -109,7 +109,7 @@ static void read_iommu_group(const char *root, struct card_pci *pci)
 	char driver[CARD_NAME_BYTES];
 	glob_t members;
 	path_of(pattern, root, pci->address, "iommu_group/devices/*");
-	if (glob(pattern, 0, NULL, &members) != 0)
+	if (glob(pattern, 0, nullptr, &members) != 0)
 		return;
 	pci->has_iommu = true;
 	for (size_t i = 0; i < members.gl_pathc; i++) {
@@ -117,7 +117,7 @@ static void read_iommu_group(const char *root, struct card_pci *pci)
 		read_driver(root, address, driver);
 		if (strcmp(address, pci->address) == 0 || !hinders(driver))
 			continue;
-		(void)text_copy(pci->neighbor, sizeof pci->neighbor, address);
+		text_copy(pci->neighbor, sizeof pci->neighbor, address);
 		pci->n_neighbors++;
 	}
 	globfree(&members);
@@ -151,7 +151,7 @@ static void append_address(char *text, size_t size, const struct ifaddrs *a)
 	                           : (const void *)&((const struct sockaddr_in *)(const void *)a->ifa_addr)->sin_addr;
 	if (is_ip6 && IN6_IS_ADDR_LINKLOCAL((const struct in6_addr *)bytes))
 		return; // every interface has one
-	if (inet_ntop(a->ifa_addr->sa_family, bytes, address, sizeof address) == NULL)
+	if (inet_ntop(a->ifa_addr->sa_family, bytes, address, sizeof address) == nullptr)
 		return;
 	prose_append(text, size, "%s%s", text[0] != '\0' ? ", " : "", address);
 }
@@ -161,8 +161,8 @@ static void read_addresses(struct card_link *link)
 	struct ifaddrs *all;
 	if (getifaddrs(&all) != 0)
 		return;
-	for (const struct ifaddrs *a = all; a != NULL; a = a->ifa_next) {
-		if (a->ifa_addr == NULL || strcmp(a->ifa_name, link->name) != 0 ||
+	for (const struct ifaddrs *a = all; a != nullptr; a = a->ifa_next) {
+		if (a->ifa_addr == nullptr || strcmp(a->ifa_name, link->name) != 0 ||
 		    (a->ifa_addr->sa_family != AF_INET && a->ifa_addr->sa_family != AF_INET6))
 			continue;
 		append_address(link->addresses, sizeof link->addresses, a);
@@ -176,9 +176,9 @@ static void read_link(struct card_link *link, char bus[CARD_NAME_BYTES])
 	struct netlink *nl;
 	struct netlink_link l;
 	struct ethtool_facts ethtool;
-	if (netlink_open(&nl, NULL) != 0)
+	if (netlink_open(&nl, nullptr) != 0)
 		return;
-	link->exists = netlink_get_link(nl, link->name, &l, NULL) == 0;
+	link->exists = netlink_get_link(nl, link->name, &l, nullptr) == 0;
 	netlink_close(nl);
 	if (!link->exists)
 		return;
@@ -188,12 +188,12 @@ static void read_link(struct card_link *link, char bus[CARD_NAME_BYTES])
 	link->mtu = l.mtu;
 	link->mtu_max = l.mtu_max;
 	char master[IF_NAMESIZE];
-	if (l.master_index != 0 && if_indextoname(l.master_index, master) != NULL)
-		(void)text_copy(link->master, sizeof link->master, master);
+	if (l.master_index != 0 && if_indextoname(l.master_index, master) != nullptr)
+		text_copy(link->master, sizeof link->master, master);
 	read_addresses(link);
 	ethtool_read(link->name, &ethtool);
-	(void)text_copy(link->driver, sizeof link->driver, ethtool.driver[0] != '\0' ? ethtool.driver : "unknown driver");
-	(void)text_copy(bus, CARD_NAME_BYTES, ethtool.bus);
+	text_copy(link->driver, sizeof link->driver, ethtool.driver[0] != '\0' ? ethtool.driver : "unknown driver");
+	text_copy(bus, CARD_NAME_BYTES, ethtool.bus);
 	link->n_queues = ethtool.n_queues;
 	link->n_combined_max = ethtool.n_combined_max;
 }
@@ -215,11 +215,11 @@ static bool has_module(const char *root, const char *name)
 	char path[PATH_BYTES];
 	char word[CARD_NAME_BYTES + 8];
 	struct utsname kernel;
-	(void)text_format(path, sizeof path, "%s/sys/bus/pci/drivers/%s", root, name);
+	text_format(path, sizeof path, "%s/sys/bus/pci/drivers/%s", root, name);
 	bool has = access(path, F_OK) == 0;
-	(void)text_format(word, sizeof word, "/%s.ko", name);
+	text_format(word, sizeof word, "/%s.ko", name);
 	for (uint32_t i = 0; i < 2 && !has && uname(&kernel) == 0; i++) {
-		(void)text_format(path, sizeof path, "%s/lib/modules/%s/modules.%s", root, kernel.release, lists[i]);
+		text_format(path, sizeof path, "%s/lib/modules/%s/modules.%s", root, kernel.release, lists[i]);
 		has = file_has(path, word);
 	}
 	return has;
@@ -230,12 +230,12 @@ static uint32_t free_hugepages_mb(const char *root)
 	char path[PATH_BYTES];
 	glob_t sizes;
 	uint64_t n_kb = 0;
-	(void)text_format(path, sizeof path, "%s/sys/kernel/mm/hugepages/hugepages-*kB", root);
-	if (glob(path, 0, NULL, &sizes) != 0)
+	text_format(path, sizeof path, "%s/sys/kernel/mm/hugepages/hugepages-*kB", root);
+	if (glob(path, 0, nullptr, &sizes) != 0)
 		return 0;
 	for (size_t i = 0; i < sizes.gl_pathc; i++) {
-		(void)text_format(path, sizeof path, "%s/free_hugepages", sizes.gl_pathv[i]);
-		n_kb += card_read_number(path) * strtoull(strrchr(sizes.gl_pathv[i], '-') + 1, NULL, 10);
+		text_format(path, sizeof path, "%s/free_hugepages", sizes.gl_pathv[i]);
+		n_kb += card_read_number(path) * strtoull(strrchr(sizes.gl_pathv[i], '-') + 1, nullptr, 10);
 	}
 	globfree(&sizes);
 	return (uint32_t)(n_kb >> 10);
@@ -247,13 +247,13 @@ static uint32_t available_mb(const char *root)
 	char path[PATH_BYTES];
 	char line[128];
 	uint64_t n_kb = 0;
-	(void)text_format(path, sizeof path, "%s/proc/meminfo", root);
+	text_format(path, sizeof path, "%s/proc/meminfo", root);
 	FILE *f = fopen(path, "re");
-	if (f == NULL)
+	if (f == nullptr)
 		return 0;
-	while (fgets(line, sizeof line, f) != NULL)
+	while (fgets(line, sizeof line, f) != nullptr)
 		if (strncmp(line, field, strlen(field)) == 0)
-			n_kb = strtoull(line + strlen(field), NULL, 10);
+			n_kb = strtoull(line + strlen(field), nullptr, 10);
 	fclose(f);
 	return (uint32_t)(n_kb >> 10);
 }
@@ -263,7 +263,7 @@ static void read_machine(const char *root, const char *module, struct card_machi
 	char path[PATH_BYTES];
 	machine->has_af_xdp = has_af_xdp(root);
 	machine->has_module = has_module(root, module);
-	(void)text_format(path, sizeof path, "%s/sys/module/vfio/parameters/enable_unsafe_noiommu_mode", root);
+	text_format(path, sizeof path, "%s/sys/module/vfio/parameters/enable_unsafe_noiommu_mode", root);
 	machine->allows_no_iommu = file_has(path, "Y");
 	machine->free_hugepages_mb = free_hugepages_mb(root);
 	machine->available_mb = available_mb(root);
@@ -277,9 +277,9 @@ void card_facts_read(const char *root, const char *what, struct card_facts *ret_
 	f->is_pci = pci_address_parse(what, f->pci.address);
 	if (f->is_pci) {
 		read_pci(root, &f->pci);
-		(void)text_copy(f->link.name, sizeof f->link.name, f->pci.interface);
+		text_copy(f->link.name, sizeof f->link.name, f->pci.interface);
 	} else {
-		(void)text_format(f->link.name, sizeof f->link.name, "%s", what);
+		text_format(f->link.name, sizeof f->link.name, "%s", what);
 	}
 	if (f->link.name[0] != '\0')
 		read_link(&f->link, bus);
@@ -292,6 +292,6 @@ void card_facts_read_interface(const char *interface, struct card_facts *ret_fac
 {
 	char bus[CARD_NAME_BYTES];
 	*ret_facts = (struct card_facts){ .machine.has_af_xdp = has_af_xdp("") };
-	(void)text_copy(ret_facts->link.name, sizeof ret_facts->link.name, interface);
+	text_copy(ret_facts->link.name, sizeof ret_facts->link.name, interface);
 	read_link(&ret_facts->link, bus);
 }

@@ -18,11 +18,11 @@ enum { LOWER_LEVELS_MAX = 4 };
 static void read_line(const char *directory, const char *file, char *line, int size)
 {
 	char path[PATH_MAX];
-	(void)text_format(path, sizeof path, "%s/%s", directory, file);
+	text_format(path, sizeof path, "%s/%s", directory, file);
 	FILE *f = fopen(path, "re");
-	if (f == NULL || fgets(line, size, f) == NULL)
+	if (f == nullptr || fgets(line, size, f) == nullptr)
 		line[0] = '\0';
-	if (f != NULL)
+	if (f != nullptr)
 		fclose(f);
 	line[strcspn(line, "\n")] = '\0';
 }
@@ -31,7 +31,7 @@ static int read_node(const char *directory, const char *file)
 {
 	char line[16];
 	read_line(directory, file, line, sizeof line);
-	const unsigned long node = strtoul(line, NULL, 10);
+	const unsigned long node = strtoul(line, nullptr, 10);
 	return line[0] != '\0' && node < MEMORY_NODES_MAX ? (int)node : CARD_NUMA_NONE;
 }
 
@@ -42,8 +42,8 @@ static int node_of_interface(const char *directory, int n_levels)
 	int node = read_node(directory, "device/numa_node");
 	if (node == CARD_NUMA_NONE)
 		node = read_node(directory, "device/../numa_node"); // virtio's device lies below the PCI device
-	(void)text_format(pattern, sizeof pattern, "%s/lower_*", directory);
-	if (node != CARD_NUMA_NONE || n_levels == 0 || glob(pattern, 0, NULL, &lower) != 0)
+	text_format(pattern, sizeof pattern, "%s/lower_*", directory);
+	if (node != CARD_NUMA_NONE || n_levels == 0 || glob(pattern, 0, nullptr, &lower) != 0)
 		return node;
 	for (size_t i = 0; i < lower.gl_pathc; i++) {
 		const int below = node_of_interface(lower.gl_pathv[i], n_levels - 1);
@@ -68,8 +68,8 @@ cpu_set_t card_numa_read_cpus(const char *root, const char *kind)
 {
 	char directory[PATH_MAX];
 	char list[CPUS_TEXT_BYTES];
-	cpu_set_t cpus = { 0 };
-	(void)text_format(directory, sizeof directory, "%s/sys/devices/system/cpu", root);
+	cpu_set_t cpus = {};
+	text_format(directory, sizeof directory, "%s/sys/devices/system/cpu", root);
 	read_line(directory, kind, list, sizeof list);
 	add_cpus(&cpus, list);
 	return cpus;
@@ -77,19 +77,19 @@ cpu_set_t card_numa_read_cpus(const char *root, const char *kind)
 
 struct card_numa card_numa_read(const char *root, const char *card)
 {
-	struct card_numa numa = { 0 };
+	struct card_numa numa = {};
 	char directory[PATH_MAX];
 	unsigned domain, bus, slot, function;
 	const bool has_domain = sscanf(card, "%x:%x:%x.%x", &domain, &bus, &slot, &function) == 4;
 	if (has_domain || sscanf(card, "%x:%x.%x", &bus, &slot, &function) == 3) {
-		(void)text_format(directory, sizeof directory, "%s/sys/bus/pci/devices/%04x:%02x:%02x.%x", root,
-		                  has_domain ? domain : 0, bus, slot, function);
+		text_format(directory, sizeof directory, "%s/sys/bus/pci/devices/%04x:%02x:%02x.%x", root,
+		            has_domain ? domain : 0, bus, slot, function);
 		numa.node = read_node(directory, "numa_node");
 	} else {
-		(void)text_format(directory, sizeof directory, "%s/sys/class/net/%s", root, card);
+		text_format(directory, sizeof directory, "%s/sys/class/net/%s", root, card);
 		numa.node = node_of_interface(directory, LOWER_LEVELS_MAX);
 	}
-	(void)text_format(directory, sizeof directory, "%s/sys/devices/system/node/node%d", root, numa.node);
+	text_format(directory, sizeof directory, "%s/sys/devices/system/node/node%d", root, numa.node);
 	read_line(directory, "cpulist", numa.cpu_list, sizeof numa.cpu_list);
 	add_cpus(&numa.cpus, numa.cpu_list);
 	return numa;

@@ -60,7 +60,7 @@ void card_choose_driver(struct node_config *node, uint32_t n_queues)
 		return;
 	card_facts_read_interface(node->uplink_interface, &facts);
 	const struct card_choice c = card_choose(&facts, node->mtu, n_queues);
-	(void)text_copy(node->uplink_driver, sizeof node->uplink_driver, c.driver);
+	text_copy(node->uplink_driver, sizeof node->uplink_driver, c.driver);
 	if (facts.link.exists)
 		log_info("uplink-driver", "interface=%s driver=%s text=\"%s\"", node->uplink_interface, c.driver, c.why);
 }

@@ -36,10 +36,10 @@ __attribute__((format(printf, 2, 3))) static struct path path_in(const struct ni
 {
 	struct path path;
 	va_list args;
-	(void)text_copy(path.text, sizeof path.text, nics->root);
+	text_copy(path.text, sizeof path.text, nics->root);
 	const size_t n = strlen(path.text);
 	va_start(args, format);
-	(void)text_vformat(path.text + n, sizeof path.text - n, format, args);
+	text_vformat(path.text + n, sizeof path.text - n, format, args);
 	va_end(args);
 	return path;
 }
@@ -184,7 +184,7 @@ static void choose_cpus(const struct nics *nics, json_t *plan)
 json_t *card_setup_plan(const char *root, const char *list, const char *program)
 {
 	struct nics nics;
-	struct error err = { 0 };
+	struct error err = {};
 	json_t *plan = json_pack("{s:[], s:[], s:[]}", "missing", "warnings", "interfaces");
 	if (read_nics(root, list, &nics, &err) != 0) {
 		add_text(plan, "missing", json_string(err.text));
@@ -202,7 +202,7 @@ json_t *card_setup_plan(const char *root, const char *list, const char *program)
 static int set_pages(const struct nics *nics, uint64_t n, struct error *err)
 {
 	char text[32];
-	(void)text_format(text, sizeof text, "%llu\n", (unsigned long long)n);
+	text_format(text, sizeof text, "%llu\n", (unsigned long long)n);
 	return write_file(pages_file(nics), text, err);
 }
 
@@ -236,7 +236,7 @@ static int load_module(const struct nics *nics, const char *module, struct error
 	struct child_output out;
 	if (exists(path_in(nics, PCI_BUS "/drivers/%s", module)))
 		return 0;
-	const int code = child_run((const char *const[]){ "modprobe", module, NULL }, PATH_MAX, MODPROBE_MS, &out, err);
+	const int code = child_run((const char *const[]){ "modprobe", module, nullptr }, PATH_MAX, MODPROBE_MS, &out, err);
 	memory_free(out.text);
 	if (code == 0 && out.status != 0)
 		return error_set(err, ERR_IO, "cannot load %s: %s", module, out.complaint);
@@ -297,16 +297,16 @@ int card_setup_return(const char *root, const char *list, struct error *err)
 
 bool card_setup_run(const struct program_flag flags[3], const char *program, int *ret_status)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	int code = 0;
-	if (flags[0].given != NULL) {
+	if (flags[0].given != nullptr) {
 		json_t *plan = card_setup_plan("", flags[0].given, program);
 		(void)json_dumpf(plan, stdout, JSON_INDENT(2));
 		printf("\n");
 		json_decref(plan);
-	} else if (flags[1].given != NULL) {
+	} else if (flags[1].given != nullptr) {
 		code = card_setup_take("", flags[1].given, program, &err);
-	} else if (flags[2].given != NULL) {
+	} else if (flags[2].given != nullptr) {
 		code = card_setup_return("", flags[2].given, &err);
 	} else {
 		return false;

@@ -20,7 +20,7 @@ int packet_ring_init(struct packet_ring *r, int fd)
 	    setsockopt(fd, SOL_PACKET, PACKET_COPY_THRESH, &one, sizeof one) != 0 ||
 	    setsockopt(fd, SOL_PACKET, PACKET_RX_RING, &request, sizeof request) != 0)
 		return -1;
-	void *slots = mmap(NULL, RING_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+	void *slots = mmap(nullptr, RING_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
 	if (slots == MAP_FAILED)
 		return -1;
 	(void)madvise(slots, RING_BYTES, MADV_DONTFORK); // a child's mapping would keep the socket open
@@ -30,16 +30,16 @@ int packet_ring_init(struct packet_ring *r, int fd)
 
 void packet_ring_fini(struct packet_ring *r)
 {
-	if (r->slots != NULL)
+	if (r->slots != nullptr)
 		munmap(r->slots, RING_BYTES);
-	r->slots = NULL;
+	r->slots = nullptr;
 }
 
 uint16_t packet_ring_count_queued(const struct packet_ring *r, uint16_t n)
 {
 	for (uint16_t i = 0; i < n; i++) {
 		const struct tpacket2_hdr *slot = packet_ring_peek(r, i);
-		if (slot == NULL || (slot->tp_status & TP_STATUS_COPY) == 0)
+		if (slot == nullptr || (slot->tp_status & TP_STATUS_COPY) == 0)
 			return i;
 	}
 	return n;

@@ -36,7 +36,7 @@ static inline struct tpacket2_hdr *packet_ring_slot(const struct packet_ring *r,
 static inline const struct tpacket2_hdr *packet_ring_peek(const struct packet_ring *r, uint32_t i)
 {
 	const struct tpacket2_hdr *slot = packet_ring_slot(r, i);
-	return (__atomic_load_n(&slot->tp_status, __ATOMIC_ACQUIRE) & TP_STATUS_USER) != 0 ? slot : NULL;
+	return (__atomic_load_n(&slot->tp_status, __ATOMIC_ACQUIRE) & TP_STATUS_USER) != 0 ? slot : nullptr;
 }
 
 // Returns how many consecutive frames, of the next n, wait in the socket's queue instead of their slots.

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <linux/filter.h>
 #include <linux/if_packet.h>
+#include <stdcountof.h>
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
@@ -25,9 +26,9 @@ static int ignore_outgoing(int fd)
 		BPF_STMT(BPF_RET | BPF_K, 0),
 		BPF_STMT(BPF_RET | BPF_K, UINT32_MAX),
 	};
-	const struct sock_fprog program = { .len = sizeof code / sizeof *code, .filter = code };
+	const struct sock_fprog program = { .len = countof(code), .filter = code };
 	socklen_t n_present = 0;
-	if (getsockopt(fd, SOL_SOCKET, SO_GET_FILTER, NULL, &n_present) != 0)
+	if (getsockopt(fd, SOL_SOCKET, SO_GET_FILTER, nullptr, &n_present) != 0)
 		return -1;
 	return n_present > 0 ? 0 : setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof program);
 }

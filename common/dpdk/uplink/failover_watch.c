@@ -26,8 +26,8 @@ struct failover_watch {
 static void tell(struct failover_watch *w, const char *kind, const char *name, const char *problem)
 {
 	char object[NAME_BYTES];
-	(void)text_format(object, sizeof object, "%s %.*s", kind, (int)strcspn(name, ","), name);
-	if (problem != NULL)
+	text_format(object, sizeof object, "%s %.*s", kind, (int)strcspn(name, ","), name);
+	if (problem != nullptr)
 		node_trouble_begin(w->parts.troubles, TROUBLE_UPLINK_DEGRADED, object, "%s", problem);
 	else
 		node_trouble_end(w->parts.troubles, TROUBLE_UPLINK_DEGRADED, object);
@@ -48,9 +48,9 @@ static void look_at_links(uv_timer_t *timer)
 		const bool is_ip6 = !is_lost(w, i, false);
 		char gateway[IP_ADDR_TEXT_BYTES];
 		char problem[EVENT_CAUSE_BYTES];
-		(void)text_format(problem, sizeof problem, "gets no answer from its gateway %s",
-		                  node_config_name_gateway(w->parts.node, &link->gateways[is_ip6], gateway));
-		tell(w, "link", node_link_name(link), is_lost(w, i, is_ip6) ? problem : NULL);
+		text_format(problem, sizeof problem, "gets no answer from its gateway %s",
+		            node_config_name_gateway(w->parts.node, &link->gateways[is_ip6], gateway));
+		tell(w, "link", node_link_name(link), is_lost(w, i, is_ip6) ? problem : nullptr);
 	}
 }
 
@@ -106,7 +106,7 @@ static void route_targets(struct failover_watch *w, bool is_wanted)
 static void announce(struct failover_watch *w)
 {
 	const struct ip_prefix *address = node_config_address(w->parts.node, false);
-	const be32 own = address != NULL ? ip_addr_to_v4(&address->addr) : 0;
+	const be32 own = address != nullptr ? ip_addr_to_v4(&address->addr) : 0;
 	uint8_t frame[ARP_FRAME_BYTES];
 	struct netlink_link tap;
 	struct error err;
@@ -115,7 +115,7 @@ static void announce(struct failover_watch *w)
 		return;
 	const struct sockaddr_ll to = { .sll_family = AF_PACKET, .sll_ifindex = (int)tap.index };
 	memcpy(&mac, tap.mac, sizeof mac);
-	arp_write_request(frame, &mac, own, own, NULL);
+	arp_write_request(frame, &mac, own, own, nullptr);
 	(void)sendto(w->packet_fd, frame, sizeof frame, MSG_DONTWAIT, (const struct sockaddr *)&to, sizeof to);
 }
 
@@ -124,7 +124,7 @@ static const struct bond_member *find_member(const struct bond *b, const char *n
 	for (uint32_t i = 0; i < b->n_members; i++)
 		if (strcmp(b->members[i].name, name) == 0)
 			return &b->members[i];
-	return NULL;
+	return nullptr;
 }
 
 static void look_at_bond(struct failover_watch *w)
@@ -140,7 +140,7 @@ static void look_at_bond(struct failover_watch *w)
 	tell(w, "bond", now.name, bond_problem(&now));
 	for (uint32_t i = 0; i < w->bond.n_members; i++) { // a new member is evaluated from its second look on
 		const struct bond_member *m = find_member(&now, w->bond.members[i].name);
-		tell(w, "link", w->bond.members[i].name, m != NULL ? bond_member_problem(&now, m) : NULL);
+		tell(w, "link", w->bond.members[i].name, m != nullptr ? bond_member_problem(&now, m) : nullptr);
 	}
 	w->bond = now;
 	route_targets(w, true);
@@ -177,12 +177,12 @@ int failover_watch_create(uv_loop_t *loop, const struct uplink_parts *parts, str
                           struct error *err)
 {
 	struct failover_watch *w = memory_array(1, sizeof *w);
-	if (w == NULL)
+	if (w == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	w->parts = *parts;
 	uv_timer_init(loop, &w->timer);
 	w->timer.data = w;
-	int code = parts->ports->links != NULL ? watch_links(w, err) : watch_uplink(w, err);
+	int code = parts->ports->links != nullptr ? watch_links(w, err) : watch_uplink(w, err);
 	if (code == 0)
 		code = uplink_check_create(loop, parts, &w->check, err);
 	if (code != 0) {
@@ -200,9 +200,9 @@ static void on_closed(uv_handle_t *handle)
 
 void failover_watch_destroy(struct failover_watch *w)
 {
-	if (w == NULL)
+	if (w == nullptr)
 		return;
-	if (w->netlink != NULL) {
+	if (w->netlink != nullptr) {
 		route_targets(w, false);
 		close(w->packet_fd);
 		netlink_close(w->netlink);

@@ -36,7 +36,7 @@ static void lengthen_request(const struct long_pings *p, struct rte_mbuf *m)
 		return;
 	const uint16_t n_more = (uint16_t)(p->mtu - LONG_PINGS_TAP_MTU);
 	char *more = rte_pktmbuf_append(m, n_more);
-	if (more == NULL)
+	if (more == nullptr)
 		return;
 	memset(more, 0, n_more);
 	lengthen_packet(packet, echo, is_ip6, p->mtu);
@@ -53,18 +53,18 @@ static uint16_t on_received(uint16_t port, uint16_t queue, struct rte_mbuf **fra
 
 void long_pings_start(struct long_pings *p)
 {
-	if (p->callbacks.tx == NULL && jumbo_widen_tap(&p->callbacks, p->tap, NULL) == 0)
+	if (p->callbacks.tx == nullptr && jumbo_widen_tap(&p->callbacks, p->tap, nullptr) == 0)
 		p->callbacks.rx[0] = rte_eth_add_rx_callback(p->tap, 0, on_received, p);
 }
 
 void long_pings_stop(struct long_pings *p, struct dpdk_rcu *rcu)
 {
-	if (p->callbacks.tx == NULL)
+	if (p->callbacks.tx == nullptr)
 		return;
 	(void)rte_eth_remove_rx_callback(p->tap, 0, p->callbacks.rx[0]);
 	(void)rte_eth_remove_tx_callback(p->tap, 0, p->callbacks.tx);
 	dpdk_rcu_synchronize(rcu);
 	rte_free((void *)p->callbacks.rx[0]);
 	rte_free((void *)p->callbacks.tx);
-	p->callbacks = (struct jumbo_callbacks){ .tx = NULL };
+	p->callbacks = (struct jumbo_callbacks){ .tx = nullptr };
 }

@@ -65,10 +65,10 @@ static void add_mac_on_device(const struct dpdk_port *port, const struct mac *ma
 int own_groups_join(const struct dpdk_port *port, const struct node_config *node, const struct mac *tap_mac)
 {
 	struct rte_ether_addr groups[GROUPS_MAX];
-	const bool uses_ip6 = node_config_address(node, true) != NULL || node_config_is_unnumbered(node);
+	const bool uses_ip6 = node_config_address(node, true) != nullptr || node_config_is_unnumbered(node);
 	if (node->uplink_is_shared || !uses_ip6)
 		return -1;
-	if (tap_mac == NULL)
+	if (tap_mac == nullptr)
 		tap_mac = &port->mac;
 	// FRR may derive the MAC for IPv4 packets from the link-local address, which is the tap's on both links.
 	const bool needs_tap_mac = node_config_is_unnumbered(node) && memcmp(tap_mac, &port->mac, MAC_BYTES) != 0;

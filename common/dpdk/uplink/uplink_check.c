@@ -114,7 +114,7 @@ static void fill_status(struct node_status *status, void *user)
 	if (status->detail == DETAIL_BRIEF && !status->live.is_known)
 		return;
 	status->uplinks = memory_array(c->n_links, sizeof *status->uplinks);
-	if (status->uplinks != NULL)
+	if (status->uplinks != nullptr)
 		status->n_uplinks = read_uplinks(c, status->uplinks);
 }
 
@@ -130,7 +130,7 @@ static void report_proof(struct uplink_check *c, struct uplink_status *u, bool i
 		return;
 	if (is_new)
 		log_info("uplink-proof", "name=%s family=ipv%d result=%s", u->name, is_ip6 ? 6 : 4, proof_result_name(result));
-	(void)text_format(object, sizeof object, "IPv%d on %s", is_ip6 ? 6 : 4, u->name);
+	text_format(object, sizeof object, "IPv%d on %s", is_ip6 ? 6 : 4, u->name);
 	if (proof_has_failed(result))
 		node_trouble_begin(c->parts.troubles, TROUBLE_LONG_FRAMES_LOST, object, "%s",
 		                   uplink_explain_proof(u, is_ip6, cause));
@@ -231,7 +231,7 @@ int uplink_check_create(uv_loop_t *loop, const struct uplink_parts *parts, struc
                         struct error *err)
 {
 	struct uplink_check *c = memory_array(1, sizeof *c);
-	if (c == NULL)
+	if (c == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	if (netlink_open(&c->netlink, err) != 0) {
 		memory_free(c);
@@ -272,9 +272,9 @@ static void on_closed(uv_handle_t *handle)
 
 void uplink_check_destroy(struct uplink_check *c)
 {
-	if (c == NULL)
+	if (c == nullptr)
 		return;
-	*c->parts.filler = (struct status_filler){ .fill = NULL };
+	*c->parts.filler = (struct status_filler){ .fill = nullptr };
 	long_pings_stop(&c->long_pings, c->parts.rcu);
 	if (c->n_open == 2)
 		uv_close((uv_handle_t *)&c->requests, on_closed);

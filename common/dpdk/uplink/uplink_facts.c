@@ -19,14 +19,14 @@ void uplink_facts_init(const struct dpdk_port *port, const struct node_config *n
 	struct uplink_status u = { .mode = mode_of(port, node), .mtu = node->mtu };
 	if (u.mode == UPLINK_DPDK) {
 		struct rte_eth_dev_info info;
-		(void)text_copy(u.name, sizeof u.name, port->name);
+		text_copy(u.name, sizeof u.name, port->name);
 		if (rte_eth_dev_info_get(port->id, &info) == 0)
-			(void)text_copy(u.driver, sizeof u.driver, info.driver_name);
+			text_copy(u.driver, sizeof u.driver, info.driver_name);
 	} else {
 		struct ethtool_facts facts;
-		(void)text_copy(u.name, sizeof u.name, node->shared_port != NULL ? node->uplink_interface : port->interface);
+		text_copy(u.name, sizeof u.name, node->shared_port != nullptr ? node->uplink_interface : port->interface);
 		ethtool_read(u.name, &facts);
-		(void)text_copy(u.driver, sizeof u.driver, facts.driver);
+		text_copy(u.driver, sizeof u.driver, facts.driver);
 	}
 	*ret_status = u;
 }
@@ -34,7 +34,7 @@ void uplink_facts_init(const struct dpdk_port *port, const struct node_config *n
 // A port that is being reset must not be asked.
 static void update_device(uint16_t port, struct uplink_status *u)
 {
-	struct rte_eth_link link = { 0 };
+	struct rte_eth_link link = {};
 	if (port_io_is_paused(port))
 		return;
 	const int cause = rte_eth_link_get_nowait(port, &link);
@@ -50,7 +50,7 @@ static void update_speed(struct uplink_status *u)
 static void update_interface(struct netlink *nl, struct uplink_status *u)
 {
 	struct netlink_link link;
-	const bool exists = netlink_get_link(nl, u->name, &link, NULL) == 0;
+	const bool exists = netlink_get_link(nl, u->name, &link, nullptr) == 0;
 	const bool had_link = u->has_link;
 	u->has_link = exists && link.has_carrier;
 	if (u->has_link != had_link)
@@ -81,7 +81,7 @@ void uplink_facts_update_details(const struct dpdk_port *port, struct uplink_sta
 		long_work_end();
 		return;
 	}
-	const struct port_io_counters counters = port_io_read_counters(port->id, NULL);
+	const struct port_io_counters counters = port_io_read_counters(port->id, nullptr);
 	status->rx_missed = counters.rx_missed;
 	status->rx_errors = counters.rx_errors;
 	status->tx_errors = counters.tx_refused;

@@ -55,10 +55,10 @@ static void on_reset_done(uv_work_t *work, int status)
 	struct uplink_watch *w = work->data;
 	const struct dpdk_port *port = w->parts.port;
 	w->is_resetting = false;
-	if (w->troubles != NULL && w->reset_code != 0) {
+	if (w->troubles != nullptr && w->reset_code != 0) {
 		w->needs_reset = true;
 		node_trouble_begin(w->troubles, TROUBLE_CARD_RESET, port->name, "%s", w->reset_error.text);
-	} else if (w->troubles != NULL && !w->needs_reset) {
+	} else if (w->troubles != nullptr && !w->needs_reset) {
 		(void)own_groups_join(port, w->parts.node, w->parts.tap_mac);
 		port_io_resume(port->id);
 		w->reset_done_ms = uv_now(w->timer.loop);
@@ -108,8 +108,8 @@ static void count_link_drops(struct uplink_watch *w)
 {
 	const struct dpdk_port *port = w->parts.port;
 	struct netlink_link link;
-	if (w->parts.frames != NULL || port->driver != DPDK_AF_XDP ||
-	    netlink_get_link(w->netlink, port->interface, &link, NULL) != 0)
+	if (w->parts.frames != nullptr || port->driver != DPDK_AF_XDP ||
+	    netlink_get_link(w->netlink, port->interface, &link, nullptr) != 0)
 		return;
 	if (link.tx_dropped > w->n_link_dropped)
 		port_io_count_refused(port->id, link.tx_dropped - w->n_link_dropped);
@@ -120,7 +120,7 @@ static void compare_mtus(struct uplink_watch *w)
 {
 	const struct dpdk_port *port = w->parts.port;
 	struct netlink_link link;
-	if (netlink_get_link(w->netlink, port->interface, &link, NULL) != 0)
+	if (netlink_get_link(w->netlink, port->interface, &link, nullptr) != 0)
 		return;
 	const uint32_t peer_mtu = netlink_get_peer_mtu(w->netlink, &link);
 	const uint32_t mtu = peer_mtu < link.mtu ? peer_mtu : link.mtu;
@@ -167,7 +167,7 @@ int uplink_watch_create(uv_loop_t *loop, struct uplink_watch_parts parts, struct
                         struct uplink_watch **ret_watch, struct error *err)
 {
 	struct uplink_watch *w = memory_array(1, sizeof *w);
-	if (w == NULL)
+	if (w == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	*w = (struct uplink_watch){ .parts = parts, .troubles = troubles, .n_open = 2, .n_link_dropped = UINT64_MAX };
 	w->groups_fd = own_groups_join(parts.port, parts.node, parts.tap_mac);
@@ -195,12 +195,12 @@ static void on_closed(uv_handle_t *handle)
 
 void uplink_watch_destroy(struct uplink_watch *w)
 {
-	if (w == NULL)
+	if (w == nullptr)
 		return;
 	while (w->parts.port->driver == DPDK_DEVICE &&
 	       rte_eth_dev_callback_unregister(w->parts.port->id, RTE_ETH_EVENT_INTR_RESET, on_card_event, w) == -EAGAIN)
 		sched_yield(); // the callback is running
-	w->troubles = NULL;
+	w->troubles = nullptr;
 	uv_close((uv_handle_t *)&w->timer, on_closed);
 	uv_close((uv_handle_t *)&w->asked, on_closed);
 }

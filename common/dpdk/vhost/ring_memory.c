@@ -38,7 +38,7 @@ const char *ring_memory_resize(struct ring_memory *m, uint32_t ring_idx, uint32_
 	} while (!atomic_compare_exchange_weak(m->reserve_used_bytes, &used, used + change));
 	m->n_bytes = n_bytes;
 	m->ring_bytes[ring_idx] = (uint32_t)ring_bytes;
-	return NULL;
+	return nullptr;
 }
 
 void ring_memory_release(struct ring_memory *m)

@@ -49,11 +49,11 @@ const char *vhost_setup_find_shortage(void)
 {
 	if (!has_spare_fds())
 		return NO_FDS;
-	void *table = rte_malloc(NULL, TABLE_BYTES, 0);
-	if (table == NULL)
+	void *table = rte_malloc(nullptr, TABLE_BYTES, 0);
+	if (table == nullptr)
 		return NO_HEAP;
 	rte_free(table);
-	return NULL;
+	return nullptr;
 }
 
 bool vhost_setup_on_message(struct vhost_setup *s, const void *message)
@@ -66,7 +66,7 @@ bool vhost_setup_on_message(struct vhost_setup *s, const void *message)
 	case SET_MEM_TABLE: s->failure = "the agent cannot map the VM's memory"; break;
 	case SET_VRING_NUM:
 		s->failure = has_spare_fds() ? ring_memory_resize(&s->memory, m.ring_idx, m.n_descs) : NO_FDS;
-		s->is_refused = s->failure != NULL;
+		s->is_refused = s->failure != nullptr;
 		if (!s->is_refused)
 			s->failure = (m.n_descs & (m.n_descs - 1)) == 0 ? NO_HEAP : "the size of a ring is not a power of two";
 		break;
@@ -81,7 +81,7 @@ void vhost_setup_on_handled(struct vhost_setup *s)
 {
 	// QEMU hands over descriptors for each ring before it gives any a size.
 	if (!s->is_refused)
-		s->failure = has_spare_fds() ? NULL : NO_FDS;
+		s->failure = has_spare_fds() ? nullptr : NO_FDS;
 }
 
 // Later in a connection QEMU knows the position, since it asks for it whenever it stops a ring.
@@ -101,10 +101,10 @@ void vhost_setup_on_ring(struct vhost_setup *s, int vid, uint16_t ring_idx)
 
 void vhost_setup_on_end(struct vhost_setup *s)
 {
-	const char *shortage = s->is_refused ? NULL : vhost_setup_find_shortage();
-	atomic_store(&s->refusal, shortage != NULL ? shortage : s->failure);
+	const char *shortage = s->is_refused ? nullptr : vhost_setup_find_shortage();
+	atomic_store(&s->refusal, shortage != nullptr ? shortage : s->failure);
 	atomic_store(&s->is_postcopy, false);
-	s->failure = NULL;
+	s->failure = nullptr;
 	s->is_refused = false;
 	memset(s->has_started, 0, sizeof s->has_started);
 	ring_memory_release(&s->memory);

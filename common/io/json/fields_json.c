@@ -17,7 +17,7 @@ static void read_number(struct json_reader *r, const struct field *f, void *to)
 {
 	uint64_t value = field_number(f, to);
 	const json_t *given = json_object_get(r->object, f->name);
-	bool is_zero = f->zero != NULL && json_is_zero(given);
+	bool is_zero = f->zero != nullptr && json_is_zero(given);
 	json_reader_u64_or(r, f->name, is_zero ? 0 : f->least, f->most, &value);
 	field_set_number(f, to, value);
 }
@@ -47,7 +47,7 @@ static void read_word(struct json_reader *r, const struct field *f, void *to)
 	char text[NAME_BYTES] = "";
 	char words[FIELD_WORDS_BYTES];
 	uint64_t number = field_number(f, to);
-	if (f->unit != NULL && json_is_number(json_object_get(r->object, f->name))) {
+	if (f->unit != nullptr && json_is_number(json_object_get(r->object, f->name))) {
 		json_reader_u64_or(r, f->name, f->least, f->most, &number);
 		field_set_number(f, to, number);
 		return;
@@ -56,9 +56,9 @@ static void read_word(struct json_reader *r, const struct field *f, void *to)
 	if (!json_reader_has(r, f->name))
 		return;
 	const struct field_word *word = field_word_parse(f->words, text);
-	if (word != NULL)
+	if (word != nullptr)
 		field_set_number(f, to, word->value);
-	else if (f->unit == NULL)
+	else if (f->unit == nullptr)
 		json_reader_fail(r, f->name, "must be %s, got \"%s\"", field_words_format(f->words, words), text);
 	else if (text_parse_u64(text, f->least, f->most, &number))
 		field_set_number(f, to, number);
@@ -78,7 +78,7 @@ static void read_flag(struct json_reader *r, const struct field *f, void *to)
 static void read_addr(struct json_reader *r, const struct field *f, struct ip_addr *ret_addr)
 {
 	char text[TYPED_BYTES] = "";
-	struct error err = { 0 };
+	struct error err = {};
 	read_text(r, f, text, sizeof text);
 	if (r->err->code == 0 && typed_addr_parse(text, ret_addr, &err) != 0)
 		json_reader_fail(r, f->name, "%s", err.text);
@@ -87,7 +87,7 @@ static void read_addr(struct json_reader *r, const struct field *f, struct ip_ad
 static void read_prefix(struct json_reader *r, const struct field *f, struct optional_prefix *to)
 {
 	char text[TYPED_BYTES] = "";
-	struct error err = { 0 };
+	struct error err = {};
 	read_text(r, f, text, sizeof text);
 	to->is_set = json_reader_has(r, f->name);
 	if (r->err->code == 0 && to->is_set && typed_prefix_parse(text, &to->prefix, &err) != 0)
@@ -108,15 +108,15 @@ static void read_range(struct json_reader *r, const struct field *f, uint16_t en
 	read_text(r, f, text, sizeof text);
 	if (!json_reader_has(r, f->name))
 		return;
-	if (f->words != NULL && field_word_parse(f->words, text) != NULL)
-		(void)text_format(text, sizeof text, "%u-%u", (unsigned)f->least, (unsigned)f->most);
+	if (f->words != nullptr && field_word_parse(f->words, text) != nullptr)
+		text_format(text, sizeof text, "%u-%u", (unsigned)f->least, (unsigned)f->most);
 	char *end = strchr(text, '-');
-	if (end != NULL)
+	if (end != nullptr)
 		*end++ = '\0';
-	if (quantity_parse(text, UNIT_PLAIN, f->least, f->most, &least, NULL) != 0 ||
-	    quantity_parse(end != NULL ? end : text, UNIT_PLAIN, least, f->most, &most, NULL) != 0)
+	if (quantity_parse(text, UNIT_PLAIN, f->least, f->most, &least, nullptr) != 0 ||
+	    quantity_parse(end != nullptr ? end : text, UNIT_PLAIN, least, f->most, &most, nullptr) != 0)
 		json_reader_fail(r, f->name, "must be a %s, or a range of them like \"200-399\", from %u to %u, got \"%s\"",
-		                 f->unit != NULL ? f->unit : "status", (unsigned)f->least, (unsigned)f->most,
+		                 f->unit != nullptr ? f->unit : "status", (unsigned)f->least, (unsigned)f->most,
 		                 json_string_value(json_object_get(r->object, f->name)));
 	ends[0] = (uint16_t)least;
 	ends[1] = (uint16_t)most;
@@ -127,24 +127,24 @@ static void read_element(struct json_reader *r, const struct field *f, uint32_t 
 {
 	char name[32];
 	char got[JSON_DESCRIPTION_BYTES];
-	struct error err = { 0 };
+	struct error err = {};
 	bool is_addr = f->type == FIELD_ADDRS;
 	const char *text = json_string_value(element);
-	if (text == NULL || strlen(text) != json_string_length(element))
+	if (text == nullptr || strlen(text) != json_string_length(element))
 		error_set(&err, ERR_INVALID, "must be a string like \"%s\", got %s", is_addr ? "10.1.1.11" : "198.51.100.0/24",
 		          json_describe(element, got));
 	else if ((is_addr         ? typed_addr_parse(text, to, &err)
 	          : f->is_lenient ? typed_prefix_parse_any(text, to, &err)
 	                          : typed_prefix_parse(text, to, &err)) == 0)
 		return;
-	(void)text_format(name, sizeof name, "%s[%u]", f->name, i);
+	text_format(name, sizeof name, "%s[%u]", f->name, i);
 	json_reader_fail(r, name, "%s", err.text);
 }
 
 static void read_listed_name(struct json_reader *r, const struct field *f, const json_t *list, uint32_t i, char *to)
 {
 	const char *text = json_reader_element(r, f->name, list, i);
-	if (text != NULL && !text_copy(to, f->size, text))
+	if (text != nullptr && !text_copy(to, f->size, text))
 		json_reader_fail(r, f->name, "a name has at most %d characters", f->size - 1);
 }
 
@@ -167,7 +167,7 @@ static void read_list(struct json_reader *r, const struct field *f, void *to)
 		json_reader_fail(
 			r, f->name,
 			"is null, which may mean all sources or none; to admit all, omit it or allow \"0.0.0.0/0\" (\"::/0\")");
-	if (list == NULL)
+	if (list == nullptr)
 		return;
 	if (n < f->least)
 		json_reader_fail(r, f->name, "must contain at least one %s, got an empty list", f->unit);
@@ -180,7 +180,7 @@ static void read_list(struct json_reader *r, const struct field *f, void *to)
 	if (r->err->code != 0 || (n == 0 && f->type != FIELD_ARRAY))
 		return;
 	char *items = field_extend(f, to, (uint32_t)n);
-	if (items == NULL) {
+	if (items == nullptr) {
 		error_set(r->err, ERR_NO_MEMORY, "out of memory");
 		return;
 	}
@@ -207,16 +207,16 @@ static void read_labels(struct json_reader *r, const struct field *f, void *to)
 	if (n == 0 || r->err->code != 0)
 		return;
 	struct label *label = (struct label *)field_extend(f, to, (uint32_t)n);
-	if (label == NULL) {
+	if (label == nullptr) {
 		error_set(r->err, ERR_NO_MEMORY, "out of memory");
 		return;
 	}
-	for (void *at = json_object_iter(object); at != NULL; at = json_object_iter_next(object, at), label++) {
+	for (void *at = json_object_iter(object); at != nullptr; at = json_object_iter_next(object, at), label++) {
 		json_t *value = json_object_iter_value(at);
 		const char *text = json_string_value(value);
 		if (!text_copy(label->key, sizeof label->key, json_object_iter_key(at)))
 			json_reader_fail(r, f->name, "a key has at most %d characters", LABEL_KEY_BYTES - 1);
-		else if (text == NULL || strlen(text) != json_string_length(value) ||
+		else if (text == nullptr || strlen(text) != json_string_length(value) ||
 		         !text_copy(label->value, sizeof label->value, text))
 			json_reader_fail(r, f->name, "\"%s\" must be a string of at most %d characters, got %s", label->key,
 			                 LABEL_VALUE_BYTES - 1, json_describe(value, got));
@@ -258,38 +258,38 @@ struct group {
 static void enter(struct json_reader *r, struct group *g, const char *name)
 {
 	char path[JSON_PATH_BYTES];
-	if (g->name == name || (g->name != NULL && name != NULL && strcmp(g->name, name) == 0))
+	if (g->name == name || (g->name != nullptr && name != nullptr && strcmp(g->name, name) == 0))
 		return;
 	if (g->is_there) {
 		int code = json_reader_finish(&g->reader);
 		(void)code; // `r` has it, too
 	}
-	json_t *object = name != NULL ? json_reader_object(r, name, false) : NULL;
+	json_t *object = name != nullptr ? json_reader_object(r, name, false) : nullptr;
 	g->name = name;
-	g->is_there = object != NULL;
+	g->is_there = object != nullptr;
 	if (g->is_there)
 		json_reader_init(&g->reader, object, json_reader_path(r, name, -1, path), r->err);
 }
 
 void fields_json_read(struct json_reader *r, const struct record *record, void *to)
 {
-	struct group g = { 0 };
+	struct group g = {};
 	uint64_t given = 0;
 	fields_set_defaults(record, to);
 	for (uint32_t i = 0; i < record->n_fields; i++) {
 		const struct field *f = &record->fields[i];
-		if (f->name == NULL)
+		if (f->name == nullptr)
 			continue;
 		enter(r, &g, f->type == FIELD_BLOCK ? f->name : f->group);
-		if (g.name != NULL && !g.is_there)
+		if (g.name != nullptr && !g.is_there)
 			continue;
-		struct json_reader *in = g.name != NULL ? &g.reader : r;
+		struct json_reader *in = g.name != nullptr ? &g.reader : r;
 		if (f->type == FIELD_BLOCK || json_reader_has(in, f->name))
 			given |= 1ull << i;
 		read_field(in, f, to);
 	}
-	enter(r, &g, NULL);
-	if (r->err->code == 0 && record->complete != NULL && record->complete(to, given, r->err) != 0)
+	enter(r, &g, nullptr);
+	if (r->err->code == 0 && record->complete != nullptr && record->complete(to, given, r->err) != 0)
 		error_prefix(r->err, "%s", r->path);
 }
 
@@ -307,7 +307,7 @@ static bool has_ports(const json_t *protocol)
 {
 	uint8_t n = 0;
 	if (json_is_string(protocol))
-		return typed_protocol_parse(json_string_value(protocol), &n, NULL) == 0 &&
+		return typed_protocol_parse(json_string_value(protocol), &n, nullptr) == 0 &&
 		       (n == IPPROTO_TCP || n == IPPROTO_UDP);
 	return json_number_value(protocol) == IPPROTO_TCP || json_number_value(protocol) == IPPROTO_UDP;
 }
@@ -315,13 +315,13 @@ static bool has_ports(const json_t *protocol)
 // Terraform writes null for an unset attribute, but so does a template for a misspelt variable. NULL: the null admits nothing more.
 static const char *effect_of_null(const struct field *f, const json_t *object)
 {
-	if (f->if_null != NULL)
+	if (f->if_null != nullptr)
 		return f->if_null;
 	if (strcmp(f->name, "protocol") == 0)
 		return "all protocols are allowed; if that is intended, omit it or write \"any\"";
 	if (strcmp(f->name, "ports") == 0 && !f->is_alternative && has_ports(json_object_get(object, "protocol")))
 		return "all ports are allowed; if that is intended, omit it or write \"1-65535\"";
-	return NULL;
+	return nullptr;
 }
 
 void fields_json_warn(const struct record *record, const json_t *object, const char *path, json_t *warnings)
@@ -331,36 +331,37 @@ void fields_json_warn(const struct record *record, const json_t *object, const c
 	const char *warned_group = "";
 	for (uint32_t i = 0; i < record->n_fields; i++) {
 		const struct field *f = &record->fields[i];
-		const json_t *group = f->group != NULL ? json_object_get(object, f->group) : object;
-		const json_t *value = f->name != NULL ? json_object_get(group, f->name) : NULL;
-		if (f->group != NULL && json_is_null(group) && f->if_null != NULL && strcmp(warned_group, f->group) != 0) {
-			(void)text_format(text, sizeof text, "%s%s: is null, so %s", path, f->group, f->if_null);
+		const json_t *group = f->group != nullptr ? json_object_get(object, f->group) : object;
+		const json_t *value = f->name != nullptr ? json_object_get(group, f->name) : nullptr;
+		if (f->group != nullptr && json_is_null(group) && f->if_null != nullptr &&
+		    strcmp(warned_group, f->group) != 0) {
+			text_format(text, sizeof text, "%s%s: is null, so %s", path, f->group, f->if_null);
 			add_warning(warnings, text);
 			warned_group = f->group;
 		}
-		if (json_is_null(value) && effect_of_null(f, object) != NULL) {
-			(void)text_format(text, sizeof text, "%s%s%s%s: is null, so %s", path, f->group != NULL ? f->group : "",
-			                  f->group != NULL ? "." : "", f->name, effect_of_null(f, object));
+		if (json_is_null(value) && effect_of_null(f, object) != nullptr) {
+			text_format(text, sizeof text, "%s%s%s%s: is null, so %s", path, f->group != nullptr ? f->group : "",
+			            f->group != nullptr ? "." : "", f->name, effect_of_null(f, object));
 			add_warning(warnings, text);
 		}
 		if (f->type == FIELD_BLOCK && json_is_object(value)) {
-			(void)text_format(inner, sizeof inner, "%s%s.", path, f->name);
+			text_format(inner, sizeof inner, "%s%s.", path, f->name);
 			fields_json_warn(f->record, value, inner, warnings);
 		}
 		for (size_t k = 0; k < json_array_size(value) && json_array_size(warnings) < FIELDS_WARNINGS_MAX; k++) {
 			const json_t *element = json_array_get(value, k);
 			const char *typed = json_string_value(element);
-			if (!field_lists_objects(f) && !(typed != NULL && f->is_lenient && typed_prefix_lacks_length(typed)))
+			if (!field_lists_objects(f) && !(typed != nullptr && f->is_lenient && typed_prefix_lacks_length(typed)))
 				continue;
-			(void)text_format(inner, sizeof inner, "%s%s%s%s[%zu]%s", path, f->group != NULL ? f->group : "",
-			                  f->group != NULL ? "." : "", f->name, k, typed == NULL ? "." : "");
-			if (typed == NULL) {
+			text_format(inner, sizeof inner, "%s%s%s%s[%zu]%s", path, f->group != nullptr ? f->group : "",
+			            f->group != nullptr ? "." : "", f->name, k, typed == nullptr ? "." : "");
+			if (typed == nullptr) {
 				fields_json_warn(f->record, element, inner, warnings);
 				continue;
 			}
-			(void)text_format(text, sizeof text,
-			                  "%s: \"%s\" looks like a network, but is read as a single address (/%d); add its length",
-			                  inner, typed, strchr(typed, ':') != NULL ? 128 : 32);
+			text_format(text, sizeof text,
+			            "%s: \"%s\" looks like a network, but is read as a single address (/%d); add its length", inner,
+			            typed, strchr(typed, ':') != nullptr ? 128 : 32);
 			add_warning(warnings, text);
 		}
 	}
@@ -396,14 +397,14 @@ static json_t *make_list(const struct field *f, const void *from)
 	if (json_array_size(list) > 0 || f->is_shown || (f->is_required && f->least == 0))
 		return list;
 	json_decref(list);
-	return NULL;
+	return nullptr;
 }
 
 static json_t *make_labels(const struct field *f, const void *from)
 {
 	uint32_t n;
 	const struct label *labels = (const struct label *)field_items(f, from, &n);
-	json_t *object = n > 0 ? json_object() : NULL;
+	json_t *object = n > 0 ? json_object() : nullptr;
 	for (uint32_t i = 0; i < n; i++)
 		json_object_set_new(object, labels[i].key, json_string(labels[i].value));
 	return object;
@@ -411,19 +412,19 @@ static json_t *make_labels(const struct field *f, const void *from)
 
 static json_t *make_number(const struct field *f, uint64_t value)
 {
-	bool says_nothing = value == 0 && f->least > 0 && f->zero == NULL;
-	return says_nothing ? NULL : json_integer((json_int_t)value);
+	bool says_nothing = value == 0 && f->least > 0 && f->zero == nullptr;
+	return says_nothing ? nullptr : json_integer((json_int_t)value);
 }
 
 static json_t *make_range(const struct field *f, const uint16_t ends[2])
 {
 	char text[16];
-	(void)text_format(text, sizeof text, "%u-%u", ends[0], ends[1]);
-	if (f->unit != NULL && ends[0] == ends[1])
-		(void)text_format(text, sizeof text, "%u", ends[0]);
-	if (f->words != NULL && ends[0] == f->least && ends[1] == f->most)
+	text_format(text, sizeof text, "%u-%u", ends[0], ends[1]);
+	if (f->unit != nullptr && ends[0] == ends[1])
+		text_format(text, sizeof text, "%u", ends[0]);
+	if (f->words != nullptr && ends[0] == f->least && ends[1] == f->most)
 		return json_string(f->words[0].text);
-	return ends[0] != 0 && ends[1] != 0 ? json_string(text) : NULL;
+	return ends[0] != 0 && ends[1] != 0 ? json_string(text) : nullptr;
 }
 
 json_t *field_json_make(const struct field *f, const void *from)
@@ -431,43 +432,43 @@ json_t *field_json_make(const struct field *f, const void *from)
 	char addr[IP_ADDR_TEXT_BYTES];
 	const struct field_word *word;
 	const char *at = (const char *)from + f->offset;
-	if (f->is_replaced != NULL && f->is_replaced(from))
-		return NULL;
+	if (f->is_replaced != nullptr && f->is_replaced(from))
+		return nullptr;
 	switch (f->type) {
 	case FIELD_NUMBER: return make_number(f, field_number(f, from));
 	case FIELD_WORD:
 		word = field_word_of(f->words, field_number(f, from)); // NULL: one of a later version
-		if (word == NULL && field_takes_number(f, field_number(f, from)))
+		if (word == nullptr && field_takes_number(f, field_number(f, from)))
 			return json_integer((json_int_t)field_number(f, from));
-		return word != NULL && (word->value != f->standard || f->is_shown) ? json_string(word->text) : NULL;
+		return word != nullptr && (word->value != f->standard || f->is_shown) ? json_string(word->text) : nullptr;
 	case FIELD_FLAG:
 	case FIELD_NOT:
 		if (*at == 0 && !f->is_shown)
-			return NULL;
+			return nullptr;
 		return json_boolean((*at != 0) == (f->type == FIELD_FLAG));
 	case FIELD_NAME:
-	case FIELD_TEXT: return *at != '\0' ? json_string(at) : NULL;
+	case FIELD_TEXT: return *at != '\0' ? json_string(at) : nullptr;
 	case FIELD_ADDR: return json_string(ip_addr_format((const struct ip_addr *)at, addr));
-	case FIELD_PREFIX: return ((const struct optional_prefix *)at)->is_set ? make_element(f, at) : NULL;
+	case FIELD_PREFIX: return ((const struct optional_prefix *)at)->is_set ? make_element(f, at) : nullptr;
 	case FIELD_RANGE: return make_range(f, (const uint16_t *)at);
 	case FIELD_BLOCK:
 	case FIELD_BYTES:
 	case FIELD_OWN:
-	case FIELD_UNKNOWN: return NULL;
+	case FIELD_UNKNOWN: return nullptr;
 	case FIELD_LIST:
 	case FIELD_ADDRS:
 	case FIELD_ALLOW:
 	case FIELD_DENY:
 	case FIELD_ARRAY: return (f->record == &label_record ? make_labels : make_list)(f, from);
 	}
-	return NULL;
+	return nullptr;
 }
 
 // The object of this name, which is made where there is none.
 static json_t *within(json_t *document, const char *name)
 {
 	json_t *object = json_object_get(document, name);
-	if (object == NULL) {
+	if (object == nullptr) {
 		object = json_object();
 		json_object_set_new(document, name, object);
 	}
@@ -479,9 +480,9 @@ void fields_json_put(json_t *document, const struct record *record, const void *
 	for (uint32_t i = 0; i < record->n_fields; i++) {
 		const struct field *f = &record->fields[i];
 		const void *at = (const char *)from + f->offset;
-		json_t *value = f->name != NULL ? field_json_make(f, from) : NULL;
-		if (value != NULL)
-			json_object_set_new(f->group != NULL ? within(document, f->group) : document, f->name, value);
+		json_t *value = f->name != nullptr ? field_json_make(f, from) : nullptr;
+		if (value != nullptr)
+			json_object_set_new(f->group != nullptr ? within(document, f->group) : document, f->name, value);
 		else if (f->type == FIELD_BLOCK && fields_are_set(f->record, at))
 			fields_json_put(within(document, f->name), f->record, at);
 	}

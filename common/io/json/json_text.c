@@ -76,13 +76,13 @@ static int fail_expected(const struct cursor *c, const char *wanted)
 {
 	char what[128];
 	size_t n = 0;
-	while (n < 20 && c->at + n < c->n && strchr(" \r\n", c->text[c->at + n]) == NULL)
+	while (n < 20 && c->at + n < c->n && strchr(" \r\n", c->text[c->at + n]) == nullptr)
 		n++;
 	if (n > 0)
-		(void)text_format(what, sizeof what, "expected %s, got '%.*s'", wanted, (int)n, c->text + c->at);
+		text_format(what, sizeof what, "expected %s, got '%.*s'", wanted, (int)n, c->text + c->at);
 	else
-		(void)text_format(what, sizeof what, "expected %s, got %s", wanted,
-		                  c->at < c->n ? "a zero byte" : "the end of the file");
+		text_format(what, sizeof what, "expected %s, got %s", wanted,
+		            c->at < c->n ? "a zero byte" : "the end of the file");
 	return fail_at(c, c->at, ERR_INVALID, what);
 }
 
@@ -99,7 +99,7 @@ static int fail_syntax(const struct cursor *c, size_t offset, const json_error_t
 		hint = ENCODING_HINT;
 	else if (has_comma)
 		hint = "; remove the comma before it";
-	(void)text_format(what, sizeof what, "%s%s", problem->text, hint);
+	text_format(what, sizeof what, "%s%s", problem->text, hint);
 	return fail_at(c, offset, ERR_INVALID, what);
 }
 
@@ -144,9 +144,9 @@ static int parse_value(struct cursor *c, struct size *size, json_t **ret_value)
 	json_t *value = json_loadb(c->text + c->at, fits || n_left < SAMPLE_BYTES ? n_left : SAMPLE_BYTES,
 	                           JSON_REJECT_DUPLICATES | JSON_DISABLE_EOF_CHECK | JSON_DECODE_ANY, &where);
 	const size_t n_read = (size_t)where.position;
-	if (value == NULL && (where.line < 0 || json_error_code(&where) == json_error_out_of_memory))
+	if (value == nullptr && (where.line < 0 || json_error_code(&where) == json_error_out_of_memory))
 		return no_memory(c);
-	if (value == NULL && (fits || n_read < SAMPLE_BYTES / 2))
+	if (value == nullptr && (fits || n_read < SAMPLE_BYTES / 2))
 		return fail_syntax(c, c->at + n_read - (n_read > 0), &where);
 	if (!fits) {
 		json_decref(value);
@@ -166,10 +166,10 @@ static int check_start(struct cursor *c)
 int json_text_parse(const char *text, size_t n, json_t **ret_root, struct error *err)
 {
 	struct cursor c = { .text = text, .n = n, .err = err };
-	json_t *root = NULL;
+	json_t *root = nullptr;
 	int code = check_start(&c);
 	if (code == 0)
-		code = parse_value(&c, &(struct size){ 0 }, &root);
+		code = parse_value(&c, &(struct size){}, &root);
 	(void)peek(&c);
 	if (code == 0 && c.at < n)
 		code = fail_expected(&c, "the end of the file");
@@ -194,7 +194,7 @@ static int split_list(struct cursor *c, const char *name, enum place place)
 	for (size_t i = 0; code == 0 && !consume(c, "]"); i++) {
 		if (i > 0 && !consume(c, ","))
 			return fail_expected(c, "',' or ']'");
-		(void)text_format(element, sizeof element, "%s[%zu]", name, i);
+		text_format(element, sizeof element, "%s[%zu]", name, i);
 		code = split_value(c, element, place);
 	}
 	return code;
@@ -203,15 +203,15 @@ static int split_list(struct cursor *c, const char *name, enum place place)
 static int split_member(struct cursor *c, const char *path, const char *key, struct size *size, json_t *bundle)
 {
 	char text[PATH_BYTES];
-	if (json_object_get(bundle, key) != NULL) {
-		(void)text_format(text, sizeof text, "duplicate object key \"%.40s\"", key);
+	if (json_object_get(bundle, key) != nullptr) {
+		text_format(text, sizeof text, "duplicate object key \"%.40s\"", key);
 		return fail_at(c, c->at - 1, ERR_INVALID, text);
 	}
 	if (!consume(c, ":"))
 		return fail_expected(c, "':'");
-	json_t *value = NULL;
+	json_t *value = nullptr;
 	const bool is_split = json_text_is_bundle_list(key) && consume(c, "[");
-	(void)text_format(text, sizeof text, "%s%s", path, key);
+	text_format(text, sizeof text, "%s%s", path, key);
 	const int code = is_split ? split_list(c, text, IN_BUNDLE) : parse_value(c, size, &value);
 	return code != 0 || json_object_set_new(bundle, key, is_split ? json_array() : value) == 0 ? code : no_memory(c);
 }
@@ -219,10 +219,10 @@ static int split_member(struct cursor *c, const char *path, const char *key, str
 // The cursor is behind the opening brace.
 static int split_bundle(struct cursor *c, const char *path, json_t *bundle)
 {
-	struct size size = { 0 };
+	struct size size = {};
 	int code;
 	do {
-		json_t *key = NULL;
+		json_t *key = nullptr;
 		code = peek(c) == '"' ? parse_value(c, &size, &key) : fail_expected(c, "a key in quotes");
 		if (code == 0)
 			code = split_member(c, path, json_string_value(key), &size, bundle);
@@ -247,9 +247,9 @@ static int check_next(struct cursor *c)
 static int split_value(struct cursor *c, const char *name, enum place place)
 {
 	char path[PATH_BYTES];
-	json_t *root = NULL;
+	json_t *root = nullptr;
 	int code;
-	(void)text_format(path, sizeof path, "%s%s", name, name[0] != '\0' ? "." : "");
+	text_format(path, sizeof path, "%s%s", name, name[0] != '\0' ? "." : "");
 	if (place == IN_STREAM && consume(c, "[")) {
 		root = json_array();
 		code = split_list(c, name, IN_LIST);
@@ -257,13 +257,13 @@ static int split_value(struct cursor *c, const char *name, enum place place)
 		root = json_object();
 		code = split_bundle(c, path, root);
 	} else {
-		code = parse_value(c, &(struct size){ 0 }, &root);
+		code = parse_value(c, &(struct size){}, &root);
 	}
 	if (code == 0 && place == IN_STREAM)
 		code = check_next(c);
 	if (code == 0)
-		code = root != NULL ? c->take(&(struct document_part){ root, path, place == IN_BUNDLE }, c->user, c->err)
-		                    : no_memory(c);
+		code = root != nullptr ? c->take(&(struct document_part){ root, path, place == IN_BUNDLE }, c->user, c->err)
+		                       : no_memory(c);
 	json_decref(root);
 	return code;
 }
@@ -275,7 +275,7 @@ int json_text_split(const char *text, size_t n, document_part_fn take, void *use
 	int code = check_start(&c);
 	for (size_t i = 1; code == 0 && c.at < n; i++) {
 		code = split_value(&c, name, IN_STREAM);
-		(void)text_format(name, sizeof name, "[%zu]", i);
+		text_format(name, sizeof name, "[%zu]", i);
 	}
 	return code;
 }

@@ -43,7 +43,7 @@ static int on_link(const struct nlmsghdr *nlh, void *user)
 	const char *kind = netlink_attrs_find(info, IFLA_INFO_KIND).start;
 	if (strcmp(kind, "bond") == 0) {
 		s->bond_index = (uint32_t)((const struct ifinfomsg *)mnl_nlmsg_get_payload(nlh))->ifi_index;
-		(void)text_copy(s->bond->name, sizeof s->bond->name, netlink_attrs_find(link, IFLA_IFNAME).start);
+		text_copy(s->bond->name, sizeof s->bond->name, netlink_attrs_find(link, IFLA_IFNAME).start);
 		read_options(s->bond, netlink_attrs_find(info, IFLA_INFO_DATA));
 	} else if (strcmp(netlink_attrs_find(info, IFLA_INFO_SLAVE_KIND).start, "bond") == 0) {
 		s->is_member = true;
@@ -63,7 +63,7 @@ static int on_member(const struct nlmsghdr *nlh, void *user)
 	if (b->has_more_members)
 		return MNL_CB_OK;
 	struct bond_member *m = &b->members[b->n_members++];
-	(void)text_copy(m->name, sizeof m->name, netlink_attrs_find(link, IFLA_IFNAME).start);
+	text_copy(m->name, sizeof m->name, netlink_attrs_find(link, IFLA_IFNAME).start);
 	m->has_carrier = (((const struct ifinfomsg *)mnl_nlmsg_get_payload(nlh))->ifi_flags & IFF_LOWER_UP) != 0;
 	m->is_up = netlink_attrs_number(data, IFLA_BOND_SLAVE_MII_STATUS) == BOND_LINK_UP;
 	m->aggregator = (uint16_t)netlink_attrs_number(data, IFLA_BOND_SLAVE_AD_AGGREGATOR_ID);
@@ -99,8 +99,8 @@ void bond_read(const char *interface, struct bond *ret_bond)
 {
 	struct search s = { .bond = ret_bond };
 	*ret_bond = (struct bond){ .relation = BOND_NONE };
-	struct mnl_socket *socket = interface[0] != '\0' ? mnl_socket_open2(NETLINK_ROUTE, SOCK_CLOEXEC) : NULL;
-	if (socket == NULL)
+	struct mnl_socket *socket = interface[0] != '\0' ? mnl_socket_open2(NETLINK_ROUTE, SOCK_CLOEXEC) : nullptr;
+	if (socket == nullptr)
 		return;
 	if (ask(socket, interface, &s) && s.next_index != 0)
 		(void)ask(socket, interface, &s);
@@ -133,7 +133,7 @@ const char *bond_problem(const struct bond *b)
 		return "does not watch its members; set miimon, or arp_interval with arp_ip_target";
 	if (b->has_more_members)
 		return "has too many members, so the last ones are not watched";
-	return b->n_members < 2 ? "has fewer than two members" : NULL;
+	return b->n_members < 2 ? "has fewer than two members" : nullptr;
 }
 
 const char *bond_member_problem(const struct bond *b, const struct bond_member *m)
@@ -143,11 +143,11 @@ const char *bond_member_problem(const struct bond *b, const struct bond_member *
 	if (!m->is_up)
 		return "has a carrier, but the bond's monitor finds it down";
 	if (b->mode != BOND_MODE_8023AD)
-		return NULL;
+		return nullptr;
 	if ((m->actor_state & (LACP_STATE_DEFAULTED | LACP_STATE_EXPIRED)) != 0)
 		return "gets no LACP packets from the switch";
 	// A member of another aggregator stands by, as it does with two independent switches.
 	if (m->aggregator == b->aggregator && (m->partner_state & LACP_STATE_SYNCHRONIZATION) == 0)
 		return "is not in the switch's link aggregation group";
-	return NULL;
+	return nullptr;
 }

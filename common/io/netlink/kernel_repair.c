@@ -28,7 +28,7 @@ static void note(struct repair *r, uint32_t repaired, int code)
 		r->repaired |= repaired;
 	} else if (r->code == 0) {
 		r->code = code;
-		r->err = NULL;
+		r->err = nullptr;
 	}
 }
 
@@ -72,9 +72,9 @@ void kernel_repair_keep_xdp(const char *interface)
 {
 	struct netlink *nl;
 	struct netlink_link link;
-	if (netlink_open(&nl, NULL) != 0)
+	if (netlink_open(&nl, nullptr) != 0)
 		return;
-	if (netlink_get_link(nl, interface, &link, NULL) == 0)
+	if (netlink_get_link(nl, interface, &link, nullptr) == 0)
 		kernel_claim_xdp(link.index, link.xdp, open_program(link.xdp.id));
 	netlink_close(nl);
 }
@@ -132,7 +132,7 @@ static const struct ip_prefix *find_link_local(const struct ip_prefix *list, uin
 	for (uint32_t i = 0; i < n; i++)
 		if (ip6_is_link_local(list[i].addr.bytes))
 			return &list[i];
-	return NULL;
+	return nullptr;
 }
 
 static void repair_addresses(struct repair *r, const struct ip_prefix *wanted, uint32_t n_wanted)
@@ -145,7 +145,7 @@ static void repair_addresses(struct repair *r, const struct ip_prefix *wanted, u
 	if (code != 0)
 		return;
 	// The kernel makes this address only when the link comes up. Neighbor Discovery and BGP need it.
-	if (find_link_local(wanted, n_wanted) == NULL && find_link_local(present, n) != NULL)
+	if (find_link_local(wanted, n_wanted) == nullptr && find_link_local(present, n) != nullptr)
 		kernel_claim_addr(index, find_link_local(present, n));
 	// The node's IPv4 address is added while the link is down, for BIRD's sake, as in common/dpdk/node_ports.c.
 	bool restarts = false;
@@ -239,7 +239,7 @@ int kernel_repair_link(struct netlink *nl, struct link_claim *claim, uint32_t *r
 		return code;
 	if (claim->name[0] != '\0' && strcmp(claim->name, r.link.name) != 0)
 		return error_set(err, ERR_NOT_FOUND, "it is called %s now", r.link.name);
-	(void)text_copy(claim->name, sizeof claim->name, r.link.name);
+	text_copy(claim->name, sizeof claim->name, r.link.name);
 	repair_settings(&r);
 	repair_filters(&r);
 	repair_addresses_and_routes(&r);

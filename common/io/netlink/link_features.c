@@ -13,7 +13,7 @@ enum { FEATURE_WORDS = 16 }; // Linux has two
 
 static bool is_listed(const char *feature, const char *const *features)
 {
-	for (; *features != NULL; features++)
+	for (; *features != nullptr; features++)
 		if (strcmp(feature, *features) == 0)
 			return true;
 	return false;
@@ -24,8 +24,8 @@ void link_features_disable(int fd, const char *interface, const char *const *fea
 	struct ethtool_gstrings *names = memory_array(1, sizeof *names + (size_t)FEATURE_WORDS * 32 * ETH_GSTRING_LEN);
 	struct ethtool_sfeatures *change = memory_array(1, sizeof *change + FEATURE_WORDS * sizeof *change->features);
 	struct ifreq request = { .ifr_data = (void *)names };
-	(void)text_copy(request.ifr_name, sizeof request.ifr_name, interface);
-	if (names != NULL && change != NULL) {
+	text_copy(request.ifr_name, sizeof request.ifr_name, interface);
+	if (names != nullptr && change != nullptr) {
 		*names = (struct ethtool_gstrings){ .cmd = ETHTOOL_GSTRINGS, .string_set = ETH_SS_FEATURES };
 		(void)ioctl(fd, SIOCETHTOOL, &request);
 		*change = (struct ethtool_sfeatures){ .cmd = ETHTOOL_SFEATURES, .size = (names->len + 31) / 32 };

@@ -24,7 +24,7 @@ static struct ip_addr address_of(uint8_t subnet, enum link_local_use use)
 static bool is_of_calico(const struct ifaddrs *a)
 {
 	const struct sockaddr_ll *link = (const void *)a->ifa_addr;
-	return strncmp(a->ifa_name, "cali", 4) == 0 || strstr(a->ifa_name, ".cali") != NULL ||
+	return strncmp(a->ifa_name, "cali", 4) == 0 || strstr(a->ifa_name, ".cali") != nullptr ||
 	       memcmp(link->sll_addr, "\xee\xee\xee\xee\xee\xee", 6) == 0;
 }
 
@@ -46,11 +46,11 @@ struct network {
 
 static struct network read_network(void)
 {
-	struct network n = { 0 };
-	struct netlink *nl = NULL;
+	struct network n = {};
+	struct netlink *nl = nullptr;
 	(void)getifaddrs(&n.interfaces);
-	if (netlink_open(&nl, NULL) == 0)
-		(void)!netlink_list_routes(nl, NETLINK_TABLE_MAIN, NETLINK_PROTOCOL_ANY, &n.routes, &n.n_routes, NULL);
+	if (netlink_open(&nl, nullptr) == 0)
+		(void)!netlink_list_routes(nl, NETLINK_TABLE_MAIN, NETLINK_PROTOCOL_ANY, &n.routes, &n.n_routes, nullptr);
 	netlink_close(nl);
 	return n;
 }
@@ -72,11 +72,11 @@ static bool leads_to(const struct netlink_route *r, enum link_local_use use)
 // Writes the interface of the other software into IF_NAMESIZE bytes.
 static bool find_user(const struct network *n, enum link_local_use use, const char *own, char *ret_interface)
 {
-	for (const struct ifaddrs *a = n->interfaces; a != NULL; a = a->ifa_next)
-		if (a->ifa_addr != NULL && strcmp(a->ifa_name, own) != 0 && uses_address(a, use))
+	for (const struct ifaddrs *a = n->interfaces; a != nullptr; a = a->ifa_next)
+		if (a->ifa_addr != nullptr && strcmp(a->ifa_name, own) != 0 && uses_address(a, use))
 			return text_copy(ret_interface, IF_NAMESIZE, a->ifa_name);
 	for (uint32_t i = 0; i < n->n_routes; i++)
-		if (leads_to(&n->routes[i], use) && if_indextoname(n->routes[i].link_index, ret_interface) != NULL &&
+		if (leads_to(&n->routes[i], use) && if_indextoname(n->routes[i].link_index, ret_interface) != nullptr &&
 		    strcmp(ret_interface, own) != 0)
 			return true;
 	return false;
@@ -90,9 +90,9 @@ static void remove_usual_route(enum link_local_use use, const char *interface)
 		                                 .link_index = if_nametoindex(interface),
 		                                 .table = NETLINK_TABLE_MAIN,
 		                                 .protocol = NETLINK_PROTOCOL_STATIC };
-	if (route.link_index == 0 || netlink_open(&nl, NULL) != 0)
+	if (route.link_index == 0 || netlink_open(&nl, nullptr) != 0)
 		return;
-	(void)!netlink_change_routes(nl, NULL, 0, &route, 1, NULL);
+	(void)!netlink_change_routes(nl, nullptr, 0, &route, 1, nullptr);
 	netlink_close(nl);
 }
 
@@ -102,7 +102,7 @@ struct ip_addr link_local_choose(enum link_local_use use, const char *interface)
 	struct network network = read_network();
 	const bool is_used = find_user(&network, use, interface, user);
 	free_network(&network);
-	holders[use] = is_used ? NULL : interface;
+	holders[use] = is_used ? nullptr : interface;
 	if (!is_used)
 		return address_of(USUAL, use);
 	log_info("address-avoided",
@@ -114,7 +114,7 @@ struct ip_addr link_local_choose(enum link_local_use use, const char *interface)
 
 bool link_local_may_collide(void)
 {
-	return holders[LINK_LOCAL_PROBES] != NULL || holders[LINK_LOCAL_HAIRPIN] != NULL;
+	return holders[LINK_LOCAL_PROBES] != nullptr || holders[LINK_LOCAL_HAIRPIN] != nullptr;
 }
 
 bool link_local_collides(void)
@@ -123,13 +123,13 @@ bool link_local_collides(void)
 	struct network network = read_network();
 	bool collides = false;
 	for (enum link_local_use use = LINK_LOCAL_PROBES; use < LINK_LOCAL_END; use++) {
-		if (holders[use] == NULL || !find_user(&network, use, holders[use], user))
+		if (holders[use] == nullptr || !find_user(&network, use, holders[use], user))
 			continue;
 		log_warn("address-collides",
 		         "interface=%s text=\"other software uses 169.254.%d.%d; the agent stops, and takes another address at "
 		         "its next start\"",
 		         user, USUAL, use);
-		holders[use] = NULL;
+		holders[use] = nullptr;
 		collides = true;
 	}
 	free_network(&network);

@@ -34,7 +34,7 @@ static void change_clsact(struct netlink *nl, uint32_t link_index, uint16_t type
 	tc->tcm_parent = TC_H_CLSACT;
 	tc->tcm_handle = TC_H_MAKE(TC_H_CLSACT, 0);
 	mnl_attr_put_strz(nlh, TCA_KIND, "clsact");
-	(void)netlink_transact(nl, nlh, NULL, NULL);
+	(void)netlink_transact(nl, nlh, nullptr, nullptr);
 }
 
 static int note_priority(const struct nlmsghdr *nlh, void *data)
@@ -121,7 +121,7 @@ static int change_filter(struct netlink *nl, uint32_t link_index, const struct f
 	name_filter(nlh, f->direction);
 	if (is_wanted) {
 		struct nlattr *options = mnl_attr_nest_start(nlh, TCA_OPTIONS);
-		if (f->instruction != NULL) {
+		if (f->instruction != nullptr) {
 			mnl_attr_put_u16(nlh, TCA_BPF_OPS_LEN, 1);
 			mnl_attr_put(nlh, TCA_BPF_OPS, sizeof *f->instruction, f->instruction);
 		} else {
@@ -131,14 +131,14 @@ static int change_filter(struct netlink *nl, uint32_t link_index, const struct f
 		mnl_attr_put_u32(nlh, TCA_BPF_FLAGS, TCA_BPF_FLAG_ACT_DIRECT);
 		mnl_attr_nest_end(nlh, options);
 	}
-	const int cause = netlink_transact(nl, nlh, NULL, NULL);
+	const int cause = netlink_transact(nl, nlh, nullptr, nullptr);
 	return !is_wanted && (cause == ENOENT || cause == EINVAL) ? 0 : cause;
 }
 
 int netlink_drop_received(struct netlink *nl, uint32_t link_index, bool drops, struct error *err)
 {
 	const struct link_claim *claim = kernel_claims_lookup(link_index);
-	struct filter filter = { .direction = TC_H_MIN_INGRESS, .program_fd = claim != NULL ? claim->ingress_fd : 0 };
+	struct filter filter = { .direction = TC_H_MIN_INGRESS, .program_fd = claim != nullptr ? claim->ingress_fd : 0 };
 	if (filter.program_fd == 0)
 		filter.instruction = &drop_all;
 	const int cause = change_filter(nl, link_index, &filter, drops);

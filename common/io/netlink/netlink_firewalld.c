@@ -17,7 +17,7 @@ static const struct nlattr *find_nested(const struct nlattr *nest, uint16_t type
 {
 	const struct nlattr *attr;
 	mnl_attr_for_each_nested(attr, nest) if (mnl_attr_get_type(attr) == type) return attr;
-	return NULL;
+	return nullptr;
 }
 
 // `fib saddr . iif`. The loose filter lacks `iif`.
@@ -26,10 +26,10 @@ static bool is_strict_lookup(const struct nlattr *expression)
 	const uint32_t strict = NFTA_FIB_F_SADDR | NFTA_FIB_F_IIF;
 	const struct nlattr *name = find_nested(expression, NFTA_EXPR_NAME);
 	const struct nlattr *data = find_nested(expression, NFTA_EXPR_DATA);
-	if (name == NULL || data == NULL || strcmp(mnl_attr_get_str(name), "fib") != 0)
+	if (name == nullptr || data == nullptr || strcmp(mnl_attr_get_str(name), "fib") != 0)
 		return false;
 	const struct nlattr *flags = find_nested(data, NFTA_FIB_FLAGS);
-	return flags != NULL && (ntohl(mnl_attr_get_u32(flags)) & strict) == strict;
+	return flags != nullptr && (ntohl(mnl_attr_get_u32(flags)) & strict) == strict;
 }
 
 static int on_rule_attr(const struct nlattr *attr, void *is_strict)
@@ -48,7 +48,7 @@ static int on_rule(const struct nlmsghdr *nlh, void *is_strict)
 
 static bool has_strict_lookup(struct netlink *nl, const char *chain)
 {
-	alignas(struct nlmsghdr) char buf[NETLINK_REQUEST_BYTES] = { 0 };
+	alignas(struct nlmsghdr) char buf[NETLINK_REQUEST_BYTES] = {};
 	bool is_strict = false;
 	struct nlmsghdr *nlh = netlink_begin_request(nl, buf, NFNL_SUBSYS_NFTABLES << 8 | NFT_MSG_GETRULE, NLM_F_DUMP);
 	struct nfgenmsg *head = mnl_nlmsg_put_extra_header(nlh, sizeof *head);

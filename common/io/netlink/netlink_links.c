@@ -46,7 +46,7 @@ static int on_xdp_attr(const struct nlattr *attr, void *data)
 // Each kernel has its own number of counters.
 static void read_counters(const struct nlattr *attr, struct netlink_link *link)
 {
-	struct rtnl_link_stats64 stats = { 0 };
+	struct rtnl_link_stats64 stats = {};
 	const size_t n_bytes = mnl_attr_get_payload_len(attr);
 	memcpy(&stats, mnl_attr_get_payload(attr), n_bytes < sizeof stats ? n_bytes : sizeof stats);
 	link->rx_packets = stats.rx_packets;
@@ -62,7 +62,7 @@ static int on_link_attr(const struct nlattr *attr, void *data)
 	struct netlink_link *link = data;
 	const bool is_u32 = mnl_attr_validate(attr, MNL_TYPE_U32) >= 0;
 	if (mnl_attr_get_type(attr) == IFLA_IFNAME && mnl_attr_validate(attr, MNL_TYPE_NUL_STRING) >= 0)
-		(void)text_copy(link->name, sizeof link->name, mnl_attr_get_str(attr));
+		text_copy(link->name, sizeof link->name, mnl_attr_get_str(attr));
 	if (mnl_attr_get_type(attr) == IFLA_XDP)
 		return mnl_attr_parse_nested(attr, on_xdp_attr, &link->xdp);
 	if (mnl_attr_get_type(attr) == IFLA_MTU && is_u32)
@@ -107,7 +107,7 @@ int netlink_get_link(struct netlink *nl, const char *name, struct netlink_link *
 	struct ifinfomsg *info = mnl_nlmsg_put_extra_header(nlh, sizeof *info);
 	info->ifi_family = AF_UNSPEC;
 	mnl_attr_put_strz(nlh, IFLA_IFNAME, name);
-	struct netlink_link link = { 0 };
+	struct netlink_link link = {};
 	int cause = netlink_transact(nl, nlh, on_link, &link);
 	if (cause == ENODEV)
 		return error_set(err, ERR_NOT_FOUND, "there is no interface \"%s\"", name);
@@ -120,7 +120,7 @@ int netlink_get_link(struct netlink *nl, const char *name, struct netlink_link *
 uint32_t netlink_get_peer_mtu(struct netlink *nl, const struct netlink_link *link)
 {
 	char buf[NETLINK_REQUEST_BYTES];
-	struct netlink_link peer = { 0 };
+	struct netlink_link peer = {};
 	struct nlmsghdr *nlh = netlink_begin_request(nl, buf, RTM_GETLINK, NLM_F_ACK);
 	struct ifinfomsg *info = mnl_nlmsg_put_extra_header(nlh, sizeof *info);
 	info->ifi_index = (int)link->peer_index;
@@ -135,7 +135,7 @@ int netlink_get_link_at(struct netlink *nl, uint32_t link_index, struct netlink_
 	struct nlmsghdr *nlh = netlink_begin_request(nl, buf, RTM_GETLINK, NLM_F_ACK);
 	struct ifinfomsg *info = mnl_nlmsg_put_extra_header(nlh, sizeof *info);
 	info->ifi_index = (int)link_index;
-	*ret_link = (struct netlink_link){ 0 };
+	*ret_link = (struct netlink_link){};
 	const int cause = netlink_transact(nl, nlh, on_link, ret_link);
 	if (cause == ENODEV)
 		return error_set(err, ERR_NOT_FOUND, "the interface is gone");
@@ -157,7 +157,7 @@ static struct nlmsghdr *begin_link_change(struct netlink *nl, char *buf, uint32_
 int netlink_set_up(struct netlink *nl, uint32_t link_index, bool up, struct error *err)
 {
 	char buf[NETLINK_REQUEST_BYTES];
-	int cause = netlink_transact(nl, begin_link_change(nl, buf, link_index, up ? IFF_UP : 0, IFF_UP), NULL, NULL);
+	int cause = netlink_transact(nl, begin_link_change(nl, buf, link_index, up ? IFF_UP : 0, IFF_UP), nullptr, nullptr);
 	return cause == 0 ? 0 : netlink_fail(err, up ? "setting the interface up" : "setting the interface down", cause);
 }
 
@@ -165,7 +165,7 @@ int netlink_set_arp(struct netlink *nl, uint32_t link_index, bool arp, struct er
 {
 	char buf[NETLINK_REQUEST_BYTES];
 	int cause =
-		netlink_transact(nl, begin_link_change(nl, buf, link_index, arp ? 0 : IFF_NOARP, IFF_NOARP), NULL, NULL);
+		netlink_transact(nl, begin_link_change(nl, buf, link_index, arp ? 0 : IFF_NOARP, IFF_NOARP), nullptr, nullptr);
 	if (cause == 0)
 		kernel_claim_flag(link_index, IFF_NOARP, !arp);
 	return cause == 0 ? 0 : netlink_fail(err, "setting the interface's ARP", cause);
@@ -175,7 +175,7 @@ int netlink_set_all_multicast(struct netlink *nl, uint32_t link_index, struct er
 {
 	char buf[NETLINK_REQUEST_BYTES];
 	struct nlmsghdr *nlh = begin_link_change(nl, buf, link_index, IFF_ALLMULTI, IFF_ALLMULTI);
-	int cause = netlink_transact(nl, nlh, NULL, NULL);
+	int cause = netlink_transact(nl, nlh, nullptr, nullptr);
 	if (cause == 0)
 		kernel_claim_flag(link_index, IFF_ALLMULTI, true);
 	return cause == 0 ? 0 : netlink_fail(err, "enabling all multicast on the interface", cause);
@@ -186,14 +186,14 @@ int netlink_set_mtu(struct netlink *nl, uint32_t link_index, uint32_t mtu, struc
 	char buf[NETLINK_REQUEST_BYTES];
 	struct nlmsghdr *nlh = begin_link_change(nl, buf, link_index, 0, 0);
 	mnl_attr_put_u32(nlh, IFLA_MTU, mtu);
-	int cause = netlink_transact(nl, nlh, NULL, NULL);
+	int cause = netlink_transact(nl, nlh, nullptr, nullptr);
 	return cause == 0 ? 0 : netlink_fail(err, "setting the interface's MTU", cause);
 }
 
 int netlink_set_flags(struct netlink *nl, uint32_t link_index, uint32_t flags, uint32_t mask, struct error *err)
 {
 	char buf[NETLINK_REQUEST_BYTES];
-	const int cause = netlink_transact(nl, begin_link_change(nl, buf, link_index, flags, mask), NULL, NULL);
+	const int cause = netlink_transact(nl, begin_link_change(nl, buf, link_index, flags, mask), nullptr, nullptr);
 	return cause == 0 ? 0 : netlink_fail(err, "setting the interface's flags", cause);
 }
 
@@ -202,7 +202,7 @@ int netlink_set_mac(struct netlink *nl, uint32_t link_index, const uint8_t mac[6
 	char buf[NETLINK_REQUEST_BYTES];
 	struct nlmsghdr *nlh = begin_link_change(nl, buf, link_index, 0, 0);
 	mnl_attr_put(nlh, IFLA_ADDRESS, ETH_ALEN, mac);
-	const int cause = netlink_transact(nl, nlh, NULL, NULL);
+	const int cause = netlink_transact(nl, nlh, nullptr, nullptr);
 	return cause == 0 ? 0 : netlink_fail(err, "setting the interface's MAC address", cause);
 }
 
@@ -214,7 +214,7 @@ int netlink_put_xdp(struct netlink *nl, uint32_t link_index, int program_fd, boo
 	mnl_attr_put_u32(nlh, IFLA_XDP_FD, (uint32_t)program_fd);
 	mnl_attr_put_u32(nlh, IFLA_XDP_FLAGS, is_generic ? XDP_FLAGS_SKB_MODE : XDP_FLAGS_DRV_MODE);
 	mnl_attr_nest_end(nlh, xdp);
-	const int cause = netlink_transact(nl, nlh, NULL, NULL);
+	const int cause = netlink_transact(nl, nlh, nullptr, nullptr);
 	return cause == 0 ? 0 : netlink_fail(err, "attaching the XDP program", cause);
 }
 
@@ -233,7 +233,7 @@ int netlink_add_veth(struct netlink *nl, const char *name, const char *peer, str
 	mnl_attr_nest_end(nlh, other);
 	mnl_attr_nest_end(nlh, data);
 	mnl_attr_nest_end(nlh, info);
-	const int cause = netlink_transact(nl, nlh, NULL, NULL);
+	const int cause = netlink_transact(nl, nlh, nullptr, nullptr);
 	if (cause == EEXIST)
 		return error_set(err, ERR_CONFLICT, "another interface is called %s or %s", name, peer);
 	return cause == 0 ? 0 : netlink_fail(err, "making a veth pair", cause);
@@ -244,14 +244,14 @@ int netlink_remove_link(struct netlink *nl, uint32_t link_index, struct error *e
 	char buf[NETLINK_REQUEST_BYTES];
 	struct nlmsghdr *nlh = begin_link_change(nl, buf, link_index, 0, 0);
 	nlh->nlmsg_type = RTM_DELLINK;
-	const int cause = netlink_transact(nl, nlh, NULL, NULL);
+	const int cause = netlink_transact(nl, nlh, nullptr, nullptr);
 	return cause == 0 || cause == ENODEV ? 0 : netlink_fail(err, "deleting an interface", cause);
 }
 
 static void format_sysctl_path(const char *family, const char *interface, const char *name, char path[PATH_MAX])
 {
 	const char *root = getenv("ANANTA_SYSCTL_NET");
-	snprintf(path, PATH_MAX, "%s/%s/conf/%s/%s", root != NULL ? root : "/proc/sys/net", family, interface, name);
+	snprintf(path, PATH_MAX, "%s/%s/conf/%s/%s", root != nullptr ? root : "/proc/sys/net", family, interface, name);
 }
 
 long netlink_read_sysctl(const char *family, const char *interface, const char *name)
@@ -260,11 +260,11 @@ long netlink_read_sysctl(const char *family, const char *interface, const char *
 	char text[24] = "";
 	format_sysctl_path(family, interface, name, path);
 	FILE *f = fopen(path, "re");
-	if (f == NULL)
+	if (f == nullptr)
 		return 0;
-	const bool is_read = fgets(text, sizeof text, f) != NULL;
+	const bool is_read = fgets(text, sizeof text, f) != nullptr;
 	fclose(f);
-	return is_read ? strtol(text, NULL, 10) : 0;
+	return is_read ? strtol(text, nullptr, 10) : 0;
 }
 
 void netlink_write_sysctl(const char *family, const char *interface, const char *name, const char *value)
@@ -272,7 +272,7 @@ void netlink_write_sysctl(const char *family, const char *interface, const char 
 	char path[PATH_MAX];
 	format_sysctl_path(family, interface, name, path);
 	FILE *f = fopen(path, "we");
-	if (f == NULL)
+	if (f == nullptr)
 		return; // no such family in this kernel, or not ours to set: the port works without
 	if (fputs(value, f) < 0)
 		log_warn("sysctl-refused", "path=%s value=%s", path, value);
@@ -282,7 +282,7 @@ void netlink_write_sysctl(const char *family, const char *interface, const char 
 int netlink_create_tun(struct netlink *nl, const char *name, int *ret_fd, uint32_t *ret_link_index, struct error *err)
 {
 	struct ifreq request = { .ifr_flags = IFF_TUN | IFF_NO_PI };
-	struct netlink_link link = { 0 };
+	struct netlink_link link = {};
 	if (strlen(name) >= sizeof request.ifr_name)
 		return error_set(err, ERR_INVALID, "\"%.60s\" is too long for the name of an interface", name);
 	memcpy(request.ifr_name, name, strlen(name) + 1);

@@ -48,7 +48,7 @@ static void add_listener(struct listing *l, struct ip_addr addr, uint16_t port)
 {
 	const struct listener socket = { addr, port, l->protocol };
 	struct listener *items = memory_grow(l->all->items, l->all->n, &l->capacity, sizeof socket);
-	if (items == NULL) {
+	if (items == nullptr) {
 		l->is_out_of_memory = true;
 		return;
 	}
@@ -83,7 +83,7 @@ int netlink_list_listeners(struct listeners *ret_listeners, struct error *err)
 {
 	struct netlink *nl;
 	struct listing listing = { .all = ret_listeners, .protocol = IPPROTO_TCP };
-	*ret_listeners = (struct listeners){ 0 };
+	*ret_listeners = (struct listeners){};
 	if (netlink_open_bus(NETLINK_SOCK_DIAG, &nl, err) != 0)
 		return err->code;
 	int cause = dump_sockets(nl, IPPROTO_TCP, 1u << TCP_LISTEN, on_socket, &listing);
@@ -119,7 +119,7 @@ bool netlink_is_udp_port_shared(uint16_t port, bool is_ip6)
 {
 	struct port_users users = { .port = port };
 	struct netlink *nl;
-	if (netlink_open_bus(NETLINK_SOCK_DIAG, &nl, NULL) != 0)
+	if (netlink_open_bus(NETLINK_SOCK_DIAG, &nl, nullptr) != 0)
 		return false;
 	(void)dump_sockets(nl, IPPROTO_UDP, 1u << TCP_CLOSE, on_port_user, &users);
 	netlink_close(nl);
@@ -138,7 +138,7 @@ static int on_connection(const struct nlmsghdr *nlh, void *listing)
 	struct connection_listing *l = listing;
 	const struct inet_diag_msg *m = mnl_nlmsg_get_payload(nlh);
 	struct tcp_socket *items = memory_grow(l->all->items, l->all->n, &l->all->capacity, sizeof *items);
-	if (items == NULL) {
+	if (items == nullptr) {
 		l->is_out_of_memory = true;
 		return MNL_CB_OK;
 	}
@@ -155,7 +155,7 @@ int netlink_list_unacknowledged(struct tcp_sockets *ret_sockets, struct error *e
 	const uint32_t states = 1u << TCP_SYN_RECV | 1u << TCP_FIN_WAIT1 | 1u << TCP_CLOSING | 1u << TCP_LAST_ACK;
 	struct connection_listing listing = { .all = ret_sockets };
 	struct netlink *nl;
-	*ret_sockets = (struct tcp_sockets){ 0 };
+	*ret_sockets = (struct tcp_sockets){};
 	if (netlink_open_bus(NETLINK_SOCK_DIAG, &nl, err) != 0)
 		return err->code;
 	const int cause = dump_sockets(nl, IPPROTO_TCP, states, on_connection, &listing);

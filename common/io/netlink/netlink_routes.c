@@ -42,7 +42,7 @@ int netlink_change_addr(struct netlink *nl, uint32_t link_index, const struct ip
 		info->ifa_flags = IFA_F_NODAD;
 	put_addr(nlh, IFA_LOCAL, &addr->addr);
 	put_addr(nlh, IFA_ADDRESS, &addr->addr);
-	int cause = netlink_transact(nl, nlh, NULL, NULL);
+	int cause = netlink_transact(nl, nlh, nullptr, nullptr);
 	char text[IP_ADDR_TEXT_BYTES];
 	if (cause != 0)
 		return error_set(err, ERR_IO, "cannot %s the address %s: %s", adds ? "add" : "remove",
@@ -112,7 +112,7 @@ static int fail_route(const struct netlink_route *route, bool is_removal, int ca
 
 int netlink_add_route(struct netlink *nl, const struct netlink_route *route, struct error *err)
 {
-	const int code = netlink_change_routes(nl, route, 1, NULL, 0, err);
+	const int code = netlink_change_routes(nl, route, 1, nullptr, 0, err);
 	if (code == 0)
 		kernel_claim_route(route);
 	return code;
@@ -124,7 +124,7 @@ int netlink_ensure_route(struct netlink *nl, const struct netlink_route *route, 
 	struct nlmsghdr *nlh = put_route(nl, buf, route, false);
 	nlh->nlmsg_flags =
 		NLM_F_REQUEST | NLM_F_ACK | NLM_F_CREATE | (route->protocol == RTPROT_KERNEL ? NLM_F_APPEND : NLM_F_EXCL);
-	const int cause = netlink_transact(nl, nlh, NULL, NULL);
+	const int cause = netlink_transact(nl, nlh, nullptr, nullptr);
 	*ret_is_added = cause == 0;
 	return cause == 0 || cause == EEXIST ? 0 : fail_route(route, false, cause, err);
 }
@@ -179,7 +179,7 @@ static int change_all(struct netlink *nl, const struct netlink_route *routes, ui
 	for (uint32_t i = 0; i < n;) {
 		uint32_t taken = 0;
 		long_work_begin();
-		int code = send_batch(nl, routes + i, n - i, is_removal, &taken, first_code == 0 ? err : NULL);
+		int code = send_batch(nl, routes + i, n - i, is_removal, &taken, first_code == 0 ? err : nullptr);
 		long_work_end();
 		if (first_code == 0)
 			first_code = code;
@@ -192,7 +192,7 @@ int netlink_change_routes(struct netlink *nl, const struct netlink_route *add, u
                           const struct netlink_route *remove, uint32_t n_remove, struct error *err)
 {
 	int removed = change_all(nl, remove, n_remove, true, err);
-	int added = change_all(nl, add, n_add, false, removed == 0 ? err : NULL);
+	int added = change_all(nl, add, n_add, false, removed == 0 ? err : nullptr);
 	return removed != 0 ? removed : added;
 }
 
@@ -255,8 +255,8 @@ static bool is_listed(const struct listing *l, const struct netlink_route *route
 static void append_route(struct listing *l, const struct netlink_route *route)
 {
 	struct netlink_route *routes = memory_grow(l->routes, l->n, &l->capacity, sizeof *routes);
-	l->out_of_memory |= routes == NULL;
-	if (routes == NULL)
+	l->out_of_memory |= routes == nullptr;
+	if (routes == nullptr)
 		return;
 	l->routes = routes;
 	l->routes[l->n++] = *route;
@@ -271,9 +271,9 @@ static int on_multipath_attr(const struct nlattr *attr, void *data)
 
 static void append_next_hops(struct listing *l, const struct nlmsghdr *nlh, const struct netlink_route *route)
 {
-	const struct nlattr *hops = NULL;
+	const struct nlattr *hops = nullptr;
 	(void)mnl_attr_parse(nlh, sizeof(struct rtmsg), on_multipath_attr, &hops);
-	if (hops == NULL) {
+	if (hops == nullptr) {
 		append_route(l, route);
 		return;
 	}
@@ -292,7 +292,7 @@ static int on_route(const struct nlmsghdr *nlh, void *data)
 	struct listing *l = data;
 	const struct rtmsg *info = mnl_nlmsg_get_payload(nlh);
 	struct netlink_route route = { .table = info->rtm_table, .protocol = info->rtm_protocol, .type = info->rtm_type };
-	route.dst.addr = info->rtm_family == AF_INET ? ip_addr_from_v4(0) : (struct ip_addr){ 0 };
+	route.dst.addr = info->rtm_family == AF_INET ? ip_addr_from_v4(0) : (struct ip_addr){};
 	route.dst.bits = info->rtm_dst_len;
 	if (info->rtm_family != l->family || mnl_attr_parse(nlh, sizeof *info, netlink_read_route_attr, &route) < 0)
 		return MNL_CB_OK;
@@ -343,19 +343,19 @@ static int on_route_found(const struct nlmsghdr *nlh, void *data)
 struct netlink_route netlink_find_route(struct netlink *nl, const struct ip_addr *from, const struct ip_addr *to)
 {
 	char buf[NETLINK_REQUEST_BYTES];
-	struct netlink_route route = { 0 };
+	struct netlink_route route = {};
 	struct nlmsghdr *nlh = netlink_begin_request(nl, buf, RTM_GETROUTE, NLM_F_ACK);
 	struct rtmsg *info = mnl_nlmsg_put_extra_header(nlh, sizeof *info);
 	info->rtm_family = family_of(to);
 	put_addr(nlh, RTA_DST, to);
-	if (from != NULL)
+	if (from != nullptr)
 		put_addr(nlh, RTA_SRC, from);
-	return netlink_transact(nl, nlh, on_route_found, &route) == 0 ? route : (struct netlink_route){ 0 };
+	return netlink_transact(nl, nlh, on_route_found, &route) == 0 ? route : (struct netlink_route){};
 }
 
 bool netlink_is_local(struct netlink *nl, const struct ip_addr *addr)
 {
-	return netlink_find_route(nl, NULL, addr).type == RTN_LOCAL;
+	return netlink_find_route(nl, nullptr, addr).type == RTN_LOCAL;
 }
 
 // ---- addresses that are there
@@ -385,7 +385,7 @@ static int on_addr(const struct nlmsghdr *nlh, void *data)
 {
 	struct own_addr *own = data;
 	const struct ifaddrmsg *info = mnl_nlmsg_get_payload(nlh);
-	struct ip_addr addr = { 0 };
+	struct ip_addr addr = {};
 	const bool is_advertised = info->ifa_family == AF_INET6 && (info->ifa_flags & IFA_F_PERMANENT) == 0;
 	if (info->ifa_index == own->link_index && ip_addr_is_unspecified(&own->addr) && !is_advertised &&
 	    mnl_attr_parse(nlh, sizeof *info, on_addr_attr, &addr) >= 0 && is_reached_by(&addr))
@@ -459,8 +459,8 @@ static int on_machine_addr(const struct nlmsghdr *nlh, void *data)
 	    !is_reached_by(&one.addr))
 		return MNL_CB_OK;
 	struct netlink_addr *grown = memory_grow(l->items, l->n, &l->capacity, sizeof one);
-	l->is_incomplete |= grown == NULL;
-	if (grown != NULL) {
+	l->is_incomplete |= grown == nullptr;
+	if (grown != nullptr) {
 		l->items = grown;
 		l->items[l->n++] = one;
 	}
@@ -470,7 +470,7 @@ static int on_machine_addr(const struct nlmsghdr *nlh, void *data)
 int netlink_list_machine_addrs(struct netlink *nl, struct netlink_addr **ret_addrs, uint32_t *ret_n, struct error *err)
 {
 	char buf[NETLINK_REQUEST_BYTES];
-	struct machine_addrs l = { 0 };
+	struct machine_addrs l = {};
 	struct nlmsghdr *nlh = netlink_begin_request(nl, buf, RTM_GETADDR, NLM_F_DUMP);
 	mnl_nlmsg_put_extra_header(nlh, sizeof(struct ifaddrmsg));
 	const int cause = netlink_dump_selected(nl, nlh, on_machine_addr, &l);

@@ -33,7 +33,7 @@ static int change_rule(struct netlink *nl, uint16_t type, const struct netlink_p
 	mnl_attr_put_u32(nlh, FRA_TABLE, table);
 	if (table == NETLINK_TABLE_MAIN)
 		mnl_attr_put_u32(nlh, FRA_SUPPRESS_PREFIXLEN, 0);
-	return netlink_transact(nl, nlh, NULL, NULL);
+	return netlink_transact(nl, nlh, nullptr, nullptr);
 }
 
 int netlink_ensure_policy(struct netlink *nl, const struct netlink_policy *policy, bool *ret_is_added,
@@ -52,6 +52,6 @@ void netlink_remove_policies(struct netlink *nl, uint8_t protocol)
 {
 	char buf[NETLINK_REQUEST_BYTES];
 	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++)
-		while (netlink_transact(nl, begin_rule(nl, buf, RTM_DELRULE, is_ip6, protocol), NULL, NULL) == 0)
+		while (netlink_transact(nl, begin_rule(nl, buf, RTM_DELRULE, is_ip6, protocol), nullptr, nullptr) == 0)
 			continue;
 }

@@ -95,10 +95,10 @@ static int detach_at_lower_mtu(struct netlink *nl, const struct netlink_link *li
 	struct netlink_link others[RESTORED_LINKS_MAX];
 	uint32_t n = 0;
 	struct if_nameindex *all = if_nameindex();
-	for (const struct if_nameindex *l = all; l != NULL && l->if_index != 0 && n < RESTORED_LINKS_MAX; l++)
-		if (netlink_get_link_at(nl, l->if_index, &others[n], NULL) == 0 && others[n].peer_index != 0)
+	for (const struct if_nameindex *l = all; l != nullptr && l->if_index != 0 && n < RESTORED_LINKS_MAX; l++)
+		if (netlink_get_link_at(nl, l->if_index, &others[n], nullptr) == 0 && others[n].peer_index != 0)
 			n += others[n].mtu > MTU_XDP_MAX && !others[n].is_veth;
-	if (all != NULL)
+	if (all != nullptr)
 		if_freenameindex(all);
 	if (netlink_set_mtu(nl, link->index, MTU_XDP_MAX, err) != 0)
 		return ERR_IO;
@@ -106,16 +106,16 @@ static int detach_at_lower_mtu(struct netlink *nl, const struct netlink_link *li
 	if (netlink_set_mtu(nl, link->index, link->mtu, err) != 0)
 		return ERR_IO;
 	for (uint32_t i = 0; i < n; i++)
-		(void)!netlink_set_mtu(nl, others[i].index, others[i].mtu, NULL);
+		(void)!netlink_set_mtu(nl, others[i].index, others[i].mtu, nullptr);
 	return code;
 }
 
 int netlink_detach_xdp(struct netlink *nl, uint32_t link_index, struct error *err)
 {
 	struct netlink_link link;
-	if (netlink_get_link_at(nl, link_index, &link, NULL) != 0 || link.mtu <= MTU_XDP_MAX)
+	if (netlink_get_link_at(nl, link_index, &link, nullptr) != 0 || link.mtu <= MTU_XDP_MAX)
 		return netlink_put_xdp(nl, link_index, -1, false, err);
-	return netlink_put_xdp(nl, link_index, -1, false, NULL) == 0 ? 0 : detach_at_lower_mtu(nl, &link, err);
+	return netlink_put_xdp(nl, link_index, -1, false, nullptr) == 0 ? 0 : detach_at_lower_mtu(nl, &link, err);
 }
 
 // ---- Facts about a link ----
@@ -134,7 +134,7 @@ bool netlink_sends_xdp(uint32_t link_index)
 	uint16_t family = 0;
 	uint64_t features = 0;
 	struct netlink *nl;
-	if (netlink_open_bus(NETLINK_GENERIC, &nl, NULL) != 0)
+	if (netlink_open_bus(NETLINK_GENERIC, &nl, nullptr) != 0)
 		return false;
 	struct wanted_attr wanted = { GENL_HDRLEN, CTRL_ATTR_FAMILY_ID, &family, sizeof family };
 	struct nlmsghdr *nlh = begin_generic_request(nl, buf, GENL_ID_CTRL, CTRL_CMD_GETFAMILY);
@@ -195,6 +195,6 @@ int netlink_set_alias(struct netlink *nl, uint32_t link_index, const char *alias
 	char buf[NETLINK_REQUEST_BYTES];
 	struct nlmsghdr *nlh = begin_link_request(nl, buf, RTM_SETLINK, link_index);
 	mnl_attr_put(nlh, IFLA_IFALIAS, strlen(alias), alias);
-	const int cause = netlink_transact(nl, nlh, NULL, NULL);
+	const int cause = netlink_transact(nl, nlh, nullptr, nullptr);
 	return cause == 0 ? 0 : netlink_fail(err, "setting an interface's alias", cause);
 }

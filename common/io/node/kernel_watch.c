@@ -56,7 +56,7 @@ static void on_trouble_end(uv_timer_t *timer)
 {
 	const struct kernel_watch *w = timer->data;
 	const struct manager_link *link = *w->parts.troubles->link;
-	if (link != NULL && !manager_link_is_up(link))
+	if (link != nullptr && !manager_link_is_up(link))
 		return;
 	uv_timer_stop(timer);
 	node_trouble_end(w->parts.troubles, TROUBLE_NETWORK_CHANGED, OBJECT);
@@ -81,15 +81,14 @@ static void note(struct pass *p, const char *place, uint32_t repaired, const str
 {
 	static const char *const kinds[] = { "link settings", "addresses", "routes", "tc filters", "XDP program" };
 	if (repaired != 0 && p->n_repaired++ == 0)
-		(void)text_format(p->first_repaired, sizeof p->first_repaired, "the %s of %s", kinds[__builtin_ctz(repaired)],
-		                  place);
+		text_format(p->first_repaired, sizeof p->first_repaired, "the %s of %s", kinds[__builtin_ctz(repaired)], place);
 	if (err->code != 0 && p->failure.code == 0)
 		(void)error_set(&p->failure, ERR_IO, "%s: %s", place, err->text);
 }
 
 static void check_link(struct kernel_watch *w, struct link_claim *claim)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	uint32_t repaired = 0;
 	if (claim->index == w->tap_index) // it is no trouble, since udev applies the machine's sysctls after each start
 		kernel_repair_loosen_rp_filter(w->parts.tap);
@@ -110,17 +109,17 @@ static void check_link(struct kernel_watch *w, struct link_claim *claim)
 
 static void check_routes(struct kernel_watch *w)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	char place[32];
 	const uint32_t n_changes = w->parts.routes->n_changes;
 	w->routes_need_check = w->parts.restore_routes(w->parts.user, &err) != 0;
-	(void)text_format(place, sizeof place, "table %u", w->parts.routes->table);
+	text_format(place, sizeof place, "table %u", w->parts.routes->table);
 	note(&w->pass, place, w->parts.routes->n_changes != n_changes ? REPAIRED_ROUTES : 0, &err);
 }
 
 static void check_shared_uplink(struct kernel_watch *w)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	uint32_t repaired = 0;
 	w->uplink_needs_check = w->parts.restore_uplink(w->parts.shared_uplink, &repaired, &err) != 0;
 	note(&w->pass, "the shared uplink", repaired, &err);
@@ -182,7 +181,7 @@ static void on_slice(uv_idle_t *idle)
 static void on_due(uv_timer_t *timer)
 {
 	struct kernel_watch *w = timer->data;
-	w->pass = (struct pass){ 0 };
+	w->pass = (struct pass){};
 	uv_idle_start(&w->slices, on_slice);
 }
 
@@ -210,7 +209,7 @@ static bool follow_routes(struct watched_routes *r, const struct netlink_notice 
 
 static void mark_link(struct kernel_watch *w, struct link_claim *claim)
 {
-	if (claim == NULL)
+	if (claim == nullptr)
 		return;
 	claim->needs_check = true;
 	schedule(w);
@@ -230,7 +229,7 @@ static void on_notice(const struct netlink_notice *n, void *user)
 {
 	struct kernel_watch *w = user;
 	struct kernel_claims *all = kernel_claims_get();
-	if (w->parts.on_notice != NULL)
+	if (w->parts.on_notice != nullptr)
 		w->parts.on_notice(n, w->parts.listener);
 	if (n->kind == NOTICE_RULE_GONE || n->kind == NOTICE_SYSCTL)
 		mark_link(w, kernel_claims_lookup(w->tap_index));
@@ -240,18 +239,18 @@ static void on_notice(const struct netlink_notice *n, void *user)
 		mark_link(w, kernel_claims_lookup(n->link_index));
 	if (n->kind == NOTICE_LINK_DOWN || (n->kind == NOTICE_ROUTE_GONE && n->table == NETLINK_TABLE_MAIN))
 		mark_link(w, kernel_claims_lookup(w->tap_index)); // another's route may have stood in the place of ours
-	const bool is_others = kernel_claims_lookup(n->link_index) == NULL && n->link_index != w->machine_index;
+	const bool is_others = kernel_claims_lookup(n->link_index) == nullptr && n->link_index != w->machine_index;
 	if (is_others && (n->table == 0 || n->table == NETLINK_TABLE_MAIN) && link_local_may_collide()) {
 		w->link_locals_need_check = true;
 		schedule(w);
 	}
-	if (w->parts.shared_uplink != NULL && w->parts.guard_link != NULL && n->is_of_link)
+	if (w->parts.shared_uplink != nullptr && w->parts.guard_link != nullptr && n->is_of_link)
 		w->parts.guard_link(w->parts.shared_uplink, n->link_index);
-	if (w->parts.shared_uplink != NULL && concerns_shared_uplink(w, n)) {
+	if (w->parts.shared_uplink != nullptr && concerns_shared_uplink(w, n)) {
 		w->uplink_needs_check = true;
 		schedule(w);
 	}
-	if (w->parts.routes != NULL && (n->kind == NOTICE_OVERFLOW || follow_routes(w->parts.routes, n))) {
+	if (w->parts.routes != nullptr && (n->kind == NOTICE_OVERFLOW || follow_routes(w->parts.routes, n))) {
 		w->routes_need_check = true;
 		schedule(w);
 	}
@@ -288,7 +287,7 @@ static void on_sampled(uv_work_t *work, int status)
 		w->uplink_needs_check = true;
 		schedule(w);
 	}
-	const bool is_urgent = w->parts.has_connections != NULL && w->parts.has_connections(w->parts.user);
+	const bool is_urgent = w->parts.has_connections != nullptr && w->parts.has_connections(w->parts.user);
 	periodic_schedule(&w->sample_due, on_sample_due, is_urgent ? KERNEL_POLL_MS : KERNEL_IDLE_POLL_MS);
 }
 
@@ -313,7 +312,7 @@ static int claim_tap(struct kernel_watch *w, struct link_claim *tap, struct erro
 	tap->mtu = link.mtu;
 	memcpy(tap->mac, link.mac, sizeof tap->mac);
 	// A step that the kernel has not finished yet is nobody's change. The first pass reports a failure.
-	(void)!kernel_repair_link(w->requests, tap, &ignored, NULL);
+	(void)!kernel_repair_link(w->requests, tap, &ignored, nullptr);
 	return 0;
 }
 
@@ -328,17 +327,17 @@ int kernel_watch_create(uv_loop_t *loop, const struct kernel_watch_parts *parts,
                         struct error *err)
 {
 	struct link_claim *tap = kernel_claims_lookup(if_nametoindex(parts->tap));
-	*ret_watch = NULL;
-	if (tap == NULL)
+	*ret_watch = nullptr;
+	if (tap == nullptr)
 		return 0;
 	struct kernel_watch *w = memory_copy(&(struct kernel_watch){ .parts = *parts, .tap_index = tap->index }, sizeof *w);
-	if (w == NULL)
+	if (w == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	int code = netlink_open(&w->requests, err);
 	if (code == 0)
 		code = netlink_open(&w->notices, err);
 	if (code == 0)
-		code = netlink_listen(w->notices, parts->routes != NULL ? parts->routes->writer : 0, err);
+		code = netlink_listen(w->notices, parts->routes != nullptr ? parts->routes->writer : 0, err);
 	if (code == 0)
 		code = claim_tap(w, tap, err);
 	if (code != 0) {
@@ -354,9 +353,9 @@ int kernel_watch_create(uv_loop_t *loop, const struct kernel_watch_parts *parts,
 	w->machine_index = if_nametoindex(SHARED_MACHINE_PORT SHARED_PEER_SUFFIX);
 	uv_timer_init(loop, &w->sample_due);
 	w->sample_due.data = w->sample.data = w;
-	if (parts->shared_uplink != NULL && parts->sample_uplink != NULL)
+	if (parts->shared_uplink != nullptr && parts->sample_uplink != nullptr)
 		uv_timer_start(&w->sample_due, on_sample_due, KERNEL_POLL_MS, 0);
-	w->uplink_needs_check = parts->shared_uplink != NULL;
+	w->uplink_needs_check = parts->shared_uplink != nullptr;
 	w->link_locals_need_check = link_local_may_collide();
 	uv_poll_start(&w->poll, UV_READABLE, on_readable);
 	schedule(w);
@@ -373,7 +372,7 @@ static void on_closed(uv_handle_t *handle)
 
 void kernel_watch_destroy(struct kernel_watch *w)
 {
-	if (w == NULL)
+	if (w == nullptr)
 		return;
 	uv_close((uv_handle_t *)&w->poll, on_closed);
 	uv_close((uv_handle_t *)&w->due, on_closed);
@@ -384,5 +383,5 @@ void kernel_watch_destroy(struct kernel_watch *w)
 
 uint64_t kernel_watch_repairs(const struct kernel_watch *w)
 {
-	return w != NULL ? w->n_repairs : 0;
+	return w != nullptr ? w->n_repairs : 0;
 }

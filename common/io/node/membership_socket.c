@@ -56,7 +56,7 @@ void membership_socket_learn(struct membership_socket *s, const struct store *st
 	const char *name = s->query.name;
 	const struct node_info *own = s->parts.is_mux ? store_lookup_mux(store, name) : store_lookup_host(store, name);
 	s->query.cluster_id = store->cluster.cluster_id;
-	s->query.addr = own != NULL ? own->addr : s->parts.node->address.addr;
+	s->query.addr = own != nullptr ? own->addr : s->parts.node->address.addr;
 	s->n_muxes = 0;
 	for (uint32_t i = 0; i < store->muxes.n && s->n_muxes < LIMIT_MUXES; i++) {
 		const struct node_info *mux = store_mux(store, i);
@@ -80,7 +80,7 @@ static void on_round(uv_timer_t *timer)
 
 void membership_socket_start_asking(struct membership_socket *s, uint32_t delay_ms)
 {
-	if (uv_random(NULL, NULL, &s->query.nonce, sizeof s->query.nonce, 0, NULL) != 0)
+	if (uv_random(nullptr, nullptr, &s->query.nonce, sizeof s->query.nonce, 0, nullptr) != 0)
 		return;
 	s->cursor = (uint32_t)(s->query.nonce % LIMIT_MUXES);
 	s->pause_ms = MEMBERSHIP_FIRST_PAUSE_MS;
@@ -113,8 +113,8 @@ static void take_denial(const struct membership_socket *s, const struct membersh
 static void answer_query(struct membership_socket *s, int fd, struct membership_message *m,
                          const struct sockaddr_storage *from)
 {
-	const struct store *store = s->parts.is_mux ? s->parts.get_store(s->parts.user) : NULL;
-	if (store != NULL && membership_deny(store, m) && token_bucket_take(&s->denial_limit, now_of_loop(s)))
+	const struct store *store = s->parts.is_mux ? s->parts.get_store(s->parts.user) : nullptr;
+	if (store != nullptr && membership_deny(store, m) && token_bucket_take(&s->denial_limit, now_of_loop(s)))
 		s->n_denials_sent += send_message(fd, m, from);
 }
 
@@ -124,7 +124,7 @@ static void on_readable(uv_poll_t *poll, int status, int events)
 	for (int i = 0; i < DATAGRAMS_PER_POLL; i++) {
 		uint8_t bytes[MEMBERSHIP_BYTES + 1];
 		struct membership_message m;
-		struct sockaddr_storage from = { 0 };
+		struct sockaddr_storage from = {};
 		socklen_t n_from = sizeof from;
 		const ssize_t n = recvfrom(f->fd, bytes, sizeof bytes, 0, (struct sockaddr *)&from, &n_from);
 		if (n < 0)
@@ -171,7 +171,7 @@ int membership_socket_create(uv_loop_t *loop, const struct membership_socket_par
                              struct membership_socket **ret_socket, struct error *err)
 {
 	struct membership_socket *s = memory_array(1, sizeof *s);
-	if (s == NULL)
+	if (s == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	s->parts = *parts;
 	s->query.is_mux = parts->is_mux;
@@ -183,7 +183,7 @@ int membership_socket_create(uv_loop_t *loop, const struct membership_socket_par
 	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
 		const struct ip_prefix *address = node_config_address(parts->node, is_ip6);
 		s->sockets[is_ip6] = (struct family_socket){ .owner = s, .fd = -1 };
-		if (address != NULL)
+		if (address != nullptr)
 			open_socket(s, &s->sockets[is_ip6], &address->addr);
 	}
 	*ret_socket = s;
@@ -210,7 +210,7 @@ static void on_poll_closed(uv_handle_t *handle)
 
 void membership_socket_destroy(struct membership_socket *s)
 {
-	if (s == NULL)
+	if (s == nullptr)
 		return;
 	for (int i = 0; i < 2; i++)
 		if (s->sockets[i].fd >= 0)

@@ -8,7 +8,7 @@
 static void tell(const struct node_troubles *t)
 {
 	struct message m = { .type = MESSAGE_STATUS_REPLY };
-	if (*t->link == NULL)
+	if (*t->link == nullptr)
 		return;
 	manager_link_describe(*t->link, &m.status);
 	m.status.n_troubles = t->list.n;
@@ -53,7 +53,7 @@ void node_troubles_end_others(struct node_troubles *t, enum trouble_type type, c
 void node_trouble_check_certificate(struct node_troubles *t)
 {
 	const char *problem = manager_link_certificate_problem(*t->link);
-	if (problem != NULL)
+	if (problem != nullptr)
 		node_trouble_begin(t, TROUBLE_CERTIFICATE_UNUSABLE, "certificate", "%s", problem);
 	else
 		node_trouble_end(t, TROUBLE_CERTIFICATE_UNUSABLE, "certificate");
@@ -62,7 +62,7 @@ void node_trouble_check_certificate(struct node_troubles *t)
 void node_troubles_fill(const struct node_troubles *t, struct node_status *status)
 {
 	status->troubles = memory_copy(t->list.items, t->list.n * sizeof *t->list.items);
-	status->n_troubles = status->troubles != NULL ? t->list.n : 0;
+	status->n_troubles = status->troubles != nullptr ? t->list.n : 0;
 }
 
 void node_troubles_on_link_up(const struct node_troubles *t)

@@ -17,7 +17,7 @@
 void readiness_set_pod(bool is_ready)
 {
 	const char *path = getenv(FILE_VARIABLE);
-	if (path == NULL || is_ready == readiness_of_pod())
+	if (path == nullptr || is_ready == readiness_of_pod())
 		return;
 	if (!is_ready) {
 		(void)unlink(path);
@@ -33,7 +33,7 @@ void readiness_set_pod(bool is_ready)
 bool readiness_of_pod(void)
 {
 	const char *path = getenv(FILE_VARIABLE);
-	return path == NULL || file_is_accessible(path, F_OK);
+	return path == nullptr || file_is_accessible(path, F_OK);
 }
 
 void readiness_delay_pod(void)
@@ -51,14 +51,14 @@ static void on_poll(uv_timer_t *timer)
 	struct readiness *r = timer->data;
 	const unsigned long long waited_ms = uv_now(timer->loop) - r->began_ms;
 	const char *awaited = r->check(r->user);
-	if (awaited != NULL && waited_ms < READINESS_TIMEOUT_MS)
+	if (awaited != nullptr && waited_ms < READINESS_TIMEOUT_MS)
 		return;
 	uv_timer_stop(timer);
-	if (awaited == NULL)
+	if (awaited == nullptr)
 		log_info("ready", "waited_ms=%llu", waited_ms);
 	else
 		log_warn("ready", "waited_ms=%llu text=\"the program still waits for %s\"", waited_ms, awaited);
-	if (getenv(DELAY_VARIABLE) != NULL)
+	if (getenv(DELAY_VARIABLE) != nullptr)
 		uv_timer_start(timer, on_delay_over, READINESS_DELAY_MS, 0);
 	else
 		readiness_set_pod(true);
@@ -76,5 +76,5 @@ void readiness_start(struct readiness *r, uv_loop_t *loop, readiness_check *chec
 
 void readiness_stop(struct readiness *r)
 {
-	uv_close((uv_handle_t *)&r->timer, NULL);
+	uv_close((uv_handle_t *)&r->timer, nullptr);
 }

@@ -26,12 +26,12 @@ static struct sockaddr_un address_of(const char *path)
 	struct sockaddr_un where = { .sun_family = AF_UNIX };
 	char dir[PATH_MAX];
 	char whole[2 * PATH_MAX];
-	if (path[0] != '/' && getcwd(dir, sizeof dir) != NULL) {
-		(void)text_format(whole, sizeof whole, "%s/%s", dir, strncmp(path, "./", 2) == 0 ? path + 2 : path);
+	if (path[0] != '/' && getcwd(dir, sizeof dir) != nullptr) {
+		text_format(whole, sizeof whole, "%s/%s", dir, strncmp(path, "./", 2) == 0 ? path + 2 : path);
 		path = whole;
 	}
-	(void)text_format(where.sun_path + 1, sizeof where.sun_path - 1, "ananta-reload-%016llx",
-	                  (unsigned long long)hash_bytes(path, strlen(path), 0));
+	text_format(where.sun_path + 1, sizeof where.sun_path - 1, "ananta-reload-%016llx",
+	            (unsigned long long)hash_bytes(path, strlen(path), 0));
 	return where;
 }
 
@@ -56,7 +56,7 @@ static json_t *list_changes(json_t *a, json_t *b)
 {
 	json_t *fields = json_copy(a);
 	json_object_update(fields, b);
-	for (void *at = json_object_iter(fields), *next; at != NULL; at = next) {
+	for (void *at = json_object_iter(fields), *next; at != nullptr; at = next) {
 		next = json_object_iter_next(fields, at);
 		if (!reload_field_differs(a, b, json_object_iter_key(at)))
 			json_object_del(fields, json_object_iter_key(at));
@@ -73,14 +73,14 @@ static void add_pending(struct reload *r, const char *field, const char *member)
 static void list_pending(struct reload *r, json_t *fresh)
 {
 	json_t *fields = list_changes(r->running, fresh);
-	for (void *at = json_object_iter(fields); at != NULL; at = json_object_iter_next(fields, at)) {
+	for (void *at = json_object_iter(fields); at != nullptr; at = json_object_iter_next(fields, at)) {
 		const char *field = json_object_iter_key(at);
 		json_t *a = json_object_get(r->running, field);
 		json_t *b = json_object_get(fresh, field);
-		json_t *members = json_is_object(a) && json_is_object(b) ? list_changes(a, b) : NULL;
-		if (members == NULL)
+		json_t *members = json_is_object(a) && json_is_object(b) ? list_changes(a, b) : nullptr;
+		if (members == nullptr)
 			add_pending(r, field, "");
-		for (void *in = json_object_iter(members); in != NULL; in = json_object_iter_next(members, in))
+		for (void *in = json_object_iter(members); in != nullptr; in = json_object_iter_next(members, in))
 			add_pending(r, field, json_object_iter_key(in));
 		json_decref(members);
 	}
@@ -93,11 +93,11 @@ static void on_work(uv_work_t *work)
 {
 	struct reload *r = work->data;
 	json_t *fresh;
-	r->err = (struct error){ 0 };
+	r->err = (struct error){};
 	r->pending[0] = '\0';
 	if (json_read_file(r->path, LIMIT_CONFIG_FILE_BYTES, &fresh, &r->err) != 0)
 		return;
-	if (r->hooks.apply == NULL || r->hooks.apply(r->running, fresh, r->hooks.user, &r->err) == 0)
+	if (r->hooks.apply == nullptr || r->hooks.apply(r->running, fresh, r->hooks.user, &r->err) == 0)
 		list_pending(r, fresh);
 	json_decref(fresh);
 }
@@ -105,7 +105,7 @@ static void on_work(uv_work_t *work)
 static void answer(int client, char kind, const char *text)
 {
 	char message[1 + ERROR_TEXT_BYTES];
-	(void)text_format(message, sizeof message, "%c%s", kind, text);
+	text_format(message, sizeof message, "%c%s", kind, text);
 	(void)send(client, message, strlen(message), MSG_NOSIGNAL | MSG_DONTWAIT);
 	close(client);
 }
@@ -124,10 +124,10 @@ static void on_worked(uv_work_t *work, int status)
 		answer(r->client, ANSWER_ERROR, r->err.text);
 		return;
 	}
-	if (r->is_listening && r->hooks.on_applied != NULL)
+	if (r->is_listening && r->hooks.on_applied != nullptr)
 		r->hooks.on_applied(r->hooks.user);
 	if (is_pending)
-		(void)text_format(text, sizeof text, "reloaded, but these changes need a restart: %s", r->pending);
+		text_format(text, sizeof text, "reloaded, but these changes need a restart: %s", r->pending);
 	log_info("reloaded", "needs_restart=\"%s\"", r->pending);
 	if (is_pending || r->has_warned)
 		program_tell_status("%s", text);
@@ -138,7 +138,7 @@ static void on_worked(uv_work_t *work, int status)
 static void on_request(uv_poll_t *poll, int status, int events)
 {
 	struct reload *r = poll->data;
-	r->client = accept4(r->listener, NULL, NULL, SOCK_CLOEXEC);
+	r->client = accept4(r->listener, nullptr, nullptr, SOCK_CLOEXEC);
 	if (r->client < 0)
 		return;
 	if (!is_peer_trusted(r->client)) {
@@ -155,13 +155,13 @@ void reload_init(struct reload *r, const char *path)
 	*r = (struct reload){ .path = path };
 	if (stat(path, &st) != 0 || !S_ISREG(st.st_mode) ||
 	    json_read_file(path, LIMIT_CONFIG_FILE_BYTES, &r->running, &r->err) != 0)
-		r->running = NULL;
+		r->running = nullptr;
 }
 
 void reload_start(struct reload *r, uv_loop_t *loop, const struct reload_hooks *hooks)
 {
 	const struct sockaddr_un where = address_of(r->path);
-	if (r->running == NULL)
+	if (r->running == nullptr)
 		return;
 	r->hooks = *hooks;
 	r->listener = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
@@ -183,14 +183,14 @@ void reload_stop(struct reload *r)
 	if (!r->is_listening)
 		return;
 	r->is_listening = false;
-	uv_close((uv_handle_t *)&r->poll, NULL);
+	uv_close((uv_handle_t *)&r->poll, nullptr);
 	close(r->listener);
 }
 
 void reload_fini(struct reload *r)
 {
 	json_decref(r->running);
-	r->running = NULL;
+	r->running = nullptr;
 }
 
 // ---- the command ----

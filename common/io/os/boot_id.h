@@ -11,8 +11,8 @@ static inline uint64_t boot_id_hash(void)
 {
 	char boot_id[64] = "";
 	FILE *file = fopen("/proc/sys/kernel/random/boot_id", "re");
-	if (file != NULL) {
-		if (fgets(boot_id, sizeof boot_id, file) == NULL)
+	if (file != nullptr) {
+		if (fgets(boot_id, sizeof boot_id, file) == nullptr)
 			boot_id[0] = '\0';
 		(void)fclose(file);
 	}

@@ -57,7 +57,7 @@ static void on_timeout(uv_timer_t *timer)
 
 static void close_handle(uv_handle_t *handle, void *user)
 {
-	uv_close(handle, NULL);
+	uv_close(handle, nullptr);
 }
 
 // Half a line might end in half a secret, which nothing would recognise.
@@ -96,7 +96,7 @@ static int run(struct child *c, const char *file, const char *const *argv, uint3
 		uv_run(&c->loop, UV_RUN_ONCE);
 	if (uv_is_active((uv_handle_t *)&c->process)) // it is not waited for: it may hang in the kernel
 		uv_process_kill(&c->process, SIGKILL);
-	uv_walk(&c->loop, close_handle, NULL);
+	uv_walk(&c->loop, close_handle, nullptr);
 	uv_run(&c->loop, UV_RUN_DEFAULT);
 	uv_loop_close(&c->loop);
 	return code;
@@ -107,7 +107,7 @@ int child_run(const char *const *argv, size_t max_bytes, uint32_t timeout_ms, st
 {
 	char in_sbin[64];
 	*out = (struct child_output){ .text = memory_array(max_bytes + 1, 1), .status = -1 };
-	if (out->text == NULL)
+	if (out->text == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	struct child c = { .out = { .text = out->text, .max = max_bytes },
 		               .errors = { .text = out->complaint, .max = sizeof out->complaint - 1 },

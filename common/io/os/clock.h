@@ -19,5 +19,5 @@ static inline uint64_t clock_ms(clockid_t clock)
 
 static inline void clock_sleep(uint64_t ms)
 {
-	nanosleep(&(struct timespec){ .tv_sec = (time_t)(ms / 1000), .tv_nsec = (long)(ms % 1000) * 1000000 }, NULL);
+	nanosleep(&(struct timespec){ .tv_sec = (time_t)(ms / 1000), .tv_nsec = (long)(ms % 1000) * 1000000 }, nullptr);
 }

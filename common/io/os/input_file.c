@@ -34,7 +34,7 @@ static int read_all(int fd, size_t max_bytes, char **bytes, size_t *n, struct er
 			capacity = capacity == 0 ? first : capacity * 2;
 			capacity = capacity <= max_bytes ? capacity : max_bytes + 1;
 			char *bigger = memory_resize(*bytes, capacity + 1, 1);
-			if (bigger == NULL)
+			if (bigger == nullptr)
 				return error_set(err, ERR_NO_MEMORY, "out of memory");
 			*bytes = bigger;
 		}
@@ -55,7 +55,7 @@ int input_file_read(const char *path, size_t max_bytes, char **ret_bytes, size_t
 	const int fd = is_stdin ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
 	if (fd < 0)
 		return error_set(err, ERR_IO, "%s: %s", path, strerror(errno));
-	char *bytes = NULL;
+	char *bytes = nullptr;
 	size_t n = 0;
 	int code = read_all(fd, max_bytes, &bytes, &n, err);
 	if (!is_stdin)

@@ -13,12 +13,12 @@ void long_work_observe(long_work_fn observer, void *user)
 
 void long_work_begin(void)
 {
-	if (thread_observer != NULL)
+	if (thread_observer != nullptr)
 		thread_observer(true, thread_user);
 }
 
 void long_work_end(void)
 {
-	if (thread_observer != NULL)
+	if (thread_observer != nullptr)
 		thread_observer(false, thread_user);
 }

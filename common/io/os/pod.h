@@ -20,5 +20,5 @@
 // Returns true if this process belongs to a site that runs in a Kubernetes cluster.
 static inline bool pod_is_of_site(void)
 {
-	return getenv("ANANTA_SITE_POD") != NULL;
+	return getenv("ANANTA_SITE_POD") != nullptr;
 }

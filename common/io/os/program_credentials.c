@@ -12,8 +12,8 @@ int program_check_credentials(const char *name, const char *tls_dir, enum identi
 	struct credentials_faults faults;
 	struct identity identity = { .role = role };
 	int status = EXIT_SUCCESS;
-	(void)text_copy(identity.name, sizeof identity.name, owner);
-	credentials_check(tls_dir, &identity, (uint64_t)time(NULL), &faults);
+	text_copy(identity.name, sizeof identity.name, owner);
+	credentials_check(tls_dir, &identity, (uint64_t)time(nullptr), &faults);
 	for (uint32_t i = 0; i < faults.n; i++) {
 		const struct credentials_fault *fault = &faults.items[i];
 		fprintf(stderr, "%s%s: %s%s\n", log_priority(fault->is_warning ? LOG_WARN : LOG_ERROR), name,

@@ -8,7 +8,7 @@
 
 static inline struct sockaddr_storage socket_address_of(const struct ip_addr *addr, uint16_t port)
 {
-	struct sockaddr_storage any = { 0 };
+	struct sockaddr_storage any = {};
 	if (ip_addr_is_v4(addr)) {
 		const struct sockaddr_in v4 = { .sin_family = AF_INET,
 			                            .sin_port = htons(port),

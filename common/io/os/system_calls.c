@@ -1,6 +1,7 @@
 #include "common/io/os/system_calls.h"
 
 #include <errno.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
@@ -44,7 +45,7 @@ int system_calls_check(struct error *err)
 		CALL(timerfd_settime),
 	};
 	// With these arguments no call has an effect, and the kernel itself returns neither of the two errors.
-	for (size_t i = 0; i < sizeof calls / sizeof *calls; i++)
+	for (size_t i = 0; i < countof(calls); i++)
 		if (syscall(calls[i].number, -1L, 0L, 0L, 0L, 0L, 0L) < 0 && (errno == EPERM || errno == ENOSYS))
 			return error_set(err, ERR_IO, "the system call %s fails: %s; " ADVICE, calls[i].name, strerror(errno));
 	return 0;

@@ -29,8 +29,8 @@ struct workers {
 
 static void push(struct work_queue *q, struct work *work)
 {
-	work->next = NULL;
-	if (q->first == NULL)
+	work->next = nullptr;
+	if (q->first == nullptr)
 		q->end = &q->first;
 	*q->end = work;
 	q->end = &work->next;
@@ -39,7 +39,7 @@ static void push(struct work_queue *q, struct work *work)
 static struct work *pop(struct work_queue *q)
 {
 	struct work *work = q->first;
-	if (work != NULL)
+	if (work != nullptr)
 		q->first = work->next;
 	return work;
 }
@@ -53,7 +53,7 @@ static void run_thread(void *user)
 	uv_mutex_lock(&w->lock);
 	while (!w->is_ending) {
 		struct work *work = pop(&w->waiting);
-		if (work == NULL) {
+		if (work == nullptr) {
 			uv_cond_wait(&w->has_work, &w->lock);
 			continue;
 		}
@@ -74,9 +74,9 @@ static void on_wake(uv_poll_t *wake, int status, int events)
 	(void)eventfd_read(w->done_fd, &(eventfd_t){ 0 });
 	uv_mutex_lock(&w->lock);
 	struct work *done = w->done.first;
-	w->done.first = NULL;
+	w->done.first = nullptr;
 	uv_mutex_unlock(&w->lock);
-	while (done != NULL) {
+	while (done != nullptr) {
 		struct work *work = done;
 		done = work->next;
 		work->on_done(work);
@@ -100,7 +100,7 @@ static void on_closed(uv_handle_t *handle)
 
 void workers_destroy(struct workers *w)
 {
-	if (w == NULL)
+	if (w == nullptr)
 		return;
 	uv_mutex_lock(&w->lock);
 	w->is_ending = true;
@@ -117,7 +117,7 @@ int workers_create(uv_loop_t *loop, uint32_t n_threads, int nice, struct workers
 {
 	struct workers *w = memory_array(1, sizeof *w);
 	CHECK(n_threads > 0 && n_threads <= THREADS_MAX);
-	if (w == NULL)
+	if (w == nullptr)
 		return ERR_NO_MEMORY;
 	w->done_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 	if (w->done_fd < 0 || uv_poll_init(loop, &w->wake, w->done_fd) != 0) {

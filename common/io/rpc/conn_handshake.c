@@ -55,7 +55,7 @@ static void on_done(struct work *work)
 void conn_handshake(struct conn *c, const uint8_t *bytes, size_t n)
 {
 	struct step *s = memory_array(1, sizeof *s + n);
-	if (s == NULL) {
+	if (s == nullptr) {
 		conn_fail(c, ERR_NO_MEMORY, "out of memory");
 		return;
 	}
@@ -66,7 +66,7 @@ void conn_handshake(struct conn *c, const uint8_t *bytes, size_t n)
 	conn_turns_on_work(c);
 	c->n_users++;
 	s->work = (struct work){ .run = on_work, .on_done = on_done };
-	if (c->listener->workers != NULL) {
+	if (c->listener->workers != nullptr) {
 		workers_submit(c->listener->workers, &s->work);
 		return;
 	}

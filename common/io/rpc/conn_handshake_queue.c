@@ -16,6 +16,7 @@
 // Each address has a budget of handshakes (CONN_SOURCE_HANDSHAKES). One is charged when its turn comes and refunded when it succeeds, so a source
 // with good certificates is never slowed down. A connection whose address has no budget left steps aside into that address's own queue, where it
 // delays nobody else, and returns to the end of its rank after a refund or an interval.
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/io/rpc/conn_parts.h"
@@ -38,7 +39,7 @@ void conn_turns_push(struct conn_list *list, struct conn *c)
 {
 	c->list = list;
 	c->previous = list->last;
-	if (c->previous != NULL)
+	if (c->previous != nullptr)
 		c->previous->next = c;
 	else
 		list->first = c;
@@ -49,16 +50,16 @@ void conn_turns_push(struct conn_list *list, struct conn *c)
 void conn_turns_remove(struct conn *c)
 {
 	struct conn_list *list = c->list;
-	if (c->previous != NULL)
+	if (c->previous != nullptr)
 		c->previous->next = c->next;
 	else
 		list->first = c->next;
-	if (c->next != NULL)
+	if (c->next != nullptr)
 		c->next->previous = c->previous;
 	else
 		list->last = c->previous;
-	c->previous = c->next = NULL;
-	c->list = NULL;
+	c->previous = c->next = nullptr;
+	c->list = nullptr;
 	list->n--;
 }
 
@@ -79,23 +80,23 @@ uint32_t conn_turns_n_waiting(const struct conn_listener *l)
 struct conn *conn_turns_first(const struct conn_listener *l)
 {
 	for (uint32_t i = 0; i < l->n_sources; i++)
-		if (l->sources[i].limited.first != NULL)
+		if (l->sources[i].limited.first != nullptr)
 			return l->sources[i].limited.first;
 	const struct conn_list *lists[] = { &l->arriving, &l->slow, &l->busy, &l->working };
-	for (uint32_t i = 0; i < sizeof lists / sizeof *lists; i++)
-		if (lists[i]->first != NULL)
+	for (uint32_t i = 0; i < countof(lists); i++)
+		if (lists[i]->first != nullptr)
 			return lists[i]->first;
 	for (int rank = CONN_RANKS - 1; rank >= 0; rank--)
-		if (l->waiting[rank].first != NULL)
+		if (l->waiting[rank].first != nullptr)
 			return l->waiting[rank].first;
-	return NULL;
+	return nullptr;
 }
 
 uint64_t conn_turns_longest_ms(const struct conn_listener *l)
 {
 	uint64_t oldest_ms = uv_now(l->loop);
 	for (int rank = 0; rank < CONN_RANKS; rank++)
-		if (l->waiting[rank].first != NULL && l->waiting[rank].first->accepted_ms < oldest_ms)
+		if (l->waiting[rank].first != nullptr && l->waiting[rank].first->accepted_ms < oldest_ms)
 			oldest_ms = l->waiting[rank].first->accepted_ms;
 	return uv_now(l->loop) - oldest_ms;
 }
@@ -162,7 +163,7 @@ static struct conn_source *lookup_source(struct conn_listener *l, const struct i
 	for (uint32_t i = 0; i < l->n_sources; i++)
 		if (ip_addr_compare(&l->sources[i].addr, addr) == 0)
 			return &l->sources[i];
-	return NULL;
+	return nullptr;
 }
 
 static bool is_idle(const struct conn_source *s, uint64_t now)
@@ -177,7 +178,7 @@ static struct conn_source *add_source(struct conn_listener *l, const struct ip_a
 	while (i < l->n_sources && !is_idle(&l->sources[i], uv_now(l->loop)))
 		i++;
 	if (i == CONN_SOURCES_MAX)
-		return NULL;
+		return nullptr;
 	l->n_sources += i == l->n_sources;
 	l->sources[i] = (struct conn_source){ .addr = *addr };
 	return &l->sources[i];
@@ -195,8 +196,8 @@ static bool charge(struct conn_source *s, struct conn *c, uint64_t now)
 
 void conn_turns_refund(struct conn *c)
 {
-	struct conn_source *s = c->is_charged ? lookup_source(c->listener, &c->addr) : NULL;
-	if (s != NULL && s->clear_ms >= CONN_SOURCE_INTERVAL_MS)
+	struct conn_source *s = c->is_charged ? lookup_source(c->listener, &c->addr) : nullptr;
+	if (s != nullptr && s->clear_ms >= CONN_SOURCE_INTERVAL_MS)
 		s->clear_ms -= CONN_SOURCE_INTERVAL_MS;
 	c->is_charged = false;
 }
@@ -208,9 +209,9 @@ static bool limit(struct conn_listener *l, struct conn *c)
 	if (c->is_charged)
 		return false;
 	struct conn_source *s = lookup_source(l, &c->addr);
-	if (s == NULL)
+	if (s == nullptr)
 		s = add_source(l, &c->addr);
-	if (s == NULL || (s->limited.n == 0 && charge(s, c, now)))
+	if (s == nullptr || (s->limited.n == 0 && charge(s, c, now)))
 		return false;
 	move(c, &s->limited);
 	l->turns.n_limited++;
@@ -230,7 +231,7 @@ static bool release_limited(struct conn_listener *l)
 		l->n_sources--;
 	for (uint32_t i = 0; i < l->n_sources; i++) {
 		struct conn_source *s = &l->sources[i];
-		for (struct conn *c; (c = s->limited.first) != NULL && charge(s, c, now);)
+		for (struct conn *c; (c = s->limited.first) != nullptr && charge(s, c, now);)
 			move(c, &l->waiting[c->rank]);
 		is_any_left = is_any_left || s->limited.n > 0;
 	}
@@ -241,12 +242,12 @@ static bool release_limited(struct conn_listener *l)
 
 static bool leads(const struct conn_listener *l)
 {
-	return l->config.leads == NULL || l->config.leads(l->config.user);
+	return l->config.leads == nullptr || l->config.leads(l->config.user);
 }
 
 static bool knows_leader(const struct conn_listener *l, const struct conn *c)
 {
-	return leads(l) || l->config.leader_heard_ms == NULL ||
+	return leads(l) || l->config.leader_heard_ms == nullptr ||
 	       l->config.leader_heard_ms(l->config.user) > c->accepted_ms + CONN_LEADER_SURE_MS ||
 	       uv_now(l->loop) - c->accepted_ms >= ELECTION_MS;
 }
@@ -255,13 +256,13 @@ static bool knows_leader(const struct conn_listener *l, const struct conn *c)
 static struct conn *next_of(const struct conn_listener *l, enum conn_rank rank)
 {
 	struct conn *c = l->waiting[rank].first;
-	return c == NULL || !c->awaits_leader || knows_leader(l, c) ? c : NULL;
+	return c == nullptr || !c->awaits_leader || knows_leader(l, c) ? c : nullptr;
 }
 
 static struct conn *next(const struct conn_listener *l)
 {
-	struct conn *c = NULL;
-	for (int i = 0; i < CONN_RANKS && c == NULL; i++)
+	struct conn *c = nullptr;
+	for (int i = 0; i < CONN_RANKS && c == nullptr; i++)
 		c = next_of(l, (enum conn_rank)(l->n_begun % FAIR == FAIR - 1 ? CONN_RANKS - 1 - i : i));
 	return c;
 }
@@ -280,7 +281,7 @@ static void begin(struct conn_listener *l, struct conn *c)
 		conn_fail(c, ERR_NO_MEMORY, "out of memory");
 		return;
 	}
-	c->is_newcomer = l->config.newcomers != NULL && hello_read(hello, n).is_newcomer &&
+	c->is_newcomer = l->config.newcomers != nullptr && hello_read(hello, n).is_newcomer &&
 	                 l->config.newcomers->are_welcome(l->config.user);
 	if (c->is_newcomer)
 		tls_session_welcome_newcomer(c->tls);
@@ -305,7 +306,7 @@ void conn_turns_on_answer(struct conn *c)
 static void make_slow(struct conn_listener *l)
 {
 	uint64_t now = uv_now(l->loop);
-	for (struct conn *c; (c = l->busy.first) != NULL && now - c->answered_ms >= l->slot_ms;)
+	for (struct conn *c; (c = l->busy.first) != nullptr && now - c->answered_ms >= l->slot_ms;)
 		move(c, &l->slow);
 }
 
@@ -332,7 +333,7 @@ void conn_turns_step(struct conn_listener *l)
 	if (conn_turns_n_waiting(l) > 0) {
 		make_slow(l);
 		conn_refresh(l->config.credentials);
-		for (uint32_t n = 0; n < BUSY_MAX && l->busy.n + l->working.n < BUSY_MAX && (c = next(l)) != NULL;) {
+		for (uint32_t n = 0; n < BUSY_MAX && l->busy.n + l->working.n < BUSY_MAX && (c = next(l)) != nullptr;) {
 			if (limit(l, c)) {
 				is_any_limited = true;
 			} else {

@@ -23,19 +23,19 @@ static bool is_used_up(const struct conn *c, uint64_t *began_ns)
 bool conn_slices_defers_read(struct conn *c)
 {
 	struct conn_listener *l = c->listener;
-	return l != NULL && l->workers != NULL && is_used_up(c, &l->reads_began_ns);
+	return l != nullptr && l->workers != nullptr && is_used_up(c, &l->reads_began_ns);
 }
 
 bool conn_slices_defers_ping(struct conn *c)
 {
 	struct conn_listener *l = c->listener;
-	return l != NULL && l->workers != NULL && is_used_up(c, &l->pings_began_ns);
+	return l != nullptr && l->workers != nullptr && is_used_up(c, &l->pings_began_ns);
 }
 
 bool conn_slices_defer(struct conn *c)
 {
 	struct conn_listener *l = c->listener;
-	if (l == NULL || l->workers == NULL || c->state != CONN_OPEN)
+	if (l == nullptr || l->workers == nullptr || c->state != CONN_OPEN)
 		return false;
 	uv_read_stop(&c->socket.stream);
 	conn_turns_push(&l->deferred, c);
@@ -44,7 +44,7 @@ bool conn_slices_defer(struct conn *c)
 
 bool conn_slices_is_deferred(const struct conn *c)
 {
-	return c->state == CONN_OPEN && c->list != NULL;
+	return c->state == CONN_OPEN && c->list != nullptr;
 }
 
 // Waking up costs more than reading a ping. So an idle loop with thousands of peers lets their pings gather, as a NIC
@@ -63,7 +63,7 @@ void conn_slices_begin_turn(struct conn_listener *l)
 {
 	gather_pings(l);
 	l->reads_began_ns = l->pings_began_ns = 0;
-	for (struct conn *c; (c = l->deferred.first) != NULL;) {
+	for (struct conn *c; (c = l->deferred.first) != nullptr;) {
 		conn_turns_remove(c);
 		if (c->state == CONN_OPEN)
 			conn_start_reading(c);

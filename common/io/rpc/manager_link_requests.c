@@ -10,7 +10,7 @@
 
 static struct pending *take_pending(struct manager_link *l, uint64_t id)
 {
-	for (struct pending **at = &l->pending; *at != NULL; at = &(*at)->next) {
+	for (struct pending **at = &l->pending; *at != nullptr; at = &(*at)->next) {
 		struct pending *p = *at;
 		if (p->id != id)
 			continue;
@@ -18,14 +18,14 @@ static struct pending *take_pending(struct manager_link *l, uint64_t id)
 		l->n_pending--;
 		return p;
 	}
-	return NULL;
+	return nullptr;
 }
 
 static void fail_pending(struct pending *p, enum error_code code, const char *text)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	error_set(&err, code, "%s", text);
-	p->on_reply(NULL, &err, p->user);
+	p->on_reply(nullptr, &err, p->user);
 	memory_free(p);
 }
 
@@ -34,7 +34,7 @@ static void on_deadline(uv_timer_t *timer);
 static void schedule_deadline(struct manager_link *l)
 {
 	uint64_t earliest = UINT64_MAX;
-	for (struct pending *p = l->pending; p != NULL; p = p->next)
+	for (struct pending *p = l->pending; p != nullptr; p = p->next)
 		if (p->deadline_ms < earliest)
 			earliest = p->deadline_ms;
 	if (earliest == UINT64_MAX) {
@@ -49,11 +49,11 @@ static void fail_unreached(struct manager_link *l, struct pending *p)
 {
 	char text[ERROR_TEXT_BYTES];
 	if (l->full[0] != '\0')
-		(void)text_format(text, sizeof text, "manager %s refuses the connection: %s", l->full, l->limit);
+		text_format(text, sizeof text, "manager %s refuses the connection: %s", l->full, l->limit);
 	else if (l->trouble[0] != '\0')
-		(void)text_format(text, sizeof text, "no leader can be reached (%s)", l->trouble);
+		text_format(text, sizeof text, "no leader can be reached (%s)", l->trouble);
 	else
-		(void)text_format(text, sizeof text, "no leader can be reached (%s: no answer)", l->target);
+		text_format(text, sizeof text, "no leader can be reached (%s: no answer)", l->target);
 	fail_pending(p, ERR_UNAVAILABLE, text);
 }
 
@@ -74,7 +74,7 @@ static void on_deadline(uv_timer_t *timer)
 	struct manager_link *l = timer->data;
 	uint64_t now = uv_now(l->loop);
 	struct pending *p = l->pending;
-	while (p != NULL) {
+	while (p != nullptr) {
 		uint64_t id = p->id;
 		bool is_due = p->deadline_ms <= now;
 		p = p->next;
@@ -86,7 +86,7 @@ static void on_deadline(uv_timer_t *timer)
 
 void link_send_pending(struct manager_link *l)
 {
-	for (struct pending *p = l->pending; p != NULL && l->state == LINK_OPEN; p = p->next)
+	for (struct pending *p = l->pending; p != nullptr && l->state == LINK_OPEN; p = p->next)
 		if (!p->was_sent && conn_send_bytes(l->conn, p->bytes, p->n) == 0)
 			p->was_sent = true;
 }
@@ -94,8 +94,8 @@ void link_send_pending(struct manager_link *l)
 static void fail_lost(struct pending *p, const struct error *reason)
 {
 	char text[ERROR_TEXT_BYTES];
-	(void)text_format(text, sizeof text, "the connection to the leader broke (%s); the %s", reason->text,
-	                  p->is_capture ? "capture has ended" : "change may or may not have been made");
+	text_format(text, sizeof text, "the connection to the leader broke (%s); the %s", reason->text,
+	            p->is_capture ? "capture has ended" : "change may or may not have been made");
 	fail_pending(p, ERR_TIMEOUT, text);
 }
 
@@ -103,7 +103,7 @@ static void fail_lost(struct pending *p, const struct error *reason)
 void link_requeue_pending(struct manager_link *l, const struct error *reason)
 {
 	struct pending *p = l->pending;
-	while (p != NULL) {
+	while (p != nullptr) {
 		uint64_t id = p->id;
 		bool is_lost = p->was_sent && p->is_command;
 		p->was_sent = false;
@@ -116,18 +116,18 @@ void link_requeue_pending(struct manager_link *l, const struct error *reason)
 
 void link_on_reply(struct manager_link *l, struct message *m)
 {
-	struct pending *p = NULL;
+	struct pending *p = nullptr;
 	bool is_part = (m->type == MESSAGE_UPDATE && m->update.more) || (m->type == MESSAGE_NODES_REPLY && m->nodes.more) ||
 	               (m->type == MESSAGE_LEASES_REPLY && m->leases.more) ||
 	               (m->type == MESSAGE_BACKUP_REPLY && !m->state_part.is_last) ||
 	               (m->type == MESSAGE_CAPTURE_REPLY && m->capture.more);
 	if (is_part) {
-		for (p = l->pending; p != NULL && p->id != m->request_id;)
+		for (p = l->pending; p != nullptr && p->id != m->request_id;)
 			p = p->next;
 	} else {
 		p = take_pending(l, m->request_id);
 	}
-	if (p == NULL)
+	if (p == nullptr)
 		return; // its deadline has passed
 	if (!p->is_capture)
 		p->deadline_ms = uv_now(l->loop) + p->timeout_ms;
@@ -139,9 +139,9 @@ void link_on_reply(struct manager_link *l, struct message *m)
 	if (m->copy_of != 0 && l->copy_since_ms == 0)
 		l->copy_since_ms = uv_now(l->loop);
 	if (m->type == MESSAGE_ERROR)
-		p->on_reply(NULL, &m->error, p->user);
+		p->on_reply(nullptr, &m->error, p->user);
 	else
-		p->on_reply(m, NULL, p->user);
+		p->on_reply(m, nullptr, p->user);
 	if (!is_part)
 		memory_free(p);
 	schedule_deadline(l);
@@ -161,7 +161,7 @@ int manager_link_request(struct manager_link *link, const struct message *reques
 	if (code != 0)
 		return code;
 	struct pending *p = memory_array(1, sizeof *p + n);
-	if (p == NULL) {
+	if (p == nullptr) {
 		memory_free(bytes);
 		return ERR_NO_MEMORY;
 	}
@@ -179,7 +179,7 @@ int manager_link_request(struct manager_link *link, const struct message *reques
 	memcpy(p->bytes, bytes, n);
 	memory_free(bytes);
 	struct pending **end = &link->pending;
-	while (*end != NULL)
+	while (*end != nullptr)
 		end = &(*end)->next;
 	*end = p;
 	link->n_pending++;
@@ -191,9 +191,9 @@ int manager_link_request(struct manager_link *link, const struct message *reques
 
 void link_fail_all(struct manager_link *l, const struct error *reason)
 {
-	while (l->pending != NULL) {
+	while (l->pending != nullptr) {
 		struct pending *p = take_pending(l, l->pending->id);
-		p->on_reply(NULL, reason, p->user);
+		p->on_reply(nullptr, reason, p->user);
 		memory_free(p);
 	}
 	schedule_deadline(l);

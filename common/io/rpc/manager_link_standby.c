@@ -51,11 +51,11 @@ static void schedule_connection(struct standby_link *s)
 
 static void close_standby(struct standby_link *s)
 {
-	if (s->now.conn == NULL)
+	if (s->now.conn == nullptr)
 		return;
-	conn_set_user(s->now.conn, NULL);
+	conn_set_user(s->now.conn, nullptr);
 	conn_close(s->now.conn);
-	s->now = (struct standby_conn){ 0 };
+	s->now = (struct standby_conn){};
 	schedule_connection(s);
 }
 
@@ -104,7 +104,7 @@ static void on_invitation(struct standby_link *s, const struct message *m)
 		give_up(s, false);
 		return;
 	}
-	s->now = (struct standby_conn){ 0 };
+	s->now = (struct standby_conn){};
 	// A leader that refuses the subscription would otherwise get a new offer at once, and invite the node again.
 	s->status_after_ms = uv_now(l->loop) + small_site.check_ms;
 	link_adopt(l, c, s->manager);
@@ -113,7 +113,7 @@ static void on_invitation(struct standby_link *s, const struct message *m)
 static void on_open(struct conn *c, void *user)
 {
 	struct standby_link *s = user;
-	if (s == NULL)
+	if (s == nullptr)
 		return;
 	link_note_attempt(s->link, s->manager, c, true);
 	send_offer(s);
@@ -122,9 +122,9 @@ static void on_open(struct conn *c, void *user)
 static void on_message(struct conn *c, struct message *m, void *user)
 {
 	struct standby_link *s = user;
-	if (s == NULL)
+	if (s == nullptr)
 		return;
-	if (m->type == MESSAGE_ERROR || link_check_manager(s->link, c, &(struct error){ 0 }) != 0)
+	if (m->type == MESSAGE_ERROR || link_check_manager(s->link, c, &(struct error){}) != 0)
 		give_up(s, true);
 	else if (m->type == MESSAGE_CLUSTER_REPLY)
 		on_answer(s, m);
@@ -137,11 +137,11 @@ static void on_message(struct conn *c, struct message *m, void *user)
 static void on_close(struct conn *c, const struct error *reason, void *user)
 {
 	struct standby_link *s = user;
-	if (s == NULL)
+	if (s == nullptr)
 		return;
 	if (s->now.offered_ms == 0 && s->link->is_up) // otherwise the search for a leader tries the sources in turn
 		link_note_attempt(s->link, s->manager, c, false);
-	s->now = (struct standby_conn){ 0 };
+	s->now = (struct standby_conn){};
 	schedule_connection(s);
 	if (reason->code == ERR_DENIED)
 		give_up(s, true);
@@ -160,8 +160,8 @@ static void connect_standby(struct standby_link *s)
 		                                .source = link_choose_source(l, s->manager),
 		                                .is_patient = l->is_up || (is_agent && !l->has_had_leader),
 		                                .is_urgent = l->is_up && !is_agent };
-	if (conn_connect(l->loop, &config, &s->now.conn, &(struct error){ 0 }) != 0)
-		s->now.conn = NULL;
+	if (conn_connect(l->loop, &config, &s->now.conn, &(struct error){}) != 0)
+		s->now.conn = nullptr;
 	s->now.generation = credentials_generation(l->config.credentials);
 }
 
@@ -186,7 +186,7 @@ static bool should_connect(const struct standby_link *s)
 static bool should_close(const struct standby_link *s)
 {
 	const struct manager_link *l = s->link;
-	if (s->now.offered_ms != 0 && link_check_manager(l, s->now.conn, &(struct error){ 0 }) != 0)
+	if (s->now.offered_ms != 0 && link_check_manager(l, s->now.conn, &(struct error){}) != 0)
 		return true;
 	if (!l->is_up)
 		return false;
@@ -215,7 +215,7 @@ static bool has_offer_changed(const struct standby_link *s)
 
 static void poll_standby(struct standby_link *s)
 {
-	if (s->now.conn == NULL) {
+	if (s->now.conn == nullptr) {
 		if (should_connect(s))
 			connect_standby(s);
 		return;
@@ -261,7 +261,7 @@ static void assign_slots(struct manager_link *l)
 			continue;
 		struct standby_link *s = &l->standbys[find_slot(l, "")];
 		*s = (struct standby_link){ .link = l };
-		(void)text_copy(s->manager, sizeof s->manager, manager);
+		text_copy(s->manager, sizeof s->manager, manager);
 	}
 }
 

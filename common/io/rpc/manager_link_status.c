@@ -10,11 +10,11 @@
 static void add_counter(struct node_status *status, const char *name, uint64_t value)
 {
 	struct counter *counters = memory_resize(status->counters, status->n_counters + 1, sizeof *counters);
-	if (counters == NULL)
+	if (counters == nullptr)
 		return;
 	status->counters = counters;
 	counters[status->n_counters] = (struct counter){ .value = value };
-	(void)text_copy(counters[status->n_counters++].name, sizeof counters->name, name);
+	text_copy(counters[status->n_counters++].name, sizeof counters->name, name);
 }
 
 static void add_certificate(struct node_status *status, struct credentials *credentials)
@@ -30,8 +30,8 @@ void manager_link_describe(const struct manager_link *link, struct node_status *
 {
 	const struct subscribe *self = &link->config.subscribe;
 	status->role = self->role;
-	(void)text_copy(status->name, sizeof status->name, self->node.name);
-	(void)text_copy(status->program_version, sizeof status->program_version, self->program_version);
+	text_copy(status->name, sizeof status->name, self->node.name);
+	text_copy(status->program_version, sizeof status->program_version, self->program_version);
 }
 
 static void fill_status(struct manager_link *l, struct node_status *status, enum status_detail detail)
@@ -41,7 +41,7 @@ static void fill_status(struct manager_link *l, struct node_status *status, enum
 		detail = DETAIL_BRIEF;
 	status->detail = detail;
 	manager_link_describe(l, status);
-	if (l->config.handler.on_status_request != NULL)
+	if (l->config.handler.on_status_request != nullptr)
 		l->config.handler.on_status_request(status, l->config.user);
 	add_counter(status, "stale_refused", l->n_stale);
 	add_certificate(status, l->config.credentials);
@@ -60,7 +60,7 @@ void link_report_status(struct manager_link *l, bool may_have_changed)
 	struct message m = { .type = MESSAGE_STATUS_REPLY, .status.is_report = true };
 	fill_status(l, &m.status, DETAIL_BRIEF);
 	if (status_report_take(&l->report, &m.status, now_ms, time_ms) && conn_send(l->conn, &m) != 0)
-		l->report = (struct status_report){ 0 };
+		l->report = (struct status_report){};
 	message_fini(&m);
 }
 
@@ -83,7 +83,7 @@ void link_send_status(struct manager_link *l, struct conn *c, const struct messa
 	struct message reply = { .type = MESSAGE_STATUS_REPLY, .request_id = request->request_id };
 	memcpy(reply.status.interface, request->interface, sizeof reply.status.interface);
 	reply.status.vip_page = request->vip_page;
-	reply.status.traffic_ask = request->traffic.page != 0 ? &request->traffic : NULL;
+	reply.status.traffic_ask = request->traffic.page != 0 ? &request->traffic : nullptr;
 	reply.status.arrivals_of = request->arrivals_of;
 	fill_status(l, &reply.status, request->detail);
 	(void)conn_send(c, &reply);

@@ -21,7 +21,7 @@ static void move_update(struct update *to, struct update *from)
 
 void link_drop_update(struct manager_link *l)
 {
-	if (l->has_update && l->config.handler.on_parts_end != NULL)
+	if (l->has_update && l->config.handler.on_parts_end != nullptr)
 		l->config.handler.on_parts_end(l->config.user);
 	clear_update(&l->update);
 	l->has_update = false;
@@ -80,7 +80,7 @@ static void end_update(struct manager_link *l, int code)
 		return; // the connection that brought it is gone
 	link_note_leader(l);
 	conn_set_liveness(l->conn, l->ping_ms != 0 ? l->ping_ms : CONN_SUBSCRIBER_PING_MS, CONN_SUBSCRIBER_DEAD_MS);
-	link_set_up(l, true, NULL);
+	link_set_up(l, true, nullptr);
 	struct message ack = { .type = MESSAGE_ACK,
 		                   .fencing_token = l->fencing_token,
 		                   .ack = { .version = version, .lease_version = lease_version } };
@@ -116,7 +116,7 @@ static void finish_update(struct manager_link *l)
 void link_on_bookmark(struct conn *c, uint64_t version, void *user)
 {
 	struct manager_link *l = user;
-	if (l == NULL || l->conn != c || !l->is_up || l->has_update || l->is_held)
+	if (l == nullptr || l->conn != c || !l->is_up || l->has_update || l->is_held)
 		return;
 	struct subscribe *self = &l->config.subscribe;
 	struct update u = { .from_version = self->have_version,
@@ -151,7 +151,7 @@ static int collect_part(struct update *u, struct update *part)
 static int pass_part(struct manager_link *l, struct update *part)
 {
 	uint32_t n = 0;
-	if (l->config.handler.on_part == NULL)
+	if (l->config.handler.on_part == nullptr)
 		return 0;
 	const int code = l->config.handler.on_part(part, l->config.user);
 	for (uint32_t i = 0; i < part->changes.n; i++) {
@@ -169,7 +169,7 @@ static int pass_part(struct manager_link *l, struct update *part)
 static void on_resume(uv_timer_t *timer)
 {
 	struct manager_link *l = timer->data;
-	if (l->conn == NULL || (l->has_waiting_part && l->is_held))
+	if (l->conn == nullptr || (l->has_waiting_part && l->is_held))
 		return;
 	conn_resume(l->conn);
 	if (!l->has_waiting_part)
@@ -207,7 +207,7 @@ void link_on_update_part(struct manager_link *l, struct update *part)
 		resubscribe_from_scratch(l);
 	} else if (!part->more) {
 		finish_update(l);
-	} else if (l->config.handler.on_part != NULL) { // libuv would read megabytes in this loop iteration
+	} else if (l->config.handler.on_part != nullptr) { // libuv would read megabytes in this loop iteration
 		conn_pause(l->conn);
 		uv_timer_start(&l->retry, on_resume, 0, 0);
 	}
@@ -217,7 +217,7 @@ void link_subscribe(struct manager_link *l)
 {
 	l->is_subscribed = true;
 	l->told_term = l->fencing_token.term;
-	if (l->config.handler.on_subscribe != NULL)
+	if (l->config.handler.on_subscribe != nullptr)
 		l->config.handler.on_subscribe(&l->config.subscribe, l->config.user);
 	const struct issuer_list *issuers = credentials_issuers(l->config.credentials);
 	(void)conn_send(l->conn, &(struct message){ .type = MESSAGE_SUBSCRIBE,

@@ -12,7 +12,7 @@ static struct manager_source *source_of(struct manager_sources *s, const char *m
 	struct manager_source *source = &s->items[s->next];
 	s->next = (s->next + 1) % MANAGER_SOURCES_MAX;
 	*source = (struct manager_source){ .is_bound = s->next_is_bound };
-	(void)text_copy(source->manager, sizeof source->manager, manager);
+	text_copy(source->manager, sizeof source->manager, manager);
 	return source;
 }
 

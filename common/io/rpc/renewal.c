@@ -16,7 +16,7 @@ static void report_failure(struct conn *c, struct error *err)
 
 bool renewal_on_message(struct renewal *r, struct conn *c, struct credentials *credentials, const struct message *m)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	char until[CERTIFICATE_TIME_BYTES];
 	if (m->type == MESSAGE_RENEW_ASK) {
 		renewal_fini(r);
@@ -26,7 +26,7 @@ bool renewal_on_message(struct renewal *r, struct conn *c, struct credentials *c
 			report_failure(c, &err);
 		return false;
 	}
-	if (r->request.key == NULL || m->pem == NULL)
+	if (r->request.key == nullptr || m->pem == nullptr)
 		return false;
 	const struct credentials_pem pem = { m->authorities, m->pem, r->request.key };
 	const int code = credentials_install(credentials, &pem, &err);

@@ -57,7 +57,7 @@ struct traffic_failures failure_report_select(const struct traffic_failure *item
 {
 	const uint32_t n_most = n < TRAFFIC_FAILURES_MAX ? n : TRAFFIC_FAILURES_MAX;
 	struct traffic_failures list = { .items = memory_array(n_most, sizeof *items) };
-	list.is_known = list.items != NULL;
+	list.is_known = list.items != nullptr;
 	for (int pass = 0; list.is_known && pass < 2; pass++)
 		for (uint32_t i = 0; i < n && list.n < n_most; i++)
 			if ((items[i].cause == TRAFFIC_WALLED) == (pass == 1))
@@ -118,6 +118,6 @@ void host_counts_add(struct host_census *census, const struct node_info *host, c
 	if (dip_info_is_machine(dip))
 		return;
 	census->n_attached++;
-	if (host != NULL && outside_addr_for(&host->outside, &dip->dip) != NULL)
+	if (host != nullptr && outside_addr_for(&host->outside, &dip->dip) != nullptr)
 		++*(has_block ? &census->n_with_block : &census->n_without_block);
 }

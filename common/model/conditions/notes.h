@@ -26,11 +26,11 @@
 	X(HOLDER_NOT_ELECTED, "holder-not-elected", \
 	  "some VIPs with `serve: holder` have no single, lasting active server, because BGP announces them or a subnet " \
 	  "has more than 1,024: see docs/guides/holder.md") \
-	X(FROM_COPY, "from-copy", NULL) \
-	X(MANAGER_LOST, "manager-lost", NULL) \
-	X(NOT_SPREADING, "not-spreading", NULL) \
-	X(WITHDRAWAL_COVERED, "withdrawal-covered", NULL) \
-	X(MEMBERS_ROUTED, "members-routed", NULL) \
-	X(LEAF_DRAINED, "leaf-drained", NULL) \
-	X(CLIENTS_DENIED, "clients-denied", NULL)
+	X(FROM_COPY, "from-copy", nullptr) \
+	X(MANAGER_LOST, "manager-lost", nullptr) \
+	X(NOT_SPREADING, "not-spreading", nullptr) \
+	X(WITHDRAWAL_COVERED, "withdrawal-covered", nullptr) \
+	X(MEMBERS_ROUTED, "members-routed", nullptr) \
+	X(LEAF_DRAINED, "leaf-drained", nullptr) \
+	X(CLIENTS_DENIED, "clients-denied", nullptr)
 // clang-format on

@@ -1,5 +1,6 @@
 #include "common/model/counters/counter.h"
 
+#include <stdcountof.h>
 #include <stddef.h>
 #include <string.h>
 
@@ -25,39 +26,39 @@ static const struct reason_form {
 
 static const struct reason_form *find_reason_form(const struct counter *c)
 {
-	for (size_t i = 0; i < sizeof reason_forms / sizeof *reason_forms; i++)
+	for (size_t i = 0; i < countof(reason_forms); i++)
 		if (strcmp(c->name, reason_forms[i].name) == 0)
 			return &reason_forms[i];
-	return NULL;
+	return nullptr;
 }
 
 static const struct form *find_form(const struct counter *c)
 {
-	for (size_t i = 0; i < sizeof forms / sizeof *forms; i++)
+	for (size_t i = 0; i < countof(forms); i++)
 		if (strncmp(c->name, forms[i].name, strlen(forms[i].name)) == 0)
 			return &forms[i];
-	return NULL;
+	return nullptr;
 }
 
 const char *counter_label_name(const struct counter *c)
 {
 	const struct form *f = find_form(c);
 	if (c->label[0] == '\0')
-		return NULL;
-	if (f != NULL)
+		return nullptr;
+	if (f != nullptr)
 		return f->label;
-	return find_reason_form(c) != NULL ? "reason" : NULL;
+	return find_reason_form(c) != nullptr ? "reason" : nullptr;
 }
 
 const char *counter_format(const struct counter *c, char buf[COUNTER_TEXT_BYTES])
 {
 	const struct form *f = find_form(c);
-	if (counter_label_name(c) == NULL)
-		(void)text_copy(buf, COUNTER_TEXT_BYTES, c->name);
-	else if (f == NULL)
-		(void)text_format(buf, COUNTER_TEXT_BYTES, "%s%s", find_reason_form(c)->text, c->label);
+	if (counter_label_name(c) == nullptr)
+		text_copy(buf, COUNTER_TEXT_BYTES, c->name);
+	else if (f == nullptr)
+		text_format(buf, COUNTER_TEXT_BYTES, "%s%s", find_reason_form(c)->text, c->label);
 	else
-		(void)text_format(buf, COUNTER_TEXT_BYTES, "%s%s_%s", f->text, c->label, c->name + strlen(f->name));
+		text_format(buf, COUNTER_TEXT_BYTES, "%s%s_%s", f->text, c->label, c->name + strlen(f->name));
 	return buf;
 }
 
@@ -65,37 +66,37 @@ const char *counter_format(const struct counter *c, char buf[COUNTER_TEXT_BYTES]
 static const char *find_end(const char *label, int n_last_words)
 {
 	const char *end = n_last_words == 0 ? strchr(label, '_') : label + strlen(label);
-	for (int i = 0; i < n_last_words && end != NULL; i++) {
+	for (int i = 0; i < n_last_words && end != nullptr; i++) {
 		do
-			end = end > label ? end - 1 : NULL;
-		while (end != NULL && *end != '_');
+			end = end > label ? end - 1 : nullptr;
+		while (end != nullptr && *end != '_');
 	}
-	return end != label ? end : NULL;
+	return end != label ? end : nullptr;
 }
 
 void counter_parse(const char *text, struct counter *c)
 {
 	c->label[0] = '\0';
-	for (size_t i = 0; i < sizeof reason_forms / sizeof *reason_forms; i++) {
+	for (size_t i = 0; i < countof(reason_forms); i++) {
 		const struct reason_form *f = &reason_forms[i];
 		if (strncmp(text, f->text, strlen(f->text)) != 0 || text[strlen(f->text)] == '\0')
 			continue;
-		(void)text_copy(c->name, sizeof c->name, f->name);
-		(void)text_format(c->label, sizeof c->label, "%s", text + strlen(f->text));
+		text_copy(c->name, sizeof c->name, f->name);
+		text_format(c->label, sizeof c->label, "%s", text + strlen(f->text));
 		return;
 	}
-	for (size_t i = 0; i < sizeof forms / sizeof *forms; i++) {
+	for (size_t i = 0; i < countof(forms); i++) {
 		const struct form *f = &forms[i];
 		const char *label = text + strlen(f->text);
-		const char *end = strncmp(text, f->text, strlen(f->text)) == 0 ? find_end(label, f->n_last_words) : NULL;
-		if (end == NULL || end[1] == '\0' || (size_t)(end - label) >= sizeof c->label ||
+		const char *end = strncmp(text, f->text, strlen(f->text)) == 0 ? find_end(label, f->n_last_words) : nullptr;
+		if (end == nullptr || end[1] == '\0' || (size_t)(end - label) >= sizeof c->label ||
 		    strlen(f->name) + strlen(end + 1) >= sizeof c->name)
 			continue;
-		(void)text_format(c->label, sizeof c->label, "%.*s", (int)(end - label), label);
-		(void)text_format(c->name, sizeof c->name, "%s%s", f->name, end + 1);
+		text_format(c->label, sizeof c->label, "%.*s", (int)(end - label), label);
+		text_format(c->name, sizeof c->name, "%s%s", f->name, end + 1);
 		return;
 	}
-	(void)text_format(c->name, sizeof c->name, "%s", text);
+	text_format(c->name, sizeof c->name, "%s", text);
 }
 
 bool counter_is(const struct counter *c, const char *text)

@@ -37,17 +37,17 @@ const struct counter_info *counter_infos(enum counter_program program)
 const struct counter_info *counter_info_lookup(enum counter_program program, const char *name)
 {
 	const struct counter_info *infos = counter_infos(program);
-	for (; infos->name != NULL; infos++)
+	for (; infos->name != nullptr; infos++)
 		if (strcmp(infos->name, name) == 0)
 			return infos;
-	return NULL;
+	return nullptr;
 }
 
 static struct counter make(const struct counter_info *info, const char *label, uint64_t value)
 {
 	struct counter c = { .value = value };
-	(void)text_copy(c.name, sizeof c.name, info->name);
-	(void)text_copy(c.label, sizeof c.label, label);
+	text_copy(c.name, sizeof c.name, info->name);
+	text_copy(c.label, sizeof c.label, label);
 	return c;
 }
 

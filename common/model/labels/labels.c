@@ -95,7 +95,7 @@ static bool take_term(const char **at, struct selector *s)
 
 int selector_parse(const char *text, struct selector *ret_selector, struct error *err)
 {
-	struct selector s = { 0 };
+	struct selector s = {};
 	const char *at = text;
 	bool is_valid;
 	do
@@ -118,7 +118,7 @@ bool selector_matches_all(const struct selector_term *terms, uint32_t n_requirem
 		const struct label *found = labels_lookup(sorted, n, first->label.key);
 		bool has_label = false;
 		do
-			has_label |= found != NULL && (!first->has_value || strcmp(found->value, terms[i].label.value) == 0);
+			has_label |= found != nullptr && (!first->has_value || strcmp(found->value, terms[i].label.value) == 0);
 		while (++i < n_requirements && terms[i].continues_set);
 		if (has_label == first->is_negated)
 			return false;

@@ -7,7 +7,7 @@
 
 static bool is_one_of(char c, const char *set)
 {
-	return c != '\0' && strchr(set, c) != NULL;
+	return c != '\0' && strchr(set, c) != nullptr;
 }
 
 static bool copy_part(char *buf, size_t size, const char *text, size_t n)
@@ -33,7 +33,7 @@ static size_t read_addr(const char *text, struct ip_addr *ret_addr)
 {
 	char copy[IP_ADDR_TEXT_BYTES];
 	size_t n = span_addr(text, DIGITS ".");
-	if (memchr(text, '.', n) == NULL)
+	if (memchr(text, '.', n) == nullptr)
 		n = span_addr(text, HEX_DIGITS ":");
 	if (n < 2)
 		return 0;
@@ -41,9 +41,9 @@ static size_t read_addr(const char *text, struct ip_addr *ret_addr)
 		n--;
 	if (n > 1 && text[n - 1] == ':' && text[n - 2] != ':')
 		n--;
-	if (!copy_part(copy, sizeof copy, text, n) || strpbrk(copy, ".:") == NULL)
+	if (!copy_part(copy, sizeof copy, text, n) || strpbrk(copy, ".:") == nullptr)
 		return 0;
-	return ip_addr_parse(copy, ret_addr, NULL) == 0 ? n : 0;
+	return ip_addr_parse(copy, ret_addr, nullptr) == 0 ? n : 0;
 }
 
 // Returns the length of the word, the terminal's escape sequence or the other character with which the text begins.
@@ -93,9 +93,9 @@ static size_t read_network(const char *text, struct member_name *name)
 bool member_name_find(const char *text, struct text_part *ret_part, struct member_name *ret_name)
 {
 	struct member_name name;
-	if (strchr(text, '%') == NULL)
+	if (strchr(text, '%') == nullptr)
 		return false;
-	for (struct text_part part = { 0 }; find_addr(text, &part, &name.address); part.at += part.n) {
+	for (struct text_part part = {}; find_addr(text, &part, &name.address); part.at += part.n) {
 		const bool is_in_word = part.at > 0 && is_one_of(text[part.at - 1], NAME_CHARACTERS);
 		const size_t n = read_network(text + part.at + part.n, &name);
 		if (n > 0 && !is_in_word && ip_addr_is_usable(&name.address)) {
@@ -120,7 +120,7 @@ bool member_name_parse(const char *text, struct member_name *ret_name)
 bool text_find_plain_addr(const char *text, struct text_part *ret_part, struct ip_addr *ret_addr)
 {
 	struct ip_addr addr;
-	for (struct text_part part = { 0 }; find_addr(text, &part, &addr); part.at += part.n) {
+	for (struct text_part part = {}; find_addr(text, &part, &addr); part.at += part.n) {
 		const char *rest = text + part.at + part.n;
 		const bool is_prefix = rest[0] == '/' && is_one_of(rest[1], DIGITS);
 		if (!is_prefix && rest[0] != '%') {

@@ -81,7 +81,7 @@ static int check_unicast(const struct ip_prefix *p, struct error *err)
 	const char *problem = ip_addr_problem(&p->addr);
 	if (ip_prefix_contains(&link_local, &p->addr))
 		problem = "it is link-local";
-	if (problem != NULL)
+	if (problem != nullptr)
 		return error_set(err, ERR_INVALID, "%s cannot be used: %s", ip_prefix_format(p, text), problem);
 	return 0;
 }
@@ -136,10 +136,10 @@ static int validate_blocks(const struct network *n, struct error *err)
 static int validate_dns(const struct network *n, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	uint32_t n_of_family[2] = { 0 };
+	uint32_t n_of_family[2] = {};
 	for (uint32_t i = 0; i < n->n_dns; i++) {
 		const char *problem = ip_addr_problem(&n->dns[i]);
-		if (problem != NULL)
+		if (problem != nullptr)
 			return error_set(err, ERR_INVALID, "dns[%u]: %s cannot be used: %s", i, ip_addr_format(&n->dns[i], text),
 			                 problem);
 		if (++n_of_family[ip_addr_is_v4(&n->dns[i])] > LIMIT_NETWORK_DNS / 2)
@@ -157,7 +157,7 @@ bool network_route_is_wide(const struct network *n, const struct network_route *
 	for (uint32_t i = 0; i < n->n_subnets; i++)
 		if (p->bits < n->subnets[i].bits && ip_prefix_contains(p, &n->subnets[i].addr))
 			return true;
-	return p->bits < SPECIAL_BITS_MIN && ip_addr_problem(&p->addr) != NULL;
+	return p->bits < SPECIAL_BITS_MIN && ip_addr_problem(&p->addr) != nullptr;
 }
 
 static int validate_destination(const struct network *n, uint32_t i, struct error *err)
@@ -185,7 +185,7 @@ static int validate_via(const struct network *n, const struct network_route *r, 
 		problem = subnet_address_problem(&n->subnets[subnet], &r->via);
 	if (!ip_addr_is_same_family(&r->via, &r->destination.prefix.addr))
 		problem = "it is not of the prefix's family";
-	if (problem != NULL)
+	if (problem != nullptr)
 		return error_set(err, ERR_INVALID, "%s cannot be used: %s", ip_addr_format(&r->via, text), problem);
 	return 0;
 }
@@ -224,7 +224,7 @@ void network_destroy(struct network *n)
 
 bool network_equal(const struct network *a, const struct network *b)
 {
-	return a == NULL || b == NULL ? a == b : fields_equal(&network_record, a, b);
+	return a == nullptr || b == nullptr ? a == b : fields_equal(&network_record, a, b);
 }
 
 // ---- addresses ----
@@ -284,7 +284,7 @@ const char *subnet_address_problem(const struct ip_prefix *subnet, const struct 
 		return "it is the subnet's gateway";
 	if (ip_addr_is_v4(address) && ip_addr_equal(address, &range.last))
 		return "it is the subnet's broadcast address";
-	return NULL;
+	return nullptr;
 }
 
 const char *network_format_dip(const struct network *n, const struct ip_addr *dip, bool has_tenant,
@@ -294,13 +294,13 @@ const char *network_format_dip(const struct network *n, const struct ip_addr *di
 	struct ip_addr address;
 	if (!network_to_address(n, dip, &address))
 		return ip_addr_format(dip, buf);
-	(void)text_format(buf, MEMBER_TEXT_BYTES, "%s%%%s%s%s", ip_addr_format(&address, text), n->name,
-	                  has_tenant ? "@" : "", has_tenant ? n->tenant : "");
+	text_format(buf, MEMBER_TEXT_BYTES, "%s%%%s%s%s", ip_addr_format(&address, text), n->name, has_tenant ? "@" : "",
+	            has_tenant ? n->tenant : "");
 	return buf;
 }
 
 bool network_format_domain(const struct network *n, char buf[NETWORK_DOMAIN_BYTES])
 {
-	(void)text_format(buf, NETWORK_DOMAIN_BYTES, "%s.internal", n->name);
-	return buf[0] != '.' && strstr(buf, "..") == NULL;
+	text_format(buf, NETWORK_DOMAIN_BYTES, "%s.internal", n->name);
+	return buf[0] != '.' && strstr(buf, "..") == nullptr;
 }

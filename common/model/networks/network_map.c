@@ -8,7 +8,7 @@
 void network_map_fini(struct network_map *map)
 {
 	memory_free(map->items);
-	*map = (struct network_map){ 0 };
+	*map = (struct network_map){};
 }
 
 // Makes room for the network's blocks behind the last item.
@@ -16,7 +16,7 @@ static bool make_room(struct network_map *map, const struct network *network)
 {
 	for (uint32_t i = 0; i < network->n_blocks; i++) {
 		struct network_block *items = memory_grow(map->items, map->n + i, &map->capacity, sizeof *items);
-		if (items == NULL)
+		if (items == nullptr)
 			return false;
 		map->items = items;
 	}
@@ -79,5 +79,5 @@ const struct network *network_map_lookup(const struct network_map *map, const st
 		return map->items[i].network;
 	if (i > 0 && ip_prefix_contains(&map->items[i - 1].block, dip))
 		return map->items[i - 1].network;
-	return NULL;
+	return nullptr;
 }

@@ -18,7 +18,7 @@ struct vm_identity {
 static inline struct vm_identity vm_identity_of(const struct network *network, const char *name)
 {
 	struct vm_identity vm = { .name = name };
-	if (network != NULL)
+	if (network != nullptr)
 		vm.network = network->id;
 	return vm;
 }

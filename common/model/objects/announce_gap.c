@@ -212,12 +212,12 @@ static int compare_with_run(const void *addr, const void *item)
 const struct vip_run *announce_lookup_run(const struct announce_status *mux, const struct ip_addr *vip)
 {
 	const struct vip_run *run = sorted_lookup(vip, mux->unannounced, mux->n_unannounced, sizeof *run, compare_with_run);
-	return run != NULL ? run : sorted_lookup(vip, mux->impaired, mux->n_impaired, sizeof *run, compare_with_run);
+	return run != nullptr ? run : sorted_lookup(vip, mux->impaired, mux->n_impaired, sizeof *run, compare_with_run);
 }
 
 struct announce_gaps announce_gaps_of_run(const struct vip_run *run)
 {
-	if (run == NULL)
+	if (run == nullptr)
 		return (struct announce_gaps){ GAP_NONE, GAP_NONE };
 	if (run->segment_gap != GAP_NONE || run->route_gap != GAP_NONE)
 		return (struct announce_gaps){ run->segment_gap, run->route_gap };

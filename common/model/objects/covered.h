@@ -66,7 +66,7 @@ static inline const struct node_info *store_node(const struct store *s, uint32_t
 {
 	if (i < s->muxes.n)
 		return store_mux(s, i);
-	return i - s->muxes.n < s->hosts.n ? store_host(s, i - s->muxes.n) : NULL;
+	return i - s->muxes.n < s->hosts.n ? store_host(s, i - s->muxes.n) : nullptr;
 }
 
 // Returns true if the servers of a segment can tell each other's frames from those of other machines
@@ -76,7 +76,7 @@ static inline bool store_has_segment_border(const struct store *s)
 	const struct node_info *node;
 	if (!s->settings.announces_on_segment || s->settings.n_network_prefixes == 0 || s->settings.n_host_prefixes > 0)
 		return false;
-	for (uint32_t i = 0; (node = store_node(s, i)) != NULL; i++)
+	for (uint32_t i = 0; (node = store_node(s, i)) != nullptr; i++)
 		if (node->segment_mac == 0 && !node->is_revoked && !node->awaits_agent)
 			return false;
 	return true;

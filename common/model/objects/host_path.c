@@ -30,13 +30,13 @@ uint32_t path_families_of_host(const struct node_info *host)
 void path_list_fini(struct path_list *list)
 {
 	memory_free(list->items);
-	*list = (struct path_list){ 0 };
+	*list = (struct path_list){};
 }
 
 int path_list_append(struct path_list *list, const struct host_path *path)
 {
 	struct host_path *items = memory_grow(list->items, list->n, &list->capacity, sizeof *items);
-	if (items == NULL)
+	if (items == nullptr)
 		return ERR_NO_MEMORY;
 	list->items = items;
 	list->items[list->n++] = *path;

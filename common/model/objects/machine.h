@@ -11,7 +11,7 @@
 // Returns true if the DIP is a host's own address, and not a VM's. Accepts NULL.
 static inline bool dip_info_is_machine(const struct dip_info *dip)
 {
-	return dip != NULL && strcmp(dip->interface, SHARED_MACHINE_PORT) == 0;
+	return dip != nullptr && strcmp(dip->interface, SHARED_MACHINE_PORT) == 0;
 }
 
 // Returns true if `addr` is one of the node's own addresses.
@@ -23,15 +23,15 @@ static inline bool node_info_has_addr(const struct node_info *node, const struct
 // Returns true if the node shares its uplink, and `addr` is one of its own addresses. `node` may be NULL.
 static inline bool node_info_shares(const struct node_info *node, const struct ip_addr *addr)
 {
-	return node != NULL && node->is_shared && node_info_has_addr(node, addr);
+	return node != nullptr && node->is_shared && node_info_has_addr(node, addr);
 }
 
 // Returns the host that has this DIP as its own address, or NULL.
 static inline const struct node_info *store_lookup_machine(const struct store *s, const struct ip_addr *addr)
 {
 	const struct dip_info *dip = store_lookup_dip(s, addr);
-	const struct node_info *host = dip_info_is_machine(dip) ? store_lookup_host(s, dip->host) : NULL;
-	return node_info_shares(host, addr) ? host : NULL;
+	const struct node_info *host = dip_info_is_machine(dip) ? store_lookup_host(s, dip->host) : nullptr;
+	return node_info_shares(host, addr) ? host : nullptr;
 }
 
 // Returns true if `addr` is an address of the node that it has claimed, but not proved. A tenant's machine proves one

@@ -25,13 +25,13 @@ struct outside {
 static inline const struct ip_addr *outside_addr_for(const struct outside *o, const struct ip_addr *dip)
 {
 	const struct ip_addr *addr = &o->addrs[!ip_addr_is_v4(dip)];
-	return o->n_ports == 0 || ip_addr_is_unspecified(addr) ? NULL : addr;
+	return o->n_ports == 0 || ip_addr_is_unspecified(addr) ? nullptr : addr;
 }
 
 static inline bool outside_has_addr(const struct outside *o, const struct ip_addr *addr)
 {
 	const struct ip_addr *own = outside_addr_for(o, addr);
-	return own != NULL && ip_addr_equal(own, addr);
+	return own != nullptr && ip_addr_equal(own, addr);
 }
 
 static inline uint32_t outside_n_slots(const struct outside *o)
@@ -42,7 +42,7 @@ static inline uint32_t outside_n_slots(const struct outside *o)
 // Returns the first port of the DIP's block in this slot, or 0 if the DIP has no block.
 static inline uint16_t outside_first_port(const struct outside *o, const struct ip_addr *dip, uint32_t slot)
 {
-	if (outside_addr_for(o, dip) == NULL || slot == 0 || slot > outside_n_slots(o))
+	if (outside_addr_for(o, dip) == nullptr || slot == 0 || slot > outside_n_slots(o))
 		return 0;
 	return (uint16_t)(OUTSIDE_FIRST_PORT + (slot - 1) * o->n_ports);
 }

@@ -121,6 +121,6 @@ static inline struct query query_name(enum object_kind kind, enum query_selector
 	while (*end > ' ' && *end <= '~')
 		end++;
 	if (*end != '\0' || !text_copy(q.name, sizeof q.name, name))
-		(void)text_copy(q.name, sizeof q.name, "?");
+		text_copy(q.name, sizeof q.name, "?");
 	return q;
 }

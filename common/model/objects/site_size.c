@@ -1,5 +1,7 @@
 #include "common/model/objects/site_size.h"
 
+#include <stdcountof.h>
+
 #include "common/model/limits.h"
 #include "common/model/replay/old_schemas.h"
 
@@ -32,7 +34,7 @@ static const struct earlier_limit {
 	{ SCHEMA_RELEASES, SITE_LEASE_RUNS, 2000000 },
 };
 
-enum { N_EARLIER_LIMITS = sizeof earlier_limits / sizeof *earlier_limits };
+enum { N_EARLIER_LIMITS = countof(earlier_limits) };
 
 uint32_t site_size_limit(enum site_count what, uint32_t schema)
 {

@@ -85,5 +85,5 @@ const struct dip_info *spreading_find_routed_dip(const struct store *s, const st
 		if (ip_addr_is_v4(tunnel_dst) && !is_on_link(s, subnet, tunnel_dst))
 			return dip;
 	}
-	return NULL;
+	return nullptr;
 }

@@ -1,5 +1,7 @@
 #include "common/model/pools/addr_range.h"
 
+#include <stdcountof.h>
+
 #include "common/base/text.h"
 #include "common/model/typed_addr.h"
 
@@ -54,7 +56,7 @@ static const char *find_problem(const struct addr_range *r)
 		return "its ends are of different families";
 	if (ip_addr_compare(&r->first, &r->last) > 0)
 		return "its first address is above its last";
-	for (size_t i = 0; i < sizeof gaps / sizeof *gaps; i++)
+	for (size_t i = 0; i < countof(gaps); i++)
 		if (addr_range_overlaps(r, &(struct addr_range){ gaps[i], gaps[i] }))
 			return "it includes loopback or link-local addresses";
 	return ip_addr_problem(ip_addr_is_usable(&r->first) ? &r->last : &r->first);
@@ -64,7 +66,7 @@ int addr_range_check(const struct addr_range *r, struct error *err)
 {
 	char text[ADDR_RANGE_TEXT_BYTES];
 	const char *problem = find_problem(r);
-	return problem == NULL
+	return problem == nullptr
 	           ? 0
 	           : error_set(err, ERR_INVALID, "%s cannot be used for VIPs: %s", addr_range_format(r, text), problem);
 }
@@ -93,8 +95,9 @@ static int parse_ends(const char *text, const char *dash, struct addr_range *r, 
 {
 	char first[ADDR_RANGE_TEXT_BYTES];
 	const int n_spaces = dash > text && dash[-1] == ' ' && dash[1] == ' ' ? 1 : 0; // on each side, as MetalLB allows
-	(void)text_format(first, sizeof first, "%.*s", (int)(dash - text) - n_spaces, text);
-	if (typed_addr_parse(first, &r->first, NULL) == 0 && typed_addr_parse(dash + 1 + n_spaces, &r->last, NULL) == 0)
+	text_format(first, sizeof first, "%.*s", (int)(dash - text) - n_spaces, text);
+	if (typed_addr_parse(first, &r->first, nullptr) == 0 &&
+	    typed_addr_parse(dash + 1 + n_spaces, &r->last, nullptr) == 0)
 		return 0;
 	return error_set(err, ERR_INVALID, "\"%.100s\" is not a range; write both ends in full, like 192.0.2.10-192.0.2.19",
 	                 text);
@@ -102,9 +105,9 @@ static int parse_ends(const char *text, const char *dash, struct addr_range *r, 
 
 int addr_range_parse(const char *text, struct addr_range *ret_range, struct error *err)
 {
-	struct addr_range r = { 0 };
+	struct addr_range r = {};
 	const char *dash = strchr(text, '-');
-	if ((dash != NULL ? parse_ends(text, dash, &r, err) : parse_prefix(text, &r, err)) != 0 ||
+	if ((dash != nullptr ? parse_ends(text, dash, &r, err) : parse_prefix(text, &r, err)) != 0 ||
 	    addr_range_check(&r, err) != 0)
 		return ERR_INVALID;
 	*ret_range = r;

@@ -1,5 +1,6 @@
 #include "common/model/pools/advertisement_rules.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -18,25 +19,25 @@ typedef const char *name_check(struct listed_name *listed);
 // Clients replace an address by the mux's name before they submit the pool.
 static const char *check_mux(struct listed_name *listed)
 {
-	const bool is_address = typed_addr_parse(listed->name, &(struct ip_addr){ 0 }, NULL) == 0;
-	return is_address || text_is_name(listed->name) ? NULL : "the name or the address of a mux";
+	const bool is_address = typed_addr_parse(listed->name, &(struct ip_addr){}, nullptr) == 0;
+	return is_address || text_is_name(listed->name) ? nullptr : "the name or the address of a mux";
 }
 
 static const char *check_interface(struct listed_name *listed)
 {
 	const bool is_valid = text_is_name(listed->name) && strlen(listed->name) < INTERFACE_NAME_BYTES;
-	return is_valid ? NULL : "the name of an interface, with at most 15 characters";
+	return is_valid ? nullptr : "the name of an interface, with at most 15 characters";
 }
 
 // It also gives an address its usual spelling.
 static const char *check_peer(struct listed_name *listed)
 {
 	struct ip_addr addr;
-	if (typed_addr_parse(listed->name, &addr, NULL) != 0)
-		return text_is_name(listed->name) ? NULL : "the name or the address of a peer";
+	if (typed_addr_parse(listed->name, &addr, nullptr) != 0)
+		return text_is_name(listed->name) ? nullptr : "the name or the address of a peer";
 	*listed = (struct listed_name){ "" };
 	(void)ip_addr_format(&addr, listed->name);
-	return NULL;
+	return nullptr;
 }
 
 // It also replaces the name of a well-known community by its numbers.
@@ -49,7 +50,7 @@ static const char *check_community(struct listed_name *listed)
 		*listed = (struct listed_name){ "" };
 		(void)community_format(&community, listed->name);
 	}
-	return NULL;
+	return nullptr;
 }
 
 static int validate_names(const char *field, struct listed_name *names, uint32_t n, name_check *check,
@@ -57,7 +58,7 @@ static int validate_names(const char *field, struct listed_name *names, uint32_t
 {
 	for (uint32_t i = 0; i < n; i++) {
 		const char *rule = check(&names[i]);
-		if (rule != NULL)
+		if (rule != nullptr)
 			return error_set(err, ERR_INVALID, "%s[%u]: must be %s, got \"%s\"", field, i, rule, names[i].name);
 	}
 	if (n > 1)
@@ -80,7 +81,7 @@ static int check_method(const struct advertisement *a, struct error *err)
 		{ "aggregate4", a->aggregate_bits[0] > 0, ADVERTISE_BGP },
 		{ "aggregate6", a->aggregate_bits[1] > 0, ADVERTISE_BGP },
 	};
-	for (size_t i = 0; i < sizeof needs / sizeof *needs; i++)
+	for (size_t i = 0; i < countof(needs); i++)
 		if (needs[i].is_set && needs[i].by != a->by)
 			return error_set(err, ERR_INVALID, "%s: only an advertisement by \"%s\" can have this field",
 			                 needs[i].field, field_word_of(advertise_words, needs[i].by)->text);

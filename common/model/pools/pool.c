@@ -71,7 +71,7 @@ int pool_parse_ranges(struct pool *pool, const char *text, struct error *err)
 		if (pool->n_ranges == LIMIT_POOL_RANGES)
 			return refuse_range_count(err);
 		struct addr_range *ranges = memory_resize(pool->ranges, pool->n_ranges + 1, sizeof *ranges);
-		if (ranges == NULL)
+		if (ranges == nullptr)
 			return error_set(err, ERR_NO_MEMORY, "out of memory");
 		pool->ranges = ranges;
 		if (addr_range_parse(l.item, &ranges[pool->n_ranges], err) != 0)
@@ -148,7 +148,7 @@ uint64_t pool_hash(const void *object)
 
 bool pool_has_addr(const struct pool *pool, const struct ip_addr *addr)
 {
-	for (uint32_t i = 0; pool != NULL && i < pool->n_ranges; i++)
+	for (uint32_t i = 0; pool != nullptr && i < pool->n_ranges; i++)
 		if (addr_range_overlaps(&pool->ranges[i], &(struct addr_range){ *addr, *addr }))
 			return true;
 	return false;
@@ -159,5 +159,5 @@ bool pool_lists_tenant(const struct pool *pool, const char *tenant)
 	// "*" sorts before all names.
 	return pool->n_tenants > 0 &&
 	       (strcmp(pool->tenants[0].name, GRANT_ALL_TENANTS) == 0 ||
-	        sorted_lookup(tenant, pool->tenants, pool->n_tenants, sizeof *pool->tenants, compare_tenants) != NULL);
+	        sorted_lookup(tenant, pool->tenants, pool->n_tenants, sizeof *pool->tenants, compare_tenants) != nullptr);
 }

@@ -1,5 +1,7 @@
 #include "common/model/pools/vip_name.h"
 
+#include <stdcountof.h>
+
 #include "common/base/hash.h"
 #include "common/base/reason.h"
 #include "common/model/typed_addr.h"
@@ -18,7 +20,7 @@ static bool begins_with_subresource(const char *text)
 		                                 "policy",  "serve",       "restore",  "rollback",  "snat",
 		                                 "status",  "versions",    "vm" };
 	const size_t n = strcspn(text, "/");
-	for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+	for (size_t i = 0; i < countof(words); i++)
 		if (strlen(words[i]) == n && strncmp(words[i], text, n) == 0)
 			return true;
 	return false;
@@ -34,7 +36,7 @@ bool vip_name_find_alias(const char *name, char ret_alias[VIP_NAME_BYTES])
 		const size_t n = strcspn(at, "/");
 		const bool is_ordinary = n > 2 || strspn(at, ".") < n;
 		if (is_ordinary && depth++ == 0)
-			(void)text_format(ret_alias, VIP_NAME_BYTES, "%.*s", (int)n, at);
+			text_format(ret_alias, VIP_NAME_BYTES, "%.*s", (int)n, at);
 		if (!is_ordinary && n == 2 && --depth <= 0)
 			ret_alias[0] = '\0';
 		is_changed |= !is_ordinary;
@@ -43,7 +45,7 @@ bool vip_name_find_alias(const char *name, char ret_alias[VIP_NAME_BYTES])
 			break;
 	}
 	const char *slash = strchr(name, '/');
-	if (slash != NULL && typed_addr_parse(ret_alias, &addr, NULL) == 0 &&
+	if (slash != nullptr && typed_addr_parse(ret_alias, &addr, nullptr) == 0 &&
 	    (is_changed || begins_with_subresource(slash + 1))) {
 		ret_alias[0] = '\0';
 		return true;
@@ -59,7 +61,7 @@ bool vip_name_escapes(const char *name)
 
 int vip_name_check_new(const struct vip_config *old, const struct vip_config *vip, struct error *err)
 {
-	if (!vip_name_escapes(vip->name) || (old != NULL && strcmp(old->name, vip->name) == 0))
+	if (!vip_name_escapes(vip->name) || (old != nullptr && strcmp(old->name, vip->name) == 0))
 		return 0;
 	return error_set(err, ERR_INVALID, "name: the URL of \"%s\" would lead to another object; " VIP_NAME_URL_RULE,
 	                 vip->name);
@@ -74,7 +76,7 @@ bool vip_name_is_safe_in_urls(const char *name)
 {
 	char first[VIP_NAME_BYTES];
 	struct ip_addr addr;
-	return !vip_name_find_alias(name, first) && typed_addr_parse(first, &addr, NULL) != 0;
+	return !vip_name_find_alias(name, first) && typed_addr_parse(first, &addr, nullptr) != 0;
 }
 
 int vip_name_compare(const struct vip_config *a, const struct vip_config *b)

@@ -1,5 +1,6 @@
 #include "common/model/routes/bird_sessions.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/text.h"
@@ -22,7 +23,7 @@ static enum fsm_state fsm_state_of(const struct bgp_session *s)
 
 void bird_sessions_begin(struct bird_sessions *b)
 {
-	*b = (struct bird_sessions){ 0 };
+	*b = (struct bird_sessions){};
 }
 
 // The next word, cut to buf. Returns what is behind it.
@@ -30,16 +31,16 @@ static const char *take_word(const char *at, char *buf, size_t size)
 {
 	at += strspn(at, " \t");
 	size_t n = strcspn(at, " \t\r");
-	(void)text_format(buf, size, "%.*s", (int)(n < size ? n : size - 1), at);
+	text_format(buf, size, "%.*s", (int)(n < size ? n : size - 1), at);
 	return at + n;
 }
 
 // A router's text ends up on terminals, and between quotes in logs.
 static void copy_printable(char *buf, size_t size, const char *text)
 {
-	(void)text_format(buf, size, "%s", text);
+	text_format(buf, size, "%s", text);
 	for (char *c = buf; *c != '\0'; c++)
-		if (*c < ' ' || *c > '~' || strchr("\"\\`", *c) != NULL)
+		if (*c < ' ' || *c > '~' || strchr("\"\\`", *c) != nullptr)
 			*c = '?';
 }
 
@@ -48,11 +49,11 @@ static bool take_addr(const char *text, struct bgp_session *s)
 	char word[IP_ADDR_TEXT_BYTES + 16];
 	(void)take_word(text, word, sizeof word);
 	char *scope = strchr(word, '%'); // a link-local one names its interface
-	if (scope != NULL) {
+	if (scope != nullptr) {
 		*scope = '\0';
 		copy_printable(s->interface, sizeof s->interface, scope + 1);
 	}
-	return ip_addr_parse(word, &s->router, NULL) == 0;
+	return ip_addr_parse(word, &s->router, nullptr) == 0;
 }
 
 // What stands behind "Name:"; NULL: the line is another one.
@@ -61,7 +62,7 @@ static const char *value_of(const char *line, const char *name)
 	size_t n = strlen(name);
 	line += strspn(line, " \t");
 	if (strncmp(line, name, n) != 0)
-		return NULL;
+		return nullptr;
 	return line + n + strspn(line + n, " \t");
 }
 
@@ -78,7 +79,7 @@ static void begin_protocol(struct bird_sessions *b, const char *text)
 	b->message[0] = '\0';
 	b->channel = 0;
 	if (b->is_in_session)
-		b->items[b->n++] = (struct bgp_session){ 0 };
+		b->items[b->n++] = (struct bgp_session){};
 }
 
 // BIRD shows a message until the next shutdown or reset, which are the only notifications that carry one.
@@ -86,12 +87,12 @@ static void take_error(struct bgp_session *s, const char *error, const char *mes
 {
 	copy_printable(s->error, sizeof s->error, error);
 	const char *received = value_of(s->error, "Received:");
-	if (received == NULL)
+	if (received == nullptr)
 		return;
-	if (message[0] != '\0' && value_of(received, "Administrative") != NULL)
-		(void)text_format(s->notification, sizeof s->notification, "%s: '%.*s'", received, MESSAGE_CHARS, message);
+	if (message[0] != '\0' && value_of(received, "Administrative") != nullptr)
+		text_format(s->notification, sizeof s->notification, "%s: '%.*s'", received, MESSAGE_CHARS, message);
 	else
-		(void)text_format(s->notification, sizeof s->notification, "%s", received);
+		text_format(s->notification, sizeof s->notification, "%s", received);
 }
 
 static void take_state(struct bgp_session *s, const char *text)
@@ -112,7 +113,7 @@ static uint8_t family_of_channel(const char *text)
 
 static void take_channel_state(struct bgp_session *s, uint8_t channel, const char *text)
 {
-	if (value_of(text, "UP") == NULL)
+	if (value_of(text, "UP") == nullptr)
 		return;
 	s->lacks_ip4 &= channel != 4;
 	s->lacks_ip6 &= channel != 6;
@@ -122,17 +123,17 @@ static void take_detail(struct bird_sessions *b, const char *text)
 {
 	struct bgp_session *s = &b->items[b->n - 1];
 	const char *value;
-	if ((value = value_of(text, "Neighbor address:")) != NULL)
+	if ((value = value_of(text, "Neighbor address:")) != nullptr)
 		(void)take_addr(value, s);
-	else if ((value = value_of(text, "BGP state:")) != NULL)
+	else if ((value = value_of(text, "BGP state:")) != nullptr)
 		take_state(s, value);
-	else if ((value = value_of(text, "Channel ")) != NULL)
+	else if ((value = value_of(text, "Channel ")) != nullptr)
 		b->channel = family_of_channel(value);
-	else if ((value = value_of(text, "State:")) != NULL)
+	else if ((value = value_of(text, "State:")) != nullptr)
 		take_channel_state(s, b->channel, value);
-	else if ((value = value_of(text, "Last error:")) != NULL)
+	else if ((value = value_of(text, "Last error:")) != nullptr)
 		take_error(s, value, b->message);
-	else if ((value = value_of(text, "Message:")) != NULL)
+	else if ((value = value_of(text, "Message:")) != nullptr)
 		copy_printable(b->message, sizeof b->message, value);
 }
 
@@ -140,7 +141,7 @@ static void take_detail(struct bird_sessions *b, const char *text)
 static void take_bfd(struct bird_sessions *b, const char *text)
 {
 	char state[8];
-	struct bgp_session bfd = { 0 };
+	struct bgp_session bfd = {};
 	if (!take_addr(text, &bfd))
 		return;
 	const char *rest = take_word(text, state, sizeof state);
@@ -206,24 +207,24 @@ bool bgp_session_carries(const struct bgp_session *s, const struct ip_addr *vip)
 
 bool bgp_session_is_rejected(const struct bgp_session *s)
 {
-	return strstr(s->error, "Connection reset") != NULL || strstr(s->error, "Connection closed") != NULL;
+	return strstr(s->error, "Connection reset") != nullptr || strstr(s->error, "Connection closed") != nullptr;
 }
 
 // The last error may be long over.
 bool bgp_session_is_silent(const struct bgp_session *s)
 {
-	const bool is_timeout = strstr(s->error, "Hold timer") != NULL || strstr(s->error, "timed out") != NULL;
+	const bool is_timeout = strstr(s->error, "Hold timer") != nullptr || strstr(s->error, "timed out") != nullptr;
 	const bool is_connecting = fsm_state_of(s) == FSM_CONNECT || fsm_state_of(s) == FSM_ACTIVE;
 	if (s->notification[0] != '\0')
 		return false;
 	if (fsm_state_of(s) == FSM_OPEN_SENT)
-		return is_timeout || value_of(s->error, "BGP Error:") == NULL;
+		return is_timeout || value_of(s->error, "BGP Error:") == nullptr;
 	return is_connecting && (is_timeout || s->error[0] == '\0');
 }
 
 void bgp_session_keep_notification(struct bgp_session *s, const struct bgp_session *before)
 {
-	if (!s->is_up && s->notification[0] == '\0' && value_of(s->error, "BGP Error:") == NULL)
+	if (!s->is_up && s->notification[0] == '\0' && value_of(s->error, "BGP Error:") == nullptr)
 		memcpy(s->notification, before->notification, sizeof s->notification);
 }
 
@@ -244,10 +245,10 @@ static const char *advise_on_notification(const char *notification)
 		{ "Unacceptable hold time", "" },
 		{ "Required capability missing", "" },
 	};
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
-		if (value_of(notification, rows[i].name) != NULL)
+	for (size_t i = 0; i < countof(rows); i++)
+		if (value_of(notification, rows[i].name) != nullptr)
 			return rows[i].advice;
-	return NULL;
+	return nullptr;
 }
 
 static const char *explain_ttl(const struct bgp_session *s)
@@ -265,11 +266,11 @@ static const char *explain_ttl(const struct bgp_session *s)
 // "": nothing is more likely than BIRD's own words.
 static const char *guess_cause(const struct bgp_session *s)
 {
-	if (strstr(s->error, "No listening socket") != NULL)
+	if (strstr(s->error, "No listening socket") != nullptr)
 		return "another program has its TCP port: set bgp.listen_port to a free one, like 7409";
 	if (fsm_state_of(s) == FSM_DOWN)
 		return "BIRD has it disabled";
-	if (strstr(s->error, "Bad peer AS") != NULL)
+	if (strstr(s->error, "Bad peer AS") != nullptr)
 		return "the two sides disagree on an AS number";
 	if (strncmp(s->state, "Open", 4) == 0)
 		return "the router stops during the handshake: TTL security may be set on one side only";
@@ -277,7 +278,7 @@ static const char *guess_cause(const struct bgp_session *s)
 		return "the router may not know this address, or have a session with another speaker there";
 	if (fsm_state_of(s) == FSM_IDLE && s->error[0] == '\0')
 		return "the router is not on a subnet of this node, or the link is down; a distant router needs multihop";
-	if (s->bfd == BFD_UP && strstr(s->error, "refused") == NULL)
+	if (s->bfd == BFD_UP && strstr(s->error, "refused") == nullptr)
 		return "BFD reaches it, but it does not answer BGP: the passwords may differ";
 	return s->bfd == BFD_DOWN ? "BFD does not reach it either" : "";
 }
@@ -286,23 +287,22 @@ const char *bgp_session_explain(const struct bgp_session *s, char *buf, size_t s
 {
 	const char *likely = guess_cause(s);
 	const char *advice = advise_on_notification(s->notification);
-	if (advice != NULL && fsm_state_of(s) != FSM_DOWN) {
-		(void)text_format(buf, size, "the router said: %s%s", s->notification, advice);
+	if (advice != nullptr && fsm_state_of(s) != FSM_DOWN) {
+		text_format(buf, size, "the router said: %s%s", s->notification, advice);
 		return buf;
 	}
 	if (s->suspects_ttl) {
-		(void)text_format(buf, size, "%s", explain_ttl(s));
+		text_format(buf, size, "%s", explain_ttl(s));
 		return buf;
 	}
 	const char *separator = likely[0] != '\0' ? "; " : "";
 	if (s->notification[0] != '\0')
-		(void)text_format(buf, size, "the router said: %s%s%s", s->notification, separator, likely);
+		text_format(buf, size, "the router said: %s%s%s", s->notification, separator, likely);
 	else if (s->error[0] != '\0')
-		(void)text_format(buf, size, "BIRD's last error: %s%s%s", s->error, separator, likely);
+		text_format(buf, size, "BIRD's last error: %s%s%s", s->error, separator, likely);
 	else if (likely[0] != '\0')
-		(void)text_format(buf, size, "%s", likely);
+		text_format(buf, size, "%s", likely);
 	else
-		(void)text_format(buf, size,
-		                  "the router does not answer: does it run BGP with this mux's address and password?");
+		text_format(buf, size, "the router does not answer: does it run BGP with this mux's address and password?");
 	return buf;
 }

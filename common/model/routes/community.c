@@ -1,5 +1,6 @@
 #include "common/model/routes/community.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/text.h"
@@ -28,9 +29,9 @@ static bool parse_name(const char *text, struct community *ret_community)
 	char name[COMMUNITY_TEXT_BYTES];
 	if (!text_copy(name, sizeof name, text))
 		return false;
-	for (char *c = name; (c = strchr(c, '_')) != NULL;)
+	for (char *c = name; (c = strchr(c, '_')) != nullptr;)
 		*c = '-';
-	for (size_t i = 0; i < sizeof well_known / sizeof *well_known; i++) {
+	for (size_t i = 0; i < countof(well_known); i++) {
 		if (strcasecmp(name, well_known[i].name) == 0) {
 			*ret_community = (struct community){ .parts = { UINT16_MAX, well_known[i].value } };
 			return true;
@@ -42,7 +43,7 @@ static bool parse_name(const char *text, struct community *ret_community)
 bool community_parse(const char *text, struct community *ret_community)
 {
 	char copy[COMMUNITY_TEXT_BYTES];
-	struct community c = { 0 };
+	struct community c = {};
 	uint32_t n = 0;
 	if (parse_name(text, ret_community))
 		return true;
@@ -50,10 +51,10 @@ bool community_parse(const char *text, struct community *ret_community)
 		text += strlen(LARGE_PREFIX);
 	if (!text_copy(copy, sizeof copy, text))
 		return false;
-	for (char *part = copy, *next; part != NULL; part = next) {
+	for (char *part = copy, *next; part != nullptr; part = next) {
 		uint64_t value;
 		next = strchr(part, ':');
-		if (next != NULL)
+		if (next != nullptr)
 			*next++ = '\0';
 		if (n == 3 || !text_parse_u64(part, 0, UINT32_MAX, &value))
 			return false;
@@ -67,8 +68,8 @@ bool community_parse(const char *text, struct community *ret_community)
 const char *community_format(const struct community *c, char buf[COMMUNITY_TEXT_BYTES])
 {
 	if (c->is_large)
-		(void)text_format(buf, COMMUNITY_TEXT_BYTES, "%u:%u:%u", c->parts[0], c->parts[1], c->parts[2]);
+		text_format(buf, COMMUNITY_TEXT_BYTES, "%u:%u:%u", c->parts[0], c->parts[1], c->parts[2]);
 	else
-		(void)text_format(buf, COMMUNITY_TEXT_BYTES, "%u:%u", c->parts[0], c->parts[1]);
+		text_format(buf, COMMUNITY_TEXT_BYTES, "%u:%u", c->parts[0], c->parts[1]);
 	return buf;
 }

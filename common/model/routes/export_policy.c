@@ -69,7 +69,7 @@ static uint32_t intern_rule(struct export_policy *p, const struct advertisement 
 {
 	const uint64_t hash = hash_advertisement(a);
 	uint32_t free_rule = p->last_rule + 1;
-	if (hash == hash_advertisement(&(struct advertisement){ 0 }))
+	if (hash == hash_advertisement(&(struct advertisement){}))
 		return EXPORT_RULE_PLAIN;
 	for (uint32_t i = p->last_rule; i > EXPORT_RULE_PLAIN; i--) {
 		if (p->rules[i].hash == hash)
@@ -199,7 +199,7 @@ void export_policy_sweep(struct export_policy *p, struct mono_time now)
 struct export_policy *export_policy_copy(const struct export_policy *p)
 {
 	struct export_policy *copy = memory_array(1, sizeof *copy);
-	if (copy != NULL)
+	if (copy != nullptr)
 		memcpy(copy, p, offsetof(struct export_policy, rules) + (p->last_rule + 1) * sizeof *p->rules);
 	return copy;
 }

@@ -16,15 +16,15 @@ bool listeners_accept(const struct listeners *l, const struct listener *wanted)
 const struct listener *takeover_find_bound(const struct takeover_facts *f, const struct endpoint *e)
 {
 	const struct endpoint_dip *own = endpoint_lookup_dip(e, &f->own);
-	if (own == NULL || e->as_is || (e->last_port == 0 && own->port != e->port))
-		return NULL;
+	if (own == nullptr || e->as_is || (e->last_port == 0 && own->port != e->port))
+		return nullptr;
 	for (uint32_t i = 0; i < f->listeners.n; i++) {
 		const struct listener *s = &f->listeners.items[i];
 		if (ip_addr_equal(&s->addr, &f->vip->vip) && vip_config_match_endpoint(f->vip, s->protocol, s->port) == e &&
 		    !listeners_accept(&f->listeners, &(struct listener){ f->own, s->port, s->protocol }))
 			return s;
 	}
-	return NULL;
+	return nullptr;
 }
 
 // The server's own service would answer the clients that the VIP is to keep out.
@@ -36,12 +36,12 @@ static bool is_guarded(const struct vip_config *vip, const struct endpoint *e)
 void takeover_step(struct takeover *t, const struct takeover_facts *f, const struct endpoint *e)
 {
 	const struct endpoint_history *h = vip_history_lookup(f->history, e->protocol, e->port);
-	const bool is_own_eligible = h == NULL || generation_has_dip(endpoint_history_present(h), &f->own);
+	const bool is_own_eligible = h == nullptr || generation_has_dip(endpoint_history_present(h), &f->own);
 	if (t->state == TAKEOVER_DONE && is_guarded(f->vip, e))
 		return;
-	if (is_own_eligible && takeover_find_bound(f, e) != NULL) {
+	if (is_own_eligible && takeover_find_bound(f, e) != nullptr) {
 		t->state = TAKEOVER_BOUND;
-	} else if (e->n_dips == 0 || (h != NULL && (h->is_down || h->is_refusing))) {
+	} else if (e->n_dips == 0 || (h != nullptr && (h->is_down || h->is_refusing))) {
 		t->state = TAKEOVER_DOWN;
 	} else if (t->state > TAKEOVER_PROBING && e->probe.type != PROBE_NONE) {
 		t->state = TAKEOVER_PROBING;

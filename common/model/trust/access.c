@@ -54,13 +54,13 @@ const char *access_kind_name(uint32_t kind)
 // NULL: the text does not begin with it.
 static const char *skip(const char *text, const char *prefix)
 {
-	return strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
+	return strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : nullptr;
 }
 
 bool access_is_secret(const char *text)
 {
 	const char *digits = skip(text, ACCESS_SECRET_PREFIX);
-	return digits != NULL && token_is_hex(digits, ACCESS_SECRET_BYTES - strlen(ACCESS_SECRET_PREFIX));
+	return digits != nullptr && token_is_hex(digits, ACCESS_SECRET_BYTES - strlen(ACCESS_SECRET_PREFIX));
 }
 
 // HOST[:PORT], which it overwrites.
@@ -69,13 +69,13 @@ static bool is_authority(char *text)
 	struct ip_addr addr;
 	uint64_t port;
 	char *colon = strrchr(text, ':');
-	if (colon != NULL && text_parse_u64(colon + 1, 1, UINT16_MAX, &port))
+	if (colon != nullptr && text_parse_u64(colon + 1, 1, UINT16_MAX, &port))
 		*colon = '\0';
 	const size_t n = strlen(text);
 	if (text[0] != '[' || text[n - 1] != ']')
 		return text_is_host_name(text);
 	text[n - 1] = '\0';
-	return strchr(text, ':') != NULL && ip_addr_parse(text + 1, &addr, NULL) == 0;
+	return strchr(text, ':') != nullptr && ip_addr_parse(text + 1, &addr, nullptr) == 0;
 }
 
 int gateway_url_parse(const char *text, char *ret_url, struct error *err)
@@ -85,14 +85,14 @@ int gateway_url_parse(const char *text, char *ret_url, struct error *err)
 	if (n >= GATEWAY_URL_BYTES)
 		return error_set(err, ERR_INVALID, "must have at most %d characters", GATEWAY_URL_BYTES - 1);
 	const char *rest = skip(text, "https://");
-	rest = rest != NULL ? rest : skip(text, "http://");
-	rest = rest != NULL ? rest : "";
+	rest = rest != nullptr ? rest : skip(text, "http://");
+	rest = rest != nullptr ? rest : "";
 	const char *path = rest + strcspn(rest, "/");
-	(void)text_format(authority, sizeof authority, "%.*s", (int)(path - rest), rest);
+	text_format(authority, sizeof authority, "%.*s", (int)(path - rest), rest);
 	if (!is_authority(authority) || path[strspn(path, PATH_CHARS)] != '\0')
 		return error_set(err, ERR_INVALID, "must be like https://lb.example.org:8443, got \"%.80s\"", text);
 	while (text[n - 1] == '/')
 		n--;
-	(void)text_format(ret_url, GATEWAY_URL_BYTES, "%.*s", (int)n, text);
+	text_format(ret_url, GATEWAY_URL_BYTES, "%.*s", (int)n, text);
 	return 0;
 }

@@ -8,7 +8,7 @@
 const struct field_word grant_verbs[] = {
 	{ "read", GRANT_READ },   { "apply", GRANT_APPLY },       { "delete", GRANT_DELETE },
 	{ "drain", GRANT_DRAIN }, { "groups", GRANT_GROUPS },     { "limits", GRANT_LIMITS },
-	{ "renew", GRANT_RENEW }, { "networks", GRANT_NETWORKS }, { NULL, 0 }
+	{ "renew", GRANT_RENEW }, { "networks", GRANT_NETWORKS }, { nullptr, 0 }
 };
 
 static const struct field tenant_fields[] = { { .type = FIELD_TEXT, AT(grant_tenant, name) } };
@@ -78,7 +78,7 @@ int grant_validate(const struct grant *g, struct error *err)
 
 bool grant_has_tenant(const struct grant *g, const char *tenant)
 {
-	for (uint32_t i = 0; g != NULL && i < g->n_tenants; i++)
+	for (uint32_t i = 0; g != nullptr && i < g->n_tenants; i++)
 		if (strcmp(g->tenants[i].name, tenant) == 0 || strcmp(g->tenants[i].name, GRANT_ALL_TENANTS) == 0)
 			return true;
 	return false;
@@ -94,10 +94,10 @@ static bool any_contains(const struct ip_prefix *list, uint32_t n, const struct 
 
 bool grant_has_vip(const struct grant *g, const struct ip_addr *vip)
 {
-	return g != NULL && any_contains(g->vips, g->n_vips, vip);
+	return g != nullptr && any_contains(g->vips, g->n_vips, vip);
 }
 
 bool grant_has_dip(const struct grant *g, const struct ip_addr *dip)
 {
-	return g != NULL && any_contains(g->dips, g->n_dips, dip);
+	return g != nullptr && any_contains(g->dips, g->n_dips, dip);
 }

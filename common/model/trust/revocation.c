@@ -29,7 +29,7 @@ bool standing_covers(const struct standing *s, uint64_t from_s, const char *fing
 int standing_check(const struct standing *s, uint64_t from_s, const char *fingerprint, struct error *err)
 {
 	char who[IDENTITY_TEXT_BYTES];
-	if (s == NULL)
+	if (s == nullptr)
 		return 0;
 	identity_format(&s->who, who);
 	if (s->state == REVOCATION_REMOVED)

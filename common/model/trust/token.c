@@ -75,7 +75,7 @@ const char *join_role_name(enum join_role role)
 int join_roles_parse(const char *text, uint32_t *ret_roles, struct error *err)
 {
 	uint32_t roles = 0;
-	bool is_valid = list_check_complete(text, NULL) == 0;
+	bool is_valid = list_check_complete(text, nullptr) == 0;
 	for (struct list_reader l = { .rest = text }; is_valid && list_next(&l);) {
 		unsigned role = 0;
 		while (role < JOIN_ROLES && strcasecmp(join_role_name(role), l.item) != 0)
@@ -92,11 +92,11 @@ int join_roles_parse(const char *text, uint32_t *ret_roles, struct error *err)
 
 const char *join_roles_format(uint32_t roles, char *buf)
 {
-	(void)text_copy(buf, JOIN_ROLES_TEXT_BYTES, (roles & JOIN_AS_TENANT) != 0 ? "tenant" : "");
+	text_copy(buf, JOIN_ROLES_TEXT_BYTES, (roles & JOIN_AS_TENANT) != 0 ? "tenant" : "");
 	for (unsigned role = 0; role < JOIN_ROLES; role++) {
 		const size_t n = strlen(buf);
 		if (join_roles_have(roles, role))
-			(void)text_format(buf + n, JOIN_ROLES_TEXT_BYTES - n, "%s%s", n > 0 ? "," : "", join_role_name(role));
+			text_format(buf + n, JOIN_ROLES_TEXT_BYTES - n, "%s%s", n > 0 ? "," : "", join_role_name(role));
 	}
 	return buf;
 }
@@ -117,7 +117,7 @@ bool token_is_hex(const char *text, size_t size)
 
 int token_check_tenant(const char *tenant, struct error *err)
 {
-	if (text_is_name(tenant) && strlen(tenant) <= LIMIT_TOKEN_TENANT && strchr(tenant, '.') == NULL)
+	if (text_is_name(tenant) && strlen(tenant) <= LIMIT_TOKEN_TENANT && strchr(tenant, '.') == nullptr)
 		return 0;
 	return error_set(err, ERR_INVALID,
 	                 "must be 1 to %d characters from A-Z a-z 0-9 _ -, and begin with a letter or digit",
@@ -129,8 +129,8 @@ void join_name_format(const char *tenant, const char *name, char *buf)
 	enum { HASH_BYTES = sizeof "-0123456789" };
 	static const uint8_t key[SIPHASH_KEY_BYTES];
 	if (!text_format(buf, NAME_BYTES, "%s.%s", tenant, name))
-		(void)text_format(buf + NAME_BYTES - HASH_BYTES, HASH_BYTES, "-%010llx",
-		                  (unsigned long long)(siphash24(key, name, strlen(name)) >> 24));
+		text_format(buf + NAME_BYTES - HASH_BYTES, HASH_BYTES, "-%010llx",
+		            (unsigned long long)(siphash24(key, name, strlen(name)) >> 24));
 }
 
 bool join_name_is_of(const char *tenant, const char *name)
@@ -171,8 +171,8 @@ int join_prefixes_parse(const char *list, struct ip_prefix *prefixes, uint32_t *
 const char *join_gateway_url(const struct join_machine *m, char *buf)
 {
 	char endpoint[IP_ENDPOINT_TEXT_BYTES];
-	(void)text_format(buf, JOIN_GATEWAY_TEXT_BYTES, "https://%s",
-	                  ip_endpoint_format(&m->addr, (uint16_t)m->gateway_port, endpoint));
+	text_format(buf, JOIN_GATEWAY_TEXT_BYTES, "https://%s",
+	            ip_endpoint_format(&m->addr, (uint16_t)m->gateway_port, endpoint));
 	if (m->gateway_port == 443) // browsers omit it from their origin
 		*strrchr(buf, ':') = '\0';
 	return buf;
@@ -182,8 +182,8 @@ const char *join_gateway_names(const struct join_machine *m, char *buf)
 {
 	char text[2][IP_ADDR_TEXT_BYTES];
 	const bool has_both = !ip_addr_is_unspecified(&m->addr6);
-	(void)text_format(buf, JOIN_GATEWAY_TEXT_BYTES, "%s%s%s", ip_addr_format(&m->addr, text[0]), has_both ? "," : "",
-	                  has_both ? ip_addr_format(&m->addr6, text[1]) : "");
+	text_format(buf, JOIN_GATEWAY_TEXT_BYTES, "%s%s%s", ip_addr_format(&m->addr, text[0]), has_both ? "," : "",
+	            has_both ? ip_addr_format(&m->addr6, text[1]) : "");
 	return buf;
 }
 
@@ -191,8 +191,8 @@ struct identity join_identity(const struct join *j, enum join_role role)
 {
 	struct identity who = { .role = identity_roles[role] };
 	if (role == JOIN_MANAGER)
-		(void)text_format(who.name, sizeof who.name, "%llu", (unsigned long long)j->manager_id);
+		text_format(who.name, sizeof who.name, "%llu", (unsigned long long)j->manager_id);
 	else
-		(void)text_copy(who.name, sizeof who.name, j->machine.name);
+		text_copy(who.name, sizeof who.name, j->machine.name);
 	return who;
 }

@@ -34,22 +34,21 @@ const char *uplink_explain_proof(const struct uplink_status *u, bool is_ip6, cha
 	const char *setting = u->mode == UPLINK_SHARED ? "the interface's MTU" : "mtu";
 	const size_t n = EVENT_CAUSE_BYTES;
 	switch (uplink_result(u, is_ip6)) {
-	case PROOF_OFF: (void)text_copy(text, n, "not checked"); break;
+	case PROOF_OFF: text_copy(text, n, "not checked"); break;
 	case PROOF_UNPROVED:
-		(void)text_format(text, n, "not proved, since no gateway or manager returns a ping of %u bytes in one piece",
-		                  u->mtu);
+		text_format(text, n, "not proved, since no gateway or manager returns a ping of %u bytes in one piece", u->mtu);
 		break;
-	case PROOF_PASSED: (void)text_format(text, n, "packets of %u bytes pass in both directions", u->mtu); break;
+	case PROOF_PASSED: text_format(text, n, "packets of %u bytes pass in both directions", u->mtu); break;
 	case PROOF_LOST_OUTBOUND:
-		(void)text_format(text, n,
-		                  "short packets reach the gateway, but those of %u bytes do not: raise the MTU of the switch "
-		                  "ports and the gateway, or lower %s",
-		                  u->mtu, setting);
+		text_format(text, n,
+		            "short packets reach the gateway, but those of %u bytes do not: raise the MTU of the switch "
+		            "ports and the gateway, or lower %s",
+		            u->mtu, setting);
 		break;
 	case PROOF_LOST_INBOUND:
-		(void)text_format(
-			text, n, "packets of %u bytes leave, but only short ones arrive: %sraise the switch's MTU, or lower %s",
-			u->mtu, modes[u->mode].inbound_repair, setting);
+		text_format(text, n,
+		            "packets of %u bytes leave, but only short ones arrive: %sraise the switch's MTU, or lower %s",
+		            u->mtu, modes[u->mode].inbound_repair, setting);
 		break;
 	}
 	return text;

@@ -51,5 +51,5 @@ bool dip_policy_has_same_rules(const struct dip_policy *a, const struct dip_poli
 
 bool dip_policy_has_group(const struct dip_policy *p, const struct ip_addr *id)
 {
-	return sorted_lookup(id, p->groups, p->n_groups, sizeof *p->groups, ip_addr_compare_items) != NULL;
+	return sorted_lookup(id, p->groups, p->n_groups, sizeof *p->groups, ip_addr_compare_items) != nullptr;
 }

@@ -5,7 +5,7 @@
 #include "common/base/hash.h"
 #include "common/model/field_rows.h"
 
-const struct field_word rule_directions[] = { { "in", RULE_IN }, { "out", RULE_OUT }, { NULL, 0 } };
+const struct field_word rule_directions[] = { { "in", RULE_IN }, { "out", RULE_OUT }, { nullptr, 0 } };
 
 static const struct field rule_fields[] = {
 	{ "direction", .type = FIELD_WORD, AT(group_rule, direction), .words = rule_directions, .is_required = true,
@@ -84,7 +84,7 @@ void security_group_destroy(struct security_group *g)
 
 bool security_group_equal(const struct security_group *a, const struct security_group *b)
 {
-	return a == NULL || b == NULL ? a == b : fields_equal(&security_group_record, a, b);
+	return a == nullptr || b == nullptr ? a == b : fields_equal(&security_group_record, a, b);
 }
 
 uint32_t security_group_weight(const struct security_group *g)
@@ -94,7 +94,7 @@ uint32_t security_group_weight(const struct security_group *g)
 
 const char *security_group_format(const struct security_group *g, char buf[GROUP_TEXT_BYTES])
 {
-	(void)text_format(buf, GROUP_TEXT_BYTES, "%s/%s", g->tenant, g->name);
+	text_format(buf, GROUP_TEXT_BYTES, "%s/%s", g->tenant, g->name);
 	return buf;
 }
 
@@ -105,8 +105,8 @@ const char *group_rule_format(const struct group_rule *r, char buf[RULE_TEXT_BYT
 	if (r->traffic.peers.is_set)
 		ip_prefix_format(&r->traffic.peers.prefix, peers);
 	else if (r->group[0] != '\0')
-		(void)text_format(peers, sizeof peers, "group %s", r->group);
-	(void)text_format(buf, RULE_TEXT_BYTES, "%s %s %s %s", rule_directions[r->direction].text,
-	                  traffic_format_service(&r->traffic, service), r->direction == RULE_IN ? "from" : "to", peers);
+		text_format(peers, sizeof peers, "group %s", r->group);
+	text_format(buf, RULE_TEXT_BYTES, "%s %s %s %s", rule_directions[r->direction].text,
+	            traffic_format_service(&r->traffic, service), r->direction == RULE_IN ? "from" : "to", peers);
 	return buf;
 }

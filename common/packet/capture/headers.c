@@ -139,5 +139,5 @@ const struct capture_ends *capture_inner(const struct capture_headers *h)
 	uint32_t n = h->n;
 	while (n > 0 && h->ends[n - 1].is_quoted)
 		n--;
-	return n > 0 ? &h->ends[n - 1] : NULL;
+	return n > 0 ? &h->ends[n - 1] : nullptr;
 }

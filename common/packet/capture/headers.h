@@ -40,5 +40,5 @@ const struct capture_ends *capture_inner(const struct capture_headers *h);
 // Returns the ends of the outer tunnel, or NULL if there is none.
 static inline const struct capture_ends *capture_tunnel(const struct capture_headers *h)
 {
-	return h->n > 0 && ip_protocol_is_tunnel(h->ends[0].protocol) ? &h->ends[0] : NULL;
+	return h->n > 0 && ip_protocol_is_tunnel(h->ends[0].protocol) ? &h->ends[0] : nullptr;
 }

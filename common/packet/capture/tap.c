@@ -10,22 +10,22 @@ static_assert(sizeof(struct capture_record) % 8 == 0, "records are aligned");
 struct capture_tap *capture_tap_create(const struct capture_filter *filter, uint32_t snaplen)
 {
 	struct capture_tap *t = memory_aligned(64, sizeof *t);
-	if (t == NULL)
-		return NULL;
+	if (t == nullptr)
+		return nullptr;
 	t->filter = *filter;
 	t->snaplen = snaplen < CAPTURE_SNAPLEN_MAX ? snaplen : CAPTURE_SNAPLEN_MAX;
 	t->stride = t->snaplen > CAPTURE_LOOK_BYTES ? t->snaplen : CAPTURE_LOOK_BYTES;
 	t->copies = memory_array(CAPTURE_BURST, t->stride);
 	t->ring = memory_array(CAPTURE_RING_BYTES, 1);
-	if (t->copies != NULL && t->ring != NULL)
+	if (t->copies != nullptr && t->ring != nullptr)
 		return t;
 	capture_tap_destroy(t);
-	return NULL;
+	return nullptr;
 }
 
 void capture_tap_destroy(struct capture_tap *t)
 {
-	if (t == NULL)
+	if (t == nullptr)
 		return;
 	memory_free(t->copies);
 	memory_free(t->ring);
@@ -54,7 +54,7 @@ static struct capture_record *reserve(struct capture_tap *t, uint32_t n, uint64_
 	const uint32_t off = (uint32_t)written & (CAPTURE_RING_BYTES - 1);
 	const uint32_t n_skipped = off + n > CAPTURE_RING_BYTES ? CAPTURE_RING_BYTES - off : 0;
 	if (written + n_skipped + n - atomic_load_explicit(&t->n_read, memory_order_acquire) > CAPTURE_RING_BYTES)
-		return NULL;
+		return nullptr;
 	if (n_skipped > 0)
 		memset(t->ring + off, 0, sizeof(uint32_t));
 	*ret_written = written + n_skipped + n;
@@ -65,11 +65,11 @@ static void put_way(struct capture_record *r, const struct capture_headers *left
 {
 	const struct capture_ends *inner = capture_inner(left);
 	const struct capture_ends *tunnel = capture_tunnel(left);
-	r->has_left = inner != NULL;
-	r->is_tunneled = tunnel != NULL;
-	if (inner != NULL)
+	r->has_left = inner != nullptr;
+	r->is_tunneled = tunnel != nullptr;
+	if (inner != nullptr)
 		r->left = *inner;
-	if (tunnel != NULL)
+	if (tunnel != nullptr)
 		memcpy(r->tunnel, tunnel->dst, sizeof r->tunnel);
 }
 
@@ -80,13 +80,13 @@ void capture_settle(struct capture_tap *t, uint32_t i, uint16_t from_port, const
 	uint64_t written;
 	if (!note->is_wanted)
 		return;
-	if (outcome->frame != NULL)
+	if (outcome->frame != nullptr)
 		capture_read_headers(outcome->frame, outcome->n_bytes, &left);
 	if ((note->found | capture_filter_find(&t->filter, &left)) != t->filter.conditions)
 		return;
 	const uint32_t n_all = ((uint32_t)sizeof(struct capture_record) + note->n_bytes + 7) & ~7u;
 	struct capture_record *r = reserve(t, n_all, &written);
-	if (r == NULL) {
+	if (r == nullptr) {
 		atomic_fetch_add_explicit(&t->n_lost, 1, memory_order_relaxed);
 		return;
 	}
@@ -111,7 +111,7 @@ const struct capture_record *capture_tap_next(struct capture_tap *t, uint64_t *a
 {
 	const uint64_t written = atomic_load_explicit(&t->n_written, memory_order_acquire);
 	if (*at == written)
-		return NULL;
+		return nullptr;
 	const struct capture_record *r = (const struct capture_record *)(t->ring + (*at & (CAPTURE_RING_BYTES - 1)));
 	if (r->n_all == 0) {
 		*at += CAPTURE_RING_BYTES - (*at & (CAPTURE_RING_BYTES - 1));

@@ -19,7 +19,7 @@ const uint8_t *dhcp_payload(const uint8_t *frame, const struct parsed *p, uint32
 {
 	const uint32_t n = be16_to(((const struct udp_header *)(frame + p->l4_off))->length);
 	if (n < sizeof(struct udp_header) || p->l4_off + n > (uint32_t)p->l3_off + p->l3_bytes)
-		return NULL;
+		return nullptr;
 	*ret_n = n - (uint32_t)sizeof(struct udp_header);
 	return frame + p->l4_off + sizeof(struct udp_header);
 }

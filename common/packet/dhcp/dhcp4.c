@@ -83,7 +83,7 @@ static bool read_request(const uint8_t *frame, const struct parsed *p, struct re
 	uint32_t n;
 	const uint8_t *message = dhcp_payload(frame, p, &n);
 	const struct bootp *h = (const struct bootp *)message;
-	if (message == NULL || n < sizeof *h || h->op != BOOT_REQUEST || h->cookie != be32_from(COOKIE))
+	if (message == nullptr || n < sizeof *h || h->op != BOOT_REQUEST || h->cookie != be32_from(COOKIE))
 		return false;
 	*r = (struct request){ .header = h, .address = h->client };
 	return read_options(message + sizeof *h, message + n, r) && r->type >= DISCOVER && r->type <= INFORM &&
@@ -136,18 +136,18 @@ static void put_parameters(struct dhcp_answer *a, const struct dhcp_lease *lease
 	const be16 mtu = be16_from(lease->mtu);
 	be32 dns[DHCP_DNS_MAX];
 	size_t n_dns = 0;
-	for (; n_dns < DHCP_DNS_MAX && lease->dns[n_dns] != NULL; n_dns++)
+	for (; n_dns < DHCP_DNS_MAX && lease->dns[n_dns] != nullptr; n_dns++)
 		dns[n_dns] = ip4_of(lease->dns[n_dns]);
 	put_option(a, OPTION_MASK, &mask, sizeof mask);
 	if (lease->subnet_bits == 32 || lease->n_routes > 0)
 		put_routes(a, lease);
 	if (!lease->omits_default_route)
 		put_option(a, OPTION_ROUTER, &gateway, sizeof gateway);
-	if (lease->domain != NULL)
+	if (lease->domain != nullptr)
 		put_option(a, OPTION_DOMAIN, lease->domain, strlen(lease->domain));
 	if (n_dns > 0)
 		put_option(a, OPTION_DNS, dns, n_dns * sizeof *dns);
-	if (lease->host_name != NULL)
+	if (lease->host_name != nullptr)
 		put_option(a, OPTION_HOST_NAME, lease->host_name, strlen(lease->host_name));
 	if (lease->mtu != 0)
 		put_option(a, OPTION_MTU, &mtu, sizeof mtu);
@@ -192,7 +192,7 @@ static void write_answer(struct dhcp_answer *a, const struct request *r, const s
 	dhcp_append(a, &h, sizeof h);
 	put_option(a, OPTION_TYPE, &type, sizeof type);
 	put_option(a, OPTION_SERVER, &server, sizeof server);
-	if (r->client_option != NULL)
+	if (r->client_option != nullptr)
 		dhcp_append(a, r->client_option, 2u + r->client_option[1]);
 	if (is_lease)
 		put_times(a, lease);

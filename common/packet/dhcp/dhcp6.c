@@ -73,12 +73,12 @@ static bool has_right_identifiers(const struct request *r)
 	switch (r->header[0]) {
 	case SOLICIT:
 	case CONFIRM:
-	case REBIND: return has_client && r->server.value == NULL;
+	case REBIND: return has_client && r->server.value == nullptr;
 	case REQUEST:
 	case RENEW:
 	case RELEASE:
-	case DECLINE: return has_client && r->server.value != NULL;
-	case INFORMATION: return r->ia.value == NULL;
+	case DECLINE: return has_client && r->server.value != nullptr;
+	case INFORMATION: return r->ia.value == nullptr;
 	default: return false;
 	}
 }
@@ -89,7 +89,7 @@ static bool read_request(const uint8_t *frame, const struct parsed *p, const str
 	uint32_t n;
 	struct option o;
 	*r = (struct request){ .header = dhcp_payload(frame, p, &n) };
-	if (r->header == NULL || n < HEADER_BYTES)
+	if (r->header == nullptr || n < HEADER_BYTES)
 		return false;
 	const uint8_t *at = r->header + HEADER_BYTES;
 	while (next_option(&at, r->header + n, &o)) {
@@ -97,14 +97,14 @@ static bool read_request(const uint8_t *frame, const struct parsed *p, const str
 			r->client = o;
 		else if (o.code == OPTION_SERVER)
 			r->server = o;
-		else if (o.code == OPTION_IA_NA && r->ia.value == NULL)
+		else if (o.code == OPTION_IA_NA && r->ia.value == nullptr)
 			r->ia = o;
 		else if (o.code == OPTION_NAME)
 			r->name = o;
 		r->is_rapid = r->is_rapid || o.code == OPTION_RAPID_COMMIT;
 	}
 	return at == r->header + n && r->client.n <= DUID_BYTES_MAX && has_right_identifiers(r) &&
-	       (r->ia.value == NULL || read_ia(r, lease));
+	       (r->ia.value == nullptr || read_ia(r, lease));
 }
 
 static void put16(struct dhcp_answer *a, size_t value)
@@ -150,7 +150,7 @@ static void put_address(struct dhcp_answer *a, const uint8_t *address, uint32_t 
 static void put_ia(struct dhcp_answer *a, const struct request *r, const struct dhcp_lease *lease)
 {
 	const struct dhcp_times times = dhcp_lease_times(lease);
-	const bool ends_other = r->other_address != NULL && (r->header[0] == RENEW || r->header[0] == REBIND);
+	const bool ends_other = r->other_address != nullptr && (r->header[0] == RENEW || r->header[0] == REBIND);
 	begin_option(a, OPTION_IA_NA, IA_BYTES + (ends_other ? 2u : 1u) * (4 + ADDRESS_BYTES));
 	dhcp_append(a, r->ia.value, 4);
 	put32(a, times.renew_s);
@@ -188,15 +188,15 @@ static void put_domain(struct dhcp_answer *a, const char *domain)
 static void put_parameters(struct dhcp_answer *a, const struct request *r, const struct dhcp_lease *lease)
 {
 	size_t n_dns = 0;
-	while (n_dns < DHCP_DNS_MAX && lease->dns[n_dns] != NULL)
+	while (n_dns < DHCP_DNS_MAX && lease->dns[n_dns] != nullptr)
 		n_dns++;
 	if (n_dns > 0)
 		begin_option(a, OPTION_DNS, n_dns * IP6_ADDR_BYTES);
 	for (size_t i = 0; i < n_dns; i++)
 		dhcp_append(a, lease->dns[i], IP6_ADDR_BYTES);
-	if (lease->domain != NULL)
+	if (lease->domain != nullptr)
 		put_domain(a, lease->domain);
-	if (r->name.value != NULL && r->ia.value != NULL && lease->host_name != NULL)
+	if (r->name.value != nullptr && r->ia.value != nullptr && lease->host_name != nullptr)
 		put_name(a, r, lease->host_name);
 }
 
@@ -204,14 +204,14 @@ static void put_body(struct dhcp_answer *a, const struct request *r, const struc
 {
 	const uint8_t type = r->header[0];
 	if (type == CONFIRM || type == RELEASE || type == DECLINE) {
-		put_status(a, type == CONFIRM && r->other_address != NULL ? STATUS_NOT_ON_LINK : STATUS_SUCCESS);
+		put_status(a, type == CONFIRM && r->other_address != nullptr ? STATUS_NOT_ON_LINK : STATUS_SUCCESS);
 		return;
 	}
 	if (type == SOLICIT && r->is_rapid)
 		begin_option(a, OPTION_RAPID_COMMIT, 0);
 	else if (type == SOLICIT) // the highest: the client waits for no other server
 		put_option(a, OPTION_PREFERENCE, (const uint8_t[]){ UINT8_MAX }, 1);
-	if (r->ia.value != NULL)
+	if (r->ia.value != nullptr)
 		put_ia(a, r, lease);
 	else if (type != INFORMATION)
 		put_status(a, STATUS_NO_ADDRESSES);
@@ -242,7 +242,7 @@ enum drop_reason dhcp6_answer(const uint8_t *frame, const struct parsed *p, cons
 	ret_answer->n = 0;
 	if (!read_request(frame, p, lease, &r))
 		return DROP_DHCP_MALFORMED;
-	if (r.server.value != NULL &&
+	if (r.server.value != nullptr &&
 	    (r.server.n != sizeof server_id || memcmp(r.server.value, server_id, sizeof server_id) != 0))
 		return DROP_DHCP_IGNORED;
 	ret_answer->n = L4_OFF + sizeof(struct udp_header);

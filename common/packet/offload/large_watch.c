@@ -1,5 +1,7 @@
 #include "common/packet/offload/large_watch.h"
 
+#include <stdcountof.h>
+
 #include "common/packet/parse.h"
 
 static const uint32_t PAUSES_MS[] = { [LARGE_WATCH_LOSSES] = 1000, 8000, 64000 };
@@ -12,7 +14,7 @@ struct seen {
 
 static struct seen read_frame(const uint8_t *frame, uint32_t n)
 {
-	const struct seen other = { 0 };
+	const struct seen other = {};
 	uint32_t l4_off = ETH_BYTES + IP6_BYTES;
 	uint32_t end;
 	uint64_t addrs;
@@ -52,10 +54,10 @@ bool large_watch_allows(const struct large_watch *w, uint64_t now_ms)
 void large_watch_on_sent(struct large_watch *w, const uint8_t *frame, uint32_t n)
 {
 	const struct seen s = read_frame(frame, n);
-	if (!w->has_sample || s.tcp == NULL || s.flow != w->flow || w->seq - be32_to(s.tcp->seq) >= s.payload_bytes)
+	if (!w->has_sample || s.tcp == nullptr || s.flow != w->flow || w->seq - be32_to(s.tcp->seq) >= s.payload_bytes)
 		return;
 	w->has_sample = false;
-	if (w->n_lost + 1u < sizeof PAUSES_MS / sizeof *PAUSES_MS)
+	if (w->n_lost + 1u < countof(PAUSES_MS))
 		w->n_lost++;
 }
 
@@ -65,7 +67,7 @@ void large_watch_on_whole(struct large_watch *w, const uint8_t *frame, uint32_t 
 		return;
 	const struct seen s = read_frame(frame, n);
 	w->sampled_ms = now_ms;
-	w->has_sample = s.tcp != NULL;
+	w->has_sample = s.tcp != nullptr;
 	w->flow = s.flow;
 	w->seq = w->has_sample ? be32_to(s.tcp->seq) : 0;
 }
@@ -73,7 +75,7 @@ void large_watch_on_whole(struct large_watch *w, const uint8_t *frame, uint32_t 
 void large_watch_on_received(struct large_watch *w, const uint8_t *frame, uint32_t n)
 {
 	const struct seen s = read_frame(frame, n);
-	if (!w->has_sample || s.tcp == NULL || s.flow != w->flow)
+	if (!w->has_sample || s.tcp == nullptr || s.flow != w->flow)
 		return;
 	if ((s.tcp->flags & TCP_RST) != 0) // nothing more will be heard of the sample
 		w->has_sample = false;

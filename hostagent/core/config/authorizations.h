@@ -77,5 +77,5 @@ const void *agent_config_member_line(const struct agent_config *c, struct addr_r
 static inline bool agent_config_allows_flow(const struct agent_config *c, const struct flow_tuple *t,
                                             bool is_begun_by_vm)
 {
-	return agent_config_authorization_of_flow(c, t, is_begun_by_vm) != NULL;
+	return agent_config_authorization_of_flow(c, t, is_begun_by_vm) != nullptr;
 }

@@ -59,20 +59,20 @@ static void count_source(struct config_build *b, const struct ip_addr *addr, int
 	struct addr_map *m = ip_addr_is_v4(addr) ? &b->config->encap_sources : &b->config->encap_sources6;
 	const struct addr_ref handle = config_handle(b, addr);
 	const struct addr_slot *slot = addr_map_lookup(m, handle);
-	int value = (slot != NULL ? slot->value : 0) + by;
+	int value = (slot != nullptr ? slot->value : 0) + by;
 	if (by == 0)
 		value |= (int)SOURCE_HAS_MAX_TTL;
 	const bool is_source = value > 0 && !addr_ref_is_none(handle);
 	note_usual_source(&b->config->usual_sources, addr, is_source && value != SOURCE_HAS_MAX_TTL);
 	if (is_source)
 		config_map_insert(b, m, handle, (uint16_t)value);
-	else if (slot != NULL)
+	else if (slot != nullptr)
 		config_map_remove(m, handle);
 }
 
 static void count_node(struct config_build *b, const struct node_info *node, int by)
 {
-	if (node == NULL)
+	if (node == nullptr)
 		return;
 	count_known(b, &node->addr, by);
 	count_known(b, &node->addr6, by);
@@ -106,7 +106,7 @@ static void count_own(struct config_build *b, const struct ip_addr *dip, int by)
 		return;
 	}
 	struct ip_addr *list = memory_grow(own->list, own->n, &own->capacity, sizeof *dip);
-	if (list == NULL) {
+	if (list == nullptr) {
 		config_note(b, ERR_NO_MEMORY);
 		return;
 	}
@@ -118,7 +118,7 @@ static void count_own(struct config_build *b, const struct ip_addr *dip, int by)
 static void count_dip(struct config_build *b, const struct dip_info *info, int by)
 {
 	struct addr_pair_map *vias = &b->config->vias;
-	if (info == NULL)
+	if (info == nullptr)
 		return;
 	count_known(b, &info->dip, by);
 	if (dip_info_involves(info, b->host))
@@ -135,7 +135,7 @@ static void count_dip(struct config_build *b, const struct dip_info *info, int b
 
 static void count_vip(struct config_build *b, const struct vip_config *vip, int by)
 {
-	if (vip == NULL)
+	if (vip == nullptr)
 		return;
 	for (uint32_t i = 0; i < vip->n_endpoints; i++)
 		for (uint32_t k = 0; k < vip->endpoints[i].n_dips; k++)
@@ -173,7 +173,7 @@ void config_change_addresses(struct config_build *b, const struct config_change 
 	}
 	for (uint32_t i = 0; i < change->n_dips; i++) {
 		const struct changed_dip *d = &change->dips[i];
-		count_dip(b, d->was_attached ? &d->before : NULL, -1);
+		count_dip(b, d->was_attached ? &d->before : nullptr, -1);
 		count_dip(b, store_lookup_dip(b->store, &d->before.dip), 1);
 	}
 	for (uint32_t i = 0; i < change->n_vips; i++) {
@@ -194,9 +194,9 @@ void config_move_addresses(struct agent_config *to, struct agent_config *from)
 	to->encap_sources6 = from->encap_sources6;
 	to->usual_sources = from->usual_sources;
 	to->own = from->own;
-	from->known = from->vias = from->locators = from->located = (struct addr_pair_map){ 0 };
-	from->encap_sources = from->encap_sources6 = (struct addr_map){ 0 };
-	from->own = (struct own_dips){ 0 };
+	from->known = from->vias = from->locators = from->located = (struct addr_pair_map){};
+	from->encap_sources = from->encap_sources6 = (struct addr_map){};
+	from->own = (struct own_dips){};
 }
 
 void config_fini_addresses(struct agent_config *c)

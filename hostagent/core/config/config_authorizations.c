@@ -19,12 +19,12 @@ static const struct map_kind grounds = { sizeof(struct ground), authorization_is
 // `c` may be NULL.
 static inline struct ground *find(const struct agent_config *c, const struct ground *key)
 {
-	if (c == NULL)
-		return NULL;
+	if (c == nullptr)
+		return nullptr;
 	for (uint32_t i = authorization_start(key);; i++) {
 		struct ground *g = &c->grounds.slots[i & c->grounds.mask];
 		if (!authorization_is_used(g))
-			return NULL;
+			return nullptr;
 		if (addr_ref_equal(g->vip, key->vip) && addr_ref_equal(g->dip, key->dip) && g->port == key->port &&
 		    g->protocol == key->protocol)
 			return g;
@@ -49,7 +49,8 @@ const struct ground *agent_config_ground_of_snat(const struct agent_config *c, s
 struct addr_ref agent_config_member_at(const struct agent_config *c, uint16_t port, struct addr_ref vip)
 {
 	for (uint32_t i = c->dips_of_port[port][addr_ref_is_ip6(vip)]; i != 0; i = c->dips[i - 1].next_of_port)
-		if (find(c, &(struct ground){ .vip = vip, .dip = c->dips[i - 1].ref, .protocol = AUTHORIZATION_PAIR }) != NULL)
+		if (find(c, &(struct ground){ .vip = vip, .dip = c->dips[i - 1].ref, .protocol = AUTHORIZATION_PAIR }) !=
+		    nullptr)
 			return c->dips[i - 1].ref;
 	return ADDR_REF_NONE;
 }
@@ -64,12 +65,12 @@ const void *agent_config_member_line(const struct agent_config *c, struct addr_r
 // must obey them, too.
 static bool is_denied_by_whole(const struct agent_config *c, const struct flow_tuple *t)
 {
-	const uint8_t *vip = t->remote6 != NULL ? addr_handle_address(c->handles, t->vip) : (const uint8_t *)&t->vip;
-	const struct agent_whole *w = whole_map_find_vip(&c->wholes, c->handles, vip, t->remote6 != NULL);
-	if (w == NULL || w->rules == NULL || w->rules->access == NULL)
+	const uint8_t *vip = t->remote6 != nullptr ? addr_handle_address(c->handles, t->vip) : (const uint8_t *)&t->vip;
+	const struct agent_whole *w = whole_map_find_vip(&c->wholes, c->handles, vip, t->remote6 != nullptr);
+	if (w == nullptr || w->rules == nullptr || w->rules->access == nullptr)
 		return false;
-	return t->remote6 != NULL ? !access_list_allows6(w->rules->access, t->remote6)
-	                          : !access_list_allows4(w->rules->access, addr_ref_ip4(t->remote));
+	return t->remote6 != nullptr ? !access_list_allows6(w->rules->access, t->remote6)
+	                             : !access_list_allows4(w->rules->access, addr_ref_ip4(t->remote));
 }
 
 const struct ground *agent_config_authorization_of_flow(const struct agent_config *c, const struct flow_tuple *t,
@@ -81,10 +82,10 @@ const struct ground *agent_config_authorization_of_flow(const struct agent_confi
 		key.port = agent_config_first_port(c, t->vip, t->vip_port, key.protocol);
 	}
 	const struct ground *g = find(c, &key);
-	if (g != NULL && !(g->was_whole && t->dip_port == t->vip_port))
+	if (g != nullptr && !(g->was_whole && t->dip_port == t->vip_port))
 		return g;
 	g = find(c, &(struct ground){ .vip = t->vip, .dip = t->dip, .protocol = AUTHORIZATION_ALL });
-	return g != NULL && !addr_ref_equal(t->vip, t->dip) && is_denied_by_whole(c, t) ? NULL : g;
+	return g != nullptr && !addr_ref_equal(t->vip, t->dip) && is_denied_by_whole(c, t) ? nullptr : g;
 }
 
 // ---- Building ----
@@ -104,14 +105,14 @@ static bool is_other(uint64_t before, uint64_t now)
 static void put(struct config_build *b, struct ground g, const struct ground *old, bool has_other_vm)
 {
 	struct ground_map *m = &b->config->grounds;
-	if (old != NULL && (has_other_vm || is_other(old->tenant, g.tenant)))
+	if (old != nullptr && (has_other_vm || is_other(old->tenant, g.tenant)))
 		g.handover = m->last_handover = b->previous->grounds.last_handover + 1;
-	else if (old != NULL)
+	else if (old != nullptr)
 		g.handover = old->handover;
-	if (old != NULL)
+	if (old != nullptr)
 		g.vm_handover = has_other_vm ? g.handover : old->vm_handover;
 	struct ground *same = find(b->config, &g);
-	if (same != NULL)
+	if (same != nullptr)
 		*same = g;
 	else if (b->code == 0)
 		config_note(b, map_insert(MAP_OF(&grounds, m), &g));
@@ -120,13 +121,13 @@ static void put(struct config_build *b, struct ground g, const struct ground *ol
 static void put_outside(struct config_build *b, const struct ip_addr *dip, const char *host)
 {
 	const struct node_info *node = store_lookup_host(b->store, host);
-	const struct ip_addr *addr = node != NULL ? outside_addr_for(&node->outside, dip) : NULL;
-	if (addr == NULL || !config_may_use_outside(b, dip))
+	const struct ip_addr *addr = node != nullptr ? outside_addr_for(&node->outside, dip) : nullptr;
+	if (addr == nullptr || !config_may_use_outside(b, dip))
 		return;
 	const struct ground g = { .vip = config_handle(b, addr),
 		                      .dip = config_handle(b, dip),
 		                      .protocol = AUTHORIZATION_SNAT };
-	put(b, g, NULL, false);
+	put(b, g, nullptr, false);
 }
 
 static void put_dip(struct config_build *b, const struct dip_info *info)
@@ -136,14 +137,15 @@ static void put_dip(struct config_build *b, const struct dip_info *info)
 	struct ground g = { .vip = dip,
 		                .dip = dip,
 		                .protocol = AUTHORIZATION_ALL,
-		                .tenant = policy != NULL ? agent_config_hash_name(b->config, policy->tenant) : 0,
+		                .tenant = policy != nullptr ? agent_config_hash_name(b->config, policy->tenant) : 0,
 		                .vm = (uint32_t)agent_config_hash_name(b->config, info->vm),
 		                .interface = (uint32_t)agent_config_hash_name(b->config, info->interface) };
 	const struct ground *old = find(b->previous, &g);
 	// An attachment may rename the VM at its interface. A start never does: the address was deleted in between.
 	const bool has_other_vm =
-		old != NULL && is_other(old->vm, g.vm) && (old->interface != g.interface || info->declared != 0);
-	g.had_no_groups = policy == NULL || policy->n_groups == 0 || (old != NULL && old->had_no_groups && !has_other_vm);
+		old != nullptr && is_other(old->vm, g.vm) && (old->interface != g.interface || info->declared != 0);
+	g.had_no_groups =
+		policy == nullptr || policy->n_groups == 0 || (old != nullptr && old->had_no_groups && !has_other_vm);
 	put(b, g, old, has_other_vm);
 	put_outside(b, &info->dip, info->host);
 	put_outside(b, &info->dip, info->move.other_host);
@@ -159,7 +161,7 @@ void config_set_dip_grounds(struct config_build *b)
 static void remove_authorization(struct agent_config *c, const struct ground *key)
 {
 	const struct ground *g = find(c, key);
-	if (g != NULL)
+	if (g != nullptr)
 		map_remove(MAP_OF(&grounds, &c->grounds), (uint32_t)(g - c->grounds.slots));
 }
 
@@ -167,23 +169,23 @@ static void remove_authorization(struct agent_config *c, const struct ground *ke
 static void count_part(struct config_build *b, struct ground g, const struct ip_addr *dip, bool is_listed, int by)
 {
 	g.dip = config_handle(b, dip);
-	if (agent_config_authorization_of_dip(b->config, g.dip) == NULL || addr_ref_equal(g.vip, g.dip))
+	if (agent_config_authorization_of_dip(b->config, g.dip) == nullptr || addr_ref_equal(g.vip, g.dip))
 		return;
 	const struct ground pair = { .vip = g.vip, .dip = g.dip, .protocol = AUTHORIZATION_PAIR, .tenant = g.tenant };
 	if (by < 0) {
 		remove_authorization(b->config, &g);
 		remove_authorization(b->config, &pair);
 	}
-	if (by < 0 || find(b->config, &g) != NULL)
+	if (by < 0 || find(b->config, &g) != nullptr)
 		return;
 	const struct ground *old = find(b->previous, &g);
-	if (old != NULL) {
+	if (old != nullptr) {
 		g.asked_port = is_listed ? g.asked_port : old->asked_port;
 		g.as_is = is_listed ? g.as_is : old->as_is;
 		g.earlier_port = old->asked_port != g.asked_port ? old->asked_port : old->earlier_port;
 	}
 	const struct ground whole = { .vip = g.vip, .dip = g.dip, .protocol = AUTHORIZATION_ALL };
-	g.was_whole &= old != NULL ? old->was_whole : find(b->previous, &whole) != NULL;
+	g.was_whole &= old != nullptr ? old->was_whole : find(b->previous, &whole) != nullptr;
 	const struct ground *old_pair = find(b->previous, &pair);
 	put(b, g, old_pair, false);
 	put(b, pair, old_pair, false);
@@ -203,8 +205,8 @@ static void count_endpoint(struct config_build *b, struct ground g, const struct
 	}
 	g.was_whole = true;
 	const struct endpoint_history *h = vip_history_lookup(history, e->protocol, e->port);
-	struct history_walk w = { 0 };
-	for (const struct ip_addr *dip; h != NULL && (dip = endpoint_history_next_dip(h, &w)) != NULL;)
+	struct history_walk w = {};
+	for (const struct ip_addr *dip; h != nullptr && (dip = endpoint_history_next_dip(h, &w)) != nullptr;)
 		if (!vip_history_is_gone(history, dip))
 			count_part(b, g, dip, false, by);
 }

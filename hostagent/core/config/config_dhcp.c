@@ -10,7 +10,7 @@
 static const struct network *network_at(struct config_build *b, uint16_t port)
 {
 	const struct agent_network *n = b->config->network_of_port[port];
-	return n != NULL ? store_lookup_network(b->store, &n->id) : NULL;
+	return n != nullptr ? store_lookup_network(b->store, &n->id) : nullptr;
 }
 
 // ---- One lease ----
@@ -50,7 +50,7 @@ void config_add_lease(struct config_build *b, const struct dip_info *info, uint1
 		                         .subnet_bits = info->subnet_bits,
 		                         .rank = info->rank };
 	memcpy(dhcp->vm, info->vm, sizeof dhcp->vm);
-	if (network != NULL)
+	if (network != nullptr)
 		put_member_lease(&b->store->settings, network, &info->dip, dhcp);
 	uint16_t *first = &c->dhcp_of_port[port][!ip_addr_is_v4(&info->dip)];
 	if (*first == 0 || info->rank < c->dhcp[*first - 1].rank)
@@ -67,7 +67,7 @@ static void lease_floating(struct agent_config *c, const struct agent_whole *w)
 	addr_handles_expand(c->handles, w->vip, vip.bytes);
 	addr_handles_expand(c->handles, w->dip, dip.bytes);
 	const uint16_t lease = c->dhcp_of_port[w->port][!ip_addr_is_v4(&vip)];
-	if (lease == 0 || share_list_lookup(&c->shares.addresses, w->port, &dip) != NULL)
+	if (lease == 0 || share_list_lookup(&c->shares.addresses, w->port, &dip) != nullptr)
 		return; // the master of a shared address needs its own address for VRRP
 	struct ip_addr *floating = &c->dhcp[lease - 1].floating;
 	if (ip_addr_is_unspecified(floating) || ip_addr_compare(&vip, floating) < 0)
@@ -80,7 +80,7 @@ void config_choose_floating_leases(struct config_build *b)
 	if (b->code != 0 || !c->may_lease_floating)
 		return;
 	for (uint32_t i = 0; i < c->n_dips; i++)
-		c->dhcp[i].floating = (struct ip_addr){ 0 };
+		c->dhcp[i].floating = (struct ip_addr){};
 	for (const struct agent_whole *w = c->wholes.slots; w <= c->wholes.slots + c->wholes.mask; w++)
 		if (!addr_ref_is_none(w->key) && w->by_dhcp && w->port != AGENT_NO_PORT)
 			lease_floating(c, w);
@@ -102,7 +102,7 @@ static bool is_own_route(struct config_build *b, const struct network *network, 
 {
 	struct ip_addr via;
 	if (!network_to_dip(network, &route->via, &via) ||
-	    share_list_lookup(&b->config->shares.addresses, port, &via) != NULL)
+	    share_list_lookup(&b->config->shares.addresses, port, &via) != nullptr)
 		return true;
 	return agent_config_dip_is_local(b->store, b->host, &via) &&
 	       agent_config_lookup_dip(b->config, config_handle(b, &via)) == port;
@@ -112,10 +112,10 @@ static bool is_own_route(struct config_build *b, const struct network *network, 
 static void add_routes(struct config_build *b, struct agent_dhcp *dhcp, uint16_t port)
 {
 	const struct network *network = network_at(b, port);
-	for (uint32_t i = 0; network != NULL && i < network->n_subnets; i++)
+	for (uint32_t i = 0; network != nullptr && i < network->n_subnets; i++)
 		if (!ip_addr_is_v4(&dhcp->address) || !ip_prefix_contains(&network->subnets[i], &dhcp->address))
 			add_route(dhcp, network->subnets[i]);
-	for (uint32_t i = 0; network != NULL && i < network->n_routes; i++)
+	for (uint32_t i = 0; network != nullptr && i < network->n_routes; i++)
 		if (network->routes[i].destination.prefix.bits != 0 && !is_own_route(b, network, &network->routes[i], port))
 			add_route(dhcp, network->routes[i].destination.prefix);
 }
@@ -171,7 +171,7 @@ static bool has_default_route(struct config_build *b, const struct agent_dip *di
 static enum route_need rate_dip(struct config_build *b, const struct agent_dip *dip)
 {
 	const struct agent_config *c = b->config;
-	if (c->network_of_port[dip->port] == NULL || whole_map_lookup(&c->wholes, dip->ref) != NULL)
+	if (c->network_of_port[dip->port] == nullptr || whole_map_lookup(&c->wholes, dip->ref) != nullptr)
 		return NEEDS_TO_ANSWER;
 	return agent_config_has_way_out(c, dip->ref) || has_default_route(b, dip) ? NEEDS_TO_CALL : NEEDS_NONE;
 }
@@ -201,8 +201,8 @@ void config_choose_default_nics(struct config_build *b)
 	struct agent_config *c = b->config;
 	if (b->code != 0 || !c->has_further_nics)
 		return;
-	uint8_t needs[AGENT_PORTS_MAX][2] = { 0 };
-	uint64_t best[AGENT_PORTS_MAX][2] = { 0 }; // by the port of each VM's first NIC
+	uint8_t needs[AGENT_PORTS_MAX][2] = {};
+	uint64_t best[AGENT_PORTS_MAX][2] = {}; // by the port of each VM's first NIC
 	rate_nics(b, needs);
 	for (int pass = 0; pass < 2; pass++) { // the second one knows the best of all NICs
 		for (uint32_t i = 0; i < c->n_dips; i++) {
@@ -214,7 +214,7 @@ void config_choose_default_nics(struct config_build *b)
 			const uint64_t merit = (uint64_t)needs[port][is_ip6] << 32 | ~dhcp->rank; // the older NIC wins a tie
 			uint64_t *of_vm = &best[c->dips[dhcp->first_of_vm - 1].port][is_ip6];
 			*of_vm = merit > *of_vm ? merit : *of_vm;
-			dhcp->is_secondary = merit < *of_vm && c->network_of_port[port] != NULL;
+			dhcp->is_secondary = merit < *of_vm && c->network_of_port[port] != nullptr;
 		}
 	}
 }

@@ -16,10 +16,10 @@ static void forget_locator(struct agent_config *c, struct addr_ref dip)
 static struct ip_addr find_locator(const struct store *store, const struct ip_addr *addr)
 {
 	const struct dip_info *dip = store_lookup_dip(store, addr);
-	if (dip != NULL)
+	if (dip != nullptr)
 		return dip_info_published_locator(dip);
 	const struct dip_policy *policy = store_lookup_policy(store, addr);
-	return policy != NULL ? policy->locator : (struct ip_addr){ { 0 } };
+	return policy != nullptr ? policy->locator : (struct ip_addr){ { 0 } };
 }
 
 static void update_locator(struct config_build *b, const struct ip_addr *addr)

@@ -7,7 +7,7 @@
 static void put_host(struct config_build *b, struct agent_move *m, const char *name)
 {
 	const struct node_info *host = store_lookup_host(b->store, name);
-	if (host == NULL || host->is_revoked)
+	if (host == nullptr || host->is_revoked)
 		return;
 	m->host[true] = config_handle(b, &host->addr6);
 	m->host[!ip_addr_is_v4(&host->addr)] = config_handle(b, &host->addr);
@@ -30,11 +30,11 @@ void config_add_move(struct config_build *b, const struct dip_info *info)
 		.is_here = strcmp(info->host, b->host) == 0,
 		.is_incoming = is_other && info->move.is_incoming,
 		.is_leaving = !is_other && info->move.is_incoming,
-		.keeps_flows = is_other || (own != NULL && outside_addr_for(&own->outside, &info->dip) != NULL),
+		.keeps_flows = is_other || (own != nullptr && outside_addr_for(&own->outside, &info->dip) != nullptr),
 		.has_forwarder = may_forward(b, info->move.other_host) || may_forward(b, info->move.first_host),
 		.wait = info->move.wait,
 	};
-	if (own != NULL)
+	if (own != nullptr)
 		m->outside_port = outside_first_port(&own->outside, &info->dip, dip_info_slot_left_on(info, b->host));
 	m->is_routed_elsewhere = m->is_here && info->move.first_host[0] != '\0';
 	m->port = agent_config_lookup_dip(c, m->dip);
@@ -55,17 +55,17 @@ static bool keeps_flows(const struct agent_config *before, const struct agent_di
                         const struct agent_config *now)
 {
 	const struct agent_dip *dip = find_dip(now, &old->dip);
-	if (dip != NULL)
+	if (dip != nullptr)
 		return dip->port == AGENT_NO_PORT || (dip->port == now->machine_port && old->port == before->machine_port) ||
 		       memcmp(&now->ports[dip->port].mac, &before->ports[old->port].mac, sizeof(struct mac)) == 0;
 	const struct agent_move *m = agent_config_lookup_move(now, ref);
-	return m != NULL && m->keeps_flows && !m->is_incoming;
+	return m != nullptr && m->keeps_flows && !m->is_incoming;
 }
 
 static bool keeps_flows_of_move(const struct agent_move *old, const struct agent_config *now)
 {
 	const struct agent_move *m = agent_config_lookup_move(now, old->dip);
-	if (m == NULL)
+	if (m == nullptr)
 		return agent_config_lookup_dip(now, old->dip) != AGENT_NO_PORT;
 	if (m->is_here || m->is_incoming)
 		return move_is_same_preparation(m->number, old->number);

@@ -26,7 +26,7 @@ void config_begin_networks(struct config_build *b)
 {
 	struct agent_config *c = b->config;
 	const struct cluster_settings *settings = &b->store->settings;
-	c->had_routes = b->previous != NULL && b->previous->had_routes;
+	c->had_routes = b->previous != nullptr && b->previous->had_routes;
 	c->translates_open = settings->translates_open;
 	c->n_resolvers = settings->n_resolvers;
 	memcpy(c->resolvers, settings->resolvers, sizeof c->resolvers);
@@ -48,7 +48,7 @@ static const struct network *find_network(const struct config_build *b, const st
 {
 	const struct agent_config *c = b->config;
 	if (!agent_config_is_member(c, dip))
-		return NULL;
+		return nullptr;
 	for (uint32_t i = 0; i < c->n_networks; i++)
 		if (agent_network_has(&c->networks[i], wire_bytes(dip), !ip_addr_is_v4(dip)))
 			return store_lookup_network(b->store, &c->networks[i].id);
@@ -57,7 +57,7 @@ static const struct network *find_network(const struct config_build *b, const st
 		if (network_find_block(network, dip) >= 0)
 			return network;
 	}
-	return NULL;
+	return nullptr;
 }
 
 // Adds the network if it is new.
@@ -70,8 +70,8 @@ static const struct agent_network *take_network(struct config_build *b, const st
 	struct agent_network *n = &c->networks[c->n_networks++];
 	n->id = network->id;
 	c->had_routes |= network->n_routes > 0;
-	n->routes = network->n_routes > 0 ? route_table_create(network) : NULL;
-	if (network->n_routes > 0 && n->routes == NULL)
+	n->routes = network->n_routes > 0 ? route_table_create(network) : nullptr;
+	if (network->n_routes > 0 && n->routes == nullptr)
 		config_note(b, ERR_NO_MEMORY);
 	for (uint32_t i = 0; i < network->n_blocks; i++) {
 		const struct ip_prefix *subnet = &network->subnets[i];
@@ -86,9 +86,9 @@ enum dip_problem config_join_network(struct config_build *b, const struct ip_add
 {
 	struct agent_config *c = b->config;
 	const struct network *network = find_network(b, dip);
-	if (network == NULL && agent_config_is_member(c, dip))
+	if (network == nullptr && agent_config_is_member(c, dip))
 		return DIP_UNKNOWN_NETWORK;
-	const struct agent_network *n = network != NULL ? take_network(b, network) : NULL;
+	const struct agent_network *n = network != nullptr ? take_network(b, network) : nullptr;
 	if (!is_first && c->network_of_port[port] != n)
 		return DIP_NETWORK_CONFLICT;
 	c->network_of_port[port] = n;
@@ -98,12 +98,12 @@ enum dip_problem config_join_network(struct config_build *b, const struct ip_add
 bool config_may_use_outside(const struct config_build *b, const struct ip_addr *dip)
 {
 	const struct network *network = find_network(b, dip);
-	return network != NULL ? network->has_outside : !agent_config_is_member(b->config, dip);
+	return network != nullptr ? network->has_outside : !agent_config_is_member(b->config, dip);
 }
 
 bool agent_config_has_way_out(const struct agent_config *c, struct addr_ref dip)
 {
-	return agent_config_lookup_snat(c, dip) != NULL || whole_map_lookup(&c->wholes, dip) != NULL;
+	return agent_config_lookup_snat(c, dip) != nullptr || whole_map_lookup(&c->wholes, dip) != nullptr;
 }
 
 bool agent_config_is_resolver(const struct agent_config *c, const uint8_t *addr, bool is_ip6)
@@ -122,7 +122,7 @@ bool agent_config_translates_open(const struct agent_config *c, struct addr_ref 
 	const bool is_ip6 = addr_ref_is_ip6(dip);
 	if (!c->translates_open || !agent_config_has_way_out(c, dip))
 		return false;
-	return !agent_config_is_of_cluster(c, peer, is_ip6 ? addr : NULL) && !agent_config_is_resolver(c, addr, is_ip6);
+	return !agent_config_is_of_cluster(c, peer, is_ip6 ? addr : nullptr) && !agent_config_is_resolver(c, addr, is_ip6);
 }
 
 // ---- Routes ----
@@ -144,8 +144,8 @@ static bool may_be_foreign(const struct agent_config *c, const struct agent_netw
 const struct agent_route *agent_config_lookup_route(const struct agent_config *c, const struct agent_network *n,
                                                     const uint8_t *addr, bool is_ip6)
 {
-	if (n == NULL || n->routes == NULL || !may_be_foreign(c, n, addr, is_ip6))
-		return NULL;
+	if (n == nullptr || n->routes == nullptr || !may_be_foreign(c, n, addr, is_ip6))
+		return nullptr;
 	return route_table_lookup(n->routes, addr, is_ip6);
 }
 
@@ -161,7 +161,7 @@ const struct agent_route *agent_config_route_of_dip(const struct agent_config *c
 {
 	const struct agent_network *n = agent_config_network_of(c, dip);
 	const struct agent_route *route = agent_config_lookup_route(c, n, remote, addr_ref_is_ip6(dip));
-	if (route == NULL || !route->is_wide || !agent_config_has_way_out(c, dip))
+	if (route == nullptr || !route->is_wide || !agent_config_has_way_out(c, dip))
 		return route;
-	return route->is_default || is_next_hop(c, route, dip) ? NULL : route;
+	return route->is_default || is_next_hop(c, route, dip) ? nullptr : route;
 }

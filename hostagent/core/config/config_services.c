@@ -67,10 +67,11 @@ uint32_t agent_config_count_users(const struct agent_config *c, struct addr_ref 
                                   struct agent_endpoint *ret_endpoint)
 {
 	const struct agent_endpoint *single = agent_config_lookup_service(c, dip, dip_port, protocol);
-	uint32_t n_users = single != NULL ? single->n_users : 0;
+	uint32_t n_users = single != nullptr ? single->n_users : 0;
 	uint32_t n = 0;
-	const struct agent_service *ranges = c->ranges.n > 0 ? agent_config_find_services(c, dip, 0, protocol, &n) : NULL;
-	if (single != NULL)
+	const struct agent_service *ranges =
+		c->ranges.n > 0 ? agent_config_find_services(c, dip, 0, protocol, &n) : nullptr;
+	if (single != nullptr)
 		*ret_endpoint = *single;
 	for (uint32_t i = 0; i < n; i++) {
 		if (ranges[i].last_port == 0 || ranges[i].endpoint.as_is || !agent_service_has_in_range(&ranges[i], dip_port))
@@ -93,7 +94,7 @@ static void add(struct config_build *b, const struct agent_service *service)
 {
 	struct agent_services *s = &b->config->services;
 	struct agent_service *list = memory_grow(s->list, s->n, &s->capacity, sizeof *list);
-	if (list == NULL) {
+	if (list == nullptr) {
 		access_list_unref(service->access);
 		config_note(b, ERR_NO_MEMORY);
 		return;
@@ -123,7 +124,7 @@ void config_count_service(struct config_build *b, const struct agent_service *se
 		take_away(&b->config->services, &service->endpoint);
 		return;
 	}
-	if (service->access != NULL)
+	if (service->access != nullptr)
 		(void)access_list_ref(service->access);
 	add(b, service);
 }
@@ -164,7 +165,7 @@ void config_count_range(struct config_build *b, const struct ip_addr *vip, const
 		return;
 	}
 	struct agent_range *list = memory_grow(r->list, r->n, &r->capacity, sizeof *list);
-	if (list == NULL) {
+	if (list == nullptr) {
 		config_note(b, ERR_NO_MEMORY);
 		return;
 	}

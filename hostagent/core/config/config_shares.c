@@ -11,7 +11,7 @@ static void insert_share(struct config_build *b, struct share_list *list, struct
 	if (is_listed)
 		return;
 	struct agent_share *items = memory_grow(list->items, list->n, &list->capacity, sizeof share);
-	if (items == NULL) {
+	if (items == nullptr) {
 		config_note(b, ERR_NO_MEMORY);
 		return;
 	}
@@ -45,7 +45,7 @@ void config_add_shares(struct config_build *b)
 	if (shares->addresses.n == 0)
 		return;
 	shares->states = memory_array(shares->addresses.n, sizeof *shares->states);
-	if (shares->states == NULL)
+	if (shares->states == nullptr)
 		config_note(b, ERR_NO_MEMORY);
 }
 
@@ -58,7 +58,7 @@ bool agent_config_is_yielded(const struct agent_config *c, struct addr_ref dip)
 	struct ip_addr addr;
 	addr_handles_expand(c->handles, dip, addr.bytes);
 	const struct agent_share *share = share_list_lookup(list, port, &addr);
-	return share != NULL && __atomic_load_n(&c->shares.states[share - list->items].is_yielded, __ATOMIC_RELAXED);
+	return share != nullptr && __atomic_load_n(&c->shares.states[share - list->items].is_yielded, __ATOMIC_RELAXED);
 }
 
 void config_fini_shares(struct agent_config *c)

@@ -19,7 +19,7 @@ static const struct map_kind wholes = { sizeof(struct agent_whole), whole_is_use
 static const struct agent_whole *lookup_vip(const struct whole_map *m, struct addr_ref key)
 {
 	const struct agent_whole *w = whole_map_lookup(m, key);
-	return w != NULL && addr_ref_equal(w->vip, key) ? w : NULL;
+	return w != nullptr && addr_ref_equal(w->vip, key) ? w : nullptr;
 }
 
 const struct agent_whole *whole_map_find_vip(const struct whole_map *m, const struct addr_handles *handles,
@@ -27,21 +27,21 @@ const struct agent_whole *whole_map_find_vip(const struct whole_map *m, const st
 {
 	if (!is_ip6) {
 		const struct addr_ref ref = addr_ref_of_ip4(load32(addr));
-		return addr_ref_is_ip6(ref) ? NULL : lookup_vip(m, ref);
+		return addr_ref_is_ip6(ref) ? nullptr : lookup_vip(m, ref);
 	}
 	const struct agent_whole *w = lookup_vip(m, addr_handles_lookup(handles, addr));
 	uint8_t start[IP6_ADDR_BYTES];
-	for (unsigned __int128 lengths = m->lengths; w == NULL && lengths != 0;) {
+	for (unsigned __int128 lengths = m->lengths; w == nullptr && lengths != 0;) {
 		const uint32_t bits = ip6_take_length(&lengths, addr, start);
 		w = lookup_vip(m, addr_handles_lookup(handles, start));
-		w = w != NULL && w->prefix_bits == bits ? w : NULL;
+		w = w != nullptr && w->prefix_bits == bits ? w : nullptr;
 	}
 	return w;
 }
 
 bool whole_has_endpoint(const struct agent_whole *w, uint8_t protocol, uint16_t port)
 {
-	for (uint32_t i = 0; w->rules != NULL && i < w->rules->n_endpoints; i++) {
+	for (uint32_t i = 0; w->rules != nullptr && i < w->rules->n_endpoints; i++) {
 		const struct whole_ports *e = &w->rules->endpoints[i];
 		if (e->protocol == IP_PROTO_ANY ? ip_protocol_is_any(protocol)
 		                                : e->protocol == protocol && port >= e->first && port <= e->last)
@@ -67,7 +67,7 @@ enum direct_method whole_direct_method(const struct agent_whole *w, const struct
 
 static void destroy_rules(struct whole_rules *rules)
 {
-	if (rules != NULL)
+	if (rules != nullptr)
 		access_list_unref(rules->access);
 	memory_free(rules);
 }
@@ -75,11 +75,11 @@ static void destroy_rules(struct whole_rules *rules)
 static struct whole_rules *create_rules(struct config_build *b, const struct vip_config *vip)
 {
 	if (vip->n_endpoints + vip->vm.n_access == 0)
-		return NULL;
+		return nullptr;
 	struct whole_rules *rules = memory_array(1, sizeof *rules + vip->n_endpoints * sizeof *rules->endpoints);
-	if (rules != NULL && vip->vm.n_access > 0)
+	if (rules != nullptr && vip->vm.n_access > 0)
 		rules->access = access_list_create(vip->vm.access, vip->vm.n_access);
-	if (rules == NULL || (vip->vm.n_access > 0 && rules->access == NULL)) {
+	if (rules == nullptr || (vip->vm.n_access > 0 && rules->access == nullptr)) {
 		config_note(b, ERR_NO_MEMORY);
 		return rules;
 	}
@@ -155,7 +155,7 @@ void config_count_whole(struct config_build *b, const struct vip_config *vip, in
 	}
 	add(b, &w);
 	w.key = w.dip;
-	w.rules = NULL;
+	w.rules = nullptr;
 	if (w.port != AGENT_NO_PORT && !w.as_is)
 		add(b, &w);
 }
@@ -167,7 +167,7 @@ int config_init_wholes(struct agent_config *c)
 
 void config_fini_wholes(struct agent_config *c)
 {
-	for (uint32_t i = 0; c->wholes.slots != NULL && i <= c->wholes.mask; i++)
+	for (uint32_t i = 0; c->wholes.slots != nullptr && i <= c->wholes.mask; i++)
 		if (whole_is_used(&c->wholes.slots[i]))
 			destroy_rules(c->wholes.slots[i].rules);
 	memory_free(c->wholes.slots);

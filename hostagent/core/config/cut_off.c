@@ -10,7 +10,7 @@ void cut_off_on_attach(struct cut_off *c, const struct dip_info *dip, const stru
 {
 	if (c->n < CUT_OFF_MAX)
 		c->suspects[c->n] = (struct suspect){ .dip = *dip,
-			                                  .before = before != NULL ? *before : (struct dip_info){ .host = "" },
+			                                  .before = before != nullptr ? *before : (struct dip_info){ .host = "" },
 			                                  .at = now };
 	c->last = now;
 	c->n++;

@@ -8,7 +8,7 @@
 
 static bool is_own(const struct dip_info *dip, const struct dip_info *step)
 {
-	return dip != NULL && strcmp(dip->host, step->host) == 0 && strcmp(dip->vm, step->vm) == 0;
+	return dip != nullptr && strcmp(dip->host, step->host) == 0 && strcmp(dip->vm, step->vm) == 0;
 }
 
 static bool is_meant_member(const struct network *network, const struct dip_info *dip, const struct dip_info *step)
@@ -24,18 +24,18 @@ static bool is_meant_member(const struct network *network, const struct dip_info
 static const struct dip_info *next_own(const struct store *store, const struct dip_info *step, struct ip_addr *after)
 {
 	const struct network *network = store_lookup_network(store, &step->move.network);
-	const struct dip_info *own = NULL;
+	const struct dip_info *own = nullptr;
 	if (ip_addr_is_unspecified(&step->move.network) && ip_addr_is_unspecified(after))
 		own = store_lookup_address(store, &step->dip);
-	for (uint32_t i = 0; network != NULL && i < store_n_addresses(store); i++) {
+	for (uint32_t i = 0; network != nullptr && i < store_n_addresses(store); i++) {
 		const struct dip_info *dip = store_address(store, i);
 		if (ip_addr_compare(&dip->dip, after) <= 0 || !is_meant_member(network, dip, step))
 			continue;
-		if (own == NULL || ip_addr_compare(&dip->dip, &own->dip) < 0)
+		if (own == nullptr || ip_addr_compare(&dip->dip, &own->dip) < 0)
 			own = dip;
 	}
 	if (!is_own(own, step))
-		return NULL;
+		return nullptr;
 	*after = own->dip;
 	return own;
 }
@@ -55,26 +55,26 @@ static bool awaits_first_start(const struct dip_info *dip)
 static bool is_taken(const struct store *store, const struct ip_addr *addr)
 {
 	const struct dip_info *dip = store_lookup_address(store, addr);
-	return dip != NULL && dip->host[0] != '\0' && !awaits_first_start(dip);
+	return dip != nullptr && dip->host[0] != '\0' && !awaits_first_start(dip);
 }
 
 static const struct dip_policy *find_named_policy(const struct change_list *entry)
 {
-	return entry->n == 1 || entry->items[1].is_delete ? NULL : entry->items[1].policy;
+	return entry->n == 1 || entry->items[1].is_delete ? nullptr : entry->items[1].policy;
 }
 
 static bool has_policy(const struct store *store, const struct dip_info *dip, struct dip_policy wanted)
 {
 	const struct dip_policy *policy = store_lookup_policy(store, &dip->dip);
 	wanted.dip = dip->dip;
-	return policy != NULL && dip_policy_has_same_rules(policy, &wanted);
+	return policy != nullptr && dip_policy_has_same_rules(policy, &wanted);
 }
 
 // Would the managers leave the VM's tenant, groups and limits as they are?
 static bool starts_as_before(const struct store *store, const struct dip_info *dip, const struct dip_info *start,
                              const struct dip_policy *named)
 {
-	if (named == NULL)
+	if (named == nullptr)
 		return !start->move.clears_omitted || dip->declared <= DECLARED_NOTHING;
 	return dip->declared == declared_policy_hash(named) || has_policy(store, dip, *named);
 }
@@ -87,14 +87,14 @@ bool deferred_admits(const struct store *store, const struct change_list *comman
 	if (step->move.step == MOVE_STOP)
 		return true;
 	const struct dip_info *own = next_own(store, step, &(struct ip_addr){ { 0 } });
-	if (own == NULL)
+	if (own == nullptr)
 		return step->move.may_defer && (change_names_network(command->items) || !is_taken(store, &step->dip));
 	if (step->move.may_defer)
 		return true;
 	const struct dip_policy *named = find_named_policy(command);
 	if (awaits_first_start(own))
 		return starts_as_before(store, own, step, named);
-	return named == NULL || has_policy(store, own, *named);
+	return named == nullptr || has_policy(store, own, *named);
 }
 
 // In a network, each NIC of a VM has steps of its own.
@@ -174,7 +174,7 @@ static const struct dip_info *find_occupant(const struct store *store, const str
 		    !dip_info_is_same_card(dip, start))
 			return dip;
 	}
-	return NULL;
+	return nullptr;
 }
 
 static int place(struct change_list *list, struct store *store, uint32_t i)
@@ -182,7 +182,7 @@ static int place(struct change_list *list, struct store *store, uint32_t i)
 	const struct change_list entry = deferred_entry(list, i);
 	const struct dip_policy *named = find_named_policy(&entry);
 	const struct dip_info start = entry.items[0].dip; // the list may grow and move
-	for (const struct dip_info *stale; (stale = find_occupant(store, &start)) != NULL;) {
+	for (const struct dip_info *stale; (stale = find_occupant(store, &start)) != nullptr;) {
 		if (!start.move.takes_interface)
 			return 0;
 		struct change stop = change_of_step(stale, start.host, MOVE_STOP);
@@ -191,7 +191,7 @@ static int place(struct change_list *list, struct store *store, uint32_t i)
 			return ERR_NO_MEMORY;
 	}
 	struct ip_addr after = { { 0 } };
-	for (const struct dip_info *own; (own = next_own(store, &start, &after)) != NULL;) {
+	for (const struct dip_info *own; (own = next_own(store, &start, &after)) != nullptr;) {
 		if (awaits_first_start(own) && !starts_as_before(store, own, &start, named))
 			continue;
 		struct change put = { .key = object_key_of_addr(OBJECT_DIP, &own->dip), .dip = *own };
@@ -212,7 +212,7 @@ int deferred_apply(struct change_list *list, struct store *store)
 	for (uint32_t i = 0; code == 0 && i < list->n; i++) {
 		struct ip_addr after = { { 0 } };
 		const struct dip_info *own;
-		while (code == 0 && is_step(&list->items[i]) && (own = next_own(store, &list->items[i].dip, &after)) != NULL)
+		while (code == 0 && is_step(&list->items[i]) && (own = next_own(store, &list->items[i].dip, &after)) != nullptr)
 			code = own->move.is_incoming ? 0 : set_aside(store, own);
 	}
 	for (uint32_t i = 0; code == 0 && i < list->n; i++)

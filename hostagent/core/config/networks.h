@@ -19,12 +19,12 @@ struct agent_network {
 // Returns true if the address is a DIP or a private VIP of this network.
 static HOT_PATH bool agent_network_has(const struct agent_network *n, const uint8_t *addr, bool is_ip6)
 {
-	return prefix_swap_lookup(&n->to_vm, addr, is_ip6) != NULL;
+	return prefix_swap_lookup(&n->to_vm, addr, is_ip6) != nullptr;
 }
 
 // Returns true if a subnet of the network hides this address of the fabric, so that a member would take it for a
 // private one.
 static inline bool agent_network_hides(const struct agent_network *n, const uint8_t *addr, bool is_ip6)
 {
-	return prefix_swap_lookup(&n->from_vm, addr, is_ip6) != NULL;
+	return prefix_swap_lookup(&n->from_vm, addr, is_ip6) != nullptr;
 }

@@ -8,12 +8,12 @@ static uint8_t find_shard(const struct agent_config *c, struct addr_ref dip)
 	if (port != AGENT_NO_PORT)
 		return c->shard_of_port[port];
 	const struct agent_move *m = agent_config_lookup_move(c, dip);
-	return m != NULL ? m->shard : NO_SHARD;
+	return m != nullptr ? m->shard : NO_SHARD;
 }
 
 uint32_t agent_config_shard_of(const struct agent_config *c, struct addr_ref addr)
 {
-	if (c == NULL)
+	if (c == nullptr)
 		return HOST_SHARD;
 	const struct addr_ref dip = agent_config_dip_of_via(c, addr);
 	const uint8_t shard = find_shard(c, addr_ref_is_none(dip) ? addr : dip);
@@ -44,7 +44,7 @@ static void keep_shards(struct agent_config *c, const struct agent_config *previ
 
 static void spread_new_ports(struct agent_config *c, uint32_t n_shards)
 {
-	uint32_t n_ports[AGENT_WORKERS_MAX] = { 0 };
+	uint32_t n_ports[AGENT_WORKERS_MAX] = {};
 	for (uint16_t i = 0; i < c->n_ports; i++)
 		if (is_used(c, i) && c->shard_of_port[i] != NO_SHARD)
 			n_ports[c->shard_of_port[i]]++;
@@ -86,7 +86,7 @@ void agent_config_place(struct agent_config *c, const struct agent_config *previ
 	if (n_shards <= 1)
 		return;
 	memset(c->shard_of_port, NO_SHARD, c->n_ports);
-	if (previous != NULL)
+	if (previous != nullptr)
 		keep_shards(c, previous);
 	agent_config_place_rest(c, previous, n_shards);
 }

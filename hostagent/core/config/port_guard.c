@@ -1,5 +1,6 @@
 #include "hostagent/core/config/port_guard.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/text.h"
@@ -12,14 +13,14 @@ static bool is_same(const char *a, const char *b)
 
 static bool is_uplink(const struct host_interfaces *host, const char *name)
 {
-	return is_same(name, host->uplink) || (host->second_link != NULL && is_same(name, host->second_link));
+	return is_same(name, host->uplink) || (host->second_link != nullptr && is_same(name, host->second_link));
 }
 
 static bool is_of_sharing(const char *name)
 {
 	static const char *const names[] = { SHARED_MUX_PORT, SHARED_MUX_PORT SHARED_PEER_SUFFIX, SHARED_AGENT_PORT,
 		                                 SHARED_AGENT_PORT SHARED_PEER_SUFFIX, SHARED_MACHINE_PORT SHARED_PEER_SUFFIX };
-	for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+	for (size_t i = 0; i < countof(names); i++)
 		if (is_same(name, names[i]))
 			return true;
 	return false;
@@ -29,23 +30,23 @@ const char *port_guard_judge(const struct host_interfaces *host, const struct po
 {
 	char addr[IP_ADDR_TEXT_BYTES];
 	if (is_uplink(host, f->interface) && strcmp(f->name, f->interface) != 0)
-		(void)text_format(buf, CAUSE_BYTES, "%s is the host's uplink: add %s with `ip link`", f->interface, f->name);
+		text_format(buf, CAUSE_BYTES, "%s is the host's uplink: add %s with `ip link`", f->interface, f->name);
 	else if (is_uplink(host, f->interface))
-		(void)text_format(buf, CAUSE_BYTES, "%s is the host's own uplink", f->interface);
+		text_format(buf, CAUSE_BYTES, "%s is the host's own uplink", f->interface);
 	else if (is_same(f->interface, host->tap))
-		(void)text_format(buf, CAUSE_BYTES, "%s is the host's own tap", f->interface);
+		text_format(buf, CAUSE_BYTES, "%s is the host's own tap", f->interface);
 	else if (is_of_sharing(f->interface))
-		(void)text_format(buf, CAUSE_BYTES, "%s is part of a shared uplink", f->interface);
+		text_format(buf, CAUSE_BYTES, "%s is part of a shared uplink", f->interface);
 	else if (f->is_loopback)
-		(void)text_format(buf, CAUSE_BYTES, "%s is the host's loopback", f->interface);
+		text_format(buf, CAUSE_BYTES, "%s is the host's loopback", f->interface);
 	else if (is_uplink(host, f->master))
-		(void)text_format(buf, CAUSE_BYTES, "%s belongs to %s, the host's own uplink", f->interface, f->master);
+		text_format(buf, CAUSE_BYTES, "%s belongs to %s, the host's own uplink", f->interface, f->master);
 	else if (f->is_bridge)
-		(void)text_format(buf, CAUSE_BYTES, "%s is a bridge: attach the VM's own interface", f->interface);
+		text_format(buf, CAUSE_BYTES, "%s is a bridge: attach the VM's own interface", f->interface);
 	else if (!ip_addr_is_unspecified(&f->addr))
-		(void)text_format(buf, CAUSE_BYTES, "%s has an address of the host, %s", f->interface,
-		                  ip_addr_format(&f->addr, addr));
+		text_format(buf, CAUSE_BYTES, "%s has an address of the host, %s", f->interface,
+		            ip_addr_format(&f->addr, addr));
 	else
-		return NULL;
+		return nullptr;
 	return buf;
 }

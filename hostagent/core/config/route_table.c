@@ -24,7 +24,7 @@ static int compare_routes(const void *a, const void *b)
 // `nearest` is the last route that begins at the address or before it.
 static const struct agent_route *find_enclosing(const struct agent_route *nearest, unsigned __int128 addr)
 {
-	while (nearest != NULL && nearest->last < addr)
+	while (nearest != nullptr && nearest->last < addr)
 		nearest = nearest->parent;
 	return nearest;
 }
@@ -54,8 +54,8 @@ static uint32_t add_family(struct agent_route *routes, const struct network *net
 struct route_table *route_table_create(const struct network *network)
 {
 	struct route_table *t = memory_array(1, sizeof *t + network->n_routes * sizeof *t->routes);
-	if (t == NULL)
-		return NULL;
+	if (t == nullptr)
+		return nullptr;
 	t->begin[1] = add_family(t->routes, network, false);
 	t->begin[2] = t->begin[1] + add_family(t->routes + t->begin[1], network, true);
 	return t;
@@ -69,7 +69,7 @@ void route_table_destroy(struct route_table *t)
 const struct agent_route *route_table_lookup(const struct route_table *t, const uint8_t *addr, bool is_ip6)
 {
 	const unsigned __int128 number = number_of(addr, is_ip6);
-	const struct agent_route *nearest = NULL;
+	const struct agent_route *nearest = nullptr;
 	for (uint32_t low = t->begin[is_ip6], high = t->begin[is_ip6 + 1]; low < high;) {
 		const uint32_t middle = (low + high) / 2;
 		if (t->routes[middle].first <= number) {

@@ -53,7 +53,7 @@ static inline const struct agent_whole *whole_map_lookup(const struct whole_map 
 	for (uint32_t i = whole_map_start(key) & m->mask; !addr_ref_is_none(m->slots[i].key); i = (i + 1) & m->mask)
 		if (addr_ref_equal(m->slots[i].key, key))
 			return &m->slots[i];
-	return NULL;
+	return nullptr;
 }
 
 // Returns the whole VIP that is this address or whose prefix contains it, or NULL. `addr` may be any address, as a

@@ -52,7 +52,7 @@ static bool is_of(const struct flow_table *t, const struct flow_entry *e, const 
 {
 	return addr_ref_equal(e->remote, tuple->remote) && addr_ref_equal(e->vip, tuple->vip) &&
 	       addr_ref_equal(e->dip, tuple->dip) &&
-	       (tuple->remote6 == NULL || ip6_addr_equal(flow_table_addrs(t, e)->remote, tuple->remote6));
+	       (tuple->remote6 == nullptr || ip6_addr_equal(flow_table_addrs(t, e)->remote, tuple->remote6));
 }
 
 // The latest flows come first, then the oldest: a session's control connection is found behind any number of later ones.
@@ -75,5 +75,5 @@ const struct flow_entry *client_flows_next(const struct flow_table *t, const str
 		if (is_of(t, e, tuple) && is_open(t, e))
 			return e;
 	}
-	return NULL;
+	return nullptr;
 }

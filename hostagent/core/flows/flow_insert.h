@@ -86,9 +86,9 @@ static HOT_PATH struct flow_entry *flow_table_insert_hashed(struct flow_table *t
 {
 	CHECK((state & ~FLOW_IS_SNAT) > FLOW_FREE && (state & ~FLOW_IS_SNAT) < FLOW_STATE_COUNT);
 	const uint32_t entry_idx = t->free_head;
-	if (entry_idx == NO_ENTRY || (tuple->remote6 != NULL && t->lacks_room6) ||
+	if (entry_idx == NO_ENTRY || (tuple->remote6 != nullptr && t->lacks_room6) ||
 	    !flow_table_index_both(t, entry_idx, inbound_hash, reply_hash))
-		return NULL;
+		return nullptr;
 	struct flow_entry *e = &t->entries[entry_idx];
 	const uint32_t next = e->next_free;
 	if (next != NO_ENTRY) {
@@ -105,7 +105,7 @@ static HOT_PATH struct flow_entry *flow_table_insert_hashed(struct flow_table *t
 	e->vip_port = tuple->vip_port;
 	e->protocol = tuple->protocol;
 	e->seen_s = t->now_s;
-	if (tuple->remote6 != NULL) {
+	if (tuple->remote6 != nullptr) {
 		flow_entry_put_ip6(t, e, &t->addrs6[entry_idx], tuple->remote6);
 	} else {
 		e->check = flow_check_of_hashes(inbound_hash, reply_hash);

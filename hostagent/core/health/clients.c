@@ -40,7 +40,7 @@ bool served_clients_on_failed(struct served_clients *s, uint16_t tag, uint32_t b
 		if (c->client.tag != tag)
 			continue;
 		if (c->at_s <= begun_s)
-			*c = (struct served_client){ 0 };
+			*c = (struct served_client){};
 		return true;
 	}
 	return false;

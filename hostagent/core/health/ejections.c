@@ -15,7 +15,7 @@
 void ejections_fini(struct ejections *e)
 {
 	memory_free(e->items);
-	*e = (struct ejections){ 0 };
+	*e = (struct ejections){};
 }
 
 static struct ejection *lookup_ejection(const struct ejections *e, const struct traffic_key *key)
@@ -23,30 +23,30 @@ static struct ejection *lookup_ejection(const struct ejections *e, const struct 
 	for (uint32_t i = 0; i < e->n; i++)
 		if (traffic_key_compare(&e->items[i].key, key) == 0)
 			return &e->items[i];
-	return NULL;
+	return nullptr;
 }
 
 bool ejections_is_out(const struct ejections *e, const struct traffic_key *key)
 {
 	const struct ejection *x = lookup_ejection(e, key);
-	return x != NULL && x->is_out;
+	return x != nullptr && x->is_out;
 }
 
 bool ejections_is_outlier(const struct ejections *e, const struct traffic_key *key, struct mono_time now)
 {
 	const struct ejection *x = lookup_ejection(e, key);
-	return x != NULL && mono_is_before(now, x->outlier_until);
+	return x != nullptr && mono_is_before(now, x->outlier_until);
 }
 
 // NULL: there is no room.
 static struct ejection *get_ejection(struct ejections *e, const struct traffic_key *key)
 {
 	struct ejection *known = lookup_ejection(e, key);
-	if (known != NULL)
+	if (known != nullptr)
 		return known;
-	struct ejection *items = e->n < EJECTIONS_MAX ? memory_grow(e->items, e->n, &e->capacity, sizeof *items) : NULL;
-	if (items == NULL)
-		return NULL;
+	struct ejection *items = e->n < EJECTIONS_MAX ? memory_grow(e->items, e->n, &e->capacity, sizeof *items) : nullptr;
+	if (items == nullptr)
+		return nullptr;
 	e->items = items;
 	items[e->n] = (struct ejection){ .key = *key };
 	return &items[e->n++];
@@ -61,7 +61,7 @@ static bool is_within(struct mono_time then, uint64_t us, struct mono_time now)
 
 static const struct endpoint *endpoint_of(const struct vip_config *vip, const struct traffic_key *key)
 {
-	return vip != NULL ? vip_config_lookup_endpoint(vip, key->protocol, key->port) : NULL;
+	return vip != nullptr ? vip_config_lookup_endpoint(vip, key->protocol, key->port) : nullptr;
 }
 
 // By the last decision of a leader.
@@ -69,7 +69,7 @@ static bool gets_clients(const struct store *store, const struct vip_config *vip
                          const struct ip_addr *dip)
 {
 	const struct endpoint_history *h = vip_history_lookup(store_lookup_history(store, &vip->vip), e->protocol, e->port);
-	return h == NULL || (!h->is_refusing && generation_has_dip(endpoint_history_present(h), dip));
+	return h == nullptr || (!h->is_refusing && generation_has_dip(endpoint_history_present(h), dip));
 }
 
 // ---- Holders ----
@@ -135,14 +135,14 @@ static bool goes_on_giving_way(struct ejection *x, const struct ejection_facts *
 {
 	const struct vip_config *vip = store_lookup_vip(facts->store, &x->key.vip);
 	const struct endpoint *e = endpoint_of(vip, &x->key);
-	if (e == NULL || !may_give_way(vip, e) || !has_standby(facts, vip))
+	if (e == nullptr || !may_give_way(vip, e) || !has_standby(facts, vip))
 		return false;
 	if (!gets_clients(facts->store, vip, e, &x->key.dip))
 		x->has_left_generation = true;
 	else if (x->has_left_generation) // so all DIPs are unhealthy
 		return false;
 	if (mono_is_before(x->since, probes_last_failure(facts->probes, &x->key))) {
-		x->held_down_at = (struct mono_time){ 0 }; // the service has restarted, which may have repaired it
+		x->held_down_at = (struct mono_time){}; // the service has restarted, which may have repaired it
 		return false;
 	}
 	const bool would_take_back = strcmp(vip->preferred, facts->host) == 0;
@@ -181,7 +181,7 @@ bool ejections_on_failure(struct ejections *e, const struct ejection_facts *fact
 	const struct traffic_key *key = &f->report.key;
 	const struct vip_config *vip = store_lookup_vip(facts->store, &key->vip);
 	const struct endpoint *endpoint = endpoint_of(vip, key);
-	if (endpoint == NULL || !fails_all_clients(&f->report))
+	if (endpoint == nullptr || !fails_all_clients(&f->report))
 		return false;
 	const enum service_port port = service_port_of(facts->store, facts->listeners, key);
 	const bool is_dead = endpoint_is_watched(endpoint) && watched_service_fails(endpoint, f, port);
@@ -191,7 +191,7 @@ bool ejections_on_failure(struct ejections *e, const struct ejection_facts *fact
 		return false;
 	struct ejection *x = get_ejection(e, key);
 	// Only a new failure ejects, so that a DIP gets another try.
-	if (x == NULL || x->is_out || is_within(x->ended_at, (f->report.age_s + REPORT_LAG_S) * SECOND_US, facts->now))
+	if (x == nullptr || x->is_out || is_within(x->ended_at, (f->report.age_s + REPORT_LAG_S) * SECOND_US, facts->now))
 		return false;
 	if (gives_way && !try_to_give_way(x, facts, vip, f))
 		return false;
@@ -207,14 +207,14 @@ bool ejections_on_failure(struct ejections *e, const struct ejection_facts *fact
 void ejections_on_verdict(struct ejections *e, const struct traffic_key *key, struct mono_time until)
 {
 	struct ejection *x = get_ejection(e, key);
-	if (x != NULL)
+	if (x != nullptr)
 		x->outlier_until = until;
 }
 
 void ejections_forget_verdicts(struct ejections *e)
 {
 	for (uint32_t i = 0; i < e->n; i++)
-		e->items[i].outlier_until = (struct mono_time){ 0 };
+		e->items[i].outlier_until = (struct mono_time){};
 }
 
 // ---- Time ----
@@ -262,7 +262,7 @@ void ejections_collect(struct ejections *e, struct health_report *report)
 			                           .port = x->key.port,
 			                           .is_healthy = !x->is_out,
 			                           .is_passive = true };
-		(void)text_copy(result.cause, sizeof result.cause, x->cause);
+		text_copy(result.cause, sizeof result.cause, x->cause);
 		if (health_report_append(report, &result) == 0)
 			x->is_told = x->is_out;
 	}

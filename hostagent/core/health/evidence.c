@@ -115,9 +115,9 @@ static void move_on(struct evidence *e, uint64_t n_pending, struct mono_time now
 	if (is_flooded(&e->period, n_pending))
 		e->flood_end = mono_add_us(now, EVIDENCE_FLOOD_S * SECOND_US);
 	if (mono_is_before(now, e->flood_end))
-		e->streak = e->last_period = e->period.sure = (struct failure_tally){ 0 };
+		e->streak = e->last_period = e->period.sure = (struct failure_tally){};
 	if (mono_elapsed_us(e->failed_at, now) >= TRAFFIC_FAILURE_S * SECOND_US)
-		e->streak = (struct failure_tally){ 0 };
+		e->streak = (struct failure_tally){};
 	if (mono_is_before(now, e->period.end))
 		return;
 	e->last_period = e->period.sure;

@@ -84,7 +84,7 @@ static inline void evidence_on_served(struct evidence *e, struct mono_time now)
 {
 	e->has_served = true;
 	e->served_at = now;
-	e->streak = (struct failure_tally){ 0 };
+	e->streak = (struct failure_tally){};
 	e->period.sure.n[TRAFFIC_COMPLETED]++;
 	e->period.n_credible++;
 }

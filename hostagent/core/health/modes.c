@@ -9,7 +9,7 @@
 void modes_fini(struct modes *m)
 {
 	memory_free(m->items);
-	*m = (struct modes){ 0 };
+	*m = (struct modes){};
 }
 
 static int compare_subjects(const void *a, const void *b)
@@ -33,7 +33,7 @@ static bool endpoint_has_modes(const struct vip_config *vip, const struct endpoi
 
 static bool vip_has_modes(const struct vip_config *vip)
 {
-	for (uint32_t i = 0; vip != NULL && i < vip->n_endpoints; i++)
+	for (uint32_t i = 0; vip != nullptr && i < vip->n_endpoints; i++)
 		if (endpoint_has_modes(vip, &vip->endpoints[i]))
 			return true;
 	return false;
@@ -62,7 +62,7 @@ static int list_dip(const struct mode_listing *l, const struct ip_addr *dip)
 	if (!agent_config_dip_is_local(l->store, l->host, dip))
 		return 0;
 	struct mode_entry *items = memory_grow(m->items, m->n, &m->capacity, sizeof *items);
-	if (items == NULL)
+	if (items == nullptr)
 		return ERR_NO_MEMORY;
 	m->items = items;
 	items[m->n++] = (struct mode_entry){
@@ -73,7 +73,7 @@ static int list_dip(const struct mode_listing *l, const struct ip_addr *dip)
 		.closes_on_failover = l->vip->closes_on_failover,
 		.is_machine = node_info_shares(store_lookup_host(l->store, l->host), dip),
 		.assigns_address = l->vip->assigns_address && l->endpoint->as_is,
-		.is_out = l->history != NULL && !generation_has_dip(endpoint_history_present(l->history), dip),
+		.is_out = l->history != nullptr && !generation_has_dip(endpoint_history_present(l->history), dip),
 	};
 	return 0;
 }
@@ -86,10 +86,10 @@ static int list_endpoint(struct mode_listing *l, const struct endpoint *e)
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < e->n_dips; i++)
 		code = list_dip(l, &e->dips[i].dip);
-	if (l->history == NULL)
+	if (l->history == nullptr)
 		return code;
-	struct history_walk walk = { 0 };
-	for (const struct ip_addr *dip; code == 0 && (dip = endpoint_history_next_dip(l->history, &walk)) != NULL;)
+	struct history_walk walk = {};
+	for (const struct ip_addr *dip; code == 0 && (dip = endpoint_history_next_dip(l->history, &walk)) != nullptr;)
 		code = list_dip(l, dip);
 	return code;
 }
@@ -117,13 +117,13 @@ static int list_backends(struct modes *m, const struct store *store, const char 
 static bool has_own_mux(const struct store *store, const char *host)
 {
 	const struct node_info *mux = store_lookup_mux(store, host);
-	return mux != NULL && node_info_shares(store_lookup_host(store, host), &mux->addr);
+	return mux != nullptr && node_info_shares(store_lookup_host(store, host), &mux->addr);
 }
 
 // Notices about a holder VIP mean something else than those about a spread one.
 static struct mode_state inherit_state(const struct mode_entry *e, const struct mode_entry *old, struct mono_time now)
 {
-	if (old == NULL)
+	if (old == nullptr)
 		return (struct mode_state){ .since = now };
 	if (old->stays_at_holder != e->stays_at_holder)
 		return (struct mode_state){ .since = now, .mode = old->state.mode };
@@ -143,7 +143,7 @@ int modes_configure(struct modes *m, const struct store *store, const char *host
 	for (uint32_t i = 0; i < next.n; i++)
 		next.items[i].state = inherit_state(&next.items[i], lookup_entry(m, &next.items[i].subject), now);
 	for (uint32_t i = 0; i < m->n; i++)
-		if (m->items[i].state.mode != MODE_ACTIVE && lookup_entry(&next, &m->items[i].subject) == NULL)
+		if (m->items[i].state.mode != MODE_ACTIVE && lookup_entry(&next, &m->items[i].subject) == nullptr)
 			next.has_changed = true;
 	modes_fini(m);
 	*m = next;
@@ -171,7 +171,7 @@ void modes_on_notice(struct modes *m, const struct heard_notice *heard, struct m
 	if (heard->is_from_own_mux)
 		m->own_mux_heard = now;
 	struct mode_entry *e = lookup_entry(m, &notice->subject);
-	if (e == NULL || notice->role == BACKEND_ROLE_NONE || notice->role >= BACKEND_ROLES)
+	if (e == nullptr || notice->role == BACKEND_ROLE_NONE || notice->role >= BACKEND_ROLES)
 		return;
 	struct mode_state *s = &e->state;
 	struct mode_user *user = find_user(s, heard->mux_tag);
@@ -266,7 +266,7 @@ enum address_need modes_address_need(const struct mode_entry *e, struct mono_tim
 int modes_make_table(const struct modes *m, struct addr_handles *handles, struct passive_table *ret_table)
 {
 	struct passive_table t = { .items = memory_array(m->n, sizeof *t.items) };
-	if (t.items == NULL)
+	if (t.items == nullptr)
 		return ERR_NO_MEMORY;
 	for (uint32_t i = 0; i < m->n; i++) {
 		const struct mode_entry *e = &m->items[i];

@@ -1,5 +1,7 @@
 #include "hostagent/core/health/notice_stamps.h"
 
+#include <stdcountof.h>
+
 // Returns the mux's entry, or else a free one or the oldest.
 static struct notice_sender *find_sender(struct notice_stamps *s, uint32_t mux_tag)
 {
@@ -10,7 +12,7 @@ static struct notice_sender *find_sender(struct notice_stamps *s, uint32_t mux_t
 		if (mono_is_before(sender->heard, oldest->heard))
 			oldest = sender;
 	}
-	return s->n < sizeof s->senders / sizeof *s->senders ? &s->senders[s->n++] : oldest;
+	return s->n < countof(s->senders) ? &s->senders[s->n++] : oldest;
 }
 
 // All notices of one step have the same stamp, so that one counts for a moment.

@@ -21,7 +21,7 @@ static bool is_recorded_as_serving(const struct store *store, const struct traff
 {
 	const struct vip_history *vip = store_lookup_history(store, &key->vip);
 	const struct endpoint_history *h = vip_history_lookup(vip, key->protocol, key->port);
-	return !vip_history_is_down(vip, h) && (h == NULL || generation_has_dip(endpoint_history_present(h), &key->dip));
+	return !vip_history_is_down(vip, h) && (h == nullptr || generation_has_dip(endpoint_history_present(h), &key->dip));
 }
 
 // Reports one backend, unless the muxes need not hear of it. Without a leader a mux may try a backend that the last
@@ -52,7 +52,7 @@ static void report_unprobed(struct round *r, const struct watched_port *port)
 	for (uint32_t i = 0; i < store->vips.n; i++) {
 		const struct vip_config *vip = store_vip(store, i);
 		for (const struct endpoint *e = vip->endpoints; e < vip->endpoints + vip->n_endpoints; e++)
-			if (e->probe.type == PROBE_NONE && endpoint_lookup_dip(e, &port->dip) != NULL)
+			if (e->probe.type == PROBE_NONE && endpoint_lookup_dip(e, &port->dip) != nullptr)
 				report_backend(r,
 				               &(struct traffic_key){ vip->vip, port->dip, e->port, e->protocol, TRAFFIC_OF_ENDPOINT },
 				               port->state == PORT_OPEN ? PROBE_HEALTHY : if_closed);

@@ -16,7 +16,7 @@ static char *slot_at(struct map m, uint32_t i)
 static int set_slots(struct map m, uint32_t n_slots)
 {
 	void *slots = memory_array(n_slots, m.kind->slot_bytes);
-	if (slots == NULL)
+	if (slots == nullptr)
 		return ERR_NO_MEMORY;
 	*m.slots = slots;
 	*m.mask = n_slots - 1;

@@ -22,14 +22,14 @@ struct shard_load {
 static uint16_t port_of(const struct agent_config *c, struct addr_ref dip)
 {
 	const uint16_t port = agent_config_lookup_dip(c, dip);
-	const struct agent_move *m = port == AGENT_NO_PORT ? agent_config_lookup_move(c, dip) : NULL;
-	return m != NULL ? m->port : port;
+	const struct agent_move *m = port == AGENT_NO_PORT ? agent_config_lookup_move(c, dip) : nullptr;
+	return m != nullptr ? m->port : port;
 }
 
 static void count_flows(const struct flow_table *t, uint8_t shard, const struct agent_config *c,
                         struct port_flows *ports)
 {
-	uint32_t n[AGENT_PORTS_MAX] = { 0 };
+	uint32_t n[AGENT_PORTS_MAX] = {};
 	for (uint32_t i = 0; i < t->high_water; i++) {
 		const uint16_t port = t->entries[i].state != FLOW_FREE ? port_of(c, t->entries[i].dip) : AGENT_NO_PORT;
 		if (port != AGENT_NO_PORT)
@@ -113,7 +113,7 @@ void flow_sort_place(const struct flow_tables *tables, struct agent_config *c)
 		if (p->home >= n_shards && p->n > 0)
 			place_port(c, p, loads, n_shards);
 	even_out(c, ports, loads, n_shards);
-	agent_config_place_rest(c, NULL, n_shards);
+	agent_config_place_rest(c, nullptr, n_shards);
 }
 
 // ---- Moving flows ----
@@ -134,11 +134,11 @@ static bool free_keys(struct flow_table *to, const struct flow_tuple *tuple, con
 	struct flow_entry *others[2];
 	for (size_t i = 0; i < 2; i++) {
 		others[i] = flow_table_lookup(to, &keys[i], flow_table_hash(to, &keys[i]));
-		if (others[i] != NULL && !outranks(e, others[i]))
+		if (others[i] != nullptr && !outranks(e, others[i]))
 			return false;
 	}
 	for (size_t i = 0; i < 2; i++)
-		if (others[i] != NULL && others[i]->state != FLOW_FREE)
+		if (others[i] != nullptr && others[i]->state != FLOW_FREE)
 			flow_table_remove(to, others[i]);
 	return true;
 }
@@ -181,8 +181,8 @@ static void share_config_version(const struct flow_tables *tables)
 
 struct flow_sort_counts flow_sort(struct flow_tables *tables, const struct agent_config *c)
 {
-	struct flow_sort_counts counts = { 0 };
-	uint32_t cursors[AGENT_WORKERS_MAX] = { 0 };
+	struct flow_sort_counts counts = {};
+	uint32_t cursors[AGENT_WORKERS_MAX] = {};
 	share_config_version(tables);
 	for (uint32_t shard = tables->n_shards == 1; shard < AGENT_WORKERS_MAX;
 	     shard++) { // a lone shard gives nothing away

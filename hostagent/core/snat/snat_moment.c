@@ -22,7 +22,7 @@ void snat_moment_keep(struct snat_moment *m, struct snat *s, const struct flow_t
 		return;
 	m->dip = s->dips[m->slot];
 	const struct snat_destination *known = destination_of(m, s);
-	m->cursor = known != NULL ? known->cursor : 0;
+	m->cursor = known != nullptr ? known->cursor : 0;
 }
 
 void snat_moment_put_back(const struct snat_moment *m, struct snat *s)
@@ -31,7 +31,7 @@ void snat_moment_put_back(const struct snat_moment *m, struct snat *s)
 	if (m->slot != SNAT_NO_SLOT) {
 		s->dips[m->slot] = m->dip;
 		struct snat_destination *known = destination_of(m, s);
-		if (known != NULL)
+		if (known != nullptr)
 			known->cursor = m->cursor;
 		if (m->was_source_added)
 			snat_slot_remove(s, m->slot);

@@ -11,7 +11,7 @@ struct meters *meters_create(uint32_t capacity, struct meter_volumes *volumes)
 {
 	CHECK(capacity <= TRAFFIC_METERS_MAX);
 	struct meters *m = memory_array(1, sizeof *m + (capacity + 1) * sizeof *m->items);
-	if (m != NULL) {
+	if (m != nullptr) {
 		m->capacity = capacity;
 		m->volumes = volumes;
 	}
@@ -47,9 +47,9 @@ static void follow_endpoint(struct meter *meter, const struct agent_config *c)
 {
 	const struct meter_key k = meter->key;
 	const struct agent_endpoint *e = agent_config_find_endpoint(c, k.vip, k.port, k.protocol, k.dip);
-	if (e == NULL || e->dip_port != meter->dip_port)
-		meter->evidence = (struct evidence){ 0 };
-	meter->dip_port = e != NULL ? e->dip_port : 0;
+	if (e == nullptr || e->dip_port != meter->dip_port)
+		meter->evidence = (struct evidence){};
+	meter->dip_port = e != nullptr ? e->dip_port : 0;
 	const be16 next_port = be16_from((uint16_t)(be16_to(k.port) + 1));
 	meter->has_many_ports =
 		k.protocol == IP_PROTO_ANY || agent_config_first_port(c, k.vip, next_port, k.protocol) == k.port;
@@ -59,13 +59,13 @@ static void restart(struct meters *m, uint16_t number, const struct ground *grou
 {
 	struct meter *meter = &m->items[number];
 	meter->counts = (struct traffic_counts){ .begun = meter->n_pending, .open = meter->counts.open };
-	meter->evidence = (struct evidence){ 0 };
-	meter->load = (struct backend_load){ 0 };
-	meter->handover = ground != NULL ? ground->handover : 0;
+	meter->evidence = (struct evidence){};
+	meter->load = (struct backend_load){};
+	meter->handover = ground != nullptr ? ground->handover : 0;
 	for (uint32_t direction = 0; direction < 2; direction++)
 		m->volumes->of[number][direction].packets = m->volumes->of[number][direction].bytes = 0;
-	if (m->punts != NULL)
-		m->punts[number] = (struct punt_counts){ 0 };
+	if (m->punts != nullptr)
+		m->punts[number] = (struct punt_counts){};
 }
 
 uint16_t meters_add(struct meters *m, const struct agent_config *c, struct meter_key key)
@@ -109,18 +109,18 @@ void meters_poll(struct meters *m, uint16_t number, const struct agent_config *c
 	if (addr_ref_is_none(meter->key.dip))
 		return;
 	const struct ground *ground = authorization_of(c, meter->key);
-	if (ground != NULL && ground->handover != meter->handover)
+	if (ground != nullptr && ground->handover != meter->handover)
 		restart(m, number, ground);
 	follow_endpoint(meter, c);
 	const bool is_failing =
-		ground != NULL && evidence_evaluate(&meter->evidence, meter->n_pending, now, &meter->failure);
+		ground != nullptr && evidence_evaluate(&meter->evidence, meter->n_pending, now, &meter->failure);
 	counter_add(&m->n_failing, (uint64_t)is_failing - meter->is_failing);
 	meter->is_failing = is_failing;
 	if (is_failing && meter->evidence.wants_flows)
 		m->wants_flows_until = mono_add_us(now, FLOWS_WANTED_US);
 	if (meter->counts.open == 0)
 		meter->failure.other_flow_s = CLIENTS_NEVER;
-	if (ground == NULL && meter->n_flows == 0 && meter->n_unlisted == 0)
+	if (ground == nullptr && meter->n_flows == 0 && meter->n_unlisted == 0)
 		end(m, number);
 }
 
@@ -128,8 +128,8 @@ void meters_poll(struct meters *m, uint16_t number, const struct agent_config *c
 static bool read_key(const struct meter *meter, const struct agent_config *c, struct traffic_key *ret_key)
 {
 	const struct meter_key k = meter->key;
-	const struct ground *ground = agent_config_lookup_dip(c, k.dip) != AGENT_NO_PORT ? authorization_of(c, k) : NULL;
-	if (ground == NULL || ground->handover != meter->handover)
+	const struct ground *ground = agent_config_lookup_dip(c, k.dip) != AGENT_NO_PORT ? authorization_of(c, k) : nullptr;
+	if (ground == nullptr || ground->handover != meter->handover)
 		return false;
 	*ret_key = (struct traffic_key){ .port = be16_to(k.port), .protocol = k.protocol, .kind = k.kind };
 	addr_handles_expand(c->handles, k.vip, ret_key->vip.bytes);

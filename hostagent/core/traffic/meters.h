@@ -7,6 +7,8 @@
 // Threads: the worker; `n_failing` may be read by any.
 #pragma once
 
+#include <stdcountof.h>
+
 #include "hostagent/core/chain/offers.h"
 #include "hostagent/core/config/config.h"
 #include "hostagent/core/health/evidence.h"
@@ -155,13 +157,13 @@ static inline uint16_t recent_tag(uint64_t hash)
 
 static inline bool recent_has(const struct recent_hashes *r, uint64_t hash)
 {
-	return r->tags[hash % (sizeof r->tags / sizeof *r->tags)] == recent_tag(hash);
+	return r->tags[hash % countof(r->tags)] == recent_tag(hash);
 }
 
 // Remembers a hash. Returns true if it was already there.
 static inline bool recent_note(struct recent_hashes *r, uint64_t hash)
 {
 	const bool was_there = recent_has(r, hash);
-	r->tags[hash % (sizeof r->tags / sizeof *r->tags)] = recent_tag(hash);
+	r->tags[hash % countof(r->tags)] = recent_tag(hash);
 	return was_there;
 }

@@ -42,7 +42,7 @@ void *fair_queue_evict(struct fair_queue *q, uint32_t most_buffers)
 {
 	uint32_t longest = 0;
 	if (q->n_buffers <= most_buffers)
-		return NULL;
+		return nullptr;
 	for (uint32_t i = 1; i < q->n_waiting; i++)
 		if (q->senders[q->waiting[i]].n_buffers > q->senders[q->waiting[longest]].n_buffers)
 			longest = i;
@@ -60,7 +60,7 @@ static uint32_t find_next(const struct fair_queue *q)
 
 void *fair_queue_peek(const struct fair_queue *q)
 {
-	return q->n_waiting == 0 ? NULL : q->frames[q->senders[q->waiting[find_next(q)]].first].frame;
+	return q->n_waiting == 0 ? nullptr : q->frames[q->senders[q->waiting[find_next(q)]].first].frame;
 }
 
 void fair_queue_pop(struct fair_queue *q)

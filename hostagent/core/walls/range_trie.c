@@ -55,7 +55,7 @@ static int make_entry(struct build *b, range_key first, range_key mask, int32_t 
 		return 0;
 	}
 	int32_t *entries = memory_grow(b->trie->entries, b->n_nodes, &b->capacity, NODE_ENTRIES * sizeof *entries);
-	if (entries == NULL)
+	if (entries == nullptr)
 		return ERR_NO_MEMORY;
 	b->trie->entries = entries;
 	const uint32_t node = b->n_nodes++ * NODE_ENTRIES;
@@ -73,14 +73,14 @@ static int make_entry(struct build *b, range_key first, range_key mask, int32_t 
 int range_trie_init(struct range_trie *t, const struct key_range *ranges, uint32_t n, uint32_t row_words)
 {
 	struct build b = { .trie = t, .row_words = row_words, .starts = memory_array(2 * n + 1, sizeof *b.starts) };
-	*t = (struct range_trie){ 0 };
-	if (b.starts == NULL)
+	*t = (struct range_trie){};
+	if (b.starts == nullptr)
 		return ERR_NO_MEMORY;
 	cut(&b, ranges, n);
 	t->rows = memory_array(b.n_starts * row_words, sizeof *t->rows);
-	for (uint32_t i = 0; t->rows != NULL && i < n; i++)
+	for (uint32_t i = 0; t->rows != nullptr && i < n; i++)
 		set_bits(&b, &ranges[i]);
-	const int code = t->rows != NULL ? make_entry(&b, 0, ~(range_key)0, &t->root) : ERR_NO_MEMORY;
+	const int code = t->rows != nullptr ? make_entry(&b, 0, ~(range_key)0, &t->root) : ERR_NO_MEMORY;
 	memory_free(b.starts);
 	return code;
 }

@@ -33,7 +33,7 @@ uint32_t refusal_log_read(const struct refusal_log *log, struct mono_time now,
 			                   .direction = from->kind.direction,
 			                   .n_packets = from->n_packets,
 			                   .age_ms = mono_elapsed_us(from->last, now) / 1000 };
-		(void)text_copy(r->reason, sizeof r->reason, drop_reason_name(from->kind.reason));
+		text_copy(r->reason, sizeof r->reason, drop_reason_name(from->kind.reason));
 	}
 	return log->n;
 }

@@ -74,21 +74,21 @@ static bool has_rules(const struct ruleset *s, const struct rule *rules, uint32_
 
 struct ruleset *ruleset_create(const struct rule *rules, uint32_t n, struct ruleset *known)
 {
-	if (known != NULL && has_rules(known, rules, n))
+	if (known != nullptr && has_rules(known, rules, n))
 		return ruleset_ref(known);
 	struct ruleset *s = memory_array(1, sizeof *s);
-	if (s == NULL)
-		return NULL;
+	if (s == nullptr)
+		return nullptr;
 	*s = (struct ruleset){ .rule_words = range_row_words(n), .n_users = 1, .n_rules = n };
 	s->rules = memory_copy(rules, n * sizeof *rules);
 	struct key_range *ranges = memory_array(2 * n, sizeof *ranges);
-	const bool is_made = s->rules != NULL && ranges != NULL && compile_services(s, ranges) == 0 &&
+	const bool is_made = s->rules != nullptr && ranges != nullptr && compile_services(s, ranges) == 0 &&
 	                     compile_addresses(s, ranges, false) == 0 && compile_addresses(s, ranges, true) == 0;
 	memory_free(ranges);
 	if (is_made)
 		return s;
 	ruleset_unref(s);
-	return NULL;
+	return nullptr;
 }
 
 struct ruleset *ruleset_ref(struct ruleset *s)
@@ -99,7 +99,7 @@ struct ruleset *ruleset_ref(struct ruleset *s)
 
 void ruleset_unref(struct ruleset *s)
 {
-	if (s == NULL || --s->n_users > 0)
+	if (s == nullptr || --s->n_users > 0)
 		return;
 	range_trie_fini(&s->services);
 	range_trie_fini(&s->addresses[0]);

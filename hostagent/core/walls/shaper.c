@@ -103,7 +103,7 @@ uint32_t shaper_take(struct shaper *s, struct mono_time now, struct shaper_frame
 		const struct shaper_frame *first = &s->frames[l->first];
 		if (n_taken == n)
 			return n;
-		if (first->frame == NULL) {
+		if (first->frame == nullptr) {
 			(void)pop(s, l);
 		} else if (charge(l, first->cost, now)) {
 			ret_frames[n_taken++] = pop(s, l);
@@ -124,11 +124,11 @@ void *shaper_cancel_next(struct shaper *s, const bool *port_is_open, uint32_t *c
 	while (*cursor < s->n_used) {
 		struct shaper_frame *f = &s->frames[++*cursor];
 		void *frame = f->frame;
-		if (frame == NULL ||
+		if (frame == nullptr ||
 		    (port_is_open[shaper_port_of(f->lane)] && (f->to >= SHAPER_LANES / 2 || port_is_open[f->to])))
 			continue;
-		f->frame = NULL;
+		f->frame = nullptr;
 		return frame;
 	}
-	return NULL;
+	return nullptr;
 }

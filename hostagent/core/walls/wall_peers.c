@@ -31,13 +31,13 @@ static struct wall_peer *take_peer(struct walls *w, const struct ip_addr *addr)
 {
 	const struct wall_peer peer = { .key = peer_key_of(addr), .is_used = true };
 	if (!walls_find_peer(w, peer.key)->is_used && map_insert(map_of(w), &peer) != 0)
-		return NULL;
+		return nullptr;
 	return walls_find_peer(w, peer.key);
 }
 
 static void remove_if_unused(struct walls *w, const struct wall_peer *peer)
 {
-	if (peer->n_closers == 0 && peer->groups == NULL)
+	if (peer->n_closers == 0 && peer->groups == nullptr)
 		map_remove(map_of(w), (uint32_t)(peer - w->peers));
 }
 
@@ -61,7 +61,7 @@ static int count_address(struct walls *w, const struct ip_addr *addr, int by)
 	if (ip_addr_is_unspecified(addr))
 		return 0;
 	struct wall_peer *peer = take_peer(w, addr);
-	if (peer == NULL)
+	if (peer == nullptr)
 		return ERR_NO_MEMORY;
 	peer->n_closers += (uint32_t)by;
 	remove_if_unused(w, peer);
@@ -76,7 +76,7 @@ static bool knows_machines(const struct walls *w)
 
 int wall_peers_count_node(struct walls *w, const struct node_info *node, int by)
 {
-	if (node == NULL || !knows_machines(w))
+	if (node == nullptr || !knows_machines(w))
 		return 0;
 	const int code = count_address(w, &node->addr, by);
 	return code != 0 ? code : count_address(w, &node->addr6, by);
@@ -86,7 +86,7 @@ static int close_endpoint(struct walls *w, const char *text)
 {
 	struct ip_addr addr;
 	uint16_t port;
-	return ip_endpoint_parse(text, &addr, &port, NULL) == 0 ? count_address(w, &addr, 1) : 0;
+	return ip_endpoint_parse(text, &addr, &port, nullptr) == 0 ? count_address(w, &addr, 1) : 0;
 }
 
 static struct rule close_prefix(struct walls *w, struct ip_prefix prefix)
@@ -99,18 +99,18 @@ static struct rule close_prefix(struct walls *w, struct ip_prefix prefix)
 static struct ruleset *close_prefixes(struct walls *w, const struct cluster_settings *s, bool closes_machines,
                                       bool closes_link_local)
 {
-	struct rule closed[LIMIT_CLOSED_PREFIXES + LIMIT_HOST_PREFIXES + 1] = { 0 };
+	struct rule closed[LIMIT_CLOSED_PREFIXES + LIMIT_HOST_PREFIXES + 1] = {};
 	uint32_t n_closed = closes_machines ? s->n_closed + s->n_host_prefixes : 0;
 	for (uint32_t i = 0; i < n_closed; i++)
 		closed[i] = close_prefix(w, i < s->n_closed ? s->closed[i] : s->host_prefixes[i - s->n_closed]);
 	if (closes_link_local)
 		closed[n_closed++] = close_prefix(w, cluster_settings_link_local());
-	return ruleset_create(closed, n_closed, NULL);
+	return ruleset_create(closed, n_closed, nullptr);
 }
 
 static int add_prefixes(struct walls *w, const struct cluster_settings *s)
 {
-	struct rule open[LIMIT_OPEN_SERVICES + 2 * LIMIT_RESOLVERS] = { 0 };
+	struct rule open[LIMIT_OPEN_SERVICES + 2 * LIMIT_RESOLVERS] = {};
 	for (uint32_t i = 0; i < s->n_open; i++) {
 		const struct ip_prefix *prefix = &s->open[i].traffic.peers.prefix;
 		open[i] = (struct rule){ s->open[i].traffic, RULE_NO_GROUP };
@@ -129,10 +129,10 @@ static int add_prefixes(struct walls *w, const struct cluster_settings *s)
 		open[n_open++] = (struct rule){ dns, RULE_NO_GROUP };
 		mark_networks(w, addr, 128);
 	}
-	w->open = ruleset_create(open, n_open, NULL);
+	w->open = ruleset_create(open, n_open, nullptr);
 	w->closed = close_prefixes(w, s, w->closes_machines, s->link_local == WALL_CLOSED);
-	w->closed_to_members = w->has_members ? close_prefixes(w, s, true, true) : NULL;
-	if (w->open == NULL || w->closed == NULL || (w->has_members && w->closed_to_members == NULL))
+	w->closed_to_members = w->has_members ? close_prefixes(w, s, true, true) : nullptr;
+	if (w->open == nullptr || w->closed == nullptr || (w->has_members && w->closed_to_members == nullptr))
 		return ERR_NO_MEMORY;
 	return 0;
 }
@@ -155,7 +155,7 @@ static int close_machines(struct walls *w, const struct store *store)
 void walls_add_gateways(struct walls *w, const struct ip_addr *gateways, uint32_t n)
 {
 	CHECK(n <= WALLS_GATEWAYS_MAX);
-	if (w == NULL || !knows_machines(w) || w->has_gateways)
+	if (w == nullptr || !knows_machines(w) || w->has_gateways)
 		return;
 	w->has_gateways = true;
 	for (uint32_t i = 0; i < n; i++) {
@@ -199,12 +199,12 @@ static struct group_set *ref_set(struct walls *w, struct set_key key)
 		return w->sets[at];
 	}
 	struct group_set **sets = memory_grow(w->sets, w->n_sets, &w->sets_capacity, sizeof *sets);
-	if (sets == NULL)
-		return NULL;
+	if (sets == nullptr)
+		return nullptr;
 	w->sets = sets;
 	struct group_set *set = memory_array(1, sizeof *set + key.n_groups * sizeof *key.groups);
-	if (set == NULL)
-		return NULL;
+	if (set == nullptr)
+		return nullptr;
 	set->n_users = 1;
 	for (; set->n_groups < key.n_groups; set->n_groups++)
 		set->groups[set->n_groups] = key.groups[set->n_groups];
@@ -217,7 +217,7 @@ static struct group_set *ref_set(struct walls *w, struct set_key key)
 static void unref_set(struct walls *w, struct group_set *set)
 {
 	bool ignored;
-	if (set == NULL || --set->n_users > 0)
+	if (set == nullptr || --set->n_users > 0)
 		return;
 	const struct set_key key = { set->n_groups, set->groups };
 	const uint32_t at = sorted_find(&key, w->sets, w->n_sets, sizeof *w->sets, compare_sets, &ignored);
@@ -229,12 +229,12 @@ int wall_peers_set_policy(struct walls *w, const struct ip_addr *dip, const stru
 {
 	struct wall_peer *peer = take_peer(w, dip);
 	const struct group_set *set =
-		policy != NULL ? ref_set(w, (struct set_key){ policy->n_groups, policy->groups }) : NULL;
-	if (peer == NULL || (policy != NULL && set == NULL))
+		policy != nullptr ? ref_set(w, (struct set_key){ policy->n_groups, policy->groups }) : nullptr;
+	if (peer == nullptr || (policy != nullptr && set == nullptr))
 		return ERR_NO_MEMORY;
 	unref_set(w, (struct group_set *)peer->groups);
-	peer->groups = policy != NULL ? set->row : NULL;
-	peer->tenant = policy != NULL ? wall_peers_tenant(w, policy->tenant) : 0;
+	peer->groups = policy != nullptr ? set->row : nullptr;
+	peer->tenant = policy != nullptr ? wall_peers_tenant(w, policy->tenant) : 0;
 	remove_if_unused(w, peer);
 	return 0;
 }
@@ -247,7 +247,7 @@ int wall_peers_init(struct walls *w, const struct store *store, bool has_members
 	w->seed = store->cluster.hash_seed;
 	w->peers_mask = SLOTS_MIN - 1;
 	w->peers = memory_array(SLOTS_MIN, sizeof *w->peers);
-	int code = w->peers != NULL ? 0 : ERR_NO_MEMORY;
+	int code = w->peers != nullptr ? 0 : ERR_NO_MEMORY;
 	for (uint32_t i = 0; code == 0 && i < store->policies.n; i++)
 		code = wall_peers_set_policy(w, &store_policy(store, i)->dip, store_policy(store, i));
 	w->closes_machines = store_wall_is_closed(store, store->settings.infrastructure);

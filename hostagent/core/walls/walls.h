@@ -162,7 +162,7 @@ static HOT_PATH bool walls_may_be_infrastructure(const struct walls *w, const ui
 // Returns the 4 or 16 bytes of the remote's address.
 static inline const uint8_t *flow_tuple_remote_bytes(const struct flow_tuple *t)
 {
-	return t->remote6 != NULL ? t->remote6 : (const uint8_t *)&t->remote;
+	return t->remote6 != nullptr ? t->remote6 : (const uint8_t *)&t->remote;
 }
 
 // ---- The tables: each search ends at the key's slot, or at a free one ----
@@ -212,7 +212,7 @@ static inline struct wall_list *walls_next_list(const struct walls *w, uint64_t 
 {
 	for (;;) {
 		struct wall_list *l = &w->lists[(*at)++ & w->lists_mask];
-		if (l->access == NULL || l->key == key)
+		if (l->access == nullptr || l->key == key)
 			return l;
 	}
 }

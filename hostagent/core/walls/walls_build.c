@@ -33,7 +33,7 @@ struct build {
 static bool is_local(const struct build *b, const struct ip_addr *dip)
 {
 	const struct dip_info *info = store_lookup_dip(b->store, dip);
-	return info != NULL && strcmp(info->host, b->host) == 0;
+	return info != nullptr && strcmp(info->host, b->host) == 0;
 }
 
 static void *make_table(uint32_t n, size_t size, uint32_t *ret_mask)
@@ -89,7 +89,7 @@ static void fill_rows(const struct build *b)
 		memset(set->row, 0, sizeof set->row);
 		for (uint32_t k = 0; k < set->n_groups; k++) {
 			const struct numbered_group *g = find_group(b, &set->groups[k]);
-			if (g != NULL)
+			if (g != nullptr)
 				set->row[g->number / 64] |= 1ull << g->number % 64;
 		}
 	}
@@ -112,7 +112,7 @@ static uint32_t list_rules(const struct build *b, const struct security_group *g
 		}
 		const struct ip_addr id = security_group_id(g->tenant, r->group);
 		const struct numbered_group *peers = find_group(b, &id);
-		if (peers != NULL)
+		if (peers != nullptr)
 			rules[n++] = (struct rule){ r->traffic, peers->number };
 	}
 	return n;
@@ -124,39 +124,39 @@ static struct ruleset *compile(const struct build *b, const struct dip_wall *d, 
 	for (uint32_t i = 0; i < d->n_tallies; i++)
 		n += find_group(b, &d->tallies[i]->refusals.id)->group->n_rules;
 	struct rule *rules = memory_array(n, sizeof *rules);
-	if (rules == NULL)
-		return NULL;
+	if (rules == nullptr)
+		return nullptr;
 	n = 0;
 	for (uint32_t i = 0; i < d->n_tallies; i++)
 		n += list_rules(b, find_group(b, &d->tallies[i]->refusals.id)->group, direction, rules + n);
-	struct ruleset *s =
-		ruleset_create(rules, n, b->previous != NULL ? walls_find_dip(b->previous, d->dip)->rules[direction] : NULL);
+	struct ruleset *s = ruleset_create(
+		rules, n, b->previous != nullptr ? walls_find_dip(b->previous, d->dip)->rules[direction] : nullptr);
 	memory_free(rules);
 	return s;
 }
 
 static int add_rules(struct build *b, struct dip_wall *d, const struct dip_policy *policy)
 {
-	const struct dip_wall *same = NULL;
-	for (uint32_t i = 0; same == NULL && i < b->n_compiled; i++) {
+	const struct dip_wall *same = nullptr;
+	for (uint32_t i = 0; same == nullptr && i < b->n_compiled; i++) {
 		const struct dip_policy *other = b->compiled[i].policy;
 		if (other->n_groups == policy->n_groups &&
 		    memcmp(other->groups, policy->groups, policy->n_groups * sizeof *policy->groups) == 0)
 			same = b->compiled[i].wall;
 	}
-	if (same == NULL)
+	if (same == nullptr)
 		b->compiled[b->n_compiled++] = (struct compiled){ policy, d };
-	d->rules[RULE_IN] = same != NULL ? ruleset_ref(same->rules[RULE_IN]) : compile(b, d, RULE_IN);
-	d->rules[RULE_OUT] = same != NULL ? ruleset_ref(same->rules[RULE_OUT]) : compile(b, d, RULE_OUT);
-	return d->rules[RULE_IN] != NULL && d->rules[RULE_OUT] != NULL ? 0 : ERR_NO_MEMORY;
+	d->rules[RULE_IN] = same != nullptr ? ruleset_ref(same->rules[RULE_IN]) : compile(b, d, RULE_IN);
+	d->rules[RULE_OUT] = same != nullptr ? ruleset_ref(same->rules[RULE_OUT]) : compile(b, d, RULE_OUT);
+	return d->rules[RULE_IN] != nullptr && d->rules[RULE_OUT] != nullptr ? 0 : ERR_NO_MEMORY;
 }
 
 static struct group_tally *take_tally(const struct walls *previous, const struct ip_addr *id)
 {
-	struct group_tally **known = previous == NULL ? NULL
-	                                              : sorted_lookup(id, previous->tallies, previous->n_tallies,
-	                                                              sizeof *known, ip_addr_compare_pointed);
-	if (known == NULL)
+	struct group_tally **known = previous == nullptr ? nullptr
+	                                                 : sorted_lookup(id, previous->tallies, previous->n_tallies,
+	                                                                 sizeof *known, ip_addr_compare_pointed);
+	if (known == nullptr)
 		return memory_copy(&(struct group_tally){ .refusals.id = *id, .n_users = 1 }, sizeof(struct group_tally));
 	(*known)->n_users++;
 	return *known;
@@ -165,15 +165,15 @@ static struct group_tally *take_tally(const struct walls *previous, const struct
 static int add_groups(struct build *b, struct dip_wall *d, const struct dip_policy *policy)
 {
 	d->tallies = memory_array(policy->n_groups, sizeof *d->tallies);
-	if (d->tallies == NULL)
+	if (d->tallies == nullptr)
 		return ERR_NO_MEMORY;
 	for (uint32_t i = 0; i < policy->n_groups; i++) {
 		struct numbered_group *g = find_group(b, &policy->groups[i]);
-		if (g == NULL)
+		if (g == nullptr)
 			continue;
-		if (g->tally == NULL)
+		if (g->tally == nullptr)
 			g->tally = take_tally(b->previous, &g->group->id);
-		if (g->tally == NULL)
+		if (g->tally == nullptr)
 			return ERR_NO_MEMORY;
 		d->tallies[d->n_tallies++] = g->tally;
 	}
@@ -187,7 +187,7 @@ static int add_dip(struct build *b, const struct ip_addr *dip)
 	const struct addr_ref ref = addr_handles_give(b->handles, dip->bytes);
 	if (addr_ref_is_none(ref))
 		return ERR_NO_MEMORY;
-	policy = policy != NULL ? policy : &none;
+	policy = policy != nullptr ? policy : &none;
 	const uint64_t pps = policy->egress_pps != 0 ? policy->egress_pps : b->store->settings.egress_pps;
 	const uint64_t bps = policy->egress_bps != 0 ? policy->egress_bps : b->store->settings.egress_bps;
 	struct dip_wall *d = walls_find_dip(b->walls, ref);
@@ -206,7 +206,7 @@ static int add_dips(struct build *b, const struct walls_source *source)
 		if (is_local(b, &source->dips[i]))
 			code = add_dip(b, &source->dips[i]);
 	for (uint32_t i = 0; i < b->store->groups.n; i++)
-		if (b->groups[i].tally != NULL)
+		if (b->groups[i].tally != nullptr)
 			b->walls->tallies[b->walls->n_tallies++] = b->groups[i].tally;
 	return code;
 }
@@ -238,7 +238,7 @@ static uint32_t count_lists(const struct build *b)
 static void add_list(struct walls *w, struct wall_list list)
 {
 	uint32_t at = walls_start(list.key);
-	while (w->lists[at & w->lists_mask].access != NULL)
+	while (w->lists[at & w->lists_mask].access != nullptr)
 		at++;
 	w->lists[at & w->lists_mask] = list;
 	w->n_lists++;
@@ -249,7 +249,7 @@ static struct access_list *take_list(const struct build *b, uint64_t key, const 
 {
 	uint32_t at = walls_start(key);
 	for (struct access_list *old;
-	     b->previous != NULL && (old = walls_next_list(b->previous, key, &at)->access) != NULL;)
+	     b->previous != nullptr && (old = walls_next_list(b->previous, key, &at)->access) != nullptr;)
 		if (access_rules_equal(old->rules, old->n_rules, rules, n))
 			return access_list_ref(old);
 	return access_list_create(rules, n);
@@ -264,7 +264,7 @@ static int add_endpoint(const struct build *b, const struct vip_config *vip, con
 	const uint64_t key = walls_list_key(ref, is_range ? 0 : be16_from(e->port), e->protocol);
 	const uint64_t tenant = wall_peers_tenant(b->walls, vip->tenant);
 	struct access_list *access = take_list(b, key, e->access, e->n_access);
-	if (access == NULL)
+	if (access == nullptr)
 		return ERR_NO_MEMORY;
 	add_list(b->walls, (struct wall_list){ key, access, tenant, e->port, endpoint_last_port(e) });
 	b->walls->has_ranges |= is_range;
@@ -295,7 +295,7 @@ static int add_vm(const struct build *b, const struct vip_config *vip)
 		return 0;
 	const uint64_t key = walls_vm_key(d->dip);
 	struct access_list *access = take_list(b, key, vip->vm.access, vip->vm.n_access);
-	if (access == NULL)
+	if (access == nullptr)
 		return ERR_NO_MEMORY;
 	add_list(b->walls,
 	         (struct wall_list){ .key = key, .access = access, .tenant = wall_peers_tenant(b->walls, vip->tenant) });
@@ -326,14 +326,14 @@ static int add_lists(const struct build *b)
 // Frees all but the peers.
 static void release(struct walls *w)
 {
-	for (uint32_t i = 0; w->dips != NULL && i <= w->dips_mask; i++) {
+	for (uint32_t i = 0; w->dips != nullptr && i <= w->dips_mask; i++) {
 		ruleset_unref(w->dips[i].rules[RULE_IN]);
 		ruleset_unref(w->dips[i].rules[RULE_OUT]);
 		memory_free(w->dips[i].tallies);
 	}
-	for (uint32_t i = 0; w->lists != NULL && i <= w->lists_mask; i++)
+	for (uint32_t i = 0; w->lists != nullptr && i <= w->lists_mask; i++)
 		access_list_unref(w->lists[i].access);
-	for (uint32_t i = 0; w->tallies != NULL && i < w->n_tallies; i++)
+	for (uint32_t i = 0; w->tallies != nullptr && i < w->n_tallies; i++)
 		if (--w->tallies[i]->n_users == 0)
 			memory_free(w->tallies[i]);
 	memory_free(w->dips);
@@ -352,7 +352,8 @@ static int fill(struct build *b, const struct walls_source *source, uint32_t n_l
 	w->tallies = memory_array(b->store->groups.n, sizeof *w->tallies);
 	b->groups = memory_array(b->store->groups.n, sizeof *b->groups);
 	b->compiled = memory_array(source->n_dips, sizeof *b->compiled);
-	if (w->dips == NULL || w->lists == NULL || w->tallies == NULL || b->groups == NULL || b->compiled == NULL)
+	if (w->dips == nullptr || w->lists == nullptr || w->tallies == nullptr || b->groups == nullptr ||
+	    b->compiled == nullptr)
 		return ERR_NO_MEMORY;
 	if (number_groups(b) != 0)
 		return ERR_LIMIT;
@@ -376,18 +377,18 @@ int walls_build(const struct walls_source *source, struct walls **walls)
 	};
 	const uint32_t n_lists = count_lists(&b);
 	int code = 0;
-	*walls = NULL;
+	*walls = nullptr;
 	if (!source->has_members && n_lists == 0 && !asks_for_walls(store)) {
 		walls_destroy(b.walls);
 		return 0;
 	}
-	if (b.walls != NULL && b.walls->has_members != source->has_members) {
+	if (b.walls != nullptr && b.walls->has_members != source->has_members) {
 		walls_destroy(b.walls);
-		b.walls = NULL;
+		b.walls = nullptr;
 	}
-	if (b.walls == NULL) {
+	if (b.walls == nullptr) {
 		b.walls = memory_array(1, sizeof *b.walls);
-		code = b.walls != NULL ? wall_peers_init(b.walls, store, source->has_members) : ERR_NO_MEMORY;
+		code = b.walls != nullptr ? wall_peers_init(b.walls, store, source->has_members) : ERR_NO_MEMORY;
 	}
 	if (code == 0)
 		code = fill(&b, source, n_lists);
@@ -402,7 +403,7 @@ int walls_build(const struct walls_source *source, struct walls **walls)
 
 void walls_destroy(struct walls *w)
 {
-	if (w == NULL)
+	if (w == nullptr)
 		return;
 	release(w);
 	wall_peers_fini(w);

@@ -5,8 +5,8 @@
 struct inbox *inbox_create(uint32_t n_shards)
 {
 	struct inbox *box = memory_aligned(64, sizeof *box + n_shards * sizeof *box->rings);
-	if (box == NULL)
-		return NULL;
+	if (box == nullptr)
+		return nullptr;
 	box->n_shards = n_shards;
 	box->reserve = INBOX_RESERVE / (n_shards - 1);
 	return box;

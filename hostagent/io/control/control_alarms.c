@@ -38,7 +38,7 @@ static const char *find_trouble(const struct control *c, const struct agent_dip 
 	if (dip->problem != DIP_OK)
 		return problems[dip->problem];
 	const char *trouble = data_plane_port_trouble(c->dp, dip->port);
-	if (trouble != NULL)
+	if (trouble != nullptr)
 		return trouble;
 	switch (data_plane_port_state(c->dp, dip->port)) {
 	case VM_PORT_OPEN: break;
@@ -52,7 +52,7 @@ static const char *find_trouble(const struct control *c, const struct agent_dip 
 	switch (data_plane_judge_mac(c->dp, dip->port, mac)) {
 	case VM_MAC_SILENT: return "the VM does not answer, so its MAC is unknown";
 	case VM_MAC_OTHER:
-		(void)text_format(buf, CAUSE_BYTES, "the VM has MAC %s: attach it with that one", mac_format(mac, text));
+		text_format(buf, CAUSE_BYTES, "the VM has MAC %s: attach it with that one", mac_format(mac, text));
 		return buf;
 	case VM_MAC_FINE:
 	case VM_MAC_SEEN: break;
@@ -77,13 +77,13 @@ static bool is_starting(const struct control *c, const struct agent_dip *dip)
 void control_update_prober(struct control *c, bool is_settled)
 {
 	const struct agent_config *config = data_plane_get_config(c->dp);
-	for (uint32_t i = 0; config != NULL && i < config->n_dips; i++) {
+	for (uint32_t i = 0; config != nullptr && i < config->n_dips; i++) {
 		const struct agent_dip *dip = &config->dips[i];
 		char buf[CAUSE_BYTES];
 		const char *trouble = find_trouble(c, dip, buf);
-		enum prober_port port = look_at_port(c, dip, trouble != NULL);
+		enum prober_port port = look_at_port(c, dip, trouble != nullptr);
 		if (!is_starting(c, dip) && (port != PROBER_PORT_MISSING || is_settled))
-			prober_set_port(c->prober, &dip->dip, port, trouble != NULL ? trouble : "");
+			prober_set_port(c->prober, &dip->dip, port, trouble != nullptr ? trouble : "");
 	}
 }
 
@@ -92,7 +92,7 @@ void control_update_prober(struct control *c, bool is_settled)
 static bool is_refused(const struct control *c, const char *interface)
 {
 	const struct agent_config *config = data_plane_get_config(c->dp);
-	for (uint16_t i = 0; config != NULL && i < config->n_ports; i++)
+	for (uint16_t i = 0; config != nullptr && i < config->n_ports; i++)
 		if (strcmp(config->ports[i].interface, interface) == 0)
 			return data_plane_port_state(c->dp, i) == VM_PORT_REFUSED;
 	return false;
@@ -108,7 +108,7 @@ static void note_refused(struct control *c)
 		if (trouble_is(&t, TROUBLE_INTERFACE_REFUSED) && !is_refused(c, t.object))
 			node_trouble_end(&c->troubles, TROUBLE_INTERFACE_REFUSED, t.object);
 	}
-	for (uint16_t i = 0; config != NULL && i < config->n_ports; i++)
+	for (uint16_t i = 0; config != nullptr && i < config->n_ports; i++)
 		if (config->ports[i].interface[0] != '\0' && data_plane_port_state(c->dp, i) == VM_PORT_REFUSED)
 			node_trouble_begin(&c->troubles, TROUBLE_INTERFACE_REFUSED, config->ports[i].interface, "%s",
 			                   data_plane_port_trouble(c->dp, i));
@@ -127,7 +127,7 @@ static const struct duplicate *find_duplicate(const struct control *c, const str
 		    strcmp(ip_addr_format(&list[i].addr, text), object) == 0)
 			return &list[i];
 	}
-	return NULL;
+	return nullptr;
 }
 
 static void note_duplicates(struct control *c)
@@ -139,11 +139,11 @@ static void note_duplicates(struct control *c)
 	const uint32_t n = data_plane_read_duplicates(c->dp, list);
 	for (uint32_t i = c->troubles.list.n; i > 0; i--) {
 		const struct trouble t = c->troubles.list.items[i - 1];
-		if (trouble_is(&t, TROUBLE_DUPLICATE_ADDRESS) && find_duplicate(c, list, n, t.object) == NULL)
+		if (trouble_is(&t, TROUBLE_DUPLICATE_ADDRESS) && find_duplicate(c, list, n, t.object) == nullptr)
 			node_trouble_end(&c->troubles, TROUBLE_DUPLICATE_ADDRESS, t.object);
 	}
 	for (uint32_t i = 0; i < n; i++)
-		if (find_duplicate(c, list, n, ip_addr_format(&list[i].addr, text)) != NULL)
+		if (find_duplicate(c, list, n, ip_addr_format(&list[i].addr, text)) != nullptr)
 			node_trouble_begin(&c->troubles, TROUBLE_DUPLICATE_ADDRESS, text, "%s has this address, and %s has it, too",
 			                   mac_format(list[i].ours.bytes, ours), mac_format(list[i].other.bytes, other));
 }

@@ -49,9 +49,9 @@ static void assign_addresses(struct control *c)
 {
 	const struct mono_time now = now_of_loop(c);
 	struct assigned_address *list = memory_array(c->modes.n, sizeof *list);
-	struct error err = { 0 };
+	struct error err = {};
 	uint32_t n = 0;
-	if (list == NULL)
+	if (list == nullptr)
 		return;
 	for (const struct mode_entry *e = c->modes.items; e < c->modes.items + c->modes.n; e++) {
 		const enum address_need need = modes_address_need(e, now);

@@ -50,7 +50,7 @@ static void on_saved(void *user)
 	struct saved_file *file = user;
 	struct control *c = file->control;
 	const uint64_t n_returns = c->snat.counters.snat_leases_returned;
-	const bool has_boot_state = c->for_boot.saver != NULL && !state_saver_is_failing(c->for_boot.saver);
+	const bool has_boot_state = c->for_boot.saver != nullptr && !state_saver_is_failing(c->for_boot.saver);
 	file->n_returns_saved = file->n_returns_taken;
 	if (has_boot_state && c->for_boot.n_returns_saved != n_returns)
 		return;
@@ -83,7 +83,7 @@ int control_start_savers(struct control *c, struct error *err)
 
 void control_save_for_boot(struct control *c)
 {
-	if (c->for_boot.saver != NULL && !c->is_of_earlier_boot)
+	if (c->for_boot.saver != nullptr && !c->is_of_earlier_boot)
 		state_saver_on_change(c->for_boot.saver);
 }
 
@@ -134,10 +134,10 @@ bool control_has_used_boot_state(const struct control *c)
 struct log_position control_read_boot_position(const struct control *c)
 {
 	const struct store_copy copy = locate_boot_state(&c->config->node);
-	struct snat_image leases = { 0 };
+	struct snat_image leases = {};
 	struct store store;
 	store_init(&store);
-	struct error err = { 0 };
+	struct error err = {};
 	if (store_file_load_copy(&copy, &store, &leases, &err) != 0)
 		log_warn("last-config-not-used", "code=%s text=\"%s\"", error_code_name(err.code), err.text);
 	const struct log_position position = store.cluster.position;
@@ -158,7 +158,7 @@ static int load_boot_state(struct control *c, struct error *err)
 
 bool control_load(struct control *c, const struct saved_file *file, uint64_t *ret_unseen_ms)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	struct store_file_origin origin = { .is_of_earlier_boot = true };
 	int code;
 	if (file == &c->for_boot) {
@@ -187,7 +187,7 @@ void control_use_saved_leases(struct control *c, uint64_t unseen_ms)
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < c->saved_leases.held.n; i++) {
 		const struct lease *lease = &c->saved_leases.held.items[i];
-		if (!c->is_of_earlier_boot || store_lookup_dip(&c->store, &lease->dip) != NULL)
+		if (!c->is_of_earlier_boot || store_lookup_dip(&c->store, &lease->dip) != nullptr)
 			code = lease_list_append(&usable.held, lease);
 	}
 	if (code == 0)

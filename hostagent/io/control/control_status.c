@@ -13,13 +13,13 @@
 static void fill_dips(const struct control *c, const struct agent_config *config, struct node_status *status)
 {
 	status->dips = memory_array(config->n_dips, sizeof *status->dips);
-	if (status->dips == NULL)
+	if (status->dips == nullptr)
 		return;
 	for (uint32_t i = 0; i < config->n_dips; i++) {
 		struct dip_status *d = &status->dips[status->n_dips++];
 		d->dip = config->dips[i].dip;
 		d->flows = data_plane_dip_flows(c->dp, addr_handles_give(c->handles, d->dip.bytes)); // it has its handle
-		(void)text_copy(d->state, sizeof d->state, control_dip_state(c, &config->dips[i]));
+		text_copy(d->state, sizeof d->state, control_dip_state(c, &config->dips[i]));
 	}
 }
 
@@ -50,18 +50,19 @@ static void fill_dip_snat(struct dip_snat *d, const struct snat_dip_status *s, u
 static void fill_snat(const struct control *c, struct node_status *status)
 {
 	const struct traffic_ask *ask = status->traffic_ask;
-	const struct vip_config *vip = ask != NULL && ask->n_vips == 1 ? store_lookup_vip(&c->store, ask->vips) : NULL;
+	const struct vip_config *vip =
+		ask != nullptr && ask->n_vips == 1 ? store_lookup_vip(&c->store, ask->vips) : nullptr;
 	const struct addr_ref source =
-		vip != NULL && vip->snat.as_is ? addr_handles_give(c->handles, vip->vip.bytes) : ADDR_REF_NONE;
+		vip != nullptr && vip->snat.as_is ? addr_handles_give(c->handles, vip->vip.bytes) : ADDR_REF_NONE;
 	for (uint32_t slot = 0; slot < data_plane_snat_slots(c->dp); slot++) {
 		struct snat_dip_status s;
 		uint32_t n_held;
 		if (!data_plane_read_snat(c->dp, (uint16_t)slot, &s, &n_held) || !addr_ref_equal(s.source, source))
 			continue;
-		struct dip_status key = { 0 };
+		struct dip_status key = {};
 		addr_handles_expand(c->handles, s.dip, key.dip.bytes);
 		struct dip_status *d = bsearch(&key, status->dips, status->n_dips, sizeof key, compare_dips);
-		if (d != NULL)
+		if (d != nullptr)
 			fill_dip_snat(&d->snat, &s, n_held);
 	}
 }
@@ -88,7 +89,7 @@ static void fill_counters(const struct control *c, struct node_status *status)
 	const uint32_t max =
 		COUNTERS_MAX + SNAT_CONTROL_N_COUNTERS + MOVE_N_COUNTERS + PROBER_N_COUNTERS + 7 + 2 * FASTPATH_VIPS_SHOWN;
 	status->counters = memory_array(max, sizeof *status->counters);
-	if (status->counters == NULL)
+	if (status->counters == nullptr)
 		return;
 	uint32_t n = data_plane_read_counters(c->dp, status->counters, COUNTERS_MAX);
 	if (n > COUNTERS_MAX)
@@ -102,7 +103,7 @@ static void fill_counters(const struct control *c, struct node_status *status)
 	status->counters[n++] = counter_of_agent(AGENT_changes_deferred, "", c->runs.deferred.n);
 	status->counters[n++] = counter_of_agent(AGENT_hosts_known, "", c->store.hosts.n);
 	status->counters[n++] = counter_of_agent(AGENT_state_unsaved, "", state_saver_is_behind(c->for_restart.saver));
-	const bool lacks_boot_state = c->for_boot.saver != NULL && state_saver_is_behind(c->for_boot.saver);
+	const bool lacks_boot_state = c->for_boot.saver != nullptr && state_saver_is_behind(c->for_boot.saver);
 	status->counters[n++] = counter_of_agent(AGENT_boot_state_unsaved, "", lacks_boot_state);
 	status->counters[n++] = counter_of_agent(AGENT_kernel_repairs, "", kernel_watch_repairs(c->kernel));
 	status->counters[n++] = counter_of_agent(AGENT_role_notices_stale, "", c->n_stale_notices);
@@ -115,7 +116,7 @@ static void fill_brief_counters(const struct control *c, struct node_status *sta
 {
 	const uint32_t n_displaced = announcer_count_displaced(&c->announcer, c->dp);
 	status->counters = memory_array(1, sizeof *status->counters);
-	if (status->counters != NULL)
+	if (status->counters != nullptr)
 		status->counters[status->n_counters++] = counter_of_agent(AGENT_vms_displaced, "", n_displaced);
 }
 
@@ -123,14 +124,15 @@ void control_fill_status(struct node_status *status, void *user)
 {
 	const struct control *c = user;
 	const struct agent_config *config = data_plane_get_config(c->dp);
-	if (status->interface[0] != '\0' && data_plane_judge_interface(c->dp, status->interface, status->refusal) == NULL)
+	if (status->interface[0] != '\0' &&
+	    data_plane_judge_interface(c->dp, status->interface, status->refusal) == nullptr)
 		status->refusal[0] = '\0';
 	status->role = ROLE_AGENT;
 	status->version = c->store.version;
-	(void)text_copy(status->name, sizeof status->name, c->config->node.name);
-	(void)text_copy(status->program_version, sizeof status->program_version, ANANTA_VERSION);
-	(void)text_copy(status->state, sizeof status->state, node_state_name(config != NULL ? NODE_READY : NODE_NO_CONFIG));
-	if (config != NULL && status->detail != DETAIL_BRIEF) {
+	text_copy(status->name, sizeof status->name, c->config->node.name);
+	text_copy(status->program_version, sizeof status->program_version, ANANTA_VERSION);
+	text_copy(status->state, sizeof status->state, node_state_name(config != nullptr ? NODE_READY : NODE_NO_CONFIG));
+	if (config != nullptr && status->detail != DETAIL_BRIEF) {
 		fill_dips(c, config, status);
 		fill_snat(c, status);
 		walls_status_fill(c->dp, config, status);

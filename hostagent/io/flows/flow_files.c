@@ -17,7 +17,7 @@ static void remove_file(struct flow_files *f, uint32_t shard)
 {
 	flow_file_close(&f->files[shard]);
 	flow_file_remove(f->dir, shard);
-	f->tables.of[shard] = (struct flow_table){ 0 };
+	f->tables.of[shard] = (struct flow_table){};
 }
 
 // A further shard must be able to take any flow of the first one.
@@ -49,7 +49,7 @@ int flow_files_open(struct flow_files *f, const struct flow_file_config *config,
 	for (one.shard = 0; one.shard < AGENT_WORKERS_MAX; one.shard++) {
 		struct flow_file *file = &f->files[one.shard];
 		struct flow_table *t = &f->tables.of[one.shard];
-		const int code = file->map != NULL ? 0 : flow_file_open_left(file, &one, t, err);
+		const int code = file->map != nullptr ? 0 : flow_file_open_left(file, &one, t, err);
 		if (code != 0)
 			return code;
 		n_flows += t->n_flows;
@@ -57,7 +57,7 @@ int flow_files_open(struct flow_files *f, const struct flow_file_config *config,
 		has_room6 |= t->n_flows > 0 && !t->lacks_room6;
 	}
 	for (uint32_t i = 0; has_room6 && i < f->tables.n_shards; i++) // the first file may have been set aside
-		(void)give_room6(&f->tables.of[i], NULL);
+		(void)give_room6(&f->tables.of[i], nullptr);
 	if (is_restored)
 		log_info("flows-restored", "flows=%" PRIu64, n_flows);
 	return 0;
@@ -66,7 +66,7 @@ int flow_files_open(struct flow_files *f, const struct flow_file_config *config,
 bool flow_files_is_single(const struct flow_files *f)
 {
 	for (uint32_t i = 1; i < AGENT_WORKERS_MAX; i++)
-		if (f->files[i].map != NULL)
+		if (f->files[i].map != nullptr)
 			return false;
 	return true;
 }
@@ -75,7 +75,7 @@ bool flow_files_sort(struct flow_files *f, const struct agent_config *c)
 {
 	const struct flow_sort_counts counts = flow_sort(&f->tables, c);
 	for (uint32_t i = f->tables.n_shards; i < AGENT_WORKERS_MAX; i++)
-		if (f->files[i].map != NULL)
+		if (f->files[i].map != nullptr)
 			remove_file(f, i);
 	if (counts.n_lost > 0)
 		log_warn("flows-sorted", "workers=%u moved=%u without_room=%u text=\"raise max_flows or workers\"",

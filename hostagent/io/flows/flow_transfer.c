@@ -65,7 +65,7 @@ static void follow_dip(struct data_plane *dp, const struct agent_config *before,
 	if (data_plane_run(dp, from, look, &t) && !t.has_flows)
 		return;
 	t.copy.sent = memory_array(data_plane_flow_capacity(dp), sizeof *t.copy.sent);
-	const bool is_complete = t.copy.sent != NULL && copy_all(dp, &t, from, to, handles);
+	const bool is_complete = t.copy.sent != nullptr && copy_all(dp, &t, from, to, handles);
 	memory_free(t.copy.sent);
 	addr_handles_expand(handles, dip, addr.bytes);
 	log_info("dip-changed-worker", "dip=%s from=%u to=%u all_flows=%d", ip_addr_format(&addr, text), from, to,

@@ -1,6 +1,7 @@
 #include "hostagent/io/health/probe_grpc.h"
 
 #include <nghttp2/nghttp2.h>
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/memory.h"
@@ -131,22 +132,22 @@ static int submit(struct probe_grpc *g, const struct probe_what *what)
 	g->n_request = grpc_health_write(what->service, g->request);
 	if (nghttp2_submit_settings(g->session, NGHTTP2_FLAG_NONE, &no_push, 1) != 0)
 		return ERR_NO_MEMORY;
-	g->stream = nghttp2_submit_request(g->session, NULL, headers, sizeof headers / sizeof *headers, &body, NULL);
+	g->stream = nghttp2_submit_request(g->session, nullptr, headers, countof(headers), &body, nullptr);
 	return g->stream > 0 ? 0 : ERR_NO_MEMORY;
 }
 
 struct probe_grpc *probe_grpc_create(const struct probe_what *what)
 {
 	struct probe_grpc *g = memory_array(1, sizeof *g);
-	if (g != NULL && open_session(g) == 0 && submit(g, what) == 0)
+	if (g != nullptr && open_session(g) == 0 && submit(g, what) == 0)
 		return g;
 	probe_grpc_destroy(g);
-	return NULL;
+	return nullptr;
 }
 
 void probe_grpc_destroy(struct probe_grpc *g)
 {
-	if (g != NULL)
+	if (g != nullptr)
 		nghttp2_session_del(g->session);
 	memory_free(g);
 }
@@ -174,5 +175,5 @@ int probe_grpc_next_output(struct probe_grpc *g, const uint8_t **ret_bytes, size
 
 const char *probe_grpc_failure_reason(const struct probe_grpc *g)
 {
-	return g->is_decided ? g->objection : NULL;
+	return g->is_decided ? g->objection : nullptr;
 }

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <netinet/tcp.h>
+#include <stdcountof.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -13,7 +14,7 @@
 
 socklen_t probe_address_fill(union probe_address *a, const struct ip_addr *addr, uint16_t port)
 {
-	*a = (union probe_address){ .v6 = { 0 } };
+	*a = (union probe_address){ .v6 = {} };
 	if (ip_addr_is_v4(addr)) {
 		a->v4.sin_family = AF_INET;
 		a->v4.sin_port = htons(port);
@@ -58,7 +59,7 @@ static bool has_listener(const struct ip_addr *addr, uint16_t port)
 static struct ip_addr find_kube_proxy(const struct ip_addr *dip)
 {
 	const struct ip_addr places[] = { *dip, ip_addr_from_v4(htonl(INADDR_LOOPBACK)), { { [15] = 1 } } };
-	for (size_t i = 0; i < sizeof places / sizeof *places; i++)
+	for (size_t i = 0; i < countof(places); i++)
 		if (has_listener(&places[i], KUBE_PROXY_HEALTH_PORT))
 			return places[i];
 	return *dip;
@@ -66,14 +67,14 @@ static struct ip_addr find_kube_proxy(const struct ip_addr *dip)
 
 int probe_choose_destination(const struct probe_what *what, struct ip_addr *ret_addr, struct error *err)
 {
-	struct netlink *nl = NULL;
+	struct netlink *nl = nullptr;
 	if (what->is_machine && what->type == PROBE_HTTP && what->port == KUBE_PROXY_HEALTH_PORT &&
 	    ip_addr_is_unspecified(&what->vip)) {
 		*ret_addr = find_kube_proxy(&what->dip);
 		return 0;
 	}
 	const int code = ip_addr_is_unspecified(&what->vip) ? 0 : netlink_open(&nl, err);
-	*ret_addr = nl != NULL && netlink_is_local(nl, &what->vip) ? what->vip : what->dip;
+	*ret_addr = nl != nullptr && netlink_is_local(nl, &what->vip) ? what->vip : what->dip;
 	netlink_close(nl);
 	return code;
 }

@@ -39,7 +39,7 @@ static void decide(struct probe_stream *s, const char *objection)
 
 static int say(struct probe_stream *s, const uint8_t *bytes, size_t n, struct error *err)
 {
-	if (s->tls != NULL)
+	if (s->tls != nullptr)
 		return probe_client_write(s->tls, bytes, n, err);
 	if (n > sizeof s->output - s->n_output)
 		return error_set(err, ERR_LIMIT, "the server sends too much");
@@ -56,7 +56,7 @@ static int speak_grpc(struct probe_stream *s, struct error *err)
 	while ((code = probe_grpc_next_output(s->grpc, &bytes, &n)) == 0 && n > 0 && (code = say(s, bytes, n, err)) == 0)
 		continue;
 	const char *objection = probe_grpc_failure_reason(s->grpc);
-	if (objection != NULL)
+	if (objection != nullptr)
 		decide(s, objection);
 	return code;
 }
@@ -65,7 +65,7 @@ static int ask(struct probe_stream *s, struct error *err)
 {
 	char request[HTTP_REQUEST_BYTES];
 	s->has_asked = true;
-	if (s->grpc != NULL)
+	if (s->grpc != nullptr)
 		return speak_grpc(s, err);
 	if (is_http(s))
 		return say(s, (const uint8_t *)request, http_request_write(&s->what, request), err);
@@ -92,7 +92,7 @@ static void hear_http(struct probe_stream *s, const uint8_t *bytes, size_t n)
 
 static int hear(struct probe_stream *s, const uint8_t *bytes, size_t n, struct error *err)
 {
-	if (s->grpc == NULL) {
+	if (s->grpc == nullptr) {
 		hear_http(s, bytes, n);
 		return 0;
 	}
@@ -124,7 +124,7 @@ static int hear_tls(struct probe_stream *s, const uint8_t *bytes, size_t n, stru
 
 static void take_tls_output(struct probe_stream *s)
 {
-	if (s->tls != NULL)
+	if (s->tls != nullptr)
 		s->n_output += probe_client_take_output(s->tls, s->output + s->n_output, sizeof s->output - s->n_output);
 }
 
@@ -134,17 +134,17 @@ struct probe_stream *probe_stream_create(const struct probe_what *what, struct p
 {
 	const bool is_grpc = what->type == PROBE_GRPC || what->type == PROBE_GRPCS;
 	struct probe_stream *s = memory_array(1, sizeof *s);
-	if (s == NULL)
-		return NULL;
+	if (s == nullptr)
+		return nullptr;
 	s->what = *what;
 	if (is_grpc)
 		s->grpc = probe_grpc_create(what);
 	if (probe_what_is_tls(what))
 		s->tls = probe_client_create(tls, what->name, is_grpc ? "h2" : "");
-	if (is_grpc != (s->grpc != NULL) || probe_what_is_tls(what) != (s->tls != NULL) ||
-	    (s->tls != NULL ? hear_tls(s, NULL, 0, NULL) : ask(s, NULL)) != 0) {
+	if (is_grpc != (s->grpc != nullptr) || probe_what_is_tls(what) != (s->tls != nullptr) ||
+	    (s->tls != nullptr ? hear_tls(s, nullptr, 0, nullptr) : ask(s, nullptr)) != 0) {
 		probe_stream_destroy(s);
-		return NULL;
+		return nullptr;
 	}
 	take_tls_output(s);
 	return s;
@@ -152,7 +152,7 @@ struct probe_stream *probe_stream_create(const struct probe_what *what, struct p
 
 void probe_stream_destroy(struct probe_stream *s)
 {
-	if (s == NULL)
+	if (s == nullptr)
 		return;
 	probe_grpc_destroy(s->grpc);
 	probe_client_destroy(s->tls);
@@ -162,7 +162,7 @@ void probe_stream_destroy(struct probe_stream *s)
 int probe_stream_receive(struct probe_stream *s, const uint8_t *bytes, size_t n)
 {
 	struct error err;
-	int code = s->tls != NULL ? hear_tls(s, bytes, n, &err) : hear(s, bytes, n, &err);
+	int code = s->tls != nullptr ? hear_tls(s, bytes, n, &err) : hear(s, bytes, n, &err);
 	if (code == ERR_NO_MEMORY)
 		return code;
 	if (code != 0)
@@ -189,5 +189,5 @@ void probe_stream_on_sent(struct probe_stream *s, size_t n)
 
 const char *probe_stream_objection(const struct probe_stream *s)
 {
-	return s->is_decided ? s->objection : NULL;
+	return s->is_decided ? s->objection : nullptr;
 }

@@ -42,7 +42,7 @@ static bool read_one(const struct agent *a, uint16_t number, struct reading *r)
 		return meters_read_failure(a->meters, number, a->config, &r->failures[r->n]);
 	if (!meters_read(a->meters, number, a->config, &r->rows[r->n]))
 		return false;
-	if (a->punts != NULL)
+	if (a->punts != nullptr)
 		read_punts(a, number, r);
 	return true;
 }
@@ -50,11 +50,11 @@ static bool read_one(const struct agent *a, uint16_t number, struct reading *r)
 static void read_some(struct agent *a, void *arg)
 {
 	struct reading *r = arg;
-	const uint32_t end = a->meters != NULL && a->config != NULL ? a->meters->high_water : 0;
+	const uint32_t end = a->meters != nullptr && a->config != nullptr ? a->meters->high_water : 0;
 	for (uint32_t i = 0; i < METERS_TOGETHER && r->last < end; i++)
 		r->n += read_one(a, (uint16_t)++r->last, r);
 	r->is_done = r->last >= end;
-	r->counts_punts = a->punts != NULL;
+	r->counts_punts = a->punts != nullptr;
 }
 
 static int read_shard(struct data_plane *dp, uint32_t shard, struct reading *r)
@@ -62,7 +62,7 @@ static int read_shard(struct data_plane *dp, uint32_t shard, struct reading *r)
 	const size_t item_bytes = r->wants_failures ? sizeof *r->failures : sizeof *r->rows;
 	for (r->last = 0, r->is_done = false; !r->is_done;) {
 		uint8_t *items = memory_resize(r->items, r->n + METERS_TOGETHER, item_bytes);
-		if (items == NULL)
+		if (items == nullptr)
 			return ERR_NO_MEMORY;
 		memset(items + r->n * item_bytes, 0, METERS_TOGETHER * item_bytes);
 		r->items = items;
@@ -87,7 +87,7 @@ static int read_all(struct data_plane *dp, struct reading *r)
 void traffic_control_fini(struct traffic_control *t)
 {
 	memory_free(t->failures);
-	t->failures = NULL;
+	t->failures = nullptr;
 	t->n_failures = 0;
 }
 
@@ -99,7 +99,7 @@ static bool needs_listeners(const struct reading *r, const struct ejections *eje
 	for (uint32_t i = 0; i < r->n; i++) {
 		const struct traffic_key *key = &r->failures[i].report.key;
 		if (dip_info_is_machine(store_lookup_dip(store, &key->dip)) &&
-		    service_port_of(store, NULL, key) == SERVICE_PORT_UNKNOWN)
+		    service_port_of(store, nullptr, key) == SERVICE_PORT_UNKNOWN)
 			return true;
 	}
 	return false;
@@ -116,20 +116,20 @@ static void evaluate_failures(struct traffic_control *t, const struct reading *r
 	traffic_control_fini(t);
 	if (r->n > 0)
 		t->failures = memory_array(r->n, sizeof *t->failures);
-	for (uint32_t i = 0; t->failures != NULL && i < r->n && t->n_failures < TRAFFIC_METERS_MAX; i++) {
+	for (uint32_t i = 0; t->failures != nullptr && i < r->n && t->n_failures < TRAFFIC_METERS_MAX; i++) {
 		const struct dip_failure *f = &r->failures[i];
 		if (bans_explain(f, service_port_of(facts->store, facts->listeners, &f->report.key)))
 			continue;
 		t->failures[t->n_failures++] = f->report;
 		if (ejections_on_failure(ejections, facts, f) && f->report.key.protocol == IP_PROTO_UDP)
-			(void)data_plane_run(t->dp, 0, count_refusing_service, NULL);
+			(void)data_plane_run(t->dp, 0, count_refusing_service, nullptr);
 	}
 }
 
 void traffic_control_tend(struct traffic_control *t, struct ejections *ejections, struct ejection_facts facts)
 {
 	struct reading r = { .wants_failures = true };
-	struct listeners listeners = { 0 };
+	struct listeners listeners = {};
 	struct error err;
 	if (data_plane_has_failures(t->dp) && read_all(t->dp, &r) != 0)
 		return;
@@ -144,7 +144,7 @@ void traffic_control_tend(struct traffic_control *t, struct ejections *ejections
 void traffic_control_fill(const struct traffic_control *t, struct node_status *status)
 {
 	struct reading r = { .vip = status->arrivals_of };
-	if (status->traffic_ask == NULL || read_all(t->dp, &r) != 0)
+	if (status->traffic_ask == nullptr || read_all(t->dp, &r) != 0)
 		return;
 	status->traffic = traffic_page_select(status->traffic_ask, r.rows, r.n);
 	status->arrivals.vip = r.vip;

@@ -35,7 +35,7 @@ static bool has_socket(const struct tcp_sockets *sorted, const struct shared_tup
 		return false;
 	memcpy(&key.local, &t->local, sizeof key.local);
 	memcpy(&key.remote, &t->remote, sizeof key.remote);
-	return bsearch(&key, sorted->items, sorted->n, sizeof key, compare_sockets) != NULL;
+	return bsearch(&key, sorted->items, sorted->n, sizeof key, compare_sockets) != nullptr;
 }
 
 // The machine may know its own call as one from the VIP (core/path/network/self_source.h).
@@ -71,10 +71,10 @@ void steered_restore_flows_with(struct filter_set *s, const struct node_config *
 // Without this, the server of such a connection could not send until its client does.
 static void restore_callers(const struct filter_set *s, const struct node_config *node, const struct flow_table *flows)
 {
-	struct netlink *nl = NULL;
-	struct netlink_addr *own = NULL;
+	struct netlink *nl = nullptr;
+	struct netlink_addr *own = nullptr;
 	uint32_t n = 0;
-	struct error err = { 0 };
+	struct error err = {};
 	if (netlink_open(&nl, &err) != 0 || netlink_list_machine_addrs(nl, &own, &n, &err) != 0)
 		log_warn("addresses-unknown", "text=\"%s; the machine's calls to itself may pause\"", err.text);
 	netlink_close(nl);
@@ -89,7 +89,7 @@ static void restore_callers(const struct filter_set *s, const struct node_config
 		memcpy(&client, &t.remote, sizeof client);
 		if (ip_addr_equal(&client, &node->address.addr) || ip_addr_equal(&client, &node->address6.addr))
 			continue;
-		if (bsearch(&client, own, n, sizeof *own, ip_addr_compare_items) != NULL)
+		if (bsearch(&client, own, n, sizeof *own, ip_addr_compare_items) != nullptr)
 			reply_tables_restore_caller(&s->replies, &t, flow_entry_is_ip6(e));
 	}
 	memory_free(own);
@@ -98,8 +98,8 @@ static void restore_callers(const struct filter_set *s, const struct node_config
 void steered_restore_flows(struct filter_set *s, const struct node_config *node, const struct flow_table *flows)
 {
 	struct tcp_sockets unacknowledged;
-	struct error err = { 0 };
-	if (s == NULL || flows->n_flows == 0)
+	struct error err = {};
+	if (s == nullptr || flows->n_flows == 0)
 		return;
 	if (netlink_list_unacknowledged(&unacknowledged, &err) != 0)
 		log_warn("sockets-unknown", "text=\"%s; connections that are closing may lose their last segments\"", err.text);
@@ -129,8 +129,8 @@ struct ip_prefix *steered_list_addresses(const struct agent_config *c, uint32_t 
 {
 	const uint32_t n_max = c->n_dips + c->local_vias.n + c->local_locators.n + 2 * c->n_moves + c->wholes.n + 2;
 	struct listing l = { .handles = c->handles, .items = memory_array(n_max, sizeof *l.items) };
-	if (l.items == NULL)
-		return NULL;
+	if (l.items == nullptr)
+		return nullptr;
 	for (uint32_t i = 0; i < c->n_dips; i++)
 		l.items[l.n++] = (struct ip_prefix){ c->dips[i].dip, ip_addr_is_v4(&c->dips[i].dip) ? 32 : 128 };
 	for (uint32_t i = 0; i <= c->local_vias.mask; i++)
@@ -155,7 +155,7 @@ static int set_addresses(struct shared_uplink *u, const struct agent_config *c)
 {
 	uint32_t n;
 	struct ip_prefix *prefixes = steered_list_addresses(c, &n);
-	if (prefixes == NULL)
+	if (prefixes == nullptr)
 		return ERR_NO_MEMORY;
 	shared_uplink_set_addresses(u, prefixes, n);
 	memory_free(prefixes);
@@ -164,13 +164,13 @@ static int set_addresses(struct shared_uplink *u, const struct agent_config *c)
 
 static bool is_direct(const struct vip_config *vip)
 {
-	return vip != NULL && vip->vm.is_direct;
+	return vip != nullptr && vip->vm.is_direct;
 }
 
 int steered_follow(struct shared_uplink *u, const struct store *store, const struct agent_config *config,
                    const struct config_change *change, bool has_vms)
 {
-	if (u == NULL)
+	if (u == nullptr)
 		return 0;
 	for (uint32_t i = 0; !change->is_all && i < change->n_vips; i++) {
 		const struct changed_vip *vip = &change->vips[i];

@@ -15,7 +15,7 @@
 
 static bool is_of(const char *tenant, struct export_extent extent)
 {
-	return extent.tenant == NULL || strcmp(tenant, extent.tenant) == 0;
+	return extent.tenant == nullptr || strcmp(tenant, extent.tenant) == 0;
 }
 
 // Returns the documents of one kind by the names of their files. No name has an "@".
@@ -27,11 +27,11 @@ static json_t *make_documents(const struct store *state, const struct config_kin
 	for (uint32_t i = 0; i < objects->n; i++) {
 		char name[CONFIG_NAME_BYTES + 16];
 		const char *owner = config_kind_tenant(k->kind, store_at(objects, i));
-		if (owner == NULL ? !extent.has_pools : !is_of(owner, extent))
+		if (owner == nullptr ? !extent.has_pools : !is_of(owner, extent))
 			continue;
 		json_t *document = k->make(store_at(objects, i));
-		(void)text_format(name, sizeof name, "%s-%s%s%s.json", noun, json_get_text(document, noun),
-		                  owner != NULL ? "@" : "", owner != NULL ? owner : "");
+		text_format(name, sizeof name, "%s-%s%s%s.json", noun, json_get_text(document, noun),
+		            owner != nullptr ? "@" : "", owner != nullptr ? owner : "");
 		json_object_set_new(files, name, document);
 	}
 	return files;
@@ -47,7 +47,7 @@ static void put_list(json_t *document, const char *key, json_t *files)
 {
 	if (json_object_size(files) > 0)
 		json_object_set_new(document, key, json_array());
-	for (void *at = json_object_iter(files); at != NULL; at = json_object_iter_next(files, at))
+	for (void *at = json_object_iter(files); at != nullptr; at = json_object_iter_next(files, at))
 		json_array_append(json_object_get(document, key), json_object_iter_value(at));
 	json_decref(files);
 }
@@ -56,7 +56,7 @@ json_t *config_set_make(const struct store *state, struct export_extent extent)
 {
 	json_t *document = json_object();
 	json_t *vips = json_array();
-	if (state->has_settings && extent.tenant == NULL)
+	if (state->has_settings && extent.tenant == nullptr)
 		json_object_set_new(document, "settings", settings_json_make_whole(state, SETTINGS_FOR_FILE));
 	for (uint32_t i = 0; i < state->vips.n; i++)
 		if (is_of(store_vip(state, i)->tenant, extent))
@@ -84,7 +84,7 @@ struct export
 
 static const char *hide(const char *name, char buf[FILE_NAME_BYTES])
 {
-	(void)text_format(buf, FILE_NAME_BYTES, ".%s.new", name);
+	text_format(buf, FILE_NAME_BYTES, ".%s.new", name);
 	return buf;
 }
 
@@ -102,10 +102,10 @@ static int write_hidden(const struct export *e, const char *name, json_t *docume
 	const bool is_named = json_object_set_new(e->names, name, json_true()) == 0 &&
 	                      text_format(path, sizeof path, "%s/%s", e->dir, hide(name, hidden));
 	const int fd = is_named ? new_file_create(path, 0666) : -1;
-	FILE *file = fd >= 0 ? fdopen(fd, "w") : NULL;
-	bool ok = file != NULL && json_dumpf(document, file, JSON_INDENT(2) | JSON_PRESERVE_ORDER) == 0;
+	FILE *file = fd >= 0 ? fdopen(fd, "w") : nullptr;
+	bool ok = file != nullptr && json_dumpf(document, file, JSON_INDENT(2) | JSON_PRESERVE_ORDER) == 0;
 	if (fd >= 0)
-		ok = (file != NULL ? fclose(file) : close(fd)) == 0 && ok;
+		ok = (file != nullptr ? fclose(file) : close(fd)) == 0 && ok;
 	json_decref(document);
 	return ok ? 0 : fail(e, name);
 }
@@ -118,17 +118,17 @@ static int write_all_hidden(const struct export *e, const struct store *state, s
 	json_t *files = json_object();
 	for (const struct config_kind *k = config_kinds; k < config_kinds + CONFIG_KINDS; k++)
 		json_object_update_new(files, make_documents(state, k, extent));
-	for (void *at = json_object_iter(files); code == 0 && at != NULL; at = json_object_iter_next(files, at))
+	for (void *at = json_object_iter(files); code == 0 && at != nullptr; at = json_object_iter_next(files, at))
 		code = write_hidden(e, json_object_iter_key(at), json_incref(json_object_iter_value(at)));
 	json_decref(files);
-	if (code == 0 && state->has_settings && extent.tenant == NULL)
+	if (code == 0 && state->has_settings && extent.tenant == nullptr)
 		code = write_hidden(e, "settings.json",
 		                    json_pack("{s:o}", "settings", settings_json_make_whole(state, SETTINGS_FOR_FILE)));
 	for (uint32_t i = 0; code == 0 && i < state->vips.n; i++) {
 		const struct vip_config *vip = store_vip(state, i);
 		const struct network *n = vip_network_lookup(state, vip);
-		(void)text_format(name, sizeof name, "vip-%s.json",
-		                  n != NULL ? network_format_dip(n, &vip->vip, true, text) : ip_addr_format(&vip->vip, text));
+		text_format(name, sizeof name, "vip-%s.json",
+		            n != nullptr ? network_format_dip(n, &vip->vip, true, text) : ip_addr_format(&vip->vip, text));
 		code = is_of(vip->tenant, extent) ? write_hidden(e, name, make_vip(state, vip)) : 0;
 	}
 	return code;
@@ -137,7 +137,7 @@ static int write_all_hidden(const struct export *e, const struct store *state, s
 static int check_other(const struct document_dir_entry *entry, const void *user, struct error *err)
 {
 	const struct export *e = user;
-	if (!entry->is_read || json_object_get(e->names, entry->name) != NULL)
+	if (!entry->is_read || json_object_get(e->names, entry->name) != nullptr)
 		return 0;
 	return error_set(err, ERR_CONFLICT,
 	                 "%.200s: holds %.80s, which is not part of this export, and `apply -f` would read it; remove it, "
@@ -151,7 +151,7 @@ static int rename_all(const struct export *e)
 	const int fd = openat(e->dir_fd, DOCUMENT_DIR_INCOMPLETE, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0666);
 	if (fd < 0 || close(fd) != 0 || syncfs(e->dir_fd) != 0)
 		return fail(e, DOCUMENT_DIR_INCOMPLETE);
-	for (void *at = json_object_iter(e->names); at != NULL; at = json_object_iter_next(e->names, at))
+	for (void *at = json_object_iter(e->names); at != nullptr; at = json_object_iter_next(e->names, at))
 		if (renameat(e->dir_fd, hide(json_object_iter_key(at), hidden), e->dir_fd, json_object_iter_key(at)) != 0)
 			return fail(e, json_object_iter_key(at));
 	return fsync(e->dir_fd) == 0 && unlinkat(e->dir_fd, DOCUMENT_DIR_INCOMPLETE, 0) == 0
@@ -173,7 +173,7 @@ int config_files_write(const struct store *state, struct export_extent extent, c
 		code = document_dir_visit(dir, check_other, &e, err);
 	if (code == 0)
 		code = rename_all(&e);
-	for (void *at = json_object_iter(e.names); code != 0 && at != NULL; at = json_object_iter_next(e.names, at))
+	for (void *at = json_object_iter(e.names); code != 0 && at != nullptr; at = json_object_iter_next(e.names, at))
 		(void)unlinkat(dir_fd, hide(json_object_iter_key(at), hidden), 0);
 	if (code != 0 && is_new)
 		(void)rmdir(dir);

@@ -20,7 +20,7 @@ struct fetch {
 
 int config_fetch_network_of(struct client *c, const struct vip_config *vip, struct store *state, struct error *err)
 {
-	if (vip == NULL || vip->network[0] == '\0' || vip_network_lookup(state, vip) != NULL)
+	if (vip == nullptr || vip->network[0] == '\0' || vip_network_lookup(state, vip) != nullptr)
 		return 0;
 	const struct ip_addr id = network_id(vip->tenant, vip->network);
 	return client_query_more(c, query_addr(OBJECT_NETWORK, QUERY_KEY, &id, 0), state, err);
@@ -44,8 +44,8 @@ static void add_key(struct fetch *f, const struct ip_addr *addr)
 
 static void add_dips(struct fetch *f, const struct vip_config *vip)
 {
-	struct addr_list dips = { 0 };
-	if (f->code == 0 && vip != NULL && addr_list_of_dips(vip, &dips) != 0)
+	struct addr_list dips = {};
+	if (f->code == 0 && vip != nullptr && addr_list_of_dips(vip, &dips) != 0)
 		f->code = error_set(f->err, ERR_NO_MEMORY, "out of memory");
 	for (uint32_t i = 0; i < dips.n; i++)
 		add_key(f, &dips.items[i]);
@@ -54,7 +54,7 @@ static void add_dips(struct fetch *f, const struct vip_config *vip)
 
 static void add_network(struct fetch *f, const struct vip_config *vip)
 {
-	if (vip == NULL || vip->network[0] == '\0')
+	if (vip == nullptr || vip->network[0] == '\0')
 		return;
 	const struct ip_addr id = network_id(vip->tenant, vip->network);
 	add_key(f, &id);
@@ -72,9 +72,9 @@ static void ask_keys(struct fetch *f, enum object_kind kind, uint32_t with)
 // Those of the keys, and those that --prune may delete.
 static void ask_documents(struct fetch *f, enum object_kind kind, const struct config_scope *scope)
 {
-	if (scope->prunes && kind == OBJECT_VIP && scope->owner != NULL) {
+	if (scope->prunes && kind == OBJECT_VIP && scope->owner != nullptr) {
 		ask(f, query_name(kind, QUERY_OWNER, scope->owner, WITH_HISTORY));
-	} else if (scope->prunes && scope->tenant == NULL) {
+	} else if (scope->prunes && scope->tenant == nullptr) {
 		f->keys.n = 0;
 		ask(f, query_all(kind, WITH_HISTORY));
 	} else if (scope->prunes) {
@@ -121,11 +121,11 @@ int config_fetch_effects(struct client *c, const struct change_list *changes, st
 		if (change->key.kind != OBJECT_VIP)
 			continue;
 		const struct vip_history *h = store_lookup_history(state, &change->key.addr);
-		struct history_walk walk = { 0 };
-		for (const struct ip_addr *dip; h != NULL && (dip = vip_history_next_dip(h, &walk)) != NULL;)
+		struct history_walk walk = {};
+		for (const struct ip_addr *dip; h != nullptr && (dip = vip_history_next_dip(h, &walk)) != nullptr;)
 			add_key(&f, dip);
 		add_dips(&f, store_lookup_vip(state, &change->key.addr));
-		add_dips(&f, change->is_delete ? NULL : change->vip);
+		add_dips(&f, change->is_delete ? nullptr : change->vip);
 	}
 	ask_keys(&f, OBJECT_DIP, WITH_POLICY);
 	for (uint32_t i = 0; i < changes->n; i++) {
@@ -134,7 +134,7 @@ int config_fetch_effects(struct client *c, const struct change_list *changes, st
 		     k++) {
 			const char *peer = change->group->rules[k].group;
 			const struct ip_addr id = security_group_id(change->group->tenant, peer);
-			if (peer[0] != '\0' && store_lookup_group(state, &id) == NULL)
+			if (peer[0] != '\0' && store_lookup_group(state, &id) == nullptr)
 				add_key(&f, &id);
 		}
 	}
@@ -143,7 +143,7 @@ int config_fetch_effects(struct client *c, const struct change_list *changes, st
 		if (change->key.kind != OBJECT_VIP)
 			continue;
 		add_network(&f, store_lookup_vip(state, &change->key.addr));
-		add_network(&f, change->is_delete ? NULL : change->vip);
+		add_network(&f, change->is_delete ? nullptr : change->vip);
 	}
 	ask_keys(&f, OBJECT_NETWORK, 0);
 	return f.code;
@@ -159,7 +159,7 @@ int config_fetch_pools(struct client *c, const struct change_list *changes, stru
 		const struct ip_addr id = vip_name_id(change->vip->tenant, change->vip->name);
 		if (change->vip->name[0] != '\0')
 			add_key(&f, &id);
-		if (store_lookup_vip(state, &change->key.addr) == NULL)
+		if (store_lookup_vip(state, &change->key.addr) == nullptr)
 			add_key(&f, &change->key.addr);
 	}
 	// No id is an address, so each selector finds only what is meant for it.
@@ -179,7 +179,7 @@ int config_fetch_members(struct client *c, const struct change_list *changes, st
 	struct fetch f = { .client = c, .state = state, .err = err };
 	for (uint32_t i = 0; i < changes->n; i++)
 		if (changes->items[i].key.kind == OBJECT_GROUP &&
-		    store_lookup_group(state, &changes->items[i].key.addr) != NULL)
+		    store_lookup_group(state, &changes->items[i].key.addr) != nullptr)
 			add_key(&f, &changes->items[i].key.addr);
 	if (f.keys.n > CONFIG_FETCH_CHANGES_MAX)
 		ask(&f, query_all(OBJECT_DIP, WITH_POLICY | WITH_GROUPS));
@@ -191,7 +191,7 @@ int config_fetch_members(struct client *c, const struct change_list *changes, st
 
 static void ask_conflicts_of_vip(struct fetch *f, const struct vip_config *vip)
 {
-	if (store_lookup_vip(f->state, &vip->vip) == NULL) {
+	if (store_lookup_vip(f->state, &vip->vip) == nullptr) {
 		ask(f, query_addr(OBJECT_DIP, QUERY_KEY, &vip->vip, 0));
 		ask(f, query_addr(OBJECT_VIP, QUERY_DIP, &vip->vip, 0));
 		ask(f, query_addr(OBJECT_HOST, QUERY_OUTSIDE, &vip->vip, 0));
@@ -210,7 +210,7 @@ int config_fetch_conflicts(struct client *c, const struct change_list *changes, 
 		const struct change *change = &changes->items[i];
 		if (change->key.kind == OBJECT_VIP && !change->is_delete)
 			ask_conflicts_of_vip(&f, change->vip);
-		else if (change->key.kind == OBJECT_GROUP && store_lookup_group(state, &change->key.addr) != NULL)
+		else if (change->key.kind == OBJECT_GROUP && store_lookup_group(state, &change->key.addr) != nullptr)
 			ask(&f, query_addr(OBJECT_DIP, QUERY_GROUP, &change->key.addr, WITH_POLICY | WITH_GROUPS));
 		else if (change->key.kind == OBJECT_GROUP && !change->is_delete)
 			ask(&f, query_name(OBJECT_GROUP, QUERY_TENANT, change->group->tenant, 0));
@@ -236,7 +236,7 @@ static bool passes(const struct cluster_reply *reply, const char *counter, uint6
 static bool may_pass_limit(struct client *c, const struct tenant_usage *growth)
 {
 	struct message m;
-	struct error err = { 0 };
+	struct error err = {};
 	if (client_request(c, &(struct message){ .type = MESSAGE_CLUSTER_REQUEST }, MESSAGE_CLUSTER_REPLY, &m, &err) != 0)
 		return true;
 	const bool may_pass =
@@ -250,7 +250,7 @@ static bool may_pass_limit(struct client *c, const struct tenant_usage *growth)
 
 bool config_fetch_needs_all(struct client *c, const struct change_list *changes, const struct store *state)
 {
-	struct tenant_usage growth = { 0 };
+	struct tenant_usage growth = {};
 	for (uint32_t i = 0; i < changes->n; i++) {
 		const struct change *change = &changes->items[i];
 		const enum object_kind kind = change->key.kind;
@@ -260,7 +260,7 @@ bool config_fetch_needs_all(struct client *c, const struct change_list *changes,
 		if (kind == OBJECT_SETTINGS || kind == OBJECT_POOL)
 			continue;
 		const void *old = store_lookup(state, &change->key);
-		if (old != NULL)
+		if (old != nullptr)
 			tenant_usage_add(&growth, kind, old, -1);
 		if (!change->is_delete)
 			tenant_usage_add(&growth, kind, change->owned, 1);

@@ -47,7 +47,7 @@ static bool is_pool_stored(const void *document, const void *stored)
 
 static const char *format_pool(const void *pool, char buf[CONFIG_NAME_BYTES])
 {
-	(void)text_copy(buf, CONFIG_NAME_BYTES, ((const struct pool *)pool)->name);
+	text_copy(buf, CONFIG_NAME_BYTES, ((const struct pool *)pool)->name);
 	return buf;
 }
 
@@ -62,12 +62,12 @@ const struct config_kind *config_kind_of(enum object_kind kind)
 	for (const struct config_kind *k = config_kinds; k < config_kinds + CONFIG_KINDS; k++)
 		if (k->kind == kind)
 			return k;
-	return NULL;
+	return nullptr;
 }
 
 const char *config_kind_tenant(enum object_kind kind, const void *object)
 {
 	if (kind == OBJECT_GROUP)
 		return ((const struct security_group *)object)->tenant;
-	return kind == OBJECT_NETWORK ? ((const struct network *)object)->tenant : NULL;
+	return kind == OBJECT_NETWORK ? ((const struct network *)object)->tenant : nullptr;
 }

@@ -26,7 +26,7 @@ static size_t read_word(const char *text, size_t n, size_t i, struct word *ret_w
 	if (first == '#') {
 		const char *line_end = memchr(text + i, '\n', n - i);
 		*ret_word = (struct word){ text + i, 0, false };
-		return line_end != NULL ? (size_t)(line_end - text) : n;
+		return line_end != nullptr ? (size_t)(line_end - text) : n;
 	}
 	if (first == '"' || first == '\'') {
 		while (end < n && text[end] != first)

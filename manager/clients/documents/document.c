@@ -11,7 +11,7 @@
 static bool ends_with(const char *name, const char *suffix)
 {
 	const char *dot = strrchr(name, '.');
-	return dot != NULL && strcmp(dot, suffix) == 0;
+	return dot != nullptr && strcmp(dot, suffix) == 0;
 }
 
 bool document_has_yaml_suffix(const char *name)
@@ -30,7 +30,7 @@ static bool is_yaml(const char *text, size_t n, const char *name)
 	size_t i = 0;
 	while (i < n && (text[i] == ' ' || text[i] == '\t' || text[i] == '\r' || text[i] == '\n'))
 		i++;
-	return document_has_yaml_suffix(name) || (i < n && strchr("{[/", text[i]) == NULL);
+	return document_has_yaml_suffix(name) || (i < n && strchr("{[/", text[i]) == nullptr);
 }
 
 // `cat` leaves such a mark when it joins files. The parsers would blame the text behind it.
@@ -67,7 +67,7 @@ int document_parse(const char *text, size_t n, const char *name, document_fn tak
 {
 	if (is_yaml(text, n, name))
 		return yaml_tree_parse(text, n, false, take_whole, &(struct whole){ take, user }, err);
-	json_t *root = NULL;
+	json_t *root = nullptr;
 	int code = json_read_text(text, n, &root, err);
 	if (code == 0)
 		code = take(root, user, err);

@@ -1,5 +1,6 @@
 #include "manager/clients/documents/document_diff.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,9 +12,9 @@
 const char *document_item_label(const json_t *item)
 {
 	static const char *const fields[] = { "name", "dip", "prefix", "by" };
-	if (json_object_get(item, "direction") != NULL) // many rules of a security group may have one prefix
-		return NULL;
-	for (size_t i = 0; i < sizeof fields / sizeof *fields; i++)
+	if (json_object_get(item, "direction") != nullptr) // many rules of a security group may have one prefix
+		return nullptr;
+	for (size_t i = 0; i < countof(fields); i++)
 		if (json_is_string(json_object_get(item, fields[i])))
 			return json_get_text(item, fields[i]);
 	return json_string_value(item);
@@ -26,7 +27,7 @@ static void compare_objects(json_t *changes, const char *path, json_t *from, jso
 	json_t *keys = json_object();
 	json_object_update(keys, from);
 	json_object_update(keys, to);
-	for (void *at = json_object_iter(keys); at != NULL; at = json_object_iter_next(keys, at)) {
+	for (void *at = json_object_iter(keys); at != nullptr; at = json_object_iter_next(keys, at)) {
 		const char *key = json_object_iter_key(at);
 		char inner[PATH_BYTES] = "";
 		prose_append(inner, sizeof inner, "%s%s%s", path, path[0] != '\0' ? "." : "", key);
@@ -43,10 +44,10 @@ static json_t *index_items(const json_t *list)
 	for (size_t i = 0; i < json_array_size(list); i++) {
 		const json_t *item = json_array_get(list, i);
 		const char *label = document_item_label(item);
-		char *text = label == NULL ? json_dumps(item, JSON_COMPACT | JSON_SORT_KEYS | JSON_ENCODE_ANY) : NULL;
-		json_t *key = json_string(label != NULL ? label : text);
+		char *text = label == nullptr ? json_dumps(item, JSON_COMPACT | JSON_SORT_KEYS | JSON_ENCODE_ANY) : nullptr;
+		json_t *key = json_string(label != nullptr ? label : text);
 		free(text);
-		while (json_object_get(indexes, json_string_value(key)) != NULL) {
+		while (json_object_get(indexes, json_string_value(key)) != nullptr) {
 			json_t *longer = json_sprintf("%s\n", json_string_value(key));
 			json_decref(key);
 			key = longer;
@@ -60,7 +61,7 @@ static json_t *index_items(const json_t *list)
 static json_t *lookup_item(const json_t *list, const json_t *indexes, const char *identity)
 {
 	const json_t *index = json_object_get(indexes, identity);
-	return index != NULL ? json_array_get(list, (size_t)json_integer_value(index)) : NULL;
+	return index != nullptr ? json_array_get(list, (size_t)json_integer_value(index)) : nullptr;
 }
 
 static void compare_lists(json_t *changes, const char *path, json_t *from, json_t *to)
@@ -69,13 +70,13 @@ static void compare_lists(json_t *changes, const char *path, json_t *from, json_
 	json_t *now = index_items(to);
 	json_t *all = json_copy(old);
 	json_object_update(all, now);
-	for (void *at = json_object_iter(all); at != NULL; at = json_object_iter_next(all, at)) {
+	for (void *at = json_object_iter(all); at != nullptr; at = json_object_iter_next(all, at)) {
 		const char *identity = json_object_iter_key(at);
 		json_t *before = lookup_item(from, old, identity);
 		json_t *after = lookup_item(to, now, identity);
-		const char *label = document_item_label(after != NULL ? after : before);
+		const char *label = document_item_label(after != nullptr ? after : before);
 		char inner[PATH_BYTES] = "";
-		if (label != NULL && strcmp(label, identity) == 0)
+		if (label != nullptr && strcmp(label, identity) == 0)
 			prose_append(inner, sizeof inner, "%s[%s]", path, label);
 		else
 			prose_append(inner, sizeof inner, "%s[%d]", path, (int)json_integer_value(json_object_iter_value(at)));
@@ -89,9 +90,9 @@ static void compare_lists(json_t *changes, const char *path, json_t *from, json_
 // An object that comes or goes is shown field by field, unless it is an item of a list.
 static bool is_compared_by_fields(const char *path, const json_t *from, const json_t *to)
 {
-	if (from != NULL && to != NULL)
+	if (from != nullptr && to != nullptr)
 		return json_is_object(from) && json_is_object(to);
-	return json_is_object(from != NULL ? from : to) && (path[0] == '\0' || path[strlen(path) - 1] != ']');
+	return json_is_object(from != nullptr ? from : to) && (path[0] == '\0' || path[strlen(path) - 1] != ']');
 }
 
 static void compare_values(json_t *changes, const char *path, json_t *from, json_t *to)
@@ -115,8 +116,8 @@ json_t *document_diff(const json_t *from, const json_t *to)
 
 static void append_value(char *buf, const char *before, const json_t *value)
 {
-	char *text = json_is_string(value) ? NULL : json_dumps(value, JSON_COMPACT | JSON_ENCODE_ANY);
-	prose_append(buf, DOCUMENT_CHANGE_BYTES, "%s%s", before, text != NULL ? text : json_string_value(value));
+	char *text = json_is_string(value) ? nullptr : json_dumps(value, JSON_COMPACT | JSON_ENCODE_ANY);
+	prose_append(buf, DOCUMENT_CHANGE_BYTES, "%s%s", before, text != nullptr ? text : json_string_value(value));
 	free(text);
 }
 
@@ -126,16 +127,16 @@ const char *document_format_change(const json_t *change, char buf[DOCUMENT_CHANG
 	const json_t *from = json_given(change, "from");
 	const json_t *to = json_given(change, "to");
 	buf[0] = '\0';
-	if (from != NULL && to != NULL) {
+	if (from != nullptr && to != nullptr) {
 		prose_append(buf, DOCUMENT_CHANGE_BYTES, "%s", path);
 		append_value(buf, ": ", from);
 		append_value(buf, " -> ", to);
 		return buf;
 	}
-	const json_t *value = to != NULL ? to : from;
-	prose_append(buf, DOCUMENT_CHANGE_BYTES, "%c %s", to != NULL ? '+' : '-', path);
+	const json_t *value = to != nullptr ? to : from;
+	prose_append(buf, DOCUMENT_CHANGE_BYTES, "%c %s", to != nullptr ? '+' : '-', path);
 	const bool is_in_path = json_is_string(value) && path[0] != '\0' && path[strlen(path) - 1] == ']';
-	if (value != NULL && !is_in_path)
+	if (value != nullptr && !is_in_path)
 		append_value(buf, ": ", value);
 	return buf;
 }

@@ -23,7 +23,7 @@ enum { TREE_ENTRIES_MAX = 10000, TREE_LEVELS_MAX = 16, SMALL_FILE_BYTES = 16384 
 static enum file_kind kind_of_yaml(const char *path, const char *name)
 {
 	struct stat info;
-	struct error err = { 0 };
+	struct error err = {};
 	char *text;
 	size_t n;
 	if (strncmp(name, "settings.", 9) == 0 || stat(path, &info) != 0 || !S_ISREG(info.st_mode) ||
@@ -36,7 +36,7 @@ static enum file_kind kind_of_yaml(const char *path, const char *name)
 
 static enum file_kind kind_of_other(const char *path, const char *name)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	char *bytes;
 	size_t n;
 	if (input_file_read(path, LIMIT_CONFIG_SET_BYTES, &bytes, &n, &err) != 0)
@@ -58,7 +58,7 @@ static void count_file(const char *path, bool may_be_foreign, struct census *cen
 	char *text;
 	size_t n;
 	if (stat(path, &info) != 0 || !S_ISREG(info.st_mode) ||
-	    input_file_read_text(path, LIMIT_CONFIG_SET_BYTES, &text, &n, NULL) != 0)
+	    input_file_read_text(path, LIMIT_CONFIG_SET_BYTES, &text, &n, nullptr) != 0)
 		return;
 	census_add(census, text, n, may_be_foreign);
 	memory_free(text);
@@ -73,7 +73,7 @@ static bool count_small_file(DIR *dir, const struct dirent *e, struct census *ce
 		return false;
 	const ssize_t n = read(fd, text, sizeof text);
 	close(fd);
-	if (n <= 0 || n == SMALL_FILE_BYTES || (unsigned char)text[0] > '~' || memchr(text, '\0', (size_t)n) != NULL)
+	if (n <= 0 || n == SMALL_FILE_BYTES || (unsigned char)text[0] > '~' || memchr(text, '\0', (size_t)n) != nullptr)
 		return false;
 	census_add(census, text, (size_t)n, document_has_yaml_suffix(e->d_name));
 	return true;
@@ -83,17 +83,17 @@ int document_dir_count(const char *path, struct census *census, bool is_new_clus
 {
 	char file[PATH_MAX];
 	DIR *dir = opendir(path);
-	if (dir == NULL) {
+	if (dir == nullptr) {
 		count_file(path, false, census);
 		return census_check(census, is_new_cluster, err);
 	}
 	int code = 0;
 	uint32_t n = 0;
-	for (const struct dirent *e; code == 0 && (e = readdir(dir)) != NULL;)
+	for (const struct dirent *e; code == 0 && (e = readdir(dir)) != nullptr;)
 		if (is_visible(e) && ++n > DOCUMENT_DIR_ENTRIES_MAX)
 			code = error_set(err, ERR_LIMIT, "the directory has more than %d entries", DOCUMENT_DIR_ENTRIES_MAX);
 	rewinddir(dir);
-	for (const struct dirent *e; code == 0 && (e = readdir(dir)) != NULL;) {
+	for (const struct dirent *e; code == 0 && (e = readdir(dir)) != nullptr;) {
 		if (is_visible(e) && document_has_suffix(e->d_name) && !count_small_file(dir, e, census) &&
 		    text_format(file, sizeof file, "%s/%s", path, e->d_name))
 			count_file(file, document_has_yaml_suffix(e->d_name), census);
@@ -129,7 +129,7 @@ int document_dir_visit(const char *dir, document_dir_fn visit, const void *user,
 static bool may_be_document(const FTSENT *e)
 {
 	const char *slash = strrchr(e->fts_path, '/');
-	const char *name = slash != NULL ? slash + 1 : e->fts_path;
+	const char *name = slash != nullptr ? slash + 1 : e->fts_path;
 	if (e->fts_info == FTS_D || e->fts_info == FTS_DP || e->fts_info == FTS_DC)
 		return e->fts_level >= TREE_LEVELS_MAX;
 	if (e->fts_info != FTS_F) // a link that leads nowhere, a pipe, a directory that cannot be read
@@ -139,14 +139,14 @@ static bool may_be_document(const FTSENT *e)
 
 bool document_dir_may_hold_document(const char *path)
 {
-	char *const roots[] = { (char *)path, NULL };
-	FTS *tree = fts_open(roots, FTS_LOGICAL | FTS_NOCHDIR, NULL);
-	if (tree == NULL)
+	char *const roots[] = { (char *)path, nullptr };
+	FTS *tree = fts_open(roots, FTS_LOGICAL | FTS_NOCHDIR, nullptr);
+	if (tree == nullptr)
 		return true;
 	bool may_hold = false;
 	for (uint32_t n = 0; !may_hold; n++) {
 		FTSENT *e = fts_read(tree);
-		if (e == NULL) {
+		if (e == nullptr) {
 			may_hold = errno != 0;
 			break;
 		}

@@ -44,19 +44,19 @@ static bool lists_objects(const json_t *schema)
 
 static bool is_map(const json_t *schema)
 {
-	return json_object_get(schema, "additionalProperties") != NULL;
+	return json_object_get(schema, "additionalProperties") != nullptr;
 }
 
 // Returns the name of the only list of objects whose items have this field, or NULL.
 static const char *find_list_with(const json_t *schema, const char *field)
 {
-	const char *found = NULL;
+	const char *found = nullptr;
 	json_t *fields = json_object_get(schema, "properties");
-	for (void *at = json_object_iter(fields); at != NULL; at = json_object_iter_next(fields, at)) {
-		if (schema_of_field(json_object_get(json_object_iter_value(at), "items"), field) == NULL)
+	for (void *at = json_object_iter(fields); at != nullptr; at = json_object_iter_next(fields, at)) {
+		if (schema_of_field(json_object_get(json_object_iter_value(at), "items"), field) == nullptr)
 			continue;
-		if (found != NULL)
-			return NULL;
+		if (found != nullptr)
+			return nullptr;
 		found = json_object_iter_key(at);
 	}
 	return found;
@@ -66,11 +66,11 @@ static int refuse_field(const struct assignment *a, const json_t *schema, const 
 {
 	char known[ERROR_TEXT_BYTES] = "";
 	json_t *fields = json_object_get(schema, "properties");
-	for (void *at = json_object_iter(fields); at != NULL; at = json_object_iter_next(fields, at)) {
+	for (void *at = json_object_iter(fields); at != nullptr; at = json_object_iter_next(fields, at)) {
 		const char *name = json_object_iter_key(at);
 		if (text_is_like(field, name))
 			return refuse(a, "there is no field \"%.60s\"; did you mean %s?", field, name);
-		if (schema_of_field(json_object_iter_value(at), field) != NULL)
+		if (schema_of_field(json_object_iter_value(at), field) != nullptr)
 			return refuse(a, "there is no field \"%.60s\" here; did you mean %s.%s?", field, name, field);
 		prose_append(known, sizeof known, "%s%s", known[0] != '\0' ? ", " : "", name);
 	}
@@ -83,7 +83,7 @@ static int refuse_field(const struct assignment *a, const json_t *schema, const 
 
 static bool means_removal(const struct assignment *a, const json_t *schema)
 {
-	const bool takes_any_text = has_type(schema, "string") && json_object_get(schema, "enum") == NULL;
+	const bool takes_any_text = has_type(schema, "string") && json_object_get(schema, "enum") == nullptr;
 	if (a->sign != '=')
 		return false;
 	return strcmp(a->text, "-") == 0 || (strcmp(a->text, "default") == 0 && !takes_any_text);
@@ -92,8 +92,8 @@ static bool means_removal(const struct assignment *a, const json_t *schema)
 // A word that is no JSON stays a text, so that the document's reader names what it expects.
 static json_t *parse_scalar(const json_t *schema, const char *text)
 {
-	json_t *value = json_loads(text, JSON_DECODE_ANY, NULL);
-	if (value != NULL && !json_is_null(value) && (json_is_string(value) || !has_type(schema, "string")))
+	json_t *value = json_loads(text, JSON_DECODE_ANY, nullptr);
+	if (value != nullptr && !json_is_null(value) && (json_is_string(value) || !has_type(schema, "string")))
 		return value;
 	json_decref(value);
 	return json_string(text);
@@ -101,7 +101,7 @@ static json_t *parse_scalar(const json_t *schema, const char *text)
 
 static json_t *parse_structure(const struct assignment *a)
 {
-	json_t *value = NULL;
+	json_t *value = nullptr;
 	if (yaml_tree_read(a->text, strlen(a->text), &value, a->err) != 0)
 		error_prefix(a->err, "%.120s: ", a->path);
 	return value;
@@ -113,8 +113,8 @@ static json_t *parse_object(const struct assignment *a, const json_t *schema)
 		return parse_structure(a);
 	const char *field = json_object_iter_key(json_object_iter(json_object_get(schema, "properties")));
 	refuse(a, "has fields of its own; set one, like %.120s.%s=VALUE, or give a JSON object in quotes", a->path,
-	       field != NULL ? field : "KEY");
-	return NULL;
+	       field != nullptr ? field : "KEY");
+	return nullptr;
 }
 
 // Returns the items that the assignment gives for a list. `-=` takes labels, which stay strings.
@@ -124,20 +124,20 @@ static json_t *parse_items(const struct assignment *a, const json_t *schema, con
 		return json_array();
 	if (lists_objects(schema) && (a->text[0] == '{' || a->text[0] == '[')) {
 		json_t *value = parse_structure(a);
-		return value == NULL || json_is_array(value) ? value : json_pack("[o]", value);
+		return value == nullptr || json_is_array(value) ? value : json_pack("[o]", value);
 	}
 	if (list_check_complete(a->text, a->err) != 0) {
 		error_prefix(a->err, "%.120s: ", a->path);
-		return NULL;
+		return nullptr;
 	}
 	json_t *items = json_array();
 	for (struct list_reader l = { .rest = a->text, .has_ranges = true }; a->err->code == 0 && list_next(&l);) {
-		json_t *item = NULL;
-		if (!lists_objects(schema) && a->editor->respell != NULL)
+		json_t *item = nullptr;
+		if (!lists_objects(schema) && a->editor->respell != nullptr)
 			item = a->editor->respell(a->editor->user, field, l.item, a->err);
 		else if (!lists_objects(schema) || a->sign == '-')
 			item = json_string(l.item);
-		else if (a->editor->make_item != NULL)
+		else if (a->editor->make_item != nullptr)
 			item = a->editor->make_item(field, present, l.item, a->err);
 		if (a->err->code != 0)
 			error_prefix(a->err, "%.120s: ", a->path);
@@ -147,7 +147,7 @@ static json_t *parse_items(const struct assignment *a, const json_t *schema, con
 	if (a->err->code == 0)
 		return items;
 	json_decref(items);
-	return NULL;
+	return nullptr;
 }
 
 // ---- Lists ----
@@ -157,10 +157,10 @@ static bool is_same_word(const char *a, const char *b)
 {
 	struct ip_prefix x;
 	struct ip_prefix y;
-	if (typed_prefix_parse_any(a, &x, NULL) == 0 && typed_prefix_parse_any(b, &y, NULL) == 0)
+	if (typed_prefix_parse_any(a, &x, nullptr) == 0 && typed_prefix_parse_any(b, &y, nullptr) == 0)
 		return ip_prefix_compare(&x, &y) == 0;
 	struct addr_range ranges[2];
-	struct error ignored = { 0 };
+	struct error ignored = {};
 	if (addr_range_parse(a, &ranges[0], &ignored) == 0 && addr_range_parse(b, &ranges[1], &ignored) == 0)
 		return memcmp(&ranges[0], &ranges[1], sizeof *ranges) == 0;
 	return strcmp(a, b) == 0;
@@ -170,10 +170,9 @@ static bool is_same_word(const char *a, const char *b)
 static bool has_port(const json_t *item, const char *choice)
 {
 	char port[32];
-	if (json_given(item, "port") == NULL || json_given(item, "protocol") == NULL)
+	if (json_given(item, "port") == nullptr || json_given(item, "protocol") == nullptr)
 		return false;
-	(void)text_format(port, sizeof port, "%u/%s", (unsigned)json_get_number(item, "port"),
-	                  json_get_text(item, "protocol"));
+	text_format(port, sizeof port, "%u/%s", (unsigned)json_get_number(item, "port"), json_get_text(item, "protocol"));
 	const size_t n = strlen(choice);
 	return strncmp(port, choice, n) == 0 && (port[n] == '\0' || port[n] == '/');
 }
@@ -183,9 +182,9 @@ static bool is_chosen(const json_t *list, size_t i, const char *choice)
 	uint64_t index;
 	const json_t *item = json_array_get(list, i);
 	const char *label = document_item_label(item);
-	if (label != NULL && is_same_word(label, choice))
+	if (label != nullptr && is_same_word(label, choice))
 		return true;
-	if (json_is_object(item) && quantity_parse(choice, UNIT_PLAIN, 0, json_array_size(list) - 1, &index, NULL) == 0)
+	if (json_is_object(item) && quantity_parse(choice, UNIT_PLAIN, 0, json_array_size(list) - 1, &index, nullptr) == 0)
 		return i == index;
 	return has_port(item, choice);
 }
@@ -233,7 +232,7 @@ static int assign_list(const struct assignment *a, json_t *object, const json_t 
 {
 	json_t *present = json_object_get(object, field);
 	json_t *items = parse_items(a, schema, field, present);
-	if (items == NULL)
+	if (items == nullptr)
 		return ERR_INVALID;
 	if (json_array_size(items) > ITEMS_MAX) {
 		json_decref(items);
@@ -245,7 +244,7 @@ static int assign_list(const struct assignment *a, json_t *object, const json_t 
 	else
 		add_items(list, items);
 	json_decref(items);
-	if (present == NULL && json_array_size(list) == 0)
+	if (present == nullptr && json_array_size(list) == 0)
 		json_decref(list);
 	else
 		json_object_set_new(object, field, list);
@@ -281,9 +280,9 @@ static const char *split_path(const char *path, char segment[PATH_BYTES])
 	const bool is_bracketed = path[0] == '[';
 	const size_t n = strcspn(path + is_bracketed, is_bracketed ? "]" : ".[");
 	const char *rest = path + is_bracketed + n;
-	(void)text_format(segment, PATH_BYTES, "%.*s", (int)n, path + is_bracketed);
+	text_format(segment, PATH_BYTES, "%.*s", (int)n, path + is_bracketed);
 	if (n == 0 || (is_bracketed && *rest++ != ']') || strcmp(rest, ".") == 0)
-		return NULL;
+		return nullptr;
 	return rest + (*rest == '.');
 }
 
@@ -296,7 +295,7 @@ static int refuse_choice(const struct assignment *a, const json_t *list, const c
 	refuse(a, "%s has no item or field \"%.60s\"; its items are", field, choice);
 	for (size_t i = 0; i < json_array_size(list); i++) {
 		const char *label = document_item_label(json_array_get(list, i));
-		if (label != NULL)
+		if (label != nullptr)
 			prose_append(a->err->text, sizeof a->err->text, " [%s]", label);
 		else
 			prose_append(a->err->text, sizeof a->err->text, " [%zu]", i);
@@ -318,11 +317,11 @@ static bool has_target(const struct assignment *a, const json_t *item, const cha
 	char segment[PATH_BYTES];
 	const char *rest = split_path(path, segment);
 	const json_t *value = json_given(item, segment);
-	if (rest[0] == '[' && split_path(rest, segment) != NULL)
+	if (rest[0] == '[' && split_path(rest, segment) != nullptr)
 		return has_choice(value, segment);
 	if (rest[0] == '\0')
 		return a->sign == '-' && has_choice(value, a->text);
-	return value != NULL;
+	return value != nullptr;
 }
 
 // A path like "probe.up" or "dips[10.1.1.11].weight" skips the items without its target, unless no item has it.
@@ -357,9 +356,9 @@ static int edit_items(const struct assignment *a, json_t *object, const json_t *
 	json_t *list = json_object_get(object, field);
 	const json_t *of_item = json_object_get(schema, "items");
 	const char *rest = split_path(path, choice);
-	if (rest == NULL)
+	if (rest == nullptr)
 		return refuse(a, "is not a path, like endpoints[http].probe.port");
-	if (json_array_size(list) > 0 && path[0] != '[' && schema_of_field(of_item, choice) != NULL)
+	if (json_array_size(list) > 0 && path[0] != '[' && schema_of_field(of_item, choice) != nullptr)
 		return edit_all_items(a, list, of_item, path);
 	json_t *before = json_copy(list);
 	size_t n_chosen = 0;
@@ -395,15 +394,15 @@ static int edit_object(const struct assignment *a, json_t *object, const json_t 
 	if (is_map(schema)) // a label's key may have dots
 		return assign(a, object, json_object_get(schema, "additionalProperties"), path);
 	const char *rest = split_path(path, field);
-	if (rest == NULL)
+	if (rest == nullptr)
 		return refuse(a, "is not a path, like endpoints[http].probe.port");
 	if (!has_type(schema, "object"))
 		return refuse(a, "goes on behind a value that has no fields");
 	const json_t *inner = schema_of_field(schema, field);
-	const char *list = inner == NULL ? find_list_with(schema, field) : NULL;
-	if (list != NULL)
+	const char *list = inner == nullptr ? find_list_with(schema, field) : nullptr;
+	if (list != nullptr)
 		return edit_items(a, object, schema_of_field(schema, list), list, path);
-	if (inner == NULL)
+	if (inner == nullptr)
 		return refuse_field(a, schema, field);
 	if (*rest == '\0')
 		return assign(a, object, inner, field);
@@ -417,10 +416,10 @@ int document_edit_apply(const struct document_editor *editor, json_t *document, 
 {
 	const char *equals = strchr(assignment, '=');
 	struct assignment a = { .editor = editor, .sign = '=', .err = err };
-	*err = (struct error){ 0 };
-	if (equals != NULL && equals > assignment && (equals[-1] == '+' || equals[-1] == '-'))
+	*err = (struct error){};
+	if (equals != nullptr && equals > assignment && (equals[-1] == '+' || equals[-1] == '-'))
 		a.sign = equals[-1];
-	const int n_path = equals != NULL ? (int)(equals - assignment) - (a.sign != '=') : 0;
+	const int n_path = equals != nullptr ? (int)(equals - assignment) - (a.sign != '=') : 0;
 	if (n_path == 0 || !text_format(a.path, sizeof a.path, "%.*s", n_path, assignment))
 		return error_set(err, ERR_INVALID, "expected PATH=VALUE, PATH+=VALUE or PATH-=VALUE, got \"%.80s\"",
 		                 assignment);

@@ -15,18 +15,18 @@ static json_t *of_type(const char *type)
 
 static json_t *of_number(const struct field *f)
 {
-	return json_pack("{s:s, s:s*, s:I, s:I}", "type", "integer", "format", f->most > INT32_MAX ? "int64" : NULL,
-	                 "minimum", (json_int_t)(f->zero != NULL ? 0 : f->least), "maximum",
+	return json_pack("{s:s, s:s*, s:I, s:I}", "type", "integer", "format", f->most > INT32_MAX ? "int64" : nullptr,
+	                 "minimum", (json_int_t)(f->zero != nullptr ? 0 : f->least), "maximum",
 	                 (json_int_t)(f->most < INT64_MAX ? f->most : INT64_MAX));
 }
 
 static json_t *of_word(const struct field *f)
 {
 	json_t *words = json_array();
-	for (const struct field_word *word = f->words; word->text != NULL; word++)
+	for (const struct field_word *word = f->words; word->text != nullptr; word++)
 		json_array_append_new(words, json_string(word->text));
 	json_t *schema = json_pack("{s:s, s:o}", "type", "string", "enum", words);
-	return f->unit != NULL ? json_pack("{s:[o, o]}", "anyOf", schema, of_number(f)) : schema;
+	return f->unit != nullptr ? json_pack("{s:[o, o]}", "anyOf", schema, of_number(f)) : schema;
 }
 
 static json_t *of_list(const struct field *f)
@@ -59,14 +59,14 @@ static json_t *of_field(const struct field *f)
 	case FIELD_OWN:
 	case FIELD_UNKNOWN: break; // no document has them
 	}
-	return NULL;
+	return nullptr;
 }
 
 // The schema of the object that has this name within `parent`. The first call makes it.
 static json_t *within(json_t *parent, const char *name)
 {
 	json_t *properties = json_object_get(parent, "properties");
-	if (json_object_get(properties, name) == NULL)
+	if (json_object_get(properties, name) == nullptr)
 		json_object_set_new(properties, name, json_pack("{s:s, s:{}}", "type", "object", "properties"));
 	return json_object_get(properties, name);
 }
@@ -75,16 +75,16 @@ static json_t *within(json_t *parent, const char *name)
 static void add_field(json_t *parent, const struct field *f)
 {
 	json_t *schema = of_field(f);
-	json_t *object = f->group != NULL ? within(parent, f->group) : parent;
+	json_t *object = f->group != nullptr ? within(parent, f->group) : parent;
 	json_object_set_new(schema, "description", json_string(f->text));
-	if (f->example != NULL)
-		json_object_set_new(schema, "examples", json_pack("[o]", json_loads(f->example, JSON_DECODE_ANY, NULL)));
+	if (f->example != nullptr)
+		json_object_set_new(schema, "examples", json_pack("[o]", json_loads(f->example, JSON_DECODE_ANY, nullptr)));
 	json_t *property = json_pack("{s:{s:o}}", "properties", f->name, schema);
 	json_object_update_recursive(object, property);
 	json_decref(property);
-	if (!f->is_required || f->is_replaced != NULL || f->is_alternative)
+	if (!f->is_required || f->is_replaced != nullptr || f->is_alternative)
 		return;
-	if (json_object_get(object, "required") == NULL)
+	if (json_object_get(object, "required") == nullptr)
 		json_object_set_new(object, "required", json_array());
 	json_array_append_new(json_object_get(object, "required"), json_string(f->name));
 }
@@ -93,7 +93,7 @@ static json_t *of_record(const struct record *record)
 {
 	json_t *schema = json_pack("{s:s, s:{}}", "type", "object", "properties");
 	for (uint32_t i = 0; i < record->n_fields; i++)
-		if (record->fields[i].name != NULL)
+		if (record->fields[i].name != nullptr)
 			add_field(schema, &record->fields[i]);
 	return schema;
 }
@@ -121,7 +121,7 @@ static json_t *of_settings_input(void)
 {
 	json_t *schema = of_record(&settings_record);
 	for (const struct field *f = settings_record.fields; f < settings_record.fields + settings_record.n_fields; f++) {
-		if (f->name == NULL)
+		if (f->name == nullptr)
 			continue;
 		json_t *properties = json_object_get(within(schema, f->group), "properties");
 		json_t *property = json_object_get(properties, f->name);
@@ -129,7 +129,7 @@ static json_t *of_settings_input(void)
 			json_object_set_new(properties, f->name,
 			                    json_pack("{s:[O, {s:s, s:s}]}", "anyOf", property, "type", "string", "pattern",
 			                              "^" SETTINGS_DEFAULT_WORD "$"));
-		else if (field_word_parse(f->words, SETTINGS_DEFAULT_WORD) == NULL)
+		else if (field_word_parse(f->words, SETTINGS_DEFAULT_WORD) == nullptr)
 			json_array_append_new(json_object_get(property, "enum"), json_string(SETTINGS_DEFAULT_WORD));
 	}
 	return schema;

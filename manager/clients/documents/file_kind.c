@@ -14,29 +14,28 @@
 #define VAULT "$ANSIBLE_VAULT;"
 
 // Keys that hint at a VIP or group wherever they stand.
-static const char *const hint_keys[] = {
-	"vip", "vips", "tenant", "endpoints", "dips", "dip", "snat", "direction", NULL
-};
+static const char *const hint_keys[] = { "vip", "vips", "tenant",    "endpoints", "dips",
+	                                     "dip", "snat", "direction", nullptr };
 
 // Keys at the top of a document, beside the groups of the settings.
 static const char *const top_keys[] = { "vip",    "vips",  "tenant",   "endpoints", "group",
-	                                    "groups", "rules", "settings", NULL };
+	                                    "groups", "rules", "settings", nullptr };
 
 // The first key within "networks", in the settings or in a list of networks.
 static const char *const network_keys[] = { "prefixes", "locators", "resolvers", "snat_to_open", "network", "tenant",
-	                                        "subnets",  "dns",      "routes",    "outside",      NULL };
+	                                        "subnets",  "dns",      "routes",    "outside",      nullptr };
 
 // Keys at the top of a play of Ansible.
-static const char *const play_keys[] = { "hosts", "import_playbook", "ansible.builtin.import_playbook", NULL };
+static const char *const play_keys[] = { "hosts", "import_playbook", "ansible.builtin.import_playbook", nullptr };
 
 // Files that may quote a document without being one.
 static const char *const quoting_names[] = { "README*", "*.md", "*.markdown", "*.rst", "*.adoc",   "*.html", "*.pdf",
-	                                         "*.sh",    "*.py", "*.ps1",      "*.mk",  "Makefile", NULL };
+	                                         "*.sh",    "*.py", "*.ps1",      "*.mk",  "Makefile", nullptr };
 
 // The key's bit in a set of these keys; 0: it is none of them.
 static uint32_t bit_of(const char *const *keys, const char *key)
 {
-	for (uint32_t i = 0; keys[i] != NULL; i++)
+	for (uint32_t i = 0; keys[i] != nullptr; i++)
 		if (strcasecmp(keys[i], key) == 0)
 			return 1u << i;
 	return 0;
@@ -60,7 +59,7 @@ struct signs {
 static bool is_top_key(const char *key)
 {
 	for (uint32_t i = 0; i < settings_record.n_fields; i++)
-		if (settings_record.fields[i].group != NULL && strcasecmp(settings_record.fields[i].group, key) == 0)
+		if (settings_record.fields[i].group != nullptr && strcasecmp(settings_record.fields[i].group, key) == 0)
 			return true;
 	return bit_of(top_keys, key) != 0 || text_is_like(key, "tenant") || text_is_like(key, "endpoints");
 }
@@ -93,7 +92,7 @@ static bool note_key(const char *key, bool is_top, void *user)
 // An empty file may be a document that was cut off, and Ansible's vault may hide one. Other text is a document that lacks its colons.
 static enum file_kind kind_without_keys(const char *text, size_t n)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	json_t *root;
 	if (yaml_tree_read(text, n, &root, &err) != 0)
 		return FILE_DOUBTFUL;
@@ -105,7 +104,7 @@ static enum file_kind kind_without_keys(const char *text, size_t n)
 
 enum file_kind file_kind_of_yaml(const char *text, size_t n)
 {
-	struct signs s = { 0 };
+	struct signs s = {};
 	const int code = yaml_tree_visit_keys(text, n, note_key, &s);
 	if (code == ERR_LIMIT && (!s.has_top_key || s.has_expr)) // the unread rest may hold documents
 		return FILE_DOUBTFUL;
@@ -137,7 +136,7 @@ static bool has_hint_key(const char *bytes, size_t n)
 		if (c == ':' && bit_of(hint_keys, word) != 0)
 			return true;
 		const bool is_letter = isalnum(c) || c == '_';
-		if (is_letter ? !is_in_word : strchr("\"' \t", c) == NULL)
+		if (is_letter ? !is_in_word : strchr("\"' \t", c) == nullptr)
 			length = 0;
 		if (is_letter && length + 1 < sizeof word)
 			word[length++] = (char)c;
@@ -166,7 +165,7 @@ static bool begins_as_document(const char *bytes, size_t n)
 
 static bool may_quote(const char *name, const char *bytes, size_t n)
 {
-	for (uint32_t i = 0; quoting_names[i] != NULL; i++)
+	for (uint32_t i = 0; quoting_names[i] != nullptr; i++)
 		if (fnmatch(quoting_names[i], name, FNM_CASEFOLD) == 0)
 			return true;
 	return n >= 2 && bytes[0] == '#' && bytes[1] == '!';
@@ -175,8 +174,8 @@ static bool may_quote(const char *name, const char *bytes, size_t n)
 // "shop.json.gz" or "shop.yml.gpg" says what it holds by its name alone.
 static bool is_wrapped(const char *name)
 {
-	return strcasestr(name, ".json.") != NULL || strcasestr(name, ".yaml.") != NULL ||
-	       strcasestr(name, ".yml.") != NULL;
+	return strcasestr(name, ".json.") != nullptr || strcasestr(name, ".yaml.") != nullptr ||
+	       strcasestr(name, ".yml.") != nullptr;
 }
 
 enum file_kind file_kind_of_other(const char *name, const char *bytes, size_t n)

@@ -12,10 +12,10 @@ static void check_peers(struct json_reader *r)
 	const json_t *rules = json_object_get(r->object, "rules");
 	for (size_t i = 0; r->err->code == 0 && i < json_array_size(rules); i++) {
 		const json_t *rule = json_array_get(rules, i);
-		const char *key = json_object_get(rule, "prefix") != NULL ? "prefix" : "group";
-		if (!json_is_null(json_object_get(rule, key)) || json_given(rule, "group") != NULL)
+		const char *key = json_object_get(rule, "prefix") != nullptr ? "prefix" : "group";
+		if (!json_is_null(json_object_get(rule, key)) || json_given(rule, "group") != nullptr)
 			continue;
-		(void)text_format(name, sizeof name, "rules[%zu].%s", i, key);
+		text_format(name, sizeof name, "rules[%zu].%s", i, key);
 		json_reader_fail(
 			r, name,
 			"is null, so the rule names no peer; to admit all, omit it or use the prefix \"0.0.0.0/0\" (\"::/0\")");
@@ -28,7 +28,7 @@ static void shorten_peers(struct security_group *g)
 	char name[VIP_NAME_BYTES];
 	for (uint32_t i = 0; i < g->n_rules; i++)
 		if (qualified_name_within(g->rules[i].group, g->tenant, name) == name)
-			(void)text_copy(g->rules[i].group, sizeof g->rules[i].group, name);
+			text_copy(g->rules[i].group, sizeof g->rules[i].group, name);
 }
 
 int group_json_read(json_t *root, const char *path, struct security_group **ret_group, struct error *err)
@@ -36,7 +36,7 @@ int group_json_read(json_t *root, const char *path, struct security_group **ret_
 	struct json_reader r;
 	memset(err, 0, sizeof *err);
 	struct security_group *g = memory_array(1, sizeof *g);
-	if (g == NULL)
+	if (g == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	json_reader_init(&r, root, path, err);
 	(void)json_reader_object(&r, "status", false);
@@ -63,10 +63,10 @@ json_t *group_json_make(const struct security_group *g)
 json_t *group_json_warnings(const struct store *state, const struct security_group *g)
 {
 	json_t *list = json_array();
-	for (uint32_t i = 0; g != NULL && i < g->n_rules; i++) {
+	for (uint32_t i = 0; g != nullptr && i < g->n_rules; i++) {
 		const char *name = g->rules[i].group;
 		const struct ip_addr id = security_group_id(g->tenant, name);
-		if (name[0] != '\0' && store_lookup_group(state, &id) == NULL)
+		if (name[0] != '\0' && store_lookup_group(state, &id) == nullptr)
 			json_array_append_new(
 				list, json_sprintf("rules[%u] allows nothing: there is no security group %s/%s", i, g->tenant, name));
 	}
@@ -79,10 +79,10 @@ static json_t *list_missing(const struct security_group *from, const struct secu
 	char text[RULE_TEXT_BYTES];
 	json_t *present = json_object();
 	json_t *list = json_array();
-	for (uint32_t i = 0; in != NULL && i < in->n_rules; i++)
+	for (uint32_t i = 0; in != nullptr && i < in->n_rules; i++)
 		json_object_set_new(present, group_rule_format(&in->rules[i], text), json_true());
-	for (uint32_t i = 0; from != NULL && i < from->n_rules; i++)
-		if (json_object_get(present, group_rule_format(&from->rules[i], text)) == NULL)
+	for (uint32_t i = 0; from != nullptr && i < from->n_rules; i++)
+		if (json_object_get(present, group_rule_format(&from->rules[i], text)) == nullptr)
 			json_array_append_new(list, json_string(text));
 	json_decref(present);
 	return list;
@@ -94,8 +94,8 @@ json_t *group_json_plan(const struct store *before, const struct store *after, c
 	char name[GROUP_TEXT_BYTES];
 	const struct security_group *old = store_lookup_group(before, id);
 	const struct security_group *now = store_lookup_group(after, id);
-	const char *action = old == NULL ? "create" : now == NULL ? "delete" : "change";
-	return json_pack("{s:s, s:s, s:i, s:o, s:o, s:o}", "group", security_group_format(now != NULL ? now : old, name),
+	const char *action = old == nullptr ? "create" : now == nullptr ? "delete" : "change";
+	return json_pack("{s:s, s:s, s:i, s:o, s:o, s:o}", "group", security_group_format(now != nullptr ? now : old, name),
 	                 "action", action, "members", (int)n_members, "add", list_missing(now, old), "remove",
 	                 list_missing(old, now), "warnings", group_json_warnings(after, now));
 }

@@ -26,7 +26,7 @@ json_t *json_from_counters(const struct counter *counters, uint32_t n)
 const char *json_get_text(const json_t *object, const char *field)
 {
 	const char *text = json_string_value(json_object_get(object, field));
-	return text != NULL ? text : "";
+	return text != nullptr ? text : "";
 }
 
 uint64_t json_get_number(const json_t *object, const char *field)
@@ -42,5 +42,5 @@ bool json_get_flag(const json_t *object, const char *field)
 struct ip_addr json_get_addr(const json_t *object, const char *field)
 {
 	struct ip_addr addr;
-	return ip_addr_parse(json_get_text(object, field), &addr, NULL) == 0 ? addr : (struct ip_addr){ 0 };
+	return ip_addr_parse(json_get_text(object, field), &addr, nullptr) == 0 ? addr : (struct ip_addr){};
 }

@@ -11,8 +11,8 @@
 
 static bool format_domain(const char *network, char buf[NETWORK_DOMAIN_BYTES])
 {
-	struct network n = { 0 };
-	(void)text_copy(n.name, sizeof n.name, network);
+	struct network n = {};
+	text_copy(n.name, sizeof n.name, network);
 	return network_format_domain(&n, buf);
 }
 
@@ -37,7 +37,7 @@ json_t *member_dns_warn(const char *field, const char *name, const char *network
 {
 	char buf[DNS_NAME_BYTES];
 	if (member_dns_format(name, network, buf))
-		return NULL;
+		return nullptr;
 	(void)format_domain(network, buf);
 	return json_sprintf("%s: the resolver will not know %s.%s; " DNS_RULE, field, name, buf);
 }
@@ -46,7 +46,7 @@ json_t *member_dns_warn_of_network(const char *network)
 {
 	char domain[NETWORK_DOMAIN_BYTES];
 	if (format_domain(network, domain))
-		return NULL;
+		return nullptr;
 	return json_sprintf("network: the resolver will not know %s, or any of its VMs and private VIPs; " DNS_RULE,
 	                    domain);
 }

@@ -33,13 +33,13 @@ static int fetch(struct client *c, struct ip_addr *ids, uint32_t n, struct names
 
 static void look_up(const struct names *names, const struct vip_config *vip, struct ip_addr *ret_addr)
 {
-	const struct vip_config *present = vip_is_unplaced(vip) ? pool_index_lookup_vip(&names->index, vip) : NULL;
-	*ret_addr = present != NULL ? present->vip : vip->vip;
+	const struct vip_config *present = vip_is_unplaced(vip) ? pool_index_lookup_vip(&names->index, vip) : nullptr;
+	*ret_addr = present != nullptr ? present->vip : vip->vip;
 }
 
 int named_vips_find(struct client *c, const struct vip_config *vip, struct ip_addr *ret_addr, struct error *err)
 {
-	struct names names = { 0 };
+	struct names names = {};
 	struct ip_addr id = vip_name_id(vip->tenant, vip->name);
 	const int code = vip_is_unplaced(vip) ? fetch(c, &id, 1, &names, err) : 0;
 	if (code == 0)
@@ -50,8 +50,8 @@ int named_vips_find(struct client *c, const struct vip_config *vip, struct ip_ad
 
 int named_vips_resolve(struct client *c, struct config_set *set, struct change_list *changes, struct error *err)
 {
-	struct names names = { 0 };
-	struct addr_list ids = { 0 };
+	struct names names = {};
+	struct addr_list ids = {};
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < set->n_vips; i++) {
 		struct vip_config *vip = set->vips[i].config;
@@ -66,7 +66,7 @@ int named_vips_resolve(struct client *c, struct config_set *set, struct change_l
 		code = fetch(c, ids.items, ids.n, &names, err);
 	for (uint32_t i = 0; i < set->n_vips; i++)
 		look_up(&names, set->vips[i].config, &set->vips[i].config->vip);
-	for (uint32_t i = 0; changes != NULL && i < changes->n; i++)
+	for (uint32_t i = 0; changes != nullptr && i < changes->n; i++)
 		if (change_is_unplaced(&changes->items[i]))
 			look_up(&names, changes->items[i].vip, &changes->items[i].key.addr);
 	if (code == 0 && ids.n > 0)
@@ -79,7 +79,7 @@ int named_vips_resolve(struct client *c, struct config_set *set, struct change_l
 void named_vips_keep_pool(const struct store *state, struct vip_config *vip, json_t *warnings)
 {
 	const struct vip_config *old = store_lookup_vip(state, &vip->vip);
-	if (old == NULL || old->pool[0] == '\0' || vip->pool[0] != '\0' || vip_name_compare(old, vip) != 0)
+	if (old == nullptr || old->pool[0] == '\0' || vip->pool[0] != '\0' || vip_name_compare(old, vip) != 0)
 		return;
 	memcpy(vip->pool, old->pool, sizeof vip->pool);
 	json_array_append_new(warnings, json_sprintf("%s: pool: is omitted, but the VIP stays in pool \"%s\"; to take it "
@@ -92,7 +92,7 @@ static bool takes_free_addr(const struct store *state, const struct change *c, u
 {
 	const struct pool_rest *rest = store_lookup_rest(state, &c->key.addr);
 	return c->key.kind == OBJECT_VIP && !c->is_delete && c->vip->pool[0] != '\0' &&
-	       store_lookup_vip(state, &c->key.addr) == NULL && (rest == NULL || rest->until_ms <= now_ms);
+	       store_lookup_vip(state, &c->key.addr) == nullptr && (rest == nullptr || rest->until_ms <= now_ms);
 }
 
 int named_vips_check_room(const struct store *state, const struct change_list *changes, uint64_t now_ms,
@@ -107,7 +107,7 @@ int named_vips_check_room(const struct store *state, const struct change_list *c
 		const struct pool *pool = store_lookup(state, &key);
 		const uint32_t pool_idx = store_seek(&state->pools, &key);
 		const bool is_v4 = ip_addr_is_v4(&c->key.addr);
-		if (pool == NULL || pool_idx >= LIMIT_POOLS)
+		if (pool == nullptr || pool_idx >= LIMIT_POOLS)
 			continue;
 		const struct pool_usage *u = &pool->usage[!is_v4];
 		if (++n_taken[pool_idx][!is_v4] > u->n_free)

@@ -14,7 +14,7 @@ int network_json_read(json_t *root, const char *path, struct network **ret_netwo
 	struct json_reader r;
 	memset(err, 0, sizeof *err);
 	struct network *n = memory_array(1, sizeof *n);
-	if (n == NULL)
+	if (n == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	json_reader_init(&r, root, path, err);
 	(void)json_reader_object(&r, "status", false);
@@ -38,7 +38,7 @@ json_t *network_json_make(const struct network *n)
 
 bool network_json_equal(const struct network *document, const struct network *stored)
 {
-	if (stored == NULL)
+	if (stored == nullptr)
 		return false;
 	struct network bare = *stored;
 	bare.n_blocks = bare.n_grants = 0;
@@ -101,7 +101,7 @@ json_t *network_json_warnings(const struct cluster_settings *settings, const str
 	char hidden[IP_PREFIX_TEXT_BYTES];
 	char service[TRAFFIC_TEXT_BYTES];
 	json_t *list = json_array();
-	for (uint32_t i = 0; n != NULL && i < n->n_subnets; i++) {
+	for (uint32_t i = 0; n != nullptr && i < n->n_subnets; i++) {
 		ip_prefix_format(&n->subnets[i], subnet);
 		for (const struct open_service *s = settings->open; s < settings->open + settings->n_open; s++)
 			if (ip_prefix_overlaps(&n->subnets[i], &s->traffic.peers.prefix))
@@ -114,7 +114,7 @@ json_t *network_json_warnings(const struct cluster_settings *settings, const str
 				                                         "or a private VIP of this network",
 				                                         i, subnet, ip_addr_format(&n->dns[k], hidden)));
 	}
-	if (n != NULL) {
+	if (n != nullptr) {
 		json_array_append_new(list, member_dns_warn_of_network(n->name));
 		warn_of_routes(settings, n, list);
 		warn_of_resolvers(settings, n, list);
@@ -126,16 +126,16 @@ json_t *network_json_warnings(const struct cluster_settings *settings, const str
 
 int network_json_parse_name(const char *text, const char *tenant, struct network_name *ret_name, struct error *err)
 {
-	struct network_name n = { 0 };
+	struct network_name n = {};
 	struct qualified_name typed;
 	if (!qualified_name_parse(text, &typed) || !text_is_name(typed.name))
 		return error_set(err, ERR_INVALID,
 		                 "network: must be NAME or NAME@TENANT, each of 1 to 63 characters from A-Z a-z 0-9 . _ -");
-	(void)text_copy(n.name, sizeof n.name, typed.name);
-	(void)text_copy(n.tenant, sizeof n.tenant, typed.tenant);
-	if (tenant != NULL && n.tenant[0] != '\0' && strcmp(tenant, n.tenant) != 0)
+	text_copy(n.name, sizeof n.name, typed.name);
+	text_copy(n.tenant, sizeof n.tenant, typed.tenant);
+	if (tenant != nullptr && n.tenant[0] != '\0' && strcmp(tenant, n.tenant) != 0)
 		return error_set(err, ERR_INVALID, "tenant: differs from that of the network %s@%s", n.name, n.tenant);
-	if (tenant != NULL && (!text_copy(n.tenant, sizeof n.tenant, tenant) || !text_is_name(tenant)))
+	if (tenant != nullptr && (!text_copy(n.tenant, sizeof n.tenant, tenant) || !text_is_name(tenant)))
 		return error_set(err, ERR_INVALID, "tenant: must be 1 to 63 characters from A-Z a-z 0-9 . _ -");
 	*ret_name = n;
 	return 0;
@@ -143,14 +143,14 @@ int network_json_parse_name(const char *text, const char *tenant, struct network
 
 int network_json_parse_full_name(const char *text, struct network_name *ret_name, struct error *err)
 {
-	if (strpbrk(text, "@/") == NULL)
+	if (strpbrk(text, "@/") == nullptr)
 		return error_set(err, ERR_INVALID, "network: must be NAME@TENANT, like prod@shop");
-	return network_json_parse_name(text, NULL, ret_name, err);
+	return network_json_parse_name(text, nullptr, ret_name, err);
 }
 
 const char *network_json_format_name(const struct network *n, char buf[NETWORK_TEXT_BYTES])
 {
-	(void)text_format(buf, NETWORK_TEXT_BYTES, "%s@%s", n->name, n->tenant);
+	text_format(buf, NETWORK_TEXT_BYTES, "%s@%s", n->name, n->tenant);
 	return buf;
 }
 

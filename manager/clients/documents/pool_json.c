@@ -10,11 +10,11 @@
 static void read_addresses(struct json_reader *r, struct pool *pool)
 {
 	const json_t *list = json_reader_array(r, "addresses", false);
-	if (list != NULL)
+	if (list != nullptr)
 		pool->n_ranges = 0;
 	for (size_t i = 0; r->err->code == 0 && i < json_array_size(list); i++) {
 		const char *text = json_reader_element(r, "addresses", list, i);
-		if (text != NULL && pool_parse_ranges(pool, text, r->err) != 0)
+		if (text != nullptr && pool_parse_ranges(pool, text, r->err) != 0)
 			error_prefix(r->err, "%saddresses[%zu]: ", r->path, i);
 	}
 }
@@ -22,18 +22,18 @@ static void read_addresses(struct json_reader *r, struct pool *pool)
 static void read_tenants(struct json_reader *r, struct pool *pool)
 {
 	const json_t *list = json_reader_array(r, "tenants", false);
-	if (list == NULL)
+	if (list == nullptr)
 		return;
 	memory_free(pool->tenants);
 	pool->n_tenants = 0;
 	pool->tenants = memory_array(LIMIT_POOL_TENANTS + 1, sizeof *pool->tenants); // pool_validate refuses the last one
-	if (pool->tenants == NULL) {
+	if (pool->tenants == nullptr) {
 		error_set(r->err, ERR_NO_MEMORY, "out of memory");
 		return;
 	}
 	for (size_t i = 0; r->err->code == 0 && i < json_array_size(list) && i <= LIMIT_POOL_TENANTS; i++) {
 		const char *text = json_reader_element(r, "tenants", list, i);
-		if (text != NULL && !text_copy(pool->tenants[pool->n_tenants++].name, NAME_BYTES, text))
+		if (text != nullptr && !text_copy(pool->tenants[pool->n_tenants++].name, NAME_BYTES, text))
 			json_reader_fail(r, "tenants", "a name has at most %d characters", NAME_BYTES - 1);
 	}
 }
@@ -46,13 +46,13 @@ static void read_name(struct json_reader *r, struct pool *pool)
 	json_reader_string_or(r, "pool", name, sizeof name);
 	if (pool->name[0] != '\0' && strcmp(name, pool->name) != 0)
 		json_reader_fail(r, "pool", "must be \"%s\", as in the path", pool->name);
-	else if (name[0] == '\0' && json_given(r->object, "pool") == NULL)
+	else if (name[0] == '\0' && json_given(r->object, "pool") == nullptr)
 		json_reader_fail(r, "pool", "is missing; this field has the pool's name");
 	else if (!text_is_name(name))
 		json_reader_fail(r, "pool", "must be 1 to 63 characters from A-Z a-z 0-9 . _ -");
-	else if (ip_addr_parse(name, &addr, NULL) == 0)
+	else if (ip_addr_parse(name, &addr, nullptr) == 0)
 		json_reader_fail(r, pool->name[0] != '\0' ? "name" : "pool", "must not be an address, got %s", name);
-	(void)text_copy(pool->name, sizeof pool->name, name);
+	text_copy(pool->name, sizeof pool->name, name);
 }
 
 int pool_json_merge(json_t *root, const char *path, struct pool *pool, struct error *err)
@@ -72,7 +72,7 @@ int pool_json_merge(json_t *root, const char *path, struct pool *pool, struct er
 	pool->rest_s = (uint32_t)rest_s;
 	if (json_reader_finish(&r) != 0)
 		return err->code;
-	const uint32_t n_given = json_given(root, "announce") != NULL ? pool->n_advertisements : 0;
+	const uint32_t n_given = json_given(root, "announce") != nullptr ? pool->n_advertisements : 0;
 	if (pool_validate(pool, err) != 0 || advertisements_check_peers(pool->advertisements, n_given, err) != 0)
 		return error_prefix(err, "%s", path);
 	return 0;
@@ -81,7 +81,7 @@ int pool_json_merge(json_t *root, const char *path, struct pool *pool, struct er
 int pool_json_read(json_t *root, const char *path, struct pool **ret_pool, struct error *err)
 {
 	struct pool *pool = memory_array(1, sizeof *pool);
-	if (pool == NULL)
+	if (pool == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	pool->rest_s = POOL_REST_DEFAULT_S;
 	const int code = pool_json_merge(root, path, pool, err);
@@ -94,7 +94,7 @@ int pool_json_read(json_t *root, const char *path, struct pool **ret_pool, struc
 
 bool pool_json_equal(const struct pool *document, const struct pool *stored)
 {
-	if (stored == NULL)
+	if (stored == nullptr)
 		return false;
 	struct pool plain = *stored;
 	plain.revision = document->revision;

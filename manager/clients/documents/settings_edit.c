@@ -12,7 +12,7 @@
 
 static const char *format_key(const struct field *f, char buf[KEY_BYTES])
 {
-	(void)text_format(buf, KEY_BYTES, "%s.%s", f->group, f->name);
+	text_format(buf, KEY_BYTES, "%s.%s", f->group, f->name);
 	return buf;
 }
 
@@ -21,38 +21,38 @@ static int rate_likeness(const struct field *f, const char *key)
 {
 	char own[KEY_BYTES];
 	const char *dot = strchr(key, '.');
-	const char *name = dot != NULL ? dot + 1 : key;
+	const char *name = dot != nullptr ? dot + 1 : key;
 	format_key(f, own);
 	return 2 * text_is_like(key, own) + text_is_like(name, f->name) + (strcmp(name, f->name) == 0) +
-	       (dot != NULL && strncasecmp(key, own, strlen(key)) == 0);
+	       (dot != nullptr && strncasecmp(key, own, strlen(key)) == 0);
 }
 
 static const struct field *find_field(const char *key, struct error *err)
 {
 	char own[KEY_BYTES];
-	const struct field *best = NULL;
+	const struct field *best = nullptr;
 	for (uint32_t i = 0; i < settings_record.n_fields; i++) {
 		const struct field *f = &settings_record.fields[i];
-		if (f->name == NULL)
+		if (f->name == nullptr)
 			continue;
 		if (strcmp(format_key(f, own), key) == 0)
 			return f;
-		if (rate_likeness(f, key) > (best != NULL ? rate_likeness(best, key) : 0))
+		if (rate_likeness(f, key) > (best != nullptr ? rate_likeness(best, key) : 0))
 			best = f;
 	}
 	text_format(own, sizeof own, "%.*s", (int)strcspn(key, "."), key);
 	if (retired_key_is_listed(RETIRED_IN_SETTINGS, own))
 		error_set(err, ERR_INVALID, "%s: this setting has been removed; the changelog has the upgrade steps", key);
-	else if (best != NULL)
+	else if (best != nullptr)
 		error_set(err, ERR_INVALID, "%s: unknown setting; did you mean %s?", key, format_key(best, own));
 	else
 		error_set(err, ERR_INVALID, "%s: unknown setting; `anantactl settings show` lists them", key);
-	return NULL;
+	return nullptr;
 }
 
 static json_t *parse_json(const char *text)
 {
-	return json_loads(text, JSON_DECODE_ANY | JSON_REJECT_DUPLICATES, NULL);
+	return json_loads(text, JSON_DECODE_ANY | JSON_REJECT_DUPLICATES, nullptr);
 }
 
 // If the objects of a list have only one field, its value may stand for an object.
@@ -66,9 +66,9 @@ static json_t *parse_list(const struct field *f, const char *text)
 	if (list_is_none(text) || strcmp(text, "-") == 0)
 		return json_array();
 	json_t *list = parse_json(text);
-	if (list != NULL && !json_is_null(list))
+	if (list != nullptr && !json_is_null(list))
 		return json_is_array(list) ? list : json_pack("[o]", list);
-	if (field_lists_objects(f) && (!has_short_elements(f) || strchr(text, '{') != NULL)) {
+	if (field_lists_objects(f) && (!has_short_elements(f) || strchr(text, '{') != nullptr)) {
 		json_t *bracketed = json_sprintf("[%s]", text);
 		list = parse_json(json_string_value(bracketed));
 		json_decref(bracketed);
@@ -78,7 +78,7 @@ static json_t *parse_list(const struct field *f, const char *text)
 	for (struct list_reader l = { .rest = text }; list_next(&l);)
 		if (json_array_append_new(list, json_string(l.item)) != 0) {
 			json_decref(list);
-			return NULL;
+			return nullptr;
 		}
 	return list;
 }
@@ -91,7 +91,7 @@ static json_t *parse_value(const struct field *f, const char *text)
 		return json_stringn(text, n_word); // the line may come from a cluster with another default
 	if (f->type != FIELD_ARRAY) {
 		json_t *value = parse_json(text);
-		return value != NULL && !json_is_null(value) ? value : json_string(text);
+		return value != nullptr && !json_is_null(value) ? value : json_string(text);
 	}
 	json_t *list = parse_list(f, text);
 	for (size_t i = 0; has_short_elements(f) && i < json_array_size(list); i++)
@@ -111,7 +111,7 @@ static json_t *make_example(const struct field *f)
 		return parse_json(f->example);
 	json_t *object = json_object();
 	for (const struct field *part = f->record->fields; part < f->record->fields + f->record->n_fields; part++)
-		if (part->name != NULL && !part->is_alternative)
+		if (part->name != nullptr && !part->is_alternative)
 			json_object_set_new(object, part->name, parse_json(part->example));
 	return object;
 }
@@ -128,7 +128,7 @@ static int append_example(const struct field *f, const char *assignment, struct 
 	json_t *example = make_example(f);
 	char *text = format_element(json_is_array(example) ? json_array_get(example, 0) : example);
 	const char *quote = json_is_object(example) ? "'" : "";
-	if (text != NULL)
+	if (text != nullptr)
 		prose_append(err->text, sizeof err->text, "; for example, %s%.*s=%s%s", quote, (int)strcspn(assignment, "="),
 		             assignment, text, quote);
 	free(text);
@@ -140,7 +140,7 @@ static int append_example(const struct field *f, const char *assignment, struct 
 static int read_value(const struct field *f, json_t *value, json_t *warnings, struct cluster_settings *ret_settings,
                       struct error *err)
 {
-	if (value == NULL)
+	if (value == nullptr)
 		return error_set(err, ERR_INVALID, "%s.%s: must be %s", f->group, f->name,
 		                 field_lists_objects(f) ? "JSON in quotes" : "valid UTF-8");
 	json_t *document = json_pack("{s:{s:o}}", f->group, f->name, value);
@@ -165,7 +165,7 @@ static bool has_element(const json_t *list, const json_t *element)
 static void warn_of_absent(const struct field *f, const json_t *element, json_t *warnings)
 {
 	char *text = format_element(has_short_elements(f) ? json_object_get(element, f->record->fields[0].name) : element);
-	if (text != NULL)
+	if (text != nullptr)
 		json_array_append_new(warnings, json_sprintf("%s.%s: %s is not in the list", f->group, f->name, text));
 	free(text);
 }
@@ -196,12 +196,12 @@ int settings_edit_apply(struct cluster_settings *s, const char *assignment, json
 	char key[KEY_BYTES];
 	struct cluster_settings given = cluster_settings_default();
 	const char *equals = strchr(assignment, '=');
-	if (equals == NULL || equals == assignment)
+	if (equals == nullptr || equals == assignment)
 		return error_set(err, ERR_INVALID, "expected KEY=VALUE, like walls.dips=closed, got \"%.80s\"", assignment);
 	const bool merges = equals[-1] == '+' || equals[-1] == '-';
-	(void)text_format(key, sizeof key, "%.*s", (int)(equals - assignment) - merges, assignment);
+	text_format(key, sizeof key, "%.*s", (int)(equals - assignment) - merges, assignment);
 	const struct field *f = find_field(key, err);
-	if (f == NULL)
+	if (f == nullptr)
 		return ERR_INVALID;
 	if (merges && f->type != FIELD_ARRAY)
 		return error_set(err, ERR_INVALID, "%s: is not a list; use %s=VALUE", key, key);
@@ -221,7 +221,7 @@ json_t *settings_edit_diff(const struct cluster_settings *from, const struct clu
 	json_t *diff = json_array();
 	for (uint32_t i = 0; i < settings_record.n_fields; i++) {
 		const struct field *f = &settings_record.fields[i];
-		if (f->name == NULL)
+		if (f->name == nullptr)
 			continue;
 		json_t *row = json_pack("{s:s, s:o?, s:o?}", "field", format_key(f, key), "from", field_json_make(f, from),
 		                        "to", field_json_make(f, to));

@@ -7,7 +7,7 @@
 const struct network *vip_network_lookup(const struct store *networks, const struct vip_config *vip)
 {
 	if (vip->network[0] == '\0')
-		return NULL;
+		return nullptr;
 	const struct ip_addr id = network_id(vip->tenant, vip->network);
 	return store_lookup_network(networks, &id);
 }
@@ -22,10 +22,10 @@ static int map_to_dip(const struct network *n, struct ip_addr *addr, struct erro
 	const char *problem = "it lies in none of the subnets";
 	if (subnet >= 0)
 		problem = subnet_address_problem(&n->subnets[subnet], &address);
-	if (problem == NULL && network_to_dip(n, &address, addr))
+	if (problem == nullptr && network_to_dip(n, &address, addr))
 		return 0;
 	return error_set(err, ERR_INVALID, "%s cannot be used in network %s: %s", ip_addr_format(&address, text), n->name,
-	                 problem != NULL ? problem : "its subnet has no block");
+	                 problem != nullptr ? problem : "its subnet has no block");
 }
 
 // A prefix in "snat.dips" brings the subnet's reserved addresses with it, each together with its neighbour.
@@ -33,7 +33,7 @@ static bool is_reserved_part_of_prefix(const struct network *n, const struct vip
 {
 	struct ip_addr neighbour = vip->snat_dips[i];
 	const int subnet = network_find_subnet(n, &neighbour);
-	if (subnet < 0 || subnet_address_problem(&n->subnets[subnet], &neighbour) == NULL)
+	if (subnet < 0 || subnet_address_problem(&n->subnets[subnet], &neighbour) == nullptr)
 		return false;
 	neighbour.bytes[15] ^= 1;
 	const uint32_t k = neighbour.bytes[15] % 2 == 1 ? i + 1 : i - 1;
@@ -62,7 +62,7 @@ int vip_network_to_dips(const struct network *n, struct vip_config *vip, struct 
 {
 	if (vip->network[0] == '\0')
 		return 0;
-	if (n == NULL)
+	if (n == nullptr)
 		return error_set(err, ERR_NOT_FOUND, "in: tenant %s has no network \"%s\"; see `anantactl network list`",
 		                 vip->tenant, vip->network);
 	if (vip->is_private && !vip_is_unplaced(vip) && map_to_dip(n, &vip->vip, err) != 0)
@@ -79,13 +79,13 @@ int vip_network_to_dips(const struct network *n, struct vip_config *vip, struct 
 
 int vip_network_check(const struct network *n, const struct vip_config *vip, struct error *err)
 {
-	struct network identity = n != NULL ? *n : (struct network){ 0 };
+	struct network identity = n != nullptr ? *n : (struct network){};
 	identity.n_blocks = identity.n_subnets;
 	memcpy(identity.blocks, identity.subnets, sizeof identity.blocks);
 	struct vip_config *copy = vip_config_clone(vip);
-	if (copy == NULL)
+	if (copy == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
-	const int code = vip_network_to_dips(n != NULL ? &identity : NULL, copy, err);
+	const int code = vip_network_to_dips(n != nullptr ? &identity : nullptr, copy, err);
 	vip_config_destroy(copy);
 	return code;
 }
@@ -128,7 +128,7 @@ static json_t *make_snat_list(const struct network *n, const struct vip_config *
 json_t *vip_network_make_document(const struct network *n, const struct vip_config *vip)
 {
 	json_t *document = vip_json_make(vip);
-	if (n == NULL)
+	if (n == nullptr)
 		return document;
 	if (vip->is_private && !vip_is_unplaced(vip))
 		json_object_set_new(document, "private", make_address(n, &vip->vip));

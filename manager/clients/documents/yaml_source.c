@@ -1,6 +1,7 @@
 #include "manager/clients/documents/yaml_source.h"
 
 #include <endian.h>
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/bytes.h"
@@ -27,7 +28,7 @@ static bool is_masked(const struct yaml_source *in, size_t i)
 	const char *c = in->text + i;
 	if (i == 0 || i + 1 == in->n || c[0] != ':' || c[-1] == '\0' || c[1] == '\0')
 		return false;
-	return (c[1] == ':' && strchr(" \t\n[{,", c[-1]) != NULL) || (c[-1] == ':' && strchr(",]}", c[1]) != NULL);
+	return (c[1] == ':' && strchr(" \t\n[{,", c[-1]) != nullptr) || (c[-1] == ':' && strchr(",]}", c[1]) != nullptr);
 }
 
 static void unmask(char *text)
@@ -149,11 +150,11 @@ static int explain_syntax(const struct yaml_source *s, struct error *err)
 	while (n < EXCERPT_BYTES && start + n < s->n && near[n] != '\n' && near[n] != '\r')
 		n++;
 	const char *hint = "";
-	if (strstr(problem, "mapping values are not allowed") != NULL)
+	if (strstr(problem, "mapping values are not allowed") != nullptr)
 		hint = " (check the indentation; a value that ends with a colon needs quotes)";
-	else if (strstr(problem, "expected ','") != NULL && memmem(s->text, s->n, ":: ", 3) != NULL)
+	else if (strstr(problem, "expected ','") != nullptr && memmem(s->text, s->n, ":: ", 3) != nullptr)
 		hint = " (a value that ends with a colon needs quotes)";
-	else if (strstr(problem, "cannot start any token") != NULL && memchr(near, '\t', n) != NULL)
+	else if (strstr(problem, "cannot start any token") != nullptr && memchr(near, '\t', n) != nullptr)
 		hint = " (YAML is indented by spaces, not tabs)";
 	return error_set(err, ERR_INVALID, "line %zu, column %zu: %s%s%s%.*s%s", mark.line + 1, mark.column + 1, problem,
 	                 hint, n > 0 ? " near '" : "", (int)n, n > 0 ? near : "", n > 0 ? "'" : "");
@@ -171,8 +172,8 @@ int yaml_source_next(struct yaml_source *s, yaml_event_t *ret_event, struct erro
 		yaml_event_delete(ret_event);
 		return ERR_LIMIT;
 	}
-	char *text = ret_event->type == YAML_SCALAR_EVENT ? (char *)ret_event->data.scalar.value : NULL;
-	if (text != NULL && strchr(text, MASK[0]) != NULL && strlen(text) == ret_event->data.scalar.length) {
+	char *text = ret_event->type == YAML_SCALAR_EVENT ? (char *)ret_event->data.scalar.value : nullptr;
+	if (text != nullptr && strchr(text, MASK[0]) != nullptr && strlen(text) == ret_event->data.scalar.length) {
 		unmask(text);
 		ret_event->data.scalar.length = strlen(text);
 	}
@@ -203,19 +204,19 @@ static int check_utf8_breaks(const char *text, size_t n, struct error *err)
 	} breaks[] = {
 		{ "\xc2\x85", "U+0085" }, { "\xe2\x80\xa8", "U+2028" }, { "\xe2\x80\xa9", "U+2029" }, { "\r", "U+000D" }
 	};
-	const size_t n_breaks = sizeof breaks / sizeof *breaks - (memchr(text, '\n', n) == NULL);
+	const size_t n_breaks = countof(breaks) - (memchr(text, '\n', n) == nullptr);
 	for (size_t k = 0; k < n_breaks; k++) {
 		const char *bytes = breaks[k].bytes;
 		const size_t last = strlen(bytes) - 1;
 		const char *first = memchr(text, bytes[last], n);
-		for (size_t i = first != NULL ? (size_t)(first - text) : n; i + 1 < n; i++) {
+		for (size_t i = first != nullptr ? (size_t)(first - text) : n; i + 1 < n; i++) {
 			if (text[i] != bytes[last] || text[i + 1] == '\n' || text[i + 1] == '\r' || i < last ||
 			    !has_at(text, n, i - last, bytes))
 				continue;
 			size_t start = i;
 			while (start > 0 && text[start - 1] != '\n' && text[start - 1] != '\r')
 				start--;
-			if (bytes[0] == '\r' && memchr(text + start, '#', i - start) == NULL)
+			if (bytes[0] == '\r' && memchr(text + start, '#', i - start) == nullptr)
 				continue;
 			error_set(err, ERR_INVALID, "invisible line break %s; remove it, or start a new line", breaks[k].name);
 			return json_text_locate(text, i + 1, err);

@@ -83,20 +83,20 @@ static uint64_t hash_next_path(const struct tree *t)
 {
 	const struct level *l = &t->levels[t->depth];
 	uint64_t hash = l->path_hash;
-	for (const char *c = json_string_value(l->key); c != NULL && *c != '\0'; c++)
+	for (const char *c = json_string_value(l->key); c != nullptr && *c != '\0'; c++)
 		hash = hash_char(hash, *c);
 	return has_index(t, l) ? hash_char(hash_number(hash_char(hash, '['), l->n_elements), ']') : hash;
 }
 
 static bool wants_key(const struct tree *t)
 {
-	return json_is_object(t->levels[t->depth].container) && t->levels[t->depth].key == NULL;
+	return json_is_object(t->levels[t->depth].container) && t->levels[t->depth].key == nullptr;
 }
 
 static int note_place(struct tree *t)
 {
 	struct place *places = memory_grow(t->places, t->n_places, &t->places_capacity, sizeof *places);
-	if (places == NULL)
+	if (places == nullptr)
 		return no_memory(t);
 	t->places = places;
 	places[t->n_places++] =
@@ -107,15 +107,15 @@ static int note_place(struct tree *t)
 // Puts the place of the longest known path that the error begins with before it.
 static int locate(const struct tree *t)
 {
-	const struct place *found = NULL;
+	const struct place *found = nullptr;
 	uint64_t hash = 0;
 	for (const char *c = t->err->text; *c != '\0' && *c != ':'; c++) {
 		hash = hash_char(hash, *c);
-		const bool ends_step = strchr(":.[", c[1]) != NULL;
+		const bool ends_step = strchr(":.[", c[1]) != nullptr;
 		for (uint32_t i = 0; ends_step && i < t->n_places; i++)
 			found = t->places[i].path_hash == hash ? &t->places[i] : found;
 	}
-	return found != NULL ? error_prefix(t->err, "line %u, column %u: ", found->line, found->column) : t->err->code;
+	return found != nullptr ? error_prefix(t->err, "line %u, column %u: ", found->line, found->column) : t->err->code;
 }
 
 // ---- building ----
@@ -125,12 +125,12 @@ static int hand_over(struct tree *t, json_t *value)
 	char path[JSON_PATH_BYTES] = "";
 	size_t n = 0;
 	for (const struct level *l = t->levels; l <= &t->levels[t->depth]; l++, n = strlen(path)) {
-		if (l->key != NULL)
-			(void)text_format(path + n, sizeof path - n, "%s%s", n > 0 ? "." : "", json_string_value(l->key));
+		if (l->key != nullptr)
+			text_format(path + n, sizeof path - n, "%s%s", n > 0 ? "." : "", json_string_value(l->key));
 		else if (has_index(t, l))
-			(void)text_format(path + n, sizeof path - n, "[%zu]", l->n_elements);
+			text_format(path + n, sizeof path - n, "[%zu]", l->n_elements);
 	}
-	(void)text_copy(path + n, sizeof path - n, n > 0 ? "." : "");
+	text_copy(path + n, sizeof path - n, n > 0 ? "." : "");
 	if (t->take(&(struct document_part){ value, path, t->depth > 1 }, t->user, t->err) != 0)
 		return locate(t);
 	t->n_values = t->levels[t->depth].n_values_held;
@@ -145,7 +145,7 @@ static int merge(const struct tree *t, json_t *mapping)
 	json_t *others = json_incref(json_object_get(mapping, "<<"));
 	int code = 0;
 	json_object_del(mapping, "<<");
-	const size_t n = json_is_array(others) ? json_array_size(others) : others != NULL;
+	const size_t n = json_is_array(others) ? json_array_size(others) : others != nullptr;
 	for (size_t i = 0; code == 0 && i < n; i++)
 		if (json_object_update_missing(mapping, json_is_array(others) ? json_array_get(others, i) : others) != 0)
 			code = fail(t, ERR_INVALID, "\"<<\" takes mappings only", "");
@@ -157,7 +157,7 @@ static int merge(const struct tree *t, json_t *mapping)
 static int add(struct tree *t, json_t *value)
 {
 	struct level *l = &t->levels[t->depth];
-	if (value == NULL)
+	if (value == nullptr)
 		return no_memory(t);
 	if (json_is_array(l->container)) {
 		const int code = l->is_split                                   ? hand_over(t, value)
@@ -167,24 +167,24 @@ static int add(struct tree *t, json_t *value)
 		l->n_elements++;
 		return code;
 	}
-	if (l->key != NULL) {
+	if (l->key != nullptr) {
 		const int failed = json_object_set_new_nocheck(l->container, json_string_value(l->key), value);
 		json_decref(l->key);
-		l->key = NULL;
+		l->key = nullptr;
 		return failed == 0 ? 0 : no_memory(t);
 	}
 	l->key = value;
 	if (!json_is_string(value))
 		return fail(t, ERR_INVALID, "a key must be a string; is this an unrendered template, or are quotes missing?",
 		            "");
-	if (json_object_get(l->container, json_string_value(value)) != NULL)
+	if (json_object_get(l->container, json_string_value(value)) != nullptr)
 		return fail(t, ERR_INVALID, "duplicate key ", json_string_value(value));
 	return 0;
 }
 
 static int keep(struct tree *t, const char *anchor, json_t *value, uint64_t n_values, uint64_t n_pools)
 {
-	if (anchor == NULL || value == NULL)
+	if (anchor == nullptr || value == nullptr)
 		return 0;
 	return json_object_set_new(t->anchors, anchor,
 	                           json_pack("[O, I, I]", value, (json_int_t)n_values, (json_int_t)n_pools)) == 0
@@ -233,7 +233,7 @@ static int fail_tag(const struct tree *t, const char *tag)
 // A template leaves a value blank when its variable is misspelt. If these counted as absent, a rule would admit more than was meant.
 static bool needs_value(const char *key)
 {
-	return key != NULL && (strcmp(key, "ports") == 0 || strcmp(key, "protocol") == 0);
+	return key != nullptr && (strcmp(key, "ports") == 0 || strcmp(key, "protocol") == 0);
 }
 
 static int take_scalar(struct tree *t, const yaml_event_t *e)
@@ -242,9 +242,9 @@ static int take_scalar(struct tree *t, const yaml_event_t *e)
 	const char *tag = (const char *)e->data.scalar.tag;
 	const char *key = json_string_value(t->levels[t->depth].key);
 	bool is_plain = e->data.scalar.style == YAML_PLAIN_SCALAR_STYLE;
-	if (tag != NULL && strcmp(tag, "!") == 0) { // libyaml's emitter marks a quoted number or flag like this
+	if (tag != nullptr && strcmp(tag, "!") == 0) { // libyaml's emitter marks a quoted number or flag like this
 		is_plain = text[0] != '\0';
-	} else if (tag != NULL) {
+	} else if (tag != nullptr) {
 		const char *name = standard_name(tag);
 		is_plain = is_one_of(name, "int", "float", "bool") || strcmp(name, "null") == 0;
 		if (!is_plain && strcmp(name, "str") != 0 && strcmp(name, "merge") != 0)
@@ -252,7 +252,7 @@ static int take_scalar(struct tree *t, const yaml_event_t *e)
 	}
 	if (strlen(text) != e->data.scalar.length)
 		return fail(t, ERR_INVALID, "a string contains \\0 after ", text);
-	if (is_plain && tag == NULL && text[0] == '\0' && needs_value(key))
+	if (is_plain && tag == nullptr && text[0] == '\0' && needs_value(key))
 		return fail(t, ERR_INVALID, "expected a value or null, got nothing for ", key);
 	json_t *value = is_plain && !wants_key(t) ? make_plain(text) : json_string(text);
 	if (t->depth == 0 && json_is_null(value)) // a document of comments only, or a "---" at the end
@@ -268,7 +268,7 @@ static int expand(struct tree *t, const yaml_event_t *e, json_t **ret_value)
 {
 	const char *name = (const char *)e->data.alias.anchor;
 	const json_t *kept = json_object_get(t->anchors, name);
-	if (kept == NULL)
+	if (kept == nullptr)
 		return fail(t, ERR_INVALID, "there is no anchor &", name);
 	const uint64_t n = (uint64_t)json_integer_value(json_array_get(kept, 1));
 	const uint64_t n_pools = (uint64_t)json_integer_value(json_array_get(kept, 2));
@@ -290,11 +290,11 @@ static bool is_list_of_documents(const struct tree *t)
 	const struct level *l = &t->levels[t->depth];
 	if (t->depth == 0)
 		return l->is_split;
-	if (t->depth > 2 || !l[-1].is_split || l->anchor != NULL || l->key == NULL ||
+	if (t->depth > 2 || !l[-1].is_split || l->anchor != nullptr || l->key == nullptr ||
 	    !json_text_is_bundle_list(json_string_value(l->key)))
 		return false;
 	const char *first = json_object_iter_key(json_object_iter(l->container));
-	return first == NULL || json_text_is_bundle_key(first);
+	return first == nullptr || json_text_is_bundle_key(first);
 }
 
 // Takes the container.
@@ -309,13 +309,13 @@ static int push(struct tree *t, json_t *container, const yaml_event_t *e)
 	}
 	const struct level l = { .container = container,
 		                     .anchor = json_string(anchor),
-		                     .is_split = is_list && anchor == NULL && is_list_of_documents(t),
+		                     .is_split = is_list && anchor == nullptr && is_list_of_documents(t),
 		                     .n_values_before = t->n_values,
 		                     .path_hash = hash_next_path(t) };
 	t->levels[++t->depth] = l;
-	if (container == NULL || (anchor != NULL && l.anchor == NULL))
+	if (container == nullptr || (anchor != nullptr && l.anchor == nullptr))
 		return no_memory(t);
-	return tag == NULL || strcmp(standard_name(tag), is_list ? "seq" : "map") == 0 ? 0 : fail_tag(t, tag);
+	return tag == nullptr || strcmp(standard_name(tag), is_list ? "seq" : "map") == 0 ? 0 : fail_tag(t, tag);
 }
 
 // *ret_container is the caller's, also on failure.
@@ -349,7 +349,7 @@ static bool is_value(const yaml_event_t *e)
 static int build_event(struct tree *t, const yaml_event_t *e)
 {
 	struct level *l = &t->levels[t->depth];
-	json_t *value = NULL;
+	json_t *value = nullptr;
 	if (e->type == YAML_STREAM_START_EVENT)
 		return yaml_source_check_breaks(&t->source, t->err);
 	if (is_end(e)) {
@@ -373,7 +373,7 @@ static int build_event(struct tree *t, const yaml_event_t *e)
 		return fail(t, ERR_LIMIT, "a list or mapping has more than 32,768 entries", "");
 	if (is_start(e))
 		return push(t, e->type == YAML_SEQUENCE_START_EVENT ? json_array() : json_object(), e);
-	return value != NULL ? add(t, json_incref(value)) : take_scalar(t, e);
+	return value != nullptr ? add(t, json_incref(value)) : take_scalar(t, e);
 }
 
 // Counts as build_event does, with null for each value.
@@ -419,9 +419,9 @@ static int run(struct tree *t, const char *text, size_t n, int (*on_event)(struc
 // A small file can spread its aliases over many valid documents. Counting them first saves reading millions of values before the refusal.
 static int preview_aliases(const char *text, size_t n, struct error *err)
 {
-	struct error found = { 0 };
+	struct error found = {};
 	struct tree t = { .err = &found };
-	if (memchr(text, '*', n) != NULL && memchr(text, '&', n) != NULL)
+	if (memchr(text, '*', n) != nullptr && memchr(text, '&', n) != nullptr)
 		(void)run(&t, text, n, count_event, PREVIEW_EVENTS);
 	const bool is_past = t.n_aliased > YAML_ALIASED_MAX || t.n_aliased_pools > YAML_ALIASED_POOLS_MAX;
 	return is_past ? error_set(err, ERR_LIMIT, "%s", found.text) : 0;
@@ -433,7 +433,7 @@ int yaml_tree_parse(const char *text, size_t n, bool splits, document_part_fn ta
 	struct tree t = {
 		.levels[0] = { .container = documents, .is_split = splits }, .take = take, .user = user, .err = err
 	};
-	int code = documents != NULL ? preview_aliases(text, n, err) : no_memory(&t);
+	int code = documents != nullptr ? preview_aliases(text, n, err) : no_memory(&t);
 	if (code == 0)
 		code = run(&t, text, n, build_event, SIZE_MAX);
 	if (code == 0 && t.levels[0].n_elements == 0)
@@ -465,16 +465,16 @@ int yaml_tree_visit_keys(const char *text, size_t n, yaml_key_fn visit, void *us
 		bool is_mapping;
 		bool wants_key;
 		uint32_t n_mappings; // this one and those around it
-	} levels[YAML_DEPTH_MAX + 1] = { 0 };
+	} levels[YAML_DEPTH_MAX + 1] = {};
 	uint32_t depth = 0;
 	struct yaml_source source;
-	int code = yaml_source_init(&source, text, n, NULL);
+	int code = yaml_source_init(&source, text, n, nullptr);
 	if (code != 0)
 		return code;
 	size_t n_values = 0;
 	for (bool is_over = false; code == 0 && !is_over;) {
 		yaml_event_t e;
-		code = yaml_source_next(&source, &e, NULL);
+		code = yaml_source_next(&source, &e, nullptr);
 		const bool is_mapping = e.type == YAML_MAPPING_START_EVENT;
 		const bool is_key = is_value(&e) && levels[depth].wants_key;
 		is_over = e.type == YAML_STREAM_END_EVENT;

@@ -77,15 +77,15 @@ void allowance_begin(struct allowance *a, struct client *client, bool is_read)
 
 void allowance_end(struct allowance *a)
 {
-	if (memory_meter_swap(NULL) != NULL)
-		client_limit_input(a->client, NULL, NULL);
+	if (memory_meter_swap(nullptr) != nullptr)
+		client_limit_input(a->client, nullptr, nullptr);
 }
 
 static uint64_t fetch_quota_mb(const struct allowance *a)
 {
-	struct store quotas = { 0 };
+	struct store quotas = {};
 	uint64_t n_mb = (uint64_t)a->n_tenants * SHARE_DOCUMENTS_MB;
-	if (client_query(a->client, query_all(OBJECT_QUOTA, 0), &quotas, &(struct error){ 0 }) != 0)
+	if (client_query(a->client, query_all(OBJECT_QUOTA, 0), &quotas, &(struct error){}) != 0)
 		return n_mb;
 	for (uint32_t i = 0; i < quotas.quotas.n; i++) {
 		const struct quota *quota = store_at(&quotas.quotas, i);
@@ -101,7 +101,7 @@ static uint64_t fetch_stored_mb(const struct allowance *a)
 	const struct message request = { .type = MESSAGE_SHARES_REQUEST };
 	struct message reply;
 	uint64_t n_bytes = 0;
-	if (client_request(a->client, &request, MESSAGE_SHARES_REPLY, &reply, &(struct error){ 0 }) != 0)
+	if (client_request(a->client, &request, MESSAGE_SHARES_REPLY, &reply, &(struct error){}) != 0)
 		return 0;
 	for (uint32_t i = 0; i < reply.shares.n; i++)
 		n_bytes += reply.shares.items[i].document_bytes;

@@ -15,7 +15,7 @@ static void add_default(struct http_answer *a, const char *name, const char *val
 
 static struct http_answer begin(struct gateway *g, unsigned status, const char *type, const struct http_answer *extra)
 {
-	struct http_answer a = extra != NULL ? *extra : (struct http_answer){ 0 };
+	struct http_answer a = extra != nullptr ? *extra : (struct http_answer){};
 	a.status = status;
 	g->counters.answers[status]++;
 	http_answer_add(&a, "Content-Type", type);
@@ -33,15 +33,15 @@ static struct http_answer begin(struct gateway *g, unsigned status, const char *
 void answer_send(struct gateway *g, struct http_request *r, const struct reply *reply, const struct http_answer *extra)
 {
 	struct http_answer a = begin(g, reply->status, reply->type, extra);
-	const bool is_gzipped = reply->gzipped != NULL && http_accepts(http_request_field(r, "Accept-Encoding"), "gzip");
+	const bool is_gzipped = reply->gzipped != nullptr && http_accepts(http_request_field(r, "Accept-Encoding"), "gzip");
 	a.body = is_gzipped ? reply->gzipped : reply->body;
 	char copy[64];
-	(void)text_format(copy, sizeof copy, "manager=%llu, version=%llu", (unsigned long long)reply->copy.manager,
-	                  (unsigned long long)reply->copy.version);
-	http_answer_add(&a, "Ananta-Copy", reply->copy.manager != 0 ? copy : NULL);
+	text_format(copy, sizeof copy, "manager=%llu, version=%llu", (unsigned long long)reply->copy.manager,
+	            (unsigned long long)reply->copy.version);
+	http_answer_add(&a, "Ananta-Copy", reply->copy.manager != 0 ? copy : nullptr);
 	http_answer_add(&a, "ETag", reply->etag);
-	http_answer_add(&a, "Content-Encoding", is_gzipped ? "gzip" : NULL);
-	http_answer_add(&a, "Vary", reply->gzipped != NULL ? "Accept-Encoding" : NULL);
+	http_answer_add(&a, "Content-Encoding", is_gzipped ? "gzip" : nullptr);
+	http_answer_add(&a, "Vary", reply->gzipped != nullptr ? "Accept-Encoding" : nullptr);
 	http_respond(r, &a);
 }
 
@@ -54,7 +54,7 @@ void answer_problem(struct gateway *g, struct http_request *r, const struct prob
 
 void answer_file(struct gateway *g, struct http_request *r, const struct reply *file)
 {
-	struct http_answer extra = { 0 };
+	struct http_answer extra = {};
 	struct reply reply = *file;
 	char tags[HTTP_HEAD_MAX_BYTES];
 	http_answer_add(&extra, "Cache-Control", "no-cache");
@@ -81,7 +81,7 @@ void answer_exchange(struct exchange *x, const struct reply *reply, const struct
 	if (is_unchanged(x, reply))
 		sent.status = 304;
 	if (http_request_is_read(x->request) && !exchange_check_room(x, &p)) {
-		answer_problem(x->gateway, x->request, &p, NULL);
+		answer_problem(x->gateway, x->request, &p, nullptr);
 		return;
 	}
 	const size_t n = http_body_size(reply->body);
@@ -92,13 +92,13 @@ void answer_exchange(struct exchange *x, const struct reply *reply, const struct
 
 void answer_no_memory(struct exchange *x)
 {
-	answer_exchange(x, &(struct reply){ .status = 503 }, NULL);
+	answer_exchange(x, &(struct reply){ .status = 503 }, nullptr);
 }
 
 void answer_begin_stream(struct exchange *x)
 {
 	// Without these fields, a proxy that buffers or compresses would hold the events back.
-	struct http_answer extra = { 0 };
+	struct http_answer extra = {};
 	http_answer_add(&extra, "X-Accel-Buffering", "no");
 	http_answer_add(&extra, "Cache-Control", "no-store, no-transform");
 	const struct http_answer head = begin(x->gateway, 200, "text/event-stream", &extra);

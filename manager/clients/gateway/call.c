@@ -33,10 +33,10 @@ static const struct operation *find_tagged(struct span *path)
 {
 	for (; path->n > 0; path->n = (size_t)((const char *)memrchr(path->at, '/', path->n) - path->at)) {
 		const struct operation *op = route_lookup(api_areas, "GET", *path);
-		if (op != NULL && op->has_etag)
+		if (op != nullptr && op->has_etag)
 			return op;
 	}
-	return NULL;
+	return nullptr;
 }
 
 static bool bind_to_current_etag(struct call *c, struct problem *p)
@@ -44,10 +44,10 @@ static bool bind_to_current_etag(struct call *c, struct problem *p)
 	struct api_call look = { .client = c->api.client, .managers = c->api.managers };
 	const struct operation *get = find_tagged(&c->path);
 	char tag[REPLY_ETAG_BYTES];
-	if (get == NULL)
+	if (get == nullptr)
 		return problem_set_field(p, 400, "If-Match", "must be a single ETag here");
 	json_t *args = json_object();
-	json_t *result = NULL;
+	json_t *result = nullptr;
 	const bool is_known =
 		arguments_read_path(get, c->path, args, p) &&
 		(operation_run(get, &look, args, &result) == 0 || look.err.code == ERR_NOT_FOUND || fail(&look, p));
@@ -55,10 +55,10 @@ static bool bind_to_current_etag(struct call *c, struct problem *p)
 	json_decref(result);
 	if (!is_known)
 		return false;
-	(void)text_format(tag, sizeof tag, "%" PRIu64, look.etag);
+	text_format(tag, sizeof tag, "%" PRIu64, look.etag);
 	if (look.err.code != 0 || !http_etag_matches(c->if_match, tag))
 		return problem_set_field(p, 412, "If-Match", "the object does not exist, or has another ETag");
-	return arguments_read_conditions(c->op, tag, NULL, c->args, &(bool){ false }, p);
+	return arguments_read_conditions(c->op, tag, nullptr, c->args, &(bool){ false }, p);
 }
 
 // A look that fails leaves the result of the previous one.
@@ -68,7 +68,7 @@ static bool look_at_acks(struct call *c, uint32_t look_ms)
 	const json_t *wait = json_object_get(c->result, "wait");
 	if (json_get_flag(wait, "done"))
 		c->wait_ms = 0;
-	return code == 0 || wait != NULL;
+	return code == 0 || wait != nullptr;
 }
 
 static bool operate(struct call *c, struct problem *p)
@@ -80,7 +80,7 @@ static bool operate(struct call *c, struct problem *p)
 		api_bad_request(&c->api);
 		return fail(&c->api, p);
 	}
-	if (c->if_match != NULL && !bind_to_current_etag(c, p))
+	if (c->if_match != nullptr && !bind_to_current_etag(c, p))
 		return false;
 	const uint64_t wait_s = json_get_flag(c->args, "dry_run") ? 0 : json_get_number(c->args, "wait");
 	json_object_del(c->args, "wait");
@@ -96,7 +96,7 @@ static bool operate(struct call *c, struct problem *p)
 // be taken for DIPs if a subnet overlaps `networks.prefixes`.
 static struct client *translator_of(const struct call *c)
 {
-	return strncmp(c->op->path, "/v1/networks", strlen("/v1/networks")) == 0 ? NULL : c->api.client;
+	return strncmp(c->op->path, "/v1/networks", strlen("/v1/networks")) == 0 ? nullptr : c->api.client;
 }
 
 struct printed_list {
@@ -130,10 +130,10 @@ static void finish_change(struct call *c)
 
 static bool produce(struct call *c, struct problem *p)
 {
-	const bool is_first = c->result == NULL;
-	if (c->unproven != NULL && !persons_provide_token(&c->api, c->unproven, &c->peer, p))
+	const bool is_first = c->result == nullptr;
+	if (c->unproven != nullptr && !persons_provide_token(&c->api, c->unproven, &c->peer, p))
 		return false;
-	if (client_act_for(c->api.client, c->token[0] != '\0' ? c->token : NULL, &c->peer, &c->api.err) != 0)
+	if (client_act_for(c->api.client, c->token[0] != '\0' ? c->token : nullptr, &c->peer, &c->api.err) != 0)
 		return fail(&c->api, p);
 	client_accept_copy(c->api.client, c->accepts_copy);
 	if (c->accepts_copy)
@@ -149,17 +149,18 @@ static bool produce(struct call *c, struct problem *p)
 	if (c->wait_ms != 0 && !look_at_acks(c, is_first ? FIRST_LOOK_MS : LATER_LOOK_MS))
 		return fail(&c->api, p);
 	c->result = private_show_json(translator_of(c), c->result);
-	if (c->op->is_stream && c->filter == NULL)
+	if (c->op->is_stream && c->filter == nullptr)
 		c->filter = private_show_json(translator_of(c), json_copy(c->args));
 	json_object_clear(c->args);
-	if (c->sign_out_url != NULL)
-		json_object_set_new(c->result, "sign_on",
-		                    json_pack("{s:s?}", "sign_out_url", c->sign_out_url[0] != '\0' ? c->sign_out_url : NULL));
+	if (c->sign_out_url != nullptr)
+		json_object_set_new(
+			c->result, "sign_on",
+			json_pack("{s:s?}", "sign_out_url", c->sign_out_url[0] != '\0' ? c->sign_out_url : nullptr));
 	c->reply.status = c->api.is_created ? 201 : 200;
 	if (c->wants_reply)
 		c->reply = reply_from_json(c->reply.status, c->result);
 	if (c->api.has_etag)
-		(void)text_format(c->reply.etag, sizeof c->reply.etag, "\"%" PRIu64 "\"", c->api.etag);
+		text_format(c->reply.etag, sizeof c->reply.etag, "\"%" PRIu64 "\"", c->api.etag);
 	return true;
 }
 
@@ -171,7 +172,7 @@ static void run(struct job *job, struct client *client)
 	json_t *args = json_copy(c->args); // the operation changes them
 	struct printed_list list = { .printer.print = print_item, .call = c };
 	struct problem p;
-	c->api.printer = c->wants_reply ? &list.printer : NULL;
+	c->api.printer = c->wants_reply ? &list.printer : nullptr;
 	c->api.is_behind_proxy = c->is_behind_proxy;
 	c->api.may_consume_args = true;
 	c->api.client = client;
@@ -179,7 +180,7 @@ static void run(struct job *job, struct client *client)
 	client_set_reading(client, is_read && !c->op->follows_change);
 	reply_fini(&c->reply);
 	bool is_done = produce(c, &p);
-	if (is_done && list.text != NULL)
+	if (is_done && list.text != nullptr)
 		reply_insert_list(&c->reply, list.text);
 	else
 		http_body_unref(list.text);
@@ -207,7 +208,7 @@ static void run(struct job *job, struct client *client)
 	if (c->allowance.shortage != SHORTAGE_NONE ||
 	    (c->wants_reply && (is_read || json_get_flag(c->result, "dry_run")))) {
 		json_decref(c->result);
-		c->result = NULL;
+		c->result = nullptr;
 	}
 }
 
@@ -217,9 +218,9 @@ static void note_verdict(struct gateway *g, struct call *c)
 {
 	if (c->reply.status == 401) {
 		callers_count_failure(&g->callers, &c->peer, c->token, gateway_now_ms(g));
-		if (c->caller != NULL)
+		if (c->caller != nullptr)
 			c->caller->is_refused = true;
-	} else if (c->op == g->session_show && c->result != NULL) {
+	} else if (c->op == g->session_show && c->result != nullptr) {
 		struct known_caller *learnt = caller_ref(callers_learn(&g->callers, c->token, c->result, c->submitted_ms));
 		caller_unref(c->caller);
 		c->caller = learnt;
@@ -252,7 +253,7 @@ static void on_job_done(struct job *job, const struct error *err)
 		workers_submit(g->workers, job);
 		return;
 	}
-	if (err == NULL) {
+	if (err == nullptr) {
 		g->counters.refused_for_memory += c->allowance.shortage != SHORTAGE_NONE;
 		g->counters.operations++;
 		g->counters.operations_us += job->wall_us;
@@ -268,15 +269,15 @@ static void on_job_done(struct job *job, const struct error *err)
 struct call *call_create(const struct exchange *x, const struct operation *op, json_t *args,
                          void (*on_done)(struct call *c), void *user)
 {
-	struct call *c = args != NULL ? memory_array(1, sizeof *c) : NULL;
-	if (c == NULL) {
+	struct call *c = args != nullptr ? memory_array(1, sizeof *c) : nullptr;
+	if (c == nullptr) {
 		json_decref(args);
-		return NULL;
+		return nullptr;
 	}
 	c->job = (struct job){ .ticket.lane = &x->account->lane, .kind = op, .run = run, .on_done = on_job_done };
 	c->api.figures = x->gateway->sampler.history;
 	c->allowance = (struct allowance){ .job = &c->job, .budget = &x->gateway->budget };
-	if (x->caller != NULL && x->caller->is_tenant)
+	if (x->caller != nullptr && x->caller->is_tenant)
 		c->allowance.n_tenants = MAX(x->caller->n_tenants, 1);
 	c->gateway = x->gateway;
 	c->caller = caller_ref(x->caller);
@@ -288,7 +289,7 @@ struct call *call_create(const struct exchange *x, const struct operation *op, j
 	c->on_done = on_done;
 	c->user = user;
 	c->submitted_ms = gateway_now_ms(x->gateway);
-	if (op == &metrics_page_row && x->caller != NULL && !x->caller->is_tenant)
+	if (op == &metrics_page_row && x->caller != nullptr && !x->caller->is_tenant)
 		c->gauges = metrics_page_read_gauges(x->gateway);
 	return c;
 }
@@ -297,8 +298,8 @@ struct call *call_create(const struct exchange *x, const struct operation *op, j
 static size_t weigh_body(const struct http_body *body, bool is_yaml)
 {
 	const size_t n = http_body_size(body);
-	if (n > 0 && n <= SCHEDULER_POOL_BYTES && is_yaml && memchr(body->bytes, '&', n) != NULL &&
-	    memchr(body->bytes, '*', n) != NULL)
+	if (n > 0 && n <= SCHEDULER_POOL_BYTES && is_yaml && memchr(body->bytes, '&', n) != nullptr &&
+	    memchr(body->bytes, '*', n) != nullptr)
 		return DOCUMENT_BYTES_MAX;
 	return n;
 }
@@ -311,14 +312,14 @@ bool call_set_path(struct call *c, struct span path)
 	const bool is_read = strcmp(c->op->method, "GET") == 0;
 	c->path_text = memory_copy(path.at, path.n);
 	c->path = (struct span){ c->path_text, path.n };
-	c->minds_all_paths = caller != NULL && !caller->is_placer && !(is_read && c->allowance.n_tenants == 1) &&
+	c->minds_all_paths = caller != nullptr && !caller->is_placer && !(is_read && c->allowance.n_tenants == 1) &&
 	                     !(c->op->is_shared && !c->accepts_copy && !c->gateway->leader.has_leader);
-	return c->path_text != NULL;
+	return c->path_text != nullptr;
 }
 
 void call_submit(struct call *c)
 {
-	c->allowance.n_body_bytes = c->result == NULL ? weigh_body(c->body, c->is_yaml) : 0;
+	c->allowance.n_body_bytes = c->result == nullptr ? weigh_body(c->body, c->is_yaml) : 0;
 	c->job.ticket.n_bytes = c->allowance.n_body_bytes;
 	c->job.ticket.is_silent = !c->wants_reply;
 	workers_submit(c->gateway->workers, &c->job);
@@ -326,7 +327,7 @@ void call_submit(struct call *c)
 
 void call_destroy(struct call *c)
 {
-	if (c == NULL)
+	if (c == nullptr)
 		return;
 	caller_unref(c->caller);
 	json_decref(c->args);

@@ -22,22 +22,22 @@ static struct caller_key make_key(const struct callers *all, const char *text)
 static void *find(void *const *tree, struct caller_key key)
 {
 	void **found = tfind(&key, tree, compare);
-	return found != NULL ? *found : NULL;
+	return found != nullptr ? *found : nullptr;
 }
 
 static void *find_or_insert(void **tree, struct caller_key key, size_t size)
 {
 	struct caller_key *item = find(tree, key);
-	if (item != NULL)
+	if (item != nullptr)
 		return item;
 	item = memory_array(1, size);
-	if (item == NULL)
-		return NULL;
+	if (item == nullptr)
+		return nullptr;
 	*item = key;
-	if (tsearch(item, tree, compare) != NULL)
+	if (tsearch(item, tree, compare) != nullptr)
 		return item;
 	memory_free(item);
-	return NULL;
+	return nullptr;
 }
 
 static void erase(void **tree, void *item)
@@ -64,8 +64,8 @@ void callers_fini(struct callers *all)
 struct known_caller *callers_lookup(struct callers *all, const char *token)
 {
 	struct known_caller *c = find(&all->by_token, make_key(all, token));
-	if (c == NULL || c->is_refused)
-		return NULL;
+	if (c == nullptr || c->is_refused)
+		return nullptr;
 	TAILQ_REMOVE(&all->by_use, c, link);
 	TAILQ_INSERT_TAIL(&all->by_use, c, link);
 	return c;
@@ -74,9 +74,9 @@ struct known_caller *callers_lookup(struct callers *all, const char *token)
 static void forget_oldest(struct callers *all)
 {
 	struct known_caller *c = TAILQ_FIRST(&all->by_use);
-	while (c != NULL && c->n_refs > 0)
+	while (c != nullptr && c->n_refs > 0)
 		c = TAILQ_NEXT(c, link);
-	if (c == NULL)
+	if (c == nullptr)
 		return;
 	if (--c->account->n_callers == 0)
 		erase(&all->accounts, c->account);
@@ -90,7 +90,7 @@ static bool enrol(struct callers *all, struct known_caller *c, const json_t *ses
 	if (all->n >= CALLERS_MAX)
 		forget_oldest(all);
 	c->account = find_or_insert(&all->accounts, make_key(all, json_get_text(session, "who")), sizeof *c->account);
-	if (c->account == NULL) {
+	if (c->account == nullptr) {
 		erase(&all->by_token, c);
 		return false;
 	}
@@ -115,8 +115,8 @@ static struct caller_key make_visibility_key(const struct callers *all, const js
 struct known_caller *callers_learn(struct callers *all, const char *token, const json_t *session, uint64_t asked_ms)
 {
 	struct known_caller *c = find_or_insert(&all->by_token, make_key(all, token), sizeof *c);
-	if (c == NULL || (c->account == NULL && !enrol(all, c, session, asked_ms)))
-		return NULL;
+	if (c == nullptr || (c->account == nullptr && !enrol(all, c, session, asked_ms)))
+		return nullptr;
 	if (asked_ms < c->verified_ms) // a later answer has overtaken this one
 		return c;
 	c->sight = make_visibility_key(all, session);
@@ -163,14 +163,14 @@ bool callers_leave_reserve(const struct callers *all, const struct account *a, u
 
 struct known_caller *caller_ref(struct known_caller *c)
 {
-	if (c != NULL)
+	if (c != nullptr)
 		c->n_refs++;
 	return c;
 }
 
 void caller_unref(struct known_caller *c)
 {
-	if (c != NULL)
+	if (c != nullptr)
 		c->n_refs--;
 }
 

@@ -23,7 +23,7 @@ static void read_limits(struct json_reader *outer, struct gateway_limits *l)
 {
 	struct json_reader r;
 	json_t *given = json_reader_object(outer, "limits", false);
-	json_t *object = given != NULL ? json_incref(given) : json_object();
+	json_t *object = given != nullptr ? json_incref(given) : json_object();
 	json_reader_init(&r, object, "limits.", outer->err);
 	l->body_bytes = read_number(&r, "body_bytes", 1024, DOCUMENT_BYTES_MAX, DOCUMENT_BYTES_MAX);
 	l->requests_per_s = read_number(&r, "requests_per_s", 1, 1000000, 5000);
@@ -38,8 +38,8 @@ static void read_limits(struct json_reader *outer, struct gateway_limits *l)
 
 static void read_certificate(struct json_reader *r, struct gateway_config *c)
 {
-	(void)text_format(c->certificate, sizeof c->certificate, "%s/tls.crt", c->tls_dir);
-	(void)text_format(c->key, sizeof c->key, "%s/tls.key", c->tls_dir);
+	text_format(c->certificate, sizeof c->certificate, "%s/tls.crt", c->tls_dir);
+	text_format(c->key, sizeof c->key, "%s/tls.key", c->tls_dir);
 	const bool has_certificate = read_text(r, "certificate", c->certificate, sizeof c->certificate);
 	if (has_certificate != read_text(r, "key", c->key, sizeof c->key))
 		json_reader_fail(r, has_certificate ? "key" : "certificate",
@@ -51,13 +51,13 @@ static void read_certificate(struct json_reader *r, struct gateway_config *c)
 static bool is_url(const char *text, const char *scheme)
 {
 	const size_t n = strlen(scheme);
-	return strncmp(text, scheme, n) == 0 && strcspn(text + n, ":/") > 0 && strpbrk(text, " \t\r\n?#@") == NULL;
+	return strncmp(text, scheme, n) == 0 && strcspn(text + n, ":/") > 0 && strpbrk(text, " \t\r\n?#@") == nullptr;
 }
 
 static void read_addresses(struct json_reader *r, struct gateway_config *c)
 {
 	char text[IP_ENDPOINT_TEXT_BYTES] = "";
-	struct error why = { 0 };
+	struct error why = {};
 	// Tokens cross a network in the clear only if the file says so.
 	c->listen = (struct http_listen){ .is_everywhere = !c->is_plain, .port = GATEWAY_LISTEN_PORT };
 	if (c->is_plain)
@@ -74,13 +74,13 @@ static void read_proxies(struct json_reader *r, struct proxies *trusted)
 {
 	const char *field = "trusted_proxies";
 	const json_t *list = json_reader_array(r, field, false);
-	struct error why = { 0 };
+	struct error why = {};
 	if (json_array_size(list) > PROXIES_MAX)
 		json_reader_fail(r, field, "must have at most %d entries; use prefixes", PROXIES_MAX);
 	for (; trusted->n < json_array_size(list) && r->err->code == 0; trusted->n++) {
 		const char *text = json_reader_element(r, field, list, trusted->n);
 		struct ip_prefix *prefix = &trusted->items[trusted->n];
-		if (text != NULL && typed_prefix_parse(text, prefix, &why) != 0)
+		if (text != nullptr && typed_prefix_parse(text, prefix, &why) != 0)
 			json_reader_fail(r, field, "%s", why.text);
 		else if (prefix->bits == 0)
 			json_reader_fail(r, field, "%s would let every caller choose its address; list only the proxies", text);
@@ -91,7 +91,7 @@ int gateway_config_read(json_t *root, struct gateway_config *ret_config, struct 
 {
 	struct json_reader r;
 	struct gateway_config c = { .tls_dir = CREDENTIALS_DIR };
-	*err = (struct error){ 0 };
+	*err = (struct error){};
 	json_reader_init(&r, root, "", err);
 	c.managers.n = node_config_read_managers(&r, c.managers.items);
 	(void)read_text(&r, "tls", c.tls_dir, sizeof c.tls_dir);

@@ -20,7 +20,7 @@ static struct sender read_sender(const struct exchange *x, char cookies[HTTP_HEA
 {
 	const struct http_request *r = x->request;
 	return (struct sender){ .url = x->gateway->config->url,
-		                    .has_tls = x->gateway->tls != NULL,
+		                    .has_tls = x->gateway->tls != nullptr,
 		                    .is_read = http_request_is_read(r),
 		                    .authorization = http_request_field(r, "Authorization"),
 		                    .cookie = http_request_list(r, "Cookie", cookies),
@@ -40,7 +40,7 @@ static const char *make_cookie(const struct exchange *x, struct call *c, char bu
 	if (strcmp(x->op->name, "session.end") == 0)
 		return sender_format_cookie(&sender, "", 0, buf);
 	if (strcmp(x->op->name, "session.create") != 0)
-		return NULL;
+		return nullptr;
 	(void)sender_format_cookie(&sender, json_get_text(c->result, "token"), json_get_number(c->result, "expires_in"),
 	                           buf);
 	json_object_del(c->result, "token");
@@ -61,9 +61,9 @@ static const char *locate(const struct exchange *x, const struct call *c, char *
 {
 	const struct span prefix = route_prefix(x->gateway->config->url);
 	if (!span_copy(prefix, buf, size))
-		return NULL;
+		return nullptr;
 	if (!route_locate(api_areas, x->op, x->path, c->result, buf + prefix.n, size - prefix.n))
-		return NULL;
+		return nullptr;
 	// Without a proxy, a caller gets back the path that it sent.
 	if (prefix.n > 0 || c->is_behind_proxy)
 		route_replace_escaped_slashes(buf + prefix.n);
@@ -72,20 +72,20 @@ static const char *locate(const struct exchange *x, const struct call *c, char *
 
 static void answer_change(struct exchange *x, struct call *c)
 {
-	struct http_answer extra = { 0 };
+	struct http_answer extra = {};
 	char cookie[SENDER_COOKIE_BYTES];
 	char root_cookie[SENDER_COOKIE_BYTES];
 	char location[ARG_TEXT_MAX];
 	char peer[IP_ADDR_TEXT_BYTES];
-	if (c->result != NULL && !json_get_flag(c->result, "dry_run")) {
+	if (c->result != nullptr && !json_get_flag(c->result, "dry_run")) {
 		http_answer_add(&extra, "Set-Cookie", make_cookie(x, c, cookie));
 		if (strcmp(x->op->name, "session.end") == 0)
 			http_answer_add(&extra, "Set-Cookie", remove_root_cookie(x, root_cookie));
-		http_answer_add(&extra, "Location", c->reply.status == 201 ? locate(x, c, location, sizeof location) : NULL);
+		http_answer_add(&extra, "Location", c->reply.status == 201 ? locate(x, c, location, sizeof location) : nullptr);
 	}
-	if (x->sign_on.config != NULL && c->result != NULL && strcmp(x->op->name, "session.end") == 0)
+	if (x->sign_on.config != nullptr && c->result != nullptr && strcmp(x->op->name, "session.end") == 0)
 		streams_end_of_person(x->gateway, x->sign_on.person);
-	if (x->caller != NULL) {
+	if (x->caller != nullptr) {
 		x->caller->changed_ms = gateway_now_ms(x->gateway);
 		log_info("request", "operation=%s status=%u peer=%s ms=%u", x->op->name, c->reply.status,
 		         ip_addr_format(&c->peer, peer), (unsigned)(x->caller->changed_ms - c->submitted_ms));
@@ -105,7 +105,7 @@ static void on_run(struct call *c)
 		return;
 	}
 	if (http_request_is_read(x->request))
-		answer_exchange(x, &c->reply, NULL);
+		answer_exchange(x, &c->reply, nullptr);
 	else
 		answer_change(x, c);
 	call_destroy(c);
@@ -116,25 +116,25 @@ static void run(struct exchange *x)
 	struct call *c = call_create(x, x->op, x->args, on_run, x);
 	char tags[HTTP_HEAD_MAX_BYTES];
 	tags[0] = '\0';
-	x->args = NULL;
-	if (c != NULL && x->needs_etag && http_request_list(x->request, "If-Match", tags) != NULL)
+	x->args = nullptr;
+	if (c != nullptr && x->needs_etag && http_request_list(x->request, "If-Match", tags) != nullptr)
 		c->if_match = memory_copy(tags, strlen(tags) + 1);
-	if (c == NULL || (x->needs_etag && c->if_match == NULL) || !call_set_path(c, x->path)) {
+	if (c == nullptr || (x->needs_etag && c->if_match == nullptr) || !call_set_path(c, x->path)) {
 		call_destroy(c);
 		answer_no_memory(x);
 		return;
 	}
 	// While it waits, the call has copies of the target and of If-Match.
 	const size_t n_copied = 2 * strlen(x->request->target) + strlen(tags);
-	if (x->caller != NULL && n_copied > SMALL_HEAD_BYTES)
+	if (x->caller != nullptr && n_copied > SMALL_HEAD_BYTES)
 		exchange_hold_bytes(x, HELD_BODY, x->n_bytes + n_copied);
 	c->body = x->body;
-	x->body = NULL;
+	x->body = nullptr;
 	c->is_yaml = x->is_yaml;
-	if (x->op == x->gateway->session_show && x->sign_on.config != NULL)
+	if (x->op == x->gateway->session_show && x->sign_on.config != nullptr)
 		c->sign_out_url = x->sign_on.config->sign_out_url;
 	c->is_behind_proxy = x->gateway->config->trusted_proxies.n > 0;
-	c->must_create = !http_request_is_read(x->request) && http_request_field(x->request, "If-None-Match") != NULL;
+	c->must_create = !http_request_is_read(x->request) && http_request_field(x->request, "If-None-Match") != nullptr;
 	c->wants_reply = true;
 	c->wants_gzip = http_accepts(http_request_field(x->request, "Accept-Encoding"), "gzip");
 	call_submit(c);
@@ -150,11 +150,11 @@ static bool check_size(const struct exchange *x, uint64_t n_bytes, struct proble
 
 static void move_to_account(struct exchange *x, struct known_caller *caller)
 {
-	if (x->account != NULL)
+	if (x->account != nullptr)
 		callers_count_request(&x->gateway->callers, x->account, -1);
 	caller_unref(x->caller);
 	x->caller = caller_ref(caller);
-	x->account = caller != NULL ? caller->account : &x->gateway->callers.anonymous;
+	x->account = caller != nullptr ? caller->account : &x->gateway->callers.anonymous;
 	callers_count_request(&x->gateway->callers, x->account, 1);
 }
 
@@ -168,7 +168,7 @@ static bool check_share(const struct exchange *x, struct problem *p)
 {
 	const struct gateway_limits *limits = &x->gateway->config->limits;
 	// Anonymous callers that stall are displaced by new connections, so only those in the queue count.
-	const uint32_t n_open = x->caller != NULL ? x->account->n_requests : x->account->lane.n_waiting + 1;
+	const uint32_t n_open = x->caller != nullptr ? x->account->n_requests : x->account->lane.n_waiting + 1;
 	if (n_open > limits->connections / 2)
 		return problem_set(p, 429, "a caller may have %u requests and streams open", limits->connections / 2);
 	const bool has_many = x->account->lane.class == LANE_OF_OTHERS && n_open > ACCOUNT_FEW_REQUESTS;
@@ -177,16 +177,16 @@ static bool check_share(const struct exchange *x, struct problem *p)
 		x->gateway->counters.refused_for_reserve++;
 		return problem_set(p, 429, "the gateway's remaining connections are reserved for other callers");
 	}
-	if (x->caller != NULL && !token_bucket_take(&x->caller->rate, mono_from_us(gateway_now_ms(x->gateway) * 1000)))
+	if (x->caller != nullptr && !token_bucket_take(&x->caller->rate, mono_from_us(gateway_now_ms(x->gateway) * 1000)))
 		return problem_set(p, 429, "a token may send %u requests a second", limits->requests_per_s);
-	x->request->is_trusted = x->caller != NULL;
+	x->request->is_trusted = x->caller != nullptr;
 	return exchange_check_room(x, p);
 }
 
 // A refusal that nobody reads must not count against the others' connections.
 static void refuse_admission(struct exchange *x, const struct problem *p, const struct http_answer *extra)
 {
-	move_to_account(x, NULL);
+	move_to_account(x, nullptr);
 	x->request->is_trusted = false;
 	answer_problem(x->gateway, x->request, p, extra);
 }
@@ -195,12 +195,12 @@ static bool refuse_guessing(const struct exchange *x)
 {
 	struct gateway *g = x->gateway;
 	const uint32_t penalty_s =
-		x->caller == NULL ? callers_penalty_s(&g->callers, &x->client, x->token, gateway_now_ms(g)) : 0;
+		x->caller == nullptr ? callers_penalty_s(&g->callers, &x->client, x->token, gateway_now_ms(g)) : 0;
 	struct problem p;
 	char seconds[16];
 	if (penalty_s == 0)
 		return false;
-	(void)text_format(seconds, sizeof seconds, "%u", penalty_s);
+	text_format(seconds, sizeof seconds, "%u", penalty_s);
 	problem_set(&p, 429, "too many bad tokens or codes have come from this address");
 	answer_problem(g, x->request, &p, ANSWER_FIELD("Retry-After", seconds));
 	return true;
@@ -215,14 +215,14 @@ static bool reserve_body(struct exchange *x)
 	const uint64_t n_declared = x->request->declared_bytes;
 	const size_t n = n_declared != 0 ? n_declared : http_body_size(x->body) + CHUNK_BYTES;
 	const bool has_room =
-		x->caller == NULL || n <= SMALL_BODY_BYTES || a->n_held[HELD_BODY] - x->n_bytes + n <= ACCOUNT_BODIES_BYTES;
+		x->caller == nullptr || n <= SMALL_BODY_BYTES || a->n_held[HELD_BODY] - x->n_bytes + n <= ACCOUNT_BODIES_BYTES;
 	if (a->lane.class == LANE_OF_OTHERS && n > ACCOUNT_SMALL_BYTES && !make_room(x->gateway, n - MIN(n, x->n_bytes)))
 		return false;
-	if (!has_room && a->uploader == NULL)
+	if (!has_room && a->uploader == nullptr)
 		a->uploader = x;
 	if (!has_room && a->uploader != x)
 		return false;
-	exchange_hold_bytes(x, HELD_BODY, x->caller != NULL ? n : 0);
+	exchange_hold_bytes(x, HELD_BODY, x->caller != nullptr ? n : 0);
 	return true;
 }
 
@@ -241,8 +241,8 @@ void exchange_on_body(struct http_request *r, const char *bytes, size_t n)
 {
 	struct exchange *x = r->user;
 	struct problem p;
-	if (!check_size(x, http_body_size(x->body) + n, &p) || (x->caller == NULL && !check_share(x, &p))) {
-		answer_problem(x->gateway, r, &p, NULL);
+	if (!check_size(x, http_body_size(x->body) + n, &p) || (x->caller == nullptr && !check_share(x, &p))) {
+		answer_problem(x->gateway, r, &p, nullptr);
 	} else if (n == 0) {
 		if (!refuse_guessing(x))
 			run(x);
@@ -278,19 +278,19 @@ static void on_verified(struct call *c)
 {
 	struct exchange *x = c->user;
 	struct problem p;
-	const bool is_new = x->caller == NULL && c->caller != NULL;
-	x->gateway->counters.sign_on_refusals += c->unproven != NULL && c->reply.status / 100 == 4;
+	const bool is_new = x->caller == nullptr && c->caller != nullptr;
+	x->gateway->counters.sign_on_refusals += c->unproven != nullptr && c->reply.status / 100 == 4;
 	if (is_new)
 		move_to_account(x, c->caller);
-	x->accepts_copy &= c->result != NULL; // the managers have just failed to show one
+	x->accepts_copy &= c->result != nullptr; // the managers have just failed to show one
 	if (c->reply.status >= 500 && may_try_without_leader(x))
 		run(x);
-	else if (c->result == NULL)
-		answer_exchange(x, &c->reply, NULL);
-	else if (x->caller == NULL)
+	else if (c->result == nullptr)
+		answer_exchange(x, &c->reply, nullptr);
+	else if (x->caller == nullptr)
 		answer_no_memory(x);
 	else if (is_new && !check_share(x, &p))
-		refuse_admission(x, &p, NULL);
+		refuse_admission(x, &p, nullptr);
 	else
 		proceed(x);
 	call_destroy(c);
@@ -303,11 +303,11 @@ static void verify(struct exchange *x)
 		return;
 	}
 	struct call *c = call_create(x, x->gateway->session_show, json_object(), on_verified, x);
-	if (c == NULL) {
+	if (c == nullptr) {
 		answer_no_memory(x);
 		return;
 	}
-	if (x->caller == NULL && x->sign_on.config != NULL)
+	if (x->caller == nullptr && x->sign_on.config != nullptr)
 		c->unproven = &x->sign_on;
 	call_submit(c);
 }
@@ -329,7 +329,7 @@ static bool accepts_copy(const struct exchange *x)
 	struct span value;
 	if (!http_request_is_read(x->request) || x->is_stream || !leader_watch_is_leaderless(&x->gateway->leader))
 		return false;
-	if (x->op == &metrics_page_row || (x->caller != NULL && x->caller->is_refused))
+	if (x->op == &metrics_page_row || (x->caller != nullptr && x->caller->is_refused))
 		return false;
 	return http_find_pair(span_of(http_request_list(x->request, "Prefer", list)), ',', "copy", &value);
 }
@@ -339,7 +339,7 @@ static bool read_head(struct exchange *x, struct problem *p)
 	const struct http_request *r = x->request;
 	char if_match[HTTP_HEAD_MAX_BYTES];
 	struct vip_reference named;
-	const char *range = strcmp(r->method, "PUT") == 0 ? http_request_field(r, "Content-Range") : NULL;
+	const char *range = strcmp(r->method, "PUT") == 0 ? http_request_field(r, "Content-Range") : nullptr;
 	// Only a run of its own checks which VIP such a path means.
 	const bool may_share = x->op->is_shared && !route_read_vip_name(x->path, &named);
 	x->is_stream = x->op->is_stream && strcmp(r->method, "GET") == 0 &&
@@ -361,8 +361,8 @@ void exchange_begin(struct gateway *g, struct http_request *r, struct span path,
 	char list[HTTP_HEAD_MAX_BYTES];
 	struct problem p;
 	struct exchange *x = memory_array(1, sizeof *x);
-	if (x == NULL) {
-		answer_send(g, r, &(struct reply){ .status = 503 }, NULL);
+	if (x == nullptr) {
+		answer_send(g, r, &(struct reply){ .status = 503 }, nullptr);
 		return;
 	}
 	*x = (struct exchange){ .gateway = g, .request = r, .path = path, .op = op, .began_ms = gateway_now_ms(g) };
@@ -374,12 +374,13 @@ void exchange_begin(struct gateway *g, struct http_request *r, struct span path,
 	const bool may_ask = op->needs_no_token ? sender_check_origin(&sender, &p) : persons_identify(x, &sender, &p);
 	move_to_account(x, callers_lookup(&g->callers, x->token));
 	if (!may_ask || !check_share(x, &p) || !read_head(x, &p)) {
-		refuse_admission(x, &p, p.status == 401 ? ANSWER_FIELD("WWW-Authenticate", "Bearer realm=\"ananta\"") : NULL);
+		refuse_admission(x, &p,
+		                 p.status == 401 ? ANSWER_FIELD("WWW-Authenticate", "Bearer realm=\"ananta\"") : nullptr);
 		return;
 	}
 	if (refuse_guessing(x))
 		return;
-	if (!op->needs_no_token && (x->caller == NULL || x->is_stream || x->max_age_ms != 0))
+	if (!op->needs_no_token && (x->caller == nullptr || x->is_stream || x->max_age_ms != 0))
 		verify(x);
 	else
 		proceed(x);
@@ -392,7 +393,7 @@ void exchange_on_end(struct http_request *r)
 	exchange_hold_bytes(x, HELD_BODY, 0);
 	set_waiting(x, false);
 	if (x->account->uploader == x)
-		x->account->uploader = NULL;
+		x->account->uploader = nullptr;
 	callers_count_request(&x->gateway->callers, x->account, -1);
 	x->gateway->n_exchanges--;
 	caller_unref(x->caller);
@@ -410,20 +411,20 @@ static void give_up_upload(struct exchange *x)
 	set_waiting(x, false);
 	x->gateway->counters.refused_for_memory++;
 	problem_set(&p, 503, "other requests have left no memory for this body; nothing was changed");
-	answer_problem(x->gateway, x->request, &p, NULL);
+	answer_problem(x->gateway, x->request, &p, nullptr);
 }
 
 void exchanges_on_tick(struct gateway *g)
 {
 	struct exchange *next;
-	for (struct exchange *x = LIST_FIRST(&g->pausing); x != NULL; x = next) {
+	for (struct exchange *x = LIST_FIRST(&g->pausing); x != nullptr; x = next) {
 		next = LIST_NEXT(x, link);
 		if (gateway_now_ms(g) < x->resume_ms && g->stop_by_ms == 0)
 			continue;
 		LIST_REMOVE(x, link);
 		call_submit(x->paused);
 	}
-	for (struct exchange *x = TAILQ_FIRST(&g->uploads); x != NULL; x = next) {
+	for (struct exchange *x = TAILQ_FIRST(&g->uploads); x != nullptr; x = next) {
 		next = TAILQ_NEXT(x, upload_link);
 		if (reserve_body(x)) {
 			set_waiting(x, false);

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <libgen.h>
+#include <stdcountof.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -21,16 +22,16 @@ struct kept_file {
 void files_init(struct files *f, const char *dir)
 {
 	char program[PATH_MAX] = "";
-	f->kept = NULL;
+	f->kept = nullptr;
 	if (dir[0] == '\0' && readlink("/proc/self/exe", program, sizeof program - 1) > 0)
-		(void)text_format(f->dir, sizeof f->dir, "%s/share/ananta/console", dirname(dirname(program)));
+		text_format(f->dir, sizeof f->dir, "%s/share/ananta/console", dirname(dirname(program)));
 	else
-		(void)text_copy(f->dir, sizeof f->dir, dir[0] != '\0' ? dir : "/usr/share/ananta/console");
+		text_copy(f->dir, sizeof f->dir, dir[0] != '\0' ? dir : "/usr/share/ananta/console");
 }
 
 void files_fini(struct files *f)
 {
-	while (f->kept != NULL) {
+	while (f->kept != nullptr) {
 		struct kept_file *file = f->kept;
 		f->kept = file->next;
 		reply_fini(&file->reply);
@@ -50,22 +51,22 @@ static const char *find_type(const char *name)
 	};
 	const char *extension = strrchr(name, '.');
 	const size_t n_plain = strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-/");
-	if (name[0] != '/' || name[n_plain] != '\0' || strstr(name, "/.") != NULL || strstr(name, "//") != NULL)
-		return NULL;
-	for (size_t i = 0; extension != NULL && i < sizeof types / sizeof *types; i++)
+	if (name[0] != '/' || name[n_plain] != '\0' || strstr(name, "/.") != nullptr || strstr(name, "//") != nullptr)
+		return nullptr;
+	for (size_t i = 0; extension != nullptr && i < countof(types); i++)
 		if (strcmp(extension, types[i][0]) == 0)
 			return types[i][1];
-	return NULL;
+	return nullptr;
 }
 
 static struct kept_file *find_or_add(struct files *f, const char *name)
 {
-	for (struct kept_file *file = f->kept; file != NULL; file = file->next)
+	for (struct kept_file *file = f->kept; file != nullptr; file = file->next)
 		if (strcmp(file->name, name) == 0)
 			return file;
 	struct kept_file *file = memory_array(1, sizeof *file);
-	if (file != NULL) {
-		(void)text_copy(file->name, sizeof file->name, name);
+	if (file != nullptr) {
+		text_copy(file->name, sizeof file->name, name);
 		file->next = f->kept;
 		f->kept = file;
 	}
@@ -75,8 +76,8 @@ static struct kept_file *find_or_add(struct files *f, const char *name)
 void files_prepare(struct reply *r)
 {
 	static const uint8_t key[SIPHASH_KEY_BYTES];
-	if (r->body != NULL) // the tag is weak because both encodings have it
-		(void)text_format(r->etag, sizeof r->etag, "W/\"%016" PRIx64 "\"", siphash24(key, r->body->bytes, r->body->n));
+	if (r->body != nullptr) // the tag is weak because both encodings have it
+		text_format(r->etag, sizeof r->etag, "W/\"%016" PRIx64 "\"", siphash24(key, r->body->bytes, r->body->n));
 	reply_compress(r);
 }
 
@@ -91,17 +92,17 @@ const struct reply *files_lookup(struct files *f, struct span path)
 	char name[FILE_NAME_BYTES] = "/index.html";
 	char whole[PATH_MAX];
 	struct stat now;
-	const char *type = span_equals(path, "/") || span_copy(path, name, sizeof name) ? find_type(name) : NULL;
-	if (type == NULL || !text_format(whole, sizeof whole, "%s%s", f->dir, name) || stat(whole, &now) != 0 ||
+	const char *type = span_equals(path, "/") || span_copy(path, name, sizeof name) ? find_type(name) : nullptr;
+	if (type == nullptr || !text_format(whole, sizeof whole, "%s%s", f->dir, name) || stat(whole, &now) != 0 ||
 	    !S_ISREG(now.st_mode))
-		return NULL;
+		return nullptr;
 	struct kept_file *file = find_or_add(f, name);
-	if (file != NULL && file->reply.body != NULL && is_unchanged(&file->seen, &now))
+	if (file != nullptr && file->reply.body != nullptr && is_unchanged(&file->seen, &now))
 		return &file->reply;
 	char *bytes;
 	size_t n;
-	if (file == NULL || input_file_read(whole, FILE_MAX_BYTES, &bytes, &n, &(struct error){ 0 }) != 0)
-		return NULL;
+	if (file == nullptr || input_file_read(whole, FILE_MAX_BYTES, &bytes, &n, &(struct error){}) != 0)
+		return nullptr;
 	reply_fini(&file->reply);
 	file->reply = reply_from_text(type, bytes, n);
 	file->seen = now;

@@ -41,7 +41,7 @@ static void answer_check(struct gateway *g, struct http_request *r, bool is_well
 	problem_set(&p, 503, "the gateway reaches no leader; its log says why");
 	struct reply reply =
 		is_well ? reply_from_text("text/plain; charset=utf-8", strdup("ok\n"), 3) : reply_from_problem(&p);
-	answer_send(g, r, &reply, NULL);
+	answer_send(g, r, &reply, nullptr);
 	reply_fini(&reply);
 }
 
@@ -53,7 +53,7 @@ static void refuse_path(struct gateway *g, struct http_request *r, struct span p
 		problem_set(&p, 404, "there is no %.*s; /v1/openapi.json lists the paths of the API", n_shown, path.at);
 	else
 		problem_set(&p, 405, "%.*s allows only %s", n_shown, path.at, allow);
-	answer_problem(g, r, &p, allow[0] != '\0' ? ANSWER_FIELD("Allow", allow) : NULL);
+	answer_problem(g, r, &p, allow[0] != '\0' ? ANSWER_FIELD("Allow", allow) : nullptr);
 }
 
 // False: there is no such page, and nothing was answered.
@@ -61,13 +61,13 @@ static bool serve_page(struct gateway *g, struct http_request *r, struct span pa
 {
 	const struct reply *file = span_equals(path, "/v1/openapi.json") ? &g->description : files_lookup(&g->files, path);
 	const bool is_check = span_equals(path, "/healthz") || span_equals(path, "/readyz");
-	if (file == NULL && !is_check && !span_equals(path, metrics_page_row.path))
+	if (file == nullptr && !is_check && !span_equals(path, metrics_page_row.path))
 		return false;
 	if (is_check && g->leader.has_leader) // once it says that it is ready, no request may get the short timeout
 		adjust_timeout(g);
 	if (!http_request_is_read(r))
 		refuse_path(g, r, path, "GET, HEAD");
-	else if (file != NULL)
+	else if (file != nullptr)
 		answer_file(g, r, file);
 	else if (is_check)
 		answer_check(g, r, g->leader.has_leader || span_equals(path, "/healthz"));
@@ -80,7 +80,7 @@ static bool serve_page(struct gateway *g, struct http_request *r, struct span pa
 static bool serve_path(struct gateway *g, struct http_request *r, struct span path)
 {
 	const struct operation *op = route_lookup(api_areas, r->method, path);
-	if (op == NULL)
+	if (op == nullptr)
 		return serve_page(g, r, path);
 	exchange_begin(g, r, path, op);
 	return true;
@@ -90,7 +90,7 @@ static bool serve_path(struct gateway *g, struct http_request *r, struct span pa
 static void redirect_to_console(struct gateway *g, struct http_request *r, struct span prefix)
 {
 	char location[GATEWAY_PATH_BYTES];
-	(void)text_format(location, sizeof location, "%.*s/", (int)prefix.n, prefix.at);
+	text_format(location, sizeof location, "%.*s/", (int)prefix.n, prefix.at);
 	answer_send(g, r, &(struct reply){ .status = 308 }, ANSWER_FIELD("Location", location));
 }
 
@@ -113,7 +113,7 @@ static void on_refusal(struct http_request *r, unsigned status, const char *why,
 {
 	struct problem p;
 	problem_set(&p, status, "%s", why);
-	answer_problem(user, r, &p, NULL);
+	answer_problem(user, r, &p, nullptr);
 }
 
 static void on_request(struct http_request *r, void *user)
@@ -135,9 +135,9 @@ static bool is_short_of_memory(void *user)
 
 static void reload_certificate(struct gateway *g)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	bool is_new = false;
-	if (g->tls != NULL && http_tls_reload(g->tls, &is_new, &err) != 0 && strcmp(err.text, g->tls_failure.text) != 0)
+	if (g->tls != nullptr && http_tls_reload(g->tls, &is_new, &err) != 0 && strcmp(err.text, g->tls_failure.text) != 0)
 		log_warn("https-certificate-kept", "text=\"%s\"", err.text);
 	if (is_new)
 		log_info("https-certificate-loaded", "file=\"%s\"", g->config->certificate);
@@ -157,7 +157,7 @@ static void on_link_changed(const struct upkeep_managers *managers, void *user)
 static void watch_leader(struct gateway *g)
 {
 	if (g->is_watch_outdated && !g->leader.is_asking)
-		g->is_watch_outdated = leader_watch_start(&g->leader, g->tick.loop, &g->link, &(struct error){ 0 }) != 0;
+		g->is_watch_outdated = leader_watch_start(&g->leader, g->tick.loop, &g->link, &(struct error){}) != 0;
 	leader_watch_on_tick(&g->leader);
 }
 
@@ -173,7 +173,7 @@ static void destroy(struct gateway *g)
 	workers_destroy(g->workers); // first, because its jobs refer to the requests
 	http_server_destroy(g->http);
 	http_tls_destroy(g->tls);
-	if (g->upkeep != NULL)
+	if (g->upkeep != nullptr)
 		upkeep_destroy(g->upkeep);
 	leader_watch_stop(&g->leader);
 	for (int i = 0; i < 2; i++)
@@ -230,7 +230,7 @@ static int load_pages(struct gateway *g, struct error *err)
 	json_decref(description);
 	files_prepare(&g->description);
 	files_init(&g->files, g->config->console);
-	if (files_lookup(&g->files, span_of("/")) == NULL)
+	if (files_lookup(&g->files, span_of("/")) == nullptr)
 		log_warn("no-console", "text=\"%s/index.html cannot be read, so only the API is served\"", g->files.dir);
 	return 0;
 }
@@ -262,7 +262,7 @@ static int start(struct gateway *g, uv_loop_t *loop, struct error *err)
 		.tls_dir = g->link.tls_dir, .managers = g->link.managers, .on_change = on_link_changed, .user = g
 	};
 	g->sampler.history = figure_history_create();
-	if (g->sampler.history == NULL)
+	if (g->sampler.history == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	if (getentropy(g->callers.secrets, sizeof g->callers.secrets) != 0)
 		return error_set(err, ERR_IO, "the kernel gives no random bytes: %s", strerror(errno));
@@ -276,7 +276,7 @@ int gateway_create(uv_loop_t *loop, const struct gateway_config *config, struct 
                    struct error *err)
 {
 	struct gateway *g = memory_array(1, sizeof *g);
-	if (g == NULL)
+	if (g == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	json_set_alloc_funcs(memory_tolerated, memory_free); // so that trees count in their call's allowance
 	g->config = config;

@@ -49,8 +49,8 @@ static void limit_to_descriptors(struct gateway_config *config)
 
 static int run(struct gateway_config *config, const char *path)
 {
-	struct program p = { 0 };
-	struct error err = { 0 };
+	struct program p = {};
+	struct error err = {};
 	char address[IP_ENDPOINT_TEXT_BYTES];
 	limit_to_descriptors(config);
 	mallopt(M_ARENA_MAX, 2); // each arena keeps the memory of its largest operation
@@ -62,7 +62,7 @@ static int run(struct gateway_config *config, const char *path)
 	if (code == 0) {
 		(void)malloc_trim(0); // the tree of the OpenAPI description
 		program_watch_signals(&p.signals, &p.loop, on_signal, &p);
-		reload_start(&p.reload, &p.loop, &(struct reload_hooks){ 0 });
+		reload_start(&p.reload, &p.loop, &(struct reload_hooks){});
 		log_info("started", "listen=%s url=\"%s\" version=%s",
 		         http_listen_is_inherited() ? "inherited"
 		                                    : ip_endpoint_format(&config->listen.addr, config->listen.port, address),
@@ -87,9 +87,9 @@ static int complain(const struct error *err, int status)
 // The name is empty if the certificate cannot be loaded.
 static struct identity read_identity(const struct gateway_config *config)
 {
-	struct credentials *credentials = NULL;
+	struct credentials *credentials = nullptr;
 	struct identity who = { .role = IDENTITY_GATEWAY };
-	if (credentials_load(config->tls_dir, &credentials, &(struct error){ 0 }) == 0)
+	if (credentials_load(config->tls_dir, &credentials, &(struct error){}) == 0)
 		who = credentials_certificate(credentials)->identity;
 	credentials_unref(credentials);
 	return who;
@@ -112,8 +112,8 @@ static int read_config(const char *path, struct gateway_config *config, struct e
 static int check(const struct gateway_config *config)
 {
 	const struct identity who = read_identity(config);
-	struct http_tls *tls = NULL;
-	struct error err = { 0 };
+	struct http_tls *tls = nullptr;
+	struct error err = {};
 	if (who.name[0] != '\0' && !config->is_plain && http_tls_create(config->certificate, config->key, &tls, &err) != 0)
 		return complain(&err, EXIT_FAILURE);
 	http_tls_destroy(tls);
@@ -123,11 +123,11 @@ static int check(const struct gateway_config *config)
 int main(int argc, char **argv)
 {
 	struct program_options o;
-	struct gateway_config config = { 0 };
-	struct error err = { 0 };
+	struct gateway_config config = {};
+	struct error err = {};
 	int status;
 	if (!program_parse_options(argc, argv, NAME, "Serves the HTTP API, the web console and the metrics of a site.",
-	                           NULL, 0, &o, &status))
+	                           nullptr, 0, &o, &status))
 		return status;
 	if (read_config(o.config, &config, &err) != 0)
 		return complain(&err, o.checks_only ? EXIT_FAILURE : PROGRAM_EXIT_CONFIG);

@@ -1,5 +1,6 @@
 #include "manager/clients/gateway/metrics_page.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #include "common/base/memory.h"
@@ -60,9 +61,9 @@ static void add_own(struct metrics *m, const struct gateway_gauges *g)
 		{ "ananta_gateway_streams", c->streams, "Open event streams." },
 		{ "ananta_gateway_event_polls_total", c->event_polls, "Requests for events on behalf of streams." },
 	};
-	struct metric_label labels[METRIC_LABELS_MAX] = { 0 };
+	struct metric_label labels[METRIC_LABELS_MAX] = {};
 	char code[4];
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+	for (size_t i = 0; i < countof(rows); i++)
 		metrics_add(m, rows[i].name, rows[i].help, labels, (double)rows[i].value);
 	metrics_add(m, "ananta_gateway_operation_seconds_total", "Time that operations took on workers.", labels,
 	            (double)c->operations_us / 1e6);
@@ -75,13 +76,13 @@ static void add_own(struct metrics *m, const struct gateway_gauges *g)
 
 static struct reply print(struct metrics *m)
 {
-	char *text = NULL;
+	char *text = nullptr;
 	size_t n = 0;
 	FILE *to = open_memstream(&text, &n);
-	const bool is_written = to != NULL && metrics_write(m, to) == 0;
-	if ((to != NULL && fclose(to) != 0) || !is_written) {
+	const bool is_written = to != nullptr && metrics_write(m, to) == 0;
+	if ((to != nullptr && fclose(to) != 0) || !is_written) {
 		free(text);
-		text = NULL;
+		text = nullptr;
 	}
 	return reply_from_text(METRICS_CONTENT_TYPE, text, n);
 }
@@ -91,13 +92,13 @@ int metrics_page_make(struct api_call *call, const json_t *args, const struct ga
 {
 	bool has_no_leader = false;
 	struct metrics *m = metrics_create();
-	if (m == NULL)
+	if (m == nullptr)
 		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	const struct metrics_scope scope = { .sums_muxes = json_get_flag(args, "sum_muxes") };
 	int code = cluster_metrics_gather(call, scope, m, &has_no_leader);
 	if (has_no_leader) // a manager has accepted the token, and the page says `ananta_up 0`
 		code = 0;
-	if (code == 0 && gauges != NULL)
+	if (code == 0 && gauges != nullptr)
 		add_own(m, gauges);
 	if (code == 0)
 		*ret_reply = print(m);

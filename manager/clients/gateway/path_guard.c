@@ -54,6 +54,6 @@ bool path_guard_check(struct api_call *api, const struct operation *op, struct s
 		            "vip: this path may also mean the VIP \"%s\", because proxies decode %%2F; use the address, or "
 		            "write the slashes of a name as ~",
 		            name);
-	(void)text_copy(p->err.field, sizeof p->err.field, "vip");
+	text_copy(p->err.field, sizeof p->err.field, "vip");
 	return false;
 }

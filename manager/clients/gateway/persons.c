@@ -38,7 +38,7 @@ bool persons_identify(struct exchange *x, const struct sender *sender, struct pr
 	g->counters.sign_on_refusals++;
 	problem_set(p, 401, "sign_on: %s is not among this gateway's trusted_proxies",
 	            ip_addr_format(&x->request->peer, peer));
-	(void)text_copy(p->err.field, sizeof p->err.field, "sign_on");
+	text_copy(p->err.field, sizeof p->err.field, "sign_on");
 	return false;
 }
 
@@ -48,7 +48,7 @@ static int check_proxy(struct api_call *api, const struct identity *wanted)
 {
 	char found[IDENTITY_TEXT_BYTES];
 	struct access_reply reply;
-	if (access_client_get(api->client, NULL, &reply, &api->err) != 0)
+	if (access_client_get(api->client, nullptr, &reply, &api->err) != 0)
 		return api->err.code;
 	const struct identity who = reply.tokens->who;
 	access_reply_fini(&reply);
@@ -80,7 +80,7 @@ static int create_token(struct api_call *api, const struct sign_on_claim *claim)
 	memcpy(r.tenant, rule->tenant, sizeof r.tenant);
 	memcpy(r.person, claim->person, sizeof r.person);
 	// A concurrent request may have been faster. Reading the token also tells the followers that it is committed.
-	struct error failure = { 0 };
+	struct error failure = {};
 	const int code = access_client_change(api->client, &r, &version, &failure);
 	if (find_token(api, claim->secret) == 0)
 		return 0;

@@ -23,7 +23,7 @@ static struct answer_cache *cache_of(const struct exchange *x)
 static void send_shared(struct exchange *x, const struct reply *reply, uint64_t made_ms)
 {
 	char age[24];
-	(void)text_format(age, sizeof age, "%" PRIu64, (gateway_now_ms(x->gateway) - made_ms) / 1000);
+	text_format(age, sizeof age, "%" PRIu64, (gateway_now_ms(x->gateway) - made_ms) / 1000);
 	x->gateway->counters.shared_answers++;
 	answer_exchange(x, reply, ANSWER_FIELD("Age", age));
 }
@@ -40,7 +40,7 @@ static void on_refreshed(struct call *c)
 		else
 			send_shared(x, &c->reply, r->began_ms);
 	}
-	r->answer->refresh = NULL;
+	r->answer->refresh = nullptr;
 	answer_cache_put(r->cache, r->answer, &c->reply, r->began_ms, c->job.cpu_us);
 	answer_cache_trim(r->cache, gateway_now_ms(g));
 	memory_free(r);
@@ -50,11 +50,11 @@ static void on_refreshed(struct call *c)
 static struct refresh *begin_refresh(struct exchange *x, struct cached_answer *a, void (*run_alone)(struct exchange *x))
 {
 	struct refresh *r = memory_array(1, sizeof *r);
-	struct call *c = r != NULL ? call_create(x, x->op, json_deep_copy(x->args), on_refreshed, r) : NULL;
-	if (c == NULL || !call_set_path(c, x->path)) {
+	struct call *c = r != nullptr ? call_create(x, x->op, json_deep_copy(x->args), on_refreshed, r) : nullptr;
+	if (c == nullptr || !call_set_path(c, x->path)) {
 		call_destroy(c);
 		memory_free(r);
-		return NULL;
+		return nullptr;
 	}
 	*r = (struct refresh){ .cache = cache_of(x), .answer = a, .began_ms = c->submitted_ms, .run_alone = run_alone };
 	c->wants_reply = c->wants_gzip = true;
@@ -68,7 +68,7 @@ static struct cached_answer *find_answer(const struct exchange *x)
 	const uint64_t *sight = x->caller->sight.words;
 	json_t *parts = json_pack("[I, I, s, O]", (json_int_t)sight[0], (json_int_t)sight[1], x->op->name, x->args);
 	char *key = json_dumps(parts, JSON_COMPACT | JSON_SORT_KEYS);
-	struct cached_answer *a = key != NULL ? answer_cache_get(cache_of(x), key, gateway_now_ms(x->gateway)) : NULL;
+	struct cached_answer *a = key != nullptr ? answer_cache_get(cache_of(x), key, gateway_now_ms(x->gateway)) : nullptr;
 	free(key);
 	json_decref(parts);
 	return a;
@@ -77,7 +77,7 @@ static struct cached_answer *find_answer(const struct exchange *x)
 void shared_serve(struct exchange *x, void (*run_alone)(struct exchange *x))
 {
 	struct cached_answer *a = find_answer(x);
-	if (a == NULL) {
+	if (a == nullptr) {
 		run_alone(x);
 		return;
 	}
@@ -85,13 +85,13 @@ void shared_serve(struct exchange *x, void (*run_alone)(struct exchange *x))
 	const enum answer_state state = a->made_ms > changed_ms
 	                                    ? answer_evaluate(cache_of(x), a, x->max_age_ms, gateway_now_ms(x->gateway))
 	                                    : ANSWER_USELESS;
-	const bool begins = state != ANSWER_CURRENT && a->refresh == NULL;
+	const bool begins = state != ANSWER_CURRENT && a->refresh == nullptr;
 	if (begins)
 		a->refresh = begin_refresh(x, a, run_alone);
 	struct refresh *r = a->refresh;
 	if (state != ANSWER_USELESS)
 		send_shared(x, &a->reply, a->made_ms);
-	else if (r != NULL && (begins || r->began_ms > changed_ms))
+	else if (r != nullptr && (begins || r->began_ms > changed_ms))
 		LIST_INSERT_HEAD(&r->waiting, x, link);
 	else
 		run_alone(x);

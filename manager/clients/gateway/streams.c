@@ -1,6 +1,7 @@
 #include "manager/clients/gateway/streams.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 
 #include "common/base/memory.h"
 #include "manager/clients/api/events/events.h"
@@ -35,8 +36,8 @@ static void hold(struct stream *s, const char *name, uint64_t id, json_t *data)
 {
 	char head[96];
 	struct reply line = reply_from_json(200, data);
-	(void)text_format(head, sizeof head, "id: %" PRIu64 "%s%s\ndata: ", id, name[0] != '\0' ? "\nevent: " : "", name);
-	s->must_end |= line.body == NULL || !http_body_append(&s->held, head, strlen(head)) ||
+	text_format(head, sizeof head, "id: %" PRIu64 "%s%s\ndata: ", id, name[0] != '\0' ? "\nevent: " : "", name);
+	s->must_end |= line.body == nullptr || !http_body_append(&s->held, head, strlen(head)) ||
 	               !http_body_append(&s->held, line.body->bytes, line.body->n) || !http_body_append(&s->held, "\n", 1);
 	reply_fini(&line);
 	json_decref(data);
@@ -73,7 +74,7 @@ static void hold_page(struct stream *s, const json_t *page, uint64_t now_ms)
 
 static void release(struct stream *s)
 {
-	if (s->held == NULL || s->must_end || !caller_key_equal(s->sight, s->exchange->caller->sight))
+	if (s->held == nullptr || s->must_end || !caller_key_equal(s->sight, s->exchange->caller->sight))
 		return;
 	http_stream_write(s->exchange->request, s->held->bytes, s->held->n);
 	http_body_clear(&s->held);
@@ -81,7 +82,7 @@ static void release(struct stream *s)
 
 static bool is_ready(const struct stream *s)
 {
-	return s->held == NULL && http_stream_is_drained(s->exchange->request);
+	return s->held == nullptr && http_stream_is_drained(s->exchange->request);
 }
 
 // ---- opening and closing ----
@@ -90,10 +91,10 @@ static void on_first_page(struct call *c)
 {
 	struct exchange *x = c->user;
 	struct gateway *g = x->gateway;
-	struct stream *s = c->result != NULL ? memory_array(1, sizeof *s) : NULL;
-	if (c->result == NULL) {
-		answer_exchange(x, &c->reply, NULL);
-	} else if (s == NULL) {
+	struct stream *s = c->result != nullptr ? memory_array(1, sizeof *s) : nullptr;
+	if (c->result == nullptr) {
+		answer_exchange(x, &c->reply, nullptr);
+	} else if (s == nullptr) {
 		answer_no_memory(x);
 	} else {
 		*s = (struct stream){ .exchange = x, .sight = x->caller->sight, .seq = json_get_number(x->args, "after") };
@@ -116,10 +117,10 @@ static bool choose_start(json_t *args, struct span last_id)
 	uint64_t seq = 0;
 	if (last_id.n > 0 && !span_parse_number(last_id, &seq))
 		return false;
-	for (size_t i = 0; i < sizeof starts / sizeof *starts; i++) {
+	for (size_t i = 0; i < countof(starts); i++) {
 		if (last_id.n > 0)
 			json_object_del(args, starts[i]);
-		has_start |= json_object_get(args, starts[i]) != NULL;
+		has_start |= json_object_get(args, starts[i]) != nullptr;
 	}
 	if (!has_start)
 		json_object_set_new(args, last_id.n > 0 ? "after" : "tail", json_integer((json_int_t)seq));
@@ -132,11 +133,11 @@ void streams_open(struct exchange *x)
 	struct problem p;
 	if (!choose_start(x->args, span_of(http_request_field(x->request, "Last-Event-ID")))) {
 		problem_set_field(&p, 400, "Last-Event-ID", "must be the id of an event");
-		answer_problem(x->gateway, x->request, &p, NULL);
+		answer_problem(x->gateway, x->request, &p, nullptr);
 		return;
 	}
 	struct call *c = call_create(x, x->op, json_deep_copy(x->args), on_first_page, x);
-	if (c != NULL)
+	if (c != nullptr)
 		call_submit(c);
 	else
 		answer_no_memory(x);
@@ -144,19 +145,19 @@ void streams_open(struct exchange *x)
 
 void streams_end_of_person(struct gateway *g, const char *person)
 {
-	for (struct stream *s = LIST_FIRST(&g->streams); s != NULL; s = LIST_NEXT(s, link))
-		s->must_end |= s->exchange->sign_on.config != NULL && strcmp(s->exchange->sign_on.person, person) == 0;
+	for (struct stream *s = LIST_FIRST(&g->streams); s != nullptr; s = LIST_NEXT(s, link))
+		s->must_end |= s->exchange->sign_on.config != nullptr && strcmp(s->exchange->sign_on.person, person) == 0;
 }
 
 void streams_close(struct exchange *x)
 {
-	if (x->stream == NULL)
+	if (x->stream == nullptr)
 		return;
 	LIST_REMOVE(x->stream, link);
 	x->gateway->counters.streams--;
 	http_body_unref(x->stream->held);
 	memory_free(x->stream);
-	x->stream = NULL;
+	x->stream = nullptr;
 }
 
 // ---- verifying ----
@@ -164,7 +165,7 @@ void streams_close(struct exchange *x)
 static void on_verified(struct call *c)
 {
 	c->caller->is_being_verified = false;
-	for (struct stream *s = LIST_FIRST(&c->gateway->streams); s != NULL; s = LIST_NEXT(s, link))
+	for (struct stream *s = LIST_FIRST(&c->gateway->streams); s != nullptr; s = LIST_NEXT(s, link))
 		if (s->exchange->caller == c->caller && c->caller->verified_ms > s->held_ms)
 			release(s);
 	call_destroy(c);
@@ -175,12 +176,12 @@ static void verify_if_due(struct stream *s)
 	const struct exchange *x = s->exchange;
 	if (x->caller->verified_ms > s->held_ms)
 		release(s);
-	const uint64_t due_ms = x->caller->verified_ms + (s->held != NULL ? VERIFY_HOLDING_MS : VERIFY_IDLE_MS);
+	const uint64_t due_ms = x->caller->verified_ms + (s->held != nullptr ? VERIFY_HOLDING_MS : VERIFY_IDLE_MS);
 	if (x->caller->is_being_verified || gateway_now_ms(x->gateway) < due_ms)
 		return;
-	struct call *c = call_create(x, x->gateway->session_show, json_object(), on_verified, NULL);
-	x->caller->is_being_verified = c != NULL;
-	if (c != NULL)
+	struct call *c = call_create(x, x->gateway->session_show, json_object(), on_verified, nullptr);
+	x->caller->is_being_verified = c != nullptr;
+	if (c != nullptr)
 		call_submit(c);
 }
 
@@ -205,7 +206,8 @@ static void forget_poll(struct event_poll *poll)
 static void on_polled(struct call *c)
 {
 	struct event_poll *poll = c->user;
-	for (struct stream *s = LIST_FIRST(&c->gateway->streams); c->result != NULL && s != NULL; s = LIST_NEXT(s, link)) {
+	for (struct stream *s = LIST_FIRST(&c->gateway->streams); c->result != nullptr && s != nullptr;
+	     s = LIST_NEXT(s, link)) {
 		if (!caller_key_equal(s->sight, poll->sight) || !is_ready(s) || !page_continues(s, poll->after, c->result))
 			continue;
 		hold_page(s, c->result, gateway_now_ms(c->gateway));
@@ -219,15 +221,15 @@ static void on_polled(struct call *c)
 static void plan_poll(struct gateway *g, const struct stream *s)
 {
 	struct event_poll *poll = LIST_FIRST(&g->polls);
-	while (poll != NULL && !caller_key_equal(poll->sight, s->sight))
+	while (poll != nullptr && !caller_key_equal(poll->sight, s->sight))
 		poll = LIST_NEXT(poll, link);
-	if (poll != NULL) {
-		if (poll->sponsor != NULL && s->seq < poll->after)
+	if (poll != nullptr) {
+		if (poll->sponsor != nullptr && s->seq < poll->after)
 			poll->after = s->seq;
 		return;
 	}
 	poll = memory_array(1, sizeof *poll);
-	if (poll == NULL)
+	if (poll == nullptr)
 		return;
 	*poll = (struct event_poll){ .sight = s->sight, .after = s->seq, .sponsor = s->exchange };
 	LIST_INSERT_HEAD(&g->polls, poll, link);
@@ -236,15 +238,15 @@ static void plan_poll(struct gateway *g, const struct stream *s)
 static void submit_polls(struct gateway *g)
 {
 	struct event_poll *next;
-	for (struct event_poll *poll = LIST_FIRST(&g->polls); poll != NULL; poll = next) {
+	for (struct event_poll *poll = LIST_FIRST(&g->polls); poll != nullptr; poll = next) {
 		next = LIST_NEXT(poll, link);
-		if (poll->sponsor == NULL)
+		if (poll->sponsor == nullptr)
 			continue;
 		struct call *c = call_create(poll->sponsor, poll->sponsor->op,
 		                             json_pack("{s:I}", "after", (json_int_t)poll->after), on_polled, poll);
-		poll->sponsor = NULL;
+		poll->sponsor = nullptr;
 		g->counters.event_polls++;
-		if (c != NULL)
+		if (c != nullptr)
 			call_submit(c);
 		else
 			forget_poll(poll);
@@ -254,10 +256,10 @@ static void submit_polls(struct gateway *g)
 void streams_on_tick(struct gateway *g)
 {
 	struct stream *next;
-	for (struct stream *s = LIST_FIRST(&g->streams); s != NULL; s = next) {
+	for (struct stream *s = LIST_FIRST(&g->streams); s != nullptr; s = next) {
 		struct exchange *x = s->exchange;
 		next = LIST_NEXT(s, link);
-		s->must_end |= x->sign_on.config != NULL && gateway_now_ms(g) - x->began_ms >= STREAM_SIGN_ON_MS;
+		s->must_end |= x->sign_on.config != nullptr && gateway_now_ms(g) - x->began_ms >= STREAM_SIGN_ON_MS;
 		if (g->stop_by_ms != 0 || s->must_end || x->caller->is_refused ||
 		    !caller_key_equal(s->sight, x->caller->sight)) {
 			http_stream_end(x->request);

@@ -7,8 +7,8 @@
 
 struct http_body *http_body_take(char *bytes, size_t n)
 {
-	struct http_body *body = bytes != NULL ? memory_array(1, sizeof *body) : NULL;
-	if (body != NULL)
+	struct http_body *body = bytes != nullptr ? memory_array(1, sizeof *body) : nullptr;
+	if (body != nullptr)
 		*body = (struct http_body){ .n_refs = 1, .n = n, .capacity = n, .bytes = bytes };
 	else
 		free(bytes);
@@ -17,15 +17,15 @@ struct http_body *http_body_take(char *bytes, size_t n)
 
 bool http_body_append(struct http_body **body, const char *bytes, size_t n)
 {
-	if (*body == NULL)
+	if (*body == nullptr)
 		*body = http_body_take(calloc(1, 1), 0);
 	struct http_body *b = *body;
-	if (b == NULL)
+	if (b == nullptr)
 		return false;
 	if (b->n + n >= b->capacity) {
 		const size_t capacity = b->n + b->n / 2 + n + 1;
 		char *larger = memory_resize(b->bytes, capacity, 1);
-		if (larger == NULL)
+		if (larger == nullptr)
 			return false;
 		b->bytes = larger;
 		b->capacity = capacity;
@@ -38,14 +38,14 @@ bool http_body_append(struct http_body **body, const char *bytes, size_t n)
 
 struct http_body *http_body_ref(struct http_body *body)
 {
-	if (body != NULL)
+	if (body != nullptr)
 		body->n_refs++;
 	return body;
 }
 
 void http_body_unref(struct http_body *body)
 {
-	if (body == NULL || --body->n_refs > 0)
+	if (body == nullptr || --body->n_refs > 0)
 		return;
 	memory_free(body->bytes);
 	memory_free(body);
@@ -54,5 +54,5 @@ void http_body_unref(struct http_body *body)
 void http_body_clear(struct http_body **body)
 {
 	http_body_unref(*body);
-	*body = NULL;
+	*body = nullptr;
 }

@@ -31,5 +31,5 @@ void http_body_clear(struct http_body **body);
 // Returns the body's length in bytes, or 0 for NULL.
 static inline size_t http_body_size(const struct http_body *body)
 {
-	return body != NULL ? body->n : 0;
+	return body != nullptr ? body->n : 0;
 }

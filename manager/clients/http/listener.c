@@ -12,8 +12,8 @@ enum { FIRST_PASSED_FD = 3 };
 
 int http_listen_parse(const char *text, uint16_t default_port, struct http_listen *ret_listen, struct error *err)
 {
-	struct typed_host host = { 0 };
-	const bool is_host = typed_host_parse(text, &host, NULL) == 0 && host.scheme[0] == '\0' && host.protocol == 0;
+	struct typed_host host = {};
+	const bool is_host = typed_host_parse(text, &host, nullptr) == 0 && host.scheme[0] == '\0' && host.protocol == 0;
 	const bool is_everywhere =
 		!host.has_addr && host.port != 0 && (host.name[0] == '\0' || strcmp(host.name, "*") == 0);
 	const uint16_t port = host.port != 0 ? host.port : default_port;
@@ -26,7 +26,7 @@ int http_listen_parse(const char *text, uint16_t default_port, struct http_liste
 // Returns the socket or a negative errno.
 static int open_at(const struct ip_addr *addr, uint16_t port)
 {
-	struct sockaddr_storage where = { 0 };
+	struct sockaddr_storage where = {};
 	char text[IP_ADDR_TEXT_BYTES];
 	if (ip_addr_is_v4(addr))
 		uv_ip4_addr(ip_addr_format(addr, text), port, (struct sockaddr_in *)&where);
@@ -63,7 +63,7 @@ static uint64_t read_variable(const char *name)
 {
 	uint64_t value = 0;
 	const char *text = getenv(name);
-	return text != NULL && text_parse_u64(text, 0, INT32_MAX, &value) ? value : 0;
+	return text != nullptr && text_parse_u64(text, 0, INT32_MAX, &value) ? value : 0;
 }
 
 bool http_listen_is_inherited(void)

@@ -20,7 +20,7 @@ struct page_server {
 static void send_body(struct http_request *r, unsigned status, const char *type, struct http_body *body)
 {
 	struct http_answer a = { .status = status, .body = body };
-	http_answer_add(&a, "Allow", status == 405 ? "GET, HEAD" : NULL);
+	http_answer_add(&a, "Allow", status == 405 ? "GET, HEAD" : nullptr);
 	http_answer_add(&a, "Content-Type", type);
 	http_answer_add(&a, "Connection", "close");
 	http_respond(r, &a);
@@ -28,7 +28,7 @@ static void send_body(struct http_request *r, unsigned status, const char *type,
 
 static void send_text(struct http_request *r, unsigned status, const char *text)
 {
-	struct http_body *body = NULL;
+	struct http_body *body = nullptr;
 	if (http_body_append(&body, text, strlen(text)))
 		(void)http_body_append(&body, "\n", 1);
 	send_body(r, status, "text/plain; charset=utf-8", body);
@@ -38,7 +38,7 @@ static void send_text(struct http_request *r, unsigned status, const char *text)
 static void send_page(const struct page_server *s, struct http_request *r)
 {
 	r->is_trusted = true; // new connections must not cut a large page short
-	if (s->page != NULL)
+	if (s->page != nullptr)
 		send_body(r, 200, s->config.type, s->page);
 	else
 		send_text(r, 503, "out of memory");
@@ -56,7 +56,7 @@ void page_server_publish(struct page_server *s, char *bytes, size_t n)
 
 static void want_page(struct page_server *s, struct http_request *r)
 {
-	if (s->page != NULL && uv_now(s->loop) - s->published_ms < s->config.shared_ms) {
+	if (s->page != nullptr && uv_now(s->loop) - s->published_ms < s->config.shared_ms) {
 		send_page(s, r);
 		return;
 	}
@@ -70,7 +70,7 @@ static const struct page_check *find_check(const struct page_server *s, struct s
 	for (uint32_t i = 0; i < s->config.n_checks; i++)
 		if (span_equals(path, s->config.checks[i].path))
 			return &s->config.checks[i];
-	return NULL;
+	return nullptr;
 }
 
 static void on_request(struct http_request *r, void *user)
@@ -78,15 +78,15 @@ static void on_request(struct http_request *r, void *user)
 	struct page_server *s = user;
 	const struct span path = http_target_path(r->target);
 	const struct page_check *check = find_check(s, path);
-	if (check == NULL && !span_equals(path, s->config.path)) {
+	if (check == nullptr && !span_equals(path, s->config.path)) {
 		char text[128];
-		(void)text_format(text, sizeof text, "there is only %s here", s->config.path);
+		text_format(text, sizeof text, "there is only %s here", s->config.path);
 		send_text(r, 404, text);
 	} else if (!http_request_is_read(r)) {
 		send_text(r, 405, "only GET and HEAD are allowed");
-	} else if (check != NULL) {
+	} else if (check != nullptr) {
 		const char *problem = check->find_problem(s->config.user);
-		send_text(r, problem == NULL ? 200 : 503, problem == NULL ? "ok" : problem);
+		send_text(r, problem == nullptr ? 200 : 503, problem == nullptr ? "ok" : problem);
 	} else {
 		want_page(s, r);
 	}
@@ -100,7 +100,7 @@ static void on_refusal(struct http_request *r, unsigned status, const char *why,
 
 void page_server_destroy(struct page_server *s)
 {
-	if (s == NULL)
+	if (s == nullptr)
 		return;
 	http_server_destroy(s->http);
 	http_body_unref(s->page);
@@ -111,7 +111,7 @@ int page_server_create(uv_loop_t *loop, const struct page_server_config *config,
                        struct error *err)
 {
 	struct page_server *s = memory_array(1, sizeof *s);
-	if (s == NULL)
+	if (s == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	s->config = *config;
 	s->loop = loop;

@@ -13,7 +13,7 @@ enum { STREAM_BLOCK_BYTES = 4096, PARAMETERS_MAX = 64 };
 const char *http_request_field(const struct http_request *r, const char *name)
 {
 	const struct http_connection *c = (const struct http_connection *)r;
-	return r->method != NULL ? MHD_lookup_connection_value(c->library, MHD_HEADER_KIND, name) : NULL;
+	return r->method != nullptr ? MHD_lookup_connection_value(c->library, MHD_HEADER_KIND, name) : nullptr;
 }
 
 struct joined_lines {
@@ -27,12 +27,12 @@ struct joined_lines {
 static enum MHD_Result join_line(void *user, enum MHD_ValueKind kind, const char *name, const char *value)
 {
 	struct joined_lines *joined = user;
-	if (strcasecmp(name, joined->name) != 0 || value == NULL)
+	if (strcasecmp(name, joined->name) != 0 || value == nullptr)
 		return MHD_YES;
 	const size_t n = strlen(joined->text);
 	joined->is_found = true;
 	if (value[0] != '\0' && strcmp(value, joined->text) != 0)
-		(void)text_format(joined->text + n, HTTP_HEAD_MAX_BYTES - n, "%s%s", n > 0 ? joined->separator : "", value);
+		text_format(joined->text + n, HTTP_HEAD_MAX_BYTES - n, "%s%s", n > 0 ? joined->separator : "", value);
 	return MHD_YES;
 }
 
@@ -47,9 +47,9 @@ const char *http_request_join(const struct http_request *r, const char *name, co
 	const struct http_connection *c = (const struct http_connection *)r;
 	struct joined_lines joined = { .name = name, .separator = separator, .text = buf };
 	buf[0] = '\0';
-	if (r->method != NULL)
+	if (r->method != nullptr)
 		(void)MHD_get_connection_values(c->library, MHD_HEADER_KIND, join_line, &joined);
-	return joined.is_found ? buf : NULL;
+	return joined.is_found ? buf : nullptr;
 }
 
 bool http_request_is_read(const struct http_request *r)
@@ -84,9 +84,9 @@ static bool is_too_long(const char *target)
 void *http_on_target(void *user, const char *target, struct MHD_Connection *library)
 {
 	const union MHD_ConnectionInfo *info = MHD_get_connection_info(library, MHD_CONNECTION_INFO_SOCKET_CONTEXT);
-	struct http_connection *c = info != NULL ? info->socket_context : NULL;
-	if (c == NULL || target == NULL)
-		return NULL;
+	struct http_connection *c = info != nullptr ? info->socket_context : nullptr;
+	if (c == nullptr || target == nullptr)
+		return nullptr;
 	if (c->stage == HTTP_IDLE)
 		http_connection_enter(c, HTTP_HEAD);
 	memory_free(c->request.target);
@@ -109,7 +109,7 @@ static enum MHD_Result count_field(void *user, enum MHD_ValueKind kind, const ch
 	census->n_lengths += strcasecmp(name, "Content-Length") == 0 || strcasecmp(name, "Transfer-Encoding") == 0;
 	census->n_hosts += strcasecmp(name, "Host") == 0;
 	census->n_authorizations += strcasecmp(name, "Authorization") == 0;
-	census->has_bad_name |= name[0] == '\0' || strpbrk(name, " \t") != NULL;
+	census->has_bad_name |= name[0] == '\0' || strpbrk(name, " \t") != nullptr;
 	return MHD_YES;
 }
 
@@ -117,20 +117,20 @@ static enum MHD_Result count_field(void *user, enum MHD_ValueKind kind, const ch
 static void read_head(struct http_connection *c, const char *method)
 {
 	struct http_request *r = &c->request;
-	struct field_counts census = { 0 };
+	struct field_counts census = {};
 	r->method = method;
 	const char *coding = http_request_field(r, "Transfer-Encoding");
 	const char *length = http_request_field(r, "Content-Length");
 	(void)MHD_get_connection_values(c->library, MHD_HEADER_KIND, count_field, &census);
 	const union MHD_ConnectionInfo *head = MHD_get_connection_info(c->library, MHD_CONNECTION_INFO_REQUEST_HEADER_SIZE);
-	if (head == NULL || head->header_size > HTTP_HEAD_MAX_BYTES)
+	if (head == nullptr || head->header_size > HTTP_HEAD_MAX_BYTES)
 		http_connection_refuse(c, 431, "with its header fields and cookies, the request is too long");
 	else if (census.has_bad_name || census.n_hosts > 1 || census.n_authorizations > 1)
 		http_connection_refuse(c, 400, "a header field is malformed or repeated");
-	else if (census.n_lengths > 1 || (coding != NULL && strcasecmp(coding, "chunked") != 0) ||
-	         (length != NULL && !span_parse_number(span_of(length), &r->declared_bytes)))
+	else if (census.n_lengths > 1 || (coding != nullptr && strcasecmp(coding, "chunked") != 0) ||
+	         (length != nullptr && !span_parse_number(span_of(length), &r->declared_bytes)))
 		http_connection_refuse(c, 400, "a body needs either one Content-Length or Transfer-Encoding: chunked");
-	r->has_body = coding != NULL || r->declared_bytes > 0;
+	r->has_body = coding != nullptr || r->declared_bytes > 0;
 }
 
 static enum MHD_Result carry_out(struct http_connection *c)
@@ -141,10 +141,10 @@ static enum MHD_Result carry_out(struct http_connection *c)
 		suspend(c);
 	else
 		c->is_past_head = true;
-	if (c->response == NULL)
+	if (c->response == nullptr)
 		return MHD_YES;
 	struct MHD_Response *response = c->response;
-	c->response = NULL;
+	c->response = nullptr;
 	const enum MHD_Result result = MHD_queue_response(c->library, c->status, response);
 	MHD_destroy_response(response);
 	return result;
@@ -155,10 +155,10 @@ enum MHD_Result http_on_progress(void *user, struct MHD_Connection *library, con
                                  const char *version, const char *bytes, size_t *n, void **context)
 {
 	struct http_connection *c = *context;
-	if (c == NULL || c->request.target == NULL || c->stage == HTTP_CLOSING)
+	if (c == nullptr || c->request.target == nullptr || c->stage == HTTP_CLOSING)
 		return MHD_NO;
 	const struct http_server_config *config = &c->server->config;
-	if (c->request.method == NULL)
+	if (c->request.method == nullptr)
 		read_head(c, method);
 	// An answer before the end of the request closes the connection, so a request without a body waits for the last call.
 	if (c->stage == HTTP_HEAD && (c->request.has_body || c->is_past_head)) {
@@ -189,16 +189,16 @@ void http_pause_body(struct http_request *r)
 void http_on_completed(void *user, struct MHD_Connection *library, void **context, enum MHD_RequestTerminationCode why)
 {
 	struct http_connection *c = *context;
-	if (c == NULL)
+	if (c == nullptr)
 		return;
-	if (c->request.user != NULL)
+	if (c->request.user != nullptr)
 		c->server->config.handler.on_end(&c->request);
-	if (c->response != NULL)
+	if (c->response != nullptr)
 		MHD_destroy_response(c->response);
 	http_body_clear(&c->body);
 	memory_free(c->request.target);
 	c->request = (struct http_request){ .peer = c->request.peer, .is_trusted = c->request.is_trusted };
-	c->response = NULL;
+	c->response = nullptr;
 	c->n_streamed = 0;
 	c->is_past_head = c->is_stream_ended = false;
 	if (c->stage == HTTP_CLOSING)
@@ -213,28 +213,28 @@ void http_on_completed(void *user, struct MHD_Connection *library, void **contex
 void http_answer_add(struct http_answer *a, const char *name, const char *value)
 {
 	CHECK(a->n_fields < HTTP_FIELDS_MAX);
-	if (value != NULL && value[0] != '\0')
+	if (value != nullptr && value[0] != '\0')
 		a->fields[a->n_fields++] = (struct http_field){ name, value };
 }
 
 // The library cannot answer in the middle of a head or body. Such an answer is short and the last one, so it goes straight to the socket.
 static void interrupt(struct http_connection *c, const struct http_answer *a)
 {
-	const struct http_tls *tls = c->library != NULL ? c->server->config.tls : NULL;
-	char *text = NULL;
+	const struct http_tls *tls = c->library != nullptr ? c->server->config.tls : nullptr;
+	char *text = nullptr;
 	size_t n = 0;
 	FILE *to = open_memstream(&text, &n);
-	if (to == NULL)
+	if (to == nullptr)
 		return;
 	fprintf(to, "HTTP/1.1 %u %s\r\n", a->status, http_status_text(a->status));
 	for (uint32_t i = 0; i < a->n_fields; i++)
 		if (strcmp(a->fields[i].name, "Connection") != 0)
 			fprintf(to, "%s: %s\r\n", a->fields[i].name, a->fields[i].value);
 	fprintf(to, "Content-Length: %zu\r\nConnection: close\r\n\r\n", http_body_size(a->body));
-	if (a->body != NULL)
+	if (a->body != nullptr)
 		(void)fwrite(a->body->bytes, 1, a->body->n, to);
 	const bool is_whole = fclose(to) == 0;
-	if (is_whole && tls != NULL)
+	if (is_whole && tls != nullptr)
 		tls->send(c->library, text, n);
 	else if (is_whole)
 		(void)send(c->fd, text, n, MSG_NOSIGNAL);
@@ -244,7 +244,7 @@ static void interrupt(struct http_connection *c, const struct http_answer *a)
 static void queue(struct http_connection *c, const struct http_answer *a, struct MHD_Response *response,
                   enum http_stage stage)
 {
-	bool is_whole = response != NULL;
+	bool is_whole = response != nullptr;
 	for (uint32_t i = 0; is_whole && i < a->n_fields; i++)
 		is_whole = MHD_add_response_header(response, a->fields[i].name, a->fields[i].value) == MHD_YES;
 	if (is_whole && c->server->config.listener < 0)
@@ -260,7 +260,7 @@ void http_respond(struct http_request *r, const struct http_answer *a)
 	struct http_connection *c = (struct http_connection *)r;
 	if (c->stage == HTTP_DECIDING) {
 		c->body = http_body_ref(a->body);
-		char *bytes = a->body != NULL ? a->body->bytes : NULL;
+		char *bytes = a->body != nullptr ? a->body->bytes : nullptr;
 		queue(c, a, MHD_create_response_from_buffer(http_body_size(a->body), bytes, MHD_RESPMEM_PERSISTENT),
 		      HTTP_SENDING);
 	} else if (c->stage != HTTP_CLOSING) {
@@ -276,9 +276,9 @@ static ssize_t on_stream_room(void *user, uint64_t position, char *to, size_t ro
 	struct http_connection *c = user;
 	if (c->stage != HTTP_STREAMING)
 		return MHD_CONTENT_READER_END_WITH_ERROR;
-	if (c->body == NULL && c->is_stream_ended)
+	if (c->body == nullptr && c->is_stream_ended)
 		return MHD_CONTENT_READER_END_OF_STREAM;
-	if (c->body == NULL) {
+	if (c->body == nullptr) {
 		c->deadline_ms = 0;
 		suspend(c);
 		return 0;
@@ -295,7 +295,7 @@ static ssize_t on_stream_room(void *user, uint64_t position, char *to, size_t ro
 void http_stream_begin(struct http_request *r, const struct http_answer *head)
 {
 	struct http_connection *c = (struct http_connection *)r;
-	queue(c, head, MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, STREAM_BLOCK_BYTES, on_stream_room, c, NULL),
+	queue(c, head, MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, STREAM_BLOCK_BYTES, on_stream_room, c, nullptr),
 	      HTTP_STREAMING);
 }
 
@@ -316,7 +316,7 @@ void http_stream_write(struct http_request *r, const char *bytes, size_t n)
 
 bool http_stream_is_drained(const struct http_request *r)
 {
-	return ((const struct http_connection *)r)->body == NULL;
+	return ((const struct http_connection *)r)->body == nullptr;
 }
 
 void http_stream_end(struct http_request *r)

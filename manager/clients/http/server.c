@@ -52,7 +52,7 @@ void http_connection_drop(struct http_connection *c)
 	c->stage = HTTP_CLOSING;
 	uv_poll_stop(&c->poll);
 	(void)shutdown(c->fd, SHUT_RDWR);
-	if (c->library != NULL) {
+	if (c->library != nullptr) {
 		http_connection_wake(c); // on_library_notice comes back here
 		return;
 	}
@@ -89,7 +89,7 @@ void http_connection_enter(struct http_connection *c, enum http_stage stage)
 	const bool is_abandoned = c->has_peer_ended && stage != HTTP_SENDING;
 	if (stage == HTTP_CLOSING)
 		(void)shutdown(c->fd, SHUT_WR);
-	if (stage == HTTP_CLOSING && c->library == NULL)
+	if (stage == HTTP_CLOSING && c->library == nullptr)
 		uv_poll_start(&c->poll, UV_READABLE, on_leftovers);
 	c->stage = stage;
 	c->deadline_ms = stage == HTTP_DECIDING ? 0 : uv_now(c->poll.loop) + (is_abandoned ? LINGER_MS : allowed_ms[stage]);
@@ -112,17 +112,17 @@ static void on_library_notice(void *user, struct MHD_Connection *library, void *
 	struct http_connection *c = *context;
 	if (what == MHD_CONNECTION_NOTIFY_STARTED) { // version 1.0 says so only in its next loop iteration
 		const union MHD_ConnectionInfo *info = MHD_get_connection_info(library, MHD_CONNECTION_INFO_CONNECTION_FD);
-		c = info != NULL ? TAILQ_LAST(&s->connections, http_connections) : NULL;
-		while (c != NULL && c->library_fd != info->connect_fd)
+		c = info != nullptr ? TAILQ_LAST(&s->connections, http_connections) : nullptr;
+		while (c != nullptr && c->library_fd != info->connect_fd)
 			c = TAILQ_PREV(c, http_connections, link);
 		*context = c;
-		if (c != NULL) {
+		if (c != nullptr) {
 			c->library = library;
 			c->library_fd = -1;
 		}
-	} else if (c != NULL) {
+	} else if (c != nullptr) {
 		http_on_completed(s, library, context, MHD_REQUEST_TERMINATED_WITH_ERROR);
-		c->library = NULL;
+		c->library = nullptr;
 		if (c->is_dropped)
 			http_connection_drop(c);
 		else
@@ -146,7 +146,7 @@ static void hand_over(struct http_connection *c)
 static void on_first_byte(uv_poll_t *poll, int status, int events)
 {
 	struct http_connection *c = poll->data;
-	const bool has_tls = c->server->config.tls != NULL;
+	const bool has_tls = c->server->config.tls != nullptr;
 	uint8_t byte = 0;
 	if (recv(c->fd, &byte, 1, MSG_PEEK) != 1)
 		http_connection_drop(c);
@@ -161,32 +161,32 @@ static void on_first_byte(uv_poll_t *poll, int status, int events)
 // Without `is_full`, it spares the first untrusted connections, whose peers may be about to prove themselves.
 static struct http_connection *find_victim(const struct http_server *s, bool is_full)
 {
-	struct http_connection *untrusted = NULL;
-	struct http_connection *idle = NULL;
+	struct http_connection *untrusted = nullptr;
+	struct http_connection *idle = nullptr;
 	uint32_t n_untrusted = 0;
-	for (struct http_connection *c = TAILQ_FIRST(&s->connections); c != NULL; c = TAILQ_NEXT(c, link)) {
+	for (struct http_connection *c = TAILQ_FIRST(&s->connections); c != nullptr; c = TAILQ_NEXT(c, link)) {
 		if (c->stage == HTTP_CLOSING)
 			return c;
 		if (!c->request.is_trusted && c->stage != HTTP_DECIDING) {
-			untrusted = untrusted != NULL ? untrusted : c;
+			untrusted = untrusted != nullptr ? untrusted : c;
 			if (++n_untrusted > s->config.n_connections_max / UNTRUSTED_PART)
 				return untrusted;
-		} else if (idle == NULL && (c->stage == HTTP_IDLE || c->stage == HTTP_HEAD)) {
+		} else if (idle == nullptr && (c->stage == HTTP_IDLE || c->stage == HTTP_HEAD)) {
 			idle = c;
 		}
 	}
-	if (idle != NULL)
+	if (idle != nullptr)
 		return idle;
-	return is_full ? untrusted : NULL;
+	return is_full ? untrusted : nullptr;
 }
 
 static bool displace(struct http_server *s, bool is_full)
 {
 	struct http_connection *victim = find_victim(s, is_full);
-	s->counters.n_displaced += victim != NULL || is_full;
-	if (victim != NULL)
+	s->counters.n_displaced += victim != nullptr || is_full;
+	if (victim != nullptr)
 		http_connection_drop(victim);
-	return victim != NULL;
+	return victim != nullptr;
 }
 
 static bool make_room(struct http_server *s)
@@ -194,7 +194,7 @@ static bool make_room(struct http_server *s)
 	const struct http_handler *handler = &s->config.handler;
 	if (s->counters.n_connections >= s->config.n_connections_max)
 		return displace(s, true);
-	if (handler->is_short_of_memory != NULL && handler->is_short_of_memory(s->config.user))
+	if (handler->is_short_of_memory != nullptr && handler->is_short_of_memory(s->config.user))
 		(void)displace(s, false);
 	return true;
 }
@@ -209,8 +209,8 @@ bool http_server_close_spare(struct http_server *s)
 
 static void add_connection(struct http_server *s, int fd, const struct sockaddr_storage *from)
 {
-	struct http_connection *c = make_room(s) ? memory_array(1, sizeof *c) : NULL;
-	if (c == NULL || uv_poll_init(s->sweep.loop, &c->poll, fd) != 0) {
+	struct http_connection *c = make_room(s) ? memory_array(1, sizeof *c) : nullptr;
+	if (c == nullptr || uv_poll_init(s->sweep.loop, &c->poll, fd) != 0) {
 		memory_free(c);
 		close(fd);
 		return;
@@ -237,7 +237,7 @@ static void on_acceptable(uv_poll_t *poll, int status, int events)
 	if (!uv_is_active((uv_handle_t *)&s->sweep))
 		uv_timer_start(&s->sweep, on_sweep, SWEEP_MS, SWEEP_MS);
 	for (int i = 0; i < ACCEPTS_PER_ITERATION; i++) {
-		struct sockaddr_storage from = { 0 };
+		struct sockaddr_storage from = {};
 		const int fd = accept4(s->config.listener, (struct sockaddr *)&from, &(socklen_t){ sizeof from }, SOCK_CLOEXEC);
 		if (fd < 0) {
 			if (errno != EAGAIN && errno != ECONNABORTED) // descriptors or memory are short: the sweep tries again
@@ -252,12 +252,12 @@ static void on_sweep(uv_timer_t *timer)
 {
 	struct http_server *s = timer->data;
 	struct http_connection *next;
-	for (struct http_connection *c = TAILQ_FIRST(&s->connections); c != NULL; c = next) {
+	for (struct http_connection *c = TAILQ_FIRST(&s->connections); c != nullptr; c = next) {
 		next = TAILQ_NEXT(c, link);
 		const bool is_late = c->deadline_ms != 0 && uv_now(timer->loop) >= c->deadline_ms;
 		if (!is_late && !(c->stage == HTTP_STREAMING && c->has_peer_ended))
 			continue;
-		if (c->library != NULL && (c->stage == HTTP_HEAD || c->stage == HTTP_BODY))
+		if (c->library != nullptr && (c->stage == HTTP_HEAD || c->stage == HTTP_BODY))
 			http_connection_refuse(c, 408, "the request did not arrive in time");
 		else
 			http_connection_drop(c);
@@ -274,15 +274,15 @@ static struct MHD_Daemon *start_library(struct http_server *s, const struct http
 {
 	const struct MHD_OptionItem none = { .option = MHD_OPTION_END };
 	const unsigned flags =
-		MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME | (tls != NULL ? MHD_USE_TLS : 0);
+		MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME | (tls != nullptr ? MHD_USE_TLS : 0);
 	// clang-format off
-	return MHD_start_daemon(flags, 0, NULL, NULL, http_on_progress, s,
+	return MHD_start_daemon(flags, 0, nullptr, nullptr, http_on_progress, s,
 	                        MHD_OPTION_URI_LOG_CALLBACK, http_on_target, s,
 	                        MHD_OPTION_NOTIFY_COMPLETED, http_on_completed, s,
 	                        MHD_OPTION_NOTIFY_CONNECTION, on_library_notice, s,
 	                        MHD_OPTION_CONNECTION_LIMIT, (unsigned)INT32_MAX,
 	                        MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)HTTP_BUFFER_BYTES,
-	                        MHD_OPTION_ARRAY, tls != NULL ? tls->options : &none,
+	                        MHD_OPTION_ARRAY, tls != nullptr ? tls->options : &none,
 	                        MHD_OPTION_END);
 	// clang-format on
 }
@@ -308,7 +308,7 @@ int http_server_create(uv_loop_t *loop, const struct http_server_config *config,
                        struct error *err)
 {
 	struct http_server *s = memory_array(1, sizeof *s);
-	if (s == NULL) {
+	if (s == nullptr) {
 		close(config->listener);
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	}
@@ -319,7 +319,7 @@ int http_server_create(uv_loop_t *loop, const struct http_server_config *config,
 	s->again.data = s->sweep.data = s;
 	s->n_handles = 2;
 	s->daemon = start_library(s, config->tls);
-	if (s->daemon == NULL || watch(s, &s->listener, config->listener, on_acceptable) != 0 ||
+	if (s->daemon == nullptr || watch(s, &s->listener, config->listener, on_acceptable) != 0 ||
 	    watch(s, &s->events, MHD_get_daemon_info(s->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd, on_events) != 0) {
 		error_set(err, ERR_IO, "the HTTP server cannot start: %s", strerror(errno));
 		http_server_destroy(s);
@@ -333,7 +333,7 @@ void http_server_stop_listening(struct http_server *s)
 {
 	if (s->config.listener < 0)
 		return;
-	if (s->listener.data != NULL)
+	if (s->listener.data != nullptr)
 		uv_close((uv_handle_t *)&s->listener, on_server_closed);
 	close(s->config.listener);
 	s->config.listener = -1;
@@ -341,14 +341,14 @@ void http_server_stop_listening(struct http_server *s)
 
 void http_server_destroy(struct http_server *s)
 {
-	if (s == NULL)
+	if (s == nullptr)
 		return;
 	http_server_stop_listening(s);
 	while (!TAILQ_EMPTY(&s->connections))
 		http_connection_drop(TAILQ_FIRST(&s->connections));
-	if (s->events.data != NULL)
+	if (s->events.data != nullptr)
 		uv_close((uv_handle_t *)&s->events, on_server_closed);
-	if (s->daemon != NULL) {
+	if (s->daemon != nullptr) {
 		(void)MHD_run(s->daemon); // it must see the resumed connections before it stops
 		MHD_stop_daemon(s->daemon);
 	}
@@ -363,5 +363,5 @@ struct http_server_counters http_server_counters(const struct http_server *s)
 
 size_t http_server_connection_bytes(const struct http_server *s)
 {
-	return HTTP_BUFFER_BYTES + CONNECTION_STATE_BYTES + (s->config.tls != NULL ? HTTP_TLS_SESSION_BYTES : 0);
+	return HTTP_BUFFER_BYTES + CONNECTION_STATE_BYTES + (s->config.tls != nullptr ? HTTP_TLS_SESSION_BYTES : 0);
 }

@@ -8,7 +8,7 @@
 
 struct span span_of(const char *text)
 {
-	return text != NULL ? (struct span){ text, strlen(text) } : (struct span){ "", 0 };
+	return text != nullptr ? (struct span){ text, strlen(text) } : (struct span){ "", 0 };
 }
 
 bool span_equals(struct span s, const char *text)
@@ -49,8 +49,8 @@ static struct span skip(struct span s, size_t n)
 struct span span_cut(struct span *rest, char separator)
 {
 	const char *end = memchr(rest->at, separator, rest->n);
-	struct span first = { rest->at, end != NULL ? (size_t)(end - rest->at) : rest->n };
-	*rest = skip(*rest, first.n + (end != NULL));
+	struct span first = { rest->at, end != nullptr ? (size_t)(end - rest->at) : rest->n };
+	*rest = skip(*rest, first.n + (end != nullptr));
 	while (first.n > 0 && isblank((unsigned char)first.at[0]))
 		first = skip(first, 1);
 	while (first.n > 0 && isblank((unsigned char)first.at[first.n - 1]))
@@ -85,7 +85,7 @@ bool http_decode(struct span s, bool is_query, char *buf, size_t size)
 		} else if (c == '%') {
 			if (s.n - i < 3 || !isxdigit((unsigned char)s.at[i + 1]) || !isxdigit((unsigned char)s.at[i + 2]))
 				return false;
-			c = (char)strtoul((char[]){ s.at[i + 1], s.at[i + 2], '\0' }, NULL, 16);
+			c = (char)strtoul((char[]){ s.at[i + 1], s.at[i + 2], '\0' }, nullptr, 16);
 			i += 2;
 		}
 		if (c == '\0' || n + 1 >= size)

@@ -31,10 +31,10 @@ static int on_certificate_wanted(gnutls_session_t session, const struct gnutls_c
                                  unsigned *ret_n_ocsp, gnutls_privkey_t *ret_key, unsigned *ret_flags)
 {
 	unsigned n = CHAIN_MAX;
-	gnutls_privkey_t key = NULL;
+	gnutls_privkey_t key = nullptr;
 	gnutls_pcert_st *chain = gnutls_malloc(n * sizeof *chain);
-	if (chain == NULL || gnutls_privkey_init(&key) < 0 ||
-	    gnutls_privkey_import_x509_raw(key, &current->pem.key, GNUTLS_X509_FMT_PEM, NULL, 0) < 0 ||
+	if (chain == nullptr || gnutls_privkey_init(&key) < 0 ||
+	    gnutls_privkey_import_x509_raw(key, &current->pem.key, GNUTLS_X509_FMT_PEM, nullptr, 0) < 0 ||
 	    gnutls_pcert_list_import_x509_raw(chain, &n, &current->pem.chain, GNUTLS_X509_FMT_PEM, 0) < 0) {
 		gnutls_privkey_deinit(key);
 		gnutls_free(chain);
@@ -42,7 +42,7 @@ static int on_certificate_wanted(gnutls_session_t session, const struct gnutls_c
 	}
 	*ret_chain = chain;
 	*ret_n = n;
-	*ret_ocsp = NULL;
+	*ret_ocsp = nullptr;
 	*ret_n_ocsp = 0;
 	*ret_key = key;
 	*ret_flags = GNUTLS_CERT_RETR_DEINIT_ALL;
@@ -53,7 +53,7 @@ static int on_certificate_wanted(gnutls_session_t session, const struct gnutls_c
 static void send_last(struct MHD_Connection *library, const char *bytes, size_t n)
 {
 	const union MHD_ConnectionInfo *info = MHD_get_connection_info(library, MHD_CONNECTION_INFO_GNUTLS_SESSION);
-	if (info != NULL && gnutls_record_send(info->tls_session, bytes, n) > 0)
+	if (info != nullptr && gnutls_record_send(info->tls_session, bytes, n) > 0)
 		(void)gnutls_bye(info->tls_session, GNUTLS_SHUT_WR);
 }
 
@@ -69,12 +69,12 @@ static int read_pem(const char *path, gnutls_datum_t *ret_pem, struct error *err
 
 static bool is_same(gnutls_datum_t a, gnutls_datum_t b)
 {
-	return a.data != NULL && a.size == b.size && memcmp(a.data, b.data, a.size) == 0;
+	return a.data != nullptr && a.size == b.size && memcmp(a.data, b.data, a.size) == 0;
 }
 
 static void pem_pair_fini(struct pem_pair *pem)
 {
-	if (pem->key.data != NULL)
+	if (pem->key.data != nullptr)
 		explicit_bzero(pem->key.data, pem->key.size);
 	memory_free(pem->key.data);
 	memory_free(pem->chain.data);
@@ -96,7 +96,7 @@ static int check_pair(const struct certified *c, const struct pem_pair *pem, str
 int http_tls_reload(struct http_tls *tls, bool *ret_is_new, struct error *err)
 {
 	struct certified *c = (struct certified *)tls;
-	struct pem_pair fresh = { 0 };
+	struct pem_pair fresh = {};
 	int code = read_pem(c->chain_path, &fresh.chain, err);
 	if (code == 0)
 		code = read_pem(c->key_path, &fresh.key, err);
@@ -113,9 +113,9 @@ int http_tls_reload(struct http_tls *tls, bool *ret_is_new, struct error *err)
 int http_tls_create(const char *certificate, const char *key, struct http_tls **ret_tls, struct error *err)
 {
 	bool is_new;
-	CHECK(current == NULL);
+	CHECK(current == nullptr);
 	struct certified *c = memory_array(1, sizeof *c);
-	if (c == NULL)
+	if (c == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	c->tls.options[0] = (struct MHD_OptionItem){ MHD_OPTION_HTTPS_CERT_CALLBACK2, 0, on_certificate_wanted };
 	c->tls.options[1] = (struct MHD_OptionItem){ MHD_OPTION_HTTPS_PRIORITIES, 0, PRIORITIES };
@@ -134,9 +134,9 @@ int http_tls_create(const char *certificate, const char *key, struct http_tls **
 
 void http_tls_destroy(struct http_tls *tls)
 {
-	if (tls == NULL)
+	if (tls == nullptr)
 		return;
 	pem_pair_fini(&((struct certified *)tls)->pem);
 	memory_free(tls);
-	current = NULL;
+	current = nullptr;
 }

@@ -7,7 +7,7 @@
 void access_reply_fini(struct access_reply *reply)
 {
 	message_fini(&(struct message){ .type = MESSAGE_ACCESS_REPLY, .access_reply = *reply });
-	*reply = (struct access_reply){ 0 };
+	*reply = (struct access_reply){};
 }
 
 static int request(struct client *c, const struct access_request *r, struct message *ret_answer, struct error *err)
@@ -50,8 +50,8 @@ static int ask_for_one(struct client *c, const struct access_request *r, struct 
 
 int access_client_get(struct client *c, const char *id, struct access_reply *ret_reply, struct error *err)
 {
-	struct access_request r = { .step = id != NULL ? ACCESS_LIST : ACCESS_SHOW, .limit = 1 };
-	(void)text_copy(r.id, sizeof r.id, id != NULL ? id : "");
+	struct access_request r = { .step = id != nullptr ? ACCESS_LIST : ACCESS_SHOW, .limit = 1 };
+	text_copy(r.id, sizeof r.id, id != nullptr ? id : "");
 	return ask_for_one(c, &r, ret_reply, err);
 }
 

@@ -24,7 +24,7 @@ static inline void network_cache_fini(struct network_cache *cache)
 	store_fini(&cache->known);
 	addr_list_fini(&cache->asked);
 	memory_free(cache->name_ids);
-	*cache = (struct network_cache){ 0 };
+	*cache = (struct network_cache){};
 }
 
 // Makes the cache ask again for missing networks. Call it after a change, since such a network may exist now.

@@ -7,7 +7,7 @@ int leader_time_fetch(struct client *c, struct leader_time *ret_time, struct err
 {
 	const struct message request = { .type = MESSAGE_CLUSTER_REQUEST };
 	struct message reply;
-	*ret_time = (struct leader_time){ 0 };
+	*ret_time = (struct leader_time){};
 	if (client_request(c, &request, MESSAGE_CLUSTER_REPLY, &reply, err) != 0)
 		return err->code;
 	const uint64_t site_us = cluster_reply_counter(&reply.cluster, "site_time_us", clock_us(CLOCK_REALTIME));

@@ -43,7 +43,7 @@ void live_view_sort(struct live_view *v)
 
 static const struct live_row *lookup_row(const struct node_status *node, struct live_row key)
 {
-	return node != NULL ? sorted_lookup(&key, node->live.rows, node->live.n, sizeof key, compare_rows) : NULL;
+	return node != nullptr ? sorted_lookup(&key, node->live.rows, node->live.n, sizeof key, compare_rows) : nullptr;
 }
 
 static struct live_row backend_key(const struct vip_config *vip, const struct endpoint *e, uint32_t i)
@@ -67,7 +67,7 @@ static const struct node_status *lookup_agent(const struct live_view *v, const c
 	for (uint32_t i = 0; i < v->n; i++)
 		if (v->nodes[i].role == ROLE_AGENT && v->nodes[i].live.is_known && strcmp(v->nodes[i].name, host) == 0)
 			return &v->nodes[i];
-	return NULL;
+	return nullptr;
 }
 
 // A tenant does not see the paths, but it sees the rows of its own DIPs.
@@ -79,8 +79,9 @@ static bool has_lost_host(const struct node_status *mux, const struct store *sto
 			return path->ip4 == PATH_SILENT || path->ip6 == PATH_SILENT;
 	}
 	for (uint32_t i = 0; i < mux->live.n; i++) {
-		const struct dip_info *dip = mux->live.rows[i].is_lost ? store_lookup_dip(store, &mux->live.rows[i].dip) : NULL;
-		if (dip != NULL && strcmp(dip->host, host) == 0)
+		const struct dip_info *dip =
+			mux->live.rows[i].is_lost ? store_lookup_dip(store, &mux->live.rows[i].dip) : nullptr;
+		if (dip != nullptr && strcmp(dip->host, host) == 0)
 			return true;
 	}
 	return false;
@@ -90,7 +91,7 @@ static bool has_lost_host(const struct node_status *mux, const struct store *sto
 static bool is_host_lost(const struct live_view *v, const struct store *store, const char *host)
 {
 	bool is_lost = false;
-	if (lookup_agent(v, host) != NULL)
+	if (lookup_agent(v, host) != nullptr)
 		return false;
 	for (uint32_t i = 0; i < v->n; i++) {
 		if (v->nodes[i].role != ROLE_MUX || !v->nodes[i].live.is_known || node_is_cut_off(&v->nodes[i]))
@@ -107,22 +108,22 @@ static struct dip_verdict evaluate_dip(const struct live_view *v, const struct s
                                        const struct live_row *at_mux, bool is_probed)
 {
 	const struct dip_info *dip = store_lookup_member(store, &at_mux->vip, &at_mux->dip);
-	if (dip == NULL)
+	if (dip == nullptr)
 		return (struct dip_verdict){ DIP_LOST, "it is detached" };
 	const struct node_status *agent = lookup_agent(v, dip->host);
 	const struct live_row *port = lookup_row(agent, (struct live_row){ .dip = dip->dip });
 	const struct live_row *probe = lookup_row(agent, *at_mux);
-	if (port != NULL && port->is_failing)
+	if (port != nullptr && port->is_failing)
 		return (struct dip_verdict){ DIP_FAILING, port->cause };
-	if (probe != NULL && probe->is_failing)
+	if (probe != nullptr && probe->is_failing)
 		return (struct dip_verdict){ DIP_FAILING, probe->cause };
 	if ((at_mux->is_lost && at_mux->is_used) || is_host_lost(v, store, dip->host))
 		return (struct dip_verdict){ DIP_LOST, "its host does not answer" };
 	if (at_mux->is_failing)
 		return (struct dip_verdict){ DIP_FAILING, "its agent has told the mux that it fails" };
-	if (agent == NULL)
+	if (agent == nullptr)
 		return (struct dip_verdict){ DIP_UNKNOWN, "its agent does not report" };
-	if (port == NULL || (is_probed && probe == NULL))
+	if (port == nullptr || (is_probed && probe == nullptr))
 		return (struct dip_verdict){ DIP_UNKNOWN, "its agent has no result" };
 	return (struct dip_verdict){ DIP_HEALTHY, "" };
 }
@@ -132,20 +133,20 @@ static struct dip_verdict evaluate_dip(const struct live_view *v, const struct s
 static bool is_cut_off(const struct node_status *mux, const struct vip_config *vip)
 {
 	const struct live_row *row = lookup_row(mux, (struct live_row){ .vip = vip->vip });
-	return row != NULL && (row->is_lost || node_is_cut_off(mux));
+	return row != nullptr && (row->is_lost || node_is_cut_off(mux));
 }
 
 static bool attracts(const struct node_status *mux, const struct vip_config *vip)
 {
 	const struct live_row *row = lookup_row(mux, (struct live_row){ .vip = vip->vip });
-	return mux->role == ROLE_MUX && row != NULL && row->is_used && !is_cut_off(mux, vip);
+	return mux->role == ROLE_MUX && row != nullptr && row->is_used && !is_cut_off(mux, vip);
 }
 
 static struct live_verdict verdict_of_mux(enum live_grade grade, const struct node_status *mux, const char *action,
                                           const char *details)
 {
 	struct live_verdict verdict = { .grade = grade };
-	(void)text_format(verdict.cause, sizeof verdict.cause, "mux %s %s%s", mux->name, action, details);
+	text_format(verdict.cause, sizeof verdict.cause, "mux %s %s%s", mux->name, action, details);
 	return verdict;
 }
 
@@ -157,7 +158,7 @@ struct live_verdict live_view_address(const struct live_view *v, const struct st
 	for (uint32_t i = 0; i < v->n; i++)
 		if (attracts(&v->nodes[i], vip))
 			return verdict_of_mux(LIVE_SERVED, &v->nodes[i], "announces it", "");
-	if (store_lookup_vip_mark(store, OBJECT_VIP_BLACKHOLE, &vip->vip) != NULL)
+	if (store_lookup_vip_mark(store, OBJECT_VIP_BLACKHOLE, &vip->vip) != nullptr)
 		return (struct live_verdict){ .grade = LIVE_DOWN, .cause = "it is withdrawn (black-holed)" };
 	for (const struct node_status *mux = v->nodes; mux < v->nodes + v->n; mux++)
 		if (mux->role == ROLE_MUX && is_cut_off(mux, vip))
@@ -171,8 +172,7 @@ struct live_verdict live_view_address(const struct live_view *v, const struct st
 		if (!mux->live.is_known && !is_host_lost(v, store, mux->name))
 			return verdict_of_mux(LIVE_UNKNOWN, mux, "does not report, and no other mux is seen to announce it", "");
 		if (node_state_parse(mux->state) != NODE_ANNOUNCING)
-			(void)text_format(verdict.cause + used, sizeof verdict.cause - used, "; mux %s is %s", mux->name,
-			                  mux->state);
+			text_format(verdict.cause + used, sizeof verdict.cause - used, "; mux %s is %s", mux->name, mux->state);
 	}
 	return verdict;
 }
@@ -181,7 +181,7 @@ static void append_dip(char *buf, size_t size, const struct ip_addr *dip, const 
 {
 	char addr[IP_ADDR_TEXT_BYTES];
 	const size_t used = strlen(buf);
-	(void)text_format(buf + used, size - used, "; %s: %s", ip_addr_format(dip, addr), cause);
+	text_format(buf + used, size - used, "; %s: %s", ip_addr_format(dip, addr), cause);
 }
 
 // The DIPs of an endpoint at one mux.
@@ -199,12 +199,12 @@ static bool count_dips(const struct live_view *v, const struct store *store, con
 {
 	for (uint32_t i = 0; i < e->n_dips; i++) {
 		const struct live_row *row = lookup_row(mux, backend_key(vip, e, i));
-		if (row == NULL)
+		if (row == nullptr)
 			return false;
 		const struct dip_verdict dip = evaluate_dip(v, store, row, e->probe.type != PROBE_NONE);
 		counts->is_refused |= row->is_refused;
 		counts->n_used[dip.state] += row->is_used;
-		if (!row->is_used && store_lookup_drain(store, &row->dip, &vip->vip) != NULL)
+		if (!row->is_used && store_lookup_drain(store, &row->dip, &vip->vip) != nullptr)
 			continue;
 		counts->n_healthy += dip.state == DIP_HEALTHY && (row->is_used || !e->dips[i].is_backup);
 		const bool is_standby =
@@ -282,18 +282,18 @@ struct live_verdict live_view_vm(const struct live_view *v, const struct store *
 static void append_last_move(const struct live_view *v, const struct vip_config *vip, struct live_verdict *verdict)
 {
 	char time[UTC_TEXT_BYTES];
-	const struct vip_move *last = NULL;
+	const struct vip_move *last = nullptr;
 	for (const struct node_status *mux = v->nodes; mux < v->nodes + v->n; mux++) {
 		for (uint32_t i = 0; mux->role == ROLE_MUX && i < mux->announce.n_moves; i++) {
 			const struct vip_move *move = &mux->announce.moves[i];
-			if (ip_addr_equal(&move->vip, &vip->vip) && (last == NULL || move->time_ms >= last->time_ms))
+			if (ip_addr_equal(&move->vip, &vip->vip) && (last == nullptr || move->time_ms >= last->time_ms))
 				last = move;
 		}
 	}
 	const size_t used = strlen(verdict->cause);
-	if (last != NULL)
-		(void)text_format(verdict->cause + used, sizeof verdict->cause - used, "; it moved from %s to %s at %s: %s",
-		                  last->from, last->to, utc_format(last->time_ms, time), last->cause);
+	if (last != nullptr)
+		text_format(verdict->cause + used, sizeof verdict->cause - used, "; it moved from %s to %s at %s: %s",
+		            last->from, last->to, utc_format(last->time_ms, time), last->cause);
 }
 
 struct live_verdict live_view_vip(const struct live_view *v, const struct store *store, const struct vip_config *vip)
@@ -316,7 +316,7 @@ struct live_verdict live_view_vip(const struct live_view *v, const struct store 
 static int put_mark(struct store *store, struct object_key key, const char *cause)
 {
 	struct change put = { .key = key, .mark = { .silence = key.kind == OBJECT_HOST_GONE ? HOST_SILENT : 0 } };
-	(void)text_copy(put.mark.cause, sizeof put.mark.cause, cause);
+	text_copy(put.mark.cause, sizeof put.mark.cause, cause);
 	return store_apply(store, &put);
 }
 
@@ -336,7 +336,7 @@ static int delete_marks(struct store *store, enum object_kind kind)
 static int mark_host(const struct live_view *v, const struct node_status *agent, struct store *store)
 {
 	const struct object_key gone = object_key_of_name(OBJECT_HOST_GONE, agent->name);
-	if (is_host_lost(v, store, agent->name) && store_lookup_mark(store, &gone) == NULL)
+	if (is_host_lost(v, store, agent->name) && store_lookup_mark(store, &gone) == nullptr)
 		return put_mark(store, gone, "no mux reaches it");
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < agent->live.n; i++) {
@@ -345,7 +345,7 @@ static int mark_host(const struct live_view *v, const struct node_status *agent,
 		const struct probe_result result = {
 			.dip = row->dip, .vip = row->vip, .protocol = row->protocol, .port = row->port
 		};
-		if (row->is_failing && dip != NULL && strcmp(dip->host, agent->name) == 0)
+		if (row->is_failing && dip != nullptr && strcmp(dip->host, agent->name) == 0)
 			code = put_mark(store, probe_result_key(&result), row->cause);
 	}
 	return code;
@@ -354,7 +354,7 @@ static int mark_host(const struct live_view *v, const struct node_status *agent,
 static int mark_unknown(struct store *store, const struct ip_addr *dip)
 {
 	struct object_key key = object_key_of_addr(OBJECT_UNHEALTHY, dip);
-	(void)text_copy(key.name, sizeof key.name, LIVE_UNKNOWN_MARK);
+	text_copy(key.name, sizeof key.name, LIVE_UNKNOWN_MARK);
 	return put_mark(store, key, "");
 }
 
@@ -382,7 +382,7 @@ int live_view_replace_marks(const struct live_view *v, struct store *store)
 			code = mark_host(v, &v->nodes[i], store);
 	for (uint32_t i = 0; code == 0 && i < store->dips.n; i++) {
 		const struct dip_info *dip = store_dip(store, i);
-		if (lookup_row(lookup_agent(v, dip->host), (struct live_row){ .dip = dip->dip }) == NULL)
+		if (lookup_row(lookup_agent(v, dip->host), (struct live_row){ .dip = dip->dip }) == nullptr)
 			code = mark_unknown(store, &dip->dip);
 	}
 	for (uint32_t i = 0; code == 0 && i < store->vips.n; i++)

@@ -16,7 +16,7 @@ static void add(struct manager_names *names, const struct ip_addr *addr, uint16_
 		if (strcmp(names->items[i], text) == 0)
 			return;
 	if (names->n + names->n_kept_free < REPLICAS_MAX)
-		(void)text_copy(names->items[names->n++], ENDPOINT_TEXT_BYTES, text);
+		text_copy(names->items[names->n++], ENDPOINT_TEXT_BYTES, text);
 	else
 		error_set(&names->unknown, ERR_LIMIT, "the names have more than %d addresses, so %s is left out", REPLICAS_MAX,
 		          text);
@@ -27,16 +27,16 @@ static void look_up(struct manager_names *names, const char *name, uint16_t port
 	const struct addrinfo hints = { .ai_socktype = SOCK_STREAM };
 	struct addrinfo *found;
 	__nss_configure_lookup("hosts", "files dns"); // a program in one file cannot load the machine's other modules
-	const int code = getaddrinfo(name, NULL, &hints, &found);
+	const int code = getaddrinfo(name, nullptr, &hints, &found);
 	if (code != 0) {
 		error_set(&names->unknown, ERR_UNAVAILABLE, "\"%.60s\": %s", name, gai_strerror(code));
 		return;
 	}
-	for (const struct addrinfo *a = found; a != NULL; a = a->ai_next) {
+	for (const struct addrinfo *a = found; a != nullptr; a = a->ai_next) {
 		char text[NI_MAXHOST];
 		struct ip_addr addr;
-		if (getnameinfo(a->ai_addr, a->ai_addrlen, text, sizeof text, NULL, 0, NI_NUMERICHOST) == 0 &&
-		    ip_addr_parse(text, &addr, NULL) == 0)
+		if (getnameinfo(a->ai_addr, a->ai_addrlen, text, sizeof text, nullptr, 0, NI_NUMERICHOST) == 0 &&
+		    ip_addr_parse(text, &addr, nullptr) == 0)
 			add(names, &addr, port);
 	}
 	freeaddrinfo(found);
@@ -45,9 +45,9 @@ static void look_up(struct manager_names *names, const char *name, uint16_t port
 static int read_word(struct manager_names *names, const char *word, struct error *err)
 {
 	struct typed_host host;
-	if (strstr(word, "://") != NULL)
+	if (strstr(word, "://") != nullptr)
 		return error_set(err, ERR_INVALID, "\"%.60s\" is a URL; write ADDRESS:PORT or NAME:PORT", word);
-	if (strchr(word, ';') != NULL)
+	if (strchr(word, ';') != nullptr)
 		return error_set(err, ERR_INVALID, "are separated by commas, not by \";\"");
 	if (typed_endpoint_parse(word, &host, err) != 0)
 		return ERR_INVALID;
@@ -63,7 +63,7 @@ static int read_word(struct manager_names *names, const char *word, struct error
 
 int manager_names_read(const char *list, struct manager_names *ret_names, struct error *err)
 {
-	*ret_names = (struct manager_names){ 0 };
+	*ret_names = (struct manager_names){};
 	struct list_reader l = { .rest = list };
 	const size_t n_words = list_count(list);
 	while (list_next(&l)) {

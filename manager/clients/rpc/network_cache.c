@@ -28,7 +28,7 @@ static int rebuild_indexes(struct network_cache *cache, struct error *err)
 	const uint32_t n = cache->known.networks.n;
 	memory_free(cache->name_ids);
 	cache->name_ids = memory_array(n, sizeof *cache->name_ids);
-	if (cache->name_ids == NULL || network_map_fill(&cache->map, &cache->known.networks) != 0) {
+	if (cache->name_ids == nullptr || network_map_fill(&cache->map, &cache->known.networks) != 0) {
 		network_map_fini(&cache->map);
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	}
@@ -41,7 +41,7 @@ static int rebuild_indexes(struct network_cache *cache, struct error *err)
 static bool is_name_shared(const struct network_cache *cache, const struct ip_addr *name_id)
 {
 	bool is_found;
-	const uint32_t n = cache->name_ids != NULL ? cache->known.networks.n : 0;
+	const uint32_t n = cache->name_ids != nullptr ? cache->known.networks.n : 0;
 	const uint32_t i = sorted_find(name_id, cache->name_ids, n, sizeof *name_id, ip_addr_compare_items, &is_found);
 	return is_found && i + 1 < n && ip_addr_equal(&cache->name_ids[i + 1], name_id);
 }
@@ -77,13 +77,13 @@ static int fetch_wanted(struct client *c, struct query query, struct error *err)
 int network_cache_get(struct client *c, const struct ip_addr *id, const struct network **ret_network, struct error *err)
 {
 	const struct store *known = &client_network_cache(c)->known;
-	if (store_lookup_network(known, id) == NULL) {
+	if (store_lookup_network(known, id) == nullptr) {
 		const int code = fetch_wanted(c, query_addr(OBJECT_NETWORK, QUERY_KEY, id, 0), err);
 		if (code != 0)
 			return code;
 	}
 	const struct network *network = store_lookup_network(known, id);
-	if (network == NULL)
+	if (network == nullptr)
 		return error_set(err, ERR_NOT_FOUND, "the network does not exist");
 	*ret_network = network;
 	return 0;
@@ -98,18 +98,18 @@ static int find_by_name(struct client *c, const char *name, const struct network
 	const int code = fetch_wanted(c, query, err);
 	if (code != 0)
 		return code;
-	const struct network *found = NULL;
+	const struct network *found = nullptr;
 	for (uint32_t i = 0; i < cache->known.networks.n; i++) {
 		const struct network *network = known_at(cache, i);
 		if (strcmp(network->name, name) != 0)
 			continue;
-		if (found != NULL)
+		if (found != nullptr)
 			return error_set(err, ERR_CONFLICT,
 			                 "several tenants have a network %s; add the tenant, as in %s@%s or %s@%s", name, name,
 			                 found->tenant, name, network->tenant);
 		found = network;
 	}
-	if (found == NULL)
+	if (found == nullptr)
 		return error_set(err, ERR_NOT_FOUND, "there is no network %s", name);
 	*ret_network = found;
 	return 0;
@@ -128,7 +128,7 @@ int network_cache_find(struct client *c, const char *name, const char *tenant, c
 int network_cache_resolve(struct client *c, const struct member_name *name, struct ip_addr *ret_dip, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	const struct network *network = NULL;
+	const struct network *network = nullptr;
 	const int code = network_cache_find(c, name->network, name->tenant, &network, err);
 	if (code != 0 || network_to_dip(network, &name->address, ret_dip))
 		return code;
@@ -141,7 +141,7 @@ int network_cache_put(struct client *c, const struct network *network, struct er
 	struct network_cache *cache = client_network_cache(c);
 	struct change change = { .key = object_key_of_addr(OBJECT_NETWORK, &network->id),
 		                     .network = network_clone(network) };
-	const bool is_put = change.network != NULL && store_apply(&cache->known, &change) == 0;
+	const bool is_put = change.network != nullptr && store_apply(&cache->known, &change) == 0;
 	change_fini(&change);
 	cache->fetched_ms = clock_ms(CLOCK_MONOTONIC);
 	return is_put ? rebuild_indexes(cache, err) : error_set(err, ERR_NO_MEMORY, "out of memory");
@@ -152,7 +152,7 @@ int network_cache_put(struct client *c, const struct network *network, struct er
 // Tenants and placers do not get the settings.
 static bool may_be_in_block(const struct network_cache *cache, const struct ip_addr *addr)
 {
-	if (cluster_settings_network_prefix(&cache->known.settings, addr) != NULL)
+	if (cluster_settings_network_prefix(&cache->known.settings, addr) != nullptr)
 		return true;
 	return !cache->known.has_settings && ip_addr_is_usable(addr);
 }
@@ -161,12 +161,12 @@ static bool may_be_in_block(const struct network_cache *cache, const struct ip_a
 static int fetch_blocks(struct client *c, const struct ip_addr *addrs, uint32_t n)
 {
 	struct network_cache *cache = client_network_cache(c);
-	struct addr_list missing = { 0 };
-	struct error err = { 0 };
+	struct addr_list missing = {};
+	struct error err = {};
 	bool is_complete;
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < n; i++)
-		if (may_be_in_block(cache, &addrs[i]) && network_map_lookup(&cache->map, &addrs[i]) == NULL &&
+		if (may_be_in_block(cache, &addrs[i]) && network_map_lookup(&cache->map, &addrs[i]) == nullptr &&
 		    !addr_list_has(&cache->asked, &addrs[i]))
 			code = addr_list_append(&missing, &addrs[i]);
 	addr_list_make_set(&missing);
@@ -174,7 +174,7 @@ static int fetch_blocks(struct client *c, const struct ip_addr *addrs, uint32_t 
 	if (code == 0 && missing.n > 0)
 		code = fetch(c, query, &is_complete, &err);
 	for (uint32_t i = 0; code == 0 && i < missing.n; i++)
-		if (network_map_lookup(&cache->map, &missing.items[i]) == NULL)
+		if (network_map_lookup(&cache->map, &missing.items[i]) == nullptr)
 			code = addr_list_append(&cache->asked, &missing.items[i]);
 	if (missing.n > 0)
 		addr_list_make_set(&cache->asked);
@@ -189,7 +189,7 @@ static int list_open_names(const struct network_cache *cache, const struct ip_ad
 	ids->n = 0;
 	for (uint32_t i = 0; i < n; i++) {
 		const struct network *network = network_map_lookup(&cache->map, &addrs[i]);
-		if (network == NULL)
+		if (network == nullptr)
 			continue;
 		const struct ip_addr id = id_of_name(network->name);
 		if (!is_name_shared(cache, &id) && !addr_list_has(&cache->asked, &id) && addr_list_append(ids, &id) != 0)
@@ -204,8 +204,8 @@ static int list_open_names(const struct network_cache *cache, const struct ip_ad
 static int fetch_namesakes(struct client *c, const struct ip_addr *addrs, uint32_t n)
 {
 	struct network_cache *cache = client_network_cache(c);
-	struct addr_list ids = { 0 };
-	struct error err = { 0 };
+	struct addr_list ids = {};
+	struct error err = {};
 	bool is_complete = false;
 	int code = 0;
 	while (code == 0 && !is_complete && !cache->has_all) {
@@ -227,7 +227,7 @@ static int fetch_namesakes(struct client *c, const struct ip_addr *addrs, uint32
 void network_cache_prefetch(struct client *c, const struct ip_addr *addrs, uint32_t n)
 {
 	struct network_cache *cache = client_network_cache(c);
-	struct error err = { 0 };
+	struct error err = {};
 	if (n == 0 || !client_has_networks(c) || cache->has_all || cache->has_failed || !client_can_ask_now(c))
 		return;
 	int code = fetch_first(c, &err);
@@ -243,9 +243,9 @@ const struct network *network_cache_match(struct client *c, const struct ip_addr
 	network_cache_prefetch(c, dip, 1);
 	const struct network_cache *cache = client_network_cache(c);
 	const struct network *network = network_map_lookup(&cache->map, dip);
-	if (network == NULL || cache->hidden_from == 0)
+	if (network == nullptr || cache->hidden_from == 0)
 		return network;
-	return network->grants[network_find_block(network, dip)].version < cache->hidden_from ? network : NULL;
+	return network->grants[network_find_block(network, dip)].version < cache->hidden_from ? network : nullptr;
 }
 
 void network_cache_hide_after(struct client *c, uint64_t version)

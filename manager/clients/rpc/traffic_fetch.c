@@ -21,7 +21,7 @@ static int fetch_findings(struct client *c, struct findings_request which, const
 		if (code != 0 || reply.findings.n == 0)
 			return code;
 		struct traffic_finding *items = memory_resize(all->items, all->n + reply.findings.n, sizeof *items);
-		if (items == NULL) {
+		if (items == nullptr) {
 			message_fini(&reply);
 			return error_set(err, ERR_NO_MEMORY, "out of memory");
 		}
@@ -29,18 +29,19 @@ static int fetch_findings(struct client *c, struct findings_request which, const
 		all->items = items;
 		all->n += reply.findings.n;
 		m.findings_request.after = items[all->n - 1].key;
-		has_more = reply.findings.has_more && (last == NULL || ip_addr_compare(&items[all->n - 1].key.vip, last) <= 0);
-		all->has_more = has_more && last != NULL && all->n >= FINDINGS_TOGETHER;
+		has_more =
+			reply.findings.has_more && (last == nullptr || ip_addr_compare(&items[all->n - 1].key.vip, last) <= 0);
+		all->has_more = has_more && last != nullptr && all->n >= FINDINGS_TOGETHER;
 	}
 	return 0;
 }
 
 int traffic_fetch_findings(struct client *c, const struct ip_addr *vip, struct traffic_findings *all, struct error *err)
 {
-	struct findings_request which = { 0 };
-	if (vip != NULL)
+	struct findings_request which = {};
+	if (vip != nullptr)
 		which.vip = *vip;
-	return fetch_findings(c, which, NULL, all, err);
+	return fetch_findings(c, which, nullptr, all, err);
 }
 
 int traffic_fetch_findings_in(struct client *c, const struct addr_range *vips, struct traffic_findings *all,
@@ -96,7 +97,7 @@ static int read_further_pages(struct client *c, struct traffic_reader *r, struct
 		for (uint32_t i = 0; i < which.n_only; i++) {
 			const struct node_status *host = node_list_lookup(&nodes, ROLE_AGENT, names[i].name);
 			struct host_cursor at = cursors[i];
-			read_page(r, &at, host != NULL ? &host->traffic : &(struct traffic_page){ 0 });
+			read_page(r, &at, host != nullptr ? &host->traffic : &(struct traffic_page){});
 			if (at.has_more)
 				cursors[n++] = at;
 		}
@@ -115,7 +116,7 @@ int traffic_fetch_rest(struct client *c, const struct node_list *nodes, struct t
 			cursors[n] = (struct host_cursor){ .host = &nodes->items[i] };
 			if (nodes->items[i].role == ROLE_AGENT)
 				read_page(r, &cursors[n], &nodes->items[i].traffic);
-			if (nodes->items[i].role == ROLE_AGENT && r->on_host != NULL)
+			if (nodes->items[i].role == ROLE_AGENT && r->on_host != nullptr)
 				r->on_host(&nodes->items[i], r->user);
 			n += cursors[n].has_more;
 		}
@@ -148,12 +149,12 @@ int traffic_fetch_rows(struct client *c, const struct store *of, struct traffic_
 		                           .is_paged = true,
 		                           .traffic = r->ask };
 	which.traffic.page = 1;
-	if (r->on_host != NULL)
+	if (r->on_host != nullptr)
 		which.arrivals_of = r->ask.vips[0];
-	if (of == NULL)
+	if (of == nullptr)
 		return read_hosts(c, which, r, err);
 	struct node_name *hosts = memory_array(of->dips.n, sizeof *hosts);
-	if (hosts == NULL)
+	if (hosts == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	for (uint32_t i = 0; i < of->dips.n; i++) {
 		hosts[i].role = ROLE_AGENT;

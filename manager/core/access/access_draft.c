@@ -33,21 +33,21 @@ static int choose_identity(const struct identity *creator, const struct access_d
 	if (is_operator && t->is_read_only && t->who.role == IDENTITY_OPERATOR)
 		t->who.role = IDENTITY_VIEWER;
 	if (has_tenant || is_operator)
-		(void)text_copy(t->who.name, sizeof t->who.name, has_tenant ? wish->tenant : t->name);
+		text_copy(t->who.name, sizeof t->who.name, has_tenant ? wish->tenant : t->name);
 	return 0;
 }
 
 // The token has its creator's person already. Nobody who has signed on can act under another name.
 static int choose_person(const struct identity *creator, const char *person, struct access_token *t, struct error *err)
 {
-	if (person == NULL || person[0] == '\0')
+	if (person == nullptr || person[0] == '\0')
 		return 0;
 	if (creator->role != IDENTITY_OPERATOR || t->person[0] != '\0')
 		return error_set(err, ERR_DENIED, "only an operator who has not come through sign-on may name a person");
 	for (const char *at = person; *at != '\0'; at++)
 		if (*at < ' ' || *at > '~')
 			return error_set(err, ERR_INVALID, "person: must be printable ASCII");
-	(void)text_copy(t->person, sizeof t->person, person);
+	text_copy(t->person, sizeof t->person, person);
 	return 0;
 }
 
@@ -64,7 +64,7 @@ static int check_name(const struct store *s, const struct access_token *t, struc
 		if (other->person[0] == '\0' || strcmp(other->name, t->name) != 0 || strcmp(other->person, t->person) == 0)
 			continue;
 		const struct access_token *parent = parent_of(s, other);
-		if ((parent == NULL || parent->person[0] == '\0') && access_may_see(&t->creator, other))
+		if ((parent == nullptr || parent->person[0] == '\0') && access_may_see(&t->creator, other))
 			return error_set(err, ERR_CONFLICT, "name: \"%s\" stands for a person who has signed on; choose another",
 			                 t->name);
 	}
@@ -74,8 +74,8 @@ static int check_name(const struct store *s, const struct access_token *t, struc
 // The first read-only token of the chain that has created this one. NULL: its creator could write.
 static const struct access_token *find_reader(const struct store *s, const struct access_token *t)
 {
-	const struct access_token *reader = NULL;
-	for (t = parent_of(s, t); t != NULL && t->is_read_only; t = parent_of(s, t))
+	const struct access_token *reader = nullptr;
+	for (t = parent_of(s, t); t != nullptr && t->is_read_only; t = parent_of(s, t))
 		reader = t;
 	return reader;
 }
@@ -88,7 +88,7 @@ static int check_share_of_readers(const struct store *s, const struct access_tok
 	uint32_t n_all = 0;
 	uint32_t n_of_readers = 0;
 	uint32_t n_own = 0;
-	if (reader == NULL || t->who.role == IDENTITY_VIEWER)
+	if (reader == nullptr || t->who.role == IDENTITY_VIEWER)
 		return 0;
 	for (uint32_t i = 0; i < s->access.n; i++) {
 		const struct access_token *other = store_at(&s->access, i);
@@ -96,7 +96,7 @@ static int check_share_of_readers(const struct store *s, const struct access_tok
 			continue;
 		const struct access_token *its_reader = find_reader(s, other);
 		n_all++;
-		n_of_readers += its_reader != NULL;
+		n_of_readers += its_reader != nullptr;
 		n_own += its_reader == reader;
 	}
 	if (n_own + n_all < LIMIT_ACCESS_TOKENS_OF_ONE && n_of_readers < ACCESS_TOKENS_OF_READERS)
@@ -114,7 +114,7 @@ static int draft_token(const struct access_creator *creator, const struct access
 	const uint32_t default_s = wish->kind == ACCESS_CODE ? SESSION_S : ACCESS_DEFAULT_DAYS * 86400u;
 	if (wish->ttl_s > ACCESS_TTL_MAX_S)
 		return error_set(err, ERR_INVALID, "ttl: must be at most %dd", LIMIT_ACCESS_DAYS);
-	(void)text_copy(t->name, sizeof t->name, wish->name[0] != '\0' ? wish->name : creator->who.name);
+	text_copy(t->name, sizeof t->name, wish->name[0] != '\0' ? wish->name : creator->who.name);
 	t->expires_ms = end_after(t->created_ms, wish->ttl_s != 0 ? wish->ttl_s : default_s, creator->until_ms);
 	if (wish->kind == ACCESS_CODE) {
 		t->session_ends_ms = t->expires_ms;
@@ -126,7 +126,7 @@ static int draft_token(const struct access_creator *creator, const struct access
 
 static int draft_session(const struct access_token *from, struct access_token *t, struct error *err)
 {
-	if (from == NULL)
+	if (from == nullptr)
 		return error_set(err, ERR_INVALID, "a session begins with a code or a token");
 	memcpy(t->name, from->name, sizeof t->name);
 	t->who = from->who;
@@ -159,16 +159,16 @@ int access_draft(const struct store *s, const struct access_creator *creator, co
                  uint64_t now_ms, struct change_list *changes, struct error *err)
 {
 	const struct access_token *from = creator->token;
-	const bool has_code = from != NULL && from->kind == ACCESS_CODE;
+	const bool has_code = from != nullptr && from->kind == ACCESS_CODE;
 	struct access_token t = { .kind = wish->kind, .creator = creator->who, .created_ms = now_ms };
 	if (has_code && wish->kind != ACCESS_SESSION)
 		return access_refuse(err);
-	(void)text_copy(t.hash, sizeof t.hash, wish->hash);
+	text_copy(t.hash, sizeof t.hash, wish->hash);
 	memcpy(t.id, t.hash, sizeof t.id - 1);
-	t.is_read_only = wish->is_read_only || (from != NULL && from->is_read_only);
+	t.is_read_only = wish->is_read_only || (from != nullptr && from->is_read_only);
 	access_mark_hash(&t, t.hash);
-	(void)text_copy(t.parent, sizeof t.parent, from != NULL ? from->id : "");
-	(void)text_copy(t.person, sizeof t.person, from != NULL ? from->person : "");
+	text_copy(t.parent, sizeof t.parent, from != nullptr ? from->id : "");
+	text_copy(t.person, sizeof t.person, from != nullptr ? from->person : "");
 	int code = wish->kind == ACCESS_SESSION ? draft_session(from, &t, err) : draft_token(creator, wish, &t, err);
 	if (code == 0)
 		code = has_code ? exchange_code(from, &t, changes) : check(s, &t, err);
@@ -185,11 +185,11 @@ static int check_may_rotate(const struct store *s, const struct access_creator *
 		return error_set(err, ERR_INVALID, "id: %s is a %s, and only a token can be rotated", t->id,
 		                 access_kind_name(t->kind));
 	const bool depends =
-		own != NULL ? access_depends_on(s, t, NULL, own->id) : access_depends_on(s, t, &caller->who, "");
+		own != nullptr ? access_depends_on(s, t, nullptr, own->id) : access_depends_on(s, t, &caller->who, "");
 	if (own != t && !depends)
 		return error_set(err, ERR_DENIED, "only token %s itself and its creator may rotate it; revoke it instead",
 		                 t->id);
-	if (strcmp(t->person, own != NULL ? own->person : "") != 0)
+	if (strcmp(t->person, own != nullptr ? own->person : "") != 0)
 		return error_set(err, ERR_DENIED,
 		                 "token %s acts under the name of a person, who alone may rotate it; revoke it instead", t->id);
 	if (t->expires_ms > caller->until_ms)
@@ -202,7 +202,7 @@ int access_draft_rotation(const struct store *s, const struct access_creator *ca
                           struct error *err)
 {
 	const struct access_token *old = access_lookup(s, rotation->id, now_ms);
-	if (old == NULL || !access_may_see(&caller->who, old))
+	if (old == nullptr || !access_may_see(&caller->who, old))
 		return error_set(err, ERR_NOT_FOUND, "there is no access token %s", rotation->id);
 	if (rotation->ttl_s > ACCESS_TTL_MAX_S)
 		return error_set(err, ERR_INVALID, "ttl: must be at most %dd", LIMIT_ACCESS_DAYS);
@@ -211,14 +211,14 @@ int access_draft_rotation(const struct store *s, const struct access_creator *ca
 		return code;
 	const struct access_token *parent = access_lookup(s, old->parent, now_ms);
 	uint64_t asked_ms = end_after(now_ms, rotation->ttl_s, caller->until_ms);
-	if (parent != NULL && asked_ms > parent->expires_ms)
+	if (parent != nullptr && asked_ms > parent->expires_ms)
 		asked_ms = parent->expires_ms;
 	struct access_token t = *old;
 	if (asked_ms > t.expires_ms)
 		t.expires_ms = asked_ms;
 	memcpy(t.previous_hash, old->hash, sizeof t.previous_hash);
 	t.previous_ends_ms = end_after(now_ms, rotation->overlap_s, old->expires_ms);
-	(void)text_copy(t.hash, sizeof t.hash, rotation->hash);
+	text_copy(t.hash, sizeof t.hash, rotation->hash);
 	access_mark_hash(&t, t.hash);
 	const struct change put = { .key = object_key_of(OBJECT_ACCESS, &t), .access = &t };
 	code = access_rules_check_right(s, &caller->who, &put, err);

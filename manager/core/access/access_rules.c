@@ -9,13 +9,13 @@
 static const struct access_token *lookup(const struct store *s, const char *id)
 {
 	const struct object_key key = object_key_of_name(OBJECT_ACCESS, id);
-	return id[0] != '\0' ? store_lookup(s, &key) : NULL;
+	return id[0] != '\0' ? store_lookup(s, &key) : nullptr;
 }
 
 const struct access_token *access_lookup(const struct store *s, const char *id, uint64_t now_ms)
 {
 	const struct access_token *t = lookup(s, id);
-	return t != NULL && now_ms < t->expires_ms ? t : NULL;
+	return t != nullptr && now_ms < t->expires_ms ? t : nullptr;
 }
 
 int access_refuse(struct error *err)
@@ -28,7 +28,7 @@ int access_check_caller(const struct store *s, const struct caller *caller, cons
                         struct error *err)
 {
 	const struct access_token *t = access_lookup(s, caller->token, now_ms);
-	return t != NULL && identity_equal(&t->who, who) ? 0 : access_refuse(err);
+	return t != nullptr && identity_equal(&t->who, who) ? 0 : access_refuse(err);
 }
 
 // ---- rights ----
@@ -48,7 +48,7 @@ int access_rules_check_right(const struct store *s, const struct identity *autho
 {
 	char text[IDENTITY_TEXT_BYTES];
 	const struct access_token *t = c->is_delete ? lookup(s, c->key.name) : c->access;
-	if (c->is_delete && (t == NULL || !access_may_see(author, t)))
+	if (c->is_delete && (t == nullptr || !access_may_see(author, t)))
 		return refuse_missing(c->key.name, err);
 	if (author->role == IDENTITY_OPERATOR || identity_equal(author, &t->who))
 		return 0;
@@ -63,9 +63,9 @@ static int check_identity(const struct store *s, const struct identity *who, str
 	char text[IDENTITY_TEXT_BYTES];
 	const struct standing *standing = store_lookup_standing(s, who);
 	identity_format(who, text);
-	if (standing != NULL && standing->state != STANDING_ADMITTED)
+	if (standing != nullptr && standing->state != STANDING_ADMITTED)
 		return error_set(err, ERR_CONFLICT, "%s is revoked; `anantactl pki admit %s` lets it in again", text, text);
-	if (who->role == IDENTITY_TENANT && store_lookup_grant(s, who) == NULL)
+	if (who->role == IDENTITY_TENANT && store_lookup_grant(s, who) == nullptr)
 		return error_set(err, ERR_INVALID,
 		                 "tenant: %s has no grant, which says what its tokens may do; run `anantactl grant set %s "
 		                 "--tenants %s` first",
@@ -81,7 +81,7 @@ static int check_depth(const struct store *s, const struct access_token *t, stru
 			                 "this token ends a chain of %d, each created with the one before, which is the limit",
 			                 LIMIT_ACCESS_DEPTH);
 		t = lookup(s, t->parent);
-		if (t == NULL)
+		if (t == nullptr)
 			return access_refuse(err);
 	}
 	return 0;
@@ -112,7 +112,7 @@ static int check_room(const struct store *s, const struct identity *creator, str
 static int check_rotation(const struct store *s, const struct access_token *t, struct error *err)
 {
 	const struct access_token *old = lookup(s, t->id);
-	if (old == NULL)
+	if (old == nullptr)
 		return refuse_missing(t->id, err);
 	if (strcmp(old->hash, t->previous_hash) != 0)
 		return error_set(err, ERR_CONFLICT, "somebody else has just rotated token %s", t->id);
@@ -131,7 +131,7 @@ static int check_token(const struct store *s, const struct access_token *t, stru
 		return replay_refuse(err, "all managers must support sign-on");
 	if (!text_is_name(t->name))
 		return error_set(err, ERR_INVALID, NAME_RULE);
-	if (lookup(s, t->id) != NULL)
+	if (lookup(s, t->id) != nullptr)
 		return error_set(err, ERR_CONFLICT, "another token has the ID %s", t->id);
 	int code = check_identity(s, &t->who, err);
 	if (code == 0)
@@ -142,7 +142,7 @@ static int check_token(const struct store *s, const struct access_token *t, stru
 static int check_gateway(const struct store *s, const struct change *c, struct error *err)
 {
 	char url[GATEWAY_URL_BYTES];
-	const bool is_known = store_lookup(s, &c->key) != NULL;
+	const bool is_known = store_lookup(s, &c->key) != nullptr;
 	if (c->is_delete)
 		return is_known ? 0
 		                : error_set(err, ERR_NOT_FOUND, "there is no gateway \"%s\"; see `anantactl gateway list`",
@@ -163,7 +163,7 @@ int access_rules_check(const struct store *s, const struct change *c, struct err
 	if (c->key.kind == OBJECT_GATEWAY)
 		return check_gateway(s, c, err);
 	if (c->is_delete)
-		return lookup(s, c->key.name) != NULL ? 0 : refuse_missing(c->key.name, err);
+		return lookup(s, c->key.name) != nullptr ? 0 : refuse_missing(c->key.name, err);
 	return check_token(s, c->access, err);
 }
 
@@ -179,14 +179,15 @@ static const struct identity *find_loser(const struct store *s, const struct cha
 {
 	if (c->key.kind == OBJECT_STANDING && !c->is_delete && c->standing.state == STANDING_REVOKED)
 		return &c->standing.who;
-	const struct grant *g = c->key.kind == OBJECT_GRANT && c->is_delete ? store_lookup(s, &c->key) : NULL;
-	return g != NULL ? &g->who : NULL;
+	const struct grant *g = c->key.kind == OBJECT_GRANT && c->is_delete ? store_lookup(s, &c->key) : nullptr;
+	return g != nullptr ? &g->who : nullptr;
 }
 
 bool access_depends_on(const struct store *s, const struct access_token *t, const struct identity *who, const char *id)
 {
-	for (uint32_t depth = 0; t != NULL && depth < LIMIT_ACCESS_DEPTH; depth++, t = lookup(s, t->parent))
-		if (who != NULL ? identity_equal(&t->who, who) || identity_equal(&t->creator, who) : strcmp(t->parent, id) == 0)
+	for (uint32_t depth = 0; t != nullptr && depth < LIMIT_ACCESS_DEPTH; depth++, t = lookup(s, t->parent))
+		if (who != nullptr ? identity_equal(&t->who, who) || identity_equal(&t->creator, who)
+		                   : strcmp(t->parent, id) == 0)
 			return true;
 	return false;
 }
@@ -194,13 +195,14 @@ bool access_depends_on(const struct store *s, const struct access_token *t, cons
 int access_rules_list_ended(const struct store *s, const struct change *c, uint64_t now_ms, struct change_list *ended)
 {
 	const struct identity *loser = find_loser(s, c);
-	if (loser != NULL && loser->role == IDENTITY_GATEWAY) {
+	if (loser != nullptr && loser->role == IDENTITY_GATEWAY) {
 		const struct object_key key = object_key_of_name(OBJECT_GATEWAY, loser->name);
-		return store_lookup(s, &key) != NULL ? append_deletion(ended, OBJECT_GATEWAY, loser->name) : 0;
+		return store_lookup(s, &key) != nullptr ? append_deletion(ended, OBJECT_GATEWAY, loser->name) : 0;
 	}
 	// The descendants of an expired token have expired too.
-	const bool revokes = c->key.kind == OBJECT_ACCESS && c->is_delete && access_lookup(s, c->key.name, now_ms) != NULL;
-	if (!revokes && (loser == NULL || !identity_is_client(loser->role)))
+	const bool revokes =
+		c->key.kind == OBJECT_ACCESS && c->is_delete && access_lookup(s, c->key.name, now_ms) != nullptr;
+	if (!revokes && (loser == nullptr || !identity_is_client(loser->role)))
 		return 0;
 	for (uint32_t i = 0; i < s->access.n; i++) {
 		const struct access_token *t = store_at(&s->access, i);

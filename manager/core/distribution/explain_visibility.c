@@ -1,5 +1,6 @@
 #include "manager/core/distribution/explain_visibility.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "manager/core/trust/rights.h"
@@ -7,7 +8,7 @@
 static bool has_vip_at(const struct sight *sight, const struct ip_addr *addr)
 {
 	const struct vip_config *vip = store_match_vip(&sight->state->store, addr);
-	return vip != NULL && sight_has_vip(sight, &vip->vip);
+	return vip != nullptr && sight_has_vip(sight, &vip->vip);
 }
 
 static bool owns_dip(const struct sight *sight, const struct ip_addr *dip)
@@ -18,16 +19,16 @@ static bool owns_dip(const struct sight *sight, const struct ip_addr *dip)
 static bool leads_to(const struct sight *sight, const struct explain_trail *trail, const char *host)
 {
 	const struct dip_info *dip = store_lookup_dip(&sight->state->store, &trail->to);
-	if (dip == NULL)
+	if (dip == nullptr)
 		dip = cluster_state_lookup_via(sight->state, &trail->to);
-	return dip != NULL && strcmp(dip->host, host) == 0 && visibility_has_dip(sight, &dip->dip);
+	return dip != nullptr && strcmp(dip->host, host) == 0 && visibility_has_dip(sight, &dip->dip);
 }
 
 bool explain_is_for_receiver(const struct sight *sight, const struct explain_query *query)
 {
 	const struct network *network = block_index_lookup(&sight->state->index.blocks, &query->src);
 	const struct dip_info *receiver = store_lookup_dip(&sight->state->store, &query->dst);
-	if (network == NULL || receiver == NULL || strcmp(receiver->host, query->name) != 0)
+	if (network == nullptr || receiver == nullptr || strcmp(receiver->host, query->name) != 0)
 		return false;
 	return network_find_block(network, &query->dst) >= 0 && owns_dip(sight, &query->src);
 }
@@ -58,7 +59,7 @@ static bool is_of_receiver(const struct explain_answer *a)
 {
 	static const char *const reasons[] = { "group_in", "access_denied", "vm_not_ready" };
 	const bool has_left_sender = a->interface[0] != '\0';
-	for (size_t i = 0; has_left_sender && i < sizeof reasons / sizeof *reasons; i++)
+	for (size_t i = 0; has_left_sender && i < countof(reasons); i++)
 		if (strcmp(a->reason, reasons[i]) == 0)
 			return true;
 	return a->verdict == EXPLAIN_DELIVERED;
@@ -85,8 +86,8 @@ void explain_visibility_filter(const struct sight *sight, const struct explain_q
 	const bool is_routed = !ip_addr_is_unspecified(&answer->next_hop); // so it stays in the tenant's network
 	const bool goes_on =
 		(!query->is_from_vm || is_routed) && answer->verdict == EXPLAIN_SENT && answer->outer.n_packet > 0;
-	*trail = goes_on ? (struct explain_trail){ query->dst, answer->to, answer->outer, is_routed }
-	                 : (struct explain_trail){ 0 };
+	*trail =
+		goes_on ? (struct explain_trail){ query->dst, answer->to, answer->outer, is_routed } : (struct explain_trail){};
 	answer->outer = (struct explain_packet){ .n_packet = goes_on };
 	answer->is_overloaded = false;
 	if (query->is_from_vm && !is_routed && !owns_dip(sight, &query->dst) && !has_vip_at(sight, &query->dst))

@@ -32,7 +32,7 @@ static bool is_of_shared_address(const struct cluster_state *s, const struct top
 	if (e->kind != ENTRY_OBJECT || e->key.kind != OBJECT_DIP_POLICY)
 		return false;
 	const struct dip_info *dip = store_lookup_dip(&s->store, &e->key.addr);
-	return dip != NULL && dip_info_is_shared(dip) && dip->stage_version == e->version;
+	return dip != nullptr && dip_info_is_shared(dip) && dip->stage_version == e->version;
 }
 
 // A topic is returned for its last entry. If that one is held, its earlier ones are held with it.
@@ -49,7 +49,7 @@ static const struct topic *next_new(struct fanout *f, const struct cluster_state
 		else if (t->last.seq == f->seq && fanout_n_hosts(s, t) > 0)
 			return t;
 	}
-	return NULL;
+	return nullptr;
 }
 
 static const struct topic *next_held(struct fanout *f, const struct cluster_state *s, struct mono_time now)
@@ -65,22 +65,22 @@ static const struct topic *next_held(struct fanout *f, const struct cluster_stat
 	}
 	f->held_until = mono_add_us(now, f->pause_us < FANOUT_PAUSE_MAX_US ? f->pause_us : FANOUT_PAUSE_MAX_US);
 	f->held_seq = f->pause_us = 0;
-	return NULL;
+	return nullptr;
 }
 
 const struct topic *fanout_next(struct fanout *f, const struct cluster_state *s, struct mono_time now)
 {
 	const struct topics *x = &s->audiences.topics;
 	const uint64_t first = f->held_seq != 0 ? f->held_seq : f->seq + 1;
-	if (first <= x->last_seq && topics_entry(x, first) == NULL) { // the ring has run over: anybody may be due
+	if (first <= x->last_seq && topics_entry(x, first) == nullptr) { // the ring has run over: anybody may be due
 		f->seq = x->last_seq;
 		f->held_seq = 0;
 		return s->audiences.single[TOPIC_CLUSTER];
 	}
 	const struct topic *t = next_new(f, s);
-	if (t == NULL && f->held_seq != 0 && !mono_is_before(now, f->held_until))
+	if (t == nullptr && f->held_seq != 0 && !mono_is_before(now, f->held_until))
 		t = next_held(f, s, now);
-	if (t == NULL)
+	if (t == nullptr)
 		f->version = f->held_seq != 0 ? topics_entry(x, f->held_seq)->version - 1 : s->store.version;
 	return t;
 }

@@ -21,22 +21,22 @@ static struct interest next_topic(const struct host_view *v, uint32_t *i)
 	const uint32_t at = (*i)++;
 	if (at < n_for_all)
 		return (struct interest){ .topic = v->state->audiences.single[at] };
-	if (v->host == NULL || at - n_for_all >= v->host->follows.n)
-		return (struct interest){ 0 };
+	if (v->host == nullptr || at - n_for_all >= v->host->follows.n)
+		return (struct interest){};
 	return *v->host->follows.items[at - n_for_all];
 }
 
 static struct entry_ref last_of_host(const struct host_view *v)
 {
-	return v->host != NULL ? v->host->last
-	                       : (struct entry_ref){ .version = v->state->audiences.topics.dropped_version };
+	return v->host != nullptr ? v->host->last
+	                          : (struct entry_ref){ .version = v->state->audiences.topics.dropped_version };
 }
 
 uint64_t host_view_last_version(const struct host_view *v)
 {
 	uint64_t version = last_of_host(v).version;
 	uint32_t i = 0;
-	for (const struct topic *t; (t = next_topic(v, &i).topic) != NULL;)
+	for (const struct topic *t; (t = next_topic(v, &i).topic) != nullptr;)
 		version = t->last.version > version ? t->last.version : version;
 	return version;
 }
@@ -53,7 +53,7 @@ struct listing {
 
 static void add(struct listing *l, struct object_key key)
 {
-	if (l->code == 0 && l->keys != NULL)
+	if (l->code == 0 && l->keys != nullptr)
 		l->code = touched_list_append(l->keys, &key, false);
 }
 
@@ -88,7 +88,7 @@ static void add_uncovered(struct listing *l)
 	const struct ip_addr *dip;
 	for (uint32_t i = 0; i < a->uncovered_hosts.n; i++)
 		add(l, object_key_of_name(OBJECT_HOST, a->uncovered_hosts.items[i]));
-	for (uint32_t i = 0; (dip = addr_index_at(&a->sets, SET_UNCOVERED_VIAS, i)) != NULL; i++)
+	for (uint32_t i = 0; (dip = addr_index_at(&a->sets, SET_UNCOVERED_VIAS, i)) != nullptr; i++)
 		add(l, object_key_of_addr(OBJECT_DIP, dip));
 }
 
@@ -96,7 +96,7 @@ static void add_addresses(struct listing *l, bool is_ip6)
 {
 	const struct store *store = &l->state->store;
 	uint32_t i = 0;
-	for (const struct dip_info *dip; (dip = audiences_next_address(store, &store->settings, is_ip6, &i)) != NULL;)
+	for (const struct dip_info *dip; (dip = audiences_next_address(store, &store->settings, is_ip6, &i)) != nullptr;)
 		add(l, object_key_of_addr(OBJECT_DIP, &dip->dip));
 }
 
@@ -113,19 +113,19 @@ static void add_fastpath_vms(struct listing *l)
 	const struct ip_addr *vip;
 	if (!audiences_have_fastpath(&a->settings))
 		return;
-	for (uint32_t i = 0; (vip = addr_index_at(&a->sets, SET_FASTPATH_VMS, i)) != NULL; i++)
+	for (uint32_t i = 0; (vip = addr_index_at(&a->sets, SET_FASTPATH_VMS, i)) != nullptr; i++)
 		add_vip(l, topics_lookup(&a->topics, topic_id_of_vip(vip)));
 }
 
 static void add_host(struct listing *l, const char *host)
 {
 	uint32_t i = 0;
-	for (const struct dip_info *dip; (dip = cluster_state_next_involved(l->state, host, &i)) != NULL;) {
+	for (const struct dip_info *dip; (dip = cluster_state_next_involved(l->state, host, &i)) != nullptr;) {
 		add(l, object_key_of_addr(OBJECT_DIP, &dip->dip));
 		add(l, object_key_of_addr(OBJECT_DIP_POLICY, &dip->dip));
 		uint32_t k = 0;
 		for (const struct dip_info *shared;
-		     (shared = sharing_next_address(&l->state->store, &l->state->index, &dip->dip, &k)) != NULL;)
+		     (shared = sharing_next_address(&l->state->store, &l->state->index, &dip->dip, &k)) != nullptr;)
 			add(l, object_key_of(OBJECT_DIP, shared));
 	}
 }
@@ -133,19 +133,19 @@ static void add_host(struct listing *l, const char *host)
 static void add_tenant(struct listing *l, const char *tenant)
 {
 	uint32_t i = 0;
-	for (const struct security_group *g; (g = cluster_state_next_group_of(l->state, tenant, &i)) != NULL;)
+	for (const struct security_group *g; (g = cluster_state_next_group_of(l->state, tenant, &i)) != nullptr;)
 		add(l, object_key_of_addr(OBJECT_GROUP, &g->id));
 	i = 0;
-	for (const struct dip_policy *p; (p = cluster_state_next_policy_of(l->state, tenant, &i)) != NULL;)
+	for (const struct dip_policy *p; (p = cluster_state_next_policy_of(l->state, tenant, &i)) != nullptr;)
 		add(l, object_key_of_addr(OBJECT_DIP_POLICY, &p->dip));
 	const struct ip_addr *id;
-	for (i = 0; (id = addr_index_at(&l->state->index.networks, addr_index_key_of_name(tenant), i)) != NULL; i++)
+	for (i = 0; (id = addr_index_at(&l->state->index.networks, addr_index_key_of_name(tenant), i)) != nullptr; i++)
 		add(l, object_key_of_addr(OBJECT_NETWORK, id));
 }
 
 static void add_objects(struct listing *l, const struct topic *t)
 {
-	if (l->keys == NULL || l->code != 0)
+	if (l->keys == nullptr || l->code != 0)
 		return;
 	switch (t->id.kind) {
 	case TOPIC_CLUSTER: add_cluster(l); break;
@@ -158,7 +158,7 @@ static void add_objects(struct listing *l, const struct topic *t)
 	case TOPIC_TENANT: add_tenant(l, t->id.name); break;
 	case TOPIC_VIP:
 		add_vip(l, t);
-		if (store_lookup_history(&l->state->store, &t->id.vip) != NULL)
+		if (store_lookup_history(&l->state->store, &t->id.vip) != nullptr)
 			add(l, object_key_of_addr(OBJECT_HISTORY, &t->id.vip));
 		break;
 	}
@@ -169,7 +169,7 @@ int host_view_list_all(const struct host_view *v, struct touched_list *keys)
 	struct listing l = { .state = v->state, .keys = keys };
 	uint32_t i = 0;
 	add_host(&l, v->name);
-	for (const struct topic *t; (t = next_topic(v, &i).topic) != NULL;)
+	for (const struct topic *t; (t = next_topic(v, &i).topic) != nullptr;)
 		add_objects(&l, t);
 	return l.code;
 }
@@ -180,11 +180,11 @@ int host_view_list_all(const struct host_view *v, struct touched_list *keys)
 static const struct topic_entry *take_entry(struct listing *l, struct entry_ref *at)
 {
 	if (l->code != 0 || at->version <= l->version)
-		return NULL;
+		return nullptr;
 	const struct topic_entry *e = topics_entry(&l->state->audiences.topics, at->seq);
-	if (e == NULL || (e->kind == ENTRY_RESET && l->keys != NULL)) {
+	if (e == nullptr || (e->kind == ENTRY_RESET && l->keys != nullptr)) {
 		l->code = ERR_NOT_FOUND;
-		return NULL;
+		return nullptr;
 	}
 	if (e->kind == ENTRY_OBJECT)
 		add(l, e->key);
@@ -196,7 +196,7 @@ static const struct topic_entry *take_entry(struct listing *l, struct entry_ref 
 
 static void add_changes(struct listing *l, const struct topic *t)
 {
-	for (struct entry_ref at = t->last; take_entry(l, &at) != NULL;)
+	for (struct entry_ref at = t->last; take_entry(l, &at) != nullptr;)
 		continue;
 }
 
@@ -205,12 +205,12 @@ static void add_missed(struct listing *l, const struct host_view *v)
 {
 	struct entry_ref at = last_of_host(v);
 	uint32_t i = 0;
-	for (const struct topic_entry *e; (e = take_entry(l, &at)) != NULL;)
+	for (const struct topic_entry *e; (e = take_entry(l, &at)) != nullptr;)
 		if (e->kind == ENTRY_LEFT && e->left.since_version <= l->version) {
 			add_changes(l, e->left.topic);
 			add_objects(l, e->left.topic);
 		}
-	for (struct interest in; (in = next_topic(v, &i)).topic != NULL;)
+	for (struct interest in; (in = next_topic(v, &i)).topic != nullptr;)
 		if (in.since_version > l->version)
 			add_objects(l, in.topic);
 		else
@@ -229,10 +229,10 @@ static bool has_surely_missed_nothing(const struct host_view *v, uint64_t versio
 {
 	enum { TOPICS_PER_ENTRY = 4 }; // so that a look in vain adds little to the pass over the topics
 	const struct topics *x = &v->state->audiences.topics;
-	for (uint32_t i = 0; v->host != NULL && i < v->host->follows.n / TOPICS_PER_ENTRY; i++) {
+	for (uint32_t i = 0; v->host != nullptr && i < v->host->follows.n / TOPICS_PER_ENTRY; i++) {
 		const struct topic_entry *e = topics_entry(x, x->last_seq - i);
-		if (e == NULL || e->version <= version)
-			return e != NULL;
+		if (e == nullptr || e->version <= version)
+			return e != nullptr;
 		if (e->topic == v->host || topic_is_for_all(e->topic) || topic_is_followed(e->topic, v->host))
 			return false;
 	}
@@ -260,9 +260,9 @@ static const struct topic *needed_vip(const struct host_view *v, const struct ip
 {
 	const struct audiences *a = &v->state->audiences;
 	const struct topic *t = topics_lookup(&a->topics, topic_id_of_vip(vip));
-	const bool is_peer = t != NULL && t->is_fastpath_peer && audiences_have_fastpath(&a->settings) &&
+	const bool is_peer = t != nullptr && t->is_fastpath_peer && audiences_have_fastpath(&a->settings) &&
 	                     topic_is_followed(a->single[TOPIC_FASTPATH_VMS], v->host);
-	return is_peer || topic_is_followed(t, v->host) ? t : NULL;
+	return is_peer || topic_is_followed(t, v->host) ? t : nullptr;
 }
 
 static bool needs_via(const struct host_view *v, const struct ip_addr *dip)
@@ -270,11 +270,11 @@ static bool needs_via(const struct host_view *v, const struct ip_addr *dip)
 	uint32_t i = 0;
 	if (addr_index_has(&v->state->audiences.sets, SET_UNCOVERED_VIAS, dip))
 		return true;
-	for (const struct vip_config *vip; (vip = cluster_state_next_holder(v->state, dip, &i)) != NULL;)
+	for (const struct vip_config *vip; (vip = cluster_state_next_holder(v->state, dip, &i)) != nullptr;)
 		if (audiences_has_via(needed_vip(v, &vip->vip), dip))
 			return true;
 	i = 0;
-	for (const struct vip_history *h; (h = cluster_state_next_history(v->state, dip, &i)) != NULL;)
+	for (const struct vip_history *h; (h = cluster_state_next_history(v->state, dip, &i)) != nullptr;)
 		if (audiences_has_via(needed_vip(v, &h->vip), dip))
 			return true;
 	return false;
@@ -283,10 +283,10 @@ static bool needs_via(const struct host_view *v, const struct ip_addr *dip)
 static bool needs_policy(const struct host_view *v, const struct ip_addr *addr)
 {
 	const struct dip_policy *policy = store_lookup_policy(&v->state->store, addr);
-	if (policy != NULL && policy->tenant[0] != '\0')
+	if (policy != nullptr && policy->tenant[0] != '\0')
 		return follows(v, topic_id_of_name(TOPIC_TENANT, policy->tenant));
 	const struct dip_info *dip = store_lookup_dip(&v->state->store, addr);
-	return dip != NULL && dip_info_involves(dip, v->name);
+	return dip != nullptr && dip_info_involves(dip, v->name);
 }
 
 bool host_view_needs(const struct host_view *v, const struct object_key *key)
@@ -300,22 +300,22 @@ bool host_view_needs(const struct host_view *v, const struct object_key *key)
 	case OBJECT_MUX: return true;
 	case OBJECT_STANDING: return audiences_is_manager_standing(key);
 	case OBJECT_HOST:
-		return name_table_lookup(&v->state->audiences.uncovered_hosts, key->name) != NULL ||
+		return name_table_lookup(&v->state->audiences.uncovered_hosts, key->name) != nullptr ||
 		       follows(v, topic_id_of_name(TOPIC_NODE, key->name));
-	case OBJECT_VIP: return needed_vip(v, &key->addr) != NULL;
+	case OBJECT_VIP: return needed_vip(v, &key->addr) != nullptr;
 	case OBJECT_HISTORY: return follows(v, topic_id_of_vip(&key->addr));
 	case OBJECT_DIP: {
 		const struct dip_info *dip = store_lookup_dip(store, &key->addr);
-		return dip != NULL && (dip_info_involves(dip, v->name) || sharing_involves(store, dip, v->name) ||
-		                       (dip_info_is_reached_elsewhere(dip) && needs_via(v, &key->addr)));
+		return dip != nullptr && (dip_info_involves(dip, v->name) || sharing_involves(store, dip, v->name) ||
+		                          (dip_info_is_reached_elsewhere(dip) && needs_via(v, &key->addr)));
 	}
 	case OBJECT_GROUP: {
 		const struct security_group *group = store_lookup_group(store, &key->addr);
-		return group != NULL && store->policies.n > 0 && follows(v, topic_id_of_name(TOPIC_TENANT, group->tenant));
+		return group != nullptr && store->policies.n > 0 && follows(v, topic_id_of_name(TOPIC_TENANT, group->tenant));
 	}
 	case OBJECT_NETWORK: {
 		const struct network *network = store_lookup_network(store, &key->addr);
-		return network != NULL && follows(v, topic_id_of_name(TOPIC_TENANT, network->tenant));
+		return network != nullptr && follows(v, topic_id_of_name(TOPIC_TENANT, network->tenant));
 	}
 	case OBJECT_DIP_POLICY: return needs_policy(v, &key->addr);
 	default: CHECK(!object_is_for_agents(key->kind)); // a kind that agents get needs a case
@@ -327,9 +327,9 @@ bool host_view_needs_address(const struct host_view *v, const struct ip_addr *di
 {
 	const struct store *store = &v->state->store;
 	if (!topic_is_followed(audiences_addresses(&v->state->audiences, dip), v->host) ||
-	    audiences_find_cover(&store->settings, dip) != NULL)
+	    audiences_find_cover(&store->settings, dip) != nullptr)
 		return false;
 	const struct dip_info *info = store_lookup_address(store, dip);
-	const struct node_info *host = dip_info_is_machine(info) ? store_lookup_host(store, info->host) : NULL;
-	return info != NULL && !(node_info_only_claims(host, dip) && tenant_rules_hides_address(host, v->name));
+	const struct node_info *host = dip_info_is_machine(info) ? store_lookup_host(store, info->host) : nullptr;
+	return info != nullptr && !(node_info_only_claims(host, dip) && tenant_rules_hides_address(host, v->name));
 }

@@ -7,12 +7,12 @@ static bool differs_by_mux(const struct store *store, const struct object_key *k
 {
 	if (key->kind == OBJECT_VIP) {
 		const struct vip_config *vip = store_lookup_vip(store, &key->addr);
-		return vip != NULL && announced_depends_on_mux(store, vip);
+		return vip != nullptr && announced_depends_on_mux(store, vip);
 	}
 	if (!object_is_vip_mark(key->kind))
 		return false;
 	const struct store_mark *mark = store_lookup_mark(store, key);
-	return mark != NULL && mark->info.mux[0] != '\0';
+	return mark != nullptr && mark->info.mux[0] != '\0';
 }
 
 // Returns a number that is equal for two muxes if they get the same form of this personal object.

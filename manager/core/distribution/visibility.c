@@ -1,5 +1,6 @@
 #include "manager/core/distribution/visibility.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/check.h"
@@ -19,12 +20,12 @@ struct sight sight_of(const struct cluster_state *state, const struct identity *
 
 bool visibility_has_verb(const struct sight *s, uint32_t verbs)
 {
-	return s->role != IDENTITY_TENANT || (s->grant != NULL && (s->grant->verbs & (verbs | GRANT_READ)) != 0);
+	return s->role != IDENTITY_TENANT || (s->grant != nullptr && (s->grant->verbs & (verbs | GRANT_READ)) != 0);
 }
 
 static bool has_tenant(const struct sight *s, const char *tenant)
 {
-	return sight_is_whole(s) || (s->role == IDENTITY_TENANT && tenant != NULL && grant_has_tenant(s->grant, tenant));
+	return sight_is_whole(s) || (s->role == IDENTITY_TENANT && tenant != nullptr && grant_has_tenant(s->grant, tenant));
 }
 
 bool sight_has_vip(const struct sight *s, const struct ip_addr *vip)
@@ -39,12 +40,12 @@ bool visibility_has_dip(const struct sight *s, const struct ip_addr *dip)
 	if (s->role == IDENTITY_PLACER && network_prefixes_contain(&s->state->store.settings, dip))
 		return rights_grant_has_network(s->role, g, owner);
 	if (s->role == IDENTITY_PLACER)
-		return g == NULL || ((g->n_dips == 0 || grant_has_dip(g, dip)) &&
-		                     (g->n_tenants == 0 || owner[0] == '\0' || grant_has_tenant(g, owner)));
+		return g == nullptr || ((g->n_dips == 0 || grant_has_dip(g, dip)) &&
+		                        (g->n_tenants == 0 || owner[0] == '\0' || grant_has_tenant(g, owner)));
 	if (sight_is_whole(s) || rights_has_dip(&s->state->store, g, dip))
 		return true;
 	uint32_t i = 0;
-	for (const struct vip_config *vip; (vip = cluster_state_next_holder(s->state, dip, &i)) != NULL;)
+	for (const struct vip_config *vip; (vip = cluster_state_next_holder(s->state, dip, &i)) != nullptr;)
 		if (has_tenant(s, vip->tenant) && !store_is_disowned(&s->state->store, &vip->vip, dip))
 			return true;
 	return false;
@@ -53,7 +54,7 @@ bool visibility_has_dip(const struct sight *s, const struct ip_addr *dip)
 // The oldest version that is kept, after which the address was never another tenant's. NULL: there is none.
 static const struct vip_version *find_tenure(const struct sight *s, const struct vip_trail *t)
 {
-	const struct vip_version *first = NULL;
+	const struct vip_version *first = nullptr;
 	for (uint32_t i = t->n; i-- > 0;) {
 		const struct vip_version *v = &t->nodes[i]->v;
 		const char *tenant = i + 1 == t->n ? store_document_tenant(&s->state->store, &v->vip) : vip_version_tenant(v);
@@ -69,10 +70,10 @@ static const struct vip_version *find_tenure(const struct sight *s, const struct
 static bool is_in_tenure(const struct sight *s, const struct ip_addr *id, uint64_t version, uint64_t time_ms)
 {
 	const struct vip_trail *t = vip_versions_lookup(&s->state->versions, id);
-	if (t == NULL || sight_is_whole(s))
+	if (t == nullptr || sight_is_whole(s))
 		return sight_has_vip(s, id);
 	const struct vip_version *first = find_tenure(s, t);
-	return first != NULL && version >= first->version && time_ms >= first->time_ms;
+	return first != nullptr && version >= first->version && time_ms >= first->time_ms;
 }
 
 bool sight_has_version(const struct sight *s, const struct ip_addr *id, uint64_t version)
@@ -92,7 +93,7 @@ static bool is_renamed_to_second_meaning(const struct store *store, const struct
 {
 	struct qualified_name second;
 	const struct vip_config *now = store_lookup_vip(store, &then->vip);
-	if (now == NULL || !qualified_name_parse(then->name, &second))
+	if (now == nullptr || !qualified_name_parse(then->name, &second))
 		return false;
 	return strcmp(now->tenant, second.tenant) == 0 && strcmp(now->name, second.name) == 0;
 }
@@ -100,11 +101,12 @@ static bool is_renamed_to_second_meaning(const struct store *store, const struct
 struct ip_addr former_vip_find(const struct sight *s, const struct ip_addr *name_id, uint64_t now_ms)
 {
 	const struct vip_version *v;
-	for (uint32_t cursor = 0; (v = vip_versions_next_named(&s->state->versions, name_id, now_ms, &cursor)) != NULL;) {
+	for (uint32_t cursor = 0;
+	     (v = vip_versions_next_named(&s->state->versions, name_id, now_ms, &cursor)) != nullptr;) {
 		if (has_tenant(s, v->config->tenant) && !is_renamed_to_second_meaning(&s->state->store, v->config))
 			return v->vip;
 	}
-	return (struct ip_addr){ 0 };
+	return (struct ip_addr){};
 }
 
 // Was the DIP in the VIP, and the VIP the reader's, both before that time and ever since? The events of a command that
@@ -115,15 +117,15 @@ static bool has_used_since(const struct sight *s, const struct vip_config *vip, 
 	const struct vip_trail *t = vip_versions_lookup(&s->state->versions, &vip->vip);
 	if (!has_tenant(s, vip->tenant) || store_is_disowned(&s->state->store, &vip->vip, dip))
 		return false;
-	for (uint32_t i = t != NULL ? t->n : 0; i-- > 0;) {
+	for (uint32_t i = t != nullptr ? t->n : 0; i-- > 0;) {
 		const struct vip_version *v = &t->nodes[i]->v;
 		const struct vip_config *then = i + 1 == t->n ? vip : v->config;
-		if (then == NULL || !has_tenant(s, then->tenant) || !vip_config_has_dip(then, dip))
+		if (then == nullptr || !has_tenant(s, then->tenant) || !vip_config_has_dip(then, dip))
 			return false;
 		if (v->time_ms < time_ms)
 			return true;
 	}
-	return t == NULL;
+	return t == nullptr;
 }
 
 // These say that a DIP has lost or regained its traffic. Other events of a DIP may speak of its earlier owner.
@@ -133,7 +135,7 @@ static bool is_about_service(const struct cluster_event *e)
 		                                     EVENT_DIP_UNDRAINED, EVENT_PORT_CLOSED, EVENT_PORT_OPEN,
 		                                     EVENT_DIP_STOPPED,   EVENT_DIP_STARTED, EVENT_DIP_DETACHED,
 		                                     EVENT_DIP_SHARED,    EVENT_DIP_CLAIMED, EVENT_DIP_UNCLAIMED };
-	for (size_t i = 0; i < sizeof types / sizeof *types; i++)
+	for (size_t i = 0; i < countof(types); i++)
 		if (event_is(e, types[i]))
 			return true;
 	return false;
@@ -148,7 +150,7 @@ static bool has_event_of_dip(const struct sight *s, const struct cluster_event *
 	if (e->tenant[0] != '\0' && strcmp(e->tenant, store_owner(&s->state->store, dip)) == 0)
 		return true;
 	uint32_t i = 0;
-	for (const struct vip_config *vip; (vip = cluster_state_next_holder(s->state, dip, &i)) != NULL;)
+	for (const struct vip_config *vip; (vip = cluster_state_next_holder(s->state, dip, &i)) != nullptr;)
 		if (has_used_since(s, vip, dip, e->time_ms))
 			return true;
 	return false;
@@ -174,7 +176,7 @@ bool sight_has_event(const struct sight *s, const struct cluster_event *e)
 void event_redact_for(const struct sight *s, struct cluster_event *e)
 {
 	if (!sight_is_whole(s) && event_is(e, EVENT_DIP_DETACHED))
-		(void)text_format(e->cause, sizeof e->cause, "no host has it any more");
+		text_format(e->cause, sizeof e->cause, "no host has it any more");
 }
 
 // The name of a DIP's mark is "" or begins with a VIP.
@@ -187,7 +189,7 @@ static bool has_mark_of_dip(const struct sight *s, const struct object_key *key)
 bool visibility_has_dip_on(const struct sight *s, const char *host)
 {
 	uint32_t i = 0;
-	for (const struct dip_info *dip; (dip = cluster_state_next_attached(s->state, host, &i)) != NULL;)
+	for (const struct dip_info *dip; (dip = cluster_state_next_attached(s->state, host, &i)) != nullptr;)
 		if (visibility_has_dip(s, &dip->dip))
 			return true;
 	return false;
@@ -196,7 +198,7 @@ bool visibility_has_dip_on(const struct sight *s, const char *host)
 static bool has_dip_behind(const struct sight *s, const char *host)
 {
 	uint32_t i = 0;
-	for (const struct dip_info *dip; (dip = cluster_state_next_involved(s->state, host, &i)) != NULL;)
+	for (const struct dip_info *dip; (dip = cluster_state_next_involved(s->state, host, &i)) != nullptr;)
 		if (strcmp(dip->move.first_host, host) == 0 && visibility_has_dip(s, &dip->dip))
 			return true;
 	return false;
@@ -204,7 +206,8 @@ static bool has_dip_behind(const struct sight *s, const char *host)
 
 static bool has_pool(const struct sight *s, const struct pool *pool)
 {
-	for (uint32_t i = 0; pool != NULL && s->role == IDENTITY_TENANT && s->grant != NULL && i < s->grant->n_tenants; i++)
+	for (uint32_t i = 0;
+	     pool != nullptr && s->role == IDENTITY_TENANT && s->grant != nullptr && i < s->grant->n_tenants; i++)
 		if (pool_lists_tenant(pool, s->grant->tenants[i].name))
 			return true;
 	return false;
@@ -217,7 +220,7 @@ static const char *tenant_of(const struct store *store, const struct object_key 
 	if (type->tenant == type->key_name)
 		return key->name;
 	const char *object = store_lookup(store, key);
-	return object != NULL ? object + type->tenant : NULL;
+	return object != nullptr ? object + type->tenant : nullptr;
 }
 
 static void hide_other_tenants(const struct sight *s, struct pool *pool)
@@ -240,12 +243,12 @@ static bool has_by_rule(const struct sight *s, const struct object_key *key, con
 	case OBJECT_UNHEALTHY: return !is_placer && has_mark_of_dip(s, key);
 	case OBJECT_NETWORK: {
 		const struct network *network = store_lookup_network(&s->state->store, &key->addr);
-		return network != NULL && rights_grant_has_network(s->role, s->grant, network->tenant);
+		return network != nullptr && rights_grant_has_network(s->role, s->grant, network->tenant);
 	}
 	case OBJECT_HOST: return is_placer;
 	case OBJECT_HOST_GONE: return is_placer || visibility_has_dip_on(s, key->name) || has_dip_behind(s, key->name);
 	case OBJECT_POOL: return has_pool(s, store_lookup_pool(&s->state->store, key->name));
-	case OBJECT_GRANT: return s->grant != NULL && ip_addr_equal(&key->addr, &s->grant->id);
+	case OBJECT_GRANT: return s->grant != nullptr && ip_addr_equal(&key->addr, &s->grant->id);
 	default: CHECK(false); // a kind that is VISIBLE_BY_RULE needs a case
 	}
 	return false;
@@ -280,7 +283,7 @@ static bool has_object(const struct sight *s, const struct object_key *key, cons
 bool visibility_has_key(const struct sight *s, const struct object_key *key)
 {
 	return sight_is_whole(s) ||
-	       has_object(s, key, key->kind == OBJECT_DIP_POLICY ? store_owner(&s->state->store, &key->addr) : NULL);
+	       has_object(s, key, key->kind == OBJECT_DIP_POLICY ? store_owner(&s->state->store, &key->addr) : nullptr);
 }
 
 static void hide_key(struct cluster_key *key)
@@ -309,7 +312,7 @@ static void reduce_to_outline(struct vip_config *vip, bool keeps_endpoints)
 	if (keeps_endpoints) {
 		outline.endpoints = vip->endpoints;
 		outline.n_endpoints = vip->n_endpoints;
-		vip->endpoints = NULL;
+		vip->endpoints = nullptr;
 		vip->n_endpoints = 0;
 	}
 	for (uint32_t i = 0; i < outline.n_endpoints; i++)
@@ -336,7 +339,7 @@ void sight_filter_objects(const struct sight *s, bool wants_trust, struct change
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < objects->n; i++) {
 		struct change *c = &objects->items[i];
-		const char *owner = c->key.kind == OBJECT_DIP_POLICY ? c->policy->tenant : NULL;
+		const char *owner = c->key.kind == OBJECT_DIP_POLICY ? c->policy->tenant : nullptr;
 		if ((object_is_of_trust(c->key.kind) && !wants_trust) ||
 		    (!sight_is_whole(s) && !has_object(s, &c->key, owner))) {
 			change_fini(c);

@@ -9,7 +9,7 @@ static void give(const struct vip_edit *edit, struct vip_config *vip)
 	if (!vip_config_has_vm(vip)) {
 		vip->n_endpoints = 0;
 		vip->n_snat_dips = 0;
-		vip->snat = (struct snat_policy){ 0 };
+		vip->snat = (struct snat_policy){};
 		vip->refuses_other_ports = false;
 	}
 	if (edit->tenant[0] != '\0')
@@ -24,7 +24,7 @@ static void give(const struct vip_edit *edit, struct vip_config *vip)
 
 static void take_from_vm(const struct vip_edit *edit, struct vip_config *vip)
 {
-	vip->vm = (struct vip_vm){ 0 };
+	vip->vm = (struct vip_vm){};
 	vip->is_reserved |= edit->reserves;
 	if (vip->n_endpoints == 0 && !vip->is_private)
 		vip->network[0] = '\0'; // so that a reserved address does not keep the network from being deleted
@@ -33,7 +33,7 @@ static void take_from_vm(const struct vip_edit *edit, struct vip_config *vip)
 static void restore(const struct vip_config *now, const struct vip_config *then, struct vip_config *vip)
 {
 	*vip = *then;
-	if (now == NULL)
+	if (now == nullptr)
 		return;
 	memcpy(vip->name, now->name, sizeof vip->name);
 	memcpy(vip->pool, now->pool, sizeof vip->pool);
@@ -64,25 +64,25 @@ static int choose_port(const struct endpoint *e, uint16_t *ret_port, struct erro
 static void remove_backend(const struct ip_addr *dip, struct endpoint *e)
 {
 	const struct endpoint_dip *found = endpoint_lookup_dip(e, dip);
-	if (found != NULL)
+	if (found != nullptr)
 		e->dips[found - e->dips] = e->dips[--e->n_dips];
 }
 
 static int add_backend(const struct vip_edit *edit, struct endpoint *e, struct error *err)
 {
 	const struct endpoint_dip *old = endpoint_lookup_dip(e, &edit->dip);
-	struct endpoint_dip backend = old != NULL ? *old : (struct endpoint_dip){ .dip = edit->dip, .weight = 1 };
+	struct endpoint_dip backend = old != nullptr ? *old : (struct endpoint_dip){ .dip = edit->dip, .weight = 1 };
 	if (edit->weight != 0)
 		backend.weight = edit->weight;
 	if (edit->role != VIP_EDIT_ROLE_STAYS)
 		backend.is_backup = edit->role == VIP_EDIT_BACKUP;
 	if (edit->port != 0)
 		backend.port = edit->port;
-	else if (old == NULL && choose_port(e, &backend.port, err) != 0)
+	else if (old == nullptr && choose_port(e, &backend.port, err) != 0)
 		return ERR_INVALID;
 	remove_backend(&edit->dip, e);
 	struct endpoint_dip *dips = memory_array(e->n_dips + 1, sizeof *dips);
-	if (dips == NULL)
+	if (dips == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	for (uint32_t i = 0; i < e->n_dips; i++)
 		dips[i] = e->dips[i];
@@ -131,13 +131,14 @@ static int check(const struct vip_edit *edit, const struct vip_config *now, cons
 		return error_set(err, ERR_INVALID, "this manager does not know edits of kind %u", edit->kind);
 	if (edit->kind == VIP_EDIT_GIVE && ip_addr_is_unspecified(&edit->dip))
 		return error_set(err, ERR_INVALID, "vm.dip: must not be all zeros");
-	if (edit->kind == VIP_EDIT_GIVE && now == NULL && edit->tenant[0] == '\0')
+	if (edit->kind == VIP_EDIT_GIVE && now == nullptr && edit->tenant[0] == '\0')
 		return error_set(err, ERR_INVALID, "tenant: is missing, and %s is not configured yet", text);
-	if (edit->kind == VIP_EDIT_TAKE && (now == NULL || !vip_config_has_vm(now)))
+	if (edit->kind == VIP_EDIT_TAKE && (now == nullptr || !vip_config_has_vm(now)))
 		return error_set(err, ERR_NOT_FOUND, "vip: %s is given to no VM", text);
-	if ((edit->kind == VIP_EDIT_POLICY || edit->kind == VIP_EDIT_SERVE || vip_edit_is_of_backend(edit)) && now == NULL)
+	if ((edit->kind == VIP_EDIT_POLICY || edit->kind == VIP_EDIT_SERVE || vip_edit_is_of_backend(edit)) &&
+	    now == nullptr)
 		return error_set(err, ERR_NOT_FOUND, "vip: %s is not configured", text);
-	if (edit->kind == VIP_EDIT_ROLLBACK && now == NULL && then == NULL)
+	if (edit->kind == VIP_EDIT_ROLLBACK && now == nullptr && then == nullptr)
 		return error_set(err, ERR_NOT_FOUND, "vip: %s was deleted at version %llu, and is not configured now", text,
 		                 (unsigned long long)edit->to_version);
 	return 0;
@@ -146,7 +147,7 @@ static int check(const struct vip_edit *edit, const struct vip_config *now, cons
 int vip_edits_resolve(const struct vip_edit *edit, const struct vip_config *now, const struct vip_config *then,
                       struct change *ret_change, struct error *err)
 {
-	struct vip_config draft = now != NULL ? *now : (struct vip_config){ .vip = edit->vip }; // it borrows its lists
+	struct vip_config draft = now != nullptr ? *now : (struct vip_config){ .vip = edit->vip }; // it borrows its lists
 	struct change c = { .key = object_key_of_addr(OBJECT_VIP, &edit->vip) };
 	int code = check(edit, now, then, err);
 	if (code != 0)
@@ -159,17 +160,17 @@ int vip_edits_resolve(const struct vip_edit *edit, const struct vip_config *now,
 		draft.on_overload = (enum overload_policy)edit->on_overload;
 	else if (edit->kind == VIP_EDIT_SERVE)
 		draft.stays_at_holder = edit->stays_at_holder;
-	else if (then != NULL)
+	else if (then != nullptr)
 		restore(now, then, &draft);
 	if (!draft.stays_at_holder) {
 		memset(draft.preferred, 0, sizeof draft.preferred);
 		memset(draft.sync_group, 0, sizeof draft.sync_group);
 	}
 	const bool is_unused = edit->kind == VIP_EDIT_TAKE && draft.n_endpoints == 0 && !draft.is_reserved;
-	c.is_delete = edit->kind == VIP_EDIT_ROLLBACK ? then == NULL : is_unused;
+	c.is_delete = edit->kind == VIP_EDIT_ROLLBACK ? then == nullptr : is_unused;
 	if (!c.is_delete) {
 		c.vip = vip_config_clone(&draft);
-		if (c.vip == NULL)
+		if (c.vip == nullptr)
 			return error_set(err, ERR_NO_MEMORY, "out of memory");
 		if (vip_edit_is_of_backend(edit))
 			code = edit_backends(edit, c.vip, err);

@@ -13,7 +13,7 @@ void foreign_nodes_fini(struct foreign_nodes *f)
 {
 	name_table_fini(&f->waiting[0]);
 	name_table_fini(&f->waiting[1]);
-	*f = (struct foreign_nodes){ 0 };
+	*f = (struct foreign_nodes){};
 }
 
 uint32_t foreign_nodes_count(const struct foreign_nodes *f)
@@ -23,7 +23,7 @@ uint32_t foreign_nodes_count(const struct foreign_nodes *f)
 
 bool foreign_nodes_has(const struct foreign_nodes *f, bool is_mux, const char *name)
 {
-	return name_table_lookup(&f->waiting[is_mux], name) != NULL;
+	return name_table_lookup(&f->waiting[is_mux], name) != nullptr;
 }
 
 // A stray node may be the first to find a new leader, so at first the registered nodes count as present.
@@ -37,7 +37,7 @@ bool foreign_nodes_on_attempt(struct foreign_nodes *f, const struct foreign_atte
 {
 	const uint32_t n_before = foreign_nodes_count(f);
 	struct waiting_node *node = name_table_insert(&f->waiting[a->is_mux], a->name, sizeof *node);
-	if (node == NULL)
+	if (node == nullptr)
 		return false;
 	if (foreign_nodes_count(f) > n_before)
 		node->first_s = f->now_s;
@@ -52,7 +52,7 @@ bool foreign_nodes_on_attempt(struct foreign_nodes *f, const struct foreign_atte
 void foreign_nodes_remove(struct foreign_nodes *f, bool is_mux, const char *name)
 {
 	struct waiting_node *node = name_table_lookup(&f->waiting[is_mux], name);
-	if (node == NULL)
+	if (node == nullptr)
 		return;
 	f->n_registered -= node->is_registered;
 	name_table_remove(&f->waiting[is_mux], node);

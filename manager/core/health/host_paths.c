@@ -20,7 +20,7 @@ uint32_t path_muxes_add(struct path_muxes *m, const char *mux)
 	if (i == PATH_MUX_NONE && m->n < LIMIT_MUXES)
 		i = m->n++;
 	if (i != PATH_MUX_NONE)
-		(void)text_copy(m->names[i], sizeof m->names[i], mux);
+		text_copy(m->names[i], sizeof m->names[i], mux);
 	return i;
 }
 
@@ -69,7 +69,7 @@ uint32_t path_muxes_count_reaching(const struct path_muxes *m, const char *host,
 void host_paths_clear(struct host_paths *p)
 {
 	memory_free(p->by_mux);
-	*p = (struct host_paths){ 0 };
+	*p = (struct host_paths){};
 }
 
 static struct host_path read_word(uint8_t word)
@@ -101,11 +101,11 @@ static void count(struct host_paths *p, uint8_t word, uint32_t by)
 int host_paths_set(struct host_paths *p, uint32_t mux, const struct host_path *path)
 {
 	const uint8_t word = (uint8_t)((unsigned)path->ip4 | (unsigned)path->ip6 << 4);
-	if (p->by_mux == NULL && word == 0)
+	if (p->by_mux == nullptr && word == 0)
 		return 0;
-	if (p->by_mux == NULL)
+	if (p->by_mux == nullptr)
 		p->by_mux = memory_array(LIMIT_MUXES, 1);
-	if (p->by_mux == NULL)
+	if (p->by_mux == nullptr)
 		return ERR_NO_MEMORY;
 	count(p, p->by_mux[mux], UINT32_MAX); // -1
 	count(p, word, 1);
@@ -123,5 +123,5 @@ uint32_t host_paths_broken(const struct host_paths *p)
 
 struct host_path host_paths_get(const struct host_paths *p, uint32_t mux)
 {
-	return read_word(p->by_mux == NULL ? 0 : p->by_mux[mux]);
+	return read_word(p->by_mux == nullptr ? 0 : p->by_mux[mux]);
 }

@@ -50,7 +50,7 @@ static const char *const causes[FINDING_CAUSES] = {
 void outliers_fini(struct outliers *o)
 {
 	memory_free(o->items);
-	*o = (struct outliers){ 0 };
+	*o = (struct outliers){};
 }
 
 // ---- the configuration ----
@@ -59,19 +59,19 @@ void outliers_fini(struct outliers *o)
 static const struct endpoint *endpoint_of(const struct store *store, const struct traffic_key *key)
 {
 	const struct vip_config *vip = store_lookup_vip(store, &key->vip);
-	const struct endpoint *e = vip != NULL ? vip_config_lookup_endpoint(vip, key->protocol, key->port) : NULL;
-	if (e == NULL || e->n_dips < 2 || e->ignores_refusals || vip->stays_at_holder)
-		return NULL;
-	return endpoint_has_health(e, store->schema) ? e : NULL;
+	const struct endpoint *e = vip != nullptr ? vip_config_lookup_endpoint(vip, key->protocol, key->port) : nullptr;
+	if (e == nullptr || e->n_dips < 2 || e->ignores_refusals || vip->stays_at_holder)
+		return nullptr;
+	return endpoint_has_health(e, store->schema) ? e : nullptr;
 }
 
 // A digest of what a repair would change. 0: the DIP cannot be ejected.
 static uint64_t setting_of(const struct store *store, const struct traffic_key *key)
 {
 	const struct endpoint *e = endpoint_of(store, key);
-	const struct endpoint_dip *d = e != NULL ? endpoint_lookup_dip(e, &key->dip) : NULL;
+	const struct endpoint_dip *d = e != nullptr ? endpoint_lookup_dip(e, &key->dip) : nullptr;
 	const struct dip_info *attached = store_lookup_member(store, &key->vip, &key->dip);
-	if (d == NULL || attached == NULL)
+	if (d == nullptr || attached == nullptr)
 		return 0;
 	const uint64_t facts = 4u * d->port + 2u * e->as_is + store_groups_block(store, e, d);
 	return hash_bytes(attached->host, strlen(attached->host), facts) | 1;
@@ -80,19 +80,19 @@ static uint64_t setting_of(const struct store *store, const struct traffic_key *
 static uint32_t weight_in(const struct generation *g, const struct ip_addr *dip)
 {
 	const struct maglev_member *m = sorted_lookup(dip, g->members, g->n_members, sizeof *m, ip_addr_compare_items);
-	return m != NULL ? m->weight : 0;
+	return m != nullptr ? m->weight : 0;
 }
 
 // 0: the DIP gets no new connections. `h` may be NULL.
 static uint32_t present_weight(const struct endpoint_history *h, const struct endpoint_dip *d)
 {
-	return h != NULL ? weight_in(endpoint_history_present(h), &d->dip) : d->weight;
+	return h != nullptr ? weight_in(endpoint_history_present(h), &d->dip) : d->weight;
 }
 
 // For how long the DIP has had at least its present weight, up to DIP_SAMPLE_S.
 static uint32_t time_in_service_s(const struct endpoint_history *h, const struct outlier *x, uint64_t clock_ms)
 {
-	if (h == NULL)
+	if (h == nullptr)
 		return DIP_SAMPLE_S;
 	const struct generation *g = endpoint_history_present(h);
 	while (g > h->generations && weight_in(g - 1, &x->key.dip) >= x->weight)
@@ -128,7 +128,7 @@ static bool has_serving_dip(const struct outliers *o, const struct outlier_facts
 	const uint32_t n = find_of_vip(o, &key->vip, &first);
 	for (const struct outlier *x = o->items + first; x < o->items + first + n; x++)
 		n_failing += traffic_key_compare_endpoints(x, key) == 0 && mono_is_before(f->now, x->suspected_until) &&
-		             store_lookup_unhealthy(f->store, &x->key.dip, &key->vip, e) == NULL;
+		             store_lookup_unhealthy(f->store, &x->key.dip, &key->vip, e) == nullptr;
 	const struct endpoint_verdict v = vip_health_of_endpoint(f->store, store_lookup_vip(f->store, &key->vip), e);
 	return (uint32_t)v.n_fit + v.n_idle_backups > n_failing;
 }
@@ -139,10 +139,10 @@ static struct outlier *insert_outlier(struct outliers *o, const struct store *st
 	uint32_t i;
 	const uint64_t setting = setting_of(store, key);
 	if (setting == 0 || o->n == OUTLIERS_MAX || find_of_vip(o, &key->vip, &i) == OUTLIERS_PER_VIP)
-		return NULL;
+		return nullptr;
 	struct outlier *items = memory_grow(o->items, o->n, &o->capacity, sizeof *items);
-	if (items == NULL)
-		return NULL;
+	if (items == nullptr)
+		return nullptr;
 	o->items = items;
 	while (i < o->n && traffic_key_compare(&items[i], key) < 0)
 		i++;
@@ -155,12 +155,12 @@ static struct outlier *insert_outlier(struct outliers *o, const struct store *st
 void outliers_suspect(struct outliers *o, const struct store *store, const struct traffic_failure *f,
                       enum finding_cause cause, struct mono_time now)
 {
-	if (causes[cause] == NULL || f->n_served > 0 || f->n_failed < DIP_SAMPLE_FAILURES)
+	if (causes[cause] == nullptr || f->n_served > 0 || f->n_failed < DIP_SAMPLE_FAILURES)
 		return;
 	struct outlier *x = lookup_outlier(o, &f->key);
-	if (x == NULL)
+	if (x == nullptr)
 		x = insert_outlier(o, store, &f->key);
-	if (x == NULL)
+	if (x == nullptr)
 		return;
 	x->cause = cause;
 	x->is_forgeable = cause == FINDING_NO_RETURN || (f->has_ever_served && !f->hits_served_client);
@@ -173,15 +173,15 @@ void outliers_on_health(struct outliers *o, const char *host, const struct healt
 		const struct probe_result *r = &report->items[i];
 		struct outlier *x =
 			lookup_outlier(o, &(struct traffic_key){ r->vip, r->dip, r->port, r->protocol, TRAFFIC_OF_ENDPOINT });
-		if (x != NULL && strcmp(x->host, host) == 0)
+		if (x != nullptr && strcmp(x->host, host) == 0)
 			x->setting = SETTING_OUTDATED;
 	}
 }
 
 bool outliers_is_ejected(const struct outliers *o, const struct traffic_key *key)
 {
-	const struct outlier *x = o->n_ejected > 0 ? lookup_outlier(o, key) : NULL;
-	return x != NULL && x->is_ejected;
+	const struct outlier *x = o->n_ejected > 0 ? lookup_outlier(o, key) : nullptr;
+	return x != nullptr && x->is_ejected;
 }
 
 // ---- actions ----
@@ -215,7 +215,7 @@ static void set_ejected(struct outliers *o, struct outlier *x, bool is_ejected, 
 		                            .is_verdict = true,
 		                            .ejection_s = (uint32_t)((left_us + SECOND_US - 1) / SECOND_US) };
 	memcpy(a->host, x->host, NAME_BYTES);
-	(void)text_copy(a->verdict.cause, sizeof a->verdict.cause, cause_of(x));
+	text_copy(a->verdict.cause, sizeof a->verdict.cause, cause_of(x));
 	o->n_ejected = o->n_ejected - x->is_ejected + is_ejected;
 	x->is_ejected = is_ejected;
 }
@@ -247,7 +247,7 @@ static void ask_witnesses(struct outlier *x, const struct store *store, const st
 	for (uint32_t i = 0; i < e->n_dips && x->n_witnesses < OUTLIERS_WITNESSES; i++) {
 		const struct endpoint_dip *d = &e->dips[x->next_witness++ % e->n_dips];
 		const struct dip_info *attached = store_lookup_dip(store, &d->dip);
-		if (attached == NULL || present_weight(h, d) == 0 || ip_addr_equal(&d->dip, &x->key.dip))
+		if (attached == nullptr || present_weight(h, d) == 0 || ip_addr_equal(&d->dip, &x->key.dip))
 			continue;
 		x->witnesses[x->n_witnesses++] = (struct witness){ .dip = d->dip, .weight = present_weight(h, d) };
 		query.key.dip = d->dip;
@@ -296,11 +296,11 @@ void outliers_on_sample(struct outliers *o, const struct outlier_facts *f, const
 	const struct dip_info *attached = store_lookup_dip(f->store, &sample->key.dip);
 	const struct endpoint *e = endpoint_of(f->store, &sample->key);
 	ret_actions->n = 0;
-	if (e == NULL || attached == NULL || strcmp(attached->host, host) != 0)
+	if (e == nullptr || attached == nullptr || strcmp(attached->host, host) != 0)
 		return;
 	if (sample->window_s == 0) {
 		struct outlier *x = lookup_outlier(o, &sample->key);
-		if (x != NULL && x->is_asked && x->setting == setting_of(f->store, &x->key))
+		if (x != nullptr && x->is_asked && x->setting == setting_of(f->store, &x->key))
 			hear_suspect(o, x, f, sample, ret_actions);
 		return;
 	}
@@ -322,7 +322,7 @@ static bool step_outlier(struct outliers *o, struct outlier *x, const struct out
 	if (x->is_ejected) {
 		const bool stays_out = is_unchanged && mono_is_before(f->now, x->ejected_until) && has_serving_dip(o, f, key);
 		// The health view forgets the verdict when the agent reconnects.
-		if (!stays_out || store_lookup_unhealthy(f->store, &key->dip, &key->vip, endpoint_of(f->store, key)) == NULL)
+		if (!stays_out || store_lookup_unhealthy(f->store, &key->dip, &key->vip, endpoint_of(f->store, key)) == nullptr)
 			set_ejected(o, x, stays_out, f->now, actions);
 		return is_unchanged;
 	}

@@ -9,13 +9,13 @@ static struct refused_peer *find(const struct refused_peers *r, const struct ip_
 	for (uint32_t i = 0; i < r->n; i++)
 		if (ip_addr_equal(&r->items[i].addr, addr))
 			return (struct refused_peer *)&r->items[i];
-	return NULL;
+	return nullptr;
 }
 
 static struct refused_peer *find_or_add(struct refused_peers *r, const struct ip_addr *addr)
 {
 	struct refused_peer *p = find(r, addr);
-	if (p != NULL)
+	if (p != nullptr)
 		return p;
 	p = r->items;
 	if (r->n < REFUSED_PEERS_MAX)
@@ -38,9 +38,9 @@ bool refused_peers_note(struct refused_peers *r, struct mono_time now, const str
 	struct refused_peer *p = find_or_add(r, addr);
 	char short_cause[EVENT_CAUSE_BYTES];
 	char more[48] = "";
-	(void)text_format(short_cause, sizeof short_cause, "%s", cause);
+	text_format(short_cause, sizeof short_cause, "%s", cause);
 	if (strcmp(p->cause, short_cause) != 0)
-		p->told = (struct mono_time){ 0 };
+		p->told = (struct mono_time){};
 	memcpy(p->cause, short_cause, sizeof p->cause);
 	if (!is_fresh(p, now))
 		p->since = now;
@@ -52,7 +52,7 @@ bool refused_peers_note(struct refused_peers *r, struct mono_time now, const str
 		return false;
 	}
 	if (r->n_untold > 0)
-		(void)text_format(more, sizeof more, "; %llu before it", (unsigned long long)r->n_untold);
+		text_format(more, sizeof more, "; %llu before it", (unsigned long long)r->n_untold);
 	*ret_event = event_make(type, object, "%.125s%s", cause, more);
 	p->told = now;
 	r->n_untold = 0;
@@ -64,7 +64,7 @@ const struct refused_peer *refused_peers_lookup(const struct refused_peers *r, s
                                                 const struct ip_addr *addr)
 {
 	const struct refused_peer *p = find(r, addr);
-	return p != NULL && is_fresh(p, now) ? p : NULL;
+	return p != nullptr && is_fresh(p, now) ? p : nullptr;
 }
 
 void refused_peer_add_to_cause(const struct refused_peer *p, char cause[CAUSE_BYTES])
@@ -73,5 +73,5 @@ void refused_peer_add_to_cause(const struct refused_peer *p, char cause[CAUSE_BY
 	size_t n = strcspn(p->cause, "(,");
 	n -= n > 0 && p->cause[n - 1] == ' ';
 	memcpy(before, cause, sizeof before);
-	(void)text_format(cause, CAUSE_BYTES, "%.*s; %s", (int)n, p->cause, before);
+	text_format(cause, CAUSE_BYTES, "%.*s; %s", (int)n, p->cause, before);
 }

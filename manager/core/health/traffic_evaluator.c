@@ -61,14 +61,14 @@ static struct watched *watch(struct traffic_judge *j, const struct traffic_key *
 {
 	void *found;
 	const uint32_t i = paged_array_find(&j->endpoints, key, compare_watched, &found);
-	struct watched *w = found == NULL ? memory_array(1, sizeof *w) : NULL;
-	if (w == NULL)
+	struct watched *w = found == nullptr ? memory_array(1, sizeof *w) : nullptr;
+	if (w == nullptr)
 		return found;
 	w->finding.key = *key;
 	if (paged_array_insert(&j->endpoints, i, w) == 0)
 		return w;
 	memory_free(w);
-	return NULL;
+	return nullptr;
 }
 
 static void unwatch(struct traffic_judge *j, uint32_t i)
@@ -87,7 +87,7 @@ void traffic_judge_fini(struct traffic_judge *j)
 	name_table_fini(&j->hosts);
 	name_table_fini(&j->muxes);
 	outliers_fini(&j->outliers);
-	*j = (struct traffic_judge){ 0 };
+	*j = (struct traffic_judge){};
 }
 
 // ---- one failure ----
@@ -101,14 +101,14 @@ struct assessment {
 
 static bool is_on_host(const struct dip_info *dip, const char *host)
 {
-	return dip != NULL && strcmp(dip->host, host) == 0;
+	return dip != nullptr && strcmp(dip->host, host) == 0;
 }
 
 // While a probe of another port fails at all DIPs, they all get connections, and only clients show whether they serve.
 static bool is_probe_overruled(const struct store *store, const struct vip_config *vip, const struct endpoint *e,
                                uint32_t *work)
 {
-	if (e == NULL || e->probe.port == 0 || e->n_dips == 0 || e->probe.port == e->dips[0].port)
+	if (e == nullptr || e->probe.port == 0 || e->n_dips == 0 || e->probe.port == e->dips[0].port)
 		return false;
 	*work += e->n_dips;
 	const struct endpoint_verdict v = vip_health_of_endpoint(store, vip, e);
@@ -118,9 +118,9 @@ static bool is_probe_overruled(const struct store *store, const struct vip_confi
 static bool is_eligible(const struct store *store, const struct traffic_key *key, const struct endpoint *e,
                         bool ignores_probe)
 {
-	return store_lookup_drain(store, &key->dip, &key->vip) == NULL &&
-	       (ignores_probe || store_lookup_unhealthy(store, &key->dip, &key->vip, e) == NULL) &&
-	       store_lookup_closed_port(store, &key->dip) == NULL && store_lookup_gone_host(store, &key->dip) == NULL;
+	return store_lookup_drain(store, &key->dip, &key->vip) == nullptr &&
+	       (ignores_probe || store_lookup_unhealthy(store, &key->dip, &key->vip, e) == nullptr) &&
+	       store_lookup_closed_port(store, &key->dip) == nullptr && store_lookup_gone_host(store, &key->dip) == nullptr;
 }
 
 static struct assessment assess_dip(const struct store *store, const struct endpoint *e, const struct known_failure *k,
@@ -132,8 +132,8 @@ static struct assessment assess_dip(const struct store *store, const struct endp
 		[TRAFFIC_LIMITED] = FINDING_FLOW_LIMIT,
 	};
 	const struct traffic_failure *f = &k->said;
-	const struct endpoint_dip *d = e != NULL ? endpoint_lookup_dip(e, &f->key.dip) : NULL;
-	if (d == NULL || !is_on_host(store_lookup_member(store, &f->key.vip, &d->dip), k->reporter->name) ||
+	const struct endpoint_dip *d = e != nullptr ? endpoint_lookup_dip(e, &f->key.dip) : nullptr;
+	if (d == nullptr || !is_on_host(store_lookup_member(store, &f->key.vip, &d->dip), k->reporter->name) ||
 	    !is_eligible(store, &f->key, e, ignores_probe))
 		return (struct assessment){ .setting = 1 };
 	struct assessment a = { .counts = true, .cause = causes[f->cause], .dip_port = d->port, .setting = 2u + d->port };
@@ -194,7 +194,7 @@ static bool is_enough(const struct tally *t, const struct store *store, const st
 {
 	if (t->n_worst >= TRAFFIC_EVALUATOR_FAILURES || t->n_never_served >= NEVER_SERVED_DIPS)
 		return true;
-	if (e == NULL || t->finding.n_failed < TRAFFIC_EVALUATOR_FAILURES)
+	if (e == nullptr || t->finding.n_failed < TRAFFIC_EVALUATOR_FAILURES)
 		return false;
 	*work += e->n_dips;
 	return 4 * t->finding.n_failing_dips >= vip_health_of_endpoint(store, vip, e).n_fit;
@@ -217,7 +217,7 @@ static bool is_limited(const struct traffic_judge *j, const struct ip_addr *vip)
 {
 	const struct traffic_key key = { .vip = *vip, .kind = TRAFFIC_OF_WHOLE };
 	const struct watched *limits = paged_array_lookup(&j->endpoints, &key, compare_watched);
-	return limits != NULL && has_fault(limits);
+	return limits != nullptr && has_fault(limits);
 }
 
 // Returns the work that it took.
@@ -227,17 +227,17 @@ static uint32_t judge(struct traffic_judge *j, const struct store *store, struct
 	const struct vip_config *vip = store_lookup_vip(store, &key.vip);
 	const bool is_of_limits = key.kind != TRAFFIC_OF_ENDPOINT;
 	const struct endpoint *e =
-		vip != NULL && !is_of_limits ? vip_config_lookup_endpoint(vip, key.protocol, key.port) : NULL;
-	struct tally faults = { 0 };
-	struct tally denials = { 0 };
+		vip != nullptr && !is_of_limits ? vip_config_lookup_endpoint(vip, key.protocol, key.port) : nullptr;
+	struct tally faults = {};
+	struct tally denials = {};
 	uint32_t work = 1 + w->n;
 	drop_old_failures(j, w, now);
 	const bool ignores_probe = w->n > 0 && is_probe_overruled(store, vip, e, &work);
 	for (uint32_t i = 0; i < w->n; i++) {
 		struct known_failure *k = &w->failures[i];
 		const bool is_ejected = outliers_is_ejected(&j->outliers, &k->said.key);
-		struct assessment a = vip != NULL && is_of_limits ? assess_limits(&vip->limits)
-		                                                  : assess_dip(store, e, k, ignores_probe || is_ejected);
+		struct assessment a = vip != nullptr && is_of_limits ? assess_limits(&vip->limits)
+		                                                     : assess_dip(store, e, k, ignores_probe || is_ejected);
 		if (a.cause == FINDING_NO_RETURN && is_limited(j, &key.vip)) // the limit has dropped the clients' ACKs
 			a = (struct assessment){ .setting = 1 };
 		if (!is_current(k, &a, now) || !a.counts)
@@ -253,7 +253,7 @@ static uint32_t judge(struct traffic_judge *j, const struct store *store, struct
 	w->has_finding = is_fault || is_enough(&denials, store, vip, e, &work);
 	if (w->has_finding) {
 		w->finding = is_fault ? faults.finding : denials.finding;
-		w->finding.n_dips = e != NULL ? e->n_dips : 0;
+		w->finding.n_dips = e != nullptr ? e->n_dips : 0;
 		w->finding.since_ms = w->since_ms;
 	}
 	return work;
@@ -267,16 +267,16 @@ static bool is_row_of(const struct store *store, const char *host, const struct 
 	if (!is_on_host(store_lookup_member(store, &key->vip, &key->dip), host))
 		return false;
 	if (key->kind == TRAFFIC_OF_ENDPOINT) {
-		const struct endpoint *e = vip != NULL ? vip_config_lookup_endpoint(vip, key->protocol, key->port) : NULL;
-		return e != NULL && endpoint_lookup_dip(e, &key->dip) != NULL;
+		const struct endpoint *e = vip != nullptr ? vip_config_lookup_endpoint(vip, key->protocol, key->port) : nullptr;
+		return e != nullptr && endpoint_lookup_dip(e, &key->dip) != nullptr;
 	}
 	if (key->kind > TRAFFIC_OF_WHOLE || key->protocol != 0 || key->port != 0)
 		return false;
-	if (vip != NULL)
+	if (vip != nullptr)
 		return vip_config_has_dip(vip, &key->dip);
 	const struct node_info *info = store_lookup_host(store, host);
-	const struct ip_addr *outside = info != NULL ? outside_addr_for(&info->outside, &key->dip) : NULL;
-	return outside != NULL && ip_addr_equal(outside, &key->vip);
+	const struct ip_addr *outside = info != nullptr ? outside_addr_for(&info->outside, &key->dip) : nullptr;
+	return outside != nullptr && ip_addr_equal(outside, &key->vip);
 }
 
 void traffic_judge_filter_rows(const struct store *store, const char *host, struct traffic_page *page)
@@ -294,7 +294,7 @@ static bool may_report(const struct store *store, struct failure_origin from, co
 	if (f->n_failed == 0 || f->cause == TRAFFIC_COMPLETED || f->cause >= TRAFFIC_OUTCOMES)
 		return false;
 	if (from.is_mux)
-		return traffic_key_compare(&f->key, &of_limits) == 0 && store_lookup_vip(store, &f->key.vip) != NULL;
+		return traffic_key_compare(&f->key, &of_limits) == 0 && store_lookup_vip(store, &f->key.vip) != nullptr;
 	return f->key.kind == TRAFFIC_OF_ENDPOINT && is_row_of(store, from.name, &f->key);
 }
 
@@ -316,7 +316,7 @@ static bool put_failure(struct watched *w, struct known_failure k)
 		k.counts_from = w->failures[i].counts_from;
 	} else {
 		struct known_failure *failures = memory_grow(w->failures, w->n, &w->capacity, sizeof k);
-		if (failures == NULL)
+		if (failures == nullptr)
 			return false;
 		w->failures = failures;
 		memmove(&failures[i + 1], &failures[i], (w->n++ - i) * sizeof k);
@@ -332,20 +332,20 @@ uint32_t traffic_judge_on_report(struct traffic_judge *j, const struct store *st
 	struct reporter *r =
 		report->n > 0 ? name_table_insert(reporters, from.name, sizeof *r) : name_table_lookup(reporters, from.name);
 	uint32_t n_dropped = 0;
-	if (r == NULL)
+	if (r == nullptr)
 		return report->n;
 	r->serial++;
 	for (uint32_t i = 0; i < report->n; i++) {
 		const struct known_failure k = {
 			.said = report->items[i], .reporter = r, .serial = r->serial, .reported_at = now
 		};
-		struct watched *w = may_report(store, from, &k.said) ? watch(j, &k.said.key) : NULL;
-		n_dropped += w == NULL || !put_failure(w, k);
+		struct watched *w = may_report(store, from, &k.said) ? watch(j, &k.said.key) : nullptr;
+		n_dropped += w == nullptr || !put_failure(w, k);
 	}
 	// A new fault does not wait for a round of steps, which takes long while many endpoints have failures.
 	for (uint32_t i = 0, work = 0; i < report->n && work < TRAFFIC_EVALUATOR_STEP_WORK; i++) {
 		struct watched *w = paged_array_lookup(&j->endpoints, &report->items[i].key, compare_watched);
-		if (w != NULL && !has_fault(w) && w->n <= AT_ONCE_FAILURES)
+		if (w != nullptr && !has_fault(w) && w->n <= AT_ONCE_FAILURES)
 			work += judge(j, store, w, now);
 	}
 	return n_dropped;
@@ -388,7 +388,8 @@ void traffic_evaluator_recall(struct traffic_judge *j, const struct event_ring *
                               uint64_t clock_ms)
 {
 	j->clock_ms = clock_ms;
-	for (const struct cluster_event *e = event_ring_after(events, 0); e != NULL; e = event_ring_after(events, e->seq)) {
+	for (const struct cluster_event *e = event_ring_after(events, 0); e != nullptr;
+	     e = event_ring_after(events, e->seq)) {
 		const bool is_begin = event_is(e, EVENT_CLIENTS_FAILING);
 		if (!is_begin && !event_is(e, EVENT_CLIENTS_FAILING_OVER))
 			continue;
@@ -399,7 +400,7 @@ void traffic_evaluator_recall(struct traffic_judge *j, const struct event_ring *
 		if (o.protocol == 0)
 			key.kind = TRAFFIC_OF_WHOLE;
 		struct watched *w = watch(j, &key);
-		if (w == NULL)
+		if (w == nullptr)
 			continue;
 		w->is_announced = is_begin;
 		w->since_ms = e->time_ms;
@@ -438,15 +439,15 @@ int traffic_evaluator_list(const struct traffic_judge *j, const struct sight *si
 	const uint32_t n_most = j->endpoints.n < TRAFFIC_FINDINGS_PER_REPLY ? j->endpoints.n : TRAFFIC_FINDINGS_PER_REPLY;
 	struct traffic_findings page = { .items = memory_array(n_most, sizeof *page.items) };
 	void *last;
-	if (page.items == NULL)
+	if (page.items == nullptr)
 		return ERR_NO_MEMORY;
 	uint32_t i = paged_array_find(&j->endpoints, &from, compare_watched, &last);
-	for (i += !is_first && last != NULL; i < j->endpoints.n && !page.has_more; i++) {
+	for (i += !is_first && last != nullptr; i < j->endpoints.n && !page.has_more; i++) {
 		const struct watched *w = paged_array_at(&j->endpoints, i);
 		const struct ip_addr *vip = &w->finding.key.vip;
 		if (is_of_one && !ip_addr_equal(vip, &request->vip))
 			break;
-		if (!w->has_finding || !sight_has_vip(sight, vip) || store_lookup_vip(&sight->state->store, vip) == NULL)
+		if (!w->has_finding || !sight_has_vip(sight, vip) || store_lookup_vip(&sight->state->store, vip) == nullptr)
 			continue;
 		page.has_more = page.n == n_most;
 		if (!page.has_more)

@@ -48,7 +48,7 @@ struct object_walk object_index_at(const struct object_index *x, const struct ip
 const void *object_index_lookup(const struct object_index *x, const struct ip_addr *addr)
 {
 	const struct entry *e = paged_array_lookup(&x->entries, addr, ip_addr_compare_pointed);
-	return e != NULL ? e->object : NULL;
+	return e != nullptr ? e->object : nullptr;
 }
 
 // Gives the bits behind the prefix those of `fill`.
@@ -77,5 +77,5 @@ struct object_walk object_index_within(const struct object_index *x, const struc
 const void *object_walk_next(struct object_walk *walk)
 {
 	const struct entry *e = owned_array_at(&walk->index->entries, walk->next++);
-	return e != NULL && ip_addr_compare(&e->addr, &walk->last) <= 0 ? e->object : NULL;
+	return e != nullptr && ip_addr_compare(&e->addr, &walk->last) <= 0 ? e->object : nullptr;
 }

@@ -25,7 +25,7 @@ static inline uint32_t owned_array_seek(const struct paged_array *a, const void 
 // Returns the i-th item, or NULL if `i` lies beyond the last one.
 static inline const void *owned_array_at(const struct paged_array *a, uint32_t i)
 {
-	return i < a->n ? paged_array_at(a, i) : NULL;
+	return i < a->n ? paged_array_at(a, i) : nullptr;
 }
 
 // Inserts a copy of the item, or overwrites the item that has the same key.
@@ -36,12 +36,12 @@ NODISCARD static inline int owned_array_put(struct paged_array *a, const void *i
 	void *copy;
 	yield_point();
 	const uint32_t i = paged_array_find(a, item, compare, &copy);
-	if (copy != NULL) {
+	if (copy != nullptr) {
 		memcpy(copy, item, size);
 		return 0;
 	}
 	copy = memory_copy(item, size);
-	if (copy != NULL && paged_array_insert(a, i, copy) == 0)
+	if (copy != nullptr && paged_array_insert(a, i, copy) == 0)
 		return 0;
 	memory_free(copy);
 	return ERR_NO_MEMORY;
@@ -53,7 +53,7 @@ static inline bool owned_array_remove(struct paged_array *a, const void *key, so
 	void *found;
 	yield_point();
 	const uint32_t i = paged_array_find(a, key, compare, &found);
-	if (found == NULL)
+	if (found == nullptr)
 		return false;
 	paged_array_remove(a, i);
 	memory_free(found);

@@ -14,5 +14,5 @@ static inline bool host_is_dormant(const struct store *s, const char *host)
 {
 	const struct object_key key = object_key_of_name(OBJECT_HOST_GONE, host);
 	const struct store_mark *gone = store_lookup_mark(s, &key);
-	return gone != NULL && mark_is_dormant(&gone->info);
+	return gone != nullptr && mark_is_dormant(&gone->info);
 }

@@ -11,13 +11,13 @@ static const struct ip_prefix *find_overlap(const struct ip_prefix *p, const str
 	for (uint32_t i = 0; i < n; i++)
 		if (ip_prefix_overlaps(&list[i], p))
 			return &list[i];
-	return NULL;
+	return nullptr;
 }
 
 static const struct grant *lookup_grant(const struct store *s, const char *host)
 {
 	struct identity agent = { .role = IDENTITY_AGENT };
-	(void)text_copy(agent.name, sizeof agent.name, host);
+	text_copy(agent.name, sizeof agent.name, host);
 	return store_lookup_grant(s, &agent);
 }
 
@@ -27,7 +27,7 @@ static const struct join_machine *lookup_machine(const struct store *s, const ch
 	static const struct join_machine unknown;
 	const struct object_key key = object_key_of_name(OBJECT_JOIN, host);
 	const struct join *j = store_lookup(s, &key);
-	return j != NULL ? &j->machine : &unknown;
+	return j != nullptr ? &j->machine : &unknown;
 }
 
 uint32_t join_prefixes_of_host(const struct store *s, const struct node_info *host,
@@ -49,15 +49,15 @@ static const struct ip_prefix *find_taken(const struct store *s, const struct no
 {
 	const struct join_machine *m = lookup_machine(s, host->name);
 	const struct ip_prefix *added = find_overlap(wanted, host->added_prefixes, host->n_added_prefixes);
-	if (added != NULL)
+	if (added != nullptr)
 		return added;
 	if (m->n_prefixes > 0)
 		return find_overlap(wanted, m->prefixes, m->n_prefixes);
 	const struct grant *g = lookup_grant(s, host->name);
-	for (uint32_t i = 0; g != NULL && i < g->n_dips; i++)
+	for (uint32_t i = 0; g != nullptr && i < g->n_dips; i++)
 		if (ip_prefixes_cover(wanted, 1, &g->dips[i]))
 			return &g->dips[i];
-	return NULL;
+	return nullptr;
 }
 
 // Checks that no host but `except`, which may be "", has an address of the wanted prefix.
@@ -67,7 +67,7 @@ static int check_unused(const struct store *s, const char *except, const struct 
 	for (uint32_t i = 0; i < s->hosts.n; i++) {
 		const struct node_info *host = store_host(s, i);
 		const struct ip_prefix *taken = find_taken(s, host, wanted);
-		if (taken != NULL && strcmp(host->name, except) != 0)
+		if (taken != nullptr && strcmp(host->name, except) != 0)
 			return error_set(err, ERR_CONFLICT, "prefixes: %s overlaps %s of host \"%s\"; each host needs its own",
 			                 ip_prefix_format(wanted, text[0]), ip_prefix_format(taken, text[1]), host->name);
 	}
@@ -87,7 +87,7 @@ static int check_further(const struct store *s, const struct node_info *host, co
 		return error_set(err, ERR_INVALID, "prefixes: %s needs an IPv%d address of the host", text, is_ip4 ? 4 : 6);
 	if (ip_prefix_contains(p, own))
 		return error_set(err, ERR_INVALID, "prefixes: %s contains the host's own address", text);
-	if (find_overlap(p, s->settings.network_prefixes, s->settings.n_network_prefixes) != NULL)
+	if (find_overlap(p, s->settings.network_prefixes, s->settings.n_network_prefixes) != nullptr)
 		return error_set(err, ERR_CONFLICT, "prefixes: %s overlaps networks.prefixes", text);
 	return check_unused(s, host->name, p, err);
 }
@@ -103,7 +103,7 @@ int join_prefixes_check_added(const struct store *s, const struct node_info *hos
 		return error_prefix(err, "prefixes of host \"%s\": ", host->name);
 	const struct node_info *old = store_lookup_host(s, host->name);
 	for (const struct ip_prefix *p = host->added_prefixes; p < host->added_prefixes + host->n_added_prefixes; p++) {
-		if (old != NULL && ip_prefixes_cover(old->added_prefixes, old->n_added_prefixes, p))
+		if (old != nullptr && ip_prefixes_cover(old->added_prefixes, old->n_added_prefixes, p))
 			continue;
 		const int code = check_further(s, host, p, err);
 		if (code != 0)
@@ -125,7 +125,7 @@ void join_prefixes_note_replaced(const struct store *s, struct token *token)
 	if (!has_predecessor(s, token))
 		return;
 	const struct node_info *host = store_lookup_host(s, token->replaces);
-	if (host != NULL) {
+	if (host != nullptr) {
 		token->n_replaced_prefixes = join_prefixes_of_host(s, host, token->replaced_prefixes);
 		return;
 	}
@@ -147,7 +147,8 @@ static void add_replaced(const struct store *s, const struct token *token, const
 	for (uint32_t i = 0; i < token->n_replaced_prefixes; i++) {
 		const struct ip_prefix *p = &token->replaced_prefixes[i];
 		const bool has_room = m->n_prefixes + host->n_added_prefixes < LIMIT_VM_PREFIXES;
-		if (has_room && find_overlap(p, m->prefixes, m->n_prefixes) == NULL && check_further(s, host, p, NULL) == 0)
+		if (has_room && find_overlap(p, m->prefixes, m->n_prefixes) == nullptr &&
+		    check_further(s, host, p, nullptr) == 0)
 			host->added_prefixes[host->n_added_prefixes++] = *p;
 	}
 }
@@ -189,9 +190,9 @@ int join_prefixes_grant(const struct store *s, const struct token *token, const 
 
 	const struct grant *old = lookup_grant(s, m->name);
 	const struct grant *base = old;
-	if (old == NULL && has_predecessor(s, token))
+	if (old == nullptr && has_predecessor(s, token))
 		base = lookup_grant(s, token->replaces);
-	struct grant g = base != NULL ? *base : (struct grant){ 0 };
+	struct grant g = base != nullptr ? *base : (struct grant){};
 	g.who = join_identity(j, JOIN_AGENT);
 	g.id = identity_id(&g.who);
 	const uint32_t n_base = g.n_dips;
@@ -211,7 +212,7 @@ int join_prefixes_grant(const struct store *s, const struct token *token, const 
 	}
 	if (base == old && g.n_dips == n_base)
 		return 0;
-	if (old == NULL && site_size_check_room(s, SITE_GRANTS, err) != 0)
+	if (old == nullptr && site_size_check_room(s, SITE_GRANTS, err) != 0)
 		return error_prefix(err, "prefixes: ");
 	code = grant_validate(&g, err);
 	return code != 0 ? code : change_list_append_copy(changes, OBJECT_GRANT, &g);

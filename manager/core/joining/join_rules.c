@@ -1,5 +1,6 @@
 #include "manager/core/joining/join_rules.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/model/objects/machine.h"
@@ -16,7 +17,7 @@ static const enum object_kind kinds[JOIN_ROLES] = { OBJECT_MANAGER, OBJECT_MUX,
 
 // The roles that bear the machine's name.
 static const enum join_role named_roles[] = { JOIN_MUX, JOIN_AGENT, JOIN_GATEWAY };
-enum { N_NAMED_ROLES = sizeof named_roles / sizeof *named_roles };
+enum { N_NAMED_ROLES = countof(named_roles) };
 
 static const void *lookup(const struct store *s, enum object_kind kind, const char *name)
 {
@@ -34,7 +35,7 @@ static bool has_endpoint(const struct join_machine *m, const char *endpoint)
 {
 	struct ip_addr addr;
 	uint16_t port;
-	return ip_endpoint_parse(endpoint, &addr, &port, NULL) == 0 && !ip_addr_is_unspecified(&addr) &&
+	return ip_endpoint_parse(endpoint, &addr, &port, nullptr) == 0 && !ip_addr_is_unspecified(&addr) &&
 	       (ip_addr_equal(&addr, &m->addr) || ip_addr_equal(&addr, &m->addr6));
 }
 
@@ -42,17 +43,17 @@ bool join_rules_is_member(const struct store *s, const struct join_machine *m, c
 {
 	if (who->role == IDENTITY_MANAGER) {
 		const struct manager_info *manager = lookup(s, OBJECT_MANAGER, who->name);
-		return manager != NULL && has_endpoint(m, manager->api);
+		return manager != nullptr && has_endpoint(m, manager->api);
 	}
 	if (who->role == IDENTITY_GATEWAY && strcmp(who->name, m->name) == 0) {
 		const struct join *old = lookup(s, OBJECT_JOIN, who->name); // only that has its addresses
-		return old != NULL && lookup(s, OBJECT_GATEWAY, who->name) != NULL &&
+		return old != nullptr && lookup(s, OBJECT_GATEWAY, who->name) != nullptr &&
 		       ip_addr_equal(&old->machine.addr, &m->addr) && ip_addr_equal(&old->machine.addr6, &m->addr6);
 	}
 	if ((who->role != IDENTITY_MUX && who->role != IDENTITY_AGENT) || strcmp(who->name, m->name) != 0)
 		return false;
 	const struct node_info *node = lookup(s, who->role == IDENTITY_MUX ? OBJECT_MUX : OBJECT_HOST, who->name);
-	return node != NULL && ip_addr_equal(&node->addr, &m->addr) && ip_addr_equal(&node->addr6, &m->addr6);
+	return node != nullptr && ip_addr_equal(&node->addr, &m->addr) && ip_addr_equal(&node->addr6, &m->addr6);
 }
 
 // The roles without which the join fails.
@@ -68,7 +69,7 @@ uint32_t join_rules_missing_roles(const struct store *s, const struct join *j)
 		if (has_endpoint(&j->machine, store_manager(s, i)->api))
 			roles = j->keys[JOIN_MANAGER][0] != '\0' ? j->roles : j->roles & ~MANAGER_ROLE;
 	for (const enum join_role *role = named_roles; role < named_roles + N_NAMED_ROLES; role++)
-		if (j->keys[*role][0] == '\0' && lookup(s, kinds[*role], j->machine.name) != NULL)
+		if (j->keys[*role][0] == '\0' && lookup(s, kinds[*role], j->machine.name) != nullptr)
 			roles &= ~(1u << *role);
 	return roles;
 }
@@ -76,16 +77,16 @@ uint32_t join_rules_missing_roles(const struct store *s, const struct join *j)
 const struct join *join_rules_find_earlier(const struct store *s, const struct join *j)
 {
 	const struct join *old = lookup(s, OBJECT_JOIN, j->machine.name);
-	if (old == NULL || !fields_equal(&join_machine_record, &old->machine, &j->machine) ||
+	if (old == nullptr || !fields_equal(&join_machine_record, &old->machine, &j->machine) ||
 	    (needed_roles(j) & ~old->roles) != 0 || strcmp(old->tenant, j->tenant) != 0)
-		return NULL;
+		return nullptr;
 	for (unsigned role = 0; role < JOIN_ROLES; role++) {
 		const struct standing *standing = lookup_revocation(s, old, role);
 		const bool was_revoked =
-			standing != NULL && (standing->state == STANDING_REVOKED || standing->revoked_ms > old->joined_ms);
+			standing != nullptr && (standing->state == STANDING_REVOKED || standing->revoked_ms > old->joined_ms);
 		if (join_roles_have(j->roles & old->roles, role) &&
 		    (was_revoked || strcmp(old->keys[role], j->keys[role]) != 0))
-			return NULL;
+			return nullptr;
 	}
 	return old;
 }
@@ -102,18 +103,18 @@ static int check_name(const struct store *s, const struct join *j, struct error 
 		const enum join_role role = named_roles[i];
 		const char *noun = object_type_of(kinds[role])->name;
 		const struct standing *standing = lookup_revocation(s, j, role);
-		if (standing != NULL && standing->state == STANDING_REVOKED)
+		if (standing != nullptr && standing->state == STANDING_REVOKED)
 			return error_set(err, ERR_DENIED,
 			                 "name: %s is revoked; choose another --name, or allow it with `anantactl pki admit`",
 			                 identity_format(&standing->who, who));
-		if (lookup(s, kinds[role], name) != NULL && (!j->is_member || join_roles_have(j->roles, role)))
+		if (lookup(s, kinds[role], name) != nullptr && (!j->is_member || join_roles_have(j->roles, role)))
 			return error_set(err, ERR_CONFLICT,
 			                 "name: the site has a %s \"%s\" already; choose another --name, or run `anantactl %s "
 			                 "%s` on a manager if that machine is gone",
 			                 noun, name, role == JOIN_GATEWAY ? "gateway remove" : "server replace", name);
 	}
 	const struct join *old = lookup(s, OBJECT_JOIN, name);
-	if (old == NULL || j->is_member)
+	if (old == nullptr || j->is_member)
 		return 0;
 	const unsigned long long id = old->manager_id;
 	return error_set(err, ERR_CONFLICT,
@@ -131,7 +132,7 @@ static int check_addr(const struct join_facts *f, const struct join *j, const st
 	for (unsigned role = JOIN_MUX; role <= JOIN_AGENT; role++) {
 		const char *noun = object_type_of(kinds[role])->name;
 		const struct node_info *node = object_index_lookup(role == JOIN_MUX ? f->muxes : f->hosts, addr);
-		if (node != NULL && strcmp(node->name, j->machine.name) != 0 && !node_info_only_claims(node, addr))
+		if (node != nullptr && strcmp(node->name, j->machine.name) != 0 && !node_info_only_claims(node, addr))
 			return error_set(err, ERR_CONFLICT,
 			                 "address: %s belongs to %s \"%s\"; run `anantactl server replace %s` on a manager if that "
 			                 "machine is gone",
@@ -186,12 +187,12 @@ static int append_admissions(const struct store *s, const struct join *j, bool i
 		const enum join_role role = named_roles[i];
 		const struct standing *old = lookup_revocation(s, j, role);
 		const struct identity who = join_identity(j, role);
-		const bool replaces = is_first && (lookup(s, kinds[role], j->machine.name) != NULL ||
-		                                   tenant_rules_lookup_revocation(s, &who) != NULL);
-		if ((old == NULL && !replaces) || !join_roles_have(j->roles, role))
+		const bool replaces = is_first && (lookup(s, kinds[role], j->machine.name) != nullptr ||
+		                                   tenant_rules_lookup_revocation(s, &who) != nullptr);
+		if ((old == nullptr && !replaces) || !join_roles_have(j->roles, role))
 			continue;
 		struct change put = { .key = object_key_of_identity(OBJECT_STANDING, &who) };
-		put.standing = old != NULL ? *old : (struct standing){ .id = put.key.addr, .who = who };
+		put.standing = old != nullptr ? *old : (struct standing){ .id = put.key.addr, .who = who };
 		put.standing.state = STANDING_ADMITTED;
 		put.standing.revoked_ms = j->joined_ms;
 		memcpy(put.standing.admitted, j->certificates[role], sizeof put.standing.admitted);
@@ -204,23 +205,23 @@ static int append_admissions(const struct store *s, const struct join *j, bool i
 static int append_role(const struct join *j, enum join_role role, struct change_list *changes)
 {
 	const struct join_machine *m = &j->machine;
-	struct change put = { 0 };
+	struct change put = {};
 	if (role == JOIN_GATEWAY) {
 		char url[JOIN_GATEWAY_TEXT_BYTES];
-		struct http_gateway g = { 0 };
-		(void)text_copy(g.name, sizeof g.name, m->name);
-		(void)text_copy(g.url, sizeof g.url, join_gateway_url(m, url));
+		struct http_gateway g = {};
+		text_copy(g.name, sizeof g.name, m->name);
+		text_copy(g.url, sizeof g.url, join_gateway_url(m, url));
 		return change_list_append_copy(changes, OBJECT_GATEWAY, &g);
 	}
 	if (role == JOIN_MANAGER) {
 		put.manager = (struct manager_info){ .id = j->manager_id, .stands_by = true };
-		(void)text_copy(put.manager.api, sizeof put.manager.api, m->api);
-		(void)text_copy(put.manager.raft, sizeof put.manager.raft, m->raft);
+		text_copy(put.manager.api, sizeof put.manager.api, m->api);
+		text_copy(put.manager.raft, sizeof put.manager.raft, m->raft);
 	} else {
 		put.node = (struct node_info){
 			.addr = m->addr, .addr6 = m->addr6, .is_shared = !m->is_dedicated, .awaits_agent = role == JOIN_AGENT
 		};
-		(void)text_copy(put.node.name, sizeof put.node.name, m->name);
+		text_copy(put.node.name, sizeof put.node.name, m->name);
 	}
 	put.key = object_key_of(kinds[role], change_object(&put));
 	return change_list_append(changes, &put);
@@ -301,7 +302,7 @@ int join_rules_expand(const struct join_facts *f, struct change_list *changes, u
 {
 	struct join j = *changes->items[0].join;
 	const struct token *token = token_lookup(f->store, j.token);
-	if (token == NULL)
+	if (token == nullptr)
 		return error_set(err, ERR_DENIED, "token %s no longer exists", j.token);
 	if (check_token(f, token, &j, err) != 0)
 		return ERR_DENIED;
@@ -313,16 +314,16 @@ int join_rules_expand(const struct join_facts *f, struct change_list *changes, u
 	if (check_fabric(f->store, &j, err) != 0)
 		return err->code;
 	const struct join *earlier = join_rules_find_earlier(f->store, &j);
-	if (earlier != NULL) {
+	if (earlier != nullptr) {
 		j.roles &= earlier->roles;
 		j.joined_ms = earlier->joined_ms;
 	}
-	int code = earlier == NULL ? expand_first(f, token, &j, changes, err) : 0;
+	int code = earlier == nullptr ? expand_first(f, token, &j, changes, err) : 0;
 	if (code == 0)
-		code = append_admissions(f->store, &j, earlier == NULL, changes);
+		code = append_admissions(f->store, &j, earlier == nullptr, changes);
 	if (code != 0)
 		return code == ERR_NO_MEMORY ? error_set(err, ERR_NO_MEMORY, "out of memory") : code;
-	*changes->items[0].join = earlier != NULL ? *earlier : j;
+	*changes->items[0].join = earlier != nullptr ? *earlier : j;
 	*ret_roles = j.roles;
 	return 0;
 }
@@ -332,12 +333,12 @@ int join_rules_expand(const struct join_facts *f, struct change_list *changes, u
 static const struct join *find_of_manager(const struct store *s, const char *id)
 {
 	const struct manager_info *m = lookup(s, OBJECT_MANAGER, id);
-	for (uint32_t i = 0; m != NULL && i < s->joins.n; i++) {
+	for (uint32_t i = 0; m != nullptr && i < s->joins.n; i++) {
 		const struct join *j = store_at(&s->joins, i);
 		if (j->manager_id == m->id)
 			return j;
 	}
-	return NULL;
+	return nullptr;
 }
 
 bool join_rules_find_ended(const struct store *s, const struct change *c, struct change *ret_delete)
@@ -347,7 +348,7 @@ bool join_rules_find_ended(const struct store *s, const struct change *c, struct
 			continue;
 		const struct join *j =
 			role == JOIN_MANAGER ? find_of_manager(s, c->key.name) : lookup(s, OBJECT_JOIN, c->key.name);
-		if (j == NULL || !join_roles_have(j->roles, role))
+		if (j == nullptr || !join_roles_have(j->roles, role))
 			return false;
 		*ret_delete = (struct change){ .key = object_key_of(OBJECT_JOIN, j), .is_delete = true };
 		return true;

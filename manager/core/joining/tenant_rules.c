@@ -14,10 +14,10 @@ int tenant_rules_check_certificate(const struct store *s, const char *tenant, st
 {
 	const struct identity who = token_tenant_identity(tenant);
 	const struct standing *standing = store_lookup_standing(s, &who);
-	if (standing != NULL && standing->state != STANDING_ADMITTED)
+	if (standing != nullptr && standing->state != STANDING_ADMITTED)
 		return error_set(err, ERR_DENIED,
 		                 "tenant/%s is revoked; `anantactl pki admit` or `kubernetes add` allows it again", tenant);
-	if (store_lookup_grant(s, &who) == NULL)
+	if (store_lookup_grant(s, &who) == nullptr)
 		return error_set(err, ERR_DENIED,
 		                 "tenant/%s has no grant; `anantactl grant set` or `kubernetes add` gives it one", tenant);
 	return 0;
@@ -32,14 +32,15 @@ bool tenant_rules_owns_host(const struct store *s, const char *tenant, const str
 const struct node_info *tenant_rules_lookup_host(const struct store *s, const char *name)
 {
 	const struct node_info *host = store_lookup_host(s, name);
-	return host != NULL && tenant_rules_owns_host(s, store_owner(s, &host->addr), host) ? host : NULL;
+	return host != nullptr && tenant_rules_owns_host(s, store_owner(s, &host->addr), host) ? host : nullptr;
 }
 
 bool tenant_rules_is_tenants_agent(const struct store *s, const char *name)
 {
 	const struct object_key key = object_key_of_name(OBJECT_JOIN, name);
 	const struct join *j = store_lookup(s, &key);
-	return (j != NULL && j->tenant[0] != '\0') || tenant_rules_lookup_host(s, name) != NULL; // backups have no joins
+	return (j != nullptr && j->tenant[0] != '\0') ||
+	       tenant_rules_lookup_host(s, name) != nullptr; // backups have no joins
 }
 
 bool tenant_rules_hides_address(const struct node_info *host, const char *agent)
@@ -52,15 +53,15 @@ bool tenant_rules_hides_address(const struct node_info *host, const char *agent)
 static struct identity identity_of_former_hosts(const char *host)
 {
 	struct identity all = { .role = IDENTITY_AGENT };
-	(void)text_format(all.name, sizeof all.name, "%.*s", (int)strcspn(host, ".") + 1, host);
+	text_format(all.name, sizeof all.name, "%.*s", (int)strcspn(host, ".") + 1, host);
 	return all;
 }
 
 const struct standing *tenant_rules_lookup_revocation(const struct store *s, const struct identity *who)
 {
 	const struct standing *own = store_lookup_standing(s, who);
-	if (own != NULL || who->role != IDENTITY_AGENT || replays_before(s, SCHEMA_CLUSTERS) ||
-	    store_lookup_host(s, who->name) != NULL)
+	if (own != nullptr || who->role != IDENTITY_AGENT || replays_before(s, SCHEMA_CLUSTERS) ||
+	    store_lookup_host(s, who->name) != nullptr)
 		return own;
 	const struct identity all = identity_of_former_hosts(who->name);
 	return store_lookup_standing(s, &all);
@@ -76,23 +77,23 @@ static int check_name(const struct store *s, const struct join *j, struct error 
 	if (!text_is_name(name) || !join_name_is_of(j->tenant, name))
 		return error_set(err, ERR_INVALID, "name: must begin with \"%s.\", and consist of A-Z a-z 0-9 . _ -",
 		                 j->tenant);
-	if (standing != NULL && standing->state == STANDING_REVOKED)
+	if (standing != nullptr && standing->state == STANDING_REVOKED)
 		return error_set(err, ERR_DENIED, "name: agent/%s is revoked; `anantactl pki admit` allows it again", name);
-	if (store_lookup_grant(s, &agent) != NULL)
+	if (store_lookup_grant(s, &agent) != nullptr)
 		return error_set(
 			err, ERR_DENIED,
 			"name: agent/%s has a grant, which a tenant's token cannot take over; `anantactl grant delete` removes it",
 			name);
 	const struct object_key key = object_key_of_name(OBJECT_JOIN, name);
 	const struct join *old = store_lookup(s, &key);
-	if (store_lookup_mux(s, name) != NULL || (old != NULL && strcmp(old->tenant, j->tenant) != 0))
+	if (store_lookup_mux(s, name) != nullptr || (old != nullptr && strcmp(old->tenant, j->tenant) != 0))
 		return error_set(err, ERR_CONFLICT, "name: \"%s\" belongs to a machine that an operator has added", name);
 	return 0;
 }
 
 static bool has_prefixes_for(const struct grant *g, const struct ip_addr *addr)
 {
-	for (uint32_t i = 0; g != NULL && i < g->n_dips; i++)
+	for (uint32_t i = 0; g != nullptr && i < g->n_dips; i++)
 		if (ip_addr_is_same_family(&g->dips[i].addr, addr))
 			return true;
 	return false;
@@ -101,7 +102,7 @@ static bool has_prefixes_for(const struct grant *g, const struct ip_addr *addr)
 static bool is_listed_by_others(const struct join_facts *f, const char *tenant, const struct ip_addr *addr)
 {
 	uint32_t i = 0;
-	for (const struct ip_addr *at; (at = addr_index_at(f->holders, addr_index_key_of_addr(addr), i++)) != NULL;) {
+	for (const struct ip_addr *at; (at = addr_index_at(f->holders, addr_index_key_of_addr(addr), i++)) != nullptr;) {
 		const struct vip_config *vip = store_lookup_vip(f->store, at);
 		if (strcmp(vip->tenant, tenant) != 0 && vip_config_has_dip(vip, addr))
 			return true;
@@ -114,11 +115,11 @@ static const char *find_claim(const struct join_facts *f, const char *tenant, co
                               bool is_granted)
 {
 	const struct store *s = f->store;
-	if (store_lookup_machine(s, addr) != NULL)
-		return NULL; // check_rival decides
-	if (store_lookup_address(s, addr) != NULL)
+	if (store_lookup_machine(s, addr) != nullptr)
+		return nullptr; // check_rival decides
+	if (store_lookup_address(s, addr) != nullptr)
 		return "is a VM's, and a VM needs no agent";
-	if (object_index_lookup(f->muxes, addr) != NULL)
+	if (object_index_lookup(f->muxes, addr) != nullptr)
 		return "is a mux's";
 	for (uint32_t i = 0; i < s->pools.n; i++)
 		if (pool_has_addr(store_at(&s->pools, i), addr))
@@ -128,7 +129,7 @@ static const char *find_claim(const struct join_facts *f, const char *tenant, co
 		if ((grant_has_dip(g, addr) || grant_has_vip(g, addr)) && (!is_granted || g->who.role == IDENTITY_AGENT))
 			return "is in the prefixes of another grant";
 	}
-	return is_listed_by_others(f, tenant, addr) ? "is listed in another tenant's VIP" : NULL;
+	return is_listed_by_others(f, tenant, addr) ? "is listed in another tenant's VIP" : nullptr;
 }
 
 // 4 or 6 if neither the request's source nor the tenant's grant vouches for the address of that family; else 0.
@@ -155,7 +156,7 @@ static int check_addr(const struct join_facts *f, const struct join *j, const st
 			"address: %s is not in the tenant's prefixes%s; `anantactl grant set tenant/%s --prefixes` allows it", text,
 			has_prefixes_for(g, addr) ? "" : ", and the request came from another address", j->tenant);
 	const char *claim = find_claim(f, j->tenant, addr, is_granted);
-	return claim != NULL ? error_set(err, ERR_CONFLICT, "address: %s %s", text, claim) : 0;
+	return claim != nullptr ? error_set(err, ERR_CONFLICT, "address: %s %s", text, claim) : 0;
 }
 
 // ---- hosts in the way ----
@@ -163,7 +164,7 @@ static int check_addr(const struct join_facts *f, const struct join *j, const st
 static bool has_vms(const struct join_facts *f, const char *host)
 {
 	uint32_t i = 0;
-	for (const struct ip_addr *at; (at = addr_index_at(f->attached, addr_index_key_of_name(host), i++)) != NULL;) {
+	for (const struct ip_addr *at; (at = addr_index_at(f->attached, addr_index_key_of_name(host), i++)) != nullptr;) {
 		const struct dip_info *dip = store_lookup_address(f->store, at);
 		if (dip_info_involves(dip, host) && !dip_info_is_machine(dip))
 			return true;
@@ -178,7 +179,8 @@ static int check_rival(const struct join_facts *f, const struct join *j, const s
 	const struct object_key key = object_key_of_name(OBJECT_JOIN, host->name);
 	const struct object_key gone = object_key_of_name(OBJECT_HOST_GONE, host->name);
 	const struct join *old = store_lookup(f->store, &key);
-	const bool is_of_other_token = old != NULL && strcmp(old->tenant, j->tenant) != 0; // a restored backup has no joins
+	const bool is_of_other_token =
+		old != nullptr && strcmp(old->tenant, j->tenant) != 0; // a restored backup has no joins
 	if (is_of_other_token || !tenant_rules_owns_host(f->store, j->tenant, host))
 		return error_set(err, ERR_CONFLICT,
 		                 "%s belongs to a host that tenant \"%s\" has not added, or no longer owns; if that machine is "
@@ -190,7 +192,7 @@ static int check_rival(const struct join_facts *f, const struct join *j, const s
 		                 "%s belongs to host \"%s\", which is revoked, is drained or has VMs; an operator runs "
 		                 "`anantactl host remove %s`",
 		                 what, host->name, host->name);
-	if (store_lookup_mark(f->store, &gone) == NULL)
+	if (store_lookup_mark(f->store, &gone) == nullptr)
 		return error_because(err, REASON_HOST_ALIVE,
 		                     "%s belongs to host \"%s\", whose agent still answers; "
 		                     "try again a few seconds after it has stopped",
@@ -209,12 +211,12 @@ static int remove_rivals(const struct join_facts *f, const struct join *j, struc
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	const struct node_info *namesake = store_lookup_host(f->store, j->machine.name);
-	const struct node_info *removed = NULL;
-	int code = namesake != NULL ? check_rival(f, j, namesake, "the name", err) : 0;
+	const struct node_info *removed = nullptr;
+	int code = namesake != nullptr ? check_rival(f, j, namesake, "the name", err) : 0;
 	for (int i = 0; code == 0 && i < 2; i++) {
 		const struct ip_addr *addr = i == 0 ? &j->machine.addr : &j->machine.addr6;
-		const struct node_info *host = ip_addr_is_unspecified(addr) ? NULL : object_index_lookup(f->hosts, addr);
-		if (host == NULL || host == namesake || host == removed)
+		const struct node_info *host = ip_addr_is_unspecified(addr) ? nullptr : object_index_lookup(f->hosts, addr);
+		if (host == nullptr || host == namesake || host == removed)
 			continue;
 		const bool is_proven = find_unproven_family(f->store, j) != (ip_addr_is_v4(addr) ? 4 : 6);
 		if (is_proven && node_info_only_claims(host, addr) && !join_name_is_of(j->tenant, host->name))
@@ -233,7 +235,7 @@ static int remove_rivals(const struct join_facts *f, const struct join *j, struc
 static bool is_listed(const struct join_facts *f, const struct ip_addr *addr)
 {
 	uint32_t i = 0;
-	for (const struct ip_addr *at; (at = addr_index_at(f->holders, addr_index_key_of_addr(addr), i++)) != NULL;)
+	for (const struct ip_addr *at; (at = addr_index_at(f->holders, addr_index_key_of_addr(addr), i++)) != nullptr;)
 		if (vip_config_has_dip(store_lookup_vip(f->store, at), addr))
 			return true;
 	return false;
@@ -242,19 +244,19 @@ static bool is_listed(const struct join_facts *f, const struct ip_addr *addr)
 bool tenant_rules_is_unused(const struct join_facts *f, const char *name)
 {
 	const struct node_info *host = tenant_rules_lookup_host(f->store, name);
-	return host != NULL && !host->is_revoked && !is_listed(f, &host->addr) && !is_listed(f, &host->addr6) &&
+	return host != nullptr && !host->is_revoked && !is_listed(f, &host->addr) && !is_listed(f, &host->addr6) &&
 	       !has_vms(f, name);
 }
 
 static bool may_remove(const struct join_facts *f, const struct join *j, const char *name)
 {
-	struct error refusal = { 0 };
+	struct error refusal = {};
 	return tenant_rules_is_unused(f, name) && check_rival(f, j, store_lookup_host(f->store, name), "", &refusal) == 0;
 }
 
 static int remove_oldest_dormant(const struct join_facts *f, const struct join *j, struct change_list *changes)
 {
-	const struct store_mark *oldest = NULL;
+	const struct store_mark *oldest = nullptr;
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < f->store->gone_hosts.n; i++) {
 		const struct store_mark *m = store_mark_at(&f->store->gone_hosts, i);
@@ -262,10 +264,10 @@ static int remove_oldest_dormant(const struct join_facts *f, const struct join *
 		    !join_name_is_of(j->tenant, m->key.name))
 			continue;
 		n++;
-		if ((oldest == NULL || m->info.since_ms < oldest->info.since_ms) && may_remove(f, j, m->key.name))
+		if ((oldest == nullptr || m->info.since_ms < oldest->info.since_ms) && may_remove(f, j, m->key.name))
 			oldest = m;
 	}
-	if (n <= TENANT_RULES_DORMANT_KEPT || oldest == NULL)
+	if (n <= TENANT_RULES_DORMANT_KEPT || oldest == nullptr)
 		return 0;
 	return change_list_append(
 		changes, &(struct change){ .key = object_key_of_name(OBJECT_HOST, oldest->key.name), .is_delete = true });
@@ -278,7 +280,7 @@ static int fold_revocations(const struct store *s, const struct join *j, struct 
 		const struct standing *old = store_at(&s->standings, i);
 		if (old->state != REVOCATION_REMOVED || old->who.role != IDENTITY_AGENT ||
 		    !join_name_is_of(j->tenant, old->who.name) || strcmp(old->who.name, j->machine.name) == 0 ||
-		    store_lookup_host(s, old->who.name) != NULL)
+		    store_lookup_host(s, old->who.name) != nullptr)
 			continue;
 		if (change_list_append(changes,
 		                       &(struct change){ .key = object_key_of(OBJECT_STANDING, old), .is_delete = true }) != 0)
@@ -298,7 +300,7 @@ static int append_host(const struct store *s, const struct join *j, struct chang
 	const struct node_info *old = store_lookup_host(s, m->name);
 	struct change put = { .key = object_key_of_name(OBJECT_HOST, m->name),
 		                  .node = { .is_shared = true, .awaits_agent = true } };
-	if (old != NULL)
+	if (old != nullptr)
 		put.node = *old;
 	put.node.addr = m->addr;
 	put.node.addr6 = m->addr6;
@@ -313,7 +315,7 @@ static int append_policy(const struct store *s, const char *tenant, const struct
 	struct dip_policy policy = { .dip = *addr };
 	if (ip_addr_is_unspecified(addr) || strcmp(store_owner(s, addr), tenant) == 0)
 		return 0;
-	(void)text_copy(policy.tenant, sizeof policy.tenant, tenant);
+	text_copy(policy.tenant, sizeof policy.tenant, tenant);
 	return change_list_append_copy(changes, OBJECT_DIP_POLICY, &policy);
 }
 
@@ -329,7 +331,7 @@ int tenant_rules_add_machine(const struct join_facts *f, const struct join *j, s
 		code = check_addr(f, j, &m->addr6, err);
 	if (code == 0)
 		code = remove_rivals(f, j, changes, err);
-	if (code == 0 && changes->n == n_before && store_lookup_host(f->store, m->name) == NULL) // it replaces nobody
+	if (code == 0 && changes->n == n_before && store_lookup_host(f->store, m->name) == nullptr) // it replaces nobody
 		code = remove_oldest_dormant(f, j, changes);
 	if (code == 0 && f->store->standings.n >= TENANT_RULES_MANY_REVOCATIONS)
 		code = fold_revocations(f->store, j, changes);

@@ -14,7 +14,7 @@ const struct token *token_lookup(const struct store *s, const char *id)
 struct identity token_tenant_identity(const char *tenant)
 {
 	struct identity who = { .role = IDENTITY_TENANT };
-	(void)text_copy(who.name, sizeof who.name, tenant);
+	text_copy(who.name, sizeof who.name, tenant);
 	return who;
 }
 
@@ -89,12 +89,12 @@ static int complete_new(const struct store *s, struct token *t, uint64_t now_ms,
 int token_rules_check(const struct store *s, struct change *c, uint64_t now_ms, struct error *err)
 {
 	const struct token *old = token_lookup(s, c->key.name);
-	if (old == NULL && (c->is_delete || c->token->is_revoked))
+	if (old == nullptr && (c->is_delete || c->token->is_revoked))
 		return error_set(err, ERR_NOT_FOUND, "there is no token %s; see `anantactl token list`", c->key.name);
 	if (c->is_delete)
 		return 0;
 	struct token *t = c->token;
-	if (old == NULL)
+	if (old == nullptr)
 		return complete_new(s, t, now_ms, err);
 	const bool revokes = t->is_revoked;
 	if (!revokes && strcmp(t->hash, old->hash) != 0)
@@ -109,7 +109,7 @@ int token_rules_check(const struct store *s, struct change *c, uint64_t now_ms, 
 static bool falls_with(const struct store *s, const struct token *t, struct identity who)
 {
 	const struct standing *standing = store_lookup_standing(s, &who);
-	return standing != NULL && standing->revoked_ms >= t->created_ms;
+	return standing != nullptr && standing->revoked_ms >= t->created_ms;
 }
 
 bool token_is_revoked(const struct store *s, const struct token *t)

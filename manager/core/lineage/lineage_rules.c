@@ -102,7 +102,7 @@ const struct lineage_manager *lineage_lookup(const struct lineage *l, const char
 	for (uint32_t i = 0; i < l->n_managers; i++)
 		if (strcmp(l->managers[i].api, api) == 0)
 			return &l->managers[i];
-	return NULL;
+	return nullptr;
 }
 
 static void remove_at(struct lineage *l, uint32_t i)
@@ -114,7 +114,7 @@ static void remove_at(struct lineage *l, uint32_t i)
 void lineage_forget(struct lineage *l, const char *api)
 {
 	const struct lineage_manager *m = lineage_lookup(l, api);
-	if (m != NULL)
+	if (m != nullptr)
 		remove_at(l, (uint32_t)(m - l->managers));
 }
 
@@ -122,7 +122,7 @@ void lineage_remember(struct lineage *l, uint64_t id, const char *api)
 {
 	const struct lineage_manager *old = lineage_lookup(l, api);
 	struct lineage_manager m = { .id = id };
-	if ((old != NULL && old->id == id) || api[0] == '\0' || !text_copy(m.api, sizeof m.api, api))
+	if ((old != nullptr && old->id == id) || api[0] == '\0' || !text_copy(m.api, sizeof m.api, api))
 		return;
 	lineage_forget(l, api);
 	if (l->n_managers == LINEAGE_MANAGERS_MAX)
@@ -132,7 +132,7 @@ void lineage_remember(struct lineage *l, uint64_t id, const char *api)
 
 void lineage_add(struct lineage *l, uint64_t id, const char *api)
 {
-	if (l->n_managers < LINEAGE_MANAGERS_MAX && lineage_lookup(l, api) == NULL)
+	if (l->n_managers < LINEAGE_MANAGERS_MAX && lineage_lookup(l, api) == nullptr)
 		lineage_remember(l, id, api);
 }
 

@@ -17,7 +17,7 @@ static int append_stamp(struct stamp_list *l, struct stamp stamp)
 	if (l->n >= l->capacity) {
 		const uint32_t capacity = 2 * l->n + 64;
 		struct stamp *items = memory_resize(l->items, capacity, sizeof *items);
-		if (items == NULL)
+		if (items == nullptr)
 			return ERR_NO_MEMORY;
 		l->items = items;
 		l->capacity = capacity;
@@ -41,12 +41,12 @@ static int copy_list(const struct stamp_list *from, struct stamp_list *to)
 	if (from->n == 0)
 		return 0;
 	to->items = memory_copy(from->items, from->n * sizeof *from->items);
-	return to->items != NULL ? 0 : ERR_NO_MEMORY;
+	return to->items != nullptr ? 0 : ERR_NO_MEMORY;
 }
 
 int log_stamps_copy(const struct log_stamps *s, struct log_stamps *ret_copy)
 {
-	*ret_copy = (struct log_stamps){ 0 };
+	*ret_copy = (struct log_stamps){};
 	if (copy_list(&s->commands, &ret_copy->commands) == 0 && copy_list(&s->changes, &ret_copy->changes) == 0)
 		return 0;
 	log_stamps_fini(ret_copy);
@@ -56,7 +56,7 @@ int log_stamps_copy(const struct log_stamps *s, struct log_stamps *ret_copy)
 struct log_stamps log_stamps_take(struct state_snapshot *snapshot)
 {
 	struct log_stamps s = snapshot->stamps;
-	snapshot->stamps = (struct log_stamps){ 0 };
+	snapshot->stamps = (struct log_stamps){};
 	if (s.commands.n == 0 && snapshot->version != 0)
 		s.commands.horizon = s.changes.horizon = UNKNOWN_PAST;
 	return s;
@@ -80,12 +80,12 @@ static struct stamp last_up_to(const struct stamp_list *l, uint64_t index)
 		else
 			high = middle;
 	}
-	return low > 0 ? l->items[low - 1] : (struct stamp){ 0 };
+	return low > 0 ? l->items[low - 1] : (struct stamp){};
 }
 
 struct stamp stamp_list_last(const struct stamp_list *l)
 {
-	return l->n > 0 ? l->items[l->n - 1] : (struct stamp){ 0 };
+	return l->n > 0 ? l->items[l->n - 1] : (struct stamp){};
 }
 
 bool stamp_list_lacks(const struct stamp_list *l, struct stamp stamp)

@@ -8,7 +8,7 @@ static struct rival_entry *find_entry(struct rival_table *t, const char *api)
 	for (uint32_t i = 0; i < t->n; i++)
 		if (strcmp(t->items[i].rival.api, api) == 0)
 			return &t->items[i];
-	return NULL;
+	return nullptr;
 }
 
 uint64_t rival_table_note(struct rival_table *t, const struct rival *r, uint64_t now_ms, uint64_t delay_ms,
@@ -18,9 +18,9 @@ uint64_t rival_table_note(struct rival_table *t, const struct rival *r, uint64_t
 		if (t->items[i].expires_ms <= now_ms)
 			t->items[i] = t->items[--t->n];
 	struct rival_entry *e = find_entry(t, r->api);
-	if (e == NULL && t->n == RIVALS_MAX)
+	if (e == nullptr && t->n == RIVALS_MAX)
 		return 0;
-	if (e == NULL) {
+	if (e == nullptr) {
 		e = &t->items[t->n++];
 		e->first_ms = now_ms;
 	}
@@ -33,7 +33,7 @@ uint64_t rival_table_note(struct rival_table *t, const struct rival *r, uint64_t
 void rival_table_remove(struct rival_table *t, const char *api)
 {
 	struct rival_entry *e = find_entry(t, api);
-	if (e != NULL)
+	if (e != nullptr)
 		*e = t->items[--t->n];
 }
 

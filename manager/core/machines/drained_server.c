@@ -8,7 +8,7 @@ bool drained_server_is(const struct store *s, const char *name)
 {
 	const struct object_key key = object_key_of_name(OBJECT_MUX_DRAIN, name);
 	const struct store_mark *drain = store_lookup_mark(s, &key);
-	return drain != NULL && cause_read_mark(drain->info.cause) == MARK_CAUSE_SERVER_DRAIN;
+	return drain != nullptr && cause_read_mark(drain->info.cause) == MARK_CAUSE_SERVER_DRAIN;
 }
 
 bool drained_server_has_manager(const struct store *s, uint64_t id)

@@ -13,7 +13,7 @@ static int check_dip(const struct store *s, const struct change *c, struct error
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	const struct node_info *host = store_lookup_machine(s, &c->key.addr);
-	if (host != NULL)
+	if (host != nullptr)
 		return error_set(
 			err, ERR_CONFLICT,
 			"dip: %s is the own address of host \"%s\" and stays with it; use `anantactl host drain` or `host remove`",
@@ -67,16 +67,16 @@ uint32_t machine_rules_derive(const struct store *s, const struct change *c,
 	if (replays_before(s, SCHEMA_SITES))
 		return 0;
 	const struct node_info *old = store_lookup_host(s, c->key.name);
-	const struct node_info *next = c->is_delete ? NULL : &c->node;
+	const struct node_info *next = c->is_delete ? nullptr : &c->node;
 	uint32_t n = 0;
-	for (uint32_t i = 0; old != NULL && i < 2; i++) {
+	for (uint32_t i = 0; old != nullptr && i < 2; i++) {
 		const struct ip_addr *addr = i == 0 ? &old->addr : &old->addr6;
 		if (store_lookup_machine(s, addr) == old && !node_info_shares(next, addr))
 			ret_dips[n++] = (struct change){ .key = object_key_of_addr(OBJECT_DIP, addr), .is_delete = true };
 	}
-	for (uint32_t i = 0; next != NULL && i < 2; i++) {
+	for (uint32_t i = 0; next != nullptr && i < 2; i++) {
 		const struct ip_addr *addr = i == 0 ? &next->addr : &next->addr6;
-		if (node_info_shares(next, addr) && store_lookup_address(s, addr) == NULL)
+		if (node_info_shares(next, addr) && store_lookup_address(s, addr) == nullptr)
 			ret_dips[n++] = attachment_of(next, addr);
 	}
 	return n;

@@ -33,7 +33,7 @@ static const void *seek_block(const struct object_index *index, const struct ip_
 static bool is_taken(const struct block_index *x, const struct ip_addr *addr)
 {
 	const struct ip_prefix *block = seek_block(&x->taken, addr);
-	return block != NULL && ip_prefix_contains(block, addr);
+	return block != nullptr && ip_prefix_contains(block, addr);
 }
 
 static int update_gap(struct block_index *x, struct ip_addr addr)
@@ -51,7 +51,7 @@ static int link_block(struct block_index *x, const struct ip_prefix *block, cons
 	const struct ip_addr last = addr_range_of_prefix(block).last;
 	if (block->bits == 0) // the rest after a restore (network_rules.h)
 		return 0;
-	if (network != NULL && object_index_link(&x->networks, &last, network, sign) != 0)
+	if (network != nullptr && object_index_link(&x->networks, &last, network, sign) != 0)
 		return ERR_NO_MEMORY;
 	if (object_index_link(&x->taken, &last, block, sign) != 0 || update_gap(x, block->addr) != 0)
 		return ERR_NO_MEMORY;
@@ -62,7 +62,7 @@ int block_index_link(struct block_index *x, enum object_kind kind, const void *o
 {
 	const struct network *network = object;
 	if (kind == OBJECT_BLOCK_REST)
-		return link_block(x, &((const struct block_rest *)object)->block, NULL, sign);
+		return link_block(x, &((const struct block_rest *)object)->block, nullptr, sign);
 	for (uint32_t i = 0; kind == OBJECT_NETWORK && i < network->n_blocks; i++)
 		if (link_block(x, &network->blocks[i], network, sign) != 0)
 			return ERR_NO_MEMORY;
@@ -72,7 +72,7 @@ int block_index_link(struct block_index *x, enum object_kind kind, const void *o
 const struct network *block_index_lookup(const struct block_index *x, const struct ip_addr *dip)
 {
 	const struct network *network = seek_block(&x->networks, dip);
-	return network != NULL && network_find_block(network, dip) >= 0 ? network : NULL;
+	return network != nullptr && network_find_block(network, dip) >= 0 ? network : nullptr;
 }
 
 // Moves *from past whatever is in the way of `block`, or to all ones if no gap follows. False: nothing is in its way.
@@ -80,11 +80,11 @@ static bool skip_taken(const struct block_index *x, const struct network *networ
                        struct ip_addr *from)
 {
 	const struct ip_prefix *taken = seek_block(&x->taken, &block->addr);
-	if (taken != NULL && ip_prefix_overlaps(taken, block)) {
+	if (taken != nullptr && ip_prefix_overlaps(taken, block)) {
 		const struct ip_addr after = address_after(taken);
 		const struct ip_addr *gap = addr_index_at(&x->gaps, 0, addr_index_rank(&x->gaps, 0, &after));
 		memset(from, UINT8_MAX, sizeof *from);
-		if (gap != NULL)
+		if (gap != nullptr)
 			*from = *gap;
 		return true;
 	}

@@ -4,9 +4,9 @@ bool dependencies_next(const struct network *network, uint32_t *cursor, struct d
 {
 	while (*cursor < network->n_routes + network->n_dns) {
 		const uint32_t i = (*cursor)++;
-		const struct network_route *route = i < network->n_routes ? &network->routes[i] : NULL;
+		const struct network_route *route = i < network->n_routes ? &network->routes[i] : nullptr;
 		ret_dependency->route = route;
-		if (network_to_dip(network, route != NULL ? &route->via : &network->dns[i - network->n_routes],
+		if (network_to_dip(network, route != nullptr ? &route->via : &network->dns[i - network->n_routes],
 		                   &ret_dependency->dip))
 			return true;
 	}
@@ -16,22 +16,22 @@ bool dependencies_next(const struct network *network, uint32_t *cursor, struct d
 const char *dependency_problem(const struct store *store, const struct dependency *d)
 {
 	const struct dip_info *dip = store_lookup_address(store, &d->dip);
-	if (dip == NULL)
-		return d->route == NULL && store_lookup_vip(store, &d->dip) != NULL ? NULL : "no VM has that address";
+	if (dip == nullptr)
+		return d->route == nullptr && store_lookup_vip(store, &d->dip) != nullptr ? nullptr : "no VM has that address";
 	if (dip->is_stopped)
 		return "its VM is stopped";
-	if (store_lookup_gone_host(store, &d->dip) != NULL)
+	if (store_lookup_gone_host(store, &d->dip) != nullptr)
 		return "its host is gone";
-	if (store_lookup_closed_port(store, &d->dip) != NULL)
+	if (store_lookup_closed_port(store, &d->dip) != nullptr)
 		return "its VM's port is closed";
-	return dip_info_is_shared(dip) && !dip->sharing.is_claimed ? "no VM claims that shared address" : NULL;
+	return dip_info_is_shared(dip) && !dip->sharing.is_claimed ? "no VM claims that shared address" : nullptr;
 }
 
 bool dependencies_have_problem(const struct store *store, const struct network *network)
 {
 	struct dependency d;
 	for (uint32_t cursor = 0; dependencies_next(network, &cursor, &d);)
-		if (dependency_problem(store, &d) != NULL)
+		if (dependency_problem(store, &d) != nullptr)
 			return true;
 	return false;
 }

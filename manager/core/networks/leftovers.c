@@ -8,7 +8,7 @@
 bool vip_is_served_by(const struct vip_config *vip, const struct ip_addr *addr)
 {
 	for (uint32_t i = 0; i < vip->n_endpoints; i++)
-		if (endpoint_lookup_dip(&vip->endpoints[i], addr) != NULL)
+		if (endpoint_lookup_dip(&vip->endpoints[i], addr) != nullptr)
 			return true;
 	return ip_addr_equal(&vip->vm.dip, addr);
 }
@@ -37,9 +37,9 @@ static const struct former_dip *find_last_vm(const struct network_facts *f, cons
 		const struct object_key id = object_key_of_addr(OBJECT_FORMER_DIP, addr_index_at(f->former_dips, key, i - 1));
 		const struct former_dip *last = store_lookup(f->store, &id);
 		if (ip_addr_equal(&last->dip, dip))
-			return last->version >= granted ? last : NULL;
+			return last->version >= granted ? last : nullptr;
 	}
-	return NULL;
+	return nullptr;
 }
 
 // A SNAT list that has the whole subnet is meant for later VMs, too.
@@ -61,9 +61,9 @@ static bool is_left_in_vip(const struct network_facts *f, const struct network *
 	const uint64_t key = addr_index_key_of_addr(dip);
 	const struct ip_prefix *block = &network->blocks[network_find_block(network, dip)];
 	const struct ip_addr *holder;
-	for (uint32_t i = 0; (holder = addr_index_at(f->holders, key, i)) != NULL; i++) {
+	for (uint32_t i = 0; (holder = addr_index_at(f->holders, key, i)) != nullptr; i++) {
 		const struct object_key binding = object_key_of_binding(holder, dip);
-		if (store_lookup_mark(f->store, &binding) != NULL &&
+		if (store_lookup_mark(f->store, &binding) != nullptr &&
 		    is_singled_out(store_lookup_vip(f->store, holder), block, dip))
 			return true;
 	}
@@ -86,7 +86,7 @@ static bool is_named_by_rule(const struct network_facts *f, const char *tenant, 
 	const struct ip_prefix single = { *address, ip_addr_is_v4(address) ? 32 : 128 };
 	const uint64_t key = addr_index_key_of_name(tenant);
 	const struct ip_addr *id;
-	for (uint32_t i = 0; (id = addr_index_at(f->groups, key, i)) != NULL; i++) {
+	for (uint32_t i = 0; (id = addr_index_at(f->groups, key, i)) != nullptr; i++) {
 		const struct security_group *group = store_lookup_group(f->store, id);
 		for (uint32_t k = 0; k < group->n_rules; k++)
 			if (ip_prefix_compare(&group->rules[k].traffic.peers.prefix, &single) == 0)
@@ -101,11 +101,11 @@ bool leftovers_exist(const struct network_facts *f, const struct network *networ
 	if (replays_before(f->store, SCHEMA_SEAMS))
 		return false;
 	const struct former_dip *last = find_last_vm(f, network, dip);
-	if (request != NULL && last != NULL && request_is_of_nic(last->vm, last->mac, request))
+	if (request != nullptr && last != nullptr && request_is_of_nic(last->vm, last->mac, request))
 		return false;
 	if (is_left_in_vip(f, network, dip))
 		return true;
-	return last != NULL &&
+	return last != nullptr &&
 	       (is_named_by_network(network, &last->address) || is_named_by_rule(f, network->tenant, &last->address));
 }
 
@@ -121,11 +121,11 @@ static struct former_address assess_record(const struct network_facts *f, const 
                                            const struct former_dip *record)
 {
 	struct former_address a = { .record = record };
-	if (store_lookup_address(f->store, &record->dip) != NULL || store_lookup_vip(f->store, &record->dip) != NULL)
+	if (store_lookup_address(f->store, &record->dip) != nullptr || store_lookup_vip(f->store, &record->dip) != nullptr)
 		return a;
 	const struct former_dip *last = find_last_vm(f, network, &record->dip);
-	a.is_vacant = last != NULL && vm_identity_equal(leftovers_vm_of(last), leftovers_vm_of(record));
-	a.is_awaited = a.is_vacant && leftovers_exist(f, network, NULL, &record->dip);
+	a.is_vacant = last != nullptr && vm_identity_equal(leftovers_vm_of(last), leftovers_vm_of(record));
+	a.is_awaited = a.is_vacant && leftovers_exist(f, network, nullptr, &record->dip);
 	return a;
 }
 
@@ -142,7 +142,7 @@ static uint32_t rate_former(const struct former_address *a, const struct dip_inf
 static bool is_better_match(const struct former_address *a, const struct former_address *than,
                             const struct dip_info *request)
 {
-	if (than->record == NULL)
+	if (than->record == nullptr)
 		return true;
 	if (rate_former(a, request) != rate_former(than, request))
 		return rate_former(a, request) > rate_former(than, request);
@@ -155,7 +155,7 @@ struct former_address leftovers_find_own(const struct network_facts *f, const st
 	const struct vm_identity vm = vm_identity_of(network, request->vm);
 	const uint64_t key = vm_identity_hash(vm);
 	const uint32_t n = addr_index_count(f->former_vms, key);
-	struct former_address best = { 0 };
+	struct former_address best = {};
 	for (uint32_t i = 0; i < n && i < LEFTOVERS_OWN_RECORDS; i++) {
 		const struct object_key id =
 			object_key_of_addr(OBJECT_FORMER_DIP, addr_index_at(f->former_vms, key, n - 1 - i));
@@ -175,5 +175,5 @@ struct former_address leftovers_find_own(const struct network_facts *f, const st
 bool leftovers_were_own(const struct network_facts *f, const struct network *network, const struct dip_info *member)
 {
 	const struct former_dip *last = find_last_vm(f, network, &member->dip);
-	return last != NULL && vm_identity_equal(leftovers_vm_of(last), vm_identity_of(network, member->vm));
+	return last != nullptr && vm_identity_equal(leftovers_vm_of(last), vm_identity_of(network, member->vm));
 }

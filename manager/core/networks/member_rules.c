@@ -12,7 +12,7 @@ static int check_usable(const struct network *network, const struct ip_addr *dip
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	const char *problem = subnet_address_problem(&network->blocks[network_find_block(network, dip)], dip);
-	if (problem == NULL)
+	if (problem == nullptr)
 		return 0;
 	return error_set(err, ERR_INVALID, "%s: %s cannot be used: %s", field, ip_addr_format(dip, text), problem);
 }
@@ -22,7 +22,7 @@ static int check_usable(const struct network *network, const struct ip_addr *dip
 int member_rules_check_address(const struct network_facts *f, const struct dip_info *dip, struct error *err)
 {
 	const struct network *network = block_index_lookup(f->blocks, &dip->dip);
-	if (network == NULL) {
+	if (network == nullptr) {
 		const int code = prefix_rules_check_addr(&f->store->settings, &dip->dip, "dip", err);
 		return code != 0 ? code : prefix_rules_check_addr(&f->store->settings, &dip->via, "via", err);
 	}
@@ -41,7 +41,7 @@ static int check_interface(const struct network_facts *f, const struct network *
 	char text[IP_ADDR_TEXT_BYTES];
 	const uint64_t key = addr_index_key_of_name(dip->host);
 	const struct ip_addr *addr;
-	for (uint32_t i = 0; (addr = addr_index_at(f->attached, key, i)) != NULL; i++) {
+	for (uint32_t i = 0; (addr = addr_index_at(f->attached, key, i)) != nullptr; i++) {
 		const struct dip_info *other = store_lookup_address(f->store, addr);
 		if (strcmp(dip_info_interface_on(other, dip->host), dip->interface) == 0 && !dip_info_is_shared(other) &&
 		    block_index_lookup(f->blocks, addr) != network)
@@ -61,8 +61,8 @@ int member_rules_check_place(const struct network_facts *f, const struct dip_inf
 	const struct network *network = block_index_lookup(f->blocks, &dip->dip);
 	const struct dip_info *old = store_lookup_dip(f->store, &dip->dip);
 	const struct node_info *host = store_lookup_host(f->store, dip->host);
-	const bool is_here = old != NULL && strcmp(old->host, dip->host) == 0;
-	if (network != NULL && !is_here && !settings_route_follows(&f->store->settings, host, &dip->dip))
+	const bool is_here = old != nullptr && strcmp(old->host, dip->host) == 0;
+	if (network != nullptr && !is_here && !settings_route_follows(&f->store->settings, host, &dip->dip))
 		return error_set(err, ERR_CONFLICT, "host: \"%s\" cannot run members of networks, because %s", dip->host,
 		                 host->awaits_agent ? "its agent has not connected yet"
 		                                    : "routes do not follow its VMs; give its agent \"bgp\" or \"proxy_arp\"");
@@ -73,11 +73,11 @@ int member_rules_complete_policy(const struct network_facts *f, struct change *c
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	const struct network *network = block_index_lookup(f->blocks, &c->key.addr);
-	if (network == NULL || store_lookup_address(f->store, &c->key.addr) == NULL)
+	if (network == nullptr || store_lookup_address(f->store, &c->key.addr) == nullptr)
 		return 0;
 	if (c->is_delete) {
 		c->policy = memory_copy(&(struct dip_policy){ .dip = c->key.addr }, sizeof *c->policy);
-		if (c->policy == NULL)
+		if (c->policy == nullptr)
 			return error_set(err, ERR_NO_MEMORY, "out of memory");
 		c->is_delete = false;
 	}
@@ -127,10 +127,10 @@ const struct vip_config *member_rules_find_holder(const struct network_facts *f,
 {
 	const uint64_t key = addr_index_key_of_addr(addr);
 	const struct ip_addr *holder;
-	for (uint32_t i = 0; (holder = addr_index_at(f->holders, key, i)) != NULL; i++)
+	for (uint32_t i = 0; (holder = addr_index_at(f->holders, key, i)) != nullptr; i++)
 		if (vip_is_served_by(store_lookup_vip(f->store, holder), addr))
 			return store_lookup_vip(f->store, holder);
-	return NULL;
+	return nullptr;
 }
 
 // Does a document expect a VM at this address?
@@ -141,7 +141,7 @@ static bool is_awaited(const struct network_facts *f, const struct network *netw
 	for (uint32_t i = 0; i < network->n_routes; i++)
 		if (network_to_dip(network, &network->routes[i].via, &via) && ip_addr_equal(&via, dip))
 			return true;
-	return vip_is_served_by(vip, dip) || member_rules_find_holder(f, dip) != NULL;
+	return vip_is_served_by(vip, dip) || member_rules_find_holder(f, dip) != nullptr;
 }
 
 // The address is for `vip`, or for the VM of `request` if that is NULL.
@@ -149,7 +149,7 @@ static int allocate(const struct network_facts *f, const struct network *network
                     const struct vip_config *vip, const struct dip_info *request, struct ip_addr *ret_dip,
                     struct error *err)
 {
-	const char *field = vip != NULL ? "private" : "network";
+	const char *field = vip != nullptr ? "private" : "network";
 	bool has_family = false;
 	uint32_t n_skipped = 0;
 	for (uint32_t i = 0; i < network->n_blocks; i++) {
@@ -158,14 +158,14 @@ static int allocate(const struct network_facts *f, const struct network *network
 			continue;
 		has_family = true;
 		for (uint64_t offset = FIRST_OFFSET; seek_free(f->store, &network->blocks[i], &offset, &dip); offset++) {
-			if (vip != NULL ? !is_awaited(f, network, vip, &dip) : !leftovers_exist(f, network, request, &dip)) {
+			if (vip != nullptr ? !is_awaited(f, network, vip, &dip) : !leftovers_exist(f, network, request, &dip)) {
 				*ret_dip = dip;
 				return 0;
 			}
 			n_skipped++;
 		}
 	}
-	if (vip == NULL && n_skipped > 0)
+	if (vip == nullptr && n_skipped > 0)
 		return error_set(
 			err, ERR_LIMIT,
 			"network: each free IPv%d address of \"%s\" was a deleted VM's, and a VIP, route or rule still "
@@ -195,7 +195,7 @@ int member_rules_allocate(const struct network_facts *f, const struct network *n
 			return 0;
 		}
 	}
-	return allocate(f, network, is_v4, NULL, request, ret_dip, err);
+	return allocate(f, network, is_v4, nullptr, request, ret_dip, err);
 }
 
 // ---- VIPs ----
@@ -205,17 +205,18 @@ static const struct network *find_network_of(const struct store *store, const st
 {
 	const struct ip_addr id = network_id(vip->tenant, vip->network);
 	const struct network *network = store_lookup_network(store, &id);
-	if (network != NULL && strcmp(network->tenant, vip->tenant) == 0 && strcmp(network->name, vip->network) == 0)
+	if (network != nullptr && strcmp(network->tenant, vip->tenant) == 0 && strcmp(network->name, vip->network) == 0)
 		return network;
 	error_set(err, ERR_NOT_FOUND, "in: tenant \"%s\" has no network \"%s\"; see `anantactl network list`", vip->tenant,
 	          vip->network);
-	return NULL;
+	return nullptr;
 }
 
 int member_rules_place_vip(const struct network_facts *f, struct vip_config *vip, struct error *err)
 {
 	const struct network *network = find_network_of(f->store, vip, err);
-	return network != NULL ? allocate(f, network, ip_addr_is_v4(&vip->vip), vip, NULL, &vip->vip, err) : ERR_NOT_FOUND;
+	return network != nullptr ? allocate(f, network, ip_addr_is_v4(&vip->vip), vip, nullptr, &vip->vip, err)
+	                          : ERR_NOT_FOUND;
 }
 
 // `network` is the VIP's, or NULL. A list under `snat` may hold a whole subnet.
@@ -223,23 +224,23 @@ static int check_listed(const struct network_facts *f, const struct network *net
                         const char *field, bool may_be_any, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	if (network == NULL && network_prefixes_contain(&f->store->settings, addr))
+	if (network == nullptr && network_prefixes_contain(&f->store->settings, addr))
 		return error_set(err, ERR_CONFLICT, "%s: %s is an address of private networks; name its network with \"in\"",
 		                 field, ip_addr_format(addr, text));
-	if (network != NULL && network_find_block(network, addr) < 0)
+	if (network != nullptr && network_find_block(network, addr) < 0)
 		return error_set(err, ERR_CONFLICT, "%s: %s is not an address of network \"%s\"", field,
 		                 ip_addr_format(addr, text), network->name);
-	return network == NULL || may_be_any ? 0 : check_usable(network, addr, field, err);
+	return network == nullptr || may_be_any ? 0 : check_usable(network, addr, field, err);
 }
 
 int member_rules_check_vip(const struct network_facts *f, const struct vip_config *vip, struct error *err)
 {
 	const struct ip_prefix own = vip_config_prefix(vip);
-	const struct network *network = NULL;
-	if (vip->network[0] != '\0' && (network = find_network_of(f->store, vip, err)) == NULL)
+	const struct network *network = nullptr;
+	if (vip->network[0] != '\0' && (network = find_network_of(f->store, vip, err)) == nullptr)
 		return ERR_NOT_FOUND;
 	const struct vip_config *old = store_lookup_vip(f->store, &vip->vip);
-	if (network != NULL && vip->is_private && network_find_block(network, &vip->vip) < 0 && old != NULL &&
+	if (network != nullptr && vip->is_private && network_find_block(network, &vip->vip) < 0 && old != nullptr &&
 	    old->name[0] != '\0' && vip_name_compare(old, vip) == 0) // the name has brought its address along
 		return error_set(err, ERR_CONFLICT,
 		                 "name: tenant %s has a VIP \"%s\" outside network %s already, and its VIPs' names are unique "
@@ -274,7 +275,7 @@ const struct dip_info *member_rules_next_of_vm(const struct network_facts *f, co
 	for (uint32_t i = first < 0 ? 0 : (uint32_t)first; i < network->n_blocks; i++) {
 		const struct ip_prefix *block = &network->blocks[i];
 		uint32_t at = addr_index_rank(f->vms, key, (int)i == first ? after : &block->addr);
-		for (const struct ip_addr *addr; (addr = addr_index_at(f->vms, key, at)) != NULL; at++) {
+		for (const struct ip_addr *addr; (addr = addr_index_at(f->vms, key, at)) != nullptr; at++) {
 			const struct dip_info *member = store_lookup_address(f->store, addr);
 			if (!ip_prefix_contains(block, addr))
 				break;
@@ -284,7 +285,7 @@ const struct dip_info *member_rules_next_of_vm(const struct network_facts *f, co
 			}
 		}
 	}
-	return NULL;
+	return nullptr;
 }
 
 // The same MAC counts most, then the same interface, then age.
@@ -299,14 +300,15 @@ static uint64_t rate_match(const struct dip_info *member, const struct dip_info 
 const struct dip_info *member_rules_find(const struct network_facts *f, const struct network *network,
                                          const struct dip_info *request, bool is_v4)
 {
-	const struct dip_info *best = NULL;
+	const struct dip_info *best = nullptr;
 	struct ip_addr addr = { { 0 } };
 	if (!ip_addr_is_unspecified(&request->dip)) {
 		const bool is_meant = ip_addr_is_v4(&request->dip) == is_v4 && network_to_dip(network, &request->dip, &addr);
-		return is_meant ? store_lookup_address(f->store, &addr) : NULL;
+		return is_meant ? store_lookup_address(f->store, &addr) : nullptr;
 	}
-	for (const struct dip_info *member; (member = member_rules_next_of_vm(f, network, request, &addr)) != NULL;)
-		if (ip_addr_is_v4(&addr) == is_v4 && (best == NULL || rate_match(member, request) > rate_match(best, request)))
+	for (const struct dip_info *member; (member = member_rules_next_of_vm(f, network, request, &addr)) != nullptr;)
+		if (ip_addr_is_v4(&addr) == is_v4 &&
+		    (best == nullptr || rate_match(member, request) > rate_match(best, request)))
 			best = member;
 	return best;
 }
@@ -333,7 +335,7 @@ static const char *explain_no_rebuilds(const struct store *store)
 {
 	if (!member_rules_follow_rebuilds(store))
 		return "a rebuilt VM gets its address back only after `anantactl cluster finalize`";
-	return NULL;
+	return nullptr;
 }
 
 // Each of these returns why the member has not got *ret_dip. NULL: there is no such address.
@@ -343,7 +345,7 @@ static const char *explain_other_nic(const struct network_facts *f, const struct
 {
 	const struct dip_info any = member_rules_any_nic(member);
 	struct ip_addr dip = { { 0 } };
-	for (const struct dip_info *other; (other = member_rules_next_of_vm(f, network, &any, &dip)) != NULL;) {
+	for (const struct dip_info *other; (other = member_rules_next_of_vm(f, network, &any, &dip)) != nullptr;) {
 		if (other == member || !ip_addr_is_same_family(&dip, &member->dip))
 			continue;
 		*ret_dip = dip;
@@ -351,15 +353,15 @@ static const char *explain_other_nic(const struct network_facts *f, const struct
 			return explain_no_rebuilds(f->store);
 		return "it is still attached there with another MAC, so this is a further NIC. Stop a VM before you rebuild it";
 	}
-	return NULL;
+	return nullptr;
 }
 
 static const char *explain_former(const struct network_facts *f, const struct network *network,
                                   const struct dip_info *member, struct ip_addr *ret_dip)
 {
 	const struct former_address own = leftovers_find_own(f, network, member, ip_addr_is_v4(&member->dip));
-	if (own.record == NULL || ip_addr_equal(&own.record->dip, &member->dip))
-		return NULL;
+	if (own.record == nullptr || ip_addr_equal(&own.record->dip, &member->dip))
+		return nullptr;
 	*ret_dip = own.record->dip;
 	if (!own.is_vacant)
 		return "that address has gone to another VM or VIP since this VM was deleted";
@@ -381,7 +383,7 @@ static const char *explain_skipped(const struct network_facts *f, const struct n
 		if (is_lower && leftovers_exist(f, network, member, ret_dip))
 			return "a VIP, route or rule still names that address of a deleted VM. Ask for it to take that VM's place";
 	}
-	return NULL;
+	return nullptr;
 }
 
 void member_rules_explain(const struct network_facts *f, const struct network *network, const struct dip_info *member,
@@ -393,11 +395,11 @@ void member_rules_explain(const struct network_facts *f, const struct network *n
 	if (leftovers_were_own(f, network, member))
 		return;
 	const char *reason = explain_other_nic(f, network, member, &dip);
-	if (reason == NULL)
+	if (reason == nullptr)
 		reason = explain_former(f, network, member, &dip);
-	if (reason == NULL)
+	if (reason == nullptr)
 		reason = explain_skipped(f, network, member, &dip);
-	if (reason != NULL && network_to_address(network, &dip, &address))
-		(void)text_format(warning, MEMBER_WARNING_BYTES, "VM \"%s\" did not get %s, because %s", member->vm,
-		                  ip_addr_format(&address, text), reason);
+	if (reason != nullptr && network_to_address(network, &dip, &address))
+		text_format(warning, MEMBER_WARNING_BYTES, "VM \"%s\" did not get %s, because %s", member->vm,
+		            ip_addr_format(&address, text), reason);
 }

@@ -19,7 +19,7 @@ static const struct ip_addr *find_in_block(const struct paged_array *objects, co
 {
 	const struct ip_addr *addr =
 		owned_array_at(objects, owned_array_seek(objects, &block->addr, ip_addr_compare_pointed));
-	return addr != NULL && ip_prefix_contains(block, addr) ? addr : NULL;
+	return addr != nullptr && ip_prefix_contains(block, addr) ? addr : nullptr;
 }
 
 // A VIP of the network that uses the block, or any of its VIPs if `block` is NULL.
@@ -28,14 +28,14 @@ static const struct vip_config *find_vip(const struct network_facts *f, const st
 {
 	const uint64_t key = addr_index_key_of_addr(&network->id);
 	const struct ip_addr *addr;
-	for (uint32_t i = 0; (addr = addr_index_at(f->network_vips, key, i)) != NULL; i++) {
+	for (uint32_t i = 0; (addr = addr_index_at(f->network_vips, key, i)) != nullptr; i++) {
 		const struct vip_config *vip = store_lookup_vip(f->store, addr);
 		if (strcmp(vip->tenant, network->tenant) != 0 || strcmp(vip->network, network->name) != 0)
 			continue;
-		if (block == NULL || ip_prefix_contains(block, &vip->vip) || prefix_rules_is_listed(vip, block))
+		if (block == nullptr || ip_prefix_contains(block, &vip->vip) || prefix_rules_is_listed(vip, block))
 			return vip;
 	}
-	return NULL;
+	return nullptr;
 }
 
 static int check_block_is_unused(const struct network_facts *f, const struct change *c, const struct network *old,
@@ -45,14 +45,14 @@ static int check_block_is_unused(const struct network_facts *f, const struct cha
 	char text[MEMBER_TEXT_BYTES];
 	const char *field = c->is_delete ? "network" : "subnets";
 	const char *what = c->is_delete ? old->name : ip_prefix_format(&old->subnets[i], subnet);
-	const struct vip_config *vip = find_vip(f, old, c->is_delete ? NULL : &old->blocks[i]);
-	if (vip != NULL)
+	const struct vip_config *vip = find_vip(f, old, c->is_delete ? nullptr : &old->blocks[i]);
+	if (vip != nullptr)
 		return error_set(err, ERR_CONFLICT, "%s: %s is still in use by VIP %s; delete or change that VIP first", field,
 		                 what, network_format_dip(old, &vip->vip, false, text));
 	const struct ip_addr *member = find_in_block(&f->store->dips, &old->blocks[i]);
-	if (member == NULL)
+	if (member == nullptr)
 		member = find_in_block(&f->store->stopped, &old->blocks[i]);
-	if (member == NULL)
+	if (member == nullptr)
 		return 0;
 	return error_set(err, ERR_CONFLICT,
 	                 "%s: %s is still in use by VM \"%s\", which has %s; `anantactl host detach` frees an address",
@@ -79,7 +79,7 @@ uint32_t network_rules_list_freed(const struct store *store, const struct change
 {
 	const struct network *old = store_lookup_network(store, &c->key.addr);
 	uint32_t n = 0;
-	for (uint32_t i = 0; old != NULL && i < old->n_blocks; i++) {
+	for (uint32_t i = 0; old != nullptr && i < old->n_blocks; i++) {
 		if (keeps_block(c, &old->blocks[i]))
 			continue;
 		ret_rests[n] = (struct block_rest){ .block = old->blocks[i],
@@ -99,10 +99,10 @@ const struct block_rest *network_rules_find_oldest_idle(const struct network_fac
 {
 	const uint32_t n = addr_index_size(f->idle_blocks);
 	if (n == 0)
-		return NULL;
+		return nullptr;
 	const struct ip_addr *first = &addr_index_pair(f->idle_blocks, is_v4 ? 0 : n - 1)->addr;
 	const struct object_key key = object_key_of_addr(OBJECT_BLOCK_REST, first);
-	return ip_addr_is_v4(first) == is_v4 ? store_lookup(f->store, &key) : NULL;
+	return ip_addr_is_v4(first) == is_v4 ? store_lookup(f->store, &key) : nullptr;
 }
 
 bool held_versions_may_be_between(const struct held_versions *nodes, uint32_t n, uint64_t first, uint64_t end)
@@ -149,9 +149,9 @@ static struct network_usage sum_usage(const struct network_facts *f, enum object
 	const bool is_network = kind == OBJECT_NETWORK;
 	const struct addr_index *index = is_network ? f->networks : f->block_rests;
 	const uint64_t key = addr_index_key_of_name(tenant);
-	struct network_usage usage = { 0 };
+	struct network_usage usage = {};
 	const struct ip_addr *addr;
-	for (uint32_t i = 0; (addr = addr_index_at(index, key, i)) != NULL; i++) {
+	for (uint32_t i = 0; (addr = addr_index_at(index, key, i)) != nullptr; i++) {
 		const void *object = store_lookup(f->store, &(struct object_key){ .kind = kind, .addr = *addr });
 		const struct network *network = object;
 		const struct block_rest *rest = object;
@@ -173,21 +173,21 @@ static int check_quota(const struct network_facts *f, const struct network *old,
 	const struct quota *quota = store_lookup_quota(f->store, tenant);
 	uint64_t max_networks = is_by_tenant ? QUOTA_NETWORKS_DEFAULT : UINT32_MAX;
 	uint64_t max_addresses = is_by_tenant ? QUOTA_ADDRESSES_DEFAULT : UINT32_MAX;
-	if (quota != NULL && quota->max_networks != 0)
+	if (quota != nullptr && quota->max_networks != 0)
 		max_networks = quota->max_networks;
-	if (quota != NULL && quota->max_addresses != 0)
+	if (quota != nullptr && quota->max_addresses != 0)
 		max_addresses = quota->max_addresses;
 	if (max_networks == UINT32_MAX && max_addresses == UINT32_MAX)
 		return 0;
 	const struct network_usage used = sum_usage(f, OBJECT_NETWORK, tenant);
-	if (old == NULL && used.n_objects >= max_networks)
+	if (old == nullptr && used.n_objects >= max_networks)
 		return error_set(
 			err, ERR_LIMIT,
 			"network: tenant \"%s\" would have %llu networks, and its quota is %llu; an operator raises it "
 			"with `anantactl tenant set --max-networks`",
 			tenant, (unsigned long long)used.n_objects + 1, (unsigned long long)max_networks);
 	const uint64_t n_addresses = used.n_addresses + count_addresses(network->subnets, network->n_subnets) -
-	                             (old != NULL ? count_addresses(old->subnets, old->n_subnets) : 0);
+	                             (old != nullptr ? count_addresses(old->subnets, old->n_subnets) : 0);
 	if (n_addresses > used.n_addresses && n_addresses > max_addresses)
 		return error_set(err, ERR_LIMIT,
 		                 "subnets: tenant \"%s\" would have %llu IPv4 addresses, and its quota is %llu; an operator "
@@ -222,7 +222,7 @@ static int keep_blocks(const struct network *old, struct network *network, struc
 	network->n_blocks = network->n_subnets;
 	memset(network->grants, 0, sizeof network->grants);
 	network->n_grants = 0;
-	for (uint32_t i = 0; old != NULL && i < network->n_subnets; i++) {
+	for (uint32_t i = 0; old != nullptr && i < network->n_subnets; i++) {
 		for (uint32_t k = 0; k < old->n_blocks; k++) {
 			if (ip_prefix_compare(&network->subnets[i], &old->subnets[k]) == 0) {
 				network->blocks[i] = old->blocks[k];
@@ -267,7 +267,7 @@ int network_rules_allocate(const struct network_facts *f, struct network *networ
 
 static int check_rests(const struct network_facts *f, struct error *err)
 {
-	if (store_lookup(f->store, &(struct object_key){ .kind = OBJECT_BLOCK_REST }) != NULL)
+	if (store_lookup(f->store, &(struct object_key){ .kind = OBJECT_BLOCK_REST }) != nullptr)
 		return error_set(err, ERR_CONFLICT,
 		                 "subnets: the site was restored, and new subnets must wait until each host and mux is back; "
 		                 "an operator removes those that are lost");
@@ -287,17 +287,17 @@ static int check_put(const struct network_facts *f, struct change *c, const stru
 	int code = network_validate(network, err);
 	if (code != 0)
 		return code;
-	if (old != NULL && (strcmp(old->name, network->name) != 0 || strcmp(old->tenant, network->tenant) != 0))
+	if (old != nullptr && (strcmp(old->name, network->name) != 0 || strcmp(old->tenant, network->tenant) != 0))
 		return error_set(err, ERR_CONFLICT, "network: \"%s\" has the same hash as another network; choose another name",
 		                 network->name);
-	if (old == NULL && f->store->networks.n >= LIMIT_NETWORKS)
+	if (old == nullptr && f->store->networks.n >= LIMIT_NETWORKS)
 		return error_set(err, ERR_LIMIT, "the site holds %d networks already, which is the limit", LIMIT_NETWORKS);
 	code = prefix_rules_check_routes(&f->store->settings, f->store->schema, network, err);
 	if (code == 0)
 		code = keep_blocks(old, network, err);
-	if (code == 0 && old != NULL)
+	if (code == 0 && old != nullptr)
 		code = check_freed_blocks(f, c, old, err);
-	if (code != 0 || find_equal(network->blocks, network->n_blocks, &(struct ip_prefix){ 0 }) < 0)
+	if (code != 0 || find_equal(network->blocks, network->n_blocks, &(struct ip_prefix){}) < 0)
 		return code;
 	code = check_quota(f, old, network, is_by_tenant, err);
 	return code != 0 ? code : check_rests(f, err);
@@ -308,7 +308,7 @@ int network_rules_check(const struct network_facts *f, struct change *c, bool is
 	const struct network *old = store_lookup_network(f->store, &c->key.addr);
 	if (!c->is_delete)
 		return check_put(f, c, old, is_by_tenant, err);
-	if (old == NULL)
+	if (old == nullptr)
 		return error_set(err, ERR_NOT_FOUND, "network: there is no such network; `anantactl network list` shows them");
 	return check_freed_blocks(f, c, old, err);
 }

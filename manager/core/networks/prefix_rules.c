@@ -77,7 +77,7 @@ static int check_manager(const struct cluster_settings *settings, const struct m
 	for (uint32_t i = 0; i < 2; i++) {
 		struct ip_addr addr;
 		uint16_t port;
-		if (ip_endpoint_parse(endpoints[i], &addr, &port, NULL) == 0 &&
+		if (ip_endpoint_parse(endpoints[i], &addr, &port, nullptr) == 0 &&
 		    prefix_rules_check_addr(settings, &addr, i == 0 ? "manager.api" : "manager.raft", err) != 0)
 			return ERR_CONFLICT;
 	}
@@ -150,12 +150,12 @@ static bool is_in_the_way(const struct store *store, const struct cluster_settin
 		for (uint32_t i = 0; c->vip->network[0] == '\0' && i < next->n_network_prefixes; i++)
 			if (prefix_rules_is_listed(c->vip, &next->network_prefixes[i]))
 				return true;
-		return !c->vip->is_private && prefix_rules_check_outside(next, &own, "vip", NULL) != 0;
+		return !c->vip->is_private && prefix_rules_check_outside(next, &own, "vip", nullptr) != 0;
 	}
 	if (c->key.kind == OBJECT_NETWORK)
-		return prefix_rules_check_routes(next, store->schema, c->network, NULL) != 0;
+		return prefix_rules_check_routes(next, store->schema, c->network, nullptr) != 0;
 	if (c->key.kind != OBJECT_DIP)
-		return check_object(next, c, NULL) != 0;
+		return check_object(next, c, nullptr) != 0;
 	if (network_prefixes_contain(&store->settings, &c->dip.dip))
 		return false;
 	return network_prefixes_contain(next, &c->dip.dip) || network_prefixes_contain(next, &c->dip.via);
@@ -165,10 +165,10 @@ static bool is_in_the_way(const struct store *store, const struct cluster_settin
 static int check_prefixes_are_free(const struct store *store, const struct cluster_settings *next, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	struct store_cursor cursor = { 0 };
+	struct store_cursor cursor = {};
 	for (uint32_t i = 0; i < store->pools.n; i++) {
 		const struct pool *pool = store_at(&store->pools, i);
-		if (prefix_rules_check_pool(next, pool, NULL) != 0)
+		if (prefix_rules_check_pool(next, pool, nullptr) != 0)
 			return error_set(err, ERR_CONFLICT, "networks.prefixes: they overlap pool %s; choose others", pool->name);
 	}
 	for (struct change c; store_walk(store, &cursor, &c);) {

@@ -87,21 +87,21 @@ const struct pool *pool_index_find(const struct pool_index *x, const struct addr
 	const struct pool *pool;
 	do
 		pool = object_walk_next(&walk);
-	while (pool != NULL && pool == except);
-	for (uint32_t i = 0; pool != NULL && i < pool->n_ranges; i++)
+	while (pool != nullptr && pool == except);
+	for (uint32_t i = 0; pool != nullptr && i < pool->n_ranges; i++)
 		if (addr_range_overlaps(&pool->ranges[i], r))
 			return pool;
-	return NULL;
+	return nullptr;
 }
 
 const struct vip_config *pool_index_lookup_vip(const struct pool_index *x, const struct vip_config *like)
 {
 	const struct ip_addr id = vip_name_id(like->tenant, like->name);
-	const struct vip_config *found = NULL;
+	const struct vip_config *found = nullptr;
 	struct object_walk walk = object_index_at(&x->named_vips, &id);
 	// Earlier managers have stored names without checking them, so there may be several. All replicas must pick the same.
-	for (const struct vip_config *vip; (vip = object_walk_next(&walk)) != NULL;)
-		if (vip_name_compare(vip, like) == 0 && (found == NULL || ip_addr_compare(&vip->vip, &found->vip) < 0))
+	for (const struct vip_config *vip; (vip = object_walk_next(&walk)) != nullptr;)
+		if (vip_name_compare(vip, like) == 0 && (found == nullptr || ip_addr_compare(&vip->vip, &found->vip) < 0))
 			found = vip;
 	return found;
 }

@@ -19,7 +19,7 @@ const struct vip_config *pool_next_vip(const struct store *store, const struct p
 			return store_vip(store, i);
 		*cursor = (struct pool_cursor){ .range = cursor->range + 1 };
 	}
-	return NULL;
+	return nullptr;
 }
 
 // `next` is NULL for a deletion.
@@ -27,8 +27,8 @@ static int check_vips_stay(const struct store *store, const struct pool *old, co
                            struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	struct pool_cursor cursor = { 0 };
-	for (const struct vip_config *vip; (vip = pool_next_vip(store, old, &cursor)) != NULL;)
+	struct pool_cursor cursor = {};
+	for (const struct vip_config *vip; (vip = pool_next_vip(store, old, &cursor)) != nullptr;)
 		if (vip->pool[0] != '\0' && !pool_has_addr(next, &vip->vip))
 			return error_set(err, ERR_CONFLICT,
 			                 "pool: \"%s\" has given %s to VIP \"%s\" of tenant \"%s\"; delete that VIP first, or "
@@ -48,8 +48,8 @@ static int refuse_direct(const struct pool *pool, const struct vip_config *vip, 
 
 static int check_none_is_direct(const struct store *store, const struct pool *pool, struct error *err)
 {
-	struct pool_cursor cursor = { 0 };
-	for (const struct vip_config *vip; (vip = pool_next_vip(store, pool, &cursor)) != NULL;)
+	struct pool_cursor cursor = {};
+	for (const struct vip_config *vip; (vip = pool_next_vip(store, pool, &cursor)) != nullptr;)
 		if (vip->vm.is_direct)
 			return refuse_direct(pool, vip, err);
 	return 0;
@@ -65,8 +65,8 @@ static int refuse_unknown(const char *name, struct error *err)
 static int settle_revision(const struct pool *old, struct pool *pool, struct error *err)
 {
 	const uint64_t wanted = pool->revision;
-	pool->revision = old != NULL ? old->revision : 0;
-	if (old != NULL && fields_equal(&pool_record, old, pool))
+	pool->revision = old != nullptr ? old->revision : 0;
+	if (old != nullptr && fields_equal(&pool_record, old, pool))
 		return 0;
 	if (++pool->revision == wanted || wanted == 0)
 		return 0;
@@ -82,23 +82,23 @@ int pool_rules_check_change(const struct store *store, const struct pool_index *
 		return error_set(err, ERR_INVALID, "rest: only the managers set it");
 	const struct pool *old = store_lookup_pool(store, c->key.name);
 	if (c->is_delete)
-		return old != NULL ? check_vips_stay(store, old, NULL, err) : refuse_unknown(c->key.name, err);
+		return old != nullptr ? check_vips_stay(store, old, nullptr, err) : refuse_unknown(c->key.name, err);
 	const int code = pool_validate(c->pool, err);
 	if (code != 0)
 		return code;
 	if (prefix_rules_check_pool(&store->settings, c->pool, err) != 0 || settle_revision(old, c->pool, err) != 0)
 		return ERR_CONFLICT;
-	if (old == NULL && store->pools.n >= LIMIT_POOLS)
+	if (old == nullptr && store->pools.n >= LIMIT_POOLS)
 		return error_set(err, ERR_LIMIT, "the site holds %d pools already, which is the limit", LIMIT_POOLS);
 	for (uint32_t i = 0; i < c->pool->n_ranges; i++) {
 		const struct pool *other = pool_index_find(index, &c->pool->ranges[i], old);
-		if (other != NULL)
+		if (other != nullptr)
 			return error_set(err, ERR_CONFLICT, "addresses: %s overlaps pool \"%s\"",
 			                 addr_range_format(&c->pool->ranges[i], text), other->name);
 	}
 	if (c->pool->n_advertisements > 0 && check_none_is_direct(store, c->pool, err) != 0)
 		return ERR_CONFLICT;
-	return old != NULL ? check_vips_stay(store, old, c->pool, err) : 0;
+	return old != nullptr ? check_vips_stay(store, old, c->pool, err) : 0;
 }
 
 // ---- choosing an address ----
@@ -131,9 +131,9 @@ int pool_rules_refuse_full(const struct pool *pool, bool is_v4, uint64_t wait_ms
 static int check_admitted(const struct pool_request *r, const struct pool *pool, const struct vip_config *vip,
                           struct error *err)
 {
-	if (pool != NULL && (pool_lists_tenant(pool, vip->tenant) || (pool->n_tenants == 0 && !r->is_of_tenant)))
+	if (pool != nullptr && (pool_lists_tenant(pool, vip->tenant) || (pool->n_tenants == 0 && !r->is_of_tenant)))
 		return 0;
-	if (pool == NULL && !r->is_of_tenant)
+	if (pool == nullptr && !r->is_of_tenant)
 		return refuse_unknown(vip->pool, err);
 	return error_set(
 		err, ERR_DENIED,
@@ -160,7 +160,7 @@ static bool is_reserved(const struct pool_request *r, const struct ip_addr *addr
 {
 	const struct command_terms *t = r->terms;
 	return !replays_before(r->state->store, SCHEMA_STAYS) &&
-	       sorted_lookup(addr, t->reserved, t->n_reserved, sizeof *addr, ip_addr_compare_items) != NULL;
+	       sorted_lookup(addr, t->reserved, t->n_reserved, sizeof *addr, ip_addr_compare_items) != nullptr;
 }
 
 static bool is_later(const struct pool_rest *a, const struct pool_rest *b)
@@ -171,13 +171,13 @@ static bool is_later(const struct pool_rest *a, const struct pool_rest *b)
 static bool find_earlier_addr(const struct pool_search *q, const struct vip_config *vip, struct ip_addr *ret_addr)
 {
 	const struct ip_addr id = vip_name_id(vip->tenant, vip->name);
-	const struct pool_rest *last = NULL;
+	const struct pool_rest *last = nullptr;
 	struct object_walk walk = object_index_at(&q->state->index->named_rests, &id);
-	for (const struct pool_rest *rest; (rest = object_walk_next(&walk)) != NULL;)
+	for (const struct pool_rest *rest; (rest = object_walk_next(&walk)) != nullptr;)
 		if (is_own_rest(rest, vip) && strcmp(rest->pool, vip->pool) == 0 && ip_addr_is_v4(&rest->addr) == q->is_v4 &&
-		    (last == NULL || is_later(rest, last)))
+		    (last == nullptr || is_later(rest, last)))
 			last = rest;
-	if (last == NULL || pool_search_is_taken(q, &last->addr))
+	if (last == nullptr || pool_search_is_taken(q, &last->addr))
 		return false;
 	*ret_addr = last->addr;
 	return true;
@@ -204,7 +204,7 @@ static int refuse_hoarding(const struct pool_request *r, const struct rest_span 
 {
 	char advice[NAME_BYTES] = "delete its VIPs in a command of their own";
 	if (useful_wait_ms(r, *own) > 0)
-		(void)text_format(advice, sizeof advice, "the next rest ends in %llu s", whole_seconds(wait_ms_of(r, own)));
+		text_format(advice, sizeof advice, "the next rest ends in %llu s", whole_seconds(wait_ms_of(r, own)));
 	return error_set(err, ERR_LIMIT, "pool: the resting addresses of tenant \"%s\" (%u) %s; %s",
 	                 rest_span_at(own, own->first)->tenant, rest_span_n_resting(own), why, advice);
 }
@@ -214,7 +214,7 @@ static int check_share(const struct pool_request *r, const struct pool *pool, co
                        struct error *err)
 {
 	const struct quota *quota = store_lookup_quota(r->state->store, vip->tenant);
-	const uint64_t max_vips = quota != NULL ? quota->most[QUOTA_VIPS] : 0;
+	const uint64_t max_vips = quota != nullptr ? quota->most[QUOTA_VIPS] : 0;
 	const struct rest_span all = rests_of(r, RESTS_OF_TENANT, pool, vip);
 	const struct rest_span here = rests_of(r, RESTS_OF_TENANT_IN_POOL, pool, vip);
 	if (max_vips > 0 && rest_span_n_resting(&all) > 0 && r->n_vips + rest_span_n_resting(&all) >= max_vips)
@@ -255,12 +255,12 @@ int pool_rules_place(const struct pool_request *r, struct vip_config *vip, struc
 {
 	const struct vip_config *present = pool_index_lookup_vip(r->state->index, vip);
 	const struct pool *pool = store_lookup_pool(r->state->store, vip->pool);
-	if (present != NULL) {
+	if (present != nullptr) {
 		vip->vip = present->vip;
 		return 0;
 	}
 	const int code = check_admitted(r, pool, vip, err);
-	if (code != 0 || pool == NULL)
+	if (code != 0 || pool == nullptr)
 		return code;
 	struct pool_search q;
 	struct ip_addr addr;
@@ -270,7 +270,7 @@ int pool_rules_place(const struct pool_request *r, struct vip_config *vip, struc
 	while (!is_found && pool_search_next(&q, &addr))
 		is_found = is_eligible(r, vip, &addr);
 	// Clients may still know a resting address, so a cluster gets one of its own only if it can have no other.
-	if (!has_earlier && (!is_found || check_share(r, pool, vip, NULL) != 0))
+	if (!has_earlier && (!is_found || check_share(r, pool, vip, nullptr) != 0))
 		is_found |= find_addr_of_cluster(r, &q, vip, &addr);
 	if (!is_found)
 		return pool_rules_refuse_full(pool, q.is_v4, useful_wait_ms(r, q.rests), err);
@@ -286,14 +286,14 @@ static int check_claim(const struct pool_request *r, const struct vip_config *vi
 	char text[IP_ADDR_TEXT_BYTES];
 	const struct ip_prefix prefix = vip_config_prefix(vip);
 	const struct addr_range range = addr_range_of_prefix(&prefix);
-	const struct pool *pool = pool_index_find(r->state->index, &range, NULL);
-	if (pool == NULL)
+	const struct pool *pool = pool_index_find(r->state->index, &range, nullptr);
+	if (pool == nullptr)
 		return 0;
 	if (r->is_of_tenant && (vip->vm.prefix_bits != 0 || !pool_lists_tenant(pool, vip->tenant)))
 		return error_set(err, ERR_DENIED, "vip: %s is reserved for a pool; choose another address",
 		                 ip_addr_format(&vip->vip, text));
 	const struct pool_rest *rest = store_lookup_rest(r->state->store, &vip->vip);
-	if (rest == NULL || rest->until_ms <= r->now_ms)
+	if (rest == nullptr || rest->until_ms <= r->now_ms)
 		return check_share(r, pool, vip, err);
 	if (is_own_rest(rest, vip) || is_rest_of_cluster(r, rest, vip) || (r->terms->takes_over && !r->is_of_tenant))
 		return 0;
@@ -307,14 +307,14 @@ int pool_rules_check_membership(const struct pool_request *r, const struct vip_c
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	const struct vip_config *old = store_lookup_vip(r->state->store, &vip->vip);
-	if (vip->pool[0] == '\0' || (old != NULL && strcmp(old->pool, vip->pool) == 0))
+	if (vip->pool[0] == '\0' || (old != nullptr && strcmp(old->pool, vip->pool) == 0))
 		return 0;
 	const struct pool *pool = store_lookup_pool(r->state->store, vip->pool);
 	const int code = check_admitted(r, pool, vip, err);
 	if (code != 0 || pool_has_addr(pool, &vip->vip))
 		return code;
 	return error_set(err, ERR_CONFLICT, "pool: %s is not in pool \"%s\"%s", ip_addr_format(&vip->vip, text), vip->pool,
-	                 old != NULL ? "; a VIP keeps its address, so delete it to move it there" : "");
+	                 old != nullptr ? "; a VIP keeps its address, so delete it to move it there" : "");
 }
 
 int pool_rules_check_vip(const struct pool_request *r, const struct vip_config *vip, struct error *err)
@@ -322,13 +322,13 @@ int pool_rules_check_vip(const struct pool_request *r, const struct vip_config *
 	char text[IP_ADDR_TEXT_BYTES];
 	const struct vip_config *old = store_lookup_vip(r->state->store, &vip->vip);
 	const struct vip_config *namesake = pool_index_lookup_vip(r->state->index, vip);
-	if (namesake != NULL && namesake != old)
+	if (namesake != nullptr && namesake != old)
 		return error_set(err, ERR_CONFLICT,
 		                 "name: \"%s\" has the address %s; delete that VIP first, or choose another name", vip->name,
 		                 ip_addr_format(&namesake->vip, text));
-	if (vip->vm.is_direct && announced_pool_of(r->state->store, vip) != NULL)
+	if (vip->vm.is_direct && announced_pool_of(r->state->store, vip) != nullptr)
 		return refuse_direct(announced_pool_of(r->state->store, vip), vip, err);
-	if (old != NULL && !r->terms->takes_over && vip_check_successor(old, vip, err) != 0)
+	if (old != nullptr && !r->terms->takes_over && vip_check_successor(old, vip, err) != 0)
 		return ERR_CONFLICT;
-	return old == NULL || vip_config_prefix(vip).bits < vip_config_prefix(old).bits ? check_claim(r, vip, err) : 0;
+	return old == nullptr || vip_config_prefix(vip).bits < vip_config_prefix(old).bits ? check_claim(r, vip, err) : 0;
 }

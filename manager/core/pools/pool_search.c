@@ -10,9 +10,9 @@ void pool_search_init(struct pool_search *q, const struct pool_facts *s, const s
 	q->rests = pool_index_rests(s->index, (struct rest_filter){ RESTS_OF_POOL, pool->name, is_v4, "" }, now_ms);
 	for (uint32_t i = 0; i < s->store->managers.n && i < LIMIT_MANAGERS; i++) {
 		const struct manager_info *m = store_manager(s->store, i);
-		if (ip_endpoint_parse(m->api, &q->managers[q->n_managers], &port, NULL) == 0)
+		if (ip_endpoint_parse(m->api, &q->managers[q->n_managers], &port, nullptr) == 0)
 			q->n_managers++;
-		if (ip_endpoint_parse(m->raft, &q->managers[q->n_managers], &port, NULL) == 0)
+		if (ip_endpoint_parse(m->raft, &q->managers[q->n_managers], &port, nullptr) == 0)
 			q->n_managers++;
 	}
 }
@@ -24,10 +24,10 @@ bool pool_search_is_taken(const struct pool_search *q, const struct ip_addr *add
 	for (uint32_t i = 0; i < q->n_managers; i++)
 		if (ip_addr_equal(&q->managers[i], addr))
 			return true;
-	return store_match_vip(s->store, addr) != NULL || store_lookup_address(s->store, addr) != NULL ||
-	       object_index_lookup(s->hosts, addr) != NULL || object_index_lookup(s->muxes, addr) != NULL ||
-	       object_index_lookup(s->vias, addr) != NULL ||
-	       addr_index_at(s->holders, addr_index_key_of_addr(addr), 0) != NULL;
+	return store_match_vip(s->store, addr) != nullptr || store_lookup_address(s->store, addr) != nullptr ||
+	       object_index_lookup(s->hosts, addr) != nullptr || object_index_lookup(s->muxes, addr) != nullptr ||
+	       object_index_lookup(s->vias, addr) != nullptr ||
+	       addr_index_at(s->holders, addr_index_key_of_addr(addr), 0) != nullptr;
 }
 
 // The number of objects below the address.
@@ -66,12 +66,12 @@ static bool pass(struct pool_search *q)
 	const struct addr_range here = { q->from, q->from };
 	const struct vip_config *vip = store_match_vip(store, &here.first);
 	q->n_steps++;
-	if (vip != NULL && vip->vm.prefix_bits != 0) {
+	if (vip != nullptr && vip->vm.prefix_bits != 0) {
 		const struct ip_prefix prefix = vip_config_prefix(vip);
 		q->from = after(addr_range_of_prefix(&prefix).last);
-	} else if (vip != NULL || store_lookup_rest(store, &here.first) != NULL) {
+	} else if (vip != nullptr || store_lookup_rest(store, &here.first) != nullptr) {
 		q->from = addr_range_at(&here, measure_run(q, &store->vips, &store->rests, &here));
-	} else if (store_lookup_address(store, &here.first) != NULL) {
+	} else if (store_lookup_address(store, &here.first) != nullptr) {
 		q->from = addr_range_at(&here, measure_run(q, &store->dips, &store->stopped, &here));
 	} else {
 		q->from = after(here.first);

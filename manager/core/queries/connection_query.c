@@ -27,17 +27,17 @@ static void add_host(struct host_search *s, const char *name)
 {
 	struct connection_query *q = s->query;
 	struct host_name *hosts = memory_grow(q->hosts, q->n_hosts, &q->capacity, sizeof *hosts);
-	if (hosts == NULL) {
+	if (hosts == nullptr) {
 		s->code = ERR_NO_MEMORY;
 		return;
 	}
 	q->hosts = hosts;
-	(void)text_copy(hosts[q->n_hosts++].text, sizeof hosts->text, name);
+	text_copy(hosts[q->n_hosts++].text, sizeof hosts->text, name);
 }
 
 static void add_host_of_dip(struct host_search *s, const struct dip_info *dip)
 {
-	if (may_look(s) && dip != NULL && end_filter_has_addr(&s->query->request.dip, &dip->dip))
+	if (may_look(s) && dip != nullptr && end_filter_has_addr(&s->query->request.dip, &dip->dip))
 		add_host(s, dip->host);
 }
 
@@ -46,9 +46,9 @@ static void add_hosts_of_vip(struct host_search *s, const struct vip_config *vip
 {
 	const struct store *store = &s->state->store;
 	const struct vip_history *history = store_lookup_history(store, &vip->vip);
-	struct history_walk walk = { 0 };
-	struct addr_list dips = { 0 };
-	for (const struct ip_addr *dip; history != NULL && (dip = vip_history_next_dip(history, &walk)) != NULL;)
+	struct history_walk walk = {};
+	struct addr_list dips = {};
+	for (const struct ip_addr *dip; history != nullptr && (dip = vip_history_next_dip(history, &walk)) != nullptr;)
 		if (may_look(s) && !vip_history_is_gone(history, dip))
 			s->code = addr_list_append(&dips, dip);
 	if (s->code == 0)
@@ -67,7 +67,7 @@ static void add_hosts_of_tenant(struct host_search *s, const char *tenant)
 			add_hosts_of_vip(s, store_vip(store, i));
 		return;
 	}
-	for (uint32_t i = 0; (vip = cluster_state_next_vip_of(s->state, tenant, &i)) != NULL && may_look(s);)
+	for (uint32_t i = 0; (vip = cluster_state_next_vip_of(s->state, tenant, &i)) != nullptr && may_look(s);)
 		add_hosts_of_vip(s, vip);
 }
 
@@ -89,7 +89,7 @@ static void add_hosts_in_prefix(struct host_search *s, const struct ip_prefix *p
 static void add_hosts_of_outside(struct host_search *s, const struct node_info *host)
 {
 	const struct dip_info *dip;
-	for (uint32_t i = 0; (dip = cluster_state_next_involved(s->state, host->name, &i)) != NULL;)
+	for (uint32_t i = 0; (dip = cluster_state_next_involved(s->state, host->name, &i)) != nullptr;)
 		add_host_of_dip(s, dip);
 }
 
@@ -98,11 +98,11 @@ static int add_hosts_of_address(struct host_search *s, const struct sight *sight
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	const struct vip_config *vip = store_match_vip(&s->state->store, addr);
-	const struct node_info *host = sight_is_whole(sight) ? store_find_outside(&s->state->store, addr) : NULL;
+	const struct node_info *host = sight_is_whole(sight) ? store_find_outside(&s->state->store, addr) : nullptr;
 	ip_addr_format(addr, text);
-	if (host != NULL)
+	if (host != nullptr)
 		add_hosts_of_outside(s, host);
-	else if (vip == NULL || !sight_has_vip(sight, &vip->vip))
+	else if (vip == nullptr || !sight_has_vip(sight, &vip->vip))
 		return error_set(err, ERR_NOT_FOUND, "vip: %s is not configured", text);
 	else if (vip_config_has_vm(vip) && vip->n_endpoints == 0)
 		return error_set(err, ERR_INVALID, "vip: %s is a floating IP, whose connections are not tracked", text);
@@ -136,7 +136,7 @@ static int choose_hosts(struct connection_query *q, const struct sight *sight, s
 		if (add_hosts_of_address(&s, sight, &q->request.vip.addrs.prefix.addr, err) != 0)
 			return err->code;
 	} else if (!sight_is_whole(sight)) {
-		for (uint32_t i = 0; sight->grant != NULL && i < sight->grant->n_tenants; i++)
+		for (uint32_t i = 0; sight->grant != nullptr && i < sight->grant->n_tenants; i++)
 			add_hosts_of_tenant(&s, sight->grant->tenants[i].name);
 	} else if (q->request.dip.addrs.is_set) {
 		add_hosts_in_prefix(&s, &q->request.dip.addrs.prefix);
@@ -162,10 +162,10 @@ int connection_query_init(struct connection_query *q, const struct sight *sight,
 {
 	*q = (struct connection_query){ .request = *request };
 	q->request.n_tenants = 0;
-	q->request.tenants = NULL;
+	q->request.tenants = nullptr;
 	q->reply.items = memory_array(request->limit, sizeof *q->reply.items);
 	q->reply.missing = memory_array(CONNECTIONS_MISSING_MAX, sizeof *q->reply.missing);
-	if (q->reply.items == NULL || q->reply.missing == NULL)
+	if (q->reply.items == nullptr || q->reply.missing == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	return choose_hosts(q, sight, err);
 }
@@ -182,7 +182,7 @@ struct connections_request connection_query_for_host(const struct connection_que
 	struct connections_request request = q->request;
 	request.limit -= q->reply.n_items;
 	request.is_restricted = !sight_is_whole(sight);
-	if (request.is_restricted && sight->grant != NULL) {
+	if (request.is_restricted && sight->grant != nullptr) {
 		request.n_tenants = sight->grant->n_tenants;
 		request.tenants = sight->grant->tenants;
 	}
@@ -195,7 +195,7 @@ struct connections_request connection_query_for_host(const struct connection_que
 static bool may_show(const struct sight *sight, const char *host, const struct listed_connection *c)
 {
 	const struct dip_info *dip = store_lookup_member(&sight->state->store, &c->vip.addr, &c->dip.addr);
-	return dip != NULL && dip_info_involves(dip, host) && sight_has_vip(sight, &c->vip.addr);
+	return dip != nullptr && dip_info_involves(dip, host) && sight_has_vip(sight, &c->vip.addr);
 }
 
 static bool may_name(const struct sight *sight, const char *host)
@@ -225,7 +225,7 @@ void connection_query_merge(struct connection_query *q, const struct sight *sigh
 		}
 		struct listed_connection *c = &to->items[to->n_items++];
 		*c = from->items[i];
-		(void)text_copy(c->host, sizeof c->host, shown_host);
+		text_copy(c->host, sizeof c->host, shown_host);
 	}
 }
 
@@ -235,8 +235,8 @@ void connection_query_note_missing(struct connection_query *q, const struct sigh
 	if (q->reply.n_missing == CONNECTIONS_MISSING_MAX || !may_name(sight, host))
 		return;
 	struct missing_host *missing = &q->reply.missing[q->reply.n_missing++];
-	(void)text_copy(missing->name, sizeof missing->name, host);
-	(void)text_copy(missing->reason, sizeof missing->reason, reason);
+	text_copy(missing->name, sizeof missing->name, host);
+	text_copy(missing->reason, sizeof missing->reason, reason);
 }
 
 static int compare_ends(const struct connection_end *a, const struct connection_end *b)

@@ -29,8 +29,8 @@ static void add(struct selection *s, struct object_key key)
 {
 	struct object_key *keys = memory_grow(s->keys, s->n, &s->capacity, sizeof *keys);
 	s->work += QUERY_OBJECT_WORK;
-	s->is_short |= keys == NULL;
-	if (keys == NULL)
+	s->is_short |= keys == nullptr;
+	if (keys == nullptr)
 		return;
 	s->keys = keys;
 	keys[s->n++] = key;
@@ -38,7 +38,7 @@ static void add(struct selection *s, struct object_key key)
 
 static void add_mark(struct selection *s, const struct store_mark *mark)
 {
-	if (mark != NULL)
+	if (mark != nullptr)
 		add(s, mark->key);
 }
 
@@ -62,20 +62,20 @@ static void add_host(struct selection *s, const char *name, bool is_wanted)
 	const struct object_key key = object_key_of_name(OBJECT_HOST_GONE, name);
 	const struct store_mark *gone = store_lookup_mark(s->store, &key);
 	add_mark(s, gone);
-	if (is_wanted || gone != NULL)
+	if (is_wanted || gone != nullptr)
 		add(s, object_key_of_name(OBJECT_HOST, name));
 }
 
 static void add_group(struct selection *s, const struct ip_addr *id)
 {
-	s->work += share_document_bytes(NULL, store_lookup_group(s->store, id)) / BYTES_PER_WORK;
+	s->work += share_document_bytes(nullptr, store_lookup_group(s->store, id)) / BYTES_PER_WORK;
 	add(s, object_key_of_addr(OBJECT_GROUP, id));
 }
 
 // NULL is fine. The members of a network follow one another, so most repetitions end here.
 static void add_network(struct selection *s, const struct network *network)
 {
-	if (network == NULL || network == s->last_network)
+	if (network == nullptr || network == s->last_network)
 		return;
 	s->last_network = network;
 	s->work += network->n_routes * (uint32_t)sizeof *network->routes / BYTES_PER_WORK;
@@ -87,9 +87,9 @@ static void add_dip(struct selection *s, const struct ip_addr *addr)
 {
 	const struct dip_info *dip = store_lookup_address(s->store, addr);
 	const struct dip_policy *policy =
-		(s->with & (WITH_POLICY | WITH_GROUPS)) != 0 ? store_lookup_policy(s->store, addr) : NULL;
+		(s->with & (WITH_POLICY | WITH_GROUPS)) != 0 ? store_lookup_policy(s->store, addr) : nullptr;
 	s->work++;
-	if (dip == NULL || !(sight_is_whole(s->sight) || visibility_has_dip(s->sight, addr)))
+	if (dip == nullptr || !(sight_is_whole(s->sight) || visibility_has_dip(s->sight, addr)))
 		return;
 	add(s, object_key_of_addr(OBJECT_DIP, addr));
 	if ((s->with & WITH_NETWORK) != 0)
@@ -97,9 +97,9 @@ static void add_dip(struct selection *s, const struct ip_addr *addr)
 	add_host(s, dip->host, (s->with & WITH_HOST) != 0);
 	if (dip->move.first_host[0] != '\0')
 		add_host(s, dip->move.first_host, (s->with & WITH_HOST) != 0);
-	if (policy != NULL)
+	if (policy != nullptr)
 		add(s, object_key_of_addr(OBJECT_DIP_POLICY, addr));
-	for (uint32_t i = 0; policy != NULL && (s->with & WITH_GROUPS) != 0 && i < policy->n_groups; i++)
+	for (uint32_t i = 0; policy != nullptr && (s->with & WITH_GROUPS) != 0 && i < policy->n_groups; i++)
 		add_group(s, &policy->groups[i]);
 }
 
@@ -108,14 +108,14 @@ static void add_dips_of(struct selection *s, const struct vip_config *vip)
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	char endpoints[NAME_BYTES];
-	struct addr_list dips = { 0 };
-	(void)text_format(endpoints, sizeof endpoints, "%s ", ip_addr_format(&vip->vip, text));
+	struct addr_list dips = {};
+	text_format(endpoints, sizeof endpoints, "%s ", ip_addr_format(&vip->vip, text));
 	s->is_short |= addr_list_of_dips(vip, &dips) != 0;
 	for (uint32_t i = 0; i < dips.n; i++) {
 		struct object_key drain = object_key_of_addr(OBJECT_DRAIN, &dips.items[i]);
 		add_dip(s, &dips.items[i]);
 		add_mark(s, store_lookup_mark(s->store, &drain));
-		(void)text_copy(drain.name, sizeof drain.name, text);
+		text_copy(drain.name, sizeof drain.name, text);
 		add_mark(s, store_lookup_mark(s->store, &drain));
 		add_mark(s, store_lookup_closed_port(s->store, &dips.items[i]));
 		add_marks(s, OBJECT_UNHEALTHY, &dips.items[i], endpoints);
@@ -125,18 +125,18 @@ static void add_dips_of(struct selection *s, const struct vip_config *vip)
 
 static uint32_t work_of_vip(const struct store *store, const struct ip_addr *vip)
 {
-	return share_document_bytes(store_lookup_vip(store, vip), NULL) / BYTES_PER_WORK;
+	return share_document_bytes(store_lookup_vip(store, vip), nullptr) / BYTES_PER_WORK;
 }
 
 static void add_vip(struct selection *s, const struct ip_addr *addr)
 {
-	const struct vip_history *history = (s->with & WITH_HISTORY) != 0 ? store_lookup_history(s->store, addr) : NULL;
+	const struct vip_history *history = (s->with & WITH_HISTORY) != 0 ? store_lookup_history(s->store, addr) : nullptr;
 	s->work += work_of_vip(s->store, addr);
 	add(s, object_key_of_addr(OBJECT_VIP, addr));
 	add_marks(s, OBJECT_VIP_DIVERT, addr, "");
 	add_marks(s, OBJECT_VIP_BLACKHOLE, addr, "");
 	add_marks(s, OBJECT_BINDING, addr, "");
-	if (history != NULL) {
+	if (history != nullptr) {
 		add(s, object_key_of_addr(OBJECT_HISTORY, addr));
 		s->work += vip_history_count_members(history) / 4;
 	}
@@ -153,7 +153,7 @@ static void add_gone_host(struct selection *s, const struct object_key *key)
 {
 	uint32_t i = 0;
 	add_host(s, key->name, true);
-	for (const struct dip_info *dip; (dip = cluster_state_next_involved(s->sight->state, key->name, &i)) != NULL;) {
+	for (const struct dip_info *dip; (dip = cluster_state_next_involved(s->sight->state, key->name, &i)) != nullptr;) {
 		if (strcmp(dip->move.first_host, key->name) == 0 &&
 		    store_lookup_gone_host(s->store, &dip->dip) == store_lookup_mark(s->store, key) &&
 		    visibility_has_dip(s->sight, &dip->dip)) {
@@ -175,7 +175,7 @@ static void add_dependencies(struct selection *s, const struct network *network)
 	for (uint32_t cursor = 0; dependencies_next(network, &cursor, &d);) {
 		add_dip(s, &d.dip);
 		add_mark(s, store_lookup_closed_port(s->store, &d.dip));
-		if (d.route == NULL)
+		if (d.route == nullptr)
 			add(s, object_key_of_addr(OBJECT_VIP, &d.dip));
 	}
 }
@@ -237,7 +237,7 @@ static void select_page(struct cluster_state *state, struct query_keys *keys, st
 			is_selected = has_wanted_health(state, q, s, &key.addr);
 		if (key.kind == OBJECT_NETWORK && q->by == QUERY_TROUBLE) {
 			const struct network *network = store_lookup_network(s->store, &key.addr);
-			s->work += network != NULL ? network->n_routes : 0;
+			s->work += network != nullptr ? network->n_routes : 0;
 			if (is_selected)
 				add_dependencies(s, network);
 		}
@@ -282,8 +282,8 @@ static int copy_objects(struct selection *s, struct change_list *objects)
 static struct query_totals totals_of(const struct sight *sight)
 {
 	const struct store *store = &sight->state->store;
-	if (!sight_is_whole(sight) && (sight->role != IDENTITY_PLACER || sight->grant != NULL))
-		return (struct query_totals){ 0 };
+	if (!sight_is_whole(sight) && (sight->role != IDENTITY_PLACER || sight->grant != nullptr))
+		return (struct query_totals){};
 	return (struct query_totals){ .is_known = true,
 		                          .n_vips = sight_is_whole(sight) ? store->vips.n : 0,
 		                          .n_attached = store->dips.n,

@@ -8,7 +8,7 @@ int query_matcher_init(struct query_matcher *m, const struct query_filter *filte
 {
 	m->filter = filter;
 	m->selector.n = 0;
-	m->blocks = NULL;
+	m->blocks = nullptr;
 	m->may_be_address = filter->text[strspn(filter->text, "0123456789abcdefABCDEF.:")] == '\0';
 	return filter->labels[0] != '\0' ? selector_parse(filter->labels, &m->selector, err) : 0;
 }
@@ -20,7 +20,7 @@ void query_filter_set_text(char *member, size_t size, const char *text)
 	while (text[n] > ' ' && text[n] <= '~')
 		n++;
 	if (text[n + strspn(text + n, " ")] != '\0' || !text_format(member, size, "%.*s", (int)n, text))
-		(void)text_copy(member, size, "?");
+		text_copy(member, size, "?");
 }
 
 static int fold(char c)
@@ -49,18 +49,18 @@ static bool is_in_addr(const struct query_matcher *m, const struct ip_addr *addr
 static bool is_in_private_address(const struct query_matcher *m, const struct ip_addr *dip)
 {
 	char text[MEMBER_TEXT_BYTES];
-	if (m->blocks == NULL)
+	if (m->blocks == nullptr)
 		return true;
 	const struct network *network = block_index_lookup(m->blocks, dip);
-	return network != NULL && query_text_is_in(m->filter->text, network_format_dip(network, dip, true, text));
+	return network != nullptr && query_text_is_in(m->filter->text, network_format_dip(network, dip, true, text));
 }
 
 static bool is_in_pair(const char *text, const char *first, char between, const char *second)
 {
 	char both[VIP_NAME_BYTES + NAME_BYTES];
-	if (strchr(text, between) == NULL)
+	if (strchr(text, between) == nullptr)
 		return query_text_is_in(text, first) || query_text_is_in(text, second);
-	(void)text_format(both, sizeof both, "%s%c%s", first, between, second);
+	text_format(both, sizeof both, "%s%c%s", first, between, second);
 	return query_text_is_in(text, both);
 }
 
@@ -74,7 +74,7 @@ static bool has_text(const struct query_matcher *m, enum object_kind kind, const
 	const struct network *network = object;
 	if (kind == OBJECT_VIP && vip->is_private && is_in_private_address(m, &vip->vip))
 		return true;
-	if (kind == OBJECT_DIP && m->blocks != NULL && is_in_private_address(m, &dip->dip))
+	if (kind == OBJECT_DIP && m->blocks != nullptr && is_in_private_address(m, &dip->dip))
 		return true;
 	if (kind == OBJECT_VIP)
 		return is_in_pair(text, vip->name, '@', vip->tenant) || is_in_addr(m, &vip->vip);

@@ -68,8 +68,8 @@ static bool add_of_tenant(const struct cluster_state *s, enum object_kind kind, 
 		fits = add_own(list, addr_index_at(index, key, i));
 	uint32_t at = 0;
 	for (const struct vip_config *vip;
-	     fits && kind == OBJECT_DIP && (vip = cluster_state_next_vip_of(s, tenant, &at)) != NULL;) {
-		struct addr_list dips = { 0 };
+	     fits && kind == OBJECT_DIP && (vip = cluster_state_next_vip_of(s, tenant, &at)) != nullptr;) {
+		struct addr_list dips = {};
 		fits = at <= QUERY_OWN_MAX && addr_list_of_dips(vip, &dips) == 0;
 		for (uint32_t i = 0; fits && i < dips.n; i++)
 			fits = add_own(list, &dips.items[i]);
@@ -97,11 +97,11 @@ bool query_keys_list_own(const struct sight *sight, enum object_kind kind, struc
 {
 	const struct store *store = &sight->state->store;
 	const struct grant *g = sight->grant;
-	struct addr_list list = { 0 };
+	struct addr_list list = {};
 	bool fits = sight->role == IDENTITY_TENANT && (vip_versions_cover(kind) || kind == OBJECT_DIP);
-	for (uint32_t i = 0; fits && g != NULL && i < g->n_tenants; i++)
+	for (uint32_t i = 0; fits && g != nullptr && i < g->n_tenants; i++)
 		fits = add_of_tenant(sight->state, kind, g->tenants[i].name, &list);
-	for (uint32_t i = 0; fits && g != NULL && kind == OBJECT_DIP && i < g->n_dips; i++)
+	for (uint32_t i = 0; fits && g != nullptr && kind == OBJECT_DIP && i < g->n_dips; i++)
 		fits = add_in_prefix(&store->dips, &g->dips[i], &list) && add_in_prefix(&store->stopped, &g->dips[i], &list);
 	if (!fits) {
 		addr_list_fini(&list);
@@ -121,13 +121,14 @@ static int list_keys(struct query_keys *k)
 	k->has_list = true;
 	for (uint32_t i = 0; i < q->n_addrs; i++) {
 		const struct ip_addr *addr = &q->addrs[i];
-		const struct network *network = q->kind == OBJECT_NETWORK ? block_index_lookup(&s->index.blocks, addr) : NULL;
-		if (network != NULL && rights_grant_has_network(k->sight->role, k->sight->grant, network->tenant))
+		const struct network *network =
+			q->kind == OBJECT_NETWORK ? block_index_lookup(&s->index.blocks, addr) : nullptr;
+		if (network != nullptr && rights_grant_has_network(k->sight->role, k->sight->grant, network->tenant))
 			addr = &network->id;
-		const struct vip_config *vip = q->kind == OBJECT_VIP ? store_match_vip(&s->store, addr) : NULL;
-		const struct dip_info *dip = q->kind == OBJECT_DIP ? cluster_state_lookup_via(s, addr) : NULL;
-		if (addr_list_append(&k->list, vip != NULL && sight_has_vip(k->sight, &vip->vip) ? &vip->vip : addr) != 0 ||
-		    (dip != NULL && visibility_has_dip(k->sight, &dip->dip) && addr_list_append(&k->list, &dip->dip) != 0))
+		const struct vip_config *vip = q->kind == OBJECT_VIP ? store_match_vip(&s->store, addr) : nullptr;
+		const struct dip_info *dip = q->kind == OBJECT_DIP ? cluster_state_lookup_via(s, addr) : nullptr;
+		if (addr_list_append(&k->list, vip != nullptr && sight_has_vip(k->sight, &vip->vip) ? &vip->vip : addr) != 0 ||
+		    (dip != nullptr && visibility_has_dip(k->sight, &dip->dip) && addr_list_append(&k->list, &dip->dip) != 0))
 			return ERR_NO_MEMORY;
 	}
 	addr_list_make_set(&k->list);
@@ -142,7 +143,8 @@ static int list_named_networks(struct query_keys *k, const struct addr_list *nam
 	if (query_keys_list_own(k->sight, OBJECT_NETWORK, &k->list))
 		return 0;
 	for (uint32_t i = 0; i < names->n; i++)
-		for (uint32_t at = 0; (id = addr_index_at(index, addr_index_key_of_addr(&names->items[i]), at)) != NULL; at++)
+		for (uint32_t at = 0; (id = addr_index_at(index, addr_index_key_of_addr(&names->items[i]), at)) != nullptr;
+		     at++)
 			if (addr_list_append(&k->list, id) != 0)
 				return ERR_NO_MEMORY;
 	return 0;
@@ -153,7 +155,7 @@ static int list_named(struct query_keys *k)
 {
 	const struct pool_index *x = &k->sight->state->index.pools;
 	const struct query *q = k->query;
-	struct addr_list ids = { 0 };
+	struct addr_list ids = {};
 	int code = 0;
 	k->has_list = true;
 	for (uint32_t i = 0; code == 0 && i < q->n_addrs; i++)
@@ -164,7 +166,7 @@ static int list_named(struct query_keys *k)
 	for (uint32_t i = 0; q->kind != OBJECT_NETWORK && i < ids.n; i++) {
 		struct object_walk walk =
 			object_index_at(q->kind == OBJECT_VIP ? &x->named_vips : &x->named_rests, &ids.items[i]);
-		for (const struct ip_addr *addr; code == 0 && (addr = object_walk_next(&walk)) != NULL;)
+		for (const struct ip_addr *addr; code == 0 && (addr = object_walk_next(&walk)) != nullptr;)
 			if (visibility_has_key(k->sight, &(struct object_key){ .kind = q->kind, .addr = *addr }))
 				code = addr_list_append(&k->list, addr);
 	}
@@ -185,7 +187,7 @@ static int list_changed_networks(struct query_keys *k, struct error *err)
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < touched.n; i++) {
 		const struct network *network = block_index_lookup(&s->index.blocks, &touched.items[i].key.addr);
-		if (network != NULL)
+		if (network != nullptr)
 			code = addr_list_append(&k->list, &network->id);
 	}
 	touched_list_fini(&touched);
@@ -210,11 +212,11 @@ static const struct ip_addr *seek_index(const struct query_keys *k, uint64_t key
 // Merges the holders of all DIPs of the query.
 static const struct ip_addr *seek_holders(struct query_keys *k)
 {
-	const struct ip_addr *least = NULL;
+	const struct ip_addr *least = nullptr;
 	for (uint32_t i = 0; i < k->query->n_addrs; i++) {
-		if (k->holders[i] != NULL && ip_addr_compare(k->holders[i], &k->from.addr) < 0)
+		if (k->holders[i] != nullptr && ip_addr_compare(k->holders[i], &k->from.addr) < 0)
 			k->holders[i] = seek_index(k, addr_index_key_of_addr(&k->query->addrs[i]));
-		if (k->holders[i] != NULL && (least == NULL || ip_addr_compare(k->holders[i], least) < 0))
+		if (k->holders[i] != nullptr && (least == nullptr || ip_addr_compare(k->holders[i], least) < 0))
 			least = k->holders[i];
 	}
 	return least;
@@ -242,7 +244,7 @@ static void choose_index(struct query_keys *k)
 	case QUERY_OWNER: k->index = &s->index.owned; break;
 	case QUERY_POOL: k->index = q->kind == OBJECT_VIP ? &s->index.pooled : &s->index.rested; break;
 	case QUERY_GROUP: k->index = &s->index.members; break;
-	case QUERY_NETWORK: k->index = q->kind == OBJECT_VIP ? &s->index.network_vips : NULL; break;
+	case QUERY_NETWORK: k->index = q->kind == OBJECT_VIP ? &s->index.network_vips : nullptr; break;
 	case QUERY_TROUBLE:
 		k->index = q->kind == OBJECT_VIP ? &s->doubted : &s->index.dependent_networks;
 		k->index_key = DIRTY_VIPS_KEY; // both have only the key 0
@@ -286,8 +288,8 @@ int query_keys_init(struct query_keys *k, const struct sight *sight, const struc
 	k->matcher.blocks = &sight->state->index.blocks;
 	if (!has_addr_key(q->kind)) {
 		const struct node_info *host =
-			q->by == QUERY_OUTSIDE ? object_index_lookup(&sight->state->index.hosts, q->addrs) : NULL;
-		const char *first = host != NULL ? host->name : q->by != QUERY_ALL ? q->name : "";
+			q->by == QUERY_OUTSIDE ? object_index_lookup(&sight->state->index.hosts, q->addrs) : nullptr;
+		const char *first = host != nullptr ? host->name : q->by != QUERY_ALL ? q->name : "";
 		k->from = object_key_of_name(q->kind, strcmp(first, q->from.name) > 0 ? first : q->from.name);
 		return 0;
 	}
@@ -335,7 +337,7 @@ static bool seek_member(const struct store *store, const struct network *network
                         struct object_key *ret_key)
 {
 	bool is_found = false;
-	for (uint32_t i = 0; network != NULL && i < network->n_blocks; i++) {
+	for (uint32_t i = 0; network != nullptr && i < network->n_blocks; i++) {
 		const struct object_key first = object_key_of_addr(OBJECT_DIP, &network->blocks[i].addr);
 		struct object_key key;
 		if (!seek_store(store, object_key_compare(from, &first) > 0 ? from : &first, &key) ||
@@ -356,17 +358,17 @@ static bool seek(struct query_keys *k, struct object_key *ret_key)
 		bool is_found;
 		const uint32_t i =
 			sorted_find(&k->from.addr, k->list.items, k->list.n, sizeof *addr, ip_addr_compare_items, &is_found);
-		addr = i < k->list.n ? &k->list.items[i] : NULL;
-	} else if (k->index != NULL) {
+		addr = i < k->list.n ? &k->list.items[i] : nullptr;
+	} else if (k->index != nullptr) {
 		addr = k->query->by == QUERY_DIP ? seek_holders(k) : seek_index(k, k->index_key);
 	} else if (k->query->by == QUERY_NETWORK) {
 		return seek_member(store, store_lookup_network(store, k->query->addrs), &k->from, ret_key);
 	} else {
 		return seek_store(store, &k->from, ret_key);
 	}
-	if (addr != NULL)
+	if (addr != nullptr)
 		*ret_key = object_key_of_addr(k->from.kind, addr);
-	return addr != NULL;
+	return addr != nullptr;
 }
 
 // ---- selectors ----
@@ -394,7 +396,7 @@ static bool is_meant_by_policy(const struct query_keys *k, const struct ip_addr 
 {
 	const struct object_key key = object_key_of_addr(OBJECT_DIP_POLICY, dip);
 	const struct dip_policy *p = store_lookup_policy(&k->sight->state->store, dip);
-	if (p == NULL || !visibility_has_key(k->sight, &key))
+	if (p == nullptr || !visibility_has_key(k->sight, &key))
 		return false;
 	if (k->query->by == QUERY_TENANT)
 		return strcmp(p->tenant, k->query->name) == 0;
@@ -407,7 +409,7 @@ static bool is_meant_by_policy(const struct query_keys *k, const struct ip_addr 
 static bool is_holder(const struct query_keys *k, const struct vip_config *vip)
 {
 	for (uint32_t i = 0; i < k->query->n_addrs; i++)
-		if (k->holders[i] != NULL && ip_addr_equal(k->holders[i], &vip->vip) &&
+		if (k->holders[i] != nullptr && ip_addr_equal(k->holders[i], &vip->vip) &&
 		    vip_config_has_dip(vip, &k->query->addrs[i]))
 			return true;
 	return false;
@@ -486,7 +488,7 @@ bool query_keys_next(struct query_keys *k, struct object_key *ret_key, bool *ret
 	if (k->is_over || !seek(k, ret_key))
 		return false;
 	const void *object = store_lookup(&k->sight->state->store, ret_key);
-	const bool is_match = object != NULL && is_meant(k, ret_key, object);
+	const bool is_match = object != nullptr && is_meant(k, ret_key, object);
 	*ret_is_selected =
 		is_match && query_matcher_passes(&k->matcher, ret_key->kind, object) && visibility_has_key(k->sight, ret_key);
 	k->from = *ret_key;

@@ -8,7 +8,8 @@ static int grade_some(struct cluster_state *state)
 {
 	int code = 0;
 	const struct ip_addr *addr;
-	for (uint32_t work = 0; code == 0 && work < QUERY_PAGE_WORK && (addr = dirty_vips_next_ungraded(state)) != NULL;) {
+	for (uint32_t work = 0;
+	     code == 0 && work < QUERY_PAGE_WORK && (addr = dirty_vips_next_ungraded(state)) != nullptr;) {
 		const struct vip_config *vip = store_lookup_vip(&state->store, addr);
 		work += QUERY_OBJECT_WORK;
 		for (uint32_t i = 0; i < vip->n_endpoints; i++)
@@ -36,10 +37,10 @@ static bool has_key(const struct tenant_keys *keys, uint64_t key)
 // Returns the number of their VIPs.
 static uint32_t find_tenants(const struct sight *sight, struct tenant_keys *keys)
 {
-	const struct grant *g = sight->role == IDENTITY_TENANT ? sight->grant : NULL;
+	const struct grant *g = sight->role == IDENTITY_TENANT ? sight->grant : nullptr;
 	uint32_t n_vips = 0;
 	keys->has_all = sight_is_whole(sight) || grant_has_tenant(g, GRANT_ALL_TENANTS);
-	for (uint32_t i = 0; g != NULL && i < g->n_tenants; i++) {
+	for (uint32_t i = 0; g != nullptr && i < g->n_tenants; i++) {
 		const uint64_t key = addr_index_key_of_name(g->tenants[i].name);
 		if (has_key(keys, key))
 			continue;
@@ -51,8 +52,8 @@ static uint32_t find_tenants(const struct sight *sight, struct tenant_keys *keys
 
 static void count_grades(const struct sight *sight, struct vip_grade_counts *c)
 {
-	struct tenant_keys keys = { 0 };
-	uint32_t n_faulty[GRADE_WHOLE] = { 0 };
+	struct tenant_keys keys = {};
+	uint32_t n_faulty[GRADE_WHOLE] = {};
 	c->n_vips = find_tenants(sight, &keys);
 	for (uint32_t i = 0; i < sight->state->graded.n; i++) {
 		const struct graded_vip *v = paged_array_at(&sight->state->graded, i);
@@ -85,9 +86,9 @@ static void count_fault(const struct cluster_state *state, const struct traffic_
 
 static int count_failing(const struct sight *sight, const struct traffic_judge *judge, struct traffic_findings *reply)
 {
-	struct findings_request request = { 0 };
+	struct findings_request request = {};
 	struct traffic_findings page = { .has_more = true };
-	struct ip_addr last_vip = { 0 };
+	struct ip_addr last_vip = {};
 	while (page.has_more) {
 		if (traffic_evaluator_list(judge, sight, &request, &page) != 0)
 			return ERR_NO_MEMORY;
@@ -105,11 +106,11 @@ int vip_grade_counts_collect(struct cluster_state *state, const struct sight *si
                              struct traffic_findings *reply)
 {
 	const int code = grade_some(state);
-	if (code != 0 || dirty_vips_next_ungraded(state) != NULL)
+	if (code != 0 || dirty_vips_next_ungraded(state) != nullptr)
 		return code;
 	reply->items = memory_array(VIP_COUNTS_EXAMPLES, sizeof *reply->items);
 	reply->census.worst = memory_array(VIP_COUNTS_WORST_MAX, sizeof *reply->census.worst);
-	if (reply->items == NULL || reply->census.worst == NULL)
+	if (reply->items == nullptr || reply->census.worst == nullptr)
 		return ERR_NO_MEMORY;
 	reply->census.is_known = true;
 	count_grades(sight, &reply->census);

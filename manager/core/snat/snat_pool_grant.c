@@ -84,7 +84,7 @@ static bool find_free_run(const struct snat_spans *set, uint32_t from, uint32_t 
 
 static struct snat_span longest_of(const struct snat_spans *set)
 {
-	struct snat_span longest = { 0 };
+	struct snat_span longest = {};
 	for (uint32_t i = 0; i < set->n; i++)
 		if (snat_span_length(set->items[i]) > snat_span_length(longest))
 			longest = set->items[i];

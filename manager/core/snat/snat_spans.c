@@ -16,7 +16,7 @@ int snat_splice(struct snat_array array, uint32_t i, uint32_t n_old, const void 
 	if (most > *array.capacity || most < *array.capacity / 4) {
 		const uint32_t capacity = most + most / 8 + 1;
 		char *resized = memory_resize(items, capacity, size);
-		if (resized != NULL) {
+		if (resized != nullptr) {
 			items = resized;
 			memcpy(array.items, &items, sizeof items);
 			*array.capacity = capacity;
@@ -35,12 +35,12 @@ int snat_splice(struct snat_array array, uint32_t i, uint32_t n_old, const void 
 void snat_spans_fini(struct snat_spans *set)
 {
 	memory_free(set->items);
-	*set = (struct snat_spans){ 0 };
+	*set = (struct snat_spans){};
 }
 
 int snat_spans_copy(const struct snat_spans *set, struct snat_spans *ret_copy)
 {
-	*ret_copy = (struct snat_spans){ 0 };
+	*ret_copy = (struct snat_spans){};
 	return SNAT_SPLICE(ret_copy, 0, 0, set->items, set->n);
 }
 

@@ -13,7 +13,7 @@ struct snat_view {
 int snat_view_create(const struct snat_state *s, struct snat_view **ret_view)
 {
 	struct snat_view *view = memory_array(1, sizeof *view);
-	if (view == NULL || paged_array_copy(&s->pools, &view->pools) != 0) {
+	if (view == nullptr || paged_array_copy(&s->pools, &view->pools) != 0) {
 		memory_free(view);
 		return ERR_NO_MEMORY;
 	}
@@ -27,7 +27,7 @@ int snat_view_create(const struct snat_state *s, struct snat_view **ret_view)
 
 void snat_view_destroy(struct snat_view *view)
 {
-	if (view == NULL)
+	if (view == nullptr)
 		return;
 	for (uint32_t i = 0; i < view->pools.n; i++)
 		snat_pool_unref(paged_array_at(&view->pools, i));

@@ -1,5 +1,6 @@
 #include "manager/core/state/address_rules.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/model/objects/machine.h"
@@ -22,19 +23,19 @@ static const void *find_inside(const struct paged_array *objects, const struct i
 {
 	const struct ip_addr *addr =
 		owned_array_at(objects, owned_array_seek(objects, &prefix->addr, ip_addr_compare_pointed) + n_skipped);
-	return addr != NULL && ip_prefix_contains(prefix, addr) ? addr : NULL;
+	return addr != nullptr && ip_prefix_contains(prefix, addr) ? addr : nullptr;
 }
 
 // The first DIP in the order of store_address whose address or `via` is inside.
 static const struct dip_info *find_dip_inside(const struct cluster_state *s, const struct ip_prefix *prefix)
 {
 	const struct dip_info *first = find_inside(&s->store.dips, prefix, 0);
-	if (first == NULL)
+	if (first == nullptr)
 		first = find_inside(&s->store.stopped, prefix, 0);
 	struct object_walk walk = object_index_within(&s->index.vias, prefix);
-	for (const struct dip_info *dip; (dip = object_walk_next(&walk)) != NULL;) {
+	for (const struct dip_info *dip; (dip = object_walk_next(&walk)) != nullptr;) {
 		const bool is_earlier =
-			first == NULL ||
+			first == nullptr ||
 			(dip->is_stopped != first->is_stopped ? first->is_stopped : ip_addr_compare(&dip->dip, &first->dip) < 0);
 		if (is_earlier && ip_prefix_contains(prefix, &dip->via))
 			first = dip;
@@ -45,13 +46,13 @@ static const struct dip_info *find_dip_inside(const struct cluster_state *s, con
 // Of the first node by name that has an address inside.
 static const struct ip_addr *find_node_inside(const struct object_index *nodes, const struct ip_prefix *prefix)
 {
-	const struct ip_addr *found = NULL;
-	const char *name = NULL;
+	const struct ip_addr *found = nullptr;
+	const char *name = nullptr;
 	struct object_walk walk = object_index_within(nodes, prefix);
-	for (const struct node_info *node; (node = object_walk_next(&walk)) != NULL;) {
+	for (const struct node_info *node; (node = object_walk_next(&walk)) != nullptr;) {
 		const struct ip_addr *addrs[] = { &node->addr, &node->addr6, &node->outside.addrs[1] };
-		for (size_t k = 0; k < sizeof addrs / sizeof *addrs; k++) {
-			if (ip_prefix_contains(prefix, addrs[k]) && (name == NULL || strcmp(node->name, name) < 0)) {
+		for (size_t k = 0; k < countof(addrs); k++) {
+			if (ip_prefix_contains(prefix, addrs[k]) && (name == nullptr || strcmp(node->name, name) < 0)) {
 				found = addrs[k];
 				name = node->name;
 			}
@@ -65,24 +66,24 @@ int address_rules_check_prefix(const struct cluster_state *s, const struct vip_c
 	const struct store *store = &s->store;
 	const struct ip_prefix prefix = vip_config_prefix(vip);
 	const struct vip_config *old = store_lookup_vip(store, &vip->vip);
-	if (vip->vm.prefix_bits == 0 || (old != NULL && vip_config_prefix(old).bits <= prefix.bits))
+	if (vip->vm.prefix_bits == 0 || (old != nullptr && vip_config_prefix(old).bits <= prefix.bits))
 		return 0;
-	const struct vip_config *other = find_inside(&store->vips, &prefix, old != NULL);
-	if (other != NULL)
+	const struct vip_config *other = find_inside(&store->vips, &prefix, old != nullptr);
+	if (other != nullptr)
 		return refuse_inside(s, &prefix, "a VIP", &other->vip, err);
 	const struct dip_info *dip = find_dip_inside(s, &prefix);
-	if (dip != NULL && ip_prefix_contains(&prefix, &dip->dip))
+	if (dip != nullptr && ip_prefix_contains(&prefix, &dip->dip))
 		return refuse_inside(s, &prefix, "a DIP", &dip->dip, err);
-	if (dip != NULL)
+	if (dip != nullptr)
 		return refuse_inside(s, &prefix, "the via of a DIP", &dip->via, err);
 	struct object_walk walk = object_index_within(&s->index.vias, &prefix);
-	for (const struct dip_info *member; (member = object_walk_next(&walk)) != NULL;)
+	for (const struct dip_info *member; (member = object_walk_next(&walk)) != nullptr;)
 		if (!dip_info_has_via(member) && ip_addr_is_same_family(&member->dip, &prefix.addr))
 			return refuse_inside(s, &prefix, "a locator", &member->locator, err);
 	const struct ip_addr *node = find_node_inside(&s->index.muxes, &prefix);
-	if (node == NULL)
+	if (node == nullptr)
 		node = find_node_inside(&s->index.hosts, &prefix);
-	return node != NULL ? refuse_inside(s, &prefix, "the address of a mux or host", node, err) : 0;
+	return node != nullptr ? refuse_inside(s, &prefix, "the address of a mux or host", node, err) : 0;
 }
 
 // By translation or by DHCP.
@@ -96,11 +97,11 @@ const struct vip_config *address_rules_find_rival(const struct cluster_state *s,
 {
 	uint32_t i = 0;
 	if (!replaces_dip(vip, dip))
-		return NULL;
-	for (const struct vip_config *other; (other = cluster_state_next_holder(s, dip, &i)) != NULL;)
+		return nullptr;
+	for (const struct vip_config *other; (other = cluster_state_next_holder(s, dip, &i)) != nullptr;)
 		if (other != vip && replaces_dip(other, dip) && !store_is_disowned(&s->store, &other->vip, dip))
 			return other;
-	return NULL;
+	return nullptr;
 }
 
 int address_rules_check_translated(const struct cluster_state *s, const struct ip_addr *vip, struct error *err)
@@ -108,8 +109,8 @@ int address_rules_check_translated(const struct cluster_state *s, const struct i
 	char dip[IP_ADDR_TEXT_BYTES];
 	char text[IP_ADDR_TEXT_BYTES];
 	const struct vip_config *config = store_lookup_vip(&s->store, vip);
-	const struct vip_config *other = config != NULL ? address_rules_find_rival(s, config, &config->vm.dip) : NULL;
-	if (other == NULL || store_is_disowned(&s->store, vip, &config->vm.dip))
+	const struct vip_config *other = config != nullptr ? address_rules_find_rival(s, config, &config->vm.dip) : nullptr;
+	if (other == nullptr || store_is_disowned(&s->store, vip, &config->vm.dip))
 		return 0;
 	const bool is_hidden = s->hides_names && strcmp(other->tenant, config->tenant) != 0;
 	const char *rival = is_hidden ? "another VIP" : ip_addr_format(&other->vip, text);
@@ -140,7 +141,7 @@ int address_rules_check_outside(struct outside *o, struct error *err)
 uint16_t address_rules_free_slot(const struct cluster_state *s, const struct dip_info *dip)
 {
 	const struct node_info *host = store_lookup_host(&s->store, dip->host);
-	if (host == NULL || outside_addr_for(&host->outside, &dip->dip) == NULL || node_info_shares(host, &dip->dip))
+	if (host == nullptr || outside_addr_for(&host->outside, &dip->dip) == nullptr || node_info_shares(host, &dip->dip))
 		return 0;
 	if (dip_info_is_shared(dip)) // tenants create these, and could use up the host's slots
 		return 0;
@@ -149,7 +150,7 @@ uint16_t address_rules_free_slot(const struct cluster_state *s, const struct dip
 	uint64_t used_until[OUTSIDE_SLOTS_MAX + 1] = { taken };
 	uint16_t own = 0;
 	uint32_t i = 0;
-	for (const struct dip_info *other; (other = cluster_state_next_involved(s, dip->host, &i)) != NULL;) {
+	for (const struct dip_info *other; (other = cluster_state_next_involved(s, dip->host, &i)) != nullptr;) {
 		const bool is_here = strcmp(other->host, dip->host) == 0;
 		const uint16_t slot = is_here ? other->outside_slot : dip_info_slot_left_on(other, dip->host);
 		const uint64_t until = is_here ? taken : other->move.number;

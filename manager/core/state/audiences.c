@@ -1,5 +1,6 @@
 #include "manager/core/state/audiences.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/memory.h"
@@ -16,18 +17,18 @@ static void keep_code(struct audiences *a, int code)
 // The hosts that have a part in an attached DIP, from *i = 0; NULL after the last.
 static const char *next_host(const struct dip_info *dip, uint32_t *i)
 {
-	if (dip == NULL)
-		return NULL;
+	if (dip == nullptr)
+		return nullptr;
 	const char *const hosts[] = { dip->host, dip->move.other_host, dip->move.first_host };
-	while (*i < sizeof hosts / sizeof *hosts)
+	while (*i < countof(hosts))
 		if (hosts[(*i)++][0] != '\0')
 			return hosts[*i - 1];
-	return NULL;
+	return nullptr;
 }
 
 bool audiences_has_via(const struct topic *vip, const struct ip_addr *dip)
 {
-	return vip != NULL && addr_list_has(&vip->vias, dip);
+	return vip != nullptr && addr_list_has(&vip->vias, dip);
 }
 
 static void publish(struct audiences *a, struct topic *t, struct object_key key)
@@ -62,16 +63,16 @@ static void refresh_host(struct cluster_state *s, struct topic *host)
 	const char *name = host->id.name;
 	const struct node_info *node = store_lookup_host(&s->store, name);
 	uint32_t i = 0;
-	if (node != NULL)
+	if (node != nullptr)
 		follow(a, host, host, topic_id_of_name(TOPIC_NODE, name));
-	for (const struct dip_info *dip; (dip = cluster_state_next_involved(s, name, &i)) != NULL;) {
+	for (const struct dip_info *dip; (dip = cluster_state_next_involved(s, name, &i)) != nullptr;) {
 		const struct dip_policy *policy = store_lookup_policy(&s->store, &dip->dip);
 		uint32_t k = 0;
-		if (policy != NULL && policy->tenant[0] != '\0')
+		if (policy != nullptr && policy->tenant[0] != '\0')
 			follow(a, host, host, topic_id_of_name(TOPIC_TENANT, policy->tenant));
-		if (node != NULL && outside_addr_for(&node->outside, &dip->dip) != NULL)
+		if (node != nullptr && outside_addr_for(&node->outside, &dip->dip) != nullptr)
 			topics_follow(&a->topics, host, audiences_addresses(a, &dip->dip), &host->causes);
-		for (const char *peer; (peer = next_host(dip, &k)) != NULL;)
+		for (const char *peer; (peer = next_host(dip, &k)) != nullptr;)
 			if (strcmp(peer, name) != 0)
 				follow(a, host, host, topic_id_of_name(TOPIC_NODE, peer));
 	}
@@ -89,7 +90,7 @@ struct vip_refresh {
 static bool is_server(const struct vip_refresh *r, const struct ip_addr *dip)
 {
 	for (uint32_t i = 0; i < r->vip->n_endpoints; i++)
-		if (endpoint_lookup_dip(&r->vip->endpoints[i], dip) != NULL)
+		if (endpoint_lookup_dip(&r->vip->endpoints[i], dip) != nullptr)
 			return true;
 	return ip_addr_equal(&r->vip->vm.dip, dip) || addr_list_has(&r->in_history, dip);
 }
@@ -109,12 +110,12 @@ static void add_member(const struct vip_refresh *r, const struct ip_addr *addr, 
 	struct topic *t = r->topic;
 	const struct dip_info *dip = store_lookup_dip(&r->state->store, addr);
 	uint32_t i = 0;
-	if (dip == NULL)
+	if (dip == nullptr)
 		return;
 	if (needs_tunnel_dst(r, dip) && is_server(r, addr))
 		keep_code(a, addr_list_append(&t->vias, addr));
 	const bool is_owned = !store_is_disowned(&r->state->store, &r->vip->vip, addr);
-	for (const char *name; (name = next_host(dip, &i)) != NULL;) {
+	for (const char *name; (name = next_host(dip, &i)) != nullptr;) {
 		struct topic *host = topics_ref(&a->topics, topic_id_of_name(TOPIC_HOST, name));
 		if (is_owned)
 			topics_follow(&a->topics, host, t, &t->causes);
@@ -133,7 +134,7 @@ static void add_members(struct cluster_state *s, struct topic *t, const struct v
 	const struct vip_history *history = store_lookup_history(&s->store, &vip->vip);
 	struct vip_refresh r = { .state = s, .topic = t, .vip = vip, .has_access_lists = vip_config_has_access_lists(vip) };
 	keep_code(&s->audiences, addr_list_of_dips(vip, &r.held));
-	if (history != NULL)
+	if (history != nullptr)
 		keep_code(&s->audiences, vip_history_list_dips(history, &r.in_history.items, &r.in_history.n));
 	for (uint32_t i = 0; i < r.held.n; i++)
 		add_member(&r, &r.held.items[i], true);
@@ -160,14 +161,14 @@ static void refresh_vip(struct cluster_state *s, struct topic *t)
 {
 	struct audiences *a = &s->audiences;
 	const struct vip_config *vip = store_lookup_vip(&s->store, &t->id.vip);
-	const struct addr_list none = { 0 };
+	const struct addr_list none = {};
 	struct addr_list old_vias = t->vias;
 	t->vias = none;
-	if (vip != NULL)
+	if (vip != nullptr)
 		add_members(s, t, vip);
 	publish_difference(a, t, &old_vias, &t->vias);
 	const bool is_peer =
-		vip != NULL && vip_config_is_fastpath_vm(vip) && !store_is_disowned(&s->store, &vip->vip, &vip->vm.dip);
+		vip != nullptr && vip_config_is_fastpath_vm(vip) && !store_is_disowned(&s->store, &vip->vip, &vip->vm.dip);
 	struct topic *peers = a->single[TOPIC_FASTPATH_VMS];
 	publish_difference(a, peers, t->is_fastpath_peer ? &old_vias : &none, is_peer ? &t->vias : &none);
 	if (is_peer != t->is_fastpath_peer) {
@@ -182,11 +183,11 @@ static void refresh_vip(struct cluster_state *s, struct topic *t)
 static struct topic *make_stale(struct audiences *a, struct topic_id id)
 {
 	struct topic *t = topics_lookup(&a->topics, id);
-	if (t != NULL && t->is_stale)
+	if (t != nullptr && t->is_stale)
 		return t;
 	t = topics_ref(&a->topics, id);
-	if (t == NULL)
-		return NULL;
+	if (t == nullptr)
+		return nullptr;
 	t->is_stale = true;
 	t->next_stale = a->stale;
 	a->stale = t;
@@ -197,11 +198,11 @@ static struct topic *make_stale(struct audiences *a, struct topic_id id)
 static void refresh_stale(struct cluster_state *s)
 {
 	struct audiences *a = &s->audiences;
-	for (struct topic *t; (t = a->stale) != NULL;) {
+	for (struct topic *t; (t = a->stale) != nullptr;) {
 		struct interest_list old = t->causes;
 		a->stale = t->next_stale;
 		t->is_stale = false;
-		t->causes = (struct interest_list){ 0 };
+		t->causes = (struct interest_list){};
 		if (t->id.kind == TOPIC_HOST)
 			refresh_host(s, t);
 		else
@@ -224,12 +225,12 @@ static struct uncovered index_host(struct cluster_state *s, const char *name)
 	const struct node_info *host = store_lookup_host(&s->store, name);
 	void *item = name_table_lookup(&a->uncovered_hosts, name);
 	const struct uncovered u = {
-		.was = item != NULL,
-		.is = host != NULL && !settings_cover_host(&s->store.settings, host),
+		.was = item != nullptr,
+		.is = host != nullptr && !settings_cover_host(&s->store.settings, host),
 	};
 	if (u.was && !u.is)
 		name_table_remove(&a->uncovered_hosts, item);
-	else if (u.is && name_table_insert(&a->uncovered_hosts, name, NAME_BYTES) == NULL)
+	else if (u.is && name_table_insert(&a->uncovered_hosts, name, NAME_BYTES) == nullptr)
 		keep_code(a, ERR_NO_MEMORY);
 	return u;
 }
@@ -237,7 +238,7 @@ static struct uncovered index_host(struct cluster_state *s, const char *name)
 static struct uncovered index_via(struct cluster_state *s, struct ip_addr addr)
 {
 	const struct dip_info *dip = store_lookup_dip(&s->store, &addr);
-	const bool has_via = dip != NULL && dip_info_has_via(dip);
+	const bool has_via = dip != nullptr && dip_info_has_via(dip);
 	const bool is = has_via && !settings_cover_via(&s->store.settings, dip);
 	(void)set_member(&s->audiences, SET_VIAS, &addr, has_via);
 	return (struct uncovered){ .was = set_member(&s->audiences, SET_UNCOVERED_VIAS, &addr, is), .is = is };
@@ -276,17 +277,17 @@ const struct dip_info *audiences_next_address(const struct store *store, const s
 	const uint32_t n = store_n_addresses(store);
 	while (*i < n) {
 		const struct dip_info *dip = store_address(store, (*i)++);
-		struct dip_run run = { &dip->dip, ip_addr_is_v4(&dip->dip) == is_ip6 ? &families[!is_ip6] : NULL };
-		if (run.prefix == NULL)
+		struct dip_run run = { &dip->dip, ip_addr_is_v4(&dip->dip) == is_ip6 ? &families[!is_ip6] : nullptr };
+		if (run.prefix == nullptr)
 			run.prefix = audiences_find_cover(settings, &dip->dip);
-		if (run.prefix == NULL)
+		if (run.prefix == nullptr)
 			return dip;
 		if (dip->is_stopped)
 			*i = store->dips.n + paged_array_find(&store->stopped, &run, compare_end, &ignored);
 		else
 			*i = paged_array_find(&store->dips, &run, compare_end, &ignored);
 	}
-	return NULL;
+	return nullptr;
 }
 
 uint32_t audiences_count_address_followers(const struct cluster_state *s)
@@ -294,7 +295,7 @@ uint32_t audiences_count_address_followers(const struct cluster_state *s)
 	uint32_t most = 0;
 	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
 		const struct dip_info *dip = audiences_next_address(&s->store, &s->store.settings, is_ip6, &(uint32_t){ 0 });
-		const uint32_t n = dip != NULL ? audiences_addresses(&s->audiences, &dip->dip)->followers.n : 0;
+		const uint32_t n = dip != nullptr ? audiences_addresses(&s->audiences, &dip->dip)->followers.n : 0;
 		most = n > most ? n : most;
 	}
 	return most;
@@ -310,7 +311,7 @@ static bool are_same_prefixes(const struct ip_prefix *a, uint32_t n_a, const str
 
 static void reset(struct audiences *a, enum topic_kind kind)
 {
-	topics_append(&a->topics, a->single[kind], ENTRY_RESET, NULL);
+	topics_append(&a->topics, a->single[kind], ENTRY_RESET, nullptr);
 }
 
 // Other prefixes may add or take away most objects of a topic. A snapshot is then no larger than a delta.
@@ -338,13 +339,13 @@ static void follow_settings(struct cluster_state *s)
 	if (is_other)
 		reset(a, TOPIC_UNCOVERED);
 	for (int is_ip6 = 0; are_dips_other && is_ip6 < 2; is_ip6++)
-		if (audiences_next_address(&s->store, old, is_ip6, &(uint32_t){ 0 }) != NULL ||
-		    audiences_next_address(&s->store, new, is_ip6, &(uint32_t){ 0 }) != NULL)
+		if (audiences_next_address(&s->store, old, is_ip6, &(uint32_t){ 0 }) != nullptr ||
+		    audiences_next_address(&s->store, new, is_ip6, &(uint32_t){ 0 }) != nullptr)
 			reset(a, is_ip6 ? TOPIC_ADDRESSES6 : TOPIC_ADDRESSES4);
 	if (audiences_have_fastpath(old) != audiences_have_fastpath(new))
 		reset(a, TOPIC_FASTPATH_VMS);
 	if (is_raised) // agents learn the schema with an update
-		topics_append(&a->topics, a->single[TOPIC_CLUSTER], ENTRY_VERSION, NULL);
+		topics_append(&a->topics, a->single[TOPIC_CLUSTER], ENTRY_VERSION, nullptr);
 }
 
 // ---- commands ----
@@ -353,20 +354,20 @@ static void follow_settings(struct cluster_state *s)
 static void add_note(struct audiences *a, struct topic_id id, struct object_key key)
 {
 	struct audiences_note *notes = memory_grow(a->notes, a->n_notes, &a->capacity, sizeof *notes);
-	if (notes == NULL) {
+	if (notes == nullptr) {
 		keep_code(a, ERR_NO_MEMORY);
 		return;
 	}
 	a->notes = notes;
 	struct topic *t = topics_ref(&a->topics, id);
-	if (t != NULL)
+	if (t != nullptr)
 		notes[a->n_notes++] = (struct audiences_note){ .topic = t, .key = key };
 }
 
 static void note_hosts(struct audiences *a, const struct dip_info *dip, struct object_key key)
 {
 	uint32_t i = 0;
-	for (const char *host; (host = next_host(dip, &i)) != NULL;)
+	for (const char *host; (host = next_host(dip, &i)) != nullptr;)
 		add_note(a, topic_id_of_name(TOPIC_HOST, host), key);
 }
 
@@ -374,7 +375,8 @@ static void note_hosts(struct audiences *a, const struct dip_info *dip, struct o
 static void note_sharing(struct cluster_state *s, const struct dip_info *dip)
 {
 	uint32_t i = 0;
-	for (const struct dip_info *shared; (shared = sharing_next_address(&s->store, &s->index, &dip->dip, &i)) != NULL;)
+	for (const struct dip_info *shared;
+	     (shared = sharing_next_address(&s->store, &s->index, &dip->dip, &i)) != nullptr;)
 		note_hosts(&s->audiences, dip, object_key_of(OBJECT_DIP, shared));
 	for (i = 0; i < dip->sharing.n_sharers; i++)
 		note_hosts(&s->audiences, store_lookup_dip(&s->store, &dip->sharing.sharers[i]),
@@ -386,24 +388,25 @@ static void note_sharing(struct cluster_state *s, const struct dip_info *dip)
 static void note_topics(struct cluster_state *s, const struct object_key *key)
 {
 	struct audiences *a = &s->audiences;
-	const struct security_group *group = key->kind == OBJECT_GROUP ? store_lookup_group(&s->store, &key->addr) : NULL;
-	if (group != NULL)
+	const struct security_group *group =
+		key->kind == OBJECT_GROUP ? store_lookup_group(&s->store, &key->addr) : nullptr;
+	if (group != nullptr)
 		add_note(a, topic_id_of_name(TOPIC_TENANT, group->tenant), *key);
-	const struct network *network = key->kind == OBJECT_NETWORK ? store_lookup_network(&s->store, &key->addr) : NULL;
-	if (network != NULL)
+	const struct network *network = key->kind == OBJECT_NETWORK ? store_lookup_network(&s->store, &key->addr) : nullptr;
+	if (network != nullptr)
 		add_note(a, topic_id_of_name(TOPIC_TENANT, network->tenant), *key);
 	if (key->kind != OBJECT_DIP && key->kind != OBJECT_DIP_POLICY)
 		return;
 	const struct dip_info *dip = store_lookup_dip(&s->store, &key->addr);
 	const struct dip_policy *policy = store_lookup_policy(&s->store, &key->addr);
 	uint32_t i = 0;
-	if (key->kind == OBJECT_DIP && dip != NULL)
+	if (key->kind == OBJECT_DIP && dip != nullptr)
 		note_sharing(s, dip);
-	if (key->kind == OBJECT_DIP_POLICY && policy != NULL && policy->tenant[0] != '\0')
+	if (key->kind == OBJECT_DIP_POLICY && policy != nullptr && policy->tenant[0] != '\0')
 		add_note(a, topic_id_of_name(TOPIC_TENANT, policy->tenant), *key);
-	for (const char *host; (host = next_host(dip, &i)) != NULL;) {
+	for (const char *host; (host = next_host(dip, &i)) != nullptr;) {
 		add_note(a, topic_id_of_name(TOPIC_HOST, host), *key);
-		if (key->kind == OBJECT_DIP && policy != NULL && policy->tenant[0] == '\0')
+		if (key->kind == OBJECT_DIP && policy != nullptr && policy->tenant[0] == '\0')
 			add_note(a, topic_id_of_name(TOPIC_HOST, host), object_key_of_addr(OBJECT_DIP_POLICY, &key->addr));
 	}
 }
@@ -414,9 +417,9 @@ static void note_locator(struct cluster_state *s, const struct change *c)
 	static const struct dip_info none;
 	const struct dip_info *old = store_lookup_dip(&s->store, &c->key.addr);
 	const struct dip_policy *policy = store_lookup_policy(&s->store, &c->key.addr);
-	const struct ip_addr before = dip_info_published_locator(old != NULL ? old : &none);
+	const struct ip_addr before = dip_info_published_locator(old != nullptr ? old : &none);
 	const struct ip_addr after = dip_info_published_locator(c->is_delete ? &none : &c->dip);
-	if (policy != NULL && !ip_addr_equal(&before, &after))
+	if (policy != nullptr && !ip_addr_equal(&before, &after))
 		add_note(&s->audiences, topic_id_of_name(TOPIC_TENANT, policy->tenant),
 		         object_key_of(OBJECT_DIP_POLICY, policy));
 }
@@ -435,9 +438,9 @@ int audiences_note(struct cluster_state *s, const struct change *c)
 	note_topics(s, &c->key);
 	if (c->key.kind == OBJECT_DIP)
 		note_locator(s, c);
-	if (c->key.kind != OBJECT_DIP || audiences_find_cover(&a->settings, addr) != NULL)
+	if (c->key.kind != OBJECT_DIP || audiences_find_cover(&a->settings, addr) != nullptr)
 		return a->topics.code;
-	const bool was_listed = store_lookup_address(&s->store, addr) != NULL;
+	const bool was_listed = store_lookup_address(&s->store, addr) != nullptr;
 	const bool is_listed = !c->is_delete;
 	if (was_listed != is_listed)
 		add_note(a, audiences_addresses(a, addr)->id, c->key);
@@ -448,7 +451,7 @@ int audiences_note(struct cluster_state *s, const struct change *c)
 static void touch_vip(struct audiences *a, const struct ip_addr *vip, struct object_key key)
 {
 	struct topic *t = make_stale(a, topic_id_of_vip(vip));
-	if (t == NULL || (key.kind == OBJECT_DIP && !audiences_has_via(t, &key.addr)))
+	if (t == nullptr || (key.kind == OBJECT_DIP && !audiences_has_via(t, &key.addr)))
 		return;
 	publish(a, t, key);
 	if (t->is_fastpath_peer && key.kind != OBJECT_HISTORY)
@@ -462,10 +465,10 @@ static void touch_dip(struct cluster_state *s, const struct object_key *key)
 	uint32_t i = 0;
 	if (u.was || u.is)
 		publish(a, a->single[TOPIC_UNCOVERED], *key);
-	for (const struct vip_config *vip; (vip = cluster_state_next_holder(s, &key->addr, &i)) != NULL;)
+	for (const struct vip_config *vip; (vip = cluster_state_next_holder(s, &key->addr, &i)) != nullptr;)
 		touch_vip(a, &vip->vip, *key);
 	i = 0;
-	for (const struct vip_history *h; (h = cluster_state_next_history(s, &key->addr, &i)) != NULL;)
+	for (const struct vip_history *h; (h = cluster_state_next_history(s, &key->addr, &i)) != nullptr;)
 		touch_vip(a, &h->vip, *key);
 }
 
@@ -532,7 +535,7 @@ void audiences_end(struct audiences *a)
 	for (uint32_t i = 0; i < a->n_notes; i++)
 		topics_unref(&a->topics, a->notes[i].topic);
 	memory_free(a->notes);
-	a->notes = NULL;
+	a->notes = nullptr;
 	a->n_notes = a->capacity = 0;
 	a->is_open = false;
 }
@@ -556,7 +559,7 @@ int audiences_build(struct cluster_state *s)
 	for (uint32_t i = 0; i < store->dips.n; i++) {
 		const struct dip_info *dip = store_dip(store, i);
 		uint32_t k = 1; // the peer of a move may have been removed from the cluster
-		for (const char *host; (host = next_host(dip, &k)) != NULL;)
+		for (const char *host; (host = next_host(dip, &k)) != nullptr;)
 			(void)make_stale(a, topic_id_of_name(TOPIC_HOST, host));
 		if (dip_info_has_via(dip))
 			(void)index_via(s, dip->dip);

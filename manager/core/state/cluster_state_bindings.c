@@ -54,7 +54,7 @@ static const struct store_mark *lookup_common(const struct store *store, const s
 static const struct store_mark *effective_mark_of(const struct binder *b, const struct pair *pair)
 {
 	const struct store_mark *own = mark_of(b, pair);
-	if (own != NULL || store_owner(&b->state->store, &pair->dip)[0] != '\0')
+	if (own != nullptr || store_owner(&b->state->store, &pair->dip)[0] != '\0')
 		return own;
 	return lookup_common(&b->state->store, &pair->vip->vip);
 }
@@ -76,21 +76,21 @@ static void touch(struct binder *b, struct change *c)
 static void add_pair(struct binder *b, struct pair pair, const char *tenant)
 {
 	struct pair *pairs = memory_grow(b->pairs, b->n, &b->capacity, sizeof *pairs);
-	if (pairs == NULL) {
+	if (pairs == nullptr) {
 		b->code = ERR_NO_MEMORY;
 		return;
 	}
 	b->pairs = pairs;
 	pairs[b->n++] = pair;
-	if (tenant == NULL)
+	if (tenant == nullptr)
 		return;
 	const struct store_mark *mark = mark_of(b, &pair);
 	struct change put = { .key = object_key_of_binding(&pair.vip->vip, &pair.dip),
 		                  .mark = { .since_ms = b->progress->now_ms,
-		                            .is_disowned = mark != NULL && mark->info.is_disowned } };
-	(void)text_copy(put.mark.tenant, sizeof put.mark.tenant, tenant);
+		                            .is_disowned = mark != nullptr && mark->info.is_disowned } };
+	text_copy(put.mark.tenant, sizeof put.mark.tenant, tenant);
 	if (b->progress->author.role == IDENTITY_TENANT)
-		(void)text_copy(put.mark.cause, sizeof put.mark.cause, b->progress->author.name);
+		text_copy(put.mark.cause, sizeof put.mark.cause, b->progress->author.name);
 	replace(b, &put);
 }
 
@@ -98,7 +98,7 @@ static void add_pair(struct binder *b, struct pair pair, const char *tenant)
 static void copy_common(struct binder *b, const struct pair *pair)
 {
 	const struct store_mark *common = lookup_common(&b->state->store, &pair->vip->vip);
-	if (common != NULL && mark_of(b, pair) == NULL)
+	if (common != nullptr && mark_of(b, pair) == nullptr)
 		replace(b, &(struct change){ .key = object_key_of_binding(&pair->vip->vip, &pair->dip), .mark = common->info });
 }
 
@@ -106,11 +106,11 @@ static void copy_common(struct binder *b, const struct pair *pair)
 
 static void add_pair_of_dip(struct binder *b, struct pair pair, enum dip_event event, const char *former)
 {
-	if (pair.vip == NULL)
+	if (pair.vip == nullptr)
 		return;
 	if (event == DIP_GETS_FIRST_OWNER || (event == DIP_LEAVES_OWNER && former[0] == '\0'))
 		copy_common(b, &pair);
-	add_pair(b, pair, event == DIP_LEAVES_OWNER && mark_of(b, &pair) == NULL ? former : NULL);
+	add_pair(b, pair, event == DIP_LEAVES_OWNER && mark_of(b, &pair) == nullptr ? former : nullptr);
 }
 
 // `former`: of DIP_LEAVES_OWNER. Thousands of VIPs of one command may name the same DIP.
@@ -121,10 +121,10 @@ static void add_dip(struct binder *b, const struct ip_addr *dip, enum dip_event 
 	if (b->code != 0 || addr_index_has(&b->added, event, dip))
 		return;
 	b->code = addr_index_insert(&b->added, event, dip);
-	for (const struct vip_config *vip; (vip = cluster_state_next_holder(s, dip, &i)) != NULL;)
+	for (const struct vip_config *vip; (vip = cluster_state_next_holder(s, dip, &i)) != nullptr;)
 		add_pair_of_dip(b, (struct pair){ vip, *dip }, event, former);
 	i = 0;
-	for (const struct vip_history *h; (h = cluster_state_next_history(s, dip, &i)) != NULL;)
+	for (const struct vip_history *h; (h = cluster_state_next_history(s, dip, &i)) != nullptr;)
 		add_pair_of_dip(b, (struct pair){ store_lookup_vip(&s->store, &h->vip), *dip }, event, former);
 }
 
@@ -143,10 +143,10 @@ static void add_changed_dips(struct binder *b)
 	}
 	for (uint32_t i = 0; i < undo->n; i++) {
 		const struct change *old = &undo->items[i];
-		if (old->key.kind == OBJECT_DIP && store_lookup_address(store, &old->key.addr) == NULL)
+		if (old->key.kind == OBJECT_DIP && store_lookup_address(store, &old->key.addr) == nullptr)
 			add_dip(b, &old->key.addr, DIP_LEAVES_OWNER, store_owner(store, &old->key.addr));
 		else if (old->key.kind == OBJECT_DIP && old->is_delete)
-			add_dip(b, &old->key.addr, DIP_UNCHANGED, NULL);
+			add_dip(b, &old->key.addr, DIP_UNCHANGED, nullptr);
 	}
 }
 
@@ -162,18 +162,18 @@ static void add_tenantless(struct binder *b, const struct paged_array *dips, con
 		if (!ip_prefix_contains(prefix, dip) && ip_addr_is_same_family(&first, dip))
 			break;
 		if (ip_prefix_contains(prefix, dip) && store_owner(store, dip)[0] == '\0')
-			add_dip(b, dip, DIP_UNCHANGED, NULL);
+			add_dip(b, dip, DIP_UNCHANGED, nullptr);
 	}
 }
 
 static void add_granted(struct binder *b, const struct grant *g)
 {
-	for (uint32_t i = 0; g != NULL && i < g->n_dips; i++) {
+	for (uint32_t i = 0; g != nullptr && i < g->n_dips; i++) {
 		struct object_walk walk = object_index_within(&b->state->index.tenant_bindings, &g->dips[i]);
-		for (const struct store_mark *mark; (mark = object_walk_next(&walk)) != NULL;) {
+		for (const struct store_mark *mark; (mark = object_walk_next(&walk)) != nullptr;) {
 			struct pair pair = { .vip = store_lookup_vip(&b->state->store, &mark->key.addr) };
-			if (ip_addr_parse(mark->key.name, &pair.dip, NULL) == 0 && ip_prefix_contains(&g->dips[i], &pair.dip))
-				add_pair_of_dip(b, pair, DIP_UNCHANGED, NULL);
+			if (ip_addr_parse(mark->key.name, &pair.dip, nullptr) == 0 && ip_prefix_contains(&g->dips[i], &pair.dip))
+				add_pair_of_dip(b, pair, DIP_UNCHANGED, nullptr);
 		}
 		add_tenantless(b, &b->state->store.dips, &g->dips[i]);
 		add_tenantless(b, &b->state->store.stopped, &g->dips[i]);
@@ -196,7 +196,7 @@ static int compare_pairs(const void *a, const void *b)
 static void add_changed_grant(struct binder *b, const struct change *old)
 {
 	const uint32_t first = b->n;
-	add_granted(b, old->is_delete ? NULL : old->grant);
+	add_granted(b, old->is_delete ? nullptr : old->grant);
 	add_granted(b, paged_array_lookup(&b->state->store.grants, &old->key.addr, ip_addr_compare_pointed));
 	if (b->n > first)
 		qsort(b->pairs + first, b->n - first, sizeof *b->pairs, compare_pairs);
@@ -215,10 +215,10 @@ static int list_used_dips(const struct store *store, const struct ip_addr *vip, 
                           struct addr_list *dips)
 {
 	const struct vip_history *history = store_lookup_history(store, vip);
-	if (history != NULL && vip_history_list_dips(history, &dips->items, &dips->n) != 0)
+	if (history != nullptr && vip_history_list_dips(history, &dips->items, &dips->n) != 0)
 		return ERR_NO_MEMORY;
 	dips->capacity = dips->n;
-	return config != NULL ? addr_list_of_dips(config, dips) : 0;
+	return config != nullptr ? addr_list_of_dips(config, dips) : 0;
 }
 
 // The pairs from before this change that a common mark stands for, or would.
@@ -230,7 +230,7 @@ static void list_unmarked(struct binder *b, const struct vip_config *old, const 
 		b->code = list_used_dips(&b->state->store, &vip->vip, old, dips);
 	for (uint32_t i = 0; i < dips->n; i++) {
 		const struct pair pair = { vip, dips->items[i] };
-		if (store_owner(&b->state->store, &pair.dip)[0] == '\0' && mark_of(b, &pair) == NULL)
+		if (store_owner(&b->state->store, &pair.dip)[0] == '\0' && mark_of(b, &pair) == nullptr)
 			dips->items[n++] = pair.dip;
 	}
 	dips->n = n;
@@ -241,12 +241,12 @@ static bool update_common(struct binder *b, const struct vip_config *old, const 
 {
 	const struct identity *author = &b->progress->author;
 	const bool is_wanted = author->role == IDENTITY_TENANT && !replays_before(&b->state->store, SCHEMA_STAYS);
-	if (is_wanted == (lookup_common(&b->state->store, &vip->vip) != NULL))
+	if (is_wanted == (lookup_common(&b->state->store, &vip->vip) != nullptr))
 		return is_wanted;
 	struct change c = { .key = object_key_of_addr(OBJECT_BINDING, &vip->vip), .is_delete = !is_wanted };
-	struct addr_list unmarked = { 0 };
+	struct addr_list unmarked = {};
 	c.mark.since_ms = b->progress->now_ms;
-	(void)text_copy(c.mark.cause, sizeof c.mark.cause, author->name);
+	text_copy(c.mark.cause, sizeof c.mark.cause, author->name);
 	list_unmarked(b, old, vip, &unmarked);
 	const bool has_common = is_wanted && unmarked.n == 0;
 	for (uint32_t i = 0; !is_wanted && i < unmarked.n; i++)
@@ -261,16 +261,16 @@ static bool update_common(struct binder *b, const struct vip_config *old, const 
 static void add_written(struct binder *b, const struct vip_config *old, const struct vip_config *vip)
 {
 	const bool is_by_tenant = b->progress->author.role == IDENTITY_TENANT;
-	struct addr_list dips = { 0 };
-	struct addr_list kept = { 0 };
+	struct addr_list dips = {};
+	struct addr_list kept = {};
 	bool is_updated = false;
 	bool has_common = false;
 	if (vip->network[0] != '\0') // all that it lists can only ever be its tenant's
 		return;
-	if (!is_by_tenant && store_binding_of(&b->state->store, &vip->vip, 0) == NULL)
+	if (!is_by_tenant && store_binding_of(&b->state->store, &vip->vip, 0) == nullptr)
 		return;
 	list_dips(b, vip, &dips);
-	if (old != NULL && strcmp(old->tenant, vip->tenant) == 0)
+	if (old != nullptr && strcmp(old->tenant, vip->tenant) == 0)
 		list_dips(b, old, &kept);
 	for (uint32_t i = 0; i < dips.n; i++) {
 		const struct pair pair = { vip, dips.items[i] };
@@ -282,13 +282,13 @@ static void add_written(struct binder *b, const struct vip_config *old, const st
 			is_updated = true;
 		}
 		const struct store_mark *left = mark_of(b, &pair); // while the DIP is in the VIP's history
-		if (has_common && owner[0] == '\0' && left == NULL)
-			add_pair(b, pair, NULL);
+		if (has_common && owner[0] == '\0' && left == nullptr)
+			add_pair(b, pair, nullptr);
 		else if (is_by_tenant && strcmp(owner, vip->tenant) != 0)
 			add_pair(b, pair, owner[0] != '\0' ? vip->tenant : "");
-		else if (left != NULL && owner[0] == '\0' && address_rules_find_rival(b->state, vip, &pair.dip) == NULL)
+		else if (left != nullptr && owner[0] == '\0' && address_rules_find_rival(b->state, vip, &pair.dip) == nullptr)
 			touch(b, &(struct change){ .key = left->key, .is_delete = true });
-		else if (left != NULL)
+		else if (left != nullptr)
 			add_pair(b, pair, owner);
 	}
 	addr_list_fini(&dips);
@@ -303,11 +303,11 @@ static void add_changed_vips(struct binder *b)
 		if (old->key.kind != OBJECT_VIP)
 			continue;
 		const struct vip_config *vip = store_lookup_vip(&b->state->store, &old->key.addr);
-		const struct vip_config *before = old->is_delete ? NULL : old->vip;
-		if (vip != NULL)
+		const struct vip_config *before = old->is_delete ? nullptr : old->vip;
+		if (vip != nullptr)
 			add_written(b, before, vip);
-		if (before != NULL && vip_config_has_vm(before)) // another VIP may have waited for its VM
-			add_dip(b, &before->vm.dip, DIP_UNCHANGED, NULL);
+		if (before != nullptr && vip_config_has_vm(before)) // another VIP may have waited for its VM
+			add_dip(b, &before->vm.dip, DIP_UNCHANGED, nullptr);
 	}
 }
 
@@ -316,10 +316,10 @@ static void add_upgraded(struct binder *b)
 {
 	const struct store *store = &b->state->store;
 	for (uint32_t i = 0; i < store->vips.n; i++) {
-		struct addr_list dips = { 0 };
+		struct addr_list dips = {};
 		list_dips(b, store_vip(store, i), &dips);
 		for (uint32_t k = 0; k < dips.n; k++)
-			if (store_lookup_address(store, &dips.items[k]) == NULL)
+			if (store_lookup_address(store, &dips.items[k]) == nullptr)
 				add_pair_of_dip(b, (struct pair){ store_vip(store, i), dips.items[k] }, DIP_LEAVES_OWNER, "");
 		addr_list_fini(&dips);
 	}
@@ -332,12 +332,12 @@ static void drop_marks(struct binder *b, const struct pair *pair)
 {
 	const struct object_key of_all = object_key_of_addr(OBJECT_DRAIN, &pair->dip);
 	const struct store_mark *drain = store_lookup_mark(&b->state->store, &of_all);
-	if (drain != NULL && !drain->info.is_of_operator)
+	if (drain != nullptr && !drain->info.is_of_operator)
 		touch(b, &(struct change){ .key = of_all, .is_delete = true });
 	for (uint32_t i = 0; i < pair->vip->n_endpoints; i++) {
 		const struct store_mark *mark =
 			store_lookup_unhealthy(&b->state->store, &pair->dip, &pair->vip->vip, &pair->vip->endpoints[i]);
-		if (mark != NULL)
+		if (mark != nullptr)
 			touch(b, &(struct change){ .key = mark->key, .is_delete = true });
 	}
 }
@@ -365,10 +365,10 @@ static bool is_granted_away(const struct cluster_state *s, const struct pair *pa
 {
 	struct identity writer = { .role = IDENTITY_TENANT };
 	bool is_away = mark->is_disowned;
-	(void)text_copy(writer.name, sizeof writer.name, mark->cause);
+	text_copy(writer.name, sizeof writer.name, mark->cause);
 	if (writer.name[0] == '\0')
 		return false;
-	if (store_lookup_machine(&s->store, &pair->dip) != NULL) // no prefix grants it
+	if (store_lookup_machine(&s->store, &pair->dip) != nullptr) // no prefix grants it
 		return true;
 	const struct grant *g = store_lookup_grant(&s->store, &writer);
 	if (grant_has_dip(g, &pair->dip) && grant_has_tenant(g, pair->vip->tenant))
@@ -377,7 +377,7 @@ static bool is_granted_away(const struct cluster_state *s, const struct pair *pa
 	for (struct ip_prefix around = { .addr = pair->dip }; around.bits <= most_bits; around.bits++) {
 		const struct ip_addr first = object_index_first_of(&around);
 		for (struct object_walk walk = object_index_at(&s->index.tenant_grants, &first);
-		     (g = object_walk_next(&walk)) != NULL;) {
+		     (g = object_walk_next(&walk)) != nullptr;) {
 			if (!grant_has_dip(g, &pair->dip))
 				continue;
 			if (grant_has_tenant(g, pair->vip->tenant))
@@ -390,10 +390,10 @@ static bool is_granted_away(const struct cluster_state *s, const struct pair *pa
 
 static void judge(struct binder *b, const struct pair *pair, bool may_restore)
 {
-	if (store_lookup_address(&b->state->store, &pair->dip) == NULL)
+	if (store_lookup_address(&b->state->store, &pair->dip) == nullptr)
 		return;
 	const struct store_mark *mark = effective_mark_of(b, pair);
-	if (mark == NULL)
+	if (mark == nullptr)
 		return;
 	struct change c = { .key = object_key_of_binding(&pair->vip->vip, &pair->dip), .mark = mark->info };
 	const char *owner = store_owner(&b->state->store, &pair->dip);
@@ -402,7 +402,7 @@ static void judge(struct binder *b, const struct pair *pair, bool may_restore)
 		(strcmp(owner, c.mark.tenant) == 0 && (owner[0] != '\0' || !is_granted_away(b->state, pair, &c.mark)));
 	if (!is_owned && !c.mark.is_disowned)
 		set_disowned(b, pair, &c, true);
-	if (!is_owned || !may_restore || address_rules_find_rival(b->state, pair->vip, &pair->dip) != NULL)
+	if (!is_owned || !may_restore || address_rules_find_rival(b->state, pair->vip, &pair->dip) != nullptr)
 		return;
 	if (c.mark.is_disowned)
 		set_disowned(b, pair, &c, false);
@@ -438,17 +438,17 @@ int cluster_state_unbind(struct cluster_state *s, const struct ip_addr *vip)
 	const struct paged_array *all = &s->store.bindings;
 	const struct object_key first = object_key_of_addr(OBJECT_BINDING, vip);
 	const struct vip_config *config = store_lookup_vip(&s->store, vip);
-	const uint32_t n_kept = config != NULL && lookup_common(&s->store, vip) != NULL;
-	struct addr_list used = { 0 };
-	if (store_binding_of(&s->store, vip, n_kept) == NULL)
+	const uint32_t n_kept = config != nullptr && lookup_common(&s->store, vip) != nullptr;
+	struct addr_list used = {};
+	if (store_binding_of(&s->store, vip, n_kept) == nullptr)
 		return 0;
-	int code = config != NULL ? list_used_dips(&s->store, vip, config, &used) : 0;
+	int code = config != nullptr ? list_used_dips(&s->store, vip, config, &used) : 0;
 	for (uint32_t i = store_seek(all, &first) + n_kept; code == 0 && i < all->n;) {
 		const struct store_mark *mark = store_mark_at(all, i);
 		struct ip_addr dip;
 		if (!ip_addr_equal(&mark->key.addr, vip))
 			break;
-		if (ip_addr_parse(mark->key.name, &dip, NULL) == 0 && addr_list_has(&used, &dip))
+		if (ip_addr_parse(mark->key.name, &dip, nullptr) == 0 && addr_list_has(&used, &dip))
 			i++;
 		else
 			code = cluster_state_replace(s, &(struct change){ .key = mark->key, .is_delete = true });

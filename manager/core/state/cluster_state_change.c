@@ -21,14 +21,14 @@ int cluster_state_check_rights(const struct cluster_state *s, const struct chang
 		return 0;
 	const int code = rights_check_change(&s->store, &p->author, c, err);
 	const struct network *network = block_index_lookup(&s->index.blocks, &c->key.addr);
-	return code != 0 || network == NULL ? code : rights_check_member(&s->store, &p->author, c, network, err);
+	return code != 0 || network == nullptr ? code : rights_check_member(&s->store, &p->author, c, network, err);
 }
 
 // "vm1.100" is a VLAN on the card of "vm1".
 static size_t card_length(const char *interface)
 {
-	const char *dot = interface[0] != '/' ? strrchr(interface, '.') : NULL;
-	const bool is_vlan = dot != NULL && dot[1 + strspn(dot + 1, "0123456789")] == '\0';
+	const char *dot = interface[0] != '/' ? strrchr(interface, '.') : nullptr;
+	const bool is_vlan = dot != nullptr && dot[1 + strspn(dot + 1, "0123456789")] == '\0';
 	return is_vlan ? (size_t)(dot - interface) : strlen(interface);
 }
 
@@ -52,9 +52,9 @@ static int check_placer(const struct cluster_state *s, const struct change *c, c
 	uint32_t i = 0;
 	if (cluster_state_check_rights(s, c, p, err) != 0)
 		return ERR_DENIED;
-	if (interface[0] == '\0' || (old != NULL && strcmp(dip_info_interface_on(old, c->dip.host), interface) == 0))
+	if (interface[0] == '\0' || (old != nullptr && strcmp(dip_info_interface_on(old, c->dip.host), interface) == 0))
 		return 0;
-	for (const struct dip_info *other; (other = cluster_state_next_address(s, c->dip.host, &i)) != NULL;) {
+	for (const struct dip_info *other; (other = cluster_state_next_address(s, c->dip.host, &i)) != nullptr;) {
 		const struct change detach = { .key = object_key_of_addr(OBJECT_DIP, &other->dip), .is_delete = true };
 		if (shares_card(s, other, &c->dip) && cluster_state_check_rights(s, &detach, p, err) != 0)
 			return error_set(err, ERR_DENIED, "%s: \"%s\" of host \"%s\" is not granted to placer/%s",
@@ -89,7 +89,7 @@ static int clear_options(struct cluster_state *s, const struct ip_addr *dip, uin
 {
 	const struct object_key key = object_key_of_addr(OBJECT_DIP_POLICY, dip);
 	struct change present;
-	if (policy != NULL) {
+	if (policy != nullptr) {
 		run_rules_clear_policy(options, policy);
 		return 0;
 	}
@@ -106,8 +106,8 @@ static int take_attachment(struct cluster_state *s, struct change *c, struct cha
 {
 	const bool is_start = c->dip.move.step == MOVE_START;
 	const struct dip_info *old = store_lookup_address(&s->store, &c->key.addr);
-	struct dip_info last = { 0 };
-	if (is_start && old == NULL && cluster_state_revive_policy(s, &c->dip, policy, &last, p, err) != 0)
+	struct dip_info last = {};
+	if (is_start && old == nullptr && cluster_state_revive_policy(s, &c->dip, policy, &last, p, err) != 0)
 		return err->code;
 	if (!ip_addr_is_unspecified(&last.dip))
 		old = &last;
@@ -130,7 +130,7 @@ static int check_new_machine(const struct cluster_state *s, const struct ip_addr
                              struct error *err)
 {
 	uint32_t i = 0;
-	if (p->author.role == IDENTITY_AGENT && cluster_state_next_holder(s, dip, &i) != NULL &&
+	if (p->author.role == IDENTITY_AGENT && cluster_state_next_holder(s, dip, &i) != nullptr &&
 	    machine_rules_check_listed(&s->store, &p->author, dip, err) != 0)
 		return ERR_DENIED;
 	return site_size_check_room(&s->store, SITE_DIPS, err);
@@ -190,7 +190,7 @@ static int drop_claims(struct cluster_state *s, const struct change *c, struct p
 static int check_machines(const struct cluster_state *s, const struct change *c, const struct progress *p,
                           struct error *err)
 {
-	struct error conflict = { 0 };
+	struct error conflict = {};
 	if (machine_rules_check(&s->store, c, &conflict) == 0)
 		return 0;
 	return cluster_state_check_rights(s, c, p, err) != 0 ? ERR_DENIED
@@ -199,7 +199,7 @@ static int check_machines(const struct cluster_state *s, const struct change *c,
 
 static int end_access(struct cluster_state *s, const struct change *c, struct progress *p, struct error *err)
 {
-	struct change_list ended = { 0 };
+	struct change_list ended = {};
 	int code = access_rules_list_ended(&s->store, c, p->now_ms, &ended);
 	if (code != 0)
 		error_set(err, ERR_NO_MEMORY, "out of memory");
@@ -213,7 +213,7 @@ static int end_access(struct cluster_state *s, const struct change *c, struct pr
 static void keep_prefixes(const struct store *store, struct node_info *host)
 {
 	const struct node_info *old = store_lookup_host(store, host->name);
-	if (old == NULL || replays_before(store, SCHEMA_RELEASES))
+	if (old == nullptr || replays_before(store, SCHEMA_RELEASES))
 		return;
 	host->n_prefixes = old->n_prefixes;
 	memcpy(host->prefixes, old->prefixes, sizeof host->prefixes);
@@ -284,7 +284,7 @@ int cluster_state_take_change(struct cluster_state *s, struct change_list *chang
 		return cluster_state_take_locator_plan(s, c, p, err);
 	const bool has_policy = i + 1 < changes->n && change_is_policy_of_attachment(changes, i + 1);
 	if (change_names_network(c))
-		return cluster_state_take_members(s, c, has_policy ? c + 1 : NULL, p, err);
+		return cluster_state_take_members(s, c, has_policy ? c + 1 : nullptr, p, err);
 	if (change_is_policy_of_attachment(changes, i) && change_names_network(c - 1))
 		return 0; // it was taken with its request
 	if (run_rules_replicas_free(&s->store) && run_rules_stop_frees(&s->store, &p->author, c) &&
@@ -306,5 +306,5 @@ int cluster_state_take_change(struct cluster_state *s, struct change_list *chang
 		return err->code;
 	if (c->dip.move.step != MOVE_NONE && c->dip.move.step != MOVE_START)
 		return take_other(s, c, p, err);
-	return take_attachment(s, c, has_policy ? c + 1 : NULL, p, err);
+	return take_attachment(s, c, has_policy ? c + 1 : nullptr, p, err);
 }

@@ -20,12 +20,12 @@ static const struct network *find_former_network(const struct cluster_state *s, 
                                                  const struct ip_addr *dip)
 {
 	const struct network *network = block_index_lookup(&s->index.blocks, dip);
-	if (network != NULL || !network_prefixes_contain(&s->store.settings, dip))
+	if (network != nullptr || !network_prefixes_contain(&s->store.settings, dip))
 		return network;
 	for (const struct change *old = p->undo.items; old < p->undo.items + p->undo.n; old++)
 		if (old->key.kind == OBJECT_NETWORK && !old->is_delete && network_find_block(old->network, dip) >= 0)
 			return old->network;
-	return NULL;
+	return nullptr;
 }
 
 // The same command may have given the DIP to a VM of another tenant. Its policy then follows the i-th change.
@@ -55,8 +55,8 @@ static bool has_outdated_record(const struct cluster_state *s, uint64_t now_ms)
 		return false;
 	const struct network_facts facts = state_index_network_facts(&s->index, &s->store);
 	const struct network *network = block_index_lookup(&s->index.blocks, &oldest->dip);
-	return network == NULL || store_lookup_address(&s->store, &oldest->dip) != NULL ||
-	       !leftovers_exist(&facts, network, NULL, &oldest->dip);
+	return network == nullptr || store_lookup_address(&s->store, &oldest->dip) != nullptr ||
+	       !leftovers_exist(&facts, network, nullptr, &oldest->dip);
 }
 
 static int record_former_dip(struct cluster_state *s, const struct progress *p, uint32_t i)
@@ -73,11 +73,11 @@ static int record_former_dip(struct cluster_state *s, const struct progress *p, 
 		memcpy(f.interface, old->interface, sizeof f.interface);
 	if (!dip_info_is_shared(old))
 		memcpy(f.vm, old->vm, sizeof f.vm);
-	(void)text_copy(f.tenant, sizeof f.tenant, network != NULL ? network->tenant : find_former_tenant(s, &p->undo, i));
-	if (network != NULL && network_to_address(network, &old->dip, &f.address))
+	text_copy(f.tenant, sizeof f.tenant, network != nullptr ? network->tenant : find_former_tenant(s, &p->undo, i));
+	if (network != nullptr && network_to_address(network, &old->dip, &f.address))
 		memcpy(f.network, network->name, sizeof f.network);
 	struct change put = { .key = object_key_of(OBJECT_FORMER_DIP, &f), .former_dip = memory_copy(&f, sizeof f) };
-	int code = put.former_dip != NULL ? cluster_state_replace(s, &put) : ERR_NO_MEMORY;
+	int code = put.former_dip != nullptr ? cluster_state_replace(s, &put) : ERR_NO_MEMORY;
 	change_fini(&put);
 	for (int k = 0; code == 0 && k < 2 && has_outdated_record(s, p->now_ms); k++) // two, so that their number can fall
 		code = forget_oldest(s);
@@ -94,7 +94,7 @@ int cluster_state_record_former_dips(struct cluster_state *s, const struct progr
 		if (old->key.kind != OBJECT_DIP || old->is_delete)
 			continue;
 		const struct dip_info *now = store_lookup_address(&s->store, &old->key.addr);
-		if (now == NULL || (!dip_info_is_shared(now) && strcmp(now->vm, old->dip.vm) != 0))
+		if (now == nullptr || (!dip_info_is_shared(now) && strcmp(now->vm, old->dip.vm) != 0))
 			code = record_former_dip(s, p, i);
 	}
 	return code;

@@ -13,7 +13,7 @@
 static struct object_key key_of_vm(const struct cluster_state *s, const struct dip_info *dip)
 {
 	const struct network *network = block_index_lookup(&s->index.blocks, &dip->dip);
-	const struct ip_addr *place = network != NULL ? &network->id : &dip->dip;
+	const struct ip_addr *place = network != nullptr ? &network->id : &dip->dip;
 	struct object_key key = { .kind = OBJECT_FREED_POLICY };
 	for (uint64_t half = 0; half < 2; half++) {
 		const uint64_t seed = hash_bytes(place, sizeof *place, 2 * half + ip_addr_is_v4(&dip->dip));
@@ -28,13 +28,13 @@ static struct object_key key_of_vm(const struct cluster_state *s, const struct d
 static int drop_oldest(struct cluster_state *s, struct progress *p, struct error *err)
 {
 	const struct paged_array *all = &s->store.freed_policies;
-	const struct freed_policy *oldest = NULL;
+	const struct freed_policy *oldest = nullptr;
 	for (uint32_t i = 0; i < all->n; i++) {
 		const struct freed_policy *f = store_at(all, i);
-		if (oldest == NULL || f->until_ms < oldest->until_ms)
+		if (oldest == nullptr || f->until_ms < oldest->until_ms)
 			oldest = f;
 	}
-	if (oldest == NULL || (oldest->until_ms > p->now_ms && all->n < FREED_POLICIES_MAX))
+	if (oldest == nullptr || (oldest->until_ms > p->now_ms && all->n < FREED_POLICIES_MAX))
 		return 0;
 	struct change end = { .key = object_key_of(OBJECT_FREED_POLICY, oldest), .is_delete = true };
 	return cluster_state_put(s, &end, p, err);
@@ -43,7 +43,7 @@ static int drop_oldest(struct cluster_state *s, struct progress *p, struct error
 static int put_copy(struct cluster_state *s, enum object_kind kind, const void *object, struct progress *p,
                     struct error *err)
 {
-	struct change_list copy = { 0 };
+	struct change_list copy = {};
 	const int code = change_list_append_copy(&copy, kind, object) != 0 ? error_set(err, ERR_NO_MEMORY, "out of memory")
 	                                                                   : cluster_state_put(s, copy.items, p, err);
 	change_list_fini(&copy);
@@ -55,7 +55,7 @@ int cluster_state_keep_policy(struct cluster_state *s, const struct ip_addr *add
 {
 	const struct dip_info *dip = store_lookup_address(&s->store, addr);
 	const struct dip_policy *policy = store_lookup_policy(&s->store, addr);
-	if (policy == NULL || run_rules_is_declared(dip, policy)) // the definition itself brings it back
+	if (policy == nullptr || run_rules_is_declared(dip, policy)) // the definition itself brings it back
 		return 0;
 	struct freed_policy freed = { .id = key_of_vm(s, dip).addr,
 		                          .until_ms = p->now_ms + KEPT_MS,
@@ -72,7 +72,7 @@ static int put_policy(struct cluster_state *s, struct dip_policy *policy, struct
 {
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < policy->n_groups; i++)
-		if (store_lookup_group(&s->store, &policy->groups[i]) != NULL)
+		if (store_lookup_group(&s->store, &policy->groups[i]) != nullptr)
 			policy->groups[n++] = policy->groups[i];
 	policy->n_groups = n;
 	return put_copy(s, OBJECT_DIP_POLICY, policy, p, err);
@@ -83,12 +83,12 @@ int cluster_state_revive_policy(struct cluster_state *s, const struct dip_info *
 {
 	struct change end = { .key = key_of_vm(s, start), .is_delete = true };
 	struct change kept;
-	if (store_lookup(&s->store, &end.key) == NULL)
+	if (store_lookup(&s->store, &end.key) == nullptr)
 		return 0;
 	if (store_get_change(&s->store, &end.key, &kept) != 0)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	struct freed_policy *f = kept.freed_policy;
-	const char *tenant = named != NULL && !named->is_delete ? named->policy->tenant : "";
+	const char *tenant = named != nullptr && !named->is_delete ? named->policy->tenant : "";
 	const bool has_other_tenant = tenant[0] != '\0' && strcmp(tenant, f->policy.tenant) != 0;
 	int code = cluster_state_put(s, &end, p, err);
 	if (code == 0 && f->until_ms > p->now_ms && !has_other_tenant) {

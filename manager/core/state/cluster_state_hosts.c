@@ -13,13 +13,13 @@
 enum host_drain cluster_state_host_drain(const struct cluster_state *s, const char *host)
 {
 	const struct node_info *node = store_lookup_host(&s->store, host);
-	return node != NULL ? (enum host_drain)node->drain : HOST_IN_SERVICE;
+	return node != nullptr ? (enum host_drain)node->drain : HOST_IN_SERVICE;
 }
 
 static bool is_on_drained_host(const struct cluster_state *s, const struct ip_addr *addr)
 {
 	const struct dip_info *dip = store_lookup_dip(&s->store, addr);
-	return dip != NULL && cluster_state_host_drain(s, dip->host) == HOST_DRAINED;
+	return dip != nullptr && cluster_state_host_drain(s, dip->host) == HOST_DRAINED;
 }
 
 // ---- changes ----
@@ -30,7 +30,7 @@ static void stamp_drain(const struct cluster_state *s, struct node_info *host, u
 	if (host->drain == HOST_IN_SERVICE)
 		host->drained_since_ms = 0;
 	else
-		host->drained_since_ms = old != NULL && old->drain != HOST_IN_SERVICE ? old->drained_since_ms : now_ms;
+		host->drained_since_ms = old != nullptr && old->drain != HOST_IN_SERVICE ? old->drained_since_ms : now_ms;
 }
 
 int cluster_state_fit_drain(struct cluster_state *s, struct change *c, struct progress *p, struct error *err)
@@ -41,7 +41,7 @@ int cluster_state_fit_drain(struct cluster_state *s, struct change *c, struct pr
 	if (c->key.kind == OBJECT_HOST && !c->is_delete)
 		stamp_drain(s, &c->node, p->now_ms);
 	if (c->key.kind != OBJECT_DRAIN || c->key.name[0] != '\0' ||
-	    store_lookup_evacuation(&s->store, &c->key.addr) == NULL)
+	    store_lookup_evacuation(&s->store, &c->key.addr) == nullptr)
 		return 0;
 	const bool is_held = is_on_drained_host(s, &c->key.addr);
 	if (c->is_delete && is_held)
@@ -58,12 +58,12 @@ int cluster_state_fit_drain(struct cluster_state *s, struct change *c, struct pr
 // `vips`: gets the VIPs of a new drain; or NULL.
 static int drain_dip(struct cluster_state *s, const struct ip_addr *dip, struct addr_list *vips, struct progress *p)
 {
-	struct error refusal = { 0 };
+	struct error refusal = {};
 	struct change put = { .key = object_key_of_addr(OBJECT_DRAIN, dip),
 		                  .mark = { .since_ms = p->now_ms, .cause = MOVE_EVACUATION, .is_of_operator = true } };
-	if (store_lookup_mark(&s->store, &put.key) != NULL || drains_check_change(s, &put, &refusal) != 0)
+	if (store_lookup_mark(&s->store, &put.key) != nullptr || drains_check_change(s, &put, &refusal) != 0)
 		return 0;
-	if (vips != NULL && drains_list_vips(s, &put.key, vips) != 0)
+	if (vips != nullptr && drains_list_vips(s, &put.key, vips) != 0)
 		return ERR_NO_MEMORY;
 	return cluster_state_touch(s, &put, p);
 }
@@ -75,8 +75,8 @@ int cluster_state_drain_members(struct cluster_state *s, struct addr_list *vips,
 		return 0;
 	for (uint32_t i = 0, n = vips->n; code == 0 && i < n; i++) {
 		const struct vip_config *vip = store_lookup_vip(&s->store, &vips->items[i]);
-		struct addr_list dips = { 0 };
-		code = vip != NULL ? addr_list_of_dips(vip, &dips) : 0;
+		struct addr_list dips = {};
+		code = vip != nullptr ? addr_list_of_dips(vip, &dips) : 0;
 		for (uint32_t k = 0; code == 0 && k < dips.n; k++)
 			if (is_on_drained_host(s, &dips.items[k]))
 				code = drain_dip(s, &dips.items[k], vips, p);
@@ -89,20 +89,20 @@ int cluster_state_drain_members(struct cluster_state *s, struct addr_list *vips,
 static int follow_host(struct cluster_state *s, const struct change *old, struct progress *p)
 {
 	const struct node_info *host = store_lookup_host(&s->store, old->key.name);
-	if (host != NULL && old->is_delete && host->awaits_agent) {
+	if (host != nullptr && old->is_delete && host->awaits_agent) {
 		struct change put = { .key = object_key_of_name(OBJECT_HOST_GONE, host->name),
 			                  .mark = { .since_ms = p->now_ms, .silence = HOST_SILENT, .cause = HOST_AWAITED } };
 		return cluster_state_touch(s, &put, p);
 	}
-	if (host == NULL || old->is_delete || host->drain == old->node.drain)
+	if (host == nullptr || old->is_delete || host->drain == old->node.drain)
 		return 0;
 	int code = 0;
 	uint32_t i = 0;
-	for (const struct dip_info *dip; code == 0 && (dip = cluster_state_next_attached(s, host->name, &i)) != NULL;) {
+	for (const struct dip_info *dip; code == 0 && (dip = cluster_state_next_attached(s, host->name, &i)) != nullptr;) {
 		const struct store_mark *drain = store_lookup_evacuation(&s->store, &dip->dip);
 		if (host->drain != HOST_IN_SERVICE)
-			code = drain_dip(s, &dip->dip, NULL, p);
-		else if (drain != NULL)
+			code = drain_dip(s, &dip->dip, nullptr, p);
+		else if (drain != nullptr)
 			code = cluster_state_touch(s, &(struct change){ .key = drain->key, .is_delete = true }, p);
 	}
 	return code;
@@ -113,19 +113,19 @@ static bool has_returned(const struct cluster_state *s, const struct change *old
 {
 	if (old->key.kind == OBJECT_DIP)
 		return old->is_delete || old->dip.is_stopped || strcmp(old->dip.host, dip->host) != 0;
-	return !old->is_delete && store_lookup_mark(&s->store, &old->key) == NULL;
+	return !old->is_delete && store_lookup_mark(&s->store, &old->key) == nullptr;
 }
 
 // An evacuation also ends without `host undrain`, when a VM moves back or a DIP is undrained.
 static int end_evacuation(struct cluster_state *s, const struct change *old, struct progress *p)
 {
 	const struct dip_info *dip = store_lookup_dip(&s->store, &old->key.addr);
-	if (dip == NULL || dip_info_is_shared(dip) || cluster_state_host_drain(s, dip->host) != HOST_EVACUATED ||
+	if (dip == nullptr || dip_info_is_shared(dip) || cluster_state_host_drain(s, dip->host) != HOST_EVACUATED ||
 	    !has_returned(s, old, dip))
 		return 0;
 	uint32_t i = 0;
-	for (const struct dip_info *other; (other = cluster_state_next_attached(s, dip->host, &i)) != NULL;)
-		if (store_lookup_evacuation(&s->store, &other->dip) != NULL)
+	for (const struct dip_info *other; (other = cluster_state_next_attached(s, dip->host, &i)) != nullptr;)
+		if (store_lookup_evacuation(&s->store, &other->dip) != nullptr)
 			return 0;
 	struct change put = { .key = object_key_of_name(OBJECT_HOST, dip->host),
 		                  .node = *store_lookup_host(&s->store, dip->host) };

@@ -9,11 +9,11 @@ static uint32_t list_rests(const struct cluster_state *s, const struct ip_addr *
 	const struct dip_info *old = store_lookup_dip(&s->store, addr);
 	struct ip_addr locators[DIP_LOCATORS];
 	uint32_t n = 0;
-	if (old == NULL)
+	if (old == nullptr)
 		return 0;
 	dip_info_list_locators(old, locators);
 	for (int i = 0; i < DIP_LOCATORS; i++) {
-		if (ip_addr_is_unspecified(&locators[i]) || (next != NULL && dip_info_has_locator(next, &locators[i])))
+		if (ip_addr_is_unspecified(&locators[i]) || (next != nullptr && dip_info_has_locator(next, &locators[i])))
 			continue;
 		ret_rests[n++] =
 			(struct change){ .key = object_key_of_addr(OBJECT_LOCATOR_REST, &locators[i]),
@@ -25,7 +25,7 @@ static uint32_t list_rests(const struct cluster_state *s, const struct ip_addr *
 static int put_rests(struct cluster_state *s, const struct change *c, struct progress *p, struct error *err)
 {
 	struct change rests[DIP_LOCATORS];
-	const uint32_t n = list_rests(s, &c->key.addr, c->is_delete ? NULL : &c->dip, rests);
+	const uint32_t n = list_rests(s, &c->key.addr, c->is_delete ? nullptr : &c->dip, rests);
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < n; i++)
 		code = cluster_state_put(s, &rests[i], p, err);
@@ -47,8 +47,8 @@ int cluster_state_touch_locators(struct cluster_state *s, struct change *c, stru
 	struct change rests[DIP_LOCATORS];
 	const struct dip_info *old = store_lookup_address(&s->store, &c->key.addr);
 	if (!c->is_delete)
-		(void)!locator_rules_resolve(&s->store, &s->index, old, &c->dip, NULL);
-	const uint32_t n = list_rests(s, &c->key.addr, c->is_delete ? NULL : &c->dip, rests);
+		(void)!locator_rules_resolve(&s->store, &s->index, old, &c->dip, nullptr);
+	const uint32_t n = list_rests(s, &c->key.addr, c->is_delete ? nullptr : &c->dip, rests);
 	for (uint32_t i = 0; i < n; i++)
 		if (cluster_state_touch(s, &rests[i], p) != 0)
 			return ERR_NO_MEMORY;
@@ -58,7 +58,7 @@ int cluster_state_touch_locators(struct cluster_state *s, struct change *c, stru
 static int take_step(struct cluster_state *s, const struct dip_info *step, struct progress *p, struct error *err)
 {
 	const struct dip_info *old = store_lookup_dip(&s->store, &step->dip);
-	if (old == NULL || old->stage_version != step->stage_version)
+	if (old == nullptr || old->stage_version != step->stage_version)
 		return 0;
 	struct change put = { .key = object_key_of(OBJECT_DIP, old), .dip = *old };
 	if (!locator_rules_advance(&s->store, &s->index, &put.dip) || put.dip.locator_stage != step->locator_stage)
@@ -71,7 +71,7 @@ static int end_rest(struct cluster_state *s, const struct change *c, struct prog
 {
 	const struct locator_rest *rest = store_lookup(&s->store, &c->key);
 	struct change end = { .key = c->key, .is_delete = true };
-	if (c->is_delete || rest == NULL || rest->version != c->locator_rest.version)
+	if (c->is_delete || rest == nullptr || rest->version != c->locator_rest.version)
 		return 0;
 	return cluster_state_put(s, &end, p, err);
 }

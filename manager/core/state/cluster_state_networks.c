@@ -16,7 +16,7 @@ static int release_idle_blocks(struct cluster_state *s, bool is_v4, uint32_t n, 
 	const struct network_facts facts = state_index_network_facts(&s->index, &s->store);
 	const struct block_rest *oldest;
 	int code = 0;
-	while (code == 0 && n-- > 0 && (oldest = network_rules_find_oldest_idle(&facts, is_v4)) != NULL) {
+	while (code == 0 && n-- > 0 && (oldest = network_rules_find_oldest_idle(&facts, is_v4)) != nullptr) {
 		struct change end = { .key = object_key_of(OBJECT_BLOCK_REST, oldest), .is_delete = true };
 		code = cluster_state_put(s, &end, p, err);
 	}
@@ -29,8 +29,8 @@ static int allocate_block(struct cluster_state *s, struct network *network, uint
 {
 	const struct network_facts facts = state_index_network_facts(&s->index, &s->store);
 	const bool is_v4 = ip_addr_is_v4(&network->subnets[i].addr);
-	for (uint32_t n = 1; network_rules_find_oldest_idle(&facts, is_v4) != NULL; n *= 2) {
-		if (network_rules_allocate(&facts, network, i, NULL) == 0)
+	for (uint32_t n = 1; network_rules_find_oldest_idle(&facts, is_v4) != nullptr; n *= 2) {
+		if (network_rules_allocate(&facts, network, i, nullptr) == 0)
 			return 0;
 		const int code = release_idle_blocks(s, is_v4, n, p, err);
 		if (code != 0)
@@ -42,7 +42,7 @@ static int allocate_block(struct cluster_state *s, struct network *network, uint
 int cluster_state_end_block_rest(struct cluster_state *s, struct change *c, struct progress *p, struct error *err)
 {
 	const struct block_rest *rest = store_lookup(&s->store, &c->key);
-	if (rest == NULL || rest->block.bits == 0 || replays_before(&s->store, SCHEMA_SEAMS))
+	if (rest == nullptr || rest->block.bits == 0 || replays_before(&s->store, SCHEMA_SEAMS))
 		return cluster_state_put(s, c, p, err);
 	struct change idle = { .key = c->key, .block_rest = { .block = rest->block, .version = s->store.version + 1 } };
 	const int code = cluster_state_put(s, &idle, p, err);
@@ -77,7 +77,7 @@ int cluster_state_put_member_policy(struct cluster_state *s, const struct ip_add
 	const struct network_facts facts = state_index_network_facts(&s->index, &s->store);
 	const struct network *network = block_index_lookup(facts.blocks, dip);
 	struct change policy = { .key = object_key_of_addr(OBJECT_DIP_POLICY, dip), .is_delete = true };
-	if (network == NULL || strcmp(store_owner(&s->store, dip), network->tenant) == 0)
+	if (network == nullptr || strcmp(store_owner(&s->store, dip), network->tenant) == 0)
 		return 0;
 	int code = member_rules_complete_policy(&facts, &policy, err);
 	if (code == 0)
@@ -99,7 +99,7 @@ static bool is_unknown_nic(const struct network_facts *f, const struct network *
 	const bool is_attachment = request->move.step == MOVE_NONE || request->move.step == MOVE_START;
 	if (!is_attachment || !ip_addr_is_unspecified(&request->dip))
 		return false;
-	return member_rules_next_of_vm(f, network, request, &(struct ip_addr){ { 0 } }) == NULL;
+	return member_rules_next_of_vm(f, network, request, &(struct ip_addr){ { 0 } }) == nullptr;
 }
 
 // On the request's own host, a port without a VM may belong to a NIC that was started a moment ago.
@@ -118,14 +118,14 @@ static const struct dip_info *find_replaced_nic(const struct network_facts *f, c
                                                 const struct dip_info *request)
 {
 	if (!member_rules_follow_rebuilds(f->store) || !is_unknown_nic(f, network, request))
-		return NULL;
+		return nullptr;
 	const struct dip_info any = member_rules_any_nic(request);
-	const struct dip_info *oldest = NULL;
+	const struct dip_info *oldest = nullptr;
 	struct ip_addr dip = { { 0 } };
-	for (const struct dip_info *member; (member = member_rules_next_of_vm(f, network, &any, &dip)) != NULL;) {
+	for (const struct dip_info *member; (member = member_rules_next_of_vm(f, network, &any, &dip)) != nullptr;) {
 		if (is_at_interface(member, request))
 			return member;
-		if (has_ended(f->store, member, request) && (oldest == NULL || member->rank < oldest->rank))
+		if (has_ended(f->store, member, request) && (oldest == nullptr || member->rank < oldest->rank))
 			oldest = member;
 	}
 	return oldest;
@@ -137,7 +137,7 @@ static struct dip_info with_known_mac(const struct network_facts *f, const struc
 {
 	const struct dip_info *replaced = find_replaced_nic(f, network, request);
 	struct dip_info known = *request;
-	for (size_t i = 0; replaced != NULL && i < sizeof known.mac; i++)
+	for (size_t i = 0; replaced != nullptr && i < sizeof known.mac; i++)
 		known.mac[i] = (uint8_t)(leftovers_last_mac(replaced) >> 8 * (sizeof known.mac - 1 - i));
 	return known;
 }
@@ -151,13 +151,13 @@ static int list_vm_members(const struct network_facts *f, const struct network *
 	const struct dip_info known = with_known_mac(f, network, request);
 	const struct dip_info *member;
 	struct ip_addr dip = { { 0 } };
-	while (!is_attachment && (member = member_rules_next_of_vm(f, network, request, &dip)) != NULL)
+	while (!is_attachment && (member = member_rules_next_of_vm(f, network, request, &dip)) != nullptr)
 		if ((step == MOVE_STOP || !member->is_stopped) && addr_list_append(dips, &dip) != 0)
 			return error_set(err, ERR_NO_MEMORY, "out of memory");
 	for (int family = 0; is_attachment && family < 2; family++) {
-		struct error why = { 0 };
+		struct error why = {};
 		member = member_rules_find(f, network, &known, family == 0);
-		if (member != NULL)
+		if (member != nullptr)
 			dip = member->dip;
 		else if (member_rules_allocate(f, network, request, family == 0, &dip, &why) == ERR_LIMIT)
 			return error_copy(err, &why);
@@ -189,16 +189,16 @@ static int take_for_member(struct cluster_state *s, const struct change *request
 {
 	const struct dip_info *old = store_lookup_dip(&s->store, dip);
 	struct change copies[2] = { *request };
-	struct change_list list = { .n = policy != NULL ? 2 : 1, .items = copies };
+	struct change_list list = { .n = policy != nullptr ? 2 : 1, .items = copies };
 	struct dip_info *member = &copies[0].dip;
-	if (policy != NULL && change_copy(policy, &copies[1]) != 0)
+	if (policy != nullptr && change_copy(policy, &copies[1]) != 0)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	copies[0].key.addr = copies[1].key.addr = member->dip = *dip;
-	if (policy != NULL && !policy->is_delete)
+	if (policy != nullptr && !policy->is_delete)
 		copies[1].policy->dip = *dip;
 	member->move.network = (struct ip_addr){ { 0 } };
 	// A VM that is attached once more keeps the MAC that its host has seen. For plain DIPs, the clients do this.
-	if (old != NULL && !dip_info_has_mac(member) && strcmp(old->vm, member->vm) == 0 && is_at_interface(old, member))
+	if (old != nullptr && !dip_info_has_mac(member) && strcmp(old->vm, member->vm) == 0 && is_at_interface(old, member))
 		memcpy(member->mac, old->mac, sizeof old->mac);
 	if (!run_rules_replicas_free(&s->store) && run_rules_stop_frees(&s->store, &p->author, &copies[0]))
 		change_stop_to_deletion(&copies[0]);
@@ -219,19 +219,19 @@ int cluster_state_take_members(struct cluster_state *s, const struct change *req
 	const struct identity *author = &p->author;
 	// A host may stop the VMs that an operator has given it. Others must not learn which networks there are.
 	const bool is_own_stop = author->role == IDENTITY_AGENT && request->dip.move.step == MOVE_STOP;
-	const bool is_granted = network != NULL && rights_has_network(&s->store, author, network->tenant);
+	const bool is_granted = network != nullptr && rights_has_network(&s->store, author, network->tenant);
 	const bool has_address = !ip_addr_is_unspecified(&request->dip.dip);
-	if (is_own_stop && (network == NULL || (has_address && network_find_subnet(network, &request->dip.dip) < 0)))
+	if (is_own_stop && (network == nullptr || (has_address && network_find_subnet(network, &request->dip.dip) < 0)))
 		return 0; // libvirt's hook remembers a VM for longer than its subnet may last
-	if (network == NULL && rights_has_network(&s->store, author, ""))
+	if (network == nullptr && rights_has_network(&s->store, author, ""))
 		return error_set(err, ERR_NOT_FOUND, "network: the tenant has no such network; see `anantactl network list`");
-	if (network == NULL || (!is_granted && !is_own_stop))
+	if (network == nullptr || (!is_granted && !is_own_stop))
 		return rights_deny_network(author, err);
 	const struct dip_info *replaced = find_replaced_nic(&facts, network, &request->dip);
 	struct change step = *request;
-	if (replaced != NULL && is_at_interface(replaced, &request->dip))
+	if (replaced != nullptr && is_at_interface(replaced, &request->dip))
 		step.dip.move.takes_interface = true; // from the NIC's other addresses, which still have the old MAC
-	struct addr_list dips = { 0 };
+	struct addr_list dips = {};
 	int code = list_members(&facts, network, &request->dip, &dips, err);
 	for (uint32_t i = 0; code == 0 && i < dips.n; i++)
 		code = take_for_member(s, &step, policy, &dips.items[i], p, err);
@@ -245,10 +245,10 @@ void cluster_state_get_members(const struct cluster_state *s, const struct ident
 	const struct network_facts facts = state_index_network_facts(&s->index, &s->store);
 	const struct network *network = store_lookup_network(&s->store, &request->move.network);
 	memset(ret_members, 0, 2 * sizeof *ret_members);
-	for (int family = 0; network != NULL && family < 2; family++) {
+	for (int family = 0; network != nullptr && family < 2; family++) {
 		const struct dip_info *member = member_rules_find(&facts, network, request, family == 0);
-		if (member == NULL || !(rights_has_network(&s->store, reader, network->tenant) ||
-		                        (reader->role == IDENTITY_AGENT && dip_info_involves(member, reader->name))))
+		if (member == nullptr || !(rights_has_network(&s->store, reader, network->tenant) ||
+		                           (reader->role == IDENTITY_AGENT && dip_info_involves(member, reader->name))))
 			continue;
 		if (network_to_address(network, &member->dip, &ret_members[family].address))
 			ret_members[family].dip = member->dip;
@@ -259,9 +259,9 @@ bool cluster_state_is_new_nic(const struct cluster_state *s, const struct dip_in
 {
 	const struct network_facts facts = state_index_network_facts(&s->index, &s->store);
 	const struct network *network = store_lookup_network(&s->store, &request->move.network);
-	if (network == NULL || !is_unknown_nic(&facts, network, request))
+	if (network == nullptr || !is_unknown_nic(&facts, network, request))
 		return false;
-	return find_replaced_nic(&facts, network, request) == NULL;
+	return find_replaced_nic(&facts, network, request) == nullptr;
 }
 
 void cluster_state_explain_members(const struct cluster_state *s, struct member_address members[2])
@@ -269,7 +269,7 @@ void cluster_state_explain_members(const struct cluster_state *s, struct member_
 	const struct network_facts facts = state_index_network_facts(&s->index, &s->store);
 	for (struct member_address *m = members; m < members + 2; m++) {
 		const struct dip_info *member = store_lookup_dip(&s->store, &m->dip);
-		if (member != NULL)
+		if (member != nullptr)
 			member_rules_explain(&facts, block_index_lookup(facts.blocks, &m->dip), member, m->warning);
 	}
 }
@@ -287,12 +287,12 @@ static const char *format_member(const struct naming *n, const struct ip_addr *a
 {
 	const struct cluster_state *s = n->state;
 	const struct network *network = block_index_lookup(&s->index.blocks, addr);
-	if (n->former != NULL) {
-		const struct network *former = network == NULL ? network_map_lookup(n->former, addr) : NULL;
-		return former != NULL ? network_format_dip(former, addr, true, buf) : NULL;
+	if (n->former != nullptr) {
+		const struct network *former = network == nullptr ? network_map_lookup(n->former, addr) : nullptr;
+		return former != nullptr ? network_format_dip(former, addr, true, buf) : nullptr;
 	}
-	if (network == NULL || !rights_has_network(&s->store, n->reader, network->tenant))
-		return NULL;
+	if (network == nullptr || !rights_has_network(&s->store, n->reader, network->tenant))
+		return nullptr;
 	const struct ip_addr name = network_id("", network->name);
 	const bool is_ambiguous = addr_index_count(&s->index.named_networks, addr_index_key_of_addr(&name)) > 1;
 	return network_format_dip(network, addr, is_ambiguous && rights_has_network(&s->store, n->reader, ""), buf);
@@ -307,9 +307,9 @@ static void name_members(const struct naming *n, char *text, size_t size)
 	struct ip_addr addr;
 	for (char *at = text; text_find_plain_addr(at, &part, &addr);) {
 		at += part.at;
-		if (format_member(n, &addr, member) != NULL) {
-			(void)text_copy(rest, sizeof rest, at + part.n);
-			(void)text_format(at, size - (size_t)(at - text), "%s%s", member, rest);
+		if (format_member(n, &addr, member) != nullptr) {
+			text_copy(rest, sizeof rest, at + part.n);
+			text_format(at, size - (size_t)(at - text), "%s%s", member, rest);
 			part.n = strnlen(at, strlen(member));
 		}
 		at += part.n;
@@ -318,15 +318,15 @@ static void name_members(const struct naming *n, char *text, size_t size)
 
 void cluster_state_name_members(const struct cluster_state *s, const struct identity *reader, struct error *err)
 {
-	if (err != NULL && s->store.networks.n > 0)
+	if (err != nullptr && s->store.networks.n > 0)
 		name_members(&(struct naming){ .state = s, .reader = reader }, err->text, sizeof err->text);
 }
 
 int cluster_state_name_former_members(struct cluster_state *s, const struct progress *p)
 {
-	struct network_map former = { 0 };
+	struct network_map former = {};
 	const struct naming naming = { .state = s, .former = &former };
-	struct paged_array networks = { 0 };
+	struct paged_array networks = {};
 	bool has_rest = false;
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < p->undo.n; i++) {

@@ -14,15 +14,15 @@ static int put_rest(struct cluster_state *s, const struct pool_rest *rest, struc
 // NULL is fine.
 static int drop_rest(struct cluster_state *s, const struct pool_rest *rest, struct progress *p, struct error *err)
 {
-	if (rest == NULL)
+	if (rest == nullptr)
 		return 0;
 	return cluster_state_put(s, &(struct change){ .key = object_key_of(OBJECT_REST, rest), .is_delete = true }, p, err);
 }
 
 static int begin_rest(struct cluster_state *s, const struct vip_config *vip, struct progress *p, struct error *err)
 {
-	const struct pool *pool = pool_index_find(&s->index.pools, &(struct addr_range){ vip->vip, vip->vip }, NULL);
-	if (pool == NULL)
+	const struct pool *pool = pool_index_find(&s->index.pools, &(struct addr_range){ vip->vip, vip->vip }, nullptr);
+	if (pool == nullptr)
 		return 0;
 	struct pool_rest rest = { .addr = vip->vip,
 		                      .until_ms = p->now_ms + pool->rest_s * 1000ULL,
@@ -41,7 +41,7 @@ static int check_expected(const struct cluster_state *s, const struct ip_addr *u
 {
 	const struct vip_config *old = store_lookup_vip(&s->store, &c->key.addr);
 	if (p->terms->expects.n != 1 || !ip_addr_equal(&p->terms->expects.items[0].vip, unplaced) ||
-	    (old != NULL && vip_config_equal(old, c->vip)))
+	    (old != nullptr && vip_config_equal(old, c->vip)))
 		return 0;
 	struct vip_expect expect = { c->key.addr, p->terms->expects.items[0].version };
 	return cluster_state_check_terms(s, &(struct command_terms){ .expects = { 1, 1, &expect } }, &c->key, err);
@@ -53,7 +53,7 @@ static int place(const struct cluster_state *s, const struct pool_request *r, st
 	const struct ip_addr unplaced = c->vip->vip;
 	const struct network_facts networks = state_index_network_facts(&s->index, &s->store);
 	int code = vip_config_validate(c->vip, err);
-	if (code == 0 && c->vip->is_private && pool_index_lookup_vip(&s->index.pools, c->vip) == NULL)
+	if (code == 0 && c->vip->is_private && pool_index_lookup_vip(&s->index.pools, c->vip) == nullptr)
 		code = member_rules_place_vip(&networks, c->vip, err);
 	else if (code == 0)
 		code = pool_rules_place(r, c->vip, err);
@@ -91,7 +91,7 @@ static int trim_rests(struct cluster_state *s, const struct addr_range *old, con
 		struct pool_rest rest = *(const struct pool_rest *)store_at(&s->store.rests, i);
 		if (ip_addr_compare(&rest.addr, &old->last) > 0)
 			break;
-		if (next == NULL || !pool_has_addr(next, &rest.addr)) {
+		if (next == nullptr || !pool_has_addr(next, &rest.addr)) {
 			code = drop_rest(s, &rest, p, err);
 			continue;
 		}
@@ -112,9 +112,9 @@ int cluster_state_check_with_pools(struct cluster_state *s, struct change *c, st
 	int code = rules_check_change(s, c, p->now_ms, err);
 	if (code == 0 && c->key.kind == OBJECT_VIP && c->is_delete)
 		return begin_rest(s, store_lookup_vip(&s->store, &c->key.addr), p, err);
-	const struct pool *old = c->key.kind == OBJECT_POOL ? store_lookup_pool(&s->store, c->key.name) : NULL;
-	for (uint32_t i = 0; code == 0 && old != NULL && i < old->n_ranges; i++)
-		code = trim_rests(s, &old->ranges[i], c->is_delete ? NULL : c->pool, p, err);
+	const struct pool *old = c->key.kind == OBJECT_POOL ? store_lookup_pool(&s->store, c->key.name) : nullptr;
+	for (uint32_t i = 0; code == 0 && old != nullptr && i < old->n_ranges; i++)
+		code = trim_rests(s, &old->ranges[i], c->is_delete ? nullptr : c->pool, p, err);
 	return code;
 }
 
@@ -123,11 +123,11 @@ int cluster_state_check_with_pools(struct cluster_state *s, struct change *c, st
 // Touches the VIPs of `pool` that `other` announces differently. Both may be NULL.
 static int touch_vips(struct cluster_state *s, const struct pool *pool, const struct pool *other, struct progress *p)
 {
-	if (pool == NULL || pool->n_advertisements == 0)
+	if (pool == nullptr || pool->n_advertisements == 0)
 		return 0;
-	const bool is_alike = other != NULL && fields_equal(&pool_announce_record, pool, other);
-	struct pool_cursor cursor = { 0 };
-	for (const struct vip_config *vip; (vip = pool_next_vip(&s->store, pool, &cursor)) != NULL;) {
+	const bool is_alike = other != nullptr && fields_equal(&pool_announce_record, pool, other);
+	struct pool_cursor cursor = {};
+	for (const struct vip_config *vip; (vip = pool_next_vip(&s->store, pool, &cursor)) != nullptr;) {
 		const struct object_key key = object_key_of_addr(OBJECT_VIP, &vip->vip);
 		if (is_alike && pool_has_addr(other, &vip->vip))
 			continue;
@@ -165,7 +165,7 @@ int cluster_state_follow_pools(struct cluster_state *s, struct progress *p)
 		const struct change *undo = &p->undo.items[i];
 		if (undo->key.kind != OBJECT_POOL)
 			continue;
-		const struct pool *before = undo->is_delete ? NULL : undo->pool;
+		const struct pool *before = undo->is_delete ? nullptr : undo->pool;
 		const struct pool *after = store_lookup_pool(&s->store, undo->key.name);
 		if (touch_vips(s, before, after, p) != 0 || touch_vips(s, after, before, p) != 0)
 			return ERR_NO_MEMORY;

@@ -16,7 +16,7 @@ static const struct dip_policy *policy_or_none(const struct store *store, const 
 {
 	static const struct dip_policy none;
 	const struct dip_policy *policy = store_lookup_policy(store, dip);
-	return policy != NULL ? policy : &none;
+	return policy != nullptr ? policy : &none;
 }
 
 static bool has_limits_of_holder(const struct store *store, const struct dip_info *dip)
@@ -51,7 +51,7 @@ static int put_policy(struct cluster_state *s, const struct dip_info *dip, const
 static int take_set(struct cluster_state *s, struct dip_info dip, struct progress *p, struct error *err)
 {
 	const struct dip_info *old = store_lookup_address(&s->store, &dip.dip);
-	const bool is_new = old == NULL || !dip_info_is_shared(old);
+	const bool is_new = old == nullptr || !dip_info_is_shared(old);
 	int code = sharing_resolve_set(&s->store, &s->index, &dip, err);
 	if (code == 0 && is_new)
 		code = rules_check_unused(s, &dip.dip, err);
@@ -63,8 +63,8 @@ static int take_set(struct cluster_state *s, struct dip_info dip, struct progres
 static int take_claim(struct cluster_state *s, struct dip_info dip, struct progress *p, struct error *err)
 {
 	const struct dip_info *old = store_lookup_dip(&s->store, &dip.dip);
-	const struct dip_info *holder = old != NULL ? store_lookup_dip(&s->store, &old->sharing.holder) : NULL;
-	const bool is_stale = holder == NULL || run_rules_is_stale(&s->store, holder);
+	const struct dip_info *holder = old != nullptr ? store_lookup_dip(&s->store, &old->sharing.holder) : nullptr;
+	const bool is_stale = holder == nullptr || run_rules_is_stale(&s->store, holder);
 	return sharing_resolve_claim(&s->store, p->now_ms, is_stale, &dip) ? put_dip(s, &dip, p, err) : 0;
 }
 
@@ -111,7 +111,7 @@ static int follow_sharer(struct cluster_state *s, const struct ip_addr *sharer, 
 	uint32_t at = 0;
 	int code = 0;
 	for (const struct dip_info *dip;
-	     n < LIMIT_SHARED_PER_DIP && (dip = sharing_next_address(&s->store, &s->index, sharer, &at)) != NULL;)
+	     n < LIMIT_SHARED_PER_DIP && (dip = sharing_next_address(&s->store, &s->index, sharer, &at)) != nullptr;)
 		addrs[n++] = dip->dip;
 	for (uint32_t i = 0; code == 0 && i < n; i++)
 		code = follow_address(s, *store_lookup_address(&s->store, &addrs[i]), p, err);
@@ -126,7 +126,7 @@ int cluster_state_follow_sharers(struct cluster_state *s, uint32_t first_undo, s
 		if (key.kind != OBJECT_DIP && key.kind != OBJECT_DIP_POLICY)
 			continue;
 		const struct dip_info *dip = store_lookup_address(&s->store, &key.addr);
-		if (dip == NULL || !dip_info_is_shared(dip))
+		if (dip == nullptr || !dip_info_is_shared(dip))
 			code = follow_sharer(s, &key.addr, p, err);
 		else if (key.kind == OBJECT_DIP_POLICY && !has_limits_of_holder(&s->store, dip))
 			code = error_set(err, ERR_CONFLICT, "dip: a shared address has the egress limits of the VM that holds it");

@@ -19,10 +19,10 @@ static bool grows_beyond(uint64_t growth, uint64_t n, uint64_t most)
 
 static int add_document(struct growth *g, enum object_kind kind, const void *document, int sign)
 {
-	if (document == NULL)
+	if (document == nullptr)
 		return 0;
 	struct tenant_usage *t = name_table_insert(&g->tenants, tenant_of_document(kind, document), sizeof *t);
-	if (t == NULL)
+	if (t == nullptr)
 		return ERR_NO_MEMORY;
 	tenant_usage_add(t, kind, document, sign);
 	tenant_usage_add(&g->total, kind, document, sign);
@@ -36,7 +36,7 @@ static int add_change(struct growth *g, const struct store *store, const struct 
 		return 0;
 	const void *now = kind == OBJECT_VIP ? (const void *)store_lookup_vip(store, &old->key.addr)
 	                                     : store_lookup_group(store, &old->key.addr);
-	const int code = add_document(g, kind, old->is_delete ? NULL : old->owned, -1);
+	const int code = add_document(g, kind, old->is_delete ? nullptr : old->owned, -1);
 	return code != 0 ? code : add_document(g, kind, now, 1);
 }
 
@@ -44,7 +44,7 @@ static int check_counts(const struct cluster_state *s, const struct tenant_usage
 {
 	const struct quota *q = store_lookup_quota(&s->store, growth->tenant);
 	const uint64_t *n = state_index_usage(&s->index, growth->tenant)->counts.n;
-	for (enum quota_kind k = 0; q != NULL && k < QUOTA_KINDS; k++)
+	for (enum quota_kind k = 0; q != nullptr && k < QUOTA_KINDS; k++)
 		if (grows_beyond(growth->counts.n[k], n[k], q->most[k]))
 			return error_set(err, ERR_LIMIT, "tenant \"%s\" would have %llu %s, and its quota is %u%s", q->tenant,
 			                 (unsigned long long)n[k], quota_kind_name(k), q->most[k],
@@ -56,7 +56,7 @@ static int check_bytes(const struct cluster_state *s, const struct tenant_usage 
                        struct error *err)
 {
 	const struct quota *q = store_lookup_quota(&s->store, growth->tenant);
-	const uint32_t max_mb = q != NULL && q->max_mb != 0 ? q->max_mb : default_mb;
+	const uint32_t max_mb = q != nullptr && q->max_mb != 0 ? q->max_mb : default_mb;
 	const uint64_t n_bytes = state_index_usage(&s->index, growth->tenant)->n_bytes;
 	if (!grows_beyond(growth->n_bytes, n_bytes, (uint64_t)max_mb << 20))
 		return 0;
@@ -93,8 +93,8 @@ static int check_growth(const struct cluster_state *s, const struct growth *g, c
 
 int cluster_state_check_sizes(const struct cluster_state *s, const struct progress *p, struct error *err)
 {
-	struct growth growth = { 0 };
-	struct old_vips old = { 0 };
+	struct growth growth = {};
+	struct old_vips old = {};
 	int code = cluster_state_collect_old_vips(&p->undo, &old);
 	for (uint32_t i = 0; code == 0 && i < old.n; i++)
 		if (i == 0 || !ip_addr_equal(&old.items[i]->key.addr, &old.items[i - 1]->key.addr))

@@ -9,7 +9,7 @@
 
 static bool has_own_dips(const struct store *store, const struct vip_config *vip)
 {
-	struct addr_list dips = { 0 };
+	struct addr_list dips = {};
 	bool are_own = addr_list_of_dips(vip, &dips) == 0;
 	for (uint32_t i = 0; are_own && i < dips.n; i++) {
 		const char *owner = store_owner(store, &dips.items[i]);
@@ -32,7 +32,7 @@ static int compare_graded(const void *vip, const void *item)
 
 static int mark_vip_dirty(struct cluster_state *s, const struct ip_addr *vip)
 {
-	if (store_lookup_vip(&s->store, vip) != NULL) {
+	if (store_lookup_vip(&s->store, vip) != nullptr) {
 		const int code = addr_index_insert(&s->doubted, DIRTY_VIPS_KEY, vip);
 		return code != 0 ? code : addr_index_insert(&s->doubted, UNGRADED_KEY, vip);
 	}
@@ -46,7 +46,7 @@ static int mark_holders_dirty(struct cluster_state *s, const struct ip_addr *dip
 {
 	int code = 0;
 	uint32_t i = 0;
-	for (const struct vip_config *vip; code == 0 && (vip = cluster_state_next_holder(s, dip, &i)) != NULL;)
+	for (const struct vip_config *vip; code == 0 && (vip = cluster_state_next_holder(s, dip, &i)) != nullptr;)
 		code = mark_vip_dirty(s, &vip->vip);
 	return code;
 }
@@ -58,7 +58,7 @@ int vip_doubts_note(struct cluster_state *s, const struct object_key *key)
 	uint16_t port;
 	if (key->kind == OBJECT_VIP || key->kind == OBJECT_BINDING || object_is_vip_mark(key->kind))
 		return mark_vip_dirty(s, &key->addr);
-	if (addr_index_pair(&s->doubted, 2 * s->store.vips.n - 1) != NULL) // all are in both sets
+	if (addr_index_pair(&s->doubted, 2 * s->store.vips.n - 1) != nullptr) // all are in both sets
 		return 0;
 	if (key->kind == OBJECT_UNHEALTHY && endpoint_key_parse(key->name, &vip, &protocol, &port) == 0)
 		return mark_vip_dirty(s, &vip);
@@ -66,12 +66,12 @@ int vip_doubts_note(struct cluster_state *s, const struct object_key *key)
 	    key->kind == OBJECT_UNHEALTHY)
 		return mark_holders_dirty(s, &key->addr);
 	const struct object_key gone = object_key_of_name(OBJECT_HOST_GONE, key->name);
-	const bool may_be_revoked = key->kind == OBJECT_HOST && store_lookup_mark(&s->store, &gone) != NULL;
+	const bool may_be_revoked = key->kind == OBJECT_HOST && store_lookup_mark(&s->store, &gone) != nullptr;
 	if (key->kind != OBJECT_HOST_GONE && !may_be_revoked)
 		return 0;
 	int code = 0;
 	uint32_t i = 0;
-	for (const struct dip_info *dip; code == 0 && (dip = cluster_state_next_involved(s, key->name, &i)) != NULL;)
+	for (const struct dip_info *dip; code == 0 && (dip = cluster_state_next_involved(s, key->name, &i)) != nullptr;)
 		code = mark_holders_dirty(s, &dip->dip);
 	return code;
 }
@@ -89,7 +89,7 @@ bool dirty_vips_settle(struct cluster_state *s, const struct ip_addr *vip)
 static bool has_mark_of_leader(const struct store *store, enum object_kind kind, const struct ip_addr *vip)
 {
 	const struct object_key key = { .kind = kind, .addr = *vip, .name = VIP_MARK_OF_LEADER };
-	return store_lookup_mark(store, &key) != NULL;
+	return store_lookup_mark(store, &key) != nullptr;
 }
 
 static struct graded_vip make_graded(const struct store *store, const struct vip_config *vip)
@@ -98,7 +98,7 @@ static struct graded_vip make_graded(const struct store *store, const struct vip
 	struct graded_vip v = { vip->vip, addr_index_key_of_name(vip->tenant), vip_health_grade(&h), false };
 	if (!has_mark_of_leader(store, OBJECT_VIP_BLACKHOLE, &vip->vip) &&
 	    !has_mark_of_leader(store, OBJECT_VIP_DIVERT, &vip->vip))
-		h.away = NULL; // an operator's mark is not a fault
+		h.away = nullptr; // an operator's mark is not a fault
 	v.is_faulty = vip_health_grade(&h) != GRADE_WHOLE;
 	return v;
 }
@@ -122,5 +122,5 @@ int dirty_vips_grade(struct cluster_state *s, const struct vip_config *vip)
 enum vip_grade dirty_vips_last_grade(const struct cluster_state *s, const struct ip_addr *vip)
 {
 	const struct graded_vip *v = paged_array_lookup(&s->graded, vip, compare_graded);
-	return v != NULL ? v->grade : GRADE_WHOLE;
+	return v != nullptr ? v->grade : GRADE_WHOLE;
 }

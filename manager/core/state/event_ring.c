@@ -15,7 +15,7 @@ int event_ring_init(struct event_ring *r)
 {
 	*r = (struct event_ring){ .places = memory_array(EVENTS_KEPT, sizeof *r->places) };
 	r->items = memory_array(EVENTS_KEPT, sizeof *r->items);
-	if (r->places != NULL && r->items != NULL)
+	if (r->places != nullptr && r->items != nullptr)
 		return 0;
 	event_ring_fini(r);
 	return ERR_NO_MEMORY;
@@ -25,7 +25,7 @@ void event_ring_fini(struct event_ring *r)
 {
 	memory_free(r->places);
 	memory_free(r->items);
-	*r = (struct event_ring){ 0 };
+	*r = (struct event_ring){};
 }
 
 static const struct cluster_event *at(const struct event_ring *r, uint32_t i)
@@ -92,7 +92,7 @@ static uint32_t count_up_to(const struct event_ring *r, uint64_t seq)
 const struct cluster_event *event_ring_after(const struct event_ring *r, uint64_t seq)
 {
 	const uint32_t i = count_up_to(r, seq);
-	return i < r->n ? at(r, i) : NULL;
+	return i < r->n ? at(r, i) : nullptr;
 }
 
 uint64_t event_ring_count_lost(const struct event_ring *r, uint64_t seq)
@@ -110,8 +110,8 @@ uint32_t event_ring_count_recent(const struct event_ring *r, const char *what, u
 
 int event_ring_get_all(const struct event_ring *r, struct event_list *ret_list)
 {
-	struct event_list list = { 0 };
-	for (const struct cluster_event *e = event_ring_after(r, 0); e != NULL; e = event_ring_after(r, e->seq))
+	struct event_list list = {};
+	for (const struct cluster_event *e = event_ring_after(r, 0); e != nullptr; e = event_ring_after(r, e->seq))
 		if (event_list_append(&list, e) != 0) {
 			event_list_fini(&list);
 			return ERR_NO_MEMORY;

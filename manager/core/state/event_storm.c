@@ -1,5 +1,7 @@
 #include "manager/core/state/event_storm.h"
 
+#include <stdcountof.h>
+
 #include "common/model/conditions/conditions.h"
 #include "common/model/schema.h"
 
@@ -34,7 +36,7 @@ void event_storm_begin_if_due(struct event_ring *r, const struct store *store, c
 		n += undo->items[i].key.kind == OBJECT_HOST_GONE;
 	if (n == 0 || !event_storm_is_enabled(store) || is_storm(r, now_ms))
 		return;
-	for (size_t i = 0; i < sizeof of_hosts / sizeof *of_hosts; i++)
+	for (size_t i = 0; i < countof(of_hosts); i++)
 		n += event_ring_count_recent(r, event_words[of_hosts[i]], now_ms, EVENT_STORM_WINDOW_MS);
 	if (n <= EVENT_STORM_HOSTS)
 		return;
@@ -46,10 +48,10 @@ void event_storm_begin_if_due(struct event_ring *r, const struct store *store, c
 
 static bool is_about_health(const struct cluster_event *e)
 {
-	for (size_t i = 0; i < sizeof of_hosts / sizeof *of_hosts; i++)
+	for (size_t i = 0; i < countof(of_hosts); i++)
 		if (event_is(e, of_hosts[i]))
 			return true;
-	for (size_t i = 0; i < sizeof of_vms / sizeof *of_vms; i++)
+	for (size_t i = 0; i < countof(of_vms); i++)
 		if (event_is(e, of_vms[i]))
 			return true;
 	return false;

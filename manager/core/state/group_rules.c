@@ -9,7 +9,7 @@ static int check_rule_count(const struct store *s, const struct dip_policy *p, u
 	uint32_t n = n_more;
 	for (uint32_t i = 0; i < p->n_groups; i++) {
 		const struct security_group *g = store_lookup_group(s, &p->groups[i]);
-		n += g != NULL ? g->n_rules : 0;
+		n += g != nullptr ? g->n_rules : 0;
 	}
 	if (n <= LIMIT_RULES_PER_DIP)
 		return 0;
@@ -34,7 +34,7 @@ static int check_group_put(const struct cluster_state *s, struct security_group 
 	if (code != 0)
 		return code;
 	const struct security_group *old = store_lookup_group(&s->store, &g->id);
-	if (old == NULL)
+	if (old == nullptr)
 		return check_room(s, g->tenant, err);
 	if (strcmp(old->name, g->name) != 0 || strcmp(old->tenant, g->tenant) != 0)
 		return error_set(err, ERR_CONFLICT, "group: \"%s\" has the same hash as another group; choose another name",
@@ -44,7 +44,7 @@ static int check_group_put(const struct cluster_state *s, struct security_group 
 	if (n_more == 0 || state_index_usage(&s->index, g->tenant)->n_rules + n_more <= LIMIT_RULES_PER_DIP)
 		return 0;
 	uint32_t i = 0;
-	for (const struct dip_policy *member; code == 0 && (member = cluster_state_next_member(s, &g->id, &i)) != NULL;)
+	for (const struct dip_policy *member; code == 0 && (member = cluster_state_next_member(s, &g->id, &i)) != nullptr;)
 		code = check_rule_count(&s->store, member, n_more, err);
 	return code;
 }
@@ -54,12 +54,12 @@ static int check_group_delete(const struct cluster_state *s, const struct ip_add
 	char name[GROUP_TEXT_BYTES];
 	char text[IP_ADDR_TEXT_BYTES];
 	const struct security_group *g = store_lookup_group(&s->store, id);
-	if (g == NULL)
+	if (g == nullptr)
 		return error_set(err, ERR_NOT_FOUND,
 		                 "group: there is no such security group; `anantactl group list` shows them");
 	uint32_t i = 0;
 	const struct dip_policy *member = cluster_state_next_member(s, id, &i);
-	if (member != NULL)
+	if (member != nullptr)
 		return error_set(err, ERR_CONFLICT,
 		                 "group: %s has members, such as %s; take them out with `anantactl dip set` first",
 		                 security_group_format(g, name), ip_addr_format(&member->dip, text));
@@ -72,11 +72,11 @@ static int check_policy_put(const struct store *s, struct dip_policy *p, struct 
 	const int code = dip_policy_validate(p, err);
 	if (code != 0)
 		return code;
-	if (store_lookup_address(s, &p->dip) == NULL)
+	if (store_lookup_address(s, &p->dip) == nullptr)
 		return error_set(err, ERR_NOT_FOUND, "dip: %s is not attached", ip_addr_format(&p->dip, text));
 	for (uint32_t i = 0; i < p->n_groups; i++) {
 		const struct security_group *g = store_lookup_group(s, &p->groups[i]);
-		if (g == NULL || strcmp(g->tenant, p->tenant) != 0)
+		if (g == nullptr || strcmp(g->tenant, p->tenant) != 0)
 			return error_set(err, ERR_NOT_FOUND,
 			                 "groups: one of them is not a security group of tenant \"%s\"; see `anantactl group list`",
 			                 p->tenant);

@@ -14,7 +14,7 @@ static int add_at_host(struct name_table *digests, const char *host, uint64_t va
 	if (host[0] == '\0' || value == 0)
 		return 0;
 	struct host_digest *digest = name_table_insert(digests, host, sizeof *digest);
-	if (digest == NULL)
+	if (digest == nullptr)
 		return ERR_NO_MEMORY;
 	digest->sum += value;
 	if (digest->sum == 0)
@@ -26,7 +26,7 @@ static int add_at_host(struct name_table *digests, const char *host, uint64_t va
 static int add_at_hosts_of(struct cluster_state *s, const struct ip_addr *addr, uint64_t value)
 {
 	const struct dip_info *dip = store_lookup_dip(&s->store, addr);
-	if (dip == NULL)
+	if (dip == nullptr)
 		return 0;
 	const char *other = dip->move.other_host;
 	const char *first = dip->move.first_host;
@@ -75,5 +75,5 @@ int lease_digests_build(struct cluster_state *s)
 uint64_t lease_digests_get(const struct cluster_state *s, const char *host)
 {
 	const struct host_digest *digest = name_table_lookup(&s->lease_digests, host);
-	return LEASE_DIGEST_EMPTY + (digest != NULL ? digest->sum : 0);
+	return LEASE_DIGEST_EMPTY + (digest != nullptr ? digest->sum : 0);
 }

@@ -18,8 +18,8 @@ static const struct locator_rest *lookup_rest(const struct store *store, const s
 // Returns prefix i of a host, or NULL after the last one. Its agent's prefixes come before the added ones.
 static const struct ip_prefix *prefix_at(const struct node_info *host, uint32_t i)
 {
-	if (host == NULL || i >= host->n_prefixes + host->n_added_prefixes)
-		return NULL;
+	if (host == nullptr || i >= host->n_prefixes + host->n_added_prefixes)
+		return nullptr;
 	return i < host->n_prefixes ? &host->prefixes[i] : &host->added_prefixes[i - host->n_prefixes];
 }
 
@@ -35,14 +35,14 @@ static bool is_usable(const struct store *store, const struct node_info *host, c
 	struct identity agent = { .role = IDENTITY_AGENT };
 	memcpy(agent.name, host->name, sizeof agent.name);
 	const struct grant *g = store_lookup_grant(store, &agent);
-	return g != NULL && ip_prefixes_cover(g->dips, g->n_dips, prefix);
+	return g != nullptr && ip_prefixes_cover(g->dips, g->n_dips, prefix);
 }
 
 static bool is_in_usable_prefix(const struct store *store, const char *name, const struct ip_addr *addr)
 {
 	const struct node_info *host = store_lookup_host(store, name);
 	const struct ip_prefix *prefix;
-	for (uint32_t i = 0; (prefix = prefix_at(host, i)) != NULL; i++)
+	for (uint32_t i = 0; (prefix = prefix_at(host, i)) != nullptr; i++)
 		if (ip_prefix_contains(prefix, addr))
 			return is_usable(store, host, prefix, addr);
 	return false;
@@ -69,11 +69,11 @@ static struct ip_addr candidate_at(const struct ip_prefix *prefix, uint32_t i)
 
 static bool is_in_use(const struct store *store, const struct state_index *index, const struct ip_addr *addr)
 {
-	if (object_index_lookup(&index->vias, addr) != NULL || store_lookup_address(store, addr) != NULL)
+	if (object_index_lookup(&index->vias, addr) != nullptr || store_lookup_address(store, addr) != nullptr)
 		return true;
-	if (object_index_lookup(&index->hosts, addr) != NULL || object_index_lookup(&index->muxes, addr) != NULL)
+	if (object_index_lookup(&index->hosts, addr) != nullptr || object_index_lookup(&index->muxes, addr) != nullptr)
 		return true;
-	if (store_lookup_vip(store, addr) != NULL || network_prefixes_contain(&store->settings, addr))
+	if (store_lookup_vip(store, addr) != nullptr || network_prefixes_contain(&store->settings, addr))
 		return true;
 	const uint64_t key = addr_index_key_of_addr(addr); // a plain VM may yet come to an address that a VIP lists
 	return addr_index_count(&index->holders, key) > 0 || addr_index_count(&index->in_history, key) > 0;
@@ -84,7 +84,7 @@ static bool is_in_use(const struct store *store, const struct state_index *index
 static uint64_t network_bit(const struct state_index *index, const struct ip_addr *dip)
 {
 	const struct network *network = block_index_lookup(&index->blocks, dip);
-	if (network == NULL)
+	if (network == nullptr)
 		return 0;
 	return UINT64_C(1) << hash_bytes(&network->id, sizeof network->id, 0) % 64;
 }
@@ -108,11 +108,11 @@ static void search_prefix(const struct store *store, const struct state_index *i
 		if (is_in_use(store, index, &addr))
 			continue;
 		const struct locator_rest *rest = lookup_rest(store, &addr);
-		if (rest == NULL || ip_addr_equal(&rest->dip, dip))
+		if (rest == nullptr || ip_addr_equal(&rest->dip, dip))
 			s->unused = addr;
 		else if ((rest->networks & bit) != 0)
 			s->n_resting++;
-		else if (s->longest_free == NULL || rest->version < s->longest_free->version)
+		else if (s->longest_free == nullptr || rest->version < s->longest_free->version)
 			s->longest_free = rest;
 	}
 }
@@ -123,7 +123,7 @@ static uint32_t count_shared_locators(const struct store *store, const struct st
 	const uint64_t key = addr_index_key_of_name(host);
 	const struct ip_addr *addr;
 	uint32_t n = 0;
-	for (uint32_t i = 0; (addr = addr_index_at(&index->attached, key, i)) != NULL; i++) {
+	for (uint32_t i = 0; (addr = addr_index_at(&index->attached, key, i)) != nullptr; i++) {
 		const struct dip_info *dip = store_lookup_address(store, addr);
 		const struct ip_addr locator = dip_info_locator_on(dip, host);
 		if (dip_info_is_shared(dip) && !ip_addr_is_unspecified(&locator))
@@ -152,9 +152,9 @@ static int find_locator(const struct store *store, const struct state_index *ind
                         const char *name, struct ip_addr *ret_locator, struct error *err)
 {
 	const struct node_info *host = store_lookup_host(store, name);
-	struct locator_search s = { 0 };
+	struct locator_search s = {};
 	const struct ip_prefix *prefix;
-	for (uint32_t i = 0; (prefix = prefix_at(host, i)) != NULL; i++)
+	for (uint32_t i = 0; (prefix = prefix_at(host, i)) != nullptr; i++)
 		if (is_usable(store, host, prefix, &dip->dip))
 			search_prefix(store, index, prefix, &dip->dip, &s);
 	const bool is_shared = dip_info_is_shared(dip);
@@ -162,7 +162,7 @@ static int find_locator(const struct store *store, const struct state_index *ind
 		return 0;
 	if (!ip_addr_is_unspecified(&s.unused))
 		*ret_locator = s.unused;
-	else if (s.longest_free != NULL)
+	else if (s.longest_free != nullptr)
 		*ret_locator = s.longest_free->locator;
 	else if (s.n_candidates > 0 && !is_shared)
 		return refuse_full(name, dip, s.n_resting, err);
@@ -230,7 +230,7 @@ int locator_rules_resolve(const struct store *store, const struct state_index *i
                           struct dip_info *dip, struct error *err)
 {
 	static const struct dip_info none = { .is_stopped = true };
-	if (old == NULL)
+	if (old == nullptr)
 		old = &none;
 	dip_info_copy_locators(dip, &none);
 	if (dip->is_stopped || !network_prefixes_contain(&store->settings, &dip->dip))
@@ -250,11 +250,11 @@ int locator_rules_resolve(const struct store *store, const struct state_index *i
 static bool take_first_stage(const struct store *store, const struct state_index *index, struct dip_info *dip)
 {
 	struct dip_move *move = &dip->move;
-	(void)find_locator(store, index, dip, dip->host, &dip->locator, NULL);
+	(void)find_locator(store, index, dip, dip->host, &dip->locator, nullptr);
 	if (ip_addr_is_unspecified(&dip->locator))
 		return false;
 	if (move->other_interface[0] != '\0' && ip_addr_is_unspecified(&move->other_locator))
-		(void)find_locator(store, index, dip, move->other_host, &move->other_locator, NULL);
+		(void)find_locator(store, index, dip, move->other_host, &move->other_locator, nullptr);
 	if (strcmp(move->first_host, move->other_host) == 0)
 		move->first_locator = move->other_locator;
 	dip->locator_stage = LOCATOR_ACCEPTED;
@@ -274,7 +274,7 @@ static bool take_stage(const struct store *store, const struct state_index *inde
 	else
 		dip->locator_stage--;
 	if (dip->locator_stage == LOCATOR_NONE)
-		dip_info_copy_locators(dip, &(struct dip_info){ 0 });
+		dip_info_copy_locators(dip, &(struct dip_info){});
 	return true;
 }
 
@@ -300,7 +300,7 @@ struct locator_rest locator_rules_make_rest(const struct store *store, const str
 		                         .networks = network_bit(index, &holder->dip),
 		                         .version = store->version + 1,
 		                         .granted_version = holder->located_version };
-	if (earlier == NULL)
+	if (earlier == nullptr)
 		return rest;
 	rest.networks |= earlier->networks;
 	if (earlier->granted_version < rest.granted_version)
@@ -313,7 +313,7 @@ struct locator_rest locator_rules_make_rest(const struct store *store, const str
 int locator_rules_check_not_resting(const struct store *store, const struct ip_addr *addr, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	if (lookup_rest(store, addr) == NULL)
+	if (lookup_rest(store, addr) == nullptr)
 		return 0;
 	return error_set(err, ERR_CONFLICT,
 	                 "dip: %s was a member's locator, and is free once all hosts and muxes know that; choose another "

@@ -6,7 +6,7 @@ static bool has_addr(const char *endpoint, const struct ip_addr *addr)
 {
 	struct ip_addr of_endpoint;
 	uint16_t port;
-	return ip_endpoint_parse(endpoint, &of_endpoint, &port, NULL) == 0 && ip_addr_equal(&of_endpoint, addr);
+	return ip_endpoint_parse(endpoint, &of_endpoint, &port, nullptr) == 0 && ip_addr_equal(&of_endpoint, addr);
 }
 
 static int check_no_manager_has(const struct store *store, const struct ip_addr *addr, const char *field,
@@ -27,10 +27,10 @@ static int check_is_free(const struct store *store, const char *endpoint, const 
 	char text[IP_ADDR_TEXT_BYTES];
 	struct ip_addr addr;
 	uint16_t port;
-	if (ip_endpoint_parse(endpoint, &addr, &port, NULL) != 0) // the rules of the state say so
+	if (ip_endpoint_parse(endpoint, &addr, &port, nullptr) != 0) // the rules of the state say so
 		return 0;
-	bool is_vip = store_lookup_vip(store, &addr) != NULL;
-	if (!is_vip && (store_lookup_address(store, &addr) == NULL || store_lookup_machine(store, &addr) != NULL))
+	bool is_vip = store_lookup_vip(store, &addr) != nullptr;
+	if (!is_vip && (store_lookup_address(store, &addr) == nullptr || store_lookup_machine(store, &addr) != nullptr))
 		return 0;
 	return error_set(err, ERR_CONFLICT, "%s: %s is a %s; choose another address", field, ip_addr_format(&addr, text),
 	                 is_vip ? "VIP" : "DIP");
@@ -40,9 +40,9 @@ int manager_addresses_check(const struct store *store, const struct change *c, s
 {
 	if (c->is_delete || change_names_network(c)) // its key is a private address
 		return 0;
-	if (c->key.kind == OBJECT_VIP && store_lookup_vip(store, &c->key.addr) == NULL)
+	if (c->key.kind == OBJECT_VIP && store_lookup_vip(store, &c->key.addr) == nullptr)
 		return check_no_manager_has(store, &c->key.addr, "vip", err);
-	if (c->key.kind == OBJECT_DIP && store_lookup_address(store, &c->key.addr) == NULL)
+	if (c->key.kind == OBJECT_DIP && store_lookup_address(store, &c->key.addr) == nullptr)
 		return check_no_manager_has(store, &c->key.addr, "dip", err);
 	if (c->key.kind != OBJECT_MANAGER)
 		return 0;

@@ -32,14 +32,14 @@ static bool is_lost(const struct store *store, const char *host, enum host_silen
 {
 	const struct object_key key = object_key_of_name(OBJECT_HOST_GONE, host);
 	const struct store_mark *mark = store_lookup_mark(store, &key);
-	return mark != NULL && mark->info.silence >= silence;
+	return mark != nullptr && mark->info.silence >= silence;
 }
 
 bool move_rules_forget_lost(const struct store *store, struct dip_info *dip)
 {
 	struct dip_move *move = &dip->move;
 	const struct node_info *first = store_lookup_host(store, move->first_host);
-	const bool forgets_first = first != NULL && settings_route_follows(&store->settings, first, &dip->dip) &&
+	const bool forgets_first = first != nullptr && settings_route_follows(&store->settings, first, &dip->dip) &&
 	                           is_lost(store, first->name, HOST_SILENT);
 	const bool forgets_other = store_host_is_revoked(store, move->other_host) ||
 	                           (move->other_interface[0] == '\0' && is_lost(store, move->other_host, HOST_DEAD));
@@ -54,7 +54,7 @@ int move_rules_check_interface(const struct cluster_state *s, const struct dip_i
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	uint32_t i = 0;
-	for (const struct dip_info *other; (other = cluster_state_next_involved(s, dip->host, &i)) != NULL;)
+	for (const struct dip_info *other; (other = cluster_state_next_involved(s, dip->host, &i)) != nullptr;)
 		if (is_same(other->move.other_host, dip->host) && is_same(other->move.other_interface, dip->interface) &&
 		    !is_same(other->vm, dip->vm) && !dip_info_is_shared(other))
 			return error_set(
@@ -69,11 +69,11 @@ int move_rules_check_removed_hosts(const struct cluster_state *s, const struct c
 	char text[IP_ADDR_TEXT_BYTES];
 	for (uint32_t i = 0; i < undo->n; i++) {
 		const struct object_key *key = &undo->items[i].key;
-		if (key->kind != OBJECT_HOST || store_lookup_host(&s->store, key->name) != NULL)
+		if (key->kind != OBJECT_HOST || store_lookup_host(&s->store, key->name) != nullptr)
 			continue;
 		uint32_t at = 0;
 		const struct dip_info *dip = cluster_state_next_attached(s, key->name, &at);
-		if (dip != NULL)
+		if (dip != nullptr)
 			return error_set(err, ERR_CONFLICT,
 			                 "host: \"%s\" cannot be removed, because the same command moves DIP %s there", key->name,
 			                 ip_addr_format(&dip->dip, text));
@@ -159,8 +159,8 @@ bool move_rules_leave(const struct cluster_state *s, const char *host, struct di
 static void follow_route(const struct store *store, struct dip_info *dip)
 {
 	const struct node_info *first = store_lookup_host(store, dip->move.first_host);
-	if (first != NULL &&
-	    (outside_addr_for(&first->outside, &dip->dip) == NULL || is_lost(store, first->name, HOST_SILENT)))
+	if (first != nullptr &&
+	    (outside_addr_for(&first->outside, &dip->dip) == nullptr || is_lost(store, first->name, HOST_SILENT)))
 		memset(dip->move.first_host, 0, sizeof dip->move.first_host);
 }
 
@@ -202,17 +202,17 @@ int move_rules_resolve(const struct cluster_state *s, const struct identity *aut
 	if (c->key.kind != OBJECT_DIP)
 		return 0;
 	const struct dip_info *old = store_lookup_dip(&s->store, &c->key.addr);
-	struct dip_info asked = c->is_delete ? (struct dip_info){ 0 } : c->dip;
-	if (c->is_delete && is_agent && old != NULL && old->move.number != 0) {
+	struct dip_info asked = c->is_delete ? (struct dip_info){} : c->dip;
+	if (c->is_delete && is_agent && old != nullptr && old->move.number != 0) {
 		memcpy(asked.host, author->name, sizeof asked.host);
 		asked.move.step = MOVE_LEAVE;
 	}
 	if (asked.move.step == MOVE_NONE || replays_before(&s->store, SCHEMA_MOVES)) {
 		if (!c->is_delete)
-			c->dip.move = old != NULL ? old->move : (struct dip_move){ 0 };
+			c->dip.move = old != nullptr ? old->move : (struct dip_move){};
 		return 0;
 	}
-	if (old == NULL)
+	if (old == nullptr)
 		return error_set(err, ERR_NOT_FOUND, "dip: %s is not attached, so it cannot move",
 		                 ip_addr_format(&c->key.addr, text));
 	if (asked.host[0] == '\0' || (is_agent && !is_same(asked.host, author->name)))

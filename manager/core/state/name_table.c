@@ -11,7 +11,7 @@ void name_table_fini(struct name_table *t)
 	for (uint32_t i = 0; i < t->n; i++)
 		memory_free(t->items[i]);
 	memory_free(t->items);
-	*t = (struct name_table){ 0 };
+	*t = (struct name_table){};
 }
 
 static int compare_name(const void *name, const void *item)
@@ -22,7 +22,7 @@ static int compare_name(const void *name, const void *item)
 void *name_table_lookup(const struct name_table *t, const char *name)
 {
 	void **at = sorted_lookup(name, t->items, t->n, sizeof *t->items, compare_name);
-	return at != NULL ? *at : NULL;
+	return at != nullptr ? *at : nullptr;
 }
 
 void *name_table_insert(struct name_table *t, const char *name, size_t size)
@@ -32,13 +32,13 @@ void *name_table_insert(struct name_table *t, const char *name, size_t size)
 	if (is_there)
 		return t->items[i];
 	void **items = memory_grow(t->items, t->n, &t->capacity, sizeof *items);
-	if (items == NULL)
-		return NULL;
+	if (items == nullptr)
+		return nullptr;
 	t->items = items;
 	char *item = memory_array(1, size);
-	if (item == NULL)
-		return NULL;
-	(void)text_copy(item, NAME_BYTES, name);
+	if (item == nullptr)
+		return nullptr;
+	text_copy(item, NAME_BYTES, name);
 	memmove(items + i + 1, items + i, (t->n++ - i) * sizeof *items);
 	items[i] = item;
 	return item;

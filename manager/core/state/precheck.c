@@ -27,7 +27,7 @@ int precheck_repetitions(const struct identity *author, const struct change_list
 	if (author->role != IDENTITY_TENANT || changes->n <= PRECHECK_REPETITIONS_MAX)
 		return 0;
 	const struct change **sorted = memory_array(changes->n, sizeof *sorted);
-	if (sorted == NULL)
+	if (sorted == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	uint32_t n = 0;
 	for (const struct change *c = changes->items; c < changes->items + changes->n; c++)
@@ -75,7 +75,7 @@ int precheck_rights(const struct cluster_state *s, const struct identity *author
 	if (author->role == IDENTITY_OPERATOR)
 		return 0;
 	for (uint32_t i = 0; i < changes->n; i++) {
-		struct error denial = { 0 };
+		struct error denial = {};
 		if (is_rewritten(author, &changes->items[i]) ||
 		    rights_check_change(&s->store, author, &changes->items[i], &denial) == 0)
 			continue;

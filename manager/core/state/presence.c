@@ -39,8 +39,8 @@ static uint32_t find_weight(const struct store *store, const struct vip_config *
 static bool may_be_searched(const struct store *store, const struct ip_addr *addr)
 {
 	const struct dip_info *dip = store_lookup_dip(store, addr);
-	const struct node_info *host = dip != NULL ? store_lookup_host(store, dip->host) : NULL;
-	return host != NULL && host->knows_search;
+	const struct node_info *host = dip != nullptr ? store_lookup_host(store, dip->host) : nullptr;
+	return host != nullptr && host->knows_search;
 }
 
 // Sorts the DIPs of an endpoint's generations by whether its probe lets them keep clients.
@@ -52,15 +52,15 @@ static int judge_members(const struct store *store, const struct vip_config *vip
 	const bool trusts_removed = e->probe.type == PROBE_NONE || replays_before(store, SCHEMA_CLUSTERS);
 	struct object_key key = { .kind = OBJECT_UNHEALTHY };
 	endpoint_key_format(&vip->vip, h->protocol, h->port, key.name);
-	struct ip_addr *dips = NULL;
+	struct ip_addr *dips = nullptr;
 	uint32_t n = 0;
 	int code = endpoint_history_list_dips(h, &dips, &n);
 	for (uint32_t i = 0; code == 0 && i < n; i++) {
 		key.addr = dips[i];
-		const bool is_listed = endpoint_lookup_dip(e, &key.addr) != NULL;
+		const bool is_listed = endpoint_lookup_dip(e, &key.addr) != nullptr;
 		const bool is_eligible = is_listed
-		                             ? store_lookup_mark(store, &key) == NULL
-		                             : trusts_removed && before != NULL && vip_history_is_keeper(before, &key.addr);
+		                             ? store_lookup_mark(store, &key) == nullptr
+		                             : trusts_removed && before != nullptr && vip_history_is_keeper(before, &key.addr);
 		const bool may_be_asked = h->n_merged == 0 || may_be_searched(store, &key.addr);
 		code = addr_list_append(is_eligible && may_be_asked ? fit : ineligible, &key.addr);
 	}
@@ -70,8 +70,8 @@ static int judge_members(const struct store *store, const struct vip_config *vip
 
 static int find_keepers(const struct store *store, const struct vip_config *vip, struct vip_history *h)
 {
-	struct addr_list fit = { 0 };
-	struct addr_list ineligible = { 0 };
+	struct addr_list fit = {};
+	struct addr_list ineligible = {};
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < h->n_endpoints; i++)
 		if (endpoint_history_present(&h->endpoints[i])->is_by_client)
@@ -83,30 +83,30 @@ static int find_keepers(const struct store *store, const struct vip_config *vip,
 		bool is_unhealthy;
 		(void)sorted_find(&dip, ineligible.items, ineligible.n, sizeof dip, ip_addr_compare_items, &is_unhealthy);
 		if (!is_unhealthy && is_present(store, vip, &dip) && !vip_history_is_gone(h, &dip) &&
-		    store_lookup_gone_host(store, &dip) == NULL)
+		    store_lookup_gone_host(store, &dip) == nullptr)
 			fit.items[h->n_keepers++] = dip;
 	}
 	h->keepers = memory_copy(fit.items, h->n_keepers * sizeof *h->keepers);
 	addr_list_fini(&fit);
 	addr_list_fini(&ineligible);
-	return h->keepers == NULL ? ERR_NO_MEMORY : code;
+	return h->keepers == nullptr ? ERR_NO_MEMORY : code;
 }
 
 // Lists the servers' addresses that the VIP's endpoints may use as soon as they report that they serve.
 static int find_wanted(const struct store *store, const struct vip_config *vip, struct vip_history *h)
 {
-	struct addr_list wanted = { 0 };
+	struct addr_list wanted = {};
 	int code = 0;
 	for (const struct endpoint *e = vip->endpoints; code == 0 && e < vip->endpoints + vip->n_endpoints; e++)
 		for (const struct endpoint_dip *d = e->dips; code == 0 && d < e->dips + e->n_dips; d++)
 			if (dip_info_is_machine(store_lookup_dip(store, &d->dip)) && is_present(store, vip, &d->dip) &&
-			    store_lookup_drain(store, &d->dip, &vip->vip) == NULL)
+			    store_lookup_drain(store, &d->dip, &vip->vip) == nullptr)
 				code = addr_list_append(&wanted, &d->dip);
 	addr_list_make_set(&wanted);
 	h->n_wanted = wanted.n <= HISTORY_WANTED_MAX ? wanted.n : 0;
 	h->wanted = memory_copy(wanted.items, h->n_wanted * sizeof *h->wanted);
 	addr_list_fini(&wanted);
-	return h->wanted == NULL ? ERR_NO_MEMORY : code;
+	return h->wanted == nullptr ? ERR_NO_MEMORY : code;
 }
 
 int presence_complete(const struct store *store, const struct vip_config *vip, const struct endpoint_verdict *verdicts,
@@ -115,11 +115,11 @@ int presence_complete(const struct store *store, const struct vip_config *vip, c
 	if (replays_before(store, SCHEMA_OWNERS))
 		return 0;
 	const uint32_t weight = find_weight(store, vip, verdicts);
-	if (*history == NULL && weight == 0)
+	if (*history == nullptr && weight == 0)
 		return 0;
-	if (*history == NULL)
+	if (*history == nullptr)
 		*history = memory_array(1, sizeof **history);
-	if (*history == NULL)
+	if (*history == nullptr)
 		return ERR_NO_MEMORY;
 	(*history)->vip = vip->vip;
 	(*history)->weight = weight;
@@ -138,11 +138,11 @@ int presence_list_vips(const struct cluster_state *s, const struct object_key *k
 	    (key->kind != OBJECT_DIP && key->kind != OBJECT_DIP_POLICY && !is_port))
 		return 0;
 	uint32_t i = 0;
-	for (const struct vip_config *vip; (vip = cluster_state_next_holder(s, &key->addr, &i)) != NULL;)
+	for (const struct vip_config *vip; (vip = cluster_state_next_holder(s, &key->addr, &i)) != nullptr;)
 		if (vip->n_snat_dips > 1 && addr_list_append(vips, &vip->vip) != 0)
 			return ERR_NO_MEMORY;
 	i = 0;
-	for (const struct vip_history *h; (h = cluster_state_next_history(s, &key->addr, &i)) != NULL;)
+	for (const struct vip_history *h; (h = cluster_state_next_history(s, &key->addr, &i)) != nullptr;)
 		if (h->n_keepers > 0 && addr_list_append(vips, &h->vip) != 0)
 			return ERR_NO_MEMORY;
 	return 0;

@@ -13,7 +13,7 @@ __attribute__((format(printf, 2, 3))) static void add(struct lost_protections *l
 		return;
 	}
 	va_start(args, format);
-	(void)text_vformat(lost->items[lost->n++], EVENT_CAUSE_BYTES, format, args);
+	text_vformat(lost->items[lost->n++], EVENT_CAUSE_BYTES, format, args);
 	va_end(args);
 }
 
@@ -77,7 +77,7 @@ static void add_examples(struct lost_protections *lost, const char *field, const
 static void find_unwalled(const char *field, const struct ip_prefix *list, uint32_t n,
                           const struct cluster_settings *after, struct lost_protections *lost)
 {
-	struct examples e = { 0 };
+	struct examples e = {};
 	for (uint32_t i = 0; i < n; i++)
 		if (!any_covers(after->closed, after->n_closed, &list[i]) &&
 		    !any_covers(after->host_prefixes, after->n_host_prefixes, &list[i]) && e.n++ == 0)
@@ -90,15 +90,15 @@ static void find_opened(const struct cluster_settings *before, const struct clus
 {
 	char prefix[IP_PREFIX_TEXT_BYTES];
 	char service[TRAFFIC_TEXT_BYTES];
-	struct examples e = { 0 };
+	struct examples e = {};
 	for (uint32_t i = 0; i < after->n_open; i++) {
 		const struct traffic *t = &after->open[i].traffic;
 		bool was_open = false;
 		for (uint32_t k = 0; k < before->n_open; k++)
 			was_open = was_open || traffic_covers(&before->open[k].traffic, t);
 		if (!was_open && e.n++ == 0)
-			(void)text_format(e.first, sizeof e.first, "%s (%s)", ip_prefix_format(&t->peers.prefix, prefix),
-			                  traffic_format_service(t, service));
+			text_format(e.first, sizeof e.first, "%s (%s)", ip_prefix_format(&t->peers.prefix, prefix),
+			            traffic_format_service(t, service));
 	}
 	add_examples(lost, "walls.open", "VMs can reach", &e);
 }
@@ -125,7 +125,7 @@ static void compare_walls(const struct cluster_settings *before, const struct cl
 static void compare_trust(const struct cluster_settings *before, const struct cluster_settings *after,
                           struct lost_protections *lost)
 {
-	struct examples e = { 0 };
+	struct examples e = {};
 	if (before->ownership != OWNERSHIP_OPEN && after->ownership == OWNERSHIP_OPEN)
 		add(lost, "security.ownership opens: any host can attach any DIP");
 	if (before->ip6_hash == HASH6_KEYED && after->ip6_hash == HASH6_PLAIN)
@@ -197,21 +197,21 @@ static bool walk_admits(struct access_walk *w, const struct ip_prefix *p)
 // NULL: both are at their ends.
 static const struct ip_prefix *next_prefix(const struct access_walk *a, const struct access_walk *b)
 {
-	const struct ip_prefix *x = a->next < a->n ? &a->rules[a->next].prefix : NULL;
-	const struct ip_prefix *y = b->next < b->n ? &b->rules[b->next].prefix : NULL;
-	return x == NULL || (y != NULL && ip_prefix_compare(y, x) < 0) ? y : x;
+	const struct ip_prefix *x = a->next < a->n ? &a->rules[a->next].prefix : nullptr;
+	const struct ip_prefix *y = b->next < b->n ? &b->rules[b->next].prefix : nullptr;
+	return x == nullptr || (y != nullptr && ip_prefix_compare(y, x) < 0) ? y : x;
 }
 
 static void compare_access(const char *field, struct access_walk *before, struct access_walk *after,
                            struct lost_protections *lost)
 {
-	struct examples e = { 0 };
+	struct examples e = {};
 	const struct ip_prefix *p = next_prefix(before, after);
-	if (p != NULL && p->bits > 0 && before->has_allow && !after->has_allow) {
+	if (p != nullptr && p->bits > 0 && before->has_allow && !after->has_allow) {
 		add(lost, "%s: the allow list is removed, which opens it to every source that is not denied", field);
 		return;
 	}
-	for (; p != NULL; p = next_prefix(before, after)) {
+	for (; p != nullptr; p = next_prefix(before, after)) {
 		const bool was_admitted = walk_admits(before, p);
 		if (walk_admits(after, p) && !was_admitted && e.n++ == 0)
 			ip_prefix_format(p, e.first);
@@ -223,7 +223,7 @@ static void compare_access(const char *field, struct access_walk *before, struct
 static const struct endpoint *find_successor(const struct vip_config *vip, const struct endpoint *old)
 {
 	const struct endpoint *found = vip_config_lookup_endpoint(vip, old->protocol, old->port);
-	for (uint32_t i = 0; found == NULL && i < vip->n_endpoints; i++) {
+	for (uint32_t i = 0; found == nullptr && i < vip->n_endpoints; i++) {
 		const struct endpoint *e = &vip->endpoints[i];
 		if (e->protocol == old->protocol && e->port <= endpoint_last_port(old) && old->port <= endpoint_last_port(e))
 			found = e;
@@ -238,7 +238,7 @@ void protections_compare_vips(const struct vip_config *before, const struct vip_
 	struct access_walk to;
 	char field[NAME_BYTES + 16];
 	lost->n = lost->n_omitted = 0;
-	if (before == NULL || after == NULL)
+	if (before == nullptr || after == nullptr)
 		return;
 	if (vip_config_has_vm(before) && vip_config_has_vm(after)) {
 		walk_init(&from, before->vm.access, before->vm.n_access);
@@ -250,11 +250,11 @@ void protections_compare_vips(const struct vip_config *before, const struct vip_
 		if (old->n_access == 0)
 			continue;
 		const struct endpoint *e = find_successor(after, old);
-		if (e == NULL && !vip_config_has_vm(after)) // otherwise the VM gets the port
+		if (e == nullptr && !vip_config_has_vm(after)) // otherwise the VM gets the port
 			continue;
 		walk_init(&from, old->access, old->n_access);
-		walk_init(&to, e != NULL ? e->access : after->vm.access, e != NULL ? e->n_access : after->vm.n_access);
-		(void)text_format(field, sizeof field, "endpoint %s", old->name);
+		walk_init(&to, e != nullptr ? e->access : after->vm.access, e != nullptr ? e->n_access : after->vm.n_access);
+		text_format(field, sizeof field, "endpoint %s", old->name);
 		compare_access(field, &from, &to, lost);
 	}
 	compare_limits("limits.pps", before->limits.pps, after->limits.pps, lost);
@@ -274,10 +274,10 @@ static bool admits_any_source(const struct group_rule *r)
 void protections_compare_groups(const struct security_group *before, const struct security_group *after,
                                 struct lost_protections *lost)
 {
-	struct examples e = { 0 };
+	struct examples e = {};
 	uint32_t at = 0; // rules mostly keep their order, so a search begins after the last match
 	lost->n = lost->n_omitted = 0;
-	for (uint32_t i = 0; before != NULL && after != NULL && i < after->n_rules; i++) {
+	for (uint32_t i = 0; before != nullptr && after != nullptr && i < after->n_rules; i++) {
 		const struct traffic *t = &after->rules[i].traffic;
 		bool is_new = admits_any_source(&after->rules[i]);
 		for (uint32_t k = 0; is_new && k < before->n_rules; k++) {
@@ -295,9 +295,9 @@ void protections_compare_policies(const struct dip_policy *before, const struct 
 {
 	static const struct dip_policy none;
 	lost->n = lost->n_omitted = 0;
-	if (before == NULL)
+	if (before == nullptr)
 		return;
-	after = after != NULL ? after : &none;
+	after = after != nullptr ? after : &none;
 	if (before->n_groups > 0 && after->n_groups == 0)
 		add(lost, "groups: the DIP loses its last security group, and is open to all connections in both directions");
 	compare_limits("egress_pps", before->egress_pps, after->egress_pps, lost);
@@ -308,10 +308,10 @@ void protections_compare_policies(const struct dip_policy *before, const struct 
 void protections_compare_grants(const struct grant *before, const struct grant *after, struct lost_protections *lost)
 {
 	lost->n = lost->n_omitted = 0;
-	if (before == NULL || before->who.role != IDENTITY_PLACER)
+	if (before == nullptr || before->who.role != IDENTITY_PLACER)
 		return;
-	if (before->n_dips > 0 && (after == NULL || after->n_dips == 0))
+	if (before->n_dips > 0 && (after == nullptr || after->n_dips == 0))
 		add(lost, "prefixes: the placer can attach and detach DIPs of any address");
-	if (before->n_tenants > 0 && (after == NULL || after->n_tenants == 0))
+	if (before->n_tenants > 0 && (after == nullptr || after->n_tenants == 0))
 		add(lost, "tenants: the placer can attach and detach DIPs of any tenant");
 }

@@ -22,13 +22,13 @@ static uint64_t later(uint64_t a, uint64_t b)
 static uint64_t last_version(const struct cluster_state *s, const struct ip_addr *id)
 {
 	const struct vip_trail *t = vip_versions_lookup(&s->versions, id);
-	return t != NULL ? vip_trail_present(t)->version : 0;
+	return t != nullptr ? vip_trail_present(t)->version : 0;
 }
 
 // `tenant` is NULL if there is no such document.
 static bool is_visible(const struct reader *r, const char *tenant)
 {
-	return tenant != NULL && (!r->is_confined || grant_has_tenant(r->grant, tenant));
+	return tenant != nullptr && (!r->is_confined || grant_has_tenant(r->grant, tenant));
 }
 
 // `vip` is NULL for a group or a network.
@@ -41,7 +41,7 @@ static bool is_in_extent(const struct reader *r, const struct vip_config *vip, c
 		return true;
 	if (reads->tenant[0] != '\0' && strcmp(reads->tenant, tenant) != 0)
 		return false;
-	if (vip == NULL)
+	if (vip == nullptr)
 		return reads->extent == READ_VIPS_AND_GROUPS;
 	return strcmp(reads->owner, vip->owner) == 0 && selector_matches(&r->selector, vip->labels, vip->n_labels);
 }
@@ -54,9 +54,9 @@ static bool concerns(const struct reader *r, const struct vip_trail *t)
 		return true;
 	for (uint32_t i = t->n - 1; i > 0 && t->nodes[i]->v.version > r->since_version; i--) {
 		const struct vip_version *past = &t->nodes[i - 1]->v;
-		if (past->config != NULL && is_in_extent(r, past->config, past->config->tenant))
+		if (past->config != nullptr && is_in_extent(r, past->config, past->config->tenant))
 			return true;
-		if (past->group != NULL && is_in_extent(r, NULL, past->group->tenant))
+		if (past->group != nullptr && is_in_extent(r, nullptr, past->group->tenant))
 			return true;
 	}
 	return t->n == 1 && vip_trail_present(t)->is_delete; // nobody knows any more what was deleted
@@ -77,7 +77,7 @@ static uint64_t find_naming(const struct reader *r, const struct ip_addr *name_i
 {
 	struct object_walk walk = object_index_at(&r->state->index.pools.named_vips, name_id);
 	uint64_t version = 0;
-	for (const struct ip_addr *vip; (vip = object_walk_next(&walk)) != NULL;)
+	for (const struct ip_addr *vip; (vip = object_walk_next(&walk)) != nullptr;)
 		if (is_visible(r, store_document_tenant(&r->state->store, vip)))
 			version = later(version, last_version(r->state, vip));
 	return version;

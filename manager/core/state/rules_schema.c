@@ -22,7 +22,7 @@ static int check_not_reserved(const struct store *store, const struct change *c,
 	if (c->key.name[0] != '\0')
 		return error_set(err, ERR_INVALID, "vip: a mark named \"%s\" is reserved for the managers", c->key.name);
 	const struct vip_config *vip = store_lookup_vip(store, &c->key.addr);
-	if (vip != NULL && vip->vm.is_direct)
+	if (vip != nullptr && vip->vm.is_direct)
 		return error_set(err, ERR_INVALID,
 		                 "vip: its host announces it instead of the muxes; apply it without vm.direct first");
 	if (c->mark.mux[0] != '\0')

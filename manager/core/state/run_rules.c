@@ -33,14 +33,14 @@ static bool is_lost(const struct store *store, const char *host)
 	const struct object_key key = object_key_of_name(OBJECT_HOST_GONE, host);
 	const struct store_mark *gone = store_lookup_mark(store, &key);
 	return store_host_is_revoked(store, host) ||
-	       (gone != NULL && gone->info.silence >= HOST_SILENT && gone->info.family == 0);
+	       (gone != nullptr && gone->info.silence >= HOST_SILENT && gone->info.family == 0);
 }
 
 // A port is also closed while its VM boots, or has another MAC.
 static bool has_no_vm(const struct store *store, const struct dip_info *dip)
 {
 	const struct store_mark *closed = store_lookup_closed_port(store, &dip->dip);
-	return closed != NULL && cause_read_mark(closed->info.cause) == MARK_CAUSE_NO_VM;
+	return closed != nullptr && cause_read_mark(closed->info.cause) == MARK_CAUSE_NO_VM;
 }
 
 bool run_rules_is_stale(const struct store *store, const struct dip_info *dip)
@@ -54,7 +54,7 @@ static uint32_t next_rank(const struct cluster_state *s, const struct dip_info *
 {
 	uint32_t rank = 0;
 	uint32_t i = 0;
-	for (const struct dip_info *other; (other = cluster_state_next_address(s, dip->host, &i)) != NULL;)
+	for (const struct dip_info *other; (other = cluster_state_next_address(s, dip->host, &i)) != nullptr;)
 		if (is_same(other->vm, dip->vm) && ip_addr_is_same_family(&other->dip, &dip->dip) && other->rank >= rank)
 			rank = other->rank + 1;
 	return rank;
@@ -102,7 +102,7 @@ static struct dip_move route_to(const struct store *store, const struct dip_info
 	struct dip_move move = { .number = old->move.number };
 	if (!is_same(old->host, host))
 		move.number = ((store->version + 1) << MOVE_SWITCH_BITS) + 1;
-	if (!is_same(route, host) && store_lookup_host(store, route) != NULL)
+	if (!is_same(route, host) && store_lookup_host(store, route) != nullptr)
 		memcpy(move.first_host, route, sizeof move.first_host);
 	return move;
 }
@@ -110,18 +110,18 @@ static struct dip_move route_to(const struct store *store, const struct dip_info
 int run_rules_resolve_put(const struct cluster_state *s, struct dip_info *dip, struct error *err)
 {
 	const struct dip_info *old = store_lookup_address(&s->store, &dip->dip);
-	if (old != NULL && check_holder(&s->store, old, dip, err) != 0)
+	if (old != nullptr && check_holder(&s->store, old, dip, err) != 0)
 		return ERR_CONFLICT;
 	if (dip->move.step != MOVE_START) {
-		dip->declared = old != NULL ? old->declared : 0;
-		dip->declared_options = old != NULL ? old->declared_options : 0;
-	} else if (old != NULL) {
+		dip->declared = old != nullptr ? old->declared : 0;
+		dip->declared_options = old != nullptr ? old->declared_options : 0;
+	} else if (old != nullptr) {
 		keep_options(old, dip);
 	}
 	dip->is_stopped = false;
 	dip->last_mac = 0;
-	dip->rank = old != NULL ? old->rank : next_rank(s, dip);
-	dip->move = old != NULL ? route_to(&s->store, old, dip->host) : (struct dip_move){ 0 };
+	dip->rank = old != nullptr ? old->rank : next_rank(s, dip);
+	dip->move = old != nullptr ? route_to(&s->store, old, dip->host) : (struct dip_move){};
 	return rules_check_attachment(s, dip, err);
 }
 
@@ -129,7 +129,7 @@ bool run_rules_find_stale(const struct cluster_state *s, const struct dip_info *
 {
 	const struct network_facts facts = state_index_network_facts(&s->index, &s->store);
 	uint32_t i = 0;
-	for (const struct dip_info *other; (other = cluster_state_next_involved(s, start->host, &i)) != NULL;) {
+	for (const struct dip_info *other; (other = cluster_state_next_involved(s, start->host, &i)) != nullptr;) {
 		const char *interface = dip_info_interface_on(other, start->host);
 		if (interface[0] == '\0' || !is_same(interface, start->interface) || ip_addr_equal(&other->dip, &start->dip) ||
 		    dip_info_is_shared(other))
@@ -151,7 +151,7 @@ bool run_rules_resolve_stop(const struct cluster_state *s, struct dip_info *dip)
 {
 	const struct dip_info asked = *dip;
 	const struct dip_info *old = store_lookup_dip(&s->store, &asked.dip);
-	if (old == NULL || !is_same(old->vm, asked.vm) || dip_info_interface_on(old, asked.host)[0] == '\0')
+	if (old == nullptr || !is_same(old->vm, asked.vm) || dip_info_interface_on(old, asked.host)[0] == '\0')
 		return false;
 	*dip = *old;
 	if (is_same(old->host, asked.host) && old->move.other_interface[0] != '\0')
@@ -171,7 +171,7 @@ bool run_rules_stop_frees(const struct store *store, const struct identity *auth
 	if (c->key.kind != OBJECT_DIP || c->is_delete || c->dip.move.step != MOVE_STOP || change_names_network(c))
 		return false;
 	const struct dip_info *old = store_lookup_address(store, &c->key.addr);
-	if (old == NULL || !is_same(old->vm, c->dip.vm) || !is_same(old->host, c->dip.host))
+	if (old == nullptr || !is_same(old->vm, c->dip.vm) || !is_same(old->host, c->dip.host))
 		return false;
 	if (old->move.other_interface[0] != '\0')
 		return false;
@@ -201,8 +201,8 @@ static int keep_unnamed(const struct dip_policy *old, struct dip_policy *p)
 		return 0;
 	memory_free(p->groups);
 	p->groups = memory_copy(old->groups, old->n_groups * sizeof *old->groups);
-	p->n_groups = p->groups != NULL ? old->n_groups : 0;
-	return p->groups != NULL ? 0 : ERR_NO_MEMORY;
+	p->n_groups = p->groups != nullptr ? old->n_groups : 0;
+	return p->groups != nullptr ? 0 : ERR_NO_MEMORY;
 }
 
 bool run_rules_is_declared(const struct dip_info *dip, const struct dip_policy *policy)
@@ -214,12 +214,12 @@ int run_rules_declare(const struct store *store, const struct dip_info *old, str
                       struct change *policy)
 {
 	const struct dip_policy *present = store_lookup_policy(store, &start->dip);
-	const bool names_any = policy != NULL && !policy->is_delete;
+	const bool names_any = policy != nullptr && !policy->is_delete;
 	start->declared = names_any ? declared_policy_hash(policy->policy) : DECLARED_NOTHING;
-	if (policy == NULL || old == NULL)
+	if (policy == nullptr || old == nullptr)
 		return 0;
 	if (names_any && start->declared != old->declared)
-		return present != NULL ? keep_unnamed(present, policy->policy) : 0;
+		return present != nullptr ? keep_unnamed(present, policy->policy) : 0;
 	const struct object_key key = policy->key;
 	change_fini(policy);
 	return store_get_change(store, &key, policy);
@@ -231,7 +231,7 @@ static uint8_t list_options(const struct dip_info *start, const struct change *p
 	options |= dip_info_has_via(start) ? DECLARED_VIA : 0;
 	options |= !ip_addr_is_unspecified(&start->dns[0]) ? DECLARED_DNS : 0;
 	options |= !ip_addr_is_unspecified(&start->gateway) ? DECLARED_GATEWAY : 0;
-	if (policy == NULL || policy->is_delete)
+	if (policy == nullptr || policy->is_delete)
 		return options;
 	options |= policy->policy->n_groups > 0 ? DECLARED_GROUPS : 0;
 	options |= policy->policy->egress_pps != 0 ? DECLARED_PPS : 0;
@@ -242,7 +242,7 @@ static uint8_t list_options(const struct dip_info *start, const struct change *p
 uint8_t run_rules_note_options(const struct store *store, const struct dip_info *old, struct dip_info *start,
                                const struct change *policy)
 {
-	const uint8_t before = old != NULL ? old->declared_options : 0;
+	const uint8_t before = old != nullptr ? old->declared_options : 0;
 	const bool clears = start->move.clears_omitted && !replays_before(store, SCHEMA_STAYS);
 	start->declared_options = clears ? list_options(start, policy) : before;
 	return (uint8_t)(before & ~start->declared_options);

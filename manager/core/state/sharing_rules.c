@@ -10,19 +10,19 @@ const struct dip_info *sharing_next_address(const struct store *store, const str
                                             const struct ip_addr *sharer, uint32_t *i)
 {
 	const uint64_t key = addr_index_key_of_addr(sharer);
-	for (const struct ip_addr *addr; (addr = addr_index_at(&index->shared, key, (*i)++)) != NULL;) {
+	for (const struct ip_addr *addr; (addr = addr_index_at(&index->shared, key, (*i)++)) != nullptr;) {
 		const struct dip_info *dip = store_lookup_address(store, addr);
 		if (dip_sharing_has(&dip->sharing, sharer))
 			return dip;
 	}
-	return NULL;
+	return nullptr;
 }
 
 bool sharing_involves(const struct store *store, const struct dip_info *dip, const char *host)
 {
 	for (uint32_t i = 0; i < dip->sharing.n_sharers; i++) {
 		const struct dip_info *sharer = store_lookup_dip(store, &dip->sharing.sharers[i]);
-		if (sharer != NULL && dip_info_involves(sharer, host))
+		if (sharer != nullptr && dip_info_involves(sharer, host))
 			return true;
 	}
 	return false;
@@ -33,7 +33,7 @@ bool sharing_involves(const struct store *store, const struct dip_info *dip, con
 static bool do_routes_follow(const struct store *store, const char *host, const struct dip_info *dip)
 {
 	const struct node_info *node = store_lookup_host(store, host);
-	return node == NULL || settings_route_follows(&store->settings, node, &dip->dip);
+	return node == nullptr || settings_route_follows(&store->settings, node, &dip->dip);
 }
 
 // The address joins a move of its holder only before the switch, since it has no flows to bring along afterwards.
@@ -43,7 +43,7 @@ static struct dip_move choose_move(const struct store *store, const struct dip_i
 	const bool is_in_move = ip_addr_equal(&dip->sharing.holder, &holder->dip) &&
 	                        move_is_same_preparation(dip->move.number, holder->move.number);
 	const char *routed_to = dip->move.first_host[0] != '\0' ? dip->move.first_host : dip->host;
-	struct dip_move move = { 0 };
+	struct dip_move move = {};
 	if (is_in_move || holder->move.is_incoming) {
 		move.number = holder->move.number;
 		move.is_incoming = holder->move.is_incoming;
@@ -74,9 +74,9 @@ static const struct dip_info *choose_holder(const struct store *store, const str
 {
 	const struct ip_addr *present = dip_sharing_has(sharing, &sharing->holder) ? &sharing->holder : sharing->sharers;
 	const struct dip_info *holder = store_lookup_dip(store, present);
-	for (uint32_t i = 0; holder == NULL && i < sharing->n_sharers; i++)
+	for (uint32_t i = 0; holder == nullptr && i < sharing->n_sharers; i++)
 		holder = store_lookup_dip(store, &sharing->sharers[i]);
-	return holder != NULL ? holder : store_lookup_address(store, present);
+	return holder != nullptr ? holder : store_lookup_address(store, present);
 }
 
 int sharing_follow_sharers(const struct store *store, struct dip_info *dip, struct error *err)
@@ -86,7 +86,7 @@ int sharing_follow_sharers(const struct store *store, struct dip_info *dip, stru
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < sharing->n_sharers; i++) {
 		const struct dip_info *sharer = store_lookup_address(store, &sharing->sharers[i]);
-		if (sharer == NULL)
+		if (sharer == nullptr)
 			continue;
 		const bool has_via = dip_info_has_via(sharer);
 		if (has_via || strcmp(store_owner(store, &sharer->dip), store_owner(store, &dip->dip)) != 0)
@@ -108,7 +108,7 @@ static uint32_t count_others(const struct store *store, const struct state_index
 {
 	uint32_t n = 0;
 	uint32_t i = 0;
-	for (const struct dip_info *dip; (dip = sharing_next_address(store, index, sharer, &i)) != NULL;)
+	for (const struct dip_info *dip; (dip = sharing_next_address(store, index, sharer, &i)) != nullptr;)
 		n += !ip_addr_equal(&dip->dip, except);
 	return n;
 }
@@ -121,7 +121,7 @@ static int check_sharer(const struct store *store, const struct state_index *ind
 	char other[IP_ADDR_TEXT_BYTES];
 	const struct dip_info *sharer = store_lookup_address(store, addr);
 	ip_addr_format(addr, text);
-	if (sharer == NULL)
+	if (sharer == nullptr)
 		return error_set(err, ERR_NOT_FOUND, "between: no VM has the address %s", text);
 	if (!ip_addr_is_same_family(addr, &dip->dip))
 		return error_set(err, ERR_INVALID, "between: %s is not of the shared address's family", text);
@@ -178,7 +178,7 @@ int sharing_resolve_set(const struct store *store, const struct state_index *ind
                         struct error *err)
 {
 	const struct dip_info *old = store_lookup_address(store, &dip->dip);
-	const bool is_new = old == NULL || !dip_info_is_shared(old);
+	const bool is_new = old == nullptr || !dip_info_is_shared(old);
 	const struct network_facts networks = state_index_network_facts(index, store);
 	int code = check_sharers(store, index, dip, is_new, err);
 	if (code == 0 && is_new)
@@ -200,7 +200,7 @@ bool sharing_resolve_claim(const struct store *store, uint64_t now_ms, bool is_s
 	const struct dip_sharing asked = dip->sharing;
 	const struct dip_info *old = store_lookup_dip(store, &dip->dip);
 	const struct dip_info *sharer = store_lookup_dip(store, &asked.holder);
-	if (old == NULL || sharer == NULL || !dip_sharing_has(&old->sharing, &sharer->dip) ||
+	if (old == nullptr || sharer == nullptr || !dip_sharing_has(&old->sharing, &sharer->dip) ||
 	    dip_info_interface_on(sharer, dip->host)[0] == '\0')
 		return false;
 	const bool is_holder = ip_addr_equal(&old->sharing.holder, &sharer->dip);
@@ -233,7 +233,7 @@ bool sharing_make_event(const struct dip_info *old, const struct dip_info *dip, 
 	char text[IP_ADDR_TEXT_BYTES];
 	const struct dip_sharing *now = &dip->sharing;
 	ip_addr_format(&dip->dip, text);
-	if (old == NULL || !has_same_sharers(&old->sharing, now))
+	if (old == nullptr || !has_same_sharers(&old->sharing, now))
 		*ret_event = event_make(EVENT_DIP_SHARED, text, "%u VM%s may claim it, and it is at VM %s", now->n_sharers,
 		                        now->n_sharers > 1 ? "s" : "", dip->vm);
 	else if (now->is_claimed && !(old->sharing.is_claimed && ip_addr_equal(&old->sharing.holder, &now->holder)))

@@ -9,8 +9,8 @@ enum room { ROOM_NONE, ROOM_FOR_LAST_STEP, ROOM_FOR_STEPS };
 static enum room find_room(const struct vip_config *vip, const struct vip_history *history,
                            const struct endpoint_history *h)
 {
-	const uint32_t n_generations = h != NULL ? h->n_generations : 1;
-	const uint32_t n_members = history != NULL ? vip_history_count_members(history) : 0;
+	const uint32_t n_generations = h != nullptr ? h->n_generations : 1;
+	const uint32_t n_members = history != nullptr ? vip_history_count_members(history) : 0;
 	uint32_t n_next = 0;
 	for (uint32_t i = 0; i < vip->n_endpoints; i++)
 		n_next += vip->endpoints[i].slow_start_s != 0 ? 2 * vip->endpoints[i].n_dips : 0;
@@ -51,7 +51,7 @@ static bool has_common_member(const struct generation *a, const struct generatio
 static uint32_t step_of(const struct endpoint_history *h, const struct ip_addr *dip)
 {
 	const struct dip_start *s = endpoint_history_lookup_start(h, dip);
-	return s != NULL ? s->step : SLOW_START_STEPS;
+	return s != nullptr ? s->step : SLOW_START_STEPS;
 }
 
 static void set_weights(const struct endpoint_history *h, struct generation *g)
@@ -76,17 +76,18 @@ int slow_start_apply(const struct slow_start_facts *facts, struct endpoint_histo
 		return 0;
 	const struct endpoint_history *old = vip_history_lookup(facts->before, e->protocol, e->port);
 	const enum room room = facts->has_room ? ROOM_FOR_STEPS : find_room(facts->vip, facts->before, old);
-	const bool may_begin = room == ROOM_FOR_STEPS && facts->serving != NULL && has_common_member(next, facts->serving);
+	const bool may_begin =
+		room == ROOM_FOR_STEPS && facts->serving != nullptr && has_common_member(next, facts->serving);
 	h->starts = memory_array(e->n_dips, sizeof *h->starts);
-	if (h->starts == NULL)
+	if (h->starts == nullptr)
 		return ERR_NO_MEMORY;
 	for (uint32_t i = 0; i < e->n_dips; i++) {
 		const struct ip_addr *dip = &e->dips[i].dip;
 		const struct dip_start *known = endpoint_history_lookup_start(old, dip);
 		struct dip_start *s = &h->starts[h->n_starts];
-		if (known != NULL)
+		if (known != nullptr)
 			*s = *known;
-		if (known != NULL && advance(s, e, room, facts->now_ms)) {
+		if (known != nullptr && advance(s, e, room, facts->now_ms)) {
 			h->n_starts++;
 		} else if (may_begin && generation_has_dip(next, dip) && !generation_has_dip(facts->serving, dip)) {
 			*s = (struct dip_start){ .dip = *dip, .since_ms = facts->now_ms, .step = 1 };
@@ -101,9 +102,9 @@ int slow_start_apply(const struct slow_start_facts *facts, struct endpoint_histo
 uint64_t slow_start_due_ms(const struct vip_config *vip, const struct vip_history *history,
                            const struct endpoint_history *h)
 {
-	const struct endpoint *e = h->n_starts > 0 ? vip_config_lookup_endpoint(vip, h->protocol, h->port) : NULL;
+	const struct endpoint *e = h->n_starts > 0 ? vip_config_lookup_endpoint(vip, h->protocol, h->port) : nullptr;
 	uint64_t first = UINT64_MAX;
-	if (e == NULL)
+	if (e == nullptr)
 		return first;
 	const enum room room = h->starts_have_room ? ROOM_FOR_STEPS : find_room(vip, history, h);
 	for (uint32_t i = 0; i < h->n_starts; i++) {

@@ -1,5 +1,6 @@
 #include "manager/core/state/state_index.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #include "common/base/memory.h"
@@ -21,7 +22,7 @@ struct keys {
 static void add_key(struct keys *keys, uint64_t key)
 {
 	uint64_t *items = memory_grow(keys->items, keys->n, &keys->capacity, sizeof *items);
-	if (items == NULL) {
+	if (items == nullptr) {
 		keys->code = ERR_NO_MEMORY;
 		return;
 	}
@@ -166,7 +167,7 @@ static void list_name_of_network(const void *object, struct keys *keys)
 
 static void list_dependence_of_network(const void *object, struct keys *keys)
 {
-	if (dependencies_next(object, &(uint32_t){ 0 }, &(struct dependency){ 0 }))
+	if (dependencies_next(object, &(uint32_t){ 0 }, &(struct dependency){}))
 		add_key(keys, 0);
 }
 
@@ -206,7 +207,7 @@ static const struct set_kind {
 	{ OBJECT_FORMER_DIP, offsetof(struct state_index, former_vms), list_vm_of_former },
 	{ OBJECT_VIP, offsetof(struct state_index, network_vips), list_network_of_vip },
 };
-enum { N_SET_KINDS = sizeof set_kinds / sizeof *set_kinds };
+enum { N_SET_KINDS = countof(set_kinds) };
 
 static struct addr_index *sets_of(struct state_index *x, const struct set_kind *kind)
 {
@@ -220,8 +221,8 @@ static int compare_keys(const void *a, const void *b)
 
 static struct keys sorted_keys(const struct set_kind *kind, const void *object)
 {
-	struct keys keys = { 0 };
-	if (object != NULL)
+	struct keys keys = {};
+	if (object != nullptr)
 		kind->list(object, &keys);
 	if (keys.n > 1)
 		qsort(keys.items, keys.n, sizeof *keys.items, compare_keys);
@@ -271,25 +272,25 @@ void tenant_usage_add(struct tenant_usage *usage, enum object_kind kind, const v
 	if (kind == OBJECT_GROUP) {
 		const struct security_group *group = document;
 		usage->counts.n[QUOTA_GROUPS] += factor;
-		usage->n_bytes += factor * share_quota_bytes(NULL, group);
+		usage->n_bytes += factor * share_quota_bytes(nullptr, group);
 		usage->n_rules += factor * group->n_rules;
 	}
 	if (kind != OBJECT_VIP) // networks have quotas of their own (network_rules.h)
 		return;
-	struct quota_usage counts = { 0 };
+	struct quota_usage counts = {};
 	quota_usage_add_vip(&counts, document);
 	for (int i = 0; i < QUOTA_KINDS; i++)
 		usage->counts.n[i] += factor * counts.n[i];
-	usage->n_bytes += factor * share_quota_bytes(document, NULL);
+	usage->n_bytes += factor * share_quota_bytes(document, nullptr);
 	usage->n_access += factor * share_access_entries(document);
 }
 
 static int count_document(struct state_index *x, enum object_kind kind, const void *document, int sign)
 {
-	if (document == NULL || (kind != OBJECT_VIP && kind != OBJECT_GROUP))
+	if (document == nullptr || (kind != OBJECT_VIP && kind != OBJECT_GROUP))
 		return 0;
 	struct tenant_usage *usage = name_table_insert(&x->tenants, tenant_of_document(kind, document), sizeof *usage);
-	if (usage == NULL)
+	if (usage == nullptr)
 		return ERR_NO_MEMORY;
 	tenant_usage_add(usage, kind, document, sign);
 	tenant_usage_add(&x->total, kind, document, sign);
@@ -302,7 +303,7 @@ const struct tenant_usage *state_index_usage(const struct state_index *x, const 
 {
 	static const struct tenant_usage nothing;
 	const struct tenant_usage *usage = name_table_lookup(&x->tenants, tenant);
-	return usage != NULL ? usage : &nothing;
+	return usage != nullptr ? usage : &nothing;
 }
 
 // ---- objects of the store: each is taken out before it is replaced (sign -1), and its successor is put in (sign 1) ----
@@ -310,7 +311,7 @@ const struct tenant_usage *state_index_usage(const struct state_index *x, const 
 static int link_node(struct object_index *index, const struct node_info *node, int sign)
 {
 	const struct ip_addr addrs[] = { node->addr, node->addr6, node->outside.addrs[0], node->outside.addrs[1] };
-	for (size_t i = 0; i < sizeof addrs / sizeof *addrs; i++)
+	for (size_t i = 0; i < countof(addrs); i++)
 		if (!ip_addr_is_unspecified(&addrs[i]) && object_index_link(index, &addrs[i], node, sign) != 0)
 			return ERR_NO_MEMORY;
 	return 0;
@@ -322,7 +323,7 @@ static int link_dip(struct state_index *x, const struct dip_info *dip, int sign)
 	dip_info_list_locators(dip, addrs);
 	if (dip->located_version != 0)
 		x->n_located += (uint32_t)sign;
-	for (size_t i = 0; i < sizeof addrs / sizeof *addrs; i++)
+	for (size_t i = 0; i < countof(addrs); i++)
 		if (!ip_addr_is_unspecified(&addrs[i]) && object_index_link(&x->vias, &addrs[i], dip, sign) != 0)
 			return ERR_NO_MEMORY;
 	return 0;
@@ -342,7 +343,7 @@ static int link_binding(struct state_index *x, const struct store_mark *mark, in
 {
 	struct ip_addr dip;
 	x->n_disowned += (uint32_t)sign * mark->info.is_disowned;
-	if (mark->info.cause[0] == '\0' || ip_addr_parse(mark->key.name, &dip, NULL) != 0)
+	if (mark->info.cause[0] == '\0' || ip_addr_parse(mark->key.name, &dip, nullptr) != 0)
 		return 0;
 	return object_index_link(&x->tenant_bindings, &dip, mark, sign);
 }
@@ -350,8 +351,8 @@ static int link_binding(struct state_index *x, const struct store_mark *mark, in
 static int link_expiry(struct state_index *x, const struct store *store, const struct ip_addr *addr, int sign)
 {
 	const struct vip_history *h = store_lookup_history(store, addr);
-	const struct vip_config *vip = h != NULL ? store_lookup_vip(store, addr) : NULL;
-	const uint64_t ms = vip != NULL ? generations_expire_ms(h, vip) : UINT64_MAX;
+	const struct vip_config *vip = h != nullptr ? store_lookup_vip(store, addr) : nullptr;
+	const uint64_t ms = vip != nullptr ? generations_expire_ms(h, vip) : UINT64_MAX;
 	if (ms == UINT64_MAX)
 		return 0;
 	if (sign > 0)
@@ -363,7 +364,7 @@ static int link_expiry(struct state_index *x, const struct store *store, const s
 static int link_object(struct state_index *x, const struct store *store, const struct object_key *key,
                        const void *object, int sign)
 {
-	if (object == NULL)
+	if (object == nullptr)
 		return 0;
 	if (pool_index_link(&x->pools, key->kind, object, sign) != 0 ||
 	    block_index_link(&x->blocks, key->kind, object, sign) != 0)
@@ -386,7 +387,7 @@ int state_index_apply(struct state_index *x, struct store *store, struct change 
 	const struct object_key *key = &c->key;
 	const bool is_copied = object_type_of(key->kind)->size > 0;
 	const void *old = store_lookup(store, key);
-	const void *next = c->is_delete ? NULL : is_copied ? change_object(c) : c->owned;
+	const void *next = c->is_delete ? nullptr : is_copied ? change_object(c) : c->owned;
 	for (int i = 0; i < N_SET_KINDS; i++)
 		if (set_kinds[i].kind == key->kind && update_sets(x, &set_kinds[i], &key->addr, old, next) != 0)
 			return ERR_NO_MEMORY;
@@ -409,5 +410,5 @@ void state_index_fini(struct state_index *x)
 	object_index_fini(&x->tenant_grants);
 	object_index_fini(&x->tenant_bindings);
 	name_table_fini(&x->tenants);
-	*x = (struct state_index){ 0 };
+	*x = (struct state_index){};
 }

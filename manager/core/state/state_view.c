@@ -21,7 +21,7 @@ void state_view_fini(struct state_view *view)
 	snat_view_destroy(view->snat);
 	vip_versions_view_fini(&view->versions);
 	state_snapshot_fini(&view->copied);
-	view->snat = NULL;
+	view->snat = nullptr;
 }
 
 int state_view_take_rest(struct state_view *view, struct state_snapshot *ret_rest)
@@ -30,6 +30,6 @@ int state_view_take_rest(struct state_view *view, struct state_snapshot *ret_res
 	    vip_versions_view_get_all(&view->versions, &view->copied.versions) != 0)
 		return ERR_NO_MEMORY;
 	*ret_rest = view->copied;
-	view->copied = (struct state_snapshot){ 0 };
+	view->copied = (struct state_snapshot){};
 	return 0;
 }

@@ -10,7 +10,7 @@ int replay_check_settings(const struct store *s, const struct cluster_settings *
 	for (uint32_t i = 0; replays_before(s, SCHEMA_OWNERS) && i < settings->n_open; i++)
 		if (traffic_is_by_number(&settings->open[i].traffic))
 			return replay_refuse(err, "protocol: all programs must support numbers");
-	if (replay_name_setting(settings->compatibility) == NULL)
+	if (replay_name_setting(settings->compatibility) == nullptr)
 		return error_set(err, ERR_INVALID, "compatibility.release: names no release");
 	if (replays_before(s, SCHEMA_RELEASES) && settings->compatibility >= SETTING_0_1_0)
 		return error_set(err, ERR_INVALID, "compatibility.release: all managers must support this value");

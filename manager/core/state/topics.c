@@ -30,7 +30,7 @@ static struct topic **find_link(struct topic **buckets, uint32_t n_buckets, cons
 {
 	const size_t n = id->kind == TOPIC_VIP ? sizeof id->vip : strlen(id->name) + 1;
 	struct topic **link = &buckets[hash_bytes(id->name, n, id->kind) & (n_buckets - 1)];
-	while (*link != NULL && ((*link)->id.kind != id->kind || memcmp((*link)->id.name, id->name, n) != 0))
+	while (*link != nullptr && ((*link)->id.kind != id->kind || memcmp((*link)->id.name, id->name, n) != 0))
 		link = &(*link)->next;
 	return link;
 }
@@ -48,12 +48,12 @@ static bool resize_buckets(struct topics *x)
 {
 	const uint32_t n_buckets = capacity_for(x->n, MIN_BUCKETS);
 	struct topic **buckets = memory_array(n_buckets, sizeof(struct topic *));
-	if (buckets == NULL)
+	if (buckets == nullptr)
 		return false;
 	for (uint32_t i = 0; i < x->n_buckets; i++)
-		for (struct topic *t; (t = x->buckets[i]) != NULL;) {
+		for (struct topic *t; (t = x->buckets[i]) != nullptr;) {
 			x->buckets[i] = t->next;
-			t->next = NULL;
+			t->next = nullptr;
 			*find_link(buckets, n_buckets, &t->id) = t;
 		}
 	memory_free(x->buckets);
@@ -64,17 +64,17 @@ static bool resize_buckets(struct topics *x)
 
 struct topic *topics_lookup(const struct topics *x, struct topic_id id)
 {
-	return x->n == 0 ? NULL : *find_link(x->buckets, x->n_buckets, &id);
+	return x->n == 0 ? nullptr : *find_link(x->buckets, x->n_buckets, &id);
 }
 
 struct topic *topics_ref(struct topics *x, struct topic_id id)
 {
 	struct topic *t = topics_lookup(x, id);
-	if (t == NULL) {
-		t = x->n < x->n_buckets || resize_buckets(x) ? memory_array(1, sizeof *t) : NULL;
-		if (t == NULL) {
+	if (t == nullptr) {
+		t = x->n < x->n_buckets || resize_buckets(x) ? memory_array(1, sizeof *t) : nullptr;
+		if (t == nullptr) {
 			x->code = ERR_NO_MEMORY;
-			return NULL;
+			return nullptr;
 		}
 		t->id = id;
 		t->last.version = x->dropped_version; // it may have existed before
@@ -98,7 +98,7 @@ static void destroy(struct topic *t)
 
 void topics_unref(struct topics *x, struct topic *t)
 {
-	if (t == NULL || --t->n_refs > 0 || t->causes.n + t->vias.n > 0 || t->is_fastpath_peer)
+	if (t == nullptr || --t->n_refs > 0 || t->causes.n + t->vias.n > 0 || t->is_fastpath_peer)
 		return;
 	*find_link(x->buckets, x->n_buckets, &t->id) = t->next;
 	x->n--;
@@ -108,13 +108,13 @@ void topics_unref(struct topics *x, struct topic *t)
 void topics_fini(struct topics *x)
 {
 	for (uint32_t i = 0; i < x->n_buckets; i++)
-		for (struct topic *t; (t = x->buckets[i]) != NULL;) {
+		for (struct topic *t; (t = x->buckets[i]) != nullptr;) {
 			x->buckets[i] = t->next;
 			destroy(t);
 		}
 	memory_free(x->buckets);
 	memory_free(x->entries);
-	*x = (struct topics){ 0 };
+	*x = (struct topics){};
 }
 
 // ---- the ring ----
@@ -122,7 +122,7 @@ void topics_fini(struct topics *x)
 const struct topic_entry *topics_entry(const struct topics *x, uint64_t seq)
 {
 	const bool is_there = seq <= x->last_seq && x->last_seq - seq < x->n_entries;
-	return is_there ? &x->entries[seq % x->capacity] : NULL;
+	return is_there ? &x->entries[seq % x->capacity] : nullptr;
 }
 
 static uint64_t first_seq(const struct topics *x)
@@ -133,8 +133,8 @@ static uint64_t first_seq(const struct topics *x)
 static bool resize_ring(struct topics *x)
 {
 	const uint32_t capacity = capacity_for(x->n_entries, MIN_ENTRIES);
-	struct topic_entry *entries = memory_resize(NULL, capacity, sizeof *entries);
-	if (entries == NULL)
+	struct topic_entry *entries = memory_resize(nullptr, capacity, sizeof *entries);
+	if (entries == nullptr)
 		return false;
 	for (uint64_t seq = first_seq(x); seq <= x->last_seq; seq++)
 		entries[seq % capacity] = *topics_entry(x, seq);
@@ -150,7 +150,7 @@ static void drop_oldest(struct topics *x)
 	x->n_entries--;
 	x->dropped_version = e->version;
 	topics_unref(x, e->topic);
-	topics_unref(x, e->kind == ENTRY_LEFT ? e->left.topic : NULL);
+	topics_unref(x, e->kind == ENTRY_LEFT ? e->left.topic : nullptr);
 }
 
 void topics_expire(struct topics *x, uint64_t now_ms)
@@ -170,7 +170,7 @@ static void append(struct topics *x, struct topic_entry e)
 	if (x->version == x->first_version)
 		return;
 	const bool must_grow = x->n_entries == x->capacity && x->capacity < TOPICS_LOG_CAPACITY;
-	if ((x->entries == NULL || must_grow) && !resize_ring(x)) {
+	if ((x->entries == nullptr || must_grow) && !resize_ring(x)) {
 		x->code = ERR_NO_MEMORY;
 		return;
 	}
@@ -190,14 +190,14 @@ static void append(struct topics *x, struct topic_entry e)
 
 void topics_append(struct topics *x, struct topic *t, enum entry_kind kind, const struct object_key *key)
 {
-	if (t == NULL)
+	if (t == nullptr)
 		return;
-	const struct topic_entry *last = t->last.version == x->version ? topics_entry(x, t->last.seq) : NULL;
-	if (last != NULL &&
-	    (kind == ENTRY_VERSION || (key != NULL && last->kind == ENTRY_OBJECT && object_key_equal(&last->key, key))))
+	const struct topic_entry *last = t->last.version == x->version ? topics_entry(x, t->last.seq) : nullptr;
+	if (last != nullptr &&
+	    (kind == ENTRY_VERSION || (key != nullptr && last->kind == ENTRY_OBJECT && object_key_equal(&last->key, key))))
 		return;
 	struct topic_entry e = { .topic = t, .kind = kind };
-	if (key != NULL)
+	if (key != nullptr)
 		e.key = *key;
 	append(x, e);
 }
@@ -218,7 +218,7 @@ static uint32_t find_interest(const struct topic *host, const struct topic *t, b
 bool topic_is_followed(const struct topic *t, const struct topic *host)
 {
 	bool found = false;
-	if (host != NULL)
+	if (host != nullptr)
 		(void)find_interest(host, t, &found);
 	return found;
 }
@@ -226,9 +226,9 @@ bool topic_is_followed(const struct topic *t, const struct topic *host)
 static bool make_room(struct interest_list *list)
 {
 	struct interest **items = memory_grow(list->items, list->n, &list->capacity, sizeof(struct interest *));
-	if (items != NULL)
+	if (items != nullptr)
 		list->items = items;
-	return items != NULL;
+	return items != nullptr;
 }
 
 static struct interest *insert_interest(struct topics *x, struct topic *host, struct topic *t)
@@ -238,23 +238,23 @@ static struct interest *insert_interest(struct topics *x, struct topic *host, st
 	const uint32_t at = find_interest(host, t, &found);
 	if (found)
 		return follows->items[at];
-	struct interest *in = make_room(follows) && make_room(&t->followers) ? memory_array(1, sizeof *in) : NULL;
-	if (in == NULL)
-		return NULL;
+	struct interest *in = make_room(follows) && make_room(&t->followers) ? memory_array(1, sizeof *in) : nullptr;
+	if (in == nullptr)
+		return nullptr;
 	*in = (struct interest){ .host = host, .topic = t, .since_version = x->version, .follower_idx = t->followers.n };
 	t->followers.items[t->followers.n++] = in;
 	memmove(follows->items + at + 1, follows->items + at, (follows->n++ - at) * sizeof(struct interest *));
 	follows->items[at] = in;
 	host->n_refs++;
 	t->n_refs++;
-	topics_append(x, host, ENTRY_VERSION, NULL);
+	topics_append(x, host, ENTRY_VERSION, nullptr);
 	return in;
 }
 
 void topics_follow(struct topics *x, struct topic *host, struct topic *t, struct interest_list *causes)
 {
-	struct interest *in = host != NULL && t != NULL && make_room(causes) ? insert_interest(x, host, t) : NULL;
-	if (in == NULL) {
+	struct interest *in = host != nullptr && t != nullptr && make_room(causes) ? insert_interest(x, host, t) : nullptr;
+	if (in == nullptr) {
 		x->code = ERR_NO_MEMORY;
 		return;
 	}
@@ -283,5 +283,5 @@ void topics_release(struct topics *x, struct interest_list *causes)
 		if (--causes->items[i]->n_refs == 0)
 			remove_interest(x, causes->items[i]);
 	memory_free(causes->items);
-	*causes = (struct interest_list){ 0 };
+	*causes = (struct interest_list){};
 }

@@ -1,5 +1,7 @@
 #include "manager/core/state/vip_context.h"
 
+#include <stdcountof.h>
+
 #include "manager/core/state/marks.h"
 
 // Nothing, where there is no such object.
@@ -20,9 +22,9 @@ static int append_dip(const struct store *s, const struct ip_addr *vip, const st
 	key = object_key_of_binding(vip, dip);
 	if (code == 0)
 		code = append(s, &key, list);
-	if (code == 0 && drain != NULL)
+	if (code == 0 && drain != nullptr)
 		code = append(s, &drain->key, list);
-	if (code == 0 && gone != NULL)
+	if (code == 0 && gone != nullptr)
 		code = append(s, &gone->key, list);
 	for (uint32_t i = marks_first_of_dip(s, dip); code == 0 && i < s->unhealthy.n; i++) {
 		const struct store_mark *mark = store_mark_at(&s->unhealthy, i);
@@ -42,9 +44,9 @@ int vip_context_get(const struct store *s, const struct ip_addr *vip, const stru
 		object_key_of_addr(OBJECT_VIP, vip),
 		object_key_of_addr(OBJECT_HISTORY, vip),
 	};
-	struct change_list list = { 0 };
+	struct change_list list = {};
 	int code = 0;
-	for (size_t i = 0; code == 0 && i < sizeof keys / sizeof *keys; i++)
+	for (size_t i = 0; code == 0 && i < countof(keys); i++)
 		code = append(s, &keys[i], &list);
 	for (uint32_t i = 0; code == 0 && i < n_dips; i++)
 		code = append_dip(s, vip, &dips[i], &list);

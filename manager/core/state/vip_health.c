@@ -20,11 +20,11 @@ bool vip_health_is_standby(const struct store *state, const struct vip_config *v
 	if (!vip_health_expects_standbys(vip))
 		return false;
 	const struct store_mark *mark = store_lookup_unhealthy(state, dip, &vip->vip, e);
-	if (mark == NULL || !cause_probe_was_declined(mark->info.cause))
+	if (mark == nullptr || !cause_probe_was_declined(mark->info.cause))
 		return false;
-	if (store_lookup_member(state, &vip->vip, dip) == NULL || store_lookup_drain(state, dip, &vip->vip) != NULL)
+	if (store_lookup_member(state, &vip->vip, dip) == nullptr || store_lookup_drain(state, dip, &vip->vip) != nullptr)
 		return false;
-	return store_lookup_gone_host(state, dip) == NULL && store_lookup_closed_port(state, dip) == NULL;
+	return store_lookup_gone_host(state, dip) == nullptr && store_lookup_closed_port(state, dip) == nullptr;
 }
 
 bool vip_health_marks_standby(const struct store *state, const struct object_key *unhealthy)
@@ -35,8 +35,8 @@ bool vip_health_marks_standby(const struct store *state, const struct object_key
 	if (endpoint_key_parse(unhealthy->name, &addr, &protocol, &port) != 0)
 		return false;
 	const struct vip_config *vip = store_lookup_vip(state, &addr);
-	const struct endpoint *e = vip != NULL ? vip_config_lookup_endpoint(vip, protocol, port) : NULL;
-	return e != NULL && vip_health_is_standby(state, vip, e, &unhealthy->addr);
+	const struct endpoint *e = vip != nullptr ? vip_config_lookup_endpoint(vip, protocol, port) : nullptr;
+	return e != nullptr && vip_health_is_standby(state, vip, e, &unhealthy->addr);
 }
 
 uint32_t vip_health_count_standbys(const struct store *state, const struct vip_config *vip, const struct endpoint *e)
@@ -49,9 +49,9 @@ uint32_t vip_health_count_standbys(const struct store *state, const struct vip_c
 
 const char *vip_health_away(const struct store *state, const struct ip_addr *vip)
 {
-	if (store_lookup_vip_mark(state, OBJECT_VIP_BLACKHOLE, vip) != NULL)
+	if (store_lookup_vip_mark(state, OBJECT_VIP_BLACKHOLE, vip) != nullptr)
 		return "withdrawn";
-	return store_lookup_vip_mark(state, OBJECT_VIP_DIVERT, vip) != NULL ? "diverted" : NULL;
+	return store_lookup_vip_mark(state, OBJECT_VIP_DIVERT, vip) != nullptr ? "diverted" : nullptr;
 }
 
 struct vip_health vip_health_of(const struct store *state, const struct vip_config *vip)
@@ -69,9 +69,9 @@ struct vip_health vip_health_of(const struct store *state, const struct vip_conf
 		h.n_standby += vip_health_count_standbys(state, vip, &vip->endpoints[i]);
 	}
 	if (vip_config_has_vm(vip)) { // as one more endpoint, of one DIP
-		const bool is_down = store_lookup_member(state, &vip->vip, &vip->vm.dip) == NULL ||
-		                     store_lookup_gone_host(state, &vip->vm.dip) != NULL ||
-		                     store_lookup_closed_port(state, &vip->vm.dip) != NULL;
+		const bool is_down = store_lookup_member(state, &vip->vip, &vip->vm.dip) == nullptr ||
+		                     store_lookup_gone_host(state, &vip->vm.dip) != nullptr ||
+		                     store_lookup_closed_port(state, &vip->vm.dip) != nullptr;
 		h.n_endpoints++;
 		h.n_dips++;
 		h.n_down += is_down;
@@ -83,7 +83,7 @@ struct vip_health vip_health_of(const struct store *state, const struct vip_conf
 struct vip_health vip_health_among(const struct store *troubled, const struct vip_config *vip)
 {
 	const struct vip_config *found = store_lookup_vip(troubled, &vip->vip);
-	if (found != NULL)
+	if (found != nullptr)
 		return vip_health_of(troubled, found);
 	struct vip_health h = { .n_endpoints = vip->n_endpoints + vip_config_has_vm(vip),
 		                    .n_dips = vip_config_has_vm(vip) };
@@ -103,7 +103,7 @@ enum vip_grade vip_health_grade(const struct vip_health *h)
 {
 	if (h->n_down > 0)
 		return GRADE_DOWN;
-	if (h->away != NULL)
+	if (h->away != nullptr)
 		return GRADE_AWAY;
 	return h->n_fit + h->n_drained + h->n_standby + h->n_idle_backups < h->n_dips ? GRADE_REDUCED : GRADE_WHOLE;
 }
@@ -112,18 +112,18 @@ const char *vip_health_format(const struct vip_health *h, char buf[VIP_HEALTH_TE
 {
 	buf[0] = '\0';
 	if (vip_health_grade(h) == GRADE_AWAY)
-		(void)text_copy(buf, VIP_HEALTH_TEXT_BYTES, h->away);
+		text_copy(buf, VIP_HEALTH_TEXT_BYTES, h->away);
 	else if (h->n_endpoints > 0 && h->n_down == h->n_endpoints)
-		(void)text_copy(buf, VIP_HEALTH_TEXT_BYTES, h->is_withdrawn ? "down, withdrawn" : "down");
+		text_copy(buf, VIP_HEALTH_TEXT_BYTES, h->is_withdrawn ? "down, withdrawn" : "down");
 	else if (h->n_down > 0)
-		(void)text_format(buf, VIP_HEALTH_TEXT_BYTES, "%u of %u endpoints down", h->n_down, h->n_endpoints);
+		text_format(buf, VIP_HEALTH_TEXT_BYTES, "%u of %u endpoints down", h->n_down, h->n_endpoints);
 	else if (h->n_serving_backups > 0)
-		(void)text_format(buf, VIP_HEALTH_TEXT_BYTES, "%u of %u, on backups", h->n_fit, h->n_dips);
+		text_format(buf, VIP_HEALTH_TEXT_BYTES, "%u of %u, on backups", h->n_fit, h->n_dips);
 	else if (h->n_idle_backups > 0)
-		(void)text_format(buf, VIP_HEALTH_TEXT_BYTES, "%u of %u, %u as backup", h->n_fit, h->n_dips, h->n_idle_backups);
+		text_format(buf, VIP_HEALTH_TEXT_BYTES, "%u of %u, %u as backup", h->n_fit, h->n_dips, h->n_idle_backups);
 	else if (h->n_standby > 0)
-		(void)text_format(buf, VIP_HEALTH_TEXT_BYTES, "%u of %u, %u on standby", h->n_fit, h->n_dips, h->n_standby);
+		text_format(buf, VIP_HEALTH_TEXT_BYTES, "%u of %u, %u on standby", h->n_fit, h->n_dips, h->n_standby);
 	else if (h->n_endpoints > 0)
-		(void)text_format(buf, VIP_HEALTH_TEXT_BYTES, "%u of %u", h->n_fit, h->n_dips);
+		text_format(buf, VIP_HEALTH_TEXT_BYTES, "%u of %u", h->n_fit, h->n_dips);
 	return buf;
 }

@@ -1,5 +1,6 @@
 #include "manager/core/tags/object_tag.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/hash.h"
@@ -26,7 +27,7 @@ static void add_node(uint64_t *hash, const struct node_info *node)
 {
 	const uint64_t numbers[] = { node->answers_probes, node->knows_search, node->routes_follow, node->is_revoked,
 		                         node->awaits_agent,   node->is_shared,    node->drain,         node->outside.n_ports };
-	for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
+	for (size_t i = 0; i < countof(numbers); i++)
 		hash_add_number(hash, numbers[i]);
 	add_addrs(hash, &node->addr, 1);
 	add_addrs(hash, &node->addr6, 1);
@@ -51,7 +52,7 @@ static void add_grant(uint64_t *hash, const struct grant *g)
 static void add_dip(uint64_t *hash, const struct dip_info *dip)
 {
 	const char *const texts[] = { dip->host, dip->vm, dip->interface, dip->move.other_host, dip->move.other_interface };
-	for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+	for (size_t i = 0; i < countof(texts); i++)
 		hash_add_text(hash, texts[i]);
 	*hash = hash_bytes(dip->mac, sizeof dip->mac, *hash);
 	add_addrs(hash, &dip->via, 1);
@@ -84,10 +85,10 @@ static struct ip_addr id_of(const struct object_key *key)
 	if (key->kind == OBJECT_DIP || key->kind == OBJECT_DIP_POLICY || key->kind == OBJECT_GRANT)
 		return key->addr;
 	const struct object_type *type = object_type_of(key->kind);
-	if (type->hash != NULL)
+	if (type->hash != nullptr)
 		return vip_name_id(type->name, key->name);
 	const struct identity who = object_tag_identity(key);
-	return key->kind == OBJECT_MUX || key->kind == OBJECT_HOST ? identity_id(&who) : (struct ip_addr){ 0 };
+	return key->kind == OBJECT_MUX || key->kind == OBJECT_HOST ? identity_id(&who) : (struct ip_addr){};
 }
 
 struct vip_expect object_tag_of(const struct store *s, const struct object_key *key)
@@ -95,20 +96,20 @@ struct vip_expect object_tag_of(const struct store *s, const struct object_key *
 	const bool is_dip = key->kind == OBJECT_DIP;
 	const struct ip_addr id = id_of(key);
 	const struct object_key companion_key = object_key_of_addr(is_dip ? OBJECT_DIP_POLICY : OBJECT_GRANT, &id);
-	const void *object = key->kind != OBJECT_GRANT ? store_lookup(s, key) : NULL; // a grant is its own companion
+	const void *object = key->kind != OBJECT_GRANT ? store_lookup(s, key) : nullptr; // a grant is its own companion
 	const void *companion = store_lookup(s, &companion_key);
 	uint64_t hash = 0;
-	if (object == NULL && companion == NULL)
+	if (object == nullptr && companion == nullptr)
 		return (struct vip_expect){ id, 0 };
-	if (object != NULL && is_dip)
+	if (object != nullptr && is_dip)
 		add_dip(&hash, object);
-	else if (object != NULL && object_type_of(key->kind)->hash != NULL)
+	else if (object != nullptr && object_type_of(key->kind)->hash != nullptr)
 		hash = object_type_of(key->kind)->hash(object);
-	else if (object != NULL)
+	else if (object != nullptr)
 		add_node(&hash, object);
-	if (companion != NULL && is_dip)
+	if (companion != nullptr && is_dip)
 		add_policy(&hash, companion);
-	else if (companion != NULL)
+	else if (companion != nullptr)
 		add_grant(&hash, companion);
 	return (struct vip_expect){ id, hash_mix64(hash) >> (64 - TAG_BITS) | 1 };
 }
@@ -149,7 +150,7 @@ int object_tag_check(const struct store *s, const struct command_terms *terms, c
 	if (key.kind == OBJECT_GRANT &&
 	    (replays_before(s, SCHEMA_STAYS) || identity_id_role(&key.addr) == IDENTITY_AGENT)) {
 		const struct grant *g = c->is_delete ? store_lookup(s, &key) : c->grant;
-		key = object_key_of_name(OBJECT_HOST, g != NULL ? g->who.name : "");
+		key = object_key_of_name(OBJECT_HOST, g != nullptr ? g->who.name : "");
 	} else if (key.kind == OBJECT_DIP_POLICY) {
 		key.kind = OBJECT_DIP;
 	}

@@ -18,15 +18,15 @@ struct author {
 bool rights_has_dip(const struct store *s, const struct grant *g, const struct ip_addr *dip)
 {
 	const struct dip_policy *p = store_lookup_policy(s, dip);
-	if (p != NULL && p->tenant[0] != '\0')
+	if (p != nullptr && p->tenant[0] != '\0')
 		return grant_has_tenant(g, p->tenant);
-	return grant_has_dip(g, dip) && store_lookup_machine(s, dip) == NULL &&
+	return grant_has_dip(g, dip) && store_lookup_machine(s, dip) == nullptr &&
 	       !network_prefixes_contain(&s->settings, dip);
 }
 
 bool rights_grant_has_network(enum identity_role role, const struct grant *g, const char *tenant)
 {
-	if (role == IDENTITY_PLACER && (g == NULL || g->n_tenants + g->n_dips == 0))
+	if (role == IDENTITY_PLACER && (g == nullptr || g->n_tenants + g->n_dips == 0))
 		return true;
 	if (role == IDENTITY_PLACER || role == IDENTITY_AGENT || role == IDENTITY_TENANT)
 		return grant_has_tenant(g, tenant);
@@ -55,7 +55,7 @@ int rights_check_member(const struct store *s, const struct identity *who, const
 		const struct dip_info *old = store_lookup_address(s, &c->key.addr);
 		if (c->is_delete || c->dip.move.step == MOVE_STOP || store_concerns_sharing(s, c))
 			return 0;
-		if (old != NULL && strcmp(old->host, who->name) == 0 && strcmp(old->vm, c->dip.vm) == 0)
+		if (old != nullptr && strcmp(old->host, who->name) == 0 && strcmp(old->vm, c->dip.vm) == 0)
 			return 0;
 	}
 	return rights_has_network(s, who, network->tenant) ? 0 : rights_deny_network(who, err);
@@ -69,7 +69,7 @@ static bool may_attach(const struct store *s, const struct grant *g, const struc
 
 bool rights_is_confined(const struct store *s, const struct identity *who)
 {
-	return who->role == IDENTITY_TENANT || (who->role == IDENTITY_PLACER && store_lookup_grant(s, who) != NULL);
+	return who->role == IDENTITY_TENANT || (who->role == IDENTITY_PLACER && store_lookup_grant(s, who) != nullptr);
 }
 
 static int deny_kind(const struct author *a, const struct change *c, struct error *err)
@@ -101,7 +101,7 @@ static int check_own_node(const struct author *a, const struct change *c, struct
 	if (c->is_delete || strcmp(c->key.name, a->who->name) != 0)
 		return deny_kind(a, c, err);
 	const struct node_info *old = (is_mux ? store_lookup_mux : store_lookup_host)(a->store, c->key.name);
-	if (old == NULL || !store_enforces_ownership(a->store))
+	if (old == nullptr || !store_enforces_ownership(a->store))
 		return 0;
 	const bool is_first = !ip_addr_equal(&old->addr, &c->node.addr);
 	if (!is_first && ip_addr_equal(&old->addr6, &c->node.addr6))
@@ -116,9 +116,9 @@ static int check_own_node(const struct author *a, const struct change *c, struct
 static int check_tenants_of_policy(const struct author *a, const struct change *c, struct error *err)
 {
 	const struct dip_policy *old = store_lookup_policy(a->store, &c->key.addr);
-	if (old != NULL && !c->is_delete && fields_equal(&dip_policy_record, old, c->policy))
+	if (old != nullptr && !c->is_delete && fields_equal(&dip_policy_record, old, c->policy))
 		return 0;
-	if (old != NULL && old->tenant[0] != '\0' && !grant_has_tenant(a->grant, old->tenant))
+	if (old != nullptr && old->tenant[0] != '\0' && !grant_has_tenant(a->grant, old->tenant))
 		return deny_addr(a, "dip", &c->key.addr, err);
 	return c->is_delete || c->policy->tenant[0] == '\0' ? 0 : check_tenant(a, c->policy->tenant, err);
 }
@@ -162,9 +162,9 @@ static int check_agent(const struct author *a, const struct change *c, struct er
 	if (c->key.kind != OBJECT_DIP && c->key.kind != OBJECT_DIP_POLICY)
 		return deny_kind(a, c, err);
 	const struct dip_info *old = store_lookup_address(a->store, &c->key.addr);
-	const bool is_own = old != NULL && strcmp(old->host, a->who->name) == 0;
+	const bool is_own = old != nullptr && strcmp(old->host, a->who->name) == 0;
 	const bool attaches = c->key.kind == OBJECT_DIP && !c->is_delete;
-	if (attaches ? strcmp(c->dip.host, a->who->name) != 0 : old != NULL && !is_own)
+	if (attaches ? strcmp(c->dip.host, a->who->name) != 0 : old != nullptr && !is_own)
 		return error_set(err, ERR_DENIED, "the agent of %s may change the DIPs of its own host only", a->who->name);
 	if (!store_enforces_ownership(a->store) || (attaches && c->dip.move.step == MOVE_STOP))
 		return 0;
@@ -172,7 +172,7 @@ static int check_agent(const struct author *a, const struct change *c, struct er
 		return check_tenants_of_policy(a, c, err);
 	if (attaches && !is_own && !may_attach(a->store, a->grant, &c->dip.dip))
 		return deny_prefix(a, "dip", &c->dip.dip, err);
-	if (attaches && !is_own && old != NULL && !replays_before(a->store, SCHEMA_OWNERS) &&
+	if (attaches && !is_own && old != nullptr && !replays_before(a->store, SCHEMA_OWNERS) &&
 	    rights_check_takeover(a->store, a->who, old, err) != 0)
 		return ERR_DENIED;
 	const bool has_new_via =
@@ -185,12 +185,12 @@ static int check_placer(const struct author *a, const struct change *c, struct e
 	const struct grant *g = a->grant;
 	if (c->key.kind != OBJECT_DIP && c->key.kind != OBJECT_DIP_POLICY)
 		return deny_kind(a, c, err);
-	if (g != NULL && g->n_dips > 0 && !may_attach(a->store, g, &c->key.addr))
+	if (g != nullptr && g->n_dips > 0 && !may_attach(a->store, g, &c->key.addr))
 		return deny_addr(a, "dip", &c->key.addr, err);
 	const bool has_via = c->key.kind == OBJECT_DIP && !c->is_delete && dip_info_has_via(&c->dip);
-	if (g != NULL && g->n_dips > 0 && has_via && !grant_has_dip(g, &c->dip.via))
+	if (g != nullptr && g->n_dips > 0 && has_via && !grant_has_dip(g, &c->dip.via))
 		return deny_addr(a, "via", &c->dip.via, err);
-	if (g == NULL || g->n_tenants == 0)
+	if (g == nullptr || g->n_tenants == 0)
 		return 0;
 	const struct change of_dip = { .key = c->key, .is_delete = true }; // it names no tenant itself
 	return check_tenants_of_policy(a, c->key.kind == OBJECT_DIP_POLICY ? c : &of_dip, err);
@@ -200,7 +200,7 @@ static int check_placer(const struct author *a, const struct change *c, struct e
 
 static int check_verb(const struct author *a, enum grant_verb verb, struct error *err)
 {
-	if (a->grant != NULL && (a->grant->verbs & verb) != 0)
+	if (a->grant != nullptr && (a->grant->verbs & verb) != 0)
 		return 0;
 	return error_set(err, ERR_DENIED, "the grant of %s does not have the verb \"%s\"", a->text,
 	                 field_word_of(grant_verbs, verb)->text);
@@ -211,7 +211,7 @@ static bool is_deleted_own(const struct author *a, const struct vip_config *old,
 {
 	const struct object_key key = object_key_of_binding(&old->vip, dip);
 	const struct store_mark *binding = store_lookup_mark(a->store, &key);
-	return binding != NULL && store_lookup_address(a->store, dip) == NULL &&
+	return binding != nullptr && store_lookup_address(a->store, dip) == nullptr &&
 	       strcmp(binding->info.tenant, old->tenant) == 0;
 }
 
@@ -221,7 +221,7 @@ static int check_dip_of_vip(const struct author *a, const struct vip_config *old
 {
 	if (vip->network[0] != '\0') // the rules allow only addresses of that network, which is its tenant's
 		return 0;
-	if (!is_kept && old != NULL && (replays_before(a->store, SCHEMA_OWNERS) || is_deleted_own(a, old, dip)))
+	if (!is_kept && old != nullptr && (replays_before(a->store, SCHEMA_OWNERS) || is_deleted_own(a, old, dip)))
 		is_kept = vip_config_has_dip(old, dip);
 	return is_kept || rights_has_dip(a->store, a->grant, dip) ? 0 : deny_addr(a, "dips", dip, err);
 }
@@ -229,32 +229,32 @@ static int check_dip_of_vip(const struct author *a, const struct vip_config *old
 // Probes pass a VM's security groups, so they are a use too.
 static bool keeps_use(const struct endpoint *old, const struct endpoint *e, const struct endpoint_dip *dip)
 {
-	const struct endpoint_dip *was = old != NULL ? endpoint_lookup_dip(old, &dip->dip) : NULL;
-	return was != NULL && was->port == dip->port && endpoint_last_port(e) <= endpoint_last_port(old) &&
+	const struct endpoint_dip *was = old != nullptr ? endpoint_lookup_dip(old, &dip->dip) : nullptr;
+	return was != nullptr && was->port == dip->port && endpoint_last_port(e) <= endpoint_last_port(old) &&
 	       (e->probe.type == PROBE_NONE || fields_equal(&probe_record, &old->probe, &e->probe));
 }
 
 static bool keeps_snat(const struct vip_config *old, const struct ip_addr *dip)
 {
-	return old != NULL &&
-	       sorted_lookup(dip, old->snat_dips, old->n_snat_dips, sizeof *dip, ip_addr_compare_items) != NULL;
+	return old != nullptr &&
+	       sorted_lookup(dip, old->snat_dips, old->n_snat_dips, sizeof *dip, ip_addr_compare_items) != nullptr;
 }
 
 // When all DIPs of an endpoint are drained, they get new connections. This is one of those that an operator drained; NULL: none.
 static const struct ip_addr *find_voided_drain(const struct store *s, const struct ip_addr *vip,
                                                const struct endpoint *e)
 {
-	const struct ip_addr *found = NULL;
-	for (uint32_t i = 0; e != NULL && s->drains.n > 0 && i < e->n_dips; i++) {
+	const struct ip_addr *found = nullptr;
+	for (uint32_t i = 0; e != nullptr && s->drains.n > 0 && i < e->n_dips; i++) {
 		const struct ip_addr *dip = &e->dips[i].dip;
 		struct object_key of_vip = object_key_of_addr(OBJECT_DRAIN, dip);
 		ip_addr_format(vip, of_vip.name);
 		const struct store_mark *drains[] = { store_lookup_drain(s, dip, vip), store_lookup_mark(s, &of_vip) };
-		if (store_lookup_member(s, vip, dip) == NULL || store_lookup_closed_port(s, dip) != NULL)
+		if (store_lookup_member(s, vip, dip) == nullptr || store_lookup_closed_port(s, dip) != nullptr)
 			continue;
-		if (drains[0] == NULL)
-			return NULL;
-		if (drains[0]->info.is_of_operator || (drains[1] != NULL && drains[1]->info.is_of_operator))
+		if (drains[0] == nullptr)
+			return nullptr;
+		if (drains[0]->info.is_of_operator || (drains[1] != nullptr && drains[1]->info.is_of_operator))
 			found = dip;
 	}
 	return found;
@@ -264,12 +264,12 @@ static int check_endpoint(const struct author *a, const struct vip_config *old, 
                           const struct endpoint *e, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	const struct endpoint *was = old != NULL ? vip_config_lookup_endpoint(old, e->protocol, e->port) : NULL;
+	const struct endpoint *was = old != nullptr ? vip_config_lookup_endpoint(old, e->protocol, e->port) : nullptr;
 	for (uint32_t i = 0; i < e->n_dips; i++)
 		if (check_dip_of_vip(a, old, vip, &e->dips[i].dip, keeps_use(was, e, &e->dips[i]), err) != 0)
 			return ERR_DENIED;
 	const struct ip_addr *drained = find_voided_drain(a->store, &vip->vip, e);
-	if (drained == NULL || find_voided_drain(a->store, &vip->vip, was) != NULL)
+	if (drained == nullptr || find_voided_drain(a->store, &vip->vip, was) != nullptr)
 		return 0;
 	return error_set(err, ERR_DENIED,
 	                 "dips: an operator has drained %s, so endpoint \"%s\" needs another backend that runs",
@@ -279,18 +279,19 @@ static int check_endpoint(const struct author *a, const struct vip_config *old, 
 // A mark ends with its VIP, and covers only the VIP's prefix.
 static bool sheds_mark(const struct store *s, const struct vip_config *old, const struct vip_config *vip)
 {
-	if (replays_before(s, SCHEMA_OWNERS) || old == NULL || (vip != NULL && vip->vm.prefix_bits == old->vm.prefix_bits))
+	if (replays_before(s, SCHEMA_OWNERS) || old == nullptr ||
+	    (vip != nullptr && vip->vm.prefix_bits == old->vm.prefix_bits))
 		return false;
-	return store_lookup_vip_mark(s, OBJECT_VIP_BLACKHOLE, &old->vip) != NULL ||
-	       store_lookup_vip_mark(s, OBJECT_VIP_DIVERT, &old->vip) != NULL;
+	return store_lookup_vip_mark(s, OBJECT_VIP_BLACKHOLE, &old->vip) != nullptr ||
+	       store_lookup_vip_mark(s, OBJECT_VIP_DIVERT, &old->vip) != nullptr;
 }
 
 // These fields decide what a VIP gets of the muxes that all tenants share. NULL is a VIP without them.
 static bool has_same_share(const struct vip_config *a, const struct vip_config *b, bool ignores_limits)
 {
 	static const struct vip_config plain;
-	a = a != NULL ? a : &plain;
-	b = b != NULL ? b : &plain;
+	a = a != nullptr ? a : &plain;
+	b = b != nullptr ? b : &plain;
 	return a->weight == b->weight && a->on_overload == b->on_overload &&
 	       (ignores_limits || fields_equal(&vip_limits_record, &a->limits, &b->limits));
 }
@@ -300,37 +301,38 @@ static int check_vm(const struct author *a, const struct vip_config *old, const 
                     struct error *err)
 {
 	const struct ip_prefix prefix = vip_config_prefix(vip);
-	bool is_granted = vip->vm.prefix_bits == 0 || (old != NULL && vip_config_prefix(old).bits <= prefix.bits);
+	bool is_granted = vip->vm.prefix_bits == 0 || (old != nullptr && vip_config_prefix(old).bits <= prefix.bits);
 	for (uint32_t i = 0; !is_granted && i < a->grant->n_vips; i++)
 		is_granted = a->grant->vips[i].bits <= prefix.bits && ip_prefix_contains(&a->grant->vips[i], &vip->vip);
 	if (!is_granted)
 		return deny_addr(a, "vm.prefix_length", &vip->vip, err);
-	if (vip->vm.is_direct && (old == NULL || !old->vm.is_direct))
+	if (vip->vm.is_direct && (old == nullptr || !old->vm.is_direct))
 		return error_set(err, ERR_DENIED, "vm.direct: only an operator may set it");
-	return check_dip_of_vip(a, old, vip, &vip->vm.dip, old != NULL && ip_addr_equal(&old->vm.dip, &vip->vm.dip), err);
+	return check_dip_of_vip(a, old, vip, &vip->vm.dip, old != nullptr && ip_addr_equal(&old->vm.dip, &vip->vm.dip),
+	                        err);
 }
 
 // A pool stands in for the grant's prefixes. Outside both, a free address gets the same refusal as another tenant's.
 static bool may_create(const struct author *a, const struct ip_addr *addr, const struct vip_config *vip)
 {
-	if (vip != NULL && vip->is_private) // the rules keep it in its tenant's network
+	if (vip != nullptr && vip->is_private) // the rules keep it in its tenant's network
 		return grant_has_tenant(a->grant, vip->tenant);
-	const struct pool *pool = vip != NULL ? store_lookup_pool(a->store, vip->pool) : NULL;
-	return grant_has_vip(a->grant, addr) || (pool != NULL && grant_has_tenant(a->grant, vip->tenant) &&
+	const struct pool *pool = vip != nullptr ? store_lookup_pool(a->store, vip->pool) : nullptr;
+	return grant_has_vip(a->grant, addr) || (pool != nullptr && grant_has_tenant(a->grant, vip->tenant) &&
 	                                         pool_lists_tenant(pool, vip->tenant) && pool_has_addr(pool, addr));
 }
 
 static int check_vip(const struct author *a, const struct change *c, struct error *err)
 {
 	const struct vip_config *old = store_lookup_vip(a->store, &c->key.addr);
-	const struct vip_config *vip = c->is_delete ? NULL : c->vip;
-	int code = check_verb(a, vip != NULL ? GRANT_APPLY : GRANT_DELETE, err);
+	const struct vip_config *vip = c->is_delete ? nullptr : c->vip;
+	int code = check_verb(a, vip != nullptr ? GRANT_APPLY : GRANT_DELETE, err);
 	if (code != 0)
 		return code;
 	// An unplaced VIP comes here again with its address.
-	if (vip != NULL && vip_is_unplaced(vip) && !replays_before(a->store, SCHEMA_SITES))
+	if (vip != nullptr && vip_is_unplaced(vip) && !replays_before(a->store, SCHEMA_SITES))
 		return check_tenant(a, vip->tenant, err);
-	if (old != NULL ? !grant_has_tenant(a->grant, old->tenant) : !may_create(a, &c->key.addr, vip))
+	if (old != nullptr ? !grant_has_tenant(a->grant, old->tenant) : !may_create(a, &c->key.addr, vip))
 		return deny_addr(a, "vip", &c->key.addr, err);
 	const bool may_limit = !replays_before(a->store, SCHEMA_CLUSTERS) && (a->grant->verbs & GRANT_LIMITS) != 0;
 	if (!has_same_share(old, vip, may_limit))
@@ -341,7 +343,7 @@ static int check_vip(const struct author *a, const struct change *c, struct erro
 	if (sheds_mark(a->store, old, vip))
 		return error_set(err, ERR_DENIED,
 		                 "vip: it is withdrawn or diverted, so only an operator may delete it or change its prefix");
-	if (vip == NULL)
+	if (vip == nullptr)
 		return 0;
 	code = check_tenant(a, vip->tenant, err);
 	for (uint32_t i = 0; code == 0 && i < vip->n_endpoints; i++)
@@ -357,17 +359,17 @@ static int check_drain(const struct author *a, const struct object_key *key, str
 	const int code = check_verb(a, GRANT_DRAIN, err);
 	if (code != 0)
 		return code;
-	if (ip_addr_parse(key->name, &addr, NULL) != 0)
+	if (ip_addr_parse(key->name, &addr, nullptr) != 0)
 		return rights_has_dip(a->store, a->grant, &key->addr) ? 0 : deny_addr(a, "dip", &key->addr, err);
 	const struct vip_config *vip = store_lookup_vip(a->store, &addr);
-	return vip != NULL && grant_has_tenant(a->grant, vip->tenant) ? 0 : deny_addr(a, "vip", &addr, err);
+	return vip != nullptr && grant_has_tenant(a->grant, vip->tenant) ? 0 : deny_addr(a, "vip", &addr, err);
 }
 
 static int check_undrain(const struct author *a, const struct object_key *key, struct error *err)
 {
 	const struct store_mark *drain = store_lookup_mark(a->store, key);
 	const int code = check_drain(a, key, err);
-	if (code != 0 || drain == NULL || !drain->info.is_of_operator)
+	if (code != 0 || drain == nullptr || !drain->info.is_of_operator)
 		return code;
 	return error_set(err, ERR_DENIED, "drain: an operator has drained the DIP, so only an operator may undrain it");
 }
@@ -380,7 +382,7 @@ static int check_group(const struct author *a, const struct change *c, struct er
 		return code;
 	if (!c->is_delete)
 		return check_tenant(a, c->group->tenant, err);
-	if (old != NULL && grant_has_tenant(a->grant, old->tenant))
+	if (old != nullptr && grant_has_tenant(a->grant, old->tenant))
 		return 0;
 	return error_set(err, ERR_DENIED, "group: %s has no such security group", a->text);
 }
@@ -393,7 +395,7 @@ static int check_network(const struct author *a, const struct change *c, struct 
 		return code;
 	if (!c->is_delete)
 		return check_tenant(a, c->network->tenant, err);
-	return old != NULL && grant_has_tenant(a->grant, old->tenant) ? 0 : rights_deny_network(a->who, err);
+	return old != nullptr && grant_has_tenant(a->grant, old->tenant) ? 0 : rights_deny_network(a->who, err);
 }
 
 static int check_members(const struct author *a, const struct change *c, struct error *err)
@@ -405,7 +407,7 @@ static int check_members(const struct author *a, const struct change *c, struct 
 		return code;
 	if (!rights_has_dip(a->store, a->grant, &c->key.addr))
 		return deny_addr(a, "dip", &c->key.addr, err);
-	old = old != NULL ? old : &none;
+	old = old != nullptr ? old : &none;
 	if (c->is_delete || c->policy->egress_pps != old->egress_pps || c->policy->egress_bps != old->egress_bps)
 		return error_set(err, ERR_DENIED, "only an operator may change a DIP's limits or take its tenant away");
 	return check_tenant(a, c->policy->tenant, err);
@@ -442,9 +444,9 @@ static int check_shared_dip(const struct author *a, const char *field, const str
 static int check_shared_address(const struct author *a, const struct ip_addr *addr, struct error *err)
 {
 	const struct dip_info *old = store_lookup_address(a->store, addr);
-	if (old != NULL && dip_info_is_shared(old))
+	if (old != nullptr && dip_info_is_shared(old))
 		return check_shared_dip(a, "dip", addr, err);
-	const bool has_all = a->who->role == IDENTITY_PLACER && (a->grant == NULL || a->grant->n_dips == 0);
+	const bool has_all = a->who->role == IDENTITY_PLACER && (a->grant == nullptr || a->grant->n_dips == 0);
 	return has_all || may_attach(a->store, a->grant, addr) ? 0 : deny_addr(a, "dip", addr, err);
 }
 
@@ -477,7 +479,7 @@ int rights_check_change(const struct store *s, const struct identity *who, const
 		return check_sharing(&a, c, err);
 	// Only an operator gives a machine to a tenant.
 	if (c->key.kind == OBJECT_DIP_POLICY && who->role != IDENTITY_TENANT &&
-	    store_lookup_machine(s, &c->key.addr) != NULL)
+	    store_lookup_machine(s, &c->key.addr) != nullptr)
 		return deny_addr(&a, "dip", &c->key.addr, err);
 	switch (who->role) {
 	case IDENTITY_AGENT: return check_agent(&a, c, err);

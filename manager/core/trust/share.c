@@ -27,7 +27,7 @@ struct identity share_owner(const struct store *s, const struct identity *who)
 		return *who;
 	const struct grant *g = store_lookup_grant(s, who);
 	struct identity owner = { .role = IDENTITY_TENANT };
-	if (g != NULL && g->n_tenants > 0)
+	if (g != nullptr && g->n_tenants > 0)
 		memcpy(owner.name, g->tenants[0].name, sizeof owner.name);
 	return owner;
 }
@@ -43,8 +43,8 @@ uint32_t share_access_entries(const struct vip_config *vip)
 uint32_t share_document_bytes(const struct vip_config *vip, const struct security_group *group)
 {
 	enum { VIP = 512, ENDPOINT_WITH_PROBE = 704, NAMING = 320, LABEL = 192 };
-	uint32_t n = group != NULL ? security_group_weight(group) : 0;
-	if (vip == NULL)
+	uint32_t n = group != nullptr ? security_group_weight(group) : 0;
+	if (vip == nullptr)
 		return n;
 	for (uint32_t i = 0; i < vip->n_endpoints; i++)
 		n += ENDPOINT_WITH_PROBE + SHARE_ENTRY_BYTES * (vip->endpoints[i].n_dips + vip->endpoints[i].n_access);
@@ -60,5 +60,5 @@ uint32_t share_document_bytes(const struct vip_config *vip, const struct securit
 
 uint32_t share_quota_bytes(const struct vip_config *vip, const struct security_group *group)
 {
-	return share_document_bytes(vip, group) + (vip != NULL ? SHARE_VIP_BYTES : 0);
+	return share_document_bytes(vip, group) + (vip != nullptr ? SHARE_VIP_BYTES : 0);
 }

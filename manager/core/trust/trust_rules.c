@@ -7,7 +7,7 @@
 
 static bool has_id(const struct paged_array *a, const struct ip_addr *id)
 {
-	return paged_array_lookup(a, id, ip_addr_compare_pointed) != NULL;
+	return paged_array_lookup(a, id, ip_addr_compare_pointed) != nullptr;
 }
 
 static int check_grant(const struct store *s, const struct change *c, struct error *err)
@@ -29,21 +29,21 @@ static int complete_revocation(const struct store *s, const struct standing *old
 {
 	uint64_t id;
 	if (next->who.role == IDENTITY_MANAGER && text_parse_u64(next->who.name, 1, INT64_MAX, &id) &&
-	    store_lookup_manager(s, id) != NULL)
+	    store_lookup_manager(s, id) != nullptr)
 		return error_set(err, ERR_CONFLICT, "manager %s is a member; run `anantactl cluster remove %s` first",
 		                 next->who.name, next->who.name);
-	next->revoked_ms = old != NULL && old->state == STANDING_REVOKED ? old->revoked_ms : now_ms;
+	next->revoked_ms = old != nullptr && old->state == STANDING_REVOKED ? old->revoked_ms : now_ms;
 	memset(next->admitted, 0, sizeof next->admitted);
-	return old != NULL ? 0 : site_size_check_room(s, SITE_REVOCATIONS, err);
+	return old != nullptr ? 0 : site_size_check_room(s, SITE_REVOCATIONS, err);
 }
 
 static int check_cutoff(const struct store *s, const struct standing *old, const struct standing *next, uint64_t now_ms,
                         struct error *err)
 {
 	if (!identity_is_client(next->who.role) || next->revoked_ms > now_ms ||
-	    (old != NULL && old->state != STANDING_ADMITTED))
+	    (old != nullptr && old->state != STANDING_ADMITTED))
 		return error_set(err, ERR_INVALID, "a cut-off needs an admitted client, and a time that has passed");
-	return old != NULL ? 0 : site_size_check_room(s, SITE_REVOCATIONS, err);
+	return old != nullptr ? 0 : site_size_check_room(s, SITE_REVOCATIONS, err);
 }
 
 static int check_revocation(const struct store *s, struct change *c, uint64_t now_ms, struct error *err)
@@ -61,9 +61,9 @@ static int check_revocation(const struct store *s, struct change *c, uint64_t no
 		return complete_revocation(s, old, next, now_ms, err);
 	if (next->state != STANDING_ADMITTED)
 		return error_set(err, ERR_INVALID, "state: a node is removed by `host remove` or `mux remove`");
-	if (!replays_before(s, SCHEMA_SEAMS) && next->revoked_ms > (old != NULL ? old->revoked_ms : 0))
+	if (!replays_before(s, SCHEMA_SEAMS) && next->revoked_ms > (old != nullptr ? old->revoked_ms : 0))
 		return check_cutoff(s, old, next, now_ms, err);
-	if (old == NULL)
+	if (old == nullptr)
 		return error_set(err, ERR_NOT_FOUND, "%s was neither revoked nor removed", identity_format(&next->who, who));
 	if (next->admitted[0] == '\0')
 		memcpy(next->admitted, old->admitted, sizeof next->admitted);
@@ -76,7 +76,7 @@ static int check_quota(const struct store *s, const struct change *c, struct err
 {
 	if (!text_is_name(c->key.name))
 		return error_set(err, ERR_INVALID, "tenant: must be 1 to 63 characters from A-Z a-z 0-9 . _ -");
-	const bool is_new = !c->is_delete && store_lookup_quota(s, c->key.name) == NULL;
+	const bool is_new = !c->is_delete && store_lookup_quota(s, c->key.name) == nullptr;
 	if (is_new && s->quotas.n >= LIMIT_QUOTAS)
 		return error_set(err, ERR_LIMIT, "the site holds %u quotas already, which is the limit", LIMIT_QUOTAS);
 	return 0;
@@ -95,7 +95,7 @@ bool trust_rules_removal(const struct store *s, const struct object_key *node, s
 	memcpy(who.name, node->name, sizeof who.name);
 	const struct standing *old = store_lookup_standing(s, &who);
 	*ret_change = (struct change){ .key = object_key_of_identity(OBJECT_STANDING, &who) };
-	ret_change->standing = old != NULL ? *old : (struct standing){ .id = ret_change->key.addr, .who = who };
+	ret_change->standing = old != nullptr ? *old : (struct standing){ .id = ret_change->key.addr, .who = who };
 	ret_change->standing.state = REVOCATION_REMOVED;
-	return old == NULL || old->state == STANDING_ADMITTED;
+	return old == nullptr || old->state == STANDING_ADMITTED;
 }

@@ -36,7 +36,7 @@ static const struct access_token *token_of(const struct peer *p)
 static bool is_read_only(const struct peer *p)
 {
 	const struct access_token *own = token_of(p);
-	return own != NULL && own->is_read_only;
+	return own != nullptr && own->is_read_only;
 }
 
 // ---- answers ----
@@ -51,8 +51,8 @@ static uint64_t hash_prefixes(const struct ip_prefix *list, uint32_t n, uint64_t
 static void describe_rights(const struct peer *p, struct access_reply *reply)
 {
 	const struct grant *g = store_lookup_grant(store_of(p), &p->who);
-	if (g == NULL) {
-		(void)text_copy(reply->sight, sizeof reply->sight, identity_role_name(p->who.role));
+	if (g == nullptr) {
+		text_copy(reply->sight, sizeof reply->sight, identity_role_name(p->who.role));
 		return;
 	}
 	// Without "read", the other verbs decide what the tenant sees.
@@ -60,7 +60,7 @@ static void describe_rights(const struct peer *p, struct access_reply *reply)
 	uint64_t hash = hash_prefixes(g->dips, g->n_dips, hash_prefixes(g->vips, g->n_vips, seed));
 	for (uint32_t i = 0; i < g->n_tenants; i++)
 		hash = hash_bytes(g->tenants[i].name, strlen(g->tenants[i].name), hash);
-	(void)text_format(reply->sight, sizeof reply->sight, "%s/%016llx", p->author, (unsigned long long)hash);
+	text_format(reply->sight, sizeof reply->sight, "%s/%016llx", p->author, (unsigned long long)hash);
 	reply->n_tenants = g->n_tenants;
 	reply->tenants = g->tenants;
 	reply->verbs = is_read_only(p) ? g->verbs & GRANT_READ : g->verbs;
@@ -80,8 +80,8 @@ static void send_reply(struct peer *p, uint64_t request_id, struct access_reply 
 
 static void send_token(struct peer *p, uint64_t request_id, const struct access_token *t)
 {
-	struct access_token copy = t != NULL ? *t : (struct access_token){ 0 };
-	send_reply(p, request_id, (struct access_reply){ .n_tokens = t != NULL, .tokens = &copy });
+	struct access_token copy = t != nullptr ? *t : (struct access_token){};
+	send_reply(p, request_id, (struct access_reply){ .n_tokens = t != nullptr, .tokens = &copy });
 }
 
 static bool is_wanted(const struct access_request *r, const struct access_token *t)
@@ -98,7 +98,7 @@ static int send_list(struct peer *p, uint64_t request_id, const struct access_re
 	const uint32_t limit = r->limit != 0 && r->limit < ACCESS_PER_REPLY ? r->limit : ACCESS_PER_REPLY;
 	const uint64_t now_ms = server_state_ms(p->server);
 	struct access_reply reply = { .tokens = memory_array(limit, sizeof *reply.tokens) };
-	if (reply.tokens == NULL)
+	if (reply.tokens == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	for (uint32_t i = store_seek(all, &from); i < all->n && reply.next[0] == '\0'; i++) {
 		const struct access_token *t = store_at(all, i);
@@ -140,7 +140,7 @@ static uint64_t end_of_rights_s(const struct peer *p)
 static struct access_creator creator_of(const struct peer *p)
 {
 	const struct access_token *own = token_of(p);
-	return (struct access_creator){ p->who, own, own != NULL ? own->expires_ms : end_of_rights_s(p) * 1000 };
+	return (struct access_creator){ p->who, own, own != nullptr ? own->expires_ms : end_of_rights_s(p) * 1000 };
 }
 
 static int draft_creation(struct peer *p, const struct access_request *r, struct change_list *changes,
@@ -176,7 +176,7 @@ static int draft_rotation(struct peer *p, const struct message *m, struct change
 		return ERR_INVALID;
 	}
 	// Otherwise the holder of a replaced secret could take the token back.
-	if (caller.token != NULL && !access_secret_matches(m->bearer.secret, caller.token, UINT64_MAX)) {
+	if (caller.token != nullptr && !access_secret_matches(m->bearer.secret, caller.token, UINT64_MAX)) {
 		error_set(err, ERR_DENIED, "this secret has been replaced, so it may not rotate tokens");
 		return ERR_DENIED;
 	}
@@ -193,7 +193,7 @@ static int draft_revocation(struct peer *p, const char *id, struct change_list *
 	if (code != 0)
 		return code;
 	const char *own = p->caller.token;
-	if (is_read_only(p) && strcmp(id, own) != 0 && !access_depends_on(s, access_lookup(s, id, 0), NULL, own))
+	if (is_read_only(p) && strcmp(id, own) != 0 && !access_depends_on(s, access_lookup(s, id, 0), nullptr, own))
 		return error_set(err, ERR_DENIED, "a read-only token may revoke only itself and what it has created");
 	return change_list_append(changes, &c) == 0 ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
 }
@@ -210,13 +210,13 @@ static int change_token(struct peer *p, const struct message *m, struct error *e
 {
 	const struct access_request *r = &m->access_request;
 	const uint64_t request_id = m->request_id;
-	struct state_command command = { 0 };
+	struct state_command command = {};
 	struct change_list *changes = &command.changes;
 	int code = draft_change(p, m, changes, err);
 	if (code != 0) {
 		audit_service_peer_refusal(p, object_type_of(OBJECT_ACCESS)->name, err);
 	} else if (r->is_dry_run) {
-		send_token(p, request_id, r->step == ACCESS_REVOKE ? NULL : changes->items[changes->n - 1].access);
+		send_token(p, request_id, r->step == ACCESS_REVOKE ? nullptr : changes->items[changes->n - 1].access);
 	} else {
 		share_charge(&p->account->tat, server_now(), p->who.role != IDENTITY_OPERATOR ? WRITE_COST_US : 0);
 		code = commands_propose(p, request_id, changes, &command.ops, &command.terms, commands_answer, err);
@@ -228,7 +228,7 @@ static int change_token(struct peer *p, const struct message *m, struct error *e
 void access_service_on_request(struct peer *p, struct message *m)
 {
 	const struct access_request *r = &m->access_request;
-	struct error err = { 0 };
+	struct error err = {};
 	if (r->step == ACCESS_SHOW)
 		send_token(p, m->request_id, token_of(p));
 	else if (r->step == ACCESS_GATEWAYS)
@@ -246,8 +246,8 @@ static void on_swept(const struct error *err, uint64_t version, void *user)
 
 static void sweep(struct server *s)
 {
-	struct state_command command = { 0 };
-	struct error err = { 0 };
+	struct state_command command = {};
+	struct error err = {};
 	if (!s->access->is_sweeping &&
 	    access_rules_list_expired(&s->machine.state.store, server_state_ms(s), &command.changes) == 0 &&
 	    command.changes.n > 0)

@@ -19,18 +19,18 @@ static const struct access_token *find_token(struct server *s, const struct mess
 	const uint64_t now_ms = server_state_ms(s);
 	const struct access_token *t =
 		access_lookup(&server_readable_state(s)->store, access_secret_id(m->bearer.secret, id), now_ms);
-	if (t == NULL)
+	if (t == nullptr)
 		t = access_lookup(&server_readable_state(s)->store, access_secret_rotated_id(m->bearer.secret, id), now_ms);
-	if (t == NULL || !access_secret_matches(m->bearer.secret, t, now_ms))
-		return NULL;
+	if (t == nullptr || !access_secret_matches(m->bearer.secret, t, now_ms))
+		return nullptr;
 	const bool signs_in = m->type == MESSAGE_ACCESS_REQUEST && m->access_request.step == ACCESS_SIGN_IN;
-	return t->kind != ACCESS_CODE || signs_in ? t : NULL;
+	return t->kind != ACCESS_CODE || signs_in ? t : nullptr;
 }
 
 // Only the leader can say that a token does not exist, because a follower may lag.
 static void refuse(struct peer *p, const struct message *m)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	if (m->type != MESSAGE_CLUSTER_REQUEST && server_answers_from_copy(p, m)) {
 		error_set(&err, ERR_UNAVAILABLE, "token: it is not valid in the last known state, and there is no leader");
 		p->server->n_unauthenticated++;
@@ -51,24 +51,24 @@ static void refuse(struct peer *p, const struct message *m)
 // `t` NULL: the gateway itself. ERR_NO_MEMORY.
 static int switch_caller(struct peer *p, const struct access_token *t)
 {
-	const struct identity *who = t != NULL ? &t->who : &p->certificate.identity;
-	const char *id = t != NULL ? t->id : "";
+	const struct identity *who = t != nullptr ? &t->who : &p->certificate.identity;
+	const char *id = t != nullptr ? t->id : "";
 	if (strcmp(p->caller.token, id) == 0 && identity_equal(&p->who, who))
 		return 0;
 	SERVICES_CALL(forget_peer, p);
-	p->trail = (struct explain_trail){ 0 };
+	p->trail = (struct explain_trail){};
 	p->who = *who;
 	identity_format(who, p->author);
-	(void)text_copy(p->caller.token, sizeof p->caller.token, id);
-	(void)text_copy(p->caller.name, sizeof p->caller.name, t != NULL ? t->name : "");
-	(void)text_copy(p->caller.person, sizeof p->caller.person, t != NULL ? t->person : "");
+	text_copy(p->caller.token, sizeof p->caller.token, id);
+	text_copy(p->caller.name, sizeof p->caller.name, t != nullptr ? t->name : "");
+	text_copy(p->caller.person, sizeof p->caller.person, t != nullptr ? t->person : "");
 	return shares_on_caller(p);
 }
 
 static bool admit(struct peer *p, const struct message *m)
 {
 	struct server *s = p->server;
-	struct error err = { 0 };
+	struct error err = {};
 	const bool has_bearer = m->bearer.secret[0] != '\0';
 	const bool is_node = (TO(p->certificate.identity.role) & TO_NODES) != 0;
 	if (m->accepts_copy && !is_node && copy_reads_prepare(s))
@@ -88,15 +88,15 @@ static bool admit(struct peer *p, const struct message *m)
 	// shows its copy.
 	const bool may_evaluate = m->type == MESSAGE_CLUSTER_REQUEST || server_is_serving(s) ||
 	                          server_leader_api(s)[0] != '\0' || server_answers_from_copy(p, m);
-	const struct access_token *t = has_bearer && may_evaluate ? find_token(s, m) : NULL;
+	const struct access_token *t = has_bearer && may_evaluate ? find_token(s, m) : nullptr;
 	if (switch_caller(p, t) != 0) {
-		server_close_peer(p, NULL);
+		server_close_peer(p, nullptr);
 		return false;
 	}
 	memcpy(p->caller.gateway, p->certificate.identity.name, sizeof p->caller.gateway);
 	p->caller.client = m->bearer.client;
-	s->n_authenticated += t != NULL;
-	if (t != NULL || !has_bearer)
+	s->n_authenticated += t != nullptr;
+	if (t != nullptr || !has_bearer)
 		return true;
 	refuse(p, m);
 	return false;
@@ -105,7 +105,7 @@ static bool admit(struct peer *p, const struct message *m)
 // A read-only token may send only those messages that a viewer may send, too. False: the message has been refused.
 static bool allows(struct peer *p, const struct access_token *t, const struct message *m)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	if (!t->is_read_only || (message_rules_of(m->type)->roles & TO(IDENTITY_VIEWER)) != 0)
 		return true;
 	error_set(&err, ERR_DENIED, "the token \"%s\" of %s is read-only", t->name, p->author);
@@ -121,7 +121,7 @@ static bool confirm(struct peer *p, const struct message *m)
 	if (p->caller.token[0] == '\0')
 		return true;
 	const struct access_token *t = find_token(p->server, m);
-	if (t != NULL && strcmp(t->id, p->caller.token) == 0)
+	if (t != nullptr && strcmp(t->id, p->caller.token) == 0)
 		return allows(p, t, m);
 	refuse(p, m);
 	return false;

@@ -146,7 +146,7 @@ void clock_watch_on_sender(struct clock_watch *w, const struct certificate *show
 static void on_refusal(const char *address, const struct conn *c, const struct error *why, void *user)
 {
 	struct clock_watch *w = user;
-	const uint64_t id = c != NULL ? find_member_id(w, conn_certificate(c)) : 0;
+	const uint64_t id = c != nullptr ? find_member_id(w, conn_certificate(c)) : 0;
 	if (id == 0 || certificate_is_valid(conn_certificate(c), trusted_time_s()))
 		return;
 	const struct mono_time now = read_uptime();
@@ -194,9 +194,9 @@ int clock_watch_start(struct clock_watch *w, uv_loop_t *loop, struct credentials
 
 void clock_watch_stop(struct clock_watch *w)
 {
-	if (w->poll == NULL)
+	if (w->poll == nullptr)
 		return;
-	manager_poll_destroy(w->poll, NULL, NULL);
-	w->poll = NULL;
-	uv_close((uv_handle_t *)&w->timer, NULL);
+	manager_poll_destroy(w->poll, nullptr, nullptr);
+	w->poll = nullptr;
+	uv_close((uv_handle_t *)&w->timer, nullptr);
 }

@@ -18,7 +18,7 @@ static void ask(struct node *node, const struct path_list *hosts)
 
 static void on_subscribe(struct node *node)
 {
-	ask(node, &(struct path_list){ 0 });
+	ask(node, &(struct path_list){});
 }
 
 static void on_unsubscribe(struct node *node, const char *why)
@@ -33,8 +33,8 @@ void path_service_on_report(struct node *node, const struct message *m)
 {
 	struct server *s = node->server;
 	const struct mux_paths report = { node->name, &m->paths, m->is_whole, &s->machine.state.store, m->path_range };
-	struct event_list events = { 0 };
-	struct error err = { 0 };
+	struct event_list events = {};
+	struct error err = {};
 	s->health->n_path_reports++;
 	s->has_updates = true;
 	int code = host_watch_on_paths(&s->health->hosts, &report, server_now(), &events);
@@ -55,7 +55,7 @@ static void on_pause_end(uv_timer_t *timer)
 
 void path_service_step(struct server *s)
 {
-	struct path_list hosts = { 0 };
+	struct path_list hosts = {};
 	if (uv_is_active((uv_handle_t *)&s->health->ask_pause))
 		return;
 	int code = host_watch_take_ask(&s->health->hosts, &s->machine.state.store.settings, &hosts);

@@ -39,7 +39,7 @@ static void take(struct node *node, const struct traffic_failures *report)
 // A node without failures sends no report on a new connection.
 static void on_subscribe(struct node *node)
 {
-	take(node, &(struct traffic_failures){ 0 });
+	take(node, &(struct traffic_failures){});
 }
 
 static void on_status(struct node *node, const struct node_status *status)
@@ -60,7 +60,7 @@ static void carry_out_actions(struct server *s)
 	struct outlier_actions *actions = &s->traffic->actions;
 	for (struct outlier_action *a = actions->items; a < actions->items + actions->n; a++) {
 		struct node *node = roster_lookup(s->roster, ROLE_AGENT, a->host);
-		if (node == NULL)
+		if (node == nullptr)
 			continue;
 		(void)node_send(node, &(struct message){ .type = MESSAGE_SAMPLE_REQUEST, .sample = a->query });
 		if (!a->is_query)
@@ -83,7 +83,7 @@ void traffic_service_on_sample(struct node *node, struct message *m)
 
 static void tick(struct server *s)
 {
-	struct event_list events = { 0 };
+	struct event_list events = {};
 	if (!server_is_serving(s))
 		return;
 	traffic_judge_step(&s->traffic->judge, &s->machine.state.store, server_now(), server_clock_ms(), &events);

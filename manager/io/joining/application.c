@@ -19,7 +19,7 @@ static int check_issuer(const struct server *s, struct error *err)
 {
 	const unsigned long long id = s->config.id;
 	struct certificate c;
-	struct error why = { 0 };
+	struct error why = {};
 	if (s->config.issuer.dir[0] == '\0')
 		return error_set(err, ERR_CONFLICT,
 		                 "manager %llu has no issuer, so it cannot admit machines; run `anantactl pki delegate`, and "
@@ -53,7 +53,7 @@ static void bind_to_caller(const struct peer *p, struct token *t)
 	const uint64_t now_ms = server_state_ms(p->server);
 	const struct access_token *parent = access_lookup(&p->server->machine.state.store, p->caller.token, 0);
 	memcpy(t->parent, p->caller.token, sizeof t->parent);
-	if (parent != NULL && now_ms + t->ttl_s * 1000ull > parent->expires_ms)
+	if (parent != nullptr && now_ms + t->ttl_s * 1000ull > parent->expires_ms)
 		t->ttl_s = parent->expires_ms > now_ms ? (uint32_t)((parent->expires_ms - now_ms) / 1000) : 0;
 }
 
@@ -70,7 +70,7 @@ int application_stamp_tokens(const struct peer *p, struct change_list *changes, 
 			c->token->roles = offered_roles(p->server);
 		if (!credentials_find_root(p->server->credentials, root))
 			return error_set(err, ERR_CONFLICT, "the leader's certificate is not valid by its own ca.crt");
-		(void)text_format(c->token->pin, sizeof c->token->pin, "%.*s", TOKEN_PIN_BYTES - 1, root);
+		text_format(c->token->pin, sizeof c->token->pin, "%.*s", TOKEN_PIN_BYTES - 1, root);
 		memcpy(c->token->creator, p->who.name, sizeof c->token->creator);
 		bind_to_caller(p, c->token);
 	}
@@ -85,7 +85,7 @@ static void take_tenant(struct application *a, const char *tenant)
 	uint16_t port;
 	memcpy(a->join.tenant, tenant, NAME_BYTES);
 	memcpy(a->reply.join_reply.tenant, tenant, NAME_BYTES);
-	a->join.is_at_address = ip_endpoint_parse(a->from, &from, &port, NULL) == 0 &&
+	a->join.is_at_address = ip_endpoint_parse(a->from, &from, &port, nullptr) == 0 &&
 	                        (ip_addr_equal(&from, &r->machine.addr) || ip_addr_equal(&from, &r->machine.addr6));
 	a->join.is_at_address6 = a->join.is_at_address && ip_addr_equal(&from, &r->machine.addr6);
 	if (r->is_preview && !join_name_is_of(tenant, r->machine.name))
@@ -97,7 +97,7 @@ static int check_secret(const struct store *store, struct application *a, struct
 {
 	const struct join_request *r = &a->request.join_request;
 	const struct token *token = token_lookup(store, r->token);
-	if (token == NULL || !token_secret_matches(r->secret, token))
+	if (token == nullptr || !token_secret_matches(r->secret, token))
 		return error_set(
 			err, ERR_DENIED,
 			"the site does not know this token, which may have expired; `anantactl token create` makes a new one");
@@ -106,8 +106,8 @@ static int check_secret(const struct store *store, struct application *a, struct
 	if (!join_roles_have(a->join.roles, JOIN_GATEWAY))
 		a->join.machine.gateway_port = 0;
 	memcpy(a->join.token, token->id, sizeof token->id);
-	(void)text_format(a->author, sizeof a->author, "token/%s", token->id);
-	if (token->roles == JOIN_AS_TENANT && r->tenant_request == NULL)
+	text_format(a->author, sizeof a->author, "token/%s", token->id);
+	if (token->roles == JOIN_AS_TENANT && r->tenant_request == nullptr)
 		return error_set(err, ERR_DENIED, "token %s gives a tenant's certificate, and admits no machine", token->id);
 	if (token->roles == JOIN_AS_TENANT && strcmp(r->machine.name, token->tenant) != 0)
 		return error_set(err, ERR_DENIED, "token %s is for the cluster \"%s\"", token->id, token->tenant);
@@ -121,19 +121,19 @@ static int take_proofs(const struct store *store, struct application *a, const s
 {
 	char *const *requests = a->request.join_request.requests;
 	for (unsigned role = 0; role < JOIN_ROLES; role++)
-		if (requests[role] != NULL && pki_fingerprint_request(requests[role], a->join.keys[role], err) != 0)
+		if (requests[role] != nullptr && pki_fingerprint_request(requests[role], a->join.keys[role], err) != 0)
 			return error_prefix(err, "%s: ", join_role_name(role));
 	a->join.is_member =
 		join_rules_is_member(store, &a->join.machine, &shown->identity) &&
 		certificate_is_valid(shown, server_clock_ms() / 1000) &&
-		standing_check(store_lookup_standing(store, &shown->identity), shown->from_s, shown->fingerprint, NULL) == 0;
+		standing_check(store_lookup_standing(store, &shown->identity), shown->from_s, shown->fingerprint, nullptr) == 0;
 	return 0;
 }
 
 static int check_gateway(const struct server *s, const struct ip_addr *addr, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	if (ip_addr_is_unspecified(addr) || roster_find_gateway(s->roster, addr) == NULL)
+	if (ip_addr_is_unspecified(addr) || roster_find_gateway(s->roster, addr) == nullptr)
 		return 0;
 	return error_set(err, ERR_CONFLICT, "address: %s is the gateway of other nodes", ip_addr_format(addr, text));
 }
@@ -144,7 +144,7 @@ static int rehearse(struct server *s, struct application *a, struct error *err)
 	const struct cluster_state *state = &s->machine.state;
 	const uint64_t now_ms = server_state_ms(s);
 	struct join_reply *reply = &a->reply.join_reply;
-	struct change_list changes = { 0 };
+	struct change_list changes = {};
 	if (join_append(&changes, &a->join) != 0)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	int code = rules_expand_join(state, &changes, now_ms, &reply->roles, err);
@@ -168,8 +168,8 @@ static int sign(const struct server *s, struct application *a, enum join_role ro
 	char **chain = &a->reply.join_reply.chains[role];
 	char names[JOIN_GATEWAY_TEXT_BYTES] = "";
 	struct certificate c;
-	struct error why = { 0 };
-	if (request == NULL)
+	struct error why = {};
+	if (request == nullptr)
 		return error_set(err, ERR_INVALID, "%s: the signing request is missing", join_role_name(role));
 	if (role == JOIN_GATEWAY)
 		join_gateway_names(&a->join.machine, names);
@@ -187,7 +187,7 @@ int application_sign_tenant(const struct server *s, const char *tenant, const ch
 {
 	const struct identity who = token_tenant_identity(tenant);
 	const struct standing *standing = store_lookup_standing(&s->machine.state.store, &who);
-	const uint64_t first_s = standing != NULL ? standing->revoked_ms / 1000 + 1 : 0;
+	const uint64_t first_s = standing != nullptr ? standing->revoked_ms / 1000 + 1 : 0;
 	const uint64_t now_s = server_clock_ms() / 1000;
 	if (now_s < first_s)
 		return error_set(err, ERR_UNAVAILABLE, "tenant/%s was revoked a moment ago; try again", tenant);
@@ -198,7 +198,7 @@ int application_sign_tenant(const struct server *s, const char *tenant, const ch
 int application_list_managers(const struct store *store, struct join_reply *reply, struct error *err)
 {
 	reply->managers = memory_array(store->managers.n, sizeof *reply->managers);
-	if (reply->managers == NULL)
+	if (reply->managers == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	for (; reply->n_managers < store->managers.n; reply->n_managers++)
 		reply->managers[reply->n_managers] = *store_manager(store, reply->n_managers);
@@ -209,7 +209,7 @@ int application_prepare(struct server *s, struct application *a, const struct ce
 {
 	const struct store *store = &s->machine.state.store;
 	struct join_reply *reply = &a->reply.join_reply;
-	a->reply = (struct message){ .type = MESSAGE_JOIN_REPLY, .request_id = a->request.request_id, .join_reply = { 0 } };
+	a->reply = (struct message){ .type = MESSAGE_JOIN_REPLY, .request_id = a->request.request_id, .join_reply = {} };
 	if (check_secret(store, a, err) != 0 || check_issuer(s, err) != 0 || take_proofs(store, a, shown, err) != 0)
 		return err->code;
 	if (a->join.is_member && a->request.join_request.is_preview && a->request.join_request.roles == 0)
@@ -246,7 +246,7 @@ static int equip_manager(struct server *s, struct application *a, struct error *
 static void note_issued(struct server *s, const struct application *a, const char *chain)
 {
 	struct certificate c;
-	if (chain != NULL && certificate_parse(chain, &c, NULL) == 0)
+	if (chain != nullptr && certificate_parse(chain, &c, nullptr) == 0)
 		renewal_service_note_issued(s, a->author, a->from, &c);
 }
 
@@ -259,11 +259,11 @@ int application_finish(struct server *s, struct application *a, struct error *er
 		note_issued(s, a, reply->tenant_chain);
 		return application_list_managers(store, reply, err);
 	}
-	if (done == NULL)
+	if (done == nullptr)
 		return error_set(err, ERR_CONFLICT, "the machine was removed while it joined");
 	// Another join may have taken the number that this certificate has, or the last place.
 	memory_free(reply->chains[JOIN_MANAGER]);
-	reply->chains[JOIN_MANAGER] = NULL;
+	reply->chains[JOIN_MANAGER] = nullptr;
 	reply->roles &= done->roles;
 	a->join.manager_id = reply->manager_id = join_roles_have(reply->roles, JOIN_MANAGER) ? done->manager_id : 0;
 	if (application_list_managers(store, reply, err) != 0 || (reply->manager_id != 0 && equip_manager(s, a, err) != 0))
@@ -276,7 +276,7 @@ int application_finish(struct server *s, struct application *a, struct error *er
 void application_fini(struct application *a)
 {
 	pki_pair_fini(&(struct pki_pair){ .key = a->reply.join_reply.issuer_key });
-	a->reply.join_reply.issuer_key = NULL;
+	a->reply.join_reply.issuer_key = nullptr;
 	message_fini(&a->request);
 	message_fini(&a->reply);
 	explicit_bzero(a, sizeof *a);

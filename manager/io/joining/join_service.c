@@ -30,16 +30,16 @@ struct join_service {
 
 static void hang_up(struct joining_client *n)
 {
-	if (n->conn == NULL)
+	if (n->conn == nullptr)
 		return;
-	conn_set_user(n->conn, NULL);
+	conn_set_user(n->conn, nullptr);
 	conn_close(n->conn);
-	n->conn = NULL;
+	n->conn = nullptr;
 }
 
 static void drop(struct joining_client *n)
 {
-	n->server->joins->n_dropped += n->conn != NULL;
+	n->server->joins->n_dropped += n->conn != nullptr;
 	hang_up(n);
 }
 
@@ -49,7 +49,7 @@ static void note_refusal(struct server *s, const struct application *a, const st
 {
 	char object[2 * NAME_BYTES];
 	const char *name = a->request.join_request.machine.name;
-	(void)text_format(object, sizeof object, "join %s", text_is_name(name) ? name : "?");
+	text_format(object, sizeof object, "join %s", text_is_name(name) ? name : "?");
 	s->joins->n_refused++;
 	if (audit_service_refusal(s, a->author, a->from, object, err))
 		log_warn("join-refused", "peer=%s who=%s text=\"%s\"", a->from, a->author, err->text);
@@ -61,23 +61,23 @@ static void conclude(struct joining_client *n, const struct error *err)
 	struct message refusal = { .type = MESSAGE_ERROR, .request_id = a->request.request_id, .error = *err };
 	if (err->code == ERR_NOT_LEADER) {
 		refusal.type = MESSAGE_REDIRECT;
-		(void)text_copy(refusal.leader, sizeof refusal.leader, n->conn != NULL ? server_leader_api(n->server) : "");
+		text_copy(refusal.leader, sizeof refusal.leader, n->conn != nullptr ? server_leader_api(n->server) : "");
 	} else if (err->code != 0 && err->code != ERR_TIMEOUT && err->code != ERR_UNAVAILABLE) {
 		note_refusal(n->server, a, err);
 	}
-	if (n->conn != NULL)
+	if (n->conn != nullptr)
 		(void)conn_send(n->conn, err->code == 0 ? &a->reply : &refusal);
 	hang_up(n);
 	application_fini(a);
 	memory_free(a);
-	n->application = NULL;
+	n->application = nullptr;
 }
 
 static void on_result(const struct error *result, uint64_t version, void *user)
 {
 	struct joining_client *n = user;
 	struct error err = *result;
-	if (err.code == 0 && n->conn != NULL && application_finish(n->server, n->application, &err) == 0)
+	if (err.code == 0 && n->conn != nullptr && application_finish(n->server, n->application, &err) == 0)
 		n->server->joins->n_admitted++;
 	conclude(n, &err);
 }
@@ -86,12 +86,12 @@ static void on_result(const struct error *result, uint64_t version, void *user)
 static int append_moved_dips(const struct store *store, const struct join *j, struct state_command *command)
 {
 	const struct token *token = token_lookup(store, j->token);
-	if (token == NULL || !join_roles_have(j->roles, JOIN_AGENT))
+	if (token == nullptr || !join_roles_have(j->roles, JOIN_AGENT))
 		return 0;
 	const struct ip_addr old[2] = { token->replaced_addr, token->replaced_addr6 };
 	const struct ip_addr new[2] = { j->machine.addr, j->machine.addr6 };
 	int code = lost_server_move_dips(store, old, new, &command->changes);
-	if (code == 0 && store_lookup_mux(store, token->replaces) == NULL)
+	if (code == 0 && store_lookup_mux(store, token->replaces) == nullptr)
 		code = lost_server_move_preferences(store, token->replaces, j->machine.name, &command->changes);
 	if (command->changes.n > 1)
 		command->terms = (struct command_terms){ .since_version = store->version, .reads.extent = READ_LISTED };
@@ -101,7 +101,7 @@ static int append_moved_dips(const struct store *store, const struct join *j, st
 static int propose(struct joining_client *n, struct error *err)
 {
 	struct application *a = n->application;
-	struct state_command command = { 0 };
+	struct state_command command = {};
 	memcpy(command.author, a->author, sizeof command.author);
 	memcpy(command.from, a->from, sizeof command.from);
 	int code = join_append(&command.changes, &a->join);
@@ -118,20 +118,20 @@ static int propose(struct joining_client *n, struct error *err)
 static void on_message(struct conn *c, struct message *m, void *user)
 {
 	struct joining_client *n = user;
-	struct error err = { 0 };
-	if (n == NULL)
+	struct error err = {};
+	if (n == nullptr)
 		return;
-	const bool is_expected = m->type == MESSAGE_JOIN_REQUEST && n->application == NULL;
-	struct application *a = is_expected ? memory_array(1, sizeof *a) : NULL;
-	if (a == NULL) {
+	const bool is_expected = m->type == MESSAGE_JOIN_REQUEST && n->application == nullptr;
+	struct application *a = is_expected ? memory_array(1, sizeof *a) : nullptr;
+	if (a == nullptr) {
 		drop(n);
 		return;
 	}
 	n->application = a;
 	a->request = *m;
 	memset(m, 0, sizeof *m);
-	(void)text_copy(a->author, sizeof a->author, "token/unknown");
-	(void)text_copy(a->from, sizeof a->from, conn_peer(c));
+	text_copy(a->author, sizeof a->author, "token/unknown");
+	text_copy(a->from, sizeof a->from, conn_peer(c));
 	if (!server_is_serving(n->server))
 		err.code = ERR_NOT_LEADER;
 	static const struct certificate none;
@@ -146,8 +146,8 @@ static void on_message(struct conn *c, struct message *m, void *user)
 static void on_close(struct conn *c, const struct error *reason, void *user)
 {
 	struct joining_client *n = user;
-	if (n != NULL)
-		n->conn = NULL;
+	if (n != nullptr)
+		n->conn = nullptr;
 }
 
 static bool are_welcome(void *user)
@@ -157,14 +157,14 @@ static bool are_welcome(void *user)
 
 static struct joining_client *find_place(struct join_service *service)
 {
-	struct joining_client *oldest = NULL;
+	struct joining_client *oldest = nullptr;
 	for (struct joining_client *n = service->newcomers; n < service->newcomers + JOIN_CLIENTS_MAX; n++) {
-		if (n->application == NULL && n->conn == NULL)
+		if (n->application == nullptr && n->conn == nullptr)
 			return n;
-		if (n->application == NULL && (oldest == NULL || n->since_ms < oldest->since_ms))
+		if (n->application == nullptr && (oldest == nullptr || n->since_ms < oldest->since_ms))
 			oldest = n;
 	}
-	if (oldest != NULL)
+	if (oldest != nullptr)
 		drop(oldest);
 	return oldest;
 }
@@ -175,7 +175,7 @@ static void on_accept(struct conn *c, void *user)
 	const struct joining_client fresh = { .server = s, .conn = c, .since_ms = uv_now(s->loop) };
 	struct joining_client *n = find_place(s->joins);
 	conn_set_user(c, n);
-	if (n != NULL) {
+	if (n != nullptr) {
 		*n = fresh;
 	} else {
 		s->joins->n_dropped++;
@@ -194,7 +194,7 @@ const struct conn_newcomers join_service_newcomers = {
 static void tick(struct server *s)
 {
 	for (struct joining_client *n = s->joins->newcomers; n < s->joins->newcomers + JOIN_CLIENTS_MAX; n++)
-		if (n->conn != NULL && uv_now(s->loop) - n->since_ms >= JOIN_CLIENT_MS)
+		if (n->conn != nullptr && uv_now(s->loop) - n->since_ms >= JOIN_CLIENT_MS)
 			drop(n);
 }
 
@@ -211,8 +211,8 @@ static void on_swept(const struct error *err, uint64_t version, void *user)
 
 static void sweep(struct server *s)
 {
-	struct state_command command = { 0 };
-	struct error err = { 0 };
+	struct state_command command = {};
+	struct error err = {};
 	if (!s->joins->is_sweeping &&
 	    token_rules_list_spent(&s->machine.state.store, server_state_ms(s), &command.changes) == 0 &&
 	    command.changes.n > 0)

@@ -14,9 +14,9 @@ static int renew_tenant(struct peer *p, const char *request, char **ret_chain, s
 	const uint64_t now_s = server_clock_ms() / 1000;
 	if (now_s >= p->certificate.until_s)
 		return error_set(err, ERR_DENIED, "the certificate of %s has expired", p->author);
-	const bool may_renew = g != NULL && (g->verbs & GRANT_RENEW) != 0;
+	const bool may_renew = g != nullptr && (g->verbs & GRANT_RENEW) != 0;
 	const bool is_due = issuer_finds_tenant_due(&p->certificate, now_s) || (may_renew && renewal_service_is_behind(p));
-	if (request == NULL || !is_due)
+	if (request == nullptr || !is_due)
 		return 0;
 	if (!may_renew)
 		return error_set(err, ERR_CONFLICT,
@@ -38,8 +38,8 @@ static int renew(struct peer *p, const struct join_request *request, struct join
 
 void tenant_renewal_on_request(struct peer *p, struct message *m)
 {
-	struct message reply = { .type = MESSAGE_JOIN_REPLY, .request_id = m->request_id, .join_reply = { 0 } };
-	struct error err = { 0 };
+	struct message reply = { .type = MESSAGE_JOIN_REPLY, .request_id = m->request_id, .join_reply = {} };
+	struct error err = {};
 	renewal_service_note_generation(p, m->issuer_generation);
 	last_seen_on_generation(p);
 	if (application_list_managers(&p->server->machine.state.store, &reply.join_reply, &err) != 0 ||

@@ -27,13 +27,13 @@ static int note_successors(const char *dir, const struct lineage *successors, st
 {
 	char text[LINEAGE_MANAGERS_MAX * ENDPOINT_TEXT_BYTES + 1] = "";
 	for (uint32_t i = 0; i < successors->n_managers; i++)
-		(void)text_format(text + strlen(text), sizeof text - strlen(text), "%s\n", successors->managers[i].api);
+		text_format(text + strlen(text), sizeof text - strlen(text), "%s\n", successors->managers[i].api);
 	return data_dir_write(dir, SUCCESSORS_NOTE, &(struct iovec){ text, strlen(text) }, 1, err);
 }
 
 void departure_note(const struct manager_config *config, const struct departure *d)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	log_error("removed", "manager=%llu reason=\"the others have removed it from the site\"",
 	          (unsigned long long)config->id);
 	if (d->has_own_history && data_dir_note(config->data_dir, UNSAVED_NOTE, &err) != 0)
@@ -109,7 +109,7 @@ static int apply_log(const struct manager_config *config, struct credentials *cr
 		return error_set(err, ERR_IO, "cannot make an event loop: %s", uv_strerror(status));
 	const int code = replica_create(&loop, &alone, &replica, err);
 	if (code == 0)
-		replica_stop(replica, NULL, NULL);
+		replica_stop(replica, nullptr, nullptr);
 	uv_run(&loop, UV_RUN_DEFAULT);
 	CHECK(uv_loop_close(&loop) == 0);
 	return code;
@@ -140,7 +140,7 @@ static int keep_earlier_backup(const char *dir, struct error *err)
 	char path[PATH_MAX];
 	char kept[PATH_MAX];
 	uint32_t n = 1;
-	(void)text_format(path, sizeof path, "%s/" MANAGER_YIELDED_FILE, dir);
+	text_format(path, sizeof path, "%s/" MANAGER_YIELDED_FILE, dir);
 	while (text_format(kept, sizeof kept, "%s.kept-%u", path, n) && access(kept, F_OK) == 0)
 		n++;
 	if (rename(path, kept) == 0 || errno == ENOENT)
@@ -169,7 +169,7 @@ static int save_state(const struct manager_config *config, struct credentials *c
 
 void departure_save(const struct manager_config *config, struct credentials *credentials)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	if (!is_due(config, UNSAVED_NOTE))
 		return;
 	if (save_state(config, credentials, &err) != 0 || data_dir_forget(config->data_dir, UNSAVED_NOTE, &err) != 0)
@@ -194,7 +194,7 @@ int departure_guide(uv_loop_t *loop, const struct manager_config *config, struct
                     const bool *is_stopping, struct error *err)
 {
 	struct lobby lobby = { .config = config, .credentials = credentials, .ask_ms = ASK_MS, .is_apart = true };
-	struct manager_list successors = { 0 };
+	struct manager_list successors = {};
 	manager_list_load(&successors, config->data_dir);
 	for (uint32_t i = 0; i < successors.n_configured; i++)
 		lineage_remember(&lobby.others, 0, successors.configured[i]);

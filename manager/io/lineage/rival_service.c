@@ -103,7 +103,7 @@ static bool has_member_at(const struct server *s, const char *api)
 	const uint32_t n = replica_get_servers(s->replica, servers);
 	for (uint32_t i = 0; i < n; i++) {
 		const char *member = server_api_of(s, servers[i].id);
-		if (strcmp(member, api) == 0 || (member[0] == '\0' && known != NULL && known->id == servers[i].id))
+		if (strcmp(member, api) == 0 || (member[0] == '\0' && known != nullptr && known->id == servers[i].id))
 			return true;
 	}
 	return false;
@@ -126,7 +126,7 @@ static void depart(struct server *s, const struct departure *d)
 	s->rivals->is_removed = true;
 	s->rivals->is_yielding = d->has_own_history;
 	departure_note(&s->config, d);
-	if (s->rivals->poll != NULL)
+	if (s->rivals->poll != nullptr)
 		manager_poll_ask_now(s->rivals->poll);
 }
 
@@ -168,7 +168,7 @@ static void note_yielding(struct server *s, const struct replica_info *other)
 	(void)rival_table_note(&s->rivals->yielded, &r, now_ms(s), 0, SEEN_MS);
 	if (rival_table_list(&s->rivals->yielded, now_ms(s), listed) == n_before)
 		return;
-	(void)text_format(object, sizeof object, "manager %llu", (unsigned long long)r.id);
+	text_format(object, sizeof object, "manager %llu", (unsigned long long)r.id);
 	const struct cluster_event e = event_make(
 		EVENT_HISTORY_YIELDED, object, "at %s; its changes are in " MANAGER_YIELDED_FILE " in its data_dir", r.api);
 	event_service_add(s, &e);
@@ -220,7 +220,7 @@ static void evaluate(struct server *s, const struct side *own, const struct side
 		rival_table_remove(&s->rivals->rivals, other->self->api);
 	// A follower knows where its leader is.
 	const bool is_of_site = is_trusted && own->cluster_id == other->cluster_id;
-	for (uint32_t i = 0; is_of_site && s->rivals->poll != NULL && i < other->n_members; i++)
+	for (uint32_t i = 0; is_of_site && s->rivals->poll != nullptr && i < other->n_members; i++)
 		if (strcmp(other->members[i].api, own->self->api) != 0)
 			manager_poll_add(s->rivals->poll, other->members[i].api);
 }
@@ -238,7 +238,7 @@ static bool has_number_of_member(const struct server *s, const struct replica_in
 {
 	struct replica_server servers[REPLICA_SERVERS_MAX];
 	const uint32_t n = replica_get_servers(s->replica, servers);
-	for (uint32_t i = 0; other != NULL && i < n; i++)
+	for (uint32_t i = 0; other != nullptr && i < n; i++)
 		if (servers[i].id == other->id)
 			return strcmp(servers[i].address, other->raft) != 0;
 	return false;
@@ -262,10 +262,11 @@ static void evaluate_empty(struct server *s, const struct side *own, const struc
 	for (uint32_t i = 0; i < own->n_members; i++)
 		if (own->members[i].id == reply->id)
 			other.self = &own->members[i];
-	if (other.self == NULL || s->rivals->is_removed)
+	if (other.self == nullptr || s->rivals->is_removed)
 		return;
 	rival_table_remove(&s->rivals->rivals, other.self->api);
-	if (other.lineage->began_term == own->lineage->began_term && lineage_lookup(other.lineage, own->self->api) != NULL)
+	if (other.lineage->began_term == own->lineage->began_term &&
+	    lineage_lookup(other.lineage, own->self->api) != nullptr)
 		(void)rollback_service_evaluate(s, own, &other);
 }
 
@@ -280,7 +281,7 @@ static void succeed_side(struct server *s, const struct side *own, const struct 
 static void on_reply(const struct conn *c, const struct cluster_reply *reply, void *user)
 {
 	struct server *s = user;
-	struct cluster_reply description = { 0 };
+	struct cluster_reply description = {};
 	const struct side other = side_of(reply);
 	if (reply->stage != STAGE_MEMBER || reply->id == 0 || certified_id(c) != reply->id)
 		return;
@@ -293,7 +294,7 @@ static void on_reply(const struct conn *c, const struct cluster_reply *reply, vo
 	own.self = own_info(s);
 	if (has_log && reply->n_replicas == 0)
 		evaluate_empty(s, &own, reply);
-	if (other.self == NULL || strcmp(other.self->raft, own.self->raft) == 0)
+	if (other.self == nullptr || strcmp(other.self->raft, own.self->raft) == 0)
 		return;
 	const enum rivalry rivalry = compare_sides(s, &own, &other, has_log);
 	const bool is_own_leader = other.leads && reply->id == description.leader_id && side_lists(&own, other.self);
@@ -326,7 +327,7 @@ static bool may_be_former_site(const struct server *s)
 static void on_refusal(const char *address, const struct conn *c, const struct error *why, void *user)
 {
 	struct server *s = user;
-	const bool is_removal = c != NULL && error_reason(why) == REASON_NODE_REMOVED;
+	const bool is_removal = c != nullptr && error_reason(why) == REASON_NODE_REMOVED;
 	const struct lineage_manager *former = lineage_lookup(lineage_service_get(s), address);
 	if (s->rivals->is_removed)
 		return;
@@ -335,11 +336,11 @@ static void on_refusal(const char *address, const struct conn *c, const struct e
 			depart(s, &(struct departure){ .has_own_history = true });
 		return;
 	}
-	if ((former == NULL && c == NULL) || !decides(s))
+	if ((former == nullptr && c == nullptr) || !decides(s))
 		return;
-	struct rival r = { .id = c != NULL ? certified_id(c) : former->id, .kind = RIVAL_UNTRUSTED };
-	(void)text_copy(r.api, sizeof r.api, address);
-	if (c != NULL || may_be_former_site(s))
+	struct rival r = { .id = c != nullptr ? certified_id(c) : former->id, .kind = RIVAL_UNTRUSTED };
+	text_copy(r.api, sizeof r.api, address);
+	if (c != nullptr || may_be_former_site(s))
 		(void)rival_table_note(&s->rivals->rivals, &r, now_ms(s), REFUSED_MS, REFUSED_MS);
 	else if (rival_table_note(&s->rivals->foreigners, &r, now_ms(s), 0, REFUSED_MS) >= FOREIGN_MS)
 		forget_address(s, address);
@@ -350,7 +351,7 @@ static void on_refusal(const char *address, const struct conn *c, const struct e
 // A server whose mux stays away may have got a manager in another history, of which this one knows nothing.
 static bool is_server_absent(const struct server *s, const struct node_info *mux)
 {
-	return mux->is_shared && server_is_serving(s) && roster_lookup(s->roster, ROLE_MUX, mux->name) == NULL;
+	return mux->is_shared && server_is_serving(s) && roster_lookup(s->roster, ROLE_MUX, mux->name) == nullptr;
 }
 
 static void add_other(const struct server *s, struct manager_poll *poll, const char *api)
@@ -373,7 +374,7 @@ static void list_others(struct manager_poll *poll, void *user)
 		add_other(s, poll, s->config.replicas[i].api);
 	for (uint32_t i = 0; i < l->n_managers; i++)
 		add_other(s, poll, l->managers[i].api);
-	if (ip_endpoint_parse(own_info(s)->api, &own, &port, NULL) != 0)
+	if (ip_endpoint_parse(own_info(s)->api, &own, &port, nullptr) != 0)
 		return;
 	for (uint32_t i = 0; i < store->muxes.n; i++)
 		if (is_server_absent(s, store_mux(store, i)))
@@ -384,7 +385,7 @@ static void list_others(struct manager_poll *poll, void *user)
 static void on_redirect(const char *leader, void *user)
 {
 	const struct server *s = user;
-	if (s->rivals->poll != NULL)
+	if (s->rivals->poll != nullptr)
 		add_other(s, s->rivals->poll, leader);
 }
 
@@ -414,7 +415,7 @@ static void on_poll_closed(void *server)
 static void stop_looking(struct server *s)
 {
 	manager_poll_destroy(s->rivals->poll, on_poll_closed, s);
-	s->rivals->poll = NULL;
+	s->rivals->poll = nullptr;
 }
 
 // The leader of a complete site that was never repaired has nobody to look for, and no lineage to pass on.
@@ -426,7 +427,7 @@ static bool must_leader_look(const struct server *s)
 		return true;
 	for (uint32_t i = 0; i < store->managers.n; i++) {
 		const uint64_t id = store_manager(store, i)->id;
-		if (id != s->config.id && replica_conn_of(s->replica, id) == NULL)
+		if (id != s->config.id && replica_conn_of(s->replica, id) == nullptr)
 			return true;
 	}
 	for (uint32_t i = 0; i < store->muxes.n; i++)
@@ -450,11 +451,11 @@ static void on_timer(uv_timer_t *timer)
 	bool must_look = server_is_serving(s) ? must_leader_look(s) : decides(s);
 	must_look |= r->awaited_id != 0;
 	const bool needs_vouch = admission_take_unknown(s) && replica_leader_id(s->replica) == 0;
-	if ((must_look || needs_vouch) && r->poll == NULL)
+	if ((must_look || needs_vouch) && r->poll == nullptr)
 		start_looking(s);
 	else if (!must_look && replica_leader_id(s->replica) != 0)
 		stop_looking(s);
-	if (r->poll != NULL && r->awaited_id != 0)
+	if (r->poll != nullptr && r->awaited_id != 0)
 		manager_poll_hurry(r->poll, server_api_of(s, r->awaited_id));
 	r->awaited_id = 0;
 }
@@ -463,7 +464,7 @@ static void on_timer(uv_timer_t *timer)
 bool rival_service_may_link(uint64_t id, void *server)
 {
 	struct server *s = server;
-	if (s->replica == NULL || s->is_stopping)
+	if (s->replica == nullptr || s->is_stopping)
 		return false;
 	if (replica_lone_voter(s->replica) != s->config.id || rollback_service_may_link(s, id))
 		return true;
@@ -492,7 +493,7 @@ static int repair(struct server *s, const struct repair_request *r, struct error
 	}
 	if (r->step != REPAIR_YIELD && r->step != REPAIR_FORGET)
 		return error_set(err, ERR_CONFLICT, "this manager has a state");
-	if (ip_endpoint_parse(r->address, &addr, &port, NULL) != 0 || strcmp(r->address, own_info(s)->api) == 0)
+	if (ip_endpoint_parse(r->address, &addr, &port, nullptr) != 0 || strcmp(r->address, own_info(s)->api) == 0)
 		return error_set(err, ERR_INVALID, "the request must name another manager");
 	if (r->step == REPAIR_FORGET) {
 		forget_address(s, r->address);
@@ -512,7 +513,7 @@ void rival_service_on_repair(struct peer *p, struct message *m)
 	static const char *const words[] = {
 		[REPAIR_SUPERSEDE] = "history-kept", [REPAIR_YIELD] = "history-yielded", [REPAIR_FORGET] = "rival-forgotten"
 	};
-	struct error err = { 0 };
+	struct error err = {};
 	if (repair(p->server, &m->repair, &err) != 0) {
 		server_send_error(p, m->request_id, &err);
 		return;

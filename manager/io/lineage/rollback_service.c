@@ -50,7 +50,7 @@ static struct met_manager *find_met(const struct server *s, uint64_t id)
 	for (struct met_manager *m = s->rollbacks->met; m < s->rollbacks->met + REPLICAS_MAX; m++)
 		if (m->id == id && is_recent(s, m))
 			return m;
-	return NULL;
+	return nullptr;
 }
 
 // ---- comparing ----
@@ -77,10 +77,10 @@ void rollback_service_describe(const struct server *s, struct log_report *ret_re
 void rollback_service_note(struct server *s, const struct cluster_reply *other)
 {
 	struct met_manager *slot = find_met(s, other->id);
-	for (uint32_t i = 0; slot == NULL && i < REPLICAS_MAX; i++)
+	for (uint32_t i = 0; slot == nullptr && i < REPLICAS_MAX; i++)
 		if (!is_recent(s, &s->rollbacks->met[i]))
 			slot = &s->rollbacks->met[i];
-	if (slot == NULL)
+	if (slot == nullptr)
 		return;
 	*slot = (struct met_manager){ .id = other->id,
 		                          .expires_ms = uv_now(s->loop) + MET_MS,
@@ -91,7 +91,7 @@ void rollback_service_note(struct server *s, const struct cluster_reply *other)
 
 bool rollback_service_has_met(const struct server *s, uint64_t id)
 {
-	return find_met(s, id) != NULL;
+	return find_met(s, id) != nullptr;
 }
 
 static bool is_new_and_empty(const struct server *s, uint64_t id)
@@ -109,14 +109,14 @@ static bool is_new_and_empty(const struct server *s, uint64_t id)
 bool rollback_service_may_link(const struct server *s, uint64_t id)
 {
 	const struct met_manager *m = find_met(s, id);
-	return m != NULL ? m->may_link : is_new_and_empty(s, id);
+	return m != nullptr ? m->may_link : is_new_and_empty(s, id);
 }
 
 void rollback_service_on_unlink(uint64_t id, void *server)
 {
 	struct server *s = server;
 	struct met_manager *m = find_met(s, id);
-	if (m != NULL && m->may_link && replica_lone_voter(s->replica) == s->config.id)
+	if (m != nullptr && m->may_link && replica_lone_voter(s->replica) == s->config.id)
 		m->expires_ms = 0;
 }
 
@@ -141,7 +141,7 @@ static void restart_unless_failed(struct server *s, const struct error *err)
 
 static void take_over(struct server *s, uint64_t voter)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	log_warn("taking-over", "manager=%llu text=\"its data is older than this manager's, which becomes the voter\"",
 	         (unsigned long long)voter);
 	(void)!data_dir_note(s->config.data_dir, TAKE_OVER_NOTE, &err);
@@ -158,7 +158,7 @@ static int note_copy(const struct server *s, uint64_t from, bool must_save, stru
 // A leader may acknowledge a change between the comparison and its end, so it always saves its state.
 static void copy_log(struct server *s, const struct met_manager *from, bool must_save)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	if (note_copy(s, from->id, must_save || replica_leads(s->replica), &err) == 0)
 		lineage_service_set(s, &from->lineage);
 	restart_unless_failed(s, &err);
@@ -167,7 +167,7 @@ static void copy_log(struct server *s, const struct met_manager *from, bool must
 void rollback_service_on_contradicted(uint64_t leader, void *server)
 {
 	struct server *s = server;
-	struct error err = { 0 };
+	struct error err = {};
 	if (s->rollbacks->is_restarting)
 		return;
 	(void)note_copy(s, leader, true, &err);
@@ -177,7 +177,7 @@ void rollback_service_on_contradicted(uint64_t leader, void *server)
 void rollback_service_on_copy_stalled(void *server)
 {
 	struct server *s = server;
-	struct error err = { 0 };
+	struct error err = {};
 	if (s->rollbacks->is_restarting)
 		return;
 	log_warn("copy-stalled", "text=\"this manager has dropped its log, and no leader sends another\"");
@@ -190,7 +190,7 @@ void rollback_service_on_copy_stalled(void *server)
 static void add_event(struct server *s, uint64_t older, const char *newer)
 {
 	char object[NAME_BYTES];
-	(void)text_format(object, sizeof object, "manager %llu", (unsigned long long)older);
+	text_format(object, sizeof object, "manager %llu", (unsigned long long)older);
 	const struct cluster_event e =
 		event_make(EVENT_MANAGER_ROLLED_BACK, object, "its data was older than that of %s", newer);
 	event_service_add(s, &e);
@@ -199,7 +199,7 @@ static void add_event(struct server *s, uint64_t older, const char *newer)
 static void report_rollback(struct server *s, uint64_t older, uint64_t newer, const char *outcome)
 {
 	char text[EVENT_CAUSE_BYTES];
-	(void)text_format(text, sizeof text, "manager %llu, %s", (unsigned long long)newer, outcome);
+	text_format(text, sizeof text, "manager %llu, %s", (unsigned long long)newer, outcome);
 	add_event(s, older, text);
 	s->rollbacks->quiet_until_ms = uv_now(s->loop) + MET_MS;
 }
@@ -257,7 +257,7 @@ static void update_deferral(struct server *s, const struct side *own, const stru
 bool rollback_service_evaluate(struct server *s, const struct side *own, const struct side *other)
 {
 	struct met_manager *m = find_met(s, other->self->id);
-	if (m == NULL || s->rollbacks->is_restarting)
+	if (m == nullptr || s->rollbacks->is_restarting)
 		return false;
 	const enum rollback_step step = rollback_decide(own, other);
 	m->may_link = rollback_may_link(own, other);
@@ -305,7 +305,7 @@ static void await_standby(struct server *s)
 static void on_leadership(struct server *s)
 {
 	const struct store *store = &s->machine.state.store;
-	struct error err = { 0 };
+	struct error err = {};
 	s->rollbacks->last_old_manager = s->machine.state.last_manager;
 	if (data_dir_forget(s->config.data_dir, TAKE_OVER_NOTE, &err) != 0)
 		log_error("note-not-removed", "text=\"%s\"", err.text);

@@ -26,10 +26,10 @@ struct agent_queue {
 
 static void take_out(struct node *node)
 {
-	if (node->place.list == NULL)
+	if (node->place.list == nullptr)
 		return;
 	TAILQ_REMOVE(node->place.list, node, place.link);
-	node->place.list = NULL;
+	node->place.list = nullptr;
 	node->server->agents->n_behind--;
 }
 
@@ -94,7 +94,7 @@ uint64_t agent_queue_take_bookmark(struct node *node)
 {
 	struct agent_queue *q = node->server->agents;
 	const uint64_t version = q->fanout.version;
-	if (node->role != ROLE_AGENT || node->place.list != NULL || version <= node->place.bookmark ||
+	if (node->role != ROLE_AGENT || node->place.list != nullptr || version <= node->place.bookmark ||
 	    version <= node_distribution(node)->sent_version)
 		return 0;
 	q->n_bookmarks++;
@@ -107,7 +107,7 @@ bool agent_queue_is_anyone_late(const struct server *s, uint64_t version)
 	if (s->agents->fanout.version < version)
 		return true;
 	for (int i = 0; i < LISTS; i++)
-		for (const struct node *n = TAILQ_FIRST(&s->agents->lists[i]); n != NULL; n = TAILQ_NEXT(n, place.link))
+		for (const struct node *n = TAILQ_FIRST(&s->agents->lists[i]); n != nullptr; n = TAILQ_NEXT(n, place.link))
 			if (node_distribution(n)->acked_version < version && node_version(n) < version)
 				return true;
 	return false;
@@ -132,7 +132,7 @@ static void wake_followers(struct server *s, const struct topic *t)
 	}
 	for (uint32_t i = 0; i < n; i++) {
 		struct node *node = roster_lookup(s->roster, ROLE_AGENT, fanout_host(t, i));
-		if (node != NULL)
+		if (node != nullptr)
 			wake(node, is_wide);
 	}
 }
@@ -146,7 +146,7 @@ static void wake_concerned(struct server *s, struct mono_time now)
 {
 	struct agent_queue *q = s->agents;
 	const struct cluster_state *state = &s->machine.state;
-	for (const struct topic *t; (t = fanout_next(&q->fanout, state, now)) != NULL;)
+	for (const struct topic *t; (t = fanout_next(&q->fanout, state, now)) != nullptr;)
 		wake_followers(s, t);
 	if (q->fanout.held_seq != 0)
 		uv_timer_start(&q->gathered, on_gathered, mono_elapsed_us(now, q->fanout.held_until) / 1000 + 1, 0);
@@ -159,7 +159,7 @@ static void wake_concerned(struct server *s, struct mono_time now)
 			agent_queue_ask_version(s->roster->items[i], state->store.version);
 	q->ping_ms = ping_pace_ms(&state->store);
 	if (q->floor != *s->lease_floor)
-		for (struct node *n = TAILQ_FIRST(&q->awaiting_floor); n != NULL; n = TAILQ_NEXT(n, place.floor_link))
+		for (struct node *n = TAILQ_FIRST(&q->awaiting_floor); n != nullptr; n = TAILQ_NEXT(n, place.floor_link))
 			wake(n, false);
 	q->floor = *s->lease_floor;
 }

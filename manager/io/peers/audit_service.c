@@ -42,18 +42,18 @@ static int init(struct server *s)
 static const char *format_share(enum identity_role role, const char *name, char *buf)
 {
 	if (role == IDENTITY_OPERATOR || role == IDENTITY_MANAGER)
-		return NULL;
+		return nullptr;
 	if (role == IDENTITY_MUX || role == IDENTITY_AGENT)
 		return "nodes";
-	(void)text_format(buf, AUDIT_SHARE_BYTES, "%s-%s", identity_role_name(role), name);
+	text_format(buf, AUDIT_SHARE_BYTES, "%s-%s", identity_role_name(role), name);
 	return buf;
 }
 
 static const char *share_of(const struct server *s, const char *who, char *buf)
 {
 	struct identity identity;
-	if (identity_parse(who, &identity, NULL) != 0)
-		return NULL;
+	if (identity_parse(who, &identity, nullptr) != 0)
+		return nullptr;
 	const struct identity owner = share_owner(&s->machine.state.store, &identity);
 	return format_share(owner.role, owner.name, buf);
 }
@@ -62,14 +62,14 @@ void audit_service_note(struct server *s, enum audit_series_kind series, const c
                         const char *what, const char *object, const char *text)
 {
 	char share[AUDIT_SHARE_BYTES];
-	const struct audit_author author = { server_clock_ms(), who, from, share_of(s, who, share), NULL };
+	const struct audit_author author = { server_clock_ms(), who, from, share_of(s, who, share), nullptr };
 	audit_add(s->audit->record, series, &author, what, object, text);
 }
 
 static bool may_note_refusal(struct server *s, const char *who)
 {
 	struct account *a = shares_lookup(s, who);
-	const bool is_client = a != NULL && a->role != IDENTITY_MUX && a->role != IDENTITY_AGENT;
+	const bool is_client = a != nullptr && a->role != IDENTITY_MUX && a->role != IDENTITY_AGENT;
 	if (!token_bucket_take(is_client ? &a->refusals : &s->audit->refusals, server_now())) {
 		++*(is_client ? &a->n_left_out : &s->audit->n_left_out);
 		return false;
@@ -99,9 +99,9 @@ void audit_service_peer_refusal(const struct peer *p, const char *object, const 
 static void note_left_out(struct server *s, const char *share, uint64_t *n_left_out)
 {
 	char text[64];
-	const struct audit_author author = { server_clock_ms(), "", "", share, NULL };
-	(void)text_format(text, sizeof text, "%llu further refusals", (unsigned long long)*n_left_out);
-	audit_add(s->audit->record, AUDIT_ACCESS, &author, "refusals-left-out", share != NULL ? share : "", text);
+	const struct audit_author author = { server_clock_ms(), "", "", share, nullptr };
+	text_format(text, sizeof text, "%llu further refusals", (unsigned long long)*n_left_out);
+	audit_add(s->audit->record, AUDIT_ACCESS, &author, "refusals-left-out", share != nullptr ? share : "", text);
 	*n_left_out = 0;
 }
 
@@ -109,7 +109,7 @@ static void tick(struct server *s)
 {
 	char share[AUDIT_SHARE_BYTES];
 	if (s->audit->n_left_out > 0)
-		note_left_out(s, NULL, &s->audit->n_left_out);
+		note_left_out(s, nullptr, &s->audit->n_left_out);
 	for (const struct role_accounts *r = s->shares->roles; r < s->shares->roles + IDENTITY_ROLES; r++) {
 		for (uint32_t i = 0; i < r->accounts.n; i++) {
 			struct account *a = r->accounts.items[i];
@@ -147,11 +147,11 @@ static void add_revocations(const struct snat_op_list *ops, struct event_list *n
 static json_t *name_members(const struct cluster_state *state, const struct change_list *changes)
 {
 	char text[MEMBER_TEXT_BYTES];
-	json_t *names = state->store.networks.n > 0 ? json_array() : NULL;
-	for (uint32_t i = 0; names != NULL && i < changes->n; i++) {
+	json_t *names = state->store.networks.n > 0 ? json_array() : nullptr;
+	for (uint32_t i = 0; names != nullptr && i < changes->n; i++) {
 		const struct object_key *key = &changes->items[i].key;
 		const struct network *network = block_index_lookup(&state->index.blocks, &key->addr);
-		const bool is_member = network != NULL && key->kind != OBJECT_BLOCK_REST;
+		const bool is_member = network != nullptr && key->kind != OBJECT_BLOCK_REST;
 		json_array_append_new(names, is_member ? json_string(network_format_dip(network, &key->addr, true, text))
 		                                       : json_null());
 	}
@@ -166,7 +166,7 @@ void audit_service_on_command(const struct authored_command *done, void *user)
 	char share[AUDIT_SHARE_BYTES];
 	const struct audit_author author = { command->time_ms, command->author, command->from,
 		                                 share_of(s, command->author, share), &command->caller };
-	struct event_list notes = { 0 };
+	struct event_list notes = {};
 	if (command->ops.n > 0)
 		add_revocations(&command->ops, &notes);
 	if (command->restore.is_last)
@@ -186,15 +186,15 @@ static void on_page(const struct audit_page *page, void *user)
 	struct audit_reading *r = user;
 	struct server *s = r->server;
 	struct audit_reading **at = &s->audit->readings;
-	struct error err = { 0 };
+	struct error err = {};
 	while (*at != r)
 		at = &(*at)->next;
 	*at = r->next;
-	if (r->peer != NULL && page != NULL) {
+	if (r->peer != nullptr && page != nullptr) {
 		struct message m = { .type = MESSAGE_AUDIT_REPLY, .request_id = r->request_id, .audit = *page };
 		m.uncertain_times = clock_record_get_uncertain(&s->machine.clock, server_clock_ms());
 		(void)conn_send(r->peer->conn, &m);
-	} else if (r->peer != NULL) {
+	} else if (r->peer != nullptr) {
 		error_set(&err, ERR_NO_MEMORY, "out of memory");
 		server_send_error(r->peer, r->request_id, &err);
 	}
@@ -206,7 +206,7 @@ static int begin_reading(struct peer *p, uint64_t request_id, const struct audit
 {
 	struct server *s = p->server;
 	uint32_t n = 0;
-	for (const struct audit_reading *other = s->audit->readings; other != NULL; other = other->next)
+	for (const struct audit_reading *other = s->audit->readings; other != nullptr; other = other->next)
 		n++;
 	if (n == READINGS_MAX)
 		return error_because(err, REASON_BUSY,
@@ -214,7 +214,7 @@ static int begin_reading(struct peer *p, uint64_t request_id, const struct audit
 	if (request->since_ms > UINT32_MAX * 1000ull)
 		return error_set(err, ERR_INVALID, "the audit record has no such page");
 	struct audit_reading *r = memory_array(1, sizeof *r);
-	if (r == NULL || audit_read(s->audit->record, request, on_page, r) != 0) {
+	if (r == nullptr || audit_read(s->audit->record, request, on_page, r) != 0) {
 		memory_free(r);
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	}
@@ -226,16 +226,16 @@ static int begin_reading(struct peer *p, uint64_t request_id, const struct audit
 
 void audit_service_on_request(struct peer *p, uint64_t request_id, const struct audit_page *request)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	if (begin_reading(p, request_id, request, &err) != 0)
 		server_send_error(p, request_id, &err);
 }
 
 static void forget_peer(struct peer *p)
 {
-	for (struct audit_reading *r = p->server->audit->readings; r != NULL; r = r->next)
+	for (struct audit_reading *r = p->server->audit->readings; r != nullptr; r = r->next)
 		if (r->peer == p)
-			r->peer = NULL;
+			r->peer = nullptr;
 }
 
 static void fill(const struct server *s, struct counter *counters, uint32_t *n)

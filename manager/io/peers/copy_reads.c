@@ -21,24 +21,24 @@ static bool knows_leader(const struct server *s)
 struct cluster_state *server_readable_state(const struct server *s)
 {
 	struct machine *replayed = s->copy_reads->replayed;
-	if (replayed != NULL && !knows_leader(s) && replica_boot_log_state(s->replica) == BOOT_LOG_KEPT)
+	if (replayed != nullptr && !knows_leader(s) && replica_boot_log_state(s->replica) == BOOT_LOG_KEPT)
 		return &replayed->state;
 	return (struct cluster_state *)(uintptr_t)&s->machine.state;
 }
 
 static void drop_replayed(struct server *s)
 {
-	if (s->copy_reads->replayed != NULL)
+	if (s->copy_reads->replayed != nullptr)
 		machine_fini(s->copy_reads->replayed);
 	memory_free(s->copy_reads->replayed);
-	s->copy_reads->replayed = NULL;
+	s->copy_reads->replayed = nullptr;
 }
 
 static bool replay_boot_log(struct server *s)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	struct machine *m = memory_array(1, sizeof *m);
-	if (m == NULL || machine_init(m, s->config.schema_known) != 0) {
+	if (m == nullptr || machine_init(m, s->config.schema_known) != 0) {
 		memory_free(m);
 		return false;
 	}
@@ -66,7 +66,7 @@ bool copy_reads_prepare(struct server *s)
 static bool has_copy(const struct server *s)
 {
 	const struct store *store = &server_readable_state(s)->store;
-	if (s->copy_reads->replayed == NULL && replica_boot_log_state(s->replica) != BOOT_LOG_APPLIED)
+	if (s->copy_reads->replayed == nullptr && replica_boot_log_state(s->replica) != BOOT_LOG_APPLIED)
 		return false;
 	if (!store->has_cluster || store->schema < SCHEMA_OLDEST)
 		return false;

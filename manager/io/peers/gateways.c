@@ -9,8 +9,8 @@ static bool is_new(const struct store *store, const struct change *c)
 {
 	if (c->is_delete || change_names_network(c)) // a private address may be a router's, too
 		return false;
-	return (c->key.kind == OBJECT_VIP && store_lookup_vip(store, &c->key.addr) == NULL) ||
-	       (c->key.kind == OBJECT_DIP && store_lookup_dip(store, &c->key.addr) == NULL);
+	return (c->key.kind == OBJECT_VIP && store_lookup_vip(store, &c->key.addr) == nullptr) ||
+	       (c->key.kind == OBJECT_DIP && store_lookup_dip(store, &c->key.addr) == nullptr);
 }
 
 // The state machine knows no gateways, so it could not skip them when it allocates.
@@ -36,7 +36,7 @@ static int check_prefixes(const struct server *s, const struct cluster_settings 
 		const struct ip_prefix *prefix = &next->network_prefixes[i];
 		struct object_walk walk = object_index_within(&s->roster->gateways, prefix);
 		const struct node *node = object_walk_next(&walk);
-		if (node != NULL && !prefix_rules_cover(&s->machine.state.store.settings, prefix))
+		if (node != nullptr && !prefix_rules_cover(&s->machine.state.store.settings, prefix))
 			return error_set(err, ERR_CONFLICT, "networks.prefixes: %s contains a gateway of %s \"%s\"; choose another",
 			                 ip_prefix_format(prefix, text), node->role == ROLE_MUX ? "mux" : "host", node->name);
 	}
@@ -55,7 +55,7 @@ int gateways_check(const struct server *s, const struct change_list *changes, st
 		if (!is_new(&s->machine.state.store, c))
 			continue;
 		const struct node *node = roster_find_gateway(s->roster, &c->key.addr);
-		if (node == NULL)
+		if (node == nullptr)
 			continue;
 		error_set(err, ERR_CONFLICT, "%s: %s is a gateway of %s \"%s\"; choose another address",
 		          c->key.kind == OBJECT_VIP ? "vip" : "dip", ip_addr_format(&c->key.addr, text),

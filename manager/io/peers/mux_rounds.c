@@ -69,7 +69,7 @@ static void destroy_update(struct mux_rounds *r, struct mux_update *u)
 static void sweep_updates(struct server *s)
 {
 	const struct mono_time now = server_now();
-	for (struct mux_update *u = LIST_FIRST(&s->mux_rounds->updates), *next; u != NULL; u = next) {
+	for (struct mux_update *u = LIST_FIRST(&s->mux_rounds->updates), *next; u != nullptr; u = next) {
 		next = LIST_NEXT(u, link);
 		const bool is_useful = u->is_large || shared_delta_is_current(&u->delta, &s->machine.state);
 		if (u->n_muxes == 0 && (!is_useful || mono_elapsed_us(u->taken, now) >= KEEP_LARGE_US))
@@ -80,13 +80,13 @@ static void sweep_updates(struct server *s)
 // Returns true if there is room for another large update, and frees the oldest unused one if that is necessary.
 static bool make_room_for_large(struct mux_rounds *r)
 {
-	struct mux_update *oldest = NULL;
+	struct mux_update *oldest = nullptr;
 	if (r->n_large < MUX_ROUNDS_LARGE_MAX)
 		return true;
-	for (struct mux_update *u = LIST_FIRST(&r->updates); u != NULL; u = LIST_NEXT(u, link))
+	for (struct mux_update *u = LIST_FIRST(&r->updates); u != nullptr; u = LIST_NEXT(u, link))
 		if (u->is_large && u->n_muxes == 0)
 			oldest = u;
-	if (oldest == NULL)
+	if (oldest == nullptr)
 		return false;
 	destroy_update(r, oldest);
 	return true;
@@ -98,7 +98,7 @@ static int add_parts(struct mux_update *u, struct update rest, bool is_last)
 	struct message m = { .type = MESSAGE_UPDATE };
 	for (bool has_more = true; has_more; u->n_parts++) {
 		struct encoded_part *parts = memory_grow(u->parts, u->n_parts, &u->capacity, sizeof *parts);
-		if (parts == NULL)
+		if (parts == nullptr)
 			return ERR_NO_MEMORY;
 		u->parts = parts;
 		m.update = replies_take_part(&rest);
@@ -136,9 +136,9 @@ static int make_update(const struct node *node, bool is_large, struct mux_update
 	struct server *s = node->server;
 	const struct distribution *before = node_distribution(node);
 	struct distribution after = *before;
-	struct distribution_update contents = { 0 };
+	struct distribution_update contents = {};
 	struct mux_update *u = memory_array(1, sizeof *u);
-	if (u == NULL)
+	if (u == nullptr)
 		return ERR_NO_MEMORY;
 	LIST_INSERT_HEAD(&s->mux_rounds->updates, u, link);
 	u->is_large = is_large;
@@ -167,7 +167,7 @@ static int choose_update(const struct node *node, struct mux_update **ret_update
 {
 	struct mux_rounds *r = node->server->mux_rounds;
 	const struct cluster_state *state = &node->server->machine.state;
-	for (struct mux_update *u = LIST_FIRST(&r->updates); u != NULL; u = LIST_NEXT(u, link)) {
+	for (struct mux_update *u = LIST_FIRST(&r->updates); u != nullptr; u = LIST_NEXT(u, link)) {
 		if (shared_delta_fits(&u->delta, node_distribution(node), state)) {
 			*ret_update = u;
 			return 0;
@@ -210,9 +210,9 @@ static void request_round(struct server *s)
 static void release_update(struct node *node)
 {
 	struct mux_update *u = node->round.update;
-	if (u == NULL)
+	if (u == nullptr)
 		return;
-	node->round.update = NULL;
+	node->round.update = nullptr;
 	u->n_muxes--;
 	if (u->is_large && u->n_muxes == 0) // another mux may be waiting for its room
 		request_round(node->server);
@@ -220,7 +220,7 @@ static void release_update(struct node *node)
 
 static void close_for(struct node *node, int code)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	error_set(&err, (enum error_code)code, "its update cannot be sent: %s", error_code_name((enum error_code)code));
 	node_close(node, &err);
 }
@@ -265,9 +265,9 @@ static void serve_mux(struct node *node)
 {
 	if (!subscriptions_check_schema(node->peer))
 		return;
-	if (node->round.update == NULL && is_due(node))
+	if (node->round.update == nullptr && is_due(node))
 		begin_update(node);
-	if (node->round.update != NULL)
+	if (node->round.update != nullptr)
 		send_next_part(node);
 }
 
@@ -372,7 +372,7 @@ static void on_subscribe(struct node *node)
 
 static void on_drained(struct node *node)
 {
-	if (node->round.update != NULL)
+	if (node->round.update != nullptr)
 		enqueue(node);
 }
 

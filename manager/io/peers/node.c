@@ -7,7 +7,7 @@
 struct node *node_create(struct peer *p)
 {
 	struct node *node = memory_array(1, sizeof *node);
-	if (node != NULL)
+	if (node != nullptr)
 		*node = (struct node){ .server = p->server,
 			                   .role = p->subscribe.role,
 			                   .name = p->subscribe.node.name,

@@ -26,11 +26,11 @@ static int take_slice(struct objects *o, const struct distribution *mux, const s
 	for (uint32_t i = 0; o->has_more && i < SLICE_OBJECTS && n_bytes < SLICE_BYTES; i++) {
 		struct change copy;
 		o->has_more = store_walk(&o->view, &o->cursor, &object);
-		if (!o->has_more || (mux != NULL && !distribution_mux_holds(mux, &o->view, &object.key)))
+		if (!o->has_more || (mux != nullptr && !distribution_mux_holds(mux, &o->view, &object.key)))
 			continue;
-		if ((present != NULL ? store_get_change(present, &object.key, &copy) : change_copy(&object, &copy)) != 0)
+		if ((present != nullptr ? store_get_change(present, &object.key, &copy) : change_copy(&object, &copy)) != 0)
 			return ERR_NO_MEMORY;
-		if (mux != NULL && distribution_personalise(mux, &o->view, &copy) != 0)
+		if (mux != nullptr && distribution_personalise(mux, &o->view, &copy) != 0)
 			return ERR_NO_MEMORY;
 		n_bytes += change_encoded_bytes(&copy);
 		if (!copy.is_delete && change_list_append(slice, &copy) != 0)
@@ -61,7 +61,7 @@ static int begin_mux(struct stream *st)
 		return ERR_NO_MEMORY;
 	st->peer->distribution = m->distribution;
 	m->part = replies_update_of(&u);
-	m->part.changes = (struct change_list){ 0 };
+	m->part.changes = (struct change_list){};
 	m->delta = u.changes;
 	touched_list_fini(&u.keys);
 	m->objects.has_more = u.from_version == 0;
@@ -75,7 +75,7 @@ static int take_delta(struct mux_stream *m)
 	size_t n_bytes = 0;
 	for (uint32_t i = m->n_changes; i < m->delta.n && m->part.changes.n < SLICE_OBJECTS && n_bytes < SLICE_BYTES; i++) {
 		struct change moved = m->delta.items[i];
-		m->delta.items[i].owned = NULL;
+		m->delta.items[i].owned = nullptr;
 		n_bytes += change_encoded_bytes(&moved);
 		if (change_list_append(&m->part.changes, &moved) != 0)
 			return ERR_NO_MEMORY;
@@ -91,18 +91,18 @@ static int take_leases(struct mux_stream *m)
 	if (code != ERR_NOT_FOUND)
 		return code;
 	snat_view_destroy(m->leases);
-	m->leases = NULL;
+	m->leases = nullptr;
 	return 0;
 }
 
 static enum stream_step step_mux(struct stream *st)
 {
 	struct mux_stream *m = (struct mux_stream *)st;
-	if (take_delta(m) != 0 || take_slice(&m->objects, &m->distribution, NULL, &m->part.changes) != 0 ||
-	    (!m->objects.has_more && m->leases != NULL && take_leases(m) != 0))
+	if (take_delta(m) != 0 || take_slice(&m->objects, &m->distribution, nullptr, &m->part.changes) != 0 ||
+	    (!m->objects.has_more && m->leases != nullptr && take_leases(m) != 0))
 		return STREAM_NO_MEMORY;
 	m->n_changes += m->part.changes.n;
-	m->part.more = m->objects.has_more || m->leases != NULL || m->n_changes < m->delta.n;
+	m->part.more = m->objects.has_more || m->leases != nullptr || m->n_changes < m->delta.n;
 	subscriptions_allow_silence(st->peer, m->n_changes);
 	if (m->part.changes.n + m->part.leases.n > 0 || !m->part.more)
 		server_send_update(st->peer, 0, &m->part);
@@ -152,10 +152,11 @@ static enum stream_step step_reader(struct stream *st)
 	const struct sight sight = peer_sight(st->peer);
 	struct update part = { .to_version = r->objects.view.version };
 	if (!sight_is_whole(&sight) && st->server->machine.load.is_shed) {
-		server_close_peer(st->peer, NULL);
+		server_close_peer(st->peer, nullptr);
 		return STREAM_DONE;
 	}
-	const int code = take_slice(&r->objects, NULL, sight_is_whole(&sight) ? NULL : &sight.state->store, &part.changes);
+	const int code =
+		take_slice(&r->objects, nullptr, sight_is_whole(&sight) ? nullptr : &sight.state->store, &part.changes);
 	sight_filter_objects(&sight, false, &part.changes);
 	part.more = r->objects.has_more;
 	if (code == 0 && (part.changes.n > 0 || !part.more))

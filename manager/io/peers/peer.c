@@ -16,7 +16,7 @@
 void waiting_peers_push(struct waiting_peers *list, struct peer *p)
 {
 	p->previous_waiting = list->last;
-	if (list->last != NULL)
+	if (list->last != nullptr)
 		list->last->next_waiting = p;
 	else
 		list->first = p;
@@ -26,15 +26,15 @@ void waiting_peers_push(struct waiting_peers *list, struct peer *p)
 
 void waiting_peers_remove(struct waiting_peers *list, struct peer *p)
 {
-	if (p->previous_waiting != NULL)
+	if (p->previous_waiting != nullptr)
 		p->previous_waiting->next_waiting = p->next_waiting;
 	else
 		list->first = p->next_waiting;
-	if (p->next_waiting != NULL)
+	if (p->next_waiting != nullptr)
 		p->next_waiting->previous_waiting = p->previous_waiting;
 	else
 		list->last = p->previous_waiting;
-	p->previous_waiting = p->next_waiting = NULL;
+	p->previous_waiting = p->next_waiting = nullptr;
 	list->n--;
 }
 
@@ -90,7 +90,7 @@ int server_send_encoded(struct peer *p, const uint8_t *body, size_t n_body)
 void server_send_redirect(struct peer *p, uint64_t request_id)
 {
 	struct message m = { .type = MESSAGE_REDIRECT, .request_id = request_id };
-	(void)text_copy(m.leader, sizeof m.leader, server_leader_api(p->server));
+	text_copy(m.leader, sizeof m.leader, server_leader_api(p->server));
 	(void)conn_send(p->conn, &m);
 }
 
@@ -105,10 +105,10 @@ void server_close_peer(struct peer *p, const struct error *why)
 {
 	if (p->state == PEER_CLOSING)
 		return;
-	if (why != NULL)
+	if (why != nullptr)
 		server_send_error(p, 0, why);
 	pending_subscribers_forget_peer(p);
-	subscriptions_forget_peer(p, why != NULL ? why->text : "the leader closed its connection");
+	subscriptions_forget_peer(p, why != nullptr ? why->text : "the leader closed its connection");
 	p->state = PEER_CLOSING;
 	conn_close(p->conn);
 }
@@ -116,9 +116,9 @@ void server_close_peer(struct peer *p, const struct error *why)
 static void on_message(struct conn *c, struct message *m, void *user)
 {
 	struct peer *p = user;
-	if (p != NULL && p->state == PEER_OPEN && p->standby.has_offered && m->type == MESSAGE_SUBSCRIBE)
+	if (p != nullptr && p->state == PEER_OPEN && p->standby.has_offered && m->type == MESSAGE_SUBSCRIBE)
 		SERVICES_CALL(reuse_peer, p);
-	if (p != NULL && p->state != PEER_CLOSING && p->guard->admit(p, m))
+	if (p != nullptr && p->state != PEER_CLOSING && p->guard->admit(p, m))
 		shares_on_message(p, m);
 }
 
@@ -131,24 +131,24 @@ static bool is_reader(const struct conn *c)
 static void on_close(struct conn *c, const struct error *reason, void *user)
 {
 	struct peer *p = user;
-	if (p == NULL) // there was no memory to serve it
+	if (p == nullptr) // there was no memory to serve it
 		return;
 	struct server *s = p->server;
 	if (p->state == PEER_SUBSCRIBED)
 		log_info("unsubscribed", "name=%s peer=%s reason=\"%s\"", p->subscribe.node.name, conn_peer(c), reason->text);
 	if (reason->code == ERR_MALFORMED)
 		unreadable_note(s, UNREADABLE_MESSAGE, p->author, reason->text);
-	if (p->node != NULL && reason->code == ERR_TIMEOUT)
+	if (p->node != nullptr && reason->code == ERR_TIMEOUT)
 		p->node->silent_ms = conn_silent_ms(c);
 	pending_subscribers_forget_peer(p);
 	subscriptions_forget_peer(p, reason->text);
 	SERVICES_CALL(forget_peer, p);
 	SERVICES_CALL(release_peer, p);
-	if (p->previous != NULL)
+	if (p->previous != nullptr)
 		p->previous->next = p->next;
 	else
 		s->peers = p->next;
-	if (p->next != NULL)
+	if (p->next != nullptr)
 		p->next->previous = p->previous;
 	s->n_readers -= is_reader(c);
 	memory_free(p->node);
@@ -158,7 +158,7 @@ static void on_close(struct conn *c, const struct error *reason, void *user)
 
 static void refuse_reader(struct conn *c)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	error_because(&err, REASON_BUSY,
 	              "%u connections of operators and viewers are open, which is the limit; try again later",
 	              SERVER_READERS_MAX);
@@ -175,7 +175,7 @@ void peer_on_accept(struct conn *c, void *user)
 		return;
 	}
 	struct peer *p = memory_array(1, sizeof *p);
-	if (p == NULL) {
+	if (p == nullptr) {
 		conn_close(c);
 		return;
 	}
@@ -184,7 +184,7 @@ void peer_on_accept(struct conn *c, void *user)
 	p->conn = c;
 	token_bucket_init(&p->reports, SERVER_REPORTS_PER_S, SERVER_REPORTS_BURST, server_now());
 	p->next = s->peers;
-	if (p->next != NULL)
+	if (p->next != nullptr)
 		p->next->previous = p;
 	s->peers = p;
 	s->n_open++;
@@ -198,19 +198,19 @@ void peer_on_accept(struct conn *c, void *user)
 static uint64_t take_bookmark(struct conn *c, void *user)
 {
 	struct peer *p = user;
-	return p != NULL && p->state == PEER_SUBSCRIBED ? agent_queue_take_bookmark(p->node) : 0;
+	return p != nullptr && p->state == PEER_SUBSCRIBED ? agent_queue_take_bookmark(p->node) : 0;
 }
 
 static uint32_t ping_pause_ms(struct conn *c, void *user)
 {
 	const struct peer *p = user;
-	return p != NULL && p->state == PEER_SUBSCRIBED ? subscriptions_ping_pause_ms(p) : 0;
+	return p != nullptr && p->state == PEER_SUBSCRIBED ? subscriptions_ping_pause_ms(p) : 0;
 }
 
 static void on_drained(struct conn *c, void *user)
 {
 	const struct peer *p = user;
-	if (p != NULL && p->state == PEER_SUBSCRIBED && p->node->role == ROLE_MUX)
+	if (p != nullptr && p->state == PEER_SUBSCRIBED && p->node->role == ROLE_MUX)
 		SERVICES_CALL(mux_drained, p->node);
 }
 

@@ -40,7 +40,7 @@ static bool is_known(const struct server *s, const struct peer *p)
 bool seekers_step(struct server *s)
 {
 	struct mono_time began = server_now();
-	for (struct peer *p; (p = s->pending_subscribers->first) != NULL && is_known(s, p);) {
+	for (struct peer *p; (p = s->pending_subscribers->first) != nullptr && is_known(s, p);) {
 		struct message m = { .type = MESSAGE_SUBSCRIBE, .schema = p->schema, .fencing_token = p->fencing_token };
 		if (mono_elapsed_us(began, server_now()) >= SERVER_SLICE_US)
 			return false;

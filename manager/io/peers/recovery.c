@@ -48,7 +48,7 @@ static void observe(const struct server *s)
 		r->decision = DECISION_NONE;
 		r->seen_seq = 0;
 	}
-	for (const struct cluster_event *e; (e = event_ring_after(&state->events, r->seen_seq)) != NULL;) {
+	for (const struct cluster_event *e; (e = event_ring_after(&state->events, r->seen_seq)) != nullptr;) {
 		r->seen_seq = e->seq;
 		if (event_is(e, EVENT_NODES_RESET))
 			r->decision = DECISION_RESET;
@@ -82,7 +82,7 @@ static bool needs_restore(const struct server *s)
 static bool is_returning(const struct server *s, const struct node_info *known)
 {
 	const struct store *store = &s->machine.state.store;
-	return known != NULL && !known->awaits_agent && store->muxes.n > 0 && store->vips.n > 0 &&
+	return known != nullptr && !known->awaits_agent && store->muxes.n > 0 && store->vips.n > 0 &&
 	       s->recovery->decision == DECISION_NONE;
 }
 
@@ -92,7 +92,7 @@ int recovery_check_subscription(struct server *s, const struct subscribe *sub, s
 	const bool is_mux = sub->role == ROLE_MUX;
 	const char *name = sub->node.name;
 	const struct node_info *known = (is_mux ? store_lookup_mux : store_lookup_host)(store, name);
-	const struct foreign_attempt attempt = { name, is_mux, known != NULL };
+	const struct foreign_attempt attempt = { name, is_mux, known != nullptr };
 	if (!admits(s, sub->cluster_id) && is_returning(s, known))
 		note_former(s->recovery, sub->cluster_id);
 	if (!admits(s, sub->cluster_id) && !foreign_nodes_on_attempt(&s->recovery->nodes, &attempt, count_own(s)))
@@ -108,7 +108,7 @@ static bool is_on_server_of(const struct server *s, uint64_t manager, const stru
 {
 	struct ip_addr addr;
 	uint16_t port;
-	if (ip_endpoint_parse(server_api_of(s, manager), &addr, &port, NULL) != 0)
+	if (ip_endpoint_parse(server_api_of(s, manager), &addr, &port, nullptr) != 0)
 		return false;
 	return ip_addr_equal(&addr, &node->addr);
 }

@@ -21,7 +21,7 @@ static void note(struct server *s, const char *peer, enum event_type type, const
 	struct ip_addr addr;
 	uint16_t port;
 	struct cluster_event e;
-	if (ip_endpoint_parse(peer, &addr, &port, NULL) == 0 && server_is_serving(s) &&
+	if (ip_endpoint_parse(peer, &addr, &port, nullptr) == 0 && server_is_serving(s) &&
 	    refused_peers_note(&s->refusals->refused, server_now(), &addr, type, object, cause, &e))
 		event_service_add(s, &e);
 }
@@ -46,7 +46,7 @@ void refusals_on_identity(struct peer *p, const struct error *reason)
 void refusals_on_subscription(struct peer *p, const struct error *reason)
 {
 	char object[NAME_BYTES];
-	(void)text_format(object, sizeof object, "%s", p->author);
+	text_format(object, sizeof object, "%s", p->author);
 	note(p->server, conn_peer(p->conn), EVENT_SUBSCRIPTION_REFUSED, object, reason->text);
 	(void)audit_service_refusal(p->server, p->author, conn_peer(p->conn), "subscription", reason);
 }
@@ -59,21 +59,21 @@ void refusals_on_admitted(struct peer *p)
 	struct ip_addr addr;
 	uint16_t port;
 	if ((who->role != IDENTITY_AGENT && who->role != IDENTITY_MUX) || !server_is_serving(s) ||
-	    ip_endpoint_parse(conn_peer(p->conn), &addr, &port, NULL) != 0)
+	    ip_endpoint_parse(conn_peer(p->conn), &addr, &port, nullptr) != 0)
 		return;
 	const struct node_info *node =
 		(who->role == IDENTITY_MUX ? store_lookup_mux : store_lookup_host)(&s->machine.state.store, who->name);
-	const bool is_local = ip_addr_problem(&addr) != NULL; // loopback: it runs on the manager's machine
-	if (node == NULL || is_local || ip_addr_equal(&addr, &node->addr) || ip_addr_equal(&addr, &node->addr6))
+	const bool is_local = ip_addr_problem(&addr) != nullptr; // loopback: it runs on the manager's machine
+	if (node == nullptr || is_local || ip_addr_equal(&addr, &node->addr) || ip_addr_equal(&addr, &node->addr6))
 		return;
 	char from[IP_ADDR_TEXT_BYTES];
 	char own[IP_ADDR_TEXT_BYTES];
 	char object[NAME_BYTES];
 	char cause[EVENT_CAUSE_BYTES];
 	struct cluster_event e;
-	(void)text_format(object, sizeof object, "%s", p->author);
-	(void)text_format(cause, sizeof cause, "its key is used from %s, but its address is %s",
-	                  ip_addr_format(&addr, from), ip_addr_format(&node->addr, own));
+	text_format(object, sizeof object, "%s", p->author);
+	text_format(cause, sizeof cause, "its key is used from %s, but its address is %s", ip_addr_format(&addr, from),
+	            ip_addr_format(&node->addr, own));
 	if (refused_peers_note(&s->refusals->foreign, server_now(), &addr, EVENT_SUBSCRIPTION_ELSEWHERE, object, cause, &e))
 		event_service_add(s, &e);
 }
@@ -82,7 +82,7 @@ const struct refused_peer *refusals_lookup(const struct server *s, const struct 
 {
 	const struct mono_time now = server_now();
 	const struct refused_peer *refused = refused_peers_lookup(&s->refusals->refused, now, &node->addr);
-	return refused != NULL || ip_addr_is_unspecified(&node->addr6)
+	return refused != nullptr || ip_addr_is_unspecified(&node->addr6)
 	           ? refused
 	           : refused_peers_lookup(&s->refusals->refused, now, &node->addr6);
 }
@@ -90,11 +90,11 @@ const struct refused_peer *refusals_lookup(const struct server *s, const struct 
 void refusals_add_to_status(const struct server *s, const struct node_info *node, struct node_status *status)
 {
 	const struct refused_peer *refused = refusals_lookup(s, node);
-	struct trouble *t = refused != NULL ? memory_array(1, sizeof *t) : NULL;
-	if (t == NULL)
+	struct trouble *t = refused != nullptr ? memory_array(1, sizeof *t) : nullptr;
+	if (t == nullptr)
 		return;
 	*t = (struct trouble){ .object = "managers" };
-	(void)text_copy(t->what, sizeof t->what, fault_rows[TROUBLE_REFUSED].word);
+	text_copy(t->what, sizeof t->what, fault_rows[TROUBLE_REFUSED].word);
 	t->since_ms = server_clock_ms() - mono_elapsed_us(refused->since, server_now()) / 1000;
 	memcpy(t->cause, refused->cause, sizeof t->cause);
 	status->troubles = t;
@@ -107,9 +107,9 @@ void refusals_add_to_marks(const struct server *s, struct change_list *changes)
 		struct change *c = &changes->items[i];
 		const struct node_info *host = c->key.kind == OBJECT_HOST_GONE && !c->is_delete
 		                                   ? store_lookup_host(&s->machine.state.store, c->key.name)
-		                                   : NULL;
-		const struct refused_peer *refused = host != NULL ? refusals_lookup(s, host) : NULL;
-		if (refused != NULL)
+		                                   : nullptr;
+		const struct refused_peer *refused = host != nullptr ? refusals_lookup(s, host) : nullptr;
+		if (refused != nullptr)
 			refused_peer_add_to_cause(refused, c->mark.cause);
 	}
 }

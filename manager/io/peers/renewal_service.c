@@ -57,15 +57,15 @@ void renewal_service_note_issued(struct server *s, const char *author, const cha
 	char whose[IDENTITY_TEXT_BYTES];
 	char until[CERTIFICATE_TIME_BYTES];
 	char text[ERROR_TEXT_BYTES];
-	(void)text_format(text, sizeof text, "until %s, fingerprint %s", certificate_format_time(c->until_s, until),
-	                  c->fingerprint);
+	text_format(text, sizeof text, "until %s, fingerprint %s", certificate_format_time(c->until_s, until),
+	            c->fingerprint);
 	s->renewal->n_issued++;
 	audit_service_note(s, AUDIT_RECORD, author, from, "certificate-issued", identity_format(&c->identity, whose), text);
 }
 
 static void renew_own(struct server *s)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	char who[IDENTITY_TEXT_BYTES];
 	bool is_renewed;
 	if (uptime_ms() < s->renewal->own_after_ms)
@@ -85,7 +85,7 @@ static void renew_own(struct server *s)
 static uint64_t first_good_s(const struct peer *p)
 {
 	const struct standing *standing = store_lookup_standing(&p->server->machine.state.store, &p->certificate.identity);
-	return standing != NULL ? standing->revoked_ms / 1000 + 1 : 0;
+	return standing != nullptr ? standing->revoked_ms / 1000 + 1 : 0;
 }
 
 static uint64_t own_generation(const struct server *s)
@@ -156,7 +156,7 @@ static void tick(struct server *s)
 
 void renewal_service_on_expired(struct peer *p)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	char day[CERTIFICATE_TIME_BYTES];
 	if (p->renew_after_ms == 0) {
 		ask(p);
@@ -186,10 +186,10 @@ void renewal_service_on_request(struct peer *p, const char *request)
 {
 	struct server *s = p->server;
 	struct message m = { .type = MESSAGE_RENEW_REPLY };
-	struct error err = { 0 };
+	struct error err = {};
 	if (p->renewal != RENEWAL_ASKED)
 		return;
-	if (issuer_sign(&s->config.issuer, &p->certificate.identity, request != NULL ? request : "",
+	if (issuer_sign(&s->config.issuer, &p->certificate.identity, request != nullptr ? request : "",
 	                server_clock_ms() / 1000, first_good_s(p), &m.pem, &err) != 0 ||
 	    certificate_parse(m.pem, &p->renewed, &err) != 0 ||
 	    credentials_write_authorities(s->credentials, &m.authorities, &err) != 0) {
@@ -209,7 +209,7 @@ int renewal_service_sign_gateway(struct peer *p, const char *request, char **ret
 	struct server *s = p->server;
 	const uint64_t now_s = server_clock_ms() / 1000;
 	char names[SERVER_NAMES_BYTES];
-	if (request == NULL || p->renewal == RENEWAL_SIGNED || !is_due(p, now_s))
+	if (request == nullptr || p->renewal == RENEWAL_SIGNED || !is_due(p, now_s))
 		return 0;
 	if (conn_server_names(p->conn, names, err) != 0 ||
 	    issuer_sign_server(&s->config.issuer, &p->certificate.identity, names, request, now_s, first_good_s(p),

@@ -2,6 +2,7 @@
 // builds on an empty struct, so a field that is added later stays hidden until it is listed here.
 #include "manager/io/peers/reply_filters.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/io/rpc/manager_link.h"
@@ -26,13 +27,13 @@ struct sight peer_sight(const struct peer *p)
 				memmove(&(from)->field[(to)->n_##field++], item, sizeof *item); \
 		}                                                                       \
 		(to)->field = (from)->field;                                            \
-		(from)->field = NULL;                                                   \
+		(from)->field = nullptr;                                                \
 	} while (0)
 
 static bool has_counter(const struct sight *sight, const struct counter *c)
 {
 	struct ip_addr vip;
-	return ip_addr_parse(c->label, &vip, NULL) == 0 && sight_has_vip(sight, &vip);
+	return ip_addr_parse(c->label, &vip, nullptr) == 0 && sight_has_vip(sight, &vip);
 }
 
 static bool has_trouble(const struct sight *sight, const struct trouble *t)
@@ -57,7 +58,7 @@ static void move_live_rows(const struct sight *sight, struct live_report *to, st
 	for (uint32_t i = 0; i < from->n; i++)
 		if (has_live_row(sight, &from->rows[i]))
 			memmove(&to->rows[to->n++], &from->rows[i], sizeof *to->rows);
-	from->rows = NULL;
+	from->rows = nullptr;
 }
 
 // Plans and drains need the states and flow counts of DIPs. Traffic, refusals and destinations take the verb "read".
@@ -72,7 +73,7 @@ static bool is_charted(const struct counter *c)
 {
 	static const char *const names[] = { LINK_CLOCK_COUNTER,  "rx_packets",     "drops", "flows",
 		                                 "forwarded_packets", "forwarded_bytes" };
-	for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+	for (size_t i = 0; i < countof(names); i++)
 		if (strcmp(c->name, names[i]) == 0)
 			return true;
 	return false;
@@ -86,12 +87,12 @@ static void keep_only_figures(const struct cluster_state *state, struct node_sta
 	};
 	memcpy(seen.name, status->name, sizeof seen.name);
 	MOVE_SEEN(&seen, status, counters, is_charted(item));
-	MOVE_SEEN(&seen.traffic, &status->traffic, rows, store_lookup_vip(&state->store, &item->key.vip) != NULL);
+	MOVE_SEEN(&seen.traffic, &status->traffic, rows, store_lookup_vip(&state->store, &item->key.vip) != nullptr);
 	for (uint32_t i = 0; i < seen.traffic.n_rows; i++) {
 		struct traffic_row *row = &seen.traffic.rows[i];
 		const struct snat_pool *pool = snat_state_lookup_pool(&state->snat, &row->key.vip);
 		memcpy(row->tenant, store_lookup_vip(&state->store, &row->key.vip)->tenant, sizeof row->tenant);
-		row->n_leased_ports = pool != NULL ? pool->n_held * pool->range_size : 0;
+		row->n_leased_ports = pool != nullptr ? pool->n_held * pool->range_size : 0;
 	}
 	node_status_fini(status);
 	*status = seen;
@@ -187,7 +188,7 @@ void reply_filters_cluster(const struct sight *sight, struct cluster_reply *repl
 			reply->counters[n++] = reply->counters[i];
 	reply->n_counters = n;
 	reply->n_subscribers = 0;
-	reply->lineage = (struct lineage){ 0 };
+	reply->lineage = (struct lineage){};
 	reply->n_rivals = 0;
-	reply->log = (struct log_report){ 0 };
+	reply->log = (struct log_report){};
 }

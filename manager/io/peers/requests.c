@@ -20,7 +20,7 @@ static void refuse_message(struct peer *p, const struct message *m, const struct
 		audit_service_peer_refusal(p, message_type_name(m->type), err);
 	server_send_error(p, m->request_id, err);
 	if (m->request_id == 0) // a subscription, or a report in the name of another node
-		server_close_peer(p, NULL);
+		server_close_peer(p, nullptr);
 }
 
 static void refuse_denied(struct peer *p, const struct message *m, const struct error *err)
@@ -61,17 +61,17 @@ static void refuse_old(struct peer *p, const struct message *m, const struct err
 
 static void refuse_unexpected(struct peer *p, const struct message *m)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	error_set(&err, ERR_INVALID, "a manager does not expect messages of kind %d", (int)m->type);
 	server_send_error(p, m->request_id, &err);
-	server_close_peer(p, NULL);
+	server_close_peer(p, nullptr);
 }
 
 // What a node reports and asks for costs the leader time that belongs to all: one that floods it is cut off, and begins anew, with a whole
 // report. False: it was.
 static bool may_report(struct peer *p)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	if (token_bucket_take(&p->reports, server_now()))
 		return true;
 	p->server->n_cut_off++;
@@ -110,9 +110,9 @@ void server_take_message(struct peer *p, struct message *m)
 		p->reads_copy = server_answers_from_copy(p, m);
 	const bool is_node = p->state == PEER_SUBSCRIBED;
 	const bool is_from_other = rules->from != ROLE_NONE && (!is_node || p->node->role != rules->from);
-	if (is_from_other || (rules->take == NULL && rules->take_of_node == NULL))
+	if (is_from_other || (rules->take == nullptr && rules->take_of_node == nullptr))
 		refuse_unexpected(p, m);
-	else if (rules->take != NULL)
+	else if (rules->take != nullptr)
 		rules->take(p, m);
 	else if (is_node)
 		rules->take_of_node(p->node, m);
@@ -127,7 +127,7 @@ static bool is_for_expired(const struct peer *p, const struct message *m)
 
 void server_route_message(struct peer *p, struct message *m)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	const bool needs_leader = message_rules_of(m->type)->needs_leader && !server_answers_from_copy(p, m);
 	if (p->has_expired && !is_for_expired(p, m))
 		error_set(&err, ERR_DENIED, "the certificate of %s has expired",

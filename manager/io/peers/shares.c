@@ -49,7 +49,7 @@ static struct account *open_account(const struct peer *p)
 	struct server *s = p->server;
 	const struct identity owner = share_owner(&s->machine.state.store, &p->who);
 	struct account *a = name_table_insert(&s->shares->roles[owner.role].accounts, owner.name, sizeof *a);
-	if (a == NULL || a->server != NULL)
+	if (a == nullptr || a->server != nullptr)
 		return a;
 	a->server = s;
 	a->role = owner.role;
@@ -62,8 +62,8 @@ static struct account *open_account(const struct peer *p)
 struct account *shares_lookup(struct server *s, const char *who)
 {
 	struct identity identity;
-	if (identity_parse(who, &identity, NULL) != 0)
-		return NULL;
+	if (identity_parse(who, &identity, nullptr) != 0)
+		return nullptr;
 	const struct identity owner = share_owner(&s->machine.state.store, &identity);
 	return name_table_lookup(&s->shares->roles[owner.role].accounts, owner.name);
 }
@@ -125,7 +125,7 @@ static int refuse_connection(const struct account *a, struct error *err)
 int shares_on_accept(struct peer *p, struct error *err)
 {
 	struct account *a = open_account(p);
-	if (a == NULL)
+	if (a == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	if (!has_slot(a, SLOT_CONNECTION))
 		return refuse_connection(a, err);
@@ -178,7 +178,7 @@ static void move_to(struct peer *p, struct account *a)
 {
 	if (!STAILQ_EMPTY(&p->delayed))
 		leave_round_robin(p);
-	if (p->gateway_account != NULL) {
+	if (p->gateway_account != nullptr) {
 		p->account->n_callers--;
 		a->n_callers++;
 	} else {
@@ -193,15 +193,15 @@ static void move_to(struct peer *p, struct account *a)
 // A grant may have changed since the peer connected.
 static void follow_grant(struct peer *p)
 {
-	struct account *a = p->account->role == IDENTITY_TENANT ? open_account(p) : NULL;
-	if (a != NULL && a != p->account)
+	struct account *a = p->account->role == IDENTITY_TENANT ? open_account(p) : nullptr;
+	if (a != nullptr && a != p->account)
 		move_to(p, a);
 }
 
 int shares_on_caller(struct peer *p)
 {
 	struct account *a = open_account(p);
-	if (a == NULL)
+	if (a == nullptr)
 		return ERR_NO_MEMORY;
 	move_to(p, a);
 	conn_resume(p->conn); // the delayed requests have been dropped
@@ -211,11 +211,11 @@ int shares_on_caller(struct peer *p)
 static void delay(struct peer *p, const struct message *m, uint64_t after)
 {
 	struct shares *shares = p->server->shares;
-	struct error err = { 0 };
+	struct error err = {};
 	size_t n;
 	const uint8_t *bytes = conn_message_bytes(p->conn, &n);
 	struct delayed_request *d = memory_array(1, sizeof *d + n);
-	if (d == NULL) {
+	if (d == nullptr) {
 		error_set(&err, ERR_NO_MEMORY, "out of memory");
 		server_close_peer(p, &err);
 		return;
@@ -252,10 +252,10 @@ static void forget_peer(struct peer *p)
 
 static void release_peer(struct peer *p)
 {
-	if (p->gateway_account != NULL) {
+	if (p->gateway_account != nullptr) {
 		p->account->n_callers--;
 		account_release(p->gateway_account, SLOT_CONNECTION);
-	} else if (p->account != NULL) {
+	} else if (p->account != nullptr) {
 		account_release(p->account, SLOT_CONNECTION);
 	}
 }
@@ -304,7 +304,7 @@ static bool run(struct peer *p, struct message *m, size_t n_bytes, uint64_t *aft
 	struct account *a = p->account;
 	const struct share_limits *limits = share_limits_of(a->role);
 	const struct mono_time began = server_now();
-	struct error err = { 0 };
+	struct error err = {};
 	const bool is_denied = lacks_rights(p, m, &err);
 	const bool is_checked_later = m->type == MESSAGE_VIP_EDIT_REQUEST && a->role == IDENTITY_TENANT;
 	if ((is_denied || is_checked_later) && *after == 0 && shares->n_finished < shares->n_proposed) {
@@ -327,15 +327,15 @@ static bool run(struct peer *p, struct message *m, size_t n_bytes, uint64_t *aft
 // True: it has been refused. A wait is spared, because it follows a change that has been made.
 static bool throttle(struct peer *p, const struct message *m)
 {
-	if (p->gateway_account == NULL || m->type == MESSAGE_WAIT_REQUEST ||
+	if (p->gateway_account == nullptr || m->type == MESSAGE_WAIT_REQUEST ||
 	    share_delay_us(p->account->tat, server_now()) == 0)
 		return false;
 	uint32_t n = 0;
-	for (const struct peer *other = TAILQ_FIRST(&p->account->peers); other != NULL; other = TAILQ_NEXT(other, turn))
-		n += other->gateway_account != NULL;
+	for (const struct peer *other = TAILQ_FIRST(&p->account->peers); other != nullptr; other = TAILQ_NEXT(other, turn))
+		n += other->gateway_account != nullptr;
 	if (n < CALLERS_DELAYED_MAX)
 		return false;
-	struct error err = { 0 };
+	struct error err = {};
 	error_because(&err, REASON_BUSY, "%s has used up its share of the managers; try again later", p->author);
 	p->server->shares->n_throttled++;
 	server_send_error(p, m->request_id, &err);
@@ -363,7 +363,7 @@ static void run_first(struct peer *p)
 {
 	struct shares *shares = p->server->shares;
 	struct delayed_request *d = STAILQ_FIRST(&p->delayed);
-	struct error err = { 0 };
+	struct error err = {};
 	struct message m;
 	if (message_decode(d->bytes, d->n_bytes, &m, &err) != 0) { // out of memory
 		server_close_peer(p, &err);
@@ -383,12 +383,12 @@ static void run_first(struct peer *p)
 
 static struct peer *next_peer(const struct account *a)
 {
-	for (struct peer *p = TAILQ_FIRST(&a->peers); p != NULL; p = TAILQ_NEXT(p, turn)) {
+	for (struct peer *p = TAILQ_FIRST(&a->peers); p != nullptr; p = TAILQ_NEXT(p, turn)) {
 		const struct delayed_request *d = STAILQ_FIRST(&p->delayed);
 		if (d->after <= a->server->shares->n_finished && may_run(p, d->slot))
 			return p;
 	}
-	return NULL;
+	return nullptr;
 }
 
 // One request of each account. An account that is passed over keeps its place. Lowers *wake_us to when a rate allows more.
@@ -396,14 +396,14 @@ static void serve_round(struct server *s, struct role_accounts *r, uint64_t *wak
 {
 	const struct mono_time began = server_now();
 	struct account *next = TAILQ_FIRST(&r->waiting);
-	for (uint32_t n = r->n_waiting; n > 0 && next != NULL; n--) {
+	for (uint32_t n = r->n_waiting; n > 0 && next != nullptr; n--) {
 		struct account *a = next;
 		next = TAILQ_NEXT(a, turn);
 		const uint64_t delay_us = share_delay_us(a->tat, began);
 		if (delay_us > 0 && delay_us < *wake_us)
 			*wake_us = delay_us;
-		struct peer *p = delay_us == 0 ? next_peer(a) : NULL;
-		if (p == NULL)
+		struct peer *p = delay_us == 0 ? next_peer(a) : nullptr;
+		if (p == nullptr)
 			continue;
 		TAILQ_REMOVE(&r->waiting, a, turn);
 		TAILQ_INSERT_TAIL(&r->waiting, a, turn);

@@ -23,7 +23,7 @@ struct streams {
 
 static bool is_open(const struct stream *st)
 {
-	return st->peer != NULL && st->peer->state != PEER_CLOSING;
+	return st->peer != nullptr && st->peer->state != PEER_CLOSING;
 }
 
 static bool can_send(const struct stream *st)
@@ -33,17 +33,17 @@ static bool can_send(const struct stream *st)
 
 static void detach(struct stream *st)
 {
-	if (st->peer != NULL)
+	if (st->peer != nullptr)
 		st->peer->n_questions--;
-	if (st->account != NULL)
+	if (st->account != nullptr)
 		account_release(st->account, SLOT_REQUEST);
-	st->peer = NULL;
-	st->account = NULL;
+	st->peer = nullptr;
+	st->account = nullptr;
 }
 
 static void refuse_for_memory(const struct stream *st)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	error_set(&err, ERR_NO_MEMORY, "out of memory");
 	if (st->request_id != 0)
 		server_send_error(st->peer, st->request_id, &err);
@@ -99,7 +99,8 @@ static bool may_begin(const struct stream *st)
 	if (s->streams->n_active[st->lane] == room[st->lane] || !can_send(st) ||
 	    (st->lane == LANE_IMAGE && s->machine.is_frozen))
 		return false;
-	for (const struct stream *other = TAILQ_FIRST(&s->streams->active); other != NULL; other = TAILQ_NEXT(other, link))
+	for (const struct stream *other = TAILQ_FIRST(&s->streams->active); other != nullptr;
+	     other = TAILQ_NEXT(other, link))
 		if (other->peer == st->peer ||
 		    (st->lane == LANE_OTHERS && other->lane == LANE_OTHERS && other->account == st->account))
 			return false;
@@ -120,7 +121,7 @@ static void begin(struct stream *st)
 	if (st->type->begin(st) != 0) {
 		refuse_for_memory(st);
 		detach(st);
-	} else if (st->type->prepare != NULL) {
+	} else if (st->type->prepare != nullptr) {
 		st->is_preparing = true;
 		st->work.data = st;
 		s->n_open++;
@@ -134,8 +135,8 @@ static void begin(struct stream *st)
 
 static struct stream *next_stream(const struct streams *all, const struct stream *st)
 {
-	struct stream *next = st == NULL ? TAILQ_FIRST(&all->waiting) : TAILQ_NEXT(st, link);
-	return next == NULL && (st == NULL || !st->is_active) ? TAILQ_FIRST(&all->active) : next;
+	struct stream *next = st == nullptr ? TAILQ_FIRST(&all->waiting) : TAILQ_NEXT(st, link);
+	return next == nullptr && (st == nullptr || !st->is_active) ? TAILQ_FIRST(&all->active) : next;
 }
 
 static bool is_ready(const struct stream *st)
@@ -155,7 +156,7 @@ static void advance(struct stream *st)
 		step(st);
 	else
 		begin(st);
-	if (account != NULL)
+	if (account != nullptr)
 		account_charge_work(account, began);
 }
 
@@ -165,15 +166,15 @@ static void on_timer(uv_timer_t *timer)
 	const struct mono_time began = server_now();
 	uint32_t n = 0;
 	for (; n < STEPS_PER_ITERATION && mono_elapsed_us(began, server_now()) < SERVER_SLICE_US; n++) {
-		struct stream *st = next_stream(all, NULL);
-		while (st != NULL && !is_ready(st))
+		struct stream *st = next_stream(all, nullptr);
+		while (st != nullptr && !is_ready(st))
 			st = next_stream(all, st);
-		if (st == NULL)
+		if (st == nullptr)
 			break;
 		advance(st);
 	}
 	uv_update_time(timer->loop);
-	if (next_stream(all, NULL) != NULL)
+	if (next_stream(all, nullptr) != nullptr)
 		uv_timer_start(timer, on_timer, n > 0 ? 1 : POLL_MS, 0);
 }
 
@@ -181,11 +182,11 @@ void streams_add(const struct stream *from, size_t size)
 {
 	struct server *s = from->peer->server;
 	struct stream *st = memory_copy(from, size);
-	if (st == NULL) {
+	if (st == nullptr) {
 		refuse_for_memory(from);
 		return;
 	}
-	const bool is_alone = next_stream(s->streams, NULL) == NULL; // else one iteration could freeze many views
+	const bool is_alone = next_stream(s->streams, nullptr) == nullptr; // else one iteration could freeze many views
 	st->server = s;
 	st->moved = server_now();
 	st->peer->n_questions++;
@@ -195,7 +196,7 @@ void streams_add(const struct stream *from, size_t size)
 	s->streams->n_waiting++;
 	if (is_alone && may_begin(st))
 		begin(st);
-	if (st->peer == NULL)
+	if (st->peer == nullptr)
 		destroy(st);
 	else if (!uv_is_active((uv_handle_t *)&s->streams->timer))
 		uv_timer_start(&s->streams->timer, on_timer, 1, 0);
@@ -203,12 +204,12 @@ void streams_add(const struct stream *from, size_t size)
 
 static void watch(struct stream *st)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	const size_t n_queued = conn_queued_bytes(st->peer->conn);
 	if (n_queued == 0 || n_queued < st->n_queued)
 		st->moved = server_now();
 	st->n_queued = n_queued;
-	if (n_queued == 0 && st->type->keep_alive != NULL)
+	if (n_queued == 0 && st->type->keep_alive != nullptr)
 		st->type->keep_alive(st);
 	if (mono_elapsed_us(st->moved, server_now()) < STREAM_STALL_MS * 1000ull)
 		return;
@@ -222,14 +223,14 @@ static void watch(struct stream *st)
 
 static void tick(struct server *s)
 {
-	for (struct stream *st = NULL; (st = next_stream(s->streams, st)) != NULL;)
+	for (struct stream *st = nullptr; (st = next_stream(s->streams, st)) != nullptr;)
 		if (is_open(st))
 			watch(st);
 }
 
 static void forget_peer(struct peer *p)
 {
-	for (struct stream *st = NULL; p->n_questions > 0 && (st = next_stream(p->server->streams, st)) != NULL;)
+	for (struct stream *st = nullptr; p->n_questions > 0 && (st = next_stream(p->server->streams, st)) != nullptr;)
 		if (st->peer == p)
 			detach(st);
 }
@@ -237,7 +238,7 @@ static void forget_peer(struct peer *p)
 // A view that a leader has frozen stays a true answer. A client cannot tell the parts of two answers apart, so it is finished.
 static void end(struct server *s)
 {
-	for (struct stream *st = TAILQ_FIRST(&s->streams->waiting); st != NULL; st = TAILQ_NEXT(st, link)) {
+	for (struct stream *st = TAILQ_FIRST(&s->streams->waiting); st != nullptr; st = TAILQ_NEXT(st, link)) {
 		if (is_open(st) && st->type->needs_leader) {
 			server_send_redirect(st->peer, st->request_id);
 			detach(st);
@@ -267,7 +268,7 @@ static void start(struct server *s)
 
 static void fini(struct server *s)
 {
-	for (struct stream *st = next_stream(s->streams, NULL), *next; st != NULL; st = next) {
+	for (struct stream *st = next_stream(s->streams, nullptr), *next; st != nullptr; st = next) {
 		next = next_stream(s->streams, st);
 		destroy(st);
 	}

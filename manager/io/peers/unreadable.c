@@ -38,7 +38,7 @@ void unreadable_note(struct server *s, enum unreadable_kind kind, const char *ob
 	if (u->n_told > 0 && mono_is_before(now, u->next))
 		return;
 	if (u->n > u->n_told + 1)
-		(void)text_format(more, sizeof more, "; %llu before it", (unsigned long long)(u->n - u->n_told - 1));
+		text_format(more, sizeof more, "; %llu before it", (unsigned long long)(u->n - u->n_told - 1));
 	u->n_told = u->n;
 	u->next = mono_add_us(now, EVENT_SPACING_US);
 	struct cluster_event e = event_make(kinds[kind].event, object, "%.110s%s", why, more);
@@ -50,7 +50,7 @@ static void put_passed_over(const struct event_ring *ring, struct counter *count
 {
 	uint64_t n_entries = 0;
 	uint64_t last = 0;
-	for (const struct cluster_event *e = event_ring_after(ring, 0); e != NULL; e = event_ring_after(ring, e->seq)) {
+	for (const struct cluster_event *e = event_ring_after(ring, 0); e != nullptr; e = event_ring_after(ring, e->seq)) {
 		if (!event_is(e, EVENT_ENTRY_PASSED_OVER))
 			continue;
 		n_entries++;

@@ -35,15 +35,15 @@ void mux_lag_add_to_status(const struct server *s, struct node_status *mux)
 		return;
 	const uint32_t n = MIN(mux->n_troubles + 1, TROUBLES_MAX);
 	struct trouble *troubles = memory_resize(mux->troubles, n, sizeof *troubles);
-	if (troubles == NULL)
+	if (troubles == nullptr)
 		return;
 	mux->troubles = troubles;
 	mux->n_troubles = n;
 	struct trouble *t = &troubles[n - 1];
 	*t = (struct trouble){ .object = "configuration" };
-	(void)text_copy(t->what, sizeof t->what, fault_rows[TROUBLE_MUX_BEHIND].word);
-	(void)text_format(t->cause, sizeof t->cause, "it is more than %d s behind, at version %llu of %llu", MUX_LAG_S,
-	                  (unsigned long long)mux->version, (unsigned long long)s->machine.state.store.version);
+	text_copy(t->what, sizeof t->what, fault_rows[TROUBLE_MUX_BEHIND].word);
+	text_format(t->cause, sizeof t->cause, "it is more than %d s behind, at version %llu of %llu", MUX_LAG_S,
+	            (unsigned long long)mux->version, (unsigned long long)s->machine.state.store.version);
 }
 
 const struct service mux_lag_hooks = { SERVICE_STATE(mux_lag), .begin = begin, .second = note_version };

@@ -40,7 +40,7 @@ struct lister {
 static void name_node(struct nodes_request *request, enum node_role role, const char *name)
 {
 	request->only[request->n_only].role = role;
-	(void)text_copy(request->only[request->n_only++].name, NAME_BYTES, name);
+	text_copy(request->only[request->n_only++].name, NAME_BYTES, name);
 }
 
 int nodes_batch_prepare(const struct sight *sight, struct nodes_request *request)
@@ -51,7 +51,7 @@ int nodes_batch_prepare(const struct sight *sight, struct nodes_request *request
 	    query_keys_list_own(sight, OBJECT_DIP, &dips)) {
 		memory_free(request->only);
 		request->only = memory_array(1 + store->muxes.n + dips.n, sizeof *request->only);
-		if (request->only == NULL) {
+		if (request->only == nullptr) {
 			addr_list_fini(&dips);
 			return ERR_NO_MEMORY;
 		}
@@ -60,7 +60,7 @@ int nodes_batch_prepare(const struct sight *sight, struct nodes_request *request
 			name_node(request, ROLE_MUX, store_mux(store, i)->name);
 		for (uint32_t i = 0; i < dips.n; i++) {
 			const struct dip_info *dip = store_lookup_dip(store, &dips.items[i]);
-			if (dip != NULL)
+			if (dip != nullptr)
 				name_node(request, ROLE_AGENT, dip->host);
 		}
 		addr_list_fini(&dips);
@@ -76,15 +76,15 @@ static const struct node_info *seek_in_role(const struct store *store, const str
 	const struct paged_array *nodes = store_objects(store, kind);
 	struct object_key key = object_key_of_name(kind, r->name[0] != '\0' ? r->name : r->from.name);
 	if (r->name[0] != '\0')
-		return strcmp(r->name, r->from.name) >= 0 ? store_lookup(store, &key) : NULL;
+		return strcmp(r->name, r->from.name) >= 0 ? store_lookup(store, &key) : nullptr;
 	if (r->n_only == 0) {
 		const uint32_t i = store_seek(nodes, &key);
-		return i < nodes->n ? store_at(nodes, i) : NULL;
+		return i < nodes->n ? store_at(nodes, i) : nullptr;
 	}
-	const struct node_info *info = NULL;
+	const struct node_info *info = nullptr;
 	bool is_found;
 	uint32_t i = sorted_find(&r->from, r->only, r->n_only, sizeof *r->only, node_name_compare, &is_found);
-	for (; info == NULL && i < r->n_only && r->only[i].role == r->from.role; i++) {
+	for (; info == nullptr && i < r->n_only && r->only[i].role == r->from.role; i++) {
 		key = object_key_of_name(kind, r->only[i].name);
 		info = store_lookup(store, &key);
 	}
@@ -98,10 +98,10 @@ static const struct node_info *seek(const struct store *store, struct nodes_requ
 		const bool is_meant = r->from.role != ROLE_NONE && (r->role == ROLE_NONE || r->role == r->from.role);
 		if (strcmp(r->from.name, r->prefix) < 0)
 			memcpy(r->from.name, r->prefix, sizeof r->prefix);
-		const struct node_info *info = is_meant ? seek_in_role(store, r) : NULL;
-		if (info != NULL && strncmp(info->name, r->prefix, strlen(r->prefix)) != 0)
-			info = NULL;
-		if (info != NULL || r->from.role == ROLE_AGENT)
+		const struct node_info *info = is_meant ? seek_in_role(store, r) : nullptr;
+		if (info != nullptr && strncmp(info->name, r->prefix, strlen(r->prefix)) != 0)
+			info = nullptr;
+		if (info != nullptr || r->from.role == ROLE_AGENT)
 			return info;
 	}
 }
@@ -125,13 +125,13 @@ bool nodes_batch_has_state(const struct sight *sight, const struct nodes_request
 	if (request->state[0] == '\0' || strcmp(request->state, status->state) == 0)
 		return true;
 	const struct store *store = &sight->state->store;
-	const struct node_info *host = role == ROLE_AGENT ? store_lookup_host(store, name) : NULL;
+	const struct node_info *host = role == ROLE_AGENT ? store_lookup_host(store, name) : nullptr;
 	if (strcmp(request->state, "troubled") != 0)
-		return host != NULL && host->drain != HOST_IN_SERVICE &&
+		return host != nullptr && host->drain != HOST_IN_SERVICE &&
 		       strcmp(request->state, host_drain_name(host->drain)) == 0;
 	const struct object_key gone = object_key_of_name(OBJECT_HOST_GONE, name);
 	return node_state_is_unreachable(node_state_parse(status->state)) ||
-	       (host != NULL && store_lookup_mark(store, &gone) != NULL) ||
+	       (host != nullptr && store_lookup_mark(store, &gone) != nullptr) ||
 	       (sight_is_whole(sight) && status->n_troubles > 0);
 }
 
@@ -143,8 +143,8 @@ static bool may_pass(const struct lister *l, const struct nodes_request *request
 	if (request->state[0] == '\0' || request->from.role == ROLE_MUX)
 		return true;
 	struct node *node = roster_lookup(l->server->roster, ROLE_AGENT, name);
-	const struct node_status *known = node != NULL ? host_reports_lookup(node) : &absent;
-	return known == NULL || nodes_batch_has_state(l->sight, request, ROLE_AGENT, name, known);
+	const struct node_status *known = node != nullptr ? host_reports_lookup(node) : &absent;
+	return known == nullptr || nodes_batch_has_state(l->sight, request, ROLE_AGENT, name, known);
 }
 
 // ---- hosts that are well ----
@@ -163,7 +163,7 @@ static bool is_well(const struct store *store, const char *name, const struct no
 			return false;
 	return report->n_troubles == 0 && certificate_days(report) > 0 &&
 	       counter_value(report->counters, report->n_counters, LINK_CERTIFICATE_DUE_COUNTER, 1) == 0 &&
-	       store_lookup_mark(store, &gone) == NULL;
+	       store_lookup_mark(store, &gone) == nullptr;
 }
 
 // False: the sample has no counter to add them to.
@@ -211,11 +211,11 @@ void nodes_batch_take(struct node_status *item, const struct node *node, struct 
 	taken.census = item->census;
 	taken.is_report = item->is_report;
 	taken.n_alike = 0;
-	if (node != NULL && taken.version < node_version(node))
+	if (node != nullptr && taken.version < node_version(node))
 		taken.version = node_version(node);
-	if (node != NULL && item->role == ROLE_MUX && snat_service_is_fenced(node->server, item->name))
-		(void)text_copy(taken.state, sizeof taken.state, node_state_name(NODE_FENCED));
-	if (node != NULL && item->role == ROLE_MUX)
+	if (node != nullptr && item->role == ROLE_MUX && snat_service_is_fenced(node->server, item->name))
+		text_copy(taken.state, sizeof taken.state, node_state_name(NODE_FENCED));
+	if (node != nullptr && item->role == ROLE_MUX)
 		mux_lag_add_to_status(node->server, &taken);
 	node_status_fini(item);
 	*item = taken;
@@ -226,9 +226,9 @@ static struct host_census copy_vip_counts(struct lister *l, const struct node_in
 	const bool sees_all = sight_is_whole(l->sight);
 	struct host_census census = { .is_known = true };
 	uint32_t i = 0;
-	for (const struct dip_info *dip; (dip = cluster_state_next_attached(l->sight->state, host->name, &i)) != NULL;)
+	for (const struct dip_info *dip; (dip = cluster_state_next_attached(l->sight->state, host->name, &i)) != nullptr;)
 		if (sees_all || visibility_has_dip(l->sight, &dip->dip))
-			host_counts_add(&census, l->sight->role != IDENTITY_TENANT ? host : NULL, dip);
+			host_counts_add(&census, l->sight->role != IDENTITY_TENANT ? host : nullptr, dip);
 	l->work += sees_all ? i : LOOK_WORK * i;
 	return census;
 }
@@ -245,20 +245,20 @@ static int add_node(struct lister *l, enum node_role role, const struct node_inf
 	struct nodes_batch *b = l->batch;
 	struct node *node = roster_lookup(l->server->roster, role, info->name);
 	const struct node_status *report =
-		node != NULL && l->detail == DETAIL_BRIEF && !l->wants_traffic ? host_reports_lookup(node) : NULL;
-	if (report != NULL && sight_is_whole(l->sight) && info->drain == HOST_IN_SERVICE &&
+		node != nullptr && l->detail == DETAIL_BRIEF && !l->wants_traffic ? host_reports_lookup(node) : nullptr;
+	if (report != nullptr && sight_is_whole(l->sight) && info->drain == HOST_IN_SERVICE &&
 	    is_well(&l->sight->state->store, info->name, report) && fold(l, report))
 		return 0;
 	struct node_status *items = memory_grow(b->items, b->n, &b->capacity, sizeof *items);
-	if (items == NULL)
+	if (items == nullptr)
 		return ERR_NO_MEMORY;
 	b->items = items;
 	struct node_status *item = &items[b->n++];
-	*item = (struct node_status){ .role = role, .is_report = report != NULL };
+	*item = (struct node_status){ .role = role, .is_report = report != nullptr };
 	memcpy(item->name, info->name, sizeof item->name);
-	(void)text_copy(item->state, sizeof item->state,
-	                node_state_name(node == NULL && role == ROLE_MUX ? NODE_DOWN : NODE_UNREACHABLE));
-	if (node != NULL)
+	text_copy(item->state, sizeof item->state,
+	          node_state_name(node == nullptr && role == ROLE_MUX ? NODE_DOWN : NODE_UNREACHABLE));
+	if (node != nullptr)
 		item->version = node_version(node);
 	else
 		refusals_add_to_status(l->server, info, item);
@@ -269,10 +269,10 @@ static int add_node(struct lister *l, enum node_role role, const struct node_inf
 	if (role == ROLE_AGENT && l->detail != DETAIL_BRIEF && l->sight->role != IDENTITY_GATEWAY)
 		item->census = copy_vip_counts(l, info);
 	item->census.drain = info->drain;
-	l->work += node != NULL && report == NULL ? work_of_asking(l, node) : ROW_WORK;
+	l->work += node != nullptr && report == nullptr ? work_of_asking(l, node) : ROW_WORK;
 	if (l->detail == DETAIL_LIVE)
 		l->work += BATCH_WORK / LIVE_REPORTS_MAX;
-	if (report == NULL)
+	if (report == nullptr)
 		return 0;
 	struct node_status copy;
 	const int code = host_reports_copy(report, &copy);
@@ -287,8 +287,8 @@ int nodes_batch_init(struct nodes_batch *b, struct server *s, const struct sight
 		.batch = b, .server = s, .sight = sight, .detail = request->detail, .wants_traffic = request->traffic.page != 0
 	};
 	const struct node_info *info;
-	*b = (struct nodes_batch){ 0 };
-	while ((info = seek(&sight->state->store, request)) != NULL && l.work < BATCH_WORK &&
+	*b = (struct nodes_batch){};
+	while ((info = seek(&sight->state->store, request)) != nullptr && l.work < BATCH_WORK &&
 	       (request->limit == 0 || b->n < request->limit)) {
 		memcpy(request->from.name, info->name, sizeof info->name);
 		query_keys_skip_name(request->from.name);
@@ -299,7 +299,7 @@ int nodes_batch_init(struct nodes_batch *b, struct server *s, const struct sight
 		if (add_node(&l, request->from.role, info) != 0)
 			return ERR_NO_MEMORY;
 	}
-	b->is_last = info == NULL;
+	b->is_last = info == nullptr;
 	return 0;
 }
 
@@ -308,5 +308,5 @@ void nodes_batch_fini(struct nodes_batch *b)
 	for (uint32_t i = 0; i < b->n; i++)
 		node_status_fini(&b->items[i]);
 	memory_free(b->items);
-	*b = (struct nodes_batch){ 0 };
+	*b = (struct nodes_batch){};
 }

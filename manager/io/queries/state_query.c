@@ -32,7 +32,7 @@ static void resume_later(struct peer *p, struct message *request, const struct q
 {
 	request->state_request.query.from = *from;
 	struct held_message *h = held_message_create(p, request);
-	if (h == NULL)
+	if (h == nullptr)
 		return;
 	memset(&request->state_request, 0, sizeof request->state_request);
 	request->type = MESSAGE_STATE_REQUEST; // its holder releases a slot by the type
@@ -55,8 +55,8 @@ static void add_announcements(struct server *s, struct change_list *objects)
 	const struct store *store = &server_readable_state(s)->store;
 	for (uint32_t i = 0; i < objects->n; i++) {
 		struct change *c = &objects->items[i];
-		const struct vip_config *whole = c->key.kind == OBJECT_VIP ? store_lookup_vip(store, &c->key.addr) : NULL;
-		if (whole == NULL)
+		const struct vip_config *whole = c->key.kind == OBJECT_VIP ? store_lookup_vip(store, &c->key.addr) : nullptr;
+		if (whole == nullptr)
 			continue;
 		announced_forget(c->vip);
 		c->vip->announced = announced_summary(announced_pool_of(store, whole), whole);
@@ -88,13 +88,13 @@ static void forget_resolvers(struct server *s)
 
 static void expect_resolvers(struct server *s)
 {
-	(void)check_resolvers(s, &(struct query){ 0 });
+	(void)check_resolvers(s, &(struct query){});
 }
 
 static struct ip_addr find_former_vip(struct peer *p, const struct query *q)
 {
 	if (q->kind != OBJECT_REST || q->by != QUERY_NAMED || q->n_addrs != 1)
-		return (struct ip_addr){ 0 };
+		return (struct ip_addr){};
 	const struct sight sight = peer_sight(p);
 	return former_vip_find(&sight, q->addrs, server_state_ms(p->server));
 }
@@ -110,7 +110,7 @@ static void ignore_stored_health(struct query *q)
 void state_query_answer(struct peer *p, struct message *request)
 {
 	struct server *s = p->server;
-	struct error err = { 0 };
+	struct error err = {};
 	struct query_answer a;
 	if (request->state_request.query.kind == 0) {
 		s->state_queries->n_whole += ip_addr_is_unspecified(&request->state_request.vip);

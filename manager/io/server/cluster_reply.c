@@ -27,7 +27,7 @@ static void put_refusals(const struct server *s, struct cluster_reply *c)
 	uint64_t now_s = server_clock_ms() / 1000;
 	snat_stats_put(c->counters, &c->n_counters, LINK_CERTIFICATE_COUNTER, certificate_days_left(own, now_s));
 	snat_stats_put(c->counters, &c->n_counters, LINK_CERTIFICATE_DUE_COUNTER, now_s >= certificate_warn_s(own));
-	snat_stats_put(c->counters, &c->n_counters, "certificate_unusable", credentials_problem(s->credentials) != NULL);
+	snat_stats_put(c->counters, &c->n_counters, "certificate_unusable", credentials_problem(s->credentials) != nullptr);
 	snat_stats_put(c->counters, &c->n_counters, "refused_full", r.n_full);
 	snat_stats_put(c->counters, &c->n_counters, "refused_readers", s->refused.readers);
 	snat_stats_put(c->counters, &c->n_counters, "refused_certificate", r.n_denied);
@@ -119,7 +119,7 @@ void replies_describe_cluster(const struct peer *p, struct cluster_reply *c)
 	c->last_manager = s->machine.state.last_manager;
 	rival_service_describe(s, c);
 	const struct sight sight = peer_sight(p);
-	(void)text_copy(c->program_version, sizeof c->program_version, ANANTA_VERSION);
+	text_copy(c->program_version, sizeof c->program_version, ANANTA_VERSION);
 	put_counters(s, c);
 	put_usage(&s->machine.state, c);
 	reply_filters_cluster(&sight, c);

@@ -47,7 +47,7 @@ static void send_part(struct backup_stream *b, struct state_part part)
 	part.part = b->n_parts++;
 	const struct message m = { .type = MESSAGE_BACKUP_REPLY, .request_id = b->stream.request_id, .state_part = part };
 	if (conn_send(b->stream.peer->conn, &m) != 0)
-		server_close_peer(b->stream.peer, NULL);
+		server_close_peer(b->stream.peer, nullptr);
 }
 
 static enum stream_step step_backup(struct stream *st)
@@ -78,7 +78,7 @@ static enum stream_step step_backup(struct stream *st)
 
 static void keep_backup_alive(struct stream *st)
 {
-	send_part((struct backup_stream *)st, (struct state_part){ 0 });
+	send_part((struct backup_stream *)st, (struct state_part){});
 }
 
 static void fini_backup(struct stream *st)

@@ -24,7 +24,7 @@ static void run_raft_if_due(struct server *s)
 // These pings carry no bookmark, since the state has no version at this moment.
 static void ping_peers(struct server *s)
 {
-	for (struct peer *p = s->peers; p != NULL; p = p->next) {
+	for (struct peer *p = s->peers; p != nullptr; p = p->next) {
 		if (!p->standby.is_idle)
 			(void)conn_send(p->conn, &(struct message){ .type = MESSAGE_PING });
 		run_raft_if_due(s);
@@ -58,7 +58,7 @@ static void start(struct server *s)
 
 static void stop(struct server *s)
 {
-	yield_set_handler(NULL, NULL);
+	yield_set_handler(nullptr, nullptr);
 }
 
 static void fill(const struct server *s, struct counter *counters, uint32_t *n)

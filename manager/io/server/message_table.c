@@ -1,4 +1,6 @@
 // One row for each kind of message (requests.h), and the handlers that pass it to a service.
+#include <stdcountof.h>
+
 #include "manager/core/state/rules.h"
 #include "manager/io/access/access_service.h"
 #include "manager/io/joining/application.h"
@@ -59,7 +61,7 @@ static void on_status_reply(struct peer *p, struct message *m)
 
 static void on_command_request(struct peer *p, struct message *m)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	if (application_stamp_tokens(p, &m->changes, &err) != 0 ||
 	    rules_check_client(&p->server->machine.state.store, &m->changes, m->schema, &err) != 0)
 		commands_refuse(p, m->request_id, &m->changes, &err);
@@ -185,7 +187,7 @@ static void on_stale(struct peer *p, struct message *m)
 
 static void on_error(struct peer *p, struct message *m)
 {
-	if (m->request_id != 0 && p->node != NULL)
+	if (m->request_id != 0 && p->node != nullptr)
 		explain_service_on_reply(p->node, m);
 	else if (m->request_id == 0 && m->error.code == ERR_IO)
 		renewal_service_on_failure(p, m->error.text);
@@ -295,5 +297,5 @@ const struct message_rules *message_rules_of(enum message_type type)
 		[MESSAGE_ACCESS_REPLY] = { TO_ALL },
 		[MESSAGE_ISSUER_REPLY] = { TO_ALL },
 	};
-	return (size_t)type < sizeof rules / sizeof *rules ? &rules[type] : &of_nobody;
+	return (size_t)type < countof(rules) ? &rules[type] : &of_nobody;
 }

@@ -114,5 +114,5 @@ const struct service *const services[] = {
 	&descriptors_hooks,
 	&shares_hooks,
 	// The end.
-	NULL,
+	nullptr,
 };

@@ -25,9 +25,9 @@ static struct held_versions find_held_versions(const struct server *s, enum node
 {
 	const struct node *node = roster_lookup(s->roster, role, name);
 	const struct away_node *away = name_table_lookup(&s->block_rests->away[role == ROLE_MUX], name);
-	if (node != NULL)
+	if (node != nullptr)
 		return (struct held_versions){ node_version(node), UINT64_MAX };
-	return away != NULL ? away->held : (struct held_versions){ 0, s->block_rests->first_version };
+	return away != nullptr ? away->held : (struct held_versions){ 0, s->block_rests->first_version };
 }
 
 // Appends the nodes that are away. held[0] stands for all connected ones.
@@ -68,14 +68,14 @@ static void forget_nodes(struct server *s)
 static void begin_afresh(struct server *s)
 {
 	forget_nodes(s);
-	s->block_rests->locators = (struct locator_plan){ 0 };
+	s->block_rests->locators = (struct locator_plan){};
 	s->block_rests->first_version = s->machine.state.store.version;
 }
 
 static uint64_t find_host_version(const char *host, const void *server)
 {
 	const struct node *node = roster_lookup(((const struct server *)server)->roster, ROLE_AGENT, host);
-	return node != NULL ? node_version(node) : 0;
+	return node != nullptr ? node_version(node) : 0;
 }
 
 // Appends the hosts whose agents subscribed before networks.locators was turned on. It waits for pending commands,
@@ -89,7 +89,7 @@ static int list_hosts_with_new_prefixes(const struct server *s, struct change_li
 	for (uint32_t i = 0; i < store->hosts.n && changes->n < most; i++) {
 		const struct node_info *host = store_host(store, i);
 		const struct node *node = roster_lookup(s->roster, ROLE_AGENT, host->name);
-		if (node == NULL || subscribe_has_prefixes_of(node->subscribe, host))
+		if (node == nullptr || subscribe_has_prefixes_of(node->subscribe, host))
 			continue;
 		struct change put = { .key = object_key_of(OBJECT_HOST, host), .node = *host };
 		subscribe_copy_prefixes(node->subscribe, &put.node);
@@ -122,14 +122,14 @@ static int list_due_changes(struct server *s, struct held_versions *held, struct
 static void end_rests(struct server *s)
 {
 	const struct store *store = &s->machine.state.store;
-	struct state_command command = { 0 };
-	struct error err = { 0 };
+	struct state_command command = {};
+	struct error err = {};
 	if (s->block_rests->is_proposed)
 		return;
 	if (count_resting(s) == 0 && !locator_plan_is_needed(store, &s->machine.state.index))
 		return;
 	struct held_versions *held = memory_array(1 + store->muxes.n + store->hosts.n, sizeof *held);
-	if (held == NULL)
+	if (held == nullptr)
 		return;
 	if (list_due_changes(s, held, &command.changes) == 0 && command.changes.n > 0) {
 		s->block_rests->is_proposed = true;
@@ -146,7 +146,7 @@ static void on_node_down(struct node *node, const char *why)
 	struct server *s = node->server;
 	struct name_table *table = &s->block_rests->away[node->role == ROLE_MUX];
 	struct away_node *away = name_table_insert(table, node->name, sizeof *away);
-	if (away != NULL && table->n <= 2 * LIMIT_HOSTS)
+	if (away != nullptr && table->n <= 2 * LIMIT_HOSTS)
 		away->held = (struct held_versions){ node_version(node), s->machine.state.store.version };
 	else
 		begin_afresh(s);

@@ -42,7 +42,7 @@ static void finish(struct relay *r)
 
 static void report_no_leader(struct relay *r)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	error_set(&err, ERR_UNAVAILABLE, "the managers have another leader: the capture has ended");
 	server_send_error(r->asker, r->request_id, &err);
 }
@@ -54,8 +54,8 @@ static void report_end(struct relay *r, const char *node, const char *why)
 {
 	struct message m = { .type = MESSAGE_CAPTURE_REPLY, .request_id = r->request_id };
 	m.capture.more = true;
-	(void)text_copy(m.capture.node, sizeof m.capture.node, node);
-	(void)text_copy(m.capture.ended, sizeof m.capture.ended, why);
+	text_copy(m.capture.node, sizeof m.capture.node, node);
+	text_copy(m.capture.ended, sizeof m.capture.ended, why);
 	(void)server_send(r->asker, &m);
 }
 
@@ -65,7 +65,7 @@ static void report_begun(struct relay *r)
 	struct capture *c = (struct capture *)r;
 	struct message m = { .type = MESSAGE_CAPTURE_REPLY, .request_id = r->request_id, .capture.more = true };
 	for (uint32_t i = 0; i < r->n_sources; i++)
-		if (r->sources[i].node != NULL && !r->sources[i].has_begun)
+		if (r->sources[i].node != nullptr && !r->sources[i].has_begun)
 			return;
 	if (!c->has_begun)
 		(void)server_send(r->asker, &m);
@@ -90,7 +90,7 @@ static void let_go_on(struct relay *r)
 		return;
 	for (uint32_t i = 0; i < r->n_sources; i++) {
 		struct relay_source *source = &r->sources[c->next++ % r->n_sources];
-		if (source->node == NULL || !source->waits)
+		if (source->node == nullptr || !source->waits)
 			continue;
 		source->waits = false;
 		relay_send_step(r, source, CAPTURE_GO_ON);
@@ -116,7 +116,7 @@ void capture_service_on_reply(struct node *node, struct message *m)
 {
 	struct relay_source *source;
 	struct relay *r = relay_of_reply(node, &captures, m->capture.id, &source);
-	if (r == NULL || source->waits)
+	if (r == nullptr || source->waits)
 		return; // of a capture that is over, or it was not told to go on
 	const uint32_t n_packets = m->capture.n_packets;
 	if (conn_queued_bytes(r->asker->conn) > CAPTURE_QUEUE_MAX) {
@@ -128,7 +128,7 @@ void capture_service_on_reply(struct node *node, struct message *m)
 	m->request_id = r->request_id;
 	m->capture.more = true;
 	m->capture.n_lost += source->n_left_out;
-	(void)text_copy(m->capture.node, sizeof m->capture.node, node->name);
+	text_copy(m->capture.node, sizeof m->capture.node, node->name);
 	(void)server_send(r->asker, m);
 	m->capture.n_packets = n_packets; // they are freed with the message
 	if (m->capture.ended[0] != '\0')
@@ -141,7 +141,7 @@ void capture_service_on_reply(struct node *node, struct message *m)
 
 static int check(const struct relay *running, const struct capture_request *r, struct error *err)
 {
-	if (running != NULL)
+	if (running != nullptr)
 		return error_set(err, ERR_CONFLICT,
 		                 "%s is capturing packets, and only one capture runs at a time; try again later",
 		                 running->asker->author);
@@ -167,13 +167,13 @@ static void begin_at(struct relay *r, struct node *node, const struct capture_re
 static struct node_name *list_hosts_of(const struct store *store, const struct ip_addr *addr, uint32_t *ret_n)
 {
 	const struct vip_config *vip = store_match_vip(store, addr);
-	struct addr_list dips = { 0 };
+	struct addr_list dips = {};
 	struct node_name *hosts =
-		vip != NULL && addr_list_of_dips(vip, &dips) == 0 ? memory_array(dips.n, sizeof *hosts) : NULL;
+		vip != nullptr && addr_list_of_dips(vip, &dips) == 0 ? memory_array(dips.n, sizeof *hosts) : nullptr;
 	uint32_t n = 0;
-	for (uint32_t i = 0; hosts != NULL && i < dips.n; i++) {
+	for (uint32_t i = 0; hosts != nullptr && i < dips.n; i++) {
 		const struct dip_info *dip = store_lookup_dip(store, &dips.items[i]);
-		if (dip != NULL)
+		if (dip != nullptr)
 			memcpy(hosts[n++].name, dip->host, NAME_BYTES);
 	}
 	addr_list_fini(&dips);
@@ -187,18 +187,18 @@ static bool begin_at_all(struct relay *r, const struct capture_request *request)
 	struct server *s = r->server;
 	uint32_t n_hosts = 0;
 	struct node_name *hosts =
-		request->skips_other_hosts ? list_hosts_of(&s->machine.state.store, &request->vip, &n_hosts) : NULL;
+		request->skips_other_hosts ? list_hosts_of(&s->machine.state.store, &request->vip, &n_hosts) : nullptr;
 	bool is_known = false;
 	for (uint32_t i = s->roster->n; i > 0; i--) { // sending may close a peer and so take it out
 		if (i > s->roster->n)
 			continue;
 		struct node *node = s->roster->items[i - 1];
-		struct node_name key = { 0 };
-		(void)text_copy(key.name, sizeof key.name, node->name);
+		struct node_name key = {};
+		text_copy(key.name, sizeof key.name, node->name);
 		if (request->node[0] != '\0' && strcmp(request->node, node->name) != 0)
 			continue;
-		if (hosts != NULL && node->role == ROLE_AGENT &&
-		    sorted_lookup(&key, hosts, n_hosts, sizeof key, node_name_compare) == NULL)
+		if (hosts != nullptr && node->role == ROLE_AGENT &&
+		    sorted_lookup(&key, hosts, n_hosts, sizeof key, node_name_compare) == nullptr)
 			continue;
 		is_known = true;
 		begin_at(r, node, request);
@@ -212,7 +212,7 @@ static void add_text(char *buf, size_t size, const char *what, const struct ip_a
 	char text[IP_ADDR_TEXT_BYTES];
 	size_t used = strlen(buf);
 	if (!ip_addr_is_unspecified(addr))
-		(void)text_format(buf + used, size - used, "%s%s %s", used > 0 ? ", " : "", what, ip_addr_format(addr, text));
+		text_format(buf + used, size - used, "%s%s %s", used > 0 ? ", " : "", what, ip_addr_format(addr, text));
 }
 
 static void report_event(const struct relay *relay, const struct capture_request *r)
@@ -235,19 +235,19 @@ static void report_event(const struct relay *relay, const struct capture_request
 
 void capture_service_on_request(struct peer *p, uint64_t request_id, const struct capture_request *request)
 {
-	struct relay *running = relay_of_kind(p->server, &captures, NULL);
-	struct error err = { 0 };
-	if (running != NULL && p == running->asker && request->step == CAPTURE_END) {
+	struct relay *running = relay_of_kind(p->server, &captures, nullptr);
+	struct error err = {};
+	if (running != nullptr && p == running->asker && request->step == CAPTURE_END) {
 		relay_end_all(running); // what they still have comes
 		return;
 	}
-	struct relay *r = NULL;
+	struct relay *r = nullptr;
 	if (check(running, request, &err) == 0) {
 		r = relay_open(&captures, p, request_id, p->server->roster->n, request->duration_ms + CAPTURE_GRACE_MS);
-		if (r == NULL)
+		if (r == nullptr)
 			error_set(&err, ERR_NO_MEMORY, "out of memory");
 	}
-	if (r == NULL) {
+	if (r == nullptr) {
 		server_send_error(p, request_id, &err);
 		return;
 	}

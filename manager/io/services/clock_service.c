@@ -21,18 +21,18 @@ struct clock_service {
 static bool is_revoked(const struct store *store, uint64_t manager_id)
 {
 	struct identity who = { .role = IDENTITY_MANAGER };
-	(void)text_format(who.name, sizeof who.name, "%llu", (unsigned long long)manager_id);
+	text_format(who.name, sizeof who.name, "%llu", (unsigned long long)manager_id);
 	const struct standing *status = store_lookup_standing(store, &who);
-	return status != NULL && status->state != STANDING_ADMITTED;
+	return status != nullptr && status->state != STANDING_ADMITTED;
 }
 
 // Without a leader, the state may lack members that the manager knew before its restart.
 static void follow_state(const struct server *s)
 {
 	const struct store *store = &s->machine.state.store;
-	struct lineage members = { 0 };
+	struct lineage members = {};
 	site_clock_note_passed(&s->start.clock->clock, s->machine.state.snat.clock_ms * 1000);
-	if (replica_leader_id(s->replica) == 0 || store_lookup_manager(store, s->config.id) == NULL)
+	if (replica_leader_id(s->replica) == 0 || store_lookup_manager(store, s->config.id) == nullptr)
 		return;
 	for (uint32_t i = 0; i < store->managers.n; i++)
 		if (!is_revoked(store, store_manager(store, i)->id))
@@ -52,7 +52,7 @@ static void tick(struct server *s)
 	if (s->clocks->generation == credentials_generation(s->credentials))
 		return;
 	s->clocks->generation = credentials_generation(s->credentials);
-	manager_poll_reconnect(s->start.clock->poll, NULL);
+	manager_poll_reconnect(s->start.clock->poll, nullptr);
 }
 
 static void begin_period(struct server *s)
@@ -88,7 +88,7 @@ static void record_error(struct server *s)
 	if (c->is_proposed)
 		return;
 	if (is_wrong != time_spans_are_open(&s->machine.clock.uncertain))
-		c->is_proposed = server_propose(s, &command, on_error_recorded, s, &(struct error){ 0 }) == 0;
+		c->is_proposed = server_propose(s, &command, on_error_recorded, s, &(struct error){}) == 0;
 	else if (llabs(c->site_us - s->start.clock->clock.site_us) >= SITE_CLOCK_TOLERANCE_US)
 		begin_period(s);
 }

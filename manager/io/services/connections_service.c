@@ -39,7 +39,7 @@ static void ask_host(struct listing *l, const char *name)
 	struct message m = { .type = MESSAGE_CONNECTIONS_REQUEST };
 	m.connections_request = connection_query_for_host(&l->query, &sight);
 	m.connections_request.id = r->id;
-	if (node == NULL || !relay_ask(r, node, &m))
+	if (node == nullptr || !relay_ask(r, node, &m))
 		note_missing(r, name, "it is not connected");
 }
 
@@ -75,15 +75,15 @@ static struct listing *open_listing(struct peer *p, const struct message *m, str
 {
 	const struct sight sight = peer_sight(p);
 	struct connection_query query;
-	struct listing *l = NULL;
+	struct listing *l = nullptr;
 	if (connection_query_init(&query, &sight, &m->connections_request, err) == 0) {
 		l = (struct listing *)relay_open(&listings, p, m->request_id, query.n_hosts, CONNECTIONS_MS);
-		if (l == NULL)
+		if (l == nullptr)
 			error_set(err, ERR_NO_MEMORY, "out of memory");
 	}
-	if (l == NULL) {
+	if (l == nullptr) {
 		connection_query_fini(&query);
-		return NULL;
+		return nullptr;
 	}
 	l->query = query;
 	l->account = account_take(p->account, SLOT_STATUS);
@@ -92,8 +92,8 @@ static struct listing *open_listing(struct peer *p, const struct message *m, str
 
 void connections_service_on_request(struct peer *p, struct message *m)
 {
-	struct error err = { 0 };
-	struct listing *l = NULL;
+	struct error err = {};
+	struct listing *l = nullptr;
 	uint32_t n_running;
 	(void)relay_of_kind(p->server, &listings, &n_running);
 	if (n_running >= SERVER_QUERIES_MAX)
@@ -101,7 +101,7 @@ void connections_service_on_request(struct peer *p, struct message *m)
 		              n_running);
 	else
 		l = open_listing(p, m, &err);
-	if (l != NULL)
+	if (l != nullptr)
 		ask_next_hosts(&l->relay);
 	else
 		server_send_error(p, m->request_id, &err);
@@ -111,7 +111,7 @@ void connections_service_on_reply(struct node *node, struct message *m)
 {
 	struct relay_source *source;
 	struct listing *l = (struct listing *)relay_of_reply(node, &listings, m->connections.id, &source);
-	if (l == NULL)
+	if (l == nullptr)
 		return; // too late
 	const struct mono_time began = server_now();
 	const struct sight sight = peer_sight(l->relay.asker);

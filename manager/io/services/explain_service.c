@@ -49,9 +49,9 @@ static void end_query(struct relayed_query *q)
 
 static void refuse(struct relayed_query *q, enum error_code code, const char *text)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	error_set(&err, code, "%s", text);
-	if (q->asker != NULL)
+	if (q->asker != nullptr)
 		server_send_error(q->asker, q->request_id, &err);
 	end_query(q);
 }
@@ -66,16 +66,16 @@ static struct node *find_node(struct server *s, const struct explain_query *quer
 {
 	const enum node_role role = (enum node_role)query->role;
 	const char *kind = role == ROLE_MUX ? "mux" : "host";
-	struct node *found = NULL;
-	for (uint32_t i = 0; i < s->roster->n && found == NULL; i++) {
+	struct node *found = nullptr;
+	for (uint32_t i = 0; i < s->roster->n && found == nullptr; i++) {
 		struct node *node = s->roster->items[i];
 		const bool is_meant = query->name[0] == '\0' || strcmp(query->name, node->name) == 0;
 		if (node->role == role && is_meant)
 			found = node;
 	}
-	if (found == NULL && query->name[0] == '\0')
+	if (found == nullptr && query->name[0] == '\0')
 		error_set(err, ERR_UNAVAILABLE, "no %s is connected", kind);
-	else if (found == NULL)
+	else if (found == nullptr)
 		error_set(err, ERR_UNAVAILABLE, "%s %s is not connected", kind, query->name);
 	return found;
 }
@@ -84,8 +84,8 @@ static struct relayed_query *create(struct peer *asker, uint64_t request_id, str
 {
 	struct server *s = asker->server;
 	struct relayed_query *q = memory_array(1, sizeof *q);
-	if (q == NULL)
-		return NULL;
+	if (q == nullptr)
+		return nullptr;
 	*q = (struct relayed_query){ .server = s,
 		                         .next = s->explains->first,
 		                         .asker = asker,
@@ -114,18 +114,18 @@ static int admit(const struct peer *p, struct explain_query *query, struct error
 
 void explain_service_on_request(struct peer *p, uint64_t request_id, const struct explain_query *query)
 {
-	struct error err = { 0 };
-	struct node *asked = NULL;
-	struct relayed_query *q = NULL;
+	struct error err = {};
+	struct node *asked = nullptr;
+	struct relayed_query *q = nullptr;
 	struct explain_query admitted = *query;
 	if (p->server->explains->n >= SERVER_QUERIES_MAX)
 		error_because(&err, REASON_BUSY, "%u questions about packets are waiting, which is the limit; try again",
 		              p->server->explains->n);
 	else if (admit(p, &admitted, &err) == 0)
 		asked = find_node(p->server, query, &err);
-	if (asked != NULL && (q = create(p, request_id, asked)) == NULL)
+	if (asked != nullptr && (q = create(p, request_id, asked)) == nullptr)
 		error_set(&err, ERR_NO_MEMORY, "out of memory");
-	if (q == NULL) { // err says why
+	if (q == nullptr) { // err says why
 		server_send_error(p, request_id, &err);
 		return;
 	}
@@ -138,16 +138,16 @@ void explain_service_on_request(struct peer *p, uint64_t request_id, const struc
 void explain_service_on_reply(struct node *node, const struct message *reply)
 {
 	struct relayed_query *q = node->server->explains->first;
-	while (q != NULL && (q->asked_id != reply->request_id || q->asked != node))
+	while (q != nullptr && (q->asked_id != reply->request_id || q->asked != node))
 		q = q->next;
-	if (q == NULL)
+	if (q == nullptr)
 		return; // too late
 	if (reply->type == MESSAGE_ERROR) {
 		refuse(q, reply->error.code, reply->error.text);
 		return;
 	}
 	struct message m = { .type = MESSAGE_EXPLAIN_REPLY, .request_id = q->request_id, .explained = reply->explained };
-	if (q->asker != NULL) {
+	if (q->asker != nullptr) {
 		const struct sight sight = peer_sight(q->asker);
 		explain_visibility_filter(&sight, &q->query, &m.explained, &q->asker->trail);
 		(void)server_send(q->asker, &m);
@@ -157,10 +157,10 @@ void explain_service_on_reply(struct node *node, const struct message *reply)
 
 static void forget_peer(struct peer *p)
 {
-	for (struct relayed_query *q = p->server->explains->first, *next; q != NULL; q = next) {
+	for (struct relayed_query *q = p->server->explains->first, *next; q != nullptr; q = next) {
 		next = q->next;
 		if (q->asker == p)
-			q->asker = NULL;
+			q->asker = nullptr;
 		if (q->asked == p->node)
 			refuse(q, ERR_UNAVAILABLE, "the mux or agent that was asked has lost its connection");
 	}
@@ -168,8 +168,8 @@ static void forget_peer(struct peer *p)
 
 static void end_all(struct server *s)
 {
-	while (s->explains->first != NULL) {
-		if (s->explains->first->asker != NULL)
+	while (s->explains->first != nullptr) {
+		if (s->explains->first->asker != nullptr)
 			server_send_redirect(s->explains->first->asker, s->explains->first->request_id);
 		end_query(s->explains->first);
 	}

@@ -24,8 +24,8 @@ static void run(struct server *s)
 			return;
 		const struct vip_history *h = store_history(store, b->next_idx++);
 		const char *bound = generations_find_bound(h);
-		if (bound == NULL || addr_list_append(&b->found, &h->vip) != 0 ||
-		    sorted_lookup(&h->vip, b->reported.items, b->reported.n, sizeof h->vip, ip_addr_compare_items) != NULL)
+		if (bound == nullptr || addr_list_append(&b->found, &h->vip) != 0 ||
+		    sorted_lookup(&h->vip, b->reported.items, b->reported.n, sizeof h->vip, ip_addr_compare_items) != nullptr)
 			continue;
 		char text[IP_ADDR_TEXT_BYTES];
 		const struct cluster_event e = event_make(EVENT_HISTORY_AT_LIMIT, ip_addr_format(&h->vip, text), "%s", bound);
@@ -41,7 +41,7 @@ static void forget(struct server *s)
 {
 	addr_list_fini(&s->history_bounds->found);
 	addr_list_fini(&s->history_bounds->reported);
-	*s->history_bounds = (struct history_bounds){ 0 };
+	*s->history_bounds = (struct history_bounds){};
 }
 
 const struct service history_bounds_hooks = {

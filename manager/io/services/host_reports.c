@@ -29,7 +29,7 @@ int host_reports_copy(const struct node_status *status, struct node_status *ret_
 		.n_sessions = status->n_sessions,
 		.sessions = memory_copy(status->sessions, status->n_sessions * sizeof *status->sessions),
 	};
-	if (copy.counters == NULL || copy.troubles == NULL || copy.sessions == NULL) {
+	if (copy.counters == nullptr || copy.troubles == nullptr || copy.sessions == nullptr) {
 		node_status_fini(&copy);
 		return ERR_NO_MEMORY;
 	}
@@ -41,25 +41,25 @@ int host_reports_copy(const struct node_status *status, struct node_status *ret_
 
 static void forget(struct node *node, const char *why)
 {
-	if (node->report != NULL)
+	if (node->report != nullptr)
 		node_status_fini(&node->report->status);
 	memory_free(node->report);
-	node->report = NULL;
+	node->report = nullptr;
 }
 
 // Any status brings the troubles and the clock up to date. The rest comes from reports only, since the host compares with its last one.
 static void on_status(struct node *node, const struct node_status *status)
 {
-	if (node->report == NULL && node->role == ROLE_AGENT && status->is_report)
+	if (node->report == nullptr && node->role == ROLE_AGENT && status->is_report)
 		node->report = memory_array(1, sizeof *node->report);
 	struct host_report *r = node->report;
-	if (r == NULL)
+	if (r == nullptr)
 		return;
 	struct node_status merged = status->is_report ? *status : r->status;
 	merged.n_troubles = status->n_troubles;
 	merged.troubles = status->troubles;
 	if (host_reports_copy(&merged, &merged) != 0) {
-		forget(node, NULL);
+		forget(node, nullptr);
 		return;
 	}
 	node_status_fini(&r->status);
@@ -74,14 +74,14 @@ static void on_status(struct node *node, const struct node_status *status)
 const struct node_status *host_reports_lookup(struct node *node)
 {
 	struct host_report *r = node->report;
-	if (r == NULL || node_silent_ms(node) > SILENT_PINGS * ping_pace_ms(&node->server->machine.state.store))
-		return NULL;
+	if (r == nullptr || node_silent_ms(node) > SILENT_PINGS * ping_pace_ms(&node->server->machine.state.store))
+		return nullptr;
 	const uint64_t clock_us = r->clock_us + mono_elapsed_us(r->clock_at, server_now());
 	const uint64_t own_us = server_clock_ms() * 1000;
 	for (uint32_t i = 0; i < r->status.n_counters; i++)
 		if (strcmp(r->status.counters[i].name, LINK_CLOCK_COUNTER) == 0)
 			r->status.counters[i].value = clock_us;
-	return (clock_us > own_us ? clock_us - own_us : own_us - clock_us) < CLOCK_TOLERANCE_US ? &r->status : NULL;
+	return (clock_us > own_us ? clock_us - own_us : own_us - clock_us) < CLOCK_TOLERANCE_US ? &r->status : nullptr;
 }
 
 const struct service host_reports_hooks = {

@@ -31,7 +31,7 @@ void relay_send_step(const struct relay *r, const struct relay_source *source, e
 void relay_end_all(const struct relay *r)
 {
 	for (uint32_t i = 0; i < r->n_sources; i++)
-		if (r->sources[i].node != NULL)
+		if (r->sources[i].node != nullptr)
 			relay_send_step(r, &r->sources[i], CAPTURE_END);
 }
 
@@ -40,22 +40,22 @@ static struct relay_source *find_source(const struct relay *r, const struct node
 	for (uint32_t i = 0; i < r->n_sources; i++)
 		if (r->sources[i].node == node)
 			return &r->sources[i];
-	return NULL;
+	return nullptr;
 }
 
 struct relay *relay_of_reply(const struct node *node, const struct relay_kind *kind, uint64_t id,
                              struct relay_source **ret_source)
 {
 	struct relay *r = node->server->relays->first;
-	while (r != NULL && (r->id != id || r->kind != kind))
+	while (r != nullptr && (r->id != id || r->kind != kind))
 		r = r->next;
-	*ret_source = r != NULL ? find_source(r, node) : NULL;
-	return *ret_source != NULL ? r : NULL;
+	*ret_source = r != nullptr ? find_source(r, node) : nullptr;
+	return *ret_source != nullptr ? r : nullptr;
 }
 
 void relay_end_source(struct relay *r, struct relay_source *source)
 {
-	source->node = NULL;
+	source->node = nullptr;
 	r->n_active--;
 	r->kind->advance(r);
 }
@@ -66,7 +66,7 @@ static void time_out(struct relay *r)
 {
 	relay_end_all(r);
 	for (uint32_t i = 0; i < r->n_sources; i++)
-		if (r->sources[i].node != NULL)
+		if (r->sources[i].node != nullptr)
 			r->kind->report_lost(r, r->sources[i].node->name, "it did not finish in time");
 	r->kind->finish(r);
 }
@@ -74,11 +74,11 @@ static void time_out(struct relay *r)
 static void on_timer(uv_timer_t *timer)
 {
 	const struct server *s = timer->data;
-	for (struct relay *r = s->relays->first, *next; r != NULL; r = next) {
+	for (struct relay *r = s->relays->first, *next; r != nullptr; r = next) {
 		next = r->next;
 		if (!mono_is_before(server_now(), r->until))
 			time_out(r);
-		else if (r->kind->tick != NULL)
+		else if (r->kind->tick != nullptr)
 			r->kind->tick(r);
 	}
 }
@@ -88,8 +88,8 @@ struct relay *relay_open(const struct relay_kind *kind, struct peer *p, uint64_t
 {
 	struct relays *all = p->server->relays;
 	struct relay *r = memory_array(1, kind->size + max_sources * sizeof *r->sources);
-	if (r == NULL)
-		return NULL;
+	if (r == nullptr)
+		return nullptr;
 	*r = (struct relay){ .kind = kind,
 		                 .server = p->server,
 		                 .next = all->first,
@@ -98,7 +98,7 @@ struct relay *relay_open(const struct relay_kind *kind, struct peer *p, uint64_t
 		                 .id = ++all->last_id,
 		                 .until = mono_add_us(server_now(), timeout_ms * 1000ull),
 		                 .sources = (void *)((char *)r + kind->size) };
-	if (all->first == NULL)
+	if (all->first == nullptr)
 		uv_timer_start(&all->timer, on_timer, RELAY_TICK_MS, RELAY_TICK_MS);
 	all->first = r;
 	return r;
@@ -111,21 +111,21 @@ void relay_close(struct relay *r)
 	while (*at != r)
 		at = &(*at)->next;
 	*at = r->next;
-	if (all->first == NULL)
+	if (all->first == nullptr)
 		uv_timer_stop(&all->timer);
-	if (r->kind->release != NULL)
+	if (r->kind->release != nullptr)
 		r->kind->release(r);
 	memory_free(r);
 }
 
 struct relay *relay_of_kind(const struct server *s, const struct relay_kind *kind, uint32_t *ret_n)
 {
-	struct relay *newest = NULL;
+	struct relay *newest = nullptr;
 	uint32_t n = 0;
-	for (struct relay *r = s->relays->first; r != NULL; r = r->next)
+	for (struct relay *r = s->relays->first; r != nullptr; r = r->next)
 		if (r->kind == kind && n++ == 0)
 			newest = r;
-	if (ret_n != NULL)
+	if (ret_n != nullptr)
 		*ret_n = n;
 	return newest;
 }
@@ -134,13 +134,13 @@ struct relay *relay_of_kind(const struct server *s, const struct relay_kind *kin
 
 static void forget_peer(struct peer *p)
 {
-	for (struct relay *r = p->server->relays->first, *next; r != NULL; r = next) {
-		struct relay_source *source = p->node != NULL ? find_source(r, p->node) : NULL;
+	for (struct relay *r = p->server->relays->first, *next; r != nullptr; r = next) {
+		struct relay_source *source = p->node != nullptr ? find_source(r, p->node) : nullptr;
 		next = r->next;
 		if (r->asker == p) {
 			relay_end_all(r);
 			relay_close(r);
-		} else if (source != NULL) {
+		} else if (source != nullptr) {
 			r->kind->report_lost(r, p->node->name, "its connection to the leader broke");
 			relay_end_source(r, source);
 		}
@@ -150,7 +150,7 @@ static void forget_peer(struct peer *p)
 // The nodes end their work with their connections.
 static void end(struct server *s)
 {
-	while (s->relays->first != NULL) {
+	while (s->relays->first != nullptr) {
 		s->relays->first->kind->report_no_leader(s->relays->first);
 		relay_close(s->relays->first);
 	}
@@ -163,7 +163,7 @@ static void start(struct server *s)
 
 static void stop(struct server *s)
 {
-	while (s->relays->first != NULL)
+	while (s->relays->first != nullptr)
 		relay_close(s->relays->first);
 }
 

@@ -35,9 +35,9 @@ static bool plan_narrowing(const struct server *s, const struct node_info *mux, 
 	    spreading_check_site(&s->machine.state.store, mux->is_shared) != SPREADING_OFF)
 		return false;
 	const struct node *node = roster_lookup(s->roster, ROLE_MUX, mux->name);
-	if (node != NULL && node_version(node) < s->sources->version)
+	if (node != nullptr && node_version(node) < s->sources->version)
 		return false;
-	if (node != NULL && node->subscribe->node.n_encap_sources > 0) // its own configuration lists them
+	if (node != nullptr && node->subscribe->node.n_encap_sources > 0) // its own configuration lists them
 		return false;
 	*ret_mux = *mux;
 	ret_mux->n_encap_sources = 0;
@@ -48,8 +48,8 @@ static bool plan_narrowing(const struct server *s, const struct node_info *mux, 
 static void propose_narrowings(struct server *s)
 {
 	const struct store *store = &s->machine.state.store;
-	struct state_command command = { 0 };
-	struct error err = { 0 };
+	struct state_command command = {};
+	struct error err = {};
 	int code = 0;
 	if (replica_n_pending(s->replica) > 0)
 		return;
@@ -69,7 +69,7 @@ static void on_ack(struct node *node)
 	if (node->role != ROLE_MUX)
 		return;
 	const struct node_info *mux = store_lookup_mux(&node->server->machine.state.store, node->name);
-	if (mux != NULL && plan_narrowing(node->server, mux, &narrowed))
+	if (mux != nullptr && plan_narrowing(node->server, mux, &narrowed))
 		propose_narrowings(node->server);
 }
 

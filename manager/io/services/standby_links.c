@@ -23,9 +23,9 @@ struct standby_links {
 // Moves the peer to the end of this list. NULL takes it out of its list.
 static void move_to(struct peer *p, struct waiting_peers *list)
 {
-	if (p->standby.list != NULL)
+	if (p->standby.list != nullptr)
 		waiting_peers_remove(p->standby.list, p);
-	if (list != NULL)
+	if (list != nullptr)
 		waiting_peers_push(list, p);
 	p->standby.list = list;
 }
@@ -37,7 +37,7 @@ static struct peer *lookup_status(const struct standby_links *links, enum identi
 	for (uint32_t i = 0; i < links->n_status; i++)
 		if (links->status[i]->who.role == role && strcmp(links->status[i]->who.name, name) == 0)
 			return links->status[i];
-	return NULL;
+	return nullptr;
 }
 
 struct peer *standby_links_lookup_status(const struct server *s, enum node_role role, const char *name)
@@ -59,9 +59,9 @@ static void accept_status(struct peer *p)
 {
 	struct standby_links *links = p->server->standby_links;
 	struct peer *older = lookup_status(links, p->who.role, p->who.name);
-	if (older != NULL) {
+	if (older != nullptr) {
 		end_status(older);
-		server_close_peer(older, NULL);
+		server_close_peer(older, nullptr);
 	}
 	if (links->n_status == STATUS_LINKS_MAX || !copy_reads_are_affordable(&server_readable_state(p->server)->store))
 		return;
@@ -114,7 +114,7 @@ bool standby_links_on_offer(struct peer *p, const struct message *m)
 static void end_standby(struct peer *p)
 {
 	end_status(p);
-	move_to(p, NULL);
+	move_to(p, nullptr);
 	p->standby.is_idle = false;
 }
 
@@ -131,9 +131,9 @@ static void on_reuse(struct peer *p)
 static struct peer *next_to_invite(const struct standby_links *links)
 {
 	for (int i = LIST_MUXES; i < LIST_INVITED; i++)
-		if (links->lists[i].first != NULL)
+		if (links->lists[i].first != nullptr)
 			return links->lists[i].first;
-	return NULL;
+	return nullptr;
 }
 
 // The node has CONN_DEAD_MS to answer, however long ago its last ping was.
@@ -159,13 +159,13 @@ void standby_links_invite(struct server *s)
 {
 	struct standby_links *links = s->standby_links;
 	struct waiting_peers *invited = &links->lists[LIST_INVITED];
-	if (!server_is_serving(s) || next_to_invite(links) == NULL)
+	if (!server_is_serving(s) || next_to_invite(links) == nullptr)
 		return;
-	while (invited->first != NULL && uv_now(s->loop) - invited->first->standby.invited_ms >= STANDBY_ANSWER_MS)
-		move_to(invited->first, NULL);
-	while (next_to_invite(links) != NULL && invited->n + s->read_barriers->n_subscriptions < STANDBY_WINDOW)
+	while (invited->first != nullptr && uv_now(s->loop) - invited->first->standby.invited_ms >= STANDBY_ANSWER_MS)
+		move_to(invited->first, nullptr);
+	while (next_to_invite(links) != nullptr && invited->n + s->read_barriers->n_subscriptions < STANDBY_WINDOW)
 		invite(next_to_invite(links));
-	if (next_to_invite(links) != NULL)
+	if (next_to_invite(links) != nullptr)
 		uv_timer_start(&links->timer, on_timer, STANDBY_ANSWER_MS, 0);
 }
 

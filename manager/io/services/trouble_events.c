@@ -46,7 +46,7 @@ static int compare(const void *key, const void *item)
 static struct told_trouble make(enum node_role role, const char *node, const struct trouble *t)
 {
 	struct told_trouble told = { .role = role, .since_ms = t->since_ms };
-	(void)text_copy(told.node, sizeof told.node, node);
+	text_copy(told.node, sizeof told.node, node);
 	memcpy(told.what, t->what, sizeof told.what);
 	memcpy(told.object, t->object, sizeof told.object);
 	return told;
@@ -62,8 +62,8 @@ static bool add(struct trouble_events *e, const struct told_trouble *t)
 {
 	bool is_there;
 	uint32_t i = sorted_find(t, e->items, e->n, sizeof *e->items, compare, &is_there);
-	struct told_trouble *items = is_there ? NULL : memory_grow(e->items, e->n, &e->capacity, sizeof *items);
-	if (items == NULL)
+	struct told_trouble *items = is_there ? nullptr : memory_grow(e->items, e->n, &e->capacity, sizeof *items);
+	if (items == nullptr)
 		return false;
 	e->items = items;
 	memmove(&items[i + 1], &items[i], (e->n - i) * sizeof *items);
@@ -96,11 +96,11 @@ static void take_event(struct server *s, const struct cluster_event *event)
 	if (!trouble_read_event(event, &t, &is_over))
 		return;
 	for (enum node_role role = ROLE_MUX; role <= ROLE_AGENT; role++) {
-		const bool is_known = role == ROLE_MUX ? store_lookup_mux(store, event->object) != NULL
-		                                       : store_lookup_host(store, event->object) != NULL;
+		const bool is_known = role == ROLE_MUX ? store_lookup_mux(store, event->object) != nullptr
+		                                       : store_lookup_host(store, event->object) != nullptr;
 		const struct told_trouble told = make(role, event->object, &t);
 		struct told_trouble *known = lookup(s->troubles, &told);
-		if (known != NULL && is_over)
+		if (known != nullptr && is_over)
 			remove_at(s->troubles, (uint32_t)(known - s->troubles->items));
 		else if (is_known && !is_over)
 			(void)add(s->troubles, &told);
@@ -112,7 +112,7 @@ static void begin(struct server *s)
 	const struct event_ring *events = &s->machine.state.events;
 	s->troubles->n = 0;
 	const struct cluster_event *e = event_ring_after(events, 0);
-	for (; e != NULL; e = event_ring_after(events, e->seq))
+	for (; e != nullptr; e = event_ring_after(events, e->seq))
 		take_event(s, e);
 }
 
@@ -128,7 +128,7 @@ static void on_subscribe(struct node *node)
 	if (node->role != ROLE_AGENT) // mux_events.c asks the muxes
 		return;
 	struct server *s = node->server;
-	const struct told_trouble key = make(node->role, node->name, &(struct trouble){ 0 });
+	const struct told_trouble key = make(node->role, node->name, &(struct trouble){});
 	uint32_t i = find_node(s->troubles, &key);
 	if (i < s->troubles->n && compare_nodes(&key, &s->troubles->items[i]) == 0)
 		node_ask_status(node);
@@ -142,7 +142,7 @@ static void report_begun(struct server *s, const char *node, const struct troubl
 
 static void report_over(struct server *s, const struct told_trouble *told)
 {
-	struct trouble t = { 0 };
+	struct trouble t = {};
 	uint64_t now_ms = server_clock_ms();
 	memcpy(t.what, told->what, sizeof t.what);
 	memcpy(t.object, told->object, sizeof t.object);
@@ -162,11 +162,11 @@ static void on_status(struct node *node, const struct node_status *status)
 		if (add(s->troubles, &told))
 			report_begun(s, name, &status->troubles[i]);
 	}
-	const struct told_trouble key = make(node->role, name, &(struct trouble){ 0 });
+	const struct told_trouble key = make(node->role, name, &(struct trouble){});
 	uint32_t i = find_node(s->troubles, &key);
 	while (i < s->troubles->n && compare_nodes(&key, &s->troubles->items[i]) == 0) {
 		const struct told_trouble *told = &s->troubles->items[i];
-		if (trouble_lookup_word(status->troubles, status->n_troubles, told->what, told->object) != NULL) {
+		if (trouble_lookup_word(status->troubles, status->n_troubles, told->what, told->object) != nullptr) {
 			i++;
 			continue;
 		}
@@ -177,7 +177,7 @@ static void on_status(struct node *node, const struct node_status *status)
 
 static void forget(struct server *s, enum node_role role, const char *node)
 {
-	const struct told_trouble key = make(role, node, &(struct trouble){ 0 });
+	const struct told_trouble key = make(role, node, &(struct trouble){});
 	uint32_t i = find_node(s->troubles, &key);
 	while (i < s->troubles->n && compare_nodes(&key, &s->troubles->items[i]) == 0)
 		remove_at(s->troubles, i);

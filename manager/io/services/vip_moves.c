@@ -16,8 +16,8 @@ void vip_moves_on_request(struct peer *p, struct message *m)
 	struct server *s = p->server;
 	struct message notice = { .type = MESSAGE_VIP_MOVE_REQUEST, .vip_move = m->vip_move };
 	struct node *mux = roster_lookup(s->roster, ROLE_MUX, m->vip_move.from);
-	if (mux == NULL || node_send(mux, &notice) != 0) {
-		struct error err = { 0 };
+	if (mux == nullptr || node_send(mux, &notice) != 0) {
+		struct error err = {};
 		(void)error_set(&err, ERR_CONFLICT, "the mux of the active server %s is not connected", m->vip_move.from);
 		server_send_error(p, m->request_id, &err);
 		return;
@@ -32,7 +32,8 @@ void vip_moves_on_request(struct peer *p, struct message *m)
 // A mux repeats its latest moves to each new leader.
 static bool is_recorded(const struct event_ring *events, const struct cluster_event *move)
 {
-	for (const struct cluster_event *e = event_ring_after(events, 0); e != NULL; e = event_ring_after(events, e->seq))
+	for (const struct cluster_event *e = event_ring_after(events, 0); e != nullptr;
+	     e = event_ring_after(events, e->seq))
 		if (strcmp(e->object, move->object) == 0 && strcmp(e->cause, move->cause) == 0)
 			return true;
 	return false;
@@ -48,7 +49,7 @@ static void on_status(struct node *node, const struct node_status *status)
 		const struct cluster_event e =
 			event_make(EVENT_VIP_MOVED, ip_addr_format(&m->vip, vip), "from %.40s to %.40s at %s: %s", m->from, m->to,
 		               utc_format(m->time_ms, time), m->cause);
-		if (store_lookup_vip(&state->store, &m->vip) != NULL && !is_recorded(&state->events, &e))
+		if (store_lookup_vip(&state->store, &m->vip) != nullptr && !is_recorded(&state->events, &e))
 			event_service_add(node->server, &e);
 	}
 }

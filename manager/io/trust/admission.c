@@ -38,7 +38,7 @@ static int check_revocation(const struct server *s, const struct certificate *c,
 	const int code =
 		standing_check(tenant_rules_lookup_revocation(store, &c->identity), c->from_s, c->fingerprint, err);
 	// The revocation status of a revoked host does not show that it was removed afterwards.
-	if (code != 0 && c->identity.role == IDENTITY_AGENT && store_lookup_host(store, c->identity.name) == NULL)
+	if (code != 0 && c->identity.role == IDENTITY_AGENT && store_lookup_host(store, c->identity.name) == nullptr)
 		err->reason = REASON_NODE_REMOVED;
 	return code;
 }
@@ -50,10 +50,10 @@ static bool awaits_renewal(const struct store *store, const struct identity *who
 	const struct object_key gateway = object_key_of_name(OBJECT_GATEWAY, who->name);
 	switch ((int)who->role) {
 	case IDENTITY_MANAGER: return true;
-	case IDENTITY_MUX: return store_lookup_mux(store, who->name) != NULL;
-	case IDENTITY_AGENT: return store_lookup_host(store, who->name) != NULL;
-	case IDENTITY_GATEWAY: return store_lookup(store, &gateway) != NULL;
-	case IDENTITY_TENANT: return g != NULL && (g->verbs & GRANT_RENEW) != 0;
+	case IDENTITY_MUX: return store_lookup_mux(store, who->name) != nullptr;
+	case IDENTITY_AGENT: return store_lookup_host(store, who->name) != nullptr;
+	case IDENTITY_GATEWAY: return store_lookup(store, &gateway) != nullptr;
+	case IDENTITY_TENANT: return g != nullptr && (g->verbs & GRANT_RENEW) != 0;
 	default: return false;
 	}
 }
@@ -75,7 +75,7 @@ static bool has_left(const struct server *s, const struct identity *who)
 {
 	uint64_t id;
 	return who->role == IDENTITY_MANAGER && text_parse_u64(who->name, 1, s->machine.state.last_manager, &id) &&
-	       store_lookup_manager(&s->machine.state.store, id) == NULL;
+	       store_lookup_manager(&s->machine.state.store, id) == nullptr;
 }
 
 // A refused manager cannot ask whether it is still a member, so the reason says it.
@@ -99,7 +99,7 @@ static int check_open(const struct server *s, const struct conn *c, struct error
 
 bool admission_trusts(const struct server *s, const struct conn *c)
 {
-	return check_open(s, c, &(struct error){ 0 }) == 0;
+	return check_open(s, c, &(struct error){}) == 0;
 }
 
 // ---- the API port ----
@@ -124,9 +124,9 @@ static int check_source(const struct peer *p, struct error *err)
 	if (conn_issuer_status(p->conn) != ISSUER_OUTGOING || who->role == IDENTITY_TENANT || who->role == IDENTITY_MANAGER)
 		return 0;
 	const struct node_info *node = store_lookup_mux(store, who->name);
-	if (node == NULL && !tenant_rules_is_tenants_agent(store, who->name))
+	if (node == nullptr && !tenant_rules_is_tenants_agent(store, who->name))
 		node = store_lookup_host(store, who->name);
-	if (node == NULL || !node->is_shared || ip_endpoint_parse(conn_peer(p->conn), &from, &port, NULL) != 0)
+	if (node == nullptr || !node->is_shared || ip_endpoint_parse(conn_peer(p->conn), &from, &port, nullptr) != 0)
 		return 0;
 	if (ip_addr_equal(&from, &node->addr) || ip_addr_equal(&from, &node->addr6))
 		return 0;
@@ -150,7 +150,7 @@ static void refuse(struct peer *p, const struct error *err)
 		                       .state_version = server_readable_state(p->server)->store.version };
 	refusal.error = *err;
 	(void)conn_send(p->conn, &refusal);
-	server_close_peer(p, NULL);
+	server_close_peer(p, nullptr);
 }
 
 static void note_admitted(struct peer *p)
@@ -161,7 +161,7 @@ static void note_admitted(struct peer *p)
 
 static void on_accept(struct peer *p)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	if (check_certificate(p->server, p->conn, &err) != 0 || check_source(p, &err) != 0 ||
 	    check_room_of_tenant(p->server, &p->certificate, &err) != 0 || shares_on_accept(p, &err) != 0) {
 		refuse(p, &err);
@@ -174,7 +174,7 @@ static void on_accept(struct peer *p)
 // Checks a standby link again as if it were new, since it may have been open for months.
 static void on_reuse(struct peer *p)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	if (check_open(p->server, p->conn, &err) != 0 || check_source(p, &err) != 0)
 		refuse(p, &err);
 	else
@@ -186,11 +186,11 @@ static void on_reuse(struct peer *p)
 static bool is_member(const struct server *s, uint64_t id)
 {
 	struct replica_server servers[REPLICA_SERVERS_MAX];
-	const uint32_t n = s->replica != NULL ? replica_get_servers(s->replica, servers) : 0;
+	const uint32_t n = s->replica != nullptr ? replica_get_servers(s->replica, servers) : 0;
 	for (uint32_t i = 0; i < n; i++)
 		if (servers[i].id == id)
 			return true;
-	return store_lookup_manager(&s->machine.state.store, id) != NULL;
+	return store_lookup_manager(&s->machine.state.store, id) != nullptr;
 }
 
 static bool is_vouched_for(const struct admission *a, uint64_t id)
@@ -220,11 +220,11 @@ static int check_replica(struct server *s, uint64_t id, bool is_open, struct err
 {
 	if (members_service_is_going_alone(s))
 		return error_set(err, ERR_DENIED, "this manager goes on alone");
-	if (is_member(s, id) || (is_open && s->replica != NULL && replica_leader_id(s->replica) == id))
+	if (is_member(s, id) || (is_open && s->replica != nullptr && replica_leader_id(s->replica) == id))
 		return 0;
 	if (id <= s->machine.state.last_manager)
 		return error_set(err, ERR_DENIED, "manager %llu was removed from the cluster", (unsigned long long)id);
-	if (is_open || manager_config_lookup(&s->config, id) != NULL || is_vouched_for(s->admission, id))
+	if (is_open || manager_config_lookup(&s->config, id) != nullptr || is_vouched_for(s->admission, id))
 		return 0;
 	s->admission->has_met_unknown = true;
 	return error_set(err, ERR_DENIED, "manager %llu is not a member of the site", (unsigned long long)id);
@@ -233,7 +233,7 @@ static int check_replica(struct server *s, uint64_t id, bool is_open, struct err
 bool admission_admits_replica(const struct conn *c, uint64_t id, bool is_open, void *user)
 {
 	struct server *s = user;
-	struct error err = { 0 };
+	struct error err = {};
 	char who[IDENTITY_TEXT_BYTES];
 	if (id == 0)
 		error_set(&err, ERR_DENIED, "the Raft port is for managers");
@@ -253,8 +253,8 @@ bool admission_admits_replica(const struct conn *c, uint64_t id, bool is_open, v
 
 void admission_review(struct server *s)
 {
-	struct error err = { 0 };
-	for (struct peer *p = s->peers; p != NULL; p = p->next)
+	struct error err = {};
+	for (struct peer *p = s->peers; p != nullptr; p = p->next)
 		if (p->state != PEER_CLOSING && check_open(s, p->conn, &err) != 0)
 			refuse(p, &err);
 }

@@ -32,8 +32,8 @@ static int keep_authorities(struct server *s, const struct issuer_list *list, co
 {
 	char kept[KEPT_TEXT_BYTES];
 	struct certificate ca;
-	(void)text_copy(kept, sizeof kept, own_ca);
-	while (named != NULL && certificate_next(&named, &ca))
+	text_copy(kept, sizeof kept, own_ca);
+	while (named != nullptr && certificate_next(&named, &ca))
 		if (!text_format(kept + strlen(kept), sizeof kept - strlen(kept), " %s", ca.fingerprint))
 			return error_set(err, ERR_LIMIT, "at most %d CAs can stay", KEPT_CAS_MAX);
 	return write_authorities(s, list, kept, "", err);
@@ -43,7 +43,7 @@ static int keep_authorities(struct server *s, const struct issuer_list *list, co
 static int add_ca(struct server *s, const char *pem, struct error *err)
 {
 	struct certificate ca;
-	if (pem == NULL || certificate_parse(pem, &ca, NULL) != 0 || !ca.is_authority)
+	if (pem == nullptr || certificate_parse(pem, &ca, nullptr) != 0 || !ca.is_authority)
 		return error_set(err, ERR_INVALID, "the request has no certificate of a CA");
 	if (credentials_trust(s->credentials, ca.fingerprint))
 		return 0;
@@ -51,7 +51,7 @@ static int add_ca(struct server *s, const char *pem, struct error *err)
 		return error_set(err, ERR_DENIED,
 		                 "it takes a new CA from an operator only with issuer.share; set that in its configuration, "
 		                 "or add the CA to its ca.crt by hand");
-	return write_authorities(s, credentials_issuers(s->credentials), NULL, pem, err);
+	return write_authorities(s, credentials_issuers(s->credentials), nullptr, pem, err);
 }
 
 // Lets the issuer sign a certificate, and writes the fingerprint of the CA by which that one is valid.
@@ -60,10 +60,10 @@ static int find_ca_of(const struct server *s, const struct pki_pair *issuer, cha
 	const uint64_t now_s = server_clock_ms() / 1000;
 	const struct pki_validity validity = { now_s - PKI_SKEW_S, now_s + PKI_SKEW_S };
 	const struct identity *who = &credentials_certificate(s->credentials)->identity;
-	struct pki_pair request = { 0 };
-	struct credentials *probe = NULL;
-	char *chain = NULL;
-	char *authorities = NULL;
+	struct pki_pair request = {};
+	struct credentials *probe = nullptr;
+	char *chain = nullptr;
+	char *authorities = nullptr;
 	int code = pki_make_request(&request, err);
 	if (code == 0)
 		code = pki_sign_request(issuer, who, request.certificate, &validity, &chain, err);
@@ -89,7 +89,7 @@ static int begin_replacing(struct server *s, const struct issuer_change *c, stru
 	struct certificate next;
 	char ca[FINGERPRINT_BYTES] = "";
 	char own_ca[FINGERPRINT_BYTES] = "";
-	if (c->key == NULL || c->certificate == NULL || certificate_parse(c->certificate, &next, NULL) != 0)
+	if (c->key == nullptr || c->certificate == nullptr || certificate_parse(c->certificate, &next, nullptr) != 0)
 		return error_set(err, ERR_INVALID, "the request has no issuer");
 	if (find_ca_of(s, &issuer, ca, err) != 0)
 		return err->code;
@@ -106,7 +106,7 @@ static int begin_replacing(struct server *s, const struct issuer_change *c, stru
 	if (pki_write_authority(s->config.issuer.dir, &issuer, err) != 0)
 		return err->code;
 	if (was_replacing) // nodes may have certificates of the CA of the interrupted replacement
-		return write_authorities(s, &list, NULL, "", err);
+		return write_authorities(s, &list, nullptr, "", err);
 	return keep_authorities(s, &list, own_ca, c->authorities, err);
 }
 
@@ -114,7 +114,7 @@ static int begin_replacing(struct server *s, const struct issuer_change *c, stru
 static int check_same_replacement(const struct server *s, const struct issuer_change *c, struct error *err)
 {
 	struct certificate meant;
-	if (c->certificate != NULL && certificate_parse(c->certificate, &meant, NULL) == 0 &&
+	if (c->certificate != nullptr && certificate_parse(c->certificate, &meant, nullptr) == 0 &&
 	    strcmp(meant.fingerprint, credentials_issuers(s->credentials)->current.fingerprint) == 0)
 		return 0;
 	return error_set(err, ERR_CONFLICT, "it has another issuer; is somebody else replacing it?");
@@ -144,7 +144,7 @@ static int run_step(struct peer *p, const struct issuer_change *c, struct error 
 	if (check_same_replacement(s, c, err) != 0)
 		return err->code;
 	if (c->step == ISSUER_RENEW)
-		return issuer_reissue(&s->config.issuer, s->credentials, NULL, server_clock_ms() / 1000, err);
+		return issuer_reissue(&s->config.issuer, s->credentials, nullptr, server_clock_ms() / 1000, err);
 	return finish_replacing(s, c, err);
 }
 
@@ -165,13 +165,13 @@ void issuer_service_on_request(struct peer *p, struct message *m)
 {
 	struct server *s = p->server;
 	const struct issuer_change *c = &m->issuer_change;
-	struct message reply = { .type = MESSAGE_ISSUER_REPLY, .request_id = m->request_id, .issuer_change = { 0 } };
-	struct error err = { 0 };
+	struct message reply = { .type = MESSAGE_ISSUER_REPLY, .request_id = m->request_id, .issuer_change = {} };
+	struct error err = {};
 	conn_refresh(s->credentials);
 	const uint32_t n_loads = credentials_generation(s->credentials);
 	if (c->step != ISSUER_SHOW && run_step(p, c, &err) == 0 && credentials_generation(s->credentials) != n_loads)
 		audit_step(p, c->step);
-	if (c->key != NULL)
+	if (c->key != nullptr)
 		explicit_bzero(c->key, strlen(c->key));
 	if (err.code == 0 && s->config.issuer.dir[0] != '\0')
 		(void)!credentials_read_text(s->config.issuer.dir, "ca.crt", &reply.issuer_change.certificate, &err);

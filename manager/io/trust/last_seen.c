@@ -36,8 +36,8 @@ static struct sighting last_seen_of(const struct certificate *c, const char *pee
 	uint16_t port;
 	memcpy(sighting.fingerprint, c->fingerprint, sizeof sighting.fingerprint);
 	if (c->identity.role == IDENTITY_NONE)
-		(void)text_format(sighting.who.name, sizeof sighting.who.name, "%s", certificate_format_name(c->subject, name));
-	sighting.n_connections = ip_endpoint_parse(peer, &sighting.address, &port, NULL) == 0;
+		text_format(sighting.who.name, sizeof sighting.who.name, "%s", certificate_format_name(c->subject, name));
+	sighting.n_connections = ip_endpoint_parse(peer, &sighting.address, &port, nullptr) == 0;
 	sighting.seen_ms = server_clock_ms();
 	return sighting;
 }
@@ -49,20 +49,20 @@ static struct reader_last_seen *find_reader(const struct sightings *all, const s
 	for (uint32_t i = 0; i < all->n; i++)
 		if (strcmp(all->items[i].sighting.fingerprint, c->fingerprint) == 0)
 			return &all->items[i];
-	return NULL;
+	return nullptr;
 }
 
 // When all places are taken, that of the one that was not seen for longest. NULL: out of memory.
 static struct reader_last_seen *make_room(struct sightings *all)
 {
-	struct reader_last_seen *oldest = NULL;
+	struct reader_last_seen *oldest = nullptr;
 	if (all->n < READERS_KEPT) {
 		struct reader_last_seen *items = memory_grow(all->items, all->n, &all->capacity, sizeof *items);
-		all->items = items != NULL ? items : all->items;
-		return items != NULL ? &items[all->n++] : NULL;
+		all->items = items != nullptr ? items : all->items;
+		return items != nullptr ? &items[all->n++] : nullptr;
 	}
 	for (struct reader_last_seen *r = all->items; r < all->items + all->n; r++)
-		if (r->sighting.n_connections == 0 && (oldest == NULL || r->sighting.seen_ms < oldest->sighting.seen_ms))
+		if (r->sighting.n_connections == 0 && (oldest == nullptr || r->sighting.seen_ms < oldest->sighting.seen_ms))
 			oldest = r;
 	return oldest;
 }
@@ -74,8 +74,8 @@ void last_seen_on_accept(struct peer *p)
 	if (is_node(&c->identity) || c->identity.role == IDENTITY_MANAGER)
 		return;
 	struct reader_last_seen *r = find_reader(s->sightings, c);
-	const struct reader_last_seen old = r != NULL ? *r : (struct reader_last_seen){ 0 };
-	if (r == NULL && (r = make_room(s->sightings)) == NULL)
+	const struct reader_last_seen old = r != nullptr ? *r : (struct reader_last_seen){};
+	if (r == nullptr && (r = make_room(s->sightings)) == nullptr)
 		return;
 	*r = (struct reader_last_seen){ .sighting = last_seen_of(c, conn_peer(p->conn)),
 		                            .quiet_until_ms = old.quiet_until_ms };
@@ -91,15 +91,15 @@ void last_seen_on_accept(struct peer *p)
 
 void last_seen_on_generation(const struct peer *p)
 {
-	struct reader_last_seen *r = p->is_in_last_seen ? find_reader(p->server->sightings, &p->certificate) : NULL;
-	if (r != NULL)
+	struct reader_last_seen *r = p->is_in_last_seen ? find_reader(p->server->sightings, &p->certificate) : nullptr;
+	if (r != nullptr)
 		r->sighting.issuer_generation = p->issuer_generation;
 }
 
 static void release_peer(struct peer *p)
 {
-	struct reader_last_seen *r = p->is_in_last_seen ? find_reader(p->server->sightings, &p->certificate) : NULL;
-	if (r == NULL)
+	struct reader_last_seen *r = p->is_in_last_seen ? find_reader(p->server->sightings, &p->certificate) : nullptr;
+	if (r == nullptr)
 		return;
 	r->sighting.n_connections--;
 	r->sighting.seen_ms = server_clock_ms();
@@ -143,7 +143,7 @@ static void add(struct page *page, struct sighting sighting)
 // for the time. The newest peer comes first.
 static const struct certificate *find_newest_certificate(const struct server *s, const struct conn *raft)
 {
-	for (const struct peer *p = s->peers; p != NULL; p = p->next)
+	for (const struct peer *p = s->peers; p != nullptr; p = p->next)
 		if (p->state != PEER_CLOSING && identity_equal(&p->certificate.identity, &conn_certificate(raft)->identity))
 			return &p->certificate;
 	return conn_certificate(raft);
@@ -176,13 +176,12 @@ static void add_managers(const struct server *s, struct page *page)
 	const struct certificate *authorities = credentials_authorities(s->credentials, &n);
 	for (uint32_t i = 0; i < n; i++)
 		add(page, last_seen_of(&authorities[i], ""));
-	if (s->config.issuer.dir[0] != '\0' &&
-	    issuer_read_certificate(&s->config.issuer, &issuer, &(struct error){ 0 }) == 0)
+	if (s->config.issuer.dir[0] != '\0' && issuer_read_certificate(&s->config.issuer, &issuer, &(struct error){}) == 0)
 		add(page, last_seen_of(&issuer, ""));
 	add(page, last_seen_of(credentials_certificate(s->credentials), ""));
 	for (uint32_t i = 0; i < store->managers.n; i++) {
 		const struct conn *c = replica_conn_of(s->replica, store_manager(store, i)->id);
-		if (c != NULL)
+		if (c != nullptr)
 			add(page, last_seen_of(find_newest_certificate(s, c), conn_peer(c)));
 	}
 }
@@ -192,15 +191,15 @@ void last_seen_send(struct peer *p, uint64_t request_id, uint32_t skip)
 	const struct server *s = p->server;
 	struct message m = { .type = MESSAGE_SIGHTINGS_REPLY, .request_id = request_id };
 	struct page page = { .reply = &m, .n_to_skip = skip };
-	struct error err = { 0 };
+	struct error err = {};
 	m.sightings.items = memory_array(LAST_SEEN_PER_REPLY, sizeof *m.sightings.items);
-	if (m.sightings.items == NULL) {
+	if (m.sightings.items == nullptr) {
 		error_set(&err, ERR_NO_MEMORY, "out of memory");
 		server_send_error(p, request_id, &err);
 		return;
 	}
 	add_managers(s, &page);
-	for (const struct peer *other = s->peers; other != NULL; other = other->next) {
+	for (const struct peer *other = s->peers; other != nullptr; other = other->next) {
 		if (!is_node(&other->certificate.identity) || other->state == PEER_CLOSING)
 			continue;
 		struct sighting node = last_seen_of(&other->certificate, conn_peer(other->conn));

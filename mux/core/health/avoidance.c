@@ -1,5 +1,6 @@
 #include "mux/core/health/avoidance.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/model/history.h"
@@ -36,11 +37,13 @@ void avoidance_fini(struct avoidance *a)
 static bool is_backend(const struct store *store, const struct backend_key *key)
 {
 	const struct vip_config *vip = store_lookup_vip(store, &key->vip);
-	const struct endpoint *e = vip != NULL ? vip_config_lookup_endpoint(vip, (uint8_t)key->protocol, key->port) : NULL;
-	if (e == NULL)
+	const struct endpoint *e =
+		vip != nullptr ? vip_config_lookup_endpoint(vip, (uint8_t)key->protocol, key->port) : nullptr;
+	if (e == nullptr)
 		return false;
 	const struct vip_history *history = store_lookup_history(store, &key->vip);
-	return endpoint_lookup_dip(e, &key->dip) != NULL || (history != NULL && vip_history_has_dip(history, &key->dip));
+	return endpoint_lookup_dip(e, &key->dip) != nullptr ||
+	       (history != nullptr && vip_history_has_dip(history, &key->dip));
 }
 
 // If memory is short, the report is lost, and the host repeats it.
@@ -55,12 +58,12 @@ void avoidance_on_report(struct avoidance *a, const struct store *store, const s
 	memcpy(key.vip.bytes, report->addr.bytes, sizeof key.vip.bytes);
 	memcpy(key.dip.bytes, report->next.bytes, sizeof key.dip.bytes);
 	struct backend_report *r = keyed_array_lookup(&a->avoided.reports, &key);
-	if (r == NULL || r->until_us[fact] == 0) {
-		if (!is_backend(store, &key) || keyed_array_put(&a->due_vips, &key.vip) == NULL)
+	if (r == nullptr || r->until_us[fact] == 0) {
+		if (!is_backend(store, &key) || keyed_array_put(&a->due_vips, &key.vip) == nullptr)
 			return;
 		r = keyed_array_put(&a->avoided.reports, &key);
 	}
-	if (r == NULL)
+	if (r == nullptr)
 		return;
 	if (fact != BACKEND_STANDS_IN)
 		r->until_us[BACKEND_FAILS] = r->until_us[BACKEND_SERVES] = 0;
@@ -76,7 +79,7 @@ static void expire_reports(struct avoidance *a, struct mono_time now)
 		struct backend_report *r = keyed_array_at(&a->avoided.reports, i);
 		const struct backend_key key = r->key;
 		for (uint64_t *until = r->until_us; until < r->until_us + BACKEND_FACTS; until++) {
-			if (*until != 0 && *until <= now.us && keyed_array_put(&a->due_vips, &key.vip) != NULL)
+			if (*until != 0 && *until <= now.us && keyed_array_put(&a->due_vips, &key.vip) != nullptr)
 				*until = 0;
 			if (*until != 0 && *until < a->reports_expire_us)
 				a->reports_expire_us = *until;
@@ -103,9 +106,9 @@ static void note_loss(struct avoidance *a, const char *name, uint32_t family, ui
                       const uint64_t waits_us[REACH_KINDS], struct mono_time now)
 {
 	struct avoided_host *h = keyed_array_lookup(&a->hosts, name);
-	if (h == NULL && for_us >= waits_us[REACH_FOR_TCP] && a->hosts.n < AVOIDANCE_HOSTS_MAX)
+	if (h == nullptr && for_us >= waits_us[REACH_FOR_TCP] && a->hosts.n < AVOIDANCE_HOSTS_MAX)
 		h = keyed_array_put(&a->hosts, name);
-	for (uint32_t kind = 0; h != NULL && kind < REACH_KINDS; kind++)
+	for (uint32_t kind = 0; h != nullptr && kind < REACH_KINDS; kind++)
 		if (for_us >= waits_us[kind] || h->reach[family][kind] != REACH_WHOLE)
 			h->lost_us[family][kind] = now.us;
 }
@@ -136,10 +139,10 @@ static void note_awaited(struct avoidance *a, const struct store *store, const s
 		const struct probed_host *probed = keyed_array_at(&paths->hosts, i / PATH_FAMILIES);
 		const struct path *x = &probed->paths[i % PATH_FAMILIES];
 		const bool is_late = x->n_missed > 0 || (x->awaits && x->sent_us < now.us);
-		if (x->answered_us != 0 || !is_late || store_lookup_mux(store, probed->name) == NULL)
+		if (x->answered_us != 0 || !is_late || store_lookup_mux(store, probed->name) == nullptr)
 			continue;
 		struct avoided_host *h = keyed_array_put(&a->hosts, probed->name);
-		if (h != NULL)
+		if (h != nullptr)
 			h->awaited_us[i % PATH_FAMILIES] = now.us;
 	}
 }
@@ -180,7 +183,7 @@ static void expire_holder_vips(struct avoidance *a, struct mono_time now)
 			continue;
 		if (held->until_us == 0)
 			held->until_us = now.us + AVOIDANCE_STANDS_IN_US;
-		if (held->until_us <= now.us && keyed_array_put(&a->due_vips, &vip) != NULL)
+		if (held->until_us <= now.us && keyed_array_put(&a->due_vips, &vip) != nullptr)
 			keyed_array_remove(&a->avoided.holder_vips, &vip);
 	}
 }
@@ -201,14 +204,14 @@ const struct object_key *avoidance_find_expired_mark(const struct avoidance *a, 
 {
 	const struct paged_array *kinds[] = { &store->blackholed_vips, &store->diverted_vips };
 	const uint64_t alone_ms = (now.us - a->leader_changed_us) / 1000;
-	for (size_t k = 0; !a->avoided.has_leader && k < sizeof kinds / sizeof(const struct paged_array *); k++) {
+	for (size_t k = 0; !a->avoided.has_leader && k < countof(kinds); k++) {
 		for (uint32_t i = 0; i < kinds[k]->n; i++) {
 			const struct store_mark *mark = store_mark_at(kinds[k], i);
 			if (mark->info.until_ms != 0 && mark->info.since_ms + alone_ms >= mark->info.until_ms)
 				return &mark->key;
 		}
 	}
-	return NULL;
+	return nullptr;
 }
 
 bool avoidance_step(struct avoidance *a, const struct store *store, struct path_probes *paths, bool has_leader,
@@ -232,13 +235,13 @@ bool avoidance_step(struct avoidance *a, const struct store *store, struct path_
 static const uint8_t *reach_of(const struct avoidance *a, const struct dip_info *dip)
 {
 	char name[NAME_BYTES] = "";
-	if (dip == NULL)
-		return NULL;
-	(void)text_copy(name, sizeof name, dip->host);
+	if (dip == nullptr)
+		return nullptr;
+	text_copy(name, sizeof name, dip->host);
 	const struct avoided_host *h = keyed_array_lookup(&a->hosts, name);
 	const struct ip_addr *way = ip_addr_is_unspecified(&dip->via) ? &dip->dip : &dip->via;
-	const uint8_t *reach = h != NULL ? h->reach[ip_addr_is_v4(way) ? PATH_IP4 : PATH_IP6] : NULL;
-	return reach != NULL && reach[REACH_FOR_TCP] != REACH_WHOLE ? reach : NULL;
+	const uint8_t *reach = h != nullptr ? h->reach[ip_addr_is_v4(way) ? PATH_IP4 : PATH_IP6] : nullptr;
+	return reach != nullptr && reach[REACH_FOR_TCP] != REACH_WHOLE ? reach : nullptr;
 }
 
 // If memory is short, a VIP's table follows a move of its DIP only with the next change of the VIP.
@@ -246,13 +249,13 @@ static void follow_holder_vips(struct avoidance *a, const struct store *store, c
 {
 	for (uint32_t i = 0; i < (change->is_all ? store->vips.n : change->n_vips); i++) {
 		const struct vip_config *vip = change->is_all ? store_vip(store, i) : store_lookup_vip(store, &change->vips[i]);
-		if (vip != NULL && vip->stays_at_holder)
+		if (vip != nullptr && vip->stays_at_holder)
 			(void)keyed_array_put(&a->avoided.holder_vips, &vip->vip);
 	}
 	for (uint32_t i = 0; i < a->avoided.holder_vips.n; i++) {
 		struct holder_vip *held = keyed_array_at(&a->avoided.holder_vips, i);
 		const struct vip_config *vip = store_lookup_vip(store, &held->vip);
-		held->is_spread = vip == NULL || !vip->stays_at_holder;
+		held->is_spread = vip == nullptr || !vip->stays_at_holder;
 		if (!held->is_spread)
 			held->until_us = 0;
 		if (change->has_hosts || change->dips.n > 0)
@@ -262,7 +265,7 @@ static void follow_holder_vips(struct avoidance *a, const struct store *store, c
 
 void avoidance_set_active(struct avoidance *a, struct holder_vip *held, bool is_active)
 {
-	if (held->is_active != is_active && keyed_array_put(&a->due_vips, &held->vip) != NULL)
+	if (held->is_active != is_active && keyed_array_put(&a->due_vips, &held->vip) != nullptr)
 		held->is_active = is_active;
 }
 
@@ -278,18 +281,18 @@ void avoidance_on_change(struct avoidance *a, const struct store *store, const s
 	follow_holder_vips(a, store, change);
 	a->is_stale |= a->hosts.n > 0 && change->is_all;
 	for (uint32_t i = 0; a->hosts.n > 0 && i < change->dips.n; i++)
-		a->is_stale |= keyed_array_lookup(&a->avoided.dips, &dips[i].dip) != NULL ||
-		               reach_of(a, store_lookup_dip(store, &dips[i].dip)) != NULL;
+		a->is_stale |= keyed_array_lookup(&a->avoided.dips, &dips[i].dip) != nullptr ||
+		               reach_of(a, store_lookup_dip(store, &dips[i].dip)) != nullptr;
 }
 
 static int list_dips(const struct avoidance *a, const struct store *store, struct keyed_array *dips)
 {
 	for (uint32_t i = 0; a->hosts.n > 0 && i < store->dips.n; i++) {
 		const uint8_t *reach = reach_of(a, store_dip(store, i));
-		if (reach == NULL)
+		if (reach == nullptr)
 			continue;
 		struct avoided_dip *dip = keyed_array_put(dips, &store_dip(store, i)->dip);
-		if (dip == NULL)
+		if (dip == nullptr)
 			return ERR_NO_MEMORY;
 		memcpy(dip->reach, reach, sizeof dip->reach);
 	}
@@ -299,13 +302,13 @@ static int list_dips(const struct avoidance *a, const struct store *store, struc
 static bool has_any_of(const struct store *store, const struct vip_config *vip, const struct keyed_array *dips)
 {
 	const struct vip_history *history = store_lookup_history(store, &vip->vip);
-	struct history_walk w = { 0 };
+	struct history_walk w = {};
 	for (uint32_t i = 0; i < vip->n_endpoints; i++)
 		for (uint32_t k = 0; k < vip->endpoints[i].n_dips; k++)
-			if (keyed_array_lookup(dips, &vip->endpoints[i].dips[k].dip) != NULL)
+			if (keyed_array_lookup(dips, &vip->endpoints[i].dips[k].dip) != nullptr)
 				return true;
-	for (const struct ip_addr *dip; history != NULL && (dip = vip_history_next_dip(history, &w)) != NULL;)
-		if (keyed_array_lookup(dips, dip) != NULL)
+	for (const struct ip_addr *dip; history != nullptr && (dip = vip_history_next_dip(history, &w)) != nullptr;)
+		if (keyed_array_lookup(dips, dip) != nullptr)
 			return true;
 	return false;
 }

@@ -47,7 +47,7 @@ static struct dip_list list_at(const struct store *store, const struct vip_confi
 		return (struct dip_list){ (const char *)&vip->vm.dip, 0, vip_config_has_vm(vip) };
 	const struct endpoint *e = &vip->endpoints[i];
 	const struct endpoint_history *h = vip_history_lookup(store_lookup_history(store, &vip->vip), e->protocol, e->port);
-	if (h == NULL)
+	if (h == nullptr)
 		return (struct dip_list){ (const char *)e->dips, sizeof *e->dips, e->n_dips };
 	const struct generation *g = endpoint_history_present(h);
 	return (struct dip_list){ (const char *)g->members, sizeof *g->members, g->n_members };
@@ -69,7 +69,7 @@ static const struct ip_addr *nth_dip(const struct store *store, const struct vip
 			return dip_at(list, position);
 		position -= list.n;
 	}
-	return NULL;
+	return nullptr;
 }
 
 // Returns true if this mux tests the VIP. The packets of a direct VIP, or of one at its holder, take no tunnel.
@@ -116,10 +116,10 @@ static enum unreached_cause find_cause(const struct dip_probes *p, const struct 
 {
 	const uint32_t family = tunnel_family_of(dip);
 	const struct node_info *host = store_lookup_host(store, dip->host);
-	if (host != NULL && lacks_family(p, dip, host))
+	if (host != nullptr && lacks_family(p, dip, host))
 		return UNREACHED_FAMILY;
 	const struct probed_host *h = path_probes_lookup(p->paths, dip->host);
-	return h != NULL && h->paths[family].state == PATH_SILENT ? UNREACHED_HOST : UNREACHED_ROUTE;
+	return h != nullptr && h->paths[family].state == PATH_SILENT ? UNREACHED_HOST : UNREACHED_ROUTE;
 }
 
 // ---- tests ----
@@ -128,11 +128,11 @@ void dip_probes_on_change(struct dip_probes *p, const struct store *store, const
 {
 	for (uint32_t i = 0; i < change->n_vips; i++) {
 		const struct vip_config *vip = store_lookup_vip(store, &change->vips[i]);
-		if (vip == NULL || !is_own_vip(p, store, vip))
+		if (vip == nullptr || !is_own_vip(p, store, vip))
 			continue;
 		for (uint32_t k = 0; k < DIP_PROBES_FIRST_DIPS && p->urgent.n < URGENT_MAX; k++) {
 			const struct ip_addr *dip = nth_dip(store, vip, k);
-			if (dip == NULL || keyed_array_put(&p->urgent, dip) == NULL) // the pass will get to it
+			if (dip == nullptr || keyed_array_put(&p->urgent, dip) == nullptr) // the pass will get to it
 				break;
 		}
 	}
@@ -148,13 +148,13 @@ static bool is_under_test(const struct dip_probes *p, const struct ip_addr *dip)
 
 static void end_test(struct dip_probes *p, struct dip_test *t, bool is_unreached)
 {
-	struct unreached_dip *u = is_unreached ? keyed_array_put(&p->unreached, &t->dip) : NULL;
-	if (u != NULL)
+	struct unreached_dip *u = is_unreached ? keyed_array_put(&p->unreached, &t->dip) : nullptr;
+	if (u != nullptr)
 		*u = (struct unreached_dip){ t->dip, t->tunnel_dst, p->step, false };
 	else
 		keyed_array_remove(&p->unreached, &t->dip);
 	keyed_array_remove(&p->urgent, &t->dip);
-	*t = (struct dip_test){ 0 };
+	*t = (struct dip_test){};
 }
 
 // Begins a test of the DIP. Returns false if its outcome is clear without a probe, or if no host could answer one.
@@ -162,9 +162,9 @@ static bool begin_test(struct dip_probes *p, struct dip_test *t, const struct st
                        struct mono_time now)
 {
 	const struct dip_info *dip = store_lookup_dip(store, addr);
-	const struct node_info *host = dip != NULL ? store_lookup_host(store, dip->host) : NULL;
+	const struct node_info *host = dip != nullptr ? store_lookup_host(store, dip->host) : nullptr;
 	*t = (struct dip_test){ .dip = *addr, .began_us = now.us };
-	if (host == NULL) {
+	if (host == nullptr) {
 		end_test(p, t, false);
 		return false;
 	}
@@ -210,8 +210,8 @@ static bool begin_next_test(struct dip_probes *p, struct dip_test *t, const stru
 {
 	for (; *n_looks > 0 && p->vip_idx < store->vips.n; --*n_looks) {
 		const struct vip_config *vip = store_vip(store, p->vip_idx);
-		const struct ip_addr *dip = is_own_vip(p, store, vip) ? nth_dip(store, vip, p->dip_idx++) : NULL;
-		if (dip == NULL) {
+		const struct ip_addr *dip = is_own_vip(p, store, vip) ? nth_dip(store, vip, p->dip_idx++) : nullptr;
+		if (dip == nullptr) {
 			p->vip_idx++;
 			p->dip_idx = 0;
 		} else if (!is_under_test(p, dip) && begin_test(p, t, store, dip, now)) {
@@ -225,7 +225,7 @@ static bool begin_next_test(struct dip_probes *p, struct dip_test *t, const stru
 static bool is_outdated(const struct dip_test *t, const struct store *store)
 {
 	const struct dip_info *dip = store_lookup_dip(store, &t->dip);
-	return dip == NULL || !is_tunnelled_to(dip, &t->tunnel_dst);
+	return dip == nullptr || !is_tunnelled_to(dip, &t->tunnel_dst);
 }
 
 // Ends a test whose probes were all lost. The DIP must be attached.
@@ -234,7 +234,7 @@ static void fail_test(struct dip_probes *p, struct dip_test *t, const struct sto
 	const struct dip_info *dip = store_lookup_dip(store, &t->dip);
 	end_test(p, t, true);
 	struct unreached_dip *u = keyed_array_lookup(&p->unreached, &dip->dip);
-	if (u != NULL)
+	if (u != nullptr)
 		u->was_host_lost = find_cause(p, store, dip) == UNREACHED_HOST;
 }
 
@@ -279,7 +279,7 @@ bool dip_probes_is_testing(const struct dip_probes *p, const struct store *store
 {
 	for (uint32_t i = 0; i < DIP_PROBES_FIRST_DIPS; i++) {
 		const struct ip_addr *dip = nth_dip(store, vip, i);
-		if (dip != NULL && keyed_array_lookup(&p->urgent, dip) != NULL)
+		if (dip != nullptr && keyed_array_lookup(&p->urgent, dip) != nullptr)
 			return true;
 	}
 	return false;
@@ -290,11 +290,11 @@ static const struct dip_info *lookup_unreached(const struct dip_probes *p, const
                                                const struct ip_addr *addr)
 {
 	const struct unreached_dip *u = keyed_array_lookup(&p->unreached, addr);
-	const struct dip_info *dip = u != NULL ? store_lookup_dip(store, addr) : NULL;
-	if (dip == NULL || !is_tunnelled_to(dip, &u->tunnel_dst))
-		return NULL;
+	const struct dip_info *dip = u != nullptr ? store_lookup_dip(store, addr) : nullptr;
+	if (dip == nullptr || !is_tunnelled_to(dip, &u->tunnel_dst))
+		return nullptr;
 	const bool is_host_back = u->was_host_lost && find_cause(p, store, dip) != UNREACHED_HOST;
-	return is_host_back ? NULL : dip;
+	return is_host_back ? nullptr : dip;
 }
 
 // Adds a list's DIPs to the report.
@@ -304,14 +304,14 @@ static void count_list(const struct dip_probes *p, const struct store *store, st
 	uint32_t n_reached = 0;
 	for (uint32_t i = 0; i < list.n; i++) {
 		const struct ip_addr *addr = dip_at(list, i);
-		if (store_lookup_dip(store, addr) == NULL)
+		if (store_lookup_dip(store, addr) == nullptr)
 			continue;
 		report->n_dips++;
-		n_reached += lookup_unreached(p, store, addr) == NULL;
+		n_reached += lookup_unreached(p, store, addr) == nullptr;
 	}
 	for (uint32_t i = 0; i < list.n; i++) {
 		const struct dip_info *dip = lookup_unreached(p, store, dip_at(list, i));
-		if (dip == NULL)
+		if (dip == nullptr)
 			continue;
 		const enum unreached_cause cause = find_cause(p, store, dip);
 		if (cause == UNREACHED_HOST && (is_snat || n_reached > 0))

@@ -8,7 +8,7 @@ void path_loss_add_train(struct path_loss *l, uint32_t n_sent, uint32_t n_lost)
 	const int gain = (int)n_lost * (l->is_lossy ? 2 * LOSS_WEIGHT : LOSS_WEIGHT) - (int)(n_sent - n_lost);
 	const int score = l->score + (gain < TRAIN_GAIN_MAX ? gain : TRAIN_GAIN_MAX);
 	if (score <= 0) {
-		*l = (struct path_loss){ 0 };
+		*l = (struct path_loss){};
 		return;
 	}
 	if (!l->is_lossy) {

@@ -42,7 +42,7 @@ void path_probes_fini(struct path_probes *p)
 {
 	keyed_array_fini(&p->hosts);
 	memory_free(p->due);
-	*p = (struct path_probes){ 0 };
+	*p = (struct path_probes){};
 }
 
 static bool is_none(const struct pin_addr *a)
@@ -66,7 +66,7 @@ static struct probed_host *host_at(const struct path_probes *p, uint32_t i)
 static struct probed_host *lookup_host(const struct path_probes *p, const char *name)
 {
 	char key[NAME_BYTES] = "";
-	(void)text_copy(key, sizeof key, name);
+	text_copy(key, sizeof key, name);
 	return keyed_array_lookup(&p->hosts, key);
 }
 
@@ -104,12 +104,12 @@ static int follow(struct path_probes *p, const struct node_info *node, uint32_t 
 	char key[NAME_BYTES] = "";
 	const uint32_t n_before = p->hosts.n;
 	uint32_t *due = memory_grow(p->due, n_before, &p->due_capacity, PATH_FAMILIES * sizeof *due);
-	if (due == NULL)
+	if (due == nullptr)
 		return ERR_NO_MEMORY;
 	p->due = due;
-	(void)text_copy(key, sizeof key, node->name);
+	text_copy(key, sizeof key, node->name);
 	struct probed_host *h = keyed_array_put(&p->hosts, key);
-	if (h == NULL)
+	if (h == nullptr)
 		return ERR_NO_MEMORY;
 	for (uint32_t i = 0; i < PATH_FAMILIES; i++) {
 		const struct pin_addr addr = address_of(p, node, i, p->skips_spare_ip6);
@@ -157,7 +157,7 @@ int path_probes_update(struct path_probes *p, const struct store *store)
 	p->n_muxes = store->muxes.n;
 	p->skips_spare_ip6 = is_ip6_spare(p, store);
 	for (uint32_t i = p->hosts.n; i-- > 0;)
-		if (store_lookup_host(store, host_at(p, i)->name) == NULL)
+		if (store_lookup_host(store, host_at(p, i)->name) == nullptr)
 			forget(p, host_at(p, i));
 	for (uint32_t i = 0; code == 0 && i < store->hosts.n; i++)
 		code = follow(p, store_host(store, i), &n_new);
@@ -180,9 +180,9 @@ int path_probes_change(struct path_probes *p, const struct store *store, const s
 	for (uint32_t i = 0; code == 0 && i < change->hosts.n; i++) {
 		const struct node_info *node = store_lookup_host(store, hosts[i].name);
 		const struct probed_host *h = lookup_host(p, hosts[i].name);
-		if (node != NULL)
+		if (node != nullptr)
 			code = follow(p, node, &n_new);
-		else if (h != NULL)
+		else if (h != nullptr)
 			forget(p, h);
 	}
 	return code;
@@ -202,7 +202,7 @@ static void set_state(struct path_probes *p, struct probed_host *h, struct path 
 {
 	if (state != PATH_REACHED) {
 		p->has_loss_changed |= x->loss.is_lossy;
-		x->loss = (struct path_loss){ 0 };
+		x->loss = (struct path_loss){};
 		x->n_copies = 0;
 	}
 	const bool is_often = x->is_used || state > PATH_REACHED || x->loss.is_lossy;
@@ -364,7 +364,7 @@ void path_probes_test_sources(struct path_probes *p, bool is_on)
 	p->tests_sources = is_on;
 	p->have_sources_changed = true;
 	for (uint32_t i = 0; i < p->hosts.n * PATH_FAMILIES; i++)
-		host_at(p, i / PATH_FAMILIES)->paths[i % PATH_FAMILIES].sources = (struct source_test){ 0 };
+		host_at(p, i / PATH_FAMILIES)->paths[i % PATH_FAMILIES].sources = (struct source_test){};
 }
 
 uint32_t path_probes_source_round(struct path_probes *p, const struct path_note *probe, struct path_note *ret_copies,
@@ -409,7 +409,7 @@ static enum source_verdict verdict_of_host(const struct path_probes *p, const st
 	if (node->awaits_agent || node->is_revoked) // it gets no packets
 		return SOURCES_PASSED;
 	const struct probed_host *h = lookup_host(p, node->name);
-	if (h == NULL)
+	if (h == nullptr)
 		return SOURCES_UNTESTED;
 	enum source_verdict verdict = SOURCES_PASSED;
 	for (uint32_t i = 0; i < PATH_FAMILIES; i++) {
@@ -436,7 +436,7 @@ struct source_summary path_probes_sum_sources(const struct path_probes *p, const
 		if (verdict == SOURCES_PASSED || verdict == sum.verdict || sum.verdict == SOURCES_FILTERED)
 			continue;
 		sum.verdict = verdict;
-		(void)text_copy(sum.host, sizeof sum.host, node->name);
+		text_copy(sum.host, sizeof sum.host, node->name);
 	}
 	return sum;
 }
@@ -577,7 +577,7 @@ void path_probes_on_answer(struct path_probes *p, const struct path_note *answer
 void path_probes_ask(struct path_probes *p, const char *host, struct mono_time now)
 {
 	struct probed_host *h = lookup_host(p, host);
-	if (h == NULL)
+	if (h == nullptr)
 		return;
 	bool is_asked = false;
 	for (uint32_t i = 0; i < PATH_FAMILIES; i++) {
@@ -672,7 +672,7 @@ bool path_probes_next_range(struct path_probes *p, struct path_range *ret_range,
 	} else {
 		p->range_due = p->n_new - at_most(p->n_new, p->hosts.n / PATH_RANGES + 1);
 	}
-	(void)text_copy(p->range.end, sizeof p->range.end, end);
+	text_copy(p->range.end, sizeof p->range.end, end);
 	p->owes_range = end[0] != '\0';
 	*ret_range = p->range;
 	return true;

@@ -54,19 +54,19 @@ static struct addr_ref ref_in_tables(const struct mux_tables *t, const struct ip
 {
 	if (ip_addr_is_v4(addr))
 		return addr_ref_of_ip4(ip_addr_to_v4(addr));
-	return t->handles != NULL ? addr_handles_lookup(t->handles, addr->bytes) : ADDR_REF_NONE;
+	return t->handles != nullptr ? addr_handles_lookup(t->handles, addr->bytes) : ADDR_REF_NONE;
 }
 
 static const struct node_info *host_of_dip(const struct store *store, const struct ip_addr *addr)
 {
 	const struct dip_info *dip = store_lookup_dip(store, addr);
-	return dip != NULL ? store_lookup_host(store, dip->host) : NULL;
+	return dip != nullptr ? store_lookup_host(store, dip->host) : nullptr;
 }
 
 static bool is_failing(const struct role_source *from, const struct backend_key *key)
 {
 	const struct backend_report *report = keyed_array_lookup(&from->avoided->reports, key);
-	return report != NULL && report->until_us[BACKEND_FAILS] != 0;
+	return report != nullptr && report->until_us[BACKEND_FAILS] != 0;
 }
 
 static bool needs_notices(const struct role_source *from, const struct vip_config *vip, const struct endpoint *e)
@@ -112,7 +112,7 @@ static int add_backend(struct noticed_vip *v, const struct role_source *from, co
 	if (is_known)
 		return 0;
 	struct noticed_backend *all = memory_grow(v->backends, v->n, &v->capacity, sizeof *all);
-	if (all == NULL)
+	if (all == nullptr)
 		return ERR_NO_MEMORY;
 	v->backends = all;
 	memmove(all + at + 1, all + at, (v->n++ - at) * sizeof *all);
@@ -129,10 +129,10 @@ static int add_endpoint(struct noticed_vip *v, const struct role_source *from, c
 {
 	const struct vip_entry *entry =
 		vip_lookup(from->tables, ref_in_tables(from->tables, &v->vip), be16_from(e->port), e->protocol);
-	if (entry == NULL || vip_entry_has_nobody(entry))
+	if (entry == nullptr || vip_entry_has_nobody(entry))
 		return 0;
 	struct endpoint_use use = { .config = e, .entry = entry, .is_chosen = memory_array(entry->dips->n, sizeof(bool)) };
-	if (use.is_chosen == NULL)
+	if (use.is_chosen == nullptr)
 		return ERR_NO_MEMORY;
 	find_choices(&use, from);
 	int code = 0;
@@ -140,8 +140,9 @@ static int add_endpoint(struct noticed_vip *v, const struct role_source *from, c
 		code = add_backend(v, from, &use, &e->dips[i].dip);
 	const struct endpoint_history *h =
 		vip_history_lookup(store_lookup_history(from->store, &v->vip), e->protocol, e->port);
-	struct history_walk walk = { 0 };
-	for (const struct ip_addr *dip; code == 0 && h != NULL && (dip = endpoint_history_next_dip(h, &walk)) != NULL;)
+	struct history_walk walk = {};
+	for (const struct ip_addr *dip;
+	     code == 0 && h != nullptr && (dip = endpoint_history_next_dip(h, &walk)) != nullptr;)
 		code = add_backend(v, from, &use, dip);
 	memory_free(use.is_chosen);
 	return code;
@@ -151,7 +152,7 @@ static void inherit_sent_roles(struct noticed_vip *v, const struct noticed_vip *
 {
 	for (struct noticed_backend *b = v->backends; v->n > 0 && b < v->backends + v->n; b++) {
 		const struct noticed_backend *before = sorted_lookup(b, old->backends, old->n, sizeof *b, compare_backends);
-		if (before != NULL)
+		if (before != nullptr)
 			b->sent = before->sent;
 	}
 }
@@ -161,11 +162,11 @@ static int follow_vip(struct role_notices *r, const struct role_source *from, co
 	const struct vip_config *vip = store_lookup_vip(from->store, addr);
 	struct noticed_vip next = { .vip = *addr };
 	int code = 0;
-	for (uint32_t i = 0; code == 0 && vip != NULL && i < vip->n_endpoints; i++)
+	for (uint32_t i = 0; code == 0 && vip != nullptr && i < vip->n_endpoints; i++)
 		if (needs_notices(from, vip, &vip->endpoints[i]))
 			code = add_endpoint(&next, from, &vip->endpoints[i]);
 	struct noticed_vip *v = keyed_array_lookup(&r->vips, addr);
-	if (v != NULL) {
+	if (v != nullptr) {
 		inherit_sent_roles(&next, v);
 		memory_free(v->backends);
 	}
@@ -173,9 +174,9 @@ static int follow_vip(struct role_notices *r, const struct role_source *from, co
 		keyed_array_remove(&r->vips, &next.vip);
 		return code;
 	}
-	if (v == NULL)
+	if (v == nullptr)
 		v = keyed_array_put(&r->vips, addr);
-	if (v == NULL) {
+	if (v == nullptr) {
 		memory_free(next.backends);
 		return ERR_NO_MEMORY;
 	}
@@ -235,7 +236,7 @@ static bool write_note(const struct role_source *from, const struct noticed_vip 
 {
 	const struct vip_config *vip = store_lookup_vip(from->store, &v->vip);
 	const struct node_info *host = host_of_dip(from->store, &b->key.dip);
-	if (host == NULL || host->awaits_agent)
+	if (host == nullptr || host->awaits_agent)
 		return false;
 	if (vip->stays_at_holder)
 		b->sent = (uint8_t)role_in_holder_vip(v->presence, b, node_info_shares(host, &from->avoided->own));
@@ -260,7 +261,7 @@ static bool write_note(const struct role_source *from, const struct noticed_vip 
 static void begin_round_if_due(struct noticed_vip *v, const struct role_source *from, struct mono_time now)
 {
 	const struct vip_config *vip = store_lookup_vip(from->store, &v->vip);
-	if (vip == NULL) { // the store is ahead of the tables
+	if (vip == nullptr) { // the store is ahead of the tables
 		v->n_left = 0;
 		return;
 	}

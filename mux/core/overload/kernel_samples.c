@@ -13,7 +13,7 @@ bool kernel_samples_init(struct kernel_samples *k, struct cache_cpu *cpus, uint3
 	*k = (struct kernel_samples){ cpus, n_cpus, .readers = memory_array(n_cpus, sizeof *k->readers) };
 	for (uint32_t i = 0; i < n_cpus; i++)
 		cpus[i].random = hash_mix64(seed + i);
-	return k->readers != NULL;
+	return k->readers != nullptr;
 }
 
 void kernel_samples_fini(struct kernel_samples *k)

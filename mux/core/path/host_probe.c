@@ -38,7 +38,8 @@ uint32_t host_probe_write(const struct mux_worker *w, const struct mux_tables *t
 	const uint32_t number = (uint32_t)(hash_mix64(probe->stamp_us ^ probe->cookie) >> 32);
 	const struct mac *gateway = neighbor_table_select(is_ip6 ? &w->neighbors6 : &w->neighbors, number);
 	struct cluster_key key;
-	if (t == NULL || t->keys.signing.id == 0 || gateway == NULL || (is_ip6 ? !s->has_address6 : s->address == 0) ||
+	if (t == nullptr || t->keys.signing.id == 0 || gateway == nullptr ||
+	    (is_ip6 ? !s->has_address6 : s->address == 0) ||
 	    !speakers_find_key(&t->speakers, &t->keys.signing, &probe->addr, &key))
 		return 0;
 	uint32_t n_bytes = path_probe_packet_bytes(is_ip6);
@@ -96,7 +97,7 @@ enum drop_reason host_probe_take_answer(struct mux_worker *w, const struct mux_t
 		                            .stamp_us = answer.stamp_us,
 		                            .cookie = answer.cookie,
 		                            .load = answer.load };
-	return w->path_answers != NULL && path_notes_put(w->path_answers, &note) ? DROP_NONE : DROP_PATH_PROBE_LIMITED;
+	return w->path_answers != nullptr && path_notes_put(w->path_answers, &note) ? DROP_NONE : DROP_PATH_PROBE_LIMITED;
 }
 
 // Returns true if the IP header at `quoted` is the outer one of a tunnel from this mux.
@@ -132,7 +133,7 @@ bool host_probe_take_too_big(struct mux_worker *w, struct mux_frame *f, const st
 		.mtu = be16_to(icmp->seq),
 	};
 	// Each large packet of a tenant can cause such an error, and a flood of them must not displace the hosts' answers.
-	if (w->path_answers != NULL && path_notes_count(w->path_answers) < TOO_BIG_NOTES_MAX)
+	if (w->path_answers != nullptr && path_notes_count(w->path_answers) < TOO_BIG_NOTES_MAX)
 		(void)path_notes_put(w->path_answers, &note);
 	f->verdict = MUX_CONSUMED;
 	f->reason = DROP_NONE;

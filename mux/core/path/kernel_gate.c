@@ -55,9 +55,9 @@ bool kernel_gate_put_limits(const struct kernel_gate *k, const struct mux_tables
 	struct cache_limits copy = { .slot = (uint16_t)slot,
 		                         .weight = (uint16_t)t->vip_policies->vips[slot].weight,
 		                         .is_service = is_service };
-	if (l == NULL && k->budgets->max_pps_price == 0)
+	if (l == nullptr && k->budgets->max_pps_price == 0)
 		return true;
-	if (l != NULL) {
+	if (l != nullptr) {
 		copy.syn = l->syn;
 		copy.packet = l->packet;
 		copy.bits = l->bits;
@@ -73,7 +73,7 @@ bool kernel_gate_put_limits(const struct kernel_gate *k, const struct mux_tables
 static void add_demand(struct gate *g, const struct mux_tables *t, uint32_t slot, uint32_t n_packets)
 {
 	struct vip_meter *m = &g->meters[slot];
-	if (n_packets == 0 || t == NULL || slot >= t->vip_policies->n_slots || t->vip_policies->vips[slot].weight == 0)
+	if (n_packets == 0 || t == nullptr || slot >= t->vip_policies->n_slots || t->vip_policies->vips[slot].weight == 0)
 		return;
 	if (m->window != g->window)
 		gate_enter_window(g, m, slot, t->vip_policies->vips[slot].weight);
@@ -123,7 +123,7 @@ uint32_t kernel_gate_admit(struct kernel_gate *k, uint32_t n)
 static struct vip_traffic read_over_max_pps(struct kernel_gate *k)
 {
 	const struct vip_traffic before = k->over_max_pps;
-	struct vip_traffic sum = { 0 };
+	struct vip_traffic sum = {};
 	for (const volatile struct cache_cpu *cpu = k->cpus; cpu < k->cpus + k->n_cpus; cpu++) {
 		sum.packets += cpu->over_max_pps;
 		sum.bytes += cpu->over_max_pps_bytes;
@@ -160,7 +160,7 @@ struct vip_traffic kernel_gate_end_window(struct kernel_gate *k, struct flow_cac
 	struct gate *g = k->gate;
 	if (k->budgets->max_pps_price == 0) {
 		gate_end_window(g, now);
-		return (struct vip_traffic){ 0 };
+		return (struct vip_traffic){};
 	}
 	const struct vip_traffic over = read_over_max_pps(k);
 	if (k->is_metering)

@@ -13,7 +13,7 @@ static bool has_options(const struct limited_packet *l)
 static bool is_to_a_service(const struct limited_packet *l)
 {
 	const struct parsed *p = l->parsed;
-	return vip_lookup(l->tables, p->dst, p->dst_port, p->protocol) != NULL ||
+	return vip_lookup(l->tables, p->dst, p->dst_port, p->protocol) != nullptr ||
 	       (p->protocol == IP_PROTO_TCP && (vip_lookup(l->tables, p->dst, 0, 0)->traits & VIP_HAS_VM) != 0);
 }
 

@@ -110,20 +110,20 @@ static bool awaits_agent(const struct mux_cache *c, const struct cache_key *key,
 	const struct ip_addr vip = addr_of(key->dst);
 	const struct vip_history *history = store_lookup_history(c->store, &vip);
 	const struct avoided_dip *avoided = keyed_array_lookup(&c->avoided->dips, &dip);
-	if ((avoided == NULL || avoided->reach[REACH_FOR_TCP] != REACH_LOST) &&
-	    (history == NULL || !vip_history_is_silent(history, &dip)))
+	if ((avoided == nullptr || avoided->reach[REACH_FOR_TCP] != REACH_LOST) &&
+	    (history == nullptr || !vip_history_is_silent(history, &dip)))
 		return false;
 	const struct vip_config *config = store_lookup_vip(c->store, &vip);
 	const struct dip_info *attached = store_lookup_dip(c->store, &dip);
-	if (config == NULL || attached == NULL)
+	if (config == nullptr || attached == nullptr)
 		return false;
 	const struct endpoint *endpoint =
 		vip_config_match_endpoint(config, IP_PROTO_TCP, be16_to((be16)(key->ports >> 16)));
 	const struct node_info *host = store_lookup_host(c->store, attached->host);
 	if (config->stays_at_holder && !node_info_shares(host, &c->avoided->own))
 		return false;
-	return endpoint != NULL && endpoint_lookup_dip(endpoint, &dip) != NULL && host != NULL && host->is_shared &&
-	       !host->is_revoked && (history == NULL || !vip_history_is_gone(history, &dip));
+	return endpoint != nullptr && endpoint_lookup_dip(endpoint, &dip) != nullptr && host != nullptr &&
+	       host->is_shared && !host->is_revoked && (history == nullptr || !vip_history_is_gone(history, &dip));
 }
 
 // Keeps the table under which such a server got its connections. Upgrades go one server at a time, so one will do.
@@ -131,13 +131,13 @@ static void await_agent(const struct mux_cache *c, struct cache_dry_run *t)
 {
 	const struct cache_entry *before = t->before;
 	struct cache_entry *e = &t->entry;
-	if (before->earlier_table != 0 && (c->store == NULL || awaits_agent(c, &e->key, addr_of(before->addr)))) {
+	if (before->earlier_table != 0 && (c->store == nullptr || awaits_agent(c, &e->key, addr_of(before->addr)))) {
 		memcpy(e->addr, before->addr, sizeof e->addr);
 		e->awaited = before->awaited;
 		e->earlier_table = before->earlier_table;
 		return;
 	}
-	const uint32_t n = c->store != NULL && before->table != 0 ? t->arena->items[before->table].table.n_pinnable : 0;
+	const uint32_t n = c->store != nullptr && before->table != 0 ? t->arena->items[before->table].table.n_pinnable : 0;
 	for (uint32_t i = 0; i < n && e->earlier_table == 0; i++) {
 		const struct cache_dip dip = cache_arena_get_dip(t->arena, before->table, i);
 		if (!awaits_agent(c, &e->key, addr_of(dip.tunnel_dst)))
@@ -158,7 +158,7 @@ static enum punt_reason decide_endpoint(const struct mux_cache *c, struct cache_
 	t->entry.table = copy_table(t->arena, c->worker->tables, endpoint);
 	t->entry.bucket_shift = (uint8_t)__builtin_ctz(endpoint->n_buckets);
 	t->lacks_slots = t->entry.table == 0;
-	if (is_tcp && t->before != NULL)
+	if (is_tcp && t->before != nullptr)
 		await_agent(c, t);
 	if (t->entry.earlier_table != 0)
 		t->cookie.traits = IS_AWAITING;
@@ -202,7 +202,7 @@ static enum punt_reason decide_address(const struct mux_cache *c, struct cache_d
 		return is_for_vm ? decide_single_dip(c, t, vip, p) : PUNT_FRAGMENT;
 	}
 	const uint8_t share = answer_hash(c->worker, p, (const uint8_t *)t->entry.key.dst) % TOKEN_SHARES;
-	t->cookie.traits = vip->snat != NULL ? HAS_PORT_MAP | IS_LEASED : HAS_PORT_MAP;
+	t->cookie.traits = vip->snat != nullptr ? HAS_PORT_MAP | IS_LEASED : HAS_PORT_MAP;
 	t->entry.bucket_shift = CACHE_BY_PORT_MAP;
 	t->entry.table = port_copies_put_map(t->arena, c->worker->tables, vip, p->protocol, share);
 	t->lacks_slots = t->entry.table == 0;
@@ -215,7 +215,7 @@ static enum punt_reason decide_destination(const struct mux_cache *c, struct cac
 	if (cache_key_is_address(&t->entry.key))
 		return decide_address(c, t, vip, p);
 	const struct vip_entry *endpoint = vip_lookup(c->worker->tables, p->dst, p->dst_port, p->protocol);
-	if (endpoint != NULL)
+	if (endpoint != nullptr)
 		return decide_endpoint(c, t, endpoint);
 	if (cache_key_is_range(&t->entry.key) && addr_ref_is_none(vip->vm))
 		return decide_leases(c, t, vip, p);
@@ -247,7 +247,7 @@ static bool put_policy(const struct mux_cache *c, struct cache_dry_run *t, const
 	const struct access_list *list = gate_find_list(c->worker->tables, is_address ? &of_address : p);
 	const bool is_endpoint = (t->cookie.traits & (IS_LEASED | IS_WHOLE | HAS_PORT_MAP)) == 0;
 	const bool is_service = is_endpoint || (t->cookie.traits == IS_WHOLE && p->protocol == IP_PROTO_TCP);
-	if (list != NULL && (t->entry.list = cache_arena_put_list(t->arena, list)) == 0)
+	if (list != nullptr && (t->entry.list = cache_arena_put_list(t->arena, list)) == 0)
 		return false;
 	return kernel_gate_put_limits(&c->gate, c->worker->tables, t->cookie.flow, is_service, t);
 }
@@ -260,11 +260,11 @@ static enum punt_reason decide(void *user, struct cache_dry_run *t)
 	const struct mux_settings *settings = &c->worker->settings;
 	const struct mux_tables *tables = c->worker->tables;
 	struct cache_entry *e = &t->entry;
-	if (tables == NULL)
+	if (tables == nullptr)
 		return PUNT_RESTART;
 	const struct parsed p = packet_of(tables, &e->key);
 	const struct vip_entry *vip = vip_lookup(tables, p.dst, 0, 0);
-	if (vip == NULL || tables->endpoints[vip->slot].is_direct) // an entry would take its packets from an agent here
+	if (vip == nullptr || tables->endpoints[vip->slot].is_direct) // an entry would take its packets from an agent here
 		return PUNT_NO_ENDPOINT;
 	if (p.is_ip6 ? !settings->has_address6 : settings->address == 0)
 		return PUNT_OTHER_FAMILY;
@@ -355,7 +355,7 @@ static void count(void *user, const struct cache_traffic *t)
 		count_by_port_map(c, t);
 	else
 		count_by_tunnel(c, t);
-	if (c->punts != NULL)
+	if (c->punts != nullptr)
 		c->punts->vips[t->cookie.flow].packets[PUNT_NONE] += t->n_offered;
 }
 
@@ -375,7 +375,7 @@ static void describe_sources(const struct encap_sources *s, bool is_ip6, struct 
 	*ret_sources = (struct cache_sources){ .ttl = s->ttl };
 	memcpy(ret_sources->first, first.bytes, sizeof first.bytes);
 	for (uint32_t i = 0; i < 64 * CACHE_KEY_WORDS; i++) {
-		uint64_t key[CACHE_KEY_WORDS] = { 0 };
+		uint64_t key[CACHE_KEY_WORDS] = {};
 		key[i / 64] = 1ull << i % 64;
 		for (int has_ports = 0; has_ports < 2; has_ports++) {
 			const uint32_t hash = hash_for_source(key, is_ip6, has_ports);
@@ -390,7 +390,7 @@ static void prepare(void *user, struct cache_control *control, struct punt_list 
 	const struct mux_worker *w = ((const struct mux_cache *)user)->worker;
 	control->sources[0].n = w->spreads_sources ? w->settings.encap_sources.n4 : 0;
 	control->sources[1].n = w->spreads_sources ? w->settings.encap_sources.n6 : 0;
-	if (w->tables == NULL)
+	if (w->tables == nullptr)
 		return;
 	control->hash_seed = w->tables->hash.seed;
 	control->hash_of_identifier = w->tables->hash.of_identifier;
@@ -403,13 +403,13 @@ struct mux_cache *mux_cache_create(const struct cache_memory *memory, struct mux
 {
 	struct mux_cache *c = memory_copy(&(struct mux_cache){ .worker = w, .samples = samples }, sizeof *c);
 	const struct cache_program program = { decide, count, prepare, c };
-	if (c == NULL)
-		return NULL;
+	if (c == nullptr)
+		return nullptr;
 	c->flows = flow_cache_create(memory, &program);
-	if (c->flows == NULL ||
+	if (c->flows == nullptr ||
 	    !kernel_samples_init(&c->kernel_samples, memory->cpus, memory->n_cpus, memory->head->seed)) {
 		mux_cache_destroy(c);
-		return NULL;
+		return nullptr;
 	}
 	kernel_gate_init(&c->gate, gate, memory, clock);
 	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++)
@@ -419,7 +419,7 @@ struct mux_cache *mux_cache_create(const struct cache_memory *memory, struct mux
 
 void mux_cache_destroy(struct mux_cache *c)
 {
-	if (c == NULL)
+	if (c == nullptr)
 		return;
 	flow_cache_destroy(c->flows);
 	kernel_samples_fini(&c->kernel_samples);
@@ -449,7 +449,7 @@ static bool is_port_closed(const struct mux_tables *t, const struct vip_entry *v
 {
 	if (!addr_ref_is_none(vip->vm) || !addr_ref_is_none(lessee_of(vip, p->dst_port)))
 		return false;
-	return vip_lookup(t, p->dst, p->dst_port, p->protocol) == NULL;
+	return vip_lookup(t, p->dst, p->dst_port, p->protocol) == nullptr;
 }
 
 // Lets a ping, a fragment or a packet to a closed port count towards its address entry. Returns its punt reason.
@@ -461,7 +461,8 @@ static enum punt_reason note_stray(struct mux_cache *c, const struct vip_entry *
 	const bool is_fragment = p->protocol == IP_PROTO_UDP && reason == PUNT_FRAGMENT;
 	if (is_closed || is_fragment || p->protocol == (p->is_ip6 ? IP_PROTO_ICMP6 : IP_PROTO_ICMP))
 		flow_cache_on_stray(c->flows, key);
-	if (is_closed && reason == PUNT_NO_ENTRY && flow_cache_find(c->flows, key) != NULL) // an unleased part of a range
+	if (is_closed && reason == PUNT_NO_ENTRY &&
+	    flow_cache_find(c->flows, key) != nullptr) // an unleased part of a range
 		return PUNT_NO_ENDPOINT;
 	return reason;
 }
@@ -484,11 +485,11 @@ void mux_cache_on_frame(struct mux_cache *c, uint8_t *frame, uint32_t n_bytes)
 	enum punt_reason reason = flow_cache_refine_by_port(c->flows, p.reason, &p.key, cache_port_key(&p.key));
 	if (reason != PUNT_NEIGHBOR && is_control(c->worker, &p, frame, n_bytes))
 		reason = PUNT_CONTROL;
-	if (!punt_is_overhead(reason) && tables != NULL) {
+	if (!punt_is_overhead(reason) && tables != nullptr) {
 		const struct cache_key key = key_of_destination(&p.headers.ends[0]);
 		const struct parsed packet = packet_of(tables, &key);
 		const struct vip_entry *vip = vip_lookup(tables, packet.dst, 0, 0);
-		if (vip != NULL) {
+		if (vip != nullptr) {
 			reason = note_stray(c, vip, &packet, &key, reason);
 			c->punts->vips[vip->slot].packets[reason]++;
 		}
@@ -504,7 +505,7 @@ bool mux_cache_has(const struct mux_cache *c, const struct explain_query *q)
 	memcpy(key.src, q->src.bytes, sizeof key.src);
 	memcpy(key.dst, q->dst.bytes, sizeof key.dst);
 	const struct cache_key of_port = cache_port_key(&key);
-	return flow_cache_find(c->flows, &of_port) != NULL &&
+	return flow_cache_find(c->flows, &of_port) != nullptr &&
 	       !punt_list_has_source(flow_cache_control_block(c->flows), &key);
 }
 
@@ -550,7 +551,7 @@ void mux_cache_update(struct mux_cache *c)
 	struct cache_control *control = flow_cache_control_block(c->flows);
 	publish_gateways(&c->worker->neighbors, &control->gateways[0]);
 	publish_gateways(&c->worker->neighbors6, &control->gateways[1]);
-	if (control->has_pins != (c->worker->pins != NULL && c->worker->pins->n_pins > 0))
+	if (control->has_pins != (c->worker->pins != nullptr && c->worker->pins->n_pins > 0))
 		control->has_pins = !control->has_pins;
 	if (flow_cache_sweep(c->flows))
 		kernel_samples_collect(&c->kernel_samples, c->samples);
@@ -561,7 +562,7 @@ void mux_cache_update(struct mux_cache *c)
 // An entry depends on its VIP, on leases, on the vias of its DIPs, and on the server that it awaits.
 void mux_cache_on_update(struct mux_cache *c, const struct tables_update *u)
 {
-	const bool has_vias = c->worker->tables != NULL && c->worker->tables->vias.n > 0;
+	const bool has_vias = c->worker->tables != nullptr && c->worker->tables->vias.n > 0;
 	const bool may_change_vias = u->change->dips.n > 0 && (has_vias || c->had_vias);
 	c->had_vias = has_vias;
 	c->store = u->store;
@@ -570,8 +571,8 @@ void mux_cache_on_update(struct mux_cache *c, const struct tables_update *u)
 		flow_cache_review(c->flows);
 	else
 		flow_cache_review_vips(c->flows, IS_LEASED | IS_AWAITING, u->change->vips, u->change->n_vips);
-	c->store = NULL;
-	c->avoided = NULL;
+	c->store = nullptr;
+	c->avoided = nullptr;
 }
 
 void mux_cache_on_change(struct mux_cache *c, const struct store *store, const struct avoided *avoided)

@@ -15,7 +15,7 @@ static bool serves_endpoint(const struct mux_tables *t, const struct speaker *se
 	const struct pin_addr dip = as_pin_addr(&server->dip);
 	const struct pin_addr way = as_pin_addr(&server->way);
 	const struct vip_entry *e = vip_lookup(t, family_find_ref(t->handles, &m->from), m->from_port, m->protocol);
-	return pin_addr_equal(&way, &m->way) && e != NULL && !vip_entry_has_nobody(e) &&
+	return pin_addr_equal(&way, &m->way) && e != nullptr && !vip_entry_has_nobody(e) &&
 	       vip_entry_lookup_dip(e, family_find_ref(t->handles, &dip)) != NOT_A_DIP;
 }
 
@@ -27,7 +27,7 @@ static enum drop_reason vouch(const struct mux_tables *t, uint8_t *frame, const 
 		return DROP_FASTPATH_MALFORMED;
 	const struct cluster_key *key = cluster_keys_lookup(&t->keys, m.key_id);
 	const struct speaker *server = speakers_lookup(&t->speakers, &m.way);
-	if (key == NULL || !key->node.is_set || server == NULL || !serves_endpoint(t, server, &m))
+	if (key == nullptr || !key->node.is_set || server == nullptr || !serves_endpoint(t, server, &m))
 		return DROP_FASTPATH_FORGED;
 	const struct cluster_key of_server = cluster_key_for_host(key, server->host_id);
 	if (!fastpath_is_authentic(frame, p, of_server.node.bytes))
@@ -40,7 +40,7 @@ static enum drop_reason vouch(const struct mux_tables *t, uint8_t *frame, const 
 	                                ? pin_addr_from_ip6(addr_handle_address(t->handles, *ret_dip))
 	                                : pin_addr_from_ip4(addr_ref_ip4(*ret_dip));
 	const struct speaker *client = speakers_lookup(&t->speakers, &dip);
-	if (client == NULL)
+	if (client == nullptr)
 		return DROP_SNAT_NO_LEASE;
 	const struct pin_addr way = as_pin_addr(&client->way);
 	const struct cluster_key of_client = cluster_key_for_host(key, client->host_id);

@@ -65,7 +65,7 @@ static void mark_endpoints(uint8_t *used, const struct mux_tables *t, const stru
 	for (uint32_t i = 0; i < endpoints->n; i++)
 		if (endpoints->items[i]->protocol == protocol)
 			mark_ports(used, endpoints->items[i]->port, 1);
-	for (const struct vip_range *r = vip->ranges; r != NULL; r = r->is_last ? NULL : r + 1)
+	for (const struct vip_range *r = vip->ranges; r != nullptr; r = r->is_last ? nullptr : r + 1)
 		if (r->first - place_of_port_0 < N_PORTS)
 			mark_ports(used, r->first - place_of_port_0, r->n_more + 1u);
 }
@@ -108,11 +108,11 @@ static uint32_t compress_ports(const uint8_t *used, struct cache_port_map *map)
 uint32_t port_copies_put_map(struct cache_arena *arena, const struct mux_tables *t, const struct vip_entry *vip,
                              uint8_t protocol, uint8_t share)
 {
-	uint8_t used[N_PORTS / 8] = { 0 };
+	uint8_t used[N_PORTS / 8] = {};
 	struct cache_port_map map;
 	struct cache_table head = { .mark = share, .is_narrow = true };
 	mark_endpoints(used, t, vip, protocol);
-	if (vip->snat != NULL && !ip_protocol_is_icmp(protocol)) {
+	if (vip->snat != nullptr && !ip_protocol_is_icmp(protocol)) {
 		mark_leases(used, vip->snat);
 		head.mark |= PORT_MAP_HAS_SNAT;
 	}

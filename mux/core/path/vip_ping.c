@@ -13,7 +13,7 @@ uint32_t vip_ping_write(const struct mux_worker *w, const struct mux_tables *t, 
 	// Steps of the golden ratio spread successive pings over the gateways, so one bad gateway cannot lose a series.
 	const uint32_t number = (uint32_t)(ping->stamp_us / 1000000) * 0x9e3779b9u;
 	const struct mac *gateway = neighbor_table_select(is_ip6 ? &w->neighbors6 : &w->neighbors, number);
-	if (t == NULL || t->keys.signing.id == 0 || gateway == NULL)
+	if (t == nullptr || t->keys.signing.id == 0 || gateway == nullptr)
 		return 0;
 	const struct cluster_key key = derive_ping_key(&t->keys.signing);
 	const struct path_probe message = {
@@ -41,12 +41,12 @@ static bool is_icmp(const struct parsed *p)
 static bool read_signed_ping(const struct mux_tables *t, const uint8_t *frame, const struct parsed *p,
                              struct path_probe *ret_message)
 {
-	if (t == NULL || !is_icmp(p))
+	if (t == nullptr || !is_icmp(p))
 		return false;
 	if (!path_ping_read(frame, p, t->cluster_id, ret_message))
 		return false;
 	const struct cluster_key *named = cluster_keys_lookup(&t->keys, ret_message->key_id);
-	if (named == NULL)
+	if (named == nullptr)
 		return false;
 	const struct cluster_key key = derive_ping_key(named);
 	return path_ping_is_authentic(frame, p, ret_message, cluster_key_own_bytes(&key));
@@ -110,7 +110,7 @@ bool vip_ping_take_reply(struct mux_worker *w, const struct mux_tables *t, struc
 	const struct path_note reply = {
 		.addr = message.next, .stamp_us = message.stamp_us, .cookie = message.cookie, .is_unroutable = is_error
 	};
-	if (w->path_answers != NULL && (!is_error || is_routing_error(f->data, p)))
+	if (w->path_answers != nullptr && (!is_error || is_routing_error(f->data, p)))
 		(void)path_notes_put(w->path_answers, &reply); // else it counts as lost
 	f->verdict = MUX_CONSUMED;
 	f->reason = DROP_NONE;

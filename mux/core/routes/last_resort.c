@@ -18,10 +18,10 @@ static void count_servers(const struct avoidance *avoidance, const struct store 
 	for (uint32_t i = 0; i < store->muxes.n; i++) {
 		const struct node_info *mux = store_mux(store, i);
 		const struct object_key drain = object_key_of_name(OBJECT_MUX_DRAIN, mux->name);
-		if (ip_addr_equal(&mux->addr, &avoidance->avoided.own) || store_lookup_mark(store, &drain) != NULL)
+		if (ip_addr_equal(&mux->addr, &avoidance->avoided.own) || store_lookup_mark(store, &drain) != nullptr)
 			continue;
 		const struct avoided_dip *server = keyed_array_lookup(&avoidance->avoided.dips, &mux->addr);
-		if (server != NULL && server->reach[REACH_FOR_OTHERS] != REACH_WHOLE)
+		if (server != nullptr && server->reach[REACH_FOR_OTHERS] != REACH_WHOLE)
 			tally->n_lost++;
 		else
 			tally->n_serving++;
@@ -31,7 +31,7 @@ static void count_servers(const struct avoidance *avoidance, const struct store 
 bool last_resort_is_due(const struct segment segments[2], const struct avoidance *avoidance, const struct store *store,
                         bool was_due)
 {
-	struct tally tally = { 0 };
+	struct tally tally = {};
 	for (int i = 0; i < 2; i++)
 		if (segments[i].claims.n > 0)
 			count_peers(&segments[i].election, &tally);

@@ -43,8 +43,8 @@ static bool can_ping(const struct vip_probes *p, const struct ip_addr *vip)
 void vip_probes_set(struct vip_probes *p, uint32_t slot, const struct ip_addr *vip, bool is_announced)
 {
 	struct probed_vip *v = &p->vips[slot];
-	if (vip == NULL || !can_ping(p, vip)) {
-		*v = (struct probed_vip){ 0 };
+	if (vip == nullptr || !can_ping(p, vip)) {
+		*v = (struct probed_vip){};
 		return;
 	}
 	if (slot >= p->n_slots)

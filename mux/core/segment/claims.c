@@ -1,16 +1,18 @@
 #include "mux/core/segment/claims.h"
 
+#include <stdcountof.h>
+
 #include "common/packet/ethernet.h"
 
 static const struct mono_time never = { UINT64_MAX };
 
 // The pauses after the announcements of a series. Some neighbors ignore a change within 1 s of the last one.
 static const uint32_t pauses_us[] = { 150000, 1100000, CLAIM_REFRESH_US };
-enum { LAST_PAUSE = sizeof pauses_us / sizeof *pauses_us - 1 };
+enum { LAST_PAUSE = countof(pauses_us) - 1 };
 
 // The pauses between the probes of a new VIP. With the wait after the last one, its probation lasts 30 s.
 static const uint32_t probe_pauses_us[] = { 1000000, 1000000, 3000000, 5000000, 10000000, 8000000 };
-enum { PROBATION_PROBES = sizeof probe_pauses_us / sizeof *probe_pauses_us + 1 };
+enum { PROBATION_PROBES = countof(probe_pauses_us) + 1 };
 
 void claims_init(struct claims *c, struct election *e, struct mono_time now)
 {
@@ -21,14 +23,14 @@ void claims_init(struct claims *c, struct election *e, struct mono_time now)
 bool claims_set(struct claims *c, uint32_t slot, const struct ip_addr *vip, bool is_new)
 {
 	struct claim *claim = &c->items[slot];
-	if (vip == NULL ? claim->generation == 0 : ip_addr_equal(&claim->vip, vip))
+	if (vip == nullptr ? claim->generation == 0 : ip_addr_equal(&claim->vip, vip))
 		return false;
 	c->n -= claim->generation != 0;
 	c->digest -= claim->hash;
 	c->has_new_ranks = true;
 	c->has_new_priorities |= claim->service.weight != 0 || claim->service.is_barred;
-	*claim = (struct claim){ 0 };
-	if (vip == NULL)
+	*claim = (struct claim){};
+	if (vip == nullptr)
 		return true;
 	*claim = (struct claim){ .vip = *vip, .hash = election_hash(vip), .is_new = is_new };
 	claim->generation = c->election->generation + 1;
@@ -262,7 +264,7 @@ static bool needs_assertion(const struct claims *c, const struct claim *claim, e
 static void note_announcer(struct election *e, struct claim *claim, const struct election_peer *p)
 {
 	const struct election_vip vip = claim_for_election(claim);
-	if (p == NULL || election_peer_has(p, vip) || !election_outranks(e, p, vip))
+	if (p == nullptr || election_peer_has(p, vip) || !election_outranks(e, p, vip))
 		return;
 	claim->announcer = election_identify(p);
 	e->recount_from = 0;
@@ -354,7 +356,7 @@ static struct claim_action probe(struct claims *c, struct claim *claim, struct m
 		pause_us = count_probe(claim, now);
 	claim->probe_at = mono_add_us(now, pause_us);
 	return (struct claim_action){ claim->vip, claim->links, claim_is_yielded(claim) ? CLAIM_YIELDED_PROBE : CLAIM_PROBE,
-		                          claim->state == CLAIM_KEPT ? &claim->other : NULL };
+		                          claim->state == CLAIM_KEPT ? &claim->other : nullptr };
 }
 
 uint32_t claims_step(struct claims *c, struct mono_time now, struct claim_action *actions, uint32_t n_max)

@@ -25,13 +25,13 @@ static struct witness *lookup_witness(struct contact *c, const struct ip_addr *a
 	for (struct witness *w = c->witnesses; w < c->witnesses + CONTACT_WITNESSES; w++)
 		if (ip_addr_equal(&w->addr, addr))
 			return w;
-	return NULL;
+	return nullptr;
 }
 
 void contact_on_answer(struct contact *c, const struct ip_addr *from, const struct mac *mac, struct mono_time now)
 {
 	struct witness *w = lookup_witness(c, from);
-	if (w == NULL || ip_addr_is_unspecified(from))
+	if (w == nullptr || ip_addr_is_unspecified(from))
 		return;
 	*w = (struct witness){ *from, *mac, true };
 	c->has_returned |= mono_elapsed_us(c->heard[CONTACT_NEIGHBOR], now) >= CONTACT_GAP_US;
@@ -41,7 +41,7 @@ void contact_on_answer(struct contact *c, const struct ip_addr *from, const stru
 void contact_add_witness(struct contact *c, const struct ip_addr *addr, const struct mac *mac)
 {
 	struct witness *w = lookup_witness(c, addr);
-	if (w == NULL) {
+	if (w == nullptr) {
 		w = &c->witnesses[1];
 		memmove(w + 1, w, (CONTACT_WITNESSES - 2) * sizeof *w);
 	}

@@ -69,7 +69,7 @@ enum hold election_hold(const struct election *e, struct election_vip vip)
 
 const struct election_peer *election_find_superior(const struct election *e, struct election_vip vip)
 {
-	const struct election_peer *best = NULL;
+	const struct election_peer *best = nullptr;
 	uint32_t lowest = UINT32_MAX;
 	for (const struct election_peer *p = e->peers; p < e->peers + e->n_peers; p++) {
 		const uint32_t penalty = election_penalty_of(p, vip);
@@ -112,7 +112,7 @@ struct election_peer *election_lookup(struct election *e, const struct ip_addr *
 	for (uint32_t i = 0; i < e->n_peers; i++)
 		if (ip_addr_equal(&e->peers[i].addr, addr))
 			return &e->peers[i];
-	return NULL;
+	return nullptr;
 }
 
 const struct election_peer *election_lookup_mac(const struct election *e, const struct mac *mac)
@@ -120,7 +120,7 @@ const struct election_peer *election_lookup_mac(const struct election *e, const 
 	for (const struct election_peer *p = e->peers; p < e->peers + e->n_peers; p++)
 		if (p->has_mac && mac_equal(&p->mac, mac))
 			return p;
-	return NULL;
+	return nullptr;
 }
 
 uint32_t election_count_alive(const struct election *e)
@@ -143,7 +143,7 @@ void election_set_peers(struct election *e, const struct ip_addr *addrs, uint32_
 		mark_all_dirty(e);
 	}
 	for (uint32_t k = 0; k < n; k++) {
-		if (election_lookup(e, &addrs[k]) != NULL)
+		if (election_lookup(e, &addrs[k]) != nullptr)
 			continue;
 		struct election_peer *p = &e->peers[e->n_peers++];
 		memset(p, 0, offsetof(struct election_peer, bids)); // unused bids take no memory
@@ -238,7 +238,7 @@ const struct bid *election_lookup_bid(const struct election_peer *p, uint32_t ta
 		if (bid->tag == tag)
 			return bid;
 	}
-	return NULL;
+	return nullptr;
 }
 
 void election_on_hello(struct election *e, struct election_peer *p, const struct hello *h, struct mono_time now)

@@ -244,7 +244,7 @@ bool hello_decode(const uint8_t *frame, const struct parsed *p, uint64_t cluster
                   struct hello *ret_hello)
 {
 	struct hello_wire w;
-	struct penalties penalties = { 0 };
+	struct penalties penalties = {};
 	const uint32_t start = p->l4_off + (uint32_t)sizeof(struct udp_header);
 	const uint32_t end = (uint32_t)p->l3_off + p->l3_bytes;
 	if (end < start + HELLO_BYTES)
@@ -254,7 +254,7 @@ bool hello_decode(const uint8_t *frame, const struct parsed *p, uint64_t cluster
 	if (w.magic != be32_from(HELLO_MAGIC) || w.format != HELLO_FORMAT ||
 	    w.cluster_id != __builtin_bswap64(cluster_id) || w.level > HELLO_SERVING || w.seen_level > HELLO_SERVING)
 		return false;
-	if (key == NULL || w.tag != tag_of(&w, offsetof(struct hello_wire, tag), key))
+	if (key == nullptr || w.tag != tag_of(&w, offsetof(struct hello_wire, tag), key))
 		return false;
 	if (!read_trailer(frame + start, end - start, key, &penalties))
 		return false;

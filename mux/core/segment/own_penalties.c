@@ -30,7 +30,7 @@ static bool list_exceptions(const struct claims *c, uint32_t own_bits, bool of_s
 // If the list fills, a wrong tenure does less harm than a wrong shortfall.
 static bool make_penalties(const struct claims *c, uint32_t own_bits, struct penalties *p)
 {
-	uint32_t n_with[PENALTIES] = { 0 };
+	uint32_t n_with[PENALTIES] = {};
 	*p = (struct penalties){ .omits_absent = own_bits != 0 };
 	for (const struct claim *claim = c->items; claim < c->items + c->n_high; claim++)
 		n_with[penalty_of(claim)] += claim->generation != 0 && (claim->service.absent_servers & own_bits) == 0;
@@ -63,7 +63,7 @@ static void update_penalties(struct claims *c, const struct election *e)
 // A VIP may have changed its placement or its servers although the lists stay the same.
 static void update_priorities(struct claims *c, struct election *e)
 {
-	struct priorities s = { 0 };
+	struct priorities s = {};
 	for (const struct claim *claim = c->items; claim < c->items + c->n_high; claim++)
 		if (claim->service.weight != 0 || claim->service.is_barred)
 			priorities_add(&s, claim->service.placement,

@@ -46,7 +46,7 @@ static void add_role(struct roles *r, struct claim *claim, struct mono_time now)
 static void read_document(struct role *role, const struct vip_config *vip, const char *own_name)
 {
 	role->service_id = role->claim->hash;
-	if (vip == NULL)
+	if (vip == nullptr)
 		return;
 	const char *group = vip->sync_group[0] != '\0' ? vip->sync_group : vip->name;
 	if (group[0] != '\0')
@@ -80,7 +80,7 @@ void roles_configure(struct roles *r, const struct store *store, const char *own
 			role->joined = now;
 	}
 	const struct object_key drain = object_key_of_name(OBJECT_MUX_DRAIN, own_name);
-	r->is_drained = store_lookup_mark(store, &drain) != NULL;
+	r->is_drained = store_lookup_mark(store, &drain) != nullptr;
 	r->due = now;
 }
 
@@ -99,7 +99,7 @@ static bool is_better_anchor(const struct role *a, const struct role *b, struct 
 
 static uint32_t count_service_entries(const struct roles *r)
 {
-	return 2 * (r->n + (r->sibling != NULL ? r->sibling->n : 0));
+	return 2 * (r->n + (r->sibling != nullptr ? r->sibling->n : 0));
 }
 
 // Returns the entry of the role's service, or the free one where it belongs.
@@ -107,7 +107,7 @@ static struct role_service *service_of(struct roles *r, const struct role *role)
 {
 	const uint32_t n = count_service_entries(r);
 	uint32_t i = (uint32_t)role->service_id % n;
-	while (r->services[i].anchor != NULL && r->services[i].anchor->service_id != role->service_id)
+	while (r->services[i].anchor != nullptr && r->services[i].anchor->service_id != role->service_id)
 		i = (i + 1) % n;
 	return &r->services[i];
 }
@@ -117,14 +117,14 @@ static void add_members(struct roles *r, struct roles *family, struct mono_time 
 	for (struct role *member = family->items; member < family->items + family->n; member++) {
 		struct role_service *s = service_of(r, member);
 		const struct vip_service *own = &member->claim->service;
-		s->shortfall = s->anchor == NULL || own->shortfall == s->shortfall ? own->shortfall : SHORTFALL_PARTIAL;
+		s->shortfall = s->anchor == nullptr || own->shortfall == s->shortfall ? own->shortfall : SHORTFALL_PARTIAL;
 		s->awaits_agent |= own->awaits_agent;
-		if (s->anchor == NULL || is_better_anchor(member, s->anchor, now)) {
+		if (s->anchor == nullptr || is_better_anchor(member, s->anchor, now)) {
 			s->home = family;
 			s->anchor = member;
 		}
 		if (member->names_preferred &&
-		    (s->preferring == NULL || ip_addr_compare(&member->vip, &s->preferring->vip) < 0))
+		    (s->preferring == nullptr || ip_addr_compare(&member->vip, &s->preferring->vip) < 0))
 			s->preferring = member;
 	}
 }
@@ -133,7 +133,7 @@ static void gather_services(struct roles *r, struct mono_time now)
 {
 	memset(r->services, 0, count_service_entries(r) * sizeof *r->services);
 	add_members(r, r, now);
-	if (r->sibling != NULL)
+	if (r->sibling != nullptr)
 		add_members(r, r->sibling, now);
 }
 
@@ -154,7 +154,7 @@ static const struct bid *last_bid_of(const struct roles *r, const struct role *r
 static struct peer_bid find_former(const struct roles *r, const struct role *role)
 {
 	const struct election_peer *p = election_lookup(r->election, &role->succession.former);
-	return (struct peer_bid){ p, p != NULL ? last_bid_of(r, role, p) : NULL };
+	return (struct peer_bid){ p, p != nullptr ? last_bid_of(r, role, p) : nullptr };
 }
 
 // Returns true while a mux that cannot serve leaves the VIP to a holder that could, and has only fallen silent. That
@@ -166,7 +166,7 @@ static bool awaits_former(const struct roles *r, const struct role *role, const 
 	if (s->shortfall != SHORTFALL_TOTAL)
 		return false;
 	const struct peer_bid former = find_former(r, role);
-	if (former.bid == NULL || former.peer->is_alive || former.peer->last.level != HELLO_SERVING)
+	if (former.bid == nullptr || former.peer->is_alive || former.peer->last.level != HELLO_SERVING)
 		return false;
 	const uint64_t wait_us = role->claim->service.may_tunnel ? 2 * ELECTION_GRACE_US : SUCCESSION_COVER_US;
 	return bid_has(former.bid, BID_ACTIVE) && bid_may_serve(former.bid) &&
@@ -204,7 +204,7 @@ static bool is_preferred_for(const struct role *role, const struct role_service 
 {
 	if (role->claim->service.is_barred)
 		return false;
-	if (s->preferring != NULL)
+	if (s->preferring != nullptr)
 		return s->preferring->is_preferred;
 	return election_is_preferred(s->home->election, s->anchor->claim->service.placement);
 }
@@ -272,10 +272,10 @@ struct rivals {
 static struct rivals find_rivals(const struct roles *r, const struct role *role)
 {
 	const struct election *e = r->election;
-	struct rivals rivals = { 0 };
+	struct rivals rivals = {};
 	for (const struct election_peer *p = e->peers; p < e->peers + e->n_peers; p++) {
-		const struct bid *bid = p->is_alive ? last_bid_of(r, role, p) : NULL;
-		if (bid == NULL) {
+		const struct bid *bid = p->is_alive ? last_bid_of(r, role, p) : nullptr;
+		if (bid == nullptr) {
 			rivals.lacks_bid |= p->is_alive && election_peer_has(p, claim_for_election(role->claim));
 			continue;
 		}
@@ -285,7 +285,7 @@ static struct rivals find_rivals(const struct roles *r, const struct role *role)
 		if (bid_has(bid, BID_ACTIVE))
 			rivals.active = (struct peer_bid){ p, bid };
 	}
-	if (rivals.lacks_bid && rivals.active.peer == NULL)
+	if (rivals.lacks_bid && rivals.active.peer == nullptr)
 		rivals.active.peer = election_find_superior(e, claim_for_election(role->claim));
 	return rivals;
 }
@@ -298,8 +298,8 @@ static bool has_best_bid(const struct roles *r, const struct role *role, bool ha
 	if (e->level == HELLO_OUT || role->claim->service.is_barred || bid_has(&role->bid, BID_ABSTAINS))
 		return false;
 	for (const struct election_peer *p = e->peers; p < e->peers + e->n_peers; p++) {
-		const struct bid *bid = p->is_alive ? last_bid_of(r, role, p) : NULL;
-		if (bid == NULL || bid_has(bid, BID_ABSTAINS) || (role->is_active && !bid_has(bid, BID_ACTIVE)))
+		const struct bid *bid = p->is_alive ? last_bid_of(r, role, p) : nullptr;
+		if (bid == nullptr || bid_has(bid, BID_ABSTAINS) || (role->is_active && !bid_has(bid, BID_ACTIVE)))
 			continue;
 		const bool is_invited = succession_offer_to(&role->succession, &p->addr) != OFFER_NONE;
 		struct bidder other = { *bid, p->last.level, is_invited, hash_mix64(vip_hash ^ p->hash) };
@@ -349,11 +349,11 @@ static void extend_seniority(struct roles *r, struct role *role, const struct ro
 static void note_active_peer(struct role *role, const struct rivals *rivals, struct mono_time now)
 {
 	const struct bid *bid = rivals->active.bid;
-	role->has_active_peer = rivals->active.peer != NULL;
+	role->has_active_peer = rivals->active.peer != nullptr;
 	role->is_passive = false;
 	if (role->is_active || !role->has_active_peer)
 		return;
-	role->is_passive = bid != NULL && bid->shortfall != SHORTFALL_TOTAL && !bid_has(bid, BID_COVERS);
+	role->is_passive = bid != nullptr && bid->shortfall != SHORTFALL_TOTAL && !bid_has(bid, BID_COVERS);
 	role->peer_active_at = now;
 	succession_on_active_peer(&role->succession, rivals->active);
 }
@@ -369,10 +369,10 @@ static enum tenure tenure_of(const struct role *role, struct peer_bid active, bo
 			return TENURE_ACTIVE;
 		return tenure == TENURE_FAILED ? TENURE_STANDBY : tenure;
 	}
-	if (active.peer == NULL || tenure == TENURE_FAILED)
+	if (active.peer == nullptr || tenure == TENURE_FAILED)
 		return tenure;
 	const uint32_t penalty = election_penalty_of(active.peer, claim_for_election(role->claim));
-	const bool stays = active.bid != NULL ? !bid_has(active.bid, BID_COVERS) : penalty % TENURES == TENURE_ACTIVE;
+	const bool stays = active.bid != nullptr ? !bid_has(active.bid, BID_COVERS) : penalty % TENURES == TENURE_ACTIVE;
 	return stays ? TENURE_STANDBY : tenure;
 }
 
@@ -430,7 +430,7 @@ struct mono_time roles_step(struct roles *r, struct mono_time now)
 		r->changed = now;
 		election_greet_all(e);
 	}
-	if (has_changed && r->sibling != NULL)
+	if (has_changed && r->sibling != nullptr)
 		r->sibling->due = now;
 	const uint64_t period_us = e->n_peers > 0 ? ELECTION_HELLO_US : ELECTION_SEEK_US;
 	r->due = mono_add_us(now, period_us - now.us % period_us);
@@ -442,7 +442,7 @@ struct mono_time roles_step(struct roles *r, struct mono_time now)
 bool roles_hand_over(struct roles *r, const struct ip_addr *vip, const struct ip_addr *peer, struct mono_time now)
 {
 	const struct role *role = roles_lookup(r, vip);
-	if (role == NULL)
+	if (role == nullptr)
 		return false;
 	gather_services(r, now);
 	const struct role_service s = *service_of(r, role);
@@ -453,7 +453,7 @@ bool roles_hand_over(struct roles *r, const struct ip_addr *vip, const struct ip
 		s.anchor->succession.covers_until = now;
 		return true;
 	}
-	if (election_lookup(s.home->election, peer) == NULL)
+	if (election_lookup(s.home->election, peer) == nullptr)
 		return false;
 	succession_offer(&s.anchor->succession, OFFER_OPERATOR, peer, now);
 	return true;

@@ -26,7 +26,7 @@ void segment_init(struct segment *s, const struct segment_config *config, struct
 	claims_init(&s->claims, &s->election, now);
 	s->roles.claims = &s->claims;
 	s->roles.election = &s->election;
-	s->roles.sibling = config->sibling != NULL ? &config->sibling->roles : NULL;
+	s->roles.sibling = config->sibling != nullptr ? &config->sibling->roles : nullptr;
 	s->roles.boot_id = config->boot_id;
 	s->roles.contact.witnesses[0].addr = config->router;
 }
@@ -54,12 +54,12 @@ static bool is_on_link(const struct segment *s, const struct ip_addr *vip)
 
 void segment_set_vip(struct segment *s, uint32_t slot, const struct ip_addr *vip, bool is_new)
 {
-	segment_set_pool_vip(s, slot, vip != NULL && is_on_link(s, vip) ? vip : NULL, is_new, SEGMENT_UPLINK);
+	segment_set_pool_vip(s, slot, vip != nullptr && is_on_link(s, vip) ? vip : nullptr, is_new, SEGMENT_UPLINK);
 }
 
 void segment_set_pool_vip(struct segment *s, uint32_t slot, const struct ip_addr *vip, bool is_new, uint32_t links)
 {
-	s->has_new_vips |= claims_set(&s->claims, slot, vip != NULL && serves_family(s, vip) ? vip : NULL, is_new);
+	s->has_new_vips |= claims_set(&s->claims, slot, vip != nullptr && serves_family(s, vip) ? vip : nullptr, is_new);
 	claims_set_links(&s->claims, slot, links, 0);
 }
 
@@ -100,20 +100,20 @@ static struct claim *claim_of(const struct segment *s, const struct ip_addr *vip
 {
 	const uint32_t slot = vip_slots_lookup(s->config.slots, vip);
 	const bool is_there = slot != VIP_SLOT_NONE && ip_addr_equal(&s->claims.items[slot].vip, vip);
-	return is_there ? (struct claim *)&s->claims.items[slot] : NULL;
+	return is_there ? (struct claim *)&s->claims.items[slot] : nullptr;
 }
 
 uint32_t segment_links_of(const struct segment *s, const struct ip_addr *vip)
 {
 	const struct claim *claim = claim_of(s, vip);
-	return claim != NULL ? claim->links : 0;
+	return claim != nullptr ? claim->links : 0;
 }
 
 // Returns the VIP's claim if it is announced on this link. Other links may have the same address for something else.
 static struct claim *claim_on(const struct segment *s, const struct segment_link *link, const struct ip_addr *vip)
 {
 	struct claim *claim = claim_of(s, vip);
-	return claim != NULL && (claim->links >> (link - s->links) & 1) != 0 ? claim : NULL;
+	return claim != nullptr && (claim->links >> (link - s->links) & 1) != 0 ? claim : nullptr;
 }
 
 // A mux that is cut off on its uplink holds all VIPs. It must not take them from a healthy one on the other links.
@@ -134,7 +134,7 @@ void segment_set_local(struct segment *s, const struct ip_addr *vips, uint32_t n
 	}
 	for (uint32_t i = 0; i < n; i++) {
 		struct claim *claim = claim_of(s, &vips[i]);
-		if (claim != NULL)
+		if (claim != nullptr)
 			claim_set_local(claim, &s->election, true);
 	}
 }
@@ -142,19 +142,19 @@ void segment_set_local(struct segment *s, const struct ip_addr *vips, uint32_t n
 bool segment_holds(const struct segment *s, const struct ip_addr *vip)
 {
 	const struct claim *claim = claim_of(s, vip);
-	return claim != NULL && claim_is_held(claim);
+	return claim != nullptr && claim_is_held(claim);
 }
 
 bool segment_is_active(const struct segment *s, const struct ip_addr *vip)
 {
 	const struct role *role = roles_lookup(&s->roles, vip);
-	return role != NULL && role->is_active && role->claim->tenure == TENURE_ACTIVE;
+	return role != nullptr && role->is_active && role->claim->tenure == TENURE_ACTIVE;
 }
 
 bool segment_is_passive(const struct segment *s, const struct ip_addr *vip)
 {
 	const struct role *role = roles_lookup(&s->roles, vip);
-	return role != NULL && role->is_passive;
+	return role != nullptr && role->is_passive;
 }
 
 bool segment_take_move(struct segment *s, struct ip_addr *ret_vip, struct role_move *ret_move)
@@ -174,7 +174,7 @@ bool segment_take_move(struct segment *s, struct ip_addr *ret_vip, struct role_m
 bool segment_is_probing(const struct segment *s, const struct ip_addr *vip, struct mono_time now)
 {
 	const struct claim *claim = claim_of(s, vip);
-	return claim != NULL && !claim->service.is_barred && claim_is_probing(claim, now);
+	return claim != nullptr && !claim->service.is_barred && claim_is_probing(claim, now);
 }
 
 // ---- the mark ----
@@ -191,12 +191,12 @@ static uint32_t mark_of(const struct segment *s, const struct mac *mac)
 static bool send_about(struct segment *s, const struct segment_link *link, const struct ip_addr *addr,
                        const uint8_t *frame, uint32_t len, enum claim_frame kind)
 {
-	uint8_t marked[ND_FRAME_BYTES_MAX] = { 0 };
+	uint8_t marked[ND_FRAME_BYTES_MAX] = {};
 	uint8_t *at = marked + (is_ip4(s) ? ARP_FRAME_BYTES : ETH_BYTES);
 	memcpy(marked, frame, len);
 	((struct eth_header *)marked)->src = link->tag;
 	const struct claim *claim = claim_of(s, addr);
-	if (claim == NULL || !claim->is_local)
+	if (claim == nullptr || !claim->is_local)
 		store32(at, load32(at) | be32_from(mark_of(s, &link->mac) | kind));
 	return segment_ring_put(s->config.out, marked, len > SHORTEST_FRAME_BYTES ? len : SHORTEST_FRAME_BYTES);
 }
@@ -240,7 +240,7 @@ static struct sender sender_of(const struct segment *s, const uint8_t *frame, ui
 	return (struct sender){ .link = link_of_frame(s, frame),
 		                    .peer = peer,
 		                    .mac = *mac,
-		                    .is_mux = is_own || peer != NULL || is_marked,
+		                    .is_mux = is_own || peer != nullptr || is_marked,
 		                    .is_own = is_own,
 		                    .is_marked = is_marked,
 		                    .frame = is_marked ? word & MARK_FRAME_MASK : UNREMARKABLE };
@@ -267,13 +267,13 @@ static bool answers(const struct segment *s, const struct claim *claim, bool is_
 static void note_client(struct segment *s, const struct ip_addr *vip, const struct ip_addr *client,
                         const struct sender *from, struct mono_time now)
 {
-	if (from->is_own || from->link != s->links || claim_of(s, vip) == NULL)
+	if (from->is_own || from->link != s->links || claim_of(s, vip) == nullptr)
 		return;
 	contact_on_frame(&s->roles.contact, CONTACT_NONE, now);
-	if (s->roles.sibling != NULL) // the VIP's anchor may be there
+	if (s->roles.sibling != nullptr) // the VIP's anchor may be there
 		contact_on_frame(&s->roles.sibling->contact, CONTACT_NONE, now);
 	const bool is_neighbor = announce_is_on_link(&s->config.subnet, client) || ip_addr_is_link_local6(client);
-	if (is_neighbor && !from->is_mux && claim_of(s, client) == NULL)
+	if (is_neighbor && !from->is_mux && claim_of(s, client) == nullptr)
 		contact_add_witness(&s->roles.contact, client, &from->mac);
 }
 
@@ -289,12 +289,12 @@ static void note_owner(struct segment *s, const struct ip_addr *addr, const stru
                        struct mono_time now)
 {
 	struct claim *claim = claim_on(s, from->link, addr);
-	if (claim != NULL && !from->is_mux)
+	if (claim != nullptr && !from->is_mux)
 		claims_on_foreign(&s->claims, claim, &from->mac, now);
-	if (claim != NULL && from->peer != NULL && !from->is_marked)
+	if (claim != nullptr && from->peer != nullptr && !from->is_marked)
 		claims_on_keeper(&s->claims, claim, &from->mac, is_announcement, now);
 	struct election_peer *peer = election_lookup(&s->election, addr);
-	if (peer == NULL || peer->is_alive || from->link != s->links)
+	if (peer == nullptr || peer->is_alive || from->link != s->links)
 		return;
 	if (!peer->has_mac)
 		peer->greet_at = now;
@@ -304,7 +304,7 @@ static void note_owner(struct segment *s, const struct ip_addr *addr, const stru
 
 static void note_mux(struct segment *s, struct claim *claim, const struct sender *from, struct mono_time now)
 {
-	if (claim != NULL && from->frame != UNREMARKABLE && s->election.level != HELLO_OUT && !from->is_own)
+	if (claim != nullptr && from->frame != UNREMARKABLE && s->election.level != HELLO_OUT && !from->is_own)
 		claims_on_mux(&s->claims, claim, from->frame, from->peer, now);
 }
 
@@ -324,7 +324,7 @@ static void on_arp(struct segment *s, const uint8_t *frame, uint32_t len, struct
 		note_client(s, &target, &sender, &from, now);
 	else if (from.link == s->links && ip_addr_equal(&target, &s->election.addr))
 		contact_on_answer(&s->roles.contact, &sender, &from.mac, now);
-	if (arp.operation != ARP_REQUEST || arp.sender_ip == arp.target_ip || claim == NULL ||
+	if (arp.operation != ARP_REQUEST || arp.sender_ip == arp.target_ip || claim == nullptr ||
 	    !answers(s, claim, arp.sender_ip == 0, &from, now))
 		return;
 	memcpy(reply, frame, sizeof reply);
@@ -352,7 +352,7 @@ static void on_nd(struct segment *s, const uint8_t *frame, const struct parsed *
 		note_client(s, &target, &source, &from, now);
 	else if (from.link == s->links && nd.is_solicited)
 		contact_on_answer(&s->roles.contact, &target, mac, now);
-	if (nd.type != ICMP6_NEIGHBOR_SOLICITATION || claim == NULL ||
+	if (nd.type != ICMP6_NEIGHBOR_SOLICITATION || claim == nullptr ||
 	    !answers(s, claim, ip6_is_unspecified(nd.src), &from, now))
 		return;
 	// RFC 4429 section 3.3: while an address is probed, its answers must not override those of an owner.
@@ -365,8 +365,8 @@ static void on_hello(struct segment *s, const uint8_t *frame, const struct parse
 	struct hello h;
 	const bool is_valid =
 		hello_decode(frame, p, s->cluster_id, &s->keys, &h) && ip_addr_equal(&h.to, &s->election.addr);
-	struct election_peer *peer = is_valid ? election_lookup(&s->election, &h.from) : NULL;
-	if (peer == NULL) {
+	struct election_peer *peer = is_valid ? election_lookup(&s->election, &h.from) : nullptr;
+	if (peer == nullptr) {
 		s->counters.hellos_refused++;
 		return;
 	}
@@ -375,7 +375,7 @@ static void on_hello(struct segment *s, const uint8_t *frame, const struct parse
 		contact_on_frame(&s->roles.contact, CONTACT_NEIGHBOR, now);
 	if (s->election.was_suspended) {
 		contact_on_suspension(&s->roles.contact, now);
-		if (s->roles.sibling != NULL)
+		if (s->roles.sibling != nullptr)
 			contact_on_suspension(&s->roles.sibling->contact, now);
 		election_greet_all(&s->election);
 	}
@@ -384,7 +384,7 @@ static void on_hello(struct segment *s, const uint8_t *frame, const struct parse
 
 void segment_on_frame(struct segment *s, const uint8_t *frame, uint32_t len, struct mono_time now)
 {
-	struct parsed p = { 0 };
+	struct parsed p = {};
 	if (s->claims.n == 0 || len < ETH_BYTES)
 		return;
 	const uint16_t type = be16_to(frame_ether_type(frame));
@@ -408,8 +408,8 @@ static void ask(struct segment *s, const struct segment_link *link, const struct
 	uint8_t frame[ND_FRAME_BYTES_MAX];
 	uint32_t len = ARP_FRAME_BYTES;
 	if (is_ip4(s)) {
-		arp_write_request(frame, &link->mac, sender != NULL ? ip_addr_to_v4(sender) : 0, ip_addr_to_v4(target), to);
-	} else if (sender != NULL) {
+		arp_write_request(frame, &link->mac, sender != nullptr ? ip_addr_to_v4(sender) : 0, ip_addr_to_v4(target), to);
+	} else if (sender != nullptr) {
 		nd_write_solicitation(frame, &link->mac, sender->bytes, target->bytes, to);
 		len = ND_SOLICITATION_BYTES;
 	} else {
@@ -423,18 +423,18 @@ static void ask(struct segment *s, const struct segment_link *link, const struct
 // comes from our MAC address, so that switches learn nothing wrong.
 static void announce(struct segment *s, const struct segment_link *link, const struct claim_action *action)
 {
-	const struct mac *mac = action->other != NULL ? action->other : &link->mac;
+	const struct mac *mac = action->other != nullptr ? action->other : &link->mac;
 	const uint32_t len = is_ip4(s) ? SHORTEST_FRAME_BYTES : ND_ADVERTISEMENT_BYTES;
-	uint8_t frame[ND_ADVERTISEMENT_BYTES] = { 0 };
-	struct nd_info of_nobody = { 0 };
+	uint8_t frame[ND_ADVERTISEMENT_BYTES] = {};
+	struct nd_info of_nobody = {};
 	memcpy(of_nobody.target, action->vip.bytes, sizeof of_nobody.target);
 	if (is_ip4(s))
-		arp_write_request(frame, mac, ip_addr_to_v4(&action->vip), ip_addr_to_v4(&action->vip), NULL);
+		arp_write_request(frame, mac, ip_addr_to_v4(&action->vip), ip_addr_to_v4(&action->vip), nullptr);
 	else
 		nd_write_advertisement(frame, mac, &of_nobody, mac, ND_HOST, false);
 	((struct eth_header *)frame)->src = link->tag;
-	s->counters.announcements += action->other == NULL;
-	if (action->other != NULL)
+	s->counters.announcements += action->other == nullptr;
+	if (action->other != nullptr)
 		(void)segment_ring_put(s->config.out, frame, len);
 	else
 		(void)send_about(s, link, &action->vip, frame, len, action->frame);
@@ -446,11 +446,11 @@ static void greet(struct segment *s, struct election_peer *peer, struct mono_tim
 	const struct mac *next_hop = s->config.next_hop;
 	struct hello h = election_greet(&s->election, peer, now);
 	h.mac = s->config.mac;
-	if (next_hop == NULL && !peer->is_alive && !mono_is_before(now, peer->resolve_at)) {
+	if (next_hop == nullptr && !peer->is_alive && !mono_is_before(now, peer->resolve_at)) {
 		peer->resolve_at = mono_add_us(now, RESOLVE_US);
-		ask(s, s->links, &s->election.addr, &peer->addr, NULL, UNREMARKABLE);
+		ask(s, s->links, &s->election.addr, &peer->addr, nullptr, UNREMARKABLE);
 	}
-	if (s->keys.signing.id == 0 || (next_hop == NULL && !peer->has_mac))
+	if (s->keys.signing.id == 0 || (next_hop == nullptr && !peer->has_mac))
 		return;
 	const uint32_t n_pages = (s->roles.n + BIDS_PER_PAGE - 1) / BIDS_PER_PAGE;
 	const bool has_room = segment_ring_room(s->config.out) > SEGMENT_RING_FRAMES / 2; // for the other peers' hellos
@@ -458,7 +458,7 @@ static void greet(struct segment *s, struct election_peer *peer, struct mono_tim
 	for (uint32_t page = 0; page < n_due; page++) {
 		roles_fill_bids(&s->roles, &peer->addr, page, now, &h.bids);
 		const uint32_t len =
-			hello_encode(&h, s->cluster_id, &s->keys.signing, next_hop != NULL ? next_hop : &peer->mac, frame);
+			hello_encode(&h, s->cluster_id, &s->keys.signing, next_hop != nullptr ? next_hop : &peer->mac, frame);
 		s->counters.hellos_sent += segment_ring_put(s->config.out, frame, len);
 	}
 }
@@ -475,19 +475,19 @@ static void step_contact(struct segment *s, struct mono_time now)
 	}
 	for (const struct witness *w = c->witnesses; w < c->witnesses + n_polls; w++)
 		if (!ip_addr_is_unspecified(&w->addr))
-			ask(s, s->links, &s->election.addr, &w->addr, w->has_mac ? &w->mac : NULL, UNREMARKABLE);
+			ask(s, s->links, &s->election.addr, &w->addr, w->has_mac ? &w->mac : nullptr, UNREMARKABLE);
 }
 
 // Sends an action's frame on each of its links. Over ARP a keeper's poll is a probe, which a mux answers only for a
 // local VIP. That holds even if a switch drops the marks.
 static void carry_out(struct segment *s, const struct claim_action *action, struct mono_time now)
 {
-	const struct ip_addr *sender = action->other != NULL && !is_ip4(s) ? &s->election.addr : NULL;
+	const struct ip_addr *sender = action->other != nullptr && !is_ip4(s) ? &s->election.addr : nullptr;
 	for (uint32_t left = action->links; left != 0; left &= left - 1) {
 		const struct segment_link *link = &s->links[__builtin_ctz(left)];
 		if (action->frame == CLAIM_PROBE || action->frame == CLAIM_YIELDED_PROBE)
 			ask(s, link, sender, &action->vip, action->other, action->frame);
-		else if (action->other != NULL || may_speak_on(s, link, now))
+		else if (action->other != nullptr || may_speak_on(s, link, now))
 			announce(s, link, action);
 	}
 }

@@ -23,7 +23,7 @@ void succession_on_active_peer(struct succession *s, struct peer_bid active)
 	s->former = active.peer->addr;
 	s->boot_id = active.peer->last.bids.boot_id;
 	s->process_id = active.peer->last.bids.process_id;
-	s->former_covered = active.bid != NULL && bid_has(active.bid, BID_COVERS);
+	s->former_covered = active.bid != nullptr && bid_has(active.bid, BID_COVERS);
 }
 
 static enum move_cause find_cause(const struct succession *s, struct peer_bid former, enum hello_level level,
@@ -34,7 +34,7 @@ static enum move_cause find_cause(const struct succession *s, struct peer_bid fo
 	const struct bid *bid = former.bid;
 	if (ip_addr_is_unspecified(&s->former))
 		return MOVED_NOT;
-	if (p == NULL)
+	if (p == nullptr)
 		return MOVED_ELECTED;
 	if (!p->is_alive)
 		return MOVED_LOST;
@@ -42,7 +42,7 @@ static enum move_cause find_cause(const struct succession *s, struct peer_bid fo
 		return MOVED_DRAINED;
 	if (p->last.level < level || p->last.bids.process_id != s->process_id)
 		return MOVED_STOPPED;
-	if (bid == NULL) // its penalty does not tell a failed backend from an agent that is being upgraded
+	if (bid == nullptr) // its penalty does not tell a failed backend from an agent that is being upgraded
 		return MOVED_ELECTED;
 	if (bid_has(own, BID_NEW) && bid_has(bid, BID_NEW))
 		return MOVED_NOT;
@@ -72,7 +72,7 @@ void succession_confirm(struct succession *s, const struct election *e)
 void succession_on_step_down(struct succession *s, const struct election *e, const struct election_peer *winner)
 {
 	struct role_move move = s->move;
-	if (s->is_apart && s->is_reported && winner != NULL && winner->last.bids.process_id == s->process_id)
+	if (s->is_apart && s->is_reported && winner != nullptr && winner->last.bids.process_id == s->process_id)
 		move = (struct role_move){ e->addr, winner->addr, MOVED_REUNITED };
 	*s = (struct succession){ .move = move };
 }
@@ -89,10 +89,10 @@ static bool follow_former(struct succession *s, struct peer_bid former, struct m
 {
 	const struct election_peer *p = former.peer;
 	const struct bid *bid = former.bid;
-	if (p == NULL || !p->is_alive)
+	if (p == nullptr || !p->is_alive)
 		return false;
 	const struct bids *bids = &p->last.bids;
-	if (bid == NULL || bid_has(bid, BID_ACTIVE))
+	if (bid == nullptr || bid_has(bid, BID_ACTIVE))
 		return s->offer == OFFER_RESTARTED;
 	s->is_apart = false;
 	const bool has_rebooted = bids->boot_id != s->boot_id;
@@ -112,7 +112,7 @@ void succession_step(struct succession *s, struct peer_bid former, const struct 
 	s->offer = OFFER_NONE;
 	if (bid_has(own, BID_PREFERRED) || bid_has(own, BID_HAS_ANCHOR))
 		return;
-	if (preferred != NULL)
+	if (preferred != nullptr)
 		succession_offer(s, OFFER_PREFERRED, &preferred->addr, now);
 	else if (returns)
 		succession_offer(s, OFFER_RESTARTED, &s->former, now);

@@ -27,18 +27,18 @@ void backends_assess(struct endpoint_view *v)
 
 bool backends_have_flows_at_holders(const struct stand_in_source *from)
 {
-	return from->vip->stays_at_holder || keyed_array_lookup(&from->avoided->holder_vips, &from->vip->vip) != NULL;
+	return from->vip->stays_at_holder || keyed_array_lookup(&from->avoided->holder_vips, &from->vip->vip) != nullptr;
 }
 
 bool backends_is_active_holder(const struct stand_in_source *from)
 {
 	const struct holder_vip *held = keyed_array_lookup(&from->avoided->holder_vips, &from->vip->vip);
-	return from->vip->stays_at_holder && held != NULL && held->is_active;
+	return from->vip->stays_at_holder && held != nullptr && held->is_active;
 }
 
 bool backends_may_be_unsettled(const struct stand_in_source *from)
 {
-	if (from->avoided == NULL || from->config->n_dips == 0)
+	if (from->avoided == nullptr || from->config->n_dips == 0)
 		return false;
 	return backends_have_flows_at_holders(from) || from->avoided->dips.n + from->avoided->reports.n > 0;
 }
@@ -54,7 +54,7 @@ const struct backend_report *backend_lookup_report(const struct stand_in_source 
 const struct node_info *backend_lookup_host(const struct stand_in_source *from, const struct ip_addr *dip)
 {
 	const struct dip_info *attached = store_lookup_dip(from->store, dip);
-	return attached != NULL ? store_lookup_host(from->store, attached->host) : NULL;
+	return attached != nullptr ? store_lookup_host(from->store, attached->host) : nullptr;
 }
 
 bool backend_is_local(const struct stand_in_source *from, const struct ip_addr *dip)
@@ -64,7 +64,7 @@ bool backend_is_local(const struct stand_in_source *from, const struct ip_addr *
 
 bool backend_is_written_off(const struct endpoint_view *v, const struct ip_addr *dip)
 {
-	return v->vip != NULL && (vip_history_is_silent(v->vip, dip) || vip_history_is_gone(v->vip, dip));
+	return v->vip != nullptr && (vip_history_is_silent(v->vip, dip) || vip_history_is_gone(v->vip, dip));
 }
 
 static int compare_members(const void *dip, const void *member)
@@ -75,7 +75,7 @@ static int compare_members(const void *dip, const void *member)
 // A host without one reports no failure, and must not pass for healthy.
 static bool has_agent(const struct node_info *host)
 {
-	return host != NULL && !host->is_revoked && !host->awaits_agent;
+	return host != nullptr && !host->is_revoked && !host->awaits_agent;
 }
 
 // Returns true if the VIP would rather serve nobody than use a DIP whose probe fails. That DIP may be a database's
@@ -94,7 +94,7 @@ static uint32_t find_drain(const struct endpoint_view *v, const struct ip_addr *
 	const bool is_server = node_info_shares(backend_lookup_host(from, dip), dip);
 	if (!b->is_present && !b->is_listed)
 		return FLAW_DETACHED;
-	if (is_server && v->vip != NULL && v->vip->n_wanted > 0 && (b->is_approved || serves || b->fails))
+	if (is_server && v->vip != nullptr && v->vip->n_wanted > 0 && (b->is_approved || serves || b->fails))
 		return vip_history_is_wanted(v->vip, dip) ? 0 : FLAW_DRAINED;
 	if (b->is_approved)
 		return 0;
@@ -124,7 +124,7 @@ static bool is_down(const struct endpoint_view *v, const struct backend *b, bool
 		return true;
 	if (serves || b->fails)
 		return b->fails && has_probe;
-	const bool is_refusing = v->history != NULL && v->history->is_refusing;
+	const bool is_refusing = v->history != nullptr && v->history->is_refusing;
 	return is_refusing || vip_history_is_withdrawn(v->vip) || (b->has_returned && has_probe);
 }
 
@@ -135,21 +135,21 @@ struct backend backend_of(const struct endpoint_view *v, const struct ip_addr *d
 	const struct backend_report *report = backend_lookup_report(from, dip);
 	const struct endpoint_dip *listed = endpoint_lookup_dip(from->config, dip);
 	const struct node_info *host = backend_lookup_host(from, dip);
-	struct backend b = { .weight = listed != NULL ? listed->weight : 1,
-		                 .is_present = listed != NULL,
-		                 .is_listed = listed != NULL && has_agent(host),
+	struct backend b = { .weight = listed != nullptr ? listed->weight : 1,
+		                 .is_present = listed != nullptr,
+		                 .is_listed = listed != nullptr && has_agent(host),
 		                 .is_decided_here =
 		                     !from->avoided->has_leader || (from->avoided->asks_reports && node_info_shares(host, dip)),
 		                 .is_remote = from->vip->stays_at_holder && !backend_is_local(from, dip) };
-	if (v->history != NULL) {
+	if (v->history != nullptr) {
 		const struct generation *g = endpoint_history_present(v->history);
 		const struct maglev_member *member = bsearch(dip, g->members, g->n_members, sizeof *member, compare_members);
-		b.is_present = member != NULL;
+		b.is_present = member != nullptr;
 		b.weight = b.is_present ? member->weight : b.weight;
 	}
 	b.is_approved = b.is_present || endpoint_history_is_idle_backup(v->history, dip);
 	uint32_t flaws = 0;
-	if (avoided != NULL) {
+	if (avoided != nullptr) {
 		const enum reach lasting_reach = b.is_decided_here ? avoided->reach[REACH_FOR_OTHERS] : REACH_WHOLE;
 		b.reach = avoided->reach[from->config->protocol == IP_PROTO_TCP ? REACH_FOR_TCP : REACH_FOR_OTHERS];
 		b.has_returned = lasting_reach == REACH_RETURNING;
@@ -157,13 +157,13 @@ struct backend backend_of(const struct endpoint_view *v, const struct ip_addr *d
 		flaws = (b.reach == REACH_LOST ? FLAW_GONE : 0) | (lasting_reach == REACH_LOST ? FLAW_LOST : 0);
 	}
 	bool serves = false;
-	if (report != NULL) {
+	if (report != nullptr) {
 		b.stands_in = report->until_us[BACKEND_STANDS_IN] != 0;
 		b.fails = report->until_us[BACKEND_FAILS] != 0;
 		serves = b.reach != REACH_LOST && report->until_us[BACKEND_SERVES] != 0;
 	}
 	flaws |= find_drain(v, dip, &b, serves) | find_health(v, &b, serves);
-	if (listed != NULL && listed->is_backup)
+	if (listed != nullptr && listed->is_backup)
 		flaws |= backend_backup_flaw(flaws, v->needs_backups);
 	b.flaws = (uint16_t)flaws;
 	// A host that still reports is only out of reach of tunnels, which must not make a drained server the last resort.

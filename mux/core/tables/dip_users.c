@@ -29,13 +29,13 @@ static struct link *link_of(const struct dip_users *u, struct addr_ref dip, uint
 uint32_t dip_users_next(const struct dip_users *u, struct addr_ref dip, uint32_t slot)
 {
 	const struct link *link = link_of(u, dip, slot);
-	return link != NULL ? link->next : DIP_USERS_END;
+	return link != nullptr ? link->next : DIP_USERS_END;
 }
 
 static bool put_link(struct dip_users *u, struct addr_ref dip, uint32_t slot, uint32_t next)
 {
 	struct link *link = keyed_array_put(&u->links, &(struct use){ dip, slot });
-	if (link == NULL)
+	if (link == nullptr)
 		return false;
 	link->previous = DIP_USERS_END;
 	link->next = (uint16_t)next;
@@ -44,7 +44,7 @@ static bool put_link(struct dip_users *u, struct addr_ref dip, uint32_t slot, ui
 
 int dip_users_insert(struct dip_users *u, struct addr_ref dip, uint32_t slot)
 {
-	if (link_of(u, dip, slot) != NULL)
+	if (link_of(u, dip, slot) != nullptr)
 		return 0;
 	const uint32_t first = dip_users_next(u, dip, DIP_USERS_END);
 	if ((first == DIP_USERS_END && !put_link(u, dip, DIP_USERS_END, DIP_USERS_END)) || !put_link(u, dip, slot, first))
@@ -57,7 +57,7 @@ int dip_users_insert(struct dip_users *u, struct addr_ref dip, uint32_t slot)
 void dip_users_remove(struct dip_users *u, struct addr_ref dip, uint32_t slot)
 {
 	const struct link *link = link_of(u, dip, slot);
-	if (link == NULL)
+	if (link == nullptr)
 		return;
 	if (link->previous == link->next) { // the last one
 		keyed_array_remove(&u->links, &(struct use){ dip, DIP_USERS_END });

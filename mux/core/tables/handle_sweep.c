@@ -15,7 +15,7 @@ static void keep_of_vip(bool *is_kept, const struct mux_tables *t, const struct 
 	for (uint32_t i = 0; i < endpoints->n; i++)
 		for (uint32_t k = 0; k < endpoints->items[i]->dips->n; k++)
 			keep(is_kept, endpoints->items[i]->dips->items[k]);
-	for (uint32_t i = 0; own->snat != NULL && i < SNAT_PAGES; i++) {
+	for (uint32_t i = 0; own->snat != nullptr && i < SNAT_PAGES; i++) {
 		const struct snat_page *page = atomic_load_explicit(&own->snat->pages[i], memory_order_relaxed);
 		for (size_t k = 0; k <= page->mask; k++)
 			keep(is_kept, atomic_load_explicit(&page->dips[k], memory_order_relaxed));
@@ -26,7 +26,7 @@ void handle_sweep(struct addr_handles *handles, const struct mux_tables *t)
 {
 	const struct pin_sender *senders = t->pin_senders->items.items;
 	bool *is_kept = memory_array(handles->n + 1, sizeof *is_kept);
-	if (is_kept == NULL)
+	if (is_kept == nullptr)
 		return;
 	for (uint32_t i = 0; i < (t->line_mask + 1) * VIP_LINE_ENTRIES; i++) {
 		const struct vip_entry *e = &t->lines[i / VIP_LINE_ENTRIES].entries[i % VIP_LINE_ENTRIES];

@@ -33,15 +33,15 @@ static uint32_t place_of(const struct keyed_array *a, const void *key)
 void *keyed_array_lookup(const struct keyed_array *a, const void *key)
 {
 	const uint32_t found = a->n == 0 ? 0 : a->index[place_of(a, key)];
-	return found == 0 ? NULL : keyed_array_at(a, found - 1);
+	return found == 0 ? nullptr : keyed_array_at(a, found - 1);
 }
 
 static bool grow(struct keyed_array *a)
 {
 	const uint32_t capacity = a->capacity == 0 ? 4 : 2 * a->capacity;
 	uint32_t *index = memory_array(2 * (size_t)capacity, sizeof *index);
-	void *items = index == NULL ? NULL : memory_resize(a->items, capacity, a->item_bytes);
-	if (items == NULL) {
+	void *items = index == nullptr ? nullptr : memory_resize(a->items, capacity, a->item_bytes);
+	if (items == nullptr) {
 		memory_free(index);
 		return false;
 	}
@@ -58,7 +58,7 @@ static bool grow(struct keyed_array *a)
 void *keyed_array_put(struct keyed_array *a, const void *key)
 {
 	void *item = keyed_array_lookup(a, key);
-	if (item != NULL || (a->n == a->capacity && !grow(a)))
+	if (item != nullptr || (a->n == a->capacity && !grow(a)))
 		return item;
 	item = keyed_array_at(a, a->n++);
 	memset(item, 0, a->item_bytes);
@@ -70,7 +70,7 @@ void *keyed_array_put(struct keyed_array *a, const void *key)
 // Entries behind the hole move up, so that no search ends before its key (Knuth, volume 3, 6.4, algorithm R).
 void keyed_array_remove(struct keyed_array *a, const void *key)
 {
-	if (keyed_array_lookup(a, key) == NULL)
+	if (keyed_array_lookup(a, key) == nullptr)
 		return;
 	uint32_t hole = place_of(a, key);
 	const uint32_t gap = a->index[hole] - 1;

@@ -10,8 +10,8 @@ static struct live_row describe_backend(const struct avoided *avoided, const str
 		                      .dip = key->dip,
 		                      .port = key->port,
 		                      .protocol = (uint8_t)key->protocol,
-		                      .is_lost = dip != NULL && dip->reach[REACH_FOR_TCP] == REACH_LOST,
-		                      .is_failing = report != NULL && report->until_us[BACKEND_FAILS] != 0 };
+		                      .is_lost = dip != nullptr && dip->reach[REACH_FOR_TCP] == REACH_LOST,
+		                      .is_failing = report != nullptr && report->until_us[BACKEND_FAILS] != 0 };
 }
 
 // `rows` are those of the endpoint's DIPs, in their order.
@@ -22,7 +22,7 @@ static void mark_bucket_owners(const struct mux_tables *t, const struct vip_entr
 		struct ip_addr dip;
 		addr_handles_expand(t->handles, vip_entry_dip(entry, vip_entry_bucket(entry, bucket)), dip.bytes);
 		const struct endpoint_dip *listed = endpoint_lookup_dip(e, &dip);
-		if (listed != NULL)
+		if (listed != nullptr)
 			rows[listed - e->dips].is_used = true;
 	}
 }
@@ -31,11 +31,11 @@ static void add_endpoint(const struct mux_live_facts *f, const struct ip_addr *v
                          struct live_report *report)
 {
 	const struct vip_entry *own = mux_tables_lookup_vip(f->tables, vip);
-	if (own == NULL || report->n + e->n_dips > LIVE_ROWS_MAX)
+	if (own == nullptr || report->n + e->n_dips > LIVE_ROWS_MAX)
 		return;
 	const struct addr_ref ref = { .value = (uint32_t)own->key };
 	const struct vip_entry *entry = vip_lookup(f->tables, ref, be16_from(e->port), e->protocol);
-	if (entry == NULL)
+	if (entry == nullptr)
 		return;
 	struct live_row *rows = &report->rows[report->n];
 	report->n += e->n_dips;
@@ -50,10 +50,10 @@ static void add_endpoint(const struct mux_live_facts *f, const struct ip_addr *v
 void mux_live_report(const struct mux_live_facts *facts, struct live_report *ret_report)
 {
 	const uint32_t n_vips = facts->store->vips.n;
-	struct live_report report = { 0 };
+	struct live_report report = {};
 	if (n_vips <= LIVE_ROWS_MAX)
 		report.rows = memory_array(LIVE_ROWS_MAX, sizeof *report.rows);
-	report.is_known = report.rows != NULL;
+	report.is_known = report.rows != nullptr;
 	for (uint32_t i = 0; report.is_known && i < n_vips; i++) {
 		const struct vip_config *vip = store_vip(facts->store, i);
 		report.rows[report.n++] = (struct live_row){ .vip = vip->vip,

@@ -13,7 +13,7 @@ struct choice {
 static struct choice choose(const struct stand_in_source *from)
 {
 	struct endpoint_view v = backends_view(from);
-	const bool is_refusing = from->config->n_dips == 0 || (v.history != NULL && v.history->is_refusing);
+	const bool is_refusing = from->config->n_dips == 0 || (v.history != nullptr && v.history->is_refusing);
 	if (!backends_may_be_unsettled(from))
 		return (struct choice){ .may_answer = !is_refusing && !vip_history_is_withdrawn(v.vip) };
 	struct choice c = { .best.rank = RANK_NONE };
@@ -27,7 +27,7 @@ static struct choice choose(const struct stand_in_source *from)
 			c.best = b;
 		// Without tunnels, the leader also writes a server off while its own mux restarts.
 		const bool is_unreached =
-			keyed_array_lookup(&from->avoided->dips, dip) != NULL || backend_is_written_off(&v, dip);
+			keyed_array_lookup(&from->avoided->dips, dip) != nullptr || backend_is_written_off(&v, dip);
 		c.awaits_agent |= is_unreached && backend_is_local(from, dip);
 	}
 	return c;
@@ -38,7 +38,7 @@ bool service_is_refusing(const struct stand_in_source *from)
 	if (from->vip->when_all_down == ALL_DOWN_REFUSE)
 		return !choose(from).may_answer;
 	const struct endpoint_history *h = backends_view(from).history;
-	return h != NULL && h->is_refusing;
+	return h != nullptr && h->is_refusing;
 }
 
 // A drained server serves if it is the best that there is.
@@ -59,10 +59,10 @@ static uint32_t find_absent_servers(const struct store *store, const struct vip_
 {
 	uint32_t present = 0;
 	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
-		const struct stand_in_source from = { store, NULL, vip, &vip->endpoints[i] };
+		const struct stand_in_source from = { store, nullptr, vip, &vip->endpoints[i] };
 		for (uint32_t k = 0; k < from.config->n_dips; k++) {
 			const struct node_info *host = backend_lookup_host(&from, &from.config->dips[k].dip);
-			if (host == NULL)
+			if (host == nullptr)
 				continue;
 			const bool is_first_family = ip_addr_is_v4(&host->addr) == ip_addr_is_v4(&vip->vip);
 			present |= service_server_bits(is_first_family ? &host->addr : &host->addr6);

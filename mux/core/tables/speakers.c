@@ -20,8 +20,8 @@ static int insert_dip(struct speakers *s, const struct table_dip *dip)
 	if (dip->host_id == 0)
 		return 0;
 	struct speaker *speaker = keyed_array_put(&s->dips, &dip->dip);
-	struct via_owner *owner = has_via ? keyed_array_put(&s->vias, &dip->via) : NULL;
-	if (speaker == NULL || (has_via && owner == NULL))
+	struct via_owner *owner = has_via ? keyed_array_put(&s->vias, &dip->via) : nullptr;
+	if (speaker == nullptr || (has_via && owner == nullptr))
 		return ERR_NO_MEMORY;
 	speaker->way = has_via ? dip->via : dip->dip;
 	speaker->host_id = dip->host_id;
@@ -33,7 +33,7 @@ static int insert_dip(struct speakers *s, const struct table_dip *dip)
 static void remove_dip(struct speakers *s, const struct table_dip *dip)
 {
 	const struct speaker *old = keyed_array_lookup(&s->dips, &dip->dip);
-	if (old == NULL)
+	if (old == nullptr)
 		return;
 	if (!ip_addr_equal(&old->way, &old->dip))
 		keyed_array_remove(&s->vias, &old->way);
@@ -47,11 +47,11 @@ static int insert_host(struct speakers *s, const char *name, struct table_host h
 		if (ip_addr_is_unspecified(&host.addrs[i]))
 			continue;
 		struct host_address *address = keyed_array_put(&s->hosts, &host.addrs[i]);
-		if (address == NULL)
+		if (address == nullptr)
 			return ERR_NO_MEMORY;
 		address->speaker.host_id = id;
 	}
-	return host.is_revoked && keyed_array_put(&s->revoked, &id) == NULL ? ERR_NO_MEMORY : 0;
+	return host.is_revoked && keyed_array_put(&s->revoked, &id) == nullptr ? ERR_NO_MEMORY : 0;
 }
 
 static void remove_host(struct speakers *s, const struct changed_host *host)
@@ -116,24 +116,24 @@ int speakers_update(struct speakers *s, const struct store *store, const struct 
 const struct speaker *speakers_lookup(const struct speakers *s, const struct pin_addr *addr)
 {
 	const struct speaker *of_dip = keyed_array_lookup(&s->dips, addr);
-	const struct via_owner *owner = of_dip == NULL ? keyed_array_lookup(&s->vias, addr) : NULL;
-	if (owner != NULL)
+	const struct via_owner *owner = of_dip == nullptr ? keyed_array_lookup(&s->vias, addr) : nullptr;
+	if (owner != nullptr)
 		of_dip = keyed_array_lookup(&s->dips, &owner->dip);
-	if (of_dip != NULL && keyed_array_lookup(&s->revoked, &of_dip->host_id) == NULL)
+	if (of_dip != nullptr && keyed_array_lookup(&s->revoked, &of_dip->host_id) == nullptr)
 		return of_dip;
 	const struct host_address *own = keyed_array_lookup(&s->hosts, addr);
-	return own != NULL ? &own->speaker : NULL;
+	return own != nullptr ? &own->speaker : nullptr;
 }
 
 bool speakers_find_key(const struct speakers *s, const struct cluster_key *key, const struct pin_addr *addr,
                        struct cluster_key *ret_key)
 {
-	if (key == NULL)
+	if (key == nullptr)
 		return false;
-	const struct speaker *speaker = key->node.is_set ? speakers_lookup(s, addr) : NULL;
-	if (key->node.is_set && speaker == NULL)
+	const struct speaker *speaker = key->node.is_set ? speakers_lookup(s, addr) : nullptr;
+	if (key->node.is_set && speaker == nullptr)
 		return false;
-	*ret_key = speaker != NULL ? cluster_key_for_host(key, speaker->host_id) : *key;
+	*ret_key = speaker != nullptr ? cluster_key_for_host(key, speaker->host_id) : *key;
 	return true;
 }
 
@@ -144,5 +144,5 @@ bool speakers_allow(const struct speakers *s, const struct cluster_key *key, con
 		return true;
 	const struct speaker *a = speakers_lookup(s, sender);
 	const struct speaker *b = speakers_lookup(s, addr);
-	return a != NULL && b != NULL && a->host_id == b->host_id;
+	return a != nullptr && b != nullptr && a->host_id == b->host_id;
 }

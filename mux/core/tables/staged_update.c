@@ -16,13 +16,13 @@ static int push(struct staged_update *u, const struct store *store, struct chang
 	const size_t size = store_object_bytes(store, c->key.kind);
 	const size_t n_bytes = offsetof(struct change, owned) + (c->is_delete || size == 0 ? sizeof c->owned : size);
 	struct staged_change *staged = memory_array(1, sizeof *staged + n_bytes);
-	if (staged == NULL)
+	if (staged == nullptr)
 		return ERR_NO_MEMORY;
 	staged->n_bytes = (uint32_t)n_bytes;
 	memcpy(staged->bytes, c, n_bytes);
 	if (size == 0)
-		c->owned = NULL;
-	if (u->first == NULL)
+		c->owned = nullptr;
+	if (u->first == nullptr)
 		u->first = staged;
 	else
 		u->last->next = staged;
@@ -48,11 +48,11 @@ void staged_update_begin(struct staged_update *u, bool is_snapshot)
 
 void staged_update_fini(struct staged_update *u)
 {
-	for (struct change c; u->first != NULL; change_fini(&c))
+	for (struct change c; u->first != nullptr; change_fini(&c))
 		pop(u, &c);
 	tables_change_fini(&u->change);
 	memory_free(u->is_named);
-	*u = (struct staged_update){ 0 };
+	*u = (struct staged_update){};
 }
 
 static int note_named(struct staged_update *u, const struct store *store, const struct object_key *key)
@@ -63,7 +63,7 @@ static int note_named(struct staged_update *u, const struct store *store, const 
 	while (rank >= u->n_ranks) {
 		const uint32_t n_before = u->n_ranks;
 		bool *is_named = memory_grow(u->is_named, n_before, &u->n_ranks, sizeof *is_named);
-		if (is_named == NULL)
+		if (is_named == nullptr)
 			return ERR_NO_MEMORY;
 		memset(is_named + n_before, 0, (u->n_ranks - n_before) * sizeof *is_named);
 		u->is_named = is_named;
@@ -101,12 +101,12 @@ int staged_update_apply(struct staged_update *u, struct store *store, uint32_t n
 	int code = 0;
 	for (; code == 0 && n_objects > 0 && u->seeks_absent; n_objects--)
 		code = delete_if_absent(u, store);
-	for (struct change c; code == 0 && n_objects > 0 && u->first != NULL; n_objects--) {
+	for (struct change c; code == 0 && n_objects > 0 && u->first != nullptr; n_objects--) {
 		pop(u, &c);
 		code = store_apply(store, &c);
 		change_fini(&c);
 	}
-	*ret_is_done = !u->seeks_absent && u->first == NULL;
+	*ret_is_done = !u->seeks_absent && u->first == nullptr;
 	if (*ret_is_done)
 		tables_change_end(&u->change);
 	return code;

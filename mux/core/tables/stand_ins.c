@@ -11,7 +11,7 @@
 static bool runs_mux(const struct endpoint_view *v, const struct ip_addr *dip)
 {
 	const struct dip_info *attached = store_lookup_dip(v->from->store, dip);
-	return attached != NULL && store_lookup_mux(v->from->store, attached->host) != NULL;
+	return attached != nullptr && store_lookup_mux(v->from->store, attached->host) != nullptr;
 }
 
 // A host that runs a mux, too, may have gone on serving on the other side of a partition, whatever the managers say.
@@ -53,23 +53,24 @@ static const struct ip_addr *next_dip(const struct endpoint_view *v, struct dip_
 {
 	if (w->n_listed < v->from->config->n_dips)
 		return &v->from->config->dips[w->n_listed++].dip;
-	return v->history != NULL ? endpoint_history_next_dip(v->history, &w->history) : NULL;
+	return v->history != nullptr ? endpoint_history_next_dip(v->history, &w->history) : nullptr;
 }
 
 static bool is_concerned(const struct endpoint_view *v)
 {
 	if (backends_have_flows_at_holders(v->from))
 		return true;
-	struct dip_walk w = { 0 };
-	for (const struct ip_addr *dip; (dip = next_dip(v, &w)) != NULL;)
-		if (keyed_array_lookup(&v->from->avoided->dips, dip) != NULL || backend_lookup_report(v->from, dip) != NULL)
+	struct dip_walk w = {};
+	for (const struct ip_addr *dip; (dip = next_dip(v, &w)) != nullptr;)
+		if (keyed_array_lookup(&v->from->avoided->dips, dip) != nullptr ||
+		    backend_lookup_report(v->from, dip) != nullptr)
 			return true;
 	return false;
 }
 
 static uint32_t count_members(const struct endpoint_view *v)
 {
-	return v->from->config->n_dips + (v->history != NULL ? endpoint_history_count_members(v->history) : 0);
+	return v->from->config->n_dips + (v->history != nullptr ? endpoint_history_count_members(v->history) : 0);
 }
 
 uint64_t stand_ins_fingerprint(const struct stand_in_source *from)
@@ -85,8 +86,8 @@ uint64_t stand_ins_fingerprint(const struct stand_in_source *from)
 	bool is_unsettled = backends_have_flows_at_holders(from);
 	enum backend_rank best = RANK_NONE;
 	enum backend_rank worst_present = RANK_USUAL;
-	struct dip_walk w = { 0 };
-	for (const struct ip_addr *dip; (dip = next_dip(&v, &w)) != NULL;) {
+	struct dip_walk w = {};
+	for (const struct ip_addr *dip; (dip = next_dip(&v, &w)) != nullptr;) {
 		const struct backend b = backend_of(&v, dip);
 		const uint64_t facts = (uint64_t)b.weight << 32 | (uint64_t)b.flaws << 16 | b.reach << 8 | b.is_given_up << 5 |
 		                       b.is_listed << 4 | b.is_decided_here << 3 | b.has_returned << 2 | b.is_down << 6 |
@@ -117,12 +118,12 @@ struct draft {
 static int list_dips(struct draft *d)
 {
 	uint32_t n = 0;
-	struct dip_walk w = { 0 };
+	struct dip_walk w = {};
 	d->dips = memory_array(count_members(&d->view), sizeof *d->dips);
 	d->backends = memory_array(count_members(&d->view), sizeof *d->backends);
-	if (d->dips == NULL || d->backends == NULL)
+	if (d->dips == nullptr || d->backends == nullptr)
 		return ERR_NO_MEMORY;
-	for (const struct ip_addr *dip; (dip = next_dip(&d->view, &w)) != NULL;)
+	for (const struct ip_addr *dip; (dip = next_dip(&d->view, &w)) != nullptr;)
 		d->dips[n++] = *dip;
 	qsort(d->dips, n, sizeof *d->dips, ip_addr_compare_items);
 	d->best = UINT32_MAX;
@@ -167,17 +168,17 @@ static int fold_owners(struct draft *d, struct maglev_member *room)
 {
 	struct generation only = { .n_members = list_members(d, true, room), .members = room };
 	const struct endpoint_history of_config = { .n_generations = 1, .generations = &only };
-	const struct vip_history no_history = { 0 };
+	const struct vip_history no_history = {};
 	const struct endpoint_view *v = &d->view;
 	const struct fold_options options = { .depth = FOLD_ALL_OR_PRESENT };
 	struct owner_history owners;
-	const int code = v->history != NULL ? owner_history_fold(v->vip, v->history, &options, &owners)
-	                                    : owner_history_fold(&no_history, &of_config, &options, &owners);
+	const int code = v->history != nullptr ? owner_history_fold(v->vip, v->history, &options, &owners)
+	                                       : owner_history_fold(&no_history, &of_config, &options, &owners);
 	if (code != 0)
 		return code;
 	d->owners = owners;
 	d->idx_of_owner = memory_array(owners.n_dips, sizeof *d->idx_of_owner);
-	if (d->idx_of_owner == NULL)
+	if (d->idx_of_owner == nullptr)
 		return ERR_NO_MEMORY;
 	for (uint32_t i = 0; i < owners.n_dips; i++) {
 		d->idx_of_owner[i] = idx_of(d, &owners.dips[i]);
@@ -191,7 +192,7 @@ static int choose_stand_ins(struct draft *d, struct maglev_member *room)
 	const uint32_t n = list_members(d, false, room);
 	d->n_stand_in_buckets = maglev_table_size(n);
 	d->stand_ins = memory_array(d->n_stand_in_buckets, sizeof *d->stand_ins);
-	if (d->stand_ins == NULL || maglev_build(room, n, d->stand_ins, d->n_stand_in_buckets) != 0)
+	if (d->stand_ins == nullptr || maglev_build(room, n, d->stand_ins, d->n_stand_in_buckets) != 0)
 		return ERR_NO_MEMORY;
 	for (uint32_t b = 0; b < d->n_stand_in_buckets; b++)
 		d->stand_ins[b] = idx_of(d, &room[d->stand_ins[b]].dip);
@@ -204,7 +205,7 @@ static bool has_lost_owner(const struct draft *d, uint32_t bucket)
 	const struct owner_history *o = &d->owners;
 	if (o->has_candidates && backend_order(&d->backends[d->idx_of_owner[o->owners[bucket][1]]]) != d->best)
 		return true;
-	if (o->all_have_more || o->earlier != NULL || (o->has_more != NULL && o->has_more[bucket]))
+	if (o->all_have_more || o->earlier != nullptr || (o->has_more != nullptr && o->has_more[bucket]))
 		return d->has_lost_owner;
 	for (uint32_t i = 1; i < OWNERS_MAX && o->owners[bucket][i] != OWNER_NONE; i++)
 		if (would_swallow(d, d->idx_of_owner[o->owners[bucket][i]]))
@@ -298,7 +299,7 @@ static int fill_table(const struct draft *d, struct stand_in_table *t)
 	t->owners = memory_array(t->n_buckets, sizeof *t->owners);
 	t->dips = memory_array(d->n_dips, sizeof *t->dips);
 	uint16_t *places = memory_array(d->n_dips, sizeof *places);
-	const bool has_memory = t->owners != NULL && t->dips != NULL && places != NULL;
+	const bool has_memory = t->owners != nullptr && t->dips != nullptr && places != nullptr;
 	for (uint32_t i = 0; has_memory && i < d->n_dips; i++) {
 		places[i] = (uint16_t)t->n_dips;
 		if (takes_packets(d, i))
@@ -314,9 +315,9 @@ int stand_in_table_build(const struct stand_in_source *from, struct stand_in_tab
 {
 	struct draft d = { .view = backends_view(from) };
 	backends_assess(&d.view);
-	*ret_table = (struct stand_in_table){ 0 };
+	*ret_table = (struct stand_in_table){};
 	struct maglev_member *room = memory_array(count_members(&d.view), sizeof *room);
-	int code = room != NULL ? list_dips(&d) : ERR_NO_MEMORY;
+	int code = room != nullptr ? list_dips(&d) : ERR_NO_MEMORY;
 	if (code == 0)
 		code = fold_owners(&d, room);
 	if (code == 0)
@@ -336,5 +337,5 @@ void stand_in_table_fini(struct stand_in_table *t)
 {
 	memory_free(t->dips);
 	memory_free(t->owners);
-	*t = (struct stand_in_table){ 0 };
+	*t = (struct stand_in_table){};
 }

@@ -46,15 +46,15 @@ static struct mono_time now_of_clock(void)
 static void log_report(const struct path_list *list)
 {
 	uint32_t n_bad = 0;
-	const struct host_path *first = NULL;
+	const struct host_path *first = nullptr;
 	for (uint32_t i = 0; i < list->n; i++) {
 		const struct host_path *path = &list->items[i];
 		if (path->ip4 <= PATH_REACHED && path->ip6 <= PATH_REACHED)
 			continue;
-		first = first != NULL ? first : path;
+		first = first != nullptr ? first : path;
 		n_bad++;
 	}
-	if (first != NULL)
+	if (first != nullptr)
 		log_warn("hosts-not-reached", "n=%u first=%s ip4=%s ip6=%s", n_bad, first->host, path_state_name(first->ip4),
 		         path_state_name(first->ip6));
 }
@@ -116,7 +116,7 @@ static void report_loss(struct path_prober *p)
 		if (!trouble_is(&t, TROUBLE_PATH_LOSSY))
 			continue;
 		const struct probed_host *h = path_probes_lookup(&p->paths, t.object);
-		if (h != NULL && path_probes_lossy_family(h) != PATH_FAMILIES)
+		if (h != nullptr && path_probes_lossy_family(h) != PATH_FAMILIES)
 			n++;
 		else
 			node_trouble_end(troubles, TROUBLE_PATH_LOSSY, t.object);
@@ -124,7 +124,7 @@ static void report_loss(struct path_prober *p)
 	for (uint32_t i = 0; i < p->paths.hosts.n && n < LOSSY_HOSTS_NAMED; i++) {
 		const uint32_t family = path_probes_lossy_family(&hosts[i]);
 		if (family == PATH_FAMILIES ||
-		    trouble_lookup(troubles->list.items, troubles->list.n, TROUBLE_PATH_LOSSY, hosts[i].name) != NULL)
+		    trouble_lookup(troubles->list.items, troubles->list.n, TROUBLE_PATH_LOSSY, hosts[i].name) != nullptr)
 			continue;
 		const struct path_loss *loss = &hosts[i].paths[family].loss;
 		const char *more = n + 1 == LOSSY_HOSTS_NAMED ? " (further such hosts may not be listed)" : "";
@@ -141,14 +141,14 @@ static void report_loss(struct path_prober *p)
 static void note_too_big(struct path_prober *p, const struct path_note *error, struct mono_time now)
 {
 	struct too_big report = { .mtu = error->mtu, .at = now };
-	struct too_big *place = NULL;
+	struct too_big *place = nullptr;
 	memcpy(report.router.bytes, error->addr.bytes, sizeof report.router.bytes);
 	if (report.mtu == 0 || report.mtu >= host_probe_full_bytes(p->parts.mtu, !ip_addr_is_v4(&report.router)))
 		return; // it cannot explain the loss of a probe
 	for (struct too_big *t = p->too_big; t < p->too_big + TOO_BIG_ROUTERS; t++)
-		if (ip_addr_equal(&t->router, &report.router) || (place == NULL && t->mtu == 0))
+		if (ip_addr_equal(&t->router, &report.router) || (place == nullptr && t->mtu == 0))
 			place = t;
-	if (place != NULL)
+	if (place != nullptr)
 		*place = report;
 }
 
@@ -174,7 +174,7 @@ static void report_too_big(struct path_prober *p, struct mono_time now)
 			continue;
 		if (mono_elapsed_us(t->at, now) >= TOO_BIG_US)
 			t->mtu = 0;
-		(void)text_format(object, sizeof object, "router %s", ip_addr_format(&t->router, router));
+		text_format(object, sizeof object, "router %s", ip_addr_format(&t->router, router));
 		if (t->mtu != 0 && loses_large_probes(p))
 			node_trouble_begin(p->parts.troubles, TROUBLE_PACKETS_TOO_BIG, object,
 			                   "it reports \"packet too big, MTU %u\", but the tunnels need %u bytes", t->mtu,
@@ -212,7 +212,7 @@ static struct role_source role_source_of(const struct path_prober *p)
 static uint32_t send_notices(struct path_prober *p, struct mono_time now)
 {
 	struct path_note notes[ROLE_NOTICES_PER_STEP];
-	if (p->parts.updater == NULL)
+	if (p->parts.updater == nullptr)
 		return 0;
 	const struct role_source from = role_source_of(p);
 	const uint32_t n = role_notices_step(&p->roles, &from, now, clock_us(CLOCK_REALTIME), notes);
@@ -223,7 +223,7 @@ static uint32_t send_notices(struct path_prober *p, struct mono_time now)
 
 static void follow_roles(struct path_prober *p, const struct tables_change *change)
 {
-	if (p->parts.updater == NULL)
+	if (p->parts.updater == nullptr)
 		return;
 	const struct role_source from = role_source_of(p);
 	if (role_notices_follow(&p->roles, &from, change) != 0)
@@ -251,7 +251,7 @@ static void send_probes(struct path_prober *p, const struct path_note *probes, u
 static uint32_t send_pings(struct path_prober *p, struct mono_time now)
 {
 	struct path_note pings[VIP_PROBES_PER_STEP];
-	if (p->parts.routed_node == NULL)
+	if (p->parts.routed_node == nullptr)
 		return 0;
 	const bool is_in_service = announcement_state(p->parts.announcement) == NODE_ANNOUNCING;
 	const uint32_t n = vip_probes_step(&p->vips, is_in_service, now, pings);
@@ -262,7 +262,7 @@ static uint32_t send_pings(struct path_prober *p, struct mono_time now)
 
 static bool probes_dips(const struct path_prober *p)
 {
-	return p->parts.updater != NULL && (p->parts.has_ip4 || p->parts.has_ip6);
+	return p->parts.updater != nullptr && (p->parts.has_ip4 || p->parts.has_ip6);
 }
 
 static uint32_t send_dip_probes(struct path_prober *p, struct mono_time now)
@@ -310,7 +310,7 @@ static void on_timer(uv_timer_t *timer)
 		report_too_big(p, now);
 	if (p->paths.has_loss_changed)
 		report_loss(p);
-	if (p->parts.on_step != NULL)
+	if (p->parts.on_step != nullptr)
 		p->parts.on_step(&p->paths, now, p->parts.user);
 }
 
@@ -377,7 +377,7 @@ static struct vip_probes_config configure_pings(const struct node_config *node, 
 	struct vip_probes_config c = { .count_packets = count_client_packets, .user = &w->vips };
 	for (int i = 0; i < 2; i++) {
 		const struct ip_prefix *address = node_config_address(node, i == 1);
-		if (address != NULL)
+		if (address != nullptr)
 			c.subnets[i] = (struct optional_prefix){ .prefix = *address, .is_set = true };
 	}
 	return c;
@@ -386,13 +386,13 @@ static struct vip_probes_config configure_pings(const struct node_config *node, 
 int path_prober_create(uv_loop_t *loop, const struct path_prober_parts *parts, struct path_prober **ret_prober)
 {
 	struct path_prober *p = memory_array(1, sizeof *p);
-	if (p == NULL)
+	if (p == nullptr)
 		return ERR_NO_MEMORY;
 	p->parts = *parts;
 	role_notices_init(&p->roles);
 	path_probes_init(&p->paths, parts->has_ip4, parts->has_ip6, now_of_clock());
 	dip_probes_init(&p->dips, &p->paths, parts->name);
-	if (parts->routed_node != NULL)
+	if (parts->routed_node != nullptr)
 		p->vips.config = configure_pings(parts->routed_node, parts->workers);
 	p->vips.config.are_pings_allowed = parts->are_pings_allowed;
 	uv_timer_init(loop, &p->timer);
@@ -413,6 +413,6 @@ static void on_closed(uv_handle_t *handle)
 
 void path_prober_destroy(struct path_prober *p)
 {
-	if (p != NULL)
+	if (p != nullptr)
 		uv_close((uv_handle_t *)&p->timer, on_closed);
 }

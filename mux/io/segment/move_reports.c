@@ -16,7 +16,7 @@ static void name_mux(const struct store *store, const struct ip_addr *addr, char
 static void send_unsent(struct move_reports *r)
 {
 	struct manager_link *link = *r->troubles->link;
-	if (r->n_sent == r->n || !r->has_leader || link == NULL)
+	if (r->n_sent == r->n || !r->has_leader || link == nullptr)
 		return;
 	struct message m = { .type = MESSAGE_STATUS_REPLY };
 	manager_link_describe(link, &m.status);
@@ -43,7 +43,7 @@ void move_reports_collect(struct move_reports *r, struct segment *segment)
 		*move = (struct vip_move){ .vip = vip, .time_ms = clock_ms(CLOCK_REALTIME) };
 		name_mux(r->store, &taken.from, move->from);
 		name_mux(r->store, &taken.to, move->to);
-		(void)text_copy(move->cause, sizeof move->cause, move_cause_text(taken.cause));
+		text_copy(move->cause, sizeof move->cause, move_cause_text(taken.cause));
 		log_info("vip-moved", "vip=%s from=%s to=%s text=\"%s\"", ip_addr_format(&vip, text), move->from, move->to,
 		         move->cause);
 	}

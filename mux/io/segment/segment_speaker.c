@@ -44,7 +44,7 @@ static bool has_vips(const struct segment_speaker *s)
 static const struct vip_config *lookup_pool_vip(const struct segment_speaker *s, const struct ip_addr *vip)
 {
 	const struct vip_config *config = store_lookup_vip(s->parts.store, vip);
-	return config != NULL && config->announced.is_by_pool ? config : NULL;
+	return config != nullptr && config->announced.is_by_pool ? config : nullptr;
 }
 
 static bool includes_uplink(const struct segment_speaker *s, const struct advertisement *a)
@@ -58,7 +58,7 @@ static bool includes_uplink(const struct segment_speaker *s, const struct advert
 // A dedicated uplink is the mux's only link.
 static struct vip_links find_links(const struct segment_speaker *s, const struct vip_config *vip)
 {
-	if (s->parts.links != NULL)
+	if (s->parts.links != nullptr)
 		return pool_links_of_vip(s->parts.links, vip);
 	const struct segment *segment = &s->segments[!ip_addr_is_v4(&vip->vip)];
 	struct vip_links links = { .is_impaired = !announce_is_on_link(&segment->config.subnet, &vip->vip) };
@@ -90,7 +90,7 @@ static void step(struct segment_speaker *s)
 {
 	struct segment_frame frame;
 	const struct mono_time now = now_of_clock();
-	if (s->parts.overlaps != NULL && s->parts.overlaps->version != s->overlaps_version)
+	if (s->parts.overlaps != nullptr && s->parts.overlaps->version != s->overlaps_version)
 		follow_overlaps(s);
 	for (uint32_t n = 0; n < SEGMENT_RING_FRAMES && segment_ring_take(&s->port.in, &frame); n++)
 		for (int i = 0; i < 2; i++)
@@ -178,12 +178,12 @@ static void review_groups(struct segment_speaker *s)
 static const char *find_lacking_interface(const struct segment_speaker *s, const struct claims *claims)
 {
 	for (const struct claim *c = claims->items; c < claims->items + claims->n_high; c++) {
-		const struct vip_config *vip = c->service.is_barred ? lookup_pool_vip(s, &c->vip) : NULL;
-		for (uint32_t i = 0; vip != NULL && i < vip->announced.n_own; i++)
+		const struct vip_config *vip = c->service.is_barred ? lookup_pool_vip(s, &c->vip) : nullptr;
+		for (uint32_t i = 0; vip != nullptr && i < vip->announced.n_own; i++)
 			if (vip->announced.own[i].n_interfaces > 0)
 				return vip->announced.own[i].interfaces[0].name;
 	}
-	return NULL;
+	return nullptr;
 }
 
 static void review_dedicated_uplink(struct segment_speaker *s)
@@ -192,9 +192,9 @@ static void review_dedicated_uplink(struct segment_speaker *s)
 	uint32_t n = 0;
 	for (int i = 0; i < 2; i++) {
 		const char *name = find_lacking_interface(s, &s->segments[i].claims);
-		if (name == NULL)
+		if (name == nullptr)
 			continue;
-		(void)text_copy(objects[n++], NAME_BYTES, name);
+		text_copy(objects[n++], NAME_BYTES, name);
 		node_trouble_begin(s->parts.troubles, TROUBLE_INTERFACE_UNUSABLE, name,
 		                   "the mux cannot announce a pool there: with a dedicated uplink, it uses no other interface");
 	}
@@ -206,7 +206,7 @@ static void on_review(uv_timer_t *timer)
 	struct segment_speaker *s = timer->data;
 	review_conflicts(s);
 	review_groups(s);
-	if (s->parts.links == NULL)
+	if (s->parts.links == nullptr)
 		review_dedicated_uplink(s);
 	move_reports_on_second(&s->moves);
 	if (has_vips(s))
@@ -218,7 +218,7 @@ static void on_review(uv_timer_t *timer)
 static void follow_links(struct segment_speaker *s)
 {
 	static_assert(SEGMENT_LINKS == SHARED_LINKS_MAX && SEGMENT_UPLINK == SHARED_UPLINK_BIT, "they count links alike");
-	for (uint32_t number = 1; s->parts.links != NULL && number < SEGMENT_LINKS; number++) {
+	for (uint32_t number = 1; s->parts.links != nullptr && number < SEGMENT_LINKS; number++) {
 		const struct pool_link *from = &s->parts.links->published[number];
 		const struct shared_link_tag tag = { SHARED_LINK_MARK, from->index + s->parts.links->secret };
 		struct segment_link link;
@@ -235,8 +235,8 @@ void segment_speaker_set_vip(struct segment_speaker *s, uint32_t slot, const str
 {
 	const struct claim *claim6 = &s->segments[1].claims.items[slot];
 	const struct claim before = *claim6;
-	const struct vip_config *config = vip != NULL ? lookup_pool_vip(s, vip) : NULL;
-	if (config != NULL) {
+	const struct vip_config *config = vip != nullptr ? lookup_pool_vip(s, vip) : nullptr;
+	if (config != nullptr) {
 		const uint32_t links = find_links(s, config).usable;
 		follow_links(s);
 		for (int i = 0; i < 2; i++)
@@ -253,7 +253,7 @@ void segment_speaker_set_vip(struct segment_speaker *s, uint32_t slot, const str
 void segment_speaker_set_service(struct segment_speaker *s, uint32_t slot, struct vip_service service)
 {
 	const struct vip_config *config = lookup_pool_vip(s, &s->parts.slots->slots[slot].vip);
-	if (config != NULL) {
+	if (config != nullptr) {
 		const struct vip_links links = find_links(s, config);
 		service.is_barred |= links.usable == 0;
 		if (links.is_impaired)
@@ -267,9 +267,9 @@ void segment_speaker_commit(struct segment_speaker *s)
 {
 	for (int i = 0; i < 2; i++)
 		segment_commit(&s->segments[i], s->parts.store, now_of_clock());
-	if (s->parts.overlaps != NULL && s->parts.overlaps->n > 0)
+	if (s->parts.overlaps != nullptr && s->parts.overlaps->n > 0)
 		follow_overlaps(s);
-	workers_set_segment(s->parts.workers, has_vips(s) ? &s->port : NULL);
+	workers_set_segment(s->parts.workers, has_vips(s) ? &s->port : nullptr);
 	if (has_vips(s) && !uv_is_active((uv_handle_t *)&s->review))
 		periodic_schedule(&s->review, on_review, REVIEW_MS);
 	step(s);
@@ -293,14 +293,14 @@ void segment_speaker_set_leader(struct segment_speaker *s, bool has_leader)
 void segment_speaker_list_moves(const struct segment_speaker *s, struct announce_status *status)
 {
 	status->moves = memory_copy(s->moves.items, sizeof s->moves.items);
-	status->n_moves = status->moves != NULL ? s->moves.n : 0;
+	status->n_moves = status->moves != nullptr ? s->moves.n : 0;
 }
 
 void segment_speaker_hand_over(struct segment_speaker *s, const struct vip_move *request)
 {
 	const struct node_info *to = store_lookup_mux(s->parts.store, request->to);
 	struct roles *roles = &s->segments[!ip_addr_is_v4(&request->vip)].roles;
-	if (to != NULL && !roles_hand_over(roles, &request->vip, &to->addr, now_of_clock()))
+	if (to != nullptr && !roles_hand_over(roles, &request->vip, &to->addr, now_of_clock()))
 		(void)roles_hand_over(roles, &request->vip, &to->addr6, now_of_clock());
 }
 
@@ -341,20 +341,20 @@ static void init_segment(struct segment_speaker *s, bool is_ip6, uint64_t random
 	const struct node_config *node = s->parts.node;
 	const struct ip_prefix *address = node_config_address(node, is_ip6);
 	struct segment_config config = { .mac = s->parts.workers->loops[0]->worker.settings.mac,
-		                             .next_hop = node->uplink_is_shared ? &kernel : NULL,
+		                             .next_hop = node->uplink_is_shared ? &kernel : nullptr,
 		                             .random = random,
 		                             .boot_id = read_boot_id(),
 		                             .sibling = &s->segments[!is_ip6],
 		                             .settings = &s->parts.store->settings,
 		                             .slots = s->parts.slots,
 		                             .out = &s->port.out };
-	if (address != NULL && node->n_links == 0) // routed links have no segment
+	if (address != nullptr && node->n_links == 0) // routed links have no segment
 		config.subnet = (struct optional_prefix){ .prefix = *address, .is_set = true };
-	if (node_config_gateway(node, is_ip6) != NULL)
+	if (node_config_gateway(node, is_ip6) != nullptr)
 		config.router = *node_config_gateway(node, is_ip6);
 	segment_init(&s->segments[is_ip6], &config, now_of_clock());
 	struct segment_link *uplink = s->segments[is_ip6].links;
-	(void)text_copy(uplink->name, sizeof uplink->name, node->uplink_interface);
+	text_copy(uplink->name, sizeof uplink->name, node->uplink_interface);
 }
 
 int segment_speaker_create(uv_loop_t *loop, const struct segment_speaker_parts *parts,
@@ -362,13 +362,13 @@ int segment_speaker_create(uv_loop_t *loop, const struct segment_speaker_parts *
 {
 	uint64_t random = 0;
 	struct segment_speaker *s = memory_array(1, sizeof *s);
-	if (s == NULL)
+	if (s == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	s->parts = *parts;
 	s->moves.troubles = parts->troubles;
 	s->moves.store = parts->store;
 	s->port.wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
-	int code = s->port.wake_fd < 0 ? -errno : uv_random(NULL, NULL, &random, sizeof random, 0, NULL);
+	int code = s->port.wake_fd < 0 ? -errno : uv_random(nullptr, nullptr, &random, sizeof random, 0, nullptr);
 	if (code == 0)
 		code = uv_poll_init(loop, &s->arrivals, s->port.wake_fd);
 	if (code != 0) {
@@ -402,9 +402,9 @@ static void on_closed(uv_handle_t *handle)
 
 void segment_speaker_destroy(struct segment_speaker *s)
 {
-	if (s == NULL)
+	if (s == nullptr)
 		return;
-	workers_set_segment(s->parts.workers, NULL);
+	workers_set_segment(s->parts.workers, nullptr);
 	uv_close((uv_handle_t *)&s->arrivals, on_closed);
 	uv_close((uv_handle_t *)&s->step, on_closed);
 	uv_close((uv_handle_t *)&s->review, on_closed);

@@ -29,34 +29,34 @@ struct capture_node {
 
 static void free_taps(struct capture_node *n)
 {
-	for (uint32_t i = 0; n->taps != NULL && i < n->parts.n_workers; i++)
+	for (uint32_t i = 0; n->taps != nullptr && i < n->parts.n_workers; i++)
 		capture_tap_destroy(n->taps[i]);
 	memory_free(n->taps);
 	memory_free(n->places);
 	memory_free(n->packets);
-	n->taps = NULL;
-	n->places = NULL;
-	n->packets = NULL;
+	n->taps = nullptr;
+	n->places = nullptr;
+	n->packets = nullptr;
 }
 
 static void stop(struct capture_node *n)
 {
-	if (n->taps == NULL)
+	if (n->taps == nullptr)
 		return;
 	uv_timer_stop(&n->timer);
 	if (!n->is_over)
-		n->parts.set_taps(NULL, n->parts.user);
+		n->parts.set_taps(nullptr, n->parts.user);
 	free_taps(n);
 }
 
 static void finish(struct capture_node *n, const char *why)
 {
-	if (n->taps == NULL || n->is_over)
+	if (n->taps == nullptr || n->is_over)
 		return;
-	n->parts.set_taps(NULL, n->parts.user);
+	n->parts.set_taps(nullptr, n->parts.user);
 	n->is_over = true;
 	n->until_ms = uv_now(n->timer.loop) + LAST_WORD_MS;
-	(void)text_copy(n->ended, sizeof n->ended, why);
+	text_copy(n->ended, sizeof n->ended, why);
 }
 
 static struct capture_filter make_filter(const struct capture_request *r)
@@ -79,10 +79,10 @@ static bool make_taps(struct capture_node *n)
 	n->taps = memory_array(n->parts.n_workers, sizeof *n->taps);
 	n->places = memory_array(n->parts.n_workers, sizeof *n->places);
 	n->packets = memory_array(MESSAGE_PACKETS, sizeof *n->packets);
-	bool is_made = n->taps != NULL && n->places != NULL && n->packets != NULL;
+	bool is_made = n->taps != nullptr && n->places != nullptr && n->packets != nullptr;
 	for (uint32_t i = 0; is_made && i < n->parts.n_workers; i++) {
 		n->taps[i] = capture_tap_create(&filter, n->request.snaplen);
-		is_made = n->taps[i] != NULL;
+		is_made = n->taps[i] != nullptr;
 	}
 	if (!is_made)
 		free_taps(n);
@@ -95,10 +95,10 @@ static int tell(struct capture_node *n, uint32_t n_packets)
 {
 	struct message m = { .type = MESSAGE_CAPTURE_REPLY };
 	m.capture = (struct capture_reply){ .id = n->request.id, .n_packets = n_packets, .packets = n->packets };
-	for (uint32_t i = 0; n->taps != NULL && i < n->parts.n_workers; i++)
+	for (uint32_t i = 0; n->taps != nullptr && i < n->parts.n_workers; i++)
 		m.capture.n_lost += atomic_load_explicit(&n->taps[i]->n_lost, memory_order_relaxed);
-	(void)text_copy(m.capture.node, sizeof m.capture.node, n->parts.name);
-	(void)text_copy(m.capture.ended, sizeof m.capture.ended, n->ended);
+	text_copy(m.capture.node, sizeof m.capture.node, n->parts.name);
+	text_copy(m.capture.ended, sizeof m.capture.ended, n->ended);
 	return n->parts.tell(&m, n->parts.user);
 }
 
@@ -114,7 +114,7 @@ static void put_packet(struct capture_node *n, const struct capture_record *r, s
 	p->length = r->length;
 	p->n_bytes = r->n_bytes;
 	p->bytes = (uint8_t *)(uintptr_t)(r + 1); // until it is released
-	(void)text_format(p->port, sizeof p->port, "%s", n->parts.port_name(r->from_port, n->parts.user));
+	text_format(p->port, sizeof p->port, "%s", n->parts.port_name(r->from_port, n->parts.user));
 	(void)capture_packet_format(n->parts.name, r, to_port, p->comment);
 	n->n_packets++;
 	n->n_bytes += r->n_bytes;
@@ -128,7 +128,7 @@ static uint32_t collect(struct capture_node *n, bool *ret_is_all)
 	for (uint32_t i = 0; i < n->parts.n_workers; i++) {
 		const struct capture_record *r;
 		while (n_packets < MESSAGE_PACKETS && n_bytes < CAPTURE_MESSAGE_BYTES && has_room(n) &&
-		       (r = capture_tap_next(n->taps[i], &n->places[i])) != NULL) {
+		       (r = capture_tap_next(n->taps[i], &n->places[i])) != nullptr) {
 			put_packet(n, r, &n->packets[n_packets++]);
 			n_bytes += r->n_bytes + PACKET_OVERHEAD;
 		}
@@ -191,7 +191,7 @@ static void begin(struct capture_node *n, const struct capture_request *request)
 	n->n_packets = n->n_bytes = 0;
 	memset(n->ended, 0, sizeof n->ended);
 	if (!make_taps(n)) {
-		(void)text_copy(n->ended, sizeof n->ended, "out of memory");
+		text_copy(n->ended, sizeof n->ended, "out of memory");
 		(void)tell(n, 0);
 		return;
 	}
@@ -208,7 +208,7 @@ void capture_node_on_request(struct capture_node *n, const struct capture_reques
 {
 	if (request->step == CAPTURE_BEGIN)
 		begin(n, request);
-	else if (n->taps == NULL || request->id != n->request.id)
+	else if (n->taps == nullptr || request->id != n->request.id)
 		return;
 	else if (request->step == CAPTURE_GO_ON)
 		n->may_report = true;
@@ -226,7 +226,7 @@ void capture_node_on_link_down(struct capture_node *n)
 int capture_node_create(uv_loop_t *loop, const struct capture_node_parts *parts, struct capture_node **ret_node)
 {
 	struct capture_node *n = memory_array(1, sizeof *n);
-	if (n == NULL)
+	if (n == nullptr)
 		return ERR_NO_MEMORY;
 	n->parts = *parts;
 	uv_timer_init(loop, &n->timer);
@@ -242,7 +242,7 @@ static void on_closed(uv_handle_t *handle)
 
 void capture_node_destroy(struct capture_node *n)
 {
-	if (n == NULL)
+	if (n == nullptr)
 		return;
 	stop(n);
 	uv_close((uv_handle_t *)&n->timer, on_closed);

@@ -16,9 +16,9 @@ static const char *format_end(const struct capture_ends *e, const uint8_t *bytes
 	char addr[IP_ADDR_TEXT_BYTES];
 	format_addr(bytes, addr);
 	if (!e->has_ports)
-		(void)text_format(buf, END_TEXT_BYTES, "%s", addr);
+		text_format(buf, END_TEXT_BYTES, "%s", addr);
 	else
-		(void)text_format(buf, END_TEXT_BYTES, strchr(addr, ':') != NULL ? "[%s]:%u" : "%s:%u", addr, be16_to(port));
+		text_format(buf, END_TEXT_BYTES, strchr(addr, ':') != nullptr ? "[%s]:%u" : "%s:%u", addr, be16_to(port));
 	return buf;
 }
 
@@ -28,7 +28,7 @@ static const char *format_reason(const struct capture_record *r, char *buf)
 	const enum drop_reason reason = (enum drop_reason)r->reason;
 	buf[0] = '\0';
 	if (reason != DROP_NONE)
-		(void)text_format(buf, CAPTURE_TEXT_BYTES, ": %s: %s", drop_reason_name(reason), drop_reason_text(reason));
+		text_format(buf, CAPTURE_TEXT_BYTES, ": %s: %s", drop_reason_name(reason), drop_reason_text(reason));
 	return buf;
 }
 
@@ -45,22 +45,22 @@ const char *capture_packet_format(const char *node, const struct capture_record 
 	switch ((enum capture_verdict)r->verdict) {
 	case CAPTURE_DROPPED:
 		if (r->reason == DROP_NONE)
-			(void)text_format(buf, CAPTURE_TEXT_BYTES, "%s: taken by the node itself", node);
+			text_format(buf, CAPTURE_TEXT_BYTES, "%s: taken by the node itself", node);
 		else
-			(void)text_format(buf, CAPTURE_TEXT_BYTES, "%s: dropped%s", node, reason);
+			text_format(buf, CAPTURE_TEXT_BYTES, "%s: dropped%s", node, reason);
 		break;
 	case CAPTURE_SENT:
 		if (r->is_tunneled)
-			(void)text_format(buf, CAPTURE_TEXT_BYTES, "%s: forwarded to %s", node, format_addr(r->tunnel, to));
+			text_format(buf, CAPTURE_TEXT_BYTES, "%s: forwarded to %s", node, format_addr(r->tunnel, to));
 		else
-			(void)text_format(buf, CAPTURE_TEXT_BYTES, "%s: sent to %s from %s", node, to, from);
+			text_format(buf, CAPTURE_TEXT_BYTES, "%s: sent to %s from %s", node, to, from);
 		break;
 	case CAPTURE_DELIVERED:
-		(void)text_format(buf, CAPTURE_TEXT_BYTES, "%s: delivered to %s at %s from %s", node, to, to_port, from);
+		text_format(buf, CAPTURE_TEXT_BYTES, "%s: delivered to %s at %s from %s", node, to, to_port, from);
 		break;
-	case CAPTURE_ANSWERED: (void)text_format(buf, CAPTURE_TEXT_BYTES, "%s: answered%s", node, reason); break;
-	case CAPTURE_TO_NODE: (void)text_format(buf, CAPTURE_TEXT_BYTES, "%s: passed to the node itself", node); break;
-	case CAPTURE_HELD: (void)text_format(buf, CAPTURE_TEXT_BYTES, "%s: held, and forwarded later", node); break;
+	case CAPTURE_ANSWERED: text_format(buf, CAPTURE_TEXT_BYTES, "%s: answered%s", node, reason); break;
+	case CAPTURE_TO_NODE: text_format(buf, CAPTURE_TEXT_BYTES, "%s: passed to the node itself", node); break;
+	case CAPTURE_HELD: text_format(buf, CAPTURE_TEXT_BYTES, "%s: held, and forwarded later", node); break;
 	}
 	return buf;
 }

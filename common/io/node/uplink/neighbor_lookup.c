@@ -26,7 +26,7 @@ bool neighbor_lookup(uint32_t link_index, const struct ip_addr *addr, uint8_t re
 		struct ndmsg neighbor;
 		struct rtattr attribute;
 		uint8_t addr[sizeof addr->bytes];
-	} m = { 0 };
+	} m = {};
 	union {
 		struct nlmsghdr header;
 		char bytes[512];

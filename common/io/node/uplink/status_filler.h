@@ -10,6 +10,6 @@ struct status_filler {
 
 static inline void status_filler_run(const struct status_filler *f, struct node_status *status)
 {
-	if (f->fill != NULL)
+	if (f->fill != nullptr)
 		f->fill(status, f->user);
 }

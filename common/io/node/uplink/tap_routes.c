@@ -21,7 +21,7 @@ static int add_copy(const struct tap_routes *t, struct netlink_route route, stru
 static void add_policy(const struct tap_routes *t, const struct netlink_route *route, const struct ip_addr *source)
 {
 	struct netlink_policy policy = policy_of(t->role);
-	struct error err = { 0 };
+	struct error err = {};
 	bool is_added;
 	policy.source = *source;
 	policy.link_index = route->link_index;
@@ -53,7 +53,7 @@ void tap_routes_init(struct tap_routes *t, struct netlink *nl, const struct node
 	const struct netlink_route *claimed = kernel_claims_get()->routes;
 	const uint32_t tap = if_nametoindex(node->tap);
 	*t = (struct tap_routes){ .role = role };
-	if (kernel_claims_lookup(tap) == NULL)
+	if (kernel_claims_lookup(tap) == nullptr)
 		return;
 	t->netlink = nl;
 	tap_routes_remove(nl, role);
@@ -64,13 +64,13 @@ void tap_routes_init(struct tap_routes *t, struct netlink *nl, const struct node
 		t->defaults[is_ip6] = *r;
 		add_policy(t, r, &node_config_address(node, is_ip6)->addr);
 	}
-	if (node_config_address(node, false) == NULL)
+	if (node_config_address(node, false) == nullptr)
 		add_probe_policy(t, tap);
 }
 
 void tap_routes_fini(struct tap_routes *t)
 {
-	if (t->netlink != NULL)
+	if (t->netlink != nullptr)
 		tap_routes_remove(t->netlink, t->role);
 }
 
@@ -81,9 +81,9 @@ void tap_routes_use(struct tap_routes *t, bool is_ip6, const struct ip_addr *gat
 	if (route.link_index == 0 || ip_addr_equal(&route.gateway, gateway))
 		return;
 	route.gateway = *gateway;
-	if (add_copy(t, route, NULL) != 0)
+	if (add_copy(t, route, nullptr) != 0)
 		return;
-	if (netlink_add_route(t->netlink, &route, NULL) != 0)
+	if (netlink_add_route(t->netlink, &route, nullptr) != 0)
 		return;
 	t->defaults[is_ip6] = route;
 	log_info("default-route", "family=ipv%d gateway=%s", is_ip6 ? 6 : 4, ip_addr_format(gateway, text));

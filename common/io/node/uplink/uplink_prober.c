@@ -36,8 +36,8 @@ static void add_peer(struct uplink_prober *p, const struct ip_addr *addr, uint32
 static struct ip_addr link_local_of(struct netlink *nl, const char *interface)
 {
 	struct netlink_link link;
-	struct ip_addr addr = { 0 };
-	struct error err = { 0 };
+	struct ip_addr addr = {};
+	struct error err = {};
 	if (netlink_get_link(nl, interface, &link, &err) == 0)
 		nd_link_local((const struct mac *)link.mac, addr.bytes);
 	return addr;
@@ -61,7 +61,7 @@ void uplink_prober_init(struct uplink_prober *p, const struct uplink_prober_conf
 		return;
 	if (node_config_is_unnumbered(node) && is_ip6)
 		probe_link(p, link_idx, link_local_of(nl, node->tap));
-	if (node_config_is_unnumbered(node) || own == NULL)
+	if (node_config_is_unnumbered(node) || own == nullptr)
 		return;
 	if (node->n_links > 0) {
 		probe_link(p, link_idx, node->links[link_idx].addresses[is_ip6].addr);
@@ -74,7 +74,7 @@ void uplink_prober_init(struct uplink_prober *p, const struct uplink_prober_conf
 	for (uint32_t i = 0; i < node->n_managers; i++) {
 		struct ip_addr manager;
 		uint16_t port;
-		if (ip_endpoint_parse(node->managers[i], &manager, &port, NULL) == 0 && !netlink_is_local(nl, &manager))
+		if (ip_endpoint_parse(node->managers[i], &manager, &port, nullptr) == 0 && !netlink_is_local(nl, &manager))
 			add_peer(p, &manager, PROOF_PEERS_MAX);
 	}
 }
@@ -151,7 +151,7 @@ static void send_request(struct uplink_prober *p, const struct ip_addr *peer, en
 		                                  .protocol = IP_PROTO_ICMP,
 		                                  .is_ip6 = uses_ip6(p) };
 	const struct sockaddr_storage to = socket_address_of(peer, 0);
-	uint8_t packet[MTU_MAX] = { 0 }; // the zeros of a full request leave the checksum right
+	uint8_t packet[MTU_MAX] = {}; // the zeros of a full request leave the checksum right
 	const size_t ip_bytes = sample_packet_write(packet, &sample) - sizeof(struct icmp_header);
 	struct icmp_header *echo = (struct icmp_header *)(packet + ip_bytes);
 	echo->seq = be16_from(seq);
@@ -168,9 +168,9 @@ static void send_request(struct uplink_prober *p, const struct ip_addr *peer, en
 // False: there is none left.
 static bool receive_reply(struct uplink_prober *p)
 {
-	uint8_t start[128] = { 0 };
+	uint8_t start[128] = {};
 	alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(int))];
-	struct sockaddr_storage from = { 0 };
+	struct sockaddr_storage from = {};
 	struct iovec part = { start, sizeof start };
 	struct msghdr h = { .msg_name = &from,
 		                .msg_namelen = sizeof from,
@@ -183,7 +183,7 @@ static bool receive_reply(struct uplink_prober *p)
 		return false;
 	// The kernel includes the header of IPv4, but not that of IPv6. It adds a control message only after a reassembly.
 	const struct icmp_header *echo = (const void *)(start + (uses_ip6(p) ? 0 : 4 * (start[0] & 0xf)));
-	const bool is_whole = n + (uses_ip6(p) ? IP6_BYTES : 0) == p->config.node->mtu && CMSG_FIRSTHDR(&h) == NULL;
+	const bool is_whole = n + (uses_ip6(p) ? IP6_BYTES : 0) == p->config.node->mtu && CMSG_FIRSTHDR(&h) == nullptr;
 	const struct ip_addr sender = socket_address_ip(&from);
 	for (uint32_t i = 0; i < p->n_peers; i++)
 		if (be16_to(echo->id) == p->config.echo_id && ip_addr_equal(&sender, &p->peers[i]))

@@ -12,7 +12,7 @@ enum { WAITING_MAX = 8, REPLY_BYTES_MAX = 4096 };
 static int open_socket(const char *tap, bool listens)
 {
 	struct sockaddr_un name = { .sun_family = AF_UNIX };
-	(void)text_format(name.sun_path + 1, sizeof name.sun_path - 1, "ananta-uplink-%s", tap);
+	text_format(name.sun_path + 1, sizeof name.sun_path - 1, "ananta-uplink-%s", tap);
 	const socklen_t n = (socklen_t)(sizeof name.sun_family + 1 + strlen(name.sun_path + 1));
 	const struct sockaddr *address = (const struct sockaddr *)&name;
 	const int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -32,11 +32,11 @@ int uplink_socket_listen(const char *tap)
 void uplink_socket_answer(int fd, const struct node_status *status)
 {
 	const struct message reply = { .type = MESSAGE_STATUS_REPLY, .status = *status };
-	uint8_t *bytes = NULL;
+	uint8_t *bytes = nullptr;
 	size_t n = 0;
 	const bool has_reply = message_encode(&reply, &bytes, &n) == 0;
 	for (int i = 0; i <= WAITING_MAX; i++) {
-		const int client = accept4(fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+		const int client = accept4(fd, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
 		if (client < 0)
 			break;
 		if (has_reply)

@@ -35,7 +35,7 @@ bool datagram_probe_judge(const struct datagram_probe *d, const struct probe_wha
 		return ntp_probe_evaluate(d->request, answer, n, ret_reason);
 	uint8_t expected[PROBE_EXPECT_BYTES];
 	size_t n_expected = decode(what->expect_data, expected);
-	if (n_expected == 0 || memmem(answer, n, expected, n_expected) != NULL)
+	if (n_expected == 0 || memmem(answer, n, expected, n_expected) != nullptr)
 		return true;
 	text_format(ret_reason, PROBE_OBJECTION_BYTES, "the answer (%zu bytes) lacks expect_data", n);
 	return false;

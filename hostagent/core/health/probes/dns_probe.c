@@ -1,5 +1,7 @@
 #include "hostagent/core/health/probes/dns_probe.h"
 
+#include <stdcountof.h>
+
 #include "common/base/bytes.h"
 #include "common/base/text.h"
 
@@ -57,7 +59,7 @@ bool dns_probe_evaluate(const uint8_t *query, size_t n_query, const uint8_t *ans
 		text_format(ret_reason, PROBE_OBJECTION_BYTES, "the answer is for another query");
 	else if (rcode == 0 || !has_name)
 		return true;
-	else if (rcode < sizeof rcodes / sizeof *rcodes)
+	else if (rcode < countof(rcodes))
 		text_format(ret_reason, PROBE_OBJECTION_BYTES, "%s", rcodes[rcode]);
 	else
 		text_format(ret_reason, PROBE_OBJECTION_BYTES, "response code %u", rcode);

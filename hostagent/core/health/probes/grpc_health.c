@@ -1,5 +1,7 @@
 #include "hostagent/core/health/probes/grpc_health.h"
 
+#include <stdcountof.h>
+
 #include "common/base/bytes.h"
 #include "common/base/text.h"
 
@@ -129,7 +131,6 @@ bool grpc_health_evaluate(const struct grpc_health *h, char ret_reason[PROBE_OBJ
 	else if (status == SERVING)
 		return true;
 	else
-		text_format(ret_reason, PROBE_OBJECTION_BYTES, "%s",
-		            statuses[status < sizeof statuses / sizeof *statuses ? status : 0]);
+		text_format(ret_reason, PROBE_OBJECTION_BYTES, "%s", statuses[status < countof(statuses) ? status : 0]);
 	return false;
 }

@@ -15,7 +15,7 @@ static void add_row(struct live_report *report, struct live_row row, const char 
 void agent_live_report(const struct probes *probes, const struct port_watch *ports, struct live_report *ret_report)
 {
 	struct live_report report = { .rows = memory_array(LIVE_ROWS_MAX, sizeof *report.rows) };
-	report.is_known = report.rows != NULL;
+	report.is_known = report.rows != nullptr;
 	for (uint32_t i = 0; i < ports->n; i++) {
 		const struct watched_port *port = &ports->ports[i];
 		if (port->state != PORT_UNKNOWN)

@@ -9,7 +9,7 @@
 void port_watch_fini(struct port_watch *w)
 {
 	memory_free(w->ports);
-	*w = (struct port_watch){ 0 };
+	*w = (struct port_watch){};
 }
 
 static struct watched_port *find(const struct port_watch *w, const struct ip_addr *dip)
@@ -28,14 +28,14 @@ static uint32_t count_local(const struct store *store, const char *host)
 int port_watch_configure(struct port_watch *w, const struct store *store, const char *host)
 {
 	struct port_watch next = { .ports = memory_array(count_local(store, host), sizeof *next.ports) };
-	if (next.ports == NULL)
+	if (next.ports == nullptr)
 		return ERR_NO_MEMORY;
 	for (uint32_t i = 0; i < store->dips.n; i++) {
 		const struct dip_info *dip = store_dip(store, i);
 		if (strcmp(dip->host, host) != 0)
 			continue;
 		const struct watched_port *old = find(w, &dip->dip);
-		next.ports[next.n++] = old != NULL ? *old : (struct watched_port){ .dip = dip->dip };
+		next.ports[next.n++] = old != nullptr ? *old : (struct watched_port){ .dip = dip->dip };
 	}
 	port_watch_fini(w);
 	*w = next;
@@ -47,11 +47,11 @@ void port_watch_set(struct port_watch *w, const struct ip_addr *dip, bool is_ope
 {
 	struct watched_port *p = find(w, dip);
 	const enum port_state state = is_open ? PORT_OPEN : PORT_SHUT;
-	if (p == NULL || p->state == state)
+	if (p == nullptr || p->state == state)
 		return;
 	if (!is_open) {
 		p->closes = p->state == PORT_OPEN ? mono_add_us(now, PORT_GRACE_MS * 1000ULL) : now;
-		(void)text_copy(p->cause, sizeof p->cause, cause);
+		text_copy(p->cause, sizeof p->cause, cause);
 	}
 	p->state = state;
 }
@@ -97,7 +97,7 @@ int port_watch_append(struct port_watch *w, struct mono_time now, struct health_
 		if (p->is_told == !result.is_healthy)
 			continue;
 		if (!result.is_healthy)
-			(void)text_copy(result.cause, sizeof result.cause, p->cause);
+			text_copy(result.cause, sizeof result.cause, p->cause);
 		if (health_report_append(report, &result) != 0)
 			return ERR_NO_MEMORY;
 		p->is_told = !result.is_healthy;

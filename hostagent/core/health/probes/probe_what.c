@@ -1,5 +1,6 @@
 #include "hostagent/core/health/probes/probe_what.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/text.h"
@@ -11,11 +12,11 @@ struct probe_what probe_what_of(const struct probe *probe, const struct endpoint
 		                       .port = probe->port != 0 ? probe->port : dip->port,
 		                       .expect_min = probe->expect_min,
 		                       .expect_max = probe->expect_max };
-	(void)text_copy(what.path, sizeof what.path, probe->path);
-	(void)text_copy(what.send, sizeof what.send, probe->send);
-	(void)text_copy(what.expect_data, sizeof what.expect_data, probe->expect_data);
-	(void)text_copy(what.name, sizeof what.name, probe->name);
-	(void)text_copy(what.service, sizeof what.service, probe->service);
+	text_copy(what.path, sizeof what.path, probe->path);
+	text_copy(what.send, sizeof what.send, probe->send);
+	text_copy(what.expect_data, sizeof what.expect_data, probe->expect_data);
+	text_copy(what.name, sizeof what.name, probe->name);
+	text_copy(what.service, sizeof what.service, probe->service);
 	return what;
 }
 
@@ -40,7 +41,7 @@ int probe_what_compare(const struct probe_what *a, const struct probe_what *b)
 		                             { a->name, b->name },
 		                             { a->service, b->service } };
 	order = ip_addr_compare(&a->vip, &b->vip);
-	for (size_t i = 0; order == 0 && i < sizeof texts / sizeof *texts; i++)
+	for (size_t i = 0; order == 0 && i < countof(texts); i++)
 		order = strcmp(texts[i][0], texts[i][1]);
 	return order;
 }
@@ -50,7 +51,7 @@ static_assert(PROBE_AUTHORITY_BYTES >= IP_ENDPOINT_TEXT_BYTES, "room for an addr
 void probe_what_authority(const struct probe_what *what, char ret_authority[PROBE_AUTHORITY_BYTES])
 {
 	if (what->name[0] != '\0') {
-		(void)text_copy(ret_authority, PROBE_AUTHORITY_BYTES, what->name);
+		text_copy(ret_authority, PROBE_AUTHORITY_BYTES, what->name);
 		return;
 	}
 	const bool is_member = !ip_addr_is_unspecified(&what->private_address);

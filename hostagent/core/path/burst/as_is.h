@@ -17,10 +17,10 @@ FOR_EACH_FAMILY struct flow_entry *as_is_burst_flow(const struct agent *a, const
 	if (direction == FLOW_REPLY) // its addresses are the inbound ones, reversed
 		addrs = addrs << 32 | addrs >> 32;
 	if (!flow_entry_is_as_is(e) || e->as_is_protocol != protocol || load64(&e->remote) != addrs || load32(l4) != ports)
-		return NULL;
+		return nullptr;
 	if (is_ip6 && !ip6_addr_equal(flow_table_addrs(&a->flows, e)->remote, ip + (direction == FLOW_INBOUND ? 8 : 24)))
-		return NULL;
-	return flow_entry_is_steady(e, direction, burst_tcp_flags(ip, is_ip6)) ? e : NULL;
+		return nullptr;
+	return flow_entry_is_steady(e, direction, burst_tcp_flags(ip, is_ip6)) ? e : nullptr;
 }
 
 // ---- From the uplink: stage 3 ----
@@ -30,7 +30,7 @@ FOR_EACH_FAMILY bool as_is_burst_deliver(struct agent *a, struct agent_packet *p
 {
 	uint8_t *ip = p->frame + p->in.ip.l3_off;
 	struct flow_entry *e = as_is_burst_flow(a, p, ip, FLOW_INBOUND, is_ip6);
-	if (e == NULL || chain_is_detour(p->in.mark) || !addr_ref_equal(e->dip, p->in.dip))
+	if (e == nullptr || chain_is_detour(p->in.mark) || !addr_ref_equal(e->dip, p->in.dip))
 		return false;
 	agent_flow_see(a, e);
 	rewrite_as_is(ip + burst_header_bytes(is_ip6), e, FLOW_INBOUND);
@@ -60,8 +60,9 @@ FOR_EACH_FAMILY bool as_is_burst_send(struct agent *a, const struct outbound_bur
                                       bool is_ip6)
 {
 	const uint8_t *ip = p->frame + ETH_BYTES;
-	struct flow_entry *e = p->in.candidate == FLOW_NO_CANDIDATE ? NULL : as_is_burst_flow(a, p, ip, FLOW_REPLY, is_ip6);
-	if (e == NULL || flow_entry_is_ip6(e) != is_ip6)
+	struct flow_entry *e =
+		p->in.candidate == FLOW_NO_CANDIDATE ? nullptr : as_is_burst_flow(a, p, ip, FLOW_REPLY, is_ip6);
+	if (e == nullptr || flow_entry_is_ip6(e) != is_ip6)
 		return false;
 	if (!addr_ref_equal(agent_config_member_at(a->config, p->port, e->vip), e->dip))
 		return false;

@@ -79,7 +79,7 @@ FOR_EACH_FAMILY bool inbound_burst_read(const struct agent *a, struct agent_pack
 	const struct addr_ref dip = is_outer6 == is_ip6 ? way : agent_config_dip_of_via(a->config, way);
 	const struct addr_slot *slot = addr_map_lookup(&a->config->local_dips, dip);
 	if (__builtin_expect(
-			slot == NULL || (!is_outer6 && addr_ref_is_handle(way)) || !burst_port_takes(a, slot->value, total), 0))
+			slot == nullptr || (!is_outer6 && addr_ref_is_handle(way)) || !burst_port_takes(a, slot->value, total), 0))
 		return false;
 	if (__builtin_expect(
 			is_outer6 ? ip6_addr_equal(outer + 24, a->settings.address6) : way.value == a->settings.address, 0) &&

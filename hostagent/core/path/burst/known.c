@@ -11,14 +11,14 @@
 static HOT_PATH bool passes_walls(struct agent *a, const struct packet *p, enum flow_direction direction,
                                   const struct flow_entry **ret_flow)
 {
-	*ret_flow = NULL;
+	*ret_flow = nullptr;
 	if (!walls_are_concerned(a, p, p->port))
 		return true;
 	struct flow_key key = packet_key(p->frame, &p->ip, direction);
 	key.addrs = direction == FLOW_INBOUND ? p->ip.src.value | (uint64_t)p->dip.value << 32
 	                                      : p->dip.value | (uint64_t)p->ip.dst.value << 32;
 	*ret_flow = flow_of_hash(a, key, flow_table_hash(&a->flows, &key), FLOW_NO_CANDIDATE);
-	if (*ret_flow != NULL)
+	if (*ret_flow != nullptr)
 		return flow_entry_is_steady(*ret_flow, direction, 0);
 	struct flow_tuple t = packet_tuple(p, direction);
 	t.vip = t.dip = p->dip;
@@ -47,10 +47,10 @@ static HOT_PATH void rewrite_whole(const struct agent *a, struct agent_packet *i
 // The packet has its destination's handle already. Only an address inside a VIP's prefix needs the full search.
 static HOT_PATH const struct agent_whole *find_receiver(const struct agent *a, const struct packet *p)
 {
-	const struct agent_whole *w = whole_any(a) ? whole_map_lookup(&a->config->wholes, p->ip.dst) : NULL;
-	if (w == NULL || !addr_ref_equal(w->vip, p->ip.dst) || addr_ref_is_handle(w->vip) != p->ip.is_ip6)
+	const struct agent_whole *w = whole_any(a) ? whole_map_lookup(&a->config->wholes, p->ip.dst) : nullptr;
+	if (w == nullptr || !addr_ref_equal(w->vip, p->ip.dst) || addr_ref_is_handle(w->vip) != p->ip.is_ip6)
 		return whole_of_receiver(a, p);
-	return w->port != AGENT_NO_PORT ? w : NULL;
+	return w->port != AGENT_NO_PORT ? w : nullptr;
 }
 
 // A datagram may displace a flow that has its reply key (resolve/whole.c).
@@ -59,14 +59,14 @@ static bool deliver_whole(struct agent *a, struct agent_packet *io)
 	const struct packet *p = &io->in;
 	const struct agent_whole *w = find_receiver(a, p);
 	const struct flow_entry *tracked;
-	if (w == NULL || !addr_ref_equal(w->dip, p->dip) || !agent_owns_port(a, w->port) || packet_is_from_martian(p) ||
-	    packet_is_from_prober(a, p) || (w->rules != NULL && !whole_rules_pass(p, w)) || whole_needs_flow(a, p, w) ||
+	if (w == nullptr || !addr_ref_equal(w->dip, p->dip) || !agent_owns_port(a, w->port) || packet_is_from_martian(p) ||
+	    packet_is_from_prober(a, p) || (w->rules != nullptr && !whole_rules_pass(p, w)) || whole_needs_flow(a, p, w) ||
 	    !network_allows_client(a, p, w->port) || !passes_walls(a, p, FLOW_INBOUND, &tracked))
 		return false;
-	if (tracked != NULL)
+	if (tracked != nullptr)
 		flow_entry_see(&a->flows, flow_to_change(a, tracked));
 	else if (p->ip.protocol == IP_PROTO_UDP && dip_flows_has_any(&a->dip_flows, w->dip) &&
-	         flow_of_key(a, packet_reply_key(p, w->dip, p->ip.dst_port)) != NULL)
+	         flow_of_key(a, packet_reply_key(p, w->dip, p->ip.dst_port)) != nullptr)
 		return false;
 	rewrite_whole(a, io, w, false);
 	metering_count_whole(a, w, FLOW_INBOUND, p->ip.l3_bytes);
@@ -87,10 +87,10 @@ static bool deliver_flow(struct agent *a, struct agent_packet *io, struct flow_e
 // A flow keeps its DIP, whichever one the packet names. The exception is a VIP that another VM now has as a whole.
 static uint16_t port_of(const struct agent *a, const struct packet *p, const struct flow_entry *flow)
 {
-	if (flow == NULL || addr_ref_equal(flow->dip, p->dip))
+	if (flow == nullptr || addr_ref_equal(flow->dip, p->dip))
 		return p->port;
-	return whole_map_lookup(&a->config->wholes, flow->vip) != NULL ? AGENT_NO_PORT
-	                                                               : agent_config_lookup_dip(a->config, flow->dip);
+	return whole_map_lookup(&a->config->wholes, flow->vip) != nullptr ? AGENT_NO_PORT
+	                                                                  : agent_config_lookup_dip(a->config, flow->dip);
 }
 
 bool known_burst_deliver(struct agent *a, struct agent_packet *io)
@@ -99,7 +99,7 @@ bool known_burst_deliver(struct agent *a, struct agent_packet *io)
 	const struct flow_entry *flow = lookup_flow(a, p);
 	const uint16_t port = port_of(a, p, flow);
 	if (port == AGENT_NO_PORT || !burst_port_takes(a, port, p->ip.l3_bytes) ||
-	    !(flow != NULL ? deliver_flow(a, io, flow_to_change(a, flow)) : deliver_whole(a, io)))
+	    !(flow != nullptr ? deliver_flow(a, io, flow_to_change(a, flow)) : deliver_whole(a, io)))
 		return false;
 	io->reason = DROP_NONE;
 	burst_give(a, io, io->frame + p->ip.l3_off, p->ip.l3_bytes, port, p->ip.is_ip6);
@@ -126,9 +126,9 @@ static HOT_PATH struct route route_of(const struct agent *a, const struct packet
 static HOT_PATH void send_by(struct agent *a, struct agent_packet *io, struct route r)
 {
 	struct agent_counters *c = &a->counters;
-	counter_add(r.way != NULL ? &c->fastpath_packets : &c->outbound_packets, 1);
-	counter_add(r.way != NULL ? &c->fastpath_bytes : &c->outbound_bytes, io->in.ip.l3_bytes);
-	if (r.way != NULL)
+	counter_add(r.way != nullptr ? &c->fastpath_packets : &c->outbound_packets, 1);
+	counter_add(r.way != nullptr ? &c->fastpath_bytes : &c->outbound_bytes, io->in.ip.l3_bytes);
+	if (r.way != nullptr)
 		tunnel_enter(io, &(struct tunnel){ agent_own_addr(a, r.is_ip6), r.way, r.is_ip6, FASTPATH_MARK }, 0);
 	eth_put(io->frame, r.gateway, &a->settings.uplink_mac, r.is_ip6);
 	io->verdict = AGENT_TO_UPLINK;
@@ -139,9 +139,10 @@ bool known_burst_send_whole(struct agent *a, struct agent_packet *io, const stru
 {
 	const struct packet *p = &io->in;
 	const struct agent_whole *peer = whole_find_peer(a, p, w);
-	const struct addr_ref way = peer != NULL ? agent_config_tunnel_dst(a->config, peer->dip) : w->vip;
-	const struct route route = route_of(a, p, peer != NULL ? agent_addr_bytes(a, &way) : NULL, addr_ref_is_ip6(way));
-	if (route.gateway == NULL || (peer != NULL && peer->port != AGENT_NO_PORT))
+	const struct addr_ref way = peer != nullptr ? agent_config_tunnel_dst(a->config, peer->dip) : w->vip;
+	const struct route route =
+		route_of(a, p, peer != nullptr ? agent_addr_bytes(a, &way) : nullptr, addr_ref_is_ip6(way));
+	if (route.gateway == nullptr || (peer != nullptr && peer->port != AGENT_NO_PORT))
 		return false;
 	rewrite_whole(a, io, w, true);
 	metering_count_whole(a, w, FLOW_REPLY, p->ip.l3_bytes);
@@ -157,17 +158,17 @@ APART static bool send_whole_as_is(struct agent *a, struct agent_packet *io)
 	const struct flow_entry *tracked;
 	if (agent_config_lookup_dip(a->config, p->peer) != AGENT_NO_PORT ||
 	    !network_allows_destination(a, p, packet_src(p)) ||
-	    (a->flows.n_as_is != 0 && resolve_leased_flow(a, p) != NULL) || !passes_walls(a, p, FLOW_REPLY, &tracked) ||
+	    (a->flows.n_as_is != 0 && resolve_leased_flow(a, p) != nullptr) || !passes_walls(a, p, FLOW_REPLY, &tracked) ||
 	    !known_burst_send_whole(a, io, p->as_is))
 		return false;
-	if (tracked != NULL)
+	if (tracked != nullptr)
 		flow_entry_see(&a->flows, flow_to_change(a, tracked));
 	return true;
 }
 
 static HOT_PATH bool send_flow(struct agent *a, struct agent_packet *io, struct flow_entry *flow, struct route route)
 {
-	if (route.gateway == NULL)
+	if (route.gateway == nullptr)
 		return false;
 	agent_flow_see(a, flow);
 	rewrite_by_flow(&a->flows, io, flow);
@@ -196,8 +197,8 @@ bool known_burst_send(struct agent *a, struct agent_packet *io)
 	const struct flow_entry *flow = flow_of_hash(a, packet_key(p->frame, &p->ip, FLOW_REPLY), p->hash, p->candidate);
 	if (p->ip.l3_bytes > a->uplink_mtu)
 		return false;
-	if (flow == NULL)
-		return p->as_is != NULL && send_whole_as_is(a, io);
+	if (flow == nullptr)
+		return p->as_is != nullptr && send_whole_as_is(a, io);
 	if (!addr_ref_equal(flow->dip, p->dip) || addr_ref_equal(flow->vip, flow->dip) ||
 	    !flow_state_is_steady(flow_entry_state(flow), FLOW_REPLY, 0))
 		return false;
@@ -206,5 +207,5 @@ bool known_burst_send(struct agent *a, struct agent_packet *io)
 	if (flow_entry_has_fastpath(flow))
 		return send_direct(a, io, flow_to_change(a, flow));
 	return agent_config_lookup_dip(a->config, p->peer) == AGENT_NO_PORT &&
-	       send_flow(a, io, flow_to_change(a, flow), route_of(a, p, NULL, p->ip.is_ip6));
+	       send_flow(a, io, flow_to_change(a, flow), route_of(a, p, nullptr, p->ip.is_ip6));
 }

@@ -50,7 +50,7 @@ FOR_EACH_FAMILY void outbound_family_init(struct outbound_family *f, const struc
 static inline void outbound_burst_init(struct outbound_burst *r, const struct agent *a, struct new_connections *news)
 {
 	r->config = (uint16_t)a->config->version;
-	r->now_ms = a->fastpath != NULL ? (uint16_t)a->fastpath->now_ms : 0;
+	r->now_ms = a->fastpath != nullptr ? (uint16_t)a->fastpath->now_ms : 0;
 	r->most_bytes = fastpath_most_bytes(a, false);
 	encap_template_init(&r->outer, a->settings.address, 0);
 	r->outer.sum += be16_from(FASTPATH_MARK);
@@ -139,7 +139,7 @@ FOR_EACH_FAMILY bool outbound_burst_is_to_local_vm(const struct agent *a, const 
 	const struct addr_ref peer = outbound_burst_peer(p, is_ip6);
 	if (is_ip6 && addr_ref_is_none(peer))
 		return false;
-	return __builtin_expect(addr_map_lookup(&a->config->local_dips, peer) != NULL, 0);
+	return __builtin_expect(addr_map_lookup(&a->config->local_dips, peer) != nullptr, 0);
 }
 
 // Addresses the frame to a gateway, and gives it the verdict AGENT_TO_UPLINK. The family must have a gateway. If it has

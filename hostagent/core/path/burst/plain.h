@@ -35,7 +35,7 @@ static HOT_PATH struct flow_entry *plain_burst_flow(const struct agent *a, const
 	return addr_ref_equal(e->vip, e->dip) && flow_entry_has_key(&a->flows, e, &key) &&
 	               flow_entry_is_steady(e, direction, view->ip.tcp_flags)
 	           ? e
-	           : NULL;
+	           : nullptr;
 }
 
 // Returns true if the walls need a flow for the packet's connection. Access lists concern only some ports of a VM. This
@@ -67,7 +67,7 @@ FOR_EACH_FAMILY bool plain_burst_needs_flow(const struct agent *a, const struct 
 	if (c->has_walls[port])
 		return true;
 	if (__builtin_expect((c->ranges.n | c->wholes.n) == 0, 1)) {
-		if (agent_config_lookup_service(c, view.ip.dst, view.ip.dst_port, view.ip.protocol) == NULL)
+		if (agent_config_lookup_service(c, view.ip.dst, view.ip.dst_port, view.ip.protocol) == nullptr)
 			return walls_are_concerned(a, &view, port);
 		if (__builtin_expect(view.ip.protocol == IP_PROTO_TCP, 1))
 			return true;
@@ -111,7 +111,7 @@ FOR_EACH_FAMILY bool plain_burst_enter(struct agent *a, struct agent_packet *p, 
 // the burst may have begun one.
 APART static bool plain_burst_is_untracked(const struct agent *a, const struct agent_packet *p, bool is_ip6)
 {
-	return a->config->walls != NULL && flow_table_candidate(&a->flows, p->in.hash) == FLOW_NO_CANDIDATE &&
+	return a->config->walls != nullptr && flow_table_candidate(&a->flows, p->in.hash) == FLOW_NO_CANDIDATE &&
 	       !plain_burst_is_tracked(a, p, FROM_NETWORK, is_ip6) && !plain_burst_is_mistakable(a, p, is_ip6);
 }
 
@@ -120,8 +120,8 @@ FOR_EACH_FAMILY bool plain_burst_deliver(struct agent *a, struct agent_packet *p
 {
 	const struct packet view = plain_burst_view(p, FROM_NETWORK, is_ip6);
 	struct flow_entry *e =
-		p->in.candidate == FLOW_NO_CANDIDATE ? NULL : plain_burst_flow(a, &view, p->in.candidate, FLOW_INBOUND);
-	if (__builtin_expect(e != NULL, 1))
+		p->in.candidate == FLOW_NO_CANDIDATE ? nullptr : plain_burst_flow(a, &view, p->in.candidate, FLOW_INBOUND);
+	if (__builtin_expect(e != nullptr, 1))
 		flow_entry_see(&a->flows, e);
 	else if (!plain_burst_is_untracked(a, p, is_ip6))
 		return false;
@@ -141,11 +141,11 @@ APART static bool plain_burst_may_be_adopted(const struct agent *a, const struct
 	uint32_t n_services = 0;
 	const struct agent_service *services = view.ip.protocol == IP_PROTO_UDP && c->services.n > 0
 	                                           ? agent_config_find_udp_services(c, view.ip.src, &n_services)
-	                                           : NULL;
+	                                           : nullptr;
 	for (uint32_t i = 0; i < n_services; i++)
 		if (services[i].follows_answers || services[i].endpoint.dip_port == view.ip.src_port)
 			return true;
-	if (a->has_self_calls && self_call_flow_of_reply(a, &view) != NULL)
+	if (a->has_self_calls && self_call_flow_of_reply(a, &view) != nullptr)
 		return true;
 	return agent_config_is_served(c, view.ip.src, view.ip.src_port, view.ip.protocol) &&
 	       (c->n_moves > 0 || p->port == c->machine_port || !packet_is_to_cluster(a, &view));
@@ -156,8 +156,8 @@ APART static bool plain_burst_may_be_adopted(const struct agent *a, const struct
 APART static bool plain_burst_is_translated(const struct agent *a, const struct agent_packet *p, bool is_ip6)
 {
 	const struct packet view = plain_burst_view(p, FROM_VM, is_ip6);
-	return packet_network(a, &view) != NULL || whole_of_sender(a, &view) != NULL ||
-	       (agent_config_lookup_snat(a->config, view.ip.src) != NULL && !packet_is_to_inside(a, &view));
+	return packet_network(a, &view) != nullptr || whole_of_sender(a, &view) != nullptr ||
+	       (agent_config_lookup_snat(a->config, view.ip.src) != nullptr && !packet_is_to_inside(a, &view));
 }
 
 // Sends a VM's packet with its DIP's whole VIP. Returns false if the packet must take the scalar path, as a SYN does so
@@ -168,10 +168,10 @@ APART static bool plain_burst_send_whole(struct agent *a, struct agent_packet *p
 	burst_parse(in, ETH_BYTES, is_ip6);
 	in->port = p->port;
 	in->dip = in->ip.src;
-	if (packet_network(a, in) != NULL && (packet_is_to_open_service(a, in) || packet_is_routed(a, in)))
+	if (packet_network(a, in) != nullptr && (packet_is_to_open_service(a, in) || packet_is_routed(a, in)))
 		return false;
 	const struct agent_whole *w = whole_map_lookup(&a->config->wholes, in->ip.src);
-	return w != NULL && (in->ip.tcp_flags & TCP_SYN) == 0 && known_burst_send_whole(a, p, w);
+	return w != nullptr && (in->ip.tcp_flags & TCP_SYN) == 0 && known_burst_send_whole(a, p, w);
 }
 
 // Returns true if a VM's packet has no flow, not even from an earlier packet of the burst, and no resolver would give
@@ -185,7 +185,7 @@ FOR_EACH_FAMILY bool plain_burst_needs_no_flow(const struct agent *a, const stru
 		return false;
 	const bool is_simple = (view.ip.protocol == IP_PROTO_TCP || c->services.n == 0) && c->ranges.n == 0 &&
 	                       !a->has_self_calls &&
-	                       agent_config_lookup_service(c, view.ip.src, view.ip.src_port, view.ip.protocol) == NULL;
+	                       agent_config_lookup_service(c, view.ip.src, view.ip.src_port, view.ip.protocol) == nullptr;
 	return __builtin_expect(is_simple, 1) || !plain_burst_may_be_adopted(a, p, is_ip6);
 }
 
@@ -216,9 +216,9 @@ FOR_EACH_FAMILY bool plain_burst_reaches(const struct agent *a, const struct age
 		return !needs_flow && agent_owns_port(a, port) && !walls_want_flow(a, &tuple);
 	}
 	struct flow_entry *e = plain_burst_flow(a, &view, candidate, FLOW_INBOUND);
-	if (e != NULL)
+	if (e != nullptr)
 		flow_entry_see(&a->flows, e);
-	return e != NULL;
+	return e != nullptr;
 }
 
 // Forwards a VM's packet that has no translated flow to a local VM or the uplink (stage 3). Stage 1 of the outbound
@@ -229,8 +229,8 @@ FOR_EACH_FAMILY bool plain_burst_send(struct agent *a, struct agent_packet *p, b
 		return false;
 	const struct packet view = plain_burst_view(p, FROM_VM, is_ip6);
 	struct flow_entry *e =
-		p->in.candidate == FLOW_NO_CANDIDATE ? NULL : plain_burst_flow(a, &view, p->in.candidate, FLOW_REPLY);
-	if (e == NULL && p->in.candidate != FLOW_NO_CANDIDATE)
+		p->in.candidate == FLOW_NO_CANDIDATE ? nullptr : plain_burst_flow(a, &view, p->in.candidate, FLOW_REPLY);
+	if (e == nullptr && p->in.candidate != FLOW_NO_CANDIDATE)
 		return false;
 	const uint16_t port = agent_config_lookup_dip(a->config, view.peer);
 	if (packet_is_to_prober(a, &view) || packet_is_dhcp_renewal(&view.ip))
@@ -238,7 +238,7 @@ FOR_EACH_FAMILY bool plain_burst_send(struct agent *a, struct agent_packet *p, b
 	bool may_be_translated = (a->config->n_snats | a->config->wholes.n | a->config->n_networks) != 0;
 	if (a->config->is_unusual[is_ip6][packet_dst(&view)[0]]) {
 		const struct agent_network *network = packet_network(a, &view);
-		if (network != NULL && agent_network_has(network, packet_dst(&view), is_ip6) && !packet_must_keep_ttl(&view))
+		if (network != nullptr && agent_network_has(network, packet_dst(&view), is_ip6) && !packet_must_keep_ttl(&view))
 			may_be_translated = false;
 		else if ((!is_ip6 && packet_is_to_martian(&view)) || packet_is_to_networks(a, &view))
 			return false;
@@ -254,13 +254,13 @@ FOR_EACH_FAMILY bool plain_burst_send(struct agent *a, struct agent_packet *p, b
 	} else {
 		const struct mac *gateway =
 			neighbor_table_select(is_ip6 ? &a->neighbors6 : &a->neighbors, (uint32_t)(p->in.hash >> 32));
-		if (gateway == NULL)
+		if (gateway == nullptr)
 			return false;
 		p->verdict = AGENT_TO_UPLINK;
 		eth_put(p->frame, gateway, &a->settings.uplink_mac, is_ip6);
 		counter_add(&a->counters.outbound_plain_packets, 1);
 	}
-	if (e != NULL)
+	if (e != nullptr)
 		flow_entry_see(&a->flows, e);
 	return true;
 }

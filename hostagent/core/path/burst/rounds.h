@@ -55,7 +55,7 @@ static HOT_PATH bool round_lines_prefetch(const struct round_lines *l)
 
 static inline bool rounds_have_many_meters(const struct agent *a)
 {
-	return a->meters != NULL && a->meters->n > ROUNDS_CACHED_METERS;
+	return a->meters != nullptr && a->meters->n > ROUNDS_CACHED_METERS;
 }
 
 // The flow table's arrays, copied so that they stay in registers during a round.
@@ -93,7 +93,7 @@ static HOT_PATH bool rounds_find_flow(const struct agent *a, struct round_arrays
 {
 	const uint32_t place = p->in.candidate;
 	const struct flow_entry *e = &a->flows.entries[place];
-	if (!flow_entry_has_fastpath(e) || a->fastpath == NULL) {
+	if (!flow_entry_has_fastpath(e) || a->fastpath == nullptr) {
 		metering_prefetch_handshake(a, place);
 		return;
 	}
@@ -108,7 +108,7 @@ static HOT_PATH bool rounds_find_flow(const struct agent *a, struct round_arrays
 static HOT_PATH void rounds_follow_flows(const struct agent *a, const struct agent_packet *first,
                                          const struct agent_packet *end, enum flow_direction direction)
 {
-	const bool has_direct6 = a->fastpath != NULL && a->fastpath->n_direct != 0 && a->neighbors6.n != 0;
+	const bool has_direct6 = a->fastpath != nullptr && a->fastpath->n_direct != 0 && a->neighbors6.n != 0;
 	if (!has_direct6 && !rounds_have_many_meters(a))
 		return;
 	const struct round_arrays arrays = round_arrays_of(a);

@@ -46,7 +46,7 @@ FOR_EACH_FAMILY struct flow_tuple tuple_of(const struct packet *p, enum flow_dir
 	struct flow_tuple t;
 	packet_put_tuple(p, direction, &t);
 	t.protocol = IP_PROTO_TCP;
-	t.remote6 = NULL;
+	t.remote6 = nullptr;
 	if (is_ip6)
 		t.remote6 = direction == FLOW_INBOUND ? parsed_src6(p->frame, &p->ip) : parsed_dst6(p->frame, &p->ip);
 	if (direction == FLOW_INBOUND) {
@@ -149,7 +149,7 @@ FOR_EACH_FAMILY bool may_come(const struct agent *a, const struct packet *p, boo
 		return may_come_from_unusual(a, p);
 	const struct agent_network *n = packet_network(a, p);
 	const uint8_t *src = p->frame + p->ip.l3_off + (is_ip6 ? 8 : 12);
-	return __builtin_expect(n == NULL, 1) || network_allows_vip(a->config, n, src + (is_ip6 ? 16 : 4), src, is_ip6);
+	return __builtin_expect(n == nullptr, 1) || network_allows_vip(a->config, n, src + (is_ip6 ? 16 : 4), src, is_ip6);
 }
 
 // A member also uses SNAT towards the plain VMs of this host.
@@ -158,7 +158,7 @@ FOR_EACH_FAMILY bool may_leave(const struct agent *a, const struct packet *p, bo
 	if (__builtin_expect(is_unusual(a, p, false, is_ip6), 0)) {
 		if (packet_is_to_martian(p))
 			return false;
-	} else if (__builtin_expect(packet_network(a, p) == NULL, 1)) {
+	} else if (__builtin_expect(packet_network(a, p) == nullptr, 1)) {
 		return true;
 	}
 	return agent_config_lookup_dip(a->config, p->peer) == AGENT_NO_PORT && !packet_is_routed(a, p);
@@ -177,7 +177,7 @@ static HOT_PATH bool has_history(const struct agent_config *c, const struct pack
 {
 	if (__builtin_expect(c->n_hashed_owners == 0, 1))
 		return false;
-	return agent_config_find_owners(c, p->ip.dst, p->ip.dst_port, IP_PROTO_TCP) != NULL;
+	return agent_config_find_owners(c, p->ip.dst, p->ip.dst_port, IP_PROTO_TCP) != nullptr;
 }
 
 // ---- Both directions ----
@@ -189,7 +189,7 @@ FOR_EACH_FAMILY bool deliver(struct agent *a, struct agent_packet *io, bool is_i
 	const struct packet_target *target = &p->target;
 	if ((p->mark & be16_from(ENCAP_STAND_IN)) != 0)
 		return false;
-	if (target->endpoint == NULL || target->endpoint->has_scalar_syns != 0 || !is_free(a, p->hash) ||
+	if (target->endpoint == nullptr || target->endpoint->has_scalar_syns != 0 || !is_free(a, p->hash) ||
 	    !is_free(a, target->reply_hash) || !has_usual_source(a, p, is_ip6) ||
 	    !burst_port_takes(a, p->port, p->ip.l3_bytes) || has_history(c, p) ||
 	    (c->has_walls[p->port] && !walls_allow(a, p, FLOW_INBOUND)))
@@ -201,7 +201,7 @@ FOR_EACH_FAMILY bool deliver(struct agent *a, struct agent_packet *io, bool is_i
 	const uint64_t hashes[] = { [FLOW_INBOUND] = p->hash, [FLOW_REPLY] = target->reply_hash };
 	const uint32_t place = a->flows.free_head;
 	struct flow_entry *flow = commit_add_flow(a, p, &t, FLOW_SYN, hashes, OPENS_NEW);
-	if (flow == NULL)
+	if (flow == nullptr)
 		return lack_room(a, io, DROP_NONE);
 	if (target->endpoint->keeps_clients)
 		client_flows_note(&a->flows, flow);
@@ -215,8 +215,8 @@ FOR_EACH_FAMILY bool send(struct agent *a, struct agent_packet *io, bool is_ip6)
 	const struct packet *p = &io->in;
 	const struct mac *gateway =
 		neighbor_table_select(is_ip6 ? &a->neighbors6 : &a->neighbors, (uint32_t)(p->hash >> 32));
-	const struct agent_snat *policy = a->snat != NULL && !packet_is_from_vip(p) ? packet_snat(a, p) : NULL;
-	if (policy == NULL || gateway == NULL || !is_free(a, p->hash) || p->ip.l3_bytes > a->uplink_mtu ||
+	const struct agent_snat *policy = a->snat != nullptr && !packet_is_from_vip(p) ? packet_snat(a, p) : nullptr;
+	if (policy == nullptr || gateway == nullptr || !is_free(a, p->hash) || p->ip.l3_bytes > a->uplink_mtu ||
 	    moves_await_flows(a, p->dip, MOVE_WAIT_EARLY))
 		return false;
 	if (!may_leave(a, p, is_ip6) || (walls_are_concerned(a, p, p->port) && !walls_allow(a, p, FLOW_REPLY)))
@@ -236,7 +236,7 @@ FOR_EACH_FAMILY bool send(struct agent *a, struct agent_packet *io, bool is_ip6)
 	const uint64_t hashes[] = { [FLOW_INBOUND] = choice.inbound_hash, [FLOW_REPLY] = p->hash };
 	const uint32_t place = a->flows.free_head;
 	struct flow_entry *flow = commit_add_flow(a, p, &t, FLOW_SYN_OUT | FLOW_IS_SNAT, hashes, OPENS_SNAT);
-	if (flow == NULL)
+	if (flow == nullptr)
 		return lack_room(a, io, DROP_NONE);
 	commit_take_port(a, p, flow, &chosen, &choice);
 	translate(a, io, flow, place, FLOW_REPLY, is_ip6);

@@ -18,11 +18,11 @@ struct whole_burst {
 // Returns true if the whole VIP belongs to a local VM without walls, flows or routes. `w` may be NULL.
 static inline bool whole_burst_is_simple(const struct agent *a, const struct agent_whole *w)
 {
-	if (w == NULL || w->port == AGENT_NO_PORT)
+	if (w == nullptr || w->port == AGENT_NO_PORT)
 		return false;
 	const struct agent_network *network = a->config->network_of_port[w->port];
 	return !a->config->has_walls[w->port] && !dip_flows_has_any(&a->dip_flows, w->dip) &&
-	       (network == NULL || network->routes == NULL);
+	       (network == nullptr || network->routes == nullptr);
 }
 
 // Returns true if the packet is no SYN and its remote needs no closer look: it is not a martian, an address of the
@@ -32,7 +32,7 @@ static HOT_PATH bool whole_burst_is_usual(const struct agent *a, const uint8_t *
 	const struct walls *walls = a->config->walls;
 	return (burst_tcp_flags(ip, false) & TCP_SYN) == 0 && !ip4_is_martian(load32(remote)) &&
 	       load32(remote) != a->settings.probe_address &&
-	       (walls == NULL || !walls_may_be_infrastructure(walls, remote, false));
+	       (walls == nullptr || !walls_may_be_infrastructure(walls, remote, false));
 }
 
 // Delivers the usual packet to a whole VIP, for a VM without walls. inbound_burst_read has taken the frame, and `w` is
@@ -43,7 +43,7 @@ static HOT_PATH bool whole_burst_deliver(struct agent *a, struct whole_burst *r,
 	uint8_t *ip = p->frame + p->in.ip.l3_off;
 	const uint32_t total = burst_total(ip, false);
 	if (w->vip.value != load32(ip + 16) || addr_ref_is_handle(w->vip) || !addr_ref_equal(w->dip, p->in.dip) ||
-	    w->rules != NULL || dip_flows_has_any(&a->dip_flows, w->dip))
+	    w->rules != nullptr || dip_flows_has_any(&a->dip_flows, w->dip))
 		return false;
 	if (a->config->may_be_inside[ip[12]] || load16(ip + IP4_BYTES) == FASTPATH_PORT ||
 	    !whole_burst_is_usual(a, ip, ip + 12))
@@ -65,7 +65,7 @@ FOR_EACH_FAMILY uint64_t whole_burst_tracked_hash(const struct agent *a, const s
 	const uint8_t *ip = p->frame + p->in.ip.l3_off;
 	const struct flow_key key = { (is_ip6 ? p->in.ip.src.value : load32(ip + 12)) | (uint64_t)p->in.dip.value << 32,
 		                          load32(ip + burst_header_bytes(is_ip6)), burst_protocol(ip, is_ip6), FLOW_INBOUND,
-		                          NULL };
+		                          nullptr };
 	return flow_table_hash(&a->flows, &key);
 }
 
@@ -74,8 +74,8 @@ FOR_EACH_FAMILY uint64_t whole_burst_tracked_hash(const struct agent *a, const s
 static inline const struct agent_whole *whole_burst_find_sender(const struct agent *a, uint64_t key)
 {
 	const struct addr_ref src = { (uint32_t)key };
-	const struct agent_whole *w = addr_ref_is_ip6(src) ? NULL : whole_map_lookup(&a->config->wholes, src);
-	return whole_burst_is_simple(a, w) && w->port == key >> 32 && w->as_is == addr_ref_equal(w->vip, src) ? w : NULL;
+	const struct agent_whole *w = addr_ref_is_ip6(src) ? nullptr : whole_map_lookup(&a->config->wholes, src);
+	return whole_burst_is_simple(a, w) && w->port == key >> 32 && w->as_is == addr_ref_equal(w->vip, src) ? w : nullptr;
 }
 
 // Sends the usual packet of a VM with a whole VIP to a gateway. outbound_burst_is_usual has taken the frame. Returns
@@ -92,12 +92,12 @@ static HOT_PATH bool whole_burst_send(struct agent *a, const struct outbound_bur
 		r->whole = whole_burst_find_sender(a, key);
 	}
 	const struct agent_whole *w = r->whole;
-	if (w == NULL || family->n_gateways == 0)
+	if (w == nullptr || family->n_gateways == 0)
 		return false;
 	const uint32_t total = burst_total(ip, false);
 	const be32 dst = load32(ip + 16);
 	if (load16(ip + IP4_BYTES + 2) == be16_from(DHCP_SERVER_PORT) || !whole_burst_is_usual(a, ip, ip + 16) ||
-	    agent_config_is_inside(c, dst) || whole_map_lookup(&c->wholes, addr_ref_of_ip4(dst)) != NULL)
+	    agent_config_is_inside(c, dst) || whole_map_lookup(&c->wholes, addr_ref_of_ip4(dst)) != nullptr)
 		return false;
 	if (family->n_gateways > 1)
 		burst_wait(a, p, ip, FLOW_REPLY, false); // for its hash

@@ -25,7 +25,7 @@ static void count(void *user, const struct cache_traffic *t)
 	if (t->key->action == CACHE_SERVE)
 		return;
 	record_sync_count(a, direction, t->cookie, t->counts.packets, t->counts.bytes);
-	if (t->is_open && a->config != NULL && t->cookie.flow != SPECIAL_NO_FLOW &&
+	if (t->is_open && a->config != nullptr && t->cookie.flow != SPECIAL_NO_FLOW &&
 	    a->flows.entries[t->cookie.flow].state != FLOW_FREE)
 		agent_flow_see(a, &a->flows.entries[t->cookie.flow]);
 }
@@ -33,7 +33,7 @@ static void count(void *user, const struct cache_traffic *t)
 static void prepare(void *user, struct cache_control *control, struct punt_list punt_lists[2])
 {
 	const struct agent *a = user;
-	if (a->config == NULL)
+	if (a->config == nullptr)
 		return;
 	control->hash_seed = a->config->hash.seed;
 	control->hash_of_identifier = a->config->hash.of_identifier;
@@ -44,7 +44,7 @@ bool agent_cache_create(struct agent *a, const struct cache_memory *memory)
 {
 	a->cache = flow_cache_create(memory, &(struct cache_program){ decide, count, prepare, a });
 	a->records = memory->records;
-	return a->cache != NULL;
+	return a->cache != nullptr;
 }
 
 void agent_cache_review(struct agent *a)

@@ -27,11 +27,11 @@ struct agent_punts {
 
 bool agent_punts_create(struct agent *a)
 {
-	const size_t n_meters = a->cache != NULL ? a->meters->capacity + 1 : 0;
+	const size_t n_meters = a->cache != nullptr ? a->meters->capacity + 1 : 0;
 	a->punts = memory_array(1, sizeof *a->punts + n_meters * sizeof *a->punts->of_meters);
-	if (a->punts == NULL)
+	if (a->punts == nullptr)
 		return false;
-	if (a->cache != NULL)
+	if (a->cache != nullptr)
 		a->meters->punts = a->punts->of_meters;
 	return true;
 }
@@ -62,8 +62,8 @@ static const struct agent_whole *find_whole(const struct agent *a, const struct 
 		return reach_find_whole(a, packet->dst);
 	const struct addr_ref src = reach_ref_of(a, packet->src);
 	const struct addr_ref dst = reach_ref_of(a, packet->dst);
-	if (!whole_any(a) || agent_is_inside(a, dst, addr_ref_is_ip6(src) ? packet->dst : NULL))
-		return NULL;
+	if (!whole_any(a) || agent_is_inside(a, dst, addr_ref_is_ip6(src) ? packet->dst : nullptr))
+		return nullptr;
 	return whole_map_lookup(&a->config->wholes, src);
 }
 
@@ -72,7 +72,7 @@ static uint16_t find_meter_without_flow(struct agent *a, const struct capture_en
                                         enum flow_direction direction, struct addr_ref dip)
 {
 	const struct agent_whole *w = find_whole(a, packet, direction);
-	if (w != NULL && w->port != AGENT_NO_PORT &&
+	if (w != nullptr && w->port != AGENT_NO_PORT &&
 	    (direction == FLOW_REPLY || !whole_has_endpoint(w, packet->protocol, be16_to(packet->dst_port))))
 		return metering_meter_of_whole(a, w->vip, w->dip);
 	if (direction == FLOW_REPLY)
@@ -87,7 +87,7 @@ static uint16_t find_meter_without_flow(struct agent *a, const struct capture_en
 
 static bool has_machine(const struct agent *a)
 {
-	return a->config != NULL && a->config->machine_port != AGENT_NO_PORT;
+	return a->config != nullptr && a->config->machine_port != AGENT_NO_PORT;
 }
 
 static bool is_local_dip(const struct agent *a, const uint8_t *addr)
@@ -118,7 +118,7 @@ static enum punt_reason refine_reason(const struct agent *a, const struct punt_n
 	const struct punt *p = &note->punt;
 	if (is_local_dip(a, remote_of(packet, note->direction)))
 		return PUNT_CLIENT;
-	if (flow != NULL && flow_entry_is_balanced(flow)) {
+	if (flow != nullptr && flow_entry_is_balanced(flow)) {
 		const struct cache_key of_client = agent_flow_cache_key(a, flow, CACHE_UNWRAP);
 		const struct cache_key of_port = agent_flow_port_key(a, flow);
 		// A reply does not name its port. The filters see only that its flow has no permit.
@@ -126,7 +126,7 @@ static enum punt_reason refine_reason(const struct agent *a, const struct punt_n
 			return flow_cache_refine_by_port(a->cache, PUNT_FLOW_STATE, &of_client, of_port);
 		return flow_cache_refine_by_port(a->cache, p->reason, &of_client, of_port);
 	}
-	if (flow == NULL && capture_tunnel(&p->headers) != NULL && reach_find_whole(a, packet->dst) == NULL)
+	if (flow == nullptr && capture_tunnel(&p->headers) != nullptr && reach_find_whole(a, packet->dst) == nullptr)
 		return flow_cache_refine_by_port(a->cache, p->reason, &p->key,
 		                                 cache_serve_key(&p->key, p->headers.ends[0].dst));
 	return flow_cache_refine_by_flow(a->cache, p->reason, &p->key);
@@ -137,19 +137,20 @@ static enum punt_reason classify_note(struct agent *a, const struct punt_note *n
 {
 	const struct punt *p = &note->punt;
 	const struct capture_ends *packet = capture_inner(&p->headers);
-	if (packet == NULL || p->reason == PUNT_NEIGHBOR)
+	if (packet == nullptr || p->reason == PUNT_NEIGHBOR)
 		return p->reason;
 	if (is_control(a, packet, note->direction))
 		return PUNT_CONTROL;
-	if (a->config == NULL)
+	if (a->config == nullptr)
 		return PUNT_RESTART;
-	const struct flow_entry *flow = packet->is_fragment ? NULL : find_flow(a, packet, note->direction);
-	const bool is_by_flow = flow != NULL && capture_tunnel(&p->headers) == NULL; // the outside address names no DIP
+	const struct flow_entry *flow = packet->is_fragment ? nullptr : find_flow(a, packet, note->direction);
+	const bool is_by_flow =
+		flow != nullptr && capture_tunnel(&p->headers) == nullptr; // the outside address names no DIP
 	const struct addr_ref dip = is_by_flow ? flow->dip : reach_find_dip_behind(a, p->headers.ends[0].dst);
 	const uint16_t port = agent_config_lookup_dip(a->config, dip);
 	if (note->direction == FLOW_INBOUND && (port == AGENT_NO_PORT || !reach_has_port(a, port)))
 		return PUNT_VM;
-	const bool is_translated = flow != NULL && !addr_ref_equal(flow->vip, flow->dip);
+	const bool is_translated = flow != nullptr && !addr_ref_equal(flow->vip, flow->dip);
 	*meter = is_translated ? metering_meter_of(a, flow) : find_meter_without_flow(a, packet, note->direction, dip);
 	if (note->direction == FLOW_REPLY)
 		a->punts->meter_of_reply = *meter;
@@ -185,10 +186,10 @@ void agent_punts_on_frame(struct agent *a, uint8_t *frame, uint32_t n_bytes, enu
 
 struct punt_counts agent_punts_total(const struct agent *a, uint64_t n_received)
 {
-	struct punt_counts c = { 0 };
+	struct punt_counts c = {};
 	for (uint32_t reason = 0; reason < PUNT_END; reason++)
 		c.packets[reason] = counter_read(&a->punts->total.packets[reason]);
-	if (a->cache == NULL)
+	if (a->cache == nullptr)
 		c.packets[PUNT_CACHE_OFF] = n_received;
 	return c;
 }
@@ -203,10 +204,10 @@ struct punt_counts agent_punts_of_meter(const struct agent *a, uint16_t meter)
 	const uint64_t n_packets = a->volumes.of[meter][FLOW_INBOUND].packets + a->volumes.of[meter][FLOW_REPLY].packets;
 	const struct meter_key *key = &a->meters->items[meter].key;
 	const bool is_of_vm = !agent_config_is_machine(a->config, key->dip);
-	if (a->cache == NULL && !is_of_vm)
+	if (a->cache == nullptr && !is_of_vm)
 		return (struct punt_counts){ .packets[PUNT_CACHE_OFF] = n_packets };
 	// The worker notes nothing for the meters of a port that the filters have never reached.
-	if (a->cache == NULL || (is_of_vm && is_empty(&a->punts->of_meters[meter])))
+	if (a->cache == nullptr || (is_of_vm && is_empty(&a->punts->of_meters[meter])))
 		return (struct punt_counts){ .packets[PUNT_VM] = n_packets };
 	return a->punts->of_meters[meter];
 }

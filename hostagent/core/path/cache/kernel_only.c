@@ -20,7 +20,7 @@ bool kernel_only_read_tuple(const struct agent *a, const struct shared_record *r
 		.dip_port = r->tuple.local_port,
 		.protocol = (uint8_t)r->tuple.protocol,
 		.as_is = memcmp(r->vip, &r->tuple.local, sizeof r->vip) == 0,
-		.remote6 = is_ip6 ? remote : NULL,
+		.remote6 = is_ip6 ? remote : nullptr,
 	};
 	return !addr_ref_is_none(ret_tuple->vip) && !addr_ref_is_none(dip) && (!r->is_of_vm || agent_owns_dip(a, dip));
 }
@@ -99,14 +99,15 @@ struct flow_entry *kernel_only_add_entry(struct agent *a, struct shared_record *
 {
 	struct decision d = { .tuple = *t };
 	const enum drop_reason reason = make_room(a, &d, state);
-	struct flow_entry *flow = reason == DROP_NONE ? commit_add_flow(a, NULL, t, d.state, d.hashes, d.opening) : NULL;
-	if (flow == NULL) {
+	struct flow_entry *flow =
+		reason == DROP_NONE ? commit_add_flow(a, nullptr, t, d.state, d.hashes, d.opening) : nullptr;
+	if (flow == nullptr) {
 		counter_add(&a->counters.drops[reason != DROP_NONE ? reason : DROP_FLOW_TABLE_FULL], 1);
 		r->permit = 0;
-		return NULL;
+		return nullptr;
 	}
 	const struct agent_endpoint *e = agent_config_lookup_endpoint(a->config, t->vip, t->vip_port, t->protocol, t->dip);
-	if (e != NULL && e->keeps_clients)
+	if (e != nullptr && e->keeps_clients)
 		client_flows_note(&a->flows, flow);
 	if (flow_review_would_end(a, flow)) { // the pass may be beyond it already
 		a->review.serial = 0;
@@ -138,16 +139,16 @@ struct flow_entry *kernel_only_promote(struct agent *a, struct shared_record *r)
 	const enum flow_state state = r->kernel_only_state;
 	struct flow_tuple tuple;
 	if (state == FLOW_FREE)
-		return NULL;
+		return nullptr;
 	if (!kernel_only_read_tuple(a, r, &tuple) || has_expired(a, r, tuple.vip) || !flow_review_allows(a, &tuple)) {
 		end(a, r);
-		return NULL;
+		return nullptr;
 	}
 	struct flow_entry *flow = kernel_only_add_entry(a, r, &tuple, state);
 	end_count(a, r);
 	r->kernel_only_state = FLOW_FREE;
-	if (flow == NULL)
-		return NULL;
+	if (flow == nullptr)
+		return nullptr;
 	flow->seen_s = r->seen_s;
 	metering_note_client_end(a, flow, r->client_seq);
 	return flow;

@@ -20,8 +20,8 @@ struct addr_ref reach_ref_of(const struct agent *a, const void *addr)
 // A move copies the flow table, so no flow may begin or change in the kernel meanwhile.
 static bool is_moving(const struct agent *a, struct addr_ref dip)
 {
-	const struct agent_move *m = a->config->n_moves > 0 ? agent_config_lookup_move(a->config, dip) : NULL;
-	return m != NULL && (!m->is_here || m->is_leaving || m->wait != MOVE_WAIT_NONE);
+	const struct agent_move *m = a->config->n_moves > 0 ? agent_config_lookup_move(a->config, dip) : nullptr;
+	return m != nullptr && (!m->is_here || m->is_leaving || m->wait != MOVE_WAIT_NONE);
 }
 
 bool reach_has_dip(const struct agent *a, struct addr_ref dip)
@@ -33,7 +33,7 @@ bool reach_has_dip(const struct agent *a, struct addr_ref dip)
 		return false;
 	if (port == c->machine_port)
 		return true;
-	return c->network_of_port[port] == NULL && !c->is_standby[port] && !mac_equal(&c->ports[port].mac, &unknown) &&
+	return c->network_of_port[port] == nullptr && !c->is_standby[port] && !mac_equal(&c->ports[port].mac, &unknown) &&
 	       !is_moving(a, dip);
 }
 
@@ -48,7 +48,7 @@ const struct flow_entry *reach_find_flow(const struct agent *a, const struct cac
 	struct flow_key of_flow =
 		flow_key_make(is_reply ? near : far, is_reply ? far : near, (be16)key->ports, (be16)(key->ports >> 16),
 	                  (uint8_t)key->protocol, is_reply ? FLOW_REPLY : FLOW_INBOUND);
-	of_flow.remote6 = is_ip6 ? (const uint8_t *)remote : NULL;
+	of_flow.remote6 = is_ip6 ? (const uint8_t *)remote : nullptr;
 	return flow_of_key(a, of_flow);
 }
 
@@ -63,8 +63,8 @@ struct addr_ref reach_find_dip_behind(const struct agent *a, const void *addr)
 {
 	const struct addr_ref ref = reach_ref_of(a, addr);
 	const struct agent_whole *w = reach_find_whole(a, addr);
-	if (w != NULL || addr_ref_is_none(ref))
-		return w != NULL ? w->dip : ADDR_REF_NONE;
+	if (w != nullptr || addr_ref_is_none(ref))
+		return w != nullptr ? w->dip : ADDR_REF_NONE;
 	return agent_config_lookup_dip(a->config, ref) != AGENT_NO_PORT ? ref : agent_config_dip_of_via(a->config, ref);
 }
 
@@ -83,7 +83,7 @@ struct addr_ref reach_find_dip(const struct agent *a, const struct cache_key *ke
 	if (key->action == CACHE_SERVE)
 		return find_dip_of_port(a, key);
 	const struct flow_entry *flow = reach_find_flow(a, key);
-	if (flow != NULL)
+	if (flow != nullptr)
 		return flow->dip;
 	const struct addr_ref dip = reach_find_dip_behind(a, key->action == CACHE_REPLY ? key->src : key->dst);
 	return addr_ref_is_none(dip) ? agent_machine_dip(a, cache_addr_is_ip6(key->dst)) : dip;

@@ -11,7 +11,7 @@ struct addr_ref reach_ref_of(const struct agent *a, const void *addr);
 // Returns true if the worker can read records, which needs a configuration and an open port for the machine.
 static inline bool reach_has_machine(const struct agent *a)
 {
-	return a->config != NULL && a->config->machine_port != AGENT_NO_PORT && a->port_is_open[a->config->machine_port];
+	return a->config != nullptr && a->config->machine_port != AGENT_NO_PORT && a->port_is_open[a->config->machine_port];
 }
 
 // Returns true if the port's frames pass the filters. Its VM may still get no entries.

@@ -1,5 +1,7 @@
 #include "hostagent/core/path/cache/record_sync.h"
 
+#include <stdcountof.h>
+
 #include "common/bpf/cache/punt_counts.h"
 #include "hostagent/core/path/cache/reach.h"
 #include "hostagent/core/path/cache/services.h"
@@ -62,7 +64,7 @@ void record_sync_count(struct agent *a, enum flow_direction direction, struct ca
 	counter_add(is_reply ? &c->outbound_bytes : &c->inbound_bytes, n_bytes);
 	a->volumes.of[of.meter][direction].packets += n_packets;
 	a->volumes.of[of.meter][direction].bytes += n_bytes;
-	if (a->punts != NULL)
+	if (a->punts != nullptr)
 		a->meters->punts[of.meter].packets[PUNT_NONE] += n_packets;
 }
 
@@ -174,7 +176,7 @@ static enum flow_state find_kernel_only_state(const struct agent *a, const struc
 static bool needs_entry(const struct agent *a, const struct flow_tuple *t)
 {
 	const struct agent_endpoint *e = agent_config_lookup_endpoint(a->config, t->vip, t->vip_port, t->protocol, t->dip);
-	return e == NULL || e->keeps_clients || !flow_review_is_translated_as(t, e);
+	return e == nullptr || e->keeps_clients || !flow_review_is_translated_as(t, e);
 }
 
 // Returns true if the record and the flow translate their client's packets alike.
@@ -215,7 +217,7 @@ static uint16_t open_flow(struct agent *a, const struct dirty_record *n)
 		return meter;
 	}
 	struct flow_entry *flow = kernel_only_add_entry(a, n->record, &n->tuple, first_state(n));
-	if (flow == NULL) {
+	if (flow == nullptr) {
 		metering_on_rejected(a, meter, n->tuple.remote, attempt_of(n), TRAFFIC_LIMITED);
 		return meter;
 	}
@@ -229,16 +231,16 @@ static uint16_t follow_flow(struct agent *a, const struct dirty_record *n)
 	struct shared_record *r = n->record;
 	const struct flow_entry *flow = flow_of_tuple(a, &n->tuple, FLOW_INBOUND);
 	const bool opens = r->is_new && has_event(n, EVENT_ASKED);
-	if (opens && flow != NULL && replaces(n, flow)) {
+	if (opens && flow != nullptr && replaces(n, flow)) {
 		counter_add(&a->counters.flows_replaced, 1);
 		agent_flow_remove(a, flow_to_change(a, flow));
-		flow = NULL;
+		flow = nullptr;
 	}
-	if (opens && flow == NULL)
+	if (opens && flow == nullptr)
 		return open_flow(a, n);
-	if (flow == NULL && r->kernel_only_state == FLOW_UDP)
+	if (flow == nullptr && r->kernel_only_state == FLOW_UDP)
 		flow = kernel_only_promote(a, r);
-	if (flow == NULL) {
+	if (flow == nullptr) {
 		if (r->kernel_only_state == FLOW_FREE || r->is_of_vm) // a VM must not keep a finished connection for ever
 			r->permit = 0;
 		return metering_meter_of_endpoint(a, &n->tuple);
@@ -272,7 +274,7 @@ static void read_record(struct agent *a, uint32_t place)
 {
 	uint32_t places[4 * RECORD_WAYS];
 	uint32_t n = 0;
-	while (n < sizeof places / sizeof *places && record_table_is_dirty(a->records, place)) {
+	while (n < countof(places) && record_table_is_dirty(a->records, place)) {
 		const struct shared_record *r = record_table_at(a->records, place);
 		const uint32_t earlier = __atomic_load_n(&r->earlier, __ATOMIC_RELAXED);
 		places[n++] = place;
@@ -350,7 +352,7 @@ void record_sync_catch_up(struct agent *a)
 uint32_t record_sync_save(struct agent *a, uint32_t at)
 {
 	for (const uint32_t end = at + RECORD_SYNC_AT_ONCE; at < end; at++) {
-		if (record_table_block(a->records, at) == NULL)
+		if (record_table_block(a->records, at) == nullptr)
 			return 0;
 		read_record(a, at);
 		if (kernel_only_has_open_flows(a))
@@ -381,7 +383,7 @@ static bool read_tuple(struct agent *a, const void *local, be16 local_port, cons
 // pass over the dirty records finds it. One pass does for all packets that the worker has received before it.
 static void read_flow_of_other_dip(struct agent *a, const struct cache_key *of_client)
 {
-	if (a->news.has_caught_up || reach_find_flow(a, of_client) != NULL)
+	if (a->news.has_caught_up || reach_find_flow(a, of_client) != nullptr)
 		return;
 	a->news.has_caught_up = true;
 	record_sync_catch_up(a);
@@ -395,10 +397,10 @@ static void read_loads(struct agent *a, const struct cache_key *of_client)
 		return;
 	const struct endpoint_owners *o = agent_config_lookup_owners(
 		a->config, reach_ref_of(a, of_client->dst), (be16)(of_client->ports >> 16), (uint8_t)of_client->protocol);
-	if (o == NULL || !o->history.has_candidates)
+	if (o == nullptr || !o->history.has_candidates)
 		return;
 	const struct flow_entry *flow = reach_find_flow(a, of_client);
-	if (flow != NULL && !flow_state_is_over(flow_entry_state(flow))) // the packet begins no connection
+	if (flow != nullptr && !flow_state_is_over(flow_entry_state(flow))) // the packet begins no connection
 		return;
 	a->news.loads_read = a->now;
 	(void)read_some(a, 0, RECORD_SYNC_AT_ONCE, true);
@@ -413,14 +415,14 @@ static bool read_flow_to_endpoint(struct agent *a, const struct cache_key *of_cl
 	struct flow_tuple ignored;
 	read_loads(a, of_client);
 	const struct cache_entry *e = flow_cache_find(a->cache, &by_config.key);
-	if (e == NULL && services_find_translation(a, &by_config, &ignored))
+	if (e == nullptr && services_find_translation(a, &by_config, &ignored))
 		e = &by_config;
-	if (e != NULL && !read_tuple(a, e->addr, (be16)(e->ports >> 16), of_client) && reach_has_vms(a))
+	if (e != nullptr && !read_tuple(a, e->addr, (be16)(e->ports >> 16), of_client) && reach_has_vms(a))
 		read_flow_of_other_dip(a, of_client);
 	struct cache_entry earlier = { .key = by_config.key };
-	if (services_find_kernel_only_translation(a, &earlier) && (e == NULL || !services_translate_alike(e, &earlier)))
+	if (services_find_kernel_only_translation(a, &earlier) && (e == nullptr || !services_translate_alike(e, &earlier)))
 		(void)read_tuple(a, earlier.addr, (be16)(earlier.ports >> 16), of_client);
-	return e != NULL;
+	return e != nullptr;
 }
 
 // Reads the record with the tuple that a packet to a DIP or a whole VIP has at its VM.
@@ -461,7 +463,7 @@ void record_sync_read_flow(struct agent *a, const struct capture_headers *h, enu
 	memcpy(key.src, is_from_client ? packet->src : packet->dst, sizeof key.src);
 	memcpy(key.dst, is_from_client ? packet->dst : packet->src, sizeof key.dst);
 	if (direction == FLOW_INBOUND) {
-		if (capture_tunnel(h) == NULL || !read_flow_to_endpoint(a, &key, h->ends[0].dst))
+		if (capture_tunnel(h) == nullptr || !read_flow_to_endpoint(a, &key, h->ends[0].dst))
 			read_flow_to_vm(a, &key);
 	} else {
 		(void)read_tuple(a, key.dst, port, &key);

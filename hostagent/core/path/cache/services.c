@@ -32,7 +32,7 @@ static void hear_vacancy(struct agent *a, const struct flow_entry *flow, uint16_
 	const struct endpoint_owners *o = chain_owners_of_flow(a, flow);
 	const struct flow_tuple tuple = flow_entry_tuple(&a->flows, flow);
 	struct bucket_owners bucket;
-	if (o == NULL || o->history.is_by_client || !chain_owners(a, &tuple, &bucket) ||
+	if (o == nullptr || o->history.is_by_client || !chain_owners(a, &tuple, &bucket) ||
 	    !chain_says_vacant(&bucket, mark) || owners_is_present(o, bucket.dips[1]))
 		return;
 	const uint64_t hash = hash_vacancy(a, o, bucket.dips[1]);
@@ -44,7 +44,7 @@ static void hear_vacancy(struct agent *a, const struct flow_entry *flow, uint16_
 static bool is_alone_in(const struct agent *a, const struct endpoint_owners *o, uint32_t bucket, struct addr_ref dip)
 {
 	const uint16_t *owners = o->history.owners[bucket];
-	if (!addr_ref_equal(o->dips[owners[0]], dip) || (o->history.has_more != NULL && o->history.has_more[bucket]))
+	if (!addr_ref_equal(o->dips[owners[0]], dip) || (o->history.has_more != nullptr && o->history.has_more[bucket]))
 		return false;
 	for (uint32_t i = 1; i < OWNERS_MAX && owners[i] != OWNER_NONE; i++)
 		if (!is_vacant(a, o, o->dips[owners[i]]))
@@ -92,19 +92,19 @@ static bool chain_lets_begin(const struct agent *a, struct cache_dry_run *t, con
 	const struct endpoint_owners *earlier =
 		agent_config_lookup_owners(a->config, flow->vip, flow->vip_port, flow->protocol);
 	const struct endpoint_owners *o =
-		earlier != NULL ? earlier : agent_config_find_present(a->config, flow->vip, flow->vip_port, flow->protocol);
-	if (o == NULL || o->stays_at_holder)
+		earlier != nullptr ? earlier : agent_config_find_present(a->config, flow->vip, flow->vip_port, flow->protocol);
+	if (o == nullptr || o->stays_at_holder)
 		return true;
 	if (o->history.has_candidates) // only the worker knows the load
 		return false;
 	const bool begins_anywhere = flow->protocol == IP_PROTO_TCP && !has_local_rival(a, t, o, flow->dip);
-	if (begins_anywhere && earlier == NULL)
+	if (begins_anywhere && earlier == nullptr)
 		return true;
 	if (!owners_is_present(o, flow->dip))
 		return false;
 	if (begins_anywhere && !o->history.is_by_client)
 		return true;
-	if (o->history.earlier != NULL || o->history.all_have_more)
+	if (o->history.earlier != nullptr || o->history.all_have_more)
 		return false;
 	t->entry.table = copy_buckets(a, t->arena, o, flow->dip);
 	t->lacks_slots = t->entry.table == 0;
@@ -113,11 +113,11 @@ static bool chain_lets_begin(const struct agent *a, struct cache_dry_run *t, con
 
 static bool walls_let_begin(const struct agent *a, struct cache_dry_run *t, const struct flow_tuple *flow)
 {
-	const struct access_list *list = NULL;
+	const struct access_list *list = nullptr;
 	if (a->config->has_walls[t->cookie.port] && !walls_need_only_list(a->config->walls, flow, &list))
 		return false;
-	t->entry.list = list != NULL ? cache_arena_put_list(t->arena, list) : 0;
-	t->lacks_slots = list != NULL && t->entry.list == 0;
+	t->entry.list = list != nullptr ? cache_arena_put_list(t->arena, list) : 0;
+	t->lacks_slots = list != nullptr && t->entry.list == 0;
 	return !t->lacks_slots;
 }
 
@@ -134,7 +134,7 @@ static bool may_have_earlier_flows(const struct agent *a, const struct cache_dry
 {
 	const struct cache_entry *before = t->before;
 	if (flow->protocol == IP_PROTO_TCP ||
-	    (before != NULL && before->may_open && services_translate_alike(before, &t->entry)))
+	    (before != nullptr && before->may_open && services_translate_alike(before, &t->entry)))
 		return false;
 	struct cache_entry kernel_only = { .key = t->entry.key };
 	if (services_find_kernel_only_translation(a, &kernel_only) && !services_translate_alike(&kernel_only, &t->entry))
@@ -174,7 +174,7 @@ bool services_find_translation(const struct agent *a, struct cache_entry *e, str
 	struct flow_tuple flow = flow_of_port(a, &e->key);
 	const struct agent_endpoint *endpoint =
 		agent_config_lookup_endpoint(a->config, flow.vip, flow.vip_port, flow.protocol, flow.dip);
-	if (endpoint == NULL || addr_ref_equal(flow.vip, flow.dip))
+	if (endpoint == nullptr || addr_ref_equal(flow.vip, flow.dip))
 		return false;
 	flow.dip_port = agent_endpoint_dip_port(endpoint, flow.vip_port);
 	flow.as_is = endpoint->as_is;
@@ -277,7 +277,7 @@ bool services_has_permit(const struct agent *a, const struct flow_entry *flow)
 	const struct cache_entry *e = find_port_entry(a, flow);
 	const struct shared_tuple tuple = flow_delivered_tuple(&a->flows, flow);
 	const int place = record_table_find(a->records, &tuple);
-	return e != NULL && place != NO_RECORD &&
+	return e != nullptr && place != NO_RECORD &&
 	       record_table_at(a->records, (uint32_t)place)->permit == flow_cache_permit(a->cache, e);
 }
 
@@ -285,13 +285,13 @@ bool services_has_permit(const struct agent *a, const struct flow_entry *flow)
 static uint64_t find_permit(struct agent *a, const struct agent_packet *io, const struct delivery *d)
 {
 	const struct flow_entry *flow = d->flow;
-	if (flow == NULL || !flow_entry_is_balanced(flow) || flow_entry_has_shown_port(flow) ||
+	if (flow == nullptr || !flow_entry_is_balanced(flow) || flow_entry_has_shown_port(flow) ||
 	    flow_entry_has_fastpath(flow) || !can_be_followed(flow, d->tcp_flags))
 		return 0;
 	if (flow->protocol == IP_PROTO_UDP && (io->in.mark & be16_from(CHAIN_MARK)) != 0)
 		hear_vacancy(a, flow, be16_to(io->in.mark));
 	const struct cache_entry *e = find_port_entry(a, flow);
-	if (e == NULL || e->link != a->links[io->port].index || e->ports >> 16 != flow->dip_port ||
+	if (e == nullptr || e->link != a->links[io->port].index || e->ports >> 16 != flow->dip_port ||
 	    (memcmp(e->addr, e->key.dst, sizeof e->addr) == 0) != flow_entry_is_as_is(flow) ||
 	    flow_review_would_end(a, flow))
 		return 0;
@@ -302,11 +302,11 @@ static uint64_t find_permit(struct agent *a, const struct agent_packet *io, cons
 // connection's SYN closes such an entry by itself.
 static void close_stateless_reply(struct agent *a, const struct flow_entry *flow)
 {
-	if (flow == NULL || flow->protocol != IP_PROTO_UDP || flow_cache_totals(a->cache)->n_of_flows == 0)
+	if (flow == nullptr || flow->protocol != IP_PROTO_UDP || flow_cache_totals(a->cache)->n_of_flows == 0)
 		return;
 	const struct cache_key key = agent_flow_cache_key(a, flow, CACHE_REPLY);
 	const struct cache_entry *e = flow_cache_find(a->cache, &key);
-	if (e != NULL && (e->traits & CACHE_IS_STATELESS) != 0)
+	if (e != nullptr && (e->traits & CACHE_IS_STATELESS) != 0)
 		flow_cache_close(a->cache, &key);
 }
 
@@ -321,10 +321,10 @@ void services_on_delivered(struct agent *a, const struct agent_packet *io)
 	const uint64_t permit = !is_for_vm || leaves_now ? find_permit(a, io, &d) : 0;
 	if (permit != 0)
 		memcpy(io->frame + MAC_BYTES, &permit, MAC_BYTES);
-	else if (is_for_vm && (d.flow == NULL || !flow_entry_is_as_is(d.flow)))
+	else if (is_for_vm && (d.flow == nullptr || !flow_entry_is_as_is(d.flow)))
 		record_table_disown(a->records, &d.tuple);
 	if (is_for_vm)
 		close_stateless_reply(a, d.flow);
-	if (d.flow != NULL && !addr_ref_equal(d.flow->dip, io->in.dip))
+	if (d.flow != nullptr && !addr_ref_equal(d.flow->dip, io->in.dip))
 		passing_pin_at_neighbor(a, &io->in, d.flow);
 }

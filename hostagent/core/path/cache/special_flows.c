@@ -54,7 +54,7 @@ static bool comes_bare(const struct agent *a, const struct cache_entry *e)
 	const struct agent_whole *w = reach_find_whole(a, e->key.dst);
 	if (e->link == 0)
 		return false;
-	if (w != NULL)
+	if (w != nullptr)
 		return w->is_direct;
 	return agent_is_outside(a, dst) || agent_config_lookup_dip(a->config, dst) != AGENT_NO_PORT;
 }
@@ -108,12 +108,13 @@ static bool only_follows(const struct agent *a, const struct packet *p, const st
 		return false;
 	const bool is_translated = d->by == BY_FLOW && d->rewrite == REWRITE_FLOW && d->flow_op == OP_FOLLOW;
 	const bool is_only_tracked =
-		(d->by == BY_WHOLE || d->by == BY_PLAIN) && d->flow_op == (d->flow != NULL ? OP_TOUCH : OP_NONE);
+		(d->by == BY_WHOLE || d->by == BY_PLAIN) && d->flow_op == (d->flow != nullptr ? OP_TOUCH : OP_NONE);
 	if (!is_translated && !(is_of_vm && is_only_tracked))
 		return false;
-	if (d->flow == NULL)
+	if (d->flow == nullptr)
 		return true;
-	if (flow_entry_has_fastpath(d->flow) || (is_translated && a->fastpath != NULL && fastpath_is_allowed(a, d->flow)))
+	if (flow_entry_has_fastpath(d->flow) ||
+	    (is_translated && a->fastpath != nullptr && fastpath_is_allowed(a, d->flow)))
 		return false;
 	return flow_entry_is_steady(d->flow, packet_direction(p), 0) && !flow_state_is_query(flow_entry_state(d->flow)) &&
 	       !flow_review_would_end(a, d->flow);
@@ -136,7 +137,7 @@ static void translate(const struct agent *a, const struct decision *d, struct ca
 		addr_handles_expand(agent_handles(a), is_reply ? d->vip : d->dip, (uint8_t *)e->addr);
 	if (d->rewrite != REWRITE_FLOW)
 		return;
-	CHECK(d->flow != NULL);
+	CHECK(d->flow != nullptr);
 	const struct flow_tuple tuple = flow_entry_tuple(&a->flows, d->flow);
 	services_translate(a, &tuple, (enum cache_action)e->key.action, e->addr, &e->ports);
 }
@@ -144,7 +145,7 @@ static void translate(const struct agent *a, const struct decision *d, struct ca
 // Names the flow, the meter and the counters of the decision's packets.
 static void fill_cookie(struct agent *a, const struct decision *d, struct cache_cookie *cookie)
 {
-	cookie->flow = d->flow != NULL ? (uint32_t)(d->flow - a->flows.entries) : SPECIAL_NO_FLOW;
+	cookie->flow = d->flow != nullptr ? (uint32_t)(d->flow - a->flows.entries) : SPECIAL_NO_FLOW;
 	if (d->by == BY_PLAIN) {
 		cookie->counted_as = COUNTED_AS_PLAIN;
 	} else if (d->by == BY_WHOLE) {
@@ -167,18 +168,18 @@ enum punt_reason special_flows_decide(struct agent *a, struct cache_dry_run *t)
 		e->traits |= CACHE_IS_BARE;
 	if (!rebuilt_enter(a, t, &packet) || !rebuilt_decide(a, &packet.io.in, t->cookie.port, &d))
 		return PUNT_SPECIAL_FLOW;
-	if (d.flow != NULL && flow_entry_state(d.flow) == FLOW_UDP_DOUBTED) // only until the backend's next answer
+	if (d.flow != nullptr && flow_entry_state(d.flow) == FLOW_UDP_DOUBTED) // only until the backend's next answer
 		return PUNT_FLOW_STATE;
 	if (!only_follows(a, &packet.io.in, &d, e->link != 0))
 		return PUNT_SPECIAL_FLOW;
-	if (d.flow != NULL && e->link != 0 && !is_key_of(a, d.flow, &e->key))
+	if (d.flow != nullptr && e->link != 0 && !is_key_of(a, d.flow, &e->key))
 		return PUNT_SPECIAL_FLOW;
-	if (d.flow != NULL && services_has_permit(a, d.flow))
+	if (d.flow != nullptr && services_has_permit(a, d.flow))
 		return PUNT_FLOW_STATE;
 	translate(a, &d, e);
 	fill_cookie(a, &d, &t->cookie);
 	e->mtu = is_reply ? a->uplink_mtu : reach_mtu(a, t->cookie.port);
-	e->traits |= d.flow == NULL ? CACHE_IS_STATELESS : 0;
+	e->traits |= d.flow == nullptr ? CACHE_IS_STATELESS : 0;
 	t->is_volatile = d.by != BY_FLOW; // another flow may begin with the same tuple at the VM
 	return PUNT_NONE;
 }

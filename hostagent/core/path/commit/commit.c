@@ -17,7 +17,7 @@ COLD_PATH static void log_refusal(struct agent *a, const struct packet *p, const
 	const bool is_in = reason == DROP_GROUP_IN || reason == DROP_ACCESS_DENIED;
 	struct refusal_kind kind = { .protocol = t->protocol, .direction = is_in ? RULE_IN : RULE_OUT, .reason = reason };
 	addr_handles_expand(agent_handles(a), t->dip, kind.dip.bytes);
-	if (t->remote6 != NULL)
+	if (t->remote6 != nullptr)
 		memcpy(kind.remote.bytes, t->remote6, IP6_ADDR_BYTES);
 	else
 		kind.remote = ip_addr_from_v4(addr_ref_ip4(t->remote));
@@ -46,7 +46,7 @@ APART static void commit_notes(struct agent *a, const struct packet *p, const st
 		strays_note(&a->strays, packet_stray_hash(p), a->now);
 	if ((d->notes & NOTE_MOVE) != 0)
 		++*moves_count(a, p->move->dip);
-	if ((d->notes & NOTE_REFUSAL) != 0 && a->refusals != NULL)
+	if ((d->notes & NOTE_REFUSAL) != 0 && a->refusals != nullptr)
 		log_refusal(a, p, d);
 	if ((d->notes & NOTE_REFUSAL) != 0 && d->by == BY_ENDPOINT)
 		metering_on_dropped(a, &d->tuple, p, TRAFFIC_WALLED);
@@ -107,9 +107,9 @@ static HOT_PATH void follow(struct agent *a, const struct agent_packet *io, stru
 static HOT_PATH void open_flow(struct agent *a, const struct agent_packet *io, struct decision *d)
 {
 	struct flow_entry *flow = commit_open(a, io, d, false);
-	if (flow != NULL && d->rewrite != REWRITE_FLOW && a->config->n_networks > 0)
+	if (flow != nullptr && d->rewrite != REWRITE_FLOW && a->config->n_networks > 0)
 		(void)flow_review_note_route(a, flow);
-	if (flow == NULL || d->rewrite != REWRITE_FLOW)
+	if (flow == nullptr || d->rewrite != REWRITE_FLOW)
 		return;
 	if (io->in.origin == FROM_VM) {
 		commit_reply(a, io, d, flow);
@@ -122,7 +122,7 @@ static HOT_PATH void open_flow(struct agent *a, const struct agent_packet *io, s
 
 static void limit_answers(struct snat *snat, struct decision *d)
 {
-	if (d->rewrite == REWRITE_PROHIBITED && (snat == NULL || !snat_take_answer(snat, d->dip)))
+	if (d->rewrite == REWRITE_PROHIBITED && (snat == nullptr || !snat_take_answer(snat, d->dip)))
 		decide_drop(d, d->reason);
 }
 

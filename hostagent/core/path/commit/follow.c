@@ -69,7 +69,7 @@ static void move_on(struct agent *a, const struct packet *p, struct decision *d,
 	agent_flow_see(a, flow);
 	// The client's next connection has kept the flow (conntrack/opening.h), and only now is that certain.
 	if (flow_entry_state(flow) == FLOW_RESET_IN && tcp_is_syn_ack(p->ip.tcp_flags))
-		metering_on_asked(a, flow, (struct first_packet){ 0 });
+		metering_on_asked(a, flow, (struct first_packet){});
 	agent_flow_move(a, flow, FLOW_REPLY, p->ip.tcp_flags);
 	if ((p->ip.tcp_flags & TCP_SYN) == 0)
 		return;
@@ -77,7 +77,7 @@ static void move_on(struct agent *a, const struct packet *p, struct decision *d,
 	const bool is_first =
 		flow_entry_state(flow) == FLOW_SYN_ACK && flow->vm_isn != isn && tcp_is_syn_ack(p->ip.tcp_flags);
 	flow_entry_note_isn(flow, isn);
-	if (is_first && a->fastpath != NULL && !flow_entry_has_fastpath(flow) && fastpath_on_syn_ack(a, p, flow))
+	if (is_first && a->fastpath != nullptr && !flow_entry_has_fastpath(flow) && fastpath_on_syn_ack(a, p, flow))
 		d->notes |= NOTE_OFFER;
 }
 

@@ -94,13 +94,13 @@ static HOT_PATH struct flow_entry *commit_add_flow(struct agent *a, const struct
 {
 	const uint32_t place = a->flows.free_head;
 	struct flow_entry *flow = agent_flow_insert(a, t, state, hashes);
-	if (__builtin_expect(flow == NULL, 0))
-		return NULL;
+	if (__builtin_expect(flow == nullptr, 0))
+		return nullptr;
 	struct flow_entry copy;
 	flow_entry_make(t, state, &copy);
-	metering_on_opened(a, &copy, place, opening != OPENS_OTHER_PORT ? p : NULL);
+	metering_on_opened(a, &copy, place, opening != OPENS_OTHER_PORT ? p : nullptr);
 	commit_note_opening(a, t, opening);
-	if (opening == OPENS_OTHER_PORT && a->cache != NULL)
+	if (opening == OPENS_OTHER_PORT && a->cache != nullptr)
 		flow_review_on_other_port(a, flow);
 	if (t->remote_port == FASTPATH_PORT && opening != OPENS_SELF_CALL)
 		fastpath_watch(a, flow);
@@ -112,7 +112,7 @@ static HOT_PATH void commit_take_port(struct agent *a, const struct packet *p, s
                                       const struct flow_tuple *t, const struct snat_choice *choice)
 {
 	snat_flow_began(a->snat, t, choice);
-	if (a->fastpath != NULL && t->remote_port != FASTPATH_PORT)
+	if (a->fastpath != nullptr && t->remote_port != FASTPATH_PORT)
 		fastpath_on_begun(a, p, flow);
 }
 
@@ -125,13 +125,13 @@ static HOT_PATH struct flow_entry *commit_open(struct agent *a, const struct age
 	const enum drop_reason no_room = agent_flows_make_room(a, &d->tuple, d->by == BY_ENDPOINT);
 	if (no_room == DROP_NONE && is_snat && !commit_choose_port(a, a->snat, io, d, &choice)) {
 		commit_count_held(a, io, d);
-		return NULL;
+		return nullptr;
 	}
 	struct flow_entry *flow =
-		no_room == DROP_NONE ? commit_add_flow(a, &io->in, &d->tuple, d->state, d->hashes, d->opening) : NULL;
-	if (__builtin_expect(flow == NULL, 0)) {
+		no_room == DROP_NONE ? commit_add_flow(a, &io->in, &d->tuple, d->state, d->hashes, d->opening) : nullptr;
+	if (__builtin_expect(flow == nullptr, 0)) {
 		commit_lack_room(a, &io->in, d, no_room);
-		return NULL;
+		return nullptr;
 	}
 	if (is_snat)
 		commit_take_port(a, &io->in, flow, &d->tuple, &choice);

@@ -13,8 +13,8 @@ struct agent_fragments *agent_fragments_create(uint32_t n_datagrams, uint64_t se
 {
 	size_t table_bytes = fragments_memory_bytes(n_datagrams);
 	struct agent_fragments *f = memory_array(1, sizeof *f + 2 * table_bytes);
-	if (f == NULL)
-		return NULL;
+	if (f == nullptr)
+		return nullptr;
 	uint8_t *memory = (uint8_t *)(f + 1);
 	f->seed = seed;
 	f->next_id = (uint32_t)(seed >> 16);
@@ -109,7 +109,7 @@ void datagram_keep(const struct agent *a, const struct packet *p, struct decisio
 		stored->way = FRAGMENT_SENT_ON;
 	} else if (d->action == ACTION_TUNNEL || d->action == ACTION_HAND_OVER) {
 		*stored = (struct fragment_decision){ FRAGMENT_SENT_ON, d->next, d->mark };
-	} else if (p->origin != FROM_VM && d->flow != NULL && flow_entry_is_as_is(d->flow)) {
+	} else if (p->origin != FROM_VM && d->flow != nullptr && flow_entry_is_as_is(d->flow)) {
 		*stored = (struct fragment_decision){ .way = FRAGMENT_OF_AS_IS_FLOW, .addr = d->dip };
 	} else if (p->origin != FROM_VM) {
 		stored->way = d->by == BY_WHOLE && d->rewrite == REWRITE_NONE ? FRAGMENT_AS_IT_IS : FRAGMENT_TRANSLATED;
@@ -139,7 +139,7 @@ void datagram_close(struct agent *a, const struct open_datagram *datagram, const
 
 bool agent_next_fragment(struct agent *a, struct agent_released *ret_released)
 {
-	for (uint32_t direction = 0; a->fragments != NULL && direction < 2; direction++) {
+	for (uint32_t direction = 0; a->fragments != nullptr && direction < 2; direction++) {
 		struct fragment_released r;
 		if (!fragments_next_released(&a->fragments->tables[direction], &r))
 			continue;
@@ -153,6 +153,6 @@ bool agent_next_fragment(struct agent *a, struct agent_released *ret_released)
 
 void agent_expire_fragments(struct agent *a, struct mono_time now)
 {
-	for (uint32_t direction = 0; a->fragments != NULL && direction < 2; direction++)
+	for (uint32_t direction = 0; a->fragments != nullptr && direction < 2; direction++)
 		fragments_expire(&a->fragments->tables[direction], now);
 }

@@ -18,14 +18,14 @@ static void restore_muted_flows(struct agent *a, const struct passive_table *tab
 		if (flow_entry_served_state(e) != FLOW_UDP_IN)
 			continue;
 		const struct passive_backend key = { .vip = e->vip, .dip = e->dip };
-		if (sorted_lookup(&key, table->items, table->n, sizeof key, compare_addresses) != NULL)
+		if (sorted_lookup(&key, table->items, table->n, sizeof key, compare_addresses) != nullptr)
 			agent_flow_change_state(a, e, FLOW_UDP_LOST);
 	}
 }
 
 void agent_use_passive(struct agent *a, const struct passive_table *table)
 {
-	if (a->config == NULL) // the process has just started
+	if (a->config == nullptr) // the process has just started
 		restore_muted_flows(a, table);
 	a->failover.passive = *table;
 	a->review.serial = 0;
@@ -43,10 +43,10 @@ enum backend_mode failover_find_mode(const struct agent *a, const struct flow_tu
 	struct passive_backend key = {
 		.vip = t->vip, .dip = t->dip, .port = t->vip_port, .protocol = ip_protocol_of_endpoint(t->protocol)
 	};
-	if (a->config != NULL && a->config->ranges.n > 0)
+	if (a->config != nullptr && a->config->ranges.n > 0)
 		key.port = agent_config_first_port(a->config, t->vip, t->vip_port, key.protocol);
 	const struct passive_backend *b = sorted_lookup(&key, table->items, table->n, sizeof key, passive_backend_compare);
-	return b != NULL ? b->mode : MODE_ACTIVE;
+	return b != nullptr ? b->mode : MODE_ACTIVE;
 }
 
 // ---- Flows ----

@@ -41,10 +41,10 @@ struct cache_key agent_flow_port_key(const struct agent *a, const struct flow_en
 
 bool agent_flow_whole_key(const struct agent *a, const struct flow_entry *e, struct cache_key *ret_key)
 {
-	if (a->config == NULL || !whole_any(a) || !addr_ref_equal(e->vip, e->dip))
+	if (a->config == nullptr || !whole_any(a) || !addr_ref_equal(e->vip, e->dip))
 		return false;
 	const struct agent_whole *w = whole_map_lookup(&a->config->wholes, e->dip);
-	if (w == NULL)
+	if (w == nullptr)
 		return false;
 	*ret_key = agent_flow_cache_key(a, e, CACHE_UNWRAP);
 	addr_handles_expand(agent_handles(a), w->vip, (uint8_t *)ret_key->dst);
@@ -76,9 +76,9 @@ APART static void take_back(struct agent *a, const struct flow_entry *e, bool ha
 
 void agent_flow_remove(struct agent *a, struct flow_entry *e)
 {
-	if (__builtin_expect(a->cache != NULL, 0))
+	if (__builtin_expect(a->cache != nullptr, 0))
 		take_back(a, e, true);
-	if (flow_entry_is_snat(e) && a->snat != NULL) {
+	if (flow_entry_is_snat(e) && a->snat != nullptr) {
 		struct flow_tuple tuple = flow_entry_tuple(&a->flows, e);
 		snat_flow_ended(a->snat, &tuple);
 	}
@@ -97,7 +97,7 @@ void agent_flow_remove(struct agent *a, struct flow_entry *e)
 static void prefetch_removal(const struct agent *a, const struct flow_entry *e)
 {
 	flow_table_prefetch_removal(&a->flows, e);
-	if (!flow_entry_is_snat(e) || a->snat == NULL || e->protocol != IP_PROTO_TCP)
+	if (!flow_entry_is_snat(e) || a->snat == nullptr || e->protocol != IP_PROTO_TCP)
 		return;
 	const struct snat_lead lead = snat_lead_of(a->snat, snat_dip_lookup(a->snat, e->dip), e->remote, e->remote_port);
 	cache_prefetch(snat_lead_line(a->snat, &lead));
@@ -106,11 +106,11 @@ static void prefetch_removal(const struct agent *a, const struct flow_entry *e)
 // Finds up to EXPIRED_TOGETHER of them; no entry comes twice, as the budget ends with the table.
 static uint32_t find_expired(struct agent *a, uint32_t *budget, struct flow_entry **ret_expired)
 {
-	const struct flow_idles *idles = a->config == NULL ? NULL : &a->config->idles;
+	const struct flow_idles *idles = a->config == nullptr ? nullptr : &a->config->idles;
 	uint32_t n = 0;
 	for (struct flow_entry *e; n < EXPIRED_TOGETHER; n++) {
 		e = flow_table_next_expired(&a->flows, idles, budget);
-		if (e == NULL)
+		if (e == nullptr)
 			break;
 		prefetch_removal(a, e);
 		ret_expired[n] = e;
@@ -206,7 +206,7 @@ void agent_flow_change_state(struct agent *a, struct flow_entry *e, enum flow_st
 {
 	bool was_evictable = flow_entry_is_evictable(e);
 	bool was_over = flow_state_is_over(flow_entry_state(e));
-	if (a->cache != NULL)
+	if (a->cache != nullptr)
 		take_back(a, e, false);
 	if (flow_entry_has_fastpath(e))
 		(void)fastpath_unpack(a, e);

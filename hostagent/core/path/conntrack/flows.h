@@ -58,7 +58,7 @@ void agent_flow_close_entries(struct agent *a, const struct flow_entry *e);
 // Takes the flow out of the flow cache, before its state changes.
 static inline void agent_flow_uncache(struct agent *a, const struct flow_entry *e)
 {
-	if (__builtin_expect(a->cache != NULL, 0))
+	if (__builtin_expect(a->cache != nullptr, 0))
 		agent_flow_close_entries(a, e);
 }
 

@@ -21,7 +21,7 @@ static uint16_t open_port_of(const struct agent *a, struct addr_ref dip)
 
 bool idle_resets_ask(struct agent *a, struct flow_entry *e)
 {
-	if (a->config == NULL || flow_entry_state(e) != FLOW_ESTABLISHED || addr_ref_equal(e->vip, e->dip))
+	if (a->config == nullptr || flow_entry_state(e) != FLOW_ESTABLISHED || addr_ref_equal(e->vip, e->dip))
 		return false;
 	const uint16_t port = open_port_of(a, e->dip);
 	const bool wants_reset = flow_idles_want_reset(&a->config->idles, e->vip);
@@ -45,7 +45,7 @@ void idle_resets_on_answer(struct agent *a, const struct packet *p, const struct
 const struct flow_entry *idle_resets_next(struct agent *a, struct idle_word *ret_word)
 {
 	struct idle_resets *r = &a->idle_resets;
-	while (r->n > 0 && a->config != NULL) {
+	while (r->n > 0 && a->config != nullptr) {
 		*ret_word = r->words[r->first];
 		r->first = (r->first + 1) % IDLE_WORDS_MAX;
 		r->n--;
@@ -54,5 +54,5 @@ const struct flow_entry *idle_resets_next(struct agent *a, struct idle_word *ret
 		if (e->check == ret_word->check && (flow_entry_state(e) == expected || flow_entry_is_aborted(e)))
 			return e;
 	}
-	return NULL;
+	return nullptr;
 }

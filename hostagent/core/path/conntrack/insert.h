@@ -9,8 +9,8 @@ static HOT_PATH struct flow_entry *agent_flow_insert(struct agent *a, const stru
                                                      const uint64_t hashes[2])
 {
 	struct flow_entry *flow = flow_table_insert_hashed(&a->flows, t, state, hashes[FLOW_INBOUND], hashes[FLOW_REPLY]);
-	if (__builtin_expect(flow == NULL, 0))
-		return NULL;
+	if (__builtin_expect(flow == nullptr, 0))
+		return nullptr;
 	struct flow_entry copy; // of which the compiler knows more
 	flow_entry_make(t, state, &copy);
 	agent_flow_began(a, &copy);

@@ -24,12 +24,12 @@ static uint64_t hash_client(const struct agent *a, struct addr_ref client, uint1
 static struct client identify_client(const struct agent *a, struct addr_ref addr, const uint8_t *addr6)
 {
 	struct client client = { .tag = client_tag(hash_client(a, addr, METER_NONE)) };
-	if (a->config == NULL)
+	if (a->config == nullptr)
 		return client;
 	if (addr_ref_is_ip6(addr))
-		client.is_server = addr_map_lookup(&a->config->encap_sources6, agent_lookup_handle(a, addr6)) != NULL;
+		client.is_server = addr_map_lookup(&a->config->encap_sources6, agent_lookup_handle(a, addr6)) != nullptr;
 	else
-		client.is_server = addr_map_lookup(&a->config->encap_sources, addr) != NULL;
+		client.is_server = addr_map_lookup(&a->config->encap_sources, addr) != nullptr;
 	return client;
 }
 
@@ -38,7 +38,7 @@ static struct client identify_client(const struct agent *a, struct addr_ref addr
 void metering_on_adopted(struct agent *a, const struct flow_entry *e)
 {
 	metering_count_datagram_flow(a, e, 1);
-	const bool wants_meter = a->meters != NULL && !addr_ref_equal(e->vip, e->dip);
+	const bool wants_meter = a->meters != nullptr && !addr_ref_equal(e->vip, e->dip);
 	a->flows.meters[e - a->flows.entries] = METER_NONE;
 	*handshake_of(a, e) = (struct handshake){ .phase = wants_meter ? PHASE_NO_METER_YET : PHASE_DONE };
 	if (wants_meter)
@@ -48,13 +48,13 @@ void metering_on_adopted(struct agent *a, const struct flow_entry *e)
 uint16_t metering_meter_of_whole(struct agent *a, struct addr_ref vip, struct addr_ref dip)
 {
 	const struct meter_key key = { .vip = vip, .dip = dip, .kind = TRAFFIC_OF_WHOLE };
-	return a->meters != NULL ? meters_get(a->meters, a->config, key) : METER_NONE;
+	return a->meters != nullptr ? meters_get(a->meters, a->config, key) : METER_NONE;
 }
 
 uint16_t metering_meter_of_endpoint(struct agent *a, const struct flow_tuple *t)
 {
 	const struct meter_key key = metering_endpoint_key(a, t->vip, t->vip_port, t->protocol, t->dip);
-	return a->meters != NULL ? meters_get(a->meters, a->config, key) : METER_NONE;
+	return a->meters != nullptr ? meters_get(a->meters, a->config, key) : METER_NONE;
 }
 
 void metering_keep_whole(struct agent *a, const struct agent_whole *w)
@@ -77,13 +77,13 @@ void metering_on_first_fragment(struct agent *a, const struct flow_entry *e)
 
 uint16_t metering_meter_of_fragment(struct agent *a, struct addr_ref vip, struct addr_ref dip)
 {
-	if (a->meters == NULL)
+	if (a->meters == nullptr)
 		return METER_NONE;
 	const uint16_t number = *datagram_meter(a->meters, vip, dip);
 	const struct meter_key *key = &a->meters->items[number].key;
 	if (addr_ref_equal(key->vip, vip) && addr_ref_equal(key->dip, dip))
 		return number;
-	return whole_map_lookup(&a->config->wholes, dip) != NULL ? metering_meter_of_whole(a, vip, dip) : METER_NONE;
+	return whole_map_lookup(&a->config->wholes, dip) != nullptr ? metering_meter_of_whole(a, vip, dip) : METER_NONE;
 }
 
 // ---- Outcomes ----
@@ -175,7 +175,7 @@ static void conclude(struct agent *a, const struct flow_entry *e, enum traffic_o
 
 void metering_on_egress_dropped(struct agent *a, uint16_t port)
 {
-	if (a->meters != NULL)
+	if (a->meters != nullptr)
 		a->meters->egress_dropped_at[port] = a->now;
 }
 
@@ -329,7 +329,7 @@ void metering_on_dropped(struct agent *a, const struct flow_tuple *t, const stru
                          enum traffic_outcome outcome)
 {
 	const bool is_tcp = p->ip.protocol == IP_PROTO_TCP;
-	if (a->meters == NULL || (is_tcp && !tcp_is_syn(p->ip.tcp_flags)))
+	if (a->meters == nullptr || (is_tcp && !tcp_is_syn(p->ip.tcp_flags)))
 		return;
 	const uint64_t attempt =
 		hash_mix64(p->hash + (is_tcp ? metering_isn_of(p, IP_PROTO_TCP) : a->flows.now_s / EVIDENCE_PERIOD_S));
@@ -340,7 +340,7 @@ void metering_on_dropped(struct agent *a, const struct flow_tuple *t, const stru
 
 void metering_sample(const struct agent *a, struct dip_sample *sample)
 {
-	if (a->meters == NULL || a->config == NULL)
+	if (a->meters == nullptr || a->config == nullptr)
 		return;
 	const struct meter_key key = { .vip = agent_lookup_ref(a, &sample->key.vip),
 		                           .dip = agent_lookup_ref(a, &sample->key.dip),
@@ -366,7 +366,7 @@ static void poll_flow(struct agent *a, const struct flow_entry *e)
 			give_up(a, e, h->credibility);
 	} else if (agent_config_lookup_dip(a->config, e->dip) != AGENT_NO_PORT) {
 		stop_waiting(a, h);
-		h->is_open = metering_join(a, e, (uint32_t)(e - a->flows.entries)) != NULL && metering_is_open(e);
+		h->is_open = metering_join(a, e, (uint32_t)(e - a->flows.entries)) != nullptr && metering_is_open(e);
 	}
 }
 
@@ -406,7 +406,7 @@ static void poll_between(struct agent *a, uint32_t from_us, uint32_t to_us)
 
 void metering_tend(struct agent *a, uint64_t elapsed_us)
 {
-	if (a->meters == NULL)
+	if (a->meters == nullptr)
 		return;
 	const uint32_t from_us = a->meters->round_us;
 	const uint32_t to_us = from_us + (elapsed_us < ROUND_US ? (uint32_t)elapsed_us : ROUND_US);

@@ -28,7 +28,7 @@ static HOT_PATH void metering_count_at(struct agent *a, uint32_t place, enum flo
 // Prefetches what a change of the flow's state reads.
 static inline void metering_prefetch_handshake(const struct agent *a, uint32_t place)
 {
-	if (a->meters == NULL)
+	if (a->meters == nullptr)
 		return;
 	const struct meter *meter = &a->meters->items[a->flows.meters[place]];
 	cache_prefetch(&a->flows.handshakes[place]);
@@ -44,7 +44,7 @@ static inline uint16_t metering_meter_of(const struct agent *a, const struct flo
 // Returns true if the DIP certainly has no flow of this VIP but those of TCP. False may also mean that this is unknown.
 static inline bool metering_has_no_datagrams(const struct agent *a, struct addr_ref vip, struct addr_ref dip)
 {
-	return a->meters != NULL && a->meters->n_datagram_flows[meters_bin_of_pair(vip, dip)] == 0;
+	return a->meters != nullptr && a->meters->n_datagram_flows[meters_bin_of_pair(vip, dip)] == 0;
 }
 
 // Returns the meter of the tuple's endpoint and DIP, and creates it if there is none. Returns METER_NONE if the agent

@@ -82,7 +82,7 @@ static HOT_PATH struct meter *metering_join(struct agent *a, const struct flow_e
 	const uint16_t number = meters_get(a->meters, a->config, metering_key_of_flow(a, e));
 	if (number == METER_NONE) {
 		counter_add(&a->counters.flows_unmetered, 1);
-		return NULL;
+		return nullptr;
 	}
 	struct meter *meter = &a->meters->items[number];
 	meter->n_flows++;
@@ -94,7 +94,7 @@ static HOT_PATH struct meter *metering_join(struct agent *a, const struct flow_e
 // Adds `change` to the number of datagram flows of the entry's VIP and DIP, unless the flow is TCP.
 static HOT_PATH void metering_count_datagram_flow(struct agent *a, const struct flow_entry *e, uint32_t change)
 {
-	if (e->protocol != IP_PROTO_TCP && a->meters != NULL)
+	if (e->protocol != IP_PROTO_TCP && a->meters != nullptr)
 		a->meters->n_datagram_flows[meters_bin_of_pair(e->vip, e->dip)] += change;
 }
 
@@ -117,10 +117,11 @@ static HOT_PATH void metering_on_opened(struct agent *a, const struct flow_entry
                                         const struct packet *first)
 {
 	metering_count_datagram_flow(a, e, 1);
-	struct meter *meter = a->meters != NULL && !addr_ref_equal(e->vip, e->dip) ? metering_join(a, e, place) : NULL;
-	if (meter == NULL)
+	struct meter *meter =
+		a->meters != nullptr && !addr_ref_equal(e->vip, e->dip) ? metering_join(a, e, place) : nullptr;
+	if (meter == nullptr)
 		return;
-	if (first == NULL || meter->key.kind == TRAFFIC_OF_WHOLE || (e->state != FLOW_SYN && e->state != FLOW_UDP_IN)) {
+	if (first == nullptr || meter->key.kind == TRAFFIC_OF_WHOLE || (e->state != FLOW_SYN && e->state != FLOW_UDP_IN)) {
 		meter->counts.begun += flow_entry_is_begun_by_vm(e);
 		*handshake_at(a, place) = (struct handshake){ .is_open = metering_is_open(e) };
 		return;

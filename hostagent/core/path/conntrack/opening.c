@@ -8,7 +8,7 @@
 // may well find it again.
 static uint64_t service_word(const struct agent *a, const struct flow_tuple *t)
 {
-	uint64_t vip = t->remote6 != NULL ? hash_bytes(agent_addr6(a, t->vip), IP6_ADDR_BYTES, 0) : t->vip.value;
+	uint64_t vip = t->remote6 != nullptr ? hash_bytes(agent_addr6(a, t->vip), IP6_ADDR_BYTES, 0) : t->vip.value;
 	return hash_mix64(vip ^ (uint64_t)t->vip_port << 48);
 }
 
@@ -26,11 +26,11 @@ static be16 other_port(be16 port, uint64_t hash)
 // that flow yet, or it is an open kernel-only flow.
 static bool is_used_in_kernel(const struct agent *a, const struct flow_tuple *t)
 {
-	if (a->cache == NULL)
+	if (a->cache == nullptr)
 		return false;
 	struct shared_tuple at_vm = { .local_port = t->dip_port, .remote_port = t->shown_port, .protocol = t->protocol };
 	addr_handles_expand(agent_handles(a), t->dip, (uint8_t *)&at_vm.local);
-	if (t->remote6 != NULL)
+	if (t->remote6 != nullptr)
 		memcpy(&at_vm.remote, t->remote6, sizeof at_vm.remote);
 	else
 		addr_handles_expand(agent_handles(a), t->remote, (uint8_t *)&at_vm.remote);
@@ -50,7 +50,7 @@ static bool find_shown_port(const struct agent *a, struct decision *d)
 	const uint64_t service = service_word(a, &t);
 	for (uint32_t i = 0; i < SHOWN_PORT_TRIES; i++) {
 		t.shown_port = other_port(t.remote_port, hash_mix64(service + i));
-		if (decision_spares(d, flow_of_tuple(a, &t, FLOW_REPLY)) != NULL || is_used_in_kernel(a, &t))
+		if (decision_spares(d, flow_of_tuple(a, &t, FLOW_REPLY)) != nullptr || is_used_in_kernel(a, &t))
 			continue;
 		d->tuple = t;
 		return true;
@@ -77,7 +77,7 @@ static bool gives_way(enum flow_state state, enum claim claim)
 
 bool opening_displaces(const struct agent *a, struct decision *d, const struct flow_entry *old, enum claim claim)
 {
-	if (old == NULL || decision_spares(d, old) == NULL)
+	if (old == nullptr || decision_spares(d, old) == nullptr)
 		return true;
 	if (!is_forgotten(a, old)) {
 		if (claim == CLAIM_SHOWN_PORT && find_shown_port(a, d))

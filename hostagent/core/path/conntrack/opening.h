@@ -29,7 +29,7 @@ bool opening_plan(const struct agent *a, struct decision *d, enum claim claim, u
 // Plans to open the flow d->tuple, for a caller that knows that both keys are free and has set d->hashes.
 static inline void opening_decide(struct decision *d, uint32_t state, enum opening opening)
 {
-	d->flow = NULL;
+	d->flow = nullptr;
 	d->flow_op = OP_OPEN;
 	d->state = (uint8_t)state;
 	d->opening = (uint8_t)opening;

@@ -19,7 +19,7 @@ static struct chain_flow chain_flow_of(const struct agent *a, const struct flow_
 		.vip_port = tuple->vip_port,
 		.protocol = tuple->protocol,
 		.remote6 = tuple->remote6,
-		.vip6 = tuple->remote6 == NULL ? NULL : agent_addr6(a, tuple->vip),
+		.vip6 = tuple->remote6 == nullptr ? nullptr : agent_addr6(a, tuple->vip),
 	};
 }
 
@@ -30,9 +30,9 @@ bool chain_owners(const struct agent *a, const struct flow_tuple *tuple, struct 
 	const struct chain_flow f = chain_flow_of(a, tuple);
 	const uint8_t protocol = ip_protocol_of_endpoint(f.protocol);
 	const struct endpoint_owners *owners = agent_config_lookup_owners(a->config, f.vip, f.vip_port, protocol);
-	if (owners == NULL)
+	if (owners == nullptr)
 		owners = agent_config_find_present(a->config, f.vip, f.vip_port, protocol);
-	if (owners == NULL || owners->stays_at_holder)
+	if (owners == nullptr || owners->stays_at_holder)
 		return false;
 	*ret_owners = chain_find_owners(a, owners, &f);
 	return true;
@@ -44,7 +44,7 @@ COLD_PATH static bool is_unlisted(const struct agent *a, const struct flow_tuple
 	const struct endpoint_owners *o =
 		agent_config_lookup_owners(a->config, tuple->vip, tuple->vip_port, ip_protocol_of_endpoint(tuple->protocol));
 	const uint64_t key = chain_search_key(a, tuple->dip);
-	const uint32_t at = o == NULL ? SEARCH_NOT_FOUND : search_find(o->unlisted_keys, o->n_unlisted, 0, key);
+	const uint32_t at = o == nullptr ? SEARCH_NOT_FOUND : search_find(o->unlisted_keys, o->n_unlisted, 0, key);
 	return at != SEARCH_NOT_FOUND && o->unlisted_keys[at] == key;
 }
 
@@ -69,7 +69,7 @@ const struct endpoint_owners *chain_owners_of_flow(const struct agent *a, const 
 bool chain_is_out(const struct agent *a, const struct flow_entry *flow)
 {
 	const struct endpoint_owners *owners = chain_owners_of_flow(a, flow);
-	return owners != NULL && !owners_is_present(owners, flow->dip);
+	return owners != nullptr && !owners_is_present(owners, flow->dip);
 }
 
 struct flow_tuple chain_tuple_of(const struct agent *a, const struct flow_entry *flow)
@@ -77,7 +77,7 @@ struct flow_tuple chain_tuple_of(const struct agent *a, const struct flow_entry 
 	struct flow_tuple t = flow_entry_tuple(&a->flows, flow);
 	if (self_call_is_flow(a, flow)) {
 		t.remote = t.dip;
-		t.remote6 = t.remote6 != NULL ? agent_addr6(a, t.dip) : NULL;
+		t.remote6 = t.remote6 != nullptr ? agent_addr6(a, t.dip) : nullptr;
 	}
 	return t;
 }
@@ -85,7 +85,7 @@ struct flow_tuple chain_tuple_of(const struct agent *a, const struct flow_entry 
 enum chain_owner chain_owner_of(const struct agent *a, const struct flow_entry *flow)
 {
 	const struct endpoint_owners *owners = chain_owners_of_flow(a, flow);
-	if (owners == NULL)
+	if (owners == nullptr)
 		return CHAIN_HERE;
 	if (!owners_is_present(owners, flow->dip))
 		return CHAIN_OUT;

@@ -20,7 +20,7 @@ struct chain_flow {
 // Returns the flow's hash as muxes compute it, over the full addresses.
 static inline uint64_t chain_flow_hash(const struct chain_flow *f, const struct flow_hash_key *key)
 {
-	if (f->remote6 != NULL)
+	if (f->remote6 != nullptr)
 		return flow_hash_ip6(f->remote6, f->vip6, f->remote_port, f->vip_port, f->protocol, key);
 	return flow_hash_v4(addr_ref_ip4(f->remote), addr_ref_ip4(f->vip), f->remote_port, f->vip_port, f->protocol,
 	                    key->seed);

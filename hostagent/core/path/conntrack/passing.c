@@ -57,9 +57,9 @@ bool passing_wants_pin(const struct agent *a, const struct flow_entry *flow, con
 struct backend_load passing_read_load(const struct agent *a, const struct packet *p, struct addr_ref dip)
 {
 	const struct meter_key key = metering_endpoint_key(a, p->ip.dst, p->ip.dst_port, IP_PROTO_TCP, dip);
-	const uint16_t number = a->meters != NULL ? meters_lookup(a->meters, key) : METER_NONE;
+	const uint16_t number = a->meters != nullptr ? meters_lookup(a->meters, key) : METER_NONE;
 	if (number == METER_NONE)
-		return (struct backend_load){ 0 };
+		return (struct backend_load){};
 	const struct meter *meter = &a->meters->items[number];
 	struct backend_load load = meter->load;
 	backend_load_update(&load, &meter->counts, meter->n_pending, a->now);
@@ -88,7 +88,7 @@ static void store_side(struct agent *a, const struct packet *p, const struct pas
 // Dates the flow ahead, so that it expires as late as an established one, although its state says that it is refused.
 static void keep_as_established(const struct agent *a, struct flow_entry *flow)
 {
-	const struct flow_idles *idles = a->config != NULL ? &a->config->idles : NULL;
+	const struct flow_idles *idles = a->config != nullptr ? &a->config->idles : nullptr;
 	const uint32_t timeout_s = flow_idles_timeout_s(idles, flow->vip, FLOW_ESTABLISHED);
 	const uint32_t refused_s = flow_state_timeout_s(FLOW_REFUSED);
 	flow->seen_s = a->flows.now_s + (timeout_s > refused_s ? timeout_s - refused_s : 0);
@@ -108,7 +108,7 @@ static void record_flow(struct agent *a, const struct packet *p, struct addr_ref
 	struct flow_tuple t = packet_tuple(p, FLOW_INBOUND);
 	t.dip = owner;
 	t.dip_port = 0;
-	if (flow_of_tuple(a, &t, FLOW_INBOUND) != NULL || flow_of_tuple(a, &t, FLOW_REPLY) != NULL)
+	if (flow_of_tuple(a, &t, FLOW_INBOUND) != nullptr || flow_of_tuple(a, &t, FLOW_REPLY) != nullptr)
 		return;
 	if (agent_flows_make_room(a, &t, false) != DROP_NONE)
 		return;
@@ -117,7 +117,7 @@ static void record_flow(struct agent *a, const struct packet *p, struct addr_ref
 		[FLOW_INBOUND] = flow_table_hash(&a->flows, &keys[0]), [FLOW_REPLY] = flow_table_hash(&a->flows, &keys[1])
 	};
 	const struct flow_entry *flow = agent_flow_insert(a, &t, FLOW_REFUSED, hashes);
-	if (flow == NULL)
+	if (flow == nullptr)
 		return;
 	*word_of(a, flow) = (struct passed_word){ .stage = stage,
 		                                      .isn = (uint8_t)be32_to(packet_tcp(p)->seq),
@@ -151,7 +151,7 @@ void passing_pin_at_neighbor(struct agent *a, const struct packet *p, const stru
 	if (flow_entry_served_state(flow) != FLOW_ESTABLISHED || metering_age_us(a, flow) < PASSING_PIN_S * 1000000)
 		return;
 	const struct endpoint_owners *owners = chain_owners_of_flow(a, flow);
-	if (owners != NULL && owners->history.has_candidates)
+	if (owners != nullptr && owners->history.has_candidates)
 		pinning_report(a, flow, PIN_DETOUR, p->hash);
 }
 

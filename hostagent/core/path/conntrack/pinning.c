@@ -28,7 +28,7 @@ void pinning_on_report(struct agent *a, const struct snat_order *order)
 	struct pin pin = { .vip_port = be16_from(order->first_port),
 		               .protocol = order->protocol,
 		               .kind = order->health == SERVICE_WELL ? PIN_SERVING : PIN_FAILING };
-	if (a->config == NULL)
+	if (a->config == nullptr)
 		return;
 	addr_handles_expand(agent_handles(a), order->vip, pin.vip.bytes);
 	addr_handles_expand(agent_handles(a), order->dip, pin.dip.bytes);
@@ -89,7 +89,7 @@ static void end_pass(struct pinning *p, struct mono_time now)
 bool pinning_go_on(struct agent *a)
 {
 	struct pinning *p = &a->pinning;
-	if (a->config == NULL || mono_is_before(a->now, p->due))
+	if (a->config == nullptr || mono_is_before(a->now, p->due))
 		return false;
 	for (uint32_t n = 0; n < PINNING_ENTRIES && a->pin_reports.n < PINS_MAX; n++) {
 		if (p->at >= a->flows.high_water) {

@@ -32,7 +32,7 @@ static inline void pinning_on_foreign_flows(struct agent *a)
 // where their buckets lead.
 static inline void pinning_follow_config(struct agent *a)
 {
-	if (a->config == NULL || a->config->holder_digest == a->pinning.holder_digest)
+	if (a->config == nullptr || a->config->holder_digest == a->pinning.holder_digest)
 		return;
 	a->pinning.holder_digest = a->config->holder_digest;
 	a->pinning.due = a->now;

@@ -28,7 +28,7 @@ static bool end_if_forbidden(struct agent *a, struct flow_entry *e, const struct
 
 static bool holds(const struct agent *a, const struct ground *g, uint32_t done)
 {
-	return g != NULL &&
+	return g != nullptr &&
 	       (a->config->grounds.last_handover == done ||
 	        (g->handover <= done && agent_config_authorization_of_dip(a->config, g->dip)->handover <= done));
 }
@@ -59,7 +59,7 @@ static struct flow_tuple as_admitted(const struct agent *a, const struct flow_en
 		t.vip = t.dip;
 	if (self_call_is_flow(a, e)) {
 		t.remote = t.dip;
-		t.remote6 = t.remote6 != NULL ? agent_addr6(a, t.dip) : NULL;
+		t.remote6 = t.remote6 != nullptr ? agent_addr6(a, t.dip) : nullptr;
 	}
 	return t;
 }
@@ -70,19 +70,19 @@ static bool meets_walls(const struct agent *a, const struct flow_entry *e)
 {
 	const bool is_begun_by_server =
 		flow_entry_is_as_is(e) && flow_entry_is_snat(e) && agent_config_is_machine(a->config, e->dip);
-	return a->config->walls != NULL && !is_begun_by_server && !flow_entry_is_passed(e) && !moves_is_away(a, e->dip);
+	return a->config->walls != nullptr && !is_begun_by_server && !flow_entry_is_passed(e) && !moves_is_away(a, e->dip);
 }
 
 // A flow without translation has no meter, so its handshake has room for the note.
 bool flow_review_note_route(struct agent *a, const struct flow_entry *e)
 {
 	const struct flow_tuple t = flow_entry_tuple(&a->flows, e);
-	if (!addr_ref_equal(t.vip, t.dip) || agent_config_network_of(a->config, t.dip) == NULL)
+	if (!addr_ref_equal(t.vip, t.dip) || agent_config_network_of(a->config, t.dip) == nullptr)
 		return false;
 	struct handshake *note = handshake_at(a, (size_t)(e - a->flows.entries));
 	const bool was_routed = note->isn != 0;
 	const bool is_open_service =
-		flow_entry_is_begun_by_vm(e) && a->config->walls != NULL && walls_is_open(a->config->walls, &t);
+		flow_entry_is_begun_by_vm(e) && a->config->walls != nullptr && walls_is_open(a->config->walls, &t);
 	const bool is_routed = !is_open_service && tuple_is_routed(a->config, &t);
 	note->isn = is_routed;
 	return was_routed && !is_routed;
@@ -95,7 +95,7 @@ static bool may_outlive_route(const struct agent_config *c, const struct flow_en
 {
 	if (t->protocol == IP_PROTO_TCP || !addr_ref_equal(t->vip, t->dip) || flow_entry_is_begun_by_vm(e))
 		return false;
-	return agent_config_network_of(c, t->dip) != NULL && walls_evaluate(c, t, FLOW_REPLY) == DROP_INFRASTRUCTURE;
+	return agent_config_network_of(c, t->dip) != nullptr && walls_evaluate(c, t, FLOW_REPLY) == DROP_INFRASTRUCTURE;
 }
 
 // New prefixes or subnets may have put the remote of a translated flow across the border of a network. The other flows
@@ -107,8 +107,8 @@ static bool crosses_border(const struct agent *a, const struct flow_entry *e, co
 		return false;
 	const uint8_t *vip = agent_addr_bytes(a, &t->vip);
 	const uint8_t *remote = flow_tuple_remote_bytes(t);
-	return !network_allows_vip(c, agent_config_network_of(c, t->dip), vip, remote, t->remote6 != NULL) &&
-	       network_route_of_client(c, t->dip, vip, remote) == NULL;
+	return !network_allows_vip(c, agent_config_network_of(c, t->dip), vip, remote, t->remote6 != nullptr) &&
+	       network_route_of_client(c, t->dip, vip, remote) == nullptr;
 }
 
 bool flow_review_would_end(const struct agent *a, const struct flow_entry *e)
@@ -129,7 +129,7 @@ bool flow_review_allows(const struct agent *a, const struct flow_tuple *t)
 		return false;
 	if (failover_stops(a, t))
 		return false;
-	return a->config->walls == NULL || walls_evaluate(a->config, t, FLOW_INBOUND) == DROP_NONE;
+	return a->config->walls == nullptr || walls_evaluate(a->config, t, FLOW_INBOUND) == DROP_NONE;
 }
 
 static uint64_t bit_of_endpoint(struct addr_ref vip, be16 port)
@@ -140,7 +140,7 @@ static uint64_t bit_of_endpoint(struct addr_ref vip, be16 port)
 static void note_earlier_port(struct agent *a, const struct flow_tuple *t)
 {
 	const struct agent_endpoint *e = agent_config_lookup_endpoint(a->config, t->vip, t->vip_port, t->protocol, t->dip);
-	if (e != NULL && !flow_review_is_translated_as(t, e))
+	if (e != nullptr && !flow_review_is_translated_as(t, e))
 		a->review.earlier_ports |= bit_of_endpoint(t->vip, t->vip_port);
 }
 
@@ -150,7 +150,7 @@ void flow_review_on_other_port(struct agent *a, const struct flow_entry *e)
 	const struct cache_key key = agent_flow_port_key(a, e);
 	const struct cache_entry *of_port = flow_cache_find(a->cache, &key);
 	note_earlier_port(a, &tuple);
-	if (of_port != NULL && of_port->may_open)
+	if (of_port != nullptr && of_port->may_open)
 		flow_cache_close(a->cache, &key);
 }
 
@@ -159,11 +159,11 @@ static bool review(struct agent *a, struct flow_entry *e, bool knows_authorizati
 {
 	const struct flow_tuple tuple = flow_entry_tuple(&a->flows, e);
 	const struct ground *g = agent_config_authorization_of_flow(a->config, &tuple, flow_entry_is_begun_by_vm(e));
-	if (a->cache != NULL && tuple.protocol == IP_PROTO_UDP)
+	if (a->cache != nullptr && tuple.protocol == IP_PROTO_UDP)
 		note_earlier_port(a, &tuple);
 	failover_review(a, e);
 	// A forbidden flow comes back with its rule, so the DIP's next VM must not inherit it.
-	const bool has_its_vm = g != NULL && g->vm_handover <= a->review.done_handover;
+	const bool has_its_vm = g != nullptr && g->vm_handover <= a->review.done_handover;
 	if (a->config->had_routes && flow_review_note_route(a, e)) {
 		counter_add(&a->counters.flows_forbidden, 1);
 		agent_flow_remove(a, e);
@@ -206,8 +206,8 @@ static bool is_older_than_flows(struct agent *a)
 static bool is_due(const struct agent *a)
 {
 	const struct flow_review *r = &a->review;
-	return a->config != NULL && (r->at < r->end || r->serial != a->config->serial ||
-	                             (r->earlier_ports != 0 && mono_elapsed_us(r->last, a->now) >= REVIEW_EARLIER_US));
+	return a->config != nullptr && (r->at < r->end || r->serial != a->config->serial ||
+	                                (r->earlier_ports != 0 && mono_elapsed_us(r->last, a->now) >= REVIEW_EARLIER_US));
 }
 
 bool flow_review_may_find_earlier(const struct agent *a, struct addr_ref vip, be16 port)

@@ -15,7 +15,8 @@ static uint32_t least_of_large(const struct agent *a, uint32_t at)
 // Is the DIP's room taken by flows that cannot simply go? Only then does the size of an endpoint count.
 static bool is_crowded(const struct agent *a, uint32_t at)
 {
-	return a->meters != NULL && at != DIP_FLOWS_NO_PLACE && a->dip_flows.n_evictable[at] < a->dip_flows.n_flows[at] / 4;
+	return a->meters != nullptr && at != DIP_FLOWS_NO_PLACE &&
+	       a->dip_flows.n_evictable[at] < a->dip_flows.n_flows[at] / 4;
 }
 
 static bool is_small(const struct agent *a, uint32_t at, uint16_t meter)
@@ -30,10 +31,10 @@ static struct flow_entry *find_evictable(struct agent *a, uint32_t at, bool take
 {
 	const struct dip_flows *f = &a->dip_flows;
 	const struct addr_ref dip = dip_flows_dip_at(f, at);
-	struct flow_entry *e = NULL;
+	struct flow_entry *e = nullptr;
 	if (f->n_evictable[at] > f->n_evictable_all / 64)
 		e = flow_table_take_evictable(&a->flows, dip, FLOWS_NOTES_BUDGET);
-	return e != NULL ? e : flow_table_find_idle(&a->flows, dip, takes_idle, FLOWS_GIVE_WAY_BUDGET);
+	return e != nullptr ? e : flow_table_find_idle(&a->flows, dip, takes_idle, FLOWS_GIVE_WAY_BUDGET);
 }
 
 // Forgets a flow of the DIP in this place: the oldest evictable one, or with `takes_idle` one that is idle. That search
@@ -42,7 +43,7 @@ static bool give_way(struct agent *a, uint32_t at, bool takes_idle)
 {
 	for (uint32_t i = 0; i < FLOWS_CHOICE && at != DIP_FLOWS_NO_PLACE; i++) {
 		struct flow_entry *e = find_evictable(a, at, takes_idle);
-		if (e == NULL)
+		if (e == nullptr)
 			return false;
 		if (takes_idle && !flow_state_is_over(flow_entry_state(e)) && is_small(a, at, metering_meter_of(a, e))) {
 			flow_table_note(&a->flows, e);
@@ -74,18 +75,18 @@ static bool datagram_gives_way(struct agent *a, uint32_t at, uint16_t own)
 	const struct addr_ref dip = dip_flows_dip_at(&a->dip_flows, at);
 	const uint32_t least = least_of_large(a, at);
 	const bool is_sure = has_many_datagrams(a, own, dip, least) || has_many_datagrams(a, room->last_meter, dip, least);
-	struct flow_entry *found = NULL;
+	struct flow_entry *found = nullptr;
 	for (uint32_t i = 0, n_found = 0; i < a->flows.high_water && n_found < FLOWS_CHOICE; i++) {
-		if (i >= FLOWS_GIVE_WAY_BUDGET && (found != NULL || !is_sure))
+		if (i >= FLOWS_GIVE_WAY_BUDGET && (found != nullptr || !is_sure))
 			break;
 		room->cursor = room->cursor + 1 < a->flows.high_water ? room->cursor + 1 : 0;
 		struct flow_entry *e = &a->flows.entries[room->cursor];
 		if (!has_many_datagrams(a, metering_meter_of(a, e), dip, least))
 			continue;
 		n_found++;
-		found = found == NULL || e->seen_s < found->seen_s ? e : found;
+		found = found == nullptr || e->seen_s < found->seen_s ? e : found;
 	}
-	if (found == NULL)
+	if (found == nullptr)
 		return false;
 	room->last_meter = metering_meter_of(a, found);
 	counter_add(&a->counters.flows_gave_way_datagram, 1);

@@ -42,7 +42,7 @@ static void carry_out(struct agent *a, struct flow_entry *e)
 {
 	struct unanswered *u = &a->unanswered;
 	const uint8_t protocol = ip_protocol_of_endpoint(flow_entry_protocol(e));
-	const be16 port = a->config != NULL && a->config->ranges.n > 0
+	const be16 port = a->config != nullptr && a->config->ranges.n > 0
 	                      ? agent_config_first_port(a->config, e->vip, e->vip_port, protocol)
 	                      : e->vip_port;
 	const struct unanswered_service *s = find_service(u, e->vip, e->dip, port, protocol);
@@ -88,7 +88,7 @@ static void note_word(struct unanswered *u, const struct snat_order *o, uint32_t
 static void lose_kernel_only_flows(struct agent *a, const struct snat_order *o)
 {
 	const struct meter_key key = { o->vip, o->dip, be16_from(o->first_port), o->protocol, TRAFFIC_OF_ENDPOINT };
-	const uint16_t meter = a->meters != NULL ? meters_lookup(a->meters, key) : METER_NONE;
+	const uint16_t meter = a->meters != nullptr ? meters_lookup(a->meters, key) : METER_NONE;
 	if (meter == METER_NONE || a->meters->items[meter].n_unlisted == 0)
 		return;
 	a->meters->items[meter].lost_before_s = a->flows.now_s + 1;
@@ -112,7 +112,7 @@ void unanswered_on_health(struct agent *a, const struct snat_order *order)
 // FLOW_UDP_DOUBTED would take such a flow out of the kernel, only to learn what its entry shows already.
 static bool is_answered_in_kernel(const struct agent *a, const struct flow_entry *e)
 {
-	if (a->cache == NULL)
+	if (a->cache == nullptr)
 		return false;
 	const struct cache_key key = agent_flow_cache_key(a, e, CACHE_REPLY);
 	return flow_cache_has_carried(a->cache, &key, FLOW_SWEEP_US / 4);
@@ -178,6 +178,6 @@ void unanswered_on_refused(struct agent *a, struct flow_entry *flow)
 void unanswered_on_interface_gone(struct agent *a, struct flow_entry *flow)
 {
 	const struct agent_move *m = agent_config_lookup_move(a->config, flow->dip);
-	if (m == NULL || !m->is_leaving)
+	if (m == nullptr || !m->is_leaving)
 		unanswered_on_refused(a, flow);
 }

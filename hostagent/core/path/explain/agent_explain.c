@@ -110,7 +110,7 @@ static struct ip_addr addr_in(const uint8_t *ip, bool is_dst)
 static uint8_t verdict_of(const struct agent_packet *p, char *ret_reason)
 {
 	if (p->reason != DROP_NONE)
-		(void)text_copy(ret_reason, EXPLAIN_WORD_BYTES, drop_reason_name(p->reason));
+		text_copy(ret_reason, EXPLAIN_WORD_BYTES, drop_reason_name(p->reason));
 	switch (p->verdict) {
 	case AGENT_TO_UPLINK: return p->reason != DROP_NONE ? EXPLAIN_ANSWERED : EXPLAIN_SENT;
 	case AGENT_TO_VM: return p->reason != DROP_NONE ? EXPLAIN_ANSWERED : EXPLAIN_DELIVERED;
@@ -128,14 +128,14 @@ static uint8_t verdict_of(const struct agent_packet *p, char *ret_reason)
 
 static void note_flow(const struct agent *a, const struct flow_entry *e, struct explain_answer *r)
 {
-	(void)text_copy(r->flow, sizeof r->flow, flow_state_name(flow_entry_state(e)));
+	text_copy(r->flow, sizeof r->flow, flow_state_name(flow_entry_state(e)));
 	r->silent_s = flow_entry_idle_s(&a->flows, e);
-	r->is_cached = a->cache != NULL && services_has_permit(a, e);
-	for (enum cache_action action = CACHE_UNWRAP; a->cache != NULL && action <= CACHE_REPLY; action++) {
+	r->is_cached = a->cache != nullptr && services_has_permit(a, e);
+	for (enum cache_action action = CACHE_UNWRAP; a->cache != nullptr && action <= CACHE_REPLY; action++) {
 		const struct cache_key key = agent_flow_cache_key(a, e, action);
-		r->is_cached |= flow_cache_find(a->cache, &key) != NULL;
+		r->is_cached |= flow_cache_find(a->cache, &key) != nullptr;
 	}
-	r->is_direct = flow_entry_has_fastpath(e) && a->fastpath != NULL &&
+	r->is_direct = flow_entry_has_fastpath(e) && a->fastpath != nullptr &&
 	               (flow_entry_is_packed(e) || fastpath_flow_of(a, e)->state == FASTPATH_DIRECT);
 }
 
@@ -183,8 +183,8 @@ static void note_sent(const struct agent_packet *p, struct explain_answer *r)
 static void note_interface(const struct agent *a, uint16_t port, struct explain_answer *r)
 {
 	if (port < a->config->n_ports)
-		(void)text_format(r->interface, sizeof r->interface, "%.*s", (int)sizeof r->interface - 1,
-		                  a->config->ports[port].interface);
+		text_format(r->interface, sizeof r->interface, "%.*s", (int)sizeof r->interface - 1,
+		            a->config->ports[port].interface);
 }
 
 // The flow of a whole VIP's packet, if it has one, is that of the walls.
@@ -197,7 +197,7 @@ static void note_decision(const struct agent *a, const struct packet *p, const s
 		flow = (d->notes & NOTE_STALE) != 0 ? d->stale : d->flow;
 	if (packet_is_from_tunnel(p)) // a foreign address may be another DIP's
 		flow = d->flow;
-	if (flow != NULL && !flow_entry_is_passed(flow))
+	if (flow != nullptr && !flow_entry_is_passed(flow))
 		note_flow(a, flow, r);
 	if (p->origin == FROM_MUX)
 		note_owners(a, &tuple, r);
@@ -212,7 +212,7 @@ static void note_decision(const struct agent *a, const struct packet *p, const s
 		note_tuple(a, tuple, r);
 	} else if (decision_opens(d)) {
 		note_tuple(a, d->tuple, r);
-	} else if (d->flow != NULL && !flow_entry_is_passed(d->flow)) {
+	} else if (d->flow != nullptr && !flow_entry_is_passed(d->flow)) {
 		note_tuple(a, flow_entry_tuple(&a->flows, d->flow), r);
 	}
 }
@@ -231,14 +231,14 @@ static void decide(struct agent_explainer *x, const struct agent *a, const struc
 	d->flow = lookup_flow(a, p);
 	resolve(a, p, d);
 	filter(a, p, d);
-	if (d->by != BY_SNAT || a->snat == NULL)
+	if (d->by != BY_SNAT || a->snat == nullptr)
 		return;
 	struct flow_tuple tuple = packet_tuple(p, FLOW_REPLY);
 	tuple.dip = d->dip;
 	tuple.as_is = packet_is_from_vip(p);
 	snat_moment_keep(&x->snat, a->snat, &a->flows, &tuple);
 	// Only the choice of a port gives a DIP its slot, and a DIP without one gets no ICMP errors.
-	commit_peek_snat(a, x->snat.was_added && !decision_opens(d) ? NULL : a->snat, io, d);
+	commit_peek_snat(a, x->snat.was_added && !decision_opens(d) ? nullptr : a->snat, io, d);
 	snat_moment_put_back(&x->snat, a->snat);
 }
 
@@ -281,7 +281,7 @@ static void explain_reply(struct agent_explainer *x, const struct agent *a, stru
 		filter(a, p, &d);
 	if (d.flow == &opened) {
 		d.tuple = first->tuple;
-		d.flow = NULL;
+		d.flow = nullptr;
 	}
 	if (d.flow_op == OP_OPEN_SNAT) // an answer takes no port
 		decide_drop(&d, DROP_SNAT_EXHAUSTED);
@@ -298,7 +298,7 @@ static uint16_t find_vm(const struct agent *a, const struct ip_addr *dip)
 static void refuse(struct explain_answer *r, enum drop_reason reason)
 {
 	r->verdict = EXPLAIN_DROPPED;
-	(void)text_copy(r->reason, sizeof r->reason, drop_reason_name(reason));
+	text_copy(r->reason, sizeof r->reason, drop_reason_name(reason));
 }
 
 static void note_verdict(const struct agent_packet *p, struct explain_answer *r)
@@ -342,7 +342,7 @@ static uint32_t begin(struct agent_explainer *x, const struct agent *a, const st
                       struct explain_answer *r)
 {
 	memset(r, 0, sizeof *r);
-	if (a->config == NULL) {
+	if (a->config == nullptr) {
 		refuse(r, DROP_NO_CONFIG);
 		return NO_SHARD;
 	}
@@ -380,7 +380,7 @@ static void sync_flow_record(struct agent_explainer *x, struct agent *a, const s
 uint32_t agent_explain(struct agent_explainer *x, struct agent *a, const struct explain_query *query,
                        struct explain_answer *ret_answer)
 {
-	if (x->io.verdict != AGENT_HAND_OVER && a->cache != NULL)
+	if (x->io.verdict != AGENT_HAND_OVER && a->cache != nullptr)
 		sync_flow_record(x, a, query);
 	if (x->io.verdict != AGENT_HAND_OVER)
 		return begin(x, a, query, ret_answer);

@@ -75,9 +75,9 @@ static bool is_of_tenants(const struct agent *a, const struct tenant_hashes *ten
 	const struct ground key = { .vip = e->vip, .dip = e->dip, .protocol = AUTHORIZATION_PAIR };
 	const struct ground *pair = agent_config_find_authorization(a->config, &key);
 	bool is_own = tenants->has_all;
-	for (uint32_t i = 0; pair != NULL && !is_own && i < tenants->n; i++)
+	for (uint32_t i = 0; pair != nullptr && !is_own && i < tenants->n; i++)
 		is_own = tenants->items[i] == pair->tenant;
-	return pair != NULL && is_own;
+	return pair != nullptr && is_own;
 }
 
 // Both hosts of a move have the VM's flows, and the one where it runs lists them.
@@ -101,8 +101,8 @@ static uint16_t find_remapped_port(const struct agent *a, const struct listed_co
 	for (uint32_t remap = 0; remap <= RECORD_REMAPS; remap++) {
 		t.remote_port = record_remap_port(port, remap);
 		const int place = record_table_find(a->records, &t);
-		const struct shared_record *r = place != NO_RECORD ? record_table_at(a->records, (uint32_t)place) : NULL;
-		if (r != NULL && !r->is_direct && r->remap == remap)
+		const struct shared_record *r = place != NO_RECORD ? record_table_at(a->records, (uint32_t)place) : nullptr;
+		if (r != nullptr && !r->is_direct && r->remap == remap)
 			return be16_to(t.remote_port);
 	}
 	return c->remote_at_vm.port;
@@ -112,7 +112,7 @@ static uint16_t find_remapped_port(const struct agent *a, const struct listed_co
 static void apply_machine_view(const struct agent *a, const struct connection_scan *s, const struct flow_entry *e,
                                struct listed_connection *c)
 {
-	if (a->records != NULL)
+	if (a->records != nullptr)
 		c->remote_at_vm.port = find_remapped_port(a, c);
 	if (!ip_addr_equal(&c->remote.addr, &c->dip.addr))
 		return;
@@ -133,7 +133,7 @@ static void list_flow(const struct agent *a, struct connection_scan *s, const st
 		                             .protocol = flow_entry_protocol(e),
 		                             .direction = (uint8_t)direction_of(e),
 		                             .idle_s = flow_entry_idle_s(&a->flows, e) };
-	(void)text_copy(c->state, sizeof c->state, flow_state_name(flow_entry_state(e)));
+	text_copy(c->state, sizeof c->state, flow_state_name(flow_entry_state(e)));
 	c->remote_at_vm.addr = self_call_is_flow(a, e) ? c->vip.addr : c->remote.addr;
 	c->remote_at_vm.port = be16_to(flow_entry_port_at_vm(e));
 	if (c->direction == CONNECTION_INBOUND && agent_config_is_machine(a->config, e->dip))
@@ -144,7 +144,7 @@ static void list_flow(const struct agent *a, struct connection_scan *s, const st
 
 static void count_kernel_only(const struct agent *a, struct connection_scan *s, const struct tenant_hashes *tenants)
 {
-	for (uint32_t number = 1; a->cache != NULL && number <= a->meters->high_water; number++) {
+	for (uint32_t number = 1; a->cache != nullptr && number <= a->meters->high_water; number++) {
 		const struct meter *m = &a->meters->items[number];
 		if (m->n_unlisted == 0)
 			continue;

@@ -1,5 +1,6 @@
 #include "hostagent/core/path/fastpath/fastpath.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/hash.h"
@@ -10,7 +11,7 @@
 
 static struct fastpath_distrust *distrust_of(struct fastpath *f, struct addr_ref addr)
 {
-	return &f->distrusted[(uint32_t)(hash_mix64(addr.value) >> 32) % (sizeof f->distrusted / sizeof *f->distrusted)];
+	return &f->distrusted[(uint32_t)(hash_mix64(addr.value) >> 32) % countof(f->distrusted)];
 }
 
 static void distrust(struct agent *a, struct addr_ref addr)
@@ -138,7 +139,7 @@ static bool remote_is_peer(const struct agent *a, const struct flow_entry *flow)
 	if (flow_entry_is_ip6(flow))
 		return agent_config_is_fastpath_peer6(a->config, flow_table_addrs(&a->flows, flow)->remote);
 	return agent_config_is_fastpath_peer(a->config, addr_ref_ip4(flow->remote)) &&
-	       !agent_config_is_of_cluster(a->config, flow->remote, NULL);
+	       !agent_config_is_of_cluster(a->config, flow->remote, nullptr);
 }
 
 bool fastpath_is_allowed(const struct agent *a, const struct flow_entry *flow)
@@ -173,8 +174,7 @@ static bool put_tunnel_dst(struct agent *a, const struct flow_entry *flow, struc
 static bool may_offer(struct agent *a, const struct flow_entry *flow)
 {
 	struct fastpath *f = a->fastpath;
-	struct token_bucket *vip =
-		&f->vip_limits[hash_mix64(flow->vip.value) % (sizeof f->vip_limits / sizeof *f->vip_limits)];
+	struct token_bucket *vip = &f->vip_limits[hash_mix64(flow->vip.value) % countof(f->vip_limits)];
 	if (!fastpath_is_allowed(a, flow) || whole_has_flow(a, flow) || is_distrusted(a, flow->remote))
 		return false;
 	if (token_bucket_take(vip, a->now) && token_bucket_take(&f->offer_limit, a->now))
@@ -185,7 +185,7 @@ static bool may_offer(struct agent *a, const struct flow_entry *flow)
 
 void fastpath_watch(struct agent *a, struct flow_entry *flow)
 {
-	if (a->fastpath != NULL && flow_entry_protocol(flow) == IP_PROTO_UDP && !addr_ref_equal(flow->vip, flow->dip))
+	if (a->fastpath != nullptr && flow_entry_protocol(flow) == IP_PROTO_UDP && !addr_ref_equal(flow->vip, flow->dip))
 		(void)begin(a, flow, FASTPATH_WATCHED, 0);
 }
 
@@ -433,7 +433,7 @@ enum drop_reason fastpath_on_message(struct agent *a, struct flow_entry *flow, c
 	if ((is_for_client && !flow_entry_is_snat(flow)) || (is_for_server && !flow_entry_is_balanced(flow)))
 		return DROP_FASTPATH_MISDIRECTED;
 	switch (m->kind) {
-	case FASTPATH_OFFER: return syn_ack != NULL ? on_offered_syn_ack(a, flow, m, syn_ack) : on_offer(a, flow, m);
+	case FASTPATH_OFFER: return syn_ack != nullptr ? on_offered_syn_ack(a, flow, m, syn_ack) : on_offer(a, flow, m);
 	case FASTPATH_ACCEPT: return on_accept(a, flow, m);
 	case FASTPATH_CONFIRM: return on_confirm(a, flow, m);
 	case FASTPATH_ASK: return on_ask(a, flow, m);

@@ -75,7 +75,7 @@ static inline void agent_flow_see(struct agent *a, struct flow_entry *flow)
 	if (__builtin_expect(flow->seen_s == a->flows.now_s, 1))
 		return;
 	flow->seen_s = a->flows.now_s;
-	if (a->fastpath != NULL && !flow_entry_has_fastpath(flow))
+	if (a->fastpath != nullptr && !flow_entry_has_fastpath(flow))
 		fastpath_on_second(a, flow);
 }
 

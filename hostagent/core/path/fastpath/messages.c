@@ -17,7 +17,7 @@ bool fastpath_parse_tunnel_dst(const struct agent *a, const struct pin_addr *way
 struct addr_ref fastpath_local_dip(const struct agent *a, struct addr_ref way, const uint8_t *way6)
 {
 	const struct addr_ref addr = addr_ref_is_ip6(way) ? agent_lookup_handle(a, way6) : way;
-	if (a->config == NULL)
+	if (a->config == nullptr)
 		return ADDR_REF_NONE;
 	const struct addr_ref member = addr_pair_lookup(&a->config->local_locators, addr);
 	return agent_dip_at(a, addr_ref_is_none(member) ? addr : member);

@@ -31,7 +31,7 @@ bool fastpath_hold(struct agent *a, const struct packet *p, uint32_t len, const 
 bool agent_release_stream(struct agent *a)
 {
 	struct fastpath *f = a->fastpath;
-	if (f == NULL || f->stream.n_held == 0)
+	if (f == nullptr || f->stream.n_held == 0)
 		return false;
 	struct flow_entry *flow = &a->flows.entries[f->stream.flow];
 	struct fastpath_flow *d = fastpath_flow_of(a, flow);

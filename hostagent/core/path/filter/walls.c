@@ -84,7 +84,7 @@ static struct flow_tuple quoted_tuple(const struct packet *p, struct addr_ref di
 		                        .vip_port = p->error.src_port,
 		                        .dip_port = p->error.src_port,
 		                        .protocol = p->error.protocol,
-		                        .remote6 = p->ip.is_ip6 ? icmp_error_dst6(p->frame, &p->error) : NULL };
+		                        .remote6 = p->ip.is_ip6 ? icmp_error_dst6(p->frame, &p->error) : nullptr };
 }
 
 // An error may come from any router, also about a connection that needs no flow.
@@ -96,7 +96,7 @@ static bool is_error_of_flow(const struct agent *a, const struct packet *p, cons
 	else if (quotes_sender(a, p))
 		error.dst = x->tuple.dip;
 	const struct flow_entry *flow = flow_of_key(a, error_key(p->frame, &error, x->direction));
-	if (flow != NULL)
+	if (flow != nullptr)
 		return !flow_entry_is_forbidden(flow);
 	const struct flow_tuple quoted = quoted_tuple(p, x->tuple.dip);
 	return x->direction == FLOW_INBOUND && !walls_want_flow(a, &quoted);
@@ -148,7 +148,7 @@ static bool answers_denied_client(const struct agent *a, const struct plain *x)
 {
 	const struct flow_tuple *t = &x->tuple;
 	return x->direction == FLOW_REPLY && t->protocol == IP_PROTO_UDP && t->remote_port != t->dip_port &&
-	       agent_config_lookup_service(a->config, t->dip, t->dip_port, IP_PROTO_UDP) != NULL &&
+	       agent_config_lookup_service(a->config, t->dip, t->dip_port, IP_PROTO_UDP) != nullptr &&
 	       agent_config_is_of_cluster(a->config, agent_peer_of(a, t), t->remote6) &&
 	       walls_evaluate(a->config, t, FLOW_INBOUND) == DROP_ACCESS_DENIED;
 }
@@ -156,9 +156,9 @@ static bool answers_denied_client(const struct agent *a, const struct plain *x)
 static enum drop_reason track(const struct agent *a, const struct plain *x, struct decision *d)
 {
 	const struct flow_entry *flow = decision_spares(d, flow_of_tuple(a, &x->tuple, x->direction));
-	if (flow != NULL && x->kind != PLAIN_OPENING)
+	if (flow != nullptr && x->kind != PLAIN_OPENING)
 		return follow_flow(a, x, d, flow);
-	if (flow == NULL && !walls_want_flow(a, &x->tuple))
+	if (flow == nullptr && !walls_want_flow(a, &x->tuple))
 		return DROP_NONE;
 	const enum flow_direction first = x->kind == PLAIN_SEGMENT ? guess_first(a->config->walls, x) : x->direction;
 	enum drop_reason reason = walls_evaluate(a->config, &x->tuple, x->direction);
@@ -167,10 +167,10 @@ static enum drop_reason track(const struct agent *a, const struct plain *x, stru
 		x->direction == FLOW_REPLY && x->tuple.protocol == IP_PROTO_TCP && x->ip.tcp_flags == TCP_RST;
 	if (reason == DROP_NONE && (first != x->direction || is_bare_reset))
 		reason = walls_evaluate(a->config, &x->tuple, flow_opposite(x->direction));
-	const bool has_no_host = x->tuple.remote6 == NULL && ip4_is_martian(addr_ref_ip4(x->tuple.remote));
+	const bool has_no_host = x->tuple.remote6 == nullptr && ip4_is_martian(addr_ref_ip4(x->tuple.remote));
 	if (reason != DROP_NONE || x->kind == PLAIN_ANSWER || has_no_host || answers_denied_client(a, x))
 		return reason;
-	if (flow != NULL && !flow_state_is_over(flow_entry_state(flow)))
+	if (flow != nullptr && !flow_state_is_over(flow_entry_state(flow)))
 		return follow_flow(a, x, d, flow);
 	// A flow through a VIP may keep the reply's key. The packet then passes without a flow.
 	d->tuple = x->tuple;
@@ -185,8 +185,8 @@ static bool may_be_older_reply(const struct agent *a, const struct plain *x)
 	const struct flow_tuple *t = &x->tuple;
 	const struct flow_key key = flow_tuple_key(t, x->direction);
 	const struct ground *g = agent_config_authorization_of_dip(c, t->dip);
-	if (g == NULL || !g->had_no_groups || (x->ip.tcp_flags & (TCP_SYN | TCP_ACK)) != TCP_ACK ||
-	    flow_of_key(a, key) != NULL)
+	if (g == nullptr || !g->had_no_groups || (x->ip.tcp_flags & (TCP_SYN | TCP_ACK)) != TCP_ACK ||
+	    flow_of_key(a, key) != nullptr)
 		return false;
 	if (x->direction == FLOW_INBOUND && agent_config_is_served(c, t->dip, t->dip_port, IP_PROTO_TCP))
 		return false;
@@ -196,8 +196,8 @@ static bool may_be_older_reply(const struct agent *a, const struct plain *x)
 // Has the member begun this connection to a service of `walls.open`?
 static bool is_open_connection(const struct agent *a, const struct flow_tuple *t)
 {
-	const struct flow_entry *flow = walls_is_open(a->config->walls, t) ? flow_of_tuple(a, t, FLOW_INBOUND) : NULL;
-	return flow != NULL && flow_entry_is_begun_by_vm(flow);
+	const struct flow_entry *flow = walls_is_open(a->config->walls, t) ? flow_of_tuple(a, t, FLOW_INBOUND) : nullptr;
+	return flow != nullptr && flow_entry_is_begun_by_vm(flow);
 }
 
 // From outside its network, a member's DIP gets the answers of open services, and the errors of routers.

@@ -27,7 +27,7 @@ static HOT_PATH void classify_message(const struct agent *a, struct packet *p)
 {
 	if (p->ip.protocol != IP_PROTO_UDP)
 		return;
-	if (p->ip.src_port == FASTPATH_PORT && a->fastpath != NULL && fastpath_is_message(p->frame, &p->ip))
+	if (p->ip.src_port == FASTPATH_PORT && a->fastpath != nullptr && fastpath_is_message(p->frame, &p->ip))
 		p->kind = PACKET_FASTPATH;
 	else if (mux_probe_is_one(p))
 		p->kind = PACKET_MUX_PROBE;

@@ -116,13 +116,13 @@ static bool is_for_dip(const struct agent *a, struct packet *p, struct addr_ref 
 static bool comes_without_mux(const struct agent *a, struct packet *p)
 {
 	const struct agent_whole *w = whole_of_receiver(a, p);
-	if (p->ip.l3_bytes > UINT16_MAX - ENCAP6_BYTES || (w != NULL ? !w->is_direct : !agent_is_outside(a, p->ip.dst)))
+	if (p->ip.l3_bytes > UINT16_MAX - ENCAP6_BYTES || (w != nullptr ? !w->is_direct : !agent_is_outside(a, p->ip.dst)))
 		return false;
-	if (!is_for_dip(a, p, w != NULL ? w->dip : a->config->outside[p->ip.is_ip6].any_dip) &&
+	if (!is_for_dip(a, p, w != nullptr ? w->dip : a->config->outside[p->ip.is_ip6].any_dip) &&
 	    (!moves_any(a) || p->status != DROP_NONE))
 		return false;
-	p->is_to_outside = w == NULL;
-	p->notes |= w == NULL ? NOTE_OUTSIDE : 0;
+	p->is_to_outside = w == nullptr;
+	p->notes |= w == nullptr ? NOTE_OUTSIDE : 0;
 	p->mark = be16_from(FASTPATH_MARK);
 	to_vip(a, p);
 	return true;
@@ -133,7 +133,7 @@ static bool comes_without_mux(const struct agent *a, struct packet *p)
 static bool has_moved_away(const struct agent *a, struct packet *p)
 {
 	p->move = agent_config_lookup_move(a->config, p->ip.dst);
-	if (p->move == NULL || p->move->is_here)
+	if (p->move == nullptr || p->move->is_here)
 		return false;
 	p->kind = PACKET_MOVED_AWAY;
 	if (packet_is_nodes_tunnel(a, p))
@@ -148,8 +148,8 @@ static bool has_moved_away(const struct agent *a, struct packet *p)
 static bool has_moved_here(const struct agent *a, struct packet *p)
 {
 	const struct addr_ref source = packet_sender(a, p);
-	p->move = addr_ref_is_ip6(source) == p->ip.is_ip6 ? agent_config_lookup_move(a->config, source) : NULL;
-	if (p->move == NULL)
+	p->move = addr_ref_is_ip6(source) == p->ip.is_ip6 ? agent_config_lookup_move(a->config, source) : nullptr;
+	if (p->move == nullptr)
 		return false;
 	p->kind = PACKET_MOVED_HERE;
 	p->mark = mark_of(p);
@@ -189,7 +189,7 @@ static void to_host(const struct agent *a, struct agent_packet *io)
 	struct packet *p = &io->in;
 	if (p->status != DROP_NONE || !ip_protocol_is_tunnel(p->ip.protocol))
 		p->kind = is_nd(p) ? PACKET_ND : PACKET_HOST;
-	else if (a->config == NULL)
+	else if (a->config == nullptr)
 		tunnel_without_config(p);
 	else if (!moves_any(a) || !has_moved_here(a, p))
 		tunnel_to_host(a, io);
@@ -219,7 +219,7 @@ static void to_tenant(const struct agent *a, struct agent_packet *io)
 			return;
 		}
 	}
-	if (is_tunnel && packet_network(a, p) != NULL && !packet_enters_network(a, p, p->port))
+	if (is_tunnel && packet_network(a, p) != nullptr && !packet_enters_network(a, p, p->port))
 		leave_member_tunnel(a, io);
 	else if (is_tunnel)
 		leave_tunnel(a, io);
@@ -234,7 +234,7 @@ static void to_unicast(const struct agent *a, struct agent_packet *io)
 	struct packet *p = &io->in;
 	if (packet_is_to_host(a, p))
 		to_host(a, io);
-	else if (a->config == NULL)
+	else if (a->config == nullptr)
 		classify_invalid(p, DROP_NO_CONFIG);
 	else if (is_nd(p)) // it is of the segment, and no VM's
 		p->kind = PACKET_ND;
@@ -319,7 +319,7 @@ void ingress_handed(const struct agent *a, struct agent_packet *io, const struct
 		p->notes = 0; // the first shard has counted it
 	} else if (h->origin == FROM_HOST) {
 		ingress_host(a, io);
-	} else if (a->config == NULL || !agent_owns_dip(a, h->dip)) {
+	} else if (a->config == nullptr || !agent_owns_dip(a, h->dip)) {
 		(void)classify_begin(io, h->origin);
 		classify_invalid(p, DROP_NOT_FOR_US);
 	} else if (h->origin == FROM_VM) {

@@ -13,7 +13,7 @@ static bool has_own_source(const struct agent *a, struct packet *p)
 	if (addr_ref_is_handle(p->ip.src) == p->ip.is_ip6 && agent_config_lookup_dip(a->config, p->ip.src) == p->port)
 		return true;
 	p->as_is = whole_on_interface(a, p->port, packet_src(p), p->ip.is_ip6);
-	p->dip = p->as_is != NULL ? p->as_is->dip : as_is_sender(a, p->port, packet_src(p), p->ip.is_ip6);
+	p->dip = p->as_is != nullptr ? p->as_is->dip : as_is_sender(a, p->port, packet_src(p), p->ip.is_ip6);
 	if (addr_ref_is_none(p->dip))
 		p->dip = routes_find_router(a, p->port, packet_src(p), p->ip.is_ip6);
 	return !addr_ref_is_none(p->dip);
@@ -25,9 +25,9 @@ static bool may_tunnel(const struct agent *a, const struct packet *p)
 {
 	if (packet_is_forwarded(a, p) || packet_is_routed(a, p))
 		return true;
-	if (packet_network(a, p) != NULL && packet_is_to_inside(a, p))
+	if (packet_network(a, p) != nullptr && packet_is_to_inside(a, p))
 		return false;
-	return p->as_is != NULL ? !packet_is_to_inside(a, p) : whole_of_sender(a, p) != NULL;
+	return p->as_is != nullptr ? !packet_is_to_inside(a, p) : whole_of_sender(a, p) != nullptr;
 }
 
 static enum drop_reason check_route(const struct packet *p)
@@ -77,7 +77,7 @@ static void to_unicast(const struct agent *a, struct packet *p)
 		classify_packet(a, p);
 		if (!packet_is_from_vip(p))
 			classify_service(a, p);
-		else if (p->as_is != NULL && p->as_is->by_dhcp && packet_is_dhcp_renewal(&p->ip))
+		else if (p->as_is != nullptr && p->as_is->by_dhcp && packet_is_dhcp_renewal(&p->ip))
 			p->kind = PACKET_DHCP;
 	}
 }
@@ -103,9 +103,9 @@ void ingress_vm(const struct agent *a, struct agent_packet *io)
 {
 	struct packet *p = &io->in;
 	const struct eth_header *eth = (const struct eth_header *)io->frame;
-	if (!classify_begin(io, FROM_VM) && (a->config != NULL || p->kind == PACKET_UNCUT))
+	if (!classify_begin(io, FROM_VM) && (a->config != nullptr || p->kind == PACKET_UNCUT))
 		return;
-	if (a->config == NULL) {
+	if (a->config == nullptr) {
 		classify_invalid(p, DROP_NO_CONFIG);
 	} else if (!mac_equal(&eth->src, &a->config->ports[p->port].mac)) {
 		p->notes = NOTE_OTHER_MAC;

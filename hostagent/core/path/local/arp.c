@@ -69,7 +69,7 @@ static void from_vm(struct agent *a, struct agent_packet *io, struct decision *d
 static void from_host(const struct agent *a, struct agent_packet *io, struct decision *d, const struct arp_info *arp)
 {
 	const bool asks = arp->operation == ARP_REQUEST && arp->sender_ip != 0 && arp->sender_ip != arp->target_ip;
-	if (asks && a->config != NULL &&
+	if (asks && a->config != nullptr &&
 	    agent_config_lookup_dip(a->config, arp_addr_ref(arp->target_ip)) != AGENT_NO_PORT) {
 		reply(io, d, &gateway_mac, AGENT_TO_TAP);
 	} else if (!agent_is_prober(a, (const uint8_t *)&arp->sender_ip, false)) {

@@ -32,7 +32,7 @@ static struct dhcp_lease lease_of(const struct agent *a, uint16_t port, const st
 		                        .server = server,
 		                        .address = is_floating(d) ? d->floating.bytes : d->address.bytes,
 		                        .renew_s = choose_renew_s(a->config, d),
-		                        .host_name = text_is_host_name(d->vm) ? d->vm : NULL,
+		                        .host_name = text_is_host_name(d->vm) ? d->vm : nullptr,
 		                        .gateway = has_gateway ? d->gateway.bytes : server,
 		                        .subnet_bits = has_gateway ? d->subnet_bits : 32,
 		                        .mtu = a->port_mtu[port],
@@ -41,9 +41,9 @@ static struct dhcp_lease lease_of(const struct agent *a, uint16_t port, const st
 		                        .routes = d->routes };
 	if (d->domain[0] != '\0' && d->is_secondary) // the site's resolvers would be asked from another network
 		return lease;
-	lease.domain = d->domain[0] != '\0' ? d->domain : NULL;
+	lease.domain = d->domain[0] != '\0' ? d->domain : nullptr;
 	for (uint32_t i = 0; i < DHCP_DNS_MAX; i++)
-		lease.dns[i] = ip_addr_is_unspecified(&d->dns[i]) ? NULL : d->dns[i].bytes;
+		lease.dns[i] = ip_addr_is_unspecified(&d->dns[i]) ? nullptr : d->dns[i].bytes;
 	return lease;
 }
 
@@ -76,7 +76,7 @@ void dhcp_take(struct agent *a, struct agent_packet *io, struct decision *d)
 	memcpy(io->frame, answer.frame, answer.n);
 	io->len = answer.n;
 	const struct agent_network *network = packet_network(a, &io->in);
-	if (network != NULL) // the answer goes to the private address, and the port expects the DIP
+	if (network != nullptr) // the answer goes to the private address, and the port expects the DIP
 		(void)prefix_swap_frame(&network->from_vm, io->frame, io->len);
 	decide_as_is(d, AGENT_TO_VM);
 	counter_add(&a->counters.dhcp_replies, 1);

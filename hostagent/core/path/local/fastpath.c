@@ -6,7 +6,7 @@
 // Is it to an address whose VM takes no offers, since it has no lease?
 static bool takes_no_offers(const struct agent *a, const struct packet *p)
 {
-	return agent_is_outside(a, p->ip.dst) || whole_of_receiver(a, p) != NULL;
+	return agent_is_outside(a, p->ip.dst) || whole_of_receiver(a, p) != nullptr;
 }
 
 static enum drop_reason read_message(const struct agent *a, const struct packet *p, struct fastpath_message *m)
@@ -15,7 +15,7 @@ static enum drop_reason read_message(const struct agent *a, const struct packet 
 		return DROP_FASTPATH_MALFORMED;
 	const struct cluster_key *key = cluster_keys_lookup(&a->config->keys, m->key_id);
 	bool is_authentic =
-		key != NULL &&
+		key != nullptr &&
 		fastpath_is_authentic(p->frame, &p->ip, m->kind == FASTPATH_OFFER ? cluster_key_own_bytes(key) : key->bytes);
 	return is_authentic ? DROP_NONE : DROP_FASTPATH_FORGED;
 }
@@ -26,7 +26,7 @@ static struct flow_entry *flow_of_message(const struct agent *a, const struct pa
 	struct flow_key key = flow_key_make(p->ip.src, p->ip.dst, m->from_port, m->to_port, m->protocol, FLOW_INBOUND);
 	key.remote6 = packet_remote6(p->frame, &p->ip, FLOW_INBOUND);
 	struct flow_entry *flow = flow_table_lookup(&a->flows, &key, flow_table_hash(&a->flows, &key));
-	return flow != NULL && addr_ref_equal(flow->dip, p->dip) ? flow : NULL;
+	return flow != nullptr && addr_ref_equal(flow->dip, p->dip) ? flow : nullptr;
 }
 
 // The packet that an offer brings: the SYN-ACK of the connection that it speaks of.
@@ -68,9 +68,9 @@ static enum drop_reason take_message(struct agent *a, const struct packet *p, st
 	if (has_syn_ack && !read_syn_ack(a, p, &m, ret_syn_ack))
 		return DROP_FASTPATH_MALFORMED;
 	struct flow_entry *flow = flow_of_message(a, p, &m);
-	if (flow != NULL)
+	if (flow != nullptr)
 		return fastpath_on_message(a, flow, &m,
-		                           has_syn_ack ? (const struct tcp_header *)(p->frame + ret_syn_ack->l4_off) : NULL);
+		                           has_syn_ack ? (const struct tcp_header *)(p->frame + ret_syn_ack->l4_off) : nullptr);
 	if (m.kind == FASTPATH_ASK || m.kind == FASTPATH_ACCEPT)
 		fastpath_answer(a, p->dip, &m, FASTPATH_REFUSE, 0);
 	return DROP_FASTPATH_MISDIRECTED;
@@ -78,7 +78,7 @@ static enum drop_reason take_message(struct agent *a, const struct packet *p, st
 
 bool fastpath_take_message(struct agent *a, struct packet *p, struct decision *d)
 {
-	struct parsed syn_ack = { 0 };
+	struct parsed syn_ack = {};
 	const enum drop_reason reason = take_message(a, p, &syn_ack);
 	if (reason != DROP_NONE || syn_ack.l3_bytes == 0)
 		return decide_drop(d, reason);

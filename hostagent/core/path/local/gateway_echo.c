@@ -30,14 +30,15 @@ static bool is_taken(const struct agent *a, const struct packet *p)
 	const struct agent_config *c = a->config;
 	const struct peer_key key =
 		p->ip.is_ip6 ? peer_key_of_ip6(parsed_dst6(p->frame, &p->ip)) : peer_key_of_ip4(addr_ref_ip4(p->ip.dst));
-	return agent_config_is_known(c, p->peer) || (c->walls != NULL && walls_find_peer(c->walls, key)->groups != NULL);
+	return agent_config_is_known(c, p->peer) ||
+	       (c->walls != nullptr && walls_find_peer(c->walls, key)->groups != nullptr);
 }
 
 // Each subnet has its gateway at its first address.
 static bool is_to_subnet_gateway(const struct agent_network *n, const uint8_t *dst, bool is_ip6)
 {
 	const struct prefix_pair *block = prefix_swap_lookup(&n->to_vm, dst, is_ip6);
-	if (block == NULL)
+	if (block == nullptr)
 		return false;
 	return is_ip6 ? load32(dst + 8) == 0 && load32(dst + 12) == be32_from(1)
 	              : (load32(dst) & ~block->mask) == be32_from(1);
@@ -49,7 +50,7 @@ static bool is_to_gateway(const struct agent *a, const struct packet *p)
 	const struct ip_addr dst = destination_of(p->frame, &p->ip);
 	if (p->ip.is_ip6 ? ip6_addr_equal(dst.bytes, gateway6) : p->ip.dst.value == be32_from(AGENT_DHCP_SERVER))
 		return true;
-	if (packet_network(a, p) != NULL)
+	if (packet_network(a, p) != nullptr)
 		return is_to_subnet_gateway(packet_network(a, p), packet_dst(p), p->ip.is_ip6);
 	const uint16_t number = a->config->dhcp_of_port[p->port][p->ip.is_ip6];
 	if (number == 0)
@@ -68,7 +69,7 @@ static bool is_from_vm(const struct agent *a, const struct packet *p)
 // Where it begins in its datagram; -1: it is malformed.
 static int64_t offset_of(const struct packet *p)
 {
-	struct fragment fragment = { 0 };
+	struct fragment fragment = {};
 	const enum drop_reason reason =
 		p->status == DROP_FRAGMENT ? fragment_parse(p->frame, &p->ip, &fragment) : p->status;
 	return reason == DROP_NONE ? (int64_t)fragment.begin : -1;

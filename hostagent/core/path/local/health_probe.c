@@ -5,7 +5,7 @@
 static void to_vm(struct agent *a, const struct packet *p, struct decision *d)
 {
 	d->dip = p->ip.is_ip6 ? agent_lookup_handle(a, packet_dst(p)) : p->ip.dst;
-	const uint16_t port = a->config == NULL ? AGENT_NO_PORT : agent_config_lookup_dip(a->config, d->dip);
+	const uint16_t port = a->config == nullptr ? AGENT_NO_PORT : agent_config_lookup_dip(a->config, d->dip);
 	if (port == AGENT_NO_PORT) {
 		decide_drop(d, DROP_PROBE_NOT_LOCAL);
 		return;

@@ -5,8 +5,8 @@
 // Is the DIP here, while its route may still lead to its first host?
 static bool moves_is_routed_elsewhere(const struct agent *a, struct addr_ref dip)
 {
-	const struct agent_move *m = addr_ref_is_none(dip) ? NULL : agent_config_lookup_move(a->config, dip);
-	return m != NULL && m->is_routed_elsewhere;
+	const struct agent_move *m = addr_ref_is_none(dip) ? nullptr : agent_config_lookup_move(a->config, dip);
+	return m != nullptr && m->is_routed_elsewhere;
 }
 
 #define ASK_AGAIN_US 2000000u // between two requests for reports that the control thread hears of
@@ -118,7 +118,7 @@ void mux_probe_take(struct agent *a, struct agent_packet *io, struct decision *d
 	}
 	const struct cluster_key *key = cluster_keys_lookup(&a->config->keys, probe.key_id);
 	const uint32_t mux_idx = find_mux(a, &probe.sender);
-	if (key == NULL || mux_idx >= LIMIT_MUXES ||
+	if (key == nullptr || mux_idx >= LIMIT_MUXES ||
 	    !path_probe_is_authentic(p->frame, &p->ip, cluster_key_own_bytes(key))) {
 		decide_drop(d, DROP_PATH_PROBE_FORGED);
 		return;

@@ -96,7 +96,7 @@ static void answer_router(struct agent *a, struct agent_packet *io, struct decis
 		decide_drop(d, DROP_NOT_FOR_US);
 		return;
 	}
-	const uint8_t *dst = ip6_is_unspecified(nd->src) ? NULL : nd->src;
+	const uint8_t *dst = ip6_is_unspecified(nd->src) ? nullptr : nd->src;
 	uint8_t *frame = answer_frame(io, ND_ROUTER_ADVERTISEMENT_BYTES); // routes use the room behind it, as DHCP does
 	io->len = write_advertisement(a, io->port, dst, frame);
 	decide_as_is(d, AGENT_TO_VM);
@@ -111,7 +111,7 @@ static void from_vm(struct agent *a, struct agent_packet *io, struct decision *d
 		decide_drop(d, DROP_SPOOFED_MAC);
 		return;
 	}
-	if (packet_network(a, &io->in) != NULL && io->in.ip.l4_off != ETH_BYTES + IP6_BYTES) {
+	if (packet_network(a, &io->in) != nullptr && io->in.ip.l4_off != ETH_BYTES + IP6_BYTES) {
 		decide_drop(d, DROP_ND_MALFORMED); // the port swaps no target behind an extension header
 		return;
 	}
@@ -129,7 +129,7 @@ static void from_vm(struct agent *a, struct agent_packet *io, struct decision *d
 
 uint32_t agent_next_advertisement(struct agent *a, uint8_t *frame, uint16_t *ret_port)
 {
-	for (uint32_t n = a->config == NULL ? 0 : a->config->n_ports; n > 0; n--) {
+	for (uint32_t n = a->config == nullptr ? 0 : a->config->n_ports; n > 0; n--) {
 		uint16_t port = a->advertise_cursor < a->config->n_ports ? a->advertise_cursor : 0;
 		a->advertise_cursor = (uint16_t)(port + 1);
 		if (!a->config->ports[port].has_ip6 || !a->port_is_open[port] || a->config->is_standby[port] ||
@@ -137,7 +137,7 @@ uint32_t agent_next_advertisement(struct agent *a, uint8_t *frame, uint16_t *ret
 			continue;
 		a->advertise_at[port] = mono_add_us(a->now, AGENT_ADVERTISE_US);
 		*ret_port = port;
-		return write_advertisement(a, port, NULL, frame);
+		return write_advertisement(a, port, nullptr, frame);
 	}
 	return 0;
 }
@@ -156,10 +156,10 @@ static void ask_in_own_name(const struct agent *a, struct agent_packet *p, const
 // `nd`: NULL if it is malformed.
 static void from_host(struct agent *a, struct agent_packet *io, struct decision *d, const struct nd_info *nd)
 {
-	const bool asks = nd != NULL && nd->type == ICMP6_NEIGHBOR_SOLICITATION && !ip6_is_unspecified(nd->src);
+	const bool asks = nd != nullptr && nd->type == ICMP6_NEIGHBOR_SOLICITATION && !ip6_is_unspecified(nd->src);
 	const bool is_probe = packet_is_from_prober(a, &io->in);
 	decide_as_is(d, AGENT_TO_UPLINK);
-	if (asks && a->config != NULL &&
+	if (asks && a->config != nullptr &&
 	    agent_config_lookup_dip(a->config, agent_lookup_handle(a, nd->target)) != AGENT_NO_PORT) {
 		nd_write_advertisement(answer_frame(io, ND_ADVERTISEMENT_BYTES), &gateway_mac, nd, &a->settings.uplink_mac,
 		                       ND_ROUTER, false);
@@ -176,7 +176,7 @@ void nd_take(struct agent *a, struct agent_packet *io, struct decision *d)
 	struct nd_info nd;
 	const enum drop_reason reason = nd_parse(io->frame, &io->in.ip, &nd);
 	if (io->in.origin == FROM_HOST)
-		from_host(a, io, d, reason == DROP_NONE ? &nd : NULL);
+		from_host(a, io, d, reason == DROP_NONE ? &nd : nullptr);
 	else if (reason != DROP_NONE)
 		decide_drop(d, reason);
 	else

@@ -41,9 +41,9 @@ static void write_message(const struct agent *a, const struct fastpath_note *not
 bool own_next_message(struct agent *a, uint8_t *room, struct agent_packet *ret_io, struct decision *ret_d)
 {
 	struct fastpath *f = a->fastpath;
-	while (f != NULL && f->n_sent != f->n_notes) {
+	while (f != nullptr && f->n_sent != f->n_notes) {
 		const struct fastpath_note *note = &f->notes[f->n_sent++ % FASTPATH_NOTES];
-		if (a->config == NULL || a->config->keys.signing.id != note->message.key_id)
+		if (a->config == nullptr || a->config->keys.signing.id != note->message.key_id)
 			continue; // as good as lost
 		write_message(a, note, room, ret_io, ret_d);
 		return true;
@@ -106,7 +106,7 @@ bool own_next_idle_frame(struct agent *a, uint8_t *room, struct agent_packet *re
 {
 	struct idle_word word;
 	const struct flow_entry *e = idle_resets_next(a, &word);
-	if (e == NULL)
+	if (e == nullptr)
 		return false;
 	*ret_is_for_filters = word.kind == WORD_QUERY_SOCKET;
 	if (word.kind != WORD_RESET_REMOTE)
@@ -121,10 +121,10 @@ bool own_next_idle_frame(struct agent *a, uint8_t *room, struct agent_packet *re
 static uint32_t write_announcement(const struct mac *mac, const struct ip_addr *addr, uint8_t *frame)
 {
 	if (ip_addr_is_v4(addr)) {
-		arp_write_request(frame, mac, ip_addr_to_v4(addr), ip_addr_to_v4(addr), NULL);
+		arp_write_request(frame, mac, ip_addr_to_v4(addr), ip_addr_to_v4(addr), nullptr);
 		return ARP_FRAME_BYTES;
 	}
-	struct nd_info to_all = { 0 };
+	struct nd_info to_all = {};
 	memcpy(to_all.target, addr->bytes, sizeof to_all.target);
 	nd_write_advertisement(frame, mac, &to_all, mac, ND_ROUTER, false);
 	return ND_ADVERTISEMENT_BYTES;
@@ -138,7 +138,7 @@ uint32_t own_write_direct(struct agent *a, const struct direct_frame *what, uint
 		return write_announcement(mac, &what->addr, frame);
 	}
 	if (ip_addr_is_v4(&what->addr)) {
-		arp_write_request(frame, mac, 0, ip_addr_to_v4(&what->addr), NULL);
+		arp_write_request(frame, mac, 0, ip_addr_to_v4(&what->addr), nullptr);
 		return ARP_FRAME_BYTES;
 	}
 	nd_write_probe(frame, mac, what->addr.bytes);
@@ -150,7 +150,7 @@ uint32_t own_write_direct(struct agent *a, const struct direct_frame *what, uint
 uint32_t moves_write_announcement(const struct agent *a, const struct ip_addr *addr, uint8_t *frame)
 {
 	const bool is_proxied_member =
-		a->settings.proxies_members && a->config != NULL && agent_config_is_member(a->config, addr);
+		a->settings.proxies_members && a->config != nullptr && agent_config_is_member(a->config, addr);
 	if (!(a->settings.proxy_arp || is_proxied_member) || ip_addr_is_unspecified(addr))
 		return 0;
 	return write_announcement(&a->settings.uplink_mac, addr, frame);
@@ -164,7 +164,7 @@ uint32_t moves_write_tunnel_probe(const struct agent *a, const struct dip_info *
 	const bool carries_ip6 = !ip_addr_is_v4(&dip->dip);
 	const struct mac *gateway =
 		neighbor_table_select(is_ip6 ? &a->neighbors6 : &a->neighbors, (uint32_t)hash_mix64(a->now.us));
-	if (gateway == NULL)
+	if (gateway == nullptr)
 		return 0;
 	eth_put(frame, gateway, &a->settings.uplink_mac, is_ip6);
 	const uint32_t at = is_ip6 ? 0 : IP6_ADDR_BYTES - sizeof(be32);

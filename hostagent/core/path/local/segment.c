@@ -4,10 +4,10 @@
 
 bool segment_has_direct_vip(const struct agent *a, struct addr_ref addr)
 {
-	if (a->config == NULL)
+	if (a->config == nullptr)
 		return false;
 	const struct agent_whole *w = whole_map_lookup(&a->config->wholes, addr);
-	return w != NULL && direct_vip_is_answered(a->config, w, &a->settings.direct, a->port_is_open);
+	return w != nullptr && direct_vip_is_answered(a->config, w, &a->settings.direct, a->port_is_open);
 }
 
 void segment_note_sender(struct agent *a, const struct ip_addr *addr, struct addr_ref ref, const struct mac *mac)
@@ -18,7 +18,7 @@ void segment_note_sender(struct agent *a, const struct ip_addr *addr, struct add
 	                                         : ip6_addr_equal(addr->bytes, a->settings.address6);
 	if (!is_host && !segment_has_direct_vip(a, ref)) {
 		const uint16_t port =
-			a->config == NULL || addr_ref_is_none(ref) ? AGENT_NO_PORT : agent_config_lookup_dip(a->config, ref);
+			a->config == nullptr || addr_ref_is_none(ref) ? AGENT_NO_PORT : agent_config_lookup_dip(a->config, ref);
 		if (port == AGENT_NO_PORT)
 			return;
 		ours = &a->config->ports[port].mac;

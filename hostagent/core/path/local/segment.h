@@ -14,10 +14,10 @@ static inline bool segment_answers_for(const struct agent *a, struct addr_ref ad
 {
 	if (segment_has_direct_vip(a, addr))
 		return true;
-	if (a->config != NULL && agent_config_is_yielded(a->config, addr))
+	if (a->config != nullptr && agent_config_is_yielded(a->config, addr))
 		return false;
 	if (a->settings.proxies_members && !addr_ref_is_none(agent_dip_at(a, addr)) &&
-	    agent_config_network_of(a->config, addr) != NULL)
+	    agent_config_network_of(a->config, addr) != nullptr)
 		return true;
 	return a->settings.proxy_arp && (!addr_ref_is_none(agent_dip_at(a, addr)) || agent_is_outside(a, addr));
 }

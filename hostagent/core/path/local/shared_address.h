@@ -6,7 +6,7 @@
 // Returns true if the VM behind the port may claim this shared address.
 static inline bool shared_address_is_at(const struct agent *a, uint16_t port, const struct ip_addr *addr)
 {
-	return share_list_lookup(&a->config->shares.addresses, port, addr) != NULL;
+	return share_list_lookup(&a->config->shares.addresses, port, addr) != nullptr;
 }
 
 // Records that a VM has announced a shared address, or answered a probe for it, and consumes the packet. Returns false,
@@ -16,7 +16,7 @@ static inline bool shared_address_take(struct agent *a, uint16_t port, const str
 {
 	const struct agent_shares *shares = &a->config->shares;
 	const struct agent_share *share = share_list_lookup(&shares->addresses, port, addr);
-	if (share == NULL)
+	if (share == nullptr)
 		return false;
 	struct share_signs *signs = &shares->states[share - shares->addresses.items].signs;
 	__atomic_store_n(is_announcement ? &signs->announced_us : &signs->answered_us, a->now.us, __ATOMIC_RELAXED);

@@ -38,14 +38,14 @@ static const struct agent_share *next_peer(const struct agent *a, const struct p
 	const struct share_list *peers = &a->config->shares.peers;
 	const struct ip_addr dst = read_addr(packet_dst(p), p->ip.is_ip6);
 	if (!is_to_group(p))
-		return (*cursor)++ == 0 ? share_list_lookup(peers, p->port, &dst) : NULL;
+		return (*cursor)++ == 0 ? share_list_lookup(peers, p->port, &dst) : nullptr;
 	for (uint32_t i = first_of_port(peers, p->port) + *cursor; i < peers->n && peers->items[i].key.port == p->port;
 	     i++) {
 		++*cursor;
 		if (ip_addr_is_same_family(&peers->items[i].key.addr, &dst))
 			return &peers->items[i];
 	}
-	return NULL;
+	return nullptr;
 }
 
 static bool has_own_source(const struct agent *a, const struct packet *p)
@@ -58,7 +58,7 @@ static bool has_own_source(const struct agent *a, const struct packet *p)
 
 bool vrrp_is_for_peers(const struct agent *a, const struct packet *p)
 {
-	return is_vrrp(p) && has_own_source(a, p) && next_peer(a, p, &(uint32_t){ 0 }) != NULL;
+	return is_vrrp(p) && has_own_source(a, p) && next_peer(a, p, &(uint32_t){ 0 }) != nullptr;
 }
 
 // No mux sends such a packet, because neither the group nor a DIP can be a VIP.
@@ -73,7 +73,7 @@ bool vrrp_is_relayed(const struct agent *a, const struct packet *p)
 static void deliver(struct agent *a, const struct packet *p, struct decision *d)
 {
 	const struct ip_addr sender = read_addr(p->frame + packet_end(p), true);
-	if (share_list_lookup(&a->config->shares.peers, p->port, &sender) == NULL) {
+	if (share_list_lookup(&a->config->shares.peers, p->port, &sender) == nullptr) {
 		decide_drop(d, DROP_ENCAP_SOURCE);
 		return;
 	}
@@ -102,7 +102,7 @@ bool vrrp_next_copy(struct agent *a, const struct packet *p, uint32_t *cursor, u
                     struct agent_packet *ret_io, struct decision *ret_d)
 {
 	const struct agent_share *peer = next_peer(a, p, cursor);
-	if (peer == NULL)
+	if (peer == nullptr)
 		return false;
 	if (!token_bucket_take(&a->vrrp_limit[p->port], a->now)) {
 		counter_add(&a->counters.drops[DROP_VRRP_LIMITED], 1);

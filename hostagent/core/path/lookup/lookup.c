@@ -5,7 +5,7 @@
 // May a packet of this VM be a translated flow's?
 static bool may_have_flow(const struct agent *a, const struct packet *p)
 {
-	return dip_flows_read(&a->dip_flows, p->dip) > 0 || packet_snat(a, p) != NULL ||
+	return dip_flows_read(&a->dip_flows, p->dip) > 0 || packet_snat(a, p) != nullptr ||
 	       (agent_config_has_service(a->config, p->dip) && !packet_is_to_cluster(a, p));
 }
 
@@ -21,7 +21,7 @@ static bool is_tracked(const struct agent *a, const struct packet *p)
 		return packet_fits(p, routes_mtu(a, p->ip.is_ip6)) || !packet_may_be_fragmented(p);
 	const uint16_t to = agent_config_lookup_dip(a->config, p->peer);
 	return walls_are_concerned(a, p, p->port) || (to != AGENT_NO_PORT && a->config->has_walls[to]) ||
-	       (p->as_is == NULL && (packet_is_from_vip(p) || may_have_flow(a, p)));
+	       (p->as_is == nullptr && (packet_is_from_vip(p) || may_have_flow(a, p)));
 }
 
 // All of the TCP header must be there, as in a whole packet (parse.h): a way that cuts it does not exist (RFC 791 section 3.2).
@@ -53,6 +53,6 @@ bool lookup_datagram(struct agent *a, struct packet *p, struct decision *d, stru
 	if (p->kind == PACKET_LATER_FRAGMENT)
 		return false;
 	const enum drop_reason reason = read_first(a, p);
-	d->hash = p->as_is != NULL ? d->hash : p->hash;
+	d->hash = p->as_is != nullptr ? d->hash : p->hash;
 	return reason != DROP_NONE && decide_drop(d, reason);
 }

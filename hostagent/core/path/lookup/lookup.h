@@ -14,7 +14,7 @@ bool lookup_datagram(struct agent *a, struct packet *p, struct decision *d, stru
 static HOT_PATH const struct flow_entry *lookup_flow(const struct agent *a, const struct packet *p)
 {
 	if (__builtin_expect(p->kind != PACKET_FLOW, 0))
-		return p->kind == PACKET_ERROR ? flow_of_key(a, error_key(p->frame, &p->error, packet_direction(p))) : NULL;
+		return p->kind == PACKET_ERROR ? flow_of_key(a, error_key(p->frame, &p->error, packet_direction(p))) : nullptr;
 	if (p->origin == FROM_VM)
 		return flow_of_hash(a, packet_key(p->frame, &p->ip, FLOW_REPLY), p->hash, p->candidate);
 	return flow_of_hash(a, packet_key(p->frame, &p->ip, FLOW_INBOUND), p->hash, p->candidate);
@@ -51,5 +51,5 @@ static inline void lookup_prefetch_target(const struct agent *a, struct packet *
 // Returns true if a VM's packet will begin a connection, for which SNAT may choose a port.
 static HOT_PATH bool lookup_expects_snat(const struct agent *a, const struct packet *p)
 {
-	return p->candidate == FLOW_NO_CANDIDATE && tcp_is_syn(p->ip.tcp_flags) && a->snat != NULL;
+	return p->candidate == FLOW_NO_CANDIDATE && tcp_is_syn(p->ip.tcp_flags) && a->snat != nullptr;
 }

@@ -51,7 +51,7 @@ static struct flow_record record_of(const struct flow_table *t, const struct flo
 		                     .state = state_to_send(e),
 		                     .idle_s = flow_entry_idle_s(t, e),
 		                     .vm_isn = isn_of(e) };
-	if (tuple.remote6 != NULL) {
+	if (tuple.remote6 != nullptr) {
 		memcpy(r.remote.bytes, tuple.remote6, sizeof r.remote.bytes);
 		memcpy(r.vip.bytes, flow_table_addrs(t, e)->vip, sizeof r.vip.bytes);
 	}
@@ -118,25 +118,25 @@ static bool is_allowed(const struct agent *a, const struct store *store, const s
 		                          .dip = dip_ref,
 		                          .vip_port = r->vip_port,
 		                          .protocol = r->protocol,
-		                          .remote6 = is_ip6 ? r->remote.bytes : NULL };
+		                          .remote6 = is_ip6 ? r->remote.bytes : nullptr };
 	const struct ground *g = agent_config_authorization_of_flow(a->config, &t, (r->state & FLOW_IS_SNAT) != 0);
-	if (g == NULL)
+	if (g == nullptr)
 		return false;
 	if (g->protocol == AUTHORIZATION_SNAT)
-		return a->snat != NULL && !is_port_of_other(a, &t);
+		return a->snat != nullptr && !is_port_of_other(a, &t);
 	const struct vip_config *vip = store_lookup_vip(store, &r->vip); // NULL: it is the DIP itself
-	if (g->protocol == AUTHORIZATION_ALL || vip == NULL)
-		return r->dip_port == r->vip_port && (vip == NULL || !is_port_of_endpoint(vip, &t));
+	if (g->protocol == AUTHORIZATION_ALL || vip == nullptr)
+		return r->dip_port == r->vip_port && (vip == nullptr || !is_port_of_endpoint(vip, &t));
 	const struct endpoint *e = vip_config_lookup_endpoint(vip, g->protocol, be16_to(g->port));
-	if (e == NULL || e->last_port != 0 || e->protocol == IP_PROTO_ANY)
-		return e != NULL && r->dip_port == r->vip_port;
+	if (e == nullptr || e->last_port != 0 || e->protocol == IP_PROTO_ANY)
+		return e != nullptr && r->dip_port == r->vip_port;
 	// The port of a DIP that is only in the history is not known, and a UDP server may answer from any.
 	// An established connection may be older than a change of the port, and must not break.
 	const enum flow_state state = r->state & FLOW_STATE_MASK;
 	if (r->protocol == IP_PROTO_TCP && (state == FLOW_ESTABLISHED || state == FLOW_FIN_IN || state == FLOW_FIN_OUT))
 		return true;
 	const struct endpoint_dip *listed = endpoint_lookup_dip(e, dip);
-	return listed == NULL || g->asked_port != 0 || listed->port == be16_to(r->dip_port);
+	return listed == nullptr || g->asked_port != 0 || listed->port == be16_to(r->dip_port);
 }
 
 uint32_t flow_copy_admit(const struct agent *a, const struct store *store, struct addr_ref dip, struct move_message *m)
@@ -155,11 +155,11 @@ bool flow_copy_end_unleased(struct agent *a, const struct store *store, struct l
 	for (; c->at < end && c->at < a->flows.high_water; c->at++) {
 		struct flow_entry *e = &a->flows.entries[c->at];
 		struct ip_addr vip;
-		if (!flow_entry_is_snat(e) || !addr_ref_equal(e->dip, c->dip) || a->snat == NULL ||
+		if (!flow_entry_is_snat(e) || !addr_ref_equal(e->dip, c->dip) || a->snat == nullptr ||
 		    snat_holds_port(a->snat, e->vip, e->vip_port, e->dip))
 			continue;
 		addr_handles_expand(agent_handles(a), e->vip, vip.bytes);
-		if (store_lookup_vip(store, &vip) == NULL) // an outside address has no leases
+		if (store_lookup_vip(store, &vip) == nullptr) // an outside address has no leases
 			continue;
 		agent_flow_remove(a, e);
 		c->n_ended++;
@@ -181,7 +181,7 @@ static bool make_way(struct agent *a, const struct flow_tuple *tuple, bool repla
 	static const enum flow_direction directions[] = { FLOW_INBOUND, FLOW_REPLY };
 	for (size_t i = 0; i < 2; i++) {
 		struct flow_entry *old = find(a, tuple, directions[i]);
-		if (old == NULL)
+		if (old == nullptr)
 			continue;
 		if (addr_ref_equal(old->dip, tuple->dip) ? !replaces : !flow_entry_is_evictable(old))
 			return false;
@@ -205,20 +205,20 @@ static bool take(struct agent *a, struct addr_ref dip, const struct flow_record 
 		.protocol = r->protocol,
 		.as_is = r->as_is,
 		.shown_port = r->shown_port,
-		.remote6 = is_ip6 ? r->remote.bytes : NULL,
+		.remote6 = is_ip6 ? r->remote.bytes : nullptr,
 	};
 	if (addr_ref_is_none(r->vip_ref))
 		return false;
 	if (!make_way(a, &tuple, replaces))
 		return true;
 	struct flow_entry *e =
-		agent_flows_make_room(a, &tuple, false) == DROP_NONE ? flow_table_insert(&a->flows, &tuple, r->state) : NULL;
-	if (e == NULL)
+		agent_flows_make_room(a, &tuple, false) == DROP_NONE ? flow_table_insert(&a->flows, &tuple, r->state) : nullptr;
+	if (e == nullptr)
 		return false;
 	const uint32_t ahead_s = a->flows.now_s + FLOW_COPY_SEEN_S;
 	e->seen_s = ahead_s > r->idle_s ? ahead_s - r->idle_s : 0;
 	flow_entry_note_isn(e, r->vm_isn);
-	if (a->snat != NULL && flow_entry_is_snat(e) && !snat_flow_taken(a->snat, &tuple))
+	if (a->snat != nullptr && flow_entry_is_snat(e) && !snat_flow_taken(a->snat, &tuple))
 		e->state &= (uint8_t)~FLOW_IS_SNAT; // known, and not counted
 	agent_flow_adopted(a, e);
 	return true;

@@ -55,7 +55,7 @@ static bool read_record(const uint8_t *from, const struct ip_addr *dip, struct f
 	const bool has_ports = r->protocol == IP_PROTO_TCP || r->protocol == IP_PROTO_UDP;
 	const bool may_show = has_ports && (r->state & FLOW_IS_SNAT) == 0;
 	// The flow of a VM that calls its own VIP has no remote.
-	const struct ip_addr nobody = ip_addr_is_v4(dip) ? ip_addr_from_v4(0) : (struct ip_addr){ 0 };
+	const struct ip_addr nobody = ip_addr_is_v4(dip) ? ip_addr_from_v4(0) : (struct ip_addr){};
 	const bool is_self_call =
 		may_show && r->shown_port == 0 && ip_addr_equal(&r->remote, &nobody) && !ip_addr_equal(&r->vip, dip);
 	if (r->as_is && (r->shown_port != 0 || is_self_call || ip_addr_equal(&r->vip, dip)))

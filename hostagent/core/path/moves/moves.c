@@ -1,5 +1,6 @@
 #include "hostagent/core/path/moves/moves.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/memory.h"
@@ -61,7 +62,7 @@ static struct move *find(const struct moves *m, const struct ip_addr *dip)
 	for (uint32_t i = 0; i < m->n; i++)
 		if (ip_addr_equal(&m->list[i].dip, dip))
 			return &m->list[i];
-	return NULL;
+	return nullptr;
 }
 
 // The second of the two hosts between which the VM moves; "": this one is neither, or there is none, or it is revoked.
@@ -81,7 +82,7 @@ static bool is_expected(const struct moves *m, const struct dip_info *info)
 static bool do_routes_follow(const struct moves *m, const char *name, const struct dip_info *info)
 {
 	const struct node_info *host = store_lookup_host(m->store, name);
-	return host != NULL && settings_route_follows(&m->store->settings, host, &info->dip);
+	return host != nullptr && settings_route_follows(&m->store->settings, host, &info->dip);
 }
 
 // The address of a host that the DIP's packets are forwarded to; NULL: it has none of that family.
@@ -89,11 +90,11 @@ static const struct ip_addr *tunnel_end(const struct moves *m, const struct dip_
 {
 	const struct node_info *host = store_lookup_host(m->store, name);
 	const struct ip_addr *way = dip_info_has_via(info) ? &info->via : &info->dip;
-	if (host == NULL)
-		return NULL;
+	if (host == nullptr)
+		return nullptr;
 	if (ip_addr_is_same_family(way, &host->addr))
 		return &host->addr;
-	return ip_addr_is_v4(way) || ip_addr_is_unspecified(&host->addr6) ? NULL : &host->addr6;
+	return ip_addr_is_v4(way) || ip_addr_is_unspecified(&host->addr6) ? nullptr : &host->addr6;
 }
 
 struct traffic_seen {
@@ -137,7 +138,7 @@ static void say(const struct moves *m, void *link, const struct move *v, enum mo
 
 static void forget_from(struct move *v)
 {
-	v->from = NULL;
+	v->from = nullptr;
 	v->is_open = v->is_claim_sent = v->is_probed = v->has_tunnel = false;
 	v->has_denied = false;
 	v->n_fetches = 0;
@@ -145,14 +146,14 @@ static void forget_from(struct move *v)
 
 static void forget_to(struct move *v)
 {
-	v->to = NULL;
+	v->to = nullptr;
 	memory_free(v->copy.sent);
-	v->copy = (struct flow_copy){ 0 };
+	v->copy = (struct flow_copy){};
 }
 
 static void stop_taking(const struct moves *m, struct move *v)
 {
-	if (v->from != NULL)
+	if (v->from != nullptr)
 		m->io.close(v->from, m->io.user);
 	forget_from(v);
 	v->claim = 0;
@@ -160,7 +161,7 @@ static void stop_taking(const struct moves *m, struct move *v)
 
 static void stop_giving(const struct moves *m, struct move *v)
 {
-	if (v->to != NULL)
+	if (v->to != nullptr)
 		m->io.close(v->to, m->io.user);
 	forget_to(v);
 }
@@ -213,7 +214,7 @@ static enum move_wait wait_after(const struct moves *m, const struct dip_info *o
 {
 	if (!is_me(m, next->host) || next->move.other_host[0] == '\0' || !has_switched(next->move.number))
 		return MOVE_WAIT_NONE;
-	const bool is_known = own != NULL && is_me(m, own->host) && own->move.number == next->move.number;
+	const bool is_known = own != nullptr && is_me(m, own->host) && own->move.number == next->move.number;
 	return is_known ? (enum move_wait)own->move.wait : MOVE_WAIT_EARLY;
 }
 
@@ -225,7 +226,7 @@ void moves_merge(struct moves *m, struct change_list *changes)
 			continue;
 		struct move *v = find(m, &c->key.addr);
 		const struct dip_info *own = store_lookup_dip(m->store, &c->key.addr);
-		if (v != NULL && own != NULL) {
+		if (v != nullptr && own != nullptr) {
 			v->committed = v->told_number = c->dip.move.number;
 			if (c->dip.move.other_interface[0] != '\0' && move_is_later_switch(own->move.number, c->dip.move.number))
 				dip_info_switch(&c->dip, own->host, own->move.number);
@@ -236,7 +237,7 @@ void moves_merge(struct moves *m, struct change_list *changes)
 
 static bool has_part(const struct moves *m, const struct dip_info *info)
 {
-	return info != NULL && dip_info_moves_with(info, m->host);
+	return info != nullptr && dip_info_moves_with(info, m->host);
 }
 
 int moves_on_store(struct moves *m, struct mono_time now)
@@ -254,9 +255,9 @@ int moves_on_store(struct moves *m, struct mono_time now)
 		if (!has_part(m, info))
 			continue;
 		struct move *v = find(m, &info->dip);
-		if (v == NULL) {
+		if (v == nullptr) {
 			struct move *list = memory_grow(m->list, m->n, &m->capacity, sizeof *list);
-			if (list == NULL)
+			if (list == nullptr)
 				return ERR_NO_MEMORY;
 			m->list = list;
 			v = &list[m->n++];
@@ -279,7 +280,7 @@ void moves_fini(struct moves *m)
 		stop_giving(m, &m->list[i]);
 	}
 	memory_free(m->list);
-	m->list = NULL;
+	m->list = nullptr;
 	m->n = m->capacity = 0;
 }
 
@@ -316,9 +317,9 @@ static bool begin_giving(struct moves *m, struct move *v, void *link, struct mon
 		return true;
 	stop_giving(m, v);
 	v->copy = (struct flow_copy){ .dip = v->ref, .sent = memory_array(m->flow_capacity, sizeof *v->copy.sent) };
-	v->to = v->copy.sent != NULL ? link : NULL;
+	v->to = v->copy.sent != nullptr ? link : nullptr;
 	v->pass_at = now;
-	return v->to != NULL;
+	return v->to != nullptr;
 }
 
 static bool answer_fetch(struct moves *m, struct move *v, void *link, const char *peer, struct mono_time now)
@@ -326,7 +327,7 @@ static bool answer_fetch(struct moves *m, struct move *v, void *link, const char
 	const struct ip_addr *end = tunnel_end(m, info_of(m, v), peer);
 	if (!begin_giving(m, v, link, now))
 		return false;
-	if (end != NULL && m->probe_tunnel != NULL)
+	if (end != nullptr && m->probe_tunnel != nullptr)
 		m->probe_tunnel(info_of(m, v), end, m->io.user);
 	say(m, link, v, MOVE_FLOWS, v->number);
 	return true;
@@ -349,7 +350,7 @@ static bool yield(struct moves *m, struct move *v, const char *peer, uint64_t nu
 
 static uint64_t poll_giver(struct moves *m, struct move *v, struct mono_time now)
 {
-	if (v->to == NULL || !v->is_here)
+	if (v->to == nullptr || !v->is_here)
 		return REST_US;
 	if (mono_is_before(now, v->pass_at))
 		return mono_elapsed_us(now, v->pass_at);
@@ -429,13 +430,13 @@ static enum move_obstacle blocker_of(const struct moves *m, const struct move *v
 		return MOVE_BLOCKER_LINK;
 	if (v->has_tunnel || is_me(m, info->move.first_host) || do_routes_follow(m, info->host, info))
 		return MOVE_BLOCKER_NONE;
-	return tunnel_end(m, info, m->host) == NULL ? MOVE_BLOCKER_FAMILY : MOVE_BLOCKER_TUNNEL;
+	return tunnel_end(m, info, m->host) == nullptr ? MOVE_BLOCKER_FAMILY : MOVE_BLOCKER_TUNNEL;
 }
 
 enum move_obstacle moves_find_blocker(const struct moves *m, const struct ip_addr *dip)
 {
 	const struct move *v = find(m, dip);
-	return v != NULL ? blocker_of(m, v) : MOVE_BLOCKER_NONE;
+	return v != nullptr ? blocker_of(m, v) : MOVE_BLOCKER_NONE;
 }
 
 // The first FETCH on a link starts the copy. It is repeated until the giver has answered and its probe has arrived.
@@ -489,7 +490,7 @@ static uint64_t poll_taker(struct moves *m, struct move *v, struct mono_time now
 	if (v->claim == 0 && !is_expected(m, info))
 		return REST_US;
 	const struct node_info *peer = store_lookup_host(m->store, peer_of(m, info));
-	if (v->from == NULL && peer != NULL && !mono_is_before(now, v->connect_at)) {
+	if (v->from == nullptr && peer != nullptr && !mono_is_before(now, v->connect_at)) {
 		v->from = m->io.connect(peer, m->io.user);
 		v->connect_at = mono_add_us(now, MOVE_PASS_US);
 	}
@@ -508,7 +509,7 @@ static uint64_t poll_taker(struct moves *m, struct move *v, struct mono_time now
 
 bool moves_await_leases(const struct moves *m)
 {
-	for (const struct move *v = m->list; v != NULL && v < m->list + m->n; v++)
+	for (const struct move *v = m->list; v != nullptr && v < m->list + m->n; v++)
 		if (v->leases_number != v->told_number)
 			return true;
 	return false;
@@ -517,7 +518,7 @@ bool moves_await_leases(const struct moves *m)
 // The managers send all leases of a DIP after each change of it. Those that follow its switch include all that the giver can have used.
 void moves_on_leases(struct moves *m, struct mono_time now)
 {
-	for (struct move *v = m->list; v != NULL && v < m->list + m->n; v++) {
+	for (struct move *v = m->list; v != nullptr && v < m->list + m->n; v++) {
 		if (v->leases_number != v->told_number)
 			v->check_at = mono_add_us(now, MOVE_LEASES_US);
 		v->leases_number = v->told_number;
@@ -572,7 +573,7 @@ void moves_on_close(struct moves *m, void *link)
 static bool hear(struct moves *m, void *link, const char *peer, struct move_message *message, struct mono_time now)
 {
 	struct move *v = find(m, &message->dip);
-	if (v == NULL || peer[0] == '\0' || strcmp(peer, peer_of(m, info_of(m, v))) != 0 ||
+	if (v == nullptr || peer[0] == '\0' || strcmp(peer, peer_of(m, info_of(m, v))) != 0 ||
 	    !move_is_same_preparation(message->number, v->number))
 		return false;
 	switch (message->kind) {
@@ -612,7 +613,8 @@ static enum move_step step_of_forwarder(struct moves *m, struct move *v, const s
 	const struct node_info *host = store_lookup_host(m->store, m->host);
 	const bool is_first = is_me(m, info->move.first_host);
 	const bool follows = m->network_follows || do_routes_follow(m, m->host, info);
-	const bool stays = is_first && (!follows || (host != NULL && outside_addr_for(&host->outside, &v->dip) != NULL));
+	const bool stays =
+		is_first && (!follows || (host != nullptr && outside_addr_for(&host->outside, &v->dip) != nullptr));
 	const bool is_other = is_me(m, info->move.other_host);
 	struct traffic_seen t = { .dip = v->ref };
 	if (is_other ? info->move.is_incoming : stays)
@@ -629,8 +631,8 @@ static enum move_step step_of_forwarder(struct moves *m, struct move *v, const s
 bool moves_is_unreached(const struct moves *m, const struct ip_addr *dip)
 {
 	const struct move *v = find(m, dip);
-	const struct dip_info *info = v != NULL ? info_of(m, v) : NULL;
-	return info != NULL && v->n_lost >= MOVE_LOST_MAX && info->move.first_host[0] != '\0';
+	const struct dip_info *info = v != nullptr ? info_of(m, v) : nullptr;
+	return info != nullptr && v->n_lost >= MOVE_LOST_MAX && info->move.first_host[0] != '\0';
 }
 
 // Counts lost probes, too.
@@ -654,7 +656,7 @@ static uint64_t poll_managers(struct moves *m, struct move *v, struct mono_time 
 		return mono_elapsed_us(now, v->ask_at);
 	const struct dip_info *info = info_of(m, v);
 	struct dip_info step = { .dip = v->dip, .move.number = v->number };
-	(void)text_copy(step.host, sizeof step.host, m->host);
+	text_copy(step.host, sizeof step.host, m->host);
 	if (!v->is_here)
 		step.move.step = (uint8_t)step_of_forwarder(m, v, info, now);
 	else if (has_switched(v->number) && v->committed != v->number)
@@ -670,7 +672,7 @@ static uint64_t poll_managers(struct moves *m, struct move *v, struct mono_time 
 void moves_on_answer(struct moves *m, const struct dip_info *step)
 {
 	struct move *v = find(m, &step->dip);
-	if (v != NULL && step->move.step == MOVE_SWITCH && step->move.number == v->number)
+	if (v != nullptr && step->move.step == MOVE_SWITCH && step->move.number == v->number)
 		v->committed = v->number;
 }
 
@@ -680,7 +682,7 @@ uint64_t moves_poll(struct moves *m, struct mono_time now)
 		                                                                                  poll_giver, poll_managers };
 	uint64_t due_us = MOVES_NEVER;
 	for (uint32_t i = 0; i < m->n; i++)
-		for (size_t k = 0; k < sizeof parts / sizeof *parts; k++) {
+		for (size_t k = 0; k < countof(parts); k++) {
 			const uint64_t us = parts[k](m, &m->list[i], now);
 			due_us = us < due_us ? us : due_us;
 		}

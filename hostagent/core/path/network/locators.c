@@ -22,16 +22,16 @@ static HOT_PATH struct header read_packet(uint8_t *ip, uint32_t n_bytes)
 		return (struct header){ ip, ip + 12, ip + 16, n_bytes, ip[9], false };
 	if (n_bytes >= IP6_BYTES && ip[0] >> 4 == 6)
 		return (struct header){ ip, ip + 8, ip + 24, n_bytes, ip[6], true };
-	return (struct header){ 0 };
+	return (struct header){};
 }
 
 static HOT_PATH struct header read_frame(uint8_t *frame, uint32_t n_bytes)
 {
 	if (n_bytes < ETH_BYTES)
-		return (struct header){ 0 };
+		return (struct header){};
 	const struct header h = read_packet(frame + ETH_BYTES, n_bytes - ETH_BYTES);
 	if (frame_ether_type(frame) != be16_from(h.is_ip6 ? ETHER_IP6 : ETHER_IP4))
-		return (struct header){ 0 };
+		return (struct header){};
 	return h;
 }
 
@@ -55,7 +55,7 @@ static HOT_PATH const uint8_t *bytes_of(const struct agent_config *c, const stru
 bool locators_to_uplink(const struct agent_config *c, uint8_t *frame, uint32_t n_bytes)
 {
 	const struct header h = read_frame(frame, n_bytes);
-	if (h.ip == NULL || !c->is_unusual[h.is_ip6][h.dst[0]])
+	if (h.ip == nullptr || !c->is_unusual[h.is_ip6][h.dst[0]])
 		return false;
 	const struct addr_ref locator = lookup_dst(c, &c->locators, &h);
 	if (addr_ref_is_none(locator))
@@ -93,18 +93,18 @@ static struct header read_tunnel(const struct agent_config *c, const struct head
 {
 	const uint32_t n = outer->is_ip6 ? ENCAP6_BYTES : ENCAP_BYTES;
 	const struct header inner = read_packet(outer->ip + n, outer->n_bytes - n);
-	if (inner.ip == NULL || inner.is_ip6 != outer->is_ip6)
-		return (struct header){ 0 };
+	if (inner.ip == nullptr || inner.is_ip6 != outer->is_ip6)
+		return (struct header){};
 	if (memcmp(inner.dst, dst, outer->is_ip6 ? IP6_ADDR_BYTES : sizeof(be32)) != 0)
-		return (struct header){ 0 };
-	return is_plain_header(outer) && is_from_node(c, outer) ? inner : (struct header){ 0 };
+		return (struct header){};
+	return is_plain_header(outer) && is_from_node(c, outer) ? inner : (struct header){};
 }
 
 // A mux's probe is addressed to the locator inside, too.
 static void restore_probe(const struct agent_config *c, const struct header *outer, const uint8_t *dip)
 {
 	const struct header inner = read_tunnel(c, outer, outer->dst);
-	if (inner.ip != NULL)
+	if (inner.ip != nullptr)
 		address_nat_rewrite(inner.ip, inner.n_bytes, NAT_DESTINATION, dip);
 }
 
@@ -115,7 +115,7 @@ static uint32_t leave_relay(const struct agent_config *c, struct header *h, cons
 {
 	const struct header inner = read_tunnel(c, h, dip);
 	const uint32_t n = h->is_ip6 ? ENCAP6_BYTES : ENCAP_BYTES;
-	if (inner.ip == NULL || total_bytes(h) != n + total_bytes(&inner) || !ecn_leave_tunnel(inner.ip, ip_tos(h->ip)))
+	if (inner.ip == nullptr || total_bytes(h) != n + total_bytes(&inner) || !ecn_leave_tunnel(inner.ip, ip_tos(h->ip)))
 		return 0;
 	memcpy(inner.ip - ETH_BYTES, h->ip - ETH_BYTES, ETH_BYTES);
 	*h = inner;
@@ -131,7 +131,7 @@ static void restore_quote(const struct agent_config *c, const struct header *h)
 	if (off == 0 || !agent_config_is_in_networks(c, h->dst, h->is_ip6))
 		return;
 	const struct header quoted = read_packet(h->ip + off, end - off);
-	if (quoted.ip == NULL)
+	if (quoted.ip == nullptr)
 		return;
 	const struct addr_ref dip = lookup_dst(c, &c->located, &quoted);
 	if (!addr_ref_is_none(dip))
@@ -142,7 +142,7 @@ uint32_t locators_from_uplink(const struct agent_config *c, uint8_t *frame, uint
 {
 	struct header h = read_frame(frame, n_bytes);
 	uint32_t n_removed = 0;
-	if (h.ip == NULL)
+	if (h.ip == nullptr)
 		return 0;
 	const struct addr_ref dip = lookup_dst(c, &c->local_locators, &h);
 	if (!addr_ref_is_none(dip) && h.protocol == encap_protocol(h.is_ip6)) {

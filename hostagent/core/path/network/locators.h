@@ -9,7 +9,7 @@
 // Returns true if this host knows any locator. Otherwise the functions below change nothing. `c` may be NULL.
 static inline bool locators_are_used(const struct agent_config *c)
 {
-	return c != NULL && (c->locators.n | c->local_locators.n) != 0;
+	return c != nullptr && (c->locators.n | c->local_locators.n) != 0;
 }
 
 // Gives a frame for the uplink the locator of its destination, if that is a member with one. Returns true if it did.

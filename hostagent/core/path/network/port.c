@@ -65,7 +65,7 @@ static void put_gateway(const struct crossing *x, const struct ip_layout *l, uin
 {
 	uint8_t *src = packet + l->addrs_off;
 	const struct prefix_pair *subnet = prefix_swap_lookup(&x->network->from_vm, src, x->is_ip6);
-	uint8_t gateway[IP6_ADDR_BYTES] = { 0 };
+	uint8_t gateway[IP6_ADDR_BYTES] = {};
 	store64(gateway, subnet->from);
 	gateway[l->addr_bytes - 1] |= 1;
 	const uint16_t delta = checksum_delta(src, gateway, l->addr_bytes);
@@ -108,14 +108,14 @@ enum drop_reason network_port_finish(const struct agent_config *c, const struct 
 
 enum drop_reason network_port_from_vm(const struct agent_config *c, uint16_t port, uint8_t *frame, uint32_t n_bytes)
 {
-	const struct agent_network *n = c != NULL ? c->network_of_port[port] : NULL;
-	return n != NULL ? network_port_swap(c, n, PORT_FROM_VM, frame, n_bytes) : DROP_NONE;
+	const struct agent_network *n = c != nullptr ? c->network_of_port[port] : nullptr;
+	return n != nullptr ? network_port_swap(c, n, PORT_FROM_VM, frame, n_bytes) : DROP_NONE;
 }
 
 enum drop_reason network_port_to_vm(const struct agent_config *c, uint16_t port, uint8_t *frame, uint32_t n_bytes)
 {
-	const struct agent_network *n = c != NULL ? c->network_of_port[port] : NULL;
-	return n != NULL ? network_port_swap(c, n, PORT_TO_VM, frame, n_bytes) : DROP_NONE;
+	const struct agent_network *n = c != nullptr ? c->network_of_port[port] : nullptr;
+	return n != nullptr ? network_port_swap(c, n, PORT_TO_VM, frame, n_bytes) : DROP_NONE;
 }
 
 // ---- Captures ----
@@ -127,7 +127,7 @@ static const struct agent_network *find_receiver(const struct agent_config *c, c
 	for (uint32_t i = 0; i < c->n_networks && n_bytes >= ETH_BYTES + (is_ip6 ? IP6_BYTES : IP4_BYTES); i++)
 		if (agent_network_has(&c->networks[i], frame + ETH_BYTES + (is_ip6 ? 24 : 16), is_ip6))
 			return &c->networks[i];
-	return NULL;
+	return nullptr;
 }
 
 void network_port_show(const struct agent_config *c, uint16_t port, uint8_t *frame, uint32_t n_bytes)
@@ -136,7 +136,7 @@ void network_port_show(const struct agent_config *c, uint16_t port, uint8_t *fra
 		return;
 	const struct agent_network *n =
 		port < AGENT_PORTS_MAX ? c->network_of_port[port] : find_receiver(c, frame, n_bytes);
-	if (n == NULL)
+	if (n == nullptr)
 		return;
 	const uint32_t swapped = prefix_swap_frame(&n->to_vm, frame, n_bytes);
 	(void)network_port_finish(c, n, PORT_TO_VM, frame, n_bytes, swapped);

@@ -44,7 +44,7 @@ static const struct flow_entry *find_flow_at_port(const struct agent *a, const s
 		                    .remote_port = is_from_client ? e->src_port : e->dst_port,
 		                    .protocol = e->protocol };
 	if (!e->has_ports || addr_ref_is_none(t.dip))
-		return NULL;
+		return nullptr;
 	if (addr_ref_is_ip6(t.dip)) {
 		t.remote6 = client;
 		t.remote = flow_table_addr_hash(&a->flows, client);
@@ -55,7 +55,7 @@ static const struct flow_entry *find_flow_at_port(const struct agent *a, const s
 // If the service calls from its own port, its replies would look like its calls.
 static struct addr_ref choose_source(const struct agent *a, const struct flow_entry *flow)
 {
-	if (flow == NULL || flow_entry_is_as_is(flow) || flow_entry_port_at_vm(flow) == flow->dip_port)
+	if (flow == nullptr || flow_entry_is_as_is(flow) || flow_entry_port_at_vm(flow) == flow->dip_port)
 		return ADDR_REF_NONE;
 	return flow->vip;
 }
@@ -85,7 +85,7 @@ void self_source_from_machine(struct agent *a, uint8_t *frame, uint32_t n_bytes)
 	if (!agent_config_vip_has(a->config, to, VIP_IS_SELF_SOURCE))
 		return;
 	if (!h.ends[0].is_fragment)
-		a->self_source.is_reply = h.ends[h.n - 1].has_ports && find_flow_at_port(a, &h, FLOW_REPLY) == NULL;
+		a->self_source.is_reply = h.ends[h.n - 1].has_ports && find_flow_at_port(a, &h, FLOW_REPLY) == nullptr;
 	const uint8_t *own = agent_own_addr(a, frame_ether_type(frame) == be16_from(ETHER_IP6));
 	if (a->self_source.is_reply)
 		address_nat_rewrite(frame + ETH_BYTES, n_bytes - ETH_BYTES, NAT_DESTINATION, own);

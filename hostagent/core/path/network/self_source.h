@@ -12,7 +12,7 @@
 // Returns true if the frames at this port may need the swap: it is the machine's port, and some VIP has options.
 static inline bool self_source_is_used(const struct agent *a, uint16_t port)
 {
-	return a->config != NULL && port == a->config->machine_port && a->config->vip_options.n > 0;
+	return a->config != nullptr && port == a->config->machine_port && a->config->vip_options.n > 0;
 }
 
 // Replaces the source with the VIP in a frame of the machine's connection to itself. It takes any frame for the

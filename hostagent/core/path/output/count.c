@@ -20,7 +20,7 @@ static uint64_t *counter_of(struct agent_counters *c, uint32_t bit)
 	case __builtin_ctz(NOTE_LOCAL): return &c->local_packets;
 	case __builtin_ctz(NOTE_STAND_IN_SEARCH): return &c->stand_in_searches;
 	case __builtin_ctz(NOTE_ROUTED_IN): return &c->routed_in_packets;
-	default: return NULL;
+	default: return nullptr;
 	}
 }
 
@@ -30,7 +30,7 @@ void count_notes(struct agent *a, const struct packet *p, const struct decision 
 		(void)token_bucket_take(&a->error_limit[d->port], a->now);
 	for (uint32_t notes = d->notes; notes != 0; notes &= notes - 1) {
 		uint64_t *counter = counter_of(&a->counters, (uint32_t)__builtin_ctz(notes));
-		if (counter != NULL)
+		if (counter != nullptr)
 			counter_add(counter, p->n_packets);
 	}
 }

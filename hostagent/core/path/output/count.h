@@ -37,7 +37,7 @@ static HOT_PATH void count_packet(struct agent *a, const struct packet *p, const
 	case COUNT_FASTPATH: count_with_bytes(&c->fastpath_packets, &c->fastpath_bytes, p); break;
 	}
 	if (d->traffic >= COUNT_INBOUND) {
-		const bool has_flow = d->flow != NULL && d->by != BY_WHOLE;
+		const bool has_flow = d->flow != nullptr && d->by != BY_WHOLE;
 		metering_count(a, has_flow ? metering_meter_of(a, d->flow) : count_find_meter(a, p, d), packet_direction(p), n,
 		               packet_all_bytes(p));
 	}

@@ -11,7 +11,7 @@ static void note_sender_as_is(const struct agent *a, const uint8_t *frame, uint3
 		return;
 	const uint8_t *src = frame + ETH_BYTES + (is_ip6 ? 8 : 12);
 	const struct agent_whole *w = whole_on_interface(a, sender->port, src, is_ip6);
-	struct addr_ref dip = w != NULL ? w->dip : as_is_sender(a, sender->port, src, is_ip6);
+	struct addr_ref dip = w != nullptr ? w->dip : as_is_sender(a, sender->port, src, is_ip6);
 	if (addr_ref_is_none(dip))
 		dip = routes_find_router(a, sender->port, src, is_ip6);
 	if (!addr_ref_is_none(dip))

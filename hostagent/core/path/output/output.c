@@ -68,7 +68,7 @@ static HOT_PATH void to_gateway(const struct agent *a, struct agent_packet *io, 
 {
 	const struct mac *gateway =
 		neighbor_table_select(is_ip6 ? &a->neighbors6 : &a->neighbors, (uint32_t)(d->hash >> 32));
-	if (__builtin_expect(gateway == NULL, 0)) {
+	if (__builtin_expect(gateway == nullptr, 0)) {
 		lose(io, d, DROP_NO_NEXT_HOP);
 		return;
 	}
@@ -161,7 +161,7 @@ bool output_hand_over(const struct agent *a, struct agent_packet *io, struct dec
 static HOT_PATH void write_frame(const struct agent *a, struct agent_packet *io, struct decision *d)
 {
 	const struct packet *p = &io->in;
-	if (d->rewrite == REWRITE_FLOW && d->flow != NULL && p->ip.protocol != IP_PROTO_SCTP)
+	if (d->rewrite == REWRITE_FLOW && d->flow != nullptr && p->ip.protocol != IP_PROTO_SCTP)
 		rewrite_by_flow(&a->flows, io, d->flow);
 	else if (d->rewrite != REWRITE_NONE)
 		rewrite_packet(a, io, d);

@@ -27,12 +27,12 @@ static void translate(const struct agent *a, struct agent_packet *io, const stru
 // SCTP has ports in flows of SNAT only.
 static void translate_flow(const struct agent *a, struct agent_packet *io, const struct decision *d)
 {
-	const struct flow_tuple t = d->flow != NULL ? flow_entry_tuple(&a->flows, d->flow) : d->tuple;
+	const struct flow_tuple t = d->flow != nullptr ? flow_entry_tuple(&a->flows, d->flow) : d->tuple;
 	const bool is_reply = io->in.origin == FROM_VM;
 	if (t.protocol == IP_PROTO_SCTP && t.vip_port != 0)
 		sctp_rewrite_ports(io->frame, &io->in.ip, is_reply ? t.vip_port : t.remote_port,
 		                   is_reply ? t.remote_port : t.dip_port);
-	if (d->flow != NULL)
+	if (d->flow != nullptr)
 		rewrite_by_flow(&a->flows, io, d->flow);
 	else
 		translate(a, io, &t);

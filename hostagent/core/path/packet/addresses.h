@@ -16,7 +16,7 @@ static inline bool agent_has_family(const struct agent *a, bool is_ip6)
 // Returns the local DIP that is this address or has it as its via, or 0 if there is none.
 static inline struct addr_ref agent_dip_at(const struct agent *a, struct addr_ref addr)
 {
-	if (a->config == NULL || addr_ref_is_none(addr))
+	if (a->config == nullptr || addr_ref_is_none(addr))
 		return ADDR_REF_NONE;
 	return agent_config_lookup_dip(a->config, addr) != AGENT_NO_PORT ? addr : agent_config_dip_of_via(a->config, addr);
 }
@@ -24,7 +24,7 @@ static inline struct addr_ref agent_dip_at(const struct agent *a, struct addr_re
 // Returns true if this is one of the host's outside addresses.
 static inline bool agent_is_outside(const struct agent *a, struct addr_ref addr)
 {
-	return a->config != NULL && !addr_ref_is_none(addr) &&
+	return a->config != nullptr && !addr_ref_is_none(addr) &&
 	       addr_ref_equal(addr, a->config->outside[addr_ref_is_ip6(addr)].addr);
 }
 
@@ -101,8 +101,8 @@ static HOT_PATH struct addr_ref packet_sender(const struct agent *a, const struc
 // Returns true if VMs reach this address with their own one, without SNAT. `addr6` is NULL for IPv4.
 static HOT_PATH bool agent_is_inside(const struct agent *a, struct addr_ref addr, const uint8_t *addr6)
 {
-	return addr6 != NULL ? agent_config_is_inside6(a->config, addr6, addr)
-	                     : agent_config_is_inside(a->config, addr_ref_ip4(addr));
+	return addr6 != nullptr ? agent_config_is_inside6(a->config, addr6, addr)
+	                        : agent_config_is_inside(a->config, addr_ref_ip4(addr));
 }
 
 static HOT_PATH bool packet_is_to_inside(const struct agent *a, const struct packet *p)
@@ -114,7 +114,7 @@ static HOT_PATH bool packet_is_to_inside(const struct agent *a, const struct pac
 // data centre is outside.
 static HOT_PATH bool packet_keeps_dip(const struct agent *a, const struct packet *p)
 {
-	return __builtin_expect(packet_network(a, p) == NULL, 1) ? packet_is_to_inside(a, p) : member_keeps_dip(a, p);
+	return __builtin_expect(packet_network(a, p) == nullptr, 1) ? packet_is_to_inside(a, p) : member_keeps_dip(a, p);
 }
 
 // Returns true if a VM's packet goes to a mux, a host or a DIP that is known here.
@@ -134,14 +134,14 @@ static inline bool whole_any(const struct agent *a)
 // Returns the whole VIP that covers `addr`, or NULL if there is none. `addr` is as a packet has it.
 static inline const struct agent_whole *whole_of_vip(const struct agent *a, const uint8_t *addr, bool is_ip6)
 {
-	return whole_any(a) ? whole_map_find_vip(&a->config->wholes, agent_handles(a), addr, is_ip6) : NULL;
+	return whole_any(a) ? whole_map_find_vip(&a->config->wholes, agent_handles(a), addr, is_ip6) : nullptr;
 }
 
 // Returns the whole VIP that the packet is addressed to, or NULL if no VM of this host has it.
 static inline const struct agent_whole *whole_of_receiver(const struct agent *a, const struct packet *p)
 {
 	const struct agent_whole *w = whole_of_vip(a, packet_dst(p), p->ip.is_ip6);
-	return w != NULL && w->port != AGENT_NO_PORT ? w : NULL;
+	return w != nullptr && w->port != AGENT_NO_PORT ? w : nullptr;
 }
 
 // Returns true if the VM sends the packet to its own whole VIP, and not to an endpoint there. The VM would refuse a
@@ -155,8 +155,8 @@ static inline bool whole_is_called_by_its_vm(const struct agent *a, const struct
 // Returns the whole VIP that a DIP's packet leaves with unless it belongs to a flow, or NULL if there is none.
 static HOT_PATH const struct agent_whole *whole_of_sender(const struct agent *a, const struct packet *p)
 {
-	const struct agent_whole *w = whole_any(a) ? whole_map_lookup(&a->config->wholes, p->ip.src) : NULL;
-	return w == NULL || (packet_keeps_dip(a, p) && !whole_is_called_by_its_vm(a, p, w)) ? NULL : w;
+	const struct agent_whole *w = whole_any(a) ? whole_map_lookup(&a->config->wholes, p->ip.src) : nullptr;
+	return w == nullptr || (packet_keeps_dip(a, p) && !whole_is_called_by_its_vm(a, p, w)) ? nullptr : w;
 }
 
 // Returns true if the VM's reply to this packet to its whole VIP would leave with the DIP, unless a flow remembers the
@@ -165,7 +165,7 @@ static HOT_PATH bool whole_needs_flow(const struct agent *a, const struct packet
 {
 	if (w->as_is)
 		return false;
-	if (a->config->network_of_port[w->port] != NULL)
+	if (a->config->network_of_port[w->port] != nullptr)
 		return packet_is_from_open_service(a, p);
 	if (!p->ip.is_ip6 && !a->config->may_be_inside[packet_src(p)[0]])
 		return false;
@@ -178,8 +178,8 @@ static HOT_PATH bool whole_needs_flow(const struct agent *a, const struct packet
 // SNAT.
 static HOT_PATH bool whole_has_flow(const struct agent *a, const struct flow_entry *e)
 {
-	const struct agent_whole *w = whole_any(a) ? whole_map_lookup(&a->config->wholes, e->vip) : NULL;
-	return w != NULL && addr_ref_equal(w->dip, e->dip) && flow_entry_is_balanced(e) &&
+	const struct agent_whole *w = whole_any(a) ? whole_map_lookup(&a->config->wholes, e->vip) : nullptr;
+	return w != nullptr && addr_ref_equal(w->dip, e->dip) && flow_entry_is_balanced(e) &&
 	       !whole_has_endpoint(w, flow_entry_protocol(e), be16_to(e->vip_port));
 }
 
@@ -189,7 +189,7 @@ static inline bool whole_takes_reply(const struct agent *a, const struct packet 
 	if (!whole_any(a) || !dip_flows_has_any(&a->dip_flows, p->ip.dst))
 		return false;
 	const struct flow_entry *flow = flow_of_key(a, packet_reply_key(p, p->ip.dst, p->ip.dst_port));
-	return flow != NULL && whole_has_flow(a, flow);
+	return flow != nullptr && whole_has_flow(a, flow);
 }
 
 // Returns the whole VIP that covers `addr` if the VM behind the port has it on its interface, or else NULL.
@@ -197,14 +197,14 @@ static inline const struct agent_whole *whole_on_interface(const struct agent *a
                                                            bool is_ip6)
 {
 	const struct agent_whole *w = whole_of_vip(a, addr, is_ip6);
-	return w != NULL && w->as_is && w->port == port ? w : NULL;
+	return w != nullptr && w->as_is && w->port == port ? w : nullptr;
 }
 
 // Returns true if the VM behind the port may use this address: it is one of its DIPs, or a whole VIP on its interface.
 static inline bool agent_port_has_addr(const struct agent *a, uint16_t port, const uint8_t *addr, bool is_ip6)
 {
 	const struct addr_ref dip = is_ip6 ? agent_lookup_handle(a, addr) : arp_addr_ref(load32(addr));
-	return agent_config_lookup_dip(a->config, dip) == port || whole_on_interface(a, port, addr, is_ip6) != NULL;
+	return agent_config_lookup_dip(a->config, dip) == port || whole_on_interface(a, port, addr, is_ip6) != nullptr;
 }
 
 // ---- Endpoints and SNAT that keep the VIP ----
@@ -236,7 +236,7 @@ static inline bool agent_port_may_ask_from(const struct agent *a, uint16_t port,
 // it.
 static HOT_PATH bool packet_is_forwarded(const struct agent *a, const struct packet *p)
 {
-	return packet_is_from_vip(p) && packet_network(a, p) != NULL && p->as_is == NULL &&
+	return packet_is_from_vip(p) && packet_network(a, p) != nullptr && p->as_is == nullptr &&
 	       addr_ref_is_none(as_is_sender(a, p->port, packet_src(p), p->ip.is_ip6));
 }
 
@@ -244,9 +244,10 @@ static HOT_PATH bool packet_is_forwarded(const struct agent *a, const struct pac
 static HOT_PATH bool packet_is_routed(const struct agent *a, const struct packet *p)
 {
 	const struct agent_network *n = packet_network(a, p);
-	if (__builtin_expect(n == NULL, 1) || (n->routes == NULL && !agent_network_has(n, packet_dst(p), p->ip.is_ip6)))
+	if (__builtin_expect(n == nullptr, 1) ||
+	    (n->routes == nullptr && !agent_network_has(n, packet_dst(p), p->ip.is_ip6)))
 		return false;
-	return (!packet_is_from_vip(p) || packet_is_forwarded(a, p)) && routes_find_next_hop(a, p) != NULL;
+	return (!packet_is_from_vip(p) || packet_is_forwarded(a, p)) && routes_find_next_hop(a, p) != nullptr;
 }
 
 // ---- SNAT and endpoints ----
@@ -256,7 +257,7 @@ static HOT_PATH bool packet_is_routed(const struct agent *a, const struct packet
 static HOT_PATH const struct agent_snat *packet_snat(const struct agent *a, const struct packet *p)
 {
 	const struct agent_snat *policy = agent_config_lookup_snat(a->config, p->ip.src);
-	return policy == NULL || packet_keeps_dip(a, p) || whole_of_sender(a, p) != NULL ? NULL : policy;
+	return policy == nullptr || packet_keeps_dip(a, p) || whole_of_sender(a, p) != nullptr ? nullptr : policy;
 }
 
 // Uses the identifier of an ICMP echo as a port, in a request that is SNATed and in a reply to a VIP (RFC 5508 section
@@ -267,8 +268,8 @@ static inline bool packet_read_echo(const struct agent *a, struct packet *p)
 	if (p->origin == FROM_MUX && icmp->type == (p->ip.is_ip6 ? ICMP6_ECHO_REPLY : ICMP_ECHO_REPLY))
 		p->ip.dst_port = icmp->id;
 	else if (p->origin == FROM_VM && icmp->type == (p->ip.is_ip6 ? ICMP6_ECHO : ICMP_ECHO) &&
-	         (packet_is_from_vip(p) ? agent_config_source_at(a->config, p->port, p->ip.src) != NULL
-	                                : packet_snat(a, p) != NULL))
+	         (packet_is_from_vip(p) ? agent_config_source_at(a->config, p->port, p->ip.src) != nullptr
+	                                : packet_snat(a, p) != nullptr))
 		p->ip.src_port = icmp->id;
 	else
 		return false;
@@ -288,7 +289,7 @@ static HOT_PATH bool packet_is_mistakable(const struct agent *a, const struct pa
 	const struct addr_ref peer = packet_sender(a, p);
 	const uint8_t *remote6 = packet_remote6(p->frame, &p->ip, FLOW_INBOUND);
 	return !agent_config_is_of_cluster(c, peer, remote6) &&
-	       (agent_config_lookup_snat(c, p->ip.dst) == NULL || agent_is_inside(a, peer, remote6));
+	       (agent_config_lookup_snat(c, p->ip.dst) == nullptr || agent_is_inside(a, peer, remote6));
 }
 
 // Returns true if a VM's packet is TCP to an endpoint's port at another VM of this host. Such a connection needs a
@@ -304,7 +305,7 @@ static HOT_PATH bool packet_is_to_local_service(const struct agent *a, const str
 static HOT_PATH bool walls_are_concerned(const struct agent *a, const struct packet *p, uint16_t port)
 {
 	const struct agent_config *c = a->config;
-	return c->walls != NULL &&
+	return c->walls != nullptr &&
 	       (c->has_walls[port] ||
 	        walls_may_be_infrastructure(c->walls, p->origin == FROM_VM ? packet_dst(p) : packet_src(p), p->ip.is_ip6));
 }
@@ -312,7 +313,7 @@ static HOT_PATH bool walls_are_concerned(const struct agent *a, const struct pac
 // Returns the tuple's remote as the configuration knows it, or 0 for an IPv6 address without a handle.
 static inline struct addr_ref agent_peer_of(const struct agent *a, const struct flow_tuple *t)
 {
-	return t->remote6 != NULL ? agent_lookup_handle(a, t->remote6) : t->remote;
+	return t->remote6 != nullptr ? agent_lookup_handle(a, t->remote6) : t->remote;
 }
 
 // Returns true if the walls need a flow for this untranslated connection. Clients that the lists of a whole VIP let in
@@ -329,7 +330,7 @@ static inline bool walls_want_flow(const struct agent *a, const struct flow_tupl
 // Returns true if the flow's remote is behind a route of the DIP's network. The clients of a public VIP never are.
 static inline bool tuple_is_routed(const struct agent_config *c, const struct flow_tuple *t)
 {
-	if (!c->had_routes || agent_config_route_of_dip(c, t->dip, flow_tuple_remote_bytes(t)) == NULL)
+	if (!c->had_routes || agent_config_route_of_dip(c, t->dip, flow_tuple_remote_bytes(t)) == nullptr)
 		return false;
 	struct ip_addr vip;
 	addr_handles_expand(c->handles, t->vip, vip.bytes);
@@ -358,14 +359,14 @@ static inline enum drop_reason walls_evaluate(const struct agent_config *c, cons
 // Returns true if this host has a part in any move.
 static inline bool moves_any(const struct agent *a)
 {
-	return a->config != NULL && a->config->n_moves > 0;
+	return a->config != nullptr && a->config->n_moves > 0;
 }
 
 // Returns true if the DIP is moving and runs elsewhere at the moment. Its flows here are copies then.
 static inline bool moves_is_away(const struct agent *a, struct addr_ref dip)
 {
 	const struct agent_move *m = agent_config_lookup_move(a->config, dip);
-	return m != NULL && !m->is_here;
+	return m != nullptr && !m->is_here;
 }
 
 // Returns true if the flows of a VM that has moved here are still to come, and the move's wait is at least `wait`.
@@ -373,6 +374,6 @@ static inline bool moves_is_away(const struct agent *a, struct addr_ref dip)
 static inline bool moves_await_flows(const struct agent *a, struct addr_ref dip, enum move_wait wait)
 {
 	const struct agent_move *m =
-		__builtin_expect(a->config->n_moves == 0, 1) ? NULL : agent_config_lookup_move(a->config, dip);
-	return m != NULL && m->wait >= wait;
+		__builtin_expect(a->config->n_moves == 0, 1) ? nullptr : agent_config_lookup_move(a->config, dip);
+	return m != nullptr && m->wait >= wait;
 }

@@ -213,7 +213,7 @@ static inline void decision_begin(struct decision *d, const struct packet *p)
 	d->notes = p->notes;
 	d->dip = p->dip;
 	d->hash = p->hash;
-	d->flow = NULL;
+	d->flow = nullptr;
 }
 
 // Returns true if the decision opens a flow.
@@ -233,8 +233,8 @@ static inline const struct flow_entry *decision_spares(const struct decision *d,
 {
 	for (uint32_t i = 0; i < d->n_displaced; i++)
 		if (d->displaced[i] == flow)
-			return NULL;
-	return (d->notes & NOTE_STALE) != 0 && d->stale == flow ? NULL : flow;
+			return nullptr;
+	return (d->notes & NOTE_STALE) != 0 && d->stale == flow ? nullptr : flow;
 }
 
 // Decides to drop the packet. Like the other decide_ functions with a result, it returns true, by which a resolver says
@@ -321,7 +321,7 @@ static inline void decide_route_of_client(const struct agent *a, struct decision
                                           const uint8_t *client)
 {
 	const struct agent_route *route = network_route_of_client(a->config, d->dip, agent_addr_bytes(a, &vip), client);
-	if (route == NULL) {
+	if (route == nullptr) {
 		decide_drop(d, DROP_NO_ROUTE);
 		return;
 	}
@@ -341,7 +341,7 @@ static HOT_PATH bool decide_forward(const struct agent *a, const struct packet *
 	if (d->port == AGENT_NO_PORT || d->port == a->config->machine_port)
 		d->action = ACTION_TO_UPLINK;
 	else if (a->config->has_walls[d->port] || packet_enters_network(a, p, d->port) ||
-	         (rewrite != REWRITE_NONE && a->config->network_of_port[d->port] != NULL) ||
+	         (rewrite != REWRITE_NONE && a->config->network_of_port[d->port] != nullptr) ||
 	         (rewrite == REWRITE_NONE && p->kind == PACKET_FLOW && packet_is_to_local_service(a, p)))
 		decide_again(d, FROM_NEIGHBOR, p->peer);
 	else
@@ -378,6 +378,6 @@ static inline bool decide_too_big(const struct agent *a, const struct packet *p,
 static inline void decide_stale(struct decision *d, uint32_t counter)
 {
 	d->stale = d->flow;
-	d->flow = NULL;
+	d->flow = nullptr;
 	d->notes |= NOTE_STALE | counter;
 }

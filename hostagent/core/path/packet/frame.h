@@ -76,7 +76,7 @@ static inline struct packet *packet_reset(struct agent_packet *io, enum packet_o
 	p->segment_bytes = 0;
 	p->trailer_bytes = 0;
 	p->notes = 0;
-	p->as_is = NULL;
+	p->as_is = nullptr;
 	return p;
 }
 

@@ -33,7 +33,7 @@ static inline const uint8_t *packet_remote6(const uint8_t *frame, const struct p
                                             enum flow_direction direction)
 {
 	if (!ip->is_ip6)
-		return NULL;
+		return nullptr;
 	return direction == FLOW_INBOUND ? parsed_src6(frame, ip) : parsed_dst6(frame, ip);
 }
 
@@ -111,7 +111,7 @@ static HOT_PATH const struct flow_entry *flow_of_hash(const struct agent *a, str
 {
 	candidate = candidate != FLOW_NO_CANDIDATE ? candidate : flow_table_candidate(&a->flows, hash);
 	if (candidate == FLOW_NO_CANDIDATE)
-		return NULL;
+		return nullptr;
 	const struct flow_entry *e = &a->flows.entries[candidate];
 	if (__builtin_expect(flow_entry_has_key(&a->flows, e, &key) && e->state != FLOW_FREE, 1))
 		return e;

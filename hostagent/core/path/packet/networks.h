@@ -51,7 +51,7 @@ static HOT_PATH bool member_keeps_dip(const struct agent *a, const struct packet
 static HOT_PATH bool network_allows_vip(const struct agent_config *c, const struct agent_network *n, const uint8_t *vip,
                                         const uint8_t *remote, bool is_ip6)
 {
-	if (n == NULL)
+	if (n == nullptr)
 		return !agent_config_is_in_networks(c, remote, is_ip6);
 	if (agent_network_has(n, vip, is_ip6))
 		return agent_network_has(n, remote, is_ip6);
@@ -70,8 +70,8 @@ static inline const struct agent_route *network_route_of_client(const struct age
                                                                 const uint8_t *vip, const uint8_t *client)
 {
 	const struct agent_network *n = agent_config_network_of(c, dip);
-	if (n == NULL || !agent_network_has(n, vip, addr_ref_is_ip6(dip)))
-		return NULL;
+	if (n == nullptr || !agent_network_has(n, vip, addr_ref_is_ip6(dip)))
+		return nullptr;
 	return agent_config_route_of_dip(c, dip, client);
 }
 
@@ -92,8 +92,8 @@ static HOT_PATH bool network_allows_destination(const struct agent *a, const str
 {
 	const struct agent_config *c = a->config;
 	const struct agent_network *n = packet_network(a, p);
-	const struct agent_route *route = n != NULL ? agent_config_route_of_dip(c, p->dip, packet_dst(p)) : NULL;
-	if (route != NULL && (!route->is_default || walls_may_be_infrastructure(c->walls, packet_dst(p), p->ip.is_ip6)))
+	const struct agent_route *route = n != nullptr ? agent_config_route_of_dip(c, p->dip, packet_dst(p)) : nullptr;
+	if (route != nullptr && (!route->is_default || walls_may_be_infrastructure(c->walls, packet_dst(p), p->ip.is_ip6)))
 		return false;
 	return network_allows_vip(c, n, vip, packet_dst(p), p->ip.is_ip6);
 }
@@ -102,5 +102,5 @@ static HOT_PATH bool network_allows_destination(const struct agent *a, const str
 static HOT_PATH bool packet_enters_network(const struct agent *a, const struct packet *p, uint16_t port)
 {
 	const struct agent_network *n = a->config->network_of_port[port];
-	return n != NULL && !agent_network_has(n, packet_src(p), p->ip.is_ip6);
+	return n != nullptr && !agent_network_has(n, packet_src(p), p->ip.is_ip6);
 }

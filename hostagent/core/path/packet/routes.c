@@ -9,7 +9,7 @@ struct addr_ref routes_find_router(const struct agent *a, uint16_t port, const u
 {
 	const struct agent_route *route =
 		agent_config_lookup_route(a->config, a->config->network_of_port[port], addr, is_ip6);
-	if (route == NULL)
+	if (route == nullptr)
 		return ADDR_REF_NONE;
 	const struct addr_ref via = is_ip6 ? agent_lookup_handle(a, route->via) : addr_ref_of_ip4(load32(route->via));
 	return agent_config_lookup_dip(a->config, via) == port ? via : ADDR_REF_NONE;
@@ -22,7 +22,7 @@ static bool is_to_member(const struct agent *a, const struct packet *p)
 {
 	const uint8_t *dst = packet_dst(p);
 	const struct peer_key key = p->ip.is_ip6 ? peer_key_of_ip6(dst) : peer_key_of_ip4(load32(dst));
-	return walls_find_peer(a->config->walls, key)->groups != NULL;
+	return walls_find_peer(a->config->walls, key)->groups != nullptr;
 }
 
 // A VM's own tunnel would look like one of ours, so it never travels without another header around it.
@@ -37,12 +37,12 @@ static bool needs_tunnel_within_network(const struct agent *a, const struct pack
 const uint8_t *routes_find_next_hop(const struct agent *a, const struct packet *p)
 {
 	if (agent_network_has(packet_network(a, p), packet_dst(p), p->ip.is_ip6))
-		return needs_tunnel_within_network(a, p) ? packet_dst(p) : NULL;
+		return needs_tunnel_within_network(a, p) ? packet_dst(p) : nullptr;
 	const struct agent_route *route = agent_config_route_of_dip(a->config, p->dip, packet_dst(p));
-	if (route == NULL)
-		return NULL;
+	if (route == nullptr)
+		return nullptr;
 	const bool may_yield = route->is_wide || agent_config_is_resolver(a->config, packet_dst(p), p->ip.is_ip6);
-	return may_yield && !packet_is_from_vip(p) && packet_is_to_open_service(a, p) ? NULL : route->via;
+	return may_yield && !packet_is_from_vip(p) && packet_is_to_open_service(a, p) ? nullptr : route->via;
 }
 
 // ---- The receiver ----
@@ -53,7 +53,7 @@ enum drop_reason routes_check_inner(const struct agent *a, const struct packet *
 	const bool is_ip6 = p->ip.is_ip6;
 	if (!is_same(packet_src(p), sender, is_ip6)) {
 		const struct agent_route *back = agent_config_route_of_dip(a->config, p->dip, packet_src(p));
-		if (back == NULL || !is_same(back->via, sender, is_ip6))
+		if (back == nullptr || !is_same(back->via, sender, is_ip6))
 			return DROP_ROUTE_SOURCE;
 	}
 	if (is_same(packet_dst(p), agent_addr_bytes(a, &p->dip), is_ip6))

@@ -23,7 +23,7 @@ static struct flow_tuple tuple_of_endpoint(const struct packet *p, const struct 
 
 static bool is_known_inbound(const struct agent *a, const struct flow_tuple *tuple)
 {
-	return flow_of_tuple(a, tuple, FLOW_INBOUND) != NULL;
+	return flow_of_tuple(a, tuple, FLOW_INBOUND) != nullptr;
 }
 
 static bool is_reachable(const struct agent *a, const struct packet *p, const struct agent_endpoint *e)
@@ -45,7 +45,7 @@ static bool is_reply(const struct agent *a, const struct packet *p)
 
 static bool answers(const struct agent_service *s, const struct packet *p)
 {
-	if (s->access == NULL)
+	if (s->access == nullptr)
 		return true;
 	return p->ip.is_ip6 ? access_list_allows6(s->access, parsed_dst6(p->frame, &p->ip))
 	                    : access_list_allows4(s->access, addr_ref_ip4(p->ip.dst));
@@ -54,7 +54,7 @@ static bool answers(const struct agent_service *s, const struct packet *p)
 static bool is_snat_vip(const struct agent_config *c, const struct agent_endpoint *e)
 {
 	const struct agent_snat *policy = agent_config_lookup_snat(c, e->dip);
-	for (uint32_t i = 0; policy != NULL && i < policy->n_vips; i++)
+	for (uint32_t i = 0; policy != nullptr && i < policy->n_vips; i++)
 		if (addr_ref_equal(c->snat_vips[policy->first_vip + i].vip, e->vip))
 			return true;
 	return false;
@@ -101,7 +101,7 @@ static void find_speaker_at(const struct agent *a, const struct packet *p, be16 
 		if (!addr_ref_equal(p->ip.src, e->as_is ? e->vip : e->dip))
 			continue;
 		uint32_t rank = rank_of(a, p, &services[i]);
-		if (rank < best->rank || (rank == best->rank && best->endpoint != NULL && !is_lower(a, e, best->endpoint)))
+		if (rank < best->rank || (rank == best->rank && best->endpoint != nullptr && !is_lower(a, e, best->endpoint)))
 			continue;
 		*best = (struct speaker){ .endpoint = e, .rank = rank };
 	}
@@ -112,7 +112,7 @@ COLD_PATH static const struct agent_endpoint *find_speaker(const struct agent *a
 {
 	struct speaker best = { .rank = 1 };
 	if (packet_is_to_martian(p)) // to a group, say
-		return NULL;
+		return nullptr;
 	find_speaker_at(a, p, p->ip.src_port, &best);
 	if (a->config->ranges.n > 0 && (packet_is_from_vip(p) || !packet_keeps_dip(a, p)))
 		find_speaker_at(a, p, 0, &best);
@@ -129,8 +129,8 @@ static const struct agent_endpoint *find_owner(const struct agent *a, const stru
                                                struct agent_endpoint *room)
 {
 	if (agent_config_count_users(a->config, p->ip.src, p->ip.src_port, IP_PROTO_TCP, room) != 1)
-		return NULL;
-	return is_reachable(a, p, room) ? room : NULL;
+		return nullptr;
+	return is_reachable(a, p, room) ? room : nullptr;
 }
 
 // Resolves a packet whose client has a connection from the same port to another VM by now. Where that is usual, because
@@ -138,14 +138,14 @@ static const struct agent_endpoint *find_owner(const struct agent *a, const stru
 static bool drop_if_replaced(const struct agent *a, struct decision *d, const struct flow_entry *later)
 {
 	const struct endpoint_owners *owners = chain_owners_of_flow(a, later);
-	return owners != NULL && owners->history.has_candidates && decide_drop(d, DROP_FLOW_CONFLICT);
+	return owners != nullptr && owners->history.has_candidates && decide_drop(d, DROP_FLOW_CONFLICT);
 }
 
 static bool has_affinity(const struct agent_config *c, const struct flow_tuple *t)
 {
 	const struct agent_endpoint *e =
 		agent_config_lookup_endpoint(c, t->vip, t->vip_port, ip_protocol_of_endpoint(t->protocol), t->dip);
-	return e != NULL && e->keeps_clients;
+	return e != nullptr && e->keeps_clients;
 }
 
 static bool adopt(const struct agent *a, const struct packet *p, struct decision *d, const struct agent_endpoint *e)
@@ -154,7 +154,7 @@ static bool adopt(const struct agent *a, const struct packet *p, struct decision
 	const bool has_walls = walls_are_concerned(a, p, p->port);
 	d->tuple = tuple_of_endpoint(p, e);
 	const struct flow_entry *later = flow_of_tuple(a, &d->tuple, FLOW_INBOUND);
-	if (later != NULL)
+	if (later != nullptr)
 		return drop_if_replaced(a, d, later);
 	if (has_walls && !is_tcp && walls_evaluate_in(a->config->walls, &d->tuple, 0) != DROP_NONE)
 		return false; // the VM is a client then
@@ -176,10 +176,10 @@ bool adoption_resolve(const struct agent *a, const struct packet *p, struct deci
 	struct agent_endpoint room;
 	if (moves_await_flows(a, p->dip, MOVE_WAIT_EARLY))
 		return decide_drop(d, DROP_MOVE_PENDING);
-	if ((packet_is_to_cluster(a, p) && !is_reply(a, p)) || whole_of_sender(a, p) != NULL)
+	if ((packet_is_to_cluster(a, p) && !is_reply(a, p)) || whole_of_sender(a, p) != nullptr)
 		return false;
 	const struct agent_endpoint *e = p->ip.protocol == IP_PROTO_TCP ? find_owner(a, p, &room) : find_speaker(a, p);
-	return e != NULL && adopt(a, p, d, e);
+	return e != nullptr && adopt(a, p, d, e);
 }
 
 // The packet names its endpoint, so it cannot be one of a plain connection, whoever the peer is.
@@ -193,5 +193,5 @@ bool adoption_resolve_as_is(const struct agent *a, const struct packet *p, struc
 		p->ip.protocol == IP_PROTO_TCP
 			? agent_config_lookup_endpoint(a->config, p->ip.src, p->ip.src_port, IP_PROTO_TCP, p->dip)
 			: find_speaker(a, p);
-	return e != NULL && e->as_is && adopt(a, p, d, e);
+	return e != nullptr && e->as_is && adopt(a, p, d, e);
 }

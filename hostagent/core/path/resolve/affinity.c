@@ -6,9 +6,9 @@ static bool has_affinity(const struct agent_config *c, const struct flow_entry *
 {
 	const uint8_t protocol = ip_protocol_of_endpoint(flow_entry_protocol(e));
 	const struct endpoint_owners *o = agent_config_lookup_owners(c, e->vip, e->vip_port, protocol);
-	if (o == NULL)
+	if (o == nullptr)
 		o = agent_config_find_present(c, e->vip, e->vip_port, protocol);
-	return o != NULL && o->history.is_by_client;
+	return o != nullptr && o->history.is_by_client;
 }
 
 // Does every DIP get the flow at the port that the client asked for, as in a range?
@@ -28,9 +28,9 @@ bool affinity_keeps_client(const struct agent *a, const struct decision *d, cons
 	if (!is_keeper && (f->protocol != IP_PROTO_UDP || !is_listed))
 		return false;
 	const bool takes_any = is_keeper && (is_listed || keeps_port(a->config, f));
-	struct client_search search = { 0 };
-	for (const struct flow_entry *e; (e = client_flows_next(&a->flows, &tuple, &search)) != NULL;) {
-		if (decision_spares(d, e) == NULL)
+	struct client_search search = {};
+	for (const struct flow_entry *e; (e = client_flows_next(&a->flows, &tuple, &search)) != nullptr;) {
+		if (decision_spares(d, e) == nullptr)
 			continue;
 		if (takes_any ? has_affinity(a->config, e)
 		              : e->vip_port == f->vip_port && flow_entry_protocol(e) == f->protocol) {

@@ -7,11 +7,11 @@
 // Returns true if the DIP serves the flow's endpoint: by its port, a range, or the endpoint of all protocols.
 static inline bool chain_is_served(const struct agent *a, const struct chain_flow *f, struct addr_ref dip)
 {
-	if (__builtin_expect(agent_config_find_endpoint(a->config, f->vip, f->vip_port, f->protocol, dip) != NULL, 1))
+	if (__builtin_expect(agent_config_find_endpoint(a->config, f->vip, f->vip_port, f->protocol, dip) != nullptr, 1))
 		return true;
 	const uint8_t protocol = ip_protocol_of_endpoint(f->protocol);
 	return agent_config_lookup_endpoint(a->config, f->vip, protocol == IP_PROTO_ANY ? 0 : f->vip_port, protocol, dip) !=
-	       NULL;
+	       nullptr;
 }
 
 // Returns the 32-bit name by which a chain records that it has asked this DIP.

@@ -76,7 +76,7 @@ static bool accepts(const struct choice *c, uint32_t n_connections, uint32_t dur
 static struct chain_step answer_offer(const struct choice *c)
 {
 	const struct packet *p = c->packet;
-	be32 words[OFFER_WORDS] = { 0 };
+	be32 words[OFFER_WORDS] = {};
 	if (p->trailer_bytes == sizeof words)
 		memcpy(words, p->frame + packet_end(p), sizeof words);
 	c->decision->notes &= ~(uint32_t)(NOTE_STALE | NOTE_REPLACED); // the VM may still repeat its last connection's FIN
@@ -143,14 +143,14 @@ static struct chain_step make_offer(const struct choice *c, const struct backend
 // and must meet the VM that they are for.
 static bool has_just_closed(const struct choice *c)
 {
-	return c->earlier != NULL && flow_entry_state(c->earlier) == FLOW_CLOSED &&
+	return c->earlier != nullptr && flow_entry_state(c->earlier) == FLOW_CLOSED &&
 	       addr_ref_equal(c->earlier->dip, c->pair.owner) &&
 	       flow_entry_idle_s(&c->agent->flows, c->earlier) < CHAIN_ENDED_S;
 }
 
 static bool is_repeated(const struct choice *c)
 {
-	return c->earlier != NULL && flow_entry_is_passed(c->earlier) &&
+	return c->earlier != nullptr && flow_entry_is_passed(c->earlier) &&
 	       passing_is_repeated(c->agent, c->earlier, c->packet);
 }
 
@@ -185,9 +185,9 @@ bool balance_syn(const struct agent *a, const struct packet *p, struct decision 
 		                      .flow = f,
 		                      .owners = owners,
 		                      .pair = owners_pair(owners, chain_flow_hash(f, &a->config->hash)),
-		                      .earlier = (d->notes & NOTE_STALE) != 0 ? d->stale : NULL };
+		                      .earlier = (d->notes & NOTE_STALE) != 0 ? d->stale : nullptr };
 	const uint16_t pass = mark_of(p) & PASS_MASK;
-	if (c.earlier != NULL && flow_entry_is_passed(c.earlier))
+	if (c.earlier != nullptr && flow_entry_is_passed(c.earlier))
 		d->notes &= ~(uint32_t)NOTE_REPLACED;
 	trailer->n = CHAIN_NO_NAMES;
 	if ((be16_to(p->mark) & CHAIN_MARK) != 0)

@@ -1,5 +1,7 @@
 #include "hostagent/core/path/resolve/chain.h"
 
+#include <stdckdint.h>
+
 #include "common/packet/icmp.h"
 #include "common/packet/sctp.h"
 #include "hostagent/core/path/conntrack/metering.h"
@@ -84,17 +86,17 @@ static HOT_PATH void send_on(const struct agent *a, const struct packet *p, stru
 	if (a->shard.n_others != 0 && agent_config_lookup_dip(a->config, step->to) != AGENT_NO_PORT &&
 	    !agent_owns_dip(a, step->to)) {
 		decide_hand_over(d, agent_config_shard_of(a->config, step->to), FROM_MUX, step->to, step->mark);
-		if (asked != NULL)
+		if (asked != nullptr)
 			d->names = *asked;
 	} else if (!agent_has_family(a, is_ip6)) {
 		decide_drop(d, DROP_NO_NEXT_HOP);
 	} else if (a->settings.mtu != 0 && p->ip.l3_bytes + outer_bytes > a->settings.mtu) {
 		chain_refuse_too_big(p, d, a->settings.mtu - outer_bytes);
 	} else {
-		decide_tunnel(d, way, is_ip6 ? agent_addr6(a, way) : NULL, step->mark);
+		decide_tunnel(d, way, is_ip6 ? agent_addr6(a, way) : nullptr, step->mark);
 		d->next = step->to;
 		d->traffic = COUNT_CHAIN;
-		if (asked != NULL)
+		if (asked != nullptr)
 			d->names = *asked;
 	}
 }
@@ -134,7 +136,7 @@ void chain_follow(const struct agent *a, const struct packet *p, struct decision
 	else if (addr_ref_is_none(step.to))
 		decide_drop(d, DROP_CHAIN_LOOP);
 	else if (is_within_limit(a, d, p->ip.dst, SHARE_CHAIN))
-		send_on(a, p, d, &step, NULL);
+		send_on(a, p, d, &step, nullptr);
 	else
 		decide_drop(d, DROP_CHAIN_LIMITED);
 	if (d->action == ACTION_HAND_OVER) // the last shard counts it
@@ -169,7 +171,7 @@ static uint64_t rank_of(const struct agent *a, const struct search *s, struct ad
 static struct addr_ref next_candidate(const struct agent *a, const struct search *s, struct addr_ref dip)
 {
 	uint64_t from = 0;
-	if (!addr_ref_is_none(dip) && __builtin_add_overflow(rank_of(a, s, dip), 1, &from))
+	if (!addr_ref_is_none(dip) && ckd_add(&from, rank_of(a, s, dip), 1))
 		return ADDR_REF_NONE;
 	const uint32_t at = search_find(s->owners->unlisted_keys, s->owners->n_unlisted, s->hash, from);
 	struct addr_ref next = at == SEARCH_NOT_FOUND ? ADDR_REF_NONE : s->owners->unlisted[at];
@@ -250,7 +252,7 @@ COLD_PATH static bool take_search_step(const struct agent *a, const struct packe
 	if (step.action == CHAIN_DROP)
 		decide_drop(d, step.reason);
 	else if (step.action == CHAIN_FORWARD)
-		send_on(a, p, d, &step, NULL);
+		send_on(a, p, d, &step, nullptr);
 	return step.action == CHAIN_ADOPT;
 }
 
@@ -317,7 +319,7 @@ COLD_PATH static bool ask_stand_ins(const struct agent *a, const struct packet *
 		return decide_drop(d, step.reason);
 	if (!is_within_limit(a, d, f->vip, SHARE_SEARCH + f->kind))
 		return decide_drop(d, DROP_CHAIN_LIMITED);
-	send_on(a, p, d, &step, NULL);
+	send_on(a, p, d, &step, nullptr);
 	return true;
 }
 
@@ -380,7 +382,7 @@ static HOT_PATH struct chain_flow flow_of_packet(const struct packet *p)
 		.protocol = p->ip.protocol,
 		.kind = kind_of(p),
 		.remote6 = packet_remote6(p->frame, &p->ip, FLOW_INBOUND),
-		.vip6 = p->ip.is_ip6 ? parsed_dst6(p->frame, &p->ip) : NULL,
+		.vip6 = p->ip.is_ip6 ? parsed_dst6(p->frame, &p->ip) : nullptr,
 	};
 }
 
@@ -397,10 +399,10 @@ static bool is_adoption(const struct packet *p)
 COLD_PATH static const struct endpoint_owners *present_owners(const struct agent *a, const struct parsed *ip)
 {
 	uint8_t protocol = ip_protocol_of_endpoint(ip->protocol);
-	const struct endpoint_owners *owners = NULL;
+	const struct endpoint_owners *owners = nullptr;
 	if (protocol == IP_PROTO_ANY)
 		owners = agent_config_lookup_owners(a->config, ip->dst, 0, IP_PROTO_ANY);
-	if (owners == NULL && !tcp_is_syn(ip->tcp_flags))
+	if (owners == nullptr && !tcp_is_syn(ip->tcp_flags))
 		owners = agent_config_find_present(a->config, ip->dst, ip->dst_port, protocol);
 	return owners;
 }
@@ -410,7 +412,7 @@ static bool was_as_is(const struct agent *a, const struct packet *p, struct addr
 	struct flow_tuple tuple = packet_tuple(p, FLOW_INBOUND);
 	tuple.dip = dip;
 	const struct ground *g = agent_config_authorization_of_flow(a->config, &tuple, false);
-	return g != NULL && g->as_is;
+	return g != nullptr && g->as_is;
 }
 
 // A removed DIP has no endpoint here, but still gets the new flows of clients that affinity keeps with it.
@@ -436,15 +438,15 @@ bool chain_resolve(const struct agent *a, const struct packet *p, struct decisio
 		return decide_drop(d, DROP_MOVE_PENDING);
 	const struct endpoint_owners *owners =
 		agent_config_lookup_owners(a->config, p->ip.dst, p->ip.dst_port, p->ip.protocol);
-	if (owners == NULL)
+	if (owners == nullptr)
 		owners = present_owners(a, &p->ip);
 	const struct chain_flow f = flow_of_packet(p);
-	if (owners != NULL && !take_step(a, p, d, &f, owners))
+	if (owners != nullptr && !take_step(a, p, d, &f, owners))
 		return true;
 	*ret_target = target_find(a, p, d->dip);
-	if (ret_target->endpoint == NULL && owners != NULL)
+	if (ret_target->endpoint == nullptr && owners != nullptr)
 		find_kept_target(a, p, d, owners, ret_target);
-	if (ret_target->endpoint == NULL || !is_adoption(p))
+	if (ret_target->endpoint == nullptr || !is_adoption(p))
 		return false;
 	// A holder leaves the mark off when no other backend can have the connection.
 	if (p->mark == 0 && agent_config_vip_has(a->config, p->ip.dst, VIP_RESETS_STRAYS))
@@ -479,9 +481,9 @@ bool chain_resolve_ended(const struct agent *a, const struct packet *p, struct d
 	const struct flow_tuple tuple = flow_entry_tuple(&a->flows, d->flow);
 	struct chain_flow f = flow_of_packet(p);
 	const bool may_have_stand_in = stand_in_search_is_due(be16_to(p->mark));
-	if (owners == NULL && may_have_stand_in)
+	if (owners == nullptr && may_have_stand_in)
 		owners = present_owners(a, &p->ip);
-	if (owners == NULL || tcp_is_syn(p->ip.tcp_flags))
+	if (owners == nullptr || tcp_is_syn(p->ip.tcp_flags))
 		return false;
 	const bool is_searched = may_have_stand_in || search_round_of(be16_to(p->mark)) != SEARCH_NONE;
 	if (!is_searched && chain_way_back(a, &tuple) != CHAIN_FROM_MUXES) {
@@ -498,10 +500,10 @@ bool chain_resolve_passed(const struct agent *a, const struct packet *p, struct 
 	const struct endpoint_owners *owners = chain_owners_of_flow(a, d->flow);
 	const struct chain_flow f = flow_of_packet(p);
 	struct chain_step step;
-	if (owners == NULL || !balance_follow(a, p, d, &f, owners, &step))
+	if (owners == nullptr || !balance_follow(a, p, d, &f, owners, &step))
 		return false;
 	d->by = BY_CHAIN;
-	send_on(a, p, d, &step, NULL);
+	send_on(a, p, d, &step, nullptr);
 	d->traffic = COUNT_NOTHING;
 	return true;
 }
@@ -516,13 +518,13 @@ bool chain_resolve_error(const struct agent *a, const struct packet *p, struct d
 		.vip_port = error->src_port,
 		.protocol = error->protocol,
 		.kind = CHAIN_ERROR,
-		.remote6 = error->is_ip6 ? icmp_error_dst6(p->frame, error) : NULL,
-		.vip6 = error->is_ip6 ? icmp_error_src6(p->frame, error) : NULL,
+		.remote6 = error->is_ip6 ? icmp_error_dst6(p->frame, error) : nullptr,
+		.vip6 = error->is_ip6 ? icmp_error_src6(p->frame, error) : nullptr,
 	};
 	const struct endpoint_owners *owners =
 		agent_config_lookup_owners(a->config, f.vip, f.vip_port, ip_protocol_of_endpoint(f.protocol));
 	d->by = BY_CHAIN;
-	if (owners == NULL || take_step(a, p, d, &f, owners)) // an error is adopted nowhere
+	if (owners == nullptr || take_step(a, p, d, &f, owners)) // an error is adopted nowhere
 		decide_drop(d, DROP_ICMP_UNKNOWN);
 	return true;
 }

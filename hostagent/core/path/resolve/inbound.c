@@ -36,7 +36,7 @@ COLD_PATH static bool sctp_flow(const struct agent *a, const struct packet *p, s
 	t.vip_port = sctp_header_of(p->frame, &p->ip)->dst_port;
 	const struct flow_entry *flow = flow_of_tuple(a, &t, FLOW_INBOUND);
 	const uint16_t port =
-		flow != NULL && flow_entry_is_snat(flow) ? agent_config_lookup_dip(a->config, flow->dip) : AGENT_NO_PORT;
+		flow != nullptr && flow_entry_is_snat(flow) ? agent_config_lookup_dip(a->config, flow->dip) : AGENT_NO_PORT;
 	if (port == AGENT_NO_PORT)
 		return false;
 	d->flow = flow;
@@ -46,8 +46,8 @@ COLD_PATH static bool sctp_flow(const struct agent *a, const struct packet *p, s
 // Of a flow whose packet was sent to another DIP here. One of a VIP that is another VM's by now has ended.
 static inline uint16_t port_of_other_dip(const struct agent *a, const struct packet *p, const struct flow_entry *flow)
 {
-	const struct agent_whole *w = whole_any(a) ? whole_map_lookup(&a->config->wholes, flow->vip) : NULL;
-	if (w != NULL && !addr_ref_equal(w->dip, flow->dip) &&
+	const struct agent_whole *w = whole_any(a) ? whole_map_lookup(&a->config->wholes, flow->vip) : nullptr;
+	if (w != nullptr && !addr_ref_equal(w->dip, flow->dip) &&
 	    !whole_has_endpoint(w, p->ip.protocol, be16_to(p->ip.dst_port)))
 		return AGENT_NO_PORT;
 	return agent_config_lookup_dip(a->config, flow->dip);
@@ -137,7 +137,7 @@ COLD_PATH static bool known_error(const struct agent *a, const struct packet *p,
 {
 	if (packet_is_from_martian(p))
 		return decide_drop(d, DROP_BAD_SOURCE);
-	const uint16_t port = d->flow == NULL ? AGENT_NO_PORT : agent_config_lookup_dip(a->config, d->flow->dip);
+	const uint16_t port = d->flow == nullptr ? AGENT_NO_PORT : agent_config_lookup_dip(a->config, d->flow->dip);
 	if (port == AGENT_NO_PORT || flow_entry_is_passed(d->flow))
 		return false;
 	d->by = BY_FLOW;
@@ -152,7 +152,7 @@ COLD_PATH static bool no_endpoint(const struct agent *a, const struct packet *p,
 {
 	if (p->kind == PACKET_FRAGMENT)
 		return decide_drop(d, DROP_FRAGMENT);
-	if (agent_read_snat(a) != NULL && snat_has_port(agent_read_snat(a), p->ip.dst, p->ip.dst_port, d->dip))
+	if (agent_read_snat(a) != nullptr && snat_has_port(agent_read_snat(a), p->ip.dst, p->ip.dst_port, d->dip))
 		return decide_drop(d, DROP_SNAT_NO_FLOW);
 	return decide_drop(d, packet_is_icmp(&p->ip) ? DROP_ICMP_UNKNOWN : DROP_ENCAP_NO_ENDPOINT);
 }
@@ -176,7 +176,7 @@ static HOT_PATH bool plan_flow(const struct agent *a, const struct packet *p, st
 	if (__builtin_expect(d->tuple.as_is, 0))
 		return opening_plan(a, d, CLAIM_UNUSED, state, opening_of_state(state));
 	const struct flow_key reply = packet_reply_key(p, d->dip, target->dip_port);
-	if (has_copy || flow_of_hash(a, reply, target->reply_hash, FLOW_NO_CANDIDATE) != NULL)
+	if (has_copy || flow_of_hash(a, reply, target->reply_hash, FLOW_NO_CANDIDATE) != nullptr)
 		return opening_plan(a, d, CLAIM_SHOWN_PORT, state, opening_of_state(state));
 	d->hashes[FLOW_INBOUND] = p->hash;
 	d->hashes[FLOW_REPLY] = target->reply_hash;
@@ -189,16 +189,16 @@ static HOT_PATH bool plan_flow(const struct agent *a, const struct packet *p, st
 static HOT_PATH bool endpoint(const struct agent *a, const struct packet *p, struct decision *d,
                               const struct packet_target *target)
 {
-	const bool has_copy = d->flow != NULL;
+	const bool has_copy = d->flow != nullptr;
 	d->by = BY_ENDPOINT;
-	d->flow = NULL;
-	if (target->endpoint == NULL)
+	d->flow = nullptr;
+	if (target->endpoint == nullptr)
 		return no_endpoint(a, p, d);
 	if (has_bad_source(p))
 		return decide_drop(d, DROP_BAD_SOURCE);
 	const uint16_t port = addr_ref_equal(d->dip, p->dip) ? p->port : agent_config_lookup_dip(a->config, d->dip);
 	if (!network_allows_client(a, p, port) &&
-	    network_route_of_client(a->config, d->dip, packet_dst(p), packet_src(p)) == NULL)
+	    network_route_of_client(a->config, d->dip, packet_dst(p), packet_src(p)) == nullptr)
 		return decide_drop(d, DROP_OUTSIDE_NETWORK);
 	packet_put_tuple(p, FLOW_INBOUND, &d->tuple);
 	d->tuple.dip = d->dip;
@@ -226,7 +226,7 @@ static HOT_PATH bool to_vip(const struct agent *a, const struct packet *p, struc
 	struct packet_target target;
 	if (__builtin_expect(p->ip.protocol == IP_PROTO_SCTP, 0) && sctp_flow(a, p, d))
 		return true;
-	if (d->flow != NULL && known_flow(a, p, d))
+	if (d->flow != nullptr && known_flow(a, p, d))
 		return true;
 	if (whole_any(a) && whole_deliver(a, p, d))
 		return true;
@@ -246,7 +246,7 @@ void resolve_inbound(const struct agent *a, const struct packet *p, struct decis
 		return;
 	if (p->origin != FROM_MUX)
 		plain_deliver(a, p, d);
-	else if (p->is_to_outside && ((d->flow == NULL && chain_ask_shards(a, p, d)) || moves_resolve_outside(a, p, d)))
+	else if (p->is_to_outside && ((d->flow == nullptr && chain_ask_shards(a, p, d)) || moves_resolve_outside(a, p, d)))
 		return;
 	else if (p->kind == PACKET_FLOW)
 		to_vip(a, p, d);

@@ -54,7 +54,7 @@ void moves_restore(const struct packet *p, struct decision *d)
 
 bool moves_resolve_outside(const struct agent *a, const struct packet *p, struct decision *d)
 {
-	if (d->flow == NULL || p->status != DROP_NONE || !moves_is_away(a, d->flow->dip))
+	if (d->flow == nullptr || p->status != DROP_NONE || !moves_is_away(a, d->flow->dip))
 		return p->port == AGENT_NO_PORT && decide_drop(d, DROP_NOT_FOR_US);
 	d->by = BY_MOVE;
 	d->flow_op = p->kind == PACKET_FLOW ? OP_SEE : OP_NONE;

@@ -33,20 +33,20 @@ static const struct flow_entry *find_request_flow(const struct agent *a, const s
 		                              .remote6 = packet_remote6(p->frame, &p->ip, FLOW_REPLY) };
 	if (e->dip_port == p->ip.src_port) { // back at the endpoint's port
 		const struct flow_entry *flow = flow_of_tuple(a, &asked, FLOW_INBOUND);
-		return flow != NULL && flow_entry_is_balanced(flow) && addr_ref_equal(flow->dip, e->dip) &&
+		return flow != nullptr && flow_entry_is_balanced(flow) && addr_ref_equal(flow->dip, e->dip) &&
 		               !flow_entry_is_escaped(flow)
 		           ? flow
-		           : NULL;
+		           : nullptr;
 	}
 	if (is_served || !s->follows_answers || asked.remote_port == e->vip_port || asked.remote_port == e->dip_port)
-		return NULL;
+		return nullptr;
 	const struct flow_entry *flow = flow_of_tuple(a, &asked, FLOW_REPLY);
-	if (flow == NULL || !addr_ref_equal(flow->vip, e->vip) || flow->vip_port != e->vip_port)
-		return NULL;
+	if (flow == nullptr || !addr_ref_equal(flow->vip, e->vip) || flow->vip_port != e->vip_port)
+		return nullptr;
 	const uint32_t state = flow_entry_served_state(flow);
 	return (state == FLOW_UDP_IN || state == FLOW_UDP_LOST) && flow_entry_idle_s(&a->flows, flow) <= OTHER_PORT_S
 	           ? flow
-	           : NULL;
+	           : nullptr;
 }
 
 bool other_port_follow(const struct agent *a, const struct packet *p, struct decision *d)
@@ -54,12 +54,12 @@ bool other_port_follow(const struct agent *a, const struct packet *p, struct dec
 	uint32_t n;
 	const struct agent_service *services = agent_config_find_udp_services(a->config, p->ip.src, &n);
 	const bool is_served =
-		n > 0 && agent_config_lookup_service(a->config, p->ip.src, p->ip.src_port, IP_PROTO_UDP) != NULL;
+		n > 0 && agent_config_lookup_service(a->config, p->ip.src, p->ip.src_port, IP_PROTO_UDP) != nullptr;
 	for (uint32_t i = 0; i < n; i++) {
 		d->flow = find_request_flow(a, p, &services[i], is_served);
-		if (d->flow != NULL && failover_is_muted(a, d->flow))
+		if (d->flow != nullptr && failover_is_muted(a, d->flow))
 			return decide_drop(d, DROP_BACKEND_PASSIVE);
-		if (d->flow != NULL)
+		if (d->flow != nullptr)
 			return move(a, p, d, p->ip.src_port, services[i].endpoint.keeps_clients) &&
 			       decide_forward(a, p, d, REWRITE_FLOW, COUNT_OUTBOUND);
 	}
@@ -73,7 +73,7 @@ bool other_port_refusal(const struct agent *a, const struct packet *p, struct de
 		return false;
 	const struct agent_endpoint *e =
 		agent_config_find_endpoint(a->config, flow->vip, flow->vip_port, IP_PROTO_UDP, flow->dip);
-	if (e == NULL || e->as_is || e->dip_port == flow->dip_port)
+	if (e == nullptr || e->as_is || e->dip_port == flow->dip_port)
 		return false;
 	if (!move(a, p, d, e->dip_port, e->keeps_clients))
 		return decide_drop(d, DROP_ANSWER_PORT_CLOSED);

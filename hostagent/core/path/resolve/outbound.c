@@ -16,7 +16,7 @@
 
 static HOT_PATH bool route(const struct agent *a, const struct packet *p, struct decision *d)
 {
-	return __builtin_expect(packet_network(a, p) != NULL, 0) && routed_send(a, p, d);
+	return __builtin_expect(packet_network(a, p) != nullptr, 0) && routed_send(a, p, d);
 }
 
 // ---- A known flow ----
@@ -41,7 +41,7 @@ static HOT_PATH bool known_flow(const struct agent *a, const struct packet *p, s
 		d->flow_op = OP_TOUCH;
 		if (route(a, p, d))
 			return true;
-		return packet_snat(a, p) != NULL ? decide_refusal(p, d, DROP_SNAT_NO_FLOW) : plain_send(a, p, d);
+		return packet_snat(a, p) != nullptr ? decide_refusal(p, d, DROP_SNAT_NO_FLOW) : plain_send(a, p, d);
 	}
 	d->by = BY_FLOW;
 	if (__builtin_expect(flow_entry_is_aborted(flow), 0))
@@ -75,7 +75,7 @@ static bool is_refusal(const uint8_t *frame, const struct parsed *ip)
 // The keys of errors and of as_is replies do not name their sender.
 static bool is_own_flow(const struct agent *a, const struct packet *p, const struct flow_entry *flow)
 {
-	return flow != NULL && agent_config_lookup_dip(a->config, flow->dip) == p->port;
+	return flow != nullptr && agent_config_lookup_dip(a->config, flow->dip) == p->port;
 }
 
 static const struct flow_entry *tagged_flow(const struct agent *a, struct flow_key key, struct addr_ref vip,
@@ -97,7 +97,7 @@ const struct flow_entry *resolve_leased_flow(const struct agent *a, const struct
 		if (is_own_flow(a, p, flow) && addr_ref_equal(flow->vip, vip))
 			return flow;
 	}
-	return NULL;
+	return nullptr;
 }
 
 // From the VM, about a packet that it received: to that packet's sender.
@@ -106,7 +106,7 @@ COLD_PATH static bool known_error(const struct agent *a, const struct packet *p,
 	if (!is_own_flow(a, p, d->flow) && a->flows.n_as_is != 0)
 		d->flow = resolve_leased_flow(a, p);
 	if (!is_own_flow(a, p, d->flow) || addr_ref_equal(d->flow->vip, d->flow->dip)) {
-		d->flow = NULL;
+		d->flow = nullptr;
 		d->hash = packet_hash(a, p);
 		return false;
 	}
@@ -130,7 +130,7 @@ static HOT_PATH bool lease_port(const struct agent *a, const struct packet *p, s
 	if (moves_await_flows(a, p->dip, MOVE_WAIT_EARLY))
 		return decide_drop(d, DROP_MOVE_PENDING);
 	d->walls = walls_are_concerned(a, p, p->port) ? WALLS_OUT : 0;
-	if (agent_read_snat(a) == NULL)
+	if (agent_read_snat(a) == nullptr)
 		return decide_drop(d, DROP_SNAT_EXHAUSTED);
 	opening_decide(d, flow_state_begun(p->ip.protocol, d->tuple.remote_port) | FLOW_IS_SNAT, OPENS_SNAT);
 	d->flow_op = OP_OPEN_SNAT;
@@ -151,7 +151,7 @@ COLD_PATH static bool lease_other(const struct agent *a, const struct packet *p,
 	const struct flow_key key = flow_tuple_key(&d->tuple, FLOW_REPLY);
 	d->hash = flow_table_hash(&a->flows, &key);
 	d->flow = flow_of_key(a, key);
-	if (d->flow == NULL)
+	if (d->flow == nullptr)
 		return lease_port(a, p, d);
 	d->flow_op = OP_TOUCH;
 	return decide_forward(a, p, d, REWRITE_FLOW, COUNT_OUTBOUND);
@@ -177,7 +177,7 @@ static bool refuse_unknown(const struct agent *a, const struct packet *p, struct
 static HOT_PATH bool source_nat(const struct agent *a, const struct packet *p, struct decision *d)
 {
 	d->policy = packet_snat(a, p);
-	if (d->policy == NULL)
+	if (d->policy == nullptr)
 		return false;
 	d->by = BY_SNAT;
 	if (p->kind != PACKET_FLOW)
@@ -194,7 +194,7 @@ static HOT_PATH bool source_nat(const struct agent *a, const struct packet *p, s
 static bool source_nat_as_is(const struct agent *a, const struct packet *p, struct decision *d)
 {
 	const struct agent_source *source = agent_config_source_at(a->config, p->port, p->ip.src);
-	if (source == NULL)
+	if (source == nullptr)
 		return false;
 	d->by = BY_SNAT;
 	d->policy = &source->share;
@@ -207,7 +207,7 @@ static bool source_nat_as_is(const struct agent *a, const struct packet *p, stru
 		return decide_refusal(p, d, DROP_SNAT_UNSUPPORTED);
 	if (!may_begin(p)) // from an endpoint's port it gets no RST, since the client may yet restore the flow
 		return !agent_config_allows_flow(a->config, &d->tuple, false) && refuse_unknown(a, p, d);
-	if (decision_spares(d, tagged_flow(a, packet_key(p->frame, &p->ip, FLOW_REPLY), p->ip.src, d->dip)) != NULL)
+	if (decision_spares(d, tagged_flow(a, packet_key(p->frame, &p->ip, FLOW_REPLY), p->ip.src, d->dip)) != nullptr)
 		return decide_drop(d, DROP_FLOW_CONFLICT);
 	lease_port(a, p, d);
 	if (p->port == a->config->machine_port) // no wall evaluates a connection that a server begins
@@ -219,7 +219,7 @@ static bool source_nat_as_is(const struct agent *a, const struct packet *p, stru
 
 static HOT_PATH bool of_connection(const struct agent *a, const struct packet *p, struct decision *d)
 {
-	if (d->flow != NULL && known_flow(a, p, d))
+	if (d->flow != nullptr && known_flow(a, p, d))
 		return true;
 	if (tcp_is_syn(p->ip.tcp_flags))
 		return false;
@@ -233,7 +233,7 @@ static HOT_PATH bool of_connection(const struct agent *a, const struct packet *p
 // Unless the VM has the whole VIP, it may send from it only within an as_is flow.
 APART static bool from_vip(const struct agent *a, const struct packet *p, struct decision *d)
 {
-	if (packet_network(a, p) != NULL && routed_forward(a, p, d))
+	if (packet_network(a, p) != nullptr && routed_forward(a, p, d))
 		return true;
 	if (!is_own_flow(a, p, d->flow) && a->flows.n_as_is != 0 && p->kind <= PACKET_ERROR)
 		d->flow = resolve_leased_flow(a, p);
@@ -242,7 +242,7 @@ APART static bool from_vip(const struct agent *a, const struct packet *p, struct
 		if (p->kind == PACKET_FLOW ? known_flow(a, p, d) : known_error(a, p, d))
 			return true;
 	}
-	d->flow = NULL;
+	d->flow = nullptr;
 	if (!network_allows_destination(a, p, packet_src(p)))
 		return decide_drop(d, DROP_OUTSIDE_NETWORK);
 	return whole_send_as_is(a, p, d) || adoption_resolve_as_is(a, p, d) || source_nat_as_is(a, p, d) ||

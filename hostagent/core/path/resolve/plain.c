@@ -9,7 +9,7 @@
 // Has the packet a flow, and is that all that the walls need to know?
 static bool is_settled(const struct packet *p, const struct flow_entry *flow)
 {
-	return flow != NULL && (p->ip.tcp_flags & TCP_SYN) == 0 && !flow_entry_is_forbidden(flow) &&
+	return flow != nullptr && (p->ip.tcp_flags & TCP_SYN) == 0 && !flow_entry_is_forbidden(flow) &&
 	       !ip_protocol_is_icmp(p->ip.protocol);
 }
 
@@ -17,7 +17,7 @@ static bool is_settled(const struct packet *p, const struct flow_entry *flow)
 // or the client has a connection through the VIP with the same ports, it is just not remembered.
 static void remember(const struct agent *a, const struct packet *p, struct decision *d, enum claim claim)
 {
-	if (d->flow != NULL && !(tcp_is_syn(p->ip.tcp_flags) && flow_state_is_over(flow_entry_state(d->flow)))) {
+	if (d->flow != nullptr && !(tcp_is_syn(p->ip.tcp_flags) && flow_state_is_over(flow_entry_state(d->flow)))) {
 		d->flow_op = OP_TOUCH;
 		return;
 	}
@@ -56,8 +56,8 @@ static bool stays_within_network(const struct agent *a, const struct packet *p)
 {
 	const struct agent_network *n = packet_network(a, p);
 	if (packet_is_to_networks(a, p))
-		return n != NULL && agent_network_has(n, packet_dst(p), p->ip.is_ip6);
-	return n == NULL || member_keeps_dip(a, p);
+		return n != nullptr && agent_network_has(n, packet_dst(p), p->ip.is_ip6);
+	return n == nullptr || member_keeps_dip(a, p);
 }
 
 // A member that has no way out hears so at once. A later segment gets no RST, since its client may yet restore the
@@ -86,7 +86,7 @@ bool plain_send(const struct agent *a, const struct packet *p, struct decision *
 	if (packet_is_to_martian(p))
 		return decide_drop(d, DROP_BAD_DESTINATION);
 	const struct agent_whole *w = whole_of_sender(a, p);
-	if (w != NULL)
+	if (w != nullptr)
 		return whole_send(a, p, d, w);
 	if (!stays_within_network(a, p))
 		return refuse_at_border(a, p, d);

@@ -31,7 +31,7 @@ static bool send_to(const struct agent *a, const struct packet *p, struct decisi
 bool routed_send(const struct agent *a, const struct packet *p, struct decision *d)
 {
 	const uint8_t *next_hop = routes_find_next_hop(a, p);
-	return next_hop != NULL && send_to(a, p, d, next_hop);
+	return next_hop != nullptr && send_to(a, p, d, next_hop);
 }
 
 // Lookup has searched with the foreign address, so a flow that it found is another DIP's.
@@ -39,7 +39,7 @@ bool routed_forward(const struct agent *a, const struct packet *p, struct decisi
 {
 	if (!packet_is_forwarded(a, p))
 		return false;
-	d->flow = NULL;
+	d->flow = nullptr;
 	return routed_send(a, p, d) || decide_drop(d, DROP_NO_ROUTE);
 }
 
@@ -49,7 +49,7 @@ void routed_answer(const struct agent *a, const struct packet *p, struct decisio
 	if (d->rewrite == REWRITE_ADDRESS)
 		vip = d->vip;
 	else if (d->rewrite == REWRITE_FLOW || d->rewrite == REWRITE_ERROR)
-		vip = decision_opens(d) || d->flow == NULL ? d->tuple.vip : d->flow->vip;
+		vip = decision_opens(d) || d->flow == nullptr ? d->tuple.vip : d->flow->vip;
 	else
 		return;
 	if (!network_vip_needs_route(a, vip, d->dip, packet_dst(p)))
@@ -72,7 +72,7 @@ bool routed_deliver(const struct agent *a, const struct packet *p, struct decisi
 	if (is_between_members && p->kind != PACKET_LATER_FRAGMENT)
 		return false;
 	d->by = BY_ROUTE;
-	d->flow = NULL;
+	d->flow = nullptr;
 	if (has_walls && p->origin != FROM_NEIGHBOR && p->status != DROP_NONE && p->kind != PACKET_FLOW &&
 	    p->kind != PACKET_LATER_FRAGMENT)
 		return decide_drop(d, p->status);

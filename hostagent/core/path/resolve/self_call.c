@@ -8,8 +8,8 @@ static const uint8_t unspecified6[IP6_ADDR_BYTES];
 
 static struct flow_tuple without_remote(const struct agent *a, struct flow_tuple t)
 {
-	t.remote6 = t.remote6 != NULL ? unspecified6 : NULL;
-	t.remote = t.remote6 != NULL ? flow_table_addr_hash(&a->flows, unspecified6) : ADDR_REF_NONE;
+	t.remote6 = t.remote6 != nullptr ? unspecified6 : nullptr;
+	t.remote = t.remote6 != nullptr ? flow_table_addr_hash(&a->flows, unspecified6) : ADDR_REF_NONE;
 	return t;
 }
 
@@ -36,8 +36,8 @@ bool self_call_known(const struct agent *a, const struct packet *p, struct decis
 	const struct addr_ref caller = packet_sender(a, p);
 	const uint16_t port = agent_config_lookup_dip(a->config, caller);
 	const struct flow_tuple t = without_remote(a, packet_tuple(p, FLOW_INBOUND));
-	const struct flow_entry *flow = port != AGENT_NO_PORT ? flow_of_tuple(a, &t, FLOW_INBOUND) : NULL;
-	if (flow == NULL || !addr_ref_equal(flow->dip, caller))
+	const struct flow_entry *flow = port != AGENT_NO_PORT ? flow_of_tuple(a, &t, FLOW_INBOUND) : nullptr;
+	if (flow == nullptr || !addr_ref_equal(flow->dip, caller))
 		return false;
 	return !(tcp_is_syn(p->ip.tcp_flags) && flow_state_is_over(flow_entry_state(flow))) && follow(p, d, flow, port);
 }
@@ -52,7 +52,7 @@ bool self_call_begin(const struct agent *a, const struct packet *p, struct decis
 	if (self_call_known(a, p, d))
 		return true;
 	struct flow_tuple as_shown = d->tuple; // a VM with SNAT may be a client from that port of the VIP
-	as_shown.remote6 = p->ip.is_ip6 ? packet_dst(p) : NULL;
+	as_shown.remote6 = p->ip.is_ip6 ? packet_dst(p) : nullptr;
 	as_shown.remote = p->ip.is_ip6 ? flow_table_addr_hash(&a->flows, as_shown.remote6) : as_shown.vip;
 	d->by = BY_SELF_CALL;
 	d->rewrite = REWRITE_SELF_CALL;
@@ -71,10 +71,10 @@ const struct flow_entry *self_call_flow_of_reply(const struct agent *a, const st
 {
 	const struct flow_tuple t = without_remote(a, packet_tuple(p, FLOW_REPLY));
 	const struct flow_entry *flow = flow_of_tuple(a, &t, FLOW_REPLY);
-	return flow != NULL && addr_ref_equal(flow->vip, p->peer) ? flow : NULL;
+	return flow != nullptr && addr_ref_equal(flow->vip, p->peer) ? flow : nullptr;
 }
 
 bool self_call_reply(const struct packet *p, struct decision *d, const struct flow_entry *flow)
 {
-	return flow != NULL && follow(p, d, flow, p->port);
+	return flow != nullptr && follow(p, d, flow, p->port);
 }

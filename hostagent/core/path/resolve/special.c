@@ -19,9 +19,9 @@ static void follow_inbound(const struct agent *a, const struct packet *p, struct
 	const bool is_as_is = p->origin == FROM_MUX && p->stored.way == FRAGMENT_AS_IT_IS;
 	d->by = is_as_is ? BY_WHOLE : BY_FRAGMENT;
 	const struct agent_whole *w =
-		is_as_is && port != AGENT_NO_PORT ? whole_on_interface(a, port, packet_dst(p), p->ip.is_ip6) : NULL;
-	d->vip = w != NULL ? w->vip : p->ip.dst;
-	if (port == AGENT_NO_PORT || (is_as_is && w == NULL))
+		is_as_is && port != AGENT_NO_PORT ? whole_on_interface(a, port, packet_dst(p), p->ip.is_ip6) : nullptr;
+	d->vip = w != nullptr ? w->vip : p->ip.dst;
+	if (port == AGENT_NO_PORT || (is_as_is && w == nullptr))
 		decide_drop(d, DROP_NOT_FOR_US);
 	else if (p->origin == FROM_NETWORK)
 		decide_to_vm(d, port, REWRITE_NONE, COUNT_PLAIN_IN);
@@ -34,7 +34,7 @@ static void follow_outbound(const struct agent *a, const struct packet *p, struc
 	if (routed_forward(a, p, d))
 		return;
 	if (p->stored.way == FRAGMENT_SENT_ON) {
-		if (packet_network(a, p) == NULL || !routed_send(a, p, d))
+		if (packet_network(a, p) == nullptr || !routed_send(a, p, d))
 			decide_drop(d, DROP_FRAGMENT);
 		return;
 	}

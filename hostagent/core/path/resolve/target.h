@@ -17,7 +17,7 @@ static HOT_PATH struct packet_target target_find(const struct agent *a, const st
 {
 	const struct agent_config *c = a->config;
 	const struct agent_endpoint *e = agent_config_find_endpoint(c, p->ip.dst, p->ip.dst_port, p->ip.protocol, dip);
-	if (__builtin_expect(e != NULL, 1))
+	if (__builtin_expect(e != nullptr, 1))
 		return target_at(a, p, dip, e, e->dip_port);
 	const uint8_t protocol = ip_protocol_of_endpoint(p->ip.protocol);
 	if (c->ranges.n > 0 || protocol != p->ip.protocol)

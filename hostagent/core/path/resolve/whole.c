@@ -18,7 +18,7 @@ static bool is_icmp_of_kind(const struct packet *p, enum icmp_kind kind)
 // As the mux decides it.
 static bool is_for_endpoint(const struct packet *p, const struct agent_whole *w)
 {
-	if (w->rules == NULL)
+	if (w->rules == nullptr)
 		return false;
 	if (p->kind == PACKET_ERROR)
 		return whole_has_endpoint(w, p->error.protocol, be16_to(p->error.src_port));
@@ -29,7 +29,7 @@ static bool is_for_endpoint(const struct packet *p, const struct agent_whole *w)
 static bool is_let_in(const struct packet *p, const struct agent_whole *w)
 {
 	const bool is_error = p->kind == PACKET_ERROR;
-	if (w->rules == NULL || w->rules->access == NULL)
+	if (w->rules == nullptr || w->rules->access == nullptr)
 		return true;
 	if (p->ip.is_ip6)
 		return access_list_allows6(w->rules->access, is_error ? icmp_error_dst6(p->frame, &p->error) : packet_src(p));
@@ -41,7 +41,7 @@ static bool is_let_in(const struct packet *p, const struct agent_whole *w)
 static bool passes_border(const struct agent *a, const struct packet *p, const struct agent_whole *w)
 {
 	const struct agent_network *n = a->config->network_of_port[w->port];
-	if (n == NULL || packet_has_ports(&p->ip))
+	if (n == nullptr || packet_has_ports(&p->ip))
 		return network_allows_client(a, p, w->port);
 	const uint8_t *packet = p->frame + p->ip.l3_off;
 	const struct ip_layout layout = ip_layout_read(packet, p->ip.l3_bytes);
@@ -65,7 +65,7 @@ static void clear_way_back(const struct agent *a, const struct packet *p, struct
 	if (p->ip.protocol != IP_PROTO_UDP && !tcp_is_syn(p->ip.tcp_flags))
 		return;
 	const struct flow_entry *old = flow_of_key(a, packet_reply_key(p, d->dip, p->ip.dst_port));
-	if (old != NULL && flow_entry_is_balanced(old))
+	if (old != nullptr && flow_entry_is_balanced(old))
 		(void)opening_displaces(a, d, old, CLAIM_LATEST);
 }
 
@@ -87,8 +87,8 @@ static bool remember_client(const struct agent *a, const struct packet *p, struc
 		return true;
 	}
 	d->tuple.vip = w->vip;
-	const struct flow_entry *pinged = is_echo ? flow_of_tuple(a, &d->tuple, FLOW_INBOUND) : NULL;
-	if (pinged != NULL) {
+	const struct flow_entry *pinged = is_echo ? flow_of_tuple(a, &d->tuple, FLOW_INBOUND) : nullptr;
+	if (pinged != nullptr) {
 		d->flow = pinged;
 		d->flow_op = OP_SEE;
 		return true;
@@ -104,7 +104,7 @@ static bool remember_client(const struct agent *a, const struct packet *p, struc
 bool whole_deliver(const struct agent *a, const struct packet *p, struct decision *d)
 {
 	const struct agent_whole *w = whole_of_receiver(a, p);
-	if (w == NULL || (p->kind == PACKET_FRAGMENT ? !whole_takes_any_fragment(a, p, w) : is_for_endpoint(p, w)))
+	if (w == nullptr || (p->kind == PACKET_FRAGMENT ? !whole_takes_any_fragment(a, p, w) : is_for_endpoint(p, w)))
 		return false;
 	d->by = BY_WHOLE;
 	d->dip = w->dip;
@@ -132,23 +132,24 @@ bool whole_deliver(const struct agent *a, const struct packet *p, struct decisio
 const struct agent_whole *whole_find_peer(const struct agent *a, const struct packet *p, const struct agent_whole *w)
 {
 	const struct agent_whole *peer = whole_of_vip(a, packet_dst(p), p->ip.is_ip6);
-	if (peer == NULL || packet_is_piece(p))
-		return NULL;
-	const bool is_itself = addr_ref_equal(peer->vip, w->vip) && (peer->rules == NULL || peer->rules->n_endpoints == 0);
+	if (peer == nullptr || packet_is_piece(p))
+		return nullptr;
+	const bool is_itself =
+		addr_ref_equal(peer->vip, w->vip) && (peer->rules == nullptr || peer->rules->n_endpoints == 0);
 	if (!is_itself && !(w->is_peer && peer->is_peer))
-		return NULL;
+		return nullptr;
 	const bool is_ip6 = addr_ref_is_ip6(agent_config_tunnel_dst(a->config, peer->dip));
 	const bool fits = peer->port != AGENT_NO_PORT || packet_fits(p, fastpath_most_bytes(a, is_ip6));
-	return fits && agent_has_family(a, is_ip6) ? peer : NULL;
+	return fits && agent_has_family(a, is_ip6) ? peer : nullptr;
 }
 
 bool whole_send(const struct agent *a, const struct packet *p, struct decision *d, const struct agent_whole *w)
 {
-	const enum rewrite rewrite = p->as_is != NULL ? REWRITE_NONE : REWRITE_ADDRESS;
+	const enum rewrite rewrite = p->as_is != nullptr ? REWRITE_NONE : REWRITE_ADDRESS;
 	const struct agent_whole *peer = whole_find_peer(a, p, w);
 	d->by = BY_WHOLE;
 	d->vip = w->vip;
-	if (peer == NULL)
+	if (peer == nullptr)
 		return decide_forward(a, p, d, rewrite, COUNT_OUTBOUND);
 	const struct addr_ref way = agent_config_tunnel_dst(a->config, peer->dip);
 	d->rewrite = (uint8_t)rewrite;
@@ -156,7 +157,7 @@ bool whole_send(const struct agent *a, const struct packet *p, struct decision *
 	if (peer->port != AGENT_NO_PORT)
 		decide_again(d, FROM_MUX, peer->dip);
 	else
-		decide_tunnel(d, way, addr_ref_is_ip6(way) ? agent_addr6(a, way) : NULL, FASTPATH_MARK);
+		decide_tunnel(d, way, addr_ref_is_ip6(way) ? agent_addr6(a, way) : nullptr, FASTPATH_MARK);
 	return true;
 }
 
@@ -167,7 +168,7 @@ bool whole_send_echo_reply(const struct agent *a, const struct packet *p, struct
 	struct flow_key key = flow_key_make(p->ip.src, p->ip.dst, 0, packet_icmp(p)->id, p->ip.protocol, FLOW_REPLY);
 	key.remote6 = packet_remote6(p->frame, &p->ip, FLOW_REPLY);
 	const struct flow_entry *flow = flow_of_key(a, key);
-	if (flow == NULL || !whole_has_flow(a, flow))
+	if (flow == nullptr || !whole_has_flow(a, flow))
 		return false;
 	d->by = BY_WHOLE;
 	d->vip = flow->vip;
@@ -176,9 +177,9 @@ bool whole_send_echo_reply(const struct agent *a, const struct packet *p, struct
 
 bool whole_send_as_is(const struct agent *a, const struct packet *p, struct decision *d)
 {
-	if (p->as_is == NULL)
+	if (p->as_is == nullptr)
 		return false;
-	d->flow = NULL;
+	d->flow = nullptr;
 	d->walls = walls_are_concerned(a, p, p->port) ? WALLS_TRACK : 0;
 	return whole_send(a, p, d, p->as_is);
 }

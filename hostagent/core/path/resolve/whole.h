@@ -15,7 +15,7 @@
 // flows of endpoints, which may be left from one that the VIP had before.
 static inline bool whole_takes_any_fragment(const struct agent *a, const struct packet *p, const struct agent_whole *w)
 {
-	return w != NULL && (w->rules == NULL || w->rules->n_endpoints == 0) &&
+	return w != nullptr && (w->rules == nullptr || w->rules->n_endpoints == 0) &&
 	       dip_flows_read(&a->dip_flows, w->dip) == 0 && !walls_are_concerned(a, p, w->port) &&
 	       !whole_needs_flow(a, p, w);
 }

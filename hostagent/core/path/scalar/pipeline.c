@@ -15,7 +15,7 @@ void pipeline_run(struct agent *a, struct agent_packet *io)
 	struct packet *p = &io->in;
 	struct open_datagram datagram;
 	struct decision d;
-	datagram.entry = NULL;
+	datagram.entry = nullptr;
 	io->reason = DROP_NONE;
 	a->n_scalar++;
 	for (uint32_t n_passes = 1;; n_passes++) {
@@ -29,9 +29,9 @@ void pipeline_run(struct agent *a, struct agent_packet *io)
 			filter(a, p, &d);
 		}
 		commit(a, io, &d);
-		if (datagram.entry != NULL)
+		if (datagram.entry != nullptr)
 			datagram_keep(a, p, &d, &datagram);
-		if (datagram.entry != NULL && d.flow != NULL)
+		if (datagram.entry != nullptr && d.flow != nullptr)
 			metering_on_first_fragment(a, d.flow);
 		output(a, io, &d);
 		if (!output_goes_again(a, io, &d))
@@ -40,7 +40,7 @@ void pipeline_run(struct agent *a, struct agent_packet *io)
 		if (n_passes == PIPELINE_PASSES_MAX)
 			classify_invalid(p, DROP_CHAIN_LOOP);
 	}
-	if (datagram.entry != NULL)
+	if (datagram.entry != nullptr)
 		datagram_close(a, &datagram, io);
 }
 

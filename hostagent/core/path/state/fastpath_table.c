@@ -1,5 +1,7 @@
 #include "hostagent/core/path/state/fastpath_table.h"
 
+#include <stdcountof.h>
+
 #include "common/base/counter.h"
 #include "common/base/hash.h"
 #include "common/base/memory.h"
@@ -7,24 +9,24 @@
 struct fastpath *fastpath_create(uint32_t capacity, uint64_t seed)
 {
 	struct fastpath *f = memory_array(1, sizeof *f);
-	if (f == NULL)
-		return NULL;
+	if (f == nullptr)
+		return nullptr;
 	f->flows = memory_array(capacity, sizeof *f->flows);
 	f->ways6 = memory_array(capacity, sizeof *f->ways6);
-	if (f->flows == NULL || f->ways6 == NULL) {
+	if (f->flows == nullptr || f->ways6 == nullptr) {
 		fastpath_destroy(f);
-		return NULL;
+		return nullptr;
 	}
 	f->last_count = (uint32_t)hash_mix64(seed);
 	token_bucket_init(&f->offer_limit, FASTPATH_OFFER_PPS, FASTPATH_OFFER_PPS, mono_from_us(0));
-	for (uint32_t i = 0; i < sizeof f->vip_limits / sizeof *f->vip_limits; i++)
+	for (uint32_t i = 0; i < countof(f->vip_limits); i++)
 		token_bucket_init(&f->vip_limits[i], FASTPATH_VIP_PPS, FASTPATH_VIP_PPS, mono_from_us(0));
 	return f;
 }
 
 void fastpath_destroy(struct fastpath *f)
 {
-	if (f == NULL)
+	if (f == nullptr)
 		return;
 	memory_free(f->flows);
 	memory_free(f->ways6);

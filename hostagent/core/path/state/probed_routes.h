@@ -43,7 +43,7 @@ static inline struct route_note probed_routes_take(struct probed_routes *r, stru
 	struct route_note *slot = probed_routes_slot(r, dip);
 	const struct route_note note = *slot;
 	if (!addr_ref_equal(note.dip, dip))
-		return (struct route_note){ 0 };
-	*slot = (struct route_note){ 0 };
+		return (struct route_note){};
+	*slot = (struct route_note){};
 	return note;
 }

@@ -141,7 +141,7 @@ static inline const struct snat *agent_read_snat(const struct agent *a)
 
 static inline bool agent_tracks_fragments(const struct agent *a)
 {
-	return a->fragments != NULL;
+	return a->fragments != nullptr;
 }
 
 static inline const struct addr_handles *agent_handles(const struct agent *a)

@@ -21,10 +21,10 @@ uint32_t vm_macs_write_probe(const struct agent_config *c, uint16_t port, const 
 	static const uint8_t gateway6[IP6_ADDR_BYTES] = AGENT_GATEWAY_IP6;
 	static const struct mac gateway = AGENT_GATEWAY_MAC;
 	if (ip_addr_is_v4(addr)) {
-		arp_write_request(frame, &gateway, gateway_of_port(c, port), ip_addr_to_v4(addr), NULL);
+		arp_write_request(frame, &gateway, gateway_of_port(c, port), ip_addr_to_v4(addr), nullptr);
 		return ARP_FRAME_BYTES;
 	}
-	nd_write_solicitation(frame, &gateway, gateway6, addr->bytes, NULL);
+	nd_write_solicitation(frame, &gateway, gateway6, addr->bytes, nullptr);
 	return ND_SOLICITATION_BYTES;
 }
 

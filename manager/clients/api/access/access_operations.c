@@ -16,7 +16,7 @@
 static int read_name(struct api_call *call, const json_t *args, const char *field, char ret_name[NAME_BYTES])
 {
 	const char *text = json_string_value(json_object_get(args, field));
-	if (text == NULL || (text_is_name(text) && text_copy(ret_name, NAME_BYTES, text)))
+	if (text == nullptr || (text_is_name(text) && text_copy(ret_name, NAME_BYTES, text)))
 		return 0;
 	return api_refuse(call, "%s: must be 1 to 63 characters from A-Z a-z 0-9 . _ -, and begin with a letter or digit",
 	                  field);
@@ -81,7 +81,8 @@ static int check_nulls(struct api_call *call, const json_t *args)
 	if (json_is_null(json_object_get(args, "read_only")))
 		return api_refuse(call, "read_only: is null, so the token could write; give a value, or leave the field out");
 	const char *field = json_is_null(json_object_get(args, "role")) ? "role" : "tenant";
-	if (json_given(args, "role") != NULL || json_given(args, "tenant") != NULL || json_object_get(args, field) == NULL)
+	if (json_given(args, "role") != nullptr || json_given(args, "tenant") != nullptr ||
+	    json_object_get(args, field) == nullptr)
 		return 0;
 	return api_refuse(call, "%s: is null, so the token would get all your rights; give a value, or leave the field out",
 	                  field);
@@ -167,7 +168,7 @@ static int revoke_token(struct api_call *call, json_t *args, json_t **ret_result
 	if (read_id(call, args, r.id) != 0 || access_client_change(call->client, &r, &version, &call->err) != 0)
 		return call->err.code;
 	*ret_result = json_pack("{s:s, s:s, s:I, s:o*}", "id", r.id, "result", "revoked", "version", (json_int_t)version,
-	                        "dry_run", r.is_dry_run ? json_true() : NULL);
+	                        "dry_run", r.is_dry_run ? json_true() : nullptr);
 	return 0;
 }
 
@@ -183,7 +184,7 @@ static json_t *make_session(const struct access_reply *reply)
 	json_t *verbs = json_array();
 	for (uint32_t i = 0; i < reply->n_tenants; i++)
 		json_array_append_new(tenants, json_string(reply->tenants[i].name));
-	for (const struct field_word *verb = grant_verbs; verb->text != NULL; verb++)
+	for (const struct field_word *verb = grant_verbs; verb->text != nullptr; verb++)
 		if ((reply->verbs & verb->value) != 0)
 			json_array_append_new(verbs, json_string(verb->text));
 	json_t *session = object_json_of_access(t);
@@ -198,7 +199,7 @@ static json_t *make_session(const struct access_reply *reply)
 static int show_session(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct access_reply reply;
-	if (access_client_get(call->client, NULL, &reply, &call->err) != 0)
+	if (access_client_get(call->client, nullptr, &reply, &call->err) != 0)
 		return call->err.code;
 	*ret_result = make_session(&reply);
 	access_reply_fini(&reply);
@@ -211,10 +212,11 @@ static int create_session(struct api_call *call, json_t *args, json_t **ret_resu
 	const char *token = json_string_value(json_object_get(args, "token"));
 	char secret[ACCESS_SECRET_BYTES];
 	struct access_reply reply;
-	if ((link_code == NULL) == (token == NULL))
+	if ((link_code == nullptr) == (token == nullptr))
 		return api_refuse(call, "code: give either a code or a token");
-	const int code = access_client_sign_in(call->client, token != NULL ? token : link_code, secret, &reply, &call->err);
-	if (code == ERR_UNAUTHENTICATED && link_code != NULL)
+	const int code =
+		access_client_sign_in(call->client, token != nullptr ? token : link_code, secret, &reply, &call->err);
+	if (code == ERR_UNAUTHENTICATED && link_code != nullptr)
 		return error_set(&call->err, ERR_UNAUTHENTICATED,
 		                 "the link has been used, has expired or is incomplete; `anantactl console` prints a new one");
 	if (code != 0)
@@ -230,7 +232,7 @@ static int end_session(struct api_call *call, json_t *args, json_t **ret_result)
 	struct access_request r = { .step = ACCESS_REVOKE };
 	struct access_reply reply;
 	uint64_t version;
-	if (access_client_get(call->client, NULL, &reply, &call->err) != 0)
+	if (access_client_get(call->client, nullptr, &reply, &call->err) != 0)
 		return call->err.code;
 	const bool is_session = reply.tokens->kind == ACCESS_SESSION;
 	memcpy(r.id, reply.tokens->id, sizeof r.id);
@@ -303,7 +305,7 @@ static const struct operation operations[] = {
 	            ARG_DRY_RUN),
 	  "{...AccessToken, token?: string (The secret, which is shown only here.), dry_run?: boolean, " SHORT_LIFE "}",
 	  .may_create = true, .run = create_token },
-	{ "access.show", "GET", "/v1/tokens/{id}", "Show a token", NULL, ARGUMENTS(ARG_ID), "AccessToken",
+	{ "access.show", "GET", "/v1/tokens/{id}", "Show a token", nullptr, ARGUMENTS(ARG_ID), "AccessToken",
 	  .run = show_token },
 	{ "access.revoke", "DELETE", "/v1/tokens/{id}", "Revoke a token",
 	  "This also ends all tokens and sessions that were created with it.", ARGUMENTS(ARG_ID, ARG_DRY_RUN),
@@ -336,12 +338,12 @@ static const struct operation operations[] = {
 	  ARGUMENTS(ARG("code", ARG_TEXT, IN_BODY, "The code of a link from `anantactl console`."),
 	            ARG("token", ARG_TEXT, IN_BODY, "An access token, instead of a code.")),
 	  "Session", .needs_no_token = true, .run = create_session },
-	{ "session.show", "GET", "/v1/session", "Show the caller", NULL, NULL, "Session", .run = show_session },
+	{ "session.show", "GET", "/v1/session", "Show the caller", nullptr, nullptr, "Session", .run = show_session },
 	{ "session.end", "DELETE", "/v1/session", "Sign out",
 	  "Revokes the caller's session. A token that is not a session stays valid. Under sign-on, it ends the person's "
 	  "event streams.",
-	  NULL, "{ended: boolean}", .run = end_session },
-	{ "gateway.list", "GET", "/v1/gateways", "List the gateways", NULL, ARGUMENTS(ARGS_PAGE),
+	  nullptr, "{ended: boolean}", .run = end_session },
+	{ "gateway.list", "GET", "/v1/gateways", "List the gateways", nullptr, ARGUMENTS(ARGS_PAGE),
 	  "Page<{name: string, url: string, state: 'connected'|'away'}>", .is_shared = true, .run = list_gateways },
 	{ 0 },
 };

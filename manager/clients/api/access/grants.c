@@ -1,4 +1,5 @@
 // The grants of tenants, placers and hosts.
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -19,7 +20,7 @@ struct target {
 static int fetch_grant(struct api_call *call, const json_t *args, struct target *t)
 {
 	char who[2 * ARG_TEXT_MAX];
-	(void)text_format(who, sizeof who, "%s/%s", json_get_text(args, "role"), json_get_text(args, "name"));
+	text_format(who, sizeof who, "%s/%s", json_get_text(args, "role"), json_get_text(args, "name"));
 	if (identity_parse(who, &t->who, &call->err) != 0)
 		return api_bad_request(call);
 	t->tagged = object_key_of_identity(OBJECT_GRANT, &t->who);
@@ -50,7 +51,7 @@ static int list_grants(struct api_call *call, json_t *args, json_t **ret_result)
 		return call->err.code;
 	const uint32_t n = call->state.grants.n;
 	const void **grants = memory_array(n, sizeof *grants);
-	if (grants == NULL)
+	if (grants == nullptr)
 		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	for (uint32_t i = 0; i < n; i++)
 		grants[i] = store_at(&call->state.grants, i);
@@ -66,10 +67,10 @@ static int list_grants(struct api_call *call, json_t *args, json_t **ret_result)
 static int show_grant(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	char who[IDENTITY_TEXT_BYTES];
-	struct target t = { 0 };
+	struct target t = {};
 	if (fetch_grant(call, args, &t) != 0)
 		return call->err.code;
-	if (t.grant == NULL)
+	if (t.grant == nullptr)
 		return error_set(&call->err, ERR_NOT_FOUND, "grant: %s has none", identity_format(&t.who, who));
 	edit_set_etag(call, t.tagged);
 	*ret_result = object_json_of_grant(t.grant);
@@ -85,9 +86,9 @@ static json_t *make_warnings(const struct store *state, const struct target *t, 
 	protections_compare_grants(t->grant, after, &lost);
 	if (lost.n > 0)
 		return plan_add_lost(json_array(), &lost);
-	if (after != NULL && t->who.role == IDENTITY_AGENT && !store_enforces_ownership(state))
+	if (after != nullptr && t->who.role == IDENTITY_AGENT && !store_enforces_ownership(state))
 		return json_pack("[s]", NODES_OWNERSHIP_IS_OPEN);
-	return NULL;
+	return nullptr;
 }
 
 static int submit_grant(struct api_call *call, const json_t *args, const struct target *t, struct change *c,
@@ -99,8 +100,8 @@ static int submit_grant(struct api_call *call, const json_t *args, const struct 
 		return call->err.code;
 	*ret_result = submission_result(&s, c->is_delete ? "deleted" : "set",
 	                                json_pack("{s:s, s:o*}", "grant", identity_format(&t->who, who), "warnings",
-	                                          make_warnings(&call->state, t, c->is_delete ? NULL : c->grant)));
-	if (t->grant != NULL && !c->is_delete)
+	                                          make_warnings(&call->state, t, c->is_delete ? nullptr : c->grant)));
+	if (t->grant != nullptr && !c->is_delete)
 		body_warn_of_losses("the grant", object_json_of_grant(t->grant), object_json_of_grant(c->grant), *ret_result);
 	return 0;
 }
@@ -111,22 +112,22 @@ static int check_body(struct api_call *call, const json_t *args, const struct ta
 {
 	static const char *const lists[] = { "tenants", "prefixes", "vip_prefixes", "verbs" };
 	char who[IDENTITY_TEXT_BYTES];
-	for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
+	for (size_t i = 0; i < countof(lists); i++)
 		if (json_is_null(json_object_get(args, lists[i])))
 			return api_refuse(call, "%s: is null; give a list, or leave the field out", lists[i]);
 	identity_format(&t->who, who);
-	if (json_given(args, "who") != NULL && strcmp(json_get_text(args, "who"), who) != 0)
+	if (json_given(args, "who") != nullptr && strcmp(json_get_text(args, "who"), who) != 0)
 		return api_refuse(call, "who: must be %s, as in the path", who);
 	return 0;
 }
 
 static int write_grant(struct api_call *call, json_t *args, bool keeps_omitted, json_t **ret_result)
 {
-	struct target t = { 0 };
+	struct target t = {};
 	struct change c;
 	if (fetch_grant(call, args, &t) != 0 || check_body(call, args, &t) != 0)
 		return call->err.code;
-	int code = grant_edit_read(call, args, &t.who, keeps_omitted ? t.grant : NULL, &c);
+	int code = grant_edit_read(call, args, &t.who, keeps_omitted ? t.grant : nullptr, &c);
 	// The model's sentences name the options of anantactl.
 	if (strcmp(call->err.field, "vip-prefixes") == 0)
 		error_rename_field(&call->err, "vip_prefixes");
@@ -134,7 +135,7 @@ static int write_grant(struct api_call *call, json_t *args, bool keeps_omitted, 
 		error_rename_field(&call->err, "max_dips");
 	if (code == 0)
 		code = submit_grant(call, args, &t, &c, ret_result);
-	call->is_created = t.grant == NULL;
+	call->is_created = t.grant == nullptr;
 	change_fini(&c);
 	return code;
 }
@@ -151,7 +152,7 @@ static int attempt_set(struct api_call *call, json_t *args, json_t **ret_result)
 
 static int attempt_delete(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	struct target t = { 0 };
+	struct target t = {};
 	if (fetch_grant(call, args, &t) != 0)
 		return call->err.code;
 	struct change c = { .key = object_key_of_identity(OBJECT_GRANT, &t.who), .is_delete = true };
@@ -192,11 +193,11 @@ static int delete_grant(struct api_call *call, json_t *args, json_t **ret_result
 static const struct operation operations[] = {
 	{ "grant.list", "GET", "/v1/grants", "List the grants", "A tenant or a placer sees its own.", ARGUMENTS(ARGS_PAGE),
 	  "Page<Grant>", .run = list_grants },
-	{ "grant.show", "GET", "/v1/grants/{role}/{name}", "Show a grant", NULL, ARGUMENTS(ARGS_WHO), "Grant",
+	{ "grant.show", "GET", "/v1/grants/{role}/{name}", "Show a grant", nullptr, ARGUMENTS(ARGS_WHO), "Grant",
 	  .has_etag = true, .run = show_grant },
-	{ "grant.put", "PUT", "/v1/grants/{role}/{name}", "Create or replace a grant", NULL, ARGUMENTS(ARGS_GRANT),
+	{ "grant.put", "PUT", "/v1/grants/{role}/{name}", "Create or replace a grant", nullptr, ARGUMENTS(ARGS_GRANT),
 	  "GrantChange", .may_create = true, .run = put_grant },
-	{ "grant.set", "PATCH", "/v1/grants/{role}/{name}", "Create a grant, or change some of its fields", NULL,
+	{ "grant.set", "PATCH", "/v1/grants/{role}/{name}", "Create a grant, or change some of its fields", nullptr,
 	  ARGUMENTS(ARGS_GRANT), "GrantChange", .may_create = true, .run = set_grant },
 	{ "grant.delete", "DELETE", "/v1/grants/{role}/{name}", "Delete a grant",
 	  "This revokes the holder's access tokens. It also lifts the restriction on a placer's certificate.",

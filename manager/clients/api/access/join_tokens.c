@@ -16,10 +16,10 @@ static int read_roles(const json_t *args, struct token *t, struct error *err)
 {
 	const json_t *roles = json_given(args, "roles");
 	const char *tenant = json_get_text(args, "tenant");
-	if (json_given(args, "tenant") != NULL && token_check_tenant(tenant, err) != 0)
+	if (json_given(args, "tenant") != nullptr && token_check_tenant(tenant, err) != 0)
 		return error_prefix(err, "tenant: ");
-	(void)text_copy(t->tenant, sizeof t->tenant, tenant);
-	if (roles == NULL) {
+	text_copy(t->tenant, sizeof t->tenant, tenant);
+	if (roles == nullptr) {
 		t->roles = tenant[0] != '\0' ? 1u << JOIN_AGENT : 0; // 0: the leader chooses
 		return 0;
 	}
@@ -49,7 +49,7 @@ static int read_prefixes(const json_t *args, struct token *t, struct error *err)
 int join_tokens_read(struct api_call *call, json_t *args, struct token *ret_token)
 {
 	*ret_token = (struct token){ .ttl_s = DEFAULT_TTL_S, .max_uses = DEFAULT_USES };
-	if (json_given(args, "uses") != NULL)
+	if (json_given(args, "uses") != nullptr)
 		ret_token->max_uses = (uint32_t)json_get_number(args, "uses");
 	if (read_roles(args, ret_token, &call->err) != 0 || read_prefixes(args, ret_token, &call->err) != 0)
 		return api_bad_request(call);
@@ -59,7 +59,7 @@ int join_tokens_read(struct api_call *call, json_t *args, struct token *ret_toke
 // The leader is known to run, and its own word gives the address at which other machines reach it.
 int join_tokens_find_leader_api(struct client *c, char *ret_api, struct error *err)
 {
-	struct store state = { 0 };
+	struct store state = {};
 	struct message reply;
 	int code = client_query(c, query_all(OBJECT_MANAGER, 0), &state, err);
 	if (code == 0)
@@ -67,7 +67,7 @@ int join_tokens_find_leader_api(struct client *c, char *ret_api, struct error *e
 			client_request(c, &(struct message){ .type = MESSAGE_CLUSTER_REQUEST }, MESSAGE_CLUSTER_REPLY, &reply, err);
 	if (code == 0) {
 		const struct manager_info *leader = store_lookup_manager(&state, reply.cluster.id);
-		(void)text_copy(ret_api, ENDPOINT_TEXT_BYTES, leader != NULL ? leader->api : client_config_of(c)->managers[0]);
+		text_copy(ret_api, ENDPOINT_TEXT_BYTES, leader != nullptr ? leader->api : client_config_of(c)->managers[0]);
 	}
 	store_fini(&state);
 	return code;
@@ -84,12 +84,12 @@ int join_tokens_draw(struct token *t, struct token_text *ret_text, struct error 
 
 int join_tokens_complete(struct client *c, struct token *t, struct token_text *text, struct error *err)
 {
-	struct store state = { 0 };
+	struct store state = {};
 	int code = client_query(c, query_name(OBJECT_TOKEN, QUERY_KEY, t->id, 0), &state, err);
-	const struct token *stored = code == 0 ? token_lookup(&state, t->id) : NULL;
-	if (stored != NULL) {
+	const struct token *stored = code == 0 ? token_lookup(&state, t->id) : nullptr;
+	if (stored != nullptr) {
 		*t = *stored;
-		t->unknown = (struct unknown_fields){ 0 }; // they stay in the state
+		t->unknown = (struct unknown_fields){}; // they stay in the state
 		memcpy(text->pin, stored->pin, sizeof text->pin);
 	} else if (code == 0) {
 		code = error_set(err, ERR_NOT_FOUND, "token %s has expired already; give a longer lifetime", t->id);
@@ -184,7 +184,7 @@ static int show_token(struct api_call *call, json_t *args, json_t **ret_result)
 	    api_query_more(call, query_all(OBJECT_STANDING, 0)) != 0)
 		return call->err.code;
 	const struct token *t = token_lookup(&call->state, id);
-	if (t == NULL)
+	if (t == nullptr)
 		return error_set(&call->err, ERR_NOT_FOUND, "there is no token %s", id);
 	struct leader_time now;
 	if (leader_time_fetch(call->client, &now, &call->err) != 0)
@@ -228,7 +228,7 @@ static const struct operation operations[] = {
 	                .shape = "[string]"),
 	            ARG_DRY_RUN),
 	  "Invitation|Change", .may_create = true, .run = create_token },
-	{ "token.show", "GET", "/v1/join-tokens/{id}", "Show a join token", NULL, ARGUMENTS(ARG_ID),
+	{ "token.show", "GET", "/v1/join-tokens/{id}", "Show a join token", nullptr, ARGUMENTS(ARG_ID),
 	  "{...JoinToken, state: JoinTokenState}", .run = show_token },
 	{ "token.revoke", "DELETE", "/v1/join-tokens/{id}", "Revoke a join token", "Machines that have joined stay.",
 	  ARGUMENTS(ARG_ID, ARG_DRY_RUN), "{token: string (Its ID.), ...Change}", .run = revoke_token },

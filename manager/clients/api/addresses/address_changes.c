@@ -36,7 +36,7 @@ int addresses_check_interface(struct api_call *call, const struct dip_info *dip)
 	const int code = client_ask_interface(call->client, dip->host, dip->interface, &call->nodes, &call->err);
 	if (code != 0 && code != ERR_LIMIT) // the leader has more such queries than it answers at a time
 		return code;
-	call->err = (struct error){ 0 };
+	call->err = (struct error){};
 	const char *refusal = call->nodes.n > 0 ? call->nodes.items[0].refusal : "";
 	return refusal[0] == '\0' ? 0 : error_set(&call->err, ERR_CONFLICT, "host %s refuses it: %s", dip->host, refusal);
 }
@@ -56,20 +56,20 @@ static int fetch_place(struct api_call *call, struct dip_info *dip)
 static void warn_of_lost_groups(struct api_call *call, const struct dip_policy *old, const struct dip_policy *policy,
                                 json_t *result)
 {
-	struct store groups = { 0 };
+	struct store groups = {};
 	json_t *lost = json_array();
-	for (uint32_t i = 0; old != NULL && i < old->n_groups; i++) {
+	for (uint32_t i = 0; old != nullptr && i < old->n_groups; i++) {
 		bool is_kept = false;
-		for (uint32_t k = 0; policy != NULL && k < policy->n_groups; k++)
+		for (uint32_t k = 0; policy != nullptr && k < policy->n_groups; k++)
 			is_kept |= ip_addr_equal(&old->groups[i], &policy->groups[k]);
 		if (!is_kept && client_query_aside(call->client, query_addr(OBJECT_GROUP, QUERY_KEY, &old->groups[i], 0),
-		                                   &groups, &(bool){ false }, &(struct error){ 0 }) != 0)
+		                                   &groups, &(bool){ false }, &(struct error){}) != 0)
 			break;
 	}
 	for (uint32_t i = 0; i < groups.groups.n; i++)
 		json_array_append_new(lost, json_string(((const struct security_group *)store_at(&groups.groups, i))->name));
 	store_fini(&groups);
-	body_warn_of_losses("the DIP", json_pack("{s:o}", "groups", lost), NULL, result);
+	body_warn_of_losses("the DIP", json_pack("{s:o}", "groups", lost), nullptr, result);
 }
 
 // Warns when the policy replaces a stricter one. That of a start is merged with the old one first, as the managers do.
@@ -81,7 +81,7 @@ static void warn_of_lost(struct api_call *call, struct attachment *a, json_t *re
 	const struct dip_policy *old = store_lookup_policy(state, &dip->dip);
 	const bool is_merged = dip->move.step == MOVE_START;
 	const struct dip_info *last_run = store_lookup_address(state, &dip->dip);
-	if (a->n == 1 || old == NULL || (is_merged && run_rules_declare(state, last_run, dip, &a->changes[1]) != 0))
+	if (a->n == 1 || old == nullptr || (is_merged && run_rules_declare(state, last_run, dip, &a->changes[1]) != 0))
 		return;
 	protections_compare_policies(old, a->changes[1].policy, &lost);
 	json_object_set_new(result, "warnings", plan_add_lost(json_array(), &lost));
@@ -98,7 +98,7 @@ static json_t *list_options(const struct dip_info *dip, const struct dip_policy 
 		json_object_set_new(set, "dns", json_true());
 	if (!ip_addr_is_unspecified(&dip->gateway))
 		json_object_set_new(set, "gateway", json_true());
-	if (policy != NULL && policy->tenant[0] != '\0')
+	if (policy != nullptr && policy->tenant[0] != '\0')
 		json_object_set_new(set, "tenant", json_true());
 	return set;
 }
@@ -107,13 +107,13 @@ static json_t *list_options(const struct dip_info *dip, const struct dip_policy 
 static void warn_of_omissions(const struct store *state, const struct attachment *a, const json_t *args, json_t *result)
 {
 	const struct dip_info *old = store_lookup_address(state, &a->changes[0].dip.dip);
-	if (old == NULL)
+	if (old == nullptr)
 		return;
-	json_t *before = list_options(old, a->n > 1 ? store_lookup_policy(state, &old->dip) : NULL);
+	json_t *before = list_options(old, a->n > 1 ? store_lookup_policy(state, &old->dip) : nullptr);
 	json_t *warnings = json_array();
 	if (strcmp(old->vm, a->changes[0].dip.vm) != 0)
 		json_array_append_new(warnings, json_sprintf("VM %s on host %s loses the address", old->vm, old->host));
-	body_warn_of_omissions("the attachment", before, NULL, args, warnings);
+	body_warn_of_omissions("the attachment", before, nullptr, args, warnings);
 	body_add_warnings(result, warnings);
 	json_decref(warnings);
 	json_decref(before);
@@ -130,11 +130,11 @@ static int attach(struct api_call *call, const json_t *args, enum move_step step
 	if (code == 0)
 		code = edit_submit(call, args, a.changes[0].key, &s);
 	if (code == 0) {
-		call->is_created = !s.terms.is_dry_run && store_lookup_address(&call->state, &dip->dip) == NULL;
+		call->is_created = !s.terms.is_dry_run && store_lookup_address(&call->state, &dip->dip) == nullptr;
 		*ret_result = make_result(&s, step == MOVE_PREPARE ? "prepared" : "attached", dip->host);
 		warn_of_lost(call, &a, *ret_result);
 		const struct network *network = network_cache_match(call->client, &dip->dip);
-		if (network != NULL)
+		if (network != nullptr)
 			attachment_warn_of_name(&a, network->name, *ret_result);
 		if (step == MOVE_NONE)
 			warn_of_omissions(&call->state, &a, args, *ret_result);
@@ -170,8 +170,8 @@ int addresses_prepare_move(struct api_call *call, json_t *args, json_t **ret_res
 // Overwrites the host and the VM where the arguments name them.
 static int read_names(struct api_call *call, const json_t *args, struct dip_info *dip)
 {
-	if ((json_given(args, "host") != NULL && edit_read_name(args, "host", dip->host, &call->err) != 0) ||
-	    (json_given(args, "vm") != NULL && edit_read_name(args, "vm", dip->vm, &call->err) != 0))
+	if ((json_given(args, "host") != nullptr && edit_read_name(args, "host", dip->host, &call->err) != 0) ||
+	    (json_given(args, "vm") != nullptr && edit_read_name(args, "vm", dip->vm, &call->err) != 0))
 		return api_bad_request(call);
 	return 0;
 }
@@ -186,7 +186,7 @@ static int check_stop(const json_t *args, const struct dip_info *dip, const stru
 	if (strcmp(dip->vm, asked->vm) != 0 || (dip->move.number == 0 && strcmp(dip->host, asked->host) != 0))
 		return error_set(err, ERR_CONFLICT, "dip: %s belongs to VM \"%s\" on host \"%s\"",
 		                 ip_addr_format(&dip->dip, text), dip->vm, dip->host);
-	if (json_given(args, "host") == NULL && dip->move.other_interface[0] != '\0')
+	if (json_given(args, "host") == nullptr && dip->move.other_interface[0] != '\0')
 		return error_set(err, ERR_CONFLICT, "host: is needed, since VM \"%s\" moves between \"%s\" and \"%s\"", dip->vm,
 		                 dip->host, dip->move.other_host);
 	return 0;
@@ -194,10 +194,10 @@ static int check_stop(const json_t *args, const struct dip_info *dip, const stru
 
 static int try_stop(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	const struct dip_info *dip = may_ask(call) ? address_fetch(call, args, WITH_POLICY) : NULL;
-	struct dip_info asked = dip != NULL ? *dip : (struct dip_info){ .dip = json_get_addr(args, "dip") };
+	const struct dip_info *dip = may_ask(call) ? address_fetch(call, args, WITH_POLICY) : nullptr;
+	struct dip_info asked = dip != nullptr ? *dip : (struct dip_info){ .dip = json_get_addr(args, "dip") };
 	if (call->err.code != 0 || read_names(call, args, &asked) != 0 ||
-	    (dip != NULL && check_stop(args, dip, &asked, &call->err) != 0))
+	    (dip != nullptr && check_stop(args, dip, &asked, &call->err) != 0))
 		return call->err.code;
 	struct change stop = change_of_step(&asked, asked.host, MOVE_STOP);
 	struct submission s = { .changes = { 1, 1, &stop } };
@@ -228,11 +228,11 @@ static json_t *warn_of_vips(const char *dip, const json_t *vips)
 	const size_t n = json_array_size(vips);
 	for (size_t i = 0; i < n && i < VIPS_NAMED; i++) {
 		const size_t used = strlen(names);
-		(void)text_format(names + used, sizeof names - used, "%s%s", i > 0 ? ", " : "",
-		                  json_string_value(json_array_get(vips, i)));
+		text_format(names + used, sizeof names - used, "%s%s", i > 0 ? ", " : "",
+		            json_string_value(json_array_get(vips, i)));
 	}
 	if (n > VIPS_NAMED)
-		(void)text_format(names + strlen(names), sizeof names - strlen(names), " and %zu more", n - VIPS_NAMED);
+		text_format(names + strlen(names), sizeof names - strlen(names), " and %zu more", n - VIPS_NAMED);
 	return json_pack("[o]",
 	                 json_sprintf("%s is in use by VIP%s %s, and gets no new connections before it is attached again",
 	                              dip, n > 1 ? "s" : "", names));
@@ -261,15 +261,15 @@ static int delete_address(struct api_call *call, json_t *args, bool must_be_shar
 	    api_query_more(call, query_addr(OBJECT_VIP, QUERY_DIP, &asked.dip, 0)) != 0)
 		return call->err.code;
 	const struct dip_info *dip = store_lookup_address(&call->state, &asked.dip);
-	if (must_be_shared && (dip == NULL || !dip_info_is_shared(dip)))
+	if (must_be_shared && (dip == nullptr || !dip_info_is_shared(dip)))
 		return error_set(&call->err, ERR_NOT_FOUND, "dip: %s is not a shared address",
 		                 ip_addr_format(&asked.dip, text));
-	const char *host = asked.host[0] != '\0' ? asked.host : NULL;
-	if ((dip != NULL && host != NULL && confine_to_host(dip, host, &delete, &call->err) != 0) ||
+	const char *host = asked.host[0] != '\0' ? asked.host : nullptr;
+	if ((dip != nullptr && host != nullptr && confine_to_host(dip, host, &delete, &call->err) != 0) ||
 	    edit_submit(call, args, delete.key, &s) != 0)
 		return call->err.code;
 	const bool stays =
-		dip != NULL && !delete.is_delete && (strcmp(dip->host, asked.host) != 0 || dip->move.is_incoming);
+		dip != nullptr && !delete.is_delete && (strcmp(dip->host, asked.host) != 0 || dip->move.is_incoming);
 	json_t *vips = find_vips(&call->state, &asked.dip);
 	*ret_result = make_result(&s, stays ? "left" : "deleted", host);
 	if (!stays && json_array_size(vips) > 0)
@@ -310,7 +310,7 @@ static json_t *warn_of_other_dips(const struct store *state, const struct dip_in
 		if (other == dip || strcmp(other->host, dip->host) != 0 || strcmp(other->interface, dip->interface) != 0)
 			continue;
 		const struct dip_policy *p = store_lookup_policy(state, &other->dip);
-		if (p == NULL || p->n_groups == 0)
+		if (p == nullptr || p->n_groups == 0)
 			json_array_append_new(warnings, json_sprintf("the VM's other DIP, %s, has no security groups",
 			                                             ip_addr_format(&other->dip, text)));
 	}
@@ -321,7 +321,7 @@ static json_t *warn_of_other_dips(const struct store *state, const struct dip_in
 static void name_missing_group(struct api_call *call, const json_t *names, const struct dip_policy *p)
 {
 	const struct query query = { .kind = OBJECT_GROUP, .by = QUERY_KEY, .n_addrs = p->n_groups, .addrs = p->groups };
-	struct error err = { 0 };
+	struct error err = {};
 	if (strcmp(call->err.field, "groups") != 0 || client_query_more(call->client, query, &call->state, &err) != 0 ||
 	    (p->n_groups > 1 && call->state.groups.n == 0 && !call->state.has_keys))
 		return;
@@ -329,7 +329,7 @@ static void name_missing_group(struct api_call *call, const json_t *names, const
 		char buf[VIP_NAME_BYTES];
 		const char *name = qualified_name_within(json_string_value(json_array_get(names, i)), p->tenant, buf);
 		const struct ip_addr id = security_group_id(p->tenant, name);
-		if (store_lookup_group(&call->state, &id) == NULL) {
+		if (store_lookup_group(&call->state, &id) == nullptr) {
 			error_set(&call->err, ERR_NOT_FOUND, "groups[%zu]: there is no security group %s/%s", i, p->tenant, name);
 			return;
 		}
@@ -342,14 +342,14 @@ static int submit_policy(struct api_call *call, const json_t *args, const struct
 	struct lost_protections lost;
 	struct submission s = { .changes = { 1, 1, put } };
 	const struct object_key key = object_key_of(OBJECT_DIP, dip);
-	const bool has_groups = put->policy != NULL && put->policy->n_groups > 0;
+	const bool has_groups = put->policy != nullptr && put->policy->n_groups > 0;
 	const int code = edit_submit(call, args, key, &s);
 	if (code == ERR_NOT_FOUND && has_groups)
 		name_missing_group(call, json_object_get(args, "groups"), put->policy);
 	if (code != 0)
 		return code;
 	protections_compare_policies(store_lookup_policy(&call->state, &dip->dip), put->policy, &lost);
-	*ret_result = make_result(&s, "set", NULL);
+	*ret_result = make_result(&s, "set", nullptr);
 	json_object_set_new(*ret_result, "warnings",
 	                    plan_add_lost(has_groups ? warn_of_other_dips(&call->state, dip) : json_array(), &lost));
 	warn_of_lost_groups(call, store_lookup_policy(&call->state, &dip->dip), put->policy, *ret_result);
@@ -362,7 +362,7 @@ static int try_set(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct change put;
 	const struct dip_info *dip = address_fetch(call, args, WITH_POLICY);
-	if (dip == NULL || api_query_more(call, query_name(OBJECT_DIP, QUERY_HOST, dip->host, WITH_POLICY)) != 0)
+	if (dip == nullptr || api_query_more(call, query_name(OBJECT_DIP, QUERY_HOST, dip->host, WITH_POLICY)) != 0)
 		return call->err.code;
 	int code = attachment_read_policy(args, store_lookup_policy(&call->state, &dip->dip), &put, &call->err);
 	code = code != 0 ? api_bad_request(call) : submit_policy(call, args, dip, &put, ret_result);

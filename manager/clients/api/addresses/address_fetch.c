@@ -15,9 +15,9 @@ const struct dip_info *address_fetch(struct api_call *call, const json_t *args, 
 {
 	const struct ip_addr addr = json_get_addr(args, "dip");
 	if (api_query(call, query_addr(OBJECT_DIP, QUERY_KEY, &addr, with)) != 0)
-		return NULL;
+		return nullptr;
 	const struct dip_info *dip = store_lookup_address(&call->state, &addr);
-	if (dip == NULL)
+	if (dip == nullptr)
 		address_refuse_unknown(call, &addr);
 	return dip;
 }
@@ -30,7 +30,7 @@ int address_fetch_holders(struct api_call *call, struct query holders, bool *is_
 		holders.n_addrs = n < QUERY_DIPS_MAX ? n : QUERY_DIPS_MAX;
 		if (api_query_more(call, holders) != 0)
 			return call->err.code;
-		if (holders.limit != 0 && client_next_cursor(call->client) != NULL)
+		if (holders.limit != 0 && client_next_cursor(call->client) != nullptr)
 			*is_cut = true;
 	}
 	return 0;
@@ -39,24 +39,24 @@ int address_fetch_holders(struct api_call *call, struct query holders, bool *is_
 // Nobody remembers how a removed host was routed, so the new host stands for it. Without an answer there is no warning.
 static bool has_fixed_route(struct api_call *call, const char *first_host, const char *host)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	const struct node_info *node = store_lookup_host(&call->state, first_host);
-	if (node == NULL &&
+	if (node == nullptr &&
 	    client_query_more(call->client, query_name(OBJECT_HOST, QUERY_KEY, host, 0), &call->state, &err) == 0)
 		node = store_lookup_host(&call->state, host);
-	return node != NULL && !node->routes_follow;
+	return node != nullptr && !node->routes_follow;
 }
 
 void address_warn_of_route(struct api_call *call, const struct dip_info *before, const char *host, json_t *result)
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	if (before == NULL || network_cache_match(call->client, &before->dip) != NULL) // a member's route follows it
+	if (before == nullptr || network_cache_match(call->client, &before->dip) != nullptr) // a member's route follows it
 		return;
 	const struct ip_addr way = dip_info_has_via(before) ? before->via : before->dip;
 	const struct object_key gone = object_key_of_name(
 		OBJECT_HOST_GONE, before->move.first_host[0] != '\0' ? before->move.first_host : before->host);
 	const bool is_gone =
-		store_lookup_host(&call->state, gone.name) == NULL || store_lookup_mark(&call->state, &gone) != NULL;
+		store_lookup_host(&call->state, gone.name) == nullptr || store_lookup_mark(&call->state, &gone) != nullptr;
 	if (!is_gone || strcmp(gone.name, host) == 0 || !has_fixed_route(call, gone.name, host))
 		return;
 	json_t *warnings = json_pack("[o]", json_sprintf("the network routes %s to host %s, which is gone, so no packet "

@@ -12,10 +12,10 @@ int address_view_index(struct address_view *view, struct error *err)
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < view->state->vips.n; i++) {
 		const struct vip_config *vip = store_vip(view->state, i);
-		struct addr_list dips = { 0 };
+		struct addr_list dips = {};
 		code = addr_list_of_dips(vip, &dips);
 		for (uint32_t k = 0; code == 0 && k < dips.n; k++)
-			if (store_lookup_address(view->state, &dips.items[k]) != NULL)
+			if (store_lookup_address(view->state, &dips.items[k]) != nullptr)
 				code = addr_index_insert(&view->holders, addr_index_key_of_addr(&dips.items[k]), &vip->vip);
 		addr_list_fini(&dips);
 	}
@@ -24,13 +24,13 @@ int address_view_index(struct address_view *view, struct error *err)
 
 static const char *name_or_null(const char *name)
 {
-	return name[0] != '\0' ? name : NULL;
+	return name[0] != '\0' ? name : nullptr;
 }
 
 json_t *address_json_make_move(const struct dip_move *m)
 {
-	return json_pack("{s:s?, s:s?, s:s?}", "to", m->is_incoming ? m->other_host : NULL, "from",
-	                 m->is_incoming ? NULL : name_or_null(m->other_host), "by", name_or_null(m->first_host));
+	return json_pack("{s:s?, s:s?, s:s?}", "to", m->is_incoming ? m->other_host : nullptr, "from",
+	                 m->is_incoming ? nullptr : name_or_null(m->other_host), "by", name_or_null(m->first_host));
 }
 
 static void put_port(json_t *row, const struct dip_info *dip)
@@ -51,7 +51,7 @@ static void put_dhcp(json_t *row, const struct dip_info *dip)
 	if (!ip_addr_is_unspecified(&dip->dns[0]))
 		json_object_set_new(
 			row, "dns",
-			json_pack("[o, o*]", json_from_addr(&dip->dns[0]), has_two ? json_from_addr(&dip->dns[1]) : NULL));
+			json_pack("[o, o*]", json_from_addr(&dip->dns[0]), has_two ? json_from_addr(&dip->dns[1]) : nullptr));
 	if (!ip_addr_is_unspecified(&dip->gateway))
 		json_object_set_new(row, "gateway",
 		                    json_sprintf("%s/%u", ip_addr_format(&dip->gateway, text), dip->subnet_bits));
@@ -71,11 +71,11 @@ static const char *find_state(const struct store *state, const struct node_statu
 {
 	if (dip->is_stopped)
 		return "stopped";
-	if (host == NULL || node_is_unreachable(host))
+	if (host == nullptr || node_is_unreachable(host))
 		return "host-unreachable";
-	if (status == NULL)
+	if (status == nullptr)
 		return "pending";
-	const bool is_drained = dip_health_mark(state, OBJECT_DRAIN, &dip->dip, 0) != NULL;
+	const bool is_drained = dip_health_mark(state, OBJECT_DRAIN, &dip->dip, 0) != nullptr;
 	return is_drained && strcmp(status->state, "attached") == 0 ? "draining" : status->state;
 }
 
@@ -86,7 +86,7 @@ static bool put_vips(json_t *row, const struct address_view *view, const struct 
 	const struct ip_addr *addr;
 	bool is_probed = false;
 	bool has_more = view->lacks_vips;
-	for (uint32_t i = 0; (addr = addr_index_at(&view->holders, addr_index_key_of_addr(dip), i)) != NULL; i++) {
+	for (uint32_t i = 0; (addr = addr_index_at(&view->holders, addr_index_key_of_addr(dip), i)) != nullptr; i++) {
 		const struct vip_config *vip = store_lookup_vip(view->state, addr);
 		is_probed = is_probed || dip_health_is_probed(view->state, vip, dip);
 		if (!vip_config_has_dip(vip, dip) || store_is_disowned(view->state, addr, dip))
@@ -106,10 +106,10 @@ static json_t *make_drains_json(const struct store *state, const struct ip_addr 
 {
 	json_t *list = json_array();
 	const struct store_mark *d;
-	for (uint32_t i = 0; (d = dip_health_mark(state, OBJECT_DRAIN, dip, i)) != NULL; i++)
-		json_array_append_new(list,
-		                      json_pack("{s:s?, s:o, s:b}", "vip", d->key.name[0] != '\0' ? d->key.name : NULL, "since",
-		                                json_from_time(d->info.since_ms), "by_operator", d->info.is_of_operator));
+	for (uint32_t i = 0; (d = dip_health_mark(state, OBJECT_DRAIN, dip, i)) != nullptr; i++)
+		json_array_append_new(list, json_pack("{s:s?, s:o, s:b}", "vip", d->key.name[0] != '\0' ? d->key.name : nullptr,
+		                                      "since", json_from_time(d->info.since_ms), "by_operator",
+		                                      d->info.is_of_operator));
 	return list;
 }
 
@@ -122,7 +122,7 @@ static void put_health(json_t *row, const struct store *state, const struct ip_a
 	if (health.is_standby)
 		json_object_set_new(row, "standby", json_true());
 	json_object_set_new(row, "unhealthy", dip_health_make_unhealthy(state, dip));
-	json_object_set_new(row, "host_gone", dip_health_make_mark(health.is_route_gone ? NULL : health.gone));
+	json_object_set_new(row, "host_gone", dip_health_make_mark(health.is_route_gone ? nullptr : health.gone));
 	if (health.is_route_gone)
 		json_object_set_new(row, "route_gone", dip_health_make_mark(health.gone));
 }
@@ -131,16 +131,16 @@ static void put_policy(json_t *row, const struct store *state, const struct ip_a
 {
 	const struct dip_policy *p = store_lookup_policy(state, dip);
 	json_t *names = json_array();
-	for (uint32_t i = 0; p != NULL && i < p->n_groups; i++) {
+	for (uint32_t i = 0; p != nullptr && i < p->n_groups; i++) {
 		const struct security_group *g = store_lookup_group(state, &p->groups[i]);
 		size_t at = 0;
-		if (g == NULL)
+		if (g == nullptr)
 			continue;
 		while (at < json_array_size(names) && strcmp(json_string_value(json_array_get(names, at)), g->name) < 0)
 			at++;
 		json_array_insert_new(names, at, json_string(g->name));
 	}
-	json_object_set_new(row, "tenant", p != NULL && p->tenant[0] != '\0' ? json_string(p->tenant) : json_null());
+	json_object_set_new(row, "tenant", p != nullptr && p->tenant[0] != '\0' ? json_string(p->tenant) : json_null());
 	json_object_set_new(row, "groups", names);
 }
 
@@ -163,7 +163,7 @@ json_t *address_json_make(const struct address_view *view, const struct dip_info
 	if (!ip_addr_is_unspecified(&locator))
 		json_object_set_new(row, "locator", json_from_addr(&locator));
 	json_object_set_new(row, "state", json_string(find_state(view->state, host, dip, status)));
-	json_object_set_new(row, "flows", status != NULL ? json_integer(status->flows) : json_null());
+	json_object_set_new(row, "flows", status != nullptr ? json_integer(status->flows) : json_null());
 	const bool is_probed = put_vips(row, view, &dip->dip);
 	json_object_set_new(row, "drains", make_drains_json(view->state, &dip->dip));
 	put_health(row, view->state, &dip->dip, is_probed);

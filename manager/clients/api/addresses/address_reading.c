@@ -1,4 +1,5 @@
 // Lists and shows addresses.
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -48,11 +49,11 @@ static struct query choose_query(const json_t *args)
 		{ "vm", QUERY_VM }, { "host", QUERY_HOST }, { "tenant", QUERY_TENANT }, { "prefix", QUERY_PREFIX }
 	};
 	struct query query = query_all(OBJECT_DIP, WITH_GROUPS);
-	for (size_t i = 0; query.by == QUERY_ALL && i < sizeof selectors / sizeof *selectors; i++)
+	for (size_t i = 0; query.by == QUERY_ALL && i < countof(selectors); i++)
 		if (json_get_text(args, selectors[i].argument)[0] != '\0')
 			query = query_name(OBJECT_DIP, selectors[i].by, json_get_text(args, selectors[i].argument), WITH_GROUPS);
 	query_filter_set_text(query.filter.text, sizeof query.filter.text, json_get_text(args, "q"));
-	query.max_pages = json_given(args, "limit") != NULL ? LEADER_PAGES_MAX : 0;
+	query.max_pages = json_given(args, "limit") != nullptr ? LEADER_PAGES_MAX : 0;
 	return query;
 }
 
@@ -60,7 +61,7 @@ static bool passes(const json_t *args, const json_t *item)
 {
 	static const char *const fields[] = { "vm", "host", "tenant", "state", "health" };
 	const char *prefix = json_get_text(args, "prefix");
-	for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
+	for (size_t i = 0; i < countof(fields); i++) {
 		const char *wanted = json_get_text(args, fields[i]);
 		if (wanted[0] != '\0' && strcmp(wanted, json_get_text(item, fields[i])) != 0)
 			return false;
@@ -91,7 +92,7 @@ static void add_traffic_row(const struct traffic_row *row, const char *host, voi
 	const struct dip_sums *sums = user;
 	const struct ip_addr *dip =
 		bsearch(&row->key.dip, sums->dips->items, sums->dips->n, sizeof *dip, ip_addr_compare_items);
-	if (dip == NULL)
+	if (dip == nullptr)
 		return;
 	struct dip_sum *sum = &sums->items[dip - sums->dips->items];
 	traffic_counts_add(&sum->counts, &row->counts);
@@ -103,7 +104,7 @@ static int fetch_traffic(struct api_call *call, struct dip_sums *sums)
 	struct traffic_reader reader = { .on_row = add_traffic_row, .user = sums };
 	sums->sampled_ms = clock_ms(CLOCK_REALTIME);
 	sums->items = memory_array(sums->dips->n, sizeof *sums->items);
-	if (sums->items == NULL)
+	if (sums->items == nullptr)
 		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	return traffic_fetch_rows(call->client, &call->state, &reader, &call->err);
 }
@@ -111,7 +112,7 @@ static int fetch_traffic(struct api_call *call, struct dip_sums *sums)
 // A host leaves out DIPs without traffic, so their counters are zero only if it has reported their flows.
 static json_t *make_traffic(const json_t *item, const struct dip_sum *sum, uint64_t sampled_ms)
 {
-	if (json_given(item, "flows") == NULL)
+	if (json_given(item, "flows") == nullptr)
 		return json_null();
 	json_t *traffic =
 		json_pack("{s:I, s:I}", "failed", (json_int_t)sum->n_failed, "sampled_ms", (json_int_t)sampled_ms);
@@ -122,8 +123,8 @@ static json_t *make_traffic(const json_t *item, const struct dip_sum *sum, uint6
 static int add_items(struct api_call *call, const json_t *args, json_t *items, char next[NAME_BYTES])
 {
 	const size_t limit = json_get_number(args, "limit");
-	struct address_view view = { 0 };
-	struct addr_list dips = { 0 };
+	struct address_view view = {};
+	struct addr_list dips = {};
 	struct dip_sums sums = { .dips = &dips };
 	int code = client_get_hosts_of(call->client, &call->state, &call->nodes, &call->err);
 	for (uint32_t i = 0; code == 0 && i < store_n_addresses(&call->state); i++)
@@ -140,7 +141,7 @@ static int add_items(struct api_call *call, const json_t *args, json_t *items, c
 			break;
 		}
 		json_t *item = address_json_make(&view, store_lookup_address(&call->state, &dips.items[i]));
-		if (sums.items != NULL)
+		if (sums.items != nullptr)
 			json_object_set_new(item, "traffic", make_traffic(item, &sums.items[i], sums.sampled_ms));
 		if (passes(args, item))
 			json_array_append(items, item);
@@ -170,7 +171,7 @@ int addresses_list(struct api_call *call, json_t *args, json_t **ret_result)
 		goes_on = code == 0 && next[0] != '\0' && json_array_size(items) < limit && n_searched < SEARCHED_MAX &&
 		          n == json_get_number(step, "limit");
 		json_decref(step);
-		step = goes_on ? json_pack("{s:s, s:i}", "cursor", next, "limit", QUERY_DIPS_MAX) : NULL;
+		step = goes_on ? json_pack("{s:s, s:i}", "cursor", next, "limit", QUERY_DIPS_MAX) : nullptr;
 	}
 	*ret_result = page_make(items, next);
 	return code;
@@ -209,8 +210,8 @@ static json_t *make_details(const struct address_view *view, const struct dip_in
 	const struct dip_policy *p = store_lookup_policy(view->state, &dip->dip);
 	const struct cluster_settings *settings = &view->state->settings;
 	json_t *result = address_json_make(view, dip);
-	json_object_set_new(result, "egress_pps", make_limit(p != NULL ? p->egress_pps : 0, settings->egress_pps));
-	json_object_set_new(result, "egress_bps", make_limit(p != NULL ? p->egress_bps : 0, settings->egress_bps));
+	json_object_set_new(result, "egress_pps", make_limit(p != nullptr ? p->egress_pps : 0, settings->egress_pps));
+	json_object_set_new(result, "egress_bps", make_limit(p != nullptr ? p->egress_bps : 0, settings->egress_bps));
 	json_object_set_new(result, "refused", dip->is_stopped ? json_array() : make_refusals(view->hosts, &dip->dip));
 	return result;
 }
@@ -218,8 +219,8 @@ static json_t *make_details(const struct address_view *view, const struct dip_in
 int addresses_show(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	const struct dip_info *dip = address_fetch(call, args, WITH_GROUPS);
-	if (dip == NULL || (!dip->is_stopped &&
-	                    client_ask_interface(call->client, dip->host, dip->interface, &call->nodes, &call->err) != 0))
+	if (dip == nullptr || (!dip->is_stopped && client_ask_interface(call->client, dip->host, dip->interface,
+	                                                                &call->nodes, &call->err) != 0))
 		return call->err.code;
 	struct address_view view;
 	struct ip_addr addr = dip->dip;
@@ -234,7 +235,7 @@ int addresses_show(struct api_call *call, json_t *args, json_t **ret_result)
 int addresses_show_attachment(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	const struct dip_info *dip = address_fetch(call, args, WITH_POLICY);
-	if (dip == NULL)
+	if (dip == nullptr)
 		return call->err.code;
 	if (dip->is_stopped)
 		return error_set(&call->err, ERR_NOT_FOUND, "dip: VM \"%s\" is stopped", dip->vm);

@@ -13,9 +13,9 @@
 
 bool attachment_has_policy(const json_t *args)
 {
-	const bool sets_tenant = json_given(args, "tenant") != NULL && json_given(args, "network") == NULL;
-	return sets_tenant || json_given(args, "groups") != NULL || json_given(args, "egress_pps") != NULL ||
-	       json_given(args, "egress_bps") != NULL;
+	const bool sets_tenant = json_given(args, "tenant") != nullptr && json_given(args, "network") == nullptr;
+	return sets_tenant || json_given(args, "groups") != nullptr || json_given(args, "egress_pps") != nullptr ||
+	       json_given(args, "egress_bps") != nullptr;
 }
 
 static int read_groups(const json_t *names, struct dip_policy *p, struct error *err)
@@ -23,7 +23,7 @@ static int read_groups(const json_t *names, struct dip_policy *p, struct error *
 	memory_free(p->groups);
 	p->n_groups = 0;
 	p->groups = memory_array(json_array_size(names), sizeof *p->groups);
-	if (p->groups == NULL)
+	if (p->groups == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	for (size_t i = 0; i < json_array_size(names); i++) {
 		struct qualified_name group;
@@ -42,16 +42,16 @@ static int read_policy(const json_t *args, struct dip_policy *p, struct error *e
 {
 	const char *tenant = json_string_value(json_object_get(args, "tenant"));
 	const json_t *groups = json_given(args, "groups");
-	if (json_given(args, "egress_pps") != NULL)
+	if (json_given(args, "egress_pps") != nullptr)
 		p->egress_pps = json_get_number(args, "egress_pps");
-	if (json_given(args, "egress_bps") != NULL)
+	if (json_given(args, "egress_bps") != nullptr)
 		p->egress_bps = json_get_number(args, "egress_bps");
-	if (tenant != NULL && groups == NULL && p->n_groups > 0 && strcmp(tenant, p->tenant) != 0)
+	if (tenant != nullptr && groups == nullptr && p->n_groups > 0 && strcmp(tenant, p->tenant) != 0)
 		return error_set(err, ERR_INVALID, "groups: is needed, since the DIP's groups are those of tenant \"%s\"",
 		                 p->tenant);
-	if (tenant != NULL && !text_copy(p->tenant, sizeof p->tenant, tenant))
+	if (tenant != nullptr && !text_copy(p->tenant, sizeof p->tenant, tenant))
 		return error_set(err, ERR_INVALID, "tenant: must be 1 to 63 characters from A-Z a-z 0-9 . _ -");
-	if (groups != NULL && (edit_check_words(args, "groups", err) != 0 || read_groups(groups, p, err) != 0))
+	if (groups != nullptr && (edit_check_words(args, "groups", err) != 0 || read_groups(groups, p, err) != 0))
 		return err->code;
 	const int code = dip_policy_validate(p, err);
 	if (code != 0 && strcmp(err->field, "egress-pps") == 0) // the model names the option
@@ -65,14 +65,14 @@ static int read_policy_of(const struct ip_addr *dip, const json_t *args, const s
                           struct change *ret_change, struct error *err)
 {
 	const struct dip_policy none = { .dip = *dip };
-	struct dip_policy *p = fields_clone(&dip_policy_record, old != NULL ? old : &none, sizeof *p);
+	struct dip_policy *p = fields_clone(&dip_policy_record, old != nullptr ? old : &none, sizeof *p);
 	*ret_change = (struct change){ .key = object_key_of_addr(OBJECT_DIP_POLICY, &none.dip), .policy = p };
-	if (p == NULL)
+	if (p == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	const int code = read_policy(args, p, err);
 	if (code == 0 && fields_equal(&dip_policy_record, p, &none)) {
 		object_destroy(OBJECT_DIP_POLICY, p);
-		ret_change->policy = NULL;
+		ret_change->policy = nullptr;
 		ret_change->is_delete = true;
 	}
 	return code;
@@ -104,7 +104,7 @@ int attachment_read_interface(const json_t *args, char ret_interface[NAME_BYTES]
 static int read_gateway(const char *given, struct dip_info *dip, struct error *err)
 {
 	struct ip_prefix p;
-	if (strchr(given, '/') == NULL || typed_prefix_parse_any(given, &p, NULL) != 0 || p.bits < 1 || p.bits > 32)
+	if (strchr(given, '/') == nullptr || typed_prefix_parse_any(given, &p, nullptr) != 0 || p.bits < 1 || p.bits > 32)
 		return error_set(err, ERR_INVALID, "must be like 10.1.1.1/24, got \"%.80s\"", given);
 	dip->gateway = p.addr;
 	dip->subnet_bits = p.bits;
@@ -118,9 +118,9 @@ static int read_port(const json_t *args, struct dip_info *dip, struct error *err
 	if (attachment_read_interface(args, dip->interface, err) != 0 ||
 	    edit_read_pair(args, "dns", "at most two servers", dip->dns, err) != 0)
 		return ERR_INVALID;
-	if (json_given(args, "gateway") != NULL && read_gateway(json_get_text(args, "gateway"), dip, err) != 0)
+	if (json_given(args, "gateway") != nullptr && read_gateway(json_get_text(args, "gateway"), dip, err) != 0)
 		return error_prefix(err, "gateway: ");
-	if (json_given(args, "mac") != NULL && mac_parse(json_get_text(args, "mac"), dip->mac, err) != 0)
+	if (json_given(args, "mac") != nullptr && mac_parse(json_get_text(args, "mac"), dip->mac, err) != 0)
 		return error_prefix(err, "mac: ");
 	return 0;
 }
@@ -132,7 +132,7 @@ static int read_membership(const json_t *args, struct dip_info *dip, struct erro
 	if (edit_read_name(args, "network", name, err) != 0 || edit_read_name(args, "tenant", tenant, err) != 0)
 		return ERR_INVALID;
 	dip->move.network = network_id(tenant, name);
-	if (json_given(args, "address") == NULL)
+	if (json_given(args, "address") == nullptr)
 		return 0;
 	if (typed_addr_parse(json_get_text(args, "address"), &dip->dip, err) != 0)
 		return error_prefix(err, "address: ");
@@ -177,13 +177,13 @@ int attachment_read(const json_t *args, enum move_step step, struct attachment *
 	memset(a, 0, sizeof *a);
 	dip->dip = json_get_addr(args, "dip");
 	dip->move.step = (uint8_t)step;
-	if (json_given(args, "network") != NULL && read_membership(args, dip, err) != 0)
+	if (json_given(args, "network") != nullptr && read_membership(args, dip, err) != 0)
 		return ERR_INVALID;
 	a->changes[a->n++].key = object_key_of_addr(OBJECT_DIP, &dip->dip);
-	if ((json_given(args, "host") != NULL && edit_read_name(args, "host", dip->host, err) != 0) ||
+	if ((json_given(args, "host") != nullptr && edit_read_name(args, "host", dip->host, err) != 0) ||
 	    edit_read_name(args, "vm", dip->vm, err) != 0 || (step != MOVE_STOP && read_port(args, dip, err) != 0))
 		return ERR_INVALID;
-	return attachment_has_policy(args) ? read_policy_of(&dip->dip, args, NULL, &a->changes[a->n++], err) : 0;
+	return attachment_has_policy(args) ? read_policy_of(&dip->dip, args, nullptr, &a->changes[a->n++], err) : 0;
 }
 
 void attachment_fini(struct attachment *a)

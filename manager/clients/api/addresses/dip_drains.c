@@ -15,7 +15,7 @@ static int read_target(struct api_call *call, const json_t *args, struct target 
 {
 	*t = (struct target){ .dip = json_get_addr(args, "dip") };
 	t->key = object_key_of_addr(OBJECT_DRAIN, &t->dip);
-	if (json_given(args, "vip") == NULL)
+	if (json_given(args, "vip") == nullptr)
 		return 0;
 	if (vip_find_addr(call, json_get_text(args, "vip"), &t->vip) != 0)
 		return call->err.code;
@@ -23,7 +23,7 @@ static int read_target(struct api_call *call, const json_t *args, struct target 
 	const int code = api_query(call, query_addr(OBJECT_VIP, QUERY_KEY, &t->vip, WITH_NETWORK));
 	if (code != 0 && code != ERR_DENIED) // the right to drain does not need the right to read
 		return code;
-	call->err = (struct error){ 0 };
+	call->err = (struct error){};
 	vm_lookup_in_network_of(&call->state, &t->vip, &t->dip);
 	t->key.addr = t->dip;
 	return 0;
@@ -31,9 +31,9 @@ static int read_target(struct api_call *call, const json_t *args, struct target 
 
 static json_t *make_result(const struct submission *s, const char *what, const struct target *t)
 {
-	return submission_result(
-		s, what,
-		json_pack("{s:o, s:s?}", "dip", json_from_addr(&t->dip), "vip", t->key.name[0] != '\0' ? t->key.name : NULL));
+	return submission_result(s, what,
+	                         json_pack("{s:o, s:s?}", "dip", json_from_addr(&t->dip), "vip",
+	                                   t->key.name[0] != '\0' ? t->key.name : nullptr));
 }
 
 static int add_plan(struct api_call *call, struct target *t, json_t *result)
@@ -69,10 +69,10 @@ int addresses_show_drain(struct api_call *call, json_t *args, json_t **ret_resul
 	    api_query_more(call, query_addr(OBJECT_VIP, QUERY_DIP, &t.dip, 0)) != 0)
 		return call->err.code;
 	const struct dip_info *dip = store_lookup_dip(&call->state, &t.dip);
-	if (store_lookup_address(&call->state, &t.dip) == NULL && call->state.vips.n == 0)
+	if (store_lookup_address(&call->state, &t.dip) == nullptr && call->state.vips.n == 0)
 		return address_refuse_unknown(call, &t.dip);
-	if (drain_lookup(&call->state, &t.dip, &t.vip) != NULL &&
-	    drain_ask(call, args, dip != NULL ? dip->host : NULL, &facts) != 0)
+	if (drain_lookup(&call->state, &t.dip, &t.vip) != nullptr &&
+	    drain_ask(call, args, dip != nullptr ? dip->host : nullptr, &facts) != 0)
 		return call->err.code;
 	*ret_result = drain_make_progress(&facts, &t.dip, &t.vip, &end);
 	return 0;
@@ -82,7 +82,7 @@ int addresses_show_drain(struct api_call *call, json_t *args, json_t **ret_resul
 static void warn_of_other_drain(const struct store *state, const struct target *t, json_t *result)
 {
 	const struct object_key of_all = object_key_of_addr(OBJECT_DRAIN, &t->dip);
-	if (t->key.name[0] != '\0' && store_lookup_mark(state, &of_all) != NULL)
+	if (t->key.name[0] != '\0' && store_lookup_mark(state, &of_all) != nullptr)
 		json_object_set_new(result, "warnings",
 		                    json_pack("[s]", "it is still drained of all its VIPs; undrain it without naming a VIP"));
 }
@@ -91,7 +91,7 @@ static int refuse_undrain(const struct store *state, const struct target *t, str
 {
 	char dip[IP_ADDR_TEXT_BYTES];
 	ip_addr_format(&t->dip, dip);
-	if (drain_lookup(state, &t->dip, &t->vip) != NULL)
+	if (drain_lookup(state, &t->dip, &t->vip) != nullptr)
 		return error_advise(err, ERR_CONFLICT, ERROR_OPTION_VIP,
 		                    "dip: %s is drained of all of its VIPs; undrain it without --vip", dip);
 	return error_set(err, ERR_NOT_FOUND, "dip: %s is not drained%s%s", dip, t->key.name[0] != '\0' ? " of " : "",
@@ -101,7 +101,7 @@ static int refuse_undrain(const struct store *state, const struct target *t, str
 static int list_undrains(const struct store *state, const struct target *t, struct change_list *list, struct error *err)
 {
 	const struct store_mark *drain;
-	for (uint32_t i = 0; (drain = dip_health_mark(state, OBJECT_DRAIN, &t->dip, i)) != NULL; i++)
+	for (uint32_t i = 0; (drain = dip_health_mark(state, OBJECT_DRAIN, &t->dip, i)) != nullptr; i++)
 		if ((t->key.name[0] == '\0' || object_key_equal(&drain->key, &t->key)) &&
 		    change_list_append(list, &(struct change){ .key = drain->key, .is_delete = true }) != 0)
 			return error_set(err, ERR_NO_MEMORY, "out of memory");
@@ -111,7 +111,7 @@ static int list_undrains(const struct store *state, const struct target *t, stru
 int addresses_undrain(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct target t;
-	struct submission s = { 0 };
+	struct submission s = {};
 	if (read_target(call, args, &t) != 0 || api_query(call, query_addr(OBJECT_DIP, QUERY_KEY, &t.dip, 0)) != 0)
 		return call->err.code;
 	int code = list_undrains(&call->state, &t, &s.changes, &call->err);

@@ -26,13 +26,13 @@ static bool is_left_empty(const struct store *state, const struct ip_addr *vip, 
 	for (uint32_t i = 0; i < e->n_dips; i++) {
 		const struct ip_addr *dip = &e->dips[i].dip;
 		const struct dip_health h = dip_health_of_endpoint(state, vip, e, dip);
-		if (h.is_detached || store_lookup_drain(state, dip, vip) != NULL)
+		if (h.is_detached || store_lookup_drain(state, dip, vip) != nullptr)
 			continue;
 		bool is_drained;
 		(void)sorted_find(dip, dips->items, dips->n, sizeof *dip, ip_addr_compare_items, &is_drained);
 		if (is_drained)
 			is_concerned = true;
-		else if (h.gone == NULL && h.closed == NULL && h.unhealthy == NULL)
+		else if (h.gone == nullptr && h.closed == nullptr && h.unhealthy == nullptr)
 			return false;
 	}
 	return is_concerned;

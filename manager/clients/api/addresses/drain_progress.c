@@ -5,7 +5,7 @@
 
 uint64_t drain_version(const struct api_call *call, const json_t *args)
 {
-	return json_given(args, "version") != NULL ? json_get_number(args, "version") : call->state.version;
+	return json_given(args, "version") != nullptr ? json_get_number(args, "version") : call->state.version;
 }
 
 int drain_ask(struct api_call *call, const json_t *args, const char *host, struct drain_facts *ret_facts)
@@ -22,11 +22,11 @@ int drain_ask(struct api_call *call, const json_t *args, const char *host, struc
 	for (uint32_t i = 0; i < nodes->n; i++)
 		f.is_settled &= node_is_unreachable(&nodes->items[i]) || nodes->items[i].version >= version;
 	node_list_fini(nodes);
-	if (host != NULL) {
+	if (host != nullptr) {
 		if (client_get_nodes(call->client, ROLE_AGENT, host, nodes, &call->err) != 0)
 			return call->err.code;
 		f.host = node_list_lookup(nodes, ROLE_AGENT, host);
-		f.is_settled &= f.host != NULL && f.host->version >= version;
+		f.is_settled &= f.host != nullptr && f.host->version >= version;
 	}
 	*ret_facts = f;
 	return 0;
@@ -41,15 +41,15 @@ const struct store_mark *drain_lookup(const struct store *state, const struct ip
 bool drain_is_balanced(const struct store *state, const struct vip_config *vip, const struct ip_addr *dip)
 {
 	for (uint32_t i = 0; i < vip->n_endpoints; i++)
-		if (endpoint_lookup_dip(&vip->endpoints[i], dip) != NULL)
-			return store_lookup_drain(state, dip, &vip->vip) == NULL && !store_is_disowned(state, &vip->vip, dip);
+		if (endpoint_lookup_dip(&vip->endpoints[i], dip) != nullptr)
+			return store_lookup_drain(state, dip, &vip->vip) == nullptr && !store_is_disowned(state, &vip->vip, dip);
 	return false;
 }
 
 const char *drain_end_name(enum drain_end end)
 {
 	static const char *const names[] = {
-		[DRAIN_EMPTY] = "empty", [DRAIN_PASSED] = "drain-time-passed", [DRAIN_GOES_ON] = NULL
+		[DRAIN_EMPTY] = "empty", [DRAIN_PASSED] = "drain-time-passed", [DRAIN_GOES_ON] = nullptr
 	};
 	return names[end];
 }
@@ -61,13 +61,13 @@ struct holders {
 
 static struct holders find_holders(const struct store *state, const struct ip_addr *dip, const struct ip_addr *meant)
 {
-	struct holders h = { 0 };
+	struct holders h = {};
 	for (uint32_t i = 0; i < state->vips.n; i++) {
 		const struct vip_config *vip = store_vip(state, i);
 		const bool is_meant = ip_addr_is_unspecified(meant) || ip_addr_equal(meant, &vip->vip);
 		if (is_meant && vip->drain_s > h.drain_s && vip_config_has_dip(vip, dip))
 			h.drain_s = vip->drain_s;
-		if (!is_meant && h.other == NULL && drain_is_balanced(state, vip, dip))
+		if (!is_meant && h.other == nullptr && drain_is_balanced(state, vip, dip))
 			h.other = &vip->vip;
 	}
 	return h;
@@ -80,18 +80,19 @@ json_t *drain_make_progress(const struct drain_facts *f, const struct ip_addr *d
 	const struct dip_info *info = store_lookup_dip(f->state, dip);
 	const struct dip_status *status = node_lookup_dip(f->host, dip);
 	const struct holders holders = find_holders(f->state, dip, vip);
-	const uint64_t since_ms = drain != NULL ? drain->info.since_ms : 0;
-	const uint64_t until_ms = drain != NULL ? since_ms + (uint64_t)holders.drain_s * 1000 : 0;
-	const bool is_known = info == NULL || status != NULL;
-	const uint32_t n_left = status != NULL ? status->flows : 0;
+	const uint64_t since_ms = drain != nullptr ? drain->info.since_ms : 0;
+	const uint64_t until_ms = drain != nullptr ? since_ms + (uint64_t)holders.drain_s * 1000 : 0;
+	const bool is_known = info == nullptr || status != nullptr;
+	const uint32_t n_left = status != nullptr ? status->flows : 0;
 	if (is_known && n_left == 0 && f->is_settled)
 		*ret_end = DRAIN_EMPTY;
 	else
-		*ret_end = drain != NULL && f->now_ms >= until_ms ? DRAIN_PASSED : DRAIN_GOES_ON;
+		*ret_end = drain != nullptr && f->now_ms >= until_ms ? DRAIN_PASSED : DRAIN_GOES_ON;
 	return json_pack("{s:o, s:o?, s:s?, s:b, s:o, s:o, s:o?, s:o?, s:s?}", "dip", json_from_addr(dip), "vip",
-	                 ip_addr_is_unspecified(vip) ? NULL : json_from_addr(vip), "host", info != NULL ? info->host : NULL,
-	                 "drained", drain != NULL, "since", json_from_time(since_ms), "until", json_from_time(until_ms),
-	                 "left", is_known ? json_integer(n_left) : NULL, "other_vip",
-	                 holders.other != NULL ? json_from_addr(holders.other) : NULL, "end",
-	                 drain != NULL ? drain_end_name(*ret_end) : NULL);
+	                 ip_addr_is_unspecified(vip) ? nullptr : json_from_addr(vip), "host",
+	                 info != nullptr ? info->host : nullptr, "drained", drain != nullptr, "since",
+	                 json_from_time(since_ms), "until", json_from_time(until_ms), "left",
+	                 is_known ? json_integer(n_left) : nullptr, "other_vip",
+	                 holders.other != nullptr ? json_from_addr(holders.other) : nullptr, "end",
+	                 drain != nullptr ? drain_end_name(*ret_end) : nullptr);
 }

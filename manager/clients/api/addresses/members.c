@@ -9,13 +9,13 @@ static void restore_address(struct client *c, struct attachment *a)
 {
 	struct dip_info *dip = &a->changes[0].dip;
 	const struct ip_addr given = dip->dip;
-	const struct network *n = ip_addr_is_unspecified(&given) ? NULL : network_cache_match(c, &given);
-	if (n == NULL || !ip_addr_equal(&n->id, &dip->move.network) || network_find_subnet(n, &given) >= 0 ||
+	const struct network *n = ip_addr_is_unspecified(&given) ? nullptr : network_cache_match(c, &given);
+	if (n == nullptr || !ip_addr_equal(&n->id, &dip->move.network) || network_find_subnet(n, &given) >= 0 ||
 	    !network_to_address(n, &given, &dip->dip))
 		return;
 	for (uint32_t i = 0; i < a->n; i++)
 		a->changes[i].key.addr = dip->dip;
-	if (a->n > 1 && a->changes[1].policy != NULL)
+	if (a->n > 1 && a->changes[1].policy != nullptr)
 		a->changes[1].policy->dip = dip->dip;
 }
 

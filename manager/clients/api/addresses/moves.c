@@ -46,9 +46,9 @@ int addresses_list_moves(struct api_call *call, json_t *args, json_t **ret_resul
 
 int addresses_show_move(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	const char *blocker = NULL;
+	const char *blocker = nullptr;
 	const struct dip_info *dip = address_fetch(call, args, WITH_POLICY);
-	if (dip == NULL)
+	if (dip == nullptr)
 		return call->err.code;
 	const struct dip_move *m = &dip->move;
 	if (m->is_incoming) {
@@ -61,8 +61,8 @@ int addresses_show_move(struct api_call *call, json_t *args, json_t **ret_result
 	}
 	edit_set_etag(call, object_key_of(OBJECT_DIP, dip));
 	*ret_result = make_move(dip);
-	json_object_update_new(*ret_result,
-	                       json_pack("{s:b, s:s?}", "ready", m->is_incoming && blocker == NULL, "obstacle", blocker));
+	json_object_update_new(
+		*ret_result, json_pack("{s:b, s:s?}", "ready", m->is_incoming && blocker == nullptr, "obstacle", blocker));
 	return 0;
 }
 
@@ -70,7 +70,7 @@ int addresses_show_move(struct api_call *call, json_t *args, json_t **ret_result
 static int try_cancel(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	const struct dip_info *dip = address_fetch(call, args, WITH_POLICY);
-	if (dip == NULL)
+	if (dip == nullptr)
 		return call->err.code;
 	if (dip->move.other_host[0] == '\0')
 		return error_set(&call->err, ERR_NOT_FOUND, "dip: no move of VM \"%s\" is prepared; it is on host \"%s\"",
@@ -103,7 +103,7 @@ static bool is_in_network(const struct store *state, const struct network_name *
 {
 	const struct ip_addr id = network_id(name->tenant, name->name);
 	const struct network *n = store_lookup_network(state, &id);
-	return n != NULL && network_find_block(n, dip) >= 0;
+	return n != nullptr && network_find_block(n, dip) >= 0;
 }
 
 // Names of VMs need not be unique, and a VM may have several interfaces: "dip" or "network" tells them apart. NULL
@@ -111,23 +111,23 @@ static bool is_in_network(const struct store *state, const struct network_name *
 static const struct dip_info *find_vm(struct api_call *call, const json_t *args)
 {
 	const char *vm = json_get_text(args, "vm");
-	const bool has_dip = json_given(args, "dip") != NULL;
+	const bool has_dip = json_given(args, "dip") != nullptr;
 	const struct ip_addr addr = json_get_addr(args, "dip");
-	const struct dip_info *found = NULL;
-	const bool has_network = json_given(args, "network") != NULL;
-	struct network_name network = { 0 };
+	const struct dip_info *found = nullptr;
+	const bool has_network = json_given(args, "network") != nullptr;
+	struct network_name network = {};
 	if (has_network && network_json_parse_full_name(json_get_text(args, "network"), &network, &call->err) != 0) {
 		api_bad_request(call);
-		return NULL;
+		return nullptr;
 	}
-	if (vm_name_parse(vm, &(struct vm_name){ 0 }) && vm_lookup_fetch(call->client, vm, &call->state, &call->err) != 0)
-		return NULL;
+	if (vm_name_parse(vm, &(struct vm_name){}) && vm_lookup_fetch(call->client, vm, &call->state, &call->err) != 0)
+		return nullptr;
 	// A VM's name may look like an address, and that reading comes first.
 	struct ip_addr own;
 	const struct vm_scope in = { .state = &call->state };
-	const bool is_address = vm_lookup_count(in, vm, &own) == 0 && typed_addr_parse(vm, &own, NULL) == 0;
+	const bool is_address = vm_lookup_count(in, vm, &own) == 0 && typed_addr_parse(vm, &own, nullptr) == 0;
 	if (is_address && api_query_more(call, query_addr(OBJECT_DIP, QUERY_KEY, &own, WITH_POLICY | WITH_NETWORK)) != 0)
-		return NULL;
+		return nullptr;
 	for (uint32_t i = 0; i < call->state.dips.n; i++) {
 		const struct dip_info *dip = store_dip(&call->state, i);
 		const bool is_meant = is_address ? ip_addr_equal(&dip->dip, &own) : vm_lookup_matches(in, vm, dip);
@@ -135,15 +135,15 @@ static const struct dip_info *find_vm(struct api_call *call, const json_t *args)
 			continue;
 		if (has_network && !is_in_network(&call->state, &network, &dip->dip))
 			continue;
-		if (found != NULL && !is_at_same_port(dip, found)) {
+		if (found != nullptr && !is_at_same_port(dip, found)) {
 			error_advise(&call->err, ERR_CONFLICT, ERROR_OPTION_DIP,
 			             "vm: \"%s\" is attached at several interfaces; name a DIP of the one that moves with --dip",
 			             vm);
-			return NULL;
+			return nullptr;
 		}
 		found = dip;
 	}
-	if (found == NULL)
+	if (found == nullptr)
 		error_set(&call->err, ERR_NOT_FOUND,
 		          "vm: no VM \"%.80s\" is attached%s%s; a stopped one moves with `anantactl vm start`", vm,
 		          has_dip ? " with that DIP" : "", has_network ? " in that network" : "");
@@ -174,17 +174,17 @@ static int list_steps(const struct store *state, const struct dip_info *from, co
 static int try_move_cold(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	const char *host = json_get_text(args, "host");
-	struct dip_info to = { 0 };
+	struct dip_info to = {};
 	if (attachment_read_interface(args, to.interface, &call->err) != 0)
 		return api_bad_request(call);
 	if (api_query(call, query_name(OBJECT_HOST, QUERY_KEY, host, 0)) != 0)
 		return call->err.code;
-	if (!text_copy(to.host, sizeof to.host, host) || store_lookup_host(&call->state, host) == NULL)
+	if (!text_copy(to.host, sizeof to.host, host) || store_lookup_host(&call->state, host) == nullptr)
 		return error_set(&call->err, ERR_NOT_FOUND, "host: no host \"%.80s\" is known", host);
 	const struct dip_info *from = find_vm(call, args);
-	if (from == NULL || api_query_more(call, query_name(OBJECT_DIP, QUERY_HOST, from->host, WITH_HOST)) != 0)
+	if (from == nullptr || api_query_more(call, query_name(OBJECT_DIP, QUERY_HOST, from->host, WITH_HOST)) != 0)
 		return call->err.code;
-	struct submission s = { 0 };
+	struct submission s = {};
 	json_t *dips = json_array();
 	const int code = list_steps(&call->state, from, &to, &s.changes, dips) != 0
 	                     ? error_set(&call->err, ERR_NO_MEMORY, "out of memory")

@@ -9,13 +9,13 @@
 
 static int find_vm(struct api_call *call, const char *name, const struct ip_addr *address, struct ip_addr *ret_dip)
 {
-	if (!vm_name_parse(name, &(struct vm_name){ 0 }))
+	if (!vm_name_parse(name, &(struct vm_name){}))
 		return api_refuse(call, "between: \"%.80s\" is neither an address nor the name of a VM", name);
 	if (vm_lookup_fetch(call->client, name, &call->state, &call->err) != 0)
 		return call->err.code;
 	const struct network *network = network_cache_match(call->client, address);
 	const struct vm_scope in = { &call->state, vm_family_of(address), .network = network,
-		                         .is_outside_networks = network == NULL, .prefers_running = true };
+		                         .is_outside_networks = network == nullptr, .prefers_running = true };
 	return vm_lookup(in, name, ret_dip, &call->err) == 0 ? 0 : error_prefix(&call->err, "between: ");
 }
 
@@ -26,11 +26,11 @@ static int read_sharers(struct api_call *call, const json_t *between, struct dip
 	for (size_t i = 0; code == 0 && i < json_array_size(between); i++) {
 		const char *word = json_string_value(json_array_get(between, i));
 		struct ip_addr *sharer = &dip->sharing.sharers[dip->sharing.n_sharers++];
-		if (typed_addr_parse(word, sharer, NULL) != 0)
+		if (typed_addr_parse(word, sharer, nullptr) != 0)
 			code = find_vm(call, word, &dip->dip, sharer);
 		// A member may be named by its private address alone.
 		const struct network *n = network_cache_match(call->client, &dip->dip);
-		if (n != NULL && network_find_block(n, sharer) < 0 && network_to_dip(n, sharer, &mapped))
+		if (n != nullptr && network_find_block(n, sharer) < 0 && network_to_dip(n, sharer, &mapped))
 			*sharer = mapped;
 	}
 	return code;
@@ -40,7 +40,7 @@ static int read_sharers(struct api_call *call, const json_t *between, struct dip
 static void warn_of_leader(struct api_call *call, json_t *result)
 {
 	const struct message request = { .type = MESSAGE_CLUSTER_REQUEST };
-	struct error err = { 0 };
+	struct error err = {};
 	struct message reply;
 	if (client_request(call->client, &request, MESSAGE_CLUSTER_REPLY, &reply, &err) != 0)
 		return;
@@ -56,7 +56,7 @@ static void warn_of_leader(struct api_call *call, json_t *result)
 static json_t *list_sharers(const struct dip_info *dip)
 {
 	json_t *between = json_array();
-	for (uint32_t i = 0; dip != NULL && i < dip->sharing.n_sharers; i++)
+	for (uint32_t i = 0; dip != nullptr && i < dip->sharing.n_sharers; i++)
 		json_array_append_new(between, json_from_addr(&dip->sharing.sharers[i]));
 	return json_pack("{s:o}", "sharers", between);
 }
@@ -71,7 +71,7 @@ static int try_share(struct api_call *call, json_t *args, json_t **ret_result)
 	    read_sharers(call, json_object_get(args, "between"), &put.dip) != 0 ||
 	    edit_submit(call, args, put.key, &s) != 0)
 		return call->err.code;
-	call->is_created = !s.terms.is_dry_run && store_lookup_address(&call->state, &address) == NULL;
+	call->is_created = !s.terms.is_dry_run && store_lookup_address(&call->state, &address) == nullptr;
 	*ret_result = submission_result(&s, "shared", json_pack("{s:o}", "dip", json_from_addr(&address)));
 	if (put.dip.sharing.n_sharers > 1)
 		warn_of_leader(call, *ret_result);

@@ -25,7 +25,7 @@ static int list_records(struct api_call *call, json_t *args, json_t **ret_result
 	code = audit_walk_run(&walk, call->managers, &call->err);
 	if (code == 0 && walk.n_answers == 0) {
 		const char *why = json_string_value(json_array_get(walk.warnings, 0));
-		code = error_set(&call->err, ERR_UNAVAILABLE, "%s", why != NULL ? why : "no manager answers");
+		code = error_set(&call->err, ERR_UNAVAILABLE, "%s", why != nullptr ? why : "no manager answers");
 	}
 	*ret_result = audit_window_finish(&window);
 	json_object_set_new(*ret_result, "warnings", walk.warnings);

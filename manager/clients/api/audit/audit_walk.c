@@ -25,10 +25,11 @@ static int read_who(const char *who, struct audit_page *wanted, struct error *er
 {
 	char identity[IDENTITY_TEXT_BYTES + 8];
 	struct identity parsed;
-	(void)text_format(identity, sizeof identity, "%s%s", who, strchr(who, '/') != NULL ? "" : "/1");
+	text_format(identity, sizeof identity, "%s%s", who, strchr(who, '/') != nullptr ? "" : "/1");
 	// A machine that joins or leaves.
 	const bool is_machine = strncmp(identity, "token/", 6) == 0 || strncmp(identity, "reset/", 6) == 0;
-	if ((is_machine || identity_parse(identity, &parsed, NULL) == 0) && text_copy(wanted->who, sizeof wanted->who, who))
+	if ((is_machine || identity_parse(identity, &parsed, nullptr) == 0) &&
+	    text_copy(wanted->who, sizeof wanted->who, who))
 		return 0;
 	return error_set(err, ERR_INVALID,
 	                 "who: must be a role like tenant, or an identity like operator/alice; got \"%.80s\"", who);
@@ -46,28 +47,29 @@ int audit_walk_select(struct audit_walk *w, const json_t *args, struct error *er
 	const char *until = text_or_null(args, "until");
 	const char *who = text_or_null(args, "who");
 	uint64_t until_ms = now_ms;
-	if (until != NULL && utc_parse(until, &until_ms, NULL) != 0 && utc_parse_past(until, now_ms, &until_ms, err) != 0)
+	if (until != nullptr && utc_parse(until, &until_ms, nullptr) != 0 &&
+	    utc_parse_past(until, now_ms, &until_ms, err) != 0)
 		return error_prefix(err, "until: ");
-	w->until_ms = until != NULL ? until_ms : UINT64_MAX;
-	if (until != NULL)
+	w->until_ms = until != nullptr ? until_ms : UINT64_MAX;
+	if (until != nullptr)
 		audit_key_at(until_ms, w->wanted.last);
-	const uint64_t base_ms = since == NULL && until_ms < now_ms ? until_ms : now_ms;
-	if (utc_parse_past(since != NULL ? since : DEFAULT_SINCE, base_ms, &w->wanted.since_ms, err) != 0)
+	const uint64_t base_ms = since == nullptr && until_ms < now_ms ? until_ms : now_ms;
+	if (utc_parse_past(since != nullptr ? since : DEFAULT_SINCE, base_ms, &w->wanted.since_ms, err) != 0)
 		return error_prefix(err, "since: ");
 	w->what = text_or_null(args, "what");
 	w->object = text_or_null(args, "object");
-	return who != NULL ? read_who(who, &w->wanted, err) : 0;
+	return who != nullptr ? read_who(who, &w->wanted, err) : 0;
 }
 
 static bool has_field(const json_t *record, const char *name, const char *wanted)
 {
-	return wanted == NULL || strcmp(json_get_text(record, name), wanted) == 0;
+	return wanted == nullptr || strcmp(json_get_text(record, name), wanted) == 0;
 }
 
 // Spares most lines the parser.
 static bool may_have(const char *line, const char *wanted)
 {
-	return wanted == NULL || strpbrk(wanted, "\"\\") != NULL || strstr(line, wanted) != NULL;
+	return wanted == nullptr || strpbrk(wanted, "\"\\") != nullptr || strstr(line, wanted) != nullptr;
 }
 
 static int take_line(struct reading *r, const char *line, struct error *err)
@@ -78,7 +80,7 @@ static int take_line(struct reading *r, const char *line, struct error *err)
 	if (!audit_key_is_wanted(audit_key_of(line, key), &w->wanted) || !may_have(line, w->what) ||
 	    !may_have(line, w->object))
 		return 0;
-	json_t *record = json_loads(line, 0, NULL);
+	json_t *record = json_loads(line, 0, nullptr);
 	if (!json_is_object(record) || !audit_key_is_valid(key))
 		r->n_damaged++;
 	else if (has_field(record, "what", w->what) && has_field(record, "object", w->object))
@@ -91,12 +93,12 @@ static int take_lines(struct reading *r, const char *lines, struct error *err)
 {
 	const size_t n_new = strlen(lines);
 	char *text = memory_resize(r->rest, r->n_rest + n_new + 1, 1);
-	if (text == NULL)
+	if (text == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	r->rest = text;
 	memcpy(text + r->n_rest, lines, n_new + 1);
 	int code = 0;
-	for (char *end; code == 0 && (end = strchr(text, '\n')) != NULL; text = end + 1) {
+	for (char *end; code == 0 && (end = strchr(text, '\n')) != nullptr; text = end + 1) {
 		*end = '\0';
 		code = take_line(r, text, err);
 	}
@@ -115,7 +117,7 @@ static int read_pages(struct reading *r, const struct client_config *config, con
 			return 0;
 		if (reply.type != MESSAGE_AUDIT_REPLY)
 			error_set(&r->problem, ERR_MALFORMED, "gave an invalid answer");
-		else if (reply.audit.lines != NULL)
+		else if (reply.audit.lines != nullptr)
 			code = take_lines(r, reply.audit.lines, err);
 		uncertain_time_mark(r->walk->marks, &reply.uncertain_times, r->walk->wanted.since_ms, r->walk->until_ms);
 		has_more = code == 0 && r->problem.code == 0 && reply.audit.more;
@@ -169,7 +171,7 @@ static void warn_of_span(struct audit_walk *w, const struct cluster_view *view)
 int audit_walk_run(struct audit_walk *w, const struct client_config *managers, struct error *err)
 {
 	struct cluster_view *view = memory_array(1, sizeof *view);
-	if (view == NULL)
+	if (view == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	int code = cluster_view_ask(managers, false, view, err);
 	for (uint32_t i = 0; code == 0 && i < view->n; i++)

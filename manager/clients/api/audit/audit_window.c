@@ -17,14 +17,14 @@ int audit_window_init(struct audit_window *w, struct audit_page *wanted, uint32_
 {
 	*w = (struct audit_window){ .wanted = wanted, .limit = limit };
 	if (cursor[0] != '\0') {
-		(void)text_format(wanted->first, sizeof wanted->first, "%.*s", AUDIT_KEY_BYTES - 1, cursor);
+		text_format(wanted->first, sizeof wanted->first, "%.*s", AUDIT_KEY_BYTES - 1, cursor);
 		if (!audit_key_is_valid(wanted->first) ||
 		    !text_parse_u64(cursor + AUDIT_KEY_BYTES - 1, 0, UINT32_MAX, &w->n_before))
 			return error_set(err, ERR_INVALID, "cursor: must be the `next` of a page of this list");
 		wanted->since_ms = 0; // a relative `since` has moved on since the first page
 	}
 	w->items = memory_array(limit + 1, sizeof *w->items);
-	return w->items != NULL ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
+	return w->items != nullptr ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
 }
 
 static void trim(struct audit_window *w)
@@ -67,7 +67,7 @@ json_t *audit_window_finish(struct audit_window *w)
 		json_array_append_new(items, w->items[i].record);
 	}
 	if (w->has_more)
-		(void)text_format(next, sizeof next, "%s%llu", key, (unsigned long long)n_before);
+		text_format(next, sizeof next, "%s%llu", key, (unsigned long long)n_before);
 	memory_free(w->items);
 	return page_make(items, next);
 }

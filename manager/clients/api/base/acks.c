@@ -18,7 +18,7 @@ static json_t *make_json(const struct wait_reply *r)
 
 int acks_wait(struct client *c, uint64_t version, uint32_t timeout_ms, json_t *result, struct error *err)
 {
-	struct wait_reply reply = { 0 };
+	struct wait_reply reply = {};
 	if (client_wait(c, version, timeout_ms, &reply, err) != 0) {
 		err->code = ERR_TIMEOUT;
 		return error_prefix(err, "the change is committed (version %llu), but its acknowledgements are unknown: ",

@@ -13,20 +13,20 @@ enum { ITEM_BYTES_MAX = 128 << 10 }; // as for a word of a command line
 
 const struct argument *operation_argument(const struct operation *op, const char *name)
 {
-	for (const struct argument *a = op->arguments; a != NULL && a->name != NULL; a++)
+	for (const struct argument *a = op->arguments; a != nullptr && a->name != nullptr; a++)
 		if (strcmp(a->name, name) == 0)
 			return a;
-	return NULL;
+	return nullptr;
 }
 
 // Returns the word as `words` spells it, up to its closing quote. NULL: it is none of them.
 static const char *find_word(const char *words, const char *text)
 {
 	char quoted[NAME_BYTES];
-	if (strpbrk(text, "'|") != NULL || !text_format(quoted, sizeof quoted, "'%s'", text))
-		return NULL;
+	if (strpbrk(text, "'|") != nullptr || !text_format(quoted, sizeof quoted, "'%s'", text))
+		return nullptr;
 	const char *found = strcasestr(words, quoted);
-	return found != NULL ? found + 1 : NULL;
+	return found != nullptr ? found + 1 : nullptr;
 }
 
 // An operation gets each value in one spelling.
@@ -39,12 +39,12 @@ static void replace_value(struct json_reader *r, const struct argument *a, json_
 static void check_text(struct json_reader *r, const struct argument *a, const json_t *value, bool allows_members)
 {
 	char got[JSON_DESCRIPTION_BYTES];
-	struct error why = { 0 };
+	struct error why = {};
 	struct ip_addr addr;
 	struct member_name member;
 	const char *text = json_string_value(value);
 	const size_t most = a->most != 0 ? a->most : ARG_TEXT_MAX;
-	if (text == NULL)
+	if (text == nullptr)
 		json_reader_fail(r, a->name, "must be a string, got %s", json_describe(value, got));
 	else if (strlen(text) != json_string_length(value))
 		json_reader_fail(r, a->name, "must not contain a zero byte");
@@ -56,7 +56,7 @@ static void check_text(struct json_reader *r, const struct argument *a, const js
 		json_reader_fail(r, a->name, "%s", why.text);
 	else if (a->type == ARG_ADDRESS)
 		replace_value(r, a, json_from_addr(&addr));
-	else if (a->type == ARG_WORD && find_word(a->shape, text) == NULL)
+	else if (a->type == ARG_WORD && find_word(a->shape, text) == nullptr)
 		json_reader_fail(r, a->name, "must be one of %s, got %s", a->shape, json_describe(value, got));
 	else if (a->type == ARG_WORD)
 		replace_value(r, a, json_stringn(find_word(a->shape, text), strlen(text)));
@@ -83,7 +83,7 @@ static void check_value(struct json_reader *r, const struct argument *a, bool al
 			replace_value(r, a, json_integer((json_int_t)number));
 	} else if (a->type == ARG_FLAG) {
 		json_reader_bool_or(r, a->name, &flag);
-	} else if (json_reader_value(r, a->name, true) != NULL && a->type != ARG_JSON) {
+	} else if (json_reader_value(r, a->name, true) != nullptr && a->type != ARG_JSON) {
 		check_text(r, a, value, allows_members);
 	} else {
 		check_long_texts(r, a, value);
@@ -94,7 +94,7 @@ static int check_arguments(const struct operation *op, json_t *args, bool allows
 {
 	struct json_reader r;
 	json_reader_init(&r, args, "", err);
-	for (const struct argument *a = op->arguments; a != NULL && a->name != NULL; a++) {
+	for (const struct argument *a = op->arguments; a != nullptr && a->name != nullptr; a++) {
 		const bool is_required = a->is_required || a->place == IN_PATH;
 		if (is_required || json_reader_has(&r, a->name))
 			check_value(&r, a, allows_members);
@@ -110,7 +110,7 @@ int operation_check(const struct operation *op, json_t *args, struct error *err)
 // The copy of a string, or of a list of strings, with a DIP for each ADDRESS%NETWORK. NULL: call->err says why not.
 static json_t *resolve_members(struct api_call *call, json_t *value, const char *tenant)
 {
-	char *text = NULL;
+	char *text = nullptr;
 	if (json_is_string(json_array_get(value, 0))) {
 		json_t *list = json_array();
 		for (size_t i = 0; call->err.code == 0 && i < json_array_size(value); i++)
@@ -119,8 +119,8 @@ static json_t *resolve_members(struct api_call *call, json_t *value, const char 
 	}
 	if (json_is_string(value) &&
 	    private_resolve_text(call->client, json_string_value(value), tenant, &text, &call->err) != 0)
-		return NULL;
-	json_t *resolved = text != NULL ? json_string(text) : json_incref(value);
+		return nullptr;
+	json_t *resolved = text != nullptr ? json_string(text) : json_incref(value);
 	memory_free(text);
 	return resolved;
 }
@@ -128,7 +128,7 @@ static json_t *resolve_members(struct api_call *call, json_t *value, const char 
 static int resolve_server(struct api_call *call, const struct argument *a, json_t *args)
 {
 	char name[NAME_BYTES];
-	if (json_given(args, a->name) == NULL || !text_copy(name, sizeof name, json_get_text(args, a->name)))
+	if (json_given(args, a->name) == nullptr || !text_copy(name, sizeof name, json_get_text(args, a->name)))
 		return 0;
 	if (server_names_resolve(call->client, a->type == ARG_MUX_NAME ? OBJECT_MUX : OBJECT_HOST, name, &call->err) != 0)
 		return error_prefix(&call->err, "%s: ", a->name);
@@ -140,14 +140,14 @@ static int resolve_server(struct api_call *call, const struct argument *a, json_
 // malformed.
 static int prepare_arguments(const struct operation *op, struct api_call *call, json_t *args)
 {
-	if (call->client != NULL)
+	if (call->client != nullptr)
 		network_cache_expire(call->client);
 	if (operation_check(op, args, &call->err) != 0)
 		return api_bad_request(call);
-	for (const struct argument *a = op->arguments; a != NULL && a->name != NULL; a++) {
+	for (const struct argument *a = op->arguments; a != nullptr && a->name != nullptr; a++) {
 		json_t *value = json_object_get(args, a->name);
 		// A search text may be any part of a name, and a probe's path has escapes such as %20.
-		if (value == NULL || strcmp(a->name, "q") == 0 || strcmp(a->name, "probe") == 0)
+		if (value == nullptr || strcmp(a->name, "q") == 0 || strcmp(a->name, "probe") == 0)
 			continue;
 		json_t *resolved = resolve_members(call, value, json_get_text(args, "tenant"));
 		if (json_object_set_new(args, a->name, resolved) != 0 && call->err.code == 0)
@@ -164,13 +164,13 @@ static int prepare_arguments(const struct operation *op, struct api_call *call, 
 
 int operation_run(const struct operation *op, struct api_call *call, json_t *args, json_t **ret_result)
 {
-	json_t *result = NULL;
+	json_t *result = nullptr;
 	call->documents = op->documents;
 	int code = prepare_arguments(op, call, args);
 	if (code == 0)
 		code = op->run(call, args, &result);
 	api_call_clear(call);
-	if (code == 0 && result == NULL)
+	if (code == 0 && result == nullptr)
 		code = error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	if (json_get_flag(args, "dry_run") || strcmp(json_get_text(result, "result"), "unchanged") == 0)
 		call->is_created = false; // even if the object was absent when the operation read it
@@ -179,7 +179,7 @@ int operation_run(const struct operation *op, struct api_call *call, json_t *arg
 		                 (uint32_t)json_get_number(args, "wait") * 1000, result, &call->err);
 	if (code != 0)
 		json_decref(result);
-	*ret_result = code == 0 ? result : NULL;
+	*ret_result = code == 0 ? result : nullptr;
 	return code;
 }
 
@@ -199,7 +199,7 @@ int api_fail_precondition(struct api_call *call)
 int api_retry(struct api_call *call, uint32_t n_attempts, api_attempt_fn *attempt, void *user)
 {
 	for (uint32_t n = 1;; n++) {
-		call->err = (struct error){ 0 };
+		call->err = (struct error){};
 		const int code = attempt(call, user, n == n_attempts);
 		if (code == 0 || n == n_attempts || error_row(&call->err)->retry != RETRY_AFRESH)
 			return code;
@@ -219,13 +219,13 @@ int api_query_more(struct api_call *call, struct query query)
 
 bool api_list_append(struct list_printer *printer, json_t **list, json_t *item)
 {
-	if (printer == NULL)
+	if (printer == nullptr)
 		return json_array_append_new(*list, item) == 0;
 	if (json_is_array(*list)) {
 		json_decref(*list);
 		*list = json_stringn("", 1);
 	}
-	const bool is_printed = item != NULL && printer->print(printer, item);
+	const bool is_printed = item != nullptr && printer->print(printer, item);
 	json_decref(item);
 	return is_printed;
 }
@@ -237,5 +237,5 @@ void api_call_clear(struct api_call *call)
 	node_list_fini(&call->nodes);
 	client_leases_fini(&call->leases);
 	memory_free(call->failing.items);
-	call->failing = (struct traffic_findings){ 0 };
+	call->failing = (struct traffic_findings){};
 }

@@ -7,13 +7,13 @@
 
 json_t *page_make(json_t *items, const char *next)
 {
-	return json_pack("{s:o, s:s?}", "items", items, "next", next[0] != '\0' ? next : NULL);
+	return json_pack("{s:o, s:s?}", "items", items, "next", next[0] != '\0' ? next : nullptr);
 }
 
 static bool parse_cursor(const char *text, bool is_named, struct query_cursor *ret_cursor)
 {
 	if (!is_named)
-		return ip_addr_parse(text, &ret_cursor->addr, NULL) == 0;
+		return ip_addr_parse(text, &ret_cursor->addr, nullptr) == 0;
 	for (const char *at = text; *at != '\0'; at++)
 		if (*at <= ' ' || *at > '~')
 			return false;
@@ -29,10 +29,10 @@ int page_query(struct api_call *call, const json_t *args, struct query query, ch
 		return api_refuse(call, "cursor: must be the \"next\" of a page of this list");
 	query.limit = (uint32_t)json_get_number(args, "limit");
 	const int code = api_query(call, query);
-	const struct query_cursor *next = code == 0 ? client_next_cursor(call->client) : NULL;
-	if (next != NULL && is_named)
+	const struct query_cursor *next = code == 0 ? client_next_cursor(call->client) : nullptr;
+	if (next != nullptr && is_named)
 		memcpy(ret_next, next->name, NAME_BYTES);
-	else if (next != NULL)
+	else if (next != nullptr)
 		ip_addr_format(&next->addr, ret_next);
 	return code;
 }
@@ -53,9 +53,9 @@ json_t *page_cut(json_t *items, const json_t *args, const char *key)
 	if (limit == 0)
 		return page_make(items, "");
 	struct keyed_item *rest = memory_array(json_array_size(items), sizeof *rest);
-	if (rest == NULL) {
+	if (rest == nullptr) {
 		json_decref(items);
-		return NULL;
+		return nullptr;
 	}
 	size_t n = 0;
 	for (size_t i = 0; i < json_array_size(items); i++) {

@@ -15,8 +15,8 @@ static void append(struct text_builder *b, const char *text, size_t n)
 {
 	if (b->n + n >= b->capacity) {
 		char *larger = memory_resize(b->text, 2 * (b->n + n + 1), 1);
-		b->is_out_of_memory |= larger == NULL;
-		if (larger == NULL)
+		b->is_out_of_memory |= larger == nullptr;
+		if (larger == nullptr)
 			return;
 		b->text = larger;
 		b->capacity = 2 * (b->n + n + 1);
@@ -29,33 +29,33 @@ static void append(struct text_builder *b, const char *text, size_t n)
 // NULL: nothing was replaced, or memory has run out.
 static char *finish_text(struct text_builder *b, const char *rest)
 {
-	if (b->text != NULL)
+	if (b->text != nullptr)
 		append(b, rest, strlen(rest));
 	if (!b->is_out_of_memory)
 		return b->text;
 	memory_free(b->text);
-	return NULL;
+	return nullptr;
 }
 
 // ---- input ----
 
 int private_resolve_text(struct client *c, const char *text, const char *tenant, char **ret_text, struct error *err)
 {
-	struct text_builder b = { 0 };
+	struct text_builder b = {};
 	struct text_part part;
 	struct member_name name;
-	*ret_text = NULL;
-	for (; c != NULL && member_name_find(text, &part, &name); text += part.at + part.n) {
+	*ret_text = nullptr;
+	for (; c != nullptr && member_name_find(text, &part, &name); text += part.at + part.n) {
 		char dip_text[IP_ADDR_TEXT_BYTES];
 		struct ip_addr dip;
 		if (name.tenant[0] == '\0')
-			(void)text_copy(name.tenant, sizeof name.tenant, tenant);
+			text_copy(name.tenant, sizeof name.tenant, tenant);
 		const int code = network_cache_resolve(c, &name, &dip, err);
 		if (code != 0) {
 			memory_free(b.text);
 			if (code != ERR_NOT_FOUND || client_has_networks(c))
 				return code;
-			*err = (struct error){ 0 };
+			*err = (struct error){};
 			return 0;
 		}
 		// In fd12::2%prod:80 the network's name sets the port apart, and a DIP needs brackets for that.
@@ -74,22 +74,22 @@ int private_resolve_text(struct client *c, const char *text, const char *tenant,
 
 static bool has_work(struct client *c)
 {
-	return c != NULL && client_has_networks(c);
+	return c != nullptr && client_has_networks(c);
 }
 
 // NULL: the address is shown as it is.
 static const char *format_dip(struct client *c, const struct ip_addr *dip, bool is_in_full, char buf[MEMBER_TEXT_BYTES])
 {
 	const struct network *network = network_cache_match(c, dip);
-	if (network == NULL)
-		return NULL;
+	if (network == nullptr)
+		return nullptr;
 	const bool has_tenant = is_in_full || network_cache_needs_tenant(c, network);
 	return network_format_dip(network, dip, has_tenant, buf);
 }
 
 const char *private_format_dip(struct client *c, const struct ip_addr *dip, char buf[MEMBER_TEXT_BYTES])
 {
-	return has_work(c) ? format_dip(c, dip, false, buf) : NULL;
+	return has_work(c) ? format_dip(c, dip, false, buf) : nullptr;
 }
 
 // If memory runs out, the networks of the other addresses are fetched one by one.
@@ -107,14 +107,14 @@ static bool prefetch_dips(struct client *c, struct addr_list *addrs)
 	bool has_dip = false;
 	network_cache_prefetch(c, addrs->items, addrs->n);
 	for (uint32_t i = 0; !has_dip && i < addrs->n; i++)
-		has_dip = network_cache_match(c, &addrs->items[i]) != NULL;
+		has_dip = network_cache_match(c, &addrs->items[i]) != nullptr;
 	addr_list_fini(addrs);
 	return has_dip;
 }
 
 static char *replace_dips(struct client *c, const char *text, bool is_in_full)
 {
-	struct text_builder b = { 0 };
+	struct text_builder b = {};
 	struct text_part part;
 	struct ip_addr addr;
 	for (const char *at = text; text_find_plain_addr(at, &part, &addr);) {
@@ -122,7 +122,7 @@ static char *replace_dips(struct client *c, const char *text, bool is_in_full)
 		const char *shown = format_dip(c, &addr, is_in_full, buf);
 		const char *start = at + part.at;
 		at = start + part.n;
-		if (shown == NULL)
+		if (shown == nullptr)
 			continue;
 		append(&b, text, (size_t)(start - text));
 		append(&b, shown, strlen(shown));
@@ -133,11 +133,11 @@ static char *replace_dips(struct client *c, const char *text, bool is_in_full)
 
 static char *show_text(struct client *c, const char *text, bool is_in_full)
 {
-	struct addr_list addrs = { 0 };
+	struct addr_list addrs = {};
 	if (!has_work(c))
-		return NULL;
+		return nullptr;
 	collect_addrs(text, &addrs);
-	return prefetch_dips(c, &addrs) ? replace_dips(c, text, is_in_full) : NULL;
+	return prefetch_dips(c, &addrs) ? replace_dips(c, text, is_in_full) : nullptr;
 }
 
 char *private_show_text(struct client *c, const char *text)
@@ -153,8 +153,8 @@ char *private_show_text_in_full(struct client *c, const char *text)
 void private_show_error(struct client *c, struct error *err)
 {
 	char *shown = private_show_text(c, err->text);
-	if (shown != NULL)
-		(void)text_format(err->text, sizeof err->text, "%s", shown);
+	if (shown != nullptr)
+		text_format(err->text, sizeof err->text, "%s", shown);
 	memory_free(shown);
 }
 
@@ -162,25 +162,25 @@ void private_show_error(struct client *c, struct error *err)
 
 static bool is_among(const char *key, const char *const *keys)
 {
-	while (*keys != NULL && strcmp(*keys, key) != 0)
+	while (*keys != nullptr && strcmp(*keys, key) != 0)
 		keys++;
-	return *keys != NULL;
+	return *keys != nullptr;
 }
 
 // A subnet may overlap `networks.prefixes`, so a field that holds private addresses already must not be translated.
 static bool is_verbatim(const json_t *object, const char *key)
 {
-	static const char *const always[] = { "next", "labels", "networks", NULL };
-	static const char *const of_documents[] = { "private", "endpoints", "snat", "vm", NULL };
-	static const char *const of_members[] = { "address", "addresses", NULL };
-	static const char *const names[] = { "group", "groups", "host", "interface", "pool", "tenant", "vm", NULL };
+	static const char *const always[] = { "next", "labels", "networks", nullptr };
+	static const char *const of_documents[] = { "private", "endpoints", "snat", "vm", nullptr };
+	static const char *const of_members[] = { "address", "addresses", nullptr };
+	static const char *const names[] = { "group", "groups", "host", "interface", "pool", "tenant", "vm", nullptr };
 	if (is_among(key, names) && !json_is_object(json_object_get(object, key))) // a name may look like an address
 		return true;
 	if (strcmp(key, "changes") == 0) // they quote documents
 		return true;
-	if (json_given(object, "in") != NULL && is_among(key, of_documents))
+	if (json_given(object, "in") != nullptr && is_among(key, of_documents))
 		return true;
-	return is_among(key, always) || (json_given(object, "network") != NULL && is_among(key, of_members));
+	return is_among(key, always) || (json_given(object, "network") != nullptr && is_among(key, of_members));
 }
 
 static void collect_json_addrs(json_t *value, struct addr_list *addrs)
@@ -204,7 +204,7 @@ static void put_private_address(struct client *c, const json_t *from, json_t *to
 	struct ip_addr address;
 	const struct ip_addr dip = json_get_addr(from, "dip");
 	const struct network *network = network_cache_match(c, &dip);
-	if (network == NULL || !network_to_address(network, &dip, &address))
+	if (network == nullptr || !network_to_address(network, &dip, &address))
 		return;
 	json_object_set_new(to, "address", json_from_addr(&address));
 	json_object_set_new(to, "network", json_string(network->name));
@@ -217,10 +217,10 @@ static json_t *copy_object_shown(struct client *c, json_t *object)
 {
 	const char *key;
 	json_t *member;
-	if (json_given(object, "vm_until") != NULL) // the lease of a former VM names its own subject
+	if (json_given(object, "vm_until") != nullptr) // the lease of a former VM names its own subject
 		return json_incref(object);
 	json_t *copy = json_object();
-	const bool is_audit_record = json_given(object, "who") != NULL && json_given(object, "manager") != NULL;
+	const bool is_audit_record = json_given(object, "who") != nullptr && json_given(object, "manager") != nullptr;
 	if (is_audit_record)
 		network_cache_hide_after(c, json_get_number(object, "version"));
 	json_object_foreach(object, key, member)
@@ -229,7 +229,7 @@ static json_t *copy_object_shown(struct client *c, json_t *object)
 		char *shown_key = replace_dips(c, key, false);
 		json_t *shown =
 			is_dip || is_verbatim(object, key) ? json_incref(member) : copy_shown(c, member, strcmp(key, "path") == 0);
-		json_object_set_new(copy, shown_key != NULL ? shown_key : key, shown);
+		json_object_set_new(copy, shown_key != nullptr ? shown_key : key, shown);
 		memory_free(shown_key);
 		if (is_dip)
 			put_private_address(c, object, copy);
@@ -242,11 +242,11 @@ static json_t *copy_object_shown(struct client *c, json_t *object)
 static json_t *copy_string_shown(struct client *c, json_t *string, bool is_path)
 {
 	char *text = replace_dips(c, json_string_value(string), false);
-	if (text == NULL)
+	if (text == nullptr)
 		return json_incref(string);
-	const char *percent = is_path ? strchr(text, '%') : NULL;
+	const char *percent = is_path ? strchr(text, '%') : nullptr;
 	json_t *shown =
-		percent != NULL ? json_sprintf("%.*s%%25%s", (int)(percent - text), text, percent + 1) : json_string(text);
+		percent != nullptr ? json_sprintf("%.*s%%25%s", (int)(percent - text), text, percent + 1) : json_string(text);
 	memory_free(text);
 	return shown;
 }
@@ -267,7 +267,7 @@ static json_t *copy_shown(struct client *c, json_t *value, bool is_path)
 
 json_t *private_show_json(struct client *c, json_t *value)
 {
-	struct addr_list addrs = { 0 };
+	struct addr_list addrs = {};
 	if (!has_work(c))
 		return value;
 	collect_json_addrs(value, &addrs);

@@ -21,13 +21,13 @@ static int fetch_candidates(struct client *c, const char *text, const struct ip_
 int server_names_resolve(struct client *c, enum object_kind kind, char text[NAME_BYTES], struct error *err)
 {
 	struct ip_addr addr;
-	struct store nodes = { 0 };
-	struct error why = { 0 };
-	if (c == NULL || typed_addr_parse(text, &addr, NULL) != 0)
+	struct store nodes = {};
+	struct error why = {};
+	if (c == nullptr || typed_addr_parse(text, &addr, nullptr) != 0)
 		return 0;
 	int code = fetch_candidates(c, text, &addr, &nodes, &why);
-	const struct node_info *node = code == 0 ? server_find_node(&nodes, text, kind) : NULL;
-	if (node != NULL)
+	const struct node_info *node = code == 0 ? server_find_node(&nodes, text, kind) : nullptr;
+	if (node != nullptr)
 		memcpy(text, node->name, NAME_BYTES);
 	else if (code == ERR_DENIED && text_is_name(text)) // a host's certificate may attach VMs, but may not ask
 		code = 0;

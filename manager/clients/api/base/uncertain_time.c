@@ -16,12 +16,12 @@ void uncertain_time_mark(json_t *answer, const struct time_spans *spans, uint64_
 json_t *uncertain_time_explain(const json_t *answer)
 {
 	const json_t *span = json_object_get(answer, "time_uncertain");
-	for (size_t i = 0; span == NULL && i < json_array_size(answer); i++)
+	for (size_t i = 0; span == nullptr && i < json_array_size(answer); i++)
 		span = json_object_get(json_array_get(answer, i), "time_uncertain");
-	if (span == NULL)
-		return NULL;
+	if (span == nullptr)
+		return nullptr;
 	return json_sprintf("the time is uncertain: the managers have believed a wrong clock, so dates from %s until %s "
 	                    "may be wrong",
-	                    json_given(span, "since") != NULL ? json_get_text(span, "since") : "an unknown time",
-	                    json_given(span, "until") != NULL ? json_get_text(span, "until") : "now");
+	                    json_given(span, "since") != nullptr ? json_get_text(span, "since") : "an unknown time",
+	                    json_given(span, "until") != nullptr ? json_get_text(span, "until") : "now");
 }

@@ -12,7 +12,7 @@
 static int read_host(struct api_call *call, const char *field, const char *text, struct connections_request *r,
                      struct typed_host *ret_host)
 {
-	struct error why = { 0 };
+	struct error why = {};
 	if (typed_host_parse(text, ret_host, &why) != 0)
 		return api_refuse(call, "%s: %s", field, why.text);
 	if (ret_host->path[strspn(ret_host->path, "/")] != '\0')
@@ -33,7 +33,7 @@ static struct end_filter filter_of_host(const struct typed_host *host)
 static int read_vip(struct api_call *call, const json_t *args, struct connections_request *r)
 {
 	struct typed_host host;
-	if (json_given(args, "vip") == NULL)
+	if (json_given(args, "vip") == nullptr)
 		return 0;
 	if (read_host(call, "vip", json_get_text(args, "vip"), r, &host) != 0)
 		return call->err.code;
@@ -47,11 +47,11 @@ static int read_end(struct api_call *call, const json_t *args, const char *field
                     struct end_filter *ret_filter)
 {
 	const char *text = json_get_text(args, field);
-	struct error why = { 0 };
+	struct error why = {};
 	struct typed_host host;
-	if (json_given(args, field) == NULL)
+	if (json_given(args, field) == nullptr)
 		return 0;
-	if (typed_host_parse(text, &host, NULL) == 0 && host.has_addr && typed_host_port(&host) != 0) {
+	if (typed_host_parse(text, &host, nullptr) == 0 && host.has_addr && typed_host_port(&host) != 0) {
 		*ret_filter = filter_of_host(&host);
 		return read_host(call, field, text, r, &host);
 	}
@@ -65,12 +65,12 @@ static int read_end(struct api_call *call, const json_t *args, const char *field
 
 static int read_request(struct api_call *call, const json_t *args, struct connections_request *r)
 {
-	struct error why = { 0 };
+	struct error why = {};
 	const char *direction = json_get_text(args, "direction");
-	r->limit = json_given(args, "limit") != NULL ? (uint32_t)json_get_number(args, "limit") : CONNECTIONS_DEFAULT;
+	r->limit = json_given(args, "limit") != nullptr ? (uint32_t)json_get_number(args, "limit") : CONNECTIONS_DEFAULT;
 	if (direction[0] != '\0')
 		r->direction = strcmp(direction, "inbound") == 0 ? CONNECTION_INBOUND : CONNECTION_OUTBOUND;
-	if (json_given(args, "protocol") != NULL &&
+	if (json_given(args, "protocol") != nullptr &&
 	    typed_protocol_parse(json_get_text(args, "protocol"), &r->protocol, &why) != 0)
 		return api_refuse(call, "protocol: %s", why.text);
 	if (read_end(call, args, "dip", r, &r->dip) != 0 || read_end(call, args, "client", r, &r->remote) != 0)
@@ -85,7 +85,7 @@ static json_t *make_protocol(uint8_t protocol)
 	if (ip_protocol_is_icmp(protocol))
 		return json_string(protocol == IP_PROTO_ICMP ? "icmp" : "icmp6");
 	const char *name = protocol_name(protocol);
-	return name != NULL ? json_string(name) : json_sprintf("%u", protocol);
+	return name != nullptr ? json_string(name) : json_sprintf("%u", protocol);
 }
 
 static json_t *make_connection(const struct listed_connection *c)
@@ -96,7 +96,7 @@ static json_t *make_connection(const struct listed_connection *c)
 		json_from_addr(&c->remote.addr), "remote_port", c->remote.port, "vip", json_from_addr(&c->vip.addr), "vip_port",
 		c->vip.port, "dip", json_from_addr(&c->dip.addr), "dip_port", c->dip.port, "remote_at_vm",
 		json_from_addr(&c->remote_at_vm.addr), "remote_port_at_vm", c->remote_at_vm.port, "as_is", c->as_is, "state",
-		c->state, "idle_s", (json_int_t)c->idle_s, "host", c->host[0] != '\0' ? c->host : NULL);
+		c->state, "idle_s", (json_int_t)c->idle_s, "host", c->host[0] != '\0' ? c->host : nullptr);
 }
 
 static json_t *make_list(const struct connections_reply *r)
@@ -105,7 +105,7 @@ static json_t *make_list(const struct connections_reply *r)
 	json_t *missing = json_array();
 	for (uint32_t i = 0; i < r->n_items; i++)
 		json_array_append_new(connections, make_connection(&r->items[i]));
-	for (const struct missing_host *h = r->missing; h != NULL && h < r->missing + r->n_missing; h++)
+	for (const struct missing_host *h = r->missing; h != nullptr && h < r->missing + r->n_missing; h++)
 		json_array_append_new(missing, json_pack("{s:s, s:s}", "host", h->name, "reason", h->reason));
 	return json_pack("{s:o, s:I, s:I, s:I, s:I, s:o}", "connections", connections, "left_out",
 	                 (json_int_t)r->n_left_out, "kernel_only", (json_int_t)r->n_kernel_only, "hosts_answered",

@@ -23,8 +23,8 @@ static bool is_part_of_word(char c)
 static bool has_words(const char *text, const char *words)
 {
 	const size_t n = strlen(words);
-	const bool is_ip6 = strchr(words, ':') != NULL;
-	for (const char *at = strstr(text, words); n > 0 && at != NULL; at = strstr(at + 1, words))
+	const bool is_ip6 = strchr(words, ':') != nullptr;
+	for (const char *at = strstr(text, words); n > 0 && at != nullptr; at = strstr(at + 1, words))
 		if ((at == text || !is_part_of_word(at[-1])) && !is_part_of_word(at[n]) &&
 		    !(is_ip6 && at[n] == ':' && isxdigit((unsigned char)at[n + 1])))
 			return true;
@@ -38,13 +38,13 @@ static struct event_filter read_filter(const json_t *args)
 	if (!ip_addr_is_unspecified(&vip))
 		ip_addr_format(&vip, f.vip);
 	else // a stream compares ADDRESS%NETWORK
-		(void)text_copy(f.vip, sizeof f.vip, json_get_text(args, "vip"));
+		text_copy(f.vip, sizeof f.vip, json_get_text(args, "vip"));
 	return f;
 }
 
 static bool is_about(const struct event_filter *f, const char *object, const char *cause)
 {
-	return (f->object == NULL || has_words(object, f->object)) &&
+	return (f->object == nullptr || has_words(object, f->object)) &&
 	       (f->vip[0] == '\0' || has_words(object, f->vip) || has_words(cause, f->vip));
 }
 
@@ -57,7 +57,7 @@ bool events_match(const json_t *event, const json_t *args)
 static void keep_wanted(struct event_list *events, const struct event_filter *f)
 {
 	uint32_t n = 0;
-	for (const struct cluster_event *e = events->items; e != NULL && e < events->items + events->n; e++)
+	for (const struct cluster_event *e = events->items; e != nullptr && e < events->items + events->n; e++)
 		if (e->time_ms >= f->since_ms && is_about(f, e->object, e->cause))
 			memmove(&events->items[n++], e, sizeof *e);
 	events->n = n;
@@ -85,7 +85,7 @@ static json_t *make_page(const struct message *reply, const json_t *args)
 		json_array_append_new(items, make_event(&events->items[i], &reply->uncertain_times));
 	if (i < events->n) {
 		last_seq = events->items[i].seq - 1;
-		(void)text_format(next, sizeof next, "%llu", (unsigned long long)last_seq);
+		text_format(next, sizeof next, "%llu", (unsigned long long)last_seq);
 	}
 	json_t *page = page_make(items, next);
 	json_object_set_new(page, "last_seq", json_integer((json_int_t)last_seq));
@@ -98,9 +98,9 @@ static int list_events(struct api_call *call, json_t *args, json_t **ret_result)
 	const char *since = json_string_value(json_object_get(args, "since"));
 	const char *cursor = json_get_text(args, "cursor");
 	uint64_t after = json_get_number(args, "after");
-	struct error why = { 0 };
+	struct error why = {};
 	struct message reply;
-	if (since != NULL && utc_parse_past(since, clock_ms(CLOCK_REALTIME), &filter.since_ms, &why) != 0)
+	if (since != nullptr && utc_parse_past(since, clock_ms(CLOCK_REALTIME), &filter.since_ms, &why) != 0)
 		return api_refuse(call, "since: %s", why.text);
 	if (cursor[0] != '\0' && !text_parse_u64(cursor, 1, INT64_MAX, &after))
 		return api_refuse(call, "cursor: must be the `next` of a page of events");
@@ -110,7 +110,7 @@ static int list_events(struct api_call *call, json_t *args, json_t **ret_result)
 	const uint64_t n_lost = after != 0 ? reply.n_lost : 0;
 	keep_wanted(&reply.events, &filter);
 	*ret_result = make_page(&reply, args);
-	if (since != NULL)
+	if (since != nullptr)
 		uncertain_time_mark(*ret_result, &reply.uncertain_times, filter.since_ms, UINT64_MAX);
 	json_object_set_new(*ret_result, "gap", json_boolean(n_lost > 0 || after > reply.last_seq));
 	json_object_set_new(*ret_result, "lost", json_integer((json_int_t)n_lost));

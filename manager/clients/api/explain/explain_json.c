@@ -1,5 +1,6 @@
 #include "manager/clients/api/explain/explain_json.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "manager/clients/api/facts/mux_verdict.h"
@@ -17,15 +18,15 @@ static const char *const verdict_names[] = {
 // "" of a program of a later version.
 static const char *verdict_name(uint8_t verdict)
 {
-	return verdict < sizeof verdict_names / sizeof *verdict_names ? verdict_names[verdict] : "";
+	return verdict < countof(verdict_names) ? verdict_names[verdict] : "";
 }
 
 static const char *format_protocol(uint8_t protocol, char buf[8])
 {
 	const char *name = protocol == IP_PROTO_ICMP ? "icmp" : protocol_name(protocol);
-	if (name != NULL)
+	if (name != nullptr)
 		return name;
-	(void)text_format(buf, 8, "%u", protocol);
+	text_format(buf, 8, "%u", protocol);
 	return buf;
 }
 
@@ -121,7 +122,7 @@ static json_t *make_host(const struct explain_hop *h)
 
 static bool announces(const struct explain_trace *t, const struct node_status *mux)
 {
-	if (t->vip != NULL && t->vip->announced.is_by_pool)
+	if (t->vip != nullptr && t->vip->announced.is_by_pool)
 		return mux_verdict_of(mux, t->state, t->vip) == VERDICT_ANNOUNCES;
 	return segment_view_applies(t->muxes) ? mux->arrivals.is_held : node_state_parse(mux->state) == NODE_ANNOUNCING;
 }
@@ -150,8 +151,8 @@ json_t *explain_json_make(const struct explain_trace *t)
 	put_number(o, "destination_port", t->query.dst_port);
 	put_text(o, "protocol", format_protocol(t->query.protocol, protocol));
 	json_object_set_new(o, "example", json_boolean(t->is_example));
-	put_text(o, "result", t->err.code == 0 && end != NULL ? verdict_name(end->verdict) : "");
-	put_text(o, "reason", end != NULL ? end->reason : "");
+	put_text(o, "result", t->err.code == 0 && end != nullptr ? verdict_name(end->verdict) : "");
+	put_text(o, "reason", end != nullptr ? end->reason : "");
 	put_text(o, "error", t->err.code != 0 ? t->err.text : "");
 	json_object_set_new(o, "announced_by", make_announcing(t));
 	json_object_set_new(o, "withdrawn", json_boolean(explain_trace_is_withdrawn(t)));

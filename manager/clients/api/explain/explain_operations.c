@@ -6,7 +6,7 @@
 
 static int trace(struct api_call *call, struct explain_trace *t)
 {
-	const struct ip_addr *vip = t->vip != NULL ? &t->vip->vip : &t->query.dst;
+	const struct ip_addr *vip = t->vip != nullptr ? &t->vip->vip : &t->query.dst;
 	if (vip_arrivals_ask(call->client, vip, &call->nodes, &call->err) != 0 ||
 	    (!t->is_outbound && traffic_fetch_findings(call->client, vip, &call->failing, &call->err) != 0))
 		return call->err.code;
@@ -21,7 +21,7 @@ static int trace(struct api_call *call, struct explain_trace *t)
 static int explain(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct explain_trace *t = memory_array(1, sizeof *t);
-	if (t == NULL)
+	if (t == nullptr)
 		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	const int code = explain_packet_read(call, args, t) != 0 ? call->err.code : trace(call, t);
 	if (code == 0)

@@ -29,7 +29,7 @@ const char *explain_place_format(const struct ip_addr *addr, uint16_t port, char
 // Also takes NAME[@TENANT][:PORT], and a protocol behind the port.
 static int read_destination(struct api_call *call, const char *text, struct explain_query *q)
 {
-	struct error why = { 0 };
+	struct error why = {};
 	struct vip_reference reference;
 	struct typed_host host;
 	if (typed_host_parse(text, &host, &why) != 0)
@@ -40,7 +40,7 @@ static int read_destination(struct api_call *call, const char *text, struct expl
 		q->protocol = host.protocol;
 	if (explain_place_parse(text, &q->dst, &q->dst_port, &why) == 0)
 		return 0;
-	if (vip_reference_parse(host.name, &reference, &(struct error){ 0 }) != 0)
+	if (vip_reference_parse(host.name, &reference, &(struct error){}) != 0)
 		return api_refuse(call, "destination: %s", why.text);
 	const int code = vip_find_addr(call, host.name, &q->dst);
 	if (code != 0 && strcmp(call->err.field, "vip") == 0)
@@ -54,16 +54,17 @@ static void keep_in_network(struct api_call *call, struct explain_trace *t)
 	struct explain_query *q = &t->query;
 	struct ip_addr dip;
 	const struct network *network = network_cache_match(call->client, &q->src);
-	if (network != NULL && network_find_block(network, &q->dst) < 0 && network_to_dip(network, &q->dst, &dip))
+	if (network != nullptr && network_find_block(network, &q->dst) < 0 && network_to_dip(network, &q->dst, &dip))
 		q->dst = dip;
-	if (network != NULL && network_find_block(network, &q->dst) >= 0)
+	if (network != nullptr && network_find_block(network, &q->dst) >= 0)
 		t->network = network;
 }
 
 // Leaves 0 if none is given.
 static int read_protocol(struct api_call *call, const char *text, uint8_t *ret_protocol)
 {
-	if (text == NULL || (typed_protocol_parse(text, ret_protocol, NULL) == 0 && !ip_protocol_is_tunnel(*ret_protocol)))
+	if (text == nullptr ||
+	    (typed_protocol_parse(text, ret_protocol, nullptr) == 0 && !ip_protocol_is_tunnel(*ret_protocol)))
 		return 0;
 	return api_refuse(call, "protocol: must be tcp, udp, icmp or the number of another protocol, got \"%.20s\"", text);
 }
@@ -77,8 +78,9 @@ static bool has_ports(uint8_t protocol)
 static uint8_t guess_protocol(const struct explain_trace *t)
 {
 	const uint16_t port = t->query.dst_port;
-	const bool is_udp = t->vip != NULL && port != 0 && vip_config_match_endpoint(t->vip, IP_PROTO_TCP, port) == NULL &&
-	                    vip_config_match_endpoint(t->vip, IP_PROTO_UDP, port) != NULL;
+	const bool is_udp = t->vip != nullptr && port != 0 &&
+	                    vip_config_match_endpoint(t->vip, IP_PROTO_TCP, port) == nullptr &&
+	                    vip_config_match_endpoint(t->vip, IP_PROTO_UDP, port) != nullptr;
 	return is_udp ? IP_PROTO_UDP : IP_PROTO_TCP;
 }
 
@@ -104,17 +106,17 @@ static int complete_ports(struct api_call *call, struct explain_trace *t, const 
 		q->src_port = q->dst_port = 0;
 		return 0;
 	}
-	if (q->dst_port == 0 && t->vip != NULL)
+	if (q->dst_port == 0 && t->vip != nullptr)
 		q->dst_port = only_port(t->vip, q->protocol);
 	if (q->dst_port == 0) {
-		const bool is_ip6 = strchr(destination, ':') != NULL && destination[0] != '[';
+		const bool is_ip6 = strchr(destination, ':') != nullptr && destination[0] != '[';
 		return api_refuse(call, "destination: which port of %s? Use %s%s%s:PORT", destination, is_ip6 ? "[" : "",
 		                  destination, is_ip6 ? "]" : "");
 	}
 	t->is_example = q->src_port == 0;
 	if (t->is_example)
 		q->src_port = EXAMPLE_PORT;
-	q->wants_shares = t->is_example && (!t->is_outbound || t->network != NULL);
+	q->wants_shares = t->is_example && (!t->is_outbound || t->network != nullptr);
 	return 0;
 }
 
@@ -135,15 +137,15 @@ static int find_direction(struct api_call *call, struct explain_trace *t, const 
 {
 	const struct dip_info *sender = store_lookup_dip(t->state, &t->query.src);
 	const bool is_from_vip = !ip_addr_is_unspecified(&t->query.source);
-	if (is_from_vip && (sender == NULL || !ip_addr_is_same_family(&t->query.source, &t->query.src)))
+	if (is_from_vip && (sender == nullptr || !ip_addr_is_same_family(&t->query.source, &t->query.src)))
 		return error_set(&call->err, ERR_INVALID,
 		                 "address: needs an attached DIP of the same family as the sender, got %s", source);
 	// With its own address, a server is a client like any other.
-	t->is_outbound = is_from_vip || (sender != NULL && !dip_info_is_machine(sender));
+	t->is_outbound = is_from_vip || (sender != nullptr && !dip_info_is_machine(sender));
 	if (!t->is_outbound)
-		t->network = NULL;
+		t->network = nullptr;
 	t->vip = store_match_vip(t->state, &t->query.dst);
-	if (t->vip == NULL && !t->is_outbound)
+	if (t->vip == nullptr && !t->is_outbound)
 		return error_set(&call->err, ERR_NOT_FOUND,
 		                 "destination: %s is not a VIP, and no agent handles the packets that %s sends, so there is "
 		                 "nothing to trace",
@@ -158,7 +160,7 @@ int explain_packet_read(struct api_call *call, const json_t *args, struct explai
 	struct explain_query *q = &t->query;
 	const char *source = json_get_text(args, "source");
 	const char *destination = json_get_text(args, "destination");
-	struct error why = { 0 };
+	struct error why = {};
 	if (explain_place_parse(source, &q->src, &q->src_port, &why) != 0)
 		return api_refuse(call, "source: %s", why.text);
 	q->source = json_get_addr(args, "address");

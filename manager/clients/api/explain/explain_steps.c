@@ -89,10 +89,10 @@ static uint32_t format_muxes(const struct explain_trace *t, enum node_state stat
 	for (uint32_t i = 0; i < n && i < 3; i++) {
 		const size_t used = strlen(buf);
 		const char *before = i == 0 ? "" : i + 1 == n ? " and " : ", ";
-		(void)text_format(buf + used, size - used, "%s%s", before, names[i]);
+		text_format(buf + used, size - used, "%s%s", before, names[i]);
 	}
 	if (n > 3)
-		(void)text_format(buf + strlen(buf), size - strlen(buf), " and %u more", n - 3);
+		text_format(buf + strlen(buf), size - strlen(buf), " and %u more", n - 3);
 	return n;
 }
 
@@ -109,7 +109,7 @@ static bool is_routed(const struct explain_trace *t, const struct store_mark *bl
 {
 	if (t->vip->vm.is_direct)
 		return true;
-	if ((blackhole != NULL && blackhole->info.mux[0] == '\0') || explain_trace_is_withdrawn(t))
+	if ((blackhole != nullptr && blackhole->info.mux[0] == '\0') || explain_trace_is_withdrawn(t))
 		return false;
 	for (uint32_t i = 0; i < t->muxes->n; i++)
 		if (t->muxes->items[i].arrivals.is_held)
@@ -128,19 +128,19 @@ static void say_route(json_t *steps, const struct explain_trace *t)
 	if (n == 0) // routers keep using a draining mux while they have no other
 		n = format_muxes(t, NODE_DRAINING, muxes, sizeof muxes);
 	const struct store_mark *blackhole = store_lookup_vip_mark(t->state, OBJECT_VIP_BLACKHOLE, &t->vip->vip);
-	begin_step(steps, "router", NULL);
+	begin_step(steps, "router", nullptr);
 	if (t->vip->vm.is_direct)
 		say(steps, "route", "the VM's host announces %s; muxes only forward packets that arrive by a shorter prefix",
 		    vip);
-	else if (blackhole != NULL && blackhole->info.mux[0] != '\0')
+	else if (blackhole != nullptr && blackhole->info.mux[0] != '\0')
 		say(steps, "route", "%s is withdrawn at %s, which it floods; the other muxes announce it", vip,
 		    blackhole->info.mux);
-	else if (blackhole != NULL)
+	else if (blackhole != nullptr)
 		say(steps, "route", "%s is black-holed: no mux announces it", vip);
 	else if (explain_trace_is_withdrawn(t))
 		say(steps, "route",
 		    "%s is withdrawn, since all its backends are down; muxes still forward packets that reach them", vip);
-	else if (store_lookup_vip_mark(t->state, OBJECT_VIP_DIVERT, &t->vip->vip) != NULL)
+	else if (store_lookup_vip_mark(t->state, OBJECT_VIP_DIVERT, &t->vip->vip) != nullptr)
 		say(steps, "route", "%s is diverted: routers send its packets to be scrubbed first", vip);
 	else if (t->vip->announced.is_by_pool && announce_gaps_level(gaps) < LEVEL_ANNOUNCED)
 		say(steps, "route", "no mux announces %s: %s", vip,
@@ -169,7 +169,7 @@ static void say_endpoint(json_t *steps, const struct explain_trace *t, const str
 	if (e->last_port != 0)
 		say(steps, "ports", "%s has the ports %s; the backend gets the one that the client asked for", e->name,
 		    endpoint_ports_format(e, text));
-	if (owner != NULL && owner->is_backup)
+	if (owner != nullptr && owner->is_backup)
 		say(steps, "backup", "%s is a backup, and too few other backends are eligible",
 		    ip_addr_format(&owner->dip, text));
 	if (e->balance == BALANCE_LOAD)
@@ -190,19 +190,19 @@ static void say_bucket(json_t *steps, const struct explain_trace *t)
 {
 	const struct explain_answer *a = &t->at_mux;
 	const struct endpoint *e =
-		t->vip == NULL ? NULL : vip_config_match_endpoint(t->vip, t->query.protocol, t->query.dst_port);
+		t->vip == nullptr ? nullptr : vip_config_match_endpoint(t->vip, t->query.protocol, t->query.dst_port);
 	// In these endpoints, a flagged bucket or a pin does not show that the bucket had another owner.
-	const bool may_be_elsewhere = has_mark(a, ENCAP_UNSETTLED) || (e != NULL && e->balance == BALANCE_LOAD);
+	const bool may_be_elsewhere = has_mark(a, ENCAP_UNSETTLED) || (e != nullptr && e->balance == BALANCE_LOAD);
 	char dip[IP_ADDR_TEXT_BYTES];
 	if (a->n_buckets > 0)
-		say(steps, "endpoint", "%s%sbucket %u of %u belongs to %s%s", e != NULL ? e->name : "", e != NULL ? ": " : "",
-		    a->bucket, a->n_buckets, ip_addr_format(&a->owner, dip),
+		say(steps, "endpoint", "%s%sbucket %u of %u belongs to %s%s", e != nullptr ? e->name : "",
+		    e != nullptr ? ": " : "", a->bucket, a->n_buckets, ip_addr_format(&a->owner, dip),
 		    a->had_others && !may_be_elsewhere ? "; other backends owned it before" : "");
 	else if (a->has_endpoint)
-		say(steps, "endpoint", "%s has no backend available", e != NULL ? e->name : "it");
-	if (e != NULL && a->n_buckets > 0)
+		say(steps, "endpoint", "%s has no backend available", e != nullptr ? e->name : "it");
+	if (e != nullptr && a->n_buckets > 0)
 		say_endpoint(steps, t, e);
-	if (e != NULL && t->vip->stays_at_holder)
+	if (e != nullptr && t->vip->stays_at_holder)
 		say(steps, "holder", "the VIP stays at its holder, so this mux prefers the backends on its own server");
 	if (has_mark(a, ENCAP_STAND_IN))
 		say(steps, "stand-in",
@@ -227,8 +227,8 @@ static void say_shares(json_t *steps, const struct explain_trace *t)
 	for (uint32_t first = 0; first < a->n_dips; first += SHARES_PER_LINE) {
 		char line[SHARES_PER_LINE * (IP_ADDR_TEXT_BYTES + 16)] = "";
 		for (uint32_t i = first; i < a->n_dips && i < first + SHARES_PER_LINE; i++)
-			(void)text_format(line + strlen(line), sizeof line - strlen(line), "%s%s %.1f %%", i > first ? ", " : "",
-			                  ip_addr_format(&a->dips[i].dip, dip), 100.0 * a->dips[i].n_buckets / a->n_buckets);
+			text_format(line + strlen(line), sizeof line - strlen(line), "%s%s %.1f %%", i > first ? ", " : "",
+			            ip_addr_format(&a->dips[i].dip, dip), 100.0 * a->dips[i].n_buckets / a->n_buckets);
 		say(steps, "", "%s", line);
 	}
 	if (a->n_dips == EXPLAIN_DIPS_MAX)
@@ -265,7 +265,7 @@ static void say_locator(json_t *steps, const struct explain_trace *t, const stru
 	if (ip_addr_is_unspecified(&a->locator))
 		return;
 	ip_addr_format(&a->locator, text);
-	if (dip != NULL && ip_addr_equal(&dip->locator, &a->locator))
+	if (dip != nullptr && ip_addr_equal(&dip->locator, &a->locator))
 		say(steps, "locator", "the fabric carries it to %s, an address of %s", text, dip->host);
 	else
 		say(steps, "locator", "the fabric carries it to %s, which is out of date", text);
@@ -324,10 +324,10 @@ static void say_health(json_t *steps, const struct explain_trace *t, const struc
 	char health[DIP_HEALTH_TEXT_BYTES];
 	char text[TRAFFIC_FINDING_TEXT_BYTES];
 	const struct endpoint *e = vip_config_match_endpoint(t->vip, t->query.protocol, t->query.dst_port);
-	if (e == NULL)
+	if (e == nullptr)
 		return;
 	const struct dip_health h = dip_health_of_endpoint(t->state, &t->vip->vip, e, dip);
-	if (h.unhealthy != NULL || h.gone != NULL) {
+	if (h.unhealthy != nullptr || h.gone != nullptr) {
 		say(steps, "health", "%s: %s", ip_addr_format(dip, text), dip_health_format(&h, false, health));
 		warn_of_last(steps);
 	}
@@ -346,16 +346,16 @@ static void begin_step_at(json_t *steps, const struct dip_info *dip)
 	if (dip_info_is_machine(dip))
 		begin_step(steps, "server", dip->host);
 	else
-		begin_step(steps, "vm", dip != NULL ? dip->vm : NULL);
+		begin_step(steps, "vm", dip != nullptr ? dip->vm : nullptr);
 }
 
 // The sender is a backend of the endpoint that it calls.
 static void say_own_call(json_t *steps, const struct explain_trace *t)
 {
-	if (t->vip == NULL)
+	if (t->vip == nullptr)
 		return;
 	const struct endpoint *e = vip_config_match_endpoint(t->vip, t->query.protocol, t->query.dst_port);
-	if (e == NULL || endpoint_lookup_dip(e, &t->query.src) == NULL)
+	if (e == nullptr || endpoint_lookup_dip(e, &t->query.src) == nullptr)
 		return;
 	const bool is_server = dip_info_is_machine(store_lookup_dip(t->state, &t->query.src));
 	const char *client = "the VIP as the client";
@@ -372,15 +372,15 @@ static void say_vm(json_t *steps, const struct explain_trace *t, const struct ex
 	char port[48] = "";
 	const struct dip_info *dip = store_lookup_dip(t->state, &a->dip);
 	if (a->shown_port != 0)
-		(void)text_format(port, sizeof port, "; the %s sees client port %u", dip_info_is_machine(dip) ? "server" : "VM",
-		                  a->shown_port);
+		text_format(port, sizeof port, "; the %s sees client port %u", dip_info_is_machine(dip) ? "server" : "VM",
+		            a->shown_port);
 	explain_place_format(a->as_is ? &a->vip : &a->dip, a->dip_port, place);
 	begin_step_at(steps, dip);
 	conclude(steps, "delivered", "the packet arrives at %s", place);
 	if (dip_info_is_machine(dip))
 		say(steps, "server", "%s itself gets it at %s%s", dip->host, place, port);
 	else
-		say(steps, "VM", "%s gets it at %s, interface %s%s", dip != NULL ? dip->vm : "the VM", place, a->interface,
+		say(steps, "VM", "%s gets it at %s, interface %s%s", dip != nullptr ? dip->vm : "the VM", place, a->interface,
 		    port);
 	if (dip_info_is_machine(dip))
 		say_own_call(steps, t);
@@ -398,8 +398,8 @@ static void say_vm(json_t *steps, const struct explain_trace *t, const struct ex
 static bool is_balanced_by_load(const struct explain_trace *t)
 {
 	const struct endpoint *e =
-		t->vip != NULL ? vip_config_match_endpoint(t->vip, t->query.protocol, t->query.dst_port) : NULL;
-	return e != NULL && e->balance == BALANCE_LOAD;
+		t->vip != nullptr ? vip_config_match_endpoint(t->vip, t->query.protocol, t->query.dst_port) : nullptr;
+	return e != nullptr && e->balance == BALANCE_LOAD;
 }
 
 static void say_owners(json_t *steps, const struct explain_trace *t, const struct explain_answer *a)
@@ -407,8 +407,8 @@ static void say_owners(json_t *steps, const struct explain_trace *t, const struc
 	char text[EXPLAIN_DIPS_MAX * 4] = "";
 	char dip[IP_ADDR_TEXT_BYTES];
 	for (uint32_t i = 1; i < a->n_dips && i < 6; i++)
-		(void)text_format(text + strlen(text), sizeof text - strlen(text), "%s%s", i > 1 ? ", " : "",
-		                  ip_addr_format(&a->dips[i].dip, dip));
+		text_format(text + strlen(text), sizeof text - strlen(text), "%s%s", i > 1 ? ", " : "",
+		            ip_addr_format(&a->dips[i].dip, dip));
 	if (text[0] != '\0' && is_balanced_by_load(t))
 		say(steps, "owners", "the bucket's candidate and earlier owners: %s", text);
 	else if (text[0] != '\0')
@@ -463,8 +463,8 @@ static bool is_guarded_dip(const struct explain_trace *t)
 		const struct vip_config *vip = store_vip(t->state, i);
 		for (uint32_t k = 0; k < vip->n_endpoints; k++) {
 			const struct endpoint *e = &vip->endpoints[k];
-			const struct endpoint_dip *dip = e->n_access > 0 ? endpoint_lookup_dip(e, &t->query.dst) : NULL;
-			if (dip == NULL || (e->protocol != IP_PROTO_ANY && e->protocol != t->query.protocol))
+			const struct endpoint_dip *dip = e->n_access > 0 ? endpoint_lookup_dip(e, &t->query.dst) : nullptr;
+			if (dip == nullptr || (e->protocol != IP_PROTO_ANY && e->protocol != t->query.protocol))
 				continue;
 			if (e->last_port != 0 ? port >= e->port && port <= e->last_port : port == dip->port)
 				return true;
@@ -548,11 +548,11 @@ static void say_onward(json_t *steps, const struct explain_trace *t, const struc
 {
 	char addr[IP_ADDR_TEXT_BYTES];
 	if (a->verdict == EXPLAIN_DELIVERED) {
-		begin_step(steps, "vm", NULL);
+		begin_step(steps, "vm", nullptr);
 		say(steps, "way", "to another backend on the same host");
 		conclude(steps, "delivered", "the packet arrives at a DIP on the same host");
 	} else {
-		begin_step(steps, "router", NULL);
+		begin_step(steps, "router", nullptr);
 		conclude(steps, "passed", "the network routes the packet to %s", ip_addr_format(&t->query.dst, addr));
 	}
 	if (!is_translated(t, a))
@@ -608,7 +608,7 @@ static void say_routed(json_t *steps, const struct explain_trace *t, const struc
 	say(steps, "tunnel", "the packet goes unchanged to %s", via);
 	say_locator(steps, t, &t->hops[0].answer);
 	conclude(steps, "passed", "the agent sends the packet through a tunnel to %s", via);
-	if (t->err.code == 0 && store_lookup_dip(t->state, next_hop) != NULL)
+	if (t->err.code == 0 && store_lookup_dip(t->state, next_hop) != nullptr)
 		say_receiver(steps, t, next_hop);
 }
 
@@ -634,11 +634,11 @@ static void say_way_from_vm(json_t *steps, const struct explain_trace *t)
 	}
 	if (t->n_hops == 0 || !say_first_host(steps, t, t->hops))
 		return;
-	if (t->network == NULL || first->verdict != EXPLAIN_SENT) {
+	if (t->network == nullptr || first->verdict != EXPLAIN_SENT) {
 		say_onward(steps, t, first);
 		if (t->has_mux)
 			say_reply(steps, t);
-	} else if (t->vip != NULL) {
+	} else if (t->vip != nullptr) {
 		say_way_to_vip(steps, t, 1);
 	} else if (t->n_hops > 1) {
 		say_receiver(steps, t, &t->query.dst);
@@ -649,8 +649,8 @@ static void say_error(json_t *steps, const struct explain_trace *t)
 {
 	const bool is_mux = !t->has_mux && !t->is_unattached && t->silent_host[0] == '\0';
 	const char *name = is_mux ? t->mux : t->silent_host;
-	begin_step(steps, is_mux ? "mux" : "host", name[0] != '\0' ? name : NULL);
-	json_object_set_new(last_of(steps), "reply", json_boolean(is_mux && t->is_outbound && t->network == NULL));
+	begin_step(steps, is_mux ? "mux" : "host", name[0] != '\0' ? name : nullptr);
+	json_object_set_new(last_of(steps), "reply", json_boolean(is_mux && t->is_outbound && t->network == nullptr));
 	conclude(steps, t->is_unattached ? "dropped" : "unknown", "%s", t->err.text);
 }
 

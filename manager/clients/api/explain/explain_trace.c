@@ -9,11 +9,11 @@
 
 const struct explain_answer *explain_trace_end(const struct explain_trace *t)
 {
-	if (t->network != NULL && t->has_mux && t->n_hops == 1)
+	if (t->network != nullptr && t->has_mux && t->n_hops == 1)
 		return &t->at_mux;
 	if (t->n_hops > 0)
 		return &t->hops[t->n_hops - 1].answer;
-	return t->has_mux ? &t->at_mux : NULL;
+	return t->has_mux ? &t->at_mux : nullptr;
 }
 
 // The VIP's holder, or one that announces the VIPs, or else any that answers.
@@ -37,7 +37,7 @@ static int ask_mux(struct client *c, struct explain_trace *t, const struct expla
 {
 	struct explain_query q = *query;
 	q.role = ROLE_MUX;
-	(void)text_copy(q.name, sizeof q.name, t->mux);
+	text_copy(q.name, sizeof q.name, t->mux);
 	t->has_mux = client_explain(c, &q, &t->at_mux, &t->err) == 0;
 	return t->err.code;
 }
@@ -46,7 +46,7 @@ static int ask_mux(struct client *c, struct explain_trace *t, const struct expla
 static const struct dip_info *find_dip(const struct store *state, const struct ip_addr *to)
 {
 	const struct dip_info *dip = store_lookup_dip(state, to);
-	for (uint32_t i = 0; dip == NULL && i < state->dips.n; i++)
+	for (uint32_t i = 0; dip == nullptr && i < state->dips.n; i++)
 		if (ip_addr_equal(&store_dip(state, i)->via, to))
 			dip = store_dip(state, i);
 	return dip;
@@ -55,7 +55,7 @@ static const struct dip_info *find_dip(const struct store *state, const struct i
 static int fetch(struct client *c, struct explain_trace *t, enum object_kind kind, const struct ip_addr *addr)
 {
 	const struct object_key key = object_key_of_addr(kind, addr);
-	if (ip_addr_is_unspecified(addr) || store_lookup(t->state, &key) != NULL)
+	if (ip_addr_is_unspecified(addr) || store_lookup(t->state, &key) != nullptr)
 		return 0;
 	return client_query_more(c, query_addr(kind, QUERY_KEY, addr, 0), t->state, &t->err);
 }
@@ -65,12 +65,12 @@ static int ask_host(struct client *c, struct explain_trace *t, const char *host,
 	struct explain_hop *hop = &t->hops[t->n_hops];
 	struct explain_query q = *query;
 	q.role = ROLE_AGENT;
-	(void)text_copy(q.name, sizeof q.name, host);
+	text_copy(q.name, sizeof q.name, host);
 	if (client_explain(c, &q, &hop->answer, &t->err) != 0) {
-		(void)text_copy(t->silent_host, sizeof t->silent_host, host);
+		text_copy(t->silent_host, sizeof t->silent_host, host);
 		return t->err.code;
 	}
-	(void)text_copy(hop->host, sizeof hop->host, host);
+	text_copy(hop->host, sizeof hop->host, host);
 	t->n_hops++;
 	return fetch(c, t, OBJECT_DIP, &hop->answer.dip);
 }
@@ -85,7 +85,7 @@ static void follow_tunnel(struct client *c, struct explain_trace *t, const struc
 		if (fetch(c, t, OBJECT_DIP, &last->to) != 0)
 			return;
 		const struct dip_info *dip = find_dip(t->state, &last->to);
-		if (dip == NULL) {
+		if (dip == nullptr) {
 			t->is_unattached = true;
 			error_set(&t->err, ERR_NOT_FOUND, "%s is not attached to any host, so packets to it are lost",
 			          ip_addr_format(&last->to, text));
@@ -114,7 +114,7 @@ static void ask_about_answer(struct client *c, struct explain_trace *t)
 		                                  .dst_port = a->vip_port,
 		                                  .protocol = t->query.protocol };
 	const struct vip_config *vip = store_lookup_vip(t->state, &a->vip);
-	if (a->verdict == EXPLAIN_SENT && vip != NULL && !vip->vm.is_direct)
+	if (a->verdict == EXPLAIN_SENT && vip != nullptr && !vip->vm.is_direct)
 		(void)ask_mux(c, t, &answer);
 }
 
@@ -123,21 +123,21 @@ static void follow_in_network(struct client *c, struct explain_trace *t)
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	const struct ip_addr *dst = &t->query.dst;
-	if (t->vip != NULL) {
+	if (t->vip != nullptr) {
 		run_inbound(c, t);
 		return;
 	}
 	if (fetch(c, t, OBJECT_DIP, dst) != 0)
 		return;
 	const struct dip_info *receiver = store_lookup_dip(t->state, dst);
-	if (receiver != NULL) {
+	if (receiver != nullptr) {
 		(void)ask_host(c, t, receiver->host, &t->query);
 		return;
 	}
 	const char *problem = subnet_address_problem(&t->network->blocks[network_find_block(t->network, dst)], dst);
 	t->is_unattached = true;
 	ip_addr_format(dst, text);
-	if (problem != NULL)
+	if (problem != nullptr)
 		error_set(&t->err, ERR_NOT_FOUND, "no VM gets packets to %s: %s. A network is routed, and has no broadcast",
 		          text, problem);
 	else
@@ -146,7 +146,7 @@ static void follow_in_network(struct client *c, struct explain_trace *t)
 
 bool explain_trace_is_tunnelled_to_vip(const struct explain_trace *t)
 {
-	return t->vip != NULL && ip_addr_equal(&t->vip->vip, &t->hops[0].answer.next_hop);
+	return t->vip != nullptr && ip_addr_equal(&t->vip->vip, &t->hops[0].answer.next_hop);
 }
 
 static void follow_route(struct client *c, struct explain_trace *t)
@@ -160,7 +160,7 @@ static void follow_route(struct client *c, struct explain_trace *t)
 		return;
 	}
 	const struct network *network = network_cache_match(c, &t->query.src);
-	for (uint32_t i = 0; network != NULL && t->network == NULL && i < network->n_routes; i++) {
+	for (uint32_t i = 0; network != nullptr && t->network == nullptr && i < network->n_routes; i++) {
 		const struct optional_prefix *route = &network->routes[i].destination;
 		if (ip_prefix_contains(&route->prefix, &t->query.dst) && route->prefix.bits >= t->route.prefix.bits)
 			t->route = *route;
@@ -178,7 +178,7 @@ static void run_outbound(struct client *c, struct explain_trace *t)
 		return;
 	if (!ip_addr_is_unspecified(&t->hops[0].answer.next_hop))
 		follow_route(c, t);
-	else if (t->network != NULL && t->hops[0].answer.verdict == EXPLAIN_SENT)
+	else if (t->network != nullptr && t->hops[0].answer.verdict == EXPLAIN_SENT)
 		follow_in_network(c, t);
 	else if (fetch(c, t, OBJECT_VIP, &t->hops[0].answer.vip) == 0)
 		ask_about_answer(c, t);
@@ -187,7 +187,7 @@ static void run_outbound(struct client *c, struct explain_trace *t)
 static void run(struct client *c, struct explain_trace *t, bool is_first)
 {
 	t->query.is_first = is_first;
-	t->err = (struct error){ 0 };
+	t->err = (struct error){};
 	t->n_hops = 0;
 	t->has_mux = false;
 	if (t->is_outbound)
@@ -207,7 +207,7 @@ static bool is_known(const struct explain_trace *t)
 void explain_trace_run(struct client *c, struct explain_trace *t)
 {
 	const bool may_be_known = t->query.protocol == IP_PROTO_TCP && !t->is_example;
-	(void)text_copy(t->mux, sizeof t->mux, choose_mux(t->muxes));
+	text_copy(t->mux, sizeof t->mux, choose_mux(t->muxes));
 	if (may_be_known)
 		run(c, t, false);
 	if (!may_be_known || (t->err.code == 0 && !is_known(t)))
@@ -217,8 +217,8 @@ void explain_trace_run(struct client *c, struct explain_trace *t)
 // Limits that were removed since no longer count.
 struct arrivals_sum explain_trace_arrivals(const struct explain_trace *t)
 {
-	if (t->vip == NULL)
-		return (struct arrivals_sum){ 0 };
+	if (t->vip == nullptr)
+		return (struct arrivals_sum){};
 	struct arrivals_sum sum = vip_arrivals_sum(t->muxes, &t->vip->vip);
 	sum.is_limited &= t->vip->limits.burst_ms != 0;
 	return sum;
@@ -226,5 +226,5 @@ struct arrivals_sum explain_trace_arrivals(const struct explain_trace *t)
 
 bool explain_trace_is_withdrawn(const struct explain_trace *t)
 {
-	return t->vip != NULL && vip_history_is_withdrawn(store_lookup_history(t->state, &t->vip->vip));
+	return t->vip != nullptr && vip_history_is_withdrawn(store_lookup_history(t->state, &t->vip->vip));
 }

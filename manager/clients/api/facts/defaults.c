@@ -11,7 +11,7 @@ int defaults_find_caller(struct api_call *call, struct identity *ret_who)
 	*ret_who = credentials_certificate(call->managers->credentials)->identity;
 	if (ret_who->role != IDENTITY_GATEWAY)
 		return 0;
-	if (access_client_get(call->client, NULL, &reply, &call->err) != 0)
+	if (access_client_get(call->client, nullptr, &reply, &call->err) != 0)
 		return call->err.code;
 	*ret_who = reply.tokens[0].who;
 	access_reply_fini(&reply);
@@ -27,7 +27,7 @@ int defaults_find_tenant(struct client *c, const struct identity *who, struct st
 	const struct ip_addr id = identity_id(who);
 	const int code = client_query_more(c, query_addr(OBJECT_GRANT, QUERY_KEY, &id, 0), state, err);
 	const struct grant *g = store_lookup_grant(state, who);
-	*ret_tenant = g != NULL && g->n_tenants == 1 && !grant_has_tenant(g, who->name) ? g->tenants[0].name : who->name;
+	*ret_tenant = g != nullptr && g->n_tenants == 1 && !grant_has_tenant(g, who->name) ? g->tenants[0].name : who->name;
 	return code;
 }
 

@@ -15,15 +15,15 @@ struct announce_gaps gap_view_reported(const struct node_list *nodes, const stru
 		gaps = announce_gaps_merge(gaps, mux_verdict_reported_gaps(&nodes->items[i], vip));
 		has_report = true;
 	}
-	return has_report ? gaps : (struct announce_gaps){ 0 };
+	return has_report ? gaps : (struct announce_gaps){};
 }
 
 struct announce_gaps gap_view_predict(const struct node_status *mux, const struct store *site,
                                       const struct vip_config *vip)
 {
-	struct announce_gaps gaps = { 0 };
+	struct announce_gaps gaps = {};
 	struct vip_config copy = *vip;
-	copy.announced = (struct vip_announcement){ 0 };
+	copy.announced = (struct vip_announcement){};
 	if (announced_derive(site, &copy, mux->name) == 0)
 		gaps = mux_verdict_find_gaps(mux, site, &copy);
 	announced_forget(&copy);
@@ -35,10 +35,10 @@ static const char *find_deciding_pool(const struct store *site, const struct ip_
 {
 	const struct vip_config *vip = store_lookup_vip(site, addr);
 	const struct pool *pool = announced_pool_of(site, &(struct vip_config){ .vip = *addr });
-	if (pool != NULL)
+	if (pool != nullptr)
 		return pool->name;
-	if (vip == NULL || !vip->announced.is_by_pool)
-		return NULL;
+	if (vip == nullptr || !vip->announced.is_by_pool)
+		return nullptr;
 	return vip->pool[0] != '\0' ? vip->pool : "POOL";
 }
 
@@ -58,14 +58,14 @@ const char *gap_view_advise(const struct node_list *nodes, const struct store *s
 {
 	const enum announce_gap gap = announce_gaps_worst(gaps);
 	if (gap == GAP_NO_SUBNET)
-		return NULL;
+		return nullptr;
 	if (gap != GAP_NO_BGP || gaps.segment != GAP_UNUSED)
 		return announce_gap_row(gap)->repair;
 	const char *pool = find_deciding_pool(site, vip);
-	if (pool == NULL || !is_on_segment_without_bgp(nodes, vip))
-		return NULL;
-	(void)text_format(buf, GAP_VIEW_TEXT_BYTES,
-	                  "it lies in a mux's subnet, so run `anantactl pool set %s --announce segment`", pool);
+	if (pool == nullptr || !is_on_segment_without_bgp(nodes, vip))
+		return nullptr;
+	text_format(buf, GAP_VIEW_TEXT_BYTES,
+	            "it lies in a mux's subnet, so run `anantactl pool set %s --announce segment`", pool);
 	return buf;
 }
 
@@ -75,8 +75,8 @@ const char *gap_view_explain(const struct node_list *nodes, const struct store *
 	char text[GAP_VIEW_TEXT_BYTES];
 	const enum announce_gap gap = announce_gaps_worst(gaps);
 	const char *repair = gap_view_advise(nodes, site, vip, gaps, text);
-	if (repair == NULL)
+	if (repair == nullptr)
 		return segment_view_explain(nodes, vip, gap == GAP_NO_SUBNET);
-	(void)text_format(buf, GAP_VIEW_TEXT_BYTES, "%s; %s", announce_gap_row(gap)->cause, repair);
+	text_format(buf, GAP_VIEW_TEXT_BYTES, "%s; %s", announce_gap_row(gap)->cause, repair);
 	return buf;
 }

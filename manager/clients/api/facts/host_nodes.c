@@ -14,30 +14,30 @@ bool node_is_unreachable(const struct node_status *node)
 
 const struct node_status *node_find_isolated(const struct node_list *nodes)
 {
-	const struct node_status *mux = NULL; // muxes come first
+	const struct node_status *mux = nullptr; // muxes come first
 	for (const struct node_status *node = nodes->items; node < nodes->items + nodes->n; node++) {
 		if (node_is_unreachable(node))
 			continue;
-		if (mux == NULL)
+		if (mux == nullptr)
 			mux = node;
 		if (strcmp(node->name, mux->name) != 0 || node->n_alike > 0)
-			return NULL;
+			return nullptr;
 	}
-	return mux != NULL && mux->role == ROLE_MUX && node_is_cut_off(mux) ? mux : NULL;
+	return mux != nullptr && mux->role == ROLE_MUX && node_is_cut_off(mux) ? mux : nullptr;
 }
 
 const char *host_count_state(const struct store *state, const struct node_status *host)
 {
 	const struct object_key key = object_key_of_name(OBJECT_HOST_GONE, host->name);
-	const struct store_mark *gone = state != NULL ? store_lookup_mark(state, &key) : NULL;
+	const struct store_mark *gone = state != nullptr ? store_lookup_mark(state, &key) : nullptr;
 	const char *drain = host_drain_name(host->census.drain);
-	if (gone != NULL && mark_is_dormant(&gone->info))
+	if (gone != nullptr && mark_is_dormant(&gone->info))
 		return "dormant";
 	if (node_is_unreachable(host))
 		return host->state;
-	if (gone != NULL && !store_mark_is_awaited(gone))
+	if (gone != nullptr && !store_mark_is_awaited(gone))
 		return "gone";
-	return drain != NULL ? drain : host->state;
+	return drain != nullptr ? drain : host->state;
 }
 
 uint64_t node_find_lag(const struct store *state, const struct node_status *node)
@@ -56,10 +56,10 @@ uint64_t node_sum_counter(const struct node_status *node, const char *name)
 
 const struct dip_status *node_lookup_dip(const struct node_status *host, const struct ip_addr *dip)
 {
-	for (uint32_t i = 0; host != NULL && i < host->n_dips; i++)
+	for (uint32_t i = 0; host != nullptr && i < host->n_dips; i++)
 		if (ip_addr_equal(&host->dips[i].dip, dip))
 			return &host->dips[i];
-	return NULL;
+	return nullptr;
 }
 
 json_t *node_make_sampled(const struct node_status *node)
@@ -70,9 +70,9 @@ json_t *node_make_sampled(const struct node_status *node)
 
 const char *node_find_move_obstacle(const struct node_status *host, uint64_t version)
 {
-	if (host == NULL || node_is_unreachable(host))
+	if (host == nullptr || node_is_unreachable(host))
 		return "the agent of the new host does not answer";
 	if (host->version < version)
 		return "the agent of the new host has not heard of the move";
-	return host->move_obstacle[0] != '\0' ? host->move_obstacle : NULL;
+	return host->move_obstacle[0] != '\0' ? host->move_obstacle : nullptr;
 }

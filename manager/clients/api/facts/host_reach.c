@@ -20,19 +20,19 @@ const char *host_reach_word(const struct store *state, const struct node_status 
 		return "never-connected";
 	if (host_is_dormant(state, host->name))
 		return "dormant";
-	if (gone != NULL && gone->info.family != 0)
+	if (gone != nullptr && gone->info.family != 0)
 		return gone->info.family == 4 ? "ipv4-unreached" : "ipv6-unreached";
-	if (gone != NULL && gone->info.silence >= HOST_DEAD)
+	if (gone != nullptr && gone->info.silence >= HOST_DEAD)
 		return "dead";
-	if (gone != NULL && gone->info.silence == HOST_SILENT)
+	if (gone != nullptr && gone->info.silence == HOST_SILENT)
 		return "silent";
-	if (gone != NULL && host->reach.n_reaching > 0)
+	if (gone != nullptr && host->reach.n_reaching > 0)
 		return "managers-cut-off";
 	if (host->reach.n_small_only > 0)
 		return "large-packets-lost";
 	if (host->reach.n_reaching > 0)
 		return host->reach.n_failing > 0 ? "partly-reached" : "reached";
-	return host->reach.n_failing > 0 || gone != NULL ? "unreached" : NULL;
+	return host->reach.n_failing > 0 || gone != nullptr ? "unreached" : nullptr;
 }
 
 const char *host_reach_format(const struct store *state, const struct node_status *host, char *buf)
@@ -43,34 +43,34 @@ const char *host_reach_format(const struct store *state, const struct node_statu
 	char time[UTC_TEXT_BYTES];
 	char muxes[96] = "no mux has reported on it";
 	char large[96] = "";
-	if (gone != NULL && gone->info.family != 0) {
-		(void)text_format(buf, HOST_REACH_TEXT_BYTES, "no mux reaches it over IPv%u since %s%s", gone->info.family,
-		                  utc_format(gone->info.since_ms, time),
-		                  gone->info.silence >= HOST_DEAD ? "; connections over it are given up" : "");
+	if (gone != nullptr && gone->info.family != 0) {
+		text_format(buf, HOST_REACH_TEXT_BYTES, "no mux reaches it over IPv%u since %s%s", gone->info.family,
+		            utc_format(gone->info.since_ms, time),
+		            gone->info.silence >= HOST_DEAD ? "; connections over it are given up" : "");
 		return buf;
 	}
-	if (gone == NULL ? n_muxes == 0 : store_mark_is_awaited(gone)) {
-		(void)text_copy(buf, HOST_REACH_TEXT_BYTES, gone != NULL ? HOST_AWAITED : "");
+	if (gone == nullptr ? n_muxes == 0 : store_mark_is_awaited(gone)) {
+		text_copy(buf, HOST_REACH_TEXT_BYTES, gone != nullptr ? HOST_AWAITED : "");
 		return buf;
 	}
-	if (gone != NULL && gone->info.since_ms == 0) { // from a live view
-		(void)text_format(buf, HOST_REACH_TEXT_BYTES, "gone: %s", gone->info.cause);
+	if (gone != nullptr && gone->info.since_ms == 0) { // from a live view
+		text_format(buf, HOST_REACH_TEXT_BYTES, "gone: %s", gone->info.cause);
 		return buf;
 	}
 	if (n_muxes > 0)
-		(void)text_format(muxes, sizeof muxes, "%u of %u muxes reach it", paths->n_reaching, n_muxes);
+		text_format(muxes, sizeof muxes, "%u of %u muxes reach it", paths->n_reaching, n_muxes);
 	if (paths->n_small_only > 0)
-		(void)text_format(large, sizeof large, "; %u of them lose large packets on the way", paths->n_small_only);
-	(void)text_format(buf, HOST_REACH_TEXT_BYTES, "%s%s%s%s%s%s", gone != NULL ? "gone since " : "",
-	                  gone != NULL ? utc_format(gone->info.since_ms, time) : "", gone != NULL ? ": " : "", muxes, large,
-	                  gone != NULL && gone->info.silence >= HOST_DEAD ? "; its connections are given up" : "");
+		text_format(large, sizeof large, "; %u of them lose large packets on the way", paths->n_small_only);
+	text_format(buf, HOST_REACH_TEXT_BYTES, "%s%s%s%s%s%s", gone != nullptr ? "gone since " : "",
+	            gone != nullptr ? utc_format(gone->info.since_ms, time) : "", gone != nullptr ? ": " : "", muxes, large,
+	            gone != nullptr && gone->info.silence >= HOST_DEAD ? "; its connections are given up" : "");
 	return buf;
 }
 
 void host_reach_put(json_t *document, const struct store *state, const struct node_status *host)
 {
 	const char *word = host_reach_word(state, host);
-	json_object_set_new(document, "reach", word != NULL ? json_string(word) : json_null());
+	json_object_set_new(document, "reach", word != nullptr ? json_string(word) : json_null());
 	json_object_set_new(document, "muxes",
 	                    json_pack("{s:i, s:i, s:i}", "reaching", (int)host->reach.n_reaching, "small_packets_only",
 	                              (int)host->reach.n_small_only, "not_reaching", (int)host->reach.n_failing));

@@ -16,7 +16,7 @@ void kernel_share_add(struct kernel_share *s, const struct node_status *node)
 	}
 	s->n_nodes++;
 	for (uint32_t reason = 0; reason < PUNT_REASONS_MAX; reason++) {
-		const bool is_known = reason == PUNT_NONE || punt_reason_name(reason) != NULL;
+		const bool is_known = reason == PUNT_NONE || punt_reason_name(reason) != nullptr;
 		s->counts.packets[is_known ? reason : PUNT_UNKNOWN] += node->arrivals.punts.packets[reason];
 	}
 }
@@ -47,7 +47,7 @@ static json_t *make_punts(struct punt_counts left)
 json_t *kernel_share_make(const struct kernel_share *s)
 {
 	if (s->n_nodes == 0)
-		return NULL;
+		return nullptr;
 	const uint64_t n_carried = s->counts.packets[PUNT_NONE];
 	const uint64_t n_packets = n_carried + punt_counts_punted(&s->counts);
 	return json_pack("{s:I, s:I, s:o, s:i, s:i}", "packets", (json_int_t)n_packets, "carried", (json_int_t)n_carried,
@@ -57,14 +57,14 @@ json_t *kernel_share_make(const struct kernel_share *s)
 static uint32_t reason_of_name(const char *name)
 {
 	for (uint32_t reason = 0; reason < PUNT_END; reason++)
-		if (punt_reason_name(reason) != NULL && strcmp(punt_reason_name(reason), name) == 0)
+		if (punt_reason_name(reason) != nullptr && strcmp(punt_reason_name(reason), name) == 0)
 			return reason;
 	return PUNT_UNKNOWN;
 }
 
 json_t *kernel_share_make_of_node(const struct node_status *node)
 {
-	struct kernel_share s = { 0 };
+	struct kernel_share s = {};
 	for (uint32_t i = 0; i < node->n_counters; i++) {
 		const struct counter *c = &node->counters[i];
 		if (strcmp(c->name, "cached_packets") == 0 || strcmp(c->name, "cache_denied") == 0 ||

@@ -23,7 +23,7 @@ enum mux_verdict mux_verdict_reported(const struct node_status *mux, const struc
 	const struct announce_status *a = &mux->announce;
 	if (mux->arrivals.is_held && ip_addr_equal(&mux->arrivals.vip, vip))
 		return VERDICT_ANNOUNCES;
-	if (sorted_lookup(vip, a->held, a->n_held, sizeof *a->held, ip_addr_compare_items) != NULL)
+	if (sorted_lookup(vip, a->held, a->n_held, sizeof *a->held, ip_addr_compare_items) != nullptr)
 		return VERDICT_ANNOUNCES;
 	const enum announce_level level = announce_gaps_level(mux_verdict_reported_gaps(mux, vip));
 	if (level == LEVEL_NO_MEANS)
@@ -38,7 +38,7 @@ const struct trouble *mux_verdict_find_conflict(const struct node_status *mux, c
 {
 	char object[NAME_BYTES];
 	if (mux->n_troubles == 0)
-		return NULL;
+		return nullptr;
 	event_object_format_addr(EVENT_OBJECT_VIP, vip, object);
 	return trouble_lookup(mux->troubles, mux->n_troubles, TROUBLE_VIP_CONFLICT, object);
 }
@@ -48,7 +48,7 @@ static struct announce_gaps choose_gaps(const struct node_status *mux, const str
                                         const struct vip_config *vip)
 {
 	const struct vip_run *run = announce_lookup_run(&mux->announce, &vip->vip);
-	const bool is_current = run != NULL && run->is_on_segment == store_is_on_segment(store, vip);
+	const bool is_current = run != nullptr && run->is_on_segment == store_is_on_segment(store, vip);
 	return is_current || vip->announced.is_by_pool ? announce_gaps_of_run(run) : mux_verdict_find_gaps(mux, store, vip);
 }
 

@@ -11,7 +11,7 @@ const struct vip_role *role_view_lookup(const struct node_status *mux, const str
 	for (uint32_t i = 0; mux->role == ROLE_MUX && i < mux->announce.n_roles; i++)
 		if (ip_addr_equal(&mux->announce.roles[i].vip, vip))
 			return &mux->announce.roles[i];
-	return NULL;
+	return nullptr;
 }
 
 // The endpoints that a server cannot serve.
@@ -28,7 +28,8 @@ static void count_shortfall(const struct store *state, const struct vip_config *
 		bool has_standby = false;
 		for (const struct endpoint_dip *d = e->dips; d < e->dips + e->n_dips; d++) {
 			const struct dip_info *dip = store_lookup_dip(state, &d->dip);
-			if (dip == NULL || strcmp(dip->host, server) != 0 || store_lookup_drain(state, &d->dip, &vip->vip) != NULL)
+			if (dip == nullptr || strcmp(dip->host, server) != 0 ||
+			    store_lookup_drain(state, &d->dip, &vip->vip) != nullptr)
 				continue;
 			const struct dip_health h = dip_health_of_endpoint(state, &vip->vip, e, &d->dip);
 			has_standby |= h.is_standby;
@@ -43,10 +44,10 @@ static void count_shortfall(const struct store *state, const struct vip_config *
 static bool is_declared(const struct store *state, const char *server, const struct vip_role *role)
 {
 	const struct vip_config *vip = store_lookup_vip(state, &role->vip);
-	struct shortfall s = { 0 };
+	struct shortfall s = {};
 	if (role->is_active || (role->blocker != BLOCKER_NO_BACKEND && role->blocker != BLOCKER_SOME_BACKENDS))
 		return false;
-	if (vip != NULL)
+	if (vip != nullptr)
 		count_shortfall(state, vip, server, &s);
 	// If the VIP lacks nothing itself, the blocker comes from another VIP of its sync group.
 	const bool is_by_group = s.n_on_standby + s.n_others == 0;
@@ -67,7 +68,7 @@ const char *role_view_blocker(const struct store *state, const char *server, con
 	case BLOCKER_SOME_BACKENDS: return "it lacks a healthy, undrained backend for a port or address of the service";
 	case BLOCKER_NONE: break;
 	}
-	return NULL;
+	return nullptr;
 }
 
 json_t *role_view_servers(const struct node_list *nodes, const struct store *state, const struct ip_addr *vip)
@@ -75,7 +76,7 @@ json_t *role_view_servers(const struct node_list *nodes, const struct store *sta
 	json_t *list = json_array();
 	for (uint32_t i = 0; i < nodes->n && nodes->items[i].role == ROLE_MUX; i++) {
 		const struct vip_role *role = role_view_lookup(&nodes->items[i], vip);
-		if (role == NULL)
+		if (role == nullptr)
 			continue;
 		const char *name = nodes->items[i].name;
 		json_t *server =
@@ -90,7 +91,7 @@ json_t *role_view_servers(const struct node_list *nodes, const struct store *sta
 
 json_t *role_view_all(const struct node_list *nodes, const struct store *state)
 {
-	struct addr_list vips = { 0 };
+	struct addr_list vips = {};
 	json_t *list = json_array();
 	int code = 0;
 	for (uint32_t i = 0; i < nodes->n && nodes->items[i].role == ROLE_MUX; i++)
@@ -112,12 +113,12 @@ const char *role_view_explain(const struct node_list *muxes, const struct store 
 		return "BGP brings its traffic to every mux, so all their servers are active";
 	for (uint32_t i = 0; i < muxes->n; i++) {
 		const struct vip_role *role = role_view_lookup(&muxes->items[i], &vip->vip);
-		if (role == NULL && muxes->items[i].arrivals.is_held)
+		if (role == nullptr && muxes->items[i].arrivals.is_held)
 			return "its subnet has more than 1,024 such VIPs";
-		if (role != NULL && !role->is_movable)
+		if (role != nullptr && !role->is_movable)
 			return "a server has the address on an interface";
 	}
-	return NULL;
+	return nullptr;
 }
 
 bool role_view_has_unelected(const struct node_list *nodes)

@@ -25,7 +25,7 @@ static bool reports_undelivered(const struct node_status *mux, const struct ip_a
 		return mux->arrivals.is_undelivered;
 	if (mux_verdict_reported_gaps(mux, vip).route == GAP_UNDELIVERED)
 		return true;
-	return sorted_lookup(vip, a->undelivered, a->n_undelivered, sizeof *vip, ip_addr_compare_items) != NULL;
+	return sorted_lookup(vip, a->undelivered, a->n_undelivered, sizeof *vip, ip_addr_compare_items) != nullptr;
 }
 
 bool route_view_is_undelivered(const struct node_list *nodes, const struct ip_addr *vip)
@@ -57,21 +57,21 @@ static const char *find_aggregate(const struct node_list *nodes, const struct ip
 			return mux->name;
 		}
 	}
-	return NULL;
+	return nullptr;
 }
 
 const char *route_view_explain_cover(const struct node_list *nodes, const struct store *state,
                                      const struct vip_config *vip, char buf[ROUTE_VIEW_TEXT_BYTES])
 {
 	char prefix[IP_PREFIX_TEXT_BYTES];
-	const bool is_black_holed = store_lookup_vip_mark(state, OBJECT_VIP_BLACKHOLE, &vip->vip) != NULL;
+	const bool is_black_holed = store_lookup_vip_mark(state, OBJECT_VIP_BLACKHOLE, &vip->vip) != nullptr;
 	if (!is_black_holed && !generations_is_withdrawn(state, vip))
-		return NULL;
+		return nullptr;
 	const char *mux = find_aggregate(nodes, &vip->vip, true, prefix);
-	if (mux == NULL)
-		return NULL;
-	(void)text_format(buf, ROUTE_VIEW_TEXT_BYTES, "mux %s still announces the prefix %s, so %s", mux, prefix,
-	                  is_black_holed ? NEEDS_COMMUNITY : "routers keep sending its clients here");
+	if (mux == nullptr)
+		return nullptr;
+	text_format(buf, ROUTE_VIEW_TEXT_BYTES, "mux %s still announces the prefix %s, so %s", mux, prefix,
+	            is_black_holed ? NEEDS_COMMUNITY : "routers keep sending its clients here");
 	return buf;
 }
 
@@ -86,10 +86,10 @@ const char *route_view_warn_of_cover(const struct node_list *nodes, const struct
 	else if (vip->on_overload == OVERLOAD_BLACKHOLE)
 		effect = "in a flood " NEEDS_COMMUNITY;
 	else
-		return NULL;
+		return nullptr;
 	const char *mux = find_aggregate(nodes, &vip->vip, false, prefix);
-	if (mux == NULL)
-		return NULL;
-	(void)text_format(buf, ROUTE_VIEW_TEXT_BYTES, "mux %s announces it by the prefix %s, so %s", mux, prefix, effect);
+	if (mux == nullptr)
+		return nullptr;
+	text_format(buf, ROUTE_VIEW_TEXT_BYTES, "mux %s announces it by the prefix %s, so %s", mux, prefix, effect);
 	return buf;
 }

@@ -30,11 +30,11 @@ const char *segment_view_format(const struct node_list *muxes, const struct ip_a
 	for (uint32_t i = 0; i < muxes->n; i++) {
 		const size_t used = strlen(names);
 		if (muxes->items[i].arrivals.is_held && n++ < HOLDERS_SHOWN)
-			(void)text_format(names + used, sizeof names - used, "%s%s", used > 0 ? ", " : "", muxes->items[i].name);
+			text_format(names + used, sizeof names - used, "%s%s", used > 0 ? ", " : "", muxes->items[i].name);
 	}
-	(void)text_format(buf, SEGMENT_VIEW_TEXT_BYTES, "%s%s answer%s %s for %s", n > 0 ? names : "no connected mux",
-	                  n > HOLDERS_SHOWN ? " and others" : "", n > 1 ? "" : "s", ip_addr_is_v4(vip) ? "ARP" : "ND",
-	                  ip_addr_format(vip, addr));
+	text_format(buf, SEGMENT_VIEW_TEXT_BYTES, "%s%s answer%s %s for %s", n > 0 ? names : "no connected mux",
+	            n > HOLDERS_SHOWN ? " and others" : "", n > 1 ? "" : "s", ip_addr_is_v4(vip) ? "ARP" : "ND",
+	            ip_addr_format(vip, addr));
 	return buf;
 }
 

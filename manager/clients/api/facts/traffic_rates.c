@@ -18,7 +18,7 @@ void traffic_reading_add(const struct traffic_row *row, const char *host, void *
 	struct traffic_reading *r = reading;
 	const struct traffic_counts *c = &row->counts;
 	struct traffic_sample *items = memory_grow(r->items, r->n, &r->capacity, sizeof *items);
-	if (items == NULL)
+	if (items == nullptr)
 		return;
 	r->items = items;
 	items[r->n++] = (struct traffic_sample){ row->key,
@@ -35,15 +35,15 @@ void traffic_reading_sort(struct traffic_reading *r)
 void traffic_reading_fini(struct traffic_reading *r)
 {
 	memory_free(r->items);
-	*r = (struct traffic_reading){ 0 };
+	*r = (struct traffic_reading){};
 }
 
 static bool has_grown(const struct traffic_sample *old, const struct traffic_sample *new)
 {
-	for (int i = 0; old != NULL && i < RATES; i++)
+	for (int i = 0; old != nullptr && i < RATES; i++)
 		if (new->counts[i] < old->counts[i])
 			return false;
-	return old != NULL;
+	return old != nullptr;
 }
 
 json_t *traffic_rates_make(const struct traffic_reading *before, const struct traffic_reading *after,
@@ -51,7 +51,7 @@ json_t *traffic_rates_make(const struct traffic_reading *before, const struct tr
 {
 	static const char *const names[RATES] = { "connections_per_s", "failed_per_s", "in_bps", "out_bps" };
 	const uint64_t elapsed_ms = after->at_ms - before->at_ms;
-	struct traffic_sample sum = { 0 };
+	struct traffic_sample sum = {};
 	bool is_known = false;
 	bool is_found;
 	uint32_t i = sorted_find(vip, after->items, after->n, sizeof sum, ip_addr_compare_items, &is_found);

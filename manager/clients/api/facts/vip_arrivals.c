@@ -26,7 +26,7 @@ bool vip_arrivals_forgive(struct error *err)
 {
 	if (error_reason(err) != REASON_BUSY)
 		return false;
-	*err = (struct error){ 0 };
+	*err = (struct error){};
 	return true;
 }
 
@@ -58,13 +58,13 @@ struct arrivals_sum vip_arrivals_sum(const struct node_list *muxes, const struct
 
 static bool has_addr(const struct ip_addr *set, uint32_t n, const struct ip_addr *addr)
 {
-	return sorted_lookup(addr, set, n, sizeof *set, ip_addr_compare_items) != NULL;
+	return sorted_lookup(addr, set, n, sizeof *set, ip_addr_compare_items) != nullptr;
 }
 
 static bool is_explained(const struct store *troubled, const struct ip_addr *addr)
 {
 	const struct vip_config *vip = store_lookup_vip(troubled, addr);
-	const struct vip_health h = vip != NULL ? vip_health_of(troubled, vip) : (struct vip_health){ 0 };
+	const struct vip_health h = vip != nullptr ? vip_health_of(troubled, vip) : (struct vip_health){};
 	return !vip_health_is_served(&h);
 }
 
@@ -111,8 +111,8 @@ static bool is_covered(const struct node_list *muxes, const struct ip_addr *vip)
 struct unused_vips unused_vips_fetch(struct client *c, const struct store *state, const struct store *troubled)
 {
 	struct unused_vips u = { .may_be_more = true };
-	struct node_list muxes = { 0 };
-	struct error err = { 0 };
+	struct node_list muxes = {};
+	struct error err = {};
 	for (uint32_t i = 0, n_pages = 0; u.may_be_more && i < state->vips.n && n_pages < PAGES_MAX; n_pages++) {
 		if (vip_arrivals_ask(c, &store_vip(state, i++)->vip, &muxes, &err) != 0)
 			break;

@@ -20,8 +20,8 @@ static void keep_row(const struct traffic_row *row, const char *host, void *user
 {
 	struct row_list *list = user;
 	struct traffic_row *items = memory_grow(list->items, list->n, &list->capacity, sizeof *items);
-	list->is_short |= items == NULL;
-	if (items == NULL)
+	list->is_short |= items == nullptr;
+	if (items == nullptr)
 		return;
 	list->items = items;
 	items[list->n++] = *row;
@@ -36,7 +36,7 @@ static void keep_host(const struct node_status *host, void *user)
 static bool take_place(struct traffic_choice *c, const struct traffic_row *row)
 {
 	if (row->key.kind == TRAFFIC_OF_WHOLE ||
-	    sorted_lookup(row, c->keys, c->n_keys, sizeof *c->keys, traffic_key_compare) != NULL)
+	    sorted_lookup(row, c->keys, c->n_keys, sizeof *c->keys, traffic_key_compare) != nullptr)
 		return true;
 	if (c->n_others == 0)
 		return false;
@@ -96,7 +96,7 @@ static json_t *make_endpoint_dip(const struct endpoint *e, const struct traffic_
 {
 	json_t *item = put_endpoint_counts(make_dip(row), e, &row->counts);
 	const struct endpoint_dip *d = endpoint_lookup_dip(e, &row->key.dip);
-	if (e->balance == BALANCE_LOAD && d != NULL)
+	if (e->balance == BALANCE_LOAD && d != nullptr)
 		json_object_set_new(item, "load", json_real(traffic_counts_load(&row->counts, d->weight)));
 	return item;
 }
@@ -107,7 +107,7 @@ static json_t *make_endpoints(const struct vip_config *vip, struct row_list *row
 	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
 		const struct endpoint *e = &vip->endpoints[i];
 		const struct traffic_key key = { .vip = vip->vip, .protocol = e->protocol, .port = e->port };
-		struct traffic_counts sum = { 0 };
+		struct traffic_counts sum = {};
 		json_t *dips = json_array();
 		bool is_found;
 		uint32_t k =
@@ -181,7 +181,7 @@ static json_t *make_traffic(const struct api_call *call, const struct vip_config
 
 static void put_kernel(json_t *traffic, const struct node_list *muxes, const struct kernel_share *at_hosts)
 {
-	struct kernel_share at_muxes = { 0 };
+	struct kernel_share at_muxes = {};
 	for (uint32_t i = 0; i < muxes->n; i++)
 		kernel_share_add(&at_muxes, &muxes->items[i]);
 	if (at_muxes.n_nodes + at_hosts->n_nodes == 0)
@@ -193,8 +193,8 @@ static void put_kernel(json_t *traffic, const struct node_list *muxes, const str
 
 static json_t *make_totals(const struct row_list *rows)
 {
-	struct traffic_counts inbound = { 0 };
-	struct traffic_counts snat = { 0 };
+	struct traffic_counts inbound = {};
+	struct traffic_counts snat = {};
 	uint64_t n_failed = 0;
 	for (uint32_t i = 0; i < rows->n; i++) {
 		traffic_counts_add(rows->items[i].key.kind == TRAFFIC_OF_SNAT ? &snat : &inbound, &rows->items[i].counts);

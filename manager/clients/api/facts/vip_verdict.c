@@ -11,7 +11,7 @@
 
 static bool is_mux_at(const struct node_list *nodes, uint32_t i)
 {
-	return nodes != NULL && i < nodes->n && nodes->items[i].role == ROLE_MUX;
+	return nodes != nullptr && i < nodes->n && nodes->items[i].role == ROLE_MUX;
 }
 
 static bool is_in_service(const struct node_status *mux)
@@ -30,7 +30,7 @@ static const struct fault_row *find_announcing_fault(const struct node_list *nod
 	bool has_mux = false;
 	for (uint32_t i = 0; is_mux_at(nodes, i); i++) {
 		if (announces(&nodes->items[i], vip))
-			return NULL;
+			return nullptr;
 		has_mux |= is_in_service(&nodes->items[i]);
 	}
 	return &fault_rows[has_mux ? FAULT_VIP_UNANNOUNCED : FAULT_NO_MUX];
@@ -39,20 +39,20 @@ static const struct fault_row *find_announcing_fault(const struct node_list *nod
 struct vip_verdict vip_verdict_of_route(const struct vip_facts *facts, const struct ip_addr *vip)
 {
 	struct vip_verdict v = { .vip = *vip, .state = VIP_STATE_HEALTHY };
-	if (facts->nodes == NULL)
+	if (facts->nodes == nullptr)
 		return v;
-	if (facts->live == NULL) // without a leader, a mux that does not report may still serve
+	if (facts->live == nullptr) // without a leader, a mux that does not report may still serve
 		v.cause = find_announcing_fault(facts->nodes, vip);
-	if (v.cause == NULL && route_view_is_undelivered(facts->nodes, vip))
+	if (v.cause == nullptr && route_view_is_undelivered(facts->nodes, vip))
 		v.cause = &fault_rows[FAULT_VIP_UNDELIVERED];
-	if (v.cause != NULL)
+	if (v.cause != nullptr)
 		v.state = VIP_STATE_UNREACHABLE;
 	return v;
 }
 
 bool vip_verdict_lacks_muxes(const struct vip_facts *facts)
 {
-	return vip_verdict_of_route(facts, &(struct ip_addr){ 0 }).cause == &fault_rows[FAULT_NO_MUX];
+	return vip_verdict_of_route(facts, &(struct ip_addr){}).cause == &fault_rows[FAULT_NO_MUX];
 }
 
 // One mux is enough, since the routers give each mux a share of the clients.
@@ -63,9 +63,9 @@ static void evaluate_dips(const struct vip_facts *facts, struct vip_verdict *v)
 		const struct announce_status *a = &nodes->items[i].announce;
 		const struct unreached_vip *u =
 			sorted_lookup(&v->vip, a->unreached, a->n_unreached, sizeof *u, ip_addr_compare_items);
-		if (u == NULL || !announces(&nodes->items[i], &v->vip))
+		if (u == nullptr || !announces(&nodes->items[i], &v->vip))
 			continue;
-		if (facts->live != NULL && u->cause == UNREACHED_HOST) // without a leader, the mux turns to spare DIPs
+		if (facts->live != nullptr && u->cause == UNREACHED_HOST) // without a leader, the mux turns to spare DIPs
 			continue;
 		v->state = u->n_unreached < u->n_dips ? VIP_STATE_FAILING : VIP_STATE_UNREACHABLE;
 		v->cause = &fault_rows[FAULT_DIPS_UNREACHED];
@@ -86,7 +86,7 @@ static enum vip_state state_by_health(const struct vip_facts *facts, const struc
 		                                      [LIVE_UNKNOWN] = VIP_STATE_UNKNOWN,
 		                                      [LIVE_REDUCED] = VIP_STATE_REDUCED,
 		                                      [LIVE_SERVED] = VIP_STATE_HEALTHY };
-	if (facts->live != NULL)
+	if (facts->live != nullptr)
 		return of_live[live_view_vip(facts->live, facts->troubled, vip).grade];
 	const struct vip_health h = vip_health_among(facts->troubled, vip);
 	return of_grade[vip_health_grade(&h)];
@@ -100,11 +100,11 @@ struct vip_verdict vip_verdict_of(const struct vip_facts *facts, const struct vi
 	const struct vip_verdict of_route = vip_verdict_of_route(facts, &vip->vip);
 	const struct traffic_finding *traffic = traffic_findings_lookup(facts->failing, &vip->vip);
 	// Clients that fail at a DIP show that some mux still forwards, although the managers do not hear from it.
-	const bool is_refuted = traffic != NULL && of_route.cause == &fault_rows[FAULT_NO_MUX];
-	if (of_route.cause != NULL && !is_refuted && !vip->vm.is_direct)
+	const bool is_refuted = traffic != nullptr && of_route.cause == &fault_rows[FAULT_NO_MUX];
+	if (of_route.cause != nullptr && !is_refuted && !vip->vm.is_direct)
 		return of_route;
 	evaluate_dips(facts, &v);
-	if (v.cause == NULL && traffic != NULL) {
+	if (v.cause == nullptr && traffic != nullptr) {
 		v.traffic = traffic;
 		v.state = VIP_STATE_FAILING;
 		v.cause = &fault_rows[traffic_finding_fault(v.traffic)];
@@ -115,7 +115,7 @@ struct vip_verdict vip_verdict_of(const struct vip_facts *facts, const struct vi
 struct vip_verdict vip_verdict_of_addr(const struct vip_facts *facts, const struct ip_addr *vip)
 {
 	const struct vip_config *known = store_lookup_vip(facts->troubled, vip);
-	return vip_verdict_of(facts, known != NULL ? known : &(struct vip_config){ .vip = *vip });
+	return vip_verdict_of(facts, known != nullptr ? known : &(struct vip_config){ .vip = *vip });
 }
 
 // ---- suspects ----
@@ -125,7 +125,7 @@ static int add_runs(const struct vip_facts *facts, const struct vip_run *runs, u
                     bool *has_more)
 {
 	for (const struct vip_run *run = runs; run < runs + n; run++) {
-		if (vip_verdict_of_route(facts, &run->first).cause == NULL)
+		if (vip_verdict_of_route(facts, &run->first).cause == nullptr)
 			continue;
 		*has_more |= !ip_addr_equal(&run->first, &run->last);
 		if (addr_list_append(vips, &run->first) != 0)
@@ -181,28 +181,27 @@ static void explain_dips(const struct vip_verdict *v, char buf[VIP_VERDICT_TEXT_
 	};
 	const struct unreached_vip *u = v->unreached;
 	char dip[IP_ADDR_TEXT_BYTES];
-	(void)text_format(buf, VIP_VERDICT_TEXT_BYTES,
-	                  "packets from mux %s do not reach %u of %u backends: %s%s on host %s, %s", v->mux->name,
-	                  u->n_unreached, u->n_dips, u->n_unreached > 1 ? "the first is " : "",
-	                  ip_addr_format(&u->dip, dip), u->host, causes[u->cause]);
+	text_format(buf, VIP_VERDICT_TEXT_BYTES, "packets from mux %s do not reach %u of %u backends: %s%s on host %s, %s",
+	            v->mux->name, u->n_unreached, u->n_dips, u->n_unreached > 1 ? "the first is " : "",
+	            ip_addr_format(&u->dip, dip), u->host, causes[u->cause]);
 }
 
 const char *vip_verdict_explain(const struct vip_facts *facts, const struct vip_verdict *v,
                                 char buf[VIP_VERDICT_TEXT_BYTES])
 {
 	char why[GAP_VIEW_TEXT_BYTES];
-	if (v->traffic != NULL)
+	if (v->traffic != nullptr)
 		(void)traffic_finding_format(v->traffic, buf);
-	else if (v->unreached != NULL)
+	else if (v->unreached != nullptr)
 		explain_dips(v, buf);
 	else if (v->cause == &fault_rows[FAULT_VIP_UNANNOUNCED])
-		(void)text_format(
+		text_format(
 			buf, VIP_VERDICT_TEXT_BYTES, "no mux announces it: %s",
 			gap_view_explain(facts->nodes, facts->troubled, &v->vip, gap_view_reported(facts->nodes, &v->vip), why));
 	else if (v->cause == &fault_rows[FAULT_VIP_UNDELIVERED])
-		(void)text_copy(buf, VIP_VERDICT_TEXT_BYTES, ROUTE_VIEW_UNDELIVERED);
+		text_copy(buf, VIP_VERDICT_TEXT_BYTES, ROUTE_VIEW_UNDELIVERED);
 	else
-		(void)text_copy(buf, VIP_VERDICT_TEXT_BYTES, "no mux is announcing VIPs");
+		text_copy(buf, VIP_VERDICT_TEXT_BYTES, "no mux is announcing VIPs");
 	return buf;
 }
 
@@ -215,7 +214,7 @@ static const char *format_route(const struct ip_addr *addr, char buf[IP_PREFIX_T
 // Returns the option of `router config` that lets routers accept the route which brings this VIP.
 static const char *find_router_option(const struct cluster_settings *s, const struct ip_addr *vip)
 {
-	const bool is_covered = s->has_locators && cluster_settings_network_prefix(s, vip) != NULL;
+	const bool is_covered = s->has_locators && cluster_settings_network_prefix(s, vip) != nullptr;
 	return is_covered ? "--network-prefixes" : "--vip-prefixes";
 }
 
@@ -227,34 +226,34 @@ const char *vip_verdict_advise(const struct vip_facts *facts, const struct vip_v
 	if (v->cause == &fault_rows[FAULT_VIP_UNANNOUNCED]) {
 		const struct announce_gaps gaps = gap_view_reported(facts->nodes, &v->vip);
 		const char *repair = gap_view_advise(facts->nodes, facts->troubled, &v->vip, gaps, buf);
-		return repair != NULL ? repair : v->cause->repair;
+		return repair != nullptr ? repair : v->cause->repair;
 	}
 	if (v->cause == &fault_rows[FAULT_VIP_UNDELIVERED]) {
-		(void)text_format(buf, VIP_VERDICT_TEXT_BYTES,
-		                  "let the routers accept a route for %s from the muxes: check their prefix lists "
-		                  "(`%s` of `anantactl router config`), import policies and address families",
-		                  format_route(&v->vip, route), find_router_option(&facts->troubled->settings, &v->vip));
+		text_format(buf, VIP_VERDICT_TEXT_BYTES,
+		            "let the routers accept a route for %s from the muxes: check their prefix lists "
+		            "(`%s` of `anantactl router config`), import policies and address families",
+		            format_route(&v->vip, route), find_router_option(&facts->troubled->settings, &v->vip));
 		return buf;
 	}
-	if (u == NULL)
+	if (u == nullptr)
 		return v->cause->repair;
 	if (u->cause == UNREACHED_HOST)
 		return "check that the host runs, and let IP protocols 4 and 41 pass between the muxes and it";
 	if (u->cause == UNREACHED_FAMILY)
 		return "give the muxes and that host an address and a gateway of the DIP's family";
-	(void)text_format(buf, VIP_VERDICT_TEXT_BYTES,
-	                  "let every router accept a route for %s from host %s (`--vm-prefixes` of `anantactl router "
-	                  "config`), and let IP protocols 4 and 41 pass to that address",
-	                  format_route(&u->tunnel_dst, route), u->host);
+	text_format(buf, VIP_VERDICT_TEXT_BYTES,
+	            "let every router accept a route for %s from host %s (`--vm-prefixes` of `anantactl router "
+	            "config`), and let IP protocols 4 and 41 pass to that address",
+	            format_route(&u->tunnel_dst, route), u->host);
 	return buf;
 }
 
 const char *vip_verdict_format(const struct vip_verdict *v, const struct vip_health *h, char buf[VIP_HEALTH_TEXT_BYTES])
 {
-	if (v->cause == NULL)
+	if (v->cause == nullptr)
 		return vip_health_format(h, buf);
-	(void)text_format(buf, VIP_HEALTH_TEXT_BYTES, "%s (%s)",
-	                  v->state == VIP_STATE_FAILING ? "clients fail" : "unreachable", v->cause->word);
+	text_format(buf, VIP_HEALTH_TEXT_BYTES, "%s (%s)", v->state == VIP_STATE_FAILING ? "clients fail" : "unreachable",
+	            v->cause->word);
 	return buf;
 }
 
@@ -262,7 +261,7 @@ json_t *vip_verdict_make_json(const struct vip_facts *facts, const struct vip_ve
 {
 	char text[VIP_VERDICT_TEXT_BYTES];
 	char repair[VIP_VERDICT_TEXT_BYTES];
-	if (v->cause == NULL)
+	if (v->cause == nullptr)
 		return json_pack("{s:s}", "state", vip_state_name(v->state));
 	return json_pack("{s:s, s:s, s:s, s:s}", "state", vip_state_name(v->state), "cause", v->cause->word, "text",
 	                 vip_verdict_explain(facts, v, text), "repair", vip_verdict_advise(facts, v, repair));

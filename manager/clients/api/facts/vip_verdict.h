@@ -53,7 +53,7 @@ bool vip_verdict_lacks_muxes(const struct vip_facts *facts);
 // Returns true if the cause comes from the muxes' statuses, so that the leader does not know of it.
 static inline bool vip_verdict_is_by_muxes(const struct vip_verdict *v)
 {
-	return v->cause != NULL && v->traffic == NULL;
+	return v->cause != nullptr && v->traffic == nullptr;
 }
 
 // Makes *vips a set, after adding the VIPs that the findings or the muxes name as faulty. Sets *ret_has_more if the

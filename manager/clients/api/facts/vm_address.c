@@ -8,15 +8,16 @@
 const char *vm_address_trouble(const struct store *state, const struct vip_config *vip, char *buf)
 {
 	struct dip_health h = dip_health_of_vip(state, &vip->vip, &vip->vm.dip);
-	return dip_health_word(&h) != NULL ? dip_health_format(&h, false, buf) : NULL;
+	return dip_health_word(&h) != nullptr ? dip_health_format(&h, false, buf) : nullptr;
 }
 
 json_t *vm_address_make_status(const struct store *state, const struct vip_config *vip)
 {
 	char buf[DIP_HEALTH_TEXT_BYTES];
 	const struct dip_info *dip = store_lookup_dip(state, &vip->vm.dip);
-	return json_pack("{s:s?, s:s?, s:s?}", "host", dip != NULL ? dip->host : NULL, "name", dip != NULL ? dip->vm : NULL,
-	                 "trouble", state->has_cluster ? vm_address_trouble(state, vip, buf) : NULL);
+	return json_pack("{s:s?, s:s?, s:s?}", "host", dip != nullptr ? dip->host : nullptr, "name",
+	                 dip != nullptr ? dip->vm : nullptr, "trouble",
+	                 state->has_cluster ? vm_address_trouble(state, vip, buf) : nullptr);
 }
 
 json_t *outside_make(const struct host_census *census, const struct node_info *host)
@@ -36,8 +37,9 @@ int outside_append_blocks(const struct store *state, struct lease_list *list)
 {
 	for (uint32_t i = 0; i < state->dips.n; i++) {
 		const struct dip_info *dip = store_dip(state, i);
-		const struct node_info *host = dip->outside_slot != 0 ? store_lookup_host(state, dip->host) : NULL;
-		const uint16_t first_port = host != NULL ? outside_first_port(&host->outside, &dip->dip, dip->outside_slot) : 0;
+		const struct node_info *host = dip->outside_slot != 0 ? store_lookup_host(state, dip->host) : nullptr;
+		const uint16_t first_port =
+			host != nullptr ? outside_first_port(&host->outside, &dip->dip, dip->outside_slot) : 0;
 		if (first_port == 0)
 			continue;
 		const struct lease block = { .vip = *outside_addr_for(&host->outside, &dip->dip),

@@ -66,14 +66,14 @@ static uint32_t find_place(const struct figure_history *h, const struct figure_k
 struct figure_history *figure_history_create(void)
 {
 	struct figure_history *h = memory_array(1, sizeof *h);
-	if (h != NULL)
-		pthread_mutex_init(&h->lock, NULL);
+	if (h != nullptr)
+		pthread_mutex_init(&h->lock, nullptr);
 	return h;
 }
 
 void figure_history_destroy(struct figure_history *h)
 {
-	if (h == NULL)
+	if (h == nullptr)
 		return;
 	for (uint32_t i = 0; i < h->n; i++)
 		memory_free(h->items[i]);
@@ -141,14 +141,14 @@ uint32_t figure_history_list_watches(struct figure_history *h, struct figure_wat
 
 static struct reading *find_reading(struct figure_history *h, uint64_t id)
 {
-	struct reading *spare = NULL;
+	struct reading *spare = nullptr;
 	for (uint64_t i = 0; i < READING_PROBES; i++) {
 		struct reading *r = &h->readings[(id + i) % READINGS];
 		if (r->at_ms != 0 && h->round_ms - r->at_ms > READING_MS)
 			r->at_ms = 0;
 		if (r->at_ms != 0 && r->id == id)
 			return r;
-		if (r->at_ms == 0 && spare == NULL)
+		if (r->at_ms == 0 && spare == nullptr)
 			spare = r;
 	}
 	return spare;
@@ -159,7 +159,7 @@ bool figure_history_rate(struct figure_history *h, uint64_t id, const uint64_t c
 {
 	const uint64_t step = h->round_ms / FIGURES_STEP_MS;
 	struct reading *place = find_reading(h, id);
-	if (place == NULL) {
+	if (place == nullptr) {
 		pthread_mutex_lock(&h->lock);
 		h->unread_step = h->full_step = step;
 		pthread_mutex_unlock(&h->lock);
@@ -206,10 +206,10 @@ static bool has_room(const struct figure_history *h, const struct figure_key *ke
 static struct series *insert_series(struct figure_history *h, uint32_t at, const struct figure_key *key)
 {
 	const uint64_t step = h->round_ms / FIGURES_STEP_MS;
-	struct series *s = has_room(h, key) ? memory_array(1, sizeof *s) : NULL;
-	if (s == NULL) {
+	struct series *s = has_room(h, key) ? memory_array(1, sizeof *s) : nullptr;
+	if (s == nullptr) {
 		h->full_step = step;
-		return NULL;
+		return nullptr;
 	}
 	s->key = *key;
 	for (uint64_t back = 0; back < RING; back++) // while there was no room, it may have had values
@@ -229,7 +229,7 @@ void figure_history_add(struct figure_history *h, const struct figure_key *key, 
 	pthread_mutex_lock(&h->lock);
 	const uint32_t at = find_place(h, key, &is_found);
 	struct series *s = is_found ? h->items[at] : insert_series(h, at, key);
-	if (s != NULL) {
+	if (s != nullptr) {
 		float *sum = &s->ring[step % RING];
 		*sum = isnan(*sum) || key->figure == FIGURE_LEASED ? value : *sum + value;
 		s->step = step;
@@ -255,14 +255,14 @@ void figure_history_end(struct figure_history *h, bool has_all_hosts)
 static struct figure_watch *find_watch_place(struct figure_history *h, const struct figure_key *key)
 {
 	struct figure_watch *oldest = h->watches;
-	struct figure_watch *oldest_own = NULL;
+	struct figure_watch *oldest_own = nullptr;
 	uint32_t n_own = 0;
 	for (struct figure_watch *w = h->watches; w < h->watches + FIGURES_WATCHES_MAX; w++) {
 		const bool is_own = w->key.scope == key->scope && strcmp(w->key.name, key->name) == 0;
 		if (is_own && ip_addr_equal(&w->key.row.vip, &key->row.vip))
 			return w;
 		n_own += is_own;
-		if (is_own && (oldest_own == NULL || w->looked_ms < oldest_own->looked_ms))
+		if (is_own && (oldest_own == nullptr || w->looked_ms < oldest_own->looked_ms))
 			oldest_own = w;
 		if (w->looked_ms < oldest->looked_ms)
 			oldest = w;
@@ -282,9 +282,9 @@ static void copy_values(const struct figure_history *h, const struct series *s, 
 {
 	for (uint32_t i = 0; i < n; i++) {
 		const uint64_t at = (h->last_ms / FIGURES_STEP_MS - (n - 1 - i)) % RING;
-		const bool is_sum = s == NULL || is_of_tenant(&s->key);
-		to[i] = s != NULL ? s->ring[at] : 0;
-		if (is_sum && !h->has_sums[at] && (s == NULL || !h->is_selective))
+		const bool is_sum = s == nullptr || is_of_tenant(&s->key);
+		to[i] = s != nullptr ? s->ring[at] : 0;
+		if (is_sum && !h->has_sums[at] && (s == nullptr || !h->is_selective))
 			to[i] = NAN;
 	}
 }
@@ -294,7 +294,7 @@ int figure_history_select(struct figure_history *h, bool (*is_wanted)(const stru
 {
 	struct figure_selection *all = ret_selection;
 	*all = (struct figure_selection){ .items = memory_array(n_max, sizeof *all->items) };
-	if (all->items == NULL)
+	if (all->items == nullptr)
 		return ERR_NO_MEMORY;
 	pthread_mutex_lock(&h->lock);
 	const uint64_t last_step = h->last_ms / FIGURES_STEP_MS;
@@ -303,7 +303,7 @@ int figure_history_select(struct figure_history *h, bool (*is_wanted)(const stru
 		all->n_values = (uint32_t)MIN(MIN(last_step - h->first_step, FIGURES_KEPT), RING - n_unfinished);
 	all->last_ms = h->last_ms;
 	all->is_complete = h->full_step == 0 || h->full_step + FIGURES_KEPT <= last_step;
-	copy_values(h, NULL, all->n_values, all->zeroes);
+	copy_values(h, nullptr, all->n_values, all->zeroes);
 	for (uint32_t i = 0; i < h->n; i++) {
 		const struct series *s = h->items[i];
 		if (!is_wanted(&s->key, user))

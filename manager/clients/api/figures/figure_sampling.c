@@ -74,7 +74,7 @@ static void add_row(const struct traffic_row *row, const char *host, void *user)
 	put(r, key, is_snat ? FIGURE_OUTBOUND : FIGURE_BEGUN, rates[BEGUN]);
 	put(r, key, FIGURE_FAILED, rates[FAILED]);
 	key.scope = FIGURES_OF_TENANT;
-	key.row = (struct traffic_key){ 0 };
+	key.row = (struct traffic_key){};
 	if (!r->is_selective) {
 		put(r, key, FIGURE_BITS, rates[BITS_IN]);
 		put(r, key, FIGURE_PACKETS, rates[PACKETS_IN]);
@@ -83,7 +83,7 @@ static void add_row(const struct traffic_row *row, const char *host, void *user)
 		return;
 	key.scope = FIGURES_OF_DIP;
 	key.row = row->key;
-	key.row.dip = (struct ip_addr){ 0 };
+	key.row.dip = (struct ip_addr){};
 	put(r, key, FIGURE_BITS, rates[BITS_IN] + rates[BITS_OUT]);
 	key.row.dip = row->key.dip;
 	put(r, key, FIGURE_BITS, rates[BITS_IN] + rates[BITS_OUT]);
@@ -101,11 +101,11 @@ static int add_batch(struct client *c, struct round *r, struct nodes_request *wh
 	r->batch = (struct node_list){ reply.nodes.n, reply.nodes.items };
 	r->n_nodes += r->batch.n;
 	r->was_read = memory_array(r->batch.n, sizeof *r->was_read);
-	for (uint32_t i = 0; r->was_read != NULL && i < r->batch.n; i++)
+	for (uint32_t i = 0; r->was_read != nullptr && i < r->batch.n; i++)
 		if (strcmp(r->batch.items[i].name, r->first_host) >= 0)
 			r->was_read[i] = add_node(r, &r->batch.items[i]);
-	code = r->was_read != NULL ? traffic_fetch_rest(c, &r->batch, &reader, err)
-	                           : error_set(err, ERR_NO_MEMORY, "out of memory");
+	code = r->was_read != nullptr ? traffic_fetch_rest(c, &r->batch, &reader, err)
+	                              : error_set(err, ERR_NO_MEMORY, "out of memory");
 	memory_free(r->was_read);
 	which->from = reply.nodes.next;
 	message_fini(&reply);
@@ -121,7 +121,7 @@ static int add_watched(struct client *c, struct round *r, struct error *err)
 	};
 	struct figure_watch *watches = memory_array(FIGURES_WATCHES_MAX, sizeof *watches);
 	which.only = memory_array(FIGURES_WATCHES_MAX * FIGURES_WATCH_HOSTS, sizeof *which.only);
-	if (watches == NULL || which.only == NULL) {
+	if (watches == nullptr || which.only == nullptr) {
 		memory_free(which.only);
 		memory_free(watches);
 		return error_set(err, ERR_NO_MEMORY, "out of memory");

@@ -26,7 +26,7 @@ static bool is_wanted(const struct figure_key *key, const void *user)
 	const struct selector_of_figures *s = user;
 	if (s->is_hidden)
 		return false;
-	if (s->vip != NULL)
+	if (s->vip != nullptr)
 		return key->scope >= FIGURES_OF_VIP && ip_addr_equal(&key->row.vip, &s->vip->vip) &&
 		       strcmp(key->name, s->vip->tenant) == 0;
 	if (key->scope != s->key.scope)
@@ -43,8 +43,8 @@ static int select_node(struct api_call *call, enum node_role role, const char *n
 	struct nodes_request which = { .role = role, .detail = DETAIL_BRIEF, .vip_page = 1 };
 	if (!text_is_name(name))
 		return api_refuse(call, "%s: a name is 1 to 63 characters from A-Z a-z 0-9 . _ -", noun);
-	(void)text_copy(which.name, sizeof which.name, name);
-	(void)text_copy(s->key.name, sizeof s->key.name, name);
+	text_copy(which.name, sizeof which.name, name);
+	text_copy(s->key.name, sizeof s->key.name, name);
 	s->key.scope = role == ROLE_MUX ? FIGURES_OF_MUX : FIGURES_OF_HOST;
 	if (client_list_nodes(call->client, &which, &call->nodes, &call->err) == 0 && call->nodes.n == 0)
 		error_set(&call->err, ERR_NOT_FOUND, "%s: no %s \"%s\" is known", noun, noun, name);
@@ -64,22 +64,22 @@ static int select_tenants(struct api_call *call, const struct identity *who, str
 static int select_object(struct api_call *call, const json_t *args, struct selector_of_figures *s)
 {
 	struct access_reply reply;
-	struct found_vip found = { 0 };
+	struct found_vip found = {};
 	if (json_object_size(args) > 1)
 		return api_refuse(call, "give at most one of vip, mux and host");
-	if (json_given(args, "vip") != NULL) {
+	if (json_given(args, "vip") != nullptr) {
 		const int code = vip_find(call, json_get_text(args, "vip"), WITH_DIPS, &found);
 		*s = (struct selector_of_figures){ .key.scope = FIGURES_OF_VIP, .vip = found.config };
 		return code;
 	}
-	if (access_client_get(call->client, NULL, &reply, &call->err) != 0)
+	if (access_client_get(call->client, nullptr, &reply, &call->err) != 0)
 		return call->err.code;
 	const struct identity who = reply.tokens[0].who;
 	access_reply_fini(&reply);
 	s->is_hidden = who.role != IDENTITY_OPERATOR && who.role != IDENTITY_VIEWER;
-	if (json_given(args, "mux") != NULL)
+	if (json_given(args, "mux") != nullptr)
 		return select_node(call, ROLE_MUX, json_get_text(args, "mux"), s);
-	if (json_given(args, "host") != NULL)
+	if (json_given(args, "host") != nullptr)
 		return select_node(call, ROLE_AGENT, json_get_text(args, "host"), s);
 	return who.role == IDENTITY_TENANT ? select_tenants(call, &who, s) : 0;
 }
@@ -98,7 +98,7 @@ static void watch(struct api_call *call, const struct selector_of_figures *s)
 {
 	struct figure_watch w = { .key = s->key, .looked_ms = clock_ms(CLOCK_MONOTONIC) };
 	bool fits = s->key.scope == FIGURES_OF_HOST && !s->is_hidden && add_watched_host(&w, s->key.name);
-	if (s->vip != NULL) {
+	if (s->vip != nullptr) {
 		memcpy(w.key.name, s->vip->tenant, sizeof w.key.name);
 		w.key.row.vip = s->vip->vip;
 		fits = call->state.dips.n > 0;
@@ -116,7 +116,7 @@ static json_t *make_values(const float *values, const float *whole, uint32_t n)
 {
 	json_t *list = json_array();
 	for (uint32_t i = 0; i < n; i++) {
-		const double value = whole != NULL && whole[i] > 0 ? values[i] / whole[i] : values[i];
+		const double value = whole != nullptr && whole[i] > 0 ? values[i] / whole[i] : values[i];
 		json_array_append_new(list,
 		                      isnan(value) ? json_null() : json_real((double)(int64_t)(value * 1000 + 0.5) / 1000));
 	}
@@ -128,7 +128,7 @@ static json_t *make_series(const struct figure_selection *all, enum figure_scope
 {
 	json_t *series = json_object();
 	for (enum figure figure = 0; figure < FIGURES; figure++) {
-		float sum[FIGURES_KEPT] = { 0 };
+		float sum[FIGURES_KEPT] = {};
 		bool is_known = false;
 		for (const struct figure_series *s = all->items; s < all->items + all->n; s++) {
 			if (s->key.scope != scope || s->key.figure != figure)
@@ -141,7 +141,7 @@ static json_t *make_series(const struct figure_selection *all, enum figure_scope
 		const bool is_of_tenant = scope == FIGURES_OF_TENANT && figure <= FIGURE_PACKETS;
 		if (is_known || ((is_of_vip || is_of_tenant) && all->is_complete))
 			json_object_set_new(series, figure_names[figure],
-			                    make_values(is_known ? sum : all->zeroes, NULL, all->n_values));
+			                    make_values(is_known ? sum : all->zeroes, nullptr, all->n_values));
 	}
 	return series;
 }
@@ -151,40 +151,40 @@ static const struct endpoint *find_endpoint(const struct vip_config *vip, const 
 	for (const struct endpoint *e = vip->endpoints; e < vip->endpoints + vip->n_endpoints; e++)
 		if (e->protocol == row->protocol && e->port == row->port)
 			return e;
-	return NULL;
+	return nullptr;
 }
 
 // An endpoint's sum comes before its DIPs, and a DIP's bits before its failures.
 static json_t *make_dips(const struct figure_selection *all, const struct vip_config *vip)
 {
 	json_t *dips = json_array();
-	json_t *series = NULL;
-	const struct figure_series *sum = NULL;
+	json_t *series = nullptr;
+	const struct figure_series *sum = nullptr;
 	for (const struct figure_series *s = all->items; s < all->items + all->n; s++) {
 		const struct traffic_key *row = &s->key.row;
-		const struct endpoint *e = s->key.scope == FIGURES_OF_DIP ? find_endpoint(vip, row) : NULL;
-		if (e != NULL && ip_addr_is_unspecified(&row->dip))
+		const struct endpoint *e = s->key.scope == FIGURES_OF_DIP ? find_endpoint(vip, row) : nullptr;
+		if (e != nullptr && ip_addr_is_unspecified(&row->dip))
 			sum = s;
-		if (e == NULL || sum == NULL || sum == s || traffic_key_compare_endpoints(&sum->key.row, row) != 0)
+		if (e == nullptr || sum == nullptr || sum == s || traffic_key_compare_endpoints(&sum->key.row, row) != 0)
 			continue;
 		if (traffic_key_compare(&s[-1].key.row, row) != 0) {
 			json_array_append_new(dips, json_pack("{s:s, s:o, s:{s:o}}", "endpoint", e->name, "dip",
 			                                      json_from_addr(&row->dip), "series", "failed",
-			                                      make_values(all->zeroes, NULL, all->n_values)));
+			                                      make_values(all->zeroes, nullptr, all->n_values)));
 			series = json_object_get(json_array_get(dips, json_array_size(dips) - 1), "series");
 		}
 		const bool is_share = s->key.figure == FIGURE_BITS;
 		json_object_set_new(series, is_share ? "share" : "failed",
-		                    make_values(s->values, is_share ? sum->values : NULL, all->n_values));
+		                    make_values(s->values, is_share ? sum->values : nullptr, all->n_values));
 	}
 	return dips;
 }
 
 static int show(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	struct selector_of_figures selector = { 0 };
+	struct selector_of_figures selector = {};
 	struct figure_selection all;
-	if (call->figures == NULL)
+	if (call->figures == nullptr)
 		return error_set(&call->err, ERR_UNAVAILABLE, "only a gateway keeps the past of figures");
 	if (select_object(call, args, &selector) != 0)
 		return call->err.code;

@@ -17,7 +17,7 @@ static int review(struct api_call *call, const struct change_list *put, json_t *
 	    config_fetch_effects(call->client, put, &call->state, &call->err) != 0)
 		return call->err.code;
 	const struct security_group *old = store_lookup_group(&call->state, &group->id);
-	call->is_created = old == NULL;
+	call->is_created = old == nullptr;
 	protections_compare_groups(old, group, &lost);
 	if (change_copy(put->items, &copy) != 0)
 		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
@@ -35,16 +35,16 @@ static int submit(struct api_call *call, const json_t *args, struct security_gro
 	if (groups_read_path(call, args, &path) != 0)
 		return call->err.code;
 	struct change change = { .key = object_key_of_addr(OBJECT_GROUP, &path.id),
-		                     .is_delete = group == NULL,
+		                     .is_delete = group == nullptr,
 		                     .group = group };
 	struct vip_expect expect = { path.id, json_get_number(args, "if_version") };
 	struct submission s = { .changes = { 1, 1, &change },
-		                    .terms.expects = { json_given(args, "if_version") != NULL, 1, &expect } };
+		                    .terms.expects = { json_given(args, "if_version") != nullptr, 1, &expect } };
 	*ret_result = json_pack("{s:s, s:n, s:n}", "group", path.text, "result", "version");
-	if ((group != NULL && review(call, &s.changes, *ret_result) != 0) || api_submit(call, args, &s) != 0)
+	if ((group != nullptr && review(call, &s.changes, *ret_result) != 0) || api_submit(call, args, &s) != 0)
 		return call->err.code;
 	submission_result(&s, what, *ret_result);
-	if (group != NULL) {
+	if (group != nullptr) {
 		const bool existed = !call->is_created;
 		call->is_created =
 			versions_find_effect(call->client, &path.id, &s, call->state.version, existed) == PUT_CREATED;
@@ -58,7 +58,7 @@ static int submit(struct api_call *call, const json_t *args, struct security_gro
 
 int groups_put(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	struct security_group *group = NULL;
+	struct security_group *group = nullptr;
 	json_t *document = json_copy(json_object_get(args, "document"));
 	if (body_follow_path(document, "tenant", json_get_text(args, "tenant"), &call->err) == 0 &&
 	    body_follow_path(document, "group", json_get_text(args, "name"), &call->err) == 0 &&
@@ -71,7 +71,7 @@ int groups_put(struct api_call *call, json_t *args, json_t **ret_result)
 
 int groups_delete(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	return submit(call, args, NULL, "deleted", ret_result);
+	return submit(call, args, nullptr, "deleted", ret_result);
 }
 
 static int locate_group(struct api_call *call, const json_t *args, struct document_place *ret_place)
@@ -80,7 +80,7 @@ static int locate_group(struct api_call *call, const json_t *args, struct docume
 	if (groups_read_path(call, args, &path) != 0)
 		return call->err.code;
 	ret_place->key = object_key_of_addr(OBJECT_GROUP, &path.id);
-	(void)text_copy(ret_place->name, sizeof ret_place->name, path.text);
+	text_copy(ret_place->name, sizeof ret_place->name, path.text);
 	return 0;
 }
 
@@ -89,4 +89,6 @@ static json_t *make_group(struct api_call *call, const void *group)
 	return group_json_make(group);
 }
 
-const struct document_kind group_documents = { OBJECT_GROUP, locate_group, groups_show, groups_put, make_group, NULL };
+const struct document_kind group_documents = {
+	OBJECT_GROUP, locate_group, groups_show, groups_put, make_group, nullptr
+};

@@ -17,7 +17,7 @@ int groups_read_path(struct api_call *call, const json_t *args, struct group_pat
 	const char *tenant = json_get_text(args, "tenant");
 	const char *name = json_get_text(args, "name");
 	ret_path->id = security_group_id(tenant, name);
-	(void)text_format(ret_path->text, sizeof ret_path->text, "%s/%s", tenant, name);
+	text_format(ret_path->text, sizeof ret_path->text, "%s/%s", tenant, name);
 	if (text_is_name(tenant) && text_is_name(name))
 		return 0;
 	return api_refuse(call, "%s: must be 1 to 63 characters from A-Z a-z 0-9 . _ -",
@@ -42,7 +42,7 @@ static void add_up(struct group_view *views, const struct store *state, const st
 	for (uint32_t i = 0; i < state->policies.n; i++) {
 		for (uint32_t k = 0; k < store_policy(state, i)->n_groups; k++) {
 			struct group_view *v = find_view(views, state, &store_policy(state, i)->groups[k]);
-			if (v != NULL)
+			if (v != nullptr)
 				v->n_members++;
 		}
 	}
@@ -50,7 +50,7 @@ static void add_up(struct group_view *views, const struct store *state, const st
 		for (uint32_t k = 0; k < hosts->items[i].n_groups; k++) {
 			const struct group_refusals *r = &hosts->items[i].groups[k];
 			struct group_view *v = find_view(views, state, &r->id);
-			if (v == NULL)
+			if (v == nullptr)
 				continue;
 			v->n_refused[RULE_IN] += (json_int_t)r->n_in;
 			v->n_refused[RULE_OUT] += (json_int_t)r->n_out;
@@ -70,7 +70,7 @@ static int fetch_members(struct api_call *call, bool is_all)
 		const struct security_group *g = store_group(&call->state, i);
 		if (n <= SINGLE_QUERIES_MAX)
 			code = api_query_more(call, query_addr(OBJECT_DIP, QUERY_GROUP, &g->id, WITH_POLICY));
-		else if (json_object_get(asked, g->tenant) == NULL)
+		else if (json_object_get(asked, g->tenant) == nullptr)
 			code = api_query_more(call, query_name(OBJECT_DIP, QUERY_TENANT, g->tenant, WITH_POLICY));
 		json_object_set_new(asked, g->tenant, json_true());
 	}
@@ -83,9 +83,9 @@ static struct group_view *get_views(struct api_call *call, bool is_brief, bool i
 {
 	if (!is_brief && (fetch_members(call, is_all) != 0 ||
 	                  client_get_hosts_of(call->client, &call->state, &call->nodes, &call->err) != 0))
-		return NULL;
+		return nullptr;
 	struct group_view *views = memory_array(call->state.groups.n, sizeof *views);
-	if (views != NULL)
+	if (views != nullptr)
 		add_up(views, &call->state, &call->nodes);
 	else
 		error_set(&call->err, ERR_NO_MEMORY, "out of memory");
@@ -112,12 +112,12 @@ int groups_list(struct api_call *call, json_t *args, json_t **ret_result)
 	const char *tenant = json_string_value(json_object_get(args, "tenant"));
 	const bool is_brief = json_get_flag(args, "brief");
 	struct query query =
-		tenant != NULL ? query_name(OBJECT_GROUP, QUERY_TENANT, tenant, 0) : query_all(OBJECT_GROUP, 0);
+		tenant != nullptr ? query_name(OBJECT_GROUP, QUERY_TENANT, tenant, 0) : query_all(OBJECT_GROUP, 0);
 	query_filter_set_text(query.filter.text, sizeof query.filter.text, json_get_text(args, "q"));
 	if (page_query(call, args, query, next) != 0)
 		return call->err.code;
-	struct group_view *views = get_views(call, is_brief, tenant == NULL && json_given(args, "limit") == NULL);
-	if (views == NULL)
+	struct group_view *views = get_views(call, is_brief, tenant == nullptr && json_given(args, "limit") == nullptr);
+	if (views == nullptr)
 		return call->err.code;
 	qsort(views, call->state.groups.n, sizeof *views, compare_names);
 	json_t *items = json_array();
@@ -139,7 +139,7 @@ static json_t *list_members(const struct store *state, const struct ip_addr *id)
 	for (uint32_t i = 0; i < state->policies.n; i++) {
 		const struct dip_policy *p = store_policy(state, i);
 		const struct dip_info *dip = store_lookup_address(state, &p->dip);
-		if (dip != NULL && dip_policy_has_group(p, id))
+		if (dip != nullptr && dip_policy_has_group(p, id))
 			json_array_append_new(members, json_pack("{s:o, s:s, s:s}", "dip", json_from_addr(&p->dip), "vm", dip->vm,
 			                                         "host", dip->host));
 	}
@@ -153,13 +153,13 @@ int groups_show(struct api_call *call, json_t *args, json_t **ret_result)
 	    api_query(call, query_addr(OBJECT_GROUP, QUERY_KEY, &path.id, 0)) != 0)
 		return call->err.code;
 	const struct security_group *group = store_lookup_group(&call->state, &path.id);
-	if (group == NULL)
+	if (group == nullptr)
 		return error_set(&call->err, ERR_NOT_FOUND, "group: %s does not exist; see `anantactl group list`", path.text);
 	call->etag = client_last_page(call->client)->found_version;
 	call->has_etag = true;
 	*ret_result = group_json_make(group);
-	struct group_view *views = json_get_flag(args, "brief") ? NULL : get_views(call, false, false);
-	if (views != NULL)
+	struct group_view *views = json_get_flag(args, "brief") ? nullptr : get_views(call, false, false);
+	if (views != nullptr)
 		json_object_set_new(
 			*ret_result, "status",
 			make_status(find_view(views, &call->state, &path.id), list_members(&call->state, &path.id)));

@@ -37,7 +37,7 @@ static void add_of(struct metrics *m, enum own_metric metric, const char *of, co
 
 static void add(struct metrics *m, enum own_metric metric, const char *of, double value)
 {
-	add_of(m, metric, of, NULL, value);
+	add_of(m, metric, of, nullptr, value);
 }
 
 static void add_counter(struct metrics *m, const struct sampled *s, const struct counter *c)
@@ -46,21 +46,21 @@ static void add_counter(struct metrics *m, const struct sampled *s, const struct
 	                               : s->kind == OF_HOST ? COUNTERS_OF_AGENT
 	                                                    : COUNTERS_OF_MANAGER;
 	const struct counter_info *info = counter_info_lookup(program, c->name);
-	const char *subject_label = s->name != NULL ? metric_subject_label(s->kind) : NULL;
+	const char *subject_label = s->name != nullptr ? metric_subject_label(s->kind) : nullptr;
 	const struct metric_label labels[METRIC_LABELS_MAX] = { { subject_label, s->name },
 		                                                    { counter_label_name(c), c->label } };
 	char name[METRIC_NAME_BYTES];
-	if (info == NULL && c->name[strspn(c->name, "abcdefghijklmnopqrstuvwxyz0123456789_")] != '\0')
+	if (info == nullptr && c->name[strspn(c->name, "abcdefghijklmnopqrstuvwxyz0123456789_")] != '\0')
 		return; // one wrong line, and Prometheus takes none of the others
 	double factor = metric_format_counter(s->kind, c->name, info, name);
-	metrics_add(m, name, info != NULL ? info->help : "Counted by a program that is newer than this anantactl.", labels,
-	            (double)c->value * factor);
+	metrics_add(m, name, info != nullptr ? info->help : "Counted by a program that is newer than this anantactl.",
+	            labels, (double)c->value * factor);
 }
 
 static void add_manager(struct metrics *m, const struct replica_view *r)
 {
 	char id[24];
-	(void)text_format(id, sizeof id, "%llu", (unsigned long long)r->info.id);
+	text_format(id, sizeof id, "%llu", (unsigned long long)r->info.id);
 	const struct sampled s = { OF_MANAGER, r->info.id != 0 ? id : r->info.api };
 	add(m, METRIC_MANAGER_UP, s.name, r->has_answered);
 	if (!r->has_answered)
@@ -138,7 +138,7 @@ static void add_groups(struct metrics *m, const struct store *state, const struc
 	char name[GROUP_TEXT_BYTES];
 	for (uint32_t i = 0; i < host->n_groups; i++) {
 		const struct security_group *g = store_lookup_group(state, &host->groups[i].id);
-		if (g == NULL)
+		if (g == nullptr)
 			continue;
 		add_of(m, METRIC_HOST_GROUP_IN, host->name, security_group_format(g, name), (double)host->groups[i].n_in);
 		add_of(m, METRIC_HOST_GROUP_OUT, host->name, name, (double)host->groups[i].n_out);
@@ -176,7 +176,7 @@ static int move_to_sums(struct node_status *mux, json_t *sums)
 	for (uint32_t i = 0; i < mux->n_counters; i++) {
 		const struct counter *c = &mux->counters[i];
 		const struct counter_info *info = counter_info_lookup(COUNTERS_OF_MUX, c->name);
-		if (info != NULL && info->type == GAUGE) {
+		if (info != nullptr && info->type == GAUGE) {
 			mux->counters[n_gauges++] = *c;
 			continue;
 		}
@@ -192,14 +192,14 @@ static int move_to_sums(struct node_status *mux, json_t *sums)
 static int add_summed_muxes(struct api_call *call, struct metrics *m)
 {
 	struct node_name names[LIMIT_MUXES];
-	struct node_list all = { 0 };
+	struct node_list all = {};
 	json_t *sums = json_object();
 	const uint32_t n_at_once = 1 + SUMMED_VIPS_AT_ONCE / (call->state.vips.n + 1);
 	const struct nodes_request briefly = { .role = ROLE_MUX, .detail = DETAIL_BRIEF };
 	int code = client_list_nodes(call->client, &briefly, &all, &call->err);
 	for (uint32_t next = 0; code == 0 && next < all.n;) {
 		struct nodes_request which = { .role = ROLE_MUX, .only = names };
-		struct node_list muxes = { 0 };
+		struct node_list muxes = {};
 		for (; next < all.n && which.n_only < MIN(n_at_once, LIMIT_MUXES); next++) {
 			names[which.n_only].role = ROLE_MUX;
 			memcpy(names[which.n_only++].name, all.items[next].name, NAME_BYTES);
@@ -213,8 +213,8 @@ static int add_summed_muxes(struct api_call *call, struct metrics *m)
 		}
 		node_list_fini(&muxes);
 	}
-	for (void *at = json_object_iter(sums); code == 0 && at != NULL; at = json_object_iter_next(sums, at)) {
-		struct counter sum = { 0 };
+	for (void *at = json_object_iter(sums); code == 0 && at != nullptr; at = json_object_iter_next(sums, at)) {
+		struct counter sum = {};
 		counter_parse(json_object_iter_key(at), &sum);
 		sum.value = (uint64_t)json_integer_value(json_object_iter_value(at));
 		add_counter(m, &(struct sampled){ .kind = OF_MUX }, &sum);
@@ -254,14 +254,14 @@ static void add_vips(struct metrics *m, const struct store *state, const struct 
 	for (uint32_t i = 0; i < state->vips.n; i++) {
 		const struct vip_config *found = store_lookup_vip(troubled, &store_vip(state, i)->vip);
 		ip_addr_format(&store_vip(state, i)->vip, vip);
-		add(m, METRIC_VIP_ENDPOINTS_DOWN, vip, found != NULL ? vip_status_count_down(troubled, found) : 0);
+		add(m, METRIC_VIP_ENDPOINTS_DOWN, vip, found != nullptr ? vip_status_count_down(troubled, found) : 0);
 		const struct vip_health health = vip_health_among(troubled, store_vip(state, i));
 		if (has_backups(store_vip(state, i)))
 			add(m, METRIC_VIP_BACKUPS_SERVING, vip, health.n_serving_backups);
 		if (store_vip(state, i)->when_all_down == ALL_DOWN_WITHDRAW)
 			add(m, METRIC_VIP_WITHDRAWN, vip, health.is_withdrawn);
 		const char *away = vip_health_away(state, &store_vip(state, i)->vip);
-		if (away != NULL)
+		if (away != nullptr)
 			add_of(m, METRIC_VIP_AWAY, vip, away, 1);
 	}
 	for (uint32_t i = 0; i < leases->n_pools; i++) {
@@ -277,10 +277,10 @@ static void add_vips(struct metrics *m, const struct store *state, const struct 
 static int add_verdicts(struct api_call *call, const struct store *troubled, struct metrics *m)
 {
 	char addr[IP_ADDR_TEXT_BYTES];
-	struct node_list muxes = { 0 };
+	struct node_list muxes = {};
 	if (vip_arrivals_ask_all(call->client, &muxes, &call->err) != 0)
 		return call->err.code;
-	const struct vip_facts facts = { troubled, &call->failing, &muxes, NULL };
+	const struct vip_facts facts = { troubled, &call->failing, &muxes, nullptr };
 	for (uint32_t i = 0; i < call->state.vips.n; i++) {
 		const struct vip_config *vip = store_vip(&call->state, i);
 		const struct vip_verdict v = vip_verdict_of(&facts, vip);
@@ -297,7 +297,7 @@ static int ask_nodes(struct api_call *call, enum node_role role, struct metrics 
 	struct traffic_metrics traffic = traffic_metrics_plan(m, &call->state);
 	struct traffic_reader reader = { .ask = traffic.ask, .on_row = traffic_metrics_add_row, .user = &traffic };
 	const struct nodes_request which = { .role = role, .traffic = traffic.ask };
-	if (traffic_fetch_findings(call->client, NULL, &call->failing, &call->err) != 0 ||
+	if (traffic_fetch_findings(call->client, nullptr, &call->failing, &call->err) != 0 ||
 	    client_list_nodes(call->client, &which, &call->nodes, &call->err) != 0 ||
 	    traffic_fetch_rest(call->client, &call->nodes, &reader, &call->err) != 0)
 		return call->err.code;
@@ -360,7 +360,7 @@ static int add_cluster(struct api_call *call, bool sums_muxes, struct metrics *m
 static void add_row_of_tenant(const struct traffic_row *row, const char *host, void *user)
 {
 	struct traffic_metrics *traffic = user;
-	if (store_lookup_vip(traffic->state, &row->key.vip) != NULL)
+	if (store_lookup_vip(traffic->state, &row->key.vip) != nullptr)
 		traffic_metrics_add_row(row, host, traffic);
 }
 
@@ -375,7 +375,7 @@ static int add_tenant(struct api_call *call, struct metrics *m, const char *tena
 	};
 	if (traffic_fetch_rows(call->client, &call->state, &reader, &call->err) != 0)
 		return call->err.code;
-	traffic_metrics_finish(&traffic, &(struct traffic_findings){ 0 });
+	traffic_metrics_finish(&traffic, &(struct traffic_findings){});
 	add_vip_names(m, &call->state);
 	return 0;
 }
@@ -383,17 +383,17 @@ static int add_tenant(struct api_call *call, struct metrics *m, const char *tena
 static int add_all(struct api_call *call, bool sums_muxes, struct metrics *m, bool *ret_has_no_leader)
 {
 	struct cluster_view *view = memory_array(1, sizeof *view);
-	if (view == NULL)
+	if (view == nullptr)
 		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	int code = cluster_view_ask(call->managers, false, view, &call->err);
 	for (uint32_t i = 0; code == 0 && i < view->n; i++)
 		add_manager(m, &view->items[i]);
-	*ret_has_no_leader = code == 0 && cluster_view_leader(view) == NULL;
+	*ret_has_no_leader = code == 0 && cluster_view_leader(view) == nullptr;
 	memory_free(view);
 	if (code == 0)
 		code = *ret_has_no_leader ? error_set(&call->err, ERR_UNAVAILABLE, "the managers have no leader")
 		                          : add_cluster(call, sums_muxes, m);
-	add(m, METRIC_CLUSTER_UP, NULL, code == 0);
+	add(m, METRIC_CLUSTER_UP, nullptr, code == 0);
 	return code;
 }
 
@@ -408,14 +408,14 @@ int cluster_metrics_gather(struct api_call *call, struct metrics_scope scope, st
 	*ret_has_no_leader = false;
 	network_cache_expire(call->client);
 	metrics_rewrite_labels(m, show_label, call->client);
-	const int code = scope.tenant != NULL ? add_tenant(call, m, scope.tenant)
-	                                      : add_all(call, scope.sums_muxes, m, ret_has_no_leader);
-	metrics_rewrite_labels(m, NULL, NULL);
+	const int code = scope.tenant != nullptr ? add_tenant(call, m, scope.tenant)
+	                                         : add_all(call, scope.sums_muxes, m, ret_has_no_leader);
+	metrics_rewrite_labels(m, nullptr, nullptr);
 	api_call_clear(call);
 	return code;
 }
 
 void cluster_metrics_add_down(struct metrics *m)
 {
-	add(m, METRIC_CLUSTER_UP, NULL, 0);
+	add(m, METRIC_CLUSTER_UP, nullptr, 0);
 }

@@ -15,7 +15,7 @@ static const struct {
 	const char *prefix;
 	const char *label;
 } subjects[METRIC_SUBJECTS] = {
-	[OF_CLUSTER] = { "ananta_", NULL },     [OF_MANAGER] = { "ananta_manager_", "manager" },
+	[OF_CLUSTER] = { "ananta_", nullptr },  [OF_MANAGER] = { "ananta_manager_", "manager" },
 	[OF_MUX] = { "ananta_mux_", "mux" },    [OF_HOST] = { "ananta_host_", "host" },
 	[OF_VIP] = { "ananta_vip_", "vip" },    [OF_DIP] = { "ananta_dip_", "dip" },
 	[OF_POOL] = { "ananta_pool_", "pool" },
@@ -29,7 +29,7 @@ const char *metric_subject_label(enum metric_subject subject)
 const char *metric_format_own(enum own_metric metric, char *buf)
 {
 	const struct own_metric_info *info = &own_metrics[metric];
-	(void)text_format(buf, METRIC_NAME_BYTES, "%s%s", subjects[info->subject].prefix, info->name);
+	text_format(buf, METRIC_NAME_BYTES, "%s%s", subjects[info->subject].prefix, info->name);
 	return buf;
 }
 
@@ -38,11 +38,11 @@ double metric_format_counter(enum metric_subject subject, const char *name, cons
 	const char *prefix = subjects[subject].prefix;
 	size_t n = strlen(name);
 	if (strcmp(name, LINK_CERTIFICATE_COUNTER) == 0) {
-		(void)text_format(buf, METRIC_NAME_BYTES, "%scertificate_left_seconds", prefix);
+		text_format(buf, METRIC_NAME_BYTES, "%scertificate_left_seconds", prefix);
 		return 24 * 3600;
 	}
 	bool is_time = n >= 3 && strcmp(name + n - 3, "_us") == 0;
-	(void)text_format(buf, METRIC_NAME_BYTES, "%s%.*s%s%s", prefix, (int)(is_time ? n - 2 : n), name,
-	                  is_time ? "seconds" : "", info != NULL && info->type == GAUGE ? "" : "_total");
+	text_format(buf, METRIC_NAME_BYTES, "%s%.*s%s%s", prefix, (int)(is_time ? n - 2 : n), name,
+	            is_time ? "seconds" : "", info != nullptr && info->type == GAUGE ? "" : "_total");
 	return is_time ? 1e-6 : 1;
 }

@@ -23,36 +23,36 @@ enum metric_subject { OF_CLUSTER, OF_MANAGER, OF_MUX, OF_HOST, OF_VIP, OF_DIP, O
 	X(NODE##_NIC_UNSENT, OF_##NODE, "nic_tx_errors_total", "uplink", "Frames that the NIC or its driver did not send.")
 
 #define OWN_METRICS(X) \
-	X(CLUSTER_UP, OF_CLUSTER, "up", NULL, "1 if a leader answered. Otherwise only the managers' own metrics are present.") \
-	X(CLUSTER_DIPS_OMITTED, OF_CLUSTER, "dips_omitted", NULL, "Pairs of endpoint and backend that have no metrics, because they are beyond the limit.") \
-	X(DIP_CONNECTIONS, OF_DIP, "connections_total", NULL, "Connections or flows begun.") \
+	X(CLUSTER_UP, OF_CLUSTER, "up", nullptr, "1 if a leader answered. Otherwise only the managers' own metrics are present.") \
+	X(CLUSTER_DIPS_OMITTED, OF_CLUSTER, "dips_omitted", nullptr, "Pairs of endpoint and backend that have no metrics, because they are beyond the limit.") \
+	X(DIP_CONNECTIONS, OF_DIP, "connections_total", nullptr, "Connections or flows begun.") \
 	X(DIP_OUTCOMES, OF_DIP, "outcomes_total", "outcome", "Connections that were completed, refused, unanswered, incomplete, denied or limited.") \
-	X(DIP_SNAT_REFUSED, OF_DIP, "snat_refused_total", NULL, "Outbound connections that found no port in any VIP of the DIP.") \
-	X(DIP_OPEN, OF_DIP, "open_connections", NULL, "Open connections or flows.") \
-	X(DIP_LOAD, OF_DIP, "load", NULL, "With balance: load, the open connections for each unit of the weight.") \
-	X(DIP_PASSED, OF_DIP, "passed_total", NULL, "With balance: load, new connections that went to another backend.") \
-	X(DIP_TAKEN, OF_DIP, "taken_total", NULL, "With balance: load, new connections that came from another backend.") \
+	X(DIP_SNAT_REFUSED, OF_DIP, "snat_refused_total", nullptr, "Outbound connections that found no port in any VIP of the DIP.") \
+	X(DIP_OPEN, OF_DIP, "open_connections", nullptr, "Open connections or flows.") \
+	X(DIP_LOAD, OF_DIP, "load", nullptr, "With balance: load, the open connections for each unit of the weight.") \
+	X(DIP_PASSED, OF_DIP, "passed_total", nullptr, "With balance: load, new connections that went to another backend.") \
+	X(DIP_TAKEN, OF_DIP, "taken_total", nullptr, "With balance: load, new connections that came from another backend.") \
 	X(DIP_PACKETS, OF_DIP, "packets_total", "direction", "Packets to the DIP (in) and from it (out).") \
 	X(DIP_BYTES, OF_DIP, "bytes_total", "direction", "Bytes of those IP packets.") \
-	X(DIP_KERNEL_PACKETS, OF_DIP, "kernel_packets_total", NULL, "Packets that the kernel carried, in and out.") \
-	X(DIP_PUNTS, OF_DIP, "punts_total", NULL, "Packets that the kernel left to the agent on a shared uplink.") \
+	X(DIP_KERNEL_PACKETS, OF_DIP, "kernel_packets_total", nullptr, "Packets that the kernel carried, in and out.") \
+	X(DIP_PUNTS, OF_DIP, "punts_total", nullptr, "Packets that the kernel left to the agent on a shared uplink.") \
 	X(DIP_HANDSHAKE, OF_DIP, "handshake_seconds", "le", "Time from the first SYN to the client's ACK, or to a flow's first answer.") \
 	X(VIP_FAILING, OF_VIP, "failing", "cause", "Endpoints whose clients fail for this cause. Absent while none do.") \
-	X(MANAGER_UP, OF_MANAGER, "up", NULL, "1 if the manager answers.") \
-	X(MANAGER_LEADER, OF_MANAGER, "leader", NULL, "1 if the manager is the leader.") \
-	X(MANAGER_TERM, OF_MANAGER, "term", NULL, "The manager's Raft term.") \
-	X(MANAGER_APPLIED_INDEX, OF_MANAGER, "applied_index", NULL, "Index of the last Raft entry that the manager applied.") \
-	X(MANAGER_VERSION, OF_MANAGER, "version", NULL, "Version of the manager's state.") \
-	X(MUX_UP, OF_MUX, "up", NULL, "1 if the node answers the leader.") \
+	X(MANAGER_UP, OF_MANAGER, "up", nullptr, "1 if the manager answers.") \
+	X(MANAGER_LEADER, OF_MANAGER, "leader", nullptr, "1 if the manager is the leader.") \
+	X(MANAGER_TERM, OF_MANAGER, "term", nullptr, "The manager's Raft term.") \
+	X(MANAGER_APPLIED_INDEX, OF_MANAGER, "applied_index", nullptr, "Index of the last Raft entry that the manager applied.") \
+	X(MANAGER_VERSION, OF_MANAGER, "version", nullptr, "Version of the manager's state.") \
+	X(MUX_UP, OF_MUX, "up", nullptr, "1 if the node answers the leader.") \
 	X(MUX_STATE, OF_MUX, "state", "state", "1 for the node's current state.") \
-	X(MUX_LAG, OF_MUX, "lag", NULL, "Configuration versions by which the node is behind.") \
+	X(MUX_LAG, OF_MUX, "lag", nullptr, "Configuration versions by which the node is behind.") \
 	X(MUX_TROUBLE, OF_MUX, "trouble", "trouble", "Current troubles of this kind. docs/reference/events.md lists the kinds.") \
 	X(MUX_BGP_UP, OF_MUX, "bgp_up", "router", "1 if the BGP session is established, and the mux answers.") \
 	X(MUX_BFD_UP, OF_MUX, "bfd_up", "router", "1 if the BFD session with the router is up.") \
 	UPLINK_METRICS(X, MUX) \
-	X(HOST_UP, OF_HOST, "up", NULL, "1 if the node answers the leader.") \
+	X(HOST_UP, OF_HOST, "up", nullptr, "1 if the node answers the leader.") \
 	X(HOST_STATE, OF_HOST, "state", "state", "1 for the host's current state. A drained or gone host is not ready.") \
-	X(HOST_LAG, OF_HOST, "lag", NULL, "Configuration versions by which the node is behind.") \
+	X(HOST_LAG, OF_HOST, "lag", nullptr, "Configuration versions by which the node is behind.") \
 	X(HOST_TROUBLE, OF_HOST, "trouble", "trouble", "Current troubles of this kind. docs/reference/events.md lists the kinds.") \
 	X(HOST_GROUP_IN, OF_HOST, "group_refused_in_total", "group", "Packets to members of the security group that none of their groups allowed.") \
 	X(HOST_GROUP_OUT, OF_HOST, "group_refused_out_total", "group", "Packets from members of the security group that none of their groups allowed.") \
@@ -62,13 +62,13 @@ enum metric_subject { OF_CLUSTER, OF_MANAGER, OF_MUX, OF_HOST, OF_VIP, OF_DIP, O
 	X(POOL_RESTING, OF_POOL, "resting_addresses", "family", "Freed addresses that only their last name can get.") \
 	X(POOL_FREE, OF_POOL, "free_addresses", "family", "Addresses that a new name can get.") \
 	X(VIP_INFO, OF_VIP, "info", "name", "Always 1. Join other series with it to get the VIP's `name` and `tenant`.") \
-	X(VIP_ENDPOINTS_DOWN, OF_VIP, "endpoints_down", NULL, "Endpoints without an eligible backend.") \
-	X(VIP_BACKUPS_SERVING, OF_VIP, "backups_serving", NULL, "Backups that get new connections.") \
-	X(VIP_WITHDRAWN, OF_VIP, "withdrawn", NULL, "1 while muxes withdraw the VIP because all its backends are down. Only VIPs that ask for this have a sample.") \
+	X(VIP_ENDPOINTS_DOWN, OF_VIP, "endpoints_down", nullptr, "Endpoints without an eligible backend.") \
+	X(VIP_BACKUPS_SERVING, OF_VIP, "backups_serving", nullptr, "Backups that get new connections.") \
+	X(VIP_WITHDRAWN, OF_VIP, "withdrawn", nullptr, "1 while muxes withdraw the VIP because all its backends are down. Only VIPs that ask for this have a sample.") \
 	X(VIP_AWAY, OF_VIP, "away", "how", "1 while the VIP is withdrawn (black-holed) or diverted. Other VIPs have no sample.") \
-	X(VIP_SNAT_PORTS, OF_VIP, "snat_ports", NULL, "Ports that can be leased to DIPs.") \
-	X(VIP_SNAT_LEASED_PORTS, OF_VIP, "snat_leased_ports", NULL, "Ports that are leased to DIPs.") \
-	X(VIP_SNAT_QUARANTINED_PORTS, OF_VIP, "snat_quarantined_ports", NULL, "Ports in quarantine after a lease.")
+	X(VIP_SNAT_PORTS, OF_VIP, "snat_ports", nullptr, "Ports that can be leased to DIPs.") \
+	X(VIP_SNAT_LEASED_PORTS, OF_VIP, "snat_leased_ports", nullptr, "Ports that are leased to DIPs.") \
+	X(VIP_SNAT_QUARANTINED_PORTS, OF_VIP, "snat_quarantined_ports", nullptr, "Ports in quarantine after a lease.")
 // clang-format on
 
 enum own_metric {

@@ -11,7 +11,7 @@
 static bool is_vip_name(const char *text)
 {
 	struct vip_reference vip;
-	return vip_reference_parse(text, &vip, &(struct error){ 0 }) == 0 && vip.name[0] != '\0';
+	return vip_reference_parse(text, &vip, &(struct error){}) == 0 && vip.name[0] != '\0';
 }
 
 static bool is_vm_name(const char *text)
@@ -25,12 +25,12 @@ bool name_lookup_applies(enum name_kind kind, const char *text)
 {
 	switch (kind) {
 	case NAME_VIP: return is_vip_name(text);
-	case NAME_PREFIX: return strchr(text, '/') != NULL;
+	case NAME_PREFIX: return strchr(text, '/') != nullptr;
 	case NAME_BACKEND:
 	case NAME_CLIENT: return is_vm_name(text);
 	case NAME_DESTINATION: return is_vip_name(text) || is_vm_name(text);
 	case NAME_INTERFACE:
-		return vm_name_parse(text, &(struct vm_name){ 0 }) || typed_addr_parse(text, &(struct ip_addr){ 0 }, NULL) == 0;
+		return vm_name_parse(text, &(struct vm_name){}) || typed_addr_parse(text, &(struct ip_addr){}, nullptr) == 0;
 	case NAME_GROUP:
 	case NAME_NETWORK: break;
 	}
@@ -45,10 +45,10 @@ static int find_vip(struct api_call *call, const char *text, const struct name_c
 {
 	char qualified[VIP_NAME_BYTES + NAME_BYTES];
 	const int code = vip_lookup(call, text, ret_vip, context->notes);
-	if (code != ERR_CONFLICT || context->tenant == NULL || strpbrk(text, "@/") != NULL)
+	if (code != ERR_CONFLICT || context->tenant == nullptr || strpbrk(text, "@/") != nullptr)
 		return code;
-	(void)text_format(qualified, sizeof qualified, "%s@%s", text, context->tenant);
-	call->err = (struct error){ 0 };
+	text_format(qualified, sizeof qualified, "%s@%s", text, context->tenant);
+	call->err = (struct error){};
 	return vip_find_addr(call, qualified, ret_vip);
 }
 
@@ -59,7 +59,7 @@ static int find_prefix(struct api_call *call, const char *text, struct ip_addr *
 	    api_query(call, query_addr(OBJECT_VIP, QUERY_KEY, &prefix.addr, 0)) != 0)
 		return call->err.code;
 	const struct vip_config *vip = store_lookup_vip(&call->state, &prefix.addr);
-	if (vip == NULL || vip->vm.prefix_bits != prefix.bits)
+	if (vip == nullptr || vip->vm.prefix_bits != prefix.bits)
 		return error_set(&call->err, ERR_NOT_FOUND, "vip: no VIP is the prefix %s", text);
 	*ret_vip = prefix.addr;
 	return 0;
@@ -88,9 +88,9 @@ static int find_backend(struct api_call *call, const char *text, const struct na
 	in.prefers_running = true;
 	in.tenant = context->tenant;
 	in.vip = store_lookup_vip(&call->state, vip);
-	if (in.vip != NULL && in.vip->n_endpoints > 0)
+	if (in.vip != nullptr && in.vip->n_endpoints > 0)
 		in.network = vip_network_lookup(&call->state, in.vip);
-	if (in.vip != NULL && in.tenant == NULL)
+	if (in.vip != nullptr && in.tenant == nullptr)
 		in.tenant = in.vip->tenant;
 	return find_vm(call, in, text, ret_dip);
 }
@@ -117,7 +117,7 @@ static int find_destination(struct api_call *call, const char *text, const struc
 	if (code != ERR_NOT_FOUND || !is_vm_name(text))
 		return code;
 	const struct error no_vip = call->err;
-	call->err = (struct error){ 0 };
+	call->err = (struct error){};
 	code = find_client(call, text, &context->peer, ret_addr);
 	return code == ERR_NOT_FOUND && store_n_addresses(&call->state) == 0 ? error_copy(&call->err, &no_vip) : code;
 }
@@ -130,7 +130,7 @@ static bool find_only_member(const struct store *state, const char *text, struct
 	if (n == 0)
 		return false;
 	in.network = vm_lookup_network(state, ret_dip);
-	return in.network != NULL && vm_lookup_count(in, text, ret_dip) == n;
+	return in.network != nullptr && vm_lookup_count(in, text, ret_dip) == n;
 }
 
 static int find_dip_of_interface(struct api_call *call, const char *text, const struct ip_addr *dip,
@@ -138,11 +138,11 @@ static int find_dip_of_interface(struct api_call *call, const char *text, const 
 {
 	char addr[IP_ADDR_TEXT_BYTES];
 	const struct vm_scope in = { .state = &call->state };
-	if (typed_addr_parse(text, ret_dip, NULL) == 0) {
+	if (typed_addr_parse(text, ret_dip, nullptr) == 0) {
 		if (api_query(call, query_addr(OBJECT_DIP, QUERY_KEY, ret_dip, WITH_NETWORK)) != 0)
 			return call->err.code;
 		const struct dip_info *found = store_lookup_address(&call->state, ret_dip);
-		if (found == NULL || dip_info_is_shared(found))
+		if (found == nullptr || dip_info_is_shared(found))
 			return error_set(&call->err, ERR_NOT_FOUND, "vm: no VM has %s as its own address", text);
 		return 0;
 	}
@@ -151,7 +151,7 @@ static int find_dip_of_interface(struct api_call *call, const char *text, const 
 	if (ip_addr_is_unspecified(dip))
 		return find_only_member(&call->state, text, ret_dip) ? 0 : find_vm(call, in, text, ret_dip);
 	const struct dip_info *given = store_lookup_address(&call->state, dip);
-	if (given == NULL || !vm_lookup_matches(in, text, given))
+	if (given == nullptr || !vm_lookup_matches(in, text, given))
 		return error_set(&call->err, ERR_NOT_FOUND, "vm: %s is not an address of \"%s\"", ip_addr_format(dip, addr),
 		                 text);
 	*ret_dip = *dip;
@@ -166,7 +166,7 @@ static int find_interface(struct api_call *call, const char *text, const struct 
 		return code;
 	memcpy(found->name.name, store_lookup_address(&call->state, &found->addr)->vm, NAME_BYTES);
 	const struct network *network = vm_lookup_network(&call->state, &found->addr);
-	if (network != NULL) {
+	if (network != nullptr) {
 		memcpy(found->name.network, network->name, NAME_BYTES);
 		memcpy(found->name.tenant, network->tenant, NAME_BYTES);
 	}
@@ -179,7 +179,7 @@ static int find_tenant_of_group(struct api_call *call, const char *name, char re
 {
 	uint32_t n = 0;
 	struct query query = query_all(OBJECT_GROUP, 0);
-	(void)text_format(query.filter.text, sizeof query.filter.text, "/%s", name);
+	text_format(query.filter.text, sizeof query.filter.text, "/%s", name);
 	if (api_query(call, query) != 0)
 		return call->err.code;
 	for (uint32_t i = 0; i < call->state.groups.n; i++) {
@@ -212,7 +212,7 @@ static int find_tenant_of_network(struct api_call *call, const char *name, char 
 int name_lookup(struct api_call *call, enum name_kind kind, const char *text, const struct name_context *context,
                 struct named_object *ret_found)
 {
-	*ret_found = (struct named_object){ 0 };
+	*ret_found = (struct named_object){};
 	store_fini(&call->state);
 	switch (kind) {
 	case NAME_VIP: return find_vip(call, text, context, &ret_found->addr);

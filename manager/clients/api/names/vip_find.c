@@ -11,7 +11,7 @@
 
 int vip_reference_parse(const char *text, struct vip_reference *ret_reference, struct error *err)
 {
-	struct vip_reference r = { 0 };
+	struct vip_reference r = {};
 	struct qualified_name typed;
 	const size_t n = strcspn(text, "@"); // a VIP's name may have slashes, so here they set no tenant apart
 	if (!text_format(r.name, sizeof r.name, "%.*s", (int)n, text) || !vip_name_is_valid(r.name)) {
@@ -42,8 +42,8 @@ static void consider(struct matches *m, const char *tenant, const char *name, co
 		return;
 	m->wanted->addr = *addr;
 	if (m->n++ < MATCHES_SHOWN)
-		(void)text_format(m->shown + used, sizeof m->shown - used, "%s%s of tenant %s", used > 0 ? ", " : "",
-		                  ip_addr_format(addr, text), tenant);
+		text_format(m->shown + used, sizeof m->shown - used, "%s%s of tenant %s", used > 0 ? ", " : "",
+		            ip_addr_format(addr, text), tenant);
 }
 
 // Thousands of tenants may use the same name.
@@ -80,7 +80,7 @@ static int find_name(struct api_call *call, struct vip_reference *r, uint32_t wi
 
 int vip_find_addr(struct api_call *call, const char *text, struct ip_addr *ret_addr)
 {
-	struct vip_reference r = { 0 };
+	struct vip_reference r = {};
 	if (vip_reference_parse(text, &r, &call->err) != 0)
 		return api_bad_request(call);
 	if (r.name[0] == '\0' && ip_addr_is_unspecified(&r.addr)) // in a key it would mean no VIP, or all of them
@@ -94,9 +94,9 @@ int vip_find_addr(struct api_call *call, const char *text, struct ip_addr *ret_a
 int vip_find_name(struct api_call *call, const char *name, const char *tenant, bool *ret_exists)
 {
 	struct api_call look = { .client = call->client, .managers = call->managers };
-	struct vip_reference r = { 0 };
-	(void)text_copy(r.name, sizeof r.name, name);
-	(void)text_copy(r.tenant, sizeof r.tenant, tenant);
+	struct vip_reference r = {};
+	text_copy(r.name, sizeof r.name, name);
+	text_copy(r.tenant, sizeof r.tenant, tenant);
 	const int code = find_name(&look, &r, 0);
 	api_call_clear(&look);
 	*ret_exists = code == 0 || code == ERR_CONFLICT;
@@ -125,7 +125,7 @@ int vip_find_alias(struct api_call *call, const struct vip_reference *r, char re
 
 int vip_find(struct api_call *call, const char *text, uint32_t with, struct found_vip *ret_found)
 {
-	struct vip_reference r = { 0 };
+	struct vip_reference r = {};
 	if (vip_reference_parse(text, &r, &call->err) != 0)
 		return api_bad_request(call);
 	const int code = r.name[0] != '\0' ? find_name(call, &r, with)
@@ -133,7 +133,7 @@ int vip_find(struct api_call *call, const char *text, uint32_t with, struct foun
 	if (code != 0)
 		return code;
 	const struct vip_config *vip = store_lookup_vip(&call->state, &r.addr);
-	if (vip == NULL)
+	if (vip == nullptr)
 		return error_set(&call->err, ERR_NOT_FOUND, "vip: %s is not configured", text);
 	*ret_found = (struct found_vip){ vip, client_last_page(call->client)->found_version };
 	return 0;
@@ -142,6 +142,6 @@ int vip_find(struct api_call *call, const char *text, uint32_t with, struct foun
 json_t *vip_find_document(struct api_call *call, const struct vip_config *vip)
 {
 	if (config_fetch_network_of(call->client, vip, &call->state, &call->err) != 0)
-		return NULL;
+		return nullptr;
 	return vip_network_make_document(vip_network_lookup(&call->state, vip), vip);
 }

@@ -1,10 +1,11 @@
 #include "manager/clients/api/names/vip_lookup.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 static bool read_second_meaning(const char *text, struct qualified_name *ret_name)
 {
-	if (strchr(text, '@') != NULL || !qualified_name_parse(text, ret_name))
+	if (strchr(text, '@') != nullptr || !qualified_name_parse(text, ret_name))
 		return false;
 	return ret_name->tenant[0] != '\0' && vip_name_is_valid(ret_name->name);
 }
@@ -13,7 +14,7 @@ static bool read_second_meaning(const char *text, struct qualified_name *ret_nam
 static const struct ip_addr *find_former_vip(const struct api_call *call)
 {
 	const struct ip_addr *former = &client_last_page(call->client)->former_vip;
-	return ip_addr_is_unspecified(former) ? NULL : former;
+	return ip_addr_is_unspecified(former) ? nullptr : former;
 }
 
 static int find_second_meaning(const struct api_call *call, const struct qualified_name *second,
@@ -21,7 +22,7 @@ static int find_second_meaning(const struct api_call *call, const struct qualifi
 {
 	char text[VIP_NAME_BYTES + NAME_BYTES];
 	struct api_call look = { .client = call->client };
-	(void)text_format(text, sizeof text, "%s@%s", second->name, second->tenant);
+	text_format(text, sizeof text, "%s@%s", second->name, second->tenant);
 	const int code = vip_find_addr(&look, text, ret_addr);
 	api_call_clear(&look);
 	*err = look.err;
@@ -33,13 +34,13 @@ int vip_lookup(struct api_call *call, const char *text, struct ip_addr *ret_addr
 	char literal[IP_ADDR_TEXT_BYTES] = "";
 	struct qualified_name second;
 	struct ip_addr other;
-	struct error err = { 0 };
+	struct error err = {};
 	const int code = vip_find_addr(call, text, ret_addr);
 	if ((code != 0 && code != ERR_NOT_FOUND) || !vip_name_is_valid(text) || !read_second_meaning(text, &second))
 		return code;
 	if (code == 0)
 		ip_addr_format(ret_addr, literal);
-	else if (find_former_vip(call) != NULL)
+	else if (find_former_vip(call) != nullptr)
 		ip_addr_format(find_former_vip(call), literal);
 	const int second_code = find_second_meaning(call, &second, &other, &err);
 	if (second_code == ERR_NOT_FOUND)
@@ -63,9 +64,9 @@ int vip_lookup(struct api_call *call, const char *text, struct ip_addr *ret_addr
 static int find_tenant(struct client *c, const char *tenant, bool *ret_exists, struct error *err)
 {
 	static const enum object_kind kinds[] = { OBJECT_VIP, OBJECT_DIP, OBJECT_GROUP, OBJECT_NETWORK };
-	struct store state = { 0 };
+	struct store state = {};
 	int code = client_query(c, query_name(OBJECT_QUOTA, QUERY_KEY, tenant, 0), &state, err);
-	for (size_t i = 0; code == 0 && client_last_page(c)->n_found == 0 && i < sizeof kinds / sizeof *kinds; i++) {
+	for (size_t i = 0; code == 0 && client_last_page(c)->n_found == 0 && i < countof(kinds); i++) {
 		struct query query = query_name(kinds[i], QUERY_TENANT, tenant, 0);
 		query.limit = 1;
 		if (kinds[i] != OBJECT_NETWORK || client_has_networks(c))
@@ -79,7 +80,7 @@ static int find_tenant(struct client *c, const char *tenant, bool *ret_exists, s
 void vip_lookup_note_literal(const struct api_call *call, const char *name, const char *tenant, json_t *notes)
 {
 	struct qualified_name second;
-	struct error err = { 0 };
+	struct error err = {};
 	bool exists = false;
 	if (!read_second_meaning(name, &second) || find_tenant(call->client, second.tenant, &exists, &err) != 0 || !exists)
 		return;
@@ -94,15 +95,15 @@ int vip_lookup_split_new(struct api_call *call, const char *text, struct qualifi
 	struct qualified_name second;
 	struct ip_addr addr;
 	bool exists = false;
-	*ret_name = (struct qualified_name){ 0 };
-	(void)text_copy(ret_name->name, sizeof ret_name->name, text);
+	*ret_name = (struct qualified_name){};
+	text_copy(ret_name->name, sizeof ret_name->name, text);
 	if (!vip_name_is_valid(text) || !read_second_meaning(text, &second))
 		return 0;
 	const int code = vip_find_addr(call, text, &addr);
 	if (code != ERR_NOT_FOUND && code != ERR_CONFLICT)
 		return code;
-	call->err = (struct error){ 0 };
-	if (code == ERR_CONFLICT || find_former_vip(call) != NULL)
+	call->err = (struct error){};
+	if (code == ERR_CONFLICT || find_former_vip(call) != nullptr)
 		return 0;
 	if (find_tenant(call->client, second.tenant, &exists, &call->err) != 0)
 		return call->err.code;

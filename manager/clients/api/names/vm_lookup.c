@@ -46,7 +46,7 @@ const struct network *vm_lookup_network(const struct store *state, const struct 
 	for (uint32_t i = 0; i < state->networks.n; i++)
 		if (network_find_block(store_at(&state->networks, i), dip) >= 0)
 			return store_at(&state->networks, i);
-	return NULL;
+	return nullptr;
 }
 
 static bool is_as_typed(const struct store *state, const struct vm_name *vm, const struct ip_addr *dip)
@@ -56,7 +56,7 @@ static bool is_as_typed(const struct store *state, const struct vm_name *vm, con
 	if (vm->network[0] == '\0')
 		return true;
 	const struct network *network = vm_lookup_network(state, dip);
-	return network != NULL && strcmp(network->name, vm->network) == 0;
+	return network != nullptr && strcmp(network->name, vm->network) == 0;
 }
 
 static enum rank rank_dip(const struct vm_scope *in, const struct vm_name *vm, const struct dip_info *dip)
@@ -66,11 +66,11 @@ static enum rank rank_dip(const struct vm_scope *in, const struct vm_name *vm, c
 	if (!is_as_typed(in->state, vm, &dip->dip))
 		return RANK_NAMESAKE;
 	const char *owner = store_owner(in->state, &dip->dip);
-	if (in->tenant != NULL && owner[0] != '\0' && strcmp(owner, in->tenant) != 0)
-		return in->vip != NULL && vip_config_has_dip(in->vip, &dip->dip) ? RANK_LISTED : RANK_OTHER_TENANT;
-	if (in->network != NULL && network_find_block(in->network, &dip->dip) < 0)
+	if (in->tenant != nullptr && owner[0] != '\0' && strcmp(owner, in->tenant) != 0)
+		return in->vip != nullptr && vip_config_has_dip(in->vip, &dip->dip) ? RANK_LISTED : RANK_OTHER_TENANT;
+	if (in->network != nullptr && network_find_block(in->network, &dip->dip) < 0)
 		return RANK_OTHER_NETWORK;
-	if (in->is_outside_networks && vm_lookup_network(in->state, &dip->dip) != NULL)
+	if (in->is_outside_networks && vm_lookup_network(in->state, &dip->dip) != nullptr)
 		return RANK_OTHER_NETWORK;
 	if (in->family != VM_ANY_FAMILY && in->family != vm_family_of(&dip->dip))
 		return RANK_OTHER_FAMILY;
@@ -85,7 +85,7 @@ bool vm_lookup_matches(struct vm_scope in, const char *text, const struct dip_in
 
 static struct candidates find_candidates(const struct vm_scope *in, const char *text)
 {
-	struct candidates c = { 0 };
+	struct candidates c = {};
 	struct vm_name vm;
 	if (!vm_name_parse(text, &vm))
 		return c;
@@ -120,15 +120,15 @@ static const char *list_candidates(const struct store *state, const struct candi
 	for (uint32_t i = 0; i < c->n && i < ADDRESSES_SHOWN; i++) {
 		const char *owner = store_owner(state, &c->first[i]->dip);
 		const size_t used = strlen(buf);
-		(void)text_format(buf + used, ERROR_TEXT_BYTES - used, "%s%s%s%s", i > 0 ? ", " : "",
-		                  ip_addr_format(&c->first[i]->dip, addr), owner[0] != '\0' ? " of tenant " : "", owner);
+		text_format(buf + used, ERROR_TEXT_BYTES - used, "%s%s%s%s", i > 0 ? ", " : "",
+		            ip_addr_format(&c->first[i]->dip, addr), owner[0] != '\0' ? " of tenant " : "", owner);
 	}
 	return buf;
 }
 
 static int refuse_unknown(const struct vm_scope *in, const char *text, struct error *err)
 {
-	if (in->network != NULL)
+	if (in->network != nullptr)
 		return error_set(err, ERR_NOT_FOUND, "no VM of network %s is called \"%s\"; see `anantactl network show %s@%s`",
 		                 in->network->name, text, in->network->name, in->network->tenant);
 	return error_set(err, ERR_NOT_FOUND, "no VM or server is called \"%s\"; " HOW_TO_ADD, text);
@@ -147,7 +147,7 @@ int vm_lookup(struct vm_scope in, const char *text, struct ip_addr *ret_dip, str
 	if (c.rank == RANK_OTHER_TENANT)
 		return error_set(err, ERR_NOT_FOUND, "\"%s\" is %s, and a VIP of tenant %s cannot use another tenant's VM",
 		                 text, list, in.tenant);
-	if (c.rank == RANK_OTHER_NETWORK && in.network != NULL)
+	if (c.rank == RANK_OTHER_NETWORK && in.network != nullptr)
 		return error_set(err, ERR_NOT_FOUND, "\"%s\" is %s, which is not in network %s", text, list, in.network->name);
 	if (c.rank == RANK_OTHER_NETWORK)
 		return error_set(err, ERR_NOT_FOUND, "\"%s\" is %s, which is in a private network", text, list);
@@ -164,7 +164,7 @@ int vm_lookup(struct vm_scope in, const char *text, struct ip_addr *ret_dip, str
 int vm_lookup_check_address(const struct store *state, const struct ip_addr *dip, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	if (store_lookup_address(state, dip) != NULL)
+	if (store_lookup_address(state, dip) != nullptr)
 		return 0;
 	return error_set(err, ERR_NOT_FOUND, "no backend has the address %s; " HOW_TO_ADD, ip_addr_format(dip, text));
 }
@@ -172,8 +172,8 @@ int vm_lookup_check_address(const struct store *state, const struct ip_addr *dip
 void vm_lookup_in_network_of(const struct store *state, const struct ip_addr *vip, struct ip_addr *backend)
 {
 	const struct vip_config *config = store_lookup_vip(state, vip);
-	const struct network *n = config != NULL ? vip_network_lookup(state, config) : NULL;
+	const struct network *n = config != nullptr ? vip_network_lookup(state, config) : nullptr;
 	struct ip_addr dip;
-	if (n != NULL && network_find_block(n, backend) < 0 && network_to_dip(n, backend, &dip))
+	if (n != nullptr && network_find_block(n, backend) < 0 && network_to_dip(n, backend, &dip))
 		*backend = dip;
 }

@@ -24,7 +24,7 @@ static int locate_network(struct api_call *call, const json_t *args, struct docu
 		return api_bad_request(call);
 	const struct ip_addr id = network_id(tenant, name);
 	ret_place->key = object_key_of_addr(OBJECT_NETWORK, &id);
-	(void)text_format(ret_place->name, sizeof ret_place->name, "%s@%s", name, tenant);
+	text_format(ret_place->name, sizeof ret_place->name, "%s@%s", name, tenant);
 	return 0;
 }
 
@@ -39,7 +39,7 @@ static int fetch_network(struct api_call *call, const json_t *args, struct ip_ad
 	if (api_query(call, query_addr(OBJECT_NETWORK, QUERY_KEY, ret_id, 0)) != 0)
 		return call->err.code;
 	*ret_network = store_lookup_network(&call->state, ret_id);
-	call->etag = *ret_network != NULL ? client_last_page(call->client)->found_version : 0;
+	call->etag = *ret_network != nullptr ? client_last_page(call->client)->found_version : 0;
 	return 0;
 }
 
@@ -73,17 +73,17 @@ static int compare_names(const void *a, const void *b)
 // One row for each network of the store, by name; for memory_free. NULL: out of memory.
 static struct network_row *make_rows(const struct store *state)
 {
-	struct network_map map = { 0 };
+	struct network_map map = {};
 	struct network_row *rows = memory_array(state->networks.n, sizeof *rows);
-	if (rows == NULL || network_map_fill(&map, &state->networks) != 0) {
+	if (rows == nullptr || network_map_fill(&map, &state->networks) != 0) {
 		memory_free(rows);
-		return NULL;
+		return nullptr;
 	}
 	for (uint32_t i = 0; i < state->networks.n; i++)
 		rows[i].network = store_at(&state->networks, i);
 	for (uint32_t i = 0; i < store_n_addresses(state); i++) {
 		const struct network *n = network_map_lookup(&map, &store_address(state, i)->dip);
-		if (n == NULL)
+		if (n == nullptr)
 			continue;
 		const struct object_key key = object_key_of(OBJECT_NETWORK, n);
 		rows[store_seek(&state->networks, &key)].n_addresses++;
@@ -99,14 +99,14 @@ int networks_list(struct api_call *call, json_t *args, json_t **ret_result)
 	const char *tenant = json_string_value(json_object_get(args, "tenant"));
 	const bool is_brief = json_get_flag(args, "brief");
 	const struct query query =
-		tenant != NULL ? query_name(OBJECT_NETWORK, QUERY_TENANT, tenant, 0) : query_all(OBJECT_NETWORK, 0);
+		tenant != nullptr ? query_name(OBJECT_NETWORK, QUERY_TENANT, tenant, 0) : query_all(OBJECT_NETWORK, 0);
 	int code = page_query(call, args, query, next);
 	if (code == 0 && !is_brief)
-		code = fetch_members(call, tenant == NULL && json_given(args, "limit") == NULL);
+		code = fetch_members(call, tenant == nullptr && json_given(args, "limit") == nullptr);
 	if (code != 0)
 		return code;
 	struct network_row *rows = make_rows(&call->state);
-	if (rows == NULL)
+	if (rows == nullptr)
 		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	json_t *items = json_array();
 	for (const struct network_row *row = rows; row < rows + call->state.networks.n; row++) {
@@ -131,8 +131,8 @@ static json_t *list_members(const struct store *state, const struct network *n)
 		if (network_to_address(n, &dip->dip, &address))
 			json_array_append_new(members, json_pack("{s:o, s:s, s:s, s:s?, s:s}", "address", json_from_addr(&address),
 			                                         "vm", dip->vm, "host", dip->host, "mac",
-			                                         dip_info_has_mac(dip) ? mac_format(dip->mac, mac) : NULL, "state",
-			                                         dip_info_is_shared(dip) ? "shared" : own_state));
+			                                         dip_info_has_mac(dip) ? mac_format(dip->mac, mac) : nullptr,
+			                                         "state", dip_info_is_shared(dip) ? "shared" : own_state));
 	}
 	return members;
 }
@@ -147,7 +147,7 @@ static json_t *list_vips(const struct store *state, const struct network *n)
 			continue;
 		json_array_append_new(vips,
 		                      json_pack("{s:o, s:s?, s:b}", "address", json_from_addr(&address), "name",
-		                                vip->name[0] != '\0' ? vip->name : NULL, "private", (int)vip->is_private));
+		                                vip->name[0] != '\0' ? vip->name : nullptr, "private", (int)vip->is_private));
 	}
 	return vips;
 }
@@ -164,10 +164,10 @@ static json_t *list_blocks(const struct network *n)
 int networks_show(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct ip_addr id;
-	const struct network *n = NULL;
+	const struct network *n = nullptr;
 	if (fetch_network(call, args, &id, &n) != 0)
 		return call->err.code;
-	if (n == NULL)
+	if (n == nullptr)
 		return network_json_refuse_unknown(args, &call->err);
 	call->has_etag = true;
 	*ret_result = network_json_make(n);
@@ -178,7 +178,7 @@ int networks_show(struct api_call *call, json_t *args, json_t **ret_result)
 	json_object_set_new(*ret_result, "status",
 	                    json_pack("{s:I, s:o, s:o, s:o*}", "version", (json_int_t)call->etag, "members",
 	                              list_members(&call->state, n), "vips", list_vips(&call->state, n), "blocks",
-	                              json_get_flag(args, "blocks") ? list_blocks(n) : NULL));
+	                              json_get_flag(args, "blocks") ? list_blocks(n) : nullptr));
 	return 0;
 }
 
@@ -188,16 +188,16 @@ int networks_show(struct api_call *call, json_t *args, json_t **ret_result)
 static int submit(struct api_call *call, const json_t *args, struct network *n, json_t **ret_result)
 {
 	struct vip_expect expect = { .version = json_get_number(args, "if_version") };
-	const struct network *old = NULL;
+	const struct network *old = nullptr;
 	if (fetch_network(call, args, &expect.vip, &old) != 0)
 		return call->err.code;
-	if (n == NULL && old == NULL)
+	if (n == nullptr && old == nullptr)
 		return network_json_refuse_unknown(args, &call->err);
 	struct change change = { .key = object_key_of_addr(OBJECT_NETWORK, &expect.vip),
-		                     .is_delete = n == NULL,
+		                     .is_delete = n == nullptr,
 		                     .network = n };
-	const bool is_conditional = json_given(args, "if_version") != NULL;
-	bool is_new = old == NULL; // the leader confirms it, since the command then expects version 0
+	const bool is_conditional = json_given(args, "if_version") != nullptr;
+	bool is_new = old == nullptr; // the leader confirms it, since the command then expects version 0
 	struct submission s = { .changes = { 1, 1, &change }, .terms.expects = { is_conditional || is_new, 1, &expect } };
 	int code = api_submit(call, args, &s);
 	if (!is_conditional && error_row(&call->err)->retry == RETRY_AFRESH) {
@@ -212,12 +212,12 @@ static int submit(struct api_call *call, const json_t *args, struct network *n, 
 	const bool is_changed = !s.is_unchanged && !s.terms.is_dry_run;
 	call->is_created = is_new;
 	call->etag = is_changed ? s.version : call->etag;
-	call->has_etag = n != NULL && call->etag != 0;
-	*ret_result = submission_result(&s, n != NULL ? "applied" : "deleted",
+	call->has_etag = n != nullptr && call->etag != 0;
+	*ret_result = submission_result(&s, n != nullptr ? "applied" : "deleted",
 	                                json_pack("{s:s, s:s, s:o}", "network", json_get_text(args, "network"), "tenant",
 	                                          json_get_text(args, "tenant"), "warnings",
 	                                          network_warnings_make(call->client, &call->state.settings, n)));
-	json_t *plan = NULL;
+	json_t *plan = nullptr;
 	s.changes.n = !s.is_unchanged;
 	if (s.terms.is_dry_run && dry_run_plan(call, &s, s.is_unchanged, true, &plan) == 0)
 		json_object_set_new(*ret_result, "plan", plan);
@@ -226,7 +226,7 @@ static int submit(struct api_call *call, const json_t *args, struct network *n, 
 
 int networks_put(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	struct network *n = NULL;
+	struct network *n = nullptr;
 	json_t *document = json_copy(json_object_get(args, "document"));
 	if (body_follow_path(document, "tenant", json_get_text(args, "tenant"), &call->err) == 0 &&
 	    body_follow_path(document, "network", json_get_text(args, "network"), &call->err) == 0 &&
@@ -239,7 +239,7 @@ int networks_put(struct api_call *call, json_t *args, json_t **ret_result)
 
 int networks_delete(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	return submit(call, args, NULL, ret_result);
+	return submit(call, args, nullptr, ret_result);
 }
 
 static json_t *make_network(struct api_call *call, const void *network)
@@ -248,5 +248,5 @@ static json_t *make_network(struct api_call *call, const void *network)
 }
 
 const struct document_kind network_documents = {
-	OBJECT_NETWORK, locate_network, networks_show, networks_put, make_network, NULL,
+	OBJECT_NETWORK, locate_network, networks_show, networks_put, make_network, nullptr,
 };

@@ -15,9 +15,9 @@ static const struct node_info *fetch_host(struct api_call *call, const json_t *a
 	struct object_key key;
 	if (text_is_name(name) && (node_fetch(call, args, OBJECT_HOST, &key) != 0 ||
 	                           api_query_more(call, query_name(OBJECT_DIP, QUERY_HOST, name, 0)) != 0))
-		return NULL;
-	const struct node_info *host = text_is_name(name) ? store_lookup_host(&call->state, name) : NULL;
-	if (host == NULL)
+		return nullptr;
+	const struct node_info *host = text_is_name(name) ? store_lookup_host(&call->state, name) : nullptr;
+	if (host == nullptr)
 		error_set(&call->err, ERR_NOT_FOUND, "host: no host \"%.80s\" is known", name);
 	return host;
 }
@@ -30,7 +30,8 @@ static int fetch_vips(struct api_call *call, const char *host, uint32_t with, st
 		if (strcmp(dip->host, host) == 0 && addr_list_append(dips, &dip->dip) != 0)
 			return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	}
-	return address_fetch_holders(call, (struct query){ .with = with, .n_addrs = dips->n, .addrs = dips->items }, NULL);
+	return address_fetch_holders(call, (struct query){ .with = with, .n_addrs = dips->n, .addrs = dips->items },
+	                             nullptr);
 }
 
 // ---- what is left ----
@@ -44,7 +45,7 @@ static const struct vip_config *find_sender(const struct store *state, const str
 		    (ip_addr_equal(&vip->vm.dip, dip) && !store_is_disowned(state, &vip->vip, dip)))
 			return vip;
 	}
-	return NULL;
+	return nullptr;
 }
 
 static json_t *warn_of_sender(const struct dip_info *dip, const struct vip_config *vip)
@@ -71,16 +72,16 @@ static void put_left(json_t *result, const struct store *state, const char *host
 	for (uint32_t i = 0; i < state->dips.n; i++) {
 		const struct dip_info *dip = store_dip(state, i);
 		const bool is_here = strcmp(dip->host, host) == 0;
-		const struct vip_config *sender = is_here ? find_sender(state, &dip->dip) : NULL;
+		const struct vip_config *sender = is_here ? find_sender(state, &dip->dip) : nullptr;
 		if (is_here && !dip_info_is_machine(dip))
 			add_name(json_object_get(result, "vms"), dip->vm);
 		else if (strcmp(dip->move.first_host, host) == 0)
 			add_name(json_object_get(result, "forwards_for"), dip->vm);
-		if (is_here && drain_lookup(state, &dip->dip, &(struct ip_addr){ 0 }) != NULL)
+		if (is_here && drain_lookup(state, &dip->dip, &(struct ip_addr){}) != nullptr)
 			json_array_append_new(json_object_get(result, "draining"), json_from_addr(&dip->dip));
-		if (sender != NULL)
+		if (sender != nullptr)
 			json_array_append_new(json_object_get(result, "serving"), json_from_addr(&dip->dip));
-		if (sender != NULL && warnings != NULL)
+		if (sender != nullptr && warnings != nullptr)
 			json_array_append_new(warnings, warn_of_sender(dip, sender));
 	}
 }
@@ -95,7 +96,7 @@ static bool can_be_drained(const struct store *state, const struct ip_addr *dip)
 		for (uint32_t k = 0; k < vip->n_endpoints; k++) {
 			if (drains_is_last(state, &vip->vip, &vip->endpoints[k], dip))
 				return false;
-			has_endpoint |= endpoint_lookup_dip(&vip->endpoints[k], dip) != NULL;
+			has_endpoint |= endpoint_lookup_dip(&vip->endpoints[k], dip) != nullptr;
 		}
 	}
 	return has_endpoint;
@@ -111,8 +112,8 @@ static int add_plan(struct api_call *call, const char *host, const struct addr_l
 		const struct vip_config *vip = store_vip(state, i);
 		const struct dip_info *vm = store_lookup_member(state, &vip->vip, &vip->vm.dip);
 		drain_plan_add_endpoints(result, state, vip, dips);
-		if (vm != NULL && strcmp(vm->host, host) == 0)
-			drain_plan_add(result, &vip->vip, NULL,
+		if (vm != nullptr && strcmp(vm->host, host) == 0)
+			drain_plan_add(result, &vip->vip, nullptr,
 			               json_sprintf("VIP %s belongs to VM %s alone", ip_addr_format(&vip->vip, text), vm->vm));
 	}
 	for (uint32_t i = 0; i < dips->n; i++) {
@@ -133,7 +134,7 @@ static int set_drain(struct api_call *call, const json_t *args, const struct nod
 	put.node.drain = (uint8_t)drain;
 	s->changes = (struct change_list){ 1, 1, &put };
 	const int code = edit_submit(call, args, put.key, s);
-	s->changes = (struct change_list){ 0 };
+	s->changes = (struct change_list){};
 	return code;
 }
 
@@ -162,7 +163,7 @@ static int evacuate_dips(struct api_call *call, const json_t *args, const char *
 		else if (code != 0 && code != ERR_NOT_FOUND)
 			return code;
 	}
-	call->err = (struct error){ 0 };
+	call->err = (struct error){};
 	return 0;
 }
 
@@ -170,7 +171,7 @@ static int add_effects(struct api_call *call, const json_t *args, json_t *warnin
 {
 	const char *host = json_get_text(args, "name");
 	const bool is_dry_run = json_get_flag(args, "dry_run");
-	struct addr_list dips = { 0 };
+	struct addr_list dips = {};
 	int code = is_dry_run ? 0 : api_query(call, query_name(OBJECT_DIP, QUERY_HOST, host, 0));
 	if (code == 0)
 		code = fetch_vips(call, host, is_dry_run ? WITH_DIPS : 0, &dips);
@@ -188,7 +189,7 @@ static int try_drain(struct api_call *call, json_t *args, json_t **ret_result)
 	const bool evacuates = json_get_flag(args, "evacuate");
 	const struct node_info *host = fetch_host(call, args);
 	struct submission s;
-	if (host == NULL)
+	if (host == nullptr)
 		return call->err.code;
 	if (set_drain(call, args, host, evacuates && host->drain != HOST_DRAINED ? HOST_EVACUATED : HOST_DRAINED, &s) != 0)
 		return call->err.code;
@@ -197,7 +198,7 @@ static int try_drain(struct api_call *call, json_t *args, json_t **ret_result)
 	int code = evacuates ? evacuate_dips(call, args, host->name, &s, warnings) : 0;
 	*ret_result = node_make_change(&s, evacuates ? "evacuated" : "drained", &key);
 	if (code == 0)
-		code = add_effects(call, args, evacuates ? NULL : warnings, *ret_result);
+		code = add_effects(call, args, evacuates ? nullptr : warnings, *ret_result);
 	json_object_set_new(*ret_result, "warnings", warnings);
 	return code;
 }
@@ -212,12 +213,12 @@ static int try_undrain(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	const struct node_info *host = fetch_host(call, args);
 	struct submission s;
-	if (host == NULL || set_drain(call, args, host, HOST_IN_SERVICE, &s) != 0)
+	if (host == nullptr || set_drain(call, args, host, HOST_IN_SERVICE, &s) != 0)
 		return call->err.code;
 	for (uint32_t i = 0; host->drain == HOST_IN_SERVICE && i < call->state.dips.n; i++) {
 		const struct dip_info *dip = store_dip(&call->state, i);
 		const struct store_mark *drain = store_lookup_evacuation(&call->state, &dip->dip);
-		if (drain != NULL && strcmp(dip->host, host->name) == 0 &&
+		if (drain != nullptr && strcmp(dip->host, host->name) == 0 &&
 		    submit_more(call, args, (struct change){ .key = drain->key, .is_delete = true }, &s) != 0)
 			return call->err.code;
 	}
@@ -239,7 +240,7 @@ static json_t *make_progress(const struct drain_facts *facts, const struct node_
 {
 	json_t *result = json_pack("{s:s, s:b, s:s?, s:o}", "host", host->name, "drained", host->drain != HOST_IN_SERVICE,
 	                           "drain", host_drain_name(host->drain), "since", json_from_time(host->drained_since_ms));
-	put_left(result, facts->state, host->name, NULL);
+	put_left(result, facts->state, host->name, nullptr);
 	const bool can_end = host->drain != HOST_IN_SERVICE && json_array_size(json_object_get(result, "serving")) == 0;
 	enum drain_end worst = can_end ? DRAIN_EMPTY : DRAIN_GOES_ON;
 	json_t *items = json_array();
@@ -247,24 +248,24 @@ static json_t *make_progress(const struct drain_facts *facts, const struct node_
 	bool is_known = true;
 	for (uint32_t i = 0; i < dips->n; i++) {
 		enum drain_end end;
-		json_t *item = drain_make_progress(facts, &dips->items[i], &(struct ip_addr){ 0 }, &end);
+		json_t *item = drain_make_progress(facts, &dips->items[i], &(struct ip_addr){}, &end);
 		worst = end > worst ? end : worst;
-		is_known &= json_given(item, "left") != NULL;
+		is_known &= json_given(item, "left") != nullptr;
 		n_left += json_get_number(item, "left");
 		json_array_append_new(items, item);
 	}
-	json_object_update_new(result,
-	                       json_pack("{s:o, s:o?, s:s?}", "dips", items, "left",
-	                                 is_known ? json_integer((json_int_t)n_left) : NULL, "end", drain_end_name(worst)));
+	json_object_update_new(result, json_pack("{s:o, s:o?, s:s?}", "dips", items, "left",
+	                                         is_known ? json_integer((json_int_t)n_left) : nullptr, "end",
+	                                         drain_end_name(worst)));
 	return result;
 }
 
 int nodes_show_host_drain(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	struct addr_list dips = { 0 };
+	struct addr_list dips = {};
 	struct drain_facts facts;
 	const struct node_info *host = fetch_host(call, args);
-	if (host == NULL)
+	if (host == nullptr)
 		return call->err.code;
 	int code = fetch_vips(call, host->name, 0, &dips);
 	if (code == 0)

@@ -14,7 +14,7 @@
 static bool is_drained_for_node(const struct api_call *call, const char *name)
 {
 	const struct store_mark *drain = node_lookup_mux_drain(&call->state, name);
-	return drain != NULL && cause_read_mark(drain->info.cause) == MARK_CAUSE_NODE_DRAIN;
+	return drain != nullptr && cause_read_mark(drain->info.cause) == MARK_CAUSE_NODE_DRAIN;
 }
 
 static int submit(struct api_call *call, const json_t *args, bool is_delete, json_t **ret_result)
@@ -40,14 +40,14 @@ static int submit(struct api_call *call, const json_t *args, bool is_delete, jso
 
 static bool is_other_undrained(const struct api_call *call, const struct node_status *mux, const char *drained)
 {
-	return strcmp(mux->name, drained) != 0 && node_lookup_mux_drain(&call->state, mux->name) == NULL;
+	return strcmp(mux->name, drained) != 0 && node_lookup_mux_drain(&call->state, mux->name) == nullptr;
 }
 
 // A mux without a backend gets the route of a VIP that stays at its holder only once the others are drained.
 static bool would_get_route(const struct store *state, const struct node_status *mux, const struct vip_config *vip)
 {
 	const struct pool *pool = announced_pool_of(state, vip);
-	if (pool == NULL || !vip->stays_at_holder || mux->announce.routing == ROUTING_NONE)
+	if (pool == nullptr || !vip->stays_at_holder || mux->announce.routing == ROUTING_NONE)
 		return false;
 	for (uint32_t i = 0; i < pool->n_advertisements; i++) {
 		const struct advertisement *a = &pool->advertisements[i];
@@ -98,7 +98,7 @@ static int add_stranded_vips(struct api_call *call, const struct node_status *mu
 		if (!vip->vm.is_direct && mux_verdict_has_means(mux_verdict_of(mux, &call->state, vip)) &&
 		    !has_successor(call, mux->name, vip))
 			drain_plan_add(
-				result, &vip->vip, NULL,
+				result, &vip->vip, nullptr,
 				json_sprintf("no other mux in service can announce VIP %s", ip_addr_format(&vip->vip, text)));
 	}
 	return code;
@@ -112,7 +112,7 @@ static int add_plan(struct api_call *call, const char *name, json_t *result)
 	    client_list_nodes(call->client, &which, &call->nodes, &call->err) != 0)
 		return call->err.code;
 	const struct node_status *mux = node_list_lookup(&call->nodes, ROLE_MUX, name);
-	bool is_needed = mux != NULL && !node_is_unreachable(mux);
+	bool is_needed = mux != nullptr && !node_is_unreachable(mux);
 	json_t *left = json_array();
 	for (uint32_t i = 0; i < call->nodes.n; i++) {
 		const struct node_status *other = &call->nodes.items[i];
@@ -152,7 +152,7 @@ static void warn_of_stranded_vips(struct api_call *call, const char *name, json_
 		for (size_t i = 0; i < json_array_size(losses); i++)
 			json_array_append(json_object_get(result, "warnings"), json_object_get(json_array_get(losses, i), "text"));
 	}
-	call->err = (struct error){ 0 };
+	call->err = (struct error){};
 	json_decref(plan);
 }
 
@@ -191,15 +191,15 @@ int nodes_show_mux_drain(struct api_call *call, json_t *args, json_t **ret_resul
 	memcpy(which.name, key.name, sizeof which.name);
 	if (client_list_nodes(call->client, &which, &call->nodes, &call->err) != 0)
 		return call->err.code;
-	if (call->nodes.n == 0 || store_lookup(&call->state, &key) == NULL)
+	if (call->nodes.n == 0 || store_lookup(&call->state, &key) == nullptr)
 		return node_refuse_unknown(call, &key);
 	const struct node_status *mux = call->nodes.items;
 	const struct store_mark *drain = node_lookup_mux_drain(&call->state, key.name);
 	const bool has_ended =
-		drain != NULL && mux->version >= drain_version(call, args) && node_state_parse(mux->state) == NODE_DRAINED;
+		drain != nullptr && mux->version >= drain_version(call, args) && node_state_parse(mux->state) == NODE_DRAINED;
 	*ret_result =
-		json_pack("{s:s, s:b, s:o, s:s, s:o, s:o, s:s?}", "mux", key.name, "drained", drain != NULL, "since",
-	              json_from_time(drain != NULL ? drain->info.since_ms : 0), "state", mux->state, "packets",
-	              make_vip_packets(mux), "sampled_ms", node_make_sampled(mux), "end", has_ended ? "drained" : NULL);
+		json_pack("{s:s, s:b, s:o, s:s, s:o, s:o, s:s?}", "mux", key.name, "drained", drain != nullptr, "since",
+	              json_from_time(drain != nullptr ? drain->info.since_ms : 0), "state", mux->state, "packets",
+	              make_vip_packets(mux), "sampled_ms", node_make_sampled(mux), "end", has_ended ? "drained" : nullptr);
 	return 0;
 }

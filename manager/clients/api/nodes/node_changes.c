@@ -20,7 +20,7 @@ static int read_addresses(const json_t *args, struct node_info *node, struct err
 {
 	static const char rule[] = "takes one address, or an IPv4 and an IPv6 address";
 	struct ip_addr addrs[2];
-	if (json_given(args, "addresses") == NULL)
+	if (json_given(args, "addresses") == nullptr)
 		return 0;
 	if (edit_read_pair(args, "addresses", rule, addrs, err) != 0)
 		return ERR_INVALID;
@@ -34,17 +34,17 @@ static int read_outside(const json_t *args, struct outside *outside, struct erro
 	static const char rule[] = "takes one address of each family";
 	const json_t *list = json_given(args, "outside");
 	struct ip_addr addrs[2];
-	if (json_given(args, "outside_ports") != NULL) {
+	if (json_given(args, "outside_ports") != nullptr) {
 		const uint64_t n_ports = json_get_number(args, "outside_ports");
 		if (n_ports < OUTSIDE_PORTS_MIN || n_ports > OUTSIDE_PORTS_MAX)
 			return error_set(err, ERR_INVALID, "outside_ports: must be a power of two from %u to %u", OUTSIDE_PORTS_MIN,
 			                 OUTSIDE_PORTS_MAX);
-		if (list == NULL && outside->n_ports == 0)
+		if (list == nullptr && outside->n_ports == 0)
 			return error_advise(err, ERR_INVALID, ERROR_OPTION_OUTSIDE,
 			                    "outside_ports: the host has no outside address; give one with --outside");
 		outside->n_ports = (uint16_t)n_ports;
 	}
-	if (list == NULL)
+	if (list == nullptr)
 		return 0;
 	if (edit_read_pair(args, "outside", rule, addrs, err) != 0)
 		return ERR_INVALID;
@@ -61,9 +61,9 @@ static int read_node(struct api_call *call, const json_t *args, const struct obj
 	const struct node_info *old = store_lookup(&call->state, key);
 	const struct node_info fresh = { .awaits_agent = key->kind == OBJECT_HOST };
 	struct node_info *node = &ret_change->node;
-	*ret_change = (struct change){ .key = *key, .node = old != NULL ? *old : fresh };
+	*ret_change = (struct change){ .key = *key, .node = old != nullptr ? *old : fresh };
 	memcpy(node->name, key->name, sizeof node->name);
-	if (old == NULL && json_given(args, "addresses") == NULL)
+	if (old == nullptr && json_given(args, "addresses") == nullptr)
 		return error_set(&call->err, ERR_NOT_FOUND,
 		                 "host: no host \"%s\" is known; a host appears when its agent connects", key->name);
 	if (read_addresses(args, node, &call->err) != 0 || read_outside(args, &node->outside, &call->err) != 0)
@@ -127,12 +127,12 @@ static int check_no_locator(struct api_call *call, const char *host, const struc
 
 static int try_edit_prefixes(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	const bool adds = json_given(args, "add") != NULL;
+	const bool adds = json_given(args, "add") != nullptr;
 	const char *field = adds ? "add" : "remove";
 	struct ip_prefix prefix;
 	struct object_key key;
 	struct error why;
-	if (adds == (json_given(args, "remove") != NULL))
+	if (adds == (json_given(args, "remove") != nullptr))
 		return api_refuse(call, "the request needs either add or remove");
 	if (typed_prefix_parse(json_get_text(args, field), &prefix, &why) != 0)
 		return api_refuse(call, "%s: %s", field, why.text);
@@ -141,13 +141,13 @@ static int try_edit_prefixes(struct api_call *call, json_t *args, json_t **ret_r
 	if (!adds && check_no_locator(call, key.name, &prefix) != 0)
 		return call->err.code;
 	const struct node_info *host = store_lookup(&call->state, &key);
-	if (host == NULL)
+	if (host == nullptr)
 		return node_refuse_unknown(call, &key);
 
 	struct ip_prefix dips[LIMIT_GRANT_PREFIXES + 1];
 	const struct identity who = object_tag_identity(&key);
 	const struct grant *old = store_lookup_grant(&call->state, &who);
-	struct grant g = old != NULL ? *old : (struct grant){ .id = identity_id(&who), .who = who };
+	struct grant g = old != nullptr ? *old : (struct grant){ .id = identity_id(&who), .who = who };
 	for (uint32_t i = 0; i < g.n_dips; i++)
 		dips[i] = g.dips[i];
 	g.dips = dips;
@@ -172,20 +172,20 @@ int nodes_edit_prefixes(struct api_call *call, json_t *args, json_t **ret_result
 
 static bool has_any(const json_t *args, const char *a, const char *b, const char *c)
 {
-	return json_given(args, a) != NULL || json_given(args, b) != NULL || json_given(args, c) != NULL;
+	return json_given(args, a) != nullptr || json_given(args, b) != nullptr || json_given(args, c) != nullptr;
 }
 
 static json_t *make_pair(const struct ip_addr *a, const struct ip_addr *b)
 {
-	return json_pack("[o*, o*]", ip_addr_is_unspecified(a) ? NULL : json_from_addr(a),
-	                 ip_addr_is_unspecified(b) ? NULL : json_from_addr(b));
+	return json_pack("[o*, o*]", ip_addr_is_unspecified(a) ? nullptr : json_from_addr(a),
+	                 ip_addr_is_unspecified(b) ? nullptr : json_from_addr(b));
 }
 
 // Returns the lists that a request replaces. Either argument may be NULL.
 static json_t *make_lists(const struct node_info *node, const struct grant *grant)
 {
-	json_t *lists = grant != NULL ? object_json_of_grant(grant) : json_object();
-	if (node == NULL)
+	json_t *lists = grant != nullptr ? object_json_of_grant(grant) : json_object();
+	if (node == nullptr)
 		return lists;
 	json_object_set_new(lists, "addresses", make_pair(&node->addr, &node->addr6));
 	json_object_set_new(lists, "outside", make_pair(&node->outside.addrs[0], &node->outside.addrs[1]));
@@ -204,7 +204,7 @@ static int try_set(struct api_call *call, const json_t *args, enum object_kind k
 	int code = node_fetch(call, args, kind, &key);
 	if (code == 0 && has_node)
 		code = read_node(call, args, &key, &changes[s.changes.n++]);
-	const struct grant *old_grant = NULL;
+	const struct grant *old_grant = nullptr;
 	if (code == 0 && has_grant) {
 		const struct identity who = object_tag_identity(&key);
 		old_grant = store_lookup_grant(&call->state, &who);
@@ -216,10 +216,11 @@ static int try_set(struct api_call *call, const json_t *args, enum object_kind k
 		*ret_result = node_make_change(&s, "set", &key);
 		if (has_grant && !store_enforces_ownership(&call->state))
 			json_object_set_new(*ret_result, "warnings", json_pack("[s]", NODES_OWNERSHIP_IS_OPEN));
-		body_warn_of_losses(kind == OBJECT_MUX ? "the mux" : "the host",
-		                    make_lists(has_node ? store_lookup(&call->state, &key) : NULL, old_grant),
-		                    make_lists(has_node ? &changes[0].node : NULL, has_grant ? changes[has_node].grant : NULL),
-		                    *ret_result);
+		body_warn_of_losses(
+			kind == OBJECT_MUX ? "the mux" : "the host",
+			make_lists(has_node ? store_lookup(&call->state, &key) : nullptr, old_grant),
+			make_lists(has_node ? &changes[0].node : nullptr, has_grant ? changes[has_node].grant : nullptr),
+			*ret_result);
 	}
 	while (s.changes.n > 0)
 		change_fini(&changes[--s.changes.n]);

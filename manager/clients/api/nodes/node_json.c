@@ -32,7 +32,7 @@ static json_t *make_counters(const struct node_status *node, enum node_counters 
 	for (uint32_t i = 0; i < node->n_counters; i++) {
 		const struct counter *c = &node->counters[i];
 		const char *label = counter_label_name(c);
-		if (which == NODE_COUNTERS_ALL || label == NULL || strcmp(label, "vip") != 0)
+		if (which == NODE_COUNTERS_ALL || label == nullptr || strcmp(label, "vip") != 0)
 			json_object_set_new(object, counter_format(c, text), json_integer((json_int_t)c->value));
 	}
 	return object;
@@ -124,7 +124,7 @@ static json_t *make_encap_sources_json(const struct node_info *mux)
 {
 	char text[IP_PREFIX_TEXT_BYTES];
 	json_t *list = json_array();
-	for (uint32_t i = 0; mux != NULL && i < mux->n_encap_sources; i++)
+	for (uint32_t i = 0; mux != nullptr && i < mux->n_encap_sources; i++)
 		json_array_append_new(list, json_string(ip_prefix_format(&mux->encap_sources[i], text)));
 	return list;
 }
@@ -132,7 +132,7 @@ static json_t *make_encap_sources_json(const struct node_info *mux)
 static json_t *make_spreading(const struct node_status *mux)
 {
 	const char *host = mux->spreading_host;
-	return json_pack("{s:s, s:s?, s:s+}", "state", mux->spreading, "host", host[0] != '\0' ? host : NULL, "text",
+	return json_pack("{s:s, s:s?, s:s+}", "state", mux->spreading, "host", host[0] != '\0' ? host : nullptr, "text",
 	                 spreading_describe(mux->spreading), host);
 }
 
@@ -142,7 +142,8 @@ static void put_mux_facts(json_t *document, const struct store *state, const str
 	const struct store_mark *drain = node_lookup_mux_drain(state, node->name);
 	json_object_set_new(document, "lag",
 	                    node_is_unreachable(node) ? json_null() : json_integer((json_int_t)node_find_lag(state, node)));
-	json_object_set_new(document, "drained_since", drain != NULL ? json_from_time(drain->info.since_ms) : json_null());
+	json_object_set_new(document, "drained_since",
+	                    drain != nullptr ? json_from_time(drain->info.since_ms) : json_null());
 	json_object_set_new(document, "hosts_not_reached", make_paths(node));
 	json_object_set_new(document, "bgp", make_sessions(node));
 	if (node->spreading[0] != '\0')
@@ -182,18 +183,18 @@ static void put_host_facts(json_t *document, const struct store *state, const st
 	host_reach_put(document, state, node);
 	json_object_set_new(document, "reach_text", json_string(host_reach_format(state, node, reach)));
 	const struct node_info *info = node_lookup_info(state, node);
-	if (info != NULL)
+	if (info != nullptr)
 		json_object_set_new(document, "outside", outside_make(&node->census, info));
 	json_object_update_new(document,
 	                       json_pack("{s:s?, s:o}", "drain", host_drain_name(node->census.drain), "drained_since",
-	                                 json_from_time(info != NULL ? info->drained_since_ms : 0)));
+	                                 json_from_time(info != nullptr ? info->drained_since_ms : 0)));
 }
 
 json_t *node_json_make(const struct store *state, const struct node_status *node, enum node_counters counters)
 {
 	const struct node_info *info = node_lookup_info(state, node);
 	json_t *document = json_pack("{s:s}", "name", node->name);
-	if (info != NULL) {
+	if (info != nullptr) {
 		bool has_both = !ip_addr_is_unspecified(&info->addr6);
 		json_object_set_new(document, "address", json_from_addr(&info->addr));
 		json_object_set_new(document, "address6", has_both ? json_from_addr(&info->addr6) : json_null());
@@ -214,8 +215,8 @@ json_t *node_json_make(const struct store *state, const struct node_status *node
 	json_object_set_new(document, "program_version", json_string(node->program_version));
 	json_object_set_new(document, "packets", make_sum(node, "rx_packets"));
 	json_object_set_new(document, "drops", make_sum(node, "drops"));
-	json_t *kernel = counters != NODE_COUNTERS_NONE ? kernel_share_make_of_node(node) : NULL;
-	if (kernel != NULL)
+	json_t *kernel = counters != NODE_COUNTERS_NONE ? kernel_share_make_of_node(node) : nullptr;
+	if (kernel != nullptr)
 		json_object_set_new(document, "kernel", kernel);
 	json_object_set_new(document, "sampled_ms", node_make_sampled(node));
 	if (counters != NODE_COUNTERS_NONE && node->role == ROLE_AGENT)

@@ -57,7 +57,7 @@ static void put_grant(json_t *result, const struct store *state, const struct ob
 {
 	const struct identity who = object_tag_identity(key);
 	const struct grant *g = store_lookup_grant(state, &who);
-	if (g == NULL)
+	if (g == nullptr)
 		return;
 	json_t *grant = object_json_of_grant(g);
 	json_object_del(grant, "who");
@@ -68,7 +68,7 @@ static void put_grant(json_t *result, const struct store *state, const struct ob
 
 static void put_added_prefixes(json_t *result, const struct node_info *node)
 {
-	if (node != NULL && node->n_added_prefixes > 0)
+	if (node != nullptr && node->n_added_prefixes > 0)
 		json_object_set_new(result, "added_prefixes",
 		                    object_json_of_prefixes(node->added_prefixes, node->n_added_prefixes));
 }
@@ -127,7 +127,7 @@ static int fetch_objects(struct listing *l)
 		return l->kind == OBJECT_HOST ? api_query_more(call, adjacent) : 0;
 	}
 	for (uint32_t i = 0; code == 0 && i < call->nodes.n; i++)
-		if (node_lookup_info(&call->state, &call->nodes.items[i]) == NULL)
+		if (node_lookup_info(&call->state, &call->nodes.items[i]) == nullptr)
 			code = api_query_more(call, query_name(l->kind, QUERY_KEY, call->nodes.items[i].name, 0));
 	return code;
 }

@@ -29,15 +29,15 @@ static int fetch_server(struct api_call *call, const json_t *args, struct server
 		return call->err.code;
 	const struct node_info *host = store_lookup_host(state, key.name);
 	const struct node_info *mux = store_lookup_mux(state, key.name);
-	if (host == NULL && mux == NULL)
+	if (host == nullptr && mux == nullptr)
 		return error_set(&call->err, ERR_NOT_FOUND,
 		                 "server: no server \"%s\" is known; `anantactl server list` lists them", key.name);
 	memcpy(f->name, key.name, sizeof f->name);
-	f->has_host = host != NULL;
-	f->has_mux = mux != NULL;
-	f->is_mux_drained = node_lookup_mux_drain(state, key.name) != NULL;
+	f->has_host = host != nullptr;
+	f->has_mux = mux != nullptr;
+	f->is_mux_drained = node_lookup_mux_drain(state, key.name) != nullptr;
 	f->is_drained = drained_server_is(state, key.name);
-	f->manager_id = lost_server_manager_of(state, mux != NULL ? mux : host);
+	f->manager_id = lost_server_manager_of(state, mux != nullptr ? mux : host);
 	return 0;
 }
 
@@ -47,7 +47,7 @@ static int ask_managers(struct api_call *call, struct server_facts *f)
 	if (f->manager_id == 0)
 		return 0;
 	struct cluster_view *view = memory_array(1, sizeof *view);
-	if (view == NULL)
+	if (view == nullptr)
 		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	const int code = cluster_view_ask(call->managers, false, view, &call->err);
 	if (code == 0)
@@ -65,7 +65,7 @@ static int run_step(struct api_call *call, const struct server_facts *f, edit_fn
                     json_t *plan)
 {
 	json_t *args = json_pack("{s:s, s:b}", "name", f->name, "dry_run", all->terms.is_dry_run);
-	json_t *result = NULL;
+	json_t *result = nullptr;
 	const int code = operation(call, args, &result);
 	if (code == 0) {
 		all->version = json_get_number(result, "version");
@@ -107,7 +107,7 @@ static int drain_mux_of_server(struct api_call *call, const struct server_facts 
 	struct submission s = { .changes = { 2, 2, changes } };
 	if (!f->is_mux_drained)
 		s.changes = (struct change_list){ 1, 1, &changes[1] };
-	const int code = api_submit(call, NULL, &s);
+	const int code = api_submit(call, nullptr, &s);
 	all->version = s.version;
 	all->is_unchanged &= s.is_unchanged;
 	return code;
@@ -118,7 +118,7 @@ static int carry_out_drain(struct api_call *call, const struct server_facts *f, 
 {
 	all->terms.is_dry_run = false;
 	all->is_unchanged = f->step != QUORUM_TRANSFER;
-	if (f->has_host && run_step(call, f, nodes_drain_host, all, NULL) != 0)
+	if (f->has_host && run_step(call, f, nodes_drain_host, all, nullptr) != 0)
 		return call->err.code;
 	if (f->has_mux && !f->is_drained && drain_mux_of_server(call, f, all) != 0)
 		return call->err.code;
@@ -129,7 +129,7 @@ static int carry_out_drain(struct api_call *call, const struct server_facts *f, 
 
 int nodes_drain_server(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	struct server_facts f = { 0 };
+	struct server_facts f = {};
 	struct submission all = { .terms.is_dry_run = true, .is_unchanged = true };
 	if (fetch_server(call, args, &f) != 0 || ask_managers(call, &f) != 0)
 		return call->err.code;
@@ -138,7 +138,7 @@ int nodes_drain_server(struct api_call *call, json_t *args, json_t **ret_result)
 		return call->err.code;
 	const char *risk = json_string_value(json_array_get(json_object_get(*ret_result, "risks"), 0));
 	if (!json_get_flag(args, "dry_run")) {
-		if (risk != NULL && !json_get_flag(args, "force"))
+		if (risk != nullptr && !json_get_flag(args, "force"))
 			return error_set(&call->err, ERR_CONFLICT, "server: %s, so the drain must be forced", risk);
 		if (carry_out_drain(call, &f, &all) != 0)
 			return call->err.code;
@@ -150,14 +150,14 @@ int nodes_drain_server(struct api_call *call, json_t *args, json_t **ret_result)
 // The host goes first, so that the mux takes no address before its backends can serve.
 int nodes_undrain_server(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	struct server_facts f = { 0 };
+	struct server_facts f = {};
 	struct submission all = { .terms.is_dry_run = json_get_flag(args, "dry_run"), .is_unchanged = true };
 	if (fetch_server(call, args, &f) != 0)
 		return call->err.code;
 	all.version = call->state.version;
-	if (f.has_host && run_step(call, &f, nodes_undrain_host, &all, NULL) != 0)
+	if (f.has_host && run_step(call, &f, nodes_undrain_host, &all, nullptr) != 0)
 		return call->err.code;
-	if (f.is_mux_drained && run_step(call, &f, nodes_undrain_mux, &all, NULL) != 0)
+	if (f.is_mux_drained && run_step(call, &f, nodes_undrain_mux, &all, nullptr) != 0)
 		return call->err.code;
 	*ret_result = submission_result(&all, "undrained", json_pack("{s:s}", "server", f.name));
 	return 0;
@@ -170,14 +170,14 @@ static bool has_ended(const json_t *part)
 {
 	const json_t *dips = json_object_get(part, "dips");
 	for (size_t i = 0; i < json_array_size(dips); i++)
-		if (json_get_flag(json_array_get(dips, i), "drained") && json_given(json_array_get(dips, i), "end") == NULL)
+		if (json_get_flag(json_array_get(dips, i), "drained") && json_given(json_array_get(dips, i), "end") == nullptr)
 			return false;
-	return dips != NULL || json_given(part, "end") != NULL;
+	return dips != nullptr || json_given(part, "end") != nullptr;
 }
 
 static int add_progress(struct api_call *call, json_t *args, const char *role, edit_fn *operation, json_t *result)
 {
-	json_t *part = NULL;
+	json_t *part = nullptr;
 	api_call_clear(call);
 	const int code = operation(call, args, &part);
 	const bool is_drained = json_get_flag(part, "drained");
@@ -191,7 +191,7 @@ static int add_progress(struct api_call *call, json_t *args, const char *role, e
 
 int nodes_show_server_drain(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	struct server_facts f = { 0 };
+	struct server_facts f = {};
 	if (fetch_server(call, args, &f) != 0 || ask_managers(call, &f) != 0)
 		return call->err.code;
 	*ret_result = json_pack("{s:s, s:b, s:[]}", "server", f.name, "drained", true, "waits_for");

@@ -24,7 +24,7 @@ static void add_role(struct server_parts *p, const char *role, bool answers)
 
 static bool node_answers(const struct node_status *node)
 {
-	return node != NULL && !node_is_unreachable(node);
+	return node != nullptr && !node_is_unreachable(node);
 }
 
 static const char *describe_state(const struct server_parts *p)
@@ -40,30 +40,30 @@ static const char *describe_manager(const struct cluster_view *view, const struc
 		                                 [MEMBER_JOINS] = "joining",
 		                                 [MEMBER_LEAVES] = "leaving",
 		                                 [MEMBER_STANDS_BY] = "standby" };
-	if (r == NULL)
-		return NULL;
+	if (r == nullptr)
+		return nullptr;
 	return r == cluster_view_leader(view) ? "leader" : names[r->info.state];
 }
 
 static const char *describe_drain(const struct store *state, const struct node_info *mux, const struct node_info *host)
 {
-	const bool is_mux_drained = mux != NULL && node_lookup_mux_drain(state, mux->name) != NULL;
-	const bool is_host_drained = host != NULL && host->drain != HOST_IN_SERVICE;
+	const bool is_mux_drained = mux != nullptr && node_lookup_mux_drain(state, mux->name) != nullptr;
+	const bool is_host_drained = host != nullptr && host->drain != HOST_IN_SERVICE;
 	if (!is_mux_drained && !is_host_drained)
-		return NULL;
-	if (mux != NULL && !is_mux_drained)
+		return nullptr;
+	if (mux != nullptr && !is_mux_drained)
 		return "host";
-	return host != NULL && !is_host_drained ? "mux" : "all";
+	return host != nullptr && !is_host_drained ? "mux" : "all";
 }
 
 static json_t *make_held(const struct store *state, const struct node_status *mux)
 {
 	json_t *held = json_array();
-	for (uint32_t i = 0; mux != NULL && i < mux->announce.n_held; i++) {
+	for (uint32_t i = 0; mux != nullptr && i < mux->announce.n_held; i++) {
 		const struct vip_config *vip = store_lookup_vip(state, &mux->announce.held[i]);
-		if (vip != NULL)
+		if (vip != nullptr)
 			json_array_append_new(held, json_pack("{s:o, s:s?}", "vip", json_from_addr(&vip->vip), "name",
-			                                      vip->name[0] != '\0' ? vip->name : NULL));
+			                                      vip->name[0] != '\0' ? vip->name : nullptr));
 	}
 	return held;
 }
@@ -76,23 +76,23 @@ static json_t *make_server(const struct api_call *call, const struct cluster_vie
 	const struct node_status *mux_status = node_list_lookup(&call->nodes, ROLE_MUX, node->name);
 	const struct replica_view *manager = server_quorum_member(view, lost_server_manager_of(state, node));
 	struct server_parts p = { json_array(), json_array() };
-	if (manager != NULL)
+	if (manager != nullptr)
 		add_role(&p, "manager", manager->has_answered);
-	if (mux != NULL)
+	if (mux != nullptr)
 		add_role(&p, "mux", node_answers(mux_status));
-	if (host != NULL)
+	if (host != nullptr)
 		add_role(&p, "agent", node_answers(node_list_lookup(&call->nodes, ROLE_AGENT, node->name)));
 	return json_pack("{s:s, s:o, s:o, s:s, s:o, s:s?, s:s?, s:o, s:i}", "name", node->name, "address",
 	                 json_from_addr(&node->addr), "roles", p.roles, "state", describe_state(&p), "silent", p.silent,
 	                 "manager", describe_manager(view, manager), "drained", describe_drain(state, mux, host), "holds",
 	                 make_held(state, mux_status), "n_held",
-	                 mux_status != NULL ? (int)mux_status->announce.held_vips : 0);
+	                 mux_status != nullptr ? (int)mux_status->announce.held_vips : 0);
 }
 
 static void mark_isolated(const struct node_list *nodes, json_t *servers)
 {
 	const struct node_status *mux = node_find_isolated(nodes);
-	for (size_t i = 0; mux != NULL && json_array_size(servers) > 1 && i < json_array_size(servers); i++)
+	for (size_t i = 0; mux != nullptr && json_array_size(servers) > 1 && i < json_array_size(servers); i++)
 		if (strcmp(json_get_text(json_array_get(servers, i), "name"), mux->name) == 0)
 			json_object_set_new(json_array_get(servers, i), "cut_off", json_true());
 }
@@ -119,14 +119,14 @@ int nodes_list_servers(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	const struct store *state = &call->state;
 	struct cluster_view *view = memory_array(1, sizeof *view);
-	if (view == NULL)
+	if (view == nullptr)
 		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	const int code = fetch_servers(call, view);
 	json_t *items = json_array();
 	for (uint32_t i = 0; code == 0 && i < state->muxes.n; i++)
 		json_array_append_new(items, make_server(call, view, store_mux(state, i)));
 	for (uint32_t i = 0; code == 0 && i < state->hosts.n; i++)
-		if (store_lookup_mux(state, store_host(state, i)->name) == NULL)
+		if (store_lookup_mux(state, store_host(state, i)->name) == nullptr)
 			json_array_append_new(items, make_server(call, view, store_host(state, i)));
 	mark_isolated(&call->nodes, items);
 	*ret_result = page_cut(items, args, "name");

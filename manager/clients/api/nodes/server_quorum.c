@@ -7,7 +7,7 @@ const struct replica_view *server_quorum_member(const struct cluster_view *view,
 	for (const struct replica_view *r = view->items; r < view->items + view->n; r++)
 		if (r->is_member && r->info.id == id)
 			return r;
-	return NULL;
+	return nullptr;
 }
 
 // The manager of another drained server may go away at any moment, so it does not count.
@@ -18,7 +18,7 @@ enum quorum_step server_quorum_step(const struct store *state, const struct clus
 	uint32_t n_voters = 0;
 	uint32_t n_voters_left = 0;
 	bool has_partner = false;
-	if (own == NULL || own->info.state != MEMBER_VOTES)
+	if (own == nullptr || own->info.state != MEMBER_VOTES)
 		return QUORUM_SPARES;
 	for (const struct replica_view *r = view->items; r < view->items + view->n; r++) {
 		const bool votes = r->is_member && r->info.state == MEMBER_VOTES;

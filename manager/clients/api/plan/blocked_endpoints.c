@@ -21,7 +21,8 @@ struct review {
 
 static bool has(const struct addr_list *set, const struct ip_addr *addr)
 {
-	return set->items != NULL && sorted_lookup(addr, set->items, set->n, sizeof *addr, ip_addr_compare_items) != NULL;
+	return set->items != nullptr &&
+	       sorted_lookup(addr, set->items, set->n, sizeof *addr, ip_addr_compare_items) != nullptr;
 }
 
 // ---- evaluation ----
@@ -40,10 +41,10 @@ static json_t *make_text(const struct vip_config *vip, const struct endpoint *e,
 	if (e->protocol != IP_PROTO_ANY)
 		traffic_format_service(&t, service);
 	if (n_dips > 1)
-		(void)text_format(more, sizeof more, " (and %zu more)", n_dips - 1);
+		text_format(more, sizeof more, " (and %zu more)", n_dips - 1);
 	if (names_vip_port)
-		(void)text_format(hint, sizeof hint, "; a rule names the VIP's port %u, but must name the backend's port %u",
-		                  e->port, first->port);
+		text_format(hint, sizeof hint, "; a rule names the VIP's port %u, but must name the backend's port %u", e->port,
+		            first->port);
 	return json_sprintf("%s: endpoint %s: no security group rule admits %s on backend %s%s, so its clients time out%s",
 	                    ip_addr_format(&vip->vip, addr), e->name, service, ip_addr_format(&first->dip, dip), more,
 	                    hint);
@@ -53,16 +54,16 @@ static void evaluate_endpoint(const struct review *r, const struct vip_config *v
                               json_t *list)
 {
 	const bool is_concerned = has(&r->vips, &vip->vip);
-	const struct endpoint_dip *first = NULL;
+	const struct endpoint_dip *first = nullptr;
 	json_t *dips = json_array();
 	for (uint32_t i = 0; i < e->n_dips; i++) {
 		const struct endpoint_dip *d = &e->dips[i];
 		if ((is_concerned || has(&r->dips, &d->dip)) && store_groups_block(&r->state, e, d)) {
-			first = first != NULL ? first : d;
+			first = first != nullptr ? first : d;
 			json_array_append_new(dips, json_from_addr(&d->dip));
 		}
 	}
-	if (first != NULL) {
+	if (first != nullptr) {
 		const bool names_vip_port =
 			!store_groups_block(&r->state, e, &(struct endpoint_dip){ .dip = first->dip, .port = e->port });
 		json_array_append_new(list, json_pack("{s:o, s:s, s:s, s:i, s:O, s:b, s:o}", "vip", json_from_addr(&vip->vip),
@@ -77,7 +78,7 @@ static void evaluate_endpoint(const struct review *r, const struct vip_config *v
 
 static void ask(struct review *r, struct query query)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	r->is_failed = r->is_failed || client_query_more(r->client, query, &r->state, &err) != 0;
 }
 
@@ -89,17 +90,17 @@ static void add(struct review *r, struct addr_list *list, const struct ip_addr *
 // False: the cluster has no group, so no DIP has one.
 static bool begin(struct review *r)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	return client_query(r->client, (struct query){ .kind = OBJECT_GROUP, .limit = 1 }, &r->state, &err) == 0 &&
 	       r->state.groups.n > 0;
 }
 
 static void fetch_dips_of_vips(struct review *r)
 {
-	struct addr_list dips = { 0 };
+	struct addr_list dips = {};
 	for (uint32_t i = 0; i < r->vips.n; i++) {
 		const struct vip_config *vip = store_lookup_vip(&r->state, &r->vips.items[i]);
-		for (uint32_t k = 0; vip != NULL && k < vip->n_endpoints; k++)
+		for (uint32_t k = 0; vip != nullptr && k < vip->n_endpoints; k++)
 			for (uint32_t d = 0; d < vip->endpoints[k].n_dips; d++)
 				add(r, &dips, &vip->endpoints[k].dips[d].dip);
 	}
@@ -142,7 +143,8 @@ static void fetch_vips_of_dips(struct review *r)
 // Later queries do not replace the object.
 static void assume(struct review *r, struct change change)
 {
-	r->is_failed = r->is_failed || (!change.is_delete && change.owned == NULL) || store_apply(&r->state, &change) != 0;
+	r->is_failed =
+		r->is_failed || (!change.is_delete && change.owned == nullptr) || store_apply(&r->state, &change) != 0;
 	change_fini(&change);
 }
 

@@ -25,13 +25,13 @@ static json_t *respell_word(void *client, const char *field, const char *word, s
 	char text[NAME_BYTES];
 	struct community community;
 	struct ip_addr addr;
-	if (strcmp(field, "peers") == 0 && typed_addr_parse(word, &addr, NULL) == 0)
+	if (strcmp(field, "peers") == 0 && typed_addr_parse(word, &addr, nullptr) == 0)
 		return json_from_addr(&addr);
 	if (strcmp(field, "communities") == 0 && !isdigit((unsigned char)word[0]) && community_parse(word, &community))
 		return json_string(community_format(&community, text));
 	if (strcmp(field, "muxes") != 0 || !text_copy(text, sizeof text, word))
 		return json_string(word);
-	return server_names_resolve(client, OBJECT_MUX, text, err) == 0 ? json_string(text) : NULL;
+	return server_names_resolve(client, OBJECT_MUX, text, err) == 0 ? json_string(text) : nullptr;
 }
 
 static int edit_document(struct api_call *call, json_t *args, json_t *document, json_t *warnings)
@@ -49,7 +49,7 @@ static int edit_document(struct api_call *call, json_t *args, json_t *document, 
 // The put is bound to the document that was read, so it undoes nobody else's change.
 static int try_assignments(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	json_t *before = NULL;
+	json_t *before = nullptr;
 	json_t *own = json_copy(args);
 	json_object_set_new(own, "brief", json_true());
 	if (call->documents->show(call, own, &before) != 0) {
@@ -60,7 +60,7 @@ static int try_assignments(struct api_call *call, json_t *args, json_t **ret_res
 	json_t *after = json_deep_copy(before);
 	json_t *warnings = json_array();
 	json_object_set_new(own, "document", after);
-	if (json_given(args, "if_version") == NULL && call->has_etag)
+	if (json_given(args, "if_version") == nullptr && call->has_etag)
 		json_object_set_new(own, "if_version", json_integer((json_int_t)call->etag));
 	api_call_clear(call);
 	if (edit_document(call, args, after, warnings) == 0 && call->documents->put(call, own, ret_result) == 0) {
@@ -76,14 +76,14 @@ static int try_assignments(struct api_call *call, json_t *args, json_t **ret_res
 
 int documents_assign(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	const uint32_t n_attempts = json_given(args, "if_version") != NULL ? 1 : EDIT_ATTEMPTS_MAX;
+	const uint32_t n_attempts = json_given(args, "if_version") != nullptr ? 1 : EDIT_ATTEMPTS_MAX;
 	const size_t n = json_array_size(json_object_get(args, "assignments"));
 	if (edit_check_words(args, "assignments", &call->err) != 0)
 		return api_bad_request(call);
 	if (n == 0 || n > ASSIGNMENTS_MAX)
 		return api_refuse(call, "assignments: must have 1 to %d items", ASSIGNMENTS_MAX);
 	for (uint32_t i = 0; i < n_attempts; i++) {
-		call->err = (struct error){ 0 };
+		call->err = (struct error){};
 		if (try_assignments(call, args, ret_result) == 0 || error_reason(&call->err) != REASON_PRECONDITION)
 			break;
 	}
@@ -97,13 +97,13 @@ int documents_assign(struct api_call *call, json_t *args, json_t **ret_result)
 static json_t *fetch_version(struct api_call *call, const struct document_place *place, unsigned long long version)
 {
 	const struct ip_addr id = vip_version_id(&place->key);
-	struct vip_version v = { 0 };
+	struct vip_version v = {};
 	const int code = versions_get(call->client, &id, version, &v, &call->err);
 	const void *object = vip_version_document(&v, place->key.kind);
-	json_t *document = object != NULL ? call->documents->make(call, object) : NULL;
+	json_t *document = object != nullptr ? call->documents->make(call, object) : nullptr;
 	if (code == 0 && v.is_delete)
 		error_set(&call->err, ERR_NOT_FOUND, "%s: %s was deleted at version %llu", noun_of(call), place->name, version);
-	else if ((code == 0 && object == NULL) || (code == ERR_NOT_FOUND && place->key.kind != OBJECT_VIP))
+	else if ((code == 0 && object == nullptr) || (code == ERR_NOT_FOUND && place->key.kind != OBJECT_VIP))
 		error_set(&call->err, ERR_NOT_FOUND, "%s: version %llu is not kept; see `anantactl %s history %s`",
 		          noun_of(call), version, noun_of(call), place->name);
 	vip_version_fini(&v);
@@ -114,7 +114,7 @@ static json_t *fetch_version(struct api_call *call, const struct document_place 
 static int add_changes(struct api_call *call, const struct document_place *place, const json_t *items,
                        const struct vip_version_list *all)
 {
-	json_t *before = NULL;
+	json_t *before = nullptr;
 	const uint64_t newest = json_get_number(json_array_get(items, 0), "version");
 	size_t n_left = json_array_size(items);
 	for (uint32_t i = 0; n_left > 0 && i < all->n && all->items[i].version <= newest; i++) {
@@ -122,10 +122,10 @@ static int add_changes(struct api_call *call, const struct document_place *place
 		const uint64_t wanted = json_get_number(item, "version");
 		if (i + 1 < all->n && all->items[i + 1].version < wanted)
 			continue;
-		json_t *after = all->items[i].is_delete ? NULL : fetch_version(call, place, all->items[i].version);
+		json_t *after = all->items[i].is_delete ? nullptr : fetch_version(call, place, all->items[i].version);
 		if (call->err.code == ERR_NOT_FOUND)
-			call->err = (struct error){ 0 };
-		if (before != NULL && after != NULL)
+			call->err = (struct error){};
+		if (before != nullptr && after != nullptr)
 			json_object_set_new(item, "changes", document_diff(before, after));
 		n_left -= all->items[i].version == wanted;
 		json_decref(before);
@@ -140,7 +140,7 @@ static int add_changes(struct api_call *call, const struct document_place *place
 int documents_list_versions(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct document_place place;
-	struct vip_version_list list = { 0 };
+	struct vip_version_list list = {};
 	if (call->documents->locate(call, args, &place) != 0)
 		return call->err.code;
 	const struct ip_addr id = vip_version_id(&place.key);

@@ -39,14 +39,14 @@ int documents_roll_back(struct api_call *call, json_t *args, json_t **ret_result
 	            ARGS_CHANGE), \
 	  name "Change", .has_etag = true, .documents = &(row), .run = documents_assign }
 #define DOCUMENT_HISTORY(noun, a, name, path, row, ...) \
-	{ noun ".versions", "GET", path "/versions", "List " a "'s versions, newest first", NULL, \
+	{ noun ".versions", "GET", path "/versions", "List " a "'s versions, newest first", nullptr, \
 	  ARGUMENTS(__VA_ARGS__, ARG("changes", ARG_FLAG, IN_QUERY, "Add what each version has changed."), ARGS_PAGE), \
 	  "Page<Version>", .is_shared = true, .documents = &(row), .run = documents_list_versions }, \
-	{ noun ".version", "GET", path "/versions/{version}", "Show " a " as it was at a version", NULL, \
+	{ noun ".version", "GET", path "/versions/{version}", "Show " a " as it was at a version", nullptr, \
 	  ARGUMENTS(__VA_ARGS__, ARG_VERSION), name "Document", .is_shared = true, .documents = &(row), \
 	  .run = documents_show_version }
 #define DOCUMENT_ROLLBACK(noun, a, name, path, row, ...) \
-	{ noun ".rollback", "POST", path "/rollback", "Restore an earlier version of " a, NULL, \
+	{ noun ".rollback", "POST", path "/rollback", "Restore an earlier version of " a, nullptr, \
 	  ARGUMENTS(__VA_ARGS__, ARG_ROLLBACK_TO, ARGS_CHANGE), name "Change", .has_etag = true, .documents = &(row), \
 	  .run = documents_roll_back }
 // clang-format on

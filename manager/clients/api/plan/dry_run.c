@@ -12,7 +12,7 @@
 
 uint64_t dry_run_clock_ms(void)
 {
-	return (uint64_t)time(NULL) * 1000;
+	return (uint64_t)time(nullptr) * 1000;
 }
 
 struct vip_plans {
@@ -25,7 +25,7 @@ static bool take_vip(json_t *vip, void *user)
 {
 	struct vip_plans *all = user;
 	json_t *sentences = json_object_get(all->unannounced, json_get_text(vip, "vip"));
-	if (sentences != NULL)
+	if (sentences != nullptr)
 		json_array_extend(json_object_get(vip, "warnings"), sentences);
 	return api_list_append(all->printer, &all->list, json_incref(vip));
 }
@@ -53,13 +53,13 @@ static void complete_pools(struct client *c, const struct store *before, const s
 static json_t *make_plan(struct api_call *call, const struct store *after, const struct submission *s,
                          uint32_t n_unchanged)
 {
-	struct node_list hosts = { 0 };
-	struct error err = { 0 };
+	struct node_list hosts = {};
+	struct error err = {};
 	const bool has_hosts = client_get_hosts_of(call->client, &call->state, &hosts, &err) == 0;
 	struct vip_plans vips = { unannounced_find_for_plan(call->client, &call->state, &s->changes), call->printer,
 		                      json_array() };
 	json_t *plan =
-		plan_make_by(&call->state, after, &s->changes, n_unchanged, has_hosts ? &hosts : NULL, take_vip, &vips);
+		plan_make_by(&call->state, after, &s->changes, n_unchanged, has_hosts ? &hosts : nullptr, take_vip, &vips);
 	node_list_fini(&hosts);
 	json_decref(vips.unannounced);
 	warn_of_networks(call->client, after, json_object_get(plan, "networks"));
@@ -72,7 +72,7 @@ static json_t *make_plan(struct api_call *call, const struct store *after, const
 int dry_run_plan(struct api_call *call, const struct submission *s, uint32_t n_unchanged, bool is_accepted,
                  json_t **ret_plan)
 {
-	struct store after = { 0 };
+	struct store after = {};
 	const struct state_command command = { .time_ms = dry_run_clock_ms(),
 		                                   .terms.takes_over = is_accepted || s->terms.takes_over };
 	call->err = s->schema.refusal;
@@ -85,7 +85,7 @@ int dry_run_plan(struct api_call *call, const struct submission *s, uint32_t n_u
 		code = named_vips_check_room(&call->state, &s->changes, command.time_ms, &call->err);
 	if (code == 0) {
 		*ret_plan = make_plan(call, &after, s, n_unchanged);
-		code = *ret_plan != NULL ? 0 : error_set(&call->err, ERR_NO_MEMORY, "out of memory");
+		code = *ret_plan != nullptr ? 0 : error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	}
 	store_fini(&after);
 	return code;
@@ -96,7 +96,7 @@ int dry_run_add_plan(struct api_call *call, const struct submission *s, json_t *
 	struct change change = s->changes.items[0];
 	struct submission planned = *s;
 	struct vip_config placed;
-	json_t *plan = NULL;
+	json_t *plan = nullptr;
 	if (change_is_unplaced(&change)) { // its key has the address of its name, if the name exists
 		placed = *change.vip;
 		placed.vip = change.key.addr;

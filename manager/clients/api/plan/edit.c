@@ -16,7 +16,7 @@ static int attempt_edit(struct api_call *call, void *user, bool is_last)
 	const struct edit *e = user;
 	api_call_clear(call);
 	const int code = e->attempt(call, e->args, e->ret_result);
-	return code != 0 && json_given(e->args, "if_version") != NULL ? api_fail_precondition(call) : code;
+	return code != 0 && json_given(e->args, "if_version") != nullptr ? api_fail_precondition(call) : code;
 }
 
 int edit_run(struct api_call *call, json_t *args, edit_fn *attempt, json_t **ret_result)
@@ -27,11 +27,11 @@ int edit_run(struct api_call *call, json_t *args, edit_fn *attempt, json_t **ret
 int edit_submit(struct api_call *call, const json_t *args, struct object_key key, struct submission *s)
 {
 	struct vip_expect read = object_tag_of(&call->state, &key);
-	if (json_given(args, "if_version") != NULL && json_get_number(args, "if_version") != read.version)
+	if (json_given(args, "if_version") != nullptr && json_get_number(args, "if_version") != read.version)
 		return object_tag_refuse(&key, &call->err);
 	s->terms.expects = (struct vip_expect_list){ 1, 1, &read };
 	const int code = api_submit(call, args, s);
-	s->terms.expects = (struct vip_expect_list){ 0 };
+	s->terms.expects = (struct vip_expect_list){};
 	return code;
 }
 
@@ -56,7 +56,7 @@ int edit_check_words(const json_t *args, const char *field, struct error *err)
 {
 	char got[JSON_DESCRIPTION_BYTES];
 	const json_t *list = json_given(args, field);
-	if (list != NULL && !json_is_array(list))
+	if (list != nullptr && !json_is_array(list))
 		return error_set(err, ERR_INVALID, "%s: must be a list of strings, got %s", field, json_describe(list, got));
 	for (size_t i = 0; i < json_array_size(list); i++) {
 		const json_t *word = json_array_get(list, i);
@@ -88,7 +88,7 @@ int edit_read_seconds(struct api_call *call, json_t *args, const char *field, ui
 	uint64_t value = *seconds;
 	const char *text = json_string_value(json_object_get(args, field));
 	json_reader_init(&r, args, "", &call->err);
-	if (text == NULL)
+	if (text == nullptr)
 		json_reader_u64_or(&r, field, least, most, &value);
 	else if (quantity_parse(text, UNIT_SECONDS, least, most, &value, &call->err) != 0) // it may be "090"
 		error_prefix(&call->err, "%s: ", field);

@@ -6,7 +6,7 @@
 
 bool holder_fields_is_unknown_server(const struct store *muxes, const char *name)
 {
-	return name[0] != '\0' && muxes->muxes.n > 0 && store_lookup_mux(muxes, name) == NULL;
+	return name[0] != '\0' && muxes->muxes.n > 0 && store_lookup_mux(muxes, name) == nullptr;
 }
 
 const char *holder_fields_name(const json_t *args, const char *field)
@@ -18,9 +18,9 @@ const char *holder_fields_name(const json_t *args, const char *field)
 int holder_fields_check(struct api_call *call, const json_t *args)
 {
 	char name[NAME_BYTES];
-	if (json_given(args, "sync_group") != NULL && edit_read_name(args, "sync_group", name, &call->err) != 0)
+	if (json_given(args, "sync_group") != nullptr && edit_read_name(args, "sync_group", name, &call->err) != 0)
 		return api_bad_request(call);
-	if (json_given(args, "prefer") == NULL)
+	if (json_given(args, "prefer") == nullptr)
 		return 0;
 	if (edit_read_name(args, "prefer", name, &call->err) != 0)
 		return api_bad_request(call);

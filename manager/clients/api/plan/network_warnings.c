@@ -5,10 +5,10 @@
 
 static const struct network_route *find_default_route(const struct network *n, bool is_v4)
 {
-	for (uint32_t i = 0; n != NULL && i < n->n_routes; i++)
+	for (uint32_t i = 0; n != nullptr && i < n->n_routes; i++)
 		if (n->routes[i].destination.prefix.bits == 0 && ip_addr_is_v4(&n->routes[i].via) == is_v4)
 			return &n->routes[i];
-	return NULL;
+	return nullptr;
 }
 
 // The next hop itself needs a way out.
@@ -38,14 +38,14 @@ static json_t *describe_bypass(const char *field, const char *members, const str
 void network_warn_of_bypass(const struct network *n, const struct vip_config *vip, json_t *warnings)
 {
 	const struct network_route *route = find_default_route(n, ip_addr_is_v4(&vip->vip));
-	if (route != NULL && has_bypass(n, route, vip))
+	if (route != nullptr && has_bypass(n, route, vip))
 		json_array_append_new(
 			warnings, describe_bypass(vip->n_snat_dips > 0 ? "snat" : "vm", "members that leave by this VIP", route));
 }
 
 void network_warn_of_public_vip(const struct network *n, const struct vip_config *vip, json_t *warnings)
 {
-	if (n != NULL && !vip->is_private && network_find_subnet(n, &vip->vip) >= 0)
+	if (n != nullptr && !vip->is_private && network_find_subnet(n, &vip->vip) >= 0)
 		json_array_append_new(warnings,
 		                      json_sprintf("vip: lies in a subnet of network %s, but is public, so no member reaches "
 		                                   "it; for the members, use the field \"private\" or --private instead",
@@ -57,16 +57,16 @@ static void warn_of_ways_out(struct client *c, const struct network *n, const st
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	char members[64 + IP_ADDR_TEXT_BYTES];
-	struct store state = { 0 };
-	struct error err = { 0 };
+	struct store state = {};
+	struct error err = {};
 	if (n->has_outside)
 		json_array_append_new(warnings, describe_bypass("outside", "members on a host with an outside address", route));
 	(void)!client_query_aside(c, query_addr(OBJECT_VIP, QUERY_NETWORK, &n->id, WITH_NETWORK), &state, &(bool){ false },
 	                          &err);
 	const struct network *stored = store_lookup_network(&state, &n->id);
-	for (uint32_t i = 0; stored != NULL && i < state.vips.n; i++) {
+	for (uint32_t i = 0; stored != nullptr && i < state.vips.n; i++) {
 		const struct vip_config *vip = store_vip(&state, i);
-		(void)text_format(members, sizeof members, "members that leave by VIP %s", ip_addr_format(&vip->vip, text));
+		text_format(members, sizeof members, "members that leave by VIP %s", ip_addr_format(&vip->vip, text));
 		if (ip_addr_is_same_family(&vip->vip, &route->via) && has_bypass(stored, route, vip))
 			json_array_append_new(warnings, describe_bypass("routes", members, route));
 	}
@@ -76,8 +76,8 @@ static void warn_of_ways_out(struct client *c, const struct network *n, const st
 // False also if the caller may not see the nodes.
 static bool lacks_border(struct client *c, const struct cluster_settings *settings)
 {
-	struct store state = { 0 };
-	struct error err = { 0 };
+	struct store state = {};
+	struct error err = {};
 	bool is_complete;
 	const bool is_known = client_query_aside(c, query_all(OBJECT_MUX, 0), &state, &is_complete, &err) == 0 &&
 	                      client_query_aside(c, query_all(OBJECT_HOST, 0), &state, &is_complete, &err) == 0;
@@ -126,10 +126,10 @@ void network_warn_of_locators(const struct cluster_settings *old, const struct c
 json_t *network_warnings_make(struct client *c, const struct cluster_settings *settings, const struct network *n)
 {
 	json_t *warnings = network_json_warnings(settings, n);
-	for (uint32_t i = 0; n != NULL && i < n->n_routes; i++)
+	for (uint32_t i = 0; n != nullptr && i < n->n_routes; i++)
 		if (n->routes[i].destination.prefix.bits == 0)
 			warn_of_ways_out(c, n, &n->routes[i], warnings);
-	if (n != NULL && is_on_segment(settings) && lacks_border(c, settings))
+	if (n != nullptr && is_on_segment(settings) && lacks_border(c, settings))
 		json_array_append_new(warnings, json_string(open_border));
 	return warnings;
 }

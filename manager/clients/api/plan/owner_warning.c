@@ -18,15 +18,15 @@ static bool is_kept(const struct vip_config *old, const struct vip_config *new)
 
 json_t *owner_warning_make(const struct vip_config *old, const struct vip_config *new)
 {
-	if (old == NULL || strncmp(old->owner, KUBERNETES_OWNER, strlen(KUBERNETES_OWNER)) != 0)
-		return NULL;
+	if (old == nullptr || strncmp(old->owner, KUBERNETES_OWNER, strlen(KUBERNETES_OWNER)) != 0)
+		return nullptr;
 	const char *effect = "will undo this change; change the Service instead";
-	if (new == NULL)
+	if (new == nullptr)
 		effect = "creates it again while its Service exists; delete the Service instead";
 	else if (strcmp(old->owner, new->owner) != 0)
 		effect = "can no longer update it for its Service afterwards";
 	else if (is_kept(old, new) && fields_equal(&vip_limits_record, &old->limits, &new->limits))
-		return NULL;
+		return nullptr;
 	else if (is_kept(old, new))
 		effect = "restores the limits that the annotations of its Service set";
 	return json_sprintf("owner: Kubernetes manages this VIP, and the controller %s %s", old->owner, effect);

@@ -22,13 +22,13 @@ static void warn_of_lost_fields(const json_t *changes, json_t *warnings)
 		const json_t *change = json_array_get(changes, i);
 		const char *path = json_get_text(change, "field");
 		const char *dot = strrchr(path, '.');
-		if (strncmp(path, "announce", strlen("announce")) != 0 || json_given(change, "to") != NULL ||
+		if (strncmp(path, "announce", strlen("announce")) != 0 || json_given(change, "to") != nullptr ||
 		    (json_is_string(json_object_get(change, "from")) && path[strlen(path) - 1] == ']'))
 			continue;
 		const char *effect = "";
-		if (dot != NULL && strcmp(dot, ".peers") == 0)
+		if (dot != nullptr && strcmp(dot, ".peers") == 0)
 			effect = ", so every peer learns it";
-		else if (dot != NULL && strcmp(dot, ".muxes") == 0)
+		else if (dot != nullptr && strcmp(dot, ".muxes") == 0)
 			effect = ", so every mux announces it";
 		const char *lost = document_format_change(change, text) + strlen("- ");
 		json_array_append_new(warnings, json_sprintf("the pool loses %s%s", lost, effect));
@@ -38,10 +38,10 @@ static void warn_of_lost_fields(const json_t *changes, json_t *warnings)
 // They are no error, since a mux may join later.
 static void warn_of_unknown_muxes(const struct store *site, const struct pool *pool, json_t *warnings)
 {
-	for (uint32_t i = 0; pool != NULL && i < pool->n_advertisements; i++) {
+	for (uint32_t i = 0; pool != nullptr && i < pool->n_advertisements; i++) {
 		const struct advertisement *a = &pool->advertisements[i];
 		for (uint32_t k = 0; k < a->n_muxes; k++)
-			if (store_lookup_mux(site, a->muxes[k].name) == NULL)
+			if (store_lookup_mux(site, a->muxes[k].name) == nullptr)
 				json_array_append_new(
 					warnings, json_sprintf("announce[%u].muxes: there is no mux \"%s\"; see `anantactl mux list`", i,
 				                           a->muxes[k].name));
@@ -52,9 +52,9 @@ static void warn_of_unknown_muxes(const struct store *site, const struct pool *p
 
 static bool has_all_ranges(const struct pool *pool, const struct pool *of)
 {
-	for (uint32_t i = 0; of != NULL && i < of->n_ranges; i++) {
+	for (uint32_t i = 0; of != nullptr && i < of->n_ranges; i++) {
 		bool is_there = false;
-		for (uint32_t k = 0; pool != NULL && k < pool->n_ranges; k++)
+		for (uint32_t k = 0; pool != nullptr && k < pool->n_ranges; k++)
 			is_there |= memcmp(&pool->ranges[k], &of->ranges[i], sizeof *of->ranges) == 0;
 		if (!is_there)
 			return false;
@@ -64,7 +64,7 @@ static bool has_all_ranges(const struct pool *pool, const struct pool *of)
 
 static bool may_change_announcing(const struct pool *old, const struct pool *next)
 {
-	if ((old == NULL || old->n_advertisements == 0) && (next == NULL || next->n_advertisements == 0))
+	if ((old == nullptr || old->n_advertisements == 0) && (next == nullptr || next->n_advertisements == 0))
 		return false;
 	return !has_all_ranges(old, next) || !has_all_ranges(next, old) || !fields_equal(&pool_announce_record, old, next);
 }
@@ -72,9 +72,9 @@ static bool may_change_announcing(const struct pool *old, const struct pool *nex
 // Fills a store with the settings and this pool alone, which is all that a prediction for its VIPs reads.
 static int make_side(const struct store *site, const struct pool *pool, struct store *ret_side)
 {
-	struct change copy = { 0 };
+	struct change copy = {};
 	ret_side->settings = site->settings;
-	if (pool == NULL)
+	if (pool == nullptr)
 		return 0;
 	int code = change_copy(&(struct change){ object_key_of(OBJECT_POOL, pool), .pool = (struct pool *)pool }, &copy);
 	if (code == 0)
@@ -112,12 +112,12 @@ static void list_cut_off(const struct store *site, const struct node_list *muxes
 	for (uint32_t i = 0; i < site->vips.n; i++) {
 		const struct vip_config *vip = store_vip(site, i);
 		if (vip->vm.is_direct ||
-		    (announced_pool_of(&sides[0], vip) == NULL && announced_pool_of(&sides[1], vip) == NULL))
+		    (announced_pool_of(&sides[0], vip) == nullptr && announced_pool_of(&sides[1], vip) == nullptr))
 			continue;
 		if (!is_reached(muxes, &sides[0], vip, &gaps) || is_reached(muxes, &sides[1], vip, &gaps))
 			continue;
 		json_array_append_new(list, json_pack("{s:o, s:s, s:s*, s:s}", "vip", json_from_addr(&vip->vip), "tenant",
-		                                      vip->tenant, "name", vip->name[0] != '\0' ? vip->name : NULL, "cause",
+		                                      vip->tenant, "name", vip->name[0] != '\0' ? vip->name : nullptr, "cause",
 		                                      gap_view_explain(muxes, &sides[1], &vip->vip, gaps, text)));
 	}
 }
@@ -126,8 +126,8 @@ static int find_cut_off(struct client *c, struct store *site, const struct pool 
                         json_t *list, struct error *err)
 {
 	const struct nodes_request which = { .role = ROLE_MUX, .detail = DETAIL_BRIEF, .vip_page = 1 };
-	struct node_list muxes = { 0 };
-	struct store sides[2] = { 0 };
+	struct node_list muxes = {};
+	struct store sides[2] = {};
 	int code =
 		client_query_more(c, query_all(OBJECT_VIP, 0), site, err); // a VIP need not name the pool that it lies in
 	if (code == 0 && site->vips.n > 0)
@@ -149,7 +149,7 @@ static void warn_of_cut_off(const json_t *list, json_t *warnings)
 	for (size_t i = 0; i < n && i < NAMED_IN_WARNING; i++) {
 		const json_t *vip = json_array_get(list, i);
 		prose_append(names, sizeof names, "%s%s", i > 0 ? ", " : "", json_get_text(vip, "vip"));
-		if (json_given(vip, "name") != NULL)
+		if (json_given(vip, "name") != nullptr)
 			prose_append(names, sizeof names, " (%s)", json_get_text(vip, "name"));
 	}
 	if (n > NAMED_IN_WARNING)
@@ -163,15 +163,15 @@ static void warn_of_cut_off(const json_t *list, json_t *warnings)
 
 static json_t *make_body(const struct pool *pool)
 {
-	json_t *document = pool != NULL ? object_json_of_pool(pool) : json_object();
+	json_t *document = pool != nullptr ? object_json_of_pool(pool) : json_object();
 	json_object_del(document, "pool");
 	return document;
 }
 
 json_t *pool_effects_plan(struct client *c, const struct pool *old, const struct pool *next)
 {
-	struct error err = { 0 };
-	struct store site = { 0 };
+	struct error err = {};
+	struct store site = {};
 	json_t *from = make_body(old);
 	json_t *to = make_body(next);
 	json_t *fields = document_diff(from, to);
@@ -185,14 +185,14 @@ json_t *pool_effects_plan(struct client *c, const struct pool *old, const struct
 	if (code == 0 && may_change_announcing(old, next))
 		code = find_cut_off(c, &site, old, next, cut_off, &err);
 	warn_of_cut_off(cut_off, warnings);
-	if (next != NULL)
+	if (next != nullptr)
 		warn_of_lost_fields(fields, warnings);
 	if (code == 0)
 		warn_of_unknown_muxes(&site, next, warnings);
 	else
 		json_array_append_new(warnings, json_sprintf("the effect on its VIPs is not known: %s", err.text));
 	store_fini(&site);
-	const char *action = next != NULL ? "change" : "delete";
-	return json_pack("{s:s, s:s, s:o, s:o, s:o}", "pool", (next != NULL ? next : old)->name, "action",
-	                 old == NULL ? "create" : action, "fields", fields, "cut_off", cut_off, "warnings", warnings);
+	const char *action = next != nullptr ? "change" : "delete";
+	return json_pack("{s:s, s:s, s:o, s:o, s:o}", "pool", (next != nullptr ? next : old)->name, "action",
+	                 old == nullptr ? "create" : action, "fields", fields, "cut_off", cut_off, "warnings", warnings);
 }

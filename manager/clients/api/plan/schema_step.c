@@ -18,17 +18,17 @@ static uint32_t schema_of_state(const struct cluster_view *v)
 // Returns the manager that knows the fewest schemas, or NULL with an error if one is silent or too old.
 static const struct cluster_reply *find_oldest(const struct cluster_view *v, struct error *err)
 {
-	const struct cluster_reply *oldest = NULL;
+	const struct cluster_reply *oldest = nullptr;
 	for (uint32_t i = 0; i < v->n; i++) {
 		const struct replica_view *r = &v->items[i];
 		if (!r->has_answered) {
 			error_set(err, ERR_TIMEOUT, "manager %llu (%s) does not answer; all must be running the new version: %s",
 			          (unsigned long long)r->info.id, r->info.api, r->err.text);
-			return NULL;
+			return nullptr;
 		}
 		if (client_check_manager(&r->reply, err) != 0)
-			return NULL;
-		if (oldest == NULL || schema_known(&r->reply) < schema_known(oldest))
+			return nullptr;
+		if (oldest == nullptr || schema_known(&r->reply) < schema_known(oldest))
 			oldest = &r->reply;
 	}
 	return oldest;
@@ -39,23 +39,23 @@ static struct cluster_view *ask(const struct client_config *managers, struct err
 {
 	struct cluster_view *view = memory_array(1, sizeof *view);
 	const int code =
-		view != NULL ? cluster_view_ask(managers, false, view, err) : error_set(err, ERR_NO_MEMORY, "out of memory");
+		view != nullptr ? cluster_view_ask(managers, false, view, err) : error_set(err, ERR_NO_MEMORY, "out of memory");
 	if (code == 0)
 		return view;
 	memory_free(view);
-	return NULL;
+	return nullptr;
 }
 
 int schema_step_up_to(const struct client_config *managers, uint32_t most, struct schema_step *ret_step,
                       struct error *err)
 {
 	struct cluster_view *view = ask(managers, err);
-	if (view == NULL)
+	if (view == nullptr)
 		return err->code;
 	*ret_step = (struct schema_step){ .from = schema_of_state(view) };
-	const struct cluster_reply *oldest = ret_step->from < most ? find_oldest(view, err) : NULL;
-	const int code = ret_step->from < most && oldest == NULL ? (int)err->code : 0;
-	if (oldest != NULL && schema_known(oldest) > ret_step->from)
+	const struct cluster_reply *oldest = ret_step->from < most ? find_oldest(view, err) : nullptr;
+	const int code = ret_step->from < most && oldest == nullptr ? (int)err->code : 0;
+	if (oldest != nullptr && schema_known(oldest) > ret_step->from)
 		ret_step->to = schema_known(oldest) < most ? schema_known(oldest) : most;
 	memory_free(view);
 	return code;
@@ -73,7 +73,7 @@ static int judge(const struct cluster_view *view, const struct change_list *chan
 	step->feature = feature->name;
 	if (step->from < needed) {
 		const struct cluster_reply *oldest = find_oldest(view, err);
-		if (oldest == NULL)
+		if (oldest == nullptr)
 			return err->code;
 		if (schema_known(oldest) >= needed)
 			step->to = needed;
@@ -93,11 +93,11 @@ static int judge(const struct cluster_view *view, const struct change_list *chan
 int schema_step_find(const struct client_config *managers, const struct change_list *changes,
                      struct schema_step *ret_step, struct error *err)
 {
-	*ret_step = (struct schema_step){ 0 };
+	*ret_step = (struct schema_step){};
 	if (feature_newest(changes)->schema <= SCHEMA_OLDEST)
 		return 0;
 	struct cluster_view *view = ask(managers, err);
-	const int code = view != NULL ? judge(view, changes, ret_step, err) : (int)err->code;
+	const int code = view != nullptr ? judge(view, changes, ret_step, err) : (int)err->code;
 	memory_free(view);
 	return code;
 }
@@ -113,12 +113,12 @@ json_t *schema_step_make(const struct schema_step *step)
 {
 	char text[ERROR_TEXT_BYTES];
 	if (step->to == 0)
-		return NULL;
-	const char *lost = step->to > SCHEMA_OLDEST ? SCHEMA_OLDEST_RELEASE : NULL;
-	(void)text_format(text, sizeof text, "this raises the site's schema from %u to %u, which cannot be undone%s%s%s",
-	                  step->from, step->to, lost != NULL ? " and ends the rollback to " SCHEMA_OLDEST_RELEASE : "",
-	                  step->feature != NULL ? ". The new schema is needed for " : "",
-	                  step->feature != NULL ? step->feature : "");
+		return nullptr;
+	const char *lost = step->to > SCHEMA_OLDEST ? SCHEMA_OLDEST_RELEASE : nullptr;
+	text_format(text, sizeof text, "this raises the site's schema from %u to %u, which cannot be undone%s%s%s",
+	            step->from, step->to, lost != nullptr ? " and ends the rollback to " SCHEMA_OLDEST_RELEASE : "",
+	            step->feature != nullptr ? ". The new schema is needed for " : "",
+	            step->feature != nullptr ? step->feature : "");
 	return json_pack("{s:i, s:i, s:s*, s:s}", "from", (int)step->from, "to", (int)step->to, "ends_rollback_to", lost,
 	                 "text", text);
 }

@@ -5,7 +5,7 @@
 
 static bool may_raise(const struct client_config *managers, const struct submission *s)
 {
-	if (s->schema.to == 0 || s->terms.is_dry_run || managers->confirm_raise == NULL)
+	if (s->schema.to == 0 || s->terms.is_dry_run || managers->confirm_raise == nullptr)
 		return true;
 	json_t *step = schema_step_make(&s->schema);
 	const bool is_confirmed = managers->confirm_raise(json_get_text(step, "text"), managers->user);
@@ -18,7 +18,7 @@ static int send_once(struct api_call *call, struct submission *s)
 {
 	struct message m = { .type = MESSAGE_COMMAND_REQUEST, .changes = s->changes, .ops = s->ops, .terms = s->terms };
 	struct message reply;
-	call->err = (struct error){ 0 };
+	call->err = (struct error){};
 	if (!may_raise(call->managers, s))
 		return error_set(&call->err, ERR_VERSION, "nothing was changed");
 	if (s->schema.to != 0)
@@ -35,7 +35,7 @@ static int send_once(struct api_call *call, struct submission *s)
 
 static int send_raising(struct api_call *call, struct submission *s)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	if (schema_step_find(call->managers, &s->changes, &s->schema, &err) != 0)
 		call->err = err;
 	else if (s->schema.refusal.code != 0)
@@ -74,16 +74,16 @@ int api_submit(struct api_call *call, const json_t *args, struct submission *s)
 	int code = send_once(call, s);
 	if (code == ERR_VERSION && s->schema.from == 0)
 		code = send_raising(call, s);
-	if (json_given(args, "if_version") != NULL)
+	if (json_given(args, "if_version") != nullptr)
 		api_fail_precondition(call);
 	return code;
 }
 
 json_t *submission_result(const struct submission *s, const char *what, json_t *result)
 {
-	json_object_update_new(result,
-	                       json_pack("{s:s, s:I, s:o*, s:o*}", "result", s->is_unchanged ? "unchanged" : what,
-	                                 "version", (json_int_t)s->version, "dry_run",
-	                                 s->terms.is_dry_run ? json_true() : NULL, "schema", schema_step_make(&s->schema)));
+	json_object_update_new(result, json_pack("{s:s, s:I, s:o*, s:o*}", "result", s->is_unchanged ? "unchanged" : what,
+	                                         "version", (json_int_t)s->version, "dry_run",
+	                                         s->terms.is_dry_run ? json_true() : nullptr, "schema",
+	                                         schema_step_make(&s->schema)));
 	return result;
 }

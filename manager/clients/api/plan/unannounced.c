@@ -23,7 +23,7 @@ struct review {
 
 static void fetch_muxes(struct review *r)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	if (!r->has_objects && client_query(r->client, query_all(OBJECT_MUX, 0), &r->objects, &err) != 0)
 		store_init(&r->objects);
 	r->has_objects = true;
@@ -35,7 +35,7 @@ static bool is_doubtful(struct review *r, const struct vip_config *vip)
 	const struct ip_prefix near = { .addr = vip->vip, .bits = ip_addr_is_v4(&vip->vip) ? 16 : 64 };
 	if (vip->announce != ANNOUNCE_DEFAULT || r->after.settings.announces_on_segment)
 		return true;
-	if (announced_pool_of(&r->after, vip) != NULL)
+	if (announced_pool_of(&r->after, vip) != nullptr)
 		return true;
 	fetch_muxes(r);
 	for (uint32_t i = 0; i < r->objects.muxes.n; i++) {
@@ -48,10 +48,10 @@ static bool is_doubtful(struct review *r, const struct vip_config *vip)
 
 static void ask_muxes(struct review *r)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	const struct nodes_request which = { .role = ROLE_MUX, .detail = DETAIL_BRIEF, .vip_page = 1 };
 	if (!r->has_asked && client_list_nodes(r->client, &which, &r->muxes, &err) != 0)
-		r->muxes = (struct node_list){ 0 };
+		r->muxes = (struct node_list){};
 	r->has_asked = true;
 }
 
@@ -60,7 +60,7 @@ static void warn_of_gaps(const struct review *r, const struct vip_config *vip, j
 {
 	char text[GAP_VIEW_TEXT_BYTES];
 	struct announce_gaps gaps = ANNOUNCE_GAPS_OF_NO_MUX;
-	const char *off_link = NULL;
+	const char *off_link = nullptr;
 	uint32_t n_known = 0;
 	for (uint32_t i = 0; i < r->muxes.n; i++) {
 		const struct node_status *mux = &r->muxes.items[i];
@@ -81,7 +81,7 @@ static void warn_of_gaps(const struct review *r, const struct vip_config *vip, j
 		json_array_append_new(sentences, json_sprintf("only one of its two methods works: %s", why));
 	else if (announce_gaps_level(gaps) == LEVEL_ANNOUNCED)
 		json_array_append_new(sentences, json_string(why));
-	else if (gaps.segment == GAP_NONE && off_link != NULL)
+	else if (gaps.segment == GAP_NONE && off_link != nullptr)
 		json_array_append_new(sentences,
 		                      json_sprintf("server %s has no interface in its subnet, so replies from there take "
 		                                   "the default route. \"serve\": \"holder\" avoids that",
@@ -110,9 +110,9 @@ static void warn_of_bound_services(const struct node_status *mux, const struct v
 	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
 		const struct endpoint *e = &vip->endpoints[i];
 		const struct listener *bound = takeover_find_bound(&f, e);
-		needs_address |= e->as_is && endpoint_lookup_dip(e, &f.own) != NULL &&
+		needs_address |= e->as_is && endpoint_lookup_dip(e, &f.own) != nullptr &&
 		                 listeners_accept(&f.listeners, &(struct listener){ vip->vip, e->port, e->protocol });
-		if (bound == NULL)
+		if (bound == nullptr)
 			continue;
 		const char *protocol = protocol_name(e->protocol);
 		ip_endpoint_format(&vip->vip, bound->port, shared);
@@ -171,10 +171,10 @@ static bool is_for_muxes(const struct change *c)
 static bool takes_new_way(const struct review *r, const struct vip_config *vip)
 {
 	const struct vip_config *old = store_lookup_vip(r->before, &vip->vip);
-	if (old == NULL || store_is_on_segment(r->before, old) != store_is_on_segment(&r->after, vip))
+	if (old == nullptr || store_is_on_segment(r->before, old) != store_is_on_segment(&r->after, vip))
 		return true;
 	const struct pool *pool = announced_pool_of(&r->after, vip);
-	for (uint32_t i = 0; pool != NULL && i < pool->n_advertisements; i++)
+	for (uint32_t i = 0; pool != nullptr && i < pool->n_advertisements; i++)
 		if (announced_applies(&pool->advertisements[i], old) != announced_applies(&pool->advertisements[i], vip))
 			return true;
 	return false;
@@ -183,21 +183,21 @@ static bool takes_new_way(const struct review *r, const struct vip_config *vip)
 static bool takes_new_ports(const struct review *r, const struct vip_config *vip)
 {
 	const struct vip_config *old = store_lookup_vip(r->before, &vip->vip);
-	for (uint32_t i = 0; old != NULL && i < vip->n_endpoints; i++) {
+	for (uint32_t i = 0; old != nullptr && i < vip->n_endpoints; i++) {
 		const struct endpoint *e = &vip->endpoints[i];
 		const struct endpoint *before = vip_config_match_endpoint(old, e->protocol, e->port);
-		if (before == NULL || endpoint_last_port(before) < endpoint_last_port(e))
+		if (before == nullptr || endpoint_last_port(before) < endpoint_last_port(e))
 			return true;
 	}
-	return old == NULL;
+	return old == nullptr;
 }
 
 static bool takes_new_withdrawal(const struct review *r, const struct vip_config *vip)
 {
 	const struct vip_config *old = store_lookup_vip(r->before, &vip->vip);
-	if (vip->when_all_down == ALL_DOWN_WITHDRAW && (old == NULL || old->when_all_down != ALL_DOWN_WITHDRAW))
+	if (vip->when_all_down == ALL_DOWN_WITHDRAW && (old == nullptr || old->when_all_down != ALL_DOWN_WITHDRAW))
 		return true;
-	return vip->on_overload == OVERLOAD_BLACKHOLE && (old == NULL || old->on_overload != OVERLOAD_BLACKHOLE);
+	return vip->on_overload == OVERLOAD_BLACKHOLE && (old == nullptr || old->on_overload != OVERLOAD_BLACKHOLE);
 }
 
 static void warn_of_aggregate(struct review *r, const struct vip_config *vip, json_t *sentences)
@@ -206,7 +206,7 @@ static void warn_of_aggregate(struct review *r, const struct vip_config *vip, js
 	if (!takes_new_withdrawal(r, vip) || !store_is_routed(&r->after, vip))
 		return;
 	ask_muxes(r);
-	if (route_view_warn_of_cover(&r->muxes, vip, text) != NULL)
+	if (route_view_warn_of_cover(&r->muxes, vip, text) != nullptr)
 		json_array_append_new(sentences, json_string(text));
 }
 
@@ -246,7 +246,7 @@ static void fetch_pools(struct review *r, const struct change_list *changes)
 		is_needed |= is_for_muxes(&changes->items[i]);
 	store_init(&r->after);
 	if (is_needed)
-		(void)!defaults_fetch_pools(r->client, &r->after, &(struct error){ 0 });
+		(void)!defaults_fetch_pools(r->client, &r->after, &(struct error){});
 }
 
 // { VIP: [sentence, ..], .. }
@@ -281,8 +281,8 @@ json_t *unannounced_find_for_plan(struct client *c, const struct store *before, 
 
 void unannounced_warn(struct client *c, const struct store *before, const struct change_list *changes, json_t *warnings)
 {
-	json_t *problems = warnings != NULL ? find_problems(c, before, changes, false) : NULL;
-	for (void *at = json_object_iter(problems); at != NULL; at = json_object_iter_next(problems, at)) {
+	json_t *problems = warnings != nullptr ? find_problems(c, before, changes, false) : nullptr;
+	for (void *at = json_object_iter(problems); at != nullptr; at = json_object_iter_next(problems, at)) {
 		const json_t *sentences = json_object_iter_value(at);
 		for (size_t i = 0; i < json_array_size(sentences); i++)
 			json_array_append_new(warnings, json_sprintf("%s: %s", json_object_iter_key(at),
@@ -295,7 +295,7 @@ int unannounced_check_settings(struct client *c, const struct cluster_settings *
                                const struct cluster_settings *after, struct error *err)
 {
 	const struct nodes_request which = { .role = ROLE_MUX, .detail = DETAIL_BRIEF, .vip_page = 1 };
-	struct node_list muxes = { 0 };
+	struct node_list muxes = {};
 	uint32_t n_known = 0;
 	uint32_t n_unable = 0;
 	if (!before->announces_on_segment || after->announces_on_segment)

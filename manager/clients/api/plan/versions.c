@@ -16,7 +16,7 @@ json_t *versions_make(const struct client *c, const struct vip_version_list *lis
 		const char *shown = person_format_author(v->author, sizeof v->author, buf);
 		json_array_append_new(array, json_pack("{s:I, s:o, s:s, s:s*, s:b, s:b}", "version", (json_int_t)v->version,
 		                                       "time", json_from_time(v->time_ms), "author", v->author, "author_name",
-		                                       strcmp(shown, v->author) != 0 ? shown : NULL, "deleted",
+		                                       strcmp(shown, v->author) != 0 ? shown : nullptr, "deleted",
 		                                       (int)v->is_delete, "present", (int)(i == list->n && !v->is_delete)));
 		uncertain_time_mark(json_array_get(array, list->n - i), &uncertain, v->time_ms, v->time_ms);
 	}
@@ -36,7 +36,7 @@ int versions_page(struct api_call *call, const json_t *args, json_t *items, json
 	while (json_get_number(json_array_get(items, 0), "version") > first)
 		json_array_remove(items, 0);
 	for (size_t n = json_array_size(items); limit != 0 && n > limit; n--) {
-		(void)text_format(next, sizeof next, "%" PRIu64, json_get_number(json_array_get(items, n - 1), "version"));
+		text_format(next, sizeof next, "%" PRIu64, json_get_number(json_array_get(items, n - 1), "version"));
 		json_array_remove(items, n - 1);
 	}
 	*ret_page = page_make(items, next);
@@ -45,8 +45,8 @@ int versions_page(struct api_call *call, const json_t *args, json_t *items, json
 
 int versions_find(struct client *c, const struct ip_addr *id, uint64_t at, uint64_t *ret_version, struct error *err)
 {
-	struct vip_version_list list = { 0 };
-	struct error why = { 0 };
+	struct vip_version_list list = {};
+	struct error why = {};
 	if (client_get_versions(c, id, 0, &list, &why) != 0 && why.code != ERR_NOT_FOUND)
 		return error_copy(err, &why);
 	*ret_version = 0;
@@ -59,7 +59,7 @@ int versions_find(struct client *c, const struct ip_addr *id, uint64_t at, uint6
 int versions_get(struct client *c, const struct ip_addr *id, uint64_t version, struct vip_version *ret_version,
                  struct error *err)
 {
-	struct vip_version_list list = { 0 };
+	struct vip_version_list list = {};
 	int code = version != 0 ? client_get_versions(c, id, version, &list, err) : 0;
 	if (code == 0 && list.n == 0)
 		code = error_set(err, ERR_NOT_FOUND, "version: versions start at 1");
@@ -72,7 +72,8 @@ int versions_get(struct client *c, const struct ip_addr *id, uint64_t version, s
 void versions_set_etag(struct api_call *call, const struct ip_addr *id, const struct submission *s)
 {
 	call->etag = s->version;
-	if ((s->is_unchanged || s->terms.is_dry_run) && versions_find(call->client, id, s->version, &call->etag, NULL) != 0)
+	if ((s->is_unchanged || s->terms.is_dry_run) &&
+	    versions_find(call->client, id, s->version, &call->etag, nullptr) != 0)
 		return;
 	call->has_etag = call->etag != 0;
 }
@@ -80,13 +81,13 @@ void versions_set_etag(struct api_call *call, const struct ip_addr *id, const st
 enum put_effect versions_find_effect(struct client *c, const struct ip_addr *id, const struct submission *s,
                                      uint64_t read_version, bool existed)
 {
-	struct vip_version_list list = { 0 };
+	struct vip_version_list list = {};
 	enum put_effect effect = existed ? PUT_CHANGED : PUT_CREATED;
 	if (s->is_unchanged)
 		return PUT_UNCHANGED;
 	if (s->terms.is_dry_run || s->version <= read_version + 1)
 		return effect;
-	if (client_get_versions(c, id, 0, &list, &(struct error){ 0 }) != 0)
+	if (client_get_versions(c, id, 0, &list, &(struct error){}) != 0)
 		return effect;
 	uint32_t n_earlier = 0;
 	while (n_earlier < list.n && list.items[n_earlier].version < s->version)

@@ -18,7 +18,7 @@ static int locate_pool(struct api_call *call, const json_t *args, struct documen
 	if (!text_is_name(name))
 		return api_refuse(call, "name: must be 1 to 63 characters from A-Z a-z 0-9 . _ -");
 	ret_place->key = object_key_of_name(OBJECT_POOL, name);
-	(void)text_copy(ret_place->name, sizeof ret_place->name, name);
+	text_copy(ret_place->name, sizeof ret_place->name, name);
 	return 0;
 }
 
@@ -26,11 +26,11 @@ static int locate_pool(struct api_call *call, const json_t *args, struct documen
 static const struct pool *get_pool(struct api_call *call, const json_t *args, bool must_exist)
 {
 	const char *name = json_get_text(args, "name");
-	if (locate_pool(call, args, &(struct document_place){ 0 }) != 0 ||
+	if (locate_pool(call, args, &(struct document_place){}) != 0 ||
 	    api_query(call, query_name(OBJECT_POOL, QUERY_KEY, name, 0)) != 0)
-		return NULL;
+		return nullptr;
 	const struct pool *pool = store_lookup_pool(&call->state, name);
-	if (pool == NULL && must_exist)
+	if (pool == nullptr && must_exist)
 		error_set(&call->err, ERR_NOT_FOUND, "pool: there is no pool \"%s\"; see `anantactl pool list`", name);
 	return pool;
 }
@@ -70,7 +70,7 @@ int pools_list(struct api_call *call, json_t *args, json_t **ret_result)
 int pools_show(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	const struct pool *pool = get_pool(call, args, true);
-	if (pool == NULL)
+	if (pool == nullptr)
 		return call->err.code;
 	edit_set_etag(call, object_key_of(OBJECT_POOL, pool));
 	*ret_result = make_pool(pool);
@@ -106,7 +106,7 @@ int pools_list_holders(struct api_call *call, json_t *args, json_t **ret_result)
 	char next[NAME_BYTES];
 	const enum object_kind kind = strcmp(json_get_text(args, "state"), "resting") == 0 ? OBJECT_REST : OBJECT_VIP;
 	const struct pool *pool = get_pool(call, args, true);
-	if (pool == NULL)
+	if (pool == nullptr)
 		return call->err.code;
 	const struct pool_usage usage[2] = { pool->usage[0], pool->usage[1] }; // the next query frees the pool
 	if (page_query(call, args, query_name(kind, QUERY_POOL, pool->name, 0), next) != 0)
@@ -136,7 +136,7 @@ static int submit(struct api_call *call, const json_t *args, struct change *chan
 {
 	struct submission s = { .changes = { 1, 1, change } };
 	json_t *effects = pool_effects_plan(call->client, store_lookup(&call->state, &change->key),
-	                                    change->is_delete ? NULL : change->pool);
+	                                    change->is_delete ? nullptr : change->pool);
 	if (edit_submit(call, args, change->key, &s) == 0) {
 		*ret_result = submission_result(&s, what, json_pack("{s:s}", "pool", change->key.name));
 		add_effects(call, &s, effects, *ret_result);
@@ -150,16 +150,16 @@ static int send_pool(struct api_call *call, json_t *args, const struct pool *old
                      json_t **ret_result)
 {
 	json_t *terms = json_copy(args);
-	if (terms == NULL)
+	if (terms == nullptr)
 		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	if (pool_json_equal(put->pool, old))
 		json_object_del(terms, "if_version");
 	put->pool->revision = 0; // the ETag guards the change
-	const int code = submit(call, terms, put, old == NULL ? "created" : "changed", ret_result);
+	const int code = submit(call, terms, put, old == nullptr ? "created" : "changed", ret_result);
 	json_decref(terms);
 	if (code != 0 || json_get_flag(args, "dry_run"))
 		return code;
-	call->is_created = old == NULL;
+	call->is_created = old == nullptr;
 	if (store_apply(&call->state, put) == 0)
 		edit_set_etag(call, put->key);
 	return 0;
@@ -186,7 +186,7 @@ static void warn_of_replaced_lists(const struct pool *old, const struct pool *po
 static json_t *make_warnings(const struct pool *old, const struct pool *pool, const json_t *document)
 {
 	json_t *warnings = json_array();
-	if (old != NULL)
+	if (old != nullptr)
 		warn_of_omissions(old, pool, document, warnings);
 	fields_json_warn(&pool_announce_record, document, "", warnings);
 	return warnings;
@@ -198,16 +198,16 @@ static int change_pool(struct api_call *call, json_t *args, bool keeps_fields, j
 	if (call->err.code != 0)
 		return call->err.code;
 	struct pool fresh = { .rest_s = POOL_REST_DEFAULT_S };
-	(void)text_copy(fresh.name, sizeof fresh.name, json_get_text(args, "name"));
+	text_copy(fresh.name, sizeof fresh.name, json_get_text(args, "name"));
 	struct change put = { .key = object_key_of_name(OBJECT_POOL, fresh.name),
 		                  .pool = fields_clone(&pool_record, keeps_fields ? old : &fresh, sizeof fresh) };
-	if (put.pool == NULL)
+	if (put.pool == nullptr)
 		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	json_t *document = json_object_get(args, "document");
 	int code = pool_json_merge(document, "", put.pool, &call->err) != 0 ? api_bad_request(call) : 0;
 	if (code == 0)
 		code = server_names_resolve_pool(call->client, put.pool, &call->err);
-	json_t *warnings = code == 0 ? make_warnings(old, put.pool, document) : NULL;
+	json_t *warnings = code == 0 ? make_warnings(old, put.pool, document) : nullptr;
 	if (code == 0 && keeps_fields)
 		warn_of_replaced_lists(old, put.pool, warnings);
 	if (code == 0)
@@ -232,7 +232,7 @@ static int try_set(struct api_call *call, json_t *args, json_t **ret_result)
 static int try_delete(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	const struct pool *old = get_pool(call, args, true);
-	if (old == NULL)
+	if (old == nullptr)
 		return call->err.code;
 	return submit(call, args, &(struct change){ .key = object_key_of_name(OBJECT_POOL, old->name), .is_delete = true },
 	              "deleted", ret_result);

@@ -11,13 +11,13 @@
 // The address is unspecified if the text is none, or if it names a network that no longer exists.
 static int resolve_address(struct api_call *call, const char *text, struct ip_addr *ret_addr)
 {
-	struct error err = { 0 };
-	char *dip = NULL;
+	struct error err = {};
+	char *dip = nullptr;
 	const int code = private_resolve_text(call->client, text, "", &dip, &err);
 	if (code != 0 && code != ERR_INVALID && code != ERR_NOT_FOUND && code != ERR_CONFLICT)
 		return error_copy(&call->err, &err);
-	if (code != 0 || typed_addr_parse(dip != NULL ? dip : text, ret_addr, &err) != 0)
-		*ret_addr = (struct ip_addr){ 0 };
+	if (code != 0 || typed_addr_parse(dip != nullptr ? dip : text, ret_addr, &err) != 0)
+		*ret_addr = (struct ip_addr){};
 	memory_free(dip);
 	return 0;
 }
@@ -28,7 +28,7 @@ static uint64_t find_handover(const struct event_list *events, const struct ip_a
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	uint64_t seq = 0;
-	const struct cluster_event *release = NULL;
+	const struct cluster_event *release = nullptr;
 	ip_addr_format(addr, text);
 	for (uint32_t i = 0; i < events->n; i++) {
 		const struct cluster_event *e = &events->items[i];
@@ -37,7 +37,7 @@ static uint64_t find_handover(const struct event_list *events, const struct ip_a
 			release = e;
 		if (is_subject && event_is(e, EVENT_DIP_ATTACHED))
 			seq = e->seq - 1;
-		else if (release != NULL && e->time_ms == release->time_ms)
+		else if (release != nullptr && e->time_ms == release->time_ms)
 			seq = e->seq;
 	}
 	return seq;
@@ -49,13 +49,13 @@ static json_t *make_name(const struct store *state, const struct event_list *eve
 	const struct vip_config *vip = store_lookup_vip(state, addr);
 	const struct dip_info *dip = store_lookup_address(state, addr);
 	const char *name = "";
-	if (vip != NULL)
+	if (vip != nullptr)
 		name = vip->name;
-	else if (dip != NULL && !dip_info_is_shared(dip))
+	else if (dip != nullptr && !dip_info_is_shared(dip))
 		name = dip->vm;
 	if (name[0] == '\0')
 		return json_null();
-	return json_pack("{s:s, s:s, s:I}", "kind", vip != NULL ? "vip" : "vm", "name", name, "after",
+	return json_pack("{s:s, s:s, s:I}", "kind", vip != nullptr ? "vip" : "vm", "name", name, "after",
 	                 (json_int_t)find_handover(events, addr));
 }
 
@@ -75,7 +75,7 @@ int names_list(struct api_call *call, json_t *args, json_t **ret_result)
 		return call->err.code;
 	query.kind = OBJECT_DIP;
 	// The events come last, so they include each handover that the objects reflect.
-	struct event_list events = { 0 };
+	struct event_list events = {};
 	if (api_query_more(call, query) != 0 || client_get_events(call->client, 0, &events, &call->err) != 0)
 		return call->err.code;
 	json_t *names = json_array();

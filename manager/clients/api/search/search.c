@@ -1,6 +1,7 @@
 #include "manager/clients/api/search/search.h"
 
 #include <ctype.h>
+#include <stdcountof.h>
 #include <string.h>
 #include <strings.h>
 
@@ -27,17 +28,17 @@ struct search_words search_words_parse(const char *typed)
 {
 	char host[VIP_NAME_BYTES];
 	uint16_t port;
-	struct error err = { 0 };
-	struct search_words w = { 0 };
+	struct error err = {};
+	struct search_words w = {};
 	const char *scheme = strstr(typed, "://");
-	if (scheme != NULL) {
-		(void)text_format(host, sizeof host, "%.*s", (int)strcspn(scheme + 3, "/?#"), scheme + 3);
+	if (scheme != nullptr) {
+		text_format(host, sizeof host, "%.*s", (int)strcspn(scheme + 3, "/?#"), scheme + 3);
 		typed = host;
 	}
 	query_filter_set_text(w.text, sizeof w.text, typed);
 	const char *start = w.text + (w.text[0] == '[');
-	(void)text_format(host, sizeof host, "%.*s", (int)strcspn(start, "]/"), start);
-	w.is_addr = ip_addr_parse(host, &w.addr, NULL) == 0 || ip_endpoint_parse(host, &w.addr, &port, &err) == 0;
+	text_format(host, sizeof host, "%.*s", (int)strcspn(start, "]/"), start);
+	w.is_addr = ip_addr_parse(host, &w.addr, nullptr) == 0 || ip_endpoint_parse(host, &w.addr, &port, &err) == 0;
 	if (w.is_addr)
 		ip_addr_format(&w.addr, w.text);
 	return w;
@@ -62,9 +63,9 @@ static bool is_typed(const struct search *s, const char *name)
 static void add(struct search *s, struct match m)
 {
 	char path[3 * NAME_BYTES];
-	(void)text_format(path, sizeof path, "/v1/%s/%s", m.list, m.id);
+	text_format(path, sizeof path, "/v1/%s/%s", m.list, m.id);
 	m.is_exact = m.is_exact || is_typed(s, m.id) || is_typed(s, m.title);
-	if (json_object_get(s->exact, path) == NULL && json_object_get(s->partial, path) == NULL) {
+	if (json_object_get(s->exact, path) == nullptr && json_object_get(s->partial, path) == nullptr) {
 		if (s->n_of_kind++ < s->per_kind)
 			json_object_set_new(m.is_exact ? s->exact : s->partial, path,
 			                    json_pack("{s:s, s:s, s:s, s:O, s:s, s:b}", "kind", m.kind, "id", m.id, "title",
@@ -108,7 +109,7 @@ static void add_node(struct search *s, const struct node_info *node, const struc
 static void add_group(struct search *s, const struct security_group *g)
 {
 	char id[2 * NAME_BYTES];
-	(void)text_format(id, sizeof id, "%s/%s", g->tenant, g->name);
+	text_format(id, sizeof id, "%s/%s", g->tenant, g->name);
 	add(s, (struct match){ "group", "groups", id, g->name, json_sprintf("tenant %s", g->tenant), false });
 }
 
@@ -122,7 +123,7 @@ static void ask(struct search *s, struct query q)
 	q.max_pages = SCAN_PAGES_MAX;
 	if (call->err.code != 0 || s->n_of_kind > s->per_kind || api_query(call, q) != 0)
 		return;
-	s->is_complete &= client_next_cursor(call->client) == NULL;
+	s->is_complete &= client_next_cursor(call->client) == nullptr;
 	const struct paged_array *found = store_objects(&call->state, q.kind);
 	for (uint32_t i = 0; i < (q.kind == OBJECT_DIP ? store_n_addresses(&call->state) : found->n); i++) {
 		if (q.kind == OBJECT_VIP)
@@ -161,7 +162,7 @@ static void find_addresses(struct search *s, enum object_kind kind)
 
 static void find_vips(struct search *s)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	struct vip_reference r;
 	if (vip_reference_parse(s->words.text, &r, &err) == 0 && r.name[0] != '\0') {
 		const struct ip_addr id = vip_name_id(r.tenant, r.name);
@@ -194,7 +195,7 @@ static void find_groups(struct search *s)
 	char tenant[NAME_BYTES];
 	const char *text = s->words.text;
 	const char *slash = strchr(text, '/');
-	if (slash != NULL && text_is_name(slash + 1) &&
+	if (slash != nullptr && text_is_name(slash + 1) &&
 	    text_format(tenant, sizeof tenant, "%.*s", (int)(slash - text), text)) {
 		const struct ip_addr id = security_group_id(tenant, slash + 1);
 		ask(s, query_addr(OBJECT_GROUP, QUERY_KEY, &id, 0));
@@ -206,9 +207,9 @@ static void find_groups(struct search *s)
 static void ask_for_tenants(struct search *s, const char *from)
 {
 	json_t *args = json_pack("{s:s, s:s, s:i}", "q", s->words.text, "cursor", from, "limit", (int)s->per_kind + 1);
-	json_t *page = NULL;
+	json_t *page = nullptr;
 	const json_t *items =
-		s->call->err.code == 0 && tenants_list(s->call, args, &page) == 0 ? json_object_get(page, "items") : NULL;
+		s->call->err.code == 0 && tenants_list(s->call, args, &page) == 0 ? json_object_get(page, "items") : nullptr;
 	for (size_t i = 0; i < json_array_size(items); i++) {
 		const char *name = json_get_text(json_array_get(items, i), "tenant");
 		const unsigned n = (unsigned)json_get_number(json_array_get(items, i), "vips");
@@ -232,9 +233,9 @@ static void find_tenants(struct search *s)
 // Text that names no member may still be a part of a member's name.
 static struct search_words read_words(struct client *client, const char *typed)
 {
-	struct error err = { 0 };
-	char *resolved = NULL;
-	const bool is_member = private_resolve_text(client, typed, "", &resolved, &err) == 0 && resolved != NULL;
+	struct error err = {};
+	char *resolved = nullptr;
+	const bool is_member = private_resolve_text(client, typed, "", &resolved, &err) == 0 && resolved != nullptr;
 	const struct search_words words = search_words_parse(is_member ? resolved : typed);
 	memory_free(resolved);
 	return words;
@@ -249,16 +250,17 @@ int search_run(struct api_call *call, json_t *args, json_t **ret_result)
 		                .is_complete = true };
 	if (s.words.text[0] == '\0')
 		return api_refuse(call, "q: must be a name or an address, or a part of one");
-	s.per_kind = json_given(args, "per_kind") != NULL ? (uint32_t)json_get_number(args, "per_kind") : PER_KIND_DEFAULT;
+	s.per_kind =
+		json_given(args, "per_kind") != nullptr ? (uint32_t)json_get_number(args, "per_kind") : PER_KIND_DEFAULT;
 	s.exact = json_object();
 	s.partial = json_object();
-	for (size_t i = 0; i < sizeof finders / sizeof *finders; i++) {
+	for (size_t i = 0; i < countof(finders); i++) {
 		s.n_of_kind = 0;
 		finders[i](&s);
 	}
 	json_t *items = json_array();
 	json_object_update_new(s.exact, s.partial);
-	for (void *at = json_object_iter(s.exact); at != NULL; at = json_object_iter_next(s.exact, at))
+	for (void *at = json_object_iter(s.exact); at != nullptr; at = json_object_iter_next(s.exact, at))
 		json_array_append(items, json_object_iter_value(at));
 	json_decref(s.exact);
 	*ret_result = json_pack("{s:o, s:b}", "items", items, "complete", s.is_complete);

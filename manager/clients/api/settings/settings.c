@@ -23,14 +23,14 @@ static int get_history(struct api_call *call, struct vip_version_list *list)
 		return call->err.code;
 	int code = client_get_versions(call->client, &vip_version_settings_id, 0, list, &call->err);
 	for (uint32_t i = 0; code == 0 && i < list->n; i++)
-		if (list->items[i].settings == NULL)
+		if (list->items[i].settings == nullptr)
 			code = error_set(&call->err, ERR_MALFORMED, "the leader sent a version without its settings");
 	return code;
 }
 
 int settings_get_version(struct api_call *call, uint64_t version, struct cluster_settings *ret_settings)
 {
-	struct vip_version_list list = { 0 };
+	struct vip_version_list list = {};
 	uint32_t i = 0;
 	int code = get_history(call, &list);
 	while (i < list.n && list.items[i].version != version)
@@ -47,7 +47,7 @@ int settings_get_version(struct api_call *call, uint64_t version, struct cluster
 
 int settings_list_versions(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	struct vip_version_list list = { 0 };
+	struct vip_version_list list = {};
 	int code = get_history(call, &list);
 	if (code == 0) {
 		json_t *items = versions_make(call->client, &list);
@@ -71,13 +71,13 @@ static json_t *make_document(const struct store *state, const json_t *args)
 	const struct cluster_settings resolved = protections_resolve(state, &state->settings);
 	json_t *fields = json_array();
 	for (const struct field *f = settings_record.fields; f < settings_record.fields + settings_record.n_fields; f++) {
-		if (f->name == NULL)
+		if (f->name == nullptr)
 			continue;
 		json_t *value = field_json_make(f, &state->settings);
 		const struct field_word *word =
-			value == NULL && f->type == FIELD_WORD ? field_word_of(f->words, field_number(f, &resolved)) : NULL;
+			value == nullptr && f->type == FIELD_WORD ? field_word_of(f->words, field_number(f, &resolved)) : nullptr;
 		json_array_append_new(fields, json_pack("{s:s++, s:o?, s:s*}", "field", f->group, ".", f->name, "value", value,
-		                                        "default", word != NULL ? word->text : NULL));
+		                                        "default", word != nullptr ? word->text : nullptr));
 	}
 	json_object_set_new(document, "status",
 	                    json_pack("{s:b, s:o}", "applied", (int)state->has_settings, "fields", fields));

@@ -34,12 +34,12 @@ static int prepare(struct api_call *call, json_t *args, struct request *r)
 	const unsigned long long expected = json_get_number(args, "if_version");
 	if (settings_fetch(call) != 0)
 		return call->err.code;
-	if (r->edit != NULL)
+	if (r->edit != nullptr)
 		r->change.settings = call->state.settings;
-	int code = r->edit != NULL ? r->edit(call, r) : 0;
+	int code = r->edit != nullptr ? r->edit(call, r) : 0;
 	if (code == 0 && r->keeps_announcing)
 		code = unannounced_check_settings(call->client, &call->state.settings, &r->change.settings, &call->err);
-	if (code != 0 || json_given(args, "if_version") == NULL || expected == call->etag || !differs(call, r))
+	if (code != 0 || json_given(args, "if_version") == nullptr || expected == call->etag || !differs(call, r))
 		return code;
 	return error_because(&call->err, REASON_PRECONDITION, "the settings are at version %llu, not at %llu",
 	                     (unsigned long long)call->etag, expected);
@@ -75,7 +75,7 @@ static int submit(struct api_call *call, const json_t *args, struct request *r)
 	if (is_preview)
 		return predict(call, r);
 	r->expect = (struct vip_expect){ vip_version_settings_id, call->state.version };
-	if (json_given(args, "unchanged_since") != NULL && since < r->expect.version)
+	if (json_given(args, "unchanged_since") != nullptr && since < r->expect.version)
 		r->expect.version = since > 0 ? since : 1;
 	s->terms.expects = (struct vip_expect_list){ 1, 1, &r->expect };
 	return api_submit(call, args, s);
@@ -117,7 +117,7 @@ static int attempt_change(struct api_call *call, void *user, bool is_last)
 	struct request *r = user;
 	if (prepare(call, r->args, r) == 0 && submit(call, r->args, r) == 0)
 		return 0;
-	return json_given(r->args, "unchanged_since") != NULL ? api_fail_precondition(call) : (int)call->err.code;
+	return json_given(r->args, "unchanged_since") != nullptr ? api_fail_precondition(call) : (int)call->err.code;
 }
 
 static int change(struct api_call *call, json_t *args, struct request *r, json_t **ret_result)
@@ -159,10 +159,10 @@ int settings_patch(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	json_t *document = json_deep_copy(json_object_get(args, "document"));
 	for (const struct field *f = settings_record.fields; f < settings_record.fields + settings_record.n_fields; f++) {
-		json_t *group = f->name != NULL ? json_object_get(document, f->group) : NULL;
+		json_t *group = f->name != nullptr ? json_object_get(document, f->group) : nullptr;
 		if (json_is_null(group))
 			json_object_set_new(document, f->group, json_string(SETTINGS_DEFAULT_WORD));
-		else if (group != NULL && json_is_null(json_object_get(group, f->name)))
+		else if (group != nullptr && json_is_null(json_object_get(group, f->name)))
 			json_object_set_new(group, f->name, json_string(SETTINGS_DEFAULT_WORD));
 	}
 	return apply_document(call, args, document, &(struct request){ .what = "changed" }, ret_result);
@@ -177,7 +177,7 @@ static int assign(struct api_call *call, struct request *request)
 	const json_t *list = json_reader_array(&r, "assignments", true);
 	for (size_t i = 0; err->code == 0 && i < json_array_size(list); i++) {
 		const char *text = json_reader_element(&r, "assignments", list, i);
-		if (text != NULL && settings_edit_apply(&request->change.settings, text, request->warnings, err) != 0)
+		if (text != nullptr && settings_edit_apply(&request->change.settings, text, request->warnings, err) != 0)
 			break;
 	}
 	return err->code != 0 ? api_bad_request(call) : 0;

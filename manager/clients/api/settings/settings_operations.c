@@ -9,7 +9,7 @@
 		ARG_PREVIEW, ARGS_CHANGE
 
 static const struct operation operations[] = {
-	{ "settings.show", "GET", "/v1/settings", "Show the settings", NULL, ARGUMENTS(ARG_VERBOSE), "Settings",
+	{ "settings.show", "GET", "/v1/settings", "Show the settings", nullptr, ARGUMENTS(ARG_VERBOSE), "Settings",
 	  .has_etag = true, .is_shared = true, .run = settings_show },
 	{ "settings.put", "PUT", "/v1/settings", "Apply a document of settings",
 	  "Omitted settings stay as they are, and the value \"default\" resets a setting.",
@@ -22,18 +22,18 @@ static const struct operation operations[] = {
 	                .shape = "{*: {*: any}|null}"),
 	            ARGS_SETTINGS),
 	  "SettingsChange", .has_etag = true, .run = settings_patch },
-	{ "settings.reset", "DELETE", "/v1/settings", "Restore the default settings", NULL, ARGUMENTS(ARGS_SETTINGS),
+	{ "settings.reset", "DELETE", "/v1/settings", "Restore the default settings", nullptr, ARGUMENTS(ARGS_SETTINGS),
 	  "SettingsChange", .has_etag = true, .run = settings_reset },
-	{ "settings.set", "POST", "/v1/settings/assignments", "Change settings, or single items of their lists", NULL,
+	{ "settings.set", "POST", "/v1/settings/assignments", "Change settings, or single items of their lists", nullptr,
 	  ARGUMENTS(ARG("assignments", ARG_JSON, IN_BODY, "Each is KEY=VALUE, KEY=default, KEY+=ITEM or KEY-=ITEM.",
 	                .is_required = true, .shape = "[string]"),
 	            ARGS_SETTINGS),
 	  "SettingsChange", .has_etag = true, .run = settings_assign },
-	{ "settings.versions", "GET", "/v1/settings/versions", "List the versions of the settings, newest first", NULL,
+	{ "settings.versions", "GET", "/v1/settings/versions", "List the versions of the settings, newest first", nullptr,
 	  ARGUMENTS(ARGS_PAGE), "Page<SettingsVersion>", .is_shared = true, .run = settings_list_versions },
-	{ "settings.version", "GET", "/v1/settings/versions/{version}", "Show the settings as they were at a version", NULL,
-	  ARGUMENTS(ARG_VERSION, ARG_VERBOSE), "Settings", .is_shared = true, .run = settings_show_version },
-	{ "settings.rollback", "POST", "/v1/settings/rollback", "Restore an earlier version of the settings", NULL,
+	{ "settings.version", "GET", "/v1/settings/versions/{version}", "Show the settings as they were at a version",
+	  nullptr, ARGUMENTS(ARG_VERSION, ARG_VERBOSE), "Settings", .is_shared = true, .run = settings_show_version },
+	{ "settings.rollback", "POST", "/v1/settings/rollback", "Restore an earlier version of the settings", nullptr,
 	  ARGUMENTS(ARG_ROLLBACK_TO, ARGS_SETTINGS), "SettingsChange", .has_etag = true, .run = settings_roll_back },
 	{ 0 },
 };

@@ -16,10 +16,10 @@ static json_t *make_lease(const struct store *state, const struct lease *lease)
 	const struct dip_info *info = store_lookup_address(state, &lease->dip);
 	return json_pack("{s:o, s:i, s:i, s:o, s:s?, s:s?, s:o, s:o, s:I, s:o*}", "vip", json_from_addr(&lease->vip),
 	                 "first_port", lease->first_port, "last_port", lease->first_port + lease->n_ports - 1, "dip",
-	                 json_from_addr(&lease->dip), "host", info != NULL ? info->host : NULL, "vm",
-	                 info != NULL ? info->vm : NULL, "since", json_from_time(lease->granted_ms), "until",
+	                 json_from_addr(&lease->dip), "host", info != nullptr ? info->host : nullptr, "vm",
+	                 info != nullptr ? info->vm : nullptr, "since", json_from_time(lease->granted_ms), "until",
 	                 json_from_time(lease->ended_ms), "epoch", (json_int_t)lease->epoch, "ranges",
-	                 lease->n_more > 0 ? json_integer(lease->n_more + 1) : NULL);
+	                 lease->n_more > 0 ? json_integer(lease->n_more + 1) : nullptr);
 }
 
 static json_t *make_leases(const struct api_call *call)
@@ -64,7 +64,7 @@ static int read_filter(struct api_call *call, const json_t *args, struct lease_f
 {
 	f->which.dip = json_get_addr(args, "dip");
 	f->which.port = (uint16_t)json_get_number(args, "port");
-	if (json_given(args, "vip") == NULL)
+	if (json_given(args, "vip") == nullptr)
 		return api_query(call, query_all(OBJECT_CLUSTER, 0));
 	if (vip_find_addr(call, json_get_text(args, "vip"), &f->which.vip) != 0 ||
 	    api_query(call, query_addr(OBJECT_HOST, QUERY_OUTSIDE, &f->which.vip, 0)) != 0)
@@ -98,7 +98,7 @@ static int get_leases(struct api_call *call, const struct lease_filter *f)
 
 static int get_holders(struct api_call *call, bool with_former)
 {
-	struct addr_list dips = { 0 };
+	struct addr_list dips = {};
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < call->leases.leases.n; i++)
 		if (addr_list_append(&dips, &call->leases.leases.items[i].dip) != 0)
@@ -120,11 +120,11 @@ static int add_blocks(struct api_call *call, const struct lease_filter *f, const
 	struct lease_list *list = &call->leases.leases;
 	struct query query = query_all(OBJECT_DIP, WITH_HOST);
 	uint32_t n = list->n;
-	if (f->host == NULL && !ip_addr_is_unspecified(&f->which.vip))
+	if (f->host == nullptr && !ip_addr_is_unspecified(&f->which.vip))
 		return 0;
 	if (!ip_addr_is_unspecified(&f->which.dip))
 		query = query_addr(OBJECT_DIP, QUERY_KEY, &f->which.dip, WITH_HOST);
-	else if (f->host != NULL)
+	else if (f->host != nullptr)
 		query = query_name(OBJECT_DIP, QUERY_HOST, f->host->name, 0);
 	query.filter.has_block = true;
 	query.from.addr = *from;
@@ -148,9 +148,9 @@ int snat_leases_list(struct api_call *call, json_t *args, json_t **ret_result)
 	char next[IP_ENDPOINT_TEXT_BYTES] = "";
 	struct lease_list *list = &call->leases.leases;
 	struct lease_filter f = { .which.takes_runs = json_get_flag(args, "runs") };
-	struct ip_addr from_dip = { 0 };
+	struct ip_addr from_dip = {};
 	const char *cursor = json_get_text(args, "cursor");
-	const bool is_in_blocks = ip_addr_parse(cursor, &from_dip, NULL) == 0;
+	const bool is_in_blocks = ip_addr_parse(cursor, &from_dip, nullptr) == 0;
 	if (cursor[0] != '\0' && !is_in_blocks &&
 	    ip_endpoint_parse(cursor, &f.which.from_vip, &f.from_port, &call->err) != 0)
 		return api_refuse(call, "cursor: must be the \"next\" of a page of this list");
@@ -166,7 +166,7 @@ int snat_leases_list(struct api_call *call, json_t *args, json_t **ret_result)
 		if (add_blocks(call, &f, &from_dip, f.which.enough) != 0)
 			return call->err.code;
 		const struct query_cursor *rest = client_next_cursor(call->client);
-		if (limit != 0 && (list->n > limit || rest != NULL))
+		if (limit != 0 && (list->n > limit || rest != nullptr))
 			ip_addr_format(list->n > limit ? &list->items[limit].dip : &rest->addr, next);
 	}
 	if (limit != 0 && list->n > limit)
@@ -192,14 +192,15 @@ static const struct former_dip *find_former_holder(const struct store *state, co
 		if (ip_addr_equal(&f->dip, &lease->dip) && f->until_ms >= until_ms)
 			return f;
 	}
-	return NULL;
+	return nullptr;
 }
 
 static void put_former_holder(json_t *lease, const struct former_dip *f)
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	json_object_update_new(lease, json_pack("{s:s, s:s?, s:o}", "host", f->host, "vm", f->vm[0] != '\0' ? f->vm : NULL,
-	                                        "vm_until", json_from_time(f->until_ms)));
+	json_object_update_new(lease,
+	                       json_pack("{s:s, s:s?, s:o}", "host", f->host, "vm", f->vm[0] != '\0' ? f->vm : nullptr,
+	                                 "vm_until", json_from_time(f->until_ms)));
 	if (f->network[0] == '\0')
 		return;
 	ip_addr_format(&f->address, text);
@@ -212,7 +213,7 @@ static json_t *make_past_leases(const struct api_call *call, uint64_t at_ms)
 	json_t *leases = make_leases(call);
 	for (uint32_t i = 0; i < call->leases.leases.n; i++) {
 		const struct former_dip *f = find_former_holder(&call->state, &call->leases.leases.items[i], at_ms);
-		if (f != NULL)
+		if (f != nullptr)
 			put_former_holder(json_array_get(leases, i), f);
 	}
 	return leases;
@@ -221,7 +222,7 @@ static json_t *make_past_leases(const struct api_call *call, uint64_t at_ms)
 int snat_leases_lookup(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct error why = { .text = "must be after the first second of 1970" };
-	struct lease_filter f = { .is_history = json_given(args, "at") == NULL };
+	struct lease_filter f = { .is_history = json_given(args, "at") == nullptr };
 	const struct leases_reply *reply = &call->leases;
 	if (!f.is_history &&
 	    (utc_parse_past(json_get_text(args, "at"), clock_ms(CLOCK_REALTIME), &f.which.at_ms, &why) != 0 ||
@@ -229,12 +230,12 @@ int snat_leases_lookup(struct api_call *call, json_t *args, json_t **ret_result)
 		return api_refuse(call, "at: %s", why.text);
 	if (read_filter(call, args, &f) != 0)
 		return call->err.code;
-	if (f.host != NULL && !f.is_history)
+	if (f.host != nullptr && !f.is_history)
 		return refuse_outside(call, f.host);
 	if (get_leases(call, &f) != 0)
 		return call->err.code;
 	const struct time_spans uncertain = client_uncertain_times(call->client);
-	if ((f.host != NULL && add_blocks(call, &f, &(struct ip_addr){ 0 }, 0) != 0) || get_holders(call, true) != 0)
+	if ((f.host != nullptr && add_blocks(call, &f, &(struct ip_addr){}, 0) != 0) || get_holders(call, true) != 0)
 		return call->err.code;
 	if (reply->leases.n > 0)
 		qsort(reply->leases.items, reply->leases.n, sizeof *reply->leases.items, compare_granted);
@@ -244,7 +245,7 @@ int snat_leases_lookup(struct api_call *call, json_t *args, json_t **ret_result)
 	                        make_past_leases(call, f.which.at_ms));
 	if (!f.is_history)
 		uncertain_time_mark(*ret_result, &uncertain, f.which.at_ms, f.which.at_ms);
-	else if (reply->leases.n > 0 && f.host == NULL)
+	else if (reply->leases.n > 0 && f.host == nullptr)
 		uncertain_time_mark(*ret_result, &uncertain, reply->leases.items[0].granted_ms, UINT64_MAX);
 	return 0;
 }
@@ -253,13 +254,13 @@ int snat_leases_lookup(struct api_call *call, json_t *args, json_t **ret_result)
 int snat_leases_revoke(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	char text[IP_ENDPOINT_TEXT_BYTES];
-	struct lease_filter f = { 0 };
-	const bool has_dip = json_given(args, "dip") != NULL;
-	if ((json_given(args, "vip") != NULL) == has_dip || (json_given(args, "port") != NULL) == has_dip)
+	struct lease_filter f = {};
+	const bool has_dip = json_given(args, "dip") != nullptr;
+	if ((json_given(args, "vip") != nullptr) == has_dip || (json_given(args, "port") != nullptr) == has_dip)
 		return api_refuse(call, "give either \"vip\" and \"port\", or \"dip\"");
 	if (read_filter(call, args, &f) != 0)
 		return call->err.code;
-	if (f.host != NULL)
+	if (f.host != nullptr)
 		return refuse_outside(call, f.host);
 	// The unspecified address would find all leases.
 	if (!ip_addr_is_unspecified(has_dip ? &f.which.dip : &f.which.vip) &&

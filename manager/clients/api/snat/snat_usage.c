@@ -43,7 +43,7 @@ static struct dip_row *find_row(const struct snat_view *v, const struct ip_addr 
 {
 	const struct ip_addr *found =
 		bsearch(dip, v->vip->snat_dips, v->vip->n_snat_dips, sizeof *v->vip->snat_dips, ip_addr_compare_items);
-	return found == NULL ? NULL : &v->dips[found - v->vip->snat_dips];
+	return found == nullptr ? nullptr : &v->dips[found - v->vip->snat_dips];
 }
 
 static void take_leases(struct snat_view *v, const struct leases_reply *leases)
@@ -54,7 +54,7 @@ static void take_leases(struct snat_view *v, const struct leases_reply *leases)
 	for (uint32_t i = 0; i < leases->leases.n; i++) {
 		const struct lease *lease = &leases->leases.items[i];
 		struct dip_row *row = find_row(v, &lease->dip);
-		if (row != NULL && lease->ended_ms == 0 && ip_addr_equal(&lease->vip, &v->vip->vip))
+		if (row != nullptr && lease->ended_ms == 0 && ip_addr_equal(&lease->vip, &v->vip->vip))
 			row->leased_ports += lease->n_ports;
 	}
 }
@@ -64,7 +64,7 @@ static void take_node(struct snat_view *v, const struct node_status *node)
 {
 	for (uint32_t i = 0; i < node->n_dips; i++) {
 		struct dip_row *row = find_row(v, &node->dips[i].dip);
-		if (row == NULL || row->info == NULL || strcmp(row->info->host, node->name) != 0)
+		if (row == nullptr || row->info == nullptr || strcmp(row->info->host, node->name) != 0)
 			continue;
 		row->snat = &node->dips[i].snat;
 	}
@@ -84,7 +84,7 @@ static void drop_unused_addresses(struct snat_view *v)
 {
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < v->n_dips; i++)
-		if (v->dips[i].info != NULL || v->dips[i].leased_ports > 0)
+		if (v->dips[i].info != nullptr || v->dips[i].leased_ports > 0)
 			v->dips[n++] = v->dips[i];
 	v->n_dips = n;
 }
@@ -95,7 +95,7 @@ static int view_init(struct snat_view *v, const struct store *state, const struc
 {
 	*v = (struct snat_view){ .vip = vip, .n_dips = vip->n_snat_dips };
 	v->dips = memory_array(v->n_dips, sizeof *v->dips);
-	if (v->dips == NULL)
+	if (v->dips == nullptr)
 		return ERR_NO_MEMORY;
 	for (uint32_t i = 0; i < v->n_dips; i++)
 		v->dips[i] =
@@ -114,9 +114,9 @@ static const char *name_of_protocol(uint8_t protocol, char buf[8])
 {
 	if (protocol == PROTOCOL_ICMP || protocol == PROTOCOL_ICMPV6)
 		return "icmp";
-	if (protocol_name(protocol) != NULL)
+	if (protocol_name(protocol) != nullptr)
 		return protocol_name(protocol);
-	(void)text_format(buf, 8, "%u", protocol);
+	text_format(buf, 8, "%u", protocol);
 	return buf;
 }
 
@@ -157,9 +157,10 @@ static json_t *make_use(const struct dip_snat *s)
 static json_t *make_row(const struct snat_view *v, const struct dip_row *row)
 {
 	return json_pack("{s:o, s:s?, s:s?, s:I, s:I, s:o}", "dip", json_from_addr(row->dip), "host",
-	                 row->info != NULL ? row->info->host : NULL, "vm", row->info != NULL ? row->info->vm : NULL,
-	                 "leased", (json_int_t)row->leased_ports, "limit", (json_int_t)v->vip->snat.max_ports_per_dip,
-	                 "agent", row->snat != NULL ? make_use(row->snat) : json_null());
+	                 row->info != nullptr ? row->info->host : nullptr, "vm",
+	                 row->info != nullptr ? row->info->vm : nullptr, "leased", (json_int_t)row->leased_ports, "limit",
+	                 (json_int_t)v->vip->snat.max_ports_per_dip, "agent",
+	                 row->snat != nullptr ? make_use(row->snat) : json_null());
 }
 
 static json_t *make_dips(const struct snat_view *v)
@@ -187,14 +188,14 @@ static int fetch(struct api_call *call, const struct vip_config *vip)
 	if (client_get_leases(call->client, &(struct leases_request){ .vip = addr, .takes_runs = true }, &call->leases,
 	                      &call->err) != 0)
 		return call->err.code;
-	return client_ask_hosts_of(call->client, &call->state, vip->snat.as_is ? of_vip : (struct traffic_ask){ 0 },
+	return client_ask_hosts_of(call->client, &call->state, vip->snat.as_is ? of_vip : (struct traffic_ask){},
 	                           &call->nodes, &call->err);
 }
 
 int snat_usage_run(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	const uint32_t max_dips =
-		json_given(args, "max_dips") != NULL ? (uint32_t)json_get_number(args, "max_dips") : DIPS_DEFAULT;
+		json_given(args, "max_dips") != nullptr ? (uint32_t)json_get_number(args, "max_dips") : DIPS_DEFAULT;
 	struct found_vip found;
 	struct snat_view view;
 	if (vip_find(call, json_get_text(args, "vip"), WITH_DIPS, &found) != 0)

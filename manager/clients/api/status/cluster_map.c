@@ -1,5 +1,6 @@
 #include "manager/clients/api/status/cluster_map.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/io/rpc/manager_link.h"
@@ -23,7 +24,7 @@ static json_t *find_faults(const struct findings *findings, const char *kind)
 	json_t *faults = json_object();
 	for (uint32_t i = 0; i < findings->n; i++) {
 		const char *name = finding_name_of(&findings->items[i], kind);
-		if (name != NULL && json_object_get(faults, name) == NULL)
+		if (name != nullptr && json_object_get(faults, name) == nullptr)
 			json_object_set_new(faults, name, json_string(finding_severity_name(&findings->items[i])));
 	}
 	return faults;
@@ -74,7 +75,7 @@ static const struct {
 
 static json_t *sum_rows(const struct traffic_page *page, uint64_t at_ms)
 {
-	struct traffic_counts sum = { 0 };
+	struct traffic_counts sum = {};
 	for (uint32_t i = 0; i < page->n_rows; i++)
 		traffic_counts_add(&sum, &page->rows[i].counts);
 	return json_pack("{s:I, s:I, s:I, s:I, s:I}", "at_ms", (json_int_t)at_ms, "packets_in", (json_int_t)sum.packets_in,
@@ -90,7 +91,7 @@ static json_t *make_traffic(const struct map *m, const struct node_status *node)
 	if (at_ms == 0) // the node has not answered, or the caller may not see its counters
 		return json_null();
 	json_t *traffic = json_pack("{s:I}", "at_ms", (json_int_t)at_ms);
-	for (size_t i = 0; i < sizeof counters / sizeof *counters; i++)
+	for (size_t i = 0; i < countof(counters); i++)
 		add_to(traffic, counters[i].field,
 		       (json_int_t)node_sum_counter(node, node->role == ROLE_MUX ? counters[i].of_mux : counters[i].of_host));
 	return traffic;
@@ -101,11 +102,11 @@ static json_t *make_traffic(const struct map *m, const struct node_status *node)
 // NULL stands for a host that the leader has left out, because the host itself reports no trouble.
 static const char *state_of_host(const struct map *m, const struct node_status *host)
 {
-	if (host == NULL)
+	if (host == nullptr)
 		return "ready";
 	const struct object_key key = object_key_of_name(OBJECT_HOST_GONE, host->name);
 	const struct store_mark *gone = store_lookup_mark(m->facts->state, &key);
-	if (gone != NULL && !store_mark_is_awaited(gone) && !mark_is_dormant(&gone->info))
+	if (gone != nullptr && !store_mark_is_awaited(gone) && !mark_is_dormant(&gone->info))
 		return "gone"; // also if its agent is unreachable
 	return host_count_state(m->facts->state, host);
 }
@@ -122,10 +123,10 @@ static void count_hosts(struct map *m, const char *name, const char *state, json
 {
 	char key[NAME_BYTES];
 	const char *health = health_of(m->host_faults, name, state);
-	if (n == 0 || json_object_get(m->hosts, name) != NULL)
+	if (n == 0 || json_object_get(m->hosts, name) != nullptr)
 		return;
-	(void)text_format(key, sizeof key, "%s %s", state, health);
-	if (json_object_get(m->groups, key) == NULL)
+	text_format(key, sizeof key, "%s %s", state, health);
+	if (json_object_get(m->groups, key) == nullptr)
 		json_object_set_new(m->groups, key, json_pack("{s:s, s:s}", "state", state, "health", health));
 	if (add_to(json_object_get(m->groups, key), "count", n) <= 0)
 		json_object_del(m->groups, key);
@@ -141,8 +142,8 @@ static void group_hosts(struct map *m, const struct node_list *nodes)
 		const struct node_status *host = node_list_lookup(nodes, ROLE_AGENT, name);
 		if (json_object_size(m->hosts) < MAP_FAULTY_HOSTS_MAX)
 			name_host(m, name, state_of_host(m, host), json_null());
-		count_hosts(m, name, "ready", host == NULL);
-		n_unlisted += host == NULL;
+		count_hosts(m, name, "ready", host == nullptr);
+		n_unlisted += host == nullptr;
 	}
 	for (uint32_t i = 0; i < nodes->n; i++) {
 		const struct node_status *host = &nodes->items[i];
@@ -160,10 +161,10 @@ static void count_session(struct map *m, const struct bgp_session *session)
 {
 	char address[IP_ADDR_TEXT_BYTES];
 	ip_addr_format(&session->router, address);
-	if (json_object_get(m->routers, address) == NULL && json_object_size(m->routers) < MAP_ROUTERS_MAX)
+	if (json_object_get(m->routers, address) == nullptr && json_object_size(m->routers) < MAP_ROUTERS_MAX)
 		json_object_set_new(m->routers, address, json_pack("{s:s}", "address", address));
 	json_t *router = json_object_get(m->routers, address);
-	if (router == NULL)
+	if (router == nullptr)
 		return;
 	const json_int_t n = add_to(router, "sessions", 1);
 	const json_int_t n_up = add_to(router, "sessions_up", session->is_up);
@@ -183,14 +184,14 @@ static json_t *make_sessions(const struct map *m, const struct node_status *mux)
 	char address[IP_ADDR_TEXT_BYTES];
 	json_t *list = json_array();
 	for (uint32_t i = 0; i < mux->n_sessions; i++)
-		if (json_object_get(m->routers, ip_addr_format(&mux->sessions[i].router, address)) != NULL)
+		if (json_object_get(m->routers, ip_addr_format(&mux->sessions[i].router, address)) != nullptr)
 			json_array_append_new(list, json_pack("{s:s, s:b}", "address", address, "up", mux->sessions[i].is_up));
 	return list;
 }
 
 static void put_path(const struct map *m, json_t *paths, const char *host, const char *state)
 {
-	if (json_object_get(m->hosts, host) != NULL)
+	if (json_object_get(m->hosts, host) != nullptr)
 		json_object_set_new(paths, host, json_pack("{s:s, s:s}", "host", host, "state", state));
 }
 
@@ -221,7 +222,7 @@ json_t *cluster_map_make(const struct status_facts *facts, const struct findings
                          const struct node_list *hosts)
 {
 	static const struct node_list none;
-	const struct node_list *nodes = facts->nodes != NULL ? facts->nodes : &none;
+	const struct node_list *nodes = facts->nodes != nullptr ? facts->nodes : &none;
 	struct map m = { .facts = facts,
 		             .mux_faults = find_faults(findings, "mux"),
 		             .host_faults = find_faults(findings, "host"),

@@ -1,5 +1,6 @@
 #include "manager/clients/api/status/cluster_notes.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/model/conditions/conditions.h"
@@ -52,7 +53,7 @@ json_t *cluster_notes_make(const struct cluster_view *v)
 		return notes;
 	if (!is_finalized(v))
 		add_note(notes, CLUSTER_NOTE_NOT_FINALIZED);
-	for (size_t i = 0; i < sizeof walls / sizeof *walls; i++)
+	for (size_t i = 0; i < countof(walls); i++)
 		if (cluster_reply_counter(best, walls[i].counter, 0) != 0)
 			add_note(notes, walls[i].note);
 	const uint64_t n_routed = cluster_reply_counter(best, "routed_members", 0);
@@ -70,7 +71,7 @@ json_t *cluster_notes_make(const struct cluster_view *v)
 // Notes the first mux that cannot use its link-local sources.
 static void note_filtered_sources(const struct node_list *nodes, json_t *notes)
 {
-	for (uint32_t i = 0; nodes != NULL && i < nodes->n; i++) {
+	for (uint32_t i = 0; nodes != nullptr && i < nodes->n; i++) {
 		const struct node_status *mux = &nodes->items[i];
 		if (strcmp(mux->spreading, spreading_word(SPREADING_FILTERED)) != 0)
 			continue;
@@ -88,10 +89,10 @@ static const char *find_server_without_manager(const struct status_facts *facts,
 {
 	for (uint32_t i = 0; i < leader->lineage.n_managers; i++) {
 		const char *api = leader->lineage.managers[i].api;
-		if (strcmp(api, leader->replicas[0].api) != 0 && server_at(facts, api) != NULL)
+		if (strcmp(api, leader->replicas[0].api) != 0 && server_at(facts, api) != nullptr)
 			return server_at(facts, api);
 	}
-	return NULL;
+	return nullptr;
 }
 
 // No fault, since routers may well obey the black hole's own route.
@@ -102,9 +103,9 @@ static void note_covered_black_holes(const struct status_facts *facts, json_t *n
 	const size_t end = json_array_size(notes) + COVERED_VIPS_NOTED;
 	for (uint32_t i = 0; i < facts->state->vips.n && json_array_size(notes) < end; i++) {
 		const struct vip_config *vip = store_vip(facts->state, i);
-		if (store_lookup_vip_mark(facts->state, OBJECT_VIP_BLACKHOLE, &vip->vip) == NULL)
+		if (store_lookup_vip_mark(facts->state, OBJECT_VIP_BLACKHOLE, &vip->vip) == nullptr)
 			continue;
-		if (route_view_explain_cover(facts->nodes, facts->state, vip, cover) == NULL)
+		if (route_view_explain_cover(facts->nodes, facts->state, vip, cover) == nullptr)
 			continue;
 		add_named_note(notes, CLUSTER_NOTE_WITHDRAWAL_COVERED,
 		               json_sprintf("vip %s is withdrawn, but %s", ip_addr_format(&vip->vip, addr), cover));
@@ -115,7 +116,7 @@ static void note_covered_black_holes(const struct status_facts *facts, json_t *n
 static void note_drained_gateways(const struct node_list *nodes, json_t *notes)
 {
 	json_t *texts = json_object();
-	for (uint32_t i = 0; nodes != NULL && i < nodes->n; i++) {
+	for (uint32_t i = 0; nodes != nullptr && i < nodes->n; i++) {
 		const struct node_status *node = &nodes->items[i];
 		for (uint32_t k = 0; k < node->n_troubles; k++) {
 			const struct trouble *t = &node->troubles[k];
@@ -123,11 +124,11 @@ static void note_drained_gateways(const struct node_list *nodes, json_t *notes)
 				continue;
 			if (!cause_has_other_gateways(t->cause))
 				json_object_set_new(texts, t->object, json_sprintf("%s of %s: %s", t->object, node->name, t->cause));
-			else if (json_object_get(texts, t->object) == NULL)
+			else if (json_object_get(texts, t->object) == nullptr)
 				json_object_set_new(texts, t->object, json_sprintf("%s: %s", t->object, t->cause));
 		}
 	}
-	for (void *at = json_object_iter(texts); at != NULL; at = json_object_iter_next(texts, at))
+	for (void *at = json_object_iter(texts); at != nullptr; at = json_object_iter_next(texts, at))
 		add_named_note(notes, CLUSTER_NOTE_LEAF_DRAINED, json_incref(json_object_iter_value(at)));
 	json_decref(texts);
 }
@@ -143,22 +144,22 @@ json_t *cluster_notes_of_site(const struct status_facts *facts, const struct sta
 	const struct cluster_reply *leader = cluster_view_best(facts->managers);
 	json_t *notes = cluster_notes_make(facts->managers);
 	char text[COPY_SOURCE_TEXT_BYTES];
-	if (facts->live != NULL)
+	if (facts->live != nullptr)
 		json_array_insert_new(notes, 0,
 		                      json_pack("{s:s, s:s}", "what", note_rows[CLUSTER_NOTE_FROM_COPY].word, "text",
 		                                copy_source_format(facts->copy, text)));
-	if (facts->state != NULL && !facts->is_partial && has_plain_hash6(facts->state))
+	if (facts->state != nullptr && !facts->is_partial && has_plain_hash6(facts->state))
 		add_note(notes, CLUSTER_NOTE_IP6_HASH_PLAIN);
-	if (facts->state != NULL)
+	if (facts->state != nullptr)
 		note_covered_black_holes(facts, notes);
 	note_filtered_sources(facts->nodes, notes);
 	note_drained_gateways(facts->nodes, notes);
-	if (facts->state != NULL && role_view_has_unelected(facts->nodes))
+	if (facts->state != nullptr && role_view_has_unelected(facts->nodes))
 		add_note(notes, CLUSTER_NOTE_HOLDER_NOT_ELECTED);
-	if (facts->state == NULL || facts->is_partial || leader->n_replicas != 1)
+	if (facts->state == nullptr || facts->is_partial || leader->n_replicas != 1)
 		return notes;
 	const char *server = find_server_without_manager(facts, leader);
-	if (server != NULL)
+	if (server != nullptr)
 		add_named_note(notes, CLUSTER_NOTE_MANAGER_LOST,
 		               json_sprintf("only one manager is left, so the loss of its server needs a restore from a "
 		                            "backup: run `anantactl rejoin` on %s to give it a manager again",

@@ -18,10 +18,10 @@ static bool may_lack_silent_mux(const struct node_list *nodes, const struct vip_
 // Returns the run that begins with an unannounced VIP, as far as all muxes in service list it.
 static struct vip_run find_common_run(const struct node_list *nodes, const struct ip_addr *vip)
 {
-	struct vip_run common = { 0 };
+	struct vip_run common = {};
 	for (uint32_t i = 0; i < nodes->n && nodes->items[i].role == ROLE_MUX; i++) {
 		const struct vip_run *run = announce_lookup_run(&nodes->items[i].announce, vip);
-		if (run == NULL || !node_state_has_routes(node_state_parse(nodes->items[i].state)))
+		if (run == nullptr || !node_state_has_routes(node_state_parse(nodes->items[i].state)))
 			continue;
 		if (ip_addr_is_unspecified(&common.last) || ip_addr_compare(&run->last, &common.last) < 0)
 			common = *run;
@@ -36,8 +36,8 @@ static int add_verdict(const struct vip_facts *facts, const struct vip_verdict *
 	char object[80];
 	char command[96];
 	char text[VIP_VERDICT_TEXT_BYTES];
-	(void)text_format(object, sizeof object, "vip %s", ip_addr_format(&v->vip, addr));
-	(void)text_format(command, sizeof command, "vip show %s", addr);
+	text_format(object, sizeof object, "vip %s", ip_addr_format(&v->vip, addr));
+	text_format(command, sizeof command, "vip show %s", addr);
 	const int code = findings_add(f, (enum fault_type)(v->cause - fault_rows), 0, object, command, "%s%s",
 	                              vip_verdict_explain(facts, v, text), more);
 	return findings_advise(f, vip_verdict_advise(facts, v, text), code);
@@ -50,14 +50,14 @@ static int evaluate_route(const struct vip_facts *facts, const struct ip_addr *v
 	char addr[IP_ADDR_TEXT_BYTES];
 	char more[96] = "";
 	const struct vip_verdict v = vip_verdict_of_route(facts, vip);
-	if (v.cause == NULL || v.cause == &fault_rows[FAULT_NO_MUX])
+	if (v.cause == nullptr || v.cause == &fault_rows[FAULT_NO_MUX])
 		return 0;
 	const struct vip_run run = find_common_run(facts->nodes, vip);
 	if (v.cause == &fault_rows[FAULT_VIP_UNANNOUNCED] && may_lack_silent_mux(facts->nodes, &run))
 		return 0;
 	*ret_last = run.last;
 	if (ip_addr_compare(&run.last, vip) > 0)
-		(void)text_format(more, sizeof more, " (likewise the VIPs up to %s)", ip_addr_format(&run.last, addr));
+		text_format(more, sizeof more, " (likewise the VIPs up to %s)", ip_addr_format(&run.last, addr));
 	return findings_blame(f, "all muxes", add_verdict(facts, &v, more, f));
 }
 
@@ -65,9 +65,9 @@ static int evaluate_dips(const struct vip_facts *facts, const struct ip_addr *vi
 {
 	char host[80];
 	const struct vip_verdict v = vip_verdict_of_addr(facts, vip);
-	if (v.unreached == NULL)
+	if (v.unreached == nullptr)
 		return 0;
-	(void)text_format(host, sizeof host, "host %s", v.unreached->host);
+	text_format(host, sizeof host, "host %s", v.unreached->host);
 	return findings_blame(f, host, add_verdict(facts, &v, "", f));
 }
 
@@ -78,7 +78,7 @@ static const struct node_status *find_mux_at(const struct node_list *nodes, cons
 		if (ip_addr_equal(&a->subnet.prefix.addr, addr) || ip_addr_equal(&a->subnet6.prefix.addr, addr))
 			return &nodes->items[i];
 	}
-	return NULL;
+	return nullptr;
 }
 
 // Only a mux that is seeking others is expected to be heard.
@@ -89,10 +89,10 @@ static int evaluate_unheard(const struct node_list *nodes, const struct node_sta
 	char command[96];
 	for (uint32_t i = 0; i < mux->announce.n_unheard; i++) {
 		const struct node_status *peer = find_mux_at(nodes, &mux->announce.unheard[i]);
-		if (peer == NULL || peer->announce.n_unheard == 0)
+		if (peer == nullptr || peer->announce.n_unheard == 0)
 			continue;
-		(void)text_format(object, sizeof object, "mux %s", mux->name);
-		(void)text_format(command, sizeof command, "mux show %s", mux->name);
+		text_format(object, sizeof object, "mux %s", mux->name);
+		text_format(command, sizeof command, "mux show %s", mux->name);
 		return findings_add(f, FAULT_SEGMENT_PARTED, 0, object, command,
 		                    "it exchanges no hellos with mux %s at %s, so both answer for the same VIPs", peer->name,
 		                    ip_addr_format(&mux->announce.unheard[i], addr));
@@ -104,7 +104,7 @@ int evaluate_announcing(const struct status_facts *facts, struct findings *f)
 {
 	const struct node_list *nodes = facts->nodes;
 	const struct vip_facts of_vips = status_facts_of_vips(facts);
-	struct ip_addr last = { 0 }; // of the VIPs that the findings about routes cover so far
+	struct ip_addr last = {}; // of the VIPs that the findings about routes cover so far
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < facts->suspects.n; i++) {
 		const struct ip_addr *vip = &facts->suspects.items[i];

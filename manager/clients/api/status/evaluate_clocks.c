@@ -40,9 +40,9 @@ static const char *format_distance(int64_t ms, char *buf, size_t size)
 {
 	const double s = (double)(ms - ms % 100) / 1000;
 	if (s >= 2 * DAY_S)
-		(void)text_format(buf, size, "%.1f days", s / DAY_S);
+		text_format(buf, size, "%.1f days", s / DAY_S);
 	else
-		(void)text_format(buf, size, "%.1f s", s);
+		text_format(buf, size, "%.1f s", s);
 	return buf;
 }
 
@@ -71,9 +71,9 @@ static int evaluate_manager_clock(const struct status_facts *facts, const struct
 	const uint32_t n_before = f->n;
 	struct reference reference;
 	char object[80];
-	if (clock_us == 0 || !read_reference(leader != NULL ? leader : r, &facts->managers_asked, &reference))
+	if (clock_us == 0 || !read_reference(leader != nullptr ? leader : r, &facts->managers_asked, &reference))
 		return 0;
-	(void)text_format(object, sizeof object, "manager %llu", (unsigned long long)r->info.id);
+	text_format(object, sizeof object, "manager %llu", (unsigned long long)r->info.id);
 	const int code =
 		evaluate_clock(&reference, offset_of(clock_us, &facts->managers_asked), object, "cluster status", f);
 	return f->n > n_before ? findings_advise(f, repair, code) : code;
@@ -88,7 +88,7 @@ int evaluate_clocks(const struct status_facts *facts, struct findings *f)
 	for (uint32_t i = 0; code == 0 && i < facts->managers->n; i++)
 		code = evaluate_manager_clock(facts, &facts->managers->items[i], f);
 	const struct replica_view *leader = cluster_view_leader(facts->managers);
-	if (leader == NULL || facts->nodes == NULL || !read_reference(leader, &facts->managers_asked, &reference))
+	if (leader == nullptr || facts->nodes == nullptr || !read_reference(leader, &facts->managers_asked, &reference))
 		return code;
 	for (uint32_t i = 0; code == 0 && i < facts->nodes->n; i++) {
 		const struct node_status *node = &facts->nodes->items[i];
@@ -96,8 +96,8 @@ int evaluate_clocks(const struct status_facts *facts, struct findings *f)
 		const uint64_t clock_us = counter_value(node->counters, node->n_counters, LINK_CLOCK_COUNTER, 0);
 		if (clock_us == 0)
 			continue;
-		(void)text_format(object, sizeof object, "%s %s", kind, node->name);
-		(void)text_format(command, sizeof command, "%s show %s", kind, node->name);
+		text_format(object, sizeof object, "%s %s", kind, node->name);
+		text_format(command, sizeof command, "%s show %s", kind, node->name);
 		code = evaluate_clock(&reference, offset_of(clock_us, &facts->nodes_asked), object, command, f);
 	}
 	return code;

@@ -32,9 +32,9 @@ static bool is_side_effect(const struct finding *f, const char *own_name)
 static struct finding *find_lost_link(const struct findings *f)
 {
 	for (struct finding *item = f->items; item < f->items + f->n; item++)
-		if (is_of_type(item, FAULT_UPLINK_DOWN) && finding_name_of(item, "mux") != NULL)
+		if (is_of_type(item, FAULT_UPLINK_DOWN) && finding_name_of(item, "mux") != nullptr)
 			return item;
-	return NULL;
+	return nullptr;
 }
 
 static uint32_t count_answering(const struct cluster_view *managers)
@@ -49,7 +49,7 @@ int evaluate_isolation(const struct status_facts *facts, struct findings *f)
 {
 	static const char culprit[] = "own link";
 	const struct node_status *mux = node_find_isolated(facts->nodes);
-	if (mux == NULL || !server_has_mux(facts, mux->name) || count_answering(facts->managers) > 1)
+	if (mux == nullptr || !server_has_mux(facts, mux->name) || count_answering(facts->managers) > 1)
 		return 0;
 	bool misses_others = false;
 	for (const struct finding *item = f->items; item < f->items + f->n; item++)
@@ -58,21 +58,21 @@ int evaluate_isolation(const struct status_facts *facts, struct findings *f)
 		return 0;
 	for (struct finding *item = f->items; item < f->items + f->n; item++) {
 		if (is_about_silence(item, mux->name))
-			(void)text_format(item->text, sizeof item->text, "its state is unknown while %s is cut off", mux->name);
+			text_format(item->text, sizeof item->text, "its state is unknown while %s is cut off", mux->name);
 		else if (is_of_type(item, FAULT_NO_LEADER))
-			(void)text_copy(item->text, sizeof item->text, "no leader can be reached, so nothing can be changed here");
+			text_copy(item->text, sizeof item->text, "no leader can be reached, so nothing can be changed here");
 		else if (!is_side_effect(item, mux->name))
 			continue;
 		item->is_of_culprit = false;
-		(void)text_copy(item->culprit, sizeof item->culprit, culprit);
+		text_copy(item->culprit, sizeof item->culprit, culprit);
 	}
 	struct finding *cause = find_lost_link(f);
-	if (cause != NULL) {
+	if (cause != nullptr) {
 		cause->is_of_culprit = true;
 		return 0;
 	}
 	char object[80];
-	(void)text_format(object, sizeof object, "mux %s", mux->name);
+	text_format(object, sizeof object, "mux %s", mux->name);
 	const int code = findings_add(f, FAULT_UPLINK_DOWN, 0, object, "doctor --local",
 	                              "it is cut off: neither its router nor another server answers");
 	return findings_explain(f, culprit, code);

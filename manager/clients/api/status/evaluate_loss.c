@@ -29,7 +29,7 @@ static void collect(const struct node_list *nodes, struct witnesses *all)
 		struct witness w = { .mux = &nodes->items[i] };
 		if (w.mux->role != ROLE_MUX || node_is_unreachable(w.mux))
 			continue;
-		if (evaluate_find_too_big(w.mux) != NULL) // a router has said why it loses them
+		if (evaluate_find_too_big(w.mux) != nullptr) // a router has said why it loses them
 			continue;
 		for (uint32_t k = 0; k < w.mux->n_troubles; k++)
 			w.n_lossy += trouble_is(&w.mux->troubles[k], TROUBLE_PATH_LOSSY);
@@ -43,8 +43,8 @@ static int blame_mux(const struct witness *w, const struct trouble *t, struct fi
 {
 	char object[80];
 	char command[96];
-	(void)text_format(object, sizeof object, "mux %s", w->mux->name);
-	(void)text_format(command, sizeof command, "mux show %s", w->mux->name);
+	text_format(object, sizeof object, "mux %s", w->mux->name);
+	text_format(command, sizeof command, "mux show %s", w->mux->name);
 	return findings_add(
 		f, FAULT_MUX_LOSSY, t->since_ms, object, command,
 		"it has packet loss to at least %u hosts, unlike other muxes: its link is likely faulty or overloaded",
@@ -59,14 +59,14 @@ static int blame_host(const struct witnesses *all, const struct witness *w, cons
 	uint32_t n = 0;
 	for (const struct witness *other = all->items; other < all->items + all->n; other++) {
 		if (other->is_blamed ||
-		    trouble_lookup(other->mux->troubles, other->mux->n_troubles, TROUBLE_PATH_LOSSY, t->object) == NULL)
+		    trouble_lookup(other->mux->troubles, other->mux->n_troubles, TROUBLE_PATH_LOSSY, t->object) == nullptr)
 			continue;
 		if (other < w)
 			return 0;
 		n++;
 	}
-	(void)text_format(object, sizeof object, "host %s", t->object);
-	(void)text_format(command, sizeof command, "mux show %s", w->mux->name);
+	text_format(object, sizeof object, "host %s", t->object);
+	text_format(command, sizeof command, "mux show %s", w->mux->name);
 	if (n == 1)
 		return findings_add(f, FAULT_PATH_LOSSY, t->since_ms, object, command, "packet loss from mux %s: %s",
 		                    w->mux->name, t->cause);
@@ -90,7 +90,7 @@ static int evaluate_witness(const struct witnesses *all, const struct witness *w
 
 int evaluate_loss(const struct status_facts *facts, struct findings *f)
 {
-	struct witnesses all = { 0 };
+	struct witnesses all = {};
 	int code = 0;
 	collect(facts->nodes, &all);
 	for (uint32_t i = 0; code == 0 && i < all.n; i++)

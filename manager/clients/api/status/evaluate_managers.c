@@ -30,7 +30,7 @@ int evaluate_certificate(struct findings *f, const struct counter *counters, uin
 // Only a site of `init` and `join` has a standby, and such a site announces its VIPs on the segment.
 static bool can_be_replaced(const struct status_facts *facts, const struct replica_view *r)
 {
-	if (facts->state == NULL || facts->live != NULL || !r->is_member)
+	if (facts->state == nullptr || facts->live != nullptr || !r->is_member)
 		return false;
 	return r->info.state == MEMBER_STANDS_BY || facts->state->settings.announces_on_segment;
 }
@@ -40,7 +40,7 @@ static int report_lost_data(const struct replica_view *r, const char *object, st
 	const bool is_of_site = cluster_reply_counter(&r->reply, "data_lost", 0) != 0;
 	const int code = findings_add(f, FAULT_MANAGER_DOWN, 0, object, "cluster status", "it has lost its data at %s%s",
 	                              r->info.api, is_of_site ? ". Run `anantactl rejoin` on that server" : "");
-	return findings_advise(f, is_of_site ? "run `anantactl rejoin` on that server" : NULL, code);
+	return findings_advise(f, is_of_site ? "run `anantactl rejoin` on that server" : nullptr, code);
 }
 
 // A server that runs must not be replaced. The finding about its host has the advice for one that is down.
@@ -54,19 +54,18 @@ static int report_absent_manager(const struct status_facts *facts, const struct 
 	if (r->has_lost_data)
 		return report_lost_data(r, object, f);
 	const char *server = server_at(facts, r->info.api);
-	const bool runs = server_of_manager_runs(r) || (server != NULL && server_shows_life(facts, server));
-	const bool is_of_site = can_be_replaced(facts, r) && ip_endpoint_parse(r->info.api, &addr, &port, NULL) == 0;
+	const bool runs = server_of_manager_runs(r) || (server != nullptr && server_shows_life(facts, server));
+	const bool is_of_site = can_be_replaced(facts, r) && ip_endpoint_parse(r->info.api, &addr, &port, nullptr) == 0;
 	if (is_of_site && runs && r->err.code != ERR_DENIED)
-		(void)text_format(advice, sizeof advice,
-		                  ". Its server runs, so check `systemctl status ananta-manager` there, and open TCP port %u",
-		                  port);
-	else if (is_of_site && !runs && server == NULL)
-		(void)text_format(advice, sizeof advice,
-		                  ". Changes still work. If the server is lost, run `anantactl server replace %s`",
-		                  ip_addr_format(&addr, text));
+		text_format(advice, sizeof advice,
+		            ". Its server runs, so check `systemctl status ananta-manager` there, and open TCP port %u", port);
+	else if (is_of_site && !runs && server == nullptr)
+		text_format(advice, sizeof advice,
+		            ". Changes still work. If the server is lost, run `anantactl server replace %s`",
+		            ip_addr_format(&addr, text));
 	const int code = findings_add(f, FAULT_MANAGER_DOWN, 0, object, "cluster status", "does not answer at %s: %s%s",
 	                              r->info.api, r->err.text, advice);
-	return findings_blame(f, facts->live == NULL ? server : NULL,
+	return findings_blame(f, facts->live == nullptr ? server : nullptr,
 	                      findings_advise(f, findings_manager_repair(&r->err), code));
 }
 
@@ -113,9 +112,9 @@ static int evaluate_manager(const struct status_facts *facts, const struct repli
 {
 	char object[80];
 	if (r->info.id != 0)
-		(void)text_format(object, sizeof object, "manager %llu", (unsigned long long)r->info.id);
+		text_format(object, sizeof object, "manager %llu", (unsigned long long)r->info.id);
 	else
-		(void)text_format(object, sizeof object, "manager %s", r->info.api);
+		text_format(object, sizeof object, "manager %s", r->info.api);
 	if (!r->has_answered)
 		return report_absent_manager(facts, r, object, f);
 	int code = evaluate_certificate(f, r->reply.counters, r->reply.n_counters, object, "cluster status");
@@ -155,14 +154,14 @@ static int evaluate_leader(const struct status_facts *facts, uint32_t n_answerin
 		return findings_advise(f, findings_manager_repair(why),
 		                       findings_add(f, FAULT_NO_MANAGER, 0, "managers", "cluster status",
 		                                    "none can be reached: the state of muxes, hosts and VIPs is unknown"));
-	if (leader == NULL)
+	if (leader == nullptr)
 		return findings_add(f, FAULT_NO_LEADER, 0, "managers", "cluster status",
 		                    "there is no leader: nothing can be changed, and no new SNAT ports are leased");
-	if (facts->state == NULL && facts->refusal != NULL)
+	if (facts->state == nullptr && facts->refusal != nullptr)
 		return findings_advise(f, "use a certificate that may read the state",
 		                       findings_add(f, FAULT_NO_ANSWER, 0, "managers", "cluster status",
 		                                    "the leader does not report the state: %s", facts->refusal->text));
-	if (facts->state == NULL)
+	if (facts->state == nullptr)
 		return findings_add(f, FAULT_NO_ANSWER, 0, "managers", "cluster status",
 		                    "the leader does not report the state of muxes, hosts and VIPs");
 	if (cluster_reply_counter(&leader->reply, "fail_static", 0) != 0)
@@ -213,7 +212,7 @@ static bool has_lost_majority(const struct cluster_view *view)
 		n_voters_up += votes && r->has_answered;
 		has_survivor |= r->is_member && r->has_answered;
 	}
-	return cluster_view_leader(view) == NULL && has_survivor && n_voters > 0 && 2 * n_voters_up <= n_voters;
+	return cluster_view_leader(view) == nullptr && has_survivor && n_voters > 0 && 2 * n_voters_up <= n_voters;
 }
 
 static int report_rival(const struct replica_view *own, const struct rival *r, struct findings *f)
@@ -235,10 +234,10 @@ static int report_rival(const struct replica_view *own, const struct rival *r, s
 static int report_separate_leader(const struct cluster_view *view, struct findings *f)
 {
 	const struct replica_view *own = cluster_view_leader(view);
-	if (own == NULL)
+	if (own == nullptr)
 		return 0;
 	const struct replica_view *other = cluster_view_separate_leader(view, &own->reply);
-	if (other == NULL)
+	if (other == nullptr)
 		return 0;
 	return findings_add(f, FAULT_SITE_SPLIT, 0, "site", "cluster status",
 	                    "two leaders have different histories. Choose the side that stays with "
@@ -250,11 +249,11 @@ static int report_separate_leader(const struct cluster_view *view, struct findin
 // managers that cannot be asked whether they lead.
 static int report_split(const struct cluster_view *view, struct findings *f)
 {
-	const struct replica_view *own = NULL;
+	const struct replica_view *own = nullptr;
 	for (const struct replica_view *r = view->items; r < view->items + view->n; r++)
-		if (r->has_answered && r->reply.n_rivals > 0 && (own == NULL || r->reply.is_leader))
+		if (r->has_answered && r->reply.n_rivals > 0 && (own == nullptr || r->reply.is_leader))
 			own = r;
-	if (own == NULL)
+	if (own == nullptr)
 		return report_separate_leader(view, f);
 	const uint32_t n_before = f->n;
 	int code = 0;
@@ -269,7 +268,7 @@ static void list_missing_managers(struct findings *f)
 {
 	for (struct finding *missing = f->items; missing < f->items + f->n; missing++)
 		if (missing->kind == &fault_rows[FAULT_MANAGER_DOWN])
-			(void)text_copy(missing->cause, sizeof missing->cause, "managers");
+			text_copy(missing->cause, sizeof missing->cause, "managers");
 }
 
 static int report_lost_majority(const struct status_facts *facts, struct findings *f)
@@ -281,7 +280,7 @@ static int report_lost_majority(const struct status_facts *facts, struct finding
 		findings_add(f, FAULT_NO_LEADER, 0, "managers", "cluster status",
 	                 "there is no leader: nothing can be changed. If the others are lost, run `anantactl cluster "
 	                 "recover` on a surviving server. No new SNAT ports are leased%s",
-	                 facts->state == NULL ? ", and the state of the VIPs is unknown" : "");
+	                 facts->state == nullptr ? ", and the state of the VIPs is unknown" : "");
 	return findings_advise(f, repair, code);
 }
 
@@ -306,7 +305,7 @@ int evaluate_managers(const struct status_facts *facts, struct findings *f)
 		n_answering += view->items[i].has_answered;
 	for (uint32_t i = 0; code == 0 && n_answering > 0 && i < view->n; i++)
 		code = evaluate_manager(facts, &view->items[i], f);
-	if (code == 0 && hidden != NULL)
+	if (code == 0 && hidden != nullptr)
 		code = report_hidden_leader(hidden, f);
 	else if (code == 0 && !is_split && has_lost_majority(view))
 		code = report_lost_majority(facts, f);
@@ -316,7 +315,7 @@ int evaluate_managers(const struct status_facts *facts, struct findings *f)
 		code = evaluate_foreign_nodes(cluster_view_best(facts->managers), f);
 	if (code == 0 && !is_split)
 		code = report_newer_nodes(cluster_view_best(facts->managers), f);
-	if (code == 0 && facts->own != NULL)
+	if (code == 0 && facts->own != nullptr)
 		code = add_certificate(f, certificate_days_left(facts->own, facts->now_ms / 1000),
 		                       facts->now_ms / 1000 >= certificate_warn_s(facts->own), "you", "pki show");
 	return code;

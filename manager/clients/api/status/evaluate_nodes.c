@@ -1,3 +1,4 @@
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/prose.h"
@@ -21,8 +22,8 @@ static struct node_words words_of(enum node_role role, const char *name)
 {
 	const char *kind = role == ROLE_MUX ? "mux" : "host";
 	struct node_words w;
-	(void)text_format(w.object, sizeof w.object, "%s %s", kind, name);
-	(void)text_format(w.command, sizeof w.command, "%s show %s", kind, name);
+	text_format(w.object, sizeof w.object, "%s %s", kind, name);
+	text_format(w.command, sizeof w.command, "%s show %s", kind, name);
 	return w;
 }
 
@@ -37,7 +38,7 @@ static const char busy_repair[] =
 
 static bool is_refused(const struct node_status *node)
 {
-	return trouble_lookup(node->troubles, node->n_troubles, TROUBLE_REFUSED, "managers") != NULL;
+	return trouble_lookup(node->troubles, node->n_troubles, TROUBLE_REFUSED, "managers") != nullptr;
 }
 
 // ---- muxes ----
@@ -45,7 +46,7 @@ static bool is_refused(const struct node_status *node)
 // The cause of the mux's latest event of this kind since it last connected, or "".
 static const char *last_cause(const struct event_list *events, const char *mux, enum event_type type)
 {
-	for (uint32_t i = events != NULL ? events->n : 0; i-- > 0;) {
+	for (uint32_t i = events != nullptr ? events->n : 0; i-- > 0;) {
 		const struct cluster_event *e = &events->items[i];
 		if (strcmp(e->object, mux) != 0)
 			continue;
@@ -65,7 +66,7 @@ static int evaluate_absent_mux(const struct status_facts *facts, const struct no
 	char state[NAME_BYTES] = "";
 	(void)cause_read_mux_state(last_cause(facts->events, mux->name, EVENT_MUX_STATE), state, sizeof state);
 	const char *how = "";
-	const char *repair = NULL;
+	const char *repair = nullptr;
 	if (is_refused(mux)) {
 		how = ": they refuse it";
 		repair = refused_repair;
@@ -80,7 +81,7 @@ static int evaluate_absent_mux(const struct status_facts *facts, const struct no
 		how = ": it closed its connection without shutting down";
 		repair = "it may no longer hear the managers: check its firewall, and run `anantactl doctor --local` there";
 	}
-	const char *what = facts->live != NULL ? "it does not report" : "it is not connected to the managers";
+	const char *what = facts->live != nullptr ? "it does not report" : "it is not connected to the managers";
 	const int code = findings_add(f, FAULT_MUX_DOWN, 0, w.object, w.command, "%s%s", what, how);
 	return findings_blame(f, mux->name, findings_advise(f, repair, code));
 }
@@ -124,11 +125,11 @@ static int evaluate_muxes_together(const struct status_facts *facts, struct find
 		n_muxes += facts->nodes->items[i].role == ROLE_MUX;
 		n += facts->nodes->items[i].role == ROLE_MUX && is_announcing(&facts->nodes->items[i]);
 	}
-	if (n > 0 || facts->live != NULL || status_facts_totals(facts).n_vips == 0)
+	if (n > 0 || facts->live != nullptr || status_facts_totals(facts).n_vips == 0)
 		return 0;
 	const char *repair =
 		n_muxes > 0 ? "repair the faults that are listed for each mux, or end a drain with `anantactl mux undrain`"
-					: NULL;
+					: nullptr;
 	const int code =
 		findings_add(f, FAULT_NO_MUX, 0, "muxes", "mux list", "no mux is announcing VIPs (%u known)", n_muxes);
 	return findings_explain(f, "all muxes", findings_advise(f, repair, code));
@@ -178,9 +179,9 @@ static int evaluate_ecmp(const struct status_facts *facts, struct findings *f)
 static const char *format_size(const struct host_path *path, char buf[32])
 {
 	if (path->full_bytes >= 1000)
-		(void)text_format(buf, 32, "%u,%03u bytes", path->full_bytes / 1000, path->full_bytes % 1000);
+		text_format(buf, 32, "%u,%03u bytes", path->full_bytes / 1000, path->full_bytes % 1000);
 	else
-		(void)text_copy(buf, 32, "full size");
+		text_copy(buf, 32, "full size");
 	return buf;
 }
 
@@ -195,7 +196,7 @@ static int evaluate_path(const struct host_path *path, enum path_state state, co
 		code = findings_add(f, FAULT_LARGE_PACKETS_LOST, 0, w.object, w.command,
 		                    "only small packets arrive from mux %s; packets of %s are lost", mux->name,
 		                    format_size(path, size));
-		return findings_blame(f, too_big != NULL ? too_big->object : NULL, code);
+		return findings_blame(f, too_big != nullptr ? too_big->object : nullptr, code);
 	}
 	if (state == PATH_SILENT)
 		code = findings_add(f, FAULT_PATH_BROKEN, 0, w.object, w.command, "no encapsulated packet arrives from mux %s",
@@ -229,7 +230,7 @@ static bool is_path_at_fault(const struct status_facts *facts, const struct host
 	if (path->ip4 != state && path->ip6 != state)
 		return false;
 	const struct node_status *host = node_list_lookup(facts->nodes, ROLE_AGENT, path->host);
-	if (host == NULL) // a leader that gives totals leaves out hosts that are well
+	if (host == nullptr) // a leader that gives totals leaves out hosts that are well
 		return facts->totals.is_known;
 	return !node_is_unreachable(host) && !(path->ip4 == state && lacks_gateway(host, false)) &&
 	       !(path->ip6 == state && lacks_gateway(host, true));
@@ -254,11 +255,11 @@ static int evaluate_paths(const struct status_facts *facts, enum path_state stat
 		const struct node_status *mux = &facts->nodes->items[i];
 		for (uint32_t k = 0; code == 0 && k < mux->n_paths && !node_is_cut_off(mux); k++) {
 			const struct host_path *path = &mux->paths[k];
-			if (json_object_get(seen, path->host) != NULL || !is_path_at_fault(facts, path, state))
+			if (json_object_get(seen, path->host) != nullptr || !is_path_at_fault(facts, path, state))
 				continue;
 			const uint32_t n_before = f->n;
 			const struct node_status *peer = node_list_lookup(facts->nodes, ROLE_MUX, path->host);
-			if (state == PATH_SILENT && peer != NULL && peer != mux)
+			if (state == PATH_SILENT && peer != nullptr && peer != mux)
 				code = evaluate_tunnel(path, mux, f);
 			else
 				code = evaluate_path(path, state, mux, f);
@@ -278,10 +279,10 @@ static json_t *find_affected(const struct store *state)
 	for (uint32_t i = 0; i < state->dips.n; i++) {
 		const struct dip_info *dip = store_dip(state, i);
 		const struct store_mark *gone =
-			dip->move.first_host[0] != '\0' ? store_lookup_gone_host(state, &dip->dip) : NULL;
-		if (gone != NULL && strcmp(dip->move.first_host, gone->key.name) == 0)
+			dip->move.first_host[0] != '\0' ? store_lookup_gone_host(state, &dip->dip) : nullptr;
+		if (gone != nullptr && strcmp(dip->move.first_host, gone->key.name) == 0)
 			json_object_set_new(hosts, gone->key.name, json_false());
-		else if (dip_info_is_machine(dip) && json_object_get(hosts, dip->host) == NULL)
+		else if (dip_info_is_machine(dip) && json_object_get(hosts, dip->host) == nullptr)
 			json_object_set_new(hosts, dip->host, json_true());
 	}
 	return hosts;
@@ -324,7 +325,7 @@ static struct diagnosis diagnose_host(const struct status_facts *facts, const st
 		return (struct diagnosis){ "its agent answers muxes, but not the managers; ",
 			                       "the host is running: check its firewall, its address and its route to the managers "
 			                       "with `anantactl doctor --local` there" };
-	return (struct diagnosis){ "", NULL };
+	return (struct diagnosis){ "", nullptr };
 }
 
 // The other findings about that server follow from this one, which comes last so far.
@@ -333,21 +334,20 @@ static void report_server_down(const char *name, struct findings *f)
 	struct finding *last = &f->items[f->n - 1];
 	char effect[sizeof last->text];
 	memcpy(effect, last->text, sizeof effect);
-	(void)text_format(last->text, sizeof last->text,
-	                  "the server is down. Start it, or run `anantactl server replace %s` if it is lost. Meanwhile, %s",
-	                  name, effect);
-	(void)text_copy(
-		last->repair, sizeof last->repair,
-		"check the server's power and network. If it is lost, run `anantactl server replace` with its name");
+	text_format(last->text, sizeof last->text,
+	            "the server is down. Start it, or run `anantactl server replace %s` if it is lost. Meanwhile, %s", name,
+	            effect);
+	text_copy(last->repair, sizeof last->repair,
+	          "check the server's power and network. If it is lost, run `anantactl server replace` with its name");
 	last->is_of_culprit = true;
-	(void)text_copy(last->culprit, sizeof last->culprit, name);
+	text_copy(last->culprit, sizeof last->culprit, name);
 }
 
 // Without a leader, nobody can tell a dead host from one that serves other clients behind a partition.
 static int report_missing_host(const struct status_facts *facts, const char *name, struct findings *f)
 {
 	const struct node_words w = words_of(ROLE_AGENT, name);
-	if (find_gone(facts->state, name) == NULL)
+	if (find_gone(facts->state, name) == nullptr)
 		return findings_add(f, FAULT_HOST_AWAY, 0, w.object, w.command, "its agent does not report");
 	if (server_shows_life(facts, name))
 		return findings_add(f, FAULT_HOST_GONE, 0, w.object, w.command,
@@ -363,21 +363,21 @@ static int evaluate_host(const struct status_facts *facts, const json_t *affecte
 	char reach[HOST_REACH_TEXT_BYTES];
 	const struct node_words w = words_of(host->role, host->name);
 	const struct store_mark *gone = find_gone(facts->state, host->name);
-	if (gone != NULL ? mark_is_dormant(&gone->info) : !node_is_unreachable(host))
+	if (gone != nullptr ? mark_is_dormant(&gone->info) : !node_is_unreachable(host))
 		return 0;
-	if (facts->live != NULL && !store_mark_is_awaited(gone))
+	if (facts->live != nullptr && !store_mark_is_awaited(gone))
 		return report_missing_host(facts, host->name, f);
 	const struct diagnosis d = diagnose_host(facts, host);
 	const json_t *is_machine = json_object_get(affected, host->name);
 	const char *who = "its VMs";
-	if (is_machine != NULL)
+	if (is_machine != nullptr)
 		who = json_is_true(is_machine) ? "its DIPs" : "its VMs, and those that it forwards for,";
 	int code;
 	host_reach_format(facts->state, host, reach);
-	if (gone != NULL && store_mark_is_awaited(gone))
+	if (gone != nullptr && store_mark_is_awaited(gone))
 		code = findings_add(f, FAULT_HOST_AWAITED, gone->info.since_ms, w.object, w.command,
 		                    "%s, so its backends get no connections", reach);
-	else if (gone != NULL)
+	else if (gone != nullptr)
 		code = findings_add(f, FAULT_HOST_GONE, gone->info.since_ms, w.object, w.command,
 		                    "%s get no new connections: %s%s", who, d.sign,
 		                    store_host_is_revoked(facts->state, host->name) ? gone->info.cause : reach);
@@ -385,7 +385,7 @@ static int evaluate_host(const struct status_facts *facts, const json_t *affecte
 		code = findings_add(f, FAULT_HOST_AWAY, 0, w.object, w.command, "its agent does not answer the managers%s%s",
 		                    reach[0] != '\0' ? "; " : "", reach);
 	const bool is_server = server_has_mux(facts, host->name) || json_is_true(is_machine);
-	const bool is_silent = d.repair == NULL && (gone == NULL || !store_mark_is_awaited(gone));
+	const bool is_silent = d.repair == nullptr && (gone == nullptr || !store_mark_is_awaited(gone));
 	if (code == 0 && is_server && is_silent && !facts->is_partial && !server_shows_life(facts, host->name))
 		report_server_down(host->name, f);
 	return findings_advise(f, d.repair, code);
@@ -429,7 +429,7 @@ int evaluate_nodes(const struct status_facts *facts, struct findings *f)
 			code = evaluate_certificate(f, node->counters, node->n_counters, w.object, w.command);
 	}
 	json_decref(affected);
-	for (size_t i = 0; code == 0 && i < sizeof faults / sizeof *faults; i++)
+	for (size_t i = 0; code == 0 && i < countof(faults); i++)
 		code = evaluate_paths(facts, faults[i], f);
 	return code != 0 || facts->is_partial ? code : evaluate_ecmp(facts, f);
 }

@@ -8,7 +8,7 @@ static bool is_silent_gateway(const struct node_status *node, const struct ip_ad
 {
 	char object[NAME_BYTES];
 	event_object_format_addr(EVENT_OBJECT_GATEWAY, addr, object);
-	return trouble_lookup(node->troubles, node->n_troubles, TROUBLE_NO_GATEWAY, object) != NULL;
+	return trouble_lookup(node->troubles, node->n_troubles, TROUBLE_NO_GATEWAY, object) != nullptr;
 }
 
 // Names the router that no longer answers the node. On a segment that is its lowest silent gateway. On routed links a
@@ -17,7 +17,7 @@ static bool is_silent_gateway(const struct node_status *node, const struct ip_ad
 static bool name_lost_router(const struct node_status *node, char ret_object[NAME_BYTES])
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	struct ip_addr lowest = { 0 };
+	struct ip_addr lowest = {};
 	const char *name = "";
 	uint32_t n_links = 0; // lost ones, which no session has been matched with yet
 	for (const struct trouble *t = node->troubles; t < node->troubles + node->n_troubles; t++) {
@@ -36,7 +36,7 @@ static bool name_lost_router(const struct node_status *node, char ret_object[NAM
 	}
 	if (!ip_addr_is_unspecified(&lowest))
 		name = ip_addr_format(&lowest, text);
-	(void)text_format(ret_object, NAME_BYTES, "router %s", name);
+	text_format(ret_object, NAME_BYTES, "router %s", name);
 	return name[0] != '\0';
 }
 
@@ -53,7 +53,7 @@ const struct trouble *evaluate_find_too_big(const struct node_status *mux)
 	for (uint32_t i = 0; i < mux->n_troubles; i++)
 		if (trouble_is(&mux->troubles[i], TROUBLE_PACKETS_TOO_BIG))
 			return &mux->troubles[i];
-	return NULL;
+	return nullptr;
 }
 
 // Counts the node for a router in `counts`, and returns that router's new count.
@@ -69,7 +69,7 @@ static int add_too_big(const struct node_status *mux, json_t *quoted, struct fin
 {
 	char command[96];
 	int code = 0;
-	(void)text_format(command, sizeof command, "mux show %s", mux->name);
+	text_format(command, sizeof command, "mux show %s", mux->name);
 	for (const struct trouble *t = mux->troubles; code == 0 && t < mux->troubles + mux->n_troubles; t++) {
 		if (!trouble_is(t, TROUBLE_PACKETS_TOO_BIG) || count_node(quoted, t->object) > 1)
 			continue;
@@ -91,7 +91,7 @@ static int add_lost_routers(const struct node_list *nodes, json_t *counts, struc
 			continue;
 		json_object_del(counts, router);
 		const char *kind = node->role == ROLE_MUX ? "mux" : "host";
-		(void)text_format(command, sizeof command, "%s show %s", kind, node->name);
+		text_format(command, sizeof command, "%s show %s", kind, node->name);
 		code = findings_add(f, FAULT_ROUTER_DOWN, 0, router, command, "%lld nodes get no answer from it, such as %s %s",
 		                    n, kind, node->name);
 		code = findings_explain(f, router, code);

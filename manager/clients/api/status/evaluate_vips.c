@@ -14,7 +14,7 @@ static const char *describe_dips(const struct store *state, const struct vip_con
 	char addr[IP_ADDR_TEXT_BYTES];
 	char health[DIP_HEALTH_TEXT_BYTES];
 	uint32_t n = 0;
-	const char *repair = NULL;
+	const char *repair = nullptr;
 	buf[0] = '\0';
 	for (uint32_t i = 0; i < e->n_dips; i++) {
 		const struct ip_addr *dip = &e->dips[i].dip;
@@ -23,9 +23,9 @@ static const char *describe_dips(const struct store *state, const struct vip_con
 			continue;
 		if (n == 0 && h.is_standby)
 			repair = DIP_HEALTH_STANDBY_REPAIR;
-		else if (n == 0 && h.gone != NULL)
+		else if (n == 0 && h.gone != nullptr)
 			repair = "the fault is with the backend's host: see the finding about that host";
-		else if (n == 0 && h.closed != NULL)
+		else if (n == 0 && h.closed != nullptr)
 			repair = dip_info_is_machine(store_lookup_dip(state, dip))
 			             ? "run `anantactl doctor --local` on that server"
 			             : "start the VM, or attach it with the right interface";
@@ -35,23 +35,23 @@ static const char *describe_dips(const struct store *state, const struct vip_con
 		else if (n == 0 && dip_info_is_machine(store_lookup_dip(state, dip)))
 			repair = DIP_HEALTH_SERVER_REPAIR;
 		if (n++ == 0)
-			(void)text_format(buf, size, ": %s %s", ip_addr_format(dip, addr), dip_health_format(&h, false, health));
+			text_format(buf, size, ": %s %s", ip_addr_format(dip, addr), dip_health_format(&h, false, health));
 	}
 	size_t used = strlen(buf);
 	if (n > 1)
-		(void)text_format(buf + used, size - used, ", and %u more", n - 1);
+		text_format(buf + used, size - used, ", and %u more", n - 1);
 	return repair;
 }
 
 // The first of the hosts whose loss explains all that the endpoint lacks. NULL: it has another fault, too.
 static const char *find_gone_host(const struct store *state, const struct vip_config *vip, const struct endpoint *e)
 {
-	const char *host = NULL;
+	const char *host = nullptr;
 	for (uint32_t i = 0; i < e->n_dips; i++) {
 		const struct dip_health h = dip_health_of_endpoint(state, &vip->vip, e, &e->dips[i].dip);
-		if (h.gone == NULL && dip_health_is_faulty(&h))
-			return NULL;
-		if (h.gone != NULL && host == NULL)
+		if (h.gone == nullptr && dip_health_is_faulty(&h))
+			return nullptr;
+		if (h.gone != nullptr && host == nullptr)
 			host = h.gone->key.name;
 	}
 	return host;
@@ -74,7 +74,7 @@ static bool has_outlier(const struct status_facts *facts, const struct vip_confi
 	const struct traffic_key key = { .vip = vip->vip, .port = e->port, .protocol = e->protocol };
 	const struct traffic_finding *t =
 		sorted_lookup(&key, facts->failing.items, facts->failing.n, sizeof *t, traffic_key_compare_endpoints);
-	return t != NULL && store_lookup_unhealthy(facts->state, &t->key.dip, &vip->vip, e) != NULL;
+	return t != nullptr && store_lookup_unhealthy(facts->state, &t->key.dip, &vip->vip, e) != nullptr;
 }
 
 static int evaluate_endpoint(const struct status_facts *facts, const struct vip_config *vip, const struct endpoint *e,
@@ -92,8 +92,8 @@ static int evaluate_endpoint(const struct status_facts *facts, const struct vip_
 	if (!is_down && n_unhealthy == 0)
 		return 0;
 	ip_addr_format(&vip->vip, addr);
-	(void)text_format(object, sizeof object, "vip %s %s %u", addr, protocol_name(e->protocol), e->port);
-	(void)text_format(command, sizeof command, "vip show %s", addr);
+	text_format(object, sizeof object, "vip %s %s %u", addr, protocol_name(e->protocol), e->port);
+	text_format(command, sizeof command, "vip show %s", addr);
 	if (e->n_dips == 0)
 		return findings_advise(f, "add a backend to the endpoint, or remove the endpoint",
 		                       findings_add(f, FAULT_ENDPOINT_DOWN, 0, object, command,
@@ -118,10 +118,10 @@ static int evaluate_vm(const struct store *state, const struct vip_config *vip, 
 	char object[80];
 	char command[96];
 	const char *trouble = vm_address_trouble(state, vip, buf);
-	if (trouble == NULL)
+	if (trouble == nullptr)
 		return 0;
-	(void)text_format(object, sizeof object, "vip %s", ip_addr_format(&vip->vip, addr));
-	(void)text_format(command, sizeof command, "vip show %s", addr);
+	text_format(object, sizeof object, "vip %s", ip_addr_format(&vip->vip, addr));
+	text_format(command, sizeof command, "vip show %s", addr);
 	return findings_add(f, FAULT_VM_DOWN, 0, object, command, "its VM gets no packets: %s %s",
 	                    ip_addr_format(&vip->vm.dip, addr), trouble);
 }
@@ -132,9 +132,9 @@ static int add_withdrawn(const struct status_facts *facts, const struct vip_conf
 	char addr[IP_ADDR_TEXT_BYTES];
 	char object[80];
 	char command[96];
-	(void)text_format(object, sizeof object, "vip %s", ip_addr_format(&vip->vip, addr));
-	(void)text_format(command, sizeof command, "vip show %s", addr);
-	if (route_view_explain_cover(facts->nodes, facts->state, vip, cover) == NULL)
+	text_format(object, sizeof object, "vip %s", ip_addr_format(&vip->vip, addr));
+	text_format(command, sizeof command, "vip show %s", addr);
+	if (route_view_explain_cover(facts->nodes, facts->state, vip, cover) == nullptr)
 		return findings_add(f, FAULT_VIP_WITHDRAWN, 0, object, command,
 		                    "all its backends are down, so no mux announces it");
 	const int code =
@@ -155,8 +155,8 @@ static int evaluate_marks(const struct paged_array *marks, const char *word, str
 		if (m->key.name[0] == '\0')
 			continue;
 		ip_addr_format(&m->key.addr, addr);
-		(void)text_format(object, sizeof object, "vip %s", addr);
-		(void)text_format(command, sizeof command, "vip show %s", addr);
+		text_format(object, sizeof object, "vip %s", addr);
+		text_format(command, sizeof command, "vip show %s", addr);
 		code = findings_add(f, FAULT_VIP_AWAY, m->info.since_ms, object, command, "the managers have %s it: %s", word,
 		                    m->info.cause);
 	}
@@ -167,7 +167,7 @@ static int evaluate_marks(const struct paged_array *marks, const char *word, str
 static bool may_stay_at_holder(const struct status_facts *facts, const struct ip_addr *addr)
 {
 	const struct vip_config *vip = store_lookup_vip(facts->state, addr);
-	for (uint32_t i = 0; (vip == NULL || !vip->stays_at_holder) && i < facts->nodes->n; i++)
+	for (uint32_t i = 0; (vip == nullptr || !vip->stays_at_holder) && i < facts->nodes->n; i++)
 		if (!ip_addr_is_unspecified(&facts->nodes->items[i].announce.tunnelled_vip))
 			return true;
 	return false;
@@ -181,11 +181,11 @@ static int judge_traffic(const struct status_facts *facts, const struct traffic_
 	char command[96];
 	if (!traffic_finding_is_fault(t))
 		return 0;
-	(void)text_format(object, sizeof object, "vip %s", traffic_finding_format_object(t, name));
+	text_format(object, sizeof object, "vip %s", traffic_finding_format_object(t, name));
 	if (t->cause == FINDING_BLOCKED)
-		(void)text_format(command, sizeof command, "dip show %s", ip_addr_format(&t->key.dip, name));
+		text_format(command, sizeof command, "dip show %s", ip_addr_format(&t->key.dip, name));
 	else
-		(void)text_format(command, sizeof command, "vip show %s", ip_addr_format(&t->key.vip, name));
+		text_format(command, sizeof command, "vip show %s", ip_addr_format(&t->key.vip, name));
 	const int code =
 		findings_add(f, traffic_finding_fault(t), t->since_ms, object, command, "%s", traffic_finding_format(t, text));
 	if (t->cause == FINDING_NO_RETURN && may_stay_at_holder(facts, &t->key.vip))
@@ -199,8 +199,8 @@ static int evaluate_pool(const struct pool *pool, struct findings *f)
 	char object[80];
 	char command[96];
 	int code = 0;
-	(void)text_format(object, sizeof object, "pool %s", pool->name);
-	(void)text_format(command, sizeof command, "pool show %s", pool->name);
+	text_format(object, sizeof object, "pool %s", pool->name);
+	text_format(command, sizeof command, "pool show %s", pool->name);
 	for (int i = 0; code == 0 && i < 2; i++) {
 		const struct pool_usage *u = &pool->usage[i];
 		if (u->n_addrs > 1 && u->n_free == 0)

@@ -13,7 +13,7 @@
 const char *finding_name_of(const struct finding *f, const char *kind)
 {
 	const size_t n = strlen(kind);
-	return strncmp(f->object, kind, n) == 0 && f->object[n] == ' ' ? f->object + n + 1 : NULL;
+	return strncmp(f->object, kind, n) == 0 && f->object[n] == ' ' ? f->object + n + 1 : nullptr;
 }
 
 bool finding_get_vip(const struct finding *f, struct ip_addr *ret_vip)
@@ -28,9 +28,9 @@ bool finding_get_vip(const struct finding *f, struct ip_addr *ret_vip)
 const char *finding_format_subject(const char *object, const char *vip_name, const char *tenant, char *buf)
 {
 	if (vip_name[0] == '\0')
-		(void)text_format(buf, FINDING_SUBJECT_BYTES, "%s", object);
+		text_format(buf, FINDING_SUBJECT_BYTES, "%s", object);
 	else
-		(void)text_format(buf, FINDING_SUBJECT_BYTES, "%s (%s@%s)", object, vip_name, tenant);
+		text_format(buf, FINDING_SUBJECT_BYTES, "%s (%s@%s)", object, vip_name, tenant);
 	return buf;
 }
 
@@ -38,8 +38,8 @@ void findings_name_vips(struct findings *f, const struct store *vips)
 {
 	for (uint32_t i = 0; i < f->n; i++) {
 		struct ip_addr addr;
-		const struct vip_config *vip = finding_get_vip(&f->items[i], &addr) ? store_lookup_vip(vips, &addr) : NULL;
-		if (vip == NULL)
+		const struct vip_config *vip = finding_get_vip(&f->items[i], &addr) ? store_lookup_vip(vips, &addr) : nullptr;
+		if (vip == nullptr)
 			continue;
 		memcpy(f->items[i].vip_name, vip->name, sizeof vip->name);
 		memcpy(f->items[i].tenant, vip->tenant, sizeof vip->tenant);
@@ -50,15 +50,15 @@ int findings_add(struct findings *f, enum fault_type type, uint64_t since_ms, co
                  const char *format, ...)
 {
 	struct finding *items = memory_grow(f->items, f->n, &f->capacity, sizeof *items);
-	if (items == NULL)
+	if (items == nullptr)
 		return ERR_NO_MEMORY;
 	f->items = items;
 	struct finding *item = &items[f->n++];
 	*item = (struct finding){ .kind = &fault_rows[type], .since_ms = since_ms };
-	(void)text_copy(item->repair, sizeof item->repair, item->kind->repair);
-	(void)text_format(item->what, sizeof item->what, "%s", item->kind->word);
-	(void)text_format(item->object, sizeof item->object, "%s", object);
-	(void)text_format(item->command, sizeof item->command, "%s", command);
+	text_copy(item->repair, sizeof item->repair, item->kind->repair);
+	text_format(item->what, sizeof item->what, "%s", item->kind->word);
+	text_format(item->object, sizeof item->object, "%s", object);
+	text_format(item->command, sizeof item->command, "%s", command);
 	va_list args;
 	va_start(args, format);
 	prose_vformat(item->text, sizeof item->text, format, args);
@@ -68,8 +68,8 @@ int findings_add(struct findings *f, enum fault_type type, uint64_t since_ms, co
 
 int findings_advise(struct findings *f, const char *repair, int code)
 {
-	if (code == 0 && repair != NULL)
-		(void)text_copy(f->items[f->n - 1].repair, sizeof f->items->repair, repair);
+	if (code == 0 && repair != nullptr)
+		text_copy(f->items[f->n - 1].repair, sizeof f->items->repair, repair);
 	return code;
 }
 
@@ -79,16 +79,15 @@ int findings_advise_holder(struct findings *f, const struct ip_addr *vip, int co
 	if (code != 0)
 		return code;
 	struct finding *last = &f->items[f->n - 1];
-	(void)text_format(last->repair, sizeof last->repair,
-	                  "%s. Behind a provider's or hypervisor's filter, " KEEP_AT_HOLDER, last->kind->repair,
-	                  ip_addr_format(vip, text));
+	text_format(last->repair, sizeof last->repair, "%s. Behind a provider's or hypervisor's filter, " KEEP_AT_HOLDER,
+	            last->kind->repair, ip_addr_format(vip, text));
 	return 0;
 }
 
 int findings_blame(struct findings *f, const char *culprit, int code)
 {
-	if (code == 0 && culprit != NULL)
-		(void)text_copy(f->items[f->n - 1].culprit, sizeof f->items->culprit, culprit);
+	if (code == 0 && culprit != nullptr)
+		text_copy(f->items[f->n - 1].culprit, sizeof f->items->culprit, culprit);
 	return code;
 }
 
@@ -108,7 +107,7 @@ static void link_effects(struct findings *f)
 			json_object_set_new(down, f->items[i].culprit, json_integer(i));
 	for (struct finding *effect = f->items; effect < f->items + f->n; effect++) {
 		const json_t *index = json_object_get(down, effect->culprit);
-		if (index == NULL || effect->is_of_culprit)
+		if (index == nullptr || effect->is_of_culprit)
 			continue;
 		const struct finding *cause = &f->items[json_integer_value(index)];
 		memcpy(effect->cause, cause->object, sizeof effect->cause);
@@ -148,29 +147,29 @@ static int compare_findings(const void *a, const void *b)
 
 int findings_make(const struct status_facts *facts, struct findings *ret_findings)
 {
-	struct findings f = { 0 };
+	struct findings f = {};
 	int code = evaluate_managers(facts, &f);
-	if (code == 0 && facts->state != NULL)
+	if (code == 0 && facts->state != nullptr)
 		code = evaluate_nodes(facts, &f);
-	if (code == 0 && facts->state != NULL)
+	if (code == 0 && facts->state != nullptr)
 		code = evaluate_loss(facts, &f);
-	if (code == 0 && facts->state != NULL)
+	if (code == 0 && facts->state != nullptr)
 		code = evaluate_routers(facts, &f);
-	if (code == 0 && facts->state != NULL)
+	if (code == 0 && facts->state != nullptr)
 		code = evaluate_announcing(facts, &f);
-	if (code == 0 && facts->state != NULL)
-		code = facts->live != NULL ? evaluate_live_vips(facts, &f) : evaluate_vips(facts, &f);
-	if (code == 0 && facts->networks != NULL)
+	if (code == 0 && facts->state != nullptr)
+		code = facts->live != nullptr ? evaluate_live_vips(facts, &f) : evaluate_vips(facts, &f);
+	if (code == 0 && facts->networks != nullptr)
 		code = evaluate_networks(facts, &f);
 	if (code == 0)
 		code = evaluate_clocks(facts, &f);
-	if (code == 0 && facts->state != NULL)
+	if (code == 0 && facts->state != nullptr)
 		code = evaluate_isolation(facts, &f);
 	if (code != 0) {
 		findings_fini(&f);
 		return code;
 	}
-	if (facts->state != NULL)
+	if (facts->state != nullptr)
 		findings_name_vips(&f, facts->state);
 	link_effects(&f);
 	if (f.n > 0)
@@ -182,5 +181,5 @@ int findings_make(const struct status_facts *facts, struct findings *ret_finding
 void findings_fini(struct findings *f)
 {
 	memory_free(f->items);
-	*f = (struct findings){ 0 };
+	*f = (struct findings){};
 }

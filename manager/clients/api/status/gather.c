@@ -19,7 +19,7 @@
 static bool ask_leader_alone(struct client *c, struct cluster_view *view)
 {
 	const struct message request = { .type = MESSAGE_CLUSTER_REQUEST };
-	struct error err = { 0 };
+	struct error err = {};
 	struct message reply;
 	if (!client_is_idle(c) || client_request(c, &request, MESSAGE_CLUSTER_REPLY, &reply, &err) != 0)
 		return false;
@@ -38,8 +38,8 @@ static int ask_managers(struct api_call *call, enum gather_extent extent, struct
 		config.timeout_ms = MANAGER_ANSWER_MS;
 	int code = cluster_view_ask(&config, false, view, &call->err);
 	// The leader may have lost its power a moment ago. By the end of the wait for it, the others have noticed.
-	const struct replica_view *hidden = code == 0 ? cluster_view_hidden_leader(view) : NULL;
-	if (hidden != NULL && !server_of_manager_runs(hidden))
+	const struct replica_view *hidden = code == 0 ? cluster_view_hidden_leader(view) : nullptr;
+	if (hidden != nullptr && !server_of_manager_runs(hidden))
 		code = cluster_view_ask(&config, false, view, &call->err);
 	// Right after a sign-in, a follower may not know the token yet. It counts as answering, with an empty reply.
 	for (uint32_t i = 0; i < view->n; i++)
@@ -57,7 +57,7 @@ static int get_all_vips(struct api_call *call, struct status_facts *facts)
 		code = api_query_more(call, query_all(OBJECT_VIP, WITH_DIPS));
 	if (code == 0 && !facts->totals.is_known)
 		code = api_query_more(call, query_all(OBJECT_DIP, 0));
-	return code != 0 ? code : traffic_fetch_findings(call->client, NULL, &call->failing, &call->err);
+	return code != 0 ? code : traffic_fetch_findings(call->client, nullptr, &call->failing, &call->err);
 }
 
 // A new leader needs several requests to grade all VIPs.
@@ -90,7 +90,7 @@ static int get_worst_vips(struct api_call *call, struct status_facts *facts)
 	facts->totals.n_attached = (uint32_t)cluster_reply_counter(leader, "used_dips", 0) - facts->totals.n_stopped;
 	memory_free(reply.findings.census.worst);
 	call->failing = reply.findings; // the call frees the items
-	call->failing.census.worst = NULL;
+	call->failing.census.worst = nullptr;
 	call->failing.census.n_worst = 0;
 	return code;
 }
@@ -98,7 +98,7 @@ static int get_worst_vips(struct api_call *call, struct status_facts *facts)
 // The events show how a mux has left, also after a change of leader.
 static void get_events(struct gathering *g, struct api_call *call)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	bool is_needed = false;
 	for (uint32_t i = 0; !g->facts.is_partial && i < call->nodes.n; i++)
 		is_needed |= node_state_parse(call->nodes.items[i].state) == NODE_DOWN;
@@ -121,7 +121,7 @@ static bool misses_program(const struct cluster_view *managers, const struct nod
 // A query of its own, because the list of nodes has ended those for the state.
 static int add_muxes(struct api_call *call)
 {
-	struct store muxes = { 0 };
+	struct store muxes = {};
 	int code = client_query(call->client, query_all(OBJECT_MUX, 0), &muxes, &call->err);
 	for (uint32_t i = 0; code == 0 && i < muxes.muxes.n; i++) {
 		struct change put = { .key = object_key_of(OBJECT_MUX, store_mux(&muxes, i)), .node = *store_mux(&muxes, i) };
@@ -136,7 +136,7 @@ static int add_muxes(struct api_call *call)
 static void get_networks(struct gathering *g, struct api_call *call, enum gather_extent extent)
 {
 	enum { N_EXAMPLES = 10 };
-	struct error err = { 0 };
+	struct error err = {};
 	const struct query query = { .kind = OBJECT_NETWORK,
 		                         .by = QUERY_TROUBLE,
 		                         .limit = extent == GATHER_WORST ? N_EXAMPLES : 0 };
@@ -150,13 +150,13 @@ static void get_networks(struct gathering *g, struct api_call *call, enum gather
 static int list_suspects(struct gathering *g, struct api_call *call)
 {
 	const struct vip_facts facts = status_facts_of_vips(&g->facts);
-	struct store all = { 0 };
+	struct store all = {};
 	bool has_more;
 	int code = vip_verdict_list_suspects(&facts, &g->suspects, &has_more);
 	if (code == 0 && has_more) // after an error, the findings still name the range
-		has_more = client_query(call->client, query_all(OBJECT_VIP, 0), &all, &(struct error){ 0 }) == 0;
+		has_more = client_query(call->client, query_all(OBJECT_VIP, 0), &all, &(struct error){}) == 0;
 	for (uint32_t i = 0; code == 0 && has_more && i < all.vips.n; i++)
-		if (vip_verdict_of_route(&facts, &store_vip(&all, i)->vip).cause != NULL)
+		if (vip_verdict_of_route(&facts, &store_vip(&all, i)->vip).cause != nullptr)
 			code = addr_list_append(&g->suspects, &store_vip(&all, i)->vip);
 	store_fini(&all);
 	addr_list_make_set(&g->suspects);
@@ -188,7 +188,7 @@ static int ask_leader(struct gathering *g, struct api_call *call, enum gather_ex
 	facts->failing = call->failing;
 	facts->live = client_live_view(call->client);
 	facts->copy = client_copy_source(call->client);
-	if (list_suspects(g, call) != 0 || facts->live != NULL)
+	if (list_suspects(g, call) != 0 || facts->live != nullptr)
 		return call->err.code;
 	get_events(g, call);
 	get_networks(g, call, extent);
@@ -199,8 +199,8 @@ static int ask_leader(struct gathering *g, struct api_call *call, enum gather_ex
 // now either, the finding only lacks the name.
 static void name_other_vips(struct api_call *call, struct findings *f)
 {
-	struct addr_list vips = { 0 };
-	struct error err = { 0 };
+	struct addr_list vips = {};
+	struct error err = {};
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < f->n; i++) {
 		struct ip_addr vip;
@@ -217,14 +217,14 @@ static bool is_copy_offered(const struct cluster_view *view)
 {
 	for (uint32_t i = 0; i < view->n; i++)
 		if (view->items[i].offers_copy)
-			return cluster_view_hidden_leader(view) == NULL;
+			return cluster_view_hidden_leader(view) == nullptr;
 	return false;
 }
 
 // A manager waits out an election before it shows its copy, so a new leader may answer instead.
 static int ask_state(struct gathering *g, struct api_call *call, enum gather_extent extent)
 {
-	if (cluster_view_leader(g->managers) != NULL) {
+	if (cluster_view_leader(g->managers) != nullptr) {
 		client_accept_copy(call->client, false);
 		return ask_leader(g, call, extent);
 	}
@@ -232,7 +232,7 @@ static int ask_state(struct gathering *g, struct api_call *call, enum gather_ext
 		return 0;
 	client_accept_copy(call->client, true);
 	int code = ask_leader(g, call, GATHER_ALL);
-	if (code == 0 && g->facts.live == NULL) {
+	if (code == 0 && g->facts.live == nullptr) {
 		code = ask_managers(call, extent, g->managers);
 		g->facts.managers_asked.to_ms = clock_ms(CLOCK_REALTIME);
 	}
@@ -243,10 +243,10 @@ int gathering_init(struct gathering *g, struct api_call *call, enum gather_exten
 {
 	struct status_facts *facts = &g->facts;
 	*g = (struct gathering){ .managers = memory_array(1, sizeof *g->managers) };
-	if (g->managers == NULL)
+	if (g->managers == nullptr)
 		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	facts->managers = g->managers;
-	facts->own = caller_has_token(call) ? NULL : credentials_certificate(call->managers->credentials);
+	facts->own = caller_has_token(call) ? nullptr : credentials_certificate(call->managers->credentials);
 	facts->managers_asked.from_ms = clock_ms(CLOCK_REALTIME);
 	if (ask_managers(call, extent, g->managers) != 0)
 		return call->err.code;
@@ -259,7 +259,7 @@ int gathering_init(struct gathering *g, struct api_call *call, enum gather_exten
 		error_copy(&g->refusal, &call->err);
 		facts->refusal = &g->refusal;
 	}
-	call->err = (struct error){ 0 };
+	call->err = (struct error){};
 	facts->now_ms = clock_ms(CLOCK_REALTIME);
 	if (findings_make(facts, &g->findings) != 0)
 		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");

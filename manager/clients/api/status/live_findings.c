@@ -9,11 +9,11 @@ static int report_verdict(const struct vip_config *vip, const struct endpoint *e
 	char addr[IP_ADDR_TEXT_BYTES];
 	char object[80];
 	char command[96];
-	(void)text_format(command, sizeof command, "vip show %s", ip_addr_format(&vip->vip, addr));
-	if (e != NULL)
-		(void)text_format(object, sizeof object, "vip %s %s %u", addr, protocol_name(e->protocol), e->port);
+	text_format(command, sizeof command, "vip show %s", ip_addr_format(&vip->vip, addr));
+	if (e != nullptr)
+		text_format(object, sizeof object, "vip %s %s %u", addr, protocol_name(e->protocol), e->port);
 	else
-		(void)text_format(object, sizeof object, "vip %s", addr);
+		text_format(object, sizeof object, "vip %s", addr);
 	if (verdict.grade == LIVE_SERVED)
 		return 0;
 	if (verdict.grade == LIVE_UNKNOWN)
@@ -27,8 +27,8 @@ static int evaluate_vip(const struct status_facts *facts, const struct vip_confi
 {
 	const struct live_view *v = facts->live;
 	if (live_view_address(v, facts->state, vip).grade != LIVE_SERVED)
-		return report_verdict(vip, NULL, live_view_vip(v, facts->state, vip), FAULT_VIP_UNANNOUNCED, f);
-	int code = report_verdict(vip, NULL, live_view_vm(v, facts->state, vip), FAULT_VM_DOWN, f);
+		return report_verdict(vip, nullptr, live_view_vip(v, facts->state, vip), FAULT_VIP_UNANNOUNCED, f);
+	int code = report_verdict(vip, nullptr, live_view_vm(v, facts->state, vip), FAULT_VM_DOWN, f);
 	for (uint32_t i = 0; code == 0 && i < vip->n_endpoints; i++) {
 		const struct endpoint *e = &vip->endpoints[i];
 		code = report_verdict(vip, e, live_view_endpoint(v, facts->state, vip, e), FAULT_ENDPOINT_DOWN, f);

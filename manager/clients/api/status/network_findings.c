@@ -9,24 +9,24 @@ static int add_dependency(const struct store *store, const struct network *n, co
 	char member[MEMBER_TEXT_BYTES];
 	char prefix[IP_PREFIX_TEXT_BYTES];
 	const struct store_mark *gone = store_lookup_gone_host(store, &d->dip);
-	(void)text_format(object, sizeof object, "network %s@%s", n->name, n->tenant);
-	(void)text_format(command, sizeof command, "network show %s@%s", n->name, n->tenant);
+	text_format(object, sizeof object, "network %s@%s", n->name, n->tenant);
+	text_format(command, sizeof command, "network show %s@%s", n->name, n->tenant);
 	network_format_dip(n, &d->dip, false, member);
 	int code;
-	if (d->route != NULL)
+	if (d->route != nullptr)
 		code = findings_add(f, FAULT_NEXT_HOP_DOWN, 0, object, command, "the route to %s leads to %s, but %s",
 		                    ip_prefix_format(&d->route->destination.prefix, prefix), member, problem);
 	else
 		code = findings_advise(
 			f, "start the VM that has this address, or change the network's `dns`",
 			findings_add(f, FAULT_RESOLVER_DOWN, 0, object, command, "its resolver is %s, but %s", member, problem));
-	return findings_blame(f, gone != NULL ? gone->key.name : NULL, code);
+	return findings_blame(f, gone != nullptr ? gone->key.name : nullptr, code);
 }
 
 // One finding stands for all routes through a VM.
 static bool is_repeated(const struct network *n, const struct network_route *route)
 {
-	for (const struct network_route *r = n->routes; route != NULL && r < route; r++)
+	for (const struct network_route *r = n->routes; route != nullptr && r < route; r++)
 		if (ip_addr_equal(&r->via, &route->via))
 			return true;
 	return false;
@@ -36,7 +36,7 @@ static int add_silent_resolver(const struct ip_addr *address, struct findings *f
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	char object[sizeof f->items->object];
-	(void)text_format(object, sizeof object, "resolver %s", ip_addr_format(address, text));
+	text_format(object, sizeof object, "resolver %s", ip_addr_format(address, text));
 	return findings_add(f, FAULT_RESOLVER_DOWN, 0, object, "resolver list",
 	                    "it has stopped, or cannot reach the managers and learns no new names");
 }
@@ -53,7 +53,7 @@ int evaluate_networks(const struct status_facts *facts, struct findings *f)
 		struct dependency d;
 		for (uint32_t cursor = 0; code == 0 && dependencies_next(n, &cursor, &d);) {
 			const char *problem = dependency_problem(store, &d);
-			if (problem != NULL && !is_repeated(n, d.route))
+			if (problem != nullptr && !is_repeated(n, d.route))
 				code = add_dependency(store, n, &d, problem, f);
 		}
 	}

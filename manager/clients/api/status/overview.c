@@ -16,7 +16,7 @@ static void drop_infrastructure(struct findings *f)
 {
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < f->n; i++)
-		if (finding_name_of(&f->items[i], "mux") == NULL && finding_name_of(&f->items[i], "manager") == NULL)
+		if (finding_name_of(&f->items[i], "mux") == nullptr && finding_name_of(&f->items[i], "manager") == nullptr)
 			memmove(&f->items[n++], &f->items[i], sizeof *f->items);
 	f->n = n;
 }
@@ -43,10 +43,10 @@ json_t *overview_make(const struct status_facts *facts, struct findings *finding
 		json_pack("{s:o, s:s, s:o, s:I, s:o}", "time", json_from_time(facts->now_ms), "verdict",
 	              findings->n > 0 ? finding_severity_name(findings->items) : "ok", "findings", first, "more_findings",
 	              (json_int_t)n_more, "notes", facts->is_partial ? json_array() : cluster_notes_of_site(facts, &s));
-	status_json_put_counts(o, &s, facts->state != NULL);
+	status_json_put_counts(o, &s, facts->state != nullptr);
 	if (facts->is_partial)
 		json_object_set_new(o, "managers", json_null());
-	json_object_set_new(o, "dips", facts->is_partial || facts->state == NULL ? json_null() : json_integer(s.n_dips));
+	json_object_set_new(o, "dips", facts->is_partial || facts->state == nullptr ? json_null() : json_integer(s.n_dips));
 	json_object_set_new(o, "map", cluster_map_make(facts, findings, hosts));
 	return o;
 }
@@ -56,7 +56,7 @@ static int ask_rows(struct api_call *call, uint32_t n_vips, struct node_list *re
 {
 	struct ip_addr vips[TRAFFIC_ASK_VIPS_MAX];
 	struct nodes_request which = { .role = ROLE_AGENT, .detail = DETAIL_BRIEF, .traffic = { .page = 1, .vips = vips } };
-	struct store own = { 0 };
+	struct store own = {};
 	if (n_vips <= TRAFFIC_ASK_VIPS_MAX && client_query(call->client, query_all(OBJECT_VIP, 0), &own, &call->err) != 0)
 		return call->err.code;
 	for (uint32_t i = 0; i < own.vips.n && i < TRAFFIC_ASK_VIPS_MAX; i++)
@@ -84,7 +84,7 @@ static json_t *make_busy_vip(const struct vip_config *vip, const struct vip_load
 {
 	const uint64_t dropped_pps = load->over_share_pps + load->over_limit_pps + load->denied_pps;
 	return json_pack("{s:o, s:s?, s:s, s:I, s:I, s:I}", "vip", json_from_addr(&vip->vip), "name",
-	                 vip->name[0] != '\0' ? vip->name : NULL, "tenant", vip->tenant, "pps",
+	                 vip->name[0] != '\0' ? vip->name : nullptr, "tenant", vip->tenant, "pps",
 	                 (json_int_t)load->offered_pps, "bps", (json_int_t)load->offered_bps, "dropped_pps",
 	                 (json_int_t)dropped_pps);
 }
@@ -103,7 +103,7 @@ static int put_busiest(struct api_call *call, json_t *overview)
 	json_t *list = json_array();
 	for (uint32_t i = 0; i < query.n_addrs; i++) {
 		const struct vip_config *vip = store_lookup_vip(&call->state, &vips[i]);
-		if (vip != NULL)
+		if (vip != nullptr)
 			json_array_append_new(list, make_busy_vip(vip, &sums.items[i]));
 	}
 	json_object_set_new(overview, "busiest", list);
@@ -113,7 +113,7 @@ static int put_busiest(struct api_call *call, json_t *overview)
 
 int overview_show(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	struct node_list hosts = { 0 };
+	struct node_list hosts = {};
 	struct gathering g;
 	int code = gathering_init(&g, call, GATHER_WORST);
 	if (code == 0)

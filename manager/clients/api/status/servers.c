@@ -10,18 +10,18 @@ const char *server_at(const struct status_facts *facts, const char *endpoint)
 {
 	struct ip_addr addr;
 	uint16_t port;
-	if (facts->state == NULL || ip_endpoint_parse(endpoint, &addr, &port, NULL) != 0)
-		return NULL;
+	if (facts->state == nullptr || ip_endpoint_parse(endpoint, &addr, &port, nullptr) != 0)
+		return nullptr;
 	for (uint32_t i = 0; i < facts->state->muxes.n; i++)
 		if (node_info_shares(store_mux(facts->state, i), &addr))
 			return store_mux(facts->state, i)->name;
-	return NULL;
+	return nullptr;
 }
 
 bool server_has_mux(const struct status_facts *facts, const char *name)
 {
 	const struct node_info *mux = store_lookup_mux(facts->state, name);
-	return mux != NULL && mux->is_shared;
+	return mux != nullptr && mux->is_shared;
 }
 
 bool server_of_manager_runs(const struct replica_view *r)
@@ -34,11 +34,11 @@ bool server_of_manager_runs(const struct replica_view *r)
 bool server_shows_life(const struct status_facts *facts, const char *name)
 {
 	const struct node_status *mux = node_list_lookup(facts->nodes, ROLE_MUX, name);
-	if (mux != NULL && !node_is_unreachable(mux))
+	if (mux != nullptr && !node_is_unreachable(mux))
 		return true;
 	for (const struct replica_view *r = facts->managers->items; r < facts->managers->items + facts->managers->n; r++) {
 		const char *server = server_at(facts, r->info.api);
-		if (server != NULL && strcmp(server, name) == 0 && server_of_manager_runs(r))
+		if (server != nullptr && strcmp(server, name) == 0 && server_of_manager_runs(r))
 			return true;
 	}
 	return false;

@@ -1,5 +1,6 @@
 #include "manager/clients/api/status/status_json.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/model/schema.h"
@@ -18,9 +19,9 @@
 static json_t *make_foreign_dips(const struct store *state)
 {
 	json_t *list = json_array();
-	for (uint32_t i = 0; state != NULL && state->policies.n > 0 && i < state->vips.n; i++) {
+	for (uint32_t i = 0; state != nullptr && state->policies.n > 0 && i < state->vips.n; i++) {
 		const struct vip_config *vip = store_vip(state, i);
-		struct addr_list dips = { 0 };
+		struct addr_list dips = {};
 		const int code = addr_list_of_dips(vip, &dips);
 		for (uint32_t k = 0; code == 0 && k < dips.n; k++) {
 			const char *owner = store_owner(state, &dips.items[k]);
@@ -38,10 +39,10 @@ static json_t *make_foreign_dips(const struct store *state)
 static json_t *make_away(const struct store *state)
 {
 	json_t *list = json_array();
-	for (uint32_t i = 0; state != NULL && i < state->vips.n; i++) {
+	for (uint32_t i = 0; state != nullptr && i < state->vips.n; i++) {
 		const struct ip_addr *vip = &store_vip(state, i)->vip;
 		const char *away = vip_health_away(state, vip);
-		if (away != NULL)
+		if (away != nullptr)
 			json_array_append_new(list, json_pack("{s:o, s:s}", "vip", json_from_addr(vip), "what", away));
 	}
 	return list;
@@ -50,9 +51,9 @@ static json_t *make_away(const struct store *state)
 static json_t *make_link(const struct finding *f)
 {
 	static const char *const kinds[] = { "vip", "mux", "host", "pool" };
-	for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+	for (size_t i = 0; i < countof(kinds); i++) {
 		const char *name = finding_name_of(f, kinds[i]);
-		if (name != NULL)
+		if (name != nullptr)
 			return json_pack("{s:s, s:s%}", "kind", kinds[i], "name", name, strcspn(name, " "));
 	}
 	return json_null();
@@ -69,8 +70,8 @@ json_t *status_json_finding(const struct finding *f)
 		json_object_set_new(finding, "caused_by", json_string(f->cause));
 	if (finding_get_vip(f, &vip))
 		json_object_update_new(finding, json_pack("{s:o, s:s*, s:s*}", "vip", json_from_addr(&vip), "name",
-		                                          f->vip_name[0] != '\0' ? f->vip_name : NULL, "tenant",
-		                                          f->tenant[0] != '\0' ? f->tenant : NULL));
+		                                          f->vip_name[0] != '\0' ? f->vip_name : nullptr, "tenant",
+		                                          f->tenant[0] != '\0' ? f->tenant : nullptr));
 	return finding;
 }
 
@@ -112,7 +113,7 @@ static void describe_hosts(json_t *hosts, const struct status_facts *facts, cons
 	json_t *drained = json_object();
 	for (uint32_t i = 0; i < facts->nodes->n; i++) {
 		const char *drain = host_drain_name(facts->nodes->items[i].census.drain);
-		if (drain != NULL)
+		if (drain != nullptr)
 			json_object_set_new(drained, facts->nodes->items[i].name, json_string(drain));
 	}
 	const bool needs_prefixes =
@@ -126,7 +127,7 @@ static void describe_hosts(json_t *hosts, const struct status_facts *facts, cons
 
 static void describe_vips(json_t *vips, const struct status_facts *facts)
 {
-	struct unused_vips u = { 0 };
+	struct unused_vips u = {};
 	json_t *unused = json_array();
 	unused_vips_add(&u, facts->nodes, facts->state);
 	for (uint32_t i = 0; i < u.vips.n; i++)
@@ -154,8 +155,9 @@ static json_t *make_rollback(const struct cluster_view *managers)
 	if (best->cluster_id == 0) // no manager has a state yet
 		return json_null();
 	const uint32_t schema = (uint32_t)cluster_reply_counter(best, "schema", SCHEMA_OLDEST);
-	const char *release = schema <= SCHEMA_OLDEST ? SCHEMA_OLDEST_RELEASE : NULL;
-	return json_pack("{s:b, s:s?, s:i}", "possible", release != NULL, "oldest_release", release, "schema", (int)schema);
+	const char *release = schema <= SCHEMA_OLDEST ? SCHEMA_OLDEST_RELEASE : nullptr;
+	return json_pack("{s:b, s:s?, s:i}", "possible", release != nullptr, "oldest_release", release, "schema",
+	                 (int)schema);
 }
 
 json_t *status_json_make(const struct status_facts *facts, const struct findings *findings,
@@ -167,12 +169,12 @@ json_t *status_json_make(const struct status_facts *facts, const struct findings
 	for (uint32_t i = 0; i < findings->n; i++) {
 		if (!api_list_append(printer, &list, status_json_finding(&findings->items[i]))) {
 			json_decref(list);
-			return NULL;
+			return nullptr;
 		}
 	}
 	json_t *document = json_pack("{s:b, s:o}", "well", findings->n == 0, "findings", list);
-	status_json_put_counts(document, &s, facts->state != NULL);
-	if (facts->state != NULL) {
+	status_json_put_counts(document, &s, facts->state != nullptr);
+	if (facts->state != nullptr) {
 		describe_hosts(json_object_get(document, "hosts"), facts, &s);
 		describe_vips(json_object_get(document, "vips"), facts);
 	}
@@ -180,7 +182,7 @@ json_t *status_json_make(const struct status_facts *facts, const struct findings
 	json_object_set_new(document, "programs", make_tally(&s.versions));
 	json_object_set_new(document, "rollback", make_rollback(facts->managers));
 	json_object_set_new(document, "foreign_dips", make_foreign_dips(facts->state));
-	if (facts->live != NULL)
+	if (facts->live != nullptr)
 		json_object_set_new(document, "copy", copy_source_make(facts->copy));
 	json_object_set_new(document, "notes", cluster_notes_of_site(facts, &s));
 	return document;

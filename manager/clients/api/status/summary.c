@@ -16,7 +16,7 @@ static void count(struct tally *t, const char *word, uint32_t n)
 	if (i == TALLY_WORDS_MAX)
 		i--;
 	else if (i == t->n_words)
-		(void)text_format(t->words[t->n_words++].word, sizeof t->words[i].word, "%s", word);
+		text_format(t->words[t->n_words++].word, sizeof t->words[i].word, "%s", word);
 	t->words[i].n += n;
 	t->n += n;
 }
@@ -30,7 +30,7 @@ static void look_at_certificate(struct status_summary *s, const struct counter *
 	if (days >= s->certificate_days)
 		return;
 	s->certificate_days = days;
-	(void)text_format(s->certificate_of, sizeof s->certificate_of, "%s %s", kind, name);
+	text_format(s->certificate_of, sizeof s->certificate_of, "%s %s", kind, name);
 }
 
 static void summarise_managers(const struct cluster_view *managers, struct status_summary *s)
@@ -39,7 +39,7 @@ static void summarise_managers(const struct cluster_view *managers, struct statu
 	bool knows_members = false; // somebody says who is one; else all that were asked count
 	for (uint32_t i = 0; i < managers->n; i++)
 		knows_members = knows_members || managers->items[i].is_member;
-	s->leader = leader != NULL ? leader->info.id : 0;
+	s->leader = leader != nullptr ? leader->info.id : 0;
 	for (uint32_t i = 0; i < managers->n; i++) {
 		const struct replica_view *r = &managers->items[i];
 		char id[24];
@@ -47,7 +47,7 @@ static void summarise_managers(const struct cluster_view *managers, struct statu
 		s->n_answering += r->is_member && r->has_answered;
 		if (!r->has_answered)
 			continue;
-		(void)text_format(id, sizeof id, "%llu", (unsigned long long)r->info.id);
+		text_format(id, sizeof id, "%llu", (unsigned long long)r->info.id);
 		if (r->reply.program_version[0] != '\0')
 			count(&s->versions, r->reply.program_version, 1);
 		look_at_certificate(s, r->reply.counters, r->reply.n_counters, "manager", id);
@@ -81,7 +81,7 @@ static uint32_t count_known_vips(const struct status_facts *facts, uint32_t n_in
 	for (uint32_t i = 0; i < facts->state->vips.n; i++)
 		n_in[vip_verdict_of(&of_vips, store_vip(facts->state, i)).state]++;
 	for (uint32_t i = 0; i < facts->suspects.n; i++) {
-		if (store_lookup_vip(facts->state, &facts->suspects.items[i]) != NULL)
+		if (store_lookup_vip(facts->state, &facts->suspects.items[i]) != nullptr)
 			continue;
 		n_in[vip_verdict_of_addr(&of_vips, &facts->suspects.items[i]).state]++;
 		n++;
@@ -98,8 +98,8 @@ static void count_omitted_vips(const struct status_facts *facts, uint32_t omitte
 		                                   [VIP_STATE_FAILING] = c->n_failing,
 		                                   [VIP_STATE_REDUCED] = c->n_reduced };
 	struct status_facts of_leader = *facts;
-	uint32_t known[VIP_STATES] = { 0 };
-	of_leader.nodes = NULL;
+	uint32_t known[VIP_STATES] = {};
+	of_leader.nodes = nullptr;
 	(void)count_known_vips(&of_leader, known);
 	for (uint32_t i = 0; i < VIP_STATE_HEALTHY; i++) {
 		omitted[i] = MIN(counted[i] - MIN(known[i], counted[i]), omitted[VIP_STATE_HEALTHY]);
@@ -138,12 +138,12 @@ void status_summarise(const struct status_facts *facts, struct status_summary *r
 {
 	struct status_summary s = { .certificate_days = UINT64_MAX, .renews_certificates = true };
 	summarise_managers(facts->managers, &s);
-	for (uint32_t i = 0; facts->nodes != NULL && i < facts->nodes->n; i++)
+	for (uint32_t i = 0; facts->nodes != nullptr && i < facts->nodes->n; i++)
 		summarise_node(facts->state, &facts->nodes->items[i], &s);
 	s.renews_certificates &= is_renewal_on_time(facts->managers, s.certificate_days);
 	if (s.n_sessions > 0) // a leader that has never heard from a mux does not know its sessions, so assume one
 		s.n_sessions += s.n_muxes_unknown;
-	if (facts->state != NULL)
+	if (facts->state != nullptr)
 		summarise_state(facts, &s);
 	*ret_summary = s;
 }

@@ -61,7 +61,7 @@ int top_add_up(const struct node_list *nodes, struct load_list *ret_sums)
 	for (uint32_t i = 0; i < nodes->n; i++)
 		n += nodes->items[i].n_talkers;
 	struct load_list sums = { .items = memory_array(n, sizeof *sums.items) };
-	if (sums.items == NULL)
+	if (sums.items == nullptr)
 		return ERR_NO_MEMORY;
 	for (uint32_t i = 0; i < nodes->n; i++) {
 		for (uint32_t t = 0; t < nodes->items[i].n_talkers; t++) {
@@ -108,7 +108,7 @@ int top_show(struct api_call *call, json_t *args, json_t **ret_result)
 	struct load_list sums;
 	if (mux[0] != '\0' && !text_is_name(mux))
 		return api_refuse(call, "mux: a name is 1 to 63 characters from A-Z a-z 0-9 . _ -");
-	(void)text_copy(which.name, sizeof which.name, mux);
+	text_copy(which.name, sizeof which.name, mux);
 	if (client_list_nodes(call->client, &which, &call->nodes, &call->err) != 0)
 		return call->err.code;
 	if (nodes->n == 0 && mux[0] != '\0')

@@ -1,6 +1,7 @@
 #include "manager/clients/api/table/openapi.h"
 
 #include <ctype.h>
+#include <stdcountof.h>
 #include <string.h>
 
 #include "manager/clients/documents/document_schema.h"
@@ -51,7 +52,7 @@ struct writer {
 // The member of an object. If it is missing, `make` gives it.
 static json_t *member(json_t *object, const char *key, json_t *(*make)(void))
 {
-	if (json_object_get(object, key) == NULL)
+	if (json_object_get(object, key) == nullptr)
 		json_object_set_new(object, key, make());
 	return json_object_get(object, key);
 }
@@ -69,7 +70,7 @@ static json_t *make_argument_schema(const struct writer *w, const struct argumen
 		[ARG_TEXT] = "string",  [ARG_MUX_NAME] = "string", [ARG_HOST_NAME] = "string", [ARG_NUMBER] = "integer",
 		[ARG_FLAG] = "boolean", [ARG_ADDRESS] = "address", [ARG_JSON] = "any"
 	};
-	json_t *schema = shape_schema(a->shape != NULL ? a->shape : shapes[a->type], w->names, w->err);
+	json_t *schema = shape_schema(a->shape != nullptr ? a->shape : shapes[a->type], w->names, w->err);
 	if (a->type == ARG_NUMBER)
 		json_object_set_new(schema, "minimum", json_integer((json_int_t)a->least));
 	if (a->most != 0 && a->most < INT64_MAX)
@@ -108,7 +109,7 @@ static void set_body(json_t *described, const char *text, bool is_required, json
 static void add_arguments(const struct writer *w, const struct operation *op, json_t *described)
 {
 	json_t *body = json_pack("{s:s}", "type", "object");
-	for (const struct argument *a = op->arguments; a != NULL && a->name != NULL; a++) {
+	for (const struct argument *a = op->arguments; a != nullptr && a->name != nullptr; a++) {
 		switch (a->place) {
 		case IN_QUERY:
 			add_parameter(described, a->name, "query", a->text, a->is_required, make_argument_schema(w, a));
@@ -121,8 +122,8 @@ static void add_arguments(const struct writer *w, const struct operation *op, js
 		if (a->place == IN_IF_MATCH && op->may_create)
 			add_header(described, "If-None-Match", "With `*`, make the change only if the object does not exist.");
 	}
-	if (json_object_get(body, "properties") != NULL)
-		set_body(described, NULL, json_object_get(body, "required") != NULL, json_incref(body));
+	if (json_object_get(body, "properties") != nullptr)
+		set_body(described, nullptr, json_object_get(body, "required") != nullptr, json_incref(body));
 	if (op->is_shared) {
 		add_header(described, "Cache-Control", "With `max-stale=N`, accept an answer that is up to N seconds old.");
 		add_header(described, "Prefer", "With `copy`, accept a manager's copy of the state while there is no leader.");
@@ -143,7 +144,7 @@ static json_t *make_success(const struct writer *w, const struct operation *op, 
 		json_object_set_new(content, "text/event-stream", json_pack("{s:{s:s}}", "schema", "type", "string"));
 	json_t *headers = op->has_etag ? json_pack("{s:{s:s, s:{s:s}}}", "ETag", "description",
 	                                           "The object's version, for If-Match.", "schema", "type", "string")
-	                               : NULL;
+	                               : nullptr;
 	return json_pack("{s:s, s:o*, s:o}", "description", text, "headers", headers, "content", content);
 }
 
@@ -154,7 +155,7 @@ static json_t *make_responses(const struct writer *w, const struct operation *op
 		json_object_set_new(responses, "201", make_success(w, op, "Created."));
 	if (op->etag_covers_result)
 		json_object_set_new(responses, "304", json_pack("{s:s}", "description", "The object has not changed."));
-	for (size_t i = 0; i < sizeof problems / sizeof *problems; i++)
+	for (size_t i = 0; i < countof(problems); i++)
 		if (!problems[i].needs_change || strcmp(op->method, "GET") != 0)
 			json_object_set_new(responses, problems[i].status,
 			                    json_pack("{s:s+}", "$ref", "#/components/responses/", problems[i].name));
@@ -164,7 +165,7 @@ static json_t *make_responses(const struct writer *w, const struct operation *op
 static json_t *make_problems(void)
 {
 	json_t *all = json_object();
-	for (size_t i = 0; i < sizeof problems / sizeof *problems; i++)
+	for (size_t i = 0; i < countof(problems); i++)
 		json_object_set_new(all, problems[i].name,
 		                    json_pack("{s:s, s:o}", "description", problems[i].text, "content",
 		                              make_content("application/problem+json", shape_reference("Problem"))));
@@ -175,7 +176,7 @@ static json_t *make_problems(void)
 
 static void add_operations(const struct writer *w, const struct api_area *area, json_t *paths)
 {
-	for (const struct operation *op = area->operations; w->err->code == 0 && op->name != NULL; op++) {
+	for (const struct operation *op = area->operations; w->err->code == 0 && op->name != nullptr; op++) {
 		char method[8] = "";
 		for (size_t i = 0; op->method[i] != '\0' && i < sizeof method - 1; i++)
 			method[i] = (char)tolower((unsigned char)op->method[i]);
@@ -193,8 +194,8 @@ static void add_operations(const struct writer *w, const struct api_area *area, 
 
 static void name_shapes(const struct writer *w, const struct shape *shapes)
 {
-	for (const struct shape *s = shapes; s != NULL && s->name != NULL; s++) {
-		if (json_object_get(w->names, s->name) != NULL)
+	for (const struct shape *s = shapes; s != nullptr && s->name != nullptr; s++) {
+		if (json_object_get(w->names, s->name) != nullptr)
 			error_set(w->err, ERR_INVALID, "two shapes are called %s", s->name);
 		json_object_set_new(w->names, s->name, json_string(s->notation));
 	}
@@ -202,7 +203,7 @@ static void name_shapes(const struct writer *w, const struct shape *shapes)
 
 static void add_shapes(const struct writer *w, const struct shape *shapes, json_t *schemas)
 {
-	for (const struct shape *s = shapes; w->err->code == 0 && s != NULL && s->name != NULL; s++) {
+	for (const struct shape *s = shapes; w->err->code == 0 && s != nullptr && s->name != nullptr; s++) {
 		json_t *schema = shape_schema(s->notation, w->names, w->err);
 		if (w->err->code != 0)
 			error_prefix(w->err, "shape %s: ", s->name);
@@ -230,10 +231,10 @@ int openapi_make(json_t **ret_description, struct error *err)
 	json_t *description = make_frame(schemas);
 	const struct writer w = { .names = json_copy(schemas), .err = err };
 	name_shapes(&w, common_shapes);
-	for (const struct api_area *const *area = api_areas; *area != NULL; area++)
+	for (const struct api_area *const *area = api_areas; *area != nullptr; area++)
 		name_shapes(&w, (*area)->shapes);
 	add_shapes(&w, common_shapes, schemas);
-	for (const struct api_area *const *area = api_areas; *area != NULL; area++) {
+	for (const struct api_area *const *area = api_areas; *area != nullptr; area++) {
 		json_array_append_new(json_object_get(description, "tags"),
 		                      json_pack("{s:s, s:s*}", "name", (*area)->title, "description", (*area)->text));
 		add_shapes(&w, (*area)->shapes, schemas);
@@ -241,7 +242,7 @@ int openapi_make(json_t **ret_description, struct error *err)
 	}
 	json_decref(w.names);
 	json_decref(schemas);
-	if (description == NULL)
+	if (description == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	if (err->code == 0)
 		*ret_description = description;

@@ -1,6 +1,7 @@
 #include "manager/clients/api/table/shape_schema.h"
 
 #include <ctype.h>
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/text.h"
@@ -80,7 +81,7 @@ static void read_spread(struct parser *p, json_t *object)
 	read_name(p, name);
 	json_t *named = json_object_get(p->names, name);
 	struct parser inner = { json_string_value(named), p->names, p->depth, p->err };
-	json_t *other = inner.at != NULL ? read_shape(&inner) : json_incref(named);
+	json_t *other = inner.at != nullptr ? read_shape(&inner) : json_incref(named);
 	if (json_object_update(json_object_get(object, "properties"), json_object_get(other, "properties")) != 0 ||
 	    p->err->code != 0)
 		fail(p, "no object is called", name);
@@ -98,7 +99,7 @@ static void add_private_address(struct parser *p, json_t *object)
 		{ "network", "string (Of a member: the name of its network)" },
 		{ "reference", "string (Of a member: ADDRESS%NETWORK, with @TENANT if needed. Requests take it for the DIP)" },
 	};
-	for (size_t i = 0; i < sizeof fields / sizeof *fields; i++)
+	for (size_t i = 0; i < countof(fields); i++)
 		json_object_set_new(json_object_get(object, "properties"), fields[i][0],
 		                    shape_schema(fields[i][1], p->names, p->err));
 }
@@ -156,10 +157,10 @@ static json_t *read_named(struct parser *p)
 		                                     { "any" } };
 	char name[NAME_BYTES];
 	read_name(p, name);
-	for (size_t i = 0; i < sizeof simple / sizeof *simple; i++)
+	for (size_t i = 0; i < countof(simple); i++)
 		if (strcmp(name, simple[i][0]) == 0)
 			return json_pack("{s:s*, s:s*}", "type", simple[i][1], "format", simple[i][2]);
-	if (json_object_get(p->names, name) == NULL)
+	if (json_object_get(p->names, name) == nullptr)
 		fail(p, "no shape is called", name);
 	return shape_reference(name);
 }
@@ -183,12 +184,12 @@ static json_t *read_shape(struct parser *p)
 	if (++p->depth > SHAPE_DEPTH_MAX)
 		fail(p, "too many", "levels");
 	json_t *all = json_array();
-	json_t *words = NULL; // all words share one alternative
+	json_t *words = nullptr; // all words share one alternative
 	do {
 		json_t *one = read_alternative(p);
 		if (json_array_extend(words, json_object_get(one, "enum")) != 0)
 			json_array_append(all, one);
-		words = words != NULL ? words : json_object_get(one, "enum");
+		words = words != nullptr ? words : json_object_get(one, "enum");
 		json_decref(one);
 	} while (skip(p, "|"));
 	json_t *schema = json_array_size(all) == 1 ? json_incref(json_array_get(all, 0)) : json_pack("{s:O}", "anyOf", all);
@@ -201,12 +202,12 @@ static json_t *read_shape(struct parser *p)
 
 json_t *shape_schema(const char *notation, const json_t *names, struct error *err)
 {
-	struct parser p = { .at = notation != NULL ? notation : "", .names = names, .err = err };
+	struct parser p = { .at = notation != nullptr ? notation : "", .names = names, .err = err };
 	json_t *schema = read_shape(&p);
 	if (p.at[strspn(p.at, " \n")] != '\0')
 		fail(&p, "expected", "the end");
 	if (err->code == 0)
 		return schema;
 	json_decref(schema);
-	return NULL;
+	return nullptr;
 }

@@ -21,7 +21,7 @@ static void add_row(const struct traffic_row *row, const char *host, void *user)
 {
 	const struct tenant_sums *sums = user;
 	const struct vip_config *vip = store_lookup_vip(sums->state, &row->key.vip);
-	if (vip == NULL)
+	if (vip == nullptr)
 		return;
 	struct tenant_sum *sum = name_table_lookup(&sums->tenants, vip->tenant);
 	traffic_counts_add(&sum->counts, &row->counts);
@@ -42,10 +42,10 @@ static json_t *make_rows(const struct name_table *tenants)
 // The VIPs of a page of tenants, with their DIPs.
 static int get_page_of_vips(struct api_call *call, json_t *args, char ret_next[NAME_BYTES])
 {
-	json_t *page = NULL;
+	json_t *page = nullptr;
 	int code = tenants_list(call, args, &page);
 	const json_t *tenants = json_object_get(page, "items");
-	(void)text_copy(ret_next, NAME_BYTES, json_get_text(page, "next"));
+	text_copy(ret_next, NAME_BYTES, json_get_text(page, "next"));
 	for (size_t i = 0; code == 0 && i < json_array_size(tenants); i++) {
 		const json_t *row = json_array_get(tenants, i);
 		if (json_get_number(row, "vips") > 0)
@@ -62,10 +62,10 @@ static int sum_traffic(struct api_call *call, bool asks_all_hosts, const char *n
 	const uint64_t now_ms = clock_ms(CLOCK_REALTIME);
 	int code = 0;
 	for (uint32_t i = 0; code == 0 && i < call->state.vips.n; i++)
-		if (name_table_insert(&sums.tenants, store_vip(&call->state, i)->tenant, sizeof(struct tenant_sum)) == NULL)
+		if (name_table_insert(&sums.tenants, store_vip(&call->state, i)->tenant, sizeof(struct tenant_sum)) == nullptr)
 			code = error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	if (code == 0)
-		code = traffic_fetch_rows(call->client, asks_all_hosts ? NULL : &call->state, &reader, &call->err);
+		code = traffic_fetch_rows(call->client, asks_all_hosts ? nullptr : &call->state, &reader, &call->err);
 	if (code == 0) {
 		*ret_result = page_make(make_rows(&sums.tenants), next);
 		json_object_update_new(*ret_result, json_pack("{s:i, s:I}", "hosts_missing", (int)reader.n_silent, "sampled_ms",
@@ -79,13 +79,13 @@ int tenants_sum_traffic(struct api_call *call, json_t *args, json_t **ret_result
 {
 	char next[NAME_BYTES] = "";
 	const char *tenant = json_string_value(json_object_get(args, "tenant"));
-	const bool is_all = tenant == NULL && json_get_number(args, "limit") == 0;
-	const int code = tenant != NULL ? api_query(call, query_name(OBJECT_VIP, QUERY_TENANT, tenant, WITH_DIPS))
-	                 : is_all       ? api_query(call, query_all(OBJECT_VIP, 0))
-	                                : get_page_of_vips(call, args, next);
+	const bool is_all = tenant == nullptr && json_get_number(args, "limit") == 0;
+	const int code = tenant != nullptr ? api_query(call, query_name(OBJECT_VIP, QUERY_TENANT, tenant, WITH_DIPS))
+	                 : is_all          ? api_query(call, query_all(OBJECT_VIP, 0))
+	                                   : get_page_of_vips(call, args, next);
 	if (code != 0)
 		return code;
-	if (tenant != NULL && call->state.vips.n == 0)
+	if (tenant != nullptr && call->state.vips.n == 0)
 		return error_set(&call->err, ERR_NOT_FOUND, "tenant: \"%s\" has no VIPs", tenant);
 	return sum_traffic(call, is_all, next, ret_result);
 }

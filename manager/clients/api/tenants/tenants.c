@@ -26,16 +26,16 @@ static void put_share(json_t *row, const struct tenant_share *s)
 static json_t *row_of(json_t *rows, const struct store *state, const char *tenant)
 {
 	json_t *row = json_object_get(rows, tenant);
-	if (row != NULL)
+	if (row != nullptr)
 		return row;
 	const struct quota *quota = store_lookup_quota(state, tenant);
-	struct quota none = { 0 };
-	(void)text_copy(none.tenant, sizeof none.tenant, tenant);
-	row = object_json_of_quota(quota != NULL ? quota : &none);
+	struct quota none = {};
+	text_copy(none.tenant, sizeof none.tenant, tenant);
+	row = object_json_of_quota(quota != nullptr ? quota : &none);
 	for (enum quota_kind k = 0; k < QUOTA_KINDS; k++)
 		json_object_set_new(row, quota_kind_name(k), json_integer(0));
 	json_object_set_new(row, "bytes", json_integer(0));
-	put_share(row, &(struct tenant_share){ 0 });
+	put_share(row, &(struct tenant_share){});
 	json_object_set_new(rows, tenant, row);
 	return row;
 }
@@ -55,7 +55,7 @@ static void add_share(const struct api_call *call, json_t *rows, const struct te
 {
 	if (s->document_bytes > 0)
 		add_usage(row_of(rows, &call->state, s->tenant), &s->usage, s->document_bytes);
-	if (s->delayed > 0 || json_object_get(rows, s->tenant) != NULL)
+	if (s->delayed > 0 || json_object_get(rows, s->tenant) != nullptr)
 		put_share(row_of(rows, &call->state, s->tenant), s);
 }
 
@@ -72,7 +72,7 @@ static int add_shares(struct api_call *call, struct listing *l)
 			return call->err.code;
 		for (uint32_t i = 0; i < reply.shares.n; i++) {
 			add_share(call, l->rows, &reply.shares.items[i]);
-			n_listed += json_object_get(l->rows, reply.shares.items[i].tenant) != NULL;
+			n_listed += json_object_get(l->rows, reply.shares.items[i].tenant) != nullptr;
 		}
 		has_more = reply.shares.more && reply.shares.n > 0 && (l->which.limit == 0 || n_listed <= l->which.limit);
 		if (has_more) {
@@ -137,11 +137,11 @@ int tenants_show(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	const char *tenant = json_get_text(args, "tenant");
 	struct listing l = { .which.limit = 1, .rows = json_object() };
-	(void)text_copy(l.which.from, NAME_BYTES, tenant);
+	text_copy(l.which.from, NAME_BYTES, tenant);
 	if (get_quota(call, tenant) == 0 && add_rows(call, &l) == 0) {
 		*ret_result = json_incref(json_object_get(l.rows, tenant));
 		edit_set_etag(call, object_key_of_name(OBJECT_QUOTA, tenant));
-		if (*ret_result == NULL)
+		if (*ret_result == nullptr)
 			error_set(&call->err, ERR_NOT_FOUND, "tenant: \"%s\" has no VIP, security group or quota", tenant);
 	}
 	json_decref(l.rows);
@@ -152,8 +152,8 @@ int tenants_show(struct api_call *call, json_t *args, json_t **ret_result)
 static bool read_limit(const json_t *args, const char *what, uint32_t *limit)
 {
 	char name[NAME_BYTES];
-	(void)text_format(name, sizeof name, "max_%s", what);
-	if (json_object_get(args, name) != NULL)
+	text_format(name, sizeof name, "max_%s", what);
+	if (json_object_get(args, name) != nullptr)
 		*limit = (uint32_t)json_get_number(args, name);
 	return *limit != 0;
 }
@@ -165,7 +165,7 @@ static int try_set(struct api_call *call, json_t *args, json_t **ret_result)
 		return call->err.code;
 	const struct quota *old = store_lookup_quota(&call->state, tenant);
 	struct change change = { .key = object_key_of_name(OBJECT_QUOTA, tenant) };
-	change.quota = old != NULL ? *old : (struct quota){ 0 };
+	change.quota = old != nullptr ? *old : (struct quota){};
 	memcpy(change.quota.tenant, change.key.name, sizeof change.quota.tenant);
 	change.is_delete = !read_limit(args, "mb", &change.quota.max_mb);
 	change.is_delete &= !read_limit(args, "networks", &change.quota.max_networks);

@@ -54,16 +54,16 @@ void vip_list_put_health(json_t *item, const struct vip_facts *facts, const stru
 	const struct vip_verdict v = vip_verdict_of(facts, vip);
 	const struct vip_health h = vip_health_among(facts->troubled, vip);
 	const struct traffic_finding *failing = traffic_findings_lookup(facts->failing, &vip->vip);
-	const bool has_text = h.n_endpoints > 0 || v.cause != NULL;
+	const bool has_text = h.n_endpoints > 0 || v.cause != nullptr;
 	json_t *health = json_pack("{s:s?, s:i, s:i, s:i, s:s*, s:s*, s:o*, s:o}", "text",
-	                           has_text ? vip_verdict_format(&v, &h, text) : NULL, "dips", (int)h.n_dips, "dips_fit",
+	                           has_text ? vip_verdict_format(&v, &h, text) : nullptr, "dips", (int)h.n_dips, "dips_fit",
 	                           (int)h.n_fit, "endpoints_down", (int)h.n_down, "away", h.away, "failing",
-	                           failing != NULL ? traffic_finding_name(failing) : NULL, "withdrawn",
-	                           h.is_withdrawn ? json_true() : NULL, "verdict", vip_verdict_make_json(facts, &v));
+	                           failing != nullptr ? traffic_finding_name(failing) : nullptr, "withdrawn",
+	                           h.is_withdrawn ? json_true() : nullptr, "verdict", vip_verdict_make_json(facts, &v));
 	if (h.n_standby > 0)
 		json_object_set_new(health, "dips_standby", json_integer(h.n_standby));
 	vip_status_put_backups(health, h.n_serving_backups, h.n_idle_backups);
-	if (facts->live != NULL)
+	if (facts->live != nullptr)
 		put_live_health(health, facts, vip, &v);
 	// The documented values of "state" lack "unreachable".
 	const enum vip_state state = v.state == VIP_STATE_UNREACHABLE ? VIP_STATE_FAILING : v.state;
@@ -75,15 +75,15 @@ void vip_list_put_health(json_t *item, const struct vip_facts *facts, const stru
 static void format_endpoints(const struct vip_config *vip, char *buf, size_t size)
 {
 	char ports[ENDPOINT_PORTS_BYTES];
-	(void)text_copy(buf, size, vip_config_has_vm(vip) ? "vm" : "");
+	text_copy(buf, size, vip_config_has_vm(vip) ? "vm" : "");
 	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
 		size_t used = strlen(buf);
 		if (used + sizeof ",tcp/65535,..." + (vip->endpoints[i].last_port != 0 ? sizeof "65535" : 0) > size) {
-			(void)text_format(buf + used, size - used, ",...");
+			text_format(buf + used, size - used, ",...");
 			return;
 		}
-		(void)text_format(buf + used, size - used, "%s%s/%s", used == 0 ? "" : ",",
-		                  protocol_name(vip->endpoints[i].protocol), endpoint_ports_format(&vip->endpoints[i], ports));
+		text_format(buf + used, size - used, "%s%s/%s", used == 0 ? "" : ",", protocol_name(vip->endpoints[i].protocol),
+		            endpoint_ports_format(&vip->endpoints[i], ports));
 	}
 }
 
@@ -95,7 +95,7 @@ static json_t *make_brief(const struct vip_config *vip)
 		n_dips += vip->endpoints[i].n_dips;
 	format_endpoints(vip, ports, sizeof ports);
 	return json_pack("{s:o, s:s, s:s?, s:s, s:i, s:i}", "vip", json_from_addr(&vip->vip), "tenant", vip->tenant, "name",
-	                 vip->name[0] != '\0' ? vip->name : NULL, "ports", ports, "n_dips", (int)n_dips, "n_snat_dips",
+	                 vip->name[0] != '\0' ? vip->name : nullptr, "ports", ports, "n_dips", (int)n_dips, "n_snat_dips",
 	                 (int)vip->n_snat_dips);
 }
 
@@ -125,7 +125,7 @@ static json_t *make_page(const struct listing *l)
 {
 	char next[IP_ADDR_TEXT_BYTES];
 	const struct store *state = &l->call->state;
-	struct unused_vips unused = { 0 };
+	struct unused_vips unused = {};
 	if (json_get_flag(l->args, "arrivals"))
 		unused = unused_vips_fetch(l->call->client, state, l->facts.troubled);
 	json_t *items = json_array();
@@ -135,7 +135,7 @@ static json_t *make_page(const struct listing *l)
 	unused_vips_fini(&unused);
 	if (!is_whole) {
 		json_decref(items);
-		return NULL;
+		return nullptr;
 	}
 	return page_make(items, ip_addr_is_unspecified(&l->next) ? "" : ip_addr_format(&l->next, next));
 }
@@ -145,7 +145,7 @@ static json_t *make_page(const struct listing *l)
 // The index that is likely to be the narrowest.
 static struct query choose_index(const struct listing *l, const struct query_filter *f)
 {
-	if (json_given(l->args, "dip") != NULL)
+	if (json_given(l->args, "dip") != nullptr)
 		return query_addr(OBJECT_VIP, QUERY_DIP, &l->dip, 0);
 	if (f->is_impaired)
 		return (struct query){ .kind = OBJECT_VIP, .by = QUERY_TROUBLE };
@@ -159,15 +159,15 @@ static struct query choose_index(const struct listing *l, const struct query_fil
 // An empty name is refused: a script with an unset variable would otherwise act on all VIPs.
 static int read_name(const struct listing *l, const char *argument, char name[NAME_BYTES])
 {
-	(void)text_copy(name, NAME_BYTES, json_get_text(l->args, argument));
-	if (json_given(l->args, argument) == NULL || text_is_name(name) || label_is_word(name))
+	text_copy(name, NAME_BYTES, json_get_text(l->args, argument));
+	if (json_given(l->args, argument) == nullptr || text_is_name(name) || label_is_word(name))
 		return 0;
 	return api_refuse(l->call, "%s: must be a name, got \"%s\"", argument, name);
 }
 
 static int read_filters(struct listing *l)
 {
-	struct error why = { 0 };
+	struct error why = {};
 	struct query_filter f = { .is_impaired = l->wants_trouble };
 	const char *selector = json_get_text(l->args, "selector");
 	if (read_name(l, "tenant", f.tenant) != 0 || read_name(l, "owner", f.owner) != 0 ||
@@ -182,14 +182,14 @@ static int read_filters(struct listing *l)
 	l->query.max_pages = l->query.limit != 0 ? LEADER_PAGES_MAX : 0;
 	l->query.from.addr = json_get_addr(l->args, "cursor");
 	if (query_matcher_init(&l->matcher, &l->query.filter, &why) != 0 ||
-	    (json_given(l->args, "selector") != NULL && selector_parse(selector, &l->matcher.selector, &why) != 0))
+	    (json_given(l->args, "selector") != nullptr && selector_parse(selector, &l->matcher.selector, &why) != 0))
 		return api_refuse(l->call, "selector: %s", why.text);
 	// Of a long selector the leader gets the first terms. They end before a set, since its commas end no term.
 	char *labels = l->query.filter.labels;
-	(void)text_format(labels, QUERY_SELECTOR_BYTES, "%.*s", (int)strcspn(selector, "("), selector);
+	text_format(labels, QUERY_SELECTOR_BYTES, "%.*s", (int)strcspn(selector, "("), selector);
 	if (strlen(labels) < strlen(selector)) {
 		char *comma = strrchr(labels, ',');
-		*(comma != NULL ? comma : labels) = '\0';
+		*(comma != nullptr ? comma : labels) = '\0';
 	}
 	return 0;
 }
@@ -209,7 +209,7 @@ static void end_before(struct listing *l, const struct ip_addr *vip)
 static void end_with_query(struct listing *l)
 {
 	const struct query_cursor *next = client_next_cursor(l->call->client);
-	if (next != NULL)
+	if (next != nullptr)
 		end_before(l, &next->addr);
 }
 
@@ -219,7 +219,7 @@ static int fetch_findings(struct listing *l)
 	const uint32_t n = call->state.vips.n;
 	struct addr_range range = { l->query.from.addr, l->next };
 	if (l->query.limit == 0)
-		return traffic_fetch_findings(call->client, NULL, &call->failing, &call->err);
+		return traffic_fetch_findings(call->client, nullptr, &call->failing, &call->err);
 	if (!l->query.filter.is_impaired && n == 0)
 		return 0;
 	if (!l->query.filter.is_impaired)
@@ -236,7 +236,7 @@ static int fetch_findings(struct listing *l)
 static int fetch_suspects(struct listing *l)
 {
 	struct api_call *call = l->call;
-	struct addr_list vips = { 0 };
+	struct addr_list vips = {};
 	bool has_more;
 	int code = vip_verdict_list_suspects(&l->facts, &vips, &has_more);
 	if (code != 0)
@@ -292,7 +292,7 @@ static int fetch_health(struct listing *l)
 static int fetch_muxes(struct listing *l)
 {
 	struct api_call *call = l->call;
-	struct addr_list vips = { 0 };
+	struct addr_list vips = {};
 	bool has_more = false;
 	if (vip_arrivals_ask_all(call->client, &call->nodes, &call->err) != 0)
 		return vip_arrivals_forgive(&call->err) ? 0 : call->err.code;
@@ -313,7 +313,7 @@ int vip_list_run(struct api_call *call, json_t *args, json_t **ret_result)
 		                 .args = args,
 		                 .dip = json_get_addr(args, "dip"),
 		                 .wants_trouble = json_get_flag(args, "trouble"),
-		                 .facts = { &call->state, &call->failing, NULL, NULL } };
+		                 .facts = { &call->state, &call->failing, nullptr, nullptr } };
 	if (read_filters(&l) != 0 || fetch_muxes(&l) != 0 || page_query(call, args, l.query, next) != 0)
 		return call->err.code;
 	end_with_query(&l);

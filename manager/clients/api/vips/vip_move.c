@@ -13,12 +13,12 @@
 const struct vip_config *vip_move_choose_family(struct api_call *call)
 {
 	if (call->err.code != ERR_CONFLICT || call->state.vips.n != 2)
-		return NULL;
+		return nullptr;
 	const struct vip_config *a = store_vip(&call->state, 0);
 	const struct vip_config *b = store_vip(&call->state, 1);
 	if (strcmp(a->tenant, b->tenant) != 0 || strcmp(a->sync_group, b->sync_group) != 0)
-		return NULL;
-	call->err = (struct error){ 0 };
+		return nullptr;
+	call->err = (struct error){};
 	return a->stays_at_holder ? a : b;
 }
 
@@ -51,18 +51,18 @@ static uint32_t rank_standby(const struct vip_role *role)
 // Without a name, the target is the best standby.
 static struct candidates list_candidates(const struct node_list *muxes, const struct ip_addr *vip, const char *to)
 {
-	struct candidates all = { 0 };
+	struct candidates all = {};
 	for (uint32_t i = 0; i < muxes->n; i++) {
 		const struct candidate c = { muxes->items[i].name, role_view_lookup(&muxes->items[i], vip) };
-		if (c.role == NULL)
+		if (c.role == nullptr)
 			continue;
 		all.n_active += c.role->is_active;
 		if (c.role->is_active)
 			all.active = c;
 		if (c.role->is_preferred)
 			all.preferred = c;
-		const bool is_best = all.target.role == NULL || rank_standby(c.role) > rank_standby(all.target.role);
-		if (to != NULL ? strcmp(c.name, to) == 0 : is_best && !c.role->is_active)
+		const bool is_best = all.target.role == nullptr || rank_standby(c.role) > rank_standby(all.target.role);
+		if (to != nullptr ? strcmp(c.name, to) == 0 : is_best && !c.role->is_active)
 			all.target = c;
 	}
 	return all;
@@ -77,7 +77,7 @@ static int check_target(const struct store *state, const struct candidates *c, s
 	if (target->blocker != BLOCKER_NONE && !is_no_worse)
 		return error_set(err, ERR_CONFLICT, "%s cannot take over: %s", c->target.name,
 		                 role_view_blocker(state, c->target.name, target));
-	if (c->preferred.role != NULL && !target->is_preferred && c->preferred.role->blocker == target->blocker)
+	if (c->preferred.role != nullptr && !target->is_preferred && c->preferred.role->blocker == target->blocker)
 		return error_set(err, ERR_CONFLICT,
 		                 "the VIP prefers %s, which would take it back; prefer %s instead, or drain %s",
 		                 c->preferred.name, c->target.name, c->preferred.name);
@@ -92,18 +92,18 @@ static int plan_move(struct api_call *call, const struct vip_config *vip, const 
 	if (vip_arrivals_ask(call->client, &vip->vip, &call->nodes, err) != 0)
 		return err->code;
 	const char *limit = role_view_explain(&call->nodes, &call->state, vip);
-	if (limit != NULL)
+	if (limit != nullptr)
 		return error_set(err, ERR_CONFLICT, "vip: cannot be moved: %s", limit);
 	const struct candidates c = list_candidates(&call->nodes, &vip->vip, to);
-	if (c.active.role == NULL || c.n_active > 1)
+	if (c.active.role == nullptr || c.n_active > 1)
 		return error_set(err, ERR_CONFLICT, "vip: %u connected servers are active; see `anantactl status`", c.n_active);
-	if (c.target.role == NULL && to != NULL)
+	if (c.target.role == nullptr && to != nullptr)
 		return error_set(err, ERR_CONFLICT, "to: \"%s\" is not a connected server in the VIP's subnet", to);
-	if (c.target.role == NULL)
+	if (c.target.role == nullptr)
 		return error_set(err, ERR_CONFLICT, "vip: no connected server stands by");
 	ret_move->vip = vip->vip;
-	(void)text_copy(ret_move->from, sizeof ret_move->from, c.active.name);
-	(void)text_copy(ret_move->to, sizeof ret_move->to, c.target.name);
+	text_copy(ret_move->from, sizeof ret_move->from, c.active.name);
+	text_copy(ret_move->to, sizeof ret_move->to, c.target.name);
 	return check_target(&call->state, &c, err);
 }
 
@@ -128,12 +128,12 @@ static int carry_out_move(struct api_call *call, const struct vip_move *move)
 
 int vip_move_run(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	struct vip_move move = { 0 };
+	struct vip_move move = {};
 	const char *to = json_string_value(json_object_get(args, "to"));
-	if (to != NULL && !text_is_name(to))
+	if (to != nullptr && !text_is_name(to))
 		return api_refuse(call, "to: must be the name of a server");
 	const struct vip_config *vip = find_service(call, json_get_text(args, "vip"));
-	if (vip == NULL || plan_move(call, vip, to, &move) != 0 || carry_out_move(call, &move) != 0)
+	if (vip == nullptr || plan_move(call, vip, to, &move) != 0 || carry_out_move(call, &move) != 0)
 		return call->err.code;
 	*ret_result = json_pack("{s:s, s:o, s:s, s:s}", "result", strcmp(move.from, move.to) != 0 ? "moved" : "unchanged",
 	                        "vip", json_from_addr(&move.vip), "from", move.from, "to", move.to);

@@ -52,11 +52,11 @@ static bool has_text(const struct report *r, const struct ip_addr *dip)
 {
 	char addr[MEMBER_TEXT_BYTES];
 	const struct dip_info *info = store_lookup_dip(r->state, dip);
-	const struct network *network = r->text[0] != '\0' ? network_cache_match(r->call->client, dip) : NULL;
-	if (network != NULL && query_text_is_in(r->text, network_format_dip(network, dip, true, addr)))
+	const struct network *network = r->text[0] != '\0' ? network_cache_match(r->call->client, dip) : nullptr;
+	if (network != nullptr && query_text_is_in(r->text, network_format_dip(network, dip, true, addr)))
 		return true;
 	return query_text_is_in(r->text, ip_addr_format(dip, addr)) ||
-	       (info != NULL && (query_text_is_in(r->text, info->vm) || query_text_is_in(r->text, info->host)));
+	       (info != nullptr && (query_text_is_in(r->text, info->vm) || query_text_is_in(r->text, info->host)));
 }
 
 static enum urgency urgency_of(const struct report *r, const struct row *row)
@@ -68,9 +68,9 @@ static enum urgency urgency_of(const struct report *r, const struct row *row)
 			? dip_health_of_vip(r->state, &key->vip, &key->dip)
 			: dip_health_of_endpoint(r->state, &key->vip, &r->vip->endpoints[row->list_idx], &key->dip);
 	if (dip_health_is_faulty(&h) ||
-	    sorted_lookup(key, failing->items, failing->n, sizeof *failing->items, traffic_key_compare) != NULL)
+	    sorted_lookup(key, failing->items, failing->n, sizeof *failing->items, traffic_key_compare) != nullptr)
 		return URGENCY_TROUBLE;
-	return store_lookup_drain(r->state, &key->dip, &key->vip) != NULL ? URGENCY_DRAINED : URGENCY_NONE;
+	return store_lookup_drain(r->state, &key->dip, &key->vip) != nullptr ? URGENCY_DRAINED : URGENCY_NONE;
 }
 
 static void add_row(struct report *r, struct traffic_key key, uint32_t list_idx, uint32_t dip_idx)
@@ -103,7 +103,7 @@ static int choose_rows(struct report *r)
 	for (uint32_t i = 0; i < vip->n_endpoints; i++)
 		n += vip->endpoints[i].n_dips;
 	r->rows = memory_array(n, sizeof *r->rows);
-	if (r->rows == NULL)
+	if (r->rows == nullptr)
 		return ERR_NO_MEMORY;
 	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
 		const struct endpoint *e = &vip->endpoints[i];
@@ -114,7 +114,7 @@ static int choose_rows(struct report *r)
 	const bool omits_unused = vip->network[0] != '\0' && r->state->has_cluster; // the list may be a whole subnet
 	for (uint32_t k = 0; k < vip->n_snat_dips; k++) {
 		const struct ip_addr *dip = &vip->snat_dips[k];
-		if (!omits_unused || store_lookup_address(r->state, dip) != NULL)
+		if (!omits_unused || store_lookup_address(r->state, dip) != nullptr)
 			add_row(r, (struct traffic_key){ vip->vip, *dip, 0, 0, TRAFFIC_OF_SNAT }, vip->n_endpoints, k);
 	}
 	if (r->n_rows > r->max_rows) {
@@ -129,8 +129,8 @@ static int choose_rows(struct report *r)
 static json_t *make_member(const struct store *state, const struct ip_addr *dip)
 {
 	const struct dip_info *info = store_lookup_dip(state, dip);
-	return json_pack("{s:o, s:s?, s:s?}", "dip", json_from_addr(dip), "host", info != NULL ? info->host : NULL, "vm",
-	                 info != NULL ? info->vm : NULL);
+	return json_pack("{s:o, s:s?, s:s?}", "dip", json_from_addr(dip), "host", info != nullptr ? info->host : nullptr,
+	                 "vm", info != nullptr ? info->vm : nullptr);
 }
 
 static json_t *make_endpoint_dip(const struct report *r, const struct row *row)
@@ -146,13 +146,13 @@ static json_t *make_endpoint_dip(const struct report *r, const struct row *row)
 		item,
 		json_pack("{s:o, s:i, s:i, s:o, s:s?, s:s}", "port", e->last_port != 0 ? json_null() : json_integer(d->port),
 	              "weight", (int)d->weight, "start_percent", (int)dip_health_start_percent(r->state, vip, e, &d->dip),
-	              "drained_since", json_from_time(drain != NULL ? drain->info.since_ms : 0), "health",
+	              "drained_since", json_from_time(drain != nullptr ? drain->info.since_ms : 0), "health",
 	              dip_health_word(&health), "health_text", dip_health_format(&health, false, text)));
 	if (d->is_backup)
 		json_object_set_new(item, "backup", json_true());
 	if (health.is_standby)
 		json_object_set_new(item, "standby", json_true());
-	if (drain != NULL)
+	if (drain != nullptr)
 		json_object_set_new(item, "drain",
 		                    json_pack("{s:s, s:b}", "of", drain->key.name[0] == '\0' ? "all" : "vip", "by_operator",
 		                              drain->info.is_of_operator));
@@ -190,13 +190,13 @@ static void put_live_verdicts(const struct report *r, const struct live_view *li
 		const struct live_verdict seen = live_view_endpoint(live, r->state, r->vip, &r->vip->endpoints[i]);
 		json_t *verdict = json_object_get(json_array_get(json_object_get(status, "endpoints"), i), "verdict");
 		json_object_update_new(verdict, json_pack("{s:i, s:s?}", "fit", (int)seen.n_healthy, "new_connections",
-		                                          seen.is_refused ? "refused" : NULL));
+		                                          seen.is_refused ? "refused" : nullptr));
 	}
 }
 
 static const char *or_null(const char *text)
 {
-	return text[0] != '\0' ? text : NULL;
+	return text[0] != '\0' ? text : nullptr;
 }
 
 static json_t *make_status(const struct report *r, uint64_t version)
@@ -216,7 +216,7 @@ static json_t *make_status(const struct report *r, uint64_t version)
 	if (r->state->has_cluster)
 		vip_list_put_health(status, &facts, vip);
 	put_lists(r, status);
-	if (r->state->has_cluster && client_live_view(r->call->client) != NULL)
+	if (r->state->has_cluster && client_live_view(r->call->client) != nullptr)
 		put_live_verdicts(r, client_live_view(r->call->client), status);
 	if (json_get_flag(r->args, "document"))
 		json_object_set_new(status, "document", vip_find_document(r->call, vip));
@@ -227,19 +227,20 @@ static json_t *make_status(const struct report *r, uint64_t version)
 static void annotate_document(const struct report *r, const json_t *status)
 {
 	json_t *notes = vip_status_make(r->state, r->vip);
-	notes = notes != NULL ? notes : json_object();
-	json_object_update_new(notes, json_pack("{s:o*, s:O*, s:O*}", "vm",
-	                                        vip_config_has_vm(r->vip) ? vm_address_make_status(r->state, r->vip) : NULL,
-	                                        "held_by", json_object_get(json_object_get(status, "segment"), "held_by"),
-	                                        "traffic", json_object_get(status, "traffic")));
+	notes = notes != nullptr ? notes : json_object();
+	json_object_update_new(notes,
+	                       json_pack("{s:o*, s:O*, s:O*}", "vm",
+	                                 vip_config_has_vm(r->vip) ? vm_address_make_status(r->state, r->vip) : nullptr,
+	                                 "held_by", json_object_get(json_object_get(status, "segment"), "held_by"),
+	                                 "traffic", json_object_get(status, "traffic")));
 	json_object_update_new(notes, json_pack("{s:O*, s:O*, s:O*}", "route", json_object_get(status, "route"),
 	                                        "routed_by", json_object_get(status, "routed_by"), "announce_gap",
 	                                        json_object_get(status, "announce_gap")));
-	if (json_given(status, "traffic") != NULL)
+	if (json_given(status, "traffic") != nullptr)
 		json_object_set(notes, "verdict", json_object_get(json_object_get(status, "health"), "verdict"));
 	if (json_array_size(json_object_get(status, "servers")) > 0)
 		json_object_set(notes, "servers", json_object_get(status, "servers"));
-	if (client_live_view(r->call->client) != NULL) {
+	if (client_live_view(r->call->client) != nullptr) {
 		json_object_del(notes, "down");
 		json_object_set_new(notes, "copy", copy_source_make(client_copy_source(r->call->client)));
 		json_object_set(notes, "state", json_object_get(status, "state"));
@@ -255,7 +256,7 @@ static void annotate_document(const struct report *r, const json_t *status)
 static int put_traffic(const struct report *r, json_t *status)
 {
 	struct traffic_choice choice = { .n_keys = r->n_rows, .keys = memory_array(r->n_rows, sizeof *choice.keys) };
-	if (choice.keys == NULL)
+	if (choice.keys == nullptr)
 		return error_set(&r->call->err, ERR_NO_MEMORY, "out of memory");
 	for (uint32_t i = 0; i < r->n_rows; i++)
 		choice.keys[i] = r->rows[i].key;
@@ -269,7 +270,7 @@ static int put_traffic(const struct report *r, json_t *status)
 
 static void put_arrivals(const struct report *r, json_t *status)
 {
-	struct unused_vips unused = { 0 };
+	struct unused_vips unused = {};
 	unused_vips_add(&unused, &r->call->nodes, r->state);
 	const bool is_unused = unused_vips_has(&unused, &r->vip->vip);
 	json_object_set_new(json_object_get(status, "traffic"), "no_packets", json_boolean(is_unused));
@@ -284,12 +285,12 @@ static void put_direct_holder(const struct report *r, json_t *status)
 	char text[IP_ADDR_TEXT_BYTES];
 	const struct ip_addr *vip = &r->vip->vip;
 	const struct dip_info *dip = store_lookup_dip(r->state, &r->vip->vm.dip);
-	if (dip == NULL)
+	if (dip == nullptr)
 		return;
 	struct nodes_request which = { .role = ROLE_AGENT, .vip_page = 1, .arrivals_of = *vip };
-	struct node_list hosts = { 0 };
+	struct node_list hosts = {};
 	memcpy(which.name, dip->host, sizeof which.name);
-	if (client_list_nodes(r->call->client, &which, &hosts, &(struct error){ 0 }) != 0)
+	if (client_list_nodes(r->call->client, &which, &hosts, &(struct error){}) != 0)
 		return;
 	if (hosts.n == 1 && hosts.items[0].arrivals.is_on_segment) {
 		const char *verb = hosts.items[0].arrivals.is_held ? "answers" : "cannot answer";
@@ -307,7 +308,7 @@ static void put_route(const struct report *r, json_t *status)
 	if (route_view_is_undelivered(&r->call->nodes, &r->vip->vip))
 		json_object_set_new(status, "route",
 		                    json_pack("{s:s, s:s}", "what", "undelivered", "text", ROUTE_VIEW_UNDELIVERED));
-	else if (route_view_explain_cover(&r->call->nodes, r->state, r->vip, cover) != NULL)
+	else if (route_view_explain_cover(&r->call->nodes, r->state, r->vip, cover) != nullptr)
 		json_object_set_new(status, "route", json_pack("{s:s, s:s}", "what", "covered", "text", cover));
 }
 
@@ -385,7 +386,7 @@ static int report_vip(struct api_call *call, const json_t *args, struct found_vi
 	struct report r = {
 		.call = call, .args = args, .state = &call->state, .vip = vip.config, .max_rows = DIPS_DEFAULT
 	};
-	if (json_given(args, "max_dips") != NULL)
+	if (json_given(args, "max_dips") != nullptr)
 		r.max_rows = (uint32_t)json_get_number(args, "max_dips");
 	query_filter_set_text(r.text, sizeof r.text, json_get_text(args, "q"));
 	if (r.state->has_cluster && ask_muxes(&r) != 0)
@@ -403,12 +404,12 @@ static int report_version(struct api_call *call, const json_t *args, uint64_t ve
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	struct ip_addr addr;
-	struct vip_version_list list = { 0 };
+	struct vip_version_list list = {};
 	if (vip_find_addr(call, json_get_text(args, "vip"), &addr) != 0 ||
 	    client_get_versions(call->client, &addr, version, &list, &call->err) != 0)
 		return call->err.code;
 	store_fini(&call->state);
-	const int code = list.n > 0 && list.items[0].config != NULL
+	const int code = list.n > 0 && list.items[0].config != nullptr
 	                     ? report_vip(call, args, (struct found_vip){ list.items[0].config, version }, ret_result)
 	                     : error_set(&call->err, ERR_NOT_FOUND, "vip: %s was deleted at version %" PRIu64,
 	                                 ip_addr_format(&addr, text), version);
@@ -419,7 +420,7 @@ static int report_version(struct api_call *call, const json_t *args, uint64_t ve
 int vip_report_run(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct found_vip found;
-	if (json_given(args, "version") != NULL)
+	if (json_given(args, "version") != nullptr)
 		return report_version(call, args, json_get_number(args, "version"), ret_result);
 	if (vip_find(call, json_get_text(args, "vip"), WITH_HISTORY | WITH_DIPS, &found) != 0 ||
 	    traffic_fetch_findings(call->client, &found.config->vip, &call->failing, &call->err) != 0)

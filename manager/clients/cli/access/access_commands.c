@@ -16,7 +16,7 @@ static const char *format_expiry(const json_t *token, char *buf)
 {
 	const char *text = json_get_text(token, "expires");
 	uint64_t ms;
-	return utc_parse(text, &ms, NULL) == 0 ? certificate_format_time(ms / 1000, buf) : text;
+	return utc_parse(text, &ms, nullptr) == 0 ? certificate_format_time(ms / 1000, buf) : text;
 }
 
 // ---- tokens ----
@@ -24,9 +24,9 @@ static const char *format_expiry(const json_t *token, char *buf)
 static enum status print_secret(struct cli *cli, const char *operand)
 {
 	char until[CERTIFICATE_TIME_BYTES];
-	json_t *made = NULL;
+	json_t *made = nullptr;
 	const enum status status = cli_perform(cli, cli->command->operation, &made);
-	if (made == NULL)
+	if (made == nullptr)
 		return status;
 	if (cli->options->is_json) {
 		cli_print_json(made);
@@ -44,7 +44,7 @@ static enum status print_secret(struct cli *cli, const char *operand)
 // Sessions have the name of their token, and do not count. The text may be a mistyped secret, so no error quotes it.
 static enum status find_by_name(struct cli *cli, const char *name, char ret_id[ACCESS_ID_BYTES])
 {
-	json_t *page = NULL;
+	json_t *page = nullptr;
 	uint32_t n = 0;
 	const enum status status = cli_call(cli, "access.list", json_pack("{s:o}", "name", cli_word(name)), &page);
 	const json_t *items = json_object_get(page, "items");
@@ -65,10 +65,10 @@ static enum status find_by_name(struct cli *cli, const char *name, char ret_id[A
 static enum status find_by_secret(struct cli *cli, const char *secret, char ret_id[ACCESS_ID_BYTES])
 {
 	struct api_call lookup;
-	json_t *token = NULL;
+	json_t *token = nullptr;
 	enum status status = cli_try(cli, "access.show", json_pack("{s:s}", "id", access_secret_rotated_id(secret, ret_id)),
 	                             &lookup, &token);
-	if (token == NULL)
+	if (token == nullptr)
 		access_secret_id(secret, ret_id);
 	json_decref(token);
 	return status;
@@ -89,20 +89,20 @@ static enum status rotate_token(struct cli *cli, const char *operand)
 	char id[ACCESS_ID_BYTES] = "";
 	const enum status status = find_token(cli, operand, id);
 	json_object_set_new(cli->args, "id", json_string(id));
-	return status != STATUS_DONE ? status : print_secret(cli, NULL);
+	return status != STATUS_DONE ? status : print_secret(cli, nullptr);
 }
 
 static enum status revoke_token(struct cli *cli, const char *operand)
 {
 	char id[ACCESS_ID_BYTES] = "";
-	json_t *result = NULL;
+	json_t *result = nullptr;
 	enum status status = find_token(cli, operand, id);
 	json_object_set_new(cli->args, "id", json_string(id));
 	if (status == STATUS_DONE)
 		status = cli_perform(cli, cli->command->operation, &result);
-	if (result != NULL && cli->options->is_json)
+	if (result != nullptr && cli->options->is_json)
 		cli_print_json(json_incref(result));
-	else if (result != NULL)
+	else if (result != nullptr)
 		printf("token %s revoked (version %llu)\n", id, (unsigned long long)json_get_number(result, "version"));
 	json_decref(result);
 	return status;
@@ -112,7 +112,7 @@ static enum status revoke_token(struct cli *cli, const char *operand)
 
 static enum status read_url(const struct cli *cli, char ret_url[GATEWAY_URL_BYTES])
 {
-	struct error err = { 0 };
+	struct error err = {};
 	if (gateway_url_parse(options_get(cli->options, "--url"), ret_url, &err) == 0)
 		return STATUS_DONE;
 	cli_complain("--url: %s", err.text);
@@ -122,7 +122,7 @@ static enum status read_url(const struct cli *cli, char ret_url[GATEWAY_URL_BYTE
 // Without --url it removes the gateway.
 static enum status change_gateway(struct cli *cli, const char *name)
 {
-	struct http_gateway g = { 0 };
+	struct http_gateway g = {};
 	uint64_t version = 0;
 	bool is_unchanged = false;
 	if (!text_is_name(name) || !text_copy(g.name, sizeof g.name, name)) {
@@ -138,7 +138,7 @@ static enum status change_gateway(struct cli *cli, const char *name)
 	const char *done = c.is_delete ? "removed" : "set";
 	return status != STATUS_DONE
 	           ? status
-	           : report_change(cli, "gateway", name, is_unchanged ? "unchanged" : done, version, NULL);
+	           : report_change(cli, "gateway", name, is_unchanged ? "unchanged" : done, version, nullptr);
 }
 
 // ---- the console ----
@@ -160,7 +160,7 @@ static enum status list_when_settled(struct cli *cli, json_t **ret_page)
 	struct polling polling = polling_begin(50, 250, GATEWAYS_RETURN_MS);
 	for (;;) {
 		const enum status status = cli_call(cli, "gateway.list", json_object(), ret_page);
-		const json_t *items = status == STATUS_DONE ? json_object_get(*ret_page, "items") : NULL;
+		const json_t *items = status == STATUS_DONE ? json_object_get(*ret_page, "items") : nullptr;
 		const size_t n = json_array_size(items);
 		if (n < 2 || find_connected(items) < n || !polling_pause(&polling))
 			return status;
@@ -170,7 +170,7 @@ static enum status list_when_settled(struct cli *cli, json_t **ret_page)
 
 static enum status find_url(struct cli *cli, char ret_url[GATEWAY_URL_BYTES])
 {
-	json_t *page = NULL;
+	json_t *page = nullptr;
 	const enum status status = list_when_settled(cli, &page);
 	if (status != STATUS_DONE)
 		return status;
@@ -182,7 +182,7 @@ static enum status find_url(struct cli *cli, char ret_url[GATEWAY_URL_BYTES])
 			"the site knows no gateway's URL; give --url, or store it with `anantactl gateway set NAME --url URL`");
 	else if (i == n)
 		cli_complain("warning: no gateway is connected to the leader; see `anantactl gateway list`");
-	(void)text_copy(ret_url, GATEWAY_URL_BYTES, json_get_text(json_array_get(items, i < n ? i : 0), "url"));
+	text_copy(ret_url, GATEWAY_URL_BYTES, json_get_text(json_array_get(items, i < n ? i : 0), "url"));
 	json_decref(page);
 	return n > 0 ? STATUS_DONE : STATUS_REFUSED;
 }
@@ -192,11 +192,11 @@ static enum status print_link(struct cli *cli, const char *operand)
 {
 	char url[GATEWAY_URL_BYTES];
 	char until[CERTIFICATE_TIME_BYTES];
-	json_t *made = NULL;
+	json_t *made = nullptr;
 	enum status status = options_has(cli->options, "--url") ? read_url(cli, url) : find_url(cli, url);
 	if (status == STATUS_DONE)
 		status = cli_perform(cli, cli->command->operation, &made);
-	if (made == NULL)
+	if (made == nullptr)
 		return status;
 	json_object_update_new(made,
 	                       json_pack("{s:s, s:s++}", "url", url, "link", url, "/#code=", json_get_text(made, "code")));
@@ -222,7 +222,7 @@ static enum status print_link(struct cli *cli, const char *operand)
 
 const struct command access_commands[] = {
 	// It counts as reading, because the link is all that it is for.
-	{ "console", NULL, READS, TOPIC_OBSERVE, "print a link that signs in to the web console once",
+	{ "console", nullptr, READS, TOPIC_OBSERVE, "print a link that signs in to the web console once",
 	  "console --role viewer", .operation = "code.create", .run = print_link,
 	  OPTIONS(OPTION_TENANT,
 	          OPTION("--ttl", "DURATION", VALUE_TEXT, "how long the session lasts (default: 12h)"),

@@ -23,8 +23,8 @@ int token_read_limits(const struct options *o, struct token *t, struct error *er
 
 enum status token_read_options(struct cli *cli, struct token *ret_token)
 {
-	struct api_call call = { 0 };
-	struct token limits = { 0 };
+	struct api_call call = {};
+	struct token limits = {};
 	if (token_read_limits(cli->options, &limits, &call.err) != 0) {
 		cli_complain("%s", call.err.text);
 		return STATUS_USAGE;
@@ -45,10 +45,10 @@ static void print_invitation(const json_t *invitation)
 	const char *tenant = json_get_text(invitation, "tenant");
 	const unsigned n_uses = (unsigned)json_get_number(invitation, "uses");
 	uint64_t expires_ms = 0;
-	if (utc_parse(json_get_text(invitation, "expires"), &expires_ms, NULL) != 0)
+	if (utc_parse(json_get_text(invitation, "expires"), &expires_ms, nullptr) != 0)
 		expires_ms = 0;
 	certificate_format_time(expires_ms / 1000, until);
-	if (json_given(invitation, "command") == NULL) {
+	if (json_given(invitation, "command") == nullptr) {
 		fprintf(stderr,
 		        "Token %s gives %u certificate%s of tenant/%s until %s. Keep it secret, and use it as a "
 		        "controller-token:\n",
@@ -58,8 +58,7 @@ static void print_invitation(const json_t *invitation)
 	}
 	for (size_t i = 0; i < json_array_size(list); i++) {
 		const size_t n = strlen(roles);
-		(void)text_format(roles + n, sizeof roles - n, "%s%s", i > 0 ? "," : "",
-		                  json_string_value(json_array_get(list, i)));
+		text_format(roles + n, sizeof roles - n, "%s%s", i > 0 ? "," : "", json_string_value(json_array_get(list, i)));
 	}
 	fprintf(stderr, "Token %s admits %u machine%s as %s%s%s until %s. Keep it secret, and run this there as root:\n",
 	        id, n_uses, n_uses == 1 ? "" : "s", roles, tenant[0] != '\0' ? " of tenant " : "", tenant, until);
@@ -80,11 +79,11 @@ void token_print_invitation(const struct cli *cli, json_t *invitation)
 static enum status create_token(struct cli *cli, const char *operand)
 {
 	struct token token;
-	json_t *invitation = NULL;
+	json_t *invitation = nullptr;
 	enum status status = token_read_options(cli, &token);
 	if (status == STATUS_DONE)
 		status = cli_perform(cli, "token.create", &invitation);
-	if (invitation != NULL)
+	if (invitation != nullptr)
 		token_print_invitation(cli, invitation);
 	return status;
 }
@@ -94,12 +93,12 @@ static enum status revoke_token(struct cli *cli, const char *operand)
 {
 	char id[TOKEN_ID_BYTES] = "";
 	struct token_text text;
-	if (token_text_parse(operand, &text, NULL) == 0)
+	if (token_text_parse(operand, &text, nullptr) == 0)
 		memcpy(id, text.id, sizeof id);
 	else if (strncmp(operand, TOKEN_TEXT_PREFIX, strlen(TOKEN_TEXT_PREFIX)) == 0) // the start of a token is enough
-		(void)text_format(id, sizeof id, "%.*s", TOKEN_ID_BYTES - 1, operand + strlen(TOKEN_TEXT_PREFIX));
+		text_format(id, sizeof id, "%.*s", TOKEN_ID_BYTES - 1, operand + strlen(TOKEN_TEXT_PREFIX));
 	else
-		(void)text_copy(id, sizeof id, operand);
+		text_copy(id, sizeof id, operand);
 	if (!token_is_hex(id, sizeof id)) {
 		cli_complain("ID: must be a token, or its ID from `anantactl token list`");
 		return STATUS_USAGE;

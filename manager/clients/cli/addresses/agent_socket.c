@@ -23,13 +23,13 @@ enum status agent_socket_send(const struct cli *cli, const json_t *args, struct 
 	const char *socket = options_get(cli->options, "--agent-socket");
 	const struct message request = { .type = MESSAGE_COMMAND_REQUEST, .changes = { a->n, a->n, a->changes } };
 	struct change *c = &a->changes[0];
-	struct message reply = { 0 };
+	struct message reply = {};
 	if (check_options(cli->options, socket) != STATUS_DONE)
 		return STATUS_USAGE;
 	c->dip.move.may_defer = options_has(cli->options, "--may-defer");
 	c->dip.move.clears_omitted = options_has(cli->options, "--clear-omitted");
 	c->dip.move.frees_address = options_has(cli->options, "--free");
-	if (client_ask(NULL, socket, cli->options->timeout_ms, &request, &reply, err) != 0)
+	if (client_ask(nullptr, socket, cli->options->timeout_ms, &request, &reply, err) != 0)
 		return STATUS_DONE;
 	const bool is_done = reply.type == MESSAGE_COMMAND_REPLY;
 	const char *host = json_get_text(args, "host");
@@ -53,14 +53,15 @@ enum status agent_socket_send(const struct cli *cli, const json_t *args, struct 
 int agent_socket_ask_ready(const struct cli *cli, const char *interface, uint64_t version, struct error *err)
 {
 	struct message request = { .type = MESSAGE_STATUS_REQUEST };
-	struct message reply = { 0 };
-	(void)text_copy(request.interface, sizeof request.interface, interface);
-	int code =
-		client_ask(NULL, options_get(cli->options, "--agent-socket"), cli->options->timeout_ms, &request, &reply, err);
+	struct message reply = {};
+	text_copy(request.interface, sizeof request.interface, interface);
+	int code = client_ask(nullptr, options_get(cli->options, "--agent-socket"), cli->options->timeout_ms, &request,
+	                      &reply, err);
 	if (code != 0)
 		return code;
-	const char *blocker = node_find_move_obstacle(reply.type == MESSAGE_STATUS_REPLY ? &reply.status : NULL, version);
-	if (blocker != NULL)
+	const char *blocker =
+		node_find_move_obstacle(reply.type == MESSAGE_STATUS_REPLY ? &reply.status : nullptr, version);
+	if (blocker != nullptr)
 		code = error_set(err, ERR_UNAVAILABLE, "%s", blocker);
 	message_fini(&reply);
 	return code;

@@ -46,7 +46,7 @@ static enum status list_dips(struct cli *cli, const char *operand)
 
 static enum status show_dip(struct cli *cli, const char *operand)
 {
-	json_t *result = NULL;
+	json_t *result = nullptr;
 	const enum status status = cli_perform(cli, "address.show", &result);
 	if (status != STATUS_DONE)
 		return status;

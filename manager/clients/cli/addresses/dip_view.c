@@ -14,9 +14,9 @@ static void append_text(char *buf, const char *text)
 {
 	size_t used = strlen(buf);
 	if (used <= VIPS_CUT_BYTES)
-		(void)text_format(buf + used, VIPS_TEXT_BYTES - used, "%s%s", used == 0 ? "" : ",", member_name_of(text));
-	else if (strstr(buf, ",...") == NULL)
-		(void)text_format(buf + used, VIPS_TEXT_BYTES - used, ",...");
+		text_format(buf + used, VIPS_TEXT_BYTES - used, "%s%s", used == 0 ? "" : ",", member_name_of(text));
+	else if (strstr(buf, ",...") == nullptr)
+		text_format(buf + used, VIPS_TEXT_BYTES - used, ",...");
 }
 
 static json_t *format_vips(const json_t *vips)
@@ -33,7 +33,7 @@ static json_t *format_drains(const json_t *drains)
 	char text[VIPS_TEXT_BYTES] = "";
 	for (size_t i = 0; i < json_array_size(drains); i++) {
 		const char *vip = json_string_value(json_object_get(json_array_get(drains, i), "vip"));
-		if (vip == NULL)
+		if (vip == nullptr)
 			return json_string("all");
 		append_text(text, vip);
 	}
@@ -43,10 +43,10 @@ static json_t *format_drains(const json_t *drains)
 // "host1", "host1 -> host2" while it is expected there, or "host2 (by host1)" while its packets may come that way.
 static json_t *format_host(const char *host, const json_t *move)
 {
-	if (json_given(move, "to") != NULL)
+	if (json_given(move, "to") != nullptr)
 		return json_sprintf("%s -> %s", host, json_get_text(move, "to"));
-	return json_given(move, "by") != NULL ? json_sprintf("%s (by %s)", host, json_get_text(move, "by"))
-	                                      : json_string(host);
+	return json_given(move, "by") != nullptr ? json_sprintf("%s (by %s)", host, json_get_text(move, "by"))
+	                                         : json_string(host);
 }
 
 struct table *dip_view_create_table(void)
@@ -56,15 +56,15 @@ struct table *dip_view_create_table(void)
 
 bool dip_view_is_server(const json_t *row)
 {
-	return json_given(row, "vm") != NULL && json_equal(json_object_get(row, "vm"), json_object_get(row, "host"));
+	return json_given(row, "vm") != nullptr && json_equal(json_object_get(row, "vm"), json_object_get(row, "host"));
 }
 
 void dip_view_add_row(struct table *t, json_t *address)
 {
 	if (dip_view_is_server(address))
 		json_object_del(address, "vm");
-	if (json_given(address, "between") != NULL) {
-		const char *note = json_given(address, "claimed_by") != NULL ? "shared" : "unclaimed";
+	if (json_given(address, "between") != nullptr) {
+		const char *note = json_given(address, "claimed_by") != nullptr ? "shared" : "unclaimed";
 		json_object_set_new(address, "vm", json_sprintf("%s (%s)", json_get_text(address, "vm"), note));
 	}
 	json_object_set_new(address, "vips", format_vips(json_object_get(address, "vips")));
@@ -96,7 +96,7 @@ void dip_view_print(json_t *details)
 	json_t *refusals = json_object_get(details, "refused");
 	if (dip_view_is_server(details))
 		json_object_del(details, "vm");
-	for (void *at = json_object_iter(details); at != NULL; at = json_object_iter_next(details, at))
+	for (void *at = json_object_iter(details); at != nullptr; at = json_object_iter_next(details, at))
 		if (strcmp(json_object_iter_key(at), "refused") != 0)
 			print_line(json_object_iter_key(at), json_object_iter_value(at));
 	if (json_array_size(refusals) > 0) {

@@ -12,12 +12,12 @@ enum { LINE_BYTES = 2 * MEMBER_TEXT_BYTES + sizeof " of " };
 
 static void print_change(const struct cli *cli, const char *noun, const char *what, json_t *result)
 {
-	const bool is_dip = json_given(result, "dip") != NULL;
+	const bool is_dip = json_given(result, "dip") != nullptr;
 	const char *name = is_dip ? member_name_of_field(result, "dip") : json_get_text(result, noun);
 	change_report_name_state(cli, what, result);
 	if (!cli->options->is_json)
 		printf("%s %s %s%s%s (version %" PRIu64 ")\n", noun, name, what,
-		       json_given(result, "vip") != NULL ? " of " : "", member_name_of_field(result, "vip"),
+		       json_given(result, "vip") != nullptr ? " of " : "", member_name_of_field(result, "vip"),
 		       json_get_number(result, "version"));
 	(void)fflush(stdout);
 }
@@ -26,7 +26,7 @@ static void print_if_new(const struct cli *cli, const char *line, char shown[LIN
 {
 	if (cli->options->is_json || strcmp(line, shown) == 0)
 		return;
-	(void)text_copy(shown, LINE_BYTES, line);
+	text_copy(shown, LINE_BYTES, line);
 	puts(line);
 	(void)fflush(stdout);
 }
@@ -58,7 +58,7 @@ static void take_sample(const struct cli *cli, const json_t *progress, struct mu
 {
 	char line[LINE_BYTES];
 	char rate[48] = "";
-	const bool answers = json_given(progress, "packets") != NULL;
+	const bool answers = json_given(progress, "packets") != nullptr;
 	const uint64_t packets = json_get_number(progress, "packets");
 	const uint64_t now_ms = clock_ms(CLOCK_MONOTONIC);
 	json_object_set(report, "state", json_object_get(progress, "state"));
@@ -66,14 +66,14 @@ static void take_sample(const struct cli *cli, const json_t *progress, struct mu
 	if (answers && last->answers && packets >= last->packets && now_ms > last->at_ms) {
 		const uint64_t per_s = (packets - last->packets) * 1000 / (now_ms - last->at_ms);
 		json_object_set_new(report, "packets_per_s", json_integer((json_int_t)per_s));
-		(void)text_format(rate, sizeof rate, ", %" PRIu64 " packets a second", per_s);
+		text_format(rate, sizeof rate, ", %" PRIu64 " packets a second", per_s);
 	}
 	if (has_end(progress, "drained"))
 		json_object_set(report, "end", json_object_get(progress, "end"));
 	last->answers = answers;
 	last->packets = packets;
 	last->at_ms = now_ms;
-	(void)text_format(line, sizeof line, "state: %s%s", json_get_text(progress, "state"), rate);
+	text_format(line, sizeof line, "state: %s%s", json_get_text(progress, "state"), rate);
 	print_if_new(cli, line, last->shown);
 }
 
@@ -82,11 +82,11 @@ static enum status report_mux_timeout(const struct cli *cli, const json_t *repor
 	char what[LINE_BYTES] = "it does not answer, so its remaining traffic is unknown";
 	const char *name = json_get_text(report, "mux");
 	const char *state = json_get_text(report, "state");
-	if (json_given(report, "packets_per_s") != NULL)
-		(void)text_format(what, sizeof what, "%" PRIu64 " packets a second still arrive",
-		                  json_get_number(report, "packets_per_s"));
+	if (json_given(report, "packets_per_s") != nullptr)
+		text_format(what, sizeof what, "%" PRIu64 " packets a second still arrive",
+		            json_get_number(report, "packets_per_s"));
 	else if (answers)
-		(void)text_copy(what, sizeof what, "its remaining traffic is not known yet");
+		text_copy(what, sizeof what, "its remaining traffic is not known yet");
 	cli_complain("mux drain: %s is %s after %u s: %s; it keeps draining until `anantactl mux undrain %s`", name,
 	             state[0] != '\0' ? state : "not known", cli->options->wait_ms / 1000, what, name);
 	return STATUS_UNREACHABLE;
@@ -95,13 +95,13 @@ static enum status report_mux_timeout(const struct cli *cli, const json_t *repor
 // A mux that does not answer is asked again: only it knows whether packets come.
 static enum status wait_for_mux(struct cli *cli, const char *name, json_t *report)
 {
-	struct mux_sample last = { 0 };
+	struct mux_sample last = {};
 	struct polling polling = polling_begin(FIRST_PAUSE_MS, MUX_PAUSE_MS, cli->options->wait_ms);
 	json_object_update_new(report, json_pack("{s:s, s:s, s:n}", "end", "timeout", "state", "", "packets_per_s"));
 	do {
 		json_t *progress = node_poll(
 			cli, "mux.progress", json_pack("{s:s, s:O}", "name", name, "version", json_object_get(report, "version")));
-		const bool is_undrained = progress != NULL && !json_get_flag(progress, "drained");
+		const bool is_undrained = progress != nullptr && !json_get_flag(progress, "drained");
 		if (json_get_flag(progress, "drained"))
 			take_sample(cli, progress, &last, report);
 		json_decref(progress);
@@ -115,9 +115,9 @@ static enum status wait_for_mux(struct cli *cli, const char *name, json_t *repor
 
 enum status drain_mux(struct cli *cli, const char *name)
 {
-	json_t *result = NULL;
+	json_t *result = nullptr;
 	enum status status = cli_perform(cli, "mux.drain", &result);
-	if (result == NULL)
+	if (result == nullptr)
 		return status;
 	print_change(cli, "mux", "draining", result);
 	if (!cli->options->is_json)
@@ -133,15 +133,15 @@ enum status drain_mux(struct cli *cli, const char *name)
 // "10.1.1.11", or "10.1.1.11 of 203.0.113.10".
 static const char *format_target(const json_t *drain, char buf[LINE_BYTES])
 {
-	(void)text_format(buf, LINE_BYTES, "%s%s%s", member_name_of_field(drain, "dip"),
-	                  json_given(drain, "vip") != NULL ? " of " : "", member_name_of_field(drain, "vip"));
+	text_format(buf, LINE_BYTES, "%s%s%s", member_name_of_field(drain, "dip"),
+	            json_given(drain, "vip") != nullptr ? " of " : "", member_name_of_field(drain, "vip"));
 	return buf;
 }
 
 static const char *format_left(const json_t *drain, const char *unknown, char buf[LINE_BYTES])
 {
-	(void)text_format(buf, LINE_BYTES, "%" PRIu64, json_get_number(drain, "left"));
-	return json_given(drain, "left") != NULL ? buf : unknown;
+	text_format(buf, LINE_BYTES, "%" PRIu64, json_get_number(drain, "left"));
+	return json_given(drain, "left") != nullptr ? buf : unknown;
 }
 
 // Sets "end" and "left". A DIP that has left `host` (NULL: any) has no connections there. False: the drain was taken back.
@@ -150,12 +150,12 @@ static bool poll_dip(struct cli *cli, const char *host, json_t *drain)
 	json_t *args = json_copy(drain);
 	node_keep_fields(args, "dip vip version");
 	json_t *progress = node_poll(cli, "address.progress", args);
-	if (progress != NULL && host != NULL && strcmp(json_get_text(progress, "host"), host) != 0)
+	if (progress != nullptr && host != nullptr && strcmp(json_get_text(progress, "host"), host) != 0)
 		json_object_update_new(progress, json_pack("{s:b, s:s, s:i}", "drained", true, "end", "empty", "left", 0));
-	json_object_set_new(drain, "end",
-	                    json_string(json_given(progress, "end") != NULL ? json_get_text(progress, "end") : "timeout"));
+	json_object_set_new(
+		drain, "end", json_string(json_given(progress, "end") != nullptr ? json_get_text(progress, "end") : "timeout"));
 	json_object_set_new(drain, "left", json_pack("O?", json_object_get(progress, "left")));
-	const bool holds = progress == NULL || json_get_flag(progress, "drained");
+	const bool holds = progress == nullptr || json_get_flag(progress, "drained");
 	json_decref(progress);
 	return holds;
 }
@@ -169,12 +169,12 @@ static enum status wait_for_dip(struct cli *cli, const char *host, uint64_t bega
 	struct polling polling = polling_begin(FIRST_PAUSE_MS, DIP_PAUSE_MS, cli->options->wait_ms);
 	polling.began_ms = began_ms;
 	while (poll_dip(cli, host, drain)) {
-		(void)text_format(line, sizeof line, "connections left: %s", format_left(drain, "-", text));
+		text_format(line, sizeof line, "connections left: %s", format_left(drain, "-", text));
 		print_if_new(cli, line, shown);
 		if (!has_end(drain, "timeout") || !polling_pause(&polling))
 			return STATUS_DONE;
 	}
-	cli_complain("%s drain: %s is no longer drained", host != NULL ? "host" : "dip", format_target(drain, text));
+	cli_complain("%s drain: %s is no longer drained", host != nullptr ? "host" : "dip", format_target(drain, text));
 	return STATUS_REFUSED;
 }
 
@@ -182,13 +182,13 @@ static enum status wait_for_dip(struct cli *cli, const char *host, uint64_t bega
 static enum status check_can_wait(struct cli *cli)
 {
 	struct api_call call;
-	json_t *progress = NULL;
+	json_t *progress = nullptr;
 	json_t *args = json_copy(cli->args);
 	node_keep_fields(args, "dip vip");
 	enum status status = cli_try(cli, "address.progress", args, &call, &progress);
 	if (status == STATUS_DONE && call.err.code != 0 && call.err.code != ERR_NOT_FOUND)
 		status = cli_report_argument(cli, &call.err);
-	if (json_given(progress, "other_vip") != NULL) {
+	if (json_given(progress, "other_vip") != nullptr) {
 		cli_complain("dip drain: --wait would wait for the connections of %s, too, which keeps giving %s new ones; "
 		             "leave out --wait, or --vip",
 		             member_name_of_field(progress, "other_vip"), member_name_of_field(progress, "dip"));
@@ -201,7 +201,7 @@ static enum status check_can_wait(struct cli *cli)
 static enum status wait_and_report(struct cli *cli, json_t *drain)
 {
 	char text[2][LINE_BYTES];
-	if (wait_for_dip(cli, NULL, clock_ms(CLOCK_MONOTONIC), drain) != STATUS_DONE)
+	if (wait_for_dip(cli, nullptr, clock_ms(CLOCK_MONOTONIC), drain) != STATUS_DONE)
 		return STATUS_REFUSED;
 	if (has_end(drain, "drain-time-passed") && !cli->options->is_json)
 		printf("the drain time has passed; connections left: %s\n", format_left(drain, "-", text[0]));
@@ -215,11 +215,11 @@ static enum status wait_and_report(struct cli *cli, json_t *drain)
 enum status drain_dip(struct cli *cli, const char *operand)
 {
 	const bool waits = options_has(cli->options, "--wait");
-	json_t *result = NULL;
+	json_t *result = nullptr;
 	enum status status = waits && options_has(cli->options, "--vip") ? check_can_wait(cli) : STATUS_DONE;
 	if (status == STATUS_DONE)
 		status = cli_perform(cli, "address.drain", &result);
-	if (result == NULL)
+	if (result == nullptr)
 		return status;
 	print_change(cli, "dip", "drained", result);
 	if (waits)
@@ -230,9 +230,9 @@ enum status drain_dip(struct cli *cli, const char *operand)
 
 enum status undrain_dip(struct cli *cli, const char *operand)
 {
-	json_t *result = NULL;
+	json_t *result = nullptr;
 	const enum status status = cli_perform(cli, "address.undrain", &result);
-	if (result == NULL)
+	if (result == nullptr)
 		return status;
 	print_change(cli, "dip", "undrained", result);
 	return change_report_end(cli, result);
@@ -284,9 +284,9 @@ static enum status wait_for_host(struct cli *cli, const char *host, json_t *repo
 
 enum status drain_host(struct cli *cli, const char *host)
 {
-	json_t *result = NULL;
+	json_t *result = nullptr;
 	enum status status = cli_perform(cli, "host.drain", &result);
-	if (result == NULL)
+	if (result == nullptr)
 		return status;
 	print_change(cli, "host", "drained", result);
 	node_print_warnings(result);
@@ -317,7 +317,7 @@ static enum status wait_for_vms(struct cli *cli, const char *host, json_t *left)
 			return STATUS_UNREACHABLE;
 		}
 		json_t *next = node_poll(cli, "host.progress", json_pack("{s:s}", "name", host));
-		if (next == NULL)
+		if (next == nullptr)
 			continue;
 		json_object_update_missing_new(next, json_pack("{s:[], s:[]}", "vms", "forwards_for")); // it was removed
 		if (!json_equal(json_object_get(left, "vms"), json_object_get(next, "vms")))
@@ -329,10 +329,10 @@ static enum status wait_for_vms(struct cli *cli, const char *host, json_t *left)
 
 enum status evacuate_host(struct cli *cli, const char *host)
 {
-	json_t *left = NULL;
+	json_t *left = nullptr;
 	json_object_set_new(cli->args, "evacuate", json_true());
 	enum status status = cli_perform(cli, "host.drain", &left);
-	if (left == NULL)
+	if (left == nullptr)
 		return status;
 	node_print_warnings(left);
 	change_report_name_state(cli, "evacuated", left);

@@ -6,7 +6,7 @@
 json_t *node_poll(struct cli *cli, const char *operation, json_t *args)
 {
 	struct api_call call;
-	json_t *result = NULL;
+	json_t *result = nullptr;
 	const enum status status = cli_try(cli, operation, args, &call, &result);
 	return status == STATUS_DONE && call.err.code == ERR_NOT_FOUND ? json_object() : result;
 }
@@ -17,7 +17,7 @@ void node_keep_fields(json_t *result, const char *fields)
 	json_object_clear(result);
 	for (; *fields != '\0'; fields += strspn(fields, " ")) {
 		char field[NAME_BYTES];
-		(void)text_format(field, sizeof field, "%.*s", (int)strcspn(fields, " "), fields);
+		text_format(field, sizeof field, "%.*s", (int)strcspn(fields, " "), fields);
 		json_object_set(result, field, json_object_get(all, field));
 		fields += strlen(field);
 	}

@@ -46,11 +46,11 @@ static enum status put_host(const struct options *o, const char *host, json_t *a
 static enum status put_interface(const struct options *o, const char *command, json_t *args)
 {
 	const char *path = options_get(o, "--vhost-user");
-	if ((path != NULL) == options_has(o, "--interface")) {
+	if ((path != nullptr) == options_has(o, "--interface")) {
 		cli_complain("%s: needs either --interface NAME or --vhost-user PATH", command);
 		return STATUS_USAGE;
 	}
-	if (path == NULL)
+	if (path == nullptr)
 		return put_name(args, "interface", "--interface", options_get(o, "--interface"));
 	if (text_is_path(path) && strlen(path) < NAME_BYTES &&
 	    json_object_set_new(args, "interface", json_string(path)) == 0)
@@ -64,7 +64,7 @@ static enum status put_interface(const struct options *o, const char *command, j
 static enum status check_address_options(const struct options *o, enum move_step step)
 {
 	const bool is_member = options_has(o, "--network");
-	const char *problem = NULL;
+	const char *problem = nullptr;
 	if (!options_has_any(o, "--dip", "--network"))
 		problem = "--dip ADDRESS is missing; give it, or --network NAME";
 	else if (is_member && options_has(o, "--dip"))
@@ -75,9 +75,9 @@ static enum status check_address_options(const struct options *o, enum move_step
 		problem = "--tenant needs --network";
 	else if (is_member && options_has_any(o, "--via", "--dns", "--gateway"))
 		problem = "--via, --dns and --gateway cannot be combined with --network, which sets the DHCP options itself";
-	if (problem != NULL)
+	if (problem != nullptr)
 		cli_complain("%s: %s", steps[step].command, problem);
-	return problem != NULL ? STATUS_USAGE : STATUS_DONE;
+	return problem != nullptr ? STATUS_USAGE : STATUS_DONE;
 }
 
 static enum status put_network(struct cli *cli, json_t *args)
@@ -85,9 +85,9 @@ static enum status put_network(struct cli *cli, json_t *args)
 	struct network_name n;
 	struct ip_addr addr;
 	const char *address = options_get(cli->options, "--address");
-	if (address != NULL && cli_parse_addr("--address", address, &addr) != STATUS_DONE)
+	if (address != nullptr && cli_parse_addr("--address", address, &addr) != STATUS_DONE)
 		return STATUS_USAGE;
-	if (address != NULL)
+	if (address != nullptr)
 		json_object_set_new(args, "address", json_from_addr(&addr));
 	const enum status status = typed_names_find_network(cli, options_get(cli->options, "--network"), &n);
 	if (status == STATUS_DONE)
@@ -129,7 +129,7 @@ static void print_member(const json_t *result)
 static void print_result(const char *what, const json_t *result)
 {
 	const uint64_t version = json_get_number(result, "version");
-	if (json_object_get(result, "addresses") != NULL)
+	if (json_object_get(result, "addresses") != nullptr)
 		print_member(result);
 	else
 		printf("dip %s %s host %s ", member_name_of_field(result, "dip"), what, json_get_text(result, "host"));
@@ -161,11 +161,11 @@ static enum status report(struct cli *cli, const char *what, json_t *result)
 static int ask_ready(struct cli *cli, const json_t *args, uint64_t version, struct error *err)
 {
 	struct api_call call;
-	json_t *move = NULL;
+	json_t *move = nullptr;
 	if (options_has(cli->options, "--agent-socket"))
 		return agent_socket_ask_ready(cli, json_get_text(args, "interface"), version, err);
 	json_t *which = json_pack("{s:s, s:I}", "dip", json_get_text(args, "dip"), "version", (json_int_t)version);
-	if (cli_try(cli, "move.show", which, &call, &move) == STATUS_DONE && json_given(move, "obstacle") != NULL)
+	if (cli_try(cli, "move.show", which, &call, &move) == STATUS_DONE && json_given(move, "obstacle") != nullptr)
 		error_set(&call.err, ERR_UNAVAILABLE, "%s", json_get_text(move, "obstacle"));
 	json_decref(move);
 	*err = call.err;
@@ -174,7 +174,7 @@ static int ask_ready(struct cli *cli, const json_t *args, uint64_t version, stru
 
 static enum status wait_until_ready(struct cli *cli, const json_t *args, uint64_t version)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	const uint32_t wait_ms = cli->options->wait_ms;
 	struct polling polling = polling_begin(FIRST_PAUSE_MS, LAST_PAUSE_MS, wait_ms != 0 ? wait_ms : READY_MS);
 	while (ask_ready(cli, args, version, &err) != 0)
@@ -202,9 +202,9 @@ static enum status send_step(struct cli *cli, enum move_step step, json_t *args,
 	bool is_read;
 	do {
 		struct attachment a;
-		call = (struct api_call){ 0 };
+		call = (struct api_call){};
 		is_read = attachment_read(args, step, &a, &call.err) == 0;
-		if (is_read && socket != NULL)
+		if (is_read && socket != nullptr)
 			status = agent_socket_send(cli, args, &a, ret_result, &call.err);
 		attachment_fini(&a);
 	} while (cli_clear_groups(cli, &call.err));
@@ -213,7 +213,7 @@ static enum status send_step(struct cli *cli, enum move_step step, json_t *args,
 		return cli_report_argument(cli, &call.err);
 	}
 	const bool is_member = options_has(cli->options, "--network");
-	if (socket == NULL)
+	if (socket == nullptr)
 		return cli_perform(cli, is_member ? steps[step].member_operation : steps[step].operation, ret_result);
 	return call.err.code != 0 ? report_agent_failure(cli, &call.err) : status;
 }
@@ -221,7 +221,7 @@ static enum status send_step(struct cli *cli, enum move_step step, json_t *args,
 static enum status take_step(struct cli *cli, enum move_step step, const char *host, const char *vm)
 {
 	json_t *args = cli->args;
-	json_t *result = NULL;
+	json_t *result = nullptr;
 	enum status status = STATUS_USAGE;
 	if (check_address_options(cli->options, step) == STATUS_DONE && put_host(cli->options, host, args) == STATUS_DONE &&
 	    put_name(args, "vm", steps[step].vm, vm) == STATUS_DONE)
@@ -230,11 +230,11 @@ static enum status take_step(struct cli *cli, enum move_step step, const char *h
 		status = put_network(cli, args);
 	if (status == STATUS_DONE)
 		status = send_step(cli, step, args, &result);
-	if (result == NULL)
+	if (result == nullptr)
 		return status;
 	const uint64_t version = json_get_number(result, "version");
 	const char *address = json_string_value(json_array_get(json_object_get(result, "addresses"), 0));
-	if (address != NULL) // for the wait: all addresses of an interface become ready together
+	if (address != nullptr) // for the wait: all addresses of an interface become ready together
 		json_object_set_new(
 			args, "dip",
 			json_sprintf("%s%%%s@%s", address, json_get_text(args, "network"), json_get_text(args, "tenant")));
@@ -275,8 +275,8 @@ static enum status stop_vm(struct cli *cli, const char *vm)
 enum status detach_vm(struct cli *cli, const char *host)
 {
 	json_t *args = cli->args;
-	struct error refusal = { 0 };
-	json_t *result = NULL;
+	struct error refusal = {};
+	json_t *result = nullptr;
 	enum status status = put_host(cli->options, host, args);
 	struct attachment delete = {
 		1, { { .key = { .kind = OBJECT_DIP, .addr = json_get_addr(args, "dip") }, .is_delete = true } }
@@ -286,7 +286,7 @@ enum status detach_vm(struct cli *cli, const char *host)
 		                                                     : cli_perform(cli, "address.delete", &result);
 	if (refusal.code != 0)
 		status = report_agent_failure(cli, &refusal);
-	if (result == NULL)
+	if (result == nullptr)
 		return status;
 	node_print_warnings(result);
 	return report(cli, "detached from", result);
@@ -304,7 +304,7 @@ static enum status put_moved_network(struct cli *cli, json_t *args)
 static enum status move_vm(struct cli *cli, const char *vm)
 {
 	struct api_call call;
-	json_t *result = NULL;
+	json_t *result = nullptr;
 	enum status status = put_interface(cli->options, "vm move", cli->args);
 	if (status == STATUS_DONE && options_has(cli->options, "--network"))
 		status = put_moved_network(cli, cli->args);
@@ -315,7 +315,7 @@ static enum status move_vm(struct cli *cli, const char *vm)
 	if (strcmp(call.err.field, "vm") == 0)
 		error_rename_field(&call.err, "vm move");
 	status = cli_conclude(cli, &call.err, &result);
-	if (result == NULL)
+	if (result == nullptr)
 		return status;
 	change_report_name_state(cli, "moved", result);
 	if (!cli->options->is_json)
@@ -331,11 +331,11 @@ static enum status move_vm(struct cli *cli, const char *vm)
 static void add_address_to_vm(json_t *address, void *user)
 {
 	char key[3 * NAME_BYTES];
-	if (json_get_flag(address, "server") || json_given(address, "between") != NULL)
+	if (json_get_flag(address, "server") || json_given(address, "between") != nullptr)
 		return;
-	(void)text_format(key, sizeof key, "%s %s %s", json_get_text(address, "tenant"), json_get_text(address, "vm"),
-	                  json_get_text(address, "host"));
-	if (json_object_get(user, key) == NULL)
+	text_format(key, sizeof key, "%s %s %s", json_get_text(address, "tenant"), json_get_text(address, "vm"),
+	            json_get_text(address, "host"));
+	if (json_object_get(user, key) == nullptr)
 		json_object_set_new(user, key,
 		                    json_pack("{s:O, s:O, s:O, s:[], s:s}", "vm", json_object_get(address, "vm"), "tenant",
 		                              json_object_get(address, "tenant"), "host", json_object_get(address, "host"),
@@ -353,7 +353,7 @@ static enum status list_vms(struct cli *cli, const char *operand)
 	                            cli_word(options_get(cli->options, "--host")));
 	const enum status status = cli_walk(cli, "address.list", filters, add_address_to_vm, by_key);
 	json_t *vms = json_array();
-	for (void *at = json_object_iter(by_key); at != NULL; at = json_object_iter_next(by_key, at))
+	for (void *at = json_object_iter(by_key); at != nullptr; at = json_object_iter_next(by_key, at))
 		json_array_append(vms, json_object_iter_value(at));
 	if (status == STATUS_DONE)
 		cli_print_rows(cli, "VM TENANT HOST ADDRESSES STATE", json_incref(vms));

@@ -31,16 +31,16 @@ struct records {
 
 static void append_difference(char *buf, const char *key, const json_t *before, const json_t *after)
 {
-	char *old = before != NULL ? json_dumps(before, JSON_COMPACT | JSON_ENCODE_ANY) : NULL;
-	char *new = after != NULL ? json_dumps(after, JSON_COMPACT | JSON_ENCODE_ANY) : NULL;
-	const bool is_short = (old != NULL ? strlen(old) : 0) + (new != NULL ? strlen(new) : 0) <= DETAIL_BYTES / 3;
+	char *old = before != nullptr ? json_dumps(before, JSON_COMPACT | JSON_ENCODE_ANY) : nullptr;
+	char *new = after != nullptr ? json_dumps(after, JSON_COMPACT | JSON_ENCODE_ANY) : nullptr;
+	const bool is_short = (old != nullptr ? strlen(old) : 0) + (new != nullptr ? strlen(new) : 0) <= DETAIL_BYTES / 3;
 	const char *comma = buf[0] != '\0' ? ", " : "";
 	if (!is_short)
 		prose_append(buf, DETAIL_BYTES, "%s%s", comma, key);
-	else if (old == NULL)
-		prose_append(buf, DETAIL_BYTES, "%s%s %s", comma, key, new != NULL ? new : "");
+	else if (old == nullptr)
+		prose_append(buf, DETAIL_BYTES, "%s%s %s", comma, key, new != nullptr ? new : "");
 	else
-		prose_append(buf, DETAIL_BYTES, "%s%s %s -> %s", comma, key, old, new != NULL ? new : "none");
+		prose_append(buf, DETAIL_BYTES, "%s%s %s -> %s", comma, key, old, new != nullptr ? new : "none");
 	free(old);
 	free(new);
 }
@@ -62,8 +62,8 @@ static const char *format_detail(const json_t *record, char *buf)
 	}
 	json_object_foreach(before, key, value)
 	{
-		if (json_object_get(after, key) == NULL)
-			append_difference(buf, key, value, NULL);
+		if (json_object_get(after, key) == nullptr)
+			append_difference(buf, key, value, nullptr);
 	}
 	return buf;
 }
@@ -75,7 +75,7 @@ static const char *format_holder(const json_t *caller, char buf[HOLDER_BYTES])
 	const char *person = json_get_text(caller, "person");
 	if (person[0] == '\0')
 		return json_get_text(caller, "name");
-	(void)text_format(buf, HOLDER_BYTES, "%s%s", text_is_name(person) ? "@" : "", person_format(person, shown));
+	text_format(buf, HOLDER_BYTES, "%s%s", text_is_name(person) ? "@" : "", person_format(person, shown));
 	return buf;
 }
 
@@ -83,12 +83,12 @@ static void add_row(struct table *t, json_t *record)
 {
 	char detail[DETAIL_BYTES];
 	json_object_set_new(record, "detail", json_string_nocheck(format_detail(record, detail)));
-	if (json_given(record, "member") != NULL)
+	if (json_given(record, "member") != nullptr)
 		json_object_set_new(record, "detail",
 		                    json_sprintf("%s %s", json_get_text(record, "member"), json_get_text(record, "detail")));
 	const json_t *caller = json_object_get(record, "caller");
 	char holder[HOLDER_BYTES];
-	if (json_object_get(caller, "id") != NULL)
+	if (json_object_get(caller, "id") != nullptr)
 		json_object_set_new(record, "who",
 		                    json_sprintf("%s(%s:%s)", json_get_text(record, "who"), format_holder(caller, holder),
 		                                 json_get_text(caller, "id")));
@@ -101,8 +101,8 @@ static int take(const char *place, const char *line, json_t *record, void *user,
 {
 	struct records *all = user;
 	char key[KEY_CHARS + 1];
-	(void)text_format(key, sizeof key, "%s%016llx", place, (unsigned long long)all->n_taken++);
-	if (all->table != NULL) {
+	text_format(key, sizeof key, "%s%016llx", place, (unsigned long long)all->n_taken++);
+	if (all->table != nullptr) {
 		add_row(all->table, record);
 		table_drop_rows(all->table);
 	}
@@ -143,9 +143,9 @@ static void print_line(const char *line, void *user)
 	if (audit_key_is_of_change(line) && memcmp(line, all->last_place, PLACE_CHARS) == 0)
 		return;
 	memcpy(all->last_place, line, PLACE_CHARS);
-	json_t *record = json_loads(line + KEY_CHARS, 0, NULL);
-	CHECK(record != NULL); // it was read before
-	if (all->table == NULL) {
+	json_t *record = json_loads(line + KEY_CHARS, 0, nullptr);
+	CHECK(record != nullptr); // it was read before
+	if (all->table == nullptr) {
 		cli_print_item(record, all->n_printed++, 0);
 		return;
 	}
@@ -158,7 +158,7 @@ static enum status print(struct records *all)
 {
 	if (line_sort_drain(&all->sorted, print_line, all, &all->err) != 0)
 		return report_sorting(all);
-	if (all->table != NULL) {
+	if (all->table != nullptr) {
 		table_flush(all->table, stdout);
 	} else {
 		cli_end_items(all->n_printed, 0);
@@ -184,7 +184,7 @@ static enum status show_audit(struct cli *cli, const char *operand)
 	enum status status = collect(cli, &walk, &all);
 	if (status == STATUS_DONE)
 		status = print(&all);
-	if (all.table != NULL)
+	if (all.table != nullptr)
 		table_destroy(all.table);
 	line_sort_fini(&all.sorted);
 	return status;
@@ -192,7 +192,7 @@ static enum status show_audit(struct cli *cli, const char *operand)
 
 // clang-format off
 const struct command audit_commands[] = {
-	{ "audit", NULL, READS, TOPIC_OBSERVE, "list changes, refusals and reads of secrets, each with its identity",
+	{ "audit", nullptr, READS, TOPIC_OBSERVE, "list changes, refusals and reads of secrets, each with its identity",
 	  "audit --since 2h --who operator/alice", .operation = "audit.list", .run = show_audit,
 	  OPTIONS(OPTION("--since", "TIME", VALUE_TEXT, "start at this time. By default 24 hours ago"),
 	          OPTION("--who", "ROLE[/NAME]", VALUE_TEXT, "only this role or identity")) },

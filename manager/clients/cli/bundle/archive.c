@@ -36,9 +36,9 @@ int archive_open(struct archive *a, const char *path, struct error *err)
 	if (fd < 0)
 		return error_set(err, ERR_IO, "%s: %s", path, strerror(errno));
 	const char *extension = strrchr(path, '.');
-	const bool is_gzip = extension != NULL && (strcmp(extension, ".gz") == 0 || strcmp(extension, ".tgz") == 0);
+	const bool is_gzip = extension != nullptr && (strcmp(extension, ".gz") == 0 || strcmp(extension, ".tgz") == 0);
 	gzFile file = gzdopen(fd, is_gzip ? "w" : "wT");
-	if (file == NULL) {
+	if (file == nullptr) {
 		close(fd);
 		return error_set(err, ERR_IO, "out of memory");
 	}
@@ -56,13 +56,13 @@ static void put_file(struct archive *a, const char *name, const char *text, size
 		                    .version = { '0', '0' },
 		                    .directory = "ananta-report" };
 	unsigned sum = 0;
-	(void)text_format(h.name, sizeof h.name, "%s", name);
-	(void)text_format(h.size, sizeof h.size, "%011zo", n);
-	(void)text_format(h.mtime, sizeof h.mtime, "%011llo", (unsigned long long)time(NULL));
+	text_format(h.name, sizeof h.name, "%s", name);
+	text_format(h.size, sizeof h.size, "%011zo", n);
+	text_format(h.mtime, sizeof h.mtime, "%011llo", (unsigned long long)time(nullptr));
 	memset(h.checksum, ' ', sizeof h.checksum);
 	for (size_t i = 0; i < sizeof h; i++)
 		sum += ((const unsigned char *)&h)[i];
-	(void)text_format(h.checksum, sizeof h.checksum, "%06o", sum);
+	text_format(h.checksum, sizeof h.checksum, "%06o", sum);
 	put(a, &h, sizeof h);
 	put(a, text, n);
 	put(a, zeros, -n % BLOCK_BYTES);
@@ -71,10 +71,10 @@ static void put_file(struct archive *a, const char *name, const char *text, size
 // For free; NULL without memory.
 static char *redact(const struct archive *a, const char *text, size_t *ret_n)
 {
-	char *clean = NULL;
+	char *clean = nullptr;
 	FILE *out = open_memstream(&clean, ret_n);
-	if (out == NULL)
-		return NULL;
+	if (out == nullptr)
+		return nullptr;
 	secrets_write_redacted(a->secrets, text, out);
 	fclose(out);
 	return clean;
@@ -85,7 +85,7 @@ void archive_note_missing(struct archive *a, const char *name, const char *reaso
 	char shown[ERROR_TEXT_BYTES] = "out of memory";
 	size_t n;
 	char *clean = redact(a, reason, &n);
-	if (clean != NULL) {
+	if (clean != nullptr) {
 		clean[strcspn(clean, "\n")] = '\0';
 		unicode_escape(clean, shown, sizeof shown);
 	}
@@ -97,8 +97,8 @@ void archive_add(struct archive *a, const char *name, const char *text)
 {
 	size_t n;
 	char *clean = redact(a, text, &n);
-	if (clean == NULL || a->n_bytes + n > ARCHIVE_BYTES_MAX - CONTENTS_BYTES) {
-		archive_note_missing(a, name, clean == NULL ? "out of memory" : "the archive is full");
+	if (clean == nullptr || a->n_bytes + n > ARCHIVE_BYTES_MAX - CONTENTS_BYTES) {
+		archive_note_missing(a, name, clean == nullptr ? "out of memory" : "the archive is full");
 	} else {
 		put_file(a, name, clean, n);
 		json_array_append_new(a->files, json_pack("{s:s, s:I}", "name", name, "bytes", (json_int_t)n));
@@ -110,7 +110,7 @@ int archive_close(struct archive *a, struct error *err)
 {
 	json_t *contents = json_pack("{s:O, s:O}", "files", a->files, "missing", a->missing);
 	char *text = json_dumps(contents, JSON_INDENT(2));
-	if (text != NULL)
+	if (text != nullptr)
 		put_file(a, "contents.json", text, strlen(text));
 	free(text);
 	json_decref(contents);

@@ -2,6 +2,7 @@
 
 #include <limits.h>
 #include <signal.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -72,21 +73,21 @@ struct bundle {
 // Returns the exit code, or -1. *ret_document, if wanted, is the output as JSON, or NULL.
 static int collect(struct bundle *b, const struct part *part, json_t **ret_document)
 {
-	const char *argv[WORDS_MAX + 2] = { 0 };
+	const char *argv[WORDS_MAX + 2] = {};
 	const bool is_own = strcmp(part->words[0], SELF) == 0;
 	const uint64_t now_ms = clock_ms(CLOCK_MONOTONIC);
 	char timeout[32];
 	struct child_output out;
-	struct error err = { 0 };
+	struct error err = {};
 	size_t n = 0;
 	if (now_ms >= b->deadline_ms) {
 		archive_note_missing(&b->archive, part->name, "the report ran out of time");
 		return -1;
 	}
-	for (; n < WORDS_MAX && part->words[n] != NULL; n++)
+	for (; n < WORDS_MAX && part->words[n] != nullptr; n++)
 		argv[n] = part->words[n];
-	(void)text_format(timeout, sizeof timeout, "--timeout=%u", (b->options->timeout_ms + 999) / 1000);
-	argv[n] = is_own ? timeout : NULL;
+	text_format(timeout, sizeof timeout, "--timeout=%u", (b->options->timeout_ms + 999) / 1000);
+	argv[n] = is_own ? timeout : nullptr;
 	if (!b->options->is_json && isatty(STDERR_FILENO))
 		fprintf(stderr, "collecting %s\n", part->name);
 	const uint64_t left_ms = b->deadline_ms - now_ms;
@@ -101,8 +102,8 @@ static int collect(struct bundle *b, const struct part *part, json_t **ret_docum
 		archive_add(&b->archive, part->name, "");
 	if (out.n > 0)
 		archive_add(&b->archive, part->name, out.text);
-	if (ret_document != NULL && out.n > 0)
-		*ret_document = json_loads(out.text, 0, NULL);
+	if (ret_document != nullptr && out.n > 0)
+		*ret_document = json_loads(out.text, 0, nullptr);
 	memory_free(out.text);
 	return out.status;
 }
@@ -112,7 +113,7 @@ static int collect(struct bundle *b, const struct part *part, json_t **ret_docum
 static const char *bgp_path(const json_t *config, const char *field, const char *otherwise)
 {
 	const char *path = json_string_value(json_object_get(json_object_get(config, "bgp"), field));
-	return path != NULL ? path : otherwise;
+	return path != nullptr ? path : otherwise;
 }
 
 // BIRD's file is not copied, but its log may quote it.
@@ -123,19 +124,19 @@ static void read_config(json_t *secrets, struct config_file *c)
 	if (input_file_read_text(c->path, LIMIT_CONFIG_FILE_BYTES, &text, &n, &c->err) != 0)
 		return;
 	secrets_learn(secrets, text);
-	c->root = json_loadb(text, n, 0, NULL);
+	c->root = json_loadb(text, n, 0, nullptr);
 	memory_free(text);
-	if (json_object_get(c->root, "uplink") == NULL && json_object_get(c->root, "cluster") == NULL) {
+	if (json_object_get(c->root, "uplink") == nullptr && json_object_get(c->root, "cluster") == nullptr) {
 		json_decref(c->root);
-		c->root = NULL;
+		c->root = nullptr;
 		error_set(&c->err, ERR_INVALID, "%s is not a valid configuration, so its secrets cannot be removed safely",
 		          c->path);
 		return;
 	}
 	secrets_strip_config(secrets, c->root);
 	const char *bird = bgp_path(c->root, "operator_file", bgp_path(c->root, "file", "/etc/bird/ananta.conf"));
-	if (json_object_get(c->root, "bgp") == NULL ||
-	    input_file_read(bird, LIMIT_CONFIG_FILE_BYTES, &text, &n, &(struct error){ 0 }) != 0)
+	if (json_object_get(c->root, "bgp") == nullptr ||
+	    input_file_read(bird, LIMIT_CONFIG_FILE_BYTES, &text, &n, &(struct error){}) != 0)
 		return;
 	secrets_learn(secrets, text);
 	memory_free(text);
@@ -143,17 +144,17 @@ static void read_config(json_t *secrets, struct config_file *c)
 
 static const char *program_of(const json_t *config)
 {
-	if (json_object_get(config, "cluster") != NULL)
+	if (json_object_get(config, "cluster") != nullptr)
 		return "ananta-manager";
-	return json_object_get(config, "local_socket") != NULL ? "ananta-agent" : "ananta-mux";
+	return json_object_get(config, "local_socket") != nullptr ? "ananta-agent" : "ananta-mux";
 }
 
 static void collect_in(struct bundle *b, const char *dir, struct part part)
 {
 	char name[PART_NAME_BYTES];
-	(void)text_format(name, sizeof name, "%s/%s", dir, part.name);
+	text_format(name, sizeof name, "%s/%s", dir, part.name);
 	part.name = name;
-	(void)collect(b, &part, NULL);
+	(void)collect(b, &part, nullptr);
 }
 
 static struct part journal_of(const char *name, const char *unit)
@@ -167,12 +168,12 @@ static void collect_program(struct bundle *b, const struct config_file *c, uint3
 {
 	char dir[32];
 	char name[PART_NAME_BYTES];
-	const char *program = c->root != NULL ? program_of(c->root) : "unknown";
-	(void)text_format(dir, sizeof dir, "machine/%u-%s", number, program);
-	(void)text_format(name, sizeof name, "%s/configuration.json", dir);
+	const char *program = c->root != nullptr ? program_of(c->root) : "unknown";
+	text_format(dir, sizeof dir, "machine/%u-%s", number, program);
+	text_format(name, sizeof name, "%s/configuration.json", dir);
 	char *text = json_dumps(c->root, JSON_INDENT(2));
-	collect_in(b, dir, journal_of("log.txt", text != NULL ? program : "ananta-*"));
-	if (text == NULL) {
+	collect_in(b, dir, journal_of("log.txt", text != nullptr ? program : "ananta-*"));
+	if (text == nullptr) {
 		archive_note_missing(&b->archive, name, c->err.text);
 		return;
 	}
@@ -181,13 +182,13 @@ static void collect_program(struct bundle *b, const struct config_file *c, uint3
 	collect_in(b, dir, (struct part){ "version.txt", { program, "--version" } });
 	collect_in(b, dir, (struct part){ "doctor.txt", { SELF, "doctor", "--local", c->path } });
 	const char *uplink = json_string_value(json_object_get(json_object_get(c->root, "uplink"), "interface"));
-	if (uplink != NULL)
+	if (uplink != nullptr)
 		collect_in(b, dir, (struct part){ "driver.txt", { "ethtool", "--driver", uplink } });
-	if (uplink != NULL && json_is_true(json_object_get(json_object_get(c->root, "uplink"), "shared"))) {
+	if (uplink != nullptr && json_is_true(json_object_get(json_object_get(c->root, "uplink"), "shared"))) {
 		collect_in(b, dir, (struct part){ "ingress.txt", { "tc", "filter", "show", "dev", uplink, "ingress" } });
 		collect_in(b, dir, (struct part){ "egress.txt", { "tc", "filter", "show", "dev", uplink, "egress" } });
 	}
-	if (json_object_get(c->root, "bgp") == NULL)
+	if (json_object_get(c->root, "bgp") == nullptr)
 		return;
 	const char *control = bgp_path(c->root, "control", "/run/bird/bird.ctl");
 	collect_in(b, dir, (struct part){ "bgp.txt", { "birdc", "-r", "-s", control, "show", "protocols", "all" } });
@@ -197,11 +198,11 @@ static void collect_program(struct bundle *b, const struct config_file *c, uint3
 static void collect_machine(struct bundle *b)
 {
 	static const char *const usual[] = { "/etc/ananta/manager.json", "/etc/ananta/mux.json", "/etc/ananta/agent.json" };
-	struct config_file configs[CONFIGS_MAX] = { 0 };
+	struct config_file configs[CONFIGS_MAX] = {};
 	uint32_t n = 0;
 	for (; n < b->options->n_files; n++)
 		configs[n].path = b->options->files[n];
-	for (size_t i = 0; b->options->n_files == 0 && i < sizeof usual / sizeof *usual; i++)
+	for (size_t i = 0; b->options->n_files == 0 && i < countof(usual); i++)
 		if (access(usual[i], F_OK) == 0)
 			configs[n++].path = usual[i];
 	for (uint32_t i = 0; i < n; i++) // first, so that all secrets are known
@@ -213,8 +214,8 @@ static void collect_machine(struct bundle *b)
 		collect_program(b, &configs[i], i + 1);
 		json_decref(configs[i].root);
 	}
-	for (size_t i = 0; i < sizeof machine_parts / sizeof *machine_parts; i++)
-		(void)collect(b, &machine_parts[i], NULL);
+	for (size_t i = 0; i < countof(machine_parts); i++)
+		(void)collect(b, &machine_parts[i], nullptr);
 }
 
 // ---- the cluster ----
@@ -228,9 +229,9 @@ static void collect_nodes(struct bundle *b, const json_t *findings)
 		const char *kind = json_get_text(link, "kind");
 		const char *node = json_get_text(link, "name");
 		char name[PART_NAME_BYTES];
-		(void)text_format(name, sizeof name, "%s-%s.json", kind, node);
+		text_format(name, sizeof name, "%s-%s.json", kind, node);
 		if (!text_is_name(node) || (strcmp(kind, "mux") != 0 && strcmp(kind, "host") != 0) ||
-		    json_object_get(seen, name) != NULL)
+		    json_object_get(seen, name) != nullptr)
 			continue;
 		if (json_object_size(seen) == NODES_MAX) {
 			archive_note_missing(&b->archive, "cluster/nodes", "only the nodes with the worst findings are included");
@@ -244,7 +245,7 @@ static void collect_nodes(struct bundle *b, const json_t *findings)
 
 static void collect_cluster(struct bundle *b)
 {
-	json_t *document = NULL;
+	json_t *document = nullptr;
 	const int status = collect(b, &(struct part){ "cluster/status.json", { SELF, "status", "-o", "json" } }, &document);
 	if (status == STATUS_USAGE) {
 		archive_note_missing(&b->archive, "cluster/",
@@ -253,12 +254,12 @@ static void collect_cluster(struct bundle *b)
 	}
 	collect_in(b, "cluster", (struct part){ "managers.json", { SELF, "cluster", "status", "-o", "json" } });
 	collect_nodes(b, json_object_get(document, "findings"));
-	for (size_t i = 0; i < sizeof leader_parts / sizeof *leader_parts; i++)
+	for (size_t i = 0; i < countof(leader_parts); i++)
 		if (status == STATUS_UNREACHABLE)
 			archive_note_missing(&b->archive, leader_parts[i].name,
 			                     "no leader answers, or it refuses this certificate");
 		else
-			(void)collect(b, &leader_parts[i], NULL);
+			(void)collect(b, &leader_parts[i], nullptr);
 	collect_in(b, "cluster", (struct part){ "metrics.txt", { SELF, "metrics" } });
 	json_decref(document);
 }
@@ -276,8 +277,8 @@ static void on_interrupt(int number)
 static void handle_interrupts(void (*handler)(int))
 {
 	const struct sigaction action = { .sa_handler = handler, .sa_flags = (int)SA_RESETHAND };
-	sigaction(SIGINT, &action, NULL);
-	sigaction(SIGTERM, &action, NULL);
+	sigaction(SIGINT, &action, nullptr);
+	sigaction(SIGTERM, &action, nullptr);
 }
 
 static void print_result(const struct bundle *b, const char *path)
@@ -300,11 +301,11 @@ static void print_result(const struct bundle *b, const char *path)
 enum status bundle_write(struct cli *cli, const char *path)
 {
 	struct bundle b = { .options = cli->options, .deadline_ms = clock_ms(CLOCK_MONOTONIC) + TOTAL_MS };
-	struct error err = { 0 };
+	struct error err = {};
 	char dated[64];
-	const time_t now = time(NULL);
-	(void)strftime(dated, sizeof dated, "ananta-report-%Y%m%dT%H%M%SZ.tar.gz", gmtime_r(&now, &(struct tm){ 0 }));
-	path = path != NULL ? path : dated;
+	const time_t now = time(nullptr);
+	(void)strftime(dated, sizeof dated, "ananta-report-%Y%m%dT%H%M%SZ.tar.gz", gmtime_r(&now, &(struct tm){}));
+	path = path != nullptr ? path : dated;
 	if (b.options->n_files > CONFIGS_MAX)
 		error_set(&err, ERR_INVALID, "-f can name at most %d files", CONFIGS_MAX);
 	if (strcmp(path, "-") == 0)
@@ -313,13 +314,13 @@ enum status bundle_write(struct cli *cli, const char *path)
 		cli_complain("report: %s", err.text);
 		return STATUS_USAGE;
 	}
-	(void)text_copy(unfinished, sizeof unfinished, path);
+	text_copy(unfinished, sizeof unfinished, path);
 	handle_interrupts(on_interrupt);
 	connection_use_note(CONNECTION_MANAGERS);
 	connection_use_note(CONNECTION_TLS);
-	if (b.options->managers != NULL)
+	if (b.options->managers != nullptr)
 		setenv("ANANTA_MANAGERS", b.options->managers, 1);
-	if (b.options->tls_dir != NULL)
+	if (b.options->tls_dir != nullptr)
 		setenv("ANANTA_TLS", b.options->tls_dir, 1);
 	unsetenv("COLUMNS");
 	collect_machine(&b);

@@ -1,6 +1,7 @@
 #include "manager/clients/cli/bundle/secrets.h"
 
 #include <ctype.h>
+#include <stdcountof.h>
 #include <string.h>
 #include <strings.h>
 
@@ -36,19 +37,19 @@ static struct span value_behind(const char *at)
 		at += 1 + strspn(at + 1, " \t\r\n");
 	else if (separator == '=')
 		at++;
-	for (size_t i = 0; i < sizeof quotes / sizeof *quotes; i++)
+	for (size_t i = 0; i < countof(quotes); i++)
 		if (begins_with(at, quotes[i]))
 			return quoted(at + strlen(quotes[i]), quotes[i]);
-	return separator == '=' ? (struct span){ at, at + strcspn(at, " ,\"\\\n") } : (struct span){ 0 };
+	return separator == '=' ? (struct span){ at, at + strcspn(at, " ,\"\\\n") } : (struct span){};
 }
 
 static struct span named_secret(const char *at)
 {
 	static const char *const names[] = { "password", "passwd", "secret", "token", "\"send\"", "\"expect_data\"" };
-	for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+	for (size_t i = 0; i < countof(names); i++)
 		if (begins_with(at, names[i]))
 			return value_behind(at + strlen(names[i]));
-	return (struct span){ 0 };
+	return (struct span){};
 }
 
 // The secret that the text at `at` introduces.
@@ -66,12 +67,13 @@ static struct span secret_behind(const char *at)
 		const char *begin = strchr(at, '\'') + 1;
 		const char *line_end = strchrnul(begin, '\n');
 		const char *end = memrchr(begin, '\'', (size_t)(line_end - begin));
-		return (struct span){ begin, end != NULL ? end : line_end };
+		return (struct span){ begin, end != nullptr ? end : line_end };
 	}
-	if (begins_with(at, "-----begin ") && memmem(at, strnlen(at, 48), "PRIVATE KEY", strlen("PRIVATE KEY")) != NULL) {
+	if (begins_with(at, "-----begin ") &&
+	    memmem(at, strnlen(at, 48), "PRIVATE KEY", strlen("PRIVATE KEY")) != nullptr) {
 		const char *last = strstr(at, "-----END ");
-		const char *end = last != NULL ? strstr(last, "KEY-----") : NULL;
-		return (struct span){ at, end != NULL ? end + strlen("KEY-----") : at + strlen(at) };
+		const char *end = last != nullptr ? strstr(last, "KEY-----") : nullptr;
+		return (struct span){ at, end != nullptr ? end + strlen("KEY-----") : at + strlen(at) };
 	}
 	return named_secret(at);
 }
@@ -86,9 +88,9 @@ void secrets_learn(json_t *known, const char *text)
 {
 	for (const char *at = text; *at != '\0';) {
 		const struct span s = named_secret(at);
-		if (s.begin != NULL)
+		if (s.begin != nullptr)
 			learn(known, s.begin, (size_t)(s.end - s.begin));
-		at = s.begin != NULL ? s.end : at + 1;
+		at = s.begin != nullptr ? s.end : at + 1;
 	}
 }
 
@@ -101,7 +103,7 @@ static json_t *replace(json_t *known, const json_t *value)
 static bool is_public_field_of_peer(const char *field)
 {
 	static const char *const fields[] = { "name", "address", "as", "multihop", "ttl_security" };
-	for (size_t i = 0; i < sizeof fields / sizeof *fields; i++)
+	for (size_t i = 0; i < countof(fields); i++)
 		if (strcmp(field, fields[i]) == 0)
 			return true;
 	return false;
@@ -113,13 +115,13 @@ void secrets_strip_config(json_t *known, json_t *config)
 	json_t *eal = json_object_get(config, "eal");
 	for (size_t i = 0; i < json_array_size(peers); i++) {
 		json_t *peer = json_array_get(peers, i);
-		for (void *at = json_object_iter(peer); at != NULL; at = json_object_iter_next(peer, at))
+		for (void *at = json_object_iter(peer); at != nullptr; at = json_object_iter_next(peer, at))
 			if (!is_public_field_of_peer(json_object_iter_key(at)))
 				json_object_iter_set_new(peer, at, replace(known, json_object_iter_value(at)));
 	}
 	for (size_t i = 1; i < json_array_size(eal); i++) {
 		const char *option = json_string_value(json_array_get(eal, i - 1));
-		if (option != NULL && strcmp(option, "--vfio-vf-token") == 0)
+		if (option != nullptr && strcmp(option, "--vfio-vf-token") == 0)
 			json_array_set_new(eal, i, replace(known, json_array_get(eal, i)));
 	}
 }
@@ -128,7 +130,7 @@ void secrets_strip_config(json_t *known, json_t *config)
 static size_t known_length(json_t *known, const char *text)
 {
 	size_t longest = 0;
-	for (void *at = json_object_iter(known); at != NULL; at = json_object_iter_next(known, at)) {
+	for (void *at = json_object_iter(known); at != nullptr; at = json_object_iter_next(known, at)) {
 		const char *value = json_object_iter_key(at);
 		if (value[0] == text[0] && strlen(value) > longest && strncmp(text, value, strlen(value)) == 0)
 			longest = strlen(value);
@@ -143,9 +145,9 @@ void secrets_write_redacted(json_t *known, const char *text, FILE *out)
 	const char *known_end = text;
 	bool was_hidden = false;
 	for (const char *at = text; *at != '\0'; at++) {
-		const struct span next = at >= by_form.end ? secret_behind(at) : (struct span){ 0 };
+		const struct span next = at >= by_form.end ? secret_behind(at) : (struct span){};
 		const char *end = at + known_length(known, at);
-		if (next.begin != NULL)
+		if (next.begin != nullptr)
 			by_form = next;
 		if (end > known_end)
 			known_end = end;

@@ -1,6 +1,7 @@
 // anantactl capture: packets of a VIP, a client or a DIP, as muxes and agents get them, in one file for Wireshark.
 #include <errno.h>
 #include <fcntl.h>
+#include <stdcountof.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -111,11 +112,11 @@ static struct capture_source *find_source(struct capture_view *v, const char *na
 		if (strcmp(v->sources[i].name, name) == 0)
 			return &v->sources[i];
 	struct capture_source *sources = memory_grow(v->sources, v->n_sources, &v->sources_capacity, sizeof *sources);
-	if (sources == NULL)
-		return NULL;
+	if (sources == nullptr)
+		return nullptr;
 	v->sources = sources;
-	sources[v->n_sources] = (struct capture_source){ 0 };
-	(void)text_copy(sources[v->n_sources].name, sizeof sources->name, name);
+	sources[v->n_sources] = (struct capture_source){};
+	text_copy(sources[v->n_sources].name, sizeof sources->name, name);
 	return &sources[v->n_sources++];
 }
 
@@ -127,13 +128,13 @@ static uint32_t find_interface(struct capture_view *v, const char *node, const c
 		if (strcmp(v->ports[i].name, port) == 0 && strcmp(v->ports[i].node, node) == 0)
 			return i;
 	struct capture_port *ports = memory_grow(v->ports, v->n_ports, &v->ports_capacity, sizeof *ports);
-	if (ports == NULL)
+	if (ports == nullptr)
 		return UINT32_MAX;
 	v->ports = ports;
-	ports[v->n_ports] = (struct capture_port){ 0 };
-	(void)text_copy(ports[v->n_ports].node, sizeof ports->node, node);
-	(void)text_copy(ports[v->n_ports].name, sizeof ports->name, port);
-	(void)text_format(name, sizeof name, "%s/%s", node, port);
+	ports[v->n_ports] = (struct capture_port){};
+	text_copy(ports[v->n_ports].node, sizeof ports->node, node);
+	text_copy(ports[v->n_ports].name, sizeof ports->name, port);
+	text_format(name, sizeof name, "%s/%s", node, port);
 	v->n_ports++;
 	return pcapng_add_interface(&v->writer, name, v->snaplen);
 }
@@ -141,13 +142,13 @@ static uint32_t find_interface(struct capture_view *v, const char *node, const c
 static bool on_reply(struct capture_reply *r, void *user)
 {
 	struct capture_view *v = user;
-	struct capture_source *source = r->node[0] != '\0' ? find_source(v, r->node) : NULL;
+	struct capture_source *source = r->node[0] != '\0' ? find_source(v, r->node) : nullptr;
 	if (r->node[0] == '\0') {
 		if (r->more)
 			fprintf(stderr, "capturing at %u muxes and hosts; Ctrl-C ends it\n", v->n_sources);
 		return true;
 	}
-	bool has_room = source != NULL;
+	bool has_room = source != nullptr;
 	for (uint32_t i = 0; has_room && i < r->n_packets; i++) {
 		const uint32_t interface = find_interface(v, r->node, r->packets[i].port);
 		has_room = interface != UINT32_MAX && packet_order_put(&v->order, &r->packets[i], interface) == 0;
@@ -178,8 +179,7 @@ static void write_losses(struct capture_view *v)
 		while (port < v->n_ports && strcmp(v->ports[port].node, s->name) != 0)
 			port++;
 		char comment[2 * CAPTURE_TEXT_BYTES];
-		(void)text_format(comment, sizeof comment, "%s: ended by: %s", s->name,
-		                  s->ended[0] != '\0' ? s->ended : "anantactl");
+		text_format(comment, sizeof comment, "%s: ended by: %s", s->name, s->ended[0] != '\0' ? s->ended : "anantactl");
 		if (port < v->n_ports)
 			pcapng_add_losses(&v->writer, port, clock_us(CLOCK_REALTIME), s->n_lost, comment);
 	}
@@ -237,13 +237,13 @@ static void print_summary(struct capture_view *v, bool is_json)
 static enum status read_addr(struct cli *cli, const char *option, struct ip_addr *ret_addr)
 {
 	const char *text = options_get(cli->options, option);
-	return text == NULL ? STATUS_DONE : cli_parse_addr(option, text, ret_addr);
+	return text == nullptr ? STATUS_DONE : cli_parse_addr(option, text, ret_addr);
 }
 
 // The port may name the protocol, as in 53/udp.
 static int read_service(const struct options *o, struct capture_request *r, struct error *err)
 {
-	struct typed_ports ports = { 0 };
+	struct typed_ports ports = {};
 	if (options_has(o, "--port") && typed_ports_parse(options_get(o, "--port"), &ports, err) != 0)
 		return error_prefix(err, "--port: ");
 	if (ports.last != 0 || ports.target != 0)
@@ -272,7 +272,7 @@ static int read_limits(const struct options *o, struct capture_request *r, struc
 
 static enum status read_request(struct cli *cli, struct capture_request *r)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	const char *node = options_get(cli->options, "--node");
 	*r = (struct capture_request){ .step = CAPTURE_BEGIN, .n_packets = CAPTURE_PACKETS };
 	enum status status = read_addr(cli, "--vip", &r->vip);
@@ -289,7 +289,7 @@ static enum status read_request(struct cli *cli, struct capture_request *r)
 		cli_complain("capture: --vip, --client or --dip is missing; try `anantactl capture --help`");
 		return STATUS_USAGE;
 	}
-	if (status == STATUS_DONE && node != NULL && !text_copy(r->node, sizeof r->node, node)) {
+	if (status == STATUS_DONE && node != nullptr && !text_copy(r->node, sizeof r->node, node)) {
 		cli_complain("capture: --node: a name has at most %d characters", NAME_BYTES - 1);
 		return STATUS_USAGE;
 	}
@@ -321,7 +321,7 @@ static enum status open_file(struct capture_view *v)
 		v->file = stdout;
 	else if (fd >= 0)
 		v->file = fdopen(fd, "wb");
-	if (v->file != NULL)
+	if (v->file != nullptr)
 		return STATUS_DONE;
 	cli_complain("capture: %s: %s", v->path, strerror(errno));
 	return STATUS_USAGE;
@@ -334,14 +334,14 @@ static enum status fetch_networks(struct cli *cli, const struct capture_request 
 	const enum status status = cli_query(cli, query_addr(OBJECT_VIP, QUERY_KEY, &r->vip, WITH_NETWORK));
 	if (cli->state.networks.n > 0)
 		addrs[0] = ((const struct network *)store_at(&cli->state.networks, 0))->blocks[0].addr;
-	network_cache_prefetch(cli->client, addrs, sizeof addrs / sizeof *addrs);
+	network_cache_prefetch(cli->client, addrs, countof(addrs));
 	return status;
 }
 
 static enum status run_capture(struct cli *cli, struct capture_view *v, const struct capture_request *r)
 {
 	const struct client_capture capture = { .on_reply = on_reply, .on_tick = on_tick, .user = v };
-	struct error err = { 0 };
+	struct error err = {};
 	pcapng_begin(&v->writer, "anantactl " ANANTA_VERSION,
 	             "packets as muxes and hosts received them; each comment gives the verdict");
 	const int code = client_capture(cli->client, r, &capture, &err);
@@ -359,7 +359,7 @@ static enum status run_capture(struct cli *cli, struct capture_view *v, const st
 
 static enum status capture(struct cli *cli, const char *operand)
 {
-	struct capture_view v = { .path = operand != NULL ? operand : "-" };
+	struct capture_view v = { .path = operand != nullptr ? operand : "-" };
 	struct capture_request r;
 	enum status status = read_request(cli, &r);
 	v.snaplen = r.snaplen;
@@ -380,7 +380,7 @@ static enum status capture(struct cli *cli, const char *operand)
 
 // clang-format off
 const struct command capture_commands[] = {
-	{ "capture", NULL, READS, TOPIC_OBSERVE,
+	{ "capture", nullptr, READS, TOPIC_OBSERVE,
 	  "capture packets at muxes and hosts as pcapng, each with its fate. Needs --vip, --client or --dip",
 	  "capture --vip 203.0.113.10 --seconds 20 trace.pcapng", .run = capture,
 	  OPERANDS(OPTIONAL_OPERAND("FILE", VALUE_TEXT)),

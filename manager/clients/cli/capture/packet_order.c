@@ -7,7 +7,7 @@ void packet_order_fini(struct packet_order *o)
 	for (uint32_t i = 0; i < o->n; i++)
 		memory_free(o->heap[i].packet.bytes);
 	memory_free(o->heap);
-	*o = (struct packet_order){ 0 };
+	*o = (struct packet_order){};
 }
 
 static bool is_before(const struct ordered_packet *a, const struct ordered_packet *b)
@@ -32,13 +32,13 @@ static uint64_t bytes_of(const struct ordered_packet *p)
 int packet_order_put(struct packet_order *o, struct captured_packet *packet, uint32_t interface)
 {
 	struct ordered_packet *heap = memory_grow(o->heap, o->n, &o->capacity, sizeof *heap);
-	if (heap == NULL)
+	if (heap == nullptr)
 		return ERR_NO_MEMORY;
 	o->heap = heap;
 	uint32_t i = o->n++;
 	heap[i] = (struct ordered_packet){ .packet = *packet, .number = o->n_ever++, .interface = interface };
 	o->n_bytes += bytes_of(&heap[i]);
-	packet->bytes = NULL;
+	packet->bytes = nullptr;
 	packet->n_bytes = 0;
 	for (; i > 0 && is_before(&heap[i], &heap[(i - 1) / 2]); i = (i - 1) / 2)
 		swap(&heap[i], &heap[(i - 1) / 2]);

@@ -11,7 +11,7 @@ enum { BYTE_ORDER_MAGIC = 0x1a2b3c4d, LINK_ETHERNET = 1, TEXT_MAX = 1024 };
 void pcapng_fini(struct pcapng *w)
 {
 	memory_free(w->bytes);
-	*w = (struct pcapng){ 0 };
+	*w = (struct pcapng){};
 }
 
 // ---- bytes ----
@@ -20,8 +20,8 @@ static void put(struct pcapng *w, const void *bytes, size_t n)
 {
 	if (w->n + n > w->capacity) {
 		const size_t capacity = 2 * (w->n + n) + 4096;
-		uint8_t *larger = w->is_short ? NULL : memory_resize(w->bytes, capacity, 1);
-		if (larger == NULL) {
+		uint8_t *larger = w->is_short ? nullptr : memory_resize(w->bytes, capacity, 1);
+		if (larger == nullptr) {
 			w->is_short = true;
 			return;
 		}
@@ -85,7 +85,7 @@ static size_t begin_block(struct pcapng *w, uint32_t type)
 // Its length stands in front and behind. One for which there is no memory is taken back.
 static void end_block(struct pcapng *w, size_t at)
 {
-	put_option(w, OPTION_END, NULL, 0);
+	put_option(w, OPTION_END, nullptr, 0);
 	const uint32_t n = (uint32_t)(w->n + sizeof n - at);
 	put32(w, n);
 	if (w->is_short)

@@ -18,15 +18,15 @@ static int read_target(const struct options *o, const char *operand, struct chec
 {
 	const char *protocol = options_get(o, "--protocol");
 	struct typed_host host;
-	if (typed_host_parse(operand, &host, NULL) != 0 || typed_host_port(&host) == 0 || !ip_addr_is_usable(&host.addr))
+	if (typed_host_parse(operand, &host, nullptr) != 0 || typed_host_port(&host) == 0 || !ip_addr_is_usable(&host.addr))
 		return error_set(err, ERR_INVALID,
 		                 "needs a VIP and a port, like web:80, 203.0.113.10:80 or [2001:db8::10]:80, got \"%.60s\"",
 		                 operand);
 	c->vip = host.addr;
 	c->port = typed_host_port(&host);
 	c->protocol = host.protocol;
-	if (protocol != NULL && (typed_protocol_parse(protocol, &c->protocol, NULL) != 0 ||
-	                         (c->protocol != IP_PROTO_TCP && c->protocol != IP_PROTO_UDP)))
+	if (protocol != nullptr && (typed_protocol_parse(protocol, &c->protocol, nullptr) != 0 ||
+	                            (c->protocol != IP_PROTO_TCP && c->protocol != IP_PROTO_UDP)))
 		return error_set(err, ERR_INVALID, "--protocol: must be tcp or udp, got \"%.40s\"", protocol);
 	if (host.protocol != 0 && host.protocol != c->protocol)
 		return error_set(err, ERR_INVALID, "--protocol: contradicts \"%.60s\"", operand);
@@ -37,7 +37,7 @@ static int read_target(const struct options *o, const char *operand, struct chec
 static enum status read_arguments(const struct cli *cli, const char *operand, struct check *c, struct ip_addr *client)
 {
 	const char *client_text = options_get(cli->options, "--client");
-	struct error err = { 0 };
+	struct error err = {};
 	uint64_t count = c->n;
 	uint64_t seconds = SECONDS;
 	if (read_target(cli->options, operand, c, &err) != 0 ||
@@ -46,9 +46,9 @@ static enum status read_arguments(const struct cli *cli, const char *operand, st
 		cli_complain("check: %s", err.text);
 		return STATUS_USAGE;
 	}
-	if (client_text != NULL && cli_parse_addr("--client", client_text, client) != STATUS_DONE)
+	if (client_text != nullptr && cli_parse_addr("--client", client_text, client) != STATUS_DONE)
 		return STATUS_USAGE;
-	if (client_text != NULL && !ip_addr_is_same_family(client, &c->vip)) {
+	if (client_text != nullptr && !ip_addr_is_same_family(client, &c->vip)) {
 		cli_complain("check: --client and the VIP are of different families");
 		return STATUS_USAGE;
 	}
@@ -59,12 +59,14 @@ static enum status read_arguments(const struct cli *cli, const char *operand, st
 
 static void choose_defaults(struct check *c)
 {
-	const struct endpoint *tcp = c->config != NULL ? vip_config_match_endpoint(c->config, IP_PROTO_TCP, c->port) : NULL;
-	const struct endpoint *udp = c->config != NULL ? vip_config_match_endpoint(c->config, IP_PROTO_UDP, c->port) : NULL;
+	const struct endpoint *tcp =
+		c->config != nullptr ? vip_config_match_endpoint(c->config, IP_PROTO_TCP, c->port) : nullptr;
+	const struct endpoint *udp =
+		c->config != nullptr ? vip_config_match_endpoint(c->config, IP_PROTO_UDP, c->port) : nullptr;
 	if (c->protocol == 0)
-		c->protocol = tcp == NULL && udp != NULL ? IP_PROTO_UDP : IP_PROTO_TCP;
+		c->protocol = tcp == nullptr && udp != nullptr ? IP_PROTO_UDP : IP_PROTO_TCP;
 	const struct endpoint *e = c->protocol == IP_PROTO_TCP ? tcp : udp;
-	const uint32_t n = e != NULL ? COUNT_PER_DIP * e->n_dips : 0;
+	const uint32_t n = e != nullptr ? COUNT_PER_DIP * e->n_dips : 0;
 	if (c->n == 0)
 		c->n = n < COUNT_LEAST ? COUNT_LEAST : n < CHECK_COUNT_MAX ? n : CHECK_COUNT_MAX;
 	if (getrandom(&c->token, sizeof c->token, GRND_NONBLOCK) < 0)
@@ -73,20 +75,20 @@ static void choose_defaults(struct check *c)
 
 static enum status check_vip(struct cli *cli, const char *operand)
 {
-	struct check c = { 0 };
+	struct check c = {};
 	struct check_verdict verdict;
-	struct ip_addr client = { 0 };
+	struct ip_addr client = {};
 	if (read_arguments(cli, operand, &c, &client) != STATUS_DONE)
 		return STATUS_USAGE;
 	if (cli_query(cli, query_addr(OBJECT_VIP, QUERY_KEY, &c.vip, WITH_DIPS)) != STATUS_DONE)
 		error_set(&c.blind, ERR_UNAVAILABLE, "the managers could not be asked, so this is only what the client saw");
 	c.config = store_match_vip(&cli->state, &c.vip);
-	if (c.config == NULL && c.blind.code == 0) {
+	if (c.config == nullptr && c.blind.code == 0) {
 		cli_complain("check: %s is not configured; `anantactl vip list` shows the VIPs that are",
 		             member_name_of_addr(&c.vip, 0));
 		return STATUS_REFUSED;
 	}
-	if (c.config != NULL && c.config->is_private) {
+	if (c.config != nullptr && c.config->is_private) {
 		cli_complain(
 			"check: only members of its network reach %s; `anantactl explain MEMBER VIP:PORT` traces their packets",
 			member_name_of_addr(&c.vip, 0));
@@ -104,7 +106,7 @@ static enum status check_vip(struct cli *cli, const char *operand)
 
 // clang-format off
 const struct command connection_commands[] = {
-	{ "check", NULL, READS, TOPIC_OBSERVE,
+	{ "check", nullptr, READS, TOPIC_OBSERVE,
 	  "open connections from this machine and show how far they get; exit code 5 if any fails", "check 203.0.113.10:80",
 	  .run = check_vip, OPERANDS(OPERAND_VIP_PORT),
 	  OPTIONS(OPTION("--protocol", "PROTOCOL", VALUE_TEXT,

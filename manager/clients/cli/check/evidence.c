@@ -10,7 +10,7 @@ void evidence_write_datagram(const struct check *c, uint32_t i, uint8_t datagram
 	const uint8_t header[12] = { 0, (uint8_t)i, 0, 0, 0, 1 }; // one question (RFC 1035 section 4.1)
 	const uint8_t type_and_class[4] = { 0, 1, 0, 1 };
 	char name[EVIDENCE_DATAGRAM_BYTES - sizeof header - sizeof type_and_class];
-	(void)text_format(name, sizeof name, "\010%08x\007invalid", c->token);
+	text_format(name, sizeof name, "\010%08x\007invalid", c->token);
 	memcpy(datagram, header, sizeof header);
 	memcpy(datagram + sizeof header, name, sizeof name);
 	memcpy(datagram + sizeof header + sizeof name, type_and_class, sizeof type_and_class);
@@ -28,8 +28,7 @@ static void note_drop(struct check_connection *k, enum check_stage stage, const 
 	if (stage <= k->drop_stage)
 		return;
 	k->drop_stage = stage;
-	(void)text_format(k->drop, sizeof k->drop, "%.*s", (int)strspn(reason, "abcdefghijklmnopqrstuvwxyz0123456789_"),
-	                  reason);
+	text_format(k->drop, sizeof k->drop, "%.*s", (int)strspn(reason, "abcdefghijklmnopqrstuvwxyz0123456789_"), reason);
 }
 
 // ---- captured packets ----
@@ -63,11 +62,11 @@ static void add_request(struct check_connection *k, enum check_stage stage, cons
 	if (fate == FATE_DELIVERED)
 		stage = CHECK_HOST;
 	if (stage == CHECK_MUX || k->reached < CHECK_VM)
-		(void)text_copy(stage == CHECK_MUX ? k->mux : k->host, NAME_BYTES, node);
+		text_copy(stage == CHECK_MUX ? k->mux : k->host, NAME_BYTES, node);
 	reach(k, fate == FATE_DELIVERED ? CHECK_VM : stage);
-	if (fate == FATE_DELIVERED && ip_endpoint_parse(detail, &dip, &port, NULL) == 0)
+	if (fate == FATE_DELIVERED && ip_endpoint_parse(detail, &dip, &port, nullptr) == 0)
 		k->dip = dip;
-	if (fate == FATE_FORWARDED && k->reached < CHECK_VM && ip_addr_parse(detail, &dip, NULL) == 0)
+	if (fate == FATE_FORWARDED && k->reached < CHECK_VM && ip_addr_parse(detail, &dip, nullptr) == 0)
 		k->dip = dip;
 	if (fate == FATE_DROPPED || fate == FATE_ANSWERED)
 		note_drop(k, stage, detail[0] != '\0' ? detail : "endpoint_refusing");
@@ -80,11 +79,11 @@ void evidence_add_packet(struct check *c, const char *node, const struct capture
 	const struct capture_ends *e = capture_inner(&h);
 	char detail[CAPTURE_TEXT_BYTES];
 	enum packet_fate fate;
-	if (e == NULL || !e->has_ports || e->protocol != c->protocol ||
+	if (e == nullptr || !e->has_ports || e->protocol != c->protocol ||
 	    !cause_read_fate(p->comment, node, &fate, detail, sizeof detail))
 		return;
 	const bool is_request = is_end(e->dst, e->dst_port, &c->vip, c->port);
-	const bool is_at_host = capture_tunnel(&h) != NULL || (c->config != NULL && c->config->vm.is_direct);
+	const bool is_at_host = capture_tunnel(&h) != nullptr || (c->config != nullptr && c->config->vm.is_direct);
 	for (uint32_t i = 0; i < c->n; i++) {
 		struct check_connection *k = &c->connections[i];
 		if (is_request && k->seen_port == 0 &&
@@ -95,7 +94,7 @@ void evidence_add_packet(struct check *c, const char *node, const struct capture
 		}
 		if (is_request && is_end(e->src, e->src_port, &k->seen_addr, k->seen_port)) {
 			add_request(k, is_at_host ? CHECK_HOST : CHECK_MUX, node, fate, detail);
-			if (ip_addr_equal(&k->dip, &c->vip) && capture_tunnel(&h) != NULL) // it was delivered as it is
+			if (ip_addr_equal(&k->dip, &c->vip) && capture_tunnel(&h) != nullptr) // it was delivered as it is
 				memcpy(k->dip.bytes, capture_tunnel(&h)->dst, sizeof k->dip.bytes);
 		} else if (is_end(e->dst, e->dst_port, &k->seen_addr, k->seen_port)) {
 			reach(k, CHECK_BACK);
@@ -123,7 +122,7 @@ static bool predict(struct check_connection *k, enum check_stage stage, uint8_t 
 void evidence_add_explanation(struct check_connection *k, const struct explain_answer *at_mux, const char *host,
                               const struct explain_answer *at_host)
 {
-	if (predict(k, CHECK_MUX, at_mux->verdict, at_mux->reason) || at_host == NULL)
+	if (predict(k, CHECK_MUX, at_mux->verdict, at_mux->reason) || at_host == nullptr)
 		return;
 	const char *flow = at_host->flow;
 	const bool is_unanswered = strcmp(flow, "syn") == 0 || strcmp(flow, "udp_in") == 0 || strcmp(flow, "udp_lost") == 0;
@@ -136,6 +135,6 @@ void evidence_add_explanation(struct check_connection *k, const struct explain_a
 	} else if (!predict(k, CHECK_HOST, at_host->verdict, at_host->reason)) {
 		return;
 	}
-	(void)text_copy(k->host, sizeof k->host, host);
+	text_copy(k->host, sizeof k->host, host);
 	k->dip = ip_addr_is_unspecified(&at_host->dip) ? at_mux->dip : at_host->dip;
 }

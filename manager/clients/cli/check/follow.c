@@ -38,7 +38,7 @@ static void note_blind(struct check *c, const char *subject, const char *text)
 static void *dial(void *dialer)
 {
 	dialer_run(dialer);
-	return NULL;
+	return nullptr;
 }
 
 static bool on_reply(struct capture_reply *r, void *user)
@@ -52,7 +52,7 @@ static bool on_reply(struct capture_reply *r, void *user)
 		note_blind(w->check, r->node, r->ended);
 	if (r->node[0] != '\0' || !r->more || w->phase != STARTING)
 		return true;
-	if (pthread_create(&w->thread, NULL, dial, w->dialer) == 0)
+	if (pthread_create(&w->thread, nullptr, dial, w->dialer) == 0)
 		w->phase = DIALING;
 	return w->phase == DIALING;
 }
@@ -87,7 +87,7 @@ static void dial_captured(struct cli *cli, struct dialer *dialer, const struct i
 		                                     .n_packets = PACKETS_MAX,
 		                                     .snaplen = CAPTURE_SNAPLEN,
 		                                     .skips_other_hosts = true };
-	struct error err = { 0 };
+	struct error err = {};
 	if (client_capture(cli->client, &request, &capture, &err) != 0)
 		note_blind(c, "no capture", err.code == ERR_DENIED ? "it needs an operator's certificate" : err.text);
 	else if (w.phase != ENDING)
@@ -95,12 +95,12 @@ static void dial_captured(struct cli *cli, struct dialer *dialer, const struct i
 	c->is_captured = c->blind.code == 0;
 	if (!c->is_captured) { // closing the connection ends the capture in any state
 		client_destroy(cli->client);
-		cli->client = NULL;
+		cli->client = nullptr;
 	}
 	if (w.phase == STARTING)
 		dialer_run(dialer);
 	else
-		pthread_join(w.thread, NULL);
+		pthread_join(w.thread, nullptr);
 }
 
 // ---- explanations ----
@@ -115,7 +115,7 @@ static void explain_all(struct cli *cli, struct check *c, const struct ip_addr *
 {
 	struct explain_trace *t = memory_array(1, sizeof *t);
 	uint32_t n_failures = 0;
-	for (uint32_t i = 0; t != NULL && i < c->n && n_failures < EXPLAIN_FAILURES_MAX; i++) {
+	for (uint32_t i = 0; t != nullptr && i < c->n && n_failures < EXPLAIN_FAILURES_MAX; i++) {
 		struct check_connection *k = &c->connections[i];
 		if (!needs_explanation(c, k))
 			continue;
@@ -130,7 +130,7 @@ static void explain_all(struct cli *cli, struct check *c, const struct ip_addr *
 		if (t->n_hops > 0)
 			evidence_add_explanation(k, &t->at_mux, t->hops[t->n_hops - 1].host, explain_trace_end(t));
 		else if (t->has_mux)
-			evidence_add_explanation(k, &t->at_mux, "", NULL);
+			evidence_add_explanation(k, &t->at_mux, "", nullptr);
 	}
 	memory_free(t);
 }
@@ -140,9 +140,9 @@ static void explain_all(struct cli *cli, struct check *c, const struct ip_addr *
 // A direct VIP's packets pass no mux, so the muxes' counters say nothing of it.
 static struct arrivals_sum ask_muxes(struct cli *cli, const struct check *c)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	if (vip_arrivals_ask(cli->client, &c->config->vip, &cli->nodes, &err) != 0 || c->config->vm.is_direct)
-		return (struct arrivals_sum){ 0 };
+		return (struct arrivals_sum){};
 	return vip_arrivals_sum(&cli->nodes, &c->config->vip);
 }
 
@@ -158,10 +158,10 @@ static bool comes_by_route(const struct cli *cli, const struct vip_config *vip)
 static void note_routes(const struct cli *cli, struct check *c)
 {
 	const struct store_mark *blackhole = store_lookup_vip_mark(&cli->state, OBJECT_VIP_BLACKHOLE, &c->config->vip);
-	c->is_blackholed = blackhole != NULL && blackhole->info.mux[0] == '\0';
+	c->is_blackholed = blackhole != nullptr && blackhole->info.mux[0] == '\0';
 	c->is_on_segment = store_is_on_segment(&cli->state, c->config) && !comes_by_route(cli, c->config);
 	c->is_withdrawn = generations_is_withdrawn(&cli->state, c->config);
-	c->is_diverted = store_lookup_vip_mark(&cli->state, OBJECT_VIP_DIVERT, &c->config->vip) != NULL;
+	c->is_diverted = store_lookup_vip_mark(&cli->state, OBJECT_VIP_DIVERT, &c->config->vip) != nullptr;
 	c->is_unannounced = cli->nodes.n > 0 && !c->config->vm.is_direct;
 	for (uint32_t i = 0; i < cli->nodes.n; i++)
 		if (mux_verdict_may_attract(mux_verdict_of(&cli->nodes.items[i], &cli->state, c->config)))
@@ -179,7 +179,7 @@ static void replace_vias(const struct store *state, struct check *c)
 				k->dip = dip->dip;
 		}
 		const struct dip_info *dip = store_lookup_dip(state, &k->dip);
-		if (dip != NULL && k->host[0] == '\0')
+		if (dip != nullptr && k->host[0] == '\0')
 			memcpy(k->host, dip->host, sizeof k->host);
 	}
 }
@@ -191,7 +191,7 @@ static void note_servers(const struct store *state, struct check *c)
 		has_servers |= dip_info_is_machine(store_dip(state, i));
 	for (struct check_connection *k = c->connections; k < c->connections + c->n; k++) {
 		const struct dip_info *dip = store_lookup_dip(state, &k->dip);
-		k->is_server = dip != NULL ? dip_info_is_machine(dip) : has_servers;
+		k->is_server = dip != nullptr ? dip_info_is_machine(dip) : has_servers;
 	}
 }
 
@@ -199,7 +199,7 @@ void check_follow(struct cli *cli, struct check *c, const struct ip_addr *client
 {
 	struct dialer dialer;
 	dialer_init(&dialer, c);
-	if (c->config == NULL) {
+	if (c->config == nullptr) {
 		dialer_run(&dialer);
 		return;
 	}

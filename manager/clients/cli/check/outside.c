@@ -22,7 +22,7 @@ static bool has_remote_backend(const struct cli *cli, const struct check *c, con
 		const struct node_status *mux = &cli->nodes.items[i];
 		for (uint32_t k = 0; mux->arrivals.is_held && k < e->n_dips; k++) {
 			const struct dip_info *dip = store_lookup_dip(&cli->state, &e->dips[k].dip);
-			if (dip != NULL && strcmp(dip->host, mux->name) != 0)
+			if (dip != nullptr && strcmp(dip->host, mux->name) != 0)
 				return true;
 		}
 	}
@@ -42,8 +42,8 @@ static bool is_hidden_from_servers(const struct traffic_finding *f, const struct
 static enum finding_cause ask_leader(const struct cli *cli, struct check *c, const struct endpoint *e)
 {
 	static_assert(sizeof c->outside_fault >= TRAFFIC_FINDING_TEXT_BYTES, "a finding fits");
-	struct traffic_findings all = { 0 };
-	struct error err = { 0 };
+	struct traffic_findings all = {};
+	struct error err = {};
 	enum finding_cause cause = FINDING_OTHER;
 	const bool is_known = traffic_fetch_findings(cli->client, &c->config->vip, &all, &err) == 0;
 	for (uint32_t i = 0; is_known && i < all.n; i++) {
@@ -52,8 +52,8 @@ static enum finding_cause ask_leader(const struct cli *cli, struct check *c, con
 			continue;
 		cause = f->cause;
 		traffic_finding_format(f, c->outside_fault);
-		(void)text_format(c->outside_advice, sizeof c->outside_advice, "To repair it, %s.",
-		                  fault_rows[traffic_finding_fault(f)].repair);
+		text_format(c->outside_advice, sizeof c->outside_advice, "To repair it, %s.",
+		            fault_rows[traffic_finding_fault(f)].repair);
 	}
 	memory_free(all.items);
 	return cause;
@@ -63,15 +63,15 @@ void outside_examine(const struct cli *cli, struct check *c)
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	const struct endpoint *e = vip_config_match_endpoint(c->config, c->protocol, c->port);
-	if (e == NULL || !runs_on_server(cli, c))
+	if (e == nullptr || !runs_on_server(cli, c))
 		return;
 	const enum finding_cause cause = ask_leader(cli, c, e);
 	if (!has_remote_backend(cli, c, e) || c->protocol != IP_PROTO_TCP)
 		return;
 	const char *fault = reply_test_fault(reply_test_run(&c->local, &c->vip).verdict);
-	if (fault != NULL)
-		(void)text_copy(c->outside_fault, sizeof c->outside_fault, fault);
-	if (fault != NULL || cause == FINDING_NO_RETURN)
-		(void)text_format(c->outside_advice, sizeof c->outside_advice, "Open the filters, or " KEEP_AT_HOLDER ".",
-		                  ip_addr_format(&c->vip, text));
+	if (fault != nullptr)
+		text_copy(c->outside_fault, sizeof c->outside_fault, fault);
+	if (fault != nullptr || cause == FINDING_NO_RETURN)
+		text_format(c->outside_advice, sizeof c->outside_advice, "Open the filters, or " KEEP_AT_HOLDER ".",
+		            ip_addr_format(&c->vip, text));
 }

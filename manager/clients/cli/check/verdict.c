@@ -1,5 +1,6 @@
 #include "manager/clients/cli/check/verdict.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -26,8 +27,8 @@ static struct check_path fail(enum check_stage stage, enum check_cause_type caus
 
 static bool lacks_endpoint(const struct check *c)
 {
-	return c->config != NULL && !vip_config_has_vm(c->config) &&
-	       vip_config_match_endpoint(c->config, c->protocol, c->port) == NULL;
+	return c->config != nullptr && !vip_config_has_vm(c->config) &&
+	       vip_config_match_endpoint(c->config, c->protocol, c->port) == nullptr;
 }
 
 static enum check_cause_type cause_of_drop(const char *name)
@@ -41,7 +42,7 @@ static enum check_cause_type cause_of_drop(const char *name)
 		{ DROP_GROUP_IN, CAUSE_SECURITY_GROUP },   { DROP_ENDPOINT_REFUSING, CAUSE_ENDPOINT_DOWN },
 		{ DROP_OVER_DIP_PPS, CAUSE_EGRESS_LIMIT }, { DROP_OVER_DIP_BPS, CAUSE_EGRESS_LIMIT },
 	};
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+	for (size_t i = 0; i < countof(rows); i++)
 		if (strcmp(name, drop_reason_name(rows[i].reason)) == 0)
 			return rows[i].cause;
 	return CAUSE_DROPPED;
@@ -105,8 +106,8 @@ static int compare_paths(const void *a, const void *b)
 {
 	const struct check_path *x = a;
 	const struct check_path *y = b;
-	int order = strcmp(x->cause != NULL ? x->cause->word : "", y->cause != NULL ? y->cause->word : "");
-	if (order == 0 && x->cause != NULL)
+	int order = strcmp(x->cause != nullptr ? x->cause->word : "", y->cause != nullptr ? y->cause->word : "");
+	if (order == 0 && x->cause != nullptr)
 		order = strcmp(x->first->drop, y->first->drop);
 	if (order == 0)
 		order = (int)x->stage - (int)y->stage;
@@ -126,7 +127,7 @@ void check_evaluate(const struct check *c, struct check_verdict *ret_verdict)
 		const struct check_connection *k = &c->connections[i];
 		struct check_path *next = &v->paths[v->n_paths];
 		*next = evaluate_connection(c, k, is_any_seen);
-		if (next->cause != NULL)
+		if (next->cause != nullptr)
 			next->cause = &check_causes[reword(next->cause->type, c->is_on_segment, k->is_server)];
 		next->first = k;
 		next->has_one_mux = true;
@@ -134,7 +135,7 @@ void check_evaluate(const struct check *c, struct check_verdict *ret_verdict)
 		while (compare_paths(p, next) != 0)
 			p++;
 		v->n_paths += p == next;
-		v->n_succeeded += p->cause == NULL;
+		v->n_succeeded += p->cause == nullptr;
 		p->n++;
 		p->has_one_mux &= strcmp(p->first->mux, k->mux) == 0;
 		p->slowest_us = k->time_us > p->slowest_us ? k->time_us : p->slowest_us;

@@ -13,7 +13,7 @@ int repair_send(const struct cli *cli, const char *manager, enum repair_step ste
 {
 	struct message request = { .type = MESSAGE_REPAIR_REQUEST, .repair.step = step };
 	struct message reply;
-	(void)text_copy(request.repair.address, sizeof request.repair.address, about);
+	text_copy(request.repair.address, sizeof request.repair.address, about);
 	if (client_ask(cli->credentials, manager, cli->options->timeout_ms, &request, &reply, err) != 0)
 		return err->code;
 	const bool is_done = reply.type == MESSAGE_COMMAND_REPLY;
@@ -43,7 +43,7 @@ int repair_found_cluster(const struct cli *cli, struct error *err)
 			return 0;
 	for (const struct replica_view *r = view.items; r < end; r++) {
 		const bool is_empty = r->has_lost_data || (r->has_answered && r->reply.stage == STAGE_NEW);
-		if (is_empty && repair_send(cli, r->info.api, REPAIR_FOUND, "", &(struct error){ 0 }) == 0) {
+		if (is_empty && repair_send(cli, r->info.api, REPAIR_FOUND, "", &(struct error){}) == 0) {
 			fprintf(stderr, "No manager has the site's data, so the one at %s founds a new site.\n", r->info.api);
 			break;
 		}
@@ -101,10 +101,10 @@ static int find_separate_leader(const struct cli *cli, struct decision *d, struc
 	if (cluster_view_ask(&managers, false, &view, err) != 0)
 		return err->code;
 	const struct replica_view *other = cluster_view_separate_leader(&view, &d->kept);
-	for (const struct replica_view *m = view.items; other == NULL && m < view.items + view.n; m++)
+	for (const struct replica_view *m = view.items; other == nullptr && m < view.items + view.n; m++)
 		if (m->has_answered && m->reply.is_leader && is_rival(&m->reply, d->keeper))
 			other = m;
-	if (other == NULL)
+	if (other == nullptr)
 		return 0;
 	struct rival *r = &d->kept.rivals[d->kept.n_rivals++];
 	*r = (struct rival){ .id = other->reply.id, .leads = true };
@@ -141,7 +141,7 @@ static void find_others(const struct cli *cli, struct decision *d)
 	print_side("stays ", d->keeper, &d->kept);
 	for (const struct rival *r = d->kept.rivals; r < d->kept.rivals + d->kept.n_rivals; r++) {
 		lineage_remember(&d->others, r->id, r->api);
-		if (describe(cli, r->api, &other, &(struct error){ 0 }) != 0) {
+		if (describe(cli, r->api, &other, &(struct error){}) != 0) {
 			fprintf(stderr, "yields  manager %llu at %s\n", (unsigned long long)r->id, r->api);
 			continue;
 		}
@@ -156,7 +156,7 @@ static void find_others(const struct cli *cli, struct decision *d)
 // A manager that is switched off is no rival yet, and `status` reports it when it comes back.
 static enum status make_yield(const struct cli *cli, struct decision *d, const char *api)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	if (repair_send(cli, api, REPAIR_YIELD, d->keeper, &err) == 0) {
 		json_array_append_new(d->yielded, json_string(api));
 		return STATUS_DONE;
@@ -183,7 +183,7 @@ static bool has_one_side(const struct cli *cli, const struct decision *d)
 {
 	static struct cluster_reply other;
 	for (size_t i = 0; i < json_array_size(d->yielded); i++)
-		if (describe(cli, json_string_value(json_array_get(d->yielded, i)), &other, &(struct error){ 0 }) == 0 &&
+		if (describe(cli, json_string_value(json_array_get(d->yielded, i)), &other, &(struct error){}) == 0 &&
 		    !follows(&other, &d->kept))
 			return false;
 	return d->kept.n_rivals == 0;
@@ -194,7 +194,7 @@ static int await_takeover(const struct cli *cli, struct decision *d, struct erro
 {
 	struct polling polling = polling_begin(100, 500, SETTLE_MS);
 	do {
-		if (describe(cli, d->keeper, &d->kept, &(struct error){ 0 }) == 0 && d->kept.is_leader)
+		if (describe(cli, d->keeper, &d->kept, &(struct error){}) == 0 && d->kept.is_leader)
 			return 0;
 	} while (polling_pause(&polling));
 	return error_set(err, ERR_TIMEOUT, "the manager at %s does not take over; see `anantactl status`", d->keeper);
@@ -202,7 +202,7 @@ static int await_takeover(const struct cli *cli, struct decision *d, struct erro
 
 static enum status await_end_of_split(const struct cli *cli, struct decision *d)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	struct polling polling = polling_begin(100, 500, SETTLE_MS);
 	if (d->keeps_member && d->kept.log.lone_voter != 0 && await_takeover(cli, d, &err) != 0)
 		return cli_report(&err);
@@ -251,9 +251,9 @@ static void print_decision(const struct cli *cli, const struct decision *d)
 enum status repair_keep_history(struct cli *cli, const char *operand)
 {
 	static struct decision d;
-	struct manager_names names = { 0 };
-	struct error err = { 0 };
-	d = (struct decision){ 0 };
+	struct manager_names names = {};
+	struct error err = {};
+	d = (struct decision){};
 	if (manager_names_read(operand, &names, &err) != 0 || names.n != 1) {
 		cli_complain("MANAGER: %s",
 		             err.code != 0 ? err.text : "must be one ADDRESS:PORT, as `anantactl status` prints it");

@@ -7,7 +7,7 @@ static int submit(struct cli *cli, struct submission *s, struct error *err)
 {
 	const struct client_config managers = cli_managers(cli);
 	struct api_call call = { .client = cli->client, .managers = &managers };
-	return api_submit(&call, NULL, s) == 0 ? 0 : error_copy(err, &call.err);
+	return api_submit(&call, nullptr, s) == 0 ? 0 : error_copy(err, &call.err);
 }
 
 int schema_take_step(struct cli *cli, const struct schema_step *step, struct error *err)
@@ -37,7 +37,7 @@ enum status schema_submit(struct cli *cli, const struct change_list *changes, ui
                           bool *ret_is_unchanged)
 {
 	struct submission s = { .changes = *changes };
-	struct error err = { 0 };
+	struct error err = {};
 	enum status status = cli_connect(cli);
 	if (status == STATUS_DONE && submit(cli, &s, &err) != 0)
 		status = cli_report(&err);

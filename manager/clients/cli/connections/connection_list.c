@@ -19,7 +19,7 @@ static void add_backend_view(struct table *t, const json_t *c)
 	const char *local = format_end(c, as_is ? "vip" : "dip", "dip_port");
 	const char *arrow = strcmp(json_get_text(c, "direction"), "inbound") == 0 ? "->" : "<-";
 	if (as_is || strcmp(remote, format_end(c, "remote", "remote_port")) != 0)
-		(void)text_format(text, sizeof text, "%s%s%s", remote, arrow, local);
+		text_format(text, sizeof text, "%s%s%s", remote, arrow, local);
 	table_add(t, text);
 }
 
@@ -50,7 +50,7 @@ static void print_connections(const json_t *result)
 	for (size_t i = 0; i < json_array_size(connections); i++) {
 		char idle[24];
 		const json_t *c = json_array_get(connections, i);
-		(void)text_format(idle, sizeof idle, "%llus", (unsigned long long)json_get_number(c, "idle_s"));
+		text_format(idle, sizeof idle, "%llus", (unsigned long long)json_get_number(c, "idle_s"));
 		table_add(t, json_get_text(c, "protocol"));
 		table_add(t, json_get_text(c, "direction"));
 		table_add(t, format_end(c, "remote", "remote_port"));

@@ -1,5 +1,6 @@
 #include "manager/clients/cli/doctor/cluster_checks.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "manager/clients/cli/status/status_view.h"
@@ -31,7 +32,7 @@ static void add_findings(const char *check, enum subject subject, const struct f
 {
 	char about[FINDING_SUBJECT_BYTES];
 	const char *what = "";
-	const char *router = NULL; // one whose effects were left out
+	const char *router = nullptr; // one whose effects were left out
 	uint32_t n = 0; // of this kind
 	for (uint32_t i = 0; i < findings->n; i++) {
 		const struct finding *f = &findings->items[i];
@@ -48,16 +49,16 @@ static void add_findings(const char *check, enum subject subject, const struct f
 			report_add(r, check, word, f->repair, "%s: %s",
 			           finding_format_subject(f->object, f->vip_name, f->tenant, about), f->text);
 		else if (n == FINDINGS_SHOWN_PER_KIND + 1)
-			report_add(r, check, word, NULL, "and more like this: `anantactl status -o json` has all");
+			report_add(r, check, word, nullptr, "and more like this: `anantactl status -o json` has all");
 	}
-	if (router != NULL && n == 0)
-		report_add(r, check, CHECK_WARN, NULL, "affected by the loss of %s", router);
+	if (router != nullptr && n == 0)
+		report_add(r, check, CHECK_WARN, nullptr, "affected by the loss of %s", router);
 }
 
 // No fault, since some sites run a metadata service for their VMs there.
 static void advise_on_link_local(const struct cluster_settings *s, struct report *r)
 {
-	report_add(r, "link-local", CHECK_OK, NULL, "169.254.0.0/16 is %s",
+	report_add(r, "link-local", CHECK_OK, nullptr, "169.254.0.0/16 is %s",
 	           s->link_local == WALL_CLOSED
 	               ? "closed to guests"
 	               : "open to guests; unless they need a metadata service there, run `anantactl "
@@ -74,19 +75,19 @@ static bool needs_no_tunnels(const struct status_facts *facts)
 
 void cluster_checks_run(const struct status_facts *facts, const struct findings *findings, struct report *r)
 {
-	const bool has_leader = facts->state != NULL && facts->live == NULL;
-	for (size_t i = 0; i < sizeof checks / sizeof *checks; i++) {
+	const bool has_leader = facts->state != nullptr && facts->live == nullptr;
+	for (size_t i = 0; i < countof(checks); i++) {
 		const uint32_t n_bad = r->n_bad;
 		add_findings(checks[i].name, checks[i].subject, findings, r);
 		if (r->n_bad > n_bad)
 			continue;
 		if (checks[i].needs_leader && !has_leader)
-			report_add(r, checks[i].name, CHECK_WARN, NULL,
+			report_add(r, checks[i].name, CHECK_WARN, nullptr,
 			           "unknown without a leader; run `anantactl doctor --local` on the machine");
 		else if (checks[i].subject == SUBJECT_PATHS && needs_no_tunnels(facts))
-			report_add(r, checks[i].name, CHECK_OK, NULL, "every VIP stays at its holder, and needs no tunnel");
+			report_add(r, checks[i].name, CHECK_OK, nullptr, "every VIP stays at its holder, and needs no tunnel");
 		else
-			report_add(r, checks[i].name, CHECK_OK, NULL, "%s", checks[i].ok);
+			report_add(r, checks[i].name, CHECK_OK, nullptr, "%s", checks[i].ok);
 	}
 	if (has_leader)
 		advise_on_link_local(&facts->state->settings, r);

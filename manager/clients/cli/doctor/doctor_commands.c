@@ -1,4 +1,5 @@
 // anantactl doctor: what is wrong, and how to repair it; of the cluster, or of this machine.
+#include <stdcountof.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -27,18 +28,18 @@ static void test_replies(const struct node_list *nodes, struct report *report)
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	char repair[sizeof KEEP_AT_HOLDER + sizeof text];
-	const bool has_peers = nodes != NULL && nodes->n > 1 && nodes->items[1].role == ROLE_MUX; // muxes come first
+	const bool has_peers = nodes != nullptr && nodes->n > 1 && nodes->items[1].role == ROLE_MUX; // muxes come first
 	for (uint32_t i = 0; has_peers && i < nodes->n; i++) {
 		const struct announce_status *a = &nodes->items[i].announce;
 		const struct ip_addr *vip = &a->tunnelled_vip;
 		if (ip_addr_is_unspecified(vip))
 			continue;
 		const struct ip_addr *source =
-			announce_is_on_link(ip_addr_is_v4(vip) ? &a->subnet : &a->subnet6, vip) ? vip : NULL;
+			announce_is_on_link(ip_addr_is_v4(vip) ? &a->subnet : &a->subnet6, vip) ? vip : nullptr;
 		const char *fault = reply_test_fault(reply_test_run(announce_own_addr(a, vip), source).verdict);
-		if (fault == NULL)
+		if (fault == nullptr)
 			continue;
-		(void)text_format(repair, sizeof repair, KEEP_AT_HOLDER, ip_addr_format(vip, text));
+		text_format(repair, sizeof repair, KEEP_AT_HOLDER, ip_addr_format(vip, text));
 		report_add(report, "replies", CHECK_FAIL, repair, "%s", fault);
 	}
 }
@@ -55,10 +56,10 @@ static enum status examine_cluster(struct cli *cli)
 	if (gathering_init(&g, &call, GATHER_ALL) == 0) {
 		report_begin(&report);
 		cluster_checks_run(&g.facts, &g.findings, &report);
-		if (g.facts.live == NULL)
+		if (g.facts.live == nullptr)
 			test_replies(g.facts.nodes, &report);
 		status = finish(cli, &report);
-		if (g.facts.state == NULL)
+		if (g.facts.state == nullptr)
 			status = STATUS_UNREACHABLE;
 	} else {
 		status = cli_report(&call.err);
@@ -72,22 +73,22 @@ static enum status examine_cluster(struct cli *cli)
 static enum status examine_machine(struct cli *cli, const char *operand)
 {
 	static const char *const usual[] = { "/etc/ananta/manager.json", "/etc/ananta/mux.json", "/etc/ananta/agent.json" };
-	const char *const *paths = operand != NULL ? &operand : usual;
-	const size_t n = operand != NULL ? 1 : sizeof usual / sizeof *usual;
+	const char *const *paths = operand != nullptr ? &operand : usual;
+	const size_t n = operand != nullptr ? 1 : countof(usual);
 	uint32_t n_read = 0;
 	struct report report;
 	report_begin(&report);
 	for (size_t i = 0; i < n; i++) {
 		static struct machine machine;
-		struct error err = { 0 };
-		if (operand == NULL && access(paths[i], F_OK) != 0)
+		struct error err = {};
+		if (operand == nullptr && access(paths[i], F_OK) != 0)
 			continue;
 		n_read++;
 		if (machine_read(paths[i], &machine, &err) != 0) {
 			report_add(&report, "configuration", CHECK_FAIL, "correct the file", "%s", err.text);
 			continue;
 		}
-		report_add(&report, "configuration", CHECK_OK, NULL, "%s", paths[i]);
+		report_add(&report, "configuration", CHECK_OK, nullptr, "%s", paths[i]);
 		machine.timeout_ms = cli->options->timeout_ms < ANSWER_MS ? cli->options->timeout_ms : ANSWER_MS;
 		local_checks_run(&machine, &report);
 	}
@@ -102,7 +103,7 @@ static enum status examine(struct cli *cli, const char *operand)
 {
 	if (options_has(cli->options, "--local"))
 		return examine_machine(cli, operand);
-	if (operand == NULL)
+	if (operand == nullptr)
 		return examine_cluster(cli);
 	cli_complain("doctor: FILE, a program's configuration, needs --local");
 	return STATUS_USAGE;
@@ -110,12 +111,12 @@ static enum status examine(struct cli *cli, const char *operand)
 
 // clang-format off
 const struct command doctor_commands[] = {
-	{ "doctor", NULL, READS, TOPIC_OBSERVE,
+	{ "doctor", nullptr, READS, TOPIC_OBSERVE,
 	  "find faults and suggest repairs; with --local, check this machine and its programs' configuration",
 	  "doctor --local", .run = examine, .reads_copy = true, .reports_outage = true,
 	  OPERANDS(OPTIONAL_OPERAND("FILE", VALUE_TEXT)),
 	  OPTIONS(FLAG("--local", "check this machine, using FILE or the files in /etc/ananta")) },
-	{ "report", NULL, READS, TOPIC_OBSERVE,
+	{ "report", nullptr, READS, TOPIC_OBSERVE,
 	  "write a tar archive for a bug report, about the site and this machine, without keys or passwords",
 	  "report bug.tar", .run = bundle_write, OPERANDS(OPTIONAL_OPERAND("FILE", VALUE_TEXT)),
 	  OPTIONS(OPTION("--file", "FILE", VALUE_TEXT,

@@ -93,7 +93,7 @@ static void on_link(struct nlmsghdr *h, void *user)
 	const struct payload attributes = attributes_of(h, sizeof *link);
 	const struct payload xdp = find_payload(attributes, IFLA_XDP);
 	if (strcmp(find_payload(attributes, IFLA_IFNAME).start, SHARED_MUX_PORT) == 0)
-		(void)text_copy(r->mux_alias, sizeof r->mux_alias, find_payload(attributes, IFLA_IFALIAS).start);
+		text_copy(r->mux_alias, sizeof r->mux_alias, find_payload(attributes, IFLA_IFALIAS).start);
 	if (link->ifi_index != r->link_index)
 		return;
 	r->hooks.has_xdp = *find_payload(xdp, IFLA_XDP_ATTACHED).start != 0;

@@ -1,6 +1,7 @@
 #include "manager/clients/cli/doctor/local_checks.h"
 
 #include <errno.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/statvfs.h>
@@ -28,17 +29,17 @@ static void read_node(struct machine *m, json_t *root, struct error *err)
 	const char *socket = json_string_value(json_object_get(root, "local_socket"));
 	json_reader_init(&r, root, "", err);
 	node_config_read(&m->node, &r); // the program itself reads the rest
-	if (routes == NULL)
+	if (routes == nullptr)
 		interface = SHARED_MUX_TUN;
-	const bool is_mux = socket == NULL; // an agent must have one
+	const bool is_mux = socket == nullptr; // an agent must have one
 	m->program = is_mux ? PROGRAM_MUX : PROGRAM_AGENT;
 	node_config_default_tap(&m->node, is_mux ? ROLE_MUX : ROLE_AGENT);
 	m->tls_dir = m->node.tls_dir;
 	m->n_managers = err->code == 0 ? m->node.n_managers : 0;
 	for (uint32_t i = 0; i < m->n_managers; i++)
 		m->managers[i] = m->node.managers[i];
-	(void)text_copy(m->routes_interface, sizeof m->routes_interface, interface != NULL ? interface : "");
-	(void)text_copy(m->local_socket, sizeof m->local_socket, socket != NULL ? socket : "");
+	text_copy(m->routes_interface, sizeof m->routes_interface, interface != nullptr ? interface : "");
+	text_copy(m->local_socket, sizeof m->local_socket, socket != nullptr ? socket : "");
 }
 
 static void read_manager(struct machine *m, json_t *root, struct error *err)
@@ -58,7 +59,7 @@ int machine_read(const char *path, struct machine *ret_machine, struct error *er
 	*ret_machine = (struct machine){ .path = path };
 	if (json_read_file(path, LIMIT_CONFIG_FILE_BYTES, &root, err) != 0)
 		return err->code;
-	if (json_object_get(root, "cluster") != NULL)
+	if (json_object_get(root, "cluster") != nullptr)
 		read_manager(ret_machine, root, err);
 	else
 		read_node(ret_machine, root, err);
@@ -75,9 +76,9 @@ static struct identity identity_of(const struct machine *m)
 	};
 	struct identity who = { .role = roles[m->program] };
 	if (m->program == PROGRAM_MANAGER)
-		(void)text_format(who.name, sizeof who.name, "%llu", (unsigned long long)m->manager.id);
+		text_format(who.name, sizeof who.name, "%llu", (unsigned long long)m->manager.id);
 	else
-		(void)text_copy(who.name, sizeof who.name, m->node.name);
+		text_copy(who.name, sizeof who.name, m->node.name);
 	return who;
 }
 
@@ -87,7 +88,7 @@ static void check_certificate(struct machine *m, struct report *r)
 	const struct identity who = identity_of(m);
 	const uint64_t now_s = clock_ms(CLOCK_REALTIME) / 1000;
 	struct credentials_faults faults;
-	struct error err = { 0 };
+	struct error err = {};
 	credentials_check(m->tls_dir, &who, now_s, &faults);
 	for (uint32_t i = 0; i < faults.n; i++)
 		report_add(r, "certificate", faults.items[i].is_warning ? CHECK_WARN : CHECK_FAIL,
@@ -95,7 +96,7 @@ static void check_certificate(struct machine *m, struct report *r)
 	if (credentials_load_for(m->tls_dir, who.role, who.name, &m->credentials, &err) != 0 || faults.n > 0)
 		return;
 	const unsigned long long days = certificate_days_left(credentials_certificate(m->credentials), now_s);
-	report_add(r, "certificate", CHECK_OK, NULL, "it is not due for renewal, and valid for %llu more day%s", days,
+	report_add(r, "certificate", CHECK_OK, nullptr, "it is not due for renewal, and valid for %llu more day%s", days,
 	           days == 1 ? "" : "s");
 }
 
@@ -103,11 +104,11 @@ static void check_certificate(struct machine *m, struct report *r)
 static const char *read_link(const char *interface, const char *what, char buf[64])
 {
 	char path[128];
-	(void)text_format(path, sizeof path, "/sys/class/net/%s/%s", interface, what);
+	text_format(path, sizeof path, "/sys/class/net/%s/%s", interface, what);
 	FILE *file = fopen(path, "re");
-	if (file == NULL || fgets(buf, 64, file) == NULL)
+	if (file == nullptr || fgets(buf, 64, file) == nullptr)
 		buf[0] = '\0';
-	if (file != NULL)
+	if (file != nullptr)
 		fclose(file);
 	return buf;
 }
@@ -120,11 +121,11 @@ static void check_link(struct machine *m, const char *name, struct report *r)
 		report_add(r, "uplink", CHECK_FAIL, "correct `uplink` in the configuration", "there is no interface %s", name);
 	else if (read_link(name, "carrier", carrier)[0] != '1') // one that is set down has none, either
 		report_add(r, "uplink", CHECK_FAIL, "set the interface up, and check its cable", "%s is down", name);
-	else if (strtoul(mtu, NULL, 10) < m->node.mtu)
+	else if (strtoul(mtu, nullptr, 10) < m->node.mtu)
 		report_add(r, "uplink", CHECK_FAIL, "raise the MTU of the interface, or lower `mtu` in the configuration",
-		           "%s has an MTU of %lu, but `mtu` is %u", name, strtoul(mtu, NULL, 10), m->node.mtu);
+		           "%s has an MTU of %lu, but `mtu` is %u", name, strtoul(mtu, nullptr, 10), m->node.mtu);
 	else
-		report_add(r, "uplink", CHECK_OK, NULL, "%s is up, with an MTU of %lu", name, strtoul(mtu, NULL, 10));
+		report_add(r, "uplink", CHECK_OK, nullptr, "%s is up, with an MTU of %lu", name, strtoul(mtu, nullptr, 10));
 }
 
 static void check_uplink(struct machine *m, struct report *r)
@@ -138,7 +139,7 @@ static void check_uplink(struct machine *m, struct report *r)
 	uint32_t n_down = r->n_bad - n_bad;
 	const bool has_reported = check_running_uplinks(m, &n_down, r);
 	for (uint32_t i = 0; has_devices && !has_reported && i < n_links; i++)
-		report_add(r, "uplink", CHECK_OK, NULL, "DPDK drives %s itself",
+		report_add(r, "uplink", CHECK_OK, nullptr, "DPDK drives %s itself",
 		           i == 0 ? node->uplink_device : node->links[i].device);
 	m->is_cut_off |= n_down == n_links;
 	m->has_silent_gateway |= n_down == n_links;
@@ -152,7 +153,7 @@ static void check_program(struct machine *m, struct report *r)
 	m->is_running = read_link(name, "mtu", mtu)[0] != '\0';
 	m->is_cut_off |= !m->is_running;
 	if (m->is_running)
-		report_add(r, "program", CHECK_OK, NULL, "%s is running: its interface %s exists", program, name);
+		report_add(r, "program", CHECK_OK, nullptr, "%s is running: its interface %s exists", program, name);
 	else if (read_link(m->node.tap, "mtu", mtu)[0] != '\0')
 		report_add(r, "program", CHECK_FAIL, "see its log, and check whether `routes` has changed since it started",
 		           "%s runs, but its interface %s is missing", program, name);
@@ -167,12 +168,12 @@ static bool read_number(const char *path, const char *word, unsigned long long *
 	char line[256];
 	bool is_found = false;
 	FILE *file = fopen(path, "re");
-	while (file != NULL && !is_found && fgets(line, sizeof line, file) != NULL)
+	while (file != nullptr && !is_found && fgets(line, sizeof line, file) != nullptr)
 		if (strncmp(line, word, strlen(word)) == 0) {
-			*ret_number = strtoull(line + strlen(word), NULL, 10);
+			*ret_number = strtoull(line + strlen(word), nullptr, 10);
 			is_found = true;
 		}
-	if (file != NULL)
+	if (file != nullptr)
 		fclose(file);
 	return is_found;
 }
@@ -183,7 +184,8 @@ static void check_hugepages(struct machine *m, struct report *r)
 	static const char transparent[] = "/sys/kernel/mm/transparent_hugepage/enabled";
 	char line[128] = "";
 	unsigned long long n = 0;
-	const bool has_card = strchr(m->node.uplink_device, ':') != NULL && strncmp(m->node.uplink_device, "net_", 4) != 0;
+	const bool has_card =
+		strchr(m->node.uplink_device, ':') != nullptr && strncmp(m->node.uplink_device, "net_", 4) != 0;
 	// Without "eal" the program takes none, which works behind an IOMMU.
 	const bool needs_hugepages = has_card && (m->node.n_eal_args > 0 || !m->is_running);
 	if (needs_hugepages && (!read_number("/proc/meminfo", "HugePages_Total:", &n) || n == 0)) {
@@ -191,15 +193,15 @@ static void check_hugepages(struct machine *m, struct report *r)
 		return;
 	}
 	FILE *file = fopen(transparent, "re");
-	if (file != NULL) {
+	if (file != nullptr) {
 		(void)!fgets(line, sizeof line, file);
 		fclose(file);
 	}
-	if (file == NULL || strstr(line, "[never]") != NULL)
+	if (file == nullptr || strstr(line, "[never]") != nullptr)
 		report_add(r, "hugepages", CHECK_WARN, "write `madvise` into /sys/kernel/mm/transparent_hugepage/enabled",
 		           "transparent hugepages are off, so lookups in large tables are slower");
 	else
-		report_add(r, "hugepages", CHECK_OK, NULL, "%s",
+		report_add(r, "hugepages", CHECK_OK, nullptr, "%s",
 		           needs_hugepages ? "the NIC has them" : "transparent hugepages are available");
 }
 
@@ -211,7 +213,7 @@ static void check_offloads(struct machine *m, struct report *r)
 	if (!m->is_running) // there is no tap
 		return;
 	if (!inspect_lacks_offload(m->node.tap, "tx-udp-segmentation"))
-		report_add(r, "offloads", CHECK_OK, NULL, "VMs and containers can keep their offloads");
+		report_add(r, "offloads", CHECK_OK, nullptr, "VMs and containers can keep their offloads");
 	else
 		report_add(r, "offloads", CHECK_WARN,
 		           "in containers: ethtool -K eth0 tx-udp-segmentation off tx-sctp-segmentation off",
@@ -234,7 +236,7 @@ static void check_disk(struct machine *m, struct report *r)
 	if (left < DISK_LEAST_BYTES)
 		report_add(r, "disk", CHECK_FAIL, "make room", "%llu MiB are left for %s", left >> 20, dir);
 	else
-		report_add(r, "disk", CHECK_OK, NULL, "%llu MiB are left for %s", left >> 20, dir);
+		report_add(r, "disk", CHECK_OK, nullptr, "%llu MiB are left for %s", left >> 20, dir);
 }
 
 #define OF(program) (1u << (program))
@@ -260,9 +262,9 @@ static const struct {
 
 void local_checks_run(struct machine *m, struct report *r)
 {
-	for (size_t i = 0; i < sizeof checks / sizeof *checks; i++)
+	for (size_t i = 0; i < countof(checks); i++)
 		if ((checks[i].programs & OF(m->program)) != 0)
 			checks[i].run(m, r);
 	credentials_unref(m->credentials);
-	m->credentials = NULL;
+	m->credentials = nullptr;
 }

@@ -18,10 +18,10 @@ enum { DISCARD_PORT = 9, POLL_MS = 20 };
 
 static bool is_up_with(const struct ifaddrs *list, const char *interface, const struct ip_addr *addr)
 {
-	for (const struct ifaddrs *a = list; a != NULL; a = a->ifa_next) {
+	for (const struct ifaddrs *a = list; a != nullptr; a = a->ifa_next) {
 		const void *raw = a->ifa_addr;
-		struct ip_addr found = { 0 };
-		if (raw == NULL || (a->ifa_flags & IFF_UP) == 0 || strcmp(a->ifa_name, interface) != 0)
+		struct ip_addr found = {};
+		if (raw == nullptr || (a->ifa_flags & IFF_UP) == 0 || strcmp(a->ifa_name, interface) != 0)
 			continue;
 		if (a->ifa_addr->sa_family == AF_INET)
 			found = ip_addr_from_v4(((const struct sockaddr_in *)raw)->sin_addr.s_addr);
@@ -46,18 +46,19 @@ void check_addresses(struct machine *m, struct report *r)
 	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
 		const struct ip_prefix *own = node_config_address(&m->node, is_ip6);
 		char text[IP_ADDR_TEXT_BYTES];
-		if (own == NULL || is_up_with(list, interface, &own->addr))
+		if (own == nullptr || is_up_with(list, interface, &own->addr))
 			continue;
 		has_all = false;
 		ip_addr_format(&own->addr, text);
 		if (m->node.uplink_is_shared && own == &m->node.address6) // the program reports it if a VIP needs the address
-			report_add(r, "address", CHECK_OK, NULL, "%s no longer has %s, which only IPv6 VIPs need", interface, text);
+			report_add(r, "address", CHECK_OK, nullptr, "%s no longer has %s, which only IPv6 VIPs need", interface,
+			           text);
 		else
 			report_add(r, "address", CHECK_FAIL, repair, "%s lacks the address %s, or is down", interface, text);
 	}
 	freeifaddrs(list);
 	if (has_all)
-		report_add(r, "address", CHECK_OK, NULL, "%s is up, with the node's addresses", interface);
+		report_add(r, "address", CHECK_OK, nullptr, "%s is up, with the node's addresses", interface);
 	m->is_cut_off |= r->n_bad > n_bad;
 }
 
@@ -92,16 +93,16 @@ void check_gateways(struct machine *m, struct report *r)
 		const struct ip_addr *gateway = &m->node.gateways[i];
 		char text[IP_ADDR_TEXT_BYTES];
 		uint8_t mac[6];
-		if (node_config_address(&m->node, !ip_addr_is_v4(gateway)) == NULL)
+		if (node_config_address(&m->node, !ip_addr_is_v4(gateway)) == nullptr)
 			continue;
 		ip_addr_format(gateway, text);
 		const int cause = send_datagram(m->node.tap, gateway);
 		for (uint32_t ms = 0; cause == 0 && ms < m->timeout_ms && !neighbor_lookup(tap, gateway, mac); ms += POLL_MS)
 			clock_sleep(POLL_MS);
 		if (neighbor_lookup(tap, gateway, mac)) {
-			report_add(r, "gateways", CHECK_OK, NULL, "the MAC address of %s is known", text);
+			report_add(r, "gateways", CHECK_OK, nullptr, "the MAC address of %s is known", text);
 		} else if (cause == EPERM) {
-			report_add(r, "gateways", CHECK_OK, NULL, "%s is not checked: this machine's firewall drops the probe",
+			report_add(r, "gateways", CHECK_OK, nullptr, "%s is not checked: this machine's firewall drops the probe",
 			           text);
 		} else {
 			m->has_silent_gateway = true;
@@ -116,11 +117,11 @@ void check_gateways(struct machine *m, struct report *r)
 void check_listening(struct machine *m, struct report *r)
 {
 	const struct replica_info *own = manager_config_lookup(&m->manager, m->manager.id);
-	struct error err = { 0 };
+	struct error err = {};
 	m->is_cut_off = conn_listener_check(own->api, &err) == ERR_IO || conn_listener_check(own->raft, &err) == ERR_IO;
 	if (m->is_cut_off)
 		report_add(r, "address", CHECK_FAIL, "give this machine the address, or correct `id` or `cluster`", "%s",
 		           err.text);
 	else
-		report_add(r, "address", CHECK_OK, NULL, "%s and %s are on this machine", own->api, own->raft);
+		report_add(r, "address", CHECK_OK, nullptr, "%s and %s are on this machine", own->api, own->raft);
 }

@@ -69,12 +69,12 @@ void check_managers(struct machine *m, struct report *r)
 	bool ok[REPLICAS_MAX];
 	uint32_t n_agreeing = 0; // clocks
 	struct moment asked = { .from_ms = clock_ms(CLOCK_REALTIME) };
-	if (m->credentials == NULL) {
-		report_add(r, "managers", CHECK_WARN, NULL, "cannot ask them without a certificate");
+	if (m->credentials == nullptr) {
+		report_add(r, "managers", CHECK_WARN, nullptr, "cannot ask them without a certificate");
 		return;
 	}
 	if (query_managers(m, replies, ok, errs) != 0) {
-		report_add(r, "managers", CHECK_FAIL, NULL, "out of memory");
+		report_add(r, "managers", CHECK_FAIL, nullptr, "out of memory");
 		return;
 	}
 	asked.to_ms = clock_ms(CLOCK_REALTIME);
@@ -84,13 +84,13 @@ void check_managers(struct machine *m, struct report *r)
 			           "%s does not answer: %s", m->managers[i], errs[i].text);
 			continue;
 		}
-		report_add(r, "managers", CHECK_OK, NULL, "%s answers", m->managers[i]);
+		report_add(r, "managers", CHECK_OK, nullptr, "%s answers", m->managers[i]);
 		if (replies[i].type == MESSAGE_CLUSTER_REPLY)
 			n_agreeing += check_clock(&asked, m->managers[i], &replies[i].cluster, r);
 		message_fini(&replies[i]);
 	}
 	if (n_agreeing > 0)
-		report_add(r, "clock", CHECK_OK, NULL, "it agrees with %s",
+		report_add(r, "clock", CHECK_OK, nullptr, "it agrees with %s",
 		           n_agreeing == 1 ? "that of a manager" : "those of managers");
 }
 
@@ -122,11 +122,11 @@ void check_raft_ports(struct machine *m, struct report *r)
 		const struct replica_info *other = &m->manager.replicas[i];
 		struct ip_addr addr;
 		uint16_t port;
-		if (other->id == m->manager.id || ip_endpoint_parse(other->raft, &addr, &port, NULL) != 0)
+		if (other->id == m->manager.id || ip_endpoint_parse(other->raft, &addr, &port, nullptr) != 0)
 			continue;
 		int error = try_connect(&addr, port, m->timeout_ms);
 		if (error == 0)
-			report_add(r, "raft-ports", CHECK_OK, NULL, "%s takes connections", other->raft);
+			report_add(r, "raft-ports", CHECK_OK, nullptr, "%s takes connections", other->raft);
 		else
 			report_add(
 				r, "raft-ports", CHECK_FAIL,
@@ -143,9 +143,9 @@ void check_agent(struct machine *m, struct report *r)
 {
 	const struct message request = { .type = MESSAGE_STATUS_REQUEST };
 	struct message reply;
-	struct error err = { 0 };
+	struct error err = {};
 	uint32_t n_bad = 0;
-	if (client_ask(NULL, m->local_socket, m->timeout_ms, &request, &reply, &err) != 0) {
+	if (client_ask(nullptr, m->local_socket, m->timeout_ms, &request, &reply, &err) != 0) {
 		const char *repair =
 			m->is_running ? "the agent is running: check `local_socket`, and see its log" : "start ananta-agent";
 		report_add(r, "agent", CHECK_FAIL, geteuid() != 0 ? "run this command as root" : repair, "%s: %s",
@@ -172,6 +172,6 @@ void check_agent(struct machine *m, struct report *r)
 		report_add(r, t->what, CHECK_FAIL, fault_rows[fault_parse(t->what)].repair, "%s: %s", t->object, t->cause);
 	}
 	if (n_bad == 0)
-		report_add(r, "vm-ports", CHECK_OK, NULL, "all DIPs of this host have their interface");
+		report_add(r, "vm-ports", CHECK_OK, nullptr, "all DIPs of this host have their interface");
 	message_fini(&reply);
 }

@@ -3,6 +3,7 @@
 #include <glob.h>
 #include <limits.h>
 #include <net/if.h>
+#include <stdcountof.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -95,7 +96,7 @@ static void check_activity(const char *interface, uint32_t program_id, bool is_c
 	uint64_t n_received = 0;
 	const int map_fd = inspect_open_map(program_id, "activity");
 	const unsigned silent = map_fd >= 0 ? watch_activity(map_fd, interface, &n_received) : 0;
-	const char *doubt = NULL;
+	const char *doubt = nullptr;
 	if (map_fd >= 0)
 		close(map_fd);
 	if ((silent & 1) != 0 && n_received >= ACTIVITY_PKTS_MIN) {
@@ -107,11 +108,11 @@ static void check_activity(const char *interface, uint32_t program_id, bool is_c
 		doubt = "only root can see whether they get packets";
 	else if (silent != 0)
 		doubt = (silent & 1) != 0 ? "no packet arrived during the check" : "no packet left during the check";
-	if (is_clear && doubt != NULL)
-		report_add(r, CHECK_NAME, CHECK_OK, NULL, "the program shares %s, and its filters are attached, but %s",
+	if (is_clear && doubt != nullptr)
+		report_add(r, CHECK_NAME, CHECK_OK, nullptr, "the program shares %s, and its filters are attached, but %s",
 		           interface, doubt);
 	else if (is_clear)
-		report_add(r, CHECK_NAME, CHECK_OK, NULL, "the program shares %s, and its filters are in place", interface);
+		report_add(r, CHECK_NAME, CHECK_OK, nullptr, "the program shares %s, and its filters are in place", interface);
 }
 
 static void check_filters(const char *uplink, bool is_mux, struct report *r)
@@ -131,7 +132,7 @@ static void check_filters(const char *uplink, bool is_mux, struct report *r)
 static void check_xdp(const char *uplink, struct report *r)
 {
 	if (hooks_read(uplink).has_mux_xdp)
-		report_add(r, "xdp", CHECK_OK, NULL, "the mux's XDP hook is attached to %s", uplink);
+		report_add(r, "xdp", CHECK_OK, nullptr, "the mux's XDP hook is attached to %s", uplink);
 	else
 		report_add(r, "xdp", CHECK_WARN,
 		           "see the trouble no-xdp in `anantactl mux show` or the mux's log for the cause",
@@ -154,16 +155,16 @@ static const struct refusing_driver *find_refusing_driver(const char *directory,
 	char path[PATH_MAX];
 	char target[PATH_MAX] = "";
 	glob_t lower;
-	(void)text_format(path, sizeof path, "%s/device/driver", directory);
-	const char *slash = readlink(path, target, sizeof target - 1) > 0 ? strrchr(target, '/') : NULL;
-	for (size_t i = 0; slash != NULL && i < sizeof refusing_drivers / sizeof *refusing_drivers; i++)
+	text_format(path, sizeof path, "%s/device/driver", directory);
+	const char *slash = readlink(path, target, sizeof target - 1) > 0 ? strrchr(target, '/') : nullptr;
+	for (size_t i = 0; slash != nullptr && i < countof(refusing_drivers); i++)
 		if (strcmp(slash + 1, refusing_drivers[i].name) == 0)
 			return &refusing_drivers[i];
-	(void)text_format(path, sizeof path, "%s/lower_*", directory);
-	if (n_levels == 0 || glob(path, 0, NULL, &lower) != 0)
-		return NULL;
-	const struct refusing_driver *found = NULL;
-	for (size_t i = 0; found == NULL && i < lower.gl_pathc; i++)
+	text_format(path, sizeof path, "%s/lower_*", directory);
+	if (n_levels == 0 || glob(path, 0, nullptr, &lower) != 0)
+		return nullptr;
+	const struct refusing_driver *found = nullptr;
+	for (size_t i = 0; found == nullptr && i < lower.gl_pathc; i++)
 		found = find_refusing_driver(lower.gl_pathv[i], n_levels - 1);
 	globfree(&lower);
 	return found;
@@ -174,9 +175,9 @@ static void note_segmentation(const struct node_config *node, struct report *r)
 {
 	const char *uplink = node->uplink_interface;
 	char directory[PATH_MAX];
-	(void)text_format(directory, sizeof directory, "/sys/class/net/%s", uplink);
+	text_format(directory, sizeof directory, "/sys/class/net/%s", uplink);
 	const struct refusing_driver *driver = find_refusing_driver(directory, LOWER_LEVELS_MAX);
-	if (driver != NULL && !hooks_read(uplink).has_mux_xdp) {
+	if (driver != nullptr && !hooks_read(uplink).has_mux_xdp) {
 		report_add(r, "offloads", CHECK_OK, driver->repair,
 		           "note: %s does not segment tunnels, so uploads to VIPs cost the mux more CPU time (the driver %s "
 		           "advertises it, but refuses each frame of IP-in-IP)",
@@ -185,10 +186,10 @@ static void note_segmentation(const struct node_config *node, struct report *r)
 	}
 	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++) {
 		const char *offload = is_ip6 ? "tx-ipxip6-segmentation" : "tx-ipxip4-segmentation";
-		if (node_config_address(node, is_ip6) == NULL || inspect_uses_offload(uplink, offload))
+		if (node_config_address(node, is_ip6) == nullptr || inspect_uses_offload(uplink, offload))
 			continue;
 		const char *state = inspect_lacks_offload(uplink, offload) ? "it lacks" : "`ethtool -K` can turn on";
-		report_add(r, "offloads", CHECK_OK, NULL,
+		report_add(r, "offloads", CHECK_OK, nullptr,
 		           "note: %s does not segment tunnels, so uploads to VIPs cost the mux more CPU time (%s %s)", uplink,
 		           state, offload);
 		return;

@@ -18,8 +18,8 @@ static void report_nic(const struct machine *m, const struct uplink_status *u, s
 {
 	char speed[32] = "an unknown speed";
 	if (u->speed_mbps != 0)
-		(void)text_format(speed, sizeof speed, "%u Mbit/s", u->speed_mbps);
-	report_add(r, "nic", CHECK_OK, NULL,
+		text_format(speed, sizeof speed, "%u Mbit/s", u->speed_mbps);
+	report_add(r, "nic", CHECK_OK, nullptr,
 	           "%s has the driver %s, the mode %s and %s. Frames lost: %" PRIu64 " missed, %" PRIu64
 	           " dropped, %" PRIu64 " damaged, %" PRIu64 " not sent",
 	           u->name, u->driver, uplink_mode_name(u->mode), speed, u->rx_missed, u->rx_dropped, u->rx_errors,
@@ -28,11 +28,11 @@ static void report_nic(const struct machine *m, const struct uplink_status *u, s
 		report_add(r, "nic", CHECK_WARN, "remove `uplink.zero_copy`, which only costs memory here",
 		           "the driver %s has no zero copy", u->driver);
 	if (u->mode == UPLINK_DPDK && !wakes_workers(m->node.uplink_device) && !m->node.uplink_busy_poll)
-		report_add(r, "nic", CHECK_OK, NULL, // a warning would change the exit code on a machine that works
+		report_add(r, "nic", CHECK_OK, nullptr, // a warning would change the exit code on a machine that works
 		           "idle workers nap, so %s can lose a burst. If each worker has its own CPU, set `uplink.busy_poll`",
 		           u->name);
-	if (uplink_is_virtual_function(u->driver) && node_config_address(&m->node, true) != NULL)
-		report_add(r, "nic", CHECK_OK, NULL,
+	if (uplink_is_virtual_function(u->driver) && node_config_address(&m->node, true) != nullptr)
+		report_add(r, "nic", CHECK_OK, nullptr,
 		           "%s is a virtual function: IPv6 segment VIPs and proxy_arp need `ip link set PF vf N trust on`",
 		           u->name);
 }
@@ -43,14 +43,14 @@ static void report_proof(const struct uplink_status *u, bool is_ip6, struct repo
 	const bool has_failed = proof_has_failed(uplink_result(u, is_ip6));
 	if (uplink_result(u, is_ip6) != PROOF_OFF)
 		report_add(r, "frames", has_failed ? CHECK_WARN : CHECK_OK,
-		           has_failed ? fault_rows[TROUBLE_LONG_FRAMES_LOST].repair : NULL, "IPv%d on %s: %s", is_ip6 ? 6 : 4,
-		           u->name, uplink_explain_proof(u, is_ip6, text));
+		           has_failed ? fault_rows[TROUBLE_LONG_FRAMES_LOST].repair : nullptr, "IPv%d on %s: %s",
+		           is_ip6 ? 6 : 4, u->name, uplink_explain_proof(u, is_ip6, text));
 }
 
 bool check_running_uplinks(const struct machine *m, uint32_t *n_down, struct report *r)
 {
 	struct message reply;
-	struct error err = { 0 };
+	struct error err = {};
 	const int code = uplink_socket_ask(m->node.tap, m->timeout_ms + PROOF_MS, &reply, &err);
 	if (code != 0 && code != ERR_NOT_FOUND)
 		report_add(r, "frames", CHECK_WARN, "see the program's log, and restart it if it hangs", "not checked: %s",
@@ -60,7 +60,7 @@ bool check_running_uplinks(const struct machine *m, uint32_t *n_down, struct rep
 	for (uint32_t i = 0; i < reply.status.n_uplinks; i++) {
 		const struct uplink_status *u = &reply.status.uplinks[i];
 		if (u->mode == UPLINK_DPDK && u->has_link) {
-			report_add(r, "uplink", CHECK_OK, NULL, "DPDK drives %s itself, and its link is up", u->name);
+			report_add(r, "uplink", CHECK_OK, nullptr, "DPDK drives %s itself, and its link is up", u->name);
 		} else if (u->mode == UPLINK_DPDK) {
 			report_add(r, "uplink", CHECK_FAIL, fault_rows[TROUBLE_UPLINK_DOWN].repair, "%s has no link", u->name);
 			++*n_down;

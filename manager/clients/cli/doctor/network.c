@@ -23,20 +23,20 @@ static const struct rtattr *find_attribute(const struct nlmsghdr *m, size_t head
 	     a = RTA_NEXT(a, left))
 		if (a->rta_type == type)
 			return a;
-	return NULL;
+	return nullptr;
 }
 
 static uint32_t number_of(const struct rtattr *a)
 {
-	return a != NULL ? load32(RTA_DATA(a)) : 0;
+	return a != nullptr ? load32(RTA_DATA(a)) : 0;
 }
 
 static struct ip_addr addr_of(const struct rtattr *a)
 {
-	struct ip_addr addr = { 0 };
-	if (a != NULL && RTA_PAYLOAD(a) == sizeof(be32))
+	struct ip_addr addr = {};
+	if (a != nullptr && RTA_PAYLOAD(a) == sizeof(be32))
 		addr = ip_addr_from_v4(number_of(a));
-	else if (a != NULL && RTA_PAYLOAD(a) == sizeof addr.bytes)
+	else if (a != nullptr && RTA_PAYLOAD(a) == sizeof addr.bytes)
 		memcpy(addr.bytes, RTA_DATA(a), sizeof addr.bytes);
 	return addr;
 }
@@ -48,13 +48,13 @@ static bool take_address(int fd, const struct nlmsghdr *m, struct machine_networ
 	// In IPv4, the bit of IFA_F_TEMPORARY marks a secondary address.
 	const unsigned fleeting = IFA_F_DEPRECATED | IFA_F_DADFAILED | (h->ifa_family == AF_INET6 ? IFA_F_TEMPORARY : 0);
 	struct machine_address a = {
-		.prefix = { addr_of(local != NULL ? local : find_attribute(m, sizeof *h, IFA_ADDRESS)), h->ifa_prefixlen },
+		.prefix = { addr_of(local != nullptr ? local : find_attribute(m, sizeof *h, IFA_ADDRESS)), h->ifa_prefixlen },
 		.is_fleeting = (h->ifa_flags & fleeting) != 0,
 		.is_leased = (h->ifa_flags & IFA_F_PERMANENT) == 0,
 	};
-	struct ifreq link = { 0 };
+	struct ifreq link = {};
 	if (h->ifa_scope >= RT_SCOPE_LINK || !ip_addr_is_usable(&a.prefix.addr) ||
-	    if_indextoname(h->ifa_index, link.ifr_name) == NULL)
+	    if_indextoname(h->ifa_index, link.ifr_name) == nullptr)
 		return true;
 	memcpy(a.interface, link.ifr_name, sizeof a.interface);
 	const int flags = ioctl(fd, SIOCGIFFLAGS, &link) == 0 ? link.ifr_flags : 0;
@@ -62,10 +62,10 @@ static bool take_address(int fd, const struct nlmsghdr *m, struct machine_networ
 	a.is_ethernet =
 		(flags & IFF_NOARP) == 0 && ioctl(fd, SIOCGIFHWADDR, &link) == 0 && link.ifr_hwaddr.sa_family == ARPHRD_ETHER;
 	char master[64];
-	(void)text_format(master, sizeof master, "/sys/class/net/%s/master", a.interface);
+	text_format(master, sizeof master, "/sys/class/net/%s/master", a.interface);
 	a.is_port = access(master, F_OK) == 0;
 	struct machine_address *all = memory_grow(n->addresses, n->n_addresses, &n->capacity, sizeof a);
-	if (all == NULL)
+	if (all == nullptr)
 		return false;
 	n->addresses = all;
 	all[n->n_addresses++] = a;
@@ -82,9 +82,9 @@ static void take_route(const struct nlmsghdr *m, struct machine_network *n)
 	struct default_route route = { .gateway = addr_of(find_attribute(m, sizeof *h, RTA_GATEWAY)),
 		                           .metric = number_of(find_attribute(m, sizeof *h, RTA_PRIORITY)) };
 	const struct rtattr *hops = find_attribute(m, sizeof *h, RTA_MULTIPATH);
-	const uint32_t index = hops != NULL ? (uint32_t)((const struct rtnexthop *)RTA_DATA(hops))->rtnh_ifindex
-	                                    : number_of(find_attribute(m, sizeof *h, RTA_OIF));
-	if (if_indextoname(index, route.interface) == NULL || shared_is_internal_interface(route.interface))
+	const uint32_t index = hops != nullptr ? (uint32_t)((const struct rtnexthop *)RTA_DATA(hops))->rtnh_ifindex
+	                                       : number_of(find_attribute(m, sizeof *h, RTA_OIF));
+	if (if_indextoname(index, route.interface) == nullptr || shared_is_internal_interface(route.interface))
 		return;
 	if (best->interface[0] == '\0' || route.metric < best->metric)
 		*best = route;
@@ -127,19 +127,19 @@ static void find_upper(const char *interface, struct machine_link *link)
 {
 	static const char mark[] = "upper_";
 	char path[64];
-	(void)text_format(path, sizeof path, "/sys/class/net/%s", interface);
+	text_format(path, sizeof path, "/sys/class/net/%s", interface);
 	DIR *dir = opendir(path);
-	if (dir == NULL)
+	if (dir == nullptr)
 		return;
-	for (const struct dirent *e; (e = readdir(dir)) != NULL;)
+	for (const struct dirent *e; (e = readdir(dir)) != nullptr;)
 		if (strncmp(e->d_name, mark, strlen(mark)) == 0)
-			(void)text_copy(link->upper, sizeof link->upper, e->d_name + strlen(mark));
+			text_copy(link->upper, sizeof link->upper, e->d_name + strlen(mark));
 	closedir(dir);
 }
 
 struct machine_link network_read_link(const char *interface)
 {
-	struct machine_link link = { 0 };
+	struct machine_link link = {};
 	struct {
 		struct nlmsghdr header;
 		struct ifinfomsg info;

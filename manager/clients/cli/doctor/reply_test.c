@@ -5,6 +5,7 @@
 #include <net/if.h>
 #include <netpacket/packet.h>
 #include <poll.h>
+#include <stdcountof.h>
 #include <unistd.h>
 
 #include "common/base/hash.h"
@@ -119,7 +120,7 @@ static bool open_socket(struct tester *t)
 		BPF_STMT(BPF_RET | BPF_K, ip_bytes(t) + at_seq + 8),
 		BPF_STMT(BPF_RET | BPF_K, 0),
 	};
-	const struct sock_fprog filter = { sizeof steps / sizeof *steps, steps };
+	const struct sock_fprog filter = { countof(steps), steps };
 	const struct sockaddr_ll link = { AF_PACKET, be16_from(ETH_P_ALL), .sll_ifindex = t->link_index };
 	t->fd = socket(AF_PACKET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	return t->fd >= 0 && setsockopt(t->fd, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter) == 0 &&
@@ -128,7 +129,7 @@ static bool open_socket(struct tester *t)
 
 static bool are_all_back(const struct tester *t)
 {
-	return memchr(t->is_back, false, sizeof t->is_back) == NULL;
+	return memchr(t->is_back, false, sizeof t->is_back) == nullptr;
 }
 
 static void receive_round(struct tester *t)
@@ -168,8 +169,8 @@ static bool resolve_router(struct tester *t, const struct ip_addr *router)
 // False: the interface with the address has no default route.
 static bool find_route(const struct ip_addr *own, struct default_route *ret_route)
 {
-	struct machine_network n = { 0 };
-	struct error err = { 0 };
+	struct machine_network n = {};
+	struct error err = {};
 	bool is_found = false;
 	const bool is_read = network_read(&n, &err) == 0;
 	*ret_route = n.routes[!ip_addr_is_v4(own)];
@@ -191,7 +192,7 @@ static enum reply_verdict verdict_of(const bool is_back[N_TESTS])
 
 struct reply_test reply_test_run(const struct ip_addr *own, const struct ip_addr *vip)
 {
-	struct tester t = { .own = *own, .vip = vip, .is_back[FROM_VIP] = vip == NULL };
+	struct tester t = { .own = *own, .vip = vip, .is_back[FROM_VIP] = vip == nullptr };
 	struct default_route route;
 	if (!find_route(own, &route))
 		return (struct reply_test){ REPLIES_UNTESTED };
@@ -215,5 +216,5 @@ const char *reply_test_fault(enum reply_verdict verdict)
 		return "a stateful firewall in front of this server drops its replies to clients that arrive at another server";
 	if (verdict == REPLIES_NEED_OWN_SOURCE)
 		return "a source filter in front of this server drops the replies that it sends from a VIP";
-	return NULL;
+	return nullptr;
 }

@@ -45,8 +45,8 @@ static void print_line(const json_t *line, bool has_colours, FILE *out)
 		i++;
 	fprintf(out, "%s%s%s  %-13s  %s%s%s\n", has_colours ? words[i].colour : "", words[i].shown,
 	        has_colours ? COLOUR_NONE : "", json_string_value(json_object_get(line, "check")),
-	        member_names_in_field(line, "text"), repair != NULL ? ". Repair: " : "",
-	        repair != NULL ? member_names_in(repair) : "");
+	        member_names_in_field(line, "text"), repair != nullptr ? ". Repair: " : "",
+	        repair != nullptr ? member_names_in(repair) : "");
 }
 
 void report_print(const struct report *r, bool has_colours, FILE *out)

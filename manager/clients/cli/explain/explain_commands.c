@@ -1,4 +1,5 @@
 // anantactl explain: what happens to a packet, step by step, and why.
+#include <stdcountof.h>
 #include <string.h>
 
 #include "manager/clients/api/explain/explain_packet.h"
@@ -8,7 +9,7 @@
 
 static bool is_place(const char *what, const char *text)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	struct ip_addr addr;
 	uint16_t port;
 	if (explain_place_parse(text, &addr, &port, &err) == 0)
@@ -22,10 +23,10 @@ static enum status report_early_end(const json_t *result)
 	static const enum error_code codes[] = { ERR_INVALID, ERR_NOT_FOUND, ERR_CONFLICT,   ERR_LIMIT,
 		                                     ERR_DENIED,  ERR_VERSION,   ERR_UNAVAILABLE };
 	struct error err = { .code = ERR_TIMEOUT }; // cli_report treats all others alike
-	for (size_t i = 0; i < sizeof codes / sizeof *codes; i++)
+	for (size_t i = 0; i < countof(codes); i++)
 		if (strcmp(error_code_name(codes[i]), json_get_text(result, "error_code")) == 0)
 			err.code = codes[i];
-	(void)text_copy(err.text, sizeof err.text, json_get_text(result, "error"));
+	text_copy(err.text, sizeof err.text, json_get_text(result, "error"));
 	return cli_report(&err);
 }
 
@@ -40,7 +41,7 @@ static enum status explain(struct cli *cli, const char *operand)
 		error_rename_field(&call.err, "explain");
 	else if (strcmp(call.err.field, "address") == 0)
 		error_rename_field(&call.err, "--address");
-	if (result == NULL)
+	if (result == nullptr)
 		return status != STATUS_DONE ? status : cli_report_argument(cli, &call.err);
 	if (cli->options->is_json)
 		cli_print_json(json_incref(result));
@@ -54,7 +55,7 @@ static enum status explain(struct cli *cli, const char *operand)
 
 // clang-format off
 const struct command explain_commands[] = {
-	{ "explain", NULL, READS, TOPIC_OBSERVE,
+	{ "explain", nullptr, READS, TOPIC_OBSERVE,
 	  "trace a packet step by step. For a VM's packet, give DIP[:PORT] DESTINATION:PORT",
 	  "explain 198.51.100.7:40000 203.0.113.10:80", .operation = "explain.show", .run = explain,
 	  OPERANDS(OPERAND("CLIENT[:PORT]", VALUE_CLIENT, .argument = "source"),

@@ -22,15 +22,15 @@ static void print_rules(const struct security_group *g)
 
 static void print_group(const json_t *document)
 {
-	struct security_group *g = NULL;
-	struct error err = { 0 };
+	struct security_group *g = nullptr;
+	struct error err = {};
 	const json_t *status = json_object_get(document, "status");
 	if (group_json_read((json_t *)document, "", &g, &err) == 0)
 		print_rules(g);
 	else
 		cli_complain("warning: only `-o json` can show the rules: %s", err.text);
 	security_group_destroy(g);
-	if (status == NULL)
+	if (status == nullptr)
 		return;
 	printf("refused  %" PRIu64 " packets in, %" PRIu64 " out\n\n", json_get_number(status, "refused_in"),
 	       json_get_number(status, "refused_out"));

@@ -6,7 +6,7 @@
 // Returns true if the grant belongs to a Kubernetes cluster. `g` may be NULL.
 static inline bool grant_is_of_cluster(const struct grant *g)
 {
-	return g != NULL && g->who.role == IDENTITY_TENANT && (g->verbs & GRANT_RENEW) != 0;
+	return g != nullptr && g->who.role == IDENTITY_TENANT && (g->verbs & GRANT_RENEW) != 0;
 }
 
 // Fetches all managers, grants, pools, tokens and revocation statuses into cli->state.

@@ -1,4 +1,5 @@
 // anantactl kubernetes add: one command to the managers gives a cluster its grant, its pool and new tokens.
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/list_reader.h"
@@ -35,7 +36,7 @@ enum status kube_cluster_query(struct cli *cli)
 {
 	static const enum object_kind kinds[] = { OBJECT_GRANT, OBJECT_POOL, OBJECT_TOKEN, OBJECT_STANDING };
 	enum status status = cli_query(cli, query_all(OBJECT_MANAGER, 0));
-	for (size_t i = 0; status == STATUS_DONE && i < sizeof kinds / sizeof *kinds; i++)
+	for (size_t i = 0; status == STATUS_DONE && i < countof(kinds); i++)
 		status = cli_query_more(cli, query_all(kinds[i], 0));
 	return status;
 }
@@ -62,10 +63,10 @@ int kube_cluster_revoke_tokens(const struct store *s, const char *name, struct c
 // A text that is NULL gives no list.
 static int read_prefixes(const char *text, struct ip_prefix **ret_list, uint32_t *n, struct error *err)
 {
-	if (text == NULL)
+	if (text == nullptr)
 		return 0;
 	*ret_list = memory_array(list_count(text), sizeof **ret_list);
-	if (*ret_list == NULL)
+	if (*ret_list == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "--prefixes: out of memory");
 	for (struct list_reader l = { .rest = text }; list_next(&l);)
 		if (typed_prefix_parse(l.item, &(*ret_list)[(*n)++], err) != 0)
@@ -84,11 +85,11 @@ static int read_options(const struct options *o, struct addition *a, struct erro
 			err, ERR_INVALID,
 			"NAME: the tenant \"" OPERATORS_TENANT
 			"\" has the VIPs that operators create, and the cluster could change them; choose another name");
-	if (nodes != NULL && strcmp(nodes, "machines") != 0 && strcmp(nodes, "vms") != 0)
+	if (nodes != nullptr && strcmp(nodes, "machines") != 0 && strcmp(nodes, "vms") != 0)
 		return error_set(err, ERR_INVALID, "--nodes: must be machines or vms, got \"%.40s\"", nodes);
-	a->has_vms = nodes != NULL && strcmp(nodes, "vms") == 0;
+	a->has_vms = nodes != nullptr && strcmp(nodes, "vms") == 0;
 	*t = (struct token){ .roles = JOIN_AS_TENANT, .ttl_s = TOKEN_TTL_MAX_S, .max_uses = LIMIT_TOKEN_USES };
-	(void)text_copy(t->tenant, sizeof t->tenant, a->name);
+	text_copy(t->tenant, sizeof t->tenant, a->name);
 	if (token_read_limits(o, t, err) != 0)
 		return ERR_INVALID;
 	a->tokens[AGENT] = *t;
@@ -102,11 +103,11 @@ int kube_cluster_choose_pool(const struct store *s, const char *name, const char
                              struct error *err)
 {
 	uint32_t n_listing = 0;
-	if (given != NULL) {
+	if (given != nullptr) {
 		*ret_pool = store_lookup_pool(s, given);
-		return *ret_pool != NULL ? 0
-		                         : error_set(err, ERR_NOT_FOUND,
-		                                     "--pool: there is no pool \"%.70s\"; see `anantactl pool list`", given);
+		return *ret_pool != nullptr ? 0
+		                            : error_set(err, ERR_NOT_FOUND,
+		                                        "--pool: there is no pool \"%.70s\"; see `anantactl pool list`", given);
 	}
 	*ret_pool = s->pools.n == 1 ? store_at(&s->pools, 0) : store_lookup_pool(s, POOL_DEFAULT);
 	for (uint32_t i = 0; i < s->pools.n; i++)
@@ -115,7 +116,7 @@ int kube_cluster_choose_pool(const struct store *s, const char *name, const char
 	if (s->pools.n == 0)
 		return error_set(err, ERR_NOT_FOUND,
 		                 "Services need a pool of addresses; make one with `anantactl pool create`");
-	return *ret_pool != NULL && n_listing <= 1
+	return *ret_pool != nullptr && n_listing <= 1
 	           ? 0
 	           : error_set(err, ERR_CONFLICT, "several pools are possible; choose one with --pool");
 }
@@ -136,7 +137,7 @@ static int list_tenant(struct pool *pool, const char *tenant, struct error *err)
 	if (pool->n_tenants == LIMIT_POOL_TENANTS)
 		return error_set(err, ERR_LIMIT, "pool \"%s\" lists %d tenants already, which is the limit", pool->name,
 		                 LIMIT_POOL_TENANTS);
-	(void)text_copy(pool->tenants[pool->n_tenants++].name, NAME_BYTES, tenant);
+	text_copy(pool->tenants[pool->n_tenants++].name, NAME_BYTES, tenant);
 	return pool_validate(pool, err); // sorts them
 }
 
@@ -156,7 +157,7 @@ static int keep_tenant(const struct store *s, struct pool *pool, const char *ten
 
 static int plan_pool(const struct store *s, struct addition *a, struct error *err)
 {
-	struct grant_tenant tenants[LIMIT_POOL_TENANTS] = { 0 };
+	struct grant_tenant tenants[LIMIT_POOL_TENANTS] = {};
 	struct pool pool = *a->pool;
 	for (uint32_t i = 0; i < pool.n_tenants; i++)
 		tenants[i] = pool.tenants[i];
@@ -180,16 +181,16 @@ static int plan_grant(const struct store *s, struct addition *a, struct error *e
 	struct grant_tenant own;
 	memcpy(own.name, who.name, sizeof own.name);
 	struct grant g =
-		old != NULL ? *old : (struct grant){ .id = identity_id(&who), .who = who, .n_tenants = 1, .tenants = &own };
+		old != nullptr ? *old : (struct grant){ .id = identity_id(&who), .who = who, .n_tenants = 1, .tenants = &own };
 	if (g.n_tenants != 1 || strcmp(g.tenants[0].name, a->name) != 0)
 		return error_set(
 			err, ERR_CONFLICT,
 			"the grant of tenant/%s covers other tenants; choose another name, or change it with `anantactl grant set`",
 			a->name);
-	a->widens_grant = old != NULL && !grant_is_of_cluster(old);
+	a->widens_grant = old != nullptr && !grant_is_of_cluster(old);
 	if (!grant_is_of_cluster(old))
 		g.verbs |= CLUSTER_VERBS;
-	if (a->asked.dips != NULL) {
+	if (a->asked.dips != nullptr) {
 		g.dips = a->asked.dips;
 		g.n_dips = a->asked.n_dips;
 	}
@@ -203,7 +204,7 @@ static int plan_admission(const struct store *s, struct addition *a)
 	const struct standing *old = store_lookup_standing(s, &who);
 	struct change put = { .key = object_key_of_identity(OBJECT_STANDING, &who),
 		                  .standing = { .id = identity_id(&who), .who = who, .state = STANDING_ADMITTED } };
-	a->readmits = old != NULL && old->state != STANDING_ADMITTED;
+	a->readmits = old != nullptr && old->state != STANDING_ADMITTED;
 	return a->readmits ? change_list_append(&a->changes, &put) : 0;
 }
 
@@ -230,7 +231,7 @@ static int plan_tokens(const struct store *s, const struct options *o, struct ad
 static enum status plan(struct cli *cli, struct addition *a)
 {
 	const struct store *s = &cli->state;
-	struct error err = { 0 };
+	struct error err = {};
 	int code = kube_cluster_choose_pool(s, a->name, options_get(cli->options, "--pool"), &a->pool, &err);
 	if (code == 0 && a->pool->n_tenants == 0)
 		code = client_query_more(cli->client, query_name(OBJECT_VIP, QUERY_POOL, a->pool->name, 0), &cli->state, &err);
@@ -270,7 +271,7 @@ static void explain_walls(const struct store *s)
 		char text[IP_ADDR_TEXT_BYTES];
 		struct ip_addr addr;
 		uint16_t port;
-		if (ip_endpoint_parse(store_manager(s, i)->api, &addr, &port, NULL) != 0 || is_open_to_vms(s, &addr, port))
+		if (ip_endpoint_parse(store_manager(s, i)->api, &addr, &port, nullptr) != 0 || is_open_to_vms(s, &addr, port))
 			continue;
 		fprintf(stderr,
 		        "%s  anantactl settings set 'walls.open+={\"prefix\":\"%s/%d\",\"protocol\":\"tcp\",\"ports\":%u}'\n",
@@ -285,7 +286,7 @@ static const struct ip_prefix *find_overlap(const struct grant *a, const struct 
 		for (uint32_t k = 0; k < b->n_dips; k++)
 			if (ip_prefix_overlaps(&a->dips[i], &b->dips[k]))
 				return &a->dips[i];
-	return NULL;
+	return nullptr;
 }
 
 static void explain_overlaps(const struct store *s, const struct addition *a)
@@ -294,7 +295,7 @@ static void explain_overlaps(const struct store *s, const struct addition *a)
 	for (uint32_t i = 0; i < s->grants.n; i++) {
 		const struct grant *g = store_at(&s->grants, i);
 		const struct ip_prefix *shared = find_overlap(&a->asked, g);
-		if (shared != NULL && g->who.role == IDENTITY_TENANT && !grant_has_tenant(g, a->name))
+		if (shared != nullptr && g->who.role == IDENTITY_TENANT && !grant_has_tenant(g, a->name))
 			cli_complain("warning: %s overlaps the prefixes of tenant/%s, so both may use the VMs there that have no "
 			             "tenant; `anantactl dip set DIP --tenant` keeps them apart",
 			             ip_prefix_format(shared, text), g->who.name);
@@ -339,14 +340,14 @@ static void print_secret(const struct cli *cli, const struct addition *a)
 	char list[KUBE_MANAGERS_TEXT_BYTES];
 	char text[TOKENS][TOKEN_TEXT_BYTES];
 	char until[UTC_TEXT_BYTES];
-	struct kube_managers managers = { 0 };
+	struct kube_managers managers = {};
 	for (uint32_t i = 0; i < cli->state.managers.n; i++)
 		kube_managers_add(&managers, store_manager(&cli->state, i)->api);
 	utc_format(a->tokens[CONTROLLER].expires_ms, until);
 	json_t *data = json_pack("{s:s, s:s, s:s, s:s, s:s*}", "managers", kube_managers_format(&managers, list), "cluster",
 	                         a->name, "pool", a->pool->name, KUBE_SECRET_CONTROLLER_TOKEN,
 	                         token_text_format(&a->texts[CONTROLLER], text[CONTROLLER]), KUBE_SECRET_AGENT_TOKEN,
-	                         a->has_vms ? NULL : token_text_format(&a->texts[AGENT], text[AGENT]));
+	                         a->has_vms ? nullptr : token_text_format(&a->texts[AGENT], text[AGENT]));
 	if (cli->options->is_json) {
 		cli_print_json(json_pack("{s:s, s:s, s:{s:s, s:s, s:{s:s}}, s:o}", "apiVersion", "v1", "kind", "Secret",
 		                         "metadata", "name", KUBE_SECRET_NAME, "namespace", KUBE_SECRET_NAMESPACE,
@@ -356,7 +357,7 @@ static void print_secret(const struct cli *cli, const struct addition *a)
 	printf("apiVersion: v1\nkind: Secret\nmetadata:\n  name: " KUBE_SECRET_NAME "\n  namespace: " KUBE_SECRET_NAMESPACE
 	       "\n  annotations:\n    ananta.io/expires: \"%s\"\nstringData:\n",
 	       until);
-	for (void *at = json_object_iter(data); at != NULL; at = json_object_iter_next(data, at))
+	for (void *at = json_object_iter(data); at != nullptr; at = json_object_iter_next(data, at))
 		printf("  %s: \"%s\"\n", json_object_iter_key(at), json_string_value(json_object_iter_value(at)));
 	json_decref(data);
 }
@@ -366,7 +367,7 @@ static enum status carry_out(struct cli *cli, struct addition *a)
 	char leader[ENDPOINT_TEXT_BYTES];
 	uint64_t version;
 	bool is_unchanged;
-	struct error err = { 0 };
+	struct error err = {};
 	enum status status = cli_connect(cli);
 	if (status == STATUS_DONE && join_tokens_find_leader_api(cli->client, leader, &err) != 0)
 		return cli_report(&err);
@@ -392,7 +393,7 @@ static enum status carry_out(struct cli *cli, struct addition *a)
 enum status kube_cluster_add(struct cli *cli, const char *name)
 {
 	struct addition a = { .name = name };
-	struct error err = { 0 };
+	struct error err = {};
 	enum status status = STATUS_USAGE;
 	if (read_options(cli->options, &a, &err) != 0)
 		cli_complain("%s", err.text);

@@ -18,7 +18,7 @@ static enum status query_members(struct cli *cli, const char *name)
 static bool is_gone(const struct store *s, const struct node_info *host)
 {
 	const struct object_key key = object_key_of_name(OBJECT_HOST_GONE, host->name);
-	return store_lookup_mark(s, &key) != NULL;
+	return store_lookup_mark(s, &key) != nullptr;
 }
 
 // ---- list ----
@@ -61,7 +61,7 @@ static json_t *describe(const struct store *s, const char *name)
 		last_ms = t->expires_ms > last_ms ? t->expires_ms : last_ms;
 	}
 	json_t *row = json_pack("{s:s, s:o, s:i, s:s?}", "cluster", name, "pools", pools, "tokens", n_tokens, "expires",
-	                        n_tokens > 0 ? utc_format(last_ms, until) : NULL);
+	                        n_tokens > 0 ? utc_format(last_ms, until) : nullptr);
 	describe_members(s, name, row);
 	return row;
 }
@@ -153,24 +153,24 @@ static int remove_access(const struct store *s, const char *name, struct change_
 // Finishes the changes. `code`: of making them.
 static enum status submit(struct cli *cli, int code, struct change_list *changes, const char *name, const char *what)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	uint64_t version = cli->state.version;
 	bool is_unchanged = true;
 	if (code != 0)
 		error_set(&err, ERR_NO_MEMORY, "out of memory");
 	else if (changes->n > 0)
-		code = transaction_submit(cli->client, changes, &(struct command_terms){ 0 }, &version, &is_unchanged, &err);
+		code = transaction_submit(cli->client, changes, &(struct command_terms){}, &version, &is_unchanged, &err);
 	for (uint32_t i = 0; code == 0 && i < changes->n; i++)
 		if (changes->items[i].key.kind == OBJECT_HOST)
 			fprintf(stderr, "host %s removed\n", changes->items[i].key.name);
 	change_list_fini(changes);
 	return code != 0 ? cli_report(&err)
-	                 : report_change(cli, "cluster", name, is_unchanged ? "unchanged" : what, version, NULL);
+	                 : report_change(cli, "cluster", name, is_unchanged ? "unchanged" : what, version, nullptr);
 }
 
 static enum status prune_cluster(struct cli *cli, const char *name)
 {
-	struct change_list changes = { 0 };
+	struct change_list changes = {};
 	const enum status status = find_cluster(cli, name);
 	return status != STATUS_DONE
 	           ? status
@@ -181,7 +181,7 @@ static enum status prune_cluster(struct cli *cli, const char *name)
 static enum status remove_cluster(struct cli *cli, const char *name)
 {
 	const struct store *s = &cli->state;
-	struct change_list changes = { 0 };
+	struct change_list changes = {};
 	const enum status status = find_cluster(cli, name);
 	if (status != STATUS_DONE)
 		return status;

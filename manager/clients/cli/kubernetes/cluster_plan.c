@@ -1,4 +1,5 @@
 // anantactl kubernetes plan: reports what each existing Service would get.
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/model/node_state.h"
@@ -53,7 +54,7 @@ static enum reach note_gap(const struct migration *m, const struct vip_config *v
 	enum announce_gap gap = announce_gaps_worst(gaps);
 	if (gap == GAP_ON_LINK)
 		gap = GAP_ON_LINK_ACCEPTED;
-	if (gap == GAP_OFF_LINK && m->metallb.values != NULL && !has_unnumbered_link(m->muxes))
+	if (gap == GAP_OFF_LINK && m->metallb.values != nullptr && !has_unnumbered_link(m->muxes))
 		gap = GAP_OFF_LINK_ACCEPTED;
 	if (gap != GAP_NONE)
 		json_array_append_new(notes, json_sprintf("%s: %s", addr, kube_gap_format(gap, vip, text)));
@@ -67,7 +68,7 @@ static enum reach note_reach(const struct migration *m, const struct preview_ser
 {
 	const enum reach reach = note_gap(m, vip, notes);
 	json_t *lost = metallb_find_lost_method(m->metallb.values, &m->preview.state.store, vip, v->object);
-	if (lost == NULL)
+	if (lost == nullptr)
 		return reach;
 	json_array_append_new(notes, lost);
 	return REACH_NONE;
@@ -81,7 +82,7 @@ static bool is_record(const char *name)
 	static const char *const names[] = {
 		"ip-allocated-from-pool", "vipHost", "hwaddr", "requestedIP", "active-endpoint", "active-endpoint-ipv6"
 	};
-	for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+	for (size_t i = 0; i < countof(names); i++)
 		if (strcmp(name, names[i]) == 0)
 			return true;
 	return false;
@@ -91,7 +92,7 @@ static bool is_for_load_balancer(const char *key)
 {
 	static const char *const prefixes[] = { "metallb.",          "kube-vip.io/", "lbipam.cilium.io/",
 		                                    "io.cilium/lb-ipam", "purelb.io/",   "loxilb.io/" };
-	for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++)
+	for (size_t i = 0; i < countof(prefixes); i++)
 		if (strncmp(key, prefixes[i], strlen(prefixes[i])) == 0)
 			return true;
 	return false;
@@ -100,12 +101,12 @@ static bool is_for_load_balancer(const char *key)
 static void note_annotations(const struct preview_service *v, json_t *notes)
 {
 	json_t *annotations = json_object_get(json_object_get(v->object, "metadata"), "annotations");
-	for (void *at = json_object_iter(annotations); at != NULL; at = json_object_iter_next(annotations, at)) {
+	for (void *at = json_object_iter(annotations); at != nullptr; at = json_object_iter_next(annotations, at)) {
 		const char *key = json_object_iter_key(at);
 		const char *slash = strchr(key, '/');
 		if (kube_annotation_is_overruled(annotations, v->before, key))
 			json_array_append_new(notes, json_sprintf("Ananta ignores the annotation %s in favour of another", key));
-		if (is_for_load_balancer(key) && slash != NULL && !is_record(slash + 1) && !kube_annotation_is_read(key))
+		if (is_for_load_balancer(key) && slash != nullptr && !is_record(slash + 1) && !kube_annotation_is_read(key))
 			json_array_append_new(notes, json_sprintf("Ananta does not read the annotation %s", cli_shown(key)));
 	}
 }
@@ -116,7 +117,7 @@ static void note_requests(const struct preview_service *v, json_t *notes)
 	const json_t *annotations = json_object_get(json_object_get(v->object, "metadata"), "annotations");
 	for (enum kube_option option = KUBE_OPTION_POOL; option <= KUBE_OPTION_ADDRESSES; option++) {
 		const char *key = kube_annotation_in_force(annotations, v->before, option);
-		if (key != NULL)
+		if (key != nullptr)
 			json_array_append_new(notes, json_sprintf("Ananta follows the annotation %s, which requests %s", key,
 			                                          cli_shown(json_get_text(annotations, key))));
 	}
@@ -126,11 +127,11 @@ static json_t *explain_loss(const struct preview *p, const struct ip_addr *addr)
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	const struct vip_config *vip = store_lookup_vip(&p->state.store, addr);
-	const struct pool *pool = pool_index_find(&p->state.index.pools, &(struct addr_range){ *addr, *addr }, NULL);
+	const struct pool *pool = pool_index_find(&p->state.index.pools, &(struct addr_range){ *addr, *addr }, nullptr);
 	ip_addr_format(addr, text);
-	if (vip != NULL)
+	if (vip != nullptr)
 		return json_sprintf("%s goes to the VIP \"%s\" of tenant %s", text, vip->name, vip->tenant);
-	if (pool == NULL || !pool_lists_tenant(pool, p->mapping.tenant))
+	if (pool == nullptr || !pool_lists_tenant(pool, p->mapping.tenant))
 		return json_sprintf("%s is in no pool that the cluster may use", text);
 	return json_sprintf("the Service's requests or the rules of pool %s keep it from %s", pool->name, text);
 }
@@ -139,7 +140,7 @@ static json_t *explain_loss(const struct preview *p, const struct ip_addr *addr)
 static bool is_served_at(const struct preview *p, const struct preview_service *v, const struct ip_addr *addr)
 {
 	const struct vip_config *vip = store_lookup_vip(&p->state.store, addr);
-	for (uint32_t i = 0; vip != NULL && strcmp(vip->owner, p->mapping.owner) == 0 && i < v->after.n_addrs; i++)
+	for (uint32_t i = 0; vip != nullptr && strcmp(vip->owner, p->mapping.owner) == 0 && i < v->after.n_addrs; i++)
 		if (ip_addr_equal(&v->after.addrs[i], addr))
 			return true;
 	return false;
@@ -162,7 +163,7 @@ static const char *name_outcome(const struct preview_service *v, size_t n_before
 // Without MetalLB's objects a plan checks only the addresses, since the old load balancer may still have the sessions.
 static bool counts_as_problem(const struct migration *m, enum reach reach)
 {
-	return reach == REACH_NONE || (reach == REACH_UNVERIFIED && m->metallb.values != NULL);
+	return reach == REACH_NONE || (reach == REACH_UNVERIFIED && m->metallb.values != nullptr);
 }
 
 // Sets *is_harmed if the Service has an address, and would lose it or have a problem.
@@ -174,7 +175,7 @@ static json_t *describe(const struct migration *m, const struct preview_service 
 	json_t *before = json_array();
 	json_t *after = json_array();
 	json_t *notes = json_array();
-	const char *pool = NULL;
+	const char *pool = nullptr;
 	enum reach reach = REACH_CERTAIN;
 	for (const struct kube_ingress *in = s->ingress; in < s->ingress + s->n_ingress; in++) {
 		if (ip_addr_is_unspecified(&in->addr))
@@ -193,7 +194,7 @@ static json_t *describe(const struct migration *m, const struct preview_service 
 		const struct vip_config *vip = store_lookup_vip(&p->state.store, addr);
 		const enum reach own = note_reach(m, v, vip, notes);
 		reach = own > reach ? own : reach;
-		pool = pool != NULL ? pool : vip->pool;
+		pool = pool != nullptr ? pool : vip->pool;
 	}
 	const bool has_problem =
 		v->after.has_condition && strcmp(v->after.reason, "NoEndpoints") != 0; // it has no pods here
@@ -203,7 +204,7 @@ static json_t *describe(const struct migration *m, const struct preview_service 
 		json_array_append_new(notes, json_sprintf("add %s to the controller's setting class", cli_shown(s->class)));
 	if (v->after.has_condition)
 		note_annotations(v, notes);
-	else if (s->class != NULL && !s->is_deleting && json_array_size(before) > 0)
+	else if (s->class != nullptr && !s->is_deleting && json_array_size(before) > 0)
 		json_array_append_new(
 			notes,
 			json_sprintf(
@@ -213,7 +214,7 @@ static json_t *describe(const struct migration *m, const struct preview_service 
 	const char *outcome = name_outcome(v, json_array_size(before), json_array_size(after), n_lost, reach);
 	return json_pack("{s:s, s:s, s:s?, s:o, s:o, s:s?, s:s, s:s?, s:o}", "namespace", s->meta.namespace, "service",
 	                 s->meta.name, "class", s->class, "before", before, "after", after, "pool", pool, "outcome",
-	                 outcome, "reason", has_problem ? v->after.reason : NULL, "notes", notes);
+	                 outcome, "reason", has_problem ? v->after.reason : nullptr, "notes", notes);
 }
 
 // ---- the command ----
@@ -253,7 +254,7 @@ static enum status report(const struct cli *cli, const struct migration *m)
 			       json_string_value(json_array_get(notes, k)));
 	}
 	json_decref(rows);
-	if (m->metallb.values != NULL)
+	if (m->metallb.values != nullptr)
 		report_metallb(cli, m);
 	return is_harmed ? STATUS_WRONG : STATUS_DONE;
 }
@@ -265,14 +266,14 @@ static enum status query_site(struct cli *cli, const char *name)
 		OBJECT_VIP, OBJECT_REST, OBJECT_QUOTA, OBJECT_DIP, OBJECT_HOST, OBJECT_MUX
 	};
 	const struct nodes_request muxes = { .role = ROLE_MUX, .detail = DETAIL_BRIEF, .vip_page = 1 };
-	struct error err = { 0 };
+	struct error err = {};
 	const struct identity who = token_tenant_identity(name);
 	enum status status = kube_cluster_query(cli);
 	if (status == STATUS_DONE && !grant_has_tenant(store_lookup_grant(&cli->state, &who), name)) {
 		cli_complain("there is no cluster \"%.70s\"; see `anantactl kubernetes list`", cli_shown(name));
 		return STATUS_REFUSED;
 	}
-	for (size_t i = 0; status == STATUS_DONE && i < sizeof kinds / sizeof *kinds; i++)
+	for (size_t i = 0; status == STATUS_DONE && i < countof(kinds); i++)
 		status = cli_query_more(cli, query_all(kinds[i], 0));
 	if (status == STATUS_DONE && client_list_nodes(cli->client, &muxes, &cli->nodes, &err) != 0)
 		return cli_report(&err);
@@ -283,25 +284,26 @@ static enum status query_site(struct cli *cli, const char *name)
 static const struct pool *find_default_pool(const struct store *site, const char *cluster, const json_t *values)
 {
 	const struct pool *pool = store_lookup_pool(site, POOL_DEFAULT);
-	if (pool != NULL && pool_lists_tenant(pool, cluster))
+	if (pool != nullptr && pool_lists_tenant(pool, cluster))
 		return pool;
 	for (uint32_t i = 0; i < site->pools.n; i++) {
 		pool = store_at(&site->pools, i);
-		if (pool_lists_tenant(pool, cluster) && json_object_get(json_object_get(values, "pools"), pool->name) != NULL)
+		if (pool_lists_tenant(pool, cluster) &&
+		    json_object_get(json_object_get(values, "pools"), pool->name) != nullptr)
 			return pool;
 	}
-	return NULL;
+	return nullptr;
 }
 
 static enum status report_preview(struct cli *cli, const char *name, struct migration *m)
 {
 	struct preview *p = &m->preview;
-	struct error err = { 0 };
+	struct error err = {};
 	const struct pool *pool = find_default_pool(&cli->state, name, m->metallb.values);
 	const char *given = options_get(cli->options, "--pool");
-	if ((given != NULL || pool == NULL) && kube_cluster_choose_pool(&cli->state, name, given, &pool, &err) != 0)
+	if ((given != nullptr || pool == nullptr) && kube_cluster_choose_pool(&cli->state, name, given, &pool, &err) != 0)
 		return cli_report(&err);
-	(void)text_copy(p->mapping.cluster, sizeof p->mapping.cluster, name);
+	text_copy(p->mapping.cluster, sizeof p->mapping.cluster, name);
 	memcpy(p->mapping.pool, pool->name, sizeof pool->name);
 	p->pools = json_object_get(m->metallb.values, "pools");
 	p->namespaces = m->listing.namespaces;
@@ -317,7 +319,7 @@ static enum status report_preview(struct cli *cli, const char *name, struct migr
 // MetalLB's objects only refine a plan, so a fault in them does not end it.
 static void read_metallb(struct migration *m)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	if (json_array_size(m->listing.metallb) == 0 || metallb_values_make(m->listing.metallb, &m->metallb, &err) == 0)
 		return;
 	cli_complain("warning: the plan ignores MetalLB's objects: %s", cli_shown(err.text));

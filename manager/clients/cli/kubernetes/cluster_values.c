@@ -22,8 +22,8 @@ static enum status print_values(const struct cli *cli, const struct metallb_valu
 enum status kube_cluster_values(struct cli *cli, const char *operand)
 {
 	struct kube_listing listing;
-	struct metallb_values values = { 0 };
-	struct error err = { 0 };
+	struct metallb_values values = {};
+	struct error err = {};
 	enum status status = kube_listing_read(cli->options, LISTING_FOR_VALUES, &listing);
 	if (status == STATUS_DONE && metallb_values_make(listing.metallb, &values, &err) != 0) {
 		cli_complain("%s", cli_shown(err.text));

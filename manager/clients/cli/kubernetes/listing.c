@@ -26,10 +26,9 @@ static int add_service(struct listing *l, json_t *service, struct error *err)
 {
 	char name[ERROR_TEXT_BYTES];
 	const json_t *metadata = json_object_get(service, "metadata");
-	(void)text_format(name, sizeof name, "%s/%s", json_get_text(metadata, "namespace"),
-	                  json_get_text(metadata, "name"));
+	text_format(name, sizeof name, "%s/%s", json_get_text(metadata, "namespace"), json_get_text(metadata, "name"));
 	const json_t *earlier = json_object_get(l->by_name, name);
-	if (earlier != NULL && !json_equal(earlier, service))
+	if (earlier != nullptr && !json_equal(earlier, service))
 		cli_complain("warning: the Service %s is given more than once, and only the last one counts", name);
 	if (strcmp(json_get_text(json_object_get(service, "spec"), "type"), "LoadBalancer") != 0)
 		json_object_del(l->by_name, name);
@@ -46,10 +45,10 @@ static bool is_namespace(const json_t *object)
 static int add_other(struct listing *l, json_t *object, struct error *err)
 {
 	char name[ERROR_TEXT_BYTES];
-	(void)text_format(name, sizeof name, "%s %s", json_get_text(object, "kind"),
-	                  json_get_text(json_object_get(object, "metadata"), "name"));
+	text_format(name, sizeof name, "%s %s", json_get_text(object, "kind"),
+	            json_get_text(json_object_get(object, "metadata"), "name"));
 	const json_t *earlier = json_object_get(l->others, name);
-	if (earlier != NULL && !json_equal(earlier, object))
+	if (earlier != nullptr && !json_equal(earlier, object))
 		cli_complain("warning: the %s is given more than once, and only the last one counts", cli_shown(name));
 	return json_object_set_nocheck(l->others, name, object) == 0 ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
 }
@@ -78,7 +77,7 @@ static int add_object(struct listing *l, json_t *object, struct error *err)
 		return add_service(l, object, err);
 	if (metallb_is_object(object) || is_namespace(object))
 		return add_other(l, object, err);
-	l->has_config_map |= strstr(json_get_text(json_object_get(object, "data"), "config"), "address-pools") != NULL;
+	l->has_config_map |= strstr(json_get_text(json_object_get(object, "data"), "config"), "address-pools") != nullptr;
 	l->n_foreign += !json_is_array(items);
 	int code = 0;
 	for (size_t i = 0; code == 0 && i < json_array_size(items); i++)
@@ -132,13 +131,13 @@ static int add_files(struct listing *l, const struct options *o, struct error *e
 
 enum status kube_listing_read(const struct options *o, enum listing_purpose purpose, struct kube_listing *ret_listing)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	struct listing l = { .purpose = purpose, .by_name = json_object(), .others = json_object() };
 	const int code = add_files(&l, o, &err);
 	*ret_listing = (struct kube_listing){ json_array(), json_array(), json_array() };
-	for (void *at = json_object_iter(l.by_name); at != NULL; at = json_object_iter_next(l.by_name, at))
+	for (void *at = json_object_iter(l.by_name); at != nullptr; at = json_object_iter_next(l.by_name, at))
 		json_array_append(ret_listing->services, json_object_iter_value(at));
-	for (void *at = json_object_iter(l.others); at != NULL; at = json_object_iter_next(l.others, at)) {
+	for (void *at = json_object_iter(l.others); at != nullptr; at = json_object_iter_next(l.others, at)) {
 		json_t *object = json_object_iter_value(at);
 		json_array_append(is_namespace(object) ? ret_listing->namespaces : ret_listing->metallb, object);
 	}

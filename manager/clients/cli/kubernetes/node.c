@@ -57,57 +57,57 @@ struct node {
 // A socket's path has at most 107 bytes.
 static int find_paths(struct node *n, const char *state_dir, const char *run_dir, struct error *err)
 {
-	for (const char *const *dir = WORDS(state_dir, run_dir); *dir != NULL; dir++)
+	for (const char *const *dir = WORDS(state_dir, run_dir); *dir != nullptr; dir++)
 		if (**dir != '/' || strlen(*dir) > DIR_MAX)
 			return error_set(err, ERR_INVALID, "%.100s: must be an absolute path of at most %d characters", *dir,
 			                 DIR_MAX);
 	n->state_dir = state_dir;
 	n->run_dir = run_dir;
-	(void)text_format(n->config_path, NODE_PATH_BYTES, "%s/" CONFIG_FILE, state_dir);
-	(void)text_format(n->tls_dir, NODE_PATH_BYTES, "%s/tls", state_dir);
-	(void)text_format(n->flows_dir, NODE_PATH_BYTES, "%s/agent", run_dir);
-	(void)text_format(n->socket, NODE_PATH_BYTES, "%s/agent.sock", run_dir);
-	(void)text_format(n->mark, NODE_PATH_BYTES, "%s/" MARK_FILE, run_dir);
+	text_format(n->config_path, NODE_PATH_BYTES, "%s/" CONFIG_FILE, state_dir);
+	text_format(n->tls_dir, NODE_PATH_BYTES, "%s/tls", state_dir);
+	text_format(n->flows_dir, NODE_PATH_BYTES, "%s/agent", run_dir);
+	text_format(n->socket, NODE_PATH_BYTES, "%s/agent.sock", run_dir);
+	text_format(n->mark, NODE_PATH_BYTES, "%s/" MARK_FILE, run_dir);
 	return 0;
 }
 
 static const char *config_text(const struct node *n, const char *field)
 {
 	const char *text = json_string_value(json_object_get(n->config, field));
-	return text != NULL ? text : "";
+	return text != nullptr ? text : "";
 }
 
 // NULL: the machine has no agent of its own.
 static const char *find_own_agent(const struct node *n)
 {
 	if (system_is_used(n->mark))
-		return NULL;
+		return nullptr;
 	if (system_is_used(n->flows_dir))
 		return n->flows_dir;
-	return if_nametoindex(SHARED_AGENT_PORT) != 0 ? "the interface " SHARED_AGENT_PORT : NULL;
+	return if_nametoindex(SHARED_AGENT_PORT) != 0 ? "the interface " SHARED_AGENT_PORT : nullptr;
 }
 
 static bool is_skipped(const struct options *o, struct node *n, const char *state_dir, const char *run_dir)
 {
-	struct error ignored = { 0 };
+	struct error ignored = {};
 	return options_has(o, "--skip-joined") && find_paths(n, state_dir, run_dir, &ignored) == 0 &&
-	       find_own_agent(n) != NULL;
+	       find_own_agent(n) != nullptr;
 }
 
 static int open_node(struct node *n, const char *state_dir, const char *run_dir, struct error *err)
 {
-	struct error missing = { 0 };
+	struct error missing = {};
 	if (find_paths(n, state_dir, run_dir, err) != 0)
 		return ERR_INVALID;
 	const char *trace = find_own_agent(n);
-	if (trace != NULL)
+	if (trace != nullptr)
 		return error_set(err, ERR_CONFLICT,
 		                 "this machine has an agent of its own, to which %s belongs; keep the DaemonSet off this node, "
 		                 "or run `anantactl reset` on the machine",
 		                 trace);
 	if (system_is_used(n->config_path) && json_read_file(n->config_path, CONFIG_BYTES_MAX, &n->config, err) != 0)
 		return error_prefix(err, "repair or delete this file: ");
-	if (n->config != NULL && !json_is_object(n->config))
+	if (n->config != nullptr && !json_is_object(n->config))
 		return error_set(err, ERR_INVALID, "repair or delete this file: %s: must be an object", n->config_path);
 	(void)!credentials_load_for(n->tls_dir, IDENTITY_AGENT, config_text(n, "name"), &n->credentials, &missing);
 	return 0;
@@ -116,8 +116,8 @@ static int open_node(struct node *n, const char *state_dir, const char *run_dir,
 // Those that the agent has saved are newer than the Secret's.
 static void add_saved_managers(struct node *n)
 {
-	struct error missing = { 0 };
-	char *text = NULL;
+	struct error missing = {};
+	char *text = nullptr;
 	if (credentials_read_text(n->tls_dir, MANAGER_LIST_FILE, &text, &missing) == 0)
 		(void)!kube_managers_parse(text, &n->managers, &missing);
 	memory_free(text);
@@ -129,7 +129,7 @@ static enum status conclude(const struct cli *cli, struct node *n, const char *r
 	if (err->code != 0)
 		cli_complain("%s", err->text);
 	else if (cli->options->is_json)
-		cli_print_json(json_pack("{s:s*, s:s}", "host", name[0] != '\0' ? name : NULL, "result", result));
+		cli_print_json(json_pack("{s:s*, s:s}", "host", name[0] != '\0' ? name : nullptr, "result", result));
 	else
 		printf("%s%s%s\n", name, name[0] != '\0' ? ": " : "", result);
 	json_decref(n->config);
@@ -146,13 +146,13 @@ static void replace_lost_addresses(const struct node *n, const struct site_facts
 {
 	const char *interface = json_string_value(json_object_get(json_object_get(n->config, "uplink"), "interface"));
 	const struct site_request any = { .verb = SITE_JOIN, .name = r->name, .interface = interface };
-	struct site best = { 0 };
-	struct error none = { 0 };
-	if (interface == NULL || choice_make(&any, f, &best, &none) != 0)
+	struct site best = {};
+	struct error none = {};
+	if (interface == nullptr || choice_make(&any, f, &best, &none) != 0)
 		return;
 	for (int i = 0; i < 2; i++)
 		if (!ip_addr_is_unspecified(&r->addresses[i]) && best.addresses[i].is_set &&
-		    choice_find_address(&f->network, NULL, &r->addresses[i]) == NULL)
+		    choice_find_address(&f->network, nullptr, &r->addresses[i]) == nullptr)
 			r->addresses[i] = best.addresses[i].prefix.addr;
 }
 
@@ -161,7 +161,7 @@ static int identify(const struct options *o, const struct node *n, const char *c
 {
 	char name[NAME_BYTES];
 	struct site_request r = { .verb = SITE_JOIN };
-	struct site_facts f = { 0 };
+	struct site_facts f = {};
 	if (request_read(o, &r, err) != 0)
 		return err->code;
 	join_name_format(cluster, r.name, name);
@@ -181,13 +181,13 @@ static int identify(const struct options *o, const struct node *n, const char *c
 static bool has_address(const struct node *n, const char *field, const struct ip_addr *addr)
 {
 	struct ip_prefix old;
-	return typed_prefix_parse_any(config_text(n, field), &old, NULL) == 0 ? ip_addr_equal(&old.addr, addr)
-	                                                                      : ip_addr_is_unspecified(addr);
+	return typed_prefix_parse_any(config_text(n, field), &old, nullptr) == 0 ? ip_addr_equal(&old.addr, addr)
+	                                                                         : ip_addr_is_unspecified(addr);
 }
 
 static bool has_joined(const struct node *n, const struct join_machine *m)
 {
-	return n->credentials != NULL && strcmp(config_text(n, "name"), m->name) == 0 &&
+	return n->credentials != nullptr && strcmp(config_text(n, "name"), m->name) == 0 &&
 	       has_address(n, "address", &m->addr) && has_address(n, "address6", &m->addr6);
 }
 
@@ -195,10 +195,10 @@ static bool has_joined(const struct node *n, const struct join_machine *m)
 static bool is_refused(const struct node *n)
 {
 	static struct message replies[REPLICAS_MAX];
-	struct error errs[REPLICAS_MAX] = { 0 };
+	struct error errs[REPLICAS_MAX] = {};
 	const char *addresses[REPLICAS_MAX];
-	bool have_answered[REPLICAS_MAX] = { 0 };
-	const struct error *refusal = NULL;
+	bool have_answered[REPLICAS_MAX] = {};
+	const struct error *refusal = nullptr;
 	bool is_accepted = false;
 	for (uint32_t i = 0; i < n->managers.n; i++)
 		addresses[i] = n->managers.items[i];
@@ -210,9 +210,9 @@ static bool is_refused(const struct node *n)
 		if (have_answered[i])
 			message_fini(&replies[i]);
 	}
-	if (refusal != NULL && !is_accepted)
+	if (refusal != nullptr && !is_accepted)
 		fprintf(stderr, "joining again: %s\n", refusal->text);
-	return refusal != NULL && !is_accepted;
+	return refusal != nullptr && !is_accepted;
 }
 
 // The managers need a few seconds to notice that the host's former agent is gone. If it still runs here, with an old
@@ -236,8 +236,8 @@ static int enrol(const struct options *o, struct node *n, const char *secret_dir
                  struct error *err)
 {
 	struct enrolment e = { .machine = *m, .roles = 1u << JOIN_AGENT, .timeout_ms = ANSWER_MS };
-	struct pki_pair request = { 0 };
-	struct join_reply reply = { 0 };
+	struct pki_pair request = {};
+	struct join_reply reply = {};
 	int code = kube_secret_read_token(secret_dir, KUBE_SECRET_AGENT_TOKEN, &e.token, err);
 	if (code == 0)
 		code = system_make_dir(n->tls_dir, 0700, err);
@@ -267,9 +267,9 @@ static int write_config(struct node *n, const struct site *s, struct error *err)
 	json_t *fresh = configs_node(s, JOIN_AGENT, managers, facts_memory_mb());
 	json_object_update_new(
 		fresh, json_pack("{s:s, s:s, s:s}", "tls", n->tls_dir, "state_dir", n->flows_dir, "local_socket", n->socket));
-	if (n->config == NULL)
+	if (n->config == nullptr)
 		n->config = json_object();
-	if (json_object_get(n->config, "max_flows") != NULL)
+	if (json_object_get(n->config, "max_flows") != nullptr)
 		json_object_del(fresh, "max_flows");
 	json_t *old = json_deep_copy(n->config);
 	json_object_del(n->config, "address6");
@@ -283,14 +283,14 @@ static int write_config(struct node *n, const struct site *s, struct error *err)
 static int keep_certificate(struct error *err)
 {
 	cli_complain("warning: the agent keeps its certificate: %s", err->text);
-	*err = (struct error){ 0 };
+	*err = (struct error){};
 	return 0;
 }
 
 // After a join that has failed, the former agent may still be of use.
 static int restore_config(const struct node *n, const struct error *err)
 {
-	struct error ignored = { 0 };
+	struct error ignored = {};
 	if (n->is_replaced && !system_is_used(n->config_path))
 		(void)!context_write_json(n->state_dir, CONFIG_FILE, json_incref(n->config), &ignored);
 	return err->code;
@@ -300,14 +300,14 @@ static int join_node(const struct options *o, struct node *n, const char *secret
                      struct error *err)
 {
 	struct kube_secret secret;
-	struct site site = { 0 };
+	struct site site = {};
 	if (kube_secret_read(secret_dir, &secret, err) != 0)
-		return n->credentials != NULL ? keep_certificate(err) : err->code;
+		return n->credentials != nullptr ? keep_certificate(err) : err->code;
 	if (identify(o, n, secret.cluster, &site, err) != 0)
 		return err->code;
 	const struct join_machine machine = site_machine(&site);
 	const bool is_member = has_joined(n, &machine);
-	n->is_replaced = n->config != NULL && !is_member;
+	n->is_replaced = n->config != nullptr && !is_member;
 	n->managers = secret.managers;
 	add_saved_managers(n);
 	if (!is_member || is_refused(n)) {
@@ -325,7 +325,7 @@ static enum status join_once(struct cli *cli, const char *secret_dir, bool follo
 {
 	const struct options *o = cli->options;
 	struct node n = { .follows = follows };
-	struct error err = { 0 };
+	struct error err = {};
 	bool is_new = false;
 	if (is_skipped(o, &n, o->operands[3], o->operands[4])) {
 		cli_complain("this machine has an agent of its own, so the pod runs none. Give its addresses to the cluster "
@@ -350,21 +350,21 @@ static enum status join(struct cli *cli, const char *secret_dir)
 // If the addresses cannot be read, none counts as lost.
 static bool has_lost_address(const struct node *n)
 {
-	struct machine_network network = { 0 };
+	struct machine_network network = {};
 	struct ip_prefix own;
 	bool has_lost = false;
-	if (network_read(&network, &(struct error){ 0 }) == 0)
-		for (const char *const *field = WORDS("address", "address6"); *field != NULL; field++)
-			has_lost |= typed_prefix_parse_any(config_text(n, *field), &own, NULL) == 0 &&
-			            choice_find_address(&network, NULL, &own.addr) == NULL;
+	if (network_read(&network, &(struct error){}) == 0)
+		for (const char *const *field = WORDS("address", "address6"); *field != nullptr; field++)
+			has_lost |= typed_prefix_parse_any(config_text(n, *field), &own, nullptr) == 0 &&
+			            choice_find_address(&network, nullptr, &own.addr) == nullptr;
 	memory_free(network.addresses);
 	return has_lost;
 }
 
 static bool needs_join(const struct options *o)
 {
-	struct node n = { 0 };
-	struct error missing = { 0 };
+	struct node n = {};
+	struct error missing = {};
 	if (is_skipped(o, &n, o->operands[3], o->operands[4]))
 		return false;
 	if (find_paths(&n, o->operands[3], o->operands[4], &missing) != 0 ||
@@ -380,17 +380,17 @@ static enum status follow(struct cli *cli, const char *secret_dir)
 {
 	const struct options *o = cli->options;
 	struct site_request request = { .verb = SITE_JOIN };
-	struct node n = { 0 };
-	struct error err = { 0 };
-	struct timespec pause = { 0 };
+	struct node n = {};
+	struct error err = {};
+	struct timespec pause = {};
 	sigset_t signals;
 	if (request_read(o, &request, &err) != 0 || find_paths(&n, o->operands[3], o->operands[4], &err) != 0)
 		return conclude(cli, &n, "", &err);
 	sigemptyset(&signals);
 	sigaddset(&signals, SIGTERM);
 	sigaddset(&signals, SIGINT);
-	sigprocmask(SIG_BLOCK, &signals, NULL);
-	while (sigtimedwait(&signals, NULL, &pause) < 0) {
+	sigprocmask(SIG_BLOCK, &signals, nullptr);
+	while (sigtimedwait(&signals, nullptr, &pause) < 0) {
 		const bool has_failed = needs_join(o) && join_once(cli, secret_dir, true) != STATUS_DONE;
 		pause.tv_sec = has_failed ? FOLLOW_RETRY_S : FOLLOW_S;
 		(void)fflush(stdout);
@@ -404,7 +404,8 @@ static int count_attached(const struct node *n, uint32_t *ret_n, struct error *e
 {
 	struct message reply;
 	*ret_n = 0;
-	if (client_ask(NULL, n->socket, ANSWER_MS, &(struct message){ .type = MESSAGE_STATUS_REQUEST }, &reply, err) != 0)
+	if (client_ask(nullptr, n->socket, ANSWER_MS, &(struct message){ .type = MESSAGE_STATUS_REQUEST }, &reply, err) !=
+	    0)
 		return error_prefix(err, "no agent answers at %s: ", n->socket);
 	for (uint32_t i = 0; reply.type == MESSAGE_STATUS_REPLY && i < reply.status.n_dips; i++)
 		*ret_n += strcmp(reply.status.dips[i].state, "attached") == 0;
@@ -414,8 +415,8 @@ static int count_attached(const struct node *n, uint32_t *ret_n, struct error *e
 
 static enum status ready(struct cli *cli, const char *run_dir)
 {
-	struct node n = { 0 };
-	struct error err = { 0 };
+	struct node n = {};
+	struct error err = {};
 	uint32_t n_attached;
 	if (is_skipped(cli->options, &n, run_dir, run_dir))
 		return conclude(cli, &n, "skipped", &err);
@@ -445,34 +446,34 @@ static int remove_host(struct node *n, uint32_t timeout_ms, struct error *err)
 
 static int leave_node(struct node *n, uint32_t timeout_ms, struct error *err)
 {
-	struct error why = { 0 };
+	struct error why = {};
 	uint32_t n_attached;
-	if (n->config != NULL && strcmp(config_text(n, "tls"), n->tls_dir) != 0)
+	if (n->config != nullptr && strcmp(config_text(n, "tls"), n->tls_dir) != 0)
 		return error_set(err, ERR_CONFLICT, "%s was not written by `kubernetes join` for this directory",
 		                 n->config_path);
 	if (count_attached(n, &n_attached, &why) == 0)
 		return error_set(err, ERR_CONFLICT, "the agent still runs; take its pod off this node first");
 	if (system_is_used(n->mark) && system_run(WORDS("ananta-agent", "--clean-up"), err) != 0)
 		return err->code;
-	if (n->credentials != NULL && remove_host(n, timeout_ms, &why) != 0)
+	if (n->credentials != nullptr && remove_host(n, timeout_ms, &why) != 0)
 		cli_complain("warning: run `anantactl host remove %s` on a manager: %s", config_text(n, "name"), why.text);
-	for (const char *const *suffix = WORDS(POD_LOCK_SUFFIX, POD_NEXT_SUFFIX, POD_COPY_SUFFIX); *suffix != NULL;
+	for (const char *const *suffix = WORDS(POD_LOCK_SUFFIX, POD_NEXT_SUFFIX, POD_COPY_SUFFIX); *suffix != nullptr;
 	     suffix++) {
 		char path[NODE_PATH_BYTES];
 		if (text_format(path, sizeof path, "%s%s", n->config_path, *suffix))
 			(void)unlink(path);
 	}
 	return system_remove_all(
-		WORDS(n->flows_dir, n->socket, n->mark, n->config != NULL ? n->tls_dir : NULL, n->config_path), err);
+		WORDS(n->flows_dir, n->socket, n->mark, n->config != nullptr ? n->tls_dir : nullptr, n->config_path), err);
 }
 
 static enum status leave(struct cli *cli, const char *state_dir)
 {
-	struct node n = { 0 };
-	struct error err = { 0 };
+	struct node n = {};
+	struct error err = {};
 	if (open_node(&n, state_dir, cli->options->operands[3], &err) == 0)
 		(void)leave_node(&n, cli->options->timeout_ms, &err);
-	return conclude(cli, &n, n.config != NULL ? "left" : "unchanged", &err);
+	return conclude(cli, &n, n.config != nullptr ? "left" : "unchanged", &err);
 }
 
 // The site's mark outlasts a reset, as the filters do.
@@ -486,7 +487,7 @@ static int clean_programs(struct node *n, uint32_t timeout_ms, struct error *err
 	}
 	if (find_paths(n, CHART_STATE_DIR, SITE_AGENT_DIR, err) != 0)
 		return err->code;
-	if (find_own_agent(n) == NULL &&
+	if (find_own_agent(n) == nullptr &&
 	    (open_node(n, CHART_STATE_DIR, SITE_AGENT_DIR, err) != 0 || leave_node(n, timeout_ms, err) != 0))
 		return err->code;
 	(void)rmdir(SITE_AGENT_DIR); // only if it is empty
@@ -495,8 +496,8 @@ static int clean_programs(struct node *n, uint32_t timeout_ms, struct error *err
 
 static enum status clean(struct cli *cli, const char *operand)
 {
-	struct node n = { 0 };
-	struct error err = { 0 };
+	struct node n = {};
+	struct error err = {};
 	if (!options_has(cli->options, "--yes"))
 		error_set(&err, ERR_INVALID, "this deletes the keys and data of the chart's pods; confirm it with --yes");
 	else if (clean_programs(&n, cli->options->timeout_ms, &err) == 0)

@@ -30,7 +30,7 @@ static int compare_services(const void *a, const void *b)
 static int read_services(struct preview *p, const json_t *items, struct error *err)
 {
 	p->services = memory_array(json_array_size(items), sizeof *p->services);
-	if (p->services == NULL)
+	if (p->services == nullptr)
 		return ERR_NO_MEMORY;
 	for (size_t i = 0; i < json_array_size(items); i++) {
 		struct preview_service *v = &p->services[p->n_services];
@@ -38,7 +38,8 @@ static int read_services(struct preview *p, const json_t *items, struct error *e
 		if (kube_service_decode(v->object, &v->before, err) != 0)
 			return err->code;
 		const char *class = v->before->class;
-		v->has_class_to_add = class != NULL && (strstr(class, "metallb") != NULL || strstr(class, "kube-vip") != NULL);
+		v->has_class_to_add =
+			class != nullptr && (strstr(class, "metallb") != nullptr || strstr(class, "kube-vip") != nullptr);
 		p->n_services++;
 	}
 	qsort(p->services, p->n_services, sizeof *p->services, compare_services);
@@ -50,13 +51,13 @@ static int deliver(struct kube_sync *sync, const struct preview_service *v, uint
 {
 	struct kube_service *s;
 	const struct kube_write *w = &v->after;
-	if (kube_service_decode(v->object, &s, &(struct error){ 0 }) != 0)
+	if (kube_service_decode(v->object, &s, &(struct error){}) != 0)
 		return ERR_NO_MEMORY;
-	(void)text_format(s->meta.version, sizeof s->meta.version, "%u", version);
+	text_format(s->meta.version, sizeof s->meta.version, "%u", version);
 	s->is_local = true; // so that its VIP needs no DIP
 	if (v->has_class_to_add) {
 		memory_free(s->class);
-		s->class = NULL;
+		s->class = nullptr;
 	}
 	memory_free(s->condition.message);
 	s->condition =
@@ -67,10 +68,10 @@ static int deliver(struct kube_sync *sync, const struct preview_service *v, uint
 	if (w->sets_ingress) {
 		memory_free(s->ingress);
 		s->ingress = memory_array(w->n_addrs, sizeof *s->ingress);
-		for (s->n_ingress = 0; s->ingress != NULL && s->n_ingress < w->n_addrs; s->n_ingress++)
+		for (s->n_ingress = 0; s->ingress != nullptr && s->n_ingress < w->n_addrs; s->n_ingress++)
 			s->ingress[s->n_ingress] = (struct kube_ingress){ w->addrs[s->n_ingress], w->is_proxy };
 	}
-	if (s->ingress == NULL || s->condition.message == NULL) {
+	if (s->ingress == nullptr || s->condition.message == nullptr) {
 		kube_service_destroy(s);
 		return ERR_NO_MEMORY;
 	}
@@ -83,8 +84,8 @@ static int add_node(struct kube_sync *sync)
 	const struct ip_addr addrs[] = { ip_addr_from_v4(1), { { [0] = 1 } } };
 	const struct kube_dip dips[] = { { .addr = addrs[0] }, { .addr = addrs[1] } };
 	struct kube_node *node = memory_array(1, sizeof *node);
-	struct ip_addr *copy = node != NULL ? memory_copy(addrs, sizeof addrs) : NULL;
-	if (copy == NULL) {
+	struct ip_addr *copy = node != nullptr ? memory_copy(addrs, sizeof addrs) : nullptr;
+	if (copy == nullptr) {
 		memory_free(node);
 		return ERR_NO_MEMORY;
 	}
@@ -98,7 +99,7 @@ static int add_namespaces(const struct preview *p, struct kube_sync *sync)
 {
 	for (size_t i = 0; i < json_array_size(p->namespaces); i++) {
 		struct kube_namespace *namespace;
-		const int code = kube_namespace_decode(json_array_get(p->namespaces, i), &namespace, &(struct error){ 0 });
+		const int code = kube_namespace_decode(json_array_get(p->namespaces, i), &namespace, &(struct error){});
 		if (code == ERR_NO_MEMORY)
 			return code;
 		if (code == 0)
@@ -112,7 +113,7 @@ static int read_policies(struct preview *p, struct error *err)
 {
 	struct json_reader r;
 	json_t *config = json_pack("{s:{}, s:{}}", "pools", "pool_namespaces");
-	for (void *at = json_object_iter(p->pools); at != NULL; at = json_object_iter_next(p->pools, at)) {
+	for (void *at = json_object_iter(p->pools); at != nullptr; at = json_object_iter_next(p->pools, at)) {
 		const char *name = json_object_iter_key(at);
 		const json_t *pool = json_object_iter_value(at);
 		json_t *selectors = json_object_get(pool, "namespaceSelectors");
@@ -120,7 +121,7 @@ static int read_policies(struct preview *p, struct error *err)
 		json_object_set(policy, "auto_assign", json_object_get(pool, "autoAssign"));
 		json_object_set(policy, "priority", json_object_get(pool, "priority"));
 		json_object_set(policy, "service_selectors", json_object_get(pool, "serviceSelectors"));
-		if (selectors == NULL || json_array_size(p->namespaces) > 0) {
+		if (selectors == nullptr || json_array_size(p->namespaces) > 0) {
 			json_object_set(policy, "namespace_selectors", selectors);
 			json_object_set(json_object_get(config, "pool_namespaces"), name, json_object_get(pool, "namespaces"));
 		}
@@ -140,7 +141,7 @@ static int fetch(struct preview *p, struct query q, struct change_list *found)
 	struct query_answer answer = { .page.has_next = true };
 	int code = 0;
 	for (; code == 0 && answer.page.has_next; q.from = answer.page.next) {
-		if (query_answer(&p->state, &who, &q, &answer, &(struct error){ 0 }) != 0)
+		if (query_answer(&p->state, &who, &q, &answer, &(struct error){}) != 0)
 			return ERR_NO_MEMORY;
 		code = change_list_append_all(found, &answer.objects);
 		change_list_fini(&answer.objects);
@@ -150,7 +151,7 @@ static int fetch(struct preview *p, struct query q, struct change_list *found)
 
 static int list_all(struct preview *p, struct kube_sync *sync)
 {
-	struct change_list found = { 0 };
+	struct change_list found = {};
 	kube_sync_on_leadership(sync, true);
 	for (enum kube_source source = 0; source < KUBE_SOURCES; source++)
 		kube_sync_list_begin(sync, source);
@@ -168,7 +169,7 @@ static int list_all(struct preview *p, struct kube_sync *sync)
 		if (c->key.kind != OBJECT_VIP)
 			continue;
 		kube_sync_on_vip(sync, c->vip, p->state.store.version);
-		c->vip = NULL;
+		c->vip = nullptr;
 	}
 	change_list_fini(&found);
 	for (enum kube_source source = 0; source < KUBE_SOURCES; source++)
@@ -183,7 +184,7 @@ static int apply(struct preview *p, const struct kube_sync_request *r, struct er
 		.terms = { .takes_over = r->takes_over, .n_reserved = r->n_reserved, .reserved = r->reserved },
 	};
 	struct apply_result result;
-	(void)text_format(command.author, sizeof command.author, "tenant/%s", p->mapping.tenant);
+	text_format(command.author, sizeof command.author, "tenant/%s", p->mapping.tenant);
 	int code = plan_copy_changes(&r->changes, &command.changes);
 	if (code == 0)
 		code = cluster_state_apply(&p->state, &command, &result, err);
@@ -196,11 +197,11 @@ static int apply(struct preview *p, const struct kube_sync_request *r, struct er
 static int answer(struct preview *p, struct kube_sync *sync, const struct kube_sync_request *r)
 {
 	const struct query named = { .kind = OBJECT_VIP, .by = QUERY_NAMED, .n_addrs = r->n_names, .addrs = r->names };
-	struct change_list found = { 0 };
-	struct error err = { 0 };
+	struct change_list found = {};
+	struct error err = {};
 	const int code = r->changes.n > 0 ? apply(p, r, &err) : fetch(p, named, &found);
 	if (code != ERR_NO_MEMORY)
-		kube_sync_on_answer(sync, code != 0 ? &err : NULL, p->state.store.version, &found, now);
+		kube_sync_on_answer(sync, code != 0 ? &err : nullptr, p->state.store.version, &found, now);
 	change_list_fini(&found);
 	return code == ERR_NO_MEMORY ? code : 0;
 }
@@ -215,17 +216,17 @@ static int carry_out(struct preview *p, struct kube_sync *sync)
 	struct kube_check *check;
 	int code = 0;
 	for (uint32_t version = 1; code == 0 && (code = kube_sync_step(sync, now)) == 0; version++) {
-		if ((request = kube_sync_next_request(sync)) != NULL) {
+		if ((request = kube_sync_next_request(sync)) != nullptr) {
 			code = answer(p, sync, request);
-		} else if ((check = kube_sync_next_check(sync)) != NULL) {
+		} else if ((check = kube_sync_next_check(sync)) != nullptr) {
 			for (uint32_t i = 0; i < check->n_vips; i++)
 				check->vips[i].is_served = true;
 			kube_sync_on_checked(sync, now);
-		} else if ((write = kube_sync_next_write(sync)) != NULL) {
+		} else if ((write = kube_sync_next_write(sync)) != nullptr) {
 			struct preview_service *v =
 				sorted_lookup(&write->service->meta, p->services, p->n_services, sizeof *v, compare_meta);
 			v->after = *write;
-			v->after.service = NULL;
+			v->after.service = nullptr;
 			code = deliver(sync, v, version);
 			kube_sync_on_written(sync, write, true, now);
 		} else if (mono_is_before(now, kube_sync_due(sync))) {
@@ -239,13 +240,13 @@ int preview_run(struct preview *p, const struct store *site, const json_t *items
 {
 	struct kube_mapping_config *m = &p->mapping;
 	memcpy(m->tenant, m->cluster, sizeof m->tenant);
-	(void)text_format(m->owner, sizeof m->owner, "kubernetes/%s", m->cluster);
-	(void)text_copy(m->cluster_uid, sizeof m->cluster_uid, "preview");
+	text_format(m->owner, sizeof m->owner, "kubernetes/%s", m->cluster);
+	text_copy(m->cluster_uid, sizeof m->cluster_uid, "preview");
 	m->max_nodes = KUBE_MAX_NODES_DEFAULT;
 	const struct kube_sync_config config = {
 		.mapping = m, .class = KUBE_CLASS, .is_default_class = true, .is_rebuilt = true, .relist_us = 1
 	};
-	struct kube_sync *sync = NULL;
+	struct kube_sync *sync = nullptr;
 	int code = cluster_state_init(&p->state);
 	if (code == 0)
 		code = read_policies(p, err);

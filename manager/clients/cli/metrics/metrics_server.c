@@ -33,15 +33,15 @@ static void gather(uv_work_t *work)
 	struct metrics *m = metrics_create();
 	FILE *to = open_memstream(&s->text, &s->n_text);
 	bool is_whole = false;
-	if (m != NULL && to != NULL) {
+	if (m != nullptr && to != nullptr) {
 		s->is_up = cluster_metrics_add(&cli, m, &s->has_no_leader) == STATUS_DONE;
 		is_whole = metrics_write(m, to) == 0;
 	}
-	if (to != NULL && fclose(to) != 0)
+	if (to != nullptr && fclose(to) != 0)
 		is_whole = false;
 	if (!is_whole) {
 		free(s->text); // the C library's
-		s->text = NULL;
+		s->text = nullptr;
 	}
 	metrics_destroy(m);
 	cli_fini(&cli);
@@ -59,7 +59,7 @@ static void on_gathered(uv_work_t *work, int code)
 		cli_complain("the leader answers again");
 	s->was_up = s->is_up;
 	page_server_publish(s->page, s->text, s->n_text);
-	s->text = NULL;
+	s->text = nullptr;
 }
 
 static void on_wanted(struct page_server *page, void *user)
@@ -78,7 +78,7 @@ enum status metrics_server_run(struct cli *cli, const char *address)
 		                                 .read_ms = READ_MS,
 		                                 .on_wanted = on_wanted,
 		                                 .user = s };
-	struct error err = { 0 };
+	struct error err = {};
 	enum status status = cli_read_managers(cli);
 	if (status != STATUS_DONE)
 		return status;

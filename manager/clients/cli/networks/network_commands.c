@@ -12,8 +12,8 @@
 // The reader's "subnets[1]" is the option "--subnet".
 static enum status check_document(json_t *document)
 {
-	struct network *n = NULL;
-	struct error err = { 0 };
+	struct network *n = nullptr;
+	struct error err = {};
 	const int code = network_json_read(document, "", &n, &err);
 	network_destroy(n);
 	if (code == 0)
@@ -27,7 +27,7 @@ static enum status check_document(json_t *document)
 static enum status submit_new(struct cli *cli, json_t *document)
 {
 	struct api_call call;
-	json_t *result = NULL;
+	json_t *result = nullptr;
 	const char *name = json_get_text(document, "network");
 	const char *tenant = json_get_text(document, "tenant");
 	json_object_update_new(cli->args, json_pack("{s:s, s:s, s:o, s:i}", "tenant", tenant, "network", name, "document",
@@ -40,7 +40,7 @@ static enum status submit_new(struct cli *cli, json_t *document)
 		          name, tenant);
 	if (status == STATUS_DONE)
 		status = cli_conclude(cli, &call.err, &result);
-	if (result == NULL)
+	if (result == nullptr)
 		return status;
 	if (strcmp(json_get_text(result, "result"), "applied") == 0)
 		json_object_set_new(result, "result", json_string("created"));
@@ -50,7 +50,7 @@ static enum status submit_new(struct cli *cli, json_t *document)
 static enum status create_network(struct cli *cli, const char *operand)
 {
 	struct network_name n;
-	struct error err = { 0 };
+	struct error err = {};
 	if (cli_parse_network(cli, operand, &n) != STATUS_DONE)
 		return STATUS_USAGE;
 	const char *tenant = n.tenant;
@@ -98,7 +98,7 @@ static void print_network(const json_t *document)
 	const json_t *status = json_object_get(document, "status");
 	json_t *vips = json_object_get(status, "vips");
 	print_document(document, json_object_get(status, "blocks"));
-	if (status == NULL) // an earlier version
+	if (status == nullptr) // an earlier version
 		return;
 	putchar('\n');
 	table_print_rows("ADDRESS VM HOST MAC STATE", json_incref(json_object_get(status, "members")));

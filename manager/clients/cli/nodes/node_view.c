@@ -1,6 +1,7 @@
 #include "manager/clients/cli/nodes/node_view.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/model/conditions/conditions.h"
@@ -12,20 +13,19 @@
 
 static bool is_mux(const json_t *node)
 {
-	return json_object_get(node, "hosts_not_reached") != NULL;
+	return json_object_get(node, "hosts_not_reached") != nullptr;
 }
 
 static bool answers(const json_t *node)
 {
-	return json_given(node, "packets") != NULL;
+	return json_given(node, "packets") != nullptr;
 }
 
 // "first", or "first,second". Into ADDRESSES_BYTES.
 static const char *join(const json_t *node, const char *first, const char *second, char *buf)
 {
-	(void)text_format(buf, ADDRESSES_BYTES, "%s%s%s",
-	                  json_given(node, first) != NULL ? json_get_text(node, first) : "-",
-	                  json_given(node, second) != NULL ? "," : "", json_get_text(node, second));
+	text_format(buf, ADDRESSES_BYTES, "%s%s%s", json_given(node, first) != nullptr ? json_get_text(node, first) : "-",
+	            json_given(node, second) != nullptr ? "," : "", json_get_text(node, second));
 	return buf;
 }
 
@@ -67,7 +67,7 @@ static void print_each(const json_t *list, const char *before, const char *after
 
 static void print_outside(const json_t *outside)
 {
-	if (outside == NULL)
+	if (outside == nullptr)
 		return;
 	fputs("outside  ", stdout);
 	print_each(json_object_get(outside, "addresses"), "", ", ");
@@ -101,7 +101,7 @@ static void print_mux_facts(const json_t *mux)
 		print_each(sources, " ", "");
 		puts(json_get_number(json_object_get(mux, "counters"), "encap_sources") > 0 ? "" : " (not in use)");
 	}
-	if (json_given(mux, "spreading") != NULL)
+	if (json_given(mux, "spreading") != nullptr)
 		printf("spreads  %s\n", json_get_text(json_given(mux, "spreading"), "text"));
 	if (json_get_number(json_object_get(mux, "counters"), "xdp") > 0)
 		puts("xdp      in use");
@@ -128,12 +128,12 @@ static void print_workers(const json_t *counters)
 	uint32_t n = 0;
 	for (;; n++) {
 		struct counter c = { .name = "worker_rx_packets" };
-		(void)text_format(c.label, sizeof c.label, "%u", n);
-		if (json_object_get(counters, counter_format(&c, text)) == NULL)
+		text_format(c.label, sizeof c.label, "%u", n);
+		if (json_object_get(counters, counter_format(&c, text)) == nullptr)
 			break;
 		table_add_u64(t, n);
-		for (size_t i = 0; i < sizeof columns / sizeof *columns; i++) {
-			(void)text_copy(c.name, sizeof c.name, columns[i]);
+		for (size_t i = 0; i < countof(columns); i++) {
+			text_copy(c.name, sizeof c.name, columns[i]);
 			table_add_u64(t, json_get_number(counters, counter_format(&c, text)));
 		}
 	}
@@ -147,11 +147,11 @@ static void print_workers(const json_t *counters)
 static void print_counters(json_t *counters)
 {
 	struct table *t = table_create("~COUNTER <VALUE");
-	for (void *at = json_object_iter(counters); at != NULL; at = json_object_iter_next(counters, at)) {
-		struct counter c = { 0 };
+	for (void *at = json_object_iter(counters); at != nullptr; at = json_object_iter_next(counters, at)) {
+		struct counter c = {};
 		counter_parse(json_object_iter_key(at), &c);
 		const char *label = counter_label_name(&c);
-		if (label != NULL && (strcmp(label, "worker") == 0 || strcmp(c.name, "interface_on_worker") == 0))
+		if (label != nullptr && (strcmp(label, "worker") == 0 || strcmp(c.name, "interface_on_worker") == 0))
 			continue;
 		table_add(t, json_object_iter_key(at));
 		table_add_u64(t, (uint64_t)json_integer_value(json_object_iter_value(at)));
@@ -183,7 +183,7 @@ void node_view_print(const json_t *node)
 	printf("version  %" PRIu64 "\n", json_get_number(node, "version"));
 	if (is_mux(node))
 		print_mux_facts(node);
-	kernel_view_print(stdout, json_object_get(node, "kernel"), NULL);
+	kernel_view_print(stdout, json_object_get(node, "kernel"), nullptr);
 	printf("program  %s\n\n", json_get_text(node, "program_version"));
 	print_section("TROUBLE=what SINCE ~ABOUT=object ~CAUSE", json_object_get(node, "troubles"));
 	print_section(

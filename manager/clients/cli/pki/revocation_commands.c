@@ -17,7 +17,7 @@
 static enum status read_revocation(const char *operand, enum revocation_status state, struct change *ret_change)
 {
 	struct identity who;
-	struct error err = { 0 };
+	struct error err = {};
 	if (identity_parse(operand, &who, &err) != 0) {
 		cli_complain("%s", err.text);
 		return STATUS_USAGE;
@@ -48,8 +48,8 @@ static json_t *warn_of_unknown_node(const struct store *state, const struct iden
 {
 	const bool is_mux = who->role == IDENTITY_MUX;
 	if ((!is_mux && who->role != IDENTITY_AGENT) ||
-	    (is_mux ? store_lookup_mux : store_lookup_host)(state, who->name) != NULL)
-		return NULL;
+	    (is_mux ? store_lookup_mux : store_lookup_host)(state, who->name) != nullptr)
+		return nullptr;
 	return json_pack("[o]", json_sprintf("the site knows no %s \"%s\"", is_mux ? "mux" : "host", who->name));
 }
 
@@ -86,12 +86,12 @@ static int read_certificate(const char *path, struct certificate *ret_certificat
 int certificates_admit(const char *path, const struct standing *old, struct standing *next, struct error *err)
 {
 	char owner[CERTIFICATE_OWNER_BYTES];
-	struct certificate c = { 0 };
+	struct certificate c = {};
 	if (read_certificate(path, &c, err) != 0)
 		return err->code;
 	if (!identity_equal(&c.identity, &next->who))
 		return error_set(err, ERR_INVALID, "is the certificate of %s", certificate_format_owner(&c, owner));
-	if (old != NULL && c.from_s + PKI_SKEW_S < old->revoked_ms / 1000)
+	if (old != nullptr && c.from_s + PKI_SKEW_S < old->revoked_ms / 1000)
 		return error_set(err, ERR_INVALID,
 		                 "was issued before the revocation; make a new one with `anantactl pki issue`");
 	memcpy(next->admitted, c.fingerprint, sizeof next->admitted);
@@ -102,22 +102,22 @@ static enum status admit(struct cli *cli, const char *operand)
 {
 	const char *path = options_get(cli->options, "--file");
 	struct change change;
-	struct error err = { 0 };
+	struct error err = {};
 	enum status status = read_revocation(operand, STANDING_ADMITTED, &change);
 	if (status == STATUS_DONE)
 		status = cli_query(cli, query_addr(OBJECT_STANDING, QUERY_KEY, &change.standing.id, 0));
 	if (status != STATUS_DONE)
 		return status;
 	const struct standing *old = store_lookup_standing(&cli->state, &change.standing.who);
-	if (path == NULL && old != NULL && old->state == STANDING_REVOKED) {
+	if (path == nullptr && old != nullptr && old->state == STANDING_REVOKED) {
 		cli_complain("pki admit: %s is revoked; name its new certificate with -f FILE", operand);
 		return STATUS_USAGE;
 	}
-	if (path != NULL && certificates_admit(path, old, &change.standing, &err) != 0) {
+	if (path != nullptr && certificates_admit(path, old, &change.standing, &err) != 0) {
 		cli_complain("-f: %s", err.text);
 		return STATUS_USAGE;
 	}
-	return submit(cli, &change, 1, operand, "admitted", NULL);
+	return submit(cli, &change, 1, operand, "admitted", nullptr);
 }
 
 static enum status forget(struct cli *cli, const char *operand)
@@ -125,7 +125,7 @@ static enum status forget(struct cli *cli, const char *operand)
 	struct change change;
 	const enum status status = read_revocation(operand, STANDING_ADMITTED, &change);
 	change.is_delete = true;
-	return status != STATUS_DONE ? status : submit(cli, &change, 1, operand, "forgotten", NULL);
+	return status != STATUS_DONE ? status : submit(cli, &change, 1, operand, "forgotten", nullptr);
 }
 
 // ---- the list ----
@@ -135,9 +135,10 @@ static json_t *make_row(const struct store *state, const struct sighting *s, uin
 	char who[IDENTITY_TEXT_BYTES + 16];
 	const bool is_authority = s->who.role == IDENTITY_NONE;
 	const struct certificate c = { .from_s = s->from_s, .until_s = s->until_s, .is_authority = is_authority };
-	const bool is_refused = standing_check(store_lookup_standing(state, &s->who), s->from_s, s->fingerprint, NULL) != 0;
+	const bool is_refused =
+		standing_check(store_lookup_standing(state, &s->who), s->from_s, s->fingerprint, nullptr) != 0;
 	if (is_authority)
-		(void)text_format(who, sizeof who, "authority/%s", s->who.name);
+		text_format(who, sizeof who, "authority/%s", s->who.name);
 	else
 		identity_format(&s->who, who);
 	return json_pack("{s:s, s:s, s:o, s:I, s:o, s:I, s:o, s:s}", "identity", who, "state",
@@ -165,7 +166,7 @@ int certificates_fetch(struct cli *cli, struct sighting **items, uint32_t *n, st
 		if (code != 0 || reply.sightings.n == 0)
 			return code;
 		struct sighting *all = memory_resize(*items, *n + reply.sightings.n, sizeof *all);
-		if (all != NULL) {
+		if (all != nullptr) {
 			memcpy(all + *n, reply.sightings.items, reply.sightings.n * sizeof *all);
 			*items = all;
 			*n += reply.sightings.n;
@@ -180,11 +181,11 @@ int certificates_fetch(struct cli *cli, struct sighting **items, uint32_t *n, st
 static enum status list_certificates(struct cli *cli, const char *operand)
 {
 	char who[IDENTITY_TEXT_BYTES];
-	struct sighting *items = NULL;
+	struct sighting *items = nullptr;
 	uint32_t n = 0;
-	struct error err = { 0 };
+	struct error err = {};
 	enum status status = cli_query(cli, query_all(OBJECT_STANDING, 0));
-	struct leader_time now = { 0 };
+	struct leader_time now = {};
 	if (status == STATUS_DONE && leader_time_fetch(cli->client, &now, &err) != 0)
 		status = cli_report(&err);
 	if (status == STATUS_DONE && certificates_fetch(cli, &items, &n, &err) != 0)

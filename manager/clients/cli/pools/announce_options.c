@@ -12,7 +12,7 @@ static const struct field_word ways[] = {
 	{ "both", BY_SEGMENT | BY_BGP },
 	{ "none", BY_NONE },
 	{ "default", 0 },
-	{ NULL, 0 },
+	{ nullptr, 0 },
 };
 
 static const struct detail {
@@ -35,7 +35,7 @@ static json_t *make_list(const struct options *o, uint64_t methods)
 		if ((methods & method) == 0)
 			continue;
 		json_t *advertisement = json_pack("{s:s}", "by", field_word_of(ways, method)->text);
-		for (const struct detail *d = details; d->option != NULL; d++)
+		for (const struct detail *d = details; d->option != nullptr; d++)
 			if ((d->methods & method) != 0)
 				cli_put_list(advertisement, d->field, options_get(o, d->option));
 		json_array_append_new(list, advertisement);
@@ -51,7 +51,7 @@ static int parse_list(const char *text, json_t **ret_list, struct error *err)
 		return error_set(err, ERR_INVALID, "--announce: must be %s, or a JSON list, got \"%s\"",
 		                 field_words_format(ways, words), text);
 	*ret_list = json_loads(text, JSON_REJECT_DUPLICATES, &problem);
-	if (*ret_list == NULL)
+	if (*ret_list == nullptr)
 		return error_set(err, ERR_INVALID, "--announce: line %d, column %d: %s", problem.line, problem.column,
 		                 problem.text);
 	return 0;
@@ -60,19 +60,19 @@ static int parse_list(const char *text, json_t **ret_list, struct error *err)
 int announce_options_read(const struct options *o, json_t **ret_list, struct error *err)
 {
 	const char *text = options_get(o, "--announce");
-	const struct field_word *way = text != NULL ? field_word_parse(ways, text) : NULL;
-	for (const struct detail *d = details; d->option != NULL; d++)
-		if (options_has(o, d->option) && (way == NULL || (way->value & d->methods) == 0))
+	const struct field_word *way = text != nullptr ? field_word_parse(ways, text) : nullptr;
+	for (const struct detail *d = details; d->option != nullptr; d++)
+		if (options_has(o, d->option) && (way == nullptr || (way->value & d->methods) == 0))
 			return error_set(err, ERR_INVALID, "%s needs --announce %s", d->option, d->needs);
-	if (text != NULL && way == NULL)
+	if (text != nullptr && way == nullptr)
 		return parse_list(text, ret_list, err);
-	*ret_list = way != NULL ? make_list(o, way->value) : NULL;
+	*ret_list = way != nullptr ? make_list(o, way->value) : nullptr;
 	return 0;
 }
 
 void announce_options_assign(const struct options *o, json_t *assignments)
 {
-	for (const struct detail *d = details; d->option != NULL; d++)
+	for (const struct detail *d = details; d->option != nullptr; d++)
 		if (options_has(o, d->option))
 			json_array_append_new(assignments, json_sprintf("announce%s.%s=%s", d->methods == BY_BGP ? "[bgp]" : "",
 			                                                d->field, cli_shown(options_get(o, d->option))));

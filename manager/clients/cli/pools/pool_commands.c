@@ -16,7 +16,7 @@
 
 static bool check_name(const char *name)
 {
-	if (name != NULL && text_is_name(name))
+	if (name != nullptr && text_is_name(name))
 		return true;
 	cli_complain("pool: NAME comes first, and must be 1 to 63 characters from A-Z a-z 0-9 . _ -");
 	return false;
@@ -28,23 +28,23 @@ static bool check_name(const char *name)
 static json_t *make_document(const struct options *o, const char *name)
 {
 	struct ip_addr addr;
-	struct error err = { 0 };
+	struct error err = {};
 	uint64_t rest_s = 0;
-	json_t *announce = NULL;
-	if (typed_addr_parse(name, &addr, NULL) == 0) {
+	json_t *announce = nullptr;
+	if (typed_addr_parse(name, &addr, nullptr) == 0) {
 		cli_complain("pool: NAME comes first, got the address %s", name);
-		return NULL;
+		return nullptr;
 	}
 	if (options_get_number(o, "--rest", 0, LIMIT_POOL_REST_S, &rest_s, &err) != 0 ||
 	    announce_options_read(o, &announce, &err) != 0) {
 		cli_complain("pool: %s", err.text);
-		return NULL;
+		return nullptr;
 	}
-	json_t *addresses = o->n_operands > FIRST_ADDRESS_WORD ? json_array() : NULL;
+	json_t *addresses = o->n_operands > FIRST_ADDRESS_WORD ? json_array() : nullptr;
 	for (int i = FIRST_ADDRESS_WORD; i < o->n_operands; i++)
 		json_array_append_new(addresses, cli_word(o->operands[i]));
 	json_t *document = json_pack("{s:o*, s:o*, s:o*}", "addresses", addresses, "announce", announce, "rest_s",
-	                             options_has(o, "--rest") ? json_integer((json_int_t)rest_s) : NULL);
+	                             options_has(o, "--rest") ? json_integer((json_int_t)rest_s) : nullptr);
 	cli_put_list(document, "tenants", options_get(o, "--tenants"));
 	return document;
 }
@@ -53,8 +53,8 @@ static enum status put_pool(struct cli *cli, const char *name, bool is_new)
 {
 	struct api_call call;
 	json_t *result;
-	json_t *document = check_name(name) ? make_document(cli->options, name) : NULL;
-	if (document == NULL)
+	json_t *document = check_name(name) ? make_document(cli->options, name) : nullptr;
+	if (document == nullptr)
 		return STATUS_USAGE;
 	json_object_set_new(cli->args, "document", document);
 	if (is_new)
@@ -69,7 +69,7 @@ static enum status put_pool(struct cli *cli, const char *name, bool is_new)
 	if (error_reason(&call.err) == REASON_BAD_REQUEST)
 		error_prefix(&call.err, "pool: ");
 	status = cli_conclude(cli, &call.err, &result);
-	return result != NULL ? change_report(cli, "pool", result) : status;
+	return result != nullptr ? change_report(cli, "pool", result) : status;
 }
 
 static enum status create_pool(struct cli *cli, const char *operand)
@@ -80,7 +80,7 @@ static enum status create_pool(struct cli *cli, const char *operand)
 static bool has_assignment(const struct options *o)
 {
 	for (int i = FIRST_ADDRESS_WORD; i < o->n_operands; i++)
-		if (strchr(o->operands[i], '=') != NULL)
+		if (strchr(o->operands[i], '=') != nullptr)
 			return true;
 	return false;
 }
@@ -125,7 +125,7 @@ static void print_pools(const json_t *pools)
 			json_object_update(row, json_array_get(usage, k));
 			const bool is_v6 = strcmp(json_string_value(json_object_get(row, "family")), "ipv6") == 0;
 			for (size_t r = 0; r < json_array_size(ranges); r++)
-				if ((strchr(json_string_value(json_array_get(ranges, r)), ':') != NULL) == is_v6)
+				if ((strchr(json_string_value(json_array_get(ranges, r)), ':') != nullptr) == is_v6)
 					json_array_append(json_object_get(row, "addresses"), json_array_get(ranges, r));
 			if (json_integer_value(json_object_get(row, "size")) == ADDR_COUNT_MAX)
 				json_object_update_new(row, json_pack("{s:s, s:s}", "size", "many", "free", "many"));
@@ -137,7 +137,7 @@ static void print_pools(const json_t *pools)
 
 static void print_advertisements(json_t *list)
 {
-	if (list == NULL)
+	if (list == nullptr)
 		return;
 	table_print_rows("ANNOUNCE=by ?MUXES ?SELECTOR ?INTERFACES ?<WEIGHT ?PEERS ?COMMUNITIES ?<LOCAL-PREF ?<AGGREGATE4 "
 	                 "?<AGGREGATE6",
@@ -147,7 +147,7 @@ static void print_advertisements(json_t *list)
 
 static enum status add_holders(struct cli *cli, const char *name, const char *state, json_t *holders)
 {
-	json_t *page = NULL;
+	json_t *page = nullptr;
 	const enum status status =
 		cli_call(cli, "pool.holders", json_pack("{s:s, s:s}", "name", name, "state", state), &page);
 	json_array_extend(holders, json_object_get(page, "items"));
@@ -164,7 +164,7 @@ static void print_version(const json_t *pool)
 
 static enum status show_pool(struct cli *cli, const char *operand)
 {
-	json_t *pool = NULL;
+	json_t *pool = nullptr;
 	if (options_has(cli->options, "--version"))
 		return edits_show(cli, operand);
 	enum status status = check_name(operand) ? cli_perform(cli, "pool.show", &pool) : STATUS_USAGE;

@@ -27,7 +27,7 @@ struct script_server {
 // A connection of this machine to itself has the same address at both ends.
 static bool is_local(int fd, const struct sockaddr_storage *peer)
 {
-	struct sockaddr_storage own = { 0 };
+	struct sockaddr_storage own = {};
 	if (getsockname(fd, (struct sockaddr *)&own, &(socklen_t){ sizeof own }) != 0)
 		return false;
 	const struct ip_addr ends[] = { socket_address_ip(&own), socket_address_ip(peer) };
@@ -39,7 +39,7 @@ static void on_connection(uv_poll_t *listener, int status, int events)
 {
 	const struct script_server *s = listener->data;
 	char request[4096];
-	struct sockaddr_storage peer = { 0 };
+	struct sockaddr_storage peer = {};
 	const int fd = accept4(s->fd, (struct sockaddr *)&peer, &(socklen_t){ sizeof peer }, SOCK_NONBLOCK | SOCK_CLOEXEC);
 	if (fd < 0)
 		return;
@@ -56,10 +56,10 @@ static void on_result(enum script_status status, const char *reason, void *user)
 		log_event(status == SCRIPT_FAILS ? LOG_WARN : LOG_INFO, "check-changed", "status=%d reason=\"%s\"", (int)status,
 		          reason);
 	s->status = status;
-	(void)text_format(s->response, sizeof s->response,
-	                  "HTTP/1.1 %d Check: %s\r\nContent-Type: text/plain\r\nContent-Length: %zu\r\n"
-	                  "Connection: close\r\n\r\n%s\n",
-	                  (int)status, reason, strlen(reason) + 1, reason);
+	text_format(s->response, sizeof s->response,
+	            "HTTP/1.1 %d Check: %s\r\nContent-Type: text/plain\r\nContent-Length: %zu\r\n"
+	            "Connection: close\r\n\r\n%s\n",
+	            (int)status, reason, strlen(reason) + 1, reason);
 	uv_poll_start(&s->listener, UV_READABLE, on_connection);
 }
 
@@ -78,7 +78,7 @@ static int open_server(struct script_server *s, const struct options *o, const c
 		return err->code;
 	if (access(script, X_OK) != 0)
 		return error_set(err, ERR_INVALID, "SCRIPT: cannot run %s: %s", cli_shown(script), strerror(errno));
-	(void)text_format(s->path, sizeof s->path, "%s%s", script[0] == '/' ? "" : "./", script); // not a search of PATH
+	text_format(s->path, sizeof s->path, "%s%s", script[0] == '/' ? "" : "./", script); // not a search of PATH
 	if (http_listen_open(&at, &s->fd, err) != 0)
 		return err->code;
 	(void)setsockopt(s->fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, &(int){ REQUEST_WAIT_S }, sizeof(int));
@@ -88,7 +88,7 @@ static int open_server(struct script_server *s, const struct options *o, const c
 static enum status serve_script(struct cli *cli, const char *script)
 {
 	static struct script_server s;
-	struct error err = { 0 };
+	struct error err = {};
 	s.runner = (struct script_runner){ .path = s.path,
 		                               .interval_ms = INTERVAL_DEFAULT_MS,
 		                               .timeout_ms = TIMEOUT_DEFAULT_MS,

@@ -47,7 +47,7 @@ static void on_timeout(uv_timer_t *timer)
 	char reason[SCRIPT_REASON_BYTES];
 	r->is_late = true;
 	script_runner_kill(r);
-	(void)text_format(reason, sizeof reason, "no result in %llu ms", (unsigned long long)r->timeout_ms);
+	text_format(reason, sizeof reason, "no result in %llu ms", (unsigned long long)r->timeout_ms);
 	r->on_result(SCRIPT_FAILS, reason, r->user);
 }
 
@@ -60,7 +60,7 @@ static void on_closed(uv_handle_t *process)
 static void end_run(struct script_runner *r)
 {
 	uv_timer_stop(&r->timer);
-	uv_close((uv_handle_t *)&r->output, NULL);
+	uv_close((uv_handle_t *)&r->output, nullptr);
 	close(r->output_fd);
 	uv_close((uv_handle_t *)&r->process, on_closed);
 }
@@ -77,9 +77,9 @@ static void on_script_exit(uv_process_t *process, int64_t code, int signal_numbe
 	else if (code == SCRIPT_EXIT_STANDBY)
 		status = SCRIPT_STANDS_BY;
 	if (signal_number != 0)
-		(void)text_format(r->line, sizeof r->line, "killed by signal %d", signal_number);
+		text_format(r->line, sizeof r->line, "killed by signal %d", signal_number);
 	else if (r->n_line == 0)
-		(void)text_format(r->line, sizeof r->line, "exit code %d", (int)code);
+		text_format(r->line, sizeof r->line, "exit code %d", (int)code);
 	if (!r->is_late)
 		r->on_result(status, r->line, r->user);
 }
@@ -89,7 +89,7 @@ static void spawn_script(struct script_runner *r, const uv_file ends[2])
 {
 	const uv_stdio_container_t output = { .flags = UV_INHERIT_FD, .data.fd = ends[1] };
 	uv_stdio_container_t stdio[] = { { .flags = UV_IGNORE }, output, output };
-	char *args[] = { (char *)(uintptr_t)r->path, NULL };
+	char *args[] = { (char *)(uintptr_t)r->path, nullptr };
 	const uv_process_options_t options = { .exit_cb = on_script_exit,
 		                                   .file = r->path,
 		                                   .args = args,
@@ -106,7 +106,7 @@ static void spawn_script(struct script_runner *r, const uv_file ends[2])
 	if (code == 0)
 		return;
 	end_run(r);
-	(void)text_format(r->line, sizeof r->line, "cannot run: %s", uv_strerror(code));
+	text_format(r->line, sizeof r->line, "cannot run: %s", uv_strerror(code));
 	r->on_result(SCRIPT_FAILS, r->line, r->user);
 }
 
@@ -121,20 +121,20 @@ static const char *check_script(const char *path, struct error *err)
 		return "others may write the script";
 	if (file.st_uid != 0 && file.st_uid != geteuid())
 		return "another user owns the script";
-	return way != 0 ? err->text : NULL;
+	return way != 0 ? err->text : nullptr;
 }
 
 static void begin_run(uv_timer_t *timer)
 {
 	struct script_runner *r = timer->data;
-	struct error err = { 0 };
+	struct error err = {};
 	uv_file ends[2];
 	const char *problem = check_script(r->path, &err);
 	r->has_line = false;
 	r->n_line = 0;
-	if (problem == NULL && uv_pipe(ends, UV_NONBLOCK_PIPE, 0) != 0)
+	if (problem == nullptr && uv_pipe(ends, UV_NONBLOCK_PIPE, 0) != 0)
 		problem = "too many open files";
-	if (problem == NULL) {
+	if (problem == nullptr) {
 		spawn_script(r, ends);
 		return;
 	}

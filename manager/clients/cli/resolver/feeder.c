@@ -19,7 +19,7 @@ struct feeder {
 static int update_view(struct feeder *f, const struct network *listed, struct error *err)
 {
 	char name[VIEW_NAME_BYTES];
-	struct store state = { 0 };
+	struct store state = {};
 	int code = client_query(f->client, query_addr(OBJECT_DIP, QUERY_NETWORK, &listed->id, 0), &state, err);
 	if (code == 0)
 		code = client_query_more(f->client, query_addr(OBJECT_VIP, QUERY_NETWORK, &listed->id, 0), &state, err);
@@ -42,13 +42,13 @@ static int update_view(struct feeder *f, const struct network *listed, struct er
 static int prune_views(struct feeder *f, struct error *err)
 {
 	char name[VIEW_NAME_BYTES];
-	struct store all = { 0 };
+	struct store all = {};
 	if (client_query(f->client, query_all(OBJECT_NETWORK, 0), &all, err) != 0)
 		return err->code;
 	json_t *kept = json_object();
 	for (uint32_t i = 0; i < all.networks.n; i++) {
 		json_t *view = json_object_get(f->views, view_format_name(store_at(&all.networks, i), name));
-		if (view != NULL)
+		if (view != nullptr)
 			json_object_set(kept, name, view);
 	}
 	store_fini(&all);
@@ -60,7 +60,7 @@ static int prune_views(struct feeder *f, struct error *err)
 
 static int follow_changes(struct feeder *f, struct error *err)
 {
-	struct store changed = { 0 };
+	struct store changed = {};
 	const struct query since = { .kind = OBJECT_NETWORK,
 		                         .by = QUERY_CHANGED,
 		                         .n_addrs = f->own->n,
@@ -86,10 +86,10 @@ void feeder_run(struct cli *cli, struct resolver_addresses *own)
 {
 	struct feeder f = { .own = own, .views = json_object() };
 	for (int last_code = 0;;) {
-		struct error err = { 0 };
+		struct error err = {};
 		if (cli_connect(cli) != STATUS_DONE) {
 			cli_fini(cli);
-			(void)poll(NULL, 0, NO_CLIENT_MS);
+			(void)poll(nullptr, 0, NO_CLIENT_MS);
 			continue;
 		}
 		f.client = cli->client;
@@ -101,6 +101,6 @@ void feeder_run(struct cli *cli, struct resolver_addresses *own)
 		if (code == 0 && last_code != 0)
 			cli_complain("the names are up to date again");
 		last_code = code;
-		(void)poll(NULL, 0, code == 0 ? POLL_MS : RETRY_MS);
+		(void)poll(nullptr, 0, code == 0 ? POLL_MS : RETRY_MS);
 	}
 }

@@ -20,8 +20,8 @@
 static enum status read_addresses(const struct cli *cli, const char *name, struct resolver_addresses *list)
 {
 	const char *text = options_get(cli->options, name);
-	*list = (struct resolver_addresses){ 0 };
-	for (struct list_reader l = { .rest = text }; text != NULL && list_next(&l);) {
+	*list = (struct resolver_addresses){};
+	for (struct list_reader l = { .rest = text }; text != nullptr && list_next(&l);) {
 		if (list->n == LIMIT_RESOLVERS) {
 			cli_complain("%s: takes at most %d addresses", name, LIMIT_RESOLVERS);
 			return STATUS_USAGE;
@@ -59,7 +59,7 @@ static enum status complete_addresses(struct cli *cli, struct resolver_addresses
 	const enum status status = cli_query_both(cli, query_all(OBJECT_MUX, 0), query_all(OBJECT_HOST, 0));
 	if (status != STATUS_DONE)
 		return status;
-	for (uint32_t i = 0; own->n == 0 && (node = store_node(&cli->state, i)) != NULL; i++)
+	for (uint32_t i = 0; own->n == 0 && (node = store_node(&cli->state, i)) != nullptr; i++)
 		if (resolver_address_is_local(&node->addr))
 			*own =
 				(struct resolver_addresses){ 1 + resolver_address_is_local(&node->addr6), { node->addr, node->addr6 } };
@@ -88,7 +88,7 @@ static const struct ip_addr *find_removed(const struct resolver_addresses *list,
 			if (ip_addr_equal(&listed, &list->items[i]))
 				return &list->items[i];
 		}
-	return NULL;
+	return nullptr;
 }
 
 static enum status change_resolvers(struct cli *cli, const struct resolver_addresses *list, char sign)
@@ -99,8 +99,8 @@ static enum status change_resolvers(struct cli *cli, const struct resolver_addre
 		return status;
 	// `enable` has started the unit, even if the setting had its address.
 	const struct ip_addr *changed = sign == '+' ? list->items : find_removed(list, result);
-	json_object_set_new(result, "resolver", json_from_addr(changed != NULL ? changed : list->items));
-	if (changed != NULL)
+	json_object_set_new(result, "resolver", json_from_addr(changed != nullptr ? changed : list->items));
+	if (changed != nullptr)
 		json_object_set_new(result, "result", json_string(sign == '+' ? "enabled" : "disabled"));
 	return change_report(cli, "resolver", result);
 }
@@ -108,7 +108,7 @@ static enum status change_resolvers(struct cli *cli, const struct resolver_addre
 static void append_option(char *options, const char *prefix, const char *value)
 {
 	const size_t n = strlen(options);
-	(void)text_format(options + n, UNIT_OPTIONS_BYTES - n, "%s%s", prefix, value);
+	text_format(options + n, UNIT_OPTIONS_BYTES - n, "%s%s", prefix, value);
 }
 
 // A server's own context follows the site's managers. Any other is the caller's, which the service cannot find.
@@ -123,7 +123,7 @@ static int start_unit(const struct cli *cli, const struct resolver_addresses *ow
 		append_option(options, " --dns ", ip_addr_format(&upstream->items[i], text));
 	if (strcmp(cli_credentials_dir(cli), SITE_OPERATOR_DIR) == 0)
 		return resolver_unit_enable(options, err);
-	if (realpath(cli_credentials_dir(cli), text) == NULL || strpbrk(text, " \t\n\"'\\%$") != NULL)
+	if (realpath(cli_credentials_dir(cli), text) == nullptr || strpbrk(text, " \t\n\"'\\%$") != nullptr)
 		return error_set(err, ERR_INVALID, "--tls: a unit needs a path without spaces, quotes, %% or $");
 	append_option(options, " --tls ", text);
 	for (uint32_t i = 0; i < cli->n_managers; i++)
@@ -136,8 +136,8 @@ static enum status enable_resolver(struct cli *cli, const char *operand)
 {
 	struct resolver_addresses own;
 	struct resolver_addresses upstream;
-	struct error err = { 0 };
-	json_t *plan = NULL;
+	struct error err = {};
+	json_t *plan = nullptr;
 	enum status status = read_options(cli, &own, &upstream);
 	if (status == STATUS_DONE)
 		status = complete_addresses(cli, &own);
@@ -157,7 +157,7 @@ static enum status enable_resolver(struct cli *cli, const char *operand)
 static enum status disable_resolver(struct cli *cli, const char *operand)
 {
 	struct resolver_addresses list;
-	struct error err = { 0 };
+	struct error err = {};
 	enum status status = read_addresses(cli, "--address", &list);
 	if (status == STATUS_DONE)
 		status = cli_query(cli, query_all(OBJECT_CLUSTER, 0));
@@ -197,10 +197,10 @@ static enum status run_resolver(struct cli *cli, const char *operand)
 {
 	struct resolver_addresses own;
 	struct resolver_addresses upstream;
-	struct error err = { 0 };
+	struct error err = {};
 	if (read_options(cli, &own, &upstream) != STATUS_DONE)
 		return STATUS_USAGE;
-	if (unbound_start(operand != NULL ? operand : RESOLVER_DIR, &own, &upstream, &err) != 0) {
+	if (unbound_start(operand != nullptr ? operand : RESOLVER_DIR, &own, &upstream, &err) != 0) {
 		cli_complain("%s", err.text);
 		return STATUS_REFUSED;
 	}

@@ -6,6 +6,7 @@
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -41,15 +42,15 @@ static struct state_dir directory;
 
 static const char *format_path(const char *name, char buf[PATH_MAX])
 {
-	(void)text_format(buf, PATH_MAX, "%s/%s", directory.path, name);
+	text_format(buf, PATH_MAX, "%s/%s", directory.path, name);
 	return buf;
 }
 
 // Closes NEW_FILE, and gives it this name. unbound must never find half a file, even after a loss of power.
 static int finish_file(FILE *file, const char *name, struct error *err)
 {
-	bool is_written = file != NULL && fflush(file) == 0 && ferror(file) == 0 && fdatasync(fileno(file)) == 0;
-	if (file != NULL)
+	bool is_written = file != nullptr && fflush(file) == 0 && ferror(file) == 0 && fdatasync(fileno(file)) == 0;
+	if (file != nullptr)
 		is_written &= fclose(file) == 0;
 	if (is_written && rename(PATH_OF(NEW_FILE), PATH_OF(name)) == 0)
 		return 0;
@@ -60,9 +61,9 @@ int unbound_save_view(const char *name, json_t *view, struct error *err)
 {
 	char path[VIEW_NAME_BYTES + sizeof ".view"];
 	FILE *file = fopen(PATH_OF(NEW_FILE), "we");
-	if (file != NULL)
+	if (file != nullptr)
 		view_write(name, view, file);
-	(void)text_format(path, sizeof path, "%s.view", name);
+	text_format(path, sizeof path, "%s.view", name);
 	return finish_file(file, path, err);
 }
 
@@ -71,11 +72,11 @@ bool unbound_prune_views(const json_t *kept)
 	char name[VIEW_NAME_BYTES];
 	bool is_changed = false;
 	glob_t found;
-	if (glob(PATH_OF("*.view"), GLOB_NOSORT, NULL, &found) != 0)
+	if (glob(PATH_OF("*.view"), GLOB_NOSORT, nullptr, &found) != 0)
 		return false;
 	for (size_t i = 0; i < found.gl_pathc; i++) {
-		(void)text_format(name, sizeof name, "%.*s", VIEW_NAME_BYTES - 1, basename(found.gl_pathv[i]));
-		if (json_object_get(kept, name) == NULL)
+		text_format(name, sizeof name, "%.*s", VIEW_NAME_BYTES - 1, basename(found.gl_pathv[i]));
+		if (json_object_get(kept, name) == nullptr)
 			is_changed |= unlink(found.gl_pathv[i]) == 0;
 	}
 	globfree(&found);
@@ -84,15 +85,15 @@ bool unbound_prune_views(const json_t *kept)
 
 static struct resolver_addresses read_machines_resolvers(void)
 {
-	struct resolver_addresses found = { 0 };
+	struct resolver_addresses found = {};
 	char line[256];
 	FILE *file = fopen("/etc/resolv.conf", "re");
-	while (file != NULL && found.n < LIMIT_RESOLVERS && fgets(line, sizeof line, file) != NULL) {
+	while (file != nullptr && found.n < LIMIT_RESOLVERS && fgets(line, sizeof line, file) != nullptr) {
 		struct list_reader words = { .rest = line };
 		if (list_next(&words) && strcmp(words.item, "nameserver") == 0 && list_next(&words))
-			found.n += typed_addr_parse(words.item, &found.items[found.n], NULL) == 0;
+			found.n += typed_addr_parse(words.item, &found.items[found.n], nullptr) == 0;
 	}
-	if (file != NULL)
+	if (file != nullptr)
 		(void)fclose(file);
 	return found;
 }
@@ -103,8 +104,8 @@ static int write_config(const char *dir, const char *user, const struct resolver
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	FILE *file = fopen(PATH_OF(NEW_FILE), "we");
-	if (file == NULL)
-		return finish_file(NULL, "unbound.conf", err);
+	if (file == nullptr)
+		return finish_file(nullptr, "unbound.conf", err);
 	(void)fprintf(file,
 	              "remote-control:\n control-enable: yes\n control-interface: \"%s/" CONTROL_SOCKET "\"\n"
 	              "server:\n username: \"%s\"\n directory: \"%s\"\n chroot: \"\"\n pidfile: \"\"\n use-syslog: no\n"
@@ -133,12 +134,12 @@ static bool query_control(const char *command, const char *view, const char *ope
 	char line[1024];
 	struct sockaddr_un addr = { .sun_family = AF_UNIX };
 	memset(answer, 0, ANSWER_BYTES);
-	(void)text_copy(addr.sun_path, sizeof addr.sun_path, PATH_OF(CONTROL_SOCKET));
+	text_copy(addr.sun_path, sizeof addr.sun_path, PATH_OF(CONTROL_SOCKET));
 	const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	if (fd < 0)
 		return false;
 	(void)setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
-	(void)text_format(line, sizeof line, "UBCT1 %s %s %s\n", command, view, operand);
+	text_format(line, sizeof line, "UBCT1 %s %s %s\n", command, view, operand);
 	if (connect(fd, (const struct sockaddr *)&addr, sizeof addr) == 0 && send(fd, line, strlen(line), MSG_NOSIGNAL) > 0)
 		(void)recv(fd, answer, ANSWER_BYTES - 1, MSG_WAITALL);
 	close(fd);
@@ -156,10 +157,10 @@ bool unbound_update_view(const char *name, const json_t *old, const json_t *view
 	json_t *before = json_object_get(old, "names");
 	json_t *after = json_object_get(view, "names");
 	bool is_done = json_equal(json_object_get(old, "blocks"), json_object_get(view, "blocks"));
-	for (void *at = json_object_iter(before); is_done && at != NULL; at = json_object_iter_next(before, at))
+	for (void *at = json_object_iter(before); is_done && at != nullptr; at = json_object_iter_next(before, at))
 		if (!json_equal(json_object_iter_value(at), json_object_get(after, json_object_iter_key(at))))
 			is_done = control("view_local_data_remove", name, json_object_iter_key(at));
-	for (void *at = json_object_iter(after); is_done && at != NULL; at = json_object_iter_next(after, at)) {
+	for (void *at = json_object_iter(after); is_done && at != nullptr; at = json_object_iter_next(after, at)) {
 		const json_t *records = json_object_iter_value(at);
 		const bool is_same = json_equal(records, json_object_get(before, json_object_iter_key(at)));
 		for (size_t i = 0; is_done && !is_same && i < json_array_size(records); i++)
@@ -200,11 +201,11 @@ static bool has_given_up_all_upstreams(void)
 static void *watch_upstreams(void *unused)
 {
 	for (;;) {
-		(void)poll(NULL, 0, UPSTREAM_POLL_MS);
+		(void)poll(nullptr, 0, UPSTREAM_POLL_MS);
 		if (has_given_up_all_upstreams())
 			(void)control("flush_infra", "", "all");
 	}
-	return NULL;
+	return nullptr;
 }
 
 static int start_upstream_watch(struct error *err)
@@ -214,8 +215,8 @@ static int start_upstream_watch(struct error *err)
 	sigset_t before;
 	(void)sigfillset(&all);
 	(void)pthread_sigmask(SIG_BLOCK, &all, &before); // on_signal must not run twice at once
-	const int code = pthread_create(&thread, NULL, watch_upstreams, NULL);
-	(void)pthread_sigmask(SIG_SETMASK, &before, NULL);
+	const int code = pthread_create(&thread, nullptr, watch_upstreams, nullptr);
+	(void)pthread_sigmask(SIG_SETMASK, &before, nullptr);
 	return code == 0 ? 0 : error_set(err, ERR_IO, "cannot start a thread: %s", strerror(code));
 }
 
@@ -227,7 +228,7 @@ static void stop_server(void)
 {
 	(void)signal(SIGCHLD, SIG_DFL);
 	(void)kill(server_pid, SIGTERM);
-	(void)waitpid(server_pid, NULL, 0);
+	(void)waitpid(server_pid, nullptr, 0);
 }
 
 static void on_signal(int number)
@@ -248,13 +249,13 @@ static int spawn_server(struct error *err)
 	(void)sigfillset(&action.sa_mask);
 	(void)sigprocmask(SIG_BLOCK, &action.sa_mask, &before); // until the handler knows the child
 	server_pid = fork();
-	for (size_t i = 0; server_pid > 0 && i < sizeof numbers / sizeof *numbers; i++)
-		(void)sigaction(numbers[i], &action, NULL);
-	(void)sigprocmask(SIG_SETMASK, &before, NULL);
+	for (size_t i = 0; server_pid > 0 && i < countof(numbers); i++)
+		(void)sigaction(numbers[i], &action, nullptr);
+	(void)sigprocmask(SIG_SETMASK, &before, nullptr);
 	if (server_pid == 0) {
 		(void)unsetenv("NOTIFY_SOCKET");
-		execlp("unbound", "unbound", "-d", "-c", path, NULL);
-		execl("/usr/sbin/unbound", "unbound", "-d", "-c", path, NULL);
+		execlp("unbound", "unbound", "-d", "-c", path, nullptr);
+		execl("/usr/sbin/unbound", "unbound", "-d", "-c", path, nullptr);
 		_exit(EXIT_FAILURE);
 	}
 	if (server_pid < 0 || atexit(stop_server) != 0)
@@ -276,7 +277,7 @@ static int give_to_unbounds_group(const char *path, struct error *err)
 	uint64_t gid = 0;
 	char *answer = system_ask(WORDS("id", "-g", "unbound"));
 	struct list_reader words = { .rest = answer };
-	const bool is_known = answer != NULL && list_next(&words) && text_parse_u64(words.item, 0, UINT32_MAX, &gid);
+	const bool is_known = answer != nullptr && list_next(&words) && text_parse_u64(words.item, 0, UINT32_MAX, &gid);
 	memory_free(answer);
 	if (!is_known)
 		return error_set(err, ERR_NOT_FOUND, "unbound must not run as root; create the user \"unbound\"");
@@ -293,7 +294,7 @@ static int check_directory(const char *dir, struct error *err)
 	struct stat file;
 	const size_t n_parent = (size_t)(basename(dir) - dir);
 	if (n_parent != strlen(UNBOUND_HOME "/") || strncmp(dir, UNBOUND_HOME "/", n_parent) != 0) {
-		(void)text_format(path, sizeof path, "%s/.", dir);
+		text_format(path, sizeof path, "%s/.", dir);
 		return trusted_path_check(path, err);
 	}
 	if (lstat(dir, &file) != 0 || !S_ISDIR(file.st_mode) || file.st_uid != 0 ||
@@ -315,9 +316,9 @@ int unbound_start(const char *dir, const struct resolver_addresses *own, const s
 		return error_prefix(err, "%s is not safe for root: ", dir);
 	if (is_root && give_to_unbounds_group(dir, err) != 0)
 		return err->code;
-	if (realpath(dir, path) == NULL)
+	if (realpath(dir, path) == nullptr)
 		return error_set(err, ERR_IO, "%s: %s", dir, strerror(errno));
-	if (strlen(path) + sizeof "/" CONTROL_SOCKET > sizeof((struct sockaddr_un){ 0 }.sun_path))
+	if (strlen(path) + sizeof "/" CONTROL_SOCKET > sizeof((struct sockaddr_un){}.sun_path))
 		return error_set(err, ERR_INVALID, "%s: the path is too long for unbound's control socket", dir);
 	if (state_dir_open(&directory, path, err) != 0)
 		return err->code;
@@ -326,6 +327,6 @@ int unbound_start(const char *dir, const struct resolver_addresses *own, const s
 	if (write_config(path, is_root ? "unbound" : "", own, forwarders, err) != 0 || spawn_server(err) != 0)
 		return err->code;
 	while (!control("status", "", "")) // if unbound fails, the signal ends this
-		(void)poll(NULL, 0, START_POLL_MS);
+		(void)poll(nullptr, 0, START_POLL_MS);
 	return forwarders.n > 0 ? start_upstream_watch(err) : 0;
 }

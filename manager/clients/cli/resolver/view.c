@@ -6,7 +6,7 @@
 const char *view_format_name(const struct network *n, char buf[VIEW_NAME_BYTES])
 {
 	for (size_t i = 0; i < sizeof n->id.bytes; i++)
-		(void)text_format(buf + 2 * i, 3, "%02x", n->id.bytes[i]);
+		text_format(buf + 2 * i, 3, "%02x", n->id.bytes[i]);
 	return buf;
 }
 
@@ -14,16 +14,16 @@ static const char *format_reverse(const struct ip_addr *address, char buf[DNS_NA
 {
 	const uint8_t *b = address->bytes;
 	if (ip_addr_is_v4(address))
-		(void)text_format(buf, DNS_NAME_BYTES, "%u.%u.%u.%u.in-addr.arpa.", b[15], b[14], b[13], b[12]);
+		text_format(buf, DNS_NAME_BYTES, "%u.%u.%u.%u.in-addr.arpa.", b[15], b[14], b[13], b[12]);
 	else
 		for (size_t i = 0; i < sizeof address->bytes; i++)
-			(void)text_format(buf + 4 * i, DNS_NAME_BYTES - 4 * i, "%x.%x.ip6.arpa.", b[15 - i] & 0xf, b[15 - i] >> 4);
+			text_format(buf + 4 * i, DNS_NAME_BYTES - 4 * i, "%x.%x.ip6.arpa.", b[15 - i] & 0xf, b[15 - i] >> 4);
 	return buf;
 }
 
 static void add_record(json_t *names, const char *name, const char *type, const char *data)
 {
-	if (json_object_get(names, name) == NULL)
+	if (json_object_get(names, name) == nullptr)
 		json_object_set_new(names, name, json_array());
 	json_array_append_new(json_object_get(names, name), json_sprintf("%s %d IN %s %s", name, VIEW_TTL_S, type, data));
 }
@@ -55,7 +55,7 @@ json_t *view_make(const struct store *store, const struct network *n)
 	}
 	for (uint32_t i = 0; i < store->vips.n; i++)
 		add_address(names, n, store_vip(store, i)->name, &store_vip(store, i)->vip);
-	return json_pack("{s:o, s:s*, s:o}", "blocks", blocks, "domain", has_domain ? domain : NULL, "names", names);
+	return json_pack("{s:o, s:s*, s:o}", "blocks", blocks, "domain", has_domain ? domain : nullptr, "names", names);
 }
 
 // Without an SOA record, no guest caches that a name is missing.
@@ -70,9 +70,9 @@ void view_write(const char *name, json_t *view, FILE *file)
 	}
 	(void)fprintf(file, "view:\n name: %s\n view-first: yes\n", name);
 	(void)fputs(" local-zone: in-addr.arpa. transparent\n local-zone: ip6.arpa. transparent\n", file);
-	if (json_given(view, "domain") != NULL)
+	if (json_given(view, "domain") != nullptr)
 		(void)fprintf(file, " local-zone: %s. static\n", json_get_text(view, "domain"));
-	for (void *at = json_object_iter(names); at != NULL; at = json_object_iter_next(names, at)) {
+	for (void *at = json_object_iter(names); at != nullptr; at = json_object_iter_next(names, at)) {
 		const json_t *records = json_object_iter_value(at);
 		for (size_t i = 0; i < json_array_size(records); i++)
 			(void)fprintf(file, " local-data: \"%s\"\n", json_string_value(json_array_get(records, i)));

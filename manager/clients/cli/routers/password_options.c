@@ -18,11 +18,11 @@ int password_options_read(const struct options *o, char ret_password[BGP_PASSWOR
 	const char *file = options_get(o, "--password-file");
 	char *text;
 	size_t n;
-	if (options_has(o, "--password") && file != NULL)
+	if (options_has(o, "--password") && file != nullptr)
 		return error_set(err, ERR_INVALID, "--password: give either this or --password-file");
 	if (options_has(o, "--password"))
 		return copy_password("--password", options_get(o, "--password"), ret_password, err);
-	if (file == NULL)
+	if (file == nullptr)
 		return 0;
 	if (input_file_read_text(file, PASSWORD_FILE_BYTES, &text, &n, err) != 0) {
 		err->code = ERR_INVALID;

@@ -35,9 +35,9 @@ static int parse_interface(const char *text, struct router_peer *ret_peer, struc
 static int parse_peer(const char *text, struct router_peer *ret_peer, struct error *err)
 {
 	struct ip_prefix *prefix = &ret_peer->prefix;
-	if (isalpha((unsigned char)text[0]) && strchr(text, ':') == NULL)
+	if (isalpha((unsigned char)text[0]) && strchr(text, ':') == nullptr)
 		return parse_interface(text, ret_peer, err);
-	if (strchr(text, '/') != NULL) {
+	if (strchr(text, '/') != nullptr) {
 		if (parse_prefix(text, prefix, err) != 0)
 			return ERR_INVALID;
 		ret_peer->kind = ROUTER_PEER_RANGE;
@@ -77,7 +77,7 @@ int router_add_peers(struct router *r, enum router_group group, const char *text
 	if (list_is_none(text))
 		return 0;
 	for (struct list_reader l = { .rest = text }; list_next(&l);) {
-		struct router_peer peer = { 0 };
+		struct router_peer peer = {};
 		if (parse_peer(l.item, &peer, err) != 0)
 			return ERR_INVALID;
 		for (int other = 0; other < ROUTER_GROUPS; other++)
@@ -157,7 +157,7 @@ int router_check(const struct router *r, struct error *err)
 	const uint32_t n_accepted = r->lists[ROUTER_VIPS].n + r->lists[ROUTER_VMS].n + r->lists[ROUTER_NODE_ADDRESSES].n;
 	if (!ip_addr_is_v4(&r->id) || ip_addr_to_v4(&r->id) == 0)
 		return error_set(err, ERR_INVALID, "--router-id: must be an IPv4 address other than 0.0.0.0");
-	if (r->software == ROUTER_FRR && strchr(r->password, ' ') != NULL)
+	if (r->software == ROUTER_FRR && strchr(r->password, ' ') != nullptr)
 		return error_set(err, ERR_INVALID, "FRR takes no password with a space; choose another for it and its peers");
 	if (!has_nodes && !has_routers)
 		return error_set(err, ERR_INVALID, "the router has no peers; give --nodes, --upstream or --downstream");

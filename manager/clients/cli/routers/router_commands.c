@@ -37,12 +37,12 @@ static int read_lists(const struct options *o, struct router *r, struct error *e
 		                                             "--vm-prefixes", "--subnets" };
 	for (enum router_group group = 0; group < ROUTER_GROUPS; group++) {
 		const char *text = options_get(o, groups[group]);
-		if (text != NULL && router_add_peers(r, group, text, err) != 0)
+		if (text != nullptr && router_add_peers(r, group, text, err) != 0)
 			return error_prefix(err, "%s: ", groups[group]);
 	}
 	for (enum router_list list = 0; list < ROUTER_LISTS; list++) {
 		const char *text = options_get(o, lists[list]);
-		if (text != NULL && router_add_prefixes(r, list, text, err) != 0)
+		if (text != nullptr && router_add_prefixes(r, list, text, err) != 0)
 			return error_prefix(err, "%s: ", lists[list]);
 	}
 	return 0;
@@ -73,11 +73,11 @@ static int read_router(const struct options *o, const char *software, struct rou
 // The caller frees it. NULL: out of memory.
 static char *router_text(const struct router *r)
 {
-	char *text = NULL;
+	char *text = nullptr;
 	size_t length = 0;
 	FILE *out = open_memstream(&text, &length);
-	if (out == NULL)
-		return NULL;
+	if (out == nullptr)
+		return nullptr;
 	if (r->software == ROUTER_FRR)
 		router_write_frr(r, out);
 	else
@@ -85,19 +85,19 @@ static char *router_text(const struct router *r)
 	if (fclose(out) == 0)
 		return text;
 	free(text);
-	return NULL;
+	return nullptr;
 }
 
 static enum status print_router_config(struct cli *cli, const char *software)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	struct router r = { .bfd_ms = 100, .bfd_multiplier = 3, .hold_s = 9 };
 	if (read_router(cli->options, software, &r, &err) != 0) {
 		cli_complain("router config: %s", err.text);
 		return STATUS_USAGE;
 	}
 	char *text = router_text(&r);
-	if (text == NULL) {
+	if (text == nullptr) {
 		cli_complain("out of memory");
 		return STATUS_REFUSED;
 	}

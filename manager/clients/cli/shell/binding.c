@@ -22,7 +22,7 @@ static enum status refuse_value(const struct error *err)
 
 void cli_put_list(json_t *args, const char *argument, const char *text)
 {
-	if (text == NULL)
+	if (text == nullptr)
 		return;
 	json_t *list = json_array();
 	for (struct list_reader l = { .rest = text }; list_next(&l);)
@@ -32,7 +32,7 @@ void cli_put_list(json_t *args, const char *argument, const char *text)
 
 enum status cli_put_number(const struct cli *cli, const char *option, const char *argument, json_t *args)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	uint64_t number = 0;
 	if (options_get_number(cli->options, option, 0, UINT64_MAX - 1, &number, &err) != 0)
 		return refuse_value(&err);
@@ -43,7 +43,7 @@ enum status cli_put_number(const struct cli *cli, const char *option, const char
 
 static enum status put_limit(struct cli *cli, const char *option, const char *argument, const char *text)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	uint64_t limit = 0;
 	if (strcmp(text, "none") != 0 && options_get_number(cli->options, option, 1, UINT32_MAX, &limit, &err) != 0) {
 		cli_complain("%s; \"none\" means no limit", err.text);
@@ -70,7 +70,7 @@ static enum status put_address(struct cli *cli, const struct parameter *p, const
 static enum status put_backend(struct cli *cli, const char *argument, const char *text)
 {
 	struct typed_host backend;
-	struct error err = { 0 };
+	struct error err = {};
 	if (typed_host_parse(text, &backend, &err) != 0) {
 		error_prefix(&err, "DIP: ");
 		return refuse_value(&err);
@@ -89,7 +89,7 @@ static enum status put_backend(struct cli *cli, const char *argument, const char
 
 static enum status put_group(struct cli *cli, const char *text)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	struct qualified_name group;
 	if (group_json_split_name(text, &group, &err) != 0)
 		return refuse_value(&err);
@@ -108,7 +108,7 @@ static enum status put_network(struct cli *cli, const char *text)
 
 static enum status put_identity(struct cli *cli, const char *text)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	struct identity who;
 	if (identity_parse(text, &who, &err) != 0)
 		return refuse_value(&err);
@@ -159,7 +159,7 @@ static enum status bind_parameter(struct cli *cli, const struct parameter *p, co
 	char name[PARAMETER_USAGE_BYTES];
 	const struct argument *a =
 		operation_argument(operation_lookup(cli->command->operation), parameter_argument(p, name));
-	if (a == NULL)
+	if (a == nullptr)
 		return STATUS_DONE; // the command's function reads it
 	if (!p->is_list || a->type != ARG_JSON)
 		return put_value(cli, p, a->name, text);
@@ -174,7 +174,7 @@ enum status binding_read(struct cli *cli, const char *const *operands)
 		if (status == STATUS_DONE && options_has(cli->options, p->name))
 			status = bind_parameter(cli, p, options_get(cli->options, p->name));
 	EACH_PARAMETER (p, cli->command->operands)
-		if (status == STATUS_DONE && *operands != NULL)
+		if (status == STATUS_DONE && *operands != nullptr)
 			status = bind_parameter(cli, p, *operands++);
 	return status;
 }
@@ -220,7 +220,7 @@ enum status cli_conclude(struct cli *cli, struct error *err, json_t **result)
 	if (!cli->is_plan)
 		return STATUS_DONE;
 	json_t *plan = *result;
-	*result = NULL;
+	*result = nullptr;
 	return change_report_plan(cli, plan);
 }
 
@@ -235,26 +235,26 @@ enum status cli_perform(struct cli *cli, const char *operation, json_t **ret_res
 
 static enum status perform_change(struct cli *cli)
 {
-	json_t *result = NULL;
+	json_t *result = nullptr;
 	const enum status status = cli_perform(cli, cli->command->operation, &result);
-	if (result == NULL)
+	if (result == nullptr)
 		return status;
-	if (cli->command->outcome != NULL)
+	if (cli->command->outcome != nullptr)
 		change_report_name_state(cli, cli->command->outcome, result);
 	return change_report(cli, cli->command->noun, result);
 }
 
 enum status cli_show(struct cli *cli, const char *operation)
 {
-	json_t *result = NULL;
+	json_t *result = nullptr;
 	const enum status status = cli_perform(cli, operation, &result);
-	if (result == NULL)
+	if (result == nullptr)
 		return status;
-	const bool is_page = operation_argument(operation_lookup(operation), "cursor") != NULL;
+	const bool is_page = operation_argument(operation_lookup(operation), "cursor") != nullptr;
 	json_t *shown = is_page ? json_object_get(result, "items") : result;
 	if (cli->options->is_json)
 		cli_print_json(json_incref(shown));
-	else if (cli->command->columns != NULL)
+	else if (cli->command->columns != nullptr)
 		table_print_rows(cli->command->columns, json_incref(shown));
 	else
 		cli->command->print(shown);
@@ -268,5 +268,5 @@ enum status cli_show(struct cli *cli, const char *operation)
 enum status binding_run(struct cli *cli)
 {
 	const struct command *c = cli->command;
-	return c->columns != NULL || c->print != NULL ? cli_show(cli, c->operation) : perform_change(cli);
+	return c->columns != nullptr || c->print != nullptr ? cli_show(cli, c->operation) : perform_change(cli);
 }

@@ -6,9 +6,9 @@
 enum status cli_try(struct cli *cli, const char *name, json_t *args, struct api_call *ret_call, json_t **ret_result)
 {
 	const struct operation *op = operation_lookup(name);
-	CHECK(op != NULL);
-	*ret_call = (struct api_call){ 0 };
-	*ret_result = NULL;
+	CHECK(op != nullptr);
+	*ret_call = (struct api_call){};
+	*ret_result = nullptr;
 	// A wrong argument is reported even where no managers are given.
 	const bool is_valid = operation_check(op, args, &ret_call->err) == 0;
 	const enum status status = is_valid ? cli_connect(cli) : STATUS_DONE;
@@ -19,7 +19,7 @@ enum status cli_try(struct cli *cli, const char *name, json_t *args, struct api_
 		ret_call->client = cli->client;
 		ret_call->managers = &managers;
 		ret_call->err.code = (enum error_code)operation_run(op, ret_call, args, ret_result);
-		ret_call->managers = NULL;
+		ret_call->managers = nullptr;
 	}
 	json_decref(args);
 	return status;
@@ -34,6 +34,6 @@ enum status cli_call(struct cli *cli, const char *name, json_t *args, json_t **r
 
 json_t *cli_word(const char *text)
 {
-	json_t *word = text != NULL ? json_string(text) : json_null();
-	return word != NULL ? word : json_string(cli_shown(text));
+	json_t *word = text != nullptr ? json_string(text) : json_null();
+	return word != nullptr ? word : json_string(cli_shown(text));
 }

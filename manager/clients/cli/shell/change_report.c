@@ -36,7 +36,7 @@ void print_schema_raised(uint32_t schema)
 
 void print_schema_plan(const json_t *plan)
 {
-	if (json_given(plan, "schema") != NULL)
+	if (json_given(plan, "schema") != nullptr)
 		cli_complain("warning: %s", json_get_text(json_object_get(plan, "schema"), "text"));
 }
 
@@ -52,7 +52,8 @@ void change_report_notes(const struct cli *cli, json_t *result)
 enum status change_report_end(struct cli *cli, json_t *result)
 {
 	change_report_notes(cli, result);
-	const enum status status = ack_wait(cli, json_get_number(result, "version"), cli->options->is_json ? result : NULL);
+	const enum status status =
+		ack_wait(cli, json_get_number(result, "version"), cli->options->is_json ? result : nullptr);
 	if (cli->options->is_json)
 		cli_print_json(result);
 	else
@@ -105,13 +106,13 @@ enum status change_report_plan(const struct cli *cli, json_t *result)
 		cli_print_json(result);
 		return differs ? STATUS_CHANGES : STATUS_DONE;
 	}
-	if (plan != NULL) {
+	if (plan != nullptr) {
 		plan_print(plan);
 	} else {
 		plan_print_changes(json_object_get(result, "changes"));
 		print_warnings(json_object_get(result, "warnings"));
 		const json_t *losses = json_object_get(result, "without_capacity");
-		for (size_t i = 0; json_given(result, "mux") != NULL && i < json_array_size(losses); i++)
+		for (size_t i = 0; json_given(result, "mux") != nullptr && i < json_array_size(losses); i++)
 			fprintf(stderr, "warning: %s\n", json_get_text(json_array_get(losses, i), "text"));
 		printf("plan: `%s` would %s\n", command_name(cli->command, name),
 		       differs ? "be accepted, and make its change" : "change nothing");
@@ -127,11 +128,12 @@ bool cli_only_previews(const struct cli *cli)
 		return who->role != IDENTITY_OPERATOR;
 	const struct ip_addr id = identity_id(who);
 	struct store own;
-	struct error err = { 0 };
+	struct error err = {};
 	if (client_query(cli->client, query_addr(OBJECT_GRANT, QUERY_KEY, &id, 0), &own, &err) != 0)
 		return false; // the plan's own query reports the cause
 	const struct grant *g = store_lookup_grant(&own, who);
-	const bool is_reader = g != NULL && (g->verbs & (GRANT_APPLY | GRANT_DELETE | GRANT_GROUPS | GRANT_NETWORKS)) == 0;
+	const bool is_reader =
+		g != nullptr && (g->verbs & (GRANT_APPLY | GRANT_DELETE | GRANT_GROUPS | GRANT_NETWORKS)) == 0;
 	store_fini(&own);
 	return is_reader;
 }

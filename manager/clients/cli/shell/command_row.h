@@ -151,12 +151,12 @@ struct command {
 #define FLAG(name_, help_, ...) { .name = (name_), .help = (help_), __VA_ARGS__ }
 // clang-format on
 
-#define EACH_PARAMETER(p, list) for (const struct parameter *p = (list); p != NULL && p->name != NULL; p++)
+#define EACH_PARAMETER(p, list) for (const struct parameter *p = (list); p != nullptr && p->name != nullptr; p++)
 
 // `tables` is a list of lists of commands, which ends with NULL. A `break` only leaves one of these lists.
-#define EACH_COMMAND(c, tables)                                                           \
-	for (const struct command *const *c##_list = (tables); *c##_list != NULL; c##_list++) \
-		for (const struct command *c = *c##_list; c->noun != NULL; c++)
+#define EACH_COMMAND(c, tables)                                                              \
+	for (const struct command *const *c##_list = (tables); *c##_list != nullptr; c##_list++) \
+		for (const struct command *c = *c##_list; c->noun != nullptr; c++)
 
 // Writes the command's name, such as "vip apply". Returns buf.
 #define COMMAND_NAME_BYTES 64

@@ -35,7 +35,7 @@ static void offer_nouns(const char *typed)
 {
 	json_t *seen = json_object();
 	EACH_COMMAND (c, dispatch_table)
-		if (json_object_get(seen, c->noun) == NULL && json_object_set_new(seen, c->noun, json_true()) == 0)
+		if (json_object_get(seen, c->noun) == nullptr && json_object_set_new(seen, c->noun, json_true()) == 0)
 			offer(typed, c->noun);
 	json_decref(seen);
 	offer(typed, "help");
@@ -44,7 +44,7 @@ static void offer_nouns(const char *typed)
 static void offer_verbs(const char *typed, const char *noun)
 {
 	EACH_COMMAND (c, dispatch_table)
-		if (c->verb != NULL && strcmp(c->noun, noun) == 0)
+		if (c->verb != nullptr && strcmp(c->noun, noun) == 0)
 			offer(typed, c->verb);
 }
 
@@ -57,7 +57,7 @@ static void offer_options(const char *typed, const struct parameter *options)
 static void offer_addr(const char *typed, struct cli *cli, const struct ip_addr *addr)
 {
 	char text[MEMBER_TEXT_BYTES];
-	offer(typed, private_format_dip(cli->client, addr, text) != NULL ? text : ip_addr_format(addr, text));
+	offer(typed, private_format_dip(cli->client, addr, text) != nullptr ? text : ip_addr_format(addr, text));
 }
 
 static void offer_objects(const char *typed, struct cli *cli, enum object_kind kind)
@@ -90,9 +90,9 @@ static const char *format_name(enum completion what, const void *object, char bu
 	else if (what == OFFER_DIP || !dip_info_is_machine(dip))
 		name = dip->vm;
 	if (what == OFFER_GROUP)
-		(void)text_format(buf, VIP_NAME_BYTES, "%s/%s", group->tenant, name);
+		text_format(buf, VIP_NAME_BYTES, "%s/%s", group->tenant, name);
 	else
-		(void)text_copy(buf, VIP_NAME_BYTES, name);
+		text_copy(buf, VIP_NAME_BYTES, name);
 	return buf;
 }
 
@@ -114,7 +114,7 @@ static void ask_for_names(const char *typed, struct cli *cli, enum completion wh
 
 static void ask_for_tenants(const char *typed, struct cli *cli)
 {
-	json_t *page = NULL;
+	json_t *page = nullptr;
 	if (cli_call(cli, "tenant.list", json_pack("{s:i}", "limit", OFFERS_MAX), &page) != STATUS_DONE)
 		return;
 	const json_t *items = json_object_get(page, "items");
@@ -165,8 +165,8 @@ static enum completion completion_of(const struct parameter *p)
 static void offer_words(const char *typed, const struct parameter *p)
 {
 	char word[PARAMETER_USAGE_BYTES];
-	const char *words = p->words != NULL ? p->words : p->placeholder;
-	for (size_t n; words != NULL && *words != '\0'; words += n + (words[n] == '|')) {
+	const char *words = p->words != nullptr ? p->words : p->placeholder;
+	for (size_t n; words != nullptr && *words != '\0'; words += n + (words[n] == '|')) {
 		n = strcspn(words, "|");
 		if (islower((unsigned char)words[0]) && text_format(word, sizeof word, "%.*s", (int)n, words))
 			offer(typed, word);
@@ -178,9 +178,9 @@ static void offer_values(const char *word, size_t n_before, struct options *o, c
 {
 	struct cli cli = { .options = o };
 	const char *comma = strrchr(word, ',');
-	if (p == NULL)
+	if (p == nullptr)
 		return;
-	const char *typed = p->is_list && comma != NULL ? comma + 1 : word + n_before;
+	const char *typed = p->is_list && comma != nullptr ? comma + 1 : word + n_before;
 	const enum completion what = completion_of(p);
 	lead.text = word;
 	lead.n = (int)(typed - word);
@@ -203,16 +203,16 @@ static void offer_values(const char *word, size_t n_before, struct options *o, c
 static const struct parameter *find_option(const struct command *c, const char *word)
 {
 	char name[PARAMETER_USAGE_BYTES];
-	(void)text_format(name, sizeof name, "%.*s", (int)strcspn(word, "="), word);
+	text_format(name, sizeof name, "%.*s", (int)strcspn(word, "="), word);
 	EACH_PARAMETER (p, global_options)
 		if (strcmp(p->name, name) == 0 || (p->letter != '\0' && name[1] == p->letter && name[2] == '\0'))
 			return p;
-	if (c != NULL)
+	if (c != nullptr)
 		return command_option(c, name);
 	EACH_COMMAND (other, dispatch_table)
-		if (command_option(other, name) != NULL)
+		if (command_option(other, name) != nullptr)
 			return command_option(other, name);
-	return NULL;
+	return nullptr;
 }
 
 static const struct parameter *find_operand(const struct command *c, int index)
@@ -220,7 +220,7 @@ static const struct parameter *find_operand(const struct command *c, int index)
 	EACH_PARAMETER (p, c->operands)
 		if (index-- == 0)
 			return p;
-	return NULL;
+	return nullptr;
 }
 
 void completion_print(int n_words, char **words)
@@ -231,24 +231,24 @@ void completion_print(int n_words, char **words)
 		return;
 	const char *typed = words[n_words - 1];
 	const char *last = n_words > 1 ? words[n_words - 2] : "";
-	const bool lacks_value = options_parse(dispatch_table, n_words - 1, words, &o, NULL) != 0;
-	if (lacks_value && (last[0] != '-' || options_parse(dispatch_table, n_words - 2, words, &o, NULL) != 0))
+	const bool lacks_value = options_parse(dispatch_table, n_words - 1, words, &o, nullptr) != 0;
+	if (lacks_value && (last[0] != '-' || options_parse(dispatch_table, n_words - 2, words, &o, nullptr) != 0))
 		return;
 	const int first = o.n_operands > 0 && strcmp(o.operands[0], "help") == 0;
 	const struct command *c =
-		o.n_operands > first ? dispatch_find(o.operands[first], o.operands[first + 1], &n_taken) : NULL;
+		o.n_operands > first ? dispatch_find(o.operands[first], o.operands[first + 1], &n_taken) : nullptr;
 	if (lacks_value) {
 		offer_values(typed, 0, &o, find_option(c, last));
-	} else if (typed[0] == '-' && strchr(typed, '=') != NULL) {
+	} else if (typed[0] == '-' && strchr(typed, '=') != nullptr) {
 		offer_values(typed, strcspn(typed, "=") + 1, &o, find_option(c, typed));
 	} else if (typed[0] == '-') {
 		offer_options(typed, global_options);
-		offer_options(typed, c != NULL ? c->options : NULL);
+		offer_options(typed, c != nullptr ? c->options : nullptr);
 	} else if (o.n_operands == first) {
 		offer_nouns(typed);
-	} else if (c == NULL && o.n_operands == first + 1) {
+	} else if (c == nullptr && o.n_operands == first + 1) {
 		offer_verbs(typed, o.operands[first]);
-	} else if (c != NULL && first == 0) {
+	} else if (c != nullptr && first == 0) {
 		offer_values(typed, 0, &o, find_operand(c, o.n_operands - n_taken));
 	}
 }

@@ -19,7 +19,7 @@ enum status consent_ask(const struct options *o, const char *command, bool is_fi
 	}
 	fprintf(stderr, "Continue? %s ", is_final ? "[y/N]" : "[Y/n]");
 	clearerr(stdin);
-	if (fgets(answer, sizeof answer, stdin) != NULL &&
+	if (fgets(answer, sizeof answer, stdin) != nullptr &&
 	    (strcasecmp(answer, "y\n") == 0 || strcasecmp(answer, "yes\n") == 0 || (answer[0] == '\n' && !is_final)))
 		return STATUS_DONE;
 	cli_complain("%s: nothing was changed", command);

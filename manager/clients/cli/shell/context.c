@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -18,15 +19,15 @@ bool context_user_dir(char *buf)
 {
 	const char *config = getenv("XDG_CONFIG_HOME");
 	const char *home = getenv("HOME");
-	if (config != NULL && config[0] == '/')
+	if (config != nullptr && config[0] == '/')
 		return text_format(buf, CREDENTIALS_DIR_BYTES, "%s/ananta", config);
-	return home != NULL && home[0] == '/' && text_format(buf, CREDENTIALS_DIR_BYTES, "%s/.config/ananta", home);
+	return home != nullptr && home[0] == '/' && text_format(buf, CREDENTIALS_DIR_BYTES, "%s/.config/ananta", home);
 }
 
 void context_add_manager(struct context *c, const char *api)
 {
 	const size_t n = strlen(c->managers);
-	(void)text_format(c->managers + n, sizeof c->managers - n, "%s%s", n > 0 ? "," : "", api);
+	text_format(c->managers + n, sizeof c->managers - n, "%s%s", n > 0 ? "," : "", api);
 }
 
 void context_read_managers(struct json_reader *r, struct context *c)
@@ -39,8 +40,8 @@ void context_read_managers(struct json_reader *r, struct context *c)
 		const char *api = json_reader_element(r, "managers", list, i);
 		// A comma, bracket or quote beside the address stays out of the joined list, where it would count as a manager.
 		struct list_reader l = { .rest = api };
-		if (api != NULL && strlen(api) < ENDPOINT_TEXT_BYTES && strchr(api, ':') != NULL && list_count(api) == 1 &&
-		    list_next(&l))
+		if (api != nullptr && strlen(api) < ENDPOINT_TEXT_BYTES && strchr(api, ':') != nullptr &&
+		    list_count(api) == 1 && list_next(&l))
 			context_add_manager(c, l.item);
 		else
 			json_reader_fail(r, "managers", "each must be ADDRESS:PORT, of at most %d characters",
@@ -64,7 +65,7 @@ static bool has_only_addresses(const struct context *c)
 	bool is_so = true;
 	json_t *list = context_managers_json(c);
 	for (size_t i = 0; i < json_array_size(list); i++)
-		is_so &= ip_endpoint_parse(json_string_value(json_array_get(list, i)), &addr, &port, NULL) == 0;
+		is_so &= ip_endpoint_parse(json_string_value(json_array_get(list, i)), &addr, &port, nullptr) == 0;
 	json_decref(list);
 	return is_so;
 }
@@ -83,8 +84,8 @@ static void learn_from_nodes(struct context *c)
 {
 	static const char *const dirs[] = { CONTEXT_MACHINE_DIR "/mux-tls", CONTEXT_MACHINE_DIR "/agent-tls" };
 	uint64_t newest_ns = changed_ns(c->dir, CONTEXT_FILE);
-	for (size_t i = 0; i < sizeof dirs / sizeof *dirs; i++) {
-		struct manager_list list = { 0 };
+	for (size_t i = 0; i < countof(dirs); i++) {
+		struct manager_list list = {};
 		const uint64_t saved_ns = changed_ns(dirs[i], MANAGER_LIST_FILE);
 		if (saved_ns > newest_ns)
 			manager_list_load(&list, dirs[i]);
@@ -100,11 +101,11 @@ static void learn_from_nodes(struct context *c)
 int context_read(const char *dir, struct context *ret_context, struct error *err)
 {
 	char path[PATH_MAX];
-	struct context c = { 0 };
+	struct context c = {};
 	struct json_reader r;
 	json_t *root;
 	*ret_context = c;
-	(void)text_format(path, sizeof path, "%s/" CONTEXT_FILE, dir);
+	text_format(path, sizeof path, "%s/" CONTEXT_FILE, dir);
 	if (access(path, F_OK) != 0)
 		return 0;
 	if (json_read_file(path, FILE_BYTES_MAX, &root, err) != 0)
@@ -116,7 +117,7 @@ int context_read(const char *dir, struct context *ret_context, struct error *err
 	json_decref(root);
 	if (code != 0)
 		return error_prefix(err, "%s: ", path);
-	(void)text_copy(c.dir, sizeof c.dir, dir);
+	text_copy(c.dir, sizeof c.dir, dir);
 	if (strcmp(dir, CONTEXT_MACHINE_DIR) == 0 && has_only_addresses(&c))
 		learn_from_nodes(&c);
 	*ret_context = c;
@@ -137,7 +138,7 @@ int context_find(struct context *ret_context, struct error *err)
 int context_write(const struct context *c, struct error *err)
 {
 	json_t *root =
-		json_pack("{s:o, s:s*}", "managers", context_managers_json(c), "tls", c->tls[0] != '\0' ? c->tls : NULL);
+		json_pack("{s:o, s:s*}", "managers", context_managers_json(c), "tls", c->tls[0] != '\0' ? c->tls : nullptr);
 	return context_write_json(c->dir, CONTEXT_FILE, root, err);
 }
 
@@ -172,7 +173,7 @@ int context_check_access(const struct context *c, struct error *err)
 
 void context_refresh(const struct context *c, struct client *client)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	struct store state;
 	struct context next = *c;
 	if (!client_is_idle(client) || access(c->dir, W_OK) != 0 || !has_only_addresses(c) ||

@@ -19,7 +19,7 @@
 
 static enum status show_version(struct cli *cli, const char *operand)
 {
-	if (cli != NULL && cli->options->is_json)
+	if (cli != nullptr && cli->options->is_json)
 		cli_print_json(json_pack("{s:s}", "version", ANANTA_VERSION));
 	else
 		printf("anantactl %s\n", ANANTA_VERSION);
@@ -28,7 +28,7 @@ static enum status show_version(struct cli *cli, const char *operand)
 
 // clang-format off
 static const struct command version_commands[] = {
-	{ "version", NULL, READS, TOPIC_OBSERVE, "print the version of anantactl", "version", .run = show_version },
+	{ "version", nullptr, READS, TOPIC_OBSERVE, "print the version of anantactl", "version", .run = show_version },
 	{ 0 },
 };
 // clang-format on
@@ -73,7 +73,7 @@ const struct command *const dispatch_table[] = { status_commands,
 	                                             explain_commands,
 	                                             router_commands,
 	                                             version_commands,
-	                                             NULL };
+	                                             nullptr };
 
 // ---- finding ----
 
@@ -82,17 +82,17 @@ static const char *const plurals[][2] = { { "vips", "vip" },       { "muxes", "m
 	                                      { "dips", "dip" },       { "groups", "group" }, { "tenants", "tenant" },
 	                                      { "grants", "grant" },   { "pools", "pool" },   { "networks", "network" },
 	                                      { "servers", "server" }, { "vms", "vm" },       { "tokens", "token" },
-	                                      { NULL, NULL } };
+	                                      { nullptr, nullptr } };
 
 // The first that the noun has is meant.
 static const char *const synonyms[][2] = { { "ls", "list" },    { "get", "show" },      { "describe", "show" },
 	                                       { "rm", "delete" },  { "rm", "remove" },     { "del", "delete" },
 	                                       { "del", "remove" }, { "delete", "remove" }, { "remove", "delete" },
-	                                       { NULL, NULL } };
+	                                       { nullptr, nullptr } };
 
 static const char *singular(const char *noun)
 {
-	for (size_t i = 0; plurals[i][0] != NULL; i++)
+	for (size_t i = 0; plurals[i][0] != nullptr; i++)
 		if (strcmp(plurals[i][0], noun) == 0)
 			return plurals[i][1];
 	return noun;
@@ -102,18 +102,18 @@ static const char *singular(const char *noun)
 static const struct command *find_exactly(const char *noun, const char *verb)
 {
 	EACH_COMMAND (c, dispatch_table)
-		if (strcmp(c->noun, noun) == 0 && (c->verb == NULL || (verb != NULL && strcmp(c->verb, verb) == 0)))
+		if (strcmp(c->noun, noun) == 0 && (c->verb == nullptr || (verb != nullptr && strcmp(c->verb, verb) == 0)))
 			return c;
-	return NULL;
+	return nullptr;
 }
 
 const struct command *dispatch_find(const char *noun, const char *verb, int *ret_n_words)
 {
-	const struct command *c = find_exactly(singular(noun), verb == NULL && singular(noun) != noun ? "list" : verb);
-	for (size_t i = 0; c == NULL && verb != NULL && synonyms[i][0] != NULL; i++)
+	const struct command *c = find_exactly(singular(noun), verb == nullptr && singular(noun) != noun ? "list" : verb);
+	for (size_t i = 0; c == nullptr && verb != nullptr && synonyms[i][0] != nullptr; i++)
 		if (strcmp(synonyms[i][0], verb) == 0)
 			c = find_exactly(singular(noun), synonyms[i][1]);
-	*ret_n_words = c != NULL && c->verb != NULL && verb != NULL ? 2 : 1;
+	*ret_n_words = c != nullptr && c->verb != nullptr && verb != nullptr ? 2 : 1;
 	return c;
 }
 
@@ -122,8 +122,8 @@ static bool list_verbs(const char *noun, char *buf, size_t size)
 {
 	buf[0] = '\0';
 	EACH_COMMAND (c, dispatch_table)
-		if (c->verb != NULL && strcmp(c->noun, singular(noun)) == 0)
-			(void)text_format(buf + strlen(buf), size - strlen(buf), "%s%s", buf[0] != '\0' ? ", " : "", c->verb);
+		if (c->verb != nullptr && strcmp(c->noun, singular(noun)) == 0)
+			text_format(buf + strlen(buf), size - strlen(buf), "%s%s", buf[0] != '\0' ? ", " : "", c->verb);
 	return buf[0] != '\0';
 }
 
@@ -142,7 +142,7 @@ static int rate_word(const char *typed, const char *word)
 {
 	if (strcmp(singular(typed), word) == 0)
 		return 3;
-	for (size_t i = 0; synonyms[i][0] != NULL; i++)
+	for (size_t i = 0; synonyms[i][0] != nullptr; i++)
 		if (strcmp(synonyms[i][0], typed) == 0 && strcmp(synonyms[i][1], word) == 0)
 			return 3;
 	if (other_words_has_verb(word, typed) || text_is_like(typed, word) || has_letters_swapped(typed, word))
@@ -153,9 +153,9 @@ static int rate_word(const char *typed, const char *word)
 // How likely is the command meant? 0: not at all. Either word may have a slip, and the two may be swapped.
 static int rate_command(const struct command *c, const char *noun, const char *verb)
 {
-	if (c->verb == NULL)
+	if (c->verb == nullptr)
 		return 3 * rate_word(noun, c->noun);
-	if (verb == NULL)
+	if (verb == nullptr)
 		return 0;
 	const int in_order = rate_word(noun, c->noun) * rate_word(verb, c->verb);
 	const int swapped = rate_word(verb, c->noun) * rate_word(noun, c->verb);
@@ -166,7 +166,7 @@ static int rate_command(const struct command *c, const char *noun, const char *v
 static bool suggest(const char *noun, const char *verb, bool is_noun_known, char buf[COMMAND_NAME_BYTES])
 {
 	int best = 0;
-	if (verb != NULL && singular(verb) != verb && rate_word(noun, "show") == 3) // "get vips"
+	if (verb != nullptr && singular(verb) != verb && rate_word(noun, "show") == 3) // "get vips"
 		noun = "list";
 	EACH_COMMAND (c, dispatch_table) {
 		const bool is_of_other_noun = is_noun_known && strcmp(c->noun, singular(noun)) != 0;
@@ -186,8 +186,8 @@ static bool list_nouns(const char *verb, char *buf, size_t size)
 {
 	buf[0] = '\0';
 	EACH_COMMAND (c, dispatch_table)
-		if (c->verb != NULL && rate_word(verb, c->verb) == 3)
-			(void)text_format(buf + strlen(buf), size - strlen(buf), "%s%s", buf[0] != '\0' ? ", " : "", c->noun);
+		if (c->verb != nullptr && rate_word(verb, c->verb) == 3)
+			text_format(buf + strlen(buf), size - strlen(buf), "%s%s", buf[0] != '\0' ? ", " : "", c->noun);
 	return buf[0] != '\0';
 }
 
@@ -199,10 +199,10 @@ static enum status refuse_unknown(const char *const *operands)
 	char meant[COMMAND_NAME_BYTES];
 	char words[ERROR_TEXT_BYTES];
 	const bool is_noun_known = list_verbs(noun, words, sizeof words);
-	(void)text_format(asked, sizeof asked, "%s%s%s", noun, verb != NULL ? " " : "", verb != NULL ? verb : "");
+	text_format(asked, sizeof asked, "%s%s%s", noun, verb != nullptr ? " " : "", verb != nullptr ? verb : "");
 	if (other_words_suggest(dispatch_table, operands, meant) || suggest(noun, verb, is_noun_known, meant))
 		cli_complain("unknown command \"%s\"; did you mean `anantactl %s`?", asked, meant);
-	else if (is_noun_known && verb == NULL)
+	else if (is_noun_known && verb == nullptr)
 		cli_complain("%s: a subcommand is missing; try `anantactl %s --help`", noun, noun);
 	else if (is_noun_known)
 		cli_complain("unknown command \"%s\"; %s has: %s", asked, singular(noun), words);
@@ -235,16 +235,17 @@ static enum status refuse_option(const struct command *c, const char *option, co
 {
 	char name[COMMAND_NAME_BYTES];
 	int rating = 0;
-	const struct parameter *like = NULL;
+	const struct parameter *like = nullptr;
 	if (option[0] != '\0') {
-		like = find_like_option(c != NULL ? c->options : NULL, option + strlen("--"), NULL, &rating);
+		like = find_like_option(c != nullptr ? c->options : nullptr, option + strlen("--"), nullptr, &rating);
 		like = find_like_option(global_options, option + strlen("--"), like, &rating);
 	}
-	if (like != NULL)
+	if (like != nullptr)
 		cli_complain("%s; did you mean %s?", complaint, like->name);
-	else if (c != NULL && option[0] != '\0' && strstr(c->example, " set ") != NULL && strchr(c->example, '=') != NULL)
+	else if (c != nullptr && option[0] != '\0' && strstr(c->example, " set ") != nullptr &&
+	         strchr(c->example, '=') != nullptr)
 		cli_complain("%s; set a field as in `anantactl %s`", complaint, c->example);
-	else if (c != NULL)
+	else if (c != nullptr)
 		cli_complain("%s; try `anantactl %s --help`", complaint, command_name(c, name));
 	else
 		cli_complain("%s; try `anantactl --help`", complaint);
@@ -255,9 +256,9 @@ enum status dispatch_refuse(const struct options *options, const struct error *e
 {
 	int n_words;
 	if (options->n_operands == 0)
-		return refuse_option(NULL, options->unknown, err->text);
+		return refuse_option(nullptr, options->unknown, err->text);
 	const struct command *c = dispatch_find(options->operands[0], options->operands[1], &n_words);
-	if (c == NULL && options->n_operands > 1) { // the command is the earlier fault, and may be another tool's
+	if (c == nullptr && options->n_operands > 1) { // the command is the earlier fault, and may be another tool's
 		(void)refuse_unknown(options->operands);
 		cli_complain("%s", err->text);
 		return STATUS_USAGE;
@@ -269,8 +270,8 @@ enum status dispatch_refuse(const struct options *options, const struct error *e
 
 static enum status show_openapi(void)
 {
-	struct error err = { 0 };
-	json_t *description = NULL;
+	struct error err = {};
+	json_t *description = nullptr;
 	if (openapi_make(&description, &err) != 0)
 		return cli_report(&err);
 	cli_print_json(description);
@@ -283,12 +284,12 @@ static enum status show_help(const char *const *operands)
 	const char *verb = operands[1];
 	char verbs[ERROR_TEXT_BYTES];
 	int n_words;
-	const struct command *c = noun != NULL ? dispatch_find(noun, verb, &n_words) : NULL;
-	if (noun == NULL && isatty(STDOUT_FILENO)) // scripts read the whole list from a pipe
+	const struct command *c = noun != nullptr ? dispatch_find(noun, verb, &n_words) : nullptr;
+	if (noun == nullptr && isatty(STDOUT_FILENO)) // scripts read the whole list from a pipe
 		help_print_overview(dispatch_table);
-	else if (noun == NULL || strcmp(noun, "all") == 0)
+	else if (noun == nullptr || strcmp(noun, "all") == 0)
 		help_print_all(dispatch_table);
-	else if (c != NULL)
+	else if (c != nullptr)
 		help_print_command(c);
 	else if (strcmp(noun, "man") == 0)
 		help_print_manual(dispatch_table);
@@ -296,7 +297,7 @@ static enum status show_help(const char *const *operands)
 		help_print_markdown(dispatch_table);
 	else if (strcmp(noun, "openapi") == 0)
 		return show_openapi();
-	else if (verb == NULL && list_verbs(noun, verbs, sizeof verbs))
+	else if (verb == nullptr && list_verbs(noun, verbs, sizeof verbs))
 		help_print_noun(dispatch_table, noun);
 	else
 		return refuse_unknown(operands);
@@ -306,18 +307,18 @@ static enum status show_help(const char *const *operands)
 // "--tenant, --groups or --egress-pps". False: the command needs none of them, or one is given.
 static bool list_missing_choice(const struct command *c, const struct options *o, char *buf, size_t size)
 {
-	const char *last = NULL;
+	const char *last = nullptr;
 	buf[0] = '\0';
 	EACH_PARAMETER (p, c->options) {
 		if (p->presence != ONE_OF)
 			continue;
 		if (options_has(o, p->name))
 			return false;
-		if (last != NULL)
-			(void)text_format(buf + strlen(buf), size - strlen(buf), "%s%s", buf[0] != '\0' ? ", " : "", last);
+		if (last != nullptr)
+			text_format(buf + strlen(buf), size - strlen(buf), "%s%s", buf[0] != '\0' ? ", " : "", last);
 		last = p->name;
 	}
-	return last != NULL && text_format(buf + strlen(buf), size - strlen(buf), " or %s", last);
+	return last != nullptr && text_format(buf + strlen(buf), size - strlen(buf), " or %s", last);
 }
 
 static enum status check_options(const struct command *c, const struct options *o)
@@ -326,10 +327,10 @@ static enum status check_options(const struct command *c, const struct options *
 	char text[ERROR_TEXT_BYTES];
 	command_name(c, name);
 	for (const struct given_option *given = o->given; given < o->given + o->n_given; given++) {
-		if (command_option(c, given->row->name) == NULL) {
+		if (command_option(c, given->row->name) == nullptr) {
 			char usage[PARAMETER_USAGE_BYTES];
-			(void)text_format(text, sizeof text, "%s: %s is not an option of this command", name,
-			                  parameter_usage(given->row, usage));
+			text_format(text, sizeof text, "%s: %s is not an option of this command", name,
+			            parameter_usage(given->row, usage));
 			return refuse_option(c, given->row->name, text);
 		}
 	}
@@ -353,13 +354,13 @@ static enum status check_operands(const struct command *c, const char *const *op
 		if (p->is_many)
 			return STATUS_DONE;
 	EACH_PARAMETER (p, c->operands) {
-		if (*operands == NULL && p->presence == REQUIRED) {
+		if (*operands == nullptr && p->presence == REQUIRED) {
 			cli_complain("%s: %s is missing", command_name(c, name), p->name);
 			return STATUS_USAGE;
 		}
-		operands += *operands != NULL;
+		operands += *operands != nullptr;
 	}
-	if (*operands == NULL)
+	if (*operands == nullptr)
 		return STATUS_DONE;
 	cli_complain("%s: \"%.60s\" is one argument too many; try `anantactl %s --help`", command_name(c, name), *operands,
 	             name);
@@ -375,7 +376,7 @@ static enum effect effect_of(const struct command *c, const struct options *o)
 static enum status report_copy(const struct cli *cli, enum status status)
 {
 	char text[COPY_SOURCE_TEXT_BYTES];
-	if (cli->client == NULL || client_copy_source(cli->client).manager == 0)
+	if (cli->client == nullptr || client_copy_source(cli->client).manager == 0)
 		return status;
 	(void)fflush(stdout);
 	if (!cli->command->reports_outage)
@@ -396,7 +397,7 @@ static enum status run_command(const struct command *c, int n_words, const struc
 		               .only_reads = effect_of(c, o) == READS,
 		               .is_plan = effect_of(c, o) == PLANS };
 	json_t *addresses = json_array();
-	char *lists = NULL;
+	char *lists = nullptr;
 	enum status status = STATUS_DONE;
 	if (!c->has_private_addresses)
 		member_names_begin(
@@ -409,10 +410,10 @@ static enum status run_command(const struct command *c, int n_words, const struc
 		status = option_values_clear_lists(&cli, c, operands[0], &resolved);
 	if (status == STATUS_DONE)
 		status = typed_names_resolve(&cli, &resolved, operands, addresses);
-	if (status == STATUS_DONE && c->operation != NULL)
+	if (status == STATUS_DONE && c->operation != nullptr)
 		status = binding_read(&cli, operands);
 	if (status == STATUS_DONE)
-		status = c->run != NULL ? c->run(&cli, operands[0]) : binding_run(&cli);
+		status = c->run != nullptr ? c->run(&cli, operands[0]) : binding_run(&cli);
 	status = report_copy(&cli, status);
 	member_names_end();
 	cli_fini(&cli);
@@ -433,9 +434,9 @@ static enum status finish(enum status status, bool is_output_all)
 static bool refuse_bare_version(const struct command *c)
 {
 	const struct parameter *to = command_option(c, "--to");
-	if (command_option(c, "--version") != NULL)
+	if (command_option(c, "--version") != nullptr)
 		cli_complain("--version: needs a value here");
-	else if (to != NULL && to->type == VALUE_NUMBER)
+	else if (to != nullptr && to->type == VALUE_NUMBER)
 		cli_complain("--version is not an option of this command; use --to N");
 	else
 		return false;
@@ -448,26 +449,26 @@ enum status dispatch_run(const struct options *options)
 	const char *verb = options->operands[1];
 	int n_words = 0;
 	cli_choose_yaml(options->is_yaml);
-	const struct command *c = noun != NULL ? dispatch_find(noun, verb, &n_words) : NULL;
-	if (options->wants_version && c != NULL && refuse_bare_version(c))
+	const struct command *c = noun != nullptr ? dispatch_find(noun, verb, &n_words) : nullptr;
+	if (options->wants_version && c != nullptr && refuse_bare_version(c))
 		return STATUS_USAGE;
-	if (options->wants_version && noun != NULL)
+	if (options->wants_version && noun != nullptr)
 		cli_complain("warning: --version prints the version of anantactl, so the command is not run");
-	if (noun != NULL && options->n_operands > 3 && strcmp(noun, "help") == 0)
+	if (noun != nullptr && options->n_operands > 3 && strcmp(noun, "help") == 0)
 		cli_complain("warning: help ignores the words from \"%.60s\" on", options->operands[3]);
 	if (options->wants_version)
-		return finish(show_version(NULL, NULL), true);
-	if (noun != NULL && strcmp(noun, "help") == 0)
+		return finish(show_version(nullptr, nullptr), true);
+	if (noun != nullptr && strcmp(noun, "help") == 0)
 		return finish(show_help(options->operands + 1), true);
 	if (options->wants_help)
 		return finish(show_help(options->operands), true);
-	if (noun == NULL && isatty(STDOUT_FILENO))
+	if (noun == nullptr && isatty(STDOUT_FILENO))
 		help_print_overview(dispatch_table);
-	else if (noun == NULL)
+	else if (noun == nullptr)
 		cli_complain("a command is missing; try `anantactl --help`");
-	if (noun == NULL)
+	if (noun == nullptr)
 		return STATUS_USAGE;
-	if (c == NULL)
+	if (c == nullptr)
 		return refuse_unknown(options->operands);
 	return finish(run_command(c, n_words, options), effect_of(c, options) != CHANGES);
 }

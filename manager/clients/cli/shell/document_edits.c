@@ -30,9 +30,9 @@ static enum status call_verb(struct cli *cli, const char *verb, json_t *args, st
 {
 	char name[COMMAND_NAME_BYTES];
 	json_t *own = json_object();
-	(void)text_format(name, sizeof name, "%s.%s", cli->command->noun, verb);
-	for (void *at = json_object_iter(args); at != NULL; at = json_object_iter_next(args, at))
-		if (operation_argument(operation_lookup(name), json_object_iter_key(at)) != NULL)
+	text_format(name, sizeof name, "%s.%s", cli->command->noun, verb);
+	for (void *at = json_object_iter(args); at != nullptr; at = json_object_iter_next(args, at))
+		if (operation_argument(operation_lookup(name), json_object_iter_key(at)) != nullptr)
 			json_object_set(own, json_object_iter_key(at), json_object_iter_value(at));
 	return cli_try(cli, name, own, ret_call, ret_result);
 }
@@ -44,12 +44,12 @@ static enum status review_plan(struct cli *cli, const char *verb, bool always_as
 {
 	char name[COMMAND_NAME_BYTES];
 	struct api_call call;
-	json_t *result = NULL;
+	json_t *result = nullptr;
 	json_object_set_new(cli->args, "dry_run", json_true());
 	const enum status status = call_verb(cli, verb, cli->args, &call, &result);
 	json_object_del(cli->args, "dry_run");
 	*err = call.err;
-	if (result == NULL)
+	if (result == nullptr)
 		return status != STATUS_DONE ? status : STATUS_REFUSED;
 	const bool has_warnings = json_array_size(json_object_get(result, "warnings")) > 0 ||
 	                          json_array_size(json_object_get(result, "blocked_endpoints")) > 0;
@@ -68,7 +68,7 @@ static enum status review_plan(struct cli *cli, const char *verb, bool always_as
 static enum status plan_and_change(struct cli *cli, const char *verb, bool always_asks, struct error *err)
 {
 	struct api_call call;
-	json_t *result = NULL;
+	json_t *result = nullptr;
 	const bool shows_plan = !cli->is_plan && !cli->options->is_json;
 	enum status status = shows_plan ? review_plan(cli, verb, always_asks, err) : STATUS_DONE;
 	if (status == STATUS_DONE) {
@@ -77,7 +77,7 @@ static enum status plan_and_change(struct cli *cli, const char *verb, bool alway
 	}
 	if (status == STATUS_DONE || err->code != 0)
 		status = cli_conclude(cli, err, &result);
-	if (result == NULL)
+	if (result == nullptr)
 		return err->code == ERR_INVALID ? STATUS_USAGE : status;
 	if (shows_plan) { // the plan had them
 		json_object_del(result, "warnings");
@@ -88,7 +88,7 @@ static enum status plan_and_change(struct cli *cli, const char *verb, bool alway
 
 enum status edits_submit(struct cli *cli, const char *operand)
 {
-	return plan_and_change(cli, strchr(cli->command->operation, '.') + 1, false, &(struct error){ 0 });
+	return plan_and_change(cli, strchr(cli->command->operation, '.') + 1, false, &(struct error){});
 }
 
 // ---- set ----
@@ -104,7 +104,7 @@ json_t *edits_list_assignments(const struct cli *cli)
 enum status edits_assign(struct cli *cli, json_t *assignments)
 {
 	json_object_set_new(cli->args, "assignments", assignments);
-	return plan_and_change(cli, "assign", false, &(struct error){ 0 });
+	return plan_and_change(cli, "assign", false, &(struct error){});
 }
 
 enum status edits_set(struct cli *cli, const char *operand)
@@ -113,7 +113,7 @@ enum status edits_set(struct cli *cli, const char *operand)
 	if (cli->options->n_operands > FIRST_ASSIGNMENT)
 		return edits_assign(cli, edits_list_assignments(cli));
 	cli_complain("%s set: %s is missing; for example, `anantactl %s`", c->noun,
-	             operand == NULL ? c->operands->name : "PATH=VALUE", c->example);
+	             operand == nullptr ? c->operands->name : "PATH=VALUE", c->example);
 	return STATUS_USAGE;
 }
 
@@ -122,11 +122,11 @@ enum status edits_set(struct cli *cli, const char *operand)
 static enum status write_draft(const struct cli *cli, const json_t *document, char path[PATH_MAX])
 {
 	const char *dir = getenv("TMPDIR");
-	(void)text_format(path, PATH_MAX, "%s/ananta-%s-XXXXXX.yaml", dir != NULL && dir[0] != '\0' ? dir : "/tmp",
-	                  cli->command->noun);
+	text_format(path, PATH_MAX, "%s/ananta-%s-XXXXXX.yaml", dir != nullptr && dir[0] != '\0' ? dir : "/tmp",
+	            cli->command->noun);
 	const int fd = mkstemps(path, strlen(".yaml"));
-	FILE *file = fd >= 0 ? fdopen(fd, "w") : NULL;
-	bool ok = file != NULL;
+	FILE *file = fd >= 0 ? fdopen(fd, "w") : nullptr;
+	bool ok = file != nullptr;
 	if (ok) {
 		fputs("# Save and quit to see the plan. To change nothing, leave the document as it is.\n", file);
 		ok = yaml_print(document, file);
@@ -140,17 +140,17 @@ static enum status write_draft(const struct cli *cli, const json_t *document, ch
 // Returns false if only the default editor is left, and it would wait for a terminal that is not there.
 static bool has_editor(void)
 {
-	return isatty(STDIN_FILENO) || getenv("VISUAL") != NULL || getenv("EDITOR") != NULL;
+	return isatty(STDIN_FILENO) || getenv("VISUAL") != nullptr || getenv("EDITOR") != nullptr;
 }
 
 // The shell runs the editor, because the variables may have options, as in "code --wait".
 static bool run_editor(const char *path)
 {
 	const char *script = "e=${VISUAL:-${EDITOR:-$(command -v editor || echo vi)}}; eval \"$e\" '\"$1\"'";
-	const char *argv[] = { "sh", "-c", script, "sh", path, NULL };
+	const char *argv[] = { "sh", "-c", script, "sh", path, nullptr };
 	pid_t pid;
 	int status = 1;
-	if (posix_spawn(&pid, "/bin/sh", NULL, NULL, (char **)argv, environ) != 0)
+	if (posix_spawn(&pid, "/bin/sh", nullptr, nullptr, (char **)argv, environ) != 0)
 		return false;
 	void (*handler)(int) = signal(SIGINT, SIG_IGN); // the editor's user may press Ctrl-C
 	while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
@@ -169,7 +169,7 @@ static int take_draft(json_t *root, void *args, struct error *err)
 // Lets the user edit the draft once, and applies it. *err is a fault that the user may be able to mend.
 static enum status edit_once(struct cli *cli, const char *path, struct error *err)
 {
-	*err = (struct error){ 0 };
+	*err = (struct error){};
 	if (!run_editor(path)) {
 		cli_complain("the editor has failed, so nothing was changed; EDITOR chooses another one");
 		return STATUS_USAGE;
@@ -198,7 +198,7 @@ enum status edits_open_editor(struct cli *cli, const char *operand)
 	char path[PATH_MAX];
 	struct api_call call;
 	struct error err;
-	json_t *document = NULL;
+	json_t *document = nullptr;
 	if (!has_editor()) {
 		cli_complain("%s edit: needs a terminal or EDITOR; a script can use `anantactl %s set`", cli->command->noun,
 		             cli->command->noun);
@@ -206,7 +206,7 @@ enum status edits_open_editor(struct cli *cli, const char *operand)
 	}
 	json_object_set_new(cli->args, "brief", json_true());
 	enum status status = call_verb(cli, "show", cli->args, &call, &document);
-	if (document == NULL)
+	if (document == nullptr)
 		return status != STATUS_DONE ? status : cli_report(&call.err);
 	if (call.has_etag) // so the edit undoes no change that comes in between
 		json_object_set_new(cli->args, "if_version", json_integer((json_int_t)call.etag));
@@ -235,7 +235,7 @@ enum status edits_show(struct cli *cli, const char *operand)
 		return STATUS_USAGE;
 	if (is_past)
 		json_object_del(cli->args, "blocks");
-	(void)text_format(operation, sizeof operation, "%s.%s", cli->command->noun, is_past ? "version" : "show");
+	text_format(operation, sizeof operation, "%s.%s", cli->command->noun, is_past ? "version" : "show");
 	return cli_show(cli, operation);
 }
 
@@ -246,10 +246,11 @@ static json_t *summarize_changes(const json_t *changes)
 	const size_t n = json_array_size(changes);
 	for (size_t i = 0; i < n && i < HISTORY_CHANGES_SHOWN; i++) {
 		json_t *change = json_copy(json_array_get(changes, i));
-		if (json_is_object(json_object_get(change, "to")) && document_item_label(json_object_get(change, "to")) != NULL)
+		if (json_is_object(json_object_get(change, "to")) &&
+		    document_item_label(json_object_get(change, "to")) != nullptr)
 			json_object_set_new(change, "to", json_string("")); // the path names the new item
 		if (json_is_object(json_object_get(change, "from")) &&
-		    document_item_label(json_object_get(change, "from")) != NULL)
+		    document_item_label(json_object_get(change, "from")) != nullptr)
 			json_object_set_new(change, "from", json_string(""));
 		prose_append(text, sizeof text, "%s%s", i > 0 ? "; " : "", document_format_change(change, line));
 		json_decref(change);
@@ -275,12 +276,12 @@ static void print_history(const json_t *versions)
 
 enum status edits_show_history(struct cli *cli, const char *operand)
 {
-	json_t *page = NULL;
+	json_t *page = nullptr;
 	json_object_set_new(cli->args, "changes", json_true());
 	const enum status status = cli_perform(cli, cli->command->operation, &page);
-	if (page != NULL && cli->options->is_json)
+	if (page != nullptr && cli->options->is_json)
 		cli_print_json(json_incref(json_object_get(page, "items")));
-	else if (page != NULL)
+	else if (page != nullptr)
 		print_history(json_object_get(page, "items"));
 	json_decref(page);
 	return status;

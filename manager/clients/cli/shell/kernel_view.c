@@ -37,7 +37,7 @@ void kernel_view_print(FILE *out, const json_t *share, const char *nodes)
 	fputs("kernel   carried ", out);
 	print_percent(out, json_get_number(share, "carried"), n_packets);
 	fputs(" of the packets", out);
-	if (nodes != NULL)
+	if (nodes != nullptr)
 		print_nodes(out, share, nodes);
 	for (size_t i = 0; i < json_array_size(punts) && i < REASONS_SHOWN; i++) {
 		const json_t *punt = json_array_get(punts, i);

@@ -17,26 +17,26 @@ void member_names_begin(struct member_source source)
 
 void member_names_end(void)
 {
-	running.source.client = NULL;
+	running.source.client = nullptr;
 	for (uint32_t i = 0; i < MEMBER_NAMES_KEPT; i++) {
 		memory_free(running.texts[i]);
-		running.texts[i] = NULL;
+		running.texts[i] = nullptr;
 	}
 }
 
 static bool is_connected(void)
 {
-	return running.source.client != NULL && *running.source.client != NULL;
+	return running.source.client != nullptr && *running.source.client != nullptr;
 }
 
 static bool format_member(const struct ip_addr *addr, char buf[MEMBER_TEXT_BYTES])
 {
-	return is_connected() && running.source.format_dip(*running.source.client, addr, buf) != NULL;
+	return is_connected() && running.source.format_dip(*running.source.client, addr, buf) != nullptr;
 }
 
 static char *keep_text(char *text)
 {
-	CHECK(text != NULL);
+	CHECK(text != nullptr);
 	char **oldest = &running.texts[running.n_kept++ % MEMBER_NAMES_KEPT];
 	memory_free(*oldest);
 	*oldest = text;
@@ -51,9 +51,9 @@ const char *member_name_of_addr(const struct ip_addr *addr, uint16_t port)
 	if (!format_member(addr, name))
 		ip_addr_format(addr, name);
 	if (port == 0)
-		(void)text_copy(text, TEXT_BYTES, name);
+		text_copy(text, TEXT_BYTES, name);
 	else
-		(void)text_format(text, TEXT_BYTES, ip_addr_is_v4(addr) ? "%s:%u" : "[%s]:%u", name, port);
+		text_format(text, TEXT_BYTES, ip_addr_is_v4(addr) ? "%s:%u" : "[%s]:%u", name, port);
 	return text;
 }
 
@@ -61,7 +61,7 @@ const char *member_name_of(const char *text)
 {
 	char name[MEMBER_TEXT_BYTES];
 	struct ip_addr addr;
-	const bool is_member = ip_addr_parse(text, &addr, NULL) == 0 && format_member(&addr, name);
+	const bool is_member = ip_addr_parse(text, &addr, nullptr) == 0 && format_member(&addr, name);
 	return is_member ? member_name_of_addr(&addr, 0) : text;
 }
 
@@ -72,8 +72,8 @@ const char *member_name_of_field(const json_t *object, const char *field)
 
 const char *member_names_in(const char *sentence)
 {
-	char *shown = is_connected() ? running.source.show_text(*running.source.client, sentence) : NULL;
-	return shown != NULL ? keep_text(shown) : sentence;
+	char *shown = is_connected() ? running.source.show_text(*running.source.client, sentence) : nullptr;
+	return shown != nullptr ? keep_text(shown) : sentence;
 }
 
 const char *member_names_in_field(const json_t *object, const char *field)

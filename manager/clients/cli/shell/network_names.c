@@ -5,7 +5,7 @@
 
 enum status cli_parse_network(const struct cli *cli, const char *text, struct network_name *ret_name)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	if (network_json_parse_name(text, options_get(cli->options, "--tenant"), ret_name, &err) == 0)
 		return STATUS_DONE;
 	const bool is_option = strcmp(err.field, "tenant") == 0 || options_has(cli->options, "--network");

@@ -9,7 +9,7 @@
 
 static enum empty_rule rule_of(const struct parameter *p, const char *operand)
 {
-	return p->on_empty_for != NULL ? p->on_empty_for(operand != NULL ? operand : "") : p->on_empty;
+	return p->on_empty_for != nullptr ? p->on_empty_for(operand != nullptr ? operand : "") : p->on_empty;
 }
 
 static bool is_clearable_list(const struct parameter *p, const char *operand)
@@ -44,7 +44,7 @@ static enum status check_connection(const struct command *c, const struct option
 // "web1,$UNSET" has always passed for "web1", so it only gets a warning.
 static void warn_of_empty_item(const struct option_value *v)
 {
-	if (!is_empty(v->text) && !list_is_none(v->text) && list_check_complete(v->text, NULL) != 0)
+	if (!is_empty(v->text) && !list_is_none(v->text) && list_check_complete(v->text, nullptr) != 0)
 		cli_complain("warning: %s has an empty item, which is ignored; is a variable unset?", v->name);
 }
 
@@ -54,11 +54,11 @@ enum status option_values_check_empty(const struct command *c, const char *opera
 	for (uint32_t i = 0; status == STATUS_DONE && i < o->n_occurrences; i++) {
 		const struct option_value *v = &o->occurrences[i];
 		const struct parameter *p = command_option(c, v->name);
-		if (p != NULL && p->is_list)
+		if (p != nullptr && p->is_list)
 			warn_of_empty_item(v);
 		if (!is_empty(v->text))
 			continue;
-		if (p == NULL)
+		if (p == nullptr)
 			status = check_connection(c, o, v->name);
 		else if (rule_of(p, operand) != EMPTY_CLEARS && rule_of(p, operand) != EMPTY_PASSED)
 			status = refuse_empty(c, v->name);
@@ -72,7 +72,7 @@ enum status option_values_check_empty(const struct command *c, const char *opera
 static enum status find_tenant_none(struct cli *cli, bool *ret_may_exist)
 {
 	struct api_call call;
-	json_t *tenant = NULL;
+	json_t *tenant = nullptr;
 	const enum status status = cli_try(cli, "tenant.show", json_pack("{s:s}", "tenant", "none"), &call, &tenant);
 	json_decref(tenant);
 	*ret_may_exist = call.err.code != ERR_NOT_FOUND;
@@ -108,7 +108,7 @@ enum status option_values_clear_lists(struct cli *cli, const struct command *c, 
 {
 	EACH_PARAMETER (p, c->options) {
 		struct given_option *given = options_find(o, p->name);
-		if (given == NULL || !is_clearable_list(p, operand))
+		if (given == nullptr || !is_clearable_list(p, operand))
 			continue;
 		const bool is_none = list_is_none(given->value);
 		const enum status status = is_none ? clear_list(cli, p, rule_of(p, operand), &given->value) : STATUS_DONE;
@@ -125,13 +125,13 @@ enum status option_values_clear_lists(struct cli *cli, const struct command *c, 
 // The value may be a secret, so the warning does not quote it.
 static void warn_of_lost_values(const struct options *o, const char *name)
 {
-	const char *previous = NULL;
+	const char *previous = nullptr;
 	bool differs = false;
 	for (uint32_t i = 0; i < o->n_occurrences; i++) {
 		const struct option_value *v = &o->occurrences[i];
 		if (strcmp(v->name, name) != 0)
 			continue;
-		differs = differs || (previous != NULL && strcmp(previous, v->text) != 0);
+		differs = differs || (previous != nullptr && strcmp(previous, v->text) != 0);
 		previous = v->text;
 	}
 	if (differs)
@@ -167,7 +167,7 @@ enum status option_values_merge(const struct command *c, const char *operand, st
 	for (uint32_t i = 0; i < o->n_occurrences; i++)
 		n_bytes += strlen(o->occurrences[i].text) + 1;
 	char *next = memory_array(n_bytes, 1);
-	if (next == NULL)
+	if (next == nullptr)
 		return cli_report(&(struct error){ .code = ERR_NO_MEMORY, .text = "out of memory" });
 	*ret_lists = next;
 	EACH_PARAMETER (p, c->options) {

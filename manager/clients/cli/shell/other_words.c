@@ -1,6 +1,7 @@
 #include "manager/clients/cli/shell/other_words.h"
 
 #include <ctype.h>
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/text.h"
@@ -21,35 +22,35 @@ static const struct {
 	const char *verbs;
 	const char *ours;
 } nouns[] = {
-	{ "target group", NULL, "vip" },
+	{ "target group", nullptr, "vip" },
 	{ BACKENDS, ADDS "|" CHANGES_WORDS, "vip add-backend" },
 	{ BACKENDS, REMOVES, "vip remove-backend" },
-	{ BACKENDS, NULL, "dip" },
+	{ BACKENDS, nullptr, "dip" },
 	{ LISTENERS, ADDS "|" REMOVES "|" CHANGES_WORDS, "vip set" },
 	{ FLOATING_IPS, "create|allocate", "vip reserve" },
 	{ FLOATING_IPS, "associate|attach|assign|set|add", "vip give" },
 	{ FLOATING_IPS, "disassociate|detach|unset", "vip take" },
 	{ "rule", ADDS "|" REMOVES, "group set" },
-	{ "firewall|fw|security group|securitygroup|secgroup|sg|acl|rule|network policy|networkpolicy", NULL, "group" },
-	{ "lb|loadbalancer|load balancer|elb|elbv2|nlb|service|svc|virtual server|ipvs|ipvsadm", NULL, "vip" },
-	{ LISTENERS "|" FLOATING_IPS, NULL, "vip" },
+	{ "firewall|fw|security group|securitygroup|secgroup|sg|acl|rule|network policy|networkpolicy", nullptr, "group" },
+	{ "lb|loadbalancer|load balancer|elb|elbv2|nlb|service|svc|virtual server|ipvs|ipvsadm", nullptr, "vip" },
+	{ LISTENERS "|" FLOATING_IPS, nullptr, "vip" },
 	{ "node|machine|server|host|mux", ADDS, "join" },
 	{ "vm|instance|guest", ADDS, "vm start" },
 	{ "vm|instance|guest", REMOVES, "host detach" },
-	{ "node|machine", NULL, "server" },
-	{ "node|machine|hypervisor|agent", NULL, "host" },
-	{ "instance|guest|domain", NULL, "vm" },
-	{ "vpc|subnet|net", NULL, "network" },
-	{ "project|namespace|ns|quota", NULL, "tenant" },
-	{ "ippool|ipaddresspool", NULL, "pool" },
-	{ "nat|masquerade", NULL, "snat" },
-	{ "conntrack|conn|session", NULL, "connection" },
-	{ "site|manager", NULL, "cluster" },
-	{ "config|configuration", NULL, "settings" },
-	{ "cert|certificate", NULL, "pki" },
-	{ "log", NULL, "events" },
-	{ "stat", NULL, "top" },
-	{ "tcpdump", NULL, "capture" },
+	{ "node|machine", nullptr, "server" },
+	{ "node|machine|hypervisor|agent", nullptr, "host" },
+	{ "instance|guest|domain", nullptr, "vm" },
+	{ "vpc|subnet|net", nullptr, "network" },
+	{ "project|namespace|ns|quota", nullptr, "tenant" },
+	{ "ippool|ipaddresspool", nullptr, "pool" },
+	{ "nat|masquerade", nullptr, "snat" },
+	{ "conntrack|conn|session", nullptr, "connection" },
+	{ "site|manager", nullptr, "cluster" },
+	{ "config|configuration", nullptr, "settings" },
+	{ "cert|certificate", nullptr, "pki" },
+	{ "log", nullptr, "events" },
+	{ "stat", nullptr, "top" },
+	{ "tcpdump", nullptr, "capture" },
 };
 
 // Ours first. Where a noun has several of these verbs, the earlier one wins.
@@ -65,7 +66,7 @@ static const char *const verbs[][2] = {
 	{ "plan", "diff" },
 	{ "rollback", "undo|revert" },
 	{ "apply", "create|replace" },
-	{ NULL, NULL },
+	{ nullptr, nullptr },
 };
 
 static const char *const options[][2] = {
@@ -81,7 +82,7 @@ static const char *const options[][2] = {
 	{ "as", "asn|local-as" },
 	{ "peer", "neighbor|neighbors" },
 	{ "peer-as", "remote-as|peer-asn" },
-	{ NULL, NULL },
+	{ nullptr, nullptr },
 };
 
 // Returns true if the phrase, which has a space around each word, has one of the words with this ending.
@@ -90,7 +91,7 @@ static bool mentions(const char *phrase, const char *words, const char *ending)
 	char wanted[PHRASE_BYTES];
 	for (size_t n; *words != '\0'; words += n + (words[n] == '|')) {
 		n = strcspn(words, "|");
-		if (text_format(wanted, sizeof wanted, " %.*s%s ", (int)n, words, ending) && strstr(phrase, wanted) != NULL)
+		if (text_format(wanted, sizeof wanted, " %.*s%s ", (int)n, words, ending) && strstr(phrase, wanted) != nullptr)
 			return true;
 	}
 	return false;
@@ -99,8 +100,8 @@ static bool mentions(const char *phrase, const char *words, const char *ending)
 static bool is_listed(const char *const rows[][2], const char *ours, const char *typed)
 {
 	char phrase[PHRASE_BYTES];
-	(void)text_format(phrase, sizeof phrase, " %s ", typed);
-	for (size_t i = 0; rows[i][0] != NULL; i++)
+	text_format(phrase, sizeof phrase, " %s ", typed);
+	for (size_t i = 0; rows[i][0] != nullptr; i++)
 		if (strcmp(rows[i][0], ours) == 0 && mentions(phrase, rows[i][1], ""))
 			return true;
 	return false;
@@ -121,8 +122,8 @@ static void make_phrase(const char *const *operands, size_t n, char phrase[PHRAS
 {
 	phrase[0] = ' ';
 	phrase[1] = '\0';
-	for (size_t i = 0; i < n && operands[i] != NULL; i++)
-		(void)text_format(phrase + strlen(phrase), PHRASE_BYTES - strlen(phrase), "%.60s ", operands[i]);
+	for (size_t i = 0; i < n && operands[i] != nullptr; i++)
+		text_format(phrase + strlen(phrase), PHRASE_BYTES - strlen(phrase), "%.60s ", operands[i]);
 	for (char *c = phrase; *c != '\0'; c++)
 		*c = (char)(*c == '-' || *c == '_' ? ' ' : tolower((unsigned char)*c));
 }
@@ -130,13 +131,13 @@ static void make_phrase(const char *const *operands, size_t n, char phrase[PHRAS
 static const struct command *find_command(const struct command *const *tables, const char *noun, const char *phrase)
 {
 	EACH_COMMAND (c, tables)
-		if (strcmp(c->noun, noun) == 0 && (c->verb == NULL || mentions(phrase, c->verb, "")))
+		if (strcmp(c->noun, noun) == 0 && (c->verb == nullptr || mentions(phrase, c->verb, "")))
 			return c;
-	for (size_t i = 0; verbs[i][0] != NULL; i++)
+	for (size_t i = 0; verbs[i][0] != nullptr; i++)
 		EACH_COMMAND (c, tables)
 			if (strcmp(c->noun, noun) == 0 && strcmp(c->verb, verbs[i][0]) == 0 && mentions(phrase, verbs[i][1], ""))
 				return c;
-	return NULL;
+	return nullptr;
 }
 
 bool other_words_suggest(const struct command *const *tables, const char *const *operands,
@@ -144,27 +145,28 @@ bool other_words_suggest(const struct command *const *tables, const char *const 
 {
 	char start[PHRASE_BYTES];
 	char phrase[PHRASE_BYTES];
-	const char *first_noun = NULL;
+	const char *first_noun = nullptr;
 	make_phrase(operands, 2, start);
 	make_phrase(operands, PHRASE_OPERANDS, phrase);
-	for (size_t i = 0; i < sizeof nouns / sizeof *nouns; i++) {
+	for (size_t i = 0; i < countof(nouns); i++) {
 		const bool is_plural = mentions(start, nouns[i].nouns, "s") || mentions(start, nouns[i].nouns, "es");
 		if (!is_plural && !mentions(start, nouns[i].nouns, ""))
 			continue;
-		if (nouns[i].verbs != NULL && mentions(phrase, nouns[i].verbs, ""))
+		if (nouns[i].verbs != nullptr && mentions(phrase, nouns[i].verbs, ""))
 			return text_copy(ret_command, COMMAND_NAME_BYTES, nouns[i].ours);
-		if (nouns[i].verbs != NULL)
+		if (nouns[i].verbs != nullptr)
 			continue;
-		const bool lists = is_plural ? operands[1] == NULL || mentions(phrase, "get|describe|show", "")
-		                             : strcmp(operands[0], "get") == 0 && operands[1] != NULL && operands[2] == NULL;
+		const bool lists = is_plural
+		                       ? operands[1] == nullptr || mentions(phrase, "get|describe|show", "")
+		                       : strcmp(operands[0], "get") == 0 && operands[1] != nullptr && operands[2] == nullptr;
 		const struct command *c = find_command(tables, nouns[i].ours, lists ? " list " : phrase);
-		if (c != NULL)
-			return command_name(c, ret_command) != NULL;
-		if (first_noun == NULL)
+		if (c != nullptr)
+			return command_name(c, ret_command) != nullptr;
+		if (first_noun == nullptr)
 			first_noun = nouns[i].ours;
 	}
 	EACH_COMMAND (c, tables)
 		if (strcmp(c->noun, operands[0]) == 0) // its own verbs are better advice than another noun's help
 			return false;
-	return first_noun != NULL && text_format(ret_command, COMMAND_NAME_BYTES, "help %s", first_noun);
+	return first_noun != nullptr && text_format(ret_command, COMMAND_NAME_BYTES, "help %s", first_noun);
 }

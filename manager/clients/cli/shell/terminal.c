@@ -16,7 +16,7 @@ size_t terminal_width(void)
 	struct winsize size;
 	uint64_t n;
 	const char *columns = getenv("COLUMNS");
-	if (columns != NULL && text_parse_u64(columns, 20, 10000, &n))
+	if (columns != nullptr && text_parse_u64(columns, 20, 10000, &n))
 		return n;
 	return ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col >= 20 ? size.ws_col : SIZE_MAX;
 }

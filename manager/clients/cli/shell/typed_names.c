@@ -1,6 +1,7 @@
 #include "manager/clients/cli/shell/typed_names.h"
 
 #include <ctype.h>
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/check.h"
@@ -46,7 +47,7 @@ static enum status report_failure(struct resolution *r, enum name_kind kind, con
 	const enum status status = cli_report(err);
 	if (kind == NAME_BACKEND && !ip_addr_is_unspecified(&r->context.peer))
 		return status == STATUS_REFUSED ? STATUS_USAGE : status;
-	if (strchr(name, '@') != NULL || (err->code == ERR_DENIED && r->cli->only_reads))
+	if (strchr(name, '@') != nullptr || (err->code == ERR_DENIED && r->cli->only_reads))
 		return status;
 	// Without a context, and for what may be a mistyped address, scripts expect the exit code of a usage error.
 	return r->cli->context.dir[0] != '\0' && !isdigit((unsigned char)name[0]) ? status : STATUS_USAGE;
@@ -55,14 +56,14 @@ static enum status report_failure(struct resolution *r, enum name_kind kind, con
 static enum status look_up(struct resolution *r, enum name_kind kind, const char *name, struct named_object *ret_found)
 {
 	char prefix[ERROR_TEXT_BYTES];
-	(void)text_format(prefix, sizeof prefix, "%s: \"%s\" %s; while looking it up as a name: ", r->label, name,
-	                  kind == NAME_GROUP ? "names no tenant, as shop/web does" : "is not an IP address");
+	text_format(prefix, sizeof prefix, "%s: \"%s\" %s; while looking it up as a name: ", r->label, name,
+	            kind == NAME_GROUP ? "names no tenant, as shop/web does" : "is not an IP address");
 	cli_prefix_complaints(kind == NAME_INTERFACE ? "" : prefix);
 	enum status status = cli_connect(r->cli);
 	struct api_call call = { .client = r->cli->client };
 	if (status == STATUS_DONE && name_lookup(&call, kind, name, &r->context, ret_found) != 0) {
-		const struct vip_config *vip = r->row->names_service ? vip_move_choose_family(&call) : NULL;
-		if (vip != NULL)
+		const struct vip_config *vip = r->row->names_service ? vip_move_choose_family(&call) : nullptr;
+		if (vip != nullptr)
 			ret_found->addr = vip->vip;
 		else
 			status = report_failure(r, kind, name, &call.err);
@@ -78,17 +79,17 @@ static enum status resolve_members(struct resolution *r)
 {
 	struct text_part part;
 	struct member_name name;
-	struct error err = { 0 };
+	struct error err = {};
 	char *resolved;
 	if (!parameter_may_name_member(r->row) || !member_name_find(*r->text, &part, &name))
 		return STATUS_DONE;
 	const enum status status = cli_connect(r->cli);
 	if (status != STATUS_DONE)
 		return status;
-	const char *tenant = r->context.tenant != NULL ? r->context.tenant : "";
+	const char *tenant = r->context.tenant != nullptr ? r->context.tenant : "";
 	if (private_resolve_text(r->cli->client, *r->text, tenant, &resolved, &err) != 0)
 		return cli_report(&err);
-	if (resolved != NULL)
+	if (resolved != nullptr)
 		*r->text = keep_text(r, json_string_nocheck(resolved));
 	memory_free(resolved);
 	return STATUS_DONE;
@@ -100,7 +101,7 @@ static enum status resolve_host(struct resolution *r, enum name_kind kind)
 	char addr[IP_ADDR_TEXT_BYTES];
 	struct typed_host host;
 	struct named_object found;
-	if (typed_host_parse(*r->text, &host, NULL) != 0 || !name_lookup_applies(kind, host.name))
+	if (typed_host_parse(*r->text, &host, nullptr) != 0 || !name_lookup_applies(kind, host.name))
 		return STATUS_DONE;
 	const enum status status = look_up(r, kind, host.name, &found);
 	if (status != STATUS_DONE)
@@ -109,8 +110,8 @@ static enum status resolve_host(struct resolution *r, enum name_kind kind)
 	const char *service = *r->text + n_scheme + strlen(host.name); // ":53/udp"
 	const bool needs_brackets = (n_scheme > 0 || service[0] != '\0') && !ip_addr_is_v4(&found.addr);
 	char text[ARG_TEXT_MAX];
-	(void)text_format(text, sizeof text, needs_brackets ? "%.*s[%s]%s" : "%.*s%s%s", (int)n_scheme, *r->text,
-	                  ip_addr_format(&found.addr, addr), service);
+	text_format(text, sizeof text, needs_brackets ? "%.*s[%s]%s" : "%.*s%s%s", (int)n_scheme, *r->text,
+	            ip_addr_format(&found.addr, addr), service);
 	*r->text = keep_text(r, json_string_nocheck(text));
 	return STATUS_DONE;
 }
@@ -139,9 +140,9 @@ static uint16_t find_other_port(const struct store *state, const struct ip_addr 
 			continue;
 		for (uint32_t k = 0; k < vip->n_endpoints; k++) {
 			const struct endpoint_dip *backend = endpoint_lookup_dip(&vip->endpoints[k], dip);
-			if (backend != NULL && (backend->port == port || backend->port == 0))
+			if (backend != nullptr && (backend->port == port || backend->port == 0))
 				return 0;
-			if (backend != NULL)
+			if (backend != nullptr)
 				other = backend->port;
 		}
 	}
@@ -152,7 +153,7 @@ static uint16_t find_other_port(const struct store *state, const struct ip_addr 
 static enum status check_backend_port(struct resolution *r, const struct ip_addr *dip, uint16_t port)
 {
 	const struct command *c = r->cli->command;
-	if (c->effect == READS || command_option(c, "--endpoint") == NULL)
+	if (c->effect == READS || command_option(c, "--endpoint") == nullptr)
 		return STATUS_DONE;
 	const enum status status = cli_query(r->cli, query_addr(OBJECT_VIP, QUERY_DIP, dip, 0));
 	const uint16_t other = status == STATUS_DONE ? find_other_port(&r->cli->state, &r->context.peer, dip, port) : 0;
@@ -168,7 +169,7 @@ static enum status resolve_whole_dip(struct resolution *r)
 {
 	struct typed_host host;
 	enum status status = resolve_host(r, NAME_BACKEND);
-	if (status != STATUS_DONE || typed_host_parse(*r->text, &host, NULL) != 0)
+	if (status != STATUS_DONE || typed_host_parse(*r->text, &host, nullptr) != 0)
 		return status;
 	if (!host.has_addr || typed_host_port(&host) == 0)
 		return STATUS_DONE;
@@ -188,11 +189,11 @@ static enum status resolve_whole_dip(struct resolution *r)
 static enum status resolve_server(struct resolution *r)
 {
 	char name[NAME_BYTES];
-	struct error err = { 0 };
+	struct error err = {};
 	if ((r->row->type != VALUE_MUX && r->row->type != VALUE_HOST) || r->row->is_list)
 		return STATUS_DONE;
 	if (options_has(r->options, "--agent-socket") || !text_copy(name, sizeof name, *r->text) ||
-	    typed_addr_parse(name, &(struct ip_addr){ 0 }, NULL) != 0)
+	    typed_addr_parse(name, &(struct ip_addr){}, nullptr) != 0)
 		return STATUS_DONE;
 	const enum status status = cli_connect(r->cli);
 	if (status != STATUS_DONE)
@@ -231,7 +232,7 @@ enum status typed_names_find_network(struct cli *cli, const char *text, struct n
 	if (status != STATUS_DONE)
 		return status;
 	struct api_call call = { .client = cli->client };
-	if (name_lookup(&call, NAME_NETWORK, ret_name->name, &(struct name_context){ 0 }, &found) != 0)
+	if (name_lookup(&call, NAME_NETWORK, ret_name->name, &(struct name_context){}, &found) != 0)
 		return cli_report(&call.err);
 	memcpy(ret_name->tenant, found.name.tenant, sizeof ret_name->tenant);
 	return STATUS_DONE;
@@ -253,14 +254,14 @@ static enum status imply_option(struct resolution *r, const char *name, const ch
 {
 	struct options *o = r->options;
 	const char *given = options_get(o, name);
-	if (value[0] == '\0' || (given != NULL && strcmp(given, value) == 0))
+	if (value[0] == '\0' || (given != nullptr && strcmp(given, value) == 0))
 		return STATUS_DONE;
-	if (given != NULL) {
+	if (given != nullptr) {
 		cli_complain("%s: is \"%.130s\", but the VM's name says \"%s\"", name, given, value);
 		return STATUS_USAGE;
 	}
 	const struct parameter *row = command_option(r->cli->command, name);
-	CHECK(row != NULL && o->n_given < OPTION_NAMES_MAX);
+	CHECK(row != nullptr && o->n_given < OPTION_NAMES_MAX);
 	o->given[o->n_given++] = (struct given_option){ .row = row, .value = keep_text(r, json_string(value)) };
 	return STATUS_DONE;
 }
@@ -286,17 +287,17 @@ static enum status resolve_running_vm(struct resolution *r)
 	const char *dip = options_get(r->options, "--dip");
 	if (options_has_any(r->options, "--network", "--agent-socket"))
 		return resolve_new_vm(r);
-	if (!name_lookup_applies(NAME_INTERFACE, *r->text) || (dip != NULL && text_is_name(*r->text)))
+	if (!name_lookup_applies(NAME_INTERFACE, *r->text) || (dip != nullptr && text_is_name(*r->text)))
 		return STATUS_DONE;
-	if (dip != NULL && cli_parse_addr("--dip", dip, &r->context.peer) != STATUS_DONE)
+	if (dip != nullptr && cli_parse_addr("--dip", dip, &r->context.peer) != STATUS_DONE)
 		return STATUS_USAGE;
 	const enum status status = look_up(r, NAME_INTERFACE, *r->text, &found);
 	if (status != STATUS_DONE)
 		return status;
-	if (dip == NULL && found.name.network[0] != '\0')
+	if (dip == nullptr && found.name.network[0] != '\0')
 		return spread_vm_name(r, &found.name);
 	*r->text = keep_text(r, json_string(found.name.name));
-	return dip != NULL ? STATUS_DONE : imply_option(r, "--dip", ip_addr_format(&found.addr, addr));
+	return dip != nullptr ? STATUS_DONE : imply_option(r, "--dip", ip_addr_format(&found.addr, addr));
 }
 
 // ---- the passes: each one needs what those before it have found ----
@@ -305,7 +306,7 @@ static enum status resolve_running_vm(struct resolution *r)
 static enum status refuse_list(struct resolution *r)
 {
 	const bool names_one = r->row->type >= VALUE_NAME && r->row->type != VALUE_PLACE && !r->row->is_list;
-	if (!names_one || strchr(*r->text, ',') == NULL || strstr(*r->text, "://") != NULL)
+	if (!names_one || strchr(*r->text, ',') == nullptr || strstr(*r->text, "://") != nullptr)
 		return STATUS_DONE;
 	cli_complain("%s: takes one value, not the list \"%.80s\"; run the command once for each", r->label,
 	             cli_shown(*r->text));
@@ -322,7 +323,7 @@ static enum status note_peer(struct resolution *r)
 		return STATUS_DONE;
 	if (vip_editing_parse_prefix(*r->text, &prefix))
 		r->context.peer = prefix.addr;
-	else if (typed_host_parse(*r->text, &host, NULL) == 0 && host.has_addr)
+	else if (typed_host_parse(*r->text, &host, nullptr) == 0 && host.has_addr)
 		r->context.peer = host.addr;
 	return STATUS_DONE;
 }
@@ -362,7 +363,7 @@ static enum status visit_value(struct resolution *r, pass_fn *pass, const struct
 {
 	r->row = p;
 	r->text = text;
-	(void)text_format(r->label, sizeof r->label, "%.*s", (int)strcspn(p->name, "[:"), p->name);
+	text_format(r->label, sizeof r->label, "%.*s", (int)strcspn(p->name, "[:"), p->name);
 	return pass(r);
 }
 
@@ -372,13 +373,13 @@ enum status typed_names_resolve(struct cli *cli, struct options *o, const char *
 		                               resolve_vips, note_peer,      resolve_vms,     resolve_groups_and_networks };
 	struct resolution r = { cli, o, room, .context = { .tenant = options_get(o, "--tenant"), .notes = json_array() } };
 	enum status status = STATUS_DONE;
-	for (size_t i = 0; i < sizeof passes / sizeof *passes; i++) {
+	for (size_t i = 0; i < countof(passes); i++) {
 		const char **operand = operands;
 		EACH_PARAMETER (p, cli->command->options)
-			if (status == STATUS_DONE && options_get(o, p->name) != NULL)
+			if (status == STATUS_DONE && options_get(o, p->name) != nullptr)
 				status = visit_value(&r, passes[i], p, &options_find(o, p->name)->value);
 		EACH_PARAMETER (p, cli->command->operands)
-			if (status == STATUS_DONE && *operand != NULL)
+			if (status == STATUS_DONE && *operand != nullptr)
 				status = visit_value(&r, passes[i], p, operand++);
 	}
 	print_warnings(r.context.notes);

@@ -1,5 +1,6 @@
 #include "manager/clients/cli/shell/unused_input.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/list_reader.h"
@@ -23,14 +24,14 @@ static bool is_plain_attachment(const struct options *o)
 static bool is_version_zero(const struct options *o)
 {
 	uint64_t version = 1;
-	return options_get_number(o, "--if-version", 0, INT64_MAX, &version, &(struct error){ 0 }) == 0 && version == 0;
+	return options_get_number(o, "--if-version", 0, INT64_MAX, &version, &(struct error){}) == 0 && version == 0;
 }
 
 // --wait=SECONDS and --timeout set the same limit.
 static bool has_two_limits(const struct options *o)
 {
 	const char *wait = options_get(o, "--wait");
-	for (uint32_t i = 0; wait != NULL && i < o->n_occurrences; i++)
+	for (uint32_t i = 0; wait != nullptr && i < o->n_occurrences; i++)
 		if (strcmp(o->occurrences[i].name, "--timeout") == 0 && strcmp(o->occurrences[i].text, wait) != 0)
 			return true;
 	return false;
@@ -44,8 +45,8 @@ static const struct option_rule {
 	bool (*applies)(const struct options *o);
 	const char *text; // follows the option's name
 } option_rules[] = {
-	{ NULL, "--wait", is_dry_run, "has no effect with --dry-run" },
-	{ NULL, "--wait", has_two_limits, "and --timeout both limit the wait, and only the last value counts" },
+	{ nullptr, "--wait", is_dry_run, "has no effect with --dry-run" },
+	{ nullptr, "--wait", has_two_limits, "and --timeout both limit the wait, and only the last value counts" },
 	{ "host attach", "--take-interface", is_plain_attachment, "has no effect without --incoming" },
 	{ "apply", "--if-version", is_version_zero, ANY_VERSION },
 	{ "group apply", "--if-version", is_version_zero, ANY_VERSION },
@@ -58,7 +59,7 @@ static const struct option_rule {
 static struct typed_host parse_place(const char *operand)
 {
 	struct typed_host host;
-	return typed_host_parse(operand, &host, NULL) == 0 ? host : (struct typed_host){ .path = "" };
+	return typed_host_parse(operand, &host, nullptr) == 0 ? host : (struct typed_host){ .path = "" };
 }
 
 static bool has_path(const struct options *o, const char *const *operand)
@@ -81,7 +82,7 @@ static bool has_port_in_vain(const struct options *o, const char *const *operand
 {
 	uint8_t protocol;
 	const char *text = options_get(o, "--protocol");
-	if (text == NULL || typed_protocol_parse(text, &protocol, NULL) != 0)
+	if (text == nullptr || typed_protocol_parse(text, &protocol, nullptr) != 0)
 		return false;
 	return protocol != TRAFFIC_TCP && protocol != TRAFFIC_UDP && has_port(o, operand);
 }
@@ -95,7 +96,7 @@ static bool is_list(const struct options *o, const char *const *operand)
 static bool is_overwritten(const struct options *o, const char *const *operand)
 {
 	const size_t n = strcspn(*operand, "+-=");
-	for (const char *const *later = operand + 1; *later != NULL; later++)
+	for (const char *const *later = operand + 1; *later != nullptr; later++)
 		if (strncmp(*later, *operand, n) == 0 && (*later)[n] == '=' && strcmp(*later, *operand) != 0)
 			return true;
 	return false;
@@ -124,7 +125,7 @@ static const struct operand_rule {
 
 static void warn_of_operands(const struct operand_rule *r, const struct options *o, const char *const *operands)
 {
-	for (int i = 0; operands[i] != NULL; i++)
+	for (int i = 0; operands[i] != nullptr; i++)
 		if ((r->position == i || r->position == EACH_OPERAND) && r->applies(o, &operands[i]))
 			cli_complain("warning: %.80s: %s", operands[i], r->text);
 }
@@ -133,13 +134,13 @@ void unused_input_warn(const struct command *c, const struct options *o, const c
 {
 	char name[COMMAND_NAME_BYTES];
 	command_name(c, name);
-	for (size_t i = 0; i < sizeof option_rules / sizeof *option_rules; i++) {
+	for (size_t i = 0; i < countof(option_rules); i++) {
 		const struct option_rule *r = &option_rules[i];
-		const bool is_of_command = r->command == NULL || strcmp(r->command, name) == 0;
+		const bool is_of_command = r->command == nullptr || strcmp(r->command, name) == 0;
 		if (is_of_command && options_has(o, r->option) && r->applies(o))
 			cli_complain("warning: %s %s", r->option, r->text);
 	}
-	for (size_t i = 0; i < sizeof operand_rules / sizeof *operand_rules; i++)
+	for (size_t i = 0; i < countof(operand_rules); i++)
 		if (strcmp(operand_rules[i].command, name) == 0)
 			warn_of_operands(&operand_rules[i], o, operands);
 }
@@ -148,8 +149,8 @@ void unused_input_warn(const struct command *c, const struct options *o, const c
 
 void unused_input_warn_of_connection(const struct options *o)
 {
-	if (o->managers != NULL && !connection_use_has(CONNECTION_MANAGERS))
+	if (o->managers != nullptr && !connection_use_has(CONNECTION_MANAGERS))
 		cli_complain("warning: --managers has no effect here");
-	if (o->tls_dir != NULL && !connection_use_has(CONNECTION_TLS))
+	if (o->tls_dir != nullptr && !connection_use_has(CONNECTION_TLS))
 		cli_complain("warning: --tls has no effect here");
 }

@@ -1,6 +1,7 @@
 #include "manager/clients/cli/site/bird_unit.h"
 
 #include <ctype.h>
+#include <stdcountof.h>
 #include <unistd.h>
 
 #include "common/base/memory.h"
@@ -23,7 +24,7 @@ enum { BGP_PORT = 179, BFD_PORT = 3784, SAMPLE_BYTES_MAX = 1 << 16 };
 static bool is_routing_word(const char *word, size_t n)
 {
 	static const char *const words[] = { "babel", "bfd", "bgp", "include", "ospf", "radv", "rip", "route", "rpki" };
-	for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+	for (size_t i = 0; i < countof(words); i++)
 		if (strlen(words[i]) == n && strncmp(words[i], word, n) == 0)
 			return true;
 	return false;
@@ -49,7 +50,7 @@ static bool is_file_configured(const char *path)
 {
 	char *text;
 	size_t n;
-	if (input_file_read(path, SAMPLE_BYTES_MAX, &text, &n, &(struct error){ 0 }) != 0)
+	if (input_file_read(path, SAMPLE_BYTES_MAX, &text, &n, &(struct error){}) != 0)
 		return system_is_used(path);
 	const bool is_configured = bird_unit_is_configured(text);
 	memory_free(text);
@@ -76,7 +77,7 @@ struct bird_facts bird_unit_inspect(void)
 	f.is_serving = f.is_ours && system_says(WORDS("birdc", "-s", BIRD_SOCKET, "show protocols"), " BGP ");
 	if (has_other_arguments())
 		f.used_file = "the arguments of bird.service";
-	for (size_t i = 0; i < sizeof files / sizeof *files; i++)
+	for (size_t i = 0; i < countof(files); i++)
 		if (is_file_configured(files[i]))
 			f.used_file = files[i];
 	return f;
@@ -88,7 +89,7 @@ struct bird_facts bird_unit_inspect(void)
 static int write_first_file(const struct site_role_info *info, struct error *err)
 {
 	char *text = system_ask(WORDS(info->program, "--config", info->config, "--print-bird"));
-	if (text == NULL)
+	if (text == nullptr)
 		return error_set(err, ERR_INVALID, "`%s --config %s --print-bird` fails", info->program, info->config);
 	int code = system_make_dir(BIRD_DIR, 0755, err);
 	if (code == 0)
@@ -146,7 +147,7 @@ static void query_bird(const char *command, struct bird_sessions *sessions)
 	char *answer = system_ask(WORDS("birdc", "-v", "-s", BIRD_SOCKET, command));
 	char *rest = answer;
 	(void)strsep(&rest, "\n"); // the greeting
-	for (const char *line; (line = strsep(&rest, "\n")) != NULL;)
+	for (const char *line; (line = strsep(&rest, "\n")) != nullptr;)
 		bird_sessions_take(sessions, line);
 	memory_free(answer);
 }
@@ -160,7 +161,7 @@ uint32_t bird_unit_count_sessions(struct error *why)
 	bird_sessions_begin(&sessions);
 	query_bird("show protocols all", &sessions);
 	query_bird("show bfd sessions", &sessions);
-	*why = (struct error){ 0 };
+	*why = (struct error){};
 	if (sessions.n == 0)
 		error_set(why, ERR_UNAVAILABLE, "BIRD has no BGP session; see `systemctl status bird`");
 	for (const struct bgp_session *s = sessions.items; s < sessions.items + sessions.n; s++) {

@@ -1,12 +1,13 @@
 #include "manager/clients/cli/site/choice.h"
 
 #include <ctype.h>
+#include <stdcountof.h>
 
 #include "common/model/shared_names.h"
 
 static int choose_name(const char *given, const char *host_name, char *name, struct error *err)
 {
-	if (given != NULL)
+	if (given != nullptr)
 		return text_is_name(given) && text_copy(name, NAME_BYTES, given)
 		           ? 0
 		           : error_set(err, ERR_INVALID,
@@ -30,9 +31,9 @@ const struct machine_address *choice_find_address(const struct machine_network *
 {
 	for (uint32_t i = 0; i < n->n_addresses; i++)
 		if (ip_addr_equal(&n->addresses[i].prefix.addr, addr) &&
-		    (interface == NULL || strcmp(n->addresses[i].interface, interface) == 0))
+		    (interface == nullptr || strcmp(n->addresses[i].interface, interface) == 0))
 			return &n->addresses[i];
-	return NULL;
+	return nullptr;
 }
 
 // ---- the interface ----
@@ -44,20 +45,20 @@ static bool is_candidate(const struct machine_address *a)
 
 static const char *find_only_interface(const struct machine_network *n, struct error *err)
 {
-	const char *found = NULL;
+	const char *found = nullptr;
 	for (uint32_t i = 0; i < n->n_addresses; i++) {
 		const struct machine_address *a = &n->addresses[i];
 		if (!is_candidate(a))
 			continue;
-		if (found != NULL && strcmp(found, a->interface) != 0) {
+		if (found != nullptr && strcmp(found, a->interface) != 0) {
 			error_set(err, ERR_INVALID,
 			          "there is no default route, and both %s and %s have addresses; choose with --interface NAME",
 			          found, a->interface);
-			return NULL;
+			return nullptr;
 		}
 		found = a->interface;
 	}
-	if (found == NULL)
+	if (found == nullptr)
 		error_set(err, ERR_INVALID,
 		          "no Ethernet interface is up and has an address; configure one, or give --interface NAME");
 	return found;
@@ -67,11 +68,11 @@ static const char *choose_interface(const struct site_request *r, const struct s
 {
 	const struct machine_network *n = &f->network;
 	const struct ip_addr *clues[] = { &r->addresses[0], &r->addresses[1], &f->source };
-	if (r->interface != NULL)
+	if (r->interface != nullptr)
 		return r->interface;
-	for (size_t i = 0; i < sizeof clues / sizeof *clues; i++) {
-		const struct machine_address *a = choice_find_address(n, NULL, clues[i]);
-		if (a != NULL)
+	for (size_t i = 0; i < countof(clues); i++) {
+		const struct machine_address *a = choice_find_address(n, nullptr, clues[i]);
+		if (a != nullptr)
 			return a->interface;
 	}
 	for (uint32_t i = 0; r->n_ranges > 0 && i < n->n_addresses; i++)
@@ -98,11 +99,11 @@ static int rank(const struct site_request *r, const struct site_facts *f, const 
 static const struct machine_address *find_best(const struct site_request *r, const struct site_facts *f,
                                                const char *interface, bool is_ip6)
 {
-	const struct machine_address *best = NULL;
+	const struct machine_address *best = nullptr;
 	for (uint32_t i = 0; i < f->network.n_addresses; i++) {
 		const struct machine_address *a = &f->network.addresses[i];
 		if (strcmp(a->interface, interface) == 0 && ip_addr_is_v4(&a->prefix.addr) != is_ip6 && !a->is_fleeting &&
-		    (best == NULL || rank(r, f, a) > rank(r, f, best)))
+		    (best == nullptr || rank(r, f, a) > rank(r, f, best)))
 			best = a;
 	}
 	return best;
@@ -113,16 +114,16 @@ static int choose_shared(const struct site_request *r, const struct site_facts *
 	char text[IP_ADDR_TEXT_BYTES];
 	const bool are_given = !ip_addr_is_unspecified(&r->addresses[0]) || !ip_addr_is_unspecified(&r->addresses[1]);
 	const char *interface = choose_interface(r, f, err);
-	if (interface == NULL)
+	if (interface == nullptr)
 		return ERR_INVALID;
 	for (int i = 0; i < 2; i++) {
 		const struct machine_address *a =
 			are_given ? choice_find_address(&f->network, interface, &r->addresses[i]) : find_best(r, f, interface, i);
-		if (a == NULL && !ip_addr_is_unspecified(&r->addresses[i]))
+		if (a == nullptr && !ip_addr_is_unspecified(&r->addresses[i]))
 			return error_set(err, ERR_INVALID,
 			                 "--address: %.40s does not have %s; give an address that the machine has already",
 			                 interface, ip_addr_format(&r->addresses[i], text));
-		if (a == NULL)
+		if (a == nullptr)
 			continue;
 		if (a->is_fleeting)
 			return error_set(err, ERR_INVALID, "--address: %s is temporary or deprecated; give a stable one",
@@ -136,7 +137,7 @@ static int choose_shared(const struct site_request *r, const struct site_facts *
 		                 "there is no interface \"%.40s\" with a stable address; give the --interface that has the "
 		                 "machine's address",
 		                 interface);
-	(void)text_copy(s->interface, sizeof s->interface, interface);
+	text_copy(s->interface, sizeof s->interface, interface);
 	return 0;
 }
 
@@ -155,7 +156,7 @@ int choice_make(const struct site_request *r, const struct site_facts *f, struct
 	if (r->tenant[0] != '\0' && !join_name_is_of(r->tenant, name))
 		join_name_format(r->tenant, name, s->name);
 	else
-		(void)text_copy(s->name, sizeof s->name, name);
+		text_copy(s->name, sizeof s->name, name);
 	return 0;
 }
 
@@ -171,7 +172,7 @@ static bool is_called(const struct site *s, const char *given)
 {
 	char tenant[NAME_BYTES];
 	char name[NAME_BYTES];
-	(void)text_format(tenant, sizeof tenant, "%.*s", (int)strcspn(s->name, "."), s->name);
+	text_format(tenant, sizeof tenant, "%.*s", (int)strcspn(s->name, "."), s->name);
 	join_name_format(tenant, given, name);
 	return strcmp(given, s->name) == 0 || strcmp(name, s->name) == 0;
 }
@@ -180,17 +181,17 @@ static bool is_called(const struct site *s, const char *given)
 static bool follow_address(const struct machine_network *n, struct site *s)
 {
 	const struct ip_addr *own = &site_address(s, false)->addr;
-	const struct machine_address *found = NULL;
+	const struct machine_address *found = nullptr;
 	for (const struct machine_address *a = n->addresses; a < n->addresses + n->n_addresses; a++) {
 		if (!ip_addr_equal(&a->prefix.addr, own))
 			continue;
 		const bool is_recorded = strcmp(a->interface, s->interface) == 0;
 		if (is_recorded && !a->is_port)
 			return true;
-		if ((is_recorded || a->is_ethernet) && (found == NULL || found->is_port))
+		if ((is_recorded || a->is_ethernet) && (found == nullptr || found->is_port))
 			found = a;
 	}
-	return found != NULL && text_copy(s->interface, sizeof s->interface, found->interface);
+	return found != nullptr && text_copy(s->interface, sizeof s->interface, found->interface);
 }
 
 int choice_confirm(const struct site_request *r, const struct site_facts *f, struct site *s, struct error *err)
@@ -200,8 +201,8 @@ int choice_confirm(const struct site_request *r, const struct site_facts *f, str
 		return error_set(err, ERR_CONFLICT,
 		                 "%s no longer has the address %s; restore it, or run `anantactl reset` first", s->interface,
 		                 ip_addr_format(&site_address(s, false)->addr, text));
-	bool differs = r->name != NULL && !is_called(s, r->name);
-	if (r->interface != NULL)
+	bool differs = r->name != nullptr && !is_called(s, r->name);
+	if (r->interface != nullptr)
 		differs |= strcmp(r->interface, s->interface) != 0 && strcmp(r->interface, f->site.interface) != 0;
 	for (int i = 0; i < 2; i++)
 		differs |=

@@ -19,7 +19,7 @@ static int prepare(const char *tls_dir, struct cli *cli, struct error *err)
 		return err->code;
 	for (; cli->n_managers < cli->names.n; cli->n_managers++)
 		cli->managers[cli->n_managers] = cli->names.items[cli->n_managers];
-	(void)root_certificate_refresh(tls_dir, &(struct error){ 0 }); // the managers then say why they refuse it
+	(void)root_certificate_refresh(tls_dir, &(struct error){}); // the managers then say why they refuse it
 	return credentials_load(tls_dir, &cli->credentials, err);
 }
 
@@ -46,7 +46,7 @@ int site_cluster_connect(const char *tls_dir, struct cli *cli, struct error *err
 int site_cluster_view(const char *tls_dir, const struct cluster_view **ret_view, struct error *err)
 {
 	static struct cluster_view view;
-	struct cli cli = { 0 };
+	struct cli cli = {};
 	int code = prepare(tls_dir, &cli, err);
 	if (code == 0 && cli_ask_managers(&cli, &view) != STATUS_DONE)
 		code = error_set(err, ERR_NO_MEMORY, "out of memory");
@@ -69,9 +69,9 @@ int site_cluster_connect_operator(struct cli *cli, struct error *err)
 
 int site_cluster_call(const char *operation, json_t *args, struct error *err)
 {
-	struct cli cli = { 0 };
-	struct api_call call = { 0 };
-	json_t *result = NULL;
+	struct cli cli = {};
+	struct api_call call = {};
+	json_t *result = nullptr;
 	if (site_cluster_connect_operator(&cli, &call.err) == 0)
 		(void)!cli_try(&cli, operation, json_incref(args), &call, &result); // with a client, call.err has any failure
 	json_decref(args);
@@ -83,7 +83,7 @@ int site_cluster_call(const char *operation, json_t *args, struct error *err)
 
 int site_cluster_send(struct change *change, struct error *err)
 {
-	struct cli cli = { 0 };
+	struct cli cli = {};
 	int code = site_cluster_connect_operator(&cli, err);
 	if (code == 0)
 		code = schema_send_change(&cli, change, err);
@@ -93,7 +93,7 @@ int site_cluster_send(struct change *change, struct error *err)
 
 int site_cluster_remove_manager(uint64_t id, struct error *err)
 {
-	struct cli cli = { 0 };
+	struct cli cli = {};
 	uint64_t leader;
 	int code = site_cluster_connect_operator(&cli, err);
 	if (code == 0)
@@ -105,9 +105,9 @@ int site_cluster_remove_manager(uint64_t id, struct error *err)
 bool site_cluster_read_own(struct replica_info *ret_own)
 {
 	struct manager_config config;
-	struct error err = { 0 };
+	struct error err = {};
 	const bool is_read = manager_config_read_file(site_roles[JOIN_MANAGER].config, &config, &err) == 0;
-	*ret_own = is_read ? *manager_config_lookup(&config, config.id) : (struct replica_info){ 0 };
+	*ret_own = is_read ? *manager_config_lookup(&config, config.id) : (struct replica_info){};
 	return is_read;
 }
 
@@ -119,6 +119,6 @@ uint64_t site_cluster_own_id(void)
 
 int site_cluster_ask_agent(struct message *ret_reply, struct error *err)
 {
-	return client_ask(NULL, SITE_AGENT_SOCKET, ANSWER_MS, &(struct message){ .type = MESSAGE_STATUS_REQUEST },
+	return client_ask(nullptr, SITE_AGENT_SOCKET, ANSWER_MS, &(struct message){ .type = MESSAGE_STATUS_REQUEST },
 	                  ret_reply, err);
 }

@@ -48,7 +48,7 @@ json_t *configs_node(const struct site *s, enum join_role role, json_t *managers
 	const bool has_both = s->addresses[0].is_set && s->addresses[1].is_set;
 	json_t *config = json_pack("{s:s, s:s, s:s*, s:{s:s, s:b}, s:o, s:s, s:s}", "name", s->name, "address",
 	                           ip_prefix_format(site_address(s, false), text[0]), "address6",
-	                           has_both ? ip_prefix_format(site_address(s, true), text[1]) : NULL, "uplink",
+	                           has_both ? ip_prefix_format(site_address(s, true), text[1]) : nullptr, "uplink",
 	                           "interface", s->interface, "shared", true, "managers", managers, "tls",
 	                           site_roles[role].tls_dir, "state_dir", site_roles[role].state_dir);
 	if (site_is_dedicated(s)) // fabric_config names the NICs

@@ -18,7 +18,7 @@ static enum status complain(const struct error *err)
 
 static enum status show_context(struct cli *cli, const char *operand)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	struct context c;
 	struct certificate certificate;
 	char buf[IDENTITY_TEXT_BYTES];
@@ -27,17 +27,17 @@ static enum status show_context(struct cli *cli, const char *operand)
 		error_set(&err, ERR_NOT_FOUND, "there is no context; `anantactl init`, `join` and `context import` make one");
 	if (err.code != 0)
 		return complain(&err);
-	const char *tls = c.tls[0] != '\0' ? c.tls : NULL;
-	const char *who = tls != NULL && keys_read_certificate(tls, "tls.crt", &certificate)
+	const char *tls = c.tls[0] != '\0' ? c.tls : nullptr;
+	const char *who = tls != nullptr && keys_read_certificate(tls, "tls.crt", &certificate)
 	                      ? identity_format(&certificate.identity, buf)
-	                      : NULL;
-	(void)text_format(file, sizeof file, "%s/" CONTEXT_FILE, c.dir);
+	                      : nullptr;
+	text_format(file, sizeof file, "%s/" CONTEXT_FILE, c.dir);
 	if (cli->options->is_json)
 		cli_print_json(json_pack("{s:o, s:o, s:o, s:s?}", "file", cli_word(file), "managers", context_managers_json(&c),
 		                         "tls", cli_word(tls), "identity", who));
 	else
 		printf("file      %s/" CONTEXT_FILE "\nmanagers  %s\ntls       %s\nidentity  %s\n", cli_shown(c.dir),
-		       c.managers, tls != NULL ? tls : "-", who != NULL ? who : "-");
+		       c.managers, tls != nullptr ? tls : "-", who != nullptr ? who : "-");
 	return STATUS_DONE;
 }
 
@@ -47,7 +47,7 @@ static int read_person(const struct options *o, const char *name, struct identit
 	char text[2 * IDENTITY_TEXT_BYTES];
 	if (options_get_number(o, "--days", 1, KEYS_LASTING_DAYS, days, err) != 0)
 		return ERR_INVALID;
-	(void)text_format(text, sizeof text, "%s%s", strchr(name, '/') == NULL ? "operator/" : "", name);
+	text_format(text, sizeof text, "%s%s", strchr(name, '/') == nullptr ? "operator/" : "", name);
 	if (identity_parse(text, ret_who, err) != 0)
 		return err->code;
 	if (ret_who->role < IDENTITY_OPERATOR)
@@ -58,7 +58,7 @@ static int read_person(const struct options *o, const char *name, struct identit
 
 static enum status create_context(struct cli *cli, const char *name)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	struct identity who;
 	struct context c;
 	struct issued_keys keys;
@@ -69,7 +69,7 @@ static enum status create_context(struct cli *cli, const char *name)
 		cli_complain("context create: run it as root, on a manager that `anantactl init` or `join` has made");
 		return STATUS_USAGE;
 	}
-	if (keys_issue(&who, NULL, days, &keys, &err) == 0)
+	if (keys_issue(&who, nullptr, days, &keys, &err) == 0)
 		cli_print_json(json_pack("{s:o, s:s, s:s, s:s}", "managers", context_managers_json(&c), "ca.crt",
 		                         keys.authorities, "tls.crt", keys.pair.certificate, "tls.key", keys.pair.key));
 	keys_fini(&keys);
@@ -97,9 +97,9 @@ static int install(json_t *document, struct context *c, struct error *err)
 
 static enum status import_context(struct cli *cli, const char *operand)
 {
-	struct error err = { 0 };
-	struct context c = { 0 };
-	json_t *document = NULL;
+	struct error err = {};
+	struct context c = {};
+	json_t *document = nullptr;
 	if (!context_user_dir(c.dir) || !text_format(c.tls, sizeof c.tls, "%s/tls", c.dir))
 		error_set(&err, ERR_INVALID, "neither HOME nor XDG_CONFIG_HOME names a usable directory");
 	else if (system_is_used(c.dir) && !options_has(cli->options, "--yes"))
@@ -108,7 +108,7 @@ static enum status import_context(struct cli *cli, const char *operand)
 	                     json_read_file(options_get(cli->options, "--file"), FILE_BYTES_MAX, &document, &err) == 0 &&
 	                     install(document, &c, &err) == 0;
 	json_decref(document);
-	return is_done ? show_context(cli, NULL) : complain(&err);
+	return is_done ? show_context(cli, nullptr) : complain(&err);
 }
 
 // clang-format off

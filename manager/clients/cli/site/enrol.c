@@ -16,9 +16,9 @@ enum {
 void enrol_reply_fini(struct join_reply *reply)
 {
 	pki_pair_fini(&(struct pki_pair){ .key = reply->issuer_key });
-	reply->issuer_key = NULL;
+	reply->issuer_key = nullptr;
 	message_fini(&(struct message){ .type = MESSAGE_JOIN_REPLY, .join_reply = *reply });
-	*reply = (struct join_reply){ 0 };
+	*reply = (struct join_reply){};
 }
 
 static bool is_complete(const struct message *m, const struct join_request *request)
@@ -29,10 +29,10 @@ static bool is_complete(const struct message *m, const struct join_request *requ
 	if (request->is_preview)
 		return true;
 	for (unsigned role = 0; role < JOIN_ROLES; role++)
-		if (join_roles_have(r->roles, role) && (r->chains[role] == NULL || request->requests[role] == NULL))
+		if (join_roles_have(r->roles, role) && (r->chains[role] == nullptr || request->requests[role] == nullptr))
 			return false;
-	return r->roles != 0 && r->authorities != NULL &&
-	       (!join_roles_have(r->roles, JOIN_MANAGER) || (r->issuer_certificate != NULL && r->issuer_key != NULL));
+	return r->roles != 0 && r->authorities != nullptr &&
+	       (!join_roles_have(r->roles, JOIN_MANAGER) || (r->issuer_certificate != nullptr && r->issuer_key != nullptr));
 }
 
 static bool is_unanswered(int code)
@@ -69,7 +69,7 @@ static int ask_leader(const struct enrolment *e, struct credentials *credentials
 	int code;
 	do {
 		code = ask(credentials, leader[0] != '\0' ? leader : e->manager, m, ret_reply, err);
-		(void)text_copy(leader, sizeof leader, code == ERR_NOT_LEADER ? ret_reply->leader : "");
+		text_copy(leader, sizeof leader, code == ERR_NOT_LEADER ? ret_reply->leader : "");
 		if (code == ERR_NOT_LEADER)
 			polling.limit_ms = e->timeout_ms;
 		may_have_joined = may_have_joined || (!is_preview && is_unanswered(code));
@@ -77,7 +77,7 @@ static int ask_leader(const struct enrolment *e, struct credentials *credentials
 	if (is_preview && is_unanswered(code))
 		(void)error_prefix(err, "no manager answers; check the address, and that its firewall opens the port: ");
 	if (code == 0)
-		*err = (struct error){ 0 };
+		*err = (struct error){};
 	else if (may_have_joined)
 		err->code = ERR_TIMEOUT;
 	else if (is_unanswered(code) || code == ERR_NOT_LEADER)
@@ -91,7 +91,7 @@ static int enrol(const struct enrolment *e, bool is_preview, struct join_reply *
 		.type = MESSAGE_JOIN_REQUEST,
 		.join_request = { .machine = e->machine, .roles = e->roles, .insists = e->insists, .is_preview = is_preview }
 	};
-	struct message reply = { 0 };
+	struct message reply = {};
 	struct credentials *credentials;
 	memcpy(m.join_request.token, e->token.id, sizeof e->token.id);
 	memcpy(m.join_request.secret, e->token.secret, sizeof e->token.secret);
@@ -123,7 +123,7 @@ static int leave(struct client *c, bool only_drains, struct error *err)
 	struct message reply;
 	const int code = client_request(c, &m, MESSAGE_COMMAND_REPLY, &reply, err);
 	if (code == 0 || code == ERR_NOT_FOUND || error_reason(err) == REASON_NODE_REMOVED)
-		*err = (struct error){ 0 };
+		*err = (struct error){};
 	return err->code;
 }
 

@@ -42,7 +42,7 @@ static bool was_interrupted(const struct cli *cli, const struct expulsion *e)
 	const struct lost_server *lost = &e->removal.lost;
 	if (lost->former_manager_id == 0)
 		return false;
-	const bool is_revoked = store_lookup_standing(&cli->state, &e->identities[0]) != NULL;
+	const bool is_revoked = store_lookup_standing(&cli->state, &e->identities[0]) != nullptr;
 	return lost->name[0] == '\0' || (is_revoked && (lost->has_mux || lost->has_host));
 }
 
@@ -70,7 +70,7 @@ static bool may_hold_ca(const struct store *s, const struct lost_server *lost)
 {
 	const struct manager_info *m = store_lookup_manager(s, lost->manager_id);
 	const struct node_info *mux = store_lookup_mux(s, lost->name);
-	return m != NULL && !m->stands_by && mux != NULL && mux->is_shared;
+	return m != nullptr && !m->stands_by && mux != nullptr && mux->is_shared;
 }
 
 static enum status find_vms(struct cli *cli, struct expulsion *e)
@@ -128,7 +128,7 @@ static enum status run_expulsion(struct cli *cli, struct expulsion *e)
 {
 	struct removal *r = &e->removal;
 	struct lost_server nodes = r->lost;
-	struct error err = { 0 };
+	struct error err = {};
 	uint64_t leader;
 	nodes.manager_id = 0;
 	nodes.has_host &= !e->has_vms;

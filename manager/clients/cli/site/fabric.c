@@ -1,5 +1,7 @@
 #include "manager/clients/cli/site/fabric.h"
 
+#include <stdcountof.h>
+
 #include "manager/audit/object_json.h"
 
 static bool is_numbered(const struct fabric *f)
@@ -210,7 +212,7 @@ static json_t *make_gateways(const struct fabric *f, const struct optional_prefi
 	struct ip_addr gateways[FABRIC_GATEWAYS_MAX];
 	const struct optional_prefix *subnets[] = { &addresses[0], &addresses[1], &link_local };
 	json_t *list = json_array();
-	for (size_t i = 0; i < sizeof subnets / sizeof *subnets; i++) {
+	for (size_t i = 0; i < countof(subnets); i++) {
 		const uint32_t n = list_gateways(f, subnets[i], gateways);
 		for (uint32_t k = 0; k < n; k++)
 			json_array_append_new(list, json_string(ip_addr_format(&gateways[k], text)));
@@ -317,7 +319,7 @@ json_t *fabric_config(const struct fabric *f, enum join_role role)
 
 json_t *fabric_make_bgp_summary(const struct fabric *f)
 {
-	json_t *bgp = fabric_has_bgp(f) ? make_bgp(f) : NULL;
+	json_t *bgp = fabric_has_bgp(f) ? make_bgp(f) : nullptr;
 	const json_t *peers = json_object_get(bgp, "peers");
 	for (size_t i = 0; i < json_array_size(peers); i++)
 		json_object_del(json_array_get(peers, i), "password");

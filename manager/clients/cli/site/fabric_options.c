@@ -1,5 +1,7 @@
 #include "manager/clients/cli/site/fabric_options.h"
 
+#include <stdcountof.h>
+
 #include "common/base/list_reader.h"
 #include "common/base/quantity.h"
 #include "common/io/os/pci_address.h"
@@ -30,7 +32,7 @@ static int add_link_address(const char *item, struct fabric *f, struct error *er
 	struct ip_prefix p;
 	if (typed_prefix_parse_any(item, &p, err) != 0)
 		return ERR_INVALID;
-	if (strchr(item, '/') == NULL)
+	if (strchr(item, '/') == nullptr)
 		return error_set(err, ERR_INVALID, "%s lacks its prefix length, as in 10.2.1.1/31", item);
 	for (uint32_t i = 0; i < SITE_UPLINKS_MAX; i++) {
 		struct optional_prefix *slot = &f->link_addresses[i][!ip_addr_is_v4(&p.addr)];
@@ -93,27 +95,21 @@ static const struct {
 	const char *needs; // another option, or NULL
 	int (*add_item)(const char *item, struct fabric *f, struct error *err);
 } rows[] = {
-	{ "--uplink", "--address", add_uplink },
-	{ "--link-address", "--uplink", add_link_address },
-	{ "--gateway", "--uplink", add_gateway },
-	{ "--mtu", "--uplink", NULL },
-	{ "--vlan", "--uplink", NULL },
-	{ "--peer", "--as", add_peer },
-	{ "--peer-as", "--as", add_peer_as },
-	{ "--password", "--as", NULL },
-	{ "--password-file", "--as", NULL },
-	{ "--communities", "--as", add_community },
-	{ "--bfd-ms", "--as", NULL },
-	{ "--prefixes", NULL, add_prefix },
+	{ "--uplink", "--address", add_uplink },  { "--link-address", "--uplink", add_link_address },
+	{ "--gateway", "--uplink", add_gateway }, { "--mtu", "--uplink", nullptr },
+	{ "--vlan", "--uplink", nullptr },        { "--peer", "--as", add_peer },
+	{ "--peer-as", "--as", add_peer_as },     { "--password", "--as", nullptr },
+	{ "--password-file", "--as", nullptr },   { "--communities", "--as", add_community },
+	{ "--bfd-ms", "--as", nullptr },          { "--prefixes", nullptr, add_prefix },
 };
 
 static int read_rows(const struct options *o, struct fabric *f, struct error *err)
 {
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+	for (size_t i = 0; i < countof(rows); i++) {
 		const char *value = options_get(o, rows[i].name);
-		if (value != NULL && rows[i].needs != NULL && !options_has(o, rows[i].needs))
+		if (value != nullptr && rows[i].needs != nullptr && !options_has(o, rows[i].needs))
 			return error_set(err, ERR_INVALID, "%s: needs %s", rows[i].name, rows[i].needs);
-		if (value == NULL || rows[i].add_item == NULL)
+		if (value == nullptr || rows[i].add_item == nullptr)
 			continue;
 		int code = list_check_complete(value, err);
 		for (struct list_reader l = { .rest = value }; code == 0 && list_next(&l);)

@@ -35,7 +35,7 @@ static int check_roles(const struct fabric *wanted, const struct site_facts *f, 
 // A router's advertisements give any idle NIC an IPv6 address, which matters only if the machine has no other way in.
 static const struct machine_address *find_needed_address(const struct machine_network *n, const char *interface)
 {
-	const struct machine_address *advertised = NULL;
+	const struct machine_address *advertised = nullptr;
 	bool has_other_nic = false;
 	for (const struct machine_address *a = n->addresses; a < n->addresses + n->n_addresses; a++) {
 		if (strcmp(a->interface, interface) != 0)
@@ -45,18 +45,18 @@ static const struct machine_address *find_needed_address(const struct machine_ne
 		else
 			advertised = a;
 	}
-	return has_other_nic ? NULL : advertised;
+	return has_other_nic ? nullptr : advertised;
 }
 
 static int check_nic(const char *name, const struct machine_link *link, const struct site_facts *f, struct error *err)
 {
 	char text[IP_ADDR_TEXT_BYTES];
 	const struct machine_address *a = choice_find_address(&f->network, name, &f->fabric.login);
-	if (a == NULL)
+	if (a == nullptr)
 		a = find_needed_address(&f->network, name);
 	if (!link->is_ethernet)
 		return error_set(err, ERR_INVALID, "--uplink: this machine has no Ethernet interface %s", name);
-	if (a != NULL)
+	if (a != nullptr)
 		return error_set(err, ERR_CONFLICT,
 		                 "--uplink: %s has the address %s, and Ananta would cut off any login there. Name a NIC "
 		                 "without an address, or share this one with --interface",
@@ -82,8 +82,8 @@ static int check_uplinks(const struct fabric *wanted, const struct site_facts *f
 			                 wanted->uplinks[i], link->mtu_max, mtu);
 	}
 	for (int i = 0; wanted->n_uplinks > 0 && !is_ours && i < 2; i++) {
-		const struct machine_address *a = choice_find_address(&f->network, NULL, &wanted->addresses[i].prefix.addr);
-		if (a != NULL)
+		const struct machine_address *a = choice_find_address(&f->network, nullptr, &wanted->addresses[i].prefix.addr);
+		if (a != nullptr)
 			return error_set(err, ERR_CONFLICT, "--address: %s has it already; the uplink needs an address of its own",
 			                 a->interface);
 	}
@@ -97,7 +97,7 @@ static int check_bird(const struct site_facts *f, struct error *err)
 {
 	static const char advice[] = "Ananta leaves it alone. With --own-daemon, it can announce Ananta's routes too";
 	const struct bird_facts *bird = &f->fabric.bird;
-	if (!bird->is_ours && bird->used_file != NULL)
+	if (!bird->is_ours && bird->used_file != nullptr)
 		return error_set(err, ERR_CONFLICT, "BIRD is configured in %s, and %s", bird->used_file, advice);
 	if (!bird->is_ours && bird->is_port_taken)
 		return error_set(err, ERR_CONFLICT, "a routing daemon uses the port of BGP or BFD, and %s", advice);
@@ -139,7 +139,7 @@ int fabric_precheck(const struct site_request *r, const struct site_facts *f, st
 		code = check_bird(f, err);
 	if (code == 0 && f->fabric.refusal.code != 0)
 		code = error_copy(err, &f->fabric.refusal);
-	if (code == 0 && p->site.bird_roles != 0 && f->firewall != NULL)
+	if (code == 0 && p->site.bird_roles != 0 && f->firewall != nullptr)
 		site_plan_warn(p, "%s drops incoming packets by default: open TCP 179 and UDP 3784 for the routers",
 		               f->firewall);
 	if (code == 0)

@@ -1,6 +1,7 @@
 #include "manager/clients/cli/site/facts.h"
 
 #include <limits.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <sys/statvfs.h>
 #include <time.h>
@@ -42,7 +43,7 @@ static int read_record(struct site *s, struct error *err)
 
 static const char *find_used(const char *const *paths)
 {
-	while (*paths != NULL && !system_is_used(*paths))
+	while (*paths != nullptr && !system_is_used(*paths))
 		paths++;
 	return *paths;
 }
@@ -58,7 +59,7 @@ static uint16_t find_taken_port(enum join_role role)
 		          { JOIN_MUX, PIN_PORT, true },
 		          { JOIN_MUX, PATH_PORT, true },
 		          { JOIN_AGENT, SITE_MOVES_PORT, false } };
-	for (size_t i = 0; i < sizeof needs / sizeof *needs; i++)
+	for (size_t i = 0; i < countof(needs); i++)
 		if (needs[i].role == role && network_is_port_taken(needs[i].port, needs[i].is_udp))
 			return needs[i].port;
 	return 0;
@@ -70,9 +71,9 @@ static int check_outdated(const char *unit, bool *ret_is_outdated, struct error 
 	char link[64];
 	char target[PATH_MAX] = "";
 	char *pid = system_ask(WORDS("systemctl", "show", "--value", "--property=MainPID", unit));
-	if (pid == NULL)
+	if (pid == nullptr)
 		return error_set(err, ERR_IO, "`systemctl show %s` fails, so its running version is unknown", unit);
-	(void)text_format(link, sizeof link, "/proc/%.*s/exe", (int)strcspn(pid, "\n"), pid);
+	text_format(link, sizeof link, "/proc/%.*s/exe", (int)strcspn(pid, "\n"), pid);
 	memory_free(pid);
 	*ret_is_outdated = readlink(link, target, sizeof target - 1) > 0 && access(target, F_OK) != 0;
 	return 0;
@@ -83,9 +84,9 @@ static void gather_unit(const struct site_role_info *info, struct role_facts *f)
 	char *unit =
 		system_ask(WORDS("systemctl", "show", "--property=LoadState,ActiveState,UnitFileState", info->program));
 	f->is_installed =
-		unit != NULL && strstr(unit, "=loaded\n") != NULL && system_says(WORDS(info->program, "--version"), "");
-	f->is_started = unit != NULL && strstr(unit, "=active\n") != NULL && strstr(unit, "=enabled\n") != NULL;
-	f->is_restarting = unit != NULL && strstr(unit, "activating\n") != NULL;
+		unit != nullptr && strstr(unit, "=loaded\n") != nullptr && system_says(WORDS(info->program, "--version"), "");
+	f->is_started = unit != nullptr && strstr(unit, "=active\n") != nullptr && strstr(unit, "=enabled\n") != nullptr;
+	f->is_restarting = unit != nullptr && strstr(unit, "activating\n") != nullptr;
 	memory_free(unit);
 }
 
@@ -98,7 +99,7 @@ static void gather_role(enum join_role role, struct role_facts *f)
 	else
 		gather_unit(info, f);
 	f->has_certificate = keys_read_certificate(info->tls_dir, "tls.crt", &certificate);
-	f->is_expired = f->has_certificate && !certificate_is_valid(&certificate, (uint64_t)time(NULL));
+	f->is_expired = f->has_certificate && !certificate_is_valid(&certificate, (uint64_t)time(nullptr));
 	f->has_config = system_is_used(info->config);
 	f->used_path = find_used(WORDS(info->config, info->tls_dir, info->state_dir));
 	f->taken_port = f->has_config ? 0 : find_taken_port(role);
@@ -107,7 +108,7 @@ static void gather_role(enum join_role role, struct role_facts *f)
 static bool is_out_of_date(const char *dir, const char *name)
 {
 	struct certificate c;
-	return keys_read_certificate(dir, name, &c) && !certificate_is_valid(&c, (uint64_t)time(NULL));
+	return keys_read_certificate(dir, name, &c) && !certificate_is_valid(&c, (uint64_t)time(nullptr));
 }
 
 static void gather_expiry(const struct site_request *r, struct site_facts *f)
@@ -126,10 +127,10 @@ static const char *find_firewall(void)
 		return system_is_used("/etc/ufw/ufw.conf") ? "ufw" : "iptables";
 	bool drops = false;
 	char *chains = system_ask(WORDS("nft", "list", "chains"));
-	for (char *rest = chains, *line; (line = strsep(&rest, "\n")) != NULL;)
-		drops |= strstr(line, "hook input") != NULL && strstr(line, "policy drop") != NULL;
+	for (char *rest = chains, *line; (line = strsep(&rest, "\n")) != nullptr;)
+		drops |= strstr(line, "hook input") != nullptr && strstr(line, "policy drop") != nullptr;
 	memory_free(chains);
-	return drops ? "nftables" : NULL;
+	return drops ? "nftables" : nullptr;
 }
 
 uint64_t facts_memory_mb(void)
@@ -141,7 +142,7 @@ static void test_kernel(enum join_role role, struct role_facts *f)
 {
 	const char *const *argv = WORDS(site_roles[role].program, "--test-kernel");
 	struct child_output out;
-	if (child_run(argv, ERROR_TEXT_BYTES, KERNEL_TEST_MS, &out, NULL) == 0 && out.status == EXIT_FAILURE)
+	if (child_run(argv, ERROR_TEXT_BYTES, KERNEL_TEST_MS, &out, nullptr) == 0 && out.status == EXIT_FAILURE)
 		memcpy(f->kernel_refusal, out.complaint, strcspn(out.complaint, "\n"));
 	memory_free(out.text);
 }
@@ -171,15 +172,15 @@ static void gather_machine(const struct site_request *r, struct site_facts *f)
 static int gather_authority(const struct site_request *r, struct site_facts *f, struct error *err)
 {
 	f->kept_authority = r->authority;
-	if (r->authority == NULL && !f->has_issuer && keys_has_file(SITE_AUTHORITY_DIR, "ca.key"))
+	if (r->authority == nullptr && !f->has_issuer && keys_has_file(SITE_AUTHORITY_DIR, "ca.key"))
 		f->kept_authority = SITE_AUTHORITY_DIR;
-	if (f->kept_authority == NULL || f->has_issuer)
+	if (f->kept_authority == nullptr || f->has_issuer)
 		return 0;
 	f->lacks_kept_certificate = !keys_has_file(f->kept_authority, "ca.crt");
 	if (f->site.stage == SITE_ABSENT)
 		f->has_authority = false; // a ca.crt that lies there is checked or replaced
 	const char *const *other = site_common_paths;
-	while (*other != NULL && (strcmp(*other, SITE_AUTHORITY_DIR) == 0 || !system_is_used(*other)))
+	while (*other != nullptr && (strcmp(*other, SITE_AUTHORITY_DIR) == 0 || !system_is_used(*other)))
 		other++;
 	if (strcmp(f->kept_authority, SITE_AUTHORITY_DIR) == 0)
 		f->used_path = *other;
@@ -205,7 +206,7 @@ static bool is_on_machine(const struct site *s, const char *api)
 {
 	struct ip_addr addr;
 	uint16_t port;
-	if (ip_endpoint_parse(api, &addr, &port, NULL) != 0)
+	if (ip_endpoint_parse(api, &addr, &port, nullptr) != 0)
 		return false;
 	return ip_addr_equal(&addr, &site_address(s, false)->addr) || ip_addr_equal(&addr, &site_address(s, true)->addr);
 }
@@ -226,7 +227,7 @@ static void compare_with_others(const struct cluster_view *view, const struct cl
 // Another history of the site may have given this machine's number to another manager, so the address must fit, too.
 static void count_managers(const struct cluster_view *view, const struct site *s, struct cluster_facts *c)
 {
-	struct replica_info own = { 0 };
+	struct replica_info own = {};
 	if (join_roles_have(s->roles, JOIN_MANAGER))
 		(void)site_cluster_read_own(&own);
 	for (const struct replica_view *m = view->items; m < view->items + view->n; m++) {
@@ -244,7 +245,7 @@ static void count_managers(const struct cluster_view *view, const struct site *s
 			compare_with_others(view, &m->reply, c);
 	}
 	const struct replica_view *hidden = cluster_view_hidden_leader(view);
-	c->hidden_leader_id = hidden != NULL ? hidden->info.id : 0;
+	c->hidden_leader_id = hidden != nullptr ? hidden->info.id : 0;
 	c->is_removed = c->has_leader && own.id != 0 && !c->is_member;
 	c->cluster_id = cluster_view_best(view)->cluster_id;
 }
@@ -260,8 +261,8 @@ static const char *find_node_dir(const struct site_facts *f)
 static bool is_node_refused(const struct site_facts *f)
 {
 	const struct cluster_view *view;
-	struct error err = { 0 };
-	if (site_cluster_view(find_node_dir(f), &view, &err) != 0 || cluster_view_leader(view) != NULL)
+	struct error err = {};
+	if (site_cluster_view(find_node_dir(f), &view, &err) != 0 || cluster_view_leader(view) != nullptr)
 		return false;
 	for (const struct replica_view *m = view->items; m < view->items + view->n; m++)
 		if (m->err.code == ERR_DENIED)
@@ -275,13 +276,13 @@ static void gather_cluster(const struct site_request *r, struct site_facts *f)
 {
 	const char *tls_dir = f->has_operator ? SITE_OPERATOR_DIR : find_node_dir(f);
 	const struct cluster_view *view;
-	struct error err = { 0 };
+	struct error err = {};
 	const bool is_patient = r->verb == SITE_RECOVER || r->verb == SITE_UPGRADE;
 	struct polling polling = polling_begin(100, 500, ELECTION_MS);
 	do {
 		if (site_cluster_view(tls_dir, &view, &err) != 0)
 			return;
-		f->cluster.has_leader = cluster_view_leader(view) != NULL;
+		f->cluster.has_leader = cluster_view_leader(view) != nullptr;
 	} while (!f->cluster.has_leader && (is_patient || cluster_view_best(view)->id != 0) && polling_pause(&polling));
 	count_managers(view, &f->site, &f->cluster);
 }
@@ -292,7 +293,7 @@ static void choose_way(const struct site_facts *f)
 	const struct cluster_view *view;
 	bool is_answered = false;
 	site_cluster_use_uplink(&f->site, true);
-	if (site_cluster_view(find_node_dir(f), &view, &(struct error){ 0 }) == 0)
+	if (site_cluster_view(find_node_dir(f), &view, &(struct error){}) == 0)
 		for (const struct replica_view *m = view->items; m < view->items + view->n; m++)
 			is_answered |= m->has_answered || m->err.code == ERR_DENIED;
 	site_cluster_use_uplink(&f->site, is_answered);
@@ -305,7 +306,7 @@ static bool needs_cluster(const struct site_request *r, const struct site_facts 
 	if (r->verb == SITE_RESET && f->is_pod)
 		return false;
 	if (r->verb == SITE_INIT)
-		return r->restore != NULL;
+		return r->restore != nullptr;
 	return r->verb != SITE_JOIN || f->roles[JOIN_MANAGER].has_config;
 }
 
@@ -313,7 +314,7 @@ static bool needs_cluster(const struct site_request *r, const struct site_facts 
 static void gather_hooks(const struct site_request *r, struct site_facts *f)
 {
 	struct site site;
-	struct error refusal = { 0 }; // the plan meets it again
+	struct error refusal = {}; // the plan meets it again
 	if (site_plan_identify(r, f, &site, &refusal) != 0)
 		return;
 	const struct hooks hooks = hooks_read(site.interface);
@@ -328,15 +329,16 @@ static struct ip_addr find_login(void)
 	char text[64];
 	struct ip_addr addr;
 	const char *connection = getenv("SSH_CONNECTION");
-	if (connection == NULL || sscanf(connection, "%*s %*s %63s", text) != 1 || typed_addr_parse(text, &addr, NULL) != 0)
-		return (struct ip_addr){ 0 };
+	if (connection == nullptr || sscanf(connection, "%*s %*s %63s", text) != 1 ||
+	    typed_addr_parse(text, &addr, nullptr) != 0)
+		return (struct ip_addr){};
 	return addr;
 }
 
 void facts_gather_fabric(const struct site_request *r, struct site_facts *f)
 {
 	struct site site;
-	struct error refusal = { 0 }; // the plan meets it again
+	struct error refusal = {}; // the plan meets it again
 	const unsigned roles = r->roles | f->site.roles;
 	if (r->fabric.as != 0 || f->site.bird_roles != 0)
 		f->fabric.bird = bird_unit_inspect();
@@ -353,7 +355,7 @@ void facts_gather_fabric(const struct site_request *r, struct site_facts *f)
 static uint32_t count_dips(void)
 {
 	struct message reply;
-	if (site_cluster_ask_agent(&reply, &(struct error){ 0 }) != 0)
+	if (site_cluster_ask_agent(&reply, &(struct error){}) != 0)
 		return 0;
 	const uint32_t n = reply.status.n_dips;
 	message_fini(&reply);
@@ -363,7 +365,7 @@ static uint32_t count_dips(void)
 int facts_gather(const struct site_request *r, struct site_facts *f, struct error *err)
 {
 	struct context context;
-	struct error damage = { 0 };
+	struct error damage = {};
 	*f = (struct site_facts){ .is_root = geteuid() == 0, .has_systemd = access("/run/systemd/system", F_OK) == 0 };
 	f->is_pod = pod_is_of_site();
 	if (!f->is_root || (!f->has_systemd && !f->is_pod))

@@ -12,7 +12,7 @@ enum { PROBES_MS = 4000 }; // a mux needs a second to give a path up, and anothe
 
 static uint32_t count_other_muxes(struct cli *cli, const struct site *s)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	const struct nodes_request muxes = { .role = ROLE_MUX, .detail = DETAIL_BRIEF, .vip_page = 1 };
 	uint32_t n = 0;
 	const bool is_listed = client_list_nodes(cli->client, &muxes, &cli->nodes, &err) == 0;
@@ -24,7 +24,7 @@ static uint32_t count_other_muxes(struct cli *cli, const struct site *s)
 // The muxes probe each new host through a tunnel, and report the outcome to the leader.
 static bool muxes_lose_tunnels(struct cli *cli, const struct site *s)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	struct polling polling = polling_begin(50, 200, PROBES_MS);
 	const uint32_t n_others = count_other_muxes(cli, s);
 	const uint32_t n_muxes = n_others + join_roles_have(s->roles, JOIN_MUX);
@@ -43,16 +43,16 @@ static bool muxes_lose_tunnels(struct cli *cli, const struct site *s)
 static bool find_pool_address(struct cli *cli, const struct optional_prefix *subnet, struct ip_addr *ret_addr)
 {
 	struct api_call call = { .client = cli->client };
-	struct addr_range range = { 0 };
+	struct addr_range range = {};
 	json_t *args = json_object();
-	json_t *page = NULL;
+	json_t *page = nullptr;
 	bool is_found = false;
 	const int code = operation_run(operation_lookup("pool.list"), &call, args, &page);
 	const json_t *pools = json_object_get(page, "items");
 	for (size_t i = 0; code == 0 && !is_found && i < json_array_size(pools); i++) {
 		const json_t *ranges = json_object_get(json_array_get(pools, i), "addresses");
 		for (size_t k = 0; !is_found && k < json_array_size(ranges); k++)
-			is_found = addr_range_parse(json_string_value(json_array_get(ranges, k)), &range, NULL) == 0 &&
+			is_found = addr_range_parse(json_string_value(json_array_get(ranges, k)), &range, nullptr) == 0 &&
 			           announce_is_on_link(subnet, &range.first);
 	}
 	json_decref(args);
@@ -64,13 +64,13 @@ static bool find_pool_address(struct cli *cli, const struct optional_prefix *sub
 // Only a server with a manager has an operator's certificate. The others evaluate tunnels on the path to their router.
 struct filter_findings filters_test(const struct site *s)
 {
-	struct cli cli = { 0 };
-	struct error err = { 0 };
+	struct cli cli = {};
+	struct error err = {};
 	const struct optional_prefix *own = &s->addresses[!s->addresses[0].is_set];
 	const bool can_ask = system_is_used(SITE_OPERATOR_DIR) && site_cluster_connect(SITE_OPERATOR_DIR, &cli, &err) == 0;
 	struct ip_addr vip;
 	const bool has_vip = can_ask && find_pool_address(&cli, own, &vip);
-	const struct reply_test test = reply_test_run(&own->prefix.addr, has_vip ? &vip : NULL);
+	const struct reply_test test = reply_test_run(&own->prefix.addr, has_vip ? &vip : nullptr);
 	struct filter_findings f = { .replies = reply_test_fault(test.verdict) };
 	if (can_ask && muxes_lose_tunnels(&cli, s))
 		f.tunnels = "the network drops the tunnels from the other servers (IP protocols 4 and 41)";

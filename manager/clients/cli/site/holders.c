@@ -1,5 +1,6 @@
 #include "manager/clients/cli/site/holders.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -37,14 +38,14 @@ static void add_holder(struct search *s, enum identity_role role, const char *na
 {
 	struct holders *h = s->holders;
 	struct holder holder = { .who.role = role, .is_unreachable = is_unreachable };
-	(void)text_copy(holder.who.name, sizeof holder.who.name, name);
+	text_copy(holder.who.name, sizeof holder.who.name, name);
 	const struct standing *standing = store_lookup_standing(s->state, &holder.who);
-	if (standing != NULL && standing->state != STANDING_ADMITTED)
+	if (standing != nullptr && standing->state != STANDING_ADMITTED)
 		return;
 	if (role != IDENTITY_TENANT && strcmp(name, s->except) == 0)
 		return;
 	struct holder *items = memory_grow(h->items, h->n, &h->capacity, sizeof *items);
-	if (items == NULL) {
+	if (items == nullptr) {
 		error_set(&s->err, ERR_NO_MEMORY, "out of memory");
 		return;
 	}
@@ -65,13 +66,13 @@ static void add_gateways(struct cli *cli, struct search *s)
 // The state names neither controllers nor gateways that nobody has listed. The managers renew only the former.
 static void add_connected(struct cli *cli, struct search *s)
 {
-	struct sighting *items = NULL;
+	struct sighting *items = nullptr;
 	uint32_t n = 0;
 	const int code = certificates_fetch(cli, &items, &n, &s->err);
 	for (uint32_t i = 0; code == 0 && i < n; i++) {
 		const struct identity *who = &items[i].who;
-		const struct grant *g = who->role == IDENTITY_TENANT ? store_lookup_grant(s->state, who) : NULL;
-		const bool is_controller = g != NULL && (g->verbs & GRANT_RENEW) != 0;
+		const struct grant *g = who->role == IDENTITY_TENANT ? store_lookup_grant(s->state, who) : nullptr;
+		const bool is_controller = g != nullptr && (g->verbs & GRANT_RENEW) != 0;
 		const bool is_gateway = who->role == IDENTITY_GATEWAY;
 		if ((is_controller || is_gateway) && items[i].n_connections > 0 && !has_holder(s->holders, who))
 			add_holder(s, who->role, who->name, is_gateway);
@@ -84,7 +85,7 @@ enum status holders_find(struct cli *cli, const char *except, struct holders *h)
 	static const enum object_kind kinds[] = { OBJECT_HOST, OBJECT_GRANT, OBJECT_STANDING };
 	struct search s = { .state = &cli->state, .except = except, .holders = h };
 	enum status status = cli_query(cli, query_all(OBJECT_MUX, 0));
-	for (size_t i = 0; status == STATUS_DONE && i < sizeof kinds / sizeof *kinds; i++)
+	for (size_t i = 0; status == STATUS_DONE && i < countof(kinds); i++)
 		status = cli_query_more(cli, query_all(kinds[i], 0));
 	if (status != STATUS_DONE)
 		return status;
@@ -104,7 +105,7 @@ enum status holders_find(struct cli *cli, const char *except, struct holders *h)
 void holders_fini(struct holders *h)
 {
 	memory_free(h->items);
-	*h = (struct holders){ 0 };
+	*h = (struct holders){};
 }
 
 // A controller names its list only once a minute, so at first its connection must do. A list that is ahead of the
@@ -118,13 +119,13 @@ static bool has_generation(const struct sighting *s, uint64_t generation)
 
 static int mark_done(struct cli *cli, struct holders *h, uint64_t generation, struct error *err)
 {
-	struct sighting *items = NULL;
+	struct sighting *items = nullptr;
 	uint32_t n = 0;
 	const int code = certificates_fetch(cli, &items, &n, err);
 	for (uint32_t i = 0; code == 0 && i < n && h->n > 0; i++) {
 		const struct holder key = { .who = items[i].who };
 		struct holder *holder = bsearch(&key, h->items, h->n, sizeof key, compare_holders);
-		if (holder != NULL && has_generation(&items[i], generation))
+		if (holder != nullptr && has_generation(&items[i], generation))
 			holder->is_done = true;
 	}
 	memory_free(items);
@@ -150,7 +151,7 @@ enum status holders_wait(struct cli *cli, struct holders *h, uint64_t generation
 	uint32_t n_left = count_awaited(h);
 	uint64_t report_ms = clock_ms(CLOCK_MONOTONIC) + REPORT_MS;
 	do {
-		err = (struct error){ 0 };
+		err = (struct error){};
 		if (mark_done(cli, h, generation, &err) == 0 && count_awaited(h) < n_left)
 			polling = polling_begin(100, 500, timeout_ms);
 		n_left = count_awaited(h);

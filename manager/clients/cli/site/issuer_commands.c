@@ -11,9 +11,9 @@ static void add_row(json_t *rows, const struct manager_issuers *m, const char *k
 	char name[CERTIFICATE_NAME_BYTES];
 	json_array_append_new(rows,
 	                      json_pack("{s:I, s:s, s:s, s:s?, s:s?, s:o}", "manager", (json_int_t)m->info.id, "kind", kind,
-	                                "state", state, "fingerprint", fingerprint[0] != '\0' ? fingerprint : NULL,
-	                                "subject", c != NULL ? certificate_format_name(c->subject, name) : NULL, "until",
-	                                c != NULL ? json_from_time(c->until_s * 1000) : json_null()));
+	                                "state", state, "fingerprint", fingerprint[0] != '\0' ? fingerprint : nullptr,
+	                                "subject", c != nullptr ? certificate_format_name(c->subject, name) : nullptr,
+	                                "until", c != nullptr ? json_from_time(c->until_s * 1000) : json_null()));
 }
 
 static void add_rows(json_t *rows, const struct manager_issuers *m)
@@ -27,14 +27,14 @@ static void add_rows(json_t *rows, const struct manager_issuers *m)
 		add_row(rows, m, "issuer", "signing", m->issuer.fingerprint, &m->issuer);
 	const char *named = list->current.fingerprint;
 	if (named[0] != '\0' && (!m->has_issuer || strcmp(named, m->issuer.fingerprint) != 0))
-		add_row(rows, m, "issuer", "accepted", named, NULL);
+		add_row(rows, m, "issuer", "accepted", named, nullptr);
 	const char *earlier = list->is_replacing ? "outgoing" : "refused";
-	add_row(rows, m, "earlier-issuers", named[0] != '\0' ? earlier : "accepted", "", NULL);
+	add_row(rows, m, "earlier-issuers", named[0] != '\0' ? earlier : "accepted", "", nullptr);
 }
 
 static enum status list_issuers(struct cli *cli, const char *operand)
 {
-	struct rotation r = { 0 };
+	struct rotation r = {};
 	enum status status = cli_read_managers(cli);
 	if (status == STATUS_DONE)
 		status = rotation_ask_managers(cli, 0, &r);
@@ -60,7 +60,7 @@ static enum status replace_issuer(struct cli *cli, struct rotation *r)
 
 static enum status rotate_issuer(struct cli *cli, const char *operand)
 {
-	struct rotation r = { 0 };
+	struct rotation r = {};
 	cli->makes_keys = true;
 	enum status status = cli_connect(cli);
 	if (status == STATUS_DONE)

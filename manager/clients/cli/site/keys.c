@@ -10,14 +10,14 @@
 
 static struct pki_validity valid_for(uint64_t days)
 {
-	const uint64_t now_s = (uint64_t)time(NULL);
+	const uint64_t now_s = (uint64_t)time(nullptr);
 	return (struct pki_validity){ now_s - PKI_SKEW_S, now_s + days * 24 * 3600 };
 }
 
 static const char *name_of_today(const char *what, char *buf)
 {
 	char day[CERTIFICATE_TIME_BYTES];
-	(void)text_format(buf, NAME_BYTES, "Ananta %s of %s", what, certificate_format_day((uint64_t)time(NULL), day));
+	text_format(buf, NAME_BYTES, "Ananta %s of %s", what, certificate_format_day((uint64_t)time(nullptr), day));
 	return buf;
 }
 
@@ -32,7 +32,7 @@ int keys_write(const char *dir, const struct credentials_pem *pem, struct error 
 bool keys_read_certificate(const char *dir, const char *name, struct certificate *ret_certificate)
 {
 	char *text;
-	struct error err = { 0 };
+	struct error err = {};
 	if (credentials_read_text(dir, name, &text, &err) != 0)
 		return false;
 	const int code = certificate_parse(text, ret_certificate, &err);
@@ -45,7 +45,7 @@ static int read_kept_authority(const char *dir, struct pki_pair *ret_authority, 
 {
 	char name[NAME_BYTES];
 	const struct pki_validity validity = valid_for(KEYS_LASTING_DAYS);
-	struct pki_pair kept = { 0 };
+	struct pki_pair kept = {};
 	if (keys_has_file(dir, "ca.crt"))
 		return pki_read_authority(dir, ret_authority, err);
 	*ret_authority = kept;
@@ -71,8 +71,8 @@ bool keys_has_file(const char *dir, const char *name)
 
 int keys_check_authority(const char *dir, struct error *err)
 {
-	struct pki_pair authority = { 0 };
-	struct pki_pair issuer = { 0 };
+	struct pki_pair authority = {};
+	struct pki_pair issuer = {};
 	if (!keys_has_file(dir, "ca.key"))
 		return error_set(err, ERR_INVALID, "%s is not a directory with the CA's key in ca.key", dir);
 	int code = read_kept_authority(dir, &authority, err);
@@ -87,10 +87,10 @@ int keys_create_authority(const char *kept_dir, struct error *err)
 {
 	char name[NAME_BYTES];
 	const struct pki_validity validity = valid_for(KEYS_LASTING_DAYS);
-	struct pki_pair authority = { 0 };
-	int code = kept_dir != NULL ? read_kept_authority(kept_dir, &authority, err)
-	                            : pki_create_authority(name_of_today("authority", name), &validity, &authority, err);
-	if (code == 0 && kept_dir != NULL)
+	struct pki_pair authority = {};
+	int code = kept_dir != nullptr ? read_kept_authority(kept_dir, &authority, err)
+	                               : pki_create_authority(name_of_today("authority", name), &validity, &authority, err);
+	if (code == 0 && kept_dir != nullptr)
 		code = credentials_write_text(SITE_AUTHORITY_DIR, "ca.crt", authority.certificate, false, err);
 	else if (code == 0)
 		code = pki_write_authority(SITE_AUTHORITY_DIR, &authority, err);
@@ -100,11 +100,12 @@ int keys_create_authority(const char *kept_dir, struct error *err)
 
 int keys_create_issuer(const char *kept_dir, struct error *err)
 {
-	struct pki_pair authority = { 0 };
-	struct pki_pair issuer = { 0 };
+	struct pki_pair authority = {};
+	struct pki_pair issuer = {};
 	int code = credentials_read_text(SITE_AUTHORITY_DIR, "ca.crt", &authority.certificate, err);
 	if (code == 0)
-		code = credentials_read_text(kept_dir != NULL ? kept_dir : SITE_AUTHORITY_DIR, "ca.key", &authority.key, err);
+		code =
+			credentials_read_text(kept_dir != nullptr ? kept_dir : SITE_AUTHORITY_DIR, "ca.key", &authority.key, err);
 	if (code == 0)
 		code = create_issuer(&authority, &issuer, err);
 	if (code == 0)
@@ -117,7 +118,7 @@ int keys_create_issuer(const char *kept_dir, struct error *err)
 // The manager's list comes first: it follows a change of the authority, and only the first machine has the other.
 static int read_authorities(char **ret_text, struct error *err)
 {
-	struct error ignored = { 0 };
+	struct error ignored = {};
 	if (credentials_read_text(site_roles[JOIN_MANAGER].tls_dir, "ca.crt", ret_text, &ignored) == 0)
 		return 0;
 	return credentials_read_text(SITE_AUTHORITY_DIR, "ca.crt", ret_text, err);
@@ -128,15 +129,15 @@ static int check_not_backdated(const char *issuer_text, struct error *err)
 {
 	char day[CERTIFICATE_TIME_BYTES];
 	struct certificate issuer;
-	struct issuer_list list = { 0 };
-	char *authorities = NULL;
+	struct issuer_list list = {};
+	char *authorities = nullptr;
 	int code = certificate_parse(issuer_text, &issuer, err);
 	if (code == 0)
 		code = read_authorities(&authorities, err);
 	if (code == 0)
 		code = issuer_list_parse(authorities, &list, err);
 	memory_free(authorities);
-	if (code != 0 || list.current.from_s == 0 || issuer.from_s <= (uint64_t)time(NULL))
+	if (code != 0 || list.current.from_s == 0 || issuer.from_s <= (uint64_t)time(nullptr))
 		return code;
 	return error_set(err, ERR_CONFLICT, "`pki rotate` made it on %s, so this machine's clock is probably behind",
 	                 certificate_format_day(issuer.from_s, day));
@@ -144,10 +145,10 @@ static int check_not_backdated(const char *issuer_text, struct error *err)
 
 static int sign_renewal(const char *kept_dir, char **ret_chain, struct error *err)
 {
-	const char *dir = kept_dir != NULL ? kept_dir : SITE_AUTHORITY_DIR;
+	const char *dir = kept_dir != nullptr ? kept_dir : SITE_AUTHORITY_DIR;
 	const struct pki_validity validity = valid_for(KEYS_LASTING_DAYS);
-	struct pki_pair authority = { 0 };
-	char *issuer = NULL;
+	struct pki_pair authority = {};
+	char *issuer = nullptr;
 	if (!keys_has_file(dir, "ca.key"))
 		return error_set(err, ERR_NOT_FOUND,
 		                 "its renewal needs the CA's key, which is not in %s. Run this on the server that has the key, "
@@ -158,7 +159,7 @@ static int sign_renewal(const char *kept_dir, char **ret_chain, struct error *er
 		code = check_not_backdated(issuer, err);
 	if (code == 0)
 		code = pki_read_authority(dir, &authority, err);
-	if (code == 0 && ca_renewal_sign(&authority, issuer, (uint64_t)time(NULL), &validity, ret_chain, err) != 0)
+	if (code == 0 && ca_renewal_sign(&authority, issuer, (uint64_t)time(nullptr), &validity, ret_chain, err) != 0)
 		code = error_prefix(err, "%s: ", dir);
 	pki_pair_fini(&authority);
 	memory_free(issuer);
@@ -167,7 +168,7 @@ static int sign_renewal(const char *kept_dir, char **ret_chain, struct error *er
 
 int keys_check_renewal(const char *kept_dir, struct error *err)
 {
-	char *chain = NULL;
+	char *chain = nullptr;
 	const int code = sign_renewal(kept_dir, &chain, err);
 	memory_free(chain);
 	return code;
@@ -176,12 +177,12 @@ int keys_check_renewal(const char *kept_dir, struct error *err)
 static int update_authorities(const char *dir, const char *chain, struct error *err)
 {
 	char *present;
-	if (dir == NULL || !keys_has_file(dir, "ca.crt"))
+	if (dir == nullptr || !keys_has_file(dir, "ca.crt"))
 		return 0;
 	if (credentials_read_text(dir, "ca.crt", &present, err) != 0)
 		return err->code;
-	char *renewed = ca_renewal_update_authorities(present, chain, (uint64_t)time(NULL));
-	const int code = renewed != NULL ? credentials_write_text(dir, "ca.crt", renewed, false, err) : 0;
+	char *renewed = ca_renewal_update_authorities(present, chain, (uint64_t)time(nullptr));
+	const int code = renewed != nullptr ? credentials_write_text(dir, "ca.crt", renewed, false, err) : 0;
 	memory_free(renewed);
 	memory_free(present);
 	return code;
@@ -190,7 +191,7 @@ static int update_authorities(const char *dir, const char *chain, struct error *
 // The CA's own directory comes first and the issuer last, so a repetition goes on with the same certificate of the CA.
 int keys_renew_authority(const char *kept_dir, struct error *warning, struct error *err)
 {
-	char *chain = NULL;
+	char *chain = nullptr;
 	int code = sign_renewal(kept_dir, &chain, err);
 	if (code == 0 && update_authorities(kept_dir, chain, warning) != 0)
 		error_prefix(warning, "copy the renewed %s/ca.crt beside the CA's key: ", site_roles[JOIN_MANAGER].tls_dir);
@@ -209,8 +210,8 @@ int keys_issue(const struct identity *who, const char *names, uint64_t days, str
 {
 	const struct pki_validity validity = valid_for(days);
 	struct pki_pair issuer;
-	char *chain = NULL;
-	*ret_keys = (struct issued_keys){ 0 };
+	char *chain = nullptr;
+	*ret_keys = (struct issued_keys){};
 	int code = pki_read_authority(SITE_ISSUER_DIR, &issuer, err);
 	if (code == 0)
 		code = pki_make_request(&ret_keys->pair, err);

@@ -17,21 +17,21 @@
 // NULL: the machine has no certificate yet. A node's is preferred, because it bears the machine's name.
 static const char *find_member_dir(const struct site_facts *f)
 {
-	const char *dir = NULL;
+	const char *dir = nullptr;
 	SITE_EACH_ROLE (role, site_certified_roles(f))
-		if (dir == NULL || role != JOIN_GATEWAY)
+		if (dir == nullptr || role != JOIN_GATEWAY)
 			dir = site_roles[role].tls_dir;
 	return dir;
 }
 
 bool membership_is_elsewhere(const struct site_facts *f, const struct invitation *i)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	struct certificate authority;
 	char *text;
 	bool is_trusted = false;
 	const char *dir = find_member_dir(f);
-	if (dir == NULL || credentials_read_text(dir, "ca.crt", &text, &err) != 0)
+	if (dir == nullptr || credentials_read_text(dir, "ca.crt", &text, &err) != 0)
 		return false;
 	for (const char *rest = text; certificate_next(&rest, &authority);)
 		is_trusted |= token_pin_matches(i->token.pin, authority.fingerprint);
@@ -49,8 +49,8 @@ static struct enrolment describe(const struct site *s, const struct site_facts *
 		                   .insists = i->insists,
 		                   .member_tls_dir = find_member_dir(f),
 		                   .timeout_ms = i->timeout_ms };
-	(void)text_copy(e.machine.api, sizeof e.machine.api, own.api);
-	(void)text_copy(e.machine.raft, sizeof e.machine.raft, own.raft);
+	text_copy(e.machine.api, sizeof e.machine.api, own.api);
+	text_copy(e.machine.raft, sizeof e.machine.raft, own.raft);
 	SITE_EACH_ROLE (role, JOIN_ALL_ROLES)
 		e.requests[role] = requests[role].certificate;
 	return e;
@@ -58,7 +58,7 @@ static struct enrolment describe(const struct site *s, const struct site_facts *
 
 static void read_request(const char *dir, struct pki_pair *request)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	if (credentials_read_text(dir, KEY_FILE, &request->key, &err) != 0 ||
 	    credentials_read_text(dir, REQUEST_FILE, &request->certificate, &err) != 0)
 		pki_pair_fini(request);
@@ -67,7 +67,7 @@ static void read_request(const char *dir, struct pki_pair *request)
 int membership_keep_request(const char *dir, struct pki_pair *request, struct error *err)
 {
 	read_request(dir, request);
-	if (request->key == NULL &&
+	if (request->key == nullptr &&
 	    (pki_make_request(request, err) != 0 || credentials_write_text(dir, KEY_FILE, request->key, true, err) != 0 ||
 	     credentials_write_text(dir, REQUEST_FILE, request->certificate, false, err) != 0))
 		return err->code;
@@ -91,7 +91,7 @@ void membership_forget_requests(unsigned roles)
 int membership_preview(const struct site *s, const struct site_facts *f, const struct invitation *i,
                        struct site_request *r, struct error *err)
 {
-	struct pki_pair requests[JOIN_ROLES] = { 0 };
+	struct pki_pair requests[JOIN_ROLES] = {};
 	struct join_reply reply;
 	const unsigned certified = site_certified_roles(f);
 	if (r->roles == 0 && strcmp(f->site.token, i->token.id) == 0)
@@ -135,7 +135,7 @@ static int write_reply(const struct join_reply *reply, unsigned roles, const str
 			return err->code;
 	if (join_roles_have(roles, JOIN_MANAGER) && write_manager(reply, err) != 0)
 		return err->code;
-	(void)text_copy(c.tls, sizeof c.tls, has_operator ? SITE_OPERATOR_DIR : "");
+	text_copy(c.tls, sizeof c.tls, has_operator ? SITE_OPERATOR_DIR : "");
 	for (uint32_t k = 0; k < reply->n_managers; k++)
 		context_add_manager(&c, reply->managers[k].api);
 	return context_write(&c, err);
@@ -143,7 +143,7 @@ static int write_reply(const struct join_reply *reply, unsigned roles, const str
 
 int membership_enrol(struct site *s, const struct site_facts *f, const struct invitation *i, struct error *err)
 {
-	struct pki_pair requests[JOIN_ROLES] = { 0 };
+	struct pki_pair requests[JOIN_ROLES] = {};
 	struct join_reply reply;
 	int code = 0;
 	SITE_EACH_ROLE (role, s->pending)
@@ -168,7 +168,7 @@ int membership_enrol(struct site *s, const struct site_facts *f, const struct in
 
 static int ask_as(enum join_role role, int (*request)(struct client *, struct error *), struct error *err)
 {
-	struct cli cli = { 0 };
+	struct cli cli = {};
 	int code = site_cluster_connect(site_roles[role].tls_dir, &cli, err);
 	if (code == 0)
 		code = request(cli.client, err);
@@ -210,7 +210,7 @@ void membership_drain_mux(struct error *warning)
 
 int membership_refresh_context(struct error *err)
 {
-	struct cli cli = { 0 };
+	struct cli cli = {};
 	if (site_cluster_connect(SITE_OPERATOR_DIR, &cli, err) == 0 &&
 	    client_query(cli.client, query_all(OBJECT_MANAGER, 0), &cli.state, err) == 0)
 		(void)!context_read(SITE_DIR, &cli.context, err);
@@ -228,12 +228,12 @@ int membership_leave(enum join_role role, struct error *err)
 
 int membership_unlist_gateway(const char *name, struct error *err)
 {
-	struct cli cli = { 0 };
+	struct cli cli = {};
 	struct change removal = { .key = object_key_of_name(OBJECT_GATEWAY, name), .is_delete = true };
 	uint64_t version;
 	if (site_cluster_connect(SITE_OPERATOR_DIR, &cli, err) == 0 &&
 	    client_command(cli.client, &(struct change_list){ 1, 1, &removal }, &version, err) == ERR_NOT_FOUND)
-		*err = (struct error){ 0 };
+		*err = (struct error){};
 	cli_fini(&cli);
 	return err->code;
 }

@@ -19,9 +19,9 @@ static void add_router_id(json_t *config)
 	struct ip_prefix own;
 	json_t *bgp = json_object_get(config, "bgp");
 	const char *address = json_string_value(json_object_get(config, "address"));
-	if (address == NULL || json_given(bgp, "as") == NULL || json_given(bgp, "router_id") != NULL)
+	if (address == nullptr || json_given(bgp, "as") == nullptr || json_given(bgp, "router_id") != nullptr)
 		return;
-	if (typed_prefix_parse_any(address, &own, NULL) != 0 || ip_addr_is_v4(&own.addr))
+	if (typed_prefix_parse_any(address, &own, nullptr) != 0 || ip_addr_is_v4(&own.addr))
 		return;
 	const struct ip_addr id = ip_addr_from_v4(load32(own.addr.bytes + sizeof own.addr.bytes - sizeof(be32)));
 	json_object_set_new(bgp, "router_id", json_string(ip_addr_format(&id, text)));
@@ -30,14 +30,14 @@ static void add_router_id(json_t *config)
 // A host's routes outlive its programs, even if the site's hosts.graceful_restart is off.
 static void add_restart_time(json_t *bgp)
 {
-	if (json_given(bgp, "restart_s") == NULL)
+	if (json_given(bgp, "restart_s") == nullptr)
 		json_object_set_new(bgp, "restart_s", json_integer(HOST_RESTART_S));
 }
 
 // An operator who has turned "probe_hosts" off has also turned the pings off.
 static void add_vip_probes(json_t *config)
 {
-	if (json_given(config, "probe_vips") == NULL && !json_is_false(json_object_get(config, "probe_hosts")))
+	if (json_given(config, "probe_vips") == nullptr && !json_is_false(json_object_get(config, "probe_hosts")))
 		json_object_set_new(config, "probe_vips", json_true());
 }
 
@@ -71,9 +71,9 @@ static int read_present(enum join_role role, json_t **config, struct error *err)
 static void have_program_check(enum join_role role, const json_t *config, struct error *refusal)
 {
 	char path[64];
-	struct error said = { 0 };
+	struct error said = {};
 	const int fd = memfd_create("config", MFD_CLOEXEC);
-	(void)text_format(path, sizeof path, "/proc/%d/fd/%d", (int)getpid(), fd);
+	text_format(path, sizeof path, "/proc/%d/fd/%d", (int)getpid(), fd);
 	if (fd < 0 || json_dumpfd(config, fd, 0) != 0) {
 		error_set(refusal, ERR_IO, "cannot check the configuration: %s", strerror(errno));
 	} else if (system_run(WORDS(site_roles[role].program, "--config", path, "--print-bird"), &said) != 0) {
@@ -89,7 +89,7 @@ void node_file_inspect(const struct site *s, enum join_role role, const struct f
 	json_t *config = configs_node(s, role, json_pack("[s]", "192.0.2.1:7400"), f->memory_mb); // any manager will do
 	if (!site_keeps_edits(f, role) || read_present(role, &config, &found->refusal) == 0) {
 		const json_t *bgp = json_given(config, "bgp");
-		found->changes_daemon = bgp != NULL && (json_given(bgp, "as") != NULL) != (wanted->as != 0);
+		found->changes_daemon = bgp != nullptr && (json_given(bgp, "as") != nullptr) != (wanted->as != 0);
 		found->changes_config = add_options(config, role, wanted);
 		if (wanted->as != 0)
 			have_program_check(role, config, &found->refusal);

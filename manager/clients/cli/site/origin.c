@@ -16,11 +16,11 @@ enum { LINE_BYTES = 80 };
 static bool read_mac(const char *interface, char *line)
 {
 	char path[PATH_MAX];
-	(void)text_format(path, sizeof path, INTERFACES_DIR "/%s/address", interface);
+	text_format(path, sizeof path, INTERFACES_DIR "/%s/address", interface);
 	FILE *file = fopen(path, "re");
-	if (file == NULL)
+	if (file == nullptr)
 		return false;
-	const bool is_read = fgets(line, LINE_BYTES, file) != NULL;
+	const bool is_read = fgets(line, LINE_BYTES, file) != nullptr;
 	(void)fclose(file);
 	return is_read && line[strspn(line, "0:\n")] != '\0';
 }
@@ -30,15 +30,15 @@ enum site_origin origin_read(void)
 {
 	char line[LINE_BYTES];
 	char *noted;
-	struct error missing = { 0 };
+	struct error missing = {};
 	if (credentials_read_text(SITE_DIR, SITE_ORIGIN, &noted, &missing) != 0)
 		return ORIGIN_UNKNOWN;
 	DIR *dir = opendir(INTERFACES_DIR);
-	enum site_origin origin = dir != NULL ? ORIGIN_ELSEWHERE : ORIGIN_UNKNOWN;
-	for (const struct dirent *e; dir != NULL && (e = readdir(dir)) != NULL;)
+	enum site_origin origin = dir != nullptr ? ORIGIN_ELSEWHERE : ORIGIN_UNKNOWN;
+	for (const struct dirent *e; dir != nullptr && (e = readdir(dir)) != nullptr;)
 		if (read_mac(e->d_name, line) && strcmp(line, noted) == 0)
 			origin = ORIGIN_HERE;
-	if (dir != NULL)
+	if (dir != nullptr)
 		closedir(dir);
 	memory_free(noted);
 	return origin;

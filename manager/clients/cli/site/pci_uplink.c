@@ -1,5 +1,7 @@
 #include "manager/clients/cli/site/pci_uplink.h"
 
+#include <stdcountof.h>
+
 #include "common/base/memory.h"
 #include "common/base/prose.h"
 #include "manager/clients/cli/site/system.h"
@@ -10,7 +12,7 @@ enum { LIST_BYTES = SITE_UPLINKS_MAX * SITE_INTERFACE_BYTES };
 
 static const char *format_list(const struct site *s, char buf[LIST_BYTES])
 {
-	(void)text_format(buf, LIST_BYTES, "%s%s%s", s->uplinks[0], s->uplinks[1][0] != '\0' ? "," : "", s->uplinks[1]);
+	text_format(buf, LIST_BYTES, "%s%s%s", s->uplinks[0], s->uplinks[1][0] != '\0' ? "," : "", s->uplinks[1]);
 	return buf;
 }
 
@@ -18,7 +20,7 @@ static const char *format_list(const struct site *s, char buf[LIST_BYTES])
 static const char *item_of(const json_t *plan, const char *list, size_t i)
 {
 	const char *text = json_string_value(json_array_get(json_object_get(plan, list), i));
-	return text != NULL ? text : "";
+	return text != nullptr ? text : "";
 }
 
 static void join_items(const json_t *plan, const char *list, char text[ERROR_TEXT_BYTES])
@@ -34,18 +36,18 @@ void pci_uplink_read_plan(const json_t *plan, struct pci_facts *ret_facts)
 	join_items(plan, "missing", f->missing);
 	join_items(plan, "warnings", f->warnings);
 	for (size_t i = 0; i < SITE_UPLINKS_MAX; i++)
-		(void)text_copy(f->interfaces[i], sizeof f->interfaces[i], item_of(plan, "interfaces", i));
-	for (size_t i = 0; i < sizeof f->eal_args / sizeof *f->eal_args && item_of(plan, "eal", i)[0] != '\0'; i++)
-		(void)text_copy(f->eal_args[f->n_eal_args++], sizeof *f->eal_args, item_of(plan, "eal", i));
+		text_copy(f->interfaces[i], sizeof f->interfaces[i], item_of(plan, "interfaces", i));
+	for (size_t i = 0; i < countof(f->eal_args) && item_of(plan, "eal", i)[0] != '\0'; i++)
+		text_copy(f->eal_args[f->n_eal_args++], sizeof *f->eal_args, item_of(plan, "eal", i));
 	if (f->missing[0] == '\0' && f->n_eal_args == 0)
-		(void)text_copy(f->missing, sizeof f->missing, "the node's program is not installed, or its --plan-nics fails");
+		text_copy(f->missing, sizeof f->missing, "the node's program is not installed, or its --plan-nics fails");
 }
 
 void pci_uplink_inspect(const struct site *s, enum join_role role, struct fabric_facts *f)
 {
 	char list[LIST_BYTES];
 	char *text = system_ask(WORDS(site_roles[role].program, "--plan-nics", format_list(s, list)));
-	json_t *plan = json_loads(text != NULL ? text : "", 0, NULL);
+	json_t *plan = json_loads(text != nullptr ? text : "", 0, nullptr);
 	pci_uplink_read_plan(plan, &f->pci);
 	json_decref(plan);
 	memory_free(text);
@@ -101,13 +103,13 @@ int pci_uplink_take(const struct site *s, enum join_role role, struct error *err
 	char list[LIST_BYTES];
 	char settings[256];
 	const char *program = site_roles[role].program;
-	(void)text_format(settings, sizeof settings, DROP_IN_HEAD "[Service]\nExecStartPre=-+%s --take-nics %s\n", program,
-	                  format_list(s, list));
+	text_format(settings, sizeof settings, DROP_IN_HEAD "[Service]\nExecStartPre=-+%s --take-nics %s\n", program,
+	            format_list(s, list));
 	int code = system_write_drop_in(program, DROP_IN, settings, err);
 	if (code == 0)
 		code = system_run(WORDS(program, "--take-nics", list), err);
 	if (code != 0)
-		(void)!pci_uplink_give_back(s, role, &(struct error){ 0 });
+		(void)!pci_uplink_give_back(s, role, &(struct error){});
 	return code;
 }
 

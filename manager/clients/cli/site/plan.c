@@ -21,9 +21,9 @@ static const char *find_foreign_path(const struct site_facts *f, unsigned roles)
 {
 	const bool is_new = f->site.stage == SITE_ABSENT;
 	SITE_EACH_ROLE (role, is_new ? JOIN_ALL_ROLES : roles & ~f->site.roles)
-		if (f->roles[role].used_path != NULL)
+		if (f->roles[role].used_path != nullptr)
 			return f->roles[role].used_path;
-	return is_new ? f->used_path : NULL;
+	return is_new ? f->used_path : nullptr;
 }
 
 static int check_system(const struct site_facts *f, struct error *err)
@@ -42,7 +42,7 @@ static bool has_own_address(const struct site_facts *f)
 {
 	if (site_is_dedicated(&f->site))
 		return true; // its program sets it
-	return choice_find_address(&f->network, NULL, &site_address(&f->site, false)->addr) != NULL;
+	return choice_find_address(&f->network, nullptr, &site_address(&f->site, false)->addr) != nullptr;
 }
 
 // Could the site's files belong to another machine? Without a noted MAC address, a machine whose address has changed
@@ -100,7 +100,7 @@ static int check_record(const struct site_request *r, const struct site_facts *f
 		return error_set(err, ERR_CONFLICT,
 		                 "`anantactl join` has been run on this machine; run it again to finish or to add a role, or "
 		                 "run `anantactl reset` first");
-	if (r->restore != NULL && f->site.stage == SITE_MEMBER && f->cluster.cluster_id != r->backup.cluster_id)
+	if (r->restore != nullptr && f->site.stage == SITE_MEMBER && f->cluster.cluster_id != r->backup.cluster_id)
 		return error_set(err, ERR_CONFLICT,
 		                 "--restore: this machine is part of a site already; run `anantactl reset` first, or restore "
 		                 "into that site with `anantactl cluster restore`");
@@ -117,7 +117,7 @@ static int check_record(const struct site_request *r, const struct site_facts *f
 static int check_machine(const struct site_facts *f, unsigned roles, struct error *err)
 {
 	const char *foreign = find_foreign_path(f, roles);
-	if (foreign != NULL)
+	if (foreign != nullptr)
 		return error_set(err, ERR_CONFLICT,
 		                 "%s was not made by `init` or `join`, which do not overwrite an installation by hand; stop "
 		                 "its services and move its files away first",
@@ -149,7 +149,7 @@ static int check_machine(const struct site_facts *f, unsigned roles, struct erro
 
 static int check_network(const struct site_facts *f, unsigned roles, struct site_plan *p, struct error *err)
 {
-	struct precheck_warnings warnings = { 0 };
+	struct precheck_warnings warnings = {};
 	if (site_is_dedicated(&p->site))
 		return 0;
 	const int code = precheck_network(f, &p->site, roles, &warnings, err);
@@ -167,11 +167,11 @@ static int check_pool(const struct site_request *r, const struct machine_network
                       struct error *err)
 {
 	char text[IP_PREFIX_TEXT_BYTES];
-	const struct ip_prefix *missed = NULL;
+	const struct ip_prefix *missed = nullptr;
 	for (const struct addr_range *range = r->ranges; range < r->ranges + r->n_ranges; range++) {
 		const bool is_ip6 = !ip_addr_is_v4(&range->first);
 		const struct optional_prefix *own = &p->site.addresses[is_ip6];
-		const bool has_own = own->is_set && choice_find_address(n, p->site.interface, &own->prefix.addr) != NULL;
+		const bool has_own = own->is_set && choice_find_address(n, p->site.interface, &own->prefix.addr) != nullptr;
 		if (!has_own && r->announces_by_bgp)
 			continue;
 		if (!has_own)
@@ -192,7 +192,7 @@ static int check_pool(const struct site_request *r, const struct machine_network
 		if (!ip_prefix_contains(&own->prefix, &range->first) || !ip_prefix_contains(&own->prefix, &range->last))
 			missed = &own->prefix;
 	}
-	if (missed != NULL && !r->announces_by_bgp)
+	if (missed != nullptr && !r->announces_by_bgp)
 		site_plan_warn(
 			p,
 			"the pool is not within the subnet of %s, so no mux can answer for its VIPs. Choose addresses of that "
@@ -206,7 +206,7 @@ static int check_pool(const struct site_request *r, const struct machine_network
 static void plan_authority(const struct site_request *r, const struct site_facts *f, struct site_plan *p)
 {
 	static const char effect[] = "contexts, browsers and surviving machines of the old site will not trust this one";
-	if (f->kept_authority != NULL)
+	if (f->kept_authority != nullptr)
 		site_plan_add(p, STEP_AUTHORITY, 0, "use the certificate authority in %.150s", f->kept_authority);
 	else
 		site_plan_add(p, STEP_AUTHORITY, 0, "create a certificate authority in " SITE_AUTHORITY_DIR);
@@ -215,7 +215,7 @@ static void plan_authority(const struct site_request *r, const struct site_facts
 		               "there is no ca.crt beside ca.key, so the CA gets a new certificate, and %s. Each of them has "
 		               "a copy of the old ca.crt",
 		               effect);
-	else if (f->kept_authority == NULL && r->restore != NULL)
+	else if (f->kept_authority == nullptr && r->restore != nullptr)
 		site_plan_warn(p, "without --authority the site gets a new CA, so %s", effect);
 }
 
@@ -224,8 +224,8 @@ static void plan_founder_files(const struct site_request *r, const struct site_f
 {
 	if (!f->has_issuer && !f->has_authority)
 		plan_authority(r, f, p);
-	if (f->has_issuer && !f->is_issuer_expired && r->authority != NULL && f->site.stage == SITE_MEMBER &&
-	    r->restore == NULL)
+	if (f->has_issuer && !f->is_issuer_expired && r->authority != nullptr && f->site.stage == SITE_MEMBER &&
+	    r->restore == nullptr)
 		site_plan_warn(p, "--authority is ignored, because this site has its CA already");
 	if (!f->has_issuer)
 		site_plan_add(p, STEP_ISSUER, 0, "create the issuer that renews certificates in " SITE_ISSUER_DIR);
@@ -348,14 +348,14 @@ static void plan_setup_steps(const struct site_request *r, const struct site_fac
 		site_plan_add(p, STEP_CONTEXT, MANAGER,
 		              "make root an operator, in " SITE_OPERATOR_DIR " and " SITE_DIR "/context.json");
 	plan_services(f, roles & MANAGER, p);
-	if (r->restore != NULL && f->site.stage != SITE_MEMBER)
+	if (r->restore != nullptr && f->site.stage != SITE_MEMBER)
 		site_plan_add(p, STEP_RESTORE, 0, "restore %.120s, which has %u VIP%s", r->restore, r->backup.n_vips,
 		              r->backup.n_vips == 1 ? "" : "s");
 	else if (r->verb == SITE_INIT && f->site.stage != SITE_MEMBER)
 		site_plan_add(p, STEP_SETTINGS, 0, "%s",
 		              r->announces_by_bgp ? "turn all protections and locators on, and announce VIPs by BGP"
 		                                  : "turn all protections on, and announce VIPs by ARP and ND");
-	if (r->pool != NULL && strcmp(r->pool, f->site.pool) != 0)
+	if (r->pool != nullptr && strcmp(r->pool, f->site.pool) != 0)
 		site_plan_add(p, STEP_POOL, 0, "set the pool \"default\" to %s", r->pool);
 	plan_fabric(f, p);
 	plan_services(f, roles & NODES, p);
@@ -495,7 +495,7 @@ static int plan_setup(const struct site_request *r, const struct site_facts *f, 
 	if (r->verb == SITE_JOIN && granted != certified) {
 		p->site.is_founder = false;
 		p->site.pending = granted & ~certified;
-		(void)text_copy(p->site.token, sizeof p->site.token, r->token_id != NULL ? r->token_id : "");
+		text_copy(p->site.token, sizeof p->site.token, r->token_id != nullptr ? r->token_id : "");
 	}
 	if (check_port(r, f, roles, err) != 0 || check_machine(f, roles, err) != 0 ||
 	    check_pool(r, &f->network, p, err) != 0 || check_network(f, roles, p, err) != 0)
@@ -506,7 +506,7 @@ static int plan_setup(const struct site_request *r, const struct site_facts *f, 
 		return err->code;
 	warn_of_other_origin(f, p);
 	warn_of_two_servers(r, p);
-	if (strchr(r->fabric.password, ' ') != NULL)
+	if (strchr(r->fabric.password, ' ') != nullptr)
 		site_plan_warn(p, "the BGP password has a space, which BIRD takes, but FRR does not");
 	plan_setup_steps(r, f, roles, p);
 	return 0;
@@ -607,7 +607,7 @@ static int plan_reset(const struct site_facts *f, struct site_plan *p, struct er
 	const char *foreign = find_foreign_path(f, 0);
 	if (check_system(f, err) != 0)
 		return err->code;
-	if (foreign != NULL)
+	if (foreign != nullptr)
 		return error_set(err, ERR_CONFLICT, "%s was not made by `init` or `join`, and `reset` undoes only those",
 		                 foreign);
 	if (f->site.stage == SITE_ABSENT)

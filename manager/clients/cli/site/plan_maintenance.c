@@ -85,7 +85,7 @@ int site_plan_certificates(const struct site_facts *f, struct site_plan *p, stru
 int site_plan_rejoin(const struct site_facts *f, const char **ret_reason, struct error *err)
 {
 	const struct cluster_facts *c = &f->cluster;
-	*ret_reason = NULL;
+	*ret_reason = nullptr;
 	if (!f->has_operator)
 		return error_set(err, ERR_CONFLICT,
 		                 "this machine has never had a manager; run `anantactl token create --roles manager` on one "

@@ -1,5 +1,7 @@
 #include "manager/clients/cli/site/precheck.h"
 
+#include <stdcountof.h>
+
 #include "common/base/check.h"
 #include "common/base/prose.h"
 #include "common/model/shared_names.h"
@@ -95,14 +97,14 @@ static int check_leases(const struct precheck *c, struct error *err)
 		const char *source = is_ip6 ? "DHCP or a router advertisement" : "DHCP";
 		const bool is_second = is_ip6 && c->site->addresses[0].is_set;
 		ip_addr_format(&c->site->addresses[is_ip6].prefix.addr, text);
-		if (a == NULL && c->site->addresses[is_ip6].is_set)
+		if (a == nullptr && c->site->addresses[is_ip6].is_set)
 			warn(c,
 			     "%s no longer has the address %s, so this machine cannot serve IPv6 VIPs: docs/guides/interfaces.md",
 			     c->site->interface, text);
-		else if (a != NULL && a->is_leased && is_second)
+		else if (a != nullptr && a->is_leased && is_second)
 			warn(c, "%s comes from %s. IPv4 VIPs do not need it, but make it static before you create an IPv6 VIP",
 			     text, source);
-		else if (a != NULL && a->is_leased)
+		else if (a != nullptr && a->is_leased)
 			warn(c, "%s comes from %s, and must not change: reserve it, or make it static", text, source);
 	}
 	return 0;
@@ -124,7 +126,7 @@ static int check_default_routes(const struct precheck *c, struct error *err)
 		const char *interface = n->routes[is_ip6].interface;
 		const bool is_second = is_ip6 && c->site->addresses[0].is_set;
 		const int version = is_ip6 ? 6 : 4;
-		if (own_address(c, is_ip6) == NULL || strcmp(interface, c->site->interface) == 0)
+		if (own_address(c, is_ip6) == nullptr || strcmp(interface, c->site->interface) == 0)
 			continue;
 		if (interface[0] == '\0' && !is_second)
 			warn(c,
@@ -150,7 +152,7 @@ static int check_default_routes(const struct precheck *c, struct error *err)
 static int check_firewall(const struct precheck *c, struct error *err)
 {
 	const char *firewall = c->facts->firewall;
-	if (firewall == NULL)
+	if (firewall == nullptr)
 		return 0;
 	if (join_roles_have(c->roles, JOIN_MANAGER))
 		warn(c,
@@ -171,7 +173,7 @@ int precheck_network(const struct site_facts *f, const struct site *s, unsigned 
 		check_ethernet, check_port, check_hooks, check_leases, check_default_routes, check_firewall,
 	};
 	const struct precheck c = { .facts = f, .site = s, .roles = roles, .warnings = warnings };
-	for (size_t i = 0; i < sizeof checks / sizeof *checks; i++)
+	for (size_t i = 0; i < countof(checks); i++)
 		if (checks[i](&c, err) != 0)
 			return err->code;
 	return 0;

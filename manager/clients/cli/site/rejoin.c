@@ -1,5 +1,6 @@
 #include "manager/clients/cli/site/rejoin.h"
 
+#include <stdcountof.h>
 #include <sys/stat.h>
 
 #include "manager/clients/cli/shell/call.h"
@@ -16,12 +17,12 @@ enum { TOKEN_TTL_S = 300 };
 static enum status run_join(const struct options *o, const json_t *invitation)
 {
 	static struct options options;
-	struct error err = { 0 };
+	struct error err = {};
 	const char *words[] = { "join",    json_get_text(invitation, "manager"),
 		                    "--token", json_get_text(invitation, "token"),
 		                    "--yes",   "-o",
 		                    "json" };
-	const int n_words = (int)(sizeof words / sizeof *words) - (o->is_json ? 0 : 2);
+	const int n_words = (int)(countof(words)) - (o->is_json ? 0 : 2);
 	if (options_parse(dispatch_table, n_words, (char **)words, &options, &err) != 0)
 		return cli_report(&err);
 	options.wait_ms = o->wait_ms;
@@ -30,9 +31,9 @@ static enum status run_join(const struct options *o, const json_t *invitation)
 
 static enum status replace_manager(const struct options *o, uint64_t listed_id)
 {
-	struct cli site = { 0 };
-	struct error err = { 0 };
-	json_t *invitation = NULL;
+	struct cli site = {};
+	struct error err = {};
+	json_t *invitation = nullptr;
 	enum status status;
 	if ((listed_id != 0 && site_cluster_remove_manager(listed_id, &err) != 0) ||
 	    site_cluster_connect(SITE_OPERATOR_DIR, &site, &err) != 0)
@@ -57,7 +58,7 @@ static enum status refuse_rejoin(const struct error *err)
 static enum status renew_certificates(const struct options *o, const struct site_request *request,
                                       const struct site_plan *plan, struct site_facts *facts)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	struct site_run run = {
 		.site = plan->site, .request = request, .facts = facts, .wait_ms = o->wait_ms != 0 ? o->wait_ms : STEPS_SERVE_MS
 	};
@@ -82,8 +83,8 @@ static enum status renew_certificates(const struct options *o, const struct site
 static enum status run_rejoin(const struct options *o, struct site_facts *facts)
 {
 	static struct site_plan renewal;
-	struct error err = { 0 };
-	const char *reason = NULL;
+	struct error err = {};
+	const char *reason = nullptr;
 	// `cluster recover` needs the same facts.
 	const struct site_request request = { .verb = SITE_RECOVER, .authority = options_get(o, "--authority") };
 	if (facts_gather(&request, facts, &err) != 0 || site_plan_renewal(facts, &renewal, &err) != 0)
@@ -94,11 +95,11 @@ static enum status run_rejoin(const struct options *o, struct site_facts *facts)
 		return status;
 	if (site_plan_check_rejoin(facts, &reason, &err) != 0)
 		return refuse_rejoin(&err);
-	if (reason != NULL && o->is_json)
+	if (reason != nullptr && o->is_json)
 		cli_print_json(json_pack("{s:s, s:s}", "name", facts->site.name, "result", renews ? "done" : "unchanged"));
-	else if (reason != NULL)
+	else if (reason != nullptr)
 		printf("Nothing %sneeds to change: %s.\n", renews ? "else " : "", reason);
-	if (reason != NULL)
+	if (reason != nullptr)
 		return STATUS_DONE;
 	fprintf(stderr, "%s gets a new manager, which copies the site's state. Traffic is not affected.\n",
 	        facts->site.name);
@@ -109,7 +110,7 @@ static enum status run_rejoin(const struct options *o, struct site_facts *facts)
 enum status rejoin_server(struct cli *cli, const char *operand)
 {
 	static struct site_facts facts;
-	if (cli->options->managers != NULL || cli->options->tls_dir != NULL) {
+	if (cli->options->managers != nullptr || cli->options->tls_dir != nullptr) {
 		cli_complain("rejoin: it acts on this machine, and takes neither --managers nor --tls");
 		return STATUS_USAGE;
 	}

@@ -1,6 +1,7 @@
 #include "manager/clients/cli/site/removal.h"
 
 #include <signal.h>
+#include <stdcountof.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -23,7 +24,7 @@ static enum status find_leader(struct cli *cli, struct cluster_view *view)
 	enum status status = cli_read_managers(cli);
 	while (status == STATUS_DONE) {
 		status = cli_ask_managers(cli, view);
-		if (cluster_view_leader(view) != NULL || !polling_pause(&polling))
+		if (cluster_view_leader(view) != nullptr || !polling_pause(&polling))
 			break;
 	}
 	return status;
@@ -52,16 +53,16 @@ static int recover_site(struct error *err)
 // If the lost server had the only vote, nothing can be removed until this machine's manager goes on alone.
 enum status removal_ensure_leader(struct cli *cli, struct cluster_view *view)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	const enum status status = find_leader(cli, view);
-	if (status != STATUS_DONE || cluster_view_leader(view) != NULL || cluster_view_best(view)->id == 0)
+	if (status != STATUS_DONE || cluster_view_leader(view) != nullptr || cluster_view_best(view)->id == 0)
 		return status;
 	if (strcmp(cli->context.dir, SITE_DIR) != 0) {
 		cli_complain("the managers have no leader; run this command as root on a surviving server");
 		return STATUS_UNREACHABLE;
 	}
 	const struct replica_view *hidden = cluster_view_hidden_leader(view);
-	if (hidden != NULL) {
+	if (hidden != nullptr) {
 		cli_complain("manager %llu leads, but does not answer at %s: %s", (unsigned long long)hidden->info.id,
 		             hidden->info.api, hidden->err.text);
 		return STATUS_UNREACHABLE;
@@ -83,7 +84,7 @@ enum status removal_ensure_leader(struct cli *cli, struct cluster_view *view)
 static enum status find_gateway(struct cli *cli, struct removal *r)
 {
 	struct access_reply reply;
-	struct error err = { 0 };
+	struct error err = {};
 	if (access_client_ask(cli->client, &(struct access_request){ .step = ACCESS_GATEWAYS }, &reply, &err) != 0)
 		return cli_report(&err);
 	for (uint32_t i = 0; i < reply.n_gateways; i++)
@@ -96,14 +97,14 @@ enum status removal_find_server(struct cli *cli, const char *operand, struct rem
 {
 	static const enum object_kind kinds[] = { OBJECT_MUX, OBJECT_HOST, OBJECT_TOKEN, OBJECT_STANDING };
 	enum status status = cli_query(cli, query_all(OBJECT_MANAGER, 0));
-	for (size_t i = 0; status == STATUS_DONE && i < sizeof kinds / sizeof *kinds; i++)
+	for (size_t i = 0; status == STATUS_DONE && i < countof(kinds); i++)
 		status = cli_query_more(cli, query_all(kinds[i], 0));
 	if (status != STATUS_DONE)
 		return status;
 	const bool is_listed = lost_server_find(&cli->state, operand, &r->lost);
 	const struct lineage *lineage = &cluster_view_best(&r->managers)->lineage;
 	if (!is_listed)
-		r->lost = (struct lost_server){ 0 };
+		r->lost = (struct lost_server){};
 	if (lost_server_find_former(&cli->state, lineage, operand, &r->lost) || is_listed)
 		return find_gateway(cli, r);
 	if (r->accepts_removed) {
@@ -121,11 +122,11 @@ enum status removal_find_server(struct cli *cli, const char *operand, struct rem
 // The leader refuses to remove a node until it has noticed that the node's connection is dead.
 enum status removal_submit(struct cli *cli, const struct removal *r, uint64_t *ret_version)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	struct polling polling = polling_begin(250, 1000, SILENCE_MS);
 	int code;
 	do {
-		err = (struct error){ 0 };
+		err = (struct error){};
 		code = client_command(cli->client, &r->changes, ret_version, &err);
 	} while (code == ERR_CONFLICT && polling_pause(&polling));
 	return code == 0 ? STATUS_DONE : cli_report(&err);

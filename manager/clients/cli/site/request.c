@@ -70,14 +70,14 @@ static int read_backup(struct site_request *r, struct error *err)
 static int read_fabric(const struct options *o, struct site_request *r, struct error *err)
 {
 	const char *announce = options_get(o, "--announce");
-	const struct field_word *way = announce != NULL ? field_word_parse(default_announce_words, announce) : NULL;
+	const struct field_word *way = announce != nullptr ? field_word_parse(default_announce_words, announce) : nullptr;
 	if (fabric_options_read(o, &r->fabric, err) != 0)
 		return ERR_INVALID;
 	if (r->fabric.n_uplinks > 0 && r->roles != 1u << JOIN_MUX && r->roles != 1u << JOIN_AGENT)
 		return error_set(err, ERR_INVALID, "--uplink: one program owns the NIC, so give --roles mux or --roles agent");
-	if (announce != NULL && way == NULL)
+	if (announce != nullptr && way == nullptr)
 		return error_set(err, ERR_INVALID, "--announce: must be bgp or segment, got \"%.40s\"", announce);
-	r->announces_by_bgp = way != NULL ? !way->value : fabric_has_bgp(&r->fabric);
+	r->announces_by_bgp = way != nullptr ? !way->value : fabric_has_bgp(&r->fabric);
 	return 0;
 }
 
@@ -88,7 +88,7 @@ int request_read(const struct options *o, struct site_request *r, struct error *
 	r->pool = options_get(o, "--pool");
 	r->authority = options_get(o, "--authority");
 	r->restore = options_get(o, "--restore");
-	if (o->managers != NULL || o->tls_dir != NULL)
+	if (o->managers != nullptr || o->tls_dir != nullptr)
 		return error_set(err, ERR_INVALID, "it acts on this machine, and takes neither --managers nor --tls");
 	if (options_has(o, "--roles") && join_roles_parse(options_get(o, "--roles"), &r->roles, err) != 0)
 		return error_prefix(err, "--roles: ");
@@ -96,11 +96,11 @@ int request_read(const struct options *o, struct site_request *r, struct error *
 		return error_prefix(err, "--address: ");
 	if (options_has(o, "--port") && read_port(options_get(o, "--port"), r, err) != 0)
 		return error_prefix(err, "--port: ");
-	if (r->restore != NULL && read_backup(r, err) != 0)
+	if (r->restore != nullptr && read_backup(r, err) != 0)
 		return error_prefix(err, "--restore: ");
 	if (read_fabric(o, r, err) != 0)
 		return ERR_INVALID;
-	return r->pool != NULL && read_pool(r, err) != 0 ? error_prefix(err, "--pool: ") : 0;
+	return r->pool != nullptr && read_pool(r, err) != 0 ? error_prefix(err, "--pool: ") : 0;
 }
 
 static int read_token(const struct options *o, struct token_text *ret_token, struct error *err)
@@ -109,12 +109,12 @@ static int read_token(const struct options *o, struct token_text *ret_token, str
 	const char *file = options_get(o, "--token-file");
 	char *text;
 	size_t n;
-	if ((token == NULL) == (file == NULL))
+	if ((token == nullptr) == (file == nullptr))
 		return error_set(err, ERR_INVALID,
 		                 "give either --token or --token-file; `anantactl token create` on a manager prints a token");
-	if (token != NULL && strcmp(token, "-") != 0)
+	if (token != nullptr && strcmp(token, "-") != 0)
 		return token_text_parse(token, ret_token, err);
-	if (input_file_read_text(file != NULL ? file : token, TOKEN_FILE_BYTES, &text, &n, err) != 0) {
+	if (input_file_read_text(file != nullptr ? file : token, TOKEN_FILE_BYTES, &text, &n, err) != 0) {
 		err->code = ERR_INVALID;
 		return ERR_INVALID;
 	}
@@ -127,14 +127,15 @@ int request_read_invitation(const struct options *o, const char *manager, struct
                             struct error *err)
 {
 	char with_port[320];
-	struct manager_names names = { 0 };
+	struct manager_names names = {};
 	struct ip_addr addr;
 	uint16_t port;
 	if (read_token(o, &i->token, err) != 0)
 		return err->code;
-	if (typed_addr_parse(manager, &addr, NULL) == 0)
+	if (typed_addr_parse(manager, &addr, nullptr) == 0)
 		manager = ip_endpoint_format(&addr, SITE_API_PORT, with_port);
-	else if (strchr(manager, ':') == NULL && text_format(with_port, sizeof with_port, "%s:%d", manager, SITE_API_PORT))
+	else if (strchr(manager, ':') == nullptr &&
+	         text_format(with_port, sizeof with_port, "%s:%d", manager, SITE_API_PORT))
 		manager = with_port;
 	if (manager_names_read(manager, &names, err) != 0)
 		return error_prefix(err, "MANAGER: ");
@@ -142,7 +143,7 @@ int request_read_invitation(const struct options *o, const char *manager, struct
 	const char *best = names.items[0];
 	for (uint32_t k = 1; k < names.n && best[0] == '['; k++)
 		best = names.items[k][0] != '[' ? names.items[k] : best;
-	(void)text_copy(i->manager, sizeof i->manager, best);
+	text_copy(i->manager, sizeof i->manager, best);
 	i->is_ip6 = best[0] == '[';
 	i->insists = r->roles != 0;
 	r->takes_token_roles = !i->insists;

@@ -6,8 +6,8 @@
 // A machine sends to one of its addresses from that address, unless it is a secondary one.
 bool resolver_address_is_local(const struct ip_addr *addr)
 {
-	struct machine_network n = { 0 };
-	struct error err = { 0 };
+	struct machine_network n = {};
+	struct error err = {};
 	struct ip_addr source;
 	bool is_found = network_find_source(addr, &source) && ip_addr_equal(addr, &source);
 	if (network_read(&n, &err) == 0)
@@ -19,7 +19,7 @@ bool resolver_address_is_local(const struct ip_addr *addr)
 
 struct resolver_addresses resolver_setting_find_own(const struct cluster_settings *settings)
 {
-	struct resolver_addresses own = { 0 };
+	struct resolver_addresses own = {};
 	for (uint32_t i = 0; i < settings->n_resolvers; i++)
 		if (resolver_address_is_local(&settings->resolvers[i].address))
 			own.items[own.n++] = settings->resolvers[i].address;

@@ -35,9 +35,9 @@ int resolver_unit_enable(const char *options, struct error *err)
 	if (access("/run/systemd/system", F_OK) != 0)
 		return error_set(err, ERR_IO, "systemd does not run here; start `anantactl resolver run` in another way");
 	FILE *file = fopen(RESOLVER_UNIT_FILE, "we");
-	if (file != NULL)
+	if (file != nullptr)
 		(void)fprintf(file, unit_text, options);
-	if (file == NULL || fclose(file) != 0)
+	if (file == nullptr || fclose(file) != 0)
 		return error_set(err, ERR_IO, "cannot write " RESOLVER_UNIT_FILE ": %s", strerror(errno));
 	if (system_make_dir(RESOLVER_DIR, 0750, err) != 0 ||
 	    system_run(WORDS("systemctl", "enable", "ananta-resolver"), err) != 0)

@@ -1,6 +1,7 @@
 #include "manager/clients/cli/site/restore.h"
 
 #include <limits.h>
+#include <stdcountof.h>
 
 #include "manager/clients/cli/cluster/cluster_commands.h"
 #include "manager/clients/cli/cluster/repair_commands.h"
@@ -16,7 +17,7 @@ static int load_backup(const struct site_request *r, struct error *err)
 		return err->code;
 	if (cluster_view_best(view)->cluster_id == r->backup.cluster_id)
 		return 0;
-	struct cli cli = { 0 };
+	struct cli cli = {};
 	int code = site_cluster_connect_operator(&cli, err);
 	if (code == 0)
 		code = backup_load(&cli, r->restore, err);
@@ -55,7 +56,7 @@ static int fetch_state(struct cli *cli, struct error *err)
 	static const enum object_kind kinds[] = { OBJECT_HOST, OBJECT_VIP, OBJECT_STANDING, OBJECT_POOL };
 	store_fini(&cli->state);
 	int code = client_query(cli->client, query_all(OBJECT_MUX, 0), &cli->state, err);
-	for (size_t i = 0; code == 0 && i < sizeof kinds / sizeof *kinds; i++)
+	for (size_t i = 0; code == 0 && i < countof(kinds); i++)
 		code = client_query_more(cli->client, query_all(kinds[i], 0), &cli->state, err);
 	return code;
 }
@@ -65,7 +66,7 @@ static int succeed_server(struct cli *cli, const struct join_machine *own, const
 {
 	const struct ip_addr addrs[2] = { own->addr, own->addr6 };
 	struct lost_server lost;
-	struct change_list changes = { 0 };
+	struct change_list changes = {};
 	uint64_t version;
 	bool is_unchanged;
 	if (fetch_state(cli, err) != 0)
@@ -82,7 +83,7 @@ static int succeed_server(struct cli *cli, const struct join_machine *own, const
 	if (code != 0)
 		error_set(err, ERR_NO_MEMORY, "out of memory");
 	else
-		code = transaction_submit(cli->client, &changes, &(struct command_terms){ 0 }, &version, &is_unchanged, err);
+		code = transaction_submit(cli->client, &changes, &(struct command_terms){}, &version, &is_unchanged, err);
 	change_list_fini(&changes);
 	return code;
 }
@@ -94,9 +95,9 @@ static int admit_role(const struct store *state, const struct site *s, enum join
 	struct identity who = { .role = site_roles[role].identity };
 	memcpy(who.name, s->name, sizeof who.name);
 	const struct standing *old = store_lookup_standing(state, &who);
-	if (old == NULL)
+	if (old == nullptr)
 		return 0;
-	(void)text_format(certificate, sizeof certificate, "%s/tls.crt", site_roles[role].tls_dir);
+	text_format(certificate, sizeof certificate, "%s/tls.crt", site_roles[role].tls_dir);
 	struct change put = { .key = object_key_of_identity(OBJECT_STANDING, &who),
 		                  .standing = { .id = identity_id(&who), .who = who, .state = STANDING_ADMITTED } };
 	if (certificates_admit(certificate, old, &put.standing, err) != 0)
@@ -109,11 +110,11 @@ int restore_site(const struct site *s, const struct site_request *r, struct erro
 	char text[2][IP_ADDR_TEXT_BYTES];
 	const struct join_machine own = site_machine(s);
 	const char *keys[] = { own.name, ip_addr_format(&own.addr, text[0]), ip_addr_format(&own.addr6, text[1]) };
-	struct cli cli = { 0 };
+	struct cli cli = {};
 	int code = load_backup(r, err);
 	if (code == 0)
 		code = site_cluster_connect(SITE_OPERATOR_DIR, &cli, err);
-	for (size_t i = 0; code == 0 && i < sizeof keys / sizeof *keys; i++)
+	for (size_t i = 0; code == 0 && i < countof(keys); i++)
 		code = succeed_server(&cli, &own, keys[i], err);
 	if (code == 0)
 		code = fetch_state(&cli, err);

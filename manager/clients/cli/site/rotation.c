@@ -33,14 +33,14 @@ static int ask_manager(const struct cli *cli, struct manager_issuers *m, const s
 	if (client_ask(cli->credentials, m->info.api, cli->options->timeout_ms, &request, &reply, err) != 0)
 		return error_prefix(err, "manager %llu: ", (unsigned long long)m->info.id);
 	struct issuer_change *answer = &reply.issuer_change;
-	if (reply.type != MESSAGE_ISSUER_REPLY || answer->authorities == NULL) {
+	if (reply.type != MESSAGE_ISSUER_REPLY || answer->authorities == nullptr) {
 		message_fini(&reply);
 		return error_set(err, ERR_MALFORMED, "manager %llu: its answer cannot be used", (unsigned long long)m->info.id);
 	}
 	memory_free(m->authorities);
 	m->authorities = answer->authorities;
-	answer->authorities = NULL;
-	m->has_issuer = answer->certificate != NULL && certificate_parse(answer->certificate, &m->issuer, NULL) == 0;
+	answer->authorities = nullptr;
+	m->has_issuer = answer->certificate != nullptr && certificate_parse(answer->certificate, &m->issuer, nullptr) == 0;
 	message_fini(&reply);
 	return issuer_list_parse(m->authorities, &m->list, err);
 }
@@ -69,7 +69,7 @@ static bool is_one_leaving(const struct cluster_view *view, uint64_t except)
 enum status rotation_ask_managers(struct cli *cli, uint64_t except, struct rotation *r)
 {
 	static struct cluster_view view;
-	struct error err = { 0 };
+	struct error err = {};
 	struct polling polling = polling_begin(100, 500, CONNECT_MS);
 	enum status status;
 	do
@@ -132,15 +132,15 @@ static int check_kept_ca(const struct rotation *r, struct error *err)
 static int choose_ca(const struct options *o, struct rotation *r, struct error *err)
 {
 	const char *given = options_get(o, "--authority");
-	r->ca_dir = given != NULL ? given : SITE_AUTHORITY_DIR;
+	r->ca_dir = given != nullptr ? given : SITE_AUTHORITY_DIR;
 	r->replaces_ca = options_has(o, "--new-ca");
-	if (given == NULL && r->replaces_ca && access(SITE_AUTHORITY_DIR, W_OK) == 0)
+	if (given == nullptr && r->replaces_ca && access(SITE_AUTHORITY_DIR, W_OK) == 0)
 		return 0;
-	if (given == NULL && r->replaces_ca)
+	if (given == nullptr && r->replaces_ca)
 		return error_set(err, ERR_INVALID,
 		                 "--new-ca: run this as root on a server, or make the CA with `anantactl pki init DIR` and "
 		                 "add --authority DIR");
-	if (given == NULL && !keys_has_file(SITE_AUTHORITY_DIR, "ca.key"))
+	if (given == nullptr && !keys_has_file(SITE_AUTHORITY_DIR, "ca.key"))
 		return error_set(err, ERR_INVALID,
 		                 "a new issuer needs the CA's key, %s. If the key is lost or stolen, use --new-ca",
 		                 keys_has_file(SITE_AUTHORITY_DIR, "ca.crt")
@@ -157,7 +157,7 @@ static bool needs_own_certificate(const struct cli *cli, const struct rotation *
 {
 	struct certificate ca;
 	char own_ca[FINGERPRINT_BYTES] = "";
-	if (r->ca.certificate == NULL || certificate_parse(r->ca.certificate, &ca, NULL) != 0)
+	if (r->ca.certificate == nullptr || certificate_parse(r->ca.certificate, &ca, nullptr) != 0)
 		return true;
 	return !credentials_find_root(cli->credentials, own_ca) || strcmp(own_ca, ca.fingerprint) != 0 ||
 	       strcmp(ca.subject, credentials_certificate(cli->credentials)->issuer) != 0;
@@ -171,7 +171,7 @@ static int check_rotation(const struct cli *cli, struct rotation *r, struct erro
 		if (!m->has_issuer)
 			return error_set(err, ERR_CONFLICT, "manager %llu has no issuer; see `anantactl pki delegate`",
 			                 (unsigned long long)m->info.id);
-	if (r->managers[0].time_s != 0 && (uint64_t)time(NULL) > r->managers[0].time_s + PKI_SKEW_S)
+	if (r->managers[0].time_s != 0 && (uint64_t)time(nullptr) > r->managers[0].time_s + PKI_SKEW_S)
 		return error_set(err, ERR_CONFLICT,
 		                 "this machine's clock is over an hour ahead of the site's time, so the managers would refuse "
 		                 "the new issuer; see `anantactl status`");
@@ -198,7 +198,7 @@ static void print_unreachable(const struct rotation *r, FILE *out, const char *b
 
 static bool stays(const struct rotation *r, const struct certificate *ca)
 {
-	return r->ca.certificate != NULL && has_authority(r->ca.certificate, ca->fingerprint);
+	return r->ca.certificate != nullptr && has_authority(r->ca.certificate, ca->fingerprint);
 }
 
 // Each CA is named at the first manager that has it.
@@ -219,7 +219,7 @@ static void print_dropped_cas(const struct rotation *r)
 
 enum status rotation_prepare(struct cli *cli, const char *except, struct rotation *r)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	uint32_t n_left;
 	if (check_rotation(cli, r, &err) != 0) {
 		cli_complain("%s", err.text);
@@ -289,7 +289,7 @@ static int revoke_access_tokens(struct cli *cli, struct rotation *r, struct erro
 // The old issuer could sign any operator's name, so a token's creator proves nothing.
 static enum status revoke_tokens(struct cli *cli, struct rotation *r)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	if (options_has(cli->options, "--keep-tokens"))
 		return STATUS_DONE;
 	if (revoke_join_tokens(cli, r, &err) == 0)
@@ -314,12 +314,12 @@ static int create_issuer(struct rotation *r, struct error *err)
 {
 	char name[NAME_BYTES];
 	char today[CERTIFICATE_TIME_BYTES];
-	const uint64_t now_s = (uint64_t)time(NULL);
+	const uint64_t now_s = (uint64_t)time(nullptr);
 	const struct certificate *old = &r->managers[0].issuer;
 	struct pki_validity validity = { now_s - PKI_SKEW_S, now_s + KEYS_LASTING_DAYS * 86400ull };
 	certificate_format_time(now_s, today);
-	(void)text_format(name, sizeof name, "Ananta authority of %s", today);
-	if (r->ca.key == NULL && pki_create_authority(name, &validity, &r->ca, err) != 0)
+	text_format(name, sizeof name, "Ananta authority of %s", today);
+	if (r->ca.key == nullptr && pki_create_authority(name, &validity, &r->ca, err) != 0)
 		return err->code;
 	const uint64_t inherited_s = now_s + (old->until_s - old->from_s);
 	if (inherited_s > validity.until_s || !ends_with_ca(&r->managers[0], old))
@@ -330,7 +330,7 @@ static int create_issuer(struct rotation *r, struct error *err)
 		if (validity.from_s <= m->list.current.from_s)
 			validity.from_s = m->list.current.from_s + 1;
 	}
-	(void)text_format(name, sizeof name, "Ananta issuer of %s", today);
+	text_format(name, sizeof name, "Ananta issuer of %s", today);
 	return pki_create_intermediate(&r->ca, name, &validity, &r->issuer, err);
 }
 
@@ -355,17 +355,17 @@ static int run_step(struct cli *cli, struct rotation *r, enum issuer_step step, 
 static int renew_own_certificate(struct cli *cli, const struct rotation *r, struct error *err)
 {
 	const struct certificate *own = credentials_certificate(cli->credentials);
-	const uint64_t now_s = (uint64_t)time(NULL);
+	const uint64_t now_s = (uint64_t)time(nullptr);
 	const bool is_root = strcmp(cli_credentials_dir(cli), SITE_OPERATOR_DIR) == 0; // it lasts as long as the issuer
 	const struct pki_validity validity = { now_s - PKI_SKEW_S,
 		                                   is_root ? now_s + KEYS_LASTING_DAYS * 86400ull : own->until_s };
-	struct pki_pair request = { 0 };
-	char *chain = NULL;
+	struct pki_pair request = {};
+	char *chain = nullptr;
 	int code = pki_make_request(&request, err);
 	if (code == 0)
 		code = pki_sign_request(&r->issuer, &own->identity, request.certificate, &validity, &chain, err);
 	if (code == 0)
-		code = credentials_install(cli->credentials, &(struct credentials_pem){ NULL, chain, request.key }, err);
+		code = credentials_install(cli->credentials, &(struct credentials_pem){ nullptr, chain, request.key }, err);
 	memory_free(chain);
 	pki_pair_fini(&request);
 	return code;
@@ -375,7 +375,7 @@ static int renew_own_certificate(struct cli *cli, const struct rotation *r, stru
 static enum status reconnect(struct cli *cli)
 {
 	client_destroy(cli->client);
-	cli->client = NULL;
+	cli->client = nullptr;
 	return cli_connect(cli);
 }
 
@@ -394,8 +394,8 @@ static enum status wait_for_holders(struct cli *cli, struct rotation *r, const c
 
 static enum status begin_rotation(struct cli *cli, struct rotation *r)
 {
-	struct error err = { 0 };
-	const bool is_ca_new = r->ca.key == NULL;
+	struct error err = {};
+	const bool is_ca_new = r->ca.key == nullptr;
 	int code = create_issuer(r, &err);
 	if (code == 0)
 		code = run_step(cli, r, ISSUER_ADD_CA, &err);
@@ -411,10 +411,10 @@ static enum status begin_rotation(struct cli *cli, struct rotation *r)
 // A site that is restored with this CA then refuses the old issuers too.
 static void note_list_in_ca(const struct rotation *r)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	const char *certificate = strstr(r->ca.certificate, "-----BEGIN");
-	char *text = certificate != NULL ? issuer_list_format(&r->managers[0].list, certificate) : NULL;
-	if (text != NULL && credentials_write_text(r->ca_dir, "ca.crt", text, false, &err) != 0)
+	char *text = certificate != nullptr ? issuer_list_format(&r->managers[0].list, certificate) : nullptr;
+	if (text != nullptr && credentials_write_text(r->ca_dir, "ca.crt", text, false, &err) != 0)
 		cli_complain("warning: the CA's directory does not name the new issuer: %s", err.text);
 	memory_free(text);
 }
@@ -423,7 +423,7 @@ static void note_list_in_ca(const struct rotation *r)
 static enum status finish_rotation(struct cli *cli, struct rotation *r)
 {
 	static struct cluster_view view;
-	struct error err = { 0 };
+	struct error err = {};
 	const enum status status = cli_ask_managers(cli, &view);
 	if (status != STATUS_DONE)
 		return status;
@@ -469,7 +469,7 @@ enum status rotation_replace_keys(struct cli *cli)
 json_t *rotation_json(const struct rotation *r)
 {
 	return json_pack("{s:s, s:s?, s:i, s:o, s:b}", "fingerprint", r->managers[0].list.current.fingerprint, "new_ca",
-	                 r->replaces_ca ? cli_shown(r->ca_dir) : NULL, "revoked_tokens", (int)r->n_revoked_tokens,
+	                 r->replaces_ca ? cli_shown(r->ca_dir) : nullptr, "revoked_tokens", (int)r->n_revoked_tokens,
 	                 "locked_out", holders_list_unreachable(&r->holders), "clients_trust_old_issuer", !r->replaces_ca);
 }
 

@@ -25,7 +25,7 @@ static bool does_manager_answer(const struct removal *r)
 // NODE_UNREACHABLE is a node that is still connected but does not answer, as just after a loss of power.
 static enum status check_node(struct cli *cli, enum node_role role, const char *name, bool *is_alive)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	node_list_fini(&cli->nodes);
 	if (client_get_nodes(cli->client, role, name, &cli->nodes, &err) != 0)
 		return cli_report(&err);
@@ -55,7 +55,7 @@ static enum status warn_of_policies(struct cli *cli, const struct lost_server *l
 	char text[IP_ADDR_TEXT_BYTES];
 	const enum status status = cli_query_more(cli, query_name(OBJECT_DIP, QUERY_HOST, lost->name, WITH_POLICY));
 	for (int i = 0; status == STATUS_DONE && i < 2; i++)
-		if (store_lookup_policy(&cli->state, &lost->addrs[i]) != NULL)
+		if (store_lookup_policy(&cli->state, &lost->addrs[i]) != nullptr)
 			cli_complain("warning: the tenant, security groups and limits of %s are deleted with it; give them to its "
 			             "successor with `anantactl dip set`",
 			             ip_addr_format(&lost->addrs[i], text));
@@ -120,7 +120,7 @@ static enum status remove_server(struct cli *cli, const char *operand)
 {
 	static struct removal r;
 	uint64_t version = 0;
-	r = (struct removal){ 0 };
+	r = (struct removal){};
 	enum status status = plan_removal(cli, operand, &r);
 	const bool is_present = r.changes.n > 0;
 	if (status == STATUS_DONE && is_present)
@@ -129,7 +129,7 @@ static enum status remove_server(struct cli *cli, const char *operand)
 	if (status != STATUS_DONE)
 		return status;
 	warn_of_keys(cli, &r);
-	return report_change(cli, "server", operand, is_present ? "removed" : "unchanged", version, NULL);
+	return report_change(cli, "server", operand, is_present ? "removed" : "unchanged", version, nullptr);
 }
 
 // 0 leaves the choice to the leader. A recovery or a restore has forgotten the server's manager, so a server with both
@@ -148,7 +148,7 @@ static enum status invite_successor(struct cli *cli, const char *operand, struct
 {
 	uint64_t version;
 	struct token_text text;
-	struct error err = { 0 };
+	struct error err = {};
 	if (token->roles == 0)
 		token->roles = choose_roles(&cli->state, r);
 	memcpy(token->replaces, r->lost.name, sizeof token->replaces);
@@ -184,7 +184,7 @@ static enum status replace_server(struct cli *cli, const char *operand)
 	static struct removal r;
 	struct token token;
 	enum status status = token_read_options(cli, &token);
-	r = (struct removal){ 0 };
+	r = (struct removal){};
 	if (status == STATUS_DONE)
 		status = plan_removal(cli, operand, &r);
 	if (status == STATUS_DONE)

@@ -20,7 +20,7 @@ static json_t *name_held_vips(const json_t *server)
 	json_t *names = json_array();
 	for (size_t i = 0; i < json_array_size(held) && i < VIPS_SHOWN; i++) {
 		const json_t *vip = json_array_get(held, i);
-		const bool has_name = json_given(vip, "name") != NULL;
+		const bool has_name = json_given(vip, "name") != nullptr;
 		json_array_append_new(names,
 		                      json_string(has_name ? json_get_text(vip, "name") : member_name_of_field(vip, "vip")));
 	}
@@ -50,7 +50,7 @@ void server_print_list(const json_t *servers)
 // Shows the plan's warnings, and asks if a VIP depends on the server.
 static enum status confirm_drain(struct cli *cli, const char *name)
 {
-	json_t *plan = NULL;
+	json_t *plan = nullptr;
 	enum status status = cli_call(cli, "server.drain", json_pack("{s:s, s:b}", "name", name, "dry_run", true), &plan);
 	if (status != STATUS_DONE)
 		return status;
@@ -74,18 +74,18 @@ static bool describe_wait(const json_t *progress, char line[LINE_BYTES])
 {
 	const char *role = json_string_value(json_array_get(json_object_get(progress, "waits_for"), 0));
 	const json_t *host = json_object_get(progress, "host");
-	if (progress == NULL)
-		(void)text_copy(line, LINE_BYTES, "the managers do not answer");
-	else if (role == NULL)
+	if (progress == nullptr)
+		text_copy(line, LINE_BYTES, "the managers do not answer");
+	else if (role == nullptr)
 		return false;
 	else if (strcmp(role, "manager") == 0)
-		(void)text_copy(line, LINE_BYTES, "its manager is handing over");
+		text_copy(line, LINE_BYTES, "its manager is handing over");
 	else if (strcmp(role, "mux") == 0)
-		(void)text_format(line, LINE_BYTES, "its mux is %s", json_get_text(json_object_get(progress, "mux"), "state"));
-	else if (json_given(host, "left") == NULL)
-		(void)text_copy(line, LINE_BYTES, "its agent does not answer");
+		text_format(line, LINE_BYTES, "its mux is %s", json_get_text(json_object_get(progress, "mux"), "state"));
+	else if (json_given(host, "left") == nullptr)
+		text_copy(line, LINE_BYTES, "its agent does not answer");
 	else
-		(void)text_format(line, LINE_BYTES, "connections left: %" PRIu64, json_get_number(host, "left"));
+		text_format(line, LINE_BYTES, "connections left: %" PRIu64, json_get_number(host, "left"));
 	return true;
 }
 
@@ -93,7 +93,7 @@ static bool describe_wait(const json_t *progress, char line[LINE_BYTES])
 static enum status poll_drain(struct cli *cli, const char *name, json_t *report, char line[LINE_BYTES])
 {
 	struct api_call call;
-	json_t *progress = NULL;
+	json_t *progress = nullptr;
 	json_t *args = json_pack("{s:s, s:O}", "name", name, "version", json_object_get(report, "version"));
 	enum status status = cli_try(cli, "server.progress", args, &call, &progress);
 	if (status != STATUS_DONE)
@@ -101,7 +101,7 @@ static enum status poll_drain(struct cli *cli, const char *name, json_t *report,
 	const json_t *host = json_object_get(progress, "host");
 	json_t *serving = json_object_get(host, "serving");
 	json_object_set_new(report, "left", json_pack("O?", json_object_get(host, "left")));
-	json_object_set_new(report, "serving", serving != NULL ? json_incref(serving) : json_array());
+	json_object_set_new(report, "serving", serving != nullptr ? json_incref(serving) : json_array());
 	if (call.err.code == ERR_NOT_FOUND || json_is_false(json_object_get(progress, "drained"))) {
 		cli_complain("server drain: %s is no longer drained", name);
 		status = STATUS_REFUSED;
@@ -120,7 +120,7 @@ static enum status wait_for_server(struct cli *cli, const char *name, json_t *re
 	struct polling polling = polling_begin(FIRST_PAUSE_MS, LONGEST_PAUSE_MS, limit_ms);
 	do {
 		const enum status status = poll_drain(cli, name, report, line);
-		if (status != STATUS_DONE || json_given(report, "end") != NULL)
+		if (status != STATUS_DONE || json_given(report, "end") != nullptr)
 			return status;
 		if (!cli->options->is_json && strcmp(line, shown) != 0)
 			puts(line);
@@ -146,12 +146,12 @@ static void print_ready(const char *name, const json_t *report)
 
 enum status server_drain(struct cli *cli, const char *name)
 {
-	json_t *result = NULL;
+	json_t *result = nullptr;
 	const bool waits = options_has(cli->options, "--wait");
 	enum status status = cli->is_plan ? STATUS_DONE : confirm_drain(cli, name);
 	if (status == STATUS_DONE)
 		status = cli_perform(cli, "server.drain", &result);
-	if (result == NULL)
+	if (result == nullptr)
 		return status;
 	change_report_name_state(cli, "drained", result);
 	if (!cli->options->is_json)

@@ -20,7 +20,7 @@
 
 static int restart_in_pod(const char *config, struct error *err)
 {
-	if (utimensat(AT_FDCWD, config, NULL, 0) == 0 || errno == ENOENT)
+	if (utimensat(AT_FDCWD, config, nullptr, 0) == 0 || errno == ENOENT)
 		return 0;
 	return error_set(err, ERR_IO, "%s: %s", config, strerror(errno));
 }
@@ -31,7 +31,7 @@ static int stop_in_pod(const char *config, struct error *err)
 	char path[PATH_MAX];
 	if (system_remove(config, err) != 0)
 		return err->code;
-	(void)text_format(path, sizeof path, "%s" POD_LOCK_SUFFIX, config);
+	text_format(path, sizeof path, "%s" POD_LOCK_SUFFIX, config);
 	const int lock = open(path, O_RDONLY | O_CLOEXEC);
 	if (lock >= 0) {
 		(void)flock(lock, LOCK_EX);
@@ -105,7 +105,7 @@ static int check_manager(struct error *why)
 // Needs this machine's operator.
 static int check_at_leader(const struct site *s, enum node_role role, struct error *why)
 {
-	struct cli cli = { 0 };
+	struct cli cli = {};
 	struct node_list *nodes = &cli.nodes;
 	if (site_cluster_connect(SITE_OPERATOR_DIR, &cli, why) == 0 &&
 	    client_get_nodes(cli.client, role, s->name, nodes, why) == 0) {
@@ -125,7 +125,7 @@ static int check_at_leader(const struct site *s, enum node_role role, struct err
 static int check_mux(const struct site *s, struct error *why)
 {
 	char saved[PATH_MAX];
-	(void)text_format(saved, sizeof saved, "%s/config", site_roles[JOIN_MUX].state_dir);
+	text_format(saved, sizeof saved, "%s/config", site_roles[JOIN_MUX].state_dir);
 	if (system_is_used(SITE_OPERATOR_DIR))
 		return check_at_leader(s, ROLE_MUX, why);
 	return system_is_used(saved) ? 0 : error_set(why, ERR_UNAVAILABLE, "it has no configuration from the managers");
@@ -157,13 +157,13 @@ static int check_agent(const struct site *s, struct error *why)
 static int check_gateway(struct error *why)
 {
 	char saved[PATH_MAX];
-	(void)text_format(saved, sizeof saved, "%s/" MANAGER_LIST_FILE, site_roles[JOIN_GATEWAY].tls_dir);
+	text_format(saved, sizeof saved, "%s/" MANAGER_LIST_FILE, site_roles[JOIN_GATEWAY].tls_dir);
 	return system_is_used(saved) ? 0 : error_set(why, ERR_UNAVAILABLE, "it has no answer from the managers");
 }
 
 static int check_role(const struct site *s, enum join_role role, struct error *why)
 {
-	*why = (struct error){ 0 };
+	*why = (struct error){};
 	if (pod_is_of_site()) // a plan waits for no other role there
 		return check_manager(why);
 	if (!system_says(WORDS("systemctl", "is-active", site_roles[role].program), "active"))
@@ -172,7 +172,7 @@ static int check_role(const struct site *s, enum join_role role, struct error *w
 		return error_set(why, ERR_DENIED, "the managers refuse it");
 	if (join_roles_have(s->bird_roles, role) && bird_unit_count_sessions(why) == 0)
 		return why->code;
-	*why = (struct error){ 0 };
+	*why = (struct error){};
 	if (site_is_dedicated(s) && join_roles_have(s->pending, role))
 		return 0; // it only connects the machine, for the enrolment
 	if (role == JOIN_GATEWAY)
@@ -185,7 +185,7 @@ static uint64_t count_restarts(const char *unit)
 	uint64_t n = 0;
 	char *text = system_ask(WORDS("systemctl", "show", "--value", "--property=NRestarts", unit));
 	char *rest = text;
-	if (text != NULL)
+	if (text != nullptr)
 		(void)text_parse_u64(strsep(&rest, "\n"), 0, UINT32_MAX, &n);
 	memory_free(text);
 	return n;
@@ -198,7 +198,7 @@ static int explain(enum join_role role, const struct error *why, struct error *e
 		return error_set(err, ERR_TIMEOUT, "%s. See the log of the container %s", why->text, site_roles[role].name);
 	char *line = system_ask(WORDS("journalctl", "--quiet", "--identifier", unit, "--since=-2min", "--priority=warning",
 	                              "--lines=1", "--output=cat"));
-	const int n = line != NULL ? (int)strcspn(line, "\n") : 0;
+	const int n = line != nullptr ? (int)strcspn(line, "\n") : 0;
 	error_set(err, ERR_TIMEOUT, "%s. See `journalctl -u %s`%s%.*s", why->text, unit, n > 0 ? ", which says: " : "", n,
 	          n > 0 ? line : "");
 	memory_free(line);

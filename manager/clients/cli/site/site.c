@@ -10,10 +10,10 @@
 	}
 
 const struct site_role_info site_roles[JOIN_ROLES] = {
-	ROLE("manager", "/var/lib/ananta/manager", IDENTITY_MANAGER, NULL),
+	ROLE("manager", "/var/lib/ananta/manager", IDENTITY_MANAGER, nullptr),
 	ROLE("mux", "/var/lib/ananta/mux", IDENTITY_MUX, "mux0"),
 	ROLE("agent", SITE_AGENT_DIR "/agent", IDENTITY_AGENT, "host0"),
-	[JOIN_GATEWAY] = ROLE("gateway", NULL, IDENTITY_GATEWAY, NULL),
+	[JOIN_GATEWAY] = ROLE("gateway", nullptr, IDENTITY_GATEWAY, nullptr),
 };
 
 const char *const site_common_paths[] = { SITE_DIR "/context.json",
@@ -22,7 +22,7 @@ const char *const site_common_paths[] = { SITE_DIR "/context.json",
 	                                      SITE_AUTHORITY_DIR,
 	                                      SITE_LOG_DIR,
 	                                      SITE_ROTATION_FILE,
-	                                      NULL };
+	                                      nullptr };
 
 static const char *const stage_names[] = { "absent", "begun", "member", "leaving", "left" };
 static const char *const address_fields[] = { "address", "address6" };
@@ -37,7 +37,7 @@ struct join_machine site_machine(const struct site *s)
 	struct join_machine m = { .addr = site_address(s, false)->addr, .gateway_port = s->gateway_port };
 	if (s->addresses[0].is_set)
 		m.addr6 = s->addresses[1].prefix.addr;
-	(void)text_copy(m.name, sizeof m.name, s->name);
+	text_copy(m.name, sizeof m.name, s->name);
 	m.is_dedicated = site_is_dedicated(s);
 	m.n_prefixes = s->n_prefixes;
 	memcpy(m.prefixes, s->prefixes, sizeof m.prefixes);
@@ -69,7 +69,7 @@ json_t *site_summary(const struct site *s)
 			                    json_string(ip_prefix_format(&s->addresses[i].prefix, text)));
 	if (site_is_dedicated(s))
 		json_object_set_new(document, "uplinks",
-		                    json_pack("[s, s*]", s->uplinks[0], s->uplinks[1][0] != '\0' ? s->uplinks[1] : NULL));
+		                    json_pack("[s, s*]", s->uplinks[0], s->uplinks[1][0] != '\0' ? s->uplinks[1] : nullptr));
 	if (s->n_prefixes > 0)
 		json_object_set_new(document, "prefixes", object_json_of_prefixes(s->prefixes, s->n_prefixes));
 	return document;
@@ -80,8 +80,8 @@ json_t *site_json(const struct site *s)
 	json_t *document = site_summary(s);
 	json_object_update_new(document, json_pack("{s:s, s:b, s:o, s:s*, s:s*}", "stage", stage_names[s->stage], "founder",
 	                                           s->is_founder, "pending", roles_json(s->pending), "token_id",
-	                                           s->token[0] != '\0' ? s->token : NULL, "pool",
-	                                           s->pool[0] != '\0' ? s->pool : NULL));
+	                                           s->token[0] != '\0' ? s->token : nullptr, "pool",
+	                                           s->pool[0] != '\0' ? s->pool : nullptr));
 	if (join_roles_have(s->roles, JOIN_GATEWAY))
 		json_object_update_new(document, json_pack("{s:i, s:b}", "gateway_port", (int)s->gateway_port, "gateway_listed",
 		                                           s->is_gateway_listed));
@@ -97,7 +97,7 @@ static unsigned read_roles(struct json_reader *r, const char *field)
 	for (size_t i = 0; i < json_array_size(list); i++) {
 		const char *name = json_reader_element(r, field, list, i);
 		uint32_t one = 0;
-		if (name != NULL && join_roles_parse(name, &one, NULL) != 0)
+		if (name != nullptr && join_roles_parse(name, &one, nullptr) != 0)
 			json_reader_fail(r, field, "each must be manager, mux, agent or gateway");
 		roles |= one;
 	}
@@ -112,7 +112,7 @@ static void read_addresses(struct json_reader *r, struct site *s)
 		json_reader_string_or(r, address_fields[i], text, sizeof text);
 		a->is_set = text[0] != '\0';
 		if (a->is_set &&
-		    (typed_prefix_parse_any(text, &a->prefix, NULL) != 0 || ip_addr_is_v4(&a->prefix.addr) != (i == 0)))
+		    (typed_prefix_parse_any(text, &a->prefix, nullptr) != 0 || ip_addr_is_v4(&a->prefix.addr) != (i == 0)))
 			json_reader_fail(r, address_fields[i], "must be an IPv%d address with a prefix length", i == 0 ? 4 : 6);
 	}
 	if (!s->addresses[0].is_set && !s->addresses[1].is_set)
@@ -121,17 +121,17 @@ static void read_addresses(struct json_reader *r, struct site *s)
 
 static void read_fabric(struct json_reader *r, struct site *s)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	const json_t *uplinks = json_reader_array(r, "uplinks", false);
 	const json_t *prefixes = json_reader_array(r, "prefixes", false);
 	for (size_t i = 0; i < json_array_size(uplinks); i++) {
 		const char *name = json_reader_element(r, "uplinks", uplinks, i);
-		if (name == NULL || i >= SITE_UPLINKS_MAX || !text_copy(s->uplinks[i], SITE_INTERFACE_BYTES, name))
+		if (name == nullptr || i >= SITE_UPLINKS_MAX || !text_copy(s->uplinks[i], SITE_INTERFACE_BYTES, name))
 			json_reader_fail(r, "uplinks", "must name one or two interfaces");
 	}
 	for (size_t i = 0; i < json_array_size(prefixes); i++) {
 		const char *text = json_reader_element(r, "prefixes", prefixes, i);
-		if (text != NULL && join_prefixes_parse(text, s->prefixes, &s->n_prefixes, &err) != 0)
+		if (text != nullptr && join_prefixes_parse(text, s->prefixes, &s->n_prefixes, &err) != 0)
 			json_reader_fail(r, "prefixes", "%s", err.text);
 	}
 	if (json_reader_has(r, "bird"))

@@ -86,7 +86,7 @@ static inline bool site_is_dedicated(const struct site *s)
 // Returns true if an uplink is named by its PCI address. The name of an interface has no colon.
 static inline bool site_is_pci(const char *uplink)
 {
-	return strchr(uplink, ':') != NULL;
+	return strchr(uplink, ':') != nullptr;
 }
 
 // Returns the machine's address of the preferred family, or else that of the other family.

@@ -42,7 +42,7 @@ static void print_bgp(const struct fabric *f, FILE *out)
 	for (size_t i = 0; i < json_array_size(peers); i++) {
 		const json_t *peer = json_array_get(peers, i);
 		fprintf(out, "\npeer       %s, AS %u",
-		        json_get_text(peer, json_given(peer, "address") != NULL ? "address" : "interface"),
+		        json_get_text(peer, json_given(peer, "address") != nullptr ? "address" : "interface"),
 		        (uint32_t)json_get_number(peer, "as"));
 	}
 	json_decref(bgp);
@@ -98,11 +98,11 @@ static void list_next(const struct site_run *run, json_t *next)
 {
 	const struct site *s = &run->site;
 	char server[IP_ENDPOINT_TEXT_BYTES] = "SERVER:8080";
-	if (!site_verb_sets_up(run->request->verb) || run->request->restore != NULL) {
+	if (!site_verb_sets_up(run->request->verb) || run->request->restore != nullptr) {
 		json_array_append_new(next, json_string("anantactl status"));
 		if (run->request->verb == SITE_UPGRADE)
 			json_array_append_new(next, json_string("anantactl cluster finalize"));
-		else if (!run->facts->cluster.has_leader || run->request->restore != NULL)
+		else if (!run->facts->cluster.has_leader || run->request->restore != nullptr)
 			json_array_append_new(next, json_string("anantactl server replace LOST-SERVER"));
 		return;
 	}
@@ -111,8 +111,8 @@ static void list_next(const struct site_run *run, json_t *next)
 		return;
 	}
 	if (join_roles_have(s->roles, JOIN_AGENT))
-		ip_endpoint_format(&site_address(s, strchr(s->pool, ':') != NULL && strchr(s->pool, '.') == NULL)->addr, 8080,
-		                   server);
+		ip_endpoint_format(&site_address(s, strchr(s->pool, ':') != nullptr && strchr(s->pool, '.') == nullptr)->addr,
+		                   8080, server);
 	if (s->is_founder)
 		json_array_append_new(next, json_sprintf("anantactl vip create web --port 80 --to %s%s", server,
 		                                         s->pool[0] != '\0' ? "" : " --address UNUSED-ADDRESS"));
@@ -133,7 +133,8 @@ static void print_console(const struct site *s)
 static bool has_enabled_locators(const struct site_run *run)
 {
 	const struct site_request *r = run->request;
-	return r->verb == SITE_INIT && r->announces_by_bgp && r->restore == NULL && run->facts->site.stage != SITE_MEMBER;
+	return r->verb == SITE_INIT && r->announces_by_bgp && r->restore == nullptr &&
+	       run->facts->site.stage != SITE_MEMBER;
 }
 
 static void print_locators(void)
@@ -159,7 +160,7 @@ static void print_outcome(const struct site_run *run)
 		printf("\nThe site takes changes again, and %s has its only manager. If a lost server comes back, it forwards "
 		       "again, and `anantactl rejoin` there gives it a new manager. Next:\n",
 		       name);
-	else if (run->request->restore != NULL)
+	else if (run->request->restore != nullptr)
 		printf("\nThe site is restored on %s. Next, replace each of the other servers:\n", name);
 	else if (run->site.is_founder)
 		printf("\n%s is ready. Next, create a VIP or add a machine:\n", name);
@@ -182,8 +183,8 @@ static void print_end(const struct site_run *run, const json_t *next)
 static void warn_if_context_is_hidden(json_t *report)
 {
 	struct context c;
-	struct error err = { 0 };
-	if (getenv("ANANTA_MANAGERS") != NULL || getenv("ANANTA_TLS") != NULL)
+	struct error err = {};
+	if (getenv("ANANTA_MANAGERS") != nullptr || getenv("ANANTA_TLS") != nullptr)
 		add_warning(report, "ANANTA_MANAGERS and ANANTA_TLS come before this machine's context; unset them to use it");
 	else if (context_find(&c, &err) != 0 || strcmp(c.dir, SITE_DIR) != 0)
 		add_warning(report, "your own context comes before this machine's; see `anantactl context show`");
@@ -192,12 +193,12 @@ static void warn_if_context_is_hidden(json_t *report)
 static void warn_of_filter(json_t *report, const char *fault)
 {
 	char text[384];
-	if (fault == NULL)
+	if (fault == nullptr)
 		return;
-	(void)text_format(text, sizeof text,
-	                  "%s. Open that filter, or give each VIP the field \"serve\": \"holder\", by `--serve holder` in "
-	                  "`anantactl vip create` or `vip set`",
-	                  fault);
+	text_format(text, sizeof text,
+	            "%s. Open that filter, or give each VIP the field \"serve\": \"holder\", by `--serve holder` in "
+	            "`anantactl vip create` or `vip set`",
+	            fault);
 	add_warning(report, text);
 }
 
@@ -208,7 +209,7 @@ static void test_filters(const struct site *s, FILE *progress, json_t *report)
 	const struct filter_findings f = filters_test(s);
 	warn_of_filter(report, f.tunnels);
 	warn_of_filter(report, f.replies);
-	if (f.doubt != NULL)
+	if (f.doubt != nullptr)
 		fprintf(progress, "Direct replies could not be tested, because %s. If clients fail, run `anantactl doctor`.\n",
 		        f.doubt);
 }
@@ -245,7 +246,7 @@ static enum status run_steps(struct site_run *run, const struct site_plan *p, FI
 	umask(022);
 	signal(SIGHUP, SIG_IGN);
 	for (uint32_t i = 0; i < p->n_steps; i++) {
-		struct error err = { 0 };
+		struct error err = {};
 		if ((p->steps[i].roles & ~run->site.roles) != 0)
 			continue; // another machine has become the third manager meanwhile
 		fprintf(progress, "[%u/%u] %s\n", i + 1, p->n_steps, p->steps[i].text);
@@ -319,7 +320,7 @@ static int ask_managers(const struct site *site, const struct site_facts *facts,
 		if (code != ERR_UNAVAILABLE)
 			return code;
 	}
-	*err = (struct error){ 0 };
+	*err = (struct error){};
 	r->joins_through_uplink = true;
 	return 0;
 }
@@ -344,14 +345,14 @@ static int make_plan(const struct options *o, struct site_request *r, const stru
 
 static enum status run_verb(const struct options *o, enum site_verb verb, const char *manager)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	struct site_request request = { .verb = verb };
-	struct invitation invitation = { 0 };
-	struct site_facts facts = { 0 };
-	struct site_plan plan = { 0 };
+	struct invitation invitation = {};
+	struct site_facts facts = {};
+	struct site_plan plan = {};
 	struct site_run run = { .request = &request,
 		                    .facts = &facts,
-		                    .invitation = verb == SITE_JOIN ? &invitation : NULL,
+		                    .invitation = verb == SITE_JOIN ? &invitation : nullptr,
 		                    .wait_ms = o->wait_ms != 0      ? o->wait_ms
 		                               : verb == SITE_RESET ? DRAIN_MS
 		                                                    : STEPS_SERVE_MS };
@@ -371,7 +372,7 @@ static enum status run_verb(const struct options *o, enum site_verb verb, const 
 
 static enum status init(struct cli *cli, const char *operand)
 {
-	return run_verb(cli->options, SITE_INIT, NULL);
+	return run_verb(cli->options, SITE_INIT, nullptr);
 }
 
 static enum status join(struct cli *cli, const char *manager)
@@ -381,17 +382,17 @@ static enum status join(struct cli *cli, const char *manager)
 
 static enum status reset(struct cli *cli, const char *operand)
 {
-	return run_verb(cli->options, SITE_RESET, NULL);
+	return run_verb(cli->options, SITE_RESET, nullptr);
 }
 
 static enum status upgrade(struct cli *cli, const char *operand)
 {
-	return run_verb(cli->options, SITE_UPGRADE, NULL);
+	return run_verb(cli->options, SITE_UPGRADE, nullptr);
 }
 
 static enum status recover(struct cli *cli, const char *operand)
 {
-	return run_verb(cli->options, SITE_RECOVER, NULL);
+	return run_verb(cli->options, SITE_RECOVER, nullptr);
 }
 
 // clang-format off
@@ -414,7 +415,7 @@ static enum status recover(struct cli *cli, const char *operand)
 	FLAG("--own-daemon", "leave BGP to the machine's own routing daemon, which imports Ananta's kernel table")
 
 const struct command site_commands[] = {
-	{ "init", NULL, CHANGES, TOPIC_SERVERS,
+	{ "init", nullptr, CHANGES, TOPIC_SERVERS,
 	  "make this machine a new site: certificate authority, manager, mux, agent and gateway",
 	  "init --pool 192.0.2.240/28", .run = init,
 	  OPTIONS(OPTION_NAME_OF_INIT,
@@ -434,7 +435,7 @@ const struct command site_commands[] = {
 	                 "unless this machine has BGP)",
 	                 .words = "bgp|segment"),
 	          OPTION_XDP, OPTIONS_OF_BGP) },
-	{ "join", NULL, CHANGES, TOPIC_SERVERS, "add this machine to a site, with a token from `token create`",
+	{ "join", nullptr, CHANGES, TOPIC_SERVERS, "add this machine to a site, with a token from `token create`",
 	  "join 192.0.2.11:7400 --token-file token.txt", .run = join, OPERANDS(OPERAND("MANAGER", VALUE_TEXT)),
 	  OPTIONS(OPTION_NAME_OF_INIT,
 	          OPTION("--interface", "NAME", VALUE_TEXT, "by default the one that leads to the manager"),
@@ -456,12 +457,12 @@ const struct command site_commands[] = {
 	          OPTION("--prefixes", "PREFIX,...", VALUE_TEXT,
 	                 "the addresses of this host's VMs, which it announces and may attach", .is_list = true),
 	          OPTION_XDP, OPTIONS_OF_BGP) },
-	{ "rejoin", NULL, CHANGES, TOPIC_SERVERS,
+	{ "rejoin", nullptr, CHANGES, TOPIC_SERVERS,
 	  "give this server a new manager, after its own was removed or has lost its data, or renew its certificates",
 	  "rejoin", .run = rejoin_server, OPTIONS(OPTION_NO_PROMPT, OPTION_SITE_AUTHORITY) },
-	{ "reset", NULL, CHANGES, TOPIC_SERVERS, "take this machine out of its site, and undo `init` or `join`",
+	{ "reset", nullptr, CHANGES, TOPIC_SERVERS, "take this machine out of its site, and undo `init` or `join`",
 	  "reset --yes", .run = reset, OPTIONS(OPTION_DRY_RUN, OPTION_YES) },
-	{ "upgrade", NULL, CHANGES, TOPIC_SERVERS,
+	{ "upgrade", nullptr, CHANGES, TOPIC_SERVERS,
 	  "restart this machine's programs one by one, after new packages are installed", "upgrade", .run = upgrade,
 	  OPTIONS(OPTION_DRY_RUN, OPTION_NO_PROMPT) },
 	{ "cluster", "recover", CHANGES, TOPIC_SITE,

@@ -44,7 +44,7 @@ static int claim(struct site_run *run, struct error *err)
 	if (!knows_origin && origin_write(run->site.interface, err) != 0)
 		return err->code;
 	for (const char *const *dir = WORDS(SITE_AUTHORITY_DIR, SITE_ISSUER_DIR, SITE_OPERATOR_DIR, SITE_LOG_DIR);
-	     *dir != NULL; dir++)
+	     *dir != nullptr; dir++)
 		if (system_make_dir(*dir, 0700, err) != 0)
 			return err->code;
 	SITE_EACH_ROLE (role, JOIN_ALL_ROLES)
@@ -70,11 +70,12 @@ static int issue(const struct site_run *run, enum join_role role, struct error *
 	struct identity who = { .role = site_roles[role].identity };
 	const struct join_machine machine = site_machine(&run->site);
 	char names[JOIN_GATEWAY_TEXT_BYTES];
-	(void)text_copy(who.name, sizeof who.name, run->site.name);
+	text_copy(who.name, sizeof who.name, run->site.name);
 	if (role == JOIN_MANAGER)
-		(void)text_format(who.name, sizeof who.name, "%llu", (unsigned long long)choose_manager_id(run));
+		text_format(who.name, sizeof who.name, "%llu", (unsigned long long)choose_manager_id(run));
 	if (keys_issue_into(site_roles[role].tls_dir, &who,
-	                    role == JOIN_GATEWAY ? join_gateway_names(&machine, names) : NULL, KEYS_PROGRAM_DAYS, err) != 0)
+	                    role == JOIN_GATEWAY ? join_gateway_names(&machine, names) : nullptr, KEYS_PROGRAM_DAYS,
+	                    err) != 0)
 		return err->code;
 	if (!run->facts->roles[role].is_started)
 		return 0;
@@ -88,11 +89,11 @@ static int issue(const struct site_run *run, enum join_role role, struct error *
 static struct context find_context(const struct site_run *run)
 {
 	struct context c;
-	struct error damage = { 0 };
+	struct error damage = {};
 	const struct manager_info own = configs_replica(&run->site, 0, false);
 	if (context_read(SITE_DIR, &c, &damage) != 0 || c.dir[0] == '\0') {
 		c = (struct context){ .dir = SITE_DIR };
-		context_add_manager(&c, run->invitation != NULL ? run->invitation->manager : own.api);
+		context_add_manager(&c, run->invitation != nullptr ? run->invitation->manager : own.api);
 	}
 	return c;
 }
@@ -131,8 +132,9 @@ static int make_operator(const struct site_run *run, struct error *err)
 	struct identity roots[SERVER_ROOT_IDENTITIES];
 	struct context c = find_context(run);
 	(void)server_root_identities(run->site.name, roots);
-	(void)text_copy(c.tls, sizeof c.tls, SITE_OPERATOR_DIR);
-	if (system_make_dir(c.tls, 0700, err) != 0 || keys_issue_into(c.tls, &roots[0], NULL, KEYS_LASTING_DAYS, err) != 0)
+	text_copy(c.tls, sizeof c.tls, SITE_OPERATOR_DIR);
+	if (system_make_dir(c.tls, 0700, err) != 0 ||
+	    keys_issue_into(c.tls, &roots[0], nullptr, KEYS_LASTING_DAYS, err) != 0)
 		return err->code;
 	return context_write(&c, err);
 }
@@ -183,15 +185,15 @@ static int make_pool(struct site_run *run, struct error *err)
 	json_decref(args);
 	if (code != 0)
 		return code;
-	(void)text_copy(run->site.pool, sizeof run->site.pool, run->request->pool);
+	text_copy(run->site.pool, sizeof run->site.pool, run->request->pool);
 	return save(run, run->site.stage, err);
 }
 
 static int list_gateway(struct site_run *run, struct error *err)
 {
 	char url[JOIN_GATEWAY_TEXT_BYTES];
-	struct http_gateway g = { 0 };
-	(void)text_copy(g.name, sizeof g.name, run->site.name);
+	struct http_gateway g = {};
+	text_copy(g.name, sizeof g.name, run->site.name);
 	if (gateway_url_parse(site_gateway_url(&run->site, url), g.url, err) != 0)
 		return err->code;
 	if (site_cluster_send(&(struct change){ .key = object_key_of(OBJECT_GATEWAY, &g), .gateway = &g }, err) != 0)
@@ -208,11 +210,11 @@ static int make_backup_dir(struct site_run *run, struct error *err)
 	char dir[sizeof run->backup_dir];
 	if (run->backup_dir[0] != '\0')
 		return 0;
-	(void)text_format(dir, sizeof dir, SITE_BACKUPS_DIR "/ananta-%s-XXXXXX",
-	                  certificate_format_day((uint64_t)time(NULL), day));
+	text_format(dir, sizeof dir, SITE_BACKUPS_DIR "/ananta-%s-XXXXXX",
+	            certificate_format_day((uint64_t)time(nullptr), day));
 	if (system_make_dir(SITE_BACKUPS_DIR, 0755, err) != 0)
 		return err->code;
-	if (mkdtemp(dir) == NULL)
+	if (mkdtemp(dir) == nullptr)
 		return error_set(err, ERR_IO, SITE_BACKUPS_DIR ": %s", strerror(errno));
 	memcpy(run->backup_dir, dir, sizeof dir);
 	return 0;
@@ -222,10 +224,10 @@ static int make_backup_dir(struct site_run *run, struct error *err)
 static int back_up(struct site_run *run, struct error *err)
 {
 	char file[PATH_MAX];
-	struct cli cli = { 0 };
+	struct cli cli = {};
 	if (make_backup_dir(run, err) != 0)
 		return err->code;
-	(void)text_format(file, sizeof file, "%s/cluster.ananta", run->backup_dir);
+	text_format(file, sizeof file, "%s/cluster.ananta", run->backup_dir);
 	if (site_cluster_connect_operator(&cli, &run->warning) != 0 || backup_save(&cli, file, &run->warning) != 0)
 		error_prefix(&run->warning, "the backup will hold only the manager's files: ");
 	cli_fini(&cli);
@@ -248,7 +250,7 @@ static int copy_with_parents(const char *path, const char *dir, struct error *er
 static int keep(struct site_run *run, const char *const *paths, struct error *err)
 {
 	int code = make_backup_dir(run, err);
-	for (; code == 0 && *paths != NULL; paths++)
+	for (; code == 0 && *paths != nullptr; paths++)
 		if (system_is_used(*paths))
 			code = copy_with_parents(*paths, run->backup_dir, err);
 	return code != 0 ? code : system_run(WORDS("sync", "--file-system", run->backup_dir), err);
@@ -262,7 +264,7 @@ static int keep_data(struct site_run *run, struct error *err)
 	kept.stage = run->facts->site.stage == SITE_BEGUN ? SITE_BEGUN : SITE_MEMBER;
 	if (keep(run, WORDS(SITE_DIR, site_roles[JOIN_MANAGER].state_dir, SITE_LOG_DIR), err) != 0)
 		return err->code;
-	(void)text_format(dir, sizeof dir, "%s" SITE_DIR, run->backup_dir);
+	text_format(dir, sizeof dir, "%s" SITE_DIR, run->backup_dir);
 	return context_write_json(dir, SITE_RECORD, site_json(&kept), err);
 }
 
@@ -275,13 +277,13 @@ static int remove_files(struct site_run *run, struct error *err)
 		const struct site_role_info *info = &site_roles[role];
 		if (join_roles_have(run->site.roles, role) &&
 		    system_remove_all(
-				WORDS(info->config, info->tls_dir, info->state_dir, role == JOIN_AGENT ? SITE_AGENT_DIR : NULL), err) !=
-		        0)
+				WORDS(info->config, info->tls_dir, info->state_dir, role == JOIN_AGENT ? SITE_AGENT_DIR : nullptr),
+				err) != 0)
 			return err->code;
 		if (run->facts->is_pod) // as in system_remove
 			continue;
 		(void)rmdir(info->tls_dir);
-		if (info->state_dir != NULL)
+		if (info->state_dir != nullptr)
 			(void)rmdir(info->state_dir);
 	}
 	(void)rmdir("/var/lib/ananta");
@@ -385,8 +387,8 @@ static int leave_role(struct site_run *run, enum join_role role, struct error *e
 
 static int unlist_resolver(struct error *err)
 {
-	struct cli cli = { 0 };
-	struct resolver_addresses own = { 0 };
+	struct cli cli = {};
+	struct resolver_addresses own = {};
 	int code = site_cluster_connect_operator(&cli, err);
 	if (code == 0)
 		code = client_query(cli.client, query_all(OBJECT_CLUSTER, 0), &cli.state, err);
@@ -399,7 +401,7 @@ static int unlist_resolver(struct error *err)
 // The resolver goes before the first role, while the managers still accept this machine.
 static int leave(struct site_run *run, enum join_role role, struct error *err)
 {
-	struct error refusal = { 0 };
+	struct error refusal = {};
 	if (system_is_used(RESOLVER_UNIT_FILE) && unlist_resolver(&refusal) != 0)
 		error_prefix(&refusal, "run `anantactl resolver disable --address ADDRESS` on a manager: ");
 	if (resolver_unit_remove(err) != 0)
@@ -422,7 +424,7 @@ static int go_alone(const struct site_run *run, struct error *err)
 	const struct site_role_info *info = &site_roles[JOIN_MANAGER];
 	if (manager_config_read_file(info->config, &config, err) != 0)
 		return err->code;
-	(void)text_format(note, sizeof note, "%s/" MANAGER_ALONE_NOTE, config.data_dir);
+	text_format(note, sizeof note, "%s/" MANAGER_ALONE_NOTE, config.data_dir);
 	int code = credentials_write_text(config.data_dir, MANAGER_ALONE_NOTE, "\n", false, err);
 	if (code == 0)
 		code = services_restart(JOIN_MANAGER, err);
@@ -437,7 +439,7 @@ static int go_alone(const struct site_run *run, struct error *err)
 int steps_run(struct site_run *run, const struct site_step *step, struct error *err)
 {
 	const enum join_role role = step->roles != 0 ? (enum join_role)__builtin_ctz(step->roles) : JOIN_MANAGER;
-	run->warning = (struct error){ 0 };
+	run->warning = (struct error){};
 	if (run->request->verb == SITE_RESET && step->kind != STEP_BACKUP && run->site.stage < SITE_LEAVING &&
 	    save(run, SITE_LEAVING, err) != 0)
 		return err->code;

@@ -30,7 +30,7 @@ int system_run(const char *const *argv, struct error *err)
 		return code;
 	if (out.complaint[0] == '\0')
 		return error_set(err, ERR_IO, "%s has failed with exit code %d", argv[0], out.status);
-	for (char *end; (end = strchr(out.complaint, '\n')) != NULL;)
+	for (char *end; (end = strchr(out.complaint, '\n')) != nullptr;)
 		*end = end[1] != '\0' ? ' ' : '\0';
 	return error_set(err, ERR_IO, "%s", out.complaint);
 }
@@ -38,16 +38,16 @@ int system_run(const char *const *argv, struct error *err)
 char *system_ask(const char *const *argv)
 {
 	struct child_output out;
-	if (child_run(argv, OUTPUT_BYTES, ASK_MS, &out, NULL) == 0 && out.status == 0)
+	if (child_run(argv, OUTPUT_BYTES, ASK_MS, &out, nullptr) == 0 && out.status == 0)
 		return out.text;
 	memory_free(out.text);
-	return NULL;
+	return nullptr;
 }
 
 bool system_says(const char *const *argv, const char *text)
 {
 	char *said = system_ask(argv);
-	const bool is_said = said != NULL && strstr(said, text) != NULL;
+	const bool is_said = said != nullptr && strstr(said, text) != nullptr;
 	memory_free(said);
 	return is_said;
 }
@@ -57,7 +57,7 @@ int system_make_dir(const char *path, mode_t mode, struct error *err)
 	char part[PATH_MAX];
 	for (const char *end = path; *end != '\0';) {
 		end = strchrnul(end + 1, '/');
-		(void)text_format(part, sizeof part, "%.*s", (int)(end - path), path);
+		text_format(part, sizeof part, "%.*s", (int)(end - path), path);
 		if (mkdir(part, *end == '\0' ? mode : 0755) != 0 && errno != EEXIST)
 			return error_set(err, ERR_IO, "%s: %s", part, strerror(errno));
 	}
@@ -68,9 +68,9 @@ bool system_is_used(const char *path)
 {
 	bool is_used = false;
 	DIR *dir = opendir(path);
-	if (dir == NULL)
+	if (dir == nullptr)
 		return errno != ENOENT;
-	for (const struct dirent *e; !is_used && (e = readdir(dir)) != NULL;)
+	for (const struct dirent *e; !is_used && (e = readdir(dir)) != nullptr;)
 		is_used = strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0 && strcmp(e->d_name, "lost+found") != 0;
 	closedir(dir);
 	return is_used;
@@ -82,11 +82,11 @@ static int remove_at(int parent, const char *name, bool keeps_directory);
 static int empty_directory(int fd)
 {
 	DIR *dir = fdopendir(fd);
-	int cause = dir != NULL ? 0 : errno;
-	for (const struct dirent *e; dir != NULL && cause == 0 && (e = readdir(dir)) != NULL;)
+	int cause = dir != nullptr ? 0 : errno;
+	for (const struct dirent *e; dir != nullptr && cause == 0 && (e = readdir(dir)) != nullptr;)
 		if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0)
 			cause = remove_at(fd, e->d_name, false);
-	if (dir != NULL)
+	if (dir != nullptr)
 		closedir(dir);
 	else
 		close(fd);
@@ -114,7 +114,7 @@ int system_remove(const char *path, struct error *err)
 
 int system_remove_all(const char *const *paths, struct error *err)
 {
-	for (; *paths != NULL; paths++)
+	for (; *paths != nullptr; paths++)
 		if (system_remove(*paths, err) != 0)
 			return err->code;
 	return 0;
@@ -123,14 +123,14 @@ int system_remove_all(const char *const *paths, struct error *err)
 bool system_has_drop_in(const char *unit, const char *file)
 {
 	char path[PATH_MAX];
-	(void)text_format(path, sizeof path, DROP_IN_DIR "/%s", unit, file);
+	text_format(path, sizeof path, DROP_IN_DIR "/%s", unit, file);
 	return system_is_used(path);
 }
 
 int system_write_drop_in(const char *unit, const char *file, const char *text, struct error *err)
 {
 	char dir[PATH_MAX];
-	(void)text_format(dir, sizeof dir, DROP_IN_DIR, unit);
+	text_format(dir, sizeof dir, DROP_IN_DIR, unit);
 	const int code = system_make_dir(dir, 0755, err);
 	return code != 0 ? code : credentials_write_text(dir, file, text, false, err);
 }
@@ -138,7 +138,7 @@ int system_write_drop_in(const char *unit, const char *file, const char *text, s
 int system_remove_drop_in(const char *unit, const char *file, struct error *err)
 {
 	char path[PATH_MAX];
-	(void)text_format(path, sizeof path, DROP_IN_DIR "/%s", unit, file);
+	text_format(path, sizeof path, DROP_IN_DIR "/%s", unit, file);
 	const int code = system_remove(path, err);
 	*strrchr(path, '/') = '\0';
 	(void)rmdir(path);

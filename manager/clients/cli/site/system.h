@@ -5,7 +5,7 @@
 
 #include "common/base/error.h"
 
-#define WORDS(...) ((const char *const[]){ __VA_ARGS__, NULL })
+#define WORDS(...) ((const char *const[]){ __VA_ARGS__, nullptr })
 #define DROP_IN_HEAD "# Written by `anantactl init` or `join`, and removed by `anantactl reset`.\n"
 
 // Runs a program. Unless it exits with 0, this returns ERR_IO with the program's own error message.

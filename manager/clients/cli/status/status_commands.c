@@ -21,18 +21,18 @@ static void on_interrupt(int signal_number)
 static void print_in_place(const char *text)
 {
 	fputs("\033[H", stdout);
-	for (const char *end; (end = strchr(text, '\n')) != NULL; text = end + 1)
+	for (const char *end; (end = strchr(text, '\n')) != nullptr; text = end + 1)
 		printf("%.*s\033[K\n", (int)(end - text), text);
 	fputs("\033[J", stdout);
 }
 
 static void print_text(const json_t *result, bool is_in_place)
 {
-	char *text = NULL;
+	char *text = nullptr;
 	size_t n;
-	FILE *page = is_in_place ? open_memstream(&text, &n) : NULL;
-	status_view_print(result, status_view_has_colours(), page != NULL ? page : stdout);
-	if (page == NULL || fclose(page) != 0)
+	FILE *page = is_in_place ? open_memstream(&text, &n) : nullptr;
+	status_view_print(result, status_view_has_colours(), page != nullptr ? page : stdout);
+	if (page == nullptr || fclose(page) != 0)
 		return;
 	print_in_place(text);
 	free(text); // the C library's
@@ -74,7 +74,7 @@ static enum status watch(struct cli *cli)
 {
 	const struct sigaction action = { .sa_handler = on_interrupt, .sa_flags = (int)SA_RESETHAND };
 	enum status status = STATUS_DONE;
-	sigaction(SIGINT, &action, NULL);
+	sigaction(SIGINT, &action, nullptr);
 	for (bool is_first = true; !is_interrupted; is_first = false) {
 		status = show_once(cli, true, is_first);
 		if (status == STATUS_USAGE || fflush(stdout) != 0)
@@ -92,7 +92,7 @@ static enum status show_status(struct cli *cli, const char *operand)
 
 // clang-format off
 const struct command status_commands[] = {
-	{ "status", NULL, READS, TOPIC_OBSERVE, "show the site's health and its faults; exit code 5 if there are any",
+	{ "status", nullptr, READS, TOPIC_OBSERVE, "show the site's health and its faults; exit code 5 if there are any",
 	  "status", .operation = "status.show", .run = show_status, .reads_copy = true, .reports_outage = true,
 	  OPTIONS(FLAG("--watch", "refresh every 2 s. Ctrl-C exits with the last result's code")) },
 	{ 0 },

@@ -11,7 +11,7 @@
 bool status_view_has_colours(void)
 {
 	const char *no = getenv("NO_COLOR");
-	return isatty(STDOUT_FILENO) && (no == NULL || no[0] == '\0');
+	return isatty(STDOUT_FILENO) && (no == nullptr || no[0] == '\0');
 }
 
 static uint32_t count_of(const json_t *object, const char *field)
@@ -63,9 +63,9 @@ static json_t *sort_out_effects(const json_t *findings, json_t *effects)
 	for (size_t i = 0; i < json_array_size(findings); i++) {
 		json_t *f = json_array_get(findings, i);
 		const char *cause = json_string_value(json_object_get(f, "caused_by"));
-		if (cause != NULL && json_object_get(effects, cause) == NULL)
+		if (cause != nullptr && json_object_get(effects, cause) == nullptr)
 			json_object_set_new(effects, cause, json_array());
-		json_array_append(cause != NULL ? json_object_get(effects, cause) : causes, f);
+		json_array_append(cause != nullptr ? json_object_get(effects, cause) : causes, f);
 	}
 	return causes;
 }
@@ -193,7 +193,7 @@ static void print_roles(const json_t *item, FILE *out)
 	for (size_t i = 0; i < json_array_size(servers); i++) {
 		const json_t *server = json_array_get(servers, i);
 		fprintf(out, "%s %s %s", i == 0 ? ":" : ",", json_get_text(server, "name"), json_get_text(server, "role"));
-		if (json_given(server, "blocker") != NULL && !json_get_flag(server, "declared"))
+		if (json_given(server, "blocker") != nullptr && !json_get_flag(server, "declared"))
 			fputs(" (not ready)", out);
 	}
 	fputc('\n', out);

@@ -30,17 +30,17 @@ static int check_together(struct config_set *set, struct error *err)
 {
 	struct store empty;
 	struct store after;
-	struct config_diff diff = { 0 };
+	struct config_diff diff = {};
 	store_init(&empty);
 	empty.schema = SCHEMA_KNOWN;
 	store_fini(&set->groups);
 	store_init(&set->groups);
-	int code = config_set_check_networks(set, NULL, err);
+	int code = config_set_check_networks(set, nullptr, err);
 	if (code == 0)
-		code = config_diff_make(&empty, set, &(struct config_scope){ 0 }, &diff, err);
+		code = config_diff_make(&empty, set, &(struct config_scope){}, &diff, err);
 	leave_out_pools_and_networks(&diff.changes);
 	if (code == 0 && diff.changes.n > 0) {
-		code = plan_apply(&empty, &diff.changes, (uint64_t)time(NULL) * 1000, &after, err);
+		code = plan_apply(&empty, &diff.changes, (uint64_t)time(nullptr) * 1000, &after, err);
 		if (code == 0)
 			store_fini(&after);
 	}
@@ -58,8 +58,8 @@ enum status check_documents(struct cli *cli, const char *operand)
 	const struct options *o = cli->options;
 	const char *paths[OPERANDS_MAX + FILES_MAX];
 	uint32_t n = 0;
-	struct config_set set = { 0 };
-	struct error err = { 0 };
+	struct config_set set = {};
+	struct error err = {};
 	for (int i = 2; i < o->n_operands; i++)
 		paths[n++] = o->operands[i];
 	for (uint32_t i = 0; i < o->n_files; i++)
@@ -81,7 +81,7 @@ enum status check_documents(struct cli *cli, const char *operand)
 	char networks[NAME_BYTES] = "";
 	const uint32_t n_networks = set.networks.networks.n;
 	if (n_networks > 0)
-		(void)text_format(networks, sizeof networks, ", %u network%s", n_networks, n_networks == 1 ? "" : "s");
+		text_format(networks, sizeof networks, ", %u network%s", n_networks, n_networks == 1 ? "" : "s");
 	if (set.has_pools)
 		prose_append(networks, sizeof networks, ", %u pool%s", set.pools.pools.n, set.pools.pools.n == 1 ? "" : "s");
 	const bool is_right = json_array_size(faults) == 0;
@@ -90,7 +90,7 @@ enum status check_documents(struct cli *cli, const char *operand)
 	if (o->is_json)
 		cli_print_json(json_pack("{s:b, s:i, s:i, s:i, s:o*, s:O}", "right", is_right, "files", (int)set.n_files,
 		                         "vips", (int)set.n_vips, "groups", (int)n_groups, "networks",
-		                         n_networks > 0 ? json_integer(n_networks) : NULL, "faults", faults));
+		                         n_networks > 0 ? json_integer(n_networks) : nullptr, "faults", faults));
 	else if (is_right)
 		printf("no fault in %u file%s: %u VIP%s, %u group%s%s%s\n", set.n_files, set.n_files == 1 ? "" : "s",
 		       set.n_vips, set.n_vips == 1 ? "" : "s", n_groups, n_groups == 1 ? "" : "s", networks,

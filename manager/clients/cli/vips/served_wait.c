@@ -58,7 +58,7 @@ static int check_prospects(const struct cli *cli, const struct ip_addr *vip, str
 		const struct node_status *mux = &muxes->items[i];
 		is_possible |= mux_verdict_has_means(mux_verdict_of(mux, &cli->state, config));
 		const struct trouble *conflict = mux_verdict_find_conflict(mux, vip);
-		if (conflict != NULL)
+		if (conflict != nullptr)
 			return error_set(err, ERR_UNAVAILABLE, "%s. Delete the VIP, and create it with another --address",
 			                 conflict->cause);
 	}
@@ -69,20 +69,20 @@ static int check_prospects(const struct cli *cli, const struct ip_addr *vip, str
 static int look(struct cli *cli, const struct ip_addr *vip, uint64_t version, const char **ret_missing,
                 struct error *err)
 {
-	struct wait_reply acks = { 0 };
+	struct wait_reply acks = {};
 	store_fini(&cli->state);
 	if (client_wait(cli->client, version, LONGEST_PAUSE_MS, &acks, err) != 0 ||
 	    vip_arrivals_ask(cli->client, vip, &cli->nodes, err) != 0 ||
 	    client_query(cli->client, query_addr(OBJECT_VIP, QUERY_KEY, vip, WITH_DIPS), &cli->state, err) != 0)
 		return err->code;
 	const struct vip_config *config = store_lookup_vip(&cli->state, vip);
-	if (config == NULL)
+	if (config == nullptr)
 		return error_set(err, ERR_NOT_FOUND, "somebody has deleted it again");
 	const struct vip_health h = vip_health_of(&cli->state, config);
-	if (h.away == NULL && !h.is_withdrawn && !is_announced(&cli->nodes, &cli->state, config))
+	if (h.away == nullptr && !h.is_withdrawn && !is_announced(&cli->nodes, &cli->state, config))
 		*ret_missing = "no mux announces it";
 	else
-		*ret_missing = acks.is_done ? NULL : "not all muxes and agents have it";
+		*ret_missing = acks.is_done ? nullptr : "not all muxes and agents have it";
 	return 0;
 }
 
@@ -98,9 +98,9 @@ static bool may_be_probing(const struct node_status *host)
 
 static bool may_any_host_be_probing(struct cli *cli)
 {
-	struct node_list hosts = { 0 };
+	struct node_list hosts = {};
 	bool may_be = false;
-	if (client_get_hosts_of(cli->client, &cli->state, &hosts, &(struct error){ 0 }) != 0)
+	if (client_get_hosts_of(cli->client, &cli->state, &hosts, &(struct error){}) != 0)
 		return true;
 	for (uint32_t i = 0; i < hosts.n; i++)
 		may_be |= !node_is_unreachable(&hosts.items[i]) && may_be_probing(&hosts.items[i]);
@@ -112,7 +112,7 @@ static bool may_any_host_be_probing(struct cli *cli)
 static int await_first_probes(struct cli *cli, const struct ip_addr *vip, uint64_t version, uint32_t limit_ms,
                               struct error *err)
 {
-	const char *missing = NULL;
+	const char *missing = nullptr;
 	uint32_t timeout_ms = 1;
 	if (look(cli, vip, version, &missing, err) != 0)
 		return err->code;
@@ -139,50 +139,50 @@ static void warn_of_servers(const struct store *state, const struct vip_config *
 {
 	char addr[IP_ADDR_TEXT_BYTES];
 	char text[DIP_HEALTH_TEXT_BYTES];
-	const char *repair = NULL;
+	const char *repair = nullptr;
 	for (const struct endpoint *e = vip->endpoints; e < vip->endpoints + vip->n_endpoints; e++) {
 		const struct endpoint_verdict v = vip_health_of_endpoint(state, vip, e);
 		for (uint32_t i = 0; i < e->n_dips; i++) {
 			const struct dip_health h = dip_health_of_endpoint(state, &vip->vip, e, &e->dips[i].dip);
 			if (h.is_standby && !endpoint_is_down(&v))
 				continue;
-			if (h.unhealthy != NULL || h.gone != NULL || h.closed != NULL)
+			if (h.unhealthy != nullptr || h.gone != nullptr || h.closed != nullptr)
 				json_array_append_new(warnings, json_sprintf("%s: %s", ip_addr_format(&e->dips[i].dip, addr),
 				                                             dip_health_format(&h, false, text)));
-			if (h.is_standby && repair == NULL)
+			if (h.is_standby && repair == nullptr)
 				repair = DIP_HEALTH_STANDBY_REPAIR;
-			else if (!h.is_standby && h.unhealthy != NULL &&
+			else if (!h.is_standby && h.unhealthy != nullptr &&
 			         dip_info_is_machine(store_lookup_dip(state, &e->dips[i].dip)))
 				repair = DIP_HEALTH_SERVER_REPAIR;
 		}
 	}
-	if (repair != NULL)
+	if (repair != nullptr)
 		json_array_append_new(warnings, json_string(repair));
 }
 
 static void report(const struct cli *cli, const struct vip_config *vip, json_t *document)
 {
 	char text[VIP_VERDICT_TEXT_BYTES];
-	const struct vip_facts facts = { &cli->state, &(struct traffic_findings){ 0 }, &cli->nodes, NULL };
+	const struct vip_facts facts = { &cli->state, &(struct traffic_findings){}, &cli->nodes, nullptr };
 	const struct vip_verdict v = vip_verdict_of(&facts, vip);
 	const bool is_served = v.state == VIP_STATE_REDUCED || v.state == VIP_STATE_HEALTHY;
-	json_t *warnings = document != NULL ? json_incref(json_object_get(document, "warnings")) : json_array();
+	json_t *warnings = document != nullptr ? json_incref(json_object_get(document, "warnings")) : json_array();
 	warn_of_servers(&cli->state, vip, warnings);
-	if (v.cause != NULL) {
+	if (v.cause != nullptr) {
 		json_array_append_new(warnings, json_string(vip_verdict_explain(&facts, &v, text)));
 		json_array_append_new(warnings, json_string(vip_verdict_advise(&facts, &v, text)));
 	}
-	if (document == NULL)
+	if (document == nullptr)
 		print_warnings(warnings);
 	json_decref(warnings);
-	if (document != NULL) {
+	if (document != nullptr) {
 		json_object_set_new(document, "served", json_boolean(is_served));
 		json_object_set_new(document, "verdict", vip_verdict_make_json(&facts, &v));
 		return;
 	}
 	const struct vip_health h = vip_health_of(&cli->state, vip);
 	const char *addr = member_name_of_addr(&vip->vip, 0);
-	const char *why = v.cause != NULL ? vip_state_name(v.state) : vip_health_format(&h, text);
+	const char *why = v.cause != nullptr ? vip_state_name(v.state) : vip_health_format(&h, text);
 	if (is_served)
 		printf("%s is served at %s\n", vip->name, addr);
 	else
@@ -194,33 +194,33 @@ enum status served_wait(struct cli *cli, const struct ip_addr *vip, uint64_t ver
 {
 	const uint32_t limit_ms = cli->options->wait_ms != 0 ? cli->options->wait_ms : WAIT_DEFAULT_S * 1000;
 	struct polling polling = polling_begin(FIRST_PAUSE_MS, LONGEST_PAUSE_MS, limit_ms);
-	struct error err = { 0 };
-	const char *missing = NULL;
-	bool has_told = document != NULL;
-	bool has_reported_probes = document != NULL;
-	if (document != NULL)
+	struct error err = {};
+	const char *missing = nullptr;
+	bool has_told = document != nullptr;
+	bool has_reported_probes = document != nullptr;
+	if (document != nullptr)
 		json_object_set_new(document, "served", json_false());
 	if (awaits_probes && await_first_probes(cli, vip, version, limit_ms, &err) != 0)
 		return report_failed_wait(&err);
 	do {
 		if (look(cli, vip, version, &missing, &err) != 0)
 			return report_failed_wait(&err);
-		if (missing == NULL && !is_being_probed(&cli->nodes) && !is_being_tested(&cli->nodes))
+		if (missing == nullptr && !is_being_probed(&cli->nodes) && !is_being_tested(&cli->nodes))
 			break;
 		if (check_prospects(cli, vip, &err) != 0) {
 			cli_complain("the VIP is created, but %s", member_names_in(err.text));
 			return STATUS_UNREACHABLE;
 		}
-		if (missing == NULL && is_being_probed(&cli->nodes) && !has_reported_probes) {
+		if (missing == nullptr && is_being_probed(&cli->nodes) && !has_reported_probes) {
 			fputs("checking that no other machine has this address, which takes about 4 s\n", stderr);
 			has_reported_probes = true;
 		}
-		if (missing != NULL && !has_told && clock_ms(CLOCK_MONOTONIC) - polling.began_ms >= QUIET_MS) {
+		if (missing != nullptr && !has_told && clock_ms(CLOCK_MONOTONIC) - polling.began_ms >= QUIET_MS) {
 			fprintf(stderr, "waiting for up to %u s: %s yet\n", limit_ms / 1000, missing);
 			has_told = true;
 		}
 	} while (polling_pause(&polling));
-	if (missing == NULL) { // also when the time ends before the probes do
+	if (missing == nullptr) { // also when the time ends before the probes do
 		report(cli, store_lookup_vip(&cli->state, vip), document);
 		return STATUS_DONE;
 	}

@@ -55,7 +55,7 @@ static void add_loads(json_t *rows, const json_t *endpoint)
 			highest = get_real(json_array_get(dips, i), "load");
 	for (size_t i = 0; i < json_array_size(dips); i++) {
 		json_t *dip = json_array_get(dips, i);
-		if (json_given(dip, "load") == NULL)
+		if (json_given(dip, "load") == nullptr)
 			continue;
 		const double load = get_real(dip, "load");
 		const size_t width = load > 0 ? 1 + (size_t)(load / highest * (sizeof bar - 2)) : 0;

@@ -17,7 +17,7 @@
 static int check_option(const struct parameter *p, const char *text, struct error *err)
 {
 	json_t *string = json_string(text);
-	if (string == NULL)
+	if (string == nullptr)
 		return error_set(err, ERR_INVALID, "is not valid UTF-8");
 	json_decref(string);
 	return p->is_list ? list_check_complete(text, err) : 0;
@@ -29,10 +29,10 @@ static int bind_labels(const char *text, json_t *args, struct error *err)
 	json_object_set_new(args, "labels", labels);
 	for (struct list_reader l = { .rest = text }; list_next(&l);) {
 		char *value = strchr(l.item, '=');
-		if (value == NULL)
+		if (value == nullptr)
 			return error_set(err, ERR_INVALID, "--labels: a label is KEY=VALUE, got \"%.60s\"", l.item);
 		*value++ = '\0';
-		if (json_object_get(labels, l.item) != NULL)
+		if (json_object_get(labels, l.item) != nullptr)
 			return error_set(err, ERR_INVALID, "--labels: \"%.60s\" is given twice", l.item);
 		json_object_set_new(labels, l.item, cli_word(value));
 	}
@@ -56,7 +56,7 @@ static int bind_arguments(struct cli *cli, struct error *err)
 	if (options_has(o, "--to") && !options_has(o, "--port"))
 		return refuse_missing(cli->command, "--port", err);
 	EACH_PARAMETER (p, cli->command->options)
-		if (options_get(o, p->name) != NULL && check_option(p, options_get(o, p->name), err) != 0)
+		if (options_get(o, p->name) != nullptr && check_option(p, options_get(o, p->name), err) != 0)
 			return error_prefix(err, "%s: ", p->name);
 	if (options_has(o, "--labels") && bind_labels(options_get(o, "--labels"), cli->args, err) != 0)
 		return err->code;
@@ -108,7 +108,7 @@ static bool has_probe(const json_t *document)
 {
 	const json_t *endpoints = json_object_get(document, "endpoints");
 	for (size_t i = 0; i < json_array_size(endpoints); i++)
-		if (json_given(json_array_get(endpoints, i), "probe") != NULL)
+		if (json_given(json_array_get(endpoints, i), "probe") != nullptr)
 			return true;
 	return false;
 }
@@ -125,7 +125,8 @@ static enum status report_and_wait(struct cli *cli, json_t *result)
 		printf("vip %s %s (version %llu)\n", member_name_of_field(result, "vip"), outcome, (unsigned long long)version);
 	(void)fflush(stdout);
 	change_report_notes(cli, result);
-	const enum status status = served_wait(cli, &addr, version, awaits_probes, cli->options->is_json ? result : NULL);
+	const enum status status =
+		served_wait(cli, &addr, version, awaits_probes, cli->options->is_json ? result : nullptr);
 	if (cli->options->is_json)
 		cli_print_json(result);
 	else
@@ -135,8 +136,8 @@ static enum status report_and_wait(struct cli *cli, json_t *result)
 
 static enum status vip_create(struct cli *cli, const char *name)
 {
-	struct api_call call = { 0 };
-	json_t *result = NULL;
+	struct api_call call = {};
+	json_t *result = nullptr;
 	if (bind_arguments(cli, &call.err) != 0)
 		return report_usage(cli, &call.err);
 	enum status status = cli_connect(cli);

@@ -19,7 +19,7 @@ struct listing {
 static json_t *take_health(const struct listing *l, const json_t *status)
 {
 	json_t *health = json_object_get(status, "health");
-	if (json_object_get(health, "no_packets") == NULL)
+	if (json_object_get(health, "no_packets") == nullptr)
 		json_object_del(l->args, "arrivals");
 	return health;
 }
@@ -39,7 +39,7 @@ static void add_row(json_t *vip, void *user)
 	json_t *health = take_health(l, vip);
 	if (json_get_flag(health, "no_packets"))
 		json_object_set_new(health, "text", json_sprintf("%s, no packets yet", json_get_text(health, "text")));
-	l->has_names |= json_given(vip, "name") != NULL;
+	l->has_names |= json_given(vip, "name") != nullptr;
 	for (int i = l->has_names; i < 2; i++)
 		table_add_row(l->tables[i], vip);
 }
@@ -59,10 +59,10 @@ static enum status print_table(struct cli *cli, struct listing *l)
 // A wrong option is reported even where no managers are given.
 static bool check_filters(const char *owner, const char *selector)
 {
-	struct error err = { 0 };
-	if (owner != NULL && (!label_is_word(owner) || strlen(owner) >= NAME_BYTES))
+	struct error err = {};
+	if (owner != nullptr && (!label_is_word(owner) || strlen(owner) >= NAME_BYTES))
 		cli_complain("--owner: " LABEL_WORD_RULE " (at most 63)");
-	else if (selector != NULL && selector_parse(selector, &(struct selector){ 0 }, &err) != 0)
+	else if (selector != nullptr && selector_parse(selector, &(struct selector){}, &err) != 0)
 		cli_complain("--selector: %s", err.text);
 	else
 		return true;
@@ -109,7 +109,7 @@ static enum status get_status(struct cli *cli, json_t **ret_status)
 
 enum status show_vip(struct cli *cli, const char *operand)
 {
-	json_t *result = NULL;
+	json_t *result = nullptr;
 	const enum status status = get_status(cli, &result);
 	if (status == STATUS_DONE && cli->options->is_json)
 		cli_print_json(json_incref(json_object_get(result, "document")));

@@ -1,5 +1,6 @@
 #include "manager/clients/cli/vips/vip_view.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/model/conditions/conditions.h"
@@ -25,10 +26,10 @@ static void print_naming(const json_t *status)
 {
 	static const char *const fields[] = { "name", "pool", "owner" };
 	json_t *labels = json_object_get(status, "labels");
-	for (size_t i = 0; i < sizeof fields / sizeof *fields; i++)
-		if (json_given(status, fields[i]) != NULL)
+	for (size_t i = 0; i < countof(fields); i++)
+		if (json_given(status, fields[i]) != nullptr)
 			printf("%-8s %s\n", fields[i], json_get_text(status, fields[i]));
-	for (void *at = json_object_iter(labels); at != NULL; at = json_object_iter_next(labels, at))
+	for (void *at = json_object_iter(labels); at != nullptr; at = json_object_iter_next(labels, at))
 		printf("label    %s=%s\n", json_object_iter_key(at), json_string_value(json_object_iter_value(at)));
 }
 
@@ -49,7 +50,7 @@ static void print_policies(const json_t *document, const json_t *segment)
 			       json_get_text(json_array_get(endpoints, i), "name"));
 	if (is_word(document, "serve", "holder"))
 		puts("serve    holder: only the server that holds the address gets new connections");
-	if (segment != NULL)
+	if (segment != nullptr)
 		printf("announce segment: %s\n", json_get_text(segment, "text"));
 	else if (is_word(document, "announce", "bgp") || is_word(document, "announce", "segment"))
 		printf("announce %s\n", json_get_text(document, "announce"));
@@ -59,13 +60,13 @@ static void print_announcers(const json_t *status)
 {
 	const json_t *muxes = json_object_get(status, "routed_by");
 	const json_t *gap = json_object_get(status, "announce_gap");
-	if (muxes != NULL) {
+	if (muxes != nullptr) {
 		printf("announce bgp: from%s", json_array_size(muxes) == 0 ? " no mux" : "");
 		for (size_t i = 0; i < json_array_size(muxes); i++)
 			printf("%s %s", i > 0 ? "," : "", json_string_value(json_array_get(muxes, i)));
 		putchar('\n');
 	}
-	if (gap != NULL)
+	if (gap != nullptr)
 		printf("warning  %s%s\n",
 		       json_get_flag(gap, "announced") ? "" : "no mux announces it: ", json_get_text(gap, "text"));
 }
@@ -87,9 +88,9 @@ static void print_servers(const json_t *status)
 	for (size_t i = 0; i < json_array_size(servers); i++) {
 		const json_t *server = json_array_get(servers, i);
 		printf("%-8s %s%s%s\n", json_get_text(server, "role"), json_get_text(server, "name"),
-		       json_given(server, "blocker") != NULL ? ": " : "", json_get_text(server, "blocker"));
+		       json_given(server, "blocker") != nullptr ? ": " : "", json_get_text(server, "blocker"));
 	}
-	if (json_given(status, "servers_limit") != NULL)
+	if (json_given(status, "servers_limit") != nullptr)
 		printf("limit    no single, lasting active server: %s\n", json_get_text(status, "servers_limit"));
 }
 
@@ -98,7 +99,7 @@ static void print_away(const json_t *marks)
 	for (size_t i = 0; i < json_array_size(marks); i++) {
 		const json_t *m = json_array_get(marks, i);
 		printf("away     %s since %s%s%s: %s\n", json_get_text(m, "what"), json_get_text(m, "since"),
-		       json_given(m, "until") != NULL ? ", until " : "", json_get_text(m, "until"),
+		       json_given(m, "until") != nullptr ? ", until " : "", json_get_text(m, "until"),
 		       member_names_in_field(m, "cause"));
 	}
 }
@@ -109,7 +110,7 @@ static void print_vm(const json_t *document, const json_t *vm)
 	const size_t n_access =
 		json_array_size(json_object_get(config, "allow")) + json_array_size(json_object_get(config, "deny"));
 	printf("vm       %s", member_name_of_field(vm, "dip"));
-	if (json_given(vm, "host") != NULL)
+	if (json_given(vm, "host") != nullptr)
 		printf(" (%s on %s)", json_get_text(vm, "name"), json_get_text(vm, "host"));
 	printf(", %s%s%s\n", json_get_flag(config, "as_is") ? "as it is" : "translated",
 	       json_get_flag(config, "dhcp") ? ", by DHCP" : "",
@@ -118,7 +119,7 @@ static void print_vm(const json_t *document, const json_t *vm)
 		printf("prefix   %s/%u\n", json_get_text(document, "vip"), number(config, "prefix_length"));
 	if (n_access > 0)
 		printf("access   %zu prefixes in \"allow\" and \"deny\"\n", n_access);
-	if (json_given(vm, "trouble") != NULL)
+	if (json_given(vm, "trouble") != nullptr)
 		printf("down     %s\n", member_names_in_field(vm, "trouble"));
 }
 
@@ -130,7 +131,7 @@ static void add_dip(struct table *t, json_t *endpoint, json_t *dip)
 	json_object_set(row, "of", endpoint);
 	if (dip_view_is_server(row))
 		json_object_del(row, "vm");
-	if (json_given(dip, "port") == NULL)
+	if (json_given(dip, "port") == nullptr)
 		json_object_set(row, "port", json_object_get(endpoint, "ports"));
 	if (json_get_flag(dip, "backup"))
 		json_object_set_new(row, "role", json_string("backup"));
@@ -175,7 +176,7 @@ static json_t *collect(const json_t *endpoints, const char *part)
 	json_t *rows = json_array();
 	for (size_t i = 0; i < json_array_size(endpoints); i++) {
 		const json_t *e = json_array_get(endpoints, i);
-		if (json_given(e, part) == NULL)
+		if (json_given(e, part) == nullptr)
 			continue;
 		json_t *row = json_copy(json_object_get(e, part));
 		json_object_set(row, "endpoint", json_object_get(e, "name"));
@@ -208,7 +209,7 @@ static void print_down(const json_t *endpoints, const json_t *status)
 	for (size_t i = 0, n = 0; i < json_array_size(endpoints); i++) {
 		const json_t *e = json_array_get(endpoints, i);
 		const json_t *v = json_object_get(e, "verdict");
-		if (json_given(v, "new_connections") == NULL)
+		if (json_given(v, "new_connections") == nullptr)
 			continue;
 		printf("%sendpoint %s: all down (%u of %u unhealthy, %u on hosts that are gone, %u drained",
 		       n++ == 0 ? "\n" : "", json_get_text(e, "name"), number(v, "unhealthy"), number(e, "n_dips"),
@@ -217,7 +218,7 @@ static void print_down(const json_t *endpoints, const json_t *status)
 			printf(", %u detached, %u with their port closed", number(v, "detached"), number(v, "port_closed"));
 		printf("): %s\n", describe_fate(v));
 	}
-	if (json_get_flag(json_object_get(status, "health"), "withdrawn") && json_given(status, "route") == NULL)
+	if (json_get_flag(json_object_get(status, "health"), "withdrawn") && json_given(status, "route") == nullptr)
 		puts("\nthe VIP is withdrawn: no mux announces it until a backend is back");
 }
 
@@ -275,13 +276,13 @@ static void print_advice(const json_t *status)
 	const json_t *route = json_object_get(status, "route");
 	if (away[0] != '\0')
 		printf("\nthe VIP is %s; `anantactl vip restore %s` ends that\n", away, member_name_of_field(status, "vip"));
-	if (json_given(verdict, "cause") != NULL)
+	if (json_given(verdict, "cause") != nullptr)
 		printf("\nthe VIP is %s: %s\n  %s\n", json_get_text(verdict, "state"), member_names_in_field(verdict, "text"),
 		       member_names_in_field(verdict, "repair"));
-	if (route != NULL && !is_word(verdict, "cause", fault_rows[FAULT_VIP_UNDELIVERED].word))
+	if (route != nullptr && !is_word(verdict, "cause", fault_rows[FAULT_VIP_UNDELIVERED].word))
 		printf("\n%s%s\n", is_word(route, "what", "covered") ? "the VIP is withdrawn, but " : "",
 		       json_get_text(route, "text"));
-	if (advice != NULL)
+	if (advice != nullptr)
 		puts("\nno packets yet: no mux has forwarded one for this VIP");
 	for (size_t i = 0; i < json_array_size(advice); i++)
 		printf("  %s\n", member_names_in(json_string_value(json_array_get(advice, i))));
@@ -295,7 +296,7 @@ void vip_view_print(const json_t *status)
 	       json_get_text(status, "tenant"), number(document, "drain_s"));
 	print_naming(status);
 	const json_t *health = json_object_get(status, "health");
-	if (json_given(health, "observed") != NULL)
+	if (json_given(health, "observed") != nullptr)
 		printf("live     %s: %s\n", json_get_text(status, "state"), member_names_in_field(health, "observed"));
 	print_policies(document, json_object_get(status, "segment"));
 	print_announcers(status);
@@ -305,7 +306,7 @@ void vip_view_print(const json_t *status)
 		puts("fastpath off");
 	if (json_get_flag(document, "reserved"))
 		puts("reserved yes: the tenant keeps the address while nothing uses it");
-	if (json_given(status, "vm") != NULL)
+	if (json_given(status, "vm") != nullptr)
 		print_vm(document, json_object_get(status, "vm"));
 	if (json_array_size(endpoints) > 0) {
 		print_dips(endpoints);
@@ -314,7 +315,7 @@ void vip_view_print(const json_t *status)
 		print_backups(endpoints);
 		print_generations(endpoints);
 	}
-	if (json_given(status, "snat") != NULL)
+	if (json_given(status, "snat") != nullptr)
 		print_snat(json_object_get(document, "snat"), json_object_get(status, "snat"));
 	traffic_view_print(status);
 	print_advice(status);

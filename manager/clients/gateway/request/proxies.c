@@ -19,11 +19,11 @@ static bool take_last(struct span *list, struct ip_addr *ret_addr)
 	char text[IP_ENDPOINT_TEXT_BYTES];
 	struct typed_host host;
 	const char *comma = memrchr(list->at, ',', list->n);
-	const size_t start = comma != NULL ? (size_t)(comma - list->at) + 1 : 0;
+	const size_t start = comma != nullptr ? (size_t)(comma - list->at) + 1 : 0;
 	struct span entry = { list->at + start, list->n - start };
 	list->n = start > 0 ? start - 1 : 0;
-	if (!span_copy(span_cut(&entry, ','), text, sizeof text) ||
-	    typed_host_parse(text, &host, &(struct error){ 0 }) != 0 || !host.has_addr)
+	if (!span_copy(span_cut(&entry, ','), text, sizeof text) || typed_host_parse(text, &host, &(struct error){}) != 0 ||
+	    !host.has_addr)
 		return false;
 	*ret_addr = host.addr;
 	return true;

@@ -1,5 +1,6 @@
 #include "manager/clients/gateway/request/reply.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <zlib.h>
 
@@ -37,7 +38,7 @@ static const struct problem_kind {
 	{ 504, ERR_TIMEOUT, "timeout", "No answer in time" },
 	{ 502, ERR_OK, "managers-failed", "The managers failed" },
 };
-static const struct problem_kind *const last_kind = &kinds[sizeof kinds / sizeof *kinds - 1];
+static const struct problem_kind *const last_kind = &kinds[countof(kinds) - 1];
 
 bool problem_set(struct problem *p, unsigned status, const char *format, ...)
 {
@@ -52,7 +53,7 @@ bool problem_set(struct problem *p, unsigned status, const char *format, ...)
 bool problem_set_field(struct problem *p, unsigned status, const char *field, const char *text)
 {
 	problem_set(p, status, "%.100s: %s", field, text);
-	(void)text_copy(p->err.field, sizeof p->err.field, field);
+	text_copy(p->err.field, sizeof p->err.field, field);
 	return false;
 }
 
@@ -79,10 +80,10 @@ struct reply reply_from_problem(const struct problem *p)
 		kind++;
 	json_t *document = json_pack("{s:s+, s:s, s:i, s:o, s:o*}", "type", "urn:ananta:problem:", kind->name, "title",
 	                             kind->title, "status", (int)p->status, "detail", make_text(p->err.text), "field",
-	                             p->err.field[0] != '\0' ? make_text(p->err.field) : NULL);
+	                             p->err.field[0] != '\0' ? make_text(p->err.field) : nullptr);
 	struct reply r = reply_from_json(p->status, document);
 	json_decref(document);
-	r.type = r.body != NULL ? "application/problem+json" : NULL;
+	r.type = r.body != nullptr ? "application/problem+json" : nullptr;
 	return r;
 }
 
@@ -98,17 +99,17 @@ static bool append_json(struct http_body **body, const json_t *value)
 
 bool reply_print_item(struct http_body **list, const json_t *item)
 {
-	return http_body_append(list, *list == NULL ? "[" : ",", 1) && append_json(list, item);
+	return http_body_append(list, *list == nullptr ? "[" : ",", 1) && append_json(list, item);
 }
 
 // The list may be huge, so the rest of the reply is copied around it.
 void reply_insert_list(struct reply *r, struct http_body *list)
 {
 	static const char place[] = "\":\"\\u0000\"";
-	const char *at = r->body != NULL ? strstr(r->body->bytes, place) : NULL;
-	const char *rest = at != NULL ? at + strlen(place) : "";
-	const size_t n_before = at != NULL ? (size_t)(at - r->body->bytes) + strlen("\":") : 0;
-	if (at == NULL || !http_body_append(&list, "]", 1) || !http_body_append(&list, rest, strlen(rest)) ||
+	const char *at = r->body != nullptr ? strstr(r->body->bytes, place) : nullptr;
+	const char *rest = at != nullptr ? at + strlen(place) : "";
+	const size_t n_before = at != nullptr ? (size_t)(at - r->body->bytes) + strlen("\":") : 0;
+	if (at == nullptr || !http_body_append(&list, "]", 1) || !http_body_append(&list, rest, strlen(rest)) ||
 	    !http_body_append(&list, r->body->bytes, n_before)) {
 		http_body_unref(list);
 		reply_fini(r);
@@ -133,12 +134,12 @@ struct reply reply_from_json(unsigned status, const json_t *value)
 struct reply reply_from_text(const char *type, char *text, size_t n)
 {
 	struct http_body *body = http_body_take(text, n);
-	return (struct reply){ .status = body != NULL ? 200 : 503, .type = type, .body = body };
+	return (struct reply){ .status = body != nullptr ? 200 : 503, .type = type, .body = body };
 }
 
 void reply_compress(struct reply *r)
 {
-	z_stream z = { 0 };
+	z_stream z = {};
 	char block[1 << 14];
 	if (http_body_size(r->body) < GZIP_FROM_BYTES ||
 	    deflateInit2(&z, Z_BEST_SPEED, Z_DEFLATED, GZIP_WINDOW_BITS, GZIP_MEMORY_LEVEL, Z_DEFAULT_STRATEGY) != Z_OK)
@@ -174,5 +175,5 @@ void reply_fini(struct reply *r)
 {
 	http_body_unref(r->body);
 	http_body_unref(r->gzipped);
-	*r = (struct reply){ 0 };
+	*r = (struct reply){};
 }

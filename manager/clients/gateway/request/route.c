@@ -1,5 +1,7 @@
 #include "manager/clients/gateway/request/route.h"
 
+#include <stdcountof.h>
+
 static bool fits(const char *pattern, struct span path)
 {
 	size_t i = 0;
@@ -17,12 +19,12 @@ static bool fits(const char *pattern, struct span path)
 
 const struct operation *route_lookup(const struct api_area *const *areas, const char *method, struct span path)
 {
-	const struct operation *best = NULL;
+	const struct operation *best = nullptr;
 	method = strcmp(method, "HEAD") == 0 ? "GET" : method;
-	for (; *areas != NULL; areas++)
-		for (const struct operation *op = (*areas)->operations; op->name != NULL; op++)
+	for (; *areas != nullptr; areas++)
+		for (const struct operation *op = (*areas)->operations; op->name != nullptr; op++)
 			if (fits(op->path, path) && strcmp(op->method, method) == 0 &&
-			    (best == NULL || strcmp(op->path, best->path) < 0)) // letters sort before '{'
+			    (best == nullptr || strcmp(op->path, best->path) < 0)) // letters sort before '{'
 				best = op;
 	return best;
 }
@@ -31,10 +33,10 @@ const char *route_allow(const struct api_area *const *areas, struct span path, c
 {
 	static const char *const methods[] = { "GET", "HEAD", "POST", "PUT", "PATCH", "DELETE" };
 	buf[0] = '\0';
-	for (size_t i = 0; i < sizeof methods / sizeof *methods; i++) {
+	for (size_t i = 0; i < countof(methods); i++) {
 		const size_t n = strlen(buf);
-		if (route_lookup(areas, methods[i], path) != NULL)
-			(void)text_format(buf + n, ROUTE_ALLOW_BYTES - n, "%s%s", n > 0 ? ", " : "", methods[i]);
+		if (route_lookup(areas, methods[i], path) != nullptr)
+			text_format(buf + n, ROUTE_ALLOW_BYTES - n, "%s%s", n > 0 ? ", " : "", methods[i]);
 	}
 	return buf;
 }
@@ -47,7 +49,7 @@ bool route_parse_placeholder(struct span segment, char ret_name[NAME_BYTES])
 
 void route_replace_escaped_slashes(char *path)
 {
-	for (char *at = strcasestr(path, "%2F"); at != NULL; at = strcasestr(at, "%2F")) {
+	for (char *at = strcasestr(path, "%2F"); at != nullptr; at = strcasestr(at, "%2F")) {
 		*at = '~';
 		memmove(at + 1, at + 3, strlen(at + 3) + 1);
 	}
@@ -59,13 +61,13 @@ bool route_locate(const struct api_area *const *areas, const struct operation *o
 	char name[NAME_BYTES];
 	if (strcmp(op->method, "POST") != 0)
 		return span_copy(path, buf, size);
-	(void)text_format(buf, size, "%s/-", op->path);
+	text_format(buf, size, "%s/-", op->path);
 	const struct operation *item = route_lookup(areas, "DELETE", span_of(buf));
-	if (item == NULL || !route_parse_placeholder(span_of(item->path + strlen(op->path) + 1), name))
+	if (item == nullptr || !route_parse_placeholder(span_of(item->path + strlen(op->path) + 1), name))
 		return false;
 	const char *key = json_get_text(result, name);
 	const char *percent = strchr(key, '%'); // of ADDRESS%NETWORK
-	if (percent != NULL)
+	if (percent != nullptr)
 		return text_format(buf, size, "%s/%.*s%%25%s", op->path, (int)(percent - key), key, percent + 1);
 	return key[0] != '\0' && text_format(buf, size, "%s/%s", op->path, key);
 }
@@ -74,7 +76,7 @@ bool route_decode(struct span segment, char *buf, size_t size)
 {
 	if (!http_decode(segment, false, buf, size))
 		return false;
-	for (char *at = strchr(buf, '~'); at != NULL; at = strchr(at, '~'))
+	for (char *at = strchr(buf, '~'); at != nullptr; at = strchr(at, '~'))
 		*at = '/';
 	return true;
 }
@@ -85,8 +87,8 @@ bool route_read_vip_name(struct span path, struct vip_reference *ret_reference)
 	if (!route_skip_prefix(span_of("/v1/vips"), &path))
 		return false;
 	(void)span_cut(&path, '/');
-	return route_decode(span_cut(&path, '/'), text, sizeof text) && strchr(text, '/') == NULL &&
-	       vip_reference_parse(text, ret_reference, &(struct error){ 0 }) == 0 && ret_reference->name[0] != '\0';
+	return route_decode(span_cut(&path, '/'), text, sizeof text) && strchr(text, '/') == nullptr &&
+	       vip_reference_parse(text, ret_reference, &(struct error){}) == 0 && ret_reference->name[0] != '\0';
 }
 
 bool route_next_vip_name(const struct api_area *const *areas, const char *method, struct span path,
@@ -104,9 +106,9 @@ bool route_next_vip_name(const struct api_area *const *areas, const char *method
 		if (!span_copy((struct span){ name, n }, ret_name, VIP_NAME_BYTES) || !label_is_word(ret_name) ||
 		    !vip_name_is_safe_in_urls(ret_name))
 			return false;
-		if (strchr(ret_name, '/') != NULL && vip_name_is_valid(ret_name) &&
+		if (strchr(ret_name, '/') != nullptr && vip_name_is_valid(ret_name) &&
 		    text_format(other_path, sizeof other_path, "/v1/vips/-%.*s", (int)(n_all - n), name + n) &&
-		    route_lookup(areas, method, span_of(other_path)) != NULL)
+		    route_lookup(areas, method, span_of(other_path)) != nullptr)
 			return true;
 	}
 	return false;
@@ -120,7 +122,7 @@ static void normalise(struct span path, char *buf)
 		const struct span segment = span_cut(&path, '/');
 		if (span_equals(segment, "..")) {
 			const char *last = memrchr(buf, '/', n);
-			n = last != NULL ? (size_t)(last - buf) : 0;
+			n = last != nullptr ? (size_t)(last - buf) : 0;
 		} else if (segment.n > 0 && !span_equals(segment, ".")) {
 			buf[n++] = '/';
 			memcpy(buf + n, segment.at, segment.n);
@@ -134,7 +136,7 @@ bool route_may_come_from(const struct api_area *const *areas, const char *method
 {
 	char sent[ARG_TEXT_MAX];
 	char arrived[ARG_TEXT_MAX];
-	(void)text_format(sent, sizeof sent, "/v1/vips/%s", name);
+	text_format(sent, sizeof sent, "/v1/vips/%s", name);
 	normalise(span_of(sent), arrived);
 	const size_t n_arrived = strlen(arrived);
 	for (size_t n = 0; n <= path.n && n <= n_arrived; n++) {
@@ -143,7 +145,7 @@ bool route_may_come_from(const struct api_area *const *areas, const char *method
 		// The caller may have added @TENANT, and the rest of a VIP's path.
 		if (text_format(sent, sizeof sent, "/v1/vips/-%.*s", (int)(path.n - n), path.at + n) &&
 		    (n == path.n || path.at[n] == '/' || path.at[n] == '@') &&
-		    route_lookup(areas, method, span_of(sent)) != NULL)
+		    route_lookup(areas, method, span_of(sent)) != nullptr)
 			return true;
 	}
 	return false;

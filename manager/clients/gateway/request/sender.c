@@ -17,7 +17,7 @@ static bool is_same_origin(const char *origin, const char *url)
 {
 	struct typed_host a;
 	struct typed_host b;
-	struct error err = { 0 };
+	struct error err = {};
 	if (typed_host_parse(origin, &a, &err) != 0 || a.scheme[0] == '\0' || a.path[0] != '\0' ||
 	    typed_host_parse(url, &b, &err) != 0)
 		return false;
@@ -30,7 +30,7 @@ static bool is_own_origin(const struct sender *s)
 	char url[HOST_URL_BYTES];
 	if (is_same_origin(s->origin, s->url))
 		return true;
-	return s->host != NULL && text_format(url, sizeof url, "%s://%s", is_secure(s) ? "https" : "http", s->host) &&
+	return s->host != nullptr && text_format(url, sizeof url, "%s://%s", is_secure(s) ? "https" : "http", s->host) &&
 	       is_same_origin(s->origin, url);
 }
 
@@ -38,18 +38,18 @@ static bool is_own_origin(const struct sender *s)
 // setting it, but browsers allow that only with the path "/".
 static const char *name_cookie(const struct sender *s, bool has_path, char buf[NAME_BYTES])
 {
-	const char *colon = s->host != NULL ? strrchr(s->host, ':') : NULL;
+	const char *colon = s->host != nullptr ? strrchr(s->host, ':') : nullptr;
 	const char *secure_mark = has_path ? "__Secure-" : "__Host-";
 	uint64_t port = is_secure(s) ? 443 : 80;
-	if (colon != NULL)
+	if (colon != nullptr)
 		(void)text_parse_u64(colon + 1, 1, UINT16_MAX, &port);
-	(void)text_format(buf, NAME_BYTES, "%sananta-%" PRIu64, is_secure(s) ? secure_mark : "", port);
+	text_format(buf, NAME_BYTES, "%sananta-%" PRIu64, is_secure(s) ? secure_mark : "", port);
 	return buf;
 }
 
 static bool cookie_has_path(const struct sender *s)
 {
-	const bool bypasses_proxy = !s->has_prefix && s->origin != NULL && !is_same_origin(s->origin, s->url);
+	const bool bypasses_proxy = !s->has_prefix && s->origin != nullptr && !is_same_origin(s->origin, s->url);
 	return route_prefix(s->url).n > 0 && !bypasses_proxy;
 }
 
@@ -58,9 +58,8 @@ static const char *format_cookie(const struct sender *s, bool has_path, const ch
 {
 	char name[NAME_BYTES];
 	const struct span path = has_path ? route_prefix(s->url) : span_of("/");
-	(void)text_format(buf, SENDER_COOKIE_BYTES, "%s=%s; Max-Age=%" PRIu64 "; Path=%.*s; HttpOnly; SameSite=Strict%s",
-	                  name_cookie(s, has_path, name), token, max_age_s, (int)path.n, path.at,
-	                  is_secure(s) ? "; Secure" : "");
+	text_format(buf, SENDER_COOKIE_BYTES, "%s=%s; Max-Age=%" PRIu64 "; Path=%.*s; HttpOnly; SameSite=Strict%s",
+	            name_cookie(s, has_path, name), token, max_age_s, (int)path.n, path.at, is_secure(s) ? "; Secure" : "");
 	return buf;
 }
 
@@ -75,7 +74,7 @@ const char *sender_remove_root_cookie(const struct sender *s, char buf[SENDER_CO
 	char name[NAME_BYTES];
 	struct span token;
 	if (!cookie_has_path(s) || !http_find_pair(span_of(s->cookie), ';', name_cookie(s, false, name), &token))
-		return NULL;
+		return nullptr;
 	return format_cookie(s, false, "", 0, buf);
 }
 
@@ -89,10 +88,10 @@ static bool find_cookie(const struct sender *s, struct span *ret_token)
 
 bool sender_check_origin(const struct sender *s, struct problem *p)
 {
-	if (s->fetch_site != NULL && strcmp(s->fetch_site, "same-origin") != 0 &&
+	if (s->fetch_site != nullptr && strcmp(s->fetch_site, "same-origin") != 0 &&
 	    !(s->is_read && strcmp(s->fetch_site, "none") == 0))
 		return problem_set(p, 403, "a page of another origin cannot use a session");
-	if (s->origin != NULL && !is_own_origin(s))
+	if (s->origin != nullptr && !is_own_origin(s))
 		return problem_set(p, 403,
 		                   "a page of %.200s cannot use a session; if that is this gateway's address, set \"url\" in "
 		                   "its configuration",
@@ -104,7 +103,7 @@ bool sender_check_browser(const struct sender *s, struct problem *p)
 {
 	if (!sender_check_origin(s, p))
 		return false;
-	return s->is_read || s->origin != NULL || s->fetch_site != NULL ||
+	return s->is_read || s->origin != nullptr || s->fetch_site != nullptr ||
 	       problem_set(p, 403, "a change with a session needs the header field Origin");
 }
 

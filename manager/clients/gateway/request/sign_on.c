@@ -47,7 +47,7 @@ static void read_rules(struct json_reader *r, struct sign_on_config *config)
 
 static void read_name(struct json_reader *r, const char *field, const char *otherwise, char ret_name[NAME_BYTES])
 {
-	(void)text_copy(ret_name, NAME_BYTES, otherwise);
+	text_copy(ret_name, NAME_BYTES, otherwise);
 	json_reader_string_or(r, field, ret_name, NAME_BYTES);
 	if (!text_is_name(ret_name))
 		json_reader_fail(r, field, "must be a name like \"%s\"", otherwise);
@@ -67,7 +67,7 @@ void sign_on_config_read(struct json_reader *outer, struct sign_on_config *confi
 {
 	struct json_reader r;
 	json_t *object = json_reader_object(outer, "sign_on", false);
-	if (object == NULL)
+	if (object == nullptr)
 		return;
 	json_reader_init(&r, object, "sign_on.", outer->err);
 	config->proxy.role = IDENTITY_OPERATOR;
@@ -92,9 +92,9 @@ static const char *find_basic_password(const char *authorization, char buf[BASIC
 	struct span rest = span_of(authorization);
 	if (!span_equals_any_case(span_cut(&rest, ' '), "Basic") || !span_copy(rest, buf, BASIC_BYTES) ||
 	    !base64_decode(buf))
-		return NULL;
+		return nullptr;
 	const char *colon = strrchr(buf, ':');
-	return colon != NULL ? colon + 1 : NULL;
+	return colon != nullptr ? colon + 1 : nullptr;
 }
 
 bool sign_on_find_proxy_secret(const char *token_header, const char *authorization,
@@ -102,12 +102,12 @@ bool sign_on_find_proxy_secret(const char *token_header, const char *authorizati
 {
 	char decoded[BASIC_BYTES];
 	const char *secret = token_header;
-	if (secret == NULL) {
+	if (secret == nullptr) {
 		secret = find_basic_password(authorization, decoded);
-		if (secret == NULL || strncmp(secret, ACCESS_SECRET_PREFIX, strlen(ACCESS_SECRET_PREFIX)) != 0)
+		if (secret == nullptr || strncmp(secret, ACCESS_SECRET_PREFIX, strlen(ACCESS_SECRET_PREFIX)) != 0)
 			return false;
 	}
-	(void)text_copy(ret_secret, ACCESS_SECRET_BYTES, access_is_secret(secret) ? secret : "");
+	text_copy(ret_secret, ACCESS_SECRET_BYTES, access_is_secret(secret) ? secret : "");
 	return true;
 }
 
@@ -117,10 +117,10 @@ static void format_name(const char *person, char ret_name[NAME_BYTES])
 	char hash[FINGERPRINT_BYTES];
 	size_t n = 0;
 	for (const char *at = person; *at != '\0' && *at != '@' && n < NAME_READABLE_BYTES; at++)
-		if (isalnum((unsigned char)*at) || (n > 0 && strchr("._-", *at) != NULL))
+		if (isalnum((unsigned char)*at) || (n > 0 && strchr("._-", *at) != nullptr))
 			ret_name[n++] = *at;
 	token_secret_hash(person, hash);
-	(void)text_format(ret_name + n, NAME_BYTES - n, "%s%.*s", n > 0 ? "-" : "", NAME_HASH_DIGITS, hash);
+	text_format(ret_name + n, NAME_BYTES - n, "%s%.*s", n > 0 ? "-" : "", NAME_HASH_DIGITS, hash);
 }
 
 // No part contains a line break, so different claims have different texts. The secret comes last, so that a hash
@@ -129,12 +129,12 @@ static void derive_secret(struct sign_on_claim *c, uint64_t now_s)
 {
 	char text[512];
 	char hash[FINGERPRINT_BYTES];
-	(void)text_format(text, sizeof text, "sign-on\n%s\n%s\n%s\n%s\n%d\n%" PRIu64 "\n%s", c->config->proxy.name,
-	                  c->person, identity_role_name(c->rule->role), c->rule->tenant, c->rule->is_read_only,
-	                  now_s / SIGN_ON_PERIOD_S, c->proxy_secret);
+	text_format(text, sizeof text, "sign-on\n%s\n%s\n%s\n%s\n%d\n%" PRIu64 "\n%s", c->config->proxy.name, c->person,
+	            identity_role_name(c->rule->role), c->rule->tenant, c->rule->is_read_only, now_s / SIGN_ON_PERIOD_S,
+	            c->proxy_secret);
 	token_secret_hash(text, hash);
-	(void)text_format(c->secret, sizeof c->secret, ACCESS_SECRET_PREFIX "%.*s",
-	                  (int)(ACCESS_SECRET_BYTES - sizeof ACCESS_SECRET_PREFIX), hash);
+	text_format(c->secret, sizeof c->secret, ACCESS_SECRET_PREFIX "%.*s",
+	            (int)(ACCESS_SECRET_BYTES - sizeof ACCESS_SECRET_PREFIX), hash);
 }
 
 static const struct sign_on_rule *find_rule(const struct sign_on_config *config, const char *groups)
@@ -142,7 +142,7 @@ static const struct sign_on_rule *find_rule(const struct sign_on_config *config,
 	for (uint32_t i = 0; i < config->n_rules; i++)
 		if (http_list_has(groups, config->groups_separator[0], config->rules[i].group))
 			return &config->rules[i];
-	return NULL;
+	return nullptr;
 }
 
 static bool refuse(struct problem *p, unsigned status, const char *format, ...) __attribute__((format(printf, 3, 4)));
@@ -152,7 +152,7 @@ static bool refuse(struct problem *p, unsigned status, const char *format, ...)
 	char text[ERROR_TEXT_BYTES];
 	va_list args;
 	va_start(args, format);
-	(void)text_vformat(text, sizeof text, format, args);
+	text_vformat(text, sizeof text, format, args);
 	va_end(args);
 	return problem_set_field(p, status, "sign_on", text);
 }
@@ -165,15 +165,15 @@ bool sign_on_read_claim(struct sign_on_claim *claim, const char *user, const cha
 	if (claim->proxy_secret[0] == '\0')
 		return refuse(p, 401, "the proxy's token is mistyped or cut");
 	// A second line of the field, which a caller may have sent, shows as a comma.
-	if (user == NULL || !http_is_list_item(user, ',') || !person_encode(user, claim->person))
+	if (user == nullptr || !http_is_list_item(user, ',') || !person_encode(user, claim->person))
 		return refuse(p, 401,
 		              "the proxy must name one user in %s, with at most %d characters of ASCII or %d bytes of UTF-8",
 		              config->user_header, ACCESS_PERSON_BYTES - 1, PERSON_NAME_MAX_BYTES);
 	claim->rule = find_rule(config, groups);
-	if (claim->rule == NULL)
+	if (claim->rule == nullptr)
 		return refuse(p, 403, "%s is in no group that has a role here; the proxy reports %s%.200s",
-		              person_format(claim->person, shown), groups != NULL ? "the groups " : "no ",
-		              groups != NULL ? groups : config->groups_header);
+		              person_format(claim->person, shown), groups != nullptr ? "the groups " : "no ",
+		              groups != nullptr ? groups : config->groups_header);
 	format_name(claim->person, claim->name);
 	derive_secret(claim, now_s);
 	return true;

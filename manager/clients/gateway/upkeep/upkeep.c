@@ -42,7 +42,7 @@ static uint64_t pause_ms(const struct upkeep *u)
 static void close_link(struct upkeep *u)
 {
 	manager_link_destroy(u->link);
-	u->link = NULL;
+	u->link = nullptr;
 	pki_pair_fini(&u->request);
 }
 
@@ -66,13 +66,13 @@ static void conclude(struct upkeep *u, const struct error *outcome)
 
 static struct upkeep_managers save_managers(struct upkeep *u, const struct join_reply *reply)
 {
-	struct upkeep_managers managers = { 0 };
+	struct upkeep_managers managers = {};
 	manager_list_forget(&u->list);
 	for (uint32_t i = 0; i < reply->n_managers; i++)
 		manager_list_on_change(&u->list, &(struct change){ .key.kind = OBJECT_MANAGER, .manager = reply->managers[i] });
 	manager_list_save(&u->list);
 	for (; managers.n < u->list.n_known; managers.n++)
-		(void)text_copy(managers.items[managers.n], ENDPOINT_TEXT_BYTES, u->list.known[managers.n].api);
+		text_copy(managers.items[managers.n], ENDPOINT_TEXT_BYTES, u->list.known[managers.n].api);
 	return managers.n > 0 ? managers : u->config.managers;
 }
 
@@ -81,7 +81,7 @@ static void take_reply(struct upkeep *u, const struct join_reply *reply, struct 
 	char until[CERTIFICATE_TIME_BYTES];
 	const struct credentials_pem pem = { reply->authorities, reply->chains[JOIN_GATEWAY], u->request.key };
 	const struct upkeep_managers managers = save_managers(u, reply);
-	if (pem.certificate != NULL && credentials_install(u->credentials, &pem, err) == 0)
+	if (pem.certificate != nullptr && credentials_install(u->credentials, &pem, err) == 0)
 		log_info("certificate-renewed", "until=\"%s\"",
 		         certificate_format_time(credentials_certificate(u->credentials)->until_s, until));
 	if (memcmp(&managers, &u->told, sizeof managers) == 0 &&
@@ -96,10 +96,10 @@ static void take_reply(struct upkeep *u, const struct join_reply *reply, struct 
 static void on_reply(struct message *reply, const struct error *failure, void *user)
 {
 	struct upkeep *u = user;
-	struct error err = { 0 };
+	struct error err = {};
 	if (uv_is_closing((uv_handle_t *)&u->timer))
 		return;
-	if (reply == NULL)
+	if (reply == nullptr)
 		err = *failure;
 	else if (reply->type != MESSAGE_JOIN_REPLY)
 		error_set(&err, ERR_MALFORMED, "the leader's answer is of another kind");
@@ -111,7 +111,7 @@ static void on_reply(struct message *reply, const struct error *failure, void *u
 static int provide_link(struct upkeep *u, struct error *err)
 {
 	conn_refresh(u->credentials);
-	if (u->link != NULL && u->link_generation == credentials_generation(u->credentials))
+	if (u->link != nullptr && u->link_generation == credentials_generation(u->credentials))
 		return 0;
 	close_link(u);
 	u->link_generation = credentials_generation(u->credentials);
@@ -131,7 +131,7 @@ static int provide_link(struct upkeep *u, struct error *err)
 static void begin_round(uv_timer_t *timer)
 {
 	struct upkeep *u = timer->data;
-	struct error err = { 0 };
+	struct error err = {};
 	if (provide_link(u, &err) == 0) {
 		const struct message m = { .type = MESSAGE_JOIN_REQUEST,
 			                       .issuer_generation = issuer_list_generation(credentials_issuers(u->credentials)),
@@ -147,7 +147,7 @@ static void begin_round(uv_timer_t *timer)
 static void begin(uv_timer_t *timer)
 {
 	struct upkeep *u = timer->data;
-	struct upkeep_managers saved = { 0 };
+	struct upkeep_managers saved = {};
 	for (; saved.n < u->list.n_configured && saved.n < REPLICAS_MAX; saved.n++)
 		memcpy(saved.items[saved.n], u->list.configured[saved.n], ENDPOINT_TEXT_BYTES);
 	if (saved.n > 0)
@@ -158,7 +158,7 @@ static void begin(uv_timer_t *timer)
 int upkeep_create(uv_loop_t *loop, const struct upkeep_config *config, struct upkeep **ret_upkeep, struct error *err)
 {
 	struct upkeep *u = memory_array(1, sizeof *u);
-	if (u == NULL)
+	if (u == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	if (credentials_load(config->tls_dir, &u->credentials, err) != 0) {
 		memory_free(u);
@@ -181,7 +181,7 @@ static void on_closed(uv_handle_t *timer)
 
 void upkeep_destroy(struct upkeep *u)
 {
-	if (u == NULL)
+	if (u == nullptr)
 		return;
 	uv_close((uv_handle_t *)&u->timer, on_closed);
 	close_link(u);

@@ -26,12 +26,12 @@ void answer_cache_init(struct answer_cache *c, size_t limit_bytes)
 static struct cached_answer *insert(struct answer_cache *c, const char *key)
 {
 	struct cached_answer *a = memory_array(1, sizeof *a + strlen(key) + 1);
-	if (a == NULL)
-		return NULL;
+	if (a == nullptr)
+		return nullptr;
 	a->key = memcpy(a + 1, key, strlen(key) + 1);
-	if (tsearch(a, &c->tree, compare) == NULL) {
+	if (tsearch(a, &c->tree, compare) == nullptr) {
 		memory_free(a);
-		return NULL;
+		return nullptr;
 	}
 	c->n_bytes += size_of(a);
 	return a;
@@ -40,10 +40,10 @@ static struct cached_answer *insert(struct answer_cache *c, const char *key)
 struct cached_answer *answer_cache_get(struct answer_cache *c, const char *key, uint64_t now_ms)
 {
 	struct cached_answer **found = tfind(&key, &c->tree, compare);
-	struct cached_answer *a = found != NULL ? *found : insert(c, key);
-	if (a == NULL)
-		return NULL;
-	if (found != NULL)
+	struct cached_answer *a = found != nullptr ? *found : insert(c, key);
+	if (a == nullptr)
+		return nullptr;
+	if (found != nullptr)
 		TAILQ_REMOVE(&c->by_use, a, link);
 	TAILQ_INSERT_TAIL(&c->by_use, a, link);
 	a->used_ms = now_ms;
@@ -65,11 +65,11 @@ void answer_cache_put(struct answer_cache *c, struct cached_answer *a, const str
 void answer_cache_trim(struct answer_cache *c, uint64_t now_ms)
 {
 	struct cached_answer *next;
-	for (struct cached_answer *a = TAILQ_FIRST(&c->by_use); a != NULL; a = next) {
+	for (struct cached_answer *a = TAILQ_FIRST(&c->by_use); a != nullptr; a = next) {
 		next = TAILQ_NEXT(a, link);
 		if (c->n_bytes <= c->limit_bytes && (now_ms - a->used_ms) / 2 < ANSWER_CURRENT_MAX_MS)
 			return;
-		if (a->refresh != NULL)
+		if (a->refresh != nullptr)
 			continue;
 		c->n_bytes -= size_of(a);
 		TAILQ_REMOVE(&c->by_use, a, link);
@@ -83,7 +83,7 @@ void answer_cache_weigh_demand(struct answer_cache *c, uint64_t now_ms)
 {
 	uint64_t total_us = 0;
 	const struct cached_answer *a = TAILQ_LAST(&c->by_use, cached_answers);
-	for (; a != NULL && now_ms - a->used_ms <= ANSWER_CROWDED_MS; a = TAILQ_PREV(a, cached_answers, link))
+	for (; a != nullptr && now_ms - a->used_ms <= ANSWER_CROWDED_MS; a = TAILQ_PREV(a, cached_answers, link))
 		total_us += a->cpu_us;
 	c->least_current_ms = MAX(ANSWER_CURRENT_MIN_MS, MIN(DEMAND_FACTOR * total_us / 1000, ANSWER_CROWDED_MS));
 }

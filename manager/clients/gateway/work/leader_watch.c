@@ -9,13 +9,13 @@ static void on_reply(struct message *reply, const struct error *err, void *user)
 {
 	static const struct error no_leader = { .code = ERR_UNAVAILABLE, .text = "the managers have no leader" };
 	struct leader_watch *w = user;
-	const bool has_leader = err == NULL && reply->type == MESSAGE_CLUSTER_REPLY && reply->cluster.leader_id != 0;
+	const bool has_leader = err == nullptr && reply->type == MESSAGE_CLUSTER_REPLY && reply->cluster.leader_id != 0;
 	const bool is_worth_storing = has_leader != w->has_leader || w->why.code == 0;
 	w->is_asking = false;
-	if (w->link == NULL)
+	if (w->link == nullptr)
 		return;
 	w->has_leader = has_leader;
-	w->why = err != NULL ? *err : no_leader;
+	w->why = err != nullptr ? *err : no_leader;
 	if (has_leader)
 		w->seen_ms = uv_now(w->loop);
 	if (!is_worth_storing)
@@ -41,7 +41,7 @@ void leader_watch_on_tick(struct leader_watch *w)
 int leader_watch_start(struct leader_watch *w, uv_loop_t *loop, const struct workers_link *to, struct error *err)
 {
 	const char *managers[REPLICAS_MAX];
-	struct manager_link *link = NULL;
+	struct manager_link *link = nullptr;
 	struct manager_link_config config = { .managers = managers, .n_managers = to->managers.n };
 	for (uint32_t i = 0; i < config.n_managers; i++)
 		managers[i] = to->managers.items[i];
@@ -62,6 +62,6 @@ int leader_watch_start(struct leader_watch *w, uv_loop_t *loop, const struct wor
 void leader_watch_stop(struct leader_watch *w)
 {
 	struct manager_link *link = w->link;
-	w->link = NULL; // on_reply ignores the request that now fails
+	w->link = nullptr; // on_reply ignores the request that now fails
 	manager_link_destroy(link);
 }

@@ -9,8 +9,8 @@ static void sample(struct job *job, struct client *client)
 {
 	struct sampler *s = (struct sampler *)job;
 	const uint64_t now_ms = clock_ms(CLOCK_MONOTONIC);
-	struct error err = { 0 };
-	int code = client_act_for(client, NULL, NULL, &err);
+	struct error err = {};
+	int code = client_act_for(client, nullptr, nullptr, &err);
 	if (code == 0)
 		code = figure_sampling_run(client, s->history, now_ms, &err);
 	s->next_step = now_ms / FIGURES_STEP_MS + (code == ERR_DENIED ? DENIED_STEPS : 1);

@@ -34,7 +34,7 @@ static void enter_pool(struct input_pool *pool, const struct ticket *t)
 static void leave_pool(struct input_pool *pool, const struct ticket *t)
 {
 	if (pool->outside == t)
-		pool->outside = NULL;
+		pool->outside = nullptr;
 	else
 		pool->n_bytes -= pooled_bytes(t->n_bytes);
 }
@@ -46,7 +46,7 @@ bool scheduler_grow(struct scheduler *s, struct ticket *t, size_t n_bytes)
 	if (n_bytes <= t->n_bytes)
 		return true;
 	const bool is_held = t->lane->holds_large && !t->is_silent;
-	const bool may_be_outside = pool->outside == t || (pool->outside == NULL && pool->n_waiting == 0 && !is_held);
+	const bool may_be_outside = pool->outside == t || (pool->outside == nullptr && pool->n_waiting == 0 && !is_held);
 	leave_pool(pool, t);
 	const bool has_room = may_be_outside || pool_has_room(pool, n_bytes);
 	if (has_room)
@@ -109,15 +109,15 @@ static bool may_start(struct scheduler *s, const struct ticket *t)
 	const struct input_pool *pool = pool_of(s, t);
 	if (!t->is_silent && (l->holds_all || (l->holds_large && queue_of(t) == QUEUE_LARGE)))
 		return false;
-	return has_worker(s, l, t->is_slow) && (pool->outside == NULL || pool_has_room(pool, t->n_bytes));
+	return has_worker(s, l, t->is_slow) && (pool->outside == nullptr || pool_has_room(pool, t->n_bytes));
 }
 
 static struct ticket *find_oldest(struct scheduler *s, const struct lane *l)
 {
-	struct ticket *oldest = NULL;
+	struct ticket *oldest = nullptr;
 	for (int i = 0; i < JOB_QUEUES; i++) {
 		struct ticket *t = TAILQ_FIRST(&l->waiting[i]);
-		if (t != NULL && may_start(s, t) && (oldest == NULL || t->queued_ms < oldest->queued_ms))
+		if (t != nullptr && may_start(s, t) && (oldest == nullptr || t->queued_ms < oldest->queued_ms))
 			oldest = t;
 	}
 	return oldest;
@@ -125,16 +125,16 @@ static struct ticket *find_oldest(struct scheduler *s, const struct lane *l)
 
 struct ticket *scheduler_start_next(struct scheduler *s)
 {
-	struct ticket *best = NULL;
+	struct ticket *best = nullptr;
 	if (s->n_running == s->n_workers)
-		return NULL;
-	for (const struct lane *l = TAILQ_FIRST(&s->lanes); l != NULL; l = TAILQ_NEXT(l, link)) {
+		return nullptr;
+	for (const struct lane *l = TAILQ_FIRST(&s->lanes); l != nullptr; l = TAILQ_NEXT(l, link)) {
 		struct ticket *t = find_oldest(s, l);
-		if (t != NULL && (best == NULL || l->n_running < best->lane->n_running))
+		if (t != nullptr && (best == nullptr || l->n_running < best->lane->n_running))
 			best = t;
 	}
-	if (best == NULL)
-		return NULL;
+	if (best == nullptr)
+		return nullptr;
 	s->n_running++;
 	s->n_slow += best->is_slow;
 	s->n_of_operators += best->lane->class == LANE_OF_OPERATOR;
@@ -156,12 +156,12 @@ void scheduler_finish(struct scheduler *s, const struct ticket *t)
 
 struct ticket *scheduler_remove_older(struct scheduler *s, uint64_t time_ms)
 {
-	for (const struct lane *l = TAILQ_FIRST(&s->lanes); l != NULL; l = TAILQ_NEXT(l, link)) {
+	for (const struct lane *l = TAILQ_FIRST(&s->lanes); l != nullptr; l = TAILQ_NEXT(l, link)) {
 		for (int i = 0; i < JOB_QUEUES; i++) {
 			struct ticket *t = TAILQ_FIRST(&l->waiting[i]);
-			if (t != NULL && t->queued_ms + (i == QUEUE_LARGE ? SCHEDULER_LARGE_WAIT_MS : 0) < time_ms)
+			if (t != nullptr && t->queued_ms + (i == QUEUE_LARGE ? SCHEDULER_LARGE_WAIT_MS : 0) < time_ms)
 				return take(s, t);
 		}
 	}
-	return NULL;
+	return nullptr;
 }

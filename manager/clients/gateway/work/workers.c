@@ -50,8 +50,8 @@ static void disconnect(struct worker *w)
 {
 	client_destroy(w->client);
 	credentials_unref(w->credentials);
-	w->client = NULL;
-	w->credentials = NULL;
+	w->client = nullptr;
+	w->credentials = nullptr;
 }
 
 static int connect_anew(struct worker *w)
@@ -69,7 +69,7 @@ static int connect_anew(struct worker *w)
 static void run_job(struct worker *w)
 {
 	w->err.code = ERR_OK;
-	if ((w->client == NULL || w->has_new_link) && connect_anew(w) != 0)
+	if ((w->client == nullptr || w->has_new_link) && connect_anew(w) != 0)
 		return;
 	const uint64_t wall_us = clock_us(CLOCK_MONOTONIC);
 	const uint64_t cpu_us = clock_us(CLOCK_THREAD_CPUTIME_ID);
@@ -103,8 +103,8 @@ static enum worker_state await_order(struct worker *w)
 	int code = 0;
 	pthread_mutex_lock(&w->all->lock);
 	while (code == 0 && (w->state == WORKER_IDLE || w->state == WORKER_DONE))
-		code = w->client != NULL ? pthread_cond_clockwait(&w->wake, &w->all->lock, CLOCK_MONOTONIC, &until)
-		                         : pthread_cond_wait(&w->wake, &w->all->lock);
+		code = w->client != nullptr ? pthread_cond_clockwait(&w->wake, &w->all->lock, CLOCK_MONOTONIC, &until)
+		                            : pthread_cond_wait(&w->wake, &w->all->lock);
 	const enum worker_state state = w->state;
 	pthread_mutex_unlock(&w->all->lock);
 	return state;
@@ -123,7 +123,7 @@ static void *work(void *user)
 		}
 	}
 	disconnect(w);
-	return NULL;
+	return nullptr;
 }
 
 // ---- on the loop's ----
@@ -132,7 +132,7 @@ static void *work(void *user)
 static struct job_kind *find_kind(struct workers *w, const void *key)
 {
 	struct job_kind *kind = w->kinds;
-	while (kind < w->kinds + KINDS_MAX - 1 && kind->key != NULL && kind->key != key)
+	while (kind < w->kinds + KINDS_MAX - 1 && kind->key != nullptr && kind->key != key)
 		kind++;
 	kind->key = key;
 	return kind;
@@ -142,12 +142,12 @@ static struct job_kind *find_kind(struct workers *w, const void *key)
 static void dispatch(struct workers *all)
 {
 	for (struct worker *w = all->items; !all->is_stopping && w < all->items + all->n; w++) {
-		if (w->job != NULL)
+		if (w->job != nullptr)
 			continue;
 		pthread_mutex_lock(&all->lock);
 		w->job = (struct job *)scheduler_start_next(&all->scheduler);
 		pthread_mutex_unlock(&all->lock);
-		if (w->job == NULL)
+		if (w->job == nullptr)
 			return;
 		w->has_new_link = w->generation != all->generation;
 		if (w->has_new_link)
@@ -160,7 +160,7 @@ static void dispatch(struct workers *all)
 static void collect(struct workers *all, struct worker *w)
 {
 	struct job *job = w->job;
-	if (job == NULL)
+	if (job == nullptr)
 		return;
 	pthread_mutex_lock(&all->lock);
 	while (all->is_stopping && w->state == WORKER_BUSY)
@@ -176,8 +176,8 @@ static void collect(struct workers *all, struct worker *w)
 	const struct error err = w->err;
 	struct job_kind *kind = find_kind(all, job->kind);
 	kind->average_us = kind->average_us == 0 ? job->wall_us : (3 * kind->average_us + job->wall_us) / 4;
-	w->job = NULL;
-	job->on_done(job, err.code != 0 ? &err : NULL);
+	w->job = nullptr;
+	job->on_done(job, err.code != 0 ? &err : nullptr);
 }
 
 static void on_done(uv_async_t *async)
@@ -209,7 +209,7 @@ void workers_expire(struct workers *w, uint64_t time_ms)
 		pthread_mutex_lock(&w->lock);
 		struct job *job = (struct job *)scheduler_remove_older(&w->scheduler, time_ms);
 		pthread_mutex_unlock(&w->lock);
-		if (job == NULL)
+		if (job == nullptr)
 			return;
 		job->on_done(job, &busy);
 	}
@@ -230,19 +230,19 @@ int workers_create(uv_loop_t *loop, uint32_t n, const struct workers_link *link,
                    struct error *err)
 {
 	struct workers *all = memory_array(1, sizeof *all + n * sizeof *all->items);
-	if (all == NULL || uv_async_init(loop, &all->done, on_done) != 0) {
+	if (all == nullptr || uv_async_init(loop, &all->done, on_done) != 0) {
 		memory_free(all);
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	}
 	all->done.data = all;
-	pthread_mutex_init(&all->lock, NULL);
+	pthread_mutex_init(&all->lock, nullptr);
 	scheduler_init(&all->scheduler, n);
 	workers_relink(all, link);
 	for (; all->n < n; all->n++) {
 		struct worker *w = &all->items[all->n];
 		w->all = all;
-		pthread_cond_init(&w->wake, NULL);
-		const int code = pthread_create(&w->thread, NULL, work, w);
+		pthread_cond_init(&w->wake, nullptr);
+		const int code = pthread_create(&w->thread, nullptr, work, w);
 		if (code != 0) {
 			workers_destroy(all);
 			return error_set(err, ERR_IO, "workers: a thread cannot start: %s", strerror(code));
@@ -259,13 +259,13 @@ static void on_closed(uv_handle_t *handle)
 
 void workers_destroy(struct workers *all)
 {
-	if (all == NULL)
+	if (all == nullptr)
 		return;
 	all->is_stopping = true;
 	for (struct worker *w = all->items; w < all->items + all->n; w++) {
 		collect(all, w);
 		set_state(w, WORKER_LEAVING);
-		pthread_join(w->thread, NULL);
+		pthread_join(w->thread, nullptr);
 		pthread_cond_destroy(&w->wake);
 	}
 	workers_expire(all, UINT64_MAX);

@@ -13,7 +13,7 @@ static void trim(char *text)
 {
 	const char *start = text + strspn(text, SPACE);
 	size_t n = strlen(start);
-	while (n > 0 && strchr(SPACE, start[n - 1]) != NULL)
+	while (n > 0 && strchr(SPACE, start[n - 1]) != nullptr)
 		n--;
 	memmove(text, start, n);
 	text[n] = '\0';
@@ -23,7 +23,7 @@ int kube_credential_tidy(enum kube_credential_kind kind, char *text, struct erro
 {
 	trim(text);
 	if (kind != KUBE_TOKEN)
-		return strstr(text, "-----END ") != NULL ? 0 : error_set(err, ERR_INVALID, "is not in PEM format");
+		return strstr(text, "-----END ") != nullptr ? 0 : error_set(err, ERR_INVALID, "is not in PEM format");
 	for (const char *c = text; *c != '\0'; c++)
 		if (*c < ' ' || *c > '~')
 			return error_set(err, ERR_INVALID, "a token must be one line of printable ASCII");
@@ -43,7 +43,7 @@ static int refresh_credential(struct kube_credential *c, enum kube_credential_ki
 		(void)error_prefix(err, "%s: ", c->path);
 		return ERR_INVALID;
 	}
-	*changed |= c->text == NULL || strcmp(c->text, text) != 0;
+	*changed |= c->text == nullptr || strcmp(c->text, text) != 0;
 	memory_free(c->text);
 	c->text = text;
 	return 0;
@@ -55,7 +55,7 @@ int kube_access_refresh(struct kube_access *access, bool *ret_changed, struct er
 	*ret_changed = false;
 	for (enum kube_credential_kind kind = 0; kind < KUBE_N_CREDENTIALS; kind++) {
 		struct kube_credential *c = &access->credentials[kind];
-		const int code = c->path != NULL ? refresh_credential(c, kind, ret_changed, err) : 0;
+		const int code = c->path != nullptr ? refresh_credential(c, kind, ret_changed, err) : 0;
 		result = code != 0 ? code : result;
 	}
 	return result;
@@ -65,8 +65,8 @@ static char *join(const char *first, const char *second)
 {
 	const size_t size = strlen(first) + strlen(second) + 1;
 	char *text = memory_array(size, 1);
-	if (text != NULL)
-		(void)text_format(text, size, "%s%s", first, second);
+	if (text != nullptr)
+		text_format(text, size, "%s%s", first, second);
 	return text;
 }
 
@@ -76,23 +76,23 @@ int kube_access_of_pod(const char *host, const char *port, const char *dir, stru
 	char text[PATH_MAX];
 	uint64_t number;
 	size_t n;
-	if (host == NULL || host[0] == '\0' || port == NULL)
+	if (host == nullptr || host[0] == '\0' || port == nullptr)
 		return error_set(
 			err, ERR_INVALID,
 			"KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT are not set: outside a pod, name a kubeconfig");
 	if (!text_parse_u64(port, 1, UINT16_MAX, &number))
 		return error_set(err, ERR_INVALID, "KUBERNETES_SERVICE_PORT: must be 1 to 65535, got \"%s\"", port);
-	(void)text_format(text, sizeof text, strchr(host, ':') != NULL && host[0] != '[' ? "[%s]:%s" : "%s:%s", host, port);
+	text_format(text, sizeof text, strchr(host, ':') != nullptr && host[0] != '[' ? "[%s]:%s" : "%s:%s", host, port);
 	struct kube_access access = { .server = join("https://", text) };
 	access.credentials[KUBE_AUTHORITY].path = join(dir, "/ca.crt");
 	access.credentials[KUBE_TOKEN].path = join(dir, "/token");
-	if (access.server == NULL || access.credentials[KUBE_AUTHORITY].path == NULL ||
-	    access.credentials[KUBE_TOKEN].path == NULL) {
+	if (access.server == nullptr || access.credentials[KUBE_AUTHORITY].path == nullptr ||
+	    access.credentials[KUBE_TOKEN].path == nullptr) {
 		kube_access_fini(&access);
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	}
-	(void)text_format(text, sizeof text, "%s/namespace", dir);
-	if (input_file_read_text(text, KUBE_FILE_BYTES_MAX, &access.namespace, &n, NULL) == 0)
+	text_format(text, sizeof text, "%s/namespace", dir);
+	if (input_file_read_text(text, KUBE_FILE_BYTES_MAX, &access.namespace, &n, nullptr) == 0)
 		trim(access.namespace);
 	*ret_access = access;
 	return 0;
@@ -108,5 +108,5 @@ void kube_access_fini(struct kube_access *access)
 		memory_free(access->credentials[i].path);
 		memory_free(access->credentials[i].text);
 	}
-	*access = (struct kube_access){ 0 };
+	*access = (struct kube_access){};
 }

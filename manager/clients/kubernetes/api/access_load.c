@@ -16,7 +16,7 @@ static int load_kubeconfig(const char *path, const char *context, struct kube_ac
 	int code = input_file_read_text(path, KUBE_FILE_BYTES_MAX, &text, &n, err);
 	if (code != 0)
 		return code;
-	(void)text_format(dir, sizeof dir, "%s", path);
+	text_format(dir, sizeof dir, "%s", path);
 	code = kube_access_parse(text, dirname(dir), context, ret_access, err);
 	if (code != 0)
 		(void)error_prefix(err, "%s: ", path);
@@ -26,12 +26,12 @@ static int load_kubeconfig(const char *path, const char *context, struct kube_ac
 
 int kube_access_load(const char *kubeconfig, const char *context, struct kube_access *ret_access, struct error *err)
 {
-	struct kube_access access = { 0 };
+	struct kube_access access = {};
 	bool changed;
 	int code;
-	if (kubeconfig != NULL && kubeconfig[0] != '\0')
+	if (kubeconfig != nullptr && kubeconfig[0] != '\0')
 		code = load_kubeconfig(kubeconfig, context, &access, err);
-	else if (context != NULL && context[0] != '\0')
+	else if (context != nullptr && context[0] != '\0')
 		code = error_set(err, ERR_INVALID, "the context \"%s\" needs a kubeconfig", context);
 	else
 		code = kube_access_of_pod(getenv("KUBERNETES_SERVICE_HOST"), getenv("KUBERNETES_SERVICE_PORT"),

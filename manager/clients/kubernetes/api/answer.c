@@ -1,5 +1,6 @@
 #include "manager/clients/kubernetes/api/answer.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 json_t *kube_answer_parse(const struct kube_text *text, struct error *err)
@@ -9,15 +10,16 @@ json_t *kube_answer_parse(const struct kube_text *text, struct error *err)
 	json_t *root = json_loadb(text->n > 0 ? text->bytes : "", text->n, JSON_ALLOW_NUL, &problem);
 	if (json_is_object(root))
 		return root;
-	error_set(err, ERR_MALFORMED, "the answer is not a JSON object: %s", root == NULL ? problem.text : "it is a list");
+	error_set(err, ERR_MALFORMED, "the answer is not a JSON object: %s",
+	          root == nullptr ? problem.text : "it is a list");
 	json_decref(root);
-	return NULL;
+	return nullptr;
 }
 
 const char *kube_answer_text(const json_t *object, const char *key)
 {
 	const char *text = json_string_value(json_object_get(object, key));
-	return text != NULL ? text : "";
+	return text != nullptr ? text : "";
 }
 
 const char *kube_answer_metadata(const json_t *object, const char *key)
@@ -50,7 +52,7 @@ int kube_answer_check_page(const json_t *page, const char *kind, size_t n_items,
 	const json_t *metadata = json_object_get(page, "metadata");
 	const json_t *next = json_object_get(metadata, "continue");
 	const bool has_more = json_integer_value(json_object_get(metadata, "remainingItemCount")) > 0 ||
-	                      (next != NULL && !json_is_null(next) && !json_is_string(next));
+	                      (next != nullptr && !json_is_null(next) && !json_is_string(next));
 	if (has_more && kube_answer_text(metadata, "continue")[0] == '\0')
 		return error_set(err, ERR_MALFORMED, "the list is incomplete, but has no valid continue token");
 	return 0;
@@ -68,7 +70,7 @@ int kube_answer_check_event(const json_t *event, const char *kind, enum kube_wat
 	const char *name = kube_answer_text(event, "type");
 	const json_t *object = json_object_get(event, "object");
 	const char *found = kube_answer_text(object, "kind");
-	for (size_t i = 0; i < sizeof types / sizeof *types; i++) {
+	for (size_t i = 0; i < countof(types); i++) {
 		if (strcmp(name, types[i].name) != 0)
 			continue;
 		*ret_type = types[i].type;
@@ -83,7 +85,7 @@ int kube_answer_check_event(const json_t *event, const char *kind, enum kube_wat
 
 enum kube_failure kube_answer_failure(int64_t code, const json_t *status)
 {
-	if (code == 410 || strstr(kube_answer_text(status, "message"), "Too large resource version") != NULL)
+	if (code == 410 || strstr(kube_answer_text(status, "message"), "Too large resource version") != nullptr)
 		return KUBE_FAILURE_GONE;
 	return code == 400 || code == 422 ? KUBE_FAILURE_UNUSABLE : KUBE_FAILURE_REFUSED;
 }

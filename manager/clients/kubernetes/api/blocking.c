@@ -18,9 +18,9 @@ int kube_blocking_init(struct kube_blocking *api, struct error *err)
 {
 	struct kube_access access;
 	(void)signal(SIGPIPE, SIG_IGN);
-	if (kube_access_load(NULL, NULL, &access, err) != 0)
+	if (kube_access_load(nullptr, nullptr, &access, err) != 0)
 		return err->code;
-	(void)text_copy(api->namespace, sizeof api->namespace, access.namespace != NULL ? access.namespace : "");
+	text_copy(api->namespace, sizeof api->namespace, access.namespace != nullptr ? access.namespace : "");
 	program_init_loop(&api->loop);
 	return kube_client_create(&api->loop, &access, &api->client, err);
 }
@@ -35,25 +35,25 @@ int kube_blocking_request(struct kube_blocking *api, const char *method, json_t 
                           struct error *err, const char *path, ...)
 {
 	char text[PATH_BYTES];
-	struct outcome outcome = { 0 };
+	struct outcome outcome = {};
 	va_list args;
 	va_start(args, path);
-	(void)text_vformat(text, sizeof text, path, args);
+	text_vformat(text, sizeof text, path, args);
 	va_end(args);
-	const struct kube_request request = { .method = strcmp(method, "GET") != 0 ? method : NULL,
+	const struct kube_request request = { .method = strcmp(method, "GET") != 0 ? method : nullptr,
 		                                  .path = text,
 		                                  .body = body,
-		                                  .content_type = strcmp(method, "PATCH") == 0 ? KUBE_STRATEGIC_PATCH : NULL,
+		                                  .content_type = strcmp(method, "PATCH") == 0 ? KUBE_STRATEGIC_PATCH : nullptr,
 		                                  .on_reply = on_reply,
 		                                  .user = &outcome };
 	uv_update_time(&api->loop);
-	const bool is_sent = kube_client_send(api->client, &request) != NULL;
+	const bool is_sent = kube_client_send(api->client, &request) != nullptr;
 	json_decref(body);
 	if (!is_sent)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	while (!outcome.has_ended)
 		uv_run(&api->loop, UV_RUN_ONCE);
-	if (outcome.err.code == 0 && ret_reply != NULL)
+	if (outcome.err.code == 0 && ret_reply != nullptr)
 		*ret_reply = outcome.body;
 	else
 		json_decref(outcome.body);

@@ -45,7 +45,7 @@ static void on_timer(uv_timer_t *timer);
 
 static bool has_room(const struct kube_client *c, const struct kube_call *call)
 {
-	return call != NULL && (call->request.is_urgent || c->n_ordinary < KUBE_RUNNING_MAX);
+	return call != nullptr && (call->request.is_urgent || c->n_ordinary < KUBE_RUNNING_MAX);
 }
 
 static uint64_t pause_ms(const struct kube_client *c, const struct kube_call *call)
@@ -115,19 +115,19 @@ static void finish(struct kube_client *c, struct kube_call *call)
 {
 	const struct kube_request request = call->request;
 	struct kube_reply reply;
-	kube_transfer_conclude(&call->transfer, call->result, request.on_bytes != NULL, &reply);
+	kube_transfer_conclude(&call->transfer, call->result, request.on_bytes != nullptr, &reply);
 	if (reply.error.code != ERR_OK)
 		(void)error_prefix(&reply.error, "%s %.*s: ", request.method, (int)strcspn(request.path, "?"), request.path);
 	learn(c, call, &reply);
 	kube_call_cancel(call);
-	if (request.on_reply != NULL)
+	if (request.on_reply != nullptr)
 		request.on_reply(&reply, request.user);
 	json_decref(reply.body);
 }
 
 static bool has_bytes(const struct kube_call *call)
 {
-	return call->request.on_bytes != NULL && (call->transfer.received.n > 0 || !call->is_streaming) &&
+	return call->request.on_bytes != nullptr && (call->transfer.received.n > 0 || !call->is_streaming) &&
 	       kube_transfer_is_accepted(&call->transfer);
 }
 
@@ -146,7 +146,7 @@ static void stream(struct kube_call *call)
 static struct kube_call *find_ready_call(const struct kube_client *c)
 {
 	struct kube_call *call = TAILQ_FIRST(&c->running);
-	while (call != NULL && !call->is_done && !has_bytes(call))
+	while (call != nullptr && !call->is_done && !has_bytes(call))
 		call = TAILQ_NEXT(call, link);
 	return call;
 }
@@ -155,15 +155,15 @@ static void on_progress(void *user)
 {
 	struct kube_client *c = user;
 	int n_left;
-	for (const CURLMsg *m; (m = curl_multi_info_read(curl_loop_multi(c->curl), &n_left)) != NULL;) {
-		char *owner = NULL;
+	for (const CURLMsg *m; (m = curl_multi_info_read(curl_loop_multi(c->curl), &n_left)) != nullptr;) {
+		char *owner = nullptr;
 		curl_easy_getinfo(m->easy_handle, CURLINFO_PRIVATE, &owner);
 		struct kube_call *call = (struct kube_call *)owner;
 		call->result = m->data.result;
 		call->is_done = true;
 	}
 	// A callback may cancel any call, so each search starts over.
-	for (struct kube_call *call; (call = find_ready_call(c)) != NULL;) {
+	for (struct kube_call *call; (call = find_ready_call(c)) != nullptr;) {
 		if (has_bytes(call))
 			stream(call);
 		else
@@ -189,21 +189,21 @@ static const char *store(char **at, const char *text)
 
 struct kube_call *kube_client_send(struct kube_client *client, const struct kube_request *request)
 {
-	const char *method = request->method != NULL ? request->method : "GET";
-	const char *type = request->content_type != NULL ? request->content_type : "application/json";
-	const size_t n_body = request->body != NULL ? json_dumpb(request->body, NULL, 0, JSON_COMPACT) : 0;
+	const char *method = request->method != nullptr ? request->method : "GET";
+	const char *type = request->content_type != nullptr ? request->content_type : "application/json";
+	const size_t n_body = request->body != nullptr ? json_dumpb(request->body, nullptr, 0, JSON_COMPACT) : 0;
 	struct kube_call *call =
 		memory_array(1, sizeof *call + strlen(method) + strlen(type) + strlen(request->path) + n_body + 4);
-	if (call == NULL || (request->body != NULL &&
-	                     (n_body == 0 || json_dumpb(request->body, call->texts, n_body, JSON_COMPACT) != n_body))) {
+	if (call == nullptr || (request->body != nullptr &&
+	                        (n_body == 0 || json_dumpb(request->body, call->texts, n_body, JSON_COMPACT) != n_body))) {
 		memory_free(call);
-		return NULL;
+		return nullptr;
 	}
 	char *at = call->texts + n_body + 1;
 	call->client = client;
-	call->body = n_body > 0 ? call->texts : NULL;
+	call->body = n_body > 0 ? call->texts : nullptr;
 	call->request = *request;
-	call->request.body = NULL;
+	call->request.body = nullptr;
 	call->request.method = store(&at, method);
 	call->request.content_type = store(&at, type);
 	call->request.path = store(&at, request->path);
@@ -217,13 +217,13 @@ struct kube_call *kube_client_send(struct kube_client *client, const struct kube
 
 void kube_call_cancel(struct kube_call *call)
 {
-	if (call == NULL)
+	if (call == nullptr)
 		return;
 	struct kube_client *c = call->client;
 	struct call_list *list = call->is_running ? &c->running : &c->waiting;
 	TAILQ_REMOVE(list, call, link);
 	c->n_ordinary -= call->is_running && !call->request.is_urgent;
-	if (call->transfer.easy != NULL)
+	if (call->transfer.easy != nullptr)
 		curl_multi_remove_handle(curl_loop_multi(c->curl), call->transfer.easy);
 	schedule(c);
 	kube_transfer_fini(&call->transfer);
@@ -233,8 +233,8 @@ void kube_call_cancel(struct kube_call *call)
 int kube_client_create(uv_loop_t *loop, struct kube_access *access, struct kube_client **ret_client, struct error *err)
 {
 	struct kube_client *c = memory_array(1, sizeof *c);
-	struct curl_loop *curl = c != NULL ? curl_loop_create(loop, on_progress, c) : NULL;
-	if (curl == NULL) {
+	struct curl_loop *curl = c != nullptr ? curl_loop_create(loop, on_progress, c) : nullptr;
+	if (curl == nullptr) {
 		memory_free(c);
 		kube_access_fini(access);
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
@@ -242,7 +242,7 @@ int kube_client_create(uv_loop_t *loop, struct kube_access *access, struct kube_
 	*c = (struct kube_client){
 		.timer.data = c, .curl = curl, .access = *access, .dice = hash_mix64(clock_us(CLOCK_REALTIME))
 	};
-	*access = (struct kube_access){ 0 };
+	*access = (struct kube_access){};
 	TAILQ_INIT(&c->waiting);
 	TAILQ_INIT(&c->running);
 	uv_timer_init(loop, &c->timer);
@@ -254,7 +254,7 @@ int kube_client_create(uv_loop_t *loop, struct kube_access *access, struct kube_
 
 static void cancel_all(struct call_list *list)
 {
-	for (struct kube_call *call = TAILQ_FIRST(list), *next; call != NULL; call = next) {
+	for (struct kube_call *call = TAILQ_FIRST(list), *next; call != nullptr; call = next) {
 		next = TAILQ_NEXT(call, link);
 		kube_call_cancel(call);
 	}
@@ -267,12 +267,12 @@ static void on_closed(uv_handle_t *timer)
 
 void kube_client_destroy(struct kube_client *client)
 {
-	if (client == NULL)
+	if (client == nullptr)
 		return;
 	cancel_all(&client->waiting);
 	cancel_all(&client->running);
 	curl_loop_destroy(client->curl);
-	client->curl = NULL;
+	client->curl = nullptr;
 	kube_access_fini(&client->access);
 	uv_close((uv_handle_t *)&client->timer, on_closed);
 }

@@ -58,16 +58,16 @@ static int set_socket(CURL *easy, curl_socket_t fd, int what, void *user, void *
 {
 	struct curl_loop *c = user;
 	struct watched_socket **link = &c->sockets;
-	while (*link != NULL && (*link)->fd != fd)
+	while (*link != nullptr && (*link)->fd != fd)
 		link = &(*link)->next;
 	if (what == CURL_POLL_REMOVE) {
-		if (*link != NULL)
+		if (*link != nullptr)
 			unwatch(link);
 		return 0;
 	}
-	if (*link == NULL) {
+	if (*link == nullptr) {
 		struct watched_socket *s = memory_array(1, sizeof *s);
-		if (s == NULL || uv_poll_init_socket(c->timer.loop, &s->poll, fd) != 0) {
+		if (s == nullptr || uv_poll_init_socket(c->timer.loop, &s->poll, fd) != 0) {
 			memory_free(s);
 			return 0;
 		}
@@ -95,10 +95,10 @@ static int set_timer(CURLM *multi, long timeout_ms, void *user)
 struct curl_loop *curl_loop_create(uv_loop_t *loop, void (*on_progress)(void *user), void *user)
 {
 	struct curl_loop *c = memory_array(1, sizeof *c);
-	CURLM *multi = c != NULL && curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK ? curl_multi_init() : NULL;
-	if (multi == NULL) {
+	CURLM *multi = c != nullptr && curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK ? curl_multi_init() : nullptr;
+	if (multi == nullptr) {
 		memory_free(c);
-		return NULL;
+		return nullptr;
 	}
 	*c = (struct curl_loop){ .timer.data = c, .multi = multi, .on_progress = on_progress, .user = user };
 	uv_timer_init(loop, &c->timer);
@@ -112,11 +112,11 @@ struct curl_loop *curl_loop_create(uv_loop_t *loop, void (*on_progress)(void *us
 
 void curl_loop_destroy(struct curl_loop *c)
 {
-	if (c == NULL)
+	if (c == nullptr)
 		return;
 	curl_multi_cleanup(c->multi);
 	curl_global_cleanup();
-	while (c->sockets != NULL)
+	while (c->sockets != nullptr)
 		unwatch(&c->sockets);
 	uv_close((uv_handle_t *)&c->timer, free_handle);
 }

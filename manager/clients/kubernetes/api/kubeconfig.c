@@ -1,6 +1,7 @@
 // Reads one context of a kubeconfig. Like kubectl, it ignores unknown fields, and treats null and "" as absent.
 #include <curl/curl.h>
 #include <limits.h>
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/memory.h"
@@ -28,21 +29,21 @@ static void fail(struct reader *r, const char *key, const char *problem)
 static const json_t *field(const struct reader *r, const char *key)
 {
 	const json_t *value = json_object_get(r->entry, key);
-	return json_is_null(value) || (json_is_string(value) && json_string_length(value) == 0) ? NULL : value;
+	return json_is_null(value) || (json_is_string(value) && json_string_length(value) == 0) ? nullptr : value;
 }
 
 static const char *text_field(struct reader *r, const char *key)
 {
 	const json_t *value = field(r, key);
-	if (value != NULL && !json_is_string(value))
+	if (value != nullptr && !json_is_string(value))
 		fail(r, key, "must be text; put it in quotes");
 	return json_string_value(value);
 }
 
 static char *copy(struct reader *r, const char *text)
 {
-	char *own = text != NULL ? memory_copy(text, strlen(text) + 1) : NULL;
-	if (text != NULL && own == NULL)
+	char *own = text != nullptr ? memory_copy(text, strlen(text) + 1) : nullptr;
+	if (text != nullptr && own == nullptr)
 		error_set(&r->error, ERR_NO_MEMORY, "out of memory");
 	return own;
 }
@@ -53,22 +54,21 @@ static void enter(struct reader *r, const char *kind, const char *name)
 	char key[16];
 	char problem[256];
 	uint32_t n_named = 0;
-	(void)text_format(key, sizeof key, "%ss", kind);
+	text_format(key, sizeof key, "%ss", kind);
 	const json_t *list = json_object_get(r->root, key);
-	r->entry = NULL;
+	r->entry = nullptr;
 	r->place[0] = '\0';
 	for (size_t i = 0; i < json_array_size(list); i++) {
 		const char *other = json_string_value(json_object_get(json_array_get(list, i), "name"));
-		if (other != NULL && strcmp(other, name) == 0) {
+		if (other != nullptr && strcmp(other, name) == 0) {
 			r->entry = json_object_get(json_array_get(list, i), kind);
 			n_named++;
 		}
 	}
-	(void)text_format(problem, sizeof problem, "%s %s is named \"%s\"", n_named == 0 ? "no" : "more than one", kind,
-	                  name);
+	text_format(problem, sizeof problem, "%s %s is named \"%s\"", n_named == 0 ? "no" : "more than one", kind, name);
 	if (n_named != 1)
 		fail(r, key, problem);
-	(void)text_format(r->place, sizeof r->place, "%s \"%.128s\": ", kind, name);
+	text_format(r->place, sizeof r->place, "%s \"%.128s\": ", kind, name);
 }
 
 // Returns whether the entry has the credential. Inline PEM overrides a file, but a token's file overrides an inline token.
@@ -78,7 +78,7 @@ static bool read_credential(struct reader *r, enum kube_credential_kind kind, co
 	struct kube_credential *c = &r->access.credentials[kind];
 	const char *file = text_field(r, file_key);
 	const char *text = text_field(r, inline_key);
-	if (file != NULL && (text == NULL || kind == KUBE_TOKEN)) {
+	if (file != nullptr && (text == nullptr || kind == KUBE_TOKEN)) {
 		char path[PATH_MAX];
 		if (!text_format(path, sizeof path, "%s/%s", r->dir, file))
 			fail(r, file_key, "the path is too long");
@@ -87,7 +87,7 @@ static bool read_credential(struct reader *r, enum kube_credential_kind kind, co
 	}
 	struct error problem;
 	c->text = copy(r, text);
-	if (c->text == NULL)
+	if (c->text == nullptr)
 		return false;
 	if (kind != KUBE_TOKEN && !base64_decode(c->text))
 		fail(r, inline_key, "is not in base64");
@@ -102,14 +102,14 @@ static bool read_credential(struct reader *r, enum kube_credential_kind kind, co
 static char *read_url(struct reader *r, const char *key, bool is_proxy)
 {
 	const char *text = text_field(r, key);
-	if (text == NULL)
-		return NULL;
+	if (text == nullptr)
+		return nullptr;
 	CURLU *url = curl_url();
-	char *full = NULL;
+	char *full = nullptr;
 	const unsigned flags = is_proxy ? CURLU_NON_SUPPORT_SCHEME : CURLU_DEFAULT_SCHEME;
 	const bool is_url = curl_url_set(url, CURLUPART_URL, text, flags) == CURLUE_OK &&
 	                    curl_url_get(url, CURLUPART_URL, &full, 0) == CURLUE_OK;
-	if (!is_url || strpbrk(full, is_proxy ? "?#" : "?#@") != NULL ||
+	if (!is_url || strpbrk(full, is_proxy ? "?#" : "?#@") != nullptr ||
 	    !(strncmp(full, "https:", 6) == 0 || strncmp(full, "http:", 5) == 0 ||
 	      (is_proxy && strncmp(full, "socks5:", 7) == 0)))
 		fail(r, key, is_proxy ? "must be an http, https or socks5 URL" : "must be a URL like https://192.0.2.1:6443");
@@ -125,12 +125,12 @@ static void read_cluster(struct reader *r, const char *name)
 {
 	enter(r, "cluster", name);
 	r->access.server = read_url(r, "server", false);
-	if (r->access.server == NULL)
+	if (r->access.server == nullptr)
 		fail(r, "server", "is missing");
 	r->access.proxy = read_url(r, "proxy-url", true);
 	r->access.server_name = copy(r, text_field(r, "tls-server-name"));
 	const json_t *skips = field(r, "insecure-skip-tls-verify");
-	if (skips != NULL && !json_is_boolean(skips))
+	if (skips != nullptr && !json_is_boolean(skips))
 		fail(r, "insecure-skip-tls-verify", "must be true or false");
 	r->access.skips_verification = json_is_true(skips);
 	if (read_credential(r, KUBE_AUTHORITY, "certificate-authority", "certificate-authority-data") &&
@@ -143,8 +143,8 @@ static void read_user(struct reader *r, const char *name)
 	// To ignore "as" would mean to act with more rights than the file intends.
 	static const char *const unsupported[] = { "exec", "auth-provider", "username", "as" };
 	enter(r, "user", name);
-	for (size_t i = 0; i < sizeof unsupported / sizeof *unsupported; i++)
-		if (field(r, unsupported[i]) != NULL)
+	for (size_t i = 0; i < countof(unsupported); i++)
+		if (field(r, unsupported[i]) != nullptr)
 			fail(r, unsupported[i],
 			     "is not supported; use a service account's token (token or tokenFile) or a client certificate");
 	(void)read_credential(r, KUBE_TOKEN, "tokenFile", "token");
@@ -159,28 +159,28 @@ static void read_context(struct reader *r, const char *name)
 	const char *cluster = text_field(r, "cluster");
 	const char *user = text_field(r, "user");
 	r->access.namespace = copy(r, text_field(r, "namespace"));
-	if (cluster != NULL)
+	if (cluster != nullptr)
 		read_cluster(r, cluster);
 	else
 		fail(r, "cluster", "is missing");
-	if (user != NULL)
+	if (user != nullptr)
 		read_user(r, user);
 }
 
 int kube_access_parse(const char *text, const char *dir, const char *context, struct kube_access *ret_access,
                       struct error *err)
 {
-	json_t *root = NULL;
+	json_t *root = nullptr;
 	const size_t n = strlen(text);
-	const int code = json_text_parse(text, n, &root, NULL) == 0 ? 0 : yaml_tree_read(text, n, &root, err);
+	const int code = json_text_parse(text, n, &root, nullptr) == 0 ? 0 : yaml_tree_read(text, n, &root, err);
 	if (code != 0)
 		return code;
 	struct reader r = { .root = root, .entry = root, .dir = dir };
-	if (field(&r, "clusters") == NULL)
+	if (field(&r, "clusters") == nullptr)
 		fail(&r, "clusters", "is missing, so this is not a kubeconfig");
-	if (context == NULL || context[0] == '\0')
+	if (context == nullptr || context[0] == '\0')
 		context = text_field(&r, "current-context");
-	if (context != NULL)
+	if (context != nullptr)
 		read_context(&r, context);
 	else
 		fail(&r, "current-context", "is not set; set it, or name a context");

@@ -56,7 +56,7 @@ static void schedule(struct kube_lease *l)
 {
 	const struct mono_time never = mono_from_us(UINT64_MAX);
 	struct mono_time at = l->election.is_resigning ? l->gives_up_at : l->was_leader ? l->election.leads_until : never;
-	if (l->call == NULL && mono_is_before(l->election.due, at))
+	if (l->call == nullptr && mono_is_before(l->election.due, at))
 		at = l->election.due;
 	uv_timer_start(&l->timer, on_timer, mono_elapsed_us(read_clock(), at) / 1000 + 1, 0);
 }
@@ -85,8 +85,8 @@ static void take(struct kube_lease *l, json_t *object, struct mono_time now)
 		                                                   : 0 };
 	if (holder[0] != '\0')
 		record.holder = strcmp(holder, l->identity.text) == 0 ? KUBE_HOLDER_SELF : KUBE_HOLDER_OTHER;
-	(void)text_copy(record.version, sizeof record.version, kube_answer_metadata(object, "resourceVersion"));
-	if (object != NULL && (record.version[0] == '\0' || strcmp(kube_answer_text(object, "kind"), "Lease") != 0)) {
+	text_copy(record.version, sizeof record.version, kube_answer_metadata(object, "resourceVersion"));
+	if (object != nullptr && (record.version[0] == '\0' || strcmp(kube_answer_text(object, "kind"), "Lease") != 0)) {
 		fail(l, &(struct error){ .code = ERR_MALFORMED, .text = "the answer is not a Lease with a resourceVersion" }, 0,
 		     now);
 		return;
@@ -95,7 +95,7 @@ static void take(struct kube_lease *l, json_t *object, struct mono_time now)
 		log_info("lease-held", "holder=\"%s\"", holder);
 	if (record.holder == KUBE_HOLDER_OTHER ||
 	    l->election.move != KUBE_MOVE_READ) // a read does not show that writes work
-		l->trouble = (struct error){ 0 };
+		l->trouble = (struct error){};
 	json_decref(l->object);
 	l->object = json_incref(object);
 	kube_election_on_record(&l->election, &record, now);
@@ -105,12 +105,12 @@ static void on_reply(const struct kube_reply *reply, void *user)
 {
 	struct kube_lease *l = user;
 	const struct mono_time now = read_clock();
-	l->call = NULL;
+	l->call = nullptr;
 	report(l, now); // the owner must learn of a gap, even if this answer ends it
 	if (reply->error.code == ERR_OK)
 		take(l, reply->body, now);
 	else if (reply->status == 404 && l->election.move == KUBE_MOVE_READ)
-		take(l, NULL, now);
+		take(l, nullptr, now);
 	else
 		fail(l, &reply->error, reply->retry_after_ms, now);
 	report(l, now);
@@ -123,14 +123,15 @@ static json_t *changed_fields(const struct kube_lease *l, enum kube_move move)
 	char seconds[UTC_TEXT_BYTES];
 	char stamp[UTC_TEXT_BYTES];
 	const uint64_t us = clock_us(CLOCK_REALTIME);
-	(void)text_format(stamp, sizeof stamp, "%.19s.%06uZ", utc_format(us / 1000, seconds), (unsigned)(us % 1000000));
+	text_format(stamp, sizeof stamp, "%.19s.%06uZ", utc_format(us / 1000, seconds), (unsigned)(us % 1000000));
 	const bool is_new = l->election.record.holder != KUBE_HOLDER_SELF;
 	const uint64_t n_transitions =
 		json_integer_value(json_object_get(json_object_get(l->object, "spec"), "leaseTransitions"));
-	return json_pack(
-		"{s:{s:s, s:I, s:s, s:s*, s:i}}", "spec", "holderIdentity", move == KUBE_MOVE_CLAIM ? l->identity.text : "",
-		"leaseDurationSeconds", ((json_int_t)l->election.duration_ms + 999) / 1000, "renewTime", stamp, "acquireTime",
-		is_new ? stamp : NULL, "leaseTransitions", (int)((n_transitions + (is_new && l->object != NULL)) & INT32_MAX));
+	return json_pack("{s:{s:s, s:I, s:s, s:s*, s:i}}", "spec", "holderIdentity",
+	                 move == KUBE_MOVE_CLAIM ? l->identity.text : "", "leaseDurationSeconds",
+	                 ((json_int_t)l->election.duration_ms + 999) / 1000, "renewTime", stamp, "acquireTime",
+	                 is_new ? stamp : nullptr, "leaseTransitions",
+	                 (int)((n_transitions + (is_new && l->object != nullptr)) & INT32_MAX));
 }
 
 static struct kube_call *send_move(struct kube_lease *l, enum kube_move move)
@@ -144,14 +145,14 @@ static struct kube_call *send_move(struct kube_lease *l, enum kube_move move)
 	if (move == KUBE_MOVE_READ)
 		return kube_client_send(l->client, &request);
 	json_t *fields = changed_fields(l, move);
-	json_t *body = l->object != NULL ? json_deep_copy(l->object)
-	                                 : json_pack("{s:s, s:s, s:{s:s}}", "apiVersion", "coordination.k8s.io/v1", "kind",
-	                                             "Lease", "metadata", "name", strrchr(l->path, '/') + 1);
-	request.method = l->object != NULL ? "PUT" : "POST";
-	request.path = l->object != NULL ? l->path : l->collection;
+	json_t *body = l->object != nullptr ? json_deep_copy(l->object)
+	                                    : json_pack("{s:s, s:s, s:{s:s}}", "apiVersion", "coordination.k8s.io/v1",
+	                                                "kind", "Lease", "metadata", "name", strrchr(l->path, '/') + 1);
+	request.method = l->object != nullptr ? "PUT" : "POST";
+	request.path = l->object != nullptr ? l->path : l->collection;
 	request.body = body;
 	struct kube_call *call =
-		json_object_update_recursive(body, fields) == 0 ? kube_client_send(l->client, &request) : NULL;
+		json_object_update_recursive(body, fields) == 0 ? kube_client_send(l->client, &request) : nullptr;
 	json_decref(body);
 	json_decref(fields);
 	return call;
@@ -164,14 +165,14 @@ static void on_timer(uv_timer_t *timer)
 	report(l, now);
 	if (l->election.is_resigning && (!l->election.may_hold || !mono_is_before(now, l->gives_up_at))) {
 		kube_call_cancel(l->call);
-		l->call = NULL;
+		l->call = nullptr;
 		uv_timer_stop(timer);
 		l->on_released(l->user);
 		return;
 	}
-	if (l->call == NULL && !mono_is_before(now, l->election.due)) {
+	if (l->call == nullptr && !mono_is_before(now, l->election.due)) {
 		l->call = send_move(l, kube_election_move(&l->election, now));
-		if (l->call == NULL)
+		if (l->call == nullptr)
 			fail(l, &(struct error){ .code = ERR_NO_MEMORY, .text = "out of memory" }, 0, now);
 	}
 	schedule(l);
@@ -185,12 +186,11 @@ int kube_lease_create(struct kube_client *client, const struct kube_lease_config
 		kube_election_init(&draft.election, config->duration_ms, config->renew_deadline_ms, config->retry_ms, err);
 	if (code != 0)
 		return code;
-	(void)text_format(draft.collection, PATH_BYTES, "/apis/coordination.k8s.io/v1/namespaces/%s/leases",
-	                  config->namespace);
+	text_format(draft.collection, PATH_BYTES, "/apis/coordination.k8s.io/v1/namespaces/%s/leases", config->namespace);
 	if (!text_format(draft.path, PATH_BYTES, "%s/%s", draft.collection, config->name))
 		return error_set(err, ERR_INVALID, "the Lease's name is too long");
 	struct kube_lease *l = memory_copy(&draft, sizeof draft);
-	if (l == NULL)
+	if (l == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	kube_process_name_init(&l->identity, config->identity, l->path);
 	uv_timer_init(kube_client_loop(client), &l->timer);
@@ -207,7 +207,7 @@ static void on_closed(uv_handle_t *timer)
 
 void kube_lease_destroy(struct kube_lease *lease)
 {
-	if (lease == NULL)
+	if (lease == nullptr)
 		return;
 	kube_call_cancel(lease->call);
 	json_decref(lease->object);

@@ -54,9 +54,9 @@ static void report(struct kube_mirror *m)
 	m->was_current = m->follower.is_current;
 	if (m->was_current) {
 		log_info("api-current", "kind=%s version=%s", m->config.kind, m->follower.version);
-		m->trouble = (struct error){ 0 };
+		m->trouble = (struct error){};
 	}
-	if (m->config.on_current != NULL)
+	if (m->config.on_current != nullptr)
 		m->config.on_current(m->was_current, m->config.user);
 }
 
@@ -65,7 +65,7 @@ static void end_attempt(struct attempt *a)
 	kube_call_cancel(a->call);
 	kube_splitter_fini(&a->splitter);
 	json_decref(a->page);
-	*a = (struct attempt){ 0 };
+	*a = (struct attempt){};
 }
 
 static void proceed(struct kube_mirror *m, uint32_t wait_ms)
@@ -98,7 +98,7 @@ static int check_taken(int code, const json_t *object, struct error *err)
 
 static int take_list_part(struct kube_mirror *m, json_t *object, bool is_item, struct error *err)
 {
-	if (m->attempt.page != NULL)
+	if (m->attempt.page != nullptr)
 		return error_set(err, ERR_MALFORMED, "the answer goes on after the list");
 	if (!is_item) {
 		m->attempt.page = json_incref(object);
@@ -143,7 +143,7 @@ static int take_event(struct kube_mirror *m, const json_t *event, struct error *
 static int take(struct kube_mirror *m, const struct kube_split *split, struct error *err)
 {
 	json_t *object = kube_answer_parse(split->object, err);
-	if (object == NULL)
+	if (object == nullptr)
 		return ERR_MALFORMED;
 	const int code = m->follower.step == KUBE_STEP_WATCH ? take_event(m, object, err)
 	                                                     : take_list_part(m, object, split->is_item, err);
@@ -179,7 +179,7 @@ static int on_bytes(const char *bytes, size_t n, void *user, struct error *err)
 	struct kube_split split;
 	for (size_t at = 0; at < n; at += split.n_read) {
 		int code = kube_splitter_read(&m->attempt.splitter, bytes + at, n - at, &split, err);
-		if (code == 0 && split.object != NULL)
+		if (code == 0 && split.object != nullptr)
 			code = take(m, &split, err);
 		if (code != 0)
 			return code;
@@ -191,7 +191,7 @@ static int on_bytes(const char *bytes, size_t n, void *user, struct error *err)
 static int take_end(struct kube_mirror *m, struct error *err)
 {
 	struct attempt *a = &m->attempt;
-	if (a->splitter.depth > 0 || (a->splitter.is_list && a->page == NULL))
+	if (a->splitter.depth > 0 || (a->splitter.is_list && a->page == nullptr))
 		return error_set(err, ERR_TRUNCATED, "the answer is cut short");
 	if (m->follower.step == KUBE_STEP_WATCH)
 		return kube_follower_on_watch_end(&m->follower, read_clock(), err);
@@ -204,7 +204,7 @@ static void on_reply(const struct kube_reply *reply, void *user)
 {
 	struct kube_mirror *m = user;
 	struct error err = reply->error;
-	m->attempt.call = NULL;
+	m->attempt.call = nullptr;
 	if (reply->status != 0 && !m->attempt.is_accepted) {
 		m->attempt.failure = kube_answer_failure(reply->status, reply->body);
 		m->attempt.retry_after_ms = reply->retry_after_ms;
@@ -221,8 +221,8 @@ static void ask(uv_timer_t *timer)
 	struct kube_query query;
 	char path[PATH_BYTES + KUBE_QUERY_BYTES];
 	kube_follower_ask(&m->follower, read_clock(), kube_client_random(m->client), &query);
-	(void)text_format(path, sizeof path, "%s%c%s", m->config.path, strchr(m->config.path, '?') != NULL ? '&' : '?',
-	                  query.text);
+	text_format(path, sizeof path, "%s%c%s", m->config.path, strchr(m->config.path, '?') != nullptr ? '&' : '?',
+	            query.text);
 	const struct kube_request request = {
 		.path = path,
 		.timeout_ms = query.timeout_ms,
@@ -235,15 +235,15 @@ static void ask(uv_timer_t *timer)
 	m->attempt.splitter.is_list = m->follower.step != KUBE_STEP_WATCH;
 	m->attempt.failure = KUBE_FAILURE_BROKEN;
 	m->attempt.call = kube_client_send(m->client, &request);
-	if (m->attempt.call == NULL)
+	if (m->attempt.call == nullptr)
 		fail(m, &(struct error){ .code = ERR_NO_MEMORY, .text = "out of memory" });
 }
 
 struct kube_mirror *kube_mirror_create(struct kube_client *client, const struct kube_mirror_config *config)
 {
 	struct kube_mirror *m = memory_array(1, sizeof *m);
-	if (m == NULL)
-		return NULL;
+	if (m == nullptr)
+		return nullptr;
 	*m = (struct kube_mirror){ .timer.data = m, .client = client, .config = *config };
 	m->follower.page_items = config->page_items != 0 ? config->page_items : DEFAULT_PAGE_ITEMS;
 	m->follower.watch_s = config->watch_s != 0 ? config->watch_s : DEFAULT_WATCH_S;
@@ -259,7 +259,7 @@ static void on_closed(uv_handle_t *timer)
 
 void kube_mirror_destroy(struct kube_mirror *mirror)
 {
-	if (mirror == NULL)
+	if (mirror == nullptr)
 		return;
 	end_attempt(&mirror->attempt);
 	uv_close((uv_handle_t *)&mirror->timer, on_closed);

@@ -40,23 +40,23 @@ __attribute__((format(printf, 2, 3))) static bool append_line(struct curl_slist 
 		return false;
 	struct curl_slist *longer = curl_slist_append(*list, line);
 	free(line);
-	*list = longer != NULL ? longer : *list;
-	return longer != NULL;
+	*list = longer != nullptr ? longer : *list;
+	return longer != nullptr;
 }
 
 static bool is_loopback(const char *host)
 {
 	struct ip_addr addr;
 	return strcmp(host, "localhost") == 0 || strcmp(host, "[::1]") == 0 ||
-	       (strncmp(host, "127.", 4) == 0 && ip_addr_parse(host, &addr, NULL) == 0);
+	       (strncmp(host, "127.", 4) == 0 && ip_addr_parse(host, &addr, nullptr) == 0);
 }
 
 // libcurl verifies the host of the URL. So that becomes the certificate's name, and the connection goes to the real host.
 static bool rename_host(struct kube_transfer *t, CURLU *url, const char *host, const char *name)
 {
 	char text[256];
-	char *port = NULL;
-	const bool is_set = text_format(text, sizeof text, strchr(name, ':') != NULL ? "[%s]" : "%s", name) &&
+	char *port = nullptr;
+	const bool is_set = text_format(text, sizeof text, strchr(name, ':') != nullptr ? "[%s]" : "%s", name) &&
 	                    curl_url_get(url, CURLUPART_PORT, &port, CURLU_DEFAULT_PORT) == CURLUE_OK &&
 	                    curl_url_set(url, CURLUPART_HOST, text, 0) == CURLUE_OK &&
 	                    append_line(&t->connect_to, "::%s:%s", host, port) &&
@@ -74,16 +74,16 @@ static bool set_target(struct kube_transfer *t, const struct kube_access *access
 	const char *token = access->credentials[KUBE_TOKEN].text;
 	const bool has_tls = strncmp(text, "https:", 6) == 0;
 	CURLU *url = curl_url();
-	char *host = NULL;
-	char *target = NULL;
+	char *host = nullptr;
+	char *target = nullptr;
 	bool is_set = curl_url_set(url, CURLUPART_URL, text, 0) == CURLUE_OK &&
 	              curl_url_get(url, CURLUPART_HOST, &host, 0) == CURLUE_OK;
-	const bool is_local = is_set && access->proxy == NULL && is_loopback(host);
-	if (is_set && token != NULL && (has_tls || is_local))
+	const bool is_local = is_set && access->proxy == nullptr && is_loopback(host);
+	if (is_set && token != nullptr && (has_tls || is_local))
 		is_set = append_line(&t->headers, "Authorization: Bearer %s", token);
-	if (is_set && has_tls && access->server_name != NULL)
+	if (is_set && has_tls && access->server_name != nullptr)
 		is_set = rename_host(t, url, host, access->server_name);
-	if (is_set && (is_local || access->proxy != NULL)) // otherwise the environment decides
+	if (is_set && (is_local || access->proxy != nullptr)) // otherwise the environment decides
 		is_set = curl_easy_setopt(t->easy, CURLOPT_PROXY, is_local ? "" : access->proxy) == CURLE_OK &&
 		         curl_easy_setopt(t->easy, CURLOPT_NOPROXY, "") == CURLE_OK;
 	is_set = is_set && curl_url_get(url, CURLUPART_URL, &target, 0) == CURLUE_OK &&
@@ -97,7 +97,7 @@ static bool set_target(struct kube_transfer *t, const struct kube_access *access
 
 static bool set_pem(CURL *easy, CURLoption option, const struct kube_credential *c)
 {
-	if (c->text == NULL)
+	if (c->text == nullptr)
 		return true;
 	struct curl_blob blob = { .data = c->text, .len = strlen(c->text), .flags = CURL_BLOB_COPY };
 	return curl_easy_setopt(easy, option, &blob) == CURLE_OK;
@@ -108,9 +108,9 @@ static bool set_tls(CURL *easy, const struct kube_access *access)
 	curl_easy_setopt(easy, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
 	curl_easy_setopt(easy, CURLOPT_SSL_VERIFYPEER, access->skips_verification ? 0L : 1L);
 	curl_easy_setopt(easy, CURLOPT_SSL_VERIFYHOST, access->skips_verification ? 0L : 2L);
-	if (access->credentials[KUBE_AUTHORITY].text != NULL) { // the cluster's authority replaces the system's
-		curl_easy_setopt(easy, CURLOPT_CAINFO, NULL);
-		curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);
+	if (access->credentials[KUBE_AUTHORITY].text != nullptr) { // the cluster's authority replaces the system's
+		curl_easy_setopt(easy, CURLOPT_CAINFO, (char *)nullptr);
+		curl_easy_setopt(easy, CURLOPT_CAPATH, (char *)nullptr);
 	}
 	return set_pem(easy, CURLOPT_CAINFO_BLOB, &access->credentials[KUBE_AUTHORITY]) &&
 	       set_pem(easy, CURLOPT_SSLCERT_BLOB, &access->credentials[KUBE_CERTIFICATE]) &&
@@ -140,17 +140,17 @@ bool kube_transfer_init(struct kube_transfer *t, const struct kube_access *acces
                         const char *body, long trusted_s)
 {
 	t->easy = curl_easy_init();
-	if (t->easy == NULL || !set_target(t, access, request->path) || !set_tls(t->easy, access) ||
+	if (t->easy == nullptr || !set_target(t, access, request->path) || !set_tls(t->easy, access) ||
 	    curl_easy_setopt(t->easy, CURLOPT_CUSTOMREQUEST, request->method) != CURLE_OK ||
 	    !append_line(&t->headers, "User-Agent: ananta-kubernetes/%s", ANANTA_VERSION) ||
 	    !append_line(&t->headers, "Accept: application/json") || !append_line(&t->headers, "Expect:") ||
-	    (body != NULL && !append_line(&t->headers, "Content-Type: %s", request->content_type))) {
+	    (body != nullptr && !append_line(&t->headers, "Content-Type: %s", request->content_type))) {
 		error_set(&t->error, ERR_UNAVAILABLE,
 		          "the URL or the server's name is invalid, or the controller is out of memory");
 		return false;
 	}
 	set_times(t->easy, request, trusted_s);
-	if (body != NULL)
+	if (body != nullptr)
 		curl_easy_setopt(t->easy, CURLOPT_POSTFIELDS, body);
 	curl_easy_setopt(t->easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
 	curl_easy_setopt(t->easy, CURLOPT_HTTPHEADER, t->headers);
@@ -219,14 +219,14 @@ void kube_transfer_conclude(struct kube_transfer *t, CURLcode result, bool is_st
 		error_set(&ret_reply->error, result == CURLE_OPERATION_TIMEDOUT ? ERR_TIMEOUT : ERR_UNAVAILABLE, "%s",
 		          t->curl_error[0] != '\0' ? t->curl_error : curl_easy_strerror(result));
 	} else if (kube_transfer_is_accepted(t)) {
-		ret_reply->body = is_streamed ? NULL : kube_answer_parse(&t->received, &ret_reply->error);
+		ret_reply->body = is_streamed ? nullptr : kube_answer_parse(&t->received, &ret_reply->error);
 		ret_reply->status = ret_reply->error.code == ERR_OK ? status_of(t) : 0;
 	} else {
 		curl_off_t wait_s = 0;
 		curl_easy_getinfo(t->easy, CURLINFO_RETRY_AFTER, &wait_s);
 		ret_reply->retry_after_ms = kube_answer_retry_ms(wait_s);
 		ret_reply->status = status_of(t);
-		ret_reply->body = kube_answer_parse(&t->received, NULL);
+		ret_reply->body = kube_answer_parse(&t->received, nullptr);
 		describe_refusal(&t->received, ret_reply);
 	}
 }

@@ -1,6 +1,7 @@
 #include "manager/clients/kubernetes/controller/config.h"
 
 #include <ctype.h>
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/list_reader.h"
@@ -45,14 +46,14 @@ static void derive_names(struct kube_mapping_config *m)
 {
 	if (m->tenant[0] == '\0')
 		memcpy(m->tenant, m->cluster, sizeof m->tenant);
-	(void)text_format(m->owner, sizeof m->owner, "kubernetes/%s", m->cluster);
+	text_format(m->owner, sizeof m->owner, "kubernetes/%s", m->cluster);
 }
 
 static void read_site(struct json_reader *r, struct kube_config *c)
 {
 	static const char *const from_secret[] = { "managers", "tls", "tenant", "cluster", "pool" };
 	if (read_text(r, "join", c->join_dir, sizeof c->join_dir)) {
-		for (size_t i = 0; i < sizeof from_secret / sizeof *from_secret; i++)
+		for (size_t i = 0; i < countof(from_secret); i++)
 			if (json_reader_has(r, from_secret[i]))
 				json_reader_fail(r, from_secret[i], "comes from the Secret that \"join\" names; remove one of the two");
 		return;
@@ -72,7 +73,7 @@ static void read_lease(struct json_reader *r, struct kube_config *c)
 {
 	struct json_reader block;
 	json_t *object = json_reader_object(r, "lease", false);
-	if (object == NULL)
+	if (object == nullptr)
 		return;
 	json_reader_init(&block, object, "lease.", r->err);
 	read_dns_label(&block, "name", c->lease);
@@ -84,7 +85,7 @@ static void read_lease(struct json_reader *r, struct kube_config *c)
 static void read_listen(struct json_reader *r, struct kube_config *c)
 {
 	char text[IP_ENDPOINT_TEXT_BYTES] = "";
-	struct error err = { 0 };
+	struct error err = {};
 	if (read_text(r, "listen", text, sizeof text) && http_listen_parse(text, 0, &c->listen, &err) != 0)
 		json_reader_fail(r, "listen", "%s", err.text);
 }
@@ -93,7 +94,7 @@ static void read_classes(struct json_reader *r, struct kube_config *c)
 {
 	if (!read_text(r, "class", c->class, sizeof c->class))
 		return;
-	bool is_valid = list_check_complete(c->class, NULL) == 0 && strchr(c->class, ' ') == NULL;
+	bool is_valid = list_check_complete(c->class, nullptr) == 0 && strchr(c->class, ' ') == nullptr;
 	for (struct list_reader l = { .rest = c->class }; list_next(&l);)
 		is_valid &= label_is_word(l.item);
 	if (!is_valid)
@@ -105,10 +106,11 @@ static void read_node_selector(struct json_reader *r, struct kube_config *c)
 {
 	if (!read_text(r, "node_selector", c->node_selector, sizeof c->node_selector))
 		return;
-	bool is_valid = list_check_complete(c->node_selector, NULL) == 0 && strpbrk(c->node_selector, " \t\r\n") == NULL;
+	bool is_valid =
+		list_check_complete(c->node_selector, nullptr) == 0 && strpbrk(c->node_selector, " \t\r\n") == nullptr;
 	for (struct list_reader l = { .rest = c->node_selector }; list_next(&l);)
 		for (const char *at = l.item; *at != '\0'; at++)
-			is_valid &= isalnum((unsigned char)*at) || strchr("._-/=", *at) != NULL;
+			is_valid &= isalnum((unsigned char)*at) || strchr("._-/=", *at) != nullptr;
 	if (!is_valid)
 		json_reader_fail(r, "node_selector", "must be labels like \"zone=a,edge=true\"");
 }
@@ -140,7 +142,7 @@ int kube_config_read(json_t *root, struct kube_config *ret_config, struct error 
 		                     .lease = "ananta-kubernetes",
 		                     .lease_s = 15,
 		                     .class = KUBE_CLASS };
-	*err = (struct error){ 0 };
+	*err = (struct error){};
 	json_reader_init(&r, root, "", err);
 	read_site(&r, &c);
 	const bool has_kubeconfig = read_text(&r, "kubeconfig", c.kubeconfig, sizeof c.kubeconfig);
@@ -174,7 +176,7 @@ static int read_secret(struct kube_config *c, struct error *err)
 int kube_config_read_file(const char *path, struct kube_config *ret_config, struct error *err)
 {
 	json_t *root;
-	struct kube_config c = { 0 };
+	struct kube_config c = {};
 	int code = json_read_file(path, LIMIT_CONFIG_FILE_BYTES, &root, err);
 	if (code != 0)
 		return code;

@@ -10,8 +10,8 @@ struct mono_time kube_context_now(const struct kube_context *x)
 
 void kube_context_ask(struct kube_context *x, const struct message *request, manager_reply_fn on_reply, void *user)
 {
-	if (x->link == NULL || !kube_lease_is_leader(x->lease)) {
-		on_reply(NULL, &(struct error){ .code = ERR_UNAVAILABLE, .text = "this replica no longer leads" }, user);
+	if (x->link == nullptr || !kube_lease_is_leader(x->lease)) {
+		on_reply(nullptr, &(struct error){ .code = ERR_UNAVAILABLE, .text = "this replica no longer leads" }, user);
 		return;
 	}
 	const int code = manager_link_request(x->link, request, KUBE_MANAGERS_TIMEOUT_MS, on_reply, user);
@@ -19,15 +19,15 @@ void kube_context_ask(struct kube_context *x, const struct message *request, man
 	if (code == 0)
 		return;
 	error_set(&err, code, code == ERR_LIMIT ? "the change is too large for one message" : "out of memory");
-	on_reply(NULL, &err, user);
+	on_reply(nullptr, &err, user);
 }
 
 const struct error *kube_reply_failure(const struct message *reply, const struct error *err, enum message_type type)
 {
 	static const struct error unexpected = { .code = ERR_MALFORMED, .text = "the managers sent an unexpected reply" };
-	if (reply == NULL)
+	if (reply == nullptr)
 		return err;
-	return reply->type == type ? NULL : &unexpected;
+	return reply->type == type ? nullptr : &unexpected;
 }
 
 bool kube_context_may_log(const struct kube_context *x, uint64_t *debt_ms)

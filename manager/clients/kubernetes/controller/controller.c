@@ -89,7 +89,7 @@ static struct mono_time act(struct controller *c)
 	if (!kube_lease_is_leader(x->lease))
 		return mono_from_us(UINT64_MAX);
 	const struct mono_time due =
-		x->link != NULL ? use_managers(c) : outage_step(&c->outage, &kube_identity_status(c->identity)->problem);
+		x->link != nullptr ? use_managers(c) : outage_step(&c->outage, &kube_identity_status(c->identity)->problem);
 	service_writer_step(&c->writer);
 	log_progress(c);
 	return earlier(due, kube_sync_due(x->sync));
@@ -111,7 +111,7 @@ static void on_soon(uv_idle_t *idle)
 	if (c->is_stopping)
 		return;
 	struct mono_time due = kube_view_step(&c->view);
-	if (kube_view_problem(&c->view) == NULL)
+	if (kube_view_problem(&c->view) == nullptr)
 		due = earlier(due, act(c));
 	if (due.us != UINT64_MAX)
 		uv_timer_start(&c->later, on_later, (mono_elapsed_us(kube_context_now(x), due) + 999) / 1000, 0);
@@ -151,13 +151,13 @@ static void replace_link(struct controller *c)
 {
 	struct kube_context *x = &c->context;
 	struct manager_link *old = x->link;
-	x->link = NULL;
+	x->link = nullptr;
 	manager_link_destroy(old);
 	c->inventory.failure.code = 0;
 	c->outage.began = mono_from_us(kube_identity_status(c->identity)->failing_since_ms * 1000);
 	c->outage.yields_at.us = 0;
 	forget_managers(c);
-	if (!c->is_leader || c->credentials == NULL || c->managers.n == 0)
+	if (!c->is_leader || c->credentials == nullptr || c->managers.n == 0)
 		return;
 	const char *managers[REPLICAS_MAX];
 	for (uint32_t i = 0; i < c->managers.n; i++)
@@ -204,7 +204,7 @@ static void on_leadership(bool is_leader, void *user)
 static void on_released(void *user)
 {
 	struct controller *c = user;
-	c->on_end(c->context.fatal.code != 0 ? &c->context.fatal : NULL, c->user);
+	c->on_end(c->context.fatal.code != 0 ? &c->context.fatal : nullptr, c->user);
 }
 
 void controller_stop(struct controller *c)
@@ -255,7 +255,7 @@ static int start_parts(struct controller *c, struct error *err)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	const struct kube_identity_config identity = { .client = x->client,
 		                                           .namespace = config->namespace,
-		                                           .join_dir = config->join_dir[0] != '\0' ? config->join_dir : NULL,
+		                                           .join_dir = config->join_dir[0] != '\0' ? config->join_dir : nullptr,
 		                                           .tls_dir = config->tls_dir,
 		                                           .managers = config->managers,
 		                                           .on_change = on_identity,
@@ -279,7 +279,7 @@ int controller_create(uv_loop_t *loop, const struct kube_config *config,
                       struct controller **ret_controller, struct error *err)
 {
 	struct controller *c = memory_array(1, sizeof *c);
-	if (c == NULL)
+	if (c == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	c->context = (struct kube_context){ .loop = loop, .config = *config, .wake = wake };
 	c->outage.context = &c->context;

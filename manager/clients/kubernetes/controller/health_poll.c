@@ -11,17 +11,17 @@ static void end_round(struct health_poll *p, const struct error *err)
 {
 	struct kube_context *x = p->context;
 	const struct mono_time now = kube_context_now(x);
-	const uint64_t pause_us = err == NULL ? PAUSE_FACTOR * mono_elapsed_us(p->began, now) : 0;
-	if (err == NULL) {
+	const uint64_t pause_us = err == nullptr ? PAUSE_FACTOR * mono_elapsed_us(p->began, now) : 0;
+	if (err == nullptr) {
 		kube_sync_on_health(x->sync, &p->state, &p->findings, now);
-	} else if (x->link != NULL) {
+	} else if (x->link != nullptr) {
 		x->counters.manager_failures++;
 		if (kube_context_may_log(x, &p->log_debt_ms))
 			log_warn("health-not-read", "code=%s text=\"%s\"", error_code_name(err->code), err->text);
 	}
 	store_fini(&p->next);
 	memory_free(p->findings.items);
-	p->findings = (struct traffic_findings){ 0 };
+	p->findings = (struct traffic_findings){};
 	p->is_running = false;
 	p->due = mono_add_us(now, pause_us > POLL_US ? pause_us : POLL_US);
 	x->wake(x);
@@ -33,12 +33,12 @@ static const struct error *keep_findings(struct traffic_findings *all, const str
 {
 	static const struct error no_memory = { .code = ERR_NO_MEMORY, .text = "out of memory" };
 	struct traffic_finding *items = memory_resize(all->items, all->n + page->n, sizeof *items);
-	if (items == NULL)
+	if (items == nullptr)
 		return &no_memory;
 	memcpy(items + all->n, page->items, page->n * sizeof *items);
 	all->items = items;
 	all->n += page->n;
-	return NULL;
+	return nullptr;
 }
 
 // A grant without the verb "read" shows no findings, but the rest still counts.
@@ -46,12 +46,12 @@ static void on_findings(struct message *reply, const struct error *err, void *us
 {
 	struct health_poll *p = user;
 	err = kube_reply_failure(reply, err, MESSAGE_FINDINGS_REPLY);
-	if (err == NULL && reply->findings.n > 0)
+	if (err == nullptr && reply->findings.n > 0)
 		err = keep_findings(&p->findings, &reply->findings);
-	if (err == NULL && reply->findings.n > 0 && reply->findings.has_more)
+	if (err == nullptr && reply->findings.n > 0 && reply->findings.has_more)
 		ask_findings(p);
 	else
-		end_round(p, err != NULL && err->code == ERR_DENIED ? NULL : err);
+		end_round(p, err != nullptr && err->code == ERR_DENIED ? nullptr : err);
 }
 
 static void ask_findings(struct health_poll *p)
@@ -78,7 +78,7 @@ static void start_query(struct health_poll *p, struct query q, void (*on_end)(co
 static void on_vips(const struct error *err, void *user)
 {
 	struct health_poll *p = user;
-	if (err != NULL) {
+	if (err != nullptr) {
 		end_round(p, err);
 		return;
 	}
@@ -96,7 +96,7 @@ static void on_gone_hosts(const struct error *err, void *user)
 	};
 	p->next.version = p->query.version;
 	p->next.schema = p->query.schema;
-	if (err != NULL)
+	if (err != nullptr)
 		end_round(p, err);
 	else if (p->next.version == p->state.version)
 		ask_findings(p);

@@ -8,7 +8,7 @@
 
 static const struct grant *grant_of(const struct inventory *v)
 {
-	return v->grants.n > 0 ? v->grants.items[0].grant : NULL;
+	return v->grants.n > 0 ? v->grants.items[0].grant : nullptr;
 }
 
 static bool has_network(const struct inventory *v)
@@ -27,7 +27,7 @@ static int add_dip(struct inventory *v, const struct dip_info *dip)
 			return 0;
 	}
 	struct kube_dip *dips = memory_grow(v->dips, v->n_dips, &v->dips_capacity, sizeof *dips);
-	if (dips == NULL)
+	if (dips == nullptr)
 		return ERR_NO_MEMORY;
 	v->dips = dips;
 	dips[v->n_dips++] = added;
@@ -56,7 +56,7 @@ static int on_object(struct change *object, uint64_t version, void *user)
 		return pool_lists_tenant(object->pool, tenant) ? paged_query_keep(object, &v->pools) : 0;
 	if (strcmp(object->vip->tenant, tenant) == 0) {
 		kube_sync_on_vip(v->context->sync, object->vip, version);
-		object->vip = NULL;
+		object->vip = nullptr;
 	}
 	return 0;
 }
@@ -108,7 +108,7 @@ static void give_up(struct inventory *v, const struct error *err)
 	struct kube_context *x = v->context;
 	if (v->is_whole)
 		kube_sync_list_abort(x->sync, KUBE_SOURCE_MANAGERS, kube_context_now(x));
-	if (x->link == NULL) // this replica has closed it
+	if (x->link == nullptr) // this replica has closed it
 		return;
 	x->counters.manager_failures++;
 	if (err->code != ERR_LIMIT) // they are only busy
@@ -119,7 +119,7 @@ static void give_up(struct inventory *v, const struct error *err)
 
 static void end_round(struct inventory *v, const struct error *err)
 {
-	if (err == NULL)
+	if (err == nullptr)
 		publish(v);
 	else
 		give_up(v, err);
@@ -127,9 +127,9 @@ static void end_round(struct inventory *v, const struct error *err)
 	change_list_fini(&v->pools);
 	change_list_fini(&v->networks);
 	memory_free(v->dips);
-	v->dips = NULL;
+	v->dips = nullptr;
 	v->n_dips = v->dips_capacity = 0;
-	v->is_up = err == NULL;
+	v->is_up = err == nullptr;
 	v->stage = INVENTORY_IDLE;
 	v->ended = kube_context_now(v->context);
 	v->context->wake(v->context);
@@ -166,11 +166,11 @@ static void advance(const struct error *err, void *user)
 	struct inventory *v = user;
 	struct error denied;
 	struct query q;
-	if (err == NULL && v->stage == INVENTORY_GRANT && plan_round(v, &denied) != 0)
+	if (err == nullptr && v->stage == INVENTORY_GRANT && plan_round(v, &denied) != 0)
 		err = &denied;
-	if (err == NULL && v->stage == INVENTORY_NETWORK && check_network(v, &denied) != 0)
+	if (err == nullptr && v->stage == INVENTORY_NETWORK && check_network(v, &denied) != 0)
 		err = &denied;
-	while (err == NULL && ++v->stage != INVENTORY_END) {
+	while (err == nullptr && ++v->stage != INVENTORY_END) {
 		if (!choose_query(v, &q))
 			continue;
 		v->query = (struct paged_query){
@@ -199,6 +199,6 @@ struct mono_time inventory_step(struct inventory *v)
 		v->relist.us = 0;
 	if (v->is_whole)
 		kube_sync_list_begin(x->sync, KUBE_SOURCE_MANAGERS);
-	advance(NULL, v);
+	advance(nullptr, v);
 	return mono_from_us(UINT64_MAX);
 }

@@ -1,5 +1,6 @@
 // ananta-kubernetes: reads its configuration, starts the controller, and waits for a signal.
 #include <signal.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -33,7 +34,7 @@ static void on_signal(uv_signal_t *handle, int number)
 static void on_end(const struct error *err, void *user)
 {
 	struct program *p = user;
-	p->failure = err != NULL ? *err : (struct error){ 0 };
+	p->failure = err != nullptr ? *err : (struct error){};
 	controller_destroy(p->controller);
 	reload_stop(&p->reload);
 	program_close_signals(&p->signals);
@@ -41,13 +42,13 @@ static void on_end(const struct error *err, void *user)
 
 static int run(const struct kube_config *config, const char *path)
 {
-	struct program p = { 0 };
+	struct program p = {};
 	reload_init(&p.reload, path);
 	program_init_loop(&p.loop);
 	signal(SIGPIPE, SIG_IGN);
 	if (controller_create(&p.loop, config, on_end, &p, &p.controller, &p.failure) == 0) {
 		program_watch_signals(&p.signals, &p.loop, on_signal, &p);
-		reload_start(&p.reload, &p.loop, &(struct reload_hooks){ 0 });
+		reload_start(&p.reload, &p.loop, &(struct reload_hooks){});
 		log_info("started", "cluster=%s class=%s version=%s", config->mapping.cluster, config->class, ANANTA_VERSION);
 		program_tell_ready();
 	}
@@ -84,10 +85,10 @@ static int check_kubeconfig(const struct kube_config *config, struct error *err)
 // The certificate's name may differ from the tenant's: its grant connects the two.
 static struct identity read_identity(const struct kube_config *config)
 {
-	struct credentials *credentials = NULL;
+	struct credentials *credentials = nullptr;
 	struct identity who = { .role = IDENTITY_TENANT };
 	memcpy(who.name, config->mapping.tenant, sizeof who.name);
-	if (config->join_dir[0] == '\0' && credentials_load(config->tls_dir, &credentials, &(struct error){ 0 }) == 0)
+	if (config->join_dir[0] == '\0' && credentials_load(config->tls_dir, &credentials, &(struct error){}) == 0)
 		who = credentials_certificate(credentials)->identity;
 	credentials_unref(credentials);
 	return who;
@@ -107,7 +108,7 @@ static int read_config(const char *path, struct kube_config *config, struct erro
 
 static int check(const struct kube_config *config)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	if (config->kubeconfig[0] != '\0' && check_kubeconfig(config, &err) != 0)
 		return complain(&err, EXIT_FAILURE);
 	if (config->join_dir[0] != '\0')
@@ -129,7 +130,7 @@ static const struct {
 
 static int carry_out(const struct program_options *o, struct kube_config *config)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	if (read_config(o->config, config, &err) != 0)
 		return complain(&err, o->checks_only ? EXIT_FAILURE : PROGRAM_EXIT_CONFIG);
 	if (!o->checks_only)
@@ -141,16 +142,16 @@ static int carry_out(const struct program_options *o, struct kube_config *config
 int main(int argc, char **argv)
 {
 	struct program_options o;
-	struct kube_config config = { 0 };
+	struct kube_config config = {};
 	int status;
-	for (size_t i = 0; argc > 1 && i < sizeof parts / sizeof *parts; i++)
+	for (size_t i = 0; argc > 1 && i < countof(parts); i++)
 		if (strcmp(argv[1], parts[i].name) == 0)
 			return parts[i].main(argc - 1, argv + 1);
 	if (!program_parse_options(argc, argv, NAME,
 	                           "Gives Kubernetes Services of type LoadBalancer their VIPs.\n"
 	                           "`" NAME " egress --help` describes the part that runs on every node.\n"
 	                           "The Helm chart's pods also use `run`, `site` and `uninstall`.",
-	                           NULL, 0, &o, &status))
+	                           nullptr, 0, &o, &status))
 		return status;
 	status = carry_out(&o, &config);
 	kube_config_fini(&config);

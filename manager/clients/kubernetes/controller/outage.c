@@ -29,8 +29,8 @@ struct mono_time outage_step(struct outage *o, const struct error *err)
 	struct kube_context *x = o->context;
 	const struct mono_time now = kube_context_now(x);
 	if (err->code == 0)
-		return x->link != NULL ? mono_from_us(UINT64_MAX)
-		                       : mono_add_us(now, REPORT_US); // the identity reports no failure
+		return x->link != nullptr ? mono_from_us(UINT64_MAX)
+		                          : mono_add_us(now, REPORT_US); // the identity reports no failure
 	if (o->began.us == 0)
 		o->began = now;
 	if (o->yields_at.us == 0)

@@ -6,7 +6,7 @@
 // The controller changes nothing before it has read the state, so this keeps it from a site that is too old.
 static void refuse_old_site(const struct paged_query *q)
 {
-	struct error refusal = { 0 };
+	struct error refusal = {};
 	(void)client_refuse_old_site(&refusal, q->schema);
 	q->on_end(&refusal, q->user);
 }
@@ -15,7 +15,7 @@ static void on_part(struct message *reply, const struct error *err, void *user)
 {
 	struct paged_query *q = user;
 	err = kube_reply_failure(reply, err, MESSAGE_UPDATE);
-	if (err != NULL) {
+	if (err != nullptr) {
 		q->on_end(err, q->user);
 		return;
 	}
@@ -35,7 +35,7 @@ static void on_part(struct message *reply, const struct error *err, void *user)
 	else if (u->page.has_next)
 		paged_query_start(q);
 	else
-		q->on_end(NULL, q->user);
+		q->on_end(nullptr, q->user);
 }
 
 void paged_query_start(struct paged_query *q)

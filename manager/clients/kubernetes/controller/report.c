@@ -1,11 +1,13 @@
 #include "manager/clients/kubernetes/controller/report.h"
 
+#include <stdcountof.h>
+
 static void add_sync(struct metrics *page, const struct kube_report *r)
 {
 	const struct kube_context *x = r->context;
 	const struct kube_sync_stats s = kube_sync_stats(x->sync);
-	const bool has_api = kube_view_problem(r->view) == NULL;
-	const bool has_managers = x->link != NULL && manager_link_is_up(x->link) && r->inventory->is_up;
+	const bool has_api = kube_view_problem(r->view) == nullptr;
+	const bool has_managers = x->link != nullptr && manager_link_is_up(x->link) && r->inventory->is_up;
 	const struct kube_sample rows[] = {
 		{ "leader", kube_lease_is_leader(x->lease), "1 if this replica holds the Lease." },
 		{ "api_up", has_api, "1 if the view of the Kubernetes cluster is current." },
@@ -26,7 +28,7 @@ static void add_sync(struct metrics *page, const struct kube_report *r)
 		{ "refusals_total", s.refusals, "Changes that the managers refused." },
 		{ "drifts_total", s.drifts, "VIPs that somebody else changed or deleted." },
 	};
-	kube_monitor_add(page, rows, sizeof rows / sizeof *rows);
+	kube_monitor_add(page, rows, countof(rows));
 }
 
 static void add_requests(struct metrics *page, const struct kube_report *r)
@@ -53,7 +55,7 @@ static void add_requests(struct metrics *page, const struct kube_report *r)
 		{ "certificate_renewals_total", identity->renewals, "Certificates renewed." },
 		{ "certificate_failures_total", identity->failures, "Failed attempts to obtain or renew the certificate." },
 	};
-	kube_monitor_add(page, rows, sizeof rows / sizeof *rows);
+	kube_monitor_add(page, rows, countof(rows));
 }
 
 static void add_samples(struct metrics *page, void *user)
@@ -73,20 +75,20 @@ static const char *find_blocker(const struct kube_report *r)
 {
 	const struct kube_identity_status *identity = kube_identity_status(r->identity);
 	const struct kube_lease *lease = r->context->lease;
-	if (kube_view_problem(r->view) != NULL)
+	if (kube_view_problem(r->view) != nullptr)
 		return kube_view_problem(r->view);
 	if (identity->until_s == 0)
 		return identity->problem.code != 0 ? identity->problem.text : "there is no certificate yet";
 	if (kube_lease_holder(lease)[0] == '\0')
 		return kube_lease_trouble(lease)[0] != '\0' ? kube_lease_trouble(lease) : "nobody holds the Lease yet";
-	return NULL;
+	return nullptr;
 }
 
 static const char *find_unreadiness(void *user)
 {
 	struct kube_report *r = user;
-	const char *blocker = r->was_ready ? NULL : find_blocker(r);
-	r->was_ready = blocker == NULL;
+	const char *blocker = r->was_ready ? nullptr : find_blocker(r);
+	r->was_ready = blocker == nullptr;
 	return blocker;
 }
 

@@ -23,10 +23,10 @@ static void finish(struct requester *r, const struct error *err, uint64_t versio
 {
 	struct kube_context *x = r->context;
 	const uint32_t n_changes = r->request->changes.n;
-	x->must_refresh_dips |= err != NULL && err->code == ERR_DENIED;
-	if (err != NULL && x->link != NULL && kube_context_may_log(x, &r->log_debt_ms))
+	x->must_refresh_dips |= err != nullptr && err->code == ERR_DENIED;
+	if (err != nullptr && x->link != nullptr && kube_context_may_log(x, &r->log_debt_ms))
 		log_warn("request-failed", "changes=%u code=%s text=\"%s\"", n_changes, error_code_name(err->code), err->text);
-	kube_sync_on_answer(x->sync, err, version, n_changes == 0 ? &r->found : NULL, kube_context_now(x));
+	kube_sync_on_answer(x->sync, err, version, n_changes == 0 ? &r->found : nullptr, kube_context_now(x));
 	change_list_fini(&r->found);
 	memory_free(r->guarded);
 	memory_free(r->expects.items);
@@ -63,12 +63,12 @@ static void on_commanded(struct message *reply, const struct error *err, void *u
 {
 	struct requester *r = user;
 	err = kube_reply_failure(reply, err, MESSAGE_COMMAND_REPLY);
-	if (err == NULL && !reply->is_unchanged)
+	if (err == nullptr && !reply->is_unchanged)
 		log_changes(&r->request->changes, reply->version);
-	if (err != NULL && err->code == ERR_CONFLICT && r->expects.n < r->n_guarded)
+	if (err != nullptr && err->code == ERR_CONFLICT && r->expects.n < r->n_guarded)
 		read_version(r);
 	else
-		finish(r, err, err == NULL ? reply->version : 0);
+		finish(r, err, err == nullptr ? reply->version : 0);
 }
 
 static void send_command(struct requester *r)
@@ -90,9 +90,9 @@ static void on_versions(struct message *reply, const struct error *err, void *us
 	struct requester *r = user;
 	err = kube_reply_failure(reply, err, MESSAGE_VERSIONS_REPLY);
 	const struct vip_version *last =
-		err == NULL && reply->versions.n > 0 ? &reply->versions.items[reply->versions.n - 1] : NULL;
-	if (last == NULL || last->version > r->query.version) {
-		finish(r, err != NULL ? err : &changed, 0);
+		err == nullptr && reply->versions.n > 0 ? &reply->versions.items[reply->versions.n - 1] : nullptr;
+	if (last == nullptr || last->version > r->query.version) {
+		finish(r, err != nullptr ? err : &changed, 0);
 		return;
 	}
 	r->expects.items[r->expects.n] =
@@ -114,7 +114,7 @@ static void on_guarded_read(const struct error *err, void *user)
 	struct requester *r = user;
 	struct error taken;
 	char addr[IP_ADDR_TEXT_BYTES];
-	for (uint32_t i = 0; err == NULL && i < r->found.n; i++) {
+	for (uint32_t i = 0; err == nullptr && i < r->found.n; i++) {
 		const struct vip_config *vip = r->found.items[i].vip;
 		if (strcmp(vip->owner, r->context->config.mapping.owner) == 0)
 			continue;
@@ -122,7 +122,7 @@ static void on_guarded_read(const struct error *err, void *user)
 		          ip_addr_format(&vip->vip, addr));
 		err = &taken;
 	}
-	if (err == NULL)
+	if (err == nullptr)
 		send_command(r);
 	else
 		finish(r, err, 0);
@@ -133,7 +133,7 @@ static void begin_command(struct requester *r)
 	const struct change_list *changes = &r->request->changes;
 	r->guarded = memory_array(changes->n, sizeof *r->guarded);
 	r->expects.items = memory_array(changes->n, sizeof *r->expects.items);
-	if (r->guarded == NULL || r->expects.items == NULL) {
+	if (r->guarded == nullptr || r->expects.items == nullptr) {
 		finish(r, &(struct error){ .code = ERR_NO_MEMORY, .text = "out of memory" }, 0);
 		return;
 	}
@@ -148,12 +148,12 @@ static void begin_command(struct requester *r)
 
 void requester_step(struct requester *r)
 {
-	if (r->request != NULL)
+	if (r->request != nullptr)
 		return;
 	r->request = kube_sync_next_request(r->context->sync);
-	if (r->request != NULL && r->request->changes.n > 0)
+	if (r->request != nullptr && r->request->changes.n > 0)
 		begin_command(r);
-	else if (r->request != NULL)
+	else if (r->request != nullptr)
 		look_up(r, (struct query){ .by = QUERY_NAMED, .n_addrs = r->request->n_names, .addrs = r->request->names },
 		        on_looked_up);
 }

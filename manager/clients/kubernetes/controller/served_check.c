@@ -34,7 +34,7 @@ void served_check_on_mux(struct served_check *c, const struct node_status *mux)
 		const bool is_possible = may_take && announce_gaps_level(gaps) >= LEVEL_ANNOUNCED;
 		v->is_served |= mux_verdict_reported(mux, &v->vip) == VERDICT_ANNOUNCES;
 		c->is_possible[i] |= is_possible;
-		c->is_disputed[i] |= mux_verdict_find_conflict(mux, &v->vip) != NULL;
+		c->is_disputed[i] |= mux_verdict_find_conflict(mux, &v->vip) != nullptr;
 		if (is_in_service)
 			c->gaps[i] = c->has_gaps ? announce_gaps_merge(c->gaps[i], gaps) : gaps;
 		if (is_possible && i == c->asked_idx && mux->arrivals.is_on_segment)
@@ -59,7 +59,7 @@ static void finish(struct served_check *c, const char *why)
 		v->is_served |= is_choice_of_pool(v->gap);
 		if (v->is_served && c->is_disputed[i])
 			*v = (struct kube_checked_vip){ .vip = v->vip, .why = disputed };
-		if (v->why == NULL)
+		if (v->why == nullptr)
 			v->why = why;
 	}
 	c->check->is_unanswered = why == no_managers;
@@ -90,7 +90,7 @@ static void on_muxes(struct message *reply, const struct error *err, void *user)
 {
 	struct served_check *c = user;
 	c->context->wake(c->context);
-	if (kube_reply_failure(reply, err, MESSAGE_NODES_REPLY) != NULL) {
+	if (kube_reply_failure(reply, err, MESSAGE_NODES_REPLY) != nullptr) {
 		finish(c, no_managers);
 		return;
 	}
@@ -121,7 +121,7 @@ static void on_acks(struct message *reply, const struct error *err, void *user)
 {
 	struct served_check *c = user;
 	c->context->wake(c->context);
-	if (kube_reply_failure(reply, err, MESSAGE_WAIT_REPLY) != NULL)
+	if (kube_reply_failure(reply, err, MESSAGE_WAIT_REPLY) != nullptr)
 		finish(c, no_managers);
 	else
 		c->acked = c->resume = kube_context_now(c->context);
@@ -130,7 +130,7 @@ static void on_acks(struct message *reply, const struct error *err, void *user)
 static void begin(struct served_check *c)
 {
 	c->check = kube_sync_next_check(c->context->sync);
-	if (c->check == NULL)
+	if (c->check == nullptr)
 		return;
 	qsort(c->check->vips, c->check->n_vips, sizeof *c->check->vips, ip_addr_compare_items);
 	if (c->check->is_review) {
@@ -143,7 +143,7 @@ static void begin(struct served_check *c)
 
 struct mono_time served_check_step(struct served_check *c)
 {
-	if (c->check == NULL)
+	if (c->check == nullptr)
 		begin(c);
 	else if (c->resume.us != 0 && !mono_is_before(kube_context_now(c->context), c->resume))
 		ask_muxes(c);

@@ -26,7 +26,7 @@ static json_t *make_ingress(const struct kube_write *w)
 			json_pack("{s:s, s:s}", "ip", ip_addr_format(&w->addrs[i], addr), "ipMode", w->is_proxy ? "Proxy" : "VIP");
 		if (json_array_append_new(list, entry) != 0) {
 			json_decref(list);
-			return NULL;
+			return nullptr;
 		}
 	}
 	return list;
@@ -81,7 +81,7 @@ json_t *service_json_event(const struct kube_write *w, const char *instance, uin
 	const struct kube_meta *meta = &w->service->meta;
 	utc_format(now_ms, now);
 	// Timestamps have whole seconds, so the names keep the Events in order.
-	(void)text_format(name, sizeof name, "%s.%llx", meta->name, (unsigned long long)now_ms);
+	text_format(name, sizeof name, "%s.%llx", meta->name, (unsigned long long)now_ms);
 	json_t *object = json_pack("{s:s, s:s, s:s, s:s, s:s}", "apiVersion", "v1", "kind", "Service", "namespace",
 	                           meta->namespace, "name", meta->name, "uid", meta->uid);
 	return json_pack("{s:{s:s}, s:o, s:s, s:s, s:s, s:{s:s}, s:s, s:s, s:s, s:s, s:i}", "metadata", "name", name,

@@ -11,8 +11,8 @@ static void end_write(struct service_write *s, bool is_done)
 	struct kube_context *x = s->writer->context;
 	kube_sync_on_written(x->sync, s->write, is_done, kube_context_now(x));
 	json_decref(s->event);
-	s->event = NULL;
-	s->write = NULL;
+	s->event = nullptr;
+	s->write = nullptr;
 	x->wake(x);
 }
 
@@ -27,7 +27,7 @@ static void on_posted(const struct kube_reply *reply, void *user)
 {
 	struct service_write *s = user;
 	struct kube_context *x = s->writer->context;
-	s->call = NULL;
+	s->call = nullptr;
 	if (reply->error.code == 0)
 		x->counters.events++;
 	else
@@ -41,7 +41,7 @@ static void post_event(struct service_write *s)
 	log_event(s->write->event == KUBE_WRITE_WARNING ? LOG_WARN : LOG_INFO, "service",
 	          "service=%s/%s reason=%s text=\"%s\"", s->service.namespace, s->service.name, s->write->reason,
 	          s->write->message);
-	(void)text_format(path, sizeof path, "/api/v1/namespaces/%s/events", s->service.namespace);
+	text_format(path, sizeof path, "/api/v1/namespaces/%s/events", s->service.namespace);
 	const struct kube_request request = {
 		.method = "POST", .path = path, .body = s->event, .on_reply = on_posted, .user = s
 	};
@@ -53,14 +53,14 @@ static void on_patched(const struct kube_reply *reply, void *user)
 	struct service_write *s = user;
 	struct kube_counters *counters = &s->writer->context->counters;
 	const int code = reply->error.code;
-	s->call = NULL;
+	s->call = nullptr;
 	if (code == 0)
 		counters->writes++;
 	else if (code == ERR_CONFLICT || code == ERR_NOT_FOUND) // the watch will bring the newer state
 		counters->write_conflicts++;
 	else
 		note_failure(s, "service-not-written", &counters->write_failures, &reply->error);
-	if (code == 0 && s->event != NULL)
+	if (code == 0 && s->event != nullptr)
 		post_event(s);
 	end_write(s, code == 0);
 }
@@ -73,33 +73,32 @@ static void begin_write(struct service_write *s)
 	if (s->write->event != KUBE_WRITE_NO_EVENT)
 		s->event = service_json_event(s->write, kube_lease_identity(x->lease), now_ms);
 	if (s->write->is_event_only) {
-		if (s->event != NULL)
+		if (s->event != nullptr)
 			post_event(s);
 		end_write(s, true);
 		return;
 	}
 	json_t *patch = service_json_patch(s->write, now_ms);
-	(void)text_format(path, sizeof path, "/api/v1/namespaces/%s/services/%s/status", s->service.namespace,
-	                  s->service.name);
+	text_format(path, sizeof path, "/api/v1/namespaces/%s/services/%s/status", s->service.namespace, s->service.name);
 	const struct kube_request request = { .method = "PATCH",
 		                                  .path = path,
 		                                  .body = patch,
 		                                  .content_type = KUBE_STRATEGIC_PATCH,
 		                                  .on_reply = on_patched,
 		                                  .user = s };
-	s->call = patch != NULL ? kube_client_send(x->client, &request) : NULL;
+	s->call = patch != nullptr ? kube_client_send(x->client, &request) : nullptr;
 	json_decref(patch);
-	if (s->call == NULL)
+	if (s->call == nullptr)
 		on_patched(&(struct kube_reply){ .error = { .code = ERR_NO_MEMORY, .text = "out of memory" } }, s);
 }
 
 void service_writer_step(struct service_writer *w)
 {
 	for (struct service_write *s = w->slots; s < w->slots + KUBE_RUNNING_MAX; s++) {
-		if (s->call != NULL)
+		if (s->call != nullptr)
 			continue;
 		const struct kube_write *write = kube_sync_next_write(w->context->sync);
-		if (write == NULL)
+		if (write == nullptr)
 			return;
 		*s = (struct service_write){ .writer = w, .write = write, .service = write->service->meta };
 		begin_write(s);
@@ -110,8 +109,8 @@ void service_writer_cancel(struct service_writer *w)
 {
 	for (struct service_write *s = w->slots; s < w->slots + KUBE_RUNNING_MAX; s++) {
 		kube_call_cancel(s->call);
-		s->call = NULL;
-		if (s->write != NULL)
+		s->call = nullptr;
+		if (s->write != nullptr)
 			end_write(s, false);
 	}
 }

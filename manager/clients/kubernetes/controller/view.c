@@ -43,7 +43,7 @@ static int on_event(json_t *object, bool is_deleted, void *user)
 {
 	const struct kube_collection *c = user;
 	struct kube_context *x = c->view->context;
-	struct error err = { 0 };
+	struct error err = {};
 	const int code = pass_on(c, object, is_deleted, &err);
 	if (code != 0 && kube_context_may_log(x, &c->view->log_debt_ms))
 		log_error("object-unreadable", "kind=%s name=%s text=\"%s\"", c->kind,
@@ -80,14 +80,14 @@ static void on_current(bool is_current, void *user)
 	const struct kube_collection *c = user;
 	struct kube_view *v = c->view;
 	kube_call_cancel(v->call);
-	v->call = NULL;
+	v->call = nullptr;
 	v->is_identified = false;
 	v->context->wake(v->context);
 }
 
 static const char *find_mirror_problem(const struct kube_view *v)
 {
-	const char *problem = NULL;
+	const char *problem = nullptr;
 	for (const struct kube_collection *c = v->collections; c < v->collections + v->n_collections; c++) {
 		if (kube_mirror_is_current(c->mirror))
 			continue;
@@ -105,8 +105,8 @@ static void on_namespace(const struct kube_reply *reply, void *user)
 	struct kube_view *v = user;
 	struct kube_context *x = v->context;
 	char *known = x->config.mapping.cluster_uid;
-	struct kube_meta meta = { 0 };
-	v->call = NULL;
+	struct kube_meta meta = {};
+	v->call = nullptr;
 	v->trouble = reply->error;
 	if (v->trouble.code == 0 && kube_meta_decode(reply->body, &meta, &v->trouble) == 0 && !label_is_word(meta.uid))
 		error_set(&v->trouble, ERR_MALFORMED, "the namespace kube-system has no UID");
@@ -126,7 +126,7 @@ static void on_namespace(const struct kube_reply *reply, void *user)
 
 struct mono_time kube_view_step(struct kube_view *v)
 {
-	if (v->is_identified || v->call != NULL || find_mirror_problem(v) != NULL)
+	if (v->is_identified || v->call != nullptr || find_mirror_problem(v) != nullptr)
 		return mono_from_us(UINT64_MAX);
 	if (mono_is_before(kube_context_now(v->context), v->retry))
 		return v->retry;
@@ -134,7 +134,7 @@ struct mono_time kube_view_step(struct kube_view *v)
 		                                  .on_reply = on_namespace,
 		                                  .user = v };
 	v->call = kube_client_send(v->context->client, &request);
-	if (v->call == NULL)
+	if (v->call == nullptr)
 		on_namespace(&(struct kube_reply){ .error = { .code = ERR_NO_MEMORY, .text = "out of memory" } }, v);
 	return mono_from_us(UINT64_MAX);
 }
@@ -144,7 +144,7 @@ struct mono_time kube_view_step(struct kube_view *v)
 const char *kube_view_problem(const struct kube_view *v)
 {
 	const char *problem = find_mirror_problem(v);
-	if (problem != NULL || v->is_identified)
+	if (problem != nullptr || v->is_identified)
 		return problem;
 	return v->trouble.code != 0 ? v->trouble.text : "the cluster is not identified yet";
 }
@@ -160,8 +160,8 @@ int kube_view_init(struct kube_view *v, struct kube_context *x)
 	*v = (struct kube_view){ .context = x, .n_collections = KUBE_COLLECTIONS };
 	if (!kube_pool_policies_need_namespaces(&x->config.mapping.pools))
 		v->n_collections = KUBE_SOURCE_NAMESPACES;
-	(void)text_format(v->nodes_path, sizeof v->nodes_path, "%s%s%s", mirrors[KUBE_SOURCE_NODES].path,
-	                  x->config.node_selector[0] != '\0' ? "?labelSelector=" : "", x->config.node_selector);
+	text_format(v->nodes_path, sizeof v->nodes_path, "%s%s%s", mirrors[KUBE_SOURCE_NODES].path,
+	            x->config.node_selector[0] != '\0' ? "?labelSelector=" : "", x->config.node_selector);
 	for (int i = 0; i < v->n_collections; i++) {
 		struct kube_collection *c = &v->collections[i];
 		const struct kube_mirror_config config = { .path = i == KUBE_SOURCE_NODES ? v->nodes_path : mirrors[i].path,
@@ -174,7 +174,7 @@ int kube_view_init(struct kube_view *v, struct kube_context *x)
 			                                       .on_current = on_current,
 			                                       .user = c };
 		*c = (struct kube_collection){ v, (enum kube_source)i, config.kind, kube_mirror_create(x->client, &config) };
-		if (c->mirror == NULL)
+		if (c->mirror == nullptr)
 			return ERR_NO_MEMORY;
 	}
 	return 0;

@@ -35,7 +35,7 @@ static bool request_address(struct kube_service *s, const char *text, bool is_of
 	struct ip_addr addr;
 	if (is_of_kube_vip && (strcmp(text, "0.0.0.0") == 0 || strcmp(text, "::") == 0))
 		return true;
-	if (typed_addr_parse(text, &addr, NULL) != 0 || !ip_addr_is_usable(&addr) ||
+	if (typed_addr_parse(text, &addr, nullptr) != 0 || !ip_addr_is_usable(&addr) ||
 	    !kube_service_has_family(s, kube_family_of(&addr)))
 		return false;
 	struct ip_addr *requested = &s->options.addresses[kube_family_of(&addr)];
@@ -49,8 +49,8 @@ static bool parse_share(struct kube_service *s, const char *text)
 	struct kube_options *o = &s->options;
 	char namespace[NAME_BYTES] = "";
 	const char *slash = strchr(text, '/');
-	const char *key = slash != NULL ? slash + 1 : text;
-	if (slash != NULL &&
+	const char *key = slash != nullptr ? slash + 1 : text;
+	if (slash != nullptr &&
 	    !(text_format(namespace, sizeof namespace, "%.*s", (int)(slash - text), text) && text_is_name(namespace)))
 		return false;
 	if (!text_is_name(key) || !text_copy(o->share, sizeof o->share, key))
@@ -108,7 +108,7 @@ static int parse_option(struct kube_service *s, enum kube_option option, const c
                         struct error *err)
 {
 	struct kube_options *o = &s->options;
-	if (forms[option].expected != NULL) {
+	if (forms[option].expected != nullptr) {
 		if (parse_choice(s, option, key, text))
 			return 0;
 		return error_set(err, ERR_INVALID, "must be %s, but is \"%.100s\"", forms[option].expected, text);
@@ -127,7 +127,7 @@ static void read_option(const json_t *annotations, const char *key, enum kube_op
 {
 	const char *text = json_string_value(json_object_get(annotations, key));
 	struct error err;
-	if (text == NULL || parse_option(s, option, key, text, &err) == 0)
+	if (text == nullptr || parse_option(s, option, key, text, &err) == 0)
 		return;
 	s->options.is_unclear[option] = true;
 	kube_problems_add(problems, "InvalidAnnotation", "%s %s", key, err.text);
@@ -150,7 +150,7 @@ static enum kube_option find_option(const char *name)
 		const char *alias = forms[o].aliases[0];
 		if (row.is_annotation && strcasecmp(name, row.key + sizeof KUBE_OPTION_DOMAIN) == 0)
 			return o;
-		if (alias != NULL && strcmp(name, strchr(alias, '/') + 1) == 0)
+		if (alias != nullptr && strcmp(name, strchr(alias, '/') + 1) == 0)
 			return o;
 	}
 	return KUBE_OPTIONS;
@@ -169,7 +169,7 @@ static enum kube_option mark_meant(const json_t *annotations, const char *name, 
 	enum kube_option first = KUBE_OPTIONS;
 	for (enum kube_option o = 0; o < KUBE_OPTIONS; o++) {
 		const struct kube_option_row row = kube_option_row(o);
-		if (!row.is_annotation || json_object_get(annotations, row.key) != NULL)
+		if (!row.is_annotation || json_object_get(annotations, row.key) != nullptr)
 			continue;
 		const bool is_meant = exact != KUBE_OPTIONS ? o == exact : resembles(name, row.key + sizeof KUBE_OPTION_DOMAIN);
 		options->is_unclear[o] |= is_meant;
@@ -182,7 +182,7 @@ static enum kube_option mark_meant(const json_t *annotations, const char *name, 
 bool kube_annotation_is_read(const char *key)
 {
 	for (enum kube_option o = 0; o < KUBE_OPTION_FIELDS; o++)
-		for (size_t i = 0; i < ALIASES_MAX && forms[o].aliases[i] != NULL; i++)
+		for (size_t i = 0; i < ALIASES_MAX && forms[o].aliases[i] != nullptr; i++)
 			if (strcmp(key, forms[o].aliases[i]) == 0)
 				return true;
 	return option_of_key(key) != KUBE_OPTIONS;
@@ -199,13 +199,13 @@ static void check_key(const json_t *annotations, const char *key, struct kube_op
 {
 	char domain[NAME_BYTES];
 	const char *slash = strchr(key, '/');
-	if (slash == NULL || !text_format(domain, sizeof domain, "%.*s", (int)(slash - key), key))
+	if (slash == nullptr || !text_format(domain, sizeof domain, "%.*s", (int)(slash - key), key))
 		return;
 	const bool is_ours = strcmp(domain, KUBE_OPTION_DOMAIN) == 0;
 	if (kube_annotation_is_read(key) || (!is_ours && !is_in_wrong_domain(domain, slash + 1)))
 		return;
 	const char *reason = kube_option_row(kube_option_lookup(slash + 1)).reason;
-	if (reason != NULL) {
+	if (reason != nullptr) {
 		kube_problems_add(problems, "UnknownAnnotation", "the annotation %s has no effect, because %s", key, reason);
 		return;
 	}
@@ -222,7 +222,7 @@ static const char *choose_key(const json_t *annotations, const struct kube_optio
 {
 	const char *own = kube_option_name(option);
 	const char *const *aliases = forms[option].aliases;
-	for (size_t i = 0; json_object_get(annotations, own) == NULL && i < ALIASES_MAX && aliases[i] != NULL; i++)
+	for (size_t i = 0; json_object_get(annotations, own) == nullptr && i < ALIASES_MAX && aliases[i] != nullptr; i++)
 		if (json_string_length(json_object_get(annotations, aliases[i])) > 0 &&
 		    (options->is_of_kube_vip || strncmp(aliases[i], KUBE_VIP, strlen(KUBE_VIP)) != 0))
 			return aliases[i];
@@ -232,16 +232,16 @@ static const char *choose_key(const json_t *annotations, const struct kube_optio
 const char *kube_annotation_in_force(const json_t *annotations, const struct kube_service *s, enum kube_option option)
 {
 	const char *key = choose_key(annotations, &s->options, option);
-	return json_object_get(annotations, key) != NULL ? key : NULL;
+	return json_object_get(annotations, key) != nullptr ? key : nullptr;
 }
 
 bool kube_annotation_is_overruled(const json_t *annotations, const struct kube_service *s, const char *key)
 {
 	for (enum kube_option o = 0; o < KUBE_OPTION_FIELDS; o++) {
 		const json_t *in_force = json_object_get(annotations, choose_key(annotations, &s->options, o));
-		for (size_t i = 0; i < ALIASES_MAX && forms[o].aliases[i] != NULL; i++)
+		for (size_t i = 0; i < ALIASES_MAX && forms[o].aliases[i] != nullptr; i++)
 			if (strcmp(key, forms[o].aliases[i]) == 0)
-				return in_force != NULL && !json_equal(in_force, json_object_get(annotations, key));
+				return in_force != nullptr && !json_equal(in_force, json_object_get(annotations, key));
 	}
 	return false;
 }
@@ -250,7 +250,7 @@ bool kube_annotation_is_overruled(const json_t *annotations, const struct kube_s
 static bool is_superseded(const struct kube_service *s, const char *key, const char *load_balancer_ip)
 {
 	struct ip_addr addr;
-	const bool is_in_use = s->n_ingress > 0 && typed_addr_parse(load_balancer_ip, &addr, NULL) == 0 &&
+	const bool is_in_use = s->n_ingress > 0 && typed_addr_parse(load_balancer_ip, &addr, nullptr) == 0 &&
 	                       ip_addr_equal(&addr, &s->ingress[0].addr);
 	return strcmp(key, KUBE_VIP_ADDRESSES) == 0 && !is_in_use;
 }
@@ -272,9 +272,9 @@ static void read_last_addresses(const json_t *annotations, struct kube_service *
 {
 	const char *text = json_string_value(json_object_get(annotations, KUBE_LAST_ADDRESSES));
 	struct ip_addr addr;
-	s->has_last_addrs = text != NULL;
-	for (struct list_reader l = { .rest = text }; text != NULL && list_next(&l);)
-		if (typed_addr_parse(l.item, &addr, NULL) == 0)
+	s->has_last_addrs = text != nullptr;
+	for (struct list_reader l = { .rest = text }; text != nullptr && list_next(&l);)
+		if (typed_addr_parse(l.item, &addr, nullptr) == 0)
 			s->last_addrs[kube_family_of(&addr)] = addr;
 }
 
@@ -282,14 +282,14 @@ void kube_annotations_decode(json_t *annotations, const char *load_balancer_ip, 
                              struct kube_problems *problems)
 {
 	struct kube_options *options = &s->options;
-	const bool names_address =
-		json_object_get(annotations, KUBE_VIP_ADDRESSES) != NULL || json_object_get(annotations, KUBE_VIP_HOST) != NULL;
+	const bool names_address = json_object_get(annotations, KUBE_VIP_ADDRESSES) != nullptr ||
+	                           json_object_get(annotations, KUBE_VIP_HOST) != nullptr;
 	// A Service that Ananta has served without these annotations must not move because of stale ones.
 	const bool may_follow = s->came_from_kube_vip || !s->condition.is_present;
-	options->is_of_kube_vip = may_follow && (names_address || json_object_get(annotations, KUBE_VIP_EGRESS) != NULL);
+	options->is_of_kube_vip = may_follow && (names_address || json_object_get(annotations, KUBE_VIP_EGRESS) != nullptr);
 	for (enum kube_option o = 0; o < KUBE_OPTION_FIELDS; o++)
 		read_option(annotations, choose_key(annotations, options, o), o, s, problems);
-	for (void *i = json_object_iter(annotations); i != NULL; i = json_object_iter_next(annotations, i)) {
+	for (void *i = json_object_iter(annotations); i != nullptr; i = json_object_iter_next(annotations, i)) {
 		const enum kube_option o = option_of_key(json_object_iter_key(i));
 		if (o >= KUBE_OPTION_FIELDS && o < KUBE_OPTIONS)
 			read_option(annotations, json_object_iter_key(i), o, s, problems);
@@ -300,6 +300,6 @@ void kube_annotations_decode(json_t *annotations, const char *load_balancer_ip, 
 	// kube-vip has no keys: it lets all Services share that request the same address.
 	if (is_of_kube_vip && options->share[0] == '\0' && !ip_addr_is_unspecified(&options->addresses[s->families[0]]))
 		permit_sharing(options, KUBE_VIP);
-	for (void *i = json_object_iter(annotations); i != NULL; i = json_object_iter_next(annotations, i))
+	for (void *i = json_object_iter(annotations); i != nullptr; i = json_object_iter_next(annotations, i))
 		check_key(annotations, json_object_iter_key(i), &s->options, problems);
 }

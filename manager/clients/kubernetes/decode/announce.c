@@ -40,7 +40,7 @@ static int read_entry(const json_t *entries, size_t index, struct entry *e, stru
 	char path[JSON_PATH_BYTES];
 	struct json_reader r;
 	*e = (struct entry){ .n_preferences = 1 };
-	(void)text_format(path, sizeof path, "announce[%zu].", index);
+	text_format(path, sizeof path, "announce[%zu].", index);
 	json_reader_init(&r, json_array_get(entries, index), path, err);
 	kube_selectors_read(&r, "node_selectors", &e->nodes);
 	kube_selectors_read(&r, "service_selectors", &e->services);
@@ -78,7 +78,7 @@ bool kube_announce_selects(const json_t *entries, const struct kube_labels *node
 	bool selects = false;
 	for (size_t i = 0; !selects && i < json_array_size(entries); i++) {
 		struct entry e;
-		if (read_entry(entries, i, &e, &(struct error){ 0 }) == 0 && e.common.by != ADVERTISE_NONE)
+		if (read_entry(entries, i, &e, &(struct error){}) == 0 && e.common.by != ADVERTISE_NONE)
 			for (const struct preference *p = e.preferences; p < e.preferences + e.n_preferences; p++)
 				selects |= !is_for_all_nodes(&e, p) && is_for_node(&e, p, node);
 		entry_fini(&e);
@@ -94,7 +94,7 @@ static int append_advertisement(const struct entry *e, const struct preference *
 	struct listed_name names[LIMIT_MUXES];
 	struct advertisement a = e->common;
 	a.weight = (uint8_t)p->weight;
-	a.muxes = NULL;
+	a.muxes = nullptr;
 	a.n_muxes = 0;
 	if (advertisements_validate(&a, 1, err) != 0) // a mistake must not wait for the first node that gets the labels
 		return err->code;
@@ -104,7 +104,7 @@ static int append_advertisement(const struct entry *e, const struct preference *
 			if (!is_for_node(e, p, mux->labels))
 				continue;
 			names[a.n_muxes] = (struct listed_name){ "" };
-			(void)text_copy(names[a.n_muxes++].name, sizeof names->name, mux->name);
+			text_copy(names[a.n_muxes++].name, sizeof names->name, mux->name);
 		}
 		if (a.n_muxes == 0) // an empty list would mean all
 			return 0;
@@ -143,7 +143,7 @@ int kube_announce_resolve(const json_t *entries, const struct kube_muxes *muxes,
 	if (json_array_size(entries) == 0)
 		return error_set(err, ERR_INVALID, "announce: must be a list with at least one entry");
 	pool->advertisements = memory_array(LIMIT_ADVERTISEMENTS, sizeof *pool->advertisements);
-	if (pool->advertisements == NULL)
+	if (pool->advertisements == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	for (size_t i = 0; i < json_array_size(entries); i++) {
 		struct entry e;

@@ -1,5 +1,7 @@
 #include "manager/clients/kubernetes/decode/decode.h"
 
+#include <stdcountof.h>
+
 #include "common/base/list_reader.h"
 #include "common/base/memory.h"
 #include "common/model/typed_addr.h"
@@ -8,8 +10,8 @@
 
 int kube_meta_decode(const json_t *object, struct kube_meta *ret_meta, struct error *err)
 {
-	struct kube_reader r = { 0 };
-	struct kube_meta m = { 0 };
+	struct kube_reader r = {};
+	struct kube_meta m = {};
 	const json_t *metadata = kube_read(&r, object, "metadata", JSON_OBJECT);
 	kube_read_into(&r, metadata, "namespace", m.namespace, sizeof m.namespace);
 	kube_read_into(&r, metadata, "name", m.name, sizeof m.name);
@@ -29,7 +31,7 @@ int kube_namespace_decode(const json_t *object, struct kube_namespace **ret_name
 	if (kube_meta_decode(object, &meta, err) != 0)
 		return ERR_MALFORMED;
 	struct kube_namespace *n = memory_array(1, sizeof *n);
-	if (n == NULL || kube_labels_decode(object, &n->labels) != 0) {
+	if (n == nullptr || kube_labels_decode(object, &n->labels) != 0) {
 		kube_namespace_destroy(n);
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	}
@@ -43,19 +45,19 @@ int kube_namespace_decode(const json_t *object, struct kube_namespace **ret_name
 static void read_endpoints(struct kube_reader *r, const json_t *list, struct kube_slice *s)
 {
 	s->endpoints = kube_read_allocate(r, json_array_size(list), sizeof *s->endpoints);
-	for (size_t i = 0; s->endpoints != NULL && i < json_array_size(list); i++) {
+	for (size_t i = 0; s->endpoints != nullptr && i < json_array_size(list); i++) {
 		const json_t *item = json_array_get(list, i);
 		const json_t *conditions = kube_read(r, item, "conditions", JSON_OBJECT);
 		const char *node = kube_read_text(r, item, "nodeName");
 		struct kube_endpoint *e = &s->endpoints[s->n_endpoints];
 		// Only the first address has a meaning.
 		const char *addr = kube_read_item(r, kube_read(r, item, "addresses", JSON_ARRAY), 0);
-		if (ip_addr_parse(addr, &e->addr, NULL) != 0 || kube_family_of(&e->addr) != s->family)
+		if (ip_addr_parse(addr, &e->addr, nullptr) != 0 || kube_family_of(&e->addr) != s->family)
 			continue;
 		e->is_ready = kube_read_flag(r, conditions, "ready", true);
 		e->is_serving = kube_read_flag(r, conditions, "serving", true);
 		e->is_terminating = kube_read_flag(r, conditions, "terminating", false);
-		e->node = node[0] != '\0' ? kube_read_copy(r, node) : NULL;
+		e->node = node[0] != '\0' ? kube_read_copy(r, node) : nullptr;
 		s->n_endpoints++;
 	}
 }
@@ -72,15 +74,15 @@ static void read_slice(struct kube_reader *r, const json_t *object, struct kube_
 
 int kube_slice_decode(const json_t *object, struct kube_slice **ret_slice, struct error *err)
 {
-	struct kube_reader r = { 0 };
+	struct kube_reader r = {};
 	struct kube_slice *s = kube_read_allocate(&r, 1, sizeof *s);
-	if (s != NULL && kube_meta_decode(object, &s->meta, &r.err) == 0)
+	if (s != nullptr && kube_meta_decode(object, &s->meta, &r.err) == 0)
 		read_slice(&r, object, s);
 	if (r.err.code == ERR_OK) {
 		*ret_slice = s;
 		return 0;
 	}
-	(void)error_set(err, r.err.code, "EndpointSlice \"%s\": %s", s != NULL ? s->meta.name : "", r.err.text);
+	(void)error_set(err, r.err.code, "EndpointSlice \"%s\": %s", s != nullptr ? s->meta.name : "", r.err.text);
 	kube_slice_destroy(s);
 	return r.err.code;
 }
@@ -90,7 +92,7 @@ int kube_slice_decode(const json_t *object, struct kube_slice **ret_slice, struc
 static void add_address(struct kube_node *n, const char *text)
 {
 	struct ip_addr addr;
-	if (typed_addr_parse(text, &addr, NULL) == 0 && ip_addr_is_usable(&addr))
+	if (typed_addr_parse(text, &addr, nullptr) == 0 && ip_addr_is_usable(&addr))
 		n->addresses[n->n_addresses++] = addr;
 }
 
@@ -98,11 +100,11 @@ static void read_addresses(struct kube_reader *r, const char *annotation, const 
 {
 	static const char *const types[] = { "InternalIP", "ExternalIP" };
 	n->addresses = kube_read_allocate(r, list_count(annotation) + json_array_size(list), sizeof *n->addresses);
-	if (n->addresses == NULL)
+	if (n->addresses == nullptr)
 		return;
 	for (struct list_reader l = { .rest = annotation }; list_next(&l);)
 		add_address(n, l.item);
-	for (size_t t = 0; t < sizeof types / sizeof *types; t++)
+	for (size_t t = 0; t < countof(types); t++)
 		for (size_t i = 0; i < json_array_size(list); i++)
 			if (kube_read_is(r, json_array_get(list, i), "type", types[t]))
 				add_address(n, kube_read_text(r, json_array_get(list, i), "address"));
@@ -120,7 +122,7 @@ static enum kube_node_rank rank_of_taint(const char *key)
 		{ "node.cilium.io/agent-not-ready", KUBE_NODE_UNREADY },
 		{ "karpenter.sh/disrupted", KUBE_NODE_CORDONED },
 	};
-	for (size_t i = 0; i < sizeof known / sizeof *known; i++)
+	for (size_t i = 0; i < countof(known); i++)
 		if (strcmp(key, known[i].key) == 0)
 			return known[i].rank;
 	return KUBE_NODE_READY;
@@ -149,7 +151,7 @@ static bool is_labelled(struct kube_reader *r, const json_t *metadata)
 {
 	const json_t *labels = kube_read(r, metadata, "labels", JSON_OBJECT);
 	const json_t *label = kube_read(r, labels, "node.kubernetes.io/exclude-from-external-load-balancers", JSON_STRING);
-	return label != NULL && strcmp(json_string_value(label), "false") != 0;
+	return label != nullptr && strcmp(json_string_value(label), "false") != 0;
 }
 
 static void read_node(struct kube_reader *r, const json_t *object, struct kube_node *n)
@@ -170,15 +172,15 @@ static void read_node(struct kube_reader *r, const json_t *object, struct kube_n
 
 int kube_node_decode(const json_t *object, struct kube_node **ret_node, struct error *err)
 {
-	struct kube_reader r = { 0 };
+	struct kube_reader r = {};
 	struct kube_node *n = kube_read_allocate(&r, 1, sizeof *n);
-	if (n != NULL && kube_meta_decode(object, &n->meta, &r.err) == 0)
+	if (n != nullptr && kube_meta_decode(object, &n->meta, &r.err) == 0)
 		read_node(&r, object, n);
 	if (r.err.code == ERR_OK) {
 		*ret_node = n;
 		return 0;
 	}
-	(void)error_set(err, r.err.code, "Node \"%s\": %s", n != NULL ? n->meta.name : "", r.err.text);
+	(void)error_set(err, r.err.code, "Node \"%s\": %s", n != nullptr ? n->meta.name : "", r.err.text);
 	kube_node_destroy(n);
 	return r.err.code;
 }

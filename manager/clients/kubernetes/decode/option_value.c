@@ -6,13 +6,13 @@
 #include "common/model/limits.h"
 #include "manager/clients/kubernetes/core/objects/objects.h"
 
-static const struct field_word flags[] = { { "true", true }, { "false", false }, { NULL, 0 } };
-static const struct field_word negated_flags[] = { { "true", false }, { "false", true }, { NULL, 0 } };
-static const struct field_word ip_modes[] = { { "VIP", false }, { "Proxy", true }, { NULL, 0 } };
+static const struct field_word flags[] = { { "true", true }, { "false", false }, { nullptr, 0 } };
+static const struct field_word negated_flags[] = { { "true", false }, { "false", true }, { nullptr, 0 } };
+static const struct field_word ip_modes[] = { { "VIP", false }, { "Proxy", true }, { nullptr, 0 } };
 static const struct field_word deliveries[] = { { "default", KUBE_DELIVERY_DEFAULT },
 	                                            { "VIP", KUBE_DELIVERY_VIP },
 	                                            { "NodePort", KUBE_DELIVERY_NODE_PORT },
-	                                            { NULL, 0 } };
+	                                            { nullptr, 0 } };
 
 const struct field_word *kube_option_words(const struct kube_option_row *row)
 {
@@ -29,14 +29,14 @@ const struct field_word *kube_option_words(const struct kube_option_row *row)
 static int parse_word(const struct field_word *words, const char *text, uint64_t *ret_number, struct error *err)
 {
 	char expected[FIELD_WORDS_BYTES] = "";
-	for (const struct field_word *w = words; w->text != NULL; w++) {
+	for (const struct field_word *w = words; w->text != nullptr; w++) {
 		if (strcasecmp(text, w->text) == 0) {
 			*ret_number = w->value;
 			return 0;
 		}
 		const size_t n = strlen(expected);
-		const char *separator = w[1].text != NULL ? ", " : " or ";
-		(void)text_format(expected + n, sizeof expected - n, "%s%s", n > 0 ? separator : "", w->text);
+		const char *separator = w[1].text != nullptr ? ", " : " or ";
+		text_format(expected + n, sizeof expected - n, "%s%s", n > 0 ? separator : "", w->text);
 	}
 	return error_set(err, ERR_INVALID, "must be %s, but is \"%.100s\"", expected, text);
 }
@@ -70,9 +70,9 @@ int kube_option_parse(const struct kube_option_row *row, const char *text, uint6
 {
 	const struct field *f = row->field;
 	const struct field_word *words = kube_option_words(row);
-	if (words != NULL)
+	if (words != nullptr)
 		return parse_word(words, text, ret_number, err);
-	if (f == NULL) // max-nodes
+	if (f == nullptr) // max-nodes
 		return quantity_parse(text, UNIT_COUNT, 1, LIMIT_DIPS_PER_ENDPOINT, ret_number, err);
 	if (kube_option_has_text(row))
 		return check_name(row, text, err);

@@ -12,9 +12,9 @@ static struct kube_pool_policy *insert_policy(struct json_reader *r, const char 
 	if (i == LIMIT_POOLS)
 		json_reader_fail(r, field, "must name at most %d pools", LIMIT_POOLS);
 	if (r->err->code != 0)
-		return NULL;
+		return nullptr;
 	if (i == all->n)
-		(void)text_copy(all->items[all->n++].pool, NAME_BYTES, pool);
+		text_copy(all->items[all->n++].pool, NAME_BYTES, pool);
 	return &all->items[i];
 }
 
@@ -27,7 +27,7 @@ static void read_pattern(struct json_reader *r, const char *pool, const json_t *
 	else if (all->n_patterns == KUBE_POOL_RULES_MAX)
 		json_reader_fail(r, "pool_namespaces", "must list at most %d namespaces in all", KUBE_POOL_RULES_MAX);
 	else
-		(void)text_copy(all->patterns[all->n_patterns++], NAME_BYTES, json_string_value(item));
+		text_copy(all->patterns[all->n_patterns++], NAME_BYTES, json_string_value(item));
 }
 
 static void read_patterns(struct json_reader *r, const char *pool, const json_t *list, struct kube_pool_policies *all)
@@ -35,7 +35,7 @@ static void read_patterns(struct json_reader *r, const char *pool, const json_t 
 	if (!text_is_name(pool) || json_array_size(list) == 0)
 		json_reader_fail(r, "pool_namespaces", "%.70s: must be a pool's name with a list of namespaces", pool);
 	struct kube_pool_policy *p = insert_policy(r, "pool_namespaces", pool, all);
-	if (p == NULL)
+	if (p == nullptr)
 		return;
 	p->first_pattern = all->n_patterns;
 	for (size_t i = 0; i < json_array_size(list); i++)
@@ -52,9 +52,9 @@ static int read_policy(struct json_reader *r, const char *pool, json_t *object, 
 	if (!text_is_name(pool))
 		json_reader_fail(r, "pools", "%.70s: must be a pool's name", pool);
 	struct kube_pool_policy *p = insert_policy(r, "pools", pool, all);
-	if (p == NULL)
+	if (p == nullptr)
 		return r->err->code;
-	(void)text_format(path, sizeof path, "pools.%s.", pool);
+	text_format(path, sizeof path, "pools.%s.", pool);
 	json_reader_init(&block, object, path, r->err);
 	json_reader_bool_or(&block, "auto_assign", &is_auto);
 	if (json_reader_has(&block, "auto_assign"))
@@ -69,9 +69,9 @@ static int read_policy(struct json_reader *r, const char *pool, json_t *object, 
 void kube_pool_policies_read(struct json_reader *r, struct kube_pool_policies *all)
 {
 	json_t *lists = json_reader_object(r, "pool_namespaces", false);
-	for (void *at = json_object_iter(lists); at != NULL; at = json_object_iter_next(lists, at))
+	for (void *at = json_object_iter(lists); at != nullptr; at = json_object_iter_next(lists, at))
 		read_patterns(r, json_object_iter_key(at), json_object_iter_value(at), all);
 	json_t *pools = json_reader_object(r, "pools", false);
-	for (void *at = json_object_iter(pools); at != NULL; at = json_object_iter_next(pools, at))
+	for (void *at = json_object_iter(pools); at != nullptr; at = json_object_iter_next(pools, at))
 		(void)read_policy(r, json_object_iter_key(at), json_object_iter_value(at), all);
 }

@@ -13,24 +13,24 @@ void kube_read_fail(struct kube_reader *r, const char *key)
 static json_t *member_of(struct kube_reader *r, const json_t *parent, const char *key)
 {
 	json_t *value = json_object_get(parent, key);
-	if (parent != NULL && !json_is_object(parent))
+	if (parent != nullptr && !json_is_object(parent))
 		kube_read_fail(r, key);
-	return json_is_null(value) ? NULL : value;
+	return json_is_null(value) ? nullptr : value;
 }
 
 json_t *kube_read(struct kube_reader *r, const json_t *parent, const char *key, json_type type)
 {
 	json_t *value = member_of(r, parent, key);
-	if (value == NULL || json_typeof(value) == type)
+	if (value == nullptr || json_typeof(value) == type)
 		return value;
 	kube_read_fail(r, key);
-	return NULL;
+	return nullptr;
 }
 
 const char *kube_read_text(struct kube_reader *r, const json_t *parent, const char *key)
 {
 	const json_t *value = kube_read(r, parent, key, JSON_STRING);
-	return value != NULL ? json_string_value(value) : "";
+	return value != nullptr ? json_string_value(value) : "";
 }
 
 void kube_read_into(struct kube_reader *r, const json_t *parent, const char *key, char *buf, size_t size)
@@ -47,9 +47,9 @@ bool kube_read_is(struct kube_reader *r, const json_t *parent, const char *key, 
 const char *kube_read_item(struct kube_reader *r, const json_t *texts, size_t i)
 {
 	const char *text = json_string_value(json_array_get(texts, i));
-	if (text == NULL && i < json_array_size(texts))
+	if (text == nullptr && i < json_array_size(texts))
 		kube_read_fail(r, "a list of strings");
-	return text != NULL ? text : "";
+	return text != nullptr ? text : "";
 }
 
 bool kube_read_flag(struct kube_reader *r, const json_t *parent, const char *key, bool by_default)
@@ -57,7 +57,7 @@ bool kube_read_flag(struct kube_reader *r, const json_t *parent, const char *key
 	const json_t *value = member_of(r, parent, key);
 	if (json_is_boolean(value))
 		return json_is_true(value);
-	if (value != NULL)
+	if (value != nullptr)
 		kube_read_fail(r, key);
 	return by_default;
 }
@@ -74,13 +74,13 @@ const json_t *kube_read_condition(struct kube_reader *r, const json_t *status, c
 	for (size_t i = 0; i < json_array_size(conditions); i++)
 		if (kube_read_is(r, json_array_get(conditions, i), "type", type))
 			return json_array_get(conditions, i);
-	return NULL;
+	return nullptr;
 }
 
 void *kube_read_allocate(struct kube_reader *r, size_t n, size_t size)
 {
 	void *items = memory_array(n, size);
-	if (items == NULL)
+	if (items == nullptr)
 		(void)error_set(&r->err, ERR_NO_MEMORY, "out of memory");
 	return items;
 }
@@ -89,14 +89,14 @@ char *kube_read_copy(struct kube_reader *r, const char *text)
 {
 	const size_t size = strlen(text) + 1;
 	char *copy = kube_read_allocate(r, size, 1);
-	return copy != NULL ? memcpy(copy, text, size) : NULL;
+	return copy != nullptr ? memcpy(copy, text, size) : nullptr;
 }
 
 struct kube_port *kube_read_ports(struct kube_reader *r, const json_t *parent, uint32_t *ret_n)
 {
 	const json_t *list = kube_read(r, parent, "ports", JSON_ARRAY);
 	struct kube_port *ports = kube_read_allocate(r, json_array_size(list), sizeof *ports);
-	*ret_n = ports != NULL ? (uint32_t)json_array_size(list) : 0;
+	*ret_n = ports != nullptr ? (uint32_t)json_array_size(list) : 0;
 	for (uint32_t i = 0; i < *ret_n; i++) {
 		const json_t *item = json_array_get(list, i);
 		const char *protocol = kube_read_text(r, item, "protocol");
@@ -113,7 +113,7 @@ struct kube_port *kube_read_ports(struct kube_reader *r, const json_t *parent, u
 
 bool kube_prefix_parse(const char *text, struct ip_prefix *ret_prefix)
 {
-	if (typed_prefix_parse_any(text, ret_prefix, NULL) != 0)
+	if (typed_prefix_parse_any(text, ret_prefix, nullptr) != 0)
 		return false;
 	for (unsigned bit = ret_prefix->bits + (ip_addr_is_v4(&ret_prefix->addr) ? 96u : 0); bit < 128; bit++)
 		ret_prefix->addr.bytes[bit / 8] &= (uint8_t) ~(0x80u >> bit % 8);

@@ -7,32 +7,32 @@
 
 static bool make_label(const char *key, const char *value, struct label *l)
 {
-	*l = (struct label){ 0 };
-	return value != NULL && text_copy(l->key, sizeof l->key, key) && text_copy(l->value, sizeof l->value, value) &&
-	       labels_validate(l, 1, NULL) == 0;
+	*l = (struct label){};
+	return value != nullptr && text_copy(l->key, sizeof l->key, key) && text_copy(l->value, sizeof l->value, value) &&
+	       labels_validate(l, 1, nullptr) == 0;
 }
 
 int kube_labels_decode(const json_t *object, struct kube_labels *ret_labels)
 {
 	json_t *map = json_object_get(json_object_get(object, "metadata"), "labels");
-	*ret_labels = (struct kube_labels){ 0 };
+	*ret_labels = (struct kube_labels){};
 	if (json_object_size(map) == 0)
 		return 0;
 	struct label *items = memory_array(json_object_size(map), sizeof *items);
-	if (items == NULL)
+	if (items == nullptr)
 		return ERR_NO_MEMORY;
 	uint32_t n = 0;
-	for (void *at = json_object_iter(map); at != NULL; at = json_object_iter_next(map, at))
+	for (void *at = json_object_iter(map); at != nullptr; at = json_object_iter_next(map, at))
 		if (make_label(json_object_iter_key(at), json_string_value(json_object_iter_value(at)), &items[n]))
 			n++;
 	*ret_labels = (struct kube_labels){ n, items };
-	return labels_validate(items, n, NULL); // it only sorts them
+	return labels_validate(items, n, nullptr); // it only sorts them
 }
 
 static void read_match_labels(struct json_reader *r, json_t *map, struct kube_selector *s)
 {
 	char text[JSON_DESCRIPTION_BYTES];
-	for (void *at = json_object_iter(map); at != NULL; at = json_object_iter_next(map, at)) {
+	for (void *at = json_object_iter(map); at != nullptr; at = json_object_iter_next(map, at)) {
 		const json_t *value = json_object_iter_value(at);
 		struct selector_term *t = &s->terms[s->n++];
 		t->has_value = true;
@@ -46,7 +46,7 @@ static void read_match_labels(struct json_reader *r, json_t *map, struct kube_se
 static void read_expression(struct json_reader *r, struct kube_selector *s)
 {
 	char name[NAME_BYTES] = "";
-	struct selector_term first = { 0 };
+	struct selector_term first = {};
 	json_reader_string(r, "key", first.label.key, sizeof first.label.key);
 	json_reader_string(r, "operator", name, sizeof name);
 	const json_t *values = json_reader_array(r, "values", false);
@@ -65,7 +65,7 @@ static void read_expression(struct json_reader *r, struct kube_selector *s)
 		struct selector_term *t = &s->terms[s->n++];
 		*t = first;
 		t->continues_set = i > 0;
-		if (value != NULL && !make_label(first.label.key, value, &t->label))
+		if (value != nullptr && !make_label(first.label.key, value, &t->label))
 			json_reader_fail(r, "values", "must be values of labels, got \"%.70s\"", value);
 	}
 }
@@ -80,7 +80,7 @@ static int read_selector(json_t *object, const char *path, struct kube_selector 
 	for (size_t i = 0; i < json_array_size(expressions); i++)
 		most += 1 + json_array_size(json_object_get(json_array_get(expressions, i), "values"));
 	s->terms = memory_array(most, sizeof *s->terms);
-	if (s->terms == NULL)
+	if (s->terms == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	read_match_labels(&r, map, s);
 	for (size_t i = 0; i < json_array_size(expressions); i++) {
@@ -99,8 +99,8 @@ void kube_selector_read(struct json_reader *r, const char *field, struct kube_se
 {
 	char path[JSON_PATH_BYTES];
 	json_t *object = json_reader_object(r, field, false);
-	*ret_selector = (struct kube_selector){ 0 };
-	if (object != NULL)
+	*ret_selector = (struct kube_selector){};
+	if (object != nullptr)
 		(void)read_selector(object, json_reader_path(r, field, -1, path), ret_selector, r->err);
 }
 
@@ -108,11 +108,11 @@ void kube_selectors_read(struct json_reader *r, const char *field, struct kube_s
 {
 	char path[JSON_PATH_BYTES];
 	const json_t *list = json_reader_array(r, field, false);
-	*ret_list = (struct kube_selectors){ 0 };
+	*ret_list = (struct kube_selectors){};
 	if (json_array_size(list) == 0)
 		return;
 	ret_list->items = memory_array(json_array_size(list), sizeof *ret_list->items);
-	if (ret_list->items == NULL) {
+	if (ret_list->items == nullptr) {
 		(void)error_set(r->err, ERR_NO_MEMORY, "out of memory");
 		return;
 	}

@@ -16,7 +16,7 @@ static void read_lifecycle(struct kube_reader *r, const json_t *metadata, struct
 	for (size_t i = 0; i < json_array_size(finalizers); i++)
 		s->has_finalizer |= strcmp(kube_read_item(r, finalizers, i), KUBE_FINALIZER) == 0;
 	s->is_deleting = !kube_read_is(r, metadata, "deletionTimestamp", "");
-	if (utc_parse(kube_read_text(r, metadata, "creationTimestamp"), &s->created_ms, NULL) != 0)
+	if (utc_parse(kube_read_text(r, metadata, "creationTimestamp"), &s->created_ms, nullptr) != 0)
 		s->created_ms = UINT64_MAX;
 }
 
@@ -24,21 +24,21 @@ static void read_status(struct kube_reader *r, const json_t *status, struct kube
 {
 	const json_t *list = kube_read(r, kube_read(r, status, "loadBalancer", JSON_OBJECT), "ingress", JSON_ARRAY);
 	s->ingress = kube_read_allocate(r, json_array_size(list), sizeof *s->ingress);
-	for (; s->ingress != NULL && s->n_ingress < json_array_size(list); s->n_ingress++) {
+	for (; s->ingress != nullptr && s->n_ingress < json_array_size(list); s->n_ingress++) {
 		const json_t *item = json_array_get(list, s->n_ingress);
 		struct kube_ingress *ingress = &s->ingress[s->n_ingress];
-		if (ip_addr_parse(kube_read_text(r, item, "ip"), &ingress->addr, NULL) == 0)
+		if (ip_addr_parse(kube_read_text(r, item, "ip"), &ingress->addr, nullptr) == 0)
 			ingress->is_proxy = kube_read_is(r, item, "ipMode", "Proxy");
 	}
-	s->came_from_kube_vip = kube_read_condition(r, status, KUBE_CONDITION_KUBE_VIP) != NULL;
+	s->came_from_kube_vip = kube_read_condition(r, status, KUBE_CONDITION_KUBE_VIP) != nullptr;
 	const json_t *condition = kube_read_condition(r, status, KUBE_CONDITION);
-	if (condition == NULL)
+	if (condition == nullptr)
 		return;
 	struct kube_condition *c = &s->condition;
 	c->is_present = true;
 	c->is_true = kube_read_is(r, condition, "status", "True");
 	// A longer reason is not ours. It stays empty, and so gets replaced.
-	(void)text_copy(c->reason, sizeof c->reason, kube_read_text(r, condition, "reason"));
+	text_copy(c->reason, sizeof c->reason, kube_read_text(r, condition, "reason"));
 	kube_read_into(r, condition, "lastTransitionTime", c->since, sizeof c->since);
 	c->message = kube_read_copy(r, kube_read_text(r, condition, "message"));
 }
@@ -86,7 +86,7 @@ static void read_ranges(struct kube_reader *r, const json_t *spec, const json_t 
 		n += list_count(kube_read_item(r, list, i));
 	s->is_restricted = n > 0 || json_array_size(list) > 0;
 	s->ranges = kube_read_allocate(r, n, sizeof *s->ranges);
-	if (s->ranges == NULL)
+	if (s->ranges == nullptr)
 		return;
 	add_ranges(s, annotation, problems);
 	for (size_t i = 0; i < json_array_size(list); i++)
@@ -105,7 +105,7 @@ static void index_ports(struct kube_reader *r, struct kube_service *s)
 	if (s->n_ports <= UNINDEXED_PORTS_MAX)
 		return;
 	s->sorted_ports = kube_read_allocate(r, s->n_ports, sizeof(void *));
-	if (s->sorted_ports == NULL)
+	if (s->sorted_ports == nullptr)
 		return;
 	for (uint32_t i = 0; i < s->n_ports; i++)
 		s->sorted_ports[i] = &s->ports[i];
@@ -122,7 +122,7 @@ static void read_spec(struct kube_reader *r, const json_t *spec, json_t *annotat
 	s->is_load_balancer = kube_read_is(r, spec, "type", "LoadBalancer");
 	if (!s->is_load_balancer)
 		return;
-	s->class = class[0] != '\0' ? kube_read_copy(r, class) : NULL;
+	s->class = class[0] != '\0' ? kube_read_copy(r, class) : nullptr;
 	s->is_local = kube_read_is(r, spec, "externalTrafficPolicy", "Local");
 	s->has_affinity = kube_read_is(r, spec, "sessionAffinity", "ClientIP");
 	s->health_port = kube_read_port(r, spec, "healthCheckNodePort");
@@ -139,7 +139,7 @@ static void read_spec(struct kube_reader *r, const json_t *spec, json_t *annotat
 
 static void read_service(struct kube_reader *r, const json_t *object, struct kube_service *s)
 {
-	struct kube_problems problems = { 0 };
+	struct kube_problems problems = {};
 	const json_t *metadata = json_object_get(object, "metadata");
 	json_t *annotations = kube_read(r, metadata, "annotations", JSON_OBJECT);
 	read_lifecycle(r, metadata, s);
@@ -152,21 +152,21 @@ static void read_service(struct kube_reader *r, const json_t *object, struct kub
 		problems.n = 0;
 		kube_problems_add(&problems, "Unreadable", "the controller changes nothing, because %s", r->err.text);
 	}
-	s->problems = problems.n > 0 ? kube_read_allocate(r, 1, sizeof problems) : NULL;
-	if (s->problems != NULL)
+	s->problems = problems.n > 0 ? kube_read_allocate(r, 1, sizeof problems) : nullptr;
+	if (s->problems != nullptr)
 		*s->problems = problems;
 }
 
 int kube_service_decode(const json_t *object, struct kube_service **ret_service, struct error *err)
 {
-	struct kube_reader r = { 0 };
+	struct kube_reader r = {};
 	struct kube_meta meta;
 	if (kube_meta_decode(object, &meta, err) != 0)
 		return ERR_MALFORMED;
 	if (!text_is_name(meta.namespace) || !text_is_name(meta.name))
 		return error_set(err, ERR_MALFORMED, "\"%s/%s\" is not the name of a Service", meta.namespace, meta.name);
 	struct kube_service *s = kube_read_allocate(&r, 1, sizeof *s);
-	if (s != NULL) {
+	if (s != nullptr) {
 		s->meta = meta;
 		read_service(&r, object, s);
 	}

@@ -1,6 +1,7 @@
 #include "manager/clients/kubernetes/egress/egress.h"
 
 #include <signal.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #include "common/base/memory.h"
@@ -65,7 +66,7 @@ struct egress {
 static int give_up_redirects(struct egress *e, struct egress_plan *plan, struct error *err)
 {
 	const struct error refusal = *err;
-	*err = (struct error){ 0 };
+	*err = (struct error){};
 	plan->redirects.n = 0;
 	if (egress_table_write(&e->table, plan, err) != 0)
 		return err->code;
@@ -90,9 +91,9 @@ static int write_table(struct egress *e, struct egress_plan *plan, bool is_repai
 
 static struct egress_redirects find_redirects(const struct egress *e)
 {
-	struct egress_redirects chosen = { 0 };
-	struct listeners all = { 0 };
-	if (e->redirects.n > 0 && netlink_list_listeners(&all, &(struct error){ 0 }) == 0)
+	struct egress_redirects chosen = {};
+	struct listeners all = {};
+	if (e->redirects.n > 0 && netlink_list_listeners(&all, &(struct error){}) == 0)
 		chosen = egress_redirects_choose(&e->facts, &e->redirects, &all);
 	memory_free(all.items);
 	return chosen;
@@ -101,7 +102,7 @@ static struct egress_redirects find_redirects(const struct egress *e)
 static int reconcile(struct egress *e, struct error *err)
 {
 	const char *node = e->facts.config.node;
-	if (!e->table.is_written && egress_facts_lookup(&e->facts, EGRESS_NODES, "", node) == NULL)
+	if (!e->table.is_written && egress_facts_lookup(&e->facts, EGRESS_NODES, "", node) == nullptr)
 		return error_set(err, ERR_NOT_FOUND, "the cluster has no Node \"%s\" with an address; check --node", node);
 	const bool is_intact = egress_table_is_intact(&e->table);
 	const struct egress_redirects redirects = find_redirects(e);
@@ -132,7 +133,7 @@ static bool has_all_lists(const struct egress *e)
 static void on_timer(uv_timer_t *timer)
 {
 	struct egress *e = timer->data;
-	struct error err = { 0 };
+	struct error err = {};
 	const uint64_t start_ms = uv_now(&e->loop);
 	const bool has_failed = has_all_lists(e) && reconcile(e, &err) != 0;
 	if (has_failed && strcmp(err.text, e->trouble.text) != 0)
@@ -195,12 +196,12 @@ static int start_feed(struct egress *e, enum egress_kind kind, const char *names
 {
 	struct feed *f = &e->feeds[e->n_feeds++];
 	*f = (struct feed){ .egress = e, .kind = kind, .namespace = namespace };
-	(void)text_copy(f->path, sizeof f->path, collections[kind].path);
-	if (namespace != NULL)
-		(void)text_format(f->path, sizeof f->path, "/api/v1/namespaces/%s/pods", namespace);
+	text_copy(f->path, sizeof f->path, collections[kind].path);
+	if (namespace != nullptr)
+		text_format(f->path, sizeof f->path, "/api/v1/namespaces/%s/pods", namespace);
 	const size_t n = strlen(f->path);
 	if (kind == EGRESS_PODS)
-		(void)text_format(f->path + n, sizeof f->path - n, "?fieldSelector=spec.nodeName%%3D%s", e->facts.config.node);
+		text_format(f->path + n, sizeof f->path - n, "?fieldSelector=spec.nodeName%%3D%s", e->facts.config.node);
 	const struct kube_mirror_config config = { .path = f->path,
 		                                       .kind = collections[kind].kind,
 		                                       .watch_s = WATCH_S,
@@ -211,7 +212,7 @@ static int start_feed(struct egress *e, enum egress_kind kind, const char *names
 		                                       .on_event = on_event,
 		                                       .user = f };
 	f->mirror = kube_mirror_create(e->client, &config);
-	return f->mirror != NULL ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
+	return f->mirror != nullptr ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
 }
 
 // ---- health and metrics ----
@@ -223,7 +224,7 @@ static const char *find_unreadiness(void *user)
 	if (e->trouble.code != ERR_OK)
 		return e->trouble.text;
 	if (e->table.is_written)
-		return NULL;
+		return nullptr;
 	for (uint32_t i = 0; i < e->n_feeds; i++)
 		if (kube_mirror_trouble(e->feeds[i].mirror)[0] != '\0')
 			return kube_mirror_trouble(e->feeds[i].mirror);
@@ -233,7 +234,7 @@ static const char *find_unreadiness(void *user)
 static void add_samples(struct metrics *page, void *user)
 {
 	const struct egress *e = user;
-	bool is_in_sync = find_unreadiness(user) == NULL && !e->facts.has_changed;
+	bool is_in_sync = find_unreadiness(user) == nullptr && !e->facts.has_changed;
 	for (uint32_t i = 0; i < e->n_feeds; i++) {
 		is_in_sync &= kube_mirror_is_current(e->feeds[i].mirror);
 		if (i < EGRESS_KINDS) // a series has one sample
@@ -249,7 +250,7 @@ static void add_samples(struct metrics *page, void *user)
 		{ "egress_repairs_total", e->n_repairs, "Replacements because something else had changed the table." },
 		{ "egress_failures_total", e->n_failures, "Failed attempts to update the table." },
 	};
-	kube_monitor_add(page, rows, sizeof rows / sizeof *rows);
+	kube_monitor_add(page, rows, countof(rows));
 	kube_monitor_add_client(page, e->client);
 }
 
@@ -268,7 +269,7 @@ static int serve(struct egress *e, const struct egress_options *o, struct error 
 	if (code == 0)
 		code = kube_client_create(&e->loop, &access, &e->client, err);
 	for (enum egress_kind kind = 0; code == 0 && kind < (o->n_namespaces > 0 ? EGRESS_PODS : EGRESS_KINDS); kind++)
-		code = start_feed(e, kind, NULL, err);
+		code = start_feed(e, kind, nullptr, err);
 	for (uint32_t i = 0; code == 0 && i < o->n_namespaces; i++)
 		code = start_feed(e, EGRESS_PODS, o->namespaces[i], err);
 	if (code == 0)
@@ -282,16 +283,16 @@ static int serve(struct egress *e, const struct egress_options *o, struct error 
 	program_tell_ready();
 	uv_run(&e->loop, UV_RUN_DEFAULT);
 	program_close_signals(&e->signals);
-	uv_close((uv_handle_t *)&e->timer, NULL);
+	uv_close((uv_handle_t *)&e->timer, nullptr);
 	e->redirects.n = 0; // nobody would end them when another program takes the port
 	return e->table.plan.redirects.n > 0 ? reconcile(e, err) : 0;
 }
 
 static bool is_port_taken(uint16_t port)
 {
-	struct listeners all = { 0 };
+	struct listeners all = {};
 	bool is_taken = false;
-	const int code = netlink_list_listeners(&all, &(struct error){ 0 });
+	const int code = netlink_list_listeners(&all, &(struct error){});
 	for (uint32_t i = 0; code == 0 && i < all.n; i++)
 		is_taken |= all.items[i].port == port;
 	memory_free(all.items);
@@ -305,7 +306,7 @@ static int clean_up(struct egress *e, uint16_t port, struct error *err)
 		log_info("egress-awaited", "port=%u", port);
 		clock_sleep(CHECK_MS);
 	}
-	return write_table(e, &(struct egress_plan){ 0 }, false, err);
+	return write_table(e, &(struct egress_plan){}, false, err);
 }
 
 static void fini(struct egress *e)
@@ -323,7 +324,7 @@ static void fini(struct egress *e)
 int kube_egress_main(int argc, char **argv)
 {
 	struct egress_options o;
-	struct error err = { 0 };
+	struct error err = {};
 	int status;
 	if (!egress_options_parse(argc, argv, &o, &status))
 		return status;

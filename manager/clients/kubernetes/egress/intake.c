@@ -21,7 +21,7 @@ static int put_service(struct egress_facts *f, const json_t *object, const struc
 
 static int put_slice(struct egress_facts *f, const json_t *object, struct error *err)
 {
-	struct kube_slice *slice = NULL;
+	struct kube_slice *slice = nullptr;
 	int code = kube_slice_decode(object, &slice, err);
 	if (code == 0)
 		code = egress_facts_put_slice(f, slice);
@@ -31,7 +31,7 @@ static int put_slice(struct egress_facts *f, const json_t *object, struct error 
 
 static int put_node(struct egress_facts *f, const json_t *object, struct error *err)
 {
-	struct kube_node *node = NULL;
+	struct kube_node *node = nullptr;
 	int code = kube_node_decode(object, &node, err);
 	if (code == 0)
 		code = egress_facts_put_node(f, node);
@@ -42,8 +42,8 @@ static int put_node(struct egress_facts *f, const json_t *object, struct error *
 // A pod that has finished keeps its addresses in its status, although another pod may have them by now.
 static int put_pod(struct egress_facts *f, const json_t *object, struct error *err)
 {
-	struct kube_reader r = { 0 };
-	struct egress_pod pod = { 0 };
+	struct kube_reader r = {};
+	struct egress_pod pod = {};
 	const int code = kube_meta_decode(object, &pod.meta, err);
 	if (code != 0)
 		return code;
@@ -54,10 +54,10 @@ static int put_pod(struct egress_facts *f, const json_t *object, struct error *e
 	                        !kube_read_is(&r, status, "phase", "Succeeded") &&
 	                        !kube_read_is(&r, status, "phase", "Failed");
 	for (size_t i = 0; owns_addrs && i < KUBE_FAMILIES; i++)
-		if (ip_addr_parse(kube_read_text(&r, json_array_get(addrs, i), "ip"), &pod.addrs[pod.n_addrs], NULL) == 0)
+		if (ip_addr_parse(kube_read_text(&r, json_array_get(addrs, i), "ip"), &pod.addrs[pod.n_addrs], nullptr) == 0)
 			pod.n_addrs++;
 	if (utc_parse(kube_read_text(&r, json_object_get(object, "metadata"), "creationTimestamp"), &pod.created_ms,
-	              NULL) != 0)
+	              nullptr) != 0)
 		pod.created_ms = 0;
 	if (r.err.code != ERR_OK)
 		return error_set(err, r.err.code, "Pod \"%s\": %s", pod.meta.name, r.err.text);

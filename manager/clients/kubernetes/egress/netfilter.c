@@ -36,7 +36,7 @@ static int receive(const struct mnl_socket *s, visit_fn visit, void *user)
 		for (const struct nlmsghdr *h = (void *)bytes; mnl_nlmsg_ok(h, n); h = mnl_nlmsg_next(h, &n)) {
 			if (h->nlmsg_type == NLMSG_DONE || h->nlmsg_type == NLMSG_ERROR)
 				return -*(const int *)mnl_nlmsg_get_payload(h);
-			if (visit != NULL)
+			if (visit != nullptr)
 				visit(h, user);
 		}
 	}
@@ -48,8 +48,8 @@ static int ask(const struct nlmsghdr *request, visit_fn visit, void *user, struc
 {
 	struct mnl_socket *s = mnl_socket_open2(NETLINK_NETFILTER, SOCK_CLOEXEC);
 	const int number =
-		s != NULL && mnl_socket_sendto(s, request, request->nlmsg_len) >= 0 ? receive(s, visit, user) : errno;
-	if (s != NULL)
+		s != nullptr && mnl_socket_sendto(s, request, request->nlmsg_len) >= 0 ? receive(s, visit, user) : errno;
+	if (s != nullptr)
 		mnl_socket_close(s);
 	if (number == 0 || number == ENOENT)
 		return 0;
@@ -95,7 +95,7 @@ static const struct nlattr *find_between(const struct nlattr *a, const char *end
 	for (; mnl_attr_ok(a, (int)(end - (const char *)a)); a = mnl_attr_next(a))
 		if (mnl_attr_get_type(a) == type)
 			return a;
-	return NULL;
+	return nullptr;
 }
 
 static const struct nlattr *find(const struct nlmsghdr *h, uint16_t type)
@@ -105,15 +105,16 @@ static const struct nlattr *find(const struct nlmsghdr *h, uint16_t type)
 
 static const struct nlattr *find_nested(const struct nlattr *nest, uint16_t type)
 {
-	return nest != NULL ? find_between(mnl_attr_get_payload(nest), (const char *)nest + nest->nla_len, type) : NULL;
+	return nest != nullptr ? find_between(mnl_attr_get_payload(nest), (const char *)nest + nest->nla_len, type)
+	                       : nullptr;
 }
 
 static struct ip_addr addr_of(const struct nlattr *tuple, bool is_source)
 {
 	const struct nlattr *v4 = find_nested(find_nested(tuple, CTA_TUPLE_IP), is_source ? CTA_IP_V4_SRC : CTA_IP_V4_DST);
 	const struct nlattr *v6 = find_nested(find_nested(tuple, CTA_TUPLE_IP), is_source ? CTA_IP_V6_SRC : CTA_IP_V6_DST);
-	struct ip_addr addr = ip_addr_from_v4(v4 != NULL ? mnl_attr_get_u32(v4) : 0);
-	if (v6 != NULL)
+	struct ip_addr addr = ip_addr_from_v4(v4 != nullptr ? mnl_attr_get_u32(v4) : 0);
+	if (v6 != nullptr)
 		memcpy(addr.bytes, mnl_attr_get_payload(v6), sizeof addr.bytes);
 	return addr;
 }
@@ -144,7 +145,7 @@ static bool is_stuck(const struct purge *p, const struct nlmsghdr *flow, const s
 	const struct nlattr *original = find(flow, CTA_TUPLE_ORIG);
 	const struct nlattr *status = find(flow, CTA_STATUS);
 	const struct nlattr *protocol = find_nested(find_nested(original, CTA_TUPLE_PROTO), CTA_PROTO_NUM);
-	if (status == NULL || protocol == NULL)
+	if (status == nullptr || protocol == nullptr)
 		return false;
 	const uint32_t bits = ntohl(mnl_attr_get_u32(status));
 	if ((bits & IPS_SEEN_REPLY) != 0 && mnl_attr_get_u8(protocol) == IPPROTO_TCP)
@@ -159,7 +160,7 @@ static void purge_flow(const struct nlmsghdr *flow, void *user)
 	struct purge *p = user;
 	const struct nlattr *reply = find(flow, CTA_TUPLE_REPLY);
 	const struct ip_addr source = addr_of(reply, false);
-	if (reply == NULL || !is_stuck(p, flow, &source))
+	if (reply == nullptr || !is_stuck(p, flow, &source))
 		return;
 	union request r;
 	struct nlmsghdr *h =
@@ -167,7 +168,7 @@ static void purge_flow(const struct nlmsghdr *flow, void *user)
 	// Without the tuple, the request would delete all flows.
 	if (mnl_attr_put_check(h, sizeof r, CTA_TUPLE_REPLY | NLA_F_NESTED, mnl_attr_get_payload_len(reply),
 	                       mnl_attr_get_payload(reply)))
-		(void)ask(h, NULL, NULL, &p->error);
+		(void)ask(h, nullptr, nullptr, &p->error);
 }
 
 int netfilter_forget_flows(const struct egress_plan *old, const struct egress_plan *plan, struct error *err)

@@ -1,6 +1,7 @@
 #include "manager/clients/kubernetes/egress/options.h"
 
 #include <getopt.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #include "common/base/list_reader.h"
@@ -32,18 +33,18 @@ static const char help[] =
 	"  --help                 print this text\n";
 
 static const struct option table[] = {
-	{ "node", required_argument, NULL, 'n' },
-	{ "kubeconfig", required_argument, NULL, 'k' },
-	{ "context", required_argument, NULL, 'x' },
-	{ "class", required_argument, NULL, 'c' },
-	{ "default-class", no_argument, NULL, 'd' },
-	{ "never", required_argument, NULL, 'N' },
-	{ "exempt", required_argument, NULL, 'e' },
-	{ "namespace", required_argument, NULL, 's' },
-	{ "listen", required_argument, NULL, 'l' },
-	{ "clean-up", no_argument, NULL, 'u' },
-	{ "help", no_argument, NULL, 'h' },
-	{ "check-config", no_argument, NULL, 'K' },
+	{ "node", required_argument, nullptr, 'n' },
+	{ "kubeconfig", required_argument, nullptr, 'k' },
+	{ "context", required_argument, nullptr, 'x' },
+	{ "class", required_argument, nullptr, 'c' },
+	{ "default-class", no_argument, nullptr, 'd' },
+	{ "never", required_argument, nullptr, 'N' },
+	{ "exempt", required_argument, nullptr, 'e' },
+	{ "namespace", required_argument, nullptr, 's' },
+	{ "listen", required_argument, nullptr, 'l' },
+	{ "clean-up", no_argument, nullptr, 'u' },
+	{ "help", no_argument, nullptr, 'h' },
+	{ "check-config", no_argument, nullptr, 'K' },
 	{ 0 },
 };
 
@@ -101,7 +102,7 @@ static int add_namespace(struct egress_options *o, const char *name, struct erro
 static int read_redirects(struct egress_redirects *redirects, struct error *err)
 {
 	const char *list = getenv("ANANTA_REDIRECTS");
-	for (struct list_reader l = { .rest = list != NULL ? list : "" }; list_next(&l);) {
+	for (struct list_reader l = { .rest = list != nullptr ? list : "" }; list_next(&l);) {
 		struct typed_ports ports;
 		if (typed_ports_parse(l.item, &ports, err) != 0 || ports.target == 0 || redirects->n == EGRESS_REDIRECTS_MAX)
 			return error_set(err, ERR_INVALID, "ANANTA_REDIRECTS: must be up to %d pairs like 8443:7408",
@@ -137,7 +138,7 @@ static int take(struct egress_options *o, int option, const char *value, struct 
 // `problem` is NULL if getopt has named it.
 static bool refuse(const char *problem, int *ret_status)
 {
-	if (problem != NULL)
+	if (problem != nullptr)
 		fprintf(stderr, EGRESS_PROGRAM ": %s\n", problem);
 	fputs("try `" EGRESS_PROGRAM " --help`\n", stderr);
 	*ret_status = PROGRAM_EXIT_CONFIG;
@@ -147,11 +148,11 @@ static bool refuse(const char *problem, int *ret_status)
 bool egress_options_parse(int argc, char **argv, struct egress_options *o, int *ret_status)
 {
 	struct error err;
-	const char *values[sizeof table / sizeof *table] = { 0 };
+	const char *values[countof(table)] = {};
 	*o = (struct egress_options){ .config = { .class = KUBE_CLASS, .exempt = o->exempt } };
 	for (int option, row = 0; (option = getopt_long(argc, argv, "", table, &row)) != -1;) {
 		if (option == '?')
-			return refuse(NULL, ret_status);
+			return refuse(nullptr, ret_status);
 		if (option == 'h') {
 			fputs(help, stdout);
 			*ret_status = EXIT_SUCCESS;
@@ -166,7 +167,7 @@ bool egress_options_parse(int argc, char **argv, struct egress_options *o, int *
 	}
 	if (optind < argc)
 		return refuse("too many arguments", ret_status);
-	if (o->config.node == NULL && !o->cleans_up)
+	if (o->config.node == nullptr && !o->cleans_up)
 		return refuse("--node NAME is missing", ret_status);
 	if (read_redirects(&o->redirects, &err) != 0)
 		return refuse(err.text, ret_status);

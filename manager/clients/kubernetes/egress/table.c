@@ -111,7 +111,8 @@ static void print_script(FILE *to, const struct egress_plan *plan)
 static int run_nft(const char *option, const char *operand, size_t max_bytes, struct child_output *out,
                    struct error *err)
 {
-	const int code = child_run((const char *[]){ "nft", option, operand, NULL }, max_bytes, NFT_TIMEOUT_MS, out, err);
+	const int code =
+		child_run((const char *[]){ "nft", option, operand, nullptr }, max_bytes, NFT_TIMEOUT_MS, out, err);
 	if (code != 0)
 		return error_prefix(err, "nftables: ");
 	if (out->status != 0)
@@ -122,16 +123,16 @@ static int run_nft(const char *option, const char *operand, size_t max_bytes, st
 static int load(const struct egress_plan *plan, struct error *err)
 {
 	const int fd = memfd_create(EGRESS_TABLE, 0); // nft inherits it
-	FILE *script = fd >= 0 ? fdopen(fd, "w") : NULL;
-	struct child_output out = { 0 };
+	FILE *script = fd >= 0 ? fdopen(fd, "w") : nullptr;
+	struct child_output out = {};
 	char path[32];
-	(void)text_format(path, sizeof path, "/proc/self/fd/%d", fd);
-	if (script != NULL)
+	text_format(path, sizeof path, "/proc/self/fd/%d", fd);
+	if (script != nullptr)
 		print_script(script, plan);
-	const int code = script != NULL && fflush(script) == 0 && !ferror(script)
+	const int code = script != nullptr && fflush(script) == 0 && !ferror(script)
 	                     ? run_nft("--file", path, ERROR_TEXT_BYTES, &out, err)
 	                     : error_set(err, ERR_IO, "cannot write the rules: %s", strerror(errno));
-	if (script != NULL)
+	if (script != nullptr)
 		fclose(script);
 	else if (fd >= 0)
 		close(fd);
@@ -144,13 +145,13 @@ static int read_rules(char *listing, struct egress_plan *plan, struct error *err
 {
 	const char *before[2] = { "", "" };
 	uint32_t capacity = 0;
-	for (const char *word; (word = strsep(&listing, " ,\t\n")) != NULL; before[0] = before[1], before[1] = word) {
+	for (const char *word; (word = strsep(&listing, " ,\t\n")) != nullptr; before[0] = before[1], before[1] = word) {
 		struct egress_rule rule;
-		if (strcmp(before[1], ":") != 0 || ip_addr_parse(before[0], &rule.pod, NULL) != 0 ||
-		    ip_addr_parse(word, &rule.source, NULL) != 0)
+		if (strcmp(before[1], ":") != 0 || ip_addr_parse(before[0], &rule.pod, nullptr) != 0 ||
+		    ip_addr_parse(word, &rule.source, nullptr) != 0)
 			continue;
 		struct egress_rule *rules = memory_grow(plan->rules, plan->n_rules, &capacity, sizeof *rules);
-		if (rules == NULL)
+		if (rules == nullptr)
 			return error_set(err, ERR_NO_MEMORY, "out of memory");
 		plan->rules = rules;
 		rules[plan->n_rules++] = rule;
@@ -160,12 +161,12 @@ static int read_rules(char *listing, struct egress_plan *plan, struct error *err
 
 int egress_table_init(struct egress_table *t, struct error *err)
 {
-	struct child_output out = { 0 };
-	*t = (struct egress_table){ 0 };
+	struct child_output out = {};
+	*t = (struct egress_table){};
 	int code = netfilter_hash_table(&t->hash, err);
 	if (code == 0)
-		code =
-			run_nft(t->hash != 0 ? "list table inet " EGRESS_TABLE : "--version", NULL, LISTING_BYTES_MAX, &out, err);
+		code = run_nft(t->hash != 0 ? "list table inet " EGRESS_TABLE : "--version", nullptr, LISTING_BYTES_MAX, &out,
+		               err);
 	if (code == 0)
 		code = read_rules(out.text, &t->plan, err);
 	if (code != 0)
@@ -192,7 +193,7 @@ int egress_table_write(struct egress_table *t, struct egress_plan *plan, struct 
 	egress_plan_fini(&t->plan);
 	t->plan = *plan;
 	t->is_written = true;
-	*plan = (struct egress_plan){ 0 };
+	*plan = (struct egress_plan){};
 	return 0;
 }
 
@@ -200,6 +201,6 @@ int egress_table_write(struct egress_table *t, struct egress_plan *plan, struct 
 bool egress_table_is_intact(const struct egress_table *t)
 {
 	uint64_t hash = 0;
-	return t->is_written && netfilter_hash_table(&hash, NULL) == 0 && hash == t->hash &&
+	return t->is_written && netfilter_hash_table(&hash, nullptr) == 0 && hash == t->hash &&
 	       (hash != 0) == (t->plan.n_rules + t->plan.n_closed + t->plan.redirects.n > 0);
 }

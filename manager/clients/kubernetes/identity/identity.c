@@ -55,9 +55,9 @@ static void release_round(struct kube_identity *id)
 	credentials_unref(id->pinned);
 	pki_pair_fini(&id->request);
 	json_decref(id->secret);
-	id->call = NULL;
-	id->pinned = NULL;
-	id->secret = NULL;
+	id->call = nullptr;
+	id->pinned = nullptr;
+	id->secret = nullptr;
 	id->is_running = false;
 }
 
@@ -77,16 +77,16 @@ static uint64_t usual_pause_ms(const struct kube_identity *id)
 // `err`: NULL after a success.
 static void end_round(struct kube_identity *id, const struct error *err)
 {
-	if (err != NULL && strcmp(err->text, id->status.problem.text) != 0)
+	if (err != nullptr && strcmp(err->text, id->status.problem.text) != 0)
 		log_warn("identity-problem", "text=\"%s\"", err->text);
-	id->status.problem = err != NULL ? *err : (struct error){ 0 };
-	id->status.failures += err != NULL;
-	if (err == NULL || id->status.failing_since_ms == 0)
-		id->status.failing_since_ms = err != NULL ? uv_now(id->timer.loop) : 0;
-	id->retry_ms = err != NULL ? grow(id->retry_ms) : 0;
+	id->status.problem = err != nullptr ? *err : (struct error){};
+	id->status.failures += err != nullptr;
+	if (err == nullptr || id->status.failing_since_ms == 0)
+		id->status.failing_since_ms = err != nullptr ? uv_now(id->timer.loop) : 0;
+	id->retry_ms = err != nullptr ? grow(id->retry_ms) : 0;
 	release_round(id);
 	uv_timer_start(&id->timer, begin_round,
-	               err != NULL && id->config.join_dir != NULL ? id->retry_ms : usual_pause_ms(id), 0);
+	               err != nullptr && id->config.join_dir != nullptr ? id->retry_ms : usual_pause_ms(id), 0);
 	if (id->was_hurried)
 		kube_identity_hurry(id);
 }
@@ -99,26 +99,26 @@ static void on_timeout(uv_timer_t *timer)
 // With the token if id->pinned is set, and otherwise with the certificate.
 static void inquire(struct kube_identity *id, void (*on_end)(const struct join_reply *, const struct error *, void *))
 {
-	struct error err = { 0 };
+	struct error err = {};
 	struct kube_inquiry *q = &id->inquiry;
-	if (id->request.key == NULL && pki_make_request(&id->request, &err) != 0) {
+	if (id->request.key == nullptr && pki_make_request(&id->request, &err) != 0) {
 		end_round(id, &err);
 		return;
 	}
 	*q = (struct kube_inquiry){ .loop = id->timer.loop,
-		                        .credentials = id->pinned != NULL ? id->pinned : id->credentials,
+		                        .credentials = id->pinned != nullptr ? id->pinned : id->credentials,
 		                        .managers = id->managers,
 		                        .request.tenant_request = id->request.certificate,
 		                        .on_end = on_end,
 		                        .user = id };
-	if (id->pinned != NULL) {
+	if (id->pinned != nullptr) {
 		q->managers = id->mounted.managers;
 		q->request.roles = JOIN_AS_TENANT;
 		memcpy(q->request.machine.name, id->mounted.cluster, NAME_BYTES);
 		memcpy(q->request.token, id->token.id, sizeof id->token.id);
 		memcpy(q->request.secret, id->token.secret, sizeof id->token.secret);
 	}
-	const struct kube_managers *others = id->pinned != NULL ? &id->managers : &id->mounted.managers;
+	const struct kube_managers *others = id->pinned != nullptr ? &id->managers : &id->mounted.managers;
 	for (uint32_t i = 0; i < others->n; i++)
 		kube_managers_add(&q->managers, others->items[i]);
 	if (id->published.n > 0)
@@ -130,9 +130,9 @@ static void inquire(struct kube_identity *id, void (*on_end)(const struct join_r
 static void note_certificate(struct kube_identity *id)
 {
 	char until[CERTIFICATE_TIME_BYTES];
-	id->status.joins += id->pinned != NULL;
-	id->status.renewals += id->pinned == NULL;
-	log_info(id->pinned != NULL ? "joined" : "certificate-renewed", "until=\"%s\"",
+	id->status.joins += id->pinned != nullptr;
+	id->status.renewals += id->pinned == nullptr;
+	log_info(id->pinned != nullptr ? "joined" : "certificate-renewed", "until=\"%s\"",
 	         certificate_format_time(id->status.until_s, until));
 }
 
@@ -151,15 +151,15 @@ static void announce_files(struct kube_identity *id)
 static void on_answer_for_files(const struct join_reply *reply, const struct error *failure, void *user)
 {
 	struct kube_identity *id = user;
-	struct error err = reply == NULL ? *failure : (struct error){ 0 };
-	if (reply != NULL && reply->tenant_chain != NULL &&
+	struct error err = reply == nullptr ? *failure : (struct error){};
+	if (reply != nullptr && reply->tenant_chain != nullptr &&
 	    credentials_install(id->credentials,
 	                        &(struct credentials_pem){ reply->authorities, reply->tenant_chain, id->request.key },
 	                        &err) == 0) {
 		announce_files(id);
 		note_certificate(id);
 	}
-	end_round(id, err.code != 0 ? &err : NULL);
+	end_round(id, err.code != 0 ? &err : nullptr);
 }
 
 static void poll_files(struct kube_identity *id)
@@ -169,7 +169,7 @@ static void poll_files(struct kube_identity *id)
 	    access(id->config.tls_dir, W_OK) == 0)
 		inquire(id, on_answer_for_files);
 	else
-		end_round(id, NULL);
+		end_round(id, nullptr);
 }
 
 // ---- the Secret ----
@@ -194,7 +194,7 @@ static int adopt(struct kube_identity *id, json_t *record, struct error *err)
 	id->record = record;
 	id->credentials = credentials;
 	id->managers.n = 0;
-	if (kube_managers_parse(kube_record_text(record, KUBE_RECORD_MANAGERS), &id->managers, NULL) != 0)
+	if (kube_managers_parse(kube_record_text(record, KUBE_RECORD_MANAGERS), &id->managers, nullptr) != 0)
 		id->managers = id->mounted.managers;
 	id->status.until_s = credentials_certificate(credentials)->until_s;
 	announce_record(id);
@@ -205,28 +205,28 @@ static void send_request(struct kube_identity *id, const char *method, const jso
                          void (*on_reply)(const struct kube_reply *, void *))
 {
 	char path[256];
-	(void)text_format(path, sizeof path, "/api/v1/namespaces/%s/secrets%s", id->config.namespace,
-	                  strcmp(method, "POST") != 0 ? "/" KUBE_IDENTITY_SECRET : "");
+	text_format(path, sizeof path, "/api/v1/namespaces/%s/secrets%s", id->config.namespace,
+	            strcmp(method, "POST") != 0 ? "/" KUBE_IDENTITY_SECRET : "");
 	uv_timer_stop(&id->timer);
 	id->call = kube_client_send(
 		id->config.client,
 		&(struct kube_request){
 			.method = method, .path = path, .body = body, .is_urgent = true, .on_reply = on_reply, .user = id });
-	if (id->call == NULL)
+	if (id->call == nullptr)
 		end_round(id, &(struct error){ .code = ERR_NO_MEMORY, .text = "out of memory" });
 }
 
 static void on_written(const struct kube_reply *reply, void *user)
 {
 	struct kube_identity *id = user;
-	struct error err = { 0 };
-	id->call = NULL;
+	struct error err = {};
+	id->call = nullptr;
 	id->was_hurried |= reply->error.code == ERR_CONFLICT; // another replica was faster, and its certificate is as good
 	if (reply->error.code != 0 && reply->error.code != ERR_CONFLICT)
 		error_set(&err, reply->error.code,
 		          "the certificate is not saved in the Secret " KUBE_IDENTITY_SECRET ", so a restart needs a token: %s",
 		          reply->error.text);
-	end_round(id, err.code != 0 ? &err : NULL);
+	end_round(id, err.code != 0 ? &err : nullptr);
 }
 
 // The Secret's resourceVersion makes the write fail if somebody else has written since it was read.
@@ -234,10 +234,10 @@ static void save(struct kube_identity *id)
 {
 	json_t *saved = kube_record_decode(id->secret);
 	const bool is_saved = json_equal(saved, id->record);
-	const bool exists = id->secret != NULL;
+	const bool exists = id->secret != nullptr;
 	json_decref(saved);
 	if (is_saved || id->unread.code != 0) {
-		end_round(id, is_saved ? NULL : &id->unread);
+		end_round(id, is_saved ? nullptr : &id->unread);
 		return;
 	}
 	if (!exists)
@@ -249,14 +249,14 @@ static void save(struct kube_identity *id)
 
 static void take_answer(struct kube_identity *id, const struct join_reply *reply)
 {
-	struct error err = { 0 };
-	json_t *record = id->pinned != NULL ? json_object() : json_copy(id->record);
+	struct error err = {};
+	json_t *record = id->pinned != nullptr ? json_object() : json_copy(id->record);
 	kube_record_update(record, reply, id->request.key);
 	if (adopt(id, record, &err) != 0) {
 		end_round(id, &err);
 		return;
 	}
-	if (reply->tenant_chain != NULL)
+	if (reply->tenant_chain != nullptr)
 		note_certificate(id);
 	save(id);
 }
@@ -264,8 +264,8 @@ static void take_answer(struct kube_identity *id, const struct join_reply *reply
 static void on_answer_to_token(const struct join_reply *reply, const struct error *failure, void *user)
 {
 	struct kube_identity *id = user;
-	struct error err = { 0 };
-	if (reply != NULL) {
+	struct error err = {};
+	if (reply != nullptr) {
 		take_answer(id, reply);
 		return;
 	}
@@ -286,8 +286,8 @@ static void use_token(struct kube_identity *id, const struct error *reason)
 	if (id->unread.code != 0)
 		end_round(id, &id->unread);
 	else if (id->bad_token.code != 0 ||
-	         credentials_create_pinned(id->token.pin, NULL, &id->pinned, &id->bad_token) != 0)
-		on_answer_to_token(NULL, &id->bad_token, id);
+	         credentials_create_pinned(id->token.pin, nullptr, &id->pinned, &id->bad_token) != 0)
+		on_answer_to_token(nullptr, &id->bad_token, id);
 	else
 		inquire(id, on_answer_to_token);
 }
@@ -296,7 +296,7 @@ static void use_token(struct kube_identity *id, const struct error *reason)
 static void on_answer(const struct join_reply *reply, const struct error *failure, void *user)
 {
 	struct kube_identity *id = user;
-	if (reply != NULL)
+	if (reply != nullptr)
 		take_answer(id, reply);
 	else if (failure->code == ERR_DENIED)
 		use_token(id, failure);
@@ -311,7 +311,7 @@ static void read_offer(struct kube_identity *id)
 	if (!kube_record_read_token(id->secret, &id->token, &id->mounted.managers) || !pod_is_of_site())
 		return;
 	kube_managers_format(&id->published, before);
-	id->bad_token = (struct error){ 0 };
+	id->bad_token = (struct error){};
 	id->published = id->mounted.managers;
 	id->must_announce |= strcmp(before, kube_managers_format(&id->published, after)) != 0;
 }
@@ -319,9 +319,9 @@ static void read_offer(struct kube_identity *id)
 static void on_read(const struct kube_reply *reply, void *user)
 {
 	struct kube_identity *id = user;
-	struct error why = { 0 };
-	id->call = NULL;
-	id->unread = (struct error){ 0 };
+	struct error why = {};
+	id->call = nullptr;
+	id->unread = (struct error){};
 	if (reply->error.code == 0)
 		id->secret = json_deep_copy(reply->body);
 	else if (reply->error.code != ERR_NOT_FOUND)
@@ -329,17 +329,17 @@ static void on_read(const struct kube_reply *reply, void *user)
 		          reply->error.text);
 	read_offer(id);
 	const char *version = kube_record_text(json_object_get(id->secret, "metadata"), "resourceVersion");
-	if (id->record == NULL || (id->secret != NULL && strcmp(version, id->version) != 0)) {
-		(void)text_copy(id->version, sizeof id->version, version);
+	if (id->record == nullptr || (id->secret != nullptr && strcmp(version, id->version) != 0)) {
+		text_copy(id->version, sizeof id->version, version);
 		(void)adopt(id, kube_record_decode(id->secret), &why);
 	}
 	if (id->must_announce && id->unread.code != 0) {
 		end_round(id, &id->unread);
 		return;
 	}
-	if (id->must_announce && id->record != NULL)
+	if (id->must_announce && id->record != nullptr)
 		announce_record(id);
-	if (id->record != NULL)
+	if (id->record != nullptr)
 		inquire(id, on_answer);
 	else
 		use_token(id, &why);
@@ -349,7 +349,7 @@ static void on_read(const struct kube_reply *reply, void *user)
 static void read_mounted(struct kube_identity *id)
 {
 	struct kube_secret now;
-	id->bad_token = (struct error){ 0 };
+	id->bad_token = (struct error){};
 	if (kube_secret_read(id->config.join_dir, &now, &id->bad_token) != 0)
 		return;
 	if (strcmp(now.pool, id->mounted.pool) != 0)
@@ -371,27 +371,27 @@ static void begin_round(uv_timer_t *timer)
 	id->hurry_ms = grow(id->was_hurried ? id->hurry_ms : 0);
 	id->was_hurried = false;
 	id->is_running = true;
-	if (id->config.join_dir == NULL) {
+	if (id->config.join_dir == nullptr) {
 		poll_files(id);
 		return;
 	}
 	read_mounted(id);
-	send_request(id, "GET", NULL, on_read);
+	send_request(id, "GET", nullptr, on_read);
 }
 
 int kube_identity_create(const struct kube_identity_config *config, struct kube_identity **ret_identity,
                          struct error *err)
 {
 	struct kube_identity *id = memory_array(1, sizeof *id);
-	if (id == NULL)
+	if (id == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	id->config = *config;
-	if (config->join_dir == NULL) {
+	if (config->join_dir == nullptr) {
 		id->managers = config->managers;
 		credentials_finish_replacing(config->tls_dir);
 	}
-	const int code = config->join_dir != NULL ? kube_secret_read(config->join_dir, &id->mounted, err)
-	                                          : credentials_load(config->tls_dir, &id->credentials, err);
+	const int code = config->join_dir != nullptr ? kube_secret_read(config->join_dir, &id->mounted, err)
+	                                             : credentials_load(config->tls_dir, &id->credentials, err);
 	if (code != 0) {
 		memory_free(id);
 		return code;
@@ -410,7 +410,7 @@ static void on_closed(uv_handle_t *timer)
 
 void kube_identity_destroy(struct kube_identity *identity)
 {
-	if (identity == NULL)
+	if (identity == nullptr)
 		return;
 	release_round(identity);
 	json_decref(identity->record);
@@ -427,10 +427,10 @@ void kube_identity_hurry(struct kube_identity *identity)
 
 bool kube_identity_confirm(struct kube_identity *identity)
 {
-	if (identity->published.n == 0 || identity->record == NULL)
+	if (identity->published.n == 0 || identity->record == nullptr)
 		return false;
 	release_round(identity);
-	identity->status.problem = (struct error){ 0 }; // it may be about the former managers
+	identity->status.problem = (struct error){}; // it may be about the former managers
 	identity->must_announce = true;
 	uv_timer_start(&identity->timer, begin_round, 0, 0);
 	return true;

@@ -4,11 +4,11 @@ static void try_next(struct kube_inquiry *q, const char *leader);
 
 void kube_inquiry_cancel(struct kube_inquiry *q)
 {
-	if (q->conn == NULL)
+	if (q->conn == nullptr)
 		return;
-	conn_set_user(q->conn, NULL);
+	conn_set_user(q->conn, nullptr);
 	conn_close(q->conn);
-	q->conn = NULL;
+	q->conn = nullptr;
 }
 
 // A refusal says more than the silence of another manager.
@@ -21,7 +21,7 @@ static void note_failure(struct kube_inquiry *q, const struct error *why)
 static void on_open(struct conn *conn, void *user)
 {
 	const struct kube_inquiry *q = user;
-	if (q == NULL)
+	if (q == nullptr)
 		return;
 	const struct message m = { .type = MESSAGE_JOIN_REQUEST,
 		                       .request_id = 1,
@@ -34,13 +34,13 @@ static void on_message(struct conn *conn, struct message *m, void *user)
 {
 	struct kube_inquiry *q = user;
 	static const struct error leaderless = { .code = ERR_UNAVAILABLE, .text = "it does not lead" };
-	if (q == NULL || (m->type != MESSAGE_JOIN_REPLY && m->type != MESSAGE_ERROR && m->type != MESSAGE_REDIRECT))
+	if (q == nullptr || (m->type != MESSAGE_JOIN_REPLY && m->type != MESSAGE_ERROR && m->type != MESSAGE_REDIRECT))
 		return;
 	kube_inquiry_cancel(q);
 	if (m->type == MESSAGE_JOIN_REPLY) {
-		q->on_end(&m->join_reply, NULL, q->user);
+		q->on_end(&m->join_reply, nullptr, q->user);
 	} else if (m->type == MESSAGE_ERROR && m->request_id != 0) {
-		q->on_end(NULL, &m->error, q->user);
+		q->on_end(nullptr, &m->error, q->user);
 	} else {
 		note_failure(q, m->type == MESSAGE_ERROR ? &m->error : &leaderless);
 		try_next(q, m->type == MESSAGE_REDIRECT && !q->is_redirected ? m->leader : "");
@@ -50,9 +50,9 @@ static void on_message(struct conn *conn, struct message *m, void *user)
 static void on_close(struct conn *conn, const struct error *reason, void *user)
 {
 	struct kube_inquiry *q = user;
-	if (q == NULL)
+	if (q == nullptr)
 		return;
-	q->conn = NULL;
+	q->conn = nullptr;
 	note_failure(q, reason);
 	try_next(q, "");
 }
@@ -63,18 +63,18 @@ static void try_next(struct kube_inquiry *q, const char *leader)
 	const struct conn_config config = {
 		.address = q->target, .credentials = q->credentials, .handler = &handler, .user = q
 	};
-	struct error err = { 0 };
+	struct error err = {};
 	struct ip_addr addr;
 	uint16_t port;
-	q->is_redirected = ip_endpoint_parse(leader, &addr, &port, NULL) == 0; // a path would mean a socket without TLS
+	q->is_redirected = ip_endpoint_parse(leader, &addr, &port, nullptr) == 0; // a path would mean a socket without TLS
 	for (; q->is_redirected || q->n_tried < q->managers.n; q->is_redirected = false) {
-		(void)text_copy(q->target, sizeof q->target, q->is_redirected ? leader : q->managers.items[q->n_tried++]);
+		text_copy(q->target, sizeof q->target, q->is_redirected ? leader : q->managers.items[q->n_tried++]);
 		if (conn_connect(q->loop, &config, &q->conn, &err) == 0)
 			return;
 		note_failure(q, &err);
 	}
 	err = q->failure; // the callback may begin another inquiry
-	q->on_end(NULL, &err, q->user);
+	q->on_end(nullptr, &err, q->user);
 }
 
 void kube_inquiry_begin(struct kube_inquiry *q)

@@ -1,5 +1,6 @@
 #include "manager/clients/kubernetes/identity/record.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/memory.h"
@@ -12,7 +13,7 @@ static json_t *decode_keys(const json_t *secret, const char *const *keys, size_t
 		const char *encoded = kube_record_text(json_object_get(secret, "data"), keys[i]);
 		const size_t size = strlen(encoded) + 1;
 		char *text = memory_array(size, 1);
-		if (text != NULL && text_copy(text, size, encoded) && base64_decode(text) && text[0] != '\0')
+		if (text != nullptr && text_copy(text, size, encoded) && base64_decode(text) && text[0] != '\0')
 			json_object_set_new(record, keys[i], json_string(text));
 		memory_free(text);
 	}
@@ -23,17 +24,17 @@ json_t *kube_record_decode(const json_t *secret)
 {
 	static const char *const keys[] = { KUBE_RECORD_AUTHORITIES, KUBE_RECORD_CERTIFICATE, KUBE_RECORD_KEY,
 		                                KUBE_RECORD_MANAGERS };
-	return decode_keys(secret, keys, sizeof keys / sizeof *keys);
+	return decode_keys(secret, keys, countof(keys));
 }
 
 bool kube_record_read_token(const json_t *secret, struct token_text *token, struct kube_managers *managers)
 {
 	static const char *const keys[] = { KUBE_SECRET_CONTROLLER_TOKEN, KUBE_IDENTITY_TOKEN_MANAGERS };
-	json_t *texts = decode_keys(secret, keys, sizeof keys / sizeof *keys);
+	json_t *texts = decode_keys(secret, keys, countof(keys));
 	struct token_text offered;
-	struct kube_managers listed = { 0 };
-	const bool has_token = token_text_parse(kube_record_text(texts, keys[0]), &offered, &(struct error){ 0 }) == 0 &&
-	                       kube_managers_parse(kube_record_text(texts, keys[1]), &listed, NULL) == 0;
+	struct kube_managers listed = {};
+	const bool has_token = token_text_parse(kube_record_text(texts, keys[0]), &offered, &(struct error){}) == 0 &&
+	                       kube_managers_parse(kube_record_text(texts, keys[1]), &listed, nullptr) == 0;
 	if (has_token) {
 		*token = offered;
 		*managers = listed;
@@ -45,19 +46,19 @@ bool kube_record_read_token(const json_t *secret, struct token_text *token, stru
 const char *kube_record_text(const json_t *record, const char *key)
 {
 	const char *text = json_string_value(json_object_get(record, key));
-	return text != NULL ? text : "";
+	return text != nullptr ? text : "";
 }
 
 void kube_record_update(json_t *record, const struct join_reply *reply, const char *key)
 {
 	char list[KUBE_MANAGERS_TEXT_BYTES];
-	struct kube_managers managers = { 0 };
+	struct kube_managers managers = {};
 	for (uint32_t i = 0; i < reply->n_managers; i++)
 		kube_managers_add(&managers, reply->managers[i].api);
 	json_object_update_new(record, json_pack("{s:s, s:s*, s:s*, s:s*}", KUBE_RECORD_MANAGERS,
 	                                         kube_managers_format(&managers, list), KUBE_RECORD_AUTHORITIES,
 	                                         reply->authorities, KUBE_RECORD_CERTIFICATE, reply->tenant_chain,
-	                                         KUBE_RECORD_KEY, reply->tenant_chain != NULL ? key : NULL));
+	                                         KUBE_RECORD_KEY, reply->tenant_chain != nullptr ? key : nullptr));
 }
 
 int kube_record_open(const json_t *record, const char *tenant, struct credentials **ret_credentials, struct error *err)
@@ -67,7 +68,7 @@ int kube_record_open(const json_t *record, const char *tenant, struct credential
 	const struct credentials_pem pem = { kube_record_text(record, KUBE_RECORD_AUTHORITIES),
 		                                 kube_record_text(record, KUBE_RECORD_CERTIFICATE),
 		                                 kube_record_text(record, KUBE_RECORD_KEY) };
-	if (certificate_parse(pem.certificate, &c, NULL) != 0)
+	if (certificate_parse(pem.certificate, &c, nullptr) != 0)
 		return error_set(err, ERR_INVALID, "the controller has no certificate");
 	if (c.identity.role != IDENTITY_TENANT || strcmp(c.identity.name, tenant) != 0)
 		return error_set(err, ERR_INVALID, "the certificate is that of %s, but the cluster is \"%s\"",

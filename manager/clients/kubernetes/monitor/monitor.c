@@ -1,5 +1,6 @@
 #include "manager/clients/kubernetes/monitor/monitor.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #include "common/base/text.h"
@@ -14,14 +15,14 @@ static void add_rows(struct metrics *page, const struct kube_sample *rows, size_
 	char name[2 * NAME_BYTES];
 	const struct metric_label labels[METRIC_LABELS_MAX] = { label };
 	for (size_t i = 0; i < n; i++) {
-		(void)text_format(name, sizeof name, "ananta_kubernetes_%s", rows[i].name);
+		text_format(name, sizeof name, "ananta_kubernetes_%s", rows[i].name);
 		metrics_add(page, name, rows[i].help, labels, (double)rows[i].value);
 	}
 }
 
 void kube_monitor_add(struct metrics *page, const struct kube_sample *rows, size_t n)
 {
-	add_rows(page, rows, n, (struct metric_label){ 0 });
+	add_rows(page, rows, n, (struct metric_label){});
 }
 
 void kube_monitor_add_client(struct metrics *page, const struct kube_client *client)
@@ -35,7 +36,7 @@ void kube_monitor_add_client(struct metrics *page, const struct kube_client *cli
 		{ "api_errors_total", api->server_errors, "Answers with status 5xx." },
 		{ "api_credential_changes_total", api->credential_changes, "Rotations of the credentials for the API server." },
 	};
-	kube_monitor_add(page, rows, sizeof rows / sizeof *rows);
+	kube_monitor_add(page, rows, countof(rows));
 }
 
 void kube_monitor_add_mirror(struct metrics *page, const struct kube_mirror *mirror, const char *kind)
@@ -48,7 +49,7 @@ void kube_monitor_add_mirror(struct metrics *page, const struct kube_mirror *mir
 		{ "watch_failures_total", n->watch_failures, "Watches that failed." },
 		{ "watch_events_total", n->events, "Changes that watches brought." },
 	};
-	add_rows(page, rows, sizeof rows / sizeof *rows, (struct metric_label){ "kind", kind });
+	add_rows(page, rows, countof(rows), (struct metric_label){ "kind", kind });
 }
 
 // ---- the server ----
@@ -56,7 +57,7 @@ void kube_monitor_add_mirror(struct metrics *page, const struct kube_mirror *mir
 static int write_page(const struct kube_monitor *m, FILE *to)
 {
 	struct metrics *page = metrics_create();
-	if (page == NULL)
+	if (page == nullptr)
 		return ERR_NO_MEMORY;
 	m->add_samples(page, m->user);
 	const int code = metrics_write(page, to);
@@ -66,20 +67,20 @@ static int write_page(const struct kube_monitor *m, FILE *to)
 
 static void on_wanted(struct page_server *server, void *user)
 {
-	char *text = NULL;
+	char *text = nullptr;
 	size_t n = 0;
 	FILE *to = open_memstream(&text, &n);
-	const bool is_written = to != NULL && write_page(user, to) == 0;
-	if ((to != NULL && fclose(to) != 0) || !is_written) {
+	const bool is_written = to != nullptr && write_page(user, to) == 0;
+	if ((to != nullptr && fclose(to) != 0) || !is_written) {
 		free(text); // the C library's
-		text = NULL;
+		text = nullptr;
 	}
 	page_server_publish(server, text, n);
 }
 
 static const char *find_illness(void *user)
 {
-	return NULL;
+	return nullptr;
 }
 
 static const char *find_unreadiness(void *user)
@@ -97,7 +98,7 @@ int kube_monitor_start(struct kube_monitor *m, uv_loop_t *loop, const struct htt
 		                                 .read_ms = READ_MS,
 		                                 .on_wanted = on_wanted,
 		                                 .checks = checks,
-		                                 .n_checks = sizeof checks / sizeof *checks,
+		                                 .n_checks = countof(checks),
 		                                 .user = m };
 	if (listen->port == 0 || page_server_create(loop, &config, &m->server, err) == 0)
 		return 0;

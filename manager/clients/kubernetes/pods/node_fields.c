@@ -13,7 +13,7 @@ static int match_peer(json_t *peer, const json_t *node, bool *ret_matches, struc
 	kube_selectors_read(&r, "nodeSelectors", &selectors);
 	if (kube_labels_decode(node, &labels) != 0)
 		error_set(err, ERR_NO_MEMORY, "out of memory");
-	if (err->code == 0 && selectors.n > 0 && node == NULL)
+	if (err->code == 0 && selectors.n > 0 && node == nullptr)
 		error_set(err, ERR_NOT_FOUND, "the pod of ananta-manager has not written the node's labels yet");
 	*ret_matches = kube_selectors_match(&selectors, &labels);
 	kube_selectors_fini(&selectors);
@@ -37,7 +37,7 @@ int kube_fields_adapt_to_node(json_t *fields, const json_t *node, struct error *
 	}
 	if (json_array_size(peers) == 0)
 		json_object_del(fields, "bgp");
-	else if (json_is_true(json_object_get(node, "guest")) && json_given(bgp, "listen_port") == NULL)
+	else if (json_is_true(json_object_get(node, "guest")) && json_given(bgp, "listen_port") == nullptr)
 		json_object_set_new(bgp, "listen_port", json_integer(GUEST_BGP_PORT));
 	return 0;
 }

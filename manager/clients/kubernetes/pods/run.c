@@ -60,7 +60,7 @@ struct runner {
 // If the lock was deleted, so may its directory be. Only a new container can mount that again.
 static int await_signal(struct runner *r, const sigset_t *signals, long ms)
 {
-	const int number = sigtimedwait(signals, NULL, &(struct timespec){ ms / 1000, ms % 1000 * 1000000 });
+	const int number = sigtimedwait(signals, nullptr, &(struct timespec){ ms / 1000, ms % 1000 * 1000000 });
 	r->is_stopping |= number == SIGTERM || number == SIGINT;
 	struct stat lock;
 	r->is_stopping |= fstat(r->lock, &lock) == 0 && lock.st_nlink == 0;
@@ -88,8 +88,8 @@ static bool watch_directory(const char *file)
 	sigset_t notice;
 	sigemptyset(&notice);
 	sigaddset(&notice, SIGIO);
-	sigprocmask(SIG_BLOCK, &notice, NULL);
-	(void)text_copy(path, sizeof path, file);
+	sigprocmask(SIG_BLOCK, &notice, nullptr);
+	text_copy(path, sizeof path, file);
 	const int fd = open(dirname(path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	return fd >= 0 && fcntl(fd, F_NOTIFY, DN_CREATE | DN_DELETE | DN_MODIFY | DN_ATTRIB | DN_MULTISHOT) == 0;
 }
@@ -102,7 +102,7 @@ static bool is_same_version(const struct stat *a, const struct stat *b)
 static bool is_unchanged(const struct runner *r, const struct stat *before)
 {
 	struct stat now;
-	if (getenv("ANANTA_NO_RESTART") != NULL)
+	if (getenv("ANANTA_NO_RESTART") != nullptr)
 		return access(r->file, F_OK) == 0;
 	return stat(r->file, &now) == 0 && is_same_version(&now, before);
 }
@@ -110,12 +110,12 @@ static bool is_unchanged(const struct runner *r, const struct stat *before)
 // Returns whether the fields have changed. They stay after a failure.
 static bool adapt_fields(struct runner *r)
 {
-	struct error err = { 0 };
-	json_t *node = json_load_file(r->node_file, 0, NULL);
+	struct error err = {};
+	json_t *node = json_load_file(r->node_file, 0, nullptr);
 	json_t *fields = json_deep_copy(r->given);
 	if (kube_fields_adapt_to_node(fields, node, &err) != 0)
 		log_warn("peers-unknown", "text=\"%s\"", err.text);
-	const bool differs = err.code == 0 && fields != NULL && !json_equal(fields, r->fields);
+	const bool differs = err.code == 0 && fields != nullptr && !json_equal(fields, r->fields);
 	if (differs) {
 		json_decref(r->fields);
 		r->fields = json_incref(fields);
@@ -129,7 +129,7 @@ static bool adapt_fields(struct runner *r)
 static bool follow_node(struct runner *r)
 {
 	struct stat now;
-	if (r->node_file == NULL || stat(r->node_file, &now) != 0 || is_same_version(&now, &r->node))
+	if (r->node_file == nullptr || stat(r->node_file, &now) != 0 || is_same_version(&now, &r->node))
 		return false;
 	r->node = now;
 	return adapt_fields(r);
@@ -139,7 +139,7 @@ static bool follow_node(struct runner *r)
 static void stop_unused_bird(const struct runner *r)
 {
 	const char *file = json_string_value(json_object_get(json_object_get(r->given, "bgp"), "file"));
-	if (file != NULL && json_object_get(r->fields, "bgp") == NULL)
+	if (file != nullptr && json_object_get(r->fields, "bgp") == nullptr)
 		(void)unlink(file);
 }
 
@@ -157,7 +157,7 @@ static bool await_lock(struct runner *r)
 	while (!r->is_stopping) {
 		const bool has_file = access(r->file, F_OK) == 0;
 		(void)follow_node(r);
-		if (r->given != NULL && r->fields == NULL) {
+		if (r->given != nullptr && r->fields == nullptr) {
 			pause_for(r, LOOK_MS);
 			continue;
 		}
@@ -171,7 +171,7 @@ static bool await_lock(struct runner *r)
 			readiness_set_pod(true); // a node without this role must not hold a rollout up
 			await_change(r);
 		} else if (r->is_new) {
-			(void)futimens(r->next, NULL); // wakes the old pod
+			(void)futimens(r->next, nullptr); // wakes the old pod
 			readiness_delay_pod();
 			pause_for(r, HANDOVER_MS);
 		} else {
@@ -201,14 +201,14 @@ static int start_program(const struct runner *r, pid_t *ret_pid, struct error *e
 {
 	posix_spawnattr_t attributes;
 	sigset_t none;
-	if (r->fields != NULL && write_copy(r, err) != 0)
+	if (r->fields != nullptr && write_copy(r, err) != 0)
 		return err->code;
 	stop_unused_bird(r);
 	sigemptyset(&none);
 	posix_spawnattr_init(&attributes);
 	posix_spawnattr_setsigmask(&attributes, &none);
 	posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
-	const int number = posix_spawnp(ret_pid, r->argv[0], NULL, &attributes, r->argv, environ);
+	const int number = posix_spawnp(ret_pid, r->argv[0], nullptr, &attributes, r->argv, environ);
 	posix_spawnattr_destroy(&attributes);
 	return number == 0 ? 0 : error_set(err, ERR_IO, "%s: %s", r->argv[0], strerror(number));
 }
@@ -239,7 +239,7 @@ static int await_end(struct runner *r, pid_t program, const struct stat *file)
 static bool await_repair(struct runner *r, const struct stat *file)
 {
 	const uint64_t until_ms = clock_ms(CLOCK_MONOTONIC) + REPAIR_MS;
-	if (getenv("ANANTA_AWAIT_REPAIR") == NULL)
+	if (getenv("ANANTA_AWAIT_REPAIR") == nullptr)
 		return false;
 	while (!r->is_stopping && is_unchanged(r, file) && clock_ms(CLOCK_MONOTONIC) < until_ms)
 		pause_for(r, LOOK_MS);
@@ -250,7 +250,7 @@ static bool await_repair(struct runner *r, const struct stat *file)
 // restarts down.
 static int keep_running(struct runner *r)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	struct stat file;
 	pid_t program = 0;
 	while (await_lock(r)) {
@@ -277,7 +277,7 @@ static int keep_running(struct runner *r)
 static int open_lock(const char *file, const char *suffix, int *ret_fd, struct error *err)
 {
 	char path[PATH_MAX];
-	(void)text_format(path, sizeof path, "%s%s", file, suffix);
+	text_format(path, sizeof path, "%s%s", file, suffix);
 	*ret_fd = open(path, O_RDONLY | O_CREAT | O_CLOEXEC, 0600);
 	return *ret_fd >= 0 ? 0 : error_set(err, ERR_IO, "%s: %s", path, strerror(errno));
 }
@@ -285,14 +285,14 @@ static int open_lock(const char *file, const char *suffix, int *ret_fd, struct e
 static int read_fields(struct runner *r, struct error *err)
 {
 	const char *text = getenv("ANANTA_FIELDS");
-	if (text == NULL)
+	if (text == nullptr)
 		return 0;
 	if (json_read_text(text, strlen(text), &r->given, err) != 0)
 		return error_prefix(err, "ANANTA_FIELDS: ");
 	if (!json_is_object(r->given))
 		return error_set(err, ERR_INVALID, "ANANTA_FIELDS: must be a JSON object");
 	r->node_file = getenv("ANANTA_NODE_FILE");
-	if (r->node_file != NULL)
+	if (r->node_file != nullptr)
 		(void)adapt_fields(r);
 	else
 		r->fields = json_incref(r->given);
@@ -302,7 +302,7 @@ static int read_fields(struct runner *r, struct error *err)
 int kube_run_main(int argc, char **argv)
 {
 	static struct runner r;
-	struct error err = { 0 };
+	struct error err = {};
 	if (argc == 2 && strcmp(argv[1], "--ready") == 0)
 		return readiness_of_pod() ? EXIT_SUCCESS : EXIT_FAILURE;
 	if (argc < 3 || argv[1][0] == '-')
@@ -314,19 +314,19 @@ int kube_run_main(int argc, char **argv)
 	if (read_fields(&r, &err) != 0 || open_lock(file, POD_LOCK_SUFFIX, &r.lock, &err) != 0 ||
 	    open_lock(file, POD_NEXT_SUFFIX, &r.next, &err) != 0)
 		return program_fail(NAME, err.code, &err);
-	(void)text_format(r.copy, sizeof r.copy, "%s" POD_COPY_SUFFIX, file);
+	text_format(r.copy, sizeof r.copy, "%s" POD_COPY_SUFFIX, file);
 	const char *private_copy = getenv("ANANTA_FIELDS_FILE");
-	if (private_copy != NULL) {
+	if (private_copy != nullptr) {
 		(void)unlink(r.copy); // an earlier pod may have left a password there
-		(void)text_copy(r.copy, sizeof r.copy, private_copy);
+		text_copy(r.copy, sizeof r.copy, private_copy);
 	}
 	memmove(argv + 1, argv + 2, (size_t)(argc - 2) * sizeof *argv);
-	argv[argc - 1] = r.given != NULL ? r.copy : file;
+	argv[argc - 1] = r.given != nullptr ? r.copy : file;
 	sigemptyset(&r.signals);
 	sigaddset(&r.signals, SIGTERM);
 	sigaddset(&r.signals, SIGINT);
 	sigaddset(&r.signals, SIGCHLD);
-	sigprocmask(SIG_BLOCK, &r.signals, NULL);
+	sigprocmask(SIG_BLOCK, &r.signals, nullptr);
 	r.is_notified = watch_directory(file);
 	if (access(file, F_OK) != 0)
 		log_info("standing-by", "text=\"%s runs here once %s exists\"", r.argv[0], file);

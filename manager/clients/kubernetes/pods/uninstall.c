@@ -1,4 +1,5 @@
 // `stop` runs before the DaemonSet that cleans the nodes, and `wait` after it. Neither waits for a node that is down.
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/list_reader.h"
@@ -29,7 +30,7 @@ static const char *const workloads[] = { "deployments/ananta-controller", "daemo
 static int list_down_nodes(struct kube_blocking *api, json_t **ret_names, struct error *err)
 {
 	json_t *list;
-	if (kube_blocking_request(api, "GET", NULL, &list, err, "/api/v1/nodes") != 0)
+	if (kube_blocking_request(api, "GET", nullptr, &list, err, "/api/v1/nodes") != 0)
 		return err->code;
 	const json_t *items = json_object_get(list, "items");
 	*ret_names = json_object();
@@ -43,17 +44,17 @@ static int list_down_nodes(struct kube_blocking *api, json_t **ret_names, struct
 // Counts the selected pods on nodes that are up, and those on the other nodes.
 static int count_pods(struct kube_blocking *api, const char *selector, json_int_t counts[2], struct error *err)
 {
-	json_t *down = NULL;
-	json_t *list = NULL;
+	json_t *down = nullptr;
+	json_t *list = nullptr;
 	int code = list_down_nodes(api, &down, err);
 	if (code == 0)
-		code = kube_blocking_request(api, "GET", NULL, &list, err, "/api/v1/namespaces/%s/pods?%s", api->namespace,
+		code = kube_blocking_request(api, "GET", nullptr, &list, err, "/api/v1/namespaces/%s/pods?%s", api->namespace,
 		                             selector);
 	const json_t *items = json_object_get(list, "items");
 	counts[0] = counts[1] = 0;
 	for (size_t i = 0; i < json_array_size(items); i++) {
 		const char *node = kube_answer_text(json_object_get(json_array_get(items, i), "spec"), "nodeName");
-		counts[json_object_get(down, node) != NULL]++;
+		counts[json_object_get(down, node) != nullptr]++;
 	}
 	json_decref(list);
 	json_decref(down);
@@ -82,7 +83,7 @@ static void note_addresses(const struct kube_service *s, json_t *metadata)
 // Without a controller, the finalizer would keep the Service from ever being deleted.
 static int release_service(struct kube_blocking *api, const json_t *object, const char *class, struct error *err)
 {
-	struct kube_service *s = NULL;
+	struct kube_service *s = nullptr;
 	const char *own_class = kube_answer_text(json_object_get(object, "spec"), "loadBalancerClass");
 	int code = kube_service_decode(object, &s, err);
 	if (code == 0 && s->has_finalizer && (own_class[0] == '\0' || has_class(class, own_class))) {
@@ -91,7 +92,7 @@ static int release_service(struct kube_blocking *api, const json_t *object, cons
 		                          "ingress", "conditions", "type", KUBE_CONDITION, "$patch", "delete");
 		note_addresses(s, json_object_get(patch, "metadata"));
 		log_info("service-released", "service=%s/%s", s->meta.namespace, s->meta.name);
-		code = kube_blocking_request(api, "PATCH", patch, NULL, err, "/api/v1/namespaces/%s/services/%s/status",
+		code = kube_blocking_request(api, "PATCH", patch, nullptr, err, "/api/v1/namespaces/%s/services/%s/status",
 		                             s->meta.namespace, s->meta.name);
 	}
 	kube_service_destroy(s);
@@ -103,15 +104,15 @@ static int stop(struct kube_blocking *api, const char *class, struct error *err)
 	json_int_t counts[2];
 	json_t *list;
 	int code = 0;
-	for (size_t i = 0; i < sizeof workloads / sizeof *workloads; i++) {
-		code = kube_blocking_request(api, "DELETE", NULL, NULL, err, "/apis/apps/v1/namespaces/%s/%s", api->namespace,
-		                             workloads[i]);
+	for (size_t i = 0; i < countof(workloads); i++) {
+		code = kube_blocking_request(api, "DELETE", nullptr, nullptr, err, "/apis/apps/v1/namespaces/%s/%s",
+		                             api->namespace, workloads[i]);
 		if (code != 0 && code != ERR_NOT_FOUND)
 			return code;
 	}
 	while ((code = count_pods(api, PROGRAMS, counts, err)) == 0 && counts[0] > 0)
 		clock_sleep(LOOK_MS);
-	if (code != 0 || kube_blocking_request(api, "GET", NULL, &list, err, "/api/v1/services") != 0)
+	if (code != 0 || kube_blocking_request(api, "GET", nullptr, &list, err, "/api/v1/services") != 0)
 		return err->code;
 	const json_t *items = json_object_get(list, "items");
 	for (size_t i = 0; code == 0 && i < json_array_size(items); i++)
@@ -126,7 +127,7 @@ static int await_cleaning(struct kube_blocking *api, struct error *err)
 		json_int_t counts[2];
 		json_t *set;
 		if (count_pods(api, "labelSelector=app.kubernetes.io/name%3Dananta-clean", counts, err) != 0 ||
-		    kube_blocking_request(api, "GET", NULL, &set, err, "/apis/apps/v1/namespaces/%s/daemonsets/ananta-clean",
+		    kube_blocking_request(api, "GET", nullptr, &set, err, "/apis/apps/v1/namespaces/%s/daemonsets/ananta-clean",
 		                          api->namespace) != 0)
 			return err->code;
 		const json_t *status = json_object_get(set, "status");
@@ -141,7 +142,7 @@ static int await_cleaning(struct kube_blocking *api, struct error *err)
 int kube_uninstall_main(int argc, char **argv)
 {
 	static struct kube_blocking api;
-	struct error err = { 0 };
+	struct error err = {};
 	const bool stops = argc == 3 && strcmp(argv[1], "stop") == 0;
 	if (!stops && (argc != 2 || strcmp(argv[1], "wait") != 0))
 		return kube_print_usage(argc, argv, usage);

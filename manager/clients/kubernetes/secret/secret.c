@@ -27,7 +27,7 @@ int kube_managers_parse(const char *text, struct kube_managers *managers, struct
 	for (struct list_reader l = { .rest = text }; list_next(&l);) {
 		struct ip_addr addr;
 		uint16_t port;
-		if (strlen(l.item) >= ENDPOINT_TEXT_BYTES || ip_endpoint_parse(l.item, &addr, &port, NULL) != 0)
+		if (strlen(l.item) >= ENDPOINT_TEXT_BYTES || ip_endpoint_parse(l.item, &addr, &port, nullptr) != 0)
 			return error_set(err, ERR_INVALID, "each must be an IP address with a port, like 192.0.2.11:7400");
 		kube_managers_add(managers, l.item);
 	}
@@ -38,8 +38,8 @@ const char *kube_managers_format(const struct kube_managers *managers, char *buf
 {
 	buf[0] = '\0';
 	for (uint32_t i = 0; i < managers->n; i++)
-		(void)text_format(buf + strlen(buf), KUBE_MANAGERS_TEXT_BYTES - strlen(buf), "%s%s", i > 0 ? "," : "",
-		                  managers->items[i]);
+		text_format(buf + strlen(buf), KUBE_MANAGERS_TEXT_BYTES - strlen(buf), "%s%s", i > 0 ? "," : "",
+		            managers->items[i]);
 	return buf;
 }
 
@@ -51,14 +51,14 @@ static int read_value(const char *dir, const char *key, char *value, struct erro
 	char *text;
 	size_t n;
 	value[0] = '\0';
-	(void)text_format(path, sizeof path, "%s/%s", dir, key);
+	text_format(path, sizeof path, "%s/%s", dir, key);
 	if (stat(path, &file) == 0 ? file.st_size == 0 : errno == ENOENT)
 		return 0;
 	if (input_file_read_text(path, VALUE_BYTES / 2, &text, &n, err) != 0)
 		return err->code = ERR_INVALID;
-	while (n > 0 && strchr(SPACES, text[n - 1]) != NULL)
+	while (n > 0 && strchr(SPACES, text[n - 1]) != nullptr)
 		text[--n] = '\0';
-	(void)text_copy(value, VALUE_BYTES, text + strspn(text, SPACES));
+	text_copy(value, VALUE_BYTES, text + strspn(text, SPACES));
 	memory_free(text);
 	return 0;
 }
@@ -76,7 +76,7 @@ static int read_required(const char *dir, const char *key, char *value, struct e
 int kube_secret_read(const char *dir, struct kube_secret *ret_secret, struct error *err)
 {
 	char value[VALUE_BYTES];
-	struct kube_secret secret = { 0 };
+	struct kube_secret secret = {};
 	if (read_required(dir, "managers", value, err) != 0)
 		return ERR_INVALID;
 	if (kube_managers_parse(value, &secret.managers, err) != 0)
@@ -85,12 +85,12 @@ int kube_secret_read(const char *dir, struct kube_secret *ret_secret, struct err
 		return ERR_INVALID;
 	if (token_check_tenant(value, err) != 0)
 		return error_prefix(err, "%s/cluster: ", dir);
-	(void)text_copy(secret.cluster, sizeof secret.cluster, value);
+	text_copy(secret.cluster, sizeof secret.cluster, value);
 	if (read_value(dir, "pool", value, err) != 0)
 		return ERR_INVALID;
 	if (value[0] != '\0' && !text_is_name(value))
 		return error_set(err, ERR_INVALID, "%s/pool: must be 1 to 63 characters from A-Z a-z 0-9 . _ -", dir);
-	(void)text_copy(secret.pool, sizeof secret.pool, value);
+	text_copy(secret.pool, sizeof secret.pool, value);
 	*ret_secret = secret;
 	return 0;
 }

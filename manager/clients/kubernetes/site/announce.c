@@ -27,7 +27,7 @@ static const json_t *entries_of(const struct site_round *r, const char *pool)
 bool site_selects_node(const struct site_round *r, const struct site_node *n)
 {
 	json_t *pools = json_object_get(r->values, "advertisements");
-	for (void *at = json_object_iter(pools); at != NULL; at = json_object_iter_next(pools, at))
+	for (void *at = json_object_iter(pools); at != nullptr; at = json_object_iter_next(pools, at))
 		if (kube_announce_selects(json_object_iter_value(at), &n->labels))
 			return true;
 	return kube_announce_selects(json_object_get(r->values, "peers"), &n->labels);
@@ -35,11 +35,11 @@ bool site_selects_node(const struct site_round *r, const struct site_node *n)
 
 int site_resolve_advertisements(const struct site_round *r, struct pool *pool, struct error *err)
 {
-	struct kube_muxes muxes = { 0 };
-	if (entries_of(r, pool->name) == NULL)
+	struct kube_muxes muxes = {};
+	if (entries_of(r, pool->name) == nullptr)
 		return 0;
 	for (const struct site_node *n = r->nodes; n < r->nodes + r->n_nodes && muxes.n < LIMIT_MUXES; n++)
-		if (store_lookup_mux(&r->state, n->name) != NULL)
+		if (store_lookup_mux(&r->state, n->name) != nullptr)
 			muxes.items[muxes.n++] = (struct kube_mux){ n->name, &n->labels };
 	if (kube_announce_resolve(entries_of(r, pool->name), &muxes, pool, err) != 0)
 		return error_prefix(err, "the pool %s: ", pool->name);
@@ -50,9 +50,9 @@ int site_resolve_advertisements(const struct site_round *r, struct pool *pool, s
 static void warn_once(struct review *v, const char *kind, const char *name, const char *cause)
 {
 	char text[2 * ERROR_TEXT_BYTES];
-	(void)text_format(text, sizeof text, "the %s %s: %s", kind, name, cause);
+	text_format(text, sizeof text, "the %s %s: %s", kind, name, cause);
 	json_object_set_new(v->warnings, text, json_true());
-	if (json_object_get(v->round->process->warnings, text) == NULL)
+	if (json_object_get(v->round->process->warnings, text) == nullptr)
 		log_warn("site-warning", "text=\"%s\"", text);
 }
 
@@ -66,7 +66,7 @@ static enum pool_location locate_pool(struct review *v, const struct pool *pool)
 	if (known != POOL_UNLOCATED || v->has_asked_muxes)
 		return known;
 	v->has_asked_muxes = true;
-	if (client_list_nodes(r->client, &which, &muxes, &(struct error){ 0 }) != 0)
+	if (client_list_nodes(r->client, &which, &muxes, &(struct error){}) != 0)
 		return POOL_UNLOCATED;
 	subnets->n = 0;
 	for (uint32_t i = 0; i < muxes.n; i++) {
@@ -92,7 +92,7 @@ static int put_advertisements(struct review *v, const struct pool *old, const st
 			return err->code;
 		log_info("pool-announced", "pool=%s advertisements=%u", old->name, next.n_advertisements);
 	}
-	if (source != NULL)
+	if (source != nullptr)
 		json_object_set_new(v->sources, old->name, json_string(source));
 	else
 		json_object_del(v->sources, old->name);
@@ -102,8 +102,8 @@ static int put_advertisements(struct review *v, const struct pool *old, const st
 // A timeout causes only a warning, because the next round tries again, and an unready pod would stop a rollout.
 static int follow_entries(struct review *v, const struct pool *old, struct error *err)
 {
-	struct pool wanted = { 0 };
-	struct error refusal = { 0 };
+	struct pool wanted = {};
+	struct error refusal = {};
 	memcpy(wanted.name, old->name, sizeof wanted.name);
 	const int code = site_resolve_advertisements(v->round, &wanted, err);
 	if (code == 0)
@@ -123,7 +123,7 @@ static int follow_entries(struct review *v, const struct pool *old, struct error
 static int put_on_segment(struct review *v, const struct pool *old, const struct pool *wanted, struct error *err)
 {
 	struct site_round *r = v->round;
-	if (json_object_get(v->sources, old->name) == NULL) {
+	if (json_object_get(v->sources, old->name) == nullptr) {
 		json_t *note = json_pack("{s:{s:s}}", "announced", old->name, BY_SUBNET);
 		json_object_update_recursive(r->record, note);
 		json_decref(note);
@@ -143,7 +143,7 @@ static void follow_subnets(struct review *v, const struct pool *old)
 	const char *source = kube_answer_text(v->sources, old->name);
 	const bool was_by_values = strcmp(source, BY_VALUES) == 0;
 	const bool is_by_subnet = strcmp(source, BY_SUBNET) == 0 && fields_equal(&pool_announce_record, old, &on_segment);
-	struct error refusal = { 0 };
+	struct error refusal = {};
 	if (old->n_advertisements > 0 && !was_by_values && !is_by_subnet) {
 		json_object_del(v->sources, old->name);
 		return;
@@ -157,7 +157,7 @@ static void follow_subnets(struct review *v, const struct pool *old)
 	if (location == POOL_UNLOCATED && !was_by_values)
 		return;
 	if (location != POOL_OFF_LINK)
-		(void)put_advertisements(v, old, &(struct pool){ 0 }, NULL, &refusal);
+		(void)put_advertisements(v, old, &(struct pool){}, nullptr, &refusal);
 	else
 		(void)put_on_segment(v, old, &on_segment, &refusal);
 	if (refusal.code != 0)
@@ -174,12 +174,12 @@ static void review_pools(struct review *v, struct error *first)
 	for (uint32_t i = 0; i < r->process->pools.pools.n; i++) {
 		const struct pool *pool = store_at(&r->process->pools.pools, i);
 		json_t *source = json_object_get(json_object_get(r->record, "announced"), pool->name);
-		struct error err = { 0 };
-		if (source != NULL)
+		struct error err = {};
+		if (source != nullptr)
 			json_object_set(v->sources, pool->name, source);
-		if (json_object_get(listed, pool->name) == NULL)
+		if (json_object_get(listed, pool->name) == nullptr)
 			continue;
-		if (entries_of(r, pool->name) == NULL)
+		if (entries_of(r, pool->name) == nullptr)
 			follow_subnets(v, pool);
 		else if (follow_entries(v, pool, &err) != 0 && first->code == 0)
 			*first = err;
@@ -190,7 +190,7 @@ static void warn_of_missing_muxes(struct review *v)
 {
 	const struct site_round *r = v->round;
 	for (const struct site_node *n = r->nodes; n < r->nodes + r->n_nodes; n++)
-		if (!n->may_serve && store_lookup_mux(&r->state, n->name) == NULL && site_selects_node(r, n))
+		if (!n->may_serve && store_lookup_mux(&r->state, n->name) == nullptr && site_selects_node(r, n))
 			warn_once(v, "node", n->name, "a pool or a peer selects it, but serverSelector allows no mux there");
 }
 
@@ -210,7 +210,7 @@ int site_announce_pools(struct site_round *r, struct error *err)
 	struct review v = { .round = r, .sources = json_object(), .warnings = json_object() };
 	review_pools(&v, err);
 	warn_of_missing_muxes(&v);
-	(void)save_sources(r, v.sources, err->code == 0 ? err : &(struct error){ 0 });
+	(void)save_sources(r, v.sources, err->code == 0 ? err : &(struct error){});
 	json_decref(v.sources);
 	json_decref(r->process->warnings);
 	r->process->warnings = v.warnings;

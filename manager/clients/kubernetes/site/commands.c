@@ -24,25 +24,25 @@ static int describe_failure(const char *command, const json_t *output, char *com
 
 static int run_anantactl(const char *const *options, const char *const *words, json_t **ret_output, struct error *err)
 {
-	const char *argv[WORDS_MAX + 1] = { 0 };
+	const char *argv[WORDS_MAX + 1] = {};
 	struct child_output out;
 	size_t n = 0;
-	for (const char *const *word = options; *word != NULL; word++)
+	for (const char *const *word = options; *word != nullptr; word++)
 		argv[n++] = *word;
-	for (const char *const *word = words; *word != NULL; word++) {
+	for (const char *const *word = words; *word != nullptr; word++) {
 		if (n == WORDS_MAX)
 			return error_set(err, ERR_LIMIT, "anantactl %s: too many arguments", words[0]);
 		argv[n++] = *word;
 	}
 	int code = child_run(argv, OUTPUT_BYTES, COMMAND_MS, &out, err);
-	json_t *output = code == 0 ? json_loads(out.text, 0, NULL) : NULL;
+	json_t *output = code == 0 ? json_loads(out.text, 0, nullptr) : nullptr;
 	memory_free(out.text);
 	const json_t *warnings = json_object_get(output, "warnings");
 	for (size_t i = 0; json_is_string(json_array_get(warnings, i)); i++)
 		log_warn("site-warning", "text=\"%s\"", json_string_value(json_array_get(warnings, i)));
 	if (code == 0 && out.status != 0)
 		code = describe_failure(words[0], output, out.complaint, err);
-	if (code == 0 && ret_output != NULL)
+	if (code == 0 && ret_output != nullptr)
 		*ret_output = output;
 	else
 		json_decref(output);
@@ -64,7 +64,7 @@ static json_t *make_report_removals(const struct site_round *r)
 {
 	json_t *removals = json_object();
 	json_t *data = json_object_get(r->secret, "data");
-	for (void *at = json_object_iter(data); at != NULL; at = json_object_iter_next(data, at))
+	for (void *at = json_object_iter(data); at != nullptr; at = json_object_iter_next(data, at))
 		if (strncmp(json_object_iter_key(at), SITE_REPORT, strlen(SITE_REPORT)) == 0)
 			json_object_set_new(removals, json_object_iter_key(at), json_null());
 	return removals;
@@ -84,7 +84,7 @@ int site_save_report(const struct site_round *r, bool lacks_data, struct error *
 	json_t *patch =
 		lacks_data ? json_pack("{s:{s+:s}}", "stringData", SITE_REPORT, r->own.name, kube_answer_text(r->record, "id"))
 				   : json_pack("{s:{s+:n}}", "data", SITE_REPORT, r->own.name);
-	return kube_blocking_request(api, "PATCH", patch, NULL, err, "/api/v1/namespaces/%s/secrets/" SITE_OBJECT,
+	return kube_blocking_request(api, "PATCH", patch, nullptr, err, "/api/v1/namespaces/%s/secrets/" SITE_OBJECT,
 	                             api->namespace);
 }
 

@@ -31,17 +31,17 @@ bool site_has_lost_mount(void)
 void site_mark_flows(void)
 {
 	if (access(FLOWS_DIR "/" POD_SITE_MARK, F_OK) != 0) // it fails until the agent has started
-		(void)!credentials_write_text(FLOWS_DIR, POD_SITE_MARK, "\n", false, &(struct error){ 0 });
+		(void)!credentials_write_text(FLOWS_DIR, POD_SITE_MARK, "\n", false, &(struct error){});
 }
 
 void site_keep_file(const char *name, const json_t *content)
 {
 	char path[sizeof SITE_FILES + NAME_BYTES];
-	(void)text_format(path, sizeof path, SITE_FILES "/%s", name);
-	json_t *present = json_load_file(path, 0, NULL);
-	char *text = json_equal(present, content) ? NULL : json_dumps(content, 0);
-	if (text != NULL)
-		(void)!credentials_write_text(SITE_FILES, name, text, false, &(struct error){ 0 });
+	text_format(path, sizeof path, SITE_FILES "/%s", name);
+	json_t *present = json_load_file(path, 0, nullptr);
+	char *text = json_equal(present, content) ? nullptr : json_dumps(content, 0);
+	if (text != nullptr)
+		(void)!credentials_write_text(SITE_FILES, name, text, false, &(struct error){});
 	free(text);
 	json_decref(present);
 }
@@ -52,8 +52,8 @@ static int remove_leftover(const char *path, const struct stat *info, int type, 
 	if (strstr(path, SITE_FILES "/authority/") == path) // `init` takes over a CA that the owner has put there
 		return 0;
 	const char *name = path + where->base;
-	const bool stays = type == FTW_DP || strstr(name, POD_LOCK_SUFFIX) != NULL ||
-	                   strstr(name, POD_NEXT_SUFFIX) != NULL || strcmp(name, POD_SITE_MARK) == 0 ||
+	const bool stays = type == FTW_DP || strstr(name, POD_LOCK_SUFFIX) != nullptr ||
+	                   strstr(name, POD_NEXT_SUFFIX) != nullptr || strcmp(name, POD_SITE_MARK) == 0 ||
 	                   strcmp(name, POD_NODE_FILE) == 0;
 	if (where->level > 1 || !stays)
 		(void)remove(path);

@@ -14,7 +14,7 @@
 static bool is_guest(const char *id)
 {
 	const char *suffix = strrchr(id, '/');
-	return suffix != NULL && strcmp(suffix, GUEST_SUFFIX) == 0;
+	return suffix != nullptr && strcmp(suffix, GUEST_SUFFIX) == 0;
 }
 
 static bool site_is_guest(const struct site_round *r)
@@ -27,9 +27,9 @@ const char *site_id_suffix(const struct site_round *r)
 	char *mark;
 	if (r->facts.is_claimed)
 		return site_is_guest(r) ? GUEST_SUFFIX : "";
-	if (site_read_mark(&mark, &(struct error){ 0 }) != 0)
+	if (site_read_mark(&mark, &(struct error){}) != 0)
 		return "";
-	const bool keeps_ports = mark != NULL && !is_guest(mark);
+	const bool keeps_ports = mark != nullptr && !is_guest(mark);
 	memory_free(mark);
 	return keeps_ports ? "" : GUEST_SUFFIX;
 }
@@ -38,7 +38,7 @@ const char *site_console_port(const struct site_round *r)
 {
 	const char *given = kube_answer_text(r->values, "console_port");
 	const char *of_guests = getenv("ANANTA_CONSOLE_PORT");
-	if (given[0] != '\0' || of_guests == NULL || r->facts.has_manager)
+	if (given[0] != '\0' || of_guests == nullptr || r->facts.has_manager)
 		return given;
 	return site_is_guest(r) ? of_guests : "";
 }

@@ -41,8 +41,8 @@ void site_renew_root(const struct site_round *r)
 {
 	struct identity roots[SERVER_ROOT_IDENTITIES];
 	(void)server_root_identities(r->own.name, roots);
-	struct error err = { 0 };
-	json_t *context = NULL;
+	struct error err = {};
+	json_t *context = nullptr;
 	int code = site_run_locally(SITE_WORDS("context", "create", roots[0].name, "--days", "3650"), &context, &err);
 	if (code == 0)
 		code = credentials_write_text(SITE_ROOTS_TLS, "ca.crt", kube_answer_text(context, "ca.crt"), false, &err);
@@ -70,8 +70,8 @@ static uint64_t published_s(const struct site_round *r)
 
 static bool has_present_cas(const json_t *context)
 {
-	char *text = NULL;
-	const bool is_same = credentials_read_text(SITE_FILES "/manager-tls", "ca.crt", &text, &(struct error){ 0 }) == 0 &&
+	char *text = nullptr;
+	const bool is_same = credentials_read_text(SITE_FILES "/manager-tls", "ca.crt", &text, &(struct error){}) == 0 &&
 	                     strcmp(text, kube_answer_text(context, "ca.crt")) == 0;
 	memory_free(text);
 	return is_same;
@@ -84,14 +84,14 @@ static bool needs_new_context(const struct site_round *r)
 	const json_t *context = json_object_get(r->record, "context");
 	const struct standing *status = store_lookup_standing(&r->state, &nodes_operator);
 	json_t *departed = json_object_get(r->record, "departed");
-	if (certificate_parse(kube_answer_text(context, "tls.crt"), &c, NULL) != 0 || !has_present_cas(context))
+	if (certificate_parse(kube_answer_text(context, "tls.crt"), &c, nullptr) != 0 || !has_present_cas(context))
 		return true;
 	if (c.until_s < now_s() + DAY_S || c.until_s > now_s() + LIFE_S + PKI_SKEW_S)
 		return true;
-	for (void *at = json_object_iter(departed); at != NULL; at = json_object_iter_next(departed, at))
+	for (void *at = json_object_iter(departed); at != nullptr; at = json_object_iter_next(departed, at))
 		if (published_s(r) <= last_access_s(json_object_iter_value(at)))
 			return true;
-	return status != NULL && standing_covers(status, c.from_s, c.fingerprint) &&
+	return status != nullptr && standing_covers(status, c.from_s, c.fingerprint) &&
 	       !standing_covers(status, now_s() - PKI_SKEW_S, "");
 }
 
@@ -102,7 +102,7 @@ static bool are_published(const struct site_round *r, const struct kube_managers
 	bool is_same = strcmp(list, kube_answer_text(r->record, "managers")) == 0 && json_array_size(listed) == managers->n;
 	for (uint32_t i = 0; is_same && i < managers->n; i++) {
 		const char *api = json_string_value(json_array_get(listed, i));
-		is_same = api != NULL && strcmp(api, managers->items[i]) == 0;
+		is_same = api != nullptr && strcmp(api, managers->items[i]) == 0;
 	}
 	return is_same;
 }
@@ -110,7 +110,7 @@ static bool are_published(const struct site_round *r, const struct kube_managers
 int site_publish_context(struct site_round *r, struct error *err)
 {
 	char list[KUBE_MANAGERS_TEXT_BYTES];
-	struct kube_managers managers = { 0 };
+	struct kube_managers managers = {};
 	const struct cluster_reply *leader = &cluster_view_leader(&r->view)->reply;
 	const uint64_t now_ms = clock_ms(CLOCK_REALTIME);
 	json_t *context;
@@ -136,12 +136,12 @@ static int check_stamp(struct kube_blocking *api, const char *name, const char *
                        struct error *err)
 {
 	json_t *secret;
-	if (kube_blocking_request(api, "GET", NULL, &secret, err, "/api/v1/namespaces/%s/secrets/%s", api->namespace,
+	if (kube_blocking_request(api, "GET", nullptr, &secret, err, "/api/v1/namespaces/%s/secrets/%s", api->namespace,
 	                          name) != 0)
 		return err->code;
 	const json_t *annotations = json_object_get(json_object_get(secret, "metadata"), "annotations");
 	*is_fresh &= strcmp(kube_answer_text(annotations, STAMP), stamp) == 0 &&
-	             json_object_get(json_object_get(secret, "data"), KUBE_SECRET_CONTROLLER_TOKEN) != NULL;
+	             json_object_get(json_object_get(secret, "data"), KUBE_SECRET_CONTROLLER_TOKEN) != nullptr;
 	json_decref(secret);
 	return 0;
 }
@@ -151,7 +151,7 @@ static int write_stamped(struct kube_blocking *api, const char *name, const char
                          struct error *err)
 {
 	json_t *patch = json_pack("{s:{s:{s:s}}, s:o}", "metadata", "annotations", STAMP, stamp, "stringData", data);
-	return kube_blocking_request(api, "PATCH", patch, NULL, err, "/api/v1/namespaces/%s/secrets/%s", api->namespace,
+	return kube_blocking_request(api, "PATCH", patch, nullptr, err, "/api/v1/namespaces/%s/secrets/%s", api->namespace,
 	                             name);
 }
 
@@ -164,8 +164,7 @@ int site_publish_token(struct site_round *r, struct error *err)
 	const char *pool = kube_answer_text(r->values, "pool");
 	bool is_fresh = true;
 	json_t *secret;
-	(void)text_format(stamp, sizeof stamp, "%lld %s", json_integer_value(json_object_get(r->record, "published")),
-	                  pool);
+	text_format(stamp, sizeof stamp, "%lld %s", json_integer_value(json_object_get(r->record, "published")), pool);
 	if (check_stamp(api, KUBE_SECRET_NAME, stamp, &is_fresh, err) != 0 ||
 	    check_stamp(api, KUBE_IDENTITY_SECRET, stamp, &is_fresh, err) != 0 || is_fresh)
 		return err->code;
@@ -189,7 +188,7 @@ int site_publish_token(struct site_round *r, struct error *err)
 
 int site_note_departure(struct site_round *r, const char *name, struct error *err)
 {
-	if (json_object_get(json_object_get(r->record, "departed"), name) != NULL)
+	if (json_object_get(json_object_get(r->record, "departed"), name) != nullptr)
 		return 0;
 	if (check_clock(r, err) != 0)
 		return err->code;
@@ -206,7 +205,7 @@ static int cut_off(const struct site_round *r, struct identity who, uint64_t fro
 	const struct standing *old = store_lookup_standing(&r->state, &who);
 	struct change put = { .key = object_key_of_identity(OBJECT_STANDING, &who),
 		                  .standing = { .id = identity_id(&who), .who = who, .revoked_ms = from_s * 1000 + 999 } };
-	if (old != NULL && (old->state != STANDING_ADMITTED || old->revoked_ms >= put.standing.revoked_ms))
+	if (old != nullptr && (old->state != STANDING_ADMITTED || old->revoked_ms >= put.standing.revoked_ms))
 		return 0;
 	return client_command(r->client, &(struct change_list){ 1, 1, &put }, &(uint64_t){ 0 }, err);
 }
@@ -229,7 +228,7 @@ int site_end_departed_keys(struct site_round *r, struct error *err)
 {
 	json_t *departed = json_object_get(r->record, "departed");
 	const size_t n_before = json_object_size(departed);
-	for (void *at = json_object_iter(departed), *next; at != NULL; at = next) {
+	for (void *at = json_object_iter(departed), *next; at != nullptr; at = next) {
 		const json_t *departure = json_object_iter_value(at);
 		const uint64_t until_s = last_access_s(departure);
 		next = json_object_iter_next(departed, at);

@@ -1,5 +1,6 @@
 // What the leader's node does for the whole site: it applies the chart's values, keeps the Secrets fresh, and removes
 // lost nodes.
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/io/os/clock.h"
@@ -23,12 +24,12 @@ static int remove_deleted_nodes(struct site_round *r, struct error *err)
 		return err->code;
 	for (uint32_t i = 0; i < r->state.hosts.n; i++) {
 		const struct node_info *host = store_host(&r->state, i);
-		struct error refusal = { 0 };
+		struct error refusal = {};
 		if (is_node(r, host->name) || strcmp(store_owner(&r->state, &host->addr), SITE_TENANT) != 0)
 			continue;
 		if (site_note_departure(r, host->name, err) != 0)
 			return err->code;
-		if (site_run(r, SITE_WORDS("server", "remove", host->name), NULL, &refusal) == 0)
+		if (site_run(r, SITE_WORDS("server", "remove", host->name), nullptr, &refusal) == 0)
 			log_info("server-removed", "name=%s text=\"its Node was deleted\"", host->name);
 		else
 			log_warn("site-warning", "text=\"%s\"", refusal.text);
@@ -66,9 +67,9 @@ static int remove_silent_manager(struct site_round *r, struct error *err)
 	for (const struct silence *s = p->silent; s < p->silent + p->n_silent; s++) {
 		if (!site_drops_manager(&r->facts, (now_ms - s->since_ms) / 1000, n_servers_up))
 			continue;
-		(void)text_format(id, sizeof id, "%llu", (unsigned long long)s->id);
+		text_format(id, sizeof id, "%llu", (unsigned long long)s->id);
 		log_warn("manager-lost", "id=%s text=\"it is removed, so that another can take its place\"", id);
-		return site_run(r, SITE_WORDS("cluster", "remove", id), NULL, err);
+		return site_run(r, SITE_WORDS("cluster", "remove", id), nullptr, err);
 	}
 	return 0;
 }
@@ -79,8 +80,8 @@ int site_lead(struct site_round *r, struct error *first)
 		site_publish_context,   site_apply_values, site_publish_token,      remove_silent_manager, remove_deleted_nodes,
 		site_end_departed_keys, site_lift_fences,  site_admit_fenced_nodes, site_drain_muxes,
 	};
-	for (size_t i = 0; i < sizeof duties / sizeof *duties; i++) {
-		struct error err = { 0 };
+	for (size_t i = 0; i < countof(duties); i++) {
+		struct error err = {};
 		if (duties[i](r, &err) != 0 && first->code == 0)
 			*first = err;
 	}

@@ -13,16 +13,16 @@ struct lease_reading site_read_lease(const struct site_round *r, const char *nam
 {
 	json_t *lease;
 	ret_holder[0] = '\0';
-	if (kube_blocking_request(&r->process->api, "GET", NULL, &lease, &(struct error){ 0 },
+	if (kube_blocking_request(&r->process->api, "GET", nullptr, &lease, &(struct error){},
 	                          "/apis/coordination.k8s.io/v1/namespaces/%s/leases/%s", namespace, name) != 0)
-		return (struct lease_reading){ 0 };
+		return (struct lease_reading){};
 	const json_t *spec = json_object_get(lease, "spec");
 	const char *version = kube_answer_metadata(lease, "resourceVersion");
 	const struct lease_reading reading = {
 		.version = hash_bytes(version, strlen(version), hash_bytes(name, strlen(name), 0)),
 		.duration_ms = (uint32_t)json_integer_value(json_object_get(spec, "leaseDurationSeconds")) * 1000ULL,
 	};
-	(void)text_copy(ret_holder, SITE_HOLDER_BYTES, kube_answer_text(spec, "holderIdentity"));
+	text_copy(ret_holder, SITE_HOLDER_BYTES, kube_answer_text(spec, "holderIdentity"));
 	json_decref(lease);
 	return reading;
 }
@@ -33,7 +33,7 @@ void site_watch_kubelets(struct site_round *r)
 	struct lease_reading leases[LEASE_WATCH_NODES];
 	uint32_t n = 0;
 	r->watches_kubelets =
-		r->failover != NULL && site_may_recover(&r->facts) && r->facts.n_other_nodes < LEASE_WATCH_NODES;
+		r->failover != nullptr && site_may_recover(&r->facts) && r->facts.n_other_nodes < LEASE_WATCH_NODES;
 	if (!r->watches_kubelets)
 		return;
 	leases[n++] = site_read_lease(r, NODE_LEASES, r->process->node_name, holder);

@@ -13,13 +13,13 @@ enum { ANSWER_MS = 2000, PING_MS = 1900, DEAD_MS = 1950, N_LINKS = 2 * REPLICAS_
 
 static void close_link(struct site_link *link, const struct error *why)
 {
-	if (link->answer != NULL)
+	if (link->answer != nullptr)
 		link->answer->err = *why;
-	if (link->conn != NULL) {
-		conn_set_user(link->conn, NULL);
+	if (link->conn != nullptr) {
+		conn_set_user(link->conn, nullptr);
 		conn_close(link->conn);
 	}
-	*link = (struct site_link){ 0 };
+	*link = (struct site_link){};
 }
 
 static void send_request(struct conn *conn)
@@ -30,7 +30,7 @@ static void send_request(struct conn *conn)
 static void on_open(struct conn *conn, void *user)
 {
 	struct site_link *link = user;
-	if (link == NULL)
+	if (link == nullptr)
 		return;
 	link->is_open = true;
 	conn_set_liveness(conn, PING_MS, DEAD_MS);
@@ -40,24 +40,24 @@ static void on_open(struct conn *conn, void *user)
 static void on_message(struct conn *conn, struct message *m, void *user)
 {
 	struct site_link *link = user;
-	if (link == NULL)
+	if (link == nullptr)
 		return;
 	if (m->type == MESSAGE_ERROR) {
 		close_link(link, &m->error);
-	} else if (m->request_id == 1 && link->answer != NULL) {
+	} else if (m->request_id == 1 && link->answer != nullptr) {
 		link->answer->has_answered = m->type == MESSAGE_CLUSTER_REPLY;
 		if (link->answer->has_answered)
 			link->answer->reply = m->cluster;
-		link->answer = NULL;
+		link->answer = nullptr;
 	}
 }
 
 static void on_close(struct conn *conn, const struct error *reason, void *user)
 {
 	struct site_link *link = user;
-	if (link == NULL)
+	if (link == nullptr)
 		return;
-	link->conn = NULL;
+	link->conn = nullptr;
 	close_link(link, reason);
 }
 
@@ -68,14 +68,14 @@ static struct site_link *find_link(struct site_links *l, const char *address)
 	for (struct site_link *link = l->items; link < l->items + N_LINKS; link++)
 		if (strcmp(link->address, address) == 0)
 			return link;
-	return NULL;
+	return nullptr;
 }
 
 static void begin_request(struct site_links *l, struct replica_view *m)
 {
 	static const struct conn_handler handler = { .on_open = on_open, .on_message = on_message, .on_close = on_close };
 	struct site_link *link = find_link(l, m->info.api);
-	if (link != NULL) {
+	if (link != nullptr) {
 		link->answer = m;
 		send_request(link->conn);
 		return;
@@ -84,7 +84,7 @@ static void begin_request(struct site_links *l, struct replica_view *m)
 	const struct conn_config config = {
 		.address = m->info.api, .credentials = l->credentials, .handler = &handler, .user = link, .is_urgent = true
 	};
-	if (link == NULL || conn_connect(l->loop, &config, &link->conn, &m->err) != 0)
+	if (link == nullptr || conn_connect(l->loop, &config, &link->conn, &m->err) != 0)
 		return;
 	memcpy(link->address, m->info.api, sizeof link->address);
 	link->answer = m;
@@ -93,7 +93,7 @@ static void begin_request(struct site_links *l, struct replica_view *m)
 static bool awaits_answer(const struct site_links *l)
 {
 	for (const struct site_link *link = l->items; link < l->items + N_LINKS; link++)
-		if (link->answer != NULL)
+		if (link->answer != nullptr)
 			return true;
 	return false;
 }
@@ -123,7 +123,7 @@ static int ask_managers(struct replica_view *managers, uint32_t n, void *user)
 		uv_run(l->loop, UV_RUN_ONCE);
 	uv_timer_stop(&l->timer);
 	for (struct site_link *link = l->items; link < l->items + N_LINKS; link++)
-		if (link->answer != NULL)
+		if (link->answer != nullptr)
 			close_link(link, &(struct error){ .code = ERR_TIMEOUT, .text = "no answer in time" });
 	return 0;
 }
@@ -137,20 +137,20 @@ void site_links_init(struct site_links *l, uv_loop_t *loop)
 void site_links_close(struct site_links *l)
 {
 	for (struct site_link *link = l->items; link < l->items + N_LINKS; link++)
-		close_link(link, &(struct error){ 0 });
+		close_link(link, &(struct error){});
 	uv_run(l->loop, UV_RUN_NOWAIT);
 	client_destroy(l->client);
 	credentials_unref(l->credentials);
-	l->client = NULL;
-	l->credentials = NULL;
+	l->client = nullptr;
+	l->credentials = nullptr;
 }
 
 int site_links_ask(struct site_links *l, const char *tls_dir, struct cluster_view *view, struct error *err)
 {
-	if (l->credentials != NULL && strcmp(l->tls_dir, tls_dir) != 0)
+	if (l->credentials != nullptr && strcmp(l->tls_dir, tls_dir) != 0)
 		site_links_close(l);
 	l->tls_dir = tls_dir;
-	if (l->credentials == NULL && credentials_load(tls_dir, &l->credentials, err) != 0)
+	if (l->credentials == nullptr && credentials_load(tls_dir, &l->credentials, err) != 0)
 		return err->code;
 	return cluster_view_complete(view, ask_managers, l, err);
 }
@@ -160,13 +160,13 @@ int site_links_follow(struct site_links *l, const char *leader, struct error *er
 	const struct client_config config = {
 		.n_managers = 1, .managers = { l->leader }, .credentials = l->credentials, .timeout_ms = ANSWER_MS
 	};
-	if (l->client != NULL)
+	if (l->client != nullptr)
 		client_keep_alive(l->client);
-	if (l->client != NULL && client_is_idle(l->client) && strcmp(l->leader, leader) == 0)
+	if (l->client != nullptr && client_is_idle(l->client) && strcmp(l->leader, leader) == 0)
 		return 0;
 	client_destroy(l->client);
-	l->client = NULL;
-	(void)text_copy(l->leader, sizeof l->leader, leader);
+	l->client = nullptr;
+	text_copy(l->leader, sizeof l->leader, leader);
 	return client_create(&config, &l->client, err);
 }
 
@@ -179,7 +179,7 @@ void site_links_wait(struct site_links *l, uint64_t ms)
 		ms -= part_ms;
 		clock_sleep(part_ms);
 		uv_run(l->loop, UV_RUN_NOWAIT);
-		if (l->client != NULL)
+		if (l->client != nullptr)
 			client_keep_alive(l->client);
 	}
 }

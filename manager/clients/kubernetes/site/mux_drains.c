@@ -12,11 +12,11 @@
 static const struct kube_node *find_node(const struct site_round *r, const char *name)
 {
 	if (!json_is_true(json_object_get(r->values, "follow_nodes")))
-		return NULL;
+		return nullptr;
 	for (uint32_t i = 0; i < r->n_nodes; i++)
 		if (strcmp(r->nodes[i].name, name) == 0)
 			return r->nodes[i].object;
-	return NULL;
+	return nullptr;
 }
 
 static void list_muxes(const struct site_round *r, const struct node_list *reports, struct site_muxes *all)
@@ -24,7 +24,7 @@ static void list_muxes(const struct site_round *r, const struct node_list *repor
 	for (uint32_t i = 0; i < all->n; i++) {
 		const struct node_info *info = store_mux(all->state, i);
 		const struct node_status *status = node_list_lookup(reports, ROLE_MUX, info->name);
-		const enum node_state state = status != NULL ? node_state_parse(status->state) : NODE_DOWN;
+		const enum node_state state = status != nullptr ? node_state_parse(status->state) : NODE_DOWN;
 		all->items[i] = (struct site_mux){ info, find_node(r, info->name), .is_announcing = state == NODE_ANNOUNCING };
 		if (state != NODE_DOWN && state != NODE_UNREACHABLE && state != NODE_NO_CONFIG)
 			all->items[i].means =
@@ -38,7 +38,7 @@ static int submit_step(const struct site_round *r, const struct site_mux *mux, e
 	struct change change = { .key = object_key_of_name(OBJECT_MUX_DRAIN, mux->info->name) };
 	change.is_delete = step == SITE_MUX_UNDRAIN;
 	if (step == SITE_MUX_DRAIN)
-		(void)text_copy(change.mark.cause, sizeof change.mark.cause, site_mux_cause(mux));
+		text_copy(change.mark.cause, sizeof change.mark.cause, site_mux_cause(mux));
 	return client_command(r->client, &(struct change_list){ 1, 1, &change }, &(uint64_t){ 0 }, err);
 }
 
@@ -55,8 +55,8 @@ static int fetch_facts(const struct site_round *r, struct node_list *reports, st
 
 static int review_muxes(const struct site_round *r, struct site_muxes *all, struct error *err)
 {
-	struct node_list reports = { 0 };
-	struct store state = { 0 };
+	struct node_list reports = {};
+	struct store state = {};
 	int code = fetch_facts(r, &reports, &state, err);
 	struct site_muxes fresh = { &state, all->items, code == 0 ? state.muxes.n : 0 };
 	list_muxes(r, &reports, &fresh);
@@ -73,11 +73,11 @@ static int review_muxes(const struct site_round *r, struct site_muxes *all, stru
 // A failure is only logged: the next round tries again, and the site works meanwhile.
 int site_drain_muxes(struct site_round *r, struct error *err)
 {
-	struct error failure = { 0 };
+	struct error failure = {};
 	struct site_muxes all = { &r->state, memory_array(LIMIT_MUXES, sizeof *all.items), r->state.muxes.n };
-	if (all.items == NULL)
+	if (all.items == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
-	list_muxes(r, &(struct node_list){ 0 }, &all);
+	list_muxes(r, &(struct node_list){}, &all);
 	if (site_muxes_need_review(&all) && review_muxes(r, &all, &failure) != 0)
 		log_warn("site-warning", "text=\"%s\"", failure.text);
 	memory_free(all.items);

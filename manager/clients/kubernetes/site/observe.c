@@ -28,13 +28,13 @@ const struct ip_addr *site_node_address(const struct site_node *n, bool is_ip6)
 	for (uint32_t i = 0; i < n->object->n_addresses; i++)
 		if (ip_addr_is_v4(&n->object->addresses[i]) != is_ip6)
 			return &n->object->addresses[i];
-	return NULL;
+	return nullptr;
 }
 
 const char *site_node_api(const struct site_node *n, char *buf)
 {
 	const struct ip_addr *addr = site_node_address(n, false);
-	return ip_endpoint_format(addr != NULL ? addr : site_node_address(n, true), API_PORT, buf);
+	return ip_endpoint_format(addr != nullptr ? addr : site_node_address(n, true), API_PORT, buf);
 }
 
 static bool has_address(const struct site_node *n, const struct ip_addr *addr)
@@ -49,7 +49,7 @@ static bool has_endpoint(const struct site_node *n, const char *endpoint)
 {
 	struct ip_addr addr;
 	uint16_t port;
-	return ip_endpoint_parse(endpoint, &addr, &port, NULL) == 0 && has_address(n, &addr);
+	return ip_endpoint_parse(endpoint, &addr, &port, nullptr) == 0 && has_address(n, &addr);
 }
 
 static bool has_reported(const struct site_round *r, const char *name)
@@ -57,8 +57,8 @@ static bool has_reported(const struct site_round *r, const char *name)
 	char key[2 * NAME_BYTES];
 	char id[4 * NAME_BYTES];
 	const json_t *data = json_object_get(r->secret, "data");
-	(void)text_format(key, sizeof key, SITE_REPORT "%s", name);
-	return json_object_get(data, key) != NULL && text_copy(id, sizeof id, kube_answer_text(data, key)) &&
+	text_format(key, sizeof key, SITE_REPORT "%s", name);
+	return json_object_get(data, key) != nullptr && text_copy(id, sizeof id, kube_answer_text(data, key)) &&
 	       base64_decode(id) && strcmp(id, kube_answer_text(r->record, "id")) == 0;
 }
 
@@ -71,7 +71,7 @@ static int decode_node(const struct site_round *r, const json_t *object, struct 
 		join_name_format("node", name, n->name); // shortens it
 	n->is_up = !kube_answer_is_node_down(object);
 	n->may_serve = true;
-	for (void *at = json_object_iter(wanted); at != NULL; at = json_object_iter_next(wanted, at))
+	for (void *at = json_object_iter(wanted); at != nullptr; at = json_object_iter_next(wanted, at))
 		n->may_serve &= json_equal(json_object_iter_value(at), json_object_get(labels, json_object_iter_key(at))) != 0;
 	if (kube_labels_decode(object, &n->labels) != 0)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
@@ -81,8 +81,8 @@ static int decode_node(const struct site_round *r, const json_t *object, struct 
 static int read_own_node(struct site_round *r, struct error *err)
 {
 	json_t *object;
-	if (kube_blocking_request(&r->process->api, "GET", NULL, &object, err, "/api/v1/nodes/%s", r->process->node_name) !=
-	    0)
+	if (kube_blocking_request(&r->process->api, "GET", nullptr, &object, err, "/api/v1/nodes/%s",
+	                          r->process->node_name) != 0)
 		return err->code;
 	const int code = decode_node(r, object, &r->own, err);
 	json_decref(object);
@@ -95,12 +95,12 @@ static int read_own_node(struct site_round *r, struct error *err)
 static int read_all_nodes(struct site_round *r, struct error *err)
 {
 	json_t *list;
-	if (kube_blocking_request(&r->process->api, "GET", NULL, &list, err, "/api/v1/nodes?labelSelector=%s",
+	if (kube_blocking_request(&r->process->api, "GET", nullptr, &list, err, "/api/v1/nodes?labelSelector=%s",
 	                          kube_answer_text(r->values, "nodes")) != 0)
 		return err->code;
 	const json_t *items = json_object_get(list, "items");
 	r->nodes = memory_array(json_array_size(items) + 1, sizeof *r->nodes);
-	int code = r->nodes != NULL ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
+	int code = r->nodes != nullptr ? 0 : error_set(err, ERR_NO_MEMORY, "out of memory");
 	for (; code == 0 && r->n_nodes < json_array_size(items); r->n_nodes++)
 		code = decode_node(r, json_array_get(items, r->n_nodes), &r->nodes[r->n_nodes], err);
 	json_decref(list);
@@ -111,11 +111,11 @@ static int read_values(struct site_round *r, struct error *err)
 {
 	struct kube_blocking *api = &r->process->api;
 	json_t *map;
-	if (kube_blocking_request(api, "GET", NULL, &map, err, "/api/v1/namespaces/%s/configmaps/" SITE_OBJECT,
+	if (kube_blocking_request(api, "GET", nullptr, &map, err, "/api/v1/namespaces/%s/configmaps/" SITE_OBJECT,
 	                          api->namespace) != 0)
 		return err->code;
-	r->values = json_loads(kube_answer_text(json_object_get(map, "data"), SITE_KEY), 0, NULL);
-	r->failover = json_loads(kube_answer_text(json_object_get(map, "data"), "failover.json"), 0, NULL);
+	r->values = json_loads(kube_answer_text(json_object_get(map, "data"), SITE_KEY), 0, nullptr);
+	r->failover = json_loads(kube_answer_text(json_object_get(map, "data"), "failover.json"), 0, nullptr);
 	json_decref(map);
 	const json_int_t lost_after_s = json_integer_value(json_object_get(r->values, "lost_after_s"));
 	if (lost_after_s <= 0)
@@ -130,14 +130,14 @@ static int read_record(struct site_round *r, struct error *err)
 	struct kube_blocking *api = &r->process->api;
 	struct site_member_facts *f = &r->facts;
 	char text[FILE_BYTES_MAX];
-	if (kube_blocking_request(api, "GET", NULL, &r->secret, err, "/api/v1/namespaces/%s/secrets/" SITE_OBJECT,
+	if (kube_blocking_request(api, "GET", nullptr, &r->secret, err, "/api/v1/namespaces/%s/secrets/" SITE_OBJECT,
 	                          api->namespace) != 0)
 		return err->code;
 	if (text_copy(text, sizeof text, kube_answer_text(json_object_get(r->secret, "data"), SITE_KEY)) &&
 	    base64_decode(text))
-		r->record = json_loads(text, 0, NULL);
+		r->record = json_loads(text, 0, nullptr);
 	f->is_claimed = kube_answer_text(r->record, "id")[0] != '\0';
-	f->is_published = json_object_get(r->record, "context") != NULL;
+	f->is_published = json_object_get(r->record, "context") != nullptr;
 	f->has_reported = has_reported(r, r->own.name);
 	f->has_founder = !f->is_published && kube_answer_text(r->record, "founder")[0] != '\0';
 	f->is_founding = f->has_founder && strcmp(kube_answer_text(r->record, "founder"), r->own.name) == 0;
@@ -149,9 +149,9 @@ static int read_record(struct site_round *r, struct error *err)
 static bool has_expired(const char *tls_dir)
 {
 	struct certificate c;
-	char *text = NULL;
-	const bool is_over = credentials_read_text(tls_dir, "tls.crt", &text, &(struct error){ 0 }) == 0 &&
-	                     certificate_parse(text, &c, NULL) == 0 && c.until_s <= clock_ms(CLOCK_REALTIME) / 1000;
+	char *text = nullptr;
+	const bool is_over = credentials_read_text(tls_dir, "tls.crt", &text, &(struct error){}) == 0 &&
+	                     certificate_parse(text, &c, nullptr) == 0 && c.until_s <= clock_ms(CLOCK_REALTIME) / 1000;
 	memory_free(text);
 	return is_over;
 }
@@ -159,7 +159,7 @@ static bool has_expired(const char *tls_dir)
 // A node without the site's mark is reset, so a mark that cannot be read must not count as missing.
 int site_read_mark(char **ret_id, struct error *err)
 {
-	*ret_id = NULL;
+	*ret_id = nullptr;
 	if (access(SITE_FILES "/" POD_SITE_MARK, F_OK) != 0 && errno == ENOENT)
 		return 0;
 	return credentials_read_text(SITE_FILES, POD_SITE_MARK, ret_id, err);
@@ -170,21 +170,21 @@ static int read_files(struct site_round *r, struct error *err)
 	struct site_member_facts *f = &r->facts;
 	struct ip_prefix address;
 	json_t *site;
-	char *mark = NULL;
+	char *mark = nullptr;
 	f->has_files = access(SITE_FILES "/site.json", F_OK) == 0;
 	if (!f->has_files)
 		return 0;
 	if (json_read_file(SITE_FILES "/site.json", FILE_BYTES_MAX, &site, err) != 0)
 		return err->code;
-	const char *field = json_object_get(site, "address") != NULL ? "address" : "address6";
-	f->has_moved = typed_prefix_parse_any(kube_answer_text(site, field), &address, NULL) != 0 ||
+	const char *field = json_object_get(site, "address") != nullptr ? "address" : "address6";
+	f->has_moved = typed_prefix_parse_any(kube_answer_text(site, field), &address, nullptr) != 0 ||
 	               !has_address(&r->own, &address.addr) || strcmp(kube_answer_text(site, "name"), r->own.name) != 0;
 	f->is_member = strcmp(kube_answer_text(site, "stage"), "member") == 0;
 	f->was_founder = json_is_true(json_object_get(site, "founder"));
 	f->has_manager = access(SITE_FILES "/manager.json", F_OK) == 0;
 	f->has_left = access(SITE_MANAGER_DATA "/" MANAGER_REMOVED_NOTE, F_OK) == 0;
 	const int code = site_read_mark(&mark, err);
-	f->is_of_site = mark != NULL && strcmp(mark, kube_answer_text(r->record, "id")) == 0;
+	f->is_of_site = mark != nullptr && strcmp(mark, kube_answer_text(r->record, "id")) == 0;
 	r->has_expired = has_expired(SITE_FILES "/agent-tls") || has_expired(SITE_FILES "/mux-tls");
 	memory_free(mark);
 	json_decref(site);
@@ -194,15 +194,15 @@ static int read_files(struct site_round *r, struct error *err)
 static int import_context(struct site_round *r, struct error *err)
 {
 	json_t *context = json_object_get(r->record, "context");
-	if (context == NULL || json_equal(context, r->process->imported))
+	if (context == nullptr || json_equal(context, r->process->imported))
 		return 0;
 	site_links_close(&r->process->links);
 	char *text = json_dumps(context, 0);
-	int code = credentials_write_text(SITE_SCRATCH, "context.json", text != NULL ? text : "", true, err);
+	int code = credentials_write_text(SITE_SCRATCH, "context.json", text != nullptr ? text : "", true, err);
 	free(text);
 	if (code == 0)
-		code =
-			site_run_locally(SITE_WORDS("context", "import", "--yes", "-f", SITE_SCRATCH "/context.json"), NULL, err);
+		code = site_run_locally(SITE_WORDS("context", "import", "--yes", "-f", SITE_SCRATCH "/context.json"), nullptr,
+		                        err);
 	if (code == 0) {
 		json_decref(r->process->imported);
 		r->process->imported = json_incref(context);
@@ -224,10 +224,10 @@ static bool is_denied(const struct cluster_view *view)
 static int ask_managers(struct site_round *r, struct error *err)
 {
 	char own[IP_ENDPOINT_TEXT_BYTES];
-	struct kube_managers managers = { 0 };
+	struct kube_managers managers = {};
 	const bool is_root = r->facts.is_of_site && access(SITE_ROOTS_TLS "/tls.crt", F_OK) == 0;
 	r->tls_dir = is_root ? SITE_ROOTS_TLS : IMPORTED_TLS;
-	if (kube_managers_parse(kube_answer_text(r->record, "managers"), &managers, NULL) != 0)
+	if (kube_managers_parse(kube_answer_text(r->record, "managers"), &managers, nullptr) != 0)
 		return 0;
 	if (r->facts.has_manager && r->facts.is_of_site) // the list may name only managers that have left
 		kube_managers_add(&managers, site_node_api(&r->own, own));
@@ -238,7 +238,7 @@ static int ask_managers(struct site_round *r, struct error *err)
 	if (site_links_ask(&r->process->links, r->tls_dir, &r->view, err) != 0)
 		return err->code;
 	// Its Node was deleted for a while, or the issuer is new.
-	if (cluster_view_leader(&r->view) == NULL && is_root && is_denied(&r->view))
+	if (cluster_view_leader(&r->view) == nullptr && is_root && is_denied(&r->view))
 		site_renew_root(r);
 	return 0;
 }
@@ -262,10 +262,10 @@ static void count_managers(struct site_round *r)
 		r->known[i].has_answered &= m->is_member || (m->reply.stage == STAGE_MEMBER && m->reply.n_replicas > 0);
 	}
 	const struct replica_view *leader = cluster_view_leader(&r->view);
-	if (leader != NULL) {
+	if (leader != nullptr) {
 		r->facts.has_leader = true;
 		r->leads = r->facts.is_of_site && has_endpoint(&r->own, leader->info.api);
-		(void)text_copy(r->managers, sizeof r->managers, leader->info.api);
+		text_copy(r->managers, sizeof r->managers, leader->info.api);
 	}
 	site_count_managers(r->known, r->view.n, &r->facts);
 }
@@ -311,13 +311,13 @@ static int ask_leader(struct site_round *r, struct error *err)
 		return err->code;
 	const struct node_info *host = store_lookup_host(&r->state, name);
 	const struct standing *standing = store_lookup_standing(&r->state, &agent);
-	f->has_host = host != NULL;
+	f->has_host = host != nullptr;
 	const bool has_room = r->state.muxes.n < SELECTED_MUXES_MAX;
 	f->needs_mux = has_room && access(SITE_FILES "/mux.json", F_OK) != 0 && site_selects_node(r, &r->own);
-	f->is_listed = host != NULL || store_lookup_mux(&r->state, name) != NULL;
-	f->is_removed = standing != NULL && standing->state == REVOCATION_REMOVED;
+	f->is_listed = host != nullptr || store_lookup_mux(&r->state, name) != nullptr;
+	f->is_removed = standing != nullptr && standing->state == REVOCATION_REMOVED;
 	f->is_tenants =
-		host != NULL && strcmp(store_owner(&r->state, &host->addr), SITE_TENANT) == 0 &&
+		host != nullptr && strcmp(store_owner(&r->state, &host->addr), SITE_TENANT) == 0 &&
 		(ip_addr_is_unspecified(&host->addr6) || strcmp(store_owner(&r->state, &host->addr6), SITE_TENANT) == 0);
 	return 0;
 }
@@ -332,7 +332,7 @@ static void measure_waits(struct site_round *r, bool has_failed)
 	const uint64_t now_ms = clock_ms(CLOCK_MONOTONIC);
 	// Each founder gets the whole time.
 	const bool has_new_claim = strcmp(p->site_id, kube_answer_text(r->record, "id")) != 0;
-	(void)text_copy(p->site_id, sizeof p->site_id, kube_answer_text(r->record, "id"));
+	text_copy(p->site_id, sizeof p->site_id, kube_answer_text(r->record, "id"));
 	if (has_failed || !f->is_claimed || !site_may_take_over(f) || f->n_other_nodes_up > 0 || p->unstranded_ms == 0)
 		p->unstranded_ms = now_ms;
 	if (has_failed || f->is_published || has_new_claim || p->published_ms == 0)
@@ -340,7 +340,7 @@ static void measure_waits(struct site_round *r, bool has_failed)
 	if (has_failed || !f->has_leader || !r->has_expired || p->unexpired_ms == 0)
 		p->unexpired_ms = now_ms;
 	if (!r->watches_kubelets)
-		p->leases = (struct lease_watch){ 0 };
+		p->leases = (struct lease_watch){};
 	f->expired_s = (now_ms - p->unexpired_ms) / 1000;
 	f->stranded_s = (now_ms - p->unstranded_ms) / 1000;
 	f->unpublished_s = (now_ms - p->published_ms) / 1000;

@@ -21,8 +21,8 @@ enum { LOOK_MS = 20, RESTART_MS = 60000, ANSWER_MS = 2000 };
 
 static struct kube_managers read_list(const struct site_round *r, const char *key)
 {
-	struct kube_managers list = { 0 };
-	(void)!kube_managers_parse(kube_answer_text(r->record, key), &list, NULL); // it may be empty
+	struct kube_managers list = {};
+	(void)!kube_managers_parse(kube_answer_text(r->record, key), &list, nullptr); // it may be empty
 	return list;
 }
 
@@ -76,7 +76,7 @@ static bool has_rejoined(const struct site_round *r, const char *api)
 int site_lift_fences(struct site_round *r, struct error *err)
 {
 	const struct kube_managers before = read_list(r, "fenced");
-	struct kube_managers after = { 0 };
+	struct kube_managers after = {};
 	for (uint32_t i = 0; i < before.n; i++)
 		if (!has_rejoined(r, before.items[i]))
 			kube_managers_add(&after, before.items[i]);
@@ -88,7 +88,7 @@ static int fence_others(struct site_round *r, struct error *err)
 {
 	const char *own = site_own_manager(r);
 	const struct kube_managers before = read_list(r, "fenced");
-	struct kube_managers after = { 0 };
+	struct kube_managers after = {};
 	for (uint32_t i = 0; i < r->view.n; i++)
 		if (!r->known[i].is_own)
 			kube_managers_add(&after, r->view.items[i].info.api);
@@ -148,7 +148,7 @@ int site_recover(struct site_round *r, struct error *err)
 		return err->code;
 	log_warn("managers-fenced", "managers=%s", kube_answer_text(r->record, "fenced"));
 	r->process->has_recovered = true;
-	r->process->leases = (struct lease_watch){ 0 };
+	r->process->leases = (struct lease_watch){};
 	r->process->unstranded_ms = 0;
 	const uint64_t until_ms = clock_ms(CLOCK_MONOTONIC) + RESTART_MS;
 	int code = restart_alone(until_ms, err);
@@ -164,7 +164,7 @@ static int send_repair(const struct site_round *r, const char *api, enum repair_
 {
 	struct message request = { .type = MESSAGE_REPAIR_REQUEST, .repair.step = step };
 	struct message reply;
-	(void)text_copy(request.repair.address, sizeof request.repair.address, r->managers);
+	text_copy(request.repair.address, sizeof request.repair.address, r->managers);
 	if (client_ask(r->process->links.credentials, api, ANSWER_MS, &request, &reply, err) != 0)
 		return error_prefix(err, "manager %s: ", api);
 	message_fini(&reply);
@@ -178,10 +178,10 @@ int site_yield(struct site_round *r, struct error *err)
 
 int site_point_root_at_leader(const struct site_round *r, struct error *err)
 {
-	json_t *context = json_load_file(SITE_FILES "/context.json", 0, NULL);
+	json_t *context = json_load_file(SITE_FILES "/context.json", 0, nullptr);
 	const bool is_set = json_object_set_new(context, "managers", json_pack("[s]", r->managers)) == 0;
-	char *text = is_set ? json_dumps(context, JSON_INDENT(2)) : NULL;
-	const int code = text != NULL ? credentials_write_text(SITE_FILES, "context.json", text, false, err) : 0;
+	char *text = is_set ? json_dumps(context, JSON_INDENT(2)) : nullptr;
+	const int code = text != nullptr ? credentials_write_text(SITE_FILES, "context.json", text, false, err) : 0;
 	free(text);
 	json_decref(context);
 	return code;

@@ -155,7 +155,7 @@ void site_keep_spare(const struct site_round *r);
 
 // ---- commands.c ----
 
-#define SITE_WORDS(...) ((const char *const[]){ __VA_ARGS__, NULL })
+#define SITE_WORDS(...) ((const char *const[]){ __VA_ARGS__, nullptr })
 
 // Runs anantactl for this machine. The caller owns its JSON output in *ret_output, unless `ret_output` is NULL.
 NODISCARD int site_run_locally(const char *const *words, json_t **ret_output, struct error *err);

@@ -49,7 +49,7 @@ static int claim(struct site_round *r, const char *id, const char *founder, stru
 	r->record = record;
 	r->process->is_set_up = false;
 	if (site_save_record(r, err) == ERR_CONFLICT) // another node was faster
-		*err = (struct error){ 0 };
+		*err = (struct error){};
 	return err->code;
 }
 
@@ -62,8 +62,8 @@ static int report_data(struct site_round *r, struct error *err)
 static int found(struct site_round *r, struct error *err)
 {
 	char id[2 * NAME_BYTES];
-	(void)text_format(id, sizeof id, "%s/%llu%s", kube_answer_metadata(r->secret, "uid"),
-	                  (unsigned long long)clock_ms(CLOCK_REALTIME), site_id_suffix(r));
+	text_format(id, sizeof id, "%s/%llu%s", kube_answer_metadata(r->secret, "uid"),
+	            (unsigned long long)clock_ms(CLOCK_REALTIME), site_id_suffix(r));
 	return claim(r, id, r->own.name, err);
 }
 
@@ -72,7 +72,7 @@ static int register_site(struct site_round *r, struct error *err)
 	char *id;
 	if (site_read_mark(&id, err) != 0)
 		return err->code;
-	if (id == NULL)
+	if (id == nullptr)
 		return found(r, err); // its `init` or `join` has never ended
 	const int code = claim(r, id, "", err);
 	memory_free(id);
@@ -83,10 +83,10 @@ static const char *format_addresses(const struct site_node *n, char *buf)
 {
 	char text[2][IP_ADDR_TEXT_BYTES] = { "", "" };
 	for (int is_ip6 = 0; is_ip6 < 2; is_ip6++)
-		if (site_node_address(n, is_ip6) != NULL)
+		if (site_node_address(n, is_ip6) != nullptr)
 			ip_addr_format(site_node_address(n, is_ip6), text[is_ip6]);
 	const bool has_both = text[0][0] != '\0' && text[1][0] != '\0';
-	(void)text_format(buf, ADDRESSES_BYTES, "%s%s%s", text[0], has_both ? "," : "", text[1]);
+	text_format(buf, ADDRESSES_BYTES, "%s%s%s", text[0], has_both ? "," : "", text[1]);
 	return buf;
 }
 
@@ -94,10 +94,10 @@ static const char *format_addresses(const struct site_node *n, char *buf)
 static int set_up(struct site_round *r, const char *const *command, bool gets_console, struct error *err)
 {
 	char addresses[ADDRESSES_BYTES];
-	const char *words[16] = { 0 };
+	const char *words[16] = {};
 	const char *port = site_console_port(r);
 	size_t n = 0;
-	for (; command[n] != NULL; n++)
+	for (; command[n] != nullptr; n++)
 		words[n] = command[n];
 	words[n++] = "--name";
 	words[n++] = r->own.name;
@@ -116,10 +116,10 @@ static int set_up(struct site_round *r, const char *const *command, bool gets_co
 	if (!r->facts.has_files)
 		site_remove_leftovers();
 	r->process->has_checked_console = false;
-	r->process->is_set_up = site_run_locally(words, NULL, err) == 0;
+	r->process->is_set_up = site_run_locally(words, nullptr, err) == 0;
 	if (r->facts.is_of_site || access(SITE_FILES "/site.json", F_OK) != 0)
 		return err->code;
-	struct error unmarked = { 0 };
+	struct error unmarked = {};
 	if (credentials_write_text(SITE_FILES, POD_SITE_MARK, kube_answer_text(r->record, "id"), false, &unmarked) != 0)
 		*err = unmarked;
 	return err->code;
@@ -155,12 +155,12 @@ static int join(struct site_round *r, struct error *err)
 static int reset(struct site_round *r, struct error *err)
 {
 	r->process->is_set_up = false;
-	return site_run_locally(SITE_WORDS("reset", "--yes"), NULL, err);
+	return site_run_locally(SITE_WORDS("reset", "--yes"), nullptr, err);
 }
 
 static int remove_former(struct site_round *r, struct error *err)
 {
-	return site_run(r, SITE_WORDS("server", "remove", r->own.name), NULL, err);
+	return site_run(r, SITE_WORDS("server", "remove", r->own.name), nullptr, err);
 }
 
 static int give_to_tenant(struct site_round *r, struct error *err)
@@ -170,7 +170,8 @@ static int give_to_tenant(struct site_round *r, struct error *err)
 	for (int i = 0; i < 2; i++) {
 		const struct ip_addr *addr = i == 0 ? &host->addr : &host->addr6;
 		if (!ip_addr_is_unspecified(addr) &&
-		    site_run(r, SITE_WORDS("dip", "set", ip_addr_format(addr, text), "--tenant", SITE_TENANT), NULL, err) != 0)
+		    site_run(r, SITE_WORDS("dip", "set", ip_addr_format(addr, text), "--tenant", SITE_TENANT), nullptr, err) !=
+		        0)
 			return err->code;
 	}
 	return 0;
@@ -180,13 +181,13 @@ static const struct step_row {
 	const char *text;
 	int (*take)(struct site_round *r, struct error *err); // NULL: it waits
 } steps[] = {
-	[NEXT_NOTHING] = { "", NULL },
+	[NEXT_NOTHING] = { "", nullptr },
 	[NEXT_AWAIT_SITE] = { "waiting for the other nodes' pods, and for one that matches the value serverSelector to set "
 	                      "the site up",
-	                      NULL },
-	[NEXT_AWAIT_LEADER] = { "the managers have no leader; TCP 7400 and 7401 must be open between the nodes", NULL },
-	[NEXT_AWAIT_MANAGER] = { "this node's manager does not answer; see the log of the container manager", NULL },
-	[NEXT_AWAIT_AGENT] = { "this node's agent has not reached the managers; see its pod", NULL },
+	                      nullptr },
+	[NEXT_AWAIT_LEADER] = { "the managers have no leader; TCP 7400 and 7401 must be open between the nodes", nullptr },
+	[NEXT_AWAIT_MANAGER] = { "this node's manager does not answer; see the log of the container manager", nullptr },
+	[NEXT_AWAIT_AGENT] = { "this node's agent has not reached the managers; see its pod", nullptr },
 	[NEXT_REPORT] = { "telling the other nodes whether this one has a manager's data", report_data },
 	[NEXT_FOUND] = { "founding a new site", found },
 	[NEXT_REGISTER] = { "recording the existing site in the Secret " SITE_OBJECT, register_site },
@@ -217,7 +218,7 @@ static int list_console(const struct site_round *r, const char *url, struct erro
 	return site_run(r,
 	                is_wanted ? SITE_WORDS("gateway", "set", r->own.name, "--url", url)
 	                          : SITE_WORDS("gateway", "remove", r->own.name),
-	                NULL, err);
+	                nullptr, err);
 }
 
 // The switch of the console replaces the pod, so one check is enough.
@@ -227,8 +228,8 @@ static void follow_values(const struct site_round *r, struct error *err)
 		site_note_values(r);
 	if (r->process->has_checked_console)
 		return;
-	json_t *config = json_load_file(SITE_FILES "/gateway.json", 0, NULL);
-	r->process->has_checked_console = config == NULL || list_console(r, kube_answer_text(config, "url"), err) == 0;
+	json_t *config = json_load_file(SITE_FILES "/gateway.json", 0, nullptr);
+	r->process->has_checked_console = config == nullptr || list_console(r, kube_answer_text(config, "url"), err) == 0;
 	json_decref(config);
 }
 
@@ -237,8 +238,8 @@ static void report(const char *problem)
 	static char last[ERROR_TEXT_BYTES] = "starting";
 	if (strcmp(problem, last) == 0)
 		return;
-	if (credentials_write_text(SITE_SCRATCH, PROBLEM_FILE, problem, false, &(struct error){ 0 }) == 0)
-		(void)text_copy(last, sizeof last, problem);
+	if (credentials_write_text(SITE_SCRATCH, PROBLEM_FILE, problem, false, &(struct error){}) == 0)
+		text_copy(last, sizeof last, problem);
 	log_info(problem[0] != '\0' ? "site-unready" : "site-ready", "text=\"%s\"", problem);
 }
 
@@ -252,7 +253,7 @@ static bool may_keep_links(const struct site_round *r)
 // Returns the pause before the next round. `last_ms`: the last one.
 static uint64_t run_round(struct site_round *r, uint64_t last_ms)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	const struct step_row *step = &steps[NEXT_NOTHING];
 	if (site_observe(r, &err) == 0) {
 		step = &steps[site_next_step(&r->facts)];
@@ -267,8 +268,8 @@ static uint64_t run_round(struct site_round *r, uint64_t last_ms)
 		if (err.code == 0 && step == &steps[NEXT_NOTHING])
 			follow_values(r, &err);
 	}
-	if (step->take != NULL) {
-		struct error failure = { 0 };
+	if (step->take != nullptr) {
+		struct error failure = {};
 		log_info("site-step", "text=\"%s\"", step->text);
 		if (step->take(r, &failure) == 0)
 			return 0;
@@ -288,8 +289,8 @@ static uint64_t run_round(struct site_round *r, uint64_t last_ms)
 
 static int check_ready(void)
 {
-	char *problem = NULL;
-	const bool has_reported = credentials_read_text(SITE_SCRATCH, PROBLEM_FILE, &problem, &(struct error){ 0 }) == 0;
+	char *problem = nullptr;
+	const bool has_reported = credentials_read_text(SITE_SCRATCH, PROBLEM_FILE, &problem, &(struct error){}) == 0;
 	const bool is_ready = has_reported && problem[0] == '\0';
 	puts(has_reported ? problem : "starting");
 	memory_free(problem);
@@ -298,7 +299,7 @@ static int check_ready(void)
 
 static int check_config(const char *path)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	if (site_check_values(path, &err) == 0)
 		return EXIT_SUCCESS;
 	fprintf(stderr, NAME ": %s\n", err.text);
@@ -315,7 +316,7 @@ int kube_site_main(int argc, char **argv)
 {
 	static struct site_process process;
 	static struct site_round round;
-	struct error err = { 0 };
+	struct error err = {};
 	if (argc == 2 && strcmp(argv[1], "--ready") == 0)
 		return check_ready();
 	if (argc == 3 && strcmp(argv[1], "--check-config") == 0)

@@ -3,6 +3,7 @@
 #include <limits.h>
 #include <signal.h>
 #include <spawn.h>
+#include <stdcountof.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -21,10 +22,10 @@
 static int write_config(struct kube_blocking *api, struct error *err)
 {
 	json_t *map;
-	if (kube_blocking_request(api, "GET", NULL, &map, err, "/api/v1/namespaces/%s/configmaps/" CONTROLLER,
+	if (kube_blocking_request(api, "GET", nullptr, &map, err, "/api/v1/namespaces/%s/configmaps/" CONTROLLER,
 	                          api->namespace) != 0)
 		return err->code;
-	json_t *config = json_loads(kube_answer_text(json_object_get(map, "data"), CONFIG_FILE), 0, NULL);
+	json_t *config = json_loads(kube_answer_text(json_object_get(map, "data"), CONFIG_FILE), 0, nullptr);
 	json_object_del(config, "listen");
 	json_object_set_new(config, "join", json_string(SPARE_DIR));
 	const bool is_written = json_dump_file(config, SPARE_DIR "/" CONFIG_FILE, 0) == 0;
@@ -43,13 +44,13 @@ static int start_spare(const struct site_round *r, struct site_spare *spare, str
 		{ "pool", kube_answer_text(r->values, "pool") },
 	};
 	(void)mkdir(SPARE_DIR, 0700);
-	for (size_t i = 0; i < sizeof files / sizeof *files; i++)
+	for (size_t i = 0; i < countof(files); i++)
 		if (credentials_write_text(SPARE_DIR, files[i][0], files[i][1], false, err) != 0)
 			return err->code;
 	if (write_config(&r->process->api, err) != 0)
 		return err->code;
 	pid_t pid;
-	const int number = posix_spawnp(&pid, argv[0], NULL, NULL, (char *const *)argv, environ);
+	const int number = posix_spawnp(&pid, argv[0], nullptr, nullptr, (char *const *)argv, environ);
 	if (number != 0)
 		return error_set(err, ERR_IO, "%s: %s", argv[0], strerror(number));
 	spare->pid = pid;
@@ -69,8 +70,8 @@ static bool is_on_this_host(const char *holder)
 static int read_deployment(struct kube_blocking *api, struct site_spare_facts *f, struct error *err)
 {
 	json_t *deployment;
-	if (kube_blocking_request(api, "GET", NULL, &deployment, err, "/apis/apps/v1/namespaces/%s/deployments/" CONTROLLER,
-	                          api->namespace) != 0)
+	if (kube_blocking_request(api, "GET", nullptr, &deployment, err,
+	                          "/apis/apps/v1/namespaces/%s/deployments/" CONTROLLER, api->namespace) != 0)
 		return err->code == ERR_NOT_FOUND ? 0 : err->code;
 	f->wants_pods = json_integer_value(json_object_get(json_object_get(deployment, "spec"), "replicas")) > 0;
 	f->has_ready_pod = json_integer_value(json_object_get(json_object_get(deployment, "status"), "readyReplicas")) > 0;
@@ -92,19 +93,19 @@ static bool read_facts(const struct site_round *r, struct site_spare *spare, str
 	f->is_lease_overdue = lease_age_note(&spare->lease, lease.version, now_ms) >= lease.duration_ms / 5;
 	f->has_other_holder = holder[0] != '\0' && !is_on_this_host(holder);
 	f->running_s = (now_ms - spare->began_ms) / 1000;
-	return (f->is_running || f->is_lease_overdue) && read_deployment(api, f, &(struct error){ 0 }) == 0;
+	return (f->is_running || f->is_lease_overdue) && read_deployment(api, f, &(struct error){}) == 0;
 }
 
 void site_keep_spare(const struct site_round *r)
 {
 	struct site_spare *spare = &r->process->spare;
-	struct error err = { 0 };
-	if (spare->pid != 0 && waitpid(spare->pid, NULL, WNOHANG) != 0)
-		*spare = (struct site_spare){ 0 };
+	struct error err = {};
+	if (spare->pid != 0 && waitpid(spare->pid, nullptr, WNOHANG) != 0)
+		*spare = (struct site_spare){};
 	struct site_spare_facts f = { .is_running = spare->pid != 0 };
 	if (!f.is_running && !r->leads && !r->watches_kubelets)
 		return;
-	if (r->failover != NULL && !read_facts(r, spare, &f))
+	if (r->failover != nullptr && !read_facts(r, spare, &f))
 		return;
 	const bool is_needed = site_needs_spare(&f);
 	if (is_needed && !f.is_running && start_spare(r, spare, &err) != 0)

@@ -34,13 +34,13 @@ static struct pool_draft *find_draft(struct pool_drafts *d, const char *name)
 	for (uint32_t i = 0; i < d->n; i++)
 		if (strcmp(d->items[i].name, name) == 0)
 			return &d->items[i];
-	return NULL;
+	return nullptr;
 }
 
 static void add_drafts(struct pool_drafts *d, json_t *by_name)
 {
-	for (void *at = json_object_iter(by_name); at != NULL; at = json_object_iter_next(by_name, at))
-		if (find_draft(d, json_object_iter_key(at)) == NULL && d->n < 2 * LIMIT_POOLS)
+	for (void *at = json_object_iter(by_name); at != nullptr; at = json_object_iter_next(by_name, at))
+		if (find_draft(d, json_object_iter_key(at)) == nullptr && d->n < 2 * LIMIT_POOLS)
 			d->items[d->n++].name = json_object_iter_key(at);
 }
 
@@ -61,7 +61,7 @@ static void keep_address(struct pool_drafts *d, struct pool_draft *owner, const 
 	(void)pool_ranges_add(&owner->used, addr);
 	if (!pool_ranges_add(&owner->next, addr))
 		return;
-	if (json_object_get(d->retained, owner->name) == NULL)
+	if (json_object_get(d->retained, owner->name) == nullptr)
 		json_object_set_new(d->retained, owner->name, json_array());
 	json_array_append_new(json_object_get(d->retained, owner->name), json_string(ip_addr_format(addr, text)));
 	for (struct pool_draft *p = d->items; p < d->items + d->n; p++)
@@ -76,7 +76,7 @@ static void keep_used_addresses(const struct site_round *r, struct pool_drafts *
 	const json_t *earlier = json_object_get(json_object_get(r->record, "retained"), p->name);
 	struct ip_addr addr;
 	for (size_t i = 0; clock_ms(CLOCK_REALTIME) / 1000 < until_s && json_is_string(json_array_get(earlier, i)); i++)
-		if (ip_addr_parse(json_string_value(json_array_get(earlier, i)), &addr, NULL) == 0)
+		if (ip_addr_parse(json_string_value(json_array_get(earlier, i)), &addr, nullptr) == 0)
 			keep_address(d, p, &addr);
 	for (uint32_t i = 0; i < r->state.vips.n; i++)
 		if (strcmp(store_vip(&r->state, i)->pool, p->name) == 0)
@@ -90,7 +90,7 @@ static int append_put(const struct site_round *r, struct pool pool, const struct
                       struct error *err)
 {
 	int code = 0;
-	if (old != NULL) {
+	if (old != nullptr) {
 		pool.n_advertisements = old->n_advertisements;
 		pool.advertisements = old->advertisements;
 	} else {
@@ -98,7 +98,7 @@ static int append_put(const struct site_round *r, struct pool pool, const struct
 	}
 	if (code == 0 && change_list_append_copy(changes, OBJECT_POOL, &pool) != 0)
 		code = error_set(err, ERR_NO_MEMORY, "out of memory");
-	if (old == NULL)
+	if (old == nullptr)
 		fields_release(&pool_announce_record, &pool);
 	return code;
 }
@@ -113,18 +113,18 @@ static int append_pool(const struct site_round *r, const char *name, struct pool
 		                 .ranges = ranges->items,
 		                 .n_tenants = 2,
 		                 .tenants = tenants,
-		                 .rest_s = old != NULL ? old->rest_s : POOL_REST_DEFAULT_S };
+		                 .rest_s = old != nullptr ? old->rest_s : POOL_REST_DEFAULT_S };
 	struct change deletion = { .key = object_key_of_name(OBJECT_POOL, name), .is_delete = true };
-	(void)text_copy(pool.name, sizeof pool.name, name);
+	text_copy(pool.name, sizeof pool.name, name);
 	if (ranges->has_overflowed)
 		return error_set(err, ERR_LIMIT,
 		                 "the pool %s needs more than %d ranges, with the old addresses that Services still use", name,
 		                 LIMIT_POOL_RANGES);
 	if (ranges->n > 0 && pool_validate(&pool, err) != 0)
 		return error_prefix(err, "the pool %s: ", name);
-	if (present == NULL && ranges->n == 0)
+	if (present == nullptr && ranges->n == 0)
 		return 0;
-	if (present != NULL && present->n_ranges == ranges->n && pool_lists_tenant(present, SITE_TENANT) &&
+	if (present != nullptr && present->n_ranges == ranges->n && pool_lists_tenant(present, SITE_TENANT) &&
 	    memcmp(present->ranges, ranges->items, ranges->n * sizeof *ranges->items) == 0)
 		return 0;
 	if (ranges->n > 0)
@@ -134,7 +134,7 @@ static int append_pool(const struct site_round *r, const char *name, struct pool
 
 static bool gives_addresses_away(const struct pool_drafts *d, const struct pool *old)
 {
-	for (const struct pool_draft *p = d->items; old != NULL && p < d->items + d->n; p++)
+	for (const struct pool_draft *p = d->items; old != nullptr && p < d->items + d->n; p++)
 		for (uint32_t i = 0; i < old->n_ranges; i++)
 			if (strcmp(p->name, old->name) != 0 && pool_ranges_overlap(&p->next, &old->ranges[i]))
 				return true;
@@ -144,7 +144,7 @@ static bool gives_addresses_away(const struct pool_drafts *d, const struct pool 
 // Pools never overlap, so those that give addresses away first shrink to the used ones. A refusal changes nothing.
 static int submit_pools(const struct site_round *r, struct pool_drafts *d, struct error *err)
 {
-	struct change_list changes = { 0 };
+	struct change_list changes = {};
 	int code = 0;
 	for (struct pool_draft *p = d->items; code == 0 && p < d->items + d->n; p++) {
 		const struct pool *old = store_lookup_pool(&r->state, p->name);
@@ -153,7 +153,7 @@ static int submit_pools(const struct site_round *r, struct pool_drafts *d, struc
 	}
 	for (struct pool_draft *p = d->items; code == 0 && p < d->items + d->n; p++) {
 		const struct pool *old = store_lookup_pool(&r->state, p->name);
-		code = append_pool(r, p->name, &p->next, gives_addresses_away(d, old) ? NULL : old, &changes, err);
+		code = append_pool(r, p->name, &p->next, gives_addresses_away(d, old) ? nullptr : old, &changes, err);
 	}
 	if (code == 0 && changes.n > 0 && client_command(r->client, &changes, &(uint64_t){ 0 }, err) != 0)
 		code = error_prefix(err, "the managers refuse the pools: ");
@@ -170,7 +170,7 @@ static int apply_pools(struct site_round *r, const json_t *wanted, struct pool_d
 	for (struct pool_draft *p = d->items; p < d->items + d->n; p++) {
 		if (read_ranges(p, json_object_get(wanted, p->name), err) != 0)
 			return err->code;
-		if (store_lookup_pool(&r->state, p->name) != NULL &&
+		if (store_lookup_pool(&r->state, p->name) != nullptr &&
 		    client_query_more(r->client, query_name(OBJECT_VIP, QUERY_POOL, p->name, 0), &r->state, err) != 0)
 			return err->code;
 	}
@@ -194,10 +194,10 @@ int site_refresh_pools(const struct site_round *r, struct error *err)
 int site_put_pool(const struct site_round *r, const struct pool *pool, struct error *err)
 {
 	struct api_call call = { .client = r->client, .managers = client_config_of(r->client) };
-	struct submission submission = { 0 };
+	struct submission submission = {};
 	if (change_list_append_copy(&submission.changes, OBJECT_POOL, pool) != 0)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
-	const int code = api_submit(&call, NULL, &submission);
+	const int code = api_submit(&call, nullptr, &submission);
 	change_list_fini(&submission.changes);
 	if (code != 0)
 		*err = call.err;
@@ -213,7 +213,7 @@ static int check_pool(const struct pool_drafts *d, struct pool_draft *p, const j
 	if (p->next.has_overflowed)
 		return error_set(err, ERR_LIMIT, "the pool %s has more than %d ranges", p->name, LIMIT_POOL_RANGES);
 	struct pool pool = { .n_ranges = p->next.n, .ranges = p->next.items };
-	(void)text_copy(pool.name, sizeof pool.name, p->name);
+	text_copy(pool.name, sizeof pool.name, p->name);
 	if (pool_validate(&pool, err) != 0)
 		return error_prefix(err, "the pool %s: ", p->name);
 	if (gives_addresses_away(d, &pool))
@@ -226,7 +226,7 @@ static int check_pools(json_t *pools, struct error *err)
 	if (json_object_size(pools) == 0 || json_object_size(pools) > LIMIT_POOLS)
 		return error_set(err, ERR_INVALID, "apply.pools: must have 1 to %d pools", LIMIT_POOLS);
 	struct pool_drafts *d = memory_array(1, sizeof *d);
-	if (d == NULL)
+	if (d == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	add_drafts(d, pools);
 	int code = 0;
@@ -239,8 +239,8 @@ static int check_pools(json_t *pools, struct error *err)
 static int check_advertisements(json_t *pools, struct error *err)
 {
 	static const struct kube_muxes no_muxes;
-	for (void *at = json_object_iter(pools); at != NULL; at = json_object_iter_next(pools, at)) {
-		struct pool pool = { 0 };
+	for (void *at = json_object_iter(pools); at != nullptr; at = json_object_iter_next(pools, at)) {
+		struct pool pool = {};
 		const int code = kube_announce_resolve(json_object_iter_value(at), &no_muxes, &pool, err);
 		fields_release(&pool_announce_record, &pool);
 		if (code != 0)
@@ -282,7 +282,7 @@ int site_check_values(const char *path, struct error *err)
 // NULL: there is none.
 static json_t *read_note(void)
 {
-	return json_load_file(SITE_FILES "/" NOTE_FILE, 0, NULL);
+	return json_load_file(SITE_FILES "/" NOTE_FILE, 0, nullptr);
 }
 
 void site_note_values(const struct site_round *r)
@@ -298,13 +298,13 @@ static int apply_all(struct site_round *r, const json_t *noted, bool are_new, st
 	add_drafts(d, json_object_get(json_object_get(r->record, "applied"), "pools"));
 	add_drafts(d, json_object_get(r->record, "retained"));
 	add_drafts(d, json_object_get(noted, "pools"));
-	(void)text_format(setting, sizeof setting, "vips.announce=%s", kube_answer_text(wanted, "announce"));
+	text_format(setting, sizeof setting, "vips.announce=%s", kube_answer_text(wanted, "announce"));
 	// Labels count even while the addresses are refused. The setting comes last, since a pool may be its exception.
 	(void)apply_pools(r, json_object_get(wanted, "pools"), d, err);
-	(void)!site_announce_pools(r, err->code == 0 ? err : &(struct error){ 0 });
+	(void)!site_announce_pools(r, err->code == 0 ? err : &(struct error){});
 	if (err->code != 0)
 		return err->code;
-	if (are_new && site_run(r, SITE_WORDS("settings", "set", setting), NULL, err) != 0)
+	if (are_new && site_run(r, SITE_WORDS("settings", "set", setting), nullptr, err) != 0)
 		return err->code;
 	if (!are_new && json_equal(d->retained, json_object_get(r->record, "retained")))
 		return 0;
@@ -320,14 +320,14 @@ int site_apply_values(struct site_round *r, struct error *err)
 	json_t *noted = read_note();
 	const json_t *wanted = json_object_get(r->values, "apply");
 	const bool are_new =
-		!json_equal(wanted, json_object_get(r->record, "applied")) || (noted != NULL && !json_equal(wanted, noted));
+		!json_equal(wanted, json_object_get(r->record, "applied")) || (noted != nullptr && !json_equal(wanted, noted));
 	int code = 0;
 	if (are_new || json_object_size(json_object_get(r->record, "retained")) > 0) {
 		struct pool_drafts *d = memory_array(1, sizeof *d);
 		json_t *retained = json_object();
-		if (d != NULL)
+		if (d != nullptr)
 			d->retained = retained;
-		code = d != NULL ? apply_all(r, noted, are_new, d, err) : error_set(err, ERR_NO_MEMORY, "out of memory");
+		code = d != nullptr ? apply_all(r, noted, are_new, d, err) : error_set(err, ERR_NO_MEMORY, "out of memory");
 		json_decref(retained);
 		memory_free(d);
 	} else {

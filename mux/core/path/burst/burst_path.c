@@ -7,7 +7,7 @@ uint32_t burst_path_take_scalar(struct gate *g, struct mux_worker *w, const stru
 	w->tables = t;
 	for (uint32_t i = 0; i < n; i++) {
 		struct mux_frame *f = &frames[i];
-		const enum drop_reason reason = g != NULL ? gate_ask(g, w, t, f->data, f->len) : DROP_NONE;
+		const enum drop_reason reason = g != nullptr ? gate_ask(g, w, t, f->data, f->len) : DROP_NONE;
 		if (reason == DROP_NONE) {
 			mux_pipeline_one(w, t, f);
 			continue;

@@ -39,7 +39,7 @@ static inline uint32_t burst_path_take(struct gate *g, struct mux_worker *w, con
                                        struct mux_frame *frames, uint32_t n)
 {
 #ifdef __x86_64__
-	if (t != NULL && w->settings.vectors != MUX_VECTORS_OFF)
+	if (t != nullptr && w->settings.vectors != MUX_VECTORS_OFF)
 		return burst_vectors_take(g, w, t, frames, n);
 #endif
 	return burst_path_take_scalar(g, w, t, frames, n);
@@ -50,7 +50,7 @@ static inline uint32_t burst_path_take_short(struct gate *g, struct mux_worker *
                                              struct mux_frame *frames, uint32_t n)
 {
 #ifdef __x86_64__
-	if (t != NULL && w->settings.vectors != MUX_VECTORS_OFF)
+	if (t != nullptr && w->settings.vectors != MUX_VECTORS_OFF)
 		return burst_vectors_take_short(g, w, t, frames, n);
 #endif
 	return burst_path_take_scalar(g, w, t, frames, n);
@@ -64,5 +64,5 @@ uint64_t gate_ask_burst(struct gate *g, struct mux_worker *w, const struct mux_t
 static inline void mux_pipeline_burst(struct mux_worker *w, const struct mux_tables *t, struct mux_frame *frames,
                                       uint32_t n)
 {
-	(void)burst_path_take(NULL, w, t, frames, n);
+	(void)burst_path_take(nullptr, w, t, frames, n);
 }

@@ -59,7 +59,7 @@ void burst_parse(struct burst *b, const struct mux_worker *w, const struct mux_t
 	b->all = UINT32_MAX >> (BURST_FRAMES - n);
 	b->is_hashed = false;
 	b->lanes->parse(b, w->mac48);
-	if (w->settings.handles == NULL)
+	if (w->settings.handles == nullptr)
 		b->plain &= ~b->ip6;
 	else if (b->ip6 != 0)
 		finish_ip6(b, w->settings.handles, t);
@@ -91,11 +91,11 @@ APART static const struct vip_entry *find_prefix(struct burst *b, size_t i, cons
 	const uint8_t *dst = b->frames[i].data + DST6_OFF;
 	if (own_traffic_is_own6(&w->settings, dst)) {
 		b->plain &= ~(1U << i);
-		return NULL;
+		return nullptr;
 	}
 	b->vips[i] = vip_find_prefix(t, dst);
 	const struct vip_entry *e = vip_lookup_key(t, endpoint_key(b, i));
-	return e != NULL ? e : vip_lookup_key(t, vip_own_key(b->vips[i]));
+	return e != nullptr ? e : vip_lookup_key(t, vip_own_key(b->vips[i]));
 }
 
 static uint32_t with_ranges(const struct burst *b)
@@ -112,13 +112,13 @@ APART static void find_missed(struct burst *b, const struct mux_worker *w, const
 		__builtin_prefetch(b->entries[i]->ranges);
 	BURST_EACH (i, missed) {
 		const struct vip_entry *e = vip_lookup_key(t, b->keys[i]);
-		if (e == NULL)
+		if (e == nullptr)
 			e = vip_lookup_key(t, vip_own_key(b->vips[i]));
-		if (e == NULL && relay_is_for_member(t, b->vips[i]))
+		if (e == nullptr && relay_is_for_member(t, b->vips[i]))
 			b->plain &= ~(1U << i);
-		else if (e == NULL && t->lengths != 0 && (b->ip6 >> i & 1) != 0)
+		else if (e == nullptr && t->lengths != 0 && (b->ip6 >> i & 1) != 0)
 			e = find_prefix(b, i, w, t);
-		set_entry(b, i, e != NULL ? e : &no_vip);
+		set_entry(b, i, e != nullptr ? e : &no_vip);
 	}
 }
 
@@ -158,7 +158,7 @@ void burst_classify(struct burst *b, const struct mux_worker *w, const struct mu
 		find_missed(b, w, t, missed);
 	BURST_EACH (i, with_ranges(b)) {
 		const struct vip_entry *range = vip_range_match(b->entries[i]->ranges, endpoint_key(b, i));
-		if (range != NULL)
+		if (range != nullptr)
 			set_entry(b, i, range);
 	}
 }

@@ -120,10 +120,10 @@ int lanes_check(const struct lanes *lanes)
 {
 	struct check *c = memory_aligned(alignof(struct check), sizeof *c);
 	struct addr_handles *handles = addr_handles_create();
-	int code = c == NULL || handles == NULL ? ERR_NO_MEMORY : 0;
+	int code = c == nullptr || handles == nullptr ? ERR_NO_MEMORY : 0;
 	if (code == 0) {
 		const struct mux_settings settings = { .mac = { { 2, 3, 5, 7, 11, 13 } }, .handles = handles };
-		mux_worker_init(&c->worker, &settings, NULL, mono_from_us(0));
+		mux_worker_init(&c->worker, &settings, nullptr, mono_from_us(0));
 		c->burst.lanes = lanes;
 		c->tables.line_shift = 12;
 		for (size_t i = 0; i < ENDPOINT_PORT_BINS; i++)

@@ -111,7 +111,7 @@ static void parse(struct burst *b, uint64_t mac48)
 {
 	const struct mux_frame *const frames = b->frames;
 	const size_t n = b->n;
-	u32x8 rx_bytes = { 0 };
+	u32x8 rx_bytes = {};
 	uint32_t ip4 = 0;
 	uint32_t ip6 = 0;
 	for (size_t i = 0; i < n; i += 8) {
@@ -155,7 +155,7 @@ static HOT_PATH uint32_t check_l4(const struct burst *b, size_t i)
 // slower on Zen 3 and under Intel's microcode against Downfall.
 static HOT_PATH i32x8 is_unlisted(const struct mux_tables *t, const uint32_t *ports)
 {
-	uint8_t __attribute__((vector_size(16))) is_listed = { 0 };
+	uint8_t __attribute__((vector_size(16))) is_listed = {};
 	for (size_t k = 0; k < 8; k++)
 		is_listed[k] = t->endpoint_ports[endpoint_port_bin(load16((const uint8_t *)&ports[k] + 2))];
 	return (i32x8)_mm256_cvtepu8_epi32((__m128i)is_listed) == 0;

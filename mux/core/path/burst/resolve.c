@@ -160,7 +160,7 @@ void burst_read_buckets(struct burst *b, const struct mux_worker *w)
 		b->counters[i] += offsetof(struct vip_counters, snat);
 	}
 	read_buckets(b);
-	if (w->pins != NULL)
+	if (w->pins != nullptr)
 		locate_pins(b, w->pins);
 }
 
@@ -185,7 +185,7 @@ void burst_resolve(struct burst *b, const struct mux_worker *w, const struct mux
 	b->pinned = b->passed = b->marked = 0;
 	b->flagged &= b->plain;
 	if (b->flagged != 0) {
-		if (w->pins != NULL)
+		if (w->pins != nullptr)
 			read_pins(b, w->pins);
 		if ((b->passed | t->n_moving_pins) != 0)
 			choose_marks(b);

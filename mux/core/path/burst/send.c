@@ -42,7 +42,7 @@ void burst_choose_sources(struct burst *b, const struct mux_worker *w)
 
 static uint32_t sum_l3_bytes(const struct burst *b, uint32_t set)
 {
-	u32x8 sum = { 0 };
+	u32x8 sum = {};
 	for (size_t i = 0; i < b->n; i += 8)
 		sum += eight_select(eight_from_set(set >> i), eight_load(&b->l3_bytes[i]), eight_of(0));
 	return eight_sum(sum);

@@ -30,7 +30,7 @@ FOR_EACH_FAMILY bool find_bucket_as(const struct mux_worker *w, const struct mux
 	if (addr_ref_is_handle(vip) != is_ip6)
 		return false;
 	const struct vip_entry *e = vip_lookup_key(t, vip_key(vip, p.dst_port, p.protocol));
-	if (__builtin_expect(e == NULL || (e->traits & NEEDS_MORE) != 0, 0))
+	if (__builtin_expect(e == nullptr || (e->traits & NEEDS_MORE) != 0, 0))
 		return false;
 	const uint64_t hash = family_hash(frame, &p, &t->hash);
 	uint64_t of_bucket = hash;
@@ -67,7 +67,7 @@ FOR_EACH_FAMILY bool forward_as(struct mux_worker *w, const struct mux_tables *t
 	const struct outer outer = { encapsulate_gateway(w, is_ip6, x->hash), way, is_ip6, is_ip6 };
 	if (__builtin_expect((owner & BUCKET_HAD_OTHERS) != 0 || addr_ref_is_handle(way) != is_ip6, 0))
 		return false;
-	if (__builtin_expect(outer.gateway == NULL || !encapsulate_fits(w, is_ip6, l3_bytes), 0))
+	if (__builtin_expect(outer.gateway == nullptr || !encapsulate_fits(w, is_ip6, l3_bytes), 0))
 		return false;
 	count_vip(&w->vips->endpoints[x->endpoint->slot], l3_bytes);
 	w->counters.rx_bytes += f->len;
@@ -96,7 +96,7 @@ static uint32_t forward_first(struct mux_worker *w, const struct mux_tables *t, 
 // With large tables, the stages pay earlier, because they let the frames' cache misses overlap.
 static bool may_forward(const struct gate *g, const struct mux_worker *w, const struct mux_tables *t, uint32_t n)
 {
-	if (g != NULL && g->overload.state != OVERLOAD_NONE)
+	if (g != nullptr && g->overload.state != OVERLOAD_NONE)
 		return false;
 	return n < BURST_STAGES_MIN || t->n_entries <= BURST_CACHED_ENTRIES;
 }

@@ -21,7 +21,7 @@ static uint32_t take_part(struct gate *g, struct mux_worker *w, const struct mux
 	if (b.listed != 0) // while the lines are on their way
 		b.lanes->hash(&b, t->hash.seed);
 	burst_classify(&b, w, t);
-	list_walks_begin(&lists, &b, t, g != NULL ? burst_with_trait(&b, ENTRY_HAS_LIST) : 0);
+	list_walks_begin(&lists, &b, t, g != nullptr ? burst_with_trait(&b, ENTRY_HAS_LIST) : 0);
 	burst_divide(&b, w, t);
 	list_walks_step(&lists, &b, t);
 	list_walks_step(&lists, &b, t);
@@ -32,7 +32,7 @@ static uint32_t take_part(struct gate *g, struct mux_worker *w, const struct mux
 	burst_read_dips(&b, w, t);
 	list_walks_step(&lists, &b, t);
 	burst_choose_sources(&b, w);
-	const uint32_t refused = g != NULL ? burst_admit(g, w, t, &b, list_walks_finish(&lists, &b, t)) : 0;
+	const uint32_t refused = g != nullptr ? burst_admit(g, w, t, &b, list_walks_finish(&lists, &b, t)) : 0;
 	b.plain &= ~refused;
 	if (b.plain != 0) {
 		burst_resolve(&b, w, t);

@@ -1,5 +1,7 @@
 #include "mux/core/path/burst/vectors.h"
 
+#include <stdcountof.h>
+
 #include "common/base/cpu.h"
 
 static const char *const names[] = {
@@ -15,7 +17,7 @@ bool vectors_parse(const char *name, enum mux_vectors *ret_vectors)
 {
 	if (strcmp(name, "auto") == 0)
 		name = names[vectors_best()];
-	for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+	for (size_t i = 0; i < countof(names); i++)
 		if (strcmp(name, names[i]) == 0) {
 			*ret_vectors = (enum mux_vectors)i;
 			return true;

@@ -52,7 +52,7 @@ static void read_packet(const struct mux_worker *w, const struct mux_tables *t, 
 static const struct vip_entry *endpoint_of(const struct mux_tables *t, const struct parsed *p)
 {
 	if (ip_protocol_is_icmp(p->protocol))
-		return NULL;
+		return nullptr;
 	const uint8_t protocol = ip_protocol_of_endpoint(p->protocol);
 	return vip_lookup(t, p->dst, protocol == IP_PROTO_ANY ? 0 : p->dst_port, protocol);
 }
@@ -63,11 +63,11 @@ static void copy_worker(struct mux_explainer *x, const struct mux_worker *w, uin
 {
 	x->worker = *w;
 	x->worker.vips = &x->vips;
-	x->worker.pin_ring = NULL;
-	x->worker.side = NULL;
-	x->worker.path_answers = x->worker.backend_reports = NULL;
+	x->worker.pin_ring = nullptr;
+	x->worker.side = nullptr;
+	x->worker.path_answers = x->worker.backend_reports = nullptr;
 	memset(&x->worker.counters, 0, sizeof x->worker.counters);
-	if (w->pins == NULL)
+	if (w->pins == nullptr)
 		return;
 	x->pin_set = *pins_set_of(w->pins, hash);
 	x->pins.n_sets = 1; // in which every flow is
@@ -85,7 +85,7 @@ static void copy_dues(struct vip_dues *to, struct vip_dues *from)
 
 static void copy_gate(struct gate *to, const struct gate *g, const struct vip_entry *vip)
 {
-	const uint32_t slot = vip != NULL ? vip->slot : VIP_SLOTS_MAX;
+	const uint32_t slot = vip != nullptr ? vip->slot : VIP_SLOTS_MAX;
 	to->overload = g->overload;
 	to->window = g->window;
 	to->level = g->level;
@@ -124,8 +124,8 @@ static void note_dip(const struct mux_explainer *x, const struct mux_tables *t, 
 	a->dip = a->owner;
 	if (a->is_pinned)
 		a->dip = addr_of(t->handles, x->pin_set.dips[pin_set_lookup(&x->pin_set, hash)]);
-	const struct vip_entry *vip = a->has_endpoint ? NULL : vip_lookup(t, p->dst, 0, 0);
-	if (vip == NULL)
+	const struct vip_entry *vip = a->has_endpoint ? nullptr : vip_lookup(t, p->dst, 0, 0);
+	if (vip == nullptr)
 		return;
 	a->is_whole = !addr_ref_is_none(vip->vm);
 	a->is_leased = !a->is_whole;
@@ -175,9 +175,9 @@ static void note_verdict(const struct mux_explainer *x, const struct mux_frame *
 		if (c->forwarded_packets > 0)
 			note_sent(f, a);
 		else if (is_refusal)
-			(void)text_copy(a->reason, sizeof a->reason, drop_reason_name(DROP_ENDPOINT_REFUSING));
+			text_copy(a->reason, sizeof a->reason, drop_reason_name(DROP_ENDPOINT_REFUSING));
 		else if (c->refused_no_endpoint > 0)
-			(void)text_copy(a->reason, sizeof a->reason, drop_reason_name(DROP_NO_ENDPOINT));
+			text_copy(a->reason, sizeof a->reason, drop_reason_name(DROP_NO_ENDPOINT));
 		return;
 	case MUX_TO_TAP:
 	case MUX_CONSUMED: a->verdict = EXPLAIN_OWN; return;
@@ -185,19 +185,19 @@ static void note_verdict(const struct mux_explainer *x, const struct mux_frame *
 	case MUX_HELD: break;
 	}
 	a->verdict = EXPLAIN_DROPPED;
-	(void)text_copy(a->reason, sizeof a->reason, drop_reason_name((enum drop_reason)f->reason));
+	text_copy(a->reason, sizeof a->reason, drop_reason_name((enum drop_reason)f->reason));
 }
 
 void mux_explain(struct mux_explainer *x, const struct mux_worker *w, const struct gate *g, const struct mux_tables *t,
                  const struct explain_query *query, struct explain_answer *ret_answer)
 {
 	struct mux_frame frame = make_frame(x, &w->settings, query);
-	struct parsed p = { 0 };
+	struct parsed p = {};
 	memset(ret_answer, 0, sizeof *ret_answer);
 	read_packet(w, t, &frame, &p);
-	const uint64_t hash = t != NULL ? family_hash(frame.data, &p, &t->hash) : 0;
-	const struct vip_entry *endpoint = t != NULL ? endpoint_of(t, &p) : NULL;
-	if (endpoint != NULL)
+	const uint64_t hash = t != nullptr ? family_hash(frame.data, &p, &t->hash) : 0;
+	const struct vip_entry *endpoint = t != nullptr ? endpoint_of(t, &p) : nullptr;
+	if (endpoint != nullptr)
 		note_bucket(t, &frame, &p, endpoint, hash, ret_answer);
 	if (query->inner.n_packet > 0) { // the same packet in a member's tunnel
 		memcpy(frame.data + ETH_BYTES, query->inner.packet, query->inner.n_packet);
@@ -206,7 +206,7 @@ void mux_explain(struct mux_explainer *x, const struct mux_worker *w, const stru
 	copy_worker(x, w, hash);
 	ret_answer->is_overloaded = gate_is_policing(g);
 	enum drop_reason refused = DROP_NONE;
-	if (t != NULL && !gate_is_open(g, t)) {
+	if (t != nullptr && !gate_is_open(g, t)) {
 		copy_gate(&x->gate, g, vip_lookup(t, p.dst, 0, 0));
 		refused = gate_ask(&x->gate, &x->worker, t, frame.data, frame.len);
 	}
@@ -217,7 +217,7 @@ void mux_explain(struct mux_explainer *x, const struct mux_worker *w, const stru
 		mux_pipeline_one(&x->worker, t, &frame);
 	}
 	note_verdict(x, &frame, ret_answer);
-	if (t != NULL && ret_answer->verdict == EXPLAIN_SENT) {
+	if (t != nullptr && ret_answer->verdict == EXPLAIN_SENT) {
 		note_dip(x, t, &p, hash, ret_answer);
 		note_locator(t, &p, ret_answer);
 	}
@@ -243,13 +243,13 @@ void mux_explain_shares(const struct mux_tables *t, const struct explain_query *
 	p.dst = ip_addr_is_v4(&query->dst) ? addr_ref_of_ip4(ip_addr_to_v4(&query->dst))
 	                                   : family_find_handle(t->handles, query->dst.bytes);
 	const struct vip_entry *e = endpoint_of(t, &p);
-	if (e == NULL || vip_entry_has_nobody(e))
+	if (e == nullptr || vip_entry_has_nobody(e))
 		return;
 	const uint32_t n = e->dips->n;
 	uint32_t *n_buckets = memory_array(n, sizeof *n_buckets);
-	for (uint32_t i = 0; n_buckets != NULL && i < e->n_buckets; i++)
+	for (uint32_t i = 0; n_buckets != nullptr && i < e->n_buckets; i++)
 		n_buckets[vip_entry_bucket(e, i) / 2]++;
-	for (uint32_t i = 0; n_buckets != NULL && i < n; i++) {
+	for (uint32_t i = 0; n_buckets != nullptr && i < n; i++) {
 		const struct explain_dip share = { addr_of(t->handles, e->dips->items[i]), n_buckets[i] };
 		if (n_buckets[i] > 0)
 			insert_share(ret_answer, &share);

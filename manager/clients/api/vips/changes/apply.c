@@ -49,7 +49,7 @@ static const char *find_outcome(const struct apply *a, const struct store *befor
 	static const char *const words[] = { [PUT_CREATED] = "created", [PUT_CHANGED] = "changed" };
 	const struct submission *s = before == &a->step.before ? &a->step.submission : &a->submission;
 	const struct ip_addr id = vip_version_id(&c->key);
-	const bool existed = store_lookup(before, &c->key) != NULL;
+	const bool existed = store_lookup(before, &c->key) != nullptr;
 	uint64_t read_version = before->version;
 	if (c->is_delete) // the leader refuses to delete a document that is gone
 		return "deleted";
@@ -69,7 +69,7 @@ static void count_unchanged(json_t *result, int n)
 static const char *name_object(const struct store *before, const struct change *c, char buf[NETWORK_TEXT_BYTES])
 {
 	const void *object = c->is_delete ? store_lookup(before, &c->key) : c->owned;
-	if (object == NULL || c->key.kind == OBJECT_VIP) // a deleted object may be newer than the comparison
+	if (object == nullptr || c->key.kind == OBJECT_VIP) // a deleted object may be newer than the comparison
 		return ip_addr_format(&c->key.addr, buf);
 	return config_kind_of(c->key.kind)->format(object, buf);
 }
@@ -81,7 +81,7 @@ static void add_names(const struct config_set *set, json_t *result)
 		const struct vip_config *vip = set->vips[i].config;
 		if (vip->name[0] != '\0')
 			json_array_append_new(names, json_pack("{s:s, s:s, s:o?}", "name", vip->name, "tenant", vip->tenant, "vip",
-			                                       vip_is_unplaced(vip) ? NULL : json_from_addr(&vip->vip)));
+			                                       vip_is_unplaced(vip) ? nullptr : json_from_addr(&vip->vip)));
 	}
 	if (json_array_size(names) > 0)
 		json_object_set(result, "names", names);
@@ -92,7 +92,7 @@ static void add_change(const struct apply *a, const struct store *before, const 
 {
 	char name[NETWORK_TEXT_BYTES];
 	const char *outcome = find_outcome(a, before, c);
-	if (outcome == NULL) {
+	if (outcome == nullptr) {
 		count_unchanged(result, c->key.kind != OBJECT_SETTINGS);
 		return;
 	}
@@ -109,7 +109,8 @@ static void add_change(const struct apply *a, const struct store *before, const 
 		                    json_string(outcome));
 	}
 	if (c->key.kind == OBJECT_POOL && !a->request->is_dry_run) {
-		json_t *plan = pool_effects_plan(a->call->client, store_lookup(before, &c->key), c->is_delete ? NULL : c->pool);
+		json_t *plan =
+			pool_effects_plan(a->call->client, store_lookup(before, &c->key), c->is_delete ? nullptr : c->pool);
 		plan_add_warnings(a->pool_warnings, name, json_incref(json_object_get(plan, "warnings")));
 		json_decref(plan);
 	}
@@ -117,7 +118,7 @@ static void add_change(const struct apply *a, const struct store *before, const 
 		return;
 	const struct network *old = store_lookup(before, &c->key);
 	struct error ignored;
-	if (old != NULL && before != &a->step.before) // the result may have DIPs of a block that is gone now
+	if (old != nullptr && before != &a->step.before) // the result may have DIPs of a block that is gone now
 		(void)!network_cache_put(a->call->client, old, &ignored);
 	if (c->is_delete)
 		return;
@@ -160,10 +161,10 @@ static json_t *make_result(struct apply *a, json_t *plan)
 	add_step(a, result);
 	for (uint32_t i = 0; i < a->diff.changes.n; i++)
 		add_change(a, &a->call->state, &a->diff.changes.items[i], result);
-	if (plan == NULL)
-		json_object_set_new(result, "warnings", a->warnings != NULL ? json_incref(a->warnings) : json_array());
-	body_add_warnings(plan != NULL ? plan : result, a->pool_warnings);
-	blocked_endpoints_add_of_set(a->call->client, r->set, &a->diff.changes, plan != NULL ? plan : result);
+	if (plan == nullptr)
+		json_object_set_new(result, "warnings", a->warnings != nullptr ? json_incref(a->warnings) : json_array());
+	body_add_warnings(plan != nullptr ? plan : result, a->pool_warnings);
+	blocked_endpoints_add_of_set(a->call->client, r->set, &a->diff.changes, plan != nullptr ? plan : result);
 	vip_choice_report(r->set, result);
 	json_object_set_new(result, "plan", plan);
 	return result;
@@ -175,10 +176,10 @@ static json_t *make_result(struct apply *a, json_t *plan)
 static int check_deletions(const struct apply *a, struct error *err)
 {
 	char text[NETWORK_TEXT_BYTES];
-	const struct change *c = NULL;
-	for (uint32_t i = 0; c == NULL && i < a->diff.changes.n; i++)
-		c = a->diff.changes.items[i].is_delete ? &a->diff.changes.items[i] : NULL;
-	for (size_t i = 0; c != NULL && i < json_array_size(a->request->set->ignored); i++) {
+	const struct change *c = nullptr;
+	for (uint32_t i = 0; c == nullptr && i < a->diff.changes.n; i++)
+		c = a->diff.changes.items[i].is_delete ? &a->diff.changes.items[i] : nullptr;
+	for (size_t i = 0; c != nullptr && i < json_array_size(a->request->set->ignored); i++) {
 		const char *path = json_string_value(json_array_get(a->request->set->ignored, i));
 		if (document_dir_may_hold_document(path))
 			return error_advise(
@@ -193,7 +194,7 @@ static int check_deletions(const struct apply *a, struct error *err)
 static int fetch_documents(struct apply *a, struct error *err)
 {
 	const struct apply_request *r = a->request;
-	const int code = named_vips_resolve(a->call->client, r->set, NULL, err);
+	const int code = named_vips_resolve(a->call->client, r->set, nullptr, err);
 	return code != 0 ? code : config_fetch_documents(a->call->client, r->set, &r->scope, &a->call->state, err);
 }
 
@@ -261,7 +262,7 @@ static int compare(struct apply *a)
 		code = check_deletions(a, &call->err);
 	if (code == 0 && a->request->set->has_settings)
 		code = check_settings(a);
-	if (code == 0 && a->request->on_compared != NULL)
+	if (code == 0 && a->request->on_compared != nullptr)
 		code = a->request->on_compared(&call->state, &a->diff.changes, a->request->user, &call->err);
 	if (code != 0)
 		return code == ERR_INVALID ? api_bad_request(call) : code;
@@ -289,7 +290,7 @@ static int make_preconditions(struct apply *a)
 		                             .expects = { n, n, memory_array(n, sizeof *terms->expects.items) },
 		                             .takes_over = r->takes_over,
 		                             .is_dry_run = r->is_dry_run };
-	if (terms->expects.items == NULL)
+	if (terms->expects.items == nullptr)
 		return error_set(&a->call->err, ERR_NO_MEMORY, "out of memory");
 	for (uint32_t i = 0; i < n; i++)
 		terms->expects.items[i] = i < r->expects.n ? r->expects.items[i] : a->choice.expects.items[i - r->expects.n];
@@ -307,7 +308,7 @@ static int confine_to_reads(struct apply *a)
 		return 0;
 	const int code = config_diff_list_reads(&a->diff, r->set, &r->scope, &terms->reads);
 	terms->reads.free_names = memory_copy(r->free_names.items, r->free_names.n * sizeof *r->free_names.items);
-	if (code != 0 || terms->reads.free_names == NULL)
+	if (code != 0 || terms->reads.free_names == nullptr)
 		return error_set(&a->call->err, ERR_NO_MEMORY, "out of memory");
 	terms->reads.n_free_names = r->free_names.n;
 	if (was_one_part && transaction_needs_parts(&a->diff.changes, terms)) { // only operators may send parts
@@ -319,7 +320,7 @@ static int confine_to_reads(struct apply *a)
 
 static int refuse(const struct apply *a, const struct change_list *changes)
 {
-	if (a->request->on_refusal != NULL)
+	if (a->request->on_refusal != nullptr)
 		a->request->on_refusal(changes, a->request->user, &a->call->err);
 	return a->call->err.code;
 }
@@ -328,13 +329,13 @@ static int refuse(const struct apply *a, const struct change_list *changes)
 static int submit_documents(struct apply *a)
 {
 	struct store empty;
-	struct config_diff all = { 0 };
+	struct config_diff all = {};
 	store_init(&empty);
 	int code = config_diff_make(&empty, a->request->set, &a->request->scope, &all, &a->call->err);
 	a->submission.changes = all.changes;
 	a->submission.terms.reads.n_ids = 0;
 	a->submission.terms.since_version = all.changes.n > 0 ? 0 : UINT64_MAX; // an empty command needs a term
-	if (code == 0 && api_submit(a->call, NULL, &a->submission) != 0)
+	if (code == 0 && api_submit(a->call, nullptr, &a->submission) != 0)
 		code = refuse(a, &all.changes);
 	if (code == 0 && !a->submission.is_unchanged && a->diff.changes.n == 0) { // the comparison is outdated
 		config_diff_fini(&a->diff);
@@ -350,7 +351,7 @@ static int submit_documents(struct apply *a)
 static bool has_changed_meanwhile(struct apply *a)
 {
 	const uint64_t version = a->call->state.version;
-	struct error err = { 0 };
+	struct error err = {};
 	const bool may_be_late = a->call->err.code == ERR_CONFLICT || a->call->err.code == ERR_NOT_FOUND;
 	const bool may_compare_again = a->request->if_version == 0 && a->request->free_version == 0;
 	return may_be_late && may_compare_again && fetch_documents(a, &err) == 0 && a->call->state.version != version;
@@ -373,7 +374,7 @@ static int attempt_apply(struct api_call *call, void *user, bool is_last)
 			return call->err.code;
 		if (is_last && has_last_resort)
 			return submit_documents(a);
-		if (!a->asks_leader || api_submit(call, NULL, &a->submission) == 0)
+		if (!a->asks_leader || api_submit(call, nullptr, &a->submission) == 0)
 			return 0;
 	} while (vip_choice_skip(&a->choice, r->set, &a->diff.changes, &call->err));
 	if (!is_last && has_changed_meanwhile(a))
@@ -436,7 +437,7 @@ static int run(struct apply *a, json_t **ret_result)
 {
 	struct api_call *call = a->call;
 	const struct apply_request *r = a->request;
-	json_t *plan = NULL;
+	json_t *plan = nullptr;
 	if (submit_all(a) != 0) {
 		network_step_undo(&a->step, call);
 		return call->err.code;
@@ -471,9 +472,9 @@ int apply_run(struct api_call *call, const struct apply_request *request, json_t
 	struct apply_request own = *request;
 	struct apply a = { .call = call, .request = &own, .pool_warnings = json_array() };
 	const struct config_set *set = request->set;
-	for (uint32_t i = 0; request->scope.owner != NULL && i < set->n_vips; i++)
+	for (uint32_t i = 0; request->scope.owner != nullptr && i < set->n_vips; i++)
 		if (set->vips[i].config->owner[0] == '\0')
-			(void)text_copy(set->vips[i].config->owner, NAME_BYTES, request->scope.owner);
+			text_copy(set->vips[i].config->owner, NAME_BYTES, request->scope.owner);
 	int code = resolve_servers(call, request->set);
 	if (code == 0)
 		code = run(&a, ret_result);

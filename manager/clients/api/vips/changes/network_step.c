@@ -11,7 +11,7 @@
 static bool gains_subnet(const struct network *document, const struct network *stored)
 {
 	for (uint32_t i = 0; i < document->n_subnets; i++) {
-		const int k = stored != NULL ? network_find_subnet(stored, &document->subnets[i].addr) : -1;
+		const int k = stored != nullptr ? network_find_subnet(stored, &document->subnets[i].addr) : -1;
 		if (k < 0 || ip_prefix_compare(&stored->subnets[k], &document->subnets[i]) != 0)
 			return true;
 	}
@@ -22,7 +22,7 @@ static bool needs_blocks(const struct config_set *set, const struct store *state
 {
 	for (uint32_t i = 0; i < set->n_vips; i++) {
 		const struct network *document = vip_network_lookup(&set->networks, set->vips[i].config);
-		if (document != NULL && gains_subnet(document, store_lookup_network(state, &document->id)))
+		if (document != nullptr && gains_subnet(document, store_lookup_network(state, &document->id)))
 			return true;
 	}
 	return false;
@@ -53,11 +53,11 @@ static int submit(struct network_step *step, struct api_call *call)
 	struct submission *s = &step->submission;
 	if (!r->expects_only_vip)
 		s->terms.expects = r->expects;
-	if (!r->is_preview && api_submit(call, NULL, s) != 0)
+	if (!r->is_preview && api_submit(call, nullptr, s) != 0)
 		return call->err.code;
 	step->is_committed = !r->is_dry_run && !s->is_unchanged; // another caller's networks must not be undone
 	if (!r->is_dry_run)
-		return config_fetch_documents(call->client, r->set, &(struct config_scope){ 0 }, &step->after, &call->err);
+		return config_fetch_documents(call->client, r->set, &(struct config_scope){}, &step->after, &call->err);
 	if (client_query_more(call->client, query_all(OBJECT_NETWORK, 0), &step->before, &call->err) != 0)
 		return call->err.code;
 	return plan_apply(&step->before, &s->changes, dry_run_clock_ms(), &step->after, &call->err);
@@ -68,7 +68,7 @@ static int attempt_step(struct api_call *call, void *user, bool is_last)
 	struct network_step *step = user;
 	const struct apply_request *r = step->request;
 	config_diff_fini(&step->diff);
-	if (config_fetch_documents(call->client, r->set, &(struct config_scope){ 0 }, &step->before, &call->err) != 0)
+	if (config_fetch_documents(call->client, r->set, &(struct config_scope){}, &step->before, &call->err) != 0)
 		return call->err.code;
 	if (config_set_check_networks(r->set, &step->before, &call->err) != 0)
 		return call->err.code == ERR_INVALID ? api_bad_request(call) : (int)call->err.code;
@@ -93,7 +93,7 @@ int network_step_run(struct network_step *step, struct api_call *call, const str
 	const struct store *networks = step->diff.changes.n > 0 ? &step->after : &step->before;
 	for (uint32_t i = 0; i < step->diff.changes.n; i++) { // results and errors show the new DIPs by their names
 		const struct network *n = store_lookup_network(networks, &step->diff.changes.items[i].key.addr);
-		if (n != NULL && network_cache_put(call->client, n, &call->err) != 0)
+		if (n != nullptr && network_cache_put(call->client, n, &call->err) != 0)
 			return call->err.code;
 	}
 	for (uint32_t i = 0; i < set->n_vips; i++) {
@@ -119,7 +119,7 @@ static int restore(const struct network_step *step, struct api_call *call, enum 
 			code = change_list_append(&s.changes, &old);
 	}
 	if (code == 0 && s.changes.n > 0)
-		code = api_submit(call, NULL, &s);
+		code = api_submit(call, nullptr, &s);
 	change_list_fini(&s.changes);
 	return code;
 }
@@ -129,16 +129,16 @@ void network_step_undo(const struct network_step *step, struct api_call *call)
 	if (!step->is_committed)
 		return;
 	const struct error cause = call->err;
-	const char *left = NULL;
+	const char *left = nullptr;
 	// Without an answer, the rest may have been applied.
 	if (cause.code == ERR_TIMEOUT || cause.code == ERR_UNAVAILABLE || restore(step, call, OBJECT_NETWORK) != 0)
 		left = "the networks are applied";
 	else if (restore(step, call, OBJECT_SETTINGS) != 0)
 		left = "networks.prefixes is applied";
 	call->err = cause;
-	if (left != NULL)
-		(void)text_format(call->err.text, sizeof call->err.text, "%.400s (%s; apply the documents again to finish)",
-		                  cause.text, left);
+	if (left != nullptr)
+		text_format(call->err.text, sizeof call->err.text, "%.400s (%s; apply the documents again to finish)",
+		            cause.text, left);
 }
 
 void network_step_fini(struct network_step *step)

@@ -18,7 +18,7 @@ static int set_text(json_t *object, const char *key, const char *text, struct er
 static bool is_server_itself(const json_t *servers, const struct typed_host *host)
 {
 	char text[IP_ADDR_TEXT_BYTES];
-	if (json_object_get(servers, host->has_addr ? ip_addr_format(&host->addr, text) : host->name) != NULL)
+	if (json_object_get(servers, host->has_addr ? ip_addr_format(&host->addr, text) : host->name) != nullptr)
 		return true;
 	if (host->has_addr)
 		return !ip_addr_is_usable(&host->addr); // 127.0.0.1, ::1 or 0.0.0.0
@@ -43,7 +43,7 @@ static int read_probe_url(const char *text, const json_t *servers, json_t *probe
 	if (!is_server && set_text(probe, "name", host.name, err) != 0)
 		return ERR_INVALID;
 	const char *rest = host.path + (host.path[0] == '/');
-	(void)text_format(path, sizeof path, "/%.*s", (int)strcspn(rest, "#"), rest);
+	text_format(path, sizeof path, "/%.*s", (int)strcspn(rest, "#"), rest);
 	return path[1] != '\0' ? set_text(probe, "path", path, err) : 0;
 }
 
@@ -54,7 +54,7 @@ static int read_probe_suffix(const char *text, json_t *probe, struct error *err)
 	uint16_t port = 0;
 	text += text[0] == ':';
 	const char *path = text + strcspn(text, "/");
-	(void)text_format(number, sizeof number, "%.*s", (int)(path - text), text);
+	text_format(number, sizeof number, "%.*s", (int)(path - text), text);
 	if (number[0] != '\0' && typed_port_parse(number, &port, err) != 0)
 		return ERR_INVALID;
 	if (port != 0)
@@ -69,9 +69,9 @@ static int set_probe(const char *text, const json_t *servers, json_t *endpoint, 
 	char type[32];
 	char words[FIELD_WORDS_BYTES];
 	const char *suffix = text + strcspn(text, ":/");
-	(void)text_format(type, sizeof type, "%.*s", (int)(suffix - text), text);
+	text_format(type, sizeof type, "%.*s", (int)(suffix - text), text);
 	const struct field_word *word = field_word_parse(probe_type_words, type);
-	if (word == NULL)
+	if (word == nullptr)
 		return error_set(err, ERR_INVALID, "must be \"none\", %s, got \"%.40s\"",
 		                 field_words_format(probe_type_words, words), text);
 	json_t *probe = json_pack("{s:s}", "type", word->text);

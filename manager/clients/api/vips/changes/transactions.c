@@ -1,5 +1,6 @@
 #include "manager/clients/api/vips/changes/transactions.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/memory.h"
@@ -66,8 +67,8 @@ static void read_deleted(struct transaction *t, struct json_reader *r, enum list
 		                 TRANSACTION_DELETIONS_MAX);
 	for (size_t i = 0; r->err->code == 0 && i < json_array_size(list); i++) {
 		const char *text = json_reader_element(r, list_names[kind], list, i);
-		(void)text_format(path, sizeof path, "delete.%s[%zu]", list_names[kind], i);
-		if (text != NULL && find_object(t->call, kind, text, path, &id) == 0 &&
+		text_format(path, sizeof path, "delete.%s[%zu]", list_names[kind], i);
+		if (text != nullptr && find_object(t->call, kind, text, path, &id) == 0 &&
 		    (addr_list_append(&t->deleted[kind], &id) != 0 || addr_list_append(set, &id) != 0))
 			error_set(r->err, ERR_NO_MEMORY, "out of memory");
 	}
@@ -77,7 +78,7 @@ static void read_deleted(struct transaction *t, struct json_reader *r, enum list
 static int read_deletions(struct transaction *t)
 {
 	struct json_reader r;
-	if (json_given(t->args, "delete") == NULL)
+	if (json_given(t->args, "delete") == nullptr)
 		return 0;
 	json_reader_init(&r, json_object_get(t->args, "delete"), "delete.", &t->call->err);
 	read_deleted(t, &r, VIPS, &t->request.scope.deleted_vips);
@@ -90,7 +91,7 @@ static int expect_free_name(struct transaction *t, const char *text)
 {
 	struct api_call *call = t->call;
 	struct vip_reference reference;
-	call->err = (struct error){ 0 };
+	call->err = (struct error){};
 	if (vip_reference_parse(text, &reference, &call->err) != 0)
 		return call->err.code;
 	const struct ip_addr id = vip_name_id(reference.tenant, reference.name);
@@ -105,12 +106,12 @@ static int read_expect(struct transaction *t, enum list kind, json_t *versions, 
 	char path[JSON_PATH_BYTES];
 	char list[JSON_PATH_BYTES];
 	struct api_call *call = t->call;
-	struct vip_expect e = { 0 };
+	struct vip_expect e = {};
 	struct json_reader r;
-	(void)text_format(list, sizeof list, "if_versions.%s.", list_names[kind]);
+	text_format(list, sizeof list, "if_versions.%s.", list_names[kind]);
 	json_reader_init(&r, versions, list, &call->err);
 	json_reader_u64(&r, name, 0, INT64_MAX, &e.version);
-	(void)text_format(path, sizeof path, "%s%s", r.path, name);
+	text_format(path, sizeof path, "%s%s", r.path, name);
 	if (call->err.code == 0 && find_object(call, kind, name, path, &e.vip) == 0)
 		t->request.expects.items[t->request.expects.n++] = e;
 	if (call->err.code == ERR_NOT_FOUND && e.version != 0) {
@@ -127,7 +128,7 @@ static int read_expects(struct transaction *t)
 	struct vip_expect_list *expects = &t->request.expects;
 	struct vip_expect settings = { .vip = vip_version_settings_id };
 	struct json_reader r;
-	if (json_given(t->args, "if_versions") == NULL)
+	if (json_given(t->args, "if_versions") == nullptr)
 		return 0;
 	json_reader_init(&r, json_object_get(t->args, "if_versions"), "if_versions.", &t->call->err);
 	json_t *const versions[] = { json_reader_object(&r, "vips", false), json_reader_object(&r, "groups", false),
@@ -141,12 +142,12 @@ static int read_expects(struct transaction *t)
 		return error_set(r.err, ERR_INVALID, "if_versions: must name at most %d objects, got %zu",
 		                 TRANSACTION_VERSIONS_MAX, n);
 	expects->items = memory_array(n, sizeof *expects->items);
-	if (expects->items == NULL)
+	if (expects->items == nullptr)
 		return error_set(r.err, ERR_NO_MEMORY, "out of memory");
 	if (settings.version != 0)
 		expects->items[expects->n++] = settings;
 	for (enum list i = 0; i < LISTS; i++)
-		for (void *at = json_object_iter(versions[i]); at != NULL; at = json_object_iter_next(versions[i], at))
+		for (void *at = json_object_iter(versions[i]); at != nullptr; at = json_object_iter_next(versions[i], at))
 			if (read_expect(t, i, versions[i], json_object_iter_key(at)) != 0)
 				return r.err->code;
 	return 0;
@@ -159,7 +160,7 @@ static int read_body(struct transaction *t)
 	scope->tenant = json_string_value(json_object_get(t->args, "tenant"));
 	scope->owner = json_string_value(json_object_get(t->args, "owner"));
 	scope->prunes = json_get_flag(t->args, "prune");
-	if (scope->prunes && json_given(t->args, "vips") == NULL)
+	if (scope->prunes && json_given(t->args, "vips") == nullptr)
 		return error_set(err, ERR_INVALID,
 		                 "vips: is missing, so prune would delete every VIP; if that is intended, send \"vips\": []");
 	if (config_scope_complete(scope, json_string_value(json_object_get(t->args, "selector")), err) != 0 ||
@@ -195,7 +196,7 @@ static int blame_null(const struct transaction *t, const struct change *c, struc
 		return error_set(
 			err, ERR_INVALID,
 			"if_versions.settings: is null, which would accept any version; give the ETag, or leave it out");
-	for (size_t i = 0; i < sizeof limits / sizeof *limits; i++)
+	for (size_t i = 0; i < countof(limits); i++)
 		if (json_is_null(json_object_get(t->args, limits[i])) && is_pruned(t, c))
 			return error_set(err, ERR_INVALID,
 			                 "%s: is null, so it would not confine prune; give a value, or leave the field out",
@@ -226,24 +227,24 @@ static void format_place(const struct transaction *t, const struct change *c, ch
 {
 	const json_t *pools = json_object_get(t->args, "pools");
 	if (c->key.kind == OBJECT_POOL) {
-		(void)text_copy(buf, JSON_PATH_BYTES, "prune");
+		text_copy(buf, JSON_PATH_BYTES, "prune");
 		for (size_t i = 0; i < json_array_size(pools); i++)
 			if (strcmp(json_get_text(json_array_get(pools, i), "pool"), c->key.name) == 0)
-				(void)text_format(buf, JSON_PATH_BYTES, "pools[%zu]", i);
+				text_format(buf, JSON_PATH_BYTES, "pools[%zu]", i);
 		return;
 	}
 	const enum list kind = list_of(c);
 	const json_t *documents = json_object_get(t->args, list_names[kind]);
-	(void)text_copy(buf, JSON_PATH_BYTES, c->is_delete ? "prune" : "settings");
+	text_copy(buf, JSON_PATH_BYTES, c->is_delete ? "prune" : "settings");
 	for (uint32_t i = 0; c->is_delete && i < t->deleted[kind].n; i++)
 		if (ip_addr_equal(&t->deleted[kind].items[i], &c->key.addr))
-			(void)text_format(buf, JSON_PATH_BYTES, "delete.%s[%u]", list_names[kind], i);
+			text_format(buf, JSON_PATH_BYTES, "delete.%s[%u]", list_names[kind], i);
 	for (size_t i = 0; !c->is_delete && kind != VIPS && i < json_array_size(documents); i++)
 		if (is_document_of(json_array_get(documents, i), c))
-			(void)text_format(buf, JSON_PATH_BYTES, "%s[%zu]", list_names[kind], i);
+			text_format(buf, JSON_PATH_BYTES, "%s[%zu]", list_names[kind], i);
 	for (uint32_t i = 0; !c->is_delete && c->key.kind == OBJECT_VIP && i < t->set.n_vips; i++)
 		if (vip_config_equal(t->set.vips[i].config, c->vip))
-			(void)text_copy(buf, JSON_PATH_BYTES, t->set.files[t->set.vips[i].file]);
+			text_copy(buf, JSON_PATH_BYTES, t->set.files[t->set.vips[i].file]);
 }
 
 static void locate(const struct change_list *changes, void *user, struct error *err)
@@ -251,17 +252,17 @@ static void locate(const struct change_list *changes, void *user, struct error *
 	char place[JSON_PATH_BYTES];
 	const struct transaction *t = user;
 	const struct change *c = transaction_find_refused(changes, err);
-	if (c != NULL)
+	if (c != nullptr)
 		error_set_change(err, 0, 0); // the path says it better
 	if (error_row(err)->retry == RETRY_AFRESH) {
 		const bool is_of_object = t->request.expects.n > 0 && error_reason(err) == REASON_OBJECT_CHANGED;
-		if (is_of_object || json_given(t->args, "if_version") != NULL)
+		if (is_of_object || json_given(t->args, "if_version") != nullptr)
 			api_fail_precondition(t->call);
 		if (is_of_object)
 			error_prefix(err, "if_versions: ");
 		return;
 	}
-	if (c == NULL)
+	if (c == nullptr)
 		return;
 	format_place(t, c, place);
 	if (strcmp(err->field, "settings") == 0)
@@ -310,8 +311,8 @@ static int attempt_transaction(struct api_call *call, void *user, bool is_last)
 // A name that must be free is looked up anew when the transaction was overtaken.
 int transactions_apply(struct api_call *call, json_t *args, json_t **ret_result)
 {
-	const uint32_t n_attempts = json_given(args, "if_versions") != NULL ? ATTEMPTS_MAX : 1;
-	struct body_and_result io = { args, NULL };
+	const uint32_t n_attempts = json_given(args, "if_versions") != nullptr ? ATTEMPTS_MAX : 1;
+	struct body_and_result io = { args, nullptr };
 	const int code = api_retry(call, n_attempts, attempt_transaction, &io);
 	*ret_result = io.result;
 	return code;

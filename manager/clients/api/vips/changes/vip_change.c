@@ -37,7 +37,7 @@ static void find_warnings(struct api_call *call, struct vip_change *c)
 {
 	struct vip_config vip = place(c);
 	if (c->change.vip->pool[0] != '\0')
-		named_vips_keep_pool(&call->state, &vip, NULL);
+		named_vips_keep_pool(&call->state, &vip, nullptr);
 	const struct change_list put = { 1, 1, &(struct change){ .key = c->change.key, .vip = &vip } };
 	c->warnings = plan_warnings(&call->state, &put, c->submission.schema.to, dry_run_clock_ms());
 	unannounced_warn(call->client, &call->state, &put, c->warnings);
@@ -45,7 +45,7 @@ static void find_warnings(struct api_call *call, struct vip_change *c)
 
 int vip_change_review(struct api_call *call, struct vip_change *c)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	if (named_vips_find(call->client, c->change.vip, &c->change.key.addr, &call->err) != 0)
 		return call->err.code;
 	// If only the context cannot be read, the managers decide without it.
@@ -57,9 +57,9 @@ int vip_change_review(struct api_call *call, struct vip_change *c)
 	if (schema_step_from(call->state.schema, call->managers, &(struct change_list){ 1, 1, &c->change },
 	                     &c->submission.schema, &call->err) != 0)
 		return call->err.code;
-	if (c->pool_warnings != NULL)
+	if (c->pool_warnings != nullptr)
 		named_vips_keep_pool(&call->state, c->change.vip, c->pool_warnings);
-	c->is_new = code == 0 && store_lookup_vip(&call->state, &c->change.key.addr) == NULL;
+	c->is_new = code == 0 && store_lookup_vip(&call->state, &c->change.key.addr) == nullptr;
 	if (code == 0 && has_address(c))
 		find_warnings(call, c);
 	return 0;
@@ -68,8 +68,8 @@ int vip_change_review(struct api_call *call, struct vip_change *c)
 void vip_change_warn_of_owner(const struct api_call *call, struct vip_change *c)
 {
 	json_t *warning = owner_warning_make(store_lookup_vip(&call->state, &c->change.key.addr),
-	                                     c->change.is_delete ? NULL : c->change.vip);
-	if (warning != NULL && c->warnings == NULL)
+	                                     c->change.is_delete ? nullptr : c->change.vip);
+	if (warning != nullptr && c->warnings == nullptr)
 		c->warnings = json_array();
 	json_array_append_new(c->warnings, warning);
 }
@@ -77,7 +77,7 @@ void vip_change_warn_of_owner(const struct api_call *call, struct vip_change *c)
 int vip_change_submit(struct api_call *call, const json_t *args, struct vip_change *c)
 {
 	struct submission *s = &c->submission;
-	const bool is_given = json_given(args, "if_version") != NULL;
+	const bool is_given = json_given(args, "if_version") != nullptr;
 	c->expect.vip = c->change.is_delete ? c->change.key.addr : c->change.vip->vip;
 	if (is_given)
 		c->expect.version = json_get_number(args, "if_version");
@@ -95,12 +95,12 @@ int vip_change_fail_lookup(struct api_call *call)
 // A new name has an address, and so warnings, only after the command.
 static int look_up(struct api_call *call, struct vip_change *c)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	if (named_vips_find(call->client, c->change.vip, &c->change.key.addr, &call->err) != 0)
 		return call->err.code;
 	if (!has_address(c))
 		return error_set(&call->err, ERR_NOT_FOUND, "somebody has deleted \"%s\" again", c->change.vip->name);
-	if (c->warnings == NULL && fetch_context(call, c, &err) == 0 &&
+	if (c->warnings == nullptr && fetch_context(call, c, &err) == 0 &&
 	    store_apply(&call->state, &(struct change){ .key = c->change.key, .is_delete = true }) == 0)
 		find_warnings(call, c);
 	return 0;
@@ -112,7 +112,8 @@ int vip_change_finish(struct api_call *call, struct vip_change *c, const char *w
 	const struct ip_addr *addr = &c->change.key.addr;
 	if (!s->terms.is_dry_run && change_is_unplaced(&c->change) && look_up(call, c) != 0)
 		return vip_change_fail_lookup(call);
-	*ret_result = submission_result(s, what, json_pack("{s:o?}", "vip", has_address(c) ? json_from_addr(addr) : NULL));
+	*ret_result =
+		submission_result(s, what, json_pack("{s:o?}", "vip", has_address(c) ? json_from_addr(addr) : nullptr));
 	json_object_set(*ret_result, "warnings", c->warnings);
 	body_add_warnings(*ret_result, c->pool_warnings);
 	if (!c->change.is_delete && has_address(c))

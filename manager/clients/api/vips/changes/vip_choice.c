@@ -46,10 +46,10 @@ static bool next_address(const struct ip_prefix *prefix, uint32_t *n_passed, str
 static int take_next(struct vip_choice *c, const struct config_set *set, struct vip_config *vip, struct error *err)
 {
 	struct ip_addr addr;
-	for (uint32_t i = 0; c->grant != NULL && i < c->grant->n_vips; i++) {
+	for (uint32_t i = 0; c->grant != nullptr && i < c->grant->n_vips; i++) {
 		const struct ip_prefix *prefix = &c->grant->vips[i];
 		while (ip_addr_is_same_family(&prefix->addr, &vip->vip) && next_address(prefix, &c->n_passed[i], &addr))
-			if (ip_addr_is_usable(&addr) && store_match_vip(&c->own, &addr) == NULL && !is_in_set(set, &addr) &&
+			if (ip_addr_is_usable(&addr) && store_match_vip(&c->own, &addr) == nullptr && !is_in_set(set, &addr) &&
 			    !vip_config_has_dip(vip, &addr)) {
 				vip->vip = addr;
 				return 0;
@@ -64,7 +64,7 @@ static int take_next(struct vip_choice *c, const struct config_set *set, struct 
 static int place_all(struct vip_choice *c, struct config_set *set, struct error *err)
 {
 	c->expects.items = memory_array(set->n_vips, sizeof *c->expects.items);
-	if (c->expects.items == NULL)
+	if (c->expects.items == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	for (uint32_t i = set->n_vips; i-- > 0;) { // stand-ins count down, so this is the order of the documents
 		struct vip_config *vip = set->vips[i].config;
@@ -134,13 +134,13 @@ static bool is_address_refused(const struct error *err)
 bool vip_choice_skip(struct vip_choice *c, struct config_set *set, const struct change_list *changes, struct error *err)
 {
 	const struct change *refused = transaction_find_refused(changes, err);
-	for (uint32_t i = 0; refused != NULL && is_address_refused(err) && i < c->expects.n; i++) {
+	for (uint32_t i = 0; refused != nullptr && is_address_refused(err) && i < c->expects.n; i++) {
 		struct ip_addr *addr = &c->expects.items[i].vip;
 		if (!ip_addr_equal(addr, &refused->key.addr))
 			continue;
 		struct config_vip *document =
 			sorted_lookup(addr, set->vips, set->n_vips, sizeof *document, ip_addr_compare_pointed);
-		*err = (struct error){ 0 };
+		*err = (struct error){};
 		if (++c->n_refused == VIP_CHOICE_TRIES_MAX)
 			error_set(err, ERR_LIMIT, "vip: %u addresses of the grant were tried and are in use; name a free one",
 			          c->n_refused);

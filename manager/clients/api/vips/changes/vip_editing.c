@@ -18,8 +18,8 @@ static int predict(struct api_call *call, const struct vip_edit *edit, struct vi
 {
 	const struct vip_config *now = store_lookup_vip(&call->state, &edit->vip);
 	if (edit->kind != VIP_EDIT_ROLLBACK)
-		return vip_edits_resolve(edit, now, NULL, &c->change, &call->err);
-	struct vip_version then = { 0 };
+		return vip_edits_resolve(edit, now, nullptr, &c->change, &call->err);
+	struct vip_version then = {};
 	struct lost_protections lost;
 	if (versions_get(call->client, &edit->vip, edit->to_version, &then, &call->err) != 0)
 		return call->err.code;
@@ -47,7 +47,7 @@ static int refuse(struct api_call *call, struct vip_edit edit)
 {
 	edit.is_dry_run = true;
 	if (call->err.code == ERR_INVALID || call->err.code == ERR_NOT_FOUND)
-		(void)send_edit(call, &edit, &(struct submission){ 0 });
+		(void)send_edit(call, &edit, &(struct submission){});
 	if (edit.kind == VIP_EDIT_GIVE && call->err.code == ERR_INVALID)
 		api_bad_request(call);
 	return call->err.code;
@@ -79,7 +79,7 @@ static int submit(struct api_call *call, struct vip_edit edit, struct vip_change
 
 bool vip_editing_parse_prefix(const char *text, struct ip_prefix *ret_prefix)
 {
-	return typed_prefix_parse_any(text, ret_prefix, NULL) == 0 && !ip_addr_is_v4(&ret_prefix->addr) &&
+	return typed_prefix_parse_any(text, ret_prefix, nullptr) == 0 && !ip_addr_is_v4(&ret_prefix->addr) &&
 	       ret_prefix->bits < 128;
 }
 
@@ -87,7 +87,7 @@ static int read_target(struct api_call *call, const json_t *args, struct vip_edi
 {
 	struct ip_prefix prefix;
 	edit->is_dry_run = json_get_flag(args, "dry_run");
-	edit->has_expect = json_given(args, "if_version") != NULL;
+	edit->has_expect = json_given(args, "if_version") != nullptr;
 	edit->expect = json_get_number(args, "if_version");
 	if (!vip_editing_parse_prefix(json_get_text(args, "vip"), &prefix))
 		return vip_find_addr(call, json_get_text(args, "vip"), &edit->vip);
@@ -100,7 +100,7 @@ static int run(struct api_call *call, const json_t *args, struct vip_edit edit, 
 {
 	if (read_target(call, args, &edit) != 0)
 		return call->err.code;
-	struct vip_change c = { 0 };
+	struct vip_change c = {};
 	int code = submit(call, edit, &c);
 	if (code == 0)
 		code = vip_change_finish(call, &c, edit.kind == VIP_EDIT_TAKE && c.change.is_delete ? "deleted" : what,
@@ -118,7 +118,7 @@ int vip_editing_give(struct api_call *call, json_t *args, json_t **ret_result)
 		                     .as_is = json_get_flag(args, "as_is") || json_get_flag(args, "dhcp"),
 		                     .by_dhcp = json_get_flag(args, "dhcp"),
 		                     .is_direct = json_get_flag(args, "direct") };
-	if (json_given(args, "tenant") != NULL &&
+	if (json_given(args, "tenant") != nullptr &&
 	    (!text_copy(edit.tenant, sizeof edit.tenant, json_get_text(args, "tenant")) || !text_is_name(edit.tenant)))
 		return api_refuse(
 			call,
@@ -159,10 +159,11 @@ static int attempt_backend(struct api_call *call, json_t *args, enum vip_edit_ki
 		                     .dip = json_get_addr(args, "dip"),
 		                     .port = (uint16_t)json_get_number(args, "port"),
 		                     .weight = (uint16_t)json_get_number(args, "weight") };
-	if (json_given(args, "backup") != NULL)
+	if (json_given(args, "backup") != nullptr)
 		edit.role = json_get_flag(args, "backup") ? VIP_EDIT_BACKUP : VIP_EDIT_PRIMARY;
 	// A null is refused too, because a script with an unset variable does not mean all endpoints.
-	if (json_object_get(args, "endpoint") != NULL && edit_read_name(args, "endpoint", edit.endpoint, &call->err) != 0)
+	if (json_object_get(args, "endpoint") != nullptr &&
+	    edit_read_name(args, "endpoint", edit.endpoint, &call->err) != 0)
 		return api_bad_request(call);
 	return run(call, args, edit, kind == VIP_EDIT_ADD_BACKEND ? "added" : "removed", ret_result);
 }

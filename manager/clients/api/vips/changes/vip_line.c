@@ -1,5 +1,6 @@
 #include "manager/clients/api/vips/changes/vip_line.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/memory.h"
@@ -61,7 +62,7 @@ static int take_endpoint(struct parser *p, const char *item)
 	const bool is_range = typed.last != 0;
 	p->line->targets[json_array_size(endpoints_of(p->line))] = typed.target;
 	json_array_append_new(endpoints_of(p->line), vip_line_make_endpoint(&typed, json_get_flag(p->args, "as_is"),
-	                                                                    json_given(p->args, "probe") == NULL));
+	                                                                    json_given(p->args, "probe") == nullptr));
 	p->has_range |= is_range;
 	p->line->has_targets |= typed.target != 0;
 	p->has_tcp |= is_tcp;
@@ -101,7 +102,7 @@ static int add_backend(struct parser *p, const char *item, bool is_backup)
 	if (typed_host_parse(item, &host, p->err) != 0 || check_server_url(p, &host, item) != 0)
 		return ERR_INVALID;
 	// Without brackets, 2001:db8::1:80 could be an address with or without a port.
-	if (strchr(item, '[') == NULL && host.has_addr && host.port == 0 && strchr(item, ':') != strrchr(item, ':'))
+	if (strchr(item, '[') == nullptr && host.has_addr && host.port == 0 && strchr(item, ':') != strrchr(item, ':'))
 		return error_set(p->err, ERR_INVALID, "write IPv6 as [ADDRESS] or [ADDRESS]:PORT, got \"%.60s\"", item);
 	// A maintenance page often has a port of its own, which is clear if there is only one endpoint.
 	const bool overrides_target = is_backup && host.port != 0 && json_array_size(endpoints_of(p->line)) == 1;
@@ -160,7 +161,7 @@ static size_t count_backends(const json_t *args)
 
 static int check_lists(const json_t *args, struct error *err)
 {
-	for (const struct list_row *l = lists; l < lists + sizeof lists / sizeof *lists; l++) {
+	for (const struct list_row *l = lists; l < lists + countof(lists); l++) {
 		if (count_items(args, l->argument) > l->limit)
 			return error_set(err, ERR_LIMIT, "%s: at most %zu %s", l->argument, l->limit, l->noun);
 		if (edit_check_words(args, l->argument, err) != 0)
@@ -178,9 +179,9 @@ static int check_lists(const json_t *args, struct error *err)
 	if (has_backends && !has_ports)
 		return error_set(err, ERR_INVALID, "port: is missing");
 	static const char *const of_endpoints[] = { "probe", "as_is", "backup", "balance", "min_backends" };
-	for (size_t i = 0; !has_ports && i < sizeof of_endpoints / sizeof *of_endpoints; i++) {
+	for (size_t i = 0; !has_ports && i < countof(of_endpoints); i++) {
 		const json_t *value = json_given(args, of_endpoints[i]);
-		if (value != NULL && !json_is_false(value) && (!json_is_array(value) || json_array_size(value) > 0))
+		if (value != nullptr && !json_is_false(value) && (!json_is_array(value) || json_array_size(value) > 0))
 			return error_advise(err, ERR_INVALID, ERROR_OPTION_PORT, "%s: applies only to the backends of a --port",
 			                    of_endpoints[i]);
 	}
@@ -190,11 +191,11 @@ static int check_lists(const json_t *args, struct error *err)
 static int take_lists(struct parser *p)
 {
 	p->line->servers = memory_array(count_backends(p->args) + count_items(p->args, "snat"), sizeof *p->line->servers);
-	if (p->line->servers == NULL)
+	if (p->line->servers == nullptr)
 		return error_set(p->err, ERR_NO_MEMORY, "out of memory");
 	if (count_items(p->args, "port") > 0)
 		json_object_set_new(p->line->document, "endpoints", json_array());
-	for (const struct list_row *l = lists; l < lists + sizeof lists / sizeof *lists; l++) {
+	for (const struct list_row *l = lists; l < lists + countof(lists); l++) {
 		const json_t *items = json_object_get(p->args, l->argument);
 		for (size_t i = 0; i < json_array_size(items); i++)
 			if (l->take(p, json_string_value(json_array_get(items, i))) != 0)
@@ -233,8 +234,8 @@ static int take_probes(struct vip_line *line, const char *text, struct error *er
 // A slash is a part of the name, so only NAME@TENANT names a tenant.
 static int take_name(struct vip_line *line, const char *text, struct error *err)
 {
-	struct qualified_name typed = { 0 };
-	const bool has_tenant = strchr(text, '@') != NULL && qualified_name_parse(text, &typed);
+	struct qualified_name typed = {};
+	const bool has_tenant = strchr(text, '@') != nullptr && qualified_name_parse(text, &typed);
 	const char *name = has_tenant ? typed.name : text;
 	if (!vip_name_is_valid(name))
 		return error_advise(
@@ -244,7 +245,7 @@ static int take_name(struct vip_line *line, const char *text, struct error *err)
 	if (!has_tenant)
 		return 0;
 	const char *tenant = json_string_value(json_object_get(line->document, "tenant"));
-	if (tenant != NULL && strcmp(tenant, typed.tenant) != 0)
+	if (tenant != nullptr && strcmp(tenant, typed.tenant) != 0)
 		return error_set(err, ERR_INVALID, "tenant: differs from that of the name %s", text);
 	json_object_set_new(line->document, "tenant", json_string(typed.tenant));
 	return 0;
@@ -256,13 +257,13 @@ static void copy_fields(const json_t *args, json_t *document)
 	static const char *const fields[] = { "pool",          "tenant",      "labels",      "announce",      "serve",
 		                                  "when_all_down", "on_failover", "self_source", "assign_address" };
 	const bool is_private = json_get_flag(args, "private");
-	for (size_t i = 0; i < sizeof fields / sizeof *fields; i++)
+	for (size_t i = 0; i < countof(fields); i++)
 		json_object_set(document, fields[i], json_given(args, fields[i]));
 	if (holder_fields_name(args, "prefer")[0] != '\0')
 		json_object_set(document, "prefer", json_given(args, "prefer"));
 	if (holder_fields_name(args, "sync_group")[0] != '\0')
 		json_object_set(document, "sync_group", json_given(args, "sync_group"));
-	if (json_given(args, "address") != NULL)
+	if (json_given(args, "address") != nullptr)
 		json_object_set(document, is_private ? "private" : "vip", json_given(args, "address"));
 	else if (is_private)
 		json_object_set_new(document, "private", json_string("auto"));
@@ -278,15 +279,15 @@ int vip_line_parse(struct vip_line *line, const json_t *args, struct error *err)
 	if (json_is_null(json_object_get(args, "private")))
 		return error_set(err, ERR_INVALID,
 		                 "private: is null, so the VIP would be public; give a value, or leave the field out");
-	if (json_get_flag(args, "private") && json_given(args, "pool") != NULL)
+	if (json_get_flag(args, "private") && json_given(args, "pool") != nullptr)
 		return error_advise(err, ERR_INVALID, ERROR_OPTION_PRIVATE,
 		                    "pool: cannot be combined with --private, which uses the network's addresses");
 	if (check_lists(args, err) != 0 || take_lists(&p) != 0)
 		return err->code;
 	copy_balancing(&p);
-	if (json_given(args, "probe") != NULL && take_probes(line, json_get_text(args, "probe"), err) != 0)
+	if (json_given(args, "probe") != nullptr && take_probes(line, json_get_text(args, "probe"), err) != 0)
 		return err->code;
-	if (json_given(args, "network") == NULL)
+	if (json_given(args, "network") == nullptr)
 		return 0;
 	const char *tenant = json_string_value(json_object_get(line->document, "tenant"));
 	return network_json_parse_name(json_get_text(args, "network"), tenant, &line->network, err);
@@ -317,7 +318,7 @@ static int check_repetition(const struct vip_line *line, const struct line_serve
 
 static void append_dip(json_t *object, json_t *dip)
 {
-	if (json_object_get(object, "dips") == NULL)
+	if (json_object_get(object, "dips") == nullptr)
 		json_object_set_new(object, "dips", json_array());
 	json_array_append_new(json_object_get(object, "dips"), dip);
 }
@@ -329,7 +330,7 @@ static void add_to_endpoints(struct vip_line *line, const struct line_server *s)
 		const uint16_t target = s->port != 0 ? s->port : line->targets[i];
 		json_t *port = target != 0 ? json_integer(target) : json_incref(json_object_get(endpoint, "port"));
 		append_dip(endpoint, json_pack("{s:o, s:o*, s:o*}", "dip", json_from_addr(&s->addr), "port", port, "backup",
-		                               s->is_backup ? json_true() : NULL));
+		                               s->is_backup ? json_true() : nullptr));
 	}
 }
 

@@ -1,5 +1,6 @@
 #include "manager/clients/api/vips/changes/vip_patch.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/io/json/fields_json.h"
@@ -16,7 +17,7 @@
 
 static bool is_chosen(const json_t *args, const struct endpoint *e)
 {
-	return json_given(args, "endpoint") == NULL || strcmp(json_get_text(args, "endpoint"), e->name) == 0;
+	return json_given(args, "endpoint") == nullptr || strcmp(json_get_text(args, "endpoint"), e->name) == 0;
 }
 
 static int check_endpoints(const json_t *args, const struct vip_config *vip, const char *field, struct error *err)
@@ -37,9 +38,9 @@ static void add_servers(const struct store *state, const struct network *n, cons
 	for (uint32_t i = 0; i < e->n_dips; i++) {
 		struct ip_addr address;
 		const struct dip_info *dip = store_lookup_address(state, &e->dips[i].dip);
-		if (dip != NULL)
+		if (dip != nullptr)
 			json_object_set_new(servers, dip->vm, json_true());
-		if (n == NULL || !network_to_address(n, &e->dips[i].dip, &address))
+		if (n == nullptr || !network_to_address(n, &e->dips[i].dip, &address))
 			address = e->dips[i].dip;
 		json_object_set_new(servers, ip_addr_format(&address, text), json_true());
 	}
@@ -67,11 +68,11 @@ static void keep_fields(const json_t *before, json_t *probe)
 {
 	static const char *const of_all_types[] = { "interval_ms", "timeout_ms", "up", "down" };
 	static const char *const of_one_type[] = { "expect", "send", "expect_data", "service" };
-	for (size_t i = 0; i < sizeof of_all_types / sizeof *of_all_types; i++)
+	for (size_t i = 0; i < countof(of_all_types); i++)
 		json_object_set(probe, of_all_types[i], json_object_get(before, of_all_types[i]));
 	if (strcmp(json_get_text(before, "type"), json_get_text(probe, "type")) != 0)
 		return;
-	for (size_t i = 0; i < sizeof of_one_type / sizeof *of_one_type; i++)
+	for (size_t i = 0; i < countof(of_one_type); i++)
 		json_object_set(probe, of_one_type[i], json_object_get(before, of_one_type[i]));
 }
 
@@ -89,11 +90,11 @@ static int replace_probe(struct endpoint *e, json_t *probe, json_t *warnings, st
 	struct json_reader r;
 	json_t *before = make_probe(&e->probe);
 	keep_fields(before, probe);
-	e->probe = (struct probe){ 0 };
+	e->probe = (struct probe){};
 	json_reader_init(&r, probe, "probe.", err);
 	fields_json_read(&r, &probe_record, &e->probe);
 	json_t *after = make_probe(&e->probe);
-	(void)text_format(subject, sizeof subject, "the probe of endpoint %s", e->name);
+	text_format(subject, sizeof subject, "the probe of endpoint %s", e->name);
 	body_warn_of_omissions(subject, before, after, probe, warnings);
 	json_decref(before);
 	json_decref(after);
@@ -112,8 +113,8 @@ static int set_probes(struct api_call *call, const json_t *args, struct vip_conf
 		if (!is_chosen(args, e))
 			continue;
 		json_t *probe = json_object_get(json_array_get(drafts, n_chosen++), "probe");
-		if (probe == NULL)
-			e->probe = (struct probe){ 0 };
+		if (probe == nullptr)
+			e->probe = (struct probe){};
 		else if (replace_probe(e, probe, warnings, &call->err) != 0)
 			code = api_bad_request(call);
 	}
@@ -129,15 +130,15 @@ static int set_probes(struct api_call *call, const json_t *args, struct vip_conf
 // Returns the name of an argument for set_balancing that is given, or NULL.
 static const char *find_balancing_argument(const json_t *args)
 {
-	if (json_given(args, "balance") != NULL)
+	if (json_given(args, "balance") != nullptr)
 		return "balance";
-	return json_given(args, "min_backends") != NULL ? "min_backends" : NULL;
+	return json_given(args, "min_backends") != nullptr ? "min_backends" : nullptr;
 }
 
 // Sets "balance" and "min_backends". Without a TCP endpoint, all get the balance, and validation refuses `load`.
 static int set_balancing(const json_t *args, struct vip_config *vip, struct error *err)
 {
-	if (find_balancing_argument(args) == NULL)
+	if (find_balancing_argument(args) == nullptr)
 		return 0;
 	bool has_tcp = false;
 	for (const struct endpoint *e = vip->endpoints; e < vip->endpoints + vip->n_endpoints; e++)
@@ -145,9 +146,9 @@ static int set_balancing(const json_t *args, struct vip_config *vip, struct erro
 	for (struct endpoint *e = vip->endpoints; e < vip->endpoints + vip->n_endpoints; e++) {
 		if (!is_chosen(args, e))
 			continue;
-		if (json_given(args, "min_backends") != NULL)
+		if (json_given(args, "min_backends") != nullptr)
 			e->min_backends = (uint16_t)json_get_number(args, "min_backends");
-		if (json_given(args, "balance") != NULL && (e->protocol == TRAFFIC_TCP || !has_tcp))
+		if (json_given(args, "balance") != nullptr && (e->protocol == TRAFFIC_TCP || !has_tcp))
 			e->balance = strcmp(json_get_text(args, "balance"), "load") == 0 ? BALANCE_LOAD : BALANCE_HASH;
 	}
 	return check_endpoints(args, vip, find_balancing_argument(args), err);
@@ -155,17 +156,17 @@ static int set_balancing(const json_t *args, struct vip_config *vip, struct erro
 
 static void set_switch(const json_t *args, const char *field, const char *word, bool *is_on)
 {
-	if (json_given(args, field) != NULL)
+	if (json_given(args, field) != nullptr)
 		*is_on = strcmp(json_get_text(args, field), word) == 0;
 }
 
 // A VIP that all servers serve loses these names, as in vip_edits_resolve.
 static void set_holder_name(const json_t *args, const char *field, bool has_holder, char name[NAME_BYTES])
 {
-	if (json_given(args, field) == NULL && has_holder)
+	if (json_given(args, field) == nullptr && has_holder)
 		return;
 	memset(name, 0, NAME_BYTES);
-	(void)text_copy(name, NAME_BYTES, holder_fields_name(args, field));
+	text_copy(name, NAME_BYTES, holder_fields_name(args, field));
 }
 
 static int set_failover(struct api_call *call, const json_t *args, struct vip_config *vip)
@@ -187,12 +188,12 @@ static int submit_patch(struct api_call *call, const json_t *args, struct vip_ch
 	    versions_find(call->client, &found.config->vip, call->state.version, &c->expect.version, &call->err) != 0)
 		return call->err.code;
 	struct vip_config *vip = vip_config_clone(found.config);
-	if (vip == NULL)
+	if (vip == nullptr)
 		return error_set(&call->err, ERR_NO_MEMORY, "out of memory");
 	c->change = (struct change){ .key = object_key_of(OBJECT_VIP, vip), .vip = vip };
 	if (set_balancing(args, vip, &call->err) != 0 || set_failover(call, args, vip) != 0)
 		return call->err.code;
-	if (json_given(args, "probe") != NULL && set_probes(call, args, vip, warnings) != 0)
+	if (json_given(args, "probe") != nullptr && set_probes(call, args, vip, warnings) != 0)
 		return call->err.code;
 	if (vip_change_review(call, c) != 0)
 		return call->err.code;
@@ -219,17 +220,17 @@ int vip_patch_run(struct api_call *call, json_t *args, json_t **ret_result)
 		                                   "self_source", "assign_address", "balance",    "min_backends" };
 	char endpoint[NAME_BYTES];
 	// A null is refused, because a script with an unset variable does not mean all endpoints.
-	const bool has_endpoint = json_object_get(args, "endpoint") != NULL;
+	const bool has_endpoint = json_object_get(args, "endpoint") != nullptr;
 	if (has_endpoint && edit_read_name(args, "endpoint", endpoint, &call->err) != 0)
 		return api_bad_request(call);
-	if (has_endpoint && json_given(args, "probe") == NULL && find_balancing_argument(args) == NULL)
+	if (has_endpoint && json_given(args, "probe") == nullptr && find_balancing_argument(args) == nullptr)
 		return api_refuse(call, "endpoint: chooses the endpoint for a probe, but no probe is given");
 	if (holder_fields_check(call, args) != 0)
 		return call->err.code;
-	for (size_t i = 0; i < sizeof patched / sizeof *patched; i++)
-		if (json_given(args, patched[i]) != NULL)
+	for (size_t i = 0; i < countof(patched); i++)
+		if (json_given(args, patched[i]) != nullptr)
 			return edit_run(call, args, attempt_patch, ret_result);
-	if (json_given(args, "serve") == NULL)
+	if (json_given(args, "serve") == nullptr)
 		return api_refuse(call, "probe: is missing; give it, or another field to change, such as `serve`");
 	return vip_editing_set_serve(call, args, ret_result);
 }

@@ -1,5 +1,6 @@
 #include "manager/clients/api/vips/changes/vip_publish.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -79,10 +80,10 @@ static int fetch_objects(struct api_call *call, const struct vip_line *line)
 
 static int choose_pool(const struct store *state, const char *name, const struct pool **ret_pool, struct error *err)
 {
-	*ret_pool = name != NULL ? store_lookup_pool(state, name) : defaults_lookup_pool(state);
-	if (*ret_pool != NULL)
+	*ret_pool = name != nullptr ? store_lookup_pool(state, name) : defaults_lookup_pool(state);
+	if (*ret_pool != nullptr)
 		return 0;
-	if (name != NULL)
+	if (name != nullptr)
 		return error_set(err, ERR_NOT_FOUND, "pool: there is no pool \"%.63s\"; see `anantactl pool list`", name);
 	if (state->pools.n > 0)
 		return error_advise(
@@ -101,7 +102,7 @@ static struct vm_scope make_scope(const struct publication *p, const char *name,
 	struct vm_scope in = { &p->call->state, .network = p->network, .prefers_running = true,
 		                   .tenant = json_string_value(json_object_get(p->line.document, "tenant")) };
 	if (vm_lookup_count(in, name, &addr) == 0)
-		in.tenant = NULL;
+		in.tenant = nullptr;
 	in.family = family;
 	return in;
 }
@@ -124,9 +125,9 @@ static enum vm_family choose_family(const struct publication *p, const struct po
 			return vm_family_of(&s->addr);
 		has_ip6_only |= !has_family(p, s->name, VM_IP4) && has_family(p, s->name, VM_IP6);
 	}
-	if (pool != NULL && pool->usage[0].n_addrs == 0)
+	if (pool != nullptr && pool->usage[0].n_addrs == 0)
 		return VM_IP6;
-	if (pool != NULL && pool->usage[1].n_addrs == 0)
+	if (pool != nullptr && pool->usage[1].n_addrs == 0)
 		return VM_IP4;
 	return has_ip6_only ? VM_IP6 : VM_IP4;
 }
@@ -148,7 +149,7 @@ static int choose_tenant(struct publication *p)
 {
 	struct api_call *call = p->call;
 	const char *tenant = "";
-	if (json_given(p->line.document, "tenant") != NULL)
+	if (json_given(p->line.document, "tenant") != nullptr)
 		return 0;
 	for (uint32_t i = 0; tenant[0] == '\0' && i < p->line.n_servers; i++)
 		tenant = store_owner(&call->state, &p->line.servers[i].addr);
@@ -161,17 +162,17 @@ static int choose_tenant(struct publication *p)
 // If the servers are members, the document names their network, and lists their private addresses.
 static int name_network(const struct store *state, struct vip_line *line, struct error *err)
 {
-	const bool is_private = json_given(line->document, "private") != NULL;
+	const bool is_private = json_given(line->document, "private") != nullptr;
 	const struct network *n = vm_lookup_network(state, &line->servers[0].addr);
-	if (n == NULL && is_private)
+	if (n == nullptr && is_private)
 		return error_set(err, ERR_INVALID, "private: the backends are in no private network");
 	for (struct line_server *s = line->servers; s < line->servers + line->n_servers; s++) {
 		const struct ip_addr dip = s->addr;
-		if (vm_lookup_network(state, &dip) != n || (n != NULL && !network_to_address(n, &dip, &s->addr)))
+		if (vm_lookup_network(state, &dip) != n || (n != nullptr && !network_to_address(n, &dip, &s->addr)))
 			return error_set(err, ERR_INVALID, "%s: all backends must be in the same private network, or in none",
 			                 line_server_argument(s));
 	}
-	if (n == NULL)
+	if (n == nullptr)
 		return 0;
 	json_object_set_new(line->document, "in", json_string(n->name));
 	struct ip_addr address; // ADDRESS%NETWORK has become a DIP
@@ -183,8 +184,8 @@ static int name_network(const struct store *state, struct vip_line *line, struct
 static int complete_document(struct publication *p)
 {
 	struct api_call *call = p->call;
-	const struct pool *pool = NULL;
-	if (json_given(p->args, "address") == NULL && !json_get_flag(p->args, "private")) {
+	const struct pool *pool = nullptr;
+	if (json_given(p->args, "address") == nullptr && !json_get_flag(p->args, "private")) {
 		if (choose_pool(&call->state, json_string_value(json_object_get(p->args, "pool")), &pool, &call->err) != 0)
 			return call->err.code;
 		json_object_set_new(p->line.document, "pool", json_string(pool->name));
@@ -204,14 +205,14 @@ static const struct vip_config *find_namesake(const struct store *state, const s
 	for (uint32_t i = 0; i < state->vips.n; i++)
 		if (vip_name_compare(store_vip(state, i), vip) == 0)
 			return store_vip(state, i);
-	return NULL;
+	return nullptr;
 }
 
 // Unless a pool is given, a replaced VIP stays in its own, whichever the default is.
 static void keep_pool(struct publication *p)
 {
 	const struct vip_config *old = find_namesake(&p->call->state, p->vip);
-	if (old == NULL || old->pool[0] == '\0' || json_given(p->args, "pool") != NULL || p->vip->is_private)
+	if (old == nullptr || old->pool[0] == '\0' || json_given(p->args, "pool") != nullptr || p->vip->is_private)
 		return;
 	memcpy(p->vip->pool, old->pool, sizeof p->vip->pool);
 	json_object_set_new(p->line.document, "pool", json_string(old->pool));
@@ -221,7 +222,7 @@ static bool has_server_as_backend(const struct store *state, const struct vip_li
 {
 	for (const struct line_server *s = line->servers; s < line->servers + line->n_servers; s++) {
 		const struct dip_info *dip = store_lookup_address(state, &s->addr);
-		if (!s->is_for_snat && dip != NULL && dip_info_is_machine(dip))
+		if (!s->is_for_snat && dip != nullptr && dip_info_is_machine(dip))
 			return true;
 	}
 	return false;
@@ -232,9 +233,9 @@ static bool has_server_as_backend(const struct store *state, const struct vip_li
 static void choose_assignment(struct publication *p)
 {
 	const struct vip_config *old = find_namesake(&p->call->state, p->vip);
-	if (!json_get_flag(p->args, "as_is") || json_given(p->args, "assign_address") != NULL)
+	if (!json_get_flag(p->args, "as_is") || json_given(p->args, "assign_address") != nullptr)
 		return;
-	if (old != NULL && !json_get_flag(p->args, "replace"))
+	if (old != nullptr && !json_get_flag(p->args, "replace"))
 		p->vip->assigns_address = old->assigns_address;
 	else
 		p->vip->assigns_address = has_server_as_backend(&p->call->state, &p->line);
@@ -251,11 +252,11 @@ static int check_conflicts(struct publication *p, struct vip_config *vip)
 		return call->err.code;
 	const struct vip_config *old = find_namesake(&call->state, vip);
 	const struct vip_config *holder = store_lookup_vip(&call->state, &vip->vip);
-	if (holder != NULL && holder != old)
+	if (holder != nullptr && holder != old)
 		return error_set(&call->err, ERR_CONFLICT, "address: another VIP has it; see `anantactl vip show %s`",
 		                 ip_addr_format(&vip->vip, text));
-	p->has_namesake = old != NULL;
-	if (old == NULL || json_get_flag(p->args, "replace"))
+	p->has_namesake = old != nullptr;
+	if (old == nullptr || json_get_flag(p->args, "replace"))
 		return 0;
 	if (vip_is_unplaced(vip))
 		vip->vip = old->vip;
@@ -270,7 +271,7 @@ static int compare_with_stored(struct publication *p)
 {
 	struct error *err = &p->call->err;
 	struct vip_config *with_dips = vip_config_clone(p->vip);
-	if (with_dips == NULL)
+	if (with_dips == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	int code = vip_network_to_dips(vip_network_lookup(&p->call->state, p->vip), with_dips, err);
 	if (code != 0 && strcmp(err->field, "private") == 0)
@@ -304,7 +305,7 @@ static void warn_of_endpoint(const json_t *args, const json_t *before, const jso
 	char subject[2 * NAME_BYTES];
 	json_t *named = json_pack("{s:b, s:b, s:O*, s:O*}", "name", true, "dips", true, "probe", json_given(args, "probe"),
 	                          "as_is", json_given(args, "as_is"));
-	(void)text_format(subject, sizeof subject, "endpoint %s", json_get_text(before, "name"));
+	text_format(subject, sizeof subject, "endpoint %s", json_get_text(before, "name"));
 	body_warn_of_omissions(subject, before, after, named, warnings);
 	json_decref(named);
 	warn_of_backends(subject, before, after, warnings);
@@ -321,7 +322,7 @@ static bool has_same_ports(const json_t *a, const json_t *b)
 static void warn_of_omissions(const struct publication *p)
 {
 	const struct vip_config *old = find_namesake(&p->call->state, p->vip);
-	if (old == NULL)
+	if (old == nullptr)
 		return;
 	json_t *before = vip_network_make_document(vip_network_lookup(&p->call->state, old), old);
 	json_t *after = vip_json_make(p->vip);
@@ -365,7 +366,7 @@ static bool lists_url(const struct vip_config *vip, const char *url)
 static void warn_of_consoles(const struct publication *p)
 {
 	struct access_reply reply;
-	struct error err = { 0 };
+	struct error err = {};
 	if (p->caller.role != IDENTITY_OPERATOR ||
 	    access_client_ask(p->call->client, &(struct access_request){ .step = ACCESS_GATEWAYS }, &reply, &err) != 0)
 		return;
@@ -385,9 +386,9 @@ static int plan_vip(struct publication *p, json_t **ret_result)
 {
 	static const char *const fields[] = { "result", "version", "dry_run", "schema", "plan" };
 	struct config_set set;
-	json_t *planned = NULL;
+	json_t *planned = nullptr;
 	char *text = json_dumps(p->line.document, JSON_COMPACT);
-	if (text == NULL)
+	if (text == nullptr)
 		return error_set(&p->call->err, ERR_NO_MEMORY, "out of memory");
 	int code = config_set_parse(text, strlen(text), "the VIP", &set, &p->call->err);
 	free(text);
@@ -401,7 +402,7 @@ static int plan_vip(struct publication *p, json_t **ret_result)
 		return code;
 	*ret_result =
 		json_pack("{s:O?}", "vip", json_object_get(json_array_get(json_object_get(planned, "names"), 0), "vip"));
-	for (size_t i = 0; i < sizeof fields / sizeof *fields; i++)
+	for (size_t i = 0; i < countof(fields); i++)
 		json_object_set(*ret_result, fields[i], json_object_get(planned, fields[i]));
 	json_decref(planned);
 	return 0;
@@ -421,7 +422,7 @@ static int put_vip(struct publication *p, json_t **ret_result)
 
 static int submit_vip(struct publication *p, json_t **ret_result)
 {
-	json_t *made = NULL;
+	json_t *made = nullptr;
 	const bool is_plan = json_get_flag(p->args, "dry_run") || json_get_flag(p->args, "preview");
 	const int code = is_plan ? plan_vip(p, &made) : put_vip(p, &made);
 	if (code != 0) {
@@ -452,7 +453,7 @@ static int publish(struct publication *p, json_t **ret_result)
 		return call->err.code;
 	warn_of_consoles(p);
 	warn_of_omissions(p);
-	if (strchr(json_get_text(p->args, "name"), '@') == NULL)
+	if (strchr(json_get_text(p->args, "name"), '@') == nullptr)
 		vip_lookup_note_literal(call, p->vip->name, p->vip->tenant, p->warnings);
 	return submit_vip(p, ret_result);
 }

@@ -1,5 +1,6 @@
 #include "manager/clients/api/vips/changes/vip_writes.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/io/json/fields_json.h"
@@ -38,7 +39,7 @@ static int read_document(struct api_call *call, json_t *document, struct vip_cha
 static int put(struct api_call *call, json_t *args, struct vip_change *c, const char *what, json_t **ret_result)
 {
 	json_t *document = json_object_get(args, "document");
-	c->pool_warnings = json_get_flag(args, "take_over") ? NULL : json_array();
+	c->pool_warnings = json_get_flag(args, "take_over") ? nullptr : json_array();
 	if (vip_change_review(call, c) != 0 || vip_change_submit(call, args, c) != 0)
 		return call->err.code;
 	// A name was looked up before the state was read.
@@ -71,7 +72,7 @@ static int create_in_grant(struct api_call *call, json_t *args, json_t **ret_res
 	const struct submission s = { .version = json_get_number(result, "version"),
 		                          .is_unchanged = json_get_number(result, "unchanged") > 0,
 		                          .terms.is_dry_run = json_get_flag(args, "dry_run") };
-	for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
+	for (size_t i = 0; i < countof(lists); i++)
 		json_object_del(result, lists[i]);
 	submission_result(&s, "created", result);
 	versions_set_etag(call, &addr, &s);
@@ -89,7 +90,7 @@ int vip_writes_create(struct api_call *call, json_t *args, json_t **ret_result)
 	int code = read_document(call, document, &c);
 	if (code == 0)
 		code = put(call, args, &c, "created", ret_result);
-	if (code != 0 && c.change.vip != NULL && error_row(&call->err)->retry == RETRY_AFRESH)
+	if (code != 0 && c.change.vip != nullptr && error_row(&call->err)->retry == RETRY_AFRESH)
 		error_set(&call->err, ERR_CONFLICT, "%s: %s exists with another configuration",
 		          change_is_unplaced(&c.change) ? "name" : "vip", vip_title(c.change.vip, text));
 	vip_change_fini(&c);
@@ -103,12 +104,12 @@ static int inherit_place(struct api_call *call, const char *name, json_t *docume
 {
 	const char *tenant = json_get_text(document, "tenant");
 	const struct ip_addr id = vip_name_id(tenant, name);
-	const struct vip_config *old = NULL;
-	struct vip_config *draft = NULL;
-	struct error err = { 0 };
+	const struct vip_config *old = nullptr;
+	struct vip_config *draft = nullptr;
+	struct error err = {};
 	uint32_t n = 0;
-	if (tenant[0] == '\0' || json_given(document, "vip") != NULL || json_given(document, "pool") != NULL ||
-	    json_given(document, "private") != NULL)
+	if (tenant[0] == '\0' || json_given(document, "vip") != nullptr || json_given(document, "pool") != nullptr ||
+	    json_given(document, "private") != nullptr)
 		return 0;
 	if (api_query(call, query_addr(OBJECT_VIP, QUERY_NAMED, &id, 0)) != 0)
 		return call->err.code;
@@ -117,12 +118,12 @@ static int inherit_place(struct api_call *call, const char *name, json_t *docume
 		const struct vip_config *vip = store_vip(&call->state, i);
 		if (strcmp(vip->name, name) == 0 && strcmp(vip->tenant, tenant) == 0 && !vip->is_private &&
 		    (!has_family || ip_addr_is_same_family(&vip->vip, &draft->vip)))
-			old = n++ == 0 ? vip : NULL;
+			old = n++ == 0 ? vip : nullptr;
 	}
 	vip_config_destroy(draft);
-	if (old != NULL)
+	if (old != nullptr)
 		json_object_update_new(document, json_pack("{s:o, s:s*}", "vip", json_from_addr(&old->vip), "pool",
-		                                           old->pool[0] != '\0' ? old->pool : NULL));
+		                                           old->pool[0] != '\0' ? old->pool : nullptr));
 	return 0;
 }
 
@@ -137,7 +138,7 @@ static int read_at(struct api_call *call, const struct vip_reference *path, json
 			return call->err.code;
 		return read_document(call, document, c);
 	}
-	if (json_given(document, "vip") == NULL && json_given(document, "private") == NULL)
+	if (json_given(document, "vip") == nullptr && json_given(document, "private") == nullptr)
 		json_object_set_new(document, "vip", json_from_addr(&path->addr));
 	int code = read_document(call, document, c);
 	if (code == 0 && change_is_unplaced(&c->change))
@@ -151,7 +152,7 @@ static int read_at(struct api_call *call, const struct vip_reference *path, json
 int vip_writes_put(struct api_call *call, json_t *args, json_t **ret_result)
 {
 	struct vip_reference path;
-	struct vip_change c = { 0 };
+	struct vip_change c = {};
 	if (vip_reference_parse(json_get_text(args, "vip"), &path, &call->err) != 0)
 		return api_bad_request(call);
 	json_t *document = json_copy(json_object_get(args, "document"));

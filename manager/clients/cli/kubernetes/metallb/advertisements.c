@@ -34,14 +34,14 @@ static json_t *read_pools(struct translation *t)
 {
 	const json_t *pools = json_object_get(t->result->values, "pools");
 	const json_t *names = translation_read_texts(&t->spec, "ipAddressPools");
-	const bool has_selectors = translation_read_selectors(&t->spec, "ipAddressPoolSelectors") != NULL;
+	const bool has_selectors = translation_read_selectors(&t->spec, "ipAddressPoolSelectors") != nullptr;
 	json_t *chosen = json_array();
 	for (size_t i = 0; i < json_array_size(names); i++) {
 		const char *name = json_string_value(json_array_get(names, i));
 		if (json_array_append(chosen, json_object_get(pools, name)) != 0)
 			translation_note(t, NOTE_REMARK, "the input lacks its IPAddressPool %s", name);
 	}
-	for (size_t i = 0; (has_selectors || names == NULL) && i < json_array_size(t->objects); i++) {
+	for (size_t i = 0; (has_selectors || names == nullptr) && i < json_array_size(t->objects); i++) {
 		const json_t *object = json_array_get(t->objects, i);
 		if (metallb_has_kind(object, "IPAddressPool") &&
 		    translation_selects(t->spec.object, "ipAddressPoolSelectors", object))
@@ -73,7 +73,7 @@ static json_t *read_preferences(struct json_reader *spec)
 	json_t *list = json_reader_array(spec, "preferredNodeSelectors", false);
 	for (size_t i = 0; spec->err->code == 0 && i < json_array_size(list); i++) {
 		struct json_reader r;
-		struct kube_selector selector = { 0 };
+		struct kube_selector selector = {};
 		uint64_t weight;
 		json_reader_init(&r, json_array_get(list, i), json_reader_path(spec, "preferredNodeSelectors", (int)i, path),
 		                 spec->err);
@@ -82,7 +82,7 @@ static json_t *read_preferences(struct json_reader *spec)
 		kube_selector_fini(&selector);
 		(void)!json_reader_finish(&r);
 	}
-	return json_array_size(list) > 0 ? list : NULL;
+	return json_array_size(list) > 0 ? list : nullptr;
 }
 
 // MetalLB's node answers its clients itself, so the network may have filters that stop replies from any other.
@@ -105,7 +105,7 @@ static json_t *make_community(const char *text)
 {
 	char numbers[COMMUNITY_TEXT_BYTES];
 	struct community parsed;
-	return community_parse(text, &parsed) ? json_string(community_format(&parsed, numbers)) : NULL;
+	return community_parse(text, &parsed) ? json_string(community_format(&parsed, numbers)) : nullptr;
 }
 
 void translate_community(struct translation *t)
@@ -123,13 +123,13 @@ void translate_community(struct translation *t)
 static json_t *read_communities(struct translation *t)
 {
 	const json_t *texts = translation_read_texts(&t->spec, "communities");
-	json_t *list = texts != NULL ? json_array() : NULL;
+	json_t *list = texts != nullptr ? json_array() : nullptr;
 	for (size_t i = 0; i < json_array_size(texts); i++) {
 		const char *text = json_string_value(json_array_get(texts, i));
 		json_t *community = json_incref(json_object_get(t->aliases, text));
-		if (community == NULL)
+		if (community == nullptr)
 			community = make_community(text);
-		if (community == NULL)
+		if (community == nullptr)
 			json_reader_fail(&t->spec, "communities", "no Community in the input defines \"%.60s\"", text);
 		append_once(list, community);
 	}
@@ -140,11 +140,11 @@ static json_t *read_communities(struct translation *t)
 static json_t *read_peers(struct translation *t)
 {
 	const json_t *names = translation_read_texts(&t->spec, "peers");
-	json_t *list = names != NULL ? json_array() : NULL;
+	json_t *list = names != nullptr ? json_array() : nullptr;
 	for (size_t i = 0; i < json_array_size(names); i++) {
 		const char *name = json_string_value(json_array_get(names, i));
 		json_t *ours = json_object_get(t->peer_names, name);
-		if (ours != NULL)
+		if (ours != nullptr)
 			append_once(list, json_incref(ours));
 		else
 			translation_note(t, NOTE_REMARK, "the values lack its peer %s", name);
@@ -165,7 +165,7 @@ void translate_bgp_advertisement(struct translation *t)
 	json_t *pools = read_pools(t);
 	json_t *item = read_selection(t, "bgp");
 	json_t *peers = read_peers(t);
-	const size_t n_peers = peers != NULL ? json_array_size(peers) : json_object_size(t->peer_names);
+	const size_t n_peers = peers != nullptr ? json_array_size(peers) : json_object_size(t->peer_names);
 	json_object_set_new(item, "peers", peers);
 	json_object_set_new(item, "communities", read_communities(t));
 	json_object_set_new(item, "localPref", translation_read_number(&t->spec, "localPref", UINT32_MAX));

@@ -19,7 +19,7 @@ static enum advertise method_of(const json_t *item)
 static bool read_range(const json_t *pool, size_t index, struct addr_range *ret_range)
 {
 	const char *text = json_string_value(json_array_get(json_object_get(pool, "addresses"), index));
-	return text != NULL && addr_range_parse(text, ret_range, &(struct error){ 0 }) == 0;
+	return text != nullptr && addr_range_parse(text, ret_range, &(struct error){}) == 0;
 }
 
 // ---- one address ----
@@ -28,11 +28,11 @@ static const json_t *find_pool(const json_t *values, const struct ip_addr *addr)
 {
 	struct addr_range range;
 	json_t *pools = json_object_get(values, "pools");
-	for (void *at = json_object_iter(pools); at != NULL; at = json_object_iter_next(pools, at))
+	for (void *at = json_object_iter(pools); at != nullptr; at = json_object_iter_next(pools, at))
 		for (size_t i = 0; read_range(json_object_iter_value(at), i, &range); i++)
 			if (addr_range_overlaps(&range, &(struct addr_range){ *addr, *addr }))
 				return json_object_iter_value(at);
-	return NULL;
+	return nullptr;
 }
 
 json_t *metallb_find_lost_method(const json_t *values, const struct store *site, const struct vip_config *vip,
@@ -49,7 +49,7 @@ json_t *metallb_find_lost_method(const json_t *values, const struct store *site,
 			return json_sprintf("MetalLB announces %s %s, and Ananta would not", ip_addr_format(&vip->vip, addr),
 			                    methods[method_of(item)]);
 	}
-	return NULL;
+	return nullptr;
 }
 
 // ---- advertisements, as sets of phrases like "by BGP to the peer tor" ----
@@ -57,7 +57,7 @@ json_t *metallb_find_lost_method(const json_t *values, const struct store *site,
 static void add_phrase(json_t *set, enum advertise by, const char *words, const char *name)
 {
 	char text[2 * NAME_BYTES];
-	(void)text_format(text, sizeof text, "%s%s%s", methods[by], words, name);
+	text_format(text, sizeof text, "%s%s%s", methods[by], words, name);
 	for (char *at = text; by == ADVERTISE_BGP && *at != '\0'; at++)
 		if (*at == '-' || *at == '.') // the chart changes a peer's name like this
 			*at = '_';
@@ -68,7 +68,7 @@ static void add_phrase(json_t *set, enum advertise by, const char *words, const 
 static void add_number(json_t *set, const char *words, uint64_t number)
 {
 	char text[16];
-	(void)text_format(text, sizeof text, "%u", (unsigned)number);
+	text_format(text, sizeof text, "%u", (unsigned)number);
 	if (number != 0)
 		add_phrase(set, ADVERTISE_BGP, words, text);
 }
@@ -85,7 +85,7 @@ static bool is_selective(const json_t *selectors)
 	for (size_t i = 0; i < json_array_size(selectors); i++)
 		if (json_object_size(json_array_get(selectors, i)) == 0)
 			return false;
-	return selectors != NULL;
+	return selectors != nullptr;
 }
 
 static void describe_item(json_t *set, enum advertise by, const json_t *item)
@@ -128,8 +128,8 @@ static void describe_advertisement(json_t *set, const struct advertisement *a)
 
 static void add_surplus(json_t *sentences, const char *pool, const char *who, json_t *set, const json_t *other)
 {
-	for (void *at = json_object_iter(set); at != NULL; at = json_object_iter_next(set, at))
-		if (json_object_get(other, json_object_iter_key(at)) == NULL)
+	for (void *at = json_object_iter(set); at != nullptr; at = json_object_iter_next(set, at))
+		if (json_object_get(other, json_object_iter_key(at)) == nullptr)
 			json_array_append_new(
 				sentences, json_sprintf("only %s announces the pool %s %s", who, pool, json_object_iter_key(at)));
 }
@@ -170,8 +170,8 @@ static void compare_pool(const char *name, const json_t *wanted, const struct st
 {
 	char addr[IP_ADDR_TEXT_BYTES];
 	struct addr_range range;
-	const struct pool *pool = text_is_name(name) ? store_lookup_pool(site, name) : NULL;
-	if (pool == NULL) {
+	const struct pool *pool = text_is_name(name) ? store_lookup_pool(site, name) : nullptr;
+	if (pool == nullptr) {
 		json_array_append_new(sentences, json_sprintf("the site has no pool %s", name));
 		return;
 	}
@@ -193,7 +193,7 @@ static const char *describe_sessions(const struct node_list *muxes, const struct
 			if (!ip_addr_equal(&s->router, peer))
 				continue;
 			if (s->is_up)
-				return NULL;
+				return nullptr;
 			is_known = true;
 			suspects_ttl |= s->suspects_ttl;
 		}
@@ -208,13 +208,13 @@ json_t *metallb_find_differences(const json_t *values, const struct store *site,
 	json_t *sentences = json_array();
 	json_t *pools = json_object_get(values, "pools");
 	const json_t *peers = json_object_get(json_object_get(values, "bgp"), "peers");
-	for (void *at = json_object_iter(pools); at != NULL; at = json_object_iter_next(pools, at))
+	for (void *at = json_object_iter(pools); at != nullptr; at = json_object_iter_next(pools, at))
 		compare_pool(json_object_iter_key(at), json_object_iter_value(at), site, sentences);
 	for (size_t i = 0; i < json_array_size(peers); i++) {
 		const json_t *peer = json_array_get(peers, i);
 		const struct ip_addr addr = json_get_addr(peer, "address");
 		const char *words = describe_sessions(muxes, &addr);
-		if (words != NULL)
+		if (words != nullptr)
 			json_array_append_new(sentences, json_sprintf("%s the peer %s", words, json_get_text(peer, "address")));
 	}
 	return sentences;

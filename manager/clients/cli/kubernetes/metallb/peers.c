@@ -32,23 +32,23 @@ void translate_bfd_profile(struct translation *t)
 static json_t *read_address(struct json_reader *r, const char *field)
 {
 	struct ip_addr addr;
-	struct error err = { 0 };
+	struct error err = {};
 	const char *text = json_string_value(translation_read_text(r, field));
-	if (text == NULL)
-		return NULL;
+	if (text == nullptr)
+		return nullptr;
 	if (typed_addr_parse(text, &addr, &err) == 0)
 		return json_from_addr(&addr);
 	json_reader_fail(r, field, "%s", err.text);
-	return NULL;
+	return nullptr;
 }
 
 // Rounds down, as MetalLB does. Its older versions write "0s" for a time that is not set.
 static int read_seconds(struct json_reader *r, const char *field)
 {
 	uint64_t ms = 0;
-	struct error err = { 0 };
+	struct error err = {};
 	const char *text = json_string_value(translation_read_text(r, field));
-	if (text != NULL && quantity_parse(text, UNIT_TIMEOUT_MS, 0, UINT16_MAX * 1000ULL, &ms, &err) != 0)
+	if (text != nullptr && quantity_parse(text, UNIT_TIMEOUT_MS, 0, UINT16_MAX * 1000ULL, &ms, &err) != 0)
 		json_reader_fail(r, field, "%s", err.text);
 	return (int)(ms / 1000);
 }
@@ -71,9 +71,9 @@ static json_t *read_peer_as(struct json_reader *r)
 	json_t *dynamic = translation_read_text(r, "dynamicASN");
 	json_t *number = translation_read_number(r, "peerASN", UINT32_MAX);
 	const char *word = json_string_value(dynamic);
-	if (number != NULL)
+	if (number != nullptr)
 		return number;
-	if (word == NULL || (strcmp(word, "internal") != 0 && strcmp(word, "external") != 0))
+	if (word == nullptr || (strcmp(word, "internal") != 0 && strcmp(word, "external") != 0))
 		json_reader_fail(r, "peerASN", "is required, unless dynamicASN is internal or external");
 	return json_incref(dynamic);
 }
@@ -89,7 +89,7 @@ static json_t *read_local_as(struct json_reader *r)
 static void read_bfd(struct translation *t, json_t *peer)
 {
 	const char *name = json_string_value(translation_read_text(&t->spec, "bfdProfile"));
-	if (name != NULL && json_object_set(peer, "bfd", json_object_get(t->profiles, name)) != 0)
+	if (name != nullptr && json_object_set(peer, "bfd", json_object_get(t->profiles, name)) != 0)
 		translation_note(t, NOTE_INCOMPLETE, "the input lacks its BFDProfile %s", name);
 }
 
@@ -100,7 +100,7 @@ static void read_distance(struct translation *t, json_t *peer)
 	const bool is_internal = json_equal(json_object_get(peer, "as"), json_object_get(peer, "local_as")) ||
 	                         strcmp(json_get_text(peer, "as"), "internal") == 0;
 	json_reader_bool_or(&t->spec, "ebgpMultiHop", &is_multihop);
-	if (is_multihop || (is_internal && json_given(peer, "bfd") == NULL))
+	if (is_multihop || (is_internal && json_given(peer, "bfd") == nullptr))
 		json_object_set_new(peer, "multihop", json_integer(MULTIHOP));
 	else if (is_internal)
 		translation_note(t, NOTE_REMARK, "add multihop if this peer is not on a link of the nodes");
@@ -118,8 +118,8 @@ static json_t *read_secret_name(struct json_reader *spec)
 {
 	struct json_reader r;
 	json_t *secret = json_reader_object(spec, "passwordSecret", false);
-	if (secret == NULL)
-		return NULL;
+	if (secret == nullptr)
+		return nullptr;
 	json_reader_init(&r, secret, "spec.passwordSecret.", spec->err);
 	return translation_read_text(&r, "name");
 }
@@ -145,7 +145,7 @@ static json_t *read_peer(struct translation *t)
 	if (json_get_number(peer, "port") == PEER_PORT)
 		json_object_del(peer, "port");
 	json_object_set_new(peer, "source_address", read_address(r, "sourceAddress"));
-	if (json_given(peer, "source_address") == NULL)
+	if (json_given(peer, "source_address") == nullptr)
 		json_object_set_new(peer, "source_address", json_string("auto"));
 	json_object_set_new(peer, "router_id", read_address(r, "routerID"));
 	read_password(t, peer);
@@ -162,7 +162,7 @@ static json_t *read_peer(struct translation *t)
 static void add_peer(struct translation *t, json_t *peer, json_t *secret)
 {
 	json_t *local_as = json_object_get(peer, "local_as");
-	if (json_given(t->result->values, "bgp") == NULL)
+	if (json_given(t->result->values, "bgp") == nullptr)
 		json_object_set_new(t->result->values, "bgp",
 		                    json_pack("{s:O, s:b, s:[]}", "as", local_as, "bfd", false, "peers"));
 	json_t *bgp = json_object_get(t->result->values, "bgp");
@@ -172,7 +172,7 @@ static void add_peer(struct translation *t, json_t *peer, json_t *secret)
 	json_object_set(t->peer_names, metallb_name_of(t->object), json_object_get(peer, "name"));
 	if (json_object_size(t->peer_names) == BGP_PEERS_MAX + 1)
 		translation_note(t, NOTE_REMARK, "a node can have at most %d peers", BGP_PEERS_MAX);
-	if (secret == NULL || json_given(bgp, "passwordSecret") != NULL)
+	if (secret == nullptr || json_given(bgp, "passwordSecret") != nullptr)
 		return;
 	json_object_set(bgp, "passwordSecret", secret);
 	translation_note(t, NOTE_REMARK, "copy its Secret %s into Ananta's namespace", json_string_value(secret));
@@ -182,12 +182,12 @@ void translate_peer(struct translation *t)
 {
 	json_t *peer = read_peer(t);
 	json_t *secret = read_secret_name(&t->spec);
-	const bool is_unnumbered = translation_read_text(&t->spec, "interface") != NULL;
-	if (translation_read_text(&t->spec, "vrf") != NULL)
+	const bool is_unnumbered = translation_read_text(&t->spec, "interface") != nullptr;
+	if (translation_read_text(&t->spec, "vrf") != nullptr)
 		translation_note(t, NOTE_INCOMPLETE, "spec.vrf has no equivalent, so the values lack this peer");
 	else if (is_unnumbered)
 		translation_note(t, NOTE_INCOMPLETE, "spec.interface has no equivalent, so add this peer by its address");
-	else if (json_given(peer, "address") == NULL)
+	else if (json_given(peer, "address") == nullptr)
 		json_reader_fail(&t->spec, "peerAddress", "is required");
 	else
 		add_peer(t, peer, secret);
@@ -198,7 +198,7 @@ void complete_peer(struct translation *t)
 {
 	const json_t *spec = json_object_get(t->object, "spec");
 	const char *shared = json_get_text(json_object_get(t->result->values, "bgp"), "passwordSecret");
-	if (json_given(t->peer_names, metallb_name_of(t->object)) == NULL || json_get_text(spec, "password")[0] != '\0')
+	if (json_given(t->peer_names, metallb_name_of(t->object)) == nullptr || json_get_text(spec, "password")[0] != '\0')
 		return;
 	if (strcmp(shared, json_get_text(json_object_get(spec, "passwordSecret"), "name")) != 0)
 		translation_note(t, NOTE_INCOMPLETE,

@@ -7,7 +7,7 @@
 static int parse_range(const char *text, struct addr_range *ret_range, struct error *err)
 {
 	struct ip_prefix prefix;
-	if (typed_prefix_parse_any(text, &prefix, &(struct error){ 0 }) != 0)
+	if (typed_prefix_parse_any(text, &prefix, &(struct error){}) != 0)
 		return addr_range_parse(text, ret_range, err);
 	*ret_range = addr_range_of_prefix(&prefix);
 	return addr_range_check(ret_range, err);
@@ -19,7 +19,7 @@ static void append_range(json_t *list, const struct addr_range *range, const cha
 	char text[ADDR_RANGE_TEXT_BYTES];
 	struct addr_range ours;
 	const bool is_same =
-		addr_range_parse(spelling, &ours, &(struct error){ 0 }) == 0 && memcmp(&ours, range, sizeof ours) == 0;
+		addr_range_parse(spelling, &ours, &(struct error){}) == 0 && memcmp(&ours, range, sizeof ours) == 0;
 	const bool is_plain = strspn(spelling, "0123456789abcdefABCDEF.:/-") == strlen(spelling);
 	json_array_append_new(list, json_string(is_same && is_plain ? spelling : addr_range_format(range, text)));
 }
@@ -46,7 +46,7 @@ static json_t *make_ranges(struct json_reader *spec, const json_t *texts, bool a
 	for (size_t i = 0; i < json_array_size(texts); i++) {
 		const char *text = json_string_value(json_array_get(texts, i));
 		struct addr_range range;
-		struct error err = { 0 };
+		struct error err = {};
 		if (parse_range(text, &range, &err) != 0)
 			json_reader_fail(spec, "addresses", "%s", err.text);
 		else if (avoids_buggy && ip_addr_is_v4(&range.first))
@@ -81,7 +81,7 @@ static void read_allocation(struct translation *t, json_t *pool)
 {
 	struct json_reader r;
 	json_t *allocation = json_reader_object(&t->spec, "serviceAllocation", false);
-	if (allocation == NULL)
+	if (allocation == nullptr)
 		return;
 	json_reader_init(&r, allocation, "spec.serviceAllocation.", t->spec.err);
 	json_object_set_new(pool, "priority", translation_read_number(&r, "priority", INT32_MAX));

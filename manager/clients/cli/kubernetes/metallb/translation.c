@@ -10,7 +10,7 @@ void translation_note(struct translation *t, enum note_weight weight, const char
 	va_start(args, format);
 	json_t *text = json_vsprintf(format, args);
 	va_end(args);
-	if (text != NULL)
+	if (text != nullptr)
 		json_array_append_new(t->result->notes, json_sprintf("%s %s: %s", json_get_text(t->object, "kind"),
 		                                                     metallb_name_of(t->object), json_string_value(text)));
 	json_decref(text);
@@ -34,14 +34,14 @@ static bool is_set(const json_t *value)
 
 void translation_note_unread(struct translation *t, const struct json_reader *r)
 {
-	for (void *at = json_object_iter(r->object); at != NULL; at = json_object_iter_next(r->object, at))
+	for (void *at = json_object_iter(r->object); at != nullptr; at = json_object_iter_next(r->object, at))
 		if (!was_read(r, json_object_iter_key(at)) && is_set(json_object_iter_value(at)))
 			translation_note(t, NOTE_REMARK, "%s%s has no equivalent", r->path, json_object_iter_key(at));
 }
 
 static void check_ascii(struct json_reader *r, const char *field, const char *text)
 {
-	for (; text != NULL && *text != '\0'; text++)
+	for (; text != nullptr && *text != '\0'; text++)
 		if (*text < ' ' || *text > '~')
 			json_reader_fail(r, field, "must have only printable ASCII characters");
 }
@@ -49,10 +49,10 @@ static void check_ascii(struct json_reader *r, const char *field, const char *te
 json_t *translation_read_text(struct json_reader *r, const char *field)
 {
 	json_t *value = json_reader_value(r, field, false);
-	if (value != NULL && !json_is_string(value))
+	if (value != nullptr && !json_is_string(value))
 		json_reader_fail(r, field, "must be a string");
 	check_ascii(r, field, json_string_value(value));
-	return json_string_length(value) > 0 ? value : NULL;
+	return json_string_length(value) > 0 ? value : nullptr;
 }
 
 json_t *translation_read_texts(struct json_reader *r, const char *field)
@@ -60,31 +60,31 @@ json_t *translation_read_texts(struct json_reader *r, const char *field)
 	json_t *list = json_reader_array(r, field, false);
 	for (size_t i = 0; i < json_array_size(list); i++)
 		check_ascii(r, field, json_reader_element(r, field, list, i));
-	return r->err->code == 0 && json_array_size(list) > 0 ? list : NULL;
+	return r->err->code == 0 && json_array_size(list) > 0 ? list : nullptr;
 }
 
 json_t *translation_read_selectors(struct json_reader *r, const char *field)
 {
-	struct kube_selectors selectors = { 0 };
+	struct kube_selectors selectors = {};
 	kube_selectors_read(r, field, &selectors);
 	const bool has_any = selectors.n > 0 && r->err->code == 0;
 	kube_selectors_fini(&selectors);
-	return has_any ? json_object_get(r->object, field) : NULL;
+	return has_any ? json_object_get(r->object, field) : nullptr;
 }
 
 json_t *translation_read_number(struct json_reader *r, const char *field, uint64_t most)
 {
 	uint64_t value = 0;
 	json_reader_u64_or(r, field, 0, most, &value);
-	return value != 0 ? json_integer((json_int_t)value) : NULL;
+	return value != 0 ? json_integer((json_int_t)value) : nullptr;
 }
 
 bool translation_selects(json_t *parent, const char *field, const json_t *object)
 {
-	struct error err = { 0 };
+	struct error err = {};
 	struct json_reader r;
-	struct kube_selectors selectors = { 0 };
-	struct kube_labels labels = { 0 };
+	struct kube_selectors selectors = {};
+	struct kube_labels labels = {};
 	json_reader_init(&r, parent, "", &err);
 	kube_selectors_read(&r, field, &selectors);
 	const bool is_read = err.code == 0 && kube_labels_decode(object, &labels) == 0;

@@ -1,6 +1,7 @@
 #include "manager/clients/cli/kubernetes/metallb/values.h"
 
 #include <ctype.h>
+#include <stdcountof.h>
 
 #include "manager/clients/cli/kubernetes/metallb/translation.h"
 
@@ -17,22 +18,22 @@ static const struct kind_row {
 	void (*translate)(struct translation *t);
 	void (*complete)(struct translation *t);
 } kinds[] = {
-	{ "AddressPool", refuse_old_pool, NULL },
+	{ "AddressPool", refuse_old_pool, nullptr },
 	{ "IPAddressPool", translate_pool, complete_pool },
-	{ "BFDProfile", translate_bfd_profile, NULL },
+	{ "BFDProfile", translate_bfd_profile, nullptr },
 	{ "BGPPeer", translate_peer, complete_peer },
-	{ "Community", translate_community, NULL },
-	{ "L2Advertisement", translate_l2_advertisement, NULL },
-	{ "BGPAdvertisement", translate_bgp_advertisement, NULL },
+	{ "Community", translate_community, nullptr },
+	{ "L2Advertisement", translate_l2_advertisement, nullptr },
+	{ "BGPAdvertisement", translate_bgp_advertisement, nullptr },
 };
-enum { KINDS = sizeof kinds / sizeof *kinds };
+enum { KINDS = countof(kinds) };
 
 static const struct kind_row *lookup_kind(const json_t *object)
 {
 	for (const struct kind_row *row = kinds; row < kinds + KINDS; row++)
 		if (metallb_has_kind(object, row->kind))
 			return row;
-	return NULL;
+	return nullptr;
 }
 
 static bool is_of_group(const char *version)
@@ -42,7 +43,7 @@ static bool is_of_group(const char *version)
 
 bool metallb_is_object(const json_t *object)
 {
-	return lookup_kind(object) != NULL && is_of_group(json_get_text(object, "apiVersion"));
+	return lookup_kind(object) != nullptr && is_of_group(json_get_text(object, "apiVersion"));
 }
 
 static bool is_dns_name(const char *name)
@@ -60,7 +61,7 @@ static int translate_object(struct translation *t, const struct kind_row *row, s
 		return error_set(err, ERR_INVALID, "%s: metadata.name must have 1 to 253 letters, digits, dots and hyphens",
 		                 row->kind);
 	json_t *given = json_given(t->object, "spec");
-	json_t *spec = given != NULL ? json_incref(given) : json_object();
+	json_t *spec = given != nullptr ? json_incref(given) : json_object();
 	json_reader_init(&t->spec, spec, "spec.", err);
 	if (err->code == 0)
 		row->translate(t);
@@ -82,7 +83,7 @@ static int translate_all(struct translation *t, struct error *err)
 	for (size_t i = 0; i < json_array_size(t->objects); i++) {
 		t->object = json_array_get(t->objects, i);
 		const struct kind_row *row = lookup_kind(t->object);
-		if (row->complete != NULL)
+		if (row->complete != nullptr)
 			row->complete(t);
 	}
 	return 0;
@@ -91,7 +92,7 @@ static int translate_all(struct translation *t, struct error *err)
 int metallb_values_make(const json_t *objects, struct metallb_values *ret_values, struct error *err)
 {
 	*ret_values = (struct metallb_values){ .values = json_pack("{s:{}}", "pools"), .notes = json_array() };
-	if (ret_values->values == NULL || ret_values->notes == NULL)
+	if (ret_values->values == nullptr || ret_values->notes == nullptr)
 		return error_set(err, ERR_NO_MEMORY, "out of memory");
 	if (json_array_size(objects) > METALLB_OBJECTS_MAX)
 		return error_set(err, ERR_LIMIT, "the input has more than %d objects of MetalLB", METALLB_OBJECTS_MAX);
@@ -111,5 +112,5 @@ void metallb_values_fini(struct metallb_values *v)
 {
 	json_decref(v->values);
 	json_decref(v->notes);
-	*v = (struct metallb_values){ 0 };
+	*v = (struct metallb_values){};
 }

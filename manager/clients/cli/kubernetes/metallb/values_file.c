@@ -14,7 +14,7 @@ static void print_flow(const json_t *value, FILE *out)
 // The caller has indented the first line. Within an item of a list, each field stays on one line.
 static void print_mapping(json_t *object, int indent, bool is_item, FILE *out)
 {
-	for (void *at = json_object_iter(object); at != NULL; at = json_object_iter_next(object, at)) {
+	for (void *at = json_object_iter(object); at != nullptr; at = json_object_iter_next(object, at)) {
 		json_t *key = json_string(json_object_iter_key(at));
 		json_t *value = json_object_iter_value(at);
 		if (at != json_object_iter(object))

@@ -9,8 +9,8 @@
 
 static void print_value(const json_t *value, const char *end)
 {
-	char *text = json_is_null(value) ? NULL : json_dumps(value, JSON_ENCODE_ANY | JSON_COMPACT);
-	printf("%s%s", json_is_string(value) ? json_string_value(value) : text != NULL ? text : "default", end);
+	char *text = json_is_null(value) ? nullptr : json_dumps(value, JSON_ENCODE_ANY | JSON_COMPACT);
+	printf("%s%s", json_is_string(value) ? json_string_value(value) : text != nullptr ? text : "default", end);
 	free(text);
 }
 
@@ -29,14 +29,14 @@ static const struct config_vip *document_at(const json_t *list, size_t i, const 
 {
 	struct ip_addr addr;
 	const char *text = json_string_value(json_array_get(list, i));
-	if (text == NULL || ip_addr_parse(text, &addr, NULL) != 0)
-		return NULL;
+	if (text == nullptr || ip_addr_parse(text, &addr, nullptr) != 0)
+		return nullptr;
 	return sorted_lookup(&addr, set->vips, set->n_vips, sizeof *set->vips, ip_addr_compare_pointed);
 }
 
 static void print_put(const struct config_vip *document, const char *what)
 {
-	if (document == NULL)
+	if (document == nullptr)
 		return;
 	printf("vip %s %s", member_name_of_addr(&document->config->vip, 0), what);
 	if (document->config->name[0] != '\0')
@@ -52,7 +52,7 @@ static size_t print_puts(const json_t *created, const json_t *changed, const str
 		const struct config_vip *next = document_at(created, i, set);
 		for (; k < json_array_size(changed); k++) {
 			const struct config_vip *old = document_at(changed, k, set);
-			if (old != NULL && next != NULL && !next->asks_pool && next < old)
+			if (old != nullptr && next != nullptr && !next->asks_pool && next < old)
 				break;
 			print_put(old, "changed");
 		}
@@ -68,14 +68,14 @@ void apply_print(const json_t *result, const struct config_set *set)
 	json_t *networks = json_object_get(result, "networks");
 	json_t *pools = json_object_get(result, "pools");
 	size_t n = json_array_size(deleted) + json_object_size(groups) + json_get_flag(result, "settings");
-	for (void *at = json_object_iter(pools); at != NULL; at = json_object_iter_next(pools, at), n++)
+	for (void *at = json_object_iter(pools); at != nullptr; at = json_object_iter_next(pools, at), n++)
 		printf("pool %s %s\n", json_object_iter_key(at), json_string_value(json_object_iter_value(at)));
-	for (void *at = json_object_iter(networks); at != NULL; at = json_object_iter_next(networks, at), n++)
+	for (void *at = json_object_iter(networks); at != nullptr; at = json_object_iter_next(networks, at), n++)
 		printf("network %s %s\n", json_object_iter_key(at), json_string_value(json_object_iter_value(at)));
 	for (size_t i = 0; i < json_array_size(deleted); i++)
 		printf("vip %s deleted\n", member_name_of(json_string_value(json_array_get(deleted, i))));
 	n += print_puts(json_object_get(result, "created"), json_object_get(result, "changed"), set);
-	for (void *at = json_object_iter(groups); at != NULL; at = json_object_iter_next(groups, at))
+	for (void *at = json_object_iter(groups); at != nullptr; at = json_object_iter_next(groups, at))
 		printf("group %s %s\n", json_object_iter_key(at), json_string_value(json_object_iter_value(at)));
 	if (json_get_flag(result, "settings"))
 		puts("settings changed");

@@ -27,7 +27,7 @@ const struct egress_fact *egress_facts_lookup(const struct egress_facts *f, enum
 {
 	bool found;
 	const uint32_t i = find(&f->lists[kind], namespace, name, &found);
-	return found ? f->lists[kind].items[i] : NULL;
+	return found ? f->lists[kind].items[i] : nullptr;
 }
 
 void egress_facts_remove(struct egress_facts *f, enum egress_kind kind, const struct kube_meta *meta)
@@ -70,7 +70,7 @@ static int put(struct egress_facts *f, enum egress_kind kind, const struct kube_
 		memory_free(list->items[i]);
 	} else {
 		struct egress_fact **items = memory_grow(list->items, list->n, &list->capacity, sizeof(void *));
-		if (items == NULL) {
+		if (items == nullptr) {
 			memory_free(fact);
 			return ERR_NO_MEMORY;
 		}
@@ -88,7 +88,7 @@ static struct egress_fact *create_fact(uint32_t max_prefixes, uint32_t max_ports
 	const size_t first_port = head_bytes / sizeof(struct egress_port) + 1;
 	void *memory = memory_array(first_port + max_ports, sizeof(struct egress_port));
 	struct egress_fact *fact = memory;
-	if (fact != NULL)
+	if (fact != nullptr)
 		fact->ports = (struct egress_port *)memory + first_port;
 	return fact;
 }
@@ -102,13 +102,13 @@ static void add_addr(struct egress_fact *fact, const struct ip_addr *addr)
 int egress_facts_put_service(struct egress_facts *f, const struct kube_service *service, bool is_in_force)
 {
 	struct egress_fact *fact = create_fact(service->n_ingress, service->n_ports);
-	if (fact == NULL)
+	if (fact == nullptr)
 		return ERR_NO_MEMORY;
 	const struct egress_fact *old =
 		egress_facts_lookup(f, EGRESS_SERVICES, service->meta.namespace, service->meta.name);
 	bool asks = service->options.values[KUBE_OPTION_EGRESS] != 0;
 	if (service->is_unreadable || service->options.is_unclear[KUBE_OPTION_EGRESS])
-		asks = old != NULL && old->created_ms == service->created_ms ? old->has_egress : is_in_force;
+		asks = old != nullptr && old->created_ms == service->created_ms ? old->has_egress : is_in_force;
 	// The finalizer shows that the controller serves a Service without a class.
 	const bool is_ours =
 		kube_service_is_wanted(service, f->config.class, f->config.is_default_class || service->has_finalizer);
@@ -127,11 +127,11 @@ int egress_facts_put_service(struct egress_facts *f, const struct kube_service *
 int egress_facts_put_slice(struct egress_facts *f, const struct kube_slice *slice)
 {
 	struct egress_fact *fact = create_fact(slice->n_endpoints, 0);
-	if (fact == NULL)
+	if (fact == nullptr)
 		return ERR_NO_MEMORY;
 	memcpy(fact->service, slice->service, sizeof fact->service);
 	for (uint32_t i = 0; i < slice->n_endpoints; i++)
-		if (slice->endpoints[i].node != NULL && strcmp(slice->endpoints[i].node, f->config.node) == 0) {
+		if (slice->endpoints[i].node != nullptr && strcmp(slice->endpoints[i].node, f->config.node) == 0) {
 			add_addr(fact, &slice->endpoints[i].addr);
 			fact->is_serving |= slice->endpoints[i].is_ready || slice->endpoints[i].is_serving;
 		}
@@ -141,7 +141,7 @@ int egress_facts_put_slice(struct egress_facts *f, const struct kube_slice *slic
 int egress_facts_put_node(struct egress_facts *f, const struct kube_node *node)
 {
 	struct egress_fact *fact = create_fact(node->n_addresses + node->n_pod_cidrs, 0);
-	if (fact == NULL)
+	if (fact == nullptr)
 		return ERR_NO_MEMORY;
 	for (uint32_t i = 0; i < node->n_addresses; i++)
 		add_addr(fact, &node->addresses[i]);
@@ -153,7 +153,7 @@ int egress_facts_put_node(struct egress_facts *f, const struct kube_node *node)
 int egress_facts_put_pod(struct egress_facts *f, const struct egress_pod *pod)
 {
 	struct egress_fact *fact = create_fact(pod->n_addrs, 0);
-	if (fact == NULL)
+	if (fact == nullptr)
 		return ERR_NO_MEMORY;
 	fact->created_ms = pod->created_ms;
 	for (uint32_t i = 0; i < pod->n_addrs; i++)
@@ -163,7 +163,7 @@ int egress_facts_put_pod(struct egress_facts *f, const struct egress_pod *pod)
 
 static bool is_in(const struct egress_fact *fact, const char *namespace)
 {
-	return namespace == NULL || strcmp(fact->namespace, namespace) == 0;
+	return namespace == nullptr || strcmp(fact->namespace, namespace) == 0;
 }
 
 void egress_facts_begin_list(struct egress_facts *f, enum egress_kind kind, const char *namespace)

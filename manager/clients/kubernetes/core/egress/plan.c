@@ -20,7 +20,7 @@ static uint32_t count_prefixes(const struct egress_fact_list *list)
 
 static bool has_prefix(const struct egress_fact *fact, const struct ip_prefix *prefix)
 {
-	for (uint32_t i = 0; fact != NULL && i < fact->n_prefixes; i++)
+	for (uint32_t i = 0; fact != nullptr && i < fact->n_prefixes; i++)
 		if (ip_prefix_compare(&fact->prefixes[i], prefix) == 0)
 			return true;
 	return false;
@@ -29,11 +29,11 @@ static bool has_prefix(const struct egress_fact *fact, const struct ip_prefix *p
 static bool is_pod_of(const struct egress_facts *f, const struct ip_prefix *addr, const char *namespace)
 {
 	const struct egress_fact_list *pods = &f->lists[EGRESS_PODS];
-	const struct egress_fact *owner = NULL;
+	const struct egress_fact *owner = nullptr;
 	for (uint32_t i = 0; i < pods->n; i++)
-		if (has_prefix(pods->items[i], addr) && (owner == NULL || pods->items[i]->created_ms > owner->created_ms))
+		if (has_prefix(pods->items[i], addr) && (owner == nullptr || pods->items[i]->created_ms > owner->created_ms))
 			owner = pods->items[i];
-	return owner != NULL && strcmp(owner->namespace, namespace) == 0 &&
+	return owner != nullptr && strcmp(owner->namespace, namespace) == 0 &&
 	       !has_prefix(egress_facts_lookup(f, EGRESS_NODES, "", f->config.node), addr);
 }
 
@@ -42,7 +42,7 @@ static const struct ip_addr *source_for(const struct egress_fact *service, const
 	for (uint32_t i = 0; i < service->n_prefixes; i++)
 		if (ip_addr_is_same_family(&service->prefixes[i].addr, pod))
 			return &service->prefixes[i].addr;
-	return NULL;
+	return nullptr;
 }
 
 static uint32_t collect_offers(const struct egress_facts *f, struct offer *offers)
@@ -51,10 +51,10 @@ static uint32_t collect_offers(const struct egress_facts *f, struct offer *offer
 	for (uint32_t i = 0; i < f->lists[EGRESS_SLICES].n; i++) {
 		const struct egress_fact *slice = f->lists[EGRESS_SLICES].items[i];
 		const struct egress_fact *service = egress_facts_lookup(f, EGRESS_SERVICES, slice->namespace, slice->service);
-		for (uint32_t j = 0; service != NULL && service->has_egress && j < slice->n_prefixes; j++) {
+		for (uint32_t j = 0; service != nullptr && service->has_egress && j < slice->n_prefixes; j++) {
 			const struct ip_prefix *pod = &slice->prefixes[j];
 			const struct ip_addr *source = source_for(service, &pod->addr);
-			if (source != NULL && is_pod_of(f, pod, slice->namespace))
+			if (source != nullptr && is_pod_of(f, pod, slice->namespace))
 				offers[n++] = (struct offer){ { pod->addr, *source }, service };
 		}
 	}
@@ -78,8 +78,8 @@ static bool plan_rules(const struct egress_facts *f, struct egress_plan *plan)
 {
 	const uint32_t most = count_prefixes(&f->lists[EGRESS_SLICES]);
 	plan->rules = memory_array(most, sizeof *plan->rules);
-	struct offer *offers = plan->rules != NULL ? memory_array(most, sizeof *offers) : NULL;
-	if (offers == NULL)
+	struct offer *offers = plan->rules != nullptr ? memory_array(most, sizeof *offers) : nullptr;
+	if (offers == nullptr)
 		return false;
 	const uint32_t n = collect_offers(f, offers);
 	qsort(offers, n, sizeof *offers, compare_offers);
@@ -119,7 +119,7 @@ static bool plan_exempt(const struct egress_facts *f, struct egress_plan *plan)
 	const struct egress_fact_list *services = &f->lists[EGRESS_SERVICES];
 	struct ip_prefix *all =
 		memory_array(f->config.n_exempt + count_prefixes(nodes) + count_prefixes(services), sizeof *all);
-	if (all == NULL)
+	if (all == nullptr)
 		return false;
 	uint32_t n = copy_prefixes(nodes, all);
 	n += copy_prefixes(services, all + n);
@@ -163,15 +163,15 @@ static bool plan_closed(const struct egress_facts *f, struct egress_plan *plan)
 	for (uint32_t i = 0; i < services->n; i++)
 		most += (size_t)services->items[i]->n_ports * (services->items[i]->n_prefixes + 1);
 	plan->closed = memory_array(most, sizeof *plan->closed);
-	for (uint32_t i = 0; plan->closed != NULL && i < services->n; i++)
+	for (uint32_t i = 0; plan->closed != nullptr && i < services->n; i++)
 		if (services->items[i]->n_ports > 0 && !is_served_here(f, services->items[i]))
 			close_ports(services->items[i], plan);
-	return plan->closed != NULL;
+	return plan->closed != nullptr;
 }
 
 int egress_plan_make(const struct egress_facts *f, struct egress_plan *ret_plan)
 {
-	struct egress_plan plan = { 0 };
+	struct egress_plan plan = {};
 	if (!plan_rules(f, &plan) || !plan_closed(f, &plan) || (plan.n_rules > 0 && !plan_exempt(f, &plan))) {
 		egress_plan_fini(&plan);
 		return ERR_NO_MEMORY;
@@ -185,7 +185,7 @@ void egress_plan_fini(struct egress_plan *plan)
 	memory_free(plan->rules);
 	memory_free(plan->exempt);
 	memory_free(plan->closed);
-	*plan = (struct egress_plan){ 0 };
+	*plan = (struct egress_plan){};
 }
 
 bool egress_plan_equal(const struct egress_plan *a, const struct egress_plan *b)

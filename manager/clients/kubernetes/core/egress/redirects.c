@@ -11,8 +11,8 @@ struct egress_redirects egress_redirects_choose(const struct egress_facts *f, co
                                                 const struct listeners *listeners)
 {
 	const struct egress_fact *node = egress_facts_lookup(f, EGRESS_NODES, "", f->config.node);
-	struct egress_redirects chosen = { 0 };
-	for (uint32_t i = 0; node != NULL && i < node->n_prefixes; i++) {
+	struct egress_redirects chosen = {};
+	for (uint32_t i = 0; node != nullptr && i < node->n_prefixes; i++) {
 		const struct ip_addr *addr = &node->prefixes[i].addr;
 		if (node->prefixes[i].bits != (ip_addr_is_v4(addr) ? 32 : 128)) // a pod network
 			continue;

@@ -31,7 +31,7 @@ static struct kube_place place_for(const struct kube_draft *d, const struct kube
 	const struct pool *pool = kube_pool_of_addr(d->group, &place.addr);
 	if (d->group->n_pools == 0)
 		place.pool = kube_pool_default(d->group, m->service, d->family);
-	else if (pool != NULL) // otherwise the tenant's grant may cover it
+	else if (pool != nullptr) // otherwise the tenant's grant may cover it
 		place.pool = pool->name;
 	return place;
 }
@@ -61,14 +61,14 @@ static const struct kube_member *find_decider(const struct kube_draft *d)
 static const struct kube_member *find_blocker(const struct kube_draft *d, const struct kube_place *present,
                                               const struct kube_place *target)
 {
-	for (uint32_t i = 0; d->present != NULL && i < d->n_members; i++) {
+	for (uint32_t i = 0; d->present != nullptr && i < d->n_members; i++) {
 		const struct kube_place request = request_of(d, d->members[i]);
 		const bool is_content = fulfils(present, request);
 		const bool objects = !fulfils(target, request);
 		if (kube_draft_holds(d, d->members[i]) ? is_content || objects : is_content && objects)
 			return d->members[i];
 	}
-	return NULL;
+	return nullptr;
 }
 
 static void report_blocked(const struct kube_draft *d, struct kube_member *m, const struct kube_place *present)
@@ -76,7 +76,7 @@ static void report_blocked(const struct kube_draft *d, struct kube_member *m, co
 	const struct kube_place target = place_for(d, m);
 	const struct kube_member *blocker = find_blocker(d, present, &target);
 	const bool wants_addr = !ip_addr_is_unspecified(&target.addr);
-	if (blocker == NULL)
+	if (blocker == nullptr)
 		kube_draft_report_clash(m, find_decider(d), wants_addr ? KUBE_OPTION_ADDRESSES : KUBE_OPTION_POOL);
 	else
 		kube_problems_add(&m->outcome.problems, "SharingConflict",
@@ -90,12 +90,12 @@ bool kube_address_choose(const struct kube_draft *d, struct kube_place *ret_plac
 {
 	const struct kube_member *decider = find_decider(d);
 	struct kube_place target = place_for(d, decider);
-	if (d->present == NULL && precision_of(target) == 0)
+	if (d->present == nullptr && precision_of(target) == 0)
 		target.pool = kube_pool_choose(d, decider);
 	const struct kube_place present =
-		d->present != NULL ? (struct kube_place){ d->present->vip, d->present->pool } : target;
-	const bool is_new = d->present == NULL ||
-	                    (!fulfils(&present, request_of(d, decider)) && find_blocker(d, &present, &target) == NULL);
+		d->present != nullptr ? (struct kube_place){ d->present->vip, d->present->pool } : target;
+	const bool is_new = d->present == nullptr ||
+	                    (!fulfils(&present, request_of(d, decider)) && find_blocker(d, &present, &target) == nullptr);
 	*ret_place = is_new ? target : present;
 	for (uint32_t i = 0; i < d->n_members; i++)
 		if (!fulfils(ret_place, request_of(d, d->members[i])))
@@ -151,5 +151,5 @@ bool kube_address_admits(const struct kube_draft *d, struct kube_member *m)
 		                  kube_option_name(KUBE_OPTION_SHARE_WITH));
 		return false;
 	}
-	return d->present == NULL || kube_draft_holds(d, m) || kube_address_check_pool(d, m, d->present->pool);
+	return d->present == nullptr || kube_draft_holds(d, m) || kube_address_check_pool(d, m, d->present->pool);
 }

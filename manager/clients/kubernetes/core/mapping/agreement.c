@@ -19,12 +19,12 @@ static const size_t scope_offsets[KUBE_SCOPES] = {
 
 struct kube_value kube_value_read(const void *object, const struct kube_option_row *row)
 {
-	struct kube_value v = { .is_set = object != NULL };
-	if (object == NULL)
+	struct kube_value v = { .is_set = object != nullptr };
+	if (object == nullptr)
 		return v;
 	const char *block = (const char *)object + scope_offsets[row->scope];
 	if (kube_option_has_text(row))
-		(void)text_copy(v.text, sizeof v.text, block + row->field->offset);
+		text_copy(v.text, sizeof v.text, block + row->field->offset);
 	else
 		v.number = field_number(row->field, block);
 	return v;
@@ -50,13 +50,13 @@ static struct kube_value translate_name(const struct kube_draft *d, const struct
 		return v;
 	if (row->naming == KUBE_NAMES_NODE) {
 		const struct kube_backend *node = kube_node_set_lookup(d->group->nodes, name);
-		(void)text_copy(v.text, sizeof v.text, node != NULL ? node->host : "");
+		text_copy(v.text, sizeof v.text, node != nullptr ? node->host : "");
 	} else if (row->naming == KUBE_NAMES_GROUP) {
 		const char *cluster = d->group->config->cluster;
 		const uint64_t suffix = hash_bytes(namespace, strlen(namespace), hash_bytes(cluster, strlen(cluster), 0));
-		(void)text_format(v.text, sizeof v.text, "%s.%016" PRIx64, name, suffix);
+		text_format(v.text, sizeof v.text, "%s.%016" PRIx64, name, suffix);
 	} else {
-		(void)text_copy(v.text, sizeof v.text, name);
+		text_copy(v.text, sizeof v.text, name);
 	}
 	return v;
 }
@@ -66,7 +66,7 @@ static struct kube_value read_annotation(const struct kube_draft *d, const struc
 {
 	const struct kube_options *o = &s->options;
 	if (!o->is_set[row->option])
-		return (struct kube_value){ 0 };
+		return (struct kube_value){};
 	if (kube_option_has_text(row))
 		return translate_name(d, row, s->meta.namespace, o->texts + o->values[row->option]);
 	return (struct kube_value){ .is_set = true, .number = o->values[row->option] };
@@ -91,8 +91,8 @@ static struct kube_value read_request(const struct kube_draft *d, struct kube_me
 static struct kube_value read_default(const struct kube_draft *d, const struct kube_option_row *row)
 {
 	const struct kube_default *item = kube_defaults_lookup(&d->group->config->defaults, d->pool, row->option);
-	if (item == NULL)
-		return (struct kube_value){ 0 };
+	if (item == nullptr)
+		return (struct kube_value){};
 	struct kube_value v = { .is_set = true, .number = item->number };
 	if (kube_option_has_text(row))
 		v = translate_name(d, row, "", item->text);
@@ -107,7 +107,7 @@ bool kube_value_is_mentioned(const struct kube_draft *d, enum kube_option option
 		if (o->is_set[option] || o->is_unclear[option])
 			return true;
 	}
-	return kube_defaults_lookup(&d->group->config->defaults, d->pool, option) != NULL;
+	return kube_defaults_lookup(&d->group->config->defaults, d->pool, option) != nullptr;
 }
 
 // A mistake keeps the setting in force, so it does not bring a default back.
@@ -156,7 +156,7 @@ bool kube_value_may_decide(const struct kube_draft *d, const struct kube_member 
 
 static void report_loser(struct kube_member *m, const struct kube_member *winner, const struct kube_option_row *row)
 {
-	if (winner != NULL && kube_draft_are_neighbors(m, winner))
+	if (winner != nullptr && kube_draft_are_neighbors(m, winner))
 		kube_draft_report_clash(m, winner, row->option);
 	else if (row->naming == KUBE_NAMES_GROUP)
 		kube_problems_add(&m->outcome.problems, "SharingConflict",
@@ -171,9 +171,9 @@ static void report_loser(struct kube_member *m, const struct kube_member *winner
 struct kube_value kube_value_agree(const struct kube_draft *d, const struct kube_option_row *row,
                                    const struct kube_value *in_force)
 {
-	const struct kube_member *winner = NULL;
+	const struct kube_member *winner = nullptr;
 	struct kube_value agreed = read_default(d, row);
-	for (uint32_t i = 0; winner == NULL && i < d->n_members; i++) {
+	for (uint32_t i = 0; winner == nullptr && i < d->n_members; i++) {
 		struct kube_member *m = d->members[i];
 		const struct kube_value value = read_request(d, m, row, in_force);
 		if (!value.is_set && !blocks_default(m, row, in_force))

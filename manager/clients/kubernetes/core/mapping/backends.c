@@ -31,7 +31,7 @@ struct pod_counts {
 
 static void report_unknown_node(const struct kube_draft *d, struct kube_member *m, const char *node)
 {
-	if (node != NULL)
+	if (node != nullptr)
 		kube_problems_add(&m->outcome.problems, "UnknownNode",
 		                  "node %.100s is left out, because it has no %s address that is a DIP of tenant %s; check its "
 		                  "agent and `anantactl dip list`",
@@ -53,7 +53,7 @@ static void add_pod(struct pod_counts *c, const struct kube_backend *node, struc
 		return;
 	c->has_ready_holder |= node->has_mux && !node->is_unready;
 	struct pod *pods = memory_grow(c->pods, c->n_pods, &c->capacity, sizeof *pods);
-	if (pods == NULL) {
+	if (pods == nullptr) {
 		c->is_out_of_memory = true;
 		return;
 	}
@@ -66,14 +66,14 @@ static void count_pod(const struct kube_draft *d, const struct kube_endpoint *e,
 {
 	if ((filter == PODS_READY && !e->is_ready) || (filter == PODS_TERMINATING && !(e->is_serving && e->is_terminating)))
 		return;
-	const struct kube_backend *node = e->node != NULL ? kube_node_set_lookup(d->group->nodes, e->node) : NULL;
-	if (node == NULL)
+	const struct kube_backend *node = e->node != nullptr ? kube_node_set_lookup(d->group->nodes, e->node) : nullptr;
+	if (node == nullptr)
 		c->has_nodeless = true;
 	else if (node->is_excluded && filter != PODS_ALL)
 		c->has_excluded = true;
 	else if (!ip_addr_is_unspecified(&node->dips[d->family]))
 		add_pod(c, node, (struct pod){ node->dips[d->family], e->addr });
-	else if (c->stranger == NULL || strcmp(node->name, c->stranger) < 0)
+	else if (c->stranger == nullptr || strcmp(node->name, c->stranger) < 0)
 		c->stranger = node->name;
 }
 
@@ -81,10 +81,10 @@ static void count_pod(const struct kube_draft *d, const struct kube_endpoint *e,
 static void count_pods(const struct kube_draft *d, struct kube_member *m, const struct kube_port *port,
                        enum pod_filter filter, struct pod_counts *c)
 {
-	c->stranger = NULL;
+	c->stranger = nullptr;
 	for (uint32_t i = 0; i < m->n_slices; i++) {
 		const struct kube_slice *s = m->slices[i];
-		if (s->family != d->family || (port != NULL && !slice_has_port(s, port)))
+		if (s->family != d->family || (port != nullptr && !slice_has_port(s, port)))
 			continue;
 		for (uint32_t k = 0; k < s->n_endpoints; k++)
 			count_pod(d, &s->endpoints[k], filter, c);
@@ -102,10 +102,10 @@ static int compare_pods(const void *a, const void *b)
 static struct kube_candidates weigh_nodes(struct pod_counts *c)
 {
 	struct kube_candidates nodes = { .items =
-		                                 c->is_out_of_memory ? NULL : memory_array(c->n_pods, sizeof *nodes.items) };
+		                                 c->is_out_of_memory ? nullptr : memory_array(c->n_pods, sizeof *nodes.items) };
 	if (c->n_pods > 0)
 		qsort(c->pods, c->n_pods, sizeof *c->pods, compare_pods);
-	for (uint32_t i = 0; nodes.items != NULL && i < c->n_pods; i++) {
+	for (uint32_t i = 0; nodes.items != nullptr && i < c->n_pods; i++) {
 		const struct pod *pod = &c->pods[i];
 		if (i == 0 || !ip_addr_equal(&pod[-1].dip, &pod->dip))
 			nodes.items[nodes.n++] = (struct kube_candidate){ .dip = pod->dip, .weight = 1 };
@@ -121,12 +121,12 @@ static struct kube_candidates weigh_nodes(struct pod_counts *c)
 static int add_egress(struct kube_draft *d)
 {
 	struct vip_config *vip = d->vip;
-	struct pod_counts counts = { 0 };
+	struct pod_counts counts = {};
 	for (uint32_t i = 0; i < d->n_members; i++)
 		if (kube_options_admit_egress(d, d->members[i]))
-			count_pods(d, d->members[i], NULL, PODS_ALL, &counts);
+			count_pods(d, d->members[i], nullptr, PODS_ALL, &counts);
 	struct kube_candidates nodes = weigh_nodes(&counts);
-	if (nodes.items == NULL)
+	if (nodes.items == nullptr)
 		return ERR_NO_MEMORY;
 	if (nodes.n > LIMIT_SNAT_DIPS_PER_VIP) {
 		kube_draft_report(d, "LimitExceeded",
@@ -137,10 +137,10 @@ static int add_egress(struct kube_draft *d)
 	if (!vip->snat.prealloc_grows)
 		vip->snat.prealloc_ports = vip->snat.range_size;
 	vip->snat_dips = memory_array(nodes.n, sizeof *vip->snat_dips);
-	for (; vip->snat_dips != NULL && vip->n_snat_dips < nodes.n; vip->n_snat_dips++)
+	for (; vip->snat_dips != nullptr && vip->n_snat_dips < nodes.n; vip->n_snat_dips++)
 		vip->snat_dips[vip->n_snat_dips] = nodes.items[vip->n_snat_dips].dip;
 	memory_free(nodes.items);
-	return vip->snat_dips != NULL ? 0 : ERR_NO_MEMORY;
+	return vip->snat_dips != nullptr ? 0 : ERR_NO_MEMORY;
 }
 
 // ---- endpoints ----
@@ -167,7 +167,7 @@ static int choose(const struct kube_draft *d, const struct kube_claim *c, const 
 // kube-proxy fails the health check of a node whose pods all terminate, but still forwards to them. ALL_DOWN_SEND keeps such nodes in use.
 static int add_local(const struct kube_draft *d, const struct kube_claim *c)
 {
-	struct pod_counts counts = { 0 };
+	struct pod_counts counts = {};
 	struct kube_member *m = c->member;
 	count_pods(d, m, c->port, PODS_READY, &counts);
 	// The address leaves a node that is not ready, if another node can hold it.
@@ -183,7 +183,7 @@ static int add_local(const struct kube_draft *d, const struct kube_claim *c)
 		                  counts.has_excluded ? "are on nodes that are excluded from load balancers"
 		                                      : "have no nodeName of an existing Node");
 	const struct kube_candidates nodes = weigh_nodes(&counts);
-	if (nodes.items == NULL)
+	if (nodes.items == nullptr)
 		return ERR_NO_MEMORY;
 	const int code = choose(d, c, &nodes, nodes.n, kube_draft_present(d, c->port));
 	memory_free(nodes.items);
@@ -194,11 +194,11 @@ static int add_local(const struct kube_draft *d, const struct kube_claim *c)
 static const struct endpoint *find_present_subset(const struct kube_draft *d, const struct kube_member *m)
 {
 	for (const struct kube_claim *c = d->claims; c < d->claims + d->n_claims; c++) {
-		const struct endpoint *e = c->member == m ? kube_draft_present(d, c->port) : NULL;
-		if (e != NULL)
+		const struct endpoint *e = c->member == m ? kube_draft_present(d, c->port) : nullptr;
+		if (e != nullptr)
 			return e;
 	}
-	return NULL;
+	return nullptr;
 }
 
 // Can pods, a group or the pool tie the address to a cordoned node?
@@ -208,7 +208,7 @@ static bool is_holder_constrained(const struct kube_draft *d)
 	bool is_constrained = d->vip->sync_group[0] != '\0';
 	for (uint32_t i = 0; i < d->n_members; i++)
 		is_constrained |= d->members[i]->service->is_local;
-	for (uint32_t i = 0; pool != NULL && i < pool->n_advertisements; i++)
+	for (uint32_t i = 0; pool != nullptr && i < pool->n_advertisements; i++)
 		is_constrained |= pool->advertisements[i].n_muxes > 0;
 	return is_constrained;
 }
@@ -229,13 +229,13 @@ static int add_cluster(const struct kube_draft *d, const struct kube_claim *c)
 	if (d->vip->stays_at_holder && d->group->nodes->holders[d->family].n > 0)
 		return add_holders(d, c, present);
 	uint64_t n_wanted =
-		kube_draft_value(c->member->service, KUBE_OPTION_MAX_NODES, present != NULL ? present->n_dips : 0);
+		kube_draft_value(c->member->service, KUBE_OPTION_MAX_NODES, present != nullptr ? present->n_dips : 0);
 	if (n_wanted == 0)
 		n_wanted = kube_options_choose(d, c->member->service, KUBE_OPTION_MAX_NODES);
 	if (n_wanted == 0)
 		n_wanted = d->group->config->max_nodes;
 	// A controller that has just started has seen no mux yet, and must not take the holder's backend away.
-	if (d->vip->stays_at_holder && present != NULL && n_wanted < present->n_dips)
+	if (d->vip->stays_at_holder && present != nullptr && n_wanted < present->n_dips)
 		n_wanted = present->n_dips;
 	// A full subset misses nothing. Reporting would rewrite every Service of a large cluster whenever a node joins.
 	if (nodes->n < n_wanted)

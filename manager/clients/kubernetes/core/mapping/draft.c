@@ -16,7 +16,7 @@ void kube_draft_report_clash(struct kube_member *loser, const struct kube_member
 
 bool kube_draft_holds(const struct kube_draft *d, const struct kube_member *m)
 {
-	return d->present != NULL && !m->is_guest && ip_addr_equal(&m->addrs[d->family], &d->present->vip);
+	return d->present != nullptr && !m->is_guest && ip_addr_equal(&m->addrs[d->family], &d->present->vip);
 }
 
 uint64_t kube_draft_value(const struct kube_service *s, enum kube_option option, uint64_t in_force)
@@ -26,14 +26,14 @@ uint64_t kube_draft_value(const struct kube_service *s, enum kube_option option,
 
 const struct endpoint *kube_draft_present(const struct kube_draft *d, const struct kube_port *port)
 {
-	return d->present != NULL ? vip_config_lookup_endpoint(d->present, port->protocol, port->port) : NULL;
+	return d->present != nullptr ? vip_config_lookup_endpoint(d->present, port->protocol, port->port) : nullptr;
 }
 
 // The second part of the VIP's name is a namespace, or _ and an optional key.
 bool kube_draft_home(const struct kube_draft *d, char ret_namespace[NAME_BYTES])
 {
 	const char *part = d->group->name + strcspn(d->group->name, "/") + 1;
-	(void)text_format(ret_namespace, NAME_BYTES, "%.*s", (int)strcspn(part, "/"), part);
+	text_format(ret_namespace, NAME_BYTES, "%.*s", (int)strcspn(part, "/"), part);
 	return ret_namespace[0] != '_';
 }
 

@@ -7,7 +7,7 @@ static void take_lists(struct vip_config *vip, struct vip_config *from)
 	for (uint32_t i = 0; i < vip->n_endpoints; i++) {
 		const struct endpoint old = vip->endpoints[i];
 		const struct endpoint *wanted = vip_config_lookup_endpoint(from, old.protocol, old.port);
-		if (wanted == NULL) {
+		if (wanted == nullptr) {
 			vip->endpoints[i].n_dips = 0;
 			continue;
 		}
@@ -27,8 +27,8 @@ static void take_lists(struct vip_config *vip, struct vip_config *from)
 struct vip_config *kube_vip_fallback(const struct vip_config *present, const struct vip_config *wanted)
 {
 	struct vip_config *spare = vip_config_clone(wanted);
-	struct vip_config *vip = spare != NULL ? vip_config_clone(present) : NULL;
-	if (vip != NULL)
+	struct vip_config *vip = spare != nullptr ? vip_config_clone(present) : nullptr;
+	if (vip != nullptr)
 		take_lists(vip, spare);
 	vip_config_destroy(spare);
 	return vip;

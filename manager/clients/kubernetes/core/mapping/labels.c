@@ -5,7 +5,7 @@
 
 static bool parse_selector(const struct advertisement *a, struct selector *ret_selector)
 {
-	return a->selector[0] != '\0' && selector_parse(a->selector, ret_selector, NULL) == 0;
+	return a->selector[0] != '\0' && selector_parse(a->selector, ret_selector, nullptr) == 0;
 }
 
 static bool are_announced_alike(const struct pool *pool, struct kube_labels a, struct kube_labels b)
@@ -21,7 +21,7 @@ static bool are_announced_alike(const struct pool *pool, struct kube_labels a, s
 // A shared address is announced as before while any of its Services asks for that, so none can expose the others.
 static const struct kube_service *find_label_source(const struct kube_draft *d, const struct pool *pool)
 {
-	for (uint32_t i = 0; d->present != NULL && d->n_members > 1 && i < d->n_members; i++) {
+	for (uint32_t i = 0; d->present != nullptr && d->n_members > 1 && i < d->n_members; i++) {
 		const struct kube_service *s = d->members[i]->service;
 		if (are_announced_alike(pool, s->labels, (struct kube_labels){ d->present->n_labels, d->present->labels }))
 			return s;
@@ -43,7 +43,7 @@ static void report_conflicts(const struct kube_draft *d, const struct pool *pool
 
 static void append_label(struct vip_config *vip, const struct label *label)
 {
-	if (label == NULL || kube_label_is_reserved(label->key))
+	if (label == nullptr || kube_label_is_reserved(label->key))
 		return;
 	for (uint32_t i = 0; i < vip->n_labels; i++)
 		if (strcmp(vip->labels[i].key, label->key) == 0)
@@ -65,23 +65,23 @@ static void append_for_unknown_pool(const struct kube_draft *d, struct vip_confi
                                     const struct kube_labels *labels)
 {
 	const struct vip_config *present = d->present;
-	const bool stays = present != NULL && strcmp(present->pool, pool) == 0;
+	const bool stays = present != nullptr && strcmp(present->pool, pool) == 0;
 	for (uint32_t i = 0; i < labels->n && vip->n_labels < LIMIT_LABELS; i++)
-		if (!stays || labels_lookup(present->labels, present->n_labels, labels->items[i].key) != NULL)
+		if (!stays || labels_lookup(present->labels, present->n_labels, labels->items[i].key) != nullptr)
 			append_label(vip, &labels->items[i]);
 }
 
 int kube_labels_add(const struct kube_draft *d, struct vip_config *vip, const char *pool_name)
 {
 	const struct pool *pool = kube_pool_lookup(d->group, pool_name);
-	if (pool_name[0] == '\0' || (pool != NULL && pool->n_advertisements == 0))
+	if (pool_name[0] == '\0' || (pool != nullptr && pool->n_advertisements == 0))
 		return 0;
-	const struct kube_service *source = pool != NULL ? find_label_source(d, pool) : d->members[0]->service;
+	const struct kube_service *source = pool != nullptr ? find_label_source(d, pool) : d->members[0]->service;
 	struct label *labels = memory_resize(vip->labels, vip->n_labels + source->labels.n, sizeof *labels);
-	if (labels == NULL)
+	if (labels == nullptr)
 		return ERR_NO_MEMORY;
 	vip->labels = labels;
-	if (pool == NULL) {
+	if (pool == nullptr) {
 		append_for_unknown_pool(d, vip, pool_name, &source->labels);
 		return 0;
 	}

@@ -25,10 +25,10 @@ static const struct kube_dip *find_dip(const struct kube_node *node, enum kube_f
 {
 	for (const struct ip_addr *addr = node->addresses; addr < node->addresses + node->n_addresses; addr++) {
 		const struct kube_dip *dip = sorted_lookup(addr, in->dips, in->n_dips, sizeof *dip, ip_addr_compare_items);
-		if (dip != NULL && kube_family_of(addr) == family)
+		if (dip != nullptr && kube_family_of(addr) == family)
 			return dip;
 	}
-	return NULL;
+	return nullptr;
 }
 
 // Installers put the label on control planes, and a small cluster has no other nodes.
@@ -37,7 +37,7 @@ static bool is_label_honoured(const struct inputs *in)
 	for (uint32_t i = 0; i < in->n_nodes; i++) {
 		const struct kube_node *node = in->nodes[i];
 		if (!node->is_labelled && node->rank != KUBE_NODE_LEAVING &&
-		    (find_dip(node, KUBE_IPV4, in) != NULL || find_dip(node, KUBE_IPV6, in) != NULL))
+		    (find_dip(node, KUBE_IPV4, in) != nullptr || find_dip(node, KUBE_IPV6, in) != nullptr))
 			return true;
 	}
 	return false;
@@ -53,8 +53,8 @@ static enum kube_node_rank find_last_rank(enum kube_family family, const struct 
 	enum kube_node_rank best = KUBE_NODE_UNREADY;
 	for (uint32_t i = 0; i < in->n_nodes; i++) {
 		const struct kube_node *node = in->nodes[i];
-		const struct kube_dip *dip = node->rank < best ? find_dip(node, family, in) : NULL;
-		if (dip != NULL && !dip->is_gone && !is_excluded(node, in))
+		const struct kube_dip *dip = node->rank < best ? find_dip(node, family, in) : nullptr;
+		if (dip != nullptr && !dip->is_gone && !is_excluded(node, in))
 			best = node->rank;
 	}
 	return best;
@@ -63,13 +63,13 @@ static enum kube_node_rank find_last_rank(enum kube_family family, const struct 
 static struct kube_backend backend_of(const struct kube_node *node, const struct inputs *in)
 {
 	struct kube_backend b = { .is_excluded = is_excluded(node, in), .is_unready = node->rank >= KUBE_NODE_UNREADY };
-	(void)text_copy(b.name, sizeof b.name, node->meta.name);
+	text_copy(b.name, sizeof b.name, node->meta.name);
 	for (enum kube_family f = 0; f < KUBE_FAMILIES; f++) {
 		const struct kube_dip *dip = find_dip(node, f, in);
-		if (dip == NULL)
+		if (dip == nullptr)
 			continue;
 		b.dips[f] = ip_addr_is_unspecified(&dip->member_dip) ? dip->addr : dip->member_dip;
-		(void)text_copy(b.host, sizeof b.host, dip->host);
+		text_copy(b.host, sizeof b.host, dip->host);
 		b.has_mux |= dip->has_mux;
 		b.is_vm |= !dip->is_server;
 		b.is_candidate[f] = !b.is_excluded && node->rank <= in->last_ranks[f];
@@ -92,14 +92,14 @@ static bool list_candidates(struct kube_node_set *set, enum kube_family family)
 	uint32_t n = 0;
 	uint32_t n_usable = 0;
 	c->items = memory_array(set->n, sizeof *c->items);
-	if (c->items == NULL)
+	if (c->items == nullptr)
 		return false;
 	for (const struct kube_backend *b = set->backends; b < set->backends + set->n; b++) {
 		if (b->is_excluded)
 			continue;
 		if (!ip_addr_is_unspecified(&b->dips[family]))
 			n_usable++;
-		else if (c->stranger == NULL)
+		else if (c->stranger == nullptr)
 			c->stranger = b->name;
 		if (b->is_candidate[family])
 			c->items[n++] = (struct kube_candidate){ .dip = b->dips[family], .weight = 1 };
@@ -114,7 +114,7 @@ static bool list_holders(const struct kube_node_set *set, enum kube_family famil
 {
 	uint32_t n = 0;
 	c->items = memory_array(set->n, sizeof *c->items);
-	if (c->items == NULL)
+	if (c->items == nullptr)
 		return false;
 	for (const struct kube_backend *b = set->backends; b < set->backends + set->n; b++) {
 		if (!b->has_mux || b->is_excluded || ip_addr_is_unspecified(&b->dips[family]))
@@ -137,13 +137,13 @@ struct kube_node_set *kube_node_set_create(const struct kube_node *const *nodes,
 {
 	struct inputs in = { .nodes = nodes, .n_nodes = n_nodes, .dips = dips, .n_dips = n_dips };
 	struct kube_node_set *set = memory_array(1, sizeof *set);
-	if (set == NULL)
-		return NULL;
+	if (set == nullptr)
+		return nullptr;
 	in.honours_label = is_label_honoured(&in);
 	for (enum kube_family f = 0; f < KUBE_FAMILIES; f++)
 		in.last_ranks[f] = find_last_rank(f, &in);
 	set->backends = memory_array(n_nodes, sizeof *set->backends);
-	if (set->backends != NULL) {
+	if (set->backends != nullptr) {
 		for (; set->n < n_nodes; set->n++) {
 			const struct kube_backend b = backend_of(nodes[set->n], &in);
 			set->backends[set->n] = b;
@@ -154,12 +154,12 @@ struct kube_node_set *kube_node_set_create(const struct kube_node *const *nodes,
 			return set;
 	}
 	kube_node_set_destroy(set);
-	return NULL;
+	return nullptr;
 }
 
 void kube_node_set_destroy(struct kube_node_set *set)
 {
-	if (set == NULL)
+	if (set == nullptr)
 		return;
 	for (enum kube_family f = 0; f < KUBE_FAMILIES; f++) {
 		memory_free(set->candidates[f].items);

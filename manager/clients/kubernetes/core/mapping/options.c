@@ -10,7 +10,7 @@
 uint64_t kube_options_choose(const struct kube_draft *d, const struct kube_service *s, enum kube_option option)
 {
 	const struct kube_default *item = kube_defaults_lookup(&d->group->config->defaults, d->pool, option);
-	return s->options.is_set[option] || item == NULL ? s->options.values[option] : item->number;
+	return s->options.is_set[option] || item == nullptr ? s->options.values[option] : item->number;
 }
 
 // ---- options that exclude each other ----
@@ -20,14 +20,14 @@ static int check_options(const struct vip_config *options, const struct endpoint
                          struct error *err)
 {
 	struct vip_config vip = *options;
-	struct endpoint endpoint = port != NULL ? *port : (struct endpoint){ 0 };
+	struct endpoint endpoint = port != nullptr ? *port : (struct endpoint){};
 	struct ip_addr node = { { 0xfd, [15] = 1 } };
 	endpoint.n_access = 0;
 	vip.vip = (struct ip_addr){ { 0xfd, [15] = 2 } };
 	vip.is_reserved = true;
 	vip.n_labels = 0;
 	vip.endpoints = &endpoint;
-	vip.n_endpoints = port != NULL;
+	vip.n_endpoints = port != nullptr;
 	vip.snat_dips = &node;
 	vip.n_snat_dips = has_egress;
 	return vip_config_validate(&vip, err);
@@ -60,9 +60,9 @@ static bool has_egress_priority(const struct kube_draft *d)
 		const struct kube_member *m = d->members[i];
 		if (!wants_egress(m) || !is_egress_on(d, m))
 			continue;
-		if (d->present != NULL && d->present->n_snat_dips > 0)
+		if (d->present != nullptr && d->present->n_snat_dips > 0)
 			return true;
-		if (m->service->options.is_set[row.option] && kube_value_may_decide(d, m, &row, &on, &(struct kube_value){ 0 }))
+		if (m->service->options.is_set[row.option] && kube_value_may_decide(d, m, &row, &on, &(struct kube_value){}))
 			return true;
 	}
 	return false;
@@ -79,7 +79,7 @@ bool kube_options_admit_egress(const struct kube_draft *d, struct kube_member *m
 		                  "%s has no effect, because the chart's values turn egress off for this namespace", row.key);
 		return false;
 	}
-	if (check_options(d->vip, NULL, true, &err) == 0)
+	if (check_options(d->vip, nullptr, true, &err) == 0)
 		return true;
 	report_misfit(m, &row, err.text);
 	return false;
@@ -99,15 +99,15 @@ static uint32_t default_drain_s(const struct kube_draft *d)
 // This label records a limit that an annotation or a default has set.
 static struct label limit_label(const struct kube_option_row *row, uint64_t limit)
 {
-	struct label l = { 0 };
-	(void)text_copy(l.key, sizeof l.key, row->key);
-	(void)text_format(l.value, sizeof l.value, "%" PRIu64, limit);
+	struct label l = {};
+	text_copy(l.key, sizeof l.key, row->key);
+	text_format(l.value, sizeof l.value, "%" PRIu64, limit);
 	return l;
 }
 
 static bool has_label(const struct vip_config *vip, struct label l)
 {
-	for (uint32_t i = 0; vip != NULL && i < vip->n_labels; i++)
+	for (uint32_t i = 0; vip != nullptr && i < vip->n_labels; i++)
 		if (strcmp(vip->labels[i].key, l.key) == 0)
 			return strcmp(vip->labels[i].value, l.value) == 0;
 	return false;
@@ -125,8 +125,8 @@ static uint64_t agree_on_limit(const struct kube_draft *d, const struct kube_opt
 		return wanted.number;
 	}
 	if (wanted.is_set && !wanted.is_default && wanted.number != in_force.number) {
-		(void)text_format(text, sizeof text, "%s has no effect, because an operator has set this limit to %" PRIu64,
-		                  row->key, in_force.number);
+		text_format(text, sizeof text, "%s has no effect, because an operator has set this limit to %" PRIu64, row->key,
+		            in_force.number);
 		kube_draft_report(d, "Overridden", text);
 	}
 	return in_force.number;
@@ -157,38 +157,38 @@ static void set_address_option(const struct kube_draft *d, const struct kube_opt
 	const struct kube_value value = kube_value_agree(d, row, &in_force);
 	struct vip_config changed = *d->vip;
 	struct error err;
-	const char *cause = NULL;
+	const char *cause = nullptr;
 	if (!value.is_set)
 		return;
 	kube_value_write(&changed, row, &value);
-	if (check_options(&changed, NULL, row->scope == KUBE_SCOPE_SNAT, &err) != 0)
+	if (check_options(&changed, nullptr, row->scope == KUBE_SCOPE_SNAT, &err) != 0)
 		cause = err.text;
-	else if (has_egress_priority(d) && check_options(&changed, NULL, true, &err) != 0)
+	else if (has_egress_priority(d) && check_options(&changed, nullptr, true, &err) != 0)
 		cause = "this value cannot be combined with ananta.io/egress, so use another address for that";
 	else
 		*d->vip = changed;
-	for (uint32_t i = 0; cause != NULL && i < d->n_members; i++)
+	for (uint32_t i = 0; cause != nullptr && i < d->n_members; i++)
 		report_misfit(d->members[i], row, cause);
 }
 
 static int set_naming(const struct kube_group *g, struct vip_config *vip)
 {
-	(void)text_copy(vip->name, sizeof vip->name, g->name);
-	(void)text_copy(vip->tenant, sizeof vip->tenant, g->config->tenant);
-	(void)text_copy(vip->owner, sizeof vip->owner, g->config->owner);
+	text_copy(vip->name, sizeof vip->name, g->name);
+	text_copy(vip->tenant, sizeof vip->tenant, g->config->tenant);
+	text_copy(vip->owner, sizeof vip->owner, g->config->owner);
 	vip->labels = memory_array(1 + vip_limits_record.n_fields, sizeof *vip->labels);
-	if (vip->labels == NULL)
+	if (vip->labels == nullptr)
 		return ERR_NO_MEMORY;
 	struct label *uid = &vip->labels[vip->n_labels++];
-	(void)text_copy(uid->key, sizeof uid->key, KUBE_UID_LABEL);
-	(void)text_copy(uid->value, sizeof uid->value, g->config->cluster_uid);
+	text_copy(uid->key, sizeof uid->key, KUBE_UID_LABEL);
+	text_copy(uid->value, sizeof uid->value, g->config->cluster_uid);
 	return 0;
 }
 
 int kube_options_add(const struct kube_draft *d)
 {
 	static const struct vip_config none;
-	const struct vip_config *now = d->present != NULL ? d->present : &none;
+	const struct vip_config *now = d->present != nullptr ? d->present : &none;
 	struct vip_config *vip = d->vip;
 	if (set_naming(d->group, vip) != 0)
 		return ERR_NO_MEMORY;

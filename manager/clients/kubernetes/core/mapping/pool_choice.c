@@ -2,6 +2,8 @@
 //
 // A Service's candidates are its default pool and those that assign automatically. Only a refusal shows that a pool is
 // full, because the managers alone know which resting addresses the cluster may have.
+#include <stdcountof.h>
+
 #include "common/base/prose.h"
 #include "manager/clients/kubernetes/core/mapping/draft.h"
 #include "manager/clients/kubernetes/core/mapping/mapping.h"
@@ -24,7 +26,7 @@ static const char *cluster_default(const struct kube_group *g)
 // The namespace comes by another watch, and its labels may lead to another pool.
 static bool awaits_namespace(const struct kube_group *g, const struct kube_service *s)
 {
-	return s->namespace == NULL && kube_pool_policies_need_namespaces(&g->config->pools);
+	return s->namespace == nullptr && kube_pool_policies_need_namespaces(&g->config->pools);
 }
 
 // ---- candidates ----
@@ -42,7 +44,7 @@ static uint64_t rank_of(const struct kube_group *g, const char *pool)
 // `best` may be NULL, and wins a tie.
 static const char *better_of(const struct kube_group *g, const char *best, const char *pool)
 {
-	return best == NULL || rank_of(g, pool) < rank_of(g, best) ? pool : best;
+	return best == nullptr || rank_of(g, pool) < rank_of(g, best) ? pool : best;
 }
 
 static bool can_assign(const struct kube_group *g, const char *pool, const struct kube_service *s, enum kube_family f)
@@ -55,18 +57,18 @@ static bool can_assign(const struct kube_group *g, const char *pool, const struc
 static const char *configured_default(const struct kube_group *g, const struct kube_service *s, enum kube_family f)
 {
 	const struct kube_pool_policies *all = &g->config->pools;
-	const char *best = NULL;
+	const char *best = nullptr;
 	for (const struct kube_pool_policy *p = all->items; p < all->items + all->n; p++)
 		if (kube_pool_policy_is_limited(p) && can_assign(g, p->pool, s, f))
 			best = better_of(g, best, p->pool);
-	return best != NULL ? best : cluster_default(g);
+	return best != nullptr ? best : cluster_default(g);
 }
 
 const char *kube_pool_default(const struct kube_group *g, const struct kube_service *s, enum kube_family f)
 {
 	const char *configured = configured_default(g, s, f);
-	const char *automatic = NULL;
-	const char *any = NULL;
+	const char *automatic = nullptr;
+	const char *any = nullptr;
 	if (can_assign(g, configured, s, f))
 		return configured;
 	for (uint32_t i = 0; i < g->n_pools; i++) {
@@ -77,9 +79,9 @@ const char *kube_pool_default(const struct kube_group *g, const struct kube_serv
 		if (is_automatic(g, pool))
 			automatic = better_of(g, automatic, pool);
 	}
-	if (automatic != NULL)
+	if (automatic != nullptr)
 		return automatic;
-	return any != NULL && kube_pool_lacks_family(g, configured, f) ? any : configured;
+	return any != nullptr && kube_pool_lacks_family(g, configured, f) ? any : configured;
 }
 
 bool kube_pool_is_automatic_for(const struct kube_group *g, const char *pool, const struct kube_service *s)
@@ -100,7 +102,7 @@ static bool admits_all(const struct kube_draft *d, const char *pool)
 static const char *default_for(const struct kube_draft *d, const struct kube_member *m, enum kube_family f)
 {
 	const struct kube_service *s = m->service;
-	const bool is_new = d->group->present[1 - f] != NULL && ip_addr_is_unspecified(&m->addrs[1 - f]);
+	const bool is_new = d->group->present[1 - f] != nullptr && ip_addr_is_unspecified(&m->addrs[1 - f]);
 	if (s->n_families == 1 || (is_new && !s->prefers_dual_stack))
 		return kube_pool_default(d->group, s, f);
 	return configured_default(d->group, s, f);
@@ -110,7 +112,7 @@ static struct kube_pool_set list_candidates(const struct kube_draft *d, const st
 {
 	const struct kube_group *g = d->group;
 	const char *by_default = default_for(d, m, f);
-	struct kube_pool_set set = { 0 };
+	struct kube_pool_set set = {};
 	for (uint32_t i = 0; i < g->n_pools; i++) {
 		const char *pool = g->pools[i]->name;
 		if ((strcmp(pool, by_default) == 0 || is_automatic(g, pool)) && can_assign(g, pool, m->service, f) &&
@@ -122,7 +124,7 @@ static struct kube_pool_set list_candidates(const struct kube_draft *d, const st
 
 static struct kube_pool_set without_full(const struct kube_group *g, struct kube_pool_set set, enum kube_family f)
 {
-	for (size_t i = 0; i < sizeof set.words / sizeof *set.words; i++)
+	for (size_t i = 0; i < countof(set.words); i++)
 		set.words[i] &= ~g->full[f].words[i];
 	return set;
 }
@@ -130,7 +132,7 @@ static struct kube_pool_set without_full(const struct kube_group *g, struct kube
 // NULL for an empty set.
 static const char *best_in(const struct kube_group *g, struct kube_pool_set set)
 {
-	const char *best = NULL;
+	const char *best = nullptr;
 	for (uint32_t i = 0; i < g->n_pools; i++)
 		if (kube_pool_set_has(&set, i))
 			best = better_of(g, best, g->pools[i]->name);
@@ -142,16 +144,16 @@ static const char *best_in(const struct kube_group *g, struct kube_pool_set set)
 // The pool of the address that the Service has or requests in this family, or NULL.
 static const struct pool *pool_in_use(const struct kube_group *g, const struct kube_member *m, enum kube_family f)
 {
-	if (g->present[f] != NULL)
+	if (g->present[f] != nullptr)
 		return kube_pool_of_addr(g, &g->present[f]->vip);
 	const struct pool *requested = kube_pool_of_addr(g, &m->service->options.addresses[f]);
-	return requested != NULL ? requested : kube_pool_of_addr(g, &m->addrs[f]);
+	return requested != nullptr ? requested : kube_pool_of_addr(g, &m->addrs[f]);
 }
 
 // As in MetalLB, a pool that is meant for the Service beats an open one, even if only the open one has both families.
 static bool is_pinned(const struct kube_group *g, const char *pool)
 {
-	return pool != NULL && (policy_of(g, pool)->priority != 0 || kube_pool_policy_is_limited(policy_of(g, pool)));
+	return pool != nullptr && (policy_of(g, pool)->priority != 0 || kube_pool_policy_is_limited(policy_of(g, pool)));
 }
 
 // The pool from which a dual-stack Service should have both addresses, or NULL.
@@ -160,21 +162,21 @@ static const char *find_anchor(const struct kube_draft *d, const struct kube_mem
 	const struct kube_group *g = d->group;
 	const enum kube_family *families = m->service->families;
 	const struct pool *used = pool_in_use(g, m, 1 - d->family);
-	if (used != NULL)
+	if (used != nullptr)
 		return used->name;
 	const struct kube_pool_set primary = without_full(g, list_candidates(d, m, families[0]), families[0]);
 	const struct kube_pool_set secondary = without_full(g, list_candidates(d, m, families[1]), families[1]);
-	struct kube_pool_set both = { 0 };
+	struct kube_pool_set both = {};
 	for (uint32_t i = 0; i < g->n_pools; i++)
 		if (kube_pool_set_has(&primary, i) && kube_pool_set_has(&secondary, i) &&
 		    kube_pool_has_room(g->pools[i], KUBE_IPV4) && kube_pool_has_room(g->pools[i], KUBE_IPV6))
 			kube_pool_set_add(&both, i);
 	const char *const choices[] = { best_in(g, both), best_in(g, primary), best_in(g, secondary) };
-	const char *first = NULL;
-	for (size_t i = 0; i < sizeof choices / sizeof *choices; i++) {
+	const char *first = nullptr;
+	for (size_t i = 0; i < countof(choices); i++) {
 		if (m->service->prefers_dual_stack && is_pinned(g, choices[i]))
 			return choices[i];
-		if (first == NULL)
+		if (first == nullptr)
 			first = choices[i];
 	}
 	return first;
@@ -202,10 +204,10 @@ static const char *choose_candidate(const struct kube_draft *d, const struct kub
 			continue;
 		if (pool_has_addr(g->pools[i], &m->service->last_addrs[d->family]))
 			return g->pools[i]->name;
-		if (anchor != NULL && strcmp(g->pools[i]->name, anchor) == 0)
+		if (anchor != nullptr && strcmp(g->pools[i]->name, anchor) == 0)
 			best = anchor;
 	}
-	return best != NULL ? best : best_in(g, all);
+	return best != nullptr ? best : best_in(g, all);
 }
 
 const char *kube_pool_choose(const struct kube_draft *d, const struct kube_member *m)
@@ -213,13 +215,13 @@ const char *kube_pool_choose(const struct kube_draft *d, const struct kube_membe
 	const struct kube_group *g = d->group;
 	if (awaits_namespace(g, m->service))
 		return "";
-	const char *anchor = m->service->n_families > 1 ? find_anchor(d, m) : NULL;
+	const char *anchor = m->service->n_families > 1 ? find_anchor(d, m) : nullptr;
 	const char *pool = default_for(d, m, d->family);
 	const bool is_on_request = policy_of(g, pool)->assign == KUBE_ASSIGN_ON_REQUEST;
-	if (anchor != NULL && is_one_family_enough(d, anchor)) // only default pools complete each other
+	if (anchor != nullptr && is_one_family_enough(d, anchor)) // only default pools complete each other
 		return is_on_request || is_automatic(g, anchor) || is_automatic(g, pool) ? anchor : pool;
 	const char *candidate = choose_candidate(d, m, anchor);
-	if (candidate != NULL)
+	if (candidate != nullptr)
 		return candidate;
 	return is_on_request ? "" : pool;
 }
@@ -228,19 +230,18 @@ const char *kube_pool_choose(const struct kube_draft *d, const struct kube_membe
 
 void kube_pool_explain_none(const struct kube_draft *d, char text[KUBE_PROBLEM_BYTES])
 {
-	(void)text_format(text, KUBE_PROBLEM_BYTES, "no pool gives the Service an %s address without a request",
-	                  kube_family_name(d->family));
+	text_format(text, KUBE_PROBLEM_BYTES, "no pool gives the Service an %s address without a request",
+	            kube_family_name(d->family));
 	for (uint32_t i = 0; i < d->n_members; i++)
 		if (awaits_namespace(d->group, d->members[i]->service))
-			(void)text_format(text, KUBE_PROBLEM_BYTES,
-			                  "the controller has not read the labels of the namespace %s yet",
-			                  d->members[i]->service->meta.namespace);
+			text_format(text, KUBE_PROBLEM_BYTES, "the controller has not read the labels of the namespace %s yet",
+			            d->members[i]->service->meta.namespace);
 }
 
 static const char *find_spare_pool(const struct kube_draft *d, const char *failed)
 {
 	const struct kube_group *g = d->group;
-	struct kube_pool_set spare = { 0 };
+	struct kube_pool_set spare = {};
 	for (uint32_t i = 0; i < g->n_pools; i++)
 		if (strcmp(g->pools[i]->name, failed) != 0 && kube_pool_has_room(g->pools[i], d->family) &&
 		    admits_all(d, g->pools[i]->name))
@@ -270,8 +271,8 @@ static void word_remedy(const struct kube_draft *d, const struct kube_service *s
 
 void kube_pool_advise(const struct kube_draft *d, const char *failed)
 {
-	const char *spare = is_one_family_enough(d, failed) ? NULL : find_spare_pool(d, failed);
-	for (uint32_t i = 0; spare != NULL && i < d->n_members; i++) {
+	const char *spare = is_one_family_enough(d, failed) ? nullptr : find_spare_pool(d, failed);
+	for (uint32_t i = 0; spare != nullptr && i < d->n_members; i++) {
 		struct kube_member *m = d->members[i];
 		char remedy[KUBE_PROBLEM_BYTES] = "";
 		word_remedy(d, m->service, spare, remedy);

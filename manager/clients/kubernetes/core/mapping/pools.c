@@ -13,7 +13,7 @@ uint32_t kube_pool_index(const struct kube_group *g, const char *name)
 const struct pool *kube_pool_lookup(const struct kube_group *g, const char *name)
 {
 	const uint32_t i = kube_pool_index(g, name);
-	return i < g->n_pools ? g->pools[i] : NULL;
+	return i < g->n_pools ? g->pools[i] : nullptr;
 }
 
 const struct pool *kube_pool_of_addr(const struct kube_group *g, const struct ip_addr *addr)
@@ -21,7 +21,7 @@ const struct pool *kube_pool_of_addr(const struct kube_group *g, const struct ip
 	for (uint32_t i = 0; i < g->n_pools; i++)
 		if (pool_has_addr(g->pools[i], addr))
 			return g->pools[i];
-	return NULL;
+	return nullptr;
 }
 
 static bool has_family(const struct pool *pool, enum kube_family family)
@@ -35,7 +35,7 @@ static bool has_family(const struct pool *pool, enum kube_family family)
 bool kube_pool_lacks_family(const struct kube_group *g, const char *name, enum kube_family family)
 {
 	const struct pool *pool = kube_pool_lookup(g, name);
-	return pool != NULL && !has_family(pool, family);
+	return pool != nullptr && !has_family(pool, family);
 }
 
 bool kube_pool_has_room(const struct pool *pool, enum kube_family family)

@@ -49,7 +49,7 @@ static const struct kube_member *find_holder(const struct kube_draft *d, uint32_
 	for (uint32_t i = idx + 1; i < d->n_members; i++)
 		if (came_first(d, d->members[i], d->members[idx]) && kube_service_has_port(d->members[i]->service, port))
 			return d->members[i];
-	return NULL;
+	return nullptr;
 }
 
 // The ports that later members of other namespaces have now. This member cannot crowd them out.
@@ -59,7 +59,7 @@ static uint32_t count_reserved_ports(const struct kube_draft *d, uint32_t idx)
 	for (uint32_t i = idx + 1; i < d->n_members; i++) {
 		const struct kube_member *other = d->members[i];
 		for (uint32_t k = 0; !kube_draft_are_neighbors(other, d->members[idx]) && k < other->service->n_ports; k++)
-			n += kube_draft_present(d, &other->service->ports[k]) != NULL;
+			n += kube_draft_present(d, &other->service->ports[k]) != nullptr;
 	}
 	return n;
 }
@@ -74,17 +74,17 @@ static bool claim_for(struct kube_draft *d, uint32_t idx)
 	for (uint32_t i = 0; i < m->service->n_ports; i++) {
 		const struct kube_port *p = &m->service->ports[i];
 		const struct kube_member *holder = find_holder(d, idx, p);
-		has_lost |= holder != NULL;
+		has_lost |= holder != nullptr;
 		if (p->protocol == 0)
 			kube_problems_add(problems, "UnsupportedProtocol",
 			                  "SCTP port %u is not served, because Ananta balances only the ports of TCP and UDP",
 			                  p->port);
-		else if (holder != NULL)
+		else if (holder != nullptr)
 			kube_problems_add(problems, "SharingConflict",
 			                  "%s port %u of the shared address belongs to the Service %s/%s",
 			                  p->protocol == IP_PROTO_TCP ? "TCP" : "UDP", p->port, holder->service->meta.namespace,
 			                  holder->service->meta.name);
-		else if (d->n_claims + (kube_draft_present(d, p) == NULL ? n_reserved : 0) >= LIMIT_ENDPOINTS_PER_VIP)
+		else if (d->n_claims + (kube_draft_present(d, p) == nullptr ? n_reserved : 0) >= LIMIT_ENDPOINTS_PER_VIP)
 			kube_problems_add(problems, "LimitExceeded", "only the first %d ports of an address are served",
 			                  LIMIT_ENDPOINTS_PER_VIP);
 		else
@@ -134,13 +134,13 @@ static struct probe probe_of(const struct kube_draft *d, const struct kube_claim
 static bool keeps_vip(const struct kube_draft *d, const struct kube_claim *c, const struct endpoint *present)
 {
 	const struct kube_service *s = c->member->service;
-	const bool is_in_force = present == NULL || present->as_is;
+	const bool is_in_force = present == nullptr || present->as_is;
 	if (c->port->node_port == 0)
 		return true;
 	// kube-proxy has rules for the address only while the status has it in the mode VIP.
 	if (c->member->outcome.is_proxy || (s->n_ingress > 0 && s->ingress[0].is_proxy))
 		return false;
-	if (s->options.is_unclear[KUBE_OPTION_DELIVERY] && present != NULL)
+	if (s->options.is_unclear[KUBE_OPTION_DELIVERY] && present != nullptr)
 		return present->as_is;
 	const uint64_t delivery = kube_options_choose(d, s, KUBE_OPTION_DELIVERY);
 	if (delivery == KUBE_DELIVERY_DEFAULT)
@@ -170,7 +170,7 @@ static int restrict_sources(const struct kube_draft *d, struct kube_member *m, u
 		n = room;
 	}
 	e->access = memory_array(n + 1, sizeof *e->access);
-	if (e->access == NULL)
+	if (e->access == nullptr)
 		return ERR_NO_MEMORY;
 	for (uint32_t i = 0; e->n_access < n; i++)
 		if (kube_family_of(&s->ranges[i].addr) == d->family)
@@ -190,8 +190,8 @@ static uint32_t count_room(const struct kube_draft *d, const struct kube_claim *
 	uint32_t n_reserved = 0;
 	for (const struct kube_claim *later = c + 1; later < d->claims + d->n_claims; later++) {
 		const struct endpoint *e =
-			kube_draft_are_neighbors(later->member, c->member) ? NULL : kube_draft_present(d, later->port);
-		n_reserved += e != NULL && e->n_access > 0 ? e->n_access : 1;
+			kube_draft_are_neighbors(later->member, c->member) ? nullptr : kube_draft_present(d, later->port);
+		n_reserved += e != nullptr && e->n_access > 0 ? e->n_access : 1;
 	}
 	return n_free > n_reserved ? n_free - n_reserved : 1;
 }
@@ -200,7 +200,7 @@ int kube_ports_add(struct kube_draft *d)
 {
 	uint32_t n_free_rules = LIMIT_ACCESS_RULES_PER_VIP;
 	d->vip->endpoints = memory_array(d->n_claims, sizeof *d->vip->endpoints);
-	if (d->vip->endpoints == NULL)
+	if (d->vip->endpoints == nullptr)
 		return ERR_NO_MEMORY;
 	for (const struct kube_claim *c = d->claims; c < d->claims + d->n_claims; c++) {
 		const struct kube_service *s = c->member->service;
@@ -208,7 +208,7 @@ int kube_ports_add(struct kube_draft *d)
 		struct endpoint *e = &d->vip->endpoints[d->vip->n_endpoints++];
 		e->protocol = c->port->protocol;
 		e->port = c->port->port;
-		(void)text_format(e->name, sizeof e->name, "%s-%u", protocol_name(e->protocol), e->port);
+		text_format(e->name, sizeof e->name, "%s-%u", protocol_name(e->protocol), e->port);
 		e->as_is = keeps_vip(d, c, present);
 		e->affinity = s->has_affinity ? AFFINITY_CLIENT : AFFINITY_NONE;
 		e->probe = probe_of(d, c, e->as_is);

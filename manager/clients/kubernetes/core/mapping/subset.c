@@ -26,12 +26,12 @@ static void take(struct subset *s, const struct kube_candidate *node)
 
 static bool keep_present(struct subset *s)
 {
-	if (s->present == NULL || s->present->n_dips > s->size)
+	if (s->present == nullptr || s->present->n_dips > s->size)
 		return false;
 	for (uint32_t i = 0; i < s->present->n_dips; i++) {
 		const struct kube_candidate *node =
 			sorted_lookup(&s->present->dips[i].dip, s->from->items, s->from->n, sizeof *node, ip_addr_compare_items);
-		if (node == NULL)
+		if (node == nullptr)
 			return false;
 		take(s, node);
 	}
@@ -50,11 +50,11 @@ static int compare_best_first(const void *a, const void *b)
 static int take_best(struct subset *s)
 {
 	struct ranked *all = memory_array(s->from->n, sizeof *all);
-	if (all == NULL)
+	if (all == nullptr)
 		return ERR_NO_MEMORY;
 	for (uint32_t i = 0; i < s->from->n; i++) {
 		const struct kube_candidate *node = &s->from->items[i];
-		const uint64_t is_present = s->present != NULL && endpoint_lookup_dip(s->present, &node->dip) != NULL;
+		const uint64_t is_present = s->present != nullptr && endpoint_lookup_dip(s->present, &node->dip) != nullptr;
 		all[i] = (struct ranked){ is_present << 62 | hash_bytes(&node->dip, sizeof node->dip, s->seed) >> 2, node };
 	}
 	qsort(all, s->from->n, sizeof *all, compare_best_first);
@@ -68,10 +68,10 @@ static int take_best(struct subset *s)
 int kube_subset_choose(const struct kube_candidates *from, uint32_t limit, const struct endpoint *present,
                        uint64_t seed, struct endpoint *e)
 {
-	struct subset s = { .from = from, .present = from->are_few ? NULL : present, .seed = seed, .chosen = e };
+	struct subset s = { .from = from, .present = from->are_few ? nullptr : present, .seed = seed, .chosen = e };
 	s.size = from->n < limit ? from->n : limit;
 	e->dips = memory_array(s.size, sizeof *e->dips);
-	if (e->dips == NULL)
+	if (e->dips == nullptr)
 		return ERR_NO_MEMORY;
 	return keep_present(&s) ? 0 : take_best(&s);
 }

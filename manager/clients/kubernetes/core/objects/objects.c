@@ -6,7 +6,7 @@
 
 void kube_service_destroy(struct kube_service *s)
 {
-	if (s == NULL)
+	if (s == nullptr)
 		return;
 	kube_labels_fini(&s->labels);
 	memory_free(s->class);
@@ -21,7 +21,7 @@ void kube_service_destroy(struct kube_service *s)
 
 void kube_slice_destroy(struct kube_slice *s)
 {
-	if (s == NULL)
+	if (s == nullptr)
 		return;
 	for (uint32_t i = 0; i < s->n_endpoints; i++)
 		memory_free(s->endpoints[i].node);
@@ -32,7 +32,7 @@ void kube_slice_destroy(struct kube_slice *s)
 
 void kube_node_destroy(struct kube_node *n)
 {
-	if (n == NULL)
+	if (n == nullptr)
 		return;
 	memory_free(n->addresses);
 	memory_free(n);
@@ -40,7 +40,7 @@ void kube_node_destroy(struct kube_node *n)
 
 void kube_namespace_destroy(struct kube_namespace *n)
 {
-	if (n == NULL)
+	if (n == nullptr)
 		return;
 	kube_labels_fini(&n->labels);
 	memory_free(n);
@@ -74,8 +74,8 @@ int kube_port_compare_pointed(const void *a, const void *b)
 
 bool kube_service_has_port(const struct kube_service *s, const struct kube_port *like)
 {
-	if (s->sorted_ports != NULL)
-		return sorted_lookup(&like, s->sorted_ports, s->n_ports, sizeof(void *), kube_port_compare_pointed) != NULL;
+	if (s->sorted_ports != nullptr)
+		return sorted_lookup(&like, s->sorted_ports, s->n_ports, sizeof(void *), kube_port_compare_pointed) != nullptr;
 	for (uint32_t i = 0; i < s->n_ports; i++)
 		if (s->ports[i].protocol == like->protocol && s->ports[i].port == like->port)
 			return true;
@@ -108,5 +108,5 @@ bool kube_service_is_wanted(const struct kube_service *s, const char *class, boo
 		return false;
 	if (s->is_unreadable && (s->has_finalizer || s->condition.is_present))
 		return true;
-	return s->is_load_balancer && (s->class != NULL ? kube_patterns_match(class, s->class) : is_default_class);
+	return s->is_load_balancer && (s->class != nullptr ? kube_patterns_match(class, s->class) : is_default_class);
 }

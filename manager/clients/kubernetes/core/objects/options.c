@@ -1,5 +1,6 @@
 #include "manager/clients/kubernetes/core/objects/options.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 static const struct scope {
@@ -98,23 +99,23 @@ const struct record *kube_scope_record(enum kube_scope scope)
 
 static struct exception find_exception(const struct kube_option_row *row)
 {
-	for (size_t i = 0; i < sizeof exceptions / sizeof *exceptions; i++)
+	for (size_t i = 0; i < countof(exceptions); i++)
 		if (exceptions[i].scope == row->scope && strcmp(exceptions[i].field, row->field->name) == 0)
 			return exceptions[i];
-	return (struct exception){ 0 };
+	return (struct exception){};
 }
 
 static void derive_key(struct kube_option_row *row)
 {
 	const struct field *f = row->field;
 	const char *prefix = scopes[row->scope].prefix;
-	if (f->group != NULL)
-		(void)text_format(row->key, sizeof row->key, KUBE_OPTION_DOMAIN "/%s%s-%s", prefix, f->group, f->name);
+	if (f->group != nullptr)
+		text_format(row->key, sizeof row->key, KUBE_OPTION_DOMAIN "/%s%s-%s", prefix, f->group, f->name);
 	else
-		(void)text_format(row->key, sizeof row->key, KUBE_OPTION_DOMAIN "/%s%s", prefix, f->name);
+		text_format(row->key, sizeof row->key, KUBE_OPTION_DOMAIN "/%s%s", prefix, f->name);
 	char *last = strrchr(row->key, '_');
-	const bool is_duration = f->unit != NULL && (strcmp(f->unit, "s") == 0 || strcmp(f->unit, "ms") == 0);
-	if (is_duration && last != NULL)
+	const bool is_duration = f->unit != nullptr && (strcmp(f->unit, "s") == 0 || strcmp(f->unit, "ms") == 0);
+	if (is_duration && last != nullptr)
 		*last = '\0';
 	for (char *c = row->key; *c != '\0'; c++)
 		if (*c == '_')
@@ -139,16 +140,16 @@ struct kube_option_row kube_option_row(enum kube_option option)
 	uint32_t idx = option - KUBE_OPTION_FIELDS;
 	for (; row.scope < KUBE_SCOPES && idx >= scopes[row.scope].record->n_fields; row.scope++)
 		idx -= scopes[row.scope].record->n_fields;
-	if (row.scope == KUBE_SCOPES || scopes[row.scope].record->fields[idx].name == NULL)
+	if (row.scope == KUBE_SCOPES || scopes[row.scope].record->fields[idx].name == nullptr)
 		return row;
 	row.field = &scopes[row.scope].record->fields[idx];
 	const struct exception exception = find_exception(&row);
 	row.reason = exception.reason;
 	row.naming = exception.naming;
 	row.takes_zero = exception.takes_zero;
-	row.is_annotation = row.reason == NULL && is_scalar(&row);
-	if (exception.key != NULL)
-		(void)text_format(row.key, sizeof row.key, KUBE_OPTION_DOMAIN "/%s", exception.key);
+	row.is_annotation = row.reason == nullptr && is_scalar(&row);
+	if (exception.key != nullptr)
+		text_format(row.key, sizeof row.key, KUBE_OPTION_DOMAIN "/%s", exception.key);
 	else
 		derive_key(&row);
 	return row;
@@ -167,7 +168,7 @@ enum kube_option kube_option_lookup(const char *name)
 const struct kube_default *kube_defaults_lookup(const struct kube_defaults *d, const char *pool,
                                                 enum kube_option option)
 {
-	const struct kube_default *general = NULL;
+	const struct kube_default *general = nullptr;
 	for (const struct kube_default *item = d->items; item < d->items + d->n; item++) {
 		if (item->option != option)
 			continue;

@@ -61,7 +61,7 @@ const struct record *kube_scope_record(enum kube_scope scope);
 
 static inline bool kube_option_has_text(const struct kube_option_row *row)
 {
-	return row->field != NULL && (row->field->type == FIELD_TEXT || row->field->type == FIELD_NAME);
+	return row->field != nullptr && (row->field->type == FIELD_TEXT || row->field->type == FIELD_NAME);
 }
 
 struct kube_default {

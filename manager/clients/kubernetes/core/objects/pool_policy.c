@@ -39,7 +39,7 @@ bool kube_pool_policy_has_namespace(const struct kube_pool_policies *all, const 
 			return true;
 	if (p->namespace_selectors.n == 0)
 		return p->n_patterns == 0;
-	return s->namespace != NULL && kube_selectors_match(&p->namespace_selectors, &s->namespace->labels);
+	return s->namespace != nullptr && kube_selectors_match(&p->namespace_selectors, &s->namespace->labels);
 }
 
 bool kube_pool_policy_admits(const struct kube_pool_policies *all, const struct kube_pool_policy *p,

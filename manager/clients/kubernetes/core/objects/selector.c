@@ -8,13 +8,13 @@
 void kube_labels_fini(struct kube_labels *labels)
 {
 	memory_free(labels->items);
-	*labels = (struct kube_labels){ 0 };
+	*labels = (struct kube_labels){};
 }
 
 void kube_selector_fini(struct kube_selector *s)
 {
 	memory_free(s->terms);
-	*s = (struct kube_selector){ 0 };
+	*s = (struct kube_selector){};
 }
 
 void kube_selectors_fini(struct kube_selectors *list)
@@ -22,7 +22,7 @@ void kube_selectors_fini(struct kube_selectors *list)
 	for (uint32_t i = 0; i < list->n; i++)
 		kube_selector_fini(&list->items[i]);
 	memory_free(list->items);
-	*list = (struct kube_selectors){ 0 };
+	*list = (struct kube_selectors){};
 }
 
 bool kube_label_is_reserved(const char *key)

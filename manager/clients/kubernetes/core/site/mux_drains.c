@@ -8,7 +8,7 @@ enum { FLAW_LABELLED = 1, FLAW_UNREADY = 2, FLAW_LEAVING = 4 };
 
 static uint32_t flaws_of(const struct site_mux *mux)
 {
-	if (mux->node == NULL)
+	if (mux->node == nullptr)
 		return 0;
 	uint32_t flaws = mux->node->is_labelled ? FLAW_LABELLED : 0;
 	if (mux->node->rank == KUBE_NODE_UNREADY)
@@ -35,7 +35,7 @@ static const struct store_mark *lookup_drain(const struct site_muxes *all, const
 
 static bool is_own_drain(const struct store_mark *drain)
 {
-	return drain != NULL && cause_read_mark(drain->info.cause) == MARK_CAUSE_NODE_DRAIN;
+	return drain != nullptr && cause_read_mark(drain->info.cause) == MARK_CAUSE_NODE_DRAIN;
 }
 
 bool site_muxes_need_review(const struct site_muxes *all)
@@ -64,7 +64,7 @@ static bool find_grades(const struct store *state, const struct site_mux *mux, c
                         struct grades *ret_grades)
 {
 	struct vip_config copy = *vip;
-	copy.announced = (struct vip_announcement){ 0 };
+	copy.announced = (struct vip_announcement){};
 	const bool is_derived = announced_derive(state, &copy, mux->info->name) == 0;
 	if (is_derived) {
 		const struct announce_gaps gaps = announce_gaps_find(&mux->means, state, &copy);
@@ -79,7 +79,7 @@ static bool may_substitute(const struct site_muxes *all, const struct site_mux *
 {
 	if (!other->is_announcing || other->means.announce->undelivered_vips > 0)
 		return false;
-	return flaws_of(other) < flaws_of(mux) && lookup_drain(all, other) == NULL;
+	return flaws_of(other) < flaws_of(mux) && lookup_drain(all, other) == nullptr;
 }
 
 static bool has_substitute(const struct site_muxes *all, const struct site_mux *mux)
@@ -115,7 +115,7 @@ static bool is_needed_for(const struct site_muxes *all, const struct site_mux *m
 
 static bool is_needed(const struct site_muxes *all, const struct site_mux *mux)
 {
-	for (uint32_t i = 0; mux->means.announce != NULL && i < all->state->vips.n; i++)
+	for (uint32_t i = 0; mux->means.announce != nullptr && i < all->state->vips.n; i++)
 		if (is_needed_for(all, mux, store_vip(all->state, i)))
 			return true;
 	return false;
@@ -126,7 +126,7 @@ enum site_mux_step site_mux_step(const struct site_muxes *all, const struct site
 {
 	const struct store_mark *drain = lookup_drain(all, mux);
 	const bool is_spare = has_substitute(all, mux) && !is_needed(all, mux);
-	if (drain == NULL && is_spare && mux->means.announce != NULL)
+	if (drain == nullptr && is_spare && mux->means.announce != nullptr)
 		return SITE_MUX_DRAIN;
 	return is_own_drain(drain) && !is_spare ? SITE_MUX_UNDRAIN : SITE_MUX_STAYS;
 }

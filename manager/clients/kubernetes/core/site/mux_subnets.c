@@ -1,8 +1,10 @@
 #include "manager/clients/kubernetes/core/site/mux_subnets.h"
 
+#include <stdcountof.h>
+
 void mux_subnets_add(struct mux_subnets *s, const struct optional_prefix *subnet)
 {
-	if (subnet->is_set && s->n < sizeof s->items / sizeof *s->items)
+	if (subnet->is_set && s->n < countof(s->items))
 		s->items[s->n++] = subnet->prefix;
 }
 

@@ -15,7 +15,7 @@ void sync_check_want(struct kube_sync *s, struct sync_group *g, enum kube_family
 // The slot of an address that was in a status before a restart stays SERVING_UNKNOWN.
 static bool counts_as_served(const struct sync_slot *slot)
 {
-	return slot->vip != NULL && (slot->serving == SERVING_YES || slot->serving == SERVING_UNKNOWN);
+	return slot->vip != nullptr && (slot->serving == SERVING_YES || slot->serving == SERVING_UNKNOWN);
 }
 
 static void begin_review(struct kube_sync *s, struct kube_check *c)
@@ -37,8 +37,8 @@ struct kube_check *kube_sync_next_check(struct kube_sync *s)
 {
 	struct kube_check *c = &s->check;
 	if (!sync_may_act(s) || c->n_vips > 0)
-		return NULL;
-	while (s->unchecked.first != NULL && c->n_vips + KUBE_FAMILIES <= KUBE_CHECK_VIPS) {
+		return nullptr;
+	while (s->unchecked.first != nullptr && c->n_vips + KUBE_FAMILIES <= KUBE_CHECK_VIPS) {
 		struct sync_group *g = SYNC_OWNER(s->unchecked.first, struct sync_group, check);
 		sync_queue_remove(&g->check);
 		for (struct sync_slot *slot = g->slots; slot < g->slots + KUBE_FAMILIES; slot++) {
@@ -53,7 +53,7 @@ struct kube_check *kube_sync_next_check(struct kube_sync *s)
 	c->is_review = c->n_vips == 0 && s->wants_review;
 	if (c->is_review)
 		begin_review(s, c);
-	return c->n_vips > 0 ? c : NULL;
+	return c->n_vips > 0 ? c : nullptr;
 }
 
 // One miss does not count as a change, because a mux may be taking over, or connecting to a new leader.
@@ -72,13 +72,13 @@ void kube_sync_on_checked(struct kube_sync *s, struct mono_time now)
 	s->now = now;
 	for (const struct kube_checked_vip *v = s->check.vips; v < s->check.vips + s->check.n_vips; v++) {
 		struct sync_group *g = sync_holder(s, &v->vip);
-		struct sync_slot *slot = g != NULL ? &g->slots[kube_family_of(&v->vip)] : NULL;
-		if (slot == NULL || !has_changed(&s->check, v, slot))
+		struct sync_slot *slot = g != nullptr ? &g->slots[kube_family_of(&v->vip)] : nullptr;
+		if (slot == nullptr || !has_changed(&s->check, v, slot))
 			continue;
 		slot->serving = v->is_served ? SERVING_YES : SERVING_NO;
 		slot->gap = v->gap;
 		slot->was_missed = false;
-		slot->unserved_why = v->why != NULL ? v->why : "muxes and agents have not confirmed it";
+		slot->unserved_why = v->why != nullptr ? v->why : "muxes and agents have not confirmed it";
 		sync_group_wake(s, g, true);
 	}
 	s->check.n_vips = 0;

@@ -9,12 +9,12 @@ const struct ip_addr *sync_status_addr(const struct kube_service *service, enum 
 		if (kube_family_of(addr) == f && ip_addr_is_usable(addr))
 			return addr;
 	}
-	return NULL;
+	return nullptr;
 }
 
 struct sync_group *sync_holder(const struct kube_sync *s, const struct ip_addr *addr)
 {
-	return addr != NULL ? (struct sync_group *)(uintptr_t)object_index_lookup(&s->holders, addr) : NULL;
+	return addr != nullptr ? (struct sync_group *)(uintptr_t)object_index_lookup(&s->holders, addr) : nullptr;
 }
 
 struct sync_entry *sync_next_claimant(struct object_walk *walk)
@@ -30,13 +30,13 @@ bool sync_service_has_family(const struct kube_service *service, enum kube_famil
 bool sync_service_claims(const struct kube_service *service, const struct ip_addr *addr)
 {
 	const struct ip_addr *claimed = sync_status_addr(service, kube_family_of(addr));
-	return claimed != NULL && ip_addr_equal(claimed, addr);
+	return claimed != nullptr && ip_addr_equal(claimed, addr);
 }
 
 bool sync_is_foreign(const struct kube_sync *s, const struct sync_group *g, enum kube_family f)
 {
 	const struct vip_config *vip = g->slots[f].vip;
-	if (vip == NULL)
+	if (vip == nullptr)
 		return false;
 	if (strcmp(vip->owner, s->config.mapping->owner) != 0)
 		return true;
@@ -50,7 +50,7 @@ bool sync_is_foreign(const struct kube_sync *s, const struct sync_group *g, enum
 bool sync_is_published(const struct sync_group *g, enum kube_family f)
 {
 	const struct vip_config *vip = g->slots[f].vip;
-	for (struct sync_link *l = g->members.first; vip != NULL && l != NULL; l = l->next) {
+	for (struct sync_link *l = g->members.first; vip != nullptr && l != nullptr; l = l->next) {
 		const struct sync_entry *e = sync_member(l);
 		if (e->is_wanted && sync_service_has_family(e->service, f) &&
 		    (sync_service_claims(e->service, &vip->vip) || ip_addr_equal(&e->offered[f], &vip->vip)))
@@ -69,9 +69,9 @@ struct kube_group sync_pools(const struct kube_sync *s)
 bool sync_is_related(const struct kube_sync *s, const struct sync_group *g, const struct kube_service *service)
 {
 	char prefix[VIP_NAME_BYTES];
-	if (service->has_finalizer && strstr(g->name, "/_") != NULL) // Services of any namespace may share
+	if (service->has_finalizer && strstr(g->name, "/_") != nullptr) // Services of any namespace may share
 		return true;
-	(void)text_format(prefix, sizeof prefix, "%s/%s/", s->config.mapping->cluster, service->meta.namespace);
+	text_format(prefix, sizeof prefix, "%s/%s/", s->config.mapping->cluster, service->meta.namespace);
 	const size_t n = strlen(prefix);
 	return strncmp(g->name, prefix, n) == 0 && (g->name[n] == '_' || strcmp(g->name + n, service->meta.name) == 0);
 }
@@ -80,15 +80,15 @@ bool sync_is_guest(const struct kube_sync *s, const struct sync_group *g, const 
                    enum kube_family f)
 {
 	const struct vip_config *vip = g->slots[f].vip;
-	return vip != NULL && e->is_wanted && e->group != g && sync_service_has_family(e->service, f) &&
+	return vip != nullptr && e->is_wanted && e->group != g && sync_service_has_family(e->service, f) &&
 	       sync_service_claims(e->service, &vip->vip) && sync_is_related(s, g, e->service);
 }
 
 // Not if the Service is leaving, or has a VIP by now: then its status is only out of date.
 static bool counts_on_claim(const struct sync_entry *e, enum kube_family f)
 {
-	return e->group == NULL ||
-	       (e->is_wanted && sync_service_has_family(e->service, f) && e->group->slots[f].vip == NULL);
+	return e->group == nullptr ||
+	       (e->is_wanted && sync_service_has_family(e->service, f) && e->group->slots[f].vip == nullptr);
 }
 
 // A request that the Service may not make keeps nobody else from the address.
@@ -99,24 +99,24 @@ static bool has_valid_request(const struct kube_sync *s, const struct sync_entry
 	if (!e->is_wanted || ip_addr_is_unspecified(addr))
 		return false;
 	const struct pool *pool = kube_pool_of_addr(&all, addr);
-	return pool == NULL || kube_pool_admits(&all, pool->name, e->service);
+	return pool == nullptr || kube_pool_admits(&all, pool->name, e->service);
 }
 
 struct sync_claimants sync_claimants_of(const struct kube_sync *s, const struct sync_group *g,
                                         const struct ip_addr *addr)
 {
 	const enum kube_family f = kube_family_of(addr);
-	struct sync_claimants c = { 0 };
+	struct sync_claimants c = {};
 	struct object_walk walk = object_index_at(&s->claims, addr);
-	for (const struct sync_entry *e; (e = sync_next_claimant(&walk)) != NULL;) {
+	for (const struct sync_entry *e; (e = sync_next_claimant(&walk)) != nullptr;) {
 		const bool is_guest = sync_is_guest(s, g, e, f);
 		c.has_wanted |= e->is_wanted && sync_service_has_family(e->service, f);
 		c.has_guest |= is_guest;
 		c.has_rival |= e->group != g && !is_guest && counts_on_claim(e, f);
-		c.has_foreign_rival |= e->group == NULL;
+		c.has_foreign_rival |= e->group == nullptr;
 	}
 	walk = object_index_at(&s->requests, addr);
-	for (const struct sync_entry *e; (e = sync_next_claimant(&walk)) != NULL;) {
+	for (const struct sync_entry *e; (e = sync_next_claimant(&walk)) != nullptr;) {
 		if (!has_valid_request(s, e, f))
 			continue;
 		c.is_requested_here |= e->group == g;
@@ -129,11 +129,11 @@ struct sync_claimants sync_claimants_of(const struct kube_sync *s, const struct 
 static void reserve(struct kube_sync *s, struct kube_sync_request *r, const struct ip_addr *addr)
 {
 	const struct kube_group all = sync_pools(s);
-	if (addr == NULL || sync_holder(s, addr) != NULL || kube_pool_of_addr(&all, addr) == NULL)
+	if (addr == nullptr || sync_holder(s, addr) != nullptr || kube_pool_of_addr(&all, addr) == nullptr)
 		return;
-	if (r->reserved == NULL)
+	if (r->reserved == nullptr)
 		r->reserved = memory_array(COMMAND_RESERVED_MAX, sizeof *r->reserved);
-	if (sync_has_memory(s, r->reserved != NULL) && r->n_reserved < COMMAND_RESERVED_MAX)
+	if (sync_has_memory(s, r->reserved != nullptr) && r->n_reserved < COMMAND_RESERVED_MAX)
 		r->reserved[r->n_reserved++] = *addr;
 }
 
@@ -141,7 +141,7 @@ void sync_list_reserved(struct kube_sync *s, struct kube_sync_request *r)
 {
 	for (uint32_t i = 0; i < s->entries.n; i++) {
 		const struct sync_entry *e = paged_array_at(&s->entries, i);
-		for (enum kube_family f = 0; e->service != NULL && f < KUBE_FAMILIES; f++) {
+		for (enum kube_family f = 0; e->service != nullptr && f < KUBE_FAMILIES; f++) {
 			if (counts_on_claim(e, f))
 				reserve(s, r, sync_status_addr(e->service, f));
 			if (has_valid_request(s, e, f))
@@ -153,13 +153,13 @@ void sync_list_reserved(struct kube_sync *s, struct kube_sync_request *r)
 bool sync_may_reclaim(const struct kube_sync *s, const struct sync_group *g, enum kube_family f)
 {
 	const struct vip_config *vip = g->slots[f].vip;
-	return vip == NULL || (!sync_is_published(g, f) && !sync_claimants_of(s, g, &vip->vip).has_guest);
+	return vip == nullptr || (!sync_is_published(g, f) && !sync_claimants_of(s, g, &vip->vip).has_guest);
 }
 
 bool sync_is_contested(const struct kube_sync *s, const struct sync_group *g, enum kube_family f)
 {
 	struct object_walk walk = object_index_at(&s->claims, &g->slots[f].vip->vip);
-	for (const struct sync_entry *e; (e = sync_next_claimant(&walk)) != NULL;)
+	for (const struct sync_entry *e; (e = sync_next_claimant(&walk)) != nullptr;)
 		if (e->group != g &&
 		    (!sync_is_guest(s, g, e, f) || (!sync_is_published(g, f) && sync_may_reclaim(s, e->group, f))))
 			return true;

@@ -17,8 +17,8 @@ static const struct {
 	[GAP_NO_PEER] = { "compare the peers in the chart's value ", " with bgp.peers and their nodeSelectors" },
 	[GAP_NO_SESSION] = { "compare address, as, password, multihop and ttl_security in the chart's value bgp.peers with "
 	                     "the router; `anantactl status` has the errors",
-	                     NULL },
-	[GAP_TTL_SECURITY] = { "set the chart's value bgp.peers[N].ttl_security=false", NULL },
+	                     nullptr },
+	[GAP_TTL_SECURITY] = { "set the chart's value bgp.peers[N].ttl_security=false", nullptr },
 	[GAP_ON_LINK_ACCEPTED] = { "if it has such clients, set the chart's value ", "=segment" },
 	[GAP_OFF_LINK] = { "check the pool's addresses, or name the interfaces in the chart's value ", "" },
 	[GAP_OFF_LINK_ACCEPTED] = { "for clients on another link, name the interfaces in the chart's value ", "" },
@@ -30,13 +30,12 @@ const char *kube_gap_format(enum announce_gap gap, const struct vip_config *vip,
 	char value[NAME_BYTES + 16] = "announce";
 	const struct announce_gap_row *row = announce_gap_row(gap);
 	if (vip->pool[0] != '\0' && strcmp(vip->pool, POOL_DEFAULT) != 0)
-		(void)text_format(value, sizeof value, "pools.%s.announce", vip->pool);
-	if (gap >= ANNOUNCE_GAPS || repairs[gap].before == NULL)
-		(void)text_format(buf, KUBE_PROBLEM_BYTES, "%s; %s", row->cause, row->repair);
-	else if (repairs[gap].after == NULL)
-		(void)text_format(buf, KUBE_PROBLEM_BYTES, "%s; %s", row->cause, repairs[gap].before);
+		text_format(value, sizeof value, "pools.%s.announce", vip->pool);
+	if (gap >= ANNOUNCE_GAPS || repairs[gap].before == nullptr)
+		text_format(buf, KUBE_PROBLEM_BYTES, "%s; %s", row->cause, row->repair);
+	else if (repairs[gap].after == nullptr)
+		text_format(buf, KUBE_PROBLEM_BYTES, "%s; %s", row->cause, repairs[gap].before);
 	else
-		(void)text_format(buf, KUBE_PROBLEM_BYTES, "%s; %s%s%s", row->cause, repairs[gap].before, value,
-		                  repairs[gap].after);
+		text_format(buf, KUBE_PROBLEM_BYTES, "%s; %s%s%s", row->cause, repairs[gap].before, value, repairs[gap].after);
 	return buf;
 }

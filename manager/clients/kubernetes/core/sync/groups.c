@@ -1,4 +1,6 @@
 // The groups, and what we know of their VIPs.
+#include <stdcountof.h>
+
 #include "manager/clients/kubernetes/core/sync/claims.h"
 
 static int compare_group(const void *name, const void *item)
@@ -21,20 +23,20 @@ struct sync_group *sync_group_insert(struct kube_sync *s, const char *name)
 {
 	void *found;
 	const uint32_t i = paged_array_find(&s->groups, name, compare_group, &found);
-	if (found != NULL)
+	if (found != nullptr)
 		return found;
 	struct sync_group *g = memory_array(1, sizeof *g);
-	if (!sync_has_memory(s, g != NULL && paged_array_insert(&s->groups, i, g) == 0)) {
+	if (!sync_has_memory(s, g != nullptr && paged_array_insert(&s->groups, i, g) == 0)) {
 		memory_free(g);
-		return NULL;
+		return nullptr;
 	}
-	(void)text_copy(g->name, sizeof g->name, name);
+	text_copy(g->name, sizeof g->name, name);
 	return g;
 }
 
 bool sync_group_is_wanted(const struct sync_group *g)
 {
-	for (struct sync_link *l = g->members.first; l != NULL; l = l->next)
+	for (struct sync_link *l = g->members.first; l != nullptr; l = l->next)
 		if (sync_member(l)->is_wanted)
 			return true;
 	return false;
@@ -42,29 +44,29 @@ bool sync_group_is_wanted(const struct sync_group *g)
 
 void sync_slot_forget_refusal(struct sync_slot *slot, enum sync_attempt attempt)
 {
-	if (slot->refusals[attempt] != NULL)
+	if (slot->refusals[attempt] != nullptr)
 		vip_config_destroy(slot->refusals[attempt]->vip);
 	memory_free(slot->refusals[attempt]);
-	slot->refusals[attempt] = NULL;
+	slot->refusals[attempt] = nullptr;
 }
 
 void sync_slot_forget_refusals(struct sync_slot *slot)
 {
 	for (enum sync_attempt a = 0; a < SYNC_ATTEMPTS; a++)
 		sync_slot_forget_refusal(slot, a);
-	slot->full = (struct kube_pool_set){ 0 };
+	slot->full = (struct kube_pool_set){};
 }
 
 static void drop_vip(struct kube_sync *s, struct sync_group *g, enum kube_family f)
 {
 	struct sync_slot *slot = &g->slots[f];
-	if (slot->vip != NULL)
+	if (slot->vip != nullptr)
 		object_index_remove(&s->holders, &slot->vip->vip, g);
 	vip_config_destroy(slot->vip);
-	slot->vip = NULL;
+	slot->vip = nullptr;
 	slot->serving = SERVING_UNKNOWN;
 	sync_slot_forget_refusals(slot);
-	sync_swap_offer(s, slot, NULL);
+	sync_swap_offer(s, slot, nullptr);
 }
 
 void sync_group_remove(struct kube_sync *s, struct sync_group *g)
@@ -84,7 +86,7 @@ void sync_group_remove(struct kube_sync *s, struct sync_group *g)
 // A group that waits for a request keeps its place, because it is planned again when its turn comes.
 void sync_group_wake(struct kube_sync *s, struct sync_group *g, bool is_urgent)
 {
-	if (g == NULL)
+	if (g == nullptr)
 		return;
 	const bool is_promoted = is_urgent && !g->is_urgent && sync_is_active(s);
 	g->is_urgent |= is_promoted;
@@ -94,7 +96,7 @@ void sync_group_wake(struct kube_sync *s, struct sync_group *g, bool is_urgent)
 
 void sync_group_need_lookup(struct kube_sync *s, struct sync_group *g)
 {
-	if (g == NULL)
+	if (g == nullptr)
 		return;
 	g->is_unsure = true;
 	if (g->stage.queue != &s->stages[STAGE_SENT])
@@ -107,9 +109,9 @@ void sync_group_retry(struct kube_sync *s, struct sync_group *g)
 		if (slot->serving == SERVING_NO)
 			slot->serving = SERVING_UNKNOWN;
 		for (enum sync_attempt a = 0; a < SYNC_ATTEMPTS; a++)
-			if (slot->refusals[a] != NULL)
+			if (slot->refusals[a] != nullptr)
 				slot->refusals[a]->is_due = true;
-		slot->full = (struct kube_pool_set){ 0 };
+		slot->full = (struct kube_pool_set){};
 	}
 	sync_group_wake(s, g, false);
 }
@@ -124,8 +126,8 @@ void sync_address_wake(struct kube_sync *s, const struct ip_addr *addr)
 {
 	sync_group_wake(s, sync_holder(s, addr), false);
 	struct object_walk walks[] = { object_index_at(&s->claims, addr), object_index_at(&s->requests, addr) };
-	for (size_t i = 0; i < sizeof walks / sizeof *walks; i++)
-		for (const struct sync_entry *e; (e = sync_next_claimant(&walks[i])) != NULL;)
+	for (size_t i = 0; i < countof(walks); i++)
+		for (const struct sync_entry *e; (e = sync_next_claimant(&walks[i])) != nullptr;)
 			sync_group_wake(s, e->group, false);
 }
 
@@ -134,7 +136,7 @@ void sync_address_wake(struct kube_sync *s, const struct ip_addr *addr)
 static bool has_new_port(const struct vip_config *old, const struct vip_config *vip)
 {
 	for (uint32_t i = 0; i < vip->n_endpoints; i++)
-		if (vip_config_lookup_endpoint(old, vip->endpoints[i].protocol, vip->endpoints[i].port) == NULL)
+		if (vip_config_lookup_endpoint(old, vip->endpoints[i].protocol, vip->endpoints[i].port) == nullptr)
 			return true;
 	return false;
 }
@@ -143,7 +145,7 @@ static void take_address(struct kube_sync *s, struct sync_group *g, struct vip_c
 {
 	const enum kube_family f = kube_family_of(&vip->vip);
 	struct sync_group *former = sync_holder(s, &vip->vip);
-	if (former != NULL) {
+	if (former != nullptr) {
 		drop_vip(s, former, f);
 		sync_group_need_lookup(s, former);
 	}
@@ -158,13 +160,13 @@ bool sync_group_set_vip(struct kube_sync *s, struct sync_group *g, enum kube_fam
 	struct sync_slot *slot = &g->slots[f];
 	struct vip_config *old = slot->vip;
 	slot->list = s->sources[KUBE_SOURCE_MANAGERS].list;
-	if (old == NULL ? vip == NULL : vip != NULL && vip_config_equal(old, vip)) {
+	if (old == nullptr ? vip == nullptr : vip != nullptr && vip_config_equal(old, vip)) {
 		vip_config_destroy(vip);
 		return false;
 	}
-	if (old != NULL)
+	if (old != nullptr)
 		sync_address_wake(s, &old->vip);
-	if (old != NULL && vip != NULL && ip_addr_equal(&old->vip, &vip->vip)) {
+	if (old != nullptr && vip != nullptr && ip_addr_equal(&old->vip, &vip->vip)) {
 		if (has_new_port(old, vip))
 			slot->serving = SERVING_UNKNOWN;
 		vip_config_destroy(old);
@@ -172,7 +174,7 @@ bool sync_group_set_vip(struct kube_sync *s, struct sync_group *g, enum kube_fam
 		return true;
 	}
 	drop_vip(s, g, f);
-	if (vip != NULL)
+	if (vip != nullptr)
 		take_address(s, g, vip);
 	return true;
 }
@@ -187,7 +189,7 @@ static void take_listed(struct kube_sync *s, struct sync_group *g, enum kube_fam
 		return;
 	}
 	slot->list = s->sources[KUBE_SOURCE_MANAGERS].list;
-	if (vip == NULL || slot->vip == NULL || !vip_config_equal(slot->vip, vip)) {
+	if (vip == nullptr || slot->vip == nullptr || !vip_config_equal(slot->vip, vip)) {
 		g->is_suspect |= sync_group_is_settled(g);
 		sync_group_need_lookup(s, g);
 	}
@@ -198,8 +200,8 @@ void kube_sync_on_vip(struct kube_sync *s, struct vip_config *vip, uint64_t vers
 {
 	const bool is_relevant = s->sources[KUBE_SOURCE_MANAGERS].is_listing && vip->name[0] != '\0' &&
 	                         strcmp(vip->tenant, s->config.mapping->tenant) == 0;
-	struct sync_group *g = is_relevant ? sync_group_insert(s, vip->name) : NULL;
-	if (g == NULL) {
+	struct sync_group *g = is_relevant ? sync_group_insert(s, vip->name) : nullptr;
+	if (g == nullptr) {
 		vip_config_destroy(vip);
 		return;
 	}
@@ -213,7 +215,7 @@ void sync_groups_sweep(struct kube_sync *s)
 	for (uint32_t i = 0; i < s->groups.n; i++) {
 		struct sync_group *g = paged_array_at(&s->groups, i);
 		for (enum kube_family f = 0; f < KUBE_FAMILIES; f++)
-			if (g->slots[f].vip != NULL && g->slots[f].list != s->sources[KUBE_SOURCE_MANAGERS].list)
-				take_listed(s, g, f, NULL);
+			if (g->slots[f].vip != nullptr && g->slots[f].list != s->sources[KUBE_SOURCE_MANAGERS].list)
+				take_listed(s, g, f, nullptr);
 	}
 }

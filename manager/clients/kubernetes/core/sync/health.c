@@ -1,6 +1,8 @@
 // Turns what the managers know about failing VIPs into an alarm for each Service.
 //
 // An alarm begins and ends only after HOLD_US, so that a rollout or a restart causes no Event.
+#include <stdcountof.h>
+
 #include "common/base/prose.h"
 #include "manager/clients/kubernetes/core/sync/health.h"
 
@@ -35,10 +37,10 @@ __attribute__((format(printf, 4, 5))) static void raise_alarm(struct diagnosis *
                                                               const struct ip_addr *node, const char *format, ...)
 {
 	va_list args;
-	if (d->alarm.reason != NULL)
+	if (d->alarm.reason != nullptr)
 		return;
 	d->alarm.reason = reason;
-	if (node != NULL)
+	if (node != nullptr)
 		d->alarm.node = *node;
 	va_start(args, format);
 	prose_vformat(d->alarm.text, sizeof d->alarm.text, format, args);
@@ -69,9 +71,9 @@ static void check_clients(struct diagnosis *d, const struct traffic_finding *f, 
 	};
 	const bool may_be_closed = !e->as_is && (f->cause == FINDING_REFUSED || f->cause == FINDING_UNANSWERED);
 	const struct store_mark *probe = store_lookup_unhealthy(d->state, &f->key.dip, &f->key.vip, e);
-	const char *cause = causes[f->cause] != NULL ? causes[f->cause] : causes[FINDING_OTHER];
+	const char *cause = causes[f->cause] != nullptr ? causes[f->cause] : causes[FINDING_OTHER];
 	d->n_failed += f->n_failed;
-	if (probe != NULL)
+	if (probe != nullptr)
 		raise_alarm(d, REASON_CLIENTS_FAIL, &f->key.dip, "connections to %s fail, and so does its probe: %s", port,
 		            probe->info.cause);
 	else if (f->cause == FINDING_NO_RETURN)
@@ -93,17 +95,17 @@ static void check_nodes(struct diagnosis *d, const struct vip_config *vip, const
 	d->is_down = true;
 	for (const struct endpoint_dip *at = e->dips; at < e->dips + e->n_dips; at++) {
 		const struct store_mark *mark = store_lookup_unhealthy(d->state, &at->dip, &vip->vip, e);
-		if (state == ENDPOINT_ALL_DOWN && mark != NULL && is_probe_trusted)
+		if (state == ENDPOINT_ALL_DOWN && mark != nullptr && is_probe_trusted)
 			raise_alarm(d, REASON_NODES_UNHEALTHY, &at->dip, "%s, and no other node of %s is healthy", mark->info.cause,
 			            port);
 		if (state == ENDPOINT_ALL_DOWN)
 			continue;
 		mark = store_lookup_gone_host(d->state, &at->dip);
-		const char *advice = mark != NULL && !vip->stays_at_holder ? TUNNEL_ADVICE : "";
-		if (mark == NULL)
+		const char *advice = mark != nullptr && !vip->stays_at_holder ? TUNNEL_ADVICE : "";
+		if (mark == nullptr)
 			mark = store_lookup_closed_port(d->state, &at->dip);
 		raise_alarm(d, REASON_NODES_DOWN, &at->dip, "it gets no packets (%s), nor does any other node of %s%s",
-		            mark != NULL ? mark->info.cause : "it is detached", port, advice);
+		            mark != nullptr ? mark->info.cause : "it is detached", port, advice);
 	}
 }
 
@@ -111,7 +113,7 @@ static const struct traffic_finding *find_fault(const struct diagnosis *d, struc
 {
 	const struct traffic_finding *f =
 		sorted_lookup(&key, d->findings->items, d->findings->n, sizeof *f, traffic_key_compare_endpoints);
-	return f != NULL && traffic_finding_is_fault(f) ? f : NULL;
+	return f != nullptr && traffic_finding_is_fault(f) ? f : nullptr;
 }
 
 static void check_port(struct diagnosis *d, const struct vip_config *vip, const struct kube_port *p, bool is_local)
@@ -119,19 +121,21 @@ static void check_port(struct diagnosis *d, const struct vip_config *vip, const 
 	char port[NAME_BYTES];
 	const struct endpoint *e = vip_config_lookup_endpoint(vip, p->protocol, p->port);
 	const struct vip_config *impaired = store_lookup_vip(d->state, &vip->vip);
-	const struct endpoint *seen = impaired != NULL ? vip_config_lookup_endpoint(impaired, p->protocol, p->port) : NULL;
-	if (e == NULL)
+	const struct endpoint *seen =
+		impaired != nullptr ? vip_config_lookup_endpoint(impaired, p->protocol, p->port) : nullptr;
+	if (e == nullptr)
 		return;
-	(void)text_format(port, sizeof port, "port %u/%s", p->port, protocol_name(p->protocol));
+	text_format(port, sizeof port, "port %u/%s", p->port, protocol_name(p->protocol));
 	d->is_down |= e->n_dips == 0;
 	if (e->n_dips == 0 && is_local)
-		raise_alarm(d, REASON_PORT_WITHOUT_PODS, NULL, "no usable node has a ready %s pod for %s; check the targetPort",
+		raise_alarm(d, REASON_PORT_WITHOUT_PODS, nullptr,
+		            "no usable node has a ready %s pod for %s; check the targetPort",
 		            kube_family_name(kube_family_of(&vip->vip)), port);
-	if (e->n_dips > 0 && seen != NULL)
+	if (e->n_dips > 0 && seen != nullptr)
 		check_nodes(d, impaired, seen, port);
 	const struct traffic_finding *f =
 		find_fault(d, (struct traffic_key){ .vip = vip->vip, .protocol = p->protocol, .port = p->port });
-	if (f != NULL)
+	if (f != nullptr)
 		check_clients(d, f, vip, e, port);
 }
 
@@ -141,13 +145,14 @@ static void check_vip(struct diagnosis *d, const struct kube_service *service, c
 {
 	char addr[IP_ADDR_TEXT_BYTES];
 	const struct store_mark *hole = store_lookup_vip_mark(d->state, OBJECT_VIP_BLACKHOLE, &vip->vip);
-	if (hole != NULL)
-		raise_alarm(d, REASON_BLACK_HOLED, NULL, "the managers have withdrawn %s: %s", ip_addr_format(&vip->vip, addr),
+	if (hole != nullptr)
+		raise_alarm(d, REASON_BLACK_HOLED, nullptr, "the managers have withdrawn %s: %s",
+		            ip_addr_format(&vip->vip, addr),
 		            hole->info.cause[0] != '\0' ? hole->info.cause : "an operator asked for it");
 	for (uint32_t i = 0; i < service->n_ports; i++)
 		check_port(d, vip, &service->ports[i], service->is_local);
-	if (find_fault(d, (struct traffic_key){ .vip = vip->vip, .kind = TRAFFIC_OF_WHOLE }) != NULL)
-		raise_alarm(d, REASON_CLIENTS_FAIL, NULL, "the rate limit of %s drops clients' packets",
+	if (find_fault(d, (struct traffic_key){ .vip = vip->vip, .kind = TRAFFIC_OF_WHOLE }) != nullptr)
+		raise_alarm(d, REASON_CLIENTS_FAIL, nullptr, "the rate limit of %s drops clients' packets",
 		            ip_addr_format(&vip->vip, addr));
 }
 
@@ -162,14 +167,14 @@ static bool has_ready_pods(const struct sync_entry *e)
 
 static bool has_reason(const char *a, const char *b)
 {
-	return a != NULL && b != NULL && strcmp(a, b) == 0;
+	return a != nullptr && b != nullptr && strcmp(a, b) == 0;
 }
 
 static bool shows_alarm(const struct sync_entry *e)
 {
 	static const char *const reasons[] = { REASON_BLACK_HOLED, REASON_CLIENTS_FAIL, REASON_NODES_DOWN,
 		                                   REASON_NODES_UNHEALTHY, REASON_PORT_WITHOUT_PODS };
-	for (size_t i = 0; i < sizeof reasons / sizeof *reasons; i++)
+	for (size_t i = 0; i < countof(reasons); i++)
 		if (has_reason(e->service->condition.reason, reasons[i]))
 			return true;
 	return false;
@@ -219,7 +224,7 @@ static void diagnose(struct kube_sync *s, struct sync_entry *e, struct diagnosis
 	h->have_probes_passed |= has_reason(e->service->condition.reason, REASON_NODES_UNHEALTHY);
 	for (enum kube_family f = 0; f < KUBE_FAMILIES; f++) {
 		const struct vip_config *vip = e->group->slots[f].vip;
-		if (vip == NULL || sync_is_foreign(s, e->group, f) || !sync_service_claims(e->service, &vip->vip))
+		if (vip == nullptr || sync_is_foreign(s, e->group, f) || !sync_service_claims(e->service, &vip->vip))
 			continue;
 		has_vip = true;
 		check_vip(&d, e->service, vip);
@@ -228,7 +233,7 @@ static void diagnose(struct kube_sync *s, struct sync_entry *e, struct diagnosis
 	const bool has_pods = has_ready_pods(e);
 	const bool is_new = !h->was_diagnosed && !shows_alarm(e);
 	if (is_excused(h, &d, is_new || !has_vip || !has_pods, s->now) || !has_pods)
-		d.alarm = (struct sync_alarm){ 0 };
+		d.alarm = (struct sync_alarm){};
 	adopt(s, e, &d.alarm);
 	h->was_diagnosed = true;
 }
@@ -239,7 +244,7 @@ static void mark_gone_dips(struct kube_sync *s, const struct store *state)
 {
 	for (struct kube_dip *dip = s->dips; dip < s->dips + s->n_dips; dip++) {
 		const struct object_key key = object_key_of_name(OBJECT_HOST_GONE, dip->host);
-		const bool is_gone = store_lookup_mark(state, &key) != NULL;
+		const bool is_gone = store_lookup_mark(state, &key) != nullptr;
 		s->are_nodes_stale |= is_gone != dip->is_gone;
 		dip->is_gone = is_gone;
 	}
@@ -255,7 +260,7 @@ void kube_sync_on_health(struct kube_sync *s, const struct store *state, const s
 	s->wants_review = !mono_is_before(now, s->review_due);
 	for (uint32_t i = 0; i < s->entries.n; i++) {
 		struct sync_entry *e = paged_array_at(&s->entries, i);
-		if (e->is_wanted && e->group != NULL)
+		if (e->is_wanted && e->group != nullptr)
 			diagnose(s, e, (struct diagnosis){ .state = state, .findings = findings, .health = &e->health });
 	}
 }
@@ -269,7 +274,7 @@ void sync_health_report(const struct kube_sync *s, const struct sync_entry *e, s
 {
 	char addr[IP_ADDR_TEXT_BYTES];
 	const struct sync_alarm *alarm = &e->health.alarm;
-	if (alarm->reason == NULL)
+	if (alarm->reason == nullptr)
 		return;
 	if (ip_addr_is_unspecified(&alarm->node)) {
 		kube_problems_add(problems, alarm->reason, "%s", alarm->text);

@@ -1,4 +1,5 @@
 // Lists, leadership, and the loop over dirty groups.
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #include "common/base/sorted.h"
@@ -10,7 +11,7 @@
 int kube_sync_create(const struct kube_sync_config *config, struct kube_sync **ret_sync)
 {
 	struct kube_sync *s = memory_array(1, sizeof *s);
-	if (s == NULL)
+	if (s == nullptr)
 		return ERR_NO_MEMORY;
 	s->config = *config;
 	s->are_nodes_stale = true;
@@ -29,7 +30,7 @@ static void destroy_pools(struct kube_sync *s)
 
 void kube_sync_destroy(struct kube_sync *s)
 {
-	if (s == NULL)
+	if (s == nullptr)
 		return;
 	while (s->groups.n > 0)
 		sync_group_remove(s, paged_array_at(&s->groups, s->groups.n - 1));
@@ -90,14 +91,15 @@ void kube_sync_list_abort(struct kube_sync *s, enum kube_source source, struct m
 void kube_sync_on_dips(struct kube_sync *s, const struct kube_dip *dips, uint32_t n)
 {
 	struct kube_dip *sorted = memory_array(n, sizeof *sorted);
-	if (!sync_has_memory(s, sorted != NULL))
+	if (!sync_has_memory(s, sorted != nullptr))
 		return;
 	for (uint32_t i = 0; i < n; i++) {
 		const struct kube_dip *old =
-			s->dips != NULL ? sorted_lookup(&dips[i], s->dips, s->n_dips, sizeof *old, ip_addr_compare_items) : NULL;
+			s->dips != nullptr ? sorted_lookup(&dips[i], s->dips, s->n_dips, sizeof *old, ip_addr_compare_items)
+							   : nullptr;
 		sorted[i] = dips[i];
-		sorted[i].is_gone = old != NULL && old->is_gone;
-		sorted[i].has_mux |= old != NULL && old->has_mux;
+		sorted[i].is_gone = old != nullptr && old->is_gone;
+		sorted[i].has_mux |= old != nullptr && old->has_mux;
 	}
 	qsort(sorted, n, sizeof *sorted, ip_addr_compare_items);
 	s->are_nodes_stale = true;
@@ -115,9 +117,9 @@ static bool is_same_but_for_usage(const struct pool *a, const struct pool *b)
 
 static bool lacks_vip(const struct sync_group *g)
 {
-	for (struct sync_link *l = g->members.first; l != NULL; l = l->next)
+	for (struct sync_link *l = g->members.first; l != nullptr; l = l->next)
 		for (enum kube_family f = 0; f < KUBE_FAMILIES; f++)
-			if (g->slots[f].vip == NULL && kube_service_has_family(sync_member(l)->service, f))
+			if (g->slots[f].vip == nullptr && kube_service_has_family(sync_member(l)->service, f))
 				return true;
 	return false;
 }
@@ -135,7 +137,7 @@ void kube_sync_on_pools(struct kube_sync *s, struct change_list *pools)
 	uint32_t n = 0;
 	bool is_same = pools->n == s->n_pools;
 	bool has_same_room = true;
-	for (; sync_has_memory(s, taken != NULL) && n < pools->n; n++) {
+	for (; sync_has_memory(s, taken != nullptr) && n < pools->n; n++) {
 		taken[n] = pools->items[n].pool;
 		is_same = is_same && is_same_but_for_usage(s->pools[n], taken[n]);
 		for (enum kube_family f = 0; is_same && f < KUBE_FAMILIES; f++)
@@ -153,7 +155,7 @@ void kube_sync_on_pools(struct kube_sync *s, struct change_list *pools)
 	s->pools = taken;
 	s->n_pools = n;
 	s->pool_list = *pools;
-	*pools = (struct change_list){ 0 };
+	*pools = (struct change_list){};
 }
 
 void kube_sync_on_managers_lost(struct kube_sync *s)
@@ -173,7 +175,7 @@ void kube_sync_on_leadership(struct kube_sync *s, bool is_leader)
 	s->outage.n = 0;
 	s->is_leader = is_leader;
 	for (uint32_t i = 0; i < s->entries.n; i++)
-		((struct sync_entry *)paged_array_at(&s->entries, i))->health = (struct sync_health){ 0 };
+		((struct sync_entry *)paged_array_at(&s->entries, i))->health = (struct sync_health){};
 }
 
 // ---- work ----
@@ -184,7 +186,7 @@ static void schedule_retry(struct kube_sync *s, struct sync_group *g, const stru
 	bool waits = false;
 	for (enum kube_family f = 0; f < KUBE_FAMILIES; f++) {
 		const struct sync_change *c = &plan->changes[f];
-		is_refused |= c->refusal != NULL || c->stuck != NULL;
+		is_refused |= c->refusal != nullptr || c->stuck != nullptr;
 		waits |= !ip_addr_is_unspecified(&c->taken) || g->slots[f].serving == SERVING_NO;
 	}
 	g->is_refused = is_refused;
@@ -194,7 +196,7 @@ static void schedule_retry(struct kube_sync *s, struct sync_group *g, const stru
 		uint64_t pause_us = sync_backoff_us(++g->n_retries, is_refused ? SYNC_BACKOFF_LONG_US : SYNC_BACKOFF_SHORT_US);
 		pause_us += is_refused ? (uint64_t)s->retries.running.n * RETRY_SPACING_US : 0;
 		sync_has_memory(s, sync_timer_start(&s->retries, &g->retry, mono_add_us(s->now, pause_us)) == 0);
-	} else if (g->check.queue == NULL) {
+	} else if (g->check.queue == nullptr) {
 		sync_timer_stop(&s->retries, &g->retry);
 		g->n_retries = 0;
 	}
@@ -205,13 +207,13 @@ static void settle(struct kube_sync *s, struct sync_group *g, const struct sync_
 	sync_queue_remove(&g->stage);
 	g->is_urgent = false;
 	g->is_fresh = false;
-	g->stuck = NULL;
+	g->stuck = nullptr;
 	for (enum kube_family f = 0; f < KUBE_FAMILIES; f++) {
 		const struct sync_change *c = &plan->changes[f];
 		sync_swap_offer(s, &g->slots[f], c->blocked_move);
-		if (c->stuck != NULL)
+		if (c->stuck != nullptr)
 			g->stuck = c->stuck;
-		else if (c->refusal == NULL && sync_is_published(g, f))
+		else if (c->refusal == nullptr && sync_is_published(g, f))
 			sync_slot_forget_refusals(&g->slots[f]);
 	}
 	sync_writes_queue(s, g, plan);
@@ -235,7 +237,7 @@ static void reconcile(struct kube_sync *s, struct sync_group *g)
 static struct sync_group *next_dirty(const struct kube_sync *s)
 {
 	struct sync_link *l = s->stages[s->stages[STAGE_DIRTY].n > 0 ? STAGE_DIRTY : STAGE_DIRTY_BULK].first;
-	return l != NULL ? SYNC_OWNER(l, struct sync_group, stage) : NULL;
+	return l != nullptr ? SYNC_OWNER(l, struct sync_group, stage) : nullptr;
 }
 
 int kube_sync_step(struct kube_sync *s, struct mono_time now)
@@ -243,15 +245,15 @@ int kube_sync_step(struct kube_sync *s, struct mono_time now)
 	s->now = now;
 	if (sync_is_active(s) && s->are_nodes_stale)
 		sync_objects_index_nodes(s);
-	for (struct sync_timer *t; (t = sync_timers_take(&s->retries, now)) != NULL;)
+	for (struct sync_timer *t; (t = sync_timers_take(&s->retries, now)) != nullptr;)
 		sync_group_retry(s, SYNC_OWNER(t, struct sync_group, retry));
-	for (struct sync_timer *t; (t = sync_timers_take(&s->pauses, now)) != NULL;)
+	for (struct sync_timer *t; (t = sync_timers_take(&s->pauses, now)) != nullptr;)
 		sync_group_wake(s, SYNC_OWNER(t, struct sync_entry, pause)->group, false);
 	sync_notices_step(s);
 	struct sync_group *g;
-	for (uint32_t i = 0; i < GROUPS_PER_STEP && sync_is_active(s) && (g = next_dirty(s)) != NULL; i++)
+	for (uint32_t i = 0; i < GROUPS_PER_STEP && sync_is_active(s) && (g = next_dirty(s)) != nullptr; i++)
 		reconcile(s, g);
-	if (next_dirty(s) == NULL)
+	if (next_dirty(s) == nullptr)
 		s->is_first_pass = false;
 	return s->is_broken ? ERR_NO_MEMORY : 0;
 }
@@ -271,7 +273,7 @@ uint32_t kube_sync_n_unknown_nodes(const struct kube_sync *s)
 
 struct mono_time kube_sync_due(const struct kube_sync *s)
 {
-	if (s->is_broken || (sync_is_active(s) && (!sync_may_act(s) || next_dirty(s) != NULL)))
+	if (s->is_broken || (sync_is_active(s) && (!sync_may_act(s) || next_dirty(s) != nullptr)))
 		return s->now;
 	// A list or request that is already due waits for the caller, and needs no timer.
 	const uint64_t times_us[] = { sync_timers_due_us(&s->retries), sync_timers_due_us(&s->pauses),
@@ -279,7 +281,7 @@ struct mono_time kube_sync_due(const struct kube_sync *s)
 		                          mono_is_before(s->now, s->list_due) ? s->list_due.us : UINT64_MAX,
 		                          mono_is_before(s->now, s->requests_due) ? s->requests_due.us : UINT64_MAX };
 	uint64_t due_us = UINT64_MAX;
-	for (size_t i = 0; i < sizeof times_us / sizeof *times_us; i++)
+	for (size_t i = 0; i < countof(times_us); i++)
 		due_us = times_us[i] < due_us ? times_us[i] : due_us;
 	return mono_from_us(due_us);
 }
@@ -310,8 +312,8 @@ struct kube_sync_stats kube_sync_stats(const struct kube_sync *s)
 		const struct sync_group *g = paged_array_at(&s->groups, i);
 		stats.n_refused += g->is_refused;
 		for (enum kube_family f = 0; f < KUBE_FAMILIES; f++)
-			*(sync_is_foreign(s, g, f) ? &stats.n_foreign_vips : &stats.n_vips) += g->slots[f].vip != NULL;
-		for (struct sync_link *l = g->members.first; l != NULL; l = l->next) {
+			*(sync_is_foreign(s, g, f) ? &stats.n_foreign_vips : &stats.n_vips) += g->slots[f].vip != nullptr;
+		for (struct sync_link *l = g->members.first; l != nullptr; l = l->next) {
 			const struct sync_entry *e = sync_member(l);
 			stats.n_services += e->is_wanted;
 			stats.n_ready += e->is_wanted && e->service->condition.is_true;

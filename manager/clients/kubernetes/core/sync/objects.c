@@ -36,15 +36,15 @@ static struct sync_entry *insert_entry(struct kube_sync *s, const char *namespac
 {
 	void *found;
 	const uint32_t i = paged_array_find(&s->entries, &(struct key){ namespace, name }, compare_entry, &found);
-	if (found != NULL || name[0] == '\0' || strlen(name) >= NAME_BYTES)
+	if (found != nullptr || name[0] == '\0' || strlen(name) >= NAME_BYTES)
 		return found;
 	struct sync_entry *e = memory_array(1, sizeof *e);
-	if (!sync_has_memory(s, e != NULL && paged_array_insert(&s->entries, i, e) == 0)) {
+	if (!sync_has_memory(s, e != nullptr && paged_array_insert(&s->entries, i, e) == 0)) {
 		memory_free(e);
-		return NULL;
+		return nullptr;
 	}
-	(void)text_copy(e->namespace, sizeof e->namespace, namespace);
-	(void)text_copy(e->name, sizeof e->name, name);
+	text_copy(e->namespace, sizeof e->namespace, namespace);
+	text_copy(e->name, sizeof e->name, name);
 	return e;
 }
 
@@ -57,7 +57,7 @@ static void destroy_entry(struct sync_entry *e)
 void sync_entry_drop_if_unused(struct kube_sync *s, struct sync_entry *e)
 {
 	void *found;
-	if (e->service != NULL || e->n_slices > 0 || e->is_being_written)
+	if (e->service != nullptr || e->n_slices > 0 || e->is_being_written)
 		return;
 	paged_array_remove(&s->entries,
 	                   paged_array_find(&s->entries, &(struct key){ e->namespace, e->name }, compare_entry, &found));
@@ -68,7 +68,7 @@ void sync_entry_drop_if_unused(struct kube_sync *s, struct sync_entry *e)
 static void wake_entry(struct kube_sync *s, const struct sync_entry *e)
 {
 	sync_group_wake(s, e->group, true);
-	for (enum kube_family f = 0; e->group != NULL && f < KUBE_FAMILIES; f++)
+	for (enum kube_family f = 0; e->group != nullptr && f < KUBE_FAMILIES; f++)
 		sync_group_wake(s, sync_holder(s, sync_status_addr(e->service, f)), true);
 }
 
@@ -84,13 +84,13 @@ static bool has_our_class(const struct kube_sync *s, const struct kube_service *
 // A Service that one of our VIPs serves stays ours, so that a mistyped or forgotten class in the configuration deletes nothing.
 static bool is_wanted(const struct kube_sync *s, const struct kube_service *service)
 {
-	if (service == NULL || service->is_deleting)
+	if (service == nullptr || service->is_deleting)
 		return false;
 	if (has_our_class(s, service))
 		return true;
 	for (enum kube_family f = 0; service->is_load_balancer && service->has_finalizer && f < KUBE_FAMILIES; f++) {
 		const struct sync_group *holder = sync_holder(s, sync_status_addr(service, f));
-		if (holder != NULL && sync_is_related(s, holder, service))
+		if (holder != nullptr && sync_is_related(s, holder, service))
 			return true;
 	}
 	return false;
@@ -100,15 +100,15 @@ static struct sync_group *choose_group(struct kube_sync *s, const struct sync_en
 {
 	char name[VIP_NAME_BYTES];
 	const struct kube_service *service = e->service;
-	if (service == NULL || !(e->is_wanted || service->has_finalizer || service->condition.is_present))
-		return NULL;
-	if (!e->is_wanted && e->group != NULL)
+	if (service == nullptr || !(e->is_wanted || service->has_finalizer || service->condition.is_present))
+		return nullptr;
+	if (!e->is_wanted && e->group != nullptr)
 		return e->group;
 	// A mistyped share key must not move a Service.
 	const bool is_unclear = service->is_unreadable || service->options.is_unclear[KUBE_OPTION_SHARE];
 	for (enum kube_family f = 0; is_unclear && f < KUBE_FAMILIES; f++) {
 		struct sync_group *holder = sync_holder(s, sync_status_addr(service, f));
-		if (holder != NULL && sync_is_related(s, holder, service))
+		if (holder != nullptr && sync_is_related(s, holder, service))
 			return holder;
 	}
 	if (service->options.is_share_optional)
@@ -119,7 +119,7 @@ static struct sync_group *choose_group(struct kube_sync *s, const struct sync_en
 		return sync_group_insert(s, name);
 	// A controller of another class uses the same finalizer. Only a VIP without other Services shows that this one is ours.
 	struct sync_group *g = sync_group_lookup(s, name);
-	return g != NULL && !sync_group_is_wanted(g) && sync_group_has_vip(g) ? g : NULL;
+	return g != nullptr && !sync_group_is_wanted(g) && sync_group_has_vip(g) ? g : nullptr;
 }
 
 static void join(struct kube_sync *s, struct sync_entry *e, struct sync_group *g)
@@ -130,14 +130,14 @@ static void join(struct kube_sync *s, struct sync_entry *e, struct sync_group *g
 	sync_queue_remove(&e->unwritten);
 	sync_timer_stop(&s->pauses, &e->pause);
 	e->n_writes = 0;
-	e->health = (struct sync_health){ 0 };
+	e->health = (struct sync_health){};
 	// A controller without the managers' list never reconciles, and would collect the names of all Services that ever existed.
 	const struct sync_group *old = e->group;
-	if (!s->sources[KUBE_SOURCE_MANAGERS].is_complete && old != NULL && old->members.n == 0 &&
+	if (!s->sources[KUBE_SOURCE_MANAGERS].is_complete && old != nullptr && old->members.n == 0 &&
 	    !sync_group_has_vip(old) && s->stages[STAGE_SENT].n == 0)
 		sync_group_remove(s, e->group);
 	e->group = g;
-	if (g == NULL)
+	if (g == nullptr)
 		return;
 	sync_queue_append(&g->members, &e->member);
 	for (enum kube_family f = 0; f < KUBE_FAMILIES; f++)
@@ -156,15 +156,15 @@ static void link_address(struct kube_sync *s, struct object_index *index, const 
 static void link_claims(struct kube_sync *s, const struct sync_entry *e, int sign)
 {
 	wake_entry(s, e);
-	for (uint32_t i = 0; e->service != NULL && i < e->service->n_ingress; i++)
+	for (uint32_t i = 0; e->service != nullptr && i < e->service->n_ingress; i++)
 		link_address(s, &s->claims, &e->service->ingress[i].addr, e, sign);
-	for (enum kube_family f = 0; e->service != NULL && f < KUBE_FAMILIES; f++)
+	for (enum kube_family f = 0; e->service != nullptr && f < KUBE_FAMILIES; f++)
 		link_address(s, &s->requests, &e->service->options.addresses[f], e, sign);
 }
 
 static bool adds_port(const struct kube_service *old, const struct kube_service *service)
 {
-	for (uint32_t i = 0; old != NULL && service != NULL && i < service->n_ports; i++)
+	for (uint32_t i = 0; old != nullptr && service != nullptr && i < service->n_ports; i++)
 		if (!kube_service_has_port(old, &service->ports[i]))
 			return true;
 	return false;
@@ -173,13 +173,13 @@ static bool adds_port(const struct kube_service *old, const struct kube_service 
 static void replace_service(struct kube_sync *s, const struct kube_meta *meta, const struct kube_service *service)
 {
 	struct sync_entry *e = insert_entry(s, meta->namespace, meta->name);
-	if (e == NULL)
+	if (e == nullptr)
 		return;
 	link_claims(s, e, -1);
-	if (e->service != NULL && strcmp(e->service->meta.uid, meta->uid) != 0)
-		join(s, e, NULL);
+	if (e->service != nullptr && strcmp(e->service->meta.uid, meta->uid) != 0)
+		join(s, e, nullptr);
 	// A list may repeat the version that a write is still about to replace.
-	if (e->service == NULL || strcmp(e->service->meta.version, meta->version) != 0)
+	if (e->service == nullptr || strcmp(e->service->meta.version, meta->version) != 0)
 		memset(e->offered, 0, sizeof e->offered);
 	if (adds_port(e->service, service))
 		e->port_edit = ++s->n_port_edits;
@@ -226,11 +226,11 @@ static void replace_namespace(struct kube_sync *s, const struct kube_meta *meta,
 
 static void add_slice(struct kube_sync *s, const struct kube_slice *slice)
 {
-	struct sync_entry *e = slice != NULL ? insert_entry(s, slice->meta.namespace, slice->service) : NULL;
-	if (e == NULL)
+	struct sync_entry *e = slice != nullptr ? insert_entry(s, slice->meta.namespace, slice->service) : nullptr;
+	if (e == nullptr)
 		return;
 	const struct kube_slice **slices = memory_grow(e->slices, e->n_slices, &e->slices_capacity, sizeof(void *));
-	if (!sync_has_memory(s, slices != NULL))
+	if (!sync_has_memory(s, slices != nullptr))
 		return;
 	e->slices = slices;
 	e->slices[e->n_slices++] = slice;
@@ -239,8 +239,8 @@ static void add_slice(struct kube_sync *s, const struct kube_slice *slice)
 
 static void remove_slice(struct kube_sync *s, const struct kube_slice *slice)
 {
-	struct sync_entry *e = slice != NULL ? insert_entry(s, slice->meta.namespace, slice->service) : NULL;
-	if (e == NULL)
+	struct sync_entry *e = slice != nullptr ? insert_entry(s, slice->meta.namespace, slice->service) : nullptr;
+	if (e == nullptr)
 		return;
 	for (uint32_t i = 0; i < e->n_slices; i++)
 		if (e->slices[i] == slice)
@@ -262,16 +262,17 @@ void sync_objects_index_nodes(struct kube_sync *s)
 {
 	const struct paged_array *objects = &s->sources[KUBE_SOURCE_NODES].objects;
 	const struct kube_node **nodes = memory_array(objects->n, sizeof(void *));
-	for (uint32_t i = 0; nodes != NULL && i < objects->n; i++)
+	for (uint32_t i = 0; nodes != nullptr && i < objects->n; i++)
 		nodes[i] = (const void *)((const struct stored *)paged_array_at(objects, i))->meta;
-	struct kube_node_set *set = nodes != NULL ? kube_node_set_create(nodes, objects->n, s->dips, s->n_dips) : NULL;
+	struct kube_node_set *set =
+		nodes != nullptr ? kube_node_set_create(nodes, objects->n, s->dips, s->n_dips) : nullptr;
 	s->n_unknown_nodes = 0;
-	for (uint32_t i = 0; set != NULL && i < objects->n; i++)
+	for (uint32_t i = 0; set != nullptr && i < objects->n; i++)
 		s->n_unknown_nodes += is_unknown(set, nodes[i]);
 	memory_free(nodes);
-	if (!sync_has_memory(s, set != NULL))
+	if (!sync_has_memory(s, set != nullptr))
 		return;
-	if (s->nodes == NULL || !kube_node_set_equal(s->nodes, set))
+	if (s->nodes == nullptr || !kube_node_set_equal(s->nodes, set))
 		sync_groups_wake(s);
 	kube_node_set_destroy(s->nodes);
 	s->nodes = set;
@@ -296,14 +297,14 @@ static void destroy_object(enum kube_source source, void *object)
 static void replace(struct kube_sync *s, enum kube_source source, void *old, void *object)
 {
 	if (source == KUBE_SOURCE_SERVICES) {
-		replace_service(s, object != NULL ? object : old, object);
+		replace_service(s, object != nullptr ? object : old, object);
 	} else if (source == KUBE_SOURCE_SLICES) {
 		add_slice(s, object);
 		remove_slice(s, old);
 	} else if (source == KUBE_SOURCE_NAMESPACES) {
-		replace_namespace(s, object != NULL ? object : old, object);
+		replace_namespace(s, object != nullptr ? object : old, object);
 	} else {
-		s->are_nodes_stale |= old == NULL || object == NULL || !kube_node_equal(old, object);
+		s->are_nodes_stale |= old == nullptr || object == nullptr || !kube_node_equal(old, object);
 	}
 	destroy_object(source, old);
 }
@@ -312,7 +313,7 @@ static void remove_at(struct kube_sync *s, enum kube_source source, uint32_t i)
 {
 	struct stored *stored = paged_array_at(&s->sources[source].objects, i);
 	paged_array_remove(&s->sources[source].objects, i);
-	replace(s, source, stored->meta, NULL);
+	replace(s, source, stored->meta, nullptr);
 	memory_free(stored);
 }
 
@@ -322,13 +323,13 @@ static void take(struct kube_sync *s, enum kube_source source, struct kube_meta 
 	struct paged_array *objects = &s->sources[source].objects;
 	const uint32_t i = paged_array_find(objects, &(struct key){ meta->namespace, meta->name }, compare_stored, &found);
 	if (is_deleted) {
-		if (found != NULL)
+		if (found != nullptr)
 			remove_at(s, source, i);
 		destroy_object(source, meta);
 		return;
 	}
-	struct stored *stored = found != NULL ? found : memory_array(1, sizeof *stored);
-	if (found == NULL && !sync_has_memory(s, stored != NULL && paged_array_insert(objects, i, stored) == 0)) {
+	struct stored *stored = found != nullptr ? found : memory_array(1, sizeof *stored);
+	if (found == nullptr && !sync_has_memory(s, stored != nullptr && paged_array_insert(objects, i, stored) == 0)) {
 		memory_free(stored);
 		destroy_object(source, meta);
 		return;
@@ -343,7 +344,7 @@ void kube_sync_on_service(struct kube_sync *s, struct kube_service *service, boo
 	const struct key key = { "", service->meta.namespace };
 	const struct stored *namespace =
 		paged_array_lookup(&s->sources[KUBE_SOURCE_NAMESPACES].objects, &key, compare_stored);
-	service->namespace = namespace != NULL ? (const void *)namespace->meta : NULL;
+	service->namespace = namespace != nullptr ? (const void *)namespace->meta : nullptr;
 	take(s, KUBE_SOURCE_SERVICES, &service->meta, is_deleted);
 }
 

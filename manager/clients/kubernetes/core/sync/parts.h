@@ -217,12 +217,12 @@ static inline bool sync_may_act(const struct kube_sync *s)
 
 static inline bool sync_group_is_settled(const struct sync_group *g)
 {
-	return g->stage.queue == NULL;
+	return g->stage.queue == nullptr;
 }
 
 static inline bool sync_group_has_vip(const struct sync_group *g)
 {
-	return g->slots[KUBE_IPV4].vip != NULL || g->slots[KUBE_IPV6].vip != NULL;
+	return g->slots[KUBE_IPV4].vip != nullptr || g->slots[KUBE_IPV6].vip != nullptr;
 }
 
 static inline struct sync_entry *sync_member(struct sync_link *l)

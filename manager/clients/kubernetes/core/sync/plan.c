@@ -33,7 +33,7 @@ static struct kube_member member_of(const struct sync_entry *e)
 	};
 	for (enum kube_family f = 0; f < KUBE_FAMILIES; f++) {
 		const struct ip_addr *addr = sync_status_addr(e->service, f);
-		m.addrs[f] = addr != NULL && ip_addr_is_unspecified(&e->offered[f]) ? *addr : e->offered[f];
+		m.addrs[f] = addr != nullptr && ip_addr_is_unspecified(&e->offered[f]) ? *addr : e->offered[f];
 	}
 	return m;
 }
@@ -43,13 +43,13 @@ static uint32_t collect_guests(const struct kube_sync *s, const struct sync_grou
 {
 	uint32_t n = 0;
 	for (enum kube_family f = 0; f < KUBE_FAMILIES; f++) {
-		if (g->slots[f].vip == NULL)
+		if (g->slots[f].vip == nullptr)
 			continue;
 		struct object_walk walk = object_index_at(&s->claims, &g->slots[f].vip->vip);
-		for (const struct sync_entry *e; (e = sync_next_claimant(&walk)) != NULL;) {
+		for (const struct sync_entry *e; (e = sync_next_claimant(&walk)) != nullptr;) {
 			if (!sync_is_guest(s, g, e, f) || (f == KUBE_IPV6 && sync_is_guest(s, g, e, KUBE_IPV4)))
 				continue;
-			if (p != NULL) {
+			if (p != nullptr) {
 				p->guests[n] = copy_guest(s, g, e);
 				p->members[p->n_wanted + n] = (struct kube_member){
 					.service = &p->guests[n], .slices = e->slices, .n_slices = e->n_slices, .is_guest = true
@@ -63,12 +63,12 @@ static uint32_t collect_guests(const struct kube_sync *s, const struct sync_grou
 
 static bool collect_members(struct kube_sync *s, const struct sync_group *g, struct sync_plan *p)
 {
-	p->n_guests = collect_guests(s, g, NULL);
+	p->n_guests = collect_guests(s, g, nullptr);
 	p->guests = memory_array(p->n_guests, sizeof *p->guests);
 	p->members = memory_array(g->members.n + p->n_guests, sizeof *p->members);
-	if (!sync_has_memory(s, p->guests != NULL && p->members != NULL))
+	if (!sync_has_memory(s, p->guests != nullptr && p->members != nullptr))
 		return false;
-	for (struct sync_link *l = g->members.first; l != NULL; l = l->next) {
+	for (struct sync_link *l = g->members.first; l != nullptr; l = l->next) {
 		const struct sync_entry *e = sync_member(l);
 		if (e->is_wanted)
 			p->members[p->n_wanted++] = member_of(e);
@@ -87,7 +87,7 @@ static struct kube_group describe(const struct kube_sync *s, const struct sync_g
 	in.members = members;
 	in.n_members = n;
 	for (enum kube_family f = 0; f < KUBE_FAMILIES; f++) {
-		in.present[f] = sync_is_foreign(s, g, f) ? NULL : g->slots[f].vip;
+		in.present[f] = sync_is_foreign(s, g, f) ? nullptr : g->slots[f].vip;
 		in.full[f] = g->slots[f].full;
 	}
 	return in;
@@ -100,14 +100,14 @@ static const struct sync_refusal *propose(const struct planner *p, enum sync_att
                                           const struct vip_config *vip)
 {
 	const struct sync_refusal *refusal = p->slot->refusals[attempt];
-	if (refusal != NULL && !refusal->is_due && vip_config_equal(refusal->vip, vip))
+	if (refusal != nullptr && !refusal->is_due && vip_config_equal(refusal->vip, vip))
 		return refusal;
-	if (p->change->vip == NULL) {
+	if (p->change->vip == nullptr) {
 		p->change->attempt = attempt;
 		p->change->vip = vip_config_clone(vip);
-		sync_has_memory(p->sync, p->change->vip != NULL);
+		sync_has_memory(p->sync, p->change->vip != nullptr);
 	}
-	return NULL;
+	return nullptr;
 }
 
 static bool has_better_right(const struct planner *p, const struct ip_addr *addr)
@@ -116,20 +116,20 @@ static bool has_better_right(const struct planner *p, const struct ip_addr *addr
 	const struct sync_claimants claimants = sync_claimants_of(p->sync, p->group, addr);
 	if (claimants.is_confirmed_elsewhere && !claimants.is_requested_here)
 		return true;
-	return holder != NULL && (sync_is_published(holder, p->family) || sync_is_foreign(p->sync, holder, p->family));
+	return holder != nullptr && (sync_is_published(holder, p->family) || sync_is_foreign(p->sync, holder, p->family));
 }
 
 // The oldest member with an address in its status to which no other group has a better right.
 // A member that could get no new address may still keep the one that it has.
 static const struct kube_member *find_claimant(const struct planner *p, bool can_get_new)
 {
-	const struct kube_member *oldest = NULL;
+	const struct kube_member *oldest = nullptr;
 	for (const struct kube_member *m = p->plan->members; m < p->plan->members + p->plan->n_wanted; m++) {
 		const struct ip_addr *addr = sync_status_addr(m->service, p->family);
 		const bool takes_part = can_get_new ? m->outcome.has_family[p->family] : m->outcome.is_admitted[p->family];
-		if (addr == NULL || !takes_part || has_better_right(p, addr))
+		if (addr == nullptr || !takes_part || has_better_right(p, addr))
 			continue;
-		if (oldest == NULL || m->service->created_ms < oldest->service->created_ms)
+		if (oldest == nullptr || m->service->created_ms < oldest->service->created_ms)
 			oldest = m;
 	}
 	return oldest;
@@ -139,27 +139,27 @@ static const struct kube_member *find_claimant(const struct planner *p, bool can
 // document that the managers have just accepted, before the status changes.
 static void plan_keep(const struct planner *p, const struct vip_config *wanted)
 {
-	const struct kube_member *claimant = find_claimant(p, wanted != NULL);
-	if (claimant == NULL)
+	const struct kube_member *claimant = find_claimant(p, wanted != nullptr);
+	if (claimant == nullptr)
 		return;
 	const struct ip_addr *addr = sync_status_addr(claimant->service, p->family);
 	const struct kube_group all = sync_pools(p->sync);
 	struct sync_group *donor = sync_holder(p->sync, addr);
 	const struct pool *pool = kube_pool_of_addr(&all, addr);
-	struct vip_config assumed = wanted != NULL ? *wanted : (struct vip_config){ 0 };
+	struct vip_config assumed = wanted != nullptr ? *wanted : (struct vip_config){};
 	assumed.vip = *addr;
-	if (pool != NULL)
+	if (pool != nullptr)
 		memcpy(assumed.pool, pool->name, sizeof assumed.pool);
 	struct kube_member *members = memory_copy(p->plan->members, p->plan->n_wanted * sizeof *members);
 	struct kube_group in = describe(p->sync, p->group, members, p->plan->n_wanted);
-	in.present[p->family] = donor != NULL ? donor->slots[p->family].vip : &assumed;
+	in.present[p->family] = donor != nullptr ? donor->slots[p->family].vip : &assumed;
 	struct kube_mapped mapped[KUBE_FAMILIES];
-	if (sync_has_memory(p->sync, members != NULL && kube_map(&in, mapped) == 0)) {
+	if (sync_has_memory(p->sync, members != nullptr && kube_map(&in, mapped) == 0)) {
 		const struct kube_mapped *m = &mapped[p->family];
-		const bool has_left_on_request = m->moved != NULL && p->slot->vip != NULL;
+		const bool has_left_on_request = m->moved != nullptr && p->slot->vip != nullptr;
 		const bool is_served = members[claimant - p->plan->members].outcome.has_family[p->family];
-		if (m->vip != NULL && (wanted != NULL || is_served) && !has_left_on_request &&
-		    propose(p, ATTEMPT_KEEP, m->vip) == NULL)
+		if (m->vip != nullptr && (wanted != nullptr || is_served) && !has_left_on_request &&
+		    propose(p, ATTEMPT_KEEP, m->vip) == nullptr)
 			p->change->donor = donor;
 		kube_mapped_fini(mapped);
 	}
@@ -170,7 +170,7 @@ static void plan_keep(const struct planner *p, const struct vip_config *wanted)
 static void plan_backends(const struct planner *p, const struct vip_config *wanted)
 {
 	struct vip_config *vip = kube_vip_fallback(p->slot->vip, wanted);
-	if (sync_has_memory(p->sync, vip != NULL) && !vip_config_equal(vip, p->slot->vip))
+	if (sync_has_memory(p->sync, vip != nullptr) && !vip_config_equal(vip, p->slot->vip))
 		p->change->stuck = propose(p, ATTEMPT_BACKENDS, vip);
 	vip_config_destroy(vip);
 }
@@ -181,7 +181,7 @@ static bool would_get_foreign_addr(const struct planner *p, const struct vip_con
 {
 	const struct kube_group all = sync_pools(p->sync);
 	const struct pool *pool = kube_pool_of_addr(&all, &p->slot->deleted_addr);
-	const bool is_same_pool = pool != NULL ? strcmp(pool->name, vip->pool) == 0 : p->sync->n_pools == 0;
+	const bool is_same_pool = pool != nullptr ? strcmp(pool->name, vip->pool) == 0 : p->sync->n_pools == 0;
 	return p->slot->was_deleted_again && is_same_pool &&
 	       sync_claimants_of(p->sync, p->group, &p->slot->deleted_addr).has_foreign_rival;
 }
@@ -189,7 +189,7 @@ static bool would_get_foreign_addr(const struct planner *p, const struct vip_con
 static bool is_taken(const struct planner *p, const struct ip_addr *addr)
 {
 	const struct sync_group *holder = sync_holder(p->sync, addr);
-	return (holder != NULL && holder != p->group) || sync_claimants_of(p->sync, p->group, addr).has_rival;
+	return (holder != nullptr && holder != p->group) || sync_claimants_of(p->sync, p->group, addr).has_rival;
 }
 
 // A creation or a move.
@@ -232,24 +232,24 @@ static bool has_brought(const struct planner *p, const struct ip_addr *addr)
 static void plan_move(const struct planner *p, const struct vip_config *moved)
 {
 	const struct sync_slot *partners[SYNC_BATCH_VIPS];
-	if (p->change->vip != NULL)
+	if (p->change->vip != nullptr)
 		return;
 	if (has_brought(p, &moved->vip)) {
 		p->change->refusal = propose(p, ATTEMPT_MOVE, moved);
-		p->change->donor = p->change->vip != NULL ? sync_holder(p->sync, &moved->vip) : NULL;
+		p->change->donor = p->change->vip != nullptr ? sync_holder(p->sync, &moved->vip) : nullptr;
 		return;
 	}
 	plan_place(p, ATTEMPT_MOVE, moved);
-	if (p->change->vip != NULL)
+	if (p->change->vip != nullptr)
 		return;
 	p->change->blocked_move = vip_config_clone(moved);
-	sync_has_memory(p->sync, p->change->blocked_move != NULL);
+	sync_has_memory(p->sync, p->change->blocked_move != nullptr);
 	const uint32_t n = sync_swap_find(p->sync, p->slot, moved, partners);
 	if (n == 0) {
 		// A busy partner is about to offer its address again, and the refusal is not worth reporting then.
 		const struct sync_refusal *refusal = p->slot->refusals[ATTEMPT_SWAP];
-		const struct sync_group *partner = refusal != NULL ? sync_holder(p->sync, &refusal->vip->vip) : NULL;
-		if (partner != NULL && !sync_group_is_settled(partner))
+		const struct sync_group *partner = refusal != nullptr ? sync_holder(p->sync, &refusal->vip->vip) : nullptr;
+		if (partner != nullptr && !sync_group_is_settled(partner))
 			p->change->refusal = refusal;
 		return;
 	}
@@ -262,11 +262,11 @@ static void plan_update(const struct planner *p, const struct kube_mapped *m)
 {
 	p->change->is_applied = vip_config_equal(m->vip, p->slot->vip);
 	if (p->change->is_applied) {
-		if (m->moved != NULL)
+		if (m->moved != nullptr)
 			plan_move(p, m->moved);
 		return;
 	}
-	if (p->slot->refusals[ATTEMPT_PUT] != NULL)
+	if (p->slot->refusals[ATTEMPT_PUT] != nullptr)
 		plan_backends(p, m->vip);
 	p->change->refusal = propose(p, ATTEMPT_PUT, m->vip);
 }
@@ -285,27 +285,27 @@ static void plan_family(const struct planner *p, const struct kube_mapped *m)
 {
 	const struct vip_config *present = p->slot->vip;
 	const struct sync_claimants claimants =
-		present != NULL ? sync_claimants_of(p->sync, p->group, &present->vip) : (struct sync_claimants){ 0 };
+		present != nullptr ? sync_claimants_of(p->sync, p->group, &present->vip) : (struct sync_claimants){};
 	if (sync_may_reclaim(p->sync, p->group, p->family))
 		plan_keep(p, m->vip);
-	if (present == NULL) {
-		if (m->vip != NULL && vip_is_unplaced(m->vip))
+	if (present == nullptr) {
+		if (m->vip != nullptr && vip_is_unplaced(m->vip))
 			plan_return(p, m->vip);
-		if (m->vip != NULL)
+		if (m->vip != nullptr)
 			plan_place(p, ATTEMPT_PUT, m->vip);
 	} else if (!claimants.has_wanted && !sync_is_published(p->group, p->family) &&
-	           (m->vip == NULL || must_give_back(p, &claimants))) {
+	           (m->vip == nullptr || must_give_back(p, &claimants))) {
 		p->change->refusal = p->change->stuck = propose(p, ATTEMPT_DELETE, present);
-	} else if (m->vip != NULL) {
+	} else if (m->vip != nullptr) {
 		plan_update(p, m);
 	}
 }
 
 bool sync_plan_init(struct sync_plan *p, struct kube_sync *s, const struct sync_group *g)
 {
-	*p = (struct sync_plan){ 0 };
+	*p = (struct sync_plan){};
 	s->counters.reconciles++;
-	struct kube_mapped mapped[KUBE_FAMILIES] = { 0 };
+	struct kube_mapped mapped[KUBE_FAMILIES] = {};
 	if (collect_members(s, g, p) && p->n_wanted + p->n_guests > 0) {
 		const struct kube_group in = describe(s, g, p->members, p->n_wanted + p->n_guests);
 		sync_has_memory(s, kube_map(&in, mapped) == 0);

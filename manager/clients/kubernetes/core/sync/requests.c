@@ -10,27 +10,27 @@
 static struct sync_group *first_of(const struct kube_sync *s, enum sync_stage stage)
 {
 	struct sync_link *l = s->stages[stage].first;
-	return l != NULL ? SYNC_OWNER(l, struct sync_group, stage) : NULL;
+	return l != nullptr ? SYNC_OWNER(l, struct sync_group, stage) : nullptr;
 }
 
 static bool is_update(const struct sync_slot *slot, enum sync_attempt attempt)
 {
-	return slot->vip != NULL && (attempt == ATTEMPT_PUT || attempt == ATTEMPT_BACKENDS);
+	return slot->vip != nullptr && (attempt == ATTEMPT_PUT || attempt == ATTEMPT_BACKENDS);
 }
 
 // SYNC_STAGES: there is no change.
 static enum sync_stage stage_of(const struct sync_group *g, enum kube_family f, const struct sync_change *c)
 {
-	if (c->vip == NULL)
+	if (c->vip == nullptr)
 		return SYNC_STAGES;
-	const bool is_retry = g->slots[f].refusals[c->attempt] != NULL && !g->is_urgent;
+	const bool is_retry = g->slots[f].refusals[c->attempt] != nullptr && !g->is_urgent;
 	if (is_update(&g->slots[f], c->attempt)) {
 		if (g->is_urgent)
 			return STAGE_UPDATE;
 		return is_retry ? STAGE_RETRY : STAGE_UPDATE_BULK;
 	}
 	// Somebody else may have taken the name or the address since the last list. The donor's lookup may fall into the batch before.
-	if (!g->is_fresh || (c->donor != NULL && (c->donor->is_unsure || c->donor->lookup + 1 < g->lookup)))
+	if (!g->is_fresh || (c->donor != nullptr && (c->donor->is_unsure || c->donor->lookup + 1 < g->lookup)))
 		return STAGE_LOOKUP;
 	if (c->attempt == ATTEMPT_KEEP || c->attempt == ATTEMPT_RETURN)
 		return STAGE_KEEP;
@@ -62,7 +62,7 @@ static uint32_t pool_index_of(const struct kube_sync *s, const struct vip_config
 static void note_full_pool(struct kube_sync *s, struct sync_slot *slot, const struct vip_config *vip,
                            const struct error *err)
 {
-	if (slot->vip != NULL || !vip_is_unplaced(vip) || err->code != ERR_LIMIT || strcmp(err->field, "pool") != 0)
+	if (slot->vip != nullptr || !vip_is_unplaced(vip) || err->code != ERR_LIMIT || strcmp(err->field, "pool") != 0)
 		return;
 	kube_pool_set_add(&slot->full, pool_index_of(s, vip));
 	kube_pool_set_add(&s->full[kube_family_of(&vip->vip)], pool_index_of(s, vip));
@@ -74,7 +74,7 @@ static bool learn_full_pools(const struct kube_sync *s, struct sync_group *g, co
 {
 	for (enum kube_family f = 0; f < KUBE_FAMILIES; f++) {
 		const struct vip_config *vip = plan->changes[f].vip;
-		if (g->slots[f].vip != NULL || vip == NULL || !vip_is_unplaced(vip))
+		if (g->slots[f].vip != nullptr || vip == nullptr || !vip_is_unplaced(vip))
 			continue;
 		const uint32_t i = pool_index_of(s, vip);
 		if (kube_pool_set_has(&s->full[f], i) && !kube_pool_set_has(&g->slots[f].full, i)) {
@@ -98,7 +98,7 @@ static void fill_lookup(struct kube_sync *s)
 	struct kube_sync_request *r = &s->sent.request;
 	r->names = s->sent.names;
 	s->n_lookups++;
-	for (struct sync_group *g; r->n_names < SYNC_BATCH_VIPS && (g = first_of(s, STAGE_LOOKUP)) != NULL;) {
+	for (struct sync_group *g; r->n_names < SYNC_BATCH_VIPS && (g = first_of(s, STAGE_LOOKUP)) != nullptr;) {
 		r->names[r->n_names++] = vip_name_id(s->config.mapping->tenant, g->name);
 		g->is_unsure = false;
 		sync_queue_append(&s->stages[STAGE_SENT], &g->stage);
@@ -108,9 +108,9 @@ static void fill_lookup(struct kube_sync *s)
 // NULL deletes.
 static void append_change(struct kube_sync *s, const struct ip_addr *addr, const struct vip_config *vip)
 {
-	struct change c = { .key = object_key_of_addr(OBJECT_VIP, addr), .is_delete = vip == NULL };
-	c.vip = vip != NULL ? vip_config_clone(vip) : NULL;
-	sync_has_memory(s, (vip == NULL || c.vip != NULL) && change_list_append(&s->sent.request.changes, &c) == 0);
+	struct change c = { .key = object_key_of_addr(OBJECT_VIP, addr), .is_delete = vip == nullptr };
+	c.vip = vip != nullptr ? vip_config_clone(vip) : nullptr;
+	sync_has_memory(s, (vip == nullptr || c.vip != nullptr) && change_list_append(&s->sent.request.changes, &c) == 0);
 }
 
 static size_t size_of(const struct vip_config *vip)
@@ -135,10 +135,10 @@ static void add_partners(struct kube_sync *s, const struct sync_slot *slot, cons
 	const uint32_t n = sync_swap_find(s, slot, moved, partners);
 	for (uint32_t i = 0; i < n; i++) {
 		struct vip_config *vip = vip_config_clone(partners[i]->blocked_move);
-		if (!sync_has_memory(s, vip != NULL))
+		if (!sync_has_memory(s, vip != nullptr))
 			return;
 		vip->vip = (i == 0 ? slot : partners[i - 1])->vip->vip;
-		append_change(s, &partners[i]->vip->vip, NULL);
+		append_change(s, &partners[i]->vip->vip, nullptr);
 		append_change(s, &vip->vip, vip);
 		add_item(s, sync_holder(s, &partners[i]->vip->vip), ATTEMPT_SWAP, vip);
 	}
@@ -149,19 +149,19 @@ static bool add_change(struct kube_sync *s, struct sync_group *g, struct sync_ch
 {
 	struct sync_sent *sent = &s->sent;
 	const struct sync_slot *slot = &g->slots[kube_family_of(&c->vip->vip)];
-	const bool goes_alone = c->donor != NULL || c->attempt == ATTEMPT_SWAP || slot->refusals[c->attempt] != NULL;
+	const bool goes_alone = c->donor != nullptr || c->attempt == ATTEMPT_SWAP || slot->refusals[c->attempt] != nullptr;
 	sent->n_bytes += size_of(c->vip);
 	if (sent->n_items > 0 && (goes_alone || sent->n_bytes > BATCH_BYTES))
 		return false;
-	if (slot->vip != NULL && !is_update(slot, c->attempt))
-		append_change(s, &slot->vip->vip, NULL);
+	if (slot->vip != nullptr && !is_update(slot, c->attempt))
+		append_change(s, &slot->vip->vip, nullptr);
 	add_item(s, g, c->attempt, c->vip);
 	if (c->attempt == ATTEMPT_SWAP)
 		add_partners(s, slot, c->blocked_move);
 	if (c->attempt != ATTEMPT_DELETE)
 		append_change(s, &c->vip->vip, c->vip);
-	sent->request.takes_over = c->donor != NULL;
-	c->vip = NULL;
+	sent->request.takes_over = c->donor != nullptr;
+	c->vip = nullptr;
 	return !goes_alone && sent->n_items < s->batch_limits[sent->stage];
 }
 
@@ -169,7 +169,7 @@ static void fill_command(struct kube_sync *s, enum sync_stage stage)
 {
 	bool has_room = true;
 	struct sync_plan plan;
-	for (struct sync_group *g; has_room && (g = first_of(s, stage)) != NULL && sync_plan_init(&plan, s, g);) {
+	for (struct sync_group *g; has_room && (g = first_of(s, stage)) != nullptr && sync_plan_init(&plan, s, g);) {
 		if (!sync_requests_stage(s, g, &plan))
 			sync_queue_append(&s->stages[STAGE_DIRTY], &g->stage);
 		const bool stays = g->stage.queue == &s->stages[stage];
@@ -199,12 +199,12 @@ static enum sync_stage choose_stage(const struct kube_sync *s)
 const struct kube_sync_request *kube_sync_next_request(struct kube_sync *s)
 {
 	if (!sync_may_act(s) || s->stages[STAGE_SENT].n > 0 || mono_is_before(s->now, s->requests_due))
-		return NULL;
+		return nullptr;
 	while (!s->is_broken && s->stages[STAGE_SENT].n == 0) {
 		s->sent.stage = choose_stage(s);
 		if (s->sent.stage == STAGE_SENT) {
 			memset(s->full, 0, sizeof s->full);
-			return NULL;
+			return nullptr;
 		}
 		if (s->sent.stage == STAGE_LOOKUP)
 			fill_lookup(s);
@@ -212,7 +212,7 @@ const struct kube_sync_request *kube_sync_next_request(struct kube_sync *s)
 			fill_command(s, s->sent.stage);
 	}
 	s->n_updates = s->sent.stage == STAGE_UPDATE ? s->n_updates + 1 : 0;
-	return s->is_broken ? NULL : &s->sent.request;
+	return s->is_broken ? nullptr : &s->sent.request;
 }
 
 // ---- answers ----
@@ -222,19 +222,19 @@ static struct vip_config *take_found(const struct kube_sync *s, struct change_li
 {
 	for (uint32_t i = 0; i < found->n; i++) {
 		struct change *c = &found->items[i];
-		struct vip_config *vip = c->key.kind == OBJECT_VIP && !c->is_delete ? c->vip : NULL;
-		if (vip != NULL && kube_family_of(&vip->vip) == f && strcmp(vip->name, name) == 0 &&
+		struct vip_config *vip = c->key.kind == OBJECT_VIP && !c->is_delete ? c->vip : nullptr;
+		if (vip != nullptr && kube_family_of(&vip->vip) == f && strcmp(vip->name, name) == 0 &&
 		    strcmp(vip->tenant, s->config.mapping->tenant) == 0) {
-			c->vip = NULL;
+			c->vip = nullptr;
 			return vip;
 		}
 	}
-	return NULL;
+	return nullptr;
 }
 
 static void on_found(struct kube_sync *s, struct change_list *found)
 {
-	for (struct sync_link *l = s->stages[STAGE_SENT].first; l != NULL; l = l->next) {
+	for (struct sync_link *l = s->stages[STAGE_SENT].first; l != nullptr; l = l->next) {
 		struct sync_group *g = SYNC_OWNER(l, struct sync_group, stage);
 		for (enum kube_family f = 0; f < KUBE_FAMILIES; f++)
 			if (sync_group_set_vip(s, g, f, take_found(s, found, g->name, f)) && g->is_suspect)
@@ -248,8 +248,8 @@ static void on_found(struct kube_sync *s, struct change_list *found)
 static bool waits_for_pool(const struct sync_group *g, const struct vip_config *freed, uint32_t pool_idx)
 {
 	const struct sync_slot *slot = &g->slots[kube_family_of(&freed->vip)];
-	const struct sync_refusal *refusal = slot->refusals[slot->vip != NULL ? ATTEMPT_MOVE : ATTEMPT_PUT];
-	if (refusal == NULL || !vip_is_unplaced(refusal->vip))
+	const struct sync_refusal *refusal = slot->refusals[slot->vip != nullptr ? ATTEMPT_MOVE : ATTEMPT_PUT];
+	if (refusal == nullptr || !vip_is_unplaced(refusal->vip))
 		return false;
 	return strcmp(refusal->vip->pool, freed->pool) == 0 || kube_pool_set_has(&slot->full, pool_idx);
 }
@@ -257,15 +257,15 @@ static bool waits_for_pool(const struct sync_group *g, const struct vip_config *
 // A VIP that goes makes room for one other: in its pool, or else perhaps in a quota.
 static void hasten_retry(struct kube_sync *s, const struct vip_config *freed)
 {
-	struct sync_group *chosen = NULL;
+	struct sync_group *chosen = nullptr;
 	const uint32_t pool_idx = pool_index_of(s, freed);
 	memset(s->full, 0, sizeof s->full);
 	for (uint32_t i = s->retries.running.n; i-- > 0;) {
 		struct sync_group *g = SYNC_OWNER(paged_array_at(&s->retries.running, i), struct sync_group, retry);
-		if (waits_for_pool(g, freed, pool_idx) || (chosen == NULL && i == 0))
+		if (waits_for_pool(g, freed, pool_idx) || (chosen == nullptr && i == 0))
 			chosen = g;
 	}
-	if (chosen == NULL)
+	if (chosen == nullptr)
 		return;
 	sync_timer_stop(&s->retries, &chosen->retry);
 	sync_group_retry(s, chosen);
@@ -279,14 +279,14 @@ static void on_applied(struct kube_sync *s)
 		struct sync_slot *slot = &g->slots[f];
 		sync_slot_forget_refusal(slot, item->attempt);
 		g->is_fresh = false;
-		if (slot->vip != NULL && (item->attempt == ATTEMPT_MOVE || item->attempt == ATTEMPT_KEEP))
+		if (slot->vip != nullptr && (item->attempt == ATTEMPT_MOVE || item->attempt == ATTEMPT_KEEP))
 			hasten_retry(s, slot->vip);
 		if (item->attempt == ATTEMPT_DELETE) {
 			s->counters.vips_deleted++;
 			slot->was_deleted_again = ip_addr_equal(&slot->deleted_addr, &item->vip->vip);
 			slot->deleted_addr = item->vip->vip;
 			hasten_retry(s, item->vip);
-			sync_group_set_vip(s, g, f, NULL);
+			sync_group_set_vip(s, g, f, nullptr);
 			continue;
 		}
 		s->counters.vips_applied++;
@@ -295,7 +295,7 @@ static void on_applied(struct kube_sync *s)
 			sync_group_need_lookup(s, g); // the answer does not contain the address
 		} else {
 			sync_group_set_vip(s, g, f, item->vip);
-			item->vip = NULL;
+			item->vip = nullptr;
 		}
 	}
 	uint32_t *limit = &s->batch_limits[s->sent.stage];
@@ -306,18 +306,18 @@ static void on_refused_alone(struct kube_sync *s, struct sync_item *item, const 
 {
 	struct sync_slot *slot = &item->group->slots[kube_family_of(&item->vip->vip)];
 	struct sync_refusal *refusal = memory_array(1, sizeof *refusal);
-	if (!sync_has_memory(s, refusal != NULL))
+	if (!sync_has_memory(s, refusal != nullptr))
 		return;
 	note_full_pool(s, slot, item->vip, err);
 	refusal->vip = item->vip;
-	item->vip = NULL;
+	item->vip = nullptr;
 	struct error shown = *err;
 	error_set_change(&shown, 0, 0); // the user of a Service knows nothing of "change 2 of 2: "
-	(void)text_copy(refusal->text, sizeof refusal->text, shown.text);
+	text_copy(refusal->text, sizeof refusal->text, shown.text);
 	sync_slot_forget_refusal(slot, item->attempt);
 	slot->refusals[item->attempt] = refusal;
 	s->counters.refusals++;
-	if (slot->vip != NULL)
+	if (slot->vip != nullptr)
 		sync_group_need_lookup(s, item->group); // the cause may be that the VIP is not what we think
 }
 
@@ -331,7 +331,7 @@ static void on_refused_batch(struct kube_sync *s)
 
 static void on_unanswered(struct kube_sync *s)
 {
-	for (struct sync_link *l = s->stages[STAGE_SENT].first; l != NULL; l = l->next)
+	for (struct sync_link *l = s->stages[STAGE_SENT].first; l != nullptr; l = l->next)
 		sync_group_need_lookup(s, SYNC_OWNER(l, struct sync_group, stage));
 	if (s->sent.request.takes_over)
 		sync_group_need_lookup(s, sync_holder(s, &s->sent.items[0].vip->vip));
@@ -358,7 +358,7 @@ void sync_requests_clear(struct sync_sent *sent)
 		vip_config_destroy(sent->items[i].vip);
 	change_list_fini(&sent->request.changes);
 	memory_free(sent->request.reserved);
-	sent->request = (struct kube_sync_request){ 0 };
+	sent->request = (struct kube_sync_request){};
 	sent->n_items = 0;
 	sent->n_bytes = 0;
 }
@@ -368,7 +368,7 @@ void kube_sync_on_answer(struct kube_sync *s, const struct error *err, uint64_t 
 {
 	const bool is_lookup = s->sent.stage == STAGE_LOOKUP;
 	s->now = now;
-	if (err == NULL) {
+	if (err == nullptr) {
 		s->version = version;
 		s->n_unanswered = 0;
 		if (is_lookup)
@@ -382,7 +382,7 @@ void kube_sync_on_answer(struct kube_sync *s, const struct error *err, uint64_t 
 	} else {
 		on_refused_batch(s);
 	}
-	for (struct sync_group *g; (g = first_of(s, STAGE_SENT)) != NULL;)
+	for (struct sync_group *g; (g = first_of(s, STAGE_SENT)) != nullptr;)
 		sync_queue_append(&s->stages[g->is_unsure ? STAGE_LOOKUP : STAGE_DIRTY], &g->stage);
 	sync_requests_clear(&s->sent);
 }

@@ -39,7 +39,7 @@ static bool is_same_but_for_counts(const char *a, const char *b)
 static bool is_same_message(const char *old, const char *message)
 {
 	const char *refusal = strstr(message, REFUSED_WORDS);
-	if (refusal == NULL)
+	if (refusal == nullptr)
 		return strcmp(old, message) == 0;
 	const size_t n = (size_t)(refusal - message);
 	return strncmp(old, message, n) == 0 && is_same_but_for_counts(old + n, refusal);
@@ -77,7 +77,7 @@ static void say(struct kube_write *w, const char *reason, const char *text)
 {
 	const size_t n = strlen(w->message);
 	if (n == 0)
-		(void)text_copy(w->reason, sizeof w->reason, reason);
+		text_copy(w->reason, sizeof w->reason, reason);
 	prose_append(w->message, sizeof w->message, "%s%s", n > 0 ? "; " : "", text);
 }
 
@@ -103,8 +103,8 @@ static void say_served(struct kube_write *w, const struct sync_entry *e)
 	for (uint32_t i = 0; i < w->n_addrs; i++)
 		ip_addr_format(&w->addrs[i], addrs[i]);
 	w->is_ready = has_pods(e);
-	(void)text_format(text, sizeof text, "Ananta serves %s%s%s%s", addrs[0], w->n_addrs > 1 ? " and " : "", addrs[1],
-	                  w->is_ready ? "" : ", but the Service has no ready pod");
+	text_format(text, sizeof text, "Ananta serves %s%s%s%s", addrs[0], w->n_addrs > 1 ? " and " : "", addrs[1],
+	            w->is_ready ? "" : ", but the Service has no ready pod");
 	say(w, w->is_ready ? REASON_READY : REASON_NO_PODS, text);
 }
 
@@ -128,9 +128,9 @@ static void add_blockers(const struct kube_sync *s, const struct sync_group *g, 
 		                        "controller's configuration");
 	if (!ip_addr_is_unspecified(&c->taken))
 		add_in_use(problems, &c->taken);
-	if (c->refusal != NULL)
+	if (c->refusal != nullptr)
 		kube_problems_add(problems, REASON_REFUSED, REFUSED_WORDS " %sthe IPv%d VIP: %s",
-		                  vip != NULL ? "to change " : "", f == KUBE_IPV4 ? 4 : 6, c->refusal->text);
+		                  vip != nullptr ? "to change " : "", f == KUBE_IPV4 ? 4 : 6, c->refusal->text);
 }
 
 // ---- a wanted Service ----
@@ -145,7 +145,7 @@ static bool was_well(const struct kube_condition *c)
 // Has it passed a check, perhaps before a restart? Only another check can restore a remark.
 static bool needs_no_check(const struct kube_condition *c)
 {
-	return was_well(c) && strstr(c->message, REMARK_WORDS) == NULL;
+	return was_well(c) && strstr(c->message, REMARK_WORDS) == nullptr;
 }
 
 // A mux that restarts or takes over has seen no client, so the condition is the record that clients come.
@@ -184,7 +184,7 @@ static enum verdict evaluate_vip(struct kube_sync *s, const struct sync_entry *e
 	const struct ip_addr *addr = &slot->vip->vip;
 	char why[KUBE_PROBLEM_BYTES];
 	if (!sync_service_claims(e->service, addr)) {
-		if (slot->blocked_move != NULL && sync_service_claims(e->service, &slot->blocked_move->vip))
+		if (slot->blocked_move != nullptr && sync_service_claims(e->service, &slot->blocked_move->vip))
 			return VERDICT_WITHHELD; // it is already where its group wants to go
 		if (sync_is_contested(s, e->group, f)) {
 			add_in_use(problems, addr);
@@ -217,8 +217,8 @@ static const struct ip_addr *kept_addr(const struct kube_sync *s, const struct s
 	const struct ip_addr *addr = sync_status_addr(e->service, f);
 	const struct sync_group *holder = sync_holder(s, addr);
 	if (holder == e->group)
-		return is_left_out ? NULL : addr;
-	return holder == NULL || sync_is_guest(s, holder, e, f) ? addr : NULL;
+		return is_left_out ? nullptr : addr;
+	return holder == nullptr || sync_is_guest(s, holder, e, f) ? addr : nullptr;
 }
 
 static bool make_wanted(struct kube_sync *s, const struct sync_entry *e, const struct sync_plan *plan,
@@ -227,9 +227,9 @@ static bool make_wanted(struct kube_sync *s, const struct sync_entry *e, const s
 	const struct kube_member *m = plan->members;
 	while (m->service != e->service)
 		m++;
-	struct kube_problems problems = { 0 };
-	struct kube_problems alarms = { 0 };
-	struct kube_problems remarks = { 0 };
+	struct kube_problems problems = {};
+	struct kube_problems alarms = {};
+	struct kube_problems remarks = {};
 	sync_health_report(s, e, &alarms);
 	bool is_pending = !sync_health_is_known(e);
 	bool has_fault = alarms.n > 0;
@@ -246,10 +246,10 @@ static bool make_wanted(struct kube_sync *s, const struct sync_entry *e, const s
 		const bool is_left_out = !m->outcome.has_family[f] && serves_somebody(plan, f);
 		const struct ip_addr *addr =
 			verdict == VERDICT_SERVED ? &e->group->slots[f].vip->vip : kept_addr(s, e, f, is_left_out);
-		if (addr != NULL)
+		if (addr != nullptr)
 			w->addrs[w->n_addrs++] = *addr;
 		is_pending |= verdict == VERDICT_PENDING;
-		has_fault |= problems.n > n_problems && (addr != NULL || !e->service->prefers_dual_stack);
+		has_fault |= problems.n > n_problems && (addr != nullptr || !e->service->prefers_dual_stack);
 	}
 	for (uint32_t i = 0; i < m->outcome.problems.n; i++)
 		has_fault |= strcmp(m->outcome.problems.items[i].reason, KUBE_REASON_SINGLE_STACK) != 0;
@@ -285,19 +285,19 @@ static bool make_released(const struct kube_sync *s, const struct sync_entry *e,
 	bool has_our_addr = e->service->is_deleting;
 	for (enum kube_family f = 0; f < KUBE_FAMILIES; f++) {
 		const struct sync_group *holder = sync_holder(s, sync_status_addr(e->service, f));
-		if (holder != NULL && !sync_group_is_settled(holder))
+		if (holder != nullptr && !sync_group_is_settled(holder))
 			return false;
-		if (holder != NULL && stuck == NULL)
+		if (holder != nullptr && stuck == nullptr)
 			stuck = holder->stuck;
-		if (holder != NULL && stuck == NULL && is_abandoned(s, holder, f))
+		if (holder != nullptr && stuck == nullptr && is_abandoned(s, holder, f))
 			return false;
-		has_our_addr |= holder != NULL || sync_service_claims(e->service, &e->group->slots[f].last_addr);
+		has_our_addr |= holder != nullptr || sync_service_claims(e->service, &e->group->slots[f].last_addr);
 	}
-	if (stuck == NULL) {
+	if (stuck == nullptr) {
 		w->sets_ingress = has_our_addr;
 		return true;
 	}
-	struct kube_problems problems = { 0 };
+	struct kube_problems problems = {};
 	kube_problems_add(&problems, REASON_REFUSED, REFUSED_WORDS " to remove the VIP: %s", stuck->text);
 	say_all(w, &problems);
 	w->has_finalizer = e->service->has_finalizer;

@@ -12,8 +12,8 @@ struct step {
 void sync_swap_offer(struct kube_sync *s, struct sync_slot *slot, const struct vip_config *moved)
 {
 	vip_config_destroy(slot->blocked_move);
-	slot->blocked_move = moved != NULL ? vip_config_clone(moved) : NULL;
-	if (moved != NULL && sync_has_memory(s, slot->blocked_move != NULL))
+	slot->blocked_move = moved != nullptr ? vip_config_clone(moved) : nullptr;
+	if (moved != nullptr && sync_has_memory(s, slot->blocked_move != nullptr))
 		sync_queue_append(&s->blocked, &slot->blocked);
 	else
 		sync_queue_remove(&slot->blocked);
@@ -41,7 +41,7 @@ static uint32_t find_cycle(const struct kube_sync *s, const struct vip_config *m
 {
 	for (uint32_t i = 0, n = 1; i < n; i++) {
 		const struct vip_config *wanted = i == 0 ? moved : steps[i].slot->blocked_move;
-		for (struct sync_link *l = s->blocked.first; l != NULL; l = l->next) {
+		for (struct sync_link *l = s->blocked.first; l != nullptr; l = l->next) {
 			const struct sync_slot *slot = SYNC_OWNER(l, struct sync_slot, blocked);
 			// Only the offer of a settled group is up to date.
 			if (!would_serve(s, slot->vip, wanted) || !sync_group_is_settled(sync_holder(s, &slot->vip->vip)) ||

@@ -21,12 +21,12 @@ struct sync_queue {
 static inline void sync_queue_remove(struct sync_link *l)
 {
 	struct sync_queue *q = l->queue;
-	if (q == NULL)
+	if (q == nullptr)
 		return;
-	*(l->prev != NULL ? &l->prev->next : &q->first) = l->next;
-	*(l->next != NULL ? &l->next->prev : &q->last) = l->prev;
+	*(l->prev != nullptr ? &l->prev->next : &q->first) = l->next;
+	*(l->next != nullptr ? &l->next->prev : &q->last) = l->prev;
 	q->n--;
-	*l = (struct sync_link){ 0 };
+	*l = (struct sync_link){};
 }
 
 // Appends the link to the queue, and removes it from any other. A link that is already in this queue keeps its place.
@@ -36,7 +36,7 @@ static inline void sync_queue_append(struct sync_queue *q, struct sync_link *l)
 		return;
 	sync_queue_remove(l);
 	*l = (struct sync_link){ .queue = q, .prev = q->last };
-	*(q->last != NULL ? &q->last->next : &q->first) = l;
+	*(q->last != nullptr ? &q->last->next : &q->first) = l;
 	q->last = l;
 	q->n++;
 }
@@ -45,7 +45,7 @@ static inline void sync_queue_prepend(struct sync_queue *q, struct sync_link *l)
 {
 	sync_queue_remove(l);
 	*l = (struct sync_link){ .queue = q, .next = q->first };
-	*(q->first != NULL ? &q->first->prev : &q->last) = l;
+	*(q->first != nullptr ? &q->first->prev : &q->last) = l;
 	q->first = l;
 	q->n++;
 }
@@ -103,7 +103,7 @@ static inline uint64_t sync_timers_due_us(const struct sync_timers *all)
 static inline struct sync_timer *sync_timers_take(struct sync_timers *all, struct mono_time now)
 {
 	if (sync_timers_due_us(all) > now.us)
-		return NULL;
+		return nullptr;
 	struct sync_timer *t = paged_array_at(&all->running, 0);
 	sync_timer_stop(all, t);
 	return t;

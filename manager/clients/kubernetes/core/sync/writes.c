@@ -26,14 +26,14 @@ static void queue_if_wrong(struct kube_sync *s, struct sync_entry *e, const stru
 
 void sync_writes_queue(struct kube_sync *s, struct sync_group *g, const struct sync_plan *plan)
 {
-	for (struct sync_link *l = g->members.first; l != NULL; l = l->next)
+	for (struct sync_link *l = g->members.first; l != nullptr; l = l->next)
 		queue_if_wrong(s, sync_member(l), plan);
 	// A former guest keeps its finalizer until this group has settled.
 	for (enum kube_family f = 0; f < KUBE_FAMILIES; f++) {
 		struct object_walk walk = object_index_at(&s->claims, &g->slots[f].last_addr);
-		for (struct sync_entry *e; (e = sync_next_claimant(&walk)) != NULL;)
-			if (!e->is_wanted && e->group != NULL && e->group != g && sync_group_is_settled(e->group))
-				queue_if_wrong(s, e, NULL);
+		for (struct sync_entry *e; (e = sync_next_claimant(&walk)) != nullptr;)
+			if (!e->is_wanted && e->group != nullptr && e->group != g && sync_group_is_settled(e->group))
+				queue_if_wrong(s, e, nullptr);
 	}
 }
 
@@ -50,8 +50,8 @@ static bool make_outage_write(const struct kube_sync *s, const struct sync_entry
 		                      .has_condition = true,
 		                      .is_unknown = has_address,
 		                      .event = KUBE_WRITE_WARNING };
-	(void)text_copy(w->reason, sizeof w->reason, s->outage.items[0].reason);
-	(void)text_copy(w->message, sizeof w->message, s->outage.items[0].text);
+	text_copy(w->reason, sizeof w->reason, s->outage.items[0].reason);
+	text_copy(w->message, sizeof w->message, s->outage.items[0].text);
 	return sync_status_differs(w);
 }
 
@@ -79,7 +79,7 @@ void kube_sync_on_outage(struct kube_sync *s, const char *reason, const char *te
 static bool waits_for_class(const struct sync_entry *e)
 {
 	const struct kube_service *service = e->service;
-	return service != NULL && e->group == NULL && service->is_load_balancer && service->class == NULL &&
+	return service != nullptr && e->group == nullptr && service->is_load_balancer && service->class == nullptr &&
 	       service->n_ingress == 0 && !service->is_deleting;
 }
 
@@ -87,7 +87,7 @@ void sync_notice_update(struct kube_sync *s, struct sync_entry *e)
 {
 	if (!waits_for_class(e)) {
 		sync_timer_stop(&s->notices, &e->notice);
-		if (e->group == NULL)
+		if (e->group == nullptr)
 			sync_queue_remove(&e->unwritten);
 	} else if (!sync_timer_is_running(&e->notice)) {
 		sync_has_memory(s, sync_timer_start(&s->notices, &e->notice, mono_add_us(s->now, NOTICE_DELAY_US)) == 0);
@@ -96,7 +96,7 @@ void sync_notice_update(struct kube_sync *s, struct sync_entry *e)
 
 void sync_notices_step(struct kube_sync *s)
 {
-	for (struct sync_timer *t; (t = sync_timers_take(&s->notices, s->now)) != NULL;) {
+	for (struct sync_timer *t; (t = sync_timers_take(&s->notices, s->now)) != nullptr;) {
 		sync_queue_append(&s->unwritten, &SYNC_OWNER(t, struct sync_entry, notice)->unwritten);
 		sync_has_memory(s, sync_timer_start(&s->notices, t, mono_add_us(s->now, NOTICE_REPEAT_US)) == 0);
 	}
@@ -118,7 +118,7 @@ static struct kube_write make_notice(const struct sync_entry *e)
 static bool make_write(struct kube_sync *s, const struct sync_entry *e, struct kube_write *w)
 {
 	struct sync_plan plan;
-	if (e->group == NULL) {
+	if (e->group == nullptr) {
 		*w = make_notice(e);
 		return true;
 	}
@@ -126,8 +126,8 @@ static bool make_write(struct kube_sync *s, const struct sync_entry *e, struct k
 		return make_outage_write(s, e, w);
 	if (!sync_group_is_settled(e->group) || !sync_plan_init(&plan, s, e->group))
 		return false;
-	const bool is_known =
-		plan.changes[KUBE_IPV4].vip == NULL && plan.changes[KUBE_IPV6].vip == NULL && sync_status_make(s, e, &plan, w);
+	const bool is_known = plan.changes[KUBE_IPV4].vip == nullptr && plan.changes[KUBE_IPV6].vip == nullptr &&
+	                      sync_status_make(s, e, &plan, w);
 	sync_plan_fini(&plan);
 	if (!is_known)
 		sync_group_wake(s, e->group, true);
@@ -137,14 +137,14 @@ static bool make_write(struct kube_sync *s, const struct sync_entry *e, struct k
 const struct kube_write *kube_sync_next_write(struct kube_sync *s)
 {
 	const bool reports_outage = s->outage.n > 0 && s->sources[KUBE_SOURCE_SERVICES].is_complete && !s->is_broken;
-	while ((sync_may_act(s) || reports_outage) && s->unwritten.first != NULL) {
+	while ((sync_may_act(s) || reports_outage) && s->unwritten.first != nullptr) {
 		struct sync_entry *e = SYNC_OWNER(s->unwritten.first, struct sync_entry, unwritten);
 		struct sync_write made = { .entry = e };
 		sync_queue_remove(&e->unwritten);
 		if (!make_write(s, e, &made.write))
 			continue;
 		struct sync_write *w = memory_copy(&made, sizeof made);
-		if (!sync_has_memory(s, w != NULL))
+		if (!sync_has_memory(s, w != nullptr))
 			break;
 		sync_queue_append(&s->writes, &w->link);
 		e->is_being_written = true;
@@ -156,7 +156,7 @@ const struct kube_write *kube_sync_next_write(struct kube_sync *s)
 				e->offered[kube_family_of(&w->write.addrs[i])] = w->write.addrs[i];
 		return &w->write;
 	}
-	return NULL;
+	return nullptr;
 }
 
 void kube_sync_on_written(struct kube_sync *s, const struct kube_write *write, bool is_done, struct mono_time now)
@@ -167,7 +167,7 @@ void kube_sync_on_written(struct kube_sync *s, const struct kube_write *write, b
 	memory_free(w);
 	s->now = now;
 	e->is_being_written = false;
-	if (e->group != NULL && (!e->has_changed || e->n_writes >= SYNC_PROMPT_WRITES)) {
+	if (e->group != nullptr && (!e->has_changed || e->n_writes >= SYNC_PROMPT_WRITES)) {
 		// Until the watch brings a successful write back, another could only conflict.
 		const uint64_t pause_us =
 			is_done && !e->has_changed ? SYNC_BACKOFF_LONG_US : sync_backoff_us(e->n_writes, SYNC_BACKOFF_LONG_US);
@@ -180,7 +180,7 @@ void kube_sync_on_written(struct kube_sync *s, const struct kube_write *write, b
 
 void sync_writes_fini(struct kube_sync *s)
 {
-	for (struct sync_link *l = s->writes.first, *next; l != NULL; l = next) {
+	for (struct sync_link *l = s->writes.first, *next; l != nullptr; l = next) {
 		next = l->next;
 		memory_free(SYNC_OWNER(l, struct sync_write, link));
 	}

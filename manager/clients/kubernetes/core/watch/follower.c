@@ -14,11 +14,11 @@ enum {
 static void append_escaped(struct kube_query *query, const char *name, const char *value)
 {
 	size_t n = strlen(query->text);
-	(void)text_format(query->text + n, sizeof query->text - n, "&%s=", name);
+	text_format(query->text + n, sizeof query->text - n, "&%s=", name);
 	for (const char *c = value; *c != '\0'; c++) {
 		const bool is_plain = (*c >= '0' && *c <= '9') || (*c >= 'a' && *c <= 'z') || (*c >= 'A' && *c <= 'Z');
 		n += strlen(query->text + n);
-		(void)text_format(query->text + n, sizeof query->text - n, is_plain ? "%c" : "%%%02X", (unsigned char)*c);
+		text_format(query->text + n, sizeof query->text - n, is_plain ? "%c" : "%%%02X", (unsigned char)*c);
 	}
 }
 
@@ -29,8 +29,8 @@ void kube_follower_ask(struct kube_follower *f, struct mono_time now, uint64_t d
 		f->is_watch_healthy = false;
 		f->watch_ends = mono_add_us(now, lasts_s * 1000000ULL);
 		*ret_query = (struct kube_query){ .timeout_ms = lasts_s * 1000 + f->watch_s * 500 };
-		(void)text_format(ret_query->text, sizeof ret_query->text, "watch=1&allowWatchBookmarks=true&timeoutSeconds=%u",
-		                  lasts_s);
+		text_format(ret_query->text, sizeof ret_query->text, "watch=1&allowWatchBookmarks=true&timeoutSeconds=%u",
+		            lasts_s);
 		append_escaped(ret_query, "resourceVersion", f->version);
 		return;
 	}
@@ -38,7 +38,7 @@ void kube_follower_ask(struct kube_follower *f, struct mono_time now, uint64_t d
 	const uint32_t limit = f->step == KUBE_STEP_CHECK ? 1 : f->is_unpaged ? 0 : f->page_items;
 	*ret_query = (struct kube_query){ .timeout_ms = PAGE_TIMEOUT_MS,
 		                              .silence_s = f->n_failures % 4 == 3 ? PAGE_SILENCE_MAX_S : f->watch_s };
-	(void)text_format(ret_query->text, sizeof ret_query->text, "limit=%u", limit);
+	text_format(ret_query->text, sizeof ret_query->text, "limit=%u", limit);
 	if (f->n_pages > 0)
 		append_escaped(ret_query, "continue", f->next_page);
 }

@@ -10,12 +10,12 @@ int kube_text_append(struct kube_text *text, const char *bytes, size_t n, struct
 {
 	if (n > KUBE_OBJECT_BYTES_MAX - text->n)
 		return error_set(err, ERR_LIMIT, "an object is larger than %u MiB", KUBE_OBJECT_BYTES_MAX >> 20);
-	if (text->bytes == NULL || text->n + n > text->capacity) {
+	if (text->bytes == nullptr || text->n + n > text->capacity) {
 		size_t capacity = FIRST_BYTES;
 		while (capacity < text->n + n)
 			capacity *= 2;
 		char *larger = memory_resize(text->bytes, capacity, 1);
-		if (larger == NULL)
+		if (larger == nullptr)
 			return error_set(err, ERR_NO_MEMORY, "out of memory");
 		text->bytes = larger;
 		text->capacity = capacity;
@@ -115,8 +115,8 @@ static int read_structure(struct kube_splitter *s, char c, struct kube_split *sp
 int kube_splitter_read(struct kube_splitter *s, const char *bytes, size_t n, struct kube_split *ret_split,
                        struct error *err)
 {
-	struct kube_split split = { 0 };
-	while (split.n_read < n && split.object == NULL) {
+	struct kube_split split = {};
+	while (split.n_read < n && split.object == nullptr) {
 		const char *at = bytes + split.n_read;
 		const size_t n_string = scan_string(s, at, n - split.n_read);
 		const int code = n_string > 0 ? keep(s, at, n_string, err) : read_structure(s, *at, &split, err);
@@ -132,5 +132,5 @@ void kube_splitter_fini(struct kube_splitter *s)
 {
 	memory_free(s->outer.text.bytes);
 	memory_free(s->item.text.bytes);
-	*s = (struct kube_splitter){ 0 };
+	*s = (struct kube_splitter){};
 }
