@@ -53,7 +53,7 @@ static __always_inline bool write_advertisement(struct __sk_buff *skb, struct ma
 	if (m.type != ICMP6_NEIGHBOR_SOLICITATION || m.option != OPTION_SOURCE_MAC)
 		return false;
 	__u32 difference = bpf_csum_diff((__be32 *)&m, sizeof m, nullptr, 0, 0);
-	m.dst = m.src; // in place, since clang 14 loses the stores to a copy
+	m.dst = m.src;
 	m.src = m.target;
 	m.type = ICMP6_NEIGHBOR_ADVERTISEMENT;
 	m.flags = bpf_htonl(ROUTER_AND_SOLICITED);
