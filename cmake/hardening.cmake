@@ -1,4 +1,4 @@
-# Debian's hardening flags (dpkg-buildflags of Debian 13, hardening=+all) for every target.
+# Debian's hardening flags (dpkg-buildflags of Debian 13, hardening=+all) for every target, with a higher level of _FORTIFY_SOURCE.
 
 if(ANANTA_X86)
   set(ANANTA_PROTECT_BRANCHES -fcf-protection)
@@ -12,7 +12,7 @@ add_link_options($<$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>:$<IF:$<BOOL:$<
 
 # The checked functions of the C library need the optimiser, and they would hide calls from the sanitizers.
 if(CMAKE_BUILD_TYPE MATCHES "Rel" AND NOT ANANTA_SANITIZE)
-  add_compile_options(-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
+  add_compile_options(-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3)
 endif()
 
 # The files that run for each packet, as regular expressions. Stack canaries, checked copies and branch targets would cost them instructions
