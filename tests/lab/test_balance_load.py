@@ -33,8 +33,8 @@ class ByLoad(SurvivalTest):
         self.wait_newcomers(old + new)
         passed, pinned = self.grown("balance_passed"), self.grown("pins_sent")
         second = self.load(500, 0, *QUIET)
-        # The hash gives the new ones 250 of 500, give or take 11. The offers bring that to about 380, give or take 20.
-        self.assertGreater(sum(second.tcp.get(backend, 0) for backend in new), 285, second.tcp)
+        # The hash gives the new ones 250 of 500, give or take 11. The offers bring that to about 400, give or take 20.
+        self.assertGreater(sum(second.tcp.get(backend, 0) for backend in new), 330, second.tcp)
         eventually(lambda: passed() >= 35 and pinned() > 0, "the agents have counted the passed connections, and pinned those that last")
         self.lab.restart(self.path.hosts[old[0]], AGENT)
         self.lab.restart(self.muxes[1], "ananta-mux")
