@@ -1,6 +1,9 @@
 #include "common/dpdk/port_io.h"
 
+#include <rte_version.h>
+
 #include "common/base/memory.h"
+#include "common/base/text.h"
 #include "common/io/os/long_work.h"
 
 struct port_io port_ios[RTE_MAX_ETHPORTS];
@@ -99,11 +102,35 @@ static uint64_t take_growth(uint64_t *before, uint64_t now)
 	return growth;
 }
 
+// Since DPDK 25.11, only the extended statistics have the counters of queues. They cost more to read.
+static uint64_t sum_queue_errors(uint16_t port, const struct rte_eth_stats *stats)
+{
+	uint64_t sum = 0;
+#if RTE_VERSION < RTE_VERSION_NUM(25, 11, 0, 0)
+	for (int queue = 0; queue < RTE_ETHDEV_QUEUE_STAT_CNTRS; queue++)
+		sum += stats->q_errors[queue];
+#else
+	for (unsigned queue = 0;; queue++) {
+		char name[RTE_ETH_XSTATS_NAME_SIZE];
+		uint64_t id;
+		uint64_t n_errors;
+		text_format(name, sizeof name, "rx_q%u_errors", queue);
+		if (rte_eth_xstats_get_id_by_name(port, name, &id) != 0 ||
+		    rte_eth_xstats_get_by_id(port, &id, &n_errors, 1) != 1)
+			break;
+		sum += n_errors;
+	}
+#endif
+	return sum;
+}
+
 // On some cards this is a command to the firmware.
 static bool ask_card(uint16_t port, struct rte_eth_stats *ret_stats)
 {
 	long_work_begin();
 	const int code = rte_eth_stats_get(port, ret_stats);
+	if (code == 0 && port_ios[port].counts_missed_by_queue)
+		ret_stats->imissed += sum_queue_errors(port, ret_stats);
 	long_work_end();
 	return code == 0;
 }
@@ -126,8 +153,6 @@ static struct port_io_counters read_one(uint16_t port, struct frame_port *frames
 	struct port_io *io = &port_ios[port];
 	struct rte_eth_stats stats;
 	if (!port_io_is_paused(port) && ask_card(port, &stats)) {
-		for (int i = 0; io->counts_missed_by_queue && i < RTE_ETHDEV_QUEUE_STAT_CNTRS; i++)
-			stats.imissed += stats.q_errors[i];
 		io->counters.rx_errors += take_growth(&io->of_driver.rx_errors, stats.ierrors);
 		io->counters.rx_missed += take_growth(&io->of_driver.rx_missed, stats.imissed);
 		if (io->is_device) // the others also count a full ring there
