@@ -1,4 +1,4 @@
-# Debian's hardening flags (dpkg-buildflags of Debian 13, hardening=+all) for every target, with a higher level of _FORTIFY_SOURCE.
+# Debian's hardening flags (dpkg-buildflags of Debian 13, hardening=+all) for every target, with a higher level of _FORTIFY_SOURCE and zeroed locals.
 
 if(ANANTA_X86)
   set(ANANTA_PROTECT_BRANCHES -fcf-protection)
@@ -11,12 +11,13 @@ add_link_options(-Wl,-z,relro,-z,now,-z,noexecstack)
 add_link_options($<$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>:$<IF:$<BOOL:$<TARGET_PROPERTY:ANANTA_ALONE>>,-static-pie,-pie>>)
 
 # The checked functions of the C library need the optimiser, and they would hide calls from the sanitizers.
+# Zeroed locals limit the harm of a variable that is read too early. Mark a large buffer on a hot path [[gnu::uninitialized]].
 if(CMAKE_BUILD_TYPE MATCHES "Rel" AND NOT ANANTA_SANITIZE)
-  add_compile_options(-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3)
+  add_compile_options(-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3 -ftrivial-auto-var-init=zero)
 endif()
 
-# The files that run for each packet, as regular expressions. Stack canaries, checked copies and branch targets would cost them instructions
-# (tests/bench/check-instructions). They keep the mark for shadow stacks, which is free, and which a program loses if one of its files lacks it.
+# The files that run for each packet, as regular expressions. Stack canaries, checked copies, zeroed locals and branch targets would cost them
+# instructions (tests/bench/check-instructions). They keep the mark for shadow stacks, which is free, and which a program loses if one of its files lacks it.
 set(ANANTA_PACKET_LOOP
     "common/base/siphash\\.c"
     "common/packet/[^/]+"
@@ -36,7 +37,8 @@ function(ananta_spare_packet_loop)
     file(RELATIVE_PATH path ${CMAKE_SOURCE_DIR} ${CMAKE_CURRENT_SOURCE_DIR}/${source})
     if(path MATCHES "^(${pattern})$")
       set_property(SOURCE ${source} APPEND PROPERTY COMPILE_OPTIONS
-                   -fno-stack-protector -fno-stack-clash-protection ${ANANTA_PROTECT_RETURNS} -U_FORTIFY_SOURCE)
+                   -fno-stack-protector -fno-stack-clash-protection ${ANANTA_PROTECT_RETURNS} -U_FORTIFY_SOURCE
+                   -ftrivial-auto-var-init=uninitialized)
     endif()
   endforeach()
 endfunction()

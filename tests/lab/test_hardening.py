@@ -19,7 +19,8 @@ BUILD = os.path.dirname(BIN)
 DAEMONS = ["ananta-manager", "ananta-mux", "ananta-agent", "ananta-gateway", "ananta-kubernetes"]
 EXPOSURE_MAX = {"ananta-manager": 2.5, "ananta-metrics": 2.5, "ananta-gateway": 2.5, "ananta-kubernetes": 2.5,
                 "ananta-mux": 5.0, "ananta-agent": 5.0}  # of 10, by `systemd-analyze security`
-CHECKS = {"-fstack-protector-strong", "-fstack-clash-protection", "-fcf-protection", "-D_FORTIFY_SOURCE=3", "-Werror=format-security"}
+CHECKS = {"-fstack-protector-strong", "-fstack-clash-protection", "-fcf-protection", "-D_FORTIFY_SOURCE=3", "-Werror=format-security",
+          "-ftrivial-auto-var-init=zero"}
 PACKET_FOLDERS = ("common/base/siphash.c", "common/packet/", "mux/core/", "mux/dpdk/", "hostagent/core/", "hostagent/dpdk/")
 
 
